@@ -13,9 +13,13 @@ import (
 	"github.com/nervix-go/nervix/host/operator/aggregator"
 	"github.com/nervix-go/nervix/host/operator/correlator"
 	"github.com/nervix-go/nervix/host/operator/deduplicator"
+	"github.com/nervix-go/nervix/host/operator/expander"
+	"github.com/nervix-go/nervix/host/operator/expirer"
 	"github.com/nervix-go/nervix/host/operator/inference"
 	"github.com/nervix-go/nervix/host/operator/inferencer"
+	"github.com/nervix-go/nervix/host/operator/joiner"
 	"github.com/nervix-go/nervix/host/operator/junction"
+	"github.com/nervix-go/nervix/host/operator/ranker"
 	"github.com/nervix-go/nervix/host/operator/reingestor"
 	"github.com/nervix-go/nervix/host/operator/reorderer"
 	"github.com/nervix-go/nervix/host/operator/resulttable"
@@ -57,8 +61,13 @@ func newKinds(c Config) map[ident.Kind]kind {
 		ident.KindRelay:      relayKind(c),
 		ident.KindGenerator:  generatorKind(),
 
-		ident.KindAggregator:   keyedKind(c, ident.KindAggregator, aggregator.Spec),
-		ident.KindResultTable:  keyedKind(c, ident.KindResultTable, resulttable.Spec),
+		ident.KindAggregator:  keyedKind(c, ident.KindAggregator, aggregator.Spec),
+		ident.KindResultTable: keyedKind(c, ident.KindResultTable, resulttable.Spec),
+		ident.KindJoiner:      keyedKind(c, ident.KindJoiner, joiner.Spec),
+		ident.KindRanker:      keyedKind(c, ident.KindRanker, ranker.Spec),
+		ident.KindExpander:    keyedKind(c, ident.KindExpander, expander.Spec),
+		ident.KindExpirer:     keyedKind(c, ident.KindExpirer, expirer.Spec),
+
 		ident.KindDeduplicator: keyedKind(c, ident.KindDeduplicator, deduplicator.Spec),
 		ident.KindReorderer:    keyedKind(c, ident.KindReorderer, reorderer.Spec),
 		ident.KindWindow:       keyedKind(c, ident.KindWindow, window.Spec),

@@ -46,11 +46,13 @@ func (n *node) correlator() {
 	if n.branch, ok = n.b.declared(def.Branch); !ok || !n.resolveDependencies(def.Dependencies) {
 		return
 	}
-	left, right := n.sideInputs(plan, def.Left, Left, ast.ScopeLeft), n.sideInputs(plan, def.Right, Right, ast.ScopeRight)
+	left := n.sideInputs(&plan.Node, def.Left, Left, ast.ScopeLeft)
+	right := n.sideInputs(&plan.Node, def.Right, Right, ast.ScopeRight)
 	if left == nil || right == nil {
 		return
 	}
 	n.left, n.right, n.inputless = left, right, true
+	plan.Sides[0].Schema, plan.Sides[1].Schema = left, right
 	n.correlation(plan, def.Correlate)
 	n.setState(&plan.Node, stateLayout{meaning: print.Expr(n.storedExpr(def.Correlate)), rows: []*types.Schema{left, right}})
 	complete := n.routes(&plan.Node, nil, def.Routes)
@@ -66,23 +68,30 @@ func (n *node) correlator() {
 }
 
 // sideInputs checks the inputs of one side and returns their schema, or nil if they have none.
-func (n *node) sideInputs(plan *Correlator, from ast.Inputs, side Side, scope ast.Scope) *types.Schema {
+func (n *node) sideInputs(plan *Node, from ast.Inputs, side Side, scope ast.Scope) *types.Schema {
 	n.side = scope
 	for _, in := range n.inputs(from) {
 		in.Side = side
 		plan.Inputs = append(plan.Inputs, in)
 	}
 	schema := n.input
-	n.side, n.input, plan.Sides[side-Left].Schema = "", nil, schema
+	n.side, n.input = "", nil
 	return schema
 }
 
-// correlation splits the predicate into equalities between the sides, and the rest.
-func (n *node) correlation(plan *Correlator, predicate ast.Expr) {
-	scope := construct.PairScope(n.records())
+// pairCondition is a predicate over two sides, split into equalities between them and the rest.
+type pairCondition struct {
+	index []*ast.Binary
+	// keys has each side's operands of index.
+	keys     [2][]*expr.Program
+	residual *expr.Program // nil if there is none
+}
+
+// splitCondition compiles the predicate of a correlator or joiner, and reports whether it is valid.
+func (n *node) splitCondition(predicate ast.Expr, scope expr.Scope) (condition pairCondition, ok bool) {
 	if _, faults := construct.CheckFilter(predicate, scope); len(faults) > 0 {
 		n.r.all(faults)
-		return
+		return condition, false
 	}
 	var residual ast.Expr
 	ast.Walk(predicate, func(x ast.Expr) bool {
@@ -90,7 +99,7 @@ func (n *node) correlation(plan *Correlator, predicate ast.Expr) {
 		switch {
 		case b != nil && b.Op == ast.OpAnd:
 			return true
-		case b != nil && b.Op == ast.OpEq && plan.addIndex(b, scope):
+		case b != nil && b.Op == ast.OpEq && condition.addIndex(b, scope):
 		case residual == nil:
 			residual = x
 		default:
@@ -101,9 +110,20 @@ func (n *node) correlation(plan *Correlator, predicate ast.Expr) {
 	if residual != nil {
 		checked, faults := expr.CheckPredicate(residual, scope, expr.Options{})
 		if n.r.all(faults); len(faults) == 0 {
-			plan.Residual = expr.Compile(checked)
+			condition.residual = expr.Compile(checked)
 		}
 	}
+	return condition, true
+}
+
+// correlation checks CORRELATE WHERE.
+func (n *node) correlation(plan *Correlator, predicate ast.Expr) {
+	condition, ok := n.splitCondition(predicate, construct.PairScope(n.records()))
+	if !ok {
+		return
+	}
+	plan.Index, plan.Residual = condition.index, condition.residual
+	plan.Sides[0].Keys, plan.Sides[1].Keys = condition.keys[0], condition.keys[1]
 	if _, constant := predicate.(*ast.Literal); len(plan.Index) == 0 && !constant {
 		n.r.warn(fault.At(fault.StageCheck, fault.ModelRange, predicate.Where(),
 			"this condition has no index, so each row is compared with all pending rows of its branch",
@@ -113,7 +133,7 @@ func (n *node) correlation(plan *Correlator, predicate ast.Expr) {
 
 // addIndex adds an equality to the index if each operand depends on one side only, and reports whether
 // it did. The value of an operand is stored with the pending row, so it must not change over time.
-func (p *Correlator) addIndex(equality *ast.Binary, scope expr.Scope) bool {
+func (p *pairCondition) addIndex(equality *ast.Binary, scope expr.Scope) bool {
 	var operands [2]*expr.Checked
 	for _, x := range []ast.Expr{equality.X, equality.Y} {
 		checked, faults := expr.Check(x, scope, expr.Options{})
@@ -142,9 +162,9 @@ func (p *Correlator) addIndex(equality *ast.Binary, scope expr.Scope) bool {
 	if operands[0] == nil || operands[1] == nil || !operands[0].Type.Equal(operands[1].Type) {
 		return false
 	}
-	p.Index = append(p.Index, equality)
+	p.index = append(p.index, equality)
 	for i, operand := range operands {
-		p.Sides[i].Keys = append(p.Sides[i].Keys, expr.Compile(operand))
+		p.keys[i] = append(p.keys[i], expr.Compile(operand))
 	}
 	return true
 }

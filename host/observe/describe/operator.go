@@ -44,6 +44,8 @@ func definition(plan *model.Node, at Placement, seen Observation) Inspection {
 		return Window(model.PlanOf[model.Window](plan), at, seen.Traffic)
 	case *ast.CreateCorrelator:
 		return Correlator(model.PlanOf[model.Correlator](plan), at, seen.Traffic)
+	case *ast.CreateJoiner:
+		return Joiner(model.PlanOf[model.Joiner](plan), at, seen.Traffic)
 	case *ast.CreateDeduplicator:
 		var duplicates any
 		if seen.State != nil {

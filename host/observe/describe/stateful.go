@@ -129,6 +129,26 @@ func Correlator(plan *model.Correlator, at Placement, seen Traffic) Inspection {
 	}})}
 }
 
+// Joiner describes a joiner, without its state.
+func Joiner(plan *model.Joiner, at Placement, seen Traffic) Inspection {
+	var index words
+	for _, equality := range plan.Index {
+		index = append(index, print.Expr(equality))
+	}
+	def := plan.Definition.(*ast.CreateJoiner)
+	var described Inspection
+	for _, line := range fromRow(&plan.Node, at, seen).lines {
+		switch line.words {
+		case "from":
+			described.lines = append(described.lines, pair{"left", from(def.Left)}, pair{"right", from(def.Right)})
+		case "filter", "left", "right":
+		default:
+			described.lines = append(described.lines, line)
+		}
+	}
+	return described.beforeMetrics(pair{"index", index})
+}
+
 func expressions(list []ast.Expr) (texts words) {
 	for _, x := range list {
 		texts = append(texts, print.Expr(x))

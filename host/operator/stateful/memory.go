@@ -121,6 +121,9 @@ func (o *Operator) setRouteGrowth(plan *model.Node) {
 	o.routeGrowth.Store(growth)
 }
 
+// CutEveryResult makes the step full after four rows. Tests use it to interrupt a machine often.
+func (s *Step) CutEveryResult() { s.routeGrowth = routedResultBytes / expr.RowFloor }
+
 // CutResult reports whether a result of so many rows and bytes must end, because the routes make much more
 // of it. If so, the machine appends it to Results.
 func (s *Step) CutResult(rows, bytes int) bool {

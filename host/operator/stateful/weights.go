@@ -102,6 +102,14 @@ func (s *Step) Suspend(b keyed.Branch) {
 	s.Again = true
 }
 
+// Scan is State.Scan without the allocations that passing a closure through an interface costs.
+// State must be a *keyed.Tables.
+func (s *Step) Scan(
+	b keyed.Branch, t keyed.Table, from, to []byte, descending bool, yield func(subkey, value []byte) bool,
+) {
+	s.State.(*keyed.Tables).Scan(b, t, from, to, descending, yield)
+}
+
 // Refuse rejects rows that a redelivery would not help. It takes ownership of failures, which may be
 // empty or unsorted.
 func (s *Step) Refuse(failures []runtime.Failure) {

@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/nervix-go/nervix/host/aggregate"
+	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/expr/construct"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/print"
+)
+
+// MaxFrameRows is the greatest number of preceding rows that a call of a ranker can read.
+const MaxFrameRows = 1000
+
+// Ranker is the plan of a RANKER. Its field indexes refer to Rows.Values. Result has those fields, one
+// for each call, and the weight.
+type Ranker struct {
+	Relational
+	Rows      RowSchema
+	Partition []int
+	Order     []SortField
+	// CloseAt is the end of the partition's window, or NoField.
+	CloseAt int
+
+	// Limit is the greatest rank in the result, or 0 if the ranker computes Frames.
+	Limit   int64
+	Ranking Ranking
+	// ReadsRank reports whether a route reads the rank. Otherwise its value is unspecified.
+	ReadsRank bool
+
+	Frames []FrameCall
+}
+
+// SortField is a field of ORDER BY.
+type SortField struct {
+	Field                  int
+	Descending, NullsFirst bool
+}
+
+// Ranking is a function that ranks rows.
+type Ranking uint8
+
+// The rankings.
+const (
+	RowNumber Ranking = iota
+	Rank
+	DenseRank
+)
+
+var rankings = map[ident.Name]Ranking{"row_number": RowNumber, "rank": Rank, "dense_rank": DenseRank}
+
+// FrameCall is a call over the current row and those before it. It counts if it has neither Lag nor Aggregate.
+type FrameCall struct {
+	// Field is NoField for a count of rows.
+	Field     int
+	Preceding int
+	Lag       bool
+	// Aggregate has a single call, which reads Ranker.Rows.Values.
+	Aggregate *aggregate.Set
+}
+
+func (n *node) ranker() {
+	def := n.e.def.(*ast.CreateRanker)
+	plan := new(Ranker)
+	if !n.relationalInputs(&plan.Relational) {
+		return
+	}
+	plan.Rows = n.rowSchema(n.input)
+	values := plan.Rows.Values
+	plan.Partition = n.operands(values, def.PartitionBy, "PARTITION BY")
+	for _, key := range def.OrderBy {
+		plan.Order = append(plan.Order, SortField{n.operand(values, key.Field, "ORDER BY"), key.Descending, key.NullsFirst})
+	}
+	plan.CloseAt = n.closeAt(&plan.Relational, plan.Rows, def.CloseAt, def.Lateness, plan.Partition)
+	if n.r.failed {
+		return
+	}
+
+	fields := slices.Clone(values.Fields())
+	switch {
+	case def.Limit != nil:
+		fields = append(fields, n.ranking(plan, def))
+	case def.CloseAt != nil:
+		n.r.at(fault.StageCheck, fault.ModelRange, def.CloseAt.Where(), "CLOSE AT needs LIMIT",
+			"the results of frames are always updating; leave the clause out")
+	default:
+		for i, x := range def.Compute {
+			call, result := n.frameCall(values, x)
+			result.Name = computedName(i)
+			plan.Frames = append(plan.Frames, call)
+			fields = append(fields, result)
+		}
+	}
+	if n.resultRoutes(&plan.Relational, append(fields, weightField())) {
+		n.relationalState(&plan.Relational, strconv.FormatBool(plan.ReadsRank), n.input)
+		n.add(plan)
+	}
+}
+
+// ranking checks the call of a ranker with LIMIT, and returns its result.
+func (n *node) ranking(plan *Ranker, def *ast.CreateRanker) types.Field {
+	call, ok := def.Compute[0].(*ast.Call)
+	if ok {
+		plan.Ranking, ok = rankings[call.Name.Name]
+	}
+	if !ok || len(call.Args) > 0 || len(def.Compute) > 1 {
+		n.r.at(fault.StageCheck, fault.ExprPlace, def.Compute[0].Where(), "with LIMIT, COMPUTE takes one ranking function",
+			"write row_number(), rank() or dense_rank()")
+	}
+	plan.Limit = int64(min(def.Limit.Value, math.MaxInt64-1))
+	plan.ReadsRank = n.routesRead(computedName(0))
+	return types.Field{Name: computedName(0), Type: types.Of(types.I64)}
+}
+
+// frameCall checks a call of a ranker without LIMIT. The field of its result has no name yet.
+func (n *node) frameCall(values *types.Schema, x ast.Expr) (call FrameCall, result types.Field) {
+	e, ok := x.(*ast.Call)
+	ok = ok && slices.Contains([]ident.Name{"lag", "count", "sum", "avg", "min", "max"}, e.Name.Name)
+	if !ok || len(e.Args) != 2 && (len(e.Args) != 1 || e.Name.Name != "count") {
+		n.r.at(fault.StageCheck, fault.ExprPlace, x.Where(), "without LIMIT, COMPUTE takes functions of preceding rows",
+			"write count(n), or lag, count, sum, avg, min or max of (field, n)")
+		return call, result
+	}
+	last := e.Args[len(e.Args)-1]
+	preceding, err := strconv.Atoi(print.Expr(last))
+	if err != nil || preceding < 0 || preceding > MaxFrameRows {
+		n.r.at(fault.StageCheck, fault.ModelRange, last.Where(),
+			fmt.Sprintf("the number of preceding rows must be an integer from 0 to %d", MaxFrameRows),
+			"for longer ranges, use a window")
+	}
+	call = FrameCall{Field: NoField, Preceding: preceding, Lag: e.Name.Name == "lag"}
+	result.Type = types.Of(types.I64)
+	if len(e.Args) == 2 {
+		call.Field = n.operand(values, e.Args[0], "COMPUTE")
+	}
+	if call.Field == NoField {
+		return call, result
+	}
+	operand := values.Field(call.Field)
+	result.Sensitive = operand.Sensitive
+	switch {
+	case call.Lag:
+		result.Type, result.Optional = operand.Type, true
+	case e.Name.Name != "count":
+		scope := construct.FilterScope(construct.Records{Place: n.kind.Noun(), Input: values})
+		builder := aggregate.NewBuilder(scope, expr.Options{})
+		unframed := *e
+		unframed.Args = e.Args[:1]
+		ref, faults, _ := builder.Set(0)(&unframed, scope)
+		n.r.all(faults)
+		call.Aggregate = builder.Finish(1)
+		result.Type, result.Optional = ref.Type, true
+	}
+	return call, result
+}

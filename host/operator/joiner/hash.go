@@ -1,0 +1,316 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package joiner
+
+import (
+	"bytes"
+
+	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/storage/keyed"
+)
+
+const (
+	// blockRows is the number of rows whose lookups are prefetched together.
+	blockRows = 128
+	// The candidates of one round end with the page that reaches either bound.
+	roundPairs = 2048
+	roundBytes = 2 << 20
+	// stepPairs ends a step in which the residual rejects most pairs, so that it does not hold the lane.
+	stepPairs = 1 << 20
+)
+
+// hashJoin joins each arriving row with the stored rows of the other side, and then stores it. The
+// weight of a pair is the product of its rows' weights.
+//
+// All rows of an input belong to one side, so they do not change each other's candidates. A round
+// therefore collects the candidates of many rows, evaluates the residual over all of them, and only then
+// changes the state.
+type hashJoin struct {
+	machine
+	tables   [2]pageTable
+	residual *residual // nil if the index covers ON
+	visited  int       // pairs in this step
+
+	// Scratch space. probes and candidates refer to the buffers after them.
+	probes          []probe
+	probeBytes      []byte
+	candidates      []candidate
+	candidateBytes  []byte
+	pairs, size     int // of the candidates
+	from, to, timer []byte
+}
+
+// probe is an arriving row.
+type probe struct {
+	storedRow
+	row    int
+	branch keyed.Branch
+	// key is the subkey of its head page. It is nil if the join key has a null.
+	key []byte
+	// cursor is the subkey of the next page to visit, or nil before the first.
+	cursor []byte
+}
+
+// candidate is a copy of a page whose rows a probe may match.
+type candidate struct {
+	probe  *probe
+	subkey []byte
+	page   page
+}
+
+func newHashJoin(base machine) *hashJoin {
+	j := &hashJoin{machine: base, residual: newResidual(base.plan)}
+	for i, side := range j.plan.Sides {
+		j.tables[i] = pageTable{table: keyed.Table(i), rowFormat: rowFormat{side.Outer, side.Weighted(), j.plan.EventTime}}
+	}
+	return j
+}
+
+// other returns the side that the current rows are joined with.
+func (j *hashJoin) other() keyed.Table { return right - j.side }
+
+// Rows implements stateful.Machine.
+func (j *hashJoin) Rows(s *stateful.Step, in *stateful.Input) {
+	j.begin(s, in)
+	defer j.end(s)
+	yielded := false
+	for row, b := range in.All() {
+		if yielded {
+			s.Postponed = append(s.Postponed, uint32(row))
+		} else if j.admit(row) {
+			j.addProbe(s, b, row, in.Batch.Low[row])
+			yielded = len(j.probes) == blockRows && j.joinProbes(s)
+		}
+	}
+	j.joinProbes(s)
+}
+
+func (j *hashJoin) addProbe(s *stateful.Step, b keyed.Branch, row int, eventTime int64) {
+	p := probe{row: row, branch: b, storedRow: storedRow{weight: j.weights.At(row), eventTime: eventTime}}
+	start := len(j.probeBytes)
+	j.probeBytes = j.fields.AppendRow(j.probeBytes, row)
+	p.fields = j.probeBytes[start:]
+	if !j.keys.HasNull(row) {
+		start = len(j.probeBytes)
+		j.probeBytes = j.appendKey(j.probeBytes, row)
+		if j.plan.EventTime {
+			j.probeBytes = stateful.AppendTimeKey(j.probeBytes, j.times[row])
+		}
+		p.key = j.probeBytes[start:]
+		s.State.Hint(b, left, p.key)
+		s.State.Hint(b, right, p.key)
+	}
+	j.probes = append(j.probes, p)
+}
+
+// joinProbes empties j.probes, and reports whether the step must end. In that case it suspends a probe
+// that is under way, and postpones those that have not started.
+func (j *hashJoin) joinProbes(s *stateful.Step) (yielded bool) {
+	s.State.Warm()
+	probes := j.probes
+	for len(probes) > 0 && !yielded {
+		complete := j.collect(s, probes)
+		j.matchCandidates(s)
+		for i := range complete {
+			j.store(s, &probes[i])
+		}
+		probes = probes[complete:]
+		yielded = s.ShouldYield() || j.visited >= stepPairs
+	}
+	for i := range probes {
+		if p := &probes[i]; p.cursor != nil {
+			j.suspend(s, p)
+		} else {
+			s.Postponed = append(s.Postponed, uint32(p.row))
+		}
+	}
+	j.probes, j.probeBytes = j.probes[:0], j.probeBytes[:0]
+	return yielded
+}
+
+func (j *hashJoin) roundFull() bool { return j.pairs >= roundPairs || j.size >= roundBytes }
+
+// collect replaces the candidates with those of the leading probes. It returns the number of probes
+// that have no further ones.
+func (j *hashJoin) collect(s *stateful.Step, probes []probe) (complete int) {
+	j.candidates, j.candidateBytes = j.candidates[:0], j.candidateBytes[:0]
+	j.pairs, j.size = 0, 0
+	for i := range probes {
+		p := &probes[i]
+		if j.roundFull() || p.key != nil && !j.collectPages(s, p) {
+			return i
+		}
+	}
+	return len(probes)
+}
+
+// collectPages adds candidates of a probe, and reports whether they were its last.
+func (j *hashJoin) collectPages(s *stateful.Step, p *probe) (complete bool) {
+	side := &j.plan.Sides[j.side]
+	first, last := p.key, p.key
+	if j.plan.EventTime {
+		key, t := splitTime(p.key)
+		j.from = stateful.AppendTimeKey(append(j.from[:0], key...), shift(t, side.Low))
+		j.to = stateful.AppendTimeKey(append(j.to[:0], key...), shift(t, side.High))
+		first, last = j.from, j.to
+	}
+	if p.cursor != nil {
+		first = p.cursor
+	} else if side.Low == side.High { // there is one head page, and a lookup is much cheaper than a scan
+		head, ok := s.State.Get(p.branch, j.other(), first)
+		if !ok {
+			return true
+		}
+		if page(head).overflow() == 0 {
+			j.addCandidate(p, first, head)
+			return true
+		}
+	}
+	j.to = append(j.to[:0], last...)
+	p.cursor = nil
+	s.Scan(p.branch, j.other(), first, stateful.PrefixEnd(j.to), false, func(subkey, value []byte) bool {
+		if j.roundFull() {
+			p.cursor = bytes.Clone(subkey)
+			return false
+		}
+		j.addCandidate(p, subkey, value)
+		return true
+	})
+	return p.cursor == nil
+}
+
+func (j *hashJoin) addCandidate(p *probe, subkey []byte, rows page) {
+	start := len(j.candidateBytes)
+	j.candidateBytes = append(append(j.candidateBytes, subkey...), rows...)
+	copied := j.candidateBytes[start:]
+	j.candidates = append(j.candidates, candidate{p, copied[:len(subkey)], copied[len(subkey):]})
+	j.pairs += rows.rows()
+	j.size += len(copied) + rows.rows()*len(p.fields)
+}
+
+// matchCandidates emits the pairs that satisfy the residual.
+func (j *hashJoin) matchCandidates(s *stateful.Step) {
+	j.visited += j.pairs
+	format := j.tables[j.other()].rowFormat
+	if j.pairs == 0 || j.residual != nil && !j.residual.evaluate(s, j.side, format, j.candidates) {
+		return
+	}
+	var stored storedRow
+	pair := 0
+	for i := range j.candidates {
+		c := &j.candidates[i]
+		for offset := pageHeader; offset < len(c.page); pair++ {
+			next := format.read(c.page, offset, &stored)
+			if j.residual == nil || j.residual.holds(pair) {
+				j.emitPair(s, c.probe, &stored)
+				c.probe.matches += stored.weight
+				if format.matches {
+					j.countMatch(s, c, offset, &stored)
+				}
+			} else if failure, failed := j.residual.failure(pair); failed {
+				j.out.FailNext(failure)
+				j.emitPair(s, c.probe, &stored)
+			}
+			offset = next
+		}
+	}
+}
+
+func (j *hashJoin) emitPair(s *stateful.Step, p *probe, stored *storedRow) {
+	l, r, eventTime := &p.storedRow, stored, p.eventTime
+	if j.side == right {
+		l, r = r, l
+	}
+	if j.plan.EventTime {
+		eventTime = l.eventTime
+	}
+	j.out.Add(s, p.branch, eventTime, l.weight*r.weight, l.fields, r.fields)
+}
+
+func (j *hashJoin) emitPadded(s *stateful.Step, b keyed.Branch, side keyed.Table, r storedRow) {
+	var parts [2][]byte
+	parts[side] = r.fields
+	j.out.Add(s, b, r.eventTime, r.weight, parts[left], parts[right])
+}
+
+// countMatch adds the probe's weight to the matches of the row at an offset of a candidate. An updating
+// join then retracts or restores the row's padded form.
+func (j *hashJoin) countMatch(s *stateful.Step, c *candidate, offset int, stored *storedRow) {
+	if stored.matches > 0 && !j.tables[j.side].weight {
+		return
+	}
+	// An earlier probe of this round may have changed the count since the page was copied.
+	p := c.probe
+	current, _ := s.State.Update(p.branch, j.other(), c.subkey, len(c.page))
+	before := stateful.Word(current[offset:], 0)
+	after := before + p.weight
+	stateful.PutWord(current[offset:], 0, after)
+	if j.plan.EventTime || (before > 0) == (after > 0) {
+		return
+	}
+	change := storedRow{weight: stored.weight, eventTime: p.eventTime, fields: stored.fields}
+	if after > 0 {
+		change.weight = -change.weight
+	}
+	j.emitPadded(s, p.branch, j.other(), change)
+}
+
+// store completes a probe that has visited all its candidates.
+func (j *hashJoin) store(s *stateful.Step, p *probe) {
+	if j.plan.Sides[j.side].Outer && p.matches <= 0 && (p.key == nil || !j.plan.EventTime) {
+		j.emitPadded(s, p.branch, j.side, p.storedRow)
+	}
+	if p.key == nil {
+		return
+	}
+	existed := j.tables[j.side].insert(s.State, p.branch, p.key, &p.storedRow)
+	s.Held += p.weight
+	if j.plan.EventTime {
+		j.scheduleExpiry(s, p, !existed)
+	}
+}
+
+// suspend stores a probe as its side, matches, weight and event time, then its key and cursor with
+// their lengths, and its fields. The branch must not change until resume has completed it.
+func (j *hashJoin) suspend(s *stateful.Step, p *probe) {
+	value := stateful.AppendWords(nil, int64(j.side), p.matches, p.weight, p.eventTime)
+	value = stateful.AppendSized(stateful.AppendSized(value, p.key), p.cursor)
+	s.State.Put(p.branch, suspended, nil, append(value, p.fields...))
+	s.Suspend(p.branch)
+	if j.plan.EventTime { // its remaining results must hold back the watermark
+		j.scheduleExpiry(s, p, true)
+	}
+}
+
+// resume continues with the suspended probe of a branch, and reports whether there was one.
+func (j *hashJoin) resume(s *stateful.Step, b keyed.Branch) bool {
+	value, ok := s.State.Get(b, suspended, nil)
+	if !ok {
+		return false
+	}
+	value = bytes.Clone(value)
+	s.State.Delete(b, suspended, nil)
+	j.side = keyed.Table(stateful.Word(value, 0))
+	p := probe{branch: b, storedRow: storedRow{
+		matches: stateful.Word(value, 1), weight: stateful.Word(value, 2), eventTime: stateful.Word(value, 3),
+	}}
+	p.key, value = stateful.CutSized(value[4*stateful.WordSize:])
+	p.cursor, p.fields = stateful.CutSized(value)
+	j.probes = append(j.probes, p)
+	j.joinProbes(s)
+	return true
+}
+
+// Timer implements stateful.Machine.
+func (j *hashJoin) Timer(s *stateful.Step, t keyed.Timer) {
+	resumed := j.resume(s, t.Branch)
+	if t.Clock == keyed.EventTime && (resumed || !j.expire(s, t)) {
+		s.State.SetTimer(t)
+	}
+}
+
+// Finish implements stateful.Machine.
+func (j *hashJoin) Finish(s *stateful.Step) {
+	j.visited = 0
+	j.out.Flush(s)
+}
