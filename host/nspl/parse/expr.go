@@ -229,6 +229,13 @@ func (p *parser) lastAs() bool {
 	if after.Kind == lex.Word && strings.EqualFold(after.Text, "PRECISION") {
 		after = lex.Next(p.src, after.Span.End())
 	}
+	if after.Kind == lex.Sign && after.Text == "(" {
+		// Skip the parameters of DECIMAL(p, s).
+		for i := 0; i < 4 && after.Text != ")"; i++ {
+			after = lex.Next(p.src, after.Span.End())
+		}
+		after = lex.Next(p.src, after.Span.End())
+	}
 	return word.Kind == lex.Word && after.Kind == lex.Sign && after.Text == ")"
 }
 
