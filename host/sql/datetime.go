@@ -108,7 +108,7 @@ func (c *compiler) timeArithmetic(op string, x, y *value) *value {
 	case op == "+" && xInterval && x.unit == y.unit && x.unit != mixedUnits:
 		return asInterval(c.arithmetic(op, c.intervalCount(x), c.intervalCount(y)), x.unit)
 	case op == "+" && xInterval && yInterval:
-		return &value{unit: mixedUnits, args: []*value{x, y}}
+		return c.intern(&value{unit: mixedUnits, template: "(@1 + @2)", args: []*value{x, y}})
 	case op == "+" && yInterval:
 		return c.addInterval(x, y)
 	case op == "+" && xInterval:

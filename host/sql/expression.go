@@ -159,6 +159,10 @@ func (b *binder) callOf(e *ast.SQLExpr) *value {
 		b.fail(fault.SQLType, e.Text+" needs an OVER clause", "add OVER (PARTITION BY .. ORDER BY ..)")
 	case e.Distinct || e.Filter != nil:
 		b.fail(fault.SQLType, e.Text+" is not an aggregate, so it takes no DISTINCT or FILTER", "remove the clause")
+	case e.Text == "row":
+		b.fail(fault.SQLUnsupported, "a row of several values is not supported", "use each value separately")
+	case e.Text == "json_extract":
+		b.fail(fault.SQLUnsupported, "json_extract and -> are not supported", "read a scalar with doc ->> '$.a.b'")
 	case e.Text == "unnest":
 		return b.unnestInSelect(e)
 	}

@@ -81,6 +81,8 @@ var functions = []function{
 	{"split_part", "ssi", splitPart},
 	{"split_index", "ssi", template("nth(split(@1, @2), @3)")},
 	{"string_split str_split string_to_array", "ss", template("split(@1, @2)")},
+	{"like_escape", "sss", likeWithEscape("like")},
+	{"ilike_escape", "sss", likeWithEscape("ilike")},
 	{"regexp_matches regexp", "ss", template("regexp_like(@1, @2)")},
 	{"regexp_full_match", "ss", template("regexp_like(@1, concat('^(?:', @2, ')$'))")},
 	{"regexp_extract", "ss", regexpExtract},

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 )
@@ -47,6 +48,18 @@ func trimming(pattern string) buildFunc {
 			return args[0]
 		}
 		return c.apply("regexp_replace(@1, @2, '')", args[0], c.string(fmt.Sprintf(pattern, &class)))
+	}
+}
+
+// likeWithEscape builds LIKE .. ESCAPE, by converting the pattern to NSPL's backslashes.
+func likeWithEscape(name string) buildFunc {
+	return func(c *compiler, args []*value) *value {
+		escape := c.literalText(args[2])
+		if utf8.RuneCountInString(escape) != 1 {
+			c.failIn(args[2], fault.SQLType, "ESCAPE needs a single character", "write ESCAPE '!', for example")
+		}
+		escapes := strings.NewReplacer(escape+escape, `\`+escape, escape+`\`, `\\`, escape, `\`, `\`, `\\`)
+		return c.call(name, args[0], c.string(escapes.Replace(c.literalText(args[1]))))
 	}
 }
 
