@@ -1,0 +1,270 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package joiner
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/nervix-go/nervix/host/flow/origin"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/operator/nodetest"
+	"github.com/nervix-go/nervix/host/operator/stateful/statefultest"
+	"github.com/nervix-go/nervix/host/storage/keyed"
+	"github.com/nervix-go/nervix/internal/soak"
+)
+
+// row is an input row of the naive model. Negative numbers stand for null.
+type row struct{ key, value, time int }
+
+// join describes a joiner twice: by its clauses, and for the naive model.
+type join struct {
+	kind     ast.JoinType
+	clauses  string
+	matches  func(l, r row) bool
+	weighted [2]bool
+	padding  int // lengthens the keys
+}
+
+func always(_, _ row) bool { return true }
+
+func (j join) start(t testing.TB, seed uint64) *statefultest.Harness {
+	weight := map[bool]string{true: "_weight I64,"}
+	w := nodetest.New(t, fmt.Sprintf(`
+		CREATE SCHEMA l (%s k STRING OPTIONAL, v I64, t I64, at DATETIME);
+		CREATE SCHEMA r (%s k STRING OPTIONAL, v I64, t I64, at DATETIME);
+		CREATE SCHEMA o (lv I64, lt I64, rv I64, rt I64, w I64);
+		CREATE SCHEMA bucket (n I64); CREATE BRANCH b SCHEMA bucket TTL NONE;
+		CREATE RELAY ls SCHEMA l BRANCHED BY b; CREATE RELAY rs SCHEMA r BRANCHED BY b;
+		CREATE RELAY out SCHEMA o BRANCHED BY b;
+		CREATE JOINER j LEFT FROM ls RIGHT FROM rs TYPE %s ON left.k = right.k %s
+		TO out SET lv = coalesce(left.v, -1), lt = coalesce(left.t, -1),
+			rv = coalesce(right.v, -1), rt = coalesce(right.t, -1), w = input._weight ON MESSAGE ERROR WARN;`,
+		weight[j.weighted[left]], weight[j.weighted[right]], j.kind, j.clauses), 2)
+	t.Cleanup(w.Close)
+	plan := model.Find[model.Joiner](w.Graph, "j")
+	return statefultest.Vary(t, w, &plan.Node, Spec(plan), seed)
+}
+
+func (j join) encode(side int, r row, weight int) statefultest.Row {
+	key := statefultest.Optional(r.key)
+	if r.key >= 0 {
+		key = strings.Repeat("x", j.padding) + key
+	}
+	values := fmt.Sprintf("%s|%d|%d|%s", key, r.value, r.time, statefultest.Datetime(r.time))
+	if j.weighted[side] {
+		values = fmt.Sprintf("%d|%s", weight, values)
+	}
+	return statefultest.Row{Key: []string{strconv.Itoa(r.key & 1)}, Values: values, Time: int64(r.time)}
+}
+
+// result joins two tables by nested loops.
+func (j join) result(tables [2][]row) statefultest.Bag {
+	want, null := statefultest.Bag{}, row{-1, -1, -1}
+	add := func(l, r row) { want.Add(fmt.Sprintf("%d|%d|%d|%d", l.value, l.time, r.value, r.time), 1) }
+	matched := map[row]bool{}
+	for _, l := range tables[left] {
+		found := slices.DeleteFunc(slices.Clone(tables[right]), func(r row) bool {
+			return l.key < 0 || l.key != r.key || !j.matches(l, r)
+		})
+		if strings.Contains(j.clauses, "ASOF") && len(found) > 0 {
+			found = []row{slices.MaxFunc(found, func(a, b row) int { return cmp.Or(a.time-b.time, a.value-b.value) })}
+		}
+		for _, r := range found {
+			add(l, r)
+			matched[r] = true
+		}
+		if len(found) == 0 && j.kind.KeepsLeft() {
+			add(l, null)
+		}
+	}
+	for _, r := range tables[right] {
+		if !matched[r] && j.kind.KeepsRight() {
+			add(null, r)
+		}
+	}
+	return want
+}
+
+// eachVariant runs a test for every type of each join, with several seeds.
+func eachVariant(t *testing.T, joins []join, test func(*testing.T, join, uint64, *rand.Rand)) {
+	for i, j := range joins {
+		for j.kind = range ast.FullJoin + 1 {
+			if strings.Contains(j.clauses, "ASOF") && j.kind.KeepsRight() {
+				continue
+			}
+			for seed := range soak.Seeds(4, 40) {
+				random := rand.New(rand.NewPCG(seed, uint64(4*i)+uint64(j.kind)))
+				j.padding = []int{0, 0, 100, keyed.LongKeyBytes}[random.IntN(4)]
+				t.Run(fmt.Sprint(j.kind, " ", j.clauses, " ", seed), func(t *testing.T) { test(t, j, seed, random) })
+			}
+		}
+	}
+}
+
+func TestUpdatingJoinsEqualNestedLoops(t *testing.T) {
+	joins := []join{
+		{matches: always},
+		{clauses: "AND left.v > right.v + 2", matches: func(l, r row) bool { return l.value > r.value+2 }},
+		{clauses: "AND left.v / right.v > 1", matches: func(l, r row) bool { return r.value > 0 && l.value/r.value > 1 }},
+		{clauses: "TIMES at, at ASOF", matches: func(l, r row) bool { return r.time <= l.time }},
+		{clauses: "TIMES at, at ASOF STRICT", matches: func(l, r row) bool { return r.time < l.time }},
+	}
+	eachVariant(t, joins, func(t *testing.T, j join, seed uint64, random *rand.Rand) {
+		j.weighted = [2]bool{random.IntN(3) > 0, random.IntN(3) > 0}
+		h, got := j.start(t, seed), statefultest.Bag{}
+		keys := 2 + random.IntN(8)
+		var tables [2][]row
+		for _, retracted := range []float64{0.3, 0.6, 1} {
+			var changes [2][]statefultest.Row
+			for side := range tables {
+				for range random.IntN(40) {
+					r := row{random.IntN(keys) - 1, random.IntN(6), random.IntN(6)}
+					tables[side] = append(tables[side], r)
+					changes[side] = append(changes[side], j.encode(side, r, 1))
+				}
+				tables[side] = slices.DeleteFunc(tables[side], func(r row) bool {
+					if !j.weighted[side] || random.Float64() >= retracted {
+						return false
+					}
+					changes[side] = slices.Insert(changes[side], random.IntN(len(changes[side])+1), j.encode(side, r, -1))
+					return true
+				})
+			}
+			for len(changes[left])+len(changes[right]) > 0 {
+				side := random.IntN(2)
+				n := min(len(changes[side]), random.IntN(30))
+				h.Feed(side, changes[side][:n]...)
+				changes[side] = changes[side][n:]
+				if random.IntN(8) == 0 {
+					h.Restart(1 + random.IntN(3))
+				}
+			}
+			got.Fold(t, h.Take("out"))
+			got.Require(t, j.result(tables))
+		}
+		if state := h.Op.Observe(); j.weighted == [2]bool{true, true} && (state.Keys != 0 || state.Rows != 0) {
+			t.Errorf("state remains after all rows were retracted: %+v", state)
+		}
+	})
+}
+
+func within(low, high int) func(l, r row) bool {
+	return func(l, r row) bool { return low <= r.time-l.time && r.time-l.time <= high }
+}
+
+func TestEventTimeJoinsEqualNestedLoops(t *testing.T) {
+	const lateness = 3
+	joins := []join{
+		{clauses: "TIMES at, at FROM 0 TO 0", matches: within(0, 0)},
+		{clauses: "TIMES at, at FROM 2 TO 2", matches: within(2, 2)},
+		{clauses: "TIMES at, at FROM -6 TO -2", matches: within(-6, -2)},
+		{
+			clauses: "AND left.v < right.v TIMES at, at FROM -3 TO 7",
+			matches: func(l, r row) bool { return l.value < r.value && within(-3, 7)(l, r) },
+		},
+		{clauses: "TIMES at, at ASOF", matches: within(math.MinInt, 0)},
+		{clauses: "TIMES at, at ASOF STRICT", matches: within(math.MinInt, -1)},
+	}
+	eachVariant(t, joins, func(t *testing.T, j join, seed uint64, random *rand.Rand) {
+		j.clauses += " ALLOWED LATENESS 3ns"
+		h, got := j.start(t, seed), statefultest.Bag{}
+		var tables [2][]row
+		promised := int64(math.MinInt64)
+		take := func() {
+			outputs := h.Take("out")
+			for _, out := range outputs {
+				if out.Low < promised || !strings.HasSuffix(out.Values, "|1") {
+					t.Fatalf("%+v is a retraction, or lies before the watermark %d", out, promised)
+				}
+			}
+			got.Fold(t, outputs)
+			promised = max(promised, h.Upstream.Output().Progress(0, origin.Idleness{}).Time)
+		}
+		for now := 10; now < 35; now += random.IntN(4) {
+			h.SetProgress(int64(now))
+			take()
+			side, late := random.IntN(2), h.Op.Observe().Late
+			var rows []statefultest.Row
+			for range random.IntN(16) {
+				r := row{random.IntN(4) - 1, random.IntN(3), now - lateness - 1 + random.IntN(7)}
+				rows = append(rows, j.encode(side, r, 1))
+				if r.time < now-lateness {
+					late++
+				} else {
+					tables[side] = append(tables[side], r)
+				}
+			}
+			h.Feed(side, rows...)
+			if counted := h.Op.Observe().Late; counted != late {
+				t.Fatalf("%d rows were late, want %d", counted, late)
+			}
+			if random.IntN(8) == 0 {
+				h.Restart(1 + random.IntN(3))
+			}
+		}
+		if random.IntN(2) == 0 {
+			h.Final()
+		} else {
+			h.SetProgress(100)
+		}
+		take()
+		got.Require(t, j.result(tables))
+		// Two branches keep their retention, and an ASOF join the last row of three keys.
+		if state := h.Op.Observe(); state.Keys > 5 || promised < 25 {
+			t.Errorf("the watermark downstream is %d, and the state %+v", promised, state)
+		}
+	})
+}
+
+// The probes have more candidates than one round takes, so they are suspended.
+func TestKeyWithManyMatches(t *testing.T) {
+	for _, j := range []join{
+		{kind: ast.FullJoin, matches: always, weighted: [2]bool{true, true}},
+		{kind: ast.FullJoin, clauses: "AND left.v % 2 = right.v", matches: func(l, r row) bool { return l.value%2 == r.value }},
+		{kind: ast.FullJoin, clauses: "TIMES at, at FROM -5 TO -1 ALLOWED LATENESS 0s", matches: always},
+	} {
+		h := j.start(t, 0)
+		h.SetProgress(0)
+		tables := [2][]row{right: {{1, 0, 0}, {1, 2, 0}}}
+		for i := range roundPairs + 100 {
+			tables[left] = append(tables[left], row{1, i, 1 + i%2})
+		}
+		for side, table := range tables {
+			var rows []statefultest.Row
+			for _, r := range table {
+				rows = append(rows, j.encode(side, r, 1))
+			}
+			h.Feed(side, rows...)
+			h.Spec = statefultest.Interrupted(h.Spec)
+			h.Restart(1)
+		}
+		if strings.Contains(j.clauses, "TIMES") {
+			h.SetProgress(10)
+		}
+		got := statefultest.Bag{}
+		got.Fold(t, h.Take("out"))
+		got.Require(t, j.result(tables))
+	}
+}
+
+func TestIdleJoinHoldsTheWatermarkForItsRows(t *testing.T) {
+	j := join{kind: ast.LeftJoin, clauses: "TIMES at, at FROM 0 TO 5 ALLOWED LATENESS 0s"}
+	h := j.start(t, 0)
+	h.Feed(0, j.encode(0, row{1, 1, 7}, 1))
+	h.Upstream.Set(origin.Progress{Time: 9, Known: true, Idle: true})
+	if p := h.Upstream.Output().Progress(0, origin.Idleness{}); p.Idle || p.Time != 7 {
+		t.Errorf("the progress is %+v", p)
+	}
+	h.EvictAll()
+	if rows := h.Take("out"); len(rows) > 0 {
+		t.Errorf("a row that could still match was padded: %v", rows)
+	}
+}
