@@ -48,8 +48,7 @@ TEST_JOBS ?= $(shell expr $$(nproc) + 2)
 GOTESTSUM = $(GO) tool -modfile=tools/go.mod gotestsum
 TEST = RAPID_SEED=$(RAPID_SEED) NERVIX_PROGRAMS="$(abspath $(BIN))" $(GOTESTSUM) --format standard-quiet \
        --hide-summary skipped --jsonfile-timing-events $(BIN)/test-times/$@.json -- -vet=off -count=1 -p $(TEST_JOBS)
-# The packages below test/, without the directories that EXCEPT lists.
-PROGRAM_TESTS = $(filter-out $(EXCEPT:%=./%),$(sort $(patsubst %/,%,$(dir $(wildcard ./test/*/*/*_test.go)))))
+PROGRAM_TESTS = $(sort $(patsubst %/,%,$(dir $(wildcard ./test/*/*/*_test.go))))
 
 # The quick suite: every package, without the tests that skip under -short. It needs Go and gcc.
 PACKAGES ?= ./...
@@ -61,19 +60,32 @@ test: build
 # so they run beside the others.
 test-all: build lake capi previous
 	tools/servers.sh install
-	NERVIX_SERVERS=required $(MAKE) -k -j2 -Otarget test-race test-programs test-sequential TEST_JOBS=$$(( ($(TEST_JOBS) + 1) / 2 ))
+	NERVIX_SERVERS=required $(MAKE) -k -j2 -Otarget test-programs test-race test-sequential
 
 # These packages compute without goroutines, and the race detector makes their tests ten times slower.
-SEQUENTIAL = ./host/aggregate/... ./host/codec/... ./host/storage/keyed/... ./host/nspl/... ./host/control/planner/... \
-             ./host/cluster/schedule/... ./host/wire/... ./host/operator/window ./host/operator/correlator ./host/operator/reorderer \
-             ./internal/scaffold ./internal/desired ./internal/check/... ./internal/refgen ./internal/simd ./wasm/protocol/...
+SEQUENTIAL = \
+  $(addprefix ./host/, aggregate/... arrowipc clock clock/timekeeper/authority cluster/placement cluster/schedule/... \
+    codec/... control/planner/... engine/lifecycle nspl/... observe/describe observe/inspect/picture registry/... \
+    storage/expiry storage/keyed/... wire/...) \
+  $(addprefix ./host/, expr expr/builtin expr/calendar expr/loop expr/scan model/...) \
+  $(addprefix ./host/flow/, branch origin relay/remote/channel) \
+  $(addprefix ./host/kernel/, archive backoff fault ident lineage secret sorted types vtime) \
+  $(addprefix ./host/operator/, correlator reorderer wasmproc/outputs window) \
+  $(addprefix ./internal/, casefile check/... desired refgen scaffold simd soak) \
+  ./bench/formats ./client/report ./plugins/descriptor/... ./plugins/fileroot ./plugins/textstream ./wasm/protocol/...
+# `go test` would also compile the packages without tests, and all that they import.
+RACE_TESTS = $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | \
+  grep -v /nervix/test/ | grep -vxF "$$($(GO) list $(SEQUENTIAL))")
 
+# A package of library tests keeps a core busy, and one of program tests up to half a core. The compiler and the
+# linker run under nice, so that they do not delay tests that have timeouts.
 .PHONY: test-race test-programs test-sequential
+test-race test-sequential: TEST_JOBS = $(shell nproc)
+test-programs: TEST_JOBS = $(shell expr $$(nproc) + 1)
 test-race:
-	$(TEST) -race -tags poison -timeout 30m \
-	  $$($(GO) list ./... | grep -v /nervix/test/ | grep -vxF "$$($(GO) list $(SEQUENTIAL))")
+	GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) -toolexec nice -race -tags poison -timeout 30m $(RACE_TESTS)
 test-sequential:
-	$(TEST) -tags poison -timeout 30m $(SEQUENTIAL)
+	$(TEST) -toolexec nice -tags poison -timeout 30m $(SEQUENTIAL)
 	$(GO) test -C $(LAKE) -vet=off -count=1 ./convert ./parquet
 test-programs: previous
 	$(WITH_PREVIOUS) $(TEST) -timeout 30m $(PROGRAM_TESTS)
