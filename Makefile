@@ -67,7 +67,7 @@ SEQUENTIAL = \
   $(addprefix ./host/, aggregate/... arrowipc clock clock/timekeeper/authority cluster/placement cluster/schedule/... \
     codec/... control/planner/... engine/lifecycle nspl/... observe/describe observe/inspect/picture registry/... \
     storage/expiry storage/keyed/... wire/...) \
-  $(addprefix ./host/, expr expr/builtin expr/calendar expr/loop expr/scan model/...) \
+  $(addprefix ./host/, expr expr/builtin expr/calendar expr/loop expr/scan model/... sql) \
   $(addprefix ./host/flow/, branch origin relay/remote/channel) \
   $(addprefix ./host/kernel/, archive backoff fault ident lineage secret sorted types vtime) \
   $(addprefix ./host/operator/, correlator reorderer wasmproc/outputs window) \
