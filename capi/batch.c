@@ -138,11 +138,21 @@ static inline int64_t integer(cell c) {
 int nx_batch_null(const nx_batch *b, int32_t column, int64_t row) { return find(b, column, row).state; }
 int64_t nx_batch_int(const nx_batch *b, int32_t column, int64_t row) { return integer(find(b, column, row)); }
 
+/* Approximates a DECIMAL, whose format is "d:precision,scale". */
+static double decimal(cell c, const char *format) {
+  const int64_t *words = (const int64_t *)c.buffers[1] + 2 * c.at;
+  double divisor = 1;
+  for (long scale = strtol(strchr(format, ',') + 1, NULL, 10); scale > 0; scale--) divisor *= 10;
+  /* Taking the low word as signed keeps small negative values exact. */
+  return ((double)(words[1] + (words[0] < 0)) * 0x1p64 + (double)words[0]) / divisor;
+}
+
 double nx_batch_float(const nx_batch *b, int32_t column, int64_t row) {
   const cell c = find(b, column, row);
   switch (c.type) {
   case 'f': return VALUE(float);
   case 'g': return VALUE(double);
+  case 'd': return decimal(c, b->bundle->layout->fields[column].format);
   case 'L': return (double)VALUE(uint64_t);
   case 'b':
   case 't': return 0;

@@ -81,6 +81,8 @@ func formatOf(t arrow.DataType) string {
 	switch t := t.(type) {
 	case *arrow.FixedSizeListType:
 		return "+w:" + strconv.Itoa(int(t.Len()))
+	case *arrow.Decimal128Type:
+		return "d:" + strconv.Itoa(int(t.Precision)) + "," + strconv.Itoa(int(t.Scale))
 	case *arrow.TimestampType:
 		return "tsn:" + t.TimeZone
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/codec/jsoncodec"
+	"github.com/nervix-go/nervix/host/codec/jsonpath"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
@@ -54,7 +55,7 @@ func hasType(got arrow.DataType, want types.Type) bool {
 	case *arrow.FixedSizeListType:
 		return want.Scalar == types.Array && uint32(t.Len()) == want.Dims[0] && hasType(t.Elem(), want.Item())
 	}
-	return want.IsScalar() && got.ID() == want.Scalar.Arrow().ID()
+	return want.IsScalar() && arrow.TypeEqual(got, want.Arrow())
 }
 
 // newRecord builds a record that takes over the references to its columns.
@@ -77,7 +78,8 @@ func newJSONReader(fields []types.Field) (*jsonReader, *Error) {
 	wire := make([]jsoncodec.WireField, len(fields))
 	var times []jsoncodec.Encoding
 	for i, f := range fields {
-		wire[i] = jsoncodec.WireField{Name: string(f.Name), Type: wireType(f.Type), Optional: f.Optional}
+		key := &jsonpath.Path{Steps: []jsonpath.Step{{Key: f.External()}}}
+		wire[i] = jsoncodec.WireField{Name: string(f.Name), Type: wireType(f.Type), Optional: f.Optional, Path: key}
 		if f.Type.Leaf() == types.Datetime {
 			times = append(times, jsoncodec.Encoding{Field: f.Name})
 		}
@@ -95,7 +97,7 @@ func wireType(t types.Type) jsoncodec.WireType {
 		return jsoncodec.Array
 	case t.Scalar.Integer():
 		return jsoncodec.Integer
-	case t.Scalar.Float():
+	case t.Scalar.Float(), t.Scalar == types.Decimal:
 		return jsoncodec.Number
 	case t.Scalar == types.Bool:
 		return jsoncodec.Boolean

@@ -14,6 +14,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/arrowipc"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/wire"
 )
 
@@ -65,6 +66,11 @@ func (s *stream) dial(ctx context.Context) (*link, *Error) {
 	if !slices.Contains(session.node.Features, wire.FeatureRows) {
 		return nil, failure(ErrRefused, "node "+session.node.Node+" is too old to send or receive rows", nil).
 			coded(fault.SessionRowsUnsupported)
+	}
+	if slices.Contains(session.node.Features, wire.FeatureTypes) {
+		request := s.request
+		request.NewestType = types.Decimal
+		open, _ = wire.EncodeRowsClient(request) // its texts were validated above
 	}
 	ctx, stop := context.WithTimeout(ctx, s.client.config.RequestTimeout)
 	defer stop()

@@ -65,6 +65,7 @@ func newColumn(name, source string, typ pgType) (c column, ok bool) {
 		return c, ok
 	}
 	is := func(oids ...uint32) bool { return slices.Contains(oids, typ.oid) }
+	source, _, _ = strings.Cut(source, "(")
 	switch source {
 	case "STRING":
 		return c, true
@@ -75,6 +76,8 @@ func newColumn(name, source string, typ pgType) (c column, ok bool) {
 		c.native = is(oidBool)
 	case "DATETIME":
 		c.native, ok = is(oidTimestamp, oidTimestamptz), is(oidDate)
+	case "DECIMAL":
+		ok = typ.category == categoryNumber
 	case "F32":
 		c.native, ok = is(oidFloat4), typ.category == categoryNumber
 	case "F64":

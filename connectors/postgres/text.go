@@ -13,6 +13,8 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 )
 
 // textValue returns the encoder of PostgreSQL's text input format. Unless nanoseconds is set, times
@@ -25,6 +27,9 @@ func textValue(a arrow.Array, nanoseconds bool) appender {
 		return func(dst []byte, row int) []byte { return hex.AppendEncode(append(dst, `\x`...), a.Value(row)) }
 	case *array.Boolean:
 		return func(dst []byte, row int) []byte { return strconv.AppendBool(dst, a.Value(row)) }
+	case *array.Decimal128:
+		values, scale := decimal.Values(a.Data()), int(a.DataType().(*arrow.Decimal128Type).Scale)
+		return func(dst []byte, row int) []byte { return values[row].Append(dst, scale) }
 	case *array.Float32:
 		return func(dst []byte, row int) []byte { return appendFloat(dst, float64(a.Value(row)), 32) }
 	case *array.Float64:

@@ -12,6 +12,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 )
 
 // walk goes over nodes and buffers of one record batch in the order of the schema. It is used twice: first to check, then to build.
@@ -74,6 +76,9 @@ func (w *walk) check(l *layout, want int, exact bool, above cover) error {
 		if !ok || len(values)/l.width < n {
 			return l.wrong("has too few bytes of values")
 		}
+		if t, ok := l.dtype.(*arrow.Decimal128Type); ok && !validDecimals(t, values, n, cover{validity, 1}, above) {
+			return l.wrong("has a value with more digits than its precision")
+		}
 	case shapeBits:
 		values, ok := w.bytes()
 		if !ok || len(values) < (n+7)/8 {
@@ -112,10 +117,25 @@ type cover struct {
 	width    int
 }
 
+// isNull reports whether value i lies below a null.
+func (c cover) isNull(i int) bool {
+	return c.validity != nil && bitutil.BitIsNotSet(c.validity, i/c.width)
+}
+
+// validDecimals reports whether each of n values fits the precision or is null. Arithmetic relies on that.
+func validDecimals(t *arrow.Decimal128Type, values []byte, n int, own, above cover) bool {
+	for i := range n {
+		if !decimal.Load(values[i*decimal.Size:]).Fits(int(t.Precision)) && !own.isNull(i) && !above.isNull(i) {
+			return false
+		}
+	}
+	return true
+}
+
 // hides reports whether every null among n values lies below a null of the enclosing list.
 func (c cover) hides(validity []byte, n int) bool {
 	for i := range n {
-		if bitutil.BitIsNotSet(validity, i) && (c.validity == nil || bitutil.BitIsSet(c.validity, i/c.width)) {
+		if bitutil.BitIsNotSet(validity, i) && !c.isNull(i) {
 			return false
 		}
 	}

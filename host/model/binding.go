@@ -8,10 +8,12 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -91,6 +93,8 @@ func appendBinding(column array.Builder, field types.Field, b *ast.Binding) (pro
 		return appendInteger(column, scalar, b)
 	case scalar.Float():
 		return appendFloat(column, scalar, b)
+	case scalar == types.Decimal:
+		return appendDecimal(column.(*array.Decimal128Builder), field.Type, b)
 	case b.Negative:
 		return misfit
 	case scalar == types.String && b.Value.Kind == ast.LiteralString:
@@ -106,6 +110,21 @@ func appendBinding(column array.Builder, field types.Field, b *ast.Binding) (pro
 	default:
 		return misfit
 	}
+	return ""
+}
+
+// appendDecimal appends a number, which may be in quotes, if the type holds it without rounding.
+func appendDecimal(column *array.Decimal128Builder, t types.Type, b *ast.Binding) (problem string) {
+	precision, scale := t.Digits()
+	_, fraction, _ := strings.Cut(b.Value.Text, ".")
+	v, err := decimal.Parse([]byte(b.Value.Text), precision, scale)
+	if err != nil || len(strings.TrimRight(fraction, "0")) > scale {
+		return "is " + t.String() + " and cannot take this value"
+	}
+	if b.Negative {
+		v = v.Neg()
+	}
+	column.Append(decimal128.New(v.Hi, v.Lo))
 	return ""
 }
 

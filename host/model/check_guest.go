@@ -4,10 +4,12 @@ package model
 
 import (
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -28,9 +30,32 @@ func (n *node) wasm() {
 	}
 	n.module(def, plan)
 	n.distinct(def.Routes)
-	if n.processor(&plan.Node) && n.add(plan) {
+	if n.processor(&plan.Node) && n.guestSupports(plan) && n.add(plan) {
 		plan.inputName = n.b.c.storageName(ident.KindSchema, plan.InputSchema.Name())
 		plan.fields = storageInfoOf(def).Guest
+	}
+}
+
+// guestSupports rejects the fields of the input and the outputs that the guest ABI has no type for.
+func (n *node) guestSupports(plan *WASM) bool {
+	schemas := []*types.Schema{plan.InputSchema}
+	for _, route := range plan.Routes {
+		if route.Relay != nil && !slices.Contains(schemas, route.Relay.Schema) {
+			schemas = append(schemas, route.Relay.Schema)
+		}
+	}
+	for _, schema := range schemas {
+		for _, f := range schema.Fields() {
+			checkGuestType(n.r, "field "+string(f.Name)+" of SCHEMA "+string(schema.Name()), f.Type, n.r.name())
+		}
+	}
+	return !n.r.failed
+}
+
+func checkGuestType(r *report, what string, t types.Type, span fault.Span) {
+	if !slices.Contains(types.Scalars, t.Leaf()) {
+		r.at(fault.StageCheck, fault.ModelPlacement, span, what+" is "+t.String()+", which WASM modules do not support",
+			"pass it as a STRING, I64 or F64, and convert it with CAST outside the module")
 	}
 }
 

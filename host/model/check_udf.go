@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -198,6 +199,10 @@ func (u *udfBuilder) udf(r *report, e *entry) *UDF {
 	stored := u.c.storedForm(def).(*ast.CreateUDF)
 	content := fmt.Sprintf("%s %s %t\n", def.Language(), print.Signature(stored), def.Volatile)
 	if m := def.Module; m != nil {
+		for _, arg := range def.Args {
+			checkGuestType(r, "argument "+string(arg.Name.Name), arg.Type, arg.TypeSpan)
+		}
+		checkGuestType(r, "the result", def.Result, def.ResultSpan)
 		plan.Module = checkModule(r, m.Resource, m.Version, m.File)
 		content += fmt.Sprintf("%s %d %s", stored.Module.Resource.Name, plan.Module.Version, plan.Module.File)
 		if u.c.functionHosts != nil && !r.failed {
@@ -320,6 +325,8 @@ func evalOnce(checked *expr.Checked) (value, failure string) {
 		return "", result.Failed.Rows[0].Kind.String() + ": " + result.Failed.Rows[0].Text
 	case result.Array.IsNull(0):
 		return "NULL", ""
+	case checked.Type.Scalar == types.Decimal:
+		return string(decimal.AppendRow(nil, result.Array.Data(), 0)), ""
 	case checked.Type.Scalar == types.String:
 		return print.Expr(&ast.Literal{Kind: ast.LiteralString, Text: result.Array.ValueStr(0)}), ""
 	}

@@ -56,6 +56,9 @@ func (n *node) sinkValues(def *ast.CreateEmitter, plan *Emitter, terms *descript
 			}
 		}
 		field := n.computed(&c, v.Expr, want, plan)
+		if field.Type.Leaf() == types.Decimal && !n.r.failed && isPlugin(n.b.c.now.Client(def)) {
+			field = n.decimalAsText(&c, v.Expr, field, plan)
+		}
 		field.Name = ident.Name(key)
 		plan.Values, plan.Sink.Values = append(plan.Values, c), append(plan.Sink.Values, field)
 	}
@@ -70,6 +73,21 @@ func (n *node) sinkValues(def *ast.CreateEmitter, plan *Emitter, terms *descript
 		n.r.at(fault.StageCheck, fault.ModelOption, at, n.sinkName()+" needs at least one column",
 			"write VALUES {'column' = expression}")
 	}
+}
+
+func isPlugin(client *ast.CreateClient) bool {
+	return client.Plugin || client.Type.Short().Descriptor == nil
+}
+
+// decimalAsText compiles a DECIMAL value again as a STRING, because the connector protocol promises
+// plugins no other types than they were built with.
+func (n *node) decimalAsText(c *Computed, e ast.Expr, field types.Field, plan *Emitter) types.Field {
+	if field.Type.IsList() {
+		n.r.at(fault.StageCheck, fault.ConstructType, e.Where(),
+			c.Label+" is "+field.Type.String()+", which a plugin cannot receive", "send its elements as separate values")
+		return field
+	}
+	return n.computed(c, ast.NewCast(e, types.Of(types.String)), "", plan)
 }
 
 func (n *node) unknownValue(key ast.Text, known []descriptor.Column) {

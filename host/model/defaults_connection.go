@@ -120,7 +120,7 @@ func (x *expansion) columnValues(s *ast.Sink) bool {
 	for _, f := range schema.Fields {
 		if !f.Sensitive {
 			s.Values.Entries = append(s.Values.Entries, ast.Value{
-				Key:  ast.Text{Value: string(f.Name.Name), Span: at.Span},
+				Key:  ast.Text{Value: cmp.Or(f.ExternalName, string(f.Name.Name)), Span: at.Span},
 				Expr: &ast.Path{Node: at, Scope: ast.ScopeInput, Field: ast.Ident{Name: f.Name.Name, Span: at.Span}},
 			})
 		}

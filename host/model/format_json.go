@@ -22,7 +22,7 @@ var jsonFormat = format{
 			return nil, mismatches
 		}
 		for _, f := range schema.Fields() {
-			made.Paths = append(made.Paths, "/"+pointerEscaper.Replace(string(f.Name)))
+			made.Paths = append(made.Paths, "/"+pointerEscaper.Replace(f.External()))
 		}
 		slices.Sort(made.Paths)
 		return made, nil

@@ -5,6 +5,7 @@ package model
 import (
 	"cmp"
 	"fmt"
+	"maps"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -24,7 +25,7 @@ import (
 // parquetFormat leaves the files to a connector of its own, which exchanges columns with the node.
 var parquetFormat = format{
 	inline: func(schema *types.Schema) (*Codec, []binding.Mismatch) {
-		layout, err := arrowcodec.Layout{Schema: schema.Arrow()}.Marshal()
+		layout, err := arrowcodec.Layout{Schema: schema.Arrow(), Columns: withExternalNames(schema, nil)}.Marshal()
 		if err != nil {
 			return nil, []binding.Mismatch{{Field: string(schema.Field(0).Name), Text: "cannot be bound: " + err.Error()}}
 		}
@@ -75,6 +76,7 @@ func (b *builder) parquetCodec(r *report, def *ast.ParquetCodec) *Codec {
 		column.Unit = int64(epochUnits[e.Epoch])
 		columns[string(e.Field.Name)] = column
 	}
+	columns = withExternalNames(plan.Schema, columns)
 	fieldOf := map[string]string{}
 	for _, f := range plan.Schema.Arrow().Fields() {
 		column := cmp.Or(columns[f.Name].Name, f.Name)
@@ -87,6 +89,18 @@ func (b *builder) parquetCodec(r *report, def *ast.ParquetCodec) *Codec {
 	// inlineCodec has marshaled the same schema.
 	plan.Payloads.Layout, _ = arrowcodec.Layout{Schema: plan.Schema.Arrow(), Columns: columns}.Marshal()
 	return plan
+}
+
+// withExternalNames returns a copy of columns in which fields without a path have their external name.
+func withExternalNames(schema *types.Schema, columns map[string]arrowcodec.Column) map[string]arrowcodec.Column {
+	named := maps.Collect(maps.All(columns))
+	for _, f := range schema.Fields() {
+		if column := named[string(f.Name)]; column.Name == "" && f.ExternalName != "" {
+			column.Name = f.ExternalName
+			named[string(f.Name)] = column
+		}
+	}
+	return named
 }
 
 // holdsTimes reports whether t is DATETIME or a list of them.

@@ -16,6 +16,9 @@ import (
 // ending or resetting the stream. The node responds with RowsOpened or RowsEnded.
 const FeatureRows = "rows"
 
+// FeatureTypes in a greeting means that the node accepts RowsOpen.NewestType.
+const FeatureTypes = "types"
+
 // Limits of row streams.
 const (
 	// MaxRowStreams is the number of streams of each RowsKind that a session may have.
@@ -64,6 +67,9 @@ type RowsOpen struct {
 	Text string
 	// Credit is the initial credit of a subscription or consumer; see RowsCost.
 	Credit uint32
+	// NewestType is the last of types.All that the client can decode. Zero stands for VEC, and for a
+	// client that rejects the external names of fields.
+	NewestType types.Scalar
 }
 
 // RowsGrant returns the credit of frames that the application has read.

@@ -7,6 +7,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -25,7 +26,8 @@ func EncodeRowsClient(body RowsClientBody) ([]byte, error) {
 	switch b := body.(type) {
 	case RowsOpen:
 		size, t.Type = len(b.Text), sessionfb.RowsClientBodyRowsOpen
-		t.Value = &sessionfb.RowsOpenT{Kind: new(sessionfb.RowsKind(b.Kind)), Domain: b.Domain, Text: b.Text, Credit: b.Credit}
+		t.Value = &sessionfb.RowsOpenT{Kind: new(sessionfb.RowsKind(b.Kind)), Domain: b.Domain, Text: b.Text, Credit: b.Credit,
+			NewestType: byte(b.NewestType)}
 	case RowsGrant:
 		t.Type, t.Value = sessionfb.RowsClientBodyRowsGrant, &sessionfb.RowsGrantT{Bytes: b.Bytes}
 	case RowsBatch:
@@ -47,7 +49,8 @@ func DecodeRowsClient(frame []byte) (body RowsClientBody, err error) {
 	}
 	switch t := sessionfb.GetRootAsRowsClientFrame(frame, 0).UnPack().Body.Value.(type) {
 	case *sessionfb.RowsOpenT:
-		body = RowsOpen{Kind: RowsKind(*t.Kind), Domain: t.Domain, Text: t.Text, Credit: t.Credit}
+		body = RowsOpen{Kind: RowsKind(*t.Kind), Domain: t.Domain, Text: t.Text, Credit: t.Credit,
+			NewestType: types.Scalar(t.NewestType)}
 	case *sessionfb.RowsGrantT:
 		body = RowsGrant{Bytes: t.Bytes}
 	case *sessionfb.RowsBatchT:
@@ -177,7 +180,11 @@ func packFields(fields []types.Field) (packed []*sessionfb.RowsFieldT) {
 				shape = binary.AppendUvarint(shape, uint64(t.Dims[0]))
 			}
 		}
-		packed = append(packed, &sessionfb.RowsFieldT{Name: string(f.Name), Shape: append(shape, byte(t.Scalar)),
+		shape = append(shape, byte(t.Scalar))
+		if t.Scalar == types.Decimal {
+			shape = append(shape, t.Precision, t.Scale)
+		}
+		packed = append(packed, &sessionfb.RowsFieldT{Name: string(f.Name), Shape: shape, ExternalName: f.ExternalName,
 			IsOptional: f.Optional, IsSensitive: f.Sensitive})
 	}
 	return packed
@@ -189,7 +196,8 @@ func unpackFields(packed []*sessionfb.RowsFieldT) (fields []types.Field, ok bool
 		if !ok {
 			return nil, false
 		}
-		fields = append(fields, types.Field{Name: ident.Name(f.Name), Type: t, Optional: f.IsOptional, Sensitive: f.IsSensitive})
+		fields = append(fields, types.Field{Name: ident.Name(f.Name), Type: t, Optional: f.IsOptional, Sensitive: f.IsSensitive,
+			ExternalName: f.ExternalName})
 	}
 	return fields, true
 }
@@ -209,6 +217,12 @@ func unpackType(shape []byte, depth int) (types.Type, bool) {
 		}
 		item, ok := unpackType(shape[1+n:], depth+1)
 		return types.ArrayOf(item, uint32(length)), ok
+	case types.Decimal:
+		if len(shape) != 3 {
+			return types.Type{}, false
+		}
+		precision, scale := int(shape[1]), int(shape[2])
+		return types.DecimalOf(precision, scale), 0 < precision && precision <= decimal.MaxPrecision && scale <= precision
 	default: // a scalar ends the shape
 		t := types.Of(scalar)
 		return t, len(shape) == 1 && t.IsScalar()

@@ -5,6 +5,7 @@ package codectest
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -19,6 +20,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/codec"
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
@@ -163,6 +165,8 @@ func valueAt(c arrow.Array, i int) any {
 		return list
 	case *array.Timestamp:
 		return time.Unix(0, int64(c.Value(i)))
+	case *array.Decimal128:
+		return json.Number(decimal.AppendRow(nil, c.Data(), i))
 	case *array.Float32:
 		return c.Value(i)
 	case *array.Float64:

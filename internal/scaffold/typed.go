@@ -14,6 +14,8 @@ import (
 	"github.com/nervix-go/nervix/host/codec/avrocodec/avroschema"
 	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/host/codec/jsonpath"
+	"github.com/nervix-go/nervix/host/kernel/decimal"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/plugins/textstream"
 )
 
@@ -130,6 +132,8 @@ func withoutNull(t *avroschema.Type) (_ *avroschema.Type, nullable bool) {
 // avroTypes returns the wire type and the NSPL type that keep the values of t, or empty strings.
 func avroTypes(t *avroschema.Type) (wire, nspl string) {
 	switch {
+	case t.Logical == "decimal" && t.Precision <= decimal.MaxPrecision:
+		return "BYTES", types.DecimalOf(t.Precision, t.Scale).String()
 	case t.Logical == "decimal" || t.Logical == "uuid":
 		return "STRING", "STRING"
 	case t.Logical == "date" || strings.Contains(t.Logical, "timestamp"):

@@ -72,6 +72,8 @@ func appendValue(to array.Builder, from arrow.Array, row int) {
 		to.(*array.Float32Builder).Append(from.Value(row))
 	case *array.Float64:
 		to.(*array.Float64Builder).Append(from.Value(row))
+	case *array.Decimal128:
+		to.(*array.Decimal128Builder).Append(from.Value(row))
 	case *array.Timestamp:
 		to.(*array.TimestampBuilder).Append(from.Value(row))
 	case *array.Binary:

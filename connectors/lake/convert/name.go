@@ -7,6 +7,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
@@ -20,10 +21,22 @@ func Name(t arrow.DataType) string {
 	case *arrow.StructType, *arrow.MapType:
 		return "a " + t.Name()
 	}
+	if d, ok := DecimalType(t); ok {
+		return d.String()
+	}
 	for _, s := range types.Scalars {
 		if s.Arrow().ID() == t.ID() {
 			return s.String()
 		}
 	}
 	return t.String()
+}
+
+// DecimalType returns the DECIMAL that has the Arrow type t, if there is one.
+func DecimalType(t arrow.DataType) (_ types.Type, ok bool) {
+	d, ok := t.(*arrow.Decimal128Type)
+	if !ok || d.Precision < 1 || d.Precision > decimal.MaxPrecision || d.Scale < 0 || d.Scale > d.Precision {
+		return types.Type{}, false
+	}
+	return types.DecimalOf(int(d.Precision), int(d.Scale)), true
 }

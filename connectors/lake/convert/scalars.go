@@ -4,7 +4,6 @@ package convert
 
 import (
 	"math"
-	"math/big"
 	"strconv"
 	"strings"
 	"time"
@@ -16,6 +15,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/extensions"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/google/uuid"
+
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 )
 
 const outOfRange = "is out of range"
@@ -23,6 +24,7 @@ const outOfRange = "is out of range"
 func scalars(from, to arrow.DataType) Func {
 	f, t := from.ID(), to.ID()
 	isBytes, isDecimal := f == arrow.STRING || f == arrow.BINARY, f == arrow.DECIMAL128 || f == arrow.DECIMAL256
+	_, toDecimal := DecimalType(to)
 	var convert func(arrow.Array, arrow.DataType, Fail) arrow.Array
 	switch {
 	case isBytes && (t == arrow.STRING || t == arrow.BINARY):
@@ -40,7 +42,7 @@ func scalars(from, to arrow.DataType) Func {
 	case (isDecimal || isUUID(from) || f == arrow.TIME32 || f == arrow.TIME64) && t == arrow.STRING,
 		f == arrow.FIXED_SIZE_BINARY && t == arrow.BINARY:
 		convert = format
-	case (f == arrow.STRING || arrow.IsInteger(f) || arrow.IsFloating(f)) && t == arrow.DECIMAL128:
+	case (f == arrow.STRING || arrow.IsInteger(f) || arrow.IsFloating(f) || isDecimal) && toDecimal:
 		convert = toDecimals
 	case f == arrow.STRING && isUUID(to):
 		convert = toUUIDs
@@ -97,7 +99,7 @@ type integer interface {
 type number interface{ integer | float32 | float64 }
 
 // withValues returns a column with the nulls of c and the given values.
-func withValues[T number](c arrow.Array, to arrow.DataType, values []T) arrow.Array {
+func withValues[T number | decimal128.Num](c arrow.Array, to arrow.DataType, values []T) arrow.Array {
 	buffers := []*memory.Buffer{validity(c), memory.NewBufferBytes(arrow.GetBytes(values))}
 	return array.MakeFromData(array.NewData(to, len(values), buffers, nil, c.NullN(), 0))
 }
@@ -256,6 +258,9 @@ func times(c arrow.Array, to arrow.DataType, fail Fail) arrow.Array {
 func textAt(c arrow.Array, row int) string {
 	switch c := c.(type) {
 	case *array.Decimal128:
+		if _, ok := DecimalType(c.DataType()); ok {
+			return string(decimal.AppendRow(nil, c.Data(), row))
+		}
 		return c.Value(row).ToString(c.DataType().(arrow.DecimalType).GetScale())
 	case *array.Decimal256:
 		return c.Value(row).ToString(c.DataType().(arrow.DecimalType).GetScale())
@@ -291,42 +296,27 @@ func decimalsToIntegers(c arrow.Array, to arrow.DataType, fail Fail) arrow.Array
 	return fromInt64(c, to, values, fail)
 }
 
-// maxDecimalText bounds the text of a decimal, whose parsing is quadratic.
-const maxDecimalText = 128
-
 // toDecimals rounds half away from zero.
 func toDecimals(c arrow.Array, to arrow.DataType, fail Fail) arrow.Array {
 	t := to.(*arrow.Decimal128Type)
-	b := array.NewDecimal128Builder(memory.DefaultAllocator, t)
-	for row := range c.Len() {
-		if v, ok := parseDecimal(c.ValueStr(row), t); ok && c.IsValid(row) {
-			b.Append(v)
+	precision, scale := int(t.Precision), int(t.Scale)
+	valueAt := func(row int) (decimal.Value, bool) {
+		v, err := decimal.Parse([]byte(textAt(c, row)), precision, scale)
+		return v, err == nil
+	}
+	if from, ok := DecimalType(c.DataType()); ok {
+		values := decimal.Values(c.Data())
+		valueAt = func(row int) (decimal.Value, bool) { return values[row].Rescale(int(from.Scale), precision, scale) }
+	}
+	out, misfit := make([]decimal128.Num, c.Len()), "is not a number that fits "+t.String()
+	for row := range out {
+		if v, ok := valueAt(row); ok {
+			out[row] = decimal128.New(v.Hi, v.Lo)
 		} else {
-			b.AppendNull()
-			fail(row, "is not a number that fits "+t.String())
+			fail(row, misfit)
 		}
 	}
-	return b.NewArray()
-}
-
-func parseDecimal(text string, t *arrow.Decimal128Type) (n decimal128.Num, ok bool) {
-	// ParseFloat rejects fractions and huge exponents, which big.Rat would expand.
-	f, err := strconv.ParseFloat(text, 64)
-	if err != nil || len(text) > maxDecimalText || !(math.Abs(f) < 1e39) || strings.ContainsAny(text, "xX_") {
-		return n, false
-	} else if f == 0 {
-		return n, true
-	}
-	exact, ok := new(big.Rat).SetString(text)
-	if !ok {
-		return n, false
-	}
-	digits := strings.Replace(exact.FloatString(int(t.Scale)), ".", "", 1)
-	unscaled, ok := new(big.Int).SetString(digits, 10)
-	if !ok || len(strings.TrimLeft(digits, "-0")) > int(t.Precision) {
-		return n, false
-	}
-	return decimal128.FromBigInt(unscaled), true
+	return withValues(c, to, out)
 }
 
 func toUUIDs(c arrow.Array, _ arrow.DataType, fail Fail) arrow.Array {

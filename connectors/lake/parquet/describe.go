@@ -63,6 +63,9 @@ func fieldType(t arrow.DataType, int96 bool) string {
 		}
 		return ""
 	}
+	if d, ok := convert.DecimalType(t); ok {
+		return d.String()
+	}
 	choices := []types.Scalar{types.Datetime, types.Bool, types.String, types.Bytes}
 	switch id := t.ID(); {
 	case arrow.IsInteger(id), id == arrow.FLOAT32, id == arrow.FLOAT64, id == arrow.BINARY:

@@ -159,6 +159,8 @@ func bindValue(p binding.Pair) (v value, problem string) {
 		return v, v.bindTime(p)
 	case p.Time != nil:
 		return v, "is named in ENCODE, which needs an internal DATETIME, not " + p.Field.Type.String()
+	case s == types.Decimal && v.wire == avroschema.String:
+		return v, ""
 	case v.wire == natural, s.Integer() && (v.wire == avroschema.Long || v.wire == avroschema.Int && s.Bits() <= 32):
 		return v, ""
 	}
@@ -209,7 +211,7 @@ func derive(name string, t types.Type) value {
 		v.wire = avroschema.Boolean
 	case types.String:
 		v.wire = avroschema.String
-	case types.Bytes:
+	case types.Bytes, types.Decimal:
 		v.wire = avroschema.Bytes
 	default:
 		v.wire = avroschema.Int

@@ -52,7 +52,7 @@ func logical(base, name string) string {
 	return fmt.Sprintf(`{"type":%q,"logicalType":%q}`, base, name)
 }
 func arrayOf(items string) string { return `{"type":"array","items":` + items + `}` }
-func decimal(scale int) string {
+func decimalOf(scale int) string {
 	return fmt.Sprintf(`{"type":"bytes","logicalType":"decimal","precision":38,"scale":%d}`, scale)
 }
 
@@ -114,13 +114,20 @@ func TestValues(t *testing.T) {
 		{"STRING", "STRING", logical("string", "uuid"), datum("as written"), `"as written"`},
 		{"STRING", "STRING", `{"type":"fixed","name":"f","size":16,"logicalType":"uuid"}`, []byte("0123456789abcdef"),
 			`"30313233-3435-3637-3839-616263646566"`},
-		{"STRING", "STRING", decimal(2), datum("\xfb"), `"-0.05"`},
-		{"STRING", "STRING", decimal(0), datum("\x00\x80"), `"128"`},
-		{"STRING", "STRING", decimal(3), datum("\xff\x00\x00\x00\x00\x00\x00\x00\x00"), `"-18446744073709551.616"`},
-		{"STRING", "STRING", decimal(1), datum("\x00\x80\x00\x00\x00\x00\x00\x00\x00"), `"922337203685477580.8"`},
+		{"STRING", "STRING", decimalOf(2), datum("\xfb"), `"-0.05"`},
+		{"STRING", "STRING", decimalOf(0), datum("\x00\x80"), `"128"`},
+		{"STRING", "STRING", decimalOf(3), datum("\xff\x00\x00\x00\x00\x00\x00\x00\x00"), `"-18446744073709551.616"`},
+		{"STRING", "STRING", decimalOf(1), datum("\x00\x80\x00\x00\x00\x00\x00\x00\x00"), `"922337203685477580.8"`},
 		{"STRING", "STRING", `{"type":"fixed","name":"f","size":2,"logicalType":"decimal","precision":4,"scale":2}`, []byte{4, 210}, `"12.34"`},
-		{"STRING", "STRING", decimal(2), datum(strings.Repeat("1", 500)), "!range: 1000 digits"},
-		{"F64", "DOUBLE", decimal(2), datum("\x04\xd2"), "12.34"},
+		{"STRING", "STRING", decimalOf(2), datum(strings.Repeat("1", 500)), "!range: 1000 digits"},
+		{"DECIMAL(4, 1)", "BYTES", decimalOf(2), datum("\xfb"), "-0.1"},
+		{"DECIMAL(4, 3)", "BYTES", decimalOf(2), datum("\x04\xd2"), "!range: DECIMAL(4, 3)"},
+		{"DECIMAL(6, 2)", "BYTES", decimalOf(38), datum("\x01" + strings.Repeat("\x00", 16)), "3.40"},
+		{"DECIMAL(4, 2)", "BYTES", `"long"`, datum(-7), "-7.00"},
+		{"DECIMAL(4, 2)", "STRING", `"string"`, datum("1.005"), "1.01"},
+		{"DECIMAL(4, 2)", "STRING", `"string"`, datum("n/a"), "!type: not a decimal number"},
+		{"DECIMAL(4, 2)", "BYTES", `"bytes"`, datum("1"), "!type: cannot be read as DECIMAL(4, 2)"},
+		{"F64", "DOUBLE", decimalOf(2), datum("\x04\xd2"), "12.34"},
 
 		{"DATETIME", "LONG", logical("long", "timestamp-millis"), datum(-1), "1969-12-31T23:59:59.999Z"},
 		{"DATETIME", "LONG", logical("long", "timestamp-nanos"), datum(math.MinInt64), "1677-09-21T00:12:43.145224192Z"},

@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/codec/binding"
 	"github.com/nervix-go/nervix/host/codec/column"
 	"github.com/nervix-go/nervix/host/codec/varint"
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 )
 
 const (
@@ -208,6 +209,10 @@ func (d *decoder) run(ops []op, data []byte, i int) int {
 			}
 		case opPromote:
 			o.column.AppendFloat(float64(n))
+		case opWhole:
+			if !o.column.AppendDecimal(decimal.FromInt64(n), 0) {
+				return d.fail(o, start, codec.Range, "is out of range for "+o.value.inner.String())
+			}
 		case opEnum:
 			if uint64(n) >= uint64(len(o.symbols)) {
 				return d.malformed(o, start, avroschema.Malformed)

@@ -178,7 +178,7 @@ func compare(t *testing.T, writer *avro.Schema, payload []byte, got string) {
 
 func FuzzSchema(f *testing.F) {
 	f.Add(everyWriter, randomPayloads(f, 1)[0])
-	f.Add(record("r", "s", decimal(2), "tags", arrayOf(colors), "home", `["null","r"]`), datum("\x01", 1, 0, 0, 0))
+	f.Add(record("r", "s", decimalOf(2), "tags", arrayOf(colors), "home", `["null","r"]`), datum("\x01", 1, 0, 0, 0))
 	c := newCodec(f, "s STRING OPTIONAL, at DATETIME OPTIONAL, tags VEC<STRING> OPTIONAL, d F64 OPTIONAL",
 		"s STRING OPTIONAL, at LONG OPTIONAL, tags ARRAY OPTIONAL, d DOUBLE PATH 'home.zip' OPTIONAL")
 	f.Fuzz(func(t *testing.T, writer string, payload []byte) {

@@ -12,6 +12,8 @@ import (
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/codec/avrocodec/avroschema"
 	"github.com/nervix-go/nervix/host/codec/column"
+	"github.com/nervix-go/nervix/host/kernel/decimal"
+	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
 type encoder struct {
@@ -82,7 +84,10 @@ func (e *encoder) value(dst []byte, v *value, from *column.Reader, i int) (_ []b
 		return append(dst, 0), bad
 	}
 	var content []byte
-	if v.format == nil {
+	if v.inner.Scalar == types.Decimal {
+		e.scratch = v.appendDecimal(e.scratch[:0], from.Decimal(i))
+		content = e.scratch
+	} else if v.format == nil {
 		content = from.Bytes(i)
 	} else {
 		ns, _ := from.Int(i)
@@ -90,4 +95,11 @@ func (e *encoder) value(dst []byte, v *value, from *column.Reader, i int) (_ []b
 		content = e.scratch
 	}
 	return append(binary.AppendVarint(dst, int64(len(content))), content...), nil
+}
+
+func (v *value) appendDecimal(dst []byte, unscaled decimal.Value) []byte {
+	if v.wire == avroschema.String {
+		return unscaled.Append(dst, int(v.inner.Scale))
+	}
+	return unscaled.AppendBigEndian(dst, unscaled.ByteLen())
 }

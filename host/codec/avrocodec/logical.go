@@ -4,11 +4,13 @@ package avrocodec
 
 import (
 	"encoding/hex"
+	"errors"
 	"math/big"
 	"strconv"
 
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/codec/avrocodec/avroschema"
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 )
 
 // maxDecimalBytes holds maxDecimalDigits. Converting to text takes more than linear time.
@@ -37,6 +39,12 @@ func (d *decoder) convert(o *op, data []byte, start int) (next int) {
 	case opUUID:
 		d.scratch = appendUUID(d.scratch[:0], content)
 		o.column.AppendBytes(d.scratch)
+	case opExact:
+		if err := d.exact(o, content); errors.Is(err, decimal.ErrSyntax) {
+			return d.fail(o, start, codec.Type, "is a string that is not a decimal number")
+		} else if err != nil {
+			return d.fail(o, start, codec.Range, "is out of range for "+o.value.inner.String())
+		}
 	case opDecimal:
 		if len(content) > maxDecimalBytes {
 			return d.fail(o, start, codec.Range, "is a decimal of more than 1000 digits")
@@ -55,6 +63,23 @@ func (d *decoder) convert(o *op, data []byte, start int) (next int) {
 		}
 	}
 	return next
+}
+
+// exact appends a decimal or a string to a DECIMAL column. It returns the errors of decimal.Parse.
+func (d *decoder) exact(o *op, content []byte) error {
+	if o.writer.Kind == avroschema.String {
+		return o.column.ParseDecimal(content)
+	}
+	switch v, ok := decimal.FromBigEndian(content); {
+	case ok && o.writer.Scale <= decimal.MaxPrecision:
+		if o.column.AppendDecimal(v, o.writer.Scale) {
+			return nil
+		}
+	case len(content) <= maxDecimalBytes: // it may fit once it is rounded
+		d.scratch = appendDecimal(d.scratch[:0], content, o.writer.Scale)
+		return o.column.ParseDecimal(d.scratch)
+	}
+	return decimal.ErrRange
 }
 
 func appendUUID(dst, id []byte) []byte {

@@ -23,6 +23,7 @@ const (
 	opTime     // an integer that counts op.unit
 	opNullable // a union of null and one type, whose op.length operations follow
 	opPromote  // an integer into a float column
+	opWhole    // an integer into a DECIMAL column
 	opEnum
 	opUnion
 
@@ -35,7 +36,8 @@ const (
 	opBytes
 	opTimeText
 	opUUID
-	opDecimal
+	opDecimal // into a STRING or F64 column
+	opExact   // a decimal or a string into a DECIMAL column
 )
 
 // op is one step of reading a payload.
@@ -261,6 +263,8 @@ func (o *op) choose() (problem string) {
 	fixed := t.Kind == avroschema.Fixed && t.Width > 0
 	text, float := v.wire == avroschema.String, v.wire == avroschema.Float || v.wire == avroschema.Double
 	switch {
+	case v.inner.Scalar == types.Decimal:
+		return o.chooseDecimal(integer, sized || fixed)
 	case integer && (v.wire == avroschema.Long || v.wire == avroschema.Int && (t.Kind == avroschema.Int || v.derived)):
 		if v.inner.Scalar == types.Datetime {
 			return o.chooseTime()
@@ -300,6 +304,20 @@ func (o *op) choose() (problem string) {
 		return "which cannot be read as " + v.inner.String()
 	default:
 		return "which cannot be read as " + wireWord(v.wire) + suggestType(t)
+	}
+	return ""
+}
+
+func (o *op) chooseDecimal(integer, hasContent bool) (problem string) {
+	switch t := o.writer; {
+	case integer:
+		o.code = opWhole
+	case t.Scale > maxDecimalDigits:
+		return "with a scale above 1000"
+	case t.Logical == "decimal" && hasContent, t.Kind == avroschema.String:
+		o.code = opExact
+	default:
+		return "which cannot be read as " + o.value.inner.String() + suggestType(t)
 	}
 	return ""
 }

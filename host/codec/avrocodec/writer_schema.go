@@ -4,6 +4,7 @@ package avrocodec
 
 import (
 	"encoding/json"
+	"fmt"
 	"regexp"
 	"strconv"
 	"strings"
@@ -101,6 +102,9 @@ func (v *value) typeJSON() string {
 	switch logical := timeTypes[v.unit]; {
 	case v.elem != nil:
 		return `{"type":"array","items":` + v.elem.typeJSON() + `}`
+	case v.inner.Scalar == types.Decimal && v.wire == avroschema.Bytes:
+		precision, scale := v.inner.Digits()
+		return fmt.Sprintf(`{"type":"bytes","logicalType":"decimal","precision":%d,"scale":%d}`, precision, scale)
 	case v.inner.Scalar == types.Datetime && v.format == nil && logical != "":
 		return `{"type":"` + v.wire.String() + `","logicalType":"` + logical + `"}`
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/codec/jsontext"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
 // Format describes CBOR payloads to connectors.
@@ -26,9 +27,11 @@ func Format() codec.Format { return codec.Format{Name: "cbor", Framing: framing.
 
 // Plan is a JSON plan that reads and writes CBOR. It is immutable.
 type Plan struct {
-	json    *jsoncodec.Plan
-	floats  floats
-	unfolds bool
+	json        *jsoncodec.Plan
+	numberTypes numberTypes
+	unfolds     bool
+	// decimals is set if the schema has a DECIMAL.
+	decimals bool
 }
 
 // Bind returns the plan for a JSON plan and the wire fields that it was made from. unfolds means that it
@@ -36,10 +39,11 @@ type Plan struct {
 func Bind(json *jsoncodec.Plan, wire []binding.Field, unfolds bool) *Plan {
 	p := &Plan{json: json, unfolds: unfolds}
 	_, _ = binding.Match(wire, json.Schema(), nil, func(pair binding.Pair) string {
-		if !pair.Field.Type.Leaf().Float() {
+		leaf := pair.Field.Type.LeafType()
+		if !leaf.Scalar.Float() && leaf.Scalar != types.Decimal {
 			return ""
 		}
-		node := &p.floats
+		node := &p.numberTypes
 		if pair.Wire.Path == nil {
 			node = node.add(pair.Wire.Name)
 		} else {
@@ -47,25 +51,27 @@ func Bind(json *jsoncodec.Plan, wire []binding.Field, unfolds bool) *Plan {
 				node = node.add(step.Key)
 			}
 		}
-		node.marked = true
+		node.leaf, p.decimals = leaf, p.decimals || leaf.Scalar == types.Decimal
 		return ""
 	})
 	return p
 }
 
-func (f *floats) add(key string) *floats {
+func (f *numberTypes) add(key string) *numberTypes {
 	if f.members == nil {
-		f.members = make(map[string]*floats)
+		f.members = make(map[string]*numberTypes)
 	}
 	if f.members[key] == nil {
-		f.members[key] = new(floats)
+		f.members[key] = new(numberTypes)
 	}
 	return f.members[key]
 }
 
 // NewDecoder returns a decoder for one lane.
 func (p *Plan) NewDecoder() codec.Decoder {
-	return &decoder{unfolds: p.unfolds, json: p.json.NewDecoder(), texts: column.NewPayloads()}
+	return &decoder{
+		unfolds: p.unfolds, json: p.json.NewDecoder(), reader: Reader{decimals: p.decimals}, texts: column.NewPayloads(),
+	}
 }
 
 type decoder struct {
@@ -129,13 +135,13 @@ func (p *Plan) NewEncoder() codec.Encoder { return p.NewPacker() }
 
 // NewPacker is NewEncoder for an emitter with BATCH. Its container is an array.
 func (p *Plan) NewPacker() codec.Packer {
-	return &encoder{floats: &p.floats, json: p.json.NewEncoder(), payloads: column.NewPayloads()}
+	return &encoder{numberTypes: &p.numberTypes, json: p.json.NewEncoder(), payloads: column.NewPayloads()}
 }
 
 type encoder struct {
-	floats   *floats
-	json     codec.Encoder
-	payloads column.Payloads
+	numberTypes *numberTypes
+	json        codec.Encoder
+	payloads    column.Payloads
 }
 
 // Encode implements codec.Encoder.
@@ -147,7 +153,7 @@ func (e *encoder) Encode(mem memory.Allocator, record arrow.RecordBatch, rows []
 	texts := out.Payloads
 	defer texts.Release()
 	for i := range texts.Len() {
-		payload, _ := appendValue(e.payloads.Buffer(), texts.Value(i), e.floats)
+		payload, _ := appendValue(e.payloads.Buffer(), texts.Value(i), e.numberTypes)
 		e.payloads.Commit(payload)
 	}
 	if out.Payloads, err = e.payloads.Finish(mem); err != nil {

@@ -11,15 +11,16 @@ import (
 
 	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/host/codec/jsontext"
+	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
-// floats marks the members whose numbers are floats even if they are whole. A nil tree marks none.
-type floats struct {
-	marked  bool
-	members map[string]*floats
+// numberTypes is a tree of the members that are a float or a DECIMAL even if they are whole. It may be nil.
+type numberTypes struct {
+	leaf    types.Type
+	members map[string]*numberTypes
 }
 
-func (f *floats) member(key []byte) *floats {
+func (f *numberTypes) member(key []byte) *numberTypes {
 	if f == nil {
 		return nil
 	}
@@ -57,7 +58,7 @@ func next(text []byte) []byte {
 }
 
 // appendValue converts the value that text starts with, and returns the rest of text.
-func appendValue(dst, text []byte, f *floats) (_, rest []byte) {
+func appendValue(dst, text []byte, f *numberTypes) (_, rest []byte) {
 	switch text = next(text); text[0] {
 	case '{', '[':
 		return appendContainer(dst, text, f)
@@ -72,7 +73,10 @@ func appendValue(dst, text []byte, f *floats) (_, rest []byte) {
 		return append(dst, 0xf6), text[len("null"):]
 	}
 	n, whole := jsontext.Number(text)
-	if digits, negative := bytes.CutPrefix(text[:n], []byte{'-'}); whole && (f == nil || !f.marked) {
+	if f != nil && f.leaf.Scalar == types.Decimal {
+		return appendDecimal(dst, text[:n], int(f.leaf.Scale)), text[n:]
+	}
+	if digits, negative := bytes.CutPrefix(text[:n], []byte{'-'}); whole && (f == nil || !f.leaf.Scalar.Float()) {
 		if v, err := strconv.ParseUint(string(digits), 10, 64); err == nil && negative && v > 0 {
 			return appendHead(dst, framing.CBORNegative, v-1), text[n:]
 		} else if err == nil {
@@ -91,7 +95,7 @@ func appendText(dst, content []byte) []byte {
 }
 
 // appendContainer leaves one byte for the head, and moves the entries if their number needs more.
-func appendContainer(dst, text []byte, f *floats) (_, rest []byte) {
+func appendContainer(dst, text []byte, f *numberTypes) (_, rest []byte) {
 	major, start, n := byte(framing.CBORArray), len(dst), uint64(0)
 	if text[0] == '{' {
 		major = framing.CBORMap

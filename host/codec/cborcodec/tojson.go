@@ -30,6 +30,8 @@ type Reader struct {
 	failure  *codec.Reject
 	joined   []byte // the parts of an indefinite string
 	elements int    // counts the elements of arrays
+	// decimals makes a decimal fraction a number instead of the array of its exponent and mantissa.
+	decimals bool
 }
 
 // AppendJSON converts the item that starts at payload[at] and returns where it ends. If the item is
@@ -88,8 +90,10 @@ func (r *Reader) item(depth int) bool {
 		return r.simple(h)
 	case depth >= jsontext.MaxDepth:
 		return r.fail(codec.Depth, fmt.Sprintf("the payload is nested deeper than %d levels", jsontext.MaxDepth))
-	case h.Major == framing.CBORTag && (h.Argument == 2 || h.Argument == 3):
-		return r.bignum(h.Argument == 3)
+	case h.Major == framing.CBORTag && (h.Argument == tagBignum || h.Argument == tagNegativeBignum):
+		return r.bignum(h.Argument == tagNegativeBignum)
+	case h.Major == framing.CBORTag && h.Argument == tagDecimal && r.decimals:
+		return r.decimal(depth + 1)
 	case h.Major == framing.CBORTag:
 		return r.item(depth + 1)
 	default:

@@ -13,8 +13,10 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
 
@@ -130,6 +132,13 @@ func appender(b array.Builder, text string) (func(), error) {
 		return float(b.Append, text, 32)
 	case *array.Float64Builder:
 		return float(b.Append, text, 64)
+	case *array.Decimal128Builder:
+		t := b.Type().(*arrow.Decimal128Type)
+		v, err := decimal.Parse([]byte(text), int(t.Precision), int(t.Scale))
+		if err != nil {
+			return nil, errors.New("is not a number that fits the field")
+		}
+		return func() { b.Append(decimal128.New(v.Hi, v.Lo)) }, nil
 	case *array.TimestampBuilder:
 		ns, ok := ParseTime(text)
 		if !ok {

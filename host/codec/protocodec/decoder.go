@@ -4,6 +4,7 @@ package protocodec
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -16,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/codec/binding"
 	"github.com/nervix-go/nervix/host/codec/column"
 	"github.com/nervix-go/nervix/host/codec/varint"
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 )
 
 // decoder appends each value to its column as soon as it is read. A value that a later one replaces
@@ -292,6 +294,12 @@ func (d *decoder) scalar(f *field, to *column.Builder, v uint64, content []byte)
 	case opString, opBytes:
 		to.AppendPadded(content)
 		return true
+	case opDecimalText:
+		err := to.ParseDecimal(content)
+		if errors.Is(err, decimal.ErrSyntax) {
+			return d.fail(f, codec.Type, "is a string that is not a decimal number")
+		}
+		return err == nil || d.outOfRange(f)
 	case opTimeText:
 		ns, reason, problem := f.format.Parse(content)
 		to.AppendInt(ns)
@@ -378,10 +386,12 @@ func (d *decoder) finish(m *message, present bool) bool {
 			ok = s.column.EndList() || d.fail(f, codec.Range, "does not have the length of "+f.inner.String())
 		case !set && f.op == opEnumName:
 			ok = d.appendEnum(f, s.column, 0)
-		case !set && f.op == opTimeText && f.optional:
+		case !set && (f.op == opTimeText || f.op == opDecimalText) && f.optional:
 			s.column.AppendNull()
 		case !set && f.op == opTimeText:
 			ok = d.fail(f, codec.Missing, "is required, but the message has no time in it; declare it OPTIONAL")
+		case !set && f.op == opDecimalText:
+			ok = d.fail(f, codec.Missing, "is required, but the message has no number in it; declare it OPTIONAL")
 		case !set:
 			s.column.AppendZero()
 		case f.op == opTimestamp:

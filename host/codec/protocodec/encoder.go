@@ -135,6 +135,8 @@ func appendValue(dst []byte, f *field, from *column.Reader, i int) ([]byte, *cod
 	switch f.op {
 	case opString, opBytes:
 		return protowire.AppendBytes(dst, from.Bytes(i)), nil
+	case opDecimalText:
+		return closeLength(from.Decimal(i).Append(openLength(dst), int(f.inner.LeafType().Scale)), len(dst)+1), nil
 	case opTimeText:
 		ns, _ := from.Int(i)
 		return closeLength(f.format.Append(openLength(dst), ns), len(dst)+1), nil

@@ -32,6 +32,7 @@ const (
 	opString
 	opBytes
 	opEnumName
+	opDecimalText
 	opTimeText
 	opTimestamp
 	opMessage
@@ -137,6 +138,8 @@ func (f *field) bind(pair binding.Pair) (problem string) {
 		f.op = opInt32
 	case f.op == opEnumName && t.Scalar == types.String:
 		f.enum = newEnum(d.Enum())
+	case f.op == opString && t.Scalar == types.Decimal:
+		f.op = opDecimalText
 	case t.Scalar == s.natural, f.op <= opSint64 && t.Scalar.Integer(), f.op == opFloat && t.Scalar == types.F64:
 	default:
 		return pair.Sides() + "; declare it " + want.String()

@@ -97,7 +97,7 @@ func (k *socket) subscribe(c *call, r subscribeRequest) error {
 	}
 	s := &subscription{socket: k, call: c, dropping: isDropping(text)}
 	s.open, err = wire.EncodeRowsClient(wire.RowsOpen{
-		Kind: wire.RowsSubscription, Domain: r.Domain, Text: text, Credit: subscriptionCredit,
+		Kind: wire.RowsSubscription, Domain: r.Domain, Text: text, Credit: subscriptionCredit, NewestType: types.Decimal,
 	})
 	if err != nil {
 		return failf(fault.APIInvalid, "the domain or the statement is too long")
@@ -239,7 +239,7 @@ func (s *subscription) lost(count int64) {
 func describeFields(fields []types.Field) []map[string]any {
 	list := make([]map[string]any, len(fields))
 	for i, f := range fields {
-		list[i] = map[string]any{"name": f.Name, "type": f.Type.String(), "optional": f.Optional, "sensitive": f.Sensitive}
+		list[i] = map[string]any{"name": f.External(), "type": f.Type.String(), "optional": f.Optional, "sensitive": f.Sensitive}
 	}
 	return list
 }

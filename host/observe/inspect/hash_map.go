@@ -45,7 +45,7 @@ func (i *Inspector) lookup(d *registry.Domain, graph *model.Graph, stmt *ast.Loo
 	// The text converts as it would in an expression.
 	keyType := plan.Table.Schema.Field(plan.Table.Key).Type
 	text := &ast.Literal{Kind: ast.LiteralString, Text: stmt.Key.Value}
-	checked, bad := expr.Check(&ast.TryCast{X: text, To: keyType.Scalar}, nil, expr.Options{Constant: true})
+	checked, bad := expr.Check((*ast.TryCast)(ast.NewCast(text, keyType)), nil, expr.Options{Constant: true})
 	if len(bad) > 0 {
 		return control.Inspection{}, bad
 	}

@@ -49,7 +49,7 @@ func (v *evaluation) appendDirectory(path []byte, plan *model.Emitter, row int) 
 		start := len(path)
 		name := string(plan.Output().Field(column).Name)
 		text, null := partitionText(v.w.Out.Columns[column], row)
-		path = append(appendEscaped(path, name), '=')
+		path = append(appendEscaped(path, plan.Output().Field(column).External()), '=')
 		path = appendEscaped(path, text[:min(len(text), maxNameBytes)])
 		var problem string
 		switch {

@@ -52,7 +52,7 @@ func (g *group) directoryFields(directory []byte) (fields []directoryField) {
 	}
 	for _, d := range hivepath.Parse(string(directory)) {
 		column := slices.IndexFunc(g.i.plan.Codec.Schema.Fields(), func(f types.Field) bool {
-			return strings.EqualFold(string(f.Name), d.Key)
+			return strings.EqualFold(f.External(), d.Key)
 		})
 		if column >= 0 {
 			fields = append(fields, directoryField{column, d})

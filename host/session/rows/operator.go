@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
-	"github.com/nervix-go/nervix/host/flow/rowstream"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -105,7 +104,10 @@ func (st *stream) consume(d *registry.Domain) *ending {
 	if cancel(); err != nil || emitter.Contract() != t.contract {
 		return t.notRunning()
 	}
-	st.out.Put(rowstream.Control(wire.RowsOpened{Fields: t.schema.Fields(), Generation: uint64(d.Generation)}))
+	opened := wire.RowsOpened{Fields: t.schema.Fields(), Generation: uint64(d.Generation)}
+	if e := st.accept(opened); e != nil {
+		return e
+	}
 	consumer := emitter.Connect(st.out, int64(st.open.Credit))
 	defer consumer.Close()
 	st.receive(func(body wire.RowsClientBody, _ []byte) *ending {

@@ -77,9 +77,12 @@ func (st *stream) produce(d *registry.Domain) *ending {
 	s.reserved.Add(p.credit)
 	defer s.reserved.Add(-p.credit)
 	defer source.Connect()()
-	st.out.Put(rowstream.Control(wire.RowsOpened{
+	opened := wire.RowsOpened{
 		Fields: t.schema.Fields(), Generation: uint64(d.Generation), Window: uint32(p.window), Credit: uint32(p.credit),
-	}))
+	}
+	if e := st.accept(opened); e != nil {
+		return e
+	}
 	st.release = func() {
 		for _, b := range p.uncleared {
 			b.message.Release()

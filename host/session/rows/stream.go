@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/rowstream"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/wire"
@@ -123,6 +125,32 @@ func (s *Server) serve(ctx context.Context, conn peer.Stream, run func(*stream) 
 	case <-written:
 	case <-late.C():
 	}
+}
+
+// accept sends the first frame, unless the client could not decode the type of a field.
+func (st *stream) accept(opened wire.RowsOpened) *ending {
+	for _, f := range slices.Concat(opened.Fields, opened.KeyFields) {
+		if f.Type.Leaf() > max(st.open.NewestType, types.Vec) {
+			e := final(fault.ArgumentInvalid, fmt.Sprintf("field %s is %s, which this client does not support", f.Name, f.Type))
+			e.Hint = "upgrade the client, or convert the field to a STRING with CAST"
+			return e
+		}
+	}
+	// The text of a branch key has no external names.
+	opened.KeyFields = withoutExternalNames(opened.KeyFields)
+	if st.open.NewestType == 0 {
+		opened.Fields = withoutExternalNames(opened.Fields)
+	}
+	st.out.Put(rowstream.Control(opened))
+	return nil
+}
+
+func withoutExternalNames(fields []types.Field) []types.Field {
+	fields = slices.Clone(fields)
+	for i := range fields {
+		fields[i].ExternalName = ""
+	}
+	return fields
 }
 
 func (st *stream) readOpen() *ending {

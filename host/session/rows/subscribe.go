@@ -93,7 +93,9 @@ func (st *stream) subscribe(d *registry.Domain) (e *ending) {
 	if relay.Branch != nil {
 		opened.KeyFields = relay.Branch.Schema.Fields()
 	}
-	st.out.Put(rowstream.Control(opened))
+	if e := st.accept(opened); e != nil {
+		return e
+	}
 	st.receive(func(body wire.RowsClientBody, _ []byte) *ending {
 		grant, ok := body.(wire.RowsGrant)
 		if !ok {

@@ -51,7 +51,7 @@ func (c *Config) features(protocol uint32) []string {
 	}
 	list = append(list, FeatureDomains)
 	if c.servesRows(protocol) {
-		list = append(list, wire.FeatureRows)
+		list = append(list, wire.FeatureRows, wire.FeatureTypes)
 	}
 	list = append(list, FeatureStatus)
 	if c.Uploads != nil && protocol >= 2 {

@@ -42,7 +42,7 @@ var boundaries = []struct {
 	{name: "session rows", roundTrip: sessionRows},
 	{name: "session rows as JSON", roundTrip: sessionJSON},
 	{name: "keyed state", roundTrip: keyedState},
-	{name: "WASM", roundTrip: guestInput},
+	{"WASM", guestInput, func(f types.Field) bool { return f.Type.Leaf() == types.Decimal }},
 	{name: "connector VALUES and Parquet", roundTrip: parquet},
 }
 

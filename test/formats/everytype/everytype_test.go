@@ -11,6 +11,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/decimal128"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -42,8 +43,11 @@ var samples = map[types.Scalar]struct {
 	types.String:   {"STRING", "STRING", "string", [rows]any{"", "a", "é,\"\n𝄞"}},
 	types.Bytes:    {"BYTES", "BYTES", "bytes", [rows]any{"", "\x00", "\xff\xfe?>"}},
 	types.Datetime: {"STRING", "LONG", "google.protobuf.Timestamp", [rows]any{int64(-1000), int64(0), int64(1.7e18 + 1000)}},
-	types.Array:    {json: "ARRAY", avro: "ARRAY"},
-	types.Vec:      {json: "ARRAY", avro: "ARRAY"},
+	types.Decimal: {"NUMBER", "BYTES", "string", [rows]any{
+		decimal128.GetMaxValue(38).Negate(), decimal128.FromI64(1250), decimal128.GetMaxValue(38),
+	}},
+	types.Array: {json: "ARRAY", avro: "ARRAY"},
+	types.Vec:   {json: "ARRAY", avro: "ARRAY"},
 }
 
 // everyField returns a required and an optional field of each scalar and of each list of it, and of
@@ -55,6 +59,10 @@ func everyField(t *testing.T) (fields []types.Field) {
 	}
 	for _, s := range types.Scalars {
 		all = append(all, types.Of(s), types.VecOf(types.Of(s)), types.ArrayOf(types.Of(s), 2))
+	}
+	for _, scale := range []int{0, 2, 38} {
+		d := types.DecimalOf(38, scale)
+		all = append(all, d, types.VecOf(d), types.ArrayOf(d, 2))
 	}
 	for _, s := range types.All {
 		_, sampled := samples[s]

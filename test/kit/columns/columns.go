@@ -4,7 +4,7 @@
 // random ones for property tests. It shares no code with the data path, so it can serve as a model.
 //
 // A value is nil for a null, a []any for a list, a bool, an int64 for a signed integer or DATETIME, a
-// uint64, a float64, or a string for both STRING and BYTES.
+// uint64, a float64, a decimal128.Num, or a string for both STRING and BYTES.
 package columns
 
 import (
@@ -15,6 +15,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -53,6 +54,9 @@ func RandomValue(r *rand.Rand, t types.Type) any {
 		return "\xff\x00\xfe\xfb?>"[r.IntN(7):]
 	case s == types.Datetime:
 		return int64(bits)
+	case s == types.Decimal:
+		n := decimal128.New(int64(bits)>>r.IntN(64), bits).BigInt()
+		return decimal128.FromBigInt(n.Rem(n, decimal128.GetScaleMultiplier(int(t.Precision)).BigInt()))
 	case s == types.F32:
 		return float64(float32(int64(bits)) / 10)
 	case s == types.F64:
@@ -128,6 +132,8 @@ func Values(a arrow.Array) []any {
 			values[i] = v.Uint()
 		case v.CanFloat():
 			values[i] = v.Float()
+		case v.Kind() == reflect.Struct:
+			values[i] = v.Interface()
 		case v.Kind() == reflect.Bool:
 			values[i] = v.Bool()
 		default:

@@ -51,8 +51,8 @@ type Type struct {
 	Kind Kind
 	// Logical is the logical type, or empty if there is none or it is invalid.
 	Logical string
-	// Scale is the number of fraction digits of a decimal.
-	Scale int
+	// Precision is the number of digits of a decimal, and Scale that of its fraction.
+	Precision, Scale int
 	// Width is the size of every value in bytes, or -1 if it varies.
 	Width int64
 
@@ -224,7 +224,7 @@ func (c *converter) convert(n *avro.SchemaNode, namespace string) *Type {
 		c.named[name], namespace = t, name[:max(0, strings.LastIndexByte(name, '.'))]
 	}
 	if n.LogicalType != "" && n.OkLogicalType() {
-		t.Logical, t.Scale = n.LogicalType, n.Scale
+		t.Logical, t.Precision, t.Scale = n.LogicalType, n.Precision, n.Scale
 	} else if kind == Int || kind == Long {
 		name, _ := n.Props["connect.name"].(string)
 		t.Logical = connectTypes[name]

@@ -3,17 +3,19 @@
 // Conversions of text and numbers. Nothing here needs a browser.
 
 /**
- * Parses JSON. Integers that a number would round become bigints.
+ * Parses JSON. Integers that a number would round become bigints, and such decimals strings.
  * @param {string} text
  * @returns {any}
  */
 export function parseJSON(text) {
-  if (!/\d{16}/.test(text)) return JSON.parse(text);
+  if (!/[\d.]{16}/.test(text)) return JSON.parse(text);
   /** @type {(key: string, value: unknown, context?: {source: string}) => unknown} */
-  const revive = (_, value, context) =>
-    typeof value === "number" && !Number.isSafeInteger(value) && context && /^-?\d+$/.test(context.source)
-      ? BigInt(context.source)
-      : value;
+  const revive = (_, value, context) => {
+    if (typeof value !== "number" || !context) return value;
+    const { source } = context;
+    if (/^-?\d+$/.test(source)) return Number.isSafeInteger(value) ? value : BigInt(source);
+    return /^-?[\d.]{17,}$/.test(source) && String(value) !== source ? source : value;
+  };
   return JSON.parse(text, revive);
 }
 

@@ -9,10 +9,11 @@ import (
 )
 
 type RowsFieldT struct {
-	Name        string `json:"name"`
-	Shape       []byte `json:"shape"`
-	IsOptional  bool   `json:"is_optional"`
-	IsSensitive bool   `json:"is_sensitive"`
+	Name         string `json:"name"`
+	Shape        []byte `json:"shape"`
+	IsOptional   bool   `json:"is_optional"`
+	IsSensitive  bool   `json:"is_sensitive"`
+	ExternalName string `json:"external_name"`
 }
 
 func (t *RowsFieldT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -24,11 +25,16 @@ func (t *RowsFieldT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	if t.Shape != nil {
 		shapeOffset = builder.CreateByteString(t.Shape)
 	}
+	externalNameOffset := flatbuffers.UOffsetT(0)
+	if t.ExternalName != "" {
+		externalNameOffset = builder.CreateString(t.ExternalName)
+	}
 	RowsFieldStart(builder)
 	RowsFieldAddName(builder, nameOffset)
 	RowsFieldAddShape(builder, shapeOffset)
 	RowsFieldAddIsOptional(builder, t.IsOptional)
 	RowsFieldAddIsSensitive(builder, t.IsSensitive)
+	RowsFieldAddExternalName(builder, externalNameOffset)
 	return RowsFieldEnd(builder)
 }
 
@@ -37,6 +43,7 @@ func (rcv *RowsField) UnPackTo(t *RowsFieldT) {
 	t.Shape = rcv.ShapeBytes()
 	t.IsOptional = rcv.IsOptional()
 	t.IsSensitive = rcv.IsSensitive()
+	t.ExternalName = string(rcv.ExternalName())
 }
 
 func (rcv *RowsField) UnPack() *RowsFieldT {
@@ -149,8 +156,16 @@ func (rcv *RowsField) MutateIsSensitive(n bool) bool {
 	return rcv._tab.MutateBoolSlot(10, n)
 }
 
+func (rcv *RowsField) ExternalName() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(12))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
 func RowsFieldStart(builder *flatbuffers.Builder) {
-	builder.StartObject(4)
+	builder.StartObject(5)
 }
 func RowsFieldAddName(builder *flatbuffers.Builder, name flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(name), 0)
@@ -166,6 +181,9 @@ func RowsFieldAddIsOptional(builder *flatbuffers.Builder, isOptional bool) {
 }
 func RowsFieldAddIsSensitive(builder *flatbuffers.Builder, isSensitive bool) {
 	builder.PrependBoolSlot(3, isSensitive, false)
+}
+func RowsFieldAddExternalName(builder *flatbuffers.Builder, externalName flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(4, flatbuffers.UOffsetT(externalName), 0)
 }
 func RowsFieldEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -9,10 +9,11 @@ import (
 )
 
 type RowsOpenT struct {
-	Kind   *RowsKind `json:"kind"`
-	Domain string    `json:"domain"`
-	Text   string    `json:"text"`
-	Credit uint32    `json:"credit"`
+	Kind       *RowsKind `json:"kind"`
+	Domain     string    `json:"domain"`
+	Text       string    `json:"text"`
+	Credit     uint32    `json:"credit"`
+	NewestType byte      `json:"newest_type"`
 }
 
 func (t *RowsOpenT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -28,6 +29,7 @@ func (t *RowsOpenT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	RowsOpenAddDomain(builder, domainOffset)
 	RowsOpenAddText(builder, textOffset)
 	RowsOpenAddCredit(builder, t.Credit)
+	RowsOpenAddNewestType(builder, t.NewestType)
 	return RowsOpenEnd(builder)
 }
 
@@ -36,6 +38,7 @@ func (rcv *RowsOpen) UnPackTo(t *RowsOpenT) {
 	t.Domain = string(rcv.Domain())
 	t.Text = string(rcv.Text())
 	t.Credit = rcv.Credit()
+	t.NewestType = rcv.NewestType()
 }
 
 func (rcv *RowsOpen) UnPack() *RowsOpenT {
@@ -123,8 +126,20 @@ func (rcv *RowsOpen) MutateCredit(n uint32) bool {
 	return rcv._tab.MutateUint32Slot(10, n)
 }
 
+func (rcv *RowsOpen) NewestType() byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(12))
+	if o != 0 {
+		return rcv._tab.GetByte(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *RowsOpen) MutateNewestType(n byte) bool {
+	return rcv._tab.MutateByteSlot(12, n)
+}
+
 func RowsOpenStart(builder *flatbuffers.Builder) {
-	builder.StartObject(4)
+	builder.StartObject(5)
 }
 func RowsOpenAddKind(builder *flatbuffers.Builder, kind RowsKind) {
 	builder.PrependByte(byte(kind))
@@ -138,6 +153,9 @@ func RowsOpenAddText(builder *flatbuffers.Builder, text flatbuffers.UOffsetT) {
 }
 func RowsOpenAddCredit(builder *flatbuffers.Builder, credit uint32) {
 	builder.PrependUint32Slot(3, credit, 0)
+}
+func RowsOpenAddNewestType(builder *flatbuffers.Builder, newestType byte) {
+	builder.PrependByteSlot(4, newestType, 0)
 }
 func RowsOpenEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -222,20 +222,22 @@ var Schema = verify.Schema{
 			{Name: "hint", Slot: 2, Kind: verify.KindString},
 			{Name: "retry", Slot: 3, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		35: {Name: "RowsField", Slots: 4, Cost: 104, Fields: []verify.Field{
+		35: {Name: "RowsField", Slots: 5, Cost: 120, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "shape", Slot: 1, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required | verify.Nonempty},
 			{Name: "is_optional", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "is_sensitive", Slot: 3, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
+			{Name: "external_name", Slot: 4, Kind: verify.KindString},
 		}},
 		36: {Name: "RowsGrant", Slots: 1, Cost: 48, Fields: []verify.Field{
 			{Name: "bytes", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		37: {Name: "RowsOpen", Slots: 4, Cost: 96, Fields: []verify.Field{
+		37: {Name: "RowsOpen", Slots: 5, Cost: 112, Fields: []verify.Field{
 			{Name: "kind", Slot: 0, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 11, Rules: verify.Present, ZeroDefault: true},
 			{Name: "domain", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "text", Slot: 2, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "credit", Slot: 3, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
+			{Name: "newest_type", Slot: 4, Kind: verify.KindScalar, Size: 1, Align: 1, ZeroDefault: true},
 		}},
 		38: {Name: "RowsOpened", Slots: 6, Cost: 144, Fields: []verify.Field{
 			{Name: "fields", Slot: 0, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 35, Rules: verify.Required | verify.Nonempty},
