@@ -98,7 +98,7 @@ func (ld *Leader) prepareAndMutate(h call, d *registry.Domain, plan planner.Step
 	if head, ok := strings.CutSuffix(reply.text, levelSuffix(shown.Level)); ok && !plan.InvolvesParallelism() {
 		reply.text = head + movedSuffix(moved) + levelSuffix(shown.Level)
 	}
-	reply.text += unflushed
+	reply.text += unflushed + viewLines(plan)
 	return ld.mutate(h, d, plan, reply)
 }
 
@@ -288,6 +288,25 @@ func recountSuffix(p planner.Step) (text string) {
 		text += fmt.Sprintf("; so may %d more operators", more)
 	}
 	return text
+}
+
+// viewLines lists the warnings about views, and what a step resets with them. Each line starts with "\n".
+func viewLines(p planner.Step) string {
+	const maxLines = 32
+	lines := []string{""}
+	for _, w := range p.SQLWarnings() {
+		lines = append(lines, fmt.Sprintf("warning[%s]: %s", w.Code, w.Message))
+	}
+	for _, r := range p.Change.Restarts {
+		lines = append(lines, object(r.Ref.Kind, r.Ref.Name)+" is reset, because "+r.Reason)
+	}
+	for _, r := range p.Change.Repeats {
+		lines = append(lines, object(r.Emitter.Kind, r.Emitter.Name)+": "+r.Text)
+	}
+	if more := len(lines) - maxLines; more > 0 {
+		lines = append(lines[:maxLines], fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(lines, "\n")
 }
 
 // versionSuffix lists the versions that LATEST resolved to, each once.

@@ -154,7 +154,7 @@ func (ld *Leader) apply(id, ref ident.Reference, steps ...planner.Step) {
 			warnings, late = warnings+warning, append(late, bad...)
 		}
 		late = append(late, ld.activationErrors(s)...)
-		warnings += recountSuffix(s) + ld.arrange(s)
+		warnings += recountSuffix(s) + ld.arrange(s) + viewLines(s)
 	}
 	end := ld.asAdmitted(ref)
 	if end != nil && len(late) > 0 {

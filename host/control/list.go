@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -43,6 +44,7 @@ func listDomains(s *registry.State) string {
 
 type listEntry struct {
 	Name       ident.Name      `json:"name"`
+	Owner      string          `json:"owner,omitempty"`
 	Uses       []string        `json:"uses,omitempty"`
 	Definition string          `json:"definition,omitempty"`
 	Descriptor json.RawMessage `json:"descriptor,omitempty"`
@@ -105,14 +107,22 @@ func optionNames(options []descriptor.Option) string {
 	return "(" + strings.Join(names, ", ") + ")"
 }
 
-// listObjects lists the definitions of one kind, sorted by name.
+// listObjects lists the definitions of one kind, sorted by name. Private ones appear only WITH DEFINITIONS,
+// from which a client plans changes.
 func listObjects(state *registry.State, user ident.Name, d *registry.Domain, s *ast.ListObjects) (Inspection, error) {
 	var p page
 	for key, def := range d.OfKind(s.Kind) {
 		if s.After != nil && key.Name <= s.After.Name {
 			continue
 		}
+		owner, private := planner.StoredOwner(def)
+		if private && !s.Definitions {
+			continue
+		}
 		e := listEntry{Name: key.Name}
+		if owner.Name != "" {
+			e.Owner = owner.String()
+		}
 		if s.Definitions {
 			text, err := visibleText(state, user, d, def)
 			if err != nil {
@@ -139,7 +149,11 @@ func renderEntry(def *registry.Definition, e listEntry) (line string, element []
 	for _, k := range def.Dependencies {
 		e.Uses = append(e.Uses, k.Kind.String()+" "+string(k.Name))
 	}
-	if line = string(e.Name); len(e.Uses) > 0 {
+	line = string(e.Name)
+	if e.Owner != "" {
+		e.Uses = nil // they may be private
+		line += " (of " + e.Owner + ")"
+	} else if len(e.Uses) > 0 {
 		line += " (" + strings.Join(e.Uses, ", ") + ")"
 	}
 	return line, encode(e)

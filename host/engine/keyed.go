@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/operator/materialized"
 	"github.com/nervix-go/nervix/host/operator/runtime"
@@ -80,6 +81,9 @@ func (x *execution) stateFailed(err error) {
 func (d *diff) retires(c *component) bool {
 	o := c.keyed()
 	if o == nil || !model.EmitsOnReset(c.ref.Kind) || !d.actions[c.ref].stops() {
+		return false
+	}
+	if ast.IsGenerated(c.plan.Definition) { // the rows of a view cannot be marked as partial
 		return false
 	}
 	next := d.successor(c.plan)

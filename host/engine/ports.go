@@ -166,6 +166,9 @@ func (x *execution) wireRelays(previous, next *topology, links map[link]bool) {
 			}
 		}
 	}
+	for p, b := range next.relays {
+		b.SetDiscarding(next.graph.Relay(p.relay).OfView && len(next.whole.readers[p.relay]) == 0)
+	}
 	for l := range links {
 		p := l.source()
 		if l.To == next.shard {
@@ -173,6 +176,7 @@ func (x *execution) wireRelays(previous, next *topology, links map[link]bool) {
 		}
 		if next.relays[p] == nil {
 			next.relays[p] = x.wireBuffer(previous, next.graph.Relay(l.Relay), p)
+			next.relays[p].SetDiscarding(false) // it may have been the home
 		}
 	}
 }

@@ -72,6 +72,10 @@ func (a *alteration) apply() {
 		a.relay(def)
 	case *ast.CreateBranch:
 		a.clause(&def.Parallelism)
+	case *ast.CreateTable:
+		a.clause(&def.Parallelism)
+	case *ast.CreateView:
+		a.clause(&def.Parallelism)
 	case *ast.CreatePlacement:
 		a.placement(def)
 	default:

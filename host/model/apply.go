@@ -33,6 +33,7 @@ func (c *candidate) apply(changes []ast.Statement) (existed []bool, notices []st
 			c.atChange(i, fault.At(fault.StageCheck, fault.RequestUnsupported, s.Where(), "this statement does not change the model of a domain", ""))
 		}
 	}
+	c.compileSQL()
 	c.fillDefaults()
 	return existed, notices
 }
@@ -47,7 +48,8 @@ func (c *candidate) create(i int, def ast.Definition) (existed bool, notice stri
 	ref := c.ref(def.DefKind(), def.DefName())
 	if old := c.entry(ref); old != nil {
 		if !head.IfNotExists {
-			d := fault.At(fault.StageResolve, fault.ObjectExists, head.Name.Span, object(ref)+" exists already", fault.Lookup(fault.ObjectExists).Hint)
+			d := fault.At(fault.StageResolve, fault.ObjectExists, head.Name.Span, object(c.now.Declared(ref))+" exists already",
+				fault.Lookup(fault.ObjectExists).Hint)
 			d.Related = []ident.Ref{ref}
 			c.atChange(i, d)
 			return false, ""
@@ -56,6 +58,9 @@ func (c *candidate) create(i int, def ast.Definition) (existed bool, notice stri
 			notice = object(ref) + " already exists with a different definition and was not changed"
 		}
 		return true, notice
+	}
+	if head.Compiled != nil {
+		c.sql.restored[ref] = true
 	}
 	c.put(i, c.withFieldNames(c.withStorageName(def)), i)
 	return false, ""
@@ -77,8 +82,19 @@ func (c *candidate) drop(i int, s *ast.Drop) {
 			"an unused resource costs nothing but its files; DROP DOMAIN removes all resources of a domain"))
 		return
 	}
+	if c.rejectsOwned(i, ref, "dropped") {
+		return
+	}
+	for part := range c.now.Parts(ref) {
+		c.remove(i, part)
+	}
+	c.remove(i, ref)
+}
+
+// remove deletes a definition on behalf of change i.
+func (c *candidate) remove(i int, ref ident.Ref) {
 	delete(c.entries, ref)
-	c.drops[ref] = drop{i, s.Name.Span}
+	c.drops[ref] = drop{i, nameSpan(c.changes[i])}
 	c.now = c.now.Without(ref)
 	c.touch(i, ref)
 }
@@ -97,7 +113,9 @@ func (c *candidate) nearest(ref ident.Ref) string {
 	c.hints--
 	var names []string
 	for def := range c.now.OfKind(ref.Kind) {
-		names = append(names, string(def.DefName()))
+		if !ast.IsPrivate(def) {
+			names = append(names, string(def.DefName()))
+		}
 	}
 	return suggestion(string(ref.Name), names)
 }

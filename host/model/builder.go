@@ -35,6 +35,8 @@ func build(c *candidate, objects []ident.Ref) *Graph {
 			(&report{c: c, e: e}).check(fault.ModelUnsupported, e.def.Head().Name.Span, e.ref.Kind.String()+" is not supported by this version")
 		}
 	}
+	b.each(ident.KindTable, b.reportCompiled)
+	b.each(ident.KindView, b.reportCompiled)
 	b.each(ident.KindSchema, b.schema)
 	b.wires()
 	b.each(ident.KindCodec, b.codec)
@@ -63,7 +65,7 @@ func knownKind(kind ident.Kind) bool {
 		ident.KindVhost, ident.KindEndpoint, ident.KindHashMap, ident.KindUDF, ident.KindPlacement:
 		return true
 	default:
-		return ast.KindOf(kind) != nil || slices.Contains(ast.WireKinds, kind)
+		return ast.KindOf(kind) != nil || ast.IsSQL(kind) || slices.Contains(ast.WireKinds, kind)
 	}
 }
 
@@ -84,12 +86,17 @@ func (b *builder) resolve() {
 		r := &report{c: b.c, e: e}
 		for _, reference := range e.def.References() {
 			target := b.c.ref(reference.Kind, reference.Name)
-			if b.c.entry(target) != nil {
+			if found := b.c.entry(target); found != nil {
+				r.checkAccess(reference, found.def)
+				b.broken[e.ref] = b.broken[e.ref] || r.failed
 				continue
 			}
 			b.broken[e.ref] = true
+			if !ast.IsSQL(e.ref.Kind) && b.c.isPartOfFailed(target) {
+				continue
+			}
 			if _, dropped := b.c.drops[target]; dropped && e.origin == stored {
-				referrers[target] = append(referrers[target], e.ref)
+				referrers[target] = append(referrers[target], b.c.now.Declared(e.ref))
 				continue
 			}
 			b.unknown(r, reference)
@@ -97,6 +104,7 @@ func (b *builder) resolve() {
 	}
 	for target, by := range referrers {
 		at := b.c.drops[target]
+		slices.SortFunc(by, compareRefs)
 		by = slices.Compact(by)
 		var names []string
 		for _, ref := range by {
@@ -106,7 +114,8 @@ func (b *builder) resolve() {
 			by, names = by[:maxNamed], append(names[:maxNamed], "and more")
 		}
 		d := fault.At(fault.StageResolve, fault.ObjectReferenced, at.span,
-			object(target)+" is referenced by "+strings.Join(names, ", "), fault.Lookup(fault.ObjectReferenced).Hint)
+			object(b.c.base.Declared(target))+" is referenced by "+strings.Join(names, ", "),
+			fault.Lookup(fault.ObjectReferenced).Hint)
 		d.Related = by
 		b.c.found = append(b.c.found, finding{at.change, target, d})
 	}

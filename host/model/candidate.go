@@ -52,7 +52,7 @@ type candidate struct {
 	hints   int
 	drops   map[ident.Ref]drop
 	changes []ast.Statement
-	// resets has the ingestors that RESET INGESTOR names.
+	// resets has the ingestors that start at their oldest record, and the operators that start empty.
 	resets []ident.Ref
 	// touched maps what the changes created, altered or dropped to the last change that did.
 	touched map[ident.Ref]int
@@ -77,6 +77,7 @@ type candidate struct {
 	compareModules func(a, b Module) bool
 	// functionHosts is set by HostFunctions.
 	functionHosts FunctionHosts
+	sql           sqlState
 }
 
 // Option reports a check what it needs to know of the domain beside its definitions.
@@ -105,7 +106,7 @@ const maxHints = 32
 
 func newCandidate(base catalog.Catalog, options []Option) *candidate {
 	c := &candidate{
-		domain: base.Domain, committed: base, base: base, now: base, hints: maxHints,
+		domain: base.Domain, committed: base, base: base, now: base, hints: maxHints, sql: newSQLState(),
 		entries: make(map[ident.Ref]*entry), drops: make(map[ident.Ref]drop), touched: make(map[ident.Ref]int),
 	}
 	for _, option := range options {
@@ -182,6 +183,9 @@ func (c *candidate) focus(on []ident.Ref) {
 		c.scope = append(c.scope, e)
 		for _, r := range e.def.References() {
 			add(c.ref(r.Kind, r.Name))
+		}
+		for part := range c.now.Parts(ref) {
+			add(part)
 		}
 		if file := c.now.Target(e.def); !files[file] {
 			files[file] = true

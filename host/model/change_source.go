@@ -32,6 +32,10 @@ func (c *candidate) resetIngestor(i int, s *ast.ResetIngestor) {
 		c.unknownTarget(i, ref, s.Name.Span)
 		return
 	}
+	if ast.IsPrivate(e.def) {
+		c.atChange(i, ownedError(e.def, s.Name.Span, "reset"))
+		return
+	}
 	if !canRewind(c.now, e.def) {
 		c.atChange(i, fault.At(fault.StageCheck, fault.RequestUnsupported, s.Name.Span,
 			object(ref)+" cannot be reset, because its source does not keep the records that were read",
@@ -126,7 +130,8 @@ func (c *Candidate) survivingState() []ident.Ref {
 		}
 	})
 	refs = slices.DeleteFunc(refs, func(ref ident.Ref) bool {
-		return !CountsRows(ref.Kind) || c.base.Find(ref) == nil || c.Catalog.Find(ref) == nil
+		restarts := slices.ContainsFunc(c.Restarts, func(l StateLoss) bool { return l.Ref == ref })
+		return restarts || !CountsRows(ref.Kind) || c.base.Find(ref) == nil || c.Catalog.Find(ref) == nil
 	})
 	slices.SortFunc(refs, compareRefs)
 	return refs

@@ -14,13 +14,15 @@ import (
 )
 
 // Build makes the graph of a domain from its stored definitions, in any order. Diagnostics are
-// reported without a place, because no statement was submitted; then there is no graph.
+// reported without a place, because no statement was submitted; then there is no graph. It omits the
+// ingestors of tables without a reader.
 func Build(domain ident.Domain, definitions []ast.Definition, options ...Option) (*Graph, fault.Diagnostics) {
 	c, all := newWhole(domain, definitions, options)
 	graph := build(c, all)
 	if diagnostics, _ := c.found.sorted(); len(diagnostics) > 0 {
 		return nil, diagnostics
 	}
+	graph.Nodes = slices.DeleteFunc(graph.Nodes, func(n *Node) bool { return c.now.Idle(n.Definition) })
 	return graph, nil
 }
 
@@ -56,6 +58,10 @@ type Candidate struct {
 	// Rerouted lists the operators that could not send the results in their outbox after the change,
 	// because a route is gone or its relay has other fields or another branch.
 	Rerouted []ident.Ref
+	// Restarts lists the tables and views that start a new generation in a domain that has run, and the
+	// operators that are reset with them. Repeats lists their emitters.
+	Restarts []StateLoss
+	Repeats  []Repeat
 	// MemoryGrowth is the estimated growth of the definitions in bytes. It is 0 without MemoryRoom.
 	MemoryGrowth int64
 	// Existed tells for each change whether it was a CREATE IF NOT EXISTS whose object exists; Notices what to tell about it, mostly empty.
@@ -82,8 +88,11 @@ type Put struct {
 	CapacityOnly bool
 	// Pauses says that it differs in nothing but the module, limits or policies of a WASM processor, which is paused for that if it runs.
 	Pauses bool
-	// Reset is set if an ingestor reads its source again. Its definition may be unchanged.
+	// Reset is set if an ingestor reads its source again, or another operator starts empty. Its definition
+	// may be unchanged.
 	Reset bool
+	// Derived is set if the put needs no statement, because it follows from a table or view.
+	Derived bool
 	// NamesOnly is set if only names differ: that of the definition, or those that it refers to.
 	NamesOnly bool
 	// Note describes what the change means for state that is kept. It is usually empty.
@@ -133,7 +142,9 @@ func (c *candidate) check(changes []ast.Statement, objects func() []ident.Ref) (
 		result.Graph = graph
 	}
 	result.Warnings, _ = c.warnings.sorted()
+	c.recordFirstReads()
 	c.difference(result)
+	c.listSQLEffects(result)
 	c.compareState(graph, result)
 	c.compareGuests(graph, result)
 	result.base, result.Catalog, result.MemoryGrowth = c.base, c.now, c.memory.total
@@ -175,6 +186,8 @@ func (c *candidate) editEffect(ref ident.Ref) Effect {
 	case old == nil, ref.Kind == ident.KindClient && c.base.Client(old).Terms().Stored() != c.now.Client(next).Terms().Stored():
 		return Rebuilt
 	case ref.Kind == ident.KindSchema && old.Head().StorageInfo != next.Head().StorageInfo:
+		return Rebuilt
+	case !sameRecords(old, next):
 		return Rebuilt
 	case shape(old) == shape(next):
 		if c.respell && print.Statement(old) != print.Statement(next) {

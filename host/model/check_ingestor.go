@@ -81,7 +81,7 @@ func (n *node) source(def *ast.CreateIngestor, plan *Ingestor) {
 		Traits: n.b.c.now.Client(def).Traits(),
 	}
 	option := func(name string) string { return descriptor.Value(terms.Options, plan.Source.Options, name) }
-	plan.Source.Endless = !terms.Finite || option(descriptor.Follow) == "true"
+	plan.Source.Endless = endlessSource(terms, plan.Source.Options)
 	if instances, err := strconv.Atoi(option(descriptor.Instances)); terms.Parallel && err == nil {
 		plan.Source.Instances = max(1, instances)
 	}
@@ -90,6 +90,10 @@ func (n *node) source(def *ast.CreateIngestor, plan *Ingestor) {
 			n.r.check(fault.ModelOption, s.Span, "a polled source needs the option '"+descriptor.Every+"', such as '30s'")
 		}
 	}
+}
+
+func endlessSource(terms *descriptor.Source, options map[string]string) bool {
+	return !terms.Finite || descriptor.Value(terms.Options, options, descriptor.Follow) == "true"
 }
 
 // metadataTypes maps the type names of a descriptor's metadata columns.

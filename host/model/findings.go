@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
 // finding is a diagnostic with the change it is reported at; stored when there is none.
@@ -77,6 +78,9 @@ func (r *report) all(list fault.Diagnostics) {
 
 func (r *report) add(d fault.Diagnostic) {
 	r.failed = true
+	if owner, restated := r.forOwner(d); owner != nil {
+		r, d = owner, restated
+	}
 	if r.e.origin != stored {
 		r.c.found = append(r.c.found, finding{r.e.origin, r.e.ref, d})
 		return
@@ -97,6 +101,12 @@ func (r *report) add(d fault.Diagnostic) {
 // warn records a warning about a submitted definition. A check that would reject a program that a
 // released version accepts must warn instead. Stored definitions were warned about when submitted.
 func (r *report) warn(d fault.Diagnostic) {
+	if ast.OwnerOf(r.e.def).Kind == ident.KindView { // the advice would be about NSPL that the user cannot edit
+		return
+	}
+	if owner, restated := r.forOwner(d); owner != nil {
+		r, d = owner, restated
+	}
 	if r.e.origin != stored && !r.c.early {
 		r.c.warnings = append(r.c.warnings, finding{r.e.origin, r.e.ref, d})
 	} else if r.inAlter(d.Span) && !r.c.early {

@@ -31,6 +31,9 @@ type Graph struct {
 	catalog catalog.Catalog
 }
 
+// Catalog returns the definitions that the graph was built from.
+func (g *Graph) Catalog() catalog.Catalog { return g.catalog }
+
 // Schema finds a schema by name; nil if there is none. The same holds for the other finders.
 func (g *Graph) Schema(name ident.Name) *types.Schema {
 	return find(g.Schemas, name, func(s *types.Schema) ident.Name { return s.Name() })

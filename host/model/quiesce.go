@@ -23,7 +23,7 @@ const (
 // between the definitions, not from the statements that produced it.
 func (c *candidate) level(ref ident.Ref, effect Effect) Level {
 	old, next := c.base.Find(ref), c.now.Find(ref)
-	if old == nil || ref.Kind == ident.KindPlacement || effect != Paused && effect != Rebuilt {
+	if old == nil || ref.Kind == ident.KindPlacement || ast.IsSQL(ref.Kind) || effect != Paused && effect != Rebuilt {
 		return LevelDynamic
 	}
 	kind := ast.KindOf(next.DefKind())

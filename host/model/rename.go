@@ -31,6 +31,9 @@ func (c *candidate) alterAndRename(i int, s *ast.Alter) {
 		c.unknownTarget(i, ref, s.Name.Span)
 		return
 	}
+	if c.rejectsOwned(i, ref, "altered") {
+		return
+	}
 	edits := *s
 	edits.Ops = slices.DeleteFunc(slices.Clone(s.Ops), func(op ast.AlterOp) bool { return op.Verb == ast.RenameTo })
 	if len(edits.Ops) > 0 {
@@ -46,7 +49,7 @@ func (c *candidate) alterAndRename(i int, s *ast.Alter) {
 func (c *candidate) rename(i int, from ident.Ref, name ast.Ident) {
 	to := c.ref(from.Kind, name.Name)
 	if c.entry(to) != nil {
-		c.atChange(i, fault.At(fault.StageResolve, fault.ObjectExists, name.Span, object(to)+" exists already",
+		c.atChange(i, fault.At(fault.StageResolve, fault.ObjectExists, name.Span, object(c.now.Declared(to))+" exists already",
 			"choose another name; to swap two names, rename through a third one in one transaction"))
 		return
 	}
@@ -66,6 +69,7 @@ func (c *candidate) rename(i int, from ident.Ref, name ast.Ident) {
 		if e.written != nil {
 			e.written = c.withGuestNames(renaming.Apply(before, e.written))
 		}
+		c.checkShadowing(i, before.Find(ref), e.def, name)
 		e.ref = c.now.Ref(e.def)
 		delete(c.entries, ref)
 		c.entries[e.ref] = &e
@@ -73,6 +77,7 @@ func (c *candidate) rename(i int, from ident.Ref, name ast.Ident) {
 		c.touch(i, ref)
 		c.touch(i, e.ref)
 	}
+	c.renameParts(i, from, name)
 }
 
 // renameInBase keeps the names of the base equal to those of the candidate.
@@ -115,6 +120,10 @@ func renamingOf(from, to ident.Ref) Renaming {
 // withReferrers returns an object and the definitions that name it, each once.
 func withReferrers(c catalog.Catalog, ref ident.Ref) []ident.Ref {
 	refs := slices.AppendSeq([]ident.Ref{ref}, c.Referrers(ref))
+	for user := range c.Referrers(ref) {
+		refs = append(refs, c.Declared(user))
+	}
+	refs = slices.AppendSeq(refs, c.Parts(ref))
 	isMember := func(m ast.Ident) bool { return m.Name == ref.Name && memberKind(c, m.Name) == ref.Kind }
 	for def := range c.OfKind(ident.KindPlacement) {
 		rule := def.(*ast.CreatePlacement)
@@ -166,7 +175,7 @@ func (c *candidate) committedRef(ref ident.Ref) ident.Ref {
 // rewritten reports whether renames have changed the text of an object of the base.
 func (c *candidate) rewritten(ref ident.Ref) bool {
 	old, now := c.committed.Find(ref), c.base.Find(ref)
-	return now != nil && old != now && (c.committedRef(ref) != ref || shape(old) != shape(now))
+	return now != nil && old != now && (c.committedRef(ref) != ref || shape(old) != shape(now) || !sameRecords(old, now))
 }
 
 // listRenames fills in result.Renames, and gives dropped objects the names that they were committed under.

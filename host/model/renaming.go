@@ -29,8 +29,13 @@ func (r Renaming) Apply(c catalog.Catalog, def ast.Definition) ast.Definition {
 		}
 	})
 	r.references(def, names)
-	eachStruct(reflect.ValueOf(def), r.inExpr)
+	eachStruct(reflect.ValueOf(def), func(part any) {
+		r.inExpr(part)
+		r.inSQL(c, part)
+	})
 	switch def := def.(type) {
+	case *ast.CreateView:
+		r.query(c, def.Query)
 	case *ast.CreateUDF:
 		def.Code.Value = r.code(def.Code.Value)
 	case *ast.CreatePlacement:

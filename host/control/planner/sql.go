@@ -4,9 +4,16 @@ package planner
 
 import (
 	"encoding/json"
+	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -49,4 +56,35 @@ func StoredOwner(def *registry.Definition) (owner ast.Object, private bool) {
 		return ast.Object{}, false
 	}
 	return head.Generated.Owner, head.Generated.Owner.Name != def.Key.Name
+}
+
+// unparsableSQL rejects a table or view that could be stored but not read back. Its parts can exceed the
+// limits of the parser although its query does not.
+func (s Step) unparsableSQL() Findings {
+	for _, p := range s.Change.Puts {
+		owner := s.After.Catalog.Declared(p.Ref)
+		if !ast.IsSQL(owner.Kind) {
+			continue
+		}
+		_, bad := parse.Statement(print.Statement(p.Definition))
+		if len(bad) > 0 {
+			operation := s.Bringing(ident.Ref{Domain: owner.Domain, Kind: ident.KindRelay, Name: owner.Name})
+			message := fmt.Sprintf("the plan of %s %s cannot be stored: %s", owner.Kind, owner.Name, bad[0].Message)
+			return At(operation, fault.Diagnostics{fault.At(fault.StagePlan, fault.SQLLimit,
+				s.Statements[operation-s.First].Where(), s.InUserTerms(message), "divide the query into several views")})
+		}
+	}
+	return nil
+}
+
+// InUserTerms is model.InUserTerms for the objects before and after a planned step.
+func (s Step) InUserTerms(message string) string {
+	return model.InUserTerms(s.Before.Catalog, model.InUserTerms(s.After.Catalog, message))
+}
+
+// SQLWarnings returns the warnings of a planned step about tables and views.
+func (s Step) SQLWarnings() fault.Diagnostics {
+	return slices.DeleteFunc(slices.Clone(s.Change.Warnings), func(d fault.Diagnostic) bool {
+		return !strings.HasPrefix(string(d.Code), "sql.")
+	})
 }

@@ -44,7 +44,7 @@ func (s Step) Bringing(ref ident.Ref) int {
 
 // Definitions yields each CREATE and ALTER of a planned step by operation number. For an ALTER it
 // yields the object's definition after the step, unless the step drops it. So it does for a CREATE that
-// precedes a rename, which may have rewritten it.
+// precedes a rename, which may have rewritten it. In place of a table or view it yields its parts.
 func (s Step) Definitions(yield func(int, ast.Definition) bool) {
 	names := s.finalNames()
 	for i, stmt := range s.Statements {
@@ -58,8 +58,16 @@ func (s Step) Definitions(yield func(int, ast.Definition) bool) {
 		} else if def != nil && i < len(names) {
 			def = s.After.Catalog.Find(ident.Ref{Kind: def.DefKind(), Name: names[i]})
 		}
-		if def != nil && !yield(s.First+i, def) {
+		if def == nil {
+			continue
+		}
+		if !ast.IsSQL(def.DefKind()) && !yield(s.First+i, def) {
 			return
+		}
+		for part := range s.After.Catalog.Parts(s.After.Catalog.Ref(def)) {
+			if !yield(s.First+i, s.After.Catalog.Find(part)) {
+				return
+			}
 		}
 	}
 }
@@ -136,6 +144,9 @@ func (d Domain) Plan(s Step, frozen []registry.Frozen) (Step, Findings) {
 	s.Statements = s.After.expand(s.Statements)
 	s.Level = change.Level(d.Running)
 	if bad := s.unparsable(); len(bad) > 0 {
+		return s, bad
+	}
+	if bad := s.unparsableSQL(); len(bad) > 0 {
 		return s, bad
 	}
 	if bad := s.checkPlacement(); len(bad) > 0 {

@@ -3,8 +3,6 @@
 package planner
 
 import (
-	"slices"
-
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -12,12 +10,12 @@ import (
 )
 
 // Unread returns a warning for each relay that no operator reads, up to parse.MaxDiagnostics.
-// Such a relay is not an error, because a later statement may add its reader. A materialized relay
-// needs none.
+// Such a relay is not an error, because a later statement may add its reader. Materialized relays, tables
+// and views need none.
 func (d Domain) Unread() (warnings fault.Diagnostics) {
 	for relay := range d.Catalog.OfKind(ident.KindRelay) {
 		ref := d.Catalog.Ref(relay)
-		if relay.(*ast.CreateRelay).Materialized || len(slices.Collect(d.Catalog.Downstream(ref))) > 0 {
+		if relay.(*ast.CreateRelay).Materialized || ast.IsGenerated(relay) || d.Catalog.HasReader(ref.Name) {
 			continue
 		}
 		w := fault.At(fault.StagePlan, fault.RelayNoConsumer, relay.Head().Name.Span,

@@ -59,6 +59,8 @@ type Owner struct {
 
 	batches atomic.Uint64
 	rows    atomic.Uint64
+	// discards is set by SetDiscarding.
+	discards atomic.Bool
 
 	mu struct {
 		sync.Mutex
@@ -107,6 +109,9 @@ func (o *Owner) SetCapacity(n uint64) {
 	o.mu.Unlock()
 	o.admitWaiting()
 }
+
+// SetDiscarding determines whether rows that find no consumer are acknowledged. By default they fail.
+func (o *Owner) SetDiscarding(on bool) { o.discards.Store(on) }
 
 // errNoConsumer is the reason rows fail with at a relay that nothing reads.
 func (o *Owner) errNoConsumer() error {

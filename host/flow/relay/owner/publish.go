@@ -79,9 +79,13 @@ func (o *Owner) admitAndUnlock(b *batch.Batch) admission {
 }
 
 func (o *Owner) finish(a admission) {
-	if a.refuse {
+	switch {
+	case a.refuse && o.discards.Load():
+		a.batch.Lineage.Settle()
+		a.batch.Record.Release()
+	case a.refuse:
 		a.batch.Fail(o.errNoConsumer())
-	} else if a.settle {
+	case a.settle:
 		a.batch.Lineage.Settle()
 	}
 	for _, s := range a.subs {

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql"
+)
+
+// The names of the view that stands for the last query of `nervixd sql`. The caller sorts the rows of
+// SortedView, so its ORDER BY needs no LIMIT.
+const (
+	QueryView  ident.Name = "sql__query"
+	SortedView ident.Name = "sql__sorted"
+)
+
+// CompileView returns the plan that a view would have in a domain that has never run.
+func CompileView(definitions catalog.Catalog, view *ast.CreateView) (*sql.Plan, fault.Diagnostics) {
+	env := newCandidate(definitions, nil).environment(definitions)
+	env.Generation, env.Sorted = 1, view.DefName() == SortedView
+	plan, _, errs := sql.CompileView(view, env)
+	return plan, errs
+}
+
+// Endless reports whether a source of a relay may never finish.
+func Endless(definitions catalog.Catalog, relay ident.Name) (endless bool) {
+	start := ident.Ref{Domain: definitions.Domain, Kind: ident.KindRelay, Name: relay}
+	closure([]ident.Ref{start}, func(ref ident.Ref, add func(ident.Ref)) {
+		switch def := definitions.Find(ref).(type) {
+		case *ast.CreateGenerator:
+			endless = true
+		case *ast.CreateIngestor:
+			terms := definitions.Client(def).Terms()
+			endless = endless || terms == nil || terms.Source == nil || endlessSource(terms.Source, def.Source.Options.Texts())
+		}
+		for next := range definitions.Upstream(ref) {
+			add(next)
+		}
+	})
+	return endless
+}
+
+func (c *candidate) environment(definitions catalog.Catalog) sql.Environment {
+	graphs := map[ident.Ref]*Graph{}
+	graphOf := func(kind ident.Kind, name ident.Name) *Graph {
+		ref := c.ref(kind, name)
+		if graphs[ref] == nil {
+			options := []Option{HostFunctions(c.functionHosts), CompileProtobuf(c.compileProtobuf)}
+			graphs[ref] = build(newCandidate(definitions, options), []ident.Ref{ref})
+		}
+		return graphs[ref]
+	}
+	return sql.Environment{
+		Catalog: definitions,
+		Endless: func(relay ident.Name) bool { return Endless(definitions, relay) },
+		Extend:  func(fields expr.Scope) expr.Scope { return domainScope{fields, graphOf} },
+	}
+}
+
+// domainScope adds the functions and hash maps of a domain to a scope.
+type domainScope struct {
+	expr.Scope
+	// graphOf returns a graph with the plan of one object, unless that is invalid.
+	graphOf func(ident.Kind, ident.Name) *Graph
+}
+
+// UDF implements expr.UDFScope.
+func (s domainScope) UDF(name ident.Name) *expr.UDF {
+	return s.graphOf(ident.KindUDF, name).function(name)
+}
+
+// HashMap implements expr.HashMapScope.
+func (s domainScope) HashMap(name ident.Name) (*expr.HashMap, string) {
+	if plan := s.graphOf(ident.KindHashMap, name).HashMap(name); plan != nil {
+		return plan.Table, ""
+	}
+	return nil, "HASH MAP " + string(name) + " is not valid"
+}

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// ownedError rejects the use of a generated definition. verb is a participle, such as "dropped".
+func ownedError(part ast.Definition, span fault.Span, verb string) fault.Diagnostic {
+	owner := ast.OwnerOf(part)
+	hint := "change or drop " + owner.String() + " instead"
+	switch verb {
+	case "read":
+		hint = "read " + string(owner.Name) + " instead"
+	case "written":
+		hint = "write to a relay of your own; a view can combine both with UNION ALL"
+	}
+	return fault.At(fault.StageResolve, fault.SQLOwned, span,
+		fmt.Sprintf("%s %s belongs to %s and cannot be %s", part.DefKind(), part.DefName(), owner, verb), hint)
+}
+
+// rejectsOwned reports an error and returns true if change i acts on a generated definition.
+func (c *candidate) rejectsOwned(i int, ref ident.Ref, verb string) bool {
+	def := c.now.Find(ref)
+	if ast.IsGenerated(def) {
+		c.atChange(i, ownedError(def, nameSpan(c.changes[i]), verb))
+	}
+	return ast.IsGenerated(def)
+}
+
+// checkAccess rejects a user's definition that writes to a table or view, or names a private object.
+func (r *report) checkAccess(reference ast.Reference, target ast.Definition) {
+	switch {
+	case !ast.IsGenerated(target) || ast.IsGenerated(r.e.def):
+	case reference.Flow == ast.Writes || reference.Flow == ast.WritesErrors:
+		r.add(ownedError(target, reference.Span, "written"))
+	case ast.IsPrivate(target):
+		r.add(ownedError(target, reference.Span, "read"))
+	}
+}
+
+// isPartOfFailed reports whether a missing object is the relay or schema of an invalid table or view.
+func (c *candidate) isPartOfFailed(ref ident.Ref) bool {
+	owner := c.ref(inputKind(c.now, ref.Name), ref.Name)
+	return c.sql.failed[owner] && (ref.Kind == ident.KindRelay || ref.Kind == ident.KindSchema)
+}
+
+// reportCompiled reports what the compiler has found in a table or view.
+func (b *builder) reportCompiled(r *report, e *entry) {
+	out := b.c.sql.outcomes[e.ref]
+	if out == nil {
+		return
+	}
+	for _, d := range out.errs {
+		d.Span = spanWithin(e.def, d.Span)
+		r.add(d)
+	}
+	if b.c.early {
+		return
+	}
+	for _, d := range out.warnings {
+		change := e.origin
+		d.Span = spanWithin(e.def, d.Span)
+		if change == stored { // another change rebuilds the view
+			change = b.c.touched[e.ref]
+			d.Span = nameSpan(b.c.changes[change])
+		}
+		d.Message = InUserTerms(b.c.now, d.Message)
+		b.c.warnings = append(b.c.warnings, finding{change, e.ref, d})
+	}
+}
+
+// forOwner restates a diagnostic of a generated definition for its table or view. It returns a nil report
+// for any other definition.
+func (r *report) forOwner(d fault.Diagnostic) (*report, fault.Diagnostic) {
+	owner := r.c.entry(ast.OwnerOf(r.e.def).In(r.c.domain))
+	if owner == nil {
+		return nil, d
+	}
+	d.Span = spanWithin(owner.def, d.Span)
+	d.Message, d.Hint = InUserTerms(r.c.now, d.Message), InUserTerms(r.c.now, d.Hint)
+	d.Related = slices.Clone(d.Related)
+	for i, ref := range d.Related {
+		d.Related[i] = r.c.now.Declared(ref)
+	}
+	return &report{c: r.c, e: owner}, d
+}
+
+// mentionPattern matches a name with the kind and the domain that may precede it.
+var mentionPattern = sync.OnceValue(func() *regexp.Regexp {
+	kinds := []string{"SCHEMA", "BRANCH", "RELAY", "VIEW"}
+	for _, k := range ast.Kinds {
+		kinds = append(kinds, k.String())
+	}
+	return regexp.MustCompile(`(?:\b((?i:` + strings.Join(kinds, "|") + `)) (\w+\.)?)?(\w(?:[\w~-]*\w)?)`)
+})
+
+// InUserTerms replaces the generated objects that a message names with their tables and views.
+func InUserTerms(definitions catalog.Catalog, message string) string {
+	if !definitions.HasSQL() {
+		return message
+	}
+	return mentionPattern().ReplaceAllStringFunc(message, func(mention string) string {
+		match := mentionPattern().FindStringSubmatch(mention)
+		kind, domain, name := match[1], match[2], ident.Name(match[3])
+		ref, _ := definitions.Named(name)
+		def := definitions.Find(ref)
+		owner := ast.OwnerOf(def)
+		isTable := owner.Kind == ident.KindTable && strings.EqualFold(kind, ident.KindIngestor.String())
+		switch {
+		case owner.Name == QueryView || owner.Name == SortedView:
+			return "the query"
+		case !ast.IsPrivate(def) && !isTable:
+			return mention
+		case kind == "":
+			return string(owner.Name)
+		case kind == strings.ToLower(kind):
+			return strings.ToLower(owner.Kind.String()) + " " + domain + string(owner.Name)
+		}
+		return owner.Kind.String() + " " + domain + string(owner.Name)
+	})
+}

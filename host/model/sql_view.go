@@ -1,0 +1,262 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/host/sql"
+)
+
+// compileView keeps the generation of a view if its state remains valid, and otherwise starts a new one.
+func (c *candidate) compileView(ref ident.Ref, view *ast.CreateView) *sqlOutcome {
+	if failure := c.compileInputs(ref, view); failure != nil {
+		return failure
+	}
+	old, _ := c.base.Find(ref).(*ast.CreateView)
+	if old == nil {
+		return c.newGeneration(view, 1)
+	}
+	reason := c.changedInput(ref, old)
+	if reason == "" {
+		if out := c.sameGeneration(ref, old, view); out != nil {
+			return out
+		}
+		reason = "a table or relay that it reads changes"
+	}
+	if !sameQuery(old, view) {
+		reason = "its query changes"
+	}
+	out := c.newGeneration(view, compiledOf(old).Generation+1)
+	if out.compiled != nil {
+		out.reset = reason
+	}
+	return out
+}
+
+// compileInputs compiles the views that a view reads. It returns nil unless an input is invalid.
+func (c *candidate) compileInputs(ref ident.Ref, view *ast.CreateView) (failure *sqlOutcome) {
+	c.sql.path = append(c.sql.path, ref)
+	defer func() { c.sql.path = c.sql.path[:len(c.sql.path)-1] }()
+	for _, item := range namedInputs(view.Query, nil) {
+		name := ident.Name(item.Name.Text)
+		input := c.ref(inputKind(c.now, name), name)
+		if slices.Contains(c.sql.path, input) {
+			d := fault.At(fault.StageResolve, fault.SQLUnsupported, item.Name.Span, object(input)+" would read itself",
+				"a view cannot be recursive")
+			d.Related = []ident.Ref{input}
+			return &sqlOutcome{errs: fault.Diagnostics{d}}
+		}
+		if def := c.now.Find(input); ast.IsPrivate(def) {
+			return &sqlOutcome{errs: fault.Diagnostics{ownedError(def, item.Name.Span, "read")}}
+		}
+		c.compile(input)
+		if c.sql.failed[input] {
+			return &sqlOutcome{}
+		}
+	}
+	return nil
+}
+
+// changedInput returns the reason why the rows that a view has counted are outdated, or "".
+func (c *candidate) changedInput(ref ident.Ref, old *ast.CreateView) string {
+	if owner, ok := c.sql.restarted[ref]; ok {
+		return object(owner) + " is reset"
+	}
+	for _, input := range c.dependencies(old) {
+		if compiledOf(c.base.Find(input)).Generation != compiledOf(c.now.Find(input)).Generation {
+			return object(input) + " changes"
+		}
+	}
+	if c.changesFunction([]ast.Definition{old}) {
+		return "a function that it calls changes"
+	}
+	return ""
+}
+
+// changesFunction reports whether the changes replace a UDF that one of the definitions calls.
+func (c *candidate) changesFunction(callers []ast.Definition) bool {
+	var functions []ident.Ref
+	for _, def := range callers {
+		functions = append(functions, c.dependencies(def)...)
+	}
+	return !c.unchanged(slices.DeleteFunc(functions, func(ref ident.Ref) bool {
+		return ref.Kind != ident.KindUDF || c.base.Find(ref) == nil
+	}))
+}
+
+// unchanged reports whether some objects and all that they depend on are as in the base.
+func (c *candidate) unchanged(refs []ident.Ref) bool {
+	same := true
+	closure(refs, func(ref ident.Ref, add func(ident.Ref)) {
+		old, next := c.base.Find(ref), c.now.Find(ref)
+		same = same && old != nil && next != nil && (old == next || fixedShape(old) == fixedShape(next))
+		if same {
+			for _, dependency := range c.dependencies(next) {
+				add(dependency)
+			}
+		}
+	})
+	return same
+}
+
+func sameQuery(old, next *ast.CreateView) bool {
+	return Equivalent(withParallelism(old, next.Parallelism), next)
+}
+
+// sameGeneration returns parts that continue with the state of the old view, or nil if there are none.
+func (c *candidate) sameGeneration(ref ident.Ref, old, view *ast.CreateView) *sqlOutcome {
+	compiled := compiledOf(old)
+	kept := &sqlOutcome{compiled: &compiled, parts: partsOf(c.base, ref)}
+	for i, part := range kept.parts {
+		if part.Head().Generated.Parallel && old.Parallelism.Above != view.Parallelism.Above {
+			kept.parts[i] = withParallelism(part, view.Parallelism)
+		}
+	}
+	if sameQuery(old, view) && c.unchanged(c.dependencies(old)) {
+		return kept
+	}
+
+	replayed := func(table ident.Ref) bool { return slices.Contains(compiled.Replayed, objectOf(table)) }
+	next := c.plan(c.now, view, compiled.Generation, replayed)
+	if next.compiled == nil {
+		return nil
+	}
+	// The private ingestors of two tables can differ in nothing but their sources.
+	sameTables := slices.Equal(inputNames(old), inputNames(view))
+	if sameTables && maps.Equal(c.computation(kept.parts), c.computation(next.parts)) {
+		next.compiled.Missed, next.warnings = compiled.Missed, nil
+		return next
+	}
+
+	// Another version may have compiled the stored parts. They stay if the changes make no difference
+	// to this compiler.
+	before := c.plan(c.base, withParallelism(old, view.Parallelism), compiled.Generation, replayed)
+	if sameTables && shape(before.parts) == shape(next.parts) {
+		return kept
+	}
+	return nil
+}
+
+// computation describes what parts compute. It omits what can change without affecting state.
+func (c *candidate) computation(parts []ast.Definition) map[ident.Ref]string {
+	definitions := c.now
+	for _, part := range parts {
+		definitions = definitions.With(part)
+	}
+	texts := make(map[ident.Ref]string, len(parts))
+	for _, part := range parts {
+		part = withParallelism(Expand(definitions, part), ast.Parallelism{})
+		if ingestor, ok := part.(*ast.CreateIngestor); ok {
+			ingestor.Source = ast.Source{}
+		}
+		texts[c.now.Ref(part)] = print.Statement(part)
+	}
+	return texts
+}
+
+// newGeneration compiles a view that starts without state.
+func (c *candidate) newGeneration(view *ast.CreateView, generation int) *sqlOutcome {
+	out := c.plan(c.now, view, generation, c.hasBeenRead)
+	if out.compiled == nil {
+		return out
+	}
+	for _, part := range out.parts {
+		if part.DefKind() == ident.KindIngestor { // it must start at the oldest record
+			c.resets = append(c.resets, c.now.Ref(part))
+		}
+	}
+	for _, input := range out.compiled.Uses {
+		if !c.hasBeenRead(input.In(c.domain)) || slices.Contains(out.compiled.Replayed, input) {
+			continue
+		}
+		out.compiled.Missed = append(out.compiled.Missed, input)
+		out.warnings = append(out.warnings, fault.At(fault.StagePlan, fault.SQLHistory, view.Name.Span,
+			fmt.Sprintf("VIEW %s sees only later rows of %s, whose earlier rows cannot be read again", view.DefName(), input),
+			"a view covers the history of tables over files, S3, and Kafka with OFFSET BY DOMAIN"))
+	}
+	return out
+}
+
+// plan runs the compiler. The view replays the tables for which wantsReplay holds, if that is possible.
+func (c *candidate) plan(
+	definitions catalog.Catalog, view *ast.CreateView, generation int, wantsReplay func(ident.Ref) bool,
+) *sqlOutcome {
+	env := c.environment(definitions)
+	env.Generation, env.Sorted = generation, view.DefName() == SortedView
+	env.Replay = func(name ident.Name) bool {
+		table := c.ref(ident.KindTable, name)
+		return wantsReplay(table) && canReplay(definitions, table)
+	}
+	plan, warnings, errs := sql.CompileView(view, env)
+	if len(errs) > 0 {
+		return &sqlOutcome{errs: c.relateToMissing(view, errs)}
+	}
+	compiled := &ast.Compiled{Generation: generation, Updating: plan.Updating, Key: plan.Key}
+	out := &sqlOutcome{compiled: compiled, parts: asParts(view, plan.Definitions), warnings: warnings}
+
+	// A second plan shows which parts follow PARALLELISM, so that changing it needs no compiler.
+	other, _, _ := sql.CompileView(withParallelism(view, ast.Parallelism{Above: view.Parallelism.Above ^ 1}), env)
+	uses := slices.Clone(plan.Reads)
+	for i, part := range out.parts {
+		generated := part.Head().Generated
+		if other != nil && i < len(other.Definitions) {
+			generated.Parallel = ast.ParallelismOf(other.Definitions[i]).Above != ast.ParallelismOf(part).Above
+		}
+		if expressions := plan.Expressions[part.DefName()]; part.DefKind().Operator() && len(expressions) > 0 {
+			generated.Expressions = expressions
+		}
+		for _, ref := range c.dependencies(part) {
+			if ref.Kind == ident.KindUDF || ref.Kind == ident.KindHashMap {
+				uses = append(uses, ref)
+			}
+		}
+	}
+	slices.SortFunc(uses, compareRefs)
+	for _, ref := range slices.CompactFunc(uses, func(a, b ident.Ref) bool { return compareRefs(a, b) == 0 }) {
+		compiled.Uses = append(compiled.Uses, objectOf(ref))
+		if ref.Kind == ident.KindTable && env.Replay(ref.Name) {
+			compiled.Replayed = append(compiled.Replayed, objectOf(ref))
+		}
+	}
+	return out
+}
+
+// relateToMissing marks the errors of a view whose input a later statement may create; see mendable.
+func (c *candidate) relateToMissing(view *ast.CreateView, errs fault.Diagnostics) fault.Diagnostics {
+	for _, name := range inputNames(view) {
+		if inputKind(c.now, name) != ident.KindNone {
+			continue
+		}
+		for i := range errs {
+			errs[i].Related = []ident.Ref{c.ref(ident.KindTable, name)}
+		}
+	}
+	return errs
+}
+
+func partsOf(definitions catalog.Catalog, owner ident.Ref) (parts []ast.Definition) {
+	for ref := range definitions.Parts(owner) {
+		parts = append(parts, definitions.Find(ref))
+	}
+	return parts
+}
+
+// withParallelism returns a deep copy of def, with another PARALLELISM if its kind has the clause.
+func withParallelism[D ast.Definition](def D, parallelism ast.Parallelism) D {
+	clone := cloneWithSpans(def)
+	eachStruct(reflect.ValueOf(clone), func(node any) {
+		if clause, ok := node.(*ast.Parallelism); ok {
+			*clause = parallelism
+		}
+	})
+	return clone.(D)
+}
