@@ -11,6 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/host/control/planner"
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -29,6 +30,7 @@ type listed struct {
 	Name       ident.Name      `json:"name"`
 	Definition string          `json:"definition"`
 	Descriptor json.RawMessage `json:"descriptor"`
+	Owner      string          `json:"owner"`
 	Status     string          `json:"status"`
 	Starts     uint64          `json:"start_version"`
 	Failed     uint64          `json:"failed_starts"`
@@ -41,12 +43,21 @@ func (c catalog) ask(ctx context.Context, domain ident.Domain, s ast.Statement, 
 	out, err := c.node.Execute(ctx, client.Command{Text: text, Domain: string(domain), JSON: target != nil})
 	r := result{parsed: parse.Parsed{Stmt: s}}
 	if r.settle(ctx, out, err); !r.completed() {
+		if listsUnknownKind(s, r.diagnostics) {
+			return "", nil
+		}
 		return "", exit(r.exit, "%s: %v", text, r.diagnostics)
 	}
 	if target == nil {
 		return r.text, nil
 	}
 	return r.text, json.Unmarshal([]byte(r.data), target)
+}
+
+// listsUnknownKind reports whether a LIST failed because the node is too old to have such objects.
+func listsUnknownKind(s ast.Statement, errs fault.Diagnostics) bool {
+	list, ok := s.(*ast.ListObjects)
+	return ok && list.Kind >= ident.KindTable && len(errs) > 0 && errs[0].Stage == fault.StageParse
 }
 
 // domains lists the domain of that name, or all for an empty one.

@@ -95,9 +95,9 @@ func findBlocked(ctx context.Context, c catalog, only ident.Domain) ([]blockedRe
 // blockedIn inspects sources and sinks. A row that fails in between blocks its source, which reports
 // the reason. The sources of a stopped domain report a failure that stopped it.
 func blockedIn(ctx context.Context, c catalog, d listed) (found []blockedReport, err error) {
-	kinds := []ident.Kind{ident.KindIngestor, ident.KindEmitter}
+	kinds := []ident.Kind{ident.KindIngestor, ident.KindTable, ident.KindView, ident.KindEmitter}
 	if d.Status == "STOPPED" {
-		kinds = kinds[:1]
+		kinds = kinds[:len(kinds)-1]
 	}
 	for _, kind := range kinds {
 		var operators []listed
@@ -105,6 +105,9 @@ func blockedIn(ctx context.Context, c catalog, d listed) (found []blockedReport,
 			return found, err
 		}
 		for _, op := range operators {
+			if op.Owner != "" { // it is inspected as a table
+				continue
+			}
 			var h operatorHealth
 			describe := &ast.Describe{Kind: kind, Name: ast.Ident{Name: op.Name}, Format: ast.FormatJSON}
 			if err := askBriefly(ctx, c, d.Name, describe, &h); err != nil {

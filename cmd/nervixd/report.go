@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/engine"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/plain"
 )
 
@@ -23,7 +24,12 @@ func writeReport(w io.Writer, format string, r engine.Report, took time.Duration
 		return writeJSON(w, r, took)
 	}
 	for _, i := range r.Ingestors {
-		fmt.Fprintf(w, "ingestor %s.%s: status=%s read=%d rejected=%d%s", i.Domain, i.Name, i.Status, i.Read, total(i.Rejected), reasons(i.Rejected))
+		kind, name := sourceOf(i)
+		if i.View != "" {
+			name += " for view " + i.View
+		}
+		fmt.Fprintf(w, "%s %s.%s: status=%s read=%d rejected=%d%s",
+			kind, i.Domain, name, i.Status, i.Read, total(i.Rejected), reasons(i.Rejected))
 		fmt.Fprint(w, ifAny("skipped", i.Skipped)+ifAny("filtered", i.Filtered)+ifAny("future", i.Future))
 		fmt.Fprintln(w, ifAny("gaps", i.Gaps.Count)+ifAny("lost", i.Gaps.Records))
 		writeRoutes(w, i.Routes)
@@ -42,6 +48,14 @@ func writeReport(w io.Writer, format string, r engine.Report, took time.Duration
 	}
 	fmt.Fprintf(w, "seconds=%.3f\n", took.Seconds())
 	return nil
+}
+
+// sourceOf returns the kind, in lower case, and the name by which the user knows an ingestor.
+func sourceOf(i engine.IngestorReport) (kind string, name ident.Name) {
+	if i.Table != "" {
+		return "table", i.Table
+	}
+	return "ingestor", i.Name
 }
 
 // stateCounters yields the counters of an operator's keyed state. s may be nil.
@@ -83,9 +97,14 @@ func ifAny(name string, n uint64) string {
 func writeJSON(w io.Writer, r engine.Report, took time.Duration) error {
 	encoder := json.NewEncoder(w)
 	for _, i := range r.Ingestors {
+		kind, name := sourceOf(i)
 		line := map[string]any{
-			"kind": "ingestor", "domain": i.Domain, "name": i.Name, "status": i.Status, "read": i.Read, "filtered": i.Filtered, "skipped": i.Skipped,
+			"kind": kind, "domain": i.Domain, "name": name, "status": i.Status,
+			"read": i.Read, "filtered": i.Filtered, "skipped": i.Skipped,
 			"rejected": total(i.Rejected), "reasons": nonNil(i.Rejected), "unread": nonNil(i.Unread), "routes": i.Routes,
+		}
+		if i.View != "" {
+			line["view"] = i.View
 		}
 		if i.Gaps.Count > 0 {
 			line["gaps"], line["lost"] = i.Gaps.Count, i.Gaps.Records
@@ -121,9 +140,10 @@ func writeJSON(w io.Writer, r engine.Report, took time.Duration) error {
 func incomplete(r engine.Report) error {
 	for _, i := range r.Ingestors {
 		if i.Incomplete {
+			kind, name := sourceOf(i)
 			return fmt.Errorf(
-				"INGESTOR %s could not read all its input: fix what the summary lists as unread, or narrow the glob or prefix",
-				i.Name)
+				"%s %s could not read all its input: fix what the summary lists as unread, or narrow the glob or prefix",
+				strings.ToUpper(kind), name)
 		}
 	}
 	return nil

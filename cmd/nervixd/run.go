@@ -367,6 +367,8 @@ func (r *fileRun) checkRunning(path string) error {
 	case sources == 0:
 		return fmt.Errorf("%w after the last statement of %s\n  hint: a program needs an INGESTOR and ends with START;",
 			errIdle, path)
+	case r.onlyIdleTables():
+		fmt.Fprintln(stderr, "warning: nothing is read, because no table has a reader\n  hint: add a view or an emitter")
 	case r.node.HasEndpoints(): // listen says how to stop
 	case r.node.Engine().Progress().Finite == 0:
 		fmt.Fprintf(stderr, "nervixd: no finite source runs after the last statement of %s; press Ctrl-C to stop\n"+
@@ -379,6 +381,9 @@ func (r *fileRun) checkRunning(path string) error {
 // watch returns when every finite source is finished with nothing unresolved, when a source is blocked and the rest has settled, when a
 // node failed, or when a signal came.
 func (r *fileRun) watch(ctx context.Context, o runOptions) error {
+	if r.onlyIdleTables() {
+		return nil
+	}
 	var moved engine.Progress
 	movedAt, blockedSince, pausedAt := osclock.Mono(), osclock.Mono(), osclock.Mono()
 	starvedSince := movedAt
@@ -431,7 +436,8 @@ func (r *fileRun) watch(ctx context.Context, o runOptions) error {
 func (r *fileRun) blocked() error {
 	for _, i := range r.node.Engine().Report().Ingestors {
 		if i.Blocked != "" {
-			fmt.Fprintf(stderr, "nervixd: INGESTOR %s is blocked: %s\n", i.Name, i.Blocked)
+			text := fmt.Sprintf("INGESTOR %s is blocked: %s", i.Name, i.Blocked)
+			fmt.Fprintln(stderr, "nervixd:", r.node.Engine().InUserTerms(text))
 		}
 	}
 	return failed{}

@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/emitter"
+	"github.com/nervix-go/nervix/host/registry"
 )
 
 var (
@@ -68,7 +69,7 @@ func checkSkipped(r engine.Report, drops func(ident.Ref) bool, strict bool) erro
 func (r *fileRun) dropsFailedRows(ref ident.Ref) bool {
 	graph, err := r.node.Engine().Graph(r.node.Control().State().Domains[ref.Domain])
 	noAck := func(i *model.Ingestor) bool { return !i.Mode.Ack }
-	if err != nil || !slices.ContainsFunc(model.Plans[model.Ingestor](graph), noAck) {
+	if err != nil || ref.Kind == ident.KindView || !slices.ContainsFunc(model.Plans[model.Ingestor](graph), noAck) {
 		return false
 	}
 	if ref.Kind == ident.KindEmitter {
@@ -76,4 +77,15 @@ func (r *fileRun) dropsFailedRows(ref ident.Ref) bool {
 	}
 	logs := func(route model.Route) bool { return route.Policy.Kind == model.PolicyLog }
 	return slices.ContainsFunc(graph.Node(ref.Kind, ref.Name).Routes, logs)
+}
+
+// onlyIdleTables reports whether every source of the running domains is a table without a reader.
+func (r *fileRun) onlyIdleTables() bool {
+	for _, d := range r.node.Control().State().Domains {
+		graph, err := r.node.Engine().Graph(d)
+		if err != nil || d.Status == registry.Running && len(graph.OfKind(ident.KindIngestor)) > 0 {
+			return false
+		}
+	}
+	return true
 }

@@ -257,7 +257,7 @@ func (r *fileRun) simulate(ctx context.Context, statements []parse.Parsed, asWri
 // simulated returns what replaces a statement in a case, or nil. Clocks start at the simulated time with the
 // rate 1. Operators get one subtask, because those of a source without rows would hold the watermark.
 func simulated(stmt ast.Statement) ast.Statement {
-	if def, ok := stmt.(ast.Definition); ok && ast.ParallelismOf(def).Count() == 1 {
+	if def, ok := stmt.(ast.Definition); ok && !ast.IsSQL(def.DefKind()) && ast.ParallelismOf(def).Count() == 1 {
 		return nil
 	}
 	switch s := stmt.(type) {
@@ -271,6 +271,10 @@ func simulated(stmt ast.Statement) ast.Statement {
 		return edited(s, func(s *ast.CreateIngestor) { s.Parallelism = ast.Parallelism{} })
 	case *ast.CreateEmitter:
 		return edited(s, func(s *ast.CreateEmitter) { s.Parallelism = ast.Parallelism{} })
+	case *ast.CreateTable:
+		return edited(s, func(s *ast.CreateTable) { s.Parallelism = ast.Parallelism{} })
+	case *ast.CreateView:
+		return edited(s, func(s *ast.CreateView) { s.Parallelism = ast.Parallelism{} })
 	case *ast.Alter:
 		return edited(s, func(s *ast.Alter) {
 			s.Ops = slices.Clone(s.Ops)

@@ -287,7 +287,7 @@ func recountSuffix(p planner.Step) (text string) {
 	if more := len(recounts) - maxNamed; more > 0 {
 		text += fmt.Sprintf("; so may %d more operators", more)
 	}
-	return text
+	return p.InUserTerms(text)
 }
 
 // viewLines lists the warnings about views, and what a step resets with them. Each line starts with "\n".

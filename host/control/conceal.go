@@ -3,12 +3,14 @@
 package control
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/control/preflight"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -27,6 +29,27 @@ func concealDomains(s *registry.State, user ident.Name, out Outcome) Outcome {
 	out.Statements = slices.Clone(out.Statements)
 	for i := range out.Statements {
 		out.Statements[i].Diagnostics = conceal(out.Statements[i].Diagnostics)
+	}
+	return out
+}
+
+// inUserTerms replaces generated names in the errors of running operators. It modifies the lists of out.
+func (fe *Frontend) inUserTerms(req Request, out Outcome) Outcome {
+	d := fe.State().Domains[cmp.Or(out.Domain, req.Domain)]
+	if d == nil || len(out.Diagnostics) == 0 {
+		return out
+	}
+	at, _ := fe.preflight.Read(d) // an unreadable domain has no names to replace
+	restate := func(list fault.Diagnostics) {
+		for i, d := range list {
+			if d.Stage == fault.StageApply || d.Stage == fault.StageActivate || d.Stage == fault.StagePlan {
+				list[i].Message = model.InUserTerms(at.Catalog, d.Message)
+			}
+		}
+	}
+	restate(out.Diagnostics)
+	for _, s := range out.Statements {
+		restate(s.Diagnostics)
 	}
 	return out
 }

@@ -28,7 +28,7 @@ type Frontend struct {
 // and the execution continues.
 func (fe *Frontend) Execute(ctx context.Context, req Request) Outcome {
 	out := fe.execute(ctx, req)
-	return concealDomains(fe.State(), req.User, out)
+	return fe.inUserTerms(req, concealDomains(fe.State(), req.User, out))
 }
 
 func (fe *Frontend) execute(ctx context.Context, req Request) Outcome {

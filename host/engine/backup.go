@@ -4,6 +4,7 @@ package engine
 
 import (
 	"context"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
@@ -21,7 +22,7 @@ func (e *Engine) Locations(d *registry.Domain) (all []operator.Location, _ error
 	type locator interface {
 		Location(*registry.Domain, *model.Node) operator.Location
 	}
-	for _, plan := range plansOf(graph) {
+	for _, plan := range slices.Concat(plansOf(graph), graph.Idle) {
 		if b, ok := e.kinds[plan.Ref.Kind].backend.(locator); ok {
 			all = append(all, b.Location(d, plan))
 		} else if plan.Ref.Kind == ident.KindIngestor {

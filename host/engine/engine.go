@@ -90,6 +90,8 @@ type Config struct {
 
 // Engine runs the shards of one node. It is safe for concurrent use.
 type Engine struct {
+	sqlCatalogs *sync.Map // see viewLog
+
 	config Config
 	kinds  map[ident.Kind]kind
 	budget *budget.Budget
@@ -134,8 +136,10 @@ func New(c Config) *Engine {
 		c.Clocks = timekeeper.New(timekeeper.Config{})
 	}
 	c.DrainTimeout = cmp.Or(c.DrainTimeout, stopDrain)
+	catalogs := new(sync.Map)
+	c.Log = slog.New(viewLog{Handler: cmp.Or(c.Log, slog.Default()).Handler(), catalogs: catalogs})
 	e := &Engine{
-		config: c, kinds: newKinds(c), halts: make(chan operator.Halt),
+		config: c, kinds: newKinds(c), sqlCatalogs: catalogs, halts: make(chan operator.Halt),
 		budget: budget.New(cmp.Or(c.RowBudget, budget.DefaultRows), &recycler.Allocator{}),
 	}
 	e.ctx, e.cancel = context.WithCancel(context.Background())

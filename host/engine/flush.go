@@ -64,8 +64,8 @@ func (t *topology) unrebuildable() []*component {
 func (e *Engine) Unrebuildable() (refs []ident.Ref) {
 	e.eachHealthy(func(x *execution) {
 		for _, c := range x.current().unrebuildable() {
-			if !slices.Contains(refs, c.ref) {
-				refs = append(refs, c.ref)
+			if ref := x.current().graph.Catalog().Declared(c.ref); !slices.Contains(refs, ref) {
+				refs = append(refs, ref)
 			}
 		}
 	})

@@ -51,6 +51,11 @@ func (e *Engine) Graph(d *registry.Domain) (*model.Graph, error) {
 	defer e.mu.Unlock()
 	if e.mu.graphs[d.Name].revision <= d.Model {
 		e.mu.graphs[d.Name] = cachedGraph{created: d.Created, revision: d.Model, graph: graph}
+		if graph.Catalog().HasSQL() {
+			e.sqlCatalogs.Store(d.Name, graph.Catalog())
+		} else {
+			e.sqlCatalogs.Delete(d.Name)
+		}
 	}
 	return graph, nil
 }

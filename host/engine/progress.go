@@ -34,6 +34,7 @@ type Progress struct {
 // Progress polls all running operators. It must not be called on a lane.
 func (e *Engine) Progress() (p Progress) {
 	e.eachHealthy(func(x *execution) { p.add(x.current()) })
+	p.Failing = e.InUserTerms(p.Failing)
 	return p
 }
 

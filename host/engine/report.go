@@ -10,6 +10,8 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/operator/ingestor"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 )
@@ -24,7 +26,9 @@ type Report struct {
 // IngestorReport counts the work of one ingestor.
 type IngestorReport struct {
 	Domain, Name ident.Name
-	Status       string
+	// Table is the table that a generated ingestor reads, and View the view that replays it, if any.
+	Table, View ident.Name
+	Status      string
 	// Read counts payloads without redeliveries, and Filtered the rows that FILTER WHERE dropped.
 	Read, Filtered uint64
 	// Skipped counts the payloads that the source omitted, such as blank lines.
@@ -44,7 +48,7 @@ type IngestorReport struct {
 	Routes     []RouteReport
 }
 
-// ProcessorReport counts the work of an operator between relays.
+// ProcessorReport counts the work of an operator between relays, or of all those of a view.
 type ProcessorReport struct {
 	ident.Ref
 	// Filtered counts the received rows that a predicate dropped before the routes.
@@ -130,12 +134,17 @@ func (x *execution) addTo(r *Report) {
 			Unread:  i.Unread(), Incomplete: i.Incomplete(), Future: o.Future, Routes: routeReports(c.plan, counts[c]),
 			Gaps: o.Gaps,
 		})
+		r.Ingestors[len(r.Ingestors)-1].setOwners(t.graph)
 	}
 	for _, c := range t.components {
 		if c.role == sink || c.ref.Kind == ident.KindIngestor {
 			continue
 		}
 		n := counts[c]
+		if ast.IsGenerated(c.plan.Definition) {
+			r.addToView(t, c, n)
+			continue
+		}
 		received, _ := sum(n.Received)
 		absences, _ := c.absences()
 		for _, d := range absences { // these rows never reached the operator
@@ -161,6 +170,44 @@ func (x *execution) addTo(r *Report) {
 			Domain: c.ref.Domain, Name: c.ref.Name, Emitted: emitted, Filtered: n.Filtered, Rejected: n.Rejected,
 			Warned: n.Warned, Failing: failing[c],
 		})
+	}
+}
+
+func (i *IngestorReport) setOwners(graph *model.Graph) {
+	def := graph.Ingestor(i.Name).Definition
+	if ast.IsGenerated(def) {
+		i.Table = model.TableOf(graph.Catalog(), def)
+	}
+	if ast.IsPrivate(def) {
+		i.View, i.Routes = ast.OwnerOf(def).Name, []RouteReport{}
+	}
+}
+
+// addToView adds the counters of an operator to the report of its view. Rows that pass between the
+// operators of the view do not count.
+func (r *Report) addToView(t *topology, c *component, n runtime.Counts) {
+	owner := ast.OwnerOf(c.plan.Definition)
+	ref := owner.In(c.ref.Domain)
+	at := slices.IndexFunc(r.Processors, func(p ProcessorReport) bool { return p.Ref == ref })
+	if at < 0 {
+		at = len(r.Processors)
+		r.Processors = append(r.Processors, ProcessorReport{Ref: ref, Routes: []RouteReport{{Relay: ref.Name}}})
+	}
+	view := &r.Processors[at]
+	view.Warned += n.Warned
+	view.Rejected = describe.SumCounts(view.Rejected, n.Rejected)
+	isInner := func(writer *model.Node) bool {
+		return roleOf(writer) != source && ast.OwnerOf(writer.Definition) == owner
+	}
+	for i, input := range c.plan.Inputs {
+		if !slices.ContainsFunc(t.whole.writers[input.Relay.Ref.Name], isInner) {
+			view.Received += n.Received[i].Rows
+		}
+	}
+	for _, route := range routeReports(c.plan, n) {
+		if route.Relay == ref.Name {
+			view.Routes[0].Sent += route.Sent
+		}
 	}
 }
 

@@ -42,14 +42,14 @@ func (e *Engine) rescale(ctx context.Context, d *registry.Domain) error {
 	if err != nil {
 		return err
 	}
-	for _, plan := range plansOf(graph) {
+	for _, plan := range slices.Concat(plansOf(graph), graph.Idle) {
 		if d.OwnerOf(ident.Task{Ref: plan.Ref}) != e.config.Node {
 			continue
 		}
 		if backend, ok := e.kinds[plan.Ref.Kind].backend.(rescaler); ok {
 			err = backend.Rescale(ctx, d, plan.Ref)
 		} else if plan.Ref.Kind == ident.KindIngestor {
-			err = e.rescalePositions(d, graph.Ingestor(plan.Ref.Name))
+			err = e.rescalePositions(d, model.PlanOf[model.Ingestor](plan))
 		}
 		if err != nil {
 			return err

@@ -14,13 +14,17 @@ import (
 )
 
 // Build makes the graph of a domain from its stored definitions, in any order. Diagnostics are
-// reported without a place, because no statement was submitted; then there is no graph. It omits the
-// ingestors of tables without a reader.
+// reported without a place, because no statement was submitted; then there is no graph.
 func Build(domain ident.Domain, definitions []ast.Definition, options ...Option) (*Graph, fault.Diagnostics) {
 	c, all := newWhole(domain, definitions, options)
 	graph := build(c, all)
 	if diagnostics, _ := c.found.sorted(); len(diagnostics) > 0 {
 		return nil, diagnostics
+	}
+	for _, plan := range Plans[Ingestor](graph) {
+		if c.now.Idle(plan.Definition) {
+			graph.Idle = append(graph.Idle, &plan.Node)
+		}
 	}
 	graph.Nodes = slices.DeleteFunc(graph.Nodes, func(n *Node) bool { return c.now.Idle(n.Definition) })
 	return graph, nil

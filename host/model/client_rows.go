@@ -115,6 +115,9 @@ func (g *Graph) Subscription(s *ast.CreateSubscription) (*Subscription, fault.Di
 		return nil, fault.Diagnostics{fault.At(fault.StageResolve, fault.ObjectUnknown, s.Relay.Span,
 			"RELAY "+string(s.Relay.Name)+" does not exist", hint)}
 	}
+	if def := g.catalog.Find(plan.Relay.Ref); ast.IsPrivate(def) {
+		return nil, fault.Diagnostics{ownedError(def, s.Relay.Span, "read")}
+	}
 	if s.Rate != nil {
 		plan.Rate = s.Rate.Value
 	}

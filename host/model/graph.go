@@ -25,7 +25,9 @@ type Graph struct {
 	UDFs      []*UDF
 	Relays    []*Relay
 	// Nodes has the operators of all kinds, by kind and name. Find and Plans return their whole plans.
-	Nodes      []*Node
+	Nodes []*Node
+	// Idle has the ingestors of tables without a reader. Build moves them out of Nodes, so they do not run.
+	Idle       []*Node
 	Placements []*Placement
 
 	catalog catalog.Catalog
@@ -73,6 +75,14 @@ func (g *Graph) Relay(name ident.Name) *Relay {
 // Node finds a node of any kind.
 func (g *Graph) Node(kind ident.Kind, name ident.Name) *Node {
 	return find(g.OfKind(kind), name, func(n *Node) ident.Name { return n.Ref.Name })
+}
+
+// NodeOrIdle is like Node, but also finds an element of Idle.
+func (g *Graph) NodeOrIdle(kind ident.Kind, name ident.Name) *Node {
+	if n := g.Node(kind, name); n != nil || kind != ident.KindIngestor {
+		return n
+	}
+	return find(g.Idle, name, func(n *Node) ident.Name { return n.Ref.Name })
 }
 
 // OfKind lists the nodes of one kind.

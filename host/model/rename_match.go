@@ -15,7 +15,8 @@ import (
 
 // FindRenames returns the objects of before that are in after under another name, sorted by kind and old
 // name. Their definitions differ only in their own names and in those of other renamed objects. An object
-// with several equally good matches is left out. Both catalogs must have their defaults filled in.
+// with several equally good matches is left out. Both catalogs must have their defaults filled in, and no
+// generated definitions.
 //
 // A name that is in both catalogs normally stands for one object. It passes to another one, as in a swap,
 // only if that explains the difference with fewer edits.
@@ -53,10 +54,17 @@ func newOutlines(c catalog.Catalog) outlines {
 		if def.DefKind() == ident.KindResource {
 			continue
 		}
+		if def.Head().Compiled != nil {
+			def = cloneWithSpans(def)
+			def.Head().Compiled = nil
+		}
 		o, self := &outline{}, c.Ref(def)
 		anonymize := Renaming(func(kind ident.Kind, name ident.Name) ident.Name {
 			if kind == ident.KindResource || kind == ident.KindNone {
 				return name
+			}
+			if owner := inputKind(c, name); ast.IsSQL(owner) && (kind == ident.KindRelay || kind == ident.KindSchema) {
+				kind = owner
 			}
 			if ref := (ident.Ref{Domain: c.Domain, Kind: kind, Name: name}); ref != self {
 				o.refs = append(o.refs, ref)

@@ -244,6 +244,18 @@ func (c *candidate) listSQLEffects(result *Candidate) {
 	}
 }
 
+// ExplainRestart describes an element of Restarts.
+func (c *Candidate) ExplainRestart(r StateLoss) string {
+	if r.Ref.Kind == ident.KindTable {
+		return "it starts again, because " + r.Reason
+	}
+	text := "its state is discarded, because " + r.Reason
+	for _, table := range compiledOf(c.Catalog.Find(r.Ref)).Replayed {
+		text += "; it reads " + table.String() + " again"
+	}
+	return text
+}
+
 // Repeat describes what a new generation of a table or view means for the sink of an existing emitter.
 type Repeat struct {
 	Emitter ident.Ref

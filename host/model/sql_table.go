@@ -124,3 +124,15 @@ func (c *candidate) recordFirstReads() {
 		}
 	}
 }
+
+// TableOf returns the table whose source a generated ingestor reads.
+func TableOf(definitions catalog.Catalog, ingestor *ast.CreateIngestor) ident.Name {
+	owner := ast.OwnerOf(ingestor)
+	for _, table := range compiledOf(definitions.Find(owner.In(""))).Replayed {
+		shared, ok := definitions.Find(ident.Ref{Kind: ident.KindIngestor, Name: table.Name}).(*ast.CreateIngestor)
+		if ok && shape(shared.Source.Connection) == shape(ingestor.Source.Connection) {
+			return table.Name
+		}
+	}
+	return owner.Name
+}

@@ -26,6 +26,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/internal/casefile"
 	"github.com/nervix-go/nervix/internal/daemon"
 )
@@ -223,7 +224,13 @@ func (r *run) end() error { return errors.Join(r.close(), os.RemoveAll(r.dir)) }
 func (r *run) perform(ctx context.Context, s step) error {
 	switch s.Verb {
 	case casefile.Feed:
-		r.source(s.object).enqueue(s.inputs)
+		g := r.graph(s.object)
+		for _, plan := range model.Plans[model.Ingestor](g) {
+			replays := ast.IsPrivate(plan.Definition) && model.TableOf(g.Catalog(), plan.Definition) == s.object.Name
+			if plan.Ref == s.object || replays {
+				r.source(plan.Ref).enqueue(s.inputs)
+			}
+		}
 		return r.deliver(ctx)
 	case casefile.Advance:
 		return r.advance(ctx, s.until)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/internal/casefile"
 )
 
@@ -131,7 +132,7 @@ func (p *Program) objects(kind ident.Kind) (refs []ident.Ref) {
 			}
 		}
 	}
-	return refs
+	return slices.DeleteFunc(refs, func(ref ident.Ref) bool { return ast.IsPrivate(p.graph(ref).Catalog().Find(ref)) })
 }
 
 func (p *Program) compileExpect(s *step) (err error) {

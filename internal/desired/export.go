@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
@@ -34,7 +35,7 @@ type Actual struct {
 	Restart bool
 	// SinkFails reports whether the sink of a running emitter has an error. It may be nil.
 	SinkFails func(emitter ident.Name) bool
-	// Definitions stand after what they name.
+	// Definitions are ordered by kind, and include those that tables and views own.
 	Definitions []ast.Definition
 	// Versions are the completed ones of each resource, ascending.
 	Versions map[ident.Name][]Version
@@ -55,7 +56,7 @@ type Version struct {
 func (a Actual) Export() string {
 	statements := []ast.Statement{a.Create, &ast.Use{Name: a.Create.Name}}
 	uploaded := map[ident.Name]uint64{} // the version of the last upload of each resource
-	for _, def := range a.exportOrder() {
+	for _, def := range dependenciesFirst(catalog.New(a.Create.Name.Name, a.Definitions), declared(a.exportOrder())) {
 		if pin, ok := ast.PinOf(def); ok {
 			if name, number := pin.Resource.Name, pin.Version.Number; uploaded[name] != number {
 				uploaded[name] = number

@@ -78,7 +78,7 @@ func (p *planning) separateSinks(c *model.Candidate, changes []ast.Statement) (f
 		return nil, nil
 	}
 	ofSinks, others := planner.SplitSinkChanges(changes)
-	first, defects := p.check(p.have.Definitions, ofSinks)
+	first, defects := p.check(p.all, ofSinks)
 	if len(defects) > 0 || first.EmitsHeldRows() || len(first.Puts)+len(first.Drops) == 0 {
 		return nil, nil
 	}
@@ -101,11 +101,12 @@ func definitionsOf(c *model.Candidate) (list []ast.Definition) {
 func (p *planning) repairFirst(first, rest *model.Candidate) {
 	stopped := *p.want
 	stopped.lifecycle = &ast.Stop{}
-	repair := planning{want: &stopped, have: p.have, stored: p.stored, written: p.written}
+	repair := planning{want: &stopped, have: p.have, all: p.all, stored: p.stored, written: p.written}
 	repair.transaction(first)
 	p.Repair = &repair.Plan
 
 	p.have.Running, p.stored = false, byKey(definitionsOf(first))
+	p.all = definitionsOf(first)
 	p.transaction(rest)
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -90,8 +91,10 @@ type Plan struct {
 
 type planning struct {
 	Plan
-	want    *Domain
-	have    Actual
+	want *Domain
+	have Actual
+	// all has the stored definitions. have and stored lack the generated ones.
+	all     []ast.Definition
 	stored  map[key]ast.Definition
 	written map[key]ast.Definition
 	defects fault.Diagnostics
@@ -111,6 +114,7 @@ type planning struct {
 func (d *Domain) Plan(have Actual, prune bool) (Plan, fault.Diagnostics) {
 	p := planning{want: d, have: have, stored: byKey(have.Definitions), written: byKey(d.definitions)}
 	p.wasRunning = have.Running
+	p.all, p.have.Definitions = have.Definitions, declared(have.Definitions)
 	p.moduleChecksums = map[model.Module]string{}
 	p.have.Versions = map[ident.Name][]Version{}
 	maps.Copy(p.have.Versions, have.Versions)
@@ -121,7 +125,7 @@ func (d *Domain) Plan(have Actual, prune bool) (Plan, fault.Diagnostics) {
 	}
 	if prune {
 		p.renames = p.findRenames()
-	} else if slices.ContainsFunc(have.Definitions, func(def ast.Definition) bool { return !d.defined[keyOf(def)] }) {
+	} else if slices.ContainsFunc(p.have.Definitions, func(def ast.Definition) bool { return !d.defined[keyOf(def)] }) {
 		p.offered = p.findRenames()
 		p.renames = p.branchRenames()
 	}
@@ -174,7 +178,7 @@ func (p *planning) willRun() bool {
 
 func byKey(definitions []ast.Definition) map[key]ast.Definition {
 	found := make(map[key]ast.Definition, len(definitions))
-	for _, def := range definitions {
+	for _, def := range declared(definitions) {
 		found[keyOf(def)] = def
 	}
 	return found
@@ -325,7 +329,14 @@ func (p *planning) transaction(c *model.Candidate) {
 	for _, loss := range c.StateLosses() {
 		losses[loss.Ref] = loss.Explain(live || p.flushes())
 	}
+	before := catalog.New(p.want.Name, p.all)
 	for _, ref := range slices.Backward(c.Drops) {
+		if ast.IsGenerated(before.Find(ref)) {
+			continue
+		}
+		for part := range before.Parts(ref) {
+			losses[ref] = cmp.Or(losses[part], losses[ref])
+		}
 		p.do(Step{Action: Drop, Kind: ref.Kind, Name: ref.Name, Note: losses[ref]},
 			dropping(key{ref.Kind, ref.Name}, fault.Span{}))
 	}
@@ -334,11 +345,15 @@ func (p *planning) transaction(c *model.Candidate) {
 	// All drops come first, so that no
 	// definition is ever judged against one that is about to go.
 	for _, put := range slices.Backward(c.Puts) {
-		if k := keyOf(put.Definition); p.stored[k] != nil && !put.CapacityOnly && !put.Pauses && !put.NamesOnly {
+		switch k := keyOf(put.Definition); {
+		case p.stored[k] == nil:
+		case ast.IsGenerated(put.Definition): // a table or view takes the name
+			p.do(Step{Action: Drop, Kind: k.kind, Name: k.name}, dropping(k, fault.Span{}))
+		case !put.CapacityOnly && !put.Pauses && !put.NamesOnly && !put.Derived:
 			p.Transaction = append(p.Transaction, Operation{dropping(k, fault.Span{}), p.written[k]})
 		}
 	}
-	for _, put := range c.Puts {
+	for _, put := range creationOrder(c) {
 		p.put(c, put)
 	}
 	for _, put := range c.StoragePuts {
@@ -356,6 +371,7 @@ func (p *planning) transaction(c *model.Candidate) {
 		p.Changes = append(p.Changes, Step{Action: Note, Kind: n.Ref.Kind, Name: n.Ref.Name, Note: n.Text})
 	}
 	p.recounts(c)
+	p.describeViews(c)
 	if runs && !live {
 		p.start(c)
 	}
@@ -409,7 +425,8 @@ func (p *planning) pauses(c *model.Candidate) {
 		case level == model.LevelEntityPause:
 			p.Changes = append(p.Changes, Step{Action: Pause, Kind: put.Ref.Kind, Name: put.Ref.Name, Note: level.String()})
 		case level == model.LevelDomainPause:
-			note := fmt.Sprintf("%s, because %s %s changes", level, put.Ref.Kind, put.Ref.Name)
+			cause := c.Catalog.Declared(put.Ref)
+			note := fmt.Sprintf("%s, because %s %s changes", level, cause.Kind, cause.Name)
 			p.Changes = append(p.Changes, Step{Action: Pause, Kind: ident.KindDomain, Name: p.want.Name, Note: note})
 			return
 		}
@@ -418,7 +435,7 @@ func (p *planning) pauses(c *model.Candidate) {
 
 func (p *planning) put(c *model.Candidate, put model.Put) {
 	k := keyOf(put.Definition)
-	if put.NamesOnly { // the renames rewrite it
+	if put.NamesOnly || put.Derived { // other statements bring it about
 		return
 	}
 	if p.written[k] == nil { // see keptBranches

@@ -39,7 +39,7 @@ func (p *planning) findRenames() renames {
 		before = before.With(p.withOldestVersion(p.withFirstModule(def)))
 	}
 	written := p.bound()
-	all := catalog.New(p.want.Name, slices.Concat(p.have.Definitions, written))
+	all := catalog.New(p.want.Name, slices.Concat(p.all, written, generatedFrom(p.want.Name, written)))
 	for _, def := range written {
 		after = after.With(p.withOldestVersion(p.withFirstModule(model.Expand(all, def))))
 	}
@@ -169,13 +169,16 @@ func (p *planning) renameOperations(list []model.Rename) []Operation {
 
 // addRenames adds the renames of a validated change to the plan.
 func (p *planning) addRenames(c *model.Candidate) {
-	for _, r := range c.Renames {
+	renamed := slices.DeleteFunc(slices.Clone(c.Renames), func(r model.Rename) bool {
+		return ast.IsGenerated(c.Catalog.Find(r.To))
+	})
+	for _, r := range renamed {
 		p.Changes = append(p.Changes, Step{
 			Action: Rename, Kind: r.From.Kind, Name: r.From.Name, Note: "to " + string(r.To.Name),
 			Origin: p.written[key{r.To.Kind, r.To.Name}],
 		})
 	}
-	p.Transaction = append(p.Transaction, p.renameOperations(c.Renames)...)
+	p.Transaction = append(p.Transaction, p.renameOperations(renamed)...)
 }
 
 const notInFile = "not in the file; --prune drops it"
@@ -201,7 +204,7 @@ func (p *planning) unusedRename(k key) ident.Name {
 func (p *planning) creationNote(c *model.Candidate, def ast.Definition) string {
 	ingestor, _ := def.(*ast.CreateIngestor)
 	relay, _ := def.(*ast.CreateRelay)
-	keepsState := model.CountsRows(def.DefKind()) || relay != nil && relay.Materialized
+	keepsState := model.CountsRows(def.DefKind()) || ast.IsSQL(def.DefKind()) || relay != nil && relay.Materialized
 	if !p.have.Started || ingestor == nil && !keepsState {
 		return ""
 	}

@@ -158,6 +158,7 @@ func (b *builder) build() {
 		b.reset(s)
 	default:
 		b.definitions()
+		b.views()
 	}
 }
 
@@ -210,7 +211,7 @@ func (b *builder) definitions() {
 			note = strings.TrimSuffix("renamed from "+string(former.DefName())+"; "+note, "; ")
 		}
 		b.add(Changed, p.Ref, note)
-		if p.Reset {
+		if p.Reset && p.Ref.Kind == ident.KindIngestor {
 			b.add(StateResets, p.Ref, "it reads its source from the beginning")
 		}
 		if !p.CapacityOnly {
@@ -261,6 +262,24 @@ func (b *builder) definitions() {
 		affected = append(affected, subgraph...)
 	}
 	b.out.Before, b.out.After = b.topology(before, affected), b.topology(after, affected)
+}
+
+// views adds what the step compiles, and the generations that it starts.
+func (b *builder) views() {
+	for _, p := range b.Change.Puts {
+		if ast.IsGenerated(p.Definition) && !p.NamesOnly {
+			b.out.Definitions = append(b.out.Definitions, print.Masked(p.Definition))
+		}
+	}
+	for _, w := range b.SQLWarnings() {
+		b.out.Warnings = append(b.out.Warnings, w.Message+" ["+string(w.Code)+"]")
+	}
+	for _, r := range b.Change.Restarts {
+		b.add(StateResets, r.Ref, b.Change.ExplainRestart(r))
+	}
+	for _, r := range b.Change.Repeats {
+		b.add(Recounts, r.Emitter, r.Text)
+	}
 }
 
 // upstreamOfSwitch returns what drains because the changed objects move reading between relays: those

@@ -85,6 +85,10 @@ type Step struct {
 	Engagement []Engagement `json:"engagement"`
 	Actual     Effects      `json:"actual_effects"`
 	Outcome    Outcome      `json:"outcome"`
+	// Definitions has the statements that tables and views compile to, with option values masked.
+	Definitions []string `json:"definitions,omitempty"`
+	// Warnings are those about tables and views.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Outcome is how far a step has got.

@@ -80,6 +80,12 @@ func (w *writer) step(number int, s Step) {
 	w.effects(s.Planned)
 	w.line("  edges added", join(difference(s.After.Edges, s.Before.Edges)))
 	w.line("  edges removed", join(difference(s.Before.Edges, s.After.Edges)))
+	for _, text := range s.Definitions {
+		w.line("  definition", strings.ReplaceAll(text, "\n", "\n    "))
+	}
+	for _, text := range s.Warnings {
+		w.line("  warning", text)
+	}
 }
 
 func (w *writer) effects(effects Effects) {

@@ -23,6 +23,8 @@ const (
 	StatusBlocked  IngestorStatus = "blocked"
 	StatusQuiesced IngestorStatus = "quiesced"
 	StatusStopped  IngestorStatus = "stopped"
+	// StatusIdle is that of a table without a reader.
+	StatusIdle IngestorStatus = "idle"
 )
 
 // QuiesceState explains why a source is held.

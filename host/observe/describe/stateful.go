@@ -38,6 +38,13 @@ type Counting struct {
 	Inexact string
 }
 
+func (c Counting) text() string {
+	if c.Inexact == "" {
+		return "exact"
+	}
+	return "at least once (" + c.Inexact + ")"
+}
+
 func mergeState(a, b StateObservation) StateObservation {
 	if a.Watermark != nil && (b.Watermark == nil || *b.Watermark < *a.Watermark) {
 		a.Watermark, a.HeldBy = b.Watermark, b.HeldBy
@@ -56,11 +63,7 @@ func (i Inspection) WithState(seen Observation) Inspection {
 	if seen.Counting == nil {
 		return i
 	}
-	counting := "exact"
-	if seen.Counting.Inexact != "" {
-		counting = "at least once (" + seen.Counting.Inexact + ")"
-	}
-	lines := section{{"state", nil}, {"counting", counting}}
+	lines := section{{"state", nil}, {"counting", seen.Counting.text()}}
 	s := seen.State
 	if s != nil {
 		lines[0].value = record{

@@ -71,6 +71,9 @@ func (i *Inspector) Inspect(
 	case *ast.Lookup:
 		return i.lookup(d, graph, stmt)
 	case *ast.Describe:
+		if def := graph.Catalog().Find(ident.Ref{Kind: stmt.Kind, Name: stmt.Name.Name}); def != nil && ast.IsSQL(stmt.Kind) {
+			return i.describeSQL(ctx, d, graph, def, stmt.Format)
+		}
 		if stmt.Kind == ident.KindHashMap {
 			return i.describeHashMap(d, graph, stmt)
 		}
@@ -119,6 +122,9 @@ func (i *Inspector) showIngestors(
 	for _, plan := range model.Plans[model.Ingestor](graph) {
 		entry := seen.Ingestors[plan.Ref.Name]
 		entry.Name, entry.Owner = plan.Ref.Name, placement(d, plan.Ref).Owners()
+		if ast.IsPrivate(plan.Definition) {
+			entry.Name = ast.OwnerOf(plan.Definition).Name
+		}
 		list = append(list, entry)
 	}
 	return Render(describe.Ingestors(list), format), nil
@@ -150,14 +156,14 @@ func (i *Inspector) describeOperator(
 	ctx context.Context, d *registry.Domain, graph *model.Graph, stmt *ast.Describe,
 ) (control.Inspection, error) {
 	name := stmt.Name.Name
-	plan := graph.Node(stmt.Kind, name)
+	plan := graph.NodeOrIdle(stmt.Kind, name)
 	if plan == nil {
 		message := stmt.Kind.String() + " " + string(name) + " does not exist in domain " + string(d.Name)
 		return control.Inspection{}, fault.Diagnostics{
 			fault.At(fault.StageResolve, fault.ResolveUnknown, stmt.Name.Span, message, ""),
 		}
 	}
-	seen, err := i.gather(ctx, d, describe.Query{Kind: stmt.Kind, Name: name})
+	seen, err := i.observeOperator(ctx, d, graph, plan)
 	if err != nil {
 		return control.Inspection{}, err
 	}
@@ -168,7 +174,7 @@ func (i *Inspector) describeOperator(
 func RenderOperator(
 	graph *model.Graph, ref ident.Ref, at describe.Placement, seen describe.Observation, format ast.Format,
 ) control.Inspection {
-	out := Render(describe.Operator(graph.Node(ref.Kind, ref.Name), at, seen), format)
+	out := Render(describe.Operator(graph.NodeOrIdle(ref.Kind, ref.Name), at, seen), format)
 	if ref.Kind == ident.KindWASM && at.Owners() == "" && out.JSON != nil { // there is no state to report
 		out.JSON = []byte("null")
 	}

@@ -113,7 +113,7 @@ func (b *Base) NewFaults(route int, l *lanes.Lane, holder Holder) *Faults {
 	r := &b.Plan.Routes[route]
 	f := &Faults{
 		Node: b.Plan.Ref, Route: route, Policy: &r.Policy, Log: b.Log, Input: b.Plan.InputSchema, Output: r.Relay.Schema,
-		Count: b.Reject, Warnings: b.Warnings(),
+		Count: b.Reject, Warnings: b.Warnings(), Definition: b.Plan.Definition,
 	}
 	if b.ErrorRoutes[route] != nil {
 		f.Outlet = NewOutlet(b.ErrorRoutes[route], l, holder, b.node.Alive(l))

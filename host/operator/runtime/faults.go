@@ -16,13 +16,16 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
 // Faults applies the ON MESSAGE ERROR policy of one route in one unit of work.
 type Faults struct {
-	Node   ident.Ref
-	Route  int
-	Policy *model.Policy
+	Node ident.Ref
+	// Definition is that of the operator. It may be nil.
+	Definition ast.Definition
+	Route      int
+	Policy     *model.Policy
 	// Outlet is the buffer of error records, nil unless the policy is SEND TO.
 	Outlet *Outlet
 	Log    *slog.Logger

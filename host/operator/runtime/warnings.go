@@ -8,7 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
 // Each route logs at most warningBurst skipped rows per warningWindow, and then their total.
@@ -49,12 +51,30 @@ func (w *Warnings) add(f *Faults, failures []Failure, src Source, monoNS int64) 
 		w.windows[f.Route] = window
 	}
 	for _, x := range failures[:min(len(failures), max(0, warningBurst-window.skipped))] {
-		window.log.Warn("row skipped", "operation", x.Operation, "reason", src.explain(x))
+		window.log.Warn("row skipped", "operation", x.Operation, "reason", src.explain(f.inSQL(x)))
 	}
 	last := failures[len(failures)-1]
-	w.latest = last.Operation + ": " + src.explain(last)
+	w.latest = last.Operation + ": " + src.explain(f.inSQL(last))
 	w.total += uint64(len(failures))
 	window.skipped += len(failures)
+}
+
+// inSQL restates the failure of a view's operator, with the SQL expression in place of generated fields.
+func (f *Faults) inSQL(x Failure) Failure {
+	if ast.OwnerOf(f.Definition).Kind != ident.KindView {
+		return x
+	}
+	expressions := f.Definition.Head().Generated.Expressions
+	x.Fields = nil
+	before, rest, assigned := strings.Cut(x.Reason, "field `")
+	field, after, _ := strings.Cut(rest, "`")
+	switch {
+	case assigned && expressions[ident.Name(field)] != "":
+		x.Reason = before + "expression `" + expressions[ident.Name(field)] + "`" + after
+	case !assigned && x.Code == CodeEvaluation && strings.HasSuffix(x.Operation, "where") && expressions[""] != "":
+		x.Reason += " in `" + expressions[""] + "`"
+	}
+	return x
 }
 
 // explain returns the location, reason and fields of a failure. It contains no value of the row.

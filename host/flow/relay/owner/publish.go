@@ -81,8 +81,7 @@ func (o *Owner) admitAndUnlock(b *batch.Batch) admission {
 func (o *Owner) finish(a admission) {
 	switch {
 	case a.refuse && o.discards.Load():
-		a.batch.Lineage.Settle()
-		a.batch.Record.Release()
+		a.batch.Settle()
 	case a.refuse:
 		a.batch.Fail(o.errNoConsumer())
 	case a.settle:

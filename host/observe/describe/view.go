@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package describe
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// Part is an operator of a table or view, with what its owners know.
+type Part struct {
+	Plan *model.Node
+	At   Placement
+	Seen Observation
+}
+
+// Table describes a table. It has the lines of its ingestor.
+func Table(graph *model.Graph, ref ident.Ref, ingestor Part) Inspection {
+	lines := Operator(ingestor.Plan, ingestor.At, ingestor.Seen).lines
+	lines = slices.DeleteFunc(lines[2:], func(p pair) bool { return p.words == "codec" || p.words == "output 0" })
+	return inUserTerms(graph, append(relationHead(graph, ref), lines...))
+}
+
+// View describes a view, with the counters of its operators added up.
+func View(graph *model.Graph, view *ast.CreateView, parts []Part) Inspection {
+	var all Observation
+	var owners, blocked words
+	var emitted uint64
+	var earliest *StateObservation // of the operators that use event time
+	replays := rows{}
+	for _, p := range parts {
+		owners = append(owners, strings.Split(p.At.Owners(), ",")...)
+		for _, edge := range p.Seen.Traffic.Sent {
+			if edge.Relay == string(view.DefName()) {
+				emitted += edge.Total
+			}
+		}
+		if ingestor := model.PlanOf[model.Ingestor](p.Plan); ingestor != nil {
+			seen := orZero(p.Seen.Ingestor)
+			replays = append(replays, replay(model.TableOf(graph.Catalog(), ingestor.Definition), seen, p.Seen.Traffic))
+			blocked = append(blocked, orZero(seen.Blocked).Reason, seen.TransientError)
+		}
+		if orZero(p.Seen.State).EventTime {
+			earliest = mergeOptional(earliest, p.Seen.State, mergeState)
+		}
+		all.Merge(p.Seen)
+	}
+	slices.Sort(owners)
+
+	compiled, state := orZero(view.Compiled), orZero(all.State)
+	lines := append(relationHead(graph, graph.Catalog().Ref(view)),
+		pair{"updating", compiled.Updating},
+		pair{"materialized", compiled.Updating || view.Materialized},
+		pair{"key", texts(compiled.Key)},
+		pair{"reads", texts(compiled.Uses)},
+		pair{"generation", uint64(compiled.Generation)},
+		pair{"parallelism", uint64(view.Parallelism.Count())},
+		pair{"owners", slices.Compact(owners)},
+		pair{"history", history(compiled, orZero(all.Ingestor))},
+		pair{"replays", replays},
+		pair{"emitted", emitted},
+		pair{"state", record{{"keys", state.Keys}, {"bytes", state.Bytes}}},
+		pair{"late", state.Late},
+		pair{"detail", optional(cmp.Or(append(blocked, state.Blocked)...))},
+	)
+	if all.Counting != nil {
+		lines = append(lines, pair{"counting", all.Counting.text()})
+	}
+	if earliest != nil {
+		lines = append(lines, pair{"watermark", watermark(earliest)})
+	}
+	return inUserTerms(graph, Inspection{lines}.WithWarnings(all.Warned, all.LastWarning).lines)
+}
+
+// relationHead returns the name, the kind, the columns and the readers of a table or view.
+func relationHead(graph *model.Graph, ref ident.Ref) section {
+	relay, definitions := graph.Relay(ref.Name), graph.Catalog()
+	var columns rows
+	for _, f := range relay.Schema.Fields() {
+		columns = append(columns, record{
+			{"name", f.External()}, {"type", f.Type.String()}, {"nullable", f.Optional}, {"sensitive", f.Sensitive},
+		})
+	}
+	var readers words
+	for _, reader := range slices.AppendSeq(slices.Collect(definitions.Downstream(relay.Ref)), definitions.Referrers(ref)) {
+		reader = definitions.Declared(reader)
+		readers = append(readers, reader.Kind.String()+" "+string(reader.Name))
+	}
+	slices.Sort(readers)
+	return section{
+		{kindWord(ref.Kind), string(ref.Name)}, {"kind", ref.Kind.String()},
+		{"columns", columns}, {"readers", slices.Compact(readers)},
+	}
+}
+
+// history says which rows a view covers. replays is the merged observation of its own ingestors.
+func history(compiled ast.Compiled, replays IngestorObservation) string {
+	switch {
+	case len(compiled.Missed) > 0:
+		return "only later rows of " + strings.Join(texts(compiled.Missed), ", ")
+	case replays.Gaps.Count > 0:
+		return "incomplete: " + replays.Gaps.Last
+	case len(compiled.Replayed) > 0:
+		return "replayed from the oldest remaining record"
+	}
+	return "complete"
+}
+
+// replay describes how far a view's own ingestor has read a table.
+func replay(table ident.Name, seen IngestorObservation, traffic Traffic) record {
+	var read uint64
+	for _, edge := range traffic.Sent {
+		read += edge.Total
+	}
+	at, _ := position(seen.Position).(record)
+	return append(record{
+		{"table", string(table)}, {"status", statusWord(seen.Status)}, {"rows", read},
+		{"unresolved", seen.Unresolved}, {"lag", numberOrNil(seen.Lag)},
+	}, at...)
+}
+
+func texts[T any](items []T) (list words) {
+	for _, item := range items {
+		list = append(list, fmt.Sprint(item))
+	}
+	return list
+}
+
+// inUserTerms replaces the generated names in the reasons that operators have given.
+func inUserTerms(graph *model.Graph, lines section) Inspection {
+	var restate func(value any) any
+	restate = func(value any) any {
+		switch v := value.(type) {
+		case string:
+			return model.InUserTerms(graph.Catalog(), v)
+		case spoken:
+			return spoken{restate(v.text).(string), restate(v.value)}
+		case record:
+			for i := range v {
+				v[i].value = restate(v[i].value)
+			}
+		}
+		return value
+	}
+	restate(record(lines))
+	return Inspection{lines}
+}

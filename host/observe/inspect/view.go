@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package inspect
+
+import (
+	"context"
+
+	"github.com/nervix-go/nervix/host/control"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/observe/describe"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// describeSQL describes a table or view from the observations of its operators.
+func (i *Inspector) describeSQL(
+	ctx context.Context, d *registry.Domain, graph *model.Graph, def ast.Definition, format ast.Format,
+) (control.Inspection, error) {
+	ref := graph.Catalog().Ref(def)
+	var parts []describe.Part
+	for part := range graph.Catalog().Parts(ref) {
+		plan := graph.NodeOrIdle(part.Kind, part.Name)
+		if plan == nil {
+			continue
+		}
+		seen, err := i.observeOperator(ctx, d, graph, plan)
+		if err != nil {
+			return control.Inspection{}, err
+		}
+		parts = append(parts, describe.Part{Plan: plan, At: placement(d, part), Seen: seen})
+	}
+	if view, ok := def.(*ast.CreateView); ok {
+		return Render(describe.View(graph, view, parts), format), nil
+	}
+	return Render(describe.Table(graph, ref, parts[0]), format), nil
+}
+
+func (i *Inspector) observeOperator(
+	ctx context.Context, d *registry.Domain, graph *model.Graph, plan *model.Node,
+) (describe.Observation, error) {
+	if graph.Catalog().Idle(plan.Definition) {
+		return describe.Observation{Ingestor: &describe.IngestorObservation{Status: describe.StatusIdle}}, nil
+	}
+	return i.gather(ctx, d, describe.Query{Kind: plan.Ref.Kind, Name: plan.Ref.Name})
+}
