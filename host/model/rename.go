@@ -69,7 +69,7 @@ func (c *candidate) rename(i int, from ident.Ref, name ast.Ident) {
 		if e.written != nil {
 			e.written = c.withGuestNames(renaming.Apply(before, e.written))
 		}
-		c.checkShadowing(i, before.Find(ref), e.def, name)
+		c.checkRenamedQuery(i, before, renaming, before.Find(ref), e.def)
 		e.ref = c.now.Ref(e.def)
 		delete(c.entries, ref)
 		c.entries[e.ref] = &e

@@ -31,11 +31,13 @@ func (r Renaming) Apply(c catalog.Catalog, def ast.Definition) ast.Definition {
 	r.references(def, names)
 	eachStruct(reflect.ValueOf(def), func(part any) {
 		r.inExpr(part)
-		r.inSQL(c, part)
+		if o, ok := part.(*ast.Object); ok {
+			o.Name = r(o.Kind, o.Name)
+		}
 	})
 	switch def := def.(type) {
-	case *ast.CreateView:
-		r.query(c, def.Query)
+	case *ast.CreateTable, *ast.CreateView:
+		r.sql(c, def)
 	case *ast.CreateUDF:
 		def.Code.Value = r.code(def.Code.Value)
 	case *ast.CreatePlacement:

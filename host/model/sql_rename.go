@@ -3,8 +3,9 @@
 package model
 
 import (
-	"fmt"
+	"cmp"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -12,39 +13,15 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/print"
 )
 
-// namedInputs returns the operands of FROM that name an object of the domain. hidden lists the named
-// queries that are in scope.
-func namedInputs(q *ast.Query, hidden []string) (items []*ast.FromItem) {
-	for _, named := range q.With {
-		items = append(items, namedInputs(named.Query, hidden)...)
-		hidden = append(hidden, named.Name.Text)
-	}
-	var visit func(*ast.FromItem)
-	visit = func(item *ast.FromItem) {
-		switch {
-		case item == nil:
-		case item.Query != nil:
-			items = append(items, namedInputs(item.Query, hidden)...)
-		case item.Join != nil:
-			visit(item.Join.Left)
-			visit(item.Join.Right)
-		case item.Window != nil:
-			visit(item.Window.Input)
-		case item.Name.Text != "" && !slices.Contains(hidden, item.Name.Text):
-			items = append(items, item)
-		}
-	}
-	for _, s := range q.Selects {
-		visit(s.From)
-	}
-	return items
-}
+func inputName(item *ast.FromItem) ident.Name { return ident.Name(strings.ToLower(item.Name.Text)) }
 
 func inputNames(view *ast.CreateView) (names []ident.Name) {
-	for _, item := range namedInputs(view.Query, nil) {
-		names = append(names, ident.Name(item.Name.Text))
+	for _, item := range view.Query.Tables() {
+		names = append(names, inputName(item))
 	}
 	return names
 }
@@ -59,40 +36,89 @@ func inputKind(c catalog.Catalog, name ident.Name) ident.Kind {
 	return ident.KindNone
 }
 
-// query renames the inputs of a query in place. An old name that qualifies a column stays as an alias.
-func (r Renaming) query(c catalog.Catalog, q *ast.Query) {
+// textEdit replaces a span of a statement.
+type textEdit struct {
+	span fault.Span
+	text string
+}
+
+// sql renames what the SQL of a table or view names, in place. That is stored as the user wrote it, so
+// the text is edited and parsed again.
+func (r Renaming) sql(c catalog.Catalog, def ast.Definition) {
+	text := print.Statement(def)
+	tree, _ := parse.Statement(text)
+	edits := r.callEdits(c, tree, text)
+	if view, ok := tree.(*ast.CreateView); ok {
+		edits = append(edits, r.inputEdits(c, view.Query)...)
+	}
+	if len(edits) == 0 {
+		return
+	}
+	slices.SortFunc(edits, func(a, b textEdit) int { return cmp.Compare(b.span.Offset, a.span.Offset) })
+	for _, edit := range slices.Compact(edits) { // the parser can use one node in several places
+		text = text[:edit.span.Offset] + edit.text + text[edit.span.End():]
+	}
+	tree, _ = parse.Statement(text)
+	detach(reflect.ValueOf(&tree).Elem(), false)
+	switch edited := tree.(type) {
+	case *ast.CreateView:
+		def.(*ast.CreateView).Query = edited.Query
+	case *ast.CreateTable:
+		table := def.(*ast.CreateTable)
+		table.Columns, table.Text = edited.Columns, edited.Text
+	}
+}
+
+// inputEdits renames the operands of FROM. An old name that qualifies a column stays as an alias.
+func (r Renaming) inputEdits(c catalog.Catalog, q *ast.Query) (edits []textEdit) {
 	qualifiers := map[string]bool{}
 	eachStruct(reflect.ValueOf(q), func(node any) {
 		switch node := node.(type) {
 		case *ast.SQLExpr:
 			if len(node.Names) > 1 {
-				qualifiers[node.Names[0].Text] = true
+				qualifiers[strings.ToLower(node.Names[0].Text)] = true
 			}
 		case *ast.SelectItem:
-			qualifiers[node.Table.Text] = true
+			qualifiers[strings.ToLower(node.Table.Text)] = true
 		}
 	})
-	for _, item := range namedInputs(q, nil) {
-		old := ident.Name(item.Name.Text)
+	for _, item := range q.Tables() {
+		old := inputName(item)
 		name := r(inputKind(c, old), old)
-		if name != old && item.Alias.Text == "" && (qualifiers[string(old)] || qualifiers[string(name)]) {
-			item.Alias = item.Name
+		if name == old {
+			continue
 		}
-		item.Name.Text = string(name)
+		text := print.SQLName(string(name))
+		if item.Alias.Text == "" && (qualifiers[string(old)] || qualifiers[string(name)]) {
+			text += " AS " + print.SQLName(string(old))
+		}
+		edits = append(edits, textEdit{item.Name.Span, text})
 	}
+	return edits
 }
 
-// inSQL renames the function that one node of a table or view calls, or the object that it records.
-func (r Renaming) inSQL(c catalog.Catalog, node any) {
-	switch node := node.(type) {
-	case *ast.Object:
-		node.Name = r(node.Kind, node.Name)
-	case *ast.SQLExpr:
-		name := strings.TrimPrefix(node.Text, string(ast.UDFPrefix))
-		if node.Kind == ast.SQLCall && c.Find(ident.Ref{Kind: ident.KindUDF, Name: ident.Name(name)}) != nil {
-			node.Text = strings.TrimSuffix(node.Text, name) + string(r(ident.KindUDF, ident.Name(name)))
+// calleePattern matches the start of a call, which may be in parentheses. Its group is the function.
+var calleePattern = regexp.MustCompile(`^[(\s]*([^(]*[^(\s])`)
+
+// callEdits renames the user functions that a statement calls. The new names get the prefix udf::, so that
+// no built-in function hides them.
+func (r Renaming) callEdits(c catalog.Catalog, tree ast.Statement, text string) (edits []textEdit) {
+	eachStruct(reflect.ValueOf(tree), func(node any) {
+		call, ok := node.(*ast.SQLExpr)
+		if !ok || call.Kind != ast.SQLCall {
+			return
 		}
-	}
+		old := ident.Name(strings.TrimPrefix(call.Text, ast.UDFPrefix))
+		if c.Find(ident.Ref{Kind: ident.KindUDF, Name: old}) == nil {
+			return
+		}
+		name, at := r(ident.KindUDF, old), calleePattern.FindStringSubmatchIndex(text[call.Span.Offset:])
+		if name != old && at != nil {
+			callee := fault.Span{Offset: call.Span.Offset + at[2], Length: at[3] - at[2]}
+			edits = append(edits, textEdit{callee, ast.UDFPrefix + print.SQLName(string(name))})
+		}
+	})
+	return edits
 }
 
 // renameParts gives the parts of a renamed table or view the names that the compiler would give them.
@@ -106,11 +132,17 @@ func (c *candidate) renameParts(i int, from ident.Ref, to ast.Ident) {
 	}
 }
 
-// checkShadowing rejects a rename after which a name in the FROM of a view would stand for something else.
-func (c *candidate) checkShadowing(i int, old, renamed ast.Definition, name ast.Ident) {
+// checkRenamedQuery rejects a rename after which a view would not read the same objects, as when one of its
+// WITH queries has the new name.
+func (c *candidate) checkRenamedQuery(i int, before catalog.Catalog, r Renaming, old, renamed ast.Definition) {
 	view, ok := old.(*ast.CreateView)
-	if ok && len(inputNames(view)) != len(inputNames(renamed.(*ast.CreateView))) {
-		c.atChange(i, fault.At(fault.StageResolve, fault.SQLName, name.Span,
-			fmt.Sprintf("VIEW %s has a WITH query named %s", view.DefName(), name.Name), "choose another name"))
+	if !ok {
+		return
+	}
+	follows := func(was, is ident.Name) bool { return r(inputKind(before, was), was) == is }
+	if !slices.EqualFunc(inputNames(view), inputNames(renamed.(*ast.CreateView)), follows) {
+		c.atChange(i, fault.At(fault.StageResolve, fault.SQLName, nameSpan(c.changes[i]),
+			"the new name would change the meaning of VIEW "+string(view.DefName()),
+			"choose another name, or replace the view in the same transaction"))
 	}
 }

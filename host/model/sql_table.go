@@ -21,6 +21,9 @@ func (c *candidate) compileTable(ref ident.Ref, table *ast.CreateTable) *sqlOutc
 	} else {
 		definitions, errs := sql.CompileTable(table, c.environment(c.now))
 		if len(errs) > 0 {
+			if table.Decode.Codec.Name != "" { // a later statement may create or change its schema; see mendable
+				errs[0].Related = c.dependencies(table)
+			}
 			return &sqlOutcome{errs: errs}
 		}
 		out.parts = asParts(table, definitions)

@@ -46,8 +46,8 @@ func (c *candidate) compileView(ref ident.Ref, view *ast.CreateView) *sqlOutcome
 func (c *candidate) compileInputs(ref ident.Ref, view *ast.CreateView) (failure *sqlOutcome) {
 	c.sql.path = append(c.sql.path, ref)
 	defer func() { c.sql.path = c.sql.path[:len(c.sql.path)-1] }()
-	for _, item := range namedInputs(view.Query, nil) {
-		name := ident.Name(item.Name.Text)
+	for _, item := range view.Query.Tables() {
+		name := inputName(item)
 		input := c.ref(inputKind(c.now, name), name)
 		if slices.Contains(c.sql.path, input) {
 			d := fault.At(fault.StageResolve, fault.SQLUnsupported, item.Name.Span, object(input)+" would read itself",

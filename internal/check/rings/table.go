@@ -72,6 +72,7 @@ var edges = []edge{
 	{"host/model", "host/nspl/ast", "definitions are checked from the tree"},
 	{"host/model", "host/nspl/lex", "a rename finds the calls in the source of a function"},
 	{"host/model", "host/nspl/print", "a change of spelling shows in the canonical text"},
+	{"host/model", "host/nspl/parse", "a rename edits the text of a query"},
 	{"host/model", "host/sql", "a change compiles tables and views"},
 	{"host/model", "host/expr", "expressions of definitions are checked and compiled"},
 	{"host/model", "host/codec", "wire schemas are bound to formats"},
