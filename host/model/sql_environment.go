@@ -20,7 +20,7 @@ const (
 
 // CompileView returns the plan that a view would have in a domain that has never run.
 func CompileView(definitions catalog.Catalog, view *ast.CreateView) (*sql.Plan, fault.Diagnostics) {
-	env := newCandidate(definitions, nil).environment(definitions)
+	env, _ := newCandidate(definitions, nil).environment(definitions)
 	env.Generation, env.Sorted = 1, view.DefName() == SortedView
 	plan, _, errs := sql.CompileView(view, env)
 	return plan, errs
@@ -44,7 +44,8 @@ func Endless(definitions catalog.Catalog, relay ident.Name) (endless bool) {
 	return endless
 }
 
-func (c *candidate) environment(definitions catalog.Catalog) sql.Environment {
+func (c *candidate) environment(definitions catalog.Catalog) (sql.Environment, *compilerCatalog) {
+	lookups := &compilerCatalog{Catalog: definitions}
 	graphs := map[ident.Ref]*Graph{}
 	graphOf := func(kind ident.Kind, name ident.Name) *Graph {
 		ref := c.ref(kind, name)
@@ -55,10 +56,33 @@ func (c *candidate) environment(definitions catalog.Catalog) sql.Environment {
 		return graphs[ref]
 	}
 	return sql.Environment{
-		Catalog: definitions,
+		Catalog: lookups,
 		Endless: func(relay ident.Name) bool { return Endless(definitions, relay) },
 		Extend:  func(fields expr.Scope) expr.Scope { return domainScope{fields, graphOf} },
+	}, lookups
+}
+
+// compilerCatalog records the last object that the compiler does not find.
+type compilerCatalog struct {
+	catalog.Catalog
+	missing []ident.Ref
+}
+
+// Find implements sql.Catalog. Each table and view is also a relay, so only that kind is recorded.
+func (c *compilerCatalog) Find(ref ident.Ref) ast.Definition {
+	def := c.Catalog.Find(ref)
+	if def == nil && !ast.IsSQL(ref.Kind) && ref.Kind != ident.KindHashMap {
+		c.missing = []ident.Ref{objectOf(ref).In(c.Domain)}
 	}
+	return def
+}
+
+// relate marks errors that a later statement may fix by creating an object; see mendable.
+func (c *compilerCatalog) relate(errs fault.Diagnostics) fault.Diagnostics {
+	for i := range errs {
+		errs[i].Related = c.missing
+	}
+	return errs
 }
 
 // domainScope adds the functions and hash maps of a domain to a scope.

@@ -41,7 +41,7 @@ func (c *candidate) rejectsOwned(i int, ref ident.Ref, verb string) bool {
 // checkAccess rejects a user's definition that writes to a table or view, or names a private object.
 func (r *report) checkAccess(reference ast.Reference, target ast.Definition) {
 	switch {
-	case !ast.IsGenerated(target) || ast.IsGenerated(r.e.def):
+	case r.failed || !ast.IsGenerated(target) || ast.IsGenerated(r.e.def):
 	case reference.Flow == ast.Writes || reference.Flow == ast.WritesErrors:
 		r.add(ownedError(target, reference.Span, "written"))
 	case ast.IsPrivate(target):

@@ -19,12 +19,10 @@ func (c *candidate) compileTable(ref ident.Ref, table *ast.CreateTable) *sqlOutc
 	if old != nil && Equivalent(old, table) && c.unchanged(c.dependencies(table)) {
 		out.parts = partsOf(c.base, ref)
 	} else {
-		definitions, errs := sql.CompileTable(table, c.environment(c.now))
+		env, lookups := c.environment(c.now)
+		definitions, errs := sql.CompileTable(table, env)
 		if len(errs) > 0 {
-			if table.Decode.Codec.Name != "" { // a later statement may create or change its schema; see mendable
-				errs[0].Related = c.dependencies(table)
-			}
-			return &sqlOutcome{errs: errs}
+			return &sqlOutcome{errs: lookups.relate(errs)}
 		}
 		out.parts = asParts(table, definitions)
 	}

@@ -190,7 +190,7 @@ func (c *candidate) newGeneration(view *ast.CreateView, generation int) *sqlOutc
 func (c *candidate) plan(
 	definitions catalog.Catalog, view *ast.CreateView, generation int, wantsReplay func(ident.Ref) bool,
 ) *sqlOutcome {
-	env := c.environment(definitions)
+	env, lookups := c.environment(definitions)
 	env.Generation, env.Sorted = generation, view.DefName() == SortedView
 	env.Replay = func(name ident.Name) bool {
 		table := c.ref(ident.KindTable, name)
@@ -198,7 +198,7 @@ func (c *candidate) plan(
 	}
 	plan, warnings, errs := sql.CompileView(view, env)
 	if len(errs) > 0 {
-		return &sqlOutcome{errs: c.relateToMissing(view, errs)}
+		return &sqlOutcome{errs: lookups.relate(errs)}
 	}
 	compiled := &ast.Compiled{Generation: generation, Updating: plan.Updating, Key: plan.Key}
 	out := &sqlOutcome{compiled: compiled, parts: asParts(view, plan.Definitions), warnings: warnings}
@@ -228,19 +228,6 @@ func (c *candidate) plan(
 		}
 	}
 	return out
-}
-
-// relateToMissing marks the errors of a view whose input a later statement may create; see mendable.
-func (c *candidate) relateToMissing(view *ast.CreateView, errs fault.Diagnostics) fault.Diagnostics {
-	for _, name := range inputNames(view) {
-		if inputKind(c.now, name) != ident.KindNone {
-			continue
-		}
-		for i := range errs {
-			errs[i].Related = []ident.Ref{c.ref(ident.KindTable, name)}
-		}
-	}
-	return errs
 }
 
 func partsOf(definitions catalog.Catalog, owner ident.Ref) (parts []ast.Definition) {

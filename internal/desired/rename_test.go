@@ -58,7 +58,7 @@ func planFor(t *testing.T, stored []ast.Definition, program string, prune bool) 
 			changes = append(changes, o.Statement)
 		}
 	}
-	after, defects := model.Check("d", stored, changes)
+	after, defects := model.Check("d", stored, changes, model.Started(1, true))
 	if len(defects) > 0 {
 		t.Fatal(defects)
 	}

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package desired_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/internal/desired"
+)
+
+const shop = `CREATE DOMAIN d; USE d;
+CREATE TABLE orders (customer VARCHAR NOT NULL, amount BIGINT) FROM FILE 'in/a.ndjson' DECODE JSON;
+CREATE VIEW large AS SELECT orders.customer, amount FROM orders WHERE amount > 10;
+CREATE VIEW totals AS SELECT customer, SUM(amount) AS total FROM large GROUP BY customer;
+CREATE EMITTER saver FROM totals TO FILE 'out' ENCODE JSON;
+START;`
+
+func TestPlanOfViews(t *testing.T) {
+	const both = "reset VIEW large, reset VIEW totals, note EMITTER saver"
+	for _, test := range []struct{ old, new, want string }{
+		{"amount > 10", "(amount  >  10)", ""},
+		{"GROUP BY customer", "GROUP BY 1", "replace VIEW totals"},
+		{"VIEW totals", "VIEW totals PARALLELISM 4", "replace VIEW totals"},
+		{"SUM(", "MAX(", "replace VIEW totals, reset VIEW totals, note EMITTER saver"},
+		{"> 10", "> 20", "replace VIEW large, " + both},
+		{"BIGINT)", "BIGINT, note VARCHAR)", "replace TABLE orders"},
+		{"BIGINT)", "DOUBLE)", "replace TABLE orders, " + both},
+		{"in/a.", "in/*.", "replace TABLE orders"},
+		{"in/a.", "in/b.", "replace TABLE orders, reset TABLE orders, " + both},
+		{"totals", "sums", "rename VIEW totals"},
+		{"large", "big", "rename VIEW large"},
+		{"orders", "sales", "rename TABLE orders, replace VIEW large"},
+		{shop[strings.Index(shop, "CREATE VIEW totals"):], "", "drop VIEW totals, drop EMITTER saver"},
+	} {
+		t.Run(test.new, func(t *testing.T) {
+			_, stored := planFor(t, nil, shop, true)
+			program := strings.ReplaceAll(shop, test.old, test.new)
+			plan, stored := planFor(t, stored, program, true)
+			var got []string
+			for _, step := range plan.Changes {
+				if step.Action != desired.Pause {
+					got = append(got, fmt.Sprint(step.Action, " ", step.Kind, " ", step.Name))
+				}
+			}
+			if strings.Join(got, ", ") != test.want || strings.Contains(fmt.Sprint(plan.Changes), "__") {
+				t.Errorf("got %v, want %s", plan.Changes, test.want)
+			}
+			again, _ := planFor(t, stored, program, true)
+			if len(again.Changes) > 0 {
+				t.Errorf("the second plan is %v", again.Changes)
+			}
+		})
+	}
+}
+
+func TestTableReplacesIngestor(t *testing.T) {
+	const before = `CREATE DOMAIN d; USE d;
+CREATE SCHEMA orders (amount I64);
+CREATE RELAY orders SCHEMA orders UNBRANCHED;
+CREATE INGESTOR orders FROM FILE 'in/a.ndjson' DECODE JSON TO orders;`
+	_, stored := planFor(t, nil, before, true)
+	_, stored = planFor(t, stored, shop, true)
+	view := catalog.New("d", stored).Find(ident.Ref{Kind: ident.KindView, Name: "totals"})
+	if len(view.Head().Compiled.Replayed) != 1 {
+		t.Error("the view misses the rows that the ingestor has read")
+	}
+	_, stored = planFor(t, stored, before, true)
+	if len(stored) != 3 || slices.ContainsFunc(stored, ast.IsGenerated) {
+		t.Errorf("%d definitions remain", len(stored))
+	}
+}
