@@ -65,6 +65,7 @@ type Validator struct {
 	drafts  sync.Map // ident.Reference to *planner.Draft; a draft is removed while it is in use
 	// draftBytes maps an open transaction to the MemoryGrowth of its draft.
 	draftBytes sync.Map
+	reserve    memoryReserve
 
 	claims   sync.Map   // ident.Domain to the []catalog.Catalog that a command is committing
 	claiming sync.Mutex // makes checking and storing a claim atomic
