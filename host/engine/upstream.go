@@ -158,6 +158,7 @@ func (in inspection) countingOf(plan *model.Ingestor) string {
 		lapses, err = in.storedLapses(plan.Ref)
 	}
 	name := "ingestor " + string(plan.Ref.Name)
+	gap := lapses&upstream.Gap != 0 || lapses&upstream.Changed != 0 && in.hasGap(plan.Ref)
 	switch {
 	case !plan.Mode.Ack:
 		return name + " uses NO_ACK, so a crash can also lose rows"
@@ -165,7 +166,7 @@ func (in inspection) countingOf(plan *model.Ingestor) string {
 		return "the source of " + name + " does not number its records"
 	case err != nil:
 		return "the positions of " + name + " cannot be read"
-	case lapses&upstream.Changed != 0 && plan.Source.Options["group"] == "" && in.hasGap(plan.Ref):
+	case gap && plan.Source.Options["group"] == "":
 		return "the source of " + name + " has lost input"
 	case lapses&upstream.Changed != 0 && plan.Source.Traits.Handover && plan.Source.Options["group"] != "":
 		return "the source of " + name + " has changed or was rewound, or its consumer group has skipped rows"
@@ -177,7 +178,8 @@ func (in inspection) countingOf(plan *model.Ingestor) string {
 	return ""
 }
 
-// hasGap reports whether an ingestor that runs in this shard has reported lost input.
+// hasGap reports whether an ingestor that runs in this shard has reported lost input. It covers the
+// gaps during a rolling upgrade, which are not stored as such.
 func (in inspection) hasGap(ref ident.Ref) bool {
 	if in.x == nil {
 		return false

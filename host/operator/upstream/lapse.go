@@ -8,12 +8,13 @@ type Lapses uint8
 
 const (
 	// Changed means that the source may have delivered rows again under new origins, or has lost some.
-	// A gap has no bit of its own, because release 0.3 rejects a record with one.
 	Changed Lapses = 1 << iota
 	// Unnumbered means that rows had no origins although the source numbers its records.
 	Unnumbered
+	// Gap accompanies Changed if the source has reported lost input.
+	Gap
 
-	allLapses = Changed | Unnumbered
+	allLapses = Changed | Unnumbered | Gap
 )
 
 // Lapses returns the lapses of the source, including those that are not durable yet.
@@ -46,8 +47,16 @@ func (r *Reader) note(l Lapses) {
 	}
 }
 
-// NoteGap records that the source has lost input.
-func (r *Reader) NoteGap() { r.update(func(*Source) { r.note(Changed) }) }
+// NoteGap records that the source has lost input. During a rolling upgrade it records only Changed,
+// because release 0.3 rejects a record with Gap.
+func (r *Reader) NoteGap(upgrading bool) {
+	r.update(func(*Source) {
+		r.note(Changed)
+		if !upgrading {
+			r.note(Gap)
+		}
+	})
+}
 
 // LapseUnsaved reports whether the reader has recorded a lapse that no write includes yet.
 func (r *Reader) LapseUnsaved() bool { return r.overall }

@@ -69,6 +69,13 @@ CREATE EMITTER writer FROM firsts TO FILE '%[1]s/out' ENCODE JSON;`, name, c.pat
 				t.Errorf("counting is %q", operator.Counting)
 			}
 			nodes.Eventually(t, "the gap is logged", func() bool { return strings.Contains(n.Log(), seen.Last) })
+
+			counting := operator.Counting
+			s.Script("STOP; START")
+			s.Describe("DEDUPLICATOR once", &operator)
+			if operator.Counting != counting {
+				t.Errorf("after a restart, counting is %q, want %q", operator.Counting, counting)
+			}
 		})
 	}
 }
