@@ -4,12 +4,15 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/plain"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/internal/desired"
 )
 
@@ -36,12 +39,43 @@ func exportCommand(t terminal, o *options) *cobra.Command {
 			}
 			var texts []string
 			for _, d := range domains {
-				texts = append(texts, d.Export())
+				var comments string
+				warnings := catalog{c}.guestWarnings(cmd.Context(), d)
+				for _, warning := range warnings {
+					fmt.Fprintln(t.err, warning)
+					comments += "-- " + warning + "\n"
+				}
+				texts = append(texts, comments+d.Export())
 			}
 			_, err = io.WriteString(t.out, strings.Join(texts, "\n"))
 			return err
 		},
 	}
+}
+
+// guestWarnings returns a line for each WASM processor whose guest knows earlier names or fields. NSPL
+// cannot express those, so a processor that is created from an export shows its guest the actual ones.
+func (c catalog) guestWarnings(ctx context.Context, d desired.Actual) (lines []string) {
+	domain := d.Create.Name.Name
+	for _, def := range d.Definitions {
+		if def.DefKind() != ident.KindWASM {
+			continue
+		}
+		var seen struct {
+			Differences string `json:"guest_fields"`
+		}
+		describe := &ast.Describe{Kind: ident.KindWASM, Name: def.Head().Name, Format: ast.FormatJSON}
+		if err := askBriefly(ctx, c, domain, describe, &seen); err != nil {
+			return append(lines, fmt.Sprintf("warning: the WASM processors of domain %s cannot be described now, "+
+				"so it is unknown whether their guests depend on earlier names and fields", domain))
+		}
+		if seen.Differences != "" {
+			lines = append(lines, fmt.Sprintf("warning: the guest of WASM PROCESSOR %s in domain %s knows earlier "+
+				"names and fields (%s). A processor created from this export sees the actual ones; rebuild the module "+
+				"for them, or copy the domain with BACKUP and RESTORE", def.DefName(), domain, plain.Line(seen.Differences)))
+		}
+	}
+	return lines
 }
 
 // chosen reads the domain of that name, which must exist, or all for an empty one.

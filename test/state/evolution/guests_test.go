@@ -167,3 +167,23 @@ func TestGuestSeesActualFieldsWithAnotherModule(t *testing.T) {
 	d.Append("in.ndjson", reading(`"location":"x"`, 8))
 	d.want("out.ndjson", "1,2 2,3 1,6 2,7", "days", "mean")
 }
+
+func TestExportWarnsThatItLacksTheNamesOfAGuest(t *testing.T) {
+	t.Parallel()
+	d := newDriver(t, "apply")
+	d.addGuest("counter.wasm", "c_counter.wasm")
+	d.Write("in.ndjson", "")
+	d.deploy(counting, "")
+	if warnings := d.Nervix("export").Stderr; warnings != "" {
+		t.Errorf("before any rename: %s", warnings)
+	}
+	d.deploy(strings.NewReplacer("location", "city", "trends", "results").Replace(counting), "")
+	exported := d.Nervix("export")
+	nodes.Contains(t, exported.Stderr, "WASM PROCESSOR counter", "input.city as location", "relay results as trends")
+	nodes.Contains(t, exported.Stdout, "-- "+exported.Stderr)
+
+	d.Apply(exported.Stdout)
+	d.awaitDescribed("WASM PROCESSOR counter", "input.city as location")
+	d.session.Do("STOP")
+	nodes.Contains(t, d.Nervix("export").Stderr, exported.Stderr)
+}
