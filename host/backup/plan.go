@@ -158,6 +158,7 @@ func (r *restorer) describeSources(t *target) error {
 		WithState:     !r.options.WithoutState && t.archived.Cut != backupfmt.NoState && t.archived.Generation > 0,
 		WithPositions: !r.options.WithoutSourceOffsets,
 		GroupOffsets:  t.archived.GroupOffsets,
+		Starts:        uint64(t.archived.Generation) - t.archived.FailedStarts,
 		Renamed:       t.Name != t.archived.Name,
 		Positioned:    make(map[ident.Name]bool),
 	}

@@ -23,6 +23,8 @@ type RestoredSources struct {
 	WithState, WithPositions bool
 	// GroupOffsets is as in backupfmt.Domain.
 	GroupOffsets bool
+	// Starts counts the successful starts of the domain before the backup.
+	Starts uint64
 	// Renamed is set if the domain is restored under another name.
 	Renamed bool
 	// Positioned has the ingestors for which the archive has a position.
@@ -107,7 +109,7 @@ func (r Restored) resumption(
 		return resumption{}
 	}
 	name, group := def.DefName(), model.ConsumerGroup(def)
-	positioned := r.Sources.Positioned[name]
+	positioned := r.Sources.Positioned[name] && !model.HasStaleOffsets(def, r.Sources.Starts)
 	missing := "ingestor " + string(name) + " was restored without its positions"
 	switch traits := client.Traits(); {
 	case traits.Live:

@@ -259,6 +259,33 @@ func TestNewGroupOfAStatelessPipelineReadsAgain(t *testing.T) {
 	w.expect(rows(1, 2) + rows(1, 2))
 }
 
+// The backup has copies of the old group's offsets, which say nothing about the new one.
+func TestRestoreAfterChangeOfGroupInStoppedDomain(t *testing.T) {
+	t.Parallel()
+	for _, undone := range []bool{false, true} {
+		w := start(t, 1)
+		w.define(pipeline{})
+		w.send(1, 2, 1)
+		w.awaitCommitted()
+		w.do("STOP")
+		w.setOffsets("CONSUMER GROUP '" + w.group + "b'")
+		want := rows(1, 2) + rows(1, 3)
+		if undone {
+			w.setOffsets("$GROUP")
+			want = rows(1, 3)
+		}
+		path := w.backUp()
+		w.Script("DROP INGESTOR feed; START") // restore stops the domain, and the group must stay unused
+		warnings := w.restore(path)
+		if strings.Contains(warnings, "current offsets of consumer group") == undone {
+			t.Errorf("undone: %v, warnings: %q", undone, warnings)
+		}
+		w.do("START")
+		w.send(3, 3, 1)
+		w.expect(want)
+	}
+}
+
 // The group assigns partitions to other subtasks than the domain does, and those run on other nodes.
 func TestSubtasksShareTheirOffsets(t *testing.T) {
 	t.Parallel()
