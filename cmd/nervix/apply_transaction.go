@@ -92,6 +92,9 @@ func (a *application) failedCommit(ctx context.Context, plan desired.Plan, out c
 			out.Diagnostics = why
 		}
 		if plan.Fallback != nil && planner.IsRepairFirstError(out.Diagnostics) {
+			for _, warning := range desired.WarningsOf(out.Diagnostics) {
+				fmt.Fprintln(a.print.err, warning)
+			}
 			return errUseFallback
 		}
 		applied := plan.Changes[:min(c.Applied, 1)]

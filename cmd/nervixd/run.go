@@ -158,7 +158,7 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 	} else if err := refuseMember(o.data); err != nil {
 		return err
 	}
-	again.failing = readFailingSinks(o.data)
+	again.failing = readEmitterList(o.data, failingSinksFile)
 	warnOwner(o.data, r.log)
 	ctx, stop := stopSignals()
 	defer stop()
@@ -182,6 +182,7 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 	defer stopProfile()
 	r.node, r.signaled = n, ctx.Done()
 	r.printWarnings(statements)
+	warnRepeats(o.data)
 	began := osclock.Mono()
 	if err = r.apply(ctx, statements, again); err == nil {
 		err = r.checkRunning(path)
@@ -201,11 +202,16 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 	}
 	outcome := r.watch(ctx, o)
 	report := n.Engine().Report() // before the drain, which stops the sources
-	if err := writeFailingSinks(o.data, report); err != nil {
+	failing := func(e engine.EmitterReport) bool { return e.Failing }
+	if err := writeEmitterList(o.data, failingSinksFile, report, failing); err != nil {
 		r.log.Warn("the list of failing sinks could not be updated", "error", err)
 	}
 	outcome = r.drain(outcome, o.drain, temporary)
 	report = report.Refresh(n.Engine().Report())
+	repeating := func(e engine.EmitterReport) bool { return e.MayRepeat }
+	if err := writeEmitterList(o.data, repeatingSinksFile, report, repeating); err != nil {
+		r.log.Warn("the list of sinks that may repeat rows could not be updated", "error", err)
+	}
 	if outcome == nil {
 		outcome = checkSkipped(report, r.dropsFailedRows, o.strict)
 	}

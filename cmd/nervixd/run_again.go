@@ -36,7 +36,7 @@ type rerun struct {
 	// halted are the domains that did not resume, so that no row passes definitions which the file has changed.
 	halted map[ident.Domain]bool
 	// failing has the sinks that the previous run could not write to.
-	failing failingSinks
+	failing emitterList
 }
 
 // newRerun reads a file. One with steps like ALTER describes no state, and is never due.
@@ -206,6 +206,9 @@ func (r *fileRun) commitPlan(ctx context.Context, plan desired.Plan) error {
 	}
 	defects := r.commit(ctx, plan.Transaction)
 	if plan.Fallback != nil && planner.IsRepairFirstError(defects) {
+		for _, warning := range desired.WarningsOf(defects) {
+			fmt.Fprintln(stderr, warning)
+		}
 		return r.commitPlan(ctx, *plan.Fallback)
 	}
 	if len(defects) > 0 {

@@ -174,7 +174,7 @@ func (ld *Leader) awaitActivation(domain ident.Domain, objects []registry.Key) f
 
 // quiesce is pauseFor for a step that is rejected if its operators do not drain. Its error says so.
 func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (resume func(), err error) {
-	resume, err = ld.pauseFor(d, s)
+	resume, err = ld.pauseFor(d, s, false)
 	if errors.As(err, new(drainError)) {
 		bad := fromError(fault.StageApply, fault.DomainBusy, err)
 		bad[0].Message += "; nothing was changed"
@@ -191,12 +191,13 @@ func (e drainError) Unwrap() error { return e.error }
 
 // pauseFor pauses and drains what a step affects. The caller must call resume once it is certain
 // whether the step was committed. On shutdown resume does nothing, because the outcome is then
-// unknown.
-func (ld *Leader) pauseFor(d *registry.Domain, s planner.Step) (resume func(), err error) {
+// unknown. requireSinks is as in operator.Change.
+func (ld *Leader) pauseFor(d *registry.Domain, s planner.Step, requireSinks bool) (resume func(), err error) {
 	if !s.NeedsDrain() {
 		return func() {}, nil
 	}
 	change := operator.Change{Domain: d.Name, Level: s.Level, Objects: s.Replaced(), Modules: s.Modules()}
+	change.RequireSinks = requireSinks
 	change.Puts = s.Mutation(d, GrammarVersion).Puts
 	for _, key := range change.Objects {
 		if err := unfinishedReset(d, key.In(d.Name)); err != nil {

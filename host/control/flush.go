@@ -4,6 +4,7 @@ package control
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
@@ -11,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -18,7 +20,7 @@ import (
 // leaves without a route. The caller holds the domain lock.
 //
 // If that fails and the step's own changes to sinks could be committed first, it returns an error, since the
-// new sinks may take the rows. Otherwise it returns a line to append to the response: stopping a domain is
+// new sinks may take the rows. Otherwise it returns lines to append to the response: stopping a domain is
 // the way to change one whose sinks are broken.
 func (ld *Leader) flushStopped(s planner.Step) (warning string, _ error) {
 	if !s.Change.EmitsHeldRows() {
@@ -31,13 +33,27 @@ func (ld *Leader) flushStopped(s planner.Step) (warning string, _ error) {
 
 	reason := "the domain has not run since it was restored"
 	if d.CanFlush() {
-		err := ld.flush(d, s)
-		if err == nil || ld.ctx.Err() != nil {
+		// Each flush resends the unacknowledged results to all their sinks, so skip one that is likely to fail.
+		canRepair := s.CanRepairFirst()
+		lastStop, _ := ld.drainErrors(d.Name)
+		failed := func(emitter ident.Ref) bool {
+			return strings.Contains(lastStop, operator.UnwrittenWarning(emitter.Name))
+		}
+		if canRepair && slices.ContainsFunc(s.Change.SharedFlushTargets(), failed) {
+			return "", planner.RepairFirstError("a sink was failing when the domain stopped" + lastStop)
+		}
+
+		err := ld.flush(d, s, canRepair)
+		if ld.ctx.Err() != nil {
 			return "", nil
 		}
+		warning, _ = ld.drainErrors(d.Name)
+		if err == nil {
+			return warning, nil
+		}
 		reason = fromError(fault.StageApply, fault.NodeFailed, err)[0].Message
-		if s.CanRepairFirst() {
-			return "", planner.RepairFirstError(reason)
+		if canRepair {
+			return "", planner.RepairFirstError(reason + warning)
 		}
 	}
 	var operators []string
@@ -47,18 +63,18 @@ func (ld *Leader) flushStopped(s planner.Step) (warning string, _ error) {
 		}
 	}
 	if len(operators) == 0 { // the state is kept, and an operator reports the results that it cannot send
-		return "", nil
+		return warning, nil
 	}
 	names := strings.Join(operators, ", ")
 	ld.cfg.Logger.Warn("a change resets state that was not emitted", "domain", string(d.Name), "operators", names,
 		"reason", reason)
-	return "\nwarning: any rows held by " + names + " were not emitted and may be lost: " + reason, nil
+	return warning + "\nwarning: any rows held by " + names + " were not emitted and may be lost: " + reason, nil
 }
 
 // flush runs a stopped domain with its current definitions but without its sources, pauses it as the
 // step would pause a running domain, which emits the state, and stops it again. No row enters in the
-// meantime, so the state is still empty when the step is committed.
-func (ld *Leader) flush(d *registry.Domain, s planner.Step) error {
+// meantime, so the state is still empty when the step is committed. requireSinks is as in operator.Change.
+func (ld *Leader) flush(d *registry.Domain, s planner.Step, requireSinks bool) error {
 	ld.place(d.Name)
 	keep := &ast.Start{KeepState: true}
 	opening, bad := ld.decide(d, keep, ld.sampleClocks(d, keep))
@@ -83,7 +99,7 @@ func (ld *Leader) flush(d *registry.Domain, s planner.Step) error {
 		return err
 	}
 	s.Before.Running, s.Level = true, s.Change.Level(true)
-	resume, err := ld.pauseFor(d, s)
+	resume, err := ld.pauseFor(d, s, requireSinks)
 	if err != nil {
 		return err
 	}

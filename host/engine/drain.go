@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/operator/ingestor"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 )
@@ -42,6 +43,9 @@ func (x *execution) drain(ctx context.Context) bool {
 	// end, because they still have to acknowledge those rows.
 	d := x.current().domain
 	settled := x.settle(ctx, d != nil && d.Split())
+	if !x.ended() {
+		x.guarded(func() { x.repeating.Store(new(x.current().repeatingEmitters())) })
+	}
 	x.cutInlets()
 	if x.failed() == nil {
 		x.closeSources(x.authority, closeTimeout)
@@ -77,7 +81,8 @@ func (t *topology) delivering() bool {
 	return false
 }
 
-// unwritten describes the emitters that hold rows because their sink fails, or returns "".
+// unwritten describes the emitters that hold rows because their sink fails, and those that may write
+// rows again after the next start. It returns "" if there are none.
 func (x *execution) unwritten() string {
 	if x.ended() {
 		return ""
@@ -85,8 +90,11 @@ func (x *execution) unwritten() string {
 	var all []string
 	for c, e := range x.current().emitters {
 		if o := e.Observe(); o.Failing() && e.Activity().Has(runtime.Busy) {
-			all = append(all, fmt.Sprintf("emitter %s could not write its remaining rows (%s)", c.ref.Name, o.Detail))
+			all = append(all, operator.UnwrittenWarning(c.ref.Name)+" ("+o.Detail+")")
 		}
+	}
+	for _, ref := range x.mayRepeat() {
+		all = append(all, "emitter "+string(ref.Name)+" may repeat rows that it has written")
 	}
 	return strings.Join(all, "; ")
 }

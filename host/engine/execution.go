@@ -52,6 +52,9 @@ type execution struct {
 	hub      upstream.Hub
 	streams  streams
 
+	changedAt atomic.Int64                // when topology was last stored, in monotonic nanoseconds
+	repeating atomic.Pointer[[]ident.Ref] // see mayRepeat
+
 	// changing is held while components stop or start outside of teardown.
 	changing  sync.Mutex
 	polling   *taskGroup // asks other shards for their progress; guarded by changing

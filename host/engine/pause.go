@@ -42,6 +42,8 @@ type pause struct {
 	modules map[ident.Name]model.Module
 	// relocation shows the relocation that the pause is for. It is nil for a change of definitions.
 	relocation *registry.Domain
+	// requireSinks is as in operator.Change.
+	requireSinks bool
 
 	scope   scope
 	retire  bool                // operators whose keyed state is reset emit it first
@@ -73,6 +75,9 @@ func (p *pause) engage(ctx context.Context) (err error) {
 	}
 	p.changes[0].x.guarded(func() {
 		if err = p.drainAll(ctx); err != nil {
+			return
+		}
+		if err = p.checkSinks(ctx); err != nil {
 			return
 		}
 		// Emitting keyed state early cannot be undone, so it waits until the graph has drained once.

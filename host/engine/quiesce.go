@@ -69,7 +69,7 @@ func (e *Engine) Quiesce(ctx context.Context, c operator.Change) (resume func(),
 		ctx, cancel = x.cancelOnStall(ctx)
 		defer cancel()
 	}
-	p.level, p.modules = c.Level, c.Modules
+	p.level, p.modules, p.requireSinks = c.Level, c.Modules, c.RequireSinks
 	if err := p.engage(ctx); err != nil {
 		return nil, err
 	}

@@ -98,6 +98,8 @@ type EmitterReport struct {
 	Emitted, Filtered uint64
 	// Failing is set while the sink has an error.
 	Failing bool
+	// MayRepeat is set after a drain that left rows unacknowledged which the sink may have written.
+	MayRepeat bool
 	// Rejected counts failed rows by class, and Warned those that ON MESSAGE ERROR WARN skipped.
 	Rejected map[string]uint64
 	Warned   uint64
@@ -168,7 +170,7 @@ func (x *execution) addTo(r *Report) {
 		}
 		r.Emitters = append(r.Emitters, EmitterReport{
 			Domain: c.ref.Domain, Name: c.ref.Name, Emitted: emitted, Filtered: n.Filtered, Rejected: n.Rejected,
-			Warned: n.Warned, Failing: failing[c],
+			Warned: n.Warned, Failing: failing[c], MayRepeat: slices.Contains(x.mayRepeat(), c.ref),
 		})
 	}
 }

@@ -176,6 +176,7 @@ func (x *execution) publish(next *topology, stored map[state.Edge]state.Traffic,
 	}
 	h.depths = depths
 	x.topology.Store(next)
+	x.changedAt.Store(osclock.Mono().NS())
 }
 
 // sampleTraffic is called at every upkeep.

@@ -31,6 +31,9 @@ type Change struct {
 	Puts []registry.Put `json:",omitempty"`
 	// Modules holds, for each altered operator that runs uploaded code, the code it will run.
 	Modules map[ident.Name]model.Module
+	// RequireSinks makes the pause fail before an operator emits its state, if a sink that the change closes
+	// cannot be opened and another one would receive that state too.
+	RequireSinks bool `json:",omitempty"`
 	// Freeze asks for the pause of a backup. Nothing changes: every operator is drained, and the timers
 	// of the stateful ones wait. Level must be model.LevelDomainPause.
 	Freeze bool `json:",omitempty"`
@@ -94,4 +97,10 @@ type Halt struct {
 	// OwnerEpoch is the ownership epoch of the failed run. A later owner is not stopped, because the
 	// domain may run correctly there. The JSON key is the one that released nodes exchange.
 	OwnerEpoch ident.Revision `json:"Tenure"`
+}
+
+// UnwrittenWarning returns the words with which a stop reports an emitter that held rows for a failing
+// sink. The leader looks for them in the reports of other nodes, so they must not change.
+func UnwrittenWarning(emitter ident.Name) string {
+	return "emitter " + string(emitter) + " could not write its remaining rows"
 }

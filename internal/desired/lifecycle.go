@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/control/planner"
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -48,12 +49,10 @@ func (p *planning) change(c *model.Candidate, changes []ast.Statement) {
 		p.transaction(c)
 		return
 	}
-	if p.have.Running {
-		if emitter := p.repairedEmitter(c); emitter != "" {
-			p.repairFirst(first, rest)
-			p.Repair.Changes[0].Note = "EMITTER " + string(emitter) + " cannot drain, because its sink is failing"
-			return
-		}
+	if repaired := p.repairedEmitters(c); len(repaired) > 0 {
+		p.repairFirst(first, rest)
+		p.Repair.Changes[0].Note = cannotDrain(repaired[0])
+		return
 	}
 
 	// Only the node can tell whether the sinks of a stopped domain work, by trying them.
@@ -69,6 +68,36 @@ func (p *planning) change(c *model.Candidate, changes []ast.Statement) {
 		fallback.Repair.Changes = slices.Insert(fallback.Repair.Changes, 0, p.Changes[0])
 	}
 	p.Fallback = &fallback.Plan
+}
+
+func cannotDrain(emitter ident.Name) string {
+	return "EMITTER " + string(emitter) + " cannot drain, because its sink is failing"
+}
+
+// repeats names the emitters that may write rows twice because they share them with a sink that is
+// replaced while the domain is stopped. failing has the stored names of the emitters that are known to fail.
+func (p *planning) repeats(c *model.Candidate, failing []ident.Name) {
+	named := map[ident.Ref]bool{}
+	announce := func(replaced ident.Ref, note string) {
+		for _, ref := range c.SiblingEmitters(replaced) {
+			if !named[ref] {
+				named[ref] = true
+				p.Changes = append(p.Changes, Step{Action: Repeat, Kind: ref.Kind, Name: ref.Name, Note: note})
+			}
+		}
+	}
+	for _, name := range failing {
+		ref := ident.Ref{Domain: p.want.Name, Kind: ident.KindEmitter, Name: name}
+		if i := slices.IndexFunc(c.Renames, func(r model.Rename) bool { return r.From == ref }); i >= 0 {
+			ref = c.Renames[i].To
+		}
+		announce(ref, "it may repeat the rows that EMITTER "+string(ref.Name)+" has not written")
+	}
+	if p.flushes() {
+		for _, ref := range c.SharedFlushTargets() {
+			announce(ref, "it may repeat results if the old sink of EMITTER "+string(ref.Name)+" does not accept them")
+		}
+	}
 }
 
 // separateSinks divides a change that makes operators emit their rows into its changes to sinks and the
@@ -130,4 +159,12 @@ func WarningsIn(response string) []string {
 	return slices.DeleteFunc(strings.Split(response, "\n"), func(line string) bool {
 		return !strings.HasPrefix(line, "warning: ")
 	})
+}
+
+// WarningsOf is WarningsIn for the messages of a rejection.
+func WarningsOf(rejection fault.Diagnostics) (lines []string) {
+	for _, d := range rejection {
+		lines = append(lines, WarningsIn(d.Message)...)
+	}
+	return lines
 }

@@ -35,13 +35,14 @@ const (
 	Keep    Action = "keep"
 	Reset   Action = "reset"
 	Recount Action = "recount"
+	Repeat  Action = "repeat"
 	Grant   Action = "grant"
 	Revoke  Action = "revoke"
 )
 
 // Changes reports whether the action changes an object. The others describe the effects of changes.
 func (a Action) Changes() bool {
-	return !slices.Contains([]Action{Pause, Flush, Note, Keep, Recount}, a)
+	return !slices.Contains([]Action{Pause, Flush, Note, Keep, Recount, Repeat}, a)
 }
 
 // Step is one line of a plan.
@@ -309,10 +310,9 @@ func (p *planning) transaction(c *model.Candidate) {
 	restarts := p.have.Restart && len(c.Puts)+len(c.Drops) > 0
 	stops := p.have.Running && (p.have.Halted || !runs || restarts)
 	stop := Step{Action: Stop, Kind: ident.KindDomain, Name: p.want.Name}
-	if p.have.Running && !stops {
-		if name := p.repairedEmitter(c); name != "" {
-			stops, stop.Note = true, "EMITTER "+string(name)+" cannot drain, because its sink is failing"
-		}
+	repaired := p.repairedEmitters(c)
+	if len(repaired) > 0 && !stops {
+		stops, stop.Note = true, cannotDrain(repaired[0])
 	}
 	if stops {
 		p.do(stop, &ast.Stop{})
@@ -372,6 +372,9 @@ func (p *planning) transaction(c *model.Candidate) {
 	}
 	p.recounts(c)
 	p.describeViews(c)
+	if !live {
+		p.repeats(c, repaired)
+	}
 	if runs && !live {
 		p.start(c)
 	}
@@ -387,11 +390,11 @@ func (p *planning) recounts(c *model.Candidate) {
 	}
 }
 
-// repairedEmitter returns an emitter whose sink is failing and which the change drops, replaces or
-// gives another client or codec, or "". A live change would wait for that sink until it timed out.
-func (p *planning) repairedEmitter(c *model.Candidate) ident.Name {
-	if p.have.SinkFails == nil {
-		return ""
+// repairedEmitters returns the running emitters whose sinks are failing and which the change drops,
+// replaces or gives another client or codec. A live change would wait for them until it timed out.
+func (p *planning) repairedEmitters(c *model.Candidate) (names []ident.Name) {
+	if p.have.SinkFails == nil || !p.have.Running {
+		return nil
 	}
 	drains := map[key]bool{}
 	for _, ref := range c.Drops {
@@ -410,10 +413,10 @@ func (p *planning) repairedEmitter(c *model.Candidate) ident.Name {
 		}
 		client, codec := key{ident.KindClient, e.Sink.Client.Name}, key{ident.KindCodec, e.Sink.Encode.Codec.Name}
 		if (drains[keyOf(e)] || drains[client] || drains[codec]) && p.have.SinkFails(e.DefName()) {
-			return e.DefName()
+			names = append(names, e.DefName())
 		}
 	}
-	return ""
+	return names
 }
 
 // pauses names what stops while a running domain is changed.

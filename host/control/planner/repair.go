@@ -7,7 +7,6 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -40,27 +39,6 @@ func isSinkPart(kind ident.Kind) bool {
 	return kind == ident.KindEmitter || kind == ident.KindClient || kind == ident.KindCodec
 }
 
-// replacesSink reports whether a change of d modifies or drops an emitter, or the client or codec of one.
-func (d Domain) replacesSink(c *model.Candidate) bool {
-	changed := slices.Clone(c.Drops)
-	for _, p := range c.Puts {
-		if !p.NamesOnly && d.Catalog.Find(p.Ref) != nil {
-			changed = append(changed, p.Ref)
-		}
-	}
-	for _, ref := range changed {
-		if ref.Kind == ident.KindEmitter {
-			return true
-		}
-		for user := range c.Catalog.Referrers(ref) {
-			if user.Kind == ident.KindEmitter && isSinkPart(ref.Kind) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 // CanRepairFirst reports whether the step replaces sinks, and could do so in a step of its own that
 // leaves all held rows in place.
 func (s Step) CanRepairFirst() bool {
@@ -68,7 +46,7 @@ func (s Step) CanRepairFirst() bool {
 	d := s.Before
 	d.MemoryRoom = nil
 	first, bad := d.check(ofSinks)
-	if len(bad) > 0 || first.EmitsHeldRows() || !d.replacesSink(first) {
+	if len(bad) > 0 || first.EmitsHeldRows() || len(first.ReplacedEmitters()) == 0 {
 		return false
 	}
 	d.Catalog = first.Catalog

@@ -52,6 +52,7 @@ type Window struct {
 type trouble struct {
 	attempts  int
 	rowErrors int // attempts that failed on a row
+	failedAt  vtime.Mono
 	retryAt   vtime.Mono
 	reason    error
 	// slowest is the longest time that a retry took to fail.
@@ -135,7 +136,7 @@ func (w *Window) Fail(token uint64, reason error, rowError bool, now vtime.Mono)
 		t.slowest = max(t.slowest, now.Sub(t.retryAt))
 	}
 	t.attempts++
-	t.reason = reason
+	t.reason, t.failedAt = reason, now
 	if rowError {
 		t.rowErrors++
 	}
@@ -283,14 +284,19 @@ type Oldest struct {
 	Reason   error
 	// Blocked reports whether it failed BlockedAfter times on row errors.
 	Blocked bool
+	// failedAt is the time of its last failure.
+	failedAt vtime.Mono
 	// outlivedAt is when the attempt in flight has lasted clearly longer than any that failed, or zero.
 	outlivedAt vtime.Mono
 }
 
-// Blocks is Blocked, unless the attempt in flight seems to have passed the operator that failed the others.
-// Its rows may then wait a long time for a flush or a commit before they are acknowledged.
-func (o Oldest) Blocks(now vtime.Mono) bool {
-	return o.Blocked && (o.outlivedAt == vtime.Mono{} || now.Before(o.outlivedAt))
+// Blocks is Blocked, unless the failure seems to be repaired: the pipeline was changed after the last
+// failure, at changedAt, and the attempt in flight has outlasted the failed ones. Its rows may then wait
+// a long time for a flush or a commit. Without a change, a slow attempt may be only backpressure.
+func (o Oldest) Blocks(now, changedAt vtime.Mono) bool {
+	outlived := o.outlivedAt != vtime.Mono{} && !now.Before(o.outlivedAt)
+	repaired := outlived && o.failedAt.Before(changedAt)
+	return o.Blocked && !repaired
 }
 
 // Oldest gives the oldest delivery that has not succeeded; ok is false when there is none.
@@ -305,7 +311,7 @@ func (w *Window) Oldest() (o Oldest, ok bool) {
 		}
 		o = Oldest{
 			Position: append([]byte(nil), w.ring.position(n)...), Attempts: t.attempts, Reason: t.reason,
-			Blocked: t.rowErrors >= BlockedAfter,
+			Blocked: t.rowErrors >= BlockedAfter, failedAt: t.failedAt,
 		}
 		if w.ring.at(n).state == sealed {
 			o.outlivedAt = t.retryAt.Add(2*t.slowest + failureGrace)

@@ -463,13 +463,13 @@ func TestTokensOutliveManyAttempts(t *testing.T) {
 	}
 }
 
-func TestRetryThatOutlivesTheFailuresDoesNotBlock(t *testing.T) {
+func TestSlowRetryBlocksUntilThePipelineChanges(t *testing.T) {
 	w := NewWindow(testTimeout, testBackoff, testMaxBackoff)
 	now := vtime.MonoFromNS(1)
 	token, _ := w.Arrive([]byte("bad"))
 	for range BlockedAfter {
 		w.Fail(token, errors.New("bad row"), true, now.Add(time.Second))
-		if o, _ := w.Oldest(); o.Blocks(now.Add(time.Hour)) != o.Blocked {
+		if o, _ := w.Oldest(); o.Blocks(now.Add(time.Hour), now.Add(time.Minute)) != o.Blocked {
 			t.Fatal("a delivery that waits for its backoff does not block")
 		}
 		now, _ = w.NextDue()
@@ -479,7 +479,11 @@ func TestRetryThatOutlivesTheFailuresDoesNotBlock(t *testing.T) {
 		w.Seal(token)
 	}
 	o, _ := w.Oldest()
-	if early, late := o.Blocks(now.Add(3*time.Second)), o.Blocks(now.Add(5*time.Second)); !early || late {
+	if !o.Blocks(now.Add(time.Hour), vtime.MonoFromNS(1)) {
+		t.Error("the retry stopped blocking although nothing has changed since it failed")
+	}
+	early, late := o.Blocks(now.Add(3*time.Second), now), o.Blocks(now.Add(5*time.Second), now)
+	if !early || late {
 		t.Errorf("the retry blocks after 3s: %v, after 5s: %v; want true, false", early, late)
 	}
 }

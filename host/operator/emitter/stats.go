@@ -16,6 +16,8 @@ type Observation struct {
 	// Status is OK or ERROR; Detail says why.
 	Status string
 	Detail string
+	// Opened reports that the sink has been open at some time.
+	Opened bool
 	// Refused reports that the sink could not be opened and does not expect a retry to help.
 	Refused bool
 	// Transient is the last failure of the sink, empty when there is none.
@@ -180,6 +182,7 @@ func (s *stats) failed(cause error, wait time.Duration) {
 
 func (s *stats) opened() {
 	s.mu.Lock()
+	s.o.Opened = true
 	s.o.Status, s.o.Detail, s.o.Transient, s.o.Backoff = "OK", "", "", 0
 	s.mu.Unlock()
 }

@@ -9,7 +9,9 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/codec"
+	"github.com/nervix-go/nervix/host/flow/ack"
 	"github.com/nervix-go/nervix/host/flow/lanes"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 )
@@ -124,10 +126,15 @@ func (i *instance) forget() {
 	}
 }
 
+// blockedBy reports whether a delivery that keeps failing still blocks the source.
+func (i *instance) blockedBy(oldest ack.Oldest) bool {
+	return i.config.ChangedAt == nil || oldest.Blocks(i.lane.Now(), vtime.MonoFromNS(i.config.ChangedAt()))
+}
+
 // observe shows what the window says, and logs once that a delivery blocks the source.
 func (i *instance) observe() {
 	i.observeStall()
-	if i.stats.observe(i.window, len(i.queue) > 0, i.rowCredit(), i.lane.Now) {
+	if i.stats.observe(i.window, len(i.queue) > 0, i.rowCredit(), i.blockedBy) {
 		oldest, _ := i.window.Oldest()
 		i.config.Log.Error("the source is blocked by its oldest delivery, which keeps failing and is being retried",
 			"ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain,

@@ -53,6 +53,8 @@ type Config struct {
 	Copies   Copies
 	// Upgrading, if not nil, reports whether the members of the cluster may run different releases.
 	Upgrading func() bool
+	// ChangedAt, if not nil, returns when the running graph last changed, in monotonic nanoseconds.
+	ChangedAt func() int64
 	// HasRead means that the ingestor has delivered rows in an earlier run.
 	HasRead bool
 

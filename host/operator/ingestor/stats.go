@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/flow/ack"
-	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 )
@@ -220,7 +219,7 @@ func (s *stats) turned() {
 // observe takes up what the window says: how much is unresolved and whether the oldest delivery blocks the source. A source has finished when
 // it said so and nothing of it waits to be taken up. bound is how many deliveries the window takes. blocked is true when the source has just
 // become blocked.
-func (s *stats) observe(w *ack.Window, queued bool, bound int64, now func() vtime.Mono) (blocked bool) {
+func (s *stats) observe(w *ack.Window, queued bool, bound int64, blocks func(ack.Oldest) bool) (blocked bool) {
 	oldest, open := w.Oldest()
 	full := ""
 	if open && oldest.Attempts > 0 && int64(w.Volatile()) >= bound {
@@ -239,7 +238,7 @@ func (s *stats) observe(w *ack.Window, queued bool, bound int64, now func() vtim
 		return false
 	}
 	switch {
-	case open && oldest.Blocked && oldest.Blocks(now()):
+	case open && oldest.Blocked && blocks(oldest):
 		s.o.Status = Blocked
 		s.o.BlockedAt, s.o.BlockedAttempts, s.o.BlockedWhy = oldest.Position, oldest.Attempts, oldest.Reason.Error()
 	case s.ended && !queued:

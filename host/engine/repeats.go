@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/operator/runtime"
+)
+
+// repeatingEmitters returns the emitters that may have written rows which are still unacknowledged, and
+// which the next execution therefore redelivers. Call it after a drain, while the sources are open.
+func (t *topology) repeatingEmitters() []ident.Ref {
+	var producers []ident.Ref
+	for c, i := range t.ingestors {
+		if i.Observe().Unresolved > 0 {
+			producers = append(producers, c.ref)
+		}
+	}
+	for _, c := range t.components {
+		if c.keyed() != nil && c.op.Activity().Has(runtime.Unacknowledged) {
+			producers = append(producers, c.ref)
+		}
+	}
+	return slices.DeleteFunc(t.graph.EmittersOf(producers...), func(ref ident.Ref) bool {
+		local := t.byRef[ref]
+		allLocal := len(local) == len(t.graph.Tasks(ref))
+		return allLocal && !slices.ContainsFunc(local, func(c *component) bool { return c.totals().sent > 0 })
+	})
+}
+
+// mayRepeat returns the repeatingEmitters at the end of the execution's drain, or nil before that.
+func (x *execution) mayRepeat() []ident.Ref {
+	if emitters := x.repeating.Load(); emitters != nil {
+		return *emitters
+	}
+	return nil
+}
+
+// checkSinks implements operator.Change.RequireSinks for the operators on this node. A sink that is slow
+// to open counts as working.
+func (p *pause) checkSinks(ctx context.Context) error {
+	if !p.requireSinks {
+		return nil
+	}
+	ctx, cancel := osclock.WithTimeout(ctx, stopDrain/2) // ends before cancelOnStall would end the pause
+	defer cancel()
+
+	shared := make(map[ident.Ref]bool)
+	for _, change := range p.changes {
+		for _, c := range change.from.components {
+			if !change.retires(c) || c.keyed().Observe().Rows <= 0 {
+				continue
+			}
+			emitters := change.from.graph.EmittersOf(c.ref)
+			for _, ref := range emitters {
+				shared[ref] = shared[ref] || len(emitters) > 1
+			}
+		}
+	}
+	for _, change := range p.changes {
+		for c, e := range change.from.emitters {
+			if !shared[c.ref] || !change.actions[c.ref].stops() || change.from.graph.Emitter(c.ref.Name).ToClient() {
+				continue
+			}
+			failing := func() bool { return c.openError() != nil || e.Observe().Failing() }
+			poll(ctx, func() bool { return e.Observe().Opened || failing() })
+			if failing() {
+				return errBusy(c.ref, "its sink cannot be opened"+c.stallReason())
+			}
+		}
+	}
+	return nil
+}
