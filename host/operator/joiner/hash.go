@@ -28,6 +28,7 @@ const (
 type hashJoin struct {
 	machine
 	tables   [2]pageTable
+	run      unindexedRun
 	residual *residual // nil if the index covers ON
 	visited  int       // pairs in this step
 
@@ -73,8 +74,15 @@ func (j *hashJoin) other() keyed.Table { return right - j.side }
 func (j *hashJoin) Rows(s *stateful.Step, in *stateful.Input) {
 	j.begin(s, in)
 	defer j.end(s)
+	j.beginRuns(in.Batch.Rows())
+	defer j.endRuns(s)
+	var indexed keyed.Branch
 	yielded := false
 	for row, b := range in.All() {
+		if b != indexed && !yielded {
+			indexed = b
+			yielded = j.indexRuns(s, b)
+		}
 		if yielded {
 			s.Postponed = append(s.Postponed, uint32(row))
 		} else if j.admit(row) {
@@ -97,8 +105,10 @@ func (j *hashJoin) addProbe(s *stateful.Step, b keyed.Branch, row int, eventTime
 			j.probeBytes = stateful.AppendTimeKey(j.probeBytes, j.times[row])
 		}
 		p.key = j.probeBytes[start:]
-		s.State.Hint(b, left, p.key)
-		s.State.Hint(b, right, p.key)
+		s.State.Hint(b, j.other(), p.key)
+		if !j.run.enabled {
+			s.State.Hint(b, j.side, p.key)
+		}
 	}
 	j.probes = append(j.probes, p)
 }
@@ -263,8 +273,12 @@ func (j *hashJoin) store(s *stateful.Step, p *probe) {
 	if p.key == nil {
 		return
 	}
-	existed := j.tables[j.side].insert(s.State, p.branch, p.key, &p.storedRow)
 	s.Held += p.weight
+	if j.run.enabled {
+		j.addToRun(s, p)
+		return
+	}
+	existed := j.tables[j.side].insert(s.State, p.branch, p.key, &p.storedRow)
 	if j.plan.EventTime {
 		j.scheduleExpiry(s, p, !existed)
 	}

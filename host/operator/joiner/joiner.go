@@ -30,7 +30,12 @@ const (
 	suspended
 	// retention has one word: the longest time between the event time of a row and its timer.
 	retention
+	// leftRuns and rightRuns have the rows that are not in left and right yet; see unindexedRun.
+	leftRuns
+	rightRuns
 )
+
+var unindexedTables = [...]keyed.Table{left: leftRuns, right: rightRuns}
 
 // operation is error.operation for a failure of ON.
 const operation = "join_on"
@@ -75,7 +80,10 @@ type machine struct {
 
 // Layouts implements stateful.Machine.
 func (m *machine) Layouts() []keyed.Layout {
-	return []keyed.Layout{left: keyed.Ordered, right: keyed.Ordered, suspended: keyed.Hashed, retention: keyed.Hashed}
+	return []keyed.Layout{
+		left: keyed.Ordered, right: keyed.Ordered, suspended: keyed.Hashed, retention: keyed.Hashed,
+		leftRuns: keyed.Ordered, rightRuns: keyed.Ordered,
+	}
 }
 
 // Evict implements stateful.Machine. Rows whose matches may still arrive are not padded.

@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
+	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/operator/stateful/statefultest"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/internal/soak"
@@ -50,7 +51,16 @@ func (j join) start(t testing.TB, seed uint64) *statefultest.Harness {
 		weight[j.weighted[left]], weight[j.weighted[right]], j.kind, j.clauses), 2)
 	t.Cleanup(w.Close)
 	plan := model.Find[model.Joiner](w.Graph, "j")
-	return statefultest.Vary(t, w, &plan.Node, Spec(plan), seed)
+	spec := Spec(plan)
+	newMachine := spec.New
+	spec.New = func() stateful.Machine {
+		m := newMachine()
+		if hash, ok := m.(*hashJoin); ok && seed > 0 { // batches of more than five rows stay unindexed
+			hash.run.streak = [2]int{quietRows - 5, quietRows - 5}
+		}
+		return m
+	}
+	return statefultest.Vary(t, w, &plan.Node, spec, seed)
 }
 
 func (j join) encode(side int, r row, weight int) statefultest.Row {
