@@ -31,20 +31,21 @@ static void *release_array(void *array) {
 
 #define FULL                                                                                                            \
   "{\"a\":-128,\"b\":65535,\"c\":18446744073709551615,\"d\":1.5,\"e\":-0.25,\"f\":true,\"g\":\"x\\u0000\\\"\xc3\xa9\"," \
-  "\"h\":\"AAH/\",\"t\":\"1969-12-31T23:59:59.999999999+00:00\",\"v\":[\"p\",\"\"],\"w\":[[1,2],[3,4]]}"
+  "\"h\":\"AAH/\",\"t\":\"1969-12-31T23:59:59.999999999+00:00\",\"v\":[\"p\",\"\"],\"w\":[[1,2],[3,4]],"  \
+  "\"m\":-12.50}"
 #define SPARSE "{\"a\":1,\"g\":\"\"}"
 
 /* Returns a batch that has to outlive its session. */
 static nx_batch *every_type(void) {
   create_pipeline(s, "types",
                   "a I8, b U16 OPTIONAL, c U64 OPTIONAL, d F32 OPTIONAL, e F64 OPTIONAL, f BOOL OPTIONAL, g STRING, h BYTES OPTIONAL, "
-                  "t DATETIME OPTIONAL, v VEC<STRING> OPTIONAL, w ARRAY<I32, 2, 2> OPTIONAL",
+                  "t DATETIME OPTIONAL, v VEC<STRING> OPTIONAL, w ARRAY<I32, 2, 2> OPTIONAL, m DECIMAL(4, 2) OPTIONAL",
                   NULL);
   const pipeline p = open_pipeline(s, "types");
   CHECK(send_json(p, SPARSE "\r\n\n" FULL "\n") == 1);
   nx_batch *b = next_batch(p);
   size_t size;
-  CHECK(nx_batch_rows(b) == 2 && nx_batch_lost(b) == 0 && nx_batch_columns(b) == 11 && !nx_batch_key(b));
+  CHECK(nx_batch_rows(b) == 2 && nx_batch_lost(b) == 0 && nx_batch_columns(b) == 12 && !nx_batch_key(b));
   SAME(nx_batch_relay(b), "r");
   SAME(nx_batch_json(b, 0), SPARSE);
   SAME(nx_batch_json(b, 1), FULL);
@@ -56,7 +57,8 @@ static nx_batch *every_type(void) {
   CHECK(!memcmp(nx_batch_bytes(b, 7, 1, &size), "\0\1\xff", 3) && size == 3);
   CHECK(nx_batch_bytes(b, 6, 0, &size) && size == 0 && !nx_batch_bytes(b, 7, 0, &size));
   CHECK(nx_batch_null(b, 1, 0) == 1 && nx_batch_null(b, 1, 1) == 0 && nx_batch_null(b, 9, 0) == 1);
-  CHECK(nx_batch_null(b, 11, 0) == -1 && nx_batch_null(b, 0, 2) == -1 && nx_batch_null(b, 0, -1) == -1 && !*nx_batch_json(b, 2));
+  CHECK(nx_batch_float(b, 11, 1) == -12.5);
+  CHECK(nx_batch_null(b, 12, 0) == -1 && nx_batch_null(b, 0, 2) == -1 && nx_batch_null(b, 0, -1) == -1 && !*nx_batch_json(b, 2));
 
   /* A nack brings the same delivery again. Only the ack completes the batch. */
   nx_delivery *first = next_delivery(p);
@@ -81,8 +83,8 @@ static nx_batch *every_type(void) {
   struct ArrowSchema schema, expected;
   OK(nx_batch_export(b, &array, &schema, &err));
   OK(nx_producer_schema(p.producer, &expected, &err));
-  const char *formats[] = {"c", "S", "L", "f", "g", "b", "u", "z", "tsn:+00:00", "+l", "+w:2"};
-  for (int i = 0; i < 11; i++) CHECK(!strcmp(schema.children[i]->format, formats[i]) && !strcmp(expected.children[i]->format, formats[i]));
+  const char *formats[] = {"c", "S", "L", "f", "g", "b", "u", "z", "tsn:+00:00", "+l", "+w:2", "d:4,2"};
+  for (int i = 0; i < 12; i++) CHECK(!strcmp(schema.children[i]->format, formats[i]) && !strcmp(expected.children[i]->format, formats[i]));
   SAME(schema.children[10]->children[0]->children[0]->format, "i");
   CHECK(schema.children[0]->flags == 0 && schema.children[1]->flags == ARROW_FLAG_NULLABLE && array.children[1]->null_count == 1);
   CHECK(array.children[6]->buffers[2] == nx_batch_bytes(b, 6, 0, NULL));

@@ -75,7 +75,7 @@ func TestDecimalExpressions(t *testing.T) {
 		"p AS DECIMAL(3, 1)":            "DECIMAL(3, 1): 12.5 cast_failed <nil>",
 		"p AS F32 AS NUMERIC(9, 7)":     "DECIMAL(9, 7): 12.5000000 -99.9500000 <nil>",
 		"(q > 0) AS DECIMAL(1)":         "DECIMAL(1, 0): 1 0 0",
-		"1.005 AS DECIMAL(3, 2)":        "DECIMAL(3, 2): 1.01 1.01 1.01",
+		"CAST(1.005 AS DECIMAL(3, 2))":  "DECIMAL(3, 2): 1.01 1.01 1.01",
 		"sum([p, p, 1])":                "DECIMAL(38, 2): 26.00 -198.90 <nil>",
 		"mean([p, -p])":                 "F64: 0 0 <nil>",
 		"max(vec(p, 1))":                "DECIMAL(4, 2): 12.50 1.00 <nil>",

@@ -38,7 +38,7 @@ func (n *node) wasm() {
 
 // guestSupports rejects the fields of the input and the outputs that the guest ABI has no type for.
 func (n *node) guestSupports(plan *WASM) bool {
-	schemas := []*types.Schema{plan.InputSchema}
+	schemas := []*types.Schema{n.input}
 	for _, route := range plan.Routes {
 		if route.Relay != nil && !slices.Contains(schemas, route.Relay.Schema) {
 			schemas = append(schemas, route.Relay.Schema)

@@ -16,7 +16,7 @@ import (
 )
 
 func TestDecimalsAndExternalNames(t *testing.T) {
-	const pipeline = "CREATE RELAY r SCHEMA s UNBRANCHED;" + fromClient + "START;"
+	const pipeline = "\nCREATE RELAY r SCHEMA s UNBRANCHED;\n" + fromClient + toFile + "START;"
 	each(t, map[string]func(*testing.T, *nodes.Node){
 		"current client": func(t *testing.T, n *nodes.Node) {
 			r := newRig(t, n, "CREATE SCHEMA s (price DECIMAL(4, 2) NAMED 'Unit Price');"+pipeline)
