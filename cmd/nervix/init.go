@@ -100,7 +100,7 @@ func initProgram(t terminal, name string, o scaffold.Options) error {
 			return err
 		}
 		in, o.Root, o.Input, o.Output = f, files.root, files.input, files.output
-		o.ParquetColumns = func() ([]scaffold.Column, error) { return parquetColumns(f) }
+		o.ParquetColumns = func() ([]scaffold.Column, error) { return scaffold.ParquetColumns(f) }
 	}
 	program, notes, err := scaffold.Generate(in, o)
 	for _, note := range notes {

@@ -3,6 +3,7 @@
 // Command nervixd is the Nervix server.
 //
 //	nervixd serve           runs a node, alone or in a cluster
+//	nervixd sql             runs a query and prints its rows
 //	nervixd run             runs one program to the end of its input
 //	nervixd test            tests a program with simulated sources, sinks and time
 //	nervixd guest verify    checks a WASM module against the guest ABI
@@ -48,8 +49,8 @@ func run(args []string) int {
 		Args:          cobra.ArbitraryArgs,
 		RunE:          noCommand,
 	}
-	root.AddCommand(serveCommand(), runCommand(), testCommand(), guestCommand(), modelCommand(), connectorCommand())
-	root.AddCommand(reformCommand(), resetPasswordCommand(), versionCommand())
+	root.AddCommand(serveCommand(), sqlCommand(), runCommand(), testCommand(), guestCommand(), modelCommand())
+	root.AddCommand(connectorCommand(), reformCommand(), resetPasswordCommand(), versionCommand())
 	root.InitDefaultCompletionCmd() // by itself it answers an unknown shell with its help and success
 	if c, _, err := root.Find([]string{"completion"}); err == nil {
 		c.Args, c.RunE = cobra.ArbitraryArgs, noCommand

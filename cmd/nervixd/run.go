@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"runtime/pprof"
@@ -58,6 +59,8 @@ type runOptions struct {
 	stateMemory                stateMemory
 	allowExec                  bool
 	piped                      *atomic.Bool // standard output belongs to the rows
+	stdout                     *os.File     // unless nil, what TO STDOUT writes to
+	quiet                      bool         // print the summary only if some input was not processed
 }
 
 func runCommand() *cobra.Command {
@@ -92,6 +95,11 @@ Exit codes:
 		},
 		RunE: func(_ *cobra.Command, args []string) error { return runFile(args[0], o) },
 	}
+	o.addFlags(c)
+	return c
+}
+
+func (o *runOptions) addFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&o.data, "data", "", "data directory (default: a temporary one, removed afterwards)")
 	f.BoolVar(&o.prune, "prune", false, "with --data: drop or rename what the file no longer defines")
@@ -113,21 +121,27 @@ Exit codes:
 	o.guests.flags(f)
 	o.stateMemory.flags(f)
 	f.StringVar(&o.cpuProfile, "cpu-profile", "", "write a CPU profile of the daemon to this file")
-	return c
+}
+
+// resolve validates the options, makes the file root absolute, and returns a logger that writes to w.
+func (o *runOptions) resolve(w io.Writer) (*slog.Logger, error) {
+	if o.format != "text" && o.format != "jsonl" {
+		return nil, usage(fmt.Sprintf("--format %q is unknown: use text or jsonl", o.format))
+	}
+	if err := o.guests.check(); err != nil {
+		return nil, err
+	}
+	log, err := observe.NewLogger(w, o.logFormat)
+	if err != nil {
+		return nil, usage(err.Error())
+	}
+	o.fileRoot, err = fileRoot(o.fileRoot)
+	return log, err
 }
 
 func runFile(path string, o runOptions) error {
-	if o.format != "text" && o.format != "jsonl" {
-		return usage(fmt.Sprintf("--format %q is unknown: use text or jsonl", o.format))
-	}
-	if err := o.guests.check(); err != nil {
-		return err
-	}
-	log, err := observe.NewLogger(os.Stderr, o.logFormat)
+	log, err := o.resolve(os.Stderr)
 	if err != nil {
-		return usage(err.Error())
-	}
-	if o.fileRoot, err = fileRoot(o.fileRoot); err != nil {
 		return err
 	}
 	text, err := os.ReadFile(path)
@@ -147,7 +161,7 @@ func runFile(path string, o runOptions) error {
 
 // run opens a node, takes it through the file and closes it.
 func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err error) {
-	again := newRerun(statements, o.prune)
+	again := r.newRerun(statements, o.prune)
 	temporary := o.data == ""
 	if temporary {
 		if o.data, err = os.MkdirTemp("", "nervix-run-"); err != nil {
@@ -170,7 +184,9 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 			return again.outdated(ctx, d, checksum)
 		},
 		DrainTimeout: o.drain, HTTP: o.http, HTTPS: o.https, Secrets: o.secrets,
-		BuiltIn: builtin.Set{Processes: true, Streams: o.piped, AllowExec: o.allowExec, FileInside: o.connectors == ""},
+		BuiltIn: builtin.Set{
+			Processes: true, Streams: o.piped, Stdout: o.stdout, AllowExec: o.allowExec, FileInside: o.connectors == "",
+		},
 	})
 	if err != nil {
 		return interrupted(ctx, err)
@@ -200,7 +216,7 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 		r.warnUnrebuildable()
 		r.warnMQTTSessions()
 	}
-	outcome := r.watch(ctx, o)
+	outcome := r.wait(ctx, o)
 	report := n.Engine().Report() // before the drain, which stops the sources
 	failing := func(e engine.EmitterReport) bool { return e.Failing }
 	if err := writeEmitterList(o.data, failingSinksFile, report, failing); err != nil {
@@ -274,6 +290,8 @@ type fileRun struct {
 	node   *daemon.Node
 	source string
 	log    *slog.Logger
+	// sql is set under `nervixd sql`, where source is generated from the user's text.
+	sql *sqlRun
 	// signaled is closed by the first stop signal. It is nil until the node is open.
 	signaled <-chan struct{}
 	// domain and transaction are those of the next statement.
@@ -288,7 +306,7 @@ func (r *fileRun) refuse(diagnostics fault.Diagnostics) error {
 		return errInterrupted
 	default:
 	}
-	shown := report.NewSource(r.source)
+	shown, diagnostics := r.inUserText(diagnostics)
 	for _, d := range diagnostics {
 		fmt.Fprint(stderr, shown.Render(d))
 	}
@@ -318,6 +336,9 @@ func (r *fileRun) written(ctx context.Context, s ast.Statement) error {
 			return r.refuse(fault.Diagnostics{*d})
 		}
 		return nil
+	}
+	if r.sql != nil && ast.TraitsOf(s).Class == ast.ClassRead {
+		return r.printAnswer(ctx, s)
 	}
 	at := s.Where()
 	defects := r.execute(ctx, r.source[at.Offset:at.End()]).Shift(at.Offset)

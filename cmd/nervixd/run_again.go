@@ -23,6 +23,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/internal/desired"
+	"github.com/nervix-go/nervix/internal/sqlscript"
 )
 
 // rerun takes a file as `nervix apply` does, for a data directory that has a domain which the file creates.
@@ -40,10 +41,15 @@ type rerun struct {
 }
 
 // newRerun reads a file. One with steps like ALTER describes no state, and is never due.
-func newRerun(statements []parse.Parsed, prune bool) *rerun {
+func (r *fileRun) newRerun(statements []parse.Parsed, prune bool) *rerun {
 	program, steps := desired.Read(statements, "")
 	if len(steps) > 0 {
 		program = &desired.Program{}
+	}
+	for _, d := range program.Domains {
+		if r.sql != nil {
+			d.Disposable = sqlscript.IsImplied
+		}
 	}
 	return &rerun{program: program, prune: prune, halted: map[ident.Domain]bool{}}
 }

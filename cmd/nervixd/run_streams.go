@@ -5,6 +5,7 @@ package main
 import (
 	"errors"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -16,6 +17,8 @@ import (
 // and is JSON if the log is.
 func (o runOptions) writeSummary(report engine.Report, took time.Duration) error {
 	switch {
+	case o.quiet && !missedInput(report):
+		return nil
 	case !o.piped.Load():
 		return writeReport(os.Stdout, o.format, report, took)
 	case o.logFormat == "json":
@@ -44,4 +47,13 @@ func unclosed(e *engine.Engine) error {
 		return errors.New("a sink did not finish, so its output may be incomplete; see the warning above")
 	}
 	return nil
+}
+
+// missedInput reports whether a run has rejected rows or left input unread.
+func missedInput(r engine.Report) bool {
+	return slices.ContainsFunc(r.Ingestors, func(i engine.IngestorReport) bool {
+		return total(i.Rejected) > 0 || len(i.Unread) > 0 || i.Gaps.Count > 0
+	}) ||
+		slices.ContainsFunc(r.Processors, func(p engine.ProcessorReport) bool { return total(p.Rejected) > 0 }) ||
+		slices.ContainsFunc(r.Emitters, func(e engine.EmitterReport) bool { return total(e.Rejected) > 0 })
 }

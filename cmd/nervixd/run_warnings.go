@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/nervix-go/nervix/client/report"
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/model"
@@ -34,13 +33,14 @@ func (r *fileRun) printWarnings(statements []parse.Parsed) {
 	for _, s := range statements {
 		script.Next(s.Stmt)
 	}
-	source := report.NewSource(r.source)
-	for _, w := range script.Suspicious {
+	source, suspicious := r.inUserText(script.Suspicious)
+	for _, w := range suspicious {
 		if w.Code != fault.UDFTest { // the node runs the tests that an offline check skips
 			fmt.Fprint(stderr, source.Warning(w))
 		}
 	}
-	for _, w := range script.Warnings() {
+	_, warnings := r.inUserText(script.Warnings())
+	for _, w := range warnings {
 		if w.Code == fault.TransactionActive {
 			fmt.Fprint(stderr, source.Warning(w))
 		}

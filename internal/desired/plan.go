@@ -231,7 +231,7 @@ func (p *planning) surplus(prune bool) (drops []ast.Statement) {
 		case k.kind == ident.KindResource:
 			p.Kept = append(p.Kept, Step{Action: Keep, Kind: k.kind, Name: k.name,
 				Note: "not in the file; a resource is dropped only with its domain"})
-		case prune:
+		case prune, p.want.Disposable != nil && p.want.Disposable(def):
 			drops = append(drops, dropping(k, p.want.named))
 		default:
 			p.Kept = append(p.Kept, Step{Action: Keep, Kind: k.kind, Name: k.name, Note: p.keptNote(k)})

@@ -26,6 +26,8 @@ type Domain struct {
 	Name ident.Domain
 	// Uploads stand in written order.
 	Uploads []*Upload
+	// Disposable, unless nil, selects stored objects that a plan drops even without pruning.
+	Disposable func(ast.Definition) bool
 
 	named       fault.Span // where the text names it first
 	create      *ast.CreateDomain

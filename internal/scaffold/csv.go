@@ -53,10 +53,11 @@ func (s *sample) planCSV(head []byte, r io.Reader, p *program) error {
 			c.add(r.Text, fields)
 		}
 	})
-	if c.rows+s.malformed == 0 && err == nil && layout != nil {
+	onlyHeader := c.rows+s.malformed == 0 && err == nil && layout != nil
+	if onlyHeader && !p.forSQL {
 		return errors.New("the input has a header but no rows")
 	}
-	if err := s.finish(c.rows, "CSV row", err); err != nil {
+	if err := s.finish(c.rows, "CSV row", err); err != nil && !onlyHeader {
 		return err
 	}
 	c.windows1252 = (c.invalid > c.unicode || !utf8.Valid(layout)) && !bytes.HasPrefix(layout, []byte("\ufeff"))
@@ -138,7 +139,7 @@ func (s *sample) csvFields(c *csvPlan, names []string, p *program) {
 		p.fields = append(p.fields, field{path: child(jsonpath.Path{}, key)})
 	}
 	assignNames(p.fields)
-	inline := !c.byPosition && c.titles == 0 && !c.decimalComma && !c.windows1252 &&
+	inline := !p.forSQL && !c.byPosition && c.titles == 0 && !c.decimalComma && !c.windows1252 &&
 		strings.Contains(framing.Delimiters, string(c.delimiter)) &&
 		!slices.ContainsFunc(p.fields, func(f field) bool { return framing.FoldName(f.key()) != f.name }) &&
 		!slices.ContainsFunc(columns, func(c *column) bool {
@@ -155,6 +156,9 @@ func (s *sample) csvFields(c *csvPlan, names []string, p *program) {
 	}
 	certain := separators[point] > 0 || c.delimiter != ';' && !c.decimalComma
 	for i, column := range columns {
+		if p.forSQL && column.numbers.fractions {
+			column.numbers.notF64 = false // a query needs a number more than its last digits
+		}
 		s.typeField(&p.fields[i], column, point, certain, inline)
 	}
 	s.noteCleaning(p.fields, columns)

@@ -129,7 +129,7 @@ func (s *sample) finish(valid int, record string, err error) error {
 	case err != nil:
 		return err
 	case s.malformed == 0:
-		return errors.New("the input is empty")
+		return errEmpty
 	default:
 		return errors.New("the input has no valid " + record)
 	}

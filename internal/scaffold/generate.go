@@ -47,14 +47,11 @@ func Generate(r io.Reader, o Options) (text string, notes []string, err error) {
 	name, extension := SplitName(o.Input)
 	p := program{Options: o, domain: identifier(name, "data"), decode: "JSON"}
 
-	// The format decides how line endings are read, so the input is read again from its start.
-	var raw bytes.Buffer
-	head, _ := io.ReadAll(io.LimitReader(textstream.NewReaderFor(io.TeeReader(r, &raw), new(framing.CSV).Kind()), headBytes))
-	r = io.MultiReader(&raw, r) // an error recurs
+	r, head, detected := sniff(r, o.Input)
 	if o.Each != nil || o.NoEach {
 		o.Format = cmp.Or(o.Format, JSON)
 	}
-	format := cmp.Or(o.Format, detectFormat(raw.Bytes(), head, extension))
+	format := cmp.Or(o.Format, detected)
 	switch format {
 	case Avro:
 		err = s.planAvro(r, &p)
@@ -77,6 +74,16 @@ func Generate(r io.Reader, o Options) (text string, notes []string, err error) {
 		return "", notes, err
 	}
 	return p.String(), notes, nil
+}
+
+// sniff returns the start of the text in r, and its format. The format decides how line endings are
+// read, so again reads the input from its start. A read error recurs there.
+func sniff(r io.Reader, path string) (again io.Reader, head []byte, format Format) {
+	var raw bytes.Buffer
+	text := textstream.NewReaderFor(io.TeeReader(r, &raw), new(framing.CSV).Kind())
+	head, _ = io.ReadAll(io.LimitReader(text, headBytes))
+	_, extension := SplitName(path)
+	return io.MultiReader(&raw, r), head, detectFormat(raw.Bytes(), head, extension)
 }
 
 var errOtherFormat = errors.New("the input looks like")

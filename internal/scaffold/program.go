@@ -30,6 +30,7 @@ type program struct {
 	codecs      []string // the statements that decode an input which states its schema
 	strict      bool     // reject unknown keys
 	longRecords bool     // some record needs a higher max_line_bytes
+	forSQL      bool     // the fields become the columns of a table, which always has a named codec
 }
 
 // String returns the NSPL text. It uses inline formats wherever that keeps the data intact.
@@ -103,6 +104,10 @@ func schemaField(f field) string {
 
 func wireField(f field) string {
 	wire, _ := f.shape.fieldTypes()
+	return jsonField(f, wire)
+}
+
+func jsonField(f field, wire jsoncodec.WireType) string {
 	if key := f.key(); lex.IsWord(key) && strings.ToLower(key) == f.name {
 		return fieldName(key) + " " + wire.String()
 	}

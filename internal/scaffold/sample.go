@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package scaffold infers a schema from JSON, CSV or text and writes an NSPL program that copies the data.
-// Whatever the program would skip or change is reported in a note.
+// Whatever the program would skip or change is reported in a note. It also infers the tables that
+// quoted paths in SQL stand for.
 package scaffold
 
 import (

@@ -28,6 +28,8 @@ type shape struct {
 	notI64, notU64, notF64 bool // some number would change in that type
 	notTime                bool // some string is not an RFC 3339 time
 	zoned                  bool // some time has an offset other than UTC
+	fractions              bool // some number has a fraction or an exponent
+	times                  int  // how many of the first strings are times, with or without an offset
 
 	element *shape // of all arrays; nil if they are empty
 
@@ -158,20 +160,26 @@ func unquote(quoted []byte) []byte {
 }
 
 func (s *shape) addString(quoted []byte) {
-	if s.strings++; s.notTime {
+	s.strings++
+	if s.times < s.strings-1 {
 		return
 	}
 	text := unquote(quoted)
 	if _, flaw := vtime.Parse(text); flaw != vtime.Sound {
 		s.notTime = true
+		if !isLocalTime(text) {
+			return
+		}
 	} else if text[len(text)-1]|0x20 != 'z' && !bytes.HasSuffix(text, []byte("00:00")) {
 		s.zoned = true
 	}
+	s.times++
 }
 
 func (s *shape) addNumber(text string) {
 	s.numbers++
 	if strings.ContainsAny(text, ".eE") {
+		s.fractions = true
 		s.notI64, s.notU64, s.notF64 = true, true, s.notF64 || !fitsF64(text)
 		return
 	}

@@ -44,6 +44,13 @@ func (s *sample) planParquet(p *program) error {
 	if err := s.declare(p, columns); err != nil {
 		return err
 	}
+	p.codecs = []string{"CREATE CODEC parquet_codec FROM PARQUET TO SCHEMA record" + p.parquetClauses()}
+	p.decode = "USING parquet_codec"
+	return nil
+}
+
+// parquetClauses returns what follows the schema in a Parquet codec.
+func (p *program) parquetClauses() (codec string) {
 	var paths, times []string
 	for _, f := range p.fields {
 		if !strings.EqualFold(f.name, f.column.Name) || f.name != f.column.Name && p.hasColumn(f.name) {
@@ -53,15 +60,13 @@ func (s *sample) planParquet(p *program) error {
 			times = append(times, fieldName(f.name)+" AS EPOCH MICROSECONDS")
 		}
 	}
-	codec := "CREATE CODEC parquet_codec FROM PARQUET TO SCHEMA record"
 	if paths != nil {
 		codec += "\n  PATHS " + strings.Join(paths, ", ")
 	}
 	if times != nil {
 		codec += "\n  ENCODE " + strings.Join(times, ", ")
 	}
-	p.codecs, p.decode = []string{codec}, "USING parquet_codec"
-	return nil
+	return codec
 }
 
 func (p *program) hasColumn(name string) bool {
@@ -92,17 +97,18 @@ func (s *sample) planAvro(r io.Reader, p *program) error {
 	if err := s.declare(p, columns); err != nil {
 		return err
 	}
-	wire := p.list(func(f field) string {
-		if f.key() == f.name {
-			return fieldName(f.name) + " " + f.column.wire
-		}
-		return fieldName(f.name) + " " + f.column.wire + " PATH " + quote(f.path.String())
-	})
 	p.decode, p.codecs = "USING avro_codec", []string{
-		"CREATE WIRE AVRO SCHEMA record_avro MODE LOOSE " + wire,
+		"CREATE WIRE AVRO SCHEMA record_avro MODE LOOSE " + p.list(avroField),
 		"CREATE CODEC avro_codec FROM WIRE AVRO SCHEMA record_avro TO SCHEMA record",
 	}
 	return nil
+}
+
+func avroField(f field) string {
+	if f.key() == f.name {
+		return fieldName(f.name) + " " + f.column.wire
+	}
+	return fieldName(f.name) + " " + f.column.wire + " PATH " + quote(f.path.String())
 }
 
 // avroColumns appends c, or the fields of t if it is a record. enclosing holds the records around it.

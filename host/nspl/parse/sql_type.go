@@ -77,7 +77,14 @@ func (p *parser) sqlElementType() types.Type {
 	case p.skipWord("ARRAY", "VEC"):
 		p.expectSign("<")
 		item := p.sqlType()
+		var lengths []uint32
+		for word == "ARRAY" && p.skipSign(",") {
+			lengths = append(lengths, p.axis())
+		}
 		p.expectSign(">")
+		if lengths != nil {
+			return types.ArrayOf(item, lengths...)
+		}
 		return types.VecOf(item)
 	case p.skipWord("DECIMAL", "NUMERIC", "DEC"):
 		if !p.tok.IsSign("(") {

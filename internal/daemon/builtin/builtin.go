@@ -52,6 +52,8 @@ type Set struct {
 	AllowExec bool
 	// Streams, unless nil, lends standard input and output to pipe. It is set once a client wants them.
 	Streams *atomic.Bool
+	// Stdout, unless nil, is lent in place of standard output.
+	Stdout *os.File
 }
 
 // Beside adds the built-in connectors to those installed in a directory. An installed program takes

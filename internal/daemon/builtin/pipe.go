@@ -3,6 +3,7 @@
 package builtin
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -46,7 +47,7 @@ func (s *Set) equip(c supervise.Installed) supervise.Installed {
 		if prepare != nil {
 			prepare(cmd)
 		}
-		cmd.ExtraFiles = append(cmd.ExtraFiles, os.Stdin, os.Stdout)
+		cmd.ExtraFiles = append(cmd.ExtraFiles, os.Stdin, cmp.Or(s.Stdout, os.Stdout))
 		cmd.Env = append(cmd.Env, fmt.Sprintf("%s=%d", streamsKey, turns.Add(1)))
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // a mere group of its own would be stopped for reading a terminal
 	}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package scaffold
 
 import (
 	"encoding/json"
@@ -11,13 +11,12 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/nervix-go/nervix/internal/scaffold"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
-// parquetColumns asks the lake connectors, which are installed beside this program, for the columns of
+// ParquetColumns asks the lake connectors, which are installed beside this program, for the columns of
 // a Parquet file.
-func parquetColumns(file *os.File) (columns []scaffold.Column, err error) {
+func ParquetColumns(file *os.File) (columns []Column, err error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -28,7 +27,7 @@ func parquetColumns(file *os.File) (columns []scaffold.Column, err error) {
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && len(exit.Stderr) > 0 {
 		return nil, errors.New(strings.TrimSpace(string(exit.Stderr)))
 	} else if err != nil {
-		return nil, fmt.Errorf("%w; install %s beside nervix", err, bundled.LakeProgram)
+		return nil, fmt.Errorf("%w; install %s beside %s", err, bundled.LakeProgram, filepath.Base(self))
 	}
 	err = json.Unmarshal(out, &columns)
 	return columns, err

@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+
+	"github.com/spf13/cobra"
+
+	"github.com/nervix-go/nervix/client/report"
+	"github.com/nervix-go/nervix/host/control"
+	"github.com/nervix-go/nervix/host/control/planner"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/plain"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/internal/desired"
+	"github.com/nervix-go/nervix/internal/sqlscript"
+)
+
+// sqlSampleBytes is how much text is examined for each quoted path without --sample-all.
+const sqlSampleBytes = 16 << 20
+
+const sqlHelp = `Run SQL and NSPL statements without a server. The domain sql and START are
+implied. If the last statement is a query, its rows are printed: as a table on
+a terminal, and otherwise as NDJSON.
+
+A quoted path can stand for a table. It names a JSON, CSV, Parquet or Avro file,
+compressed or not, or a glob. Its columns are inferred from 16 MiB of text. If a
+later row does not fit them, it is reported and the exit code is 1.
+
+Over sources that end, an updating query prints its final rows, and ORDER BY
+sorts any result. Over other sources, or with --changes, it prints each insert,
+update and delete. With --data, the next run reads only new input: an updating
+query then prints all its rows, and an append-only query the new ones.
+
+The summary goes to standard error. After a query it is printed only if input
+was skipped, or with --verbose or --format. Exit codes are those of nervixd run.`
+
+type sqlOptions struct {
+	runOptions
+	file               string
+	changes, sampleAll bool
+}
+
+func sqlCommand() *cobra.Command {
+	o := sqlOptions{runOptions: runOptions{piped: new(atomic.Bool)}}
+	c := &cobra.Command{
+		Use:     "sql (TEXT | -f FILE)",
+		Short:   "Run a SQL query over files or streams, without a server",
+		Long:    sqlHelp,
+		Example: `  nervixd sql "SELECT sensor, AVG(temp) AS mean FROM 'readings.csv' GROUP BY sensor"`,
+		RunE: func(c *cobra.Command, args []string) error {
+			text, err := o.script(args)
+			if err != nil {
+				return err
+			}
+			o.quiet = !o.verbose && !c.Flags().Changed("format")
+			return runSQL(text, o)
+		},
+	}
+	o.addFlags(c)
+	f := c.Flags()
+	f.StringVarP(&o.file, "file", "f", "", "read the statements from this file, or from standard input for -")
+	f.BoolVar(&o.changes, "changes", false, "print the changes of an updating query instead of its final rows")
+	f.BoolVar(&o.sampleAll, "sample-all", false, "infer the columns of quoted paths from all their rows")
+	return c
+}
+
+// script returns the statements that the command line gives.
+func (o sqlOptions) script(args []string) (string, error) {
+	var text []byte
+	var err error
+	switch {
+	case len(args) > 1, (len(args) == 1) == (o.file != ""):
+		return "", usage("sql takes its statements as one quoted argument, or with -f FILE")
+	case o.file == "-":
+		text, err = io.ReadAll(os.Stdin)
+	case o.file != "":
+		text, err = os.ReadFile(o.file)
+	case strings.HasSuffix(args[0], ".sql") && !strings.ContainsAny(args[0], " \n"):
+		return "", usage("to run a file, write -f " + args[0])
+	default:
+		return args[0], nil
+	}
+	return string(text), err
+}
+
+func runSQL(text string, o sqlOptions) error {
+	status := newStatusLine(o.logFormat)
+	confined := o.fileRoot != ""
+	log, err := o.resolve(status.share(os.Stderr))
+	if err != nil {
+		return err
+	}
+	stderr = status.share(stderr)
+	expansion := sqlscript.Options{Directory: o.fileRoot, Confined: confined, Changes: o.changes}
+	if !o.sampleAll {
+		expansion.SampleBytes = sqlSampleBytes
+	}
+	expansion.Connectors = o.offlineConnectors()
+	r := &fileRun{source: text, log: log}
+	program, errs := sqlscript.Expand(text, expansion)
+	if len(errs) == 0 {
+		errs = program.Locate(needServer(program.Statements))
+	}
+	if len(errs) > 0 {
+		return r.refuse(errs)
+	}
+	for _, t := range program.Tables {
+		for _, note := range t.Notes {
+			fmt.Fprintf(stderr, "note: %s: %s\n", t.Path, note)
+		}
+	}
+	r.source, r.sql = program.Text, &sqlRun{Program: program, script: text, status: status}
+	o.fileRoot = program.FileRoot
+	o.quiet = o.quiet && program.Plan != nil
+	run := func(stdout *os.File) error {
+		o.stdout = stdout
+		return r.run(cmp.Or(o.file, "the script"), program.Statements, o.runOptions)
+	}
+	if program.Plan == nil {
+		return run(nil)
+	}
+	o.piped.Store(true)
+	return r.sql.printResult(run)
+}
+
+// offlineConnectors returns the descriptors of the connectors that the node will load.
+func (o runOptions) offlineConnectors() planner.Connectors {
+	self, _ := os.Executable()
+	dir := cmp.Or(o.connectors, filepath.Join(filepath.Dir(self), "connectors"))
+	all, err := desired.Connectors(os.DirFS(dir))
+	if err != nil { // the node reports it, if it matters
+		all, _ = desired.Connectors(nil)
+	}
+	return all
+}
+
+// inUserText returns the text that the user wrote, and diagnostics about r.source with positions in it.
+func (r *fileRun) inUserText(list fault.Diagnostics) (report.Source, fault.Diagnostics) {
+	if r.sql == nil {
+		return report.NewSource(r.source), list
+	}
+	return report.NewSource(r.sql.script), r.sql.Locate(list)
+}
+
+// printAnswer executes a statement such as EXPLAIN or DESCRIBE, and prints its answer.
+func (r *fileRun) printAnswer(ctx context.Context, s ast.Statement) error {
+	at := s.Where()
+	out := r.node.Control().Execute(ctx, control.Request{
+		User: r.node.Operator(), Domain: r.domain, Text: r.source[at.Offset:at.End()], Transaction: r.transaction,
+	})
+	if out.Disposition != control.Completed {
+		return r.refuse(out.Diagnostics.Shift(at.Offset))
+	}
+	w := stderr
+	if r.sql.Plan == nil {
+		w = plain.Writer{To: os.Stdout}
+	}
+	_, err := fmt.Fprintln(w, strings.TrimRight(out.Text, "\n"))
+	return err
+}

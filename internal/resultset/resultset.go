@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package resultset sorts, limits and prints the rows of a query, which it reads as compact NDJSON.
+package resultset
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"errors"
+	"io"
+	"math"
+	"sync"
+)
+
+// A Column is a key of the rows.
+type Column struct {
+	Name string
+	// Hidden columns are not printed.
+	Hidden bool
+	// Binary means that strings are base64, and sort by the bytes that they encode.
+	Binary bool
+}
+
+// A SortKey orders the rows by the column with an index.
+type SortKey struct {
+	Column                 int
+	Descending, NullsFirst bool
+}
+
+// Options describe a result and how it is printed.
+type Options struct {
+	// Columns lists all keys in the order in which rows have them.
+	Columns []Column
+	Order   []SortKey
+	// Limit is the greatest number of rows to print, or nil.
+	Limit *uint64
+	// Snapshot means that the first column is _op, and that only the leading inserts are wanted.
+	Snapshot bool
+	// Table prints aligned columns instead of NDJSON.
+	Table bool
+	// SortBytes is the memory for sorting. Rows beyond it go to temporary files.
+	SortBytes int
+}
+
+// A Printer prints one result. It is safe for concurrent use.
+type Printer struct {
+	options Options
+
+	mu      sync.Mutex
+	out     *bufio.Writer
+	table   *table // nil for NDJSON
+	sorter  sorter
+	printed uint64
+	row     []member
+	key     []byte
+}
+
+// NewPrinter returns a printer that writes to w. The caller must close it.
+func NewPrinter(w io.Writer, o Options) *Printer {
+	p := &Printer{options: o, out: bufio.NewWriterSize(w, bufferBytes), row: make([]member, len(o.Columns))}
+	p.sorter.limit = o.SortBytes
+	if o.Table {
+		p.table = newTable(p.out, o.Columns)
+	}
+	return p
+}
+
+const bufferBytes = 64 << 10
+
+// Consume reads lines from r until it ends or no more rows are wanted.
+func (p *Printer) Consume(r io.Reader) error {
+	lines := bufio.NewScanner(r)
+	lines.Buffer(make([]byte, bufferBytes), math.MaxInt)
+	for lines.Scan() {
+		if more, err := p.add(lines.Bytes()); !more || err != nil {
+			return err
+		}
+	}
+	return lines.Err()
+}
+
+func (p *Printer) add(line []byte) (more bool, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err := p.split(line); err != nil {
+		return false, err
+	}
+	if p.options.Snapshot && string(p.row[0].value) != `"insert"` {
+		return false, nil
+	}
+	if p.options.Order == nil {
+		err = p.print()
+		return !p.full(), err
+	}
+	p.key = p.key[:0]
+	for _, k := range p.options.Order {
+		p.key = k.append(p.key, p.row[k.Column].value, p.options.Columns[k.Column].Binary)
+	}
+	return true, p.sorter.add(p.key, line)
+}
+
+// split sets p.row to the members of a line. A null has none.
+func (p *Printer) split(line []byte) error {
+	clear(p.row)
+	if !bytes.HasPrefix(line, []byte("{")) || !bytes.HasSuffix(line, []byte("}")) {
+		return errors.New("a row of the result is incomplete")
+	}
+	i := 0
+	for m := range members(line) {
+		name := unquote(m.key)
+		for i < len(p.row) && p.options.Columns[i].Name != string(name) {
+			i++
+		}
+		if i == len(p.row) {
+			return errors.New("a row of the result has other columns than the query")
+		}
+		p.row[i] = m
+	}
+	return nil
+}
+
+func (p *Printer) full() bool { return p.options.Limit != nil && p.printed >= *p.options.Limit }
+
+// print prints p.row, unless the limit is reached.
+func (p *Printer) print() error {
+	if p.full() {
+		return nil
+	}
+	p.printed++
+	if p.table != nil {
+		return p.table.add(p.row)
+	}
+	line := append(p.out.AvailableBuffer(), '{')
+	for i, m := range p.row {
+		if m.value == nil || p.options.Columns[i].Hidden {
+			continue
+		}
+		if len(line) > 1 {
+			line = append(line, ',')
+		}
+		line = append(append(append(line, m.key...), ':'), m.value...)
+	}
+	_, err := p.out.Write(append(line, "}\n"...))
+	return err
+}
+
+// Flush writes the rows so far, except those that wait to be sorted. Finish reports an error again.
+func (p *Printer) Flush() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.table != nil {
+		return p.table.flush()
+	}
+	return p.out.Flush()
+}
+
+// Finish prints the rest of a result whose rows have all been consumed.
+func (p *Printer) Finish() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	err := p.sorter.each(func(line []byte) error {
+		if err := p.split(line); err != nil {
+			return err
+		}
+		return p.print()
+	})
+	if err == nil && p.table != nil {
+		err = p.table.finish(p.printed)
+	}
+	return cmp.Or(err, p.out.Flush())
+}
+
+// Close frees the temporary files.
+func (p *Printer) Close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.sorter.close()
+}

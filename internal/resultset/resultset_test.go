@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package resultset
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/require"
+)
+
+import "math/rand/v2"
+
+func render(t *testing.T, o Options, lines ...string) string {
+	t.Helper()
+	var out strings.Builder
+	p := NewPrinter(&out, o)
+	defer p.Close()
+	require.NoError(t, p.Consume(strings.NewReader(strings.Join(lines, "\n"))))
+	require.NoError(t, p.Finish())
+	return out.String()
+}
+
+func TestOrder(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for name, ascending := range map[string]string{
+		"numbers": `-1e300 -10 -9.5 -9 -0.011 -0.01 -0.0 5e-324 0.09 1 1.50 9007199254740992 9007199254740993 1e+21`,
+		"strings": `"" "\u0000" "\n" "\"," "A" "a" "a\u0000" "a}" "é"`,
+		"times":   `"2026-01-01T00:00:00+00:00" "2026-01-01T00:00:00.100+00:00" "2026-01-01T00:00:00.100001+00:00"`,
+		"lists":   `[] [2] [2,-1] [2,null] [10]`,
+		"truth":   `false true`,
+		"binary":  `"AA==" "aA==" "0A==" "/w=="`,
+	} {
+		for _, key := range []SortKey{{}, {Descending: true}, {NullsFirst: true}, {Descending: true, NullsFirst: true}} {
+			var lines []string
+			for value := range strings.FieldsSeq(ascending) {
+				lines = append(lines, `{"v":`+value+"}")
+			}
+			if key.Descending {
+				slices.Reverse(lines)
+			}
+			if key.NullsFirst {
+				lines = slices.Insert(lines, 0, "{}")
+			} else {
+				lines = append(lines, "{}")
+			}
+			want := strings.Join(lines, "\n") + "\n"
+			random.Shuffle(len(lines), func(i, j int) { lines[i], lines[j] = lines[j], lines[i] })
+			for _, memory := range []int{150, 1 << 20} {
+				o := Options{Columns: []Column{{Name: "v", Binary: name == "binary"}}, Order: []SortKey{key}, SortBytes: memory}
+				if got := render(t, o, lines...); got != want {
+					t.Errorf("%s by %+v in %d bytes:\n%s", name, key, memory, got)
+				}
+			}
+		}
+	}
+}
+
+func TestPrint(t *testing.T) {
+	columns := []Column{{Name: "_op", Hidden: true}, {Name: "city"}, {Name: "n"}}
+	lines := []string{
+		`{"_op":"insert","city":"東京","n":5}`, `{"_op":"insert","n":12.50}`, `{"_op":"delete","city":"\u001b[2J"}`,
+	}
+	for _, c := range []struct {
+		options Options
+		want    string
+	}{
+		{Options{Snapshot: true}, `{"city":"東京","n":5}` + "\n" + `{"n":12.50}` + "\n"},
+		{Options{Table: true, Limit: new(uint64(0))}, "city  n\n----  -\n(0 rows)\n"},
+		{Options{Table: true}, `city           n
+---------  -----
+東京           5
+NULL       12.50
+\u001b[2J   NULL
+(3 rows)
+`},
+	} {
+		c.options.Columns = columns
+		if got := render(t, c.options, lines...); got != c.want {
+			t.Errorf("got\n%swant\n%s", got, c.want)
+		}
+	}
+}

@@ -1,0 +1,234 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package scaffold
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+)
+
+const (
+	// minFileSample is the least amount of text that is examined of a file, in bytes.
+	minFileSample = 64 << 10
+	// maxParquetFiles bounds the sample of Parquet files, each of which takes a process.
+	maxParquetFiles = 32
+)
+
+var errEmpty = errors.New("the input is empty")
+
+// A Table is what Infer has learned about the files behind a quoted path in SQL.
+type Table struct {
+	// Partial reports that some of the input was not examined, and may not fit the columns.
+	Partial bool
+	// Malformed counts the examined records that no choice of columns could read.
+	Malformed int
+	// Notes tell the user what the table leaves out or guesses.
+	Notes []string
+
+	format  Format
+	program program
+	json    sample // of all files
+}
+
+// Infer finds the columns of the files that a path or glob matches. All names are relative to root.
+// It examines about sampleBytes of text, spread over the files, or everything if that is 0.
+func Infer(root, path string, files []string, sampleBytes int) (*Table, error) {
+	t := &Table{}
+	t.json.note = func(string, ...any) {} // the run reports malformed records
+	o := Options{Root: root}
+	most := len(files)
+	if sampleBytes > 0 {
+		most = min(most, max(1, sampleBytes/minFileSample))
+		o.SampleBytes = sampleBytes / max(1, most)
+	}
+	for i, step := 0, 1; i < len(files); i += step {
+		o.Input = files[i]
+		if err := t.addFile(o); err != nil && !errors.Is(err, errEmpty) {
+			return nil, fmt.Errorf("%s: %w", files[i], err)
+		}
+		if t.format == Parquet && sampleBytes > 0 {
+			most = min(most, maxParquetFiles)
+		}
+		// The last file is always examined, because it tends to have the newest columns.
+		step = max(1, min(len(files)/most, len(files)-1-i))
+		t.Partial = t.Partial || step > 1
+	}
+	if t.format == "" {
+		return nil, fmt.Errorf("%w, so it has no columns", errEmpty)
+	}
+	if t.format == JSON {
+		if err := t.addJSONFields(); err != nil {
+			return nil, err
+		}
+	}
+	t.addPartitions(files)
+	assignNames(t.program.fields)
+	t.program.Root, t.program.Input = root, path
+	return t, nil
+}
+
+func (t *Table) note(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(t.Notes, text) {
+		t.Notes = append(t.Notes, text)
+	}
+}
+
+func (t *Table) addFile(o Options) error {
+	file, err := os.Open(filepath.Join(o.Root, o.Input))
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	o.ParquetColumns = func() ([]Column, error) { return ParquetColumns(file) }
+	r, head, format := sniff(file, o.Input)
+	if info, err := file.Stat(); err != nil || info.Size() == 0 {
+		return cmp.Or(err, errEmpty)
+	}
+	if t.format != "" && t.format != format {
+		return fmt.Errorf("it is %s, but earlier files are %s", format, t.format)
+	}
+	s, p := &sample{note: t.json.note}, program{Options: o, forSQL: true}
+	switch format {
+	case Avro:
+		s.note = t.note
+		err = s.planAvro(r, &p)
+	case Parquet:
+		s.note = t.note
+		err = s.planParquet(&p)
+	case CSV:
+		err = s.planCSV(head, r, &p)
+	case Text:
+		err = s.planText(r, &p)
+		t.note("the input is not JSON or CSV, so each line is a row with the column `line`")
+	default:
+		s, p.Each = &t.json, t.program.Each
+		s.malformed = 0
+		err = s.read(r, &p.Options)
+		err = s.finish(s.root.values(), "JSON record", err)
+	}
+	if err != nil {
+		return err
+	}
+	t.format, t.program.Each = format, p.Each
+	t.Partial = t.Partial || s.partial
+	t.Malformed += s.malformed
+	t.program.longRecords = t.program.longRecords || p.longRecords
+	t.merge(p.fields)
+	return t.addDialect(p.csv)
+}
+
+// addDialect records how a CSV file is written. c is nil for other formats.
+func (t *Table) addDialect(c *csvPlan) error {
+	if c == nil {
+		return nil
+	}
+	first := cmp.Or(t.program.csv, c)
+	if first.titles != c.titles || first.header != c.header || first.byPosition != c.byPosition {
+		return errors.New("its header differs in form from that of earlier files")
+	}
+	first.decimalComma = first.decimalComma || c.decimalComma
+	first.windows1252 = first.windows1252 || c.windows1252
+	t.program.csv = first
+	if c.titles > 0 {
+		t.note("rows above the table are skipped: %d", c.titles)
+	}
+	if !c.header {
+		t.note("the first row looks like data, so the columns are named column_1, column_2 and so on")
+	}
+	if c.windows1252 {
+		t.note("the input is not UTF-8, so it is read as Windows-1252")
+	}
+	return nil
+}
+
+// addJSONFields makes a field of each top-level key. The rows are the records, or the elements of
+// records that are arrays.
+func (t *Table) addJSONFields() (err error) {
+	p, rows := &t.program, &t.json.root
+	switch {
+	case t.json.salvaged:
+		return errors.New("an element of the top-level array is not valid JSON")
+	case p.Each != nil:
+		t.note("the document is too large for one row, so the rows are the elements of '%s'", p.Each)
+	default:
+		p.Each = t.json.guessEach(true)
+	}
+	if p.Each != nil {
+		rows, _, err = t.json.elementsAt(*p.Each)
+		if err != nil {
+			return err
+		}
+	}
+	p.longRecords = exceedsDefault(rows.longest)
+	if !rows.mostlyObjects() || rows.untracked || len(rows.members) == 0 {
+		t.note("the records are not objects with a fixed set of keys, so each is the column `value`")
+		t.merge([]field{{shape: rows}})
+		return nil
+	}
+	t.merge(flatten(nil, field{shape: rows}, 1))
+	return nil
+}
+
+// addPartitions adds the key=value directories of text files. The other formats have done so.
+func (t *Table) addPartitions(files []string) {
+	if t.format != JSON && t.format != CSV {
+		return
+	}
+	own := slices.Clone(t.program.fields)
+	assignNames(own)
+	s := sample{note: t.note}
+	for i, file := range files {
+		if i > 0 && filepath.Dir(file) == filepath.Dir(files[i-1]) {
+			continue
+		}
+		p := program{Options: Options{Input: file}, csv: t.program.csv, fields: slices.Clip(own)}
+		s.addPartitionFields(&p)
+		t.merge(p.fields[len(own):])
+	}
+}
+
+// merge adds the fields of one file. A field that is already known gets a type that holds both.
+func (t *Table) merge(fields []field) {
+	known := map[string]int{}
+	for i, f := range t.program.fields {
+		known[f.path.String()] = i
+	}
+	for _, f := range fields {
+		if i, ok := known[f.path.String()]; ok {
+			t.program.fields[i].widen(f)
+			continue
+		}
+		f.name, f.optional = "", t.format != Text
+		t.program.fields = append(t.program.fields, f)
+	}
+}
+
+// widerTypes lists types that hold those before them, as far as files of one table differ in practice.
+var widerTypes = []string{"I8", "I16", "I32", "I64", "F32", "F64", "STRING"}
+
+// widen makes f hold the values of another file too. Their shapes must be scalars.
+func (f *field) widen(other field) {
+	if f.column != nil {
+		rank := slices.Index(widerTypes, f.column.Type)
+		if rank >= 0 && rank < slices.Index(widerTypes, other.column.Type) {
+			f.column = other.column
+		}
+		return
+	}
+	a, b := f.shape, other.shape
+	switch {
+	case b.values() == 0:
+	case a.values() == 0:
+		f.shape, f.format = b, other.format
+	case a.numbers > 0 && b.numbers > 0:
+		a.notI64, a.notU64, a.notF64 = a.notI64 || b.notI64, a.notU64 || b.notU64, false
+	case a.booleans > 0 && b.booleans > 0:
+	case a.strings > 0 && b.strings > 0 && !a.notTime && !b.notTime && f.format == other.format:
+	default:
+		f.shape, f.format = &shape{strings: 1, notTime: true}, ""
+	}
+}

@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package scaffold
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/codec/jsoncodec"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/plain"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+)
+
+// TableName returns a name for the table of a path: that of the file, without its extensions.
+func TableName(path string) string {
+	name, _ := SplitName(path)
+	return identifier(name, "files")
+}
+
+// Statements returns NSPL that creates the table. Its client, schemas and codec are all named helper.
+//
+// If needed is not nil, the table has only the columns for which it is true. Otherwise it has all, and
+// a JSON record with a key that was not in the sample is rejected instead of losing that key.
+func (t *Table) Statements(name, helper string, needed func(column string) bool) string {
+	p := t.program
+	p.strict = needed == nil && t.Partial && (p.Each == nil || len(p.Each.Steps) == 0)
+	if needed != nil && (p.csv == nil || !p.csv.byPosition) {
+		p.fields = slices.DeleteFunc(slices.Clone(p.fields), func(f field) bool { return !needed(f.columnName()) })
+		if len(p.fields) == 0 {
+			p.fields = t.program.fields[:1]
+		}
+	}
+	config := "'root' = " + quote(p.Root)
+	if p.longRecords {
+		config += fmt.Sprintf(", 'max_line_bytes' = %d", descriptor.MaxLineBytes.Max)
+	}
+	statements := []string{fmt.Sprintf("CREATE CLIENT %s TYPE FILE CONFIG {%s}", helper, config)}
+	var fields, columns []string
+	for _, f := range p.fields {
+		_, decoded := f.sqlTypes()
+		declaration := fieldName(f.name) + " " + decoded + " OPTIONAL"
+		if f.columnName() != f.name {
+			declaration += " NAMED " + quote(f.columnName())
+		}
+		fields = append(fields, declaration)
+		if f.shape != nil && f.shape.holdsLocalTimes() {
+			decoded = "TIMESTAMP" // the table converts them
+		}
+		columns = append(columns, print.SQLName(f.columnName())+" "+decoded)
+	}
+	decode := "TEXT"
+	if t.format != Text {
+		decode = "USING " + helper
+		statements = append(statements, fmt.Sprintf("CREATE SCHEMA %s (%s)", helper, strings.Join(fields, ", ")))
+		statements = append(statements, p.sqlCodec(t.format, helper)...)
+	}
+	statements = append(statements, fmt.Sprintf("CREATE TABLE %s (%s) FROM FILE %s PATH %s DECODE %s",
+		print.SQLName(name), strings.Join(columns, ", "), helper, quote(p.Input), decode))
+	return strings.Join(statements, ";\n") + ";\n"
+}
+
+// sqlCodec returns the statements that create a codec with the name of its schema.
+func (p *program) sqlCodec(format Format, name string) []string {
+	var wire, clauses string
+	switch format {
+	case Parquet:
+		return []string{fmt.Sprintf("CREATE CODEC %s FROM PARQUET TO SCHEMA %[1]s%s", name, p.parquetClauses())}
+	case Avro:
+		wire = "MODE LOOSE " + p.list(avroField)
+	case CSV:
+		wire, clauses = p.csv.options()+" "+p.list(p.csv.wireField), p.times(true)
+	default:
+		wire, clauses = "MODE LOOSE ", p.times(false)
+		if p.strict {
+			wire = "MODE STRICT "
+		}
+		wire += p.list(func(f field) string {
+			wireType, _ := f.sqlTypes()
+			return jsonField(f, wireType)
+		})
+		if p.Each != nil {
+			clauses = " EACH " + quote(p.Each.String()) + clauses
+		}
+	}
+	kind := "WIRE " + strings.ToUpper(string(format)) + " SCHEMA " + name
+	return []string{"CREATE " + kind + " " + wire, fmt.Sprintf("CREATE CODEC %s FROM %s TO SCHEMA %[1]s%[3]s", name, kind, clauses)}
+}
+
+// columnName returns the name of a field in SQL: its key in the file, if a query can spell that.
+func (f field) columnName() string {
+	if len(f.path.Steps) == 0 {
+		return "value"
+	}
+	if key := f.key(); isColumnName(key) {
+		return key
+	}
+	return f.name
+}
+
+func isColumnName(key string) bool {
+	return key != "" && len(key) <= ident.MaxNameBytes && plain.Line(key) == key
+}
+
+// sqlTypes returns the JSON wire type of a field, and its type after decoding.
+func (f field) sqlTypes() (wire jsoncodec.WireType, decoded string) {
+	if f.column != nil {
+		return wire, f.column.Type
+	}
+	t, ok := f.shape.sqlType(maxNesting)
+	wire, _ = f.shape.fieldTypes()
+	switch {
+	case !ok:
+		return jsoncodec.JSON, "STRING"
+	case f.shape.arrays > 0:
+		wire = jsoncodec.Array
+	case t.Scalar == types.F64:
+		wire = jsoncodec.Number
+	}
+	return wire, t.String()
+}
+
+// sqlType returns the type of the values, if they have one that is nested at most depth levels deep.
+func (s *shape) sqlType(depth int) (t types.Type, ok bool) {
+	wire, scalar := s.fieldTypes()
+	switch n := s.values(); {
+	case wire != jsoncodec.JSON:
+		return types.Of(scalar), true
+	case n == s.numbers:
+		return types.Of(types.F64), s.fractions // an integer of more than 64 bits must keep its digits
+	case depth == 0 || s.untracked:
+	case n == s.arrays:
+		element := cmp.Or(s.element, &shape{})
+		t, ok = element.sqlType(depth - 1)
+		return types.VecOf(t), ok && element.nulls == 0
+	}
+	return t, false
+}
+
+// holdsLocalTimes reports whether all values are times, of which some lack an offset or a time of day.
+func (s *shape) holdsLocalTimes() bool { return s.notTime && s.times > 0 && s.times == s.values() }
+
+// isLocalTime reports whether text is an ISO date, or a date and time without an offset.
+func isLocalTime(text []byte) bool {
+	const midnight = "0000-00-00T00:00:00"
+	date := strings.Index(midnight, "T")
+	if len(text) != date && len(text) < len(midnight) {
+		return false
+	}
+	whole := slices.Concat(text, []byte(midnight[min(len(text), len(midnight)):]+"Z"))
+	if whole[date] == ' ' {
+		whole[date] = 'T'
+	}
+	_, flaw := vtime.Parse(whole)
+	return flaw == vtime.Sound
+}

@@ -1,0 +1,242 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package sqlscript expands the input of `nervixd sql` to an ordinary program. It adds a domain and START,
+// a table for each quoted path, and a view with an emitter for a last query.
+package sqlscript
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/control/planner"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/sql"
+)
+
+// impliedPrefix begins the names of the objects that a script implies.
+const impliedPrefix = "sql__"
+
+// Options say how a script is expanded.
+type Options struct {
+	// Directory is the absolute directory at which relative paths start.
+	Directory string
+	// Confined rejects quoted paths outside Directory.
+	Confined bool
+	// SampleBytes is how much text is examined for each quoted path, or 0 for all of it.
+	SampleBytes int
+	// Changes asks for the changes of the last query instead of its final rows.
+	Changes    bool
+	Connectors planner.Connectors
+}
+
+// A Program is the expansion of a script.
+type Program struct {
+	// Text is NSPL, and Statements its parsed form.
+	Text       string
+	Statements []parse.Parsed
+	// FileRoot is the directory that contains all quoted paths.
+	FileRoot string
+	Tables   []*Table
+	// Plan is that of the last query, or nil if the script has none. Schema has the fields of its rows.
+	Plan   *sql.Plan
+	Schema *ast.CreateSchema
+	// CreateOutput is set if the last query is updating and only its final rows are wanted. The caller
+	// executes it at the end of the input. It creates an emitter, which starts with the current rows.
+	CreateOutput string
+
+	sourceMap
+	script  []parse.Parsed
+	query   *ast.QueryStatement
+	options Options
+}
+
+// IsImplied reports whether Expand generates objects like def: for a last query or a quoted path.
+func IsImplied(def ast.Definition) bool {
+	name := def.DefName()
+	if table, ok := def.(*ast.CreateTable); ok {
+		name = table.Source.Client.Name
+	}
+	return strings.HasPrefix(string(name), impliedPrefix)
+}
+
+// Expand infers the tables of a script and validates it. The errors refer to text.
+func Expand(text string, o Options) (*Program, fault.Diagnostics) {
+	script, errs := parse.Text(text)
+	if len(errs) > 0 {
+		return nil, errs
+	}
+	p := &Program{sourceMap: sourceMap{original: text}, script: script, options: o, FileRoot: o.Directory}
+	if errs := p.findQuery(); len(errs) > 0 {
+		return nil, errs
+	}
+	if errs := p.inferTables(); len(errs) > 0 {
+		return nil, errs
+	}
+
+	// The first draft has all columns, so that an error can suggest them.
+	draft := form{view: model.QueryView, output: true}
+	definitions, errs := p.validate(draft)
+	if len(errs) > 0 {
+		return nil, errs
+	}
+	final := draft
+	final.needed = p.neededColumns()
+	if p.query == nil {
+		return p, p.generate(final)
+	}
+	finite := !o.Changes && !model.Endless(definitions, draft.view)
+	if q := p.query.Query; finite && (q.OrderBy != nil || q.Limit != nil) {
+		final.view = model.SortedView
+	}
+	definitions, errs = p.validate(final)
+	if len(errs) > 0 {
+		return nil, errs
+	}
+	find := func(kind ident.Kind) ast.Definition {
+		return definitions.Find(ident.Ref{Domain: definitions.Domain, Kind: kind, Name: final.view})
+	}
+	p.Schema = find(ident.KindSchema).(*ast.CreateSchema)
+	p.Plan, errs = model.CompileView(definitions, find(ident.KindView).(*ast.CreateView))
+	if len(errs) > 0 {
+		return nil, p.Locate(errs)
+	}
+	if finite && p.Plan.Updating {
+		p.CreateOutput, final.output = final.createOutput(), false
+	}
+	return p, p.generate(final)
+}
+
+func reject(code fault.Code, at fault.Span, message, hint string) fault.Diagnostics {
+	return fault.Diagnostics{fault.At(fault.StageCheck, code, at, message, hint)}
+}
+
+// findQuery sets p.query.
+func (p *Program) findQuery() fault.Diagnostics {
+	for _, s := range p.script {
+		if _, starts := s.Stmt.(*ast.Start); starts {
+			continue
+		}
+		if p.query != nil {
+			return reject(fault.SQLUnsupported, p.query.Span, "a query before the last statement is not supported",
+				"give it a name with CREATE VIEW, or move it to the end")
+		}
+		p.query, _ = s.Stmt.(*ast.QueryStatement)
+	}
+	return nil
+}
+
+// A form has the choices in which the expansions of one script differ.
+type form struct {
+	// view is the name of the last query, and output adds its emitter.
+	view   ident.Name
+	output bool
+	// needed selects the columns of inferred tables. It is nil for all.
+	needed func(column string) bool
+}
+
+func (f form) createOutput() string {
+	return fmt.Sprintf("CREATE EMITTER %soutput FROM %s TO STDOUT ENCODE JSON", impliedPrefix, f.view)
+}
+
+// generate sets Text and Statements.
+func (p *Program) generate(f form) fault.Diagnostics {
+	p.reset()
+	createsDomain := slices.ContainsFunc(p.script, func(s parse.Parsed) bool {
+		_, ok := s.Stmt.(*ast.CreateDomain)
+		return ok
+	})
+	if !createsDomain {
+		p.insert("CREATE DOMAIN sql;\nUSE sql;\n", fault.Span{})
+	}
+	var start *ast.Start
+	created := map[*Table]bool{}
+	for _, s := range p.script {
+		if own, ok := s.Stmt.(*ast.Start); ok {
+			start = own
+			continue
+		}
+		for _, path := range pathsOf(s.Stmt) {
+			if t := p.tableOf(path.Value); !created[t] {
+				created[t] = true
+				p.insert(t.Statements(t.Name, impliedPrefix+"file_"+t.Name, f.needed), path.Span)
+			}
+		}
+		p.copyStatement(s, f)
+	}
+	if p.query != nil && f.output {
+		p.insert(f.createOutput()+";\n", p.query.Span)
+	}
+	if start != nil {
+		p.copy(start.Span.Offset, start.Span.End())
+	} else {
+		p.insert("START", fault.Span{})
+	}
+	var errs fault.Diagnostics
+	p.Text = p.generated.String()
+	p.Statements, errs = parse.Text(p.Text)
+	return p.Locate(errs)
+}
+
+// copyStatement copies a statement with tables in place of its paths. A query becomes a view.
+func (p *Program) copyStatement(s parse.Parsed, f form) {
+	if q, ok := s.Stmt.(*ast.QueryStatement); ok {
+		s.Span = q.Query.Span
+		p.insert("CREATE VIEW "+string(f.view)+" AS ", s.Span)
+	}
+	from := s.Span.Offset
+	for _, path := range pathsOf(s.Stmt) {
+		p.copy(from, path.Span.Offset)
+		p.insert("`"+p.tableOf(path.Value).Name+"`", path.Span)
+		from = path.Span.End()
+	}
+	p.copy(from, s.Span.End())
+	p.insert(";\n", s.Span)
+}
+
+// validate generates a form and checks it offline. If there is a query, it returns the definitions of
+// its domain.
+func (p *Program) validate(f form) (definitions catalog.Catalog, errs fault.Diagnostics) {
+	if errs := p.generate(f); len(errs) > 0 {
+		return definitions, errs
+	}
+	script := planner.Script{Connectors: p.options.Connectors}
+	for _, s := range p.Statements {
+		script.Next(s.Stmt)
+	}
+	partial := slices.ContainsFunc(p.Tables, func(t *Table) bool { return t.Partial })
+	for _, finding := range script.Findings {
+		if partial && finding.Code == fault.SQLName {
+			finding.Hint += "; --sample-all finds columns that first appear late in the input"
+		}
+		errs = append(errs, finding.Diagnostic)
+	}
+	if len(errs) > 0 || p.query == nil {
+		return definitions, p.Locate(errs)
+	}
+	for _, c := range script.Catalogs() {
+		if c.Domain == script.Selected && c.Find(ident.Ref{Domain: c.Domain, Kind: ident.KindView, Name: f.view}) != nil {
+			return c, p.Locate(checkOutput(c))
+		}
+	}
+	return definitions, reject(fault.SQLUnsupported, p.query.Span, "the query depends on more than this script shows",
+		"create its domain and tables in the script, and COMMIT any transaction before it")
+}
+
+// checkOutput rejects other emitters that write to standard output.
+func checkOutput(c catalog.Catalog) fault.Diagnostics {
+	output := c.Find(ident.Ref{Domain: c.Domain, Kind: ident.KindEmitter, Name: impliedPrefix + "output"})
+	stdout := output.(*ast.CreateEmitter).Sink.Form
+	for def := range c.OfKind(ident.KindEmitter) {
+		if def != output && def.(*ast.CreateEmitter).Sink.Form == stdout {
+			return reject(fault.SQLUnsupported, def.Where(), "TO STDOUT is not supported beside a query",
+				"write this output to a file, or remove the query")
+		}
+	}
+	return nil
+}

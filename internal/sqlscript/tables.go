@@ -1,0 +1,227 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sqlscript
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/lex"
+	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/internal/scaffold"
+	"github.com/nervix-go/nervix/plugins/fileroot"
+)
+
+// A Table stands for a quoted path.
+type Table struct {
+	*scaffold.Table
+	Name string
+	// Path is spelled as in the script.
+	Path string
+}
+
+func queryOf(s ast.Statement) *ast.Query {
+	switch s := s.(type) {
+	case *ast.QueryStatement:
+		return s.Query
+	case *ast.CreateView:
+		return s.Query
+	case *ast.Explain:
+		return queryOf(s.Statement)
+	}
+	return nil
+}
+
+// pathsOf returns the quoted paths of a statement in written order.
+func pathsOf(s ast.Statement) (paths []*ast.Text) {
+	if q := queryOf(s); q != nil {
+		for _, item := range q.Tables() {
+			if item.Path != nil {
+				paths = append(paths, item.Path)
+			}
+		}
+	}
+	return paths
+}
+
+func (p *Program) tableOf(path string) *Table {
+	if i := slices.IndexFunc(p.Tables, func(t *Table) bool { return t.Path == path }); i >= 0 {
+		return p.Tables[i]
+	}
+	return nil
+}
+
+// inferTables sets Tables and FileRoot. As in DuckDB, a table has the name of its file, unless the script
+// uses that for something else.
+func (p *Program) inferTables() fault.Diagnostics {
+	taken := map[string]bool{}
+	for _, name := range parse.Names(p.original) {
+		if name.Class != parse.ClassColumn {
+			taken[strings.ToLower(strings.Trim(p.original[name.Span.Offset:name.Span.End()], "\"`"))] = true
+		}
+	}
+	for _, s := range p.script {
+		for _, path := range pathsOf(s.Stmt) {
+			if p.tableOf(path.Value) != nil {
+				continue
+			}
+			inferred, errs := p.infer(path)
+			if len(errs) > 0 {
+				return errs
+			}
+			t := &Table{Table: inferred, Name: scaffold.TableName(path.Value), Path: path.Value}
+			for base, n := t.Name, 2; taken[t.Name]; n++ {
+				t.Name = base + "_" + strconv.Itoa(n)
+			}
+			taken[t.Name] = true
+			p.Tables = append(p.Tables, t)
+		}
+	}
+	return nil
+}
+
+func (p *Program) infer(path *ast.Text) (*scaffold.Table, fault.Diagnostics) {
+	if strings.Contains(path.Value, "://") || path.Value == "-" || path.Value == "/dev/stdin" {
+		return nil, reject(fault.SQLUnsupported, path.Span, "a quoted path that is not a local file is not supported",
+			"declare the source, as in CREATE TABLE t (id BIGINT) FROM STDIN DECODE JSON")
+	}
+	absolute := p.absolute(path.Value)
+	root := commonDirectory(p.options.Directory, absolute)
+	if root != p.options.Directory && (p.options.Confined || p.namesOtherFiles()) {
+		return nil, reject(fault.SQLName, path.Span, "the path is outside the file root "+p.options.Directory,
+			"pass a --file-root that contains all files; relative paths start there")
+	}
+	p.FileRoot = commonDirectory(p.FileRoot, absolute)
+	relative, _ := filepath.Rel(root, absolute) // both are absolute
+	files, err := matchingFiles(root, relative)
+	if err != nil {
+		return nil, reject(fault.SQLName, path.Span, fmt.Sprintf("cannot read '%s': %v", path.Value, err),
+			"name a file, or a glob such as 'logs/**/*.json'; relative paths start at "+p.options.Directory)
+	}
+	t, err := scaffold.Infer(root, relative, files, p.options.SampleBytes)
+	if err != nil {
+		return nil, reject(fault.SQLType, path.Span, "cannot infer the columns: "+err.Error(),
+			"declare them, as in CREATE TABLE t (id BIGINT) FROM FILE '..' DECODE JSON")
+	}
+	return t, nil
+}
+
+// absolute returns an absolute form of a path or glob. It resolves links only if they lead out of the
+// directory, so that a name such as current.log keeps its meaning.
+func (p *Program) absolute(path string) string {
+	if home, err := os.UserHomeDir(); err == nil && strings.HasPrefix(path, "~/") {
+		path = home + path[1:]
+	}
+	if !filepath.IsAbs(path) {
+		path = filepath.Join(p.options.Directory, path)
+	}
+	path = filepath.Clean(path)
+	literal := path
+	for fileroot.IsGlob(literal) {
+		literal = filepath.Dir(literal)
+	}
+	inside := func(name string) bool { return commonDirectory(p.options.Directory, name) == p.options.Directory }
+	resolved, err := filepath.EvalSymlinks(literal)
+	if err != nil || inside(resolved) && inside(literal) {
+		return path
+	}
+	return filepath.Join(resolved, path[len(literal):])
+}
+
+// commonDirectory returns dir or the closest directory above it that contains path.
+func commonDirectory(dir, path string) string {
+	for ; ; dir = filepath.Dir(dir) {
+		if relative, _ := filepath.Rel(dir, path); filepath.IsLocal(relative) {
+			return dir
+		}
+	}
+}
+
+// namesOtherFiles reports whether the script may have paths whose meaning depends on the file root.
+func (p *Program) namesOtherFiles() bool {
+	return slices.ContainsFunc(p.script, func(s parse.Parsed) bool {
+		connection, _ := ast.ConnectionOf(s.Stmt)
+		return connection != nil && (connection.Form == ast.ClientFile || connection.Form == "")
+	})
+}
+
+// matchingFiles returns the regular files that a path or glob below root names, in order.
+func matchingFiles(root, pattern string) (files []string, err error) {
+	glob, err := fileroot.ParseGlob(pattern)
+	if err != nil {
+		return nil, err
+	}
+	problem := errors.New("no such file")
+	list := func(dir string, _ fileroot.Glob) []fs.DirEntry {
+		entries, _ := os.ReadDir(filepath.Join(root, dir)) // the source reports what it cannot list
+		return entries
+	}
+	glob.Walk(root, list, func(name string) bool {
+		switch info, err := os.Stat(filepath.Join(root, name)); {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil:
+			problem = err
+		case info.IsDir():
+			problem = fmt.Errorf("%s is a directory", name)
+		case !info.Mode().IsRegular():
+			problem = fmt.Errorf("%s is not a regular file", name)
+		default:
+			files = append(files, name)
+		}
+		return true
+	})
+	if len(files) == 0 {
+		return nil, problem
+	}
+	slices.Sort(files)
+	return slices.Compact(files), nil
+}
+
+// neededColumns returns a test for the columns that the script may read, or nil if that could be any.
+// The others are not decoded, so an odd value in one of them costs no row.
+func (p *Program) neededColumns() func(string) bool {
+	for _, s := range p.script {
+		if q := queryOf(s.Stmt); q != nil && readsUnnamed(q) {
+			return nil
+		}
+	}
+	words := map[string]bool{}
+	for t := lex.First(p.original, 0); t.Kind != lex.EOF; t = lex.After(p.original, t) {
+		words[strings.ToLower(t.Text)] = true
+	}
+	return func(column string) bool { return words[strings.ToLower(column)] }
+}
+
+// readsUnnamed reports whether the result of a query may depend on columns that it does not name.
+func readsUnnamed(q *ast.Query) bool {
+	for _, s := range q.Selects {
+		// The other columns break the ties of a ranking.
+		all := func(item ast.SelectItem) bool { return item.Expr == nil || item.Expr.Over != nil }
+		if slices.ContainsFunc(s.Items, all) || s.Qualify != nil || fromReadsUnnamed(s.From) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(q.With, func(with ast.NamedQuery) bool { return readsUnnamed(with.Query) })
+}
+
+func fromReadsUnnamed(f *ast.FromItem) bool {
+	switch {
+	case f == nil, f.Unnest != nil:
+		return false
+	case f.Columns != nil:
+		return true
+	case f.Join != nil:
+		return fromReadsUnnamed(f.Join.Left) || fromReadsUnnamed(f.Join.Right)
+	case f.Window != nil:
+		return fromReadsUnnamed(f.Window.Input)
+	}
+	return f.Query != nil && readsUnnamed(f.Query)
+}
