@@ -20,7 +20,7 @@ const graphHelp = `Draw the domain selected by --domain, or all domains, to stan
 
 With FILE (- for standard input), no server is needed. Without FILE, the graph comes from the server.
 For a running domain, edges show rows per second and total rows, relays show their fill level, and
-blocked operators are red. Dashed edges carry error records.`
+blocked operators are red. Dashed edges carry error records. A table or view is one box.`
 
 var pictureFormats = map[string]func(*picture.Picture) (string, error){
 	"svg":     (*picture.Picture).SVG,
@@ -112,7 +112,7 @@ func drawNode(ctx context.Context, p *picture.Picture, t terminal, o options) er
 		name := d.Create.DefName()
 		p.Add(name, d.Definitions)
 		for _, def := range d.Definitions {
-			if !d.Running || !def.DefKind().Runtime() {
+			if !d.Running || !picture.Drawn(def) {
 				continue
 			}
 			var seen picture.Observation

@@ -22,6 +22,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/sql"
 )
 
 // viewCatchUp bounds the wait for the leader's newest state, so that typing works without a quorum.
@@ -173,7 +174,7 @@ func (v *View) Names(domain ident.Domain, kind ident.Kind) (iter.Seq[ident.Name]
 	}
 	return func(yield func(ident.Name) bool) {
 		for def := range d.Staged.OfKind(kind) {
-			if !yield(def.DefName()) {
+			if !ast.IsPrivate(def) && !yield(def.DefName()) {
 				return
 			}
 		}
@@ -188,6 +189,9 @@ func (v *View) Find(ref ident.Ref) ast.Definition {
 
 // Functions implements complete.Catalog.
 func (v *View) Functions() []string { return expr.FunctionNames() }
+
+// SQLFunctions implements complete.Catalog.
+func (v *View) SQLFunctions() []string { return sql.FunctionNames() }
 
 // Revision implements complete.Catalog.
 func (v *View) Revision(domain ident.Domain) string {

@@ -86,7 +86,7 @@ func (c *domains) of(d control.Definitions, state *registry.State) *viewed {
 
 func definitionsOf(c catalog.Catalog) (all []ast.Definition) {
 	for _, kind := range parse.DomainKinds() {
-		if kind.Runtime() {
+		if kind.Runtime() || ast.IsSQL(kind) {
 			all = slices.AppendSeq(all, c.OfKind(kind))
 		}
 	}
@@ -126,6 +126,8 @@ func (s *Server) graph(_ http.ResponseWriter, r *http.Request, l *login) (any, e
 		}
 		g, key = picture.NewGraph(name, definitionsOf(d.Committed.Catalog), definitionsOf(d.Staged)), view.Revision(name)
 	}
+	open := r.URL.Query().Get("open")
+	g, key = g.Collapse(open), fmt.Sprintf("%s open %q", key, open)
 	if focus != "" && g.TooLarge() {
 		key = fmt.Sprint(key, " around ", focus)
 	}

@@ -17,7 +17,7 @@ interface Result { statement: number; disposition: string; text: string; data: a
 
 interface GraphNode {
   id: string; kind: string; name: string; x: number; y: number; width: number; height: number;
-  detail?: string; branch?: string; materialized?: boolean; change?: string;
+  detail?: string; branch?: string; materialized?: boolean; change?: string; part_of?: string;
 }
 interface Point { x: number; y: number }
 interface GraphEdge {
@@ -29,7 +29,7 @@ interface Graph {
 }
 interface Flow { rate: number; total: Integer }
 interface NodeTraffic {
-  kind: string; name: string; status: string; owner: string; in: Flow; out: Flow;
+  kind: string; name: string; status: string; owner: string; in: Flow; out: Flow; part_of?: string;
   buffered?: number; capacity?: number; lag?: Integer; partitions?: { partition: string; lag: Integer | null }[];
   watermark?: { time: string | null; held_by: string | null }; rejected: Integer; errors: string[]; reason?: string;
 }

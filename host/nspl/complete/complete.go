@@ -61,6 +61,8 @@ type Catalog interface {
 	Find(ident.Ref) ast.Definition
 	// Functions returns the names of the built-in functions.
 	Functions() []string
+	// SQLFunctions returns the names of the functions that queries can call.
+	SQLFunctions() []string
 	// Revision returns a value that changes whenever the definitions of a domain do.
 	Revision(ident.Domain) string
 }
@@ -210,6 +212,9 @@ func (s *scope) candidates(text string, start, cursor int) []Candidate {
 	if path, ok := localPath(text, start, cursor); ok {
 		return []Candidate{{Label: path.Text, Kind: KindPath, Edit: path}}
 	}
+	if w, ok := sqlWordAt(text, start, cursor); ok {
+		return s.sqlCandidates(w)
+	}
 	// An object's name may contain - and ., which are operators elsewhere.
 	w := wordAt(text, start, cursor, isNameByte)
 	isName := func(class string) bool { return strings.HasSuffix(class, " name") }
@@ -239,7 +244,7 @@ func (s *scope) candidates(text string, start, cursor int) []Candidate {
 				add(&names, KindField, string(name), quoteField(name))
 			}
 			if e == "expression" && !w.quoted {
-				for _, name := range s.functions() {
+				for _, name := range s.functions(Catalog.Functions) {
 					add(&functions, KindFunction, name, name)
 				}
 			}
@@ -254,11 +259,12 @@ func (s *scope) candidates(text string, start, cursor int) []Candidate {
 			add(&signs, KindSign, e, e)
 		}
 	}
-	byLabel := func(a, b Candidate) int { return strings.Compare(a.Label, b.Label) }
 	slices.SortStableFunc(names, byLabel)
 	slices.SortFunc(keywords, byLabel)
 	return slices.Concat(slices.Compact(names), keywords, functions, signs)
 }
+
+func byLabel(a, b Candidate) int { return strings.Compare(a.Label, b.Label) }
 
 // namesNewObject reports whether the next name is the one that a CREATE statement defines.
 func namesNewObject(before string) bool {

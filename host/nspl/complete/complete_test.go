@@ -58,6 +58,7 @@ func (s shop) Find(ref ident.Ref) ast.Definition {
 }
 
 func (shop) Functions() []string            { return []string{"abs", "trim"} }
+func (shop) SQLFunctions() []string         { return []string{"avg"} }
 func (s shop) Revision(ident.Domain) string { return fmt.Sprint(len(s)) }
 
 // at completes at the | of a text.

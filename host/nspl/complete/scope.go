@@ -46,8 +46,14 @@ func (s *scope) apply(text string) {
 			s.domain = stmt.Name.Name
 		case ast.Definition:
 			s.local[s.ref(stmt.DefKind(), stmt.DefName())] = stmt
+			if ast.IsSQL(stmt.DefKind()) {
+				s.local[s.ref(ident.KindRelay, stmt.DefName())] = stmt
+			}
 		case *ast.Drop:
 			s.local[s.ref(stmt.Kind, stmt.Name.Name)] = nil
+			if ast.IsSQL(stmt.Kind) {
+				s.local[s.ref(ident.KindRelay, stmt.Name.Name)] = nil
+			}
 		}
 	}
 }
@@ -72,9 +78,9 @@ func (s *scope) revision() string {
 }
 
 // functions returns the built-in functions, and then the domain's own with their prefix.
-func (s *scope) functions() (list []string) {
+func (s *scope) functions(builtIn func(Catalog) []string) (list []string) {
 	if s.catalog != nil {
-		list = slices.Clone(s.catalog.Functions())
+		list = slices.Clone(builtIn(s.catalog))
 	}
 	status := s.status // an expression has other candidates, so these are optional
 	for _, name := range slices.Sorted(slices.Values(s.names(ident.KindUDF))) {
@@ -117,24 +123,30 @@ func (s *scope) find(kind ident.Kind, name ident.Name) ast.Definition {
 	return s.catalog.Find(s.ref(kind, name))
 }
 
-// fieldsOf returns the fields of a schema, or of the schema of a relay, branch, codec or hash map.
+// fieldsOf returns the names of declaredFields.
+func (s *scope) fieldsOf(kind ident.Kind, name ident.Name, key bool) (names []ident.Name) {
+	for _, f := range s.declaredFields(kind, name, key) {
+		names = append(names, f.Name.Name)
+	}
+	return names
+}
+
+// declaredFields returns the fields of a schema, or of the schema of a relay, branch, codec or hash map.
 // With key set, it returns those of the object's branch instead.
-func (s *scope) fieldsOf(kind ident.Kind, name ident.Name, key bool) (fields []ident.Name) {
+func (s *scope) declaredFields(kind ident.Kind, name ident.Name, key bool) (fields []ast.FieldDecl) {
 	def := s.find(kind, name)
 	if def == nil {
 		return nil
 	}
 	if schema, ok := def.(*ast.CreateSchema); ok && !key {
-		for _, f := range schema.Fields {
-			fields = append(fields, f.Name.Name)
-		}
+		fields = slices.Clone(schema.Fields)
 	}
 	// References lead from relays to branches, from hash maps to codecs and from all to schemas, so
 	// the recursion ends.
 	key = key && kind != ident.KindBranch
 	for _, r := range def.References() {
 		if key && r.Kind == ident.KindBranch || !key && (r.Kind == ident.KindSchema || r.Kind == ident.KindCodec) {
-			fields = append(fields, s.fieldsOf(r.Kind, r.Name, key)...)
+			fields = append(fields, s.declaredFields(r.Kind, r.Name, key)...)
 		}
 	}
 	return fields

@@ -58,6 +58,14 @@ func TestThreeNodes(t *testing.T) {
 	b.run(t, "three_nodes.js", c, "http://"+c.Others(c.Leader())[0].Console+"/")
 }
 
+// TestViews completes a query, reads the rows of a view and opens its box.
+func TestViews(t *testing.T) {
+	b := findBrowser(t)
+	t.Parallel()
+	c := nodes.StartCluster(t, 1, nodes.Options{})
+	b.run(t, "views.js", c, "http://"+c.Nodes[0].Console+"/")
+}
+
 // TestScreenshots saves a picture of each page in the directory NERVIX_SCREENSHOTS.
 func TestScreenshots(t *testing.T) {
 	if os.Getenv("NERVIX_SCREENSHOTS") == "" {

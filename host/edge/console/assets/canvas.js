@@ -162,7 +162,7 @@ export class Canvas {
       .join(", ");
     const role = relay
       ? "relay"
-      : /^(ingestor|generator)\//.test(id)
+      : /^(ingestor|generator|table)\//.test(id)
         ? "source"
         : id.startsWith("emitter/")
           ? "sink"
@@ -170,13 +170,13 @@ export class Canvas {
     const group = svg(
       this.#href ? "a" : "g",
       {
-        class: `node ${role} ${node.change ?? ""}`,
+        class: `node ${role} ${node.part_of ? "part" : ""} ${node.change ?? ""}`,
         href: this.#href?.(id),
         "data-id": id,
         transform: `translate(${node.x} ${node.y})`,
       },
       svg("title", {}, about),
-      node.materialized && svg("rect", { class: "box", x: 5, y: 5, width: width - 10, height, rx: 20 }),
+      node.materialized && svg("rect", { class: "box", x: 5, y: 5, width: width - 10, height, rx: relay ? 20 : 10 }),
       svg("rect", { class: "box", width, height, rx: relay ? height / 2 : 10 }),
       relay
         ? svg("text", { class: "name", x: width / 2, y: height / 2 + (this.#href ? 0 : 5) }, clip(name, 15, width - 22))

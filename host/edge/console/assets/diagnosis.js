@@ -49,6 +49,7 @@ export function totals(traffic) {
     if (/^(ingestor|generator)\//.test(id)) sum.in += node.out.rate;
     // An emitter's own output is the rows that failed and were sent to an error relay.
     else if (id.startsWith("emitter/")) sum.out += Math.max(0, node.in.rate - node.out.rate);
+    if (node.part_of) continue; // its table or view counts the rest
     sum.rejected += Number(node.rejected);
     if (node.lag !== undefined) sum.lag = (sum.lag ?? 0) + Number(node.lag);
   }
@@ -57,6 +58,9 @@ export function totals(traffic) {
 
 /** @param {string} id */
 export const isRelay = (id) => id.startsWith("relay/");
+
+/** @param {string} id */
+export const isTableOrView = (id) => /^(table|view)\//.test(id);
 
 /**
  * Returns the status of a domain, or "blocked" or "backpressured" if something holds it up.

@@ -7,6 +7,7 @@ import { h, link, patch, storage } from "./dom.js";
 import { Input } from "./input.js";
 import { begin, cancel, run } from "./session.js";
 import { byteLength, count, isConfidential } from "./text.js";
+import { isResultSet, resultTable } from "./views.js";
 import { badge, button, card, cellValue, empty, icon, notice, pageHead, problem, table } from "./widgets.js";
 
 const maxResults = 200;
@@ -223,6 +224,7 @@ function results(input) {
 /** @type {(result: Result) => Child} */
 function resultBody({ statement, text, data, disposition }) {
   const label = `Result ${statement}`;
+  if (isResultSet(data)) return resultTable(label, data, maxTableRows);
   if (!Array.isArray(data) || !data.every((row) => row && typeof row === "object")) {
     return (
       (text || disposition === "completed") &&

@@ -10,6 +10,7 @@ import {
   errorList,
   health,
   isRelay,
+  isTableOrView,
   nodeLink,
   partitionTable,
   queues,
@@ -21,6 +22,7 @@ import { h, link, patch } from "./dom.js";
 import { lifecycleButton } from "./domains.js";
 import { openInEditor } from "./editor.js";
 import { amount, count, quoteName, words } from "./text.js";
+import { currentRows, selectAll } from "./views.js";
 import {
   badge,
   button,
@@ -74,6 +76,8 @@ class GraphPage {
   #error;
   /** The ID of the selected node, "diagnosis", or empty if the panel is closed. */
   #selected = "";
+  /** The ID of the table or view that is drawn as its operators, or empty. */
+  #opened = "";
   #domain;
   #canvas;
   #head = h("div");
@@ -83,6 +87,7 @@ class GraphPage {
   #content = h("div", "stack");
   #list = h("div");
   #figures = h("div");
+  #rows = h("div", "stack");
   #description = h("div", "stack");
   #panel = h("aside", { class: "panel", "aria-label": "Details", tabindex: -1 }, this.#figures, this.#description);
   element = h("div", "with-panel", h("div", "page", this.#head, this.#summary, this.#content), this.#panel);
@@ -101,6 +106,7 @@ class GraphPage {
     );
     this.#content.append(
       h("div", "card", h("div", "card-head", this.#search, this.#hint, legend), this.#canvas.element),
+      this.#rows,
       this.#list,
     );
     this.#search.addEventListener("input", () => this.render());
@@ -121,6 +127,7 @@ class GraphPage {
     this.#selected = args.join("/");
     this.#panel.hidden = !this.#selected;
     this.#description.replaceChildren();
+    this.#rows.hidden = true;
     this.#canvas.select(this.#selected);
     this.render();
     if (this.#selected) this.#panel.focus({ preventScroll: true });
@@ -139,15 +146,38 @@ class GraphPage {
     this.#error = undefined;
     this.#canvas.observe(traffic);
     this.render();
-    await this.#describe();
+    await Promise.all([this.#describe(), this.#showRows()]);
+  }
+
+  /** @param {string} id of a table or view, or empty to close the open one */
+  #open(id) {
+    this.#opened = id;
+    void this.#loadGraph()
+      .then(() => this.load())
+      .catch((error) => this.fail(error));
+  }
+
+  /** Shows the rows of the selected view, if it stores them. */
+  async #showRows() {
+    const id = this.#selected;
+    const [kind, name] = id.split("/");
+    const parts = Object.entries(this.#traffic?.nodes ?? {});
+    const stored = kind === "view" && parts.some(([part, n]) => n.part_of === id && part.startsWith("result_table/"));
+    const rows = stored && (await currentRows(this.#domain, name));
+    if (id !== this.#selected) return;
+    this.#rows.hidden = !rows;
+    patch(
+      this.#rows,
+      rows && card(`Current rows of ${name}`, h("div", "padded stack", rows), button("Query", () => openInEditor(this.#domain, selectAll(name) + ";"))),
+    );
   }
 
   async #loadGraph() {
     const focus = [this.#selected, this.#graph?.focus ?? ""].find((id) => id.includes("/"));
-    const path = domainPath(this.#domain, "graph");
+    const path = domainPath(this.#domain, "graph") + `?open=${encodeURIComponent(this.#opened)}`;
     /** @type {Graph} */
     const graph = await (focus
-      ? request("GET", `${path}?focus=${encodeURIComponent(focus)}`).catch(() => request("GET", path)) // it was dropped
+      ? request("GET", `${path}&focus=${encodeURIComponent(focus)}`).catch(() => request("GET", path)) // it was dropped
       : request("GET", path));
     this.#graph = graph;
     this.render();
@@ -164,7 +194,7 @@ class GraphPage {
     const [definition, description] = await Promise.all([
       ask("SHOW CREATE", (text) => [
         code(text),
-        h(
+        !this.#traffic?.nodes[id]?.part_of && h(
           "div",
           "actions",
           button("Alter", () => openInEditor(this.#domain, `ALTER ${subject} `)),
@@ -240,7 +270,7 @@ class GraphPage {
             empty(
               "graph",
               "This domain is empty",
-              "Define a schema, a relay, a source and a sink.",
+              "Define a table and a view, or a pipeline of operators.",
               h("a", { class: "button primary", href: link("create", domain, "pipeline") }, "Start from a template"),
               h("a", { class: "button", href: link("editor", domain) }, "Open the editor"),
             ),
@@ -256,6 +286,7 @@ class GraphPage {
         ? count(matches.length, "match", "matches")
         : graph?.partial &&
             `Too large to draw whole. Showing ${graph.nodes.length} of ${graph.all?.length} around ${graph.focus?.split("/")[1]}.`,
+      this.#opened && button(`Collapse ${this.#opened.split("/")[1]}`, () => this.#open("")),
     );
     patch(this.#list, traffic && nodeTable(domain, matches, traffic, this.#history));
     this.#renderPanel();
@@ -291,6 +322,7 @@ class GraphPage {
                   this.#graph?.nodes.find((node) => node.id === id),
                   this.#history,
                 ),
+          seen && isTableOrView(id) && id !== this.#opened && h("div", "actions", button("Show operators", () => this.#open(id))),
         ),
     );
   }
@@ -364,16 +396,17 @@ function details(domain, id, seen, node, history) {
         tile(side ? "Out" : "In", amount(flow.rate) + "/s", count(flow.total, "row"), rateChart(history, id, side)),
       ),
     ),
-    isRelay(id) &&
+    (isRelay(id) || isTableOrView(id)) &&
       h(
         "div",
         "actions",
         h("a", { class: "button", href: link("rows", domain, seen.name) }, icon("rows"), "View rows"),
-        node?.materialized && h("a", { class: "button", href: link("rows", domain, seen.name, "state") }, "View state"),
+        isRelay(id) && node?.materialized && h("a", { class: "button", href: link("rows", domain, seen.name, "state") }, "View state"),
       ),
     facts({
       Node: seen.owner,
-      [isRelay(id) ? "Schema" : "Uses"]: node?.detail,
+      "Part of": seen.part_of && nodeLink(domain, seen.part_of),
+      [isRelay(id) ? "Schema" : id.startsWith("view/") ? "Kind" : "Uses"]: node?.detail,
       Branch: node?.branch,
       Queue: seen.capacity !== undefined && `${seen.buffered ?? 0} of ${count(seen.capacity, "batch", "batches")}`,
       Lag: seen.lag !== undefined && count(seen.lag, "record"),

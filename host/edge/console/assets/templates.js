@@ -14,6 +14,13 @@ CREATE INGESTOR reader FROM FILE 'orders.ndjson' FOLLOW DECODE JSON TIMESTAMP AT
 CREATE JUNCTION large FROM purchases WHERE amount > 100.0 TO results;
 CREATE EMITTER writer FROM results TO FILE 'out/large.ndjson' ENCODE JSON;`,
   },
+  view: {
+    title: "SQL view",
+    about: "Keeps the result of a query over a file up to date.",
+    text: `CREATE TABLE sales (customer VARCHAR NOT NULL, amount DECIMAL(12,2))
+  FROM FILE 'orders.ndjson' FOLLOW DECODE JSON;
+CREATE VIEW totals AS SELECT customer, SUM(amount) AS total FROM sales GROUP BY customer;`,
+  },
   schema: {
     title: "Schema",
     about: "Declares the fields of a row.",

@@ -20,6 +20,18 @@ export function parseJSON(text) {
 }
 
 /**
+ * Formats a number with scale digits after the point. Unlike toFixed, it pads with zeros.
+ * @param {number} value
+ * @param {number} scale
+ */
+export function decimalText(value, scale) {
+  const shortest = String(value);
+  const plain = /e|^0$/.test(shortest) ? value.toLocaleString("en", { useGrouping: false, maximumSignificantDigits: 17 }) : shortest;
+  const [whole, fraction = ""] = plain.split(".");
+  return scale ? `${whole}.${fraction.padEnd(scale, "0")}` : whole;
+}
+
+/**
  * Formats a value of parseJSON for a table cell.
  * @param {unknown} value
  * @returns {string}

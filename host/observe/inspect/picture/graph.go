@@ -27,9 +27,12 @@ type Graph struct {
 	Partial bool     `json:"partial"`
 	Focus   string   `json:"focus,omitempty"`
 	All     []string `json:"all,omitempty"`
+
+	// relations has the tables and views by ID. Nodes has their parts instead, until Collapse.
+	relations map[string]Node
 }
 
-// Node is a relay or an operator. X and Y are its top left corner.
+// Node is a relay, operator, table or view. X and Y are its top left corner.
 type Node struct {
 	Ref          ident.Ref  `json:"-"`
 	ID           string     `json:"id"`
@@ -43,6 +46,8 @@ type Node struct {
 	Branch       ident.Name `json:"branch,omitempty"`
 	Materialized bool       `json:"materialized,omitempty"`
 	Change       string     `json:"change,omitempty"`
+	// PartOf is the ID of the table or view that was compiled to this node.
+	PartOf string `json:"part_of,omitempty"`
 
 	definition ast.Definition
 }
@@ -87,7 +92,7 @@ func EdgeID(from, to string) string { return from + ">" + to }
 func topology(domain ident.Domain, definitions []ast.Definition) (map[string]Node, map[string]Edge) {
 	nodes, edges := map[string]Node{}, map[string]Edge{}
 	for _, def := range definitions {
-		if !def.DefKind().Runtime() {
+		if !def.DefKind().Runtime() && !ast.IsSQL(def.DefKind()) {
 			continue
 		}
 		n := Node{Ref: ident.Ref{Domain: domain, Kind: def.DefKind(), Name: def.DefName()}, Name: def.DefName()}
@@ -97,11 +102,17 @@ func topology(domain ident.Domain, definitions []ast.Definition) (map[string]Nod
 		if relay, ok := def.(*ast.CreateRelay); ok {
 			n.Detail, n.Materialized = string(relay.Schema.Name), relay.Materialized
 		}
+		if view, ok := def.(*ast.CreateView); ok {
+			n.Materialized = viewFacts(view) != nil
+		}
+		if owner := ast.OwnerOf(def); owner.Name != "" {
+			n.PartOf = NodeID(owner.Kind, owner.Name)
+		}
 		for _, r := range def.References() {
 			if r.Kind == ident.KindBranch && n.Branch == "" {
 				n.Branch = r.Name
 			}
-			if !r.Kind.Runtime() {
+			if !r.Kind.Runtime() || ast.IsSQL(n.Ref.Kind) {
 				continue
 			}
 			e := Edge{From: NodeID(r.Kind, r.Name), To: n.ID, Kind: edgeKind(def, r)}
@@ -167,7 +178,14 @@ func NewGraph(domain ident.Domain, before, after []ast.Definition) Graph {
 			edges[id] = e
 		}
 	}
-	return Graph{Nodes: byID(nodes), Edges: byID(edges)}
+	relations := map[string]Node{}
+	for id, n := range nodes {
+		if ast.IsSQL(n.Ref.Kind) {
+			relations[id] = n
+			delete(nodes, id)
+		}
+	}
+	return Graph{Nodes: byID(nodes), Edges: byID(edges), relations: relations}
 }
 
 func byID[T any](m map[string]T) []T {

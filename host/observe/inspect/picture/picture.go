@@ -76,8 +76,9 @@ func (p *Picture) Add(domain ident.Domain, definitions []ast.Definition) {
 			branches[b.DefName()] = b.Parallelism.Count()
 		}
 	}
+	p.aliasRelations(domain, definitions)
 	for _, def := range definitions {
-		if !def.DefKind().Runtime() {
+		if !Drawn(def) {
 			continue
 		}
 		b := p.box(ident.Ref{Domain: domain, Kind: def.DefKind(), Name: def.DefName()})
@@ -90,6 +91,11 @@ func (p *Picture) Add(domain ident.Domain, definitions []ast.Definition) {
 				onlyErrors := r.Flow == ast.WritesErrors && (b.arrows[e] == nil || b.arrows[e].errors)
 				p.connect(b, e).errors = onlyErrors
 			}
+		}
+	}
+	for _, def := range definitions {
+		if view, ok := def.(*ast.CreateView); ok {
+			p.connectView(domain, view)
 		}
 	}
 	if len(p.boxes) > before {
@@ -122,6 +128,10 @@ func portray(def ast.Definition) (l look, facts []string) {
 		facts = []string{tail(d.Path.Value)}
 	case *ast.CreateIngestor:
 		l, facts = lookBorder, external(d.Source.Connection)
+	case *ast.CreateTable:
+		l, facts = lookBorder, external(d.Source.Connection)
+	case *ast.CreateView:
+		facts = viewFacts(d)
 	case *ast.CreateInferencer:
 		facts = []string{tail(d.ModelFile.Value)}
 	case *ast.CreateWASM:

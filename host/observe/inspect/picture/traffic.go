@@ -69,6 +69,8 @@ type NodeTraffic struct {
 	Rejected   uint64      `json:"rejected"`
 	Errors     []string    `json:"errors"`
 	Reason     string      `json:"reason,omitempty"`
+	// PartOf is the ID of the table or view whose figures include these.
+	PartOf string `json:"part_of,omitempty"`
 
 	kind ident.Kind
 	// unacknowledged is set if a source has as many deliveries in flight as its mode allows.
@@ -227,6 +229,7 @@ func (g Graph) Traffic(samples []Sample, running bool) Traffic {
 		a.up[e.To], a.down[e.From] = append(a.up[e.To], e.From), append(a.down[e.From], e.To)
 	}
 	t.Edges, t.Blockers = flows, a.blockers(g)
+	t.addRelations(g)
 	return t
 }
 

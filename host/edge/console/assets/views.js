@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// The rows of SQL views.
+
+import { query } from "./api.js";
+import { h } from "./dom.js";
+import { count, decimalText } from "./text.js";
+import { cellValue, problem, table } from "./widgets.js";
+
+/**
+ * The answer to a SELECT. Rows lack their nulls.
+ * @typedef {{columns: {name: string, type: string}[], rows: Record<string, unknown>[], omitted: Integer}} ResultSet
+ */
+
+const previewRows = 100;
+
+/** @type {(data: any) => data is ResultSet} */
+export const isResultSet = (data) => Array.isArray(data?.columns) && Array.isArray(data.rows);
+
+/** @param {string} view */
+export const selectAll = (view) => `SELECT * FROM "${view.replaceAll('"', '""')}"`;
+
+/** @type {(label: string, result: ResultSet, limit: number) => Child} */
+export function resultTable(label, { columns, rows, omitted }, limit) {
+  const headings = columns.map(({ name, type }) =>
+    /^([IUF]\d|DECIMAL)/.test(type) ? "#" + name : name.replace(/^#/, " #"),
+  );
+  const cells = rows.slice(0, limit).map((row) =>
+    columns.map(({ name, type }) => {
+      const value = Object.hasOwn(row, name) ? row[name] : null;
+      const scale = /^DECIMAL\(\d+, ?(\d+)\)/.exec(type)?.[1];
+      return cellValue(scale && typeof value === "number" ? decimalText(value, Number(scale)) : value);
+    }),
+  );
+  const partial = rows.length > limit || omitted > 0;
+  return [
+    h("div", "card data", table(label, headings, cells)),
+    h("span", "muted", (partial ? "The first " : "") + count(cells.length, "row")),
+  ];
+}
+
+/**
+ * Returns the first rows of a view that stores them, or why they cannot be read.
+ * @type {(domain: string, view: string) => Promise<Child>}
+ */
+export const currentRows = (domain, view) =>
+  query(`${selectAll(view)} LIMIT ${previewRows + 1} FORMAT JSON`, domain).then(
+    ({ data }) => isResultSet(data) && resultTable(`Rows of ${view}`, data, previewRows),
+    problem,
+  );

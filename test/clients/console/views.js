@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import assert from "node:assert/strict";
+import { append, audit, cell, click, field, go, login, nervix, newTab, nspl, scenario, submit } from "./browser.js";
+
+const page = await newTab();
+const editor = field(page, "NSPL statements");
+const boxes = () => page.locator(".node").evaluateAll((all) => all.map((node) => node.dataset.id).sort());
+
+await scenario({
+  async "a view is one box, and shows its current rows"() {
+    append("sales.ndjson", '{"customer":"<b>ann</b>","amount":12.5}', '{"amount":12345678901234567.89}');
+    await nspl(`CREATE DOMAIN shop; USE shop;
+      CREATE TABLE sales (customer VARCHAR, amount DECIMAL(20,2)) FROM FILE 'sales.ndjson' FOLLOW DECODE JSON;
+      CREATE TABLE unread (id BIGINT) FROM FILE 'sales.ndjson' FOLLOW DECODE JSON;
+      CREATE VIEW totals AS SELECT customer, SUM(amount) AS total FROM sales GROUP BY customer;
+      CREATE EMITTER writer FROM totals TO FILE 'totals.ndjson' ENCODE JSON;
+      START`);
+    await login(page);
+    await go(page, "graph/shop/view/totals");
+    for (const text of ["<b>ann</b>", "12.50", "12345678901234567.89"]) await cell(page, text);
+    append("sales.ndjson", '{"customer":"<b>ann</b>","amount":7.5}');
+    await cell(page, "20.00");
+    if (process.env.NERVIX_SCREENSHOTS) await page.screenshot({ path: `${process.env.NERVIX_SCREENSHOTS}/view.png` });
+    assert.deepEqual(await boxes(), ["emitter/writer", "table/sales", "table/unread", "view/totals"]);
+    assert.equal(await page.locator(".notice.bad").count(), 0);
+    await audit(page);
+  },
+
+  async "the box opens and collapses"() {
+    await click(page, "Show operators");
+    await page.locator('.node[data-id^="aggregator/"]').waitFor();
+    await click(page, "Collapse totals");
+    await page.locator('.node[data-id="view/totals"]').waitFor();
+  },
+
+  async "nervix graph draws the same boxes"() {
+    const dot = await nervix("graph", "--domain", "shop", "--format", "dot");
+    assert.doesNotMatch(dot, /totals__|not defined/);
+    assert.equal(dot.match(/->/g).length, 2);
+  },
+
+  async "the editor completes a query and shows its rows"() {
+    await go(page, "editor/shop");
+    await editor.fill("SELECT total FROM totals ORDER BY cus");
+    await page.keyboard.press("Control+Space");
+    await page.getByRole("option", { name: /^customer/ }).waitFor();
+    await page.keyboard.press("Tab");
+    await submit(page, await editor.inputValue());
+    await cell(page, "20.00");
+  },
+});
