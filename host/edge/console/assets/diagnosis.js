@@ -132,7 +132,7 @@ export function diagnosis(domain, traffic) {
   if (traffic.status === "STOPPED") return notice("info", "The domain is stopped, so no rows flow.");
   /** @type {(none: string, has: (node: NodeTraffic) => unknown, show: (node: NodeTraffic) => Child) => Child} */
   const list = (none, has, show) => {
-    const found = Object.entries(traffic.nodes).filter(([, node]) => has(node));
+    const found = Object.entries(traffic.nodes).filter(([, node]) => !node.part_of && has(node));
     if (found.length === 0) return h("p", "muted", none);
     return found.map(([id, node]) => h("div", "finding", nodeLink(domain, id), show(node)));
   };

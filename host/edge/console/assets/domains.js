@@ -95,7 +95,7 @@ export function domainsPage({ signal }) {
         "span",
         "note",
         traffic
-          ? `${count(Object.keys(traffic.nodes).length, "relay or operator", "relays and operators")} · ` +
+          ? `${count(Object.values(traffic.nodes).filter((node) => !node.part_of).length, "relay or operator", "relays and operators")} · ` +
               count(sum?.rejected ?? 0, "row error")
           : "Open the graph",
       ),

@@ -144,6 +144,14 @@ func (t *NodeTraffic) addPart(part *NodeTraffic) {
 	if slices.Index(statusOrder, part.Status) > slices.Index(statusOrder, t.Status) {
 		t.Status, t.Reason = part.Status, part.Reason
 	}
+	if t.Watermark == nil || part.Watermark != nil && part.Watermark.before(t.Watermark) {
+		t.Watermark = part.Watermark
+	}
 	t.Rejected += part.Rejected
 	t.Errors = append(t.Errors, part.Errors[:min(len(part.Errors), maxErrors-len(t.Errors))]...)
+}
+
+// before compares two watermarks, whose times are RFC 3339 in UTC. One without a time is the earliest.
+func (w *Watermark) before(other *Watermark) bool {
+	return w.Time == nil || other.Time != nil && *w.Time < *other.Time
 }
