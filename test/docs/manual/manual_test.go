@@ -48,6 +48,7 @@ func TestPagesRun(t *testing.T) {
 	path := "PATH=" + commands(t) + ":" + os.Getenv("PATH")
 	for _, page := range []string{
 		"README.md",
+		"docs/tutorial/sql.md",
 		"docs/tutorial/first-pipeline.md",
 		"docs/tutorial/bad-rows.md",
 		"docs/tutorial/branches.md",

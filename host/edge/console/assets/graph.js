@@ -168,7 +168,12 @@ class GraphPage {
     this.#rows.hidden = !rows;
     patch(
       this.#rows,
-      rows && card(`Current rows of ${name}`, h("div", "padded stack", rows), button("Query", () => openInEditor(this.#domain, selectAll(name) + ";"))),
+      rows &&
+        card(
+          `Current rows of ${name}`,
+          h("div", "padded stack", rows),
+          button("Query", () => openInEditor(this.#domain, selectAll(name) + ";")),
+        ),
     );
   }
 
@@ -194,12 +199,13 @@ class GraphPage {
     const [definition, description] = await Promise.all([
       ask("SHOW CREATE", (text) => [
         code(text),
-        !this.#traffic?.nodes[id]?.part_of && h(
-          "div",
-          "actions",
-          button("Alter", () => openInEditor(this.#domain, `ALTER ${subject} `)),
-          button("Copy to editor", () => openInEditor(this.#domain, text + ";")),
-        ),
+        !this.#traffic?.nodes[id]?.part_of &&
+          h(
+            "div",
+            "actions",
+            button("Alter", () => openInEditor(this.#domain, `ALTER ${subject} `)),
+            button("Copy to editor", () => openInEditor(this.#domain, text + ";")),
+          ),
       ]),
       ask("DESCRIBE", (text) =>
         h("pre", { class: "output", tabindex: 0, role: "group", "aria-label": "DESCRIBE" }, text),
@@ -322,7 +328,14 @@ class GraphPage {
                   this.#graph?.nodes.find((node) => node.id === id),
                   this.#history,
                 ),
-          seen && isTableOrView(id) && id !== this.#opened && h("div", "actions", button("Show operators", () => this.#open(id))),
+          seen &&
+            isTableOrView(id) &&
+            id !== this.#opened &&
+            h(
+              "div",
+              "actions",
+              button("Show operators", () => this.#open(id)),
+            ),
         ),
     );
   }
@@ -401,7 +414,9 @@ function details(domain, id, seen, node, history) {
         "div",
         "actions",
         h("a", { class: "button", href: link("rows", domain, seen.name) }, icon("rows"), "View rows"),
-        isRelay(id) && node?.materialized && h("a", { class: "button", href: link("rows", domain, seen.name, "state") }, "View state"),
+        isRelay(id) &&
+          node?.materialized &&
+          h("a", { class: "button", href: link("rows", domain, seen.name, "state") }, "View state"),
       ),
     facts({
       Node: seen.owner,

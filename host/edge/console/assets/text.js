@@ -26,7 +26,9 @@ export function parseJSON(text) {
  */
 export function decimalText(value, scale) {
   const shortest = String(value);
-  const plain = /e|^0$/.test(shortest) ? value.toLocaleString("en", { useGrouping: false, maximumSignificantDigits: 17 }) : shortest;
+  const plain = /e|^0$/.test(shortest)
+    ? value.toLocaleString("en", { useGrouping: false, maximumSignificantDigits: 17 })
+    : shortest;
   const [whole, fraction = ""] = plain.split(".");
   return scale ? `${whole}.${fraction.padEnd(scale, "0")}` : whole;
 }

@@ -14,7 +14,10 @@ import { cellValue, problem, table } from "./widgets.js";
 
 const previewRows = 100;
 
-/** @type {(data: any) => data is ResultSet} */
+/**
+ * @param {any} data
+ * @returns {data is ResultSet}
+ */
 export const isResultSet = (data) => Array.isArray(data?.columns) && Array.isArray(data.rows);
 
 /** @param {string} view */
