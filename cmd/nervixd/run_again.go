@@ -199,7 +199,9 @@ func (r *fileRun) steps(ctx context.Context, steps []desired.Step) error {
 
 func (r *fileRun) tellSteps(steps ...desired.Step) {
 	for _, s := range steps {
-		fmt.Fprintf(stderr, "%s: %s\n", r.domain, s)
+		if r.sql == nil || !sqlscript.IsHelper(s.Name) {
+			fmt.Fprintf(stderr, "%s: %s\n", r.domain, s)
+		}
 	}
 }
 

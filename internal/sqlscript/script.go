@@ -65,6 +65,11 @@ func IsImplied(def ast.Definition) bool {
 	return strings.HasPrefix(string(name), impliedPrefix)
 }
 
+// IsHelper reports whether an implied object is of no interest to the user, unlike the query and its tables.
+func IsHelper(name ident.Name) bool {
+	return strings.HasPrefix(string(name), impliedPrefix) && name != model.QueryView && name != model.SortedView
+}
+
 // Expand infers the tables of a script and validates it. The errors refer to text.
 func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 	script, errs := parse.Text(text)

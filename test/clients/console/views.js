@@ -5,7 +5,7 @@ import { append, audit, cell, click, field, go, login, nervix, newTab, nspl, sce
 
 const page = await newTab();
 const editor = field(page, "NSPL statements");
-const boxes = () => page.locator(".node").evaluateAll((all) => all.map((node) => node.dataset.id).sort());
+const boxes = () => page.locator(".node").evaluateAll((all) => all.map((node) => node.dataset.id).toSorted());
 
 await scenario({
   async "a view is one box, and shows its current rows"() {
