@@ -1,0 +1,239 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package oracle
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/sql"
+	"github.com/nervix-go/nervix/internal/soak"
+	"github.com/nervix-go/nervix/test/kit/nodes"
+	"github.com/nervix-go/nervix/test/kit/servers"
+)
+
+func TestMain(m *testing.M) { servers.Main(m) }
+
+func TestWrittenQueries(t *testing.T) {
+	text := string(nodes.ReadFile(t, "testdata/queries.sql"))
+	written := regexp.MustCompile(`(?s)\n-- (\S+)\n(.*?);`).FindAllStringSubmatch(text, -1)
+	trial := newTrial(t, soak.Seed(1), 120)
+	for _, match := range written {
+		trial.queries = append(trial.queries, match[2])
+	}
+	for i, plan := range trial.plans() {
+		if plan.Updating != (written[i][1] == "updating") {
+			t.Errorf("not %s: %s", written[i][1], trial.queries[i])
+		}
+	}
+	trial.run(2, false)
+}
+
+func TestRandomQueries(t *testing.T) {
+	const queriesPerSeed = 25
+	for seed := range soak.Seeds(9, 800) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			trial := newTrial(t, seed, 40)
+			for range queriesPerSeed {
+				trial.queries = append(trial.queries, trial.query(trial.IntN(3)).text)
+			}
+			trial.run([]int{1, 2, 2}[seed%3], seed%3 == 2)
+		})
+	}
+}
+
+// A trial runs several queries as the views of one domain.
+type trial struct {
+	*generator
+	t       *testing.T
+	dir     string
+	input   map[string][]string
+	tables  string
+	queries []string
+}
+
+func newTrial(t *testing.T, seed uint64, rows int) *trial {
+	servers.Python(t)
+	r := &trial{generator: &generator{Rand: rand.New(rand.NewPCG(seed, 0))}, t: t, dir: t.TempDir(), input: map[string][]string{}}
+	for _, name := range tableNames {
+		r.input[name] = r.rows(name, rows)
+		columns := columnList
+		if hasEventTime(name) {
+			columns += ", WATERMARK FOR t AS t - INTERVAL 5 SECOND"
+		}
+		r.tables += fmt.Sprintf("CREATE TABLE %s (%s) FROM FILE '%[1]s.ndjson' MODE ACK PARALLEL MAX %[3]d DECODE JSON;\n",
+			name, columns, pick(r.generator, 3, 11, 1000))
+	}
+	return r
+}
+
+func (r *trial) program(parallelism int) string {
+	text := "CREATE DOMAIN oracle;\nUSE oracle;\n" + r.tables
+	for i, q := range r.queries {
+		text += fmt.Sprintf("CREATE VIEW v%d PARALLELISM %d AS %s;\n", i, parallelism, q)
+		text += fmt.Sprintf("CREATE EMITTER out%d FROM v%[1]d TO FILE 'out/%[1]d.ndjson' ENCODE JSON;\n", i)
+	}
+	return text + "START;\n"
+}
+
+// plans compiles the views, for their columns and keys.
+func (r *trial) plans() (plans []*sql.Plan) {
+	text := r.program(1)
+	statements, errs := parse.Text(text)
+	if len(errs) > 0 {
+		r.t.Fatal(errs[0].Render(text))
+	}
+	var definitions catalog.Catalog
+	for _, s := range statements {
+		if view, ok := s.Stmt.(*ast.CreateView); ok {
+			plan, _, errs := sql.CompileView(view, sql.Environment{Catalog: definitions})
+			if len(errs) > 0 {
+				r.t.Fatal(errs[0].Render(text))
+			}
+			plans = append(plans, plan)
+		}
+		if def, ok := s.Stmt.(ast.Definition); ok {
+			definitions = definitions.With(def)
+		}
+	}
+	return plans
+}
+
+// run supplies the input in parts, each to a run with another parallelism, and checks the output.
+func (r *trial) run(parts int, kills bool) {
+	plans := r.plans()
+	parallelism := r.Perm(parts + 1)
+	for part := range parts {
+		for name, lines := range r.input {
+			added := lines[len(lines)*part/parts : len(lines)*(part+1)/parts]
+			nodes.AppendFile(r.t, filepath.Join(r.dir, name+".ndjson"), strings.Join(added, ""))
+		}
+		program := r.program(1 + parallelism[part])
+		if kills {
+			r.runAndKill(program)
+		}
+		nodes.RunProgram(r.t, r.dir, program, "--data", "data", "--strict", fmt.Sprint("--final=", part == parts-1)).Must(r.t)
+	}
+	for i, rows := range r.expected() {
+		want := map[string]int{}
+		for _, row := range rows {
+			want[canonical(row)]++
+		}
+		// After a kill, a sink may repeat rows. That does not change the folded rows of an updating view.
+		r.compare(i, r.output(i, plans[i]), want, kills && !plans[i].Updating)
+	}
+}
+
+// runAndKill kills a run once it has written a random amount of output.
+func (r *trial) runAndKill(program string) {
+	nodes.WriteFile(r.t, filepath.Join(r.dir, "p.nspl"), []byte(program))
+	written := func() (size int64) {
+		entries, _ := os.ReadDir(filepath.Join(r.dir, "out"))
+		for _, entry := range entries {
+			if info, err := entry.Info(); err == nil {
+				size += info.Size()
+			}
+		}
+		return size
+	}
+	limit := written() + r.Int64N(8000)
+	ctx, cancel := context.WithCancel(r.t.Context())
+	defer cancel()
+	command := exec.CommandContext(ctx, nodes.Built().Daemon, "run", "p.nspl", "--data", "data")
+	command.Dir = r.dir
+	nodes.NoError(r.t, command.Start())
+	ended := make(chan error, 1)
+	go func() { ended <- command.Wait() }()
+	nodes.Within(r.t, 2*time.Minute, "output or the end of the run", func() bool { return len(ended) > 0 || written() > limit })
+	cancel()
+	<-ended
+}
+
+func (r *trial) expected() (results [][][]any) {
+	paths := map[string]string{}
+	for _, name := range tableNames {
+		paths[name] = filepath.Join(r.dir, name+".ndjson")
+	}
+	request := nodes.Must(json.Marshal(map[string]any{"tables": paths, "columns": columnList, "queries": r.queries}))
+	response := nodes.Pipe(r.t, string(request), servers.Python(r.t), "testdata/duck.py")
+	nodes.NoError(r.t, json.Unmarshal([]byte(response), &results))
+	nodes.Equal(r.t, len(results), len(r.queries))
+	return results
+}
+
+// output counts the rows of a view. It folds the changes of an updating one by their key.
+func (r *trial) output(view int, plan *sql.Plan) map[string]int {
+	current := map[string]string{}
+	for line, change := range nodes.ReadRows[map[string]any](r.t, filepath.Join(r.dir, "out", fmt.Sprint(view, ".ndjson"))) {
+		var row []any
+		key := []any{change[string(ast.CopyField)]}
+		for _, col := range plan.Columns {
+			row = append(row, change[col.Name])
+			if slices.Contains(plan.Key, col.Field) {
+				key = append(key, change[col.Name])
+			}
+		}
+		if !plan.Updating {
+			key = []any{line}
+		}
+		id := string(nodes.Must(json.Marshal(key)))
+		current[id] = canonical(row)
+		if change[string(ast.OpField)] == "delete" {
+			delete(current, id)
+		}
+	}
+	counts := map[string]int{}
+	for _, row := range current {
+		counts[row]++
+	}
+	return counts
+}
+
+// canonical returns a text that is equal for equal rows, up to the eleventh digit of a fraction.
+func canonical(row []any) string {
+	var values []string
+	for _, v := range row {
+		text := fmt.Sprintf("%#v", v)
+		switch v := v.(type) {
+		case float64:
+			text = fmt.Sprintf("%.11g", v)
+			if v == float64(int64(v)) {
+				text = fmt.Sprint(int64(v))
+			}
+		case string:
+			if at, err := time.Parse(time.RFC3339, v); err == nil {
+				text = at.UTC().Format(time.RFC3339Nano)
+			}
+		}
+		values = append(values, text)
+	}
+	return strings.Join(values, " | ")
+}
+
+func (r *trial) compare(view int, got, want map[string]int, repeats bool) {
+	rows := maps.Clone(got)
+	maps.Copy(rows, want)
+	var differences []string
+	for _, row := range slices.Sorted(maps.Keys(rows)) {
+		if got[row] < want[row] || got[row] > want[row] && (!repeats || want[row] == 0) {
+			differences = append(differences, fmt.Sprintf("%d times, want %d: %s", got[row], want[row], row))
+		}
+	}
+	if n := len(differences); n > 0 {
+		r.t.Errorf("v%d: %s\n%d rows differ:\n%s", view, r.queries[view], n, strings.Join(differences[:min(n, 6)], "\n"))
+	}
+}
