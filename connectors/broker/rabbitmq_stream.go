@@ -4,6 +4,7 @@ package broker
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -22,12 +23,13 @@ import (
 // partition of the source. One instance reads it, because each subscription would get every message.
 //
 //	position: offset of the message (8 bytes), hash of its body (8), partition (4)
-//	identity: hash of the queue's name (16), time of the first start (8), a recent offset at that time (8)
+//	identity: hash of the queue's name (16), offset (8) and hash (8) of an anchor, first offset to read (8)
 //
-// The time and offset of the identity stand in for the position until there is one.
+// The identity holds the streamCursor of the first start, which applies until there is a position.
 const (
 	streamPartition     = 1
 	streamPositionBytes = 20
+	streamIdentityBytes = 40
 )
 
 const (
@@ -43,12 +45,13 @@ const (
 
 // rabbitStream is the reader's place in a stream.
 type rabbitStream struct {
-	// from is the argument of the next subscription: "first", "next", a time or an offset.
+	// from is the argument of the next subscription: "first" or an offset.
 	from any
-	// last is the offset of the last delivery if delivered is set. Otherwise it is a lower bound of the
-	// offset at which reading began.
-	last      int64
-	delivered bool
+	// last is the offset before the first unread one.
+	last int64
+	// beganEmpty is set until the first delivery if the first start has found no message. That delivery
+	// may have any offset.
+	beganEmpty bool
 	// unchecked is how many offsets in a row may be missing without a query. The broker's own records
 	// take offsets too: one in each segment, and one whenever another consumer stores its progress.
 	unchecked int64
@@ -67,16 +70,43 @@ func (m streamMessage) position() []byte {
 	return binary.LittleEndian.AppendUint32(position, streamPartition)
 }
 
-func streamIdentity(queue string, startedNS, offset int64) []byte {
-	identity := binary.LittleEndian.AppendUint64([]byte(shortHash(queue)), uint64(startedNS))
-	return binary.LittleEndian.AppendUint64(identity, uint64(offset))
+// noStreamMessage is what a probe of an empty stream finds.
+var noStreamMessage = streamMessage{offset: -1}
+
+func decodeStreamMessage(b []byte) streamMessage {
+	return streamMessage{int64(binary.LittleEndian.Uint64(b)), binary.LittleEndian.Uint64(b[8:])}
+}
+
+// streamCursor is a place to resume at.
+type streamCursor struct {
+	next int64 // the first unread offset
+	// anchor is the message at or before next. If the stream has another one there, it was created again.
+	anchor streamMessage
+}
+
+func cursorAfter(m streamMessage) streamCursor { return streamCursor{next: m.offset + 1, anchor: m} }
+
+func (c streamCursor) identity(queue string) []byte {
+	identity := append([]byte(shortHash(queue)), c.anchor.position()[:16]...)
+	return binary.LittleEndian.AppendUint64(identity, uint64(c.next))
+}
+
+func storedCursor(p *sdk.Partition) streamCursor {
+	switch {
+	case len(p.Position) == streamPositionBytes:
+		return cursorAfter(decodeStreamMessage(p.Position))
+	case len(p.Identity) == streamIdentityBytes:
+		next := int64(binary.LittleEndian.Uint64(p.Identity[32:]))
+		return streamCursor{next: next, anchor: decodeStreamMessage(p.Identity[16:])}
+	}
+	return cursorAfter(noStreamMessage)
 }
 
 // openStream subscribes at the stored position. The deliveries are nil if another instance reads the
 // stream. If the queue is no stream, the broker refuses; see refusedAsStream.
 func (c *rabbitConsumer) openStream() (<-chan amqp.Delivery, error) {
 	s := c.source
-	c.stream = &rabbitStream{from: "next", unchecked: 1}
+	c.stream = &rabbitStream{from: "first", unchecked: 1}
 	if !s.request.Owns(streamPartition) {
 		if _, err := c.probeStream("next", 0); err != nil {
 			return nil, err
@@ -87,26 +117,26 @@ func (c *rabbitConsumer) openStream() (<-chan amqp.Delivery, error) {
 
 	partition := sdk.Partition{Number: streamPartition, Name: c.queue}
 	stored := slices.IndexFunc(s.request.Partitions, func(p sdk.Partition) bool {
-		return p.Number == streamPartition && len(p.Identity) == 32 && bytes.HasPrefix(p.Identity, []byte(shortHash(c.queue)))
+		return p.Number == streamPartition && bytes.HasPrefix(p.Identity, []byte(shortHash(c.queue)))
 	})
 	if stored >= 0 {
 		partition = s.request.Partitions[stored]
 		if err := c.seekStream(&partition); err != nil {
 			return nil, err
 		}
-	}
-	started := osclock.UTC().NS()
-	deliveries, err := c.subscribe(s.window)
-	if err != nil {
-		return nil, err
-	}
-	if stored < 0 {
-		recent, err := c.probeStream("last", streamEndTimeout)
+	} else {
+		end, err := c.findStreamEnd()
 		if err != nil {
 			return nil, err
 		}
-		partition.Identity = streamIdentity(c.queue, started, recent.offset)
+		c.stream.from, c.stream.last = end.next, end.next-1
+		c.stream.beganEmpty = end.anchor == noStreamMessage
+		partition.Identity = end.identity(c.queue)
 		c.reportAbandonedStream()
+	}
+	deliveries, err := c.subscribe(s.window)
+	if err != nil {
+		return nil, err
 	}
 	s.opened = sdk.SourceOpened{Partitioned: true, Partitions: []sdk.Partition{partition}}
 	s.expectBacklog(stored >= 0)
@@ -128,24 +158,18 @@ func (c *rabbitConsumer) reportAbandonedStream() {
 // Messages that retention has removed show later, in advanceStream.
 func (c *rabbitConsumer) seekStream(p *sdk.Partition) error {
 	stream := c.stream
-	if len(p.Position) != streamPositionBytes {
-		stream.from = "first"
-		stream.last = int64(binary.LittleEndian.Uint64(p.Identity[24:]))
-		if started := int64(binary.LittleEndian.Uint64(p.Identity[16:])); started != 0 {
-			stream.from = time.Unix(0, started)
-		}
+	cursor := storedCursor(p)
+	stored := cursor.anchor
+	stream.last = cursor.next - 1
+	if stored == noStreamMessage {
 		return nil
 	}
-	stored := streamMessage{int64(binary.LittleEndian.Uint64(p.Position)), binary.LittleEndian.Uint64(p.Position[8:])}
-	stream.last, stream.delivered = stored.offset, true
-
 	first, err := c.probeStream("first", streamProbeTimeout)
 	if err != nil {
 		return err
 	}
 	if first.offset < 0 || first.offset > stored.offset {
 		// Only its next message shows whether an empty stream is a new one.
-		stream.from = "first"
 		return nil
 	}
 	found, err := c.probeStream(stored.offset, streamProbeTimeout)
@@ -153,13 +177,13 @@ func (c *rabbitConsumer) seekStream(p *sdk.Partition) error {
 		return err
 	}
 	if found == stored {
-		stream.from = stored.offset + 1
+		stream.from = cursor.next
 		return nil
 	}
-	stream.from, stream.last, stream.delivered = "first", -1, false
-	p.Identity, p.Position = streamIdentity(c.queue, 0, -1), nil
+	stream.last = -1
+	p.Identity, p.Position = cursorAfter(noStreamMessage).identity(c.queue), nil
 	c.source.gap(fmt.Sprintf("stream %q was created again, so any messages after offset %d of the old one are lost; "+
-		"reading the new stream from its beginning", c.queue, stored.offset), 0)
+		"reading the new stream from its beginning", c.queue, cursor.next-1), 0)
 	return nil
 }
 
@@ -170,10 +194,10 @@ func (c *rabbitConsumer) advanceStream(d *amqp.Delivery) (position []byte, err e
 	if !ok { // another implementation of AMQP has ignored the argument
 		offset = stream.last + 1
 	}
-	if stream.delivered && offset <= stream.last {
+	if offset <= stream.last {
 		return nil, fmt.Errorf("stream %q has returned to offset %d; it may have been created again", c.queue, offset)
 	}
-	if missing := offset - stream.last - 1; missing > stream.unchecked && stream.from != "next" {
+	if missing := offset - stream.last - 1; missing > stream.unchecked && !stream.beganEmpty {
 		// Retention removes the oldest messages, so none is lost while an earlier one remains.
 		first, err := c.probeStream("first", streamProbeTimeout)
 		if err != nil {
@@ -182,49 +206,103 @@ func (c *rabbitConsumer) advanceStream(d *amqp.Delivery) (position []byte, err e
 		if first.offset > stream.last {
 			c.source.gap(fmt.Sprintf("stream %q removed messages between offsets %d and %d before they were read; "+
 				"raise its retention", c.queue, max(stream.last, 0), offset), 0)
-		} else if stream.delivered && missing <= maxUncheckedOffsets {
+		} else if missing <= maxUncheckedOffsets {
 			stream.unchecked = missing
 		}
 	}
-	stream.from, stream.last, stream.delivered = offset+1, offset, true
+	stream.from, stream.last, stream.beganEmpty = offset+1, offset, false
 	return streamMessage{offset, xxh3.Hash(d.Body)}.position(), nil
 }
 
-// probeStream returns the first message of a subscription that starts at from. It uses a channel of its
-// own, so that the delivery tags of the main one count the source's messages.
-func (c *rabbitConsumer) probeStream(from any, timeout time.Duration) (streamMessage, error) {
-	none := streamMessage{offset: -1}
+// findStreamEnd returns the place between the stored messages and those that are published from now on.
+//
+// AMQP has no query for it. A subscription at "last" yields the newest chunk of messages, but also any
+// that arrive meanwhile. One at "next" therefore starts before it and ends after it, on the same
+// channel: if the former has seen a new message, the latter has the first of them.
+func (c *rabbitConsumer) findStreamEnd() (end streamCursor, err error) {
 	channel, err := c.conn.Channel()
 	if err != nil {
-		return none, err
+		return end, err
 	}
 	defer channel.Close()
-	if err := channel.Qos(1, 0, false); err != nil {
-		return none, err
-	}
-	deliveries, err := channel.Consume(c.queue, rabbitConsumerTag, false, false, false, false, amqp.Table{streamOffset: from})
+	arrivals, err := c.startProbe(channel, "next", 1)
 	if err != nil {
-		return none, err
+		return end, err
 	}
-	wait, cancel := osclock.WithTimeout(c.link.life, timeout)
-	defer cancel()
-	var first amqp.Delivery
-	select {
-	case first = <-deliveries:
-	case <-wait.Done():
-		// A slow broker sends the message before its reply.
-		if err := channel.Cancel(rabbitConsumerTag, false); err != nil {
-			return none, err
+	lastChunk, err := c.startProbe(channel, "last", maxWindow)
+	if err != nil {
+		return end, err
+	}
+	newest, err := lastChunk.finish(c.link.life, streamEndTimeout)
+	if err != nil {
+		return end, err
+	}
+	arrived, err := arrivals.finish(c.link.life, 0)
+	if arrived == noStreamMessage {
+		return cursorAfter(newest), err
+	}
+	return streamCursor{next: arrived.offset, anchor: arrived}, err
+}
+
+// probeStream returns the first message of a subscription that starts at from.
+func (c *rabbitConsumer) probeStream(from any, timeout time.Duration) (streamMessage, error) {
+	channel, err := c.conn.Channel()
+	if err != nil {
+		return noStreamMessage, err
+	}
+	defer channel.Close()
+	probe, err := c.startProbe(channel, from, 1)
+	if err != nil {
+		return noStreamMessage, err
+	}
+	return probe.finish(c.link.life, timeout)
+}
+
+// streamProbe is a short subscription whose messages yield no rows. It does not use the main channel,
+// whose delivery tags must count the source's messages.
+type streamProbe struct {
+	channel    *amqp.Channel
+	tag        string
+	limit      int // of messages; some brokers send a whole chunk regardless
+	deliveries <-chan amqp.Delivery
+}
+
+func (c *rabbitConsumer) startProbe(channel *amqp.Channel, from any, limit int) (p streamProbe, err error) {
+	if err := channel.Qos(limit, 0, false); err != nil {
+		return p, err
+	}
+	p = streamProbe{channel: channel, tag: fmt.Sprint(rabbitConsumerTag, "-", from), limit: limit}
+	p.deliveries, err = channel.Consume(c.queue, p.tag, false, false, false, false, amqp.Table{streamOffset: from})
+	return p, err
+}
+
+// finish waits up to timeout for a first message, unsubscribes, and returns the newest message within
+// the limit. The broker sends what it has read before it confirms the cancellation.
+func (p streamProbe) finish(ctx context.Context, timeout time.Duration) (streamMessage, error) {
+	newest, count := noStreamMessage, 0
+	record := func(d amqp.Delivery) {
+		if offset, ok := d.Headers[streamOffset].(int64); ok && count < p.limit {
+			newest = streamMessage{offset, xxh3.Hash(d.Body)}
+			count++
 		}
-		first = <-deliveries
 	}
-	if offset, ok := first.Headers[streamOffset].(int64); ok {
-		return streamMessage{offset, xxh3.Hash(first.Body)}, nil
+	wait, cancel := osclock.WithTimeout(ctx, timeout)
+	defer cancel()
+	select {
+	case d := <-p.deliveries:
+		record(d)
+	case <-wait.Done():
 	}
-	if channel.IsClosed() {
-		return none, amqp.ErrClosed
+	if err := p.channel.Cancel(p.tag, false); err != nil {
+		return noStreamMessage, err
 	}
-	return none, nil
+	for d := range p.deliveries {
+		record(d)
+	}
+	if p.channel.IsClosed() {
+		return noStreamMessage, amqp.ErrClosed
+	}
+	return newest, nil
 }
 
 // refusedAsStream reports whether err says that the queue is no stream, and whether it is a quorum queue.

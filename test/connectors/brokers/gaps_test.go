@@ -108,6 +108,38 @@ func TestRabbitMQStreamResumes(t *testing.T) {
 	w.awaitFile(rows(1, 11))
 }
 
+// Before its first message, the ingestor resumes at the offset at which it began.
+func TestRabbitMQStreamWithoutPosition(t *testing.T) {
+	t.Parallel()
+	for _, recreated := range []bool{false, true} {
+		t.Run(fmt.Sprint("recreated=", recreated), func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t, rabbitKind)
+			stream := amqp.Table{"x-queue-type": "stream"}
+			channel := w.redeclare(stream)
+			w.domain("d", "$CONFIG")
+			for line := range strings.Lines(rows(101, 400)) { // unconfirmed, so that they share chunks
+				w.check(channel.Publish("", w.in, true, false, amqp.Publishing{Body: []byte(line)}))
+			}
+			w.publish(channel, rows(401, 401))
+			w.do(copyToFile)
+			w.awaitReady()
+			w.restartNode(func() {
+				if recreated {
+					channel = w.redeclare(stream)
+				}
+				w.publish(channel, rows(1, 3))
+			})
+			w.awaitFile(rows(1, 3))
+			if recreated {
+				w.awaitDescribed("INGESTOR feed", "was created again")
+			} else {
+				w.expectNoGap()
+			}
+		})
+	}
+}
+
 // Restarts count against the delivery limit of only one message while the sink is missing.
 func TestRabbitMQDeliveryLimit(t *testing.T) {
 	t.Parallel()
