@@ -16,8 +16,25 @@ type gap struct {
 // identify names the object in which the broker keeps the progress, such as a consumer group. The host
 // stores that identity, so the result tells whether the object has existed before.
 func (s *source) identify(object string, names ...string) (existed bool) {
-	s.opened.Identity = []byte(object + " " + shortHash(append([]string{s.link.name}, names...)...))
-	return bytes.Equal(s.request.Identity, s.opened.Identity)
+	s.object = []byte(object + " " + shortHash(append([]string{s.link.name}, names...)...))
+	s.opened.Identity = slices.Concat(s.object, s.storedCheckpoint())
+	return bytes.HasPrefix(s.request.Identity, s.object)
+}
+
+// storedCheckpoint returns what an earlier connection has saved for the identified object, if anything.
+func (s *source) storedCheckpoint() []byte {
+	checkpoint, same := bytes.CutPrefix(s.request.Identity, s.object)
+	if !same {
+		return nil
+	}
+	return checkpoint
+}
+
+// saveCheckpoint asks the host to store a few bytes with the identity, after any gaps found so far.
+func (s *source) saveCheckpoint(checkpoint []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.status.identity = slices.Concat(s.object, checkpoint)
 }
 
 // gap reports lost input with the next poll. Until then, reports with the same reason are added up, so

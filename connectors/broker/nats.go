@@ -323,8 +323,8 @@ func (c *jetStreamConsumer) waiting() (int64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("consumer %q: %w", c.source.request.Options["consumer"], err)
 	}
-	if stream != nil && retention.observe(newNATSSample(stream, info)) {
-		c.reportFiltered()
+	if stream != nil {
+		c.checkRetention(retention, stream, info)
 	}
 	return c.source.undelivered(int64(info.NumPending), int64(info.NumAckPending)), nil
 }

@@ -3,6 +3,8 @@
 package broker
 
 import (
+	"bytes"
+	"encoding/binary"
 	"fmt"
 	"time"
 
@@ -55,6 +57,9 @@ func (c *jetStreamConsumer) watchLosses(consumer *jetstream.ConsumerInfo) error 
 
 	// The consumer's state is older than the stream's, but only other instances can have moved it.
 	sample := newNATSSample(stream, consumer)
+	if filtered {
+		sample.position = max(sample.position, c.storedCovered(consumer))
+	}
 	if sample.first > sample.position+1 && (sample.limits || !filtered) && !c.created && c.claimReport(consumer) {
 		if filtered {
 			c.reportFiltered()
@@ -65,9 +70,9 @@ func (c *jetStreamConsumer) watchLosses(consumer *jetstream.ConsumerInfo) error 
 	sample.position = max(sample.position+1, sample.first) - 1
 
 	if filtered {
-		if c.source.request.Instance == 0 {
-			c.retention.Store(&natsRetention{previous: sample, covered: sample.position})
-		}
+		retention := &natsRetention{previous: sample, covered: sample.position}
+		c.checkRetention(retention, stream, consumer)
+		c.retention.Store(retention)
 		return nil
 	}
 	sequence.highest, sequence.known = sample.position, true
@@ -76,6 +81,35 @@ func (c *jetStreamConsumer) watchLosses(consumer *jetstream.ConsumerInfo) error 
 	}
 	c.sequence.Store(&sequence)
 	return nil
+}
+
+// checkRetention reports what a filtered consumer has lost, and saves natsRetention.covered.
+//
+// Newer servers tell only the last sequence that they delivered, not how far the consumer has passed over
+// other subjects. Without the checkpoint, the next start would take their removal for a loss. Every
+// instance keeps one for its own reconnects.
+func (c *jetStreamConsumer) checkRetention(r *natsRetention, stream *jetstream.StreamInfo, consumer *jetstream.ConsumerInfo) {
+	lost := r.observe(newNATSSample(stream, consumer))
+	if lost && c.source.request.Instance == 0 {
+		c.reportFiltered()
+	}
+	if r.covered > consumer.Delivered.Stream {
+		c.source.saveCheckpoint(binary.LittleEndian.AppendUint64(natsCreated(consumer), r.covered))
+	}
+}
+
+// storedCovered returns the sequence that checkRetention has saved for this consumer, or 0.
+func (c *jetStreamConsumer) storedCovered(consumer *jetstream.ConsumerInfo) uint64 {
+	covered, same := bytes.CutPrefix(c.source.storedCheckpoint(), natsCreated(consumer))
+	if !same || len(covered) != 8 {
+		return 0
+	}
+	return binary.LittleEndian.Uint64(covered)
+}
+
+// natsCreated tells a consumer from an earlier one of the same name.
+func natsCreated(consumer *jetstream.ConsumerInfo) []byte {
+	return binary.LittleEndian.AppendUint64(nil, uint64(consumer.Created.UnixNano()))
 }
 
 // natsStart is where a consumer was when an instance opened it.
@@ -104,7 +138,7 @@ func (c *jetStreamConsumer) claimReport(consumer *jetstream.ConsumerInfo) bool {
 func (c *jetStreamConsumer) endPulls() []string {
 	// The query makes the server discard the open pull, which could move the consumer past removed messages.
 	info, err := c.consumerInfo()
-	if err != nil || info.NumPending > 0 || c.retention.Load() == nil {
+	if err != nil || info.NumPending > 0 || c.retention.Load() == nil || c.source.request.Instance > 0 {
 		return nil
 	}
 	// A consumer passes over the messages that do not match its filter only when a new pull arrives.

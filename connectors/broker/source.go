@@ -76,6 +76,7 @@ type source struct {
 	consumer consumer
 	window   int
 	opened   sdk.SourceOpened // the result of Open, which consumer.open may change
+	object   []byte           // the part of the identity that precedes a checkpoint; see identify
 	openedAt vtime.Mono
 	// The indexes of the metadata columns, or -1.
 	labelColumn, headersColumn int
@@ -102,7 +103,8 @@ type status struct {
 	// withdraws the report.
 	unreadName, unreadReason string
 	gaps                     []gap
-	gapSent                  bool // at the last poll or since
+	gapSent                  bool   // at the last poll or since
+	identity                 []byte // nil unless there is a new checkpoint
 
 	// silence describes an overdue poll, or is empty.
 	silence string
@@ -367,6 +369,10 @@ func (s *source) reportLocked(b *sdk.Batch) {
 		}
 		t.gapSent = len(t.gaps) > 0
 		t.gaps = nil
+		if t.identity != nil {
+			b.SetIdentity(t.identity)
+			t.identity = nil
+		}
 	}
 	var partition uint32
 	if len(s.opened.Partitions) > 0 {

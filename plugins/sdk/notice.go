@@ -55,6 +55,11 @@ func (b *Batch) Announce(number uint32, name string, identity []byte) {
 	n.Partitions = append(n.Partitions, &pluginv1.Partition{Number: number, Name: []byte(name), Identity: identity})
 }
 
+// SetIdentity replaces SourceOpened.Identity of a source that sets StoresPositions and has no partitions.
+// The host stores that of instance 0 in the background, so a later Open may get an earlier value.
+// identity has 1 to [MaxPartitionBytes] bytes, and must not be modified until the batch is sent.
+func (b *Batch) SetIdentity(identity []byte) { b.note().Identity = identity }
+
 // Retire makes the host forget a partition and its lag. If the host stores its position, all its rows
 // must have been acknowledged: see [Acknowledger].
 func (b *Batch) Retire(number uint32) {

@@ -30,6 +30,9 @@ func (s *sourceSession) notice(f frame) {
 		return
 	}
 	s.skipped = n.Skipped
+	if len(n.Identity) > 0 && s.abilities.storesPositions {
+		s.identity = n.Identity
+	}
 	if n.Claims != nil && s.plan.Share != nil {
 		s.claim(*n.Claims)
 	}
@@ -48,6 +51,10 @@ func parseNotice(body []byte, layouts *layoutTable, secrets *Secrets) (n connect
 		Unread: make(map[string]string), Incomplete: sent.GetIncomplete(), Progress: sent.GetProgress(),
 		Withdrawn: sent.GetWithdrawn(), CaughtUp: sent.GetCaughtUp(), Lag: sent.GetLag(), Polled: sent.GetPolled(),
 		Buffered: sent.GetBuffered(), Dropped: sent.GetDropped(), Refused: sent.GetRefused(), Reopen: sent.GetReopen(),
+	}
+	n.Identity = sent.GetIdentity()
+	if len(n.Identity) > connector.MaxPartitionBytes {
+		return n, fmt.Errorf("an identity of %d bytes, the limit is %d", len(n.Identity), connector.MaxPartitionBytes)
 	}
 	shown := func(text string) string { return printable([]byte(secrets.Redact(text)), maxLogged) }
 	for name, reason := range sent.GetUnread() {

@@ -49,6 +49,8 @@ type Notice struct {
 	Incomplete bool
 	// Gaps lists the lost input that the source has found since the last notice.
 	Gaps []Gap
+	// Identity, if not empty, replaces that of a source that stores its own positions.
+	Identity []byte
 
 	// Layouts describes the next batch, in ascending order of rows. Without any, its new rows have the
 	// codec's own layout, and redelivered rows that of their first delivery.

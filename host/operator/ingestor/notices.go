@@ -160,6 +160,10 @@ func (i *instance) notice(l *lanes.Lane, n connector.Notice) {
 		i.warnChanged(i.tracking.Notice(n, i.domainTime()))
 	}
 	i.reportGaps(n.Gaps)
+	if len(n.Identity) > 0 && i.external {
+		i.identity = n.Identity
+		i.mark(false)
+	}
 	if len(i.queue) > 0 { // it holds once the rows before it are taken up
 		last := &i.queue[len(i.queue)-1]
 		last.caughtUp = append(last.caughtUp, n.CaughtUp[:min(len(n.CaughtUp), connector.MaxPartitions-len(last.caughtUp))]...)

@@ -1330,7 +1330,9 @@ type Notice struct {
 	BacklogPayloads *uint64 `protobuf:"varint,21,opt,name=backlog_payloads,json=backlogPayloads,proto3,oneof" json:"backlog_payloads,omitempty"`
 	BacklogBytes    *uint64 `protobuf:"varint,22,opt,name=backlog_bytes,json=backlogBytes,proto3,oneof" json:"backlog_bytes,omitempty"`
 	// Input that the server removed before it was read, found since the previous notice.
-	Gaps          []*Gap `protobuf:"bytes,23,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	Gaps []*Gap `protobuf:"bytes,23,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	// If not empty, replaces the identity of a source that stores its positions and has no partitions.
+	Identity      []byte `protobuf:"bytes,24,opt,name=identity,proto3" json:"identity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1522,6 +1524,13 @@ func (x *Notice) GetBacklogBytes() uint64 {
 func (x *Notice) GetGaps() []*Gap {
 	if x != nil {
 		return x.Gaps
+	}
+	return nil
+}
+
+func (x *Notice) GetIdentity() []byte {
+	if x != nil {
+		return x.Identity
 	}
 	return nil
 }
@@ -2371,7 +2380,7 @@ const file_connector_proto_rawDesc = "" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x1a\n" +
 	"\bidentity\x18\x03 \x01(\fR\bidentity\x12\x1a\n" +
-	"\bposition\x18\x04 \x01(\fR\bposition\"\xe7\a\n" +
+	"\bposition\x18\x04 \x01(\fR\bposition\"\x83\b\n" +
 	"\x06Notice\x12\x18\n" +
 	"\askipped\x18\x01 \x01(\x04R\askipped\x12\x1e\n" +
 	"\n" +
@@ -2403,7 +2412,8 @@ const file_connector_proto_rawDesc = "" +
 	"\x06claims\x18\x14 \x01(\v2\x18.nervix.plugin.v1.ClaimsR\x06claims\x12.\n" +
 	"\x10backlog_payloads\x18\x15 \x01(\x04H\x01R\x0fbacklogPayloads\x88\x01\x01\x12(\n" +
 	"\rbacklog_bytes\x18\x16 \x01(\x04H\x02R\fbacklogBytes\x88\x01\x01\x12)\n" +
-	"\x04gaps\x18\x17 \x03(\v2\x15.nervix.plugin.v1.GapR\x04gaps\x1a9\n" +
+	"\x04gaps\x18\x17 \x03(\v2\x15.nervix.plugin.v1.GapR\x04gaps\x12\x1a\n" +
+	"\bidentity\x18\x18 \x01(\fR\bidentity\x1a9\n" +
 	"\vUnreadEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a6\n" +

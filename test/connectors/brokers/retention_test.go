@@ -129,6 +129,35 @@ func TestNATSFilteredConsumerFallsBehind(t *testing.T) {
 	w.awaitDescribed("INGESTOR feed", "removed messages")
 }
 
+// The window is full and the node is killed, so no pull moves the consumer past the other subject.
+func TestNATSRemovalOfOtherSubjectsIsNoGap(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, natsKind)
+	js := w.jetStream()
+	config := jetstream.ConsumerConfig{Durable: "g", FilterSubject: w.in, AckWait: time.Hour}
+	w.holdTwo(must(w.limitStream(js).CreateConsumer(t.Context(), config)))
+	for range 20 {
+		must(js.Publish(t.Context(), w.in+".other", nil))
+	}
+	awaitPolls := func() {
+		polls := must(js.Conn().SubscribeSync("$JS.API.STREAM.INFO." + w.in))
+		for range 4 {
+			must(polls.NextMsg(patience))
+		}
+	}
+	awaitPolls()
+	w.node.Kill()
+	w.startNode(w.node.Options)
+	w.Use("d")
+	awaitPolls()
+	if log := w.node.Log(); strings.Contains(log, "there is a gap") {
+		t.Fatalf("a gap is reported:\n%s", log)
+	}
+
+	w.restartNode(func() { w.produce(rows(3, 9)) })
+	w.awaitDescribed("INGESTOR feed", "removed messages")
+}
+
 func TestNATSFilteredMirrorHasNoGaps(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, natsKind)
