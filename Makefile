@@ -86,7 +86,7 @@ test-race:
 	GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) -toolexec nice -race -tags poison -timeout 30m $(RACE_TESTS)
 test-sequential:
 	$(TEST) -toolexec nice -tags poison -timeout 30m $(SEQUENTIAL)
-	$(GO) test -C $(LAKE) -vet=off -count=1 ./convert ./parquet
+	$(GO) test -C $(LAKE) -vet=off -count=1 ./convert ./iceberg ./parquet
 test-programs: previous
 	$(WITH_PREVIOUS) $(TEST) -timeout 30m $(PROGRAM_TESTS)
 

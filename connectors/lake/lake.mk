@@ -8,7 +8,7 @@ lake:
 
 # test/connectors/lake skips without the program, unless NERVIX_SERVERS=required is set.
 lake-test: build lake
-	$(GO) test -C $(LAKE) -vet=off -count=1 ./parquet
+	$(GO) test -C $(LAKE) -vet=off -count=1 ./iceberg ./parquet
 	NERVIX_SERVERS=required $(TEST) ./test/connectors/lake ./test/formats/everytype
 
 bench-lake: build lake

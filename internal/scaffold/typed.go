@@ -53,7 +53,7 @@ func (s *sample) planParquet(p *program) error {
 func (p *program) parquetClauses() (codec string) {
 	var paths, times []string
 	for _, f := range p.fields {
-		if !strings.EqualFold(f.name, f.column.Name) || f.name != f.column.Name && p.hasColumn(f.name) {
+		if !strings.EqualFold(f.name, f.column.Name) || f.name != f.column.Name && hasOtherCase(columns, f.column.Name) {
 			paths = append(paths, fieldName(f.name)+" = "+quote(f.column.Name))
 		}
 		if strings.Contains(f.column.Type, "DATETIME") { // for an emitter that uses the codec
@@ -69,8 +69,9 @@ func (p *program) parquetClauses() (codec string) {
 	return codec
 }
 
-func (p *program) hasColumn(name string) bool {
-	return slices.ContainsFunc(p.fields, func(f field) bool { return f.column.Name == name })
+// hasOtherCase reports whether the name of a column differs from name only in case.
+func hasOtherCase(columns []Column, name string) bool {
+	return slices.ContainsFunc(columns, func(c Column) bool { return c.Name != name && strings.EqualFold(c.Name, name) })
 }
 
 // planAvro plans a program for an Avro container file.

@@ -27,18 +27,37 @@ type binding struct {
 	padded bool
 }
 
-// bind matches VALUES and columns by name. It prefers an exact match to one that differs in case.
+// findColumn returns the index of the column of a name, or else of the only one that differs in case.
+func findColumn(columns []iceberg.NestedField, name string) (int, error) {
+	var similar []int
+	for i, c := range columns {
+		if c.Name == name {
+			return i, nil
+		}
+		if strings.EqualFold(c.Name, name) {
+			similar = append(similar, i)
+		}
+	}
+	switch len(similar) {
+	case 0:
+		return 0, fmt.Errorf("it has no column %q; add the column, or remove it from VALUES", name)
+	case 1:
+		return similar[0], nil
+	}
+	return 0, fmt.Errorf("its columns %q and %q both match %q; write the exact name in VALUES",
+		columns[similar[0]].Name, columns[similar[1]].Name, name)
+}
+
+// bind matches VALUES and columns by name.
 func bind(t *table.Table, values []descriptor.Column, p sdk.Payloads) (*binding, error) {
 	b, columns, fields := &binding{}, t.Schema().Fields(), []arrow.Field(nil)
 	written := make([]bool, len(columns))
 	for i, v := range values {
-		at := slices.IndexFunc(columns, func(c iceberg.NestedField) bool { return c.Name == v.Name })
-		if at < 0 {
-			at = slices.IndexFunc(columns, func(c iceberg.NestedField) bool { return strings.EqualFold(c.Name, v.Name) })
+		at, err := findColumn(columns, v.Name)
+		if err != nil {
+			return nil, err
 		}
-		if at < 0 {
-			return nil, fmt.Errorf("it has no column %q; add the column, or remove it from VALUES", v.Name)
-		} else if written[at] {
+		if written[at] {
 			return nil, fmt.Errorf("VALUES names its column %q twice", columns[at].Name)
 		}
 		c := columns[at]

@@ -5,7 +5,6 @@ package parquet
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -23,7 +22,44 @@ import (
 type candidate struct {
 	name      string // the steps to a member are joined by dots
 	index     int    // in the fields of the manifest
+	member    bool
 	directory *hivepath.Directory
+}
+
+// hides reports whether c is of a kind that takes precedence over a later candidate.
+func (c candidate) hides(later candidate) bool {
+	return c.member != later.member || (c.directory == nil) != (later.directory == nil)
+}
+
+// matching returns the candidates that pass a test and that no other of them hides.
+func matching(all []candidate, test func(candidate) bool) (found []candidate) {
+	for _, c := range all {
+		if test(c) && (len(found) == 0 || !found[0].hides(c)) {
+			found = append(found, c)
+		}
+	}
+	return found
+}
+
+// named returns the best candidates for a field by name. given is its entry in PATHS, or empty.
+func named(all []candidate, field, given string) []candidate {
+	found := matching(all, func(c candidate) bool { return c.name == cmp.Or(given, field) })
+	if len(found) == 0 && given == "" {
+		found = matching(all, func(c candidate) bool { return strings.EqualFold(c.name, field) })
+	}
+	if len(found) == 0 { // PARTITION BY names its directories after the fields, whatever PATHS says
+		found = matching(all, func(c candidate) bool { return c.directory != nil && c.name == field })
+	}
+	return found
+}
+
+// ambiguous returns the error for a field with two or more equally good candidates.
+func ambiguous(field string, found []candidate) error {
+	if found[0].name == found[1].name {
+		return fmt.Errorf("it has two columns named %q; rename one, or remove the field %s", found[0].name, field)
+	}
+	return fmt.Errorf("its columns %q and %q both match the field %s; choose one with PATHS in the codec",
+		found[0].name, found[1].name, field)
 }
 
 // candidates returns the columns, then the members of structs, then the directories of path. It adds
@@ -41,7 +77,7 @@ func (r *fileReader) candidates(path string) (all []candidate) {
 		for _, member := range parent.Children {
 			member.Field = new(*member.Field)
 			member.Field.Nullable = member.Field.Nullable || parent.Field.Nullable
-			all = append(all, candidate{name: all[i].name + "." + member.Field.Name, index: len(all)})
+			all = append(all, candidate{name: all[i].name + "." + member.Field.Name, index: len(all), member: true})
 			manifest.Fields = append(manifest.Fields, member)
 		}
 	}
@@ -55,25 +91,23 @@ func (r *fileReader) candidates(path string) (all []candidate) {
 // with the same letters and digits that no other field has taken.
 func (r *fileReader) bind(path string, layout arrowcodec.Layout) error {
 	all, fields := r.candidates(path), layout.Schema.Fields()
-	found, taken := make([]int, len(fields)), map[string]bool{}
+	found, taken := make([][]candidate, len(fields)), map[string]bool{}
 	for i, f := range fields {
-		given := layout.Columns[f.Name].Name
-		found[i] = slices.IndexFunc(all, func(c candidate) bool { return c.name == cmp.Or(given, f.Name) })
-		if found[i] < 0 && given == "" {
-			found[i] = slices.IndexFunc(all, func(c candidate) bool { return strings.EqualFold(c.name, f.Name) })
+		found[i] = named(all, f.Name, layout.Columns[f.Name].Name)
+		if len(found[i]) > 1 {
+			return ambiguous(f.Name, found[i])
 		}
-		if found[i] < 0 { // PARTITION BY names its directories after the fields, whatever PATHS says
-			found[i] = slices.IndexFunc(all, func(c candidate) bool { return c.directory != nil && c.name == f.Name })
-		}
-		if found[i] >= 0 {
-			taken[all[found[i]].name] = true
+		if len(found[i]) == 1 {
+			taken[found[i][0].name] = true
 		}
 	}
 	similar := map[string][]candidate{}
 	for _, c := range all {
-		if !taken[c.name] {
-			taken[c.name] = true
-			similar[foldName(c.name)] = append(similar[foldName(c.name)], c)
+		key := foldName(c.name)
+		near := similar[key]
+		hidden := len(near) > 0 && near[0].name == c.name && near[0].hides(c)
+		if !taken[c.name] && !hidden {
+			similar[key] = append(near, c)
 		}
 	}
 	r.columns = make([]column, len(fields))
@@ -81,20 +115,19 @@ func (r *fileReader) bind(path string, layout arrowcodec.Layout) error {
 		stored, near := layout.Columns[f.Name], similar[foldName(f.Name)]
 		var err error
 		switch {
-		case found[i] >= 0:
-			r.columns[i], err = r.bindTo(all[found[i]], f, stored)
+		case found[i] != nil:
+			r.columns[i], err = r.bindTo(found[i][0], f, stored)
 		case stored.Name != "" || len(near) == 0:
 			err = fmt.Errorf("it has no column %q", cmp.Or(stored.Name, f.Name))
 			if !f.Nullable {
 				err = fmt.Errorf("%w; remove the field from the schema, or make it OPTIONAL", err)
 			}
 		case len(near) > 1:
-			err = fmt.Errorf("its columns %q and %q both match the field %s; choose one with PATHS in the codec",
-				near[0].name, near[1].name, f.Name)
+			err = ambiguous(f.Name, near)
 		default:
 			r.columns[i], err = r.bindTo(near[0], f, stored)
 		}
-		if err != nil && (found[i] >= 0 || !f.Nullable) {
+		if err != nil && (found[i] != nil || !f.Nullable) {
 			return err
 		} else if err != nil {
 			r.columns[i] = column{absent: err.Error()}

@@ -27,7 +27,7 @@ const Null = "__HIVE_DEFAULT_PARTITION__"
 type Directory struct{ Key, Value string }
 
 // Parse returns the key=value directories of a file's path, outermost first. The file's own name is
-// ignored. If a key occurs twice, its innermost value counts.
+// ignored. If a key occurs twice, in any case, its innermost value counts.
 func Parse(path string) (directories []Directory) {
 	names := strings.Split(path, "/")
 next:
@@ -38,7 +38,7 @@ next:
 		}
 		d := Directory{unescape(key), unescape(value)}
 		for i := range directories {
-			if directories[i].Key == d.Key {
+			if strings.EqualFold(directories[i].Key, d.Key) {
 				directories[i] = d
 				continue next
 			}

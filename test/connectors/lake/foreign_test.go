@@ -37,6 +37,20 @@ pq.write_to_dataset(pa.table({
 	}
 }
 
+func TestParquetNeverGuessesBetweenColumns(t *testing.T) {
+	t.Parallel()
+	dir := inputDir(t)
+	python(t, `for file, names in {"a": ["ID", "Id"], "b": ["id", "id"], "c": ["i d", "i d"], "d": ["ID", "id"]}.items():
+    pq.write_table(pa.table([[1], [2]], names=names), "%s/in/" + file)`, dir)
+	contains(t, run(t, dir, program("id I64", fromFiles, toJSON)).Stderr, "both match the field id", "two columns named")
+	equal(t, string(nodes.ReadFile(t, dir+"/out")), `{"id":2}`+"\n")
+
+	w := nodes.NewWorkspace(t)
+	w.Write("a.parquet", string(nodes.ReadFile(t, dir+"/in/a")))
+	w.Run(w.Nervix("init", "a.parquet").Stdout).Must(t)
+	contains(t, w.Read("out/a.ndjson"), ":1,", ":2}")
+}
+
 func TestInitReadsJSONColumnsAsText(t *testing.T) {
 	t.Parallel()
 	w := nodes.NewWorkspace(t)
