@@ -25,6 +25,9 @@ func (n *node) emitter() {
 	}
 	plan.Inputs = n.inputs(def.Inputs)
 	terms := n.sink(def, plan)
+	if plan.Client != nil {
+		plan.Linger = clientLinger(plan.Client.Config, plan.Sink.Traits)
+	}
 	encodes := def.Sink.Encode.Codec.Name != "" || def.Sink.Encode.Format != "" || def.Sink.Form == ast.ClientRows
 	if !n.payloadFits(def, terms, encodes) {
 		return

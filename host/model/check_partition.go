@@ -78,9 +78,11 @@ func (n *node) sinkPartitioning(def *ast.CreateEmitter, plan *Emitter) {
 	}
 	if plan.Codec.Columnar && def.Sink.Options.Find(descriptor.CommitEach) == nil {
 		plan.Sink.Commit.Each = partitionedCommit
+		plan.Sink.Commit.Implied = true
 	}
 	n.warnOfStoredWindow(def)
 	plan.Partitioning = partitioning
+	plan.Linger = partitionedLinger
 	plan.Sink.Options[descriptor.Subtask] = ast.SubtaskMark
 	plan.Sink.Values = append(plan.Sink.Values, types.Field{Name: descriptor.PartitionColumn, Type: types.Of(types.String)})
 }

@@ -26,7 +26,7 @@ func (x *expansion) sourceMode(s *ast.Source) bool {
 	}
 	side, _ := x.terms().Side(false)
 	s.Mode, s.MaxParallel = windowedMode(side.Modes)
-	if s.Mode == descriptor.AckParallel && needsPartitionedWindow(x.catalog, x.def) {
+	if s.Mode == descriptor.AckParallel && NeedsPartitionedWindow(x.catalog, x.def) {
 		s.MaxParallel = ast.Uint{Value: partitionedWindow}
 	}
 	return true

@@ -25,19 +25,14 @@ const (
 	maxPartitionedReach = 256
 )
 
-// flush fills in an omitted FLUSH clause.
-func (x *expansion) flush(f *ast.Flush) bool {
-	value := ast.Flush{Immediate: true}
-	if catalog.IsPartitioned(x.def) {
-		value = ast.Flush{Each: durationLiteral(100 * time.Millisecond), MaxBatch: ast.Size{Bytes: 16 << 20, Text: "16MiB"}}
-	}
-	return fill(f, f.Omitted, value)
-}
+// partitionedLinger batches rows that arrive faster than 10,000 a second. A sender that waits for
+// each acknowledgement gets no further delay.
+var partitionedLinger = Linger{Max: 100 * time.Millisecond, PerRow: 100 * time.Microsecond, MaxBytes: 16 << 20}
 
-// needsPartitionedWindow reports whether the acknowledgements of an ingestor wait for a partitioned
+// NeedsPartitionedWindow reports whether the acknowledgements of an ingestor wait for a partitioned
 // emitter. Only replayable sources count. They reread or bound the payloads in flight, whereas for
 // others the window is what bounds the memory of the connector or the sender.
-func needsPartitionedWindow(c catalog.Catalog, ingestor ast.Definition) bool {
+func NeedsPartitionedWindow(c catalog.Catalog, ingestor ast.Definition) bool {
 	if !c.HasPartitioned() || !c.Client(ingestor).Traits().Replayable {
 		return false
 	}
@@ -68,7 +63,8 @@ func (n *node) warnOfStoredWindow(def *ast.CreateEmitter) {
 			n.r.warn(fault.At(fault.StageCheck, fault.ModelRange, n.r.name(),
 				fmt.Sprintf("%s has at most %d rows in flight, which is slow if they go to thousands of partitions",
 					object(ref), defaultWindow.Value),
-				fmt.Sprintf("create it again without MODE, or with MODE ACK PARALLEL MAX %d", partitionedWindow)))
+				fmt.Sprintf("create it after the emitter or in the same transaction, "+
+					"or with MODE ACK PARALLEL MAX %d", partitionedWindow)))
 			return
 		}
 	}

@@ -39,17 +39,16 @@ func TestDefaultsOfPartitionedOutput(t *testing.T) {
 		head = `CREATE SCHEMA s (day I64, n I64); CREATE RELAY a SCHEMA s UNBRANCHED; CREATE RELAY b SCHEMA s UNBRANCHED;
 			CREATE JUNCTION j FROM a TO b;`
 		partitioned = "EMITTER e FROM b TO FILE 'out' PARTITION BY (day) ENCODE PARQUET"
-		batched     = "FLUSH EACH 100ms MAX BATCH SIZE 16MiB"
 	)
 	for _, c := range []struct {
 		source, emitter string
 		window          uint64
-		batched         bool
+		impliedCommit   bool
 		commit          time.Duration
 	}{
 		{"FILE 'in'", partitioned, 1_000_000, true, 10 * time.Second},
-		{"FILE 'in' MODE ACK PARALLEL MAX 10000", partitioned + " FLUSH IMMEDIATE", 10_000, false, 10 * time.Second},
-		{"FILE 'in'", strings.Replace(partitioned, "ENCODE", "COMMIT EACH 1s ENCODE", 1), 1_000_000, true, time.Second},
+		{"FILE 'in' MODE ACK PARALLEL MAX 10000", partitioned, 10_000, true, 10 * time.Second},
+		{"FILE 'in'", strings.Replace(partitioned, "ENCODE", "COMMIT EACH 1s ENCODE", 1), 1_000_000, false, time.Second},
 		{"FILE 'in'", "DETACHED " + partitioned, 10_000, true, 10 * time.Second},
 		{"FILE 'in'", "EMITTER e FROM b TO FILE 'out' ENCODE PARQUET", 10_000, false, 0},
 		{"STDIN", partitioned, 10_000, true, 10 * time.Second},
@@ -60,9 +59,9 @@ func TestDefaultsOfPartitionedOutput(t *testing.T) {
 			t.Fatal(text, faults, got.Warnings)
 		}
 		window, emitter := model.Plans[model.Ingestor](got.Graph)[0].Mode.Max, model.Plans[model.Emitter](got.Graph)[0]
-		stored := print.Statement(emitter.Definition)
-		if window != c.window || strings.Contains(stored, batched) != c.batched || emitter.Sink.Commit.Each != c.commit {
-			t.Errorf("%+v: MAX %d, COMMIT EACH %v, %s", c, window, emitter.Sink.Commit.Each, stored)
+		commit := emitter.Sink.Commit
+		if window != c.window || commit.Implied != c.impliedCommit || commit.Each != c.commit {
+			t.Errorf("%+v: MAX %d, %+v", c, window, commit)
 		}
 	}
 	later := newDomain(t, head+"CREATE INGESTOR i FROM FILE 'in' DECODE JSON TO a").change("CREATE " + partitioned)

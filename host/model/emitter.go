@@ -37,6 +37,7 @@ type Emitter struct {
 	CheckHeaders func(count, bytes int) error
 	Batch        Batch
 	Flush        Flush
+	Linger       Linger
 	Policy       Policy
 	// GeneralLog says whether node-wide failures are reported as runtime errors (ON GENERAL ERROR LOG).
 	GeneralLog bool
@@ -78,6 +79,9 @@ type Sink struct {
 type Commit struct {
 	Each     time.Duration
 	MaxBytes int64
+	// Implied means that Each stands in for a commit at every flush. The rows of a stalled source
+	// then wait only for the emitter's Linger, and not for StalledCommit.
+	Implied bool
 }
 
 // StalledCommit returns how long a sink keeps a number of staged rows while their source is stalled, in

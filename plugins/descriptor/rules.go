@@ -124,4 +124,8 @@ type Traits struct {
 	// ObjectStore means that the keys "endpoint", "bucket" and "prefix" locate what is read and written.
 	// The host then detects a source that reads the output of a sink.
 	ObjectStore bool `json:"object_store,omitempty"`
+	// LingerKey names a client key with the milliseconds for which an emitter with FLUSH IMMEDIATE
+	// waits for more rows. BatchBytesKey names one with the size in bytes that ends the wait.
+	LingerKey     string `json:"linger_key,omitempty"`
+	BatchBytesKey string `json:"batch_bytes_key,omitempty"`
 }

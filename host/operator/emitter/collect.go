@@ -314,7 +314,7 @@ func (c *collection) hold(input int, record arrow.RecordBatch, rows []int32) {
 	e.held.batches = append(e.held.batches, p)
 	e.bundled = e.bundled || len(in.Groups) > 1
 	e.held.bytes += batch.Piece{Record: record}.Bytes()
-	if f := e.plan.Flush; !f.Immediate && e.held.bytes >= f.MaxBytes || runtime.Tight(e.config.Alloc) {
+	if e.batchFull() || runtime.Tight(e.config.Alloc) {
 		e.flush(c.l)
 	}
 }

@@ -54,12 +54,17 @@ func (e *Emitter) watchForStall(l *lanes.Lane, waited time.Duration) {
 	for _, c := range e.commit.staged.batches {
 		rows, stalled = rows+c.rows, stalled || c.lineage.Stalled()
 	}
-	if stalled && waited >= model.StalledCommit(uint64(rows)) {
+	minWait, interval := model.StalledCommit(uint64(rows)), model.StalledCommit(math.MaxUint64)
+	if e.plan.Sink.Commit.Implied {
+		minWait = e.plan.Linger.Wait(rows)
+		interval = min(interval, max(minWait, waited))
+	}
+	if stalled && waited >= minWait {
 		e.commitNow(l)
 		return
 	}
 	// A check visits every staged batch, so very many of them are checked less often.
-	interval := max(model.StalledCommit(math.MaxUint64), time.Duration(len(e.commit.staged.batches))*10*time.Microsecond)
+	interval = max(interval, time.Duration(len(e.commit.staged.batches))*10*time.Microsecond)
 	l.Arm(&e.commit.stallCheck, interval, lanes.Func(func(l *lanes.Lane) { e.watchForStall(l, waited+interval) }))
 }
 

@@ -59,20 +59,21 @@ type Emitter struct {
 	closeErr  error
 
 	// Lane only.
-	branch   *runtime.Branch
-	encoder  codec.Encoder // nil if the sink takes no payload
-	faults   *runtime.Faults
-	errors   *runtime.Route    // of error records, nil unless the policy is SEND TO
-	outlets  []*runtime.Outlet // of error records, by partition of keys
-	held     backlog           // collected and not completely answered
-	bundled  bool              // something held had several branches
-	nextID   uint64
-	due      bool // the held payloads are to be published
-	deadline runtime.Deadline
-	sink     sinkState
-	commit   commitState
-	clients  *clients // nil unless the emitter is TO CLIENT; the pointer never changes
-	closed   bool
+	branch    *runtime.Branch
+	encoder   codec.Encoder // nil if the sink takes no payload
+	faults    *runtime.Faults
+	errors    *runtime.Route    // of error records, nil unless the policy is SEND TO
+	outlets   []*runtime.Outlet // of error records, by partition of keys
+	held      backlog           // collected and not completely answered
+	bundled   bool              // something held had several branches
+	nextID    uint64
+	due       bool // the held payloads are to be published
+	deadline  runtime.Deadline
+	lingering lanes.Timer // follows deadline under FLUSH IMMEDIATE
+	sink      sinkState
+	commit    commitState
+	clients   *clients // nil unless the emitter is TO CLIENT; the pointer never changes
+	closed    bool
 }
 
 // sinkState is where the sink and the attempt on it stand.
@@ -96,7 +97,9 @@ func New(c Config) *Emitter {
 	setup := runtime.Setup{Plan: &c.Plan.Node, Clock: c.Clock, Lanes: c.Lanes, Benches: c.Benches, Alloc: c.Alloc, Log: c.Log}
 	e.Base = runtime.NewBase(setup, runtime.Config{Merged: true, Growth: growth(c.Plan)}, e)
 	e.encoder, e.schema = newEncoder(c.Plan), e.sinkPlan().Schema()
-	e.stats.o.Status, e.deadline.Reached, e.commit.deadline.Reached = "OK", e.flush, e.commitNow
+	e.stats.o.Status = "OK"
+	e.deadline.Reached = func(l *lanes.Lane) { e.linger(l, runtime.ImmediateWindow) }
+	e.commit.deadline.Reached = e.commitNow
 	if c.Plan.ToClient() {
 		e.clients = newClients(e)
 	}
@@ -207,6 +210,7 @@ func (e *Emitter) close(ctx context.Context, reason error) error {
 		slow := e.sink.under && e.Delivering() && (e.sink.slow || osclock.Mono().Sub(e.sink.started) >= slowAttempt/2)
 		session, e.session = e.session, nil
 		e.deadline.Disarm(l)
+		l.Disarm(&e.lingering)
 		l.Disarm(&e.sink.retry)
 		e.commit.stopTimers(l)
 		unanswered, failure := e.held.unanswered(), cmp.Or(reason, errEnded)

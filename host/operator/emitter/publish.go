@@ -93,6 +93,24 @@ func (b *backlog) oldest() uint64 {
 	return math.MaxUint64
 }
 
+// linger flushes unless the plan's Linger grants the held rows more time than they have waited.
+func (e *Emitter) linger(l *lanes.Lane, waited time.Duration) {
+	wait := e.plan.Linger.Wait(e.held.unanswered())
+	if !e.plan.Flush.Immediate || wait <= waited {
+		e.flush(l)
+		return
+	}
+	l.Arm(&e.lingering, wait-waited, lanes.Func(func(l *lanes.Lane) { e.linger(l, wait) }))
+}
+
+// batchFull reports whether the held rows have reached the size that ends their wait.
+func (e *Emitter) batchFull() bool {
+	if e.plan.Flush.Immediate {
+		return e.plan.Linger.Max > 0 && e.held.bytes >= e.plan.Linger.MaxBytes
+	}
+	return e.held.bytes >= e.plan.Flush.MaxBytes
+}
+
 // flush makes the held rows due.
 func (e *Emitter) flush(l *lanes.Lane) {
 	if len(e.held.batches) > 0 {
@@ -113,6 +131,7 @@ func (e *Emitter) publish(l *lanes.Lane) {
 	}
 	if e.due {
 		e.deadline.Disarm(l)
+		l.Disarm(&e.lingering)
 		e.queue()
 	}
 	e.park(l, true)

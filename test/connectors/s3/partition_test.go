@@ -110,9 +110,9 @@ func TestDirectoriesSupplyOnlyMissingValues(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for name, content := range map[string]string{
-		"day=1/city=x/a": `{"n":1}` + "\n" + `{"n":2,"day":9,"city":"own"}`,
-		"day=soon/a":     `{"n":-1}` + "\n" + `{"n":3,"day":9}`,
-		"plain/a":        `{"n":4,"day":9}` + "\n" + `{"n":5}`,
+		"DAY=5/day=1/city=x/a": `{"n":1}` + "\n" + `{"n":2,"day":9,"city":"own"}`,
+		"day=soon/a":           `{"n":-1}` + "\n" + `{"n":3,"day":9}`,
+		"plain/a":              `{"n":4,"day":9}` + "\n" + `{"n":5}`,
 	} {
 		nodes.WriteFile(t, filepath.Join(dir, "tree", name), []byte(content+"\n"))
 	}
@@ -143,6 +143,21 @@ func TestNewFieldStartsNewCSVFiles(t *testing.T) {
 	}
 	if want := []string{"n,city\n1,a\n1,a\n", "n\n0\n", "n,city\n2,b\n2,b\n"}; !slices.Equal(got, want) {
 		t.Errorf("the files %q have %q", names, got)
+	}
+}
+
+// The second run plans the whole file, and so would alter an ingestor that has the ordinary default.
+func TestRunWidensTheWindowForALaterEmitter(t *testing.T) {
+	t.Parallel()
+	w := nodes.NewWorkspace(t)
+	w.Write("in", `{"n":1,"day":1}`+"\n")
+	text := "CREATE DOMAIN d; USE d;" + visits +
+		"; CREATE EMITTER writer FROM visits TO FILE 'out' PARTITION BY (day) ENCODE JSON; START;"
+	for range 2 {
+		done := w.Run(text, "--data", "data")
+		if done.Code != 0 || strings.Contains(done.Stderr, "INGESTOR reader") {
+			t.Errorf("%+v", done)
+		}
 	}
 }
 
