@@ -260,7 +260,7 @@ postgres() {
   rm -f "$dir/postgres/postmaster.pid" # left by a kill
   launch "${as[@]}" "$bin/postgres" -D "$dir/postgres" -p "$number" -c listen_addresses=127.0.0.1 \
     -c unix_socket_directories= -c wal_level=logical -c dynamic_shared_memory_type=mmap \
-    -c max_replication_slots=32 -c max_wal_senders=32 \
+    -c max_replication_slots=32 -c max_wal_senders=32 -c max_prepared_transactions=1 \
     -c ssl=on -c ssl_cert_file="$dir/postgres.crt" -c ssl_key_file="$dir/postgres.key" -c ssl_ca_file="$dir/postgres.crt"
   await "$bin/pg_isready" -h 127.0.0.1 -p "$number" -U test -d postgres
   printf '%s\n' "ADDR=127.0.0.1:$number" "URL=postgres://test@127.0.0.1:$number/postgres?sslmode=disable" \
