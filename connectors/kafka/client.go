@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/nervix-go/nervix/connectors/kafka/oauthtoken"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/backoff"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -57,7 +58,7 @@ func (e *brokerError) Error() string {
 	var certificate *tls.CertificateVerificationError
 	var network *net.OpError
 	var closed *kgo.ErrFirstReadEOF
-	var token *tokenError
+	var token *oauthtoken.Error
 	origin := ""
 	if e.advertised {
 		origin = "; the address is from the broker's advertised.listeners"
@@ -89,7 +90,7 @@ func loginFailed(err error) bool {
 	var certificate *tls.CertificateVerificationError
 	return errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism) ||
 		errors.Is(err, kerr.IllegalSaslState) || errors.As(err, &certificate) ||
-		errors.Is(err, errTokenRejected) || identityDenied(err)
+		errors.Is(err, oauthtoken.ErrRejected) || identityDenied(err)
 }
 
 // newClient returns a client for the CONFIG of a Kafka client. It does not connect. Errors are definitive.
@@ -143,6 +144,7 @@ func security(config map[string]string) (secure *tls.Config, mechanisms []sasl.M
 	protocol := config["security.protocol"]
 	ca, certificate, key := config["ssl.ca.location"], config["ssl.certificate.location"], config["ssl.key.location"]
 	usesHTTPS := strings.HasPrefix(config["schema.registry.url"], "https:") ||
+		strings.HasPrefix(config["bearer.auth.issuer.endpoint.url"], "https:") ||
 		strings.HasPrefix(config["sasl.oauthbearer.token.endpoint.url"], "https:")
 	if strings.HasSuffix(protocol, "SSL") {
 		if secure, err = sdk.TLSConfig(ca, certificate, key); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/nervix-go/nervix/connectors/kafka/oauthtoken"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -78,7 +79,7 @@ func TestConnectionErrorsNameTheSetting(t *testing.T) {
 		{kgo.BrokerMetadata{NodeID: 1, Host: "inner"}, refused, "from the broker's advertised.listeners"},
 		{kgo.BrokerMetadata{Host: "seed"}, new(kgo.ErrFirstReadEOF), "check security.protocol"},
 		{kgo.BrokerMetadata{Host: "seed"}, kerr.UnsupportedSaslMechanism, "sasl.mechanism; check it and the port"},
-		{kgo.BrokerMetadata{Host: "seed"}, &tokenError{"login", refused}, "token from login: dial: connection refused"},
+		{kgo.BrokerMetadata{Host: "seed"}, &oauthtoken.Error{Host: "login", Cause: refused}, "token from login: dial: connection refused"},
 	} {
 		client := &client{seeds: []string{"seed:9092"}}
 		c.broker.Port = 9092

@@ -41,6 +41,9 @@ type sink struct {
 	prefix     []byte // the schema registry's, or nil
 	maxBytes   int
 	ackTimeout time.Duration
+	// flightBytes is batch.size for each partition of the topic, or 0 for no bound. A larger record is
+	// sent alone. The producer's own limit cannot serve, because it would reject that record.
+	flightBytes int
 	// window is the mode's bound on a flight. limit is the current one, which is lower after the broker
 	// has rejected a batch.
 	window, limit int
@@ -112,9 +115,11 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 	if err != nil {
 		return err
 	}
-	if _, err := s.producer.probe(ctx, s.topic); err != nil {
+	topic, err := s.producer.probe(ctx, s.topic)
+	if err != nil {
 		return errors.New(err.Error()) // not definitive: the emitter retries until the cause is fixed
 	}
+	s.flightBytes = integer(r.Client, "batch.size") * int(topic.partitions())
 	s.prefix, err = schemaregistry.Prefix(ctx, r.Client, r.Format, s.topic+"-value")
 	return err
 }
@@ -170,6 +175,10 @@ func (s *sink) produce(p sdk.Payloads, next int) {
 			for name, value := range descriptor.EachHeader(f.copy(nil, packed)) {
 				r.Headers = append(r.Headers, kgo.RecordHeader{Key: string(name), Value: value})
 			}
+		}
+		if last := len(f.ids) - 1; last > 0 && s.flightBytes > 0 && len(f.bytes) > s.flightBytes {
+			f.ids, f.records = f.ids[:last], f.records[:last]
+			break
 		}
 	}
 	clear(f.failed)

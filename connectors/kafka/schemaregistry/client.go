@@ -35,9 +35,8 @@ const (
 	typeProtobuf = "PROTOBUF"
 )
 
-// ErrLogin means that the registry rejected the credentials.
-var ErrLogin = errors.New("authentication failed; check the user and password in schema.registry.url " +
-	"or basic.auth.user.info")
+// ErrLogin means that the registry or its token endpoint rejected the credentials.
+var ErrLogin = errors.New("authentication failed")
 
 // schema is a schema in the registry's requests and responses.
 type schema struct {
@@ -84,6 +83,8 @@ type client struct {
 	urls []*url.URL
 	// kind is the schema type of the codec.
 	kind string
+	// bearer is nil unless the client logs in with a token.
+	bearer *bearerLogin
 }
 
 // newClient returns nil if no registry is configured or the format has no prefix. Errors are definitive.
@@ -110,6 +111,10 @@ func newClient(config map[string]string, format sdk.Format) (*client, error) {
 	secure, err := TLSConfig(config)
 	if err != nil {
 		return nil, err
+	}
+	c.bearer, err = newBearerLogin(config, secure)
+	if err != nil {
+		return nil, sdk.Definitive(err)
 	}
 	c.http = &http.Client{
 		Timeout:   requestTimeout,
@@ -164,7 +169,11 @@ func (c *client) callOne(ctx context.Context, base *url.URL, path string, in *sc
 		return err
 	}
 	request.Header.Set("Content-Type", "application/vnd.schemaregistry.v1+json")
-	if base.User != nil {
+	if c.bearer != nil {
+		if err := c.bearer.authorize(request); err != nil {
+			return err
+		}
+	} else if base.User != nil {
 		password, _ := base.User.Password()
 		request.SetBasicAuth(base.User.Username(), password)
 	}
@@ -181,7 +190,10 @@ func (c *client) callOne(ctx context.Context, base *url.URL, path string, in *sc
 		}
 		return nil
 	case http.StatusUnauthorized:
-		return ErrLogin
+		if c.bearer != nil {
+			return fmt.Errorf("%w; the token was rejected, so check the bearer.auth keys", ErrLogin)
+		}
+		return fmt.Errorf("%w; check the user and password in schema.registry.url or basic.auth.user.info", ErrLogin)
 	}
 	failure := &responseError{status: response.StatusCode}
 	_ = decoder.Decode(failure) // a proxy's response is not JSON

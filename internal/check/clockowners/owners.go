@@ -38,6 +38,8 @@ var owners = []Owner{
 	{"connectors/kafka", Physical, "field:Timeout osclock.After osclock.AfterFunc osclock.Wait osclock.WithTimeout",
 		"timeouts of requests, commits and rebalances; polls for lag and new partitions"},
 	{"connectors/kafka", UTC, "osclock.UTC", "timeouts of requests, commits and rebalances; polls for lag and new partitions"},
+	{"connectors/kafka/oauthtoken", Physical, "osclock.After osclock.WithTimeout", "request timeout and renewal of tokens"},
+	{"connectors/kafka/oauthtoken", UTC, "osclock.UTC", "expiry of tokens"},
 	{"connectors/kafka/schemaregistry", Physical, "field:IdleConnTimeout field:Timeout osclock.After " +
 		"osclock.WithTimeout",
 		"request timeouts and retries"},

@@ -13,7 +13,9 @@ func Kafka() descriptor.Descriptor {
 		Protocol: protocol,
 		Builtin:  true,
 		Rules:    kafkaRules(),
-		Traits:   &descriptor.Traits{Replayable: true, Handover: true, Reads: "{topic}"},
+		Traits: &descriptor.Traits{
+			Replayable: true, Handover: true, Reads: "{topic}", LingerKey: "linger.ms", BatchBytesKey: "batch.size",
+		},
 		Client: append([]descriptor.Option{
 			{Name: "bootstrap.servers", Type: text, Required: true, Help: "host:port of brokers, separated by commas"},
 			{Name: "client.id", Type: text, Default: "nervix"},
@@ -54,6 +56,16 @@ func Kafka() descriptor.Descriptor {
 			{Name: "max.request.size", Type: number, Min: 1024, Max: 63 << 20, Unit: "bytes"},
 			{Name: "connections.max.idle.ms", Type: number, Min: 1000, Max: 900_000, Unit: "milliseconds"},
 			{Name: "client.rack", Type: text},
+			{Name: "linger.ms", Type: number, Max: 900_000, Unit: "milliseconds"},
+			{Name: "batch.size", Type: number, Min: 1, Max: 1<<31 - 1, Unit: "bytes"},
+			{Name: "bearer.auth.credentials.source", Type: text, OneOf: "STATIC_TOKEN|OAUTHBEARER|SASL_OAUTHBEARER_INHERIT"},
+			{Name: "bearer.auth.token", Type: text, Secret: true, Help: "a token for the schema registry"},
+			{Name: "bearer.auth.issuer.endpoint.url", Type: text},
+			{Name: "bearer.auth.client.id", Type: text},
+			{Name: "bearer.auth.client.secret", Type: text, Secret: true},
+			{Name: "bearer.auth.scope", Type: text},
+			{Name: "bearer.auth.logical.cluster", Type: text},
+			{Name: "bearer.auth.identity.pool.id", Type: text},
 		}, kafkaIgnoredKeys()...),
 		Environment: AWSEnvironment(),
 		Source: &descriptor.Source{
@@ -110,7 +122,6 @@ var kafkaTuningKeys = []struct {
 	keys    []string
 	instead string
 }{
-	{[]string{"linger.ms", "batch.size"}, "an emitter sends what it has at each FLUSH; set that and its MODE ACK PARALLEL MAX"},
 	{
 		[]string{"buffer.memory", "max.in.flight.requests.per.connection", "max.poll.records"},
 		"MODE ACK PARALLEL MAX bounds the records in flight",
@@ -145,6 +156,37 @@ func kafkaWarnings() (rules []rule) {
 			warn(key, "is used only with "+login.mechanism, "set 'sasl.mechanism' to '"+login.mechanism+"', or remove the key",
 				differs("sasl.mechanism", login.mechanism))
 		}
+	}
+	return rules
+}
+
+// registryBearerRules returns the rules for logging in to the schema registry with a token.
+func registryBearerRules() []rule {
+	const source = "bearer.auth.credentials.source"
+	rules := []rule{
+		httpURL("bearer.auth.issuer.endpoint.url"),
+		valid(source, unset("basic.auth.user.info"), "the schema registry has two ways to log in",
+			"remove 'basic.auth.user.info' or the 'bearer.auth' keys"),
+		{
+			Key: source, When: all(matches(source, "(?i:SASL_OAUTHBEARER_INHERIT)")),
+			Require: all(set("sasl.oauthbearer.token.endpoint.url")),
+			Message: "the brokers have no OAUTHBEARER login to inherit", Hint: "use 'OAUTHBEARER' or 'STATIC_TOKEN'",
+		},
+	}
+	for _, needed := range []struct{ source, key string }{
+		{"STATIC_TOKEN", "bearer.auth.token"},
+		{"OAUTHBEARER", "bearer.auth.issuer.endpoint.url"},
+		{"OAUTHBEARER", "bearer.auth.client.id"},
+		{"OAUTHBEARER", "bearer.auth.client.secret"},
+	} {
+		chosen := matches(source, "(?i:"+needed.source+")")
+		rules = append(rules,
+			rule{
+				Key: source, When: all(chosen), Require: all(set(needed.key)),
+				Message: needed.source + " needs '" + needed.key + "'", Hint: "add the key",
+			},
+			valid(needed.key, chosen, "'"+needed.key+"' is used only with "+needed.source,
+				"set '"+source+"' to '"+needed.source+"', or remove the key"))
 	}
 	return rules
 }

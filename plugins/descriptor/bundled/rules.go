@@ -95,6 +95,7 @@ func kafkaRules() *descriptor.Rules {
 		},
 		form("basic.auth.user.info", ".*:.*", "'basic.auth.user.info' has no password", "write 'user:password'"),
 	}
+	client = append(client, registryBearerRules()...)
 	client = awsRules(client...)
 	client = together("ssl.certificate.location", "ssl.key.location", client...)
 	client = together("sasl.username", "sasl.password", client...)
@@ -115,7 +116,6 @@ func kafkaRules() *descriptor.Rules {
 			"ssl.truststore.location":              "export the certificates as PEM, and name that file in 'ssl.ca.location'",
 			"ssl.keystore.location":                "name PEM files in 'ssl.certificate.location' and 'ssl.key.location'",
 			"schema.registry.basic.auth.user.info": "the key is 'basic.auth.user.info'",
-			"bearer.auth.credentials.source":       "the schema registry supports only 'basic.auth.user.info' and mutual TLS",
 			"transactional.id":                     "transactions are not supported; emitters write at least once",
 			"key.serializer":                       "the key is the STRING in the emitter's VALUES {'key' = ...}",
 			"key.deserializer":                     "the key is the STRING metadata.key",

@@ -13,9 +13,15 @@ func TestKeysThatCannotWorkAreReported(t *testing.T) {
 	t.Parallel()
 	w := nodes.NewWorkspace(t)
 	const iam = "'sasl.mechanism' = 'AWS_MSK_IAM', 'access_key_id' = 'a', 'secret_access_key' = 'b'"
+	const bearer = "'bearer.auth.credentials.source' = "
 	for _, c := range []struct{ config, want string }{
-		{"'linger.ms' = 5", "'linger.ms' has no effect"},
-		{"'batch.size' = 16384", "at each FLUSH"},
+		{"'linger.ms' = 5, 'batch.size' = 16384", ""},
+		{"'retries' = 5", "'retries' has no effect"},
+		{"'bearer.auth.token' = 'a'", "only with STATIC_TOKEN"},
+		{bearer + "'STATIC_TOKEN', 'bearer.auth.token' = 'a'", ""},
+		{bearer + "'STATIC_TOKEN', 'bearer.auth.token' = 'a', 'basic.auth.user.info' = 'a:b'", "two ways to log in"},
+		{bearer + "'OAUTHBEARER'", "needs 'bearer.auth.issuer.endpoint.url'"},
+		{bearer + "'SASL_OAUTHBEARER_INHERIT'", "no OAUTHBEARER login"},
 		{"'enable.idempotence' = FALSE", "always idempotent"},
 		{"'sasl.oauthbearer.client.id' = 'a'", "only with OAUTHBEARER"},
 		{"'basic.auth.user.info' = 'user'", "has no password"},

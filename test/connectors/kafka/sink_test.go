@@ -189,3 +189,19 @@ func TestClientCertificate(t *testing.T) {
 	w.do("START")
 	w.expect(rows(0, 2))
 }
+
+// The broker gives all records of a batch the same append time.
+func TestBatchSizeBoundsBatchesButNotRecords(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.create(w.in, 1)
+	w.create(w.out, 1, "message.timestamp.type=LogAppendTime")
+	w.startNode(nodes.Options{})
+	input := nodes.Numbered(1, 500) + `{"n":501,"pad":"` + strings.Repeat("x", 5000) + `"}` + "\n"
+	w.produce(input)
+	w.defineKeyed(", 'batch.size' = 20, 'linger.ms' = 5")
+	w.expectAs("%s", input)
+	if times := slices.Compact(w.consume(w.out, 0, "%T")); len(times) < 10 {
+		t.Errorf("501 records were appended in %d batches", len(times))
+	}
+}
