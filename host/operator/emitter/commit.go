@@ -56,7 +56,7 @@ func (e *Emitter) watchForStall(l *lanes.Lane, waited time.Duration) {
 	}
 	minWait, interval := model.StalledCommit(uint64(rows)), model.StalledCommit(math.MaxUint64)
 	if e.plan.Sink.Commit.Implied {
-		minWait = e.plan.Linger.Wait(rows)
+		minWait = e.plan.Linger.Wait(rows, 0)
 		interval = min(interval, max(minWait, waited))
 	}
 	if stalled && waited >= minWait {

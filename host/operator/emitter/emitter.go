@@ -89,6 +89,8 @@ type sinkState struct {
 	reported string     // why the sink was last unavailable
 	waiting  bool       // a retry waits
 	retry    lanes.Timer
+
+	thisFlush, lastFlush time.Duration // spent in the attempts of the current and the previous flush
 }
 
 // New builds an emitter that takes nothing yet.

@@ -66,3 +66,19 @@ func TestImpliedCommitDoesNotDelayAStalledSource(t *testing.T) {
 		flowing.Want(b.T, false)
 	})
 }
+
+func TestSlowFlushLengthensTheNextWait(t *testing.T) {
+	sink := &nodetest.Sink{Respond: func(a nodetest.Attempt) nodetest.Answer {
+		time.Sleep(300 * time.Millisecond)
+		return nodetest.All(a)
+	}}
+	run(t, base+"CREATE EMITTER sink FROM readings TO FILE 'out' PARTITION BY (bed) ENCODE JSON", sink, func(b *bench) {
+		for _, wait := range []time.Duration{100 * time.Millisecond, 300 * time.Millisecond, 300 * time.Millisecond} {
+			fate := b.put(slices.Repeat(rows("a"), 5000)...)
+			b.pass(wait + 299*time.Millisecond)
+			fate.Want(b.T, false)
+			b.pass(2 * time.Millisecond)
+			fate.Want(b.T, true)
+		}
+	})
+}

@@ -95,7 +95,7 @@ func (b *backlog) oldest() uint64 {
 
 // linger flushes unless the plan's Linger grants the held rows more time than they have waited.
 func (e *Emitter) linger(l *lanes.Lane, waited time.Duration) {
-	wait := e.plan.Linger.Wait(e.held.unanswered())
+	wait := e.plan.Linger.Wait(e.held.unanswered(), e.sink.lastFlush)
 	if !e.plan.Flush.Immediate || wait <= waited {
 		e.flush(l)
 		return
@@ -214,6 +214,8 @@ func (e *Emitter) attemptEnded(l *lanes.Lane, attempt uint64, answers []connecto
 		e.commitEnded(l, failure)
 		return
 	}
+	took := osclock.Mono().Sub(e.sink.started)
+	e.sink.thisFlush += took
 	e.stats.answered(answers)
 	for _, a := range answers {
 		e.apply(l, a)
@@ -225,7 +227,6 @@ func (e *Emitter) attemptEnded(l *lanes.Lane, attempt uint64, answers []connecto
 		e.complete(l)
 		return
 	}
-	took := osclock.Mono().Sub(e.sink.started)
 	if failure != nil || e.held.oldest() <= e.sink.last && took < slowAttempt {
 		e.retry(l, failure)
 		return
@@ -270,6 +271,7 @@ func (e *Emitter) apply(l *lanes.Lane, a connector.SinkAnswer) {
 // complete ends a flush whose payloads are all answered.
 func (e *Emitter) complete(l *lanes.Lane) {
 	e.bundled, e.due, e.sink.slow = false, false, false
+	e.sink.lastFlush, e.sink.thisFlush = e.sink.thisFlush, 0
 	// Staging the rows of a failing commit again is no success, so the backoff keeps growing.
 	if c := &e.commit; !c.due && !(c.stages && c.forced) {
 		e.sink.failures, e.sink.reported = 0, ""
