@@ -26,7 +26,6 @@ var owners = []Owner{
 	{"connectors/broker", Physical, "field:ReadTimeout field:Timeout field:WriteTimeout osclock.After " +
 		"osclock.AfterFunc osclock.Mono osclock.Wait osclock.WithTimeout",
 		"timeouts of requests; heartbeats; polls for lag"},
-	{"connectors/broker", UTC, "osclock.UTC", "the first start in a RabbitMQ stream, beside the broker's timestamps"},
 	{"connectors/endpoint", Physical, "osclock.After osclock.NewAlarm", "timeouts of waiting requests"},
 	{"connectors/file/fileconn", Physical, "osclock.After osclock.Every osclock.Mono osclock.Wait",
 		"waits for the lock of a file, looks for growth of a followed one"},
