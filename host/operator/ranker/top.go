@@ -4,6 +4,7 @@ package ranker
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/stateful"
@@ -21,6 +22,9 @@ const (
 	// suspended has at most one entry: a pass that did not fit in its step.
 	suspended
 )
+
+// prefetchRows is the number of lookups that are prefetched together.
+const prefetchRows = 128
 
 // group is the rows that are ranked together. It is stored as three words, and the fields with their length.
 type group struct {
@@ -83,6 +87,7 @@ func (t *topN) Rows(s *stateful.Step, in *stateful.Input) {
 			t.addChange(b, row)
 		}
 	}
+	t.prefetch(s)
 	horizon := s.Horizon()
 	t.applyChanges(s, func(changes []change) int {
 		c := &changes[0]
@@ -97,6 +102,20 @@ func (t *topN) Rows(s *stateful.Step, in *stateful.Input) {
 		}
 		return len(changes)
 	})
+}
+
+// prefetch loads the entry that each change reads first into the CPU cache.
+func (t *topN) prefetch(s *stateful.Step) {
+	table := cutoffs
+	if t.single {
+		table = groups
+	}
+	for block := range slices.Chunk(t.changes, prefetchRows) {
+		for i := range block {
+			s.State.Hint(block[i].branch, table, block[i].partition())
+		}
+		s.State.Warm()
+	}
 }
 
 // replaceFirst applies the least change of a partition if only the first row is kept, as in a
