@@ -53,7 +53,7 @@ func (s *sample) planParquet(p *program) error {
 func (p *program) parquetClauses() (codec string) {
 	var paths, times []string
 	for _, f := range p.fields {
-		if !strings.EqualFold(f.name, f.column.Name) || f.name != f.column.Name && hasOtherCase(columns, f.column.Name) {
+		if !strings.EqualFold(f.name, f.column.Name) || f.name != f.column.Name && p.hasOtherCase(f.column.Name) {
 			paths = append(paths, fieldName(f.name)+" = "+quote(f.column.Name))
 		}
 		if strings.Contains(f.column.Type, "DATETIME") { // for an emitter that uses the codec
@@ -70,8 +70,10 @@ func (p *program) parquetClauses() (codec string) {
 }
 
 // hasOtherCase reports whether the name of a column differs from name only in case.
-func hasOtherCase(columns []Column, name string) bool {
-	return slices.ContainsFunc(columns, func(c Column) bool { return c.Name != name && strings.EqualFold(c.Name, name) })
+func (p *program) hasOtherCase(name string) bool {
+	return slices.ContainsFunc(p.fields, func(f field) bool {
+		return f.column.Name != name && strings.EqualFold(f.column.Name, name)
+	})
 }
 
 // planAvro plans a program for an Avro container file.
