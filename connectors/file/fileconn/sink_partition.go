@@ -29,8 +29,8 @@ const (
 	// concurrentWrites must not exceed maxOpenPartitions, or a file would be closed before it is written.
 	concurrentWrites = 32
 	// attemptTime is when a partitioned sink stops beginning further files, so that an attempt with
-	// very many does not time out. The host offers the rest again at once.
-	attemptTime = 2 * time.Second
+	// very many does not time out. The host offers the rest again at once, which costs a copy of them.
+	attemptTime = 10 * time.Second
 )
 
 // anySink is a sink or a partitionedSink, as the request decides.
@@ -104,7 +104,7 @@ func (s *partitionedSink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.An
 		}
 		err = s.writeAll(ctx, writes, written)
 		writes = writes[:0]
-		if err != nil || deadline.Left() <= 0 {
+		if err != nil || ctx.Err() != nil || deadline.Left() <= 0 {
 			break
 		}
 	}
