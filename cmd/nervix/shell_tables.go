@@ -24,7 +24,7 @@ func tabular(stmt ast.Statement) bool {
 	case *ast.ListObjects:
 		return !s.Definitions && s.Kind != ident.KindConnector
 	case *ast.ListDomains, *ast.ShowIngestors, *ast.ShowGrants, *ast.ShowTransactions, *ast.ShowMaterialized,
-		*ast.ShowClusterStatus:
+		*ast.ShowClusterStatus, *ast.QueryStatement:
 		return true
 	}
 	return false
@@ -61,6 +61,9 @@ func elementsOf(value json.RawMessage) (elements []json.RawMessage) {
 func renderTables(data string, width int) string {
 	var b strings.Builder
 	members := membersOf(json.RawMessage(data))
+	if len(members) == 3 && members[0].name == "columns" {
+		return renderSelected(elementsOf(members[1].value), cellOf(members[2].value), width)
+	}
 	if len(members) == 1 && members[0].value[0] == '[' {
 		data, members = string(members[0].value), nil
 	}
@@ -80,6 +83,20 @@ func renderTables(data string, width int) string {
 		}
 	}
 	return strings.Trim(strings.ReplaceAll(b.String(), "\n\n\n", "\n\n"), "\n")
+}
+
+// renderSelected shows the rows that a query has selected from a view.
+func renderSelected(rows []json.RawMessage, omitted string, width int) string {
+	for i, row := range rows { // so that a column may be named payload
+		rows[i] = json.RawMessage(`{"payload":` + string(row) + `}`)
+	}
+	var b strings.Builder
+	writeTable(&b, rows, width)
+	b.WriteString("(" + describe(len(rows), "row"))
+	if omitted != "0" {
+		b.WriteString("; " + omitted + " more do not fit in a response")
+	}
+	return b.String() + ")"
 }
 
 // cellOf returns a value on one line. Numbers keep their digits.

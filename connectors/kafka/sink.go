@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/connectors/kafka/schemaregistry"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -44,6 +45,8 @@ type sink struct {
 	// flightBytes is batch.size for each partition of the topic, or 0 for no bound. A larger record is
 	// sent alone. The producer's own limit cannot serve, because it would reject that record.
 	flightBytes int
+	// deletedColumn marks the tombstones in Payloads.Value, or is -1.
+	deletedColumn int
 	// window is the mode's bound on a flight. limit is the current one, which is lower after the broker
 	// has rejected a batch.
 	window, limit int
@@ -95,6 +98,7 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 	s.topic = r.Options["topic"]
 	s.maxBytes = cmp.Or(integer(r.Client, "max.request.size"), integer(r.Client, "message.max.bytes"))
 	s.keyColumn = r.ValueIndex("key")
+	s.deletedColumn = r.ValueIndex(bundled.DeletedValue)
 	s.ackTimeout = cmp.Or(r.AckTimeout, defaultAckTimeout)
 	s.window = int(min(cmp.Or(r.Window, maxFlight), maxFlight))
 	s.limit = s.window
@@ -168,6 +172,9 @@ func (s *sink) produce(p sdk.Payloads, next int) {
 		f.ids = append(f.ids, p.ID(i))
 		f.records = append(f.records, kgo.Record{Value: f.copy(s.prefix, p.Payload(i)), Timestamp: now})
 		r := &f.records[len(f.records)-1]
+		if s.deletedColumn >= 0 && p.Value(s.deletedColumn).(*array.Boolean).Value(i) {
+			r.Value = nil
+		}
 		if keys != nil && keys.IsValid(i) {
 			r.Key = f.copy(nil, []byte(keys.Value(i)))
 		}

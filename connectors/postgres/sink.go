@@ -191,8 +191,8 @@ func (t *transaction) reject(row int, reason string) {
 // candidates rejects the payloads that cannot be encoded and returns the other unanswered ones
 // before end.
 func (t *transaction) candidates() (rows []int32, end int) {
-	for i, c := range t.plan.columns {
-		c.validate(t.payloads.Value(i), t.reject)
+	for i := range t.plan.columns {
+		t.validateValue(i)
 	}
 	t.rows = t.rows[:0]
 	for end = t.end; end < t.payloads.Len() && end-t.end-len(t.rows) < maxRejections; end++ {
@@ -221,7 +221,7 @@ func (t *transaction) write(ctx context.Context, rows []int32) (left []int32, er
 			n = (suspects + 1) / 2
 		}
 		quick := osclock.After(transactionTime / 4)
-		err := t.writer.write(ctx, t.conn, rows[:n], t.target.keys)
+		err := t.writeChunk(ctx, rows[:n])
 		if suspects == 0 {
 			t.adapt(n, err == nil && quick.Left() > 0)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -29,6 +30,8 @@ type target struct {
 	// action and keyNames are the options on_conflict and conflict_columns.
 	action   string
 	keyNames []string
+	// updating means that the rows are the changes of a view. bundled.DeletedValue then follows the values.
+	updating bool
 	// probeSQL is empty until the names have been resolved against the table.
 	probeSQL string
 }
@@ -47,6 +50,9 @@ func newTarget(r sdk.SinkRequest) (*target, error) {
 	t := &target{
 		table:  quoteAll(strings.Split(r.Options["table"], "."), "."),
 		values: slices.Clone(r.Values), action: r.Options["on_conflict"],
+	}
+	if at := r.ValueIndex(bundled.DeletedValue); at >= 0 {
+		t.updating, t.values = true, t.values[:at]
 	}
 	if text := r.Options["conflict_columns"]; text != "" && json.Unmarshal([]byte(text), &t.keyNames) != nil {
 		return nil, errors.New(`conflict_columns must be a JSON array of names, such as ["id"]`)
@@ -229,6 +235,9 @@ type plan struct {
 	// skipsConflicts means that sql covers fewer keys than the emitter's DO NOTHING. A row that fails on
 	// one of the others is skipped, unless that key is generated.
 	skipsConflicts bool
+	// viewKey has the columns by which deleteSQL deletes the rows of an updating view, with an array for each.
+	viewKey   []int
+	deleteSQL string
 }
 
 func (t *target) plan(ctx context.Context, conn *pgconn.PgConn) (*plan, error) {
@@ -250,7 +259,10 @@ func (t *target) plan(ctx context.Context, conn *pgconn.PgConn) (*plan, error) {
 	}
 	p := &plan{columns: columns, single: holds(0) || holds(2), defers: holds(2), binary: true}
 	p.skipsConflicts = skipsConflicts
-	p.copies = conflict == "" && !p.single && !holds(1)
+	if t.updating {
+		t.planDeletes(p)
+	}
+	p.copies = !t.updating && conflict == "" && !p.single && !holds(1)
 	if p.copies {
 		p.sql = "COPY " + t.into + " FROM STDIN"
 		if p.binary = !slices.ContainsFunc(columns, column.parsedInCopy); p.binary {
@@ -258,7 +270,14 @@ func (t *target) plan(ctx context.Context, conn *pgconn.PgConn) (*plan, error) {
 		}
 		return p, nil
 	}
-	var casts, arrays, aliases []string
+	casts, from := unnest(columns)
+	p.sql = t.insert("SELECT "+strings.Join(casts, ", ")+" FROM "+from) + conflict
+	return p, nil
+}
+
+// unnest returns a table v that reads one array parameter for each column, and its values in their types.
+func unnest(columns []column) (casts []string, from string) {
+	var arrays, aliases []string
 	for i, c := range columns {
 		n, element := strconv.Itoa(i+1), "text"
 		if c.native {
@@ -267,7 +286,5 @@ func (t *target) plan(ctx context.Context, conn *pgconn.PgConn) (*plan, error) {
 		casts, aliases = append(casts, "c"+n+"::"+c.typ.name), append(aliases, "c"+n)
 		arrays = append(arrays, "pg_catalog.unnest($"+n+"::"+element+"[])")
 	}
-	p.sql = t.insert("SELECT "+strings.Join(casts, ", ")+" FROM ROWS FROM ("+strings.Join(arrays, ", ")+
-		") AS v ("+strings.Join(aliases, ", ")+")") + conflict
-	return p, nil
+	return casts, "ROWS FROM (" + strings.Join(arrays, ", ") + ") AS v (" + strings.Join(aliases, ", ") + ")"
 }

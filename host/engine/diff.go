@@ -149,10 +149,15 @@ func (d *diff) scope(level model.Level) scope {
 		s.include(o.plans, drainRetained)
 		return s
 	}
+	changed := d.plans(func(a action) bool { return a.drains() || a == reconfigure && level > model.LevelDynamic })
+	if !d.from.domain.Split() {
+		// Within one shard, a result table learns of a new emitter at the same instant as its relay.
+		changed = slices.DeleteFunc(changed, func(plan *model.Node) bool {
+			return plan.Ref.Kind == ident.KindResultTable && d.actions[plan.Ref] == reconfigure
+		})
+	}
 	// Everything downstream drains too, so that rows on a new path cannot overtake those on the old one.
-	s.include(o.downstream(d.plans(func(a action) bool {
-		return a.drains() || a == reconfigure && level > model.LevelDynamic
-	})), drainInFlight)
+	s.include(o.downstream(changed), drainInFlight)
 
 	// A source resumes at its stored position, which covers only acknowledged rows.
 	s.include(o.downstream(d.stoppingSources()), drainRetained)

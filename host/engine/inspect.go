@@ -19,6 +19,10 @@ func (e *Engine) Observe(ctx context.Context, d *registry.Domain, q describe.Que
 	if err != nil {
 		return o, err
 	}
+	if q.Select != "" {
+		o.Entries, err = e.selectRows(ctx, d, graph, q.Select)
+		return o, err
+	}
 	if q.Entries {
 		o.Entries, err = e.entries(ctx, d, graph.Relay(q.Name))
 		return o, err

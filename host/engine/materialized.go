@@ -91,35 +91,38 @@ func (e *Engine) entries(ctx context.Context, d *registry.Domain, relay *model.R
 	return out, err
 }
 
-// list reads the entries that this node's subtasks have left in a stopped domain. Reading takes the state
-// away from an execution, so list fails if the domain has started since d.
+// list reads the entries that this node's subtasks have left in a stopped domain.
 func (b *relayBackend) list(
 	ctx context.Context, e *Engine, d *registry.Domain, relay *model.Relay,
 ) (describe.Entries, error) {
+	var all describe.Observation
+	var listErr error
+	err := e.readStored(ctx, b.Backend, d, relay.StatePlan(), new(materialized.Table).Spec(), func(state keyed.State) {
+		var table materialized.Table
+		table.Serve(materialized.Stored{State: state})
+		list, _, err := materialized.List(relay, &table)
+		listErr = cmp.Or(listErr, err)
+		all.Merge(describe.Observation{Entries: entriesOf(list)})
+	})
+	return all.Entries, cmp.Or(err, listErr)
+}
+
+// readStored calls f with the state that each of this node's subtasks has left in a stopped domain. Reading
+// takes the state away from an execution, so it fails if the domain has started since d.
+func (e *Engine) readStored(
+	ctx context.Context, b *keyedop.Backend, d *registry.Domain, plan *model.Node, spec stateful.Spec, f func(keyed.State),
+) error {
 	b.Reading.Lock()
 	defer b.Reading.Unlock()
 	if now := e.committed(d.Name); now != nil && now.Generation > d.Generation {
-		return describe.Entries{}, fault.New(fault.DomainBusy, "engine.Observe", relay.Ref,
-			"its domain has just started; try again", nil)
+		return fault.New(fault.DomainBusy, "engine.Observe", plan.Ref, "its domain has just started; try again", nil)
 	}
-	var all describe.Observation
-	for _, subtask := range ident.Subtasks(relay.Parallelism) {
-		if subtask.Parallel() && d.OwnerOf(ident.Task{Ref: relay.Ref, Subtask: subtask}) != b.Node {
-			continue
+	for _, subtask := range e.ownSubtasks(d, plan) {
+		if err := b.Read(ctx, d, plan, subtask, spec, f); err != nil {
+			return err
 		}
-		var table materialized.Table
-		var list materialized.Listing
-		var listErr error
-		err := b.Read(ctx, d, relay.StatePlan(), subtask, table.Spec(), func(state keyed.State) {
-			table.Serve(materialized.Stored{State: state})
-			list, _, listErr = materialized.List(relay, &table)
-		})
-		if err = cmp.Or(err, listErr); err != nil {
-			return describe.Entries{}, err
-		}
-		all.Merge(describe.Observation{Entries: entriesOf(list)})
 	}
-	return all.Entries, nil
+	return nil
 }
 
 func entriesOf(list materialized.Listing) (out describe.Entries) {

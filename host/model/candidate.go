@@ -168,6 +168,11 @@ func (c *candidate) affected() []ident.Ref {
 		for by := range c.now.Referrers(ref) {
 			add(by)
 		}
+		if ref.Kind == ident.KindResultTable { // the readers of its relay depend on its key
+			for relay := range c.now.Downstream(ref) {
+				add(relay)
+			}
+		}
 	})
 }
 

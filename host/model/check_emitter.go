@@ -24,6 +24,9 @@ func (n *node) emitter() {
 		return
 	}
 	plan.Inputs = n.inputs(def.Inputs)
+	if !n.changes(def, plan) {
+		return
+	}
 	terms := n.sink(def, plan)
 	if plan.Client != nil {
 		plan.Linger = clientLinger(plan.Client.Config, plan.Sink.Traits)
@@ -46,12 +49,16 @@ func (n *node) emitter() {
 	if n.sinkValues(def, plan, terms); encodes && plan.Codec.Columnar {
 		n.columnValues(plan)
 	}
+	n.sinkChanges(def, plan)
 	n.sinkPartitioning(def, plan)
 	n.sinkHeaders(def, plan, terms)
 	n.sinkBatch(def.Batch, plan)
 	plan.Policy = n.emitterPolicy(def, plan)
 	if plan.Client == nil || (def.OnError.Policy == ast.PolicySendTo && plan.Policy.Relay == nil) || !n.add(plan) {
 		return
+	}
+	if plan.Changes != nil {
+		plan.Fingerprint = plan.Fingerprint.with(plan.Changes.Key)
 	}
 	n.warnOfSlowCommits()
 }
@@ -156,7 +163,7 @@ func (n *node) encoder(def *ast.CreateEmitter, plan *Emitter) {
 		plan.Codec = n.clientCodec(def.Sink.Connection)
 		return
 	}
-	codec := n.partitionedText(def)
+	codec := cmp.Or(n.partitionedText(def), n.codecWithoutOp(plan))
 	if codec == nil {
 		codec = n.codec(def.Sink.Encode)
 	}

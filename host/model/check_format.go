@@ -32,7 +32,7 @@ var (
 	}
 	inlineFormats = map[ast.InlineFormat]*format{
 		ast.InlineJSON: &jsonFormat, ast.InlineCSV: &csvFormat, ast.InlineText: &textFormat,
-		ast.InlineParquet: &parquetFormat,
+		ast.InlineParquet: &parquetFormat, ast.InlineDebezium: &debeziumFormat,
 	}
 )
 
@@ -41,6 +41,11 @@ var (
 func (n *node) codec(c ast.Coding) *Codec {
 	if c.Format == "" {
 		return n.b.g.Codec(c.Codec.Name)
+	}
+	if c.Format == ast.InlineDebezium && !n.emits() {
+		n.r.at(fault.StageCheck, fault.SQLUnsupported, c.Span, "DECODE DEBEZIUM is not supported",
+			"decode the change events as JSON")
+		return nil
 	}
 	return n.b.inlineCodec(n.r, c.Format, c.Schema.Name, c.Span)
 }

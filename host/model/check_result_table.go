@@ -3,23 +3,11 @@
 package model
 
 import (
+	"slices"
+
 	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-)
-
-// The fields that a result table adds to the rows of an updating view.
-const (
-	OpField   ident.Name = "_op"
-	CopyField ident.Name = "_copy"
-)
-
-// The values of OpField.
-const (
-	OpInsert = "insert"
-	OpUpdate = "update"
-	OpDelete = "delete"
 )
 
 // ResultTable is the plan of a RESULT TABLE.
@@ -30,7 +18,7 @@ type ResultTable struct {
 	Key []int
 	// Multiset means that equal rows are counted: under NUMBER COPIES, or if the input is append-only.
 	Multiset bool
-	// Backfills has, for each emitter of the view, the value of OpField with which it alone gets the rows
+	// Backfills has, for each emitter of the view, the value of ast.OpField with which it alone gets the rows
 	// that were sent before it existed.
 	Backfills []string
 }
@@ -61,14 +49,33 @@ func (n *node) resultTable() {
 	}
 	var fields []types.Field
 	if updating {
-		fields = append(fields, types.Field{Name: OpField, Type: types.Of(types.String)})
+		fields = append(fields, types.Field{Name: ast.OpField, Type: types.Of(types.String)})
 	}
 	fields = append(fields, values.Fields()...)
 	if def.NumberCopies {
-		fields = append(fields, types.Field{Name: CopyField, Type: types.Of(types.I64)})
+		fields = append(fields, types.Field{Name: ast.CopyField, Type: types.Of(types.I64)})
 	}
-	if n.resultRoutes(&plan.Relational, fields) {
-		n.relationalState(&plan.Relational, "", n.input)
-		n.add(plan)
+	if !n.resultRoutes(&plan.Relational, fields) {
+		return
 	}
+	if updating && (len(plan.Routes) > 1 || !plan.copiesResult(def.Routes[0])) {
+		n.r.at(fault.StageCheck, fault.ModelSchema, def.Routes[0].To.Span,
+			"readers apply the changes of "+n.word()+" by key, so it needs one route that leaves them unchanged",
+			"write SET f = input.f for _op and each other field, in their order and without WHERE")
+	}
+	n.relationalState(&plan.Relational, "", n.input)
+	if n.add(plan) && updating {
+		plan.Backfills = backfillsOf(n.b.c.now, plan.Routes[0].Relay.Ref)
+		plan.Fingerprint = plan.Fingerprint.with(plan.Backfills)
+	}
+}
+
+// copiesResult reports whether the first route passes on every field and row of the result.
+func (t *ResultTable) copiesResult(route ast.Route) bool {
+	copies := func(a ast.Assignment, f types.Field) bool {
+		path, ok := a.Value.(*ast.Path)
+		return ok && path.Scope == ast.ScopeInput && path.Field.Name == f.Name && a.Field.Name == f.Name
+	}
+	return route.Construct.Where == nil && slices.EqualFunc(route.Construct.Set, t.Result.Fields(), copies) &&
+		startsWithOp(t.Routes[0].Relay.Schema)
 }

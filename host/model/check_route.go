@@ -60,6 +60,7 @@ func (n *node) inputs(from ast.Inputs) []Input {
 				" has SCHEMA "+string(first.Schema.Name()), relay.Ref, first.Ref)
 			agree = false
 		}
+		n.checkUpdatingInput(in, len(from.From))
 		switch n.kind.Inputs {
 		case ast.OwnBranch:
 			n.sameBranch(relay, n.branch, in.Relay.Span, "")

@@ -94,6 +94,8 @@ func (n *node) clientBatch(b *ast.Batch, plan *Emitter) {
 type Subscription struct {
 	Relay    *Relay
 	Dropping bool
+	// Updating is set if the relay is an updating view.
+	Updating bool
 	// Rate is the probability that a selected row is delivered.
 	Rate float64
 	// Where is nil if every row is selected.
@@ -118,6 +120,7 @@ func (g *Graph) Subscription(s *ast.CreateSubscription) (*Subscription, fault.Di
 	if def := g.catalog.Find(plan.Relay.Ref); ast.IsPrivate(def) {
 		return nil, fault.Diagnostics{ownedError(def, s.Relay.Span, "read")}
 	}
+	plan.Updating = updatingTable(g.catalog, s.Relay.Name) != nil
 	if s.Rate != nil {
 		plan.Rate = s.Rate.Value
 	}

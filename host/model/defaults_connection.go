@@ -117,7 +117,11 @@ func (x *expansion) columnValues(s *ast.Sink) bool {
 	}
 	at := ast.Node{Span: s.Client.Span}
 	s.Values = ast.Values{Node: at, Implied: true}
-	for _, f := range schema.Fields {
+	fields := schema.Fields
+	if x.catalog.Client(x.def).Type == ast.ClientPostgres && updatingTable(x.catalog, inputs[0].Relay.Name) != nil {
+		fields = fields[1:] // the sink applies the operation instead of storing it
+	}
+	for _, f := range fields {
 		if !f.Sensitive {
 			s.Values.Entries = append(s.Values.Entries, ast.Value{
 				Key:  ast.Text{Value: cmp.Or(f.ExternalName, string(f.Name.Name)), Span: at.Span},

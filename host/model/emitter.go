@@ -30,6 +30,8 @@ type Emitter struct {
 	Values []Computed
 	// Partitioning is nil without PARTITION BY. Its directories are the last column of Sink.Values.
 	Partitioning *Partitioning
+	// Changes is nil unless the input is an updating view.
+	Changes *Changes
 	// Headers are the calls of write_header, in order.
 	Headers []Header
 	// CheckHeaders, if not nil, validates the number and the bytes of a row's headers. Of those whose

@@ -23,6 +23,9 @@ const (
 // between the definitions, not from the statements that produced it.
 func (c *candidate) level(ref ident.Ref, effect Effect) Level {
 	old, next := c.base.Find(ref), c.now.Find(ref)
+	if old == nil && c.needsBackfill(next) {
+		return LevelEntityPause
+	}
 	if old == nil || ref.Kind == ident.KindPlacement || ast.IsSQL(ref.Kind) || effect != Paused && effect != Rebuilt {
 		return LevelDynamic
 	}

@@ -86,10 +86,10 @@ func TestSQLRestarts(t *testing.T) {
 	for text, want := range map[string]string{
 		"ALTER VIEW w SET PARALLELISM 3": "",
 		"ALTER UDF twice RENAME TO abs":  "",
-		"ALTER RELAY once RENAME TO first; ALTER TABLE t RENAME TO u; ALTER VIEW v RENAME TO t": "",
-		"DROP VIEW v; CREATE VIEW v AS SELECT k, twice(n) AS m FROM t":                          "",
-		"DROP VIEW v; CREATE VIEW v AS SELECT k, n AS m FROM t":                                 "d v w",
-		"DROP UDF twice; CREATE UDF twice WITH NSPL_1 ARGS (x I64) RETURNS I64 CODE $$ x * 3 $$":                         "d v w",
+		"ALTER RELAY once RENAME TO first; ALTER TABLE t RENAME TO u; ALTER VIEW v RENAME TO t":  "",
+		"DROP VIEW v; CREATE VIEW v AS SELECT k, twice(n) AS m FROM t":                           "",
+		"DROP VIEW v; CREATE VIEW v AS SELECT k, n AS m FROM t":                                  "d v w",
+		"DROP UDF twice; CREATE UDF twice WITH NSPL_1 ARGS (x I64) RETURNS I64 CODE $$ x * 3 $$": "d v w",
 		"RESET INGESTOR t": "d t v w",
 	} {
 		c := mustChangeRunning(t, base, text)

@@ -13,7 +13,8 @@ const (
 	InlineCSV  InlineFormat = "CSV"  // a header and one record per row
 	InlineText InlineFormat = "TEXT" // the payload is one STRING
 
-	InlineParquet InlineFormat = "PARQUET" // columns by name
+	InlineParquet  InlineFormat = "PARQUET"  // columns by name
+	InlineDebezium InlineFormat = "DEBEZIUM" // a change event in JSON; only for ENCODE
 )
 
 // Coding follows DECODE or ENCODE. It is either `USING Codec` or `Format [SCHEMA Schema]`. Unused

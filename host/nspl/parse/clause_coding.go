@@ -20,6 +20,11 @@ func (p *parser) coding() (c ast.Coding) {
 	}
 	c.Span = p.tok.Span
 	p.advising("a named codec follows USING; only JSON, CSV, TEXT and PARQUET need no codec", func() {
+		if p.is(string(ast.InlineDebezium)) { // it is not suggested, because it only encodes
+			p.advance()
+			c.Format = ast.InlineDebezium
+			return
+		}
 		c.Format = choose(p, inlineFormats)
 	})
 	if p.accept("SCHEMA") {

@@ -19,6 +19,8 @@ type Query struct {
 	Branch string
 	// Entries asks for the rows of a materialized relay.
 	Entries bool
+	// Select, if set, is a query of the view whose result table is the subject. Its rows are the entries.
+	Select string `json:",omitempty"`
 }
 
 // Observation is the response of one or more nodes to a Query. It is plain data that can be encoded

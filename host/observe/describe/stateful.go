@@ -21,6 +21,9 @@ type StateObservation struct {
 	// Owed is by how much the count of rows is below zero. That happens in a subtask that has emitted rows
 	// which another one counted before a rescale.
 	Owed uint64 `json:",omitempty"`
+	// Conflicts counts the rows of a view that share a key with a greater one. It can be negative in one
+	// subtask, or while rows are in flight.
+	Conflicts int64 `json:",omitempty"`
 	// EventTime is set if the operator uses a watermark.
 	EventTime bool
 	// Watermark is in nanoseconds since 1970, or nil if there is none yet. HeldBy names what holds it.
@@ -52,6 +55,7 @@ func mergeState(a, b StateObservation) StateObservation {
 	a.Branches, a.Keys, a.Rows, a.Bytes = a.Branches+b.Branches, a.Keys+b.Keys, a.Rows+b.Rows, a.Bytes+b.Bytes
 	a.Late, a.Partial, a.Duplicates = a.Late+b.Late, a.Partial+b.Partial, a.Duplicates+b.Duplicates
 	a.Blocked, a.Owed = cmp.Or(a.Blocked, b.Blocked), a.Owed+b.Owed
+	a.Conflicts += b.Conflicts
 	a.ExpiryPaused = cmp.Or(a.ExpiryPaused, b.ExpiryPaused)
 	return a
 }

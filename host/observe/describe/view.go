@@ -67,6 +67,7 @@ func View(graph *model.Graph, view *ast.CreateView, parts []Part) Inspection {
 		pair{"emitted", emitted},
 		pair{"state", record{{"keys", state.Keys}, {"bytes", state.Bytes}}},
 		pair{"late", state.Late},
+		pair{"conflicts", uint64(max(state.Conflicts, 0))},
 		pair{"detail", optional(cmp.Or(append(blocked, state.Blocked)...))},
 	)
 	if all.Counting != nil {

@@ -68,6 +68,8 @@ func (i *Inspector) Inspect(
 		return i.describeDomain(ctx, d, graph, stmt.Format)
 	case *ast.ShowMaterialized:
 		return i.showMaterialized(ctx, d, graph, stmt)
+	case *ast.QueryStatement:
+		return i.selectRows(ctx, d, graph, stmt)
 	case *ast.Lookup:
 		return i.lookup(d, graph, stmt)
 	case *ast.Describe:

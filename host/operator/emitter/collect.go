@@ -57,6 +57,12 @@ func (e *Emitter) Handle(l *lanes.Lane, _ *runtime.Branch, input int, in *batch.
 		in.Fail(errEnded)
 		return
 	}
+	if e.plan.Changes != nil {
+		in = e.ownChanges(e.Benches.At(l), in)
+		if in == nil {
+			return
+		}
+	}
 	now, ok := e.Receive(input, in)
 	if !ok {
 		return
@@ -148,7 +154,7 @@ func (c *collection) compute(keep []byte) (columns []arrow.Array, live []byte) {
 	w := c.w
 	v := newEvaluation(w, keep)
 	w.Env.Columns[expr.RecordOutput] = w.Out.Columns
-	columns = v.columns(c.plan)
+	columns = v.columns(c.plan, c.keyEncoder)
 	c.fail(v.failures, func() (partial []arrow.Array, err error) {
 		picks := make([]expr.Pick, len(v.failures))
 		for i, f := range c.plan.Output().Fields() {

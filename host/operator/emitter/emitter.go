@@ -74,6 +74,8 @@ type Emitter struct {
 	commit    commitState
 	clients   *clients // nil unless the emitter is TO CLIENT; the pointer never changes
 	closed    bool
+
+	keyEncoder codec.Encoder // nil unless the sink gets the keys of an updating view
 }
 
 // sinkState is where the sink and the attempt on it stand.
@@ -95,7 +97,7 @@ type sinkState struct {
 
 // New builds an emitter that takes nothing yet.
 func New(c Config) *Emitter {
-	e := &Emitter{plan: c.Plan, config: c}
+	e := &Emitter{plan: c.Plan, config: c, keyEncoder: newKeyEncoder(c.Plan)}
 	setup := runtime.Setup{Plan: &c.Plan.Node, Clock: c.Clock, Lanes: c.Lanes, Benches: c.Benches, Alloc: c.Alloc, Log: c.Log}
 	e.Base = runtime.NewBase(setup, runtime.Config{Merged: true, Growth: growth(c.Plan)}, e)
 	e.encoder, e.schema = newEncoder(c.Plan), e.sinkPlan().Schema()

@@ -17,7 +17,8 @@ func (e *Emitter) Reconfigure(next *model.Emitter) {
 	p.Codec, p.Construct, p.Where, p.Flush = next.Codec, next.Construct, next.Where, next.Flush
 	p.Values, p.Headers, p.Batch = next.Values, next.Headers, next.Batch
 	p.Retry, p.Policy, p.GeneralLog = next.Retry, next.Policy, next.GeneralLog
-	e.encoder = newEncoder(next)
+	p.Changes = next.Changes
+	e.encoder, e.keyEncoder = newEncoder(next), newKeyEncoder(next)
 	if e.faults != nil {
 		e.faults.Output = next.Output()
 	}

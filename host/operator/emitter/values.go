@@ -11,6 +11,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 
+	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
@@ -47,10 +48,13 @@ func (v *evaluation) fail(row int, c *model.Computed, code, class, reason string
 
 // columns returns the VALUES columns and then the headers, with a value for every row of the batch.
 // The caller releases them. Afterwards v.failures is in row order.
-func (v *evaluation) columns(plan *model.Emitter) []arrow.Array {
+func (v *evaluation) columns(plan *model.Emitter, keyEncoder codec.Encoder) []arrow.Array {
 	columns := make([]arrow.Array, 0, len(plan.Values)+1)
 	for i := range plan.Values {
 		columns = append(columns, v.column(&plan.Values[i], plan.Sink.Values[i].Type))
+	}
+	if keyEncoder != nil {
+		columns = append(columns, v.recordKeys(plan.InputSchema.Arrow(), keyEncoder))
 	}
 	if plan.Partitioning != nil {
 		columns = append(columns, v.directories(plan))

@@ -265,6 +265,9 @@ func (s *subscriber) choose(item tap.Item) (rows []uint32, all bool) {
 		}
 		rows, all = runtime.RowsOf(s.mask, n)
 	}
+	if s.plan.Updating {
+		rows, all = withoutBackfills(item.Record, rows, all)
+	}
 	if s.plan.Rate >= 1 {
 		return rows, all
 	}
@@ -275,6 +278,18 @@ func (s *subscriber) choose(item tap.Item) (rows []uint32, all bool) {
 		}
 	}
 	return slices.DeleteFunc(rows, func(uint32) bool { return rand.Float64() >= s.plan.Rate }), false
+}
+
+// withoutBackfills removes from a choice the rows that an updating view sends to a new emitter only.
+func withoutBackfills(record arrow.RecordBatch, rows []uint32, all bool) ([]uint32, bool) {
+	own := runtime.OwnChanges(record, "")
+	if own == nil {
+		return rows, all
+	}
+	return slices.DeleteFunc(own, func(row uint32) bool {
+		_, chosen := slices.BinarySearch(rows, row)
+		return !all && !chosen
+	}), false
 }
 
 // project returns some rows of a record, or all if rows is nil, with nulls in the sensitive columns.

@@ -113,6 +113,7 @@ var edges = []edge{
 	{"host/operator", "host/operator/runtime", "all kinds stand on the runtime"},
 	{"host/operator", "host/operator/stateful", "the driver of the kinds with keyed state"},
 	{"host/operator", "host/operator/materialized", "any kind may depend on materialized relays"},
+	{"host/operator/resulttable", "host/observe/describe", "the rows that a query selects are an observation"},
 	{"host/operator/inferencer", "host/operator/inference", "the results of its model"},
 	{"host/operator/generator", "host/operator/junction", "its routes are those of a junction"},
 	{"host/operator/ingestor", "host/operator/upstream", "it publishes the event times of its partitions"},

@@ -50,3 +50,7 @@ func withTLS(options ...descriptor.Option) []descriptor.Option {
 		descriptor.Option{Name: TLSKeyFile, Type: descriptor.TypePath, Help: "PEM file of the client key"},
 	)
 }
+
+// DeletedValue names the BOOL that follows the written VALUES of a PostgreSQL or Kafka emitter of an updating
+// view. It is true for a delete. No written key can contain NUL.
+const DeletedValue = "\x00deleted"

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// The rows of an updating view are upserted or deleted by the conflict columns. The host has at most one
+// change of a key in flight, so the order within an attempt does not matter.
+
+// planDeletes sets the fields of p that concern an updating view.
+func (t *target) planDeletes(p *plan) {
+	var key []column
+	for i, c := range p.columns {
+		if slices.Contains(t.keyNames, c.name) {
+			p.viewKey, key = append(p.viewKey, i), append(key, c)
+		}
+	}
+	p.deleteSQL = "DELETE FROM " + t.table
+	if len(key) == 0 {
+		return
+	}
+	conditions, from := unnest(key)
+	for i, c := range key {
+		conditions[i] = "t." + quote(c.name) + " = v." + conditions[i]
+	}
+	p.deleteSQL += " AS t USING " + from + " WHERE " + strings.Join(conditions, " AND ")
+}
+
+// deleted reports whether a row is a delete of an updating view.
+func (t *transaction) deleted(row int) bool {
+	return t.target.updating && t.payloads.Value(len(t.target.values)).(*array.Boolean).Value(row)
+}
+
+// validateValue rejects the rows whose value i cannot be sent. A delete sends only its key.
+func (t *transaction) validateValue(i int) {
+	c, values, inKey := t.plan.columns[i], t.payloads.Value(i), slices.Contains(t.plan.viewKey, i)
+	c.validate(values, func(row int, reason string) {
+		if inKey || !t.deleted(row) {
+			t.reject(row, reason)
+		}
+	})
+	if !inKey || values.NullN() == 0 {
+		return
+	}
+	for row := range values.Len() {
+		if values.IsNull(row) {
+			t.reject(row, "the key column "+quote(c.name)+" is null, so the row cannot be found again; "+
+				"use COALESCE in the view, or give it another PRIMARY KEY")
+		}
+	}
+}
+
+// writeChunk inserts rows, or applies them if they are changes.
+func (t *transaction) writeChunk(ctx context.Context, rows []int32) (err error) {
+	switch {
+	case !t.target.updating:
+	case len(t.plan.viewKey) == 0:
+		rows, err = t.deleteOnlyRow(ctx, rows)
+	default:
+		rows, err = t.deleteByKey(ctx, rows)
+	}
+	if err != nil || len(rows) == 0 {
+		return err
+	}
+	return t.writer.write(ctx, t.conn, rows, t.target.keys)
+}
+
+// deleteByKey applies the deletes among rows, and returns the others.
+func (t *transaction) deleteByKey(ctx context.Context, rows []int32) (upserts []int32, _ error) {
+	var deletes []int32
+	for _, row := range rows {
+		if t.deleted(int(row)) {
+			deletes = append(deletes, row)
+		} else {
+			upserts = append(upserts, row)
+		}
+	}
+	if len(deletes) == 0 {
+		return upserts, nil
+	}
+	var keys [][]byte
+	arrays := t.writer.arrays(deletes)
+	for _, i := range t.plan.viewKey {
+		keys = append(keys, arrays[i])
+	}
+	var statements pgconn.Batch
+	statements.ExecParams(t.plan.deleteSQL, keys, nil, []int16{1}, nil)
+	return upserts, t.conn.ExecBatch(ctx, &statements).Close()
+}
+
+// deleteOnlyRow empties the table of a view with the empty key, and returns the row to insert, if any. It
+// refuses a table with several rows, which cannot all be the view's.
+func (t *transaction) deleteOnlyRow(ctx context.Context, rows []int32) ([]int32, error) {
+	found := t.conn.ExecParams(ctx, "SELECT FROM "+t.target.table+" LIMIT 2", nil, nil, nil, nil).Read()
+	if found.Err != nil {
+		return nil, found.Err
+	}
+	if found.CommandTag.RowsAffected() > 1 {
+		return nil, fmt.Errorf("the view has one row, but the table %s has several; use an empty table, "+
+			"or add a constant column to VALUES and name it in ON CONFLICT", t.target.table)
+	}
+	rows = rows[len(rows)-1:]
+	if t.deleted(int(rows[0])) {
+		rows = nil
+	}
+	return rows, t.exec(ctx, t.plan.deleteSQL)
+}

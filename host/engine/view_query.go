@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/engine/keyedop"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/observe/describe"
+	"github.com/nervix-go/nervix/host/operator/resulttable"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/storage/keyed"
+)
+
+// selectRows answers a query from this node's part of a view: that of the running domain, or what its last
+// run left.
+func (e *Engine) selectRows(
+	ctx context.Context, d *registry.Domain, graph *model.Graph, text string,
+) (out describe.Entries, err error) {
+	stmt, _ := parse.Statement(text)
+	parsed, ok := stmt.(*ast.QueryStatement)
+	if !ok {
+		return out, fault.New(fault.RequestUnsupported, "engine.Observe", domainRef(d.Name), "this node cannot parse the query", nil)
+	}
+	query, faults := graph.ViewQuery(parsed.Query)
+	if len(faults) > 0 {
+		return out, faults
+	}
+	loading, cancel := osclock.WithTimeout(ctx, loadWait)
+	defer cancel()
+	answered := poll(loading, func() (ready bool) {
+		var running []*component
+		for _, c := range e.components(query.Table.Ref) {
+			if c.x.built.Generation == d.Generation {
+				running = append(running, c)
+			}
+		}
+		switch {
+		case len(running) == 0 && d.Status != registry.Running:
+			out, err = e.selectStored(ctx, d, query)
+			return true
+		case len(running) > 0 && len(running) == len(e.ownSubtasks(d, &query.Table.Node)):
+			out, ready, err = selectRunning(ctx, running, query)
+		}
+		return ready
+	})
+	if !answered {
+		err = fault.New(fault.DomainBusy, "engine.Observe", domainRef(d.Name), "the view is not loaded yet; try again", nil)
+	}
+	return out, err
+}
+
+func selectRunning(
+	ctx context.Context, subtasks []*component, query *model.ViewQuery,
+) (out describe.Entries, ready bool, _ error) {
+	snapshot, err := subtasks[0].keyed().Clock.Snapshot()
+	if err != nil { // the domain is starting or stopping
+		return out, false, nil
+	}
+	reader := resulttable.NewReader(query, snapshot.Now)
+	for _, c := range subtasks {
+		if c.plan.State != query.Table.State || c.x.failed() != nil { // the execution is ahead or behind
+			return out, false, nil
+		}
+		for part := range c.keyed().Parts() {
+			loaded, err := reader.Read(ctx, func(f func(keyed.State)) bool { return c.keyed().View(part, f) })
+			if !loaded || err != nil {
+				return out, loaded, err
+			}
+		}
+	}
+	return reader.Result(), true, nil
+}
+
+func (e *Engine) selectStored(ctx context.Context, d *registry.Domain, query *model.ViewQuery) (describe.Entries, error) {
+	plan := &query.Table.Node
+	backend := e.kinds[plan.Ref.Kind].backend.(*keyedop.Backend)
+	reader := resulttable.NewReader(query, vtime.LogicalFromNS(osclock.UTC().NS()))
+	var readErr error
+	err := e.readStored(ctx, backend, d, plan, resulttable.Spec(query.Table), func(state keyed.State) {
+		_, err := reader.Read(ctx, func(f func(keyed.State)) bool {
+			f(state)
+			return true
+		})
+		readErr = cmp.Or(readErr, err)
+	})
+	return reader.Result(), cmp.Or(err, readErr)
+}
+
+// ownSubtasks returns the subtasks of an operator that this node answers for. It is asked about an operator
+// without parallelism only if it is the owner.
+func (e *Engine) ownSubtasks(d *registry.Domain, plan *model.Node) (own []ident.Subtask) {
+	for _, subtask := range ident.Subtasks(plan.Parallelism) {
+		if !subtask.Parallel() || d.OwnerOf(ident.Task{Ref: plan.Ref, Subtask: subtask}) == e.config.Node {
+			own = append(own, subtask)
+		}
+	}
+	return own
+}

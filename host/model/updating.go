@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// The values of ast.OpField. Any longer value is an insert that is meant for one emitter; see backfillOp.
+const (
+	OpInsert = "insert"
+	OpUpdate = "update"
+	OpDelete = "delete"
+)
+
+// relayFields returns the declared fields of a relay, or nil if it or its schema does not exist.
+func relayFields(c catalog.Catalog, name ident.Name) []ast.FieldDecl {
+	if schema := (&expansion{catalog: c}).schemaOf(ident.KindRelay, name); schema != nil {
+		return schema.Fields
+	}
+	return nil
+}
+
+// updatingTable returns the result table of a relay that is an updating view, and otherwise nil. Such a
+// relay starts with ast.OpField, and a result table with weighted input writes it.
+func updatingTable(c catalog.Catalog, relay ident.Name) *ast.CreateResultTable {
+	if fields := relayFields(c, relay); len(fields) == 0 || fields[0].Name.Name != ast.OpField {
+		return nil
+	}
+	isWeight := func(f ast.FieldDecl) bool { return f.Name.Name == ast.WeightField }
+	for writer := range c.Upstream(ident.Ref{Domain: c.Domain, Kind: ident.KindRelay, Name: relay}) {
+		table, ok := c.Find(writer).(*ast.CreateResultTable)
+		if ok && len(table.Inputs.From) > 0 && slices.ContainsFunc(relayFields(c, table.Inputs.From[0].Relay.Name), isWeight) {
+			return table
+		}
+	}
+	return nil
+}
+
+// ResultTableOf returns the operator that stores the rows of a relay, or nil.
+func (g *Graph) ResultTableOf(relay ident.Name) *ResultTable {
+	for writer := range g.catalog.Upstream(ident.Ref{Domain: g.Domain, Kind: ident.KindRelay, Name: relay}) {
+		if writer.Kind == ident.KindResultTable {
+			return Find[ResultTable](g, writer.Name)
+		}
+	}
+	return nil
+}
+
+// backfillOp returns the value of ast.OpField with which a result table sends its current rows to one
+// emitter. The relay passes them to all readers, and the others skip them. The value depends on where the
+// emitter writes, so that a new destination gets the rows too. It is stored, and must not change.
+func backfillOp(c catalog.Catalog, def *ast.CreateEmitter) string {
+	identity := []string{string(def.StoredAs())}
+	if client := c.Find(ident.Ref{Kind: ident.KindClient, Name: def.Sink.Client.Name}); client != nil {
+		identity = append(identity, string(client.Head().StoredAs()))
+	}
+	options := def.Sink.Options.Texts()
+	for _, key := range []string{"path", "table", "topic", "subject", "queue", "bucket", "prefix"} {
+		identity = append(identity, options[key])
+	}
+	return fmt.Sprintf("%s:%.8x", OpInsert, sha256.Sum256(fmt.Appendf(nil, "%q", identity)))
+}
+
+// backfillsOf returns the backfillOp of each emitter that reads an updating view.
+func backfillsOf(c catalog.Catalog, relay ident.Ref) (ops []string) {
+	for reader := range c.Downstream(relay) {
+		if def, ok := c.Find(reader).(*ast.CreateEmitter); ok {
+			ops = append(ops, backfillOp(c, def))
+		}
+	}
+	return ops
+}
+
+// needsBackfill reports whether def, which may be nil, is an emitter of an updating view that existed before
+// the changes. The view's relay must then pause, so that no node passes the backfill on without the emitter.
+func (c *candidate) needsBackfill(def ast.Definition) bool {
+	e, ok := def.(*ast.CreateEmitter)
+	return ok && len(e.Inputs.From) == 1 && updatingTable(c.base, e.Inputs.From[0].Relay.Name) != nil
+}
+
+// with returns a fingerprint that also covers something that the definition does not refer to.
+func (f Fingerprint) with(value any) Fingerprint { return sha256.Sum256(fmt.Append(f[:], value)) }
+
+// checkUpdatingInput rejects an input that is an updating view, unless it is the only one of an emitter.
+func (n *node) checkUpdatingInput(in ast.Input, inputs int) {
+	switch view := "the updating view " + string(in.Relay.Name); {
+	case updatingTable(n.b.c.now, in.Relay.Name) == nil:
+	case !n.emits():
+		n.r.at(fault.StageCheck, fault.SQLUpdating, in.Relay.Span,
+			n.word()+" cannot read "+view+", because it would take updates and deletes for new rows",
+			"write this step as a view")
+	case inputs > 1:
+		n.r.at(fault.StageCheck, fault.SQLUpdating, in.Relay.Span,
+			view+" must be the only input of "+n.word(), "combine the inputs in a view with UNION ALL")
+	}
+}

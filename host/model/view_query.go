@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql"
+)
+
+// ViewQuery is the plan of a query of the current rows of a view. Its programs read Table.Rows.Values.
+type ViewQuery struct {
+	Table *ResultTable
+	// Output has the selected columns. One that reads a sensitive field is sensitive, even behind
+	// leak_sensitive.
+	Output *types.Schema
+	// Values computes the selected columns and then those that only Order needs. Names are for messages.
+	Values []*expr.Program
+	Names  []string
+	// Where is nil if every row is selected.
+	Where *expr.Program
+	Order []SortColumn
+	// Limit is math.MaxUint64 if omitted.
+	Limit uint64
+}
+
+// SortColumn is a key of ORDER BY. Column is an index into ViewQuery.Values.
+type SortColumn struct {
+	Column                 int
+	Descending, NullsFirst bool
+}
+
+// ViewQuery checks a query that stands alone.
+func (g *Graph) ViewQuery(q *ast.Query) (*ViewQuery, fault.Diagnostics) {
+	table, schema, faults := g.queriedTable(q)
+	if len(faults) > 0 {
+		return nil, faults
+	}
+	scan, faults := sql.CompileScan(q, schema)
+	if len(faults) > 0 {
+		return nil, faults
+	}
+	plan := &ViewQuery{Table: table, Values: scan.Values, Where: scan.Where, Limit: math.MaxUint64}
+	if scan.Limit != nil {
+		plan.Limit = scan.Limit.Value
+	}
+	var fields []types.Field
+	for i, c := range scan.Columns {
+		plan.Names = append(plan.Names, c.Name)
+		if p := scan.Values[i]; !c.Hidden {
+			fields = append(fields, types.Field{
+				Name: c.Field, ExternalName: c.Name, Type: p.Type(), Optional: true, Sensitive: readsSensitive(p, schema),
+			})
+		}
+	}
+	plan.Output = types.NewSchema(schema.Name(), fields)
+	reveals := scan.Where != nil && readsSensitive(scan.Where, schema)
+	for _, key := range scan.Order {
+		at := slices.IndexFunc(scan.Columns, func(c sql.Column) bool { return c.Field == key.Field })
+		plan.Order = append(plan.Order, SortColumn{at, key.Descending, key.NullsFirst})
+		reveals = reveals || readsSensitive(scan.Values[at], schema)
+	}
+	if reveals {
+		return nil, fault.Diagnostics{fault.At(fault.StageCheck, fault.ConstructSensitive, q.Span,
+			"WHERE and ORDER BY cannot read a sensitive column, because the result would reveal its values",
+			"use other columns")}
+	}
+	return plan, nil
+}
+
+func readsSensitive(p *expr.Program, schema *types.Schema) bool {
+	return p.Sensitive() || slices.ContainsFunc(p.Reads(), func(path string) bool {
+		_, name, _ := strings.Cut(path, ".")
+		at, ok := schema.Index(ident.Name(name))
+		return ok && schema.Field(at).Sensitive
+	})
+}
+
+// queriedTable returns the table that a query reads, and its stored fields as the view declares them.
+func (g *Graph) queriedTable(q *ast.Query) (*ResultTable, *types.Schema, fault.Diagnostics) {
+	from := q.Selects[0].From
+	if len(q.With) > 0 || from == nil || from.Name.Text == "" {
+		return nil, nil, fault.Diagnostics{fault.At(fault.StageCheck, fault.SQLUnsupported, q.Span,
+			"a server answers only SELECT columns FROM view [WHERE] [ORDER BY] [LIMIT]",
+			"create a view for this query and select from that, or query files with nervixd sql")}
+	}
+	name := ident.Name(strings.ToLower(from.Name.Text))
+	relay, table := g.Relay(name), g.ResultTableOf(name)
+	if relay == nil {
+		return nil, nil, fault.Diagnostics{fault.At(fault.StageResolve, fault.ResolveUnknown, from.Name.Span,
+			"there is no view `"+string(name)+"` in domain "+string(g.Domain), "LIST VIEWS shows its views")}
+	}
+	if table == nil {
+		return nil, nil, fault.Diagnostics{fault.At(fault.StageResolve, fault.ModelNotMaterialized, from.Name.Span,
+			"`"+string(name)+"` is append-only and stores no rows",
+			"select from a MATERIALIZED VIEW, or watch new rows with CREATE SUBSCRIPTION")}
+	}
+	fields := slices.Clone(table.Rows.Values.Fields())
+	for i := range fields {
+		if at, ok := relay.Schema.Index(fields[i].Name); ok {
+			fields[i].ExternalName = relay.Schema.Field(at).ExternalName
+			fields[i].Sensitive = fields[i].Sensitive || relay.Schema.Field(at).Sensitive
+		}
+	}
+	return table, types.NewSchema(name, fields), nil
+}

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package describe
+
+import (
+	"encoding/json"
+	"strconv"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/plain"
+	"github.com/nervix-go/nervix/host/model"
+)
+
+// SelectedText returns the result of a query of a view, with a JSON object on each line.
+func SelectedText(selected Entries) string {
+	var b strings.Builder
+	for _, e := range selected.Listed {
+		b.WriteString(plain.Line(string(e.Payload)) + "\n")
+	}
+	if selected.Omitted > 0 {
+		b.WriteString("omitted: " + strconv.FormatUint(selected.Omitted, 10) + "\n")
+	}
+	return b.String()
+}
+
+// SelectedJSON returns the JSON of the result of a query of a view.
+func SelectedJSON(plan *model.ViewQuery, selected Entries) []byte {
+	var columns rows
+	for _, f := range plan.Output.Fields() {
+		columns = append(columns, record{{"name", f.External()}, {"type", f.Type.String()}})
+	}
+	objects := make([]json.RawMessage, len(selected.Listed))
+	for i, e := range selected.Listed {
+		objects[i] = e.Payload
+	}
+	return Inspection{section{{"columns", columns}, {"rows", objects}, {"omitted", selected.Omitted}}}.JSON()
+}

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package inspect
+
+import (
+	"context"
+
+	"github.com/nervix-go/nervix/host/control"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/host/observe/describe"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// selectRows merges the rows that the owners of a view have selected.
+func (i *Inspector) selectRows(
+	ctx context.Context, d *registry.Domain, graph *model.Graph, stmt *ast.QueryStatement,
+) (out control.Inspection, _ error) {
+	plan, faults := graph.ViewQuery(stmt.Query)
+	if len(faults) > 0 {
+		return out, faults
+	}
+	table := plan.Table.Ref
+	seen, err := i.gather(ctx, d, describe.Query{Kind: table.Kind, Name: table.Name, Select: print.Statement(stmt)})
+	if err != nil {
+		return out, err
+	}
+	rows := seen.Entries
+	total := min(uint64(len(rows.Listed))+rows.Omitted, plan.Limit)
+	rows.Listed = rows.Listed[:min(uint64(len(rows.Listed)), total)]
+	rows.Omitted = total - uint64(len(rows.Listed))
+	if stmt.Format == ast.FormatJSON {
+		out.JSON = describe.SelectedJSON(plan, rows)
+	}
+	if len(out.JSON) > maxBothForms {
+		rows = describe.Entries{Omitted: total}
+	}
+	out.Text = describe.SelectedText(rows)
+	return out, nil
+}

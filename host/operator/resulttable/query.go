@@ -1,0 +1,235 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package resulttable
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"math"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/bitutil"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/observe/describe"
+	"github.com/nervix-go/nervix/host/storage/keyed"
+	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
+)
+
+const (
+	// A page, during which the table takes no input, ends at pageKeys or pageBytes.
+	pageKeys  = 2048
+	pageBytes = 4 << 20
+	// tieBytes is how much of the selected values orders the rows that ORDER BY leaves equal.
+	tieBytes = 64
+)
+
+// View calls a function with a part of a table's state, or returns false if that is not loaded.
+type View func(func(keyed.State)) bool
+
+// A Reader answers one query from the parts of a result table, in memory that does not depend on their
+// size. The table keeps running, so the rows need not be from one instant. It is not safe for concurrent use.
+type Reader struct {
+	query *model.ViewQuery
+	now   vtime.Logical
+
+	entry entry
+	// page has the rows that were read last, and copies the number of each.
+	page   *rowcodec.Decoder
+	copies []int64
+
+	// best has the first rows in order so far, among others. Once some were dropped, rows from bound on
+	// cannot be part of the result.
+	best      []describe.Entry
+	bestBytes int
+	bound     []byte
+	matches   uint64
+}
+
+// NewReader returns a reader that has read nothing. now is the result of now().
+func NewReader(query *model.ViewQuery, now vtime.Logical) *Reader {
+	return &Reader{query: query, now: now, page: rowcodec.NewSchemaDecoder(query.Table.Rows.Values.Arrow())}
+}
+
+// Read adds the rows of a part. If loaded is false, the reader must be discarded.
+func (r *Reader) Read(ctx context.Context, view View) (loaded bool, err error) {
+	var branches []keyed.Branch
+	if !view(func(state keyed.State) { branches = slices.Collect(state.Branches) }) {
+		return false, nil
+	}
+	var from []byte
+	for len(branches) > 0 && (len(r.query.Order) > 0 || r.matches < r.query.Limit) {
+		loaded = view(func(state keyed.State) { from, err = r.readPage(state, branches[0], from) })
+		if !loaded || err != nil {
+			return loaded, err
+		}
+		if err := cmp.Or(r.selectPage(), context.Cause(ctx)); err != nil {
+			return true, err
+		}
+		if from == nil {
+			branches = branches[1:]
+		}
+	}
+	return true, nil
+}
+
+// readPage reads the rows of a branch from a key on, and returns where to continue, or nil at the end.
+func (r *Reader) readPage(state keyed.State, b keyed.Branch, from []byte) (next []byte, err error) {
+	keys := 0
+	r.copies = r.copies[:0]
+	state.Scan(b, entries, from, nil, false, func(key, value []byte) bool {
+		if keys == pageKeys || r.page.Bytes() >= pageBytes {
+			next = bytes.Clone(key)
+			return false
+		}
+		keys++
+		r.entry.decode(state, b, key, value)
+		if row, copies := r.current(); copies > 0 {
+			_, err = r.page.Append(row)
+			r.copies = append(r.copies, copies)
+		}
+		return err == nil
+	})
+	return next, cmp.Or(err, r.entry.err, state.Err())
+}
+
+// current returns the row of the loaded entry, even if a slow sink has not received it yet.
+func (r *Reader) current() (row []byte, copies int64) {
+	if r.entry.negative > 0 {
+		c := cmp.Or(r.entry.lastSent(), &candidate{})
+		return c.row, c.sent
+	}
+	c := r.entry.greatest()
+	if r.query.Table.Multiset {
+		return c.row, c.weight
+	}
+	return c.row, min(c.weight, 1)
+}
+
+// selectPage evaluates the query over the page. Its arrays are left to the garbage collector.
+func (r *Reader) selectPage() error {
+	if len(r.copies) == 0 {
+		return nil
+	}
+	env := expr.Env{Rows: len(r.copies), Now: r.now, Alloc: memory.DefaultAllocator}
+	env.Random = func(b []byte) { _, _ = rand.Read(b) } // it never fails
+	env.Columns[expr.RecordInput] = r.page.Finish(env.Alloc)
+	if r.query.Where != nil {
+		mask, failed := r.query.Where.EvalMask(&env, nil)
+		if err := r.failure("WHERE", failed); err != nil {
+			return err
+		}
+		for row := range r.copies {
+			if !bitutil.BitIsSet(mask, row) {
+				r.copies[row] = 0
+			}
+		}
+	}
+	columns := make([]arrow.Array, len(r.query.Values))
+	for i, program := range r.query.Values {
+		if i < r.query.Output.Len() && r.query.Output.Field(i).Sensitive { // even a failure could reveal it
+			columns[i] = expr.Nulls(env.Alloc, program.Type(), env.Rows)
+			continue
+		}
+		result := program.Eval(&env)
+		if err := r.failure("the column "+r.query.Names[i], result.Failed); err != nil {
+			return err
+		}
+		columns[i] = result.Array
+	}
+	r.collect(columns)
+	return nil
+}
+
+// failure returns an error if a selected row has failed.
+func (r *Reader) failure(what string, failed *expr.Failures) error {
+	if failed == nil {
+		return nil
+	}
+	for _, f := range failed.Rows {
+		if r.copies[f.Row] > 0 {
+			text := what + " fails for a row: " + f.Text + "; exclude such rows with WHERE or CASE"
+			return fault.New(fault.ExprArguments, "resulttable.Read", ident.Ref{}, text, nil)
+		}
+	}
+	return nil
+}
+
+// collect keeps the selected rows of the page that may be among the first.
+func (r *Reader) collect(columns []arrow.Array) {
+	keys := make([]rowcodec.Encoder, len(r.query.Order))
+	for i, key := range r.query.Order {
+		keys[i].Reset(columns[key.Column : key.Column+1])
+	}
+	var ties rowcodec.Encoder
+	ties.Reset(columns)
+	var order []byte
+	for row, copies := range r.copies {
+		if copies == 0 {
+			continue
+		}
+		r.matches += uint64(copies)
+		order = order[:0]
+		for i, key := range r.query.Order {
+			order = appendSortKey(order, &keys[i], row, key)
+		}
+		end := len(order) + tieBytes
+		order = ties.AppendShortKey(order, row)
+		order = order[:min(len(order), end)]
+		for ; copies > 0 && (r.bound == nil || bytes.Compare(order, r.bound) < 0); copies-- {
+			e := describe.Entry{Order: bytes.Clone(order), Payload: batch.AppendMaskedJSON(nil, r.query.Output, columns, row)}
+			r.best = append(r.best, e)
+			r.bestBytes += entryBytes(e)
+			if r.bestBytes > 2*describe.MaxEntriesBytes {
+				r.trim()
+			}
+		}
+	}
+}
+
+func appendSortKey(dst []byte, column *rowcodec.Encoder, row int, key model.SortColumn) []byte {
+	switch null := column.HasNull(row); {
+	case null && key.NullsFirst:
+		return append(dst, 0)
+	case null:
+		return append(dst, math.MaxUint8)
+	}
+	from := len(dst)
+	dst = column.AppendKey(dst, row) // starts with the byte 1
+	for i := from + 1; key.Descending && i < len(dst); i++ {
+		dst[i] = ^dst[i]
+	}
+	return dst
+}
+
+func entryBytes(e describe.Entry) int {
+	return len(e.Payload) + max(len(e.Order), describe.EntryOverhead)
+}
+
+// trim sorts the rows and drops those beyond the limits.
+func (r *Reader) trim() {
+	slices.SortFunc(r.best, func(a, b describe.Entry) int { return bytes.Compare(a.Order, b.Order) })
+	r.bestBytes = 0
+	for i, e := range r.best {
+		if uint64(i) == min(r.query.Limit, describe.MaxEntries) || r.bestBytes+entryBytes(e) > describe.MaxEntriesBytes {
+			r.best, r.bound = slices.Delete(r.best, i, len(r.best)), e.Order
+			return
+		}
+		r.bestBytes += entryBytes(e)
+	}
+}
+
+// Result returns the first rows in order. Omitted may include rows beyond the LIMIT of the query.
+func (r *Reader) Result() describe.Entries {
+	r.trim()
+	return describe.Entries{Listed: r.best, Omitted: r.matches - uint64(len(r.best))}
+}
