@@ -28,10 +28,10 @@ func TestExamples(t *testing.T) {
 	}
 }
 
-// drawable leaves out random results, and the functions that datetime_test.go and types_test.go cover.
+// drawable leaves out random results, and the functions that other tests cover.
 func drawable(f *expr.Function) bool {
 	return !slices.Contains([]string{"Headers", "Bytes and hashes", "Lists", "IP addresses", "URLs"}, f.Topic) &&
-		!strings.HasPrefix(f.Name, "uuid_") && !strings.Contains(f.Text, "LITERAL")
+		!strings.HasPrefix(f.Name, "uuid_") && f.Name != "not_null" && !strings.Contains(f.Text, "LITERAL")
 }
 
 func gives(f *expr.Function, k types.Scalar) bool {
