@@ -52,6 +52,7 @@ var edges = []edge{
 	{"host/kernel/batch", "host/kernel/types", "the canonical text of a key follows its schema"},
 	{"host/kernel/batch", "host/kernel/decimal", "a key may be a decimal"},
 	{"host/kernel/batch", "internal/simd", "texts are gathered by vectors, and columns are prefetched"},
+	{"host/storage/keyed/rowcodec", "host/kernel/decimal", "a key may be a decimal"},
 	{"host/arrowipc", "host/kernel", "refusals are faults"},
 	{"host/wire", "host/kernel", "frames carry references and faults"},
 	{"host/wire/backupfmt", "host/wire", "its frames are delimited like all others"},
