@@ -51,7 +51,7 @@ func EmitsOnReset(kind ident.Kind) bool {
 	case ident.KindAggregator, ident.KindJoiner, ident.KindRanker, ident.KindExpander, ident.KindExpirer,
 		ident.KindResultTable:
 		return false
-	default:
+	default: // a kind that stores rows can normally emit them early
 		return storesRows(kind)
 	}
 }
