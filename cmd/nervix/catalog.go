@@ -71,7 +71,7 @@ func (c catalog) domain(ctx context.Context, d listed) (desired.Actual, error) {
 	stored := registry.Domain{Generation: ident.Generation(d.Starts), FailedStarts: d.Failed, Imported: d.Imported}
 	a := desired.Actual{
 		Running: d.Status != "STOPPED", Started: stored.HasRun(), Starts: stored.Starts(), CanFlush: stored.CanFlush(),
-		Versions: map[ident.Name][]desired.Version{},
+		FailedStarts: d.Failed, Versions: map[ident.Name][]desired.Version{},
 	}
 	text, err := c.ask(ctx, "", &ast.ShowCreate{Kind: ident.KindDomain, Name: ast.Ident{Name: d.Name}}, nil)
 	if err != nil {

@@ -110,7 +110,7 @@ func actual(d *registry.Domain) (a desired.Actual, defects fault.Diagnostics) {
 	read, defects := planner.Read(d, planner.Domain{})
 	create, unreadable := parse.Statement(d.Text)
 	a = desired.Actual{Running: read.Running, Started: d.Generation > 0, Versions: map[ident.Name][]desired.Version{}}
-	a.Starts, a.CanFlush = d.Starts(), d.CanFlush()
+	a.Starts, a.FailedStarts, a.CanFlush = d.Starts(), d.FailedStarts, d.CanFlush()
 	a.Create, _ = create.(*ast.CreateDomain)
 	for _, kind := range parse.DomainKinds() {
 		a.Definitions = slices.AppendSeq(a.Definitions, read.Catalog.OfKind(kind))

@@ -126,6 +126,9 @@ func (s *source) openDomain(ctx context.Context, opened *sdk.SourceOpened) (err 
 		if !ok {
 			at = position{offset: s.starts[id] - 1, epoch: -1, partition: id}
 		}
+		if !ok && handover.Rewound && s.starts[id] > 0 && opened.Detail == "" {
+			opened.Detail = fmt.Sprintf("the records of %s before offset %d were deleted", s.partitionName(id), s.starts[id])
+		}
 		// A group has read the partition, and has left no offset that is known to be its own.
 		read := slices.ContainsFunc(s.request.Verify, func(p sdk.Partition) bool { return p.Number == number(id) })
 		unknown := !ok || slices.Contains(s.foreign, id)

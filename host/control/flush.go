@@ -59,7 +59,10 @@ func (ld *Leader) flushStopped(s planner.Step) (warning string, _ error) {
 	var operators []string
 	for _, loss := range s.Change.StateLosses() {
 		if loss.Emitted() {
-			operators = append(operators, object(loss.Ref.Kind, loss.Ref.Name))
+			ref := s.Before.Catalog.Declared(loss.Ref)
+			if name := object(ref.Kind, ref.Name); !slices.Contains(operators, name) {
+				operators = append(operators, name)
+			}
 		}
 	}
 	if len(operators) == 0 { // the state is kept, and an operator reports the results that it cannot send

@@ -59,8 +59,10 @@ func (c *candidate) create(i int, def ast.Definition) (existed bool, notice stri
 		}
 		return true, notice
 	}
-	if head.Compiled != nil {
+	if head.Compiled != nil { // only a restore creates compiled definitions
 		c.sql.restored[ref] = true
+		def = cloneWithSpans(def)
+		def.Head().Compiled.FirstRead = min(head.Compiled.FirstRead, 1) // the starts may be counted anew
 	}
 	c.put(i, c.withFieldNames(c.withStorageName(def)), i)
 	return false, ""

@@ -51,6 +51,7 @@ func build(c *candidate, objects []ident.Ref) *Graph {
 	for _, k := range ast.Kinds {
 		b.each(k.Kind, b.node)
 	}
+	b.each(ident.KindEmitter, b.warnOfDiscardedRows)
 	b.each(ident.KindPlacement, b.placement)
 	b.checkCycles()
 	b.checkDetached()

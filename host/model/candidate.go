@@ -66,7 +66,9 @@ type candidate struct {
 	// starts and running are set by Started.
 	starts  uint64
 	running bool
-	memory  memoryAccount
+	// failedStarts is set by FailedStarts.
+	failedStarts uint64
+	memory       memoryAccount
 	// respell is set by StoreSpelling.
 	respell bool
 	// compileProtobuf is set by CompileProtobuf.
@@ -95,6 +97,12 @@ func Started(starts uint64, running bool) Option {
 	}
 	return func(c *candidate) { c.starts, c.running = starts, running }
 }
+
+// FailedStarts sets the number of starts that never became ready. Some sources may have been read in them.
+func FailedStarts(n uint64) Option { return func(c *candidate) { c.failedStarts = n } }
+
+// allStarts counts the starts of the domain, successful or not.
+func (c *candidate) allStarts() uint64 { return c.starts + c.failedStarts }
 
 // StoreSpelling makes a definition count as changed even if it differs only in spelling. A stopped
 // domain stores what was written, at no cost. The apply of version 0.2 relies on that, because it

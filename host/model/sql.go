@@ -209,7 +209,7 @@ func (c *candidate) restartDownstream(owners []ident.Ref) (views []ident.Ref) {
 			switch {
 			case ref.Kind == ident.KindView:
 				views = append(views, ref)
-			case ast.StateOf(ref.Kind).Keyed() && c.starts > 0:
+			case ast.StateOf(ref.Kind).Keyed() && c.allStarts() > 0:
 				c.resets = append(c.resets, ref)
 			default:
 				continue
@@ -234,7 +234,7 @@ func (c *candidate) listSQLEffects(result *Candidate) {
 		unchanged := (restarted || ast.IsSQL(put.Ref.Kind)) && old != nil && Equivalent(old, put.Definition)
 		result.Puts[i].Derived = unchanged || ast.IsGenerated(put.Definition)
 		switch {
-		case c.starts == 0:
+		case c.allStarts() == 0:
 		case c.startsAgain(put.Ref):
 			result.Restarts = append(result.Restarts, StateLoss{put.Ref, c.sql.outcomes[put.Ref].reset})
 			result.Repeats = append(result.Repeats, c.repeatingEmitters(put)...)

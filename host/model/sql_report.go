@@ -80,6 +80,20 @@ func (b *builder) reportCompiled(r *report, e *entry) {
 	}
 }
 
+// warnOfDiscardedRows warns about the first emitter of an append-only view that is already running.
+func (b *builder) warnOfDiscardedRows(r *report, e *entry) {
+	for _, input := range e.def.(*ast.CreateEmitter).Inputs.From {
+		ref := b.c.ref(ident.KindView, input.Relay.Name)
+		view := b.c.base.Find(ref)
+		if !b.c.running || view == nil || compiledOf(view).Updating || b.c.base.HasReader(ref.Name) || b.c.startsAgain(ref) {
+			continue
+		}
+		r.warn(fault.At(fault.StagePlan, fault.SQLHistory, input.Relay.Span,
+			object(e.ref)+" gets only later rows of "+object(ref)+", which has been running without a reader",
+			"for all rows, drop both, and then create them in one transaction or with nervix apply"))
+	}
+}
+
 // forOwner restates a diagnostic of a generated definition for its table or view. It returns a nil report
 // for any other definition.
 func (r *report) forOwner(d fault.Diagnostic) (*report, fault.Diagnostic) {

@@ -79,10 +79,10 @@ func changesValues(old, next *ast.CreateTable) bool {
 // hasBeenRead reports whether rows may have passed through a table or relay before the changes.
 func (c *candidate) hasBeenRead(ref ident.Ref) bool {
 	if ref.Kind == ident.KindRelay {
-		return c.starts > 0 && !ast.IsGenerated(c.now.Find(ref)) && len(few(c.base.Upstream(ref))) > 0
+		return c.allStarts() > 0 && !ast.IsGenerated(c.now.Find(ref)) && len(few(c.base.Upstream(ref))) > 0
 	}
 	first := compiledOf(c.now.Find(ref)).FirstRead
-	return first > 0 && first <= c.starts
+	return first > 0 && first <= c.allStarts()
 }
 
 // canReplay reports whether a second ingestor would read all records of a table. One in the same consumer
@@ -115,9 +115,9 @@ func (c *candidate) recordFirstReads() {
 		case !c.now.HasReader(name):
 			compiled.FirstRead = 0
 		case c.running:
-			compiled.FirstRead = c.starts
+			compiled.FirstRead = c.allStarts()
 		default:
-			compiled.FirstRead = c.starts + 1
+			compiled.FirstRead = c.allStarts() + 1
 		}
 		if compiled.FirstRead != compiledOf(e.def).FirstRead {
 			c.setCompiled(e, &compiled)

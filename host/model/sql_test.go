@@ -121,6 +121,7 @@ func TestSQLHistoryWarning(t *testing.T) {
 		{"CREATE VIEW a AS SELECT n FROM unread", true},
 		{"CREATE VIEW b AS SELECT k FROM once", true},
 		{"CREATE VIEW c AS SELECT k FROM v", false},
+		{"CREATE EMITTER late FROM c TO STDOUT ENCODE JSON", true},
 	} {
 		c := mustChangeRunning(t, definitions, step.text)
 		definitions = c.Catalog
@@ -163,6 +164,20 @@ func TestViewsInAnyOrderOfATransaction(t *testing.T) {
 		_, errs := run.Add(statements[i : i+1])
 		if complete := run.Lack() == ""; len(errs) > 0 || complete != (i == len(statements)-1) {
 			t.Fatalf("statement %d: errors %v, lacks %q", i+1, errs, run.Lack())
+		}
+	}
+}
+
+func TestTableIsReplayedAfterFailedStart(t *testing.T) {
+	add := nspltest.Parse[ast.Statement](t, "CREATE VIEW x AS SELECT k FROM t")
+	for failed := range 2 {
+		c, errs := model.CheckChanges(sqlCatalog(t), add, model.FailedStarts(uint64(failed)))
+		if len(errs) > 0 {
+			t.Fatal(errs)
+		}
+		replayed := c.Catalog.Find(ident.Ref{Kind: ident.KindView, Name: "x"}).Head().Compiled.Replayed
+		if len(replayed) != failed {
+			t.Errorf("after %d failed starts, the view replays %v", failed, replayed)
 		}
 	}
 }

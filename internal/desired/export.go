@@ -28,6 +28,8 @@ type Actual struct {
 	// Starts and CanFlush are the results of the methods of registry.Domain.
 	Starts   uint64
 	CanFlush bool
+	// FailedStarts is that of registry.Domain.
+	FailedStarts uint64
 	// NoKeepState is set if some node runs version 0.3 or older, which lack START KEEP STATE, RENAME TO
 	// and the flush of a stopped domain.
 	NoKeepState bool

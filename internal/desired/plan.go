@@ -152,7 +152,8 @@ func (d *Domain) Plan(have Actual, prune bool) (Plan, fault.Diagnostics) {
 // check validates changes to the given definitions as the node would.
 func (p *planning) check(base []ast.Definition, changes []ast.Statement) (*model.Candidate, fault.Diagnostics) {
 	paced := cmp.Or(p.want.create, p.have.Create).Pace == ast.Paced
-	return model.Check(p.want.Name, base, changes, model.Paced(paced), model.Started(p.have.Starts, p.have.Running))
+	return model.Check(p.want.Name, base, changes, model.Paced(paced), model.Started(p.have.Starts, p.have.Running),
+		model.FailedStarts(p.have.FailedStarts))
 }
 
 // stalls returns warnings about a change after which rows will not move: a new pipeline without

@@ -115,7 +115,8 @@ type SourceOpened struct {
 	Identity []byte
 	// Restarted reports that the requested position no longer applies, so the source reads from the
 	// beginning. Detail gives the reason. An unbounded source leaves Detail empty when it just
-	// moves on to the next part of its input, which needs no warning.
+	// moves on to the next part of its input, which needs no warning. A replayable source that starts
+	// without a position may set Detail alone, to say that older records exist or existed and are not read.
 	Restarted bool
 	Detail    string
 	// Constants holds, by name, the text metadata columns that have one value for as long as the

@@ -6,6 +6,8 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"path/filepath"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -48,11 +50,21 @@ func (s *single) open(d folder, r sdk.SourceRequest) (none sdk.SourceOpened, err
 	if b.why != "" { // an ordinary rotation has no reason
 		out.Detail = s.path + ": " + b.why + "; reading begins at its start"
 	}
+	if len(r.Identity) == 0 && !b.restarted && !s.finite && d.home().hasRotations() {
+		out.Detail = s.path + " has been rotated, and its earlier files are not read"
+	}
 	s.gaps = b.gaps
 	if !s.finite && b.why != "" && b.why != foreignIdentity && b.why != foreignPosition {
 		s.gaps.add("%s: records may have been removed before they were read: %s", s.path, b.why)
 	}
 	return out, s.seek(&s.lines, s.file)
+}
+
+// hasRotations reports whether a rotated copy of the path can be found.
+func (d folder) hasRotations() bool {
+	dir := filepath.Dir(d.name)
+	names, _ := d.root.Names(dir)
+	return slices.ContainsFunc(names, func(name string) bool { return d.rotated(filepath.Join(dir, name)) })
 }
 
 // once opens a file that is read to its end.

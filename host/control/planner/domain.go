@@ -136,7 +136,8 @@ func (d Domain) memoryRoom() model.Option {
 func (d Domain) check(stmts []ast.Statement) (*model.Candidate, fault.Diagnostics) {
 	return model.CheckChanges(d.Catalog, stmts, d.pace(), d.memoryRoom(), model.CompileProtobuf(d.compileProtobuf),
 		model.ValidateHashMaps(d.validateHashMap), model.HostFunctions(d.Functions), model.StoreSpelling(!d.Running),
-		model.Started(d.Stored.Starts(), d.Running), model.CompareModules(d.sameModule))
+		model.Started(d.Stored.Starts(), d.Running), model.FailedStarts(d.Stored.FailedStarts),
+		model.CompareModules(d.sameModule))
 }
 
 // expand returns a copy of stmts in which the definitions have their defaults.

@@ -58,6 +58,14 @@ func StoredOwner(def *registry.Definition) (owner ast.Object, private bool) {
 	return head.Generated.Owner, head.Generated.Owner.Name != def.Key.Name
 }
 
+// StoredIdle is catalog.Catalog.Idle for a committed ingestor.
+func StoredIdle(d *registry.Domain, ingestor *registry.Definition) bool {
+	owner, _ := StoredOwner(ingestor)
+	isReader := func(k registry.Key) bool { return k.Kind.Operator() && k != ingestor.Key }
+	relay := registry.Key{Kind: ident.KindRelay, Name: owner.Name}
+	return owner.Kind == ident.KindTable && !slices.ContainsFunc(d.Referrers(relay), isReader)
+}
+
 // unparsableSQL rejects a table or view that could be stored but not read back. Its parts can exceed the
 // limits of the parser although its query does not.
 func (s Step) unparsableSQL() Findings {

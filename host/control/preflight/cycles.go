@@ -215,13 +215,14 @@ func (f *flowGraph) describeCycle(node ident.Ref, before map[ident.Ref]ident.Ref
 			}
 			words = append(words, place)
 		}
+		ref = f.domains[ref.Domain].Declared(ref)
 		word := ref.Kind.String() + " " + string(ref.Name)
 		if ref.Domain != node.Domain {
 			word += " of domain " + string(ref.Domain)
 		}
 		words = append(words, word)
 	}
-	d := fault.At(fault.StagePlan, fault.ModelCycle, fault.Span{}, problem+strings.Join(words, " -> "), hint)
+	d := fault.At(fault.StagePlan, fault.ModelCycle, fault.Span{}, problem+strings.Join(slices.Compact(words), " -> "), hint)
 	d.Related = cycle[:len(cycle)-1]
 	return d
 }

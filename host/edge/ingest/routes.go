@@ -149,6 +149,9 @@ func readDomain(d *registry.Domain) *domainRoutes {
 		if !slices.ContainsFunc(stored.Dependencies, func(k registry.Key) bool { return k.Kind == ident.KindEndpoint }) {
 			continue
 		}
+		if planner.StoredIdle(d, stored) {
+			continue
+		}
 		if def, ok := parse(stored).(*ast.CreateIngestor); ok && routes[def.Source.Client.Name] != nil {
 			routes[def.Source.Client.Name].add(stored, def.Source)
 		}

@@ -71,6 +71,7 @@ func (i *instance) sourceState(l *lanes.Lane, s connector.SourceStatus) {
 		i.lag.opened(i.column(s.Sequence) >= 0, l.Now())
 		i.trackState(s)
 		i.checkHandover(s)
+		i.checkHistory(s)
 		if s.Restarted {
 			i.part++
 			i.position = nil

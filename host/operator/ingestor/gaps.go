@@ -6,6 +6,8 @@ import (
 	"cmp"
 
 	"github.com/nervix-go/nervix/host/flow/lanes"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/connector"
 )
 
@@ -44,6 +46,14 @@ func (i *instance) reportGaps(gaps []connector.Gap) {
 	if i.tracking.Reader != nil {
 		i.tracking.NoteGap(i.config.Upgrading != nil && i.config.Upgrading())
 		i.save()
+	}
+}
+
+// checkHistory reports a gap if the ingestor replays a table for a view, and its source has said that
+// older records are missing.
+func (i *instance) checkHistory(s connector.SourceStatus) {
+	if !s.Restarted && s.Detail != "" && ast.IsPrivate(i.plan.Node.Definition) {
+		i.reportGaps([]connector.Gap{{Reason: s.Detail + " [" + string(fault.SQLHistory) + "]"}})
 	}
 }
 

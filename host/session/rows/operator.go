@@ -51,6 +51,9 @@ func (st *stream) findTarget(d *registry.Domain, kind ident.Kind) (*target, *end
 	}
 	t := &target{domain: d, ref: ident.Ref{Domain: d.Name, Kind: kind, Name: ident.Name(strings.ToLower(st.open.Text))}}
 	switch exists := t.describe(g); {
+	case !exists && g.NodeOrIdle(kind, t.ref.Name) != nil:
+		e = final(fault.RelayNoConsumer, "TABLE "+string(t.ref.Name)+" has no reader")
+		e.Hint = "create a view or an emitter that reads it"
 	case !exists:
 		e = final(fault.ObjectUnknown, t.String()+" does not exist in DOMAIN "+string(d.Name))
 		e.Hint = "LIST " + kind.Plural() + " shows those that do"

@@ -70,4 +70,11 @@ func TestParallelViewOverKafka(t *testing.T) {
 	produce()
 	awaitTotals(t, w.Path("out"), counts)
 	shows(t, w.Exec("d", "DESCRIBE VIEW totals"), "generation: 2", "table=orders", "counting: exact")
+
+	var expired kadm.Offsets
+	expired.AddOffset(topic, 0, 10, -1)
+	_, err = kadm.NewClient(producer).DeleteRecords(t.Context(), expired)
+	nodes.NoError(t, err)
+	w.Exec("d", "CREATE VIEW later AS SELECT * FROM orders")
+	w.AwaitResponse("d", "DESCRIBE VIEW later", "before offset 10 were deleted [sql.history]")
 }

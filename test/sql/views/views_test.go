@@ -6,6 +6,8 @@ package views
 import (
 	"fmt"
 	"maps"
+	"net/http"
+	"os"
 	"strings"
 	"testing"
 
@@ -42,7 +44,11 @@ func awaitTotals(t *testing.T, path string, want map[string]int) {
 		Total    int
 	}
 	got := map[string]int{}
-	defer func() { t.Log("totals:", got) }()
+	defer func() {
+		if !maps.Equal(got, want) {
+			t.Log("the totals are", got)
+		}
+	}()
 	nodes.Poll(t, fmt.Sprint("the totals are ", want), func() bool {
 		for _, c := range nodes.ReadRows[change](t, path) {
 			got[c.Customer] = c.Total
@@ -99,7 +105,7 @@ func TestChangeRunningView(t *testing.T) {
 		shows(t, w.Exec("d", statement), "sums")
 	}
 	shows(t, w.Nervix("status").Must(t))
-	nodes.Contains(t, w.Exec("d", "EXPLAIN CREATE VIEW n AS SELECT COUNT(*) FROM sales"), "CREATE AGGREGATOR n__1_")
+	nodes.Contains(t, w.Exec("d", "EXPLAIN CREATE VIEW n AS SELECT COUNT(*) FROM sales"), "COMPUTE count()")
 
 	w.Exec("d", "BACKUP DOMAIN d TO 'backup'")
 	w.Exec("d", "STOP; DROP DOMAIN d")
@@ -229,4 +235,42 @@ func TestTableNeedsThePrivilegeOfAnIngestor(t *testing.T) {
 	clerk.Use("d")
 	clerk.Do("CREATE VIEW v AS SELECT * FROM orders")
 	nodes.Contains(t, clerk.Refused("CREATE TABLE t (n INT) FROM FILE 'other' DECODE JSON"), "ADMIN")
+}
+
+func TestRotatedHistoryIsReported(t *testing.T) {
+	t.Parallel()
+	w := nodes.NewWorkspace(t)
+	w.Append("in", order("ann", 1))
+	w.Serve()
+	w.Apply(shop)
+	w.AwaitRows("out", 1)
+	nodes.NoError(t, os.Rename(w.Path("in"), w.Path("in.1")))
+	w.Append("in", order("ann", 2))
+	awaitTotals(t, w.Path("out"), map[string]int{"ann": 3})
+	w.Apply(edit(shop, "SUM", "COUNT"))
+	awaitTotals(t, w.Path("out"), map[string]int{"ann": 1})
+	shows(t, w.Exec("d", "DESCRIBE VIEW totals"), "history: incomplete", "has been rotated", "sql.history")
+	shows(t, w.Node.Log(), "sql.history")
+}
+
+func TestTablesOverEndpoint(t *testing.T) {
+	t.Parallel()
+	w := nodes.NewWorkspace(t)
+	w.Serve()
+	program := edit(shop, "FILE 'in' FOLLOW", "ENDPOINT hook", "USE d;", `USE d;
+CREATE VHOST local '127.0.0.1';
+CREATE ENDPOINT hook ON local PATH '/orders' TYPE HTTP;
+CREATE TABLE unread (amount BIGINT) FROM ENDPOINT hook DECODE JSON;`)
+	post := func(total int) {
+		t.Helper()
+		response, err := http.Post("http://"+w.Node.HTTP+"/orders", "application/json", strings.NewReader(order("ann", 5)))
+		nodes.NoError(t, err)
+		nodes.NoError(t, response.Body.Close())
+		awaitTotals(t, w.Path("out"), map[string]int{"ann": total})
+	}
+	w.Apply(program)
+	post(5)
+	shows(t, w.Apply(edit(program, "SUM", "COUNT")), "warning[sql.history]", "over later rows only")
+	post(1)
+	shows(t, w.Exec("d", "DESCRIBE VIEW totals"), "history: only later rows of TABLE orders")
 }
