@@ -58,6 +58,7 @@ func TestPagesRun(t *testing.T) {
 		"docs/reference/csv.md",
 		"docs/reference/hash-maps.md",
 		"docs/reference/protobuf.md",
+		"docs/reference/sql.md",
 		"docs/reference/user-functions.md",
 		"docs/how-to/read-a-spreadsheet.md",
 		"docs/how-to/enrich-a-stream.md",
