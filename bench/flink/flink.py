@@ -31,14 +31,16 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def output(directory: Path, job: str) -> Path:
     """Returns a glob for the files that a measured job wrote."""
-    return directory / "flink" / job / "part-*"
+    return directory / "flink" / job / "**" / "part-*"
 
 
 def measure(home: Path, directory: Path, inputs: list[str], jobs: dict[str, str], warm_up: int) -> dict[str, float]:
     """Runs the jobs in one JVM, in directory, and returns the CPU-seconds of each.
 
     A job is a script whose statements end with a semicolon and a newline. In it, {input} stands for the
-    directory of the files named by inputs. Its last statement is a query after {to_file} or {to_nothing}.
+    directory of the files named by inputs. Its last statement is a query after {to_file}, {to_nothing}, or
+    {to_partitions}, which partitions by the columns dt and hm.
+
     Each job first runs unmeasured on the first warm_up lines of the inputs. The result excludes planning,
     the JIT compiler, and the time of a job without rows.
     """
@@ -55,9 +57,11 @@ def measure(home: Path, directory: Path, inputs: list[str], jobs: dict[str, str]
     runs += [("empty-warm-up", EMPTY, samples), ("empty", EMPTY, samples)]
     runs += [(name, sql, directory) for name, sql in jobs.items()]
     for name, sql, source_directory in runs:
+        files = f"WITH ('connector' = 'filesystem', 'format' = 'json', 'path' = '{work / name}') AS"
         script = re.sub(r"^--.*\n", "", sql, flags=re.MULTILINE).format(
             input=source_directory,
-            to_file=f"CREATE TABLE sink WITH ('connector' = 'filesystem', 'format' = 'json', 'path' = '{work / name}') AS",
+            to_file=f"CREATE TABLE sink {files}",
+            to_partitions=f"CREATE TABLE sink PARTITIONED BY (dt, hm) {files}",
             to_nothing="CREATE TABLE sink WITH ('connector' = 'blackhole') AS",
         )
         (work / f"{name}.sql").write_text(script)

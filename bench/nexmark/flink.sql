@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- The queries in Flink SQL. A line "-- qN" starts each; the statements before the first are shared.
+-- The tables for Flink, and the queries of nervix.sql that it spells differently.
 -- Only the timed_ tables generate watermarks. See ../flink/flink.py for the placeholders.
 
 CREATE TABLE person (id BIGINT, name STRING, city STRING, `state` STRING, date_time TIMESTAMP_LTZ(3))
@@ -14,18 +14,29 @@ CREATE TABLE timed_person (WATERMARK FOR date_time AS date_time - INTERVAL '4' S
 CREATE TABLE timed_auction (WATERMARK FOR date_time AS date_time - INTERVAL '4' SECOND) LIKE auction;
 CREATE TABLE timed_bid (WATERMARK FOR date_time AS date_time - INTERVAL '4' SECOND) LIKE bid;
 
--- q0
-{to_file} SELECT auction, bidder, price, date_time, extra FROM bid;
-
--- q1
-{to_file} SELECT auction, bidder, CAST(0.908 AS DOUBLE) * price AS price, date_time, extra FROM bid;
-
 -- q2
 {to_file} SELECT auction, price FROM bid WHERE MOD(auction, 123) = 0;
 
 -- q3
 {to_file} SELECT p.name, p.city, p.`state`, a.id FROM auction a JOIN person p ON a.seller = p.id
 WHERE a.category = 10 AND p.`state` IN ('OR', 'ID', 'CA');
+
+-- q5
+-- A window top-N has no RANK, so the ties need a join.
+CREATE VIEW counts AS
+  SELECT auction, count(*) AS bids, window_start, window_end
+  FROM TABLE(HOP(TABLE timed_bid, DESCRIPTOR(date_time), INTERVAL '2' SECOND, INTERVAL '10' SECOND))
+  GROUP BY auction, window_start, window_end;
+{to_file} SELECT auction, bids, c.window_end FROM counts c
+JOIN (SELECT MAX(bids) AS most, window_start, window_end FROM counts GROUP BY window_start, window_end) m
+ON c.window_start = m.window_start AND c.window_end = m.window_end AND bids = most;
+
+-- q7
+-- A window top-N has no RANK, so the ties need a join.
+CREATE VIEW windowed AS SELECT * FROM TABLE(TUMBLE(TABLE timed_bid, DESCRIPTOR(date_time), INTERVAL '10' SECOND));
+{to_file} SELECT auction, bidder, price, date_time, extra FROM windowed b
+JOIN (SELECT MAX(price) AS most, window_start, window_end FROM windowed GROUP BY window_start, window_end) m
+ON b.window_start = m.window_start AND b.window_end = m.window_end AND price = most;
 
 -- q8
 {to_file} SELECT p.id, p.name, p.window_start AS start_time
@@ -37,6 +48,11 @@ JOIN (
   FROM TABLE(TUMBLE(TABLE timed_auction, DESCRIPTOR(date_time), INTERVAL '10' SECOND))
   GROUP BY seller, window_start, window_end) a
 ON p.id = a.seller AND p.window_start = a.window_start AND p.window_end = a.window_end;
+
+-- q10
+{to_partitions} SELECT auction, bidder, price, date_time, extra,
+  DATE_FORMAT(date_time, 'yyyy-MM-dd') AS dt, DATE_FORMAT(date_time, 'HH-mm') AS hm
+FROM bid;
 
 -- q11
 {to_file} SELECT bidder, COUNT(*) AS bid_count,
@@ -61,18 +77,12 @@ WHERE label IS NOT NULL;
   CASE WHEN HOUR(date_time) BETWEEN 8 AND 18 THEN 'day' WHEN HOUR(date_time) NOT BETWEEN 7 AND 19 THEN 'night'
     ELSE 'other' END AS time_of_day,
   date_time, extra, CHAR_LENGTH(extra) - CHAR_LENGTH(REPLACE(extra, 'c', '')) AS c_count
-FROM (SELECT *, CAST(0.908 AS DOUBLE) * price AS euros FROM bid) WHERE euros > 1000000 AND euros < 50000000;
+FROM (SELECT *, 0.908 * price AS euros FROM bid) WHERE euros > 1000000 AND euros < 50000000;
 
 -- q18
--- The file connector cannot write updates. Like the NSPL program, this only maintains the state.
 {to_nothing} SELECT auction, bidder, price, channel, url, date_time, extra
 FROM (SELECT *, ROW_NUMBER() OVER (PARTITION BY bidder, auction ORDER BY date_time DESC) AS n FROM timed_bid)
 WHERE n = 1;
-
--- q20
-{to_file} SELECT b.*, item_name, description, initial_bid, reserve, a.date_time AS opened, expires, seller, category,
-  a.extra AS auction_extra
-FROM bid b JOIN auction a ON b.auction = a.id WHERE category = 10;
 
 -- q21
 {to_file} SELECT * FROM (

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the Nexmark queries that NSPL can express, checks them against DuckDB, and prints their CPU time.
+"""Runs the 23 Nexmark queries as SQL, checks them against DuckDB, and prints their times.
 
 Use `make bench-nexmark`. docs/reference/nexmark.md describes the method.
 """
@@ -11,6 +11,7 @@ import shutil
 import statistics
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 import duckdb
@@ -22,8 +23,12 @@ import flink  # noqa: E402
 
 FILES = {"person": "people.ndjson", "auction": "auctions.ndjson", "bid": "bids.ndjson", "side": "side/labels.ndjson"}
 
-# Flink drops the last processing-time window when its input ends, and its q18 writes nothing.
-UNCHECKED_IN_FLINK = {"q12", "q18"}
+# Flink's file connector cannot write updates, so neither system has a sink while these are measured.
+UPDATING = {"q4", "q6", "q9", "q15", "q16", "q17", "q18", "q19"}
+# Flink drops the last processing-time window when its input ends.
+UNCHECKED_IN_FLINK = UPDATING | {"q12"}
+# Flink has no bounded OVER frame for updating rows.
+MISSING_IN_FLINK = {"q6"}
 
 
 def read_queries(name: str) -> tuple[str, dict[str, str]]:
@@ -43,24 +48,43 @@ def generate(directory: Path, events: int, rate: int, seed: int) -> duckdb.DuckD
     return db
 
 
-def run(nervixd: Path, directory: Path, query: str) -> float:
-    """Runs a query to the end of its input, and returns the CPU-seconds of nervixd and its connectors."""
-    before = resource.getrusage(resource.RUSAGE_CHILDREN)
-    command = [str(nervixd), "run", f"{query}.nspl", "--data", "data", "--final", "--strict"]
-    done = subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False)
+def run(nervixd: Path, directory: Path, *arguments: str) -> tuple[float, float]:
+    """Runs nervixd without earlier state or output, and returns its CPU and wall time in seconds.
+
+    Its standard output goes to the file stdout.ndjson.
+    """
+    for name in ("data", "out"):
+        shutil.rmtree(directory / name, ignore_errors=True)
+    command = [str(nervixd), *arguments, "--data", "data", "--final", "--strict"]
+    before, start = resource.getrusage(resource.RUSAGE_CHILDREN), time.monotonic()
+    with open(directory / "stdout.ndjson", "wb") as stdout:
+        done = subprocess.run(command, cwd=directory, stdout=stdout, stderr=subprocess.PIPE, text=True, check=False)
+    after, end = resource.getrusage(resource.RUSAGE_CHILDREN), time.monotonic()
     if done.returncode != 0:
-        sys.exit(f"{query} failed:\n{done.stdout}{done.stderr}")
-    after = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
+        sys.exit(f"{arguments[-1]} failed:\n{done.stderr}")
+    return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime, end - start
 
 
-def measure(nervixd: Path, directory: Path, query: str) -> float:
-    """Is like run, but starts without state or output."""
-    shutil.copy(HERE / "queries" / f"{query}.nspl", directory)
-    shutil.rmtree(directory / "data", ignore_errors=True)
-    (directory / "out" / f"{query}.ndjson").unlink(missing_ok=True)
-    (directory / "requests.ndjson").write_text("")
-    return run(nervixd, directory, query)
+def measure(rounds: int, nervixd: Path, directory: Path, *arguments: str) -> tuple[float, float]:
+    """Returns the medians of several calls of run."""
+    cpu, wall = zip(*(run(nervixd, directory, *arguments) for _ in range(rounds)))
+    return statistics.median(cpu), statistics.median(wall)
+
+
+def measure_sql(rounds: int, nervixd: Path, directory: Path, query: str) -> tuple[float, float, Path]:
+    """Is measure for a query of nervix.sql. It also returns a glob for the files with the final rows."""
+    shared, queries = read_queries("nervix.sql")
+    target, output = f"'out/{query}.ndjson'", f"out/{query}.ndjson"
+    if query == "q10":
+        target, output = "'out/q10' PARTITION BY (dt, hm)", "out/q10/*/*/part-*"
+    sink = "" if query in UPDATING else f"CREATE EMITTER writer FROM result TO FILE {target} ENCODE JSON;"
+    program = directory / f"{query}.sql"
+    if query in UPDATING:
+        program.write_text(shared + queries[query])
+        run(nervixd, directory, "sql", "-f", program.name)
+        output = (directory / "stdout.ndjson").replace(directory / "final.ndjson").name
+    program.write_text(f"{shared}CREATE VIEW result AS {queries[query]}{sink}")
+    return *measure(rounds, nervixd, directory, "sql", "-f", program.name), directory / output
 
 
 def check(db: duckdb.DuckDBPyConnection, query: str, sql: str, output: Path) -> int:
@@ -91,12 +115,13 @@ def main() -> None:
     parser.add_argument("--events", type=int, default=1_000_000)
     parser.add_argument("--rate", type=int, default=10_000, help="events per second of event time")
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--rounds", type=int, default=3, help="runs of each NSPL program")
+    parser.add_argument("--rounds", type=int, default=3, help="runs of each query")
     parser.add_argument("--only", help="comma-separated queries, such as q3,q8")
     flink.add_arguments(parser)
     args = parser.parse_args()
     directory, nervixd = args.dir.resolve(), args.nervixd.resolve()
-    _, expected = read_queries("duckdb.sql")
+    _, ours = read_queries("nervix.sql")
+    expected = ours | read_queries("duckdb.sql")[1]
     queries = args.only.split(",") if args.only else list(expected)
     if unknown := [q for q in queries if q not in expected]:
         parser.error(f"unknown query {unknown[0]}; choose from {','.join(expected)}")
@@ -106,23 +131,29 @@ def main() -> None:
     if args.flink:
         shared, sql = read_queries("flink.sql")
         inputs = [FILES[table] for table in ("person", "auction", "bid")]
-        theirs = flink.measure(args.flink, directory, inputs, {q: shared + sql[q] for q in queries}, args.warm_up)
+        sql = {q: ("{to_nothing} " if q in UPDATING else "{to_file} ") + text for q, text in ours.items()} | sql
+        jobs = {q: shared + sql[q] for q in queries if q not in MISSING_IN_FLINK}
+        theirs = flink.measure(args.flink, directory, inputs, jobs, args.warm_up)
 
-    print(f"CPU-seconds for {args.events:,} events. Rate is Flink's time divided by that of Nervix.\n")
-    print("| Query | Results | Nervix | Flink | Rate |\n| --- | --- | --- | --- | --- |")
+    print(f"Seconds for {args.events:,} events. Rate is Flink's CPU time divided by that of Nervix.\n")
+    print("| Query | Results | Wall | CPU | CPU in NSPL | CPU of Flink | Rate |\n" + "| --- " * 7 + "|")
+    rates = []
     for query in queries:
-        ours = statistics.median(measure(nervixd, directory, query) for _ in range(args.rounds))
-        if query == "q18":
-            requests = directory / "requests.ndjson"
-            db.execute(f"COPY (SELECT DISTINCT bidder, auction FROM bid) TO '{requests}' (FORMAT JSON, USE_TMP_FILE false)")
-            run(nervixd, directory, query)
-        results = check(db, query, expected[query], directory / "out" / f"{query}.ndjson")
-        comparison = "- | -"
+        cpu, wall, output = measure_sql(args.rounds, nervixd, directory, query)
+        results = check(db, query, expected[query], output)
+        nspl, comparison = "-", "- | -"
+        program = HERE / "queries" / f"{query}.nspl"
+        if program.exists():
+            nspl = f"{measure(args.rounds, nervixd, directory, 'run', str(program))[0]:.2f}"
+            check(db, query, expected[query], output)
         if query in theirs:
             if query not in UNCHECKED_IN_FLINK:
                 check(db, query, expected[query], flink.output(directory, query))
-            comparison = f"{theirs[query]:.2f} | {theirs[query] / ours:.1f}x"
-        print(f"| {query} | {results:,} | {ours:.2f} | {comparison} |", flush=True)
+            rates.append(theirs[query] / cpu)
+            comparison = f"{theirs[query]:.2f} | {rates[-1]:.1f}x"
+        print(f"| {query} | {results:,} | {wall:.2f} | {cpu:.2f} | {nspl} | {comparison} |", flush=True)
+    if rates and min(rates) > 0:
+        print(f"\nThe geometric mean of the rates is {statistics.geometric_mean(rates):.1f}x.")
 
 
 if __name__ == "__main__":

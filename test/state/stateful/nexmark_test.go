@@ -20,7 +20,7 @@ func TestNexmark(t *testing.T) {
 	nodes.NoError(t, err)
 	done := nodes.RunCommand(t, t.TempDir(), exec.Command(servers.Python(t), script,
 		"--nervixd", nodes.Built().Daemon, "--events", "5000", "--rate", "1", "--rounds", "1"))
-	if checked := strings.Count(done.Stdout, "\n| q"); done.Code != 0 || checked != 13 {
-		t.Errorf("exit code %d after %d of 13 queries:\n%s%s", done.Code, checked, done.Stdout, done.Stderr)
+	if checked := strings.Count(done.Stdout, "\n| q"); done.Code != 0 || checked != 23 {
+		t.Errorf("exit code %d after %d of 23 queries:\n%s%s", done.Code, checked, done.Stdout, done.Stderr)
 	}
 }
