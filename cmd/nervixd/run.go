@@ -237,6 +237,9 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 	if fault.Has(err, fault.StateFailed) && errors.Is(outcome, errUndrained) {
 		outcome = nil // the store failure is the cause, not the drain timeout
 	}
+	if r.sql != nil {
+		useDisplayNames(report)
+	}
 	if e := o.writeSummary(report, osclock.Mono().Sub(began)); e != nil {
 		err = errors.Join(err, e)
 	}

@@ -199,9 +199,13 @@ func (r *fileRun) steps(ctx context.Context, steps []desired.Step) error {
 
 func (r *fileRun) tellSteps(steps ...desired.Step) {
 	for _, s := range steps {
-		if r.sql == nil || !sqlscript.IsHelper(s.Name) {
-			fmt.Fprintf(stderr, "%s: %s\n", r.domain, s)
+		if r.sql != nil {
+			if sqlscript.IsHelper(s.Name) {
+				continue
+			}
+			s.Name = sqlscript.DisplayName(s.Name)
 		}
+		fmt.Fprintf(stderr, "%s: %s\n", r.domain, s)
 	}
 }
 

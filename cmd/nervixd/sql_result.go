@@ -176,11 +176,22 @@ func (s *sqlRun) refresh(ctx context.Context, e *engine.Engine) {
 func (s *sqlRun) checkSamples(report engine.Report) error {
 	for _, t := range s.Tables {
 		for _, i := range report.Ingestors {
-			if t.Partial && string(i.Name) == t.Name && total(i.Rejected) > uint64(t.Malformed) {
+			malformed := max(uint64(t.Malformed), i.Rejected["syntax"])
+			if t.Partial && string(i.Name) == t.Name && total(i.Rejected) > malformed {
 				return fmt.Errorf("the result lacks rows of %s that do not fit the columns inferred from a sample\n"+
 					"  hint: run it again with --sample-all, or declare the columns with CREATE TABLE", t.Path)
 			}
 		}
 	}
 	return nil
+}
+
+// useDisplayNames renames the view and the emitter of the last query in a report.
+func useDisplayNames(report engine.Report) {
+	for i, p := range report.Processors {
+		report.Processors[i].Name = sqlscript.DisplayName(p.Name)
+	}
+	for i, e := range report.Emitters {
+		report.Emitters[i].Name = sqlscript.DisplayName(e.Name)
+	}
 }

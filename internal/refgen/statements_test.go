@@ -18,6 +18,7 @@ var (
 	sqlBlock  = regexp.MustCompile("(?s)```sql\n(.*?)```")
 	keyword   = regexp.MustCompile(`\b[A-Z][A-Z_0-9]+\b`)
 	modifiers = regexp.MustCompile(` (IF NOT EXISTS|ATTACHED|DETACHED|PACED|UNPACED)\b`)
+	onlyInSQL = []string{parse.ClassTable, "BIGINT", "UNION", "NULLS"}
 )
 
 // statementsPage returns the generated page and all its examples as one program.
@@ -79,6 +80,9 @@ func TestEveryClauseIsDocumented(t *testing.T) {
 			next := expectedAfter(prefix)
 			if slices.Contains(next, "TRUE") || slices.Contains(next, "AND") || slices.Contains(next, "I64") {
 				continue // expressions and types have their own pages
+			}
+			if slices.ContainsFunc(next, func(s string) bool { return slices.Contains(onlyInSQL, s) }) {
+				continue // and so do queries
 			}
 			for _, word := range keyword.FindAllString(strings.Join(next, " "), -1) {
 				if !slices.Contains(known, word) {

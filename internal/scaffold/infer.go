@@ -24,6 +24,8 @@ var errEmpty = errors.New("the input is empty")
 type Table struct {
 	// Partial reports that some of the input was not examined, and may not fit the columns.
 	Partial bool
+	// SkippedFiles counts the files that were not examined at all.
+	SkippedFiles int
 	// Malformed counts the examined records that no choice of columns could read.
 	Malformed int
 	// Notes tell the user what the table leaves out or guesses.
@@ -56,6 +58,7 @@ func Infer(root, path string, files []string, sampleBytes int) (*Table, error) {
 		// The last file is always examined, because it tends to have the newest columns.
 		step = max(1, min(len(files)/most, len(files)-1-i))
 		t.Partial = t.Partial || step > 1
+		t.SkippedFiles += step - 1
 	}
 	if t.format == "" {
 		return nil, fmt.Errorf("%w, so it has no columns", errEmpty)

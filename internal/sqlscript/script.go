@@ -92,6 +92,12 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 	}
 	final := draft
 	final.needed = p.neededColumns()
+	for _, t := range p.Tables {
+		if final.needed == nil && t.SkippedFiles > 0 {
+			t.Notes = append(t.Notes,
+				fmt.Sprintf("%d files were not examined and may have other columns; --sample-all examines them", t.SkippedFiles))
+		}
+	}
 	if p.query == nil {
 		return p, p.generate(final)
 	}
@@ -244,4 +250,12 @@ func checkOutput(c catalog.Catalog) fault.Diagnostics {
 		}
 	}
 	return nil
+}
+
+// DisplayName returns the name of an object for a summary.
+func DisplayName(name ident.Name) ident.Name {
+	if name == model.SortedView {
+		name = model.QueryView
+	}
+	return ident.Name(strings.TrimPrefix(string(name), impliedPrefix))
 }
