@@ -224,8 +224,13 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 	if err := writeEmitterList(o.data, failingSinksFile, report, failing); err != nil {
 		r.log.Warn("the list of failing sinks could not be updated", "error", err)
 	}
+	var dropped []engine.EmitterReport
+	if !temporary {
+		dropped = r.dropFinalOutput(ctx, report)
+	}
 	outcome = r.drain(outcome, o.drain, temporary)
 	report = report.Refresh(n.Engine().Report())
+	report.Emitters = append(report.Emitters, dropped...)
 	repeating := func(e engine.EmitterReport) bool { return e.MayRepeat }
 	if err := writeEmitterList(o.data, repeatingSinksFile, report, repeating); err != nil {
 		r.log.Warn("the list of sinks that may repeat rows could not be updated", "error", err)

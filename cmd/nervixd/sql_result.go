@@ -145,6 +145,19 @@ func (r *fileRun) wait(ctx context.Context, o runOptions) error {
 	return cmp.Or(err, misfits)
 }
 
+// dropFinalOutput drops the emitter that has printed the final rows, so that the next run finds the program
+// unchanged. It returns the part of report that later reports lack.
+func (r *fileRun) dropFinalOutput(ctx context.Context, report engine.Report) []engine.EmitterReport {
+	if r.sql == nil || r.sql.CreateOutput == "" || !r.sql.complete {
+		return nil
+	}
+	if errs := r.execute(ctx, sqlscript.DropOutput); len(errs) > 0 {
+		return nil // the next run drops it
+	}
+	own := func(e engine.EmitterReport) bool { return !sqlscript.IsHelper(e.Name) }
+	return slices.DeleteFunc(slices.Clone(report.Emitters), own)
+}
+
 // onlyQueryEmits reports whether the run can end as soon as the query has printed enough rows.
 func (s *sqlRun) onlyQueryEmits() bool {
 	return !slices.ContainsFunc(s.Statements, func(p parse.Parsed) bool {

@@ -22,6 +22,9 @@ import (
 // impliedPrefix begins the names of the objects that a script implies.
 const impliedPrefix = "sql__"
 
+// DropOutput undoes Program.CreateOutput.
+const DropOutput = "DROP EMITTER " + impliedPrefix + "output"
+
 // Options say how a script is expanded.
 type Options struct {
 	// Directory is the absolute directory at which relative paths start.
