@@ -173,6 +173,11 @@ func (t *Table) addJSONFields() (err error) {
 		return nil
 	}
 	t.merge(flatten(nil, field{shape: rows}, 1))
+	for _, f := range p.fields {
+		if s := f.shape; s.values() > max(s.booleans, s.numbers, s.strings, s.arrays, s.objects) {
+			t.note("%q has values of several types, so it is a VARCHAR with their JSON text; TRY_CAST converts it", f.key())
+		}
+	}
 	return nil
 }
 

@@ -228,6 +228,9 @@ func (p *Program) validate(f form) (definitions catalog.Catalog, errs fault.Diag
 		if partial && finding.Code == fault.SQLName {
 			finding.Hint += "; --sample-all finds columns that first appear late in the input"
 		}
+		if finding.Code == fault.ConstructSensitive && p.query != nil && p.originOf(finding.Span.Offset) == p.query.Span {
+			finding.Hint = "leave the column out, or select leak_sensitive(column)"
+		}
 		errs = append(errs, finding.Diagnostic)
 	}
 	if len(errs) > 0 || p.query == nil {

@@ -8,7 +8,7 @@ import { count, decimalText } from "./text.js";
 import { cellValue, problem, table } from "./widgets.js";
 
 /**
- * The answer to a SELECT. Rows lack their nulls.
+ * The answer to a SELECT.
  * @typedef {{columns: {name: string, type: string}[], rows: Record<string, unknown>[], omitted: Integer}} ResultSet
  */
 
