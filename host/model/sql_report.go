@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -111,21 +110,21 @@ func (r *report) forOwner(d fault.Diagnostic) (*report, fault.Diagnostic) {
 }
 
 // mentionPattern matches a name with the kind and the domain that may precede it.
-var mentionPattern = sync.OnceValue(func() *regexp.Regexp {
+var mentionPattern = func() *regexp.Regexp {
 	kinds := []string{"SCHEMA", "BRANCH", "RELAY", "VIEW"}
 	for _, k := range ast.Kinds {
 		kinds = append(kinds, k.String())
 	}
 	return regexp.MustCompile(`(?:\b((?i:` + strings.Join(kinds, "|") + `)) (\w+\.)?)?(\w(?:[\w~-]*\w)?)`)
-})
+}()
 
 // InUserTerms replaces the generated objects that a message names with their tables and views.
 func InUserTerms(definitions catalog.Catalog, message string) string {
 	if !definitions.HasSQL() {
 		return message
 	}
-	return mentionPattern().ReplaceAllStringFunc(message, func(mention string) string {
-		match := mentionPattern().FindStringSubmatch(mention)
+	return mentionPattern.ReplaceAllStringFunc(message, func(mention string) string {
+		match := mentionPattern.FindStringSubmatch(mention)
 		kind, domain, name := match[1], match[2], ident.Name(match[3])
 		ref, _ := definitions.Named(name)
 		def := definitions.Find(ref)

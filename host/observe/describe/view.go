@@ -57,8 +57,8 @@ func View(graph *model.Graph, view *ast.CreateView, parts []Part) Inspection {
 	lines := append(relationHead(graph, graph.Catalog().Ref(view)),
 		pair{"updating", compiled.Updating},
 		pair{"materialized", compiled.Updating || view.Materialized},
-		pair{"key", texts(compiled.Key)},
-		pair{"reads", texts(compiled.Uses)},
+		pair{"key", wordsOf(compiled.Key)},
+		pair{"reads", wordsOf(compiled.Uses)},
 		pair{"generation", uint64(compiled.Generation)},
 		pair{"parallelism", uint64(view.Parallelism.Count())},
 		pair{"owners", slices.Compact(owners)},
@@ -104,7 +104,7 @@ func relationHead(graph *model.Graph, ref ident.Ref) section {
 func history(compiled ast.Compiled, replays IngestorObservation) string {
 	switch {
 	case len(compiled.Missed) > 0:
-		return "only later rows of " + strings.Join(texts(compiled.Missed), ", ")
+		return "only later rows of " + strings.Join(wordsOf(compiled.Missed), ", ")
 	case replays.Gaps.Count > 0:
 		return "incomplete: " + replays.Gaps.Last
 	case len(compiled.Replayed) > 0:
@@ -126,7 +126,7 @@ func replay(table ident.Name, seen IngestorObservation, traffic Traffic) record 
 	}, at...)
 }
 
-func texts[T any](items []T) (list words) {
+func wordsOf[T any](items []T) (list words) {
 	for _, item := range items {
 		list = append(list, fmt.Sprint(item))
 	}
