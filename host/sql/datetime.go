@@ -93,7 +93,8 @@ func (c *compiler) duration(interval *value, least int64) int64 {
 		c.failIn(interval, fault.SQLUnsupported, "months and years have no fixed length",
 			"for totals per month, write GROUP BY date_trunc('month', ts)")
 	case interval.unit != nanoseconds || interval.op != opInteger || interval.integer < least:
-		c.failIn(interval, fault.SQLType, "expected a constant, positive interval", "write INTERVAL '10' SECOND, for example")
+		c.failIn(interval, fault.SQLType, "expected a constant, positive interval",
+			"write INTERVAL '10' SECOND, for example")
 	case interval.integer > int64(MaxDuration):
 		c.failIn(interval, fault.SQLLimit, "the interval exceeds 36,500 days", "use a shorter one")
 	}
@@ -124,7 +125,8 @@ func (c *compiler) timeArithmetic(op string, x, y *value) *value {
 	case op == "-" && !x.isNumber() && !y.isNumber():
 		return asInterval(c.apply("date_diff('nanosecond', @2, @1)", c.unify(x, y)...), nanoseconds)
 	}
-	c.fail(fault.SQLType, "`"+op+"` is not defined for these operands", "add or subtract an interval, as in ts + INTERVAL '1' HOUR")
+	c.fail(fault.SQLType, "`"+op+"` is not defined for these operands",
+		"add or subtract an interval, as in ts + INTERVAL '1' HOUR")
 	return nil
 }
 
@@ -250,7 +252,8 @@ func (c *compiler) javaFormat(pattern *value) *value {
 			after := strings.TrimLeft(rest, part)
 			part = javaDirectives[rest[:len(rest)-len(after)]]
 			if part == "" {
-				c.failIn(pattern, fault.SQLType, "the pattern has an unsupported letter", "use yyyy, MM, dd, HH, mm, ss and SSS")
+				c.failIn(pattern, fault.SQLType, "the pattern has an unsupported letter",
+					"use yyyy, MM, dd, HH, mm, ss and SSS")
 			}
 			rest = after
 		default:

@@ -150,7 +150,8 @@ func (c *compiler) publicFields(bindings []binding) []field {
 	names, taken := map[string]bool{}, map[ident.Name]bool{}
 	for _, b := range bindings {
 		if names[b.name] {
-			c.failAt(b.span, fault.SQLName, "there are two columns named `"+b.name+"`", "rename one with AS, or leave it out")
+			c.failAt(b.span, fault.SQLName, "there are two columns named `"+b.name+"`",
+				"rename one with AS, or leave it out")
 		}
 		names[b.name] = true
 	}

@@ -213,7 +213,8 @@ func (b *binder) groupBy(sel *ast.Select) {
 		if v == nil {
 			v = b.in("GROUP BY").bind(e)
 		} else if !input.covers(v) {
-			b.failAt(e.Span, fault.SQLGrouping, "column "+e.Text+" is an aggregate and cannot be grouped by", "remove it here")
+			b.failAt(e.Span, fault.SQLGrouping, "column "+e.Text+" is an aggregate and cannot be grouped by",
+				"remove it here")
 		}
 		b.addKey(&b.grouping.aggregation, v)
 	}
@@ -322,7 +323,8 @@ func (c *compiler) addWindows(s *scope, windows []*ranking) {
 			}
 			restore := c.at(r.calls[len(r.calls)-1].source.Span)
 			if ranks && (ranked || len(r.calls) > 1) {
-				c.fail(fault.SQLUnsupported, "several ranks in one SELECT are not supported", "compute each in its own subquery")
+				c.fail(fault.SQLUnsupported, "several ranks in one SELECT are not supported",
+					"compute each in its own subquery")
 			}
 			for _, v := range r.values() {
 				c.requireAvailable(input, v)

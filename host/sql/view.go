@@ -106,7 +106,8 @@ func (c *compiler) resultTable(s *stream, fields []field, key []int) {
 	r := &record{fields: fields, names: map[int]ident.Name{}}
 	for _, f := range fields {
 		if f.name == ast.OpField || f.name == ast.CopyField || f.name == ast.WeightField {
-			c.failIn(f.value, fault.SQLName, "the name `"+string(f.name)+"` is reserved in this view", "rename the column with AS")
+			c.failIn(f.value, fault.SQLName, "the name `"+string(f.name)+"` is reserved in this view",
+				"rename the column with AS")
 		}
 		r.names[f.value.id] = f.name
 	}
