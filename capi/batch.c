@@ -232,9 +232,9 @@ static nx_status export_array(const nx_batch *b, struct ArrowArray *out, nx_erro
     a->length = i < l->columns ? b->rows : v->length;
     a->offset = i < l->columns ? v->offset + b->first : v->offset;
     a->null_count = count_nulls(v->buffers[0], a->offset, a->length);
-    a->n_buffers = f->type == 'u' || f->type == 'z' ? 3 : f->child && f->format[1] == 'w' ? 1 : 2;
+    a->n_buffers = f->type == 'u' || f->type == 'z' ? 3 : f->child && strchr("ws", f->format[1]) ? 1 : 2;
     a->buffers = v->buffers;
-    a->n_children = f->child != 0;
+    a->n_children = f->children;
     a->children = f->child ? &pointers[f->child] : NULL;
     a->release = release_array;
     a->private_data = x;
@@ -263,7 +263,7 @@ nx_status layout_export(layout *l, struct ArrowSchema *out, nx_error **err) {
     s->name = f->name;
     s->metadata = f->withheld ? (const char *)&withheld : NULL;
     s->flags = f->nullable ? ARROW_FLAG_NULLABLE : 0;
-    s->n_children = f->child != 0;
+    s->n_children = f->children;
     s->children = f->child ? &pointers[f->child] : NULL;
     s->release = release_schema;
     s->private_data = x;

@@ -88,16 +88,22 @@ func formatOf(t arrow.DataType) string {
 	}
 	return [...]string{arrow.BOOL: "b", arrow.INT8: "c", arrow.UINT8: "C", arrow.INT16: "s", arrow.UINT16: "S",
 		arrow.INT32: "i", arrow.UINT32: "I", arrow.INT64: "l", arrow.UINT64: "L", arrow.FLOAT32: "f", arrow.FLOAT64: "g",
-		arrow.STRING: "u", arrow.BINARY: "z", arrow.LIST: "+l"}[t.ID()]
+		arrow.STRING: "u", arrow.BINARY: "z", arrow.LIST: "+l", arrow.MAP: "+m", arrow.STRUCT: "+s"}[t.ID()]
+}
+
+// partsOf returns the children of a type.
+func partsOf(t arrow.DataType) []arrow.Field {
+	if nested, ok := t.(arrow.NestedType); ok {
+		return nested.Fields()
+	}
+	return nil
 }
 
 // newLayout lists the fields of a schema breadth first. It returns nil if there is no memory.
 func newLayout(schema *arrow.Schema) *C.layout {
 	all, size := schema.Fields(), 0
 	for i := 0; i < len(all); i++ {
-		if list, ok := all[i].Type.(arrow.ListLikeType); ok {
-			all = append(all, list.ElemField())
-		}
+		all = append(all, partsOf(all[i].Type)...)
 		size += C.sizeof_field + len(all[i].Name) + len(formatOf(all[i].Type)) + 2
 	}
 	l, a := newArena[C.layout](C.KIND_LAYOUT, size)
@@ -109,9 +115,10 @@ func newLayout(schema *arrow.Schema) *C.layout {
 		format := formatOf(f.Type)
 		fields[i] = C.field{name: a.text(f.Name), format: a.text(format), _type: C.uint8_t(format[0]),
 			nullable: C.uint8_t(truth(f.Nullable)), withheld: C.uint8_t(truth(f.Metadata.FindKey(wire.WithheldKey) >= 0))}
-		if format[0] == '+' {
+		if n := len(partsOf(f.Type)); n > 0 {
 			fields[i].child = C.int32_t(child)
-			child++
+			fields[i].children = C.int32_t(n)
+			child += n
 		}
 	}
 	l.columns, l.count, l.fields = C.int32_t(schema.NumFields()), C.int32_t(len(all)), &fields[0]

@@ -92,9 +92,9 @@ func validityOf(a *C.struct_ArrowArray, n int) *memory.Buffer {
 // importData returns the first `to` elements of an array. Only those from `from` on are validated,
 // and only those may be read.
 func importData(t arrow.DataType, a *C.struct_ArrowArray, from, to int) (data arrow.ArrayData, problem string) {
-	list, isList := t.(arrow.ListLikeType)
+	parts := partsOf(t)
 	count := len(t.Layout().Buffers)
-	if problem = checkShape(a, count, int(truth(isList)), t); problem != "" {
+	if problem = checkShape(a, count, len(parts), t); problem != "" {
 		return nil, problem
 	}
 	if int(a.length) < to {
@@ -115,6 +115,8 @@ func importData(t arrow.DataType, a *C.struct_ArrowArray, from, to int) (data ar
 			return nil, fmt.Sprintf("has the invalid offset %d", a.offset)
 		}
 		first, last = (offset+from)*int(t.Len()), (offset+to)*int(t.Len())
+	case *arrow.StructType:
+		first, last = offset+from, offset+to
 	case arrow.FixedWidthDataType:
 		buffers[1] = view(pointers[1], ((offset+to)*t.BitWidth()+7)/8)
 	default:
@@ -129,19 +131,27 @@ func importData(t arrow.DataType, a *C.struct_ArrowArray, from, to int) (data ar
 			}
 			last = int(at)
 		}
-		if first = int(offsets[0]); !isList {
+		if first = int(offsets[0]); parts == nil {
 			if buffers[2] = view(pointers[2], last); buffers[2] == nil && last > 0 {
 				return nil, "has a NULL data buffer"
 			}
 		}
 	}
 	var children []arrow.ArrayData
-	if isList {
-		child, problem := importData(list.Elem(), *a.children, first, last)
+	for i, part := range parts {
+		child, problem := importData(part.Type, unsafe.Slice(a.children, len(parts))[i], first, last)
 		if problem != "" {
 			return nil, "has a child array that " + problem
 		}
 		children = append(children, child)
+	}
+	if t.ID() == arrow.MAP { // Arrow panics unless these are known to have no nulls
+		for _, d := range []arrow.ArrayData{children[0], children[0].Children()[0]} {
+			if bits := d.Buffers()[0]; bits != nil && bitutil.CountSetBits(bits.Bytes(), d.Offset(), d.Len()) < d.Len() {
+				return nil, "has a null entry or key"
+			}
+			d.(*array.Data).SetNullN(0)
+		}
 	}
 	nulls := 0
 	if to > 0 {

@@ -7,15 +7,15 @@
 
 #include <pthread.h>
 
-/* A column, or the elements of a list column. */
+/* A column, or a part of a nested column. */
 typedef struct field {
   const char *name, *format; /* as in ArrowSchema */
-  int32_t child;             /* the index of a list's elements; 0 for a scalar */
+  int32_t child, children;   /* the index of its first part, and their number; 0 for a scalar */
   uint8_t type;              /* format[0] */
   uint8_t nullable, withheld;
 } field;
 
-/* The schema of a stream. The columns come first in fields, and list elements follow. */
+/* The schema of a stream. The columns come first in fields, and their parts follow. */
 typedef struct layout {
   object head;
   int32_t columns, count;

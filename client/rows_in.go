@@ -5,6 +5,7 @@ package client
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -51,7 +52,12 @@ func hasType(got arrow.DataType, want types.Type) bool {
 	case *arrow.TimestampType:
 		return want.Scalar == types.Datetime && t.Unit == arrow.Nanosecond
 	case *arrow.ListType:
-		return want.Scalar == types.Vec && hasType(t.Elem(), want.Item())
+		return (want.Scalar == types.Vec || want.Scalar == types.List) && hasType(t.Elem(), want.Item())
+	case *arrow.MapType:
+		return want.Scalar == types.Map && t.KeyType().ID() == arrow.STRING && hasType(t.ItemType(), want.Item())
+	case *arrow.StructType:
+		return want.Scalar == types.Struct && slices.EqualFunc(t.Fields(), want.Members,
+			func(f arrow.Field, m types.Member) bool { return f.Name == m.Name && hasType(f.Type, m.Type) })
 	case *arrow.FixedSizeListType:
 		return want.Scalar == types.Array && uint32(t.Len()) == want.Dims[0] && hasType(t.Elem(), want.Item())
 	}
@@ -95,6 +101,8 @@ func wireType(t types.Type) jsoncodec.WireType {
 	switch {
 	case t.IsList():
 		return jsoncodec.Array
+	case t.IsNested():
+		return jsoncodec.JSON
 	case t.Scalar.Integer():
 		return jsoncodec.Integer
 	case t.Scalar.Float(), t.Scalar == types.Decimal:

@@ -40,7 +40,7 @@ def receive():
 session = make(nx.nx_session_open, None)
 for statement in """CREATE DOMAIN d; USE d
     ; CREATE SCHEMA s (name STRING, n I32 OPTIONAL, ok BOOL, t DATETIME, tags VEC<STRING> OPTIONAL, xy ARRAY<F32, 2> OPTIONAL,
-                       secret STRING SENSITIVE)
+                       secret STRING SENSITIVE, parts STRUCT(a I64, m MAP(STRING, LIST<I64>)) OPTIONAL)
     ; CREATE RELAY r SCHEMA s UNBRANCHED; CREATE INGESTOR i FROM CLIENT SCHEMA s TO r
     ; CREATE SCHEMA o (name STRING); CREATE EMITTER e FROM r WHERE false TO CLIENT SCHEMA o INHERIT name; START""".split(";"):
     nx.nx_result_release(make(nx.nx_session_execute, session, None, statement.encode(), None))
@@ -53,13 +53,15 @@ schema = pa.Schema._import_from_c(C.addressof(described))
 # A slice at an odd offset, so that bitmaps and offsets have to be shifted.
 sent = pa.RecordBatch.from_pylist(
     [dict(name=f"é{i}", n=i if i % 3 else None, ok=i % 2 == 0, t=i * 1000, tags=["x"] * (i % 4) if i % 5 else None,
-          xy=[i, 0.5] if i % 7 else None, secret="hunter2") for i in range(100)], schema).slice(3, 90)
+          xy=[i, 0.5] if i % 7 else None, secret="hunter2",
+          parts=dict(a=i if i % 4 else None, m=[("k", [i, None]), ("l", None)][:i % 3]) if i % 6 else None)
+     for i in range(100)], schema).slice(3, 90)
 send(sent)
 batch, got = receive()
 assert got.drop_columns("secret").to_pylist() == sent.drop_columns("secret").to_pylist()
 assert got["name"].buffers()[2].address == nx.nx_batch_bytes(batch, 0, C.c_int64(0), None), "the export is a copy"
 assert got["secret"].null_count == 90 and got.schema.field("secret").metadata == {b"nervix.withheld": b"true"}
-assert nx.nx_batch_null(batch, 6, C.c_int64(0)) == 2 and nx.nx_batch_json(batch, C.c_int64(0)).endswith(b'"secret":"<masked>"}')
+assert nx.nx_batch_null(batch, 6, C.c_int64(0)) == 2 and b'"secret":"<masked>",' in nx.nx_batch_json(batch, C.c_int64(0))
 nx.nx_batch_release(batch)
 
 send(got.set_column(6, schema.field(6), sent["secret"]))

@@ -54,6 +54,10 @@ type column struct {
 func newColumn(name, source string, typ pgType) (c column, ok bool) {
 	c = column{name: name, typ: typ}
 	isJSON := typ.oid == oidJSON || typ.oid == oidJSONB
+	if strings.Contains(source, "STRUCT(") || strings.Contains(source, "MAP(") {
+		c.json = true
+		return c, isJSON || typ.category == categoryString
+	}
 	if list := strings.LastIndexByte(source, '<'); list >= 0 {
 		if typ.element == nil { // pgvector's types read JSON arrays too
 			c.json = true

@@ -87,13 +87,55 @@ func jsonValue(a arrow.Array) appender {
 		return quoted(func(dst []byte, row int) []byte { return base64.StdEncoding.AppendEncode(dst, a.Value(row)) })
 	case *array.Timestamp:
 		return quoted(textValue(a, true))
+	case *array.Struct:
+		return structValue(a)
+	case *array.Map:
+		key, value := jsonValue(a.Keys()), orNull(a.Items(), jsonValue(a.Items()))
+		return listValue(a, '{', '}', func(dst []byte, i int) []byte { return value(append(key(dst, i), ':'), i) })
 	case array.ListLike:
 		return listValue(a, '[', ']', jsonValue(a.ListValues()))
 	}
 	return textValue(a, true)
 }
 
+// structValue returns an encoder of JSON objects, which omit null members.
+func structValue(a *array.Struct) appender {
+	names, values := make([][]byte, a.NumField()), make([]appender, a.NumField())
+	for i, f := range a.DataType().(*arrow.StructType).Fields() {
+		names[i], _ = json.Marshal(f.Name) // a string cannot fail
+		values[i] = jsonValue(a.Field(i))
+	}
+	return func(dst []byte, row int) []byte {
+		dst = append(dst, '{')
+		start := len(dst)
+		for i, value := range values {
+			if a.Field(i).IsNull(row) {
+				continue
+			}
+			if len(dst) > start {
+				dst = append(dst, ',')
+			}
+			dst = value(append(append(dst, names[i]...), ':'), row)
+		}
+		return append(dst, '}')
+	}
+}
+
+// orNull extends value to the nulls of a, with the word that both JSON and array literals accept.
+func orNull(a arrow.Array, value appender) appender {
+	if a.Data().NullN() == 0 {
+		return value
+	}
+	return func(dst []byte, row int) []byte {
+		if a.IsNull(row) {
+			return append(dst, "null"...)
+		}
+		return value(dst, row)
+	}
+}
+
 func listValue(a array.ListLike, open, end byte, item appender) appender {
+	item = orNull(a.ListValues(), item)
 	return func(dst []byte, row int) []byte {
 		dst = append(dst, open)
 		from, to := a.ValueOffsets(row)

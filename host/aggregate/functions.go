@@ -150,7 +150,7 @@ func (c *binding) pick(kind string, keyed, greatest bool) (*part, resultFunc) {
 		return p, extreme.value
 	}
 	for _, a := range c.args {
-		if a.typ.Scalar == types.String || a.typ.Scalar == types.Decimal || a.typ.IsList() {
+		if a.typ.Scalar == types.String || a.typ.Scalar == types.Decimal || a.typ.IsNested() {
 			wide := widePick{o, self}
 			p.grows = wide
 			return p, wide.value

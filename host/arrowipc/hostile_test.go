@@ -175,7 +175,7 @@ func TestUnalignedBodyIsCopied(t *testing.T) {
 
 func TestRefusedFeatures(t *testing.T) {
 	dict := &arrow.DictionaryType{IndexType: arrow.PrimitiveTypes.Int8, ValueType: arrow.BinaryTypes.String}
-	for _, dt := range []arrow.DataType{dict, arrow.MapOf(arrow.BinaryTypes.String, arrow.PrimitiveTypes.Int8), arrow.BinaryTypes.StringView, arrow.Null} {
+	for _, dt := range []arrow.DataType{dict, arrow.BinaryTypes.StringView, arrow.Null} {
 		_, err := NewReader(arrow.NewSchema([]arrow.Field{{Name: "x", Type: dt}}, nil), Limits{})
 		if fault.CodeOf(err) != fault.ArrowUnsupported {
 			t.Errorf("%v: %v", dt, err)

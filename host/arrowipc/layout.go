@@ -70,6 +70,9 @@ func layoutOf(f arrow.Field, depth int) (layout, error) {
 	case *arrow.ListType:
 		l.shape = shapeList
 		return l.nest(depth, t.ElemField())
+	case *arrow.MapType:
+		l.shape = shapeList
+		return l.nest(depth, arrow.Field{Name: "entries", Type: t.Elem()})
 	case *arrow.FixedSizeListType:
 		l.shape, l.width = shapeRuns, int(t.Len())
 		return l.nest(depth, t.ElemField())

@@ -12,8 +12,8 @@ type Limits struct {
 // DefaultMaxRows is 16 Mi: far above every batch of ours, and an int32 offset column of that length still fits a message.
 const DefaultMaxRows = 16 << 20
 
-// maxDepth bounds nesting of a schema read from outside; NSPL lists have at most 8 dimensions.
-const maxDepth = 12
+// maxDepth bounds nesting of a schema read from outside; NSPL types have 8 levels, and a MAP takes two.
+const maxDepth = 16
 
 func (l Limits) rows() int {
 	if l.MaxRows <= 0 {

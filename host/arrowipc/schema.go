@@ -25,6 +25,7 @@ const (
 	typeStruct          = 13
 	typeFixedSizeBinary = 15
 	typeFixedSizeList   = 16
+	typeMap             = 17
 	typeDuration        = 18
 	typeLargeBinary     = 19
 	typeLargeUtf8       = 20
@@ -136,7 +137,7 @@ func (p *schemaParser) field(t table, depth int) arrow.Field {
 // dtype is nil for what the package does not read.
 func (p *schemaParser) dtype(kind uint8, d table, children []arrow.Field) arrow.DataType {
 	switch kind {
-	case typeList, typeFixedSizeList:
+	case typeList, typeFixedSizeList, typeMap:
 		if len(children) != 1 {
 			return nil
 		}
@@ -191,6 +192,11 @@ func (p *schemaParser) dtype(kind uint8, d table, children []arrow.Field) arrow.
 	case typeFixedSizeList:
 		if n := p.flat.int32(d, 0, 0); n > 0 {
 			return arrow.FixedSizeListOfField(n, children[0])
+		}
+	case typeMap:
+		entry, ok := children[0].Type.(*arrow.StructType)
+		if ok && entry.NumFields() == 2 && !entry.Field(0).Nullable {
+			return arrow.MapOfFields(entry.Field(0), entry.Field(1))
 		}
 	case typeList:
 		return arrow.ListOfField(children[0])

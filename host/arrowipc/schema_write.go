@@ -100,6 +100,8 @@ func writeType(b *flatbuffers.Builder, t arrow.DataType) (byte, flatbuffers.UOff
 		return object(typeLargeBinary, 0, nil)
 	case *arrow.ListType:
 		return object(typeList, 0, nil)
+	case *arrow.MapType:
+		return object(typeMap, 0, nil)
 	case *arrow.StructType:
 		return object(typeStruct, 0, nil)
 	case *arrow.FixedSizeListType:

@@ -84,7 +84,7 @@ func Compile(c *Checked) *Program {
 	reads := make([]string, len(c.reads))
 	var texts [RecordCount]bool
 	for i, r := range c.reads {
-		texts[r.Record] = texts[r.Record] || textual(r.Type.Scalar) || r.Type.IsList()
+		texts[r.Record] = texts[r.Record] || textual(r.Type.Scalar) || r.Type.IsNested()
 		reads[i] = r.Path()
 	}
 	slices.Sort(reads)

@@ -76,6 +76,8 @@ func (c *checker) call(e *ast.Call, want types.Type) operand {
 	switch {
 	case f.Name == "array":
 		return c.list(e.Where(), types.Array, args, want)
+	case f.Name == "list_of":
+		return c.nullableList(e.Where(), args, want)
 	case f.Name == "vec":
 		return c.list(e.Where(), types.Vec, args, want)
 	case len(args) > 1 && f.At(1).LikeFirst:
@@ -85,6 +87,9 @@ func (c *checker) call(e *ast.Call, want types.Type) operand {
 	}
 	if !c.all(args...) {
 		return bad(e.Where())
+	}
+	if v, ok := c.compositeCall(f, args); ok {
+		return v
 	}
 	if v, ok := c.decimalCall(f, args); ok {
 		return v

@@ -116,6 +116,8 @@ func resultOf(f *Function, args []operand) types.Type {
 		return args[0].typ.Item()
 	case f.Derived == "":
 		return args[0].typ
+	case slices.ContainsFunc(args, func(o operand) bool { return o.typ.Scalar == types.List }):
+		return types.ListOf(args[0].typ.Item())
 	case f.Derived == signature.Vec || slices.ContainsFunc(args, func(o operand) bool { return o.typ.Scalar == types.Vec }):
 		return types.VecOf(args[0].typ.Item())
 	}

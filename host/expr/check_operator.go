@@ -118,11 +118,17 @@ func (c *checker) arithmetic(e *ast.Binary, x, y operand) operand {
 
 func (c *checker) cast(e ast.Expr, to types.Type, toSpan fault.Span, try bool) operand {
 	x := c.expr(e)
+	if to.IsNested() {
+		return c.castNested(x, to, toSpan, try)
+	}
 	if !c.typed(x) {
 		return bad(e.Where())
 	}
 	from := x.typ.Scalar
 	switch {
+	case x.typ.IsNested() && !x.typ.IsList():
+		return c.report(toSpan, fault.ExprType, x.typ.String()+" does not convert to "+to.String(),
+			"read a part of it with member(x, 'name')")
 	case !x.typ.IsScalar():
 		return c.report(toSpan, fault.ExprType, "lists cannot be converted: "+x.typ.String()+" to "+to.String(),
 			ConversionHint(x.typ, to))
@@ -276,7 +282,7 @@ func (c *checker) choice(operandExpr ast.Expr, whens []ast.When, other ast.Expr,
 	if !ok || !agreed {
 		return operand{bad: true}
 	}
-	x.kind = typ.Scalar
+	x.typ = typ
 	v := c.derived(typ, x, append(parts, results...)...)
 	v.optional = other == nil
 	for i, result := range results {
@@ -328,7 +334,7 @@ func (c *checker) results(results []operand, what string) (types.Type, bool) {
 			ok = false
 		case result.null:
 			nulls++
-		case !result.typ.IsScalar():
+		case !result.typ.IsScalar() && !result.typ.IsComposite():
 			c.report(result.span, fault.ExprType, "a result of "+what+" must have a scalar type, not "+result.typ.String(),
 				"coalesce chooses between lists; otherwise use one route with WHERE for each case")
 			ok = false

@@ -7,7 +7,7 @@ import "github.com/nervix-go/nervix/host/kernel/types"
 // choice is IF and both forms of CASE: conditions are tried in written order among the rows still undecided, and each arm is
 // evaluated for the rows that selected it only. A nil arm is NULL.
 type choice struct {
-	kind types.Scalar
+	typ types.Type
 	// operand is set for a simple CASE; the matches are then compared with it.
 	operand node
 	matches []node
@@ -54,7 +54,10 @@ func (x *choice) eval(r *run, sel []byte) column {
 		arms = append(arms, arm{x.other.eval(r, open), open})
 	}
 	if len(arms) == 0 {
-		return r.nulls(x.kind)
+		return r.nulls(x.typ.Scalar)
 	}
-	return r.blend(x.kind, arms, sel, x.root)
+	if x.typ.IsNested() {
+		return r.blendNested(x.typ, arms, sel)
+	}
+	return r.blend(x.typ.Scalar, arms, sel, x.root)
 }

@@ -371,6 +371,14 @@ var table = []struct {
 			"dot([1, 2], [3, 4]) = 11"},
 		{"distance(a LIST<NUMBER>, b LIST<ITEM>) F64", reduceDistance.kernel,
 			"the Euclidean distance; `invalid_argument` if the lengths differ", "distance([0, 0], [3, 4]) = 5.0"},
+		{"list_of(a ANY, ...) LIST REQUIRED", nil, "a LIST of the arguments, which may be null", "count(list_of(4, nullif(5, 5))) = 2"},
+	}},
+	{"Structs and maps", []row{
+		{"member(x OBJECT, name STRING) ITEM OPTIONAL", strict(mapValue),
+			"a member of a STRUCT, whose name must be a literal, or the value of a key of a MAP; null if the key is absent",
+			"is_null(member(CAST(NULL AS STRUCT(city STRING)), 'city'))"},
+		{"map_keys(m MAP) VEC<STRING>", strict(mapKeys), "the keys, in order", "is_null(map_keys(CAST(NULL AS MAP(STRING, I64))))"},
+		{"map_values(m MAP) LIST", strict(concatLists), "the values, in order", "is_null(map_values(CAST(NULL AS MAP(STRING, I64))))"},
 	}},
 	{"Numbers", []row{
 		{

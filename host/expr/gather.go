@@ -89,7 +89,7 @@ func Nulls(alloc memory.Allocator, t types.Type, n int) arrow.Array {
 	if alloc == nil {
 		alloc = memory.DefaultAllocator
 	}
-	if t.IsList() {
+	if t.IsNested() {
 		return batch.Nulls(t.Arrow(), n, alloc)
 	}
 	return array.MakeArrayOfNull(cleared{alloc}, t.Arrow(), n)

@@ -36,7 +36,7 @@ func (c *checker) weigh(v operand) float64 {
 	if c.terms > manyTerms { // each term keeps a column until the evaluation ends
 		c.growth.Work += 8.0 / RowFloor
 	}
-	if v.bad || v.null || !textual(v.typ.Scalar) && !v.typ.IsList() {
+	if v.bad || v.null || !textual(v.typ.Scalar) && !v.typ.IsNested() {
 		return 0
 	}
 	size := max(c.growth.Result, 1)
@@ -52,7 +52,7 @@ func (c *checker) weigh(v operand) float64 {
 			size *= 1 + float64(len(x.args))/rarity
 		}
 	case *call:
-		if v.typ.IsList() { // each argument takes a batch.Span, and a number becomes part of the value
+		if v.typ.IsNested() { // each argument takes a batch.Span, and a number becomes part of the value
 			size += float64(len(x.args)) / 2
 		}
 		size = min(size*max(x.factor, 1), maxWork)
@@ -61,7 +61,7 @@ func (c *checker) weigh(v operand) float64 {
 	case *constant:
 		return float64(len(x.col.text)) / RowFloor
 	}
-	if v.typ.Scalar == types.Array { // a null takes this much too
+	if v.typ.Scalar == types.Array || v.typ.Scalar == types.Struct { // a null takes this much too
 		size = max(size, float64(v.typ.FixedBytes())/RowFloor)
 	}
 	c.growth.Work += size

@@ -167,7 +167,7 @@ func (x *lookup) eval(r *run, sel []byte) column {
 	key, index := x.args[0].eval(r, sel), x.table.Index
 	values, room := index.columns[x.field], r.textLimit()
 	rows := loop.View[int32](r.mem.bytes(4 * r.n))
-	sized := textual(x.result.Scalar) || x.result.IsList()
+	sized := textual(x.result.Scalar) || x.result.IsNested()
 	for i := range rows {
 		if rows[i] = -1; validAt(sel, i) && validAt(key.valid, key.at(i)) {
 			rows[i] = int32(*index.slot(&key, key.at(i))) - 1
@@ -181,7 +181,7 @@ func (x *lookup) eval(r *run, sel []byte) column {
 			room, r.made = room-size, r.made+size
 		}
 	}
-	if x.result.IsList() {
+	if x.result.IsNested() {
 		var spans []batch.Span
 		for _, row := range rows {
 			if row < 0 {

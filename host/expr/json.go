@@ -34,6 +34,9 @@ func (c *checker) json(e *ast.Call) operand {
 	case err != nil || !path.Absolute || slices.ContainsFunc(path.Steps, func(s jsonpath.Step) bool { return s.Wildcard }):
 		return c.report(text.Span, fault.ExprConstant, "this is not a JSON path",
 			`write $ and up to 64 steps .name, ["any name"] or [0], as in '$.items[0].price'; there are no wildcards`)
+	case e.As.IsComposite():
+		return c.report(e.Where(), fault.ExprType, name+" cannot return "+e.As.String(),
+			"read each scalar with its own path, or declare the field with this type where it is decoded")
 	case e.As.Leaf() == types.Datetime || e.As.Leaf() == types.Bytes:
 		return c.report(e.Where(), fault.ExprType, "JSON has no "+e.As.Leaf().String()+" values",
 			"read the value AS STRING, and convert it with AS DATETIME, parse_datetime or base64_decode")

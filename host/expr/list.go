@@ -14,7 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
-// A list column is always an Arrow array, in src. Those that an evaluation makes belong to it until it ends.
+// A nested column is always an Arrow array, in src. Those that an evaluation makes belong to it until it ends.
 
 // own views an array that was made for this evaluation.
 func (r *run) own(a arrow.Array, t types.Type, konst bool) column {
@@ -85,11 +85,29 @@ func list2(fn func(r *builtin.Row, a, b []byte)) kernel {
 
 // firstList gives each row the first of its lists that is not null.
 func (r *run) firstList(t types.Type, sel []byte, columns ...column) column {
+	return r.chooseNested(t, sel, columns, func(row int) int {
+		return slices.IndexFunc(columns, func(c column) bool { return validAt(c.valid, c.at(row)) })
+	})
+}
+
+// blendNested is blend for a nested type.
+func (r *run) blendNested(t types.Type, arms []arm, sel []byte) column {
+	columns := make([]column, len(arms))
+	for i := range arms {
+		columns[i] = arms[i].col
+	}
+	return r.chooseNested(t, sel, columns, func(row int) int {
+		return slices.IndexFunc(arms, func(a arm) bool { return bitAt(a.sel, row) && validAt(a.col.valid, a.col.at(row)) })
+	})
+}
+
+// chooseNested gives each row its value in the column whose index choose returns, or null for -1.
+func (r *run) chooseNested(t types.Type, sel []byte, columns []column, choose func(row int) int) column {
 	from := make([]arrow.ArrayData, len(columns))
 	var spans []batch.Span
 	room := r.textLimit()
 	for row := range r.n {
-		i := slices.IndexFunc(columns, func(c column) bool { return validAt(c.valid, c.at(row)) })
+		i := choose(row)
 		if i < 0 || !validAt(sel, row) {
 			spans = batch.AppendSpan(spans, batch.NullColumn, 0, 1)
 			continue
@@ -124,6 +142,8 @@ func ConversionHint(from, to types.Type) string {
 		return "ARRAY and VEC are different types: write vec(a, b) in place of [a, b], or slice(list, 0, count(list))"
 	case from.Scalar == types.Vec && to.Scalar == types.Array:
 		return "ARRAY and VEC are different types: build an ARRAY from its elements, as in [nth(list, 0), nth(list, 1)]"
+	case ConvertsList(from, to):
+		return "write `CAST(... AS " + to.String() + ")`"
 	case signature.IsTextList(from) && to.Scalar == types.String:
 		return "write `join(..., ', ')` for the list as text"
 	default:

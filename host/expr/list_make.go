@@ -45,16 +45,28 @@ func (f *frame) spliceLists(sources []arrow.ArrayData, part func(source, row int
 		}
 	}
 	r.made += f.size
+	f.finishLists(sources, spans, offsets)
+}
 
+// finishLists makes the result from the spans of its elements, and the offsets of its rows among them.
+func (f *frame) finishLists(sources []arrow.ArrayData, spans []batch.Span, offsets []int32) {
+	r, t, n := f.run, f.call.result, f.out.n
 	buffers, nulls := make([]*memory.Buffer, 1, 2), 0
 	if f.out.valid != nil {
 		buffers[0], nulls = r.settle(nil, f.out.valid), n-countOnes(f.out.valid, n)
 	}
-	if t.Scalar == types.Vec {
+	if t.Scalar != types.Array {
 		buffers = append(buffers, r.settle(nil, loop.Raw(offsets)))
 	}
-	items := batch.SpliceItems(t.Item().Arrow(), sources, spans, r.env.alloc())
-	defer items.Release()
+	var items arrow.ArrayData
+	if t.Scalar == types.List {
+		nullable := batch.Splice(t.Item().Arrow(), sources, spans, r.env.alloc())
+		defer nullable.Release()
+		items = nullable.Data()
+	} else {
+		items = batch.SpliceItems(t.Item().Arrow(), sources, spans, r.env.alloc())
+		defer items.Release()
+	}
 	f.out = r.own(wrap(t.Arrow(), n, buffers, nulls, items), t, f.out.konst)
 }
 

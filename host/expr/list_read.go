@@ -16,7 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
-// lists is a view of an ARRAY or VEC argument.
+// lists is a view of a list argument, or of the values of a MAP.
 type lists struct {
 	// items holds the elements of all rows.
 	items column
@@ -30,7 +30,11 @@ type lists struct {
 func (f *frame) lists(i int) lists {
 	c, t := &f.args[i], f.call.types[i]
 	data := c.src.Data()
-	l := lists{items: f.run.input(c.src.(array.ListLike).ListValues(), t.Item(), false), konst: c.konst, first: data.Offset()}
+	items := c.src.(array.ListLike).ListValues()
+	if t.Scalar == types.Map {
+		items = c.src.(*array.Map).Items()
+	}
+	l := lists{items: f.run.input(items, t.Item(), false), konst: c.konst, first: data.Offset()}
 	if t.Scalar == types.Array {
 		l.width = int(t.Dims[0])
 	} else {
@@ -81,6 +85,10 @@ func countItems(f *frame) {
 // pickItems makes the result of one item per row. pick gets a range that is not empty, and returns
 // an index outside it for a null.
 func (f *frame) pickItems(l *lists, pick func(row, from, to int) int) {
+	if f.call.result.IsNested() {
+		f.pickNested(l, pick)
+		return
+	}
 	kind, size := f.out.kind, width(f.out.kind)
 	clear(f.out.bits)
 	clear(f.out.fixed)
@@ -91,7 +99,7 @@ func (f *frame) pickItems(l *lists, pick func(row, from, to int) int) {
 			k = pick(row, from, to)
 		}
 		switch {
-		case k < from || k >= to:
+		case k < from || k >= to || !validAt(l.items.valid, k):
 			f.run.blank(&f.out, row)
 		case kind == types.Bool:
 			f.out.bits[row>>3] |= byte(loop.Bit(bitAt(l.items.bits, k))) << (row & 7)

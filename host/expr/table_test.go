@@ -30,7 +30,7 @@ func TestExamples(t *testing.T) {
 
 // drawable leaves out random results, and the functions that other tests cover.
 func drawable(f *expr.Function) bool {
-	return !slices.Contains([]string{"Headers", "Bytes and hashes", "Lists", "IP addresses", "URLs"}, f.Topic) &&
+	return !slices.Contains([]string{"Headers", "Bytes and hashes", "Lists", "Structs and maps", "IP addresses", "URLs"}, f.Topic) &&
 		!strings.HasPrefix(f.Name, "uuid_") && f.Name != "not_null" && !strings.Contains(f.Text, "LITERAL")
 }
 

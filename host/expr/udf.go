@@ -277,7 +277,7 @@ func (x *binding) eval(r *run, sel []byte) column {
 	switch {
 	case !narrowed:
 		return out
-	case x.typ.IsList():
+	case x.typ.IsNested():
 		return r.firstList(x.typ, live, out)
 	}
 	return r.blend(x.typ.Scalar, []arm{{out, live}}, sel, x.root)

@@ -47,7 +47,9 @@ func (n *node) expander() {
 				"name a VEC or ARRAY field")
 			return
 		}
-		fields = append(fields, types.Field{Name: itemField, Type: *list.Type.Elem, Sensitive: list.Sensitive})
+		fields = append(fields, types.Field{
+			Name: itemField, Type: list.Type.Item(), Optional: list.Type.Scalar == types.List, Sensitive: list.Sensitive,
+		})
 	}
 	if n.resultRoutes(&plan.Relational, fields) {
 		n.relationalState(&plan.Relational, strconv.Itoa(len(fields)), n.input)

@@ -53,7 +53,10 @@ func (n *node) guestSupports(plan *WASM) bool {
 }
 
 func checkGuestType(r *report, what string, t types.Type, span fault.Span) {
-	if !slices.Contains(types.Scalars, t.Leaf()) {
+	if t.IsComposite() {
+		r.at(fault.StageCheck, fault.ModelPlacement, span, what+" is "+t.String()+", which WASM modules do not support",
+			"pass its members as separate values, and CAST a LIST to a VEC")
+	} else if !slices.Contains(types.Scalars, t.Leaf()) {
 		r.at(fault.StageCheck, fault.ModelPlacement, span, what+" is "+t.String()+", which WASM modules do not support",
 			"pass it as a STRING, I64 or F64, and convert it with CAST outside the module")
 	}

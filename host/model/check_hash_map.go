@@ -92,7 +92,7 @@ func hashMapTable(r *report, def *ast.CreateHashMap, schema *types.Schema) *expr
 	if !ok {
 		r.at(fault.StageResolve, fault.ExprField, def.Key.Span, name+" has no field `"+string(def.Key.Name)+"`",
 			expr.FieldHint(def.Key.Name, schema))
-	} else if f := schema.Field(key); f.Optional || f.Type.IsList() {
+	} else if f := schema.Field(key); f.Optional || f.Type.IsNested() {
 		r.at(fault.StageCheck, fault.ModelPlacement, def.Key.Span, "the key of a hash map cannot be OPTIONAL or a list",
 			"choose a field that every record has")
 	}

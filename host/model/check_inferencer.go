@@ -123,7 +123,7 @@ func (n *node) tensorValues(plan *Inferencer) {
 		}
 		if !checked.Type.Equal(want) {
 			hint := "each row gives the tensor without its BATCH axis: a fixed axis is an ARRAY, a DYNAMIC one a VEC"
-			if checked.Type.Leaf() != in.Element {
+			if checked.Type.Leaf() != in.Element || checked.Type.IsComposite() {
 				hint = "convert the elements, as in input.x AS " + in.Element.String()
 			}
 			n.r.at(fault.StageCheck, fault.ExprType, in.Value.Where(),

@@ -56,7 +56,7 @@ func (n *node) sinkValues(def *ast.CreateEmitter, plan *Emitter, terms *descript
 			}
 		}
 		field := n.computed(&c, v.Expr, want, plan)
-		if field.Type.Leaf() == types.Decimal && !n.r.failed && isPlugin(n.b.c.now.Client(def)) {
+		if (field.Type.Leaf() == types.Decimal || field.Type.IsComposite()) && !n.r.failed && isPlugin(n.b.c.now.Client(def)) {
 			field = n.decimalAsText(&c, v.Expr, field, plan)
 		}
 		field.Name = ident.Name(key)
@@ -80,9 +80,9 @@ func isPlugin(client *ast.CreateClient) bool {
 }
 
 // decimalAsText compiles a DECIMAL value again as a STRING, because the connector protocol promises
-// plugins no other types than they were built with.
+// plugins no other types than they were built with. It rejects a nested value.
 func (n *node) decimalAsText(c *Computed, e ast.Expr, field types.Field, plan *Emitter) types.Field {
-	if field.Type.IsList() {
+	if field.Type.IsNested() {
 		n.r.at(fault.StageCheck, fault.ConstructType, e.Where(),
 			c.Label+" is "+field.Type.String()+", which a plugin cannot receive", "send its elements as separate values")
 		return field

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -103,10 +104,10 @@ func withExternalNames(schema *types.Schema, columns map[string]arrowcodec.Colum
 	return named
 }
 
-// holdsTimes reports whether t is DATETIME or a list of them.
+// holdsTimes reports whether t is or contains a DATETIME.
 func holdsTimes(t arrow.DataType) bool {
-	if list, ok := t.(arrow.ListLikeType); ok {
-		return holdsTimes(list.Elem())
+	if nested, ok := t.(arrow.NestedType); ok {
+		return slices.ContainsFunc(nested.Fields(), func(f arrow.Field) bool { return holdsTimes(f.Type) })
 	}
 	return t.ID() == arrow.TIMESTAMP
 }

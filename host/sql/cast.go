@@ -41,6 +41,8 @@ func (c *compiler) nullText(t types.Type) string {
 	switch {
 	case t.Scalar == types.Bytes:
 		return "hex_decode(nullif('', ''))"
+	case t.IsComposite() && t.Scalar != types.Array:
+		return "CAST(NULL AS " + t.String() + ")"
 	case t.Scalar == types.Vec:
 		return "vec(" + c.nullText(t.Item()) + ")"
 	}
@@ -101,6 +103,9 @@ func (c *compiler) convert(v *value, to types.Type, keyword string) *value {
 	from := v.typ.Scalar
 	template := as("@1", to)
 	switch {
+	case expr.ConvertsList(v.typ, to):
+		// The names of members are text from the user, so the type is passed as an argument.
+		return c.apply(keyword+"(@1 AS @2)", v, c.intern(&value{template: to.String()}))
 	case !v.typ.IsScalar() || !to.IsScalar():
 		c.fail(fault.SQLType, typeName(v.typ)+" cannot be converted to "+typeName(to), "convert its elements instead")
 	case to.Scalar == types.String:
@@ -148,7 +153,7 @@ func (v *value) isUntyped() bool { return v.op == opNull || v.op == opString }
 // coerce converts v implicitly, as an argument of type to.
 func (c *compiler) coerce(v *value, to types.Type) *value {
 	widens := v.isNumber() && to.Scalar.Float() || v.typ.Scalar.Integer() && to.Scalar.Integer()
-	if !v.typ.Equal(to) && !v.isUntyped() && !widens {
+	if !v.typ.Equal(to) && !v.isUntyped() && !widens && !expr.ConvertsList(v.typ, to) {
 		c.fail(fault.SQLType, "expected "+typeName(to)+", found "+typeName(v.typ), castHint)
 	}
 	return c.cast(v, to)
@@ -164,6 +169,9 @@ func (c *compiler) unify(values ...*value) []*value {
 		case v.isUntyped():
 		case v.isNumber() && common.isNumber():
 			common = &value{valueType: valueType{typ: commonNumber(common, v)}}
+		case common.is(types.List) && expr.ConvertsList(v.typ, common.typ):
+		case v.is(types.List) && expr.ConvertsList(common.typ, v.typ):
+			common = v
 		case !v.typ.Equal(common.typ):
 			c.fail(fault.SQLType, typeName(common.typ)+" and "+typeName(v.typ)+" have no common type", castHint)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -181,7 +182,7 @@ func (c *compiler) unnest(s *scope, list *value) *value {
 	if !list.typ.IsList() {
 		c.failIn(list, fault.SQLType, "UNNEST needs a list, not "+typeName(list.typ), "string_split(s, ',') makes one of a string")
 	}
-	item := c.newColumn("item", valueType{typ: list.typ.Item(), sensitive: list.sensitive})
+	item := c.newColumn("item", valueType{typ: list.typ.Item(), optional: list.is(types.List), sensitive: list.sensitive})
 	s.relation = c.newRelation(&unnesting{input: s.relation, list: list, item: item}, []*column{item}, s.relation)
 	s.key = nil
 	return c.read(item)

@@ -90,14 +90,15 @@ var functions = []function{
 	{"regexp_replace", "sss", regexpReplace},
 	{"regexp_replace", "ssss", regexpReplace},
 	{"sha256", "s", template("hex_encode(sha256(bytes_from_utf8(@1)))")},
-	{"json_value json_extract_string", "ss", jsonText},
+	{"json_value json_extract_string", "*s", jsonText},
 	{"json_exists", "ss", template("JSON_EXISTS(@1, @2)")},
 
 	{"list_value", "*+", asOperator("list")},
-	{"list_extract list_element array_extract element_at", "**", asOperator("index")},
+	{"list_extract list_element array_extract element_at struct_extract", "**", asOperator("index")},
 	{"list_contains array_contains", "**", listContains},
 	{"list_concat array_concat", "**", template("concat(@1, @2)")},
 	{"array_to_string array_join", "*s", template("join(@1, @2)")},
+	{"map_contains", "*s", template("contains(map_keys(@1), @2)")},
 	{"list_sum", "*", template("sum(@1)")},
 	{"list_min", "*", template("min(@1)")},
 	{"list_max", "*", template("max(@1)")},
@@ -266,6 +267,9 @@ func nullIf(c *compiler, args []*value) *value {
 }
 
 func length(c *compiler, args []*value) *value {
+	if args[0].is(types.Map) {
+		return c.apply("count(map_keys(@1))", args...)
+	}
 	if args[0].typ.IsList() {
 		return c.call("count", args...)
 	}

@@ -111,6 +111,10 @@ func regexpReplace(c *compiler, args []*value) *value {
 // jsonText returns a scalar in a JSON document as text. An object or array fails the row.
 func jsonText(c *compiler, args []*value) *value {
 	path := c.literalText(args[1])
+	if args[0].typ.IsNested() {
+		return c.cast(c.followPath(args[0], path), stringType)
+	}
+	args[0] = c.coerce(args[0], stringType)
 	if !strings.HasPrefix(path, "$") {
 		path = "$[" + strconv.Quote(path) + "]"
 	}
@@ -121,4 +125,23 @@ func jsonText(c *compiler, args []*value) *value {
 	strict := c.apply("JSON_VALUE(@1, @2 AS STRING)", args[0], c.string(path))
 	strict.fallible = true
 	return coalesce(c, append(c.texts(forms), strict))
+}
+
+// followPath returns the part of a nested value that a key or a JSON path such as $.a[0].b names.
+func (c *compiler) followPath(v *value, path string) *value {
+	steps, isPath := strings.CutPrefix(path, "$")
+	if !isPath {
+		return c.index(v, c.string(path))
+	}
+	if strings.ContainsAny(steps, `"'*`) {
+		c.fail(fault.SQLUnsupported, "this path cannot be applied to "+typeName(v.typ), "write x['any name'] or x.name")
+	}
+	for step := range strings.FieldsFuncSeq(steps, func(r rune) bool { return strings.ContainsRune(".[]", r) }) {
+		if n, err := strconv.ParseUint(step, 10, 31); err == nil && v.typ.IsList() {
+			v = c.index(v, c.integer(int64(n)+1))
+		} else {
+			v = c.index(v, c.string(step))
+		}
+	}
+	return v
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"math/big"
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -45,7 +46,10 @@ func (c *compiler) operator(op string, args []*value) *value {
 	case "index":
 		return c.index(x, args[1])
 	case "list":
-		return c.call("vec", c.unify(args...)...)
+		if !slices.ContainsFunc(args, func(v *value) bool { return v.optional || v.typ.IsNested() }) {
+			return c.call("vec", c.unify(args...)...)
+		}
+		return c.call("list_of", c.unify(args...)...)
 	}
 	return c.compare(op, x, args[1])
 }
@@ -238,8 +242,21 @@ func (c *compiler) conditional(args []*value) *value {
 	return oneOf(v, results...)
 }
 
-// index is x[i]. Elements count from 1, and from the end if i is negative.
+// index is x[i] or x.i. Elements count from 1, and from the end if i is negative.
 func (c *compiler) index(x, i *value) *value {
+	if x.is(types.Struct) && x.typ.MemberIndex(c.literalText(i)) < 0 {
+		var names []string
+		for _, m := range x.typ.Members {
+			names = append(names, m.Name)
+		}
+		c.fail(fault.SQLName, "there is no member `"+i.text+"`", alternatives("members", i.text, names))
+	}
+	if x.is(types.Struct) || x.is(types.Map) {
+		return c.call("member", x, c.coerce(i, stringType))
+	}
+	if x.typ.IsList() && i.op == opString && x.typ.Item().IsNested() {
+		c.fail(fault.SQLType, "a list has no member `"+i.text+"`", "choose an element, as in list[1].name, or "+unnestHint)
+	}
 	if !x.typ.IsList() {
 		c.fail(fault.SQLType, typeName(x.typ)+" has no elements or members", "for a part of a string, use substr")
 	}

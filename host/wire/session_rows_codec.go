@@ -3,11 +3,9 @@
 package wire
 
 import (
-	"encoding/binary"
 	"math"
 	"strconv"
 
-	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -173,17 +171,7 @@ func invalidRows(detail string) error {
 
 func packFields(fields []types.Field) (packed []*sessionfb.RowsFieldT) {
 	for _, f := range fields {
-		var shape []byte
-		t := f.Type
-		for ; t.IsList(); t = t.Item() {
-			if shape = append(shape, byte(t.Scalar)); t.Scalar == types.Array {
-				shape = binary.AppendUvarint(shape, uint64(t.Dims[0]))
-			}
-		}
-		shape = append(shape, byte(t.Scalar))
-		if t.Scalar == types.Decimal {
-			shape = append(shape, t.Precision, t.Scale)
-		}
+		shape := appendShape(nil, f.Type)
 		packed = append(packed, &sessionfb.RowsFieldT{Name: string(f.Name), Shape: shape, ExternalName: f.ExternalName,
 			IsOptional: f.Optional, IsSensitive: f.Sensitive})
 	}
@@ -192,39 +180,13 @@ func packFields(fields []types.Field) (packed []*sessionfb.RowsFieldT) {
 
 func unpackFields(packed []*sessionfb.RowsFieldT) (fields []types.Field, ok bool) {
 	for _, f := range packed {
-		t, ok := unpackType(f.Shape, 0)
-		if !ok {
+		r := shapeReader{rest: f.Shape}
+		t := r.read(0)
+		if r.invalid || len(r.rest) > 0 {
 			return nil, false
 		}
 		fields = append(fields, types.Field{Name: ident.Name(f.Name), Type: t, Optional: f.IsOptional, Sensitive: f.IsSensitive,
 			ExternalName: f.ExternalName})
 	}
 	return fields, true
-}
-
-func unpackType(shape []byte, depth int) (types.Type, bool) {
-	if len(shape) == 0 || depth > types.MaxDepth {
-		return types.Type{}, false
-	}
-	switch scalar := types.Scalar(shape[0]); scalar {
-	case types.Vec:
-		item, ok := unpackType(shape[1:], depth+1)
-		return types.VecOf(item), ok
-	case types.Array:
-		length, n := binary.Uvarint(shape[1:])
-		if n <= 0 || length == 0 || length > math.MaxInt32 {
-			return types.Type{}, false
-		}
-		item, ok := unpackType(shape[1+n:], depth+1)
-		return types.ArrayOf(item, uint32(length)), ok
-	case types.Decimal:
-		if len(shape) != 3 {
-			return types.Type{}, false
-		}
-		precision, scale := int(shape[1]), int(shape[2])
-		return types.DecimalOf(precision, scale), 0 < precision && precision <= decimal.MaxPrecision && scale <= precision
-	default: // a scalar ends the shape
-		t := types.Of(scalar)
-		return t, len(shape) == 1 && t.IsScalar()
-	}
 }

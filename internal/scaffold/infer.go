@@ -207,6 +207,9 @@ func (t *Table) merge(fields []field) {
 	}
 	for _, f := range fields {
 		if i, ok := known[f.path.String()]; ok {
+			if first := t.program.fields[i].column; first != nil && f.column != nil && first.Composite != f.column.Composite {
+				t.note("the files differ in the type of %q; it is read as %s, without any other members", first.Name, first.Type)
+			}
 			t.program.fields[i].widen(f)
 			continue
 		}

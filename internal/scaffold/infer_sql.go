@@ -115,7 +115,7 @@ func (f field) sqlTypes() (wire jsoncodec.WireType, decoded string) {
 	t, ok := f.shape.sqlType(maxNesting)
 	wire, _ = f.shape.fieldTypes()
 	switch {
-	case !ok:
+	case !ok, t.MemberCount() > types.MaxMembers:
 		return jsoncodec.JSON, "STRING"
 	case f.shape.arrays > 0:
 		wire = jsoncodec.Array
@@ -133,11 +133,14 @@ func (s *shape) sqlType(depth int) (t types.Type, ok bool) {
 		return types.Of(scalar), true
 	case n == s.numbers:
 		return types.Of(types.F64), s.fractions // an integer of more than 64 bits must keep its digits
-	case depth == 0 || s.untracked:
+	case depth == 0:
+	case n == s.objects:
+		return s.objectType(depth)
+	case s.untracked:
 	case n == s.arrays:
 		element := cmp.Or(s.element, &shape{})
-		t, ok = element.sqlType(depth - 1)
-		return types.VecOf(t), ok && element.nulls == 0
+		t, ok = element.partType(depth - 1)
+		return types.ListOf(t), ok
 	}
 	return t, false
 }

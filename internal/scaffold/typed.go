@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -26,6 +27,9 @@ type Column struct {
 	// Type is the NSPL type, or empty if the column cannot be read.
 	Type     string
 	Optional bool
+	// Composite is the type of a whole nested column, if it has one. InComposite marks its members.
+	Composite   string
+	InComposite bool
 
 	wire string        // the Avro wire type
 	path jsonpath.Path // of an Avro field
@@ -40,6 +44,7 @@ func (s *sample) planParquet(p *program) error {
 	if err != nil {
 		return fmt.Errorf("cannot read the Parquet schema: %w", err)
 	}
+	columns = chooseNesting(columns, p.forSQL)
 	columns = append(columns, partitionColumns(p.Input, columns)...)
 	if err := s.declare(p, columns); err != nil {
 		return err
@@ -49,6 +54,9 @@ func (s *sample) planParquet(p *program) error {
 	return nil
 }
 
+// timeType matches the text of a type that has DATETIME outside the quoted names of members.
+var timeType = regexp.MustCompile(`^([^"]|"[^"]*")*DATETIME`)
+
 // parquetClauses returns what follows the schema in a Parquet codec.
 func (p *program) parquetClauses() (codec string) {
 	var paths, times []string
@@ -56,7 +64,7 @@ func (p *program) parquetClauses() (codec string) {
 		if !strings.EqualFold(f.name, f.column.Name) || f.name != f.column.Name && p.hasOtherCase(f.column.Name) {
 			paths = append(paths, fieldName(f.name)+" = "+quote(f.column.Name))
 		}
-		if strings.Contains(f.column.Type, "DATETIME") { // for an emitter that uses the codec
+		if timeType.MatchString(f.column.Type) { // for an emitter that uses the codec
 			times = append(times, fieldName(f.name)+" AS EPOCH MICROSECONDS")
 		}
 	}
@@ -89,7 +97,7 @@ func (s *sample) planAvro(r io.Reader, p *program) error {
 	if err != nil {
 		return fmt.Errorf("cannot read the Avro schema: %w", err)
 	}
-	columns := avroColumns(nil, Column{}, schema, nil)
+	columns := chooseNesting(avroColumns(nil, Column{}, schema, nil), p.forSQL)
 	for _, c := range partitionColumns(p.Input, columns) {
 		if s.namesField(c.Name) {
 			c.path = child(c.path, strings.ToLower(c.Name))
@@ -118,12 +126,26 @@ func avroField(f field) string {
 func avroColumns(columns []Column, c Column, t *avroschema.Type, enclosing []*avroschema.Type) []Column {
 	t, nullable := withoutNull(t)
 	c.Optional = c.Optional || nullable
+	if len(enclosing) > 0 && len(columns) < maxFields {
+		budget := types.MaxMembers
+		if whole, ok := avroComposite(t, types.MaxDepth, &budget); ok && whole.IsNested() {
+			c.Composite = whole.String()
+		}
+	}
 	if t.Kind != avroschema.Record || slices.Contains(enclosing, t) || len(columns) >= maxFields || len(enclosing) == maxNesting {
 		c.wire, c.Type = avroTypes(t)
+		if c.Composite != "" {
+			c.wire = strings.ToUpper(t.Kind.String())
+		}
 		return append(columns, c)
+	}
+	if c.Composite != "" {
+		c.wire = "RECORD"
+		columns = append(columns, c)
 	}
 	for _, f := range t.Fields {
 		member := Column{Name: strings.TrimPrefix(c.Name+"."+f.Name, "."), Optional: c.Optional, path: child(c.path, f.Name)}
+		member.InComposite = c.InComposite || c.Composite != ""
 		columns = avroColumns(columns, member, f.Type, append(enclosing, t))
 	}
 	return columns
@@ -187,7 +209,7 @@ func (s *sample) declare(p *program, columns []Column) error {
 		p.fields = append(p.fields, f)
 	}
 	if omitted != nil {
-		s.note("maps, lists of records and unions of several types cannot be read, and are not copied: %s", some(omitted))
+		s.note("recursive types, unions and maps without string keys cannot be read, and are not copied: %s", some(omitted))
 	}
 	if p.fields == nil {
 		return errors.New("the file has no column that can be read")

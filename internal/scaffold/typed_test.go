@@ -12,15 +12,15 @@ import (
 func TestFilesThatStateTheirSchema(t *testing.T) {
 	const avro = `{"type":"record","name":"r","fields":[{"name":"at","type":{"type":"long","logicalType":"timestamp-millis"}},
 		{"name":"buyer","type":["null",{"type":"record","name":"b","fields":[{"name":"name","type":"string"}]}]},
-		{"name":"labels","type":{"type":"map","values":"int"}}]}`
+		{"name":"m","type":{"type":"map","values":"int"}}, {"name":"labels","type":["int","string"]}]}`
 	o := Options{Input: "year=2025/a", Output: "out", ParquetColumns: func() ([]Column, error) {
 		return []Column{{Name: "Sold At", Type: "DATETIME"}, {Name: "labels"}}, nil
 	}}
 	for input, wanted := range map[string][]string{
 		"PAR1\x15": {"(sold_at DATETIME, year I64 OPTIONAL)", "PATHS sold_at = 'Sold At'", "sold_at AS EPOCH MICROSECONDS"},
 		string(textstream.AvroHeader([]byte(avro))): {
-			"(at DATETIME, buyer_name STRING OPTIONAL, year I64 OPTIONAL)", "(at LONG, buyer_name STRING PATH ",
-			"year LONG OPTIONAL)",
+			"at DATETIME,", "buyer_name STRING OPTIONAL,", "m MAP(STRING, I32),", "year I64 OPTIONAL",
+			"at LONG,", "buyer_name STRING PATH ", "m MAP,", "year LONG OPTIONAL",
 		},
 	} {
 		program, notes, err := Generate(strings.NewReader(input), o)

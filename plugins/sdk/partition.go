@@ -80,6 +80,12 @@ func appendValue(to array.Builder, from arrow.Array, row int) {
 		to.(*array.BinaryBuilder).Append(from.Value(row))
 	case *array.String:
 		to.(*array.StringBuilder).Append(from.Value(row))
+	case *array.Struct:
+		members := to.(*array.StructBuilder)
+		members.Append(true)
+		for i := range from.NumField() {
+			appendValue(members.FieldBuilder(i), from.Field(i), row)
+		}
 	case array.ListLike:
 		list := to.(array.ListLikeBuilder)
 		list.Append(true)

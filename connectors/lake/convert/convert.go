@@ -74,12 +74,19 @@ func (r Rules) between(from, to arrow.DataType) Func {
 	switch ext, isExtension := from.(arrow.ExtensionType); {
 	case from.ID() == arrow.NULL:
 		return func(c arrow.Array, _ Fail) arrow.Array { return Nulls(to, c.Len()) }
+	case from.ID() == arrow.STRUCT && to.ID() == arrow.STRUCT:
+		return r.structs(from.(*arrow.StructType), to.(*arrow.StructType))
+	case from.ID() == arrow.MAP && to.ID() == arrow.MAP:
+		return r.lists(fromList, to.(arrow.ListLikeType))
 	case isList && from.ID() != arrow.MAP && (to.ID() == arrow.LIST || to.ID() == arrow.FIXED_SIZE_LIST):
 		return r.lists(fromList, to.(arrow.ListLikeType))
 	case isExtension && !isUUID(from):
 		if f := r.between(ext.StorageType(), to); f != nil {
 			return func(c arrow.Array, fail Fail) arrow.Array { return f(c.(array.ExtensionArray).Storage(), fail) }
 		}
+		return nil
+	}
+	if arrow.IsNested(from.ID()) || arrow.IsNested(to.ID()) {
 		return nil
 	}
 	return r.scalars(from, to)
@@ -102,7 +109,7 @@ func (r Rules) lists(from, to arrow.ListLikeType) Func {
 			offsets[row+1] = int32(end - first)
 		}
 		items := array.NewSlice(list.ListValues(), first, first+int64(offsets[n]))
-		if to.ID() == arrow.LIST && column.NullN() > 0 {
+		if to.ID() != arrow.FIXED_SIZE_LIST && column.NullN() > 0 {
 			items = emptyNulls(column, items, offsets)
 		}
 		items = convertItems(items, func(item int, reason string) {

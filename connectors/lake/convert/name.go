@@ -4,6 +4,7 @@ package convert
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -18,8 +19,14 @@ func Name(t arrow.DataType) string {
 		return "VEC<" + Name(t.Elem()) + ">"
 	case *arrow.FixedSizeListType:
 		return fmt.Sprintf("ARRAY<%s, %d>", Name(t.Elem()), t.Len())
-	case *arrow.StructType, *arrow.MapType:
-		return "a " + t.Name()
+	case *arrow.MapType:
+		return "MAP(" + Name(t.KeyType()) + ", " + Name(t.ItemType()) + ")"
+	case *arrow.StructType:
+		var members []string
+		for _, f := range t.Fields() {
+			members = append(members, f.Name+" "+Name(f.Type))
+		}
+		return "STRUCT(" + strings.Join(members, ", ") + ")"
 	}
 	if d, ok := DecimalType(t); ok {
 		return d.String()

@@ -15,10 +15,12 @@ const outsideYears = "is outside the years 1677 to 2262"
 
 // Rules say which columns hold times although their type does not show it.
 type Rules struct {
-	// Int96 means that fixed-size binary values are Parquet's INT96 timestamps.
+	// Int96 means that binary values of 12 bytes are Parquet's INT96 timestamps.
 	Int96 bool
 	// Epoch, if not 0, is the unit of integers that count from 1970.
 	Epoch time.Duration
+	// DropMembers allows a struct to lose the members that the result does not have.
+	DropMembers bool
 }
 
 // Name is like the function Name, for a column with these rules.
@@ -31,10 +33,12 @@ func (r Rules) Name(t arrow.DataType) string {
 
 // scalars returns the conversion between two types that are not lists, or nil.
 func (r Rules) scalars(from, to arrow.DataType) Func {
+	fixed, isFixed := from.(*arrow.FixedSizeBinaryType)
+	int96 := r.Int96 && isFixed && fixed.ByteWidth == 12
 	switch {
-	case r.Int96 && to.ID() == arrow.TIMESTAMP && from.ID() == arrow.FIXED_SIZE_BINARY:
+	case int96 && to.ID() == arrow.TIMESTAMP:
 		return func(c arrow.Array, fail Fail) arrow.Array { return fromInt96(c.(*array.FixedSizeBinary), to, fail) }
-	case r.Int96:
+	case int96:
 		return nil
 	case r.Epoch != 0 && arrow.IsInteger(from.ID()) && to.ID() == arrow.TIMESTAMP:
 		return chain(scalars(from, arrow.PrimitiveTypes.Int64), r.timestamps(), to)

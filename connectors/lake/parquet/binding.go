@@ -5,6 +5,7 @@ package parquet
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -146,11 +147,12 @@ func (r *fileReader) bindTo(from candidate, want arrow.Field, stored arrowcodec.
 		return column{constant: values}, nil
 	}
 	field := &r.arrow.Manifest.Fields[from.index]
-	rules := convert.Rules{Int96: r.int96[firstLeaf(field).ColIndex], Epoch: time.Duration(stored.Unit)}
+	rules := convert.Rules{Epoch: time.Duration(stored.Unit), DropMembers: true}
+	rules.Int96 = slices.ContainsFunc(leaves(field), func(leaf int) bool { return r.int96[leaf] })
 	c := column{field: field, index: from.index, convert: rules.To(field.Field.Type, want)}
 	if c.convert == nil {
 		advice := "change the type of the field, or remove it"
-		if field.Field.Type.ID() == arrow.STRUCT && len(field.Children) > 0 {
+		if field.Field.Type.ID() == arrow.STRUCT && len(field.Children) > 0 && want.Type.ID() != arrow.STRUCT {
 			advice = fmt.Sprintf("declare its members instead, such as %s.%s", want.Name, field.Children[0].Field.Name)
 		}
 		return c, fmt.Errorf("its column %q is %s, which cannot be read as %s; %s",
@@ -168,6 +170,17 @@ func firstLeaf(f *pqarrow.SchemaField) *pqarrow.SchemaField {
 		f = &f.Children[0]
 	}
 	return f
+}
+
+// leaves returns the indexes of the columns that hold the values of a field.
+func leaves(f *pqarrow.SchemaField) (columns []int) {
+	if len(f.Children) == 0 {
+		return []int{f.ColIndex}
+	}
+	for i := range f.Children {
+		columns = append(columns, leaves(&f.Children[i])...)
+	}
+	return columns
 }
 
 // foldName returns the letters and digits of a name in lower case, so that unit_price equals

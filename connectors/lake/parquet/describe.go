@@ -9,14 +9,16 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/parquet/pqarrow"
 	"github.com/apache/arrow-go/v18/parquet/schema"
 
 	"github.com/nervix-go/nervix/connectors/lake/convert"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
-// Describe writes the columns of a file as a JSON array, for `nervix init`. Structs are replaced by
-// their members. Type is the NSPL type that keeps the values, or empty if there is none.
+// Describe writes the columns of a file and the members of its structs as a JSON array. Type is the
+// NSPL type without STRUCT, MAP or LIST that keeps the values, if there is one. Composite is the type
+// of a whole nested column, and InComposite marks the members of a column that has one.
 func Describe(out io.Writer, file *os.File) (err error) {
 	defer catch(&err)
 	info, err := file.Stat()
@@ -28,23 +30,69 @@ func Describe(out io.Writer, file *os.File) (err error) {
 		return err
 	}
 	type description struct {
-		Name, Type string
-		Optional   bool
+		Name, Type  string
+		Optional    bool
+		Composite   string `json:",omitempty"`
+		InComposite bool   `json:",omitempty"`
 	}
 	var columns []description
+	inComposite := map[int]bool{}
 	for _, c := range r.candidates("") {
 		f := &r.arrow.Manifest.Fields[c.index]
-		if f.Field.Type.ID() == arrow.STRUCT {
+		d := description{Name: c.name, Optional: f.Field.Nullable, InComposite: inComposite[firstLeaf(f).ColIndex]}
+		if len(f.Children) > 0 {
+			if t, ok := r.compositeType(f); ok && t.Depth() <= types.MaxDepth && t.MemberCount() <= types.MaxMembers {
+				d.Composite = t.String()
+			}
+			for _, leaf := range leaves(f) {
+				inComposite[leaf] = d.InComposite || d.Composite != ""
+			}
+		}
+		if f.Field.Type.ID() != arrow.STRUCT {
+			d.Type = r.plainType(f)
+		} else if d.Composite == "" {
 			continue
 		}
-		leaf := firstLeaf(f).ColIndex
-		name := fieldType(f.Field.Type, r.int96[leaf])
-		if name != "" && holdsText(r.file.MetaData().Schema.Column(leaf)) {
-			name = strings.Replace(name, "BYTES", "STRING", 1)
-		}
-		columns = append(columns, description{c.name, name, f.Field.Nullable})
+		columns = append(columns, d)
 	}
 	return json.NewEncoder(out).Encode(columns)
+}
+
+// plainType returns the type of a scalar or of nested lists of them, and otherwise "".
+func (r *fileReader) plainType(f *pqarrow.SchemaField) string {
+	leaf := firstLeaf(f).ColIndex
+	name := fieldType(f.Field.Type, r.int96[leaf])
+	if name != "" && holdsText(r.file.MetaData().Schema.Column(leaf)) {
+		return strings.Replace(name, "BYTES", "STRING", 1)
+	}
+	return name
+}
+
+// compositeType returns the type that keeps all parts of a field and their nulls, if there is one.
+func (r *fileReader) compositeType(f *pqarrow.SchemaField) (t types.Type, ok bool) {
+	switch f.Field.Type.ID() {
+	case arrow.LIST:
+		t, ok = r.compositeType(&f.Children[0])
+		return types.ListOf(t), ok
+	case arrow.MAP:
+		entry := f.Children[0].Children
+		t, ok = r.compositeType(&entry[1])
+		return types.MapOf(t), ok && r.plainType(&entry[0]) == "STRING"
+	case arrow.STRUCT:
+		var members []types.Member
+		for _, child := range f.Children {
+			t, ok = r.compositeType(&child)
+			if !ok || !types.ValidMemberName(child.Field.Name) {
+				return t, false
+			}
+			members = append(members, types.Member{Name: child.Field.Name, Type: t})
+		}
+		return types.StructOf(members...), ok
+	}
+	if t, ok = convert.DecimalType(f.Field.Type); !ok {
+		t.Scalar, ok = types.ParseScalar(r.plainType(f))
+	}
+	return t, ok
 }
 
 // holdsText reports whether a column is JSON or an enum. The library presents those as binary.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -45,12 +46,12 @@ type fileReader struct {
 
 // column binds a field of the schema to a column of the file, or to a constant.
 type column struct {
-	field    *pqarrow.SchemaField
-	index    int          // of field in the file
-	convert  convert.Func // nil if the file lacks the field
-	constant arrow.Array  // the value of a directory, repeated for the longest block
-	absent   string       // why nothing supplies the field, which is then null
-	verifier *chunkVerifier
+	field     *pqarrow.SchemaField
+	index     int          // of field in the file
+	convert   convert.Func // nil if the file lacks the field
+	constant  arrow.Array  // the value of a directory, repeated for the longest block
+	absent    string       // why nothing supplies the field, which is then null
+	verifiers []*chunkVerifier
 	// One of these reads the current row group.
 	reader  *pqarrow.ColumnReader
 	strings *stringReader
@@ -101,10 +102,21 @@ func openFile(content io.ReaderAt, o object, layout arrowcodec.Layout) (_ *fileR
 	return r, r.bind(o.name, layout)
 }
 
-// prepare checks that the column's chunk in the current row group can be decoded, and has its
+// prepare checks that the column's chunks in the current row group can be decoded, and has their
 // checksums verified.
 func (c *column) prepare(r *fileReader) error {
-	chunk := r.file.MetaData().RowGroups[r.group].Columns[firstLeaf(c.field).ColIndex]
+	c.verifiers = nil
+	for _, leaf := range leaves(c.field) {
+		if err := c.prepareChunk(r, leaf); err != nil {
+			return err
+		}
+	}
+	r.content.chunks = append(r.content.chunks, c.verifiers...)
+	return nil
+}
+
+func (c *column) prepareChunk(r *fileReader, leaf int) error {
+	chunk := r.file.MetaData().RowGroups[r.group].Columns[leaf]
 	if chunk.CryptoMetadata != nil {
 		return fmt.Errorf("its column %q is encrypted, which is not supported", c.field.Field.Name)
 	}
@@ -117,8 +129,7 @@ func (c *column) prepare(r *fileReader) error {
 	if dictionary := meta.GetDictionaryPageOffset(); dictionary > 0 {
 		start = min(start, dictionary)
 	}
-	c.verifier = &chunkVerifier{start: start, next: start, end: start + meta.TotalCompressedSize}
-	r.content.chunks = append(r.content.chunks, c.verifier)
+	c.verifiers = append(c.verifiers, &chunkVerifier{start: start, next: start, end: start + meta.TotalCompressedSize})
 	return nil
 }
 
@@ -137,8 +148,11 @@ func (c *column) open(r *fileReader) (err error) {
 	if c.reader != nil {
 		c.reader.Release()
 	}
-	leaf := firstLeaf(c.field)
-	c.reader, err = r.arrow.GetFieldReader(context.Background(), c.index, map[int]bool{leaf.ColIndex: true}, []int{r.group})
+	included := map[int]bool{}
+	for _, leaf := range leaves(c.field) {
+		included[leaf] = true
+	}
+	c.reader, err = r.arrow.GetFieldReader(context.Background(), c.index, included, []int{r.group})
 	return err
 }
 
@@ -219,7 +233,7 @@ func (r *fileReader) decode() (block, error) {
 			continue
 		}
 		values, err := c.read(n)
-		if err != nil && c.verifier.damaged {
+		if err != nil && slices.ContainsFunc(c.verifiers, func(v *chunkVerifier) bool { return v.damaged }) {
 			err = errors.New("a page has a wrong checksum; restore the file from a good copy")
 		}
 		if err != nil {

@@ -109,7 +109,7 @@ func encodingFailure(err error) error {
 func (s *sink) stored(i int, values arrow.Array) arrow.Array {
 	rules := convert.Rules{Epoch: time.Duration(s.layout.Columns[s.values[i].Name].Unit)}
 	from := values.DataType()
-	if rules.Epoch == 0 && !arrow.IsListLike(from.ID()) {
+	if rules.Epoch == 0 && !arrow.IsNested(from.ID()) {
 		return values
 	}
 	to := arrow.Field{Type: storedType(from, rules), Nullable: true}
@@ -119,10 +119,21 @@ func (s *sink) stored(i int, values arrow.Array) arrow.Array {
 // storedType returns a type with the codec's unit of time, and with lists in place of fixed-size lists,
 // which Parquet lacks.
 func storedType(t arrow.DataType, rules convert.Rules) arrow.DataType {
-	if list, ok := t.(arrow.ListLikeType); ok {
-		return arrow.ListOfNonNullable(storedType(list.Elem(), rules))
-	} else if rules.Epoch != 0 {
-		return rules.Stored()
+	switch t := t.(type) {
+	case *arrow.StructType:
+		fields := t.Fields()
+		for i := range fields {
+			fields[i].Type = storedType(fields[i].Type, rules)
+		}
+		return arrow.StructOf(fields...)
+	case *arrow.MapType:
+		return arrow.MapOfFields(t.KeyField(), arrow.Field{Type: storedType(t.ItemType(), rules), Nullable: true})
+	case arrow.ListLikeType:
+		return arrow.ListOfField(arrow.Field{Name: "item", Type: storedType(t.Elem(), rules), Nullable: t.ElemField().Nullable})
+	case *arrow.TimestampType:
+		if rules.Epoch != 0 {
+			return rules.Stored()
+		}
 	}
 	return t
 }

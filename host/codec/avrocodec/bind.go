@@ -29,8 +29,8 @@ type Plan struct {
 	strict bool
 	root   *node
 	layout []byte // the schema that the encoder writes
-	// invalidName is a field name that Avro does not allow, or empty.
-	invalidName string
+	// invalidName and invalidMember are names of a field and a member that Avro does not allow, or empty.
+	invalidName, invalidMember string
 }
 
 // node is a position in the tree of the wire schema's paths: a record, or the value of a field.
@@ -61,13 +61,16 @@ type value struct {
 	unit     binding.Unit
 	declared bool
 	format   *timeformat.Format // of a DATETIME that is a string on the wire
-	elem     *value
+	elem     *value             // of a list or MAP
+	members  []value
+	nullable bool // of a part of a composite value
 	derived  bool // wire follows from inner, as for the elements of a list
 }
 
 var wireKinds = map[string]avroschema.Kind{
 	"INT": avroschema.Int, "LONG": avroschema.Long, "FLOAT": avroschema.Float, "DOUBLE": avroschema.Double,
 	"BOOLEAN": avroschema.Boolean, "STRING": avroschema.String, "BYTES": avroschema.Bytes, "ARRAY": avroschema.Array,
+	"RECORD": avroschema.Record, "MAP": avroschema.Map,
 }
 
 // Bind binds the wire schema called name to a schema. It returns either the plan or all mismatches.
@@ -196,9 +199,19 @@ func (v *value) bindTime(p binding.Pair) (problem string) {
 func derive(name string, t types.Type) value {
 	v := value{name: name, inner: t, derived: true}
 	switch s := t.Scalar; s {
-	case types.Vec, types.Array:
+	case types.Struct:
+		v.wire = avroschema.Record
+		for i, m := range t.Members {
+			v.members = append(v.members, derive("member "+m.Name+" of "+name, m.Type))
+			v.members[i].nullable = true
+		}
+	case types.Map:
+		v.wire, v.elem = avroschema.Map, new(derive("a value of "+name, t.Item()))
+		v.elem.nullable = true
+	case types.Vec, types.Array, types.List:
 		elem, _ := column.Element(t)
 		v.wire, v.elem = avroschema.Array, new(derive("an element of "+name, elem))
+		v.elem.nullable = s == types.List
 	case types.Datetime:
 		v.wire, v.unit = avroschema.Long, binding.Microseconds
 	case types.U32, types.I64, types.U64:
@@ -236,6 +249,9 @@ func (p *Plan) Format() codec.Format {
 
 // DecodeOnly returns why NewEncoder must not be called, or "" if it may.
 func (p *Plan) DecodeOnly() string {
+	if p.invalidMember != "" {
+		return p.invalidMember + " is not a valid Avro name; name the members of a STRUCT with letters, digits and underscores"
+	}
 	if p.invalidName == "" {
 		return ""
 	}

@@ -226,6 +226,8 @@ func (d *decoder) run(ops []op, data []byte, i int) int {
 				return d.malformed(o, start, avroschema.Malformed)
 			}
 			i = d.run(o.nested[n], data, i)
+		case opEndStruct:
+			o.column.EndStruct()
 		case opArray:
 			i = d.array(o, data, i)
 		default:
@@ -239,6 +241,7 @@ func (d *decoder) run(ops []op, data []byte, i int) int {
 }
 
 func (d *decoder) array(o *op, data []byte, start int) int {
+	composite := o.value.inner.IsComposite()
 	for i := start; ; {
 		var count int64
 		if count, _, i = avroschema.ReadBlock(data, i); i < 0 {
@@ -250,8 +253,12 @@ func (d *decoder) array(o *op, data []byte, start int) int {
 			}
 			return i
 		}
-		// Every item consumes input or is rejected, so a false count ends at the end of the payload.
+		// A null or a record may consume no input, so its memory is counted. Any other item consumes
+		// input or is rejected, so a false count ends at the end of the payload.
 		for ; count > 0; count-- {
+			if composite && !d.expanded.Add(o.column.Elem().ZeroSize()) {
+				return d.fail(o, start, codec.Size, "expands to more than 64 MiB")
+			}
 			if i = d.run(o.nested[0], data, i); i < 0 {
 				return i
 			}

@@ -73,13 +73,24 @@ func (e *encoder) value(dst []byte, v *value, from *column.Reader, i int) (_ []b
 			return append(dst, 1), nil
 		}
 		return append(dst, 0), nil
-	case avroschema.Array:
+	case avroschema.Record:
+		for m := 0; m < len(v.members) && bad == nil; m++ {
+			dst, bad = e.part(dst, &v.members[m], &from.Members[m], i)
+		}
+		return dst, bad
+	case avroschema.Array, avroschema.Map:
 		first, end := from.List(i)
 		if end > first {
 			dst = binary.AppendVarint(dst, int64(end-first))
 		}
 		for k := first; k < end && bad == nil; k++ {
-			dst, bad = e.value(dst, v.elem, from.Elem, k)
+			values := from.Elem
+			if v.wire == avroschema.Map {
+				key := values.Members[0].Bytes(k)
+				dst = append(binary.AppendVarint(dst, int64(len(key))), key...)
+				values = &values.Members[1]
+			}
+			dst, bad = e.part(dst, v.elem, values, k)
 		}
 		return append(dst, 0), bad
 	}
@@ -95,6 +106,17 @@ func (e *encoder) value(dst []byte, v *value, from *column.Reader, i int) (_ []b
 		content = e.scratch
 	}
 	return append(binary.AppendVarint(dst, int64(len(content))), content...), nil
+}
+
+// part is value for a member or element, which may be a union with null.
+func (e *encoder) part(dst []byte, v *value, from *column.Reader, i int) ([]byte, *codec.Reject) {
+	if v.nullable {
+		if from.IsNull(i) {
+			return append(dst, 0), nil
+		}
+		dst = binary.AppendVarint(dst, 1)
+	}
+	return e.value(dst, v, from, i)
 }
 
 func (v *value) appendDecimal(dst []byte, unscaled decimal.Value) []byte {

@@ -31,8 +31,9 @@ const (
 	opFloat
 	opBool
 	opSkip
-	opAbsent // reads nothing, and appends nulls or rejects the row
-	opArray
+	opAbsent    // reads nothing, and appends nulls or rejects the row
+	opArray     // or a map
+	opEndStruct // reads nothing
 	opBytes
 	opTimeText
 	opUUID
@@ -79,7 +80,7 @@ type resolver struct {
 
 // target is where a value of the writer goes: a node of the wire schema, or the element of a list.
 type target struct {
-	node   *node  // nil for an element
+	node   *node  // nil for an element or member
 	value  *value // nil for a record
 	column *column.Builder
 }
@@ -130,7 +131,13 @@ func (r *resolver) resolve(t *avroschema.Type, to target) ([]op, *codec.Reject) 
 	}
 	r.supplied[to.value] = true
 	o := op{column: to.column, writer: t, value: to.value}
-	if to.value.elem != nil && t.Kind == avroschema.Array {
+	if t.Kind == avroschema.Record && to.value.wire == t.Kind {
+		return r.structure(t, to)
+	}
+	if t.Kind == avroschema.Map && to.value.wire == t.Kind {
+		return r.entries(t, to)
+	}
+	if t.Kind == avroschema.Array && to.value.wire == t.Kind {
 		items, bad := r.resolve(t.Items, target{value: to.value.elem, column: to.column.Elem()})
 		o.code, o.nested = opArray, [][]op{items}
 		return []op{o}, bad
@@ -144,6 +151,10 @@ func (r *resolver) resolve(t *avroschema.Type, to target) ([]op, *codec.Reject) 
 // absent returns the operation for a target that has no value.
 func (r *resolver) absent(to target, why string) op {
 	o := op{code: opAbsent}
+	if to.node == nil && to.value.nullable {
+		o.nulls = []*column.Builder{to.column}
+		return o
+	}
 	if to.node == nil {
 		o.reject = reject(codec.Missing, to.value.name+" "+why)
 		return o

@@ -55,10 +55,10 @@ func jsonString(s string) string {
 func (p *Plan) writeNode(b *strings.Builder, n *node, fullName string) {
 	switch {
 	case n.leaf && n.field.optional:
-		b.WriteString(`["null",` + n.field.typeJSON() + `]`)
+		b.WriteString(`["null",` + p.typeJSON(&n.field.value, fullName) + `]`)
 		return
 	case n.leaf:
-		b.WriteString(n.field.typeJSON())
+		b.WriteString(p.typeJSON(&n.field.value, fullName))
 		return
 	}
 	b.WriteString(`{"type":"record","name":"` + fullName + `","fields":[`)
@@ -98,10 +98,36 @@ func (n *node) defaultJSON() (_ string, ok bool) {
 	return "{" + strings.Join(members, ",") + "}", true
 }
 
-func (v *value) typeJSON() string {
+// partJSON is typeJSON for a member or element, which may be a union with null.
+func (p *Plan) partJSON(v *value, fullName string) string {
+	if v.nullable {
+		return `["null",` + p.typeJSON(v, fullName) + `]`
+	}
+	return p.typeJSON(v, fullName)
+}
+
+func (p *Plan) structJSON(v *value, fullName string) string {
+	var fields []string
+	for i, m := range v.inner.Members {
+		name := m.Name + "_record"
+		if !validName.MatchString(m.Name) {
+			p.invalidMember, name = quote(m.Name), "_"+strconv.Itoa(i)
+		}
+		typ := p.partJSON(&v.members[i], fullName+"."+name)
+		fields = append(fields, `{"name":`+jsonString(m.Name)+`,"type":`+typ+`,"default":null}`)
+	}
+	return `{"type":"record","name":"` + fullName + `","fields":[` + strings.Join(fields, ",") + `]}`
+}
+
+// typeJSON returns the Avro type of v. fullName names the outermost record in it.
+func (p *Plan) typeJSON(v *value, fullName string) string {
 	switch logical := timeTypes[v.unit]; {
+	case v.members != nil:
+		return p.structJSON(v, fullName)
+	case v.wire == avroschema.Map:
+		return `{"type":"map","values":` + p.partJSON(v.elem, fullName) + `}`
 	case v.elem != nil:
-		return `{"type":"array","items":` + v.elem.typeJSON() + `}`
+		return `{"type":"array","items":` + p.partJSON(v.elem, fullName) + `}`
 	case v.inner.Scalar == types.Decimal && v.wire == avroschema.Bytes:
 		precision, scale := v.inner.Digits()
 		return fmt.Sprintf(`{"type":"bytes","logicalType":"decimal","precision":%d,"scale":%d}`, precision, scale)

@@ -39,8 +39,7 @@ type Plan struct {
 func Bind(json *jsoncodec.Plan, wire []binding.Field, unfolds bool) *Plan {
 	p := &Plan{json: json, unfolds: unfolds}
 	_, _ = binding.Match(wire, json.Schema(), nil, func(pair binding.Pair) string {
-		leaf := pair.Field.Type.LeafType()
-		if !leaf.Scalar.Float() && leaf.Scalar != types.Decimal {
+		if !pair.Field.Type.Contains(hasFraction) {
 			return ""
 		}
 		node := &p.numberTypes
@@ -51,10 +50,31 @@ func Bind(json *jsoncodec.Plan, wire []binding.Field, unfolds bool) *Plan {
 				node = node.add(step.Key)
 			}
 		}
-		node.leaf, p.decimals = leaf, p.decimals || leaf.Scalar == types.Decimal
+		node.describe(pair.Field.Type)
+		p.decimals = p.decimals || pair.Field.Type.Contains(isDecimal)
 		return ""
 	})
 	return p
+}
+
+func isDecimal(t types.Type) bool { return t.Scalar == types.Decimal }
+
+func hasFraction(t types.Type) bool { return t.Scalar.Float() || isDecimal(t) }
+
+// describe makes f the tree for values of type t.
+func (f *numberTypes) describe(t types.Type) {
+	t = t.LeafType()
+	for _, m := range t.Members {
+		if m.Type.Contains(hasFraction) {
+			f.add(m.Name).describe(m.Type)
+		}
+	}
+	if t.Scalar == types.Map {
+		f.values = new(numberTypes)
+		f.values.describe(*t.Elem)
+	} else if hasFraction(t) {
+		f.leaf = t
+	}
 }
 
 func (f *numberTypes) add(key string) *numberTypes {

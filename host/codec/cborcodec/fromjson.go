@@ -4,6 +4,7 @@ package cborcodec
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -18,13 +19,14 @@ import (
 type numberTypes struct {
 	leaf    types.Type
 	members map[string]*numberTypes
+	values  *numberTypes // of a MAP
 }
 
 func (f *numberTypes) member(key []byte) *numberTypes {
 	if f == nil {
 		return nil
 	}
-	return f.members[string(key)]
+	return cmp.Or(f.values, f.members[string(key)])
 }
 
 // AppendCBOR converts one valid JSON value. Lengths are definite, and integers and lengths have their

@@ -9,6 +9,7 @@ package column
 import (
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -43,13 +44,22 @@ type Builder struct {
 	size   int // the length of an ARRAY's outermost axis
 
 	precision, scale int // of a DECIMAL
+	members          Set // of a STRUCT
+	zeroSize         int
 }
 
 // New returns an empty builder. An ARRAY with several axes is built as an array of arrays.
 func New(t types.Type) *Builder {
 	b := &Builder{scalar: t.Scalar, arrow: t.Arrow(), least: math.MinInt64, span: math.MaxUint64}
 	switch s := t.Scalar; {
-	case s == types.Vec || s == types.Array:
+	case s == types.Struct:
+		for _, m := range t.Members {
+			b.members = append(b.members, New(m.Type))
+		}
+	case s == types.Map:
+		b.elem = New(t.Entry())
+		b.elem.arrow = b.arrow.(*arrow.MapType).Elem()
+	case t.IsList():
 		var elem types.Type
 		elem, b.size = Element(t)
 		b.elem = New(elem)
@@ -60,6 +70,7 @@ func New(t types.Type) *Builder {
 	case s.Integer():
 		b.least, b.span = 0, min(uint64(math.MaxUint64)>>(64-s.Bits()), math.MaxInt64)
 	}
+	b.zeroSize = b.measureZero()
 	return b
 }
 
@@ -128,7 +139,8 @@ func (b *Builder) appendUnscaled(v decimal.Value) {
 	b.words = append(b.words, uint64(len(b.data)))
 }
 
-// Elem returns the builder for the elements of a list, or nil if the column holds no lists.
+// Elem returns the builder for the elements of a list, or for the entries of a MAP, which are
+// structs of a key and a value. It is nil for other types.
 func (b *Builder) Elem() *Builder { return b.elem }
 
 // EndList appends a list of the elements that were appended since the previous value. It reports
@@ -138,19 +150,31 @@ func (b *Builder) EndList() bool {
 	return b.size == 0 || b.elem.Len() == b.size*len(b.words)
 }
 
+// Members returns the builders for the members of a STRUCT.
+func (b *Builder) Members() Set { return b.members }
+
+// EndStruct appends a STRUCT, after one value has been appended to each of its members.
+func (b *Builder) EndStruct() { b.words = append(b.words, 0) }
+
+// ZeroSize returns the bytes of memory that a null or an empty value takes.
+func (b *Builder) ZeroSize() int { return b.zeroSize }
+
 // AppendNull appends a null.
 func (b *Builder) AppendNull() {
 	b.nulls = append(b.nulls, int32(len(b.words)))
 	b.AppendZero()
 }
 
-// AppendZero appends 0, FALSE, an empty string or VEC, or an ARRAY of zeros.
+// AppendZero appends 0, FALSE, an empty string or VEC, or an ARRAY or STRUCT of zeros.
 func (b *Builder) AppendZero() {
 	if b.scalar == types.Decimal {
 		b.appendUnscaled(decimal.Value{})
 		return
 	}
 	if b.elem == nil {
+		for _, m := range b.members {
+			m.AppendZero()
+		}
 		b.words = append(b.words, uint64(len(b.data)))
 		return
 	}
@@ -161,13 +185,14 @@ func (b *Builder) AppendZero() {
 }
 
 // Truncate keeps the first n values, or all if there are fewer, and drops the elements of an
-// unfinished list.
+// unfinished list or STRUCT.
 func (b *Builder) Truncate(n int) {
 	b.words = b.words[:min(n, len(b.words))]
 	for len(b.nulls) > 0 && int(b.nulls[len(b.nulls)-1]) >= n {
 		b.nulls = b.nulls[:len(b.nulls)-1]
 	}
 	if b.elem == nil && len(b.data) == 0 {
+		b.members.Truncate(len(b.words))
 		return
 	}
 	end := b.start(len(b.words))
@@ -181,18 +206,24 @@ func (b *Builder) Truncate(n int) {
 // Finish returns the values as an array, which the caller releases, and empties the builder.
 func (b *Builder) Finish(mem memory.Allocator) (arrow.Array, error) {
 	defer b.reset()
-	for level := b; level != nil; level = level.elem {
-		if max(len(level.words), len(level.data)) > math.MaxInt32 {
-			return nil, ErrTooLarge
-		}
+	if b.tooLarge() {
+		return nil, ErrTooLarge
 	}
 	data := b.finish(mem)
 	defer data.Release()
 	return array.MakeFromData(data), nil
 }
 
+func (b *Builder) tooLarge() bool {
+	return max(len(b.words), len(b.data)) > math.MaxInt32 || b.elem != nil && b.elem.tooLarge() ||
+		slices.ContainsFunc(b.members, (*Builder).tooLarge)
+}
+
 func (b *Builder) reset() {
 	for ; b != nil; b = b.elem {
+		for _, m := range b.members {
+			m.reset()
+		}
 		b.words, b.data, b.nulls = b.words[:0], b.data[:0], b.nulls[:0]
 		if 8*cap(b.words) > maxScratch || cap(b.data) > maxScratch {
 			b.words, b.data, b.nulls = nil, nil, nil
@@ -203,8 +234,8 @@ func (b *Builder) reset() {
 func (b *Builder) finish(mem memory.Allocator) arrow.ArrayData {
 	buffers := []*memory.Buffer{b.validity(mem)}
 	switch b.scalar {
-	case types.Array:
-	case types.Vec:
+	case types.Array, types.Struct:
+	case types.Vec, types.List, types.Map:
 		buffers = append(buffers, b.offsets(mem))
 	case types.String, types.Bytes:
 		content := allocate(mem, len(b.data))
@@ -216,9 +247,14 @@ func (b *Builder) finish(mem memory.Allocator) arrow.ArrayData {
 	var children []arrow.ArrayData
 	if b.elem != nil {
 		children = append(children, b.elem.finish(mem))
-		defer children[0].Release()
+	}
+	for _, m := range b.members {
+		children = append(children, m.finish(mem))
 	}
 	data := array.NewData(b.arrow, len(b.words), buffers, children, len(b.nulls), 0)
+	for _, child := range children {
+		child.Release()
+	}
 	for _, buffer := range buffers {
 		if buffer != nil {
 			buffer.Release()

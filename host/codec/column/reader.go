@@ -14,8 +14,10 @@ import (
 // Reader reads the values of an Arrow column without copying it. It is valid as long as the column
 // is. The caller must use the methods that suit the column's type.
 type Reader struct {
-	// Elem reads the elements of a list.
+	// Elem reads the elements of a list, or the entries of a MAP.
 	Elem *Reader
+	// Members read the members of a STRUCT, with the indexes of the STRUCT itself.
+	Members []Reader
 
 	id      arrow.Type
 	offset  int
@@ -26,8 +28,11 @@ type Reader struct {
 }
 
 // NewReader returns a reader for a column of an NSPL type.
-func NewReader(data arrow.ArrayData) Reader {
-	r := Reader{id: data.DataType().ID(), offset: data.Offset()}
+func NewReader(data arrow.ArrayData) Reader { return readerFrom(data, 0) }
+
+// readerFrom returns a reader whose value 0 is row first of data.
+func readerFrom(data arrow.ArrayData, first int) Reader {
+	r := Reader{id: data.DataType().ID(), offset: data.Offset() + first}
 	buffer := func(i int) []byte {
 		if b := data.Buffers()[i]; b != nil {
 			return b.Bytes()
@@ -40,7 +45,11 @@ func NewReader(data arrow.ArrayData) Reader {
 	switch r.id {
 	case arrow.STRING, arrow.BINARY:
 		r.offsets, r.values = arrow.GetData[int32](buffer(1)), buffer(2)
-	case arrow.LIST:
+	case arrow.STRUCT:
+		for _, member := range data.Children() {
+			r.Members = append(r.Members, readerFrom(member, r.offset))
+		}
+	case arrow.LIST, arrow.MAP:
 		r.offsets, r.Elem = arrow.GetData[int32](buffer(1)), new(NewReader(data.Children()[0]))
 	case arrow.FIXED_SIZE_LIST:
 		r.size, r.Elem = int(data.DataType().(*arrow.FixedSizeListType).Len()), new(NewReader(data.Children()[0]))

@@ -74,7 +74,7 @@ func (s Set) fill(
 	return count
 }
 
-// Expansion counts text that is longer than its encoding, such as the names of enum values.
+// Expansion counts values that are longer than their encoding, such as nulls and the names of enums.
 type Expansion struct{ payload, group int }
 
 // Begin starts a payload, after done rows. It reports false if the group should end with Enough instead.
@@ -107,22 +107,26 @@ func (s Set) invalidText(first int) *codec.Reject {
 func (s Set) maxRows() int {
 	size := 0
 	for _, b := range s {
-		if b.size > 0 {
-			size += b.zeroSize()
+		if b.size > 0 || b.members != nil {
+			size += b.zeroSize
 		}
 	}
 	return RowLimit(len(s), size)
 }
 
-// zeroSize returns the memory that AppendZero takes.
-func (b *Builder) zeroSize() int {
+// measureZero returns the memory that AppendZero takes.
+func (b *Builder) measureZero() int {
 	if b.scalar == types.Decimal {
 		return 8 + decimal.Size
 	}
 	if b.size == 0 {
-		return 8
+		size := 8
+		for _, m := range b.members {
+			size += m.zeroSize
+		}
+		return size
 	}
-	return 8 + b.size*b.elem.zeroSize()
+	return 8 + b.size*b.elem.zeroSize
 }
 
 // Encode implements [codec.Encoder] for records of a schema. encode either appends the payload of a

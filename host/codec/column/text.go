@@ -3,6 +3,7 @@
 package column
 
 import (
+	"slices"
 	"unicode/utf8"
 
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -45,7 +46,7 @@ func (b *Builder) validText(first int) bool {
 		return b.elem.validText(b.start(first))
 	}
 	if b.scalar != types.String {
-		return true
+		return !slices.ContainsFunc(b.members, func(m *Builder) bool { return !m.validText(first) })
 	}
 	for _, end := range b.words[first:] {
 		if end < uint64(len(b.data)) && !utf8.RuneStart(b.data[end]) {

@@ -221,6 +221,8 @@ func typeMismatch(p binding.Pair) string {
 	want, name := wireType(p.Field.Type.Scalar), string(p.Field.Name)
 	datetime, numeric := p.Field.Type.Scalar == types.Datetime, p.Wire.Type == "INTEGER" || p.Wire.Type == "NUMBER"
 	switch epoch := p.Time != nil && p.Time.Epoch != 0; {
+	case want == "" && !p.Field.Type.LeafType().IsScalar():
+		return "has the type " + p.Field.Type.String() + ", which CSV cannot carry; give each member its own field, or use JSON"
 	case want == "":
 		return "has the type " + p.Field.Type.String() + ", which CSV cannot carry; convert it in SET with join or split"
 	case p.Time != nil && !datetime:

@@ -33,6 +33,7 @@ const (
 	// Forms whose columns are those of opString until the end of a call; see list.go.
 	opBytes
 	opList
+	opComposite
 )
 
 // field is a compiled binding. Fields stand in wire order, those of one object together.
@@ -60,6 +61,8 @@ type field struct {
 	leaf *field
 	// lengths has the length of each level of a list, outermost first; 0 for a VEC.
 	lengths []int
+	// composite describes the values of opComposite.
+	composite *part
 }
 
 // Plan is a checked binding of a wire schema and an internal schema. It is immutable and shared by decoders and encoders.
@@ -135,6 +138,10 @@ func bindField(w WireField, s types.Field, time *binding.Time) (f field, text st
 		return f, text
 	}
 	f = field{name: w.Name, want: w.Type.String(), optional: w.Optional, path: w.path(), whole: w.Type == Integer}
+	if s.Type.IsComposite() {
+		f.op, f.form, f.composite = opString, opComposite, newPart(s.Type, f.name)
+		return f, ""
+	}
 	f.bindType(s.Type.Leaf())
 	switch f.form = f.op; {
 	case f.op == opDecimal:
@@ -182,6 +189,10 @@ func typeMismatch(w WireType, s types.Field, time *binding.Time) string {
 	datetime, numeric, epoch := s.Type.Scalar == types.Datetime, w == Integer || w == Number, time != nil && time.Epoch != 0
 	sides := "is " + w.String() + " on the wire and " + s.Type.String() + " inside"
 	switch {
+	case s.Type.IsComposite() && time != nil && (epoch || time.Format != ""):
+		return "is " + s.Type.String() + ", in which times are always RFC 3339; remove its ENCODE"
+	case s.Type.IsComposite() && w == JSON && time == nil:
+		return ""
 	case epoch && datetime && (numeric || w == String), w == Array && w == want && s.Type.Leaf() == types.Datetime:
 		return ""
 	case epoch:
@@ -216,7 +227,9 @@ func wireFor(s types.Scalar) WireType {
 		return Boolean
 	case s == types.Bytes:
 		return Bytes
-	case s == types.Array, s == types.Vec:
+	case s == types.Struct, s == types.Map:
+		return JSON
+	case s == types.Array, s == types.Vec, s == types.List:
 		return Array
 	default:
 		return String

@@ -48,9 +48,14 @@ type decoder struct {
 	repeated uint64   // the last attempt in which a node was met twice
 	list     *list    // nil unless it reads the envelopes of EACH
 
-	built   []*builder.Builder // by field; nil unless it is BYTES or a list
+	built   []*builder.Builder // by field; nil unless it is BYTES or nested
 	decoded []byte             // buffer of leafText
 	maxRows int
+
+	// composite is set if a field is. nullBytes is the memory that the nulls inside such fields take in
+	// this call, and nullLimit what it may reach within the current value.
+	composite            bool
+	nullBytes, nullLimit int
 }
 
 // NewDecoder makes a decoder for one lane.
@@ -67,7 +72,8 @@ func (p *Plan) newDecoder() *decoder {
 	d.maxRows = builder.RowLimit(p.schema.Len(), p.schema.ArrayBytes())
 	for i, f := range p.fields {
 		d.next[i] = (i + 1) % len(p.fields)
-		if f.leaf != nil {
+		d.composite = d.composite || f.composite != nil
+		if f.leaf != nil || f.composite != nil {
 			d.built[i] = builder.New(p.schema.Field(f.column).Type)
 		}
 	}
@@ -90,7 +96,16 @@ func (d *decoder) Decode(mem memory.Allocator, payloads *array.Binary, rows []in
 	d.open(mem, payloads, len(out.Rows))
 	defer d.drop()
 	for from := 0; from < len(out.Rows); from += blockRows {
-		for _, c := range d.bySkeletons(d.cursors(payloads, out.Rows, from)) {
+		block := d.cursors(payloads, out.Rows, from)
+		if !d.composite { // those rows are read in order, so that the group can end after any of them
+			block = d.bySkeletons(block)
+		}
+		for _, c := range block {
+			if d.nullBytes > groupNullBytes {
+				out.Left += len(out.Rows) - int(c.Row)
+				out.Rows = out.Rows[:c.Row]
+				break
+			}
 			if !d.general(c) {
 				d.refused = append(d.refused, int(c.Row))
 				out.Rejects = append(out.Rejects, d.reject(out.Rows[c.Row], int(c.At), ""))
@@ -123,6 +138,7 @@ func (d *decoder) open(mem memory.Allocator, payloads *array.Binary, count int) 
 // drop lets go of the payloads, and of columns that were not handed over.
 func (d *decoder) drop() {
 	d.buf = nil
+	d.nullBytes = 0
 	for i := range d.cols {
 		if d.cols[i].drop(); d.built[i] != nil {
 			d.built[i].Truncate(0)
@@ -171,7 +187,7 @@ func finish(mem memory.Allocator, out codec.Decoded, parts ...*decoder) (codec.D
 	for _, d := range parts {
 		for i := range d.cols {
 			f, fits := &d.plan.fields[i], true
-			if f.leaf != nil {
+			if d.built[i] != nil {
 				out.Columns[f.column], fits = d.spliceBuilt(mem, i, out.Len())
 			} else if fits = f.op != opString || d.cols[i].copyStrings(mem, d.buf, out.Len()); fits {
 				out.Columns[f.column] = d.cols[i].array(d.plan.schema.Field(f.column).Type.Arrow(), f.op, out.Len())
@@ -311,7 +327,7 @@ func (d *decoder) value(f *field, c *column, index, i int) int {
 		j := d.skipValue(i, f.depth)
 		c.spans[d.row] = newSpan(i, max(i, j), false)
 		return j
-	case opBytes, opList:
+	case opBytes, opList, opComposite:
 		return d.builtValue(f, c, index, i)
 	case opEpoch:
 		v, j := d.epoch(f, index, i)

@@ -68,6 +68,8 @@ type source struct {
 	field    *field
 	// leaf holds the scalars of a list column.
 	leaf *source
+	// parts holds the members of a STRUCT, the keys and values of a MAP, or the elements of a composite list.
+	parts []source
 }
 
 // NewEncoder makes an encoder for one lane, of a plan that Encodes.
@@ -148,6 +150,14 @@ func (e *encoder) bind(record arrow.RecordBatch) error {
 		a := record.Column(f.column)
 		if want := e.plan.schema.Field(f.column).Type.Arrow(); !arrow.TypeEqual(a.DataType(), want) {
 			return fault.New(fault.CodecMisuse, "jsoncodec.Encode", ident.Ref{}, "column "+f.name+" is "+a.DataType().String()+", not "+want.String(), nil)
+		}
+		if f.form == opComposite {
+			*s = partSource(f.composite, a)
+			s.field = f
+			// Repeated member names make the size hard to bound, so each row is measured as it is written.
+			e.quickMost = -1
+			e.texts += batch.ValueBytes(a.Data(), 0, a.Len())
+			continue
 		}
 		if f.form != opList {
 			e.texts += s.view(f, a)
@@ -255,6 +265,8 @@ func (e *encoder) value(f *field, c *source, index, r int) bool {
 		return n > 0 || e.json(c.text[c.offsets[r]:c.offsets[r+1]], index)
 	case opBytes:
 		return e.base64(c.text[c.offsets[r]:c.offsets[r+1]], index)
+	case opComposite:
+		return e.part(f.composite, c, index, r)
 	case opList:
 		return e.list(c.array.Data(), r, c.leaf, index)
 	case opTimeFormat:

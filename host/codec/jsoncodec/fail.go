@@ -3,6 +3,7 @@
 package jsoncodec
 
 import (
+	"cmp"
 	"strconv"
 	"unicode/utf8"
 
@@ -28,6 +29,7 @@ type failure struct {
 	text   string
 	found  bool   // say what stands at the place
 	name   string // a field name that the plan does not know
+	path   string // of the part of a composite field that failed
 }
 
 // fail notes a failure without a field. It returns false so that it can end a function.
@@ -113,7 +115,7 @@ func (d *decoder) reject(row int32, begin int, within string) codec.Reject {
 	b := d.bad
 	text := ""
 	if b.field != noField {
-		text = "field " + strconv.Quote(d.plan.fields[b.field].name) + " "
+		text = "field " + strconv.Quote(cmp.Or(b.path, d.plan.fields[b.field].name)) + " "
 	}
 	text += b.text + d.nonFiniteHint()
 	if b.found && b.at < d.end {

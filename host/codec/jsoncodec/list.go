@@ -27,11 +27,16 @@ const keptScratch = 1 << 20
 
 var strictBase64 = base64.StdEncoding.Strict()
 
-// builtValue decodes the BYTES or list at i and returns the position after it, or -1.
+// builtValue decodes the BYTES or nested value at i and returns the position after it, or -1.
 func (d *decoder) builtValue(f *field, c *column, index, i int) int {
 	b := d.built[index]
 	n := b.Len()
-	next := d.listValue(f, b, 0, index, i)
+	var next int
+	if f.composite != nil {
+		next = d.compositeValue(f, b, index, i)
+	} else {
+		next = d.listValue(f, b, 0, index, i)
+	}
 	if next < 0 {
 		b.Truncate(n)
 		return -1
@@ -162,6 +167,14 @@ func (d *decoder) spliceBuilt(mem memory.Allocator, index, rows int) (arrow.Arra
 		return values, true
 	}
 	defer values.Release()
+	if d.plan.fields[index].composite != nil {
+		text = 0
+		for _, s := range spans {
+			if s.Column != batch.NullColumn {
+				text += batch.ValueBytes(values.Data(), s.From, s.To)
+			}
+		}
+	}
 	if text > math.MaxInt32 { // every element and every byte comes from at least one byte of text
 		return nil, false
 	}
@@ -172,7 +185,7 @@ func (d *decoder) spliceBuilt(mem memory.Allocator, index, rows int) (arrow.Arra
 func (e *encoder) list(lists arrow.ArrayData, r int, leaf *source, index int) bool {
 	first, end := batch.Items(lists, r, r+1)
 	items := lists.Children()[0]
-	nested := batch.IsList(items.DataType())
+	nested := batch.IsNested(items.DataType())
 	e.grow(e.rowMost)
 	e.out[e.w] = '['
 	e.w++

@@ -209,8 +209,10 @@ func (d *decoder) exact(n numeral) (v uint64, whole, fits bool) {
 	return v, true, true
 }
 
+const outsideRange = "is a number outside the range of "
+
 func (d *decoder) failRange(at, index int) int {
-	return d.failNamed(codec.Range, at, index, "is a number outside the range of "+
+	return d.failNamed(codec.Range, at, index, outsideRange+
 		d.plan.schema.Field(d.plan.fields[index].column).Type.LeafType().String())
 }
 

@@ -89,6 +89,7 @@ type field struct {
 	repeated, packed, presence, required bool
 
 	message *message // of opMessage
+	members *Plan    // of opStruct
 	oneof   *oneof
 	unit    binding.Unit       // of a DATETIME that is an integer on the wire
 	format  *timeformat.Format // of opTimeText
@@ -138,7 +139,7 @@ func (p *Plan) bind(pair binding.Pair, steps []jsonpath.Step) (problem string) {
 		if problem != "" {
 			return problem
 		}
-		if steps = steps[1:]; len(steps) == 0 && isWrapper(d) {
+		if steps = steps[1:]; len(steps) == 0 && isWrapper(d) && pair.Field.Type.Scalar != types.Struct {
 			steps = []jsonpath.Step{{Key: "value"}}
 		}
 		f := m.byNumber[d.Number()]
@@ -216,9 +217,11 @@ func (p *Plan) complete(m *message) {
 			m.dense = append(m.dense, make([]*field, int(f.number)+1-len(m.dense))...)
 			m.dense[f.number] = f
 		}
-		f.plain = f.column >= 0 && f.op != opTimestamp && !f.repeated && f.oneof == nil
+		f.plain = f.column >= 0 && f.op != opTimestamp && f.op != opStruct && !f.repeated && f.oneof == nil
 		if f.message != nil {
 			p.complete(f.message)
+		} else if f.members != nil {
+			p.decodeOnly = cmp.Or(p.decodeOnly, f.members.decodeOnly)
 		}
 	}
 	required := m.descriptor.RequiredNumbers()

@@ -186,7 +186,7 @@ func TestBindingErrors(t *testing.T) {
 		{"repeated Color v = 1;", "v STRING", "", "declare it VEC<STRING>"},
 		{"repeated int32 v = 1;", "v ARRAY<I32, 2, 2>", "", "declare it VEC<I32>"},
 		{"int32 v = 1;", "v VEC<I32>", "", "declare it I32"},
-		{"map<string, int32> v = 1;", "v VEC<I32>", "", "maps, groups and repeated messages cannot be bound"},
+		{"map<string, int32> v = 1;", "v VEC<I32>", "", "a map needs a MAP"},
 		{nested, "buyer STRING", "", "bind a field inside it"},
 		{"repeated M m = 1; int32 v = 2;", "v I32", "PATHS v = 'm.v'", "which is repeated message t.M and not a single message"},
 		{"int32 v = 1;", "v I32, w I32", "PATHS w = 'v'", "field w reads t.M.v, and so does field v"},

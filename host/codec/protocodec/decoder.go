@@ -28,8 +28,8 @@ type decoder struct {
 	states  []state // by the index of a field or oneof
 	// payload numbers the payloads. A state is current if it has this number, so none needs resetting.
 	payload  uint64
-	row      int // the number of complete rows in the columns
-	expanded column.Expansion
+	row      int               // the number of complete rows in the columns
+	expanded *column.Expansion // shared with the decoders of members
 	bad      codec.Reject
 	scratch  []byte
 }
@@ -41,13 +41,19 @@ type state struct {
 	time timestamp
 	// member is the field of a oneof that is set.
 	member *field
+	// nested is set for opStruct.
+	nested *structDecoder
 }
 
 type timestamp struct{ seconds, nanos int64 }
 
 // NewDecoder returns a decoder.
 func (p *Plan) NewDecoder() codec.Decoder {
-	d := &decoder{plan: p, columns: column.NewSet(p.schema), states: make([]state, p.fields)}
+	return p.newDecoder(column.NewSet(p.schema), new(column.Expansion))
+}
+
+func (p *Plan) newDecoder(columns column.Set, expanded *column.Expansion) *decoder {
+	d := &decoder{plan: p, columns: columns, expanded: expanded, states: make([]state, p.fields)}
 	d.attach(p.root)
 	return d
 }
@@ -58,6 +64,9 @@ func (d *decoder) attach(m *message) {
 			d.attach(f.message)
 		} else if f.column >= 0 {
 			d.states[f.index].column = d.columns[f.column]
+		}
+		if f.op == opStruct {
+			d.states[f.index].nested = d.newStructDecoder(f)
 		}
 	}
 }
@@ -207,6 +216,11 @@ func (d *decoder) general(f *field, wire protowire.Type, v uint64, data []byte, 
 				wire, f.descriptor.FullName(), typeName(f.descriptor)))
 	case f.op == opMessage:
 		return d.parse(f.message, data, content)
+	case f.op == opStruct && f.repeated:
+		return d.appendStruct(f, s.nested, data[content:])
+	case f.op == opStruct:
+		s.nested.merge(data[content:], again)
+		return true
 	case packed:
 		return d.packed(f, s, data[content:])
 	case f.repeated:
@@ -396,6 +410,8 @@ func (d *decoder) finish(m *message, present bool) bool {
 			s.column.AppendZero()
 		case f.op == opTimestamp:
 			ok = d.appendTime(f, s.column, s.time)
+		case f.op == opStruct:
+			ok = d.appendStruct(f, s.nested, s.nested.pending)
 		}
 		if !ok {
 			return false

@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/codec/binding"
 	"github.com/nervix-go/nervix/host/codec/column"
+	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
 type encoder struct {
@@ -25,11 +26,15 @@ type encoder struct {
 	// payload numbers the payloads. written has, by the index of a oneof, the last one that set it.
 	payload uint64
 	written []uint64
+	// members has the encoder of each opStruct, by its index, once it has been used.
+	members []*encoder
 }
 
 // NewEncoder returns an encoder that writes one message per row, with fields in the order of their numbers.
-func (p *Plan) NewEncoder() codec.Encoder {
-	return &encoder{plan: p, payloads: column.NewPayloads(), written: make([]uint64, p.fields)}
+func (p *Plan) NewEncoder() codec.Encoder { return p.newEncoder() }
+
+func (p *Plan) newEncoder() *encoder {
+	return &encoder{plan: p, payloads: column.NewPayloads(), written: make([]uint64, p.fields), members: make([]*encoder, p.fields)}
 }
 
 // Encode implements [codec.Encoder].
@@ -75,6 +80,8 @@ func (e *encoder) message(dst []byte, m *message) (_ []byte, bad *codec.Reject) 
 			if dst, bad = e.message(dst, f.message); bad == nil {
 				dst = closeLength(dst, start)
 			}
+		case f.op == opStruct:
+			dst, bad = e.structs(dst, f)
 		case f.repeated:
 			dst, bad = appendList(dst, f, &e.columns[f.column], e.row)
 		default:
@@ -117,6 +124,9 @@ func appendList(dst []byte, f *field, from *column.Reader, row int) (_ []byte, b
 	}
 	start := len(dst)
 	for i := first; i < end; i++ {
+		if f.inner.Scalar == types.List && from.Elem.IsNull(i) {
+			return nil, unwritable(f, nullElement)
+		}
 		if !packed {
 			dst = protowire.AppendTag(dst, f.number, f.wire)
 		}

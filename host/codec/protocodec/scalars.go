@@ -36,6 +36,7 @@ const (
 	opTimeText
 	opTimestamp
 	opMessage
+	opStruct  // a message that is read as a STRUCT, or an entry of a map
 	opUnbound // a member of a oneof that only replaces the others
 )
 
@@ -115,10 +116,13 @@ func (f *field) bind(pair binding.Pair) (problem string) {
 	}
 	f.op, f.wire = s.op, s.wire
 	switch {
+	case pair.Time == nil && readsAsStruct(d, t):
+		return f.bindStruct(pair.Wire.Name)
 	case !scalar && d.Kind() == protoreflect.MessageKind && !f.repeated:
-		return pair.Sides() + "; bind a field inside it, as in PATHS " + pair.Wire.Name + " = '" + string(d.Name()) + ".name'"
+		return pair.Sides() + "; bind a field inside it, as in PATHS " + pair.Wire.Name + " = '" + string(d.Name()) +
+			".name', or declare it a STRUCT"
 	case !scalar:
-		return pair.Sides() + "; maps, groups and repeated messages cannot be bound"
+		return pair.Sides() + "; a map needs a MAP, repeated messages need a list of STRUCT, and groups cannot be bound"
 	case pair.Time != nil && t.Scalar != types.Datetime:
 		return "is named in ENCODE, which needs an internal DATETIME, not " + t.String()
 	case t.Scalar == types.Datetime && !f.repeated:

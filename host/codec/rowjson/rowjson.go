@@ -86,6 +86,22 @@ func appendJSONValue(dst []byte, column arrow.Array, row int) []byte {
 		return append(base64.StdEncoding.AppendEncode(append(dst, '"'), c.Value(row)), '"')
 	case *array.Timestamp:
 		return appendJSONTime(dst, int64(c.Value(row)))
+	case *array.Struct:
+		dst = append(dst, '{')
+		for i := range c.NumField() {
+			if c.Field(i).IsValid(row) {
+				dst = appendMemberName(dst, c.DataType().(*arrow.StructType).Field(i).Name)
+				dst = appendJSONValue(dst, c.Field(i), row)
+			}
+		}
+		return append(dst, '}')
+	case *array.Map:
+		dst = append(dst, '{')
+		for i, end := c.ValueOffsets(row); i < end; i++ {
+			dst = appendMemberName(dst, c.Keys().(*array.String).Value(int(i)))
+			dst = appendElement(dst, c.Items(), int(i))
+		}
+		return append(dst, '}')
 	}
 	list := column.(array.ListLike)
 	from, to := list.ValueOffsets(row)
@@ -94,9 +110,24 @@ func appendJSONValue(dst []byte, column arrow.Array, row int) []byte {
 		if i > from {
 			dst = append(dst, ',')
 		}
-		dst = appendJSONValue(dst, list.ListValues(), int(i))
+		dst = appendElement(dst, list.ListValues(), int(i))
 	}
 	return append(dst, ']')
+}
+
+func appendElement(dst []byte, elements arrow.Array, i int) []byte {
+	if elements.IsNull(i) {
+		return append(dst, "null"...)
+	}
+	return appendJSONValue(dst, elements, i)
+}
+
+// appendMemberName begins the next member of the open object at the end of dst.
+func appendMemberName(dst []byte, name string) []byte {
+	if dst[len(dst)-1] != '{' {
+		dst = append(dst, ',')
+	}
+	return append(appendJSONString(dst, name), ':')
 }
 
 func appendJSONFloat(dst []byte, x float64, bits int) []byte {

@@ -97,7 +97,7 @@ func (k *socket) subscribe(c *call, r subscribeRequest) error {
 	}
 	s := &subscription{socket: k, call: c, dropping: isDropping(text)}
 	s.open, err = wire.EncodeRowsClient(wire.RowsOpen{
-		Kind: wire.RowsSubscription, Domain: r.Domain, Text: text, Credit: subscriptionCredit, NewestType: types.Decimal,
+		Kind: wire.RowsSubscription, Domain: r.Domain, Text: text, Credit: subscriptionCredit, NewestType: types.List,
 	})
 	if err != nil {
 		return failf(fault.APIInvalid, "the domain or the statement is too long")

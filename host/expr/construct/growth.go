@@ -47,7 +47,7 @@ const wideRecord = 256
 func (p *Plan) nullArrayBytes() (total int) {
 	for i, f := range p.target.Fields() {
 		sets := func(s step) bool { return s.field == i && (s.inherit || s.program != nil) }
-		if f.Type.Scalar == types.Array && !slices.ContainsFunc(p.steps, sets) {
+		if (f.Type.Scalar == types.Array || f.Type.Scalar == types.Struct) && !slices.ContainsFunc(p.steps, sets) {
 			total += f.Type.FixedBytes()
 		}
 	}
@@ -56,7 +56,7 @@ func (p *Plan) nullArrayBytes() (total int) {
 
 // textBytes is the size of all values of a text or list column; 0 for any other, and for nil.
 func textBytes(c arrow.Array) int {
-	if c != nil && batch.IsList(c.DataType()) {
+	if c != nil && batch.IsNested(c.DataType()) {
 		return batch.ValueBytes(c.Data(), 0, c.Len())
 	}
 	if text, ok := c.(array.BinaryLike); ok && c.Len() > 0 {
@@ -89,7 +89,7 @@ func (o *Outcome) tooLong(field int, next arrow.Array) *expr.Failures {
 			for row := range sizes {
 				sizes[row] += text.ValueLen(row)
 			}
-		} else if c != nil && batch.IsList(c.DataType()) {
+		} else if c != nil && batch.IsNested(c.DataType()) {
 			for row := range sizes {
 				sizes[row] += batch.ValueBytes(c.Data(), row, row+1)
 			}

@@ -46,6 +46,8 @@ var classes = map[string]Class{
 	"LIST<SCALAR>": {"an ARRAY or VEC of scalars", listOf(func(s types.Scalar) bool { return types.Of(s).IsScalar() })},
 	"LIST<SIMPLE>": {"an ARRAY or VEC of numbers, BOOL, STRING or DATETIME",
 		listOf(func(s types.Scalar) bool { return s.Ordered() || s == types.Bool })},
+	"MAP":    {"a MAP", func(t types.Type) bool { return t.Scalar == types.Map }},
+	"OBJECT": {"a STRUCT or MAP", func(t types.Type) bool { return t.Scalar == types.Struct || t.Scalar == types.Map }},
 	"ITEM":   {"a scalar", types.Type.IsScalar},
 	"SCALAR": {"a scalar", types.Type.IsScalar},
 	"ANY":    {"a value", func(types.Type) bool { return true }},
@@ -68,7 +70,7 @@ const (
 
 // IsTextList says whether t is a VEC, or an ARRAY with one axis, of STRING.
 func IsTextList(t types.Type) bool {
-	return t.Elem != nil && t.Elem.Scalar == types.String && len(t.Dims) <= 1
+	return t.IsList() && t.Elem.Scalar == types.String && len(t.Dims) <= 1
 }
 
 // Parameter is one place of a call.

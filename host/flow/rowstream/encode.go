@@ -84,18 +84,18 @@ func (e *Encoder) Encode(
 func MaxRowBytes(schema *arrow.Schema) int64 {
 	// Each array has a node and up to three buffers, with 16 bytes of metadata each, and padding.
 	const fixed, perArray = 256, 4*16 + 3*64 + 8
-	room := int64(wire.MaxRowsMessage - fixed)
-	for _, f := range schema.Fields() {
-		for t := f.Type; t != nil; {
-			room -= perArray
-			if list, ok := t.(arrow.ListLikeType); ok {
-				t = list.Elem()
-			} else {
-				t = nil
-			}
+	return wire.MaxRowsMessage - fixed - perArray*countArrays(schema.Fields())
+}
+
+// countArrays returns the number of fields at all levels.
+func countArrays(fields []arrow.Field) int64 {
+	count := int64(len(fields))
+	for _, f := range fields {
+		if nested, ok := f.Type.(arrow.NestedType); ok {
+			count += countArrays(nested.Fields())
 		}
 	}
-	return room
+	return count
 }
 
 // Sizes holds the cumulative sizes of the rows of a record. A nil Sizes counts every row as empty.

@@ -14,7 +14,7 @@ import (
 
 // gatherColumn copies the chosen rows of column c of every piece into one array of rows values.
 func gatherColumn(t arrow.DataType, c int, pieces []Piece, rows int, alloc memory.Allocator) arrow.Array {
-	if IsList(t) {
+	if IsNested(t) {
 		return gatherList(t, c, pieces, alloc)
 	}
 	validity, nulls := gatherValidity(c, pieces, rows, alloc)

@@ -69,7 +69,7 @@ func pickValues[T any](dst []T, src [][]T, picks []Pick) {
 }
 
 func pickColumn(t arrow.DataType, from []arrow.Array, picks []Pick, alloc memory.Allocator) arrow.Array {
-	if IsList(t) {
+	if IsNested(t) {
 		return pickList(t, from, picks, alloc)
 	}
 	buffers, nulls := make([]*memory.Buffer, 2, 3), 0

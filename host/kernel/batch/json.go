@@ -35,6 +35,19 @@ func appendAnyValue(dst []byte, column arrow.Array, row int) []byte {
 		switch c := column.(type) {
 		case *array.Binary:
 			return append(base64.StdEncoding.AppendEncode(append(dst, '"'), c.Value(row)), '"')
+		case *array.Struct:
+			dst = append(dst, '{')
+			for i, f := range c.DataType().(*arrow.StructType).Fields() {
+				dst = appendAnyValue(appendMemberName(dst, f.Name), c.Field(i), row)
+			}
+			return append(dst, '}')
+		case *array.Map:
+			dst = append(dst, '{')
+			for i, end := c.ValueOffsets(row); i < end; i++ {
+				dst = appendMemberName(dst, c.Keys().(*array.String).Value(int(i)))
+				dst = appendAnyValue(dst, c.Items(), int(i))
+			}
+			return append(dst, '}')
 		case array.ListLike:
 			dst = append(dst, '[')
 			first, end := c.ValueOffsets(row)
@@ -48,4 +61,12 @@ func appendAnyValue(dst []byte, column arrow.Array, row int) []byte {
 		}
 	}
 	return appendValue(dst, column, row)
+}
+
+// appendMemberName begins the next member of the open object at the end of dst.
+func appendMemberName(dst []byte, name string) []byte {
+	if dst[len(dst)-1] != '{' {
+		dst = append(dst, ',')
+	}
+	return append(appendQuoted(dst, name), ':')
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 )
 
-// The elements of a list are never null, not even those below a null ARRAY, which hold arbitrary
-// values. A null VEC may still cover elements.
+// The elements of an ARRAY or VEC are never null, not even those below a null ARRAY, which hold
+// arbitrary values. Any other null may also cover elements or members with arbitrary values.
 
 // Span names the rows [From, To) of one of several columns.
 type Span struct{ Column, From, To int }
@@ -61,10 +61,14 @@ func splice(t arrow.DataType, columns []arrow.ArrayData, spans []Span, nullable 
 	var children []arrow.ArrayData
 	switch t := t.(type) {
 	case *arrow.FixedSizeListType:
-		children = append(children, spliceChild(t.Elem(), columns, spans, int(t.Len()), alloc))
-	case *arrow.ListType:
+		children = append(children, spliceChild(t.ElemField(), columns, spans, int(t.Len()), alloc))
+	case *arrow.StructType:
+		for i := range t.NumFields() {
+			children = append(children, spliceMember(t.Field(i), i, columns, spans, alloc))
+		}
+	case arrow.ListLikeType:
 		buffers = append(buffers, spliceOffsets(columns, spans, rows, alloc))
-		children = append(children, spliceChild(t.Elem(), columns, spans, 0, alloc))
+		children = append(children, spliceChild(t.ElemField(), columns, spans, 0, alloc))
 	case *arrow.StringType, *arrow.BinaryType:
 		offsets := spliceOffsets(columns, spans, rows, alloc)
 		size := int(arrow.GetData[int32](offsets.Bytes())[rows])
@@ -115,7 +119,7 @@ func copyBitRange(dst []byte, at int, src []byte, from, n int) {
 }
 
 // spliceChild copies the elements of spans of lists. width is the length of an ARRAY, 0 for a VEC.
-func spliceChild(t arrow.DataType, lists []arrow.ArrayData, spans []Span, width int, alloc memory.Allocator) arrow.ArrayData {
+func spliceChild(f arrow.Field, lists []arrow.ArrayData, spans []Span, width int, alloc memory.Allocator) arrow.ArrayData {
 	children := make([]arrow.ArrayData, len(lists))
 	for i, l := range lists {
 		if l != nil {
@@ -130,7 +134,23 @@ func spliceChild(t arrow.DataType, lists []arrow.ArrayData, spans []Span, width 
 		}
 		items = AppendSpan(items, s.Column, from, to)
 	}
-	return splice(t, children, items, false, alloc)
+	return splice(f.Type, children, items, f.Nullable, alloc)
+}
+
+// spliceMember copies one member of spans of structs.
+func spliceMember(f arrow.Field, index int, structs []arrow.ArrayData, spans []Span, alloc memory.Allocator) arrow.ArrayData {
+	members := make([]arrow.ArrayData, len(structs))
+	for i, s := range structs {
+		if s == nil {
+			continue
+		}
+		members[i] = s.Children()[index]
+		if s.Offset() != 0 {
+			members[i] = array.NewSliceData(members[i], int64(s.Offset()), int64(s.Offset()+s.Len()))
+			defer members[i].Release()
+		}
+	}
+	return splice(f.Type, members, spans, f.Nullable, alloc)
 }
 
 // offsetsOf returns the offsets of a STRING, BYTES or VEC column that has rows.
@@ -207,7 +227,7 @@ func Items(list arrow.ArrayData, from, to int) (first, end int) {
 }
 
 // ValueBytes returns the size of the values and offsets of the rows [from, to) of a column, in time
-// proportional to its nesting depth. A BOOL counts as one byte, so that a bound on the size also
+// proportional to the size of its type. A BOOL counts as one byte, so that a bound on the size also
 // bounds every offset.
 func ValueBytes(c arrow.ArrayData, from, to int) int {
 	if from == to {
@@ -217,7 +237,13 @@ func ValueBytes(c arrow.ArrayData, from, to int) int {
 	case arrow.FIXED_SIZE_LIST:
 		first, end := Items(c, from, to)
 		return ValueBytes(c.Children()[0], first, end)
-	case arrow.LIST:
+	case arrow.STRUCT:
+		size := 0
+		for _, member := range c.Children() {
+			size += ValueBytes(member, c.Offset()+from, c.Offset()+to)
+		}
+		return size
+	case arrow.LIST, arrow.MAP:
 		first, end := Items(c, from, to)
 		return 4*(to-from) + ValueBytes(c.Children()[0], first, end)
 	case arrow.STRING, arrow.BINARY:
@@ -228,8 +254,8 @@ func ValueBytes(c arrow.ArrayData, from, to int) int {
 	}
 }
 
-// IsList reports whether t is the Arrow type of an ARRAY or a VEC.
-func IsList(t arrow.DataType) bool { return t.ID() == arrow.LIST || t.ID() == arrow.FIXED_SIZE_LIST }
+// IsNested reports whether t is the Arrow type of a list, a MAP or a STRUCT.
+func IsNested(t arrow.DataType) bool { return arrow.IsNested(t.ID()) }
 
 func gatherList(t arrow.DataType, c int, pieces []Piece, alloc memory.Allocator) arrow.Array {
 	columns := make([]arrow.ArrayData, len(pieces))

@@ -23,7 +23,7 @@ func (p Piece) Bytes() int64 {
 			total += (n + 7) / 8
 		case arrow.STRING, arrow.BINARY:
 			total += 4*(n+1) + p.binaryBytes(column)
-		case arrow.LIST, arrow.FIXED_SIZE_LIST:
+		case arrow.LIST, arrow.FIXED_SIZE_LIST, arrow.MAP, arrow.STRUCT:
 			total += p.listBytes(column.Data())
 		default:
 			if w, ok := t.(arrow.FixedWidthDataType); ok {
@@ -59,7 +59,7 @@ func (p Piece) RowBytes(dst []uint32) []uint32 {
 			fixedBits += w.BitWidth()
 			continue
 		}
-		if IsList(column.DataType()) {
+		if IsNested(column.DataType()) {
 			for i := range dst {
 				r := rowAt(p.Rows, i)
 				dst[i] += uint32(ValueBytes(column.Data(), r, r+1))

@@ -9,7 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 )
 
-// Scalar is one of the scalar types, or one of the two list shapes. The numbers are stored; they are never reused.
+// Scalar is one of the scalar types, or the kind of a nested type. The numbers are stored; they are never reused.
 type Scalar uint8
 
 // The types of NSPL.
@@ -32,6 +32,9 @@ const (
 	Array    Scalar = 15
 	Vec      Scalar = 16
 	Decimal  Scalar = 17
+	Struct   Scalar = 18
+	Map      Scalar = 19
+	List     Scalar = 20
 )
 
 // traits is a set of properties of a type.
@@ -81,6 +84,9 @@ var properties = [256]struct {
 	Array:    {name: "ARRAY"},
 	Vec:      {name: "VEC", size: 4},
 	Decimal:  {name: "DECIMAL", traits: scalar | ordered, size: 16},
+	Struct:   {name: "STRUCT"},
+	Map:      {name: "MAP", size: 4},
+	List:     {name: "LIST", size: 4},
 }
 
 // All lists every type, and Scalars those without parameters, elements or members, in the order of

@@ -18,9 +18,11 @@ func anyType(t *rapid.T, depth int) Type {
 	case Array:
 		elem := anyType(t, depth-1)
 		return Type{Scalar: Array, Elem: &elem, Dims: rapid.SliceOfN(rapid.Uint32Range(1, 3), 1, 3).Draw(t, "dims")}
-	case Vec:
+	case Struct:
+		return StructOf(Member{rapid.SampledFrom([]string{"a", "A"}).Draw(t, "name"), anyType(t, depth-1)})
+	case Vec, List, Map:
 		elem := anyType(t, depth-1)
-		return Type{Scalar: Vec, Elem: &elem}
+		return Type{Scalar: kind, Elem: &elem}
 	case Decimal:
 		return DecimalOf(rapid.IntRange(2, 3).Draw(t, "precision"), rapid.IntRange(0, 2).Draw(t, "scale"))
 	default:
@@ -45,21 +47,21 @@ func TestTypeEqualityFollowsItsText(t *testing.T) {
 }
 
 func TestTypeParameters(t *testing.T) {
-	// No type has members yet, so BYTES stands in for a composite type.
-	composite := func(fields ...Field) Type { return Type{Scalar: Bytes, Members: NewSchema("members", fields)} }
 	build := func() map[string]Type {
-		a, b := Field{Name: "a", Type: Of(I64)}, Field{Name: "b", Type: Of(I64)}
+		a, b := Member{Name: "a", Type: Of(I64)}, Member{Name: "b", Type: Of(I64)}
 		return map[string]Type{
 			"I64": Of(I64), "DECIMAL(9, 2)": DecimalOf(9, 2), "DECIMAL(9, 0)": DecimalOf(9, 0), "DECIMAL(10, 2)": DecimalOf(10, 2),
 			"VEC<DECIMAL(9, 2)>": VecOf(DecimalOf(9, 2)), "VEC<DECIMAL(9, 0)>": VecOf(DecimalOf(9, 0)),
-			"BYTES":                  Of(Bytes),
-			"BYTES(a I64)":           composite(a),
-			"BYTES(b I64)":           composite(b),
-			"BYTES(a I64, b I64)":    composite(a, b),
-			"BYTES(b I64, a I64)":    composite(b, a),
-			"BYTES(a I64 OPTIONAL)":  composite(Field{Name: "a", Type: Of(I64), Optional: true}),
-			"BYTES(a DECIMAL(9, 2))": composite(Field{Name: "a", Type: DecimalOf(9, 2)}),
-			"BYTES(a BYTES(b I64))":  composite(Field{Name: "a", Type: composite(b)}),
+			"BYTES":                   Of(Bytes),
+			"STRUCT(a I64)":           StructOf(a),
+			"STRUCT(b I64)":           StructOf(b),
+			"STRUCT(a I64, b I64)":    StructOf(a, b),
+			"STRUCT(b I64, a I64)":    StructOf(b, a),
+			`STRUCT("A" I64)`:         StructOf(Member{"A", Of(I64)}),
+			"LIST<I64>":               ListOf(Of(I64)),
+			"MAP(STRING, I64)":        MapOf(Of(I64)),
+			"STRUCT(a DECIMAL(9, 2))": StructOf(Member{Name: "a", Type: DecimalOf(9, 2)}),
+			"STRUCT(a STRUCT(b I64))": StructOf(Member{Name: "a", Type: StructOf(b)}),
 		}
 	}
 	for text, typ := range build() {

@@ -16,12 +16,12 @@ type Type struct {
 	// Precision and Scale are the parameters of a DECIMAL: its digits, and those of them that
 	// follow the point. They are zero for other types.
 	Precision, Scale uint8 `shape:"omitzero"`
-	// Elem is the element of an ARRAY or VEC.
+	// Elem is the element of a list, or the value of a MAP.
 	Elem *Type
 	// Dims are the axes of an ARRAY, from the outside in.
 	Dims []uint32
-	// Members has the fields of a composite type, and is nil for other types.
-	Members *Schema `shape:"omitzero"`
+	// Members are those of a STRUCT.
+	Members []Member `shape:"omitzero"`
 }
 
 // Of is the type of a scalar.
@@ -44,7 +44,7 @@ func (t Type) Equal(o Type) bool {
 	if t.Scalar != o.Scalar || t.Precision != o.Precision || t.Scale != o.Scale || !slices.Equal(t.Dims, o.Dims) {
 		return false
 	}
-	if t.Members != o.Members && (t.Members == nil || o.Members == nil || t.Members.fingerprint != o.Members.fingerprint) {
+	if !slices.EqualFunc(t.Members, o.Members, func(a, b Member) bool { return a.Name == b.Name && a.Type.Equal(b.Type) }) {
 		return false
 	}
 	if t.Elem == nil || o.Elem == nil {
@@ -58,6 +58,8 @@ func (t Type) Equal(o Type) bool {
 func (t Type) String() string {
 	name := t.Scalar.String()
 	switch {
+	case t.Scalar == Map:
+		return "MAP(STRING, " + t.Elem.String() + ")"
 	case t.Elem != nil:
 		name += "<" + t.Elem.String()
 		for _, d := range t.Dims {
@@ -68,15 +70,15 @@ func (t Type) String() string {
 		return name + "(" + strconv.Itoa(int(t.Precision)) + ", " + strconv.Itoa(int(t.Scale)) + ")"
 	case t.Members != nil:
 		var members []string
-		for _, f := range t.Members.fields {
-			members = append(members, string(f.Name)+f.shape())
+		for _, m := range t.Members {
+			members = append(members, m.String())
 		}
 		return name + "(" + strings.Join(members, ", ") + ")"
 	}
 	return name
 }
 
-// Arrow is the Arrow type of a column of this type. Elements of lists are never null.
+// Arrow is the Arrow type of a column of this type.
 func (t Type) Arrow() arrow.DataType {
 	switch t.Scalar {
 	case Array:
@@ -87,6 +89,16 @@ func (t Type) Arrow() arrow.DataType {
 		return inner
 	case Vec:
 		return arrow.ListOfField(arrow.Field{Name: "item", Type: t.Elem.Arrow()})
+	case List:
+		return arrow.ListOf(t.Elem.Arrow())
+	case Map:
+		return arrow.MapOfFields(arrow.Field{Type: String.Arrow()}, arrow.Field{Type: t.Elem.Arrow(), Nullable: true})
+	case Struct:
+		fields := make([]arrow.Field, len(t.Members))
+		for i, m := range t.Members {
+			fields[i] = arrow.Field{Name: m.Name, Type: m.Type.Arrow(), Nullable: true}
+		}
+		return arrow.StructOf(fields...)
 	case Decimal:
 		return &arrow.Decimal128Type{Precision: int32(t.Precision), Scale: int32(t.Scale)}
 	default: // a scalar has its Arrow type in the table

@@ -41,6 +41,8 @@ const (
 	WireLong   WireType = "LONG"
 	WireFloat  WireType = "FLOAT"
 	WireDouble WireType = "DOUBLE"
+	WireRecord WireType = "RECORD"
+	WireMap    WireType = "MAP"
 )
 
 // WireKinds lists the kinds of wire schemas.
@@ -51,7 +53,7 @@ var WireTypes = map[ident.Kind][]WireType{
 	ident.KindWireJSON: {WireInteger, WireNumber, WireBoolean, WireString, WireJSON, WireBytes, WireArray},
 	ident.KindWireCBOR: {WireInteger, WireNumber, WireBoolean, WireString, WireJSON, WireBytes, WireArray},
 	ident.KindWireCSV:  {WireInteger, WireNumber, WireBoolean, WireString, WireBytes},
-	ident.KindWireAvro: {WireInt, WireLong, WireFloat, WireDouble, WireBoolean, WireString, WireBytes, WireArray},
+	ident.KindWireAvro: {WireInt, WireLong, WireFloat, WireDouble, WireBoolean, WireString, WireBytes, WireArray, WireRecord, WireMap},
 }
 
 // CreateWire is `CREATE WIRE format SCHEMA name MODE mode [options] (fields)`. Kind is the format.

@@ -161,16 +161,19 @@ type Cast struct {
 	ToSpan fault.Span
 	// Precision and Scale are set if To is DECIMAL.
 	Precision, Scale uint8 `shape:"omitzero"`
+	// Elem and Members are set if To is nested.
+	Elem    *types.Type    `shape:"omitzero"`
+	Members []types.Member `shape:"omitzero"`
 }
 
 // Type returns the complete target type.
 func (c *Cast) Type() types.Type {
-	return types.Type{Scalar: c.To, Precision: c.Precision, Scale: c.Scale}
+	return types.Type{Scalar: c.To, Precision: c.Precision, Scale: c.Scale, Elem: c.Elem, Members: c.Members}
 }
 
-// NewCast returns `x AS to` for a scalar type, without spans.
+// NewCast returns `x AS to` for any type but an ARRAY, without spans.
 func NewCast(x Expr, to types.Type) *Cast {
-	return &Cast{X: x, To: to.Scalar, Precision: to.Precision, Scale: to.Scale}
+	return &Cast{X: x, To: to.Scalar, Precision: to.Precision, Scale: to.Scale, Elem: to.Elem, Members: to.Members}
 }
 
 // TryCast is `TRY_CAST(X AS To)`.
@@ -181,6 +184,9 @@ type TryCast struct {
 	ToSpan fault.Span
 	// Precision and Scale are set if To is DECIMAL.
 	Precision, Scale uint8 `shape:"omitzero"`
+	// Elem and Members are set if To is nested.
+	Elem    *types.Type    `shape:"omitzero"`
+	Members []types.Member `shape:"omitzero"`
 }
 
 // Type returns the complete target type.

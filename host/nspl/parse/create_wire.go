@@ -44,6 +44,7 @@ func (p *parser) noteWireTypes(kind ident.Kind) {
 	integer, float := "INTEGER", "NUMBER"
 	switch kind {
 	case ident.KindWireJSON:
+		p.noteAll(notes{"STRUCT MAP": "the wire type of a STRUCT or MAP is JSON"})
 		p.note("DATETIME", "JSON has no timestamp type: use STRING, and add ENCODE field AS RFC3339 to the codec")
 	case ident.KindWireCBOR:
 		p.note("DATETIME", "use STRING or NUMBER, and add ENCODE field AS RFC3339 or AS EPOCH SECONDS to the codec")
@@ -57,7 +58,7 @@ func (p *parser) noteWireTypes(kind ident.Kind) {
 			"DATETIME TIMESTAMP DATE": "the wire type of an Avro timestamp is LONG, and that of a date is INT",
 			"ENUM UUID":               "Avro enums and UUIDs are read as STRING",
 			"DECIMAL":                 "the wire type of an Avro decimal is BYTES",
-			"RECORD":                  "read each field of a nested record with PATH: name STRING PATH 'buyer.name'",
+			"STRUCT":                  "the wire type of a STRUCT is RECORD",
 		})
 	}
 	for _, s := range types.Scalars {

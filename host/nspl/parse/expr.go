@@ -221,6 +221,21 @@ func (p *parser) casts(start int, x ast.Expr) ast.Expr {
 	}
 }
 
+// afterBrackets returns the token that follows the parameters of a type, which begin at tok.
+func (p *parser) afterBrackets(tok lex.Token) lex.Token {
+	for depth := 0; ; {
+		if tok.IsSign("(") || tok.IsSign("<") {
+			depth++
+		} else if tok.IsSign(")") || tok.IsSign(">") {
+			depth--
+		}
+		tok = lex.Next(p.src, tok.Span.End())
+		if depth <= 0 || tok.Kind == lex.Invalid || tok.IsSign(";") || tok.Span.End() >= len(p.src) {
+			return tok
+		}
+	}
+}
+
 // lastAs reports whether the AS at the current token is the one of the CAST or TRY_CAST around it:
 // only a type and the `)` follow.
 func (p *parser) lastAs() bool {
@@ -229,12 +244,8 @@ func (p *parser) lastAs() bool {
 	if after.Kind == lex.Word && strings.EqualFold(after.Text, "PRECISION") {
 		after = lex.Next(p.src, after.Span.End())
 	}
-	if after.Kind == lex.Sign && after.Text == "(" {
-		// Skip the parameters of DECIMAL(p, s).
-		for i := 0; i < 4 && after.Text != ")"; i++ {
-			after = lex.Next(p.src, after.Span.End())
-		}
-		after = lex.Next(p.src, after.Span.End())
+	if word.IsWord("STRUCT", "MAP", "LIST", "VEC") || after.IsSign("(") {
+		after = p.afterBrackets(after)
 	}
 	return word.Kind == lex.Word && after.Kind == lex.Sign && after.Text == ")"
 }

@@ -19,6 +19,9 @@ var sqlTypes = map[string]types.Scalar{
 
 // castType reads the target type of a cast.
 func (p *parser) castType() (types.Type, fault.Span) {
+	if p.atCompositeType() || p.is("VEC") {
+		return p.fieldType()
+	}
 	word, start := p.keyword(), p.tok.Span.Offset
 	scalar, ok := sqlTypes[word]
 	if !ok {

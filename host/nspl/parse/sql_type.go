@@ -27,9 +27,6 @@ var missingTypes = map[string]string{
 	"JSON":     "use VARCHAR",
 	"JSONB":    "use VARCHAR",
 	"ENUM":     "use VARCHAR",
-	"STRUCT":   "declare the fields as separate columns",
-	"ROW":      "declare the fields as separate columns",
-	"MAP":      "declare the keys as separate columns",
 }
 
 var offeredTypes = strings.Fields("BIGINT BLOB BOOLEAN DATE DECIMAL DOUBLE INTEGER REAL SMALLINT TIMESTAMP VARCHAR")
@@ -54,11 +51,11 @@ func (p *parser) sqlType() types.Type {
 		p.checkTypeDepth(t.Depth())
 		switch {
 		case p.skipWord("ARRAY"):
-			t = types.VecOf(t)
+			t = types.ListOf(t)
 		case !p.skipSign("["):
 			return t
 		case p.acceptSign("]"):
-			t = types.VecOf(t)
+			t = types.ListOf(t)
 		default:
 			t = types.ArrayOf(t, p.axis())
 			p.expectSign("]")
@@ -74,6 +71,8 @@ func (p *parser) sqlElementType() types.Type {
 	switch {
 	case missingTypes[word] != "":
 		p.unsupported("the type "+word, missingTypes[word])
+	case p.atCompositeType(), word == "ROW":
+		return p.compositeType(p.sqlType)
 	case p.skipWord("ARRAY", "VEC"):
 		p.expectSign("<")
 		item := p.sqlType()
@@ -84,6 +83,9 @@ func (p *parser) sqlElementType() types.Type {
 		p.expectSign(">")
 		if lengths != nil {
 			return types.ArrayOf(item, lengths...)
+		}
+		if word == "ARRAY" {
+			return types.ListOf(item)
 		}
 		return types.VecOf(item)
 	case p.skipWord("DECIMAL", "NUMERIC", "DEC"):

@@ -13,16 +13,20 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/lex"
 )
 
-// fieldType reads the type of a field: a scalar, VEC<type> or ARRAY<type, length, ...>.
+// fieldType reads the type of a field.
 func (p *parser) fieldType() (types.Type, fault.Span) {
 	start := p.tok.Span.Offset
 	return p.typeBelow(0), p.spanFrom(start)
 }
 
-// typeBelow reads a type that is nested in depth lists.
+// typeBelow reads a type that is nested in depth others.
 func (p *parser) typeBelow(depth int) types.Type {
 	p.expected.add("ARRAY", groupType)
 	p.expected.add("VEC", groupType)
+	if p.atCompositeType() {
+		p.checkTypeDepth(depth + 1)
+		return p.compositeType(func() types.Type { return p.typeBelow(depth + 1) })
+	}
 	vec := p.is("VEC")
 	if !vec && !p.is("ARRAY") {
 		scalar := p.scalarType()
@@ -37,7 +41,8 @@ func (p *parser) typeBelow(depth int) types.Type {
 	p.advising("name the type of the elements, as in VEC<STRING> or ARRAY<F32, 3>", func() { p.expectSign("<") })
 	item := p.typeBelow(depth + 1)
 	if p.is("OPTIONAL") {
-		p.refuse(fault.SyntaxUnexpected, p.tok.Span, "the elements of a list cannot be null", "write OPTIONAL after `>`")
+		p.refuse(fault.SyntaxUnexpected, p.tok.Span, "the elements of a list cannot be null",
+			"write OPTIONAL after `>`, or use LIST<type>")
 	}
 	if vec {
 		p.advising("a VEC has no length; ARRAY<F32, 3> has a fixed one", func() { p.expectSign(">") })
@@ -100,7 +105,7 @@ func (p *parser) axis() uint32 {
 
 func (p *parser) checkTypeDepth(depth int) {
 	if depth > types.MaxDepth {
-		p.refuse(fault.SyntaxLimit, p.tok.Span, "lists are nested more than "+strconv.Itoa(types.MaxDepth)+" levels deep",
-			"each VEC and each length of an ARRAY is one level")
+		p.refuse(fault.SyntaxLimit, p.tok.Span, "types are nested more than "+strconv.Itoa(types.MaxDepth)+" levels deep",
+			"each VEC, LIST, MAP and STRUCT and each length of an ARRAY is one level")
 	}
 }

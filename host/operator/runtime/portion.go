@@ -38,7 +38,7 @@ func PortionEnd(record arrow.RecordBatch, from, to int, growth float64) int {
 		return from + 1
 	}
 	for _, c := range record.Columns() {
-		if _, text := c.(array.BinaryLike); !text && !batch.IsList(c.DataType()) {
+		if _, text := c.(array.BinaryLike); !text && !batch.IsNested(c.DataType()) {
 			continue
 		}
 		data := c.Data()

@@ -130,9 +130,12 @@ func (s *Server) serve(ctx context.Context, conn peer.Stream, run func(*stream) 
 // accept sends the first frame, unless the client could not decode the type of a field.
 func (st *stream) accept(opened wire.RowsOpened) *ending {
 	for _, f := range slices.Concat(opened.Fields, opened.KeyFields) {
-		if f.Type.Leaf() > max(st.open.NewestType, types.Vec) {
+		if f.Type.Contains(func(t types.Type) bool { return t.Scalar > max(st.open.NewestType, types.Vec) }) {
 			e := final(fault.ArgumentInvalid, fmt.Sprintf("field %s is %s, which this client does not support", f.Name, f.Type))
 			e.Hint = "upgrade the client, or convert the field to a STRING with CAST"
+			if f.Type.IsNested() {
+				e.Hint = "upgrade the client, or use a relay that has the parts of the field as scalars"
+			}
 			return e
 		}
 	}

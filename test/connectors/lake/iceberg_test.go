@@ -81,6 +81,22 @@ for location in [t.scan(row_filter="region IS NULL").plan_files()[0].file.file_p
 		"application/vnd.apache.parquet\napplication/avro")
 }
 
+func TestIcebergComposites(t *testing.T) {
+	t.Parallel()
+	s, name, dir := server(t), unique(), t.TempDir()
+	python(t, `catalog().create_table("ns.%s", pa.schema([("tags", pa.map_(pa.string(), pa.int32())),
+    ("items", pa.list_(pa.struct([("note", pa.string()), ("Qty", pa.int32())])))]))`, name)
+	nodes.WriteFile(t, dir+"/in", []byte(`{"tags":{"k":1,"l":null},"items":[{"qty":2},null]}
+{"items":[{"qty":3000000000}]}
+{"tags":{}}
+`))
+	done := mustRun(t, dir, program("tags MAP(STRING, I64) OPTIONAL, items LIST<STRUCT(qty I64)> OPTIONAL",
+		s3Client(s, s.Password), catalogClient(s.Catalog), fromJSON, toTable(name, "1h")))
+	contains(t, done.Stderr, "is out of range")
+	equal(t, python(t, "for r in scan('ns.%s').to_pylist(): print(r['tags'], r['items'] or None)", name),
+		"[('k', 1), ('l', None)] [{'note': None, 'Qty': 2}, None]\n[] None")
+}
+
 // The first commit conflicts with another writer. The second succeeds, but its response is lost.
 func TestIcebergConflictAndLostResponse(t *testing.T) {
 	t.Parallel()

@@ -59,6 +59,9 @@ func TestTypes(t *testing.T) {
 		{"DATETIME", "date", `"2026-03-01T23:30:00Z"`, "2026-03-01"},
 		{"VEC<STRING>", "text[]", `["a,b", "NULL", "", "\"\\"]`, `{"a,b","NULL","","\"\\"}`},
 		{"VEC<I64>", "int[]", "[]", "{}"},
+		{"LIST<STRING>", "text[]", `["null", null]`, `{"null",NULL}`},
+		{"STRUCT(a I64, b LIST<STRUCT(c DECIMAL(4, 2))>)", "jsonb", `{"b":[{"c":1},null]}`, `{"b": [{"c": 1.00}, null]}`},
+		{"MAP(STRING, BOOL)", "json", `{"y":true,"x":null}`, `{"y":true,"x":null}`},
 		{"ARRAY<F32, 2, 2>", "real[]", "[[1,2],[3,4.5]]", "{{1,2},{3,4.5}}"},
 	}
 	all := append(native[:len(native):len(native)], parsed...)

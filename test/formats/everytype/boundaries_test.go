@@ -16,6 +16,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/arrowipc"
 	"github.com/nervix-go/nervix/host/codec/rowjson"
+	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
@@ -37,12 +38,15 @@ var boundaries = []struct {
 	{name: "JSON", roundTrip: wireFormat("JSON")},
 	{name: "CBOR", roundTrip: wireFormat("CBOR")},
 	{name: "Avro", roundTrip: wireFormat("AVRO")},
-	{"CSV", wireFormat("CSV"), func(f types.Field) bool { return f.Type.IsList() }},
-	{"Protobuf", protobuf, func(f types.Field) bool { return f.Type.Depth() > 1 || f.Type.IsList() && f.Optional }},
+	{"CSV", wireFormat("CSV"), func(f types.Field) bool { return f.Type.IsNested() }},
+	{"Protobuf", protobuf, func(f types.Field) bool { // see also TestCompositeProtobuf
+		return f.Type.Depth() > 1 || f.Type.IsList() && f.Optional || f.Type.IsComposite()
+	}},
 	{name: "session rows", roundTrip: sessionRows},
 	{name: "session rows as JSON", roundTrip: sessionJSON},
+	{name: "copies of batches", roundTrip: copies},
 	{name: "keyed state", roundTrip: keyedState},
-	{"WASM", guestInput, func(f types.Field) bool { return f.Type.Leaf() == types.Decimal }},
+	{"WASM", guestInput, func(f types.Field) bool { return f.Type.Leaf() == types.Decimal || f.Type.IsComposite() }},
 	{name: "connector VALUES and Parquet", roundTrip: parquet},
 }
 
@@ -157,11 +161,27 @@ func keyedState(t *testing.T, s *types.Schema, record arrow.RecordBatch) []arrow
 	}
 	encoder.Reset(record.Columns())
 	decoder := rowcodec.NewSchemaDecoder(s.Arrow())
+	var identity rowcodec.Mapping
+	for i, c := range record.Columns() {
+		identity.Columns = append(identity.Columns, rowcodec.EncodingOf(c.DataType()))
+		identity.Sources = append(identity.Sources, i)
+	}
 	for row := range rows {
-		_, err := decoder.Append(encoder.AppendRow(nil, row))
+		stored, err := identity.Append(nil, encoder.AppendRow(nil, row))
+		nodes.NoError(t, err)
+		_, err = decoder.Append(stored)
 		nodes.NoError(t, err)
 	}
 	return decoder.Finish(alloc)
+}
+
+// copies reverses the rows twice.
+func copies(_ *testing.T, _ *types.Schema, record arrow.RecordBatch) (copied []arrow.Array) {
+	reversed := []int32{2, 1, 0}
+	for _, c := range record.Columns() {
+		copied = append(copied, batch.TakeColumn(batch.TakeColumn(c, reversed, alloc), reversed, alloc))
+	}
+	return copied
 }
 
 // guestInput reads the messages that a guest receives. Package wasm/verify runs real guests over

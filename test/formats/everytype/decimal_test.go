@@ -17,7 +17,7 @@ import (
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
-func decimalCodec(t *testing.T, format, typ, wire string) *model.Codec {
+func oneFieldCodec(t *testing.T, format, typ, wire string) *model.Codec {
 	return codectest.New(t, fmt.Sprintf(`CREATE SCHEMA s (v %s); CREATE WIRE %s SCHEMA w MODE STRICT %s;
 		CREATE CODEC c FROM WIRE %[2]s SCHEMA w TO SCHEMA s`, typ, format, wire), "")
 }
@@ -41,7 +41,7 @@ func TestDecimalPayloads(t *testing.T) {
 		{"CBOR", "(v NUMBER)", cbor("20"), "-1.00", cbor("c482213863")},
 		{"CBOR", "(v NUMBER)", cbor("c48101"), "!syntax: two integers", ""},
 	} {
-		codec := decimalCodec(t, c.format, "DECIMAL(5, 2)", c.wire)
+		codec := oneFieldCodec(t, c.format, "DECIMAL(5, 2)", c.wire)
 		payloads := [][]byte{[]byte(c.payload), []byte(c.payload)} // Transcode drops the first
 		if got := codectest.Decode(t, codec.NewDecoder(), payloads...)[0]; !codectest.Matches(got, c.row) {
 			t.Errorf("%s %q is read as %s, want %s", c.format, c.payload, got, c.row)
@@ -57,7 +57,7 @@ func TestDecimalPayloads(t *testing.T) {
 func TestDecimalJSONAgainstBig(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for _, scale := range []int{0, 1, 2, 7, 8, 18, 19} {
-		codec := decimalCodec(t, "JSON", fmt.Sprintf("DECIMAL(%d, %d)", 6+scale, scale), "(v NUMBER)")
+		codec := oneFieldCodec(t, "JSON", fmt.Sprintf("DECIMAL(%d, %d)", 6+scale, scale), "(v NUMBER)")
 		var all, valid [][]byte
 		var want []string
 		for range 2000 {

@@ -46,8 +46,11 @@ var samples = map[types.Scalar]struct {
 	types.Decimal: {"NUMBER", "BYTES", "string", [rows]any{
 		decimal128.GetMaxValue(38).Negate(), decimal128.FromI64(1250), decimal128.GetMaxValue(38),
 	}},
-	types.Array: {json: "ARRAY", avro: "ARRAY"},
-	types.Vec:   {json: "ARRAY", avro: "ARRAY"},
+	types.Array:  {json: "ARRAY", avro: "ARRAY"},
+	types.List:   {json: "ARRAY", avro: "ARRAY"},
+	types.Map:    {json: "JSON", avro: "MAP"},
+	types.Struct: {json: "JSON", avro: "RECORD"},
+	types.Vec:    {json: "ARRAY", avro: "ARRAY"},
 }
 
 // everyField returns a required and an optional field of each scalar and of each list of it, and of
@@ -64,6 +67,17 @@ func everyField(t *testing.T) (fields []types.Field) {
 		d := types.DecimalOf(38, scale)
 		all = append(all, d, types.VecOf(d), types.ArrayOf(d, 2))
 	}
+	var members []types.Member
+	for i, typ := range all {
+		if typ.IsScalar() {
+			members = append(members, types.Member{Name: fmt.Sprint("M", i), Type: typ})
+		}
+	}
+	wide := types.StructOf(members...)
+	deep := types.StructOf(types.Member{Name: "a", Type: types.ListOf(wide)}, types.Member{Name: "b", Type: wide},
+		types.Member{Name: "c", Type: types.MapOf(types.ListOf(types.Of(types.F64)))})
+	all = append(all, wide, deep, types.VecOf(wide), types.ArrayOf(wide, 2), types.MapOf(wide), types.ListOf(deep),
+		types.ListOf(types.Of(types.String)), types.ListOf(types.MapOf(types.DecimalOf(38, 2))))
 	for _, s := range types.All {
 		_, sampled := samples[s]
 		if !sampled || !slices.ContainsFunc(all, func(typ types.Type) bool { return typ.Scalar == s }) {
@@ -79,9 +93,19 @@ func everyField(t *testing.T) (fields []types.Field) {
 	return fields
 }
 
-// value returns the sample of a type for a row. A VEC is empty in the first row.
+// value returns the sample of a type for a row. A VEC is empty in the first row, and a composite
+// value has nulls in the last.
 func value(typ types.Type, row int) any {
-	if !typ.IsList() {
+	if typ.Scalar == types.Struct {
+		members := make([]any, len(typ.Members))
+		for i, m := range typ.Members {
+			if row < rows-1 || i%2 == 0 {
+				members[i] = value(m.Type, row)
+			}
+		}
+		return members
+	}
+	if typ.IsScalar() {
 		return samples[typ.Scalar].values[row]
 	}
 	list := make([]any, row)
@@ -90,6 +114,14 @@ func value(typ types.Type, row int) any {
 	}
 	for i := range list {
 		list[i] = value(typ.Item(), (row+i)%rows)
+	}
+	if row == rows-1 && (typ.Scalar == types.List || typ.Scalar == types.Map) {
+		list = slices.Insert(list, 1, nil)
+	}
+	if typ.Scalar == types.Map {
+		for i := range list {
+			list[i] = []any{samples[types.String].values[i], list[i]}
+		}
 	}
 	return list
 }

@@ -5,6 +5,7 @@
 //
 // A value is nil for a null, a []any for a list, a bool, an int64 for a signed integer or DATETIME, a
 // uint64, a float64, a decimal128.Num, or a string for both STRING and BYTES.
+// A STRUCT is a []any of its members, and a MAP a list of its entries.
 package columns
 
 import (
@@ -37,6 +38,20 @@ func RandomValue(r *rand.Rand, t types.Type) any {
 	// Small numbers are frequent, so that values repeat and sums do not always overflow.
 	bits := []uint64{0, 1, 2, 3, r.Uint64()}[r.IntN(5)]
 	switch s := t.Scalar; {
+	case s == types.Struct:
+		var members []any
+		for _, m := range t.Members {
+			members = append(members, RandomValues(r, m.Type, 1, true)...)
+		}
+		return members
+	case s == types.Map:
+		entries := RandomValues(r, t.Item(), r.IntN(4), true)
+		for i, value := range entries {
+			entries[i] = []any{strings.Repeat("\"k", i), value}
+		}
+		return entries
+	case s == types.List:
+		return RandomValues(r, t.Item(), r.IntN(4), true)
 	case t.IsList():
 		list := make([]any, r.IntN(4))
 		if s == types.Array {
@@ -94,7 +109,14 @@ func Build(t types.Type, values []any, skip int) arrow.Array {
 }
 
 func add(b array.Builder, v any, valid bool) {
-	if list, ok := b.(array.ListLikeBuilder); ok {
+	if v == nil {
+		b.AppendNull()
+	} else if members, ok := b.(*array.StructBuilder); ok {
+		members.AppendValues([]bool{valid})
+		for i, member := range v.([]any) {
+			add(members.FieldBuilder(i), member, true)
+		}
+	} else if list, ok := b.(array.ListLikeBuilder); ok {
 		list.Append(valid)
 		for _, item := range v.([]any) {
 			add(list.ValueBuilder(), item, true)
@@ -107,11 +129,22 @@ func add(b array.Builder, v any, valid bool) {
 	}
 }
 
-// Values returns the values of a column. It panics if a list has a null element, even below a null.
+// Values returns the values of a column. It panics if an ARRAY or VEC has a null element, even below a null.
 func Values(a arrow.Array) []any {
 	values := make([]any, a.Len())
+	if structs, ok := a.(*array.Struct); ok {
+		for m := range structs.NumField() {
+			for i, member := range Values(structs.Field(m)) {
+				if a.IsValid(i) {
+					earlier, _ := values[i].([]any)
+					values[i] = append(earlier, member)
+				}
+			}
+		}
+		return values
+	}
 	if lists, ok := a.(array.ListLike); ok {
-		if lists.ListValues().NullN() > 0 {
+		if lists.ListValues().NullN() > 0 && !a.DataType().(arrow.ListLikeType).ElemField().Nullable {
 			panic("a list has a null element")
 		}
 		items := Values(lists.ListValues())

@@ -141,5 +141,5 @@ func CopiedBytes(list inputs.Retained, sel *protocol.Selection, columns []protoc
 }
 
 func variable(t arrow.DataType) bool {
-	return t.ID() == arrow.STRING || t.ID() == arrow.BINARY || batch.IsList(t)
+	return t.ID() == arrow.STRING || t.ID() == arrow.BINARY || batch.IsNested(t)
 }

@@ -39,6 +39,8 @@ type column struct {
 	offsets []int32
 	nulls   []int32 // the rows that are null
 	items   *column
+	members []column
+	marked  bool // as in source
 }
 
 // NewDecoder returns a decoder for rows of the given column types.
@@ -65,10 +67,19 @@ func columnOf(t arrow.DataType) column {
 	if c.class == text || c.class == vec {
 		c.offsets = []int32{0}
 	}
-	if c.class >= vec {
-		items := columnOf(t.(arrow.ListLikeType).Elem())
-		c.items = &items
+	if c.class == structure {
+		for _, f := range t.(*arrow.StructType).Fields() {
+			c.members = append(c.members, partColumn(f))
+		}
+	} else if c.class >= vec {
+		c.items = new(partColumn(t.(arrow.ListLikeType).ElemField()))
 	}
+	return c
+}
+
+func partColumn(f arrow.Field) column {
+	c := columnOf(f.Type)
+	c.marked = f.Nullable
 	return c
 }
 
@@ -129,6 +140,10 @@ func (c *column) appendZeros(n int) {
 		}
 	case fixedList:
 		c.items.appendZeros(n * c.width)
+	case structure:
+		for i := range c.members {
+			c.members[i].appendZeros(n)
+		}
 	default:
 		c.values = append(c.values, make([]byte, n*c.width)...)
 	}
@@ -142,7 +157,16 @@ func (c *column) decode(src []byte, n int) (rest []byte, err error) {
 	c.length += n
 	switch c.class {
 	case fixedList:
-		return c.items.decode(src, n*c.width)
+		return c.items.decodeParts(src, n*c.width)
+	case structure:
+		for range n {
+			for i := range c.members {
+				if src, err = c.members[i].decodeParts(src, 1); err != nil {
+					return nil, err
+				}
+			}
+		}
+		return src, nil
 	case text, vec:
 		for range n {
 			size, head := binary.Uvarint(src)
@@ -156,7 +180,7 @@ func (c *column) decode(src []byte, n int) (rest []byte, err error) {
 			c.offsets, src = append(c.offsets, int32(end)), src[head:]
 			if c.class == text {
 				c.values, src = append(c.values, src[:size]...), src[size:]
-			} else if src, err = c.items.decode(src, int(size)); err != nil {
+			} else if src, err = c.items.decodeParts(src, int(size)); err != nil {
 				return nil, err
 			}
 		}
@@ -167,6 +191,25 @@ func (c *column) decode(src []byte, n int) (rest []byte, err error) {
 	}
 	c.values = append(c.values, src[:n*c.width]...)
 	return src[n*c.width:], nil
+}
+
+// decodeParts is decode for members or elements.
+func (c *column) decodeParts(src []byte, n int) (rest []byte, err error) {
+	if !c.marked {
+		return c.decode(src, n)
+	}
+	for ; n > 0 && err == nil; n-- {
+		switch {
+		case len(src) > 0 && src[0] == presentMark:
+			src, err = c.decode(src[1:], 1)
+		case len(src) > 0 && src[0] == nullMark:
+			c.appendNull()
+			src = src[1:]
+		default:
+			err = ErrMalformed
+		}
+	}
+	return src, err
 }
 
 // truncate keeps the first n values.
@@ -183,6 +226,10 @@ func (c *column) truncate(n int) {
 		c.items.truncate(int(c.offsets[n]))
 	case fixedList:
 		c.items.truncate(n * c.width)
+	case structure:
+		for i := range c.members {
+			c.members[i].truncate(n)
+		}
 	default:
 		c.values = c.values[:n*c.width]
 	}
@@ -204,16 +251,25 @@ func (d *Decoder) Finish(alloc memory.Allocator) []arrow.Array {
 func (d *Decoder) Reset() {
 	for i := range d.columns {
 		d.columns[i].truncate(0)
-		for c := &d.columns[i]; c != nil; c = c.items {
-			if cap(c.values) > keepBytes {
-				c.values = nil
-			}
-			if cap(c.offsets) > keepBytes/4 {
-				c.offsets = []int32{0}
-			}
-		}
+		d.columns[i].shrink()
 	}
 	d.rows, d.bytes = 0, 0
+}
+
+// shrink drops the large buffers of an empty column.
+func (c *column) shrink() {
+	if cap(c.values) > keepBytes {
+		c.values = nil
+	}
+	if cap(c.offsets) > keepBytes/4 {
+		c.offsets = []int32{0}
+	}
+	if c.items != nil {
+		c.items.shrink()
+	}
+	for i := range c.members {
+		c.members[i].shrink()
+	}
 }
 
 func (c *column) finish(alloc memory.Allocator) *array.Data {
@@ -233,6 +289,9 @@ func (c *column) finish(alloc memory.Allocator) *array.Data {
 	case vec, fixedList:
 		children = append(children, c.items.finish(alloc))
 		defer children[0].Release()
+	case structure:
+		children = c.finishMembers(alloc)
+		defer releaseAll(children)
 	case boolean:
 		buffers = append(buffers, newBitmap(c.length, alloc))
 		bits := buffers[1].Bytes()
@@ -249,6 +308,19 @@ func (c *column) finish(alloc memory.Allocator) *array.Data {
 		}
 	}
 	return data
+}
+
+func (c *column) finishMembers(alloc memory.Allocator) (members []arrow.ArrayData) {
+	for i := range c.members {
+		members = append(members, c.members[i].finish(alloc))
+	}
+	return members
+}
+
+func releaseAll(columns []arrow.ArrayData) {
+	for _, c := range columns {
+		c.Release()
+	}
 }
 
 func newBitmap(bits int, alloc memory.Allocator) *memory.Buffer {

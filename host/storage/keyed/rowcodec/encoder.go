@@ -8,6 +8,9 @@
 // uvarint and its bytes. A VEC is its length as a uvarint and its elements; an ARRAY is its elements.
 // A DECIMAL is its unscaled value, as a 128-bit integer.
 //
+// A STRUCT is its members, a LIST is like a VEC, and a MAP is like a VEC of keys and values. Each part
+// that can be null begins with the byte 1, or is only the byte 2 for null. The same holds in keys.
+//
 // A key compares with bytes.Compare as its values do, column by column. Null sorts first and NaN
 // last. Both zeros are equal, and so are all NaNs. No key is a prefix of another of the same types.
 package rowcodec
@@ -36,6 +39,13 @@ const (
 	text
 	vec
 	fixedList
+	structure
+)
+
+// The first byte of a member or element that can be null.
+const (
+	presentMark = 1
+	nullMark    = 2
 )
 
 // classify returns the class of t, and the bytes of a number or the length of an ARRAY.
@@ -45,7 +55,9 @@ func classify(t arrow.DataType) (c class, width int) {
 		return boolean, 1
 	case id == arrow.STRING || id == arrow.BINARY:
 		return text, 0
-	case id == arrow.LIST:
+	case id == arrow.STRUCT:
+		return structure, 0
+	case id == arrow.LIST || id == arrow.MAP:
 		return vec, 0
 	case id == arrow.FIXED_SIZE_LIST:
 		return fixedList, int(t.(*arrow.FixedSizeListType).Len())
@@ -69,6 +81,9 @@ type source struct {
 	values   []byte
 	offsets  []int32
 	items    *source
+	members  []source
+	// marked is set for members and elements that can be null.
+	marked bool
 }
 
 // Reset selects the columns to encode. They are borrowed until the next Reset; Reset(nil) drops them.
@@ -99,9 +114,22 @@ func sourceOf(d arrow.ArrayData) source {
 	default:
 		s.values = buffer(1)
 	}
-	if s.class >= vec {
-		items := sourceOf(d.Children()[0])
-		s.items = &items
+	if s.class == structure {
+		for i, member := range d.Children() {
+			s.members = append(s.members, partSource(member, d.DataType().(*arrow.StructType).Field(i)))
+		}
+	} else if s.class >= vec {
+		s.items = new(partSource(d.Children()[0], d.DataType().(arrow.ListLikeType).ElemField()))
+	}
+	return s
+}
+
+// partSource is sourceOf for a member or the elements of a column.
+func partSource(d arrow.ArrayData, f arrow.Field) source {
+	s := sourceOf(d)
+	s.marked = f.Nullable
+	if bitmap := d.Buffers()[0]; d.NullN() != 0 && bitmap != nil && bitmap.Len() > 0 {
+		s.validity = bitmap.Bytes()
 	}
 	return s
 }
@@ -156,6 +184,12 @@ func (s *source) appendValues(dst []byte, from, to int) []byte {
 			dst = append(dst, s.values[i/8]>>(i%8)&1)
 			continue
 		}
+		if s.class == structure {
+			for m := range s.members {
+				dst = s.members[m].appendParts(dst, i, i+1)
+			}
+			continue
+		}
 		first, end := s.span(i)
 		if s.class != fixedList {
 			dst = binary.AppendUvarint(dst, uint64(end-first))
@@ -163,7 +197,22 @@ func (s *source) appendValues(dst []byte, from, to int) []byte {
 		if s.class == text {
 			dst = append(dst, s.values[first:end]...)
 		} else {
-			dst = s.items.appendValues(dst, first, end)
+			dst = s.items.appendParts(dst, first, end)
+		}
+	}
+	return dst
+}
+
+// appendParts is appendValues for members or elements.
+func (s *source) appendParts(dst []byte, from, to int) []byte {
+	if !s.marked {
+		return s.appendValues(dst, from, to)
+	}
+	for i := from; i < to; i++ {
+		if s.null(i) {
+			dst = append(dst, nullMark)
+		} else {
+			dst = s.appendValues(append(dst, presentMark), i, i+1)
 		}
 	}
 	return dst
@@ -220,9 +269,14 @@ func (s *source) appendKey(dst []byte, row int) []byte {
 			dst, rest = append(append(dst, rest[:n+1]...), 0xff), rest[n+1:]
 		}
 		return append(append(dst, rest...), 0, 0)
+	case structure:
+		for m := range s.members {
+			dst = s.members[m].appendPartKey(dst, i)
+		}
+		return dst
 	case vec, fixedList:
 		for item, to := s.span(i); item < to; item++ {
-			dst = s.items.appendKey(append(dst, 1), item)
+			dst = s.items.appendPartKey(append(dst, 1), item)
 		}
 		return append(dst, 0)
 	}
@@ -230,6 +284,17 @@ func (s *source) appendKey(dst []byte, row int) []byte {
 		return decimal.Load(s.values[i*decimal.Size:]).AppendKey(dst)
 	}
 	return binary.BigEndian.AppendUint64(slices.Grow(dst, 8), s.ordered(i))[:len(dst)+s.width]
+}
+
+// appendPartKey is appendKey for a member or element.
+func (s *source) appendPartKey(dst []byte, row int) []byte {
+	switch {
+	case !s.marked:
+		return s.appendKey(dst, row)
+	case s.null(row):
+		return append(dst, nullMark)
+	}
+	return s.appendKey(append(dst, presentMark), row)
 }
 
 // ordered returns number i in the high bytes of an integer whose unsigned order is that of the values.

@@ -23,6 +23,10 @@ type Encoding struct {
 	Length uint32 `json:"length,omitempty"`
 	// Items describes the elements of a list. It is nil for a scalar.
 	Items *Encoding `json:"items,omitempty"`
+	// Members describes the members of a STRUCT.
+	Members []Encoding `json:"members,omitempty"`
+	// Marked means that a byte before each value tells whether it is null.
+	Marked bool `json:"marked,omitempty"`
 }
 
 // EncodingOf returns the encoding of a column type.
@@ -30,13 +34,40 @@ func EncodingOf(t arrow.DataType) Encoding {
 	_, width := classify(t)
 	e := Encoding{Length: uint32(width)}
 	if list, ok := t.(arrow.ListLikeType); ok {
-		e.Items = new(EncodingOf(list.Elem()))
+		e.Items = new(partEncoding(list.ElemField()))
+	} else if members, ok := t.(*arrow.StructType); ok {
+		for _, f := range members.Fields() {
+			e.Members = append(e.Members, partEncoding(f))
+		}
 	}
+	return e
+}
+
+func partEncoding(f arrow.Field) Encoding {
+	e := EncodingOf(f.Type)
+	e.Marked = f.Nullable
 	return e
 }
 
 // skip returns what follows the value at the start of src.
 func (e *Encoding) skip(src []byte) (rest []byte, ok bool) {
+	if e.Marked {
+		if len(src) == 0 {
+			return nil, false
+		}
+		if src[0] != presentMark {
+			return src[1:], src[0] == nullMark
+		}
+		src = src[1:]
+	}
+	if len(e.Members) > 0 {
+		for i := range e.Members {
+			if src, ok = e.Members[i].skip(src); !ok {
+				return nil, false
+			}
+		}
+		return src, true
+	}
 	length := uint64(e.Length)
 	if length == 0 {
 		var size int

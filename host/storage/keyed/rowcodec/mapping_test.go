@@ -14,9 +14,9 @@ func TestMapping(t *testing.T) {
 	m := Mapping{Sources: []int{3, -1, 1, 2}}
 	for _, column := range []arrow.DataType{
 		arrow.PrimitiveTypes.Int16,
-		arrow.ListOf(arrow.BinaryTypes.String),
+		arrow.ListOfNonNullable(arrow.BinaryTypes.String),
 		arrow.FixedWidthTypes.Boolean,
-		arrow.FixedSizeListOf(2, arrow.PrimitiveTypes.Uint8),
+		arrow.FixedSizeListOfNonNullable(2, arrow.PrimitiveTypes.Uint8),
 	} {
 		m.Columns = append(m.Columns, EncodingOf(column))
 	}

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package types
+
+import (
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+// MaxMembers is the most members that a declared type may have, at all levels together.
+const MaxMembers = 1024
+
+// A Member is a part of a STRUCT. Its value can always be null.
+type Member struct {
+	// Name is the exact name in payloads; see ValidMemberName.
+	Name string
+	Type Type
+}
+
+// String returns the declaration of the member, which is the same in NSPL and SQL.
+func (m Member) String() string {
+	if m.Name[0] > '9' && strings.Trim(m.Name, "abcdefghijklmnopqrstuvwxyz_0123456789") == "" {
+		return m.Name + " " + m.Type.String()
+	}
+	return `"` + m.Name + `" ` + m.Type.String()
+}
+
+// ValidMemberName reports whether name has 1 to 255 bytes of printable text without a double quote.
+func ValidMemberName(name string) bool {
+	return name != "" && len(name) <= ident.MaxNameBytes && utf8.ValidString(name) &&
+		!strings.ContainsFunc(name, func(r rune) bool { return r == '"' || !unicode.IsGraphic(r) })
+}
+
+// StructOf returns the STRUCT of one or more members, whose names must be valid and distinct.
+func StructOf(members ...Member) Type { return Type{Scalar: Struct, Members: members} }
+
+// MapOf returns MAP(STRING, value). Its values can be null, and its entries keep their order.
+func MapOf(value Type) Type { return Type{Scalar: Map, Elem: &value} }
+
+// ListOf returns LIST<item>, which is like a VEC whose elements can be null.
+func ListOf(item Type) Type { return Type{Scalar: List, Elem: &item} }
+
+// Entry returns the STRUCT of a key and a value of a MAP.
+func (t Type) Entry() Type { return StructOf(Member{"key", Of(String)}, Member{"value", *t.Elem}) }
+
+// IsNested reports whether t has elements or members.
+func (t Type) IsNested() bool { return t.Elem != nil || t.Members != nil }
+
+// IsComposite reports whether t is or contains a STRUCT, MAP or LIST. Only such values can hold nulls.
+func (t Type) IsComposite() bool {
+	return t.Scalar == Struct || t.Scalar == Map || t.Scalar == List || t.Elem != nil && t.Elem.IsComposite()
+}
+
+// Contains reports whether match is true for t or for any type inside it.
+func (t Type) Contains(match func(Type) bool) bool {
+	return match(t) || t.Elem != nil && t.Elem.Contains(match) ||
+		slices.ContainsFunc(t.Members, func(m Member) bool { return m.Type.Contains(match) })
+}
+
+// MemberCount returns the number of members at all levels.
+func (t Type) MemberCount() int {
+	if t.Elem != nil {
+		return t.Elem.MemberCount()
+	}
+	count := len(t.Members)
+	for _, m := range t.Members {
+		count += m.Type.MemberCount()
+	}
+	return count
+}
+
+// MemberIndex returns the index of the member with a name, or else of the first whose name differs
+// only in case, or -1.
+func (t Type) MemberIndex(name string) int {
+	if i := slices.IndexFunc(t.Members, func(m Member) bool { return m.Name == name }); i >= 0 {
+		return i
+	}
+	return slices.IndexFunc(t.Members, func(m Member) bool { return strings.EqualFold(m.Name, name) })
+}
