@@ -42,6 +42,9 @@ type sink struct {
 	blank    bool         // the file has bytes but no content, like an empty archive
 	buf      []byte
 	block    []byte // buf as an Avro block
+
+	// sharedRoot, if not nil, serves as root. Its owner closes it after the sink.
+	sharedRoot *fileroot.Root
 }
 
 // Open implements sdk.Sink.
@@ -50,8 +53,12 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) error {
 	if err != nil {
 		return err
 	}
-	if s.root, err = openRoot(r.Client, r.Environment); err != nil {
-		return err
+	s.root = s.sharedRoot
+	if s.root == nil {
+		s.root, err = openRoot(r.Client, r.Environment)
+		if err != nil {
+			return err
+		}
 	}
 	s.request, s.log = r, logOf(r.Environment)
 	s.framer = textstream.NewFramer(framing.Kind(r.Format.Framing), r.Format.Layout)
@@ -207,7 +214,10 @@ func (s *sink) Close() error {
 	}
 	s.finishEmpty()
 	s.lock.release()
-	err := errors.Join(closed(s.file), s.root.Close())
+	err := closed(s.file)
+	if s.sharedRoot == nil {
+		err = errors.Join(err, s.root.Close())
+	}
 	s.file, s.root, s.lock = nil, nil, nil
 	return err
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"path"
 	"slices"
 	"sync"
@@ -24,7 +25,7 @@ import (
 )
 
 const (
-	// maxOpenPartitions bounds the open files of a partitioned sink. Each takes two descriptors.
+	// maxOpenPartitions bounds the open files of a partitioned sink.
 	maxOpenPartitions = 32
 	// concurrentWrites must not exceed maxOpenPartitions, or a file would be closed before it is written.
 	concurrentWrites = 32
@@ -55,6 +56,10 @@ type partitionedSink struct {
 	base, alternative string
 	open              []*partitionFile // the least recently used is first
 	warned            sync.Once        // of the first use of alternative
+
+	// root is shared by all files, because opening it takes more system calls than appending to one.
+	root     *fileroot.Root
+	rootInfo os.FileInfo
 }
 
 // partitionFile is the sink of one partition's file.
@@ -79,21 +84,39 @@ func (s *partitionedSink) Open(_ context.Context, r sdk.SinkRequest) (err error)
 	subtask, extension := r.Options[descriptor.Subtask], descriptor.Extension(r.Format.Name)
 	s.base = fileroot.PartitionFile(s.directory, subtask, extension)
 	s.alternative = fileroot.PartitionFile(s.directory, fmt.Sprintf("%s-%016x", subtask, xxh3.Hash(s.framer.Header)), extension)
-	root, err := openRoot(r.Client, r.Environment)
-	if err != nil {
+	if err := s.refreshRoot(); err != nil {
 		return err
 	}
-	defer root.Close()
-	warnOfPlainText(logOf(r.Environment), root.Path(s.directory))
-	if err := root.CheckPartitionDirectory(s.directory); err != nil {
+	warnOfPlainText(logOf(r.Environment), s.root.Path(s.directory))
+	if err := s.root.CheckPartitionDirectory(s.directory); err != nil {
 		return sdk.Definitive(err)
 	}
 	return nil
 }
 
+// refreshRoot opens the root, unless it is open and still at its path.
+func (s *partitionedSink) refreshRoot() (err error) {
+	if s.root != nil {
+		info, err := os.Stat(s.root.Path("."))
+		if err == nil && os.SameFile(info, s.rootInfo) {
+			return nil
+		}
+		_ = s.Close() // all that was confirmed is fsynced
+	}
+	s.root, err = openRoot(s.request.Client, s.request.Environment)
+	if err != nil {
+		return err
+	}
+	s.rootInfo, err = os.Stat(s.root.Path("."))
+	return err
+}
+
 // Publish implements sdk.Sink. It also answers for the partitions that were written before a failure,
 // so that a retry does not repeat their rows.
 func (s *partitionedSink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) (err error) {
+	if err := s.refreshRoot(); err != nil {
+		return errors.New(err.Error()) // not definitive, as in writeAll
+	}
 	written := make(map[uint64]bool, p.Len())
 	deadline := osclock.After(attemptTime)
 	var writes []partitionWrite
@@ -185,7 +208,7 @@ func (s *partitionedSink) file(directory string) *partitionFile {
 		_ = s.open[0].Close() // all that it confirmed is fsynced
 		s.open = slices.Delete(s.open, 0, 1)
 	}
-	file := &partitionFile{sink: sink{request: s.request}, directory: directory}
+	file := &partitionFile{sink: sink{request: s.request, sharedRoot: s.root}, directory: directory}
 	file.request.Options = maps.Clone(s.request.Options)
 	file.setBase(s.base)
 	s.open = append(s.open, file)
@@ -197,6 +220,9 @@ func (s *partitionedSink) Close() (err error) {
 	for _, file := range s.open {
 		err = errors.Join(err, file.Close())
 	}
-	s.open = nil
+	if s.root != nil {
+		err = errors.Join(err, s.root.Close())
+	}
+	s.open, s.root = nil, nil
 	return err
 }
