@@ -103,8 +103,8 @@ func TestIcebergKeepsAwkwardPartitionsApart(t *testing.T) {
 	t.Parallel()
 	s, name, dir := server(t), unique(), t.TempDir()
 	python(t, `
-t = catalog().create_table("ns.%s", pa.schema([("n", pa.int64()), ("tag", pa.string()), ("omitted", pa.date32()),
-    ("labels", pa.map_(pa.string(), pa.string()))]), properties={"commit.manifest.min-count-to-merge": "2"})
+t = catalog().create_table("ns.%s", pa.schema([("n", pa.int64()), ("tag", pa.string()), ("omitted", pa.date32())]),
+    properties={"commit.manifest.min-count-to-merge": "2"})
 with t.update_spec() as spec: spec.add_identity("tag").add_identity("omitted")`, name)
 	for _, input := range []string{
 		`{"n":1} {"n":2,"tag":"null"} {"n":3,"tag":""} {"n":4,"tag":".."} {"n":5}`,
@@ -118,6 +118,24 @@ with t.update_spec() as spec: spec.add_identity("tag").add_identity("omitted")`,
 for f in ["tag IS NULL", "tag = 'null'", "tag = ''", "tag = '..'", "omitted IS NULL"]:
     print(sorted(t.scan(row_filter=f).to_arrow()["n"].to_pylist()))
 print(len(t.current_snapshot().manifests(t.io)))`, name), "[1, 5]\n[2]\n[3]\n[4]\n[1, 2, 3, 4, 5, 6]\n1")
+}
+
+// The first manifest has the empty text as both bounds. In the second commit, each partition recurs in
+// several batches. A nested column is the only one that VALUES leaves out.
+func TestIcebergWritesEmptyAndNullPartitionsInBulk(t *testing.T) {
+	t.Parallel()
+	s, name, dir := server(t), unique(), t.TempDir()
+	python(t, `
+t = catalog().create_table("ns.%s", pa.schema([("tag", pa.string()), ("labels", pa.map_(pa.string(), pa.string()))]))
+with t.update_spec() as spec: spec.add_identity("tag")`, name)
+	for _, input := range []string{`{"tag":""} `, strings.Repeat(`{} {"tag":"null"} {"tag":"a"} `, 10_000)} {
+		nodes.WriteFile(t, dir+"/in", []byte(strings.ReplaceAll(input, " ", "\n")))
+		mustRun(t, dir, program("tag STRING OPTIONAL", s3Client(s, s.Password), catalogClient(s.Catalog),
+			"CREATE INGESTOR reader FROM FILE 'in' MODE ACK PARALLEL MAX 100000 DECODE JSON TO items", toTable(name, "1h")))
+	}
+	equal(t, python(t, `t = catalog().load_table("ns.%s")
+print(*(len(t.scan(row_filter=f).to_arrow()) for f in ["tag = ''", "tag IS NULL", "tag = 'null'", "tag = 'a'"]))`, name),
+		"1 10000 10000 10000")
 }
 
 // Other writers leave letters outside ASCII in the schema of a manifest, which the library cannot read.
