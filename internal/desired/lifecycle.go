@@ -98,6 +98,11 @@ func (p *planning) repeats(c *model.Candidate, failing []ident.Name) {
 			announce(ref, "it may repeat results if the old sink of EMITTER "+string(ref.Name)+" does not accept them")
 		}
 	}
+	if p.have.Started && !p.have.Running { // a stopped domain does not say which of its sinks were failing
+		for _, ref := range c.ReplacedEmitters() {
+			announce(ref, "it may repeat rows if EMITTER "+string(ref.Name)+" was failing when the domain stopped")
+		}
+	}
 }
 
 // separateSinks divides a change that makes operators emit their rows into its changes to sinks and the

@@ -92,6 +92,25 @@ func TestRepairWithWaitingResultAnnouncesOneRepeat(t *testing.T) {
 	})
 }
 
+func TestRepairOfOnlyTheSinkInStoppedDomainPlansRepeat(t *testing.T) {
+	t.Parallel()
+	d := newDriver(t, "apply")
+	d.Write("file", "")
+	d.Append("in.ndjson", event("a", "10:00", 8), event("a", "11:30", 4))
+	broken, _ := twoSinks("", "FILE 'file/out.ndjson'")
+	d.Apply(broken)
+	d.AwaitRows("healthy.ndjson", 1)
+	d.awaitDescribed("EMITTER writer", "ERROR")
+	d.session.Do("STOP")
+
+	repaired := strings.Replace(broken, "file/out.ndjson", "out.ndjson", 1)
+	d.Write("next.nspl", repaired)
+	nodes.Contains(t, d.Nervix("apply", "--plan", "next.nspl").Stdout, "repeat EMITTER healthy")
+	d.Apply(repaired)
+	d.want("out.ndjson", "8", "n")
+	d.want("healthy.ndjson", "8 8", "n")
+}
+
 // The position stays at the row whose error record fails, so the next run reads the later rows again.
 func TestRepairOfErrorRouteBetweenRunsAnnouncesRepeats(t *testing.T) {
 	t.Parallel()
