@@ -35,6 +35,8 @@ type listed struct {
 	Starts     uint64          `json:"start_version"`
 	Failed     uint64          `json:"failed_starts"`
 	Imported   bool            `json:"imported"`
+	// StorageName is empty unless the object is stored under another name, as after a rename.
+	StorageName ident.Name `json:"storage_name"`
 }
 
 // ask executes a statement that reads and gives its text; its data goes into target, unless that is nil.
@@ -108,6 +110,7 @@ func (c catalog) appendDefinitions(ctx context.Context, all []ast.Definition, do
 			if err != nil {
 				return nil, err
 			}
+			def.Head().SetNames(def.DefName(), one.StorageName)
 			all = append(all, def)
 		}
 		s.After = &ast.Ident{Name: page[len(page)-1].Name}

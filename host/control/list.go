@@ -48,6 +48,8 @@ type listEntry struct {
 	Uses       []string        `json:"uses,omitempty"`
 	Definition string          `json:"definition,omitempty"`
 	Descriptor json.RawMessage `json:"descriptor,omitempty"`
+	// StorageName accompanies the Definition of an object that is stored under another name.
+	StorageName ident.Name `json:"storage_name,omitempty"`
 }
 
 type userEntry struct {
@@ -129,6 +131,7 @@ func listObjects(state *registry.State, user ident.Name, d *registry.Domain, s *
 				return Inspection{}, err
 			}
 			e.Definition, e.Descriptor = text, []byte(def.Descriptor)
+			e.StorageName = def.StorageName
 		}
 		line, element := renderEntry(def, e)
 		size := p.text.Len() + len(p.data) + len(line) + len(element)

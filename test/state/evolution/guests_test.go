@@ -97,6 +97,17 @@ func TestUnchangedModuleKeepsItsNamesAfterResets(t *testing.T) {
 	}
 }
 
+func TestPlanKnowsTheNamesFromEarlierRenames(t *testing.T) {
+	t.Parallel()
+	d := newDriver(t, "apply")
+	d.addGuest("counter.wasm", "c_counter.wasm")
+	d.Write("in.ndjson", "")
+	d.deploy(counting, "")
+	d.deploy(strings.ReplaceAll(counting, "trends", "results"), "")
+	plan := d.deploy(strings.ReplaceAll(counting, "trends", "means"), "")
+	nodes.Contains(t, plan, "relay means as trends")
+}
+
 func TestApplyKeepsStateIfTheModuleHasTheSameBytes(t *testing.T) {
 	t.Parallel()
 	eachDriver(t, func(t *testing.T, d *driver) {
