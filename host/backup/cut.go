@@ -65,7 +65,6 @@ func (s *Service) cut(ctx context.Context, ld *control.Leader, q cutRequest) (ou
 	}
 	out.Domain, out.Definitions = describe(d, committed.Revision), definitionsOf(d)
 	out.Domain.GroupOffsets = committed.Upgraded()
-	out.Domain.FailedStarts = d.FailedStarts
 	if q.Options.WithoutState {
 		return out, nil
 	}

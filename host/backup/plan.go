@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/storage/state"
 	"github.com/nervix-go/nervix/host/wire/backupfmt"
@@ -158,9 +159,8 @@ func (r *restorer) describeSources(t *target) error {
 		WithState:     !r.options.WithoutState && t.archived.Cut != backupfmt.NoState && t.archived.Generation > 0,
 		WithPositions: !r.options.WithoutSourceOffsets,
 		GroupOffsets:  t.archived.GroupOffsets,
-		Starts:        uint64(t.archived.Generation) - t.archived.FailedStarts,
 		Renamed:       t.Name != t.archived.Name,
-		Positioned:    make(map[ident.Name]bool),
+		GroupTags:     make(map[ident.Name][]string),
 	}
 	for _, i := range r.sections[t.archived.Name] {
 		s := &r.archive.Manifest.Sections[i]
@@ -172,8 +172,10 @@ func (r *restorer) describeSources(t *target) error {
 			return r.storageError(err)
 		}
 		err = backupfmt.ReadRecords(s, content, func(_, value []byte) error {
-			if state.HasPosition(value) {
-				t.Sources.Positioned[s.Task.Name] = true
+			tags := t.Sources.GroupTags[s.Task.Name]
+			_, tag := model.CutGroupTag(state.PartitionName(value))
+			if state.HasPosition(value) && !slices.Contains(tags, tag) {
+				t.Sources.GroupTags[s.Task.Name] = append(tags, tag)
 			}
 			return nil
 		})

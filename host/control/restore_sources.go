@@ -5,6 +5,7 @@ package control
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -23,12 +24,22 @@ type RestoredSources struct {
 	WithState, WithPositions bool
 	// GroupOffsets is as in backupfmt.Domain.
 	GroupOffsets bool
-	// Starts counts the successful starts of the domain before the backup.
-	Starts uint64
 	// Renamed is set if the domain is restored under another name.
 	Renamed bool
-	// Positioned has the ingestors for which the archive has a position.
-	Positioned map[ident.Name]bool
+	// GroupTags has, for each ingestor, the distinct values of model.GroupTag among its archived
+	// positions. A position without a tag counts as "".
+	GroupTags map[ident.Name][]string
+}
+
+// hasPosition reports whether the archive has a position at which an ingestor can continue. The offsets of
+// a consumer group that it has left without a handover do not count.
+func (s RestoredSources) hasPosition(def *ast.CreateIngestor) bool {
+	tags := s.GroupTags[def.DefName()]
+	group, original := model.ConsumerGroup(def), model.OriginalGroup(def)
+	if original == "" {
+		return len(tags) > 0
+	}
+	return slices.Contains(tags, model.GroupTag(group)) || group == original && slices.Contains(tags, "")
 }
 
 // resumption describes where a restored ingestor continues.
@@ -109,7 +120,7 @@ func (r Restored) resumption(
 		return resumption{}
 	}
 	name, group := def.DefName(), model.ConsumerGroup(def)
-	positioned := r.Sources.Positioned[name] && !model.HasStaleOffsets(def, r.Sources.Starts)
+	positioned := r.Sources.hasPosition(def)
 	missing := "ingestor " + string(name) + " was restored without its positions"
 	switch traits := client.Traits(); {
 	case traits.Live:

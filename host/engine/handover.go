@@ -109,6 +109,14 @@ func (e *Engine) answerPositions(_ context.Context, q positionsQuery) ([]connect
 	return (&positions{store: e.config.Store, key: q.Key}).LoadPartitions()
 }
 
+// groupTag returns the value of positions.groupTag for an ingestor.
+func groupTag(plan *model.Ingestor) string {
+	if model.OriginalGroup(plan.Definition) == "" {
+		return ""
+	}
+	return model.GroupTag(model.ConsumerGroup(plan.Definition))
+}
+
 // SaveCopies implements ingestor.Copies.
 func (p *positions) SaveCopies(changed []connector.Partition, records map[uint32][]byte, durable func(error)) {
 	p.copying.Lock()
@@ -132,6 +140,7 @@ func (p *positions) SaveCopies(changed []connector.Partition, records map[uint32
 		next := connector.Partition{Number: number, Name: old.Name, Identity: old.Identity, Position: old.Bytes}
 		if i := slices.IndexFunc(changed, func(c connector.Partition) bool { return c.Number == number }); i >= 0 {
 			next = changed[i]
+			next.Name += p.groupTag
 		}
 		merged, kept[number] = append(merged, next), old.Tracking
 		if record, ok := records[number]; ok {

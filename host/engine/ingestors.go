@@ -32,6 +32,7 @@ func buildIngestor(s site) (runner, error) {
 	if err != nil {
 		return nil, err
 	}
+	positions.groupTag = groupTag(&plan)
 	return ingestor.New(ingestor.Config{
 		ID: s.connectorID(), Start: startOf(s.domain, s.created), Subtask: s.task.Subtask, HasRead: s.hasRead(&plan),
 		Handover: s.handover(&plan, positions.key), Copies: positions, Upgrading: s.x.engine.upgrading.Load,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/sorted"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/storage/state"
@@ -28,6 +29,8 @@ type positions struct {
 	divided  bool
 	// copying serializes SaveCopies.
 	copying sync.Mutex
+	// groupTag is appended to the name of each copy. It is empty unless the ingestor has a model.OriginalGroup.
+	groupTag string
 }
 
 func (x *execution) newPositions(key state.PositionKey) *positions {
@@ -98,8 +101,9 @@ func (p *positions) LoadPartitions() (all []connector.Partition, err error) {
 		if s.Name == "" && len(s.Identity)+len(s.Bytes) == 0 && len(s.Tracking) > 0 || s.Instance == divisionNumber {
 			continue // only a record, or not the source's
 		}
+		name, _ := model.CutGroupTag(s.Name)
 		all = append(all, connector.Partition{
-			Number: uint32(s.Instance), Name: s.Name, Identity: s.Identity, Position: s.Bytes,
+			Number: uint32(s.Instance), Name: name, Identity: s.Identity, Position: s.Bytes,
 		})
 	}
 	return all, err
@@ -169,7 +173,8 @@ func (e *Engine) loadPosition(key state.PositionKey, partition string) ([]byte, 
 		return nil, err
 	}
 	for _, p := range slices.Backward(partitions) {
-		if p.Name != "" && p.Name == partition {
+		name, _ := model.CutGroupTag(p.Name)
+		if name != "" && name == partition {
 			return p.Bytes, nil
 		}
 	}

@@ -82,46 +82,30 @@ func (c *Candidate) MovesOffsets(p Put) bool {
 	return slices.ContainsFunc(below, func(ref ident.Ref) bool { return CountsRows(ref.Kind) && c.base.Find(ref) != nil })
 }
 
-// regrouping records whose offsets an ingestor's stored positions are, from a change of its consumer
-// group until the next start. Its JSON form is part of the stored format.
-type regrouping struct {
-	// Starts is the number of successful starts of the domain before the change.
-	Starts uint64 `json:"starts"`
-	// Group is the consumer group that the positions were copied from. It is empty if the next start hands
-	// them over to whichever group the ingestor has then.
-	Group string `json:"group,omitempty"`
-}
+// OriginalGroup returns the consumer group that an ingestor had before it first changed to one that keeps
+// its own offsets. It is "" if there was no such change since the last one that MovesOffsets. Otherwise the
+// stored positions may be those of any group since, so the engine tags each new one with its group.
+func OriginalGroup(ingestor ast.Definition) string { return storageInfoOf(ingestor).OriginalGroup }
 
-// recordRegroupings stores a regrouping with each changed ingestor that needs one, and updates result.Catalog.
-func (c *candidate) recordRegroupings(result *Candidate) {
-	if c.running || c.starts == 0 {
-		return
-	}
+// recordOriginalGroups stores the OriginalGroup of each changed ingestor, and updates result.Catalog.
+func (c *candidate) recordOriginalGroups(result *Candidate) {
 	for _, p := range result.Puts {
 		old := c.base.Find(p.Ref)
 		if old == nil || p.Ref.Kind != ident.KindIngestor {
 			continue
 		}
-		r := storageInfoOf(old).Regrouping
+		group := OriginalGroup(old)
 		switch {
 		case result.MovesOffsets(p):
-			r = regrouping{Starts: c.starts}
-		case r.Starts == c.starts: // the positions are as they were at the earlier change
-		case ConsumerGroup(old) != ConsumerGroup(p.Definition):
-			r = regrouping{Starts: c.starts, Group: ConsumerGroup(old)}
-		default:
-			continue
+			group = ""
+		case ConsumerGroup(old) != ConsumerGroup(p.Definition) && c.allStarts() > 0:
+			group = cmp.Or(group, ConsumerGroup(old))
 		}
-		c.putStorageInfo(p.Ref, storageInfo{Regrouping: r}, p.Note, result)
+		if group != OriginalGroup(p.Definition) {
+			c.putStorageInfo(p.Ref, storageInfo{OriginalGroup: group}, p.Note, result)
+		}
 	}
 	result.Catalog = c.now
-}
-
-// HasStaleOffsets reports whether an ingestor's stored positions are the offsets of a consumer group that
-// it has left, which its next start ignores. starts is the number of successful starts of its domain.
-func HasStaleOffsets(ingestor ast.Definition, starts uint64) bool {
-	r := storageInfoOf(ingestor).Regrouping
-	return r.Starts == starts && r.Group != "" && r.Group != ConsumerGroup(ingestor)
 }
 
 // SourceChange describes how a change affects the sources of an operator that keeps its state.

@@ -152,7 +152,7 @@ func (c *candidate) check(changes []ast.Statement, objects func() []ident.Ref) (
 	c.compareState(graph, result)
 	c.compareGuests(graph, result)
 	result.base, result.Catalog, result.MemoryGrowth = c.base, c.now, c.memory.total
-	c.recordRegroupings(result)
+	c.recordOriginalGroups(result)
 	c.listRenames(result)
 	return result, nil
 }

@@ -74,8 +74,8 @@ type storageInfo struct {
 	Conversions []StateConversion `json:"conversions,omitempty"`
 	// Guest has the fields that the guest of a WASM processor knows, if they are not the actual ones.
 	Guest guestFields `json:"guest,omitzero"`
-	// Regrouping is set for an ingestor whose consumer group changed while its domain was stopped.
-	Regrouping regrouping `json:"regrouping,omitzero"`
+	// OriginalGroup is set for some ingestors; see the function of that name.
+	OriginalGroup string `json:"original_group,omitzero"`
 }
 
 // storageInfoOf returns what is stored with a definition. Malformed text counts as none, so that the
@@ -89,7 +89,7 @@ func storageInfoOf(def ast.Definition) (info storageInfo) {
 }
 
 func (info storageInfo) encode() string {
-	if len(info.Fields) == 0 && len(info.Conversions) == 0 && len(info.Guest.Input) == 0 && info.Regrouping.Starts == 0 {
+	if len(info.Fields) == 0 && len(info.Conversions) == 0 && len(info.Guest.Input) == 0 && info.OriginalGroup == "" {
 		return ""
 	}
 	text, _ := json.Marshal(info) // none of its types can fail

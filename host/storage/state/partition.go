@@ -66,11 +66,26 @@ func (s *Store) GetPartition(k PositionKey) (Partition, error) {
 
 // partitionOf splits the name from the identity of a stored position. The result shares memory with p.
 func (s *Store) partitionOf(instance Instance, p Position) (Partition, error) {
-	if len(p.Identity) < 2 || int(binary.LittleEndian.Uint16(p.Identity)) > len(p.Identity)-2 {
+	name, identity, ok := cutPartitionName(p.Identity)
+	if !ok {
 		return Partition{}, damaged(s.dir, "the name of a partition is unreadable", nil)
 	}
-	end := 2 + binary.LittleEndian.Uint16(p.Identity)
-	return Partition{instance, string(p.Identity[2:end]), p.Identity[end:], p.Bytes, p.Tracking}, nil
+	return Partition{instance, name, identity, p.Bytes, p.Tracking}, nil
+}
+
+func cutPartitionName(stored []byte) (name string, identity []byte, ok bool) {
+	if len(stored) < 2 || int(binary.LittleEndian.Uint16(stored)) > len(stored)-2 {
+		return "", nil, false
+	}
+	end := 2 + int(binary.LittleEndian.Uint16(stored))
+	return string(stored[2:end]), stored[end:], true
+}
+
+// PartitionName returns the name in the StoredPosition.Value of a partition, or "" if it is unreadable.
+func PartitionName(value []byte) string {
+	p, _, _ := decodePosition(value)
+	name, _, _ := cutPartitionName(p.Identity)
+	return name
 }
 
 // HasPosition reports whether a StoredPosition.Value has a position, and not only a name or tracking data.

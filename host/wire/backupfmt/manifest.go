@@ -91,8 +91,6 @@ type Domain struct {
 	// GroupOffsets is set if the positions of a Kafka ingestor with a consumer group are that group's offsets.
 	// Release 0.3 has at most those from an earlier OFFSET BY DOMAIN.
 	GroupOffsets bool `json:"group_offsets,omitempty"`
-	// FailedStarts counts the generations whose start failed.
-	FailedStarts uint64 `json:"failed_starts,omitempty"`
 }
 
 // Mapping projects UTC onto the time of a paced domain.

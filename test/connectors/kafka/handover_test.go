@@ -286,6 +286,48 @@ func TestRestoreAfterChangeOfGroupInStoppedDomain(t *testing.T) {
 	}
 }
 
+// Whether the copies are the new group's depends on whether it was joined, not on whether the domain ran.
+func TestRestoreAfterChangeOfGroupAndFurtherActions(t *testing.T) {
+	t.Parallel()
+	const unrelatedWindow = `CREATE RELAY idle SCHEMA numbered UNBRANCHED;
+CREATE RELAY sums SCHEMA numbered UNBRANCHED;
+CREATE WINDOW PROCESSOR total FROM idle WIDTH 9 MESSAGES STEP 9 MESSAGES TO sums SET n = SUM(input.n);`
+	for _, c := range []struct {
+		name, before, after string
+		joined              bool
+	}{
+		{"flush", "STOP", "DROP WINDOW PROCESSOR total", false},
+		{"start", "STOP", "START", true},
+		{"live", "LIST DOMAINS", "DROP WINDOW PROCESSOR total", true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			w := start(t, 1)
+			w.define(pipeline{noStart: true})
+			w.Script(unrelatedWindow, "START")
+			w.send(1, 2, 1)
+			w.awaitCommitted()
+			w.do(c.before)
+			w.setOffsets("CONSUMER GROUP '" + w.group + "b'")
+			w.do(c.after)
+			if c.joined {
+				w.expect(rows(1, 2) + rows(1, 2))
+				w.do("STOP")
+			}
+			w.do("ALTER INGESTOR feed RENAME TO reader")
+			path := w.backUp()
+			w.Script("DROP INGESTOR reader; START") // restore stops the domain, and the group must not advance
+			warnings := w.restore(path)
+			if strings.Contains(warnings, "current offsets of consumer group") == c.joined {
+				t.Fatalf("warnings: %q", warnings)
+			}
+			w.do("START")
+			w.send(3, 3, 1)
+			w.expect(rows(1, 2) + rows(1, 3))
+		})
+	}
+}
+
 // The group assigns partitions to other subtasks than the domain does, and those run on other nodes.
 func TestSubtasksShareTheirOffsets(t *testing.T) {
 	t.Parallel()
