@@ -64,3 +64,12 @@ func TestPlanKeepsAFunctionWhoseModuleHasTheSameBytes(t *testing.T) {
 		}
 	}
 }
+
+// An older node lists no checksums of modules.
+func TestPlanRebindsAModuleWhoseChecksumIsUnknown(t *testing.T) {
+	_, stored := planFor(t, nil, strings.Replace(withGuest, "a.wasm", "old/unlisted", 1), false)
+	plan, _ := planFor(t, stored, strings.Replace(withGuest, "a.wasm", "new/unlisted", 1), false)
+	if len(plan.Transaction) == 0 {
+		t.Errorf("the plan keeps the old module: %v", plan.Kept)
+	}
+}

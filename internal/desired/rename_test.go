@@ -42,7 +42,7 @@ func planFor(t *testing.T, stored []ast.Definition, program string, prune bool) 
 	have := desired.Actual{Create: statements[0].Stmt.(*ast.CreateDomain), Running: true, Started: true, Definitions: stored}
 	have.Starts, have.CanFlush = 1, true
 	have.Versions = map[ident.Name][]desired.Version{"files": {{Number: 1, Checksum: "first"}}}
-	have.ModuleChecksum = func(m model.Module) string { return path.Base(m.File) }
+	have.ModuleChecksum = func(m model.Module) string { return strings.TrimSuffix(path.Base(m.File), "unlisted") }
 	plan, defects := read.Domains[0].Plan(have, prune)
 	if len(defects) > 0 {
 		t.Fatal(defects)
