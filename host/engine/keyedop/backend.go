@@ -35,6 +35,10 @@ type Backend struct {
 	rescaling sync.Mutex // held by Rescale
 	// Reading must be locked around Read. An operator that opens its state waits for it.
 	Reading sync.RWMutex
+	// Transient is set if Store is discarded with the process. unwritten then maps each keyed.ID to its
+	// stateful.Config.Unwritten.
+	Transient bool
+	unwritten sync.Map
 }
 
 // generation returns the generation of an operator's state. It starts with the revision that created

@@ -4,6 +4,7 @@ package keyedop
 
 import (
 	"context"
+	"sync/atomic"
 
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/batch"
@@ -35,7 +36,15 @@ func (b *Backend) New(c stateful.Config, env operator.Env) *Operator {
 	id := b.id(env.Domain, ref, env.Subtask.Index)
 	d, shard := env.Domain, env.Shard
 	c.Failed = env.Failed
+	if b.Transient {
+		counter, _ := b.unwritten.LoadOrStore(id, new(atomic.Int32))
+		c.Unwritten = counter.(*atomic.Int32)
+	}
 	c.Open = func(ctx context.Context, partitions int) ([]keyed.Log, error) {
+		if c.Unwritten != nil && c.Unwritten.Load() > 0 {
+			const text = "its state was only in memory and is lost; run it again, with --data to survive such a failure"
+			return nil, fault.New(fault.StateUnreadable, "keyedop.Open", ref, text, nil)
+		}
 		b.Reading.RLock()
 		defer b.Reading.RUnlock()
 		if err := b.Rescale(ctx, d, ref); err != nil {

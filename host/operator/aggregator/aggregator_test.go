@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -122,6 +123,9 @@ func simulate(t *testing.T, seed uint64, weighted bool) {
 		"k STRING OPTIONAL, _1 I64, _2 I64, _3 I32 OPTIONAL, _4 F64 OPTIONAL, _5 I32 OPTIONAL, _6 I32 OPTIONAL, "+
 			"_7 F64 OPTIONAL, _8 STRING OPTIONAL, _9 I64", seed)
 	r := rand.New(rand.NewPCG(seed, 1))
+	if seed%3 == 0 {
+		h.Unwritten = new(atomic.Int32)
+	}
 	var live []sample
 	got := map[string]int{}
 	const rounds = 6
@@ -220,4 +224,20 @@ func TestCloseAt(t *testing.T) {
 	if seen := h.Op.Observe(); seen.Late != 1 || seen.Keys != 0 || seen.Rows != 0 {
 		t.Errorf("at the end: %+v", seen)
 	}
+}
+
+func TestTemporaryStateIsWrittenBeforeAPause(t *testing.T) {
+	h := start(t, "n I64", "UNBRANCHED", "GROUP BY n", "n I64", 1)
+	h.Unwritten = new(atomic.Int32)
+	h.Restart(1)
+	h.Feed(0, statefultest.Row{Values: "7"})
+	expect(t, h, "7|1")
+	before := h.Unwritten.Load()
+	_, err := h.Op.Pause(t.Context())
+	if after := h.Unwritten.Load(); err != nil || before != 1 || after != 0 {
+		t.Fatalf("%d units were unwritten before the pause, and %d after it: %v", before, after, err)
+	}
+	h.Restart(1)
+	h.Feed(0, statefultest.Row{Values: "7"})
+	expect(t, h)
 }

@@ -93,7 +93,8 @@ func (f *fixedSum) appendResult(dst []byte, _ *group, slot []byte, call *model.A
 		return v.AppendLittleEndian(dst), fits
 	}
 	bits := f.typ.Scalar.Bits()
-	if spare := 64 - bits; f.typ.Scalar.Signed() {
+	spare := 64 - bits
+	if f.typ.Scalar.Signed() {
 		fits = fits && v == decimal.FromInt64(int64(v.Lo)<<spare>>spare)
 	} else {
 		fits = fits && v == decimal.Value{Lo: v.Lo << spare >> spare}

@@ -67,6 +67,9 @@ func (r *round) fail(reason error) {
 // commit hands the gathered round to the store, unless the previous one is still in flight.
 func (u *unit) commit(l *lanes.Lane) {
 	last := u.op.closing.Load() && u.currentMeta().watermark != u.stored.watermark && u.op.spec.Load().EventTime
+	if u.unwritten && u.stopped() && !u.inFlight {
+		u.gathering.changed = true
+	}
 	if u.inFlight || u.gathering.empty() && !last {
 		return
 	}
@@ -75,6 +78,11 @@ func (u *unit) commit(l *lanes.Lane) {
 	}
 	u.committing = u.gathering
 	u.gathering = round{}
+	if u.defersWrite() {
+		u.setUnwritten(true)
+		u.release(l)
+		return
+	}
 	u.locked(func() {
 		// The origins go into the same delta as the changes that their rows made. After a crash both
 		// are stored or neither is, so a redelivered row is skipped exactly if it has been counted.
@@ -143,12 +151,46 @@ func (u *unit) storeOrigins() {
 	}
 }
 
-// committed releases what has waited for the round in flight.
+// committed handles the result of writing the round in flight.
 func (u *unit) committed(l *lanes.Lane, err error) {
 	if err != nil {
 		u.fail(err)
 		return
 	}
+	u.setUnwritten(false)
+	u.release(l)
+}
+
+// defersWrite reports whether the round in flight can stay in memory. Its entries are then updated in place
+// by later rounds, instead of being copied, logged and merged for each.
+func (u *unit) defersWrite() bool {
+	if u.op.config.Unwritten == nil || !u.op.config.Spec.DefersWrites || u.stopped() {
+		return false
+	}
+	u.active = u.active || u.committing.urgent()
+	if u.committing.housekeeping {
+		if !u.active { // an idle unit must free the memory that others need
+			return false
+		}
+		u.active = false
+	}
+	var due bool
+	u.locked(func() { due = u.state.CommitDue() })
+	return !due
+}
+
+func (u *unit) setUnwritten(unwritten bool) {
+	switch {
+	case unwritten && !u.unwritten:
+		u.op.config.Unwritten.Add(1)
+	case !unwritten && u.unwritten:
+		u.op.config.Unwritten.Add(-1)
+	}
+	u.unwritten = unwritten
+}
+
+// release ends the round in flight.
+func (u *unit) release(l *lanes.Lane) {
 	r := u.committing
 	u.committing = round{}
 	u.inFlight = false

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/flow/lanes"
+	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
@@ -35,14 +36,21 @@ func (s *Step) MarkChanged(b keyed.Branch, key []byte) {
 	q.keys++
 }
 
-// Each input row postpones the differences by delayPerRow. That outruns the clock only under a backlog.
-// Even then they wait at most maxIdleDelay after the last row, and in total at most delayPerKey for each
-// marked key, which is several times the cost of sending one, or maxChangeDelay.
+// Differences wait, and so merge, while a source is behind and rows keep coming. The wait is limited to
+// delayPerKey for each marked key, which is many times the cost of sending one, so that a view with few
+// keys stays fresh.
 const (
-	delayPerRow    = 10 * time.Microsecond
-	delayPerKey    = 20 * time.Microsecond
-	maxIdleDelay   = 100 * time.Millisecond
-	maxChangeDelay = 2 * time.Second
+	delayPerKey    = 100 * time.Microsecond
+	maxChangeDelay = 10 * time.Second
+	maxIdleDelay   = time.Second
+	lagPoll        = 20 * time.Millisecond
+)
+
+// A source takes a while to report a backlog. Meanwhile each row postpones the differences by delayPerRow,
+// up to maxBurstDelay ahead, which outruns the clock only at high rates.
+const (
+	delayPerRow   = 10 * time.Microsecond
+	maxBurstDelay = 100 * time.Millisecond
 )
 
 // warmMarks is how many marked entries are loaded into the CPU cache together.
@@ -62,11 +70,10 @@ type changeQueue struct {
 	// keys counts the marks since the queue was last empty, and since is the time of the first.
 	keys  int64
 	since vtime.Mono
-	// backlog is the time to which the rows so far have postponed the differences, and due is that time
-	// within its limits.
-	backlog, due vtime.Mono
-	emitting     bool // from the time that is due until the queue is empty
-	scratch      []byte
+	// burstEnd is the time to which rows have postponed the differences, and deadline ends any wait.
+	burstEnd, deadline vtime.Mono
+	emitting           bool // from the time that is due until the queue is empty
+	scratch            []byte
 }
 
 // store moves the marks of a step to the state.
@@ -85,10 +92,10 @@ func (q *changeQueue) postpone(now vtime.Mono, rows, units int, first bool) {
 	if first {
 		q.since = now
 	}
-	ahead := min(max(q.backlog.Sub(now), 0)+time.Duration(rows*units)*delayPerRow, maxIdleDelay)
+	ahead := max(q.burstEnd.Sub(now), 0) + time.Duration(rows*units)*delayPerRow
 	limit := min(time.Duration(q.keys*int64(units))*delayPerKey, maxChangeDelay)
-	q.backlog = now.Add(ahead)
-	q.due = now.Add(min(ahead, limit-now.Sub(q.since)))
+	q.burstEnd = now.Add(min(ahead, maxBurstDelay))
+	q.deadline = now.Add(min(maxIdleDelay, limit-now.Sub(q.since)))
 }
 
 // emit passes marked keys to the machine until there are no more or the step should yield.
@@ -147,10 +154,15 @@ func (u *unit) changeWait(now vtime.Mono) (left time.Duration, ok bool) {
 		return 0, false
 	}
 	q := u.changes
-	if q.emitting || !q.started || u.progress.Final {
+	// Entries that wait could be spilled, and would have to be read again.
+	if q.emitting || !q.started || u.progress.Final || u.read().spilled {
 		return 0, true
 	}
-	return q.due.Sub(now), true
+	left = q.deadline.Sub(now)
+	if left >= minTimerWait && u.op.config.Upstream.Lag() == origin.Behind {
+		return min(left, lagPoll), true
+	}
+	return min(left, q.burstEnd.Sub(now)), true
 }
 
 // emitChanges runs one step for the differences that are due, and reports whether there were any.

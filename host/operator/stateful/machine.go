@@ -60,6 +60,9 @@ type Spec struct {
 	// table is not affected. Affected tables are Ordered, or have only the empty subkey. Convert may be
 	// nil if the operator's state is never converted.
 	Convert func(dst []byte, c *model.StateConversion, t keyed.Table, value []byte) ([]byte, error)
+	// DefersWrites lets the operator acknowledge rows without writing them to a temporary store; see
+	// Config.Unwritten.
+	DefersWrites bool
 	// OrderedChanges lets a Differ emit only while the outbox is empty. Each key then has at most one
 	// unacknowledged result, whose deletion is durable before the next is sent.
 	OrderedChanges bool

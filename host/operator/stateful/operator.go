@@ -37,6 +37,10 @@ type Config struct {
 	// Open returns one log of the operator's stored state for each partition. If Open is nil, the state
 	// is kept in memory only.
 	Open func(ctx context.Context, partitions int) ([]keyed.Log, error)
+	// Unwritten is set if the store is discarded with the process. Under Spec.DefersWrites, changes are then
+	// written only to free memory, and before a pause or the end. It counts the units that have acknowledged
+	// rows which the store lacks. The state must not be opened again unless it is zero.
+	Unwritten *atomic.Int32
 	// Fail is called when state can no longer be read or stored. Nothing is acknowledged afterwards.
 	Fail func(error)
 	// Failed, if set, returns an error once nothing may be stored any more.
@@ -275,6 +279,9 @@ func (o *Operator) End(ctx context.Context, reason error) error {
 	}
 	last, cancel := osclock.WithTimeout(ctx, lastCommitTimeout)
 	defer cancel()
+	if o.config.Unwritten != nil && o.config.Unwritten.Load() > 0 {
+		last = ctx // these rows would not be redelivered
+	}
 	if o.failed() == nil {
 		_ = o.await(last, func(s status) bool { return !s.committing }) // a restart repeats what is lost
 	}

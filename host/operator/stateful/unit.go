@@ -51,6 +51,8 @@ type unit struct {
 
 	gathering, committing round
 	inFlight              bool // a commit
+	unwritten             bool // the unit is counted in Config.Unwritten
+	active                bool // it has had rows or results since the last housekeeping
 	outbox                outbox
 	flights               []*flight
 

@@ -21,7 +21,7 @@ import (
 // RelationalSpec returns the Spec of an operator behind a SQL view.
 func RelationalSpec(plan *model.Relational, newMachine func() Machine) Spec {
 	return Spec{
-		New: newMachine, EventTime: plan.EventTime, Lateness: plan.Lateness,
+		New: newMachine, EventTime: plan.EventTime, Lateness: plan.Lateness, DefersWrites: true,
 		Idle: origin.Idleness{Timeout: model.DefaultIdleTimeout, AwaitTimers: true},
 	}
 }

@@ -17,9 +17,10 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// tables may name every kind: the stored numbers, the language, checks of their own, the engine.
+// tables may name every kind: the stored numbers, the language, checks of their own, the engine, and
+// the SQL compiler, which writes their definitions.
 var tables = []string{"host/kernel/ident/kind.go", "host/nspl/ast/kinds.go", "host/model/check_node.go", "host/engine/kinds.go",
-	"host/observe/describe/operator.go"}
+	"host/observe/describe/operator.go", "host/sql/"}
 
 // outside are no part of the product.
 var outside = []string{"bench/", "test/", "internal/", "examples/", "plugins/conformance/"}
@@ -36,6 +37,12 @@ var beyond = map[ident.Kind][]string{
 	ident.KindReorderer:    statefulPath,
 	ident.KindWindow:       statefulPath,
 	ident.KindCorrelator:   statefulPath,
+	ident.KindAggregator:   statefulPath,
+	ident.KindJoiner:       statefulPath,
+	ident.KindRanker:       statefulPath,
+	ident.KindExpander:     statefulPath,
+	ident.KindExpirer:      statefulPath,
+	ident.KindResultTable:  statefulPath,
 	ident.KindGenerator:    statefulPath,
 	ident.KindInferencer:   append([]string{"host/engine/", "host/observe/describe/", "host/operator/inference/"}, commandPath...),
 }

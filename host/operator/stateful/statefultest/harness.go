@@ -175,6 +175,8 @@ type Harness struct {
 	Spec stateful.Spec
 	// Upgrading is stateful.Config.Upgrading.
 	Upgrading atomic.Bool
+	// Unwritten is stateful.Config.Unwritten from the next Restart on.
+	Unwritten *atomic.Int32
 
 	t      testing.TB
 	world  *nodetest.World
@@ -219,7 +221,7 @@ func (h *Harness) Restart(laneCount int) {
 	var err error
 	h.Op, err = Start(h.world, stateful.Config{
 		Setup: runtime.Setup{Plan: h.Plan, Lanes: h.exec, Clock: &h.clock},
-		Spec:  h.Spec, Upstream: h.Upstream, Open: h.Disk.Open, Upgrading: h.Upgrading.Load,
+		Spec:  h.Spec, Upstream: h.Upstream, Open: h.Disk.Open, Upgrading: h.Upgrading.Load, Unwritten: h.Unwritten,
 	}, func(relay *model.Relay, b *batch.Batch) {
 		h.mu.Lock()
 		h.outputs[relay.Ref.Name] = append(h.outputs[relay.Ref.Name], Outputs(b)...)
