@@ -146,9 +146,14 @@ func (n *node) deletedValue(plan *Emitter) {
 		Op: ast.OpEq, X: &ast.Path{Scope: ast.ScopeInput, Field: ast.Ident{Name: ast.OpField}},
 		Y: &ast.Literal{Kind: ast.LiteralString, Text: OpDelete},
 	}
-	c := Computed{Operation: opValues, Index: construct.NoIndex, Label: string(ast.OpField)}
-	field := n.computed(&c, isDelete, "", plan)
-	field.Name = bundled.DeletedValue
+	n.addValue(plan, bundled.DeletedValue, isDelete)
+}
+
+// addValue appends a column to the written VALUES.
+func (n *node) addValue(plan *Emitter, name ident.Name, x ast.Expr) {
+	c := Computed{Operation: opValues, Index: construct.NoIndex, Label: "the change"}
+	field := n.computed(&c, x, "", plan)
+	field.Name = name
 	plan.Values, plan.Sink.Values = append(plan.Values, c), append(plan.Sink.Values, field)
 }
 
@@ -221,6 +226,10 @@ func (n *node) recordKey(def *ast.CreateEmitter, plan *Emitter) {
 	const column = "key"
 	if written := def.Sink.Values.Find(column); written != nil {
 		n.requireViewKey(plan, "the keys of its records", written)
+		return
+	}
+	if len(plan.Changes.Key) == 0 { // a format needs at least one field
+		n.addValue(plan, column, &ast.Literal{Kind: ast.LiteralString, Text: "{}"})
 		return
 	}
 	var fields []types.Field
