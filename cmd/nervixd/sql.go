@@ -3,8 +3,10 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -21,6 +23,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/plain"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/internal/desired"
+	"github.com/nervix-go/nervix/internal/resultset"
 	"github.com/nervix-go/nervix/internal/sqlscript"
 )
 
@@ -34,6 +37,7 @@ a terminal, and otherwise as NDJSON.
 A quoted path can stand for a table. It names a JSON, CSV, Parquet or Avro file,
 compressed or not, or a glob. Its columns are inferred from 16 MiB of text. If a
 later row does not fit them, it is reported and the exit code is 1.
+DESCRIBE 'path' prints the columns.
 
 Over sources that end, an updating query prints its final rows, and ORDER BY
 sorts any result. Over other sources, or with --changes, it prints each insert,
@@ -106,6 +110,14 @@ func runSQL(text string, o sqlOptions) error {
 	}
 	expansion.Connectors = o.offlineConnectors()
 	r := &fileRun{source: text, log: log}
+	described, errs := sqlscript.Describe(text, expansion)
+	if len(errs) > 0 {
+		return r.refuse(errs)
+	}
+	if described != nil {
+		printInferenceNotes(described)
+		return printColumns(described)
+	}
 	program, errs := sqlscript.Expand(text, expansion)
 	if len(errs) == 0 {
 		errs = program.Locate(needServer(program.Statements))
@@ -114,9 +126,7 @@ func runSQL(text string, o sqlOptions) error {
 		return r.refuse(errs)
 	}
 	for _, t := range program.Tables {
-		for _, note := range t.Notes {
-			fmt.Fprintf(stderr, "note: %s: %s\n", t.Path, note)
-		}
+		printInferenceNotes(t)
 	}
 	r.source, r.sql = program.Text, &sqlRun{Program: program, script: text, status: status}
 	o.fileRoot = program.FileRoot
@@ -130,6 +140,35 @@ func runSQL(text string, o sqlOptions) error {
 	}
 	o.piped.Store(true)
 	return r.sql.printResult(run)
+}
+
+func printInferenceNotes(t *sqlscript.Table) {
+	for _, note := range t.Notes {
+		fmt.Fprintf(stderr, "note: %s: %s\n", t.Path, note)
+	}
+}
+
+// printColumns prints the columns of a table as the rows of a result.
+func printColumns(t *sqlscript.Table) error {
+	var rows bytes.Buffer
+	encoder := json.NewEncoder(&rows)
+	encoder.SetEscapeHTML(false)
+	for _, column := range t.Columns() {
+		if err := encoder.Encode(column); err != nil {
+			return err
+		}
+	}
+	printer := resultset.NewPrinter(os.Stdout, resultset.Options{
+		Table: isTerminal(os.Stdout), Columns: []resultset.Column{{Name: "column_name"}, {Name: "column_type"}},
+	})
+	defer printer.Close()
+	if err := printer.Consume(&rows); err != nil {
+		return err
+	}
+	if err := printer.Finish(); err != nil {
+		return err
+	}
+	return printer.Flush()
 }
 
 // offlineConnectors returns the descriptors of the connectors that the node will load.

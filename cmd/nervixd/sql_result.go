@@ -190,7 +190,7 @@ func (s *sqlRun) checkSamples(report engine.Report) error {
 	for _, t := range s.Tables {
 		for _, i := range report.Ingestors {
 			malformed := max(uint64(t.Malformed), i.Rejected["syntax"])
-			if t.Partial && string(i.Name) == t.Name && total(i.Rejected) > malformed {
+			if t.Partial && string(i.Table) == t.Name && total(i.Rejected) > malformed {
 				return fmt.Errorf("the result lacks rows of %s that do not fit the columns inferred from a sample\n"+
 					"  hint: run it again with --sample-all, or declare the columns with CREATE TABLE", t.Path)
 			}

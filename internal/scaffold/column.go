@@ -31,6 +31,10 @@ type column struct {
 	dates   []dateFormat
 
 	cleaning cleaning
+
+	// Only addForSQL sets these.
+	isoTimes int  // how many of the first values a cast reads as times
+	padded   bool // some value had spaces around it
 }
 
 const probedValues = 100

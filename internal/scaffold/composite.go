@@ -52,7 +52,7 @@ func (s *shape) commonType(members []types.Member) (common types.Type, ok bool) 
 
 // partType is sqlType for a member or element, where the codec itself reads local times.
 func (s *shape) partType(depth int) (_ types.Type, ok bool) {
-	if s.holdsLocalTimes() {
+	if s.holdsLocalTimes() && !s.needsCast {
 		return types.Of(types.Datetime), true
 	}
 	return s.sqlType(depth)

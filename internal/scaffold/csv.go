@@ -29,11 +29,13 @@ type csvPlan struct {
 	rows, longest                         int
 	// The number of rows that are UTF-8 beyond ASCII, and of those that are not UTF-8.
 	unicode, invalid int
+	// trim adds the option TRIM. It is set only if forSQL is.
+	forSQL, trim bool
 }
 
 // planCSV plans a program that copies the rows of a table.
 func (s *sample) planCSV(head []byte, r io.Reader, p *program) error {
-	c := &csvPlan{table: findTable(head)}
+	c := &csvPlan{table: findTable(head), forSQL: p.forSQL}
 	if c.width > maxFields {
 		return fmt.Errorf("the table has %d columns; init handles at most %d", c.width, maxFields)
 	}
@@ -81,6 +83,10 @@ func (c *csvPlan) add(row []byte, fields [][]byte) {
 	}
 	for i, value := range fields {
 		column := &c.columns[i]
+		if c.forSQL {
+			column.addForSQL(value, row)
+			continue
+		}
 		column.cleaning.add(column, value, row)
 		column.add(value)
 	}
@@ -123,6 +129,9 @@ func (s *sample) csvFields(c *csvPlan, names []string, p *program) {
 	}
 	c.byPosition = c.byPosition || len(named) == 0
 	c.decimalComma = separators[','] > 0 && separators[','] >= separators['.']
+	if c.forSQL && c.delimiter != ';' {
+		c.decimalComma = false // "1,2" may be a list, and nobody reviews the codec of a query
+	}
 	keys := map[string]bool{}
 	var columns []*column
 	for i := range c.columns {
@@ -160,6 +169,9 @@ func (s *sample) csvFields(c *csvPlan, names []string, p *program) {
 			column.numbers.notF64 = false // a query needs a number more than its last digits
 		}
 		s.typeField(&p.fields[i], column, point, certain, inline)
+		if c.forSQL {
+			c.refineForSQL(&p.fields[i], column)
+		}
 	}
 	s.noteCleaning(p.fields, columns)
 	s.noteChanges(p.fields)
@@ -224,6 +236,9 @@ func (c *csvPlan) options() string {
 	}
 	if c.windows1252 {
 		text += " ENCODING 'windows-1252'"
+	}
+	if c.trim {
+		text += " TRIM"
 	}
 	return text
 }

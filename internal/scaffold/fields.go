@@ -31,6 +31,11 @@ type field struct {
 	optional bool
 	format   string // of the dates in a CSV column; empty for RFC 3339
 	repeated bool   // some key on the path appears twice in an object
+
+	// castTo is the type of the SQL column, if the table converts the decoded value.
+	castTo string
+	// textReason tells why a SQL column that resembles numbers or dates is a VARCHAR.
+	textReason string
 }
 
 // key returns the field's key if it is a top-level one, and "" otherwise.

@@ -31,6 +31,7 @@ type Table struct {
 	// Notes tell the user what the table leaves out or guesses.
 	Notes []string
 
+	empty   bool // no file has a record or a header
 	format  Format
 	program program
 	json    sample // of all files
@@ -60,16 +61,23 @@ func Infer(root, path string, files []string, sampleBytes int) (*Table, error) {
 		t.Partial = t.Partial || step > 1
 		t.SkippedFiles += step - 1
 	}
-	if t.format == "" {
-		return nil, fmt.Errorf("%w, so it has no columns", errEmpty)
-	}
-	if t.format == JSON {
+	onlyEmptyArrays := t.json.root.arrays == t.json.root.values() && t.json.root.element == nil
+	if t.format == "" || t.format == JSON && onlyEmptyArrays {
+		t.format, t.empty = JSON, true
+		t.program.Each = t.json.guessEach(true)
+		t.AddColumn("value")
+	} else if t.format == JSON {
 		if err := t.addJSONFields(); err != nil {
 			return nil, err
 		}
 	}
 	t.addPartitions(files)
 	assignNames(t.program.fields)
+	for _, f := range t.program.fields {
+		if f.textReason != "" {
+			t.note("%q is a VARCHAR and compares as text, because %s", f.columnName(), f.textReason)
+		}
+	}
 	t.program.Root, t.program.Input = root, path
 	return t, nil
 }
@@ -135,7 +143,14 @@ func (t *Table) addDialect(c *csvPlan) error {
 	}
 	first.decimalComma = first.decimalComma || c.decimalComma
 	first.windows1252 = first.windows1252 || c.windows1252
+	first.trim = first.trim || c.trim
 	t.program.csv = first
+	if c.decimalComma {
+		t.note("a comma in a number is read as the decimal separator")
+	}
+	if c.trim {
+		t.note("spaces around unquoted values are ignored")
+	}
 	if c.titles > 0 {
 		t.note("rows above the table are skipped: %d", c.titles)
 	}
@@ -173,9 +188,14 @@ func (t *Table) addJSONFields() (err error) {
 		return nil
 	}
 	t.merge(flatten(nil, field{shape: rows}, 1))
-	for _, f := range p.fields {
-		if s := f.shape; s.values() > max(s.booleans, s.numbers, s.strings, s.arrays, s.objects) {
-			t.note("%q has values of several types, so it is a VARCHAR with their JSON text; TRY_CAST converts it", f.key())
+	for i, f := range p.fields {
+		switch s := f.shape; {
+		case s.mixed():
+			p.fields[i].textReason = "its values have several types; TRY_CAST converts them"
+		case s.holdsLocalTimes() && s.longest == len(`"2006-01-02"`):
+			// The format rejects a time of day beyond the sample, which a cast would drop.
+			s.notTime = false
+			p.fields[i].format, p.fields[i].castTo = "%Y-%m-%d", sqlDate
 		}
 	}
 	return nil
@@ -223,7 +243,18 @@ var widerTypes = []string{"I8", "I16", "I32", "I64", "F32", "F64", "STRING"}
 
 // widen makes f hold the values of another file too. Their shapes must be scalars.
 func (f *field) widen(other field) {
+	f.textReason = cmp.Or(f.textReason, other.textReason)
+	switch {
+	case f.untyped():
+		f.castTo = other.castTo
+	case other.untyped(), f.castTo == other.castTo:
+	case f.castTo != "" && other.castTo != "":
+		f.castTo = sqlTimestamp
+	default:
+		f.castTo = ""
+	}
 	if f.column != nil {
+		f.column.Type = widerDecimal(f.column.Type, other.column.Type)
 		rank := slices.Index(widerTypes, f.column.Type)
 		if rank >= 0 && rank < slices.Index(widerTypes, other.column.Type) {
 			f.column = other.column
@@ -239,7 +270,13 @@ func (f *field) widen(other field) {
 		a.notI64, a.notU64, a.notF64 = a.notI64 || b.notI64, a.notU64 || b.notU64, false
 	case a.booleans > 0 && b.booleans > 0:
 	case a.strings > 0 && b.strings > 0 && !a.notTime && !b.notTime && f.format == other.format:
+	case a.times == a.values() && b.times == b.values():
+		a.notTime, f.format = true, ""
 	default:
+		if f.format != "" {
+			f.castTo = ""
+			f.textReason = "the files differ in its format; strptime converts it"
+		}
 		f.shape, f.format = &shape{strings: 1, notTime: true}, ""
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/plain"
 	"github.com/nervix-go/nervix/host/kernel/types"
-	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
@@ -49,10 +48,7 @@ func (t *Table) Statements(name, helper string, needed func(column string) bool)
 			declaration += " NAMED " + quote(f.columnName())
 		}
 		fields = append(fields, declaration)
-		if f.shape != nil && f.shape.holdsLocalTimes() {
-			decoded = "TIMESTAMP" // the table converts them
-		}
-		columns = append(columns, print.SQLName(f.columnName())+" "+decoded)
+		columns = append(columns, p.columnDefinition(f))
 	}
 	decode := "TEXT"
 	if t.format != Text {
@@ -76,7 +72,7 @@ func (p *program) sqlCodec(format Format, name string) []string {
 	case CSV:
 		wire, clauses = p.csv.options()+" "+p.list(p.csv.wireField), p.times(true)
 	default:
-		wire, clauses = "MODE LOOSE ", p.times(false)
+		wire, clauses = "MODE LOOSE ", p.times(true)
 		if p.strict {
 			wire = "MODE STRICT "
 		}
@@ -147,18 +143,3 @@ func (s *shape) sqlType(depth int) (t types.Type, ok bool) {
 
 // holdsLocalTimes reports whether all values are times, of which some lack an offset or a time of day.
 func (s *shape) holdsLocalTimes() bool { return s.notTime && s.times > 0 && s.times == s.values() }
-
-// isLocalTime reports whether text is an ISO date, or a date and time without an offset.
-func isLocalTime(text []byte) bool {
-	const midnight = "0000-00-00T00:00:00"
-	date := strings.Index(midnight, "T")
-	if len(text) != date && len(text) < len(midnight) {
-		return false
-	}
-	whole := slices.Concat(text, []byte(midnight[min(len(text), len(midnight)):]+"Z"))
-	if whole[date] == ' ' {
-		whole[date] = 'T'
-	}
-	_, flaw := vtime.Parse(whole)
-	return flaw == vtime.Sound
-}

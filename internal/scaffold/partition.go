@@ -19,7 +19,7 @@ func partitionColumns(path string, own []Column) (columns []Column) {
 		if slices.ContainsFunc(own, sameName) || slices.ContainsFunc(columns, sameName) {
 			continue
 		}
-		c := Column{Name: d.Key, Type: "STRING", Optional: true}
+		c := Column{Name: d.Key, Type: "STRING", Optional: true, TimeType: timeTypeOf(d.Value)}
 		n, err := strconv.ParseInt(d.Value, 10, 64)
 		if err == nil && strconv.FormatInt(n, 10) == d.Value {
 			c.Type = "I64"
@@ -62,6 +62,8 @@ func (s *sample) addPartitionFields(p *program) {
 			values = &shape{numbers: 1}
 		}
 		name := strings.ToLower(c.Name)
-		p.fields = append(p.fields, field{name: name, path: child(jsonpath.Path{}, name), shape: values, optional: true})
+		p.fields = append(p.fields, field{
+			name: name, path: child(jsonpath.Path{}, name), shape: values, optional: true, castTo: c.TimeType,
+		})
 	}
 }

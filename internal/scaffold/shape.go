@@ -30,6 +30,7 @@ type shape struct {
 	zoned                  bool // some time has an offset other than UTC
 	fractions              bool // some number has a fraction or an exponent
 	times                  int  // how many of the first strings are times, with or without an offset
+	needsCast              bool // some time has padding or an offset such as +02, which only a cast reads
 
 	element *shape // of all arrays; nil if they are empty
 
@@ -167,9 +168,11 @@ func (s *shape) addString(quoted []byte) {
 	text := unquote(quoted)
 	if _, flaw := vtime.Parse(text); flaw != vtime.Sound {
 		s.notTime = true
-		if !isLocalTime(text) {
+		if !isISOTime(text) {
 			return
 		}
+		s.needsCast = s.needsCast || len(bytes.TrimSpace(text)) < len(text) ||
+			bytes.ContainsAny(text[len("2006-01-02"):], "+-ZzU")
 	} else if text[len(text)-1]|0x20 != 'z' && !bytes.HasSuffix(text, []byte("00:00")) {
 		s.zoned = true
 	}

@@ -30,6 +30,8 @@ type Column struct {
 	// Composite is the type of a whole nested column, if it has one. InComposite marks its members.
 	Composite   string
 	InComposite bool
+	// TimeType is DATE or TIMESTAMP, if that is the SQL type and Type does not say so.
+	TimeType string
 
 	wire string        // the Avro wire type
 	path jsonpath.Path // of an Avro field
@@ -125,6 +127,9 @@ func avroField(f field) string {
 // avroColumns appends c, or the fields of t if it is a record. enclosing holds the records around it.
 func avroColumns(columns []Column, c Column, t *avroschema.Type, enclosing []*avroschema.Type) []Column {
 	t, nullable := withoutNull(t)
+	if t.Logical == "date" {
+		c.TimeType = sqlDate
+	}
 	c.Optional = c.Optional || nullable
 	if len(enclosing) > 0 && len(columns) < maxFields {
 		budget := types.MaxMembers
@@ -202,7 +207,7 @@ func (s *sample) declare(p *program, columns []Column) error {
 			omitted = append(omitted, c.Name)
 			continue
 		}
-		f := field{column: &c, path: c.path, optional: c.Optional}
+		f := field{column: &c, path: c.path, optional: c.Optional, castTo: c.TimeType}
 		if c.wire == "" {
 			f.path = child(f.path, c.Name)
 		}

@@ -79,6 +79,12 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 	if len(errs) > 0 {
 		return nil, errs
 	}
+	if len(script) == 0 {
+		errs = reject(fault.SQLUnsupported, fault.Span{}, "the script has no statements",
+			"write a query, such as SELECT * FROM 'data.csv'")
+		errs[0].Located = false
+		return nil, errs
+	}
 	p := &Program{sourceMap: sourceMap{original: text}, script: script, options: o, FileRoot: o.Directory}
 	if errs := p.findQuery(); len(errs) > 0 {
 		return nil, errs
@@ -89,7 +95,7 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 
 	// The first draft has all columns, so that an error can suggest them.
 	draft := form{view: model.QueryView, output: true}
-	definitions, errs := p.validate(draft)
+	definitions, errs := p.fitColumns(draft)
 	if len(errs) > 0 {
 		return nil, errs
 	}
@@ -229,7 +235,7 @@ func (p *Program) validate(f form) (definitions catalog.Catalog, errs fault.Diag
 			finding.Hint += "; --sample-all finds columns that first appear late in the input"
 		}
 		if finding.Code == fault.ConstructSensitive && p.query != nil && p.originOf(finding.Span.Offset) == p.query.Span {
-			finding.Hint = "leave the column out, or select leak_sensitive(column)"
+			explainSensitive(&finding.Diagnostic)
 		}
 		errs = append(errs, finding.Diagnostic)
 	}
@@ -243,6 +249,16 @@ func (p *Program) validate(f form) (definitions catalog.Catalog, errs fault.Diag
 	}
 	return definitions, reject(fault.SQLUnsupported, p.query.Span, "the query depends on more than this script shows",
 		"create its domain and tables in the script, and COMMIT any transaction before it")
+}
+
+// explainSensitive rewrites an error about the emitter of the last query in terms of that query.
+func explainSensitive(d *fault.Diagnostic) {
+	if strings.Contains(d.Message, "`_sort") {
+		d.Message = "a key of ORDER BY is sensitive, and the order of the rows would reveal it"
+		d.Hint = "sort by another column, or by leak_sensitive(column)"
+		return
+	}
+	d.Hint = "leave the column out, as in SELECT * EXCLUDE (column), or write leak_sensitive(column)"
 }
 
 // checkOutput rejects other emitters that write to standard output.

@@ -65,7 +65,7 @@ func (p *Program) inferTables() fault.Diagnostics {
 	taken := map[string]bool{}
 	for _, name := range parse.Names(p.original) {
 		if name.Class != parse.ClassColumn {
-			taken[strings.ToLower(strings.Trim(p.original[name.Span.Offset:name.Span.End()], "\"`"))] = true
+			taken[p.spelling(name.Span)] = true
 		}
 	}
 	for _, s := range p.script {

@@ -34,6 +34,7 @@ func Describe(out io.Writer, file *os.File) (err error) {
 		Optional    bool
 		Composite   string `json:",omitempty"`
 		InComposite bool   `json:",omitempty"`
+		TimeType    string `json:",omitempty"`
 	}
 	var columns []description
 	inComposite := map[int]bool{}
@@ -52,6 +53,9 @@ func Describe(out io.Writer, file *os.File) (err error) {
 			d.Type = r.plainType(f)
 		} else if d.Composite == "" {
 			continue
+		}
+		if f.Field.Type.ID() == arrow.DATE32 {
+			d.TimeType = "DATE"
 		}
 		columns = append(columns, d)
 	}

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sqlscript
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/lex"
+	"github.com/nervix-go/nervix/host/nspl/parse"
+)
+
+// Describe returns the table of a script that consists of DESCRIBE 'path'. For any other script, it
+// returns neither a table nor errors.
+func Describe(text string, o Options) (*Table, fault.Diagnostics) {
+	verb := lex.First(text, 0)
+	if verb.Kind != lex.Word || !strings.EqualFold(verb.Text, "DESCRIBE") {
+		return nil, nil
+	}
+	path := lex.After(text, verb)
+	if path.Kind != lex.String {
+		return nil, nil
+	}
+	end := lex.After(text, path)
+	if end.Kind == lex.Sign && end.Text == ";" {
+		end = lex.After(text, end)
+	}
+	if end.Kind != lex.EOF {
+		return nil, reject(fault.SQLUnsupported, end.Span, "DESCRIBE of a path must be the whole script",
+			"run the other statements separately")
+	}
+	p := &Program{options: o, FileRoot: o.Directory}
+	inferred, errs := p.infer(&ast.Text{Value: path.Text, Span: path.Span})
+	if len(errs) > 0 {
+		return nil, errs
+	}
+	return &Table{Table: inferred, Path: path.Text}, nil
+}
+
+// fitColumns is validate, but lets the script decide what the data leaves open: the columns of empty
+// input, and the types of columns that have only nulls. Each round adds a column that the script names
+// or uses up a type of one, so the loop ends.
+func (p *Program) fitColumns(f form) (catalog.Catalog, fault.Diagnostics) {
+	var reported fault.Diagnostics
+	firstUse := map[string]fault.Span{}
+	for {
+		definitions, errs := p.validate(f)
+		if len(errs) == 0 {
+			return definitions, nil
+		}
+		// If no type fits an expression, report its error under the first one.
+		if reported == nil || reported[0].Span != errs[0].Span || reported[0].Code != errs[0].Code {
+			reported = errs
+		}
+		if !p.adjustColumns(errs[0], firstUse) {
+			return definitions, reported
+		}
+	}
+}
+
+// adjustColumns changes the columns within the span of an error, and reports whether it could.
+// firstUse records the expression that chooses the type of each column; no other may change that type.
+func (p *Program) adjustColumns(d fault.Diagnostic, firstUse map[string]fault.Span) (changed bool) {
+	seen := map[string]bool{}
+	for _, name := range parse.Names(p.original) {
+		column := p.spelling(name.Span)
+		inside := name.Span.Offset >= d.Span.Offset && name.Span.End() <= d.Span.End()
+		if name.Class != parse.ClassColumn || !inside || seen[column] {
+			continue
+		}
+		seen[column] = true
+		if d.Code == fault.SQLType {
+			firstUse[column] = cmp.Or(firstUse[column], d.Span)
+		}
+		retype := d.Code == fault.SQLType && firstUse[column] == d.Span
+		adjust := func(t *Table) bool {
+			return d.Code == fault.SQLName && t.AddColumn(column) || retype && t.TryNextType(column)
+		}
+		changed = slices.ContainsFunc(p.Tables, adjust) || changed
+	}
+	return changed
+}
+
+// spelling returns a name of the script in lower case, without its quotes.
+func (p *Program) spelling(name fault.Span) string {
+	return strings.ToLower(strings.Trim(p.original[name.Offset:name.End()], "\"`"))
+}
