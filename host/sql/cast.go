@@ -82,7 +82,7 @@ func (c *compiler) cast(v *value, to types.Type) *value {
 	if v.op == opString && result != v {
 		hint := "check the spelling and the range of the value"
 		if to.Scalar == types.Datetime {
-			hint = "write a time as '2026-03-01', '2026-03-01 09:00:00' or '2026-03-01T10:00:00+01:00'"
+			hint = "write a time from 1678 to 2261 as '2026-03-01', '2026-03-01 09:00:00' or '2026-03-01T10:00:00+01:00'"
 		}
 		c.rejectFailingConstant(result, "the string is not a valid "+typeName(to), hint)
 		result.fallible = false

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"math"
 	"math/big"
+	"regexp"
 	"strings"
 	"time"
 	"unicode"
@@ -163,14 +164,24 @@ func (v *value) unshift() (base *value, ns int64) {
 	return v, ns
 }
 
-// atTimeZone converts an instant to the wall-clock time of a zone, and such a time or a date back.
+// atTimeZone converts an instant to the wall-clock time of a zone, and such a time or a date to an instant.
+// TIMESTAMP and TIMESTAMPTZ are one type here, so a column counts as an instant unless the query shows otherwise.
 func (c *compiler) atTimeZone(t, zone *value) *value {
 	t = c.coerce(t, datetimeType)
-	if t.local || t.date {
+	if t.op == opToLocal && !strings.EqualFold(t.args[1].text, zone.text) {
+		// `ts AT TIME ZONE a AT TIME ZONE b` is the idiom for a wall-clock time of a, as seen in b.
+		t = c.call("from_local", t.args...)
+	} else if t.local || t.date {
 		return c.call("from_local", t, zone).with(func(v *value) { v.local = false })
 	}
-	return c.call("to_local", t, zone).with(func(v *value) { v.local = true })
+	local := c.call("to_local", t, zone)
+	local.op = opToLocal
+	local.local = true
+	return local
 }
+
+// withoutOffset matches the text of a wall-clock time.
+var withoutOffset = regexp.MustCompile(`^\s*\d+-\d+-\d+[\sT\d:.]*$`)
 
 func (c *compiler) date(t *value) *value {
 	return c.apply("date_trunc('day', @1)", c.cast(t, datetimeType)).with(func(v *value) { v.date = true })
@@ -228,6 +239,10 @@ func timeBucket(c *compiler, args []*value) *value {
 
 // strftimeDirectives converts the directives of DuckDB that NSPL spells differently.
 var strftimeDirectives = strings.NewReplacer("%%", "%%", "%f", "%6f", "%g", "%3f", "%n", "%9f", "%x", "%F", "%X", "%T")
+
+// strptimeDirectives does the same for parsing, in which DuckDB does not require leading zeros.
+var strptimeDirectives = strings.NewReplacer("%%", "%%", "%g", "%f", "%n", "%f", "%x", "%F", "%X", "%T",
+	"%m", "%-m", "%d", "%-d", "%H", "%-H", "%I", "%-I", "%M", "%-M", "%S", "%-S")
 
 // javaDirectives maps the letters of a Java date pattern, which Flink uses, to directives.
 var javaDirectives = map[string]string{

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -101,6 +102,7 @@ func (b *binder) explicitCast(e *ast.SQLExpr) *value {
 		}
 		v.fallible = v.fallible || e.Text == "cast" && !x.readsNoColumn()
 		v.date = false
+		v.local = v.local || x.op == opString && v.is(types.Datetime) && withoutOffset.MatchString(x.text)
 	})
 }
 

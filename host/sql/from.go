@@ -93,6 +93,9 @@ func (c *compiler) named(name ast.SQLName, with *namedQueries) *scope {
 	if c.find(ident.KindHashMap, name.Text) != nil {
 		c.fail(fault.SQLUnsupported, "a hash map can only be the right side of a join", lookupHint)
 	}
+	if strings.ContainsAny(name.Text, "./") {
+		c.failAt(name.Span, fault.SQLName, "there is no table or view `"+name.Text+"`", "write a path in single quotes")
+	}
 	for def := range c.env.Catalog.OfKind(ident.KindRelay) {
 		if !strings.Contains(string(def.DefName()), "__") {
 			known = append(known, string(def.DefName()))

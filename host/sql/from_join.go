@@ -137,7 +137,7 @@ func (c *compiler) joinHashMap(j *ast.Join, left *scope, hashMap *ast.CreateHash
 		}
 	}
 	if key == nil {
-		c.fail(fault.SQLUnsupported, "a join with a hash map needs an equality with its key, `"+string(hashMap.Key.Name)+"`",
+		c.fail(fault.SQLUnsupported, "the ON clause needs an equality with the hash map's key, `"+string(hashMap.Key.Name)+"`",
 			lookupHint)
 	}
 	lookUp := func(v *value) *value {

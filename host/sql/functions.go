@@ -140,7 +140,10 @@ var functions = []function{
 		return c.call("format_datetime", c.string(strftimeDirectives.Replace(c.literalText(args[1]))), args[0])
 	}},
 	{"strptime", "ss", func(c *compiler, args []*value) *value {
-		return c.call("parse_datetime", c.string(strings.ReplaceAll(c.literalText(args[1]), "%g", "%f")), args[0])
+		format := strptimeDirectives.Replace(c.literalText(args[1]))
+		parsed := c.call("parse_datetime", c.string(format), args[0])
+		parsed.local = !strings.ContainsAny(format, "zZs")
+		return parsed
 	}},
 }
 

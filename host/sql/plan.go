@@ -33,6 +33,8 @@ type Plan struct {
 	Definitions []ast.Definition
 	// Columns are the selected columns, without _op and _copy.
 	Columns []Column
+	// Dates lists the DATETIME fields that are a DATE in SQL.
+	Dates []ident.Name
 	// Updating reports whether the view can retract rows. Key then lists the fields that identify a row.
 	Updating bool
 	Key      []ident.Name

@@ -88,7 +88,11 @@ func (c *compiler) mustLookUp(bindings []binding, table string, name ast.SQLName
 			names = append(names, b.name)
 		}
 	}
-	c.failAt(name.Span, fault.SQLName, "there is no column `"+name.Text+"`", alternatives("columns", name.Text, names))
+	hint := alternatives("columns", name.Text, names)
+	if name.Span.Length > len(name.Text) { // it is quoted
+		hint = "write a string in single quotes; " + hint
+	}
+	c.failAt(name.Span, fault.SQLName, "there is no column `"+name.Text+"`", hint)
 	return -1
 }
 

@@ -25,7 +25,7 @@ import (
 type valueType struct {
 	typ                 types.Type
 	optional, sensitive bool
-	// date marks a DATETIME that is a DATE, and local one that AT TIME ZONE has made a wall-clock time.
+	// date marks a DATETIME that is a DATE, and local one that is known to be a wall-clock time.
 	date, local bool
 }
 
@@ -68,9 +68,10 @@ type value struct {
 // Values of value.op.
 const (
 	opNull    = "null"
-	opInteger = "integer" // the literal in value.integer
-	opString  = "string"  // the literal in value.text
-	opShift   = "shift"   // args[0] plus value.integer nanoseconds
+	opInteger = "integer"  // the literal in value.integer
+	opString  = "string"   // the literal in value.text
+	opShift   = "shift"    // args[0] plus value.integer nanoseconds
+	opToLocal = "to local" // args[0] as the wall-clock time of the zone args[1]
 	opNow     = "now"
 )
 
@@ -156,10 +157,13 @@ func (c *compiler) apply(template string, args ...*value) *value {
 	checked := c.check(v, false)
 	v.valueType = valueType{typ: checked.Type, optional: checked.Optional, sensitive: checked.Sensitive}
 	v.volatile = checked.Volatile
+	// A time is a wall-clock time if all the times that it is computed from are.
+	isTime := func(arg *value) bool { return arg.is(types.Datetime) && arg.op != opNull }
+	v.local = v.is(types.Datetime) && slices.ContainsFunc(args, isTime)
 	for _, arg := range args {
 		v.volatile = v.volatile || arg.volatile
 		v.fallible = v.fallible || arg.fallible
-		v.local = v.local || arg.local && v.is(types.Datetime)
+		v.local = v.local && (arg.local || !isTime(arg))
 	}
 	return c.intern(v)
 }

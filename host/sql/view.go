@@ -67,6 +67,9 @@ func (c *compiler) outputFields(result *scope, sorted bool) []field {
 	fields := c.publicFields(result.bindings)
 	for i, f := range fields {
 		c.plan.Columns = append(c.plan.Columns, Column{Name: f.sqlName(), Field: f.name, Hidden: i >= visible})
+		if f.value.date {
+			c.plan.Dates = append(c.plan.Dates, f.name)
+		}
 	}
 	for _, key := range result.order {
 		c.plan.Order = append(c.plan.Order, SortField{fields[result.indexOf(key.value)].name, key.descending, key.nullsFirst})

@@ -73,3 +73,8 @@ SELECT t, year(t), quarter(t), week(t), dayofweek(t), isodow(t), dayofyear(t), E
   time_bucket(INTERVAL 5 DAY, t), time_bucket(INTERVAL 5 MONTH, t), strftime(t, '%d.%m.%Y %H:%M:%S.%f'), dayname(t), last_day(t),
   strptime(strftime(t, '%Y/%m/%d'), '%Y/%m/%d'), make_date(2026, k + 1, 5), epoch(to_timestamp(x))
 FROM a;
+-- append-only
+SELECT t, t AT TIME ZONE 'UTC' AT TIME ZONE 'America/New_York', t AT TIME ZONE 'Europe/Berlin' AT TIME ZONE 'UTC',
+  epoch(TIMESTAMP '2026-07-01 12:00:00' AT TIME ZONE 'Europe/Berlin'),
+  epoch(strptime('3/4/2023 5:06', '%m/%d/%Y %H:%M') AT TIME ZONE 'Asia/Tokyo')
+FROM a;
