@@ -9,7 +9,6 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"runtime/pprof"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -275,24 +274,6 @@ func (r *fileRun) drain(outcome error, timeout time.Duration, temporary bool) er
 		return fmt.Errorf("domain %s %w (--drain-timeout %v); they were not acknowledged", left[0], errUndrained, timeout)
 	}
 	return outcome
-}
-
-// startProfile begins a CPU profile; an empty path does nothing.
-func startProfile(path string) (stop func(), err error) {
-	if path == "" {
-		return func() {}, nil
-	}
-	f, err := os.Create(path)
-	if err != nil {
-		return nil, err
-	}
-	if err := pprof.StartCPUProfile(f); err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	return func() {
-		pprof.StopCPUProfile()
-		_ = f.Close()
-	}, nil
 }
 
 // fileRun applies one file and watches what it started.

@@ -54,7 +54,8 @@ func (g *Graph) ViewQuery(q *ast.Query) (*ViewQuery, fault.Diagnostics) {
 	var fields []types.Field
 	for i, c := range scan.Columns {
 		plan.Names = append(plan.Names, c.Name)
-		if p := scan.Values[i]; !c.Hidden {
+		p := scan.Values[i]
+		if !c.Hidden {
 			fields = append(fields, types.Field{
 				Name: c.Field, ExternalName: c.Name, Type: p.Type(), Optional: true, Sensitive: readsSensitive(p, schema),
 			})

@@ -38,7 +38,8 @@ type tableColumn struct {
 func newTable(out *bufio.Writer, columns []Column) *table {
 	t := &table{out: out, stale: true}
 	for i, c := range columns {
-		if name := plain.Line(c.Name); !c.Hidden {
+		if !c.Hidden {
+			name := plain.Line(c.Name)
 			t.columns = append(t.columns, tableColumn{index: i, name: name, width: uniseg.StringWidth(name)})
 		}
 	}

@@ -119,7 +119,8 @@ func (t Traffic) addRelations(g Graph) {
 			t.Nodes[to].In.add(flow)
 		}
 		for _, id := range slices.Compact([]string{EdgeID(from, e.To), EdgeID(from, to), EdgeID(e.From, to)}) {
-			if sum := t.Edges[id]; id != e.ID {
+			if id != e.ID {
+				sum := t.Edges[id]
 				sum.add(flow)
 				t.Edges[id] = sum
 			}
