@@ -25,6 +25,8 @@ const maxPartitionBytes = 940
 type Partitioning struct {
 	// Columns are indexes in the emitter's Output, outermost directory first.
 	Columns []int
+	// Dates lists those of the columns that are a DATE in SQL.
+	Dates []int
 	// MaxBytes bounds the path of a partition's directory, after escaping.
 	MaxBytes int
 }
@@ -65,6 +67,9 @@ func (n *node) sinkPartitioning(def *ast.CreateEmitter, plan *Emitter) {
 				"partition by a copy of the field with another name"))
 		}
 		partitioning.Columns = append(partitioning.Columns, column)
+		if n.isSQLDate(def.Inputs.From[0].Relay.Name, output.Field(column)) {
+			partitioning.Dates = append(partitioning.Dates, column)
+		}
 	}
 	if n.r.failed {
 		return
@@ -85,6 +90,21 @@ func (n *node) sinkPartitioning(def *ast.CreateEmitter, plan *Emitter) {
 	plan.Linger = partitionedLinger
 	plan.Sink.Options[descriptor.Subtask] = ast.SubtaskMark
 	plan.Sink.Values = append(plan.Sink.Values, types.Field{Name: descriptor.PartitionColumn, Type: types.Of(types.String)})
+}
+
+// isSQLDate reports whether a relay belongs to a table or view in which a field is a DATE.
+func (n *node) isSQLDate(relay ident.Name, f types.Field) bool {
+	c := n.b.c
+	owner := ast.OwnerOf(c.now.Find(c.ref(ident.KindRelay, relay)))
+	switch def := c.now.Find(owner.In(c.domain)).(type) {
+	case *ast.CreateTable:
+		return slices.ContainsFunc(def.Columns, func(col ast.TableColumn) bool {
+			return col.Date && col.Name.Text == f.External()
+		})
+	case *ast.CreateView:
+		return def.Compiled != nil && slices.Contains(def.Compiled.Dates, f.Name)
+	}
+	return false
 }
 
 // partitionedText returns the codec of ENCODE TEXT for a schema that has one field besides those of

@@ -61,10 +61,11 @@ func (n *node) inputs(from ast.Inputs) []Input {
 			agree = false
 		}
 		n.checkUpdatingInput(in, len(from.From))
-		switch n.kind.Inputs {
-		case ast.OwnBranch:
+		switch {
+		case updatingTable(n.b.c.now, in.Relay.Name) != nil: // its branch is private
+		case n.kind.Inputs == ast.OwnBranch:
 			n.sameBranch(relay, n.branch, in.Relay.Span, "")
-		case ast.OneBranch:
+		case n.kind.Inputs == ast.OneBranch:
 			n.sameBranch(relay, n.branch, in.Relay.Span,
 				"all inputs must have the same branch; write one "+n.kind.Noun()+" for each branch")
 		}

@@ -200,7 +200,7 @@ func (c *candidate) plan(
 	if len(errs) > 0 {
 		return &sqlOutcome{errs: lookups.relate(errs)}
 	}
-	compiled := &ast.Compiled{Generation: generation, Updating: plan.Updating, Key: plan.Key}
+	compiled := &ast.Compiled{Generation: generation, Updating: plan.Updating, Key: plan.Key, Dates: plan.Dates}
 	out := &sqlOutcome{compiled: compiled, parts: asParts(view, plan.Definitions), warnings: warnings}
 
 	// A second plan shows which parts follow PARALLELISM, so that changing it needs no compiler.

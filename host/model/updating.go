@@ -91,7 +91,8 @@ func (f Fingerprint) with(value any) Fingerprint { return sha256.Sum256(fmt.Appe
 
 // checkUpdatingInput rejects an input that is an updating view, unless it is the only one of an emitter.
 func (n *node) checkUpdatingInput(in ast.Input, inputs int) {
-	switch view := "the updating view " + string(in.Relay.Name); {
+	view := "the updating view " + string(in.Relay.Name)
+	switch {
 	case updatingTable(n.b.c.now, in.Relay.Name) == nil:
 	case !n.emits():
 		n.r.at(fault.StageCheck, fault.SQLUpdating, in.Relay.Span,

@@ -47,6 +47,8 @@ type Compiled struct {
 	// Updating reports whether a view can retract rows. Key then lists the fields that identify a row.
 	Updating bool         `json:"updating,omitempty"`
 	Key      []ident.Name `json:"key,omitempty"`
+	// Dates lists the fields of a view that are a DATE in SQL.
+	Dates []ident.Name `json:"dates,omitempty"`
 }
 
 // IsSQL reports whether a kind is TABLE or VIEW.

@@ -4,6 +4,7 @@ package emitter
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -49,6 +50,9 @@ func (v *evaluation) appendDirectory(path []byte, plan *model.Emitter, row int) 
 		start := len(path)
 		name := string(plan.Output().Field(column).Name)
 		text, null := partitionText(v.w.Out.Columns[column], row)
+		if slices.Contains(plan.Partitioning.Dates, column) {
+			text = strings.TrimSuffix(text, "T00:00:00Z")
+		}
 		path = append(appendEscaped(path, plan.Output().Field(column).External()), '=')
 		path = appendEscaped(path, text[:min(len(text), maxNameBytes)])
 		var problem string

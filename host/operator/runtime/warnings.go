@@ -4,6 +4,7 @@ package runtime
 
 import (
 	"log/slog"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -59,6 +60,9 @@ func (w *Warnings) add(f *Faults, failures []Failure, src Source, monoNS int64) 
 	window.skipped += len(failures)
 }
 
+// generatedOperands matches the arguments of an aggregate in a view's operator.
+var generatedOperands = regexp.MustCompile(`\(input\.[^)]*\)`)
+
 // inSQL restates the failure of a view's operator, with the SQL expression in place of generated fields.
 func (f *Faults) inSQL(x Failure) Failure {
 	if ast.OwnerOf(f.Definition).Kind != ident.KindView {
@@ -71,8 +75,8 @@ func (f *Faults) inSQL(x Failure) Failure {
 	switch {
 	case assigned && expressions[ident.Name(field)] != "":
 		x.Reason = before + "expression `" + expressions[ident.Name(field)] + "`" + after
-	case !assigned && x.Code == CodeEvaluation && strings.HasSuffix(x.Operation, "where") && expressions[""] != "":
-		x.Reason += " in `" + expressions[""] + "`"
+	case !assigned && x.Code == CodeEvaluation && expressions[""] != "":
+		x.Reason = generatedOperands.ReplaceAllString(x.Reason, "") + " in `" + expressions[""] + "`"
 	}
 	return x
 }
