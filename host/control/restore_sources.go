@@ -93,7 +93,7 @@ func (r Restored) histories(step planner.Step) (list []registry.History, warning
 			list = append(list, h)
 		}
 	}
-	return list, warnings
+	return list, append(warnings, model.StaleSinkWarnings(step.Change.Catalog)...)
 }
 
 // definitionsByRef returns the archived definitions that have a history.

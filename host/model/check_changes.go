@@ -52,11 +52,15 @@ func (n *node) changes(def *ast.CreateEmitter, plan *Emitter) (valid bool) {
 
 	const unordered = "the next change of a key must wait for the acknowledgement of the last; remove "
 	skips := func(d ast.Dependency) bool { return d.OnAbsent.Absence == ast.AbsentSkip }
+	omitted := func(column int) bool { return omits(def.Construct.Inherit, n.input.Field(column).Name) }
 	switch where := cmp.Or(from.Where, def.Construct.Where); {
 	case where != nil:
 		n.rejectChanges(where.Where(), "cannot have WHERE", "filter in the view, so that a row that stops matching is deleted")
 	case len(def.Construct.Set) > 0:
 		n.rejectChanges(def.Construct.Set[0].Span, "cannot have SET", "compute the column in the view")
+	case slices.ContainsFunc(plan.Changes.Key, omitted):
+		n.rejectChanges(def.Construct.Inherit.Span, "cannot omit a column of its key",
+			"inherit all of the key, or leave the column out of the view")
 	case slices.ContainsFunc(def.Dependencies, skips):
 		n.rejectChanges(n.r.name(), "cannot have REQUIRED SKIP", "use REQUIRED WAIT or DEFAULT")
 	case def.Attachment == ast.Detached:
@@ -72,6 +76,17 @@ func (n *node) changes(def *ast.CreateEmitter, plan *Emitter) (valid bool) {
 		return true
 	}
 	return false
+}
+
+// omits reports whether an INHERIT clause, which may be nil, leaves out a field.
+func omits(inherit *ast.Inherit, field ident.Name) bool {
+	switch {
+	case inherit == nil:
+		return false
+	case inherit.All:
+		return slices.ContainsFunc(inherit.Except, func(f ast.Ident) bool { return f.Name == field })
+	}
+	return !slices.ContainsFunc(inherit.Fields, func(f ast.InheritField) bool { return f.Field.Name == field })
 }
 
 func (n *node) rejectChanges(span fault.Span, consequence, hint string) {

@@ -251,7 +251,7 @@ func (c *Candidate) ExplainRestart(r StateLoss) string {
 	}
 	text := "its state is discarded, because " + r.Reason
 	for _, table := range compiledOf(c.Catalog.Find(r.Ref)).Replayed {
-		text += "; it reads " + table.String() + " again"
+		text += "; it reads " + table.String() + " again, without any files or records that were deleted"
 	}
 	return text
 }

@@ -79,16 +79,19 @@ func (b *builder) reportCompiled(r *report, e *entry) {
 	}
 }
 
-// warnOfDiscardedRows warns about the first emitter of an append-only view that is already running.
+// warnOfDiscardedRows warns about the first emitter of an append-only view that has already run.
 func (b *builder) warnOfDiscardedRows(r *report, e *entry) {
 	for _, input := range e.def.(*ast.CreateEmitter).Inputs.From {
 		ref := b.c.ref(ident.KindView, input.Relay.Name)
 		view := b.c.base.Find(ref)
-		if !b.c.running || view == nil || compiledOf(view).Updating || b.c.base.HasReader(ref.Name) || b.c.startsAgain(ref) {
+		hasRun := b.c.running || slices.ContainsFunc(compiledOf(view).Uses, func(used ast.Object) bool {
+			return b.c.hasBeenRead(used.In(b.c.domain))
+		})
+		if !hasRun || view == nil || compiledOf(view).Updating || b.c.base.HasReader(ref.Name) || b.c.startsAgain(ref) {
 			continue
 		}
 		r.warn(fault.At(fault.StagePlan, fault.SQLHistory, input.Relay.Span,
-			object(e.ref)+" gets only later rows of "+object(ref)+", which has been running without a reader",
+			object(e.ref)+" gets only later rows of "+object(ref)+" if that has run without a reader",
 			"for all rows, drop both, and then create them in one transaction or with nervix apply"))
 	}
 }

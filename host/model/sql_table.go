@@ -40,6 +40,8 @@ func (c *candidate) compileTable(ref ident.Ref, table *ast.CreateTable) *sqlOutc
 		out.reset = "its ingestor is reset"
 	case changesValues(old, table) || c.changesFunction(out.parts):
 		compiled.Generation++
+	case old.Decode.Format != table.Decode.Format && canReplay(c.now, ref): // the old format may have misread records
+		compiled.Generation++
 	}
 	if out.reset != "" {
 		compiled = ast.Compiled{Generation: compiled.Generation + 1}

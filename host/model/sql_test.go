@@ -55,7 +55,8 @@ func TestSQLRejections(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]fault.Code{
-		"DROP RELAY PRIVATE":                                                              fault.SQLOwned,
+		"DROP RELAY PRIVATE": fault.SQLOwned,
+		"CREATE EMITTER x FROM w TO STDOUT ENCODE JSON INHERIT n": fault.SQLUpdating,
 		"DROP INGESTOR t":                                                                 fault.SQLOwned,
 		"ALTER SCHEMA v DROP FIELD m":                                                     fault.SQLOwned,
 		"ALTER RELAY v RENAME TO x":                                                       fault.SQLOwned,
@@ -91,6 +92,9 @@ func TestSQLRestarts(t *testing.T) {
 		"DROP VIEW v; CREATE VIEW v AS SELECT k, n AS m FROM t":                                  "d v w",
 		"DROP UDF twice; CREATE UDF twice WITH NSPL_1 ARGS (x I64) RETURNS I64 CODE $$ x * 3 $$": "d v w",
 		"RESET INGESTOR t": "d t v w",
+
+		"DROP TABLE t; CREATE TABLE t (z INT, k VARCHAR NOT NULL, n BIGINT NOT NULL) FROM FILE 'in' DECODE JSON": "",
+		"DROP TABLE t; CREATE TABLE t (k VARCHAR NOT NULL, n BIGINT NOT NULL) FROM FILE 'in' DECODE CSV":         "d v w",
 	} {
 		c := mustChangeRunning(t, base, text)
 		var got []string
@@ -122,12 +126,33 @@ func TestSQLHistoryWarning(t *testing.T) {
 		{"CREATE VIEW b AS SELECT k FROM once", true},
 		{"CREATE VIEW c AS SELECT k FROM v", false},
 		{"CREATE EMITTER late FROM c TO STDOUT ENCODE JSON", true},
+		{"CREATE VIEW stamped AS SELECT k, now() AS seen FROM t", false},
+		{"CREATE VIEW copied AS SELECT * FROM stamped", true},
 	} {
 		c := mustChangeRunning(t, definitions, step.text)
 		definitions = c.Catalog
 		if warns := len(c.Warnings) > 0 && c.Warnings[0].Code == fault.SQLHistory; warns != step.warns {
 			t.Errorf("%s: got the warnings %v", step.text, c.Warnings)
 		}
+	}
+}
+
+func TestUnusedColumnKeepsState(t *testing.T) {
+	const table = "CREATE TABLE t (k VARCHAR, n BIGINT) FROM FILE 'in' DECODE JSON;"
+	base := mustChangeRunning(t, catalog.Catalog{Domain: "d"},
+		table+"CREATE VIEW v AS SELECT k, SUM(b.n + 1) FROM t LEFT JOIN t AS b USING (k) GROUP BY k").Catalog
+	c := mustChangeRunning(t, base, "DROP TABLE t;"+strings.Replace(table, "(", "(z INT, ", 1))
+	if len(c.Restarts) > 0 {
+		t.Errorf("restarts %v", c.Restarts)
+	}
+}
+
+func TestFirstEmitterOfStoppedViewIsWarned(t *testing.T) {
+	base := mustChangeRunning(t, sqlCatalog(t), "CREATE VIEW x AS SELECT k FROM t").Catalog
+	add := nspltest.Parse[ast.Statement](t, "CREATE EMITTER late FROM x TO STDOUT ENCODE JSON")
+	c, errs := model.CheckChanges(base, add, model.Started(1, false))
+	if len(errs) > 0 || len(c.Warnings) != 1 || c.Warnings[0].Code != fault.SQLHistory {
+		t.Errorf("errors %v, or no warning", errs)
 	}
 }
 

@@ -79,6 +79,19 @@ func backfillsOf(c catalog.Catalog, relay ident.Ref) (ops []string) {
 	return ops
 }
 
+// StaleSinkWarnings returns a warning for each emitter of an updating view, for when the views lose or go
+// back in their state. They then cannot delete the rows that they have forgotten.
+func StaleSinkWarnings(c catalog.Catalog) (warnings []string) {
+	for def := range c.OfKind(ident.KindEmitter) {
+		from := def.(*ast.CreateEmitter).Inputs.From
+		if len(from) == 1 && updatingTable(c, from[0].Relay.Name) != nil {
+			warnings = append(warnings, fmt.Sprintf("the sink of EMITTER %s may keep rows that VIEW %s no longer has; "+
+				"to remove them, drop the emitter, empty its target, and create it again", def.DefName(), from[0].Relay.Name))
+		}
+	}
+	return warnings
+}
+
 // needsBackfill reports whether def, which may be nil, is an emitter of an updating view that existed before
 // the changes. The view's relay must then pause, so that no node passes the backfill on without the emitter.
 func (c *candidate) needsBackfill(def ast.Definition) bool {

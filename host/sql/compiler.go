@@ -51,7 +51,8 @@ type compiler struct {
 	span            fault.Span
 	insideReference bool
 
-	valueIDs map[string]int
+	valueIDs    map[string]int
+	fieldCounts map[string]int
 	// views caches the views that are read. An entry is nil while its view is being analyzed.
 	views map[ident.Name]*viewShape
 	// replays maps tables to their private relays.
@@ -59,16 +60,17 @@ type compiler struct {
 	// endless means that some source may never finish.
 	endless bool
 
-	columns, objects, relations, joins, terms, planBytes int
+	columns, volatileColumns, objects, relations, joins, terms, planBytes int
 }
 
 func newCompiler(name ast.Ident, env Environment) *compiler {
 	return &compiler{
 		env: env, name: name.Name, span: name.Span,
-		plan:     Plan{Expressions: map[ident.Name]map[ident.Name]string{}},
-		valueIDs: map[string]int{},
-		views:    map[ident.Name]*viewShape{name.Name: nil},
-		replays:  map[ident.Name]ident.Name{},
+		plan:        Plan{Expressions: map[ident.Name]map[ident.Name]string{}},
+		valueIDs:    map[string]int{},
+		fieldCounts: map[string]int{},
+		views:       map[ident.Name]*viewShape{name.Name: nil},
+		replays:     map[ident.Name]ident.Name{},
 	}
 }
 

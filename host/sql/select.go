@@ -347,6 +347,9 @@ func (c *compiler) materialize(s *scope, which func(*value) bool) (columns []*co
 		if !which(v) {
 			return v
 		}
+		if v.volatile {
+			c.volatileColumns++
+		}
 		col := c.columnFor(c.intervalCount(v))
 		columns = append(columns, col)
 		p.columns = append(p.columns, computed{col, c.intervalCount(v)})

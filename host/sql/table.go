@@ -5,6 +5,7 @@ package sql
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -169,6 +170,9 @@ func (c *compiler) readTable(t *ast.CreateTable) *scope {
 	if c.replays[name] == "" && c.needsReplay(name) {
 		c.replays[name] = c.privateName()
 		c.ingest(c.replays[name], t, bound)
+		if slices.ContainsFunc(bound.fields, func(f field) bool { return f.value.volatile }) {
+			c.warnOfRecomputing(name)
+		}
 	}
 	source := c.newScan(name)
 	source.relay = cmp.Or(c.replays[name], name)

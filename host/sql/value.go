@@ -83,17 +83,22 @@ var (
 	datetimeType = types.Of(types.Datetime)
 )
 
+// newColumn numbers the fields of each name separately. An unused column that is added to a table then
+// changes no generated text, so its views keep their state.
 func (c *compiler) newColumn(name string, t valueType) *column {
 	c.columns++
-	field := fieldName(name)
-	return &column{valueType: t, number: c.columns, field: ident.Name(fmt.Sprintf("%.40s_%d", field, c.columns))}
+	prefix := fmt.Sprintf("%.40s", fieldName(name))
+	c.fieldCounts[prefix]++
+	field := ident.Name(prefix + "_" + strconv.Itoa(c.fieldCounts[prefix]))
+	return &column{valueType: t, number: c.columns, field: field}
 }
 
 // columnFor returns a new column that can hold v.
 func (c *compiler) columnFor(v *value) *column {
 	c.rejectInterval(v)
-	if v.reference != nil {
-		return c.newColumn(lastName(v.reference).Text, v.valueType)
+	if v.column != nil {
+		field := string(v.column.field)
+		return c.newColumn(field[:strings.LastIndexByte(field, '_')], v.valueType)
 	}
 	return c.newColumn("value", v.valueType)
 }

@@ -190,7 +190,11 @@ func (c *compiler) readView(v *ast.CreateView) *scope {
 	c.dependOn(shape.reads...)
 	replayed := func(ref ident.Ref) bool { return ref.Kind == ident.KindTable && c.needsReplay(ref.Name) }
 	if shape.output.weighted || slices.ContainsFunc(shape.reads, replayed) {
+		before := c.volatileColumns
 		s := c.subquery(v.Query, nil)
+		if c.volatileColumns > before {
+			c.warnOfRecomputing(v.DefName())
+		}
 		if len(v.Key) > 0 {
 			c.keepGreatest(s, c.viewKey(v, s))
 		}
@@ -205,6 +209,12 @@ func (c *compiler) readView(v *ast.CreateView) *scope {
 		}
 	}
 	return s
+}
+
+// warnOfRecomputing warns that a private copy of a table or view has its own volatile values.
+func (c *compiler) warnOfRecomputing(original ident.Name) {
+	c.warn(fault.SQLHistory, "`"+string(c.name)+"` computes the rows of `"+string(original)+"` again, so their values "+
+		"from now(), uuid() or a hash map can differ; old rows get the current time", "take such values from the source")
 }
 
 // keepGreatest keeps one row for each key, as a result table does.

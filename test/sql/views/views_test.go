@@ -109,7 +109,7 @@ func TestChangeRunningView(t *testing.T) {
 
 	w.Exec("d", "BACKUP DOMAIN d TO 'backup'")
 	w.Exec("d", "STOP; DROP DOMAIN d")
-	w.Nervix("-c", "RESTORE DOMAIN d FROM 'backup' RESUME").Must(t)
+	shows(t, w.Nervix("-c", "RESTORE DOMAIN d FROM 'backup' RESUME").Must(t), "EMITTER saver may keep rows")
 	add(7, 280)
 	nodes.Equal(t, strings.Count(w.Read("out"), "insert"), 2)
 	shows(t, w.Apply("CREATE DOMAIN d; USE d; START;", "--prune"), "drop VIEW sums (its state is deleted)", "drop TABLE sales")
