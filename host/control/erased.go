@@ -11,6 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/registry"
@@ -29,7 +30,13 @@ func (ld *Leader) erasedBy(d *registry.Domain, s *ast.Start) string {
 	ctx, cancel := osclock.WithTimeout(ld.ctx, countTimeout)
 	defer cancel()
 	var lines strings.Builder
+	named := map[ident.Ref]bool{}
 	for _, ref := range at.ErasedBy(s) {
+		ref = at.Catalog.Declared(ref) // a view stands for all its operators
+		if named[ref] {
+			continue
+		}
+		named[ref] = true
 		what := "the state"
 		if ref.Kind == ident.KindRelay {
 			entries, known := ld.countEntries(ctx, ref)
@@ -47,6 +54,11 @@ func (ld *Leader) erasedBy(d *registry.Domain, s *ast.Start) string {
 		lines.WriteString("\nwarning: START erased " + what + " of " + object(ref.Kind, ref.Name))
 		if !s.AtNow {
 			lines.WriteString("; " + at.RefillHint(ref))
+		}
+	}
+	if s.AtNow && len(named) > 0 {
+		for _, warning := range model.StaleSinkWarnings(at.Catalog) {
+			lines.WriteString("\nwarning: " + warning)
 		}
 	}
 	return lines.String()

@@ -132,6 +132,9 @@ func (r Restored) resumption(
 	case traits.Handover && len(formerGroups) > 0 && !positioned && !rewound: // it had yet to take over their offsets
 		warning := currentOffsetsWarning(formerGroups[len(formerGroups)-1])
 		return resumption{handover: true, formerGroups: formerGroups, inexact: missing, warning: warning}
+	case traits.Handover && model.OriginalGroup(def) != "" && len(r.Sources.GroupTags[name]) > 1:
+		return resumption{handover: true, inexact: missing, warning: "has some offsets of an earlier consumer group in the " +
+			"backup; if that group was ahead, rows of those partitions are skipped; RESET INGESTOR reads all rows again"}
 	case traits.Handover && group != "" && r.Sources.Renamed:
 		return resumption{handover: true, warning: fmt.Sprintf("will join consumer group '%s' and move it to the offsets "+
 			"of the backup; if the original domain still runs, give the copy another group before it starts", group)}
