@@ -81,7 +81,7 @@ func TestCheckExplainsMissingFeatures(t *testing.T) {
 		"CREATE EMITTER e FROM r TO FILE 'out' ENCODE JSON PARTITION BY (n)":             "write PARTITION BY (field, ..) after the path",
 		"CREATE EMITTER e FROM r TO S3 s BUCKET 'b' PREFIX concat('n=', n) ENCODE JSON":  "an expression is not supported here",
 		"CREATE EMITTER e FROM r TO S3 s BUCKET 'b' PREFIX input.n ENCODE JSON":          "an expression is not supported here",
-		"CREATE SCHEMA p (price NUMERIC(10, 2))":                                         "F64 can lose digits",
+		"CREATE SCHEMA p (price MONEY)":                                                  "write DECIMAL(12, 2)",
 		"CREATE EMITTER e FROM r TO FILE 'day={{ date }}/out' ENCODE JSON":               "unknown placeholder",
 		"CREATE EMITTER e FROM r TO FILE 'out-{{ subtask }}' ENCODE JSON":                "without spaces",
 		"CREATE INGESTOR i FROM FILE 'in-{{subtask}}' DECODE JSON TO r":                  "unknown placeholder",
