@@ -148,7 +148,7 @@ func bindCases(t *testing.T) []bindCase {
 		{"nested field metadata", marks(arrow.Field{Nullable: true, Type: arrow.ListOfField(arrow.Field{Name: "item", Type: arrow.PrimitiveTypes.Float32, Metadata: arrow.NewMetadata([]string{"k"}, []string{"v"})})}), ipcErr, "has metadata"},
 		{"named column", score(arrow.Field{Name: "score", Type: arrow.PrimitiveTypes.Int64}), ipcErr, "generated column 0 has a name"},
 		{"millisecond timestamp", score(arrow.Field{Type: arrow.FixedWidthTypes.Timestamp_ms}), ipcErr, "does not support"},
-		{"decimal", score(arrow.Field{Type: &arrow.Decimal128Type{Precision: 9, Scale: 2}}), ipcErr, "schema is invalid"},
+		{"decimal", score(arrow.Field{Type: &arrow.Decimal128Type{Precision: 9, Scale: 2}}), ipcErr, "does not support"},
 		{"struct", score(arrow.Field{Type: arrow.StructOf(arrow.Field{Name: "a", Type: arrow.PrimitiveTypes.Int8})}), ipcErr, "does not support"},
 		{"list of structs", score(arrow.Field{Type: arrow.ListOf(arrow.StructOf(arrow.Field{Name: "a", Type: arrow.PrimitiveTypes.Int8}))}), ipcErr, "does not support"},
 		{"date", score(arrow.Field{Type: arrow.FixedWidthTypes.Date32}), ipcErr, "does not support"},
