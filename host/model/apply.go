@@ -62,7 +62,7 @@ func (c *candidate) create(i int, def ast.Definition) (existed bool, notice stri
 	if head.Compiled != nil { // only a restore creates compiled definitions
 		c.sql.restored[ref] = true
 		def = cloneWithSpans(def)
-		def.Head().Compiled.FirstRead = min(head.Compiled.FirstRead, 1) // the starts may be counted anew
+		def.Head().Compiled.FirstRead = min(head.Compiled.FirstRead, 1) // the starts may be counted again
 	}
 	c.put(i, c.withFieldNames(c.withStorageName(def)), i)
 	return false, ""

@@ -86,7 +86,8 @@ func StaleSinkWarnings(c catalog.Catalog) (warnings []string) {
 		from := def.(*ast.CreateEmitter).Inputs.From
 		if len(from) == 1 && updatingTable(c, from[0].Relay.Name) != nil {
 			warnings = append(warnings, fmt.Sprintf("the sink of EMITTER %s may keep rows that VIEW %s no longer has; "+
-				"to remove them, drop the emitter, empty its target, and create it again", def.DefName(), from[0].Relay.Name))
+				"to remove them, drop the emitter, empty its target, and create one with another name",
+				def.DefName(), from[0].Relay.Name))
 		}
 	}
 	return warnings

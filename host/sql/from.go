@@ -130,7 +130,7 @@ func (c *compiler) newScan(relay ident.Name) *stream {
 	return s
 }
 
-// readRelay gives a stream a column for each field of its relay.
+// readRelay adds a column to a stream for each field of its relay.
 func (c *compiler) readRelay(source *stream, fields []field) *scope {
 	s := &scope{}
 	var columns []*column

@@ -62,8 +62,8 @@ func (u *union) absorb(c *compiler, condition *value) bool {
 	return true
 }
 
-// lower gives each input its own relay. The same source row can reach several of them, and exact counting
-// tells such rows apart only by the relay. The expander then gives them distinct origins.
+// lower sends each input to its own relay. The same source row can reach several of them, and exact counting
+// distinguishes such rows only by the relay. The expander then assigns them distinct origins.
 func (u *union) lower(c *compiler, needed columnSet) *stream {
 	inputs := make([]*stream, len(u.inputs))
 	merged := newStream("")

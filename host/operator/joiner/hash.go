@@ -114,7 +114,7 @@ func (j *hashJoin) addProbe(s *stateful.Step, b keyed.Branch, row int, eventTime
 }
 
 // joinProbes empties j.probes, and reports whether the step must end. In that case it suspends a probe
-// that is under way, and postpones those that have not started.
+// that is in progress, and postpones those that have not started.
 func (j *hashJoin) joinProbes(s *stateful.Step) (yielded bool) {
 	s.State.Warm()
 	probes := j.probes
