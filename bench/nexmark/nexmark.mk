@@ -3,12 +3,15 @@
 WITH_FLINK = $(if $(FLINK),bench-out/flink/ready)
 COMPARE    = --nervixd $(BIN)/nervixd $(if $(FLINK),--flink bench-out/flink)
 
-.PHONY: bench-nexmark bench-windows
+.PHONY: bench-nexmark bench-windows bench-sql
 bench-nexmark: build-core bench-out/python/ready $(WITH_FLINK)
 	bench-out/python/bin/python bench/nexmark/nexmark.py $(COMPARE) $(NEXMARK_FLAGS)
 
 bench-windows: build-core bench-out/python/ready $(WITH_FLINK)
 	bench-out/python/bin/python bench/windows/windows.py $(COMPARE) $(WINDOWS_FLAGS)
+
+bench-sql: build-core bench-out/python/ready
+	bench-out/python/bin/python bench/windows/queries.py --nervixd $(BIN)/nervixd $(SQL_FLAGS)
 
 bench-out/flink/ready: bench/flink/pom.xml bench/flink/Jobs.java
 	rm -rf $(@D)
