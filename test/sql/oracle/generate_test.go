@@ -73,10 +73,12 @@ func (g *generator) rows(table string, count int) (lines []string) {
 }
 
 // In a form, # and a kind stand for an expression. The first form of each kind is a constant.
+// Rounded decimals are narrowed, because DuckDB drops digits when it combines two of precision 38.
 var forms = map[kind][]string{
 	'n': {"3", "(#n + #n)", "(#n - 1)", "(#n * 2)", "(#n % 3)", "(#n // 2)", "abs(#n)", "length(#s)", "#d::BIGINT",
 		"#x::BIGINT", "second(#t)", "(- #n)"},
-	'd': {"1.50", "(#d + #n)", "(#d - #d)", "(#d * 2)", "round(#d, 1)", "(#d * 0.5)::DECIMAL(18,2)", "floor(#d)"},
+	'd': {"1.50", "(#d + #n)", "(#d - #d)", "(#d * 2)", "round(#d, 1)::DECIMAL(18,1)", "(#d * 0.5)::DECIMAL(18,2)",
+		"floor(#d)::DECIMAL(18,0)"},
 	'x': {"25e-2", "(#x + #x)", "(#x - #n)", "(#n / 4)", "round(#x)", "(#x * 1.5)"},
 	's': {"'ab'", "(#s || #s)", "upper(#s)", "substr(#s, 2, 2)", "concat(#s, #n)", "#n::VARCHAR", "left(#s, 1)"},
 	'p': {"TRUE", "(#n < #n)", "(#d >= #n)", "(#x <> #n)", "(#s <= #s)", "(#p AND #p)", "(#p OR #p)", "(NOT #p)",
