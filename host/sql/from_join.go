@@ -30,6 +30,9 @@ func (c *compiler) join(j *ast.Join, with *namedQueries) *scope {
 		return c.joinHashMap(j, left, hashMap)
 	}
 	right := c.from(j.Right, with)
+	// A constant column must belong to its side, so that it can be a key.
+	c.materialize(left, (*value).readsNoColumn)
+	c.materialize(right, (*value).readsNoColumn)
 
 	node := &join{kind: j.Type, asOf: j.AsOf}
 	for _, condition := range c.joinConditions(j, left, right) {

@@ -78,3 +78,5 @@ SELECT t, t AT TIME ZONE 'UTC' AT TIME ZONE 'America/New_York', t AT TIME ZONE '
   epoch(TIMESTAMP '2026-07-01 12:00:00' AT TIME ZONE 'Europe/Berlin'),
   epoch(strptime('3/4/2023 5:06', '%m/%d/%Y %H:%M') AT TIME ZONE 'Asia/Tokyo')
 FROM a;
+-- updating
+SELECT k, n - total FROM (SELECT *, 1 AS one FROM a) JOIN (SELECT sum(n) AS total, 1 AS one FROM b) USING (one);
