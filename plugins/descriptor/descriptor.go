@@ -92,6 +92,8 @@ type Sink struct {
 	Headers bool `json:"headers,omitempty"`
 	// OptionalPayload allows WITHOUT BODY.
 	OptionalPayload bool `json:"optional_payload,omitempty"`
+	// Tokens means that the sink implements sdk.Committer, and so supports MODE EXACTLY ONCE.
+	Tokens bool `json:"tokens,omitempty"`
 }
 
 // Option is one key of CONFIG or OPTIONS.

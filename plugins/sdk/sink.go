@@ -29,6 +29,8 @@ type SinkRequest struct {
 	AckTimeout time.Duration
 	// Pool is zero unless the client has a POOL SIZE.
 	Pool Pool
+	// ExactlyOnce means that the emitter has MODE EXACTLY ONCE. See [Committer].
+	ExactlyOnce bool
 }
 
 // Pool limits the connections of a client. All sinks with the same Name may have at most Max
