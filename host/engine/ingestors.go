@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/ingestor"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 func ingestorKind() kind {
@@ -106,6 +107,7 @@ func (in inspection) observeIngestor(ref ident.Ref, into *describe.Observation) 
 		TransientError: o.Transient, Unread: i.Unread(), Holds: h.total, Future: o.Future,
 		Buffered: o.Buffered, Dropped: o.Dropped, Refused: o.Refused, Producers: in.producers(ref),
 		ReconnectBackoff: max(o.Backoff, time.Duration(c.backoff.Load())), Gaps: describe.Gaps(o.Gaps),
+		Capture: i.Capture(),
 	}
 	if lag, ok := i.Lag(); ok {
 		seen.Lag = &lag
@@ -123,6 +125,12 @@ func (in inspection) observeIngestor(ref ident.Ref, into *describe.Observation) 
 		seen.Position, seen.Partitions = nil, describePartitions(partitions, fields)
 		if !o.StoresPositions && !in.task.Subtask.Parallel() {
 			in.addAssignment(plan, seen)
+		}
+	} else if ok && plan.Source.Options[bundled.SlotOption] != "" {
+		for _, p := range partitions { // the others are chunks of a snapshot
+			if p.Name == plan.Source.Options[bundled.SlotOption] {
+				seen.Position = storedPosition(p.Position, fields)
+			}
 		}
 	} else if ok {
 		seen.Position, seen.Files = nil, make([]describe.File, len(partitions))
@@ -143,7 +151,8 @@ func (in inspection) observeIngestor(ref ident.Ref, into *describe.Observation) 
 func (in inspection) stoppedIngestor(plan *model.Ingestor, fields []string) *describe.IngestorObservation {
 	seen, failure := &describe.IngestorObservation{}, in.e.Failure(in.d.Name)
 	if in.d.Status != registry.Running {
-		position, err := in.e.loadPosition(positionKeyOf(in.d, in.task), plan.Source.Options["path"])
+		partition := cmp.Or(plan.Source.Options["path"], plan.Source.Options[bundled.SlotOption])
+		position, err := in.e.loadPosition(positionKeyOf(in.d, in.task), partition)
 		seen.Position, failure = storedPosition(position, fields), cmp.Or(failure, err)
 	}
 	if plan.Source.Parallel() {

@@ -67,6 +67,7 @@ func parseNotice(body []byte, layouts *layoutTable, secrets *Secrets) (n connect
 		reason := shown(sent.GetTransient())
 		n.Transient = &reason
 	}
+	n.Capture = parseCapture(sent.GetCapture(), shown)
 	if sent.BacklogPayloads != nil {
 		n.Backlog = &connector.Backlog{Payloads: sent.GetBacklogPayloads(), Bytes: sent.GetBacklogBytes()}
 	}
@@ -81,6 +82,21 @@ func parseNotice(body []byte, layouts *layoutTable, secrets *Secrets) (n connect
 	}
 	n.Partitions, err = checkPartitions(sent.GetPartitions())
 	return n, err
+}
+
+// parseCapture returns nil if sent is. shown makes a text of the connector safe to print.
+func parseCapture(sent *pluginv1.CaptureStatus, shown func(string) string) *descriptor.CaptureStatus {
+	if sent == nil {
+		return nil
+	}
+	status := &descriptor.CaptureStatus{RetainedBytes: sent.GetRetainedBytes()}
+	for _, s := range sent.Snapshots[:min(len(sent.Snapshots), descriptor.MaxSnapshots)] {
+		status.Snapshots = append(status.Snapshots, descriptor.SnapshotProgress{
+			Table: shown(s.GetTable()), State: shown(s.GetState()), Rows: s.GetRows(), EstimatedRows: s.GetEstimatedRows(),
+			Detail: shown(s.GetDetail()),
+		})
+	}
+	return status
 }
 
 func parseClaims(sent *pluginv1.Claims) (*connector.Claims, error) {

@@ -205,8 +205,12 @@ var ShortForms = []ShortForm{
 	{
 		Type: ClientPostgres,
 		Source: ShortSide{
-			Phrases: []Phrase{external("SLOT", "slot"), external("PUBLICATION", "publication")},
-			Modes:   bundled.Postgres().Source.Modes,
+			Phrases: []Phrase{
+				external("SLOT", bundled.SlotOption), external("PUBLICATION", "publication"),
+				flag("SNAPSHOT", bundled.SnapshotOption),
+				{Words: "TABLE", Operand: External, Key: bundled.TableOption, Optional: true},
+			},
+			Modes: bundled.Postgres().Source.Modes,
 		},
 		Sink: ShortSide{
 			Phrases: []Phrase{

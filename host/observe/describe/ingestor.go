@@ -9,6 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
@@ -60,6 +61,8 @@ type IngestorObservation struct {
 	Assignment uint64
 	// Lag is the number of unacknowledged records at the source, or nil if that is unknown.
 	Lag *uint64
+	// Capture is nil unless the source reads the log of a database.
+	Capture *descriptor.CaptureStatus `json:",omitempty"`
 	// Unread maps the name of each input that was neither read nor rejected to the reason.
 	Unread map[string]string
 	// Unresolved counts unacknowledged deliveries. Rejected counts failed payloads and rows by reason.
@@ -136,6 +139,7 @@ func Ingestor(plan *model.Ingestor, at Placement, seen IngestorObservation) Insp
 	if g := seen.Gaps; g.Count > 0 {
 		lines = append(lines, pair{"gaps", g.Count}, pair{"lost records", g.Records}, pair{"last gap", g.Last})
 	}
+	lines = append(lines, captureLines(seen.Capture)...)
 	if plan.FromClient() {
 		lines = append(lines, seen.Producers.lines(plan.Mode.Max)...)
 	}

@@ -100,6 +100,7 @@ func mergeIngestors(a, b IngestorObservation) IngestorObservation {
 	}
 	a.Ready = a.Ready && (b.Ready || b.Status == "")
 	a.TransientError = cmp.Or(a.TransientError, b.TransientError)
+	a.Capture = cmp.Or(a.Capture, b.Capture)
 	a.Files = append(a.Files, b.Files...)
 	slices.SortFunc(a.Files, func(x, y File) int { return cmp.Compare(x.Path, y.Path) })
 	a.Partitions = append(a.Partitions, b.Partitions...)

@@ -5,6 +5,8 @@ package connector
 import (
 	"encoding/binary"
 	"time"
+
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // Limits of a partitioned source.
@@ -73,6 +75,8 @@ type Notice struct {
 	Buffered, Dropped, Refused uint64
 	// Backlog is nil unless it has changed.
 	Backlog *Backlog
+	// Capture is nil unless the source reports it anew. It is never modified.
+	Capture *descriptor.CaptureStatus
 	// Claims is a request for SourcePlan.Share, which the session has passed on. It is usually nil.
 	Claims *Claims
 }

@@ -20,12 +20,14 @@ import (
 	"github.com/nervix-go/nervix/host/codec/hivepath"
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/operator/connector"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // notices holds what the source reported in this epoch besides rows.
 type notices struct {
 	next       batchNotes // lane only
 	incomplete atomic.Bool
+	capture    atomic.Pointer[descriptor.CaptureStatus]
 	// logged has the unread input that has been logged, and openGap the last gap that a failed open
 	// has reported. Both outlive epochs, and only the lane uses them.
 	logged  map[string]string
@@ -108,6 +110,11 @@ func (in *Ingestor) Incomplete() bool {
 	return slices.ContainsFunc(in.instances, func(i *instance) bool { return i.notices.incomplete.Load() })
 }
 
+// Capture returns the last status of a source that reads the log of a database, or nil.
+func (in *Ingestor) Capture() *descriptor.CaptureStatus {
+	return in.instances[0].notices.capture.Load()
+}
+
 // opened starts an epoch. The source repeats the notices that still apply.
 func (n *notices) opened() {
 	n.mu.Lock()
@@ -149,6 +156,9 @@ func (i *instance) notice(l *lanes.Lane, n connector.Notice) {
 	}
 	if len(n.Progress) > 0 {
 		next.progress = slices.Compact(n.Progress)
+	}
+	if n.Capture != nil {
+		i.notices.capture.Store(n.Capture)
 	}
 	if n.Incomplete {
 		i.notices.incomplete.Store(true)

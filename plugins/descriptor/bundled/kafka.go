@@ -73,6 +73,7 @@ func Kafka() descriptor.Descriptor {
 				topic,
 				{Name: "group", Type: text, Help: "the consumer group; without it, the domain stores the offsets"},
 				{Name: descriptor.Instances, Type: number, Default: "1", Min: 1, Max: 64},
+				{Name: UpsertsOption, Type: descriptor.TypeBool, Help: "set by the SQL compiler"},
 			},
 			Metadata: []descriptor.Column{
 				{Name: "topic", Type: descriptor.ColumnString},

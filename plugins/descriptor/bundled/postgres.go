@@ -25,6 +25,9 @@ func Postgres() descriptor.Descriptor {
 			Options: []descriptor.Option{
 				{Name: "slot", Type: descriptor.TypeString, Required: true, Help: "logical replication slot with pgoutput"},
 				{Name: "publication", Type: descriptor.TypeString, Required: true},
+				{Name: SnapshotOption, Type: descriptor.TypeBool, Help: "also read the existing rows"},
+				{Name: TableOption, Type: descriptor.TypeString, Help: "what a SQL table with a key follows"},
+				{Name: TablesOption, Type: descriptor.TypeString, Help: "set by the SQL compiler"},
 			},
 			Metadata: []descriptor.Column{
 				{Name: "lsn", Type: descriptor.ColumnI64},

@@ -172,6 +172,10 @@ func postgresRules() *descriptor.Rules {
 				"use at most 63 lower-case letters, digits and underscores"),
 			valid("publication", condition{Pattern: `[^\x00]+`, MaxBytes: 63}, "this is not the name of a publication",
 				"name one publication, in at most 63 bytes"),
+			{
+				Key: TableOption, When: all(set(TableOption)), Message: "TABLE needs a SQL table with a PRIMARY KEY",
+				Hint: "write CREATE TABLE name (columns, PRIMARY KEY (column)) FROM POSTGRES ...; an ingestor reads all published tables",
+			},
 		},
 		Sink: []rule{
 			form("table", `[^.]+(\.[^.]+)?`, "this is not the name of a table", "write 'table' or 'schema.table'"),

@@ -1332,7 +1332,9 @@ type Notice struct {
 	// Input that the server removed before it was read, found since the previous notice.
 	Gaps []*Gap `protobuf:"bytes,23,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	// If not empty, replaces the identity of a source that stores its positions and has no partitions.
-	Identity      []byte `protobuf:"bytes,24,opt,name=identity,proto3" json:"identity,omitempty"`
+	Identity []byte `protobuf:"bytes,24,opt,name=identity,proto3" json:"identity,omitempty"`
+	// If present, replaces the status of a source that captures the changes of a database.
+	Capture       *CaptureStatus `protobuf:"bytes,25,opt,name=capture,proto3" json:"capture,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1535,6 +1537,144 @@ func (x *Notice) GetIdentity() []byte {
 	return nil
 }
 
+func (x *Notice) GetCapture() *CaptureStatus {
+	if x != nil {
+		return x.Capture
+	}
+	return nil
+}
+
+// CaptureStatus describes a source that reads the log of a database.
+type CaptureStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The size of the log that the server keeps for the source, or -1 if it is unknown.
+	RetainedBytes int64               `protobuf:"varint,1,opt,name=retained_bytes,json=retainedBytes,proto3" json:"retained_bytes,omitempty"`
+	Snapshots     []*SnapshotProgress `protobuf:"bytes,2,rep,name=snapshots,proto3" json:"snapshots,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CaptureStatus) Reset() {
+	*x = CaptureStatus{}
+	mi := &file_connector_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CaptureStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CaptureStatus) ProtoMessage() {}
+
+func (x *CaptureStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_connector_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CaptureStatus.ProtoReflect.Descriptor instead.
+func (*CaptureStatus) Descriptor() ([]byte, []int) {
+	return file_connector_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *CaptureStatus) GetRetainedBytes() int64 {
+	if x != nil {
+		return x.RetainedBytes
+	}
+	return 0
+}
+
+func (x *CaptureStatus) GetSnapshots() []*SnapshotProgress {
+	if x != nil {
+		return x.Snapshots
+	}
+	return nil
+}
+
+// SnapshotProgress says how many of the existing rows of a table have been read.
+type SnapshotProgress struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Table         string                 `protobuf:"bytes,1,opt,name=table,proto3" json:"table,omitempty"`
+	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
+	Rows          uint64                 `protobuf:"varint,3,opt,name=rows,proto3" json:"rows,omitempty"`
+	EstimatedRows uint64                 `protobuf:"varint,4,opt,name=estimated_rows,json=estimatedRows,proto3" json:"estimated_rows,omitempty"`
+	Detail        string                 `protobuf:"bytes,5,opt,name=detail,proto3" json:"detail,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SnapshotProgress) Reset() {
+	*x = SnapshotProgress{}
+	mi := &file_connector_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SnapshotProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SnapshotProgress) ProtoMessage() {}
+
+func (x *SnapshotProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_connector_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SnapshotProgress.ProtoReflect.Descriptor instead.
+func (*SnapshotProgress) Descriptor() ([]byte, []int) {
+	return file_connector_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *SnapshotProgress) GetTable() string {
+	if x != nil {
+		return x.Table
+	}
+	return ""
+}
+
+func (x *SnapshotProgress) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *SnapshotProgress) GetRows() uint64 {
+	if x != nil {
+		return x.Rows
+	}
+	return 0
+}
+
+func (x *SnapshotProgress) GetEstimatedRows() uint64 {
+	if x != nil {
+		return x.EstimatedRows
+	}
+	return 0
+}
+
+func (x *SnapshotProgress) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
 // Gap is input that a source should have read and can no longer read.
 type Gap struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1548,7 +1688,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_connector_proto_msgTypes[14]
+	mi := &file_connector_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1560,7 +1700,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[14]
+	mi := &file_connector_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1573,7 +1713,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{14}
+	return file_connector_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Gap) GetReason() string {
@@ -1617,7 +1757,7 @@ type OpenSinkRequest struct {
 
 func (x *OpenSinkRequest) Reset() {
 	*x = OpenSinkRequest{}
-	mi := &file_connector_proto_msgTypes[15]
+	mi := &file_connector_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1629,7 +1769,7 @@ func (x *OpenSinkRequest) String() string {
 func (*OpenSinkRequest) ProtoMessage() {}
 
 func (x *OpenSinkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[15]
+	mi := &file_connector_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1642,7 +1782,7 @@ func (x *OpenSinkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSinkRequest.ProtoReflect.Descriptor instead.
 func (*OpenSinkRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{15}
+	return file_connector_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *OpenSinkRequest) GetChannel() uint32 {
@@ -1747,7 +1887,7 @@ type OpenSinkReply struct {
 
 func (x *OpenSinkReply) Reset() {
 	*x = OpenSinkReply{}
-	mi := &file_connector_proto_msgTypes[16]
+	mi := &file_connector_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1759,7 +1899,7 @@ func (x *OpenSinkReply) String() string {
 func (*OpenSinkReply) ProtoMessage() {}
 
 func (x *OpenSinkReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[16]
+	mi := &file_connector_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1772,7 +1912,7 @@ func (x *OpenSinkReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSinkReply.ProtoReflect.Descriptor instead.
 func (*OpenSinkReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{16}
+	return file_connector_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *OpenSinkReply) GetRefusal() *Refusal {
@@ -1802,7 +1942,7 @@ type Format struct {
 
 func (x *Format) Reset() {
 	*x = Format{}
-	mi := &file_connector_proto_msgTypes[17]
+	mi := &file_connector_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1814,7 +1954,7 @@ func (x *Format) String() string {
 func (*Format) ProtoMessage() {}
 
 func (x *Format) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[17]
+	mi := &file_connector_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1827,7 +1967,7 @@ func (x *Format) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Format.ProtoReflect.Descriptor instead.
 func (*Format) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{17}
+	return file_connector_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Format) GetName() string {
@@ -1869,7 +2009,7 @@ type Column struct {
 
 func (x *Column) Reset() {
 	*x = Column{}
-	mi := &file_connector_proto_msgTypes[18]
+	mi := &file_connector_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1881,7 +2021,7 @@ func (x *Column) String() string {
 func (*Column) ProtoMessage() {}
 
 func (x *Column) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[18]
+	mi := &file_connector_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1894,7 +2034,7 @@ func (x *Column) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Column.ProtoReflect.Descriptor instead.
 func (*Column) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{18}
+	return file_connector_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Column) GetName() string {
@@ -1921,7 +2061,7 @@ type RejectRequest struct {
 
 func (x *RejectRequest) Reset() {
 	*x = RejectRequest{}
-	mi := &file_connector_proto_msgTypes[19]
+	mi := &file_connector_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1933,7 +2073,7 @@ func (x *RejectRequest) String() string {
 func (*RejectRequest) ProtoMessage() {}
 
 func (x *RejectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[19]
+	mi := &file_connector_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1946,7 +2086,7 @@ func (x *RejectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectRequest.ProtoReflect.Descriptor instead.
 func (*RejectRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{19}
+	return file_connector_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RejectRequest) GetChannel() uint32 {
@@ -1971,7 +2111,7 @@ type RejectReply struct {
 
 func (x *RejectReply) Reset() {
 	*x = RejectReply{}
-	mi := &file_connector_proto_msgTypes[20]
+	mi := &file_connector_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1983,7 +2123,7 @@ func (x *RejectReply) String() string {
 func (*RejectReply) ProtoMessage() {}
 
 func (x *RejectReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[20]
+	mi := &file_connector_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1996,7 +2136,7 @@ func (x *RejectReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectReply.ProtoReflect.Descriptor instead.
 func (*RejectReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{20}
+	return file_connector_proto_rawDescGZIP(), []int{22}
 }
 
 type CloseRequest struct {
@@ -2010,7 +2150,7 @@ type CloseRequest struct {
 
 func (x *CloseRequest) Reset() {
 	*x = CloseRequest{}
-	mi := &file_connector_proto_msgTypes[21]
+	mi := &file_connector_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2022,7 +2162,7 @@ func (x *CloseRequest) String() string {
 func (*CloseRequest) ProtoMessage() {}
 
 func (x *CloseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[21]
+	mi := &file_connector_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2035,7 +2175,7 @@ func (x *CloseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRequest.ProtoReflect.Descriptor instead.
 func (*CloseRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{21}
+	return file_connector_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *CloseRequest) GetChannel() uint32 {
@@ -2062,7 +2202,7 @@ type CloseReply struct {
 
 func (x *CloseReply) Reset() {
 	*x = CloseReply{}
-	mi := &file_connector_proto_msgTypes[22]
+	mi := &file_connector_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2074,7 +2214,7 @@ func (x *CloseReply) String() string {
 func (*CloseReply) ProtoMessage() {}
 
 func (x *CloseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[22]
+	mi := &file_connector_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2087,7 +2227,7 @@ func (x *CloseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseReply.ProtoReflect.Descriptor instead.
 func (*CloseReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{22}
+	return file_connector_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CloseReply) GetFailure() string {
@@ -2105,7 +2245,7 @@ type PingRequest struct {
 
 func (x *PingRequest) Reset() {
 	*x = PingRequest{}
-	mi := &file_connector_proto_msgTypes[23]
+	mi := &file_connector_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2117,7 +2257,7 @@ func (x *PingRequest) String() string {
 func (*PingRequest) ProtoMessage() {}
 
 func (x *PingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[23]
+	mi := &file_connector_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2130,7 +2270,7 @@ func (x *PingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingRequest.ProtoReflect.Descriptor instead.
 func (*PingRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{23}
+	return file_connector_proto_rawDescGZIP(), []int{25}
 }
 
 type PingReply struct {
@@ -2141,7 +2281,7 @@ type PingReply struct {
 
 func (x *PingReply) Reset() {
 	*x = PingReply{}
-	mi := &file_connector_proto_msgTypes[24]
+	mi := &file_connector_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2153,7 +2293,7 @@ func (x *PingReply) String() string {
 func (*PingReply) ProtoMessage() {}
 
 func (x *PingReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[24]
+	mi := &file_connector_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2166,7 +2306,7 @@ func (x *PingReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingReply.ProtoReflect.Descriptor instead.
 func (*PingReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{24}
+	return file_connector_proto_rawDescGZIP(), []int{26}
 }
 
 type StopRequest struct {
@@ -2177,7 +2317,7 @@ type StopRequest struct {
 
 func (x *StopRequest) Reset() {
 	*x = StopRequest{}
-	mi := &file_connector_proto_msgTypes[25]
+	mi := &file_connector_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2189,7 +2329,7 @@ func (x *StopRequest) String() string {
 func (*StopRequest) ProtoMessage() {}
 
 func (x *StopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[25]
+	mi := &file_connector_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2202,7 +2342,7 @@ func (x *StopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopRequest.ProtoReflect.Descriptor instead.
 func (*StopRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{25}
+	return file_connector_proto_rawDescGZIP(), []int{27}
 }
 
 type StopReply struct {
@@ -2213,7 +2353,7 @@ type StopReply struct {
 
 func (x *StopReply) Reset() {
 	*x = StopReply{}
-	mi := &file_connector_proto_msgTypes[26]
+	mi := &file_connector_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2225,7 +2365,7 @@ func (x *StopReply) String() string {
 func (*StopReply) ProtoMessage() {}
 
 func (x *StopReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[26]
+	mi := &file_connector_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2238,7 +2378,7 @@ func (x *StopReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopReply.ProtoReflect.Descriptor instead.
 func (*StopReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{26}
+	return file_connector_proto_rawDescGZIP(), []int{28}
 }
 
 var File_connector_proto protoreflect.FileDescriptor
@@ -2380,7 +2520,7 @@ const file_connector_proto_rawDesc = "" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x1a\n" +
 	"\bidentity\x18\x03 \x01(\fR\bidentity\x12\x1a\n" +
-	"\bposition\x18\x04 \x01(\fR\bposition\"\x83\b\n" +
+	"\bposition\x18\x04 \x01(\fR\bposition\"\xbe\b\n" +
 	"\x06Notice\x12\x18\n" +
 	"\askipped\x18\x01 \x01(\x04R\askipped\x12\x1e\n" +
 	"\n" +
@@ -2413,7 +2553,8 @@ const file_connector_proto_rawDesc = "" +
 	"\x10backlog_payloads\x18\x15 \x01(\x04H\x01R\x0fbacklogPayloads\x88\x01\x01\x12(\n" +
 	"\rbacklog_bytes\x18\x16 \x01(\x04H\x02R\fbacklogBytes\x88\x01\x01\x12)\n" +
 	"\x04gaps\x18\x17 \x03(\v2\x15.nervix.plugin.v1.GapR\x04gaps\x12\x1a\n" +
-	"\bidentity\x18\x18 \x01(\fR\bidentity\x1a9\n" +
+	"\bidentity\x18\x18 \x01(\fR\bidentity\x129\n" +
+	"\acapture\x18\x19 \x01(\v2\x1f.nervix.plugin.v1.CaptureStatusR\acapture\x1a9\n" +
 	"\vUnreadEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a6\n" +
@@ -2423,7 +2564,16 @@ const file_connector_proto_rawDesc = "" +
 	"\n" +
 	"_transientB\x13\n" +
 	"\x11_backlog_payloadsB\x10\n" +
-	"\x0e_backlog_bytes\"7\n" +
+	"\x0e_backlog_bytes\"x\n" +
+	"\rCaptureStatus\x12%\n" +
+	"\x0eretained_bytes\x18\x01 \x01(\x03R\rretainedBytes\x12@\n" +
+	"\tsnapshots\x18\x02 \x03(\v2\".nervix.plugin.v1.SnapshotProgressR\tsnapshots\"\x91\x01\n" +
+	"\x10SnapshotProgress\x12\x14\n" +
+	"\x05table\x18\x01 \x01(\tR\x05table\x12\x14\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
+	"\x04rows\x18\x03 \x01(\x04R\x04rows\x12%\n" +
+	"\x0eestimated_rows\x18\x04 \x01(\x04R\restimatedRows\x12\x16\n" +
+	"\x06detail\x18\x05 \x01(\tR\x06detail\"7\n" +
 	"\x03Gap\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x18\n" +
 	"\arecords\x18\x02 \x01(\x04R\arecords\"\xd3\x04\n" +
@@ -2498,7 +2648,7 @@ func file_connector_proto_rawDescGZIP() []byte {
 }
 
 var file_connector_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_connector_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_connector_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_connector_proto_goTypes = []any{
 	(Control_Intake)(0),       // 0: nervix.plugin.v1.Control.Intake
 	(*ConfigureRequest)(nil),  // 1: nervix.plugin.v1.ConfigureRequest
@@ -2515,72 +2665,76 @@ var file_connector_proto_goTypes = []any{
 	(*Failure)(nil),           // 12: nervix.plugin.v1.Failure
 	(*Partition)(nil),         // 13: nervix.plugin.v1.Partition
 	(*Notice)(nil),            // 14: nervix.plugin.v1.Notice
-	(*Gap)(nil),               // 15: nervix.plugin.v1.Gap
-	(*OpenSinkRequest)(nil),   // 16: nervix.plugin.v1.OpenSinkRequest
-	(*OpenSinkReply)(nil),     // 17: nervix.plugin.v1.OpenSinkReply
-	(*Format)(nil),            // 18: nervix.plugin.v1.Format
-	(*Column)(nil),            // 19: nervix.plugin.v1.Column
-	(*RejectRequest)(nil),     // 20: nervix.plugin.v1.RejectRequest
-	(*RejectReply)(nil),       // 21: nervix.plugin.v1.RejectReply
-	(*CloseRequest)(nil),      // 22: nervix.plugin.v1.CloseRequest
-	(*CloseReply)(nil),        // 23: nervix.plugin.v1.CloseReply
-	(*PingRequest)(nil),       // 24: nervix.plugin.v1.PingRequest
-	(*PingReply)(nil),         // 25: nervix.plugin.v1.PingReply
-	(*StopRequest)(nil),       // 26: nervix.plugin.v1.StopRequest
-	(*StopReply)(nil),         // 27: nervix.plugin.v1.StopReply
-	nil,                       // 28: nervix.plugin.v1.OpenSourceRequest.ClientEntry
-	nil,                       // 29: nervix.plugin.v1.OpenSourceRequest.OptionsEntry
-	nil,                       // 30: nervix.plugin.v1.OpenSourceReply.ConstantsEntry
-	nil,                       // 31: nervix.plugin.v1.Notice.UnreadEntry
-	nil,                       // 32: nervix.plugin.v1.Notice.LagEntry
-	nil,                       // 33: nervix.plugin.v1.OpenSinkRequest.ClientEntry
-	nil,                       // 34: nervix.plugin.v1.OpenSinkRequest.OptionsEntry
+	(*CaptureStatus)(nil),     // 15: nervix.plugin.v1.CaptureStatus
+	(*SnapshotProgress)(nil),  // 16: nervix.plugin.v1.SnapshotProgress
+	(*Gap)(nil),               // 17: nervix.plugin.v1.Gap
+	(*OpenSinkRequest)(nil),   // 18: nervix.plugin.v1.OpenSinkRequest
+	(*OpenSinkReply)(nil),     // 19: nervix.plugin.v1.OpenSinkReply
+	(*Format)(nil),            // 20: nervix.plugin.v1.Format
+	(*Column)(nil),            // 21: nervix.plugin.v1.Column
+	(*RejectRequest)(nil),     // 22: nervix.plugin.v1.RejectRequest
+	(*RejectReply)(nil),       // 23: nervix.plugin.v1.RejectReply
+	(*CloseRequest)(nil),      // 24: nervix.plugin.v1.CloseRequest
+	(*CloseReply)(nil),        // 25: nervix.plugin.v1.CloseReply
+	(*PingRequest)(nil),       // 26: nervix.plugin.v1.PingRequest
+	(*PingReply)(nil),         // 27: nervix.plugin.v1.PingReply
+	(*StopRequest)(nil),       // 28: nervix.plugin.v1.StopRequest
+	(*StopReply)(nil),         // 29: nervix.plugin.v1.StopReply
+	nil,                       // 30: nervix.plugin.v1.OpenSourceRequest.ClientEntry
+	nil,                       // 31: nervix.plugin.v1.OpenSourceRequest.OptionsEntry
+	nil,                       // 32: nervix.plugin.v1.OpenSourceReply.ConstantsEntry
+	nil,                       // 33: nervix.plugin.v1.Notice.UnreadEntry
+	nil,                       // 34: nervix.plugin.v1.Notice.LagEntry
+	nil,                       // 35: nervix.plugin.v1.OpenSinkRequest.ClientEntry
+	nil,                       // 36: nervix.plugin.v1.OpenSinkRequest.OptionsEntry
 }
 var file_connector_proto_depIdxs = []int32{
-	28, // 0: nervix.plugin.v1.OpenSourceRequest.client:type_name -> nervix.plugin.v1.OpenSourceRequest.ClientEntry
-	29, // 1: nervix.plugin.v1.OpenSourceRequest.options:type_name -> nervix.plugin.v1.OpenSourceRequest.OptionsEntry
+	30, // 0: nervix.plugin.v1.OpenSourceRequest.client:type_name -> nervix.plugin.v1.OpenSourceRequest.ClientEntry
+	31, // 1: nervix.plugin.v1.OpenSourceRequest.options:type_name -> nervix.plugin.v1.OpenSourceRequest.OptionsEntry
 	13, // 2: nervix.plugin.v1.OpenSourceRequest.partitions:type_name -> nervix.plugin.v1.Partition
-	18, // 3: nervix.plugin.v1.OpenSourceRequest.format:type_name -> nervix.plugin.v1.Format
+	20, // 3: nervix.plugin.v1.OpenSourceRequest.format:type_name -> nervix.plugin.v1.Format
 	9,  // 4: nervix.plugin.v1.OpenSourceRequest.quiesce:type_name -> nervix.plugin.v1.Quiesce
 	13, // 5: nervix.plugin.v1.OpenSourceRequest.verify:type_name -> nervix.plugin.v1.Partition
 	6,  // 6: nervix.plugin.v1.OpenSourceRequest.share:type_name -> nervix.plugin.v1.Share
 	5,  // 7: nervix.plugin.v1.OpenSourceRequest.handover:type_name -> nervix.plugin.v1.Handover
 	13, // 8: nervix.plugin.v1.Handover.partitions:type_name -> nervix.plugin.v1.Partition
 	3,  // 9: nervix.plugin.v1.OpenSourceReply.refusal:type_name -> nervix.plugin.v1.Refusal
-	30, // 10: nervix.plugin.v1.OpenSourceReply.constants:type_name -> nervix.plugin.v1.OpenSourceReply.ConstantsEntry
+	32, // 10: nervix.plugin.v1.OpenSourceReply.constants:type_name -> nervix.plugin.v1.OpenSourceReply.ConstantsEntry
 	13, // 11: nervix.plugin.v1.OpenSourceReply.partitions:type_name -> nervix.plugin.v1.Partition
 	0,  // 12: nervix.plugin.v1.Control.intake:type_name -> nervix.plugin.v1.Control.Intake
 	12, // 13: nervix.plugin.v1.Control.failures:type_name -> nervix.plugin.v1.Failure
 	8,  // 14: nervix.plugin.v1.Control.assignment:type_name -> nervix.plugin.v1.Assignment
 	13, // 15: nervix.plugin.v1.Notice.partitions:type_name -> nervix.plugin.v1.Partition
-	31, // 16: nervix.plugin.v1.Notice.unread:type_name -> nervix.plugin.v1.Notice.UnreadEntry
-	32, // 17: nervix.plugin.v1.Notice.lag:type_name -> nervix.plugin.v1.Notice.LagEntry
+	33, // 16: nervix.plugin.v1.Notice.unread:type_name -> nervix.plugin.v1.Notice.UnreadEntry
+	34, // 17: nervix.plugin.v1.Notice.lag:type_name -> nervix.plugin.v1.Notice.LagEntry
 	7,  // 18: nervix.plugin.v1.Notice.claims:type_name -> nervix.plugin.v1.Claims
-	15, // 19: nervix.plugin.v1.Notice.gaps:type_name -> nervix.plugin.v1.Gap
-	33, // 20: nervix.plugin.v1.OpenSinkRequest.client:type_name -> nervix.plugin.v1.OpenSinkRequest.ClientEntry
-	34, // 21: nervix.plugin.v1.OpenSinkRequest.options:type_name -> nervix.plugin.v1.OpenSinkRequest.OptionsEntry
-	18, // 22: nervix.plugin.v1.OpenSinkRequest.format:type_name -> nervix.plugin.v1.Format
-	19, // 23: nervix.plugin.v1.OpenSinkRequest.values:type_name -> nervix.plugin.v1.Column
-	3,  // 24: nervix.plugin.v1.OpenSinkReply.refusal:type_name -> nervix.plugin.v1.Refusal
-	1,  // 25: nervix.plugin.v1.Connector.Configure:input_type -> nervix.plugin.v1.ConfigureRequest
-	4,  // 26: nervix.plugin.v1.Connector.OpenSource:input_type -> nervix.plugin.v1.OpenSourceRequest
-	16, // 27: nervix.plugin.v1.Connector.OpenSink:input_type -> nervix.plugin.v1.OpenSinkRequest
-	20, // 28: nervix.plugin.v1.Connector.Reject:input_type -> nervix.plugin.v1.RejectRequest
-	22, // 29: nervix.plugin.v1.Connector.Close:input_type -> nervix.plugin.v1.CloseRequest
-	24, // 30: nervix.plugin.v1.Connector.Ping:input_type -> nervix.plugin.v1.PingRequest
-	26, // 31: nervix.plugin.v1.Connector.Stop:input_type -> nervix.plugin.v1.StopRequest
-	2,  // 32: nervix.plugin.v1.Connector.Configure:output_type -> nervix.plugin.v1.ConfigureReply
-	10, // 33: nervix.plugin.v1.Connector.OpenSource:output_type -> nervix.plugin.v1.OpenSourceReply
-	17, // 34: nervix.plugin.v1.Connector.OpenSink:output_type -> nervix.plugin.v1.OpenSinkReply
-	21, // 35: nervix.plugin.v1.Connector.Reject:output_type -> nervix.plugin.v1.RejectReply
-	23, // 36: nervix.plugin.v1.Connector.Close:output_type -> nervix.plugin.v1.CloseReply
-	25, // 37: nervix.plugin.v1.Connector.Ping:output_type -> nervix.plugin.v1.PingReply
-	27, // 38: nervix.plugin.v1.Connector.Stop:output_type -> nervix.plugin.v1.StopReply
-	32, // [32:39] is the sub-list for method output_type
-	25, // [25:32] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	17, // 19: nervix.plugin.v1.Notice.gaps:type_name -> nervix.plugin.v1.Gap
+	15, // 20: nervix.plugin.v1.Notice.capture:type_name -> nervix.plugin.v1.CaptureStatus
+	16, // 21: nervix.plugin.v1.CaptureStatus.snapshots:type_name -> nervix.plugin.v1.SnapshotProgress
+	35, // 22: nervix.plugin.v1.OpenSinkRequest.client:type_name -> nervix.plugin.v1.OpenSinkRequest.ClientEntry
+	36, // 23: nervix.plugin.v1.OpenSinkRequest.options:type_name -> nervix.plugin.v1.OpenSinkRequest.OptionsEntry
+	20, // 24: nervix.plugin.v1.OpenSinkRequest.format:type_name -> nervix.plugin.v1.Format
+	21, // 25: nervix.plugin.v1.OpenSinkRequest.values:type_name -> nervix.plugin.v1.Column
+	3,  // 26: nervix.plugin.v1.OpenSinkReply.refusal:type_name -> nervix.plugin.v1.Refusal
+	1,  // 27: nervix.plugin.v1.Connector.Configure:input_type -> nervix.plugin.v1.ConfigureRequest
+	4,  // 28: nervix.plugin.v1.Connector.OpenSource:input_type -> nervix.plugin.v1.OpenSourceRequest
+	18, // 29: nervix.plugin.v1.Connector.OpenSink:input_type -> nervix.plugin.v1.OpenSinkRequest
+	22, // 30: nervix.plugin.v1.Connector.Reject:input_type -> nervix.plugin.v1.RejectRequest
+	24, // 31: nervix.plugin.v1.Connector.Close:input_type -> nervix.plugin.v1.CloseRequest
+	26, // 32: nervix.plugin.v1.Connector.Ping:input_type -> nervix.plugin.v1.PingRequest
+	28, // 33: nervix.plugin.v1.Connector.Stop:input_type -> nervix.plugin.v1.StopRequest
+	2,  // 34: nervix.plugin.v1.Connector.Configure:output_type -> nervix.plugin.v1.ConfigureReply
+	10, // 35: nervix.plugin.v1.Connector.OpenSource:output_type -> nervix.plugin.v1.OpenSourceReply
+	19, // 36: nervix.plugin.v1.Connector.OpenSink:output_type -> nervix.plugin.v1.OpenSinkReply
+	23, // 37: nervix.plugin.v1.Connector.Reject:output_type -> nervix.plugin.v1.RejectReply
+	25, // 38: nervix.plugin.v1.Connector.Close:output_type -> nervix.plugin.v1.CloseReply
+	27, // 39: nervix.plugin.v1.Connector.Ping:output_type -> nervix.plugin.v1.PingReply
+	29, // 40: nervix.plugin.v1.Connector.Stop:output_type -> nervix.plugin.v1.StopReply
+	34, // [34:41] is the sub-list for method output_type
+	27, // [27:34] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_connector_proto_init() }
@@ -2597,7 +2751,7 @@ func file_connector_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_connector_proto_rawDesc), len(file_connector_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   34,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bundled
+
+// The options of sources that concern snapshots and tables with a key.
+const (
+	SlotOption     = "slot"
+	SnapshotOption = "snapshot"
+	// TableOption is the TABLE clause. The SQL compiler replaces it with TablesOption, a JSON array of
+	// CapturedTable, which makes the PostgreSQL source send table changes in place of its usual events.
+	TableOption  = "table"
+	TablesOption = "tables"
+	// UpsertsOption makes the Kafka source send a record without a value as Tombstone, and a key that is not
+	// UTF-8 in hexadecimal.
+	UpsertsOption = "upserts"
+)
+
+// Tombstone is the payload of a record without a value under UpsertsOption.
+const Tombstone = "\xff\x00nervix tombstone"
+
+// CapturedTable describes a SQL table that follows a PostgreSQL table.
+type CapturedTable struct {
+	// ID changes whenever the SQL table starts without rows.
+	ID string `json:"id"`
+	// Source is "table" or "schema.table".
+	Source   string `json:"source"`
+	Snapshot bool   `json:"snapshot,omitempty"`
+	// WholeRows means that no change may omit a value, because columns are computed from them.
+	WholeRows bool             `json:"whole_rows,omitempty"`
+	Columns   []CapturedColumn `json:"columns"`
+}
+
+// CapturedColumn is a column of a CapturedTable.
+type CapturedColumn struct {
+	// Name matches a column of the source exactly, or else ignoring case.
+	Name string `json:"name"`
+	// Field names the column in ChangeOmitted, and Member in the JSON of a change. Both are ASCII words.
+	Field  string `json:"field"`
+	Member string `json:"member"`
+	// Form is that of the value or, if List is set, of its elements.
+	Form     ValueForm `json:"form"`
+	List     bool      `json:"list,omitempty"`
+	Key      bool      `json:"key,omitempty"`
+	Required bool      `json:"required,omitempty"`
+}
+
+// ValueForm is the JSON that a column expects.
+type ValueForm string
+
+// The forms.
+const (
+	FormText   ValueForm = "text" // the server's text of any type
+	FormNumber ValueForm = "number"
+	FormFloat  ValueForm = "float" // a number in a string, so that it can be NaN or infinite
+	FormBool   ValueForm = "boolean"
+	FormBytes  ValueForm = "bytes"
+	FormTime   ValueForm = "time" // RFC 3339; dates and times without a zone count as UTC
+	FormNested ValueForm = "JSON"
+)
+
+// A table change is a row with these fields beside the columns.
+const (
+	// ChangeOp is one of the operations below.
+	ChangeOp = "_change"
+	// ChangeTable is the position of the table in TablesOption, from 1. OpResume has 0, for all tables.
+	ChangeTable = "_table"
+	// ChangeNumber increases with the changes of a log, and is the same if the source sends one again under
+	// another origin. It is null for the rows of a snapshot.
+	ChangeNumber = "_number"
+	// ChangeOmitted lists the fields that keep their stored value, separated by commas.
+	ChangeOmitted = "_omitted"
+	// ChangeRecordKey is the key of a Kafka record.
+	ChangeRecordKey = "_record_key"
+)
+
+// The operations of table changes. They are stored.
+const (
+	// OpUpsert replaces the row of a key. It fails if it omits values and no row is stored.
+	OpUpsert = 1
+	// OpPatch is like OpUpsert, but is ignored in that case, because OpRead will supply the row.
+	OpPatch = 2
+	// OpRead is an upsert of a snapshot.
+	OpRead   = 3
+	OpDelete = 4
+	// OpRekey deletes the old key of a row. The change that directly follows has the new key, and takes its
+	// omitted values from the deleted row.
+	OpRekey = 5
+	// OpTombstone deletes the row that was last written with the same ChangeRecordKey.
+	OpTombstone = 6
+	OpTruncate  = 7
+	// OpEndSnapshot deletes the rows that were not written since OpBeginSnapshot.
+	OpBeginSnapshot = 8
+	OpEndSnapshot   = 9
+	// OpResume is the first row after a reconnect. It cancels the rows with a sequence between its
+	// ChangeNumber and its own, because some of those may never arrive. The source sends their changes again.
+	OpResume = 10
+)

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package descriptor
+
+// CaptureStatus describes a source that reads the log of a database.
+type CaptureStatus struct {
+	// RetainedBytes is the size of the log that the server keeps for the source, or -1 if it is unknown.
+	RetainedBytes int64
+	Snapshots     []SnapshotProgress
+}
+
+// SnapshotProgress says how many of the existing rows of a table have been read.
+type SnapshotProgress struct {
+	Table string
+	State string
+	// Rows counts the acknowledged rows. EstimatedRows is the size of the table, or 0 if it is unknown.
+	Rows, EstimatedRows uint64
+	// Detail is the reason for SnapshotWaiting.
+	Detail string
+}
+
+// The values of SnapshotProgress.State.
+const (
+	SnapshotWaiting  = "waiting"
+	SnapshotRunning  = "running"
+	SnapshotComplete = "complete"
+)
+
+// MaxSnapshots is the number of tables that a CaptureStatus can list.
+const MaxSnapshots = 1000
