@@ -59,7 +59,7 @@ func shardConfig(c Config) config.Config {
 	return config.Config{
 		ReplicaID: uint64(c.Node), IsNonVoting: c.Node != founder, ShardID: shardID, CheckQuorum: true, PreVote: true,
 		// Heartbeats do not slow down with the election timeout: a follower may have a shorter one.
-		ElectionRTT: uint64(c.ElectionTimeout / tick), HeartbeatRTT: 2,
+		ElectionRTT: uint64(c.ElectionTimeout / tick), HeartbeatRTT: min(2, uint64(c.ElectionTimeout/tick)/3),
 		SnapshotEntries: c.SnapshotEntries, CompactionOverhead: c.SnapshotEntries / 5, OrderedConfigChange: true, MaxInMemLogSize: 64 << 20,
 	}
 }

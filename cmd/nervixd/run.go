@@ -25,7 +25,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
-	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/observe"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/session/uploads"
@@ -162,7 +161,6 @@ func runFile(path string, o runOptions) error {
 // run opens a node, takes it through the file and closes it.
 func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err error) {
 	again := r.newRerun(statements, o.prune)
-	r.filled = again.program.FillSourceModes()
 	temporary := o.data == ""
 	if temporary {
 		if o.data, err = os.MkdirTemp("", "nervix-run-"); err != nil {
@@ -283,8 +281,6 @@ type fileRun struct {
 	log    *slog.Logger
 	// sql is set under `nervixd sql`, where source is generated from the user's text.
 	sql *sqlRun
-	// filled has the statements that say more than their text in source.
-	filled map[ast.Statement]bool
 	// signaled is closed by the first stop signal. It is nil until the node is open.
 	signaled <-chan struct{}
 	// domain and transaction are those of the next statement.
@@ -332,12 +328,6 @@ func (r *fileRun) written(ctx context.Context, s ast.Statement) error {
 	}
 	if r.sql != nil && ast.TraitsOf(s).Class == ast.ClassRead {
 		return r.printAnswer(ctx, s)
-	}
-	if r.filled[s] {
-		// A rejected statement is repeated as written, so that its diagnostics point into the file.
-		if defects := r.execute(ctx, print.Statement(s)); len(defects) == 0 {
-			return nil
-		}
 	}
 	at := s.Where()
 	defects := r.execute(ctx, r.source[at.Offset:at.End()]).Shift(at.Offset)

@@ -67,3 +67,27 @@ type Encoded struct {
 
 // Release ends the ownership of the payloads.
 func (e Encoded) Release() { e.Payloads.Release() }
+
+// Options adapt a decoder to the ingestor that uses it.
+type Options struct {
+	// Unread marks, by index in the schema, the fields that nothing reads. Their values are validated,
+	// but may be left empty. It may be nil.
+	Unread []bool
+	// LenientTime, if not nil, parses a time that is not RFC 3339 into nanoseconds since the Unix epoch.
+	// An empty string is then null.
+	LenientTime func(text []byte) (ns int64, ok bool)
+}
+
+// IsUnread reports whether nothing reads the field with the given index.
+func (o *Options) IsUnread(field int) bool { return field < len(o.Unread) && o.Unread[field] }
+
+// NotATime follows the name of a field whose value Options.LenientTime rejects.
+const NotATime = "is not a date or time such as 2026-03-01 09:00:00"
+
+// Configure applies options to a new decoder, if it supports them, and returns it.
+func Configure(d Decoder, o Options) Decoder {
+	if configurable, ok := d.(interface{ Configure(Options) }); ok {
+		configurable.Configure(o)
+	}
+	return d
+}

@@ -103,6 +103,7 @@ func (in inspection) observeIngestor(ref ident.Ref, into *describe.Observation) 
 	o, h := i.Observe(), c.holds.Load()
 	seen := &describe.IngestorObservation{
 		Status: ingestorStatus(o, h), Ready: o.Ready, Position: storedPosition(o.Position, fields),
+		Window:     uint64(o.Window),
 		Unresolved: uint64(o.Unresolved), Rejected: describe.SumCounts(c.earlier.rejected, o.Rejected), Skipped: o.Skipped,
 		TransientError: o.Transient, Unread: i.Unread(), Holds: h.total, Future: o.Future,
 		Buffered: o.Buffered, Dropped: o.Dropped, Refused: o.Refused, Producers: in.producers(ref),

@@ -54,7 +54,7 @@ func (c *candidate) create(i int, def ast.Definition) (existed bool, notice stri
 			c.atChange(i, d)
 			return false, ""
 		}
-		if shape(Expand(c.now, old.def)) != shape(Expand(c.now, def)) {
+		if shape(Expand(c.now, old.def)) != shape(expandOver(c.now, def, old.def)) {
 			notice = object(ref) + " already exists with a different definition and was not changed"
 		}
 		return true, notice

@@ -102,7 +102,7 @@ func (n *node) warnOfSlowCommit(source *ast.CreateIngestor, sink *ast.CreateEmit
 	n.r.warn(fault.At(fault.StageCheck, fault.ModelRange, n.r.name(),
 		fmt.Sprintf("%s reads at most %s per %s, because %s acknowledges rows only when it commits",
 			object(now.Ref(source)), rowCount(window), cadence.Each, object(now.Ref(sink))),
-		"give the source MODE ACK PARALLEL MAX 10000 or more"))
+		"give the source MODE ACK PARALLEL AUTO"))
 	return true
 }
 

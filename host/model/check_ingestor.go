@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nervix-go/nervix/host/codec"
+	"github.com/nervix-go/nervix/host/expr/scan"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -30,8 +32,34 @@ func (n *node) ingestor() {
 	complete := n.routes(&plan.Node, def.Filter, def.Routes)
 	n.timestamp(def, plan)
 	if complete && plan.Client != nil && n.add(plan) {
+		plan.Decoding = decodingOptions(plan)
 		n.warnOfSlowCommits()
 	}
+}
+
+// decodingOptions returns how a valid ingestor uses its codec.
+func decodingOptions(plan *Ingestor) (o codec.Options) {
+	def := plan.Definition
+	if ast.IsGenerated(def) && def.Decode.Format != "" {
+		o.LenientTime = scan.LenientDatetime
+	}
+	// An expression reads a field by its name, and INHERIT by that of a field of its target.
+	named := map[ident.Name]bool{}
+	for part := range strings.SplitSeq(shape(def), `Ident{Name:"`) {
+		name, _, _ := strings.Cut(part, `"`)
+		named[ident.Name(name)] = true
+	}
+	for _, r := range plan.Routes {
+		for _, target := range []*Relay{r.Relay, cmp.Or(r.Policy.Relay, r.Relay)} {
+			for _, f := range target.Schema.Fields() {
+				named[f.Name] = true
+			}
+		}
+	}
+	for _, f := range plan.Codec.Schema.Fields() {
+		o.Unread = append(o.Unread, !named[f.Name])
+	}
+	return o
 }
 
 // readsMetadata reports whether an expression of the ingestor reads metadata or headers.
@@ -56,6 +84,11 @@ func (n *node) source(def *ast.CreateIngestor, plan *Ingestor) {
 		plan.Mode.Parallel, plan.Mode.Max = false, 1
 	case s.Mode == descriptor.NoAckParallel, s.Mode == descriptor.NoAckSequential: // deliveries keep their order in both
 		plan.Mode = SourceMode{Parallel: s.Mode == descriptor.NoAckParallel, Max: unacknowledged, AckTimeout: time.Minute}
+	case s.AutoWindow:
+		plan.Mode.Auto, plan.Mode.Max = true, DefaultWindow
+		if hasGrowingWindow(n.b.c.now.Client(def)) {
+			plan.Mode.Max = maxAutoWindow
+		}
 	case s.MaxParallel.Value == 0:
 		n.r.check(fault.ModelRange, s.MaxParallel.Span, "PARALLEL MAX must be at least 1")
 	}

@@ -85,7 +85,6 @@ func (n *node) sinkPartitioning(def *ast.CreateEmitter, plan *Emitter) {
 		plan.Sink.Commit.Each = partitionedCommit
 		plan.Sink.Commit.Implied = true
 	}
-	n.warnOfStoredWindow(def)
 	plan.Partitioning = partitioning
 	plan.Linger = partitionedLinger
 	plan.Sink.Options[descriptor.Subtask] = ast.SubtaskMark

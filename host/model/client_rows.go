@@ -61,7 +61,10 @@ func (r *Relay) Contract() string {
 }
 
 // Contract returns what the producers of an ingestor FROM CLIENT rely on. A change to it ends them.
-func (i *Ingestor) Contract() string { return fmt.Sprint(fieldList(i.Codec.Schema), i.Mode) }
+func (i *Ingestor) Contract() string {
+	m := i.Mode // nodes of different releases compare this text, so its form is fixed
+	return fmt.Sprintf("%s{%v %v %v %v %v}", fieldList(i.Codec.Schema), m.Ack, m.Parallel, m.Max, m.AckTimeout, m.Retry)
+}
 
 // Contract returns what the consumers of an emitter TO CLIENT rely on. A change to it ends them.
 func (e *Emitter) Contract() string {

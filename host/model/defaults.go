@@ -26,8 +26,8 @@ var Defaults = []Default{
 	defaultOf("`CONFIG`, `OPTIONS`", "`{}`", func(_ *expansion, m *ast.Map) bool {
 		return fill(m, m.Omitted, ast.Map{})
 	}),
-	defaultOf("`MODE` of a source", "`ACK PARALLEL MAX 10000` if the connector supports it, else `ACK SEQUENTIAL`; "+
-		"`MAX 1000000` for [partitioned output](partitioned-output.md#many-partitions)",
+	defaultOf("`MODE` of a source", "`ACK PARALLEL AUTO` for files, objects and logs; else "+
+		"`ACK PARALLEL MAX 10000` if the connector supports it, else `ACK SEQUENTIAL`",
 		(*expansion).sourceMode),
 	defaultOf("`MODE` of a sink", "`ACK` if the connector supports it, else as for a source", (*expansion).sinkMode),
 	{"`ACK TIMEOUT`", "`30s`", func(_ *expansion, part any) bool {

@@ -8,12 +8,51 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// defaultWindow is the MAX of ACK PARALLEL when MODE is omitted.
-var defaultWindow = ast.Uint{Value: 10000}
+const (
+	// DefaultWindow is the least window of ACK PARALLEL AUTO, and the default of one that cannot grow.
+	DefaultWindow = 10_000
+	// maxAutoWindow is the greatest window of ACK PARALLEL AUTO.
+	maxAutoWindow = 1_000_000
+)
+
+var defaultWindow = ast.Uint{Value: DefaultWindow}
+
+// hasGrowingWindow reports whether the source of a client reads a file or a log, at the pace of its
+// credit. Brokers and senders fix their prefetch when they connect, whatever the size of the rows.
+func hasGrowingWindow(client *ast.CreateClient) bool {
+	d := client.Terms()
+	return d != nil && d.Source != nil && (d.Source.Finite || d.Source.Sequence != "")
+}
+
+// WithFixedWindow returns an expanded definition with MAX 10000, the default of release 0.3, in place of
+// ACK PARALLEL AUTO.
+func WithFixedWindow(def ast.Definition) ast.Definition {
+	ingestor, ok := def.(*ast.CreateIngestor)
+	if !ok || !ingestor.Source.AutoWindow {
+		return def
+	}
+	fixed := *ingestor
+	fixed.Source.AutoWindow, fixed.Source.MaxParallel = false, defaultWindow
+	return &fixed
+}
+
+// expandOver is Expand for a definition that replaces old, which may be nil. It keeps the former default
+// window if that is the only difference, so that applying an unchanged file changes nothing.
+func expandOver(c catalog.Catalog, written, old ast.Definition) ast.Definition {
+	def := Expand(c, written)
+	if ingestor, ok := written.(*ast.CreateIngestor); !ok || ingestor.Source.Mode != "" || old == nil {
+		return def
+	}
+	if fixed := WithFixedWindow(def); shape(fixed) == shape(old) {
+		return fixed
+	}
+	return def
+}
 
 // terms returns the descriptor of the definition's connector, or nil if it is unknown.
 func (x *expansion) terms() *descriptor.Descriptor { return x.catalog.Client(x.def).Terms() }
@@ -26,8 +65,8 @@ func (x *expansion) sourceMode(s *ast.Source) bool {
 	}
 	side, _ := x.terms().Side(false)
 	s.Mode, s.MaxParallel = windowedMode(side.Modes)
-	if s.Mode == descriptor.AckParallel && NeedsPartitionedWindow(x.catalog, x.def) {
-		s.MaxParallel = ast.Uint{Value: partitionedWindow}
+	if s.Mode == descriptor.AckParallel && hasGrowingWindow(x.catalog.Client(x.def)) {
+		s.AutoWindow, s.MaxParallel = true, ast.Uint{}
 	}
 	return true
 }

@@ -142,7 +142,7 @@ func (x *expansion) branchOf(relay ident.Name) (branch ident.Name, known bool) {
 func (c *candidate) fillDefaults() {
 	for _, ref := range c.affected() {
 		if e := c.entries[ref]; e != nil && e.written != nil {
-			if def := Expand(c.now, e.written); def != e.def {
+			if def := expandOver(c.now, e.written, c.base.Find(ref)); def != e.def {
 				e.def, c.now = def, c.now.With(def)
 			}
 		}

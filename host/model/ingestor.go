@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -24,6 +25,7 @@ type Ingestor struct {
 	Quiesce    Quiesce
 	// Codec decodes the payloads; its schema is the schema of the rows.
 	Codec     *Codec
+	Decoding  codec.Options
 	Timestamp Timestamp
 	// GeneralLog says whether node-wide failures are reported as runtime errors (ON GENERAL ERROR LOG).
 	GeneralLog bool
@@ -61,6 +63,8 @@ type SourceMode struct {
 	Parallel bool
 	// Max bounds the deliveries read beyond the durable position.
 	Max uint64
+	// Auto means that the window adapts to the load, between DefaultWindow and Max.
+	Auto bool
 	// AckTimeout is the longest physical time a delivery may rest without progress.
 	AckTimeout time.Duration
 	Retry      Retry

@@ -84,10 +84,6 @@ func (c *compiler) decodedFields(t *ast.CreateTable) []field {
 			continue
 		}
 		decoded := valueType{typ: col.Type, optional: !col.NotNull && !isWatermark(t, col), sensitive: col.Sensitive}
-		// These codecs read only RFC 3339, but SQL also accepts a date alone, and a time without an offset.
-		if col.Type.Scalar == types.Datetime && (t.Decode.Format == ast.InlineJSON || t.Decode.Format == ast.InlineCSV) {
-			decoded.typ = stringType
-		}
 		decoded.optional = decoded.optional && t.Decode.Format != ast.InlineText
 		plain = append(plain, binding{name: col.Name.Text, value: &value{valueType: decoded}, span: col.Name.Span})
 	}

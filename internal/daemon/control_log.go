@@ -4,6 +4,7 @@ package daemon
 
 import (
 	"context"
+	"time"
 
 	"github.com/nervix-go/nervix/dragon"
 	"github.com/nervix-go/nervix/host/cluster/schedule"
@@ -22,6 +23,9 @@ type controlLog interface {
 	Close() error
 }
 
+// soloElection is the election timeout of a node without listeners. It only delays the start.
+const soloElection = 30 * time.Millisecond
+
 // openLog opens the Raft log in the data directory. The log of a temporary directory is never read
 // again, so it is kept in memory and needs no election
 // (docs/internals/adr/0010-built-in-file.md).
@@ -37,9 +41,13 @@ func (n *Node) openLog() (controlLog, error) {
 		return nil, err
 	}
 	identity := n.dir.Identity()
+	election := schedule.ElectionTimeout(n.options.FailureTimeout)
+	if n.options.Session == "" && n.options.Link == "" && n.options.LinkSocket == nil {
+		election = soloElection
+	}
 	log, err := dragon.Open(dragon.Config{
 		Dir: path, Cluster: identity.Cluster.String(), Node: identity.Node, Incarnation: n.dir.Incarnation(), Logger: n.options.Log, Fatal: n.raftFailed,
-		ElectionTimeout: schedule.ElectionTimeout(n.options.FailureTimeout),
+		ElectionTimeout: election,
 	})
 	if err != nil {
 		return nil, err

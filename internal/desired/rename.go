@@ -36,12 +36,12 @@ func (p *planning) findRenames() renames {
 	}
 	before, after := catalog.Catalog{Domain: p.want.Name}, catalog.Catalog{Domain: p.want.Name}
 	for _, def := range p.have.Definitions {
-		before = before.With(p.withOldestVersion(p.withFirstModule(def)))
+		before = before.With(p.withOldestVersion(p.withFirstModule(model.WithFixedWindow(def))))
 	}
 	written := p.bound()
 	all := catalog.New(p.want.Name, slices.Concat(p.all, written, generatedFrom(p.want.Name, written)))
 	for _, def := range written {
-		after = after.With(p.withOldestVersion(p.withFirstModule(model.Expand(all, def))))
+		after = after.With(p.withOldestVersion(p.withFirstModule(model.WithFixedWindow(model.Expand(all, def)))))
 	}
 	return newRenames(model.FindRenames(before, after))
 }

@@ -114,7 +114,7 @@ func openSourceRequest(p *connector.SourcePlan) *pluginv1.OpenSourceRequest {
 		},
 	}
 	if p.Mode != descriptor.NoAckParallel && p.Mode != descriptor.NoAckSequential {
-		r.Window, r.AckTimeout = p.CreditRows, int64(p.AckTimeout)
+		r.Window, r.AckTimeout = max(p.CreditRows, p.MaxCreditRows), int64(p.AckTimeout)
 	}
 	if s := p.Share; s != nil {
 		r.Share = &pluginv1.Share{

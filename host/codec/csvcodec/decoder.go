@@ -24,6 +24,7 @@ const maxLayouts = 64
 // decoder implements codec.LayoutDecoder.
 type decoder struct {
 	plan    *Plan
+	options codec.Options
 	layout  *layout
 	layouts map[string]*layout
 	columns column.Set
@@ -56,6 +57,9 @@ func (d *decoder) SetLayout(serialized []byte) {
 
 // MissingFields names the optional fields for which the selected header has no column.
 func (d *decoder) MissingFields() []string { return d.layout.missing }
+
+// Configure serves codec.Configure.
+func (d *decoder) Configure(o codec.Options) { d.options = o }
 
 // Decode implements codec.Decoder.
 func (d *decoder) Decode(mem memory.Allocator, payloads *array.Binary, rows []int32) (out codec.Decoded, err error) {
@@ -204,6 +208,9 @@ func (d *decoder) value(f *field, text []byte, quoted bool) bool {
 		if !d.ascii {
 			return d.text(to, text)
 		}
+		if d.options.IsUnread(f.column) {
+			text = nil
+		}
 		to.AppendBytes(text)
 	case opInteger:
 		if v, ok := shortDigits(text); !ok || !to.AppendInt(int64(v)) {
@@ -256,6 +263,11 @@ func looksUTF8(text []byte) bool {
 }
 
 func (d *decoder) time(f *field, to *column.Builder, text []byte) bool {
+	if parse := d.options.LenientTime; parse != nil {
+		ns, ok := parse(text)
+		to.AppendInt(ns)
+		return ok || d.fail(codec.Type, 0, codec.NotATime)
+	}
 	if f.epoch && d.plan.DecimalComma {
 		if bytes.IndexByte(text, '.') >= 0 {
 			return d.failNumber("a Unix time", text)

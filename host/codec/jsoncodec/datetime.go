@@ -30,6 +30,13 @@ func (d *decoder) datetime(f *field, index, i int) (ns int64, next int) {
 		}
 		return ns, quote + 1
 	}
+	if parse := d.options.LenientTime; parse != nil {
+		ns, ok := parse(raw)
+		if !ok {
+			return 0, d.failNamed(codec.Type, i, index, codec.NotATime)
+		}
+		return ns, quote + 1
+	}
 	ns, flaw := vtime.Parse(raw)
 	switch flaw {
 	case vtime.Sound:

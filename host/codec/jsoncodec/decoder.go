@@ -20,11 +20,12 @@ const maxDepth = 128
 
 // decoder implements codec.Decoder. Only guesses outlive a call: next, skeletons and days.
 type decoder struct {
-	plan *Plan
-	buf  []byte // the values of the whole payload column: reading ahead of a payload is allowed
-	end  int    // where the payload in work ends
-	row  int    // the row of the payload in work
-	cols []column
+	plan    *Plan
+	options codec.Options
+	buf     []byte // the values of the whole payload column: reading ahead of a payload is allowed
+	end     int    // where the payload in work ends
+	row     int    // the row of the payload in work
+	cols    []column
 	// attempt numbers the payloads of this decoder's life, from 1; seen holds the attempt in which a field was last met.
 	attempt uint64
 	seen    []uint64
@@ -83,6 +84,9 @@ func (p *Plan) newDecoder() *decoder {
 	d.days = make([]day, len(p.fields))
 	return d
 }
+
+// Configure serves codec.Configure.
+func (d *decoder) Configure(o codec.Options) { d.options = o }
 
 // Decode implements codec.Decoder. A rejected payload drops only its own partial row.
 func (d *decoder) Decode(mem memory.Allocator, payloads *array.Binary, rows []int32) (codec.Decoded, error) {
@@ -187,6 +191,9 @@ func finish(mem memory.Allocator, out codec.Decoded, parts ...*decoder) (codec.D
 	for _, d := range parts {
 		for i := range d.cols {
 			f, fits := &d.plan.fields[i], true
+			if d.built[i] == nil && d.options.IsUnread(f.column) {
+				clear(d.cols[i].spans)
+			}
 			if d.built[i] != nil {
 				out.Columns[f.column], fits = d.spliceBuilt(mem, i, out.Len())
 			} else if fits = f.op != opString || d.cols[i].copyStrings(mem, d.buf, out.Len()); fits {
@@ -356,6 +363,10 @@ func (d *decoder) value(f *field, c *column, index, i int) int {
 		c.setBit(d.row, v)
 		return j
 	case opDatetime, opTimeFormat:
+		if f.optional && d.options.LenientTime != nil && d.word(i, `""`) {
+			c.setNull(f.op, d.row)
+			return i + 2
+		}
 		v, j := d.datetime(f, index, i)
 		c.u64[d.row] = uint64(v)
 		return j

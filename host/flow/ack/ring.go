@@ -102,3 +102,10 @@ func (r *ring) drop(count int) {
 	r.base += uint64(count)
 	r.len -= count
 }
+
+// Shrink frees the memory of a window that is empty.
+func (w *Window) Shrink() {
+	if r := &w.ring; r.len == 0 && len(w.ended) == 0 {
+		r.items, r.positions = nil, nil
+	}
+}

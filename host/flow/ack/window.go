@@ -177,6 +177,9 @@ func (w *Window) Withdraw(position []byte) {
 	}
 }
 
+// Failing reports whether a delivery has failed and has not succeeded since.
+func (w *Window) Failing() bool { return len(w.trouble) > 0 }
+
 // Awaits reports whether any redelivery is outstanding.
 func (w *Window) Awaits() bool { return len(w.rejected) > 0 }
 

@@ -60,6 +60,9 @@ func (a *Account) Tight() bool {
 	return b.held.Load() > b.limit && a.held.Load() > b.limit/modestPart || a.evicting.Load() > 0
 }
 
+// Limit returns that of the budget, in bytes.
+func (a *Account) Limit() int64 { return a.budget.limit }
+
 // Close writes off what the account holds: an execution that broke off may never release it. The account still allocates, uncounted.
 func (a *Account) Close() {
 	if held := a.held.Swap(closed); held > closed/2 {

@@ -62,6 +62,15 @@ func Consecutive(w *Writer, first uint64, rows int) *Table {
 	return t
 }
 
+// Numbered returns the table of rows with the given sequences, which lie within a range of 2^32.
+func Numbered(w *Writer, sequences []uint64) *Table {
+	c := &Compact{First: slices.Min(sequences), Offsets: make([]uint32, len(sequences))}
+	for i, sequence := range sequences {
+		c.Offsets[i] = uint32(sequence - c.First)
+	}
+	return &Table{Writers: []*Writer{w}, Compact: c}
+}
+
 // Carrier is a lineage.Block that may have origins.
 type Carrier interface {
 	// Origins returns nil if the members have none.

@@ -61,6 +61,12 @@ func (c Cutter) Pick(rows []uint64) Lineage {
 	}
 	var out []Run
 	members, from := make([]uint32, len(rows)), 0
+	if len(c.runs) == 1 && len(rows) > 0 {
+		for n, row := range rows {
+			members[n] = c.runs[0].Members.At(int(row))
+		}
+		out, rows = []Run{{Block: c.runs[0].Block, Members: Members{List: members}}}, nil
+	}
 	for n, row := range rows {
 		i, _ := slices.BinarySearch(c.ends, uint32(row)+1)
 		run := &c.runs[i]

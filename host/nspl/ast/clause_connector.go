@@ -72,6 +72,8 @@ type Source struct {
 	// to ACK PARALLEL only.
 	MaxParallel  Uint
 	BatchTimeout *Duration
+	// AutoWindow is set for ACK PARALLEL AUTO, which has no MaxParallel.
+	AutoWindow bool `shape:"omitzero"`
 	// Ack is zero under NO_ACK.
 	Ack     AckTail
 	Quiesce Quiesce

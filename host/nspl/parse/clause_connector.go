@@ -47,7 +47,10 @@ func (p *parser) source() (s ast.Source) {
 		s.Mode = p.mode(form.Source.Modes)
 	}
 	if s.Mode == descriptor.AckParallel {
-		s.MaxParallel = p.count("PARALLEL MAX")
+		s.AutoWindow = choose(p, []choice[bool]{{"AUTO", true}, {"MAX", false}})
+		if !s.AutoWindow {
+			s.MaxParallel = p.count("PARALLEL MAX")
+		}
 		if form.Inline == nil && form.Type != ast.ClientRows && p.accept("BATCH TIMEOUT") {
 			s.BatchTimeout = new(p.duration("BATCH TIMEOUT"))
 		}

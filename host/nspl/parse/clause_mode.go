@@ -12,22 +12,18 @@ import (
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// mode parses what follows MODE, up to the number of ACK PARALLEL MAX.
+// mode parses what follows MODE, up to the window of ACK PARALLEL.
 func (p *parser) mode(modes []descriptor.Mode) descriptor.Mode {
 	// ACK is a prefix of the windowed modes, so with both in the list the window is an optional suffix.
 	plainAck := slices.Contains(modes, descriptor.Ack)
 	var table []choice[descriptor.Mode]
 	for _, mode := range modes {
-		switch {
-		case plainAck && ast.Windowed(mode):
-		case mode == descriptor.AckParallel:
-			table = append(table, choice[descriptor.Mode]{string(mode) + " MAX", mode})
-		default:
+		if !plainAck || !ast.Windowed(mode) {
 			table = append(table, choice[descriptor.Mode]{string(mode), mode})
 		}
 	}
 	switch mode := choose(p, table); {
-	case mode == descriptor.Ack && slices.Contains(modes, descriptor.AckParallel) && p.accept("PARALLEL MAX"):
+	case mode == descriptor.Ack && slices.Contains(modes, descriptor.AckParallel) && p.accept("PARALLEL"):
 		return descriptor.AckParallel
 	case mode == descriptor.Ack && slices.Contains(modes, descriptor.AckSequential) && p.accept("SEQUENTIAL"):
 		return descriptor.AckSequential
@@ -36,7 +32,7 @@ func (p *parser) mode(modes []descriptor.Mode) descriptor.Mode {
 	}
 }
 
-// prefixedMode parses what follows MODE in a sink, up to the number of ACK PARALLEL MAX. If the sink
+// prefixedMode parses what follows MODE in a sink, up to the window of ACK PARALLEL. If the sink
 // has prefixes, a windowed mode needs one, unless anySink is set. A prefix alone leaves the mode empty.
 func (p *parser) prefixedMode(
 	prefixes []ast.ModePrefix, modes []descriptor.Mode, anySink bool,
@@ -72,6 +68,7 @@ func (p *parser) prefixedMode(
 func (p *parser) sinkMode(prefix ast.ModePrefix, mode descriptor.Mode, modes []descriptor.Mode) ast.SinkMode {
 	m := ast.SinkMode{Prefix: prefix, Mode: mode}
 	if mode == descriptor.AckParallel {
+		p.expect("MAX")
 		m.MaxParallel = p.count("PARALLEL MAX")
 	}
 	if (ast.Windowed(mode) || mode == "" && slices.ContainsFunc(modes, ast.Windowed)) && p.accept("ACK TIMEOUT") {

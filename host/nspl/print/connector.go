@@ -52,6 +52,9 @@ func (p *printer) source(s ast.Source) {
 	p.connection("FROM ", s.Connection, side, ast.Values{})
 	if !side.FixedMode {
 		mode := ast.SinkMode{Mode: s.Mode, MaxParallel: s.MaxParallel, AckTimeout: s.Ack.Timeout, Retry: s.Ack.Retry}
+		if s.AutoWindow {
+			mode.Mode += " AUTO"
+		}
 		p.delivery(mode, s.BatchTimeout)
 	}
 	if s.Quiesce.Mode != "" {

@@ -65,6 +65,8 @@ type IngestorObservation struct {
 	Capture *descriptor.CaptureStatus `json:",omitempty"`
 	// Unread maps the name of each input that was neither read nor rejected to the reason.
 	Unread map[string]string
+	// Window is the current limit of deliveries beyond the durable position.
+	Window uint64
 	// Unresolved counts unacknowledged deliveries. Rejected counts failed payloads and rows by reason.
 	Unresolved uint64
 	Rejected   map[string]uint64
@@ -133,6 +135,9 @@ func Ingestor(plan *model.Ingestor, at Placement, seen IngestorObservation) Insp
 		pair{"transient error", optional(seen.TransientError)},
 		pair{"reconnect backoff", span(seen.ReconnectBackoff)},
 	)
+	if plan.Mode.Auto && seen.Window > 0 {
+		lines = append(lines, pair{"window", seen.Window})
+	}
 	if seen.Future > 0 {
 		lines = append(lines, pair{"future times", seen.Future})
 	}
@@ -203,7 +208,9 @@ func modeWords(m model.SourceMode) string {
 		return text + " SEQUENTIAL"
 	}
 	text += " PARALLEL"
-	if m.Ack {
+	if m.Auto {
+		text += " AUTO"
+	} else if m.Ack {
 		text += " MAX " + strconv.FormatUint(m.Max, 10)
 	}
 	return text

@@ -114,6 +114,7 @@ func mergeIngestors(a, b IngestorObservation) IngestorObservation {
 	}
 	a.Rejected = SumCounts(a.Rejected, b.Rejected)
 	a.Unresolved += b.Unresolved
+	a.Window += b.Window
 	a.Skipped += b.Skipped
 	a.Future += b.Future
 	a.Gaps = Gaps{a.Gaps.Count + b.Gaps.Count, a.Gaps.Records + b.Gaps.Records, cmp.Or(a.Gaps.Last, b.Gaps.Last)}

@@ -65,6 +65,8 @@ type SourcePlan struct {
 	CreditBytes   int64
 	// CreditRows bounds the deliveries beyond the durable position (PARALLEL MAX n); rows sent again after Reject use none of it.
 	CreditRows int64
+	// MaxCreditRows, if greater, is what grants may raise CreditRows to.
+	MaxCreditRows int64
 	// Lease bounds the work of the session; nil: nothing does.
 	Lease *Lease
 }

@@ -37,8 +37,6 @@ const (
 	maxSaveDelay = 10 * time.Millisecond
 	// maxBatchDelay bounds how long a large batch waits for the next one.
 	maxBatchDelay = 2 * time.Millisecond
-	// A batch is large if it has either size.
-	backlogBytes, backlogRows = 128 << 10, 2048
 )
 
 // mark persists which part of an endless source is being read before any of it has settled, because
@@ -73,6 +71,7 @@ func (i *instance) advance(l *lanes.Lane) {
 	if position, count := i.window.Advance(); count > 0 {
 		i.commit.position = append(i.commit.position[:0], position...)
 		i.commit.count += count
+		i.credit.acknowledged(count, l.Now())
 		i.partitions.advance(position, count)
 		if i.tracking.Reader != nil {
 			i.tracking.Advance(i.window.FirstArrival())
@@ -150,7 +149,7 @@ func (i *instance) postponeSave() bool {
 	}
 	var delay time.Duration
 	switch {
-	case i.tracking.Urgent() && i.expectsBatch():
+	case i.tracking.Urgent() && !i.credit.adapts() && i.expectsBatch():
 		delay = maxBatchDelay
 	case !i.tracking.Urgent() && !i.external && c.count > 0 && c.count < 4*i.window.Unresolved():
 		// The rows of one flush go to several partitions, so the first to acknowledge settles a prefix
@@ -167,21 +166,6 @@ func (i *instance) postponeSave() bool {
 		}))
 	}
 	return true
-}
-
-// expectsBatch reports whether another batch is likely to follow the queued ones at once: the last was
-// large, which shows a backlog, and the source has credit left.
-func (i *instance) expectsBatch() bool {
-	if len(i.queue) == 0 || len(i.queue) >= creditBatches || i.tracking.ended {
-		return false
-	}
-	rows, bytes := int64(i.window.Volatile()), int64(0)
-	for _, in := range i.queue {
-		rows, bytes = rows+in.batch.NumRows()-int64(in.next), bytes+in.bytes
-	}
-	last := &i.queue[len(i.queue)-1]
-	large := last.bytes >= backlogBytes || last.batch.NumRows() >= backlogRows
-	return large && len(last.caughtUp) == 0 && rows < i.rowCredit() && bytes < creditBytes
 }
 
 // write is one position on its way to disk, with the number of deliveries it settles.
@@ -227,7 +211,7 @@ func (i *instance) saved(l *lanes.Lane, w write, err error) {
 	if w.epoch == i.epoch && w.count > 0 {
 		i.window.Durable(w.count)
 		if i.session != nil {
-			i.session.Grant(w.epoch, 0, 0, int64(w.count))
+			i.session.Grant(w.epoch, 0, 0, i.credit.rows.renew(int64(w.count)))
 		}
 	}
 	i.save()

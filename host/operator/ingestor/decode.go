@@ -64,6 +64,7 @@ func (g *group) decode(l *lanes.Lane) (filtered int, err error) {
 		if g.i.plan.Codec.Columnar {
 			g.surplus += max(decoded.Len()-1, 0)
 		}
+		g.decodedRows += decoded.Len()
 		to := end
 		payloads := g.rejectedPayloads(in.payloads, decoded.Rejects)
 		decoded.Left += len(in.rows) - len(round)

@@ -36,6 +36,11 @@ func (g *group) decodeUnder(layout []byte, payloads *array.Binary, rows []int32)
 		d.SetLayout(layout)
 		g.reportMissingFields(d, fields)
 	}
+	if g.ahead != nil && len(fields) == 0 && payloads == g.payloads() {
+		if decoded, ok := g.ahead.take(layout, rows); ok {
+			return decoded, nil
+		}
+	}
 	decoded, err := decoder.Decode(g.i.config.Alloc, payloads, rows)
 	for _, f := range fields {
 		if err == nil && decoded.Len() > 0 && decoded.Columns[f.column].NullN() > 0 {
@@ -84,7 +89,7 @@ func (g *group) decoderFor(fields []directoryField) codec.Decoder {
 	for _, column := range required {
 		relaxed[column].Optional = true
 	}
-	g.relaxed[key] = c.NewDecoderFor(types.NewSchema(c.Schema.Name(), relaxed))
+	g.relaxed[key] = codec.Configure(c.NewDecoderFor(types.NewSchema(c.Schema.Name(), relaxed)), g.i.plan.Decoding)
 	return g.relaxed[key]
 }
 

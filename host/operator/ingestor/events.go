@@ -8,12 +8,10 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
-	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/flow/ack"
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/operator/connector"
-	"github.com/nervix-go/nervix/host/operator/runtime"
 )
 
 // events receives what the source session reports and moves it to the lane.
@@ -34,6 +32,8 @@ func (e events) SourceBatch(epoch uint64, batch arrow.RecordBatch, bytes int64) 
 		if e.i.notices.next = (batchNotes{}); e.i.tracking.Reader != nil {
 			e.i.scan(&e.i.queue[len(e.i.queue)-1])
 		}
+		e.i.decodeAhead(&e.i.queue[len(e.i.queue)-1])
+		e.i.burst.lastArrival = l.Now()
 		e.i.schedule(l)
 	}))
 }
@@ -64,6 +64,7 @@ func (i *instance) sourceState(l *lanes.Lane, s connector.SourceStatus) {
 	case connector.Open:
 		i.epoch, i.external, i.window.Abandon = s.Epoch, s.StoresPositions, s.Fails
 		i.identity = append([]byte(nil), s.Identity...)
+		i.credit = newCredit(i.plan.Mode, i.config.Alloc)
 		i.stats.opened(s)
 		i.copier.opened(s.StoresPositions && s.Partitioned && s.AcceptsHandover && i.config.Copies != nil)
 		i.notices.opened()
@@ -144,69 +145,4 @@ func (i *instance) observe() {
 	if i.tracking.ended && !i.plan.Source.Endless { // a run may end before the next Touch
 		i.estimateLag(osclock.Mono())
 	}
-}
-
-// schedule posts a work task unless one is posted or there is nothing to do. Batches may come before Start has the session; they wait for it,
-// because the credit they use is given back through it.
-func (i *instance) schedule(l *lanes.Lane) {
-	if !i.working && i.parked == 0 && i.session != nil && len(i.queue) > 0 {
-		i.working = true
-		l.Post(lanes.Func(i.work))
-	}
-}
-
-// trackedGroups is how many waiting groups a tracked ingestor takes before it gives the lane back.
-// Stateful operators pay for each key of a bundle and for each commit, so a backlog should reach them in
-// large bundles even under FLUSH IMMEDIATE. No row waits for one that has not arrived.
-const trackedGroups = 16
-
-// work takes some groups from the queue and gives the lane back.
-func (i *instance) work(l *lanes.Lane) {
-	i.working = false
-	if !i.takeGroup(l) {
-		return
-	}
-	for n := 1; n < trackedGroups && i.tracking.Reader != nil && i.takeGroup(l); n++ {
-	}
-	if i.advance(l); i.tracking.Reader != nil && i.tracking.LapseUnsaved() {
-		i.save()
-	}
-	i.schedule(l)
-	i.turn(l)
-}
-
-// takeGroup processes the next group of the queue, and reports whether there was one that could be taken.
-func (i *instance) takeGroup(l *lanes.Lane) bool {
-	if i.intake != connector.Reading || i.parked > 0 || len(i.queue) == 0 || i.session == nil || i.closed {
-		return false
-	}
-	in := &i.queue[0]
-	if i.withhold(in); !i.ready(in) {
-		return false
-	}
-	rows := int(in.batch.NumRows())
-	if before := i.window.Volatile(); in.next < rows {
-		most := groupRows
-		if d, ok := i.group.decoder.(codec.Paced); ok {
-			most = d.Pace()
-		}
-		end := runtime.PortionEnd(in.batch, in.next, min(in.next+most, rows), i.growth)
-		end = i.group.compoundEnd(in.batch, in.next, end)
-		i.group.run(l, in, in.next, end)
-		i.partitions.arrived(in, i.window.Volatile()-before)
-		if in.next = end; i.tracking.Reader != nil {
-			i.tracking.Refresh(i.group.now.NS())
-		}
-	}
-	if in.next == rows {
-		i.session.Grant(in.epoch, 1, in.bytes, 0)
-		in.batch.Release()
-		i.lag.rowsAt = l.Now()
-		i.reachedEnd(in.caughtUp, i.lag.rowsAt)
-		i.queue[0] = queued{}
-		if i.queue = i.queue[1:]; len(i.queue) == 0 {
-			i.flushForSender(l)
-		}
-	}
-	return true
 }

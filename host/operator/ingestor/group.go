@@ -35,6 +35,7 @@ type group struct {
 	compoundRowBytes int
 
 	batch arrow.RecordBatch
+	ahead *decodeJob // of batch, during decode; it may be nil
 	now   vtime.Logical
 	// window admits the rows of a paced domain; paced is false where there is none.
 	window   clock.Window
@@ -55,9 +56,10 @@ type group struct {
 	outputs []output // of the current message
 	future  futureRows
 
-	again    int
-	surplus  int // rows of columnar payloads, beyond one for each
-	rejected map[string]uint64
+	decodedRows int
+	again       int
+	surplus     int // rows of columnar payloads, beyond one for each
+	rejected    map[string]uint64
 }
 
 func (g *group) init(i *instance) {
@@ -70,7 +72,8 @@ func (g *group) init(i *instance) {
 // newDecoder switches to the codec of the current plan.
 func (g *group) newDecoder() {
 	g.relaxed = nil
-	g.decoder, g.compoundRowBytes = g.i.plan.Codec.NewDecoder(), 0
+	g.decoder, g.compoundRowBytes = codec.Configure(g.i.plan.Codec.NewDecoder(), g.i.plan.Decoding), 0
+	g.i.decoders = g.i.newDecoderPool()
 	if framingOf(g.decoder).IsJSON() {
 		g.compoundRowBytes = g.i.leastRowBytes()
 	}
@@ -101,7 +104,9 @@ func (g *group) run(l *lanes.Lane, in *queued, from, to int) {
 		g.i.stats.setTransient("")
 	}
 	g.now, g.window, g.paced = snapshot.Now, window, paced
+	g.ahead, g.decodedRows = in.ahead, 0
 	filtered, err := g.decode(l)
+	g.ahead = nil
 	if err != nil {
 		g.failAll(l, err)
 		g.i.stats.setTransient(err.Error())

@@ -23,13 +23,6 @@ import (
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// Credit limits what may be in flight from a source to its ingestor, in addition to the row limit of
-// PARALLEL MAX.
-const (
-	creditBatches = 4
-	creditBytes   = 4 << 20
-)
-
 // leastSilence is the shortest effective ACK TIMEOUT; shorter ones are raised to it. Waiting work is
 // reported alive every 100 ms, and later on a busy node, so a shorter timeout could not distinguish
 // it from lost work.
@@ -63,6 +56,9 @@ type instance struct {
 
 	// Lane only.
 	window   *ack.Window
+	credit   credit
+	burst    burst
+	decoders *decoderPool
 	epoch    uint64
 	identity []byte
 	part     uint64 // of the source; incremented whenever reading restarts
@@ -97,6 +93,8 @@ type queued struct {
 	caughtUp []uint32
 	// tracked is nil while tracking is off.
 	tracked *upstream.Batch
+	// ahead is nil unless the batch was offered to all lanes for decoding.
+	ahead *decodeJob
 }
 
 func newInstance(c Config, number int, warnings *runtime.Warnings) *instance {
@@ -108,6 +106,7 @@ func newInstance(c Config, number int, warnings *runtime.Warnings) *instance {
 		window: ack.NewWindow(max(mode.AckTimeout, leastSilence), mode.Retry.Backoff, mode.Retry.MaxBackoff),
 	}
 	i.window.NoAck = !mode.Ack
+	i.credit = newCredit(mode, c.Alloc)
 	i.stats.init()
 	i.openRoutes()
 	i.group.init(i)
@@ -177,14 +176,15 @@ func (i *instance) use(l *lanes.Lane, session connector.SourceSession) {
 
 func (i *instance) sourcePlan(identity, position []byte) connector.SourcePlan {
 	p := i.plan
-	format := formatOf(p.Codec)
+	format, initial := formatOf(p.Codec), newCredit(p.Mode, i.config.Alloc)
 	return connector.SourcePlan{
 		Ingestor: p.Ref, Kind: p.Source.Kind, Client: p.Client.Config, Options: p.Source.Options,
 		Identity: identity, Position: position, Partitions: i.resumeAt, Verify: i.verify, Metadata: metadataColumns(p),
 		Framing: string(format.Framing), Format: format, ID: i.config.ID, Start: i.config.Start,
 		Instance: i.number, Instances: max(p.Source.Instances, 1), Handover: i.config.Handover,
 		Mode: modeOf(p.Mode), AckTimeout: p.Mode.AckTimeout, Quiesce: connector.Quiesce(p.Quiesce),
-		CreditBatches: creditBatches, CreditBytes: creditBytes, CreditRows: i.rowCredit(), Lease: i.config.Lease,
+		CreditBatches: creditBatches, CreditBytes: creditBytes,
+		CreditRows: initial.rows.limit, MaxCreditRows: initial.maxRows, Lease: i.config.Lease,
 		Paths: pathsOf(p), Upgrading: i.config.Upgrading, HasRead: i.config.HasRead,
 	}
 }
@@ -201,12 +201,8 @@ func modeOf(m model.SourceMode) descriptor.Mode {
 	return descriptor.NoAckSequential
 }
 
-func (i *instance) rowCredit() int64 {
-	if i.plan.Mode.Max == 0 {
-		return 1
-	}
-	return int64(min(i.plan.Mode.Max, 1<<31))
-}
+// rowCredit returns the current window.
+func (i *instance) rowCredit() int64 { return i.credit.rows.limit }
 
 // onLane runs f on the lane and waits for it. It must not be called on a lane.
 func (i *instance) onLane(f func(*lanes.Lane)) { i.lane.Call(f) }
@@ -273,6 +269,7 @@ func (i *instance) close(l *lanes.Lane) {
 	i.dropQueue()
 	l.Disarm(&i.retry)
 	l.Disarm(&i.check)
+	l.Disarm(&i.burst.timer)
 	l.Disarm(&i.commit.timer)
 	l.Disarm(&i.polls.timer)
 	i.alive.Each(func(o *runtime.Outlet) { o.Drop(l, errEnded, func([]uint64) {}) })
@@ -290,6 +287,7 @@ func (i *instance) flush() {
 
 func (i *instance) dropQueue() {
 	for _, in := range i.queue {
+		in.ahead.discard()
 		in.batch.Release()
 	}
 	i.queue = nil
@@ -374,6 +372,15 @@ func (i *instance) armCheck(l *lanes.Lane) {
 		if oldest, _ := i.window.Oldest(); oldest.Blocked { // a retry that succeeds may not be acknowledged soon
 			i.observe()
 		}
+		i.releaseIdleMemory()
 		i.armCheck(l)
 	}))
+}
+
+// releaseIdleMemory frees what an earlier backlog made the window allocate.
+func (i *instance) releaseIdleMemory() {
+	i.window.Shrink()
+	if i.tracking.Reader != nil {
+		i.tracking.Shrink()
+	}
 }

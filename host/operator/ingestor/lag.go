@@ -172,7 +172,7 @@ func (i *instance) hasBacklog(now vtime.Mono) bool {
 // hasLongQueue reports whether the source has more unacknowledged records than may be in flight. That is how
 // a message broker shows a backlog: it reports its end only when idle, and fetches no more than it has credit
 // for, so it meets no backpressure.
-func (i *instance) hasLongQueue() bool { return i.lagExceeds(max(int64(i.plan.Mode.Max), 1)) }
+func (i *instance) hasLongQueue() bool { return i.lagExceeds(i.rowCredit()) }
 
 // lagExceeds reports whether some partition has a backlog of unknown size, or more than the given number
 // of unacknowledged records.

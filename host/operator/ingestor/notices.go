@@ -177,6 +177,7 @@ func (i *instance) notice(l *lanes.Lane, n connector.Notice) {
 	if len(i.queue) > 0 { // it holds once the rows before it are taken up
 		last := &i.queue[len(i.queue)-1]
 		last.caughtUp = append(last.caughtUp, n.CaughtUp[:min(len(n.CaughtUp), connector.MaxPartitions-len(last.caughtUp))]...)
+		i.schedule(l)
 	} else {
 		i.reachedEnd(n.CaughtUp, l.Now())
 	}

@@ -40,7 +40,7 @@ func sameFormat(a, b codec.Format) bool {
 func (in *Ingestor) Reconfigure(next *model.Ingestor, targets []Target) {
 	p := in.config.Plan
 	p.Codec, p.InputSchema, p.Timestamp = next.Codec, next.InputSchema, next.Timestamp
-	p.Filter, p.Routes = next.Filter, next.Routes
+	p.Filter, p.Routes, p.Decoding = next.Filter, next.Routes, next.Decoding
 	for _, i := range in.instances {
 		i.reconfigure(next, targets)
 	}

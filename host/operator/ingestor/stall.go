@@ -49,10 +49,9 @@ func (i *instance) observeStall() {
 	s := &i.stall
 	for ; len(s.groups) > 0 && s.groups[0].lastArrival < i.window.FirstArrival(); s.groups = s.groups[1:] {
 		s.surplus -= s.groups[0].rows
+		i.credit.acknowledged(int(s.groups[0].rows), i.lane.Now())
 	}
-	next := int64(1) // the most rows that the next payload has
-	if i.plan.Codec.Columnar {
-		next = groupRows
-	}
-	s.stalled.Store(int64(i.window.Volatile())+s.surplus+next > i.rowCredit())
+	payloads := int64(i.window.Volatile())
+	rowsFull := i.plan.Codec.Columnar && payloads+s.surplus+groupRows > max(i.rowCredit(), i.credit.maxRows)
+	s.stalled.Store(payloads >= i.rowCredit() || rowsFull)
 }

@@ -39,6 +39,8 @@ type Observation struct {
 	// Position is the durable position, opaque here.
 	Position   []byte
 	Unresolved int
+	// Window is the current limit of deliveries beyond the durable position.
+	Window int64
 	// Rejected counts payloads and rows that did not pass, by reason.
 	Rejected map[string]uint64
 	// Read counts the payloads taken up, redeliveries included; Redelivered those among them.
@@ -98,6 +100,7 @@ func (in *Ingestor) Observe() Observation {
 		all.Ready, all.Transient = all.Ready && o.Ready, cmp.Or(all.Transient, o.Transient)
 		all.Backoff = max(all.Backoff, o.Backoff)
 		all.Unresolved += o.Unresolved
+		all.Window += o.Window
 		all.Read += o.Read
 		all.Redelivered += o.Redelivered
 		all.Filtered += o.Filtered
@@ -231,7 +234,7 @@ func (s *stats) observe(w *ack.Window, queued bool, bound int64, blocks func(ack
 		full = ""
 	}
 	s.full = full
-	s.o.Unresolved = w.Unresolved()
+	s.o.Unresolved, s.o.Window = w.Unresolved(), bound
 	s.o.BlockedAt, s.o.BlockedAttempts, s.o.BlockedWhy = nil, 0, ""
 	before := s.o.Status
 	if before == Stopped {

@@ -136,12 +136,8 @@ func (u *unit) send(l *lanes.Lane, p *parcel) {
 	if p.inherited != 0 {
 		writer = u.op.inherited[p.inherited]
 	}
-	table := &origin.Table{Writers: []*origin.Writer{writer}, Members: make([]origin.Member, len(p.numbers))}
-	for i, number := range p.numbers {
-		table.Members[i] = origin.Member{Sequence: number, Earlier: origin.NoTime}
-	}
 	block := ack.NewBlock(p, p.numbers, l.Now().NS())
-	block.SetOrigins(table)
+	block.SetOrigins(origin.Numbered(writer, p.numbers))
 	outlet := u.exits[p.target.route].outlet
 	if p.target.errors {
 		outlet = u.exits[p.target.route].faults.Outlet

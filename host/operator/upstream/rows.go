@@ -203,6 +203,13 @@ func (q *ring) reserve(n int) {
 
 func (q *ring) clear() { q.entries, q.first = nil, q.end }
 
+// Shrink frees the memory for deliveries if none is in flight.
+func (r *Reader) Shrink() {
+	if r.ring.first == r.ring.end {
+		r.ring.clear()
+	}
+}
+
 // Arrive records the tokens that the window gave to the rows of a scanned batch, starting at row from.
 func (r *Reader) Arrive(b *Batch, from int, tokens []uint64) {
 	r.ring.reserve(len(tokens))

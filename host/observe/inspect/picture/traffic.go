@@ -108,6 +108,7 @@ const (
 // described has the members of DESCRIBE that Traffic uses, for all kinds.
 type described struct {
 	Owner, Status, Detail, Mode string
+	Window                      any    // a number for an ingestor
 	TransientError              string `json:"transient_error"`
 	// Blocked is an object for a source, and a string for an operator with keyed state.
 	Blocked                      json.RawMessage
@@ -181,8 +182,11 @@ func newNodeTraffic(n Node, d *described, running bool) *NodeTraffic {
 		t.Errors = append(t.Errors, d.LastWarning)
 	}
 	// Acknowledgements arrive in batches, so a source at its limit is rarely exactly there.
-	if limit, err := strconv.ParseUint(strings.TrimPrefix(d.Mode, "ACK PARALLEL MAX "), 10, 64); err == nil &&
-		d.Unresolved >= limit-limit/10 {
+	limit, _ := strconv.ParseUint(strings.TrimPrefix(d.Mode, "ACK PARALLEL MAX "), 10, 64)
+	if window, ok := d.Window.(float64); ok {
+		limit = uint64(window)
+	}
+	if limit > 0 && d.Unresolved >= limit-limit/10 {
 		t.unacknowledged = d.Unresolved
 	}
 	return t
