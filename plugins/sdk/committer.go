@@ -20,6 +20,8 @@ var ErrTokenMismatch = errors.New("the sink's commit token has changed")
 //
 // When SinkRequest.ExactlyOnce is set, Publish only stages payloads, as for a [Stager], and the
 // host calls CommitToken in place of Commit. Otherwise the host calls neither of these methods.
+// Exactly the payloads that Publish reports as delivered must be staged. Every error of Publish is
+// treated as if it were wrapped by [Reopen], and Close discards what is staged.
 type Committer interface {
 	// Token returns the stored token, or nil if there is none. The host calls it after Open.
 	// expected is the last token that the host knows to be committed, or nil. It is only a hint,
@@ -33,4 +35,34 @@ type Committer interface {
 	// After any error the host closes the sink, opens another and reads the token to learn
 	// whether the commit took effect.
 	CommitToken(ctx context.Context, previous, next []byte) error
+}
+
+var errNoTokens = Definitive(errors.New("the sink does not support MODE EXACTLY ONCE"))
+
+func readToken(ctx context.Context, s Sink, expected []byte) ([]byte, error) {
+	committer, ok := s.(Committer)
+	if !ok {
+		return nil, errNoTokens
+	}
+	return committer.Token(ctx, expected)
+}
+
+func commitToken(ctx context.Context, s Sink, previous, next []byte) error {
+	committer, ok := s.(Committer)
+	if !ok {
+		return errNoTokens
+	}
+	return committer.CommitToken(ctx, previous, next)
+}
+
+func (s leasedSink) Token(ctx context.Context, expected []byte) (token []byte, err error) {
+	err = s.lease.call(ctx, func(ctx context.Context) error {
+		token, err = readToken(ctx, s.sink, expected)
+		return err
+	})
+	return token, err
+}
+
+func (s leasedSink) CommitToken(ctx context.Context, previous, next []byte) error {
+	return s.lease.call(ctx, func(ctx context.Context) error { return commitToken(ctx, s.sink, previous, next) })
 }

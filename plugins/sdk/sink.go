@@ -29,7 +29,8 @@ type SinkRequest struct {
 	AckTimeout time.Duration
 	// Pool is zero unless the client has a POOL SIZE.
 	Pool Pool
-	// ExactlyOnce means that the emitter has MODE EXACTLY ONCE. See [Committer].
+	// ExactlyOnce means that the emitter has MODE EXACTLY ONCE. See [Committer]. Mode is then the
+	// default mode of the sink, and AckTimeout is always set.
 	ExactlyOnce bool
 }
 

@@ -3,6 +3,7 @@
 package sdk
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -35,6 +36,8 @@ type sinkChannel struct {
 	id   uint32
 	sink Sink
 
+	exactlyOnce bool // set before run
+
 	ctx    context.Context
 	cancel context.CancelFunc
 	done   chan struct{}
@@ -53,7 +56,7 @@ type sinkChannel struct {
 // offer is a schema, an attempt, or, if zero, the end marker.
 type offer struct {
 	h      wire.Header
-	body   *memory.Buffer // nil for a commit
+	body   *memory.Buffer // nil for a commit without tokens
 	ctx    context.Context
 	cancel context.CancelFunc
 }
@@ -165,7 +168,7 @@ func (c *sinkChannel) attempt(reader *arrowipc.Reader, o offer) error {
 	switch {
 	case err != nil:
 	case o.h.Kind == wire.KindCommit:
-		err = commitSink(o.ctx, c.sink)
+		err = c.commit(o)
 	default:
 		err = c.publish(reader, o, &a)
 	}
@@ -178,6 +181,18 @@ func (c *sinkChannel) attempt(reader *arrowipc.Reader, o offer) error {
 	}
 	c.broken = err
 	return c.fail(a.a.Failure)
+}
+
+func (c *sinkChannel) commit(o offer) error {
+	if !c.exactlyOnce {
+		return commitSink(o.ctx, c.sink)
+	}
+	if o.body == nil || o.body.Len() < TokenSize {
+		return errors.New("the commit has no token")
+	}
+	tokens := o.body.Bytes() // reused after this call, and the sink may keep its arguments
+	previous := append([]byte(nil), tokens[TokenSize:]...)
+	return commitToken(o.ctx, c.sink, previous, bytes.Clone(tokens[:TokenSize]))
 }
 
 // fail asks the host to close the channel and open another.

@@ -31,6 +31,10 @@ func (s *Server) OpenSink(ctx context.Context, r *pluginv1.OpenSinkRequest) (*pl
 		sink = leasedSink{s.lease(r.GetChannel(), r.GetLease(), sink.Close), sink}
 	}
 	err = sink.Open(ctx, sinkRequest(r, env))
+	reply := &pluginv1.OpenSinkReply{Stages: stages || r.GetExactlyOnce(), ExactlyOnce: r.GetExactlyOnce()}
+	if err == nil && r.GetExactlyOnce() {
+		reply.Token, err = readToken(ctx, sink, r.GetExpectedToken())
+	}
 	if err == nil {
 		err = ctx.Err() // the host gave up meanwhile
 	}
@@ -39,12 +43,13 @@ func (s *Server) OpenSink(ctx context.Context, r *pluginv1.OpenSinkRequest) (*pl
 		return &pluginv1.OpenSinkReply{Refusal: refusal(err)}, nil
 	}
 	c := newSinkChannel(s.ctx, s.conn, r.GetChannel(), sink)
+	c.exactlyOnce = r.GetExactlyOnce()
 	if !s.add(r.GetChannel(), c) {
 		_ = sink.Close()
 		return nil, status.Error(codes.FailedPrecondition, "the channel is in use, or the process is stopping")
 	}
 	go c.run()
-	return &pluginv1.OpenSinkReply{Stages: stages}, nil
+	return reply, nil
 }
 
 func sinkRequest(r *pluginv1.OpenSinkRequest, env Environment) SinkRequest {
@@ -53,7 +58,7 @@ func sinkRequest(r *pluginv1.OpenSinkRequest, env Environment) SinkRequest {
 		Client: r.GetClient(), Options: r.GetOptions(), Environment: env, ID: r.GetId(),
 		Format: Format{Name: f.GetName(), Framing: f.GetFraming(), Layout: f.GetLayout(), Message: f.GetMessage()},
 		Mode:   descriptor.Mode(r.GetMode()), Window: r.GetWindow(), AckTimeout: time.Duration(r.GetAckTimeout()),
-		Pool: Pool{Name: r.GetPool(), Max: r.GetPoolMax()},
+		Pool: Pool{Name: r.GetPool(), Max: r.GetPoolMax()}, ExactlyOnce: r.GetExactlyOnce(),
 	}
 	for _, c := range r.GetValues() {
 		request.Values = append(request.Values, descriptor.Column{Name: c.GetName(), Type: c.GetType()})

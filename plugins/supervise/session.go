@@ -55,6 +55,7 @@ type note struct {
 	epoch    uint64
 	position []byte
 	attempt  uint64
+	tokens   []byte // noteCommit: the body of the frame
 	batches  []arrow.RecordBatch
 	control  *pluginv1.Control
 }

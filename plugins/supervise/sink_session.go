@@ -25,6 +25,9 @@ import (
 // process, which other emitters share, is killed.
 const attemptTimeout, cancelGrace = 60 * time.Second, 15 * time.Second
 
+// anyEpoch marks an attempt that is not bound to an epoch. Epochs count from 1.
+const anyEpoch = 0
+
 // The notes that only sinks receive.
 const (
 	noteCommit noteKind = 128 + iota
@@ -46,10 +49,11 @@ type sinkSession struct {
 	// owned by run
 	told      connector.SinkStatus
 	body      sinkBody
-	stages    bool // the open sink is an sdk.Stager
-	pending   bool // an attempt is in flight
-	commit    bool // that attempt is a commit
-	cancelled bool // that attempt was cancelled
+	stages    bool   // the open sink is an sdk.Stager
+	token     string // stored by the sink when it was opened
+	pending   bool   // an attempt is in flight
+	commit    bool   // that attempt is a commit
+	cancelled bool   // that attempt was cancelled
 	attempt   uint64
 	first     uint64
 	last      uint64
@@ -71,16 +75,26 @@ func newSinkSession(p *process, plan connector.SinkPlan, events connector.SinkEv
 
 // Publish implements connector.SinkSession.
 func (s *sinkSession) Publish(attempt uint64, batches ...arrow.RecordBatch) {
+	s.Stage(anyEpoch, attempt, batches...)
+}
+
+// Stage implements connector.TokenSession.
+func (s *sinkSession) Stage(epoch, attempt uint64, batches ...arrow.RecordBatch) {
 	for _, b := range batches {
 		b.Retain()
 	}
-	if !s.box.put(note{kind: notePublish, attempt: attempt, batches: batches}) {
+	if !s.box.put(note{kind: notePublish, epoch: epoch, attempt: attempt, batches: batches}) {
 		releaseAll(batches)
 	}
 }
 
 // Commit implements connector.SinkCommitter.
 func (s *sinkSession) Commit(attempt uint64) { s.box.put(note{kind: noteCommit, attempt: attempt}) }
+
+// CommitToken implements connector.TokenSession.
+func (s *sinkSession) CommitToken(epoch, attempt uint64, previous, next string) {
+	s.box.put(note{kind: noteCommit, epoch: epoch, attempt: attempt, tokens: []byte(next + previous)})
+}
 
 // Close implements connector.SinkSession. It waits for the attempt in flight until ctx ends, and then
 // cancels it. It must not be called from an event.
@@ -115,6 +129,9 @@ func (s *sinkSession) cancel() bool {
 func (s *sinkSession) tell(state connector.State, detail string) {
 	detail = s.p.secrets.Redact(detail)
 	now := connector.SinkStatus{State: state, Epoch: s.epoch, Detail: detail, Stages: state == connector.Open && s.stages}
+	if state == connector.Open {
+		now.Token = s.token
+	}
 	if s.armed && state != connector.Open {
 		now.Backoff = s.delay
 	}
@@ -141,11 +158,13 @@ func (s *sinkSession) handle(n note) (ended bool) {
 	case noteFrame:
 		return s.receive(n.frame)
 	case notePublish:
-		s.publish(n.attempt, n.batches)
+		if s.ready(n) {
+			s.publish(n.attempt, n.batches)
+		}
 		releaseAll(n.batches)
 	case noteCommit:
-		if s.ready(n.attempt) && s.begin(n.attempt, true) {
-			s.sent(s.link.conn.Write(wire.Header{Kind: wire.KindCommit, Channel: s.channel, Arg: n.attempt}))
+		if s.ready(n) && s.begin(n.attempt, true) {
+			s.sent(s.link.conn.Write(wire.Header{Kind: wire.KindCommit, Channel: s.channel, Arg: n.attempt}, n.tokens))
 		}
 	case noteAbandon:
 		s.cancel()
@@ -218,9 +237,13 @@ func (s *sinkSession) open() (ended bool) {
 		}
 		s.retry()
 		s.tell(state, reply.GetRefusal().GetMessage())
+	case s.plan.ExactlyOnce && !reply.GetExactlyOnce():
+		_ = l.closeChannel(s.life, channel)
+		s.retry()
+		s.tell(connector.Failed, "connector "+s.plan.Kind+" does not support MODE EXACTLY ONCE; upgrade it")
 	default:
 		s.established(channel)
-		s.stages = reply.GetStages()
+		s.stages, s.token = reply.GetStages(), string(reply.GetToken())
 		s.epoch++
 		m, err := arrowipc.SchemaMessage(s.body.schema)
 		if err == nil {
@@ -241,6 +264,10 @@ func (s *sinkSession) request(channel uint32) *pluginv1.OpenSinkRequest {
 		Channel: channel, Client: p.Client, Options: p.Options, Lease: s.leaseFor(channel), Id: p.ID, Headers: p.Headers,
 		Format: &pluginv1.Format{Name: f.Name, Framing: string(f.Framing), Layout: f.Layout, Message: f.Message},
 		Mode:   string(p.Mode), Window: p.Window, AckTimeout: int64(p.AckTimeout), Pool: p.Pool, PoolMax: p.PoolMax,
+		ExactlyOnce: p.ExactlyOnce,
+	}
+	if p.ExpectedToken != nil {
+		r.ExpectedToken = []byte(p.ExpectedToken())
 	}
 	for _, v := range p.Values {
 		c := &pluginv1.Column{Name: string(v.Name), Type: v.Type.String()}
@@ -257,9 +284,9 @@ func (s *sinkSession) refuse(attempt uint64, err error) {
 }
 
 // ready reports whether an attempt can start, and fails it otherwise.
-func (s *sinkSession) ready(attempt uint64) bool {
-	if s.channel == 0 || s.pending {
-		s.refuse(attempt, fault.New(fault.PluginExited, "supervise.Publish", s.plan.Emitter, "the sink is not open", nil))
+func (s *sinkSession) ready(n note) bool {
+	if s.channel == 0 || s.pending || n.epoch != anyEpoch && n.epoch != s.epoch {
+		s.refuse(n.attempt, fault.New(fault.PluginExited, "supervise.Publish", s.plan.Emitter, "the sink is not open", nil))
 		return false
 	}
 	return true
@@ -283,9 +310,6 @@ func (s *sinkSession) sent(err error) {
 }
 
 func (s *sinkSession) publish(attempt uint64, batches []arrow.RecordBatch) {
-	if !s.ready(attempt) {
-		return
-	}
 	bytes, err := s.body.measure(batches)
 	ids, size := s.body.ids, s.body.front()+bytes
 	var parts [][]byte
@@ -381,6 +405,9 @@ func (s *sinkSession) answered(f frame) (ended bool) {
 	}
 	attempt := s.attempt
 	s.emit(func() { s.events.SinkAnswered(attempt, answers, failure) })
+	if failure != nil && s.plan.ExactlyOnce {
+		s.giveUp(a.Failure) // what is staged or committed is unknown until the token is read again
+	}
 	return s.closing && s.closeSink()
 }
 

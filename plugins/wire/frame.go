@@ -20,7 +20,7 @@ const (
 	KindNotice   Kind = 9  // source to a host that asked for them: body = Notice of connector.proto
 	KindLease    Kind = 10 // host to a connector that asked for them: Arg = the end of the lease, in ns of CLOCK_BOOTTIME
 	KindCancel   Kind = 11 // host to a sink that takes it: Arg = the attempt to abandon
-	KindCommit   Kind = 12 // host to a staging sink: Arg = attempt; the answer covers the staged payloads
+	KindCommit   Kind = 12 // host to a staging sink: Arg = attempt, body = none, or the next and previous token
 	KindControl  Kind = 13 // host to an extended source: body = Control of connector.proto
 )
 

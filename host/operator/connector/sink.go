@@ -40,6 +40,11 @@ type SinkPlan struct {
 	// for other clients.
 	Pool    string
 	PoolMax uint64
+	// ExactlyOnce makes the sink commit with tokens. The session is then a TokenSession.
+	ExactlyOnce bool
+	// ExpectedToken, if set, returns the last token that is known to be committed. The session calls
+	// it on its own goroutine whenever it opens the sink.
+	ExpectedToken func() string
 }
 
 // Schema returns the schema of the batches of the sink: id, payload, the Values and, if they are
@@ -104,6 +109,21 @@ type SinkStatus struct {
 	// Stages, in State Open, means that answers only stage payloads. The session is then a SinkCommitter.
 	// Staged payloads are lost when the epoch ends.
 	Stages bool
+	// Token, in State Open under SinkPlan.ExactlyOnce, has the bytes of the token that the sink had
+	// stored when the epoch began. It is empty if there was none.
+	Token string
+}
+
+// TokenSession is a SinkSession whose sink commits with tokens. Its attempts name an epoch and fail
+// in any other, because the sink may have been reopened, and have lost what was staged, before the
+// caller learns of it. An attempt that fails in the sink ends the epoch.
+type TokenSession interface {
+	// Stage is Publish within an epoch.
+	Stage(epoch, attempt uint64, batches ...arrow.RecordBatch)
+	// CommitToken starts an attempt to deliver everything staged in the epoch and to replace the
+	// token previous with next. SinkAnswered ends it without answers. After a failure, only the
+	// token of a later epoch tells whether it took effect.
+	CommitToken(epoch, attempt uint64, previous, next string)
 }
 
 // SinkCommitter is a SinkSession whose sink can stage payloads.

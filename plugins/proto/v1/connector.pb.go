@@ -1749,6 +1749,10 @@ type OpenSinkRequest struct {
 	// Sinks with the same pool share at most pool_max connections. Empty and 0 without POOL SIZE.
 	Pool    string `protobuf:"bytes,11,opt,name=pool,proto3" json:"pool,omitempty"`
 	PoolMax uint64 `protobuf:"varint,12,opt,name=pool_max,json=poolMax,proto3" json:"pool_max,omitempty"`
+	// The sink commits with tokens. Set only if its descriptor has `tokens`.
+	ExactlyOnce bool `protobuf:"varint,13,opt,name=exactly_once,json=exactlyOnce,proto3" json:"exactly_once,omitempty"`
+	// The last token that the host knows to be committed, if any.
+	ExpectedToken []byte `protobuf:"bytes,14,opt,name=expected_token,json=expectedToken,proto3" json:"expected_token,omitempty"`
 	// The end of the lease, in ns of CLOCK_BOOTTIME; 0: there is no lease.
 	Lease         int64 `protobuf:"varint,20,opt,name=lease,proto3" json:"lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1869,6 +1873,20 @@ func (x *OpenSinkRequest) GetPoolMax() uint64 {
 	return 0
 }
 
+func (x *OpenSinkRequest) GetExactlyOnce() bool {
+	if x != nil {
+		return x.ExactlyOnce
+	}
+	return false
+}
+
+func (x *OpenSinkRequest) GetExpectedToken() []byte {
+	if x != nil {
+		return x.ExpectedToken
+	}
+	return nil
+}
+
 func (x *OpenSinkRequest) GetLease() int64 {
 	if x != nil {
 		return x.Lease
@@ -1880,7 +1898,10 @@ type OpenSinkReply struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Refusal *Refusal               `protobuf:"bytes,1,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	// The sink stages payloads and delivers them at a commit.
-	Stages        bool `protobuf:"varint,2,opt,name=stages,proto3" json:"stages,omitempty"`
+	Stages bool `protobuf:"varint,2,opt,name=stages,proto3" json:"stages,omitempty"`
+	// Confirms exactly_once of the request. token is then the stored token, or empty if there is none.
+	ExactlyOnce   bool   `protobuf:"varint,3,opt,name=exactly_once,json=exactlyOnce,proto3" json:"exactly_once,omitempty"`
+	Token         []byte `protobuf:"bytes,4,opt,name=token,proto3" json:"token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1927,6 +1948,20 @@ func (x *OpenSinkReply) GetStages() bool {
 		return x.Stages
 	}
 	return false
+}
+
+func (x *OpenSinkReply) GetExactlyOnce() bool {
+	if x != nil {
+		return x.ExactlyOnce
+	}
+	return false
+}
+
+func (x *OpenSinkReply) GetToken() []byte {
+	if x != nil {
+		return x.Token
+	}
+	return nil
 }
 
 // Format describes the payloads of a codec.
@@ -2576,7 +2611,7 @@ const file_connector_proto_rawDesc = "" +
 	"\x06detail\x18\x05 \x01(\tR\x06detail\"7\n" +
 	"\x03Gap\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x18\n" +
-	"\arecords\x18\x02 \x01(\x04R\arecords\"\xd3\x04\n" +
+	"\arecords\x18\x02 \x01(\x04R\arecords\"\x9d\x05\n" +
 	"\x0fOpenSinkRequest\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\rR\achannel\x12E\n" +
 	"\x06client\x18\x02 \x03(\v2-.nervix.plugin.v1.OpenSinkRequest.ClientEntryR\x06client\x12H\n" +
@@ -2591,17 +2626,21 @@ const file_connector_proto_rawDesc = "" +
 	" \x01(\x03R\n" +
 	"ackTimeout\x12\x12\n" +
 	"\x04pool\x18\v \x01(\tR\x04pool\x12\x19\n" +
-	"\bpool_max\x18\f \x01(\x04R\apoolMax\x12\x14\n" +
+	"\bpool_max\x18\f \x01(\x04R\apoolMax\x12!\n" +
+	"\fexactly_once\x18\r \x01(\bR\vexactlyOnce\x12%\n" +
+	"\x0eexpected_token\x18\x0e \x01(\fR\rexpectedToken\x12\x14\n" +
 	"\x05lease\x18\x14 \x01(\x03R\x05lease\x1a9\n" +
 	"\vClientEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
 	"\fOptionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\\\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x95\x01\n" +
 	"\rOpenSinkReply\x123\n" +
 	"\arefusal\x18\x01 \x01(\v2\x19.nervix.plugin.v1.RefusalR\arefusal\x12\x16\n" +
-	"\x06stages\x18\x02 \x01(\bR\x06stages\"h\n" +
+	"\x06stages\x18\x02 \x01(\bR\x06stages\x12!\n" +
+	"\fexactly_once\x18\x03 \x01(\bR\vexactlyOnce\x12\x14\n" +
+	"\x05token\x18\x04 \x01(\fR\x05token\"h\n" +
 	"\x06Format\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aframing\x18\x02 \x01(\tR\aframing\x12\x16\n" +
