@@ -68,7 +68,7 @@ SEQUENTIAL = \
     codec/... control/planner/... engine/lifecycle nspl/... observe/describe observe/inspect/picture registry/... \
     storage/expiry storage/keyed/... wire/...) \
   $(addprefix ./host/, expr expr/builtin expr/calendar expr/loop expr/scan model/... sql) \
-  $(addprefix ./host/flow/, branch origin relay/remote/channel) \
+  $(addprefix ./host/flow/, branch exactlyonce origin relay/remote/channel) \
   $(addprefix ./host/kernel/, archive backoff fault ident lineage secret sorted types vtime) \
   $(addprefix ./host/operator/, correlator reorderer wasmproc/outputs window) \
   $(addprefix ./internal/, casefile check/... desired refgen scaffold simd soak) \

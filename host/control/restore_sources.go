@@ -56,8 +56,17 @@ type resumption struct {
 // histories returns the histories of a restored domain, and warnings about its sources. step has
 // planned the archived definitions.
 func (r Restored) histories(step planner.Step) (list []registry.History, warnings []string) {
-	if !r.Sources.WithState || len(step.Statements) == 0 {
+	if len(step.Statements) == 0 {
 		return nil, nil
+	}
+	for ref := range step.Change.Catalog.ExactlyOnceEmitters() {
+		key := registry.Key{Kind: ref.Kind, Name: ref.Name}
+		list = append(list, registry.History{Key: key, Inexact: "the domain was restored from a backup"})
+		warnings = append(warnings,
+			fmt.Sprintf("emitter %s in domain %s may repeat the rows that it wrote after the backup", ref.Name, r.Name))
+	}
+	if !r.Sources.WithState {
+		return list, warnings
 	}
 	archived := r.definitionsByRef()
 	inexact := make(map[ident.Ref]string)

@@ -3,22 +3,27 @@
 package engine
 
 import (
+	"cmp"
 	"maps"
 	"reflect"
 	"strconv"
 
+	"github.com/nervix-go/nervix/host/engine/keyedop"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/operator/emitter"
 )
 
-func emitterKind() kind {
+func emitterKind(c Config) kind {
 	return kind{
 		build:       buildEmitter,
 		compare:     compareEmitters,
 		reconfigure: func(s site) { s.emitter().Reconfigure(s.graph.Emitter(s.ref.Name)) },
 		observe:     inspection.observeEmitter,
+		backend: keyedop.EmitterBackend{Backend: &keyedop.Backend{
+			Kind: ident.KindEmitter, Node: c.Node, Store: c.Store, Standby: c.Standby, Log: c.Log, Transient: c.Transient,
+		}},
 	}
 }
 
@@ -32,7 +37,44 @@ func buildEmitter(s site) (runner, error) {
 	return emitter.New(emitter.Config{
 		Plan: &plan, Error: s.target(plan.Policy.Relay), Sinks: s.x.engine.config.Sinks, Lease: s.x.lease, ID: id,
 		Clock: setup.Clock, Lanes: setup.Lanes, Benches: setup.Benches, Alloc: setup.Alloc, Log: setup.Log,
+		Once: s.onceConfig(),
 	}), nil
+}
+
+func (e *Engine) emitterBackend() keyedop.EmitterBackend {
+	return e.kinds[ident.KindEmitter].backend.(keyedop.EmitterBackend)
+}
+
+// onceConfig returns nil unless the emitter commits with tokens. The sinks of a simulation have
+// none, and never fail.
+func (s site) onceConfig() *emitter.OnceConfig {
+	x, ref := s.x, s.ref
+	if !s.graph.Emitter(ref.Name).Sink.ExactlyOnce || x.engine.config.Simulation != nil {
+		return nil
+	}
+	c := x.engine.emitterBackend().OnceConfig(ref, s.env())
+	c.Floor, c.Fail = s.upstream().Floor, x.stateFailed
+	c.SourceLapse = func() string {
+		if ingestor, _ := x.hub.ChangedSource(ref); ingestor != "" {
+			return "the source of ingestor " + string(ingestor) + " has changed or was rewound"
+		}
+		return ""
+	}
+	return c
+}
+
+// delivery describes one subtask of an emitter with MODE EXACTLY ONCE. c is nil if it does not run.
+func (in inspection) delivery(ref ident.Ref, c *component) *describe.Delivery {
+	if c == nil {
+		return &describe.Delivery{Lapse: cmp.Or(in.counting(ref), in.e.emitterBackend().StoredLapse(in.d, in.task))}
+	}
+	_, allReported := in.x.hub.ChangedSource(ref) // read first, so that counting sees those reports
+	o := c.emitter().Observe()
+	seen := &describe.Delivery{Lapse: cmp.Or(in.counting(ref), o.Lapse)}
+	if o.Verified && allReported && !in.x.lease.Lapsed() {
+		seen.Verified = 1
+	}
+	return seen
 }
 
 // compareEmitters keeps the sink session unless the sink or the relays change.
@@ -62,6 +104,9 @@ func (t *topology) emitters(yield func(*component, *emitter.Emitter) bool) {
 
 func (in inspection) observeEmitter(ref ident.Ref, into *describe.Observation) {
 	c := in.x.find(in.task)
+	if in.graph.Emitter(ref.Name).Sink.ExactlyOnce {
+		into.Delivery = in.delivery(ref, c)
+	}
 	if c == nil {
 		return
 	}

@@ -45,7 +45,7 @@ type kind struct {
 	reconfigure func(site)
 	// observe, if set, adds to what DESCRIBE shows for every operator.
 	observe func(inspection, ident.Ref, *describe.Observation)
-	// backend is set if the operators implement operator.Stateful.
+	// backend is set if the operators can have stored state.
 	backend operator.Backend
 }
 
@@ -57,7 +57,7 @@ func newKinds(c Config) map[ident.Kind]kind {
 		ident.KindReingestor: statelessKind(reingestor.New),
 		ident.KindWASM:       wasmKind(c),
 		ident.KindInferencer: inferencerKind(c),
-		ident.KindEmitter:    emitterKind(),
+		ident.KindEmitter:    emitterKind(c),
 		ident.KindRelay:      relayKind(c),
 		ident.KindGenerator:  generatorKind(),
 

@@ -26,6 +26,9 @@ func (t *topology) repeatingEmitters() []ident.Ref {
 		}
 	}
 	return slices.DeleteFunc(t.graph.EmittersOf(producers...), func(ref ident.Ref) bool {
+		if t.graph.Emitter(ref.Name).Sink.ExactlyOnce {
+			return true
+		}
 		local := t.byRef[ref]
 		allLocal := len(local) == len(t.graph.Tasks(ref))
 		return allLocal && !slices.ContainsFunc(local, func(c *component) bool { return c.totals().sent > 0 })

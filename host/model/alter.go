@@ -359,6 +359,10 @@ func (a *alteration) sink(s *ast.Sink) {
 		*s = a.op.Value.(ast.Sink)
 	case ast.SetMode:
 		m := a.op.Value.(ast.SinkMode)
+		if m.Mode == descriptor.ExactlyOnce { // checked with the whole graph
+			s.SetMode(m)
+			return
+		}
 		if m.Mode != "" && !slices.Contains(form.Sink.Modes, m.Mode) {
 			a.fail(fault.ModelClient, "writes to "+string(s.Form)+", which has no MODE "+string(m.Mode), hint)
 		}

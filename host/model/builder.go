@@ -24,7 +24,8 @@ type builder struct {
 // build checks some objects of the candidate and makes the graph of their scope. Errors are in
 // c.found; then the graph is incomplete.
 func build(c *candidate, objects []ident.Ref) *Graph {
-	c.focus(objects)
+	exactPaths := c.exactlyOncePaths(objects)
+	c.focus(slices.Concat(objects, slices.Concat(exactPaths...)))
 	b := &builder{
 		c: c, g: &Graph{Domain: c.domain, catalog: c.now},
 		prints: fingerprints{c: c, made: make(map[*entry]Fingerprint)}, broken: make(map[ident.Ref]bool),
@@ -57,6 +58,7 @@ func build(c *candidate, objects []ident.Ref) *Graph {
 	b.checkDetached()
 	b.checkWriters()
 	b.checkAddresses()
+	b.checkExactlyOnce(exactPaths)
 	return b.g
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // stored is the origin of a definition that the changes did not bring.
@@ -77,6 +78,8 @@ type candidate struct {
 	validateHashMap func(*HashMap) error
 	// compareModules is set by CompareModules.
 	compareModules func(a, b Module) bool
+	// installed is set by InstalledConnectors.
+	installed func(kind string) *descriptor.Descriptor
 	// functionHosts is set by HostFunctions.
 	functionHosts FunctionHosts
 	sql           sqlState

@@ -49,7 +49,7 @@ func (c *Candidate) SiblingEmitters(emitter ident.Ref) []ident.Ref {
 		return ref.Kind != ident.KindIngestor && !storesRows(ref.Kind)
 	})
 	return slices.DeleteFunc(sortedEmitters(withinProducers(producers, c.base.Downstream)), func(ref ident.Ref) bool {
-		return ref == emitter || c.Catalog.Find(ref) == nil
+		return ref == emitter || c.Catalog.Find(ref) == nil || c.keepsCounting(ref)
 	})
 }
 

@@ -79,7 +79,7 @@ func (c *Candidate) MovesOffsets(p Put) bool {
 			add(next)
 		}
 	})
-	return slices.ContainsFunc(below, func(ref ident.Ref) bool { return CountsRows(ref.Kind) && c.base.Find(ref) != nil })
+	return slices.ContainsFunc(below, c.keepsCounting)
 }
 
 // OriginalGroup returns the consumer group that an ingestor had before it first changed to one that keeps
@@ -157,10 +157,16 @@ func (c *Candidate) survivingState() []ident.Ref {
 	})
 	refs = slices.DeleteFunc(refs, func(ref ident.Ref) bool {
 		restarts := slices.ContainsFunc(c.Restarts, func(l StateLoss) bool { return l.Ref == ref })
-		return restarts || !CountsRows(ref.Kind) || c.base.Find(ref) == nil || c.Catalog.Find(ref) == nil
+		return restarts || !c.keepsCounting(ref)
 	})
 	slices.SortFunc(refs, compareRefs)
 	return refs
+}
+
+// keepsCounting reports whether an operator must recognize redelivered rows before and after the change.
+func (c *Candidate) keepsCounting(ref ident.Ref) bool {
+	old, next := c.base.Find(ref), c.Catalog.Find(ref)
+	return old != nil && next != nil && CountsRows(ref.Kind) || ast.IsExactlyOnce(old) && ast.IsExactlyOnce(next)
 }
 
 // CountsRows reports whether a row that arrives twice can change the state of an operator twice. A
@@ -172,6 +178,9 @@ func (c *Candidate) sourceChange(ref ident.Ref, former []string) SourceChange {
 	before, after := sourcesAbove(c.base, ref), sourcesAbove(c.Catalog, ref)
 	for _, ingestor := range slices.SortedFunc(maps.Keys(after), compareRefs) {
 		change.Recount = cmp.Or(change.Recount, c.recount(ingestor, before, after[ingestor], former))
+	}
+	if slices.ContainsFunc(c.Repeats, func(r Repeat) bool { return r.Emitter == ref }) {
+		change.Recount = cmp.Or(change.Recount, "a table or view upstream was rebuilt")
 	}
 	for ingestor, source := range before {
 		if source != "" && !covers(after[ingestor], source) {

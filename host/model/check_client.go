@@ -118,7 +118,7 @@ func (n *node) connection(word string) (*Client, *descriptor.Descriptor) {
 		}
 		return valueProblem(o, given)
 	})
-	if !slices.Contains(side.Modes, c.Mode) {
+	if c.Mode != descriptor.ExactlyOnce && !slices.Contains(side.Modes, c.Mode) {
 		n.r.at(fault.StageCheck, fault.ModelOption, c.Span, owner+" has no MODE "+string(c.Mode), fmt.Sprintf("its modes are %q", side.Modes))
 	}
 	if !n.r.failed && def.Terms() != nil {

@@ -146,6 +146,8 @@ func (n *node) sink(def *ast.CreateEmitter, plan *Emitter) *descriptor.Sink {
 		s.Window, s.AckTimeout = int64(min(def.Sink.MaxParallel.Value, math.MaxInt64)), def.Sink.AckTimeout.Value()
 	case descriptor.AckSequential:
 		s.Window, s.AckTimeout = 1, def.Sink.AckTimeout.Value()
+	case descriptor.ExactlyOnce:
+		s.setExactlyOnce(def, d)
 	}
 	if d == nil {
 		return nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // Default is the value of a clause that a definition may omit.
@@ -35,7 +36,8 @@ var Defaults = []Default{
 		case *ast.AckTail:
 			return fill(&v.Timeout, v.Timeout.Text == "", timeout)
 		case *ast.Sink:
-			return fill(&v.AckTimeout, ast.Windowed(v.Mode) && v.AckTimeout.Text == "", timeout)
+			timed := ast.Windowed(v.Mode) || v.Mode == descriptor.ExactlyOnce
+			return fill(&v.AckTimeout, timed && v.AckTimeout.Text == "", timeout)
 		}
 		return false
 	}},

@@ -62,7 +62,9 @@ type Sink struct {
 	// Options are the options of the connector; Shown are the same without secrets.
 	Options, Shown map[string]string
 	Mode           descriptor.Mode
-	// Window and AckTimeout are zero unless Mode is ACK PARALLEL or ACK SEQUENTIAL.
+	// ExactlyOnce is set for MODE EXACTLY ONCE. Mode is then the connector's default.
+	ExactlyOnce bool
+	// Window is zero unless Mode is ACK PARALLEL or ACK SEQUENTIAL. So is AckTimeout, without ExactlyOnce.
 	Window     int64
 	AckTimeout time.Duration
 	// Format is zero if the sink takes no payload.

@@ -43,12 +43,12 @@ type Feed struct {
 	SensitiveTime bool
 }
 
-// Feeds returns the feed of each operator with keyed state and of each materialized relay. It returns nil
-// if there is none.
+// Feeds returns the feed of each operator with keyed state, exactly-once emitter and materialized
+// relay. It returns nil if there is none.
 func (g *Graph) Feeds() map[ident.Ref]*Feed {
 	var stateful []*Node
 	for _, n := range g.Nodes {
-		if ast.StateOf(n.Ref.Kind).Keyed() {
+		if ast.StateOf(n.Ref.Kind).Keyed() || ast.IsExactlyOnce(n.Definition) {
 			stateful = append(stateful, n)
 		}
 	}
@@ -205,6 +205,11 @@ func (a *flowAnalysis) into(n *Node) *flow {
 		f.inexact = cmp.Or(f.inexact, noun(n)+" skips rows depending on materialized state")
 	}
 	if n.Ref.Kind == ident.KindRelay {
+		return f
+	}
+	if def, ok := n.Definition.(*ast.CreateEmitter); ok { // its other clauses only compute what is written
+		f.decides(n, &def.Inputs)
+		f.decides(n, &def.Construct.Where)
 		return f
 	}
 	for _, c := range ast.KindOf(n.Ref.Kind).Clauses {

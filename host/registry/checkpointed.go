@@ -4,14 +4,31 @@ package registry
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/lex"
 )
 
 // hasState reports whether an operator or relay stores keyed state or checkpoints.
 func hasState(def *Definition) bool {
-	return ast.StateOf(def.Key.Kind) != ast.Stateless || materialized(def.Key, def.Text)
+	return ast.StateOf(def.Key.Kind) != ast.Stateless || materialized(def.Key, def.Text) || exactlyOnce(def)
+}
+
+// exactlyOnce reports whether a definition is that of an emitter with MODE EXACTLY ONCE. The canonical
+// text has its keywords in upper case, but a string literal could contain them too.
+func exactlyOnce(def *Definition) bool {
+	const clause = "MODE EXACTLY ONCE"
+	if def.Key.Kind != ident.KindEmitter || !strings.Contains(def.Text, clause) {
+		return false
+	}
+	for tok := lex.Next(def.Text, 0); tok.Kind != lex.EOF; tok = lex.Next(def.Text, tok.Span.End()) {
+		if strings.HasPrefix(def.Text[tok.Span.Offset:], clause) {
+			return true
+		}
+	}
+	return false
 }
 
 // checkpointKinds are the kinds of operator that store checkpoints and have Lifetimes.

@@ -42,7 +42,9 @@ func File() Descriptor {
 			Sequence: "offset",
 			Finite:   true,
 		},
-		Sink: &Sink{Options: append([]Option{path}, PartitionOptions()...), Lines: true, Target: []string{Root, Path}},
+		Sink: &Sink{
+			Options: append([]Option{path}, PartitionOptions()...), Lines: true, Target: []string{Root, Path}, Tokens: true,
+		},
 	}
 }
 

@@ -21,6 +21,8 @@ const (
 
 	Ack   Mode = "ACK"
 	NoAck Mode = "NO_ACK"
+	// ExactlyOnce is never listed in Sink.Modes. A sink supports it by setting Sink.Tokens.
+	ExactlyOnce Mode = "EXACTLY ONCE"
 )
 
 // Quiesce is what follows ON QUIESCE: what a source does while its ingestor is paused.
@@ -103,8 +105,8 @@ func (d *Descriptor) Rooted() bool { return d != nil && isPath(Find(d.Client, Ro
 func isPath(o *Option) bool { return o != nil && o.Type == TypePath }
 
 // Stored returns the terms against which statements are validated, as JSON, or an empty string for
-// nil. The result does not depend on the build or on help texts. It omits Sequence, which concerns
-// only a running source.
+// nil. The result does not depend on the build or on help texts. It omits Sequence and Tokens,
+// for which the installed connector counts.
 func (d *Descriptor) Stored() string {
 	if d == nil {
 		return ""

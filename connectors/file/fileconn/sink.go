@@ -45,6 +45,8 @@ type sink struct {
 
 	// sharedRoot, if not nil, serves as root. Its owner closes it after the sink.
 	sharedRoot *fileroot.Root
+	// tokenFile is set between lockCommits and unlockCommits.
+	tokenFile *os.File
 }
 
 // Open implements sdk.Sink.
@@ -77,6 +79,13 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) error {
 	}
 	markOutput(s.file)
 	s.intent = intentOf(s.root, name, s.file)
+	// The last writer may have had MODE EXACTLY ONCE even if this one has not. Partitions never do.
+	if s.tokenFile == nil && s.sharedRoot == nil {
+		if _, err := s.lockCommits(ctx, false); err != nil {
+			return err
+		}
+		defer s.unlockCommits()
+	}
 	return s.repair()
 }
 
@@ -152,10 +161,20 @@ func (s *sink) writeBlock(text []byte, offset int64) (end int64, err error) {
 	return offset + int64(n), err
 }
 
-// writeEach frames the payloads and leaves out those that would become several records.
+// writeEach frames and appends the payloads, and returns the new end of the file.
 func (s *sink) writeEach(p sdk.Payloads) (end int64, err error) {
-	s.buf = slices.Grow(s.buf, min(p.Bytes()+p.Len(), writeBuffer))
 	end = s.size
+	err = s.frameEach(p, func(text []byte) (err error) {
+		end, err = s.writeBlock(text, end)
+		return err
+	})
+	return end, err
+}
+
+// frameEach passes the framed payloads to write, about writeBuffer bytes at a time. It leaves out
+// those that would become several records.
+func (s *sink) frameEach(p sdk.Payloads, write func([]byte) error) error {
+	s.buf = slices.Grow(s.buf, min(p.Bytes()+p.Len(), writeBuffer))
 	avro, count := s.framer.Kind == framing.Avro, 0
 	flush := func() error {
 		text := s.buf
@@ -163,9 +182,8 @@ func (s *sink) writeEach(p sdk.Payloads) (end int64, err error) {
 			s.block = textstream.AppendAvroBlock(s.block[:0], s.framer.Sync(), count, s.buf)
 			text = s.block
 		}
-		end, err = s.writeBlock(text, end)
 		s.buf, count = s.buf[:0], 0
-		return err
+		return write(text)
 	}
 	for i := range p.Len() {
 		text := p.Payload(i)
@@ -174,7 +192,7 @@ func (s *sink) writeEach(p sdk.Payloads) (end int64, err error) {
 		}
 		if len(s.buf) > 0 && len(s.buf)+len(text)+1 > writeBuffer {
 			if err := flush(); err != nil {
-				return end, err
+				return err
 			}
 		}
 		if count++; avro {
@@ -183,11 +201,11 @@ func (s *sink) writeEach(p sdk.Payloads) (end int64, err error) {
 			s.buf = s.framer.Append(s.buf, text)
 		}
 	}
-	err = flush()
+	err := flush()
 	if cap(s.buf) > 4*writeBuffer {
 		s.buf, s.block = nil, nil
 	}
-	return end, err
+	return err
 }
 
 // answer tells the outcome in runs. A payload with a line end in it would become two lines, so it is refused.

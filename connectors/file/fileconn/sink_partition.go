@@ -34,12 +34,17 @@ const (
 	attemptTime = 10 * time.Second
 )
 
-// anySink is a sink or a partitionedSink, as the request decides.
+// anySink is a sink, a onceSink or a partitionedSink, as the request decides.
 type anySink struct{ sdk.Sink }
 
 // Open implements sdk.Sink.
 func (s *anySink) Open(ctx context.Context, r sdk.SinkRequest) error {
-	if r.Partitioned() {
+	switch {
+	case r.ExactlyOnce && r.Partitioned():
+		return sdk.Definitive(errors.New("partitioned output does not support MODE EXACTLY ONCE"))
+	case r.ExactlyOnce:
+		s.Sink = &onceSink{}
+	case r.Partitioned():
 		s.Sink = &partitionedSink{}
 	}
 	return s.Sink.Open(ctx, r)

@@ -44,6 +44,14 @@ func (d Domain) describe(client *ast.CreateClient) (*ast.CreateClient, fault.Dia
 	return bound, unknown
 }
 
+// installed returns the descriptor of an installed connector, or nil.
+func (d Domain) installed(kind string) *descriptor.Descriptor {
+	if d.Connectors == nil {
+		return nil
+	}
+	return d.Connectors()[kind]
+}
+
 // outdated adds, to each error of a step that the installed descriptor would fix, that its client
 // must be recreated.
 func (d Domain) outdated(s Step, bad Findings) Findings {

@@ -134,7 +134,8 @@ func (d Domain) memoryRoom() model.Option {
 
 // check validates model statements whose versions are bound.
 func (d Domain) check(stmts []ast.Statement) (*model.Candidate, fault.Diagnostics) {
-	return model.CheckChanges(d.Catalog, stmts, d.pace(), d.memoryRoom(), model.CompileProtobuf(d.compileProtobuf),
+	return model.CheckChanges(d.Catalog, stmts, d.pace(), d.memoryRoom(), model.InstalledConnectors(d.installed),
+		model.CompileProtobuf(d.compileProtobuf),
 		model.ValidateHashMaps(d.validateHashMap), model.HostFunctions(d.Functions), model.StoreSpelling(!d.Running),
 		model.Started(d.Stored.Starts(), d.Running), model.FailedStarts(d.Stored.FailedStarts),
 		model.CompareModules(d.sameModule))

@@ -18,6 +18,12 @@ import (
 // The parallelism changes only while one shard holds all subtasks, so there is nothing to do otherwise.
 // This node must own that shard.
 func (b *Backend) Rescale(ctx context.Context, d *registry.Domain, ref ident.Ref) error {
+	return b.rescaleWith(ctx, d, ref, stateful.Rescale)
+}
+
+func (b *Backend) rescaleWith(
+	ctx context.Context, d *registry.Domain, ref ident.Ref, divide func(context.Context, []keyed.Log, int) error,
+) error {
 	key := registry.Key{Kind: ref.Kind, Name: ref.Name}
 	if len(d.ShardsOf(key)) > 1 {
 		return nil
@@ -47,7 +53,7 @@ func (b *Backend) Rescale(ctx context.Context, d *registry.Domain, ref ident.Ref
 		defer opened[0].Close()
 		logs = append(logs, opened[0])
 	}
-	return stateful.Rescale(ctx, logs, parallelism)
+	return divide(ctx, logs, parallelism)
 }
 
 // open returns the logs of a subtask in a shard that this node owns.

@@ -24,6 +24,7 @@ const (
 	ModelRetry       Code = "model.retry"
 	ModelTimestamp   Code = "model.timestamp"
 	ModelCycle       Code = "model.cycle"
+	ModelExactlyOnce Code = "model.exactly_once"
 	ModelDetached    Code = "model.detached"
 	ModelWriter      Code = "model.writer"
 	ModelUnsupported Code = "model.unsupported"
@@ -64,6 +65,8 @@ func modelCodes() []Entry {
 			"An ingestor's TIMESTAMP is missing or is not a DATETIME field of its schema.", ""},
 		{ModelCycle, ClassUser, RetryNever, "Relays and operators form a cycle.",
 			"break the cycle; graphs with cycles are not supported"},
+		{ModelExactlyOnce, ClassUser, RetryNever, "MODE EXACTLY ONCE cannot hold for an emitter.",
+			"remove the cause, or use a mode that delivers at least once"},
 		{ModelDetached, ClassUser, RetryNever, "A DETACHED operator lies on the path to an event-time window.",
 			"make the operator ATTACHED"},
 		{ModelWriter, ClassUser, RetryNever, "Two emitters write the same external target.",

@@ -23,6 +23,7 @@ type Catalog struct {
 	uses        sorted.Map[use, struct{}]
 	writers     sorted.Map[writer, struct{}]
 	partitioned sorted.Map[key, struct{}] // the emitters with PARTITION BY
+	exactlyOnce sorted.Map[key, struct{}] // the emitters with MODE EXACTLY ONCE
 }
 
 type key struct {
@@ -161,6 +162,9 @@ func (c Catalog) With(def ast.Definition) Catalog {
 	if IsPartitioned(def) {
 		c.partitioned = c.partitioned.With(keyOf(ref), struct{}{})
 	}
+	if ast.IsExactlyOnce(def) {
+		c.exactlyOnce = c.exactlyOnce.With(keyOf(ref), struct{}{})
+	}
 	return c
 }
 
@@ -175,6 +179,9 @@ func (c Catalog) Without(ref ident.Ref) Catalog {
 	}
 	if IsPartitioned(def) {
 		c.partitioned = c.partitioned.Without(keyOf(ref))
+	}
+	if ast.IsExactlyOnce(def) {
+		c.exactlyOnce = c.exactlyOnce.Without(keyOf(ref))
 	}
 	for _, u := range usesBy(def) {
 		c.uses = c.uses.Without(u)
@@ -206,4 +213,15 @@ func usesBy(def ast.Definition) (list []use) {
 		}
 	}
 	return list
+}
+
+// ExactlyOnceEmitters yields the emitters with MODE EXACTLY ONCE, ordered by name.
+func (c Catalog) ExactlyOnceEmitters() iter.Seq[ident.Ref] {
+	return func(yield func(ident.Ref) bool) {
+		for k := range c.exactlyOnce.Keys() {
+			if !yield(c.ref(k)) {
+				return
+			}
+		}
+	}
 }

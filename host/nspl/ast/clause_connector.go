@@ -97,7 +97,7 @@ type Sink struct {
 	// ModePrefix is empty unless the form has prefixes.
 	ModePrefix ModePrefix
 	// MaxParallel limits the unconfirmed payloads under ACK PARALLEL. AckTimeout applies to that
-	// mode and to ACK SEQUENTIAL. Both are zero under other modes.
+	// mode, ACK SEQUENTIAL and EXACTLY ONCE. Both are zero under other modes.
 	MaxParallel Uint
 	AckTimeout  Duration
 	Retry       Retry

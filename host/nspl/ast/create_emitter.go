@@ -2,7 +2,10 @@
 
 package ast
 
-import "github.com/nervix-go/nervix/host/kernel/ident"
+import (
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+)
 
 // CreateEmitter is `CREATE [ATTACHED|DETACHED] EMITTER name [PARALLELISM n] inputs dependencies
 // TO sink construct [invoke] [batch] flush policies`.
@@ -49,3 +52,9 @@ func (*CreateEmitter) DefKind() ident.Kind { return ident.KindEmitter }
 
 // References names the input relays, the client, the codec and the error relay.
 func (c *CreateEmitter) References() []Reference { return nodeReferences(c) }
+
+// IsExactlyOnce reports whether def, which may be nil, is an emitter with MODE EXACTLY ONCE.
+func IsExactlyOnce(def Definition) bool {
+	e, ok := def.(*CreateEmitter)
+	return ok && e.Sink.Mode == descriptor.ExactlyOnce
+}

@@ -78,6 +78,9 @@ func (p *parser) sink() (s ast.Sink) {
 	s.Connection = p.connection(form, form.Sink, &s.Values)
 	var prefix ast.ModePrefix
 	if p.accept("MODE") {
+		if form.Type == "" || form.Descriptor != nil && form.Descriptor.Sink.Tokens {
+			p.expected.add(string(descriptor.ExactlyOnce), groupNone)
+		}
 		prefix, s.Mode = p.prefixedMode(form.Sink.ModePrefixes, form.Sink.Modes, false)
 	}
 	s.SetMode(p.sinkMode(prefix, s.Mode, form.Sink.Modes))

@@ -39,6 +39,8 @@ func (p *parser) prefixedMode(
 ) (ast.ModePrefix, descriptor.Mode) {
 	var prefix ast.ModePrefix
 	switch jetStream := slices.Contains(prefixes, ast.JetStream); {
+	case (anySink || p.is("EXACTLY")) && p.accept(string(descriptor.ExactlyOnce)):
+		return "", descriptor.ExactlyOnce // also for a sink without it, so that the check can explain
 	case jetStream && p.accept("JETSTREAM"):
 		prefix = ast.JetStream
 	case slices.Contains(prefixes, ast.QOS0) && p.accept("QOS"):
@@ -71,7 +73,8 @@ func (p *parser) sinkMode(prefix ast.ModePrefix, mode descriptor.Mode, modes []d
 		p.expect("MAX")
 		m.MaxParallel = p.count("PARALLEL MAX")
 	}
-	if (ast.Windowed(mode) || mode == "" && slices.ContainsFunc(modes, ast.Windowed)) && p.accept("ACK TIMEOUT") {
+	timed := ast.Windowed(mode) || mode == descriptor.ExactlyOnce
+	if (timed || mode == "" && slices.ContainsFunc(modes, ast.Windowed)) && p.accept("ACK TIMEOUT") {
 		m.AckTimeout = p.duration("the acknowledgement timeout")
 	}
 	m.Retry = p.retry()

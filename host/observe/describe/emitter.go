@@ -3,6 +3,7 @@
 package describe
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -36,6 +37,30 @@ type EmitterObservation struct {
 	Published uint64
 	// Consumers is nil unless the emitter is TO CLIENT and running.
 	Consumers *Consumers `json:",omitempty"`
+
+	delivery Delivery
+}
+
+// Delivery is what the owners of an emitter with MODE EXACTLY ONCE know about that guarantee.
+type Delivery struct {
+	// Verified counts the subtasks that have verified their sink's token and heard from all sources.
+	Verified int
+	// Lapse is the reason why rows may have been repeated, or empty.
+	Lapse string
+}
+
+func mergeDelivery(a, b Delivery) Delivery {
+	return Delivery{Verified: a.Verified + b.Verified, Lapse: cmp.Or(a.Lapse, b.Lapse)}
+}
+
+func (d Delivery) text(subtasks int) string {
+	switch {
+	case d.Lapse != "":
+		return "at least once (" + d.Lapse + ")"
+	case d.Verified == subtasks:
+		return "exactly once"
+	}
+	return "unknown"
 }
 
 // Emitter describes an emitter.
@@ -59,7 +84,12 @@ func Emitter(plan *model.Emitter, at Placement, seen EmitterObservation) Inspect
 		pair{"batch", batch},
 		pair{"flush", flushWord(def.Flush)},
 		pair{"max batch size", batchSize(def.Flush)},
-		pair{"publishing mode", string(plan.Sink.Mode)},
+		pair{"publishing mode", string(def.Sink.Mode)},
+	)
+	if plan.Sink.ExactlyOnce {
+		lines = append(lines, pair{"delivery", seen.delivery.text(plan.Parallelism)})
+	}
+	lines = append(lines,
 		pair{"status", optional(string(seen.Status))},
 		pair{"detail", optional(seen.Detail)},
 		pair{"transient error", optional(seen.TransientError)},

@@ -38,6 +38,7 @@ type Observation struct {
 	WASM      *WASMObservation
 	State     *StateObservation
 	Counting  *Counting
+	Delivery  *Delivery `json:",omitempty"`
 	Ingestors map[ident.Name]IngestorEntry
 
 	// Dependencies has an element for each USING MATERIALIZED STATE of a running operator.
@@ -64,6 +65,7 @@ func (o *Observation) Merge(other Observation) {
 	o.WASM = mergeOptional(o.WASM, other.WASM, mergeWASM)
 	o.State = mergeOptional(o.State, other.State, mergeState)
 	o.Entries = mergeEntries(o.Entries, other.Entries)
+	o.Delivery = mergeOptional(o.Delivery, other.Delivery, mergeDelivery)
 	o.Counting = mergeOptional(o.Counting, other.Counting, mergeCounting)
 	if o.Ingestors == nil {
 		o.Ingestors = other.Ingestors

@@ -3,6 +3,7 @@
 package emitter
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -13,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/flow/lanes"
+	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/lineage"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -32,6 +34,8 @@ type collected struct {
 	pack    model.Batch       // zero unless the payloads go into containers
 	packer  packer            // zero if those are JSON arrays
 	refused []runtime.Failure // by the sink, and not reported yet
+	// rowOrigins is set under MODE EXACTLY ONCE when the sink first rejects one of the rows.
+	rowOrigins []origin.Origin
 
 	// For error records.
 	source    arrow.RecordBatch // the input record; nil unless the policy is SEND TO
@@ -55,6 +59,9 @@ type collection struct {
 func (e *Emitter) Handle(l *lanes.Lane, _ *runtime.Branch, input int, in *batch.Batch) {
 	if e.closed {
 		in.Fail(errEnded)
+		return
+	}
+	if e.once != nil && e.once.deferBatch(l, input, in) {
 		return
 	}
 	if e.plan.Changes != nil {
@@ -114,7 +121,7 @@ func (c *collection) collect(input int, keep []byte) int {
 		computed, keep = c.compute(keep)
 		defer releaseColumns(computed)
 	}
-	rows, none := chosen(keep, c.in.Rows())
+	rows, none := c.rowsToWrite(input, keep)
 	if none {
 		c.in.Settle()
 		return 0
@@ -122,31 +129,52 @@ func (c *collection) collect(input int, keep []byte) int {
 	if c.clients != nil {
 		return c.collectForClients(input, rows)
 	}
-	encoded, err := c.encode(rows)
-	if err != nil {
+	record, encoded, err := c.encodeRecord(computed, rows)
+	if c.once != nil && (record == nil || int(record.NumRows()) < cmp.Or(len(rows), c.in.Rows())) {
+		c.once.withdraw(input, rows, encoded)
+	}
+	switch {
+	case err != nil:
 		c.config.Log.Error("a batch could not be encoded", "emitter", c.plan.Ref.Name, "domain", c.plan.Ref.Domain, "error", err)
 		c.Reject("encode", c.in.Rows())
 		c.in.Fail(err)
 		return 0
+	case record == nil:
+		c.in.Settle()
+		return 0
+	}
+	kept := int(record.NumRows())
+	c.hold(input, record, encoded)
+	return kept
+}
+
+func (c *collection) rowsToWrite(input int, keep []byte) (rows []int32, none bool) {
+	if c.once != nil {
+		return c.once.admit(input, c.in, keep)
+	}
+	return chosen(keep, c.in.Rows())
+}
+
+// encodeRecord applies the error policy to the rows that cannot be encoded. It returns the sink's
+// batch of the others and their rows, or nil if there are none.
+func (c *collection) encodeRecord(computed []arrow.Array, rows []int32) (arrow.RecordBatch, []int32, error) {
+	encoded, err := c.encode(rows)
+	if err != nil {
+		return nil, nil, err
 	}
 	defer encoded.Release()
 	if len(encoded.Rejects) > 0 {
 		c.fail(encodeFailures(encoded.Rejects), nil)
 	}
-	if rows = encoded.Rows; encoded.Payloads.Len() == 0 {
-		c.in.Settle()
-		return 0
+	if encoded.Payloads.Len() == 0 {
+		return nil, nil, nil
 	}
+	rows = encoded.Rows
 	record := c.record(encoded.Payloads, computed, rows)
 	if c.plan.Batch.MaxBytes > 0 {
-		if record, rows = c.dropOversized(record, computed, rows); record == nil {
-			c.in.Settle()
-			return 0
-		}
+		record, rows = c.dropOversized(record, computed, rows)
 	}
-	kept := int(record.NumRows())
-	c.hold(input, record, rows)
-	return kept
+	return record, rows, nil
 }
 
 // compute evaluates VALUES and headers, reports the rows that fail, and returns the bitmap of the rest.
@@ -320,7 +348,7 @@ func (c *collection) hold(input int, record arrow.RecordBatch, rows []int32) {
 	e.held.batches = append(e.held.batches, p)
 	e.bundled = e.bundled || len(in.Groups) > 1
 	e.held.bytes += batch.Piece{Record: record}.Bytes()
-	if e.batchFull() || runtime.Tight(e.config.Alloc) {
+	if e.batchFull() || runtime.Tight(e.config.Alloc) || e.once.overlapFull() {
 		e.flush(c.l)
 	}
 }

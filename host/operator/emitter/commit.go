@@ -31,6 +31,9 @@ func (e *Emitter) stage(l *lanes.Lane) {
 	first := len(c.staged.batches) == 0
 	c.staged.add(&e.held)
 	e.stats.staged()
+	if e.once != nil {
+		e.once.machine.Staged()
+	}
 	c.due = c.due || c.forced || cadence.Each == 0 || runtime.Tight(e.config.Alloc) ||
 		cadence.MaxBytes > 0 && c.staged.bytes >= cadence.MaxBytes
 	if !c.due && first {
@@ -88,6 +91,9 @@ func (e *Emitter) drain(l *lanes.Lane) {
 	e.commit.forced = len(e.held.batches) > 0
 	e.flush(l)
 	e.commitNow(l)
+	if e.once != nil && e.stats.holding() == 0 {
+		e.once.store()
+	}
 }
 
 func (e *Emitter) commitEnded(l *lanes.Lane, failure error) {

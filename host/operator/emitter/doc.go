@@ -9,7 +9,8 @@
 // emitter applies backpressure to its relays and reports the rows it holds as alive.
 //
 // A sink that stages payloads splits this in two. Its answers release the backpressure, and only its
-// commit acknowledges the rows.
+// commit acknowledges the rows. Under MODE EXACTLY ONCE every sink stages, and package exactlyonce
+// decides which rows are written and when a commit may be sent.
 //
 // An emitter TO CLIENT has no sink. A flush turns its rows into deliveries, which are sent to competing
 // consumers and acknowledged one by one.

@@ -42,6 +42,8 @@ type Config struct {
 	Benches runtime.Benches
 	Alloc   memory.Allocator
 	Log     *slog.Logger
+	// Once is nil unless the emitter delivers exactly once.
+	Once *OnceConfig
 }
 
 var errEnded = errors.New("the emitter has ended")
@@ -72,7 +74,8 @@ type Emitter struct {
 	lingering lanes.Timer // follows deadline under FLUSH IMMEDIATE
 	sink      sinkState
 	commit    commitState
-	clients   *clients // nil unless the emitter is TO CLIENT; the pointer never changes
+	clients   *clients    // nil unless the emitter is TO CLIENT; the pointer never changes
+	once      *onceDriver // nil without Config.Once; the pointer never changes
 	closed    bool
 
 	keyEncoder codec.Encoder // nil unless the sink gets the keys of an updating view
@@ -104,6 +107,9 @@ func New(c Config) *Emitter {
 	e.stats.o.Status = "OK"
 	e.deadline.Reached = func(l *lanes.Lane) { e.linger(l, runtime.ImmediateWindow) }
 	e.commit.deadline.Reached = e.commitNow
+	if c.Once != nil {
+		e.once = newOnceDriver(e, *c.Once)
+	}
 	if c.Plan.ToClient() {
 		e.clients = newClients(e)
 	}
@@ -146,14 +152,23 @@ func (e *Emitter) sinkPlan() connector.SinkPlan {
 		// The fingerprint keeps a replaced client from inheriting connections to another server.
 		plan.Pool, plan.PoolMax = c.Ref.String()+" "+c.Fingerprint.String(), c.PoolMax
 	}
+	if e.once != nil {
+		plan.ExactlyOnce = true
+		plan.ExpectedToken = func() string { return string(e.once.read().token) }
+	}
 	return plan
 }
 
 // Start opens the sink. A sink that cannot be opened now is reported and retried; an error means that
-// its kind or options are invalid.
+// its kind or options are invalid, or that the state of MODE EXACTLY ONCE cannot be loaded.
 func (e *Emitter) Start(ctx context.Context) error {
 	if e.clients != nil {
 		return nil
+	}
+	if e.once != nil {
+		if err := e.once.load(ctx); err != nil {
+			return err
+		}
 	}
 	session, err := e.config.Sinks.OpenSink(ctx, e.sinkPlan(), events{e})
 	if err != nil {
@@ -178,6 +193,9 @@ func (e *Emitter) Touch(monoNS int64) {
 		for _, c := range slices.Concat(e.commit.staged.batches, e.held.batches) {
 			c.lineage.Touch(monoNS)
 		}
+		if e.once != nil {
+			e.once.upkeep(monoNS)
+		}
 		if e.clients != nil {
 			e.clients.upkeep(l, monoNS)
 		}
@@ -195,7 +213,8 @@ func (e *Emitter) Flush() {
 // rows move, so that none is missed between two checks: from the node to the held payloads, and from
 // there, as error records, back to the node's outlets.
 func (e *Emitter) Activity() runtime.Activity {
-	return runtime.Working.If(e.Node().Busy() || e.stats.holding() > 0 || e.Node().Busy())
+	elsewhere := func() bool { return e.Node().Busy() || e.once.read().working }
+	return runtime.Working.If(elsewhere() || e.stats.holding() > 0 || elsewhere())
 }
 
 // Close fails the rows still held, which stay unacknowledged at their source, and waits until the
@@ -220,6 +239,9 @@ func (e *Emitter) close(ctx context.Context, reason error) error {
 		unanswered, failure := e.held.unanswered(), cmp.Or(reason, errEnded)
 		staged := e.commit.staged.end(failure)
 		e.held.end(failure)
+		if e.once != nil {
+			e.once.close(failure)
+		}
 		if e.clients != nil {
 			e.clients.close(l, failure)
 		}

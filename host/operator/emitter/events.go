@@ -32,12 +32,19 @@ func (e *Emitter) sinkState(l *lanes.Lane, s connector.SinkStatus) {
 			e.sink.reported = ""
 			e.stats.opened()
 		}
+		if e.once != nil {
+			e.once.sinkOpened(l, s)
+		}
 		e.publish(l)
 	case connector.Lost, connector.Failed:
 		// The payloads of an attempt in flight are offered again in the next epoch.
 		e.sink.open, e.sink.under = false, false
 		e.stats.lost(s.Detail, s.Backoff)
-		e.unstage(l)
+		if e.once != nil {
+			e.once.sinkLost()
+		} else {
+			e.unstage(l)
+		}
 		if e.plan.GeneralLog && e.sink.reported != s.Detail {
 			e.config.Log.Error("the sink is unavailable; retrying", "emitter", e.plan.Ref.Name,
 				"domain", e.plan.Ref.Domain, "reason", s.Detail)

@@ -33,6 +33,9 @@ func (e *Emitter) rejected(l *lanes.Lane, from, to uint64, reason string) {
 		for end := min(to, c.firstID+uint64(c.rows)); from < end; from++ {
 			failure.Row = uint32(from - c.firstID)
 			c.refused = append(c.refused, failure)
+			if e.once != nil {
+				e.once.reject(c, failure.Row)
+			}
 		}
 		if e.errors == nil {
 			e.reportRefused(l, c)

@@ -122,6 +122,9 @@ func (e *Emitter) flush(l *lanes.Lane) {
 // publish starts the next attempt if one is due and the sink is free: as many unanswered payloads as
 // an attempt holds, or else a commit. The relays are blocked until nothing is due.
 func (e *Emitter) publish(l *lanes.Lane) {
+	if e.once != nil && !e.once.advance(l) {
+		return
+	}
 	if !e.due && !e.commit.due || e.closed {
 		return
 	}
@@ -142,20 +145,32 @@ func (e *Emitter) publish(l *lanes.Lane) {
 		e.complete(l)
 		return
 	}
-	e.sink.attempt++
-	e.sink.under, e.sink.started = true, osclock.Mono()
-	e.stats.publishing()
-	if e.commit.under = !e.due; e.commit.under {
+	if !e.due && e.once != nil {
+		e.once.commitStaged(l)
+		return
+	}
+	e.beginAttempt(!e.due)
+	if e.commit.under {
 		e.session.(connector.SinkCommitter).Commit(e.sink.attempt)
 		return
 	}
 	records := e.portion()
 	ids := records[len(records)-1].Column(connector.SinkID).(*array.Uint64)
 	e.sink.last = ids.Value(ids.Len() - 1)
-	e.session.Publish(e.sink.attempt, records...)
+	if e.once != nil {
+		e.session.(connector.TokenSession).Stage(e.once.epoch, e.sink.attempt, records...)
+	} else {
+		e.session.Publish(e.sink.attempt, records...)
+	}
 	for _, r := range records {
 		r.Release()
 	}
+}
+
+func (e *Emitter) beginAttempt(commit bool) {
+	e.sink.attempt++
+	e.sink.under, e.sink.started, e.commit.under = true, osclock.Mono(), commit
+	e.stats.publishing()
 }
 
 func (e *Emitter) park(l *lanes.Lane, parked bool) {
@@ -210,6 +225,10 @@ func (e *Emitter) attemptEnded(l *lanes.Lane, attempt uint64, answers []connecto
 		return
 	}
 	e.sink.under = false
+	if e.commit.under && e.once != nil {
+		e.once.commitEnded(l, failure)
+		return
+	}
 	if e.commit.under {
 		e.commitEnded(l, failure)
 		return

@@ -38,6 +38,10 @@ type Observation struct {
 	Rejected map[string]uint64
 	// Clients is zero unless the emitter is TO CLIENT.
 	Clients ClientStats
+	// Verified reports that the open sink has a commit token of this emitter. Lapse is the first
+	// event that may have repeated rows. Both are zero without MODE EXACTLY ONCE.
+	Verified bool
+	Lapse    string
 }
 
 type stats struct {
@@ -61,6 +65,8 @@ func (e *Emitter) Observe() Observation {
 	defer e.stats.mu.Unlock()
 	o, c := e.stats.o, e.Base.Counts()
 	o.Inputs, o.Rejected = c.Received, c.Rejected
+	once := e.once.read()
+	o.Verified, o.Lapse = once.verified, once.lapse
 	o.Wait = min(o.Backoff, max(e.stats.retry.Left(), 0))
 	return o
 }

@@ -2,6 +2,8 @@
 
 package upstream
 
+import "github.com/nervix-go/nervix/host/kernel/ident"
+
 // Lapses is a set of past events that may have made operators count rows of an ingestor twice. It is
 // stored with the positions and lasts as long as they do.
 type Lapses uint8
@@ -70,4 +72,23 @@ func (r *Reader) noteChanged(changed bool) int {
 	r.note(Changed)
 	r.overall = true // the stream may have been abandoned
 	return 1
+}
+
+// ChangedSource returns the name of an ingestor upstream of an operator that has the lapse Changed,
+// or "". allReported is false while the lapses of some ingestor are unknown.
+func (h *Hub) ChangedSource(operator ident.Ref) (ingestor ident.Name, allReported bool) {
+	s := h.current()
+	allReported = s.ByOperator[operator] != nil
+	for _, above := range s.expirySources[operator] {
+		answer, _ := h.Remote(above.task)
+		if source := s.sources[above.task]; source != nil {
+			_, _, answer.Loaded = source.floor(0)
+			answer.Lapses = source.Lapses()
+		}
+		if answer.Lapses&Changed != 0 {
+			ingestor = above.task.Name
+		}
+		allReported = allReported && answer.Loaded
+	}
+	return ingestor, allReported
 }

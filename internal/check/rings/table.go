@@ -10,7 +10,7 @@ var ring = map[string]int{
 	"internal/simd": 0,
 	"host/nspl":     1, "host/expr": 1, "host/codec": 1, "host/model": 1, "host/sql": 1,
 	"host/cluster/schedule": 2, "host/clock": 2, "host/flow/ack": 2, "host/flow/branch": 2,
-	"host/registry": 2, "host/control/planner": 2,
+	"host/registry": 2, "host/control/planner": 2, "host/flow/exactlyonce": 2,
 	"host/aggregate": 1, "host/storage/keyed": 2, "host/flow/origin": 2, "host/cluster/placement": 2,
 	// Encoding single rows knows nothing of tables; aggregates use it too.
 	"host/storage/keyed/rowcodec": 0, "host/storage/expiry": 2,
@@ -87,6 +87,8 @@ var edges = []edge{
 	{"host/model", "host/aggregate", "the plan of a window has its aggregates"},
 	// Ring 2.
 	{"host/storage/expiry", "host/flow/origin", "the lag of sources decides whether state ages"},
+	{"host/flow/exactlyonce", "host/flow/origin", "an emitter skips the rows whose origins it has written"},
+	{"host/flow/exactlyonce", "host/storage/keyed", "it stores them as keyed state"},
 	{"host/flow/ack", "host/flow/origin", "a block carries the origins of its rows"},
 	{"host/control/planner", "host/registry", "plans begin at a committed domain and end in its commands"},
 	{"host/engine/lifecycle", "host/registry", "it follows committed ownership"},

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package keyedop
+
+import (
+	"context"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/flow/exactlyonce"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/operator"
+	"github.com/nervix-go/nervix/host/operator/emitter"
+	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/storage/keyed"
+)
+
+// EmitterBackend stores the state of emitters with MODE EXACTLY ONCE. An emitter that leaves the
+// mode keeps that state, and finds it again if it returns.
+type EmitterBackend struct{ *Backend }
+
+// OnceConfig returns a configuration in which Open and Generation are set.
+func (b EmitterBackend) OnceConfig(ref ident.Ref, env operator.Env) *emitter.OnceConfig {
+	d, shard := env.Domain, env.Shard
+	id := b.id(d, ref, env.Subtask.Index)
+	open := func(ctx context.Context) (keyed.Log, error) {
+		if b.Transient {
+			const text = "MODE EXACTLY ONCE must remember what it has written; name a data directory with --data"
+			return nil, fault.New(fault.ModelExactlyOnce, "keyedop.Open", ref, text, nil)
+		}
+		if err := b.rescaleWith(ctx, d, ref, rescaleEmitter); err != nil {
+			return nil, err
+		}
+		logs, err := b.open(ctx, d, shard, id, 1)
+		if err != nil {
+			return nil, err
+		}
+		// Subtasks that begin on different nodes must not be rescaled when they later share one.
+		key := registry.Key{Kind: ref.Kind, Name: ref.Name}
+		if id.Subtask == 0 && len(d.ShardsOf(key)) > 1 {
+			if err := storeParallelism(ctx, logs[0], d.Parallelism(key)); err != nil {
+				logs[0].Close()
+				return nil, err
+			}
+		}
+		return logs[0], nil
+	}
+	return &emitter.OnceConfig{Open: open, Generation: id.Generation}
+}
+
+// Rescale is Backend.Rescale. It stores nothing for an emitter that has no state.
+func (b EmitterBackend) Rescale(ctx context.Context, d *registry.Domain, ref ident.Ref) error {
+	stored := d.StorageRef(ref)
+	if !slices.ContainsFunc(b.Store.KeyedIDs(), func(id keyed.ID) bool { return id.Ref == stored }) {
+		return nil
+	}
+	return b.rescaleWith(ctx, d, ref, rescaleEmitter)
+}
+
+// StoredLapse returns the lapse that a subtask has stored on this node, or "" if none can be read.
+func (b EmitterBackend) StoredLapse(d *registry.Domain, task ident.Task) string {
+	value, _ := b.Store.GetKeyed(b.id(d, task.Ref, task.Subtask.Index), exactlyonce.RecordKey())
+	return exactlyonce.StoredLapse(value)
+}
+
+// rescaleEmitter is stateful.Rescale for the state of an emitter.
+func rescaleEmitter(ctx context.Context, logs []keyed.Log, parallelism int) error {
+	deltas, err := exactlyonce.Rescale(logs, parallelism)
+	if err != nil {
+		return err
+	}
+	deltas[0] = keyed.AppendEntry(deltas[0], stateful.ParallelismKey(), []byte{0})
+	for i, delta := range deltas { // in order, so that removed subtasks lose their state last
+		if delta == nil {
+			continue
+		}
+		if err := storeDelta(ctx, logs[i], delta); err != nil {
+			return err
+		}
+	}
+	return storeParallelism(ctx, logs[0], parallelism)
+}
+
+func storeParallelism(ctx context.Context, log keyed.Log, parallelism int) error {
+	return storeDelta(ctx, log, keyed.AppendEntry(nil, stateful.ParallelismKey(), []byte{byte(parallelism)}))
+}
+
+// storeDelta returns when a delta is durable.
+func storeDelta(ctx context.Context, log keyed.Log, delta []byte) error {
+	done := make(chan error, 1)
+	log.Append(delta, func(err error) { done <- err })
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

@@ -1,0 +1,302 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package emitter
+
+import (
+	"cmp"
+	"context"
+	"hash/crc32"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/flow/exactlyonce"
+	"github.com/nervix-go/nervix/host/flow/lanes"
+	"github.com/nervix-go/nervix/host/flow/origin"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/operator/connector"
+	"github.com/nervix-go/nervix/host/operator/runtime"
+	"github.com/nervix-go/nervix/host/storage/keyed"
+)
+
+// maxOverlapBytes bounds the payloads that are encoded while a commit is in progress.
+const maxOverlapBytes = 8 << 20
+
+// OnceConfig is what an emitter with MODE EXACTLY ONCE needs in addition.
+type OnceConfig struct {
+	// Open returns the log of the emitter's state, which the emitter closes.
+	Open func(context.Context) (keyed.Log, error)
+	// Generation is that of the state's keyed.ID.
+	Generation string
+	// Floor is origin.Upstream.Floor.
+	Floor func(origin.Stream) uint64
+	// SourceLapse returns the reason why a source may have delivered rows again under new origins,
+	// or "". It must not wait.
+	SourceLapse func() string
+	// Fail is called when the state cannot be stored. Nothing is committed afterwards.
+	Fail func(error)
+}
+
+// onceDriver does the I/O of an exactlyonce.Machine. Only the emitter's lane may use it, except for
+// its status.
+type onceDriver struct {
+	e       *Emitter
+	config  OnceConfig
+	machine *exactlyonce.Machine // nil until Start has loaded it
+	log     keyed.Log
+	status  atomic.Pointer[onceStatus]
+
+	epoch   uint64 // of the open sink
+	restage bool   // the sink has lost what it had staged
+	stored  bool   // a write has begun since the last upkeep
+
+	origins  origin.Rows // of the batch that is being collected
+	deferred []deferredBatch
+	copies   []rowCopies
+}
+
+// onceStatus is what other goroutines know about a onceDriver.
+type onceStatus struct {
+	token    exactlyonce.Token
+	verified bool
+	lapse    string
+	// working is set while a drain has to wait: rows are deferred, or the outcome of a commit is
+	// not stored. Without that outcome, a rescale or a change of the sink would be a lapse.
+	working bool
+}
+
+func newOnceDriver(e *Emitter, c OnceConfig) *onceDriver {
+	d := &onceDriver{e: e, config: c}
+	d.status.Store(new(onceStatus))
+	return d
+}
+
+// read returns the status. d may be nil.
+func (d *onceDriver) read() onceStatus {
+	if d == nil {
+		return onceStatus{}
+	}
+	return *d.status.Load()
+}
+
+func (d *onceDriver) updateStatus() {
+	old, s := d.read(), onceStatus{working: len(d.deferred) > 0}
+	if m := d.machine; m != nil && !d.e.closed {
+		s = onceStatus{m.Token(), m.Verified(), m.Lapse(), s.working || m.InDoubt()}
+	}
+	s.lapse = cmp.Or(s.lapse, old.lapse)
+	if s.lapse != old.lapse {
+		d.e.config.Log.Warn("the output may have repeated rows", "emitter", d.e.plan.Ref.Name,
+			"domain", d.e.plan.Ref.Domain, "reason", s.lapse)
+	}
+	if s != old {
+		d.status.Store(new(s))
+	}
+}
+
+// load restores the state, unless an earlier call has. It must not be called on a lane.
+func (d *onceDriver) load(ctx context.Context) error {
+	e := d.e
+	c := exactlyonce.Config{
+		StateTag:      crc32.ChecksumIEEE([]byte(e.config.ID + " " + d.config.Generation)),
+		MinGeneration: uint64(osclock.UTC().NS() / int64(time.Millisecond)), Random: rand.Uint32,
+	}
+	loaded := false
+	e.Node().Home().Call(func(*lanes.Lane) {
+		loaded, c.Target = d.machine != nil, e.plan.SinkHash()
+		for _, in := range e.plan.Inputs {
+			c.Inputs = append(c.Inputs, string(in.Relay.StorageName()))
+		}
+	})
+	if loaded {
+		return nil
+	}
+	log, err := d.config.Open(ctx)
+	if err != nil {
+		return err
+	}
+	machine, err := exactlyonce.Load(log, c)
+	if err != nil {
+		log.Close()
+		return fault.New(fault.StateUnreadable, "emitter.Start", e.plan.Ref,
+			"its stored state cannot be read; restore the data directory, or DROP the emitter to discard the state", err)
+	}
+	e.Node().Home().Call(func(*lanes.Lane) {
+		d.machine, d.log = machine, log
+		d.updateStatus()
+	})
+	return nil
+}
+
+// advance takes the next step of the protocol, and reports whether rows may be staged. While they
+// may not, the emitter keeps encoding rows for the next commit, up to maxOverlapBytes.
+func (d *onceDriver) advance(l *lanes.Lane) (canStage bool) {
+	e := d.e
+	if e.closed {
+		return false
+	}
+	defer d.updateStatus()
+	action := exactlyonce.Wait
+	if e.session != nil { // the machine is loaded by then
+		action = d.machine.Next()
+	}
+	switch action {
+	case exactlyonce.Wait:
+	case exactlyonce.Store:
+		d.store()
+	case exactlyonce.Commit:
+		if !e.sink.waiting {
+			previous, next := d.machine.BeginCommit()
+			e.beginAttempt(true)
+			e.session.(connector.TokenSession).CommitToken(d.epoch, e.sink.attempt, string(previous), string(next))
+		}
+	case exactlyonce.Stage:
+		if !d.restage && len(d.deferred) == 0 {
+			return true
+		}
+		d.resume(l)
+		return false
+	}
+	e.park(l, len(d.deferred) > 0 || d.overlapFull())
+	return false
+}
+
+// resume continues after the sink's token has been verified.
+func (d *onceDriver) resume(l *lanes.Lane) {
+	e, deferred := d.e, d.deferred
+	// The deferred rows count as held until they are collected, so that a drain cannot miss them.
+	e.stats.collected(0, len(deferred))
+	d.deferred = nil
+	e.park(l, false)
+	if d.restage {
+		d.restage = false
+		e.unstage(l)
+	}
+	for _, b := range deferred {
+		e.Handle(l, e.branch, b.input, b.batch)
+	}
+	e.stats.hold(e.stats.holding() - uint64(len(deferred)))
+	e.publish(l)
+}
+
+// overlapFull reports whether no more rows may be encoded until the commit in progress has ended.
+// d may be nil.
+func (d *onceDriver) overlapFull() bool {
+	if d == nil || len(d.e.held.batches) == 0 || d.machine.Next() == exactlyonce.Stage {
+		return false
+	}
+	return !d.e.sink.open || d.e.held.bytes >= maxOverlapBytes || runtime.Tight(d.e.config.Alloc)
+}
+
+// commitStaged begins the commit of the staged rows.
+func (d *onceDriver) commitStaged(l *lanes.Lane) {
+	for _, o := range d.e.commit.staged.offers {
+		if len(o.rejected) < len(o.ids) {
+			d.machine.NoteLapse(d.config.SourceLapse())
+			d.machine.Prepare()
+			d.advance(l)
+			return
+		}
+	}
+	d.machine.DiscardRejected()
+	d.e.commitEnded(l, nil)
+}
+
+// store writes the changes of the state, unless a write is in flight.
+func (d *onceDriver) store() {
+	e := d.e
+	if d.machine == nil || e.closed {
+		return
+	}
+	d.machine.Prune(d.config.Floor)
+	delta := d.machine.BeginStore()
+	if delta == nil {
+		return
+	}
+	d.stored = true
+	d.log.Append(delta, func(err error) {
+		e.Node().PostHome(func(l *lanes.Lane) {
+			switch {
+			case e.closed:
+			case err != nil:
+				d.config.Fail(err)
+			default:
+				d.machine.Stored()
+				e.publish(l)
+			}
+		})
+	})
+}
+
+// upkeep reports the waiting rows as alive. Once commits have paused, it stores the outcome of the
+// last one, which otherwise goes with the next intent.
+func (d *onceDriver) upkeep(monoNS int64) {
+	for _, b := range d.deferred {
+		b.batch.Lineage.Touch(monoNS)
+	}
+	if d.machine == nil {
+		return
+	}
+	d.resolveCopies()
+	for _, c := range d.copies {
+		c.lineage.Touch(monoNS)
+	}
+	d.machine.NoteLapse(d.config.SourceLapse())
+	if !d.stored {
+		d.store()
+	}
+	d.stored = false
+	d.updateStatus()
+}
+
+func (d *onceDriver) sinkOpened(l *lanes.Lane, s connector.SinkStatus) {
+	d.epoch = s.Epoch
+	d.tokenKnown(l, d.machine.SinkOpened(exactlyonce.Token(s.Token)))
+}
+
+// sinkLost leaves the staged rows where they are, because they may turn out to be published.
+func (d *onceDriver) sinkLost() {
+	d.machine.SinkLost()
+	d.restage = true
+	d.updateStatus()
+}
+
+func (d *onceDriver) commitEnded(l *lanes.Lane, failure error) {
+	if failure != nil {
+		d.sinkLost()
+		d.e.retry(l, failure)
+		return
+	}
+	d.tokenKnown(l, d.machine.Committed())
+	d.e.publish(l)
+}
+
+// tokenKnown acknowledges the staged rows if they are published.
+func (d *onceDriver) tokenKnown(l *lanes.Lane, published bool) {
+	e := d.e
+	switch {
+	case published:
+		d.resolveCopies()
+		e.commitEnded(l, nil)
+	case d.machine.Next() == exactlyonce.Stage && e.stats.holding() == 0:
+		// No later attempt would clear the error of a failed fence.
+		e.sink.failures, e.sink.reported = 0, ""
+		e.stats.opened()
+	}
+}
+
+// close fails the waiting rows and releases the state.
+func (d *onceDriver) close(reason error) {
+	for _, b := range d.deferred {
+		b.batch.Fail(reason)
+	}
+	for _, c := range d.copies {
+		c.lineage.Fail(reason)
+	}
+	d.deferred, d.copies = nil, nil
+	if d.log != nil {
+		d.log.Close()
+	}
+	d.updateStatus()
+}
