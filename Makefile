@@ -123,7 +123,7 @@ kit-test:
 	cd wasm/guest/rust && CARGO_TARGET_DIR=$(abspath $(BIN))/cargo cargo test --quiet --offline
 
 # Lints shell scripts, and lints and type-checks Python, except the listed ones, which predate this check.
-SCRIPTS = $(filter-out $(file < tools/unlinted-scripts.txt),$(shell git ls-files '*.sh' '*.py'))
+SCRIPTS = $(filter-out $(file < tools/unlinted-scripts.txt),$(shell git ls-files '*.sh' '*.py' ':!capi/python'))
 .PHONY: lint-scripts
 lint-scripts:
 	shellcheck $(filter %.sh,$(SCRIPTS))
@@ -222,7 +222,7 @@ bench-out/python/ready: bench/ndjson/requirements.txt
 
 # Release archives. Set the version with VERSION=0.4.0.
 .PHONY: dist dist-programs
-dist: dist-programs dist-capi
+dist: dist-programs dist-capi dist-python
 # Released clients are static. Other builds keep cgo on, so that dependencies compile only once.
 dist-programs: STATIC = CGO_ENABLED=0
 dist-programs: build lake
@@ -230,6 +230,9 @@ dist-programs: build lake
 
 # The C library: capi, dist-capi, capi-test, capi-lint, bench-capi.
 include capi/capi.mk
+
+# The Python package: dist-python, python-test, python-lint.
+include capi/python/python.mk
 
 # The web console: demo-live, lint-console, screenshots.
 include test/clients/console/console.mk

@@ -2,7 +2,7 @@
 # The targets of the C library; the Makefile includes this file.
 CAPI_VERSION = $(shell sed -n 's/^.define NX_VERSION "\(.*\)"/\1/p' include/nervix/nervix.h)
 CAPI_DIST    = libnervix-$(CAPI_VERSION)-linux-$(shell $(GO) env GOARCH)
-CAPI_SOURCES = $(wildcard capi/*.c capi/objects.h capi/rows.h capi/guards.h capi/memcheck.h capi/ctest/*.[ch] capi/ctest/*.cpp examples/capi/*.c examples/capi/*.cpp bench/capi/*.c)
+CAPI_SOURCES = $(wildcard capi/*.c capi/python/*.c capi/objects.h capi/rows.h capi/guards.h capi/memcheck.h capi/ctest/*.[ch] capi/ctest/*.cpp examples/capi/*.c examples/capi/*.cpp bench/capi/*.c)
 CAPI_WARN    = -fsyntax-only -Wall -Wextra -Wshadow -Werror -Iinclude -isystem $(BIN)/_capi-lint
 CAPI_TEST    = cd test/clients/capi && NERVIX_PREFIX="$(abspath $(BIN))/capi" NERVIX_PROGRAMS="$(abspath $(BIN))" \
                NERVIX_ARCHIVE="$(CURDIR)/dist/$(CAPI_DIST).tar.gz" "$(abspath $(BIN))/capi.test"
@@ -29,8 +29,8 @@ capi-driver: build capi
 capi-test: capi-driver dist-capi
 	@$(CAPI_TEST) -test.timeout 15m $(CAPI_FLAGS)
 
-bench-capi: capi-driver
-	@$(CAPI_TEST) -test.run '^$$' -test.bench 'Library|Rows' -test.benchtime 1x
+bench-capi: capi-driver python-install
+	@$(CAPI_TEST) -test.run '^$$' -test.bench 'Library|Rows' -test.benchtime 1x -python "$(PYTHON_ENV)/bin/python"
 
 # Layout, the warnings of both compilers, and clang's static analyser over what is shipped. misuse.c is whole only inside its test.
 # The underscore keeps what cgo generates out of ./...

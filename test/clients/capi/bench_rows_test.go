@@ -8,6 +8,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -26,6 +27,8 @@ import (
 	"github.com/nervix-go/nervix/test/kit/nodes"
 	"github.com/nervix-go/nervix/test/kit/usage"
 )
+
+var benchPython = flag.String("python", "", "also measure the Python package, with this `interpreter`")
 
 // These match bench/capi/rows.c. rowBytes is the size of a row in Arrow form.
 const batchRows, inFlight, keyCount, rowBytes = 10_000, 8, 100_000, 44
@@ -74,6 +77,13 @@ func BenchmarkRows(b *testing.B) {
 			{"produce and consume", "consume", "consumed"}, {"produce and subscribe", "subscribe", "plain"},
 			{"the same, 100,000 keys", "subscribe", "keyed"}} {
 			measure(c[0]+", C", func() moved { return inC(c[1], c[2]) })
+			if *benchPython != "" {
+				measure(c[0]+", Python", func() (m moved) {
+					output := s.run(*benchPython, root+"/bench/capi/rows.py", c[1], c[2])
+					nodes.Must(fmt.Sscan(output, &m.rows, &m.elapsed, &m.cpu))
+					return m
+				})
+			}
 			measure(c[0]+", Go", func() moved { return goRows(b, s.node.Config(), c[1], c[2]) })
 		}
 		if noKafka == nil {

@@ -1,0 +1,243 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Connections, statements and the opening of streams."""
+
+from __future__ import annotations
+
+import atexit
+import json
+import os
+import re
+import threading
+from collections.abc import Callable
+from contextlib import ExitStack, suppress
+from ctypes import byref, c_char_p
+from dataclasses import dataclass
+from decimal import Decimal
+from typing import Any
+from weakref import WeakSet
+
+from ._clock import Clock, ClockEvent, read_event
+from ._errors import Error, exiting
+from ._native import Deadline, Handle, Owned, call, forked, from_c, interruptible, lib, receive, to_c
+from ._producer import CLOSE_SECONDS, Producer
+from ._query import QueryResult
+from ._readers import Consumer, Subscription
+
+_connections: WeakSet[Connection] = WeakSet()
+
+
+@atexit.register
+def _close_connections() -> None:
+    """Flushes queued sends and responses while the producers' threads still run."""
+    exiting.set()
+    with ExitStack() as closing:
+        for connection in list(_connections):
+            closing.callback(connection.close)
+
+
+def connect(
+    context: str | os.PathLike[str] | None = None,
+    *,
+    timeout: float | None = None,
+    **settings: str | int | os.PathLike[str] | None,
+) -> Connection:
+    """Connects to a node.
+
+    context is the file that nervixd writes into its data directory. The default is $NERVIX_CONTEXT, or
+    else ~/.config/nervix/context.json, unless server is given. These settings override the file: server,
+    seeds, ca_file, ca_pem, user, password, domain, program, connect_timeout, idle_timeout, credit,
+    processors and memory_limit. Durations and sizes have a unit, as in "10s" and "8MiB".
+    """
+    deadline = Deadline(timeout)
+    words = []
+    for key, value in {"context": context, **settings}.items():
+        if value is not None:
+            text = str(value) if isinstance(value, int) else os.fspath(value)
+            words += [to_c("a setting's name", key), to_c(key, text)]
+    terminated = (c_char_p * (len(words) + 1))(*words)
+    session = Owned(lib.nx_session_release)
+    interruptible(lambda: call(lib.nx_session_open, terminated, deadline.left_ns(), byref(session)))
+    return Connection(Handle("connection", session))
+
+
+@dataclass(frozen=True)
+class Result:
+    """The response to a statement.
+
+    Attributes:
+        text: The response for people.
+        data: The parsed JSON of SHOW, DESCRIBE and LIST, or None.
+        already_existed: Whether CREATE IF NOT EXISTS found the object.
+    """
+
+    text: str
+    data: Any
+    already_existed: bool
+
+    def __str__(self) -> str:
+        return self.text
+
+
+class _StreamHandle(Handle):
+    """Keeps an otherwise unreferenced connection open for its stream."""
+
+    connection: Connection
+
+
+class Connection:
+    """A session, which reconnects by itself. Threads share its default domain and its transaction."""
+
+    def __init__(self, session: Handle) -> None:
+        self._session = session
+        self._lock = threading.RLock()  # guards the two sets
+        self._streams: WeakSet[Handle] = WeakSet()
+        self._producers: WeakSet[Producer] = WeakSet()
+        self._attach_lock = threading.Lock()
+        _connections.add(self)
+
+    def execute(
+        self, statement: str, *, domain: str | None = None, reference: str | None = None, timeout: float | None = None
+    ) -> Result:
+        """Executes one statement. After Ctrl-C it may still take effect.
+
+        reference is a UUIDv7 under which the statement takes effect only once. After the error
+        "control.uncertain", pass Error.reference to learn the result.
+        """
+        result = self._execute(statement, domain, reference, timeout)
+        data = json.loads(lib.nx_result_json(result) or "null")
+        return Result(from_c(lib.nx_result_text(result)), data, bool(lib.nx_result_already_existed(result)))
+
+    def query(
+        self, statement: str, *, domain: str | None = None, partial: bool = False, timeout: float | None = None
+    ) -> QueryResult:
+        """Executes a SELECT on the current rows of a view.
+
+        A node returns at most 10,000 rows and about 4 MiB. A larger result raises "query.truncated",
+        unless partial is set.
+        """
+        response = self._execute(statement, domain, None, timeout)
+        result = QueryResult(from_c(lib.nx_result_json(response)))
+        if result.omitted and not partial:
+            raise Error(
+                "query.truncated",
+                f"only {len(result)} of {len(result) + result.omitted} rows fit into a result; "
+                "add WHERE or LIMIT, or pass partial=True",
+            )
+        return result
+
+    def produce(self, ingestor: str, *, domain: str | None = None, timeout: float | None = None) -> Producer:
+        """Opens a producer for an ingestor or table that is declared FROM CLIENT, in a running domain."""
+        producer = Producer(self._open("producer", to_c("ingestor", ingestor), domain, timeout))
+        with self._lock:
+            self._producers.add(producer)
+        return producer
+
+    def consume(self, emitter: str, *, domain: str | None = None, timeout: float | None = None) -> Consumer:
+        """Opens a consumer for an emitter that is declared TO CLIENT, in a running domain."""
+        return Consumer(self._open("consumer", to_c("emitter", emitter), domain, timeout), self._session)
+
+    def subscribe(
+        self,
+        relay: str,
+        *,
+        domain: str | None = None,
+        where: str | None = None,
+        dropping: bool = False,
+        sample_rate: float | None = None,
+        timeout: float | None = None,
+    ) -> Subscription:
+        """Watches the rows that pass a relay from now on. Sensitive fields are None.
+
+        where is an NSPL expression, and sample_rate the fraction of rows to keep. A slow reader applies
+        backpressure; with dropping, rows are skipped instead and counted in Batch.lost.
+        """
+        if not re.fullmatch(r"\w+", relay):
+            raise Error("argument.invalid", f"{relay!r} is not the name of a relay")
+        statement = f"CREATE SUBSCRIPTION python TO {relay}"
+        if dropping:
+            statement += " DROPPING"
+        if sample_rate is not None:
+            statement += f" BATCH SAMPLE RATE {Decimal(str(float(sample_rate))):f}"
+        if where is not None:
+            statement += f" WHERE {where}"
+        return Subscription(self._open("subscription", to_c("where", statement), domain, timeout), self._session)
+
+    def clock(self, domain: str | None = None, *, timeout: float | None = None) -> Clock:
+        """Returns a domain's clock, and follows it until the statement DETACH DOMAIN CLOCK."""
+        name, deadline = to_c("domain", domain), Deadline(timeout)
+
+        def attach(session: Owned) -> None:
+            with self._attach_lock:  # a second caller must not read the clock before it has arrived
+                call(lib.nx_session_attach_clock, session, name, deadline.left_ns())
+
+        try:
+            self._request(attach)
+        except Error as error:
+            if error.code != "session.clock_attached":
+                raise
+        return Clock(self._session, domain)
+
+    def next_clock_event(self, timeout: float | None = None) -> ClockEvent:
+        """Waits for a change of any clock that the connection follows. A newer tick replaces an unread one."""
+        event = Owned(lib.nx_clock_event_release)
+        receive(self._session, lib.nx_session_next_clock_event, lib.nx_session_clock_fd, event, Deadline(timeout))
+        return read_event(event)
+
+    def close(self, timeout: float | None = CLOSE_SECONDS) -> None:
+        """Closes each producer with this timeout, then everything else. Blocked calls raise Error."""
+        if forked():
+            return
+        with ExitStack() as closing, self._lock:
+            closing.callback(self._abort)
+            for producer in self._producers:
+                closing.callback(producer.close, timeout)
+
+    def __enter__(self) -> Connection:
+        return self
+
+    def __exit__(self, exception_type: object, *_: object) -> None:
+        if exception_type:
+            self._abort()
+        self.close()
+
+    def _abort(self) -> None:
+        with suppress(Error), self._session as session:  # raises if closed or forked
+            lib.nx_session_interrupt(session, 1)
+            with self._lock:
+                self._session.close()
+                streams = list(self._streams)
+            for stream in streams:
+                stream.close()
+
+    def _request(self, request: Callable[[Owned], None]) -> None:
+        def run() -> None:
+            with self._session as session:
+                request(session)
+
+        interruptible(run)
+
+    def _execute(self, statement: str, domain: str | None, reference: str | None, timeout: float | None) -> Owned:
+        arguments = (to_c("domain", domain), to_c("statement", statement), to_c("reference", reference))
+        timeout_ns = Deadline(timeout).left_ns()
+        result = Owned(lib.nx_result_release)
+        self._request(lambda session: call(lib.nx_session_execute, session, *arguments, timeout_ns, byref(result)))
+        return result
+
+    def _open(self, kind: str, target: bytes | None, domain: str | None, timeout: float | None) -> Handle:
+        arguments = (to_c("domain", domain), target, Deadline(timeout).left_ns())
+        handle = _StreamHandle(kind, Owned(getattr(lib, f"nx_{kind}_release")))
+        handle.connection = self
+
+        def open_stream(session: Owned) -> None:
+            with handle as stream:
+                call(getattr(lib, f"nx_{kind}_open"), session, *arguments, byref(stream))
+
+        try:
+            self._request(open_stream)
+            with self._lock:
+                self._session.check()
+                self._streams.add(handle)
+        except BaseException:
+            handle.close()  # after Ctrl-C, this takes effect when the request completes
+            raise
+        return handle

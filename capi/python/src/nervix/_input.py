@@ -1,0 +1,161 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Turns the argument of a send into struct arrays with exactly the ingestor's types.
+
+libnervix receives no schema with an array, and would misread any other type.
+"""
+
+from collections.abc import Iterable, Iterator, Mapping
+from ctypes import byref
+from itertools import islice
+from typing import Any, Protocol
+
+from ._arrow import Array, Field, Schema, Stream, check_allocation
+from ._decode import decode, validity
+from ._encode import encode, unknown_field
+from ._errors import invalid_batch
+from ._native import from_c, lib
+
+MAX_ROWS = 65_536
+
+_PLAIN_STRING_KINDS = {"U": "u", "vu": "u", "Z": "z", "vz": "z"}
+
+
+class ArrowArrayExporter(Protocol):
+    def __arrow_c_array__(self) -> tuple[object, object]: ...
+
+
+class ArrowStreamExporter(Protocol):
+    def __arrow_c_stream__(self) -> object: ...
+
+
+Rows = Iterable[Mapping[str, Any]] | ArrowArrayExporter | ArrowStreamExporter
+
+
+def batches(schema: Field, rows: Any) -> Iterable[Array]:
+    """Returns arrays of 1 to MAX_ROWS rows. Each is valid until the next is requested."""
+    if hasattr(rows, "__arrow_c_array__"):
+        schema_capsule, array_capsule = rows.__arrow_c_array__()
+        return _from_arrow(schema, Schema.inside(schema_capsule), [Array.inside(array_capsule)])
+    if hasattr(rows, "__arrow_c_stream__"):
+        stream = Stream.inside(rows.__arrow_c_stream__())
+        if not stream.release:
+            raise invalid_batch("the Arrow stream was already consumed")
+        source = Schema.new()
+        _check_stream(stream, stream.get_schema(byref(stream), byref(source)))
+        return _from_arrow(schema, source, _read_stream(stream))
+    if isinstance(rows, (str, bytes, Mapping)) or not isinstance(rows, Iterable):
+        raise invalid_batch(f"expected a list of dicts or an Arrow table, got {type(rows).__name__}")
+    arrays = _from_dicts(schema, iter(rows))
+    # A list is in memory already, so all of it can be validated before any row is sent.
+    return list(arrays) if isinstance(rows, list) else arrays
+
+
+def _from_dicts(schema: Field, rows: Iterator[Any]) -> Iterator[Array]:
+    first_row = 0
+    while chunk := list(islice(rows, MAX_ROWS)):
+        array = Array.new()
+        encode(schema, chunk, array, first_row)
+        yield array
+        first_row += len(chunk)
+
+
+def _check_stream(stream: Stream, errno: int) -> None:
+    if errno:
+        raise invalid_batch(f"cannot read the Arrow stream: {from_c(stream.get_last_error(byref(stream)))}")
+
+
+def _read_stream(stream: Stream) -> Iterator[Array]:
+    while True:
+        array = Array.new()
+        _check_stream(stream, stream.get_next(byref(stream), byref(array)))
+        if not array.release:
+            return
+        yield array
+
+
+def _column_positions(schema: Field, source: Field) -> dict[str, int]:
+    if source.kind != "+s":
+        raise invalid_batch("expected an Arrow table or record batch, got a single column")
+    known = {field.name for field in schema.children}
+    positions: dict[str, int] = {}
+    for position, column in enumerate(source.children):
+        if column.name not in known:
+            raise invalid_batch(unknown_field(column.name, schema))
+        if column.name in positions:
+            raise invalid_batch(f"the table has two columns named {column.name!r}")
+        positions[column.name] = position
+    return positions
+
+
+def _from_arrow(schema: Field, exported: Schema, arrays: Iterable[Array]) -> Iterator[Array]:
+    if not exported.release:
+        raise invalid_batch("the Arrow data was already consumed")
+    source = Field.read(exported)
+    positions = _column_positions(schema, source)
+    identical = _same_layout(schema, source)
+    first_row = 0
+    for array in arrays:
+        if identical and 0 < array.length <= MAX_ROWS:
+            yield array
+            first_row += array.length
+            continue
+        end = array.offset + array.length
+        for start in range(array.offset, end, MAX_ROWS):
+            count = min(MAX_ROWS, end - start)
+            out = Array.new()
+            out.init(count, len(schema.children))
+            out.add_validity(validity(array, start, count))
+            for i, field in enumerate(schema.children):
+                at = positions.get(field.name)
+                if at is None:
+                    encode(field, [None] * count, out.child(i), first_row)
+                elif _same_layout(field, source.children[at]):
+                    out.children[i][0] = borrow(array.child(at), start, count)
+                elif _PLAIN_STRING_KINDS.get(source.children[at].kind) == field.kind:
+                    _copy_strings(source.children[at], borrow(array.child(at), start, count), out.child(i))
+                else:
+                    _check_convertible(field, source.children[at])
+                    values = decode(source.children[at], array.child(at), start, count, for_send=True)
+                    encode(field, values, out.child(i), first_row)
+            yield out
+            first_row += count
+
+
+def borrow(array: Array, start: int, count: int) -> Array:
+    """Returns a slice that shares the buffers of array, and does not keep them alive."""
+    part = Array.from_buffer_copy(array)
+    part.offset += start
+    part.length = count
+    part.null_count = -1 if array.null_count else 0  # -1 means not counted
+    part.release = None
+    return part
+
+
+def _copy_strings(source: Field, array: Array, out: Array) -> None:
+    out.init(array.length, 0)
+    out.add_validity(validity(array, array.offset, array.length))
+    check_allocation(lib.array_add_strings(byref(out), byref(array), source.kind.startswith("v"), array.offset))
+
+
+def _check_convertible(target: Field, source: Field) -> None:
+    """Rejects times for numbers and the reverse. Both decode to int, which would hide the unit."""
+    source = source.dictionary or source
+    if source.kind not in ("n", "u", "U", "vu") and source.kind.startswith("t") != target.kind.startswith("t"):
+        raise invalid_batch(f"column {target.name!r}: Arrow timestamps and dates match DATETIME only; cast the column")
+    members = {child.name: child for child in source.children}
+    for child in target.children:
+        match = members.get(child.name) if target.kind == "+s" else next(iter(source.children), None)
+        if match:
+            _check_convertible(child, match)
+
+
+def _same_layout(target: Field, source: Field) -> bool:
+    if target.kind != source.kind or source.dictionary or len(target.children) != len(source.children):
+        return False
+    if target.kind == "d":
+        return target.decimal_parameters() == source.decimal_parameters()
+    if target.kind == "+w" and target.parameters != source.parameters:
+        return False
+    if target.kind == "+s" and [f.name for f in target.children] != [f.name for f in source.children]:
+        return False
+    return all(map(_same_layout, target.children, source.children))

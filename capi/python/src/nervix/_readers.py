@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Subscriptions and consumers."""
+
+from abc import abstractmethod
+from collections.abc import Iterator
+from typing import Any, TypeVar
+
+from ._batch import Batch, Delivery
+from ._native import Deadline, Handle, Owned, lib, receive
+
+B = TypeVar("B", bound=Batch)
+R = TypeVar("R", bound="_Reader[Any]")
+
+
+class _Reader(Iterator[B]):
+    def __init__(self, handle: Handle, session: Handle) -> None:
+        self._handle = handle
+        self._session = session
+
+    @abstractmethod
+    def next(self, timeout: float | None = None) -> B:
+        """Waits for a batch, through reconnects. Raises Timeout, or Error when the stream has ended."""
+
+    def __next__(self) -> B:
+        return self.next()
+
+    def close(self) -> None:
+        """Ends the stream. Threads that wait for a batch get "session.closed"."""
+        self._handle.close()
+
+    def __enter__(self: R) -> R:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+class Subscription(_Reader[Batch]):
+    """An endless iterator over the batches that pass a relay. An empty batch reports lost rows."""
+
+    def next(self, timeout: float | None = None) -> Batch:
+        batch = Owned(lib.nx_batch_release)
+        receive(self._handle, lib.nx_subscription_next, lib.nx_subscription_fd, batch, Deadline(timeout))
+        return Batch(batch)
+
+
+class Consumer(_Reader[Delivery]):
+    """An endless iterator over the deliveries of an emitter. After close, unacknowledged ones are redelivered."""
+
+    def next(self, timeout: float | None = None) -> Delivery:
+        delivery = Owned(lib.nx_delivery_release)
+        receive(self._handle, lib.nx_consumer_next, lib.nx_consumer_fd, delivery, Deadline(timeout))
+        return Delivery(delivery, self._handle, self._session)

@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Converts between datetime and nanoseconds since 1970."""
+
+import operator
+import re
+from datetime import datetime, timedelta, timezone
+from typing import Any, SupportsIndex
+
+_EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
+_MICROSECOND = timedelta(microseconds=1)
+_RFC_3339 = re.compile(r"(\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d)(?:\.(\d{1,9})0*)?(Z|[+-]\d\d:\d\d)")
+
+
+class Timestamp(datetime):
+    """A datetime with the 0 to 999 nanoseconds after its microsecond.
+
+    Sending it keeps the nanoseconds. Comparisons, arithmetic and formatting ignore them.
+    """
+
+    nanosecond = 0
+
+    def __reduce_ex__(self, protocol: SupportsIndex) -> tuple[Any, ...]:
+        return (*super().__reduce_ex__(protocol), vars(self))
+
+
+def from_ns(ns: int) -> datetime:
+    microseconds, nanosecond = divmod(ns, 1000)
+    instant = _EPOCH + _MICROSECOND * microseconds
+    if not nanosecond:
+        return instant
+    precise = Timestamp.combine(instant.date(), instant.timetz())
+    precise.nanosecond = nanosecond
+    return precise
+
+
+def to_ns(value: datetime | str | int) -> int:
+    """Converts an aware datetime, RFC 3339 text or nanoseconds. Raises TypeError or ValueError."""
+    if isinstance(value, datetime):
+        if value.utcoffset() is None:
+            raise ValueError("the datetime has no time zone")
+        # datetime.__sub__ bypasses the arithmetic of pandas, whose Timestamp also has nanosecond.
+        ns = datetime.__sub__(value, _EPOCH) // _MICROSECOND * 1000 + getattr(value, "nanosecond", 0)
+    elif isinstance(value, str):
+        match = _RFC_3339.fullmatch(value.upper())
+        if not match:
+            raise ValueError("the time is not in RFC 3339 format")
+        seconds, fraction, zone = match.groups("")
+        whole = datetime.fromisoformat(seconds + zone.replace("Z", "+00:00"))
+        ns = (whole - _EPOCH) // _MICROSECOND * 1000 + int(fraction.ljust(9, "0"))
+    else:
+        ns = operator.index(value)
+    if not -(2**63) <= ns < 2**63:
+        raise ValueError("the time is outside the years 1677 to 2262")
+    return ns
