@@ -4,14 +4,19 @@
  *
  * Result   NX_OK: done. Above 0: nothing happened, and there is no error object. Below 0: failed, and *err says why; err may be NULL.
  * Out      Objects are written on NX_OK, else set to NULL. The caller releases them. Numbers are written on NX_OK only.
+ *          A call overwrites *err. Results, errors, batches, outcomes, events and clocks are immutable and outlive their session.
  * Time     Nanoseconds. Instants count from 1970 and may be negative. A timeout of 0 does not wait; NX_FOREVER has no end.
+ *          With 0, no statement or open is sent, but batches and responses are queued.
  * Next     nx_..._next waits through lost connections: they are no failure of it.
  * Text     UTF-8 with a NUL. What a function returns belongs to the object it was asked of, and lives as long.
+ *          A NUL in a response becomes U+FFFD. Reports escape control characters, and omit lines that may hold a password.
  * domain   NULL is the domain of the session: the setting "domain", or that of the last USE.
  * Threads  Every function may be called from any thread. Release an object once, when no call uses it any more; NULL is allowed.
+ *          Each batch, outcome, delivery and event goes to one caller. To shut down: interrupt, join the threads, release.
  * Misuse   NULL or a released object where one is needed: NX_ERR_ARGUMENT, or from a function without a status 0, -1, NULL or "".
  *          The last 1,024 released objects are recognised; that is to find mistakes, not to build on.
  * ..._fd   A descriptor that is readable while there is something to take, or the end to learn. Poll it; never read, write or close it.
+ *          When it is readable, call nx_..._next with a timeout of 0 until NX_TIMEOUT. It survives reconnects, but not the release.
  * fork     The child gets NX_ERR_FORKED from everything but releases, until it calls exec.
  */
 #ifndef NERVIX_NERVIX_H
@@ -108,10 +113,14 @@ nx_status nx_session_open(const char *const *settings, int64_t timeout_ns, nx_se
  * on = 0: they work again. May be called from a signal handler. */
 void nx_session_interrupt(nx_session *s, int on);
 
-/* Ends the session and everything that was opened on it; those objects still have to be released, in any order. */
+/* Ends the session and everything that was opened on it; those objects still have to be released, in any order.
+ * Like the release of a producer or consumer, it waits up to 2 s for queued writes, then up to 100 ms for their outcomes.
+ * A producer still returns the outcome of each batch afterwards. */
 void nx_session_release(nx_session *s);
 
-/* One NSPL statement. reference: NULL, or a UUIDv7 under which it takes effect once, however often it is sent. out may be NULL. */
+/* One NSPL statement. reference: NULL, or a UUIDv7 under which it takes effect once, however often it is sent. out may be NULL.
+ * After a timeout or an interrupt, it asks the node to cancel and waits up to 100 ms; without a response it is uncertain.
+ * A statement has at most 4 MiB. UPLOAD RESOURCE is rejected; use `nervix upload`. */
 typedef struct nx_result nx_result;
 nx_status nx_session_execute(nx_session *s, const char *domain, const char *statement, const char *reference, int64_t timeout_ns,
                              nx_result **out, nx_error **err);
@@ -135,11 +144,12 @@ int32_t nx_batch_columns(const nx_batch *b);
 int32_t nx_batch_column(const nx_batch *b, const char *name);           /* -1: no such column */
 int nx_batch_null(const nx_batch *b, int32_t column, int64_t row);      /* 0: a value, 1: null, 2: withheld, -1: no such cell */
 int64_t nx_batch_int(const nx_batch *b, int32_t column, int64_t row);   /* integers, BOOL, DATETIME; cast a U64 to uint64_t */
-double nx_batch_float(const nx_batch *b, int32_t column, int64_t row);  /* any number */
+double nx_batch_float(const nx_batch *b, int32_t column, int64_t row);  /* any number; rounds a DECIMAL */
 const char *nx_batch_bytes(const nx_batch *b, int32_t column, int64_t row, size_t *size); /* STRING, BYTES; not NUL-terminated */
 
 /* Exports the columns as a struct array without copying them. Either structure may be NULL. Release each as Arrow
- * specifies, before or after the batch. */
+ * specifies, before or after the batch. Branches share the buffers of a frame, so columns can have an offset, and a batch
+ * or export keeps up to 4 MiB outside the settings credit and memory_limit. */
 nx_status nx_batch_export(const nx_batch *b, struct ArrowArray *array, struct ArrowSchema *schema, nx_error **err);
 nx_batch *nx_batch_retain(const nx_batch *b);
 void nx_batch_release(nx_batch *b);
@@ -170,7 +180,8 @@ nx_status nx_producer_send(nx_producer *p, struct ArrowArray *rows, int64_t time
 /* The same for JSON objects, one on each line. */
 nx_status nx_producer_send_json(nx_producer *p, const char *lines, size_t size, int64_t timeout_ns, uint64_t *id, nx_error **err);
 
-/* The result of a batch. Take every outcome: a batch stays in the window until then. */
+/* The result of a batch. Take every outcome: a batch stays in the window until then. A single thread should
+ * send with a timeout of 0, and take an outcome after NX_TIMEOUT; with NX_FOREVER it would wait for itself. */
 typedef struct nx_outcome nx_outcome;
 enum {
   NX_OUTCOME_DONE = 1,    /* every row derived from it is acknowledged */
@@ -229,11 +240,14 @@ typedef struct nx_clock_tick {
   int64_t node_logical_ns; /* domain time on the serving node when it told */
 } nx_clock_tick;
 
-/* Follows the clock of a domain, over reconnects, until it is detached or the domain removed. May wait for a node that starts. */
+/* Follows the clock of a domain, over reconnects, until it is detached or the domain removed. May wait for a node that starts.
+ * An unanswered attach is undone. An unanswered detach continues, and returns NX_ERR_UNCERTAIN. */
 nx_status nx_session_attach_clock(nx_session *s, const char *domain, int64_t timeout_ns, nx_error **err);
 nx_status nx_session_detach_clock(nx_session *s, const char *domain, int64_t timeout_ns, nx_error **err);
 
-/* News of all followed clocks. What is not taken is replaced by what is newer, so a slow reader loses only what is out of date. */
+/* News of all followed clocks. What is not taken is replaced by what is newer, so a slow reader loses only what is out of date.
+ * A reconnect gives one STATE event and replays nothing. A refused reattachment is retried after 1 s, doubling to 30 s,
+ * and one without a response in 120 s causes a reconnect. Reconnects end with NX_ERR_AUTHENTICATION if the login fails. */
 typedef struct nx_clock_event nx_clock_event;
 enum {
   NX_CLOCK_EVENT_STATE = 1,       /* generation, state, mapping */
@@ -266,7 +280,7 @@ int nx_domain_clock_interrupted(const nx_domain_clock *k); /* 1: no connection h
 int nx_domain_clock_mapping(const nx_domain_clock *k, nx_clock_mapping *out); /* 1: it is paced */
 int nx_domain_clock_tick(const nx_domain_clock *k, nx_clock_tick *out);       /* 1: a tick of this generation is known */
 
-/* The node's own arithmetic. utc_ns: what clock_gettime(CLOCK_REALTIME) says. */
+/* The node's own arithmetic. utc_ns: what clock_gettime(CLOCK_REALTIME) says; the time rate multiplies its error. */
 nx_status nx_domain_clock_logical_at(const nx_domain_clock *k, int64_t utc_ns, int64_t *logical_ns, nx_error **err);
 nx_status nx_domain_clock_wait_ns(const nx_domain_clock *k, int64_t utc_ns, int64_t target_logical_ns, int64_t *wait_ns,
                                   nx_error **err); /* 0: it is due; fits a timeout */
