@@ -146,6 +146,11 @@ func newFlowAnalysis(g *Graph) *flowAnalysis {
 		graph: g, udfs: g.function,
 		writers: map[ident.Name][]*Node{}, relays: map[ident.Name]*flow{}, inputs: map[*Node]*flow{},
 	}
+	for _, e := range Plans[Emitter](g) {
+		if relay := e.Policy.Relay; relay != nil {
+			a.writers[relay.Ref.Name] = append(a.writers[relay.Ref.Name], &e.Node)
+		}
+	}
 	for _, n := range g.Nodes {
 		for _, r := range n.Routes {
 			for _, relay := range []*Relay{r.Relay, r.Policy.Relay} {
@@ -169,6 +174,9 @@ func (a *flowAnalysis) relay(name ident.Name) *flow {
 	f = a.newFlow()
 	a.relays[name] = f
 	for _, n := range a.writers[name] {
+		if n.Ref.Kind == ident.KindEmitter {
+			f.ambiguous = cmp.Or(f.ambiguous, "the error records of "+noun(n)+" have no origins")
+		}
 		for i := range n.Routes {
 			r := &n.Routes[i]
 			if r.Relay != nil && r.Relay.Ref.Name == name {
@@ -209,6 +217,11 @@ func (a *flowAnalysis) into(n *Node) *flow {
 	}
 	if def, ok := n.Definition.(*ast.CreateEmitter); ok { // its other clauses only compute what is written
 		f.decides(n, &def.Inputs)
+		for _, set := range def.Construct.Set {
+			if f.varies(&set.Value) {
+				f.volatile[set.Field.Name] = true
+			}
+		}
 		f.decides(n, &def.Construct.Where)
 		return f
 	}

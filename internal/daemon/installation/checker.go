@@ -71,8 +71,9 @@ func (c Checker) fit(def ast.Definition, client *ast.CreateClient) error {
 	if err != nil || to == nil {
 		return err
 	}
-	side, _ := client.Descriptor.Side(sink)
-	if !slices.Contains(side.Modes, to.Mode) {
+	side, has := client.Descriptor.Side(sink)
+	exactlyOnce := to.Mode == descriptor.ExactlyOnce && has && client.Descriptor.Sink.Tokens
+	if !exactlyOnce && !slices.Contains(side.Modes, to.Mode) {
 		return errors.New("it has no MODE " + string(to.Mode))
 	}
 	_, err = descriptor.CheckOptions(side.Options, to.Options.Texts())
