@@ -58,7 +58,8 @@ type bench struct {
 	sink *nodetest.Sink
 	e    *emitter.Emitter
 
-	lease *connector.Lease // open may set it
+	lease *connector.Lease    // open may set it
+	once  *emitter.OnceConfig // likewise
 }
 
 // run builds and starts an emitter and calls use in a bubble.
@@ -79,7 +80,7 @@ func runWith(t *testing.T, text string, open func(b *bench) connector.Sinks, use
 		b := &bench{World: w}
 		sinks := open(b)
 		b.e = emitter.New(emitter.Config{
-			Plan: plan, Error: w.Target(plan.Policy.Relay), Sinks: sinks, Lease: b.lease, ID: "c/d/sink",
+			Plan: plan, Error: w.Target(plan.Policy.Relay), Sinks: sinks, Lease: b.lease, ID: "c/d/sink", Once: b.once,
 			Clock: w.Clock, Lanes: w.Exec, Benches: w.Benches, Alloc: w.Heap, Log: w.Log,
 		})
 		w.Connect(&plan.Node, b.e.Node())

@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/flow/ack"
 	"github.com/nervix-go/nervix/host/flow/lanes"
+	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/flow/relay/owner"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -305,7 +306,13 @@ func (w *World) Publish(relay ident.Name, key []string, marks []int64, rows ...s
 	if key != nil {
 		k = w.Key(relay, key...)
 	}
-	return w.publish(relay, batch.OneGroup(k, len(rows)), marks, rows)
+	return w.publish(relay, batch.OneGroup(k, len(rows)), marks, nil, rows)
+}
+
+// PublishOrigins puts rows with origins into an unbranched relay.
+func (w *World) PublishOrigins(relay ident.Name, origins *origin.Table, rows ...string) *Fate {
+	w.T.Helper()
+	return w.publish(relay, batch.OneGroup(nil, len(rows)), nil, origins, rows)
 }
 
 // PublishBundles puts rows of several branches into a relay as one bundle for each partition, unsorted. key gives the key fields of a row.
@@ -323,7 +330,7 @@ func (w *World) PublishBundles(relay ident.Name, key func(row string) []string, 
 	}
 	for p := range groups {
 		if groups[p] != nil {
-			fates = append(fates, w.publish(relay, groups[p], nil, shares[p]))
+			fates = append(fates, w.publish(relay, groups[p], nil, nil, shares[p]))
 		}
 	}
 	return fates
@@ -342,7 +349,7 @@ func (w *World) Key(relay ident.Name, fields ...string) *batch.Key {
 	return form.Key(string(form.AppendText(nil, keys.Columns(), 0)), keys.Columns(), 0)
 }
 
-func (w *World) publish(relay ident.Name, groups []batch.Group, marks []int64, rows []string) *Fate {
+func (w *World) publish(relay ident.Name, groups []batch.Group, marks []int64, origins *origin.Table, rows []string) *Fate {
 	w.T.Helper()
 	record := w.Record(w.Graph.Relay(relay).Schema.Arrow(), rows)
 	for i := len(marks); i < len(rows); i++ {
@@ -350,6 +357,7 @@ func (w *World) publish(relay ident.Name, groups []batch.Group, marks []int64, r
 	}
 	f := &Fate{}
 	f.block = ack.NewBlock(f, make([]uint64, len(rows)), osclock.Mono().NS())
+	f.block.SetOrigins(origins)
 	p := &batch.Publication{Batch: batch.NewBundle(record, groups, lineage.Of(f.block, len(rows)), marks, marks)}
 	done := func() {
 		f.mu.Lock()

@@ -123,6 +123,7 @@ var owners = []Owner{
 		"progress reports of a channel, and the wait for its last frames"},
 	{"host/nspl/parse", Physical, "field:Timeout", "a syntax tree field named Timeout; it arms no deadline"},
 	{"host/operator/connector", Physical, "osclock.Boot", "the end of a lease"},
+	{"host/operator/emitter", UTC, "osclock.UTC", "the least generation of commit tokens"},
 	{"host/operator/emitter", Physical, "lanes.Arm osclock.After osclock.Mono",
 		"retry backoff of a sink; polls for a stalled source"},
 	{"host/operator/generator", Physical, "osclock.NewAlarm", "wakes for the next tick, which the domain clock decides"},

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package exactlyonce
+
+import (
+	"encoding/hex"
+	"strings"
+	"testing"
+
+	"github.com/nervix-go/nervix/host/flow/origin"
+	"github.com/nervix-go/nervix/test/kit/require"
+)
+
+var someOrigin = origin.Origin{Stream: 9, Sequence: 5}
+
+func load(t testing.TB, log memoryLog, inputs ...string) *Machine {
+	m, err := Load(log, Config{Inputs: inputs, Target: 7, StateTag: 1, Random: func() uint32 { return 2 }})
+	require.NoError(t, err)
+	return m
+}
+
+// commitOne commits one row of input a, and returns the state as of its intent and the sink's token.
+func commitOne(t testing.TB, o origin.Origin) (memoryLog, Token) {
+	log := memoryLog{}
+	m := load(t, log, "a", "b")
+	commit := func() {
+		log.apply(t, m.BeginStore())
+		m.Stored()
+		m.BeginCommit()
+		m.Committed()
+	}
+	m.SinkOpened("")
+	commit()
+	m.Admit(0, &origin.Rows{Origins: []origin.Origin{o}}, nil)
+	m.Staged()
+	m.Prepare()
+	commit()
+	return log, m.Token()
+}
+
+func TestStoredRecord(t *testing.T) {
+	log, _ := commitOne(t, someOrigin)
+	want := strings.Join(strings.Fields(`01 07 01 01
+		18 0000000000000001 0000000000000000 00000001 00000002
+		18 0000000000000001 0000000000000001 00000001 00000002 00 00
+		01 61 14 0000000000000009 0000000000000000 00000000 02 0020 00
+		01 62 00`), "")
+	if got := hex.EncodeToString([]byte(log[string(RecordKey())])); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
+func TestRowWithoutOriginStoresLapseBeforeCommit(t *testing.T) {
+	log, _ := commitOne(t, origin.Origin{})
+	if got := StoredLapse([]byte(log[string(RecordKey())])); got != LapseNoOrigins {
+		t.Errorf("the stored lapse is %q", got)
+	}
+}
+
+func TestLostStateIsNoFirstStart(t *testing.T) {
+	_, token := commitOne(t, someOrigin)
+	for tag, want := range map[uint32]string{1: LapseState, 2: ""} {
+		m := load(t, memoryLog{}, "a")
+		m.config.StateTag = tag
+		m.SinkOpened(token)
+		if m.Lapse() != want || m.Verified() {
+			t.Errorf("tag %d: lapse %q, verified %v", tag, m.Lapse(), m.Verified())
+		}
+	}
+}
+
+func TestChangedInputs(t *testing.T) {
+	for _, c := range []struct{ inputs, knowsRow, lapse string }{
+		{"b a", "a", ""}, {"c b a", "a", ""}, {"b c", "c", ""}, {"b", "", ""}, {"c d", "", LapseInputs},
+	} {
+		log, token := commitOne(t, someOrigin)
+		m := load(t, log, strings.Fields(c.inputs)...)
+		m.SinkOpened(token)
+		for i, name := range m.inputs {
+			if m.Applied(i, someOrigin) != (name == c.knowsRow) || m.Lapse() != c.lapse {
+				t.Errorf("%+v: input %s has the row: %v; lapse %q", c, name, m.Applied(i, someOrigin), m.Lapse())
+			}
+		}
+	}
+}
+
+func FuzzLoad(f *testing.F) {
+	log, token := commitOne(f, someOrigin)
+	f.Add(log[string(RecordKey())], "\x00\x00\x01\x00\x00\x00\x00\x01"+strings.Repeat("\x00", 19), "\x00\x01")
+	f.Fuzz(func(t *testing.T, record, key, value string) {
+		log := memoryLog{string(RecordKey()): record, key: value}
+		m, err := Load(log, Config{Inputs: []string{"a"}, Random: func() uint32 { return 0 }})
+		if err == nil {
+			m.SinkOpened(token)
+			log.apply(t, m.BeginStore())
+			load(t, log, "a")
+		}
+	})
+}
