@@ -25,6 +25,7 @@ import (
 // clusterOptions are the flags of `nervixd serve` that make a node one of several.
 type clusterOptions struct {
 	link, linkAdvertise, join string
+	role                      string
 	nodes                     int
 	private                   []string // what belongs to the other nodes on this machine
 	failureTimeout            time.Duration
@@ -40,6 +41,8 @@ func (o *clusterOptions) flags(f *pflag.FlagSet) {
 	f.StringVar(&o.linkAdvertise, "link-advertise", "",
 		"`HOST[:PORT]` at which other nodes reach this one; remembered with --link-listen")
 	f.StringVar(&o.join, "join", "", "`FILE` with the output of INVITE NODE, or - for standard input; ignored after joining")
+	f.StringVar(&o.role, "role", "",
+		"`ROLE` in the cluster, fixed at joining: voter (the default), or worker, which runs pipelines but never votes")
 	f.IntVar(&o.nodes, "nodes", 1, "run a cluster of 3 or 5 processes on this machine, in subdirectories of --data")
 	f.DurationVar(&o.failureTimeout, "failure-timeout", registry.DefaultFailureTimeout,
 		"how long a node may be silent before its domains fail over; also scales elections and leases")
@@ -58,6 +61,9 @@ func (o *clusterOptions) checkFailureTimeout() error {
 // prepareCluster completes the flags from the data directory and validates them.
 func (o *serveOptions) prepareCluster() error {
 	if err := o.checkFailureTimeout(); err != nil {
+		return err
+	}
+	if err := o.checkRole(); err != nil {
 		return err
 	}
 	if err := o.recallAddresses(); err != nil {
@@ -158,6 +164,9 @@ func readInvite(path string, optional bool) (members.Invite, error) {
 func serveCluster(o serveOptions) error {
 	if err := o.checkFailureTimeout(); err != nil {
 		return err
+	}
+	if o.role != "" && o.role != roleVoter {
+		return usage("--nodes starts only voters; omit --role, and add workers with --join")
 	}
 	if o.nodes != 3 && o.nodes != 5 {
 		return usage(fmt.Sprintf("--nodes %d: a cluster on one machine has 1, 3 or 5 nodes", o.nodes))

@@ -117,6 +117,7 @@ func serve(o serveOptions) error {
 		BuiltIn: builtin.Set{Processes: true, AllowExec: o.allowExec},
 		Session: o.session, HTTP: o.http, HTTPS: o.https, Admin: o.admin, Reach: o.reach,
 		Link: o.link, LinkAdvertise: o.linkAdvertise, KeepAddresses: o.keepAddresses, Join: o.invite, Private: o.private,
+		Worker:         o.worker(),
 		FailureTimeout: o.failureTimeout, Console: o.console, Version: shownVersion(),
 	})
 	if err != nil && ctx.Err() != nil && o.link != "" {

@@ -171,7 +171,7 @@ var definitions = [metricCount]definition{
 		"nervix_domains_underreplicated", "Domains with fewer complete replicas than required.", false, nil,
 	},
 	RaftRole: {
-		"nervix_raft_role", "1 for the role of a node: leader, follower or learner.", false, []string{"node", "role"},
+		"nervix_raft_role", "1 for the role of a node: leader, follower, learner or worker.", false, []string{"node", "role"},
 	},
 	RowBudgetBytes: {
 		"nervix_row_budget_bytes", "Row memory beyond which a node applies backpressure.", false, []string{"node"},

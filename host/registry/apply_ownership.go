@@ -96,11 +96,11 @@ func (s *State) nextEpoch(sh Shard, owner ident.Node, permanent bool) Ownership 
 	return o
 }
 
-// validRoles reports whether new replicas are voters other than the owner, a successor is a replica,
-// and a node that gets the shard is schedulable.
+// validRoles reports whether new replicas can hold shards and are not the owner, a successor is a
+// replica, and a node that gets the shard is schedulable.
 func (s *State) validRoles(sh Shard, b *Reassign) bool {
 	for _, n := range b.Replicas {
-		if n == b.Owner || sh.Replica(n).Node == 0 && (s.Nodes[n].ID == 0 || s.Nodes[n].Role != Voter) {
+		if n == b.Owner || sh.Replica(n).Node == 0 && !s.Nodes[n].HoldsShards() {
 			return false
 		}
 	}
@@ -210,6 +210,7 @@ func (s *State) updateShards(update func(*Ownership) (changed bool)) *State {
 func (s *State) withOwnership(sh Shard, o Ownership) *State {
 	next := *sh.Domain
 	o.Changed = s.Revision
+	o.Keepers = s.nextKeepers(sh.Ownership, &o)
 	next.SetShard(sh.ID.Shard, &o)
 	return s.withDomain(&next)
 }

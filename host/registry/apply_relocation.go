@@ -33,6 +33,7 @@ func (s *State) beginRelocation(b *BeginRelocation) *State {
 				o.Replicas = append(slices.Clip(o.Replicas), Replica{Node: node, Since: s.Revision})
 				slices.SortFunc(o.Replicas, func(a, b Replica) int { return cmp.Compare(a.Node, b.Node) })
 				o.Node, o.Changed = o.Owner(), s.Revision
+				o.Keepers = s.nextKeepers(old, &o)
 			}
 		}
 		next.SetShard(n, &o)
@@ -81,12 +82,12 @@ func (d *Domain) newRelocation(b *BeginRelocation, at ident.Revision) *Relocatio
 	return r
 }
 
-// unusableNode returns a node that cannot play its part in a relocation, or 0. All must be voters, and
-// one that does not own a source of its target must be schedulable.
+// unusableNode returns a node that cannot play its part in a relocation, or 0. All must be voters or
+// workers, and one that does not own a source of its target must be schedulable.
 func (s *State) unusableNode(d *Domain, r *Relocation) ident.Node {
 	for _, t := range r.Targets {
 		for _, n := range t.Holders() {
-			if node, member := s.Nodes[n]; !member || node.Role != Voter {
+			if !s.Nodes[n].HoldsShards() {
 				return n
 			}
 		}

@@ -14,6 +14,12 @@ import (
 // maxInvites bounds the invites that are kept: those that have not expired, and those by which the members came.
 const maxInvites = 1024
 
+// MaxMembers limits the size of a cluster, because every pair of members exchanges probes.
+const MaxMembers = 64
+
+// WorkersVersion is the cluster version that introduced workers, Keepers and MaxMembers.
+const WorkersVersion ClusterVersion = 2
+
 // Invite is the right of one node to join. The state knows it by the hash of its secret.
 type Invite struct {
 	Expires vtime.UTC
@@ -28,13 +34,15 @@ type InviteNode struct {
 	Expires vtime.UTC
 }
 
-// AdmitNode uses an invite: the next number becomes a member that is Joining. With the same Claim it only changes Link, until that node starts.
+// AdmitNode redeems an invite: the next node number becomes a member that is Joining. Until that node
+// starts, a repetition with the same Claim only updates Link and Worker.
 type AdmitNode struct {
 	Invite, Claim Digest
 	Link          string
+	Worker        bool
 }
 
-// PromoteNode records that Raft has made a learner a voter.
+// PromoteNode records that Raft has made a learner a voter. Only `nervixd reform` promotes a worker.
 type PromoteNode struct{ Node ident.Node }
 
 // DropNode ends a membership, unless the node has started again since Incarnation. Its shards
@@ -76,11 +84,15 @@ func (b *AdmitNode) apply(s *State, _ *Command) (*State, Result) {
 		return s, refused(fault.ClusterInvite, "the invite is used: node "+i.Node.String()+" joined with it")
 	case i.Node == 0 && s.Now.NS() >= i.Expires.NS():
 		return s, refused(fault.ClusterInvite, "the invite has expired")
+	case i.Node == 0 && s.Version >= WorkersVersion && len(s.Nodes) >= MaxMembers:
+		return s, refused(fault.ControlStateFull, fmt.Sprintf("the cluster has %d members, which is the limit; "+
+			"remove one with DROP NODE, then join again with the same invite", MaxMembers))
 	case i.Node == 0:
 		i.Node, i.Claim = s.highestNode()+1, b.Claim
 	}
 	n := s.Nodes[i.Node]
 	n.ID, n.Logical, n.Link, n.Role = i.Node, i.Node.String()+".node", b.Link, Joining
+	n.Worker = b.Worker
 	next := s.withMember(n)
 	next.LastNode = next.highestNode()
 	next.Invites = maps.Clone(s.Invites)
@@ -102,6 +114,7 @@ func (b *PromoteNode) apply(s *State, _ *Command) (*State, Result) {
 		return s, unchanged()
 	}
 	n.Role = Voter
+	n.Worker = false
 	return s.withMember(n), applied()
 }
 

@@ -45,6 +45,9 @@ type Ownership struct {
 	Recovered []Recovered
 	// Replicas store each position and checkpoint before it is acknowledged. They are ordered by node.
 	Replicas []Replica
+	// Keepers is set only during a recovery or while a replica is incomplete. Read it with
+	// State.KeepersOf.
+	Keepers Keepers
 	// Successor is the replica that a move of release 0.3 leads to, or 0. If Permanent is set, it
 	// also becomes the preferred owner when the move succeeds.
 	Successor ident.Node
@@ -125,11 +128,11 @@ func (o Ownership) ReplicaNodes() (nodes []ident.Node) {
 	return nodes
 }
 
-// Schedulable reports whether a node may be given a shard: it is a voter, and neither cordoned nor
-// terminating.
+// Schedulable reports whether a node may be given a shard: it is a voter or a worker, and neither
+// cordoned nor terminating.
 func (s *State) Schedulable(id ident.Node) bool {
-	n, member := s.Nodes[id]
-	return member && n.Role == Voter && !n.Cordoned && !n.Terminating
+	n := s.Nodes[id]
+	return n.HoldsShards() && !n.Cordoned && !n.Terminating
 }
 
 // ReplicasWanted returns how many replicas a shard should have besides its owner: one for each voter

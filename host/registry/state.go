@@ -19,12 +19,20 @@ type Node struct {
 	Session     string // where clients reach it
 	Link        string // where other nodes reach it; empty without a link
 	Role        Role
+	// Worker is set for a node that runs shards without voting. Its Role stays Learner.
+	Worker bool
 	// Cordoned keeps domains from coming here until it is undone, Terminating until this incarnation ends.
 	Cordoned, Terminating bool
 	// FailureTimeout is what the node was configured with; 0 is DefaultFailureTimeout.
 	FailureTimeout time.Duration
 	// LinkKey is the SHA-256 of the public key in its link certificates, or zero if not yet known.
 	LinkKey Digest
+}
+
+// HoldsShards reports whether the node can be an owner or a replica: it is a voter, or a worker that
+// has finished joining. It returns false for the zero Node.
+func (n Node) HoldsShards() bool {
+	return n.ID != 0 && (n.Role == Voter || n.Worker && n.Role == Learner)
 }
 
 // Role is the part of a node in the log. The numbers are stored.

@@ -28,7 +28,7 @@ func (n *Node) openFolder(ctx context.Context) (err error) {
 		if err := n.bind(); err != nil { // first, so that a port in use costs no invite
 			return err
 		}
-		if err := member.Join(ctx, o.Data, *o.Join, o.LinkSocket, n.sockets.LinkAddress(), o.Log); err != nil {
+		if err := member.Join(ctx, o.Data, *o.Join, o.Worker, o.LinkSocket, n.sockets.LinkAddress(), o.Log); err != nil {
 			return err
 		}
 	}

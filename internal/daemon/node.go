@@ -102,6 +102,8 @@ type Options struct {
 	KeepAddresses bool
 	// Join makes a directory without a node a member of this invite's cluster; it needs a link.
 	Join *members.Invite
+	// Worker makes the node join as a worker. It has no effect after joining.
+	Worker bool
 	// FailureTimeout is the value of --failure-timeout; 0 is the default.
 	FailureTimeout time.Duration
 

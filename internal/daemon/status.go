@@ -17,6 +17,8 @@ func (n *Node) role() string {
 	switch node, member := n.raft.State().Nodes[self]; {
 	case n.raft.LeaderID() == self:
 		return "leader"
+	case node.Worker:
+		return "worker"
 	case !member || node.Role != registry.Voter:
 		return "learner"
 	}
@@ -66,6 +68,7 @@ func (n *Node) nodeStatus(of registry.Node) describe.NodeStatus {
 		Node: of.ID.String(), Voter: of.Role == registry.Voter, State: describe.NodeUnavailable, Incarnation: of.Incarnation, Link: of.Link, Session: of.Session,
 		Cordoned: of.Cordoned, Terminating: of.Terminating, Probed: h.Incarnation != 0, ProbeAge: h.ProbeAge, ClockOffset: h.ClockOffset,
 		Version: uint32(registry.CurrentVersion), FailureTimeout: cmp.Or(of.FailureTimeout, registry.DefaultFailureTimeout),
+		Worker: of.Worker,
 	}
 	if n.lease != nil {
 		out.Version, out.Disk = uint32(n.lease.Version(of.ID)), n.lease.Condition(of.ID).Disk.String()

@@ -27,6 +27,8 @@ type Application struct {
 	Link string `json:"link"`
 	// Version is the cluster version of the applicant's build.
 	Version registry.ClusterVersion `json:"version"`
+	// Worker requests the worker role.
+	Worker bool `json:"worker,omitempty"`
 }
 
 // Admit redeems an invite, on any node, and returns the number of the applicant. `cluster.invite`
@@ -39,7 +41,7 @@ func Admit(ctx context.Context, log Log, a Application) (ident.Node, error) {
 	if err != nil {
 		return 0, err
 	}
-	c := &registry.AdmitNode{Invite: a.Ticket.hash(), Claim: sha256.Sum256(a.Claim), Link: a.Link}
+	c := &registry.AdmitNode{Invite: a.Ticket.hash(), Claim: sha256.Sum256(a.Claim), Link: a.Link, Worker: a.Worker}
 	if err := validate(s, a.Ticket, c); err != nil {
 		return 0, err
 	}
@@ -47,12 +49,15 @@ func Admit(ctx context.Context, log Log, a Application) (ident.Node, error) {
 		return 0, fault.New(fault.ClusterInvite, "join", ident.Ref{},
 			"this nervixd is older than a node of the cluster; upgrade it and join again with the same invite", nil)
 	}
+	if a.Worker && s.Version < registry.WorkersVersion {
+		return 0, WorkersUnsupported()
+	}
 	res, err := log.Propose(ctx, entry(c))
 	if err != nil {
 		return 0, err
 	}
 	if res.Outcome.Failed() {
-		return 0, Refusal(res.Outcome.Text)
+		return 0, admissionError(res.Outcome)
 	}
 	return log.State().Invites[c.Invite].Node, nil
 }
@@ -74,9 +79,24 @@ func validate(s *registry.State, t Ticket, c *registry.AdmitNode) error {
 	}
 	_, res, err := registry.Apply(s, s.Revision+1, &registry.Command{UTC: now, Body: c})
 	if err == nil && res.Outcome.Failed() {
-		return Refusal(res.Outcome.Text)
+		return admissionError(res.Outcome)
 	}
 	return err
+}
+
+// admissionError returns the error for an AdmitNode that the registry has rejected.
+func admissionError(o registry.Outcome) error {
+	if o.Code == fault.ControlStateFull { // another invite would not help
+		return fault.New(fault.ClusterInvite, "join", ident.Ref{}, o.Text, nil)
+	}
+	return Refusal(o.Text)
+}
+
+// WorkersUnsupported returns the error for a worker that asks to join before the cluster version has
+// risen. Its invite stays valid.
+func WorkersUnsupported() error {
+	return fault.New(fault.ClusterUpgradePending, "join", ident.Ref{},
+		"a worker can join only when every node is upgraded; finish the upgrade, then repeat this command", nil)
 }
 
 // Rejoin returns instructions for replacing node n, which had the address link.

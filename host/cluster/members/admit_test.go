@@ -69,7 +69,7 @@ func TestAnInviteAdmitsOneNodeOnce(t *testing.T) {
 		apply := func(i Invite, claim, link, want string) {
 			t.Helper()
 			before := m.state.Revision
-			id, err := Admit(t.Context(), m, Application{i.Ticket, []byte(claim), link, registry.CurrentVersion})
+			id, err := Admit(t.Context(), m, Application{i.Ticket, []byte(claim), link, registry.CurrentVersion, false})
 			if id.String() != want && (err == nil || len(want) == 2 || !strings.Contains(err.Error(), want) || m.state.Revision != before) {
 				t.Errorf("%s, %v after %d entries; want %s", id, err, m.state.Revision-before, want)
 			}

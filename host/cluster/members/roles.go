@@ -14,14 +14,14 @@ const maxVoters = 5
 
 // Candidates returns the learners in ascending order, and how many of them make the next odd number
 // of voters. It returns nil if there are too few: an even number of voters tolerates no more
-// failures than the odd number below it.
+// failures than the odd number below it. Workers are never candidates.
 func Candidates(s *registry.State) (learners []ident.Node, needed int) {
 	voters := 0
 	for _, id := range s.NodeIDs() {
 		switch n := s.Nodes[id]; {
 		case n.Role == registry.Voter:
 			voters++
-		case n.Role == registry.Learner && !n.Terminating:
+		case n.Role == registry.Learner && !n.Worker && !n.Terminating:
 			learners = append(learners, id)
 		}
 	}

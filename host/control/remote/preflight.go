@@ -14,7 +14,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
-	"github.com/nervix-go/nervix/host/registry"
 )
 
 // Checks of files, connectors and modules run on the domain's owner. If it is unreachable they run
@@ -145,7 +144,7 @@ func (t *term) Check(domain ident.Domain, list []preflight.Use) (found planner.F
 func (t *term) fitsSomewhere(req checkRequest) bool {
 	for id, node := range t.State().Nodes {
 		up := func() bool { return t.n.cfg.Liveness.Health(id).Up }
-		if node.Role == registry.Voter && !node.Cordoned && up() {
+		if node.HoldsShards() && !node.Cordoned && up() {
 			if errs, err := checkRPC.call(t.ctx, t.n, id, req, up); err == nil && len(errs) == 0 {
 				return true
 			}

@@ -57,7 +57,7 @@ func shardRows(shards []ShardStatus) (out rows) {
 
 // RaftStatus is the answering node's place in the Raft group.
 type RaftStatus struct {
-	// Role is leader, follower or learner.
+	// Role is leader, follower, learner or worker.
 	Role    string
 	Term    uint64
 	Index   uint64
@@ -79,9 +79,10 @@ const (
 
 // NodeStatus is a member of the cluster as the answering node sees it.
 type NodeStatus struct {
-	Node, State, Link, Session   string
-	Incarnation                  ident.Incarnation
-	Voter, Cordoned, Terminating bool
+	Node, State, Link, Session string
+	Incarnation                ident.Incarnation
+	Voter, Worker              bool
+	Cordoned, Terminating      bool
 	// Probed is set if the node ever answered, so that ProbeAge, ClockOffset, Version and Disk are known.
 	Probed                bool
 	ProbeAge, ClockOffset time.Duration
@@ -95,6 +96,8 @@ func nodeRows(nodes []NodeStatus) (out rows) {
 		role := "learner"
 		if n.Voter {
 			role = "voter"
+		} else if n.Worker {
+			role = "worker"
 		}
 		var age, offset, version, disk any
 		if n.Probed {

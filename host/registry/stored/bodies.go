@@ -193,9 +193,9 @@ var bodyFormats = []bodyFormat{
 		return &registry.InviteNode{Hash: r.digest(v.Hash), Expires: vtime.UTCFromNS(v.ExpiresNs)}
 	}),
 	format(fb.BodyAdmitNode, func(v *registry.AdmitNode) *fb.AdmitNodeT {
-		return &fb.AdmitNodeT{Invite: packDigest(v.Invite), Claim: packDigest(v.Claim), Link: v.Link}
+		return &fb.AdmitNodeT{Invite: packDigest(v.Invite), Claim: packDigest(v.Claim), Link: v.Link, Worker: v.Worker}
 	}, func(r *reader, v *fb.AdmitNodeT) *registry.AdmitNode {
-		return &registry.AdmitNode{Invite: r.digest(v.Invite), Claim: r.digest(v.Claim), Link: v.Link}
+		return &registry.AdmitNode{Invite: r.digest(v.Invite), Claim: r.digest(v.Claim), Link: v.Link, Worker: v.Worker}
 	}),
 	format(fb.BodyPromoteNode, func(v *registry.PromoteNode) *fb.PromoteNodeT {
 		return &fb.PromoteNodeT{Node: uint32(v.Node)}

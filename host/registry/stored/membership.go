@@ -25,6 +25,7 @@ func packMembership(s *registry.State, w *fb.SnapshotT) {
 		w.Nodes = append(w.Nodes, &fb.StoredNodeT{
 			Node: uint64(n.ID), Incarnation: max(uint64(n.Incarnation), 1), Logical: n.Logical, Session: n.Session, Link: n.Link, Role: uint8(n.Role),
 			Cordoned: n.Cordoned, Terminating: n.Terminating, FailureTimeoutNs: int64(n.FailureTimeout), LinkKey: key,
+			Worker: n.Worker,
 		})
 	}
 	for _, hash := range slices.SortedFunc(maps.Keys(s.Invites), func(a, b registry.Digest) int { return bytes.Compare(a[:], b[:]) }) {
@@ -41,7 +42,7 @@ func (r *reader) membership(w *fb.SnapshotT, s *registry.State) {
 		n := registry.Node{
 			ID: ident.Node(v.Node), Incarnation: ident.Incarnation(v.Incarnation), Logical: v.Logical, Session: v.Session, Link: v.Link, Role: registry.Role(v.Role),
 			Cordoned: v.Cordoned, Terminating: v.Terminating, FailureTimeout: time.Duration(v.FailureTimeoutNs),
-			LinkKey: r.digest(v.LinkKey),
+			LinkKey: r.digest(v.LinkKey), Worker: v.Worker,
 		}
 		if n.Role > registry.Joining {
 			r.fail("role %d", n.Role)

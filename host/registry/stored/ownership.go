@@ -37,6 +37,7 @@ func (r *reader) ownership(w *fb.StoredOwnershipT) registry.Ownership {
 		Sources: nodes(w.Sources), Recovering: w.Recovering, Recovered: each(w.Recovered, r.recovered), Successor: ident.Node(w.Successor),
 		Move: ident.Revision(w.Move), Failure: registry.MoveFailure{Code: fault.Code(w.FailureCode), Text: w.FailureText}, Waiting: w.Waiting,
 		Preferred: ident.Node(w.Preferred), Permanent: w.Permanent, Reason: w.Reason,
+		Keepers: registry.Keepers{Nodes: nodes(w.Keepers), Copies: int(w.KeeperCopies)},
 		Replicas: each(w.Replicas, func(x *fb.StoredReplicaT) registry.Replica {
 			return registry.Replica{Node: ident.Node(x.Node), Since: ident.Revision(x.Since), Complete: x.Complete}
 		}),
@@ -52,6 +53,7 @@ func packOwnership(o registry.Ownership) *fb.StoredOwnershipT {
 		Sources: packNodes(o.Sources), Recovering: o.Recovering, Recovered: each(o.Recovered, packRecovered), Successor: uint64(o.Successor),
 		Move: uint64(o.Move), FailureCode: string(o.Failure.Code), FailureText: o.Failure.Text, Waiting: o.Waiting,
 		Preferred: uint64(o.Preferred), Permanent: o.Permanent, Reason: o.Reason,
+		Keepers: packNodes(o.Keepers.Nodes), KeeperCopies: uint8(o.Keepers.Copies),
 		Replicas: each(o.Replicas, func(x registry.Replica) *fb.StoredReplicaT {
 			return &fb.StoredReplicaT{Node: uint32(x.Node), Since: uint64(x.Since), Complete: x.Complete}
 		}),

@@ -17,6 +17,8 @@ const (
 	joiningName  = "joining"
 	peersName    = "peers.json"
 	loginKeyName = "login.key"
+	// workerName is an empty file that exists in the directory of a worker.
+	workerName = "worker"
 )
 
 // Grant is what a cluster hands to a node that it admits. It is secret.
@@ -27,6 +29,8 @@ type Grant struct {
 	LoginKey string              `json:"login_key"`
 	Admin    Credentials         `json:"admin"`
 	Peers    map[ident.Node]Peer `json:"peers"`
+	// Worker is set by an applicant that was admitted as a worker.
+	Worker bool `json:"-"`
 }
 
 // Peer is where one start of another node was reached.
@@ -60,6 +64,17 @@ func (d *Dir) Peers() (map[ident.Node]Peer, error) {
 
 // HasNode reports whether a directory has been given to a node.
 func HasNode(path string) bool { return exists(filepath.Join(path, identityName)) }
+
+// IsWorker reports whether a directory belongs to a worker. It needs no lock.
+func IsWorker(path string) bool { return exists(filepath.Join(path, workerName)) }
+
+// setWorker records the role. The caller fsyncs the directory.
+func (d *Dir) setWorker(worker bool) error {
+	if worker {
+		return replace(d.join(workerName), nil, publicFile)
+	}
+	return os.RemoveAll(d.join(workerName))
+}
 
 func exists(path string) bool {
 	_, err := os.Stat(path)
@@ -106,6 +121,7 @@ func (a *Applicant) Complete(cluster ident.Reference, g Grant) error {
 	if err := errors.Join(
 		replace(d.join(tlsName, "ca.key"), g.CAKeyPEM, privateFile), replace(d.join(tlsName, "ca.pem"), g.CAPEM, publicFile),
 		replace(d.join(tlsName, loginKeyName), []byte(g.LoginKey), privateFile), d.writeAdmin(g.Admin), d.writeJSON(peersName, g.Peers),
+		d.setWorker(g.Worker),
 	); err != nil {
 		return err
 	}

@@ -55,9 +55,9 @@ func (d *Dir) Retired() (why string, retired bool) {
 	return strings.TrimSpace(string(content)), err == nil
 }
 
-// Reinstate removes it, for a node that has become a cluster of its own.
+// Reinstate removes it, for a node that has become the only voter of its own cluster.
 func (d *Dir) Reinstate() error {
-	return errors.Join(os.RemoveAll(d.join(retiredName)), syncFolder(d.path))
+	return errors.Join(d.setWorker(false), os.RemoveAll(d.join(retiredName)), syncFolder(d.path))
 }
 
 // readJSON leaves into as it is when the file is missing.

@@ -197,7 +197,7 @@ func (c *Cluster) Owner(s *Session, operator string) (owner *Node) {
 
 var roleMetric = regexp.MustCompile(`nervix_raft_role\{.*role="(\w+)"`)
 
-// Role is leader, follower or learner; empty for a node that does not answer, such as a frozen one.
+// Role is leader, follower, learner or worker; empty for a node that does not answer, such as a frozen one.
 func (n *Node) Role() string {
 	_, page := n.TryGet("/metrics")
 	if found := roleMetric.FindStringSubmatch(page); found != nil {

@@ -12,6 +12,7 @@ type AdmitNodeT struct {
 	Invite []byte `json:"invite"`
 	Claim  []byte `json:"claim"`
 	Link   string `json:"link"`
+	Worker bool   `json:"worker"`
 }
 
 func (t *AdmitNodeT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -34,6 +35,7 @@ func (t *AdmitNodeT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	AdmitNodeAddInvite(builder, inviteOffset)
 	AdmitNodeAddClaim(builder, claimOffset)
 	AdmitNodeAddLink(builder, linkOffset)
+	AdmitNodeAddWorker(builder, t.Worker)
 	return AdmitNodeEnd(builder)
 }
 
@@ -41,6 +43,7 @@ func (rcv *AdmitNode) UnPackTo(t *AdmitNodeT) {
 	t.Invite = rcv.InviteBytes()
 	t.Claim = rcv.ClaimBytes()
 	t.Link = string(rcv.Link())
+	t.Worker = rcv.Worker()
 }
 
 func (rcv *AdmitNode) UnPack() *AdmitNodeT {
@@ -163,8 +166,20 @@ func (rcv *AdmitNode) Link() []byte {
 	return nil
 }
 
+func (rcv *AdmitNode) Worker() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(10))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *AdmitNode) MutateWorker(n bool) bool {
+	return rcv._tab.MutateBoolSlot(10, n)
+}
+
 func AdmitNodeStart(builder *flatbuffers.Builder) {
-	builder.StartObject(3)
+	builder.StartObject(4)
 }
 func AdmitNodeAddInvite(builder *flatbuffers.Builder, invite flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(invite), 0)
@@ -180,6 +195,9 @@ func AdmitNodeStartClaimVector(builder *flatbuffers.Builder, numElems int) flatb
 }
 func AdmitNodeAddLink(builder *flatbuffers.Builder, link flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(2, flatbuffers.UOffsetT(link), 0)
+}
+func AdmitNodeAddWorker(builder *flatbuffers.Builder, worker bool) {
+	builder.PrependBoolSlot(3, worker, false)
 }
 func AdmitNodeEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -19,6 +19,7 @@ type StoredNodeT struct {
 	Terminating      bool   `json:"terminating"`
 	FailureTimeoutNs int64  `json:"failure_timeout_ns"`
 	LinkKey          []byte `json:"link_key"`
+	Worker           bool   `json:"worker"`
 }
 
 func (t *StoredNodeT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -49,6 +50,7 @@ func (t *StoredNodeT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	StoredNodeAddTerminating(builder, t.Terminating)
 	StoredNodeAddFailureTimeoutNs(builder, t.FailureTimeoutNs)
 	StoredNodeAddLinkKey(builder, linkKeyOffset)
+	StoredNodeAddWorker(builder, t.Worker)
 	return StoredNodeEnd(builder)
 }
 
@@ -63,6 +65,7 @@ func (rcv *StoredNode) UnPackTo(t *StoredNodeT) {
 	t.Terminating = rcv.Terminating()
 	t.FailureTimeoutNs = rcv.FailureTimeoutNs()
 	t.LinkKey = rcv.LinkKeyBytes()
+	t.Worker = rcv.Worker()
 }
 
 func (rcv *StoredNode) UnPack() *StoredNodeT {
@@ -239,8 +242,20 @@ func (rcv *StoredNode) MutateLinkKey(j int, n byte) bool {
 	return false
 }
 
+func (rcv *StoredNode) Worker() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(24))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *StoredNode) MutateWorker(n bool) bool {
+	return rcv._tab.MutateBoolSlot(24, n)
+}
+
 func StoredNodeStart(builder *flatbuffers.Builder) {
-	builder.StartObject(10)
+	builder.StartObject(11)
 }
 func StoredNodeAddLogical(builder *flatbuffers.Builder, logical flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(logical), 0)
@@ -274,6 +289,9 @@ func StoredNodeAddLinkKey(builder *flatbuffers.Builder, linkKey flatbuffers.UOff
 }
 func StoredNodeStartLinkKeyVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(1, numElems, 1)
+}
+func StoredNodeAddWorker(builder *flatbuffers.Builder, worker bool) {
+	builder.PrependBoolSlot(10, worker, false)
 }
 func StoredNodeEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

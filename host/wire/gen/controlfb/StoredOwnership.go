@@ -9,23 +9,25 @@ import (
 )
 
 type StoredOwnershipT struct {
-	Waiting     string            `json:"waiting"`
-	Node        uint64            `json:"node"`
-	Tenure      uint64            `json:"tenure"`
-	Changed     uint64            `json:"changed"`
-	Former      uint64            `json:"former"`
-	Forced      bool              `json:"forced"`
-	Sources     []uint64          `json:"sources"`
-	Recovering  bool              `json:"recovering"`
-	Recovered   []*RecoveredT     `json:"recovered"`
-	Replicas    []*StoredReplicaT `json:"replicas"`
-	Successor   uint64            `json:"successor"`
-	Move        uint64            `json:"move"`
-	FailureCode string            `json:"failure_code"`
-	FailureText string            `json:"failure_text"`
-	Preferred   uint64            `json:"preferred"`
-	Permanent   bool              `json:"permanent"`
-	Reason      string            `json:"reason"`
+	Waiting      string            `json:"waiting"`
+	Node         uint64            `json:"node"`
+	Tenure       uint64            `json:"tenure"`
+	Changed      uint64            `json:"changed"`
+	Former       uint64            `json:"former"`
+	Forced       bool              `json:"forced"`
+	Sources      []uint64          `json:"sources"`
+	Recovering   bool              `json:"recovering"`
+	Recovered    []*RecoveredT     `json:"recovered"`
+	Replicas     []*StoredReplicaT `json:"replicas"`
+	Successor    uint64            `json:"successor"`
+	Move         uint64            `json:"move"`
+	FailureCode  string            `json:"failure_code"`
+	FailureText  string            `json:"failure_text"`
+	Preferred    uint64            `json:"preferred"`
+	Permanent    bool              `json:"permanent"`
+	Reason       string            `json:"reason"`
+	Keepers      []uint64          `json:"keepers"`
+	KeeperCopies byte              `json:"keeper_copies"`
 }
 
 func (t *StoredOwnershipT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -80,6 +82,15 @@ func (t *StoredOwnershipT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffse
 	if t.Reason != "" {
 		reasonOffset = builder.CreateString(t.Reason)
 	}
+	keepersOffset := flatbuffers.UOffsetT(0)
+	if t.Keepers != nil {
+		keepersLength := len(t.Keepers)
+		StoredOwnershipStartKeepersVector(builder, keepersLength)
+		for j := keepersLength - 1; j >= 0; j-- {
+			builder.PrependUint64(t.Keepers[j])
+		}
+		keepersOffset = builder.EndVector(keepersLength)
+	}
 	StoredOwnershipStart(builder)
 	StoredOwnershipAddWaiting(builder, waitingOffset)
 	StoredOwnershipAddNode(builder, t.Node)
@@ -98,6 +109,8 @@ func (t *StoredOwnershipT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffse
 	StoredOwnershipAddPreferred(builder, t.Preferred)
 	StoredOwnershipAddPermanent(builder, t.Permanent)
 	StoredOwnershipAddReason(builder, reasonOffset)
+	StoredOwnershipAddKeepers(builder, keepersOffset)
+	StoredOwnershipAddKeeperCopies(builder, t.KeeperCopies)
 	return StoredOwnershipEnd(builder)
 }
 
@@ -135,6 +148,12 @@ func (rcv *StoredOwnership) UnPackTo(t *StoredOwnershipT) {
 	t.Preferred = rcv.Preferred()
 	t.Permanent = rcv.Permanent()
 	t.Reason = string(rcv.Reason())
+	keepersLength := rcv.KeepersLength()
+	t.Keepers = make([]uint64, keepersLength)
+	for j := 0; j < keepersLength; j++ {
+		t.Keepers[j] = rcv.Keepers(j)
+	}
+	t.KeeperCopies = rcv.KeeperCopies()
 }
 
 func (rcv *StoredOwnership) UnPack() *StoredOwnershipT {
@@ -405,8 +424,46 @@ func (rcv *StoredOwnership) Reason() []byte {
 	return nil
 }
 
+func (rcv *StoredOwnership) Keepers(j int) uint64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(38))
+	if o != 0 {
+		a := rcv._tab.Vector(o)
+		return rcv._tab.GetUint64(a + flatbuffers.UOffsetT(j*8))
+	}
+	return 0
+}
+
+func (rcv *StoredOwnership) KeepersLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(38))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
+func (rcv *StoredOwnership) MutateKeepers(j int, n uint64) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(38))
+	if o != 0 {
+		a := rcv._tab.Vector(o)
+		return rcv._tab.MutateUint64(a+flatbuffers.UOffsetT(j*8), n)
+	}
+	return false
+}
+
+func (rcv *StoredOwnership) KeeperCopies() byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(40))
+	if o != 0 {
+		return rcv._tab.GetByte(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *StoredOwnership) MutateKeeperCopies(n byte) bool {
+	return rcv._tab.MutateByteSlot(40, n)
+}
+
 func StoredOwnershipStart(builder *flatbuffers.Builder) {
-	builder.StartObject(17)
+	builder.StartObject(19)
 }
 func StoredOwnershipAddWaiting(builder *flatbuffers.Builder, waiting flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(waiting), 0)
@@ -467,6 +524,15 @@ func StoredOwnershipAddPermanent(builder *flatbuffers.Builder, permanent bool) {
 }
 func StoredOwnershipAddReason(builder *flatbuffers.Builder, reason flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(16, flatbuffers.UOffsetT(reason), 0)
+}
+func StoredOwnershipAddKeepers(builder *flatbuffers.Builder, keepers flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(17, flatbuffers.UOffsetT(keepers), 0)
+}
+func StoredOwnershipStartKeepersVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(8, numElems, 8)
+}
+func StoredOwnershipAddKeeperCopies(builder *flatbuffers.Builder, keeperCopies byte) {
+	builder.PrependByteSlot(18, keeperCopies, 0)
 }
 func StoredOwnershipEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -20,10 +20,11 @@ const (
 var Schema = verify.Schema{
 	Name: "controlfb",
 	Tables: []verify.Table{
-		0: {Name: "AdmitNode", Slots: 3, Cost: 96, Fields: []verify.Field{
+		0: {Name: "AdmitNode", Slots: 4, Cost: 112, Fields: []verify.Field{
 			{Name: "invite", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "claim", Slot: 1, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "link", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
+			{Name: "worker", Slot: 3, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
 		1: {Name: "AdmitVersion", Slots: 4, Cost: 104, Fields: []verify.Field{
 			{Name: "upload", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
@@ -566,7 +567,7 @@ var Schema = verify.Schema{
 			{Name: "attempts", Slot: 8, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "carried_generation", Slot: 9, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		75: {Name: "StoredNode", Slots: 10, Cost: 200, Fields: []verify.Field{
+		75: {Name: "StoredNode", Slots: 11, Cost: 216, Fields: []verify.Field{
 			{Name: "logical", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "node", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "incarnation", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
@@ -577,8 +578,9 @@ var Schema = verify.Schema{
 			{Name: "terminating", Slot: 7, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "failure_timeout_ns", Slot: 8, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "link_key", Slot: 9, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
+			{Name: "worker", Slot: 10, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		76: {Name: "StoredOwnership", Slots: 17, Cost: 328, Fields: []verify.Field{
+		76: {Name: "StoredOwnership", Slots: 19, Cost: 368, Fields: []verify.Field{
 			{Name: "waiting", Slot: 0, Kind: verify.KindString, Rules: verify.Required},
 			{Name: "node", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "tenure", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
@@ -596,6 +598,8 @@ var Schema = verify.Schema{
 			{Name: "preferred", Slot: 14, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "permanent", Slot: 15, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "reason", Slot: 16, Kind: verify.KindString},
+			{Name: "keepers", Slot: 17, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 8, Align: 8},
+			{Name: "keeper_copies", Slot: 18, Kind: verify.KindScalar, Size: 1, Align: 1, ZeroDefault: true},
 		}},
 		77: {Name: "StoredPartitions", Slots: 4, Cost: 104, Fields: []verify.Field{
 			{Name: "ingestor", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},

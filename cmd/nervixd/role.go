@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"fmt"
+
+	"github.com/nervix-go/nervix/host/storage/datadir"
+)
+
+// The values of --role.
+const (
+	roleVoter  = "voter"
+	roleWorker = "worker"
+)
+
+func (o *clusterOptions) worker() bool { return o.role == roleWorker }
+
+// checkRole validates --role without changing the data directory. A member may omit the flag.
+func (o *serveOptions) checkRole() error {
+	joined := datadir.HasNode(o.data)
+	switch {
+	case o.role == "":
+		return nil
+	case o.role != roleVoter && o.role != roleWorker:
+		return usage(fmt.Sprintf("--role %q is unknown; use voter or worker", o.role))
+	case joined && o.worker() != datadir.IsWorker(o.data):
+		return usage(fmt.Sprintf("--role %[1]s: the node in %[2]s is not a %[1]s, and its role cannot change; "+
+			"omit --role, or drop the node and join again with an empty directory", o.role, o.data))
+	case !joined && o.worker() && o.join == "":
+		return usage("--role worker needs --join, because only a voter can found a cluster")
+	}
+	return nil
+}
