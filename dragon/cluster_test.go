@@ -150,10 +150,12 @@ func (c *cluster) announce(id ident.Node) {
 	c.commit(id, &registry.NodeStarted{Node: registry.Node{ID: id, Incarnation: c.starts[id], Logical: address(id)}})
 }
 
-func (c *cluster) join(through ident.Node) ident.Node {
+func (c *cluster) join(through ident.Node) ident.Node { return c.joinAs(through, false) }
+
+func (c *cluster) joinAs(through ident.Node, worker bool) ident.Node {
 	hash := registry.Digest{byte(len(c.starts))}
 	c.commit(through, &registry.InviteNode{Hash: hash, Expires: vtime.UTCFromNS(1 << 62)})
-	c.commit(through, &registry.AdmitNode{Invite: hash, Claim: hash})
+	c.commit(through, &registry.AdmitNode{Invite: hash, Claim: hash, Worker: worker})
 	id := c.logs[through].State().Invites[hash].Node
 	c.start(id)
 	c.read(id)

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lni/dragonboat/v4/raftio"
 	"github.com/lni/dragonboat/v4/raftpb"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
@@ -51,8 +50,8 @@ func (l *Log) tellReached(n peer.Network) {
 	osclock.Every(l.ctx, reachedEvery, func() {
 		s := l.State()
 		payload := binary.LittleEndian.AppendUint64(nil, uint64(min(s.Revision, l.Stored())))
-		for id := range s.Nodes {
-			if id != l.self {
+		for id, node := range s.Nodes {
+			if id != l.self && !node.Worker { // a worker never leads, so it fills no gaps
 				n.Send(id, reachedTopic, payload)
 			}
 		}
@@ -61,12 +60,10 @@ func (l *Log) tellReached(n peer.Network) {
 
 // remind begins a stream with what its receiver has told, before any entry can fill a gap. Raft ignores the message.
 func (t *transport) remind(to ident.Node, stream io.Writer) error {
-	m := raftpb.Message{Type: raftpb.NoOP, ShardID: shardID, From: uint64(t.log.self), To: uint64(to), Commit: uint64(t.reached.of(to))}
+	m := raftpb.Message{Type: raftpb.NoOP, To: uint64(to), Commit: uint64(t.reached.of(to))}
 	if m.Commit == 0 {
 		return nil
 	}
-	_, err := stream.Write(frameOf(&raftpb.MessageBatch{
-		Requests: []raftpb.Message{m}, DeploymentId: t.deployment, BinVer: raftio.TransportBinVersion, SourceAddress: address(t.log.self),
-	}))
+	_, err := stream.Write(frameOf(t.batchOf(m)))
 	return err
 }

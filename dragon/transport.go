@@ -61,8 +61,9 @@ type transport struct {
 	// renewing holds snapshots back; see snapshotMoved.
 	renewing atomic.Bool
 	// told is the highest commit index that left this node.
-	told    atomic.Uint64
-	reached reached
+	told     atomic.Uint64
+	reached  reached
+	progress progress
 	// delivering is held for reading while Dragonboat is called, so that Close can wait for that.
 	delivering sync.RWMutex
 }
@@ -80,6 +81,7 @@ func (l *Log) Connect(n peer.Network) {
 	n.Handle(snapshotOperation, t.receiveSnapshot)
 	n.Receive(reachedTopic, t.reached.hear)
 	l.workers.Go(func() { l.tellReached(n) })
+	l.workers.Go(t.sendHeartbeats)
 }
 
 // Create is called once by a NodeHost.
@@ -139,6 +141,7 @@ func (t *transport) step(batch raftpb.MessageBatch) bool {
 			return false
 		}
 	}
+	t.progress.received(batch.Requests)
 	t.messages(batch)
 	return true
 }
@@ -151,13 +154,18 @@ func (t *transport) oldCopy(proof string) {
 
 // GetConnection never fails and never waits.
 func (t *transport) GetConnection(ctx context.Context, target string) (raftio.IConnection, error) {
+	return t.connect(ctx, addressed(target)), nil
+}
+
+// connect returns a connection that opens its streams on first use. The caller must close it.
+func (t *transport) connect(ctx context.Context, to ident.Node) *connection {
 	c := &connection{t: t}
 	ctx, c.cancel = context.WithCancel(ctx)
 	for op, q := range map[peer.Operation]*queue{votesOperation: &c.votes, entriesOperation: &c.entries} {
 		q.frames = make(chan []byte, queuedFrames)
-		c.senders.Go(func() { q.send(ctx, &outgoing{t: t, to: addressed(target), op: op}) })
+		c.senders.Go(func() { q.send(ctx, &outgoing{t: t, to: to, op: op}) })
 	}
-	return c, nil
+	return c
 }
 
 // connection is the way to one peer, as Dragonboat sees it.
@@ -181,7 +189,10 @@ func (c *connection) SendMessageBatch(batch raftpb.MessageBatch) error {
 	votes.Requests, entries.Requests = nil, nil
 	for _, m := range batch.Requests {
 		c.t.amend(&m)
+		newCommit := c.t.progress.sent(&m)
 		switch {
+		case m.Type == raftpb.Heartbeat && !newCommit && c.t.log.State().Nodes[ident.Node(m.To)].Worker:
+			// Workers hold no elections, so the slower rate of sendHeartbeats is enough.
 		case m.Type == raftpb.Replicate, len(m.Entries) > 0:
 			entries.Requests = append(entries.Requests, m)
 		case m.Type != raftpb.Propose:

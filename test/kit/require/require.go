@@ -54,3 +54,11 @@ func HexDump(t testing.TB, text string) (content []byte) {
 	}
 	return content
 }
+
+// Equal fails the test unless got equals want.
+func Equal[T comparable](t testing.TB, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Fatalf("got %v, want %v", got, want)
+	}
+}
