@@ -59,6 +59,9 @@ func (s Shard) HasState() bool {
 	return false
 }
 
+// HasState reports whether a definition, which must exist, stores checkpoints or keyed state.
+func (d *Domain) HasState(k Key) bool { return hasState(d.Definitions.At(k)) }
+
 // Assignment returns where an operator or relay runs, or its first subtask. It is derived from the
 // ownership of its shard. Only operators with stored state list replicas. ok is false for any other key.
 func (d *Domain) Assignment(k Key) (a Assignment, ok bool) { return d.SubtaskAssignment(k, 0) }

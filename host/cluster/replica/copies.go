@@ -14,9 +14,9 @@
 // state, then those of checkpoints, interleaved with new writes. After a failover, the new owner pulls
 // from the surviving copies before it accepts writes.
 //
-// No acknowledged write is lost, because of three invariants. The owner and its replicas are a
-// majority of the voters. A copy is dropped only when all assigned replicas are complete. And a copy
-// that has been used under one epoch never accepts a write from an earlier one, even after a restart.
+// No acknowledged write is lost, because of three invariants. The log records every node that
+// may hold one (registry.Keepers). A copy is dropped only when all assigned replicas are complete. And a
+// copy that has been used under one epoch never accepts a write from an earlier one, even after a restart.
 //
 // A relocation changes which operators a shard holds without copying anything, since stored keys name
 // operators and not shards. Each stream and each deletion is bound to one layout, and ends before any

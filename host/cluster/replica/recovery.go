@@ -25,7 +25,7 @@ const (
 
 // Losses describes the state that a failover could not recover.
 type Losses struct {
-	// Unknown reports that no surviving copy was ever complete, so any key may have lost its state.
+	// Unknown reports that the surviving copies may lack acknowledged writes of any key.
 	Unknown bool
 	// Missing lists unreadable checkpoints, and Conflicts those whose newest copies differ. Both
 	// have been replaced by empty state.
@@ -54,45 +54,48 @@ func (p *Primary) recover(o *registry.Ownership) error {
 	if complete {
 		return nil
 	}
-	return p.recoverFromQuorum(o.Sources)
+	return p.recoverFromKeepers(o)
 }
 
-// recoverFromQuorum merges the copies of a majority when no complete copy is reachable.
+// recoverFromKeepers merges the partial copies when no complete copy is reachable.
 //
-// A majority stored each acknowledged write, and no copy is dropped before a majority is complete,
-// so every majority includes the write. That does not hold for writes from before the cluster grew.
-// If no responding copy was ever filled, recovery therefore waits for the unreachable nodes until
-// they return or are dropped.
-func (p *Primary) recoverFromQuorum(unreachable []ident.Node) error {
+// Each acknowledged write is on at least Keepers.Copies keepers, so the merge has every write if fewer
+// than that are missing. One of the merged copies must also have been filled, because keepers that
+// were not recorded do not cover writes from before the cluster grew. Otherwise recovery fails until
+// the missing keepers return. Once all of them are dropped, it continues and reports the loss.
+func (p *Primary) recoverFromKeepers(o *registry.Ownership) error {
 	s := p.copies.state()
-	responded, filled := 0, p.currentMark().Filled
+	keepers := s.KeepersOf(o)
+	filled := p.currentMark().Filled
+	dropped := 0
+	var unreachable []ident.Node
 	var failures error
-	for _, node := range s.NodeIDs() {
-		if slices.Contains(unreachable, node) {
-			continue
-		}
-		if node != p.copies.config.Node {
+	for _, node := range keepers.Nodes {
+		_, member := s.Nodes[node]
+		switch {
+		case node == p.copies.config.Node:
+		case !member:
+			dropped++
+		case slices.Contains(o.Sources, node): // recover has just tried it
+			unreachable = append(unreachable, node)
+		default:
 			theirs, err := p.pull(node, false)
 			if err != nil {
+				unreachable = append(unreachable, node)
 				failures = errors.Join(failures, err)
 				continue
 			}
 			filled = filled || theirs
 		}
-		if s.Nodes[node].Role == registry.Voter {
-			responded++
-		}
 	}
-	if responded <= s.ReplicasWanted() {
-		return errReplication(fmt.Sprintf("no complete copy is reachable, and only %d voters responded", responded), failures)
+	if filled && dropped+len(unreachable) < keepers.Copies {
+		return nil
 	}
-	for _, node := range unreachable {
-		if _, member := s.Nodes[node]; member && !filled {
-			return errReplication(fmt.Sprintf(
-				"only %s has a complete copy; start that node, or discard the state with DROP NODE %[1]s", node), failures)
-		}
+	if len(unreachable) > 0 {
+		return errReplication(fmt.Sprintf("acknowledged state may be only on the unreachable nodes %v; "+
+			"start them, or discard that state with DROP NODE", unreachable), failures)
 	}
-	p.losses.Unknown = !filled || s.ReplicasWanted() == 0
+	p.losses.Unknown = true
 	return nil
 }
 
@@ -100,7 +103,7 @@ func (p *Primary) recoverFromQuorum(unreachable []ident.Node) error {
 // copy equal to that node's. It reports whether that copy is filled.
 func (p *Primary) pull(node ident.Node, replace bool) (filled bool, _ error) {
 	timeout := optionalPullTimeout
-	if replace { // do not fall back early: a majority of new voters may hold nothing
+	if replace { // do not fall back early: the other keepers may hold nothing
 		timeout = pullTimeout
 	}
 	s, err := p.dial(p.ctx, node, kindPull, 0, timeout)

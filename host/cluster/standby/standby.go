@@ -52,6 +52,7 @@ const (
 const (
 	causeConflict = "conflict"
 	causeMissing  = "missing_checkpoint"
+	causeLost     = "lost"
 )
 
 // Catalog finds the operators that store checkpoints.
@@ -168,9 +169,26 @@ func (s *Standby) Prepare(ctx context.Context, d *registry.Domain, shard ident.S
 	}
 	if primary.Losses().Unknown {
 		s.config.Log.Warn("no complete copy of the state survived; sources and branches without state are reset",
-			"domain", d.Name)
+			"domain", d.Name, "shard", shard)
+		end.Recovered = append(end.Recovered, lostState(d, shard, end.Recovered)...)
 	}
 	return s.config.Proposer.Propose(ctx, end)
+}
+
+// lostState returns a reset for each ingestor, operator and relay that stores something in a shard,
+// except those that already have an outcome.
+func lostState(d *registry.Domain, shard ident.Shard, known []registry.Recovered) (resets []registry.Recovered) {
+	for k := range d.Definitions.Keys() {
+		reported := slices.ContainsFunc(known, func(r registry.Recovered) bool { return r.Key == k })
+		switch {
+		case reported || !slices.Contains(d.ShardsOf(k), shard):
+		case k.Kind == ident.KindIngestor:
+			resets = append(resets, registry.Recovered{Key: k, Resets: []string{"positions:" + causeLost}})
+		case d.HasState(k):
+			resets = append(resets, registry.Recovered{Key: k, Resets: []string{"keyed_state:" + causeLost}})
+		}
+	}
+	return resets
 }
 
 // addOutcome appends an outcome, or combines it with that of the previous subtask.
