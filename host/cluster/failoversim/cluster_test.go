@@ -4,6 +4,7 @@ package failoversim
 
 import (
 	"context"
+	"math"
 	"math/rand/v2"
 	"sync"
 	"testing"
@@ -12,12 +13,13 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/cluster/peer/peertest"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-const maxNodes = 5
+const maxNodes = 9
 
 var shardID = ident.ShardID{Domain: nodetest.Domain}
 
@@ -25,6 +27,7 @@ var shardID = ident.ShardID{Domain: nodetest.Domain}
 type cluster struct {
 	t       *testing.T
 	ids     []ident.Node
+	voters  []ident.Node // the first of ids; the others are workers
 	mesh    *peertest.Mesh
 	checker *checker
 	work    sync.WaitGroup
@@ -45,6 +48,7 @@ type nodeFaults struct {
 	frozen         bool
 	dropsDatagrams bool
 	sinkHangs      bool // closing the sink fails and leaves it writing until its lease expires
+	slowCatchUp    bool // its new replicas confirm writes, but do not become complete
 	delays         [delayKinds]time.Duration
 }
 
@@ -61,7 +65,7 @@ const (
 )
 
 // newCluster returns a cluster with a stopped domain and no processes.
-func newCluster(t *testing.T, seed uint64, size int) *cluster {
+func newCluster(t *testing.T, seed uint64, voters, workers int) *cluster {
 	c := &cluster{
 		t: t, mesh: peertest.New(t), checker: newChecker(), changed: make(chan struct{}),
 		jitter: rand.New(rand.NewPCG(seed, 1)), committed: registry.NewState(), leader: 1,
@@ -72,14 +76,25 @@ func newCluster(t *testing.T, seed uint64, size int) *cluster {
 		}
 	}
 	must(&registry.Bootstrap{Cluster: "c", Limits: registry.DefaultLimits()})
-	for id := ident.Node(1); int(id) <= size; id++ {
+	for id := ident.Node(1); int(id) <= voters; id++ {
 		c.ids = append(c.ids, id)
 		must(&registry.NodeStarted{Node: registry.Node{ID: id, Incarnation: 1, Logical: "n"}})
 	}
 	must(&registry.RaiseVersion{Version: registry.CurrentVersion})
+	c.voters = c.ids
+	for range workers {
+		id := ident.Node(len(c.ids) + 1)
+		c.ids = append(c.ids, id)
+		invite := registry.Digest{byte(id)}
+		must(&registry.InviteNode{Hash: invite, Expires: vtime.UTCFromNS(math.MaxInt64)})
+		must(&registry.AdmitNode{Invite: invite, Worker: true})
+		must(&registry.NodeStarted{Node: registry.Node{ID: id, Incarnation: 1, Logical: "n"}})
+	}
+	owner := c.ids[voters%len(c.ids)] // the first worker, or else n1
 	must(&registry.SetFailback{Delay: 2 * time.Second})
 	must(&registry.CreateDomain{
-		Name: shardID.Domain, Text: "D", Grammar: 1, Pace: registry.Unpaced, Placement: registry.PlacementNeutral, Owner: 1,
+		Name: shardID.Domain, Text: "D", Grammar: 1, Pace: registry.Unpaced, Placement: registry.PlacementNeutral,
+		Owner: owner,
 	})
 	define := &registry.MutateModels{Domain: shardID.Domain, Base: c.shard().Domain.Model}
 	for _, d := range nodetest.Definitions(t, pipeline) {

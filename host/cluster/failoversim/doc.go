@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package failoversim simulates clusters of three and five nodes that run a stateful pipeline under
-// random faults, in the virtual time of testing/synctest. It contains only tests. The invariants are:
+// Package failoversim simulates three or five voters, with or without four workers, that run a
+// stateful pipeline under random faults, in the virtual time of testing/synctest.
+// It contains only tests. The invariants are:
 //
 //   - One writer: while a node can write to the sink, no other node can.
 //   - No loss: an acknowledged row is in the sink, and in the source position and the operator state

@@ -75,8 +75,13 @@ var actions = []struct {
 		in.slow(n, installDelay, 200*time.Millisecond)
 		in.restart(n)
 	}},
+	{"slow catch-up", (*injector).slowCatchUp},
 	{"cancel a move", (*injector).cancelMove},
 	{"cancel a move and move again", func(in *injector, n ident.Node) { in.cancelMove(n); in.moveTo(0) }},
+}
+
+func (in *injector) slowCatchUp(n ident.Node) {
+	in.update(func() { in.faults[n].slowCatchUp = true })
 }
 
 // round injects up to three actions, lets them take effect, and usually heals the cluster.
@@ -268,7 +273,7 @@ func (in *injector) cancelMove(n ident.Node) {
 // failOverUnnoticed takes the shard from n while its reads succeed and its engine is behind the log.
 func (in *injector) failOverUnnoticed(n ident.Node) {
 	in.update(func() {
-		if next := in.ids[int(n)%len(in.ids)]; in.leader == n && in.hasQuorumLocked(next) {
+		if next := in.voters[int(n)%len(in.voters)]; in.leader == n && in.hasQuorumLocked(next) {
 			in.leader, in.term = next, in.term+1 // a leader never declares itself lost
 		}
 	})

@@ -142,6 +142,10 @@ func (noRequirements) Rules(*registry.Domain) (*placement.Rules, error) {
 func (*process) Now(*registry.Domain) (now vtime.Logical, readable bool) { return now, true }
 
 func (p *process) Propose(ctx context.Context, b registry.Body) error {
+	_, completes := b.(*registry.CompleteReplica)
+	if err := p.c.await(ctx, func() bool { return !completes || !p.c.faults[p.id].slowCatchUp }); err != nil {
+		return err
+	}
 	_, err := p.log.Propose(ctx, encode(b))
 	return err
 }

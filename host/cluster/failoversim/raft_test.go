@@ -37,18 +37,18 @@ func (c *cluster) commitLocked(entry []byte) registry.Result {
 
 func (c *cluster) hasQuorumLocked(n ident.Node) bool {
 	votes := 0
-	for _, other := range c.ids {
+	for _, other := range c.voters {
 		if c.reachesLocked(n, other) {
 			votes++
 		}
 	}
-	return votes > len(c.ids)/2
+	return votes > len(c.voters)/2
 }
 
 // elect lets one random node try to replace a leader that has lost its quorum.
 func (c *cluster) elect() {
 	c.update(func() {
-		if n := c.ids[c.jitter.IntN(len(c.ids))]; !c.hasQuorumLocked(c.leader) && c.hasQuorumLocked(n) {
+		if n := c.voters[c.jitter.IntN(len(c.voters))]; !c.hasQuorumLocked(c.leader) && c.hasQuorumLocked(n) {
 			c.leader, c.term = n, c.term+1
 			c.checker.logf("%v is the leader", n)
 		}

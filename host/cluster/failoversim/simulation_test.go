@@ -32,7 +32,7 @@ func seeds() uint64 {
 	if *seedCount > 0 {
 		return *seedCount
 	}
-	return uint64(soak.Count(4, 2000)) // four cover both sizes, with equal and mixed timeouts
+	return uint64(soak.Count(5, 2000)) // five cover both sizes, equal and mixed timeouts, and workers
 }
 
 // TestEachAction applies each action to the owner in a healthy cluster, so that even a short run
@@ -92,10 +92,13 @@ func TestRandomFaults(t *testing.T) {
 }
 
 // simulate runs inject on a working cluster and checks the invariants. The seed also selects the
-// number of nodes, whether they agree on the failure timeout, and whether the domain is split.
+// numbers of voters and workers, whether they agree on the failure timeout, and whether the domain is
+// split.
 func simulate(t *testing.T, seed uint64, inject func(*injector)) (r report) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, seed, 3+2*int(seed%2))
+		voters := 3 + 2*int(seed%2)
+		workers := 4 * int(seed/4%2)
+		c := newCluster(t, seed, voters, workers)
 		in := &injector{cluster: c, rng: rand.New(rand.NewPCG(seed, 0)), mixedTimeouts: seed%4 >= 2}
 		in.checkProgress()
 		if seed%4 == 1 || seed%4 == 2 {

@@ -59,8 +59,19 @@ func (h *Holder) beginInterval() {
 	}
 }
 
+// probe sends the probes of one interval.
+//
+// The number of pairs grows with the square of the cluster's size, so a worker skips the nodes that
+// answered within the last third of the failure timeout. Its verdicts never cause a failover directly.
 func (h *Holder) probe() {
+	state := h.cfg.Log.State()
+	worker := state.Nodes[h.cfg.Self.Node].Worker
+	recent := state.FailureTimeout() / 3
 	for _, n := range h.others() {
+		health := h.Health(n)
+		if worker && health.Up && health.ProbeAge < recent && health.Incarnation >= state.Nodes[n].Incarnation {
+			continue
+		}
 		h.cfg.Network.Send(n, probeTopic, binary.LittleEndian.AppendUint64(nil, uint64(osclock.Boot().NS())))
 	}
 }

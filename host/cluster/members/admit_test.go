@@ -145,3 +145,36 @@ func FuzzParseInvite(f *testing.F) {
 		}
 	})
 }
+
+func TestWorkersAreNeverPromotedAndMembersAreLimited(t *testing.T) {
+	m := founded()
+	admit := func(i Invite) (ident.Node, error) {
+		return Admit(t.Context(), m, Application{Ticket: i.Ticket, Link: "b:1", Version: registry.CurrentVersion, Worker: true})
+	}
+	invite := m.invite()
+	if _, err := admit(invite); err == nil || !strings.Contains(err.Error(), "every node is upgraded") {
+		t.Fatalf("before the cluster version has risen: %v", err)
+	}
+	m.commit(&registry.RaiseVersion{Version: registry.CurrentVersion})
+	for range registry.MaxMembers - 1 {
+		id, err := admit(invite)
+		if err != nil || m.state.Schedulable(id) {
+			t.Fatalf("after admission: %+v, %v", m.state.Nodes[id], err)
+		}
+		m.start(id, 1, "b:1")
+		if !m.state.Schedulable(id) {
+			t.Fatalf("after its start: %+v", m.state.Nodes[id])
+		}
+		invite = m.invite()
+	}
+	if learners, _ := Candidates(m.state); learners != nil {
+		t.Errorf("%v would be promoted", learners)
+	}
+	if _, err := admit(invite); err == nil || !strings.Contains(err.Error(), "64 members") {
+		t.Fatalf("in a full cluster: %v", err)
+	}
+	m.commit(&registry.DropNode{Node: 2, Incarnation: 1})
+	if _, err := admit(invite); err != nil {
+		t.Fatalf("after DROP NODE: %v", err)
+	}
+}

@@ -146,7 +146,7 @@ func Start(cfg Config) *Controller {
 	c.workers.Go(func() { c.balanceLoop(ctx) })
 	c.workers.Go(func() { c.relocationLoop(ctx) })
 	c.workers.Go(func() { osclock.Every(ctx, usageInterval, func() { c.reuniteAll(ctx) }) })
-	c.workers.Go(func() { osclock.Every(ctx, usageInterval, func() { c.collectUsage(ctx) }) })
+	c.workers.Go(func() { osclock.Every(ctx, usageInterval, func() { c.pollUsage(ctx) }) })
 	return c
 }
 
@@ -205,15 +205,20 @@ func (c *Controller) reserve(sh registry.Shard) *schedule.Plan {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.mu.reserved, sh.ID)
-	state := c.cfg.Log.State()
+	plan := c.reservedPlanLocked(c.cfg.Log.State())
+	if candidates := plan.Candidates(sh); len(candidates) > 0 {
+		c.mu.reserved[sh.ID] = candidates[0]
+	}
+	return plan
+}
+
+// reservedPlanLocked returns a plan in which all reservations count as load.
+func (c *Controller) reservedPlanLocked(state *registry.State) *schedule.Plan {
 	plan := c.plan(state)
 	for id, to := range c.mu.reserved {
 		if other, exists := state.Shard(id); exists && other.Successor == 0 && other.Domain.Relocation == nil {
 			plan.Reserve(other, to)
 		}
-	}
-	if candidates := plan.Candidates(sh); len(candidates) > 0 {
-		c.mu.reserved[sh.ID] = candidates[0]
 	}
 	return plan
 }

@@ -153,7 +153,7 @@ func (c *Controller) awaitReplicasReplaced(ctx context.Context, n ident.Node) (l
 // not change, so the shards return after a restart.
 func (c *Controller) HandOver(ctx context.Context) error {
 	defer c.handedOver.Store(true)
-	if c.cfg.Log.State().ReplicasWanted() == 0 {
+	if c.cfg.Log.State().ReplicasWanted() == 0 && !c.isWorker() { // nothing runs without the only voter
 		return nil
 	}
 	ctx, end := c.whileQuorum(ctx)

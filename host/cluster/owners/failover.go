@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
@@ -47,19 +48,84 @@ func (c *Controller) repairLoop(ctx context.Context) {
 	})
 }
 
-// review starts the repairs that state needs, and reports whether it needs none.
+// failover is a shard that must leave its owner.
+type failover struct {
+	shard registry.Shard
+	// candidates are the nodes to check, best first. The first is reserved.
+	candidates []ident.Node
+}
+
+// sharedPlan is the plan of one review, which its failovers use concurrently.
+type sharedPlan struct {
+	mu   sync.Mutex
+	plan *schedule.Plan
+}
+
+func (p *sharedPlan) review(sh registry.Shard, missing schedule.Missing) *registry.Reassign {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.plan.Review(sh, missing)
+}
+
+// review starts the repairs that state needs, and reports whether it needs none. Building a plan
+// visits every shard, so all repairs share one.
 func (c *Controller) review(ctx context.Context, term uint64, state *registry.State) (clean bool) {
-	plan, clean := c.plan(state), true
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	plan := c.reservedPlanLocked(state)
+	failovers := map[ident.Domain][]failover{}
+	clean = true
 	for sh := range state.Shards() {
-		if plan.NeedsFailover(sh) {
+		if _, busy := c.repairing.Load(sh.ID); busy {
 			clean = false
-			c.startRepair(sh.ID, func() { c.failOver(ctx, term, sh) })
-		} else if change := plan.Review(sh, nil); change != nil {
+			continue
+		}
+		if plan.NeedsFailover(sh) && sh.Running() {
 			clean = false
-			c.startRepair(sh.ID, func() { c.proposeRepair(ctx, term, sh, change) })
+			f := failover{sh, plan.Candidates(sh)}
+			if len(f.candidates) > 0 {
+				c.reserveLocked(plan, sh, f.candidates[0])
+			}
+			failovers[sh.ID.Domain] = append(failovers[sh.ID.Domain], f)
+			continue
+		}
+		// A stopped shard needs no preflight check, so its failover is decided here.
+		change := plan.Review(sh, nil)
+		if change == nil {
+			continue
+		}
+		clean = false
+		moves := change.Owner != sh.Owner()
+		if moves {
+			c.reserveLocked(plan, sh, change.Owner)
+		}
+		c.startRepair(sh.ID, func() {
+			c.proposeRepair(ctx, term, sh, change)
+			if moves {
+				c.unreserve(sh.ID)
+			}
+		})
+	}
+
+	shared := &sharedPlan{plan: plan}
+	for _, list := range failovers {
+		check := c.missingOn // unlike the check of a whole domain, release 0.3 supports it
+		if len(list) > 1 {
+			check = c.checkOncePerNode()
+		}
+		for _, f := range list {
+			c.startRepair(f.shard.ID, func() { c.failOver(ctx, term, shared, f, check) })
 		}
 	}
 	return clean
+}
+
+// reserveLocked counts a shard as load of its target, in plan and in later plans until unreserve.
+func (c *Controller) reserveLocked(plan *schedule.Plan, sh registry.Shard, to ident.Node) {
+	if _, counted := c.mu.reserved[sh.ID]; !counted {
+		plan.Reserve(sh, to)
+	}
+	c.mu.reserved[sh.ID] = to
 }
 
 // startRepair runs repair unless the shard already has one in progress. Each repair has its own
@@ -112,16 +178,13 @@ func (c *Controller) reuniteAll(ctx context.Context) {
 	}
 }
 
-// failOver reassigns a shard to another node, or records why none can take it.
-func (c *Controller) failOver(ctx context.Context, term uint64, sh registry.Shard) {
-	var missing schedule.Missing
-	plan := c.reserve(sh)
-	if sh.Running() {
-		missing = c.preflight(ctx, sh, append(plan.Candidates(sh), sh.Owner()))
-		plan = c.plan(c.cfg.Log.State()) // the owner may have come back meanwhile
-	}
-	change := plan.Review(sh, missing)
-	if change != nil {
+// failOver reassigns a running shard to another node, or records why none can take it.
+func (c *Controller) failOver(ctx context.Context, term uint64, plan *sharedPlan, f failover, check preflightCheck) {
+	sh := f.shard
+	missing := c.preflightWith(ctx, sh, append(f.candidates, sh.Owner()), check)
+	change := plan.review(sh, missing)
+	owner := c.cfg.Lease.Condition(sh.Owner()) // it may have recovered during the checks
+	if change != nil && (owner.Status >= schedule.Lost || owner.Evacuate) {
 		c.proposeRepair(ctx, term, sh, change)
 	}
 	c.unreserve(sh.ID)

@@ -5,6 +5,7 @@ package owners
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
@@ -107,12 +108,43 @@ func (c *Controller) missingHere(ctx context.Context, q shardAt) ([]string, erro
 // preflight asks nodes in order what they lack for a shard, and stops at the first that lacks
 // nothing. Nodes that are down or do not answer are left out.
 func (c *Controller) preflight(ctx context.Context, sh registry.Shard, nodes []ident.Node) schedule.Missing {
+	return c.preflightWith(ctx, sh, nodes, c.missingOn)
+}
+
+// A preflightCheck returns what a node lacks for a shard. It is safe for concurrent use.
+type preflightCheck func(context.Context, registry.Shard, ident.Node) ([]string, error)
+
+// checkOncePerNode returns a check for the shards of one domain that sends each node one request.
+func (c *Controller) checkOncePerNode() preflightCheck {
+	type request struct {
+		done  chan struct{} // closed when needs is set
+		needs schedule.Needs
+	}
+	var requests sync.Map // by node
+	return func(ctx context.Context, sh registry.Shard, n ident.Node) ([]string, error) {
+		value, sent := requests.LoadOrStore(n, &request{done: make(chan struct{})})
+		r := value.(*request)
+		if !sent {
+			r.needs = c.needs(ctx, sh.Domain, []ident.Node{n})
+			close(r.done)
+		}
+		<-r.done
+		if _, answered := r.needs[n]; !answered {
+			return nil, failed(fault.LinkUnreachable, "node "+n.String()+" is not responding")
+		}
+		return r.needs.OfShard(n, sh), nil
+	}
+}
+
+func (c *Controller) preflightWith(
+	ctx context.Context, sh registry.Shard, nodes []ident.Node, check preflightCheck,
+) schedule.Missing {
 	found := schedule.Missing{}
 	for _, n := range nodes {
 		if c.status(n) != schedule.Up {
 			continue
 		}
-		if missing, err := c.missingOn(ctx, sh, n); err == nil {
+		if missing, err := check(ctx, sh, n); err == nil {
 			found[n] = missing
 			if len(missing) == 0 {
 				break

@@ -42,9 +42,18 @@ func (c *Controller) localUsage() usageReport {
 	return r
 }
 
-// collectUsage updates c.usage from the nodes that are up. Every node collects, because any may be
-// the leader when an owner fails, and a failed owner can no longer be asked. A running shard that
-// reports no instances keeps its last count: after a move they may not have been restored yet.
+// pollUsage calls collectUsage unless this node is a worker. Any other node may be the leader when an
+// owner fails, and a failed owner can no longer be asked.
+func (c *Controller) pollUsage(ctx context.Context) {
+	if !c.isWorker() {
+		c.collectUsage(ctx)
+	}
+}
+
+func (c *Controller) isWorker() bool { return c.cfg.Log.State().Nodes[c.cfg.Self.Node].Worker }
+
+// collectUsage updates c.usage from the nodes that are up. A running shard that reports no instances
+// keeps its last count: after a move they may not have been restored yet.
 func (c *Controller) collectUsage(ctx context.Context) {
 	state, old := c.cfg.Log.State(), c.usage.Load()
 	usage := &schedule.Usage{Capacity: map[ident.Node]int{}, Instances: map[ident.ShardID]int{}}

@@ -30,11 +30,13 @@ func (p *Plan) movable(sh registry.Shard) bool {
 }
 
 // Rebalance returns the next move that evens out the running shards of the available nodes, leaving
-// out those in skip. ok is false when no move would help. Every move goes to a node with at least
-// two shards fewer, so repeating it terminates.
+// out those in skip. ok is false when no move would help. If a worker is healthy, only workers gain
+// shards. Every move goes from a voter to a worker, or to a node with at least two shards fewer, so
+// repeating it terminates.
 func (p *Plan) Rebalance(skip map[Transfer]bool) (best Transfer, ok bool) {
 	var lowest []int
 	least := p.ranked(p.healthy, func(n ident.Node) []int { return []int{p.loads[n].running} })
+	least = p.preferWorkers(least)
 	for sh := range p.state.Shards() {
 		if !sh.Running() || !p.Available(sh.Owner()) || !p.movable(sh) {
 			continue
@@ -42,7 +44,8 @@ func (p *Plan) Rebalance(skip map[Transfer]bool) (best Transfer, ok bool) {
 		for _, to := range least {
 			t := Transfer{sh.ID, sh.Owner(), to, "REBALANCE"}
 			gap := p.loads[t.From].running - p.loads[to].running
-			if gap < 2 || ok && -gap > lowest[0] {
+			leavesVoter := p.workers[to] && !p.workers[t.From]
+			if gap < 2 && !leavesVoter || ok && -gap > lowest[0] {
 				break
 			}
 			if skip[t] || !p.hasCapacity(to, sh) || !p.reachesOwners(to, sh.Domain) {

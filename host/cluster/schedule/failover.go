@@ -81,18 +81,31 @@ func (p *Plan) failoverTarget(sh registry.Shard, missing Missing) (target ident.
 		strings.Join(awaited, ", "), goneAfter)
 }
 
-// awaitedState returns the reason for waiting if all complete copies are on lost nodes, of which at
-// least one is still a member.
+// awaitedState returns the reason for waiting if all complete copies are on lost nodes, and recovery
+// may need a node that is still a member.
 func (p *Plan) awaitedState(sh registry.Shard) string {
 	holders := sh.Holders()
 	if !sh.HasRun() || slices.ContainsFunc(holders, func(n ident.Node) bool { return !p.Lost(n) }) {
 		return ""
 	}
-	for _, n := range holders {
-		if _, member := p.state.Nodes[n]; member {
-			return fmt.Sprintf("all of its state is only on %s; if the partial copies are not enough, "+
-				"start %[1]s or discard its state with DROP NODE %[1]s", n)
-		}
+	if awaited := p.lostMembers(holders); len(awaited) > 0 {
+		return fmt.Sprintf("all of its state is only on %s; if the partial copies are not enough, "+
+			"start %s or discard its state with DROP NODE %s",
+			strings.Join(awaited, ", "), strings.Join(awaited, " or "), strings.Join(awaited, " and DROP NODE "))
+	}
+	if awaited := p.lostMembers(p.state.KeepersOf(sh.Ownership).Nodes); len(awaited) > 0 {
+		return fmt.Sprintf("part of its state may be only on %s; start each, or discard that part with DROP NODE",
+			strings.Join(awaited, ", "))
 	}
 	return ""
+}
+
+// lostMembers returns the names of the nodes that are lost but not dropped.
+func (p *Plan) lostMembers(nodes []ident.Node) (names []string) {
+	for _, n := range nodes {
+		if _, member := p.nodes[n]; member && p.Lost(n) {
+			names = append(names, n.String())
+		}
+	}
+	return names
 }

@@ -27,6 +27,8 @@ type draft struct {
 	entries map[registry.Key][]int
 	places  map[int]place
 	nextID  int
+	// replicas counts the replicas that targetReplicas has put on each node.
+	replicas map[ident.Node]int
 }
 
 // place is where a shard belongs.
@@ -34,6 +36,7 @@ type place struct{ owner, preferred ident.Node }
 
 func (p *Plan) newDraft(d *registry.Domain) *draft {
 	l := &draft{plan: p, d: d, entries: map[registry.Key][]int{}, places: map[int]place{}, nextID: registry.MaxShards}
+	l.replicas = map[ident.Node]int{}
 	for n, o := range d.Shards() {
 		l.places[int(n)] = place{o.Owner(), o.PreferredOwner()}
 	}
@@ -190,7 +193,7 @@ func (l *draft) command(reason string) (*registry.BeginRelocation, error) {
 		if place := l.places[shard]; l.restarts(shard, origins[shard]) {
 			b.Targets = append(b.Targets, registry.Target{
 				Shard: numbers[shard], Owner: place.owner, Preferred: place.preferred,
-				Replicas: l.plan.targetReplicas(l.d, place.owner, origins[shard]),
+				Replicas: l.targetReplicas(shard, origins[shard]),
 			})
 		}
 	}
@@ -222,7 +225,12 @@ func (l *draft) number() (_ map[int]ident.Shard, ok bool) {
 
 // targetReplicas chooses the replicas of a shard that a relocation creates from others. It prefers the
 // nodes that have to copy the least, and among those the former owners.
-func (p *Plan) targetReplicas(d *registry.Domain, owner ident.Node, origins []int) []ident.Node {
+//
+// The replicas of new shards are instead spread over the workers, if there are any. Otherwise the node
+// from which a domain was split would replicate all of it.
+func (l *draft) targetReplicas(shard int, origins []int) []ident.Node {
+	p, d, owner := l.plan, l.d, l.places[shard].owner
+	spread := cost(shard >= registry.MaxShards && len(p.workers) > 0)
 	list := p.ranked(func(n ident.Node) bool { return n != owner && p.Status(n) == Up }, func(n ident.Node) []int {
 		copies, owned := 0, false
 		for _, s := range origins {
@@ -230,12 +238,16 @@ func (p *Plan) targetReplicas(d *registry.Domain, owner ident.Node, origins []in
 			copies, owned = copies+cost(n != o.Owner() && !o.Replica(n).Complete), owned || n == o.Owner()
 		}
 		return []int{
-			cost(p.apart(n, owner)), cost(p.nodes[n].Disk != DiskOK), cost(d.Generation > 0) * copies,
-			cost(!p.state.Schedulable(n)),
+			cost(p.apart(n, owner)), cost(p.nodes[n].Disk != DiskOK),
+			spread * cost(!p.state.Schedulable(n)), spread * p.voterCost(n), spread * l.replicas[n],
+			cost(d.Generation > 0) * copies, cost(!p.state.Schedulable(n)), p.voterCost(n),
 			cost(!owned), p.copies[pair{owner, n}],
 		}
 	})
-	list = list[:min(len(list), p.state.ReplicasWanted())]
+	list = list[:min(len(list), p.replicasWanted)]
+	for _, n := range list {
+		l.replicas[n]++
+	}
 	slices.Sort(list)
 	return list
 }

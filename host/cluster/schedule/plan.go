@@ -55,11 +55,14 @@ type Usage struct {
 // Plan makes placement decisions for one state and one set of observations. It is not safe for
 // concurrent use.
 type Plan struct {
-	state  *registry.State
-	usage  Usage
-	voters []ident.Node
-	nodes  map[ident.Node]Condition
-	loads  map[ident.Node]load
+	state          *registry.State
+	usage          Usage
+	replicasWanted int
+	// hosts are the voters and workers, in ascending order.
+	hosts   []ident.Node
+	workers map[ident.Node]bool
+	nodes   map[ident.Node]Condition
+	loads   map[ident.Node]load
 	// copies counts replicas per owner, so that the shards of a failed node spread over all others.
 	// It includes the replicas that this plan has chosen.
 	copies map[pair]int
@@ -81,10 +84,16 @@ type pair struct{ owner, replica ident.Node }
 func New(s *registry.State, observe func(ident.Node) Condition, usage Usage) *Plan {
 	p := &Plan{state: s, usage: usage, nodes: map[ident.Node]Condition{}, loads: map[ident.Node]load{}, copies: map[pair]int{}}
 	p.refuges = map[origin]ident.Node{}
+	p.replicasWanted = s.ReplicasWanted()
+	p.workers = map[ident.Node]bool{}
 	for _, n := range s.NodeIDs() {
 		p.nodes[n] = observe(n)
-		if s.Nodes[n].Role == registry.Voter {
-			p.voters = append(p.voters, n)
+		if !s.Nodes[n].HoldsShards() {
+			continue
+		}
+		p.hosts = append(p.hosts, n)
+		if s.Nodes[n].Worker {
+			p.workers[n] = true
 		}
 	}
 	for sh := range s.Shards() {
@@ -143,6 +152,18 @@ func (p *Plan) Available(n ident.Node) bool { return p.Status(n) == Up && p.stat
 // healthy reports whether a node is available and has a working disk.
 func (p *Plan) healthy(n ident.Node) bool { return p.Available(n) && p.nodes[n].Disk == DiskOK }
 
+// voterCost ranks workers before voters, whose Raft log a busy pipeline would delay.
+func (p *Plan) voterCost(n ident.Node) int { return cost(!p.workers[n]) }
+
+// preferWorkers returns the workers among nodes, or nodes itself if it has none.
+func (p *Plan) preferWorkers(nodes []ident.Node) []ident.Node {
+	workers := slices.DeleteFunc(slices.Clone(nodes), func(n ident.Node) bool { return !p.workers[n] })
+	if len(workers) == 0 {
+		return nodes
+	}
+	return workers
+}
+
 // hasCapacity reports whether a node can run the instances of a shard besides its own.
 func (p *Plan) hasCapacity(n ident.Node, sh registry.Shard) bool {
 	limit, needed := p.usage.Capacity[n], p.usage.Instances[sh.ID]
@@ -168,9 +189,9 @@ func unchanged(sh registry.Shard) *registry.Reassign {
 	}
 }
 
-// ranked returns the voters that pass keep, ordered by their costs, which compare lexicographically.
+// ranked returns the hosts that pass keep, ordered by their costs, which compare lexicographically.
 func (p *Plan) ranked(keep func(ident.Node) bool, costs func(ident.Node) []int) []ident.Node {
-	list := slices.DeleteFunc(slices.Clone(p.voters), func(n ident.Node) bool { return !keep(n) })
+	list := slices.DeleteFunc(slices.Clone(p.hosts), func(n ident.Node) bool { return !keep(n) })
 	type scored struct {
 		node  ident.Node
 		costs []int

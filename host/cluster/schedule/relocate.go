@@ -37,8 +37,8 @@ func (l *draft) rejection(members []registry.Key, subtask int, n ident.Node, nee
 		owner := l.d.Shard(at(l.d.ShardsOf(k), subtask)).Owner()
 		switch _, answered := needs[n]; {
 		case owner == n:
-		case p.state.Nodes[n].Role != registry.Voter:
-			return "is not a voter yet"
+		case !p.state.Nodes[n].HoldsShards():
+			return "is not a voter or worker"
 		case !p.healthy(n) || checked && !answered:
 			return p.whyNot(n, nil)
 		case p.apart(n, owner):
@@ -52,8 +52,8 @@ func (l *draft) rejection(members []registry.Key, subtask int, n ident.Node, nee
 
 // Relocate moves subtasks to a node and makes it their preferred owner.
 func (p *Plan) Relocate(d *registry.Domain, tasks []ident.Task, to ident.Node, needs Needs) (*registry.BeginRelocation, error) {
-	if p.state.Nodes[to].Role != registry.Voter {
-		return nil, noPlace("node %s is not a voter yet", to)
+	if !p.state.Nodes[to].HoldsShards() {
+		return nil, noPlace("node %s is not a voter or worker", to)
 	}
 	if !p.Available(to) {
 		return nil, noPlace("node %s %s", to, p.whyNot(to, nil))
@@ -125,7 +125,7 @@ func (p *Plan) Arrange(
 	if err != nil {
 		return nil, err
 	}
-	if nodes := slices.DeleteFunc(slices.Clone(p.voters), func(n ident.Node) bool { return !p.healthy(n) }); len(nodes) > 1 {
+	if nodes := slices.DeleteFunc(slices.Clone(p.hosts), func(n ident.Node) bool { return !p.healthy(n) }); len(nodes) > 1 {
 		spread, preferred := l.spread(rules, nodes, needs), l.prefer(rules, fresh, nodes, needs)
 		changed = changed || spread || preferred
 	}
@@ -194,7 +194,9 @@ func (l *draft) commonShard(group []registry.Key, subtask, subtasks int, needs N
 		}
 	}
 	var reasons []string
-	for _, n := range l.plan.voters {
+	anyHost := func(ident.Node) bool { return true }
+	workersFirst := func(n ident.Node) []int { return []int{l.plan.voterCost(n)} }
+	for _, n := range l.plan.ranked(anyHost, workersFirst) {
 		why := l.rejection(group, subtask, n, needs, running)
 		if why == "" {
 			return l.add(n), nil

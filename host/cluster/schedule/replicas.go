@@ -43,6 +43,9 @@ func (p *Plan) replicas(sh registry.Shard, owner, successor ident.Node) []ident.
 // replica on a cordoned node, or waits for a lost one, rather than acknowledge state that one more
 // failure would destroy.
 func (p *Plan) wantedReplicas(sh registry.Shard, owner ident.Node) []ident.Node {
+	if p.replicasHealthy(sh, owner) { // the usual case, in which a ranking would choose the same nodes
+		return sh.ReplicaNodes()
+	}
 	list := p.ranked(func(n ident.Node) bool { return n != owner }, func(n ident.Node) []int {
 		r, node := sh.Replica(n), p.state.Nodes[n]
 		fresh := r.Node == 0
@@ -50,10 +53,18 @@ func (p *Plan) wantedReplicas(sh registry.Shard, owner ident.Node) []ident.Node 
 		return []int{
 			cost(silent), cost(!silent && p.nodes[n].Disk != DiskOK), cost(!silent && node.Terminating),
 			cost(!silent && node.Cordoned),
-			cost(fresh), cost(!r.Complete), int(r.Since), cost(fresh) * p.copies[pair{owner, n}], cost(n < owner),
+			cost(fresh), cost(!r.Complete), int(r.Since),
+			p.voterCost(n), cost(fresh) * p.copies[pair{owner, n}], cost(n < owner),
 		}
 	})
-	return list[:min(len(list), p.state.ReplicasWanted())]
+	return list[:min(len(list), p.replicasWanted)]
+}
+
+// replicasHealthy reports whether a shard has the wanted number of replicas, all on healthy nodes that
+// owner reaches.
+func (p *Plan) replicasHealthy(sh registry.Shard, owner ident.Node) bool {
+	unfit := func(r registry.Replica) bool { return r.Node == owner || !p.healthy(r.Node) || p.apart(r.Node, owner) }
+	return len(sh.Replicas) == p.replicasWanted && !slices.ContainsFunc(sh.Replicas, unfit)
 }
 
 // ReplacingReplica reports whether a node holds a replica that another node is about to take over.

@@ -13,13 +13,16 @@ import (
 	"github.com/nervix-go/nervix/test/kit/usage"
 )
 
-// largeCluster returns running domains of ten shards each, with all replicas complete. Every node is a
-// voter, although the membership controller promotes only five.
+// largeCluster returns running domains of ten shards each, with all replicas complete. Five nodes are
+// voters, and any others are workers.
 func largeCluster(nodes, shards int) *registry.State {
 	s := registry.NewState()
 	s.Cluster, s.Revision, s.Version = "c", 1, registry.CurrentVersion
 	for n := range ident.Node(nodes) {
 		s.Nodes[n+1] = registry.Node{ID: n + 1, Incarnation: 1, Logical: "n"}
+		if n >= 5 {
+			s.Nodes[n+1] = registry.Node{ID: n + 1, Incarnation: 1, Logical: "n", Role: registry.Learner, Worker: true}
+		}
 	}
 	for i := range shards {
 		name := ident.Domain(fmt.Sprint("d", i/10))
@@ -31,7 +34,9 @@ func largeCluster(nodes, shards int) *registry.State {
 		d, key := s.Domains[name], registry.Key{Kind: ident.KindRelay, Name: ident.Name(fmt.Sprint("r", i%10))}
 		o := &registry.Ownership{Node: ident.Node(1 + i%nodes), OwnerEpoch: 1}
 		for n := range nodes {
-			if distance := (n - i%nodes + nodes) % nodes; distance > 0 && distance <= nodes/2 {
+			// The two replicas of each further shard of a node are two nodes further away.
+			distance := (n - i%nodes + nodes) % nodes
+			if distance > 0 && (distance-1)/2 == i/nodes%((nodes-1)/2) {
 				o.Replicas = append(o.Replicas, registry.Replica{Node: ident.Node(n + 1), Since: 1, Complete: true})
 			}
 		}
@@ -42,38 +47,43 @@ func largeCluster(nodes, shards int) *registry.State {
 	return s
 }
 
-// failOver loses node 1 and repairs all shards as the leader does, with a new plan for each failover. It
-// returns the resulting state and the number of log entries.
-func failOver(tb testing.TB, s *registry.State) (_ *registry.State, entries int) {
+// planFailover returns the commands that repair the loss of node 1. It uses one plan, as the leader does.
+func planFailover(s *registry.State) (commands []*registry.Reassign) {
 	condition := func(n ident.Node) schedule.Condition {
 		if n == 1 {
 			return schedule.Condition{Status: schedule.Lost}
 		}
 		return schedule.Condition{Status: schedule.Up}
 	}
-	missing := schedule.Missing{}
-	for n := range s.Nodes {
-		missing[n] = nil
-	}
-	review := schedule.New(s, condition, schedule.Usage{})
+	plan := schedule.New(s, condition, schedule.Usage{})
 	for sh := range s.Shards() {
-		plan := review
-		if review.NeedsFailover(sh) {
-			plan = schedule.New(s, condition, schedule.Usage{})
+		var missing schedule.Missing
+		if plan.NeedsFailover(sh) {
+			target := plan.Candidates(sh)[0]
+			plan.Reserve(sh, target)
+			missing = schedule.Missing{target: nil}
 		}
 		if r := plan.Review(sh, missing); r != nil {
-			next, res, err := registry.Apply(s, s.Revision+1, &registry.Command{Body: r})
-			if err != nil || res.Verdict != registry.Applied {
-				tb.Fatal(res, err)
-			}
-			s, entries = next, entries+1
+			commands = append(commands, r)
 		}
 	}
-	return s, entries
+	return commands
+}
+
+func applyAll(tb testing.TB, s *registry.State, commands []*registry.Reassign) *registry.State {
+	for _, r := range commands {
+		next, res, err := registry.Apply(s, s.Revision+1, &registry.Command{Body: r})
+		if err != nil || res.Verdict != registry.Applied {
+			tb.Fatal(res, err)
+		}
+		s = next
+	}
+	return s
 }
 
 func TestAFailoverSpreadsOverALargeCluster(t *testing.T) {
-	s, _ := failOver(t, largeCluster(25, 250))
+	s := largeCluster(25, 250)
+	s = applyAll(t, s, planFailover(s))
 	owned := map[ident.Node]int{}
 	for sh := range s.Shards() {
 		if owned[sh.Owner()]++; sh.Owner() == 1 || owned[sh.Owner()] > 11 {
@@ -85,7 +95,7 @@ func TestAFailoverSpreadsOverALargeCluster(t *testing.T) {
 // BenchmarkScale measures the leader's decisions, without the log and the network.
 func BenchmarkScale(b *testing.B) {
 	up := func(ident.Node) schedule.Condition { return schedule.Condition{Status: schedule.Up} }
-	for _, size := range [][2]int{{5, 1000}, {5, 10_000}, {100, 10_000}} {
+	for _, size := range [][2]int{{5, 1000}, {5, 10_000}, {33, 1000}, {33, 10_000}, {64, 10_000}} {
 		s, name := largeCluster(size[0], size[1]), fmt.Sprintf("nodes=%d/shards=%d/", size[0], size[1])
 		measure(b, name+"review", func(b *testing.B) {
 			for b.Loop() {
@@ -99,8 +109,13 @@ func BenchmarkScale(b *testing.B) {
 		})
 		measure(b, name+"failover", func(b *testing.B) {
 			for b.Loop() {
-				_, entries := failOver(b, s)
-				b.ReportMetric(float64(entries), "entries")
+				b.ReportMetric(float64(len(planFailover(s))), "entries")
+			}
+		})
+		measure(b, name+"apply", func(b *testing.B) {
+			commands := planFailover(s)
+			for b.Loop() {
+				applyAll(b, s, commands)
 			}
 		})
 		measure(b, name+"rebalance", func(b *testing.B) {

@@ -73,12 +73,13 @@ func (l *draft) usualShards() (usual []int) {
 }
 
 // leastUsed returns the node that owns the fewest of the given shards, and then the least loaded one.
+// It returns a voter only if nodes has no worker.
 func (l *draft) leastUsed(nodes []ident.Node, shards []int) ident.Node {
 	used := map[ident.Node]int{}
 	for _, shard := range shards {
 		used[l.places[shard].owner]++
 	}
-	return cheapest(nodes, func(n ident.Node) []int {
+	return cheapest(l.plan.preferWorkers(nodes), func(n ident.Node) []int {
 		return []int{used[n], l.plan.loads[n].running, l.plan.loads[n].shards}
 	})
 }
@@ -132,7 +133,10 @@ func (l *draft) prefer(rules *placement.Rules, fresh func(registry.Key) bool, no
 			return l.rejection(group, 0, n, needs, true) != ""
 		})
 		n := cheapest(eligible, func(n ident.Node) []int {
-			return []int{avoided[n], -wanted[n], cost(i < len(avoiding)) * chosen[n], cost(n != home), l.plan.loads[n].running}
+			return []int{
+				avoided[n], -wanted[n], cost(n != home && len(l.plan.workers) > 0) * l.plan.voterCost(n),
+				cost(i < len(avoiding)) * chosen[n], cost(n != home), l.plan.loads[n].running,
+			}
 		})
 		if _, exists := shards[n]; !exists {
 			shards[n] = l.add(n)

@@ -16,25 +16,29 @@ import (
 func (p *Plan) FirstOwner() ident.Node {
 	return cmp.Or(p.ranked(p.Available, func(n ident.Node) []int {
 		l, limit := p.loads[n], p.usage.Capacity[n]
-		return []int{cost(!p.healthy(n)), cost(limit > 0 && l.instances >= limit), l.shards}
+		return []int{cost(!p.healthy(n)), cost(limit > 0 && l.instances >= limit), p.voterCost(n), l.shards}
 	})...)
 }
 
 // Candidates returns the nodes that can take a shard from its owner, best first.
 //
-// A node with a disk fault or without capacity is the last resort. Among the others, a failover
-// prefers a node that has the state, because the shard is down until it is copied. A planned move
-// copies while the shard runs, so it prefers the preferred owner and then the least loaded node.
-// Shards of one domain that fail together stay together.
+// A node with a disk fault or without capacity is the last resort. Among the others, a failover or a
+// shutdown prefers a node that has the state, because neither has time to copy it. Any other move
+// copies while the shard runs, so it prefers the preferred owner and then the least loaded worker.
+//
+// Without workers, shards of one domain that fail together stay together. With workers, a single node
+// rarely has the state of all of them.
 func (p *Plan) Candidates(sh registry.Shard) []ident.Node {
 	failover, evacuating := p.NeedsFailover(sh), p.evacuating(sh)
 	eligible := func(n ident.Node) bool { return n != sh.Owner() && p.Available(n) && (!evacuating || p.healthy(n)) }
 	refuge := p.refuges[origin{sh.ID.Domain, sh.Owner()}]
+	together := failover && len(p.workers) == 0
+	urgent := failover || p.state.Nodes[sh.Owner()].Terminating
 	return p.ranked(eligible, func(n ident.Node) []int {
 		l, copying := p.loads[n], copyCost(sh, n)
 		return []int{
 			cost(!p.healthy(n)), cost(!p.reachesOwners(n, sh.Domain)), cost(!p.hasCapacity(n, sh)),
-			cost(failover && n != refuge), cost(failover) * copying, cost(n != sh.PreferredOwner()),
+			cost(together && n != refuge), cost(urgent) * copying, cost(n != sh.PreferredOwner()), p.voterCost(n),
 			cost(sh.Running()) * l.running, cost(!sh.Running()) * l.shards, copying, l.instances, l.shards,
 		}
 	})
@@ -64,7 +68,7 @@ func (m Missing) Fits(n, owner ident.Node) bool {
 }
 
 // Target returns the best candidate that fits. Any candidate fits a stopped domain, because START
-// checks again. If there is none, why gives the reason for each voter.
+// checks again. If there is none, why gives the reason for each node.
 func (p *Plan) Target(sh registry.Shard, missing Missing) (target ident.Node, why string) {
 	for _, n := range p.Candidates(sh) {
 		if !sh.Running() || missing.Fits(n, sh.Owner()) {
@@ -72,12 +76,12 @@ func (p *Plan) Target(sh registry.Shard, missing Missing) (target ident.Node, wh
 		}
 	}
 	var reasons []string
-	for _, n := range p.voters {
+	for _, n := range p.hosts {
 		if n != sh.Owner() {
 			reasons = append(reasons, n.String()+" "+p.whyNot(n, missing[n]))
 		}
 	}
-	return 0, cmp.Or(strings.Join(reasons, "; "), "there is no other voter")
+	return 0, cmp.Or(strings.Join(reasons, "; "), "there is no other voter or worker")
 }
 
 // maxMissingShown limits the missing items that a message lists for one node.
@@ -99,4 +103,15 @@ func (p *Plan) whyNot(n ident.Node, missing []string) string {
 		return "has a " + p.nodes[n].Disk.String() + " disk"
 	}
 	return "did not report which connectors and files it has"
+}
+
+// OfShard returns what a node lacks for the operators of one shard, in ascending order.
+func (m Needs) OfShard(n ident.Node, sh registry.Shard) (missing []string) {
+	for k, list := range m[n] {
+		if sh.Holds(k) {
+			missing = append(missing, list...)
+		}
+	}
+	slices.Sort(missing)
+	return slices.Compact(missing)
 }
