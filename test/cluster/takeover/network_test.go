@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
@@ -86,6 +87,13 @@ func (n *namespaces) Attach(number int, o *nodes.Options) {
 	n.holders = append(n.holders, pid)
 	n.ip(0, "link add name port%[1]d type veth peer name wire netns %[2]s; link set port%[1]d master hub up", number, pid)
 	n.ip(number, "link set lo up; address add 192.0.2.%d/24 dev wire; link set wire up", number)
+	// All namespaces share the kernel's limit of 1,024 learned neighbours, which 33 nodes would exceed.
+	// Permanent entries do not count.
+	commands := []string{fmt.Sprintf("link set wire address 02:00:00:00:00:%02x", number)}
+	for other := 1; other <= registry.MaxMembers; other++ {
+		commands = append(commands, fmt.Sprintf("neighbour add 192.0.2.%d lladdr 02:00:00:00:00:%02[1]x dev wire", other))
+	}
+	n.ip(number, "%s", strings.Join(commands, ";"))
 	o.Command = []string{"nsenter", "--net", "--target", pid, nodes.Built().Daemon}
 	for i, flag := range o.Flags {
 		o.Flags[i] = strings.Replace(flag, "=127.0.0.", "=192.0.2.", 1)
