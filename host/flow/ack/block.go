@@ -78,6 +78,12 @@ func (b *Block) Stalled() bool {
 // Stalled implements lineage.Staller.
 func (p *Part) Stalled() bool { return p.block.Stalled() }
 
+// MayDefer implements lineage.Deferrer. It asks the owner, if that is a Deferrer.
+func (b *Block) MayDefer() bool {
+	d, ok := b.owner.(lineage.Deferrer)
+	return ok && d.MayDefer()
+}
+
 // Hold adds n holds.
 func (b *Block) Hold(n int) { b.whole.Hold(n) }
 

@@ -109,3 +109,11 @@ func (w *Window) Shrink() {
 		r.items, r.positions = nil, nil
 	}
 }
+
+// find returns the delivery of a token, or nil if the token's attempt is over.
+func (r *ring) find(token uint64) *delivery {
+	if n := token >> attemptBits; r.holds(n) && r.at(n).attempt == uint16(token) {
+		return r.at(n)
+	}
+	return nil
+}

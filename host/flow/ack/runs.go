@@ -2,6 +2,10 @@
 
 package ack
 
+import (
+	"slices"
+)
+
 // ArriveRun is Arrive for consecutive deliveries: position i is values[offsets[i]:offsets[i+1]]. It appends their tokens and counts the
 // redeliveries. First deliveries with positions of one length cost one copy together.
 func (w *Window) ArriveRun(tokens []uint64, values []byte, offsets []int32) (_ []uint64, again int) {
@@ -18,8 +22,10 @@ func (w *Window) ArriveRun(tokens []uint64, values []byte, offsets []int32) (_ [
 	w.volatile += count
 	w.open += count
 	first := w.ring.pushRun(values[offsets[0]:offsets[count]], count)
-	for n := range uint64(count) {
-		tokens = append(tokens, tokenOf(first+n, 0))
+	tokens = slices.Grow(tokens, count)[:len(tokens)+count]
+	added := tokens[len(tokens)-count:]
+	for n := range added {
+		added[n] = tokenOf(first+uint64(n), 0)
 	}
 	return tokens, 0
 }
@@ -49,7 +55,7 @@ func evenly(offsets []int32, step int32) bool {
 // Expect counts, for each token, one row of its attempt that is on its way.
 func (w *Window) Expect(tokens ...uint64) {
 	for _, token := range tokens {
-		if d := w.find(token); d != nil {
+		if d := w.ring.find(token); d != nil {
 			d.pending++
 		}
 	}
@@ -57,12 +63,33 @@ func (w *Window) Expect(tokens ...uint64) {
 
 // Seal says that all rows of the attempts were counted; a delivery without rows on their way has succeeded.
 func (w *Window) Seal(tokens ...uint64) {
+	if w.isPlain() {
+		w.sealPlain(tokens)
+		return
+	}
 	for _, token := range tokens {
-		if d := w.find(token); d != nil && d.state == filling {
+		if d := w.ring.find(token); d != nil && d.state == filling {
 			d.state = sealed
 			w.settleIfDone(d, token>>attemptBits)
 		}
 	}
+}
+
+// isPlain reports whether settling a delivery only changes its state and the count of open ones.
+func (w *Window) isPlain() bool { return !w.NoAck && !w.Abandon && len(w.trouble) == 0 }
+
+// sealPlain is Seal for a plain window. Behind a filter, a branch on whether a delivery has rows would often
+// be mispredicted.
+func (w *Window) sealPlain(tokens []uint64) {
+	r, done := w.ring, 0
+	for _, token := range tokens {
+		if d := r.find(token); d != nil && d.state == filling {
+			empty := int((uint64(uint32(d.pending)) - 1) >> 63)
+			d.state = sealed + state(empty)*(settled-sealed)
+			done += empty
+		}
+	}
+	w.open -= done
 }
 
 // resolve undoes Expect: the rows have arrived.
@@ -71,7 +98,7 @@ func (w *Window) resolve(tokens []uint64) {
 	// oldest deliveries.
 	w.ring.prefetch(2 * len(tokens))
 	for _, token := range tokens {
-		if d := w.find(token); d != nil {
+		if d := w.ring.find(token); d != nil {
 			d.pending--
 			w.settleIfDone(d, token>>attemptBits)
 		}

@@ -112,7 +112,7 @@ func (w *Window) settle(d *delivery, n uint64) {
 
 // Fail fails one attempt. rowError says that a row was at fault rather than a holder that was lost.
 func (w *Window) Fail(token uint64, reason error, rowError bool, now vtime.Mono) {
-	d := w.find(token)
+	d := w.ring.find(token)
 	if d == nil || (d.state != filling && d.state != sealed) {
 		return
 	}
@@ -198,21 +198,8 @@ func (w *Window) FirstArrival() uint64 { return w.ring.base }
 
 // FailedAgain says that the attempt is not the first of its delivery, and has failed too.
 func (w *Window) FailedAgain(token uint64) bool {
-	d := w.find(token)
+	d := w.ring.find(token)
 	return d != nil && d.attempt > 0 && d.state == failed
-}
-
-// find gives the delivery of a token, nil when the token's attempt is over.
-func (w *Window) find(token uint64) *delivery {
-	n := token >> attemptBits
-	if !w.ring.holds(n) {
-		return nil
-	}
-	d := w.ring.at(n)
-	if d.attempt != uint16(token) {
-		return nil
-	}
-	return d
 }
 
 // Advance drops the succeeded prefix and returns the position of its last delivery and its length. The position slice is valid until the

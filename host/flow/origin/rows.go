@@ -138,6 +138,9 @@ func (r *Rows) gatherCompact(first int, t *Table, members lineage.Members, ident
 	if w := t.Writers[c.Writer]; w != nil && identify {
 		stream, floor = w.Stream, w.Floor()
 	}
+	if members.List != nil && len(offsets) <= 8*len(origins) {
+		simd.PrefetchSlice(offsets)
+	}
 	if len(times) <= 8*len(origins) { // nearly every cache line is read
 		simd.PrefetchSlice(times)
 	}

@@ -138,6 +138,23 @@ func (l Lineage) Stalled() bool {
 	return false
 }
 
+// Deferrer is implemented by blocks that know whether their acknowledgement is urgent.
+type Deferrer interface {
+	// MayDefer reports whether the source is reading a backlog quickly and has room for many more rows. It
+	// may be called from any lane, by a holder.
+	MayDefer() bool
+}
+
+// MayDefer reports whether the rows are tracked, and all their sources allow a later acknowledgement.
+func (l Lineage) MayDefer() bool {
+	for i := range l.runs {
+		if d, ok := l.runs[i].Block.(Deferrer); !ok || !d.MayDefer() {
+			return false
+		}
+	}
+	return len(l.runs) > 0
+}
+
 // FailRows marks the given rows (ascending) as failed; the lineage stays live.
 func (l Lineage) FailRows(rows []uint32, reason error) {
 	l.eachSelected(rows, func(run Run, list []uint32) {

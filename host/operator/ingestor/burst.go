@@ -25,6 +25,8 @@ const (
 type burst struct {
 	lastArrival vtime.Mono // of a batch
 	timer       lanes.Timer
+	// behind means that the last batch that was taken up showed a backlog.
+	behind bool
 }
 
 // schedule posts a work task unless one is posted or there is nothing to do. Batches that arrive before
@@ -144,6 +146,7 @@ func (i *instance) finishBatch(l *lanes.Lane) {
 	in, c := i.queue[0], &i.credit
 	i.queue[0] = queued{}
 	i.queue = i.queue[1:]
+	i.burst.behind = isLarge(in.batch.NumRows(), in.bytes) && len(in.caughtUp) == 0
 	waiting, _ := i.queuedSize()
 	c.adapt(load{
 		batchRows: in.batch.NumRows(), batchBytes: in.bytes, inFlight: int64(i.window.Volatile()) + waiting,

@@ -97,6 +97,11 @@ func (c *credit) burstRows() int {
 	return int(min(max(c.pace, groupRows), maxBurstRows))
 }
 
+// hasRoom reports whether rows flow at a high rate, and the window could take many more than are in flight.
+func (c *credit) hasRoom(inFlight int64) bool {
+	return c.burstRows() == maxBurstRows && 3*inFlight < 2*c.rows.target
+}
+
 // load describes an instance that has taken up a batch.
 type load struct {
 	batchRows, batchBytes int64

@@ -372,15 +372,7 @@ func (i *instance) armCheck(l *lanes.Lane) {
 		if oldest, _ := i.window.Oldest(); oldest.Blocked { // a retry that succeeds may not be acknowledged soon
 			i.observe()
 		}
-		i.releaseIdleMemory()
+		i.window.Shrink()
 		i.armCheck(l)
 	}))
-}
-
-// releaseIdleMemory frees what an earlier backlog made the window allocate.
-func (i *instance) releaseIdleMemory() {
-	i.window.Shrink()
-	if i.tracking.Reader != nil {
-		i.tracking.Shrink()
-	}
 }

@@ -14,6 +14,7 @@ import (
 type stall struct {
 	stalled   atomic.Bool // at PARALLEL MAX
 	throttled atomic.Bool // at a limit of the broker or the connector
+	mayDefer  atomic.Bool
 
 	// The window counts payloads, but a source of columnar payloads applies MAX to their rows. groups lists
 	// the rows in flight beyond one for each payload, oldest first, and surplus is their sum. Lane only.
@@ -28,6 +29,9 @@ type groupSurplus struct {
 
 // Stalled implements lineage.Staller.
 func (i *instance) Stalled() bool { return i.stall.stalled.Load() || i.stall.throttled.Load() }
+
+// MayDefer implements lineage.Deferrer.
+func (i *instance) MayDefer() bool { return i.stall.mayDefer.Load() }
 
 // observeThrottle infers a limit below PARALLEL MAX, which a broker does not announce: rows are in
 // flight, more are waiting, and none has arrived for lagTolerance.
@@ -54,4 +58,6 @@ func (i *instance) observeStall() {
 	payloads := int64(i.window.Volatile())
 	rowsFull := i.plan.Codec.Columnar && payloads+s.surplus+groupRows > max(i.rowCredit(), i.credit.maxRows)
 	s.stalled.Store(payloads >= i.rowCredit() || rowsFull)
+	backlog := i.burst.behind && (len(i.queue) > 0 || !i.tracking.ended)
+	s.mayDefer.Store(backlog && i.credit.hasRoom(payloads+s.surplus))
 }

@@ -87,7 +87,7 @@ func (b *Buffer) Add(tokens []uint64, stamps []Stamp, rows []uint32, now int64) 
 func (b *Buffer) addEach(tokens []uint64, stamps []Stamp, rows []uint32) {
 	first := len(b.rows)
 	b.rows = slices.Grow(b.rows, len(tokens))[:first+len(tokens)]
-	added, ring := b.rows[first:], b.reader.ring
+	added, ring := b.rows[first:], &b.reader.ring
 	var current *reading // its writer is the last of b.writers
 	for i, token := range tokens {
 		m := &added[i]

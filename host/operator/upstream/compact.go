@@ -29,7 +29,7 @@ func maxHandles(n int) uint64 { return uint64(8*n + 64) }
 
 // addCompact buffers the leading rows that fit b.compact, as Add does, and returns their number.
 func (b *Buffer) addCompact(tokens []uint64, stamps []Stamp, rows []uint32) int {
-	c, ring := &b.compact, b.reader.ring
+	c, ring := &b.compact, &b.reader.ring
 	if len(b.rows) > 0 || stamps == nil {
 		return 0
 	}

@@ -3,6 +3,8 @@
 package upstream
 
 import (
+	"slices"
+
 	"github.com/nervix-go/nervix/host/flow/ack"
 	"github.com/nervix-go/nervix/host/flow/origin"
 )
@@ -12,14 +14,13 @@ import (
 // the general code would, because a redelivered row takes the general path and must get the same origin.
 
 // span returns the entries of the leading tokens that are first attempts of consecutive deliveries. It
-// stops early where the ring wraps. Callers use it to treat such rows together.
+// stops early at the end of a chunk. Callers use it to treat such rows together.
 func (q *ring) span(tokens []uint64) []entry {
-	if len(tokens) == 0 || ack.Attempt(tokens[0]) > 0 || q.at(ack.Arrival(tokens[0])) == nil {
+	if len(tokens) == 0 || ack.Attempt(tokens[0]) > 0 {
 		return nil
 	}
-	first := ack.Arrival(tokens[0])
-	entries := q.entries[first&uint64(len(q.entries)-1):]
-	return entries[:min(len(entries), int(q.end-first), ack.Consecutive(tokens))]
+	entries := q.from(ack.Arrival(tokens[0]))
+	return entries[:min(len(entries), ack.Consecutive(tokens))]
 }
 
 // arrivePlain is Arrive for the leading first deliveries of one reading that each have a sequence of
@@ -40,13 +41,13 @@ func (r *Reader) arrivePlain(b *Batch, from int, tokens []uint64) int {
 	if byLine {
 		numbers, shift = b.Lines.Values()[from:][:len(offsets)], rd.head.Shift
 	}
-	entries, mask, first, previous, n := q.entries, uint64(len(q.entries)-1), q.end, rd.arrived, 0
+	entries, previous, n := q.reserved(), rd.arrived, 0
 	for ; n < len(offsets); n++ {
 		sequence := uint64(numbers[n]) + shift
 		if offsets[n] < 0 || sequence == previous {
 			break
 		}
-		e := &entries[(first+uint64(n))&mask]
+		e := &entries[n]
 		if e.reading != rd {
 			e.reading = rd
 		}
@@ -54,7 +55,8 @@ func (r *Reader) arrivePlain(b *Batch, from int, tokens []uint64) int {
 		e.base, e.end, previous = 0, 0, sequence
 		e.stamped, e.shares, e.rejected, e.withdrawn, e.byLine = false, false, false, false, byLine
 	}
-	if q.end += uint64(n); byLine {
+	q.extend(n)
+	if byLine {
 		rd.arrived = previous
 	}
 	return n
@@ -110,7 +112,11 @@ func (r *Reader) timePlain(stamps []Stamp, tokens []uint64, times []int64, limit
 // The ring must have an entry before end.
 func (r *Reader) skipSuperseded(end uint64) {
 	q := &r.ring
-	entries := q.entries[q.first&uint64(len(q.entries)-1):]
+	if c := &q.chunks[0]; c.packed != nil {
+		r.skipInRange(c.packed, int(q.first-c.first), int(min(end-c.first, uint64(len(c.packed.offsets))))-1)
+		return
+	}
+	entries := q.from(q.first)
 	entries = entries[:min(uint64(len(entries)), end-q.first)]
 	rd := entries[0].reading
 	if rd == nil {
@@ -126,5 +132,19 @@ func (r *Reader) skipSuperseded(end uint64) {
 		}
 		time = max(time, e.greatest)
 	}
-	rd.settled.Time, rd.done, q.first = time, rd.done+n, q.first+uint64(n)
+	rd.settled.Time, rd.done = time, rd.done+n
+	q.drop(n)
+}
+
+// skipInRange is skipSuperseded for the entries [from, to) of the first chunk.
+func (r *Reader) skipInRange(packed *entryRange, from, to int) {
+	rd := packed.head.reading
+	if from == to || rd.frozen || packed.head.sequence+uint64(from) < rd.settled.Sequence {
+		return
+	}
+	if packed.greatest != nil {
+		rd.settled.Time = max(rd.settled.Time, slices.Max(packed.greatest[from:to]))
+	}
+	rd.done += to - from
+	r.ring.drop(to - from)
 }

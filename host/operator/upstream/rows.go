@@ -165,49 +165,15 @@ type numbering struct {
 	before, greatest int64
 	// base and end bound the indexes of its rows.
 	base, end uint32
+	entryFlags
+}
+
+type entryFlags struct {
 	stamped   bool // some of its rows have been numbered
 	shares    bool // another payload has the same sequence
 	rejected  bool // a part of it could not be decoded
 	withdrawn bool
 	byLine    bool
-}
-
-// ring holds the entries with arrival numbers from first to end.
-type ring struct {
-	entries    []entry // a power of two
-	first, end uint64
-}
-
-// at returns nil for a delivery that is not tracked.
-func (q *ring) at(arrival uint64) *entry {
-	if arrival-q.first >= q.end-q.first {
-		return nil
-	}
-	return &q.entries[arrival&uint64(len(q.entries)-1)]
-}
-
-// reserve makes room for n more entries.
-func (q *ring) reserve(n int) {
-	if need := int(q.end-q.first) + n; need > len(q.entries) {
-		size := max(256, len(q.entries))
-		for size < need {
-			size *= 2
-		}
-		grown := make([]entry, size)
-		for a := q.first; a < q.end; a++ {
-			grown[a&uint64(size-1)] = *q.at(a)
-		}
-		q.entries = grown
-	}
-}
-
-func (q *ring) clear() { q.entries, q.first = nil, q.end }
-
-// Shrink frees the memory for deliveries if none is in flight.
-func (r *Reader) Shrink() {
-	if r.ring.first == r.ring.end {
-		r.ring.clear()
-	}
 }
 
 // Arrive records the tokens that the window gave to the rows of a scanned batch, starting at row from.
@@ -220,21 +186,17 @@ func (r *Reader) Arrive(b *Batch, from int, tokens []uint64) {
 
 // arriveEach is the general path of Arrive. The ring must have room for the tokens.
 func (r *Reader) arriveEach(b *Batch, from int, tokens []uint64) {
-	mask := uint64(len(r.ring.entries) - 1)
 	for n, token := range tokens {
 		row, arrival := from+n, ack.Arrival(token)
 		if ack.Attempt(token) > 0 || arrival < r.ring.end {
 			continue
 		}
-		if r.ring.first == r.ring.end {
-			r.ring.first = arrival
-		}
-		r.ring.end = arrival + 1
 		for b.runs[0].end <= row {
 			b.runs = b.runs[1:]
 		}
-		rd, e := b.runs[0].reading, &r.ring.entries[arrival&mask]
-		if e.numbering = (numbering{offset: noOffset, before: origin.NoTime, greatest: origin.NoTime}); e.reading != rd {
+		rd, e := b.runs[0].reading, r.ring.push(arrival)
+		e.numbering = numbering{offset: noOffset, before: origin.NoTime, greatest: origin.NoTime}
+		if e.reading != rd {
 			e.reading = rd
 		}
 		if rd == nil || rd.writer == nil {

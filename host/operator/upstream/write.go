@@ -27,8 +27,8 @@ func (r *Reader) Advance(end uint64) {
 // settle removes the oldest entry, and moves the settled cursor and the floor of its reading past it.
 func (r *Reader) settle() {
 	q := &r.ring
-	e := q.at(q.first)
-	q.first++
+	e := q.oldest()
+	q.drop(1)
 	rd := e.reading
 	if rd == nil {
 		return
@@ -47,7 +47,7 @@ func (r *Reader) settle() {
 	}
 	at.Index, rd.floor = max(at.Index, e.end), e.sequence
 	// The next payload may continue a line.
-	if next := q.at(q.first); !e.byLine || next != nil && next.reading == rd && next.sequence > e.sequence {
+	if next := q.oldest(); !e.byLine || next.reading == rd && next.sequence > e.sequence {
 		rd.floor++
 	}
 }
