@@ -4,16 +4,26 @@ package stateful
 
 import (
 	"slices"
+	"time"
 
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/lineage"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
 // maxRoundBytes limits the input that a unit applies while a commit is in flight.
 const maxRoundBytes = 32 << 20
+
+// While its sources read a backlog, a round waits for more rows, up to maxRoundDelay and as long as the next
+// batch follows within maxInputGap. An entry that several batches change is then written only once.
+const (
+	maxRoundDelay = 100 * time.Millisecond
+	maxInputGap   = 20 * time.Millisecond
+)
 
 // round is the work between two commits, and what waits for it to be durable. A unit has at most one
 // commit in flight and gathers the next round meanwhile, so rounds grow when the disk is slow.
@@ -27,10 +37,16 @@ type round struct {
 	// stepped is set if a machine has run, and changed if the unit itself has changed entries.
 	stepped, changed bool
 	housekeeping     bool
+	// firstInput and lastInput are when batches were applied.
+	firstInput, lastInput vtime.Mono
 }
 
 // hold ends a batch except for its acknowledgement.
-func (r *round) hold(in *batch.Batch) {
+func (r *round) hold(in *batch.Batch, now vtime.Mono) {
+	r.lastInput = now
+	if len(r.acks) == 0 {
+		r.firstInput = r.lastInput
+	}
 	r.bytes += batch.Piece{Record: in.Record}.Bytes()
 	r.acks = append(r.acks, in.Lineage)
 	in.Record.Release()
@@ -76,6 +92,9 @@ func (u *unit) commit(l *lanes.Lane) {
 	if u.op.config.Upstream.LapsePending() { // a notification or the next tick tries again
 		return
 	}
+	if u.roundDelay(l.Now()) > 0 {
+		return
+	}
 	u.committing = u.gathering
 	u.gathering = round{}
 	if u.defersWrite() {
@@ -99,6 +118,30 @@ func (u *unit) commit(l *lanes.Lane) {
 	if !u.inFlight { // nothing had to be written
 		u.committed(l, nil)
 	}
+}
+
+// roundDelay returns how long the gathered round may still wait for more rows. Results never wait.
+func (u *unit) roundDelay(now vtime.Mono) time.Duration {
+	r := &u.gathering
+	if len(r.acks) == 0 || len(r.added) > 0 || u.op.Forwards() || u.stopped() || u.unwritten {
+		return 0
+	}
+	for _, lin := range r.acks {
+		if !lin.MayDefer() {
+			return 0
+		}
+	}
+	if u.roundFull() {
+		return 0
+	}
+	return min(maxRoundDelay-now.Sub(r.firstInput), maxInputGap-now.Sub(r.lastInput))
+}
+
+// roundFull reports whether the gathered round must be committed before it takes more rows.
+func (u *unit) roundFull() bool {
+	var due bool
+	u.locked(func() { due = u.state.CommitDue() })
+	return due || u.gathering.full(runtime.Tight(u.op.Alloc))
 }
 
 // needs reports whether a round must include the unit's changed metadata. An idle operator writes

@@ -48,7 +48,7 @@ func (f *flight) BlockSettled(b *ack.Block) { f.unit.post(func(*lanes.Lane) { f.
 func (u *unit) holdForwarded(p runtime.Passing) {
 	s := &u.step
 	if len(s.Forward) == 0 && s.Provisional == nil {
-		u.gathering.hold(p.In)
+		u.gathering.hold(p.In, u.lane.Now())
 		return
 	}
 	if p.Rows = s.Forward; len(p.Rows) == p.In.Rows() {

@@ -187,7 +187,7 @@ func (u *unit) apply(l *lanes.Lane, now vtime.Logical) {
 	}
 	if in.Rows != nil && len(in.Rows) == 0 {
 		u.input = runtime.Passing{}
-		u.gathering.hold(p.In)
+		u.gathering.hold(p.In, u.lane.Now())
 		return
 	}
 	ttl, limit := u.op.lifetime()
@@ -216,7 +216,7 @@ func (u *unit) apply(l *lanes.Lane, now vtime.Logical) {
 	if u.op.Forwards() {
 		u.holdForwarded(p)
 	} else {
-		u.gathering.hold(p.In)
+		u.gathering.hold(p.In, u.lane.Now())
 	}
 }
 

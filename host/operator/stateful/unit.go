@@ -267,12 +267,7 @@ func (u *unit) full() bool {
 		u.op.Flush() // the results may be waiting for FLUSH EACH
 		return true
 	}
-	if !u.inFlight {
-		return false
-	}
-	var due bool
-	u.locked(func() { due = u.state.CommitDue() })
-	return due || u.gathering.full(runtime.Tight(u.op.Alloc))
+	return u.inFlight && u.roundFull()
 }
 
 // arm sets the lane timer to the next deadline that no event announces.
@@ -291,6 +286,9 @@ func (u *unit) arm(l *lanes.Lane) {
 	}
 	if left, ok := u.changeWait(l.Now()); ok && !u.full() {
 		wait = min(wait, max(left, minTimerWait))
+	}
+	if u.gathering.holding() && !u.inFlight { // see roundDelay
+		wait = min(wait, maxInputGap/4)
 	}
 	if wait >= 2*housekeepingInterval || u.stopped() {
 		l.Disarm(&u.timer)
