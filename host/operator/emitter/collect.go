@@ -345,6 +345,9 @@ func (c *collection) hold(input int, record arrow.RecordBatch, rows []int32) {
 		p.source = nil
 		in.Record.Release() // so that wide rows with small payloads do not pile up
 	}
+	if e.holdAhead(c.l, p) {
+		return
+	}
 	e.held.batches = append(e.held.batches, p)
 	e.bundled = e.bundled || len(in.Groups) > 1
 	e.held.bytes += batch.Piece{Record: record}.Bytes()

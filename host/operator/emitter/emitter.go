@@ -67,6 +67,7 @@ type Emitter struct {
 	errors    *runtime.Route    // of error records, nil unless the policy is SEND TO
 	outlets   []*runtime.Outlet // of error records, by partition of keys
 	held      backlog           // collected and not completely answered
+	ahead     backlog           // collected during the flush of held
 	bundled   bool              // something held had several branches
 	nextID    uint64
 	due       bool // the held payloads are to be published
@@ -190,7 +191,7 @@ func (e *Emitter) Open(_ *lanes.Lane, b *runtime.Branch) {
 // Touch reports everything held as alive.
 func (e *Emitter) Touch(monoNS int64) {
 	e.Node().PostHome(func(l *lanes.Lane) {
-		for _, c := range slices.Concat(e.commit.staged.batches, e.held.batches) {
+		for _, c := range slices.Concat(e.commit.staged.batches, e.held.batches, e.ahead.batches) {
 			c.lineage.Touch(monoNS)
 		}
 		if e.once != nil {
@@ -239,6 +240,7 @@ func (e *Emitter) close(ctx context.Context, reason error) error {
 		unanswered, failure := e.held.unanswered(), cmp.Or(reason, errEnded)
 		staged := e.commit.staged.end(failure)
 		e.held.end(failure)
+		unanswered += e.ahead.end(failure)
 		if e.once != nil {
 			e.once.close(failure)
 		}

@@ -120,7 +120,8 @@ func (e *Emitter) flush(l *lanes.Lane) {
 }
 
 // publish starts the next attempt if one is due and the sink is free: as many unanswered payloads as
-// an attempt holds, or else a commit. The relays are blocked until nothing is due.
+// an attempt holds, or else a commit. The relays are blocked until nothing is due, except as
+// mayEncodeAhead allows.
 func (e *Emitter) publish(l *lanes.Lane) {
 	if e.once != nil && !e.once.advance(l) {
 		return
@@ -137,7 +138,7 @@ func (e *Emitter) publish(l *lanes.Lane) {
 		l.Disarm(&e.lingering)
 		e.queue()
 	}
-	e.park(l, true)
+	e.park(l, !e.mayEncodeAhead())
 	if e.sink.under || e.sink.waiting || !e.sink.open || e.session == nil {
 		return
 	}
@@ -289,6 +290,7 @@ func (e *Emitter) apply(l *lanes.Lane, a connector.SinkAnswer) {
 
 // complete ends a flush whose payloads are all answered.
 func (e *Emitter) complete(l *lanes.Lane) {
+	defer e.flushAhead(l)
 	e.bundled, e.due, e.sink.slow = false, false, false
 	e.sink.lastFlush, e.sink.thisFlush = e.sink.thisFlush, 0
 	// Staging the rows of a failing commit again is no success, so the backoff keeps growing.
