@@ -15,6 +15,8 @@ type aggregation struct {
 	input *relation
 	keys  []computed
 	calls []*call
+	// isResult means that the view selects just the keys, so that its result table can remove duplicates.
+	isResult bool
 }
 
 // keyOf returns the key column that equals v, or nil.
@@ -71,9 +73,16 @@ func (a *aggregation) aggregator(c *compiler, s *stream, calls []*call, needed c
 		keys = append(keys, c.read(key.column))
 		op.results[key.column] = inputField(key.column.field)
 	}
+	c.fieldsFor(r, keys)
+	groupBy, closeClause, window := c.closeByWindow(s, r, keys)
+	if a.isResult && window == nil {
+		c.warnOfGrowth(s, "a group for each "+sqlList(valuesOf(a.keys)))
+		s.implicitWeight = s.implicitWeight || !s.weighted
+		s.weighted = true
+		return s
+	}
 	p := c.partitionBy(s, r, keys)
-	keys, closeClause, window := c.closeByWindow(s, r, keys)
-	clauses := listClause("GROUP BY", c.fieldsFor(r, keys)) + c.computeClause(r, calls, op.results) + closeClause
+	clauses := listClause("GROUP BY", c.fieldsFor(r, groupBy)) + c.computeClause(r, calls, op.results) + closeClause
 	in := c.send(s, r, p)
 	op.clauses = fromClause(in) + clauses
 	op.weighted = window == nil

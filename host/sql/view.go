@@ -26,6 +26,9 @@ func CompileView(v *ast.CreateView, env Environment) (plan *Plan, warnings, errs
 		c.checkUnlimitedOrder(result.order[0].value)
 	}
 	fields := c.outputFields(result, env.Sorted)
+	if a, ok := result.relation.operation.(*aggregation); ok && len(v.Key) == 0 {
+		a.isResult = selectsOnlyKeys(result, a)
+	}
 	s := c.lower(result.relation, columnsOf(result.values()...))
 	c.plan.Updating = s.weighted
 	if len(v.Key) > 0 && !s.weighted {
@@ -39,6 +42,13 @@ func CompileView(v *ast.CreateView, env Environment) (plan *Plan, warnings, errs
 		c.sendTo(c.name, c.name, s, fields, partitioning{})
 	}
 	return &c.plan, c.warnings, nil
+}
+
+// selectsOnlyKeys reports whether the rows of a query are exactly the distinct keys of its aggregation.
+func selectsOnlyKeys(result *scope, a *aggregation) bool {
+	return len(a.calls) == 0 && len(result.relation.conditions) == 0 && len(result.bindings) == len(a.keys) &&
+		len(result.key) == len(a.keys) && !slices.ContainsFunc(valuesOf(a.keys), isVolatile) &&
+		all(result.key, func(v *value) bool { return result.indexOf(v) >= 0 })
 }
 
 func (c *compiler) checkUnlimitedOrder(key *value) {

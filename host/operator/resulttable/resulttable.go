@@ -36,7 +36,7 @@ func encodeOp(op string) []byte {
 // Spec returns the description of a result table for the driver.
 func Spec(plan *model.ResultTable) stateful.Spec {
 	spec := stateful.RelationalSpec(&plan.Relational, func() stateful.Machine { return newMachine(plan) })
-	spec.OrderedChanges, spec.UniqueKeys = plan.Rows.Weighted(), !plan.Multiset
+	spec.OrderedChanges, spec.UniqueKeys = plan.Rows.Weighted(), !plan.Multiset && len(plan.Key) < plan.Rows.Values.Len()
 	return spec
 }
 
