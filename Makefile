@@ -173,7 +173,7 @@ soak: build lake previous onnx onnx-models
 
 # The benchmarks in docs/reference/benchmarks.md. bench/peers downloads Benthos. The last ones need
 # CMake, npm and Chromium.
-bench: build bench-out/python/ready bench-lake bench-windows bench-nexmark bench-sql
+bench: build bench-out/python/ready bench-lake bench-jobs bench-nexmark
 	$(GO) test ./bench/relayhop -run '^$$' -bench . -benchtime 300000x -count 5 -cpu 2
 	$(GO) run ./bench/keys -nervixd $(BIN)/nervixd $(KEYS_FLAGS)
 	$(GO) run ./bench/checkpoints
@@ -237,7 +237,7 @@ include capi/python/python.mk
 # The web console: demo-live, lint-console, screenshots.
 include test/clients/console/console.mk
 
-# Stateful operators beside DuckDB and Flink: bench-nexmark, bench-windows, bench-sql.
+# Stateful operators beside DuckDB and Flink: bench-nexmark, bench-jobs.
 include bench/nexmark/nexmark.mk
 
 # Iceberg and Parquet: lake, lake-test, bench-lake.

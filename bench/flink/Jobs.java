@@ -17,7 +17,7 @@ import org.apache.flink.table.api.TableResult;
 import org.apache.flink.table.functions.ScalarFunction;
 
 /**
- * Runs Flink SQL scripts one after another and prints the CPU-seconds of each, from the submission
+ * Runs Flink SQL scripts one after another and prints the wall and CPU seconds of each, from the submission
  * of its job to the end. The arguments are the checkpoint directory and the scripts. Linux only.
  */
 public final class Jobs {
@@ -27,9 +27,9 @@ public final class Jobs {
     int status = 0;
     for (int i = 1; i < args.length; i++) {
       try {
-        double seconds = run(Path.of(args[0]), Path.of(args[i]));
+        String seconds = run(Path.of(args[0]), Path.of(args[i]));
         System.out.println(seconds);
-        System.err.printf("%s: %.2f CPU-seconds%n", args[i], seconds);
+        System.err.printf("%s: %s%n", args[i], seconds);
       } catch (Exception e) {
         System.err.println(args[i] + " failed");
         e.printStackTrace();
@@ -39,7 +39,7 @@ public final class Jobs {
     System.exit(status);
   }
 
-  private static double run(Path checkpoints, Path script) throws Exception {
+  private static String run(Path checkpoints, Path script) throws Exception {
     Configuration settings =
         Configuration.fromMap(
             Map.of(
@@ -61,8 +61,9 @@ public final class Jobs {
       job = tables.executeSql(statement);
     }
     double start = cpuSeconds();
+    long began = System.nanoTime();
     job.await();
-    return cpuSeconds() - start;
+    return (System.nanoTime() - began) / 1e9 + " " + (cpuSeconds() - start);
   }
 
   /** Returns the CPU time of this process without that of the JIT compiler's threads. */

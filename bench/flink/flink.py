@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Measures the CPU time of Flink SQL jobs, for the benchmarks that compare Nervix with Flink."""
+"""Measures Flink SQL jobs, for the benchmarks that compare Nervix with Flink."""
 
 import argparse
 import itertools
@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import sys
 from pathlib import Path
+from typing import NamedTuple
 
 JAVA = [
     "java",
@@ -24,6 +25,13 @@ EMPTY = """CREATE TABLE no_rows (n BIGINT) WITH ('connector' = 'filesystem', 'fo
 """
 
 
+class Times(NamedTuple):
+    """The seconds that a job took."""
+
+    wall: float
+    cpu: float
+
+
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--flink", type=Path, help="also run Flink from this directory; see `make bench-out/flink/ready`")
     parser.add_argument("--warm-up", type=int, default=100_000, help="lines of each input in Flink's warm-up; 0 for none")
@@ -34,8 +42,8 @@ def output(directory: Path, job: str) -> Path:
     return directory / "flink" / job / "**" / "part-*"
 
 
-def measure(home: Path, directory: Path, inputs: list[str], jobs: dict[str, str], warm_up: int) -> dict[str, float]:
-    """Runs the jobs in one JVM, in directory, and returns the CPU-seconds of each.
+def measure(home: Path, directory: Path, inputs: list[str], jobs: dict[str, str], warm_up: int) -> dict[str, Times]:
+    """Runs the jobs in one JVM, in directory, and returns the times of each.
 
     A job is a script whose statements end with a semicolon and a newline. In it, {input} stands for the
     directory of the files named by inputs. Its last statement is a query after {to_file}, {to_nothing}, or
@@ -74,5 +82,6 @@ def measure(home: Path, directory: Path, inputs: list[str], jobs: dict[str, str]
         done = subprocess.run(command, cwd=directory, stdout=subprocess.PIPE, stderr=errors, text=True, check=False)
     if done.returncode != 0:
         sys.exit(f"Flink failed; see {log}")
-    seconds = {name: float(line) for (name, _, _), line in zip(runs, done.stdout.split(), strict=True)}
-    return {name: seconds[name] - seconds["empty"] for name in jobs}
+    lines = zip(runs, done.stdout.splitlines(), strict=True)
+    times = {name: Times(*map(float, line.split())) for (name, _, _), line in lines}
+    return {name: Times(times[name].wall - times["empty"].wall, times[name].cpu - times["empty"].cpu) for name in jobs}

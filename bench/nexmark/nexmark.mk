@@ -3,15 +3,12 @@
 WITH_FLINK = $(if $(FLINK),bench-out/flink/ready)
 COMPARE    = --nervixd $(BIN)/nervixd $(if $(FLINK),--flink bench-out/flink)
 
-.PHONY: bench-nexmark bench-windows bench-sql
+.PHONY: bench-nexmark bench-jobs
 bench-nexmark: build-core bench-out/python/ready $(WITH_FLINK)
 	bench-out/python/bin/python bench/nexmark/nexmark.py $(COMPARE) $(NEXMARK_FLAGS)
 
-bench-windows: build-core bench-out/python/ready $(WITH_FLINK)
-	bench-out/python/bin/python bench/windows/windows.py $(COMPARE) $(WINDOWS_FLAGS)
-
-bench-sql: build-core bench-out/python/ready
-	bench-out/python/bin/python bench/windows/queries.py --nervixd $(BIN)/nervixd $(SQL_FLAGS)
+bench-jobs: build-core bench-out/python/ready $(WITH_FLINK)
+	bench-out/python/bin/python bench/jobs/measure.py $(COMPARE) $(JOBS_FLAGS)
 
 bench-out/flink/ready: bench/flink/pom.xml bench/flink/Jobs.java
 	rm -rf $(@D)

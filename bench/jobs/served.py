@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Measures the CPU time of the server that owns a domain, alone or in a local cluster. Linux only."""
+"""Measures the server that owns a domain, alone or in a local cluster. Linux only."""
 
 import json
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -35,13 +34,13 @@ def cpu_seconds(pid: int) -> float:
                 raise
 
 
-def measure(nervixd: Path, program: Path, nodes: int, rows: int, output: Path, results: int) -> float:
-    """Runs program on 1 or 3 nodes, and returns the CPU-seconds of the owner and its connectors.
+def measure(nervixd: Path, program: str, nodes: int, output: Path, size: int) -> tuple[float, float]:
+    """Runs program on 1 or 3 nodes. Returns the wall time, and the CPU time of the owner and its connectors.
 
-    The time counts from START until output has that many results and the ingestor `reader` of the
-    domain `auctions` has all rows acknowledged. In a cluster of three, the domain has one replica.
+    They count from START until output has size bytes and the ingestor `reader` of the domain `auctions`
+    has all rows acknowledged. In a cluster of three, the domain has one replica.
     """
-    directory = program.parent
+    directory = Path.cwd()
     data, log = directory / "data", directory / "server.log"
     shutil.rmtree(data, ignore_errors=True)
     output.write_bytes(b"")
@@ -50,47 +49,33 @@ def measure(nervixd: Path, program: Path, nodes: int, rows: int, output: Path, r
         command = [str(nervixd.with_name("nervix")), "--context", str(data / "context.json"), *flags, "-f", "-"]
         return subprocess.run(command, input=script, stdout=subprocess.PIPE, text=True, check=True).stdout
 
-    def shard() -> tuple[str, int, int]:
-        status = json.loads(nervix("SHOW CLUSTER STATUS FORMAT JSON"))["shards"][0]
-        return status["owner"], len(status["replicas"]), status["epoch"]
-
     def wait(what: str, done: Callable[[], object]) -> None:
         deadline = time.monotonic() + TIMEOUT
         while not done():
             if server.poll() is not None or time.monotonic() > deadline:
                 sys.exit(f"gave up waiting for {what}; see {log}")
-            time.sleep(0.1)
+            time.sleep(0.005)
 
     command = [str(nervixd), "serve", "--data", str(data), "--nodes", str(nodes)]
     command += [f"--{name}-listen=127.0.0.1:0" for name in ("session", "http", "admin")]
     if nodes > 1:
         command += ["--link-listen=127.0.0.1:0", "--failure-timeout=4s"]
-    with open(log, "wb") as messages, open(output, "rb") as written:
+    with open(log, "wb") as messages:
         server = subprocess.Popen(command, cwd=directory, stdout=messages, stderr=messages)
         try:
             wait("the server", lambda: ("nervixd cluster ready" if nodes > 1 else "nervixd ready") in log.read_text())
-            nervix(program.read_text().removesuffix("START;\n"))
+            nervix(program.removesuffix("START;\n"))
             owner = server.pid
             if nodes > 1:
-                name = f"/data/{shard()[0]}\0".encode()
+                shard = json.loads(nervix("SHOW CLUSTER STATUS FORMAT JSON"))["shards"][0]
+                name = f"/data/{shard['owner']}\0".encode()
                 owner = next(pid for pid in children(server.pid) if name in Path(f"/proc/{pid}/cmdline").read_bytes())
-            start = cpu_seconds(owner)
+            os.sync()
+            used, start = cpu_seconds(owner), time.monotonic()
             nervix("START", "--domain", "auctions")
-            wait("the replica", lambda: shard()[1] == nodes // 2)
-            placement, lines = shard(), 0
-
-            def complete() -> bool:
-                nonlocal lines
-                lines += written.read().count(b"\n")
-                return lines >= results
-
-            wait("the results", complete)
-            position = re.compile(rf"^position:.*line={rows}\b", re.MULTILINE)
-            wait("the last row", lambda: position.search(nervix("DESCRIBE INGESTOR reader", "--domain", "auctions")))
-            seconds = cpu_seconds(owner) - start
-            if shard() != placement:
-                sys.exit(f"the domain moved or lost its replica during the run; see {log}")
-            return seconds
+            wait("the results", lambda: output.stat().st_size >= size)
+            wait("the last row", lambda: "unresolved: 0" in nervix("DESCRIBE INGESTOR reader", "--domain", "auctions"))
+            return time.monotonic() - start, cpu_seconds(owner) - used
         finally:
             server.terminate()
             server.wait()
