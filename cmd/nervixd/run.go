@@ -440,10 +440,12 @@ func (r *fileRun) watch(ctx context.Context, o runOptions) error {
 		case p.Finite > 0 && p.Ended+p.Blocked == p.Finite && p.SinkWait > o.drain && now.Sub(pausedAt) > o.drain:
 			return errSinkTimeout
 		}
+		pause := watchEvery
 		if p.Finite > 0 && p.Ended+p.Blocked == p.Finite {
+			pause /= 5
 			r.node.Engine().Flush() // no more rows come, so none waits for the end of a FLUSH EACH
 		}
-		if osclock.Wait(ctx, watchEvery) != nil {
+		if osclock.Wait(ctx, pause) != nil {
 			return nil // a signal: drain and report
 		}
 	}

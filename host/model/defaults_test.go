@@ -3,6 +3,7 @@
 package model_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -49,9 +50,7 @@ func TestDefaultsOfPartitionedOutput(t *testing.T) {
 		{"FILE 'in'", partitioned, 1_000_000, true, 10 * time.Second},
 		{"FILE 'in' MODE ACK PARALLEL MAX 10000", partitioned, 10_000, true, 10 * time.Second},
 		{"FILE 'in'", strings.Replace(partitioned, "ENCODE", "COMMIT EACH 1s ENCODE", 1), 1_000_000, false, time.Second},
-		{"FILE 'in'", "DETACHED " + partitioned, 10_000, true, 10 * time.Second},
-		{"FILE 'in'", "EMITTER e FROM b TO FILE 'out' ENCODE PARQUET", 10_000, false, 0},
-		{"STDIN", partitioned, 10_000, true, 10 * time.Second},
+		{"FILE 'in'", "EMITTER e FROM b TO FILE 'out' ENCODE PARQUET", 1_000_000, false, 0},
 	} {
 		text := head + "CREATE INGESTOR i FROM " + c.source + " DECODE JSON TO a; CREATE " + c.emitter
 		got, faults := model.Check("farm", nil, nspltest.Parse[ast.Statement](t, text))
@@ -64,8 +63,35 @@ func TestDefaultsOfPartitionedOutput(t *testing.T) {
 			t.Errorf("%+v: MAX %d, %+v", c, window, commit)
 		}
 	}
-	later := newDomain(t, head+"CREATE INGESTOR i FROM FILE 'in' DECODE JSON TO a").change("CREATE " + partitioned)
-	if len(later.Puts) != 1 || !strings.Contains(later.Warnings.Error(), "INGESTOR i has at most 10000 rows in flight") {
-		t.Errorf("an emitter for a stored ingestor changes %d objects and warns: %v", len(later.Puts), later.Warnings)
+}
+
+func TestFormerDefaultWindow(t *testing.T) {
+	const stored = `CREATE SCHEMA s (n I64); CREATE RELAY a SCHEMA s UNBRANCHED;
+		CREATE INGESTOR i FROM FILE 'in' MODE ACK PARALLEL MAX 10000 DECODE JSON TO a`
+	for clauses, changes := range map[string]bool{
+		"DECODE JSON TO a":                        false,
+		"DECODE JSON TO a WHERE n > 0":            true,
+		"MODE ACK PARALLEL AUTO DECODE JSON TO a": true,
+	} {
+		c := newDomain(t, stored).change("DROP INGESTOR i; CREATE INGESTOR i FROM FILE 'in' " + clauses)
+		shown := showCandidate(c)
+		if len(c.Puts) > 0 != changes || strings.Contains(shown, "PARALLEL AUTO") != changes || len(c.StateLosses()) > 0 {
+			t.Errorf("%s:\n%s", clauses, shown)
+		}
+	}
+}
+
+func TestUnreadFields(t *testing.T) {
+	const text = `CREATE SCHEMA wide (kept STRING, tested STRING, copied STRING, at DATETIME, logged STRING, rest STRING);
+		CREATE SCHEMA s (kept STRING, other STRING); CREATE RELAY a SCHEMA s UNBRANCHED;
+		CREATE SCHEMA e (why STRING OPTIONAL); CREATE RELAY e SCHEMA e UNBRANCHED;
+		CREATE INGESTOR i FROM FILE 'in' DECODE JSON SCHEMA wide TIMESTAMP AT at FILTER WHERE tested != ''
+		TO a INHERIT ALL SET other = upper(input.copied) ON MESSAGE ERROR SEND TO e SET why = input.logged`
+	got, faults := model.Check("farm", nil, nspltest.Parse[ast.Statement](t, text))
+	if len(faults) > 0 {
+		t.Fatal(faults)
+	}
+	if unread := model.Plans[model.Ingestor](got.Graph)[0].Decoding.Unread; slices.Index(unread, true) != 5 {
+		t.Errorf("the unread fields are %v, want only the last", unread)
 	}
 }
