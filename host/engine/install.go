@@ -23,6 +23,9 @@ import (
 // epoch has ended is revoked before Install returns, even if its reconciler is busy.
 func (e *Engine) Install(_ context.Context, prev, next *registry.State) error {
 	e.upgrading.Store(!next.Upgraded())
+	if next.Upgraded() && e.config.Store != nil {
+		e.config.Store.AllowSegments()
+	}
 	totals := e.totalsBeforeMoves(prev, next)
 	if e.config.Standby != nil {
 		e.config.Standby.Follow(next) // first, so that no execution is ahead of its replication

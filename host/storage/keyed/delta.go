@@ -42,7 +42,7 @@ func readDelta(delta []byte, visit func(offset int)) error {
 	for at := 1; at < len(delta); {
 		rest := delta[at+1:]
 		if len(rest) >= 2 && rest[0]|rest[1] < 0x80 && delta[at]&^storedFlags == 0 { // short key and value
-			if k, v := int(rest[0]), int(rest[1]); 2+k+v <= len(rest) && validKey(rest[2:2+k]) {
+			if k, v := int(rest[0]), int(rest[1]); 2+k+v <= len(rest) && ValidKey(rest[2:2+k]) {
 				visit(at)
 				at += 3 + k + v
 				continue
@@ -54,7 +54,7 @@ func readDelta(delta []byte, visit func(offset int)) error {
 			return errUnreadable("a delta has a malformed record")
 		}
 		rest = rest[n+m:]
-		if k > uint64(len(rest)) || v > uint64(len(rest))-k || !validKey(rest[:k]) {
+		if k > uint64(len(rest)) || v > uint64(len(rest))-k || !ValidKey(rest[:k]) {
 			return errUnreadable("a delta has a malformed record")
 		}
 		visit(at)

@@ -11,7 +11,7 @@ func EntryKey(b Branch, t Table, subkey []byte) []byte {
 
 // SplitEntryKey is the inverse of EntryKey. The subkey shares the bytes of key.
 func SplitEntryKey(key []byte) (b Branch, t Table, subkey []byte, err error) {
-	if !validKey(key) {
+	if !ValidKey(key) {
 		return 0, 0, nil, errUnreadable("an entry has a malformed key")
 	}
 	return branchOf(key), tableOf(key), key[prefixLen(key):], nil

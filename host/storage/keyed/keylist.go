@@ -53,7 +53,7 @@ func (l *KeyList) At(i int) (Branch, []byte) {
 func (s *Tables) InsertAt(l *KeyList, i int, value []byte) (old []byte, created bool) {
 	if len(l.hashes) == 0 {
 		for n := range l.ends {
-			l.hashes = append(l.hashes, s.hash(l.key(n)))
+			l.hashes = append(l.hashes, hashKey(l.key(n)))
 			if n < slotDistance {
 				s.index.prefetchSlots(l.hashes[n])
 			}
@@ -61,14 +61,15 @@ func (s *Tables) InsertAt(l *KeyList, i int, value []byte) (old []byte, created 
 	}
 	if n := i + slotDistance; n < len(l.hashes) {
 		s.index.prefetchSlots(l.hashes[n])
+		s.prefetchFilters(l.hashes[n])
 	}
 	if n := i + recordDistance; n < len(l.hashes) {
 		s.prefetchRecord(l.hashes[n])
 	}
 	var p place
-	if s.locateHashed(&p, l.key(i), l.hashes[i]); p.ref == 0 && s.spill.entries > 0 {
+	if s.locateHashed(&p, l.key(i), l.hashes[i]); p.ref == 0 && s.spill.any() {
 		if b := branchOf(p.key); s.maybeSpilled(b) {
-			s.loadIfSpilled(&p, b, l.table)
+			s.loadIfSpilled(&p, b)
 		}
 	}
 	if p.found {

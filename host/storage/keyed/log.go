@@ -51,3 +51,10 @@ type RangeScanner interface {
 	// The slices are valid during the call. It blocks on the disk.
 	ScanRanges(ranges []Range, yield func(i int, key, value []byte) bool) error
 }
+
+// FilteredLog is implemented by a Log that can rule out most absent keys without reading the disk.
+type FilteredLog interface {
+	// Filters returns filters that together have the keys of all entries merged so far. The Log
+	// accounts for their memory. It may block on the disk.
+	Filters() ([]Filter, error)
+}

@@ -73,6 +73,14 @@ func (m *Memory) Compact() {
 		d.log.merged++
 	}
 	m.unmerged, m.bytes = nil, 0
+	if merger.Cutoffs != nil {
+		for key, value := range m.values {
+			if merger.Cutoffs.Expired([]byte(key), value) {
+				m.keys.remove([]byte(key))
+				delete(m.values, key)
+			}
+		}
+	}
 	_ = merger.Merge(func(key, value []byte, deleted bool) error {
 		_, exists := m.values[string(key)]
 		switch {

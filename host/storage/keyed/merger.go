@@ -23,6 +23,11 @@ const (
 // partitions by ranges of keys, each of which is then sorted within the cache. The ranges follow the first
 // records. If later ones are distributed differently, the merge is slower but still correct.
 type Merger struct {
+	// Cutoffs has those of the added deltas. They apply only to entries that were merged earlier.
+	Cutoffs Cutoffs
+	// Replaced is set by Merge. It estimates how many earlier entries are overwritten or deleted.
+	Replaced int64
+
 	// sample has all records until there are partitions.
 	sample      partition
 	sampleBytes int
@@ -67,7 +72,12 @@ func prefixOf(data []byte) (prefix keyPrefix, size int) {
 
 // Add validates and copies the next delta. After an error the Merger must be discarded.
 func (m *Merger) Add(delta []byte) error {
-	if err := readDelta(delta, func(int) {}); err != nil {
+	err := readDelta(delta, func(at int) {
+		if delta[at] == cutoffFlags {
+			m.addIfCutoff(delta[at:])
+		}
+	})
+	if err != nil {
 		return err
 	}
 	records := delta[1:]
@@ -81,6 +91,17 @@ func (m *Merger) Add(delta []byte) error {
 	}
 	m.distribute(records)
 	return nil
+}
+
+func (m *Merger) addIfCutoff(record []byte) {
+	table, before, ok := parseCutoff(record)
+	if !ok {
+		return
+	}
+	if m.Cutoffs == nil {
+		m.Cutoffs = Cutoffs{}
+	}
+	m.Cutoffs.Raise(table, before)
 }
 
 // distribute adds valid records to their partitions. It runs the binary searches of several records side
@@ -143,6 +164,7 @@ func (m *Merger) divide() {
 // It omits keys that were both created and deleted by the deltas.
 func (m *Merger) Merge(yield func(key, value []byte, deleted bool) error) error {
 	var s sorter
+	defer func() { m.Replaced = s.replaced }()
 	if m.partitions == nil {
 		return s.sort(&m.sample, yield)
 	}

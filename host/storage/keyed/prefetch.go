@@ -48,7 +48,7 @@ func (s *Tables) Prefetch(groups []batch.Group) {
 		case !locateName(g.Key):
 		case p.found:
 			branches = append(branches, Branch(binary.BigEndian.Uint64(p.value)))
-		case p.ref == 0 && s.spill.filter.has(p.hash):
+		case p.ref == 0 && s.mayBeStored(p.hash):
 			missing, ranges = append(missing, g.Key), append(ranges, pointRange(p.key))
 		}
 	}

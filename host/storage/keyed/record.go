@@ -117,7 +117,8 @@ func idOf(key []byte) (id uint64) {
 
 func branchOf(key []byte) Branch { return Shared(key[0]) | Branch(idOf(key)) }
 
-func validKey(key []byte) bool {
+// ValidKey reports whether key is long enough for the group, branch and table of an entry key.
+func ValidKey(key []byte) bool {
 	return len(key) >= 3 && key[1] <= longID+idBits/8 && len(key) >= prefixLen(key)
 }
 

@@ -37,12 +37,36 @@ func (s *Tables) scan(b Branch, t Table, from, to []byte, descending, values boo
 	lo, hi := s.bounds[start:mid:mid], s.bounds[mid:len(s.bounds):len(s.bounds)]
 	s.scans++
 	if s.traits[t].sorted {
+		s.sortKeys(t)
 		s.scanSorted(b, lo, hi, descending, values, yield)
 	} else {
 		s.scanAll(lo, hi, yield)
 	}
 	s.scans--
 	s.bounds = s.bounds[:start]
+}
+
+// sortKeys adds the keys of a table to the sorted sets, unless they are there. That costs more than
+// all else in an insertion, and many large tables are never scanned, so it waits for the first scan.
+func (s *Tables) sortKeys(t Table) {
+	if s.traits[t].inKeySet {
+		return
+	}
+	s.traits[t].inKeySet = true
+	var keys sorter
+	for n := range s.arena.chunks {
+		keys.chunks = append(keys.chunks, s.arena.chunks[n].data)
+		s.arena.each(uint32(n), func(r ref, flags byte, key, _ []byte) bool {
+			if flags&flagDeleted == 0 && tableOf(key) == t {
+				keys.items = append(keys.items, mergeItem{sortWord(key), r.chunk(), uint32(r.offset())})
+			}
+			return true
+		})
+	}
+	_ = keys.merge(keys.items, make([]mergeItem, len(keys.items)), 0, func(key, _ []byte, _ bool) error {
+		s.setBytes += s.setOf(key).insert(key)
+		return nil
+	})
 }
 
 // scanSorted alternates between loading a part of the range and visiting that part in memory.
@@ -52,7 +76,7 @@ func (s *Tables) scanSorted(b Branch, lo, hi []byte, descending, values bool, yi
 		if !values { // a set never overwrites the bytes of its keys
 			return key, yield(key[prefix:], nil)
 		}
-		_, r := s.index.find(&s.arena, s.hash(key), key)
+		_, r := s.index.find(&s.arena, hashKey(key), key)
 		key, value, _ := splitRecord(s.arena.record(r))
 		return key, yield(key[prefix:], value)
 	}
@@ -146,11 +170,12 @@ func (s *Tables) scanAll(lo, hi []byte, yield func(subkey, value []byte) bool) {
 	}
 	var p place
 	more, prefix := true, prefixLen(lo)
-	for from := lo; more && s.spill.entries > 0 && from != nil && bytes.Compare(from, hi) < 0; {
+	for from := lo; more && s.spill.any() && from != nil && bytes.Compare(from, hi) < 0; {
 		var page [][2][]byte
 		page, from = s.readPage(from, hi)
 		for _, entry := range page {
-			if s.locate(&p, entry[0]); more && p.ref == 0 {
+			s.locate(&p, entry[0])
+			if more && p.ref == 0 && !s.hasExpired(entry[0], entry[1]) {
 				more = yield(entry[0][prefix:], entry[1])
 			}
 		}

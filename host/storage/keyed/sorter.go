@@ -11,7 +11,8 @@ import (
 type sorter struct {
 	chunks         [][]byte
 	items, scratch []mergeItem
-	sink           byte // keeps the reads of prefetch
+	sink           byte  // keeps the reads of prefetch
+	replaced       int64 // counts the yielded keys that existed before their first change
 }
 
 type mergeItem struct {
@@ -74,7 +75,9 @@ func (s *sorter) merge(items, scratch []mergeItem, depth int, yield func(key, va
 		}
 		last := s.chunks[run[n-1].chunk][run[n-1].offset:]
 		deleted := last[0]&flagDeleted != 0
-		if deleted && s.chunks[run[0].chunk][run[0].offset]&flagFresh != 0 {
+		if s.chunks[run[0].chunk][run[0].offset]&flagFresh == 0 {
+			s.replaced++
+		} else if deleted {
 			continue
 		}
 		key, value, _ := splitRecord(last)

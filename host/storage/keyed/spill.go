@@ -22,13 +22,12 @@ type spill struct {
 	entries int64
 	// below bounds the branch ids with spilled entries, so that new branches never read the Log.
 	below    [Groups]uint64
-	filter   filter
+	filters  []Filter          // of the Log; nil until a lookup needs them
 	horizons map[string][]byte // by prefix; see loadPart
 	// resident is true for a branch of which nothing is spilled, and false for one that is too large to
 	// be loaded whole. Any element may be missing.
 	resident map[Branch]bool
-	times    timeSample
-	sweep    *sweep
+	times    map[Table]*timeHistogram // none is empty
 
 	short       bool   // the last commit could not spill enough
 	requested   uint64 // the newest delta whose merge was requested
@@ -37,22 +36,46 @@ type spill struct {
 }
 
 func (sp *spill) memory() int64 {
-	n := sp.filter.bytes + int64(96*len(sp.horizons)+residentBytes*len(sp.resident)+16*cap(sp.times.samples))
-	if sp.sweep != nil {
-		n += sp.sweep.filter.bytes
-	}
-	return n
+	return int64(96*len(sp.horizons) + residentBytes*len(sp.resident))
 }
+
+// any reports whether there may be spilled entries.
+func (sp *spill) any() bool { return sp.entries > 0 || len(sp.times) > 0 }
 
 func (s *Tables) maybeSpilled(b Branch) bool {
-	return s.spill.entries > 0 && b.id() < s.spill.below[b.Group()]
+	return s.spill.any() && b.id() < s.spill.below[b.Group()]
 }
 
-func (s *Tables) allowance() int64 { return min(s.config.Log.Allowance(s.memory()), maxLaneBytes) }
+// allowance returns the bytes of memory that the lane may use.
+func (s *Tables) allowance() int64 {
+	allowed := min(s.config.Log.Allowance(s.memory()), maxLaneBytes)
+	if w := &s.working; w.base > 0 {
+		w.extra = min(max(w.extra, 0), allowed)
+		return min(allowed, w.base+w.extra)
+	}
+	return allowed
+}
+
+// workingSet limits the memory of a state with Expiring tables, most of whose entries are never read
+// again. The limit grows while more than one in reloadWeight of the spilled bytes is read back, and
+// shrinks otherwise. The zero value sets no limit.
+type workingSet struct{ base, extra int64 }
+
+const (
+	baseWorkingSetBytes = 128 << 20 // for all lanes together
+	reloadWeight        = 64
+)
+
+func newWorkingSet(c Config) workingSet {
+	if c.Form == nil { // one lane has all entries
+		return workingSet{base: baseWorkingSetBytes}
+	}
+	return workingSet{base: baseWorkingSetBytes / int64(c.Lanes)}
+}
 
 // validate reports whether a stored entry fits its table, and fails the state if not.
 func (s *Tables) validate(key, value []byte) bool {
-	if !validKey(key) {
+	if !ValidKey(key) {
 		s.fail(errUnreadable("a stored entry has a malformed key"))
 		return false
 	}
@@ -69,7 +92,7 @@ func (s *Tables) admit(p *place, value []byte) {
 	r, dst := s.arena.add(tailMerged, 0, p.key, len(value))
 	copy(dst, value)
 	s.index.set(p.slot, p.hash, r)
-	if s.traits[tableOf(p.key)].sorted {
+	if s.traits[tableOf(p.key)].inKeySet {
 		s.setBytes += s.setOf(p.key).insert(p.key)
 	}
 }
@@ -77,28 +100,43 @@ func (s *Tables) admit(p *place, value []byte) {
 // loadScanned adds an entry that a scan of the Log returned, unless memory overrides it.
 func (s *Tables) loadScanned(key, value []byte) {
 	var p place
-	if s.locate(&p, key); p.ref == 0 && s.validate(key, value) {
-		s.admit(&p, value)
-		s.spill.entries--
+	s.locate(&p, key)
+	if p.ref == 0 {
+		s.reload(&p, value)
 	}
 }
 
-// loadIfSpilled is loadEntry, unless the entry is known not to be in the Log.
-func (s *Tables) loadIfSpilled(p *place, b Branch, t Table) {
-	if (s.traits[t].unfiltered || s.spill.filter.has(p.hash)) && !s.spill.resident[b] {
-		s.loadEntry(p)
+// loadIfSpilled reads the entry at p from the Log, and updates p if there is one.
+func (s *Tables) loadIfSpilled(p *place, b Branch) {
+	if !s.mayBeStored(p.hash) || s.spill.resident[b] {
+		return
 	}
-}
-
-// loadEntry reads the entry at p from the Log, and updates p if there is one.
-func (s *Tables) loadEntry(p *place) {
 	value, ok, err := s.config.Log.Get(s.spill.value[:0], p.key)
-	if s.fail(err); err == nil && ok && s.validate(p.key, value) {
-		s.admit(p, value)
-		s.spill.entries--
+	s.fail(err)
+	if err == nil && ok {
 		s.spill.value = value
-		s.locate(p, p.key)
+		s.reload(p, value)
+		s.locateHashed(p, p.key, p.hash)
 	}
+}
+
+// reload moves a spilled entry to memory, which has nothing at p. It skips one that has expired.
+func (s *Tables) reload(p *place, value []byte) {
+	if !s.validate(p.key, value) || s.hasExpired(p.key, value) {
+		return
+	}
+	s.admit(p, value)
+	t, size := tableOf(p.key), int64(len(p.key)+len(value))
+	s.working.extra += reloadWeight * size
+	if s.traits[t].expiring {
+		if h := s.spill.times[t]; h == nil || !h.remove(timeOf(value), size) {
+			// Its bucket has expired, but the cutoff went back before the Log dropped the entry.
+			s.counts[t]++
+			s.bytes += size
+			return
+		}
+	}
+	s.spill.entries--
 }
 
 // loadAll counts the stored entries, and loads them until memory is short.
@@ -115,12 +153,12 @@ func (s *Tables) loadAll() {
 			}
 			s.counts[tableOf(key)]++
 			s.bytes += int64(len(key) + len(value))
-			if !full && births != s.arena.births { // leave room for the filter and for new entries
+			if !full && births != s.arena.births { // leave room for new entries
 				full, births = s.memory() > s.allowance()/4*3, s.arena.births
 			}
 			if full {
 				s.spill.active = true
-				s.noteSpilled(key, value, s.hash(key))
+				s.noteSpilled(key, value)
 				return true
 			}
 			var p place
@@ -133,11 +171,11 @@ func (s *Tables) loadAll() {
 }
 
 // noteSpilled records that an entry is only in the Log.
-func (s *Tables) noteSpilled(key, value []byte, hash uint64) {
+func (s *Tables) noteSpilled(key, value []byte) {
 	sp, t := &s.spill, tableOf(key)
 	if sp.horizons == nil {
 		sp.horizons = make(map[string][]byte)
-		sp.filter.first = 2 * s.index.used
+		sp.times = make(map[Table]*timeHistogram)
 	}
 	sp.entries++
 	sp.below[key[0]] = max(sp.below[key[0]], idOf(key)+1)
@@ -145,16 +183,15 @@ func (s *Tables) noteSpilled(key, value []byte, hash uint64) {
 		delete(sp.resident, b)
 	}
 	tr := &s.traits[t]
-	if !tr.unfiltered {
-		if sp.filter.add(hash); sp.sweep != nil {
-			sp.sweep.filter.add(hash)
-			sp.sweep.behind++
-		}
-	}
 	if tr.expiring {
-		sp.times.add(t, timeOf(value))
+		h := sp.times[t]
+		if h == nil {
+			h = new(timeHistogram)
+			sp.times[t] = h
+		}
+		h.add(timeBucket{timeOf(value), 1, int64(len(key) + len(value))})
 	}
-	if prefix := key[:prefixLen(key)]; tr.sorted && bytes.Compare(key, sp.horizons[string(prefix)]) < 0 {
+	if prefix := key[:prefixLen(key)]; tr.inKeySet && bytes.Compare(key, sp.horizons[string(prefix)]) < 0 {
 		sp.horizons[string(prefix)] = bytes.Clone(key)
 	}
 }
@@ -162,13 +199,13 @@ func (s *Tables) noteSpilled(key, value []byte, hash uint64) {
 // limitMemory starts, continues or ends spilling. It runs right after the changes were sealed.
 func (s *Tables) limitMemory() {
 	sp, allowed := &s.spill, s.allowance()
-	if sp.entries == 0 && sp.horizons != nil {
+	if !sp.any() && sp.horizons != nil {
 		*sp = spill{active: true, since: sp.since, requested: sp.requested, unrequested: sp.unrequested}
 	}
 	switch used := s.memory(); {
 	case used > allowed && !sp.active:
 		sp.active, sp.since = true, s.deltas
-	case used < allowed/2 && sp.entries == 0:
+	case used < allowed/2 && !sp.any():
 		sp.active = false
 	}
 	s.evict(allowed, true)
@@ -210,18 +247,38 @@ func (s *Tables) evict(allowed int64, reuse bool) {
 		if s.memory() <= allowed-min(allowed/32, 4<<20) {
 			break
 		}
-		a.each(n, func(r ref, flags byte, key, value []byte) bool {
-			hash := s.hash(key)
-			if flags&flagDeleted == 0 {
-				if s.noteSpilled(key, value, hash); s.traits[tableOf(key)].sorted {
-					s.setBytes += s.setOf(key).remove(key)
-				}
-			}
-			s.index.remove(s.index.slotOf(hash, r))
-			return true
-		})
+		s.evictChunk(n)
 		a.release(n, reuse)
 		s.index.shrink()
 	}
 	s.allowance()
+}
+
+type hashedRef struct {
+	hash uint64
+	ref  ref
+}
+
+// evictChunk removes the records of a merged chunk from the index. The first pass prefetches the
+// slots that the second one clears.
+func (s *Tables) evictChunk(n uint32) {
+	s.spill.filters = nil // they may be older than the chunk
+	s.working.extra -= int64(s.arena.chunks[n].live)
+	s.evicted = s.evicted[:0]
+	s.arena.each(n, func(r ref, flags byte, key, value []byte) bool {
+		hash := hashKey(key)
+		s.index.prefetchSlots(hash)
+		s.evicted = append(s.evicted, hashedRef{hash, r})
+		if flags&flagDeleted != 0 {
+			return true
+		}
+		s.noteSpilled(key, value)
+		if s.traits[tableOf(key)].inKeySet {
+			s.setBytes += s.setOf(key).remove(key)
+		}
+		return true
+	})
+	for _, e := range s.evicted {
+		s.index.remove(s.index.slotOf(e.hash, e.ref))
+	}
 }

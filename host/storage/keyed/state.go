@@ -8,7 +8,7 @@
 //
 // Everything is an entry with a key of the form group, branch, table, subkey: also timers and the
 // branches themselves. Entries are records in append-only chunks of bytes, found through one hash
-// index. The keys of tables that can be scanned are also kept in a sorted set per group.
+// index. From the first scan of a table on, its keys are also kept in a sorted set per group.
 //
 // The first change to an entry after a commit appends a copy of its record, and later ones modify
 // that copy. The records appended since the last commit therefore are the next delta.
@@ -16,9 +16,9 @@
 // # Spilling
 //
 // A Log merges deltas into sorted entries, which can be read back. When memory is short, the oldest
-// chunks whose deltas have been merged are dropped, and their keys are added to a Bloom filter. The
-// invariant is that memory overrides the Log: while anything is spilled, every change that the Log
-// has not merged is in memory, including deletions.
+// chunks whose deltas have been merged are dropped. The invariant is that memory overrides the Log:
+// while anything is spilled, every change that the Log has not merged is in memory, including
+// deletions. The Log's Bloom filters spare most absent keys a read.
 package keyed
 
 import "github.com/nervix-go/nervix/host/kernel/batch"
@@ -109,8 +109,9 @@ type State interface {
 	Scan(b Branch, t Table, from, to []byte, descending bool, yield func(subkey, value []byte) bool)
 	// ScanKeys is an ascending Scan that may pass nil for each value, which saves a lookup.
 	ScanKeys(b Branch, t Table, from []byte, yield func(subkey, value []byte) bool)
-	// Expire removes at most limit entries of an Expiring table whose time is before the given one,
-	// and reports whether more may remain. Removal may lag, so readers compare the time themselves.
+	// Expire removes entries of an Expiring table whose time is before the given one, at most limit of
+	// them from memory, and reports whether more may remain. Removal may lag, and a spilled entry may
+	// return after a restart, so readers compare the time themselves.
 	Expire(t Table, before int64, limit int) (more bool)
 
 	// Hint announces a lookup, and Warm loads the announced entries into the CPU cache. They change no

@@ -5,7 +5,6 @@ package keyed
 import (
 	"cmp"
 	"fmt"
-	"hash/maphash"
 	"math"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
@@ -28,21 +27,19 @@ type Config struct {
 
 // traits describes how the entries of a table are kept.
 type traits struct {
-	defined  bool
-	sorted   bool // keys are in a keySet
-	expiring bool
-	// unfiltered keys are left out of the Bloom filter, because absent ones are rarely looked up.
-	unfiltered bool
-	minValue   int // validates stored entries
-	minSubkey  int
-	cutoff     int64 // of the last call of Expire
+	defined   bool
+	sorted    bool // it can be scanned in order
+	inKeySet  bool // its keys in memory are in a keySet; see sortKeys
+	expiring  bool
+	minValue  int // validates stored entries
+	minSubkey int
+	cutoff    int64 // of the last call of Expire
 }
 
 // Tables implements State, and commits its changes to a Log. It is not safe for concurrent use.
 type Tables struct {
 	config Config
 	traits [256]traits
-	seed   maphash.Seed
 
 	arena    arena
 	index    index
@@ -52,6 +49,7 @@ type Tables struct {
 	cache    keyCache
 	spill    spill
 	growth   growth
+	working  workingSet
 
 	counts [256]int64 // live entries by table, in memory or spilled
 	bytes  int64      // their keys and values
@@ -63,8 +61,9 @@ type Tables struct {
 	key, subkey []byte // scratch
 	bounds      []byte // stack of the bounds of running scans
 	scans       int
-	hints       []uint64 // hashes of the keys for Warm
-	sink        uint64   // keeps the reads of Warm
+	hints       []uint64    // hashes of the keys for Warm
+	evicted     []hashedRef // scratch
+	sink        uint64      // keeps the reads of Warm
 }
 
 var _ State = (*Tables)(nil)
@@ -76,20 +75,21 @@ func Load(c Config) (*Tables, error) {
 	if len(c.Layouts) > MaxTables || c.Lane < 0 || c.Lane >= c.Lanes {
 		return nil, fmt.Errorf("keyed: invalid configuration: %d tables, lane %d of %d", len(c.Layouts), c.Lane, c.Lanes)
 	}
-	s := &Tables{config: c, seed: maphash.MakeSeed()}
+	s := &Tables{config: c}
 	s.arena.chunks, s.index.slots = make([]chunk, 1), make([]uint64, minSlots)
 	for t, layout := range c.Layouts {
 		if s.traits[t] = (traits{defined: true, sorted: true}); layout == Expiring {
 			s.traits[t] = traits{defined: true, expiring: true, minValue: 8, cutoff: math.MinInt64}
+			s.working = newWorkingSet(c)
 		}
 	}
 	s.traits[tableNames] = traits{defined: true, minValue: 8}
-	s.traits[tableKeys] = traits{defined: true, sorted: true, unfiltered: true, minSubkey: 8, minValue: 4}
+	s.traits[tableKeys] = traits{defined: true, sorted: true, inKeySet: true, minSubkey: 8, minValue: 4}
 	s.traits[tableLastID] = traits{defined: true, minValue: 8}
-	s.traits[tableTouched] = traits{defined: true, unfiltered: true, minValue: 16}
+	s.traits[tableTouched] = traits{defined: true, minValue: 16}
 	s.traits[tableSchema] = traits{defined: true}
 	for q := range s.queues {
-		s.traits[tableTimers+Table(q)] = traits{defined: true, sorted: true, unfiltered: q == idleQueue, minSubkey: 16}
+		s.traits[tableTimers+Table(q)] = traits{defined: true, sorted: true, inKeySet: true, minSubkey: 16}
 		for g := c.Lane; g < Groups; g += c.Lanes {
 			s.queues[q].invalidate(uint8(g))
 		}
@@ -139,8 +139,6 @@ func (s *Tables) setOf(key []byte) *keySet {
 	return &s.sets[key[0]][0]
 }
 
-func (s *Tables) hash(key []byte) uint64 { return maphash.Bytes(s.seed, key) }
-
 // place is the result of a lookup. It is valid until the index changes.
 type place struct {
 	key  []byte
@@ -153,7 +151,7 @@ type place struct {
 }
 
 // locate looks a key up in memory.
-func (s *Tables) locate(p *place, key []byte) { s.locateHashed(p, key, s.hash(key)) }
+func (s *Tables) locate(p *place, key []byte) { s.locateHashed(p, key, hashKey(key)) }
 
 func (s *Tables) locateHashed(p *place, key []byte, hash uint64) {
 	p.key, p.hash, p.value, p.found = key, hash, nil, false
@@ -173,7 +171,7 @@ func (s *Tables) makeKey(b Branch, t Table, subkey []byte) []byte {
 // lookUp finds an entry, and loads it if it is spilled.
 func (s *Tables) lookUp(p *place, b Branch, t Table, subkey []byte) {
 	if s.locate(p, s.makeKey(b, t, subkey)); p.ref == 0 && s.maybeSpilled(b) {
-		s.loadIfSpilled(p, b, t)
+		s.loadIfSpilled(p, b)
 	}
 }
 
@@ -207,7 +205,7 @@ func (s *Tables) write(p *place, t Table, size int) []byte {
 	if s.bytes += int64(size - len(p.value)); !p.found {
 		s.counts[t]++
 		s.bytes += int64(len(p.key))
-		if tr.sorted {
+		if tr.inKeySet {
 			s.setBytes += s.setOf(p.key).insert(p.key)
 		}
 	}
@@ -221,7 +219,7 @@ func (s *Tables) remove(p *place, t Table) {
 	fresh := s.freshFlag(p)
 	if p.ref != 0 {
 		s.arena.kill(p.ref)
-		if s.traits[t].sorted {
+		if s.traits[t].inKeySet {
 			s.setBytes += s.setOf(p.key).remove(p.key)
 		}
 	}
@@ -323,9 +321,7 @@ func (s *Tables) SetFingerprint(fingerprint []byte) {
 // Commit also frees and spills memory, so it should be called periodically even without changes. It
 // invalidates all returned slices.
 func (s *Tables) Commit(done func(error)) bool {
-	if s.err == nil {
-		s.maintainFilter()
-	}
+	s.spill.filters = nil // the Log may have replaced them
 	if s.err != nil {
 		done(s.err)
 		return true
@@ -377,7 +373,7 @@ func (s *Tables) reclaim() {
 		}
 		if c.live > 0 || c.tombs > 0 {
 			a.each(n, func(r ref, flags byte, key, value []byte) bool {
-				hash := s.hash(key)
+				hash := hashKey(key)
 				slot := s.index.slotOf(hash, r)
 				if flags&flagDeleted != 0 {
 					s.index.remove(slot)

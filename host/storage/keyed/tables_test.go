@@ -396,6 +396,7 @@ func (x *trial) verify(lane int) {
 // verifySizes recounts the entries. A count of spilled entries that is too low would hide them.
 func (x *trial) verifySizes(s *Tables) {
 	var want Stats
+	var unexpired int64
 	for n := range s.arena.chunks {
 		s.arena.each(uint32(n), func(_ ref, flags byte, key, value []byte) bool {
 			if flags&flagDeleted == 0 {
@@ -406,12 +407,32 @@ func (x *trial) verifySizes(s *Tables) {
 	}
 	for key, value := range x.store.values {
 		var p place
-		if s.locate(&p, []byte(key)); p.ref == 0 && int(key[0])%s.config.Lanes == s.config.Lane {
-			want.Spilled, want.Bytes = want.Spilled+1, want.Bytes+int64(len(key)+len(value))
+		s.locate(&p, []byte(key))
+		if p.ref != 0 || int(key[0])%s.config.Lanes != s.config.Lane {
+			continue
+		}
+		if tableOf(p.key) != expiring {
+			want.Spilled++
+			want.Bytes += int64(len(key) + len(value))
+		} else if !s.hasExpired(p.key, value) {
+			unexpired++
 		}
 	}
-	if got := s.Stats(); got.Spilled > 0 && (got.Spilled != want.Spilled || got.Bytes != want.Bytes) {
-		x.t.Fatalf("%+v, want %+v", got, want)
+	// Only a bucket that has expired entries may count more than the Log has.
+	var counted, exact int64
+	if h := s.spill.times[expiring]; h != nil {
+		for _, b := range h.buckets {
+			counted += b.entries
+			want.Bytes += b.bytes
+			if b.latest>>h.shift<<h.shift >= x.expired {
+				exact += b.entries
+			}
+		}
+	}
+	want.Spilled += counted
+	got := s.Stats()
+	if got.Spilled > 0 && (got.Spilled != want.Spilled || got.Bytes != want.Bytes || unexpired < exact || unexpired > counted) {
+		x.t.Fatalf("%+v, want %+v; %d unexpired, want %d to %d", got, want, unexpired, exact, counted)
 	}
 }
 
@@ -432,8 +453,8 @@ func fill(t testing.TB, s *Tables, from, to int, check func()) {
 	commit(t, s)
 }
 
-// Keys arrive and expire at the same rate, with most of them spilled. Neither the entries nor the Bloom
-// filter may accumulate, and everything is released at the end.
+// Keys arrive and expire at the same rate, with most of them spilled. The entries must not
+// accumulate, and everything is released at the end.
 func TestMemoryIsBoundedAndReturnsAfterExpiry(t *testing.T) {
 	const live, total = 16_000, 80_000
 	m := NewMemory()
@@ -443,8 +464,8 @@ func TestMemoryIsBoundedAndReturnsAfterExpiry(t *testing.T) {
 		fill(t, s, i, i+1000, func() {})
 		for s.Expire(expiring, int64(i-live), 500) {
 		}
-		if st := s.Stats(); st.Memory > 2*m.Limit || s.Count(expiring) > 2*live || s.spill.filter.added > 4*live {
-			t.Fatalf("after %d keys: %+v, %d entries, %d in the filter", i, st, s.Count(expiring), s.spill.filter.added)
+		if st := s.Stats(); st.Memory > 2*m.Limit || s.Count(expiring) > 2*live {
+			t.Fatalf("after %d keys: %+v, %d entries", i, st, s.Count(expiring))
 		}
 	}
 	if s.Stats().Spilled < live/4 {
@@ -463,79 +484,66 @@ func TestMemoryIsBoundedAndReturnsAfterExpiry(t *testing.T) {
 	}
 }
 
-// A filter that has stopped growing must shrink too, although a few entries stay spilled for good.
-func TestFilterShrinksAfterItsEntriesAreDeleted(t *testing.T) {
-	const total, kept = 100_000, 100
-	m := NewMemory()
-	m.Limit = 512 << 10
-	log := &countingLog{Log: m.Open(1)[0]}
-	s := load(t, log)
-	b := s.Open(nil)
-	for i := range total {
-		if s.Put(b, hashed, []byte(strconv.Itoa(i)), nil); i%1000 == 0 {
-			commit(t, s)
+func TestFilterHasItsKeysAndFewOthers(t *testing.T) {
+	const keys = 10_001
+	f, err := NewFilter(keys, func(add func([]byte)) error {
+		for i := range keys {
+			add(fmt.Append(nil, i))
+		}
+		return nil
+	})
+	require.NoError(t, err)
+	wrong := 0
+	for i := range keys {
+		if !f.MayContain(fmt.Append(nil, i)) {
+			t.Fatalf("key %d is missing", i)
+		}
+		if f.MayContain(fmt.Append(nil, keys+i)) {
+			wrong++
 		}
 	}
-	if log.reads > total/100 {
-		t.Errorf("%d reads while the state grew", log.reads)
-	}
-	rebuildFilter(t, s)
-	full := s.spill.filter.bytes
-	if len(s.spill.filter.stages) != 1 || full < total {
-		t.Fatalf("the filter has %d stages and %d bytes", len(s.spill.filter.stages), full)
-	}
-	for i := total - 1; i >= kept; i-- {
-		if s.Delete(b, hashed, []byte(strconv.Itoa(i))); i%1000 == 0 {
-			commit(t, s)
-		}
-	}
-	for range 2 * total / loadBatch {
-		m.Compact()
-		commit(t, s)
-	}
-	log.reads = 0
-	if commit(t, s); s.Stats().Spilled == 0 || s.spill.filter.bytes > full/4 || log.reads > 0 {
-		t.Errorf("%+v; the filter has %d of %d bytes; an idle commit made %d reads", s.Stats(), s.spill.filter.bytes, full, log.reads)
-	}
-	for i := range kept {
-		if _, ok := s.Get(b, hashed, []byte(strconv.Itoa(i))); !ok {
-			t.Fatalf("key %d is lost", i)
-		}
+	if wrong > keys/100 {
+		t.Errorf("%d false positives", wrong)
 	}
 }
 
-func rebuildFilter(t *testing.T, s *Tables) {
-	for s.startSweep(); s.spill.sweep != nil; {
-		s.continueSweep(loadBatch)
-	}
-	commit(t, s)
-}
-
-func TestSmallestFilterIsNotRebuilt(t *testing.T) {
+func TestSpilledEntriesExpireByOneRecord(t *testing.T) {
 	m := NewMemory()
-	fill(t, load(t, m.Open(1)[0]), 0, 10, func() {})
+	fill(t, load(t, m.Open(1)[0]), 0, 4096, func() {})
 	m.Limit = 1
-	log := &countingLog{Log: m.Open(1)[0]}
+	written := &recordingLog{Log: m.Open(1)[0]}
+	log := &countingLog{Log: written}
 	s := load(t, log)
 	log.reads = 0
-	if commit(t, s); s.Stats().Spilled == 0 || log.reads > 0 {
-		t.Errorf("%+v; an idle commit made %d reads", s.Stats(), log.reads)
+	s.Expire(expiring, math.MaxInt64, 1)
+	commit(t, s)
+	const want = "01" + "030c00" + "0000f7" + "02" + "0010000000000000"
+	if got := fmt.Sprintf("%x", written.last); got != want || log.reads > 0 || s.Count(expiring) != 0 {
+		t.Fatalf("delta %s after %d reads; %d entries are left", got, log.reads, s.Count(expiring))
+	}
+
+	// The Log has not applied the cutoff. If time goes back, an entry that returns is counted again.
+	s.Expire(expiring, 0, 1)
+	if _, ok := s.Get(s.Open(nil), expiring, make([]byte, 16)); !ok || s.Count(expiring) != 1 {
+		t.Errorf("found: %v; %d entries", ok, s.Count(expiring))
 	}
 }
 
-// Of the four entries of a touched branch, only its name is looked up through the filter.
-func TestFilterIsSizedForFilteredEntriesOnly(t *testing.T) {
-	const branches = 20_000
-	m := NewMemory()
-	s := load(t, m.Open(1)[0])
-	for i := range branches {
-		s.Touch(s.Open(keyOf(i)), 1)
+func TestWorkingSetGrowsOnlyIfSpilledEntriesAreRead(t *testing.T) {
+	s := load(t, NewMemory().Open(1)[0])
+	s.working.base = 256 << 10
+	fill(t, s, 0, 20_000, func() {})
+	if st := s.Stats(); st.Spilled < 10_000 {
+		t.Fatalf("without reads: %+v", st)
+	}
+	for i := range uint64(20_000) {
+		var key [16]byte
+		binary.BigEndian.PutUint64(key[:], i*0x9e3779b97f4a7c15)
+		s.Get(s.Open(nil), expiring, key[:])
 	}
 	commit(t, s)
-	m.Limit = 1
-	s = load(t, m.Open(1)[0])
-	if rebuildFilter(t, s); s.Stats().Spilled < 3*branches || s.spill.filter.capacity > 2*branches {
-		t.Errorf("%+v; the filter has room for %d keys", s.Stats(), s.spill.filter.capacity)
+	if st := s.Stats(); st.Spilled > 3 {
+		t.Errorf("after reading all entries: %+v", st)
 	}
 }
 
@@ -583,10 +591,10 @@ func TestExpireKeepsAnEntryAtTheCutoff(t *testing.T) {
 	for _, limit := range []int64{0, 1} {
 		m := NewMemory()
 		s := load(t, m.Open(1)[0])
-		fill(t, s, 0, 4096, func() {})
+		fill(t, s, 0, 4097, func() {})
 		m.Limit = limit
 		s = load(t, m.Open(1)[0])
-		for s.Expire(expiring, 4095, 500) {
+		for s.Expire(expiring, 4096, 500) {
 		}
 		if n := s.Count(expiring); n != 1 {
 			t.Errorf("limit %d: %d entries are left", limit, n)

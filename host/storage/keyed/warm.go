@@ -10,7 +10,7 @@ import "github.com/nervix-go/nervix/host/kernel/batch"
 
 // Hint implements State.
 func (s *Tables) Hint(b Branch, t Table, subkey []byte) {
-	s.hints = append(s.hints, s.hash(s.makeKey(b, t, subkey)))
+	s.hints = append(s.hints, hashKey(s.makeKey(b, t, subkey)))
 }
 
 // Warm implements State.
@@ -18,6 +18,7 @@ func (s *Tables) Warm() {
 	x, sum := &s.index, uint64(0)
 	for _, hash := range s.hints {
 		sum += x.slots[x.home(hash)]
+		s.prefetchFilters(hash)
 	}
 	for _, hash := range s.hints {
 		for i := x.home(hash); x.slots[i] != 0; i = x.next(i) {

@@ -23,7 +23,7 @@ import (
 
 // FormatVersion is the newest store format that this build reads. A store starts at format 1 and is
 // raised only by the first write that an older build would misread.
-const FormatVersion = 6
+const FormatVersion = 7
 
 // The format that each kind of data needs.
 const (
@@ -32,6 +32,7 @@ const (
 	formatShards      = 4 // marks and traffic of shards other than 0
 	formatPacks       = 4 // pack files
 	formatKeyed       = 6 // keyed state; format 5 had it without files of deltas
+	formatSegments    = 7 // keyed state in segments
 )
 
 var headerMagic = []byte("NVXSTATE")

@@ -3,14 +3,10 @@
 package state
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"sync"
-
-	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
@@ -82,6 +78,12 @@ func (s *Store) OpenReplicatedKeyed(ctx context.Context, id keyed.ID, lanes int,
 	return logs, nil
 }
 
+// KeyedMemory returns the bytes of memory that the tables, filters and merges of keyed state use.
+func (s *Store) KeyedMemory() int64 {
+	d := s.keyed
+	return d.memory.Load() + d.filterBytes.Load() + d.mergerBytes.Load()
+}
+
 // KeyedIDs returns the IDs that have stored state, in no particular order.
 func (s *Store) KeyedIDs() (ids []keyed.ID) {
 	d := s.keyed
@@ -132,7 +134,6 @@ type keyedLog struct {
 	deltas     *deltaWriter
 	replicator KeyedReplicator
 	used       int64
-	key        []byte // scratch
 	close      sync.Once
 
 	// Guarded by d.mu.
@@ -191,13 +192,17 @@ func (l *keyedLog) Compact() {
 
 // read runs f if there is a database. It fails if the stream has another writer by the end, since f may
 // then have seen another state.
-func (l *keyedLog) read(f func(*pebble.DB) error) error {
+func (l *keyedLog) read(f func(mergedView) error) error {
 	if err := l.d.enter(); err != nil {
 		return err
 	}
 	defer l.d.users.Done()
-	if db := l.d.db.Load(); db != nil {
-		if err := f(db); err != nil {
+	if l.d.db.Load() != nil {
+		l.d.mu.Lock()
+		view := l.d.viewLocked(l.st)
+		l.d.mu.Unlock()
+		defer view.close()
+		if err := f(view); err != nil {
 			return l.d.unreadable(l.st, err)
 		}
 	}
@@ -205,79 +210,28 @@ func (l *keyedLog) read(f func(*pebble.DB) error) error {
 }
 
 func (l *keyedLog) Get(dst, key []byte) (_ []byte, found bool, _ error) {
-	err := l.read(func(db *pebble.DB) error {
-		l.key = appendEntryKey(l.key[:0], l.st.slot, key)
-		value, closer, err := db.Get(l.key)
-		if errors.Is(err, pebble.ErrNotFound) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-		dst, found = append(dst, value...), true
-		return closer.Close()
+	err := l.read(func(v mergedView) (err error) {
+		dst, found, err = v.get(dst, key)
+		return err
 	})
 	return dst, found, err
 }
 
 func (l *keyedLog) Scan(from, to []byte, descending bool, yield func(key, value []byte) bool) error {
-	end := groupBound(l.st.slot, keyed.Groups)
-	if to != nil {
-		end = appendEntryKey(nil, l.st.slot, to)
-	}
-	return l.read(func(db *pebble.DB) error {
-		return scanEntries(db, appendEntryKey(nil, l.st.slot, from), end, descending, yield)
-	})
+	return l.read(func(v mergedView) error { return v.scan(from, to, descending, yield) })
 }
 
-// ScanRanges implements keyed.RangeScanner. One iterator opens each table once, and reuses the blocks
-// that neighboring ranges share. The limits keep it from stepping over the deletions beyond a range.
+// ScanRanges implements keyed.RangeScanner.
 func (l *keyedLog) ScanRanges(ranges []keyed.Range, yield func(i int, key, value []byte) bool) error {
-	return l.read(func(db *pebble.DB) error {
-		slot := l.st.slot
-		it, err := db.NewIter(&pebble.IterOptions{LowerBound: groupBound(slot, 0), UpperBound: groupBound(slot, keyed.Groups)})
-		if err != nil {
-			return err
-		}
-		var end []byte
-		for i := 0; i < len(ranges) && err == nil; i++ {
-			l.key, end = appendEntryKey(l.key[:0], slot, ranges[i].From), appendEntryKey(end[:0], slot, ranges[i].To)
-			at := it.SeekGEWithLimit(l.key, end)
-			for ; at == pebble.IterValid && bytes.Compare(it.Key(), end) < 0; at = it.NextWithLimit(end) {
-				value, err := it.ValueAndErr()
-				if err != nil || !yield(i, it.Key()[slotKeyBytes+1:], value) {
-					break
-				}
-			}
-			err = it.Error() // the next seek would clear it
-		}
-		return errors.Join(err, it.Close())
-	})
-}
-
-// scanEntries visits the merged entries between two stored keys, without the prefix of their slot.
-func scanEntries(r pebble.Reader, from, to []byte, descending bool, yield func(key, value []byte) bool) error {
-	it, err := r.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
-	if err != nil {
-		return err
-	}
-	first, next := it.First, it.Next
-	if descending {
-		first, next = it.Last, it.Prev
-	}
-	for ok := first(); ok; ok = next() {
-		var value []byte
-		if value, err = it.ValueAndErr(); err != nil || !yield(it.Key()[slotKeyBytes+1:], value) {
-			break
-		}
-	}
-	return errors.Join(err, it.Close())
+	return l.read(func(v mergedView) error { return v.scanRanges(ranges, yield) })
 }
 
 // Allowance lets a lane take whatever is free. When the total is over the limit, each lane gives up the
-// same fraction, but keeps at least half of an equal share.
+// same fraction, but keeps at least half of an equal share. Filters count toward the limit, but leave
+// the lanes a quarter of it.
 func (l *keyedLog) Allowance(used int64) int64 {
 	total, limit := l.d.memory.Add(used-l.used), l.d.options.KeyedMemory
+	limit = max(limit-l.d.filterBytes.Load(), limit/4)
 	l.used = used
 	if total <= limit {
 		return used + limit - total
@@ -289,5 +243,6 @@ func (l *keyedLog) Close() {
 	l.close.Do(func() {
 		l.Allowance(0)
 		l.d.logs.Add(-1)
+		l.d.dropFilters(l.st)
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -64,6 +65,7 @@ func (l *dedupLoad) commit() {
 }
 
 func newDedupLoad(t testing.TB, s *Store, branched bool) *dedupLoad {
+	s.AllowSegments()
 	logs, err := s.OpenKeyed(t.Context(), counter, 1)
 	require.NoError(t, err)
 	tables, err := keyed.Load(keyed.Config{Layouts: keyedLayouts, Log: logs[0]})
@@ -210,7 +212,7 @@ func TestManyKeysUnderAMemoryLimit(t *testing.T) {
 
 func tableBytesIn(dir string) (size int64) {
 	_ = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
-		if err == nil && filepath.Ext(path) == ".sst" {
+		if err == nil && (filepath.Ext(path) == ".sst" || strings.HasPrefix(e.Name(), segmentFilePrefix)) {
 			if info, err := e.Info(); err == nil {
 				size += info.Size()
 			}

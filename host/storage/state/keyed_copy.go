@@ -44,7 +44,7 @@ type KeyedReader struct {
 	d  *keyedDB // nil once closed
 	st *stream
 
-	snapshot *pebble.Snapshot // nil once only deltas are left
+	snapshot mergedView // nil once only deltas are left
 	groups   KeyGroups
 	from     []byte // the next entry; nil before the first record
 	sum      snapshotSum
@@ -130,7 +130,7 @@ func (r *KeyedReader) pin(groups KeyGroups) error {
 	if r.st.gone {
 		return errReplaced(r.st)
 	}
-	r.snapshot, r.groups, r.at, r.last = r.d.db.Load().NewSnapshot(), groups, r.st.merged, r.st.merged
+	r.snapshot, r.groups, r.at, r.last = r.d.viewLocked(r.st), groups, r.st.merged, r.st.merged
 	return nil
 }
 
@@ -178,24 +178,19 @@ func (r *KeyedReader) get(key []byte) ([]byte, error) {
 	if r.snapshot == nil {
 		return nil, nil
 	}
-	value, closer, err := r.snapshot.Get(appendEntryKey(nil, r.st.slot, key))
-	if errors.Is(err, pebble.ErrNotFound) {
-		return nil, nil
-	}
+	value, _, err := r.snapshot.get(nil, key)
 	if err != nil {
 		return nil, r.d.unreadable(r.st, err)
 	}
-	defer closer.Close()
-	return bytes.Clone(value), nil
+	return value, nil
 }
 
 func (r *KeyedReader) readSnapshot() error {
-	slot := r.st.slot
 	emit := func(kind KeyedKind, value []byte) {
 		r.ready = append(r.ready, NewKeyedRecord(kind, r.st.id, r.at, value))
 	}
 	if r.from == nil {
-		r.from = groupBound(slot, int(r.groups.First))
+		r.from = groupStart(int(r.groups.First))
 		fingerprint, err := r.fingerprint()
 		if err != nil {
 			return err
@@ -205,9 +200,9 @@ func (r *KeyedReader) readSnapshot() error {
 		emit(KeyedBegin, header)
 	}
 	var block, next []byte
-	err := scanEntries(r.snapshot, r.from, groupBound(slot, int(r.groups.Last)+1), false, func(key, value []byte) bool {
+	err := r.snapshot.scan(r.from, groupStart(int(r.groups.Last)+1), false, func(key, value []byte) bool {
 		if len(block) > 0 && len(block)+len(value) >= keyedRecordBytes {
-			next = appendEntryKey(nil, slot, key)
+			next = bytes.Clone(key)
 			return false
 		}
 		block = keyed.AppendEntry(block, key, value)
@@ -227,9 +222,10 @@ func (r *KeyedReader) readSnapshot() error {
 	r.from = next
 	if next == nil {
 		emit(KeyedEnd, r.sum.encode())
-		err, r.snapshot = r.snapshot.Close(), nil
+		r.snapshot.close()
+		r.snapshot = nil
 	}
-	return err
+	return nil
 }
 
 // Close releases the reader. It may be called again.
@@ -241,7 +237,7 @@ func (r *KeyedReader) Close() {
 	}
 	defer d.users.Done()
 	if r.snapshot != nil {
-		_ = r.snapshot.Close()
+		r.snapshot.close()
 	}
 	if r.st != nil {
 		d.releaseDeltas(r.st)
@@ -267,7 +263,7 @@ type KeyedWriter struct {
 
 	// The snapshot that is being received.
 	next     *stream
-	table    tableWriter
+	entries  *snapshotOutput
 	groups   KeyGroups
 	lastKey  []byte
 	sum      snapshotSum
@@ -348,7 +344,7 @@ func (w *KeyedWriter) begin(id keyed.ID, at Stamp, header []byte) error {
 	d.mu.lastSlot++
 	w.next = &stream{id: id, slot: d.mu.lastSlot, durable: at}
 	d.mu.Unlock()
-	w.table, w.groups = tableWriter{d: d, slot: w.next.slot}, KeyGroups{header[1], header[2]}
+	w.entries, w.groups = &snapshotOutput{d: d, st: w.next}, KeyGroups{header[1], header[2]}
 	w.lastKey, w.sum = nil, snapshotSum{}
 	w.sum.add(header)
 	fingerprint := header[3:]
@@ -369,9 +365,8 @@ func (w *KeyedWriter) begin(id keyed.ID, at Stamp, header []byte) error {
 			Revision: max(at.Revision, w.previous.last.Revision) + 1}
 	}
 	w.next.kept, w.next.merged = at, at
-	w.table.setStamp(at)
 	if w.groups.First > 0 && w.previous.st == nil && len(fingerprint) > 0 { // it is an entry of group 0
-		return w.add(keyed.FingerprintKey(), fingerprint)
+		return w.entries.add(keyed.FingerprintKey(), fingerprint)
 	}
 	return w.keep(0, int(w.groups.First))
 }
@@ -382,20 +377,11 @@ func (w *KeyedWriter) keep(first, end int) (err error) {
 	if p == nil || p.st == nil || first == end {
 		return nil
 	}
-	from, to := groupBound(p.st.slot, first), groupBound(p.st.slot, end)
-	scanErr := scanEntries(p.snapshot, from, to, false, func(key, value []byte) bool {
-		err = w.add(key, value)
+	scanErr := p.snapshot.scan(groupStart(first), groupStart(end), false, func(key, value []byte) bool {
+		err = w.entries.add(key, value)
 		return err == nil
 	})
 	return errors.Join(scanErr, err)
-}
-
-func (w *KeyedWriter) add(key, value []byte) error {
-	w.table.add(key, value, false)
-	if w.table.bytes < maxMergeBytes {
-		return nil
-	}
-	return w.table.ingest()
 }
 
 func (w *KeyedWriter) addEntries(block []byte) error {
@@ -406,7 +392,7 @@ func (w *KeyedWriter) addEntries(block []byte) error {
 			err = errBadRecord("the entries of the snapshot are out of order")
 		}
 		if err == nil {
-			w.lastKey, w.sum.entries, err = append(w.lastKey[:0], key...), w.sum.entries+1, w.add(key, value)
+			w.lastKey, w.sum.entries, err = append(w.lastKey[:0], key...), w.sum.entries+1, w.entries.add(key, value)
 		}
 	})
 	return cmp.Or(err, malformed)
@@ -416,7 +402,7 @@ func (w *KeyedWriter) end() error {
 	if err := w.keep(int(w.groups.Last)+1, keyed.Groups); err != nil {
 		return err
 	}
-	if err := w.table.ingest(); err != nil {
+	if err := w.entries.finish(); err != nil {
 		return err
 	}
 	w.closePrevious()
@@ -441,7 +427,9 @@ func (w *KeyedWriter) Close() {
 	d, next := w.d, w.next
 	w.next, w.err = nil, errClosed()
 	w.closePrevious()
-	w.table.discard()
+	if next != nil {
+		w.entries.discard()
+	}
 	if next == nil || d.enter() != nil { // the next Open deletes it
 		return
 	}

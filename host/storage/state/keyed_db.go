@@ -21,6 +21,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/storage/keyed"
+	"github.com/nervix-go/nervix/host/storage/segment"
 )
 
 // keyedDB holds the keyed state of a store, and is created by the first delta. For each ID it has the
@@ -44,8 +45,12 @@ type keyedDB struct {
 
 	lastDeltaFile uint64 // after load, used by the commit worker only
 
-	memory atomic.Int64 // used by all open logs
-	logs   atomic.Int64
+	memory      atomic.Int64 // used by all open logs
+	logs        atomic.Int64
+	filterBytes atomic.Int64 // of all streams
+	mergerBytes atomic.Int64 // of the deltas that the running merge has read
+
+	segmentsAllowed atomic.Bool
 
 	// exclusive is held to merge, drop or replace a stream. It keeps a table from being ingested into a
 	// slot that is gone, and bounds the memory of merges. It is taken before mu.
@@ -64,6 +69,10 @@ type keyedDB struct {
 		queue                           []*deltaRequest
 		shrink                          map[uint32]bool // slots whose space is to be reclaimed
 		committing, merging, compacting bool            // the worker is running
+
+		segments           map[*segment.Segment]*segmentFile
+		uncompacted        []*stream // whose segments have changed
+		compactingSegments bool      // the worker is running
 	}
 }
 
@@ -84,6 +93,16 @@ type stream struct {
 	timer                 osclock.Timer // sets wanted
 	gone                  bool
 	err                   error // a merge failed
+
+	// version is nil while the merged entries are in Pebble. Like merged, it changes only under both
+	// mu and exclusive, so either suffices to read it.
+	version   *version
+	claimed   []*segment.Segment // the newest input of each running compaction
+	idleViews sync.Pool          // of *segmentView
+
+	tableFilters []keyed.Filter // of the entries in Pebble; nil until a log needs them
+	filtered     atomic.Bool    // a log uses filters
+	filterBytes  atomic.Int64   // of those that it got last
 }
 
 // openKeyed opens the keyed database if there is one.
@@ -95,6 +114,7 @@ func (s *Store) openKeyed(o Options, complete bool) error {
 	d.closing, d.beginClosing = context.WithCancel(context.Background())
 	d.mu.streams, d.mu.shrink = make(map[keyed.ID]*stream), make(map[uint32]bool)
 	d.mu.files = make(map[uint64]*deltaFile)
+	d.mu.segments = make(map[*segment.Segment]*segmentFile)
 	d.create = sync.OnceValue(d.createDatabase)
 	s.keyed = d
 	_, err := o.FS.Stat(d.dir)
@@ -186,9 +206,11 @@ func (d *keyedDB) load() error {
 			d.commits.Store(binary.LittleEndian.Uint64(it.Value()))
 		case key[0] == keyedDeltas:
 			err = d.loadDelta(st, key, it.Value())
+		case st != nil && bytes.Equal(key, mergedStampKey(slot)): // loadStream has read it
 		default:
-			if st == nil { // a snapshot that was not received completely
-				if err = db.DeleteRange(slotKey(keyedMerged, slot), slotKey(keyedMerged, slot+1), pebble.Sync); err != nil {
+			// These are entries of an incomplete snapshot, or entries that have moved to a segment.
+			if st == nil || st.version != nil {
+				if err = db.DeleteRange(key, slotKey(keyedMerged, slot+1), pebble.Sync); err != nil {
 					err = openError(d.dir, err)
 				}
 				d.mu.shrink[slot] = true
@@ -217,18 +239,22 @@ func (d *keyedDB) load() error {
 	return cmp.Or(err, d.hooks.latch.err())
 }
 
-// removeLeftovers removes unfinished tables, and the files of deltas that load has not opened.
+// removeLeftovers removes unfinished tables, and the files of deltas and segments that load has not opened.
 func (d *keyedDB) removeLeftovers() error {
 	used := make(map[string]bool)
 	for number := range d.mu.files {
 		used[deltaFileName(number)] = true
+	}
+	for _, file := range d.mu.segments {
+		used[segmentFileName(file.number)] = true
 	}
 	names, err := d.fs.List(d.dir)
 	if err != nil {
 		return unusable(d.dir, err)
 	}
 	for _, name := range names {
-		if strings.HasPrefix(name, ingestPrefix) || strings.HasPrefix(name, deltaFilePrefix) && !used[name] {
+		numbered := strings.HasPrefix(name, deltaFilePrefix) || strings.HasPrefix(name, segmentFilePrefix)
+		if strings.HasPrefix(name, ingestPrefix) || numbered && !used[name] {
 			_ = d.fs.Remove(d.fs.PathJoin(d.dir, name))
 		}
 	}
@@ -252,10 +278,19 @@ func (d *keyedDB) loadStream(slot uint32, value []byte) (*stream, error) {
 		return nil, openError(d.dir, err)
 	default:
 		defer closer.Close()
-		if len(stamp) != 16 {
+		if len(stamp) < mergedStampBytes {
 			return nil, damaged(d.dir, "the position of "+id.Ref.String()+" is unreadable", nil)
 		}
 		st.merged = Stamp{OwnerEpoch: binary.LittleEndian.Uint64(stamp), Revision: binary.LittleEndian.Uint64(stamp[8:])}
+	}
+	if len(stamp) > mergedStampBytes {
+		st.version, err = d.loadManifest(stamp[mergedStampBytes:])
+		if isIOError(err) {
+			return nil, unusable(d.dir, err)
+		}
+		if err != nil {
+			return nil, damaged(d.dir, "the state of "+id.Ref.String()+" is unreadable", err)
+		}
 	}
 	st.kept, st.durable = st.merged, st.merged
 	d.mu.streams[id] = st
@@ -309,6 +344,7 @@ func (d *keyedDB) resume() {
 		if st.unmerged > 0 {
 			d.armLocked(st)
 		}
+		d.wantCompactionLocked(st)
 	}
 	if len(d.mu.shrink) > 0 {
 		d.startLocked(&d.mu.compacting, d.runCompactions)
@@ -390,8 +426,12 @@ func (d *keyedDB) drain() {
 	}
 }
 
-// unreadable describes a failed read of an operator's state.
+// unreadable describes a failed read of an operator's state. A corrupt segment also fails the store, as
+// a corrupt table does, so that a replica takes over.
 func (d *keyedDB) unreadable(st *stream, cause error) error {
+	if errors.Is(cause, segment.ErrCorrupt) {
+		d.hooks.failure("data corruption", cause)
+	}
 	return fault.New(fault.StateUnreadable, "state", st.id.Ref, "keyed state in "+d.dir+" cannot be read", cause)
 }
 

@@ -209,14 +209,20 @@ func (d *keyedDB) closeFiles() {
 	for _, file := range d.mu.files {
 		_ = file.Close() // what was written has been fsynced
 	}
+	for _, file := range d.mu.segments {
+		_ = file.Close()
+	}
 }
 
-// fileBytes returns the size of all files of deltas.
+// fileBytes returns the size of all files of deltas and segments.
 func (d *keyedDB) fileBytes() (n uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, file := range d.mu.files {
 		n += file.size
+	}
+	for s := range d.mu.segments {
+		n += uint64(s.Size())
 	}
 	return n
 }

@@ -22,7 +22,7 @@ var keyedKey = []byte{byte(spaceMeta), 'y'}
 const (
 	keyedCatalog byte = 1 // slot -> version and ID
 	keyedDeltas  byte = 2 // slot, sequence -> epoch, and delta or deltaPointer
-	keyedMerged  byte = 3 // slot, 0 -> stamp of the last merged delta; slot, 1, key -> value
+	keyedMerged  byte = 3 // slot, 0 -> stamp of the last merged delta, segments; slot, 1, key -> value
 )
 
 const (

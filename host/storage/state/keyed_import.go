@@ -13,7 +13,7 @@ import (
 var ErrImportedKey = errors.New("a key is malformed or out of order")
 
 // KeyedImport replaces the state of one ID with sorted entries from a backup. It writes them straight to
-// tables, so its memory does not depend on their number. It is not safe for concurrent use, and must be
+// disk, so its memory does not depend on their number. It is not safe for concurrent use, and must be
 // closed before the store. Its methods block on the disk. After an error, only Close may be called.
 type KeyedImport struct {
 	w         KeyedWriter
@@ -61,7 +61,7 @@ func (im *KeyedImport) Add(key, value []byte) error {
 		}
 		im.unchecked = 0
 	}
-	return w.add(key, value)
+	return w.entries.add(key, value)
 }
 
 // Commit atomically and durably replaces the state. Logs that are open for it can no longer be used.

@@ -20,44 +20,49 @@ func groupKey(group uint8) []byte { return []byte{group, 0, 0} }
 
 func TestImportTakesEffectAtItsCommit(t *testing.T) {
 	for _, end := range []string{"commit", "close", "power loss"} {
-		synctest.Test(t, func(t *testing.T) {
-			fs := vfs.NewCrashableMem()
-			s := openKeyedStore(t, fs, 0)
-			defer mustClose(t, s)
-			putGroups(t, mustTables(t, s, counter), "old", 0, 3)
-			before := s.KeyedHeads(shopScope)[counter]
-			im, err := s.ImportKeyed(counter, 7)
-			require.NoError(t, err)
-			require.NoError(t, im.Add(groupKey(1), []byte(strings.Repeat("a", 2<<20))))
-			require.NoError(t, im.w.table.ingest()) // as after maxMergeBytes
-			require.NoError(t, im.Add(groupKey(2), []byte("b")))
-
-			want, stamp := "0=old 3=old", before
-			if end == "commit" {
-				require.NoError(t, im.Commit())
-				want, stamp = "1=aaaaaaaaaa 2=b", Stamp{OwnerEpoch: 7, Revision: before.Revision + 1}
-			}
-			left := fs.CrashClone(vfs.CrashCloneCfg{})
-			im.Close()
-			if end == "close" {
-				left = fs
-			} else {
-				s = openKeyedStore(t, left, 0)
+		for _, useSegment := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				fs := vfs.NewCrashableMem()
+				s := openKeyedStore(t, fs, 0)
 				defer mustClose(t, s)
-			}
-			if got := s.KeyedHeads(shopScope)[counter]; got != stamp {
-				t.Errorf("%s: stamp %v, want %v", end, got, stamp)
-			}
-			wantGroups(t, s, counter, want)
+				putGroups(t, mustTables(t, s, counter), "old", 0, 3)
+				before := s.KeyedHeads(shopScope)[counter]
+				im, err := s.ImportKeyed(counter, 7)
+				require.NoError(t, err)
+				require.NoError(t, im.Add(groupKey(1), []byte(strings.Repeat("a", 2<<20))))
+				require.NoError(t, im.w.entries.startWriting(useSegment))
+				if !useSegment {
+					require.NoError(t, im.w.entries.table.ingest()) // as after maxMergeBytes
+				}
+				require.NoError(t, im.Add(groupKey(2), []byte("b")))
 
-			synctest.Wait()
-			names, err := left.List(s.keyed.dir)
-			require.NoError(t, err)
-			unfinished := slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, ingestPrefix) })
-			if size := keyedTableBytes(left); unfinished || end != "commit" && size > 1<<20 {
-				t.Errorf("%s: the tables have %d bytes, and the files are %v", end, size, names)
-			}
-		})
+				want, stamp := "0=old 3=old", before
+				if end == "commit" {
+					require.NoError(t, im.Commit())
+					want, stamp = "1=aaaaaaaaaa 2=b", Stamp{OwnerEpoch: 7, Revision: before.Revision + 1}
+				}
+				left := fs.CrashClone(vfs.CrashCloneCfg{})
+				im.Close()
+				if end == "close" {
+					left = fs
+				} else {
+					s = openKeyedStore(t, left, 0)
+					defer mustClose(t, s)
+				}
+				if got := s.KeyedHeads(shopScope)[counter]; got != stamp {
+					t.Errorf("%s: stamp %v, want %v", end, got, stamp)
+				}
+				wantGroups(t, s, counter, want)
+
+				synctest.Wait()
+				names, err := left.List(s.keyed.dir)
+				require.NoError(t, err)
+				unfinished := slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, ingestPrefix) })
+				if size := keyedTableBytes(left); unfinished || end != "commit" && size > 1<<20 {
+					t.Errorf("%s: the tables have %d bytes, and the files are %v", end, size, names)
+				}
+			})
+		}
 	}
 }
 

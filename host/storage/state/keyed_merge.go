@@ -60,6 +60,7 @@ func (d *keyedDB) runMerges() {
 			return
 		}
 		_ = d.merge(next) // the stream's next delta reports the error
+		d.compactSegments(next, maxWaitingSegments)
 	}
 }
 
@@ -79,8 +80,8 @@ func (d *keyedDB) merge(st *stream) error {
 	}
 }
 
-// mergeOnce merges a bounded number of the deltas up to target into one table, ingests it and deletes
-// those deltas. The table has the stamp of its last delta, so a crash before the deletion is harmless.
+// mergeOnce merges a bounded number of the deltas up to target into one table or segment, and deletes
+// them. The result is stored with the stamp of the last, so a crash before the deletion is harmless.
 func (d *keyedDB) mergeOnce(st *stream, target uint64) (reached bool, err error) {
 	defer d.lock()()
 	d.mu.Lock()
@@ -92,14 +93,16 @@ func (d *keyedDB) mergeOnce(st *stream, target uint64) (reached bool, err error)
 	var size int
 	if at.Revision < target {
 		var m keyed.Merger
+		defer d.mergerBytes.Store(0)
 		if at, size, err = d.readDeltas(st, at, target, &m); err == nil {
-			err = d.ingestMerged(st, at, &m, size)
+			err = d.storeMerged(st, at, &m, size)
 		}
 	}
 	d.mu.Lock()
 	st.err = err
 	if err == nil {
 		st.merged, st.unmerged, st.mergingBytes = at, st.unmerged-size, max(st.mergingBytes-size, 0)
+		d.wantCompactionLocked(st)
 		st.timer.Stop()
 		if st.unmerged > 0 {
 			d.armLocked(st)
@@ -142,6 +145,7 @@ func (d *keyedDB) readDeltas(st *stream, from Stamp, target uint64, m *keyed.Mer
 			break
 		}
 		size, err = size+len(delta), m.Add(delta)
+		d.mergerBytes.Store(int64(size))
 	}
 	if err = errors.Join(it.Close(), err); err != nil {
 		return last, 0, d.unreadable(st, err)
@@ -149,15 +153,36 @@ func (d *keyedDB) readDeltas(st *stream, from Stamp, target uint64, m *keyed.Mer
 	return last, size, nil
 }
 
-// ingestMerged stores the net effect of size bytes of deltas.
+// ingestMerged stores the net effect of size bytes of deltas in Pebble.
 func (d *keyedDB) ingestMerged(st *stream, at Stamp, m *keyed.Merger, size int) error {
 	t := tableWriter{d: d, slot: st.slot, rowBlocks: size >= minRowBlockBytes}
 	t.setStamp(at)
+	var count int64
 	_ = m.Merge(func(key, value []byte, deleted bool) error {
+		count++
 		t.add(key, value, deleted)
 		return t.err
 	})
+	d.extendTableFilters(st, m, count)
 	return t.ingest()
+}
+
+// tableStats has the totals of some of Pebble's tables. rawBytes is without prefix compression.
+type tableStats struct{ bytes, rawBytes, entries, deletions int64 }
+
+// tableStats describes the tables with merged entries of a slot. They may have other slots too.
+func (d *keyedDB) tableStats(slot uint32) (sum tableStats, _ error) {
+	levels, err := d.db.Load().SSTables(pebble.WithProperties(),
+		pebble.WithKeyRangeFilter(slotKey(keyedMerged, slot), slotKey(keyedMerged, slot+1)))
+	for _, tables := range levels {
+		for _, t := range tables {
+			sum.bytes += int64(t.Size)
+			sum.rawBytes += int64(t.Properties.RawKeySize + t.Properties.RawValueSize)
+			sum.entries += int64(t.Properties.NumEntries)
+			sum.deletions += int64(t.Properties.NumDeletions)
+		}
+	}
+	return sum, err
 }
 
 // trim deletes the deltas up to a sequence number, and has the slot compacted if much of it is garbage.
@@ -167,17 +192,10 @@ func (d *keyedDB) trim(st *stream, sequence uint64) error {
 		if err := db.DeleteRange(slotKey(keyedDeltas, st.slot), deltaKey(st.slot, sequence+1), pebble.NoSync); err != nil {
 			return err
 		}
-		levels, err := db.SSTables(pebble.WithProperties(),
-			pebble.WithKeyRangeFilter(slotKey(keyedMerged, st.slot), slotKey(keyedMerged, st.slot+1)))
-		var size, entries, deletions uint64
-		for _, tables := range levels {
-			for _, t := range tables {
-				size, entries, deletions = size+t.Size, entries+t.Properties.NumEntries, deletions+t.Properties.NumDeletions
-			}
-		}
+		t, err := d.tableStats(st.slot)
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		if 4*deletions > entries && (size >= busyCompactBytes || size >= minCompactBytes && st.unmerged == 0) {
+		if 4*t.deletions > t.entries && (t.bytes >= busyCompactBytes || t.bytes >= minCompactBytes && st.unmerged == 0) {
 			d.mu.shrink[st.slot] = true
 			d.startLocked(&d.mu.compacting, d.runCompactions)
 		}
@@ -382,16 +400,19 @@ func (d *keyedDB) replace(id keyed.ID, next *stream) error {
 		})
 	}
 	var files []*deltaFile
+	var dropped *version
 	d.mu.Lock()
 	delete(d.mu.streams, id)
 	if next != nil {
 		d.mu.streams[id] = next
 	}
 	if stored {
+		dropped, old.version = old.version, nil
 		files, d.mu.shrink[old.slot] = old.takeFilesLocked(old.durable.Revision), true
 		d.startLocked(&d.mu.compacting, d.runCompactions)
 	}
 	d.mu.Unlock()
 	d.releaseFiles(files...)
+	d.releaseVersion(dropped)
 	return err
 }

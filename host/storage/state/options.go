@@ -83,7 +83,7 @@ func (o Options) checkpointOptions(hooks *hooks) *pebble.Options {
 const (
 	// Deltas are merged after mergeInterval, or at mergeBytes.
 	mergeInterval = 30 * time.Second
-	maxMergeBytes = 64 << 20
+	maxMergeBytes = 32 << 20
 	// A round is closed at keyedRoundBytes, which bounds the duration of its fsync.
 	keyedRoundBytes = 2 << 20
 	// keyedBlockCacheBytes is the part of the cache that memtables never take.
@@ -108,6 +108,9 @@ const (
 // mergeBytes returns the size of an operator's deltas at which they are merged. A merge holds them in
 // memory, at worst with an index of about the same size.
 func (o Options) mergeBytes() int { return int(min(o.KeyedMemory/16+1, maxMergeBytes)) }
+
+// minSegmentBytes returns the size at which an operator's merged entries move to segments.
+func (o Options) minSegmentBytes() int64 { return int64(min(o.mergeBytes(), 4<<20)) }
 
 // keyedMemtableBytes returns the size to which the memtables of the keyed database grow. Deltas that are
 // merged and deleted before their memtable is full are never written to a table.

@@ -8,6 +8,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
+	"iter"
 	"slices"
 	"sync"
 
@@ -30,10 +32,12 @@ type Snapshot struct {
 	closed      bool
 }
 
-// pinnedStream is the slot of an ID and the sequence of its last durable delta.
+// pinnedStream is the state of an ID: a view, and the deltas from first to last on top of it. A tableView
+// may already reflect some of them, which its stored stamp shows.
 type pinnedStream struct {
 	*stream
-	last uint64
+	view        mergedView
+	first, last uint64
 }
 
 // Snapshot returns a view that includes every write that was reported durable. It does no I/O, so its
@@ -50,7 +54,7 @@ func (s *Store) Snapshot(domain ident.Domain) (*Snapshot, error) {
 	d.mu.Lock()
 	for id, st := range d.mu.streams {
 		if id.Ref.Domain == domain && st.durable.Revision > 0 && !st.gone {
-			v.streams[id] = pinnedStream{st, st.durable.Revision}
+			v.streams[id] = pinnedStream{st, d.viewLocked(st), st.merged.Revision + 1, st.durable.Revision}
 			for _, use := range st.files {
 				use.file.refs++
 				v.files = append(v.files, use.file)
@@ -71,6 +75,9 @@ func (v *Snapshot) Close() {
 		return
 	}
 	v.closed = true
+	for _, st := range v.streams {
+		st.view.close()
+	}
 	if v.keyed != nil {
 		_ = v.keyed.Close()
 	}
@@ -197,67 +204,66 @@ func (v *Snapshot) Entries(id keyed.ID, yield func(key, value []byte) error) (er
 	if err := v.readUnmerged(st, &recent); err != nil {
 		return d.unreadable(st.stream, err)
 	}
-	it, err := v.keyed.NewIter(&pebble.IterOptions{
-		LowerBound: groupBound(st.slot, 0), UpperBound: groupBound(st.slot, keyed.Groups),
+	// The recent changes are pulled one at a time, because they are usually far fewer.
+	type change struct {
+		key, value []byte
+		deleted    bool
+	}
+	next, stop := iter.Pull(func(yield func(change) bool) {
+		_ = recent.Merge(func(key, value []byte, deleted bool) error {
+			if !yield(change{key, value, deleted}) {
+				return io.EOF
+			}
+			return nil
+		})
 	})
-	if err != nil {
-		return d.unreadable(st.stream, err)
-	}
-	defer func() {
-		if failed := it.Close(); failed != nil {
-			err = d.unreadable(st.stream, failed)
-		}
-	}()
-	// yieldMerged yields the merged entries before a key and skips that key. nil stands for the end.
-	it.First()
-	yieldMerged := func(before []byte) error {
-		for ; it.Valid(); it.Next() {
-			key := it.Key()[slotKeyBytes+1:]
-			if order := bytes.Compare(key, before); before != nil && order >= 0 {
-				if order == 0 {
-					it.Next()
-				}
-				break
+	defer stop()
+	c, more := next()
+	// yieldRecent yields the changes up to a key, or all for nil, and reports whether one had that key.
+	yieldRecent := func(last []byte) (overridden bool) {
+		for err == nil && more && (last == nil || bytes.Compare(c.key, last) <= 0) {
+			if !c.deleted {
+				err = yield(c.key, c.value)
 			}
-			value, err := it.ValueAndErr()
-			if err == nil {
-				err = yield(key, value)
-			}
-			if err != nil {
-				return err
-			}
+			overridden = bytes.Equal(c.key, last)
+			c, more = next()
 		}
-		return it.Error()
+		return overridden
 	}
-	if err := recent.Merge(func(key, value []byte, deleted bool) error {
-		if err := yieldMerged(key); err != nil || deleted {
-			return err
+	readErr := st.view.scan(nil, nil, false, func(key, value []byte) bool {
+		overridden := yieldRecent(key)
+		if err == nil && !overridden && !recent.Cutoffs.Expired(key, value) {
+			err = yield(key, value)
 		}
-		return yield(key, value)
-	}); err != nil {
-		return err
+		return err == nil
+	})
+	if readErr != nil {
+		return d.unreadable(st.stream, readErr)
 	}
-	return yieldMerged(nil)
+	yieldRecent(nil)
+	return err
 }
 
 // readUnmerged adds the deltas to m that the snapshot's merged entries do not reflect.
 func (v *Snapshot) readUnmerged(st pinnedStream, m *keyed.Merger) error {
-	get := func(key []byte) ([]byte, error) {
-		value, closer, err := v.keyed.Get(key)
+	get := func(from pebble.Reader, key []byte) ([]byte, error) {
+		value, closer, err := from.Get(key)
 		if err != nil {
 			return nil, err
 		}
 		return bytes.Clone(value), closer.Close()
 	}
-	var merged uint64
-	switch stamp, err := get(mergedStampKey(st.slot)); {
-	case len(stamp) == 16:
-		merged = binary.LittleEndian.Uint64(stamp[8:])
-	case !errors.Is(err, pebble.ErrNotFound):
-		return cmp.Or(err, errors.New("the stamp of its merged entries is malformed"))
+	first := st.first
+	if tables, ok := st.view.(tableView); ok {
+		stamp, err := get(tables.snapshot, mergedStampKey(st.slot))
+		if len(stamp) >= mergedStampBytes {
+			first = binary.LittleEndian.Uint64(stamp[8:]) + 1
+		} else if !errors.Is(err, pebble.ErrNotFound) {
+			return cmp.Or(err, errors.New("the stamp of its merged entries is malformed"))
+		}
 	}
-	for sequence := merged + 1; sequence <= st.last; sequence++ {
-		delta, err := get(deltaKey(st.slot, sequence))
+	for sequence := first; sequence <= st.last; sequence++ {
+		delta, err := get(v.keyed, deltaKey(st.slot, sequence))
 		if err == nil {
 			_, delta, err = v.store.keyed.readDelta(delta, nil)
 		}

@@ -125,6 +125,7 @@ var edges = []edge{
 	{"host/session/rows", "host/flow/relay/tap", "and to relays"},
 	{"host/session/rows", "host/flow/budget", "credit counts toward the memory budget"},
 	{"host/operator", "host/operator/connector", "the ports to sources and sinks"},
+	{"host/storage/state", "host/storage/segment", "the files of large keyed state"},
 	{"host/cluster/replica", "host/storage/state", "where it keeps its copies"},
 	{"host/storage/checkpoints", "host/cluster/replica", "in a cluster they count when the replicas have them"},
 	{"host/cluster/standby", "host/cluster/replica", "it validates the state that a new owner starts with"},

@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package segment
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/nervix-go/nervix/host/storage/keyed"
+	"github.com/nervix-go/nervix/internal/soak"
+	"github.com/nervix-go/nervix/test/kit/require"
+)
+
+// entries maps keys to values. A nil value is a deletion.
+type entries map[string][]byte
+
+func (e entries) encode(t testing.TB) []byte {
+	var file bytes.Buffer
+	w := NewWriter(&file)
+	for _, key := range slices.Sorted(maps.Keys(e)) {
+		require.NoError(t, w.Add([]byte(key), e[key], e[key] == nil))
+	}
+	require.NoError(t, w.Finish(0))
+	return file.Bytes()
+}
+
+func mustOpen(t *testing.T, file []byte) *Segment {
+	s, err := Open(bytes.NewReader(file), int64(len(file)))
+	require.NoError(t, err)
+	return s
+}
+
+func randomKey(r *rand.Rand) []byte {
+	n := r.IntN(150)
+	return fmt.Append([]byte{byte(r.IntN(2)), 0, byte(r.IntN(2))}, strings.Repeat("\x00", []int{0, 2, 9, 130}[n%4]), n)
+}
+
+func TestStackEqualsAMap(t *testing.T) {
+	for seed := range soak.Seeds(4, 300) {
+		r, want := rand.New(rand.NewPCG(seed, 0)), entries{}
+		var stack Stack
+		var reader Reader
+		expire := func() {
+			cutoffs := keyed.Cutoffs{keyed.GroupTableOf(randomKey(r)): r.Int64N(60)}
+			stack = stack.Expire(cutoffs)
+			maps.DeleteFunc(want, func(key string, value []byte) bool {
+				return value == nil || cutoffs.Expired([]byte(key), value)
+			})
+		}
+		for range 20 {
+			changes := entries{}
+			for range 1 + r.IntN(150) {
+				value := binary.LittleEndian.AppendUint64(nil, r.Uint64N(100))
+				value = append(value, make([]byte, 3*blockBytes/(1+r.IntN(100)))...)
+				changes[string(randomKey(r))] = [][]byte{nil, {}, value, value}[r.IntN(4)]
+			}
+			maps.Copy(want, changes)
+			stack = append(stack, Layer{Segment: mustOpen(t, changes.encode(t))})
+			_, err := stack[r.IntN(len(stack))].Filter()
+			require.NoError(t, err)
+
+			from := r.IntN(len(stack))
+			to := min(from+1+r.IntN(3), len(stack))
+			var compacted bytes.Buffer
+			require.NoError(t, stack.Compact(from, to, NewWriter(&compacted)))
+			expire() // during the compaction
+			stack = stack.Replace(from, to, mustOpen(t, compacted.Bytes()))
+			for range 10 {
+				compareReads(t, r, &reader, stack, want)
+			}
+		}
+	}
+}
+
+func compareReads(t *testing.T, r *rand.Rand, reader *Reader, stack Stack, want entries) {
+	from, to, descending := randomKey(r), randomKey(r), r.IntN(2) == 0
+	value, found, err := reader.Get(stack, from)
+	if err != nil || found != (want[string(from)] != nil) || !bytes.Equal(value, want[string(from)]) {
+		t.Fatalf("Get(%q) = %.9q, %v, %v", from, value, found, err)
+	}
+	from = from[:r.IntN(len(from)+1)]
+	if r.IntN(3) == 0 {
+		to = nil
+	}
+	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(want)), func(key string) bool {
+		return key < string(from) || to != nil && key >= string(to)
+	})
+	if descending {
+		slices.Reverse(keys)
+	}
+	var got []string
+	err = reader.Scan(stack, from, to, descending, func(key, value []byte) bool {
+		if !bytes.Equal(value, want[string(key)]) {
+			t.Fatalf("Scan has %q = %.9q", key, value)
+		}
+		got = append(got, string(key))
+		return true
+	})
+	if err != nil || !slices.Equal(got, keys) {
+		t.Fatalf("Scan(%q, %q, %v) has %d keys, want %d: %v", from, to, descending, len(got), len(keys), err)
+	}
+}
+
+var smallEntries = entries{"\x00\x00\x01a": []byte("v"), "\x00\x00\x01b": nil}
+
+func scanFile(file []byte, descending bool) error {
+	s, err := Open(bytes.NewReader(file), int64(len(file)))
+	if err != nil {
+		return err
+	}
+	return new(Reader).Scan(Stack{{Segment: s}}, nil, nil, descending, func(_, _ []byte) bool { return true })
+}
+
+// assemble returns a file with one block and correct checksums.
+func assemble(block, index []byte) (file []byte) {
+	for _, part := range [][]byte{block, index} {
+		file = binary.LittleEndian.AppendUint32(append(file, part...), crc32.Checksum(part, castagnoli))
+	}
+	return binary.LittleEndian.AppendUint64(file, uint64(len(block)+checksumBytes))
+}
+
+const (
+	noTime     = "\xff\xff\xff\xff\xff\xff\xff\xff\x7f"
+	smallBlock = "\x04\x02\x00\x00\x01av" + "\x04\x00\x00\x00\x01b"
+	smallIndex = "\x02\x01\x02" + "\x01" + noTime + "\x01" + noTime + "\x11\x04\x00\x00\x01a"
+)
+
+func TestFormat(t *testing.T) {
+	if got, want := smallEntries.encode(t), assemble([]byte(smallBlock), []byte(smallIndex)); !bytes.Equal(got, want) {
+		t.Errorf("got  %x\nwant %x", got, want)
+	}
+}
+
+func TestEveryDamagedByteIsDetected(t *testing.T) {
+	file := smallEntries.encode(t)
+	for i := range file {
+		flipped := slices.Clone(file)
+		flipped[i] ^= 1
+		for _, damaged := range [][]byte{flipped, file[:i]} {
+			if err := scanFile(damaged, false); !errors.Is(err, ErrCorrupt) {
+				t.Errorf("byte %d of %d: %v", i, len(damaged), err)
+			}
+		}
+	}
+}
+
+func FuzzSegment(f *testing.F) {
+	f.Add([]byte(smallBlock), []byte(smallIndex), false)
+	f.Fuzz(func(_ *testing.T, block, index []byte, descending bool) {
+		_ = scanFile(assemble(block, index), descending)
+	})
+}
+
+// Each merge adds one segment of new keys, which expire after a number of merges.
+func TestCompactionBoundsWritesSegmentsAndSpace(t *testing.T) {
+	const merges, entryBytes = 500, 1 << 20
+	layer := func(samples []sample) *Segment {
+		return &Segment{size: int64(len(samples)) * entryBytes, entries: int64(len(samples)), samples: samples}
+	}
+	for _, c := range []struct{ lifetime, maxRewrites int64 }{{5, 0}, {20, 1}, {100, 1}, {merges, 3}} {
+		var stack Stack
+		var rewritten int64
+		for now := range int64(merges) {
+			stack = append(stack.Expire(keyed.Cutoffs{0: now - c.lifetime}), Layer{Segment: layer([]sample{{0, now}})})
+			for from, to := stack.PickCompaction(0, math.MaxInt64); from < to; from, to = stack.PickCompaction(0, math.MaxInt64) {
+				var live []sample
+				for _, l := range stack[from:to] {
+					live = append(live, l.samples...)
+				}
+				live = slices.DeleteFunc(live, func(s sample) bool { return s.time < now-c.lifetime })
+				rewritten += int64(len(live))
+				stack = stack.Replace(from, to, layer(live))
+			}
+			var stored int64
+			for _, l := range stack {
+				stored += l.entries
+			}
+			if len(stack) > 4*fanIn || stored > 2*(c.lifetime+1) || rewritten > c.maxRewrites*merges {
+				t.Fatalf("%+v, merge %d: %d segments, %d stored, %d rewritten", c, now, len(stack), stored, rewritten)
+			}
+		}
+	}
+}
