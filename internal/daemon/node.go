@@ -114,6 +114,8 @@ type Options struct {
 
 // Node is everything that a host runs. Several may run in one process.
 type Node struct {
+	stopPacing func() // ends budget.PaceCollector; set together with store
+
 	options  Options
 	secrets  *supervise.Secrets
 	hashMaps hashmap.Cache
@@ -205,6 +207,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	if err != nil {
 		return n, err
 	}
+	n.stopPacing = budget.PaceCollector(n.store.KeyedMemory)
 	if err = n.openResources(); err != nil {
 		return n, err
 	}
@@ -393,6 +396,7 @@ func (n *Node) Close() error {
 		n.sockets.Close()
 	}
 	if n.store != nil {
+		n.stopPacing()
 		errs = append(errs, n.store.Close())
 	}
 	if n.dir != nil {
