@@ -23,9 +23,15 @@ Each running domain is paused until its rows have drained, and resumes before it
 archive holds password hashes and the configuration of clients, so the file is readable only by you. An
 existing file is replaced only by a complete archive. With --output -, the report goes to standard error.
 
+For s3://BUCKET/KEY, the AWS_* environment variables provide the credentials, region and endpoint. If the
+URL ends with a slash, the archive is named by the time. With --every, the command runs until it is
+stopped, and retries failures. It takes a backup only while the node of its context file is the leader
+and the newest archive is older than the interval, so run it beside each voter.
+
 Exit codes: 0 done; 1 rejected or failed; 2 usage error; 4 cannot connect; 5 authentication failed.`
 
 const backupExample = `  nervix backup cluster --output cluster.tar
+  nervix backup cluster --output s3://bucket/nervix/ --every 1h
   nervix backup domain weather --output - | zstd > weather.tar.zst
   nervix backup verify cluster.tar`
 
@@ -42,11 +48,12 @@ Exit codes: 0 done; 1 rejected or failed; 2 usage error; 3 outcome unknown; 4 ca
 5 authentication failed.`
 
 const restoreExample = `  nervix restore cluster --input cluster.tar --resume
+  nervix restore cluster --input s3://bucket/nervix/20270101T000000Z.tar --resume
   zstd -dc weather.tar.zst | nervix restore domain weather --as copy --input -`
 
 func backupCommand(t terminal, o *options) *cobra.Command {
 	var s ast.Backup
-	var timeout time.Duration
+	var timeout, every time.Duration
 	c := &cobra.Command{
 		Use:   "backup (cluster | domain [NAME]) --output PATH",
 		Short: "Write a backup archive", Long: backupHelp, Example: backupExample,
@@ -68,11 +75,15 @@ func backupCommand(t terminal, o *options) *cobra.Command {
 			case timed:
 				s.Timeout = &ast.Duration{NS: uint64(timeout), Text: timeout.String()}
 			}
+			if cmd.Flags().Changed("every") {
+				return runBackupSchedule(cmd.Context(), t, *o, s, every)
+			}
 			return runArchiveCommand(cmd.Context(), t, *o, &s)
 		},
 	}
 	flags := c.Flags()
-	flags.StringVarP(&s.Path.Value, "output", "o", "", "file to write, - for standard output")
+	flags.StringVarP(&s.Path.Value, "output", "o", "", "file or s3:// URL to write, - for standard output")
+	flags.DurationVar(&every, "every", 0, "keep running, and back up to an S3 prefix at this interval")
 	flags.BoolVar(&s.WithoutResources, "without-resources", false, "omit the files of resources")
 	flags.BoolVar(&s.WithoutState, "without-state", false, "omit state and source positions")
 	flags.BoolVar(&s.WithoutPause, "without-pause", false, "do not pause; a restore may then count rows twice")
@@ -128,7 +139,7 @@ func restoreCommand(t terminal, o *options) *cobra.Command {
 		},
 	}
 	flags := c.Flags()
-	flags.StringVarP(&s.Path.Value, "input", "i", "", "file to read, - for standard input")
+	flags.StringVarP(&s.Path.Value, "input", "i", "", "file or s3:// URL to read, - for standard input")
 	flags.StringVar(&as, "as", "", "name for the restored domain")
 	flags.BoolVar(&s.Resume, "resume", false, "start the domains that were running")
 	flags.BoolVar(&s.DryRun, "dry-run", false, "verify and plan, and change nothing")
@@ -164,17 +175,23 @@ func runArchiveCommand(ctx context.Context, t terminal, o options, s ast.Stateme
 	if _, err := ident.ParseReference(o.reference); o.reference != "" && err != nil {
 		return usage("--reference takes a UUID of version 7")
 	}
-	b := &batch{
-		source: &source{text: print.Statement(s)}, domain: string(o.selected()), reference: o.reference,
-		print: printer{terminal: t, format: o.format},
+	if _, offline := s.(*ast.DescribeBackup); offline {
+		return executeArchiveCommand(ctx, t, o, s, nil)
 	}
-	if _, offline := s.(*ast.DescribeBackup); !offline {
-		c, err := connect(ctx, t, o)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = c.Close() }()
-		b.node = c
+	session, err := connect(ctx, t, o)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = session.Close() }()
+	return executeArchiveCommand(ctx, t, o, s, session)
+}
+
+// executeArchiveCommand executes a statement in an open session, and prints its report or failure.
+func executeArchiveCommand(ctx context.Context, t terminal, o options, s ast.Statement, session node) error {
+	src, _ := parseSource(print.Statement(s)) // only for the positions of diagnostics
+	b := &batch{
+		node: session, source: src, domain: string(o.selected()), reference: o.reference,
+		print: printer{terminal: t, format: o.format},
 	}
 	r := b.archiveResult(ctx, 1, s)
 	p := b.print.beside(s)

@@ -97,13 +97,27 @@ func (b *batch) archiveResult(ctx context.Context, statement int, s ast.Statemen
 			r.reference = client.NewReference()
 		}
 	}
+	var url string // of the object that a backup creates
+	if backup, ok := s.(*ast.Backup); ok && isS3(backup.Path.Value) {
+		named := *backup
+		if isS3Prefix(named.Path.Value) {
+			named.Path.Value = newArchiveURL(named.Path.Value)
+		}
+		s, url = &named, named.Path.Value
+	}
 	show := newArchiveProgress(b.print.err)
 	report, err := b.transfer(ctx, s, r.reference, show.update)
 	show.clear()
 	if report.BLAKE3 != "" {
 		r.text = report.Text()
+		if url != "" {
+			r.text = "url: " + plain.Line(url) + "\n" + r.text
+		}
 		if b.print.format == formatJSONL || traits.Format != nil && *traits.Format == ast.FormatJSON {
-			data, _ := json.Marshal(report) // every field can be encoded
+			data, _ := json.Marshal(struct { // every field can be encoded
+				client.BackupReport
+				URL string `json:"url,omitempty"`
+			}{report, url})
 			r.data = string(data)
 		}
 	}
@@ -147,7 +161,15 @@ func (b *batch) transfer(
 		return refuse(fault.TransactionContent, "this statement cannot be part of a transaction")
 	}
 	var in io.Reader
-	if readsStandardInput(stmt) {
+	switch path := inputPath(stmt); {
+	case isS3(path):
+		download, err := openS3Archive(ctx, path)
+		if err != nil {
+			return report, s3Failure(err)
+		}
+		defer download.close()
+		in = download
+	case path == standardStream:
 		if f, ok := b.print.in.(*os.File); ok && isTTY(f) {
 			return refuse(fault.BackupFile, "an archive is not read from a terminal; redirect standard input, or name a file")
 		}
@@ -170,7 +192,7 @@ func (b *batch) transfer(
 		if s.OnExistingUser != "FAIL" {
 			o.OnExistingUser = client.UserPolicy(strings.ToLower(s.OnExistingUser))
 		}
-		if s.Path.Value == standardStream {
+		if in != nil {
 			o.Input = in
 		} else if o.Path, err = archivePath(s.Path.Value); err != nil {
 			return report, err
@@ -191,6 +213,9 @@ func (b *batch) transfer(
 	if s.Timeout != nil {
 		o.Timeout = time.Duration(min(s.Timeout.NS, math.MaxInt64))
 	}
+	if isS3(s.Path.Value) {
+		return backupToS3(ctx, session, o, s.Path.Value)
+	}
 	if !b.print.receivesArchive(s) {
 		if o.Path, err = archivePath(s.Path.Value); err != nil {
 			return report, err
@@ -201,14 +226,15 @@ func (b *batch) transfer(
 	return session.Backup(ctx, o)
 }
 
-func readsStandardInput(s ast.Statement) bool {
+// inputPath returns the path of the archive that a statement reads, or "".
+func inputPath(s ast.Statement) string {
 	switch s := s.(type) {
 	case *ast.Restore:
-		return s.Path.Value == standardStream
+		return s.Path.Value
 	case *ast.DescribeBackup:
-		return s.Path.Value == standardStream
+		return s.Path.Value
 	}
-	return false
+	return ""
 }
 
 // interruptible returns a reader whose reads end with ctx. A read of standard input cannot be cancelled,
@@ -236,8 +262,9 @@ func archivePath(path string) (string, error) {
 	return expanded, backupfmt.FileError("cannot find the archive", err)
 }
 
+// verifyArchive reads from in or, if that is nil, from the file at path.
 func verifyArchive(in io.Reader, path string) (client.BackupReport, error) {
-	if path == standardStream {
+	if in != nil {
 		return client.VerifyBackup(in)
 	}
 	path, err := archivePath(path)

@@ -25,9 +25,13 @@ func connect(ctx context.Context, t terminal, o options) (*client.Client, error)
 // dial opens a session with the context that was read from path. A command that needs the context twice
 // must keep it, because the file may be a pipe.
 func dial(ctx context.Context, path string, c client.Context) (*client.Client, error) {
-	config := c.Config()
-	config.Program = "nervix"
-	session, err := client.Dial(ctx, config)
+	return dialConfig(ctx, path, c.Config())
+}
+
+// dialConfig is dial for a configuration that the caller has adjusted.
+func dialConfig(ctx context.Context, path string, c client.Config) (*client.Client, error) {
+	c.Program = "nervix"
+	session, err := client.Dial(ctx, c)
 	switch {
 	case err == nil:
 		return session, nil
@@ -38,7 +42,7 @@ func dial(ctx context.Context, path string, c client.Context) (*client.Client, e
 			"  hint: write the current password into that file, or "+
 			"name another file with --context\n"+
 			"  if it is lost: ask an administrator to run ALTER USER, or run `nervixd reset-password` for admin",
-			err, c.Server, c.Username, path)
+			err, c.Server, c.User, path)
 	case errors.As(err, new(x509.HostnameError)):
 		return nil, exit(exitConnect, "%v\n  context file: %s\n  hint: start the node with --session-advertise and the host of %s", err, path, c.Server)
 	case errors.As(err, new(x509.CertificateInvalidError)):

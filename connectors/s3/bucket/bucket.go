@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package bucket lists, reads and writes S3 objects, and tracks which of them a source has read. The
-// connectors for text formats and for Parquet share it. It is not a public API.
+// connectors for text formats and for Parquet share it with `nervix backup`. It is not a public API.
 package bucket
 
 import (
@@ -39,8 +39,8 @@ type Bucket struct {
 	name      string
 	core      *minio.Core
 	transport *transport
-	// accessHint ends the message of a denied request.
-	accessHint string
+	// accessHint ends the message of a denied request, and locationHint that of a misdirected one.
+	accessHint, locationHint string
 
 	// Some services serve the objects of every storage class. archiveProbed means that an object of an
 	// archive class has been requested, and archives that the service has refused one.
@@ -111,6 +111,7 @@ func Open(config map[string]string, name string, lease *sdk.Lease) (*Bucket, err
 	milliseconds, _ := strconv.Atoi(config[descriptor.TimeoutMS]) // validated by the host
 	timeout := cmp.Or(time.Duration(milliseconds)*time.Millisecond, time.Minute)
 	b := &Bucket{name: name, transport: newTransport(endpoint.Host, secure, lease, timeout), accessHint: accessHint(config)}
+	b.locationHint = "check 'region' and 'endpoint'"
 	options := &minio.Options{
 		Creds: keys, Secure: endpoint.Scheme == "https", Transport: b.transport, MaxRetries: 1, Region: regionOf(config),
 	}

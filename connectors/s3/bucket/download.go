@@ -51,7 +51,8 @@ type Download struct {
 	Err error
 
 	ctx      context.Context
-	tracker  *Tracker
+	bucket   *Bucket
+	retry    func(ctx context.Context, attempt func() error) error
 	object   Object
 	from, to int64
 	body     io.ReadCloser
@@ -59,7 +60,7 @@ type Download struct {
 
 // Download returns a reader of the bytes of o in [from, to). The caller closes it.
 func (t *Tracker) Download(ctx context.Context, o Object, from, to int64) *Download {
-	return &Download{ctx: ctx, tracker: t, object: o, from: from, to: to}
+	return &Download{ctx: ctx, bucket: t.bucket, retry: t.retry, object: o, from: from, to: to}
 }
 
 // Read implements io.Reader.
@@ -69,9 +70,9 @@ func (d *Download) Read(p []byte) (n int, _ error) {
 	} else if d.from >= d.to {
 		return 0, io.EOF
 	}
-	d.Err = d.tracker.retry(d.ctx, func() (err error) {
+	d.Err = d.retry(d.ctx, func() (err error) {
 		if d.body == nil {
-			if d.body, err = d.tracker.bucket.Read(d.ctx, d.object, d.from, d.to); err != nil {
+			if d.body, err = d.bucket.Read(d.ctx, d.object, d.from, d.to); err != nil {
 				return err
 			}
 		}
@@ -82,7 +83,7 @@ func (d *Download) Read(p []byte) (n int, _ error) {
 		if n > 0 || err == nil {
 			return nil
 		}
-		return fmt.Errorf("the download of %s from %s was interrupted: %w", d.object.Key, d.tracker.bucket.transport.host(), err)
+		return fmt.Errorf("the download of %s from %s was interrupted: %w", d.object.Key, d.bucket.transport.host(), err)
 	})
 	return n, d.Err
 }

@@ -65,7 +65,7 @@ func (b *Bucket) failure(action string, err error) error {
 	case code == minio.NoSuchBucket:
 		return errMisconfigured{errors.New(text + "; create the bucket")}
 	case status/100 == 3, code == minio.AuthorizationHeaderMalformed, code == minio.InvalidRegion:
-		return errMisconfigured{errors.New(text + "; check 'region' and 'endpoint'")}
+		return errMisconfigured{errors.New(text + "; " + b.locationHint)}
 	case code == "RequestTimeTooSkewed":
 		return errors.New(text + "; correct the node's clock")
 	case status == http.StatusForbidden, status == http.StatusUnauthorized, code == "ExpiredToken", code == "InvalidToken":

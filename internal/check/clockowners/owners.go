@@ -19,6 +19,7 @@ var owners = []Owner{
 	{"client", UTC, "uuid.NewV7", "execution references are UUIDs of actual UTC"},
 	{"cmd/nervix", Physical, "field:Timeout osclock.After osclock.Mono osclock.Wait osclock.WithTimeout",
 		"an upload shows its progress now and then; --for, tries to get a lost session back, the last detach"},
+	{"cmd/nervix", UTC, "osclock.UTC", "the names and ages of scheduled backups"},
 	{"cmd/nervixd", Physical, "osclock.After osclock.AfterFunc osclock.Every osclock.Mono osclock.NewAlarm osclock.Wait " +
 		"osclock.WithTimeout unix.Poll",
 		"a second signal; the wait for a password; a log that is not read; elapsed time of a finished run"},

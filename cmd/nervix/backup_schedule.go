@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/nervix-go/nervix/client"
+	"github.com/nervix-go/nervix/connectors/s3/bucket"
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+const (
+	// leaderPoll is the longest interval at which a schedule asks whether its node is the leader.
+	leaderPoll = 10 * time.Second
+	// Each attempt may pause the domains, so the delay after a failed backup grows to maxBackupRetry.
+	firstBackupRetry = time.Second
+	maxBackupRetry   = 5 * time.Minute
+)
+
+// A backupSchedule takes a backup whenever its node is the leader and the newest archive is older
+// than the interval. Its only state is the bucket, so one can run beside each voter and be restarted at
+// any time. A change of leader during a backup can cause an extra archive, but not a missing one.
+type backupSchedule struct {
+	print    printer
+	options  options
+	backup   ast.Backup // its path is the prefix
+	interval time.Duration
+
+	session *client.Client // nil until it is needed, and after a failure
+	status  string         // the last line that note printed
+}
+
+// run takes backups until ctx ends. It returns an error only for settings that can never work. Other
+// failures are printed and retried, since the node or the bucket may become available later.
+func (s *backupSchedule) run(ctx context.Context) error {
+	if _, err := client.FindContext(s.options.context, s.print.getenv); err != nil {
+		return badContext(err)
+	}
+	defer s.disconnect()
+	poll := min(s.interval, leaderPoll)
+	firstRetry := osclock.Backoff{Min: firstBackupRetry, Max: min(s.interval, maxBackupRetry)}
+	retry := firstRetry
+	for ctx.Err() == nil {
+		delay := poll
+		leads, err := s.nodeLeads(ctx)
+		if leads {
+			delay, err = s.backUpIfDue(ctx)
+		}
+		if err == nil {
+			retry = firstRetry
+		} else if ctx.Err() == nil {
+			s.disconnect()
+			delay = retry.Next()
+			if !leads {
+				delay = min(delay, poll)
+			}
+			if err.Error() != "" { // otherwise it has been printed
+				s.print.notef("%v", err)
+			}
+			s.note("no backup was taken; retrying in " + delay.Round(100*time.Millisecond).String())
+		}
+		_ = osclock.Wait(ctx, delay) // the loop checks ctx
+	}
+	return nil
+}
+
+// nodeLeads reports whether the node of the context file is the leader. The file is read for each new
+// session, because the node creates it at its first start and later renews its certificate.
+func (s *backupSchedule) nodeLeads(ctx context.Context) (bool, error) {
+	ctx, cancel := osclock.WithTimeout(ctx, 2*leaderPoll)
+	defer cancel()
+	if s.session == nil {
+		path, c, err := readContext(s.print.terminal, s.options)
+		if err != nil {
+			return false, badContext(err)
+		}
+		// After a failover of the session, two schedules would follow the same node.
+		config := c.Config()
+		config.Seeds = nil
+		config.OnlyListed = true
+		s.session, err = dialConfig(ctx, path, config)
+		if err != nil {
+			return false, err
+		}
+	}
+	status, err := s.session.Status(ctx)
+	if err != nil {
+		return false, err
+	}
+	if status.Role != "leader" {
+		s.note(fmt.Sprintf("node %s is not the leader; backups are taken here only while it is", status.Node))
+		return false, nil
+	}
+	return true, nil
+}
+
+// backUpIfDue returns the time until the next backup is due.
+func (s *backupSchedule) backUpIfDue(ctx context.Context) (time.Duration, error) {
+	b, prefix, err := openS3(s.backup.Path.Value)
+	if err != nil {
+		return 0, err
+	}
+	defer b.Close()
+	_, taken, err := newestArchive(ctx, b, bucket.Directory(prefix))
+	if err != nil {
+		return 0, err
+	}
+	if nowUTC().Sub(taken) >= s.interval {
+		taken = nowUTC()
+		if err := executeArchiveCommand(ctx, s.print.terminal, s.options, &s.backup, s.session); err != nil {
+			return 0, err
+		}
+	}
+	due := taken.Add(s.interval)
+	s.note("the next backup is due at " + due.UTC().Format(time.RFC3339))
+	return min(due.Sub(nowUTC()), s.interval), nil
+}
+
+// note prints a status line unless it repeats the previous one.
+func (s *backupSchedule) note(status string) {
+	if status != s.status {
+		s.print.notef("%s", status)
+		s.status = status
+	}
+}
+
+func (s *backupSchedule) disconnect() {
+	if s.session != nil {
+		_ = s.session.Close() // it has no transaction
+		s.session = nil
+	}
+}
+
+// runBackupSchedule validates the flags of `nervix backup --every` and runs its schedule.
+func runBackupSchedule(ctx context.Context, t terminal, o options, backup ast.Backup, interval time.Duration) error {
+	switch {
+	case interval < time.Second:
+		return usage("--every must be at least 1s")
+	case !isS3Prefix(backup.Path.Value):
+		return usage("--every needs --output s3://BUCKET/PREFIX/, with a final slash")
+	case o.reference != "":
+		return usage("--reference names one backup, so it cannot be combined with --every")
+	}
+	b, _, err := openS3(backup.Path.Value)
+	if err != nil {
+		return exit(exitUsage, "cannot use --output: %v", err)
+	}
+	b.Close()
+	s := backupSchedule{print: printer{terminal: t, format: o.format}, options: o, backup: backup, interval: interval}
+	return s.run(ctx)
+}
