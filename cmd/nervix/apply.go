@@ -54,7 +54,7 @@ func applyCommand(t terminal, o *options) *cobra.Command {
 				return usage("apply takes one file")
 			}
 			a.print = printer{terminal: t, format: o.format}
-			if a.source, err = a.print.readSource(args[0]); err != nil {
+			if a.source, err = a.print.readSource(args[0], expandSource); err != nil {
 				return err
 			}
 			program, errs := desired.Read(a.source.statements, o.selected())
@@ -199,7 +199,7 @@ func (a *application) applyDomain(ctx context.Context, d *desired.Domain, plan d
 	a.domain = string(d.Name)
 	for _, w := range plan.Warnings {
 		if a.planOnly || w.Code != fault.UDFTest { // the node runs the tests that the plan skips
-			fmt.Fprint(a.print.err, a.source.shown.Warning(w))
+			fmt.Fprint(a.print.err, a.source.warning(w))
 		}
 	}
 	err := a.each(ctx, plan.Before)

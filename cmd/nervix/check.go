@@ -45,7 +45,7 @@ func checkCommand(t terminal, o *options) *cobra.Command {
 				return err
 			}
 			p := printer{terminal: t, format: o.format}
-			src, err := p.readSource(args[0])
+			src, err := p.readSource(args[0], expandSource)
 			if err != nil {
 				return err
 			}
@@ -63,7 +63,7 @@ func checkCommand(t terminal, o *options) *cobra.Command {
 				return told(exitFailed)
 			}
 			for _, w := range script.Warnings() {
-				fmt.Fprint(t.err, src.shown.Warning(w))
+				fmt.Fprint(t.err, src.warning(w))
 			}
 			if o.format == formatTable {
 				fmt.Fprintf(t.out, "%s parsed, %s validated; no errors\n",

@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/plain"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/internal/desired"
+	"github.com/nervix-go/nervix/internal/envtemplate"
 )
 
 const exportHelp = `Print the domain selected by --domain, or all domains, as a program for nervix apply.
@@ -45,7 +46,7 @@ func exportCommand(t terminal, o *options) *cobra.Command {
 					fmt.Fprintln(t.err, warning)
 					comments += "-- " + warning + "\n"
 				}
-				texts = append(texts, comments+d.Export())
+				texts = append(texts, comments+envtemplate.Escape(d.Export()))
 			}
 			_, err = io.WriteString(t.out, strings.Join(texts, "\n"))
 			return err

@@ -69,7 +69,7 @@ func graphCommand(t terminal, o *options) *cobra.Command {
 
 // drawFile draws what a text has defined at its end. It judges nothing, so that a draft can be looked at.
 func drawFile(p *picture.Picture, out printer, path string, only ident.Domain) error {
-	src, err := out.readSource(path)
+	src, err := out.readSource(path, parseSource)
 	if err != nil {
 		return err
 	}

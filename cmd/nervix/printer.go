@@ -130,8 +130,8 @@ func objectOf(src *source, r result) object {
 	if r.data != "" {
 		o.Data = json.RawMessage(r.data) // the encoder puts it on one line
 	}
-	for _, d := range r.diagnostics {
-		line, column := fault.Position(src.text, d.Span.Offset)
+	for _, d := range src.program.Locate(r.diagnostics) {
+		line, column := fault.Position(src.program.Original, d.Span.Offset)
 		message := src.shown.Message(d)
 		o.Diagnostics = append(o.Diagnostics, place{d.Stage, d.Code, message, d.Span.Offset, d.Span.Length, line, column, d.Hint})
 	}

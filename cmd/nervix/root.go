@@ -33,7 +33,8 @@ const rootHelp = `nervix executes NSPL statements on a node. On a terminal, with
 
 The whole input is parsed first, so nothing is sent if it has a syntax error. Statements are then sent
 one at a time. USE selects the domain for later statements. A transaction that is still open at the
-end is reverted.
+end is reverted. In a file, {{ env.NAME }} in CONFIG and connector options is replaced by that
+environment variable.
 
 --atomic runs all statements in one transaction on --domain. The script must not contain BEGIN, COMMIT,
 REVERT, USE or CREATE DOMAIN. Consecutive definition changes are atomic, but a failed START does not
@@ -157,7 +158,11 @@ func statements(ctx context.Context, t terminal, o options) error {
 		return err
 	}
 	p := printer{terminal: t, format: o.format}
-	src, defects := parseSource(text)
+	parseText := parseSource
+	if len(o.files) > 0 {
+		parseText = expandSource
+	}
+	src, defects := parseText(text)
 	if len(defects) == 0 && o.atomic {
 		defects = notAtomic(src)
 	}

@@ -3,19 +3,23 @@
 package main
 
 import (
+	"os"
 	"sort"
 
 	"github.com/nervix-go/nervix/client/report"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/session/script"
+	"github.com/nervix-go/nervix/internal/envtemplate"
 )
 
-// source is the whole input. All spans that are shown count its bytes.
+// source is the whole input. Spans count the bytes of text until they are shown.
 type source struct {
 	text       string
 	statements []parse.Parsed
-	shown      report.Source
+	// program maps text to what the user wrote, and shown renders diagnostics in that.
+	program envtemplate.Program
+	shown   report.Source
 }
 
 // defect is a diagnostic of a statement that was not sent. Statements count from 1.
@@ -26,8 +30,19 @@ type defect struct {
 
 // parseSource parses the input; with defects the source is only good for showing them.
 func parseSource(text string) (*source, []defect) {
-	list, problems := script.Parse(text)
-	return &source{text: text, statements: list, shown: report.NewSource(text)}, defectsOf(problems)
+	return parseProgram(envtemplate.Program{Original: text, Text: text})
+}
+
+// expandSource is parseSource for a program file, whose options may refer to environment variables.
+func expandSource(text string) (*source, []defect) {
+	program, errs := envtemplate.Expand(text, os.LookupEnv)
+	src, defects := parseProgram(program)
+	return src, append(defects, src.numbered(errs)...)
+}
+
+func parseProgram(p envtemplate.Program) (*source, []defect) {
+	list, problems := script.Parse(p.Text)
+	return &source{text: p.Text, statements: list, program: p, shown: report.NewSource(p.Original)}, defectsOf(problems)
 }
 
 func defectsOf(problems []script.Problem) (defects []defect) {
@@ -46,7 +61,14 @@ func (s *source) locate(p parse.Parsed, list fault.Diagnostics) fault.Diagnostic
 }
 
 // render draws a diagnostic whose place counts bytes of the whole input.
-func (s *source) render(d fault.Diagnostic) string { return s.shown.Render(d) }
+func (s *source) render(d fault.Diagnostic) string { return s.shown.Render(s.inUserText(d)) }
+
+// warning is render for a warning.
+func (s *source) warning(d fault.Diagnostic) string { return s.shown.Warning(s.inUserText(d)) }
+
+func (s *source) inUserText(d fault.Diagnostic) fault.Diagnostic {
+	return s.program.Locate(fault.Diagnostics{d})[0]
+}
 
 // numberAt is the statement that a place lies in.
 func (s *source) numberAt(at fault.Span) int {
@@ -61,13 +83,13 @@ func (s *source) numbered(list fault.Diagnostics) (defects []defect) {
 	return defects
 }
 
-// readSource reads and parses a file, and tells its syntax errors.
-func (p printer) readSource(path string) (*source, error) {
+// readSource reads a file with parseSource or expandSource, and prints its errors.
+func (p printer) readSource(path string, parseText func(string) (*source, []defect)) (*source, error) {
 	text, err := readFile(p.in, path)
 	if err != nil {
 		return nil, err
 	}
-	src, defects := parseSource(text)
+	src, defects := parseText(text)
 	if len(defects) > 0 {
 		p.defects(src, defects)
 		return nil, told(exitUsage)

@@ -31,6 +31,7 @@ import (
 	"github.com/nervix-go/nervix/internal/daemon"
 	"github.com/nervix-go/nervix/internal/daemon/builtin"
 	"github.com/nervix-go/nervix/internal/desired"
+	"github.com/nervix-go/nervix/internal/envtemplate"
 )
 
 // How `nervixd run` watches for its end.
@@ -147,8 +148,8 @@ func runFile(path string, o runOptions) error {
 	if err != nil {
 		return err
 	}
-	r := &fileRun{source: string(text), log: log}
-	statements, diagnostics := parse.Text(r.source)
+	r := &fileRun{log: log}
+	statements, diagnostics := r.parseProgram(string(text))
 	if len(diagnostics) == 0 {
 		diagnostics = needServer(statements)
 	}
@@ -279,6 +280,8 @@ type fileRun struct {
 	node   *daemon.Node
 	source string
 	log    *slog.Logger
+	// program has the user's text, before and after environment variables were replaced.
+	program envtemplate.Program
 	// sql is set under `nervixd sql`, where source is generated from the user's text.
 	sql *sqlRun
 	// signaled is closed by the first stop signal. It is nil until the node is open.

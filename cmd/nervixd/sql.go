@@ -16,10 +16,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/nervix-go/nervix/client/report"
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/control/planner"
-	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/plain"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/internal/desired"
@@ -109,8 +107,11 @@ func runSQL(text string, o sqlOptions) error {
 		expansion.SampleBytes = sqlSampleBytes
 	}
 	expansion.Connectors = o.offlineConnectors()
-	r := &fileRun{source: text, log: log}
-	described, errs := sqlscript.Describe(text, expansion)
+	r := &fileRun{log: log}
+	if errs := r.setProgram(text); len(errs) > 0 {
+		return r.refuse(errs)
+	}
+	described, errs := sqlscript.Describe(r.source, expansion)
 	if len(errs) > 0 {
 		return r.refuse(errs)
 	}
@@ -118,7 +119,7 @@ func runSQL(text string, o sqlOptions) error {
 		printInferenceNotes(described)
 		return printColumns(described)
 	}
-	program, errs := sqlscript.Expand(text, expansion)
+	program, errs := sqlscript.Expand(r.source, expansion)
 	if len(errs) == 0 {
 		errs = program.Locate(needServer(program.Statements))
 	}
@@ -128,7 +129,7 @@ func runSQL(text string, o sqlOptions) error {
 	for _, t := range program.Tables {
 		printInferenceNotes(t)
 	}
-	r.source, r.sql = program.Text, &sqlRun{Program: program, script: text, status: status}
+	r.source, r.sql = program.Text, &sqlRun{Program: program, status: status}
 	o.fileRoot = program.FileRoot
 	o.quiet = o.quiet && program.Plan != nil
 	run := func(stdout *os.File) error {
@@ -180,14 +181,6 @@ func (o runOptions) offlineConnectors() planner.Connectors {
 		all, _ = desired.Connectors(nil)
 	}
 	return all
-}
-
-// inUserText returns the text that the user wrote, and diagnostics about r.source with positions in it.
-func (r *fileRun) inUserText(list fault.Diagnostics) (report.Source, fault.Diagnostics) {
-	if r.sql == nil {
-		return report.NewSource(r.source), list
-	}
-	return report.NewSource(r.sql.script), r.sql.Locate(list)
 }
 
 // printAnswer executes a statement such as EXPLAIN or DESCRIBE, and prints its answer.

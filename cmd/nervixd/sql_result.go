@@ -37,7 +37,6 @@ var errNoResult = errors.New("interrupted before the result was complete; --chan
 // sqlRun is what `nervixd sql` adds to a run.
 type sqlRun struct {
 	*sqlscript.Program
-	script string
 	status *statusLine
 	// printer is nil if the rows go directly to standard output. Otherwise satisfied is closed when it
 	// takes no more of them.

@@ -200,8 +200,8 @@ func (o testOptions) load(ctx context.Context, path, dir string) (*casetest.Prog
 	if err != nil {
 		return nil, err
 	}
-	program := fileRun{source: string(text), log: slog.New(slog.DiscardHandler)}
-	statements, diagnostics := parse.Text(program.source)
+	program := fileRun{log: slog.New(slog.DiscardHandler)}
+	statements, diagnostics := program.parseProgram(string(text))
 	if len(diagnostics) > 0 {
 		return nil, program.refuse(diagnostics)
 	}

@@ -26,8 +26,8 @@ func warnOfPlaceholders(r *report, text string, span fault.Span, expanded ...str
 			", without spaces, in the options of a sink; and {{instance}} in an MQTT client_id"
 		isVariable := strings.HasPrefix(found, "$") && !strings.HasPrefix(found, "${!")
 		if isVariable || strings.Contains(strings.ToLower(found), "env") {
-			hint = "environment variables are not supported; " +
-				"put the value in a file and write {{ secret.NAME }} in CONFIG or TOKEN"
+			hint = "environment variables are written {{ env.NAME }}, and are replaced only in the CONFIG and " +
+				"connector options of a program file; for a password or TOKEN, write {{ secret.NAME }}"
 		}
 		r.warn(fault.At(fault.StageCheck, fault.ModelOption, span,
 			"this string has an unknown placeholder, which is used as written", hint))

@@ -66,7 +66,7 @@ func (p *Program) fitColumns(f form) (catalog.Catalog, fault.Diagnostics) {
 // firstUse records the expression that chooses the type of each column; no other may change that type.
 func (p *Program) adjustColumns(d fault.Diagnostic, firstUse map[string]fault.Span) (changed bool) {
 	seen := map[string]bool{}
-	for _, name := range parse.Names(p.original) {
+	for _, name := range parse.Names(p.Original) {
 		column := p.spelling(name.Span)
 		inside := name.Span.Offset >= d.Span.Offset && name.Span.End() <= d.Span.End()
 		if name.Class != parse.ClassColumn || !inside || seen[column] {
@@ -87,5 +87,5 @@ func (p *Program) adjustColumns(d fault.Diagnostic, firstUse map[string]fault.Sp
 
 // spelling returns a name of the script in lower case, without its quotes.
 func (p *Program) spelling(name fault.Span) string {
-	return strings.ToLower(strings.Trim(p.original[name.Offset:name.End()], "\"`"))
+	return strings.ToLower(strings.Trim(p.Original[name.Offset:name.End()], "\"`"))
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/sql"
+	"github.com/nervix-go/nervix/internal/sourcemap"
 )
 
 // impliedPrefix begins the names of the objects that a script implies.
@@ -53,7 +54,7 @@ type Program struct {
 	// executes it at the end of the input. It creates an emitter, which starts with the current rows.
 	CreateOutput string
 
-	sourceMap
+	sourcemap.Map
 	script  []parse.Parsed
 	query   *ast.QueryStatement
 	options Options
@@ -85,7 +86,7 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 		errs[0].Located = false
 		return nil, errs
 	}
-	p := &Program{sourceMap: sourceMap{original: text}, script: script, options: o, FileRoot: o.Directory}
+	p := &Program{Map: sourcemap.Map{Original: text}, script: script, options: o, FileRoot: o.Directory}
 	if errs := p.findQuery(); len(errs) > 0 {
 		return nil, errs
 	}
@@ -166,13 +167,13 @@ func (f form) createOutput() string {
 
 // generate sets Text and Statements.
 func (p *Program) generate(f form) fault.Diagnostics {
-	p.reset()
+	p.Reset()
 	createsDomain := slices.ContainsFunc(p.script, func(s parse.Parsed) bool {
 		_, ok := s.Stmt.(*ast.CreateDomain)
 		return ok
 	})
 	if !createsDomain {
-		p.insert("CREATE DOMAIN sql;\nUSE sql;\n", fault.Span{})
+		p.Insert("CREATE DOMAIN sql;\nUSE sql;\n", fault.Span{})
 	}
 	var start *ast.Start
 	created := map[*Table]bool{}
@@ -184,21 +185,21 @@ func (p *Program) generate(f form) fault.Diagnostics {
 		for _, path := range pathsOf(s.Stmt) {
 			if t := p.tableOf(path.Value); !created[t] {
 				created[t] = true
-				p.insert(t.Statements(t.Name, impliedPrefix+"file_"+t.Name, f.needed), path.Span)
+				p.Insert(t.Statements(t.Name, impliedPrefix+"file_"+t.Name, f.needed), path.Span)
 			}
 		}
 		p.copyStatement(s, f)
 	}
 	if p.query != nil && f.output {
-		p.insert(f.createOutput()+";\n", p.query.Span)
+		p.Insert(f.createOutput()+";\n", p.query.Span)
 	}
 	if start != nil {
-		p.copy(start.Span.Offset, start.Span.End())
+		p.Copy(start.Span.Offset, start.Span.End())
 	} else {
-		p.insert("START", fault.Span{})
+		p.Insert("START", fault.Span{})
 	}
 	var errs fault.Diagnostics
-	p.Text = p.generated.String()
+	p.Text = p.Generated()
 	p.Statements, errs = parse.Text(p.Text)
 	return p.Locate(errs)
 }
@@ -207,16 +208,16 @@ func (p *Program) generate(f form) fault.Diagnostics {
 func (p *Program) copyStatement(s parse.Parsed, f form) {
 	if q, ok := s.Stmt.(*ast.QueryStatement); ok {
 		s.Span = q.Query.Span
-		p.insert("CREATE VIEW "+string(f.view)+" AS ", s.Span)
+		p.Insert("CREATE VIEW "+string(f.view)+" AS ", s.Span)
 	}
 	from := s.Span.Offset
 	for _, path := range pathsOf(s.Stmt) {
-		p.copy(from, path.Span.Offset)
-		p.insert("`"+p.tableOf(path.Value).Name+"`", path.Span)
+		p.Copy(from, path.Span.Offset)
+		p.Insert("`"+p.tableOf(path.Value).Name+"`", path.Span)
 		from = path.Span.End()
 	}
-	p.copy(from, s.Span.End())
-	p.insert(";\n", s.Span)
+	p.Copy(from, s.Span.End())
+	p.Insert(";\n", s.Span)
 }
 
 // validate generates a form and checks it offline. If there is a query, it returns the definitions of
@@ -234,7 +235,7 @@ func (p *Program) validate(f form) (definitions catalog.Catalog, errs fault.Diag
 		if partial && finding.Code == fault.SQLName {
 			finding.Hint += "; --sample-all finds columns that first appear late in the input"
 		}
-		if finding.Code == fault.ConstructSensitive && p.query != nil && p.originOf(finding.Span.Offset) == p.query.Span {
+		if finding.Code == fault.ConstructSensitive && p.query != nil && p.OriginOf(finding.Span.Offset) == p.query.Span {
 			explainSensitive(&finding.Diagnostic)
 		}
 		errs = append(errs, finding.Diagnostic)

@@ -63,7 +63,7 @@ func (p *Program) tableOf(path string) *Table {
 // uses that for something else.
 func (p *Program) inferTables() fault.Diagnostics {
 	taken := map[string]bool{}
-	for _, name := range parse.Names(p.original) {
+	for _, name := range parse.Names(p.Original) {
 		if name.Class != parse.ClassColumn {
 			taken[p.spelling(name.Span)] = true
 		}
@@ -194,7 +194,7 @@ func (p *Program) neededColumns() func(string) bool {
 		}
 	}
 	words := map[string]bool{}
-	for t := lex.First(p.original, 0); t.Kind != lex.EOF; t = lex.After(p.original, t) {
+	for t := lex.First(p.Original, 0); t.Kind != lex.EOF; t = lex.After(p.Original, t) {
 		words[strings.ToLower(t.Text)] = true
 	}
 	return func(column string) bool { return words[strings.ToLower(column)] }

@@ -85,7 +85,7 @@ func TestCheckExplainsMissingFeatures(t *testing.T) {
 		"CREATE EMITTER e FROM r TO FILE 'day={{ date }}/out' ENCODE JSON":               "unknown placeholder",
 		"CREATE EMITTER e FROM r TO FILE 'out-{{ subtask }}' ENCODE JSON":                "without spaces",
 		"CREATE INGESTOR i FROM FILE 'in-{{subtask}}' DECODE JSON TO r":                  "unknown placeholder",
-		"CREATE CLIENT c TYPE KAFKA CONFIG {'bootstrap.servers' = '{{env.KAFKA}}:9092'}": "environment variables",
+		"CREATE CLIENT c TYPE KAFKA CONFIG {'bootstrap.servers' = '{{env KAFKA}}:9092'}": "environment variables",
 		"CREATE CLIENT c TYPE FILE CONFIG {'root' = '${HOME}/data'}":                     "environment variables",
 		"CREATE EMITTER e FROM r TO FILE 'out-{{subtask}}' ENCODE JSON":                  "",
 	} {
