@@ -71,7 +71,7 @@ type Config struct {
 	// UTC is sampled once per START for the clock's anchor. The default is osclock.UTC.
 	UTC func() vtime.UTC
 	// ListDomains renders LIST DOMAINS. The default is one line per domain and no JSON.
-	ListDomains func(*registry.State) Inspection
+	ListDomains func(context.Context, *registry.State) Inspection
 	// Cluster, Users and Limits initialize an empty state. Zero Limits are registry.DefaultLimits.
 	Cluster string
 	Users   []registry.User

@@ -38,7 +38,7 @@ func (fe *Frontend) read(ctx context.Context, req Request, p parse.Parsed) respo
 		return response{text: "domain " + string(s.Name.Name) + " selected", domain: s.Name.Name}
 	case *ast.ListDomains:
 		if fe.cfg.ListDomains != nil {
-			got := fe.cfg.ListDomains(fe.State().SeenBy(h.user))
+			got := fe.cfg.ListDomains(ctx, fe.State().SeenBy(h.user))
 			return response{text: got.Text, json: got.JSON}
 		}
 		return response{text: listDomains(fe.State().SeenBy(h.user))}

@@ -88,6 +88,8 @@ type instance struct {
 	binders []*materialized.Binder // one for each input if the operator has dependencies
 	// earlier counts the work of the instances that this one replaced in the same execution.
 	earlier totals
+	serial  uint64      // from sampleSerial
+	written writtenRows // of an emitter; guarded by x.traffic.mu
 
 	tasks     *taskGroup            // ends when the operator stops
 	opening   *taskGroup            // also ends with the execution's intake
@@ -120,7 +122,7 @@ func (x *execution) newInstance(plan *model.Node, task ident.Task, d *registry.D
 	i := &instance{
 		x: x, ref: plan.Ref, task: task, role: roleOf(plan), created: d.Definitions.At(keyOf(plan.Ref)).Created,
 		tasks: x.newTaskGroup(x.tasks.ctx), opening: x.newTaskGroup(x.intake.ctx),
-		attempted: make(chan struct{}), holding: make(chan struct{}, 1),
+		attempted: make(chan struct{}), holding: make(chan struct{}, 1), serial: sampleSerial.Add(1),
 	}
 	i.holds.Store(&holds{})
 	return i

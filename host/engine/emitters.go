@@ -124,5 +124,6 @@ func (in inspection) observeEmitter(ref ident.Ref, into *describe.Observation) {
 	if err := c.openError(); err != nil {
 		seen.Status, seen.Detail, seen.TransientError = describe.EmitterError, err.Error(), err.Error()
 	}
+	seen.Written, seen.WriteRate = c.writtenTotal()
 	into.Emitter = seen
 }

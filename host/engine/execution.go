@@ -35,6 +35,7 @@ type execution struct {
 	shard  ident.ShardID
 	built  *registry.Domain // the revision it began with, which fixes its generation and ownership epoch
 	clock  *timekeeper.Handle
+	serial uint64 // from sampleSerial
 
 	lease        *connector.Lease // nil on a node without peers
 	leaseExpired func()
@@ -90,7 +91,7 @@ type startResult struct {
 }
 
 func newExecution(e *Engine, shard ident.ShardID, d *registry.Domain) *execution {
-	x := &execution{engine: e, shard: shard, built: d, removed: make(chan struct{})}
+	x := &execution{engine: e, shard: shard, built: d, serial: sampleSerial.Add(1), removed: make(chan struct{})}
 	if e.config.Leased {
 		x.lease = connector.NewLease(vtime.Boot{})
 	}

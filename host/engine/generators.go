@@ -23,7 +23,9 @@ func generatorKind() kind {
 		compare: func(_, _ *model.Graph, _ ident.Ref) action { return recreate },
 		observe: func(in inspection, ref ident.Ref, o *describe.Observation) {
 			if c := in.x.find(in.task); c != nil {
-				o.Generator.Ticks, o.Generator.Failed = c.op.(*generator.Generator).Ticks()
+				g := c.op.(*generator.Generator)
+				o.Generator.Ticks, o.Generator.Failed = g.Ticks()
+				o.Generator.Starved = g.Starved()
 			}
 		},
 	}

@@ -59,6 +59,7 @@ func (n *Node) Listen() (Addresses, error) {
 	if err != nil {
 		return Addresses{}, err
 	}
+	n.monitor.Start()
 	l, err := n.listen()
 	if err != nil {
 		return Addresses{}, err

@@ -41,7 +41,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/heap"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/observe/inspect"
+	"github.com/nervix-go/nervix/host/observe/history"
 	"github.com/nervix-go/nervix/host/operator/hashmap"
 	"github.com/nervix-go/nervix/host/operator/inference"
 	"github.com/nervix-go/nervix/host/operator/udf"
@@ -155,6 +155,7 @@ type Node struct {
 	raft        controlLog
 	control     *control.Control
 	remote      *remote.Node // nil without a link
+	monitor     *history.Monitor
 	keeper      *revisionKeeper
 	opened      atomic.Bool
 }
@@ -240,6 +241,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	n.openOwners()
 	n.followFences()
 	n.mirrorResources()
+	n.openMonitor()
 	machine := installation.Checker{Plugins: n.plugins, FileRoot: o.FileRoot}
 	err = n.openControl(ctx, control.Config{
 		Log: n.raft, Checker: machine, Connectors: machine.Connectors, Installer: n.engine, Halts: n.engine.Halts(),
@@ -247,7 +249,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 		Inspector: n.newInspector(), Hasher: hasher{}, Nodes: n.statements, Placer: n.placer(),
 		Protobuf: n.compileProtobuf, HashMaps: n.hashMaps.Validate, Functions: udf.Hosts(n.modules),
 		ModuleChecksum: n.ModuleChecksum,
-		Modules:        uploadChecker{n}, Runtime: n.engine, Clocks: domainTime{n.clocks}, ListDomains: inspect.ListDomains,
+		Modules:        uploadChecker{n}, Runtime: n.engine, Clocks: domainTime{n.clocks}, ListDomains: n.listDomains,
 		Cluster: identity.Cluster.String(), Users: first, FileRoot: o.FileRoot,
 		Node:   n.announced(),
 		Logger: o.Log,
@@ -350,6 +352,9 @@ func (n *Node) Close() error {
 	bounded(n.endpoints.close)
 	if n.listeners != nil {
 		n.listeners.close()
+	}
+	if n.monitor != nil {
+		n.monitor.Close()
 	}
 	if n.mirror != nil {
 		n.mirror.Close()

@@ -29,6 +29,7 @@ import (
 	"github.com/nervix-go/nervix/host/edge/connlimit"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/observe/history"
 	"github.com/nervix-go/nervix/host/session/clocks"
 	"github.com/nervix-go/nervix/host/session/commands"
 	"github.com/nervix-go/nervix/host/session/rows"
@@ -72,6 +73,7 @@ type Config struct {
 	States        rows.States
 	Permit        func(ctx context.Context, user ident.Name, right ident.Right, domain ident.Domain) error
 	Editor        *control.Editor
+	History       func(context.Context, history.Query) (history.Result, error)
 	// Commands, Clocks and Rows return the parts of a new session.
 	Commands func(user ident.Name) *commands.Handler
 	Clocks   func(user ident.Name, lane clocks.Lane) *clocks.Attachments
@@ -196,6 +198,10 @@ func (s *Server) route() {
 		{"POST", "/suggest", false, post(s, suggest)},
 		{"GET", "/domains/{domain}/graph", false, s.graph},
 		{"GET", "/domains/{domain}/traffic", false, s.traffic},
+		{"GET", "/domains/{domain}/history", false, s.domainHistory},
+		{"GET", "/nodes", false, s.nodeUsage},
+		{"GET", "/nodes/{node}/history", false, s.nodeHistory},
+		{"GET", "/events", false, s.events},
 		{"PUT", "/domains/{domain}/resources/{resource}", false, s.upload},
 		{"GET", "/session", false, s.socket},
 	} {

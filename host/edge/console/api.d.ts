@@ -29,7 +29,7 @@ interface Graph {
 }
 interface Flow { rate: number; total: Integer }
 interface NodeTraffic {
-  kind: string; name: string; status: string; owner: string; in: Flow; out: Flow; part_of?: string;
+  kind: string; name: string; status: string; owner: string; in: Flow; out: Flow; written?: Flow; part_of?: string;
   buffered?: number; capacity?: number; lag?: Integer; partitions?: { partition: string; lag: Integer | null }[];
   watermark?: { time: string | null; held_by: string | null }; rejected: Integer; errors: string[]; reason?: string;
 }
@@ -37,6 +37,16 @@ interface Blocker { node: string; cause: string; reason: string; waiting: string
 interface Traffic {
   revision: Integer; time: string; status: string;
   nodes: Record<string, NodeTraffic>; edges: Record<string, Flow>; blockers: Blocker[];
+}
+
+type Values = (Integer | null)[];
+/** The schema History. */
+interface Timeline {
+  end: string; step: number; series: Record<string, Values>; objects: Record<string, Record<string, Values> | undefined>;
+}
+type Usage = Record<`${"cpu" | "memory" | "disk"}${"" | "_limit"}`, Integer>;
+interface HistoryEvent {
+  time: string; kind: string; node?: string; domain?: string; object?: string; message: string; count: number;
 }
 
 interface Field { name: string; type: string; sensitive?: boolean }
@@ -51,7 +61,7 @@ interface ClockState {
 }
 interface ClockTick { type: "tick"; generation: Integer; id: Integer; boundary_ns: Integer }
 
-interface Domain { name: string; pace: string; status: string }
+interface Domain { name: string; pace: string; status: string; health?: string; reason?: string }
 interface User { name: string; admin: boolean; grants: { right: string; domain: string }[] }
 interface ClusterStatus {
   leader: string | null;
@@ -67,7 +77,7 @@ interface ClusterStatus {
   scheduled_nodes: Member[];
 }
 /** An operator, relay or subtask. It has a shard only if its domain has several. */
-interface Member { domain: string; kind: string; name: string; subtask?: number; shard?: number }
+interface Member { domain: string; kind: string; name: string; subtask?: number; shard?: number; part_of?: string }
 
 interface Named { kind: string; name: string; detail?: string }
 interface Step {

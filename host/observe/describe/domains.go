@@ -26,10 +26,12 @@ type DomainStatus struct {
 	Imported bool
 	// Waiting explains why a failover is not possible. It is usually empty.
 	Waiting string
+	// Health is set only for a running domain in LIST DOMAINS.
+	Health Health
 }
 
 // DomainList renders LIST DOMAINS: `name pace=UNPACED status=STOPPED start_version=0`, one domain a
-// line.
+// line. Its health follows on an indented line, so scripts can match the first as a whole.
 type DomainList []DomainStatus
 
 // Text is the rendering for people; no line at all when there is no domain.
@@ -37,6 +39,14 @@ func (l DomainList) Text() string {
 	var b strings.Builder
 	for _, d := range l {
 		b.WriteString(string(d.Name) + " " + inline(d.facts()) + "\n")
+		if d.Health.Status == "" {
+			continue
+		}
+		health := record{{"health", string(d.Health.Status)}}
+		if d.Health.Reason != "" {
+			health = append(health, pair{"reason", d.Health.Reason})
+		}
+		b.WriteString("  " + inline(health) + "\n")
 	}
 	return b.String()
 }
@@ -44,19 +54,22 @@ func (l DomainList) Text() string {
 // JSON is an array with one object a domain; period_ns and skew_ns are null in an unpaced domain.
 func (l DomainList) JSON() []byte {
 	type entry struct {
-		Name         string  `json:"name"`
-		Pace         string  `json:"pace"`
-		PeriodNS     *uint64 `json:"period_ns"`
-		SkewNS       *uint64 `json:"skew_ns"`
-		Status       string  `json:"status"`
-		StartVersion uint64  `json:"start_version"`
-		FailedStarts uint64  `json:"failed_starts,omitempty"`
-		Imported     bool    `json:"imported,omitempty"`
+		Name         string       `json:"name"`
+		Pace         string       `json:"pace"`
+		PeriodNS     *uint64      `json:"period_ns"`
+		SkewNS       *uint64      `json:"skew_ns"`
+		Status       string       `json:"status"`
+		StartVersion uint64       `json:"start_version"`
+		FailedStarts uint64       `json:"failed_starts,omitempty"`
+		Imported     bool         `json:"imported,omitempty"`
+		Health       HealthStatus `json:"health,omitempty"`
+		Reason       string       `json:"reason,omitempty"`
 	}
 	list := make([]entry, 0, len(l))
 	for _, d := range l {
 		e := entry{Name: string(d.Name), Pace: d.Pace, Status: d.Status, StartVersion: uint64(d.Generation), FailedStarts: d.FailedStarts}
 		e.Imported = d.Imported
+		e.Health, e.Reason = d.Health.Status, d.Health.Reason
 		if d.Cadence != nil {
 			e.PeriodNS, e.SkewNS = &d.Cadence.Period, &d.Cadence.Skew
 		}

@@ -35,6 +35,9 @@ type EmitterObservation struct {
 	Received         []EdgeObservation
 	// Published counts the payloads the sink confirmed.
 	Published uint64
+	// Written is Published without the rows that the sink rejected. WriteRate is its growth per second.
+	Written   uint64
+	WriteRate float64
 	// Consumers is nil unless the emitter is TO CLIENT and running.
 	Consumers *Consumers `json:",omitempty"`
 
@@ -96,6 +99,7 @@ func Emitter(plan *model.Emitter, at Placement, seen EmitterObservation) Inspect
 		pair{"reconnect backoff", span(seen.ReconnectBackoff)},
 		pair{"reconnect wait", span(seen.ReconnectWait)},
 		pair{"published", seen.Published},
+		pair{"written", record{{"total", seen.Written}, {"rate", seen.WriteRate}}},
 	)
 	if plan.ToClient() {
 		lines = append(lines, seen.Consumers.lines()...)

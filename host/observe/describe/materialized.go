@@ -132,7 +132,11 @@ func (i Inspection) WithDependencies(plan *model.Node, seen []DependencyObservat
 }
 
 // GeneratorObservation counts the ticks of a generator since it started, and the rows that failed.
-type GeneratorObservation struct{ Ticks, Failed uint64 }
+type GeneratorObservation struct {
+	Ticks, Failed uint64
+	// Starved means that no subtask has an entry to generate rows from.
+	Starved bool `json:",omitempty"`
+}
 
 // Generator describes a generator.
 func Generator(plan *model.Generator, at Placement, traffic Traffic, seen GeneratorObservation) Inspection {
@@ -144,6 +148,9 @@ func Generator(plan *model.Generator, at Placement, traffic Traffic, seen Genera
 	)
 	for _, r := range plan.Routes {
 		lines = append(lines, output(r, def.Routes[r.Index]))
+	}
+	if seen.Starved {
+		lines = append(lines, pair{"starved", StarvedReason(def.Relay.Name)})
 	}
 	return Inspection{append(lines,
 		pair{"ticks", seen.Ticks}, pair{"failed", seen.Failed},

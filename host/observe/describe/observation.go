@@ -60,8 +60,7 @@ func (o *Observation) Merge(other Observation) {
 	o.Ingestor = mergeOptional(o.Ingestor, other.Ingestor, mergeIngestors)
 	o.Emitter = mergeOptional(o.Emitter, other.Emitter, mergeEmitters)
 	o.Dependencies = AddDependencies(o.Dependencies, other.Dependencies)
-	o.Generator.Ticks += other.Generator.Ticks
-	o.Generator.Failed += other.Generator.Failed
+	o.Generator = mergeGenerators(o.Generator, other.Generator)
 	o.WASM = mergeOptional(o.WASM, other.WASM, mergeWASM)
 	o.State = mergeOptional(o.State, other.State, mergeState)
 	o.Entries = mergeEntries(o.Entries, other.Entries)
@@ -132,6 +131,18 @@ func mergeEmitters(a, b EmitterObservation) EmitterObservation {
 		a, b = b, a
 	}
 	a.Published += b.Published
+	a.Written += b.Written
+	a.WriteRate += b.WriteRate
+	return a
+}
+
+func mergeGenerators(a, b GeneratorObservation) GeneratorObservation {
+	if a.Ticks == 0 {
+		return b
+	}
+	a.Starved = a.Starved && (b.Starved || b.Ticks == 0)
+	a.Ticks += b.Ticks
+	a.Failed += b.Failed
 	return a
 }
 

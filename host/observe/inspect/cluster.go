@@ -6,16 +6,20 @@ import (
 	"cmp"
 
 	"github.com/nervix-go/nervix/host/control"
+	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/observe/describe"
+	"github.com/nervix-go/nervix/host/observe/inspect/picture"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// ListDomains renders LIST DOMAINS.
-func ListDomains(s *registry.State) control.Inspection {
+// ListDomains renders LIST DOMAINS, given the health of those that run.
+func ListDomains(s *registry.State, health map[ident.Domain]describe.Health) control.Inspection {
 	var list describe.DomainList
 	for _, name := range s.DomainNames() {
-		list = append(list, domainStatus(s.Domains[name]))
+		status := domainStatus(s.Domains[name])
+		status.Health = health[name]
+		list = append(list, status)
 	}
 	return control.Inspection{Text: list.Text(), JSON: list.JSON()}
 }
@@ -42,6 +46,7 @@ func (i *Inspector) clusterStatus(s *registry.State) (out describe.ClusterStatus
 		d := s.Domains[name]
 		out.Domains = append(out.Domains, domainStatus(d))
 		for first := range d.Assignments() {
+			declared, _ := planner.StoredOwner(d.Definitions.At(first.Key))
 			for i, subtask := range ident.Subtasks(d.Parallelism(first.Key)) {
 				a, _ := d.SubtaskAssignment(first.Key, i)
 				at := describe.Placement{Owner: a.Node.String()}
@@ -49,6 +54,9 @@ func (i *Inspector) clusterStatus(s *registry.State) (out describe.ClusterStatus
 					at.Replicas = append(at.Replicas, node.String())
 				}
 				one := describe.Scheduled{Ref: a.Key.In(name), At: at, Subtask: subtask}
+				if declared.Name != "" {
+					one.PartOf = picture.NodeID(declared.Kind, declared.Name)
+				}
 				if d.Split() {
 					one.Shard = &a.Shard
 				}

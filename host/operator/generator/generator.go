@@ -61,6 +61,7 @@ type Generator struct {
 	wake    chan struct{} // receives a token when the ticker may be able to continue
 	ticks   atomic.Uint64
 	failed  atomic.Uint64
+	starved atomic.Bool
 	next    atomic.Int64 // the domain time of the tick that the ticker last waited for
 
 	mu struct {
@@ -132,6 +133,9 @@ func (g *Generator) run(ctx context.Context) {
 		}
 		if wait, err := g.Clock.Until(cadence.Next()); err == nil && wait > 0 {
 			g.next.Store(cadence.Next().NS())
+			if g.starved.Load() && wait > maxSleep { // the next tick may be hours away
+				g.readKeys()
+			}
 			sleep(min(wait, maxSleep))
 			continue
 		}
@@ -159,7 +163,7 @@ func (g *Generator) reading() bool {
 // the generator is held meanwhile, so that a drain includes all its rows. sleep returns false once
 // the generator must stop.
 func (g *Generator) emit(sleep func(time.Duration) bool) bool {
-	partitions, ready := g.config.Reader.Keys()
+	partitions, ready := g.readKeys()
 	now, ok := g.now()
 	if !ready || !ok {
 		return false
@@ -182,6 +186,18 @@ func (g *Generator) emit(sleep func(time.Duration) bool) bool {
 	}
 	return true
 }
+
+// readKeys returns the keys of the materialized relay, and notes whether there are none.
+func (g *Generator) readKeys() (partitions [][]*batch.Key, ready bool) {
+	partitions, ready = g.config.Reader.Keys()
+	if ready {
+		g.starved.Store(!slices.ContainsFunc(partitions, func(keys []*batch.Key) bool { return len(keys) > 0 }))
+	}
+	return partitions, ready
+}
+
+// Starved reports whether the materialized relay has no entries, so that ticks produce no rows.
+func (g *Generator) Starved() bool { return g.starved.Load() }
 
 // offer passes a batch on once the previous one has started, which is how a full relay slows the
 // generator down.

@@ -110,6 +110,9 @@ func (p *Processor) Observe() Observation {
 	return o
 }
 
+// GuestRestarts returns Observation.Lost without visiting the branches.
+func (p *Processor) GuestRestarts() uint64 { return p.lost.Load() }
+
 // branchSet is the set of live branches. It has a lock of its own, because reading it takes a while
 // when there are many.
 type branchSet struct {

@@ -213,7 +213,7 @@ await scenario({
       const json = await (await route.fetch()).json();
       Object.assign(json.nodes["junction/trim"], { watermark: { time: null, held_by: "<i>x" }, errors: [markup] });
       // Two of the emitter's rows a second fail, and go to an error relay.
-      Object.assign(json.nodes["emitter/copy"], { in: { rate: 79, total: 79 }, out: { rate: 2, total: 2 } });
+      Object.assign(json.nodes["emitter/copy"], { in: { rate: 79, total: 79 }, written: { rate: 77, total: 77 } });
       json.edges["emitter/copy>relay/purchases"] = { rate: 2, total: 2 };
       await route.fulfill({ json });
     });

@@ -95,5 +95,6 @@ await scenario({
     await shoot("graph-blocked", "graph/shop", 2500);
     await nspl("USE wind; CREATE EMITTER unread FROM averages TO CLIENT SCHEMA average");
     await shoot("graph-backpressure", "graph/wind/diagnosis", 25000);
+    await shoot("events", "events");
   },
 });

@@ -19,6 +19,8 @@ export const state = {
   transaction: null,
   /** @type {{domain: string, text: string} | null} The statements of a transaction that the node lost. */
   lost: null,
+  /** How many seconds the charts look back. */
+  chartSpan: 3600,
 };
 
 const changes = new EventTarget();

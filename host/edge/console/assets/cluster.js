@@ -2,10 +2,25 @@
 
 // The cluster page: nodes, the placement of shards, and users.
 
-import { command, poll, query, state } from "./api.js";
+import { command, observe, poll, query, request, state } from "./api.js";
+import { byteSize, chart, sampleInterval, spanButtons } from "./chart.js";
 import { h, link, patch } from "./dom.js";
-import { count, quoteName, quoteString, words } from "./text.js";
-import { ask, badge, button, card, code, field, icon, notice, pageHead, problem, table, tile } from "./widgets.js";
+import { amount, count, quoteName, quoteString, words } from "./text.js";
+import {
+  ask,
+  badge,
+  button,
+  card,
+  code,
+  field,
+  icon,
+  meter,
+  notice,
+  pageHead,
+  problem,
+  table,
+  tile,
+} from "./widgets.js";
 
 const maxShards = 500;
 const maxMembers = 12;
@@ -15,6 +30,30 @@ export function clusterPage({ signal }) {
   const [head, outcome] = [h("div"), h("div", { class: "stack", role: "status" })];
   const [members, users] = [h("div", "stack"), h("div")];
   const admin = Boolean(state.me?.admin);
+  /** @type {ClusterStatus | undefined} */
+  let cluster;
+  /** @type {Resources} */
+  const resources = {
+    usage: {},
+    selected: state.me?.node ?? "",
+    select(node) {
+      resources.selected = node;
+      resources.timeline = undefined;
+      members.querySelector(".charts")?.scrollIntoView({ block: "nearest" });
+      void loadResources();
+    },
+  };
+  const render = () => cluster && patch(members, status(cluster, resources, admin && action));
+
+  /** Without a response the figures are blank, and the rest of the page still works. */
+  async function loadResources() {
+    const node = resources.selected;
+    const paths = ["nodes", `nodes/${encodeURIComponent(node)}/history`];
+    const [current, timeline] = await Promise.all(paths.map((path) => request("GET", path).catch(() => undefined)));
+    resources.usage = current?.nodes ?? {};
+    if (node === resources.selected) resources.timeline = timeline;
+    render();
+  }
 
   /** @param {string} text */
   async function execute(text) {
@@ -45,9 +84,13 @@ export function clusterPage({ signal }) {
                 action("Rebalance", "shards", "REBALANCE", "Shards are moved until they are spread evenly."),
             ),
           );
-          patch(members, status(data, admin && action));
+          cluster = data;
+          render();
         },
-        (error) => patch(members, problem(error)),
+        (error) => {
+          cluster = undefined;
+          patch(members, problem(error));
+        },
       ),
       query(admin ? "LIST USERS" : "SHOW GRANTS").then(
         ({ data }) => patch(users, userCard(data, admin && action, execute)),
@@ -57,6 +100,8 @@ export function clusterPage({ signal }) {
   }
 
   patch(head, pageHead("Cluster", "Loading…"));
+  observe(signal, render);
+  void poll(signal, sampleInterval, loadResources, reportError);
   void poll(signal, 2000, load, reportError);
   return { element: h("div", "page", head, outcome, members, users) };
 }
@@ -66,8 +111,54 @@ export function clusterPage({ signal }) {
  * @typedef {(verb: string, subject: string, text: string, about: string, dangerous?: boolean) => Child} Action
  */
 
-/** @type {(members: Member[] | undefined) => Child} */
-function memberList(members = []) {
+/**
+ * The current usage of all nodes, and the history of the selected one.
+ * @typedef {object} Resources
+ * @property {Record<string, Usage | undefined>} usage
+ * @property {string} selected
+ * @property {Timeline} [timeline]
+ * @property {(node: string) => void} select
+ */
+
+const gauges = /** @type {const} */ ([
+  { metric: "cpu", label: "CPU", format: amount, unit: " cores" },
+  { metric: "memory", label: "Memory", format: byteSize, unit: "" },
+  { metric: "disk", label: "Disk", format: byteSize, unit: "" },
+]);
+
+/** @param {Usage | undefined} usage */
+function usageCells(usage) {
+  return gauges.map(({ metric, format, unit }) => {
+    if (!usage) return "–";
+    const [used, limit] = [Number(usage[metric]), Number(usage[`${metric}_limit`])];
+    return h("div", "usage", `${format(used)} of ${format(limit)}${unit}`, limit > 0 && meter(used, limit));
+  });
+}
+
+/** @param {Resources} resources */
+function resourceCard({ usage, selected, timeline }) {
+  const current = usage[selected];
+  const charts = gauges.map(({ metric, label, format, unit }) =>
+    tile(
+      label,
+      current ? format(current[metric]) : "–",
+      unit,
+      chart(label, timeline, timeline?.series[metric], format),
+    ),
+  );
+  return card(`Resources of ${selected}`, h("div", "charts padded", charts), spanButtons());
+}
+
+/**
+ * Lists the members of a shard, with each table or view in place of its operators.
+ * @type {(scheduled: Member[] | undefined) => Child}
+ */
+function memberList(scheduled = []) {
+  const declared = scheduled.map((member) => {
+    const [kind, name] = member.part_of?.split("/") ?? [member.kind, member.name];
+    return { domain: member.domain, kind, name, subtask: member.subtask };
+  });
+  const members = [...new Map(declared.map((m) => [`${m.kind}/${m.name}/${m.subtask}`, m])).values()];
   return h(
     "div",
     "chips",
@@ -80,11 +171,12 @@ function memberList(members = []) {
   );
 }
 
-/** @type {(cluster: ClusterStatus, action: Action | false) => Child} */
-function status({ leader, nodes, shards, warnings, scheduled_nodes: scheduled }, action) {
+/** @type {(cluster: ClusterStatus, resources: Resources, action: Action | false) => Child} */
+function status({ leader, nodes, shards, warnings, scheduled_nodes: scheduled }, resources, action) {
   const members = Map.groupBy(scheduled, (m) => `${m.shard ?? 0} ${m.domain}`);
   const up = nodes.filter((n) => n.state === "up");
   const voters = nodes.filter((n) => n.role === "voter");
+  const workers = nodes.filter((n) => n.role === "worker").length;
   const spare = up.filter((n) => n.role === "voter").length - Math.floor(voters.length / 2) - 1;
   const operable = nodes.length > 1 && action;
   return [
@@ -92,11 +184,15 @@ function status({ leader, nodes, shards, warnings, scheduled_nodes: scheduled },
     h(
       "div",
       "tiles",
-      tile("Nodes up", `${up.length} of ${nodes.length}`, count(voters.length, "voter")),
+      tile("Nodes up", `${up.length} of ${nodes.length}`, [
+        count(voters.length, "voter"),
+        workers > 0 && `, ${count(workers, "worker")}`,
+      ]),
       tile("Leader", leader ?? "None", leader ? "commits all changes" : "changes are rejected"),
       tile("Tolerates", spare < 0 ? "No quorum" : count(spare, "failure"), "before the quorum is lost"),
       tile("Shards", shards.length, `${shards.filter((s) => s.waiting).length} waiting`),
     ),
+    resourceCard(resources),
     card(
       "Nodes",
       table(
@@ -108,17 +204,27 @@ function status({ leader, nodes, shards, warnings, scheduled_nodes: scheduled },
           "Session address",
           "#Shards",
           "#Clock offset",
-          "Disk",
+          ...gauges.map(({ label }) => label),
           ...(operable ? ["#Actions"] : []),
         ],
         nodes.map((n) => [
-          h("strong", {}, n.node),
-          h("div", "actions", badge(n.state), n.cordoned && badge("cordoned"), n.terminating && badge("terminating")),
+          button(n.node, () => resources.select(n.node), {
+            "aria-label": `Resources of ${n.node}`,
+            "aria-pressed": String(n.node === resources.selected),
+          }),
+          h(
+            "div",
+            "actions",
+            badge(n.state),
+            n.cordoned && badge("cordoned"),
+            n.terminating && badge("terminating"),
+            n.disk && n.disk !== "ok" && badge("failed", `Disk ${n.disk}`),
+          ),
           n.node === leader ? badge("leader") : words(n.role),
           h("code", {}, n.session ?? "–"),
           shards.filter((s) => s.owner === n.node).length,
           n.clock_offset_ms === null ? "–" : `${n.clock_offset_ms} ms`,
-          n.disk ?? "–",
+          ...usageCells(resources.usage[n.node]),
           ...(operable
             ? [
                 h(

@@ -2,53 +2,22 @@
 
 // Summaries of a domain's traffic, and the panel that explains why it is slow or stuck.
 
+import { state } from "./api.js";
 import { h, link } from "./dom.js";
 import { amount, count, words } from "./text.js";
 import { meter, notice, table } from "./widgets.js";
 
-/**
- * @typedef {object} Sample
- * @property {string} time when the node took it
- * @property {number} at when it arrived, by performance.now
- * @property {ReturnType<typeof totals>} total
- * @property {Map<string, number[]>} rates the rows per second into and out of each node
- */
-
-/** How long the charts look back, in milliseconds. */
-const chartSpan = 120000;
 const maxListed = 8;
 
-/** @type {Map<string, Sample[]>} */
-const histories = new Map();
-
 /**
- * Adds traffic to the history of a domain, unless it is there already, and returns that history.
- * @param {string} domain
- * @param {Traffic} traffic
- */
-export function record(domain, traffic) {
-  const at = performance.now();
-  let history = histories.get(domain) ?? [];
-  const last = history.at(-1);
-  if (last?.time === traffic.time) return history;
-  // Charts space their samples evenly, so they start again after a gap.
-  history = last && at - last.at > 20000 ? [] : history.filter((sample) => at - sample.at < chartSpan);
-  const rates = new Map(Object.entries(traffic.nodes).map(([id, n]) => [id, [n.in.rate, n.out.rate]]));
-  history.push({ time: traffic.time, at, total: totals(traffic), rates });
-  histories.set(domain, history);
-  return history;
-}
-
-/**
- * Adds up a domain. Rows come in at its ingestors and generators, and go out at its emitters.
+ * Adds up a domain. Rows come in at its ingestors and generators, and go out when a sink accepts them.
  * @param {Traffic} traffic
  */
 export function totals(traffic) {
   const sum = { in: 0, out: 0, rejected: 0, lag: /** @type {number | undefined} */ (undefined) };
   for (const [id, node] of Object.entries(traffic.nodes)) {
     if (/^(ingestor|generator)\//.test(id)) sum.in += node.out.rate;
-    // An emitter's own output is the rows that failed and were sent to an error relay.
-    else if (id.startsWith("emitter/")) sum.out += Math.max(0, node.in.rate - node.out.rate);
+    sum.out += node.written?.rate ?? 0;
     if (node.part_of) continue; // its table or view counts the rest
     sum.rejected += Number(node.rejected);
     if (node.lag !== undefined) sum.lag = (sum.lag ?? 0) + Number(node.lag);
@@ -63,22 +32,40 @@ export const isRelay = (id) => id.startsWith("relay/");
 export const isTableOrView = (id) => /^(table|view)\//.test(id);
 
 /**
- * Returns the status of a domain, or "blocked" or "backpressured" if something holds it up.
- * @param {Traffic} traffic
+ * Returns the health of LIST DOMAINS, refined by the newer traffic if there is any.
+ * @param {string} name of the domain
+ * @param {Traffic} [traffic]
  */
-export function health({ blockers, status }) {
-  if (blockers.length === 0) return status;
-  return blockers[0].cause === "backpressure" ? "backpressured" : "blocked";
+export function health(name, traffic) {
+  const domain = state.domains.find((d) => d.name === name);
+  if ((traffic ?? domain)?.status === "STOPPED") return "stopped";
+  const cause = traffic?.blockers[0]?.cause;
+  if (cause === "error") return "blocked";
+  if (cause === "unavailable") return cause;
+  return cause && domain?.health === "healthy" ? "backpressured" : (domain?.health ?? "unknown");
 }
 
 /**
- * Returns the relays of a domain, fullest first.
+ * Explains why a domain produces no rows although no operator blocks it.
+ * @param {string} name of the domain
+ */
+export function healthNotice(name) {
+  const domain = state.domains.find((d) => d.name === name);
+  if (domain?.health !== "starved" && domain?.health !== "unavailable") return null;
+  return notice("warn", [h("strong", {}, `This domain is ${domain.health}.`), h("p", {}, domain.reason)]);
+}
+
+/**
+ * Returns the relays of a domain, fullest first. A table or view stands for the fullest of its own.
  * @param {Traffic} traffic
  */
 export function queues(traffic) {
-  return Object.entries(traffic.nodes)
-    .flatMap(([id, { name, buffered = 0, capacity }]) => (capacity ? [{ id, name, buffered, capacity }] : []))
+  const relays = Object.entries(traffic.nodes)
+    .flatMap(([id, { part_of, buffered = 0, capacity }]) =>
+      capacity ? [{ id: part_of ?? id, buffered, capacity }] : [],
+    )
     .toSorted((a, b) => b.buffered / b.capacity - a.buffered / a.capacity);
+  return Array.from(Map.groupBy(relays, ({ id }) => id).values(), ([fullest]) => fullest);
 }
 
 /** @type {(domain: string, id: string) => HTMLElement} */
@@ -139,7 +126,9 @@ export function diagnosis(domain, traffic) {
   const relays = queues(traffic);
   return [
     traffic.blockers.map((blocker) => blockerNotice(domain, blocker)),
+    healthNotice(domain),
     traffic.blockers.length === 0 &&
+      !healthNotice(domain) &&
       notice("good", [
         h("strong", {}, "Nothing blocks this domain."),
         h(

@@ -3,10 +3,11 @@
 // The list of domains, and the buttons that start and stop one.
 
 import { command, domainPath, Failure, observe, poll, query, request, state } from "./api.js";
-import { health, record, totals } from "./diagnosis.js";
+import { chart, sampleInterval, spanButtons } from "./chart.js";
+import { health, totals } from "./diagnosis.js";
 import { h, link, patch } from "./dom.js";
 import { amount, count, quoteName } from "./text.js";
-import { ask, badge, button, empty, field, icon, pageHead, sparkline } from "./widgets.js";
+import { ask, badge, button, empty, field, icon, pageHead } from "./widgets.js";
 
 /** Only this many running domains show rates, because each costs a request per poll. */
 const maxWatched = 12;
@@ -68,21 +69,17 @@ export function domainsPage({ signal }) {
   const element = h("div", "page");
   /** @type {Map<string, Traffic>} */
   const samples = new Map();
+  /** @type {Map<string, Timeline>} */
+  const timelines = new Map();
 
   /** @param {Domain} domain */
-  function domainCard({ name, pace, status }) {
+  function domainCard({ name, pace, status, reason }) {
     const traffic = status === "RUNNING" ? samples.get(name) : undefined;
     const sum = traffic && totals(traffic);
     return h(
       "a",
       { class: "card domain", href: link("graph", name) },
-      h(
-        "div",
-        "actions",
-        h("h2", "grow", name),
-        pace === "PACED" && badge("", "Paced"),
-        badge(traffic ? health(traffic) : status),
-      ),
+      h("div", "actions", h("h2", "grow", name), pace === "PACED" && badge("", "Paced"), badge(health(name, traffic))),
       h(
         "div",
         "figures",
@@ -90,7 +87,8 @@ export function domainsPage({ signal }) {
           h("div", "tile-text", h("span", "label", label), h("b", {}, rate === undefined ? "–" : amount(rate) + "/s")),
         ),
       ),
-      sparkline(traffic ? record(name, traffic).map((sample) => sample.total.in) : []),
+      traffic && chart("Rows in per second", timelines.get(name), timelines.get(name)?.series.rows_in),
+      reason && h("p", "reason", reason),
       h(
         "span",
         "note",
@@ -110,7 +108,12 @@ export function domainsPage({ signal }) {
       element,
       state.domains.length > 0
         ? [
-            pageHead("Domains", `${count(state.domains.length, "pipeline")}, ${running} running`, create && create()),
+            pageHead(
+              "Domains",
+              `${count(state.domains.length, "pipeline")}, ${running} running`,
+              spanButtons(),
+              create && create(),
+            ),
             h("div", "grid", state.domains.map(domainCard)),
           ]
         : [
@@ -136,25 +139,22 @@ export function domainsPage({ signal }) {
     );
   }
 
+  /** @type {(resource: string, responses: Map<string, unknown>) => Promise<void>} */
+  async function load(resource, responses) {
+    const watched = state.domains.filter((d) => d.status === "RUNNING").slice(0, maxWatched);
+    await Promise.all(
+      watched.map(({ name }) =>
+        request("GET", domainPath(name, resource)).then(
+          (response) => responses.set(name, response),
+          () => responses.delete(name),
+        ),
+      ),
+    );
+    render();
+  }
+
   observe(signal, render);
-  void poll(
-    signal,
-    2000,
-    async () => {
-      await Promise.all(
-        state.domains
-          .filter((d) => d.status === "RUNNING")
-          .slice(0, maxWatched)
-          .map(({ name }) =>
-            request("GET", domainPath(name, "traffic")).then(
-              (t) => samples.set(name, t),
-              () => samples.delete(name),
-            ),
-          ),
-      );
-      render();
-    },
-    reportError,
-  );
+  void poll(signal, 2000, () => load("traffic", samples), reportError);
+  void poll(signal, sampleInterval, () => load("history", timelines), reportError);
   return { element };
 }

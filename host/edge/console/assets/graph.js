@@ -4,17 +4,17 @@
 
 import { Failure, domainPath, observe, poll, query, request, state } from "./api.js";
 import { Canvas } from "./canvas.js";
+import { chart, sampleInterval, spanButtons, sparkline } from "./chart.js";
 import {
   blockerNotice,
   diagnosis,
   errorList,
   health,
+  healthNotice,
   isRelay,
   isTableOrView,
   nodeLink,
   partitionTable,
-  queues,
-  record,
   section,
   totals,
 } from "./diagnosis.js";
@@ -36,12 +36,9 @@ import {
   notice,
   pageHead,
   problem,
-  sparkline,
   table,
   tile,
 } from "./widgets.js";
-
-/** @typedef {import("./diagnosis.js").Sample} Sample */
 
 /** Figures that are older than this many milliseconds are marked STALE. */
 const staleAfter = 5000;
@@ -60,6 +57,7 @@ export function graphPage({ domain, args, signal }) {
     () => page.load(),
     (error) => page.fail(error),
   );
+  void poll(signal, sampleInterval, () => page.loadHistory(), reportError);
   const timer = setInterval(() => page.renderHead(), 1000);
   signal.addEventListener("abort", () => clearInterval(timer));
   return page;
@@ -70,8 +68,12 @@ class GraphPage {
   #graph;
   /** @type {Traffic | undefined} */
   #traffic;
-  /** @type {Sample[]} */
-  #history = [];
+  /** When the newest traffic sample arrived, by performance.now. */
+  #sampledAt = 0;
+  /** @type {Timeline | undefined} The history of the domain and the selected node. */
+  #history;
+  /** @type {Timeline | undefined} The history of the table's rows, by the minute. */
+  #trends;
   /** @type {unknown} */
   #error;
   /** The ID of the selected node, "diagnosis", or empty if the panel is closed. */
@@ -132,6 +134,22 @@ class GraphPage {
     this.render();
     if (this.#selected) this.#panel.focus({ preventScroll: true });
     if (this.#graph) void this.load().catch((error) => this.fail(error));
+    if (this.#graph) void this.loadHistory();
+  }
+
+  /** After a failure the charts keep their data, and load reports what is wrong. */
+  async loadHistory() {
+    /** @type {(step: number, ids: string[]) => Promise<Timeline>} */
+    const get = (step, ids) => {
+      const parameters = new URLSearchParams([["step", String(step)], ...ids.map((id) => ["object", id])]);
+      return request("GET", domainPath(this.#domain, `history?${parameters}`));
+    };
+    const selected = this.#selected;
+    const requests = [get(5, selected ? [selected] : []), get(60, this.#matches().slice(0, maxTableRows))];
+    const timelines = await Promise.all(requests).catch(() => null);
+    if (!timelines || selected !== this.#selected) return;
+    [this.#history, this.#trends] = timelines;
+    this.render();
   }
 
   async load() {
@@ -141,8 +159,8 @@ class GraphPage {
     const graph = /** @type {Graph} */ (this.#graph);
     const outside = graph.all?.includes(this.#selected) && graph.focus !== this.#selected;
     if (traffic.revision !== graph.revision || outside) await this.#loadGraph();
+    if (traffic.time !== this.#traffic?.time) this.#sampledAt = performance.now();
     this.#traffic = traffic;
-    this.#history = record(this.#domain, traffic);
     this.#error = undefined;
     this.#canvas.observe(traffic);
     this.render();
@@ -187,6 +205,7 @@ class GraphPage {
     this.#graph = graph;
     this.render();
     this.#canvas.draw(graph);
+    void this.loadHistory();
   }
 
   async #describe() {
@@ -233,15 +252,16 @@ class GraphPage {
 
   renderHead() {
     const traffic = this.#traffic;
-    const age = performance.now() - (this.#history.at(-1)?.at ?? 0);
+    const age = performance.now() - this.#sampledAt;
     const limit = staleAfter + staleAfterPerNode * Object.keys(traffic?.nodes ?? {}).length;
     const freshness = !state.online ? "OFFLINE" : age > limit ? "STALE" : "LIVE";
     patch(
       this.#head,
       pageHead(
         this.#domain,
-        traffic && [badge(health(traffic)), h("span", `freshness ${freshness.toLowerCase()}`, freshness)],
+        traffic && [badge(health(this.#domain, traffic)), h("span", `freshness ${freshness.toLowerCase()}`, freshness)],
         traffic && [
+          spanButtons(),
           lifecycleButton(this.#domain, traffic.status),
           traffic.status !== "STOPPED" &&
             h(
@@ -269,6 +289,7 @@ class GraphPage {
           traffic.blockers[0],
           h("a", { class: "button", href: link("graph", domain, "diagnosis") }, "Diagnose"),
         ),
+      traffic?.blockers.length === 0 && !blank && this.#selected !== "diagnosis" && healthNotice(domain),
       blank
         ? h(
             "div",
@@ -294,7 +315,7 @@ class GraphPage {
             `Too large to draw whole. Showing ${graph.nodes.length} of ${graph.all?.length} around ${graph.focus?.split("/")[1]}.`,
       this.#opened && button(`Collapse ${this.#opened.split("/")[1]}`, () => this.#open("")),
     );
-    patch(this.#list, traffic && nodeTable(domain, matches, traffic, this.#history));
+    patch(this.#list, traffic && nodeTable(domain, matches, traffic, this.#trends));
     this.#renderPanel();
   }
 
@@ -341,47 +362,42 @@ class GraphPage {
   }
 }
 
-/** @type {(traffic: Traffic | undefined, history: Sample[]) => Child} */
+/** @type {(traffic: Traffic | undefined, history: Timeline | undefined) => Child} */
 function tiles(traffic, history) {
   const sum = traffic && totals(traffic);
-  const [fullest] = traffic ? queues(traffic) : [];
-  const newErrors = history.slice(1).map((sample, i) => Math.max(0, sample.total.rejected - history[i].total.rejected));
+  /** @type {(label: string, metric: string) => Child} */
+  const figure = (label, metric) => chart(label, history, history?.series[metric]);
   return h(
     "div",
-    "tiles",
-    tile("Rows in", sum ? amount(sum.in) + "/s" : "–", "from all sources", sparkline(history.map((s) => s.total.in))),
-    tile("Rows out", sum ? amount(sum.out) + "/s" : "–", "to all sinks", sparkline(history.map((s) => s.total.out))),
+    "charts",
+    tile("Rows in", sum ? amount(sum.in) + "/s" : "–", "from all sources", figure("Rows in per second", "rows_in")),
+    tile("Rows out", sum ? amount(sum.out) + "/s" : "–", "written by sinks", figure("Rows out per second", "rows_out")),
+    sum?.lag !== undefined && tile("Source lag", amount(sum.lag), "records", figure("Source lag", "lag")),
     tile(
-      "Fullest queue",
-      fullest ? `${Math.round((100 * fullest.buffered) / fullest.capacity)}%` : "–",
-      fullest?.buffered ? fullest.name : "all relays are empty",
-      fullest && meter(fullest.buffered, fullest.capacity),
+      "Row errors",
+      sum ? amount(sum.rejected) : "–",
+      "in total; chart per second",
+      figure("Row errors per second", "row_errors"),
     ),
-    sum?.lag !== undefined && tile("Source lag", amount(sum.lag), "records"),
-    tile("Row errors", sum ? amount(sum.rejected) : "–", "failed or skipped", sparkline(newErrors)),
   );
 }
 
-/** @type {(history: Sample[], id: string, side: number) => Child} */
-const rateChart = (history, id, side) => sparkline(history.map((sample) => sample.rates.get(id)?.[side] ?? 0));
-
-/** @type {(domain: string, ids: string[], traffic: Traffic, history: Sample[]) => Child} */
-function nodeTable(domain, ids, traffic, history) {
+/** @type {(domain: string, ids: string[], traffic: Traffic, trends: Timeline | undefined) => Child} */
+function nodeTable(domain, ids, traffic, trends) {
   const rows = ids
     .filter((id) => traffic.nodes[id])
     .slice(0, maxTableRows)
     .map((id) => {
       const n = traffic.nodes[id];
-      const side = n.in.total ? 0 : 1;
       return [
         nodeLink(domain, id),
         h("span", "muted", words(n.kind)),
         badge(n.status),
         n.owner,
         amount(n.in.rate),
-        amount(n.out.rate),
-        rateChart(history, id, side),
-        amount(side ? n.out.total : n.in.total),
+        amount((n.written ?? n.out).rate),
+        sparkline(trends?.objects[id]?.[n.written ? "rows_out" : "rows_in"]),
+        amount(n.written?.total ?? (n.in.total || n.out.total)),
         n.capacity && h("div", "actions", meter(n.buffered ?? 0, n.capacity), `${n.buffered ?? 0} / ${n.capacity}`),
         h("span", n.rejected ? "error-count" : "muted", amount(n.rejected)),
       ];
@@ -390,7 +406,7 @@ function nodeTable(domain, ids, traffic, history) {
     "Operators and relays",
     table(
       "Operators and relays",
-      ["Name", "Kind", "Status", "Node", "#In/s", "#Out/s", "Trend", "#Rows", "Queue", "#Errors"],
+      ["Name", "Kind", "Status", "Node", "#In/s", "#Out/s", "Last hour", "#Rows", "Queue", "#Errors"],
       rows,
     ),
     ids.length > maxTableRows &&
@@ -398,16 +414,23 @@ function nodeTable(domain, ids, traffic, history) {
   );
 }
 
-/** @type {(domain: string, id: string, seen: NodeTraffic, node: GraphNode | undefined, history: Sample[]) => Child} */
+/** @type {(domain: string, id: string, seen: NodeTraffic, node: GraphNode | undefined, history: Timeline | undefined) => Child} */
 function details(domain, id, seen, node, history) {
+  /** @type {(label: string, flow: Flow, metric: string) => Child} */
+  const flowTile = (label, { rate, total }, metric) =>
+    tile(
+      label,
+      amount(rate) + "/s",
+      count(total, "row"),
+      chart(`${label} per second`, history, history?.objects[id]?.[metric]),
+    );
   return [
     seen.reason && notice(seen.status === "blocked" ? "bad" : "warn", seen.reason),
     h(
       "div",
       "charts",
-      [seen.in, seen.out].map((flow, side) =>
-        tile(side ? "Out" : "In", amount(flow.rate) + "/s", count(flow.total, "row"), rateChart(history, id, side)),
-      ),
+      !/^(ingestor|generator)\//.test(id) && flowTile("In", seen.in, "rows_in"),
+      !isRelay(id) && flowTile(seen.written ? "Written" : "Out", seen.written ?? seen.out, "rows_out"),
     ),
     (isRelay(id) || isTableOrView(id)) &&
       h(

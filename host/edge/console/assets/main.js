@@ -9,6 +9,7 @@ import { createPage } from "./create.js";
 import { h, link, patch, storage } from "./dom.js";
 import { domainsPage } from "./domains.js";
 import { clearDraft, editorPage, openInEditor } from "./editor.js";
+import { eventsPage } from "./events.js";
 import { graphPage } from "./graph.js";
 import { loginPage } from "./login.js";
 import { resourcesPage } from "./resources.js";
@@ -28,12 +29,23 @@ const pages = new Map(
     resources: resourcesPage,
     clock: clockPage,
     cluster: clusterPage,
+    events: eventsPage,
     transaction: transactionPage,
   }),
 );
-const menu = /** @type {const} */ (["domains", "graph", "rows", "editor", "create", "resources", "clock", "cluster"]);
+const menu = /** @type {const} */ ([
+  "domains",
+  "graph",
+  "rows",
+  "editor",
+  "create",
+  "resources",
+  "clock",
+  "cluster",
+  "events",
+]);
 /** The pages whose link has no domain. */
-const global = new Set(["domains", "cluster"]);
+const global = new Set(["domains", "cluster", "events"]);
 const heartbeatInterval = 3000;
 
 let domain = storage.get("sessionStorage", "domain");

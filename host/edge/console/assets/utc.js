@@ -15,6 +15,21 @@ export function instant(ns) {
   return new Date(Number(ns / 1000000n - (ns % 1000000n < 0n ? 1n : 0n))).toISOString();
 }
 
+/**
+ * Converts a time of the API to seconds since 1970.
+ * @param {string} time
+ */
+export const unixSeconds = (time) => new Date(time).getTime() / 1000;
+
+/**
+ * Formats seconds since 1970 as "2027-01-31 23:59:59" in the browser's time zone.
+ * @param {number} seconds
+ */
+export function localTime(seconds) {
+  const offset = new Date(seconds * 1000).getTimezoneOffset() * 60;
+  return new Date((seconds - offset) * 1000).toISOString().slice(0, 19).replace("T", " ");
+}
+
 /** Returns a new UUIDv7, the idempotency key of a statement. */
 export function newReference() {
   const bytes = crypto.getRandomValues(new Uint8Array(10));

@@ -15,6 +15,7 @@ const icons = {
   resources: "m12 3 8 4.5v9L12 21l-8-4.5v-9zM4 7.5l8 4.5 8-4.5M12 12v9",
   clock: "M12 3a9 9 0 1 0 .01 0M12 7v5l3 2",
   cluster: "M4 4h16v7H4zM4 13h16v7H4zM8 7.5h.01M8 16.5h.01",
+  events: "M4 6h.01M4 12h.01M4 18h.01M9 6h11M9 12h11M9 18h11",
   play: "M7 5v14l12-7z",
   pause: "M8 5v14M16 5v14",
   stop: "M6 6h12v12H6z",
@@ -62,6 +63,9 @@ const tones = {
   committed: "good",
   paced: "good",
   unpaced: "good",
+  healthy: "good",
+  recovery: "good",
+  restart: "info",
   leader: "info",
   finished: "info",
   staged: "info",
@@ -75,6 +79,10 @@ const tones = {
   interrupted: "warn",
   waiting: "warn",
   terminating: "warn",
+  starved: "warn",
+  failover: "warn",
+  reset: "warn",
+  failure: "bad",
   blocked: "bad",
   unavailable: "bad",
   offline: "bad",
@@ -220,26 +228,6 @@ export function meter(value, max) {
     { class: `meter ${value >= max ? "full" : ""}`, "aria-hidden": "true" },
     svg("rect", { width: "100%", height: 6, rx: 3 }),
     svg("rect", { class: "level", width: `${Math.min(100, (100 * value) / max)}%`, height: 6, rx: 3 }),
-  );
-}
-
-/**
- * Returns an area chart of values, oldest first, whose axis starts at zero.
- * @param {number[]} values
- */
-export function sparkline(values) {
-  const points = values.length > 1 ? values : [values[0] ?? 0, values[0] ?? 0];
-  const top = Math.max(...points) || 1;
-  const line =
-    "M" +
-    points
-      .map((v, i) => `${((100 * i) / (points.length - 1)).toFixed(1)} ${(29 - (25 * v) / top).toFixed(1)}`)
-      .join("L");
-  return svg(
-    "svg",
-    { class: "spark", viewBox: "0 0 100 30", preserveAspectRatio: "none", "aria-hidden": "true" },
-    svg("path", { class: "area", d: line + "V30H0z" }),
-    svg("path", { d: line }),
   );
 }
 

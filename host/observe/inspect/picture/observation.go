@@ -14,6 +14,7 @@ import (
 // Observation is what a picture takes from the JSON of DESCRIBE, of any kind.
 type Observation struct {
 	Status, Detail string
+	Starved        string
 	TransientError string `json:"transient_error"`
 	Blocked        *struct {
 		Line   uint64
@@ -99,7 +100,7 @@ func (o Observation) obstacle() string {
 	case o.Consumers > 0 && !strings.EqualFold(o.Status, "error"):
 		return "" // the detail only says that deliveries are in flight
 	case o.Blocked == nil:
-		return cmp.Or(o.Detail, o.TransientError)
+		return cmp.Or(o.Detail, o.TransientError, o.Starved)
 	case o.Blocked.Line > 0:
 		return fmt.Sprintf("blocked at line %d: %s", o.Blocked.Line, o.Blocked.Reason)
 	}

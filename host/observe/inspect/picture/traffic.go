@@ -60,6 +60,8 @@ type NodeTraffic struct {
 	In     Flow       `json:"in"`
 	// Out of a relay is what its fastest reader has received.
 	Out Flow `json:"out"`
+	// Written has the rows that the sink of an emitter has accepted since its domain last started here.
+	Written *Flow `json:"written,omitempty"`
 	// Buffered and Capacity count the batches of a relay's fullest buffer.
 	Buffered   *uint64     `json:"buffered,omitempty"`
 	Capacity   *uint64     `json:"capacity,omitempty"`
@@ -108,7 +110,9 @@ const (
 // described has the members of DESCRIBE that Traffic uses, for all kinds.
 type described struct {
 	Owner, Status, Detail, Mode string
-	Window                      any    // a number for an ingestor
+	Window                      any // a number for an ingestor
+	Starved                     string
+	Written                     *Flow
 	TransientError              string `json:"transient_error"`
 	// Blocked is an object for a source, and a string for an operator with keyed state.
 	Blocked                      json.RawMessage
@@ -157,12 +161,15 @@ func newNodeTraffic(n Node, d *described, running bool) *NodeTraffic {
 	t := &NodeTraffic{
 		Kind: n.Kind, Name: n.Name, Status: "running", Owner: d.Owner, Lag: d.Lag, Watermark: d.Watermark,
 		Rejected: max(d.Rejected, d.Warned), Errors: []string{}, Reason: d.obstacle(), kind: n.Ref.Kind,
+		Written: d.Written,
 	}
 	switch {
 	case t.Reason != "":
 		t.Status = "blocked"
 	case !running:
 		t.Status = "stopped"
+	case d.Starved != "":
+		t.Status, t.Reason = "starved", d.Starved
 	case d.Status == "stopped" || d.Status == "finished" || d.Status == "quiesced":
 		t.Status = d.Status
 	}
