@@ -49,7 +49,7 @@ func openS3(url string) (_ *bucket.Bucket, key string, _ error) {
 	return b, key, err
 }
 
-// s3Failure gives an error of the bucket a code. Nil and the errors of the client pass unchanged.
+// s3Failure adds a code to an error of the bucket. Nil and the errors of the client pass unchanged.
 func s3Failure(err error) error {
 	if err == nil || errors.As(err, new(*client.Error)) {
 		return err

@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/emitter"
 	"github.com/nervix-go/nervix/host/operator/generator"
 	"github.com/nervix-go/nervix/host/operator/ingestor"
+	"github.com/nervix-go/nervix/host/operator/runtime"
 )
 
 // sampleSerial numbers executions and instances, so that two samples show whether one was replaced.
@@ -94,10 +95,7 @@ func (c *component) sampleLocked(graph *model.Graph) describe.OperatorSample {
 	for i, route := range c.plan.Routes {
 		s.Sent[route.Relay.Ref.Name] += counts.Sent[i].Rows
 	}
-	for _, rows := range counts.Rejected {
-		s.RowErrors += rows
-	}
-	s.RowErrors = max(s.RowErrors, counts.Warned)
+	s.RowErrors = rowErrors(counts)
 	if c.emitter() != nil {
 		s.Written = c.countWrittenLocked()
 	}
@@ -122,6 +120,9 @@ func (c *component) health(t *topology) describe.Health {
 	if reason := c.blockedReason(t); reason != "" {
 		return describe.Health{Status: describe.HealthBlocked, Reason: reason}
 	}
+	if c.rejectsEveryRow() {
+		return describe.Health{Status: describe.HealthStarved, Reason: "every row has failed since it started"}
+	}
 	switch op := c.op.(type) {
 	case *generator.Generator:
 		if op.Starved() {
@@ -134,6 +135,21 @@ func (c *component) health(t *topology) describe.Health {
 		}
 	}
 	return describe.Health{Status: describe.Healthy}
+}
+
+// rejectsEveryRow reports whether rows have failed, and none was sent, stored or filtered.
+func (c *component) rejectsEveryRow() bool {
+	counts := c.op.Counts()
+	received, _ := sum(counts.Received)
+	sent, _ := sum(counts.Sent)
+	return sent+counts.Filtered == 0 && rowErrors(counts) >= max(received, 1)
+}
+
+func rowErrors(counts runtime.Counts) (total uint64) {
+	for _, rows := range counts.Rejected {
+		total += rows
+	}
+	return max(total, counts.Warned)
 }
 
 // blockedReason returns why the operator makes no progress, or "".

@@ -70,7 +70,7 @@ func inspections(t *testing.T) map[string]rendering {
 		"junction":               describe.Processor(g.Node(ident.KindJunction, "watch"), here, describe.Traffic{Received: sent, Sent: sent}),
 		"wasm processor":         describe.WASM(model.Find[model.WASM](g, "leak_model"), here, guests(sent)),
 		"wasm processor idle":    describe.WASM(model.Find[model.WASM](g, "leak_model"), here, describe.WASMObservation{}),
-		"emitter":                describe.Emitter(g.Emitter("out"), here, describe.EmitterObservation{Status: describe.EmitterOK, Published: 1190, Received: sent}),
+		"emitter":                describe.Emitter(g.Emitter("out"), here, describe.EmitterObservation{Status: describe.EmitterOK, Published: 1190, Written: 1188, WriteRate: 12.5, Received: sent}),
 		"emitter in error":       describe.Emitter(g.Emitter("out"), here, describe.EmitterObservation{Status: describe.EmitterError, Detail: "no space\nleft on the device", TransientError: "no space left on the device", ReconnectBackoff: time.Second, ReconnectWait: 250 * time.Millisecond}),
 		"ingestors":              describe.Ingestors([]describe.IngestorEntry{{Name: "probes", Owner: "n1", Status: describe.StatusFinished}, {Name: "weather"}}),
 		"no ingestors":           describe.Ingestors(nil),

@@ -7,14 +7,14 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 )
 
-// HealthStatus says whether a running domain or operator can produce rows.
+// HealthStatus is whether a running domain or operator can produce rows.
 type HealthStatus string
 
 // The statuses. Backpressure and a source without new data are Healthy.
 const (
 	Healthy           HealthStatus = "healthy"
 	HealthFinished    HealthStatus = "finished"    // every source has been read to its end
-	HealthStarved     HealthStatus = "starved"     // there is no source, or a generator has no entries
+	HealthStarved     HealthStatus = "starved"     // there is no source, entry or valid row to work on
 	HealthUnknown     HealthStatus = "unknown"     // an owner is up, but has not reported
 	HealthBlocked     HealthStatus = "blocked"     // an operator fails, or waits for something missing
 	HealthUnavailable HealthStatus = "unavailable" // a shard does not run

@@ -35,6 +35,30 @@ func (s *store) restartEvents(state *registry.State) []Event {
 	return r.events
 }
 
+// responsiveness has whether each node answers probes. It omits those that never have.
+type responsiveness map[ident.Node]bool
+
+// update returns an event for each node that has stopped or resumed answering, unless it was shut down.
+func (known responsiveness) update(state *registry.State, up func(ident.Node) bool) []Event {
+	var r round
+	for _, id := range state.NodeIDs() {
+		was, seen := known[id]
+		switch is := up(id); {
+		case state.Nodes[id].Terminating:
+			delete(known, id)
+		case was && !is:
+			known[id] = false
+			r.event(Failure, Subject{Node: id}, "does not respond")
+		case is && !was:
+			known[id] = true
+			if seen {
+				r.event(Recovery, Subject{Node: id}, "responds again")
+			}
+		}
+	}
+	return r.events
+}
+
 // committedEvents returns what happened between two committed states. It names definitions but never
 // quotes them, because they may hold secrets.
 func committedEvents(before, now *registry.State) []Event {
@@ -101,7 +125,8 @@ func (r *round) addOwnerChanges(old, d *registry.Domain) {
 		before := cmp.Or(old.Shard(shard), &registry.Ownership{})
 		moved := now.OwnerEpoch != before.OwnerEpoch
 		if moved && now.Forced {
-			r.event(Failover, domain, withReason(fmt.Sprintf("failed over from %s to %s", now.From, now.Owner()), now.Reason))
+			reason := strings.TrimPrefix(now.Reason, "failover: ")
+			r.event(Failover, domain, withReason(fmt.Sprintf("failed over from %s to %s", now.From, now.Owner()), reason))
 		} else if moved && now.From != 0 && now.From != now.Owner() && old.Generation > 0 {
 			r.event(Change, domain, withReason(fmt.Sprintf("moved from %s to %s", now.From, now.Owner()), now.Reason))
 		}
@@ -147,7 +172,7 @@ func (r *round) addDefinitionChanges(old, d *registry.Domain) {
 			if keyed && d.Definitions.Has(registry.Key{Kind: owner.Kind, Name: owner.Name}) {
 				resets.event(Reset, declaredSubject(old, key), resetByChange)
 			}
-		case key.Kind == ident.KindIngestor && now.Created != before.Created:
+		case isSource(key.Kind) && now.Created != before.Created:
 			resets.event(Reset, declaredSubject(d, key), "its source positions were reset")
 		case now.Cleared > before.Cleared, keyed && now.Created != before.Created:
 			resets.event(Reset, declaredSubject(d, key), resetByChange)

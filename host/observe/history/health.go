@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -26,7 +27,10 @@ func worse(a, b describe.Health) describe.Health {
 	return a
 }
 
-func isSource(kind ident.Kind) bool { return kind == ident.KindIngestor || kind == ident.KindGenerator }
+func isSource(kind ident.Kind) bool {
+	k := ast.KindOf(kind)
+	return k != nil && k.Inputs == ast.NoRelays
+}
 
 // reports has the report of each node that responded.
 type reports map[ident.Node]*Report
@@ -60,7 +64,7 @@ func operatorHealth(d *registry.Domain, shards map[ident.ShardID]describe.ShardS
 				// Only sources decide between healthy and finished.
 			case old.Status == describe.Healthy && health.Status == describe.HealthStarved,
 				old.Status == describe.HealthStarved && health.Status == describe.Healthy:
-				merged[op.Declared] = describe.Health{Status: describe.Healthy} // another subtask has entries
+				merged[op.Declared] = describe.Health{Status: describe.Healthy} // another subtask produces rows
 			default:
 				merged[op.Declared] = worse(old, health)
 			}

@@ -46,14 +46,26 @@ func (m *Monitor) record(previous *registry.State) {
 	m.store = loaded
 	m.mu.Unlock()
 	m.workers.Go(m.sample)
-	for {
+	m.recordEvents(previous, states)
+}
+
+// recordEvents follows the committed state and the probes until Close. Unlike the samples, both are
+// seen at once, so the loss of a node is listed before the failovers that it causes.
+func (m *Monitor) recordEvents(state *registry.State, states <-chan *registry.State) {
+	nodes := responsiveness{}
+	for previous := state; ; {
+		var probed <-chan struct{}
+		if m.config.Liveness != nil {
+			probed = m.config.Liveness.Changed()
+		}
+		events := append(nodes.update(state, m.up), committedEvents(previous, state)...)
+		m.mu.Lock()
+		m.store.addEvents(nowUTC(), append(m.store.restartEvents(state), events...))
+		m.mu.Unlock()
+		previous = state
 		select {
-		case state := <-states:
-			events := committedEvents(previous, state)
-			previous = state
-			m.mu.Lock()
-			m.store.addEvents(nowUTC(), append(m.store.restartEvents(state), events...))
-			m.mu.Unlock()
+		case state = <-states:
+		case <-probed:
 		case <-m.ctx.Done():
 			return
 		}
@@ -70,7 +82,7 @@ func (m *Monitor) sample() {
 		if m.ctx.Err() != nil {
 			return
 		}
-		r := t.advance(state, all, m.up)
+		r := t.advance(state, all)
 		m.mu.Lock()
 		m.usage = r.usage
 		m.store.addEvents(nowUTC(), r.events)

@@ -73,7 +73,7 @@ func (s Subject) object(kind ident.Kind, name ident.Name) Subject {
 	return s
 }
 
-func (t *tracker) advance(state *registry.State, all reports, up func(ident.Node) bool) round {
+func (t *tracker) advance(state *registry.State, all reports) round {
 	r := round{values: map[seriesKey]float64{}, usage: map[ident.Node]Usage{}}
 	latest := reports{}
 	for _, node := range state.NodeIDs() {
@@ -90,7 +90,7 @@ func (t *tracker) advance(state *registry.State, all reports, up func(ident.Node
 		r.addShards(node, before, now)
 		r.addProcessEvents(state, node, before, now)
 	}
-	t.trackFailures(&r, state, all, up)
+	t.trackFailures(&r, state, all)
 	t.previous = latest
 	return r
 }
@@ -199,26 +199,9 @@ func (r *round) addProcessEvents(state *registry.State, node ident.Node, before,
 	}
 }
 
-// trackFailures adds an event when an operator or node begins to fail, and when it is seen to work again.
-func (t *tracker) trackFailures(r *round, state *registry.State, all reports, up func(ident.Node) bool) {
+// trackFailures adds an event when an operator begins to fail, and when it is seen to work again.
+func (t *tracker) trackFailures(r *round, state *registry.State, all reports) {
 	failing := map[Subject]bool{}
-	observe := func(subject Subject, reason, recovered string) {
-		if reason != "" {
-			failing[subject] = true
-		}
-		if reason != "" && !t.failing[subject] {
-			r.event(Failure, subject, reason)
-		} else if reason == "" && t.failing[subject] {
-			r.event(Recovery, subject, recovered)
-		}
-	}
-	for _, node := range state.NodeIDs() {
-		var reason string
-		if !up(node) && t.previous[node] != nil && !state.Nodes[node].Terminating {
-			reason = "does not respond"
-		}
-		observe(Subject{Node: node}, reason, "responds again")
-	}
 	shards := all.currentShards(state)
 	for _, d := range state.Domains {
 		health := operatorHealth(d, shards)
@@ -233,11 +216,16 @@ func (t *tracker) trackFailures(r *round, state *registry.State, all reports, up
 		}
 		for _, ref := range slices.SortedFunc(maps.Keys(running), sourcesLast) {
 			subject := domainSubject(d).object(ref.Kind, ref.Name)
-			if !complete && t.failing[subject] { // the failing subtask may be the one that is missing
+			reason, failed := health[ref].Reason, t.failing[subject]
+			switch {
+			case failed && (reason != "" || !complete): // the failing subtask may be the one that is missing
 				failing[subject] = true
-				continue
+			case failed:
+				r.event(Recovery, subject, "works again")
+			case reason != "":
+				failing[subject] = true
+				r.event(Failure, subject, reason)
 			}
-			observe(subject, health[ref].Reason, "works again")
 		}
 	}
 	t.failing = failing

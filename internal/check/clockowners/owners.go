@@ -123,7 +123,7 @@ var owners = []Owner{
 	{"host/flow/relay/remote", Physical, "osclock.AfterFunc osclock.Mono osclock.NewAlarm osclock.WithTimeout",
 		"progress reports of a channel, and the wait for its last frames"},
 	{"host/nspl/parse", Physical, "field:Timeout", "a syntax tree field named Timeout; it arms no deadline"},
-	{"host/observe/history", Physical, "field:Timeout osclock.Wait", "the interval of samples, timeouts of requests"},
+	{"host/observe/history", Physical, "osclock.Wait", "the interval of samples"},
 	{"host/observe/history", UTC, "osclock.UTC", "the times of samples and events"},
 	{"host/operator/connector", Physical, "osclock.Boot", "the end of a lease"},
 	{"host/operator/emitter", UTC, "osclock.UTC", "the least generation of commit tokens"},

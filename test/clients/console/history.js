@@ -39,6 +39,7 @@ await scenario({
   async "rows pass before anyone looks"() {
     append("sales.ndjson");
     append("prices.ndjson");
+    await nspl("CORDON NODE n1; CORDON NODE n3"); // so that n2 owns the domains
     await nspl(`CREATE DOMAIN shop; USE shop;
       CREATE TABLE sales (n BIGINT) FROM FILE 'sales.ndjson' FOLLOW DECODE JSON;
       CREATE VIEW totals AS SELECT n, COUNT(*) AS total FROM sales GROUP BY n;
@@ -51,11 +52,7 @@ await scenario({
       CREATE RELAY quotes SCHEMA s UNBRANCHED;
       CREATE INGESTOR reader FROM FILE 'prices.ndjson' FOLLOW DECODE JSON TO prices;
       CREATE GENERATOR hourly USING MATERIALIZED STATE prices EACH 1h TO quotes SET n = 1; START`);
-    await until("shop runs on n2", () =>
-      nspl("USE shop; RELOCATE TABLE sales, VIEW totals, EMITTER writer ONTO NODE n2 IGNORE PREFERENCES").catch(
-        console.log,
-      ),
-    );
+    await nspl("UNCORDON NODE n1; UNCORDON NODE n3");
     await until("the rows are recorded", async () => {
       append("sales.ndjson", '{"n":1}');
       const [shop, stuck] = [await get("domains/shop/history"), await get("domains/stuck/history")];
@@ -70,7 +67,7 @@ await scenario({
     await see(page.locator(".page-head"), "Blocked");
     await chart(/^In per second .* peak (?!0$)/).waitFor();
     await chart(/^Rows out per second .* peak 0$/).waitFor();
-    await see(page.getByRole("complementary").locator(".tile", { hasText: "Written" }), /^0 rows$/);
+    await see(page.getByRole("complementary").locator(".tile", { hasText: "Written" }), /^0 rows/);
     await inspect("blocked");
   },
 

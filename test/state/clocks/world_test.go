@@ -59,12 +59,12 @@ func (s *session) describe(what string, target any) {
 
 // domainEntry is what LIST DOMAINS has of a domain.
 type domainEntry struct {
-	Name         string
-	Pace         string
-	PeriodNS     *uint64 `json:"period_ns"`
-	SkewNS       *uint64 `json:"skew_ns"`
-	Status       string
-	StartVersion uint64 `json:"start_version"`
+	Name                   string
+	Pace                   string
+	PeriodNS               *uint64 `json:"period_ns"`
+	SkewNS                 *uint64 `json:"skew_ns"`
+	Status, Health, Reason string
+	StartVersion           uint64 `json:"start_version"`
 }
 
 func entry(t *testing.T, s *session, name string) domainEntry {

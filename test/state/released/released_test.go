@@ -60,7 +60,8 @@ func TestTheFolderOf10f396b(t *testing.T) {
 		t.Errorf("the log ends at %d", revision)
 	}
 	s.Do("CREATE UNPACED DOMAIN later")
-	domains := s.Do("LIST DOMAINS").Text
+	health := regexp.MustCompile(`\n  health=.*`)
+	domains := health.ReplaceAllString(s.Do("LIST DOMAINS").Text, "")
 	if !regexp.MustCompile(`(?i)plant.*running`).MatchString(domains) {
 		t.Errorf("the paced domain does not run:\n%s", domains)
 	}
@@ -74,7 +75,7 @@ func TestTheFolderOf10f396b(t *testing.T) {
 	s = n.Dial()
 	wantAnswers(t, s)
 	wantOneMore(s)
-	if again := s.Do("LIST DOMAINS").Text; again != domains {
+	if again := health.ReplaceAllString(s.Do("LIST DOMAINS").Text, ""); again != domains {
 		t.Errorf("after a restart the domains are\n%s\nwant\n%s", again, domains)
 	}
 	n.Stop()

@@ -175,12 +175,12 @@ class GraphPage {
       .catch((error) => this.fail(error));
   }
 
-  /** Shows the rows of the selected view, if it stores them. */
+  /** Shows the rows of the selected table or view, if it stores them. */
   async #showRows() {
     const id = this.#selected;
-    const [kind, name] = id.split("/");
+    const name = id.split("/")[1];
     const parts = Object.entries(this.#traffic?.nodes ?? {});
-    const stored = kind === "view" && parts.some(([part, n]) => n.part_of === id && part.startsWith("result_table/"));
+    const stored = isTableOrView(id) && parts.some(([part, n]) => n.part_of === id && part.startsWith("result_table/"));
     const rows = stored && (await currentRows(this.#domain, name));
     if (id !== this.#selected) return;
     this.#rows.hidden = !rows;
@@ -397,7 +397,7 @@ function nodeTable(domain, ids, traffic, trends) {
         amount(n.in.rate),
         amount((n.written ?? n.out).rate),
         sparkline(trends?.objects[id]?.[n.written ? "rows_out" : "rows_in"]),
-        amount(n.written?.total ?? (n.in.total || n.out.total)),
+        n.written && n.status === "stopped" ? "–" : amount(n.written?.total ?? (n.in.total || n.out.total)),
         n.capacity && h("div", "actions", meter(n.buffered ?? 0, n.capacity), `${n.buffered ?? 0} / ${n.capacity}`),
         h("span", n.rejected ? "error-count" : "muted", amount(n.rejected)),
       ];
@@ -421,7 +421,7 @@ function details(domain, id, seen, node, history) {
     tile(
       label,
       amount(rate) + "/s",
-      count(total, "row"),
+      count(total, "row") + (label === "Written" ? " since its last start" : ""),
       chart(`${label} per second`, history, history?.objects[id]?.[metric]),
     );
   return [

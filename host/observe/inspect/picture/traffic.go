@@ -161,7 +161,7 @@ func newNodeTraffic(n Node, d *described, running bool) *NodeTraffic {
 	t := &NodeTraffic{
 		Kind: n.Kind, Name: n.Name, Status: "running", Owner: d.Owner, Lag: d.Lag, Watermark: d.Watermark,
 		Rejected: max(d.Rejected, d.Warned), Errors: []string{}, Reason: d.obstacle(), kind: n.Ref.Kind,
-		Written: d.Written,
+		Written: d.Written, PartOf: n.PartOf,
 	}
 	switch {
 	case t.Reason != "":
@@ -197,6 +197,14 @@ func newNodeTraffic(n Node, d *described, running bool) *NodeTraffic {
 		t.unacknowledged = d.Unresolved
 	}
 	return t
+}
+
+// label names a node in a message. A generated one is named by its table or view.
+func (t *NodeTraffic) label() string {
+	if t.PartOf != "" {
+		return t.Kind + " of " + strings.Replace(t.PartOf, "/", " ", 1)
+	}
+	return t.Kind + " " + string(t.Name)
 }
 
 func (t *NodeTraffic) full() bool { return t.Capacity != nil && *t.Buffered >= *t.Capacity }
@@ -286,7 +294,7 @@ func (a *analysis) blockers(g Graph) []Blocker {
 // full relay itself.
 func (a *analysis) blameReaders(relay string) {
 	t, readers := a.Nodes[relay], a.down[relay]
-	reason := fmt.Sprintf("relay %s is full (%d of %d batches)", t.Name, *t.Buffered, *t.Capacity)
+	reason := fmt.Sprintf("%s is full (%d of %d batches)", t.label(), *t.Buffered, *t.Capacity)
 	if len(readers) == 0 {
 		a.blame(relay, "backpressure", reason+" and has no reader; a subscription without DROPPING may be slow")
 		return
@@ -312,7 +320,7 @@ func (a *analysis) blameSinks(source string) {
 	sinks := slices.DeleteFunc(reach(a.down, source), func(id string) bool { return a.Nodes[id].kind != ident.KindEmitter })
 	limit := fmt.Sprintf("has %d unacknowledged deliveries and is at the limit of its MODE", t.unacknowledged)
 	if len(sinks) == 1 {
-		a.blame(sinks[0], "backpressure", fmt.Sprintf("%s %s waits for it: it %s", t.Kind, t.Name, limit))
+		a.blame(sinks[0], "backpressure", fmt.Sprintf("%s waits for it: it %s", t.label(), limit))
 	} else {
 		a.blame(source, "backpressure", "it "+limit+"; it waits for its sinks and for checkpoints")
 	}

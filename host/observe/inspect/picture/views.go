@@ -105,7 +105,6 @@ func (t Traffic) addRelations(g Graph) {
 	}
 	for _, n := range g.Nodes {
 		if owner := t.Nodes[n.PartOf]; owner != nil {
-			t.Nodes[n.ID].PartOf = n.PartOf
 			owner.addPart(t.Nodes[n.ID])
 		}
 	}
@@ -127,7 +126,15 @@ func (t Traffic) addRelations(g Graph) {
 		}
 	}
 	for i := range t.Blockers {
-		t.Blockers[i].Node = ownerOf(t.Blockers[i].Node)
+		b := &t.Blockers[i]
+		b.Node = ownerOf(b.Node)
+		waiting := []string{}
+		for _, id := range b.Waiting {
+			if owner := ownerOf(id); owner != b.Node && !slices.Contains(waiting, owner) {
+				waiting = append(waiting, owner)
+			}
+		}
+		b.Waiting = waiting
 	}
 }
 
