@@ -66,14 +66,14 @@ func TestViews(t *testing.T) {
 	b.run(t, "views.js", c, "http://"+c.Nodes[0].Console+"/")
 }
 
-// TestHistory opens the console after rows have passed and nodes have failed.
+// TestHistory opens the console of a worker after rows have passed and nodes have failed.
 func TestHistory(t *testing.T) {
 	b := findBrowser(t)
 	t.Parallel()
 	c := nodes.StartCluster(t, 3, nodes.Options{Flags: []string{"--failure-timeout", "3s"}})
-	nonVoter := c.Join()
+	worker := c.Join("--role", "worker")
 	b.actions = map[string]func(){"await-replicas": c.AwaitReplicas}
-	b.run(t, "history.js", c, "http://"+nonVoter.Console+"/")
+	b.run(t, "history.js", c, "http://"+worker.Console+"/")
 }
 
 // TestScreenshots saves a picture of each page in the directory NERVIX_SCREENSHOTS.

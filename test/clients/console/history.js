@@ -39,7 +39,7 @@ await scenario({
   async "rows pass before anyone looks"() {
     append("sales.ndjson");
     append("prices.ndjson");
-    await nspl("CORDON NODE n1; CORDON NODE n3"); // so that n2 owns the domains
+    await nspl("CORDON NODE n1; CORDON NODE n3; CORDON NODE n4"); // so that n2 owns the domains
     await nspl(`CREATE DOMAIN shop; USE shop;
       CREATE TABLE sales (n BIGINT) FROM FILE 'sales.ndjson' FOLLOW DECODE JSON;
       CREATE VIEW totals AS SELECT n, COUNT(*) AS total FROM sales GROUP BY n;
@@ -52,7 +52,7 @@ await scenario({
       CREATE RELAY quotes SCHEMA s UNBRANCHED;
       CREATE INGESTOR reader FROM FILE 'prices.ndjson' FOLLOW DECODE JSON TO prices;
       CREATE GENERATOR hourly USING MATERIALIZED STATE prices EACH 1h TO quotes SET n = 1; START`);
-    await nspl("UNCORDON NODE n1; UNCORDON NODE n3");
+    await nspl("UNCORDON NODE n1; UNCORDON NODE n3; UNCORDON NODE n4");
     await until("the rows are recorded", async () => {
       append("sales.ndjson", '{"n":1}');
       const [shop, stuck] = [await get("domains/shop/history"), await get("domains/stuck/history")];
@@ -90,6 +90,7 @@ await scenario({
   async "each node shows CPU, memory and disk"() {
     await go(page, "cluster");
     await row("Nodes", /^n4.* of \d+ cores[\d.]+ [MG]B of .*B of /).waitFor();
+    await see(page, "3 voters, 1 worker");
     await click(page, "Resources of n2");
     await see(page, "Resources of n2");
     await chart(/^Memory .* peak [\d.]+ [MG]B$/).waitFor();
