@@ -32,6 +32,8 @@ def main(mode, domain):
     if mode != "json":
         batches = [pa.RecordBatch.from_pylist(rows) for rows in batches]
 
+    pc.sum(pa.array([0]))  # the first call initializes pyarrow's kernels
+
     futures = collections.deque()
     sent = received = 0
     began, began_cpu = time.monotonic_ns(), time.process_time_ns()

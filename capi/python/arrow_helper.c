@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0
  * The parts of the Python package's Arrow support that cannot be ctypes callbacks: consumers release structures on any
- * thread, while an exception is pending, and after the interpreter has ended.
+ * thread, while an exception is pending, and after the interpreter has ended. It also has the loops that run for each send.
  *
- * A function that returns int returns 0 or ENOMEM. After a failure the caller still releases what it passed. */
+ * A function that allocates returns 0 or ENOMEM. After a failure the caller still releases what it passed. */
 #include <nervix/nervix.h>
 
 #include <errno.h>
@@ -47,7 +47,7 @@ static void destroy_capsule(PyObject *capsule) {
   free(content);
 }
 
-/* Returns a capsule that owns a zeroed structure. */
+/* Returns a capsule that owns a zeroed structure, or NULL with an exception set. */
 PyObject *capsule_new(int kind) {
   capsule_content *content = calloc(1, sizeof *content);
   if (!content) return PyErr_NoMemory();
@@ -88,6 +88,25 @@ static int copy_schema(const struct ArrowSchema *from, struct ArrowSchema *to) {
   for (int64_t i = 0; !failure && i < from->n_children; i++) failure = copy_schema(from->children[i], to->children[i]);
   if (failure) release_schema(to);
   return failure;
+}
+
+/* Reports whether an array of the type source can be read as one of the type target. */
+int schema_matches(const struct ArrowSchema *target, const struct ArrowSchema *source) {
+  if (source->dictionary || source->n_children != target->n_children) return 0;
+  /* A time zone does not change the values, and 128 bits is the default width of a decimal. */
+  const char kind = target->format[0];
+  const size_t length = strlen(kind == 't' ? "tsn:" : target->format);
+  if (strncmp(target->format, source->format, length)) return 0;
+  const char *rest = source->format + length;
+  if (*rest && kind != 't' && strcmp(rest, ",128")) return 0;
+
+  const int is_struct = !strcmp(target->format, "+s");
+  for (int64_t i = 0; i < target->n_children; i++) {
+    const struct ArrowSchema *want = target->children[i], *got = source->children[i];
+    if (is_struct && (!got->name || strcmp(want->name, got->name))) return 0;
+    if (!schema_matches(want, got)) return 0;
+  }
+  return 1;
 }
 
 static void release_array(struct ArrowArray *a) {

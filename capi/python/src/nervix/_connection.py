@@ -18,7 +18,7 @@ from weakref import WeakSet
 
 from ._clock import Clock, ClockEvent, read_event
 from ._errors import Error, exiting
-from ._native import Deadline, Handle, Owned, call, forked, from_c, interruptible, lib, receive, to_c
+from ._native import Deadline, Handle, Owned, call, from_c, interruptible, lib, receive, to_c
 from ._producer import CLOSE_SECONDS, Producer
 from ._query import QueryResult
 from ._readers import Consumer, Subscription
@@ -185,7 +185,7 @@ class Connection:
 
     def close(self, timeout: float | None = CLOSE_SECONDS) -> None:
         """Closes each producer with this timeout, then everything else. Blocked calls raise Error."""
-        if forked():
+        if lib.forked:
             return
         with ExitStack() as closing, self._lock:
             closing.callback(self._abort)

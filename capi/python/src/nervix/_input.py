@@ -31,8 +31,8 @@ class ArrowStreamExporter(Protocol):
 Rows = Iterable[Mapping[str, Any]] | ArrowArrayExporter | ArrowStreamExporter
 
 
-def batches(schema: Field, rows: Any) -> Iterable[Array]:
-    """Returns arrays of 1 to MAX_ROWS rows. Each is valid until the next is requested."""
+def batches(schema: Schema, rows: Any) -> Iterable[Array]:
+    """Returns arrays of any length. Each is valid until the next is requested."""
     if hasattr(rows, "__arrow_c_array__"):
         schema_capsule, array_capsule = rows.__arrow_c_array__()
         return _from_arrow(schema, Schema.inside(schema_capsule), [Array.inside(array_capsule)])
@@ -45,7 +45,7 @@ def batches(schema: Field, rows: Any) -> Iterable[Array]:
         return _from_arrow(schema, source, _read_stream(stream))
     if isinstance(rows, (str, bytes, Mapping)) or not isinstance(rows, Iterable):
         raise invalid_batch(f"expected a list of dicts or an Arrow table, got {type(rows).__name__}")
-    arrays = _from_dicts(schema, iter(rows))
+    arrays = _from_dicts(Field.read(schema), iter(rows))
     # A list is in memory already, so all of it can be validated before any row is sent.
     return list(arrays) if isinstance(rows, list) else arrays
 
@@ -87,36 +87,39 @@ def _column_positions(schema: Field, source: Field) -> dict[str, int]:
     return positions
 
 
-def _from_arrow(schema: Field, exported: Schema, arrays: Iterable[Array]) -> Iterator[Array]:
-    if not exported.release:
+def _from_arrow(target: Schema, source: Schema, arrays: Iterable[Array]) -> Iterable[Array]:
+    if not source.release:
         raise invalid_batch("the Arrow data was already consumed")
-    source = Field.read(exported)
-    positions = _column_positions(schema, source)
-    identical = _same_layout(schema, source)
+    if lib.schema_matches(byref(target), byref(source)):
+        return arrays
+    return _convert_arrays(target, source, arrays)
+
+
+def _convert_arrays(target: Schema, source: Schema, arrays: Iterable[Array]) -> Iterator[Array]:
+    """Reorders the columns, and copies only those whose type differs."""
+    wanted, given = Field.read(target), Field.read(source)
+    positions = _column_positions(wanted, given)
     first_row = 0
     for array in arrays:
-        if identical and 0 < array.length <= MAX_ROWS:
-            yield array
-            first_row += array.length
-            continue
         end = array.offset + array.length
         for start in range(array.offset, end, MAX_ROWS):
             count = min(MAX_ROWS, end - start)
             out = Array.new()
-            out.init(count, len(schema.children))
+            out.init(count, len(wanted.children))
             out.add_validity(validity(array, start, count))
-            for i, field in enumerate(schema.children):
+            for i, field in enumerate(wanted.children):
                 at = positions.get(field.name)
                 if at is None:
                     encode(field, [None] * count, out.child(i), first_row)
-                elif _same_layout(field, source.children[at]):
-                    out.children[i][0] = borrow(array.child(at), start, count)
-                elif _PLAIN_STRING_KINDS.get(source.children[at].kind) == field.kind:
-                    _copy_strings(source.children[at], borrow(array.child(at), start, count), out.child(i))
+                    continue
+                column, column_type = borrow(array.child(at), start, count), given.children[at]
+                if lib.schema_matches(target.children[i], source.children[at]):
+                    out.children[i][0] = column
+                elif _PLAIN_STRING_KINDS.get(column_type.kind) == field.kind:
+                    _copy_strings(column_type, column, out.child(i))
                 else:
-                    _check_convertible(field, source.children[at])
-                    values = decode(source.children[at], array.child(at), start, count, for_send=True)
-                    encode(field, values, out.child(i), first_row)
+                    _check_convertible(field, column_type)
+                    encode(field, decode(column_type, column, 0, count, for_send=True), out.child(i), first_row)
             yield out
             first_row += count
 
@@ -147,15 +150,3 @@ def _check_convertible(target: Field, source: Field) -> None:
         match = members.get(child.name) if target.kind == "+s" else next(iter(source.children), None)
         if match:
             _check_convertible(child, match)
-
-
-def _same_layout(target: Field, source: Field) -> bool:
-    if target.kind != source.kind or source.dictionary or len(target.children) != len(source.children):
-        return False
-    if target.kind == "d":
-        return target.decimal_parameters() == source.decimal_parameters()
-    if target.kind == "+w" and target.parameters != source.parameters:
-        return False
-    if target.kind == "+s" and [f.name for f in target.children] != [f.name for f in source.children]:
-        return False
-    return all(map(_same_layout, target.children, source.children))

@@ -39,19 +39,16 @@ _BLOCKING = """
 int nx_session_open ptr i64 ptr ptr
 int nx_session_execute ptr str str str i64 ptr ptr
 int nx_session_attach_clock ptr str i64 ptr
-int nx_session_next_clock_event ptr i64 ptr ptr
 int nx_session_domain_clock ptr str ptr ptr
 int nx_session_wait_logical ptr str u64 i64 i64 ptr
 void nx_session_release ptr
 int nx_subscription_open ptr str str i64 ptr ptr
-int nx_subscription_next ptr i64 ptr ptr
 void nx_subscription_release ptr
 int nx_producer_open ptr str str i64 ptr ptr
 int nx_producer_send ptr ptr i64 ptr ptr
 int nx_producer_next_outcome ptr i64 ptr ptr
 void nx_producer_release ptr
 int nx_consumer_open ptr str str i64 ptr ptr
-int nx_consumer_next ptr i64 ptr ptr
 void nx_consumer_release ptr
 int nx_delivery_ack ptr i64 ptr
 int nx_delivery_nack ptr i64 ptr
@@ -59,6 +56,7 @@ int nx_delivery_reject ptr str i64 ptr
 """
 
 # These keep the GIL, because taking it back from a busy thread costs far more than the call.
+# Those with a timeout are only called with 0.
 _IMMEDIATE = """
 str nx_error_code ptr
 str nx_error_message ptr
@@ -67,6 +65,7 @@ str nx_error_reference ptr
 int nx_error_retryable ptr
 void nx_error_release ptr
 void nx_session_interrupt ptr int
+int nx_session_next_clock_event ptr i64 ptr ptr
 int nx_session_clock_fd ptr
 str nx_result_text ptr
 str nx_result_json ptr
@@ -79,13 +78,14 @@ str nx_batch_key ptr
 int nx_batch_export ptr ptr ptr ptr
 ptr nx_batch_retain ptr
 void nx_batch_release ptr
+int nx_subscription_next ptr i64 ptr ptr
 int nx_subscription_fd ptr
 int nx_producer_schema ptr ptr ptr
-int nx_producer_fd ptr
 u64 nx_outcome_batch ptr
 int nx_outcome_kind ptr
 ptr nx_outcome_error ptr
 void nx_outcome_release ptr
+int nx_consumer_next ptr i64 ptr ptr
 int nx_consumer_fd ptr
 ptr nx_delivery_batch ptr
 str nx_delivery_id ptr
@@ -116,6 +116,7 @@ _HELPER = """
 obj capsule_new int
 ptr capsule_pointer obj int
 int schema_init ptr str str i64 i64
+int schema_matches ptr ptr
 int array_init ptr i64 i64
 int array_add_buffer ptr str i64
 int array_add_strings ptr ptr int i64
@@ -135,13 +136,13 @@ _PYTHON_NAMES = {
 class _Library:
     """The native functions. They load on first use, so that a process can fork between import and connect."""
 
-    owner_pid: int | None = None
+    forked = False  # whether this process was forked after the libraries had loaded
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):
             raise AttributeError(name)
         directory = next(iter(importlib.import_module("nervix_libs").__path__))
-        self.owner_pid = self.owner_pid or os.getpid()
+        os.register_at_fork(after_in_child=lambda: setattr(self, "forked", True))
         self._declare(ctypes.CDLL(f"{directory}/libnervix.so"), _BLOCKING)
         self._declare(ctypes.PyDLL(f"{directory}/libnervix.so"), _IMMEDIATE)
         self._declare(ctypes.PyDLL(f"{directory}/arrow_helper.so"), _HELPER)
@@ -159,13 +160,9 @@ class _Library:
 lib = _Library()
 
 
-def forked() -> bool:
-    return lib.owner_pid not in (None, os.getpid())
-
-
 def check_fork() -> None:
     """Raises in a forked child. Call it before taking a lock, which a thread of the parent may have held."""
-    if forked():
+    if lib.forked:
         raise Error(
             "library.forked",
             "this process was forked after nervix.connect(); "
@@ -221,7 +218,7 @@ class Handle:
                 self._pointer.release()
 
     def close(self) -> None:
-        if forked():
+        if lib.forked:
             return
         with self._lock:
             self.closed = True

@@ -11,8 +11,8 @@ from ctypes import byref, c_uint64, c_void_p, cast
 
 from ._arrow import Array, Field, Schema
 from ._errors import Error, Outcome, Timeout
-from ._input import Rows, batches, borrow
-from ._native import Deadline, Handle, Owned, attempt, call, check_fork, forked, lib, read_error, receive
+from ._input import MAX_ROWS, Rows, batches, borrow
+from ._native import POLL_SECONDS, Deadline, Handle, Owned, attempt, call, check_fork, lib, read_error
 
 CLOSE_SECONDS = 10.0
 
@@ -64,16 +64,15 @@ class Producer:
         self._collector: threading.Thread | None = None  # runs while batches are in flight
         # An ordered set of the asynchronous sends that are pending, or have failed unnoticed.
         self._unreported: dict[_Send, None] = {}
-        schema = Schema.new()
+        self._schema = Schema.new()
         with handle as producer:
-            call(lib.nx_producer_schema, producer, byref(schema))
-        self._schema = Field.read(schema)
+            call(lib.nx_producer_schema, producer, byref(self._schema))
         self._release_borrowed = cast(lib.array_release_borrowed, c_void_p).value
 
     def __arrow_c_schema__(self) -> object:
         """Exports the ingestor's schema, as in pyarrow.schema(producer)."""
         schema = Schema.new()
-        self._schema.write(schema)
+        Field.read(self._schema).write(schema)
         return schema.capsule
 
     def send(self, rows: Rows, *, timeout: float | None = None) -> None:
@@ -114,7 +113,7 @@ class Producer:
 
     def close(self, timeout: float | None = CLOSE_SECONDS) -> None:
         """Calls flush, and ends the producer even if that raises. Pending sends fail with an unknown outcome."""
-        if forked() or self._handle.closed:
+        if lib.forked or self._handle.closed:
             return
         try:
             self.flush(timeout)
@@ -130,7 +129,7 @@ class Producer:
         self.close()
 
     def __del__(self) -> None:
-        if not self._handle.closed and not forked():
+        if not self._handle.closed and not lib.forked:
             for send in list(self._unreported):
                 if send.error:
                     _log.error("a send failed, and its producer was never flushed: %s", send.error)
@@ -155,7 +154,8 @@ class Producer:
         try:
             self._handle.check()
             for array in batches(self._schema, rows):
-                self._queue_in_parts(send, array, deadline)
+                for start in range(0, array.length, MAX_ROWS):
+                    self._queue_in_parts(send, borrow(array, start, min(MAX_ROWS, array.length - start)), deadline)
         except Error as error:
             error.outcome = "unknown" if send.queued_rows else "refused"
             if send.queued_rows:
@@ -169,9 +169,9 @@ class Producer:
         return send
 
     def _queue_in_parts(self, send: _Send, array: Array, deadline: Deadline) -> None:
-        """Queues an array, and halves it for as long as the library finds it too large."""
+        """Queues a borrowed array, and halves it for as long as the library finds it too large."""
         try:
-            self._queue(send, borrow(array, 0, array.length), deadline)
+            self._queue(send, array, deadline)
             return
         except Error as error:
             # Too many list elements are reported as batch.invalid.
@@ -221,7 +221,9 @@ class Producer:
         """Waits for one outcome. If the producer has ended, all batches in flight get an unknown one."""
         outcome = Owned(lib.nx_outcome_release)
         try:
-            receive(self._handle, lib.nx_producer_next_outcome, lib.nx_producer_fd, outcome, Deadline(None))
+            with self._handle as producer:
+                while not attempt(lib.nx_producer_next_outcome, producer, int(POLL_SECONDS * 1e9), byref(outcome)):
+                    self._handle.check()
         except Error as ended:
             ended.outcome = "unknown"
             with self._changed:
