@@ -43,7 +43,8 @@ def test_statements_and_errors(connection, domain, node, tmp_path):
 
 
 def test_subscription_options(connection, start):
-    start()
+    start("id I64", "CREATE RELAY eu-west.orders SCHEMA s UNBRANCHED")
+    connection.subscribe("eu-west.orders").close()
     filtered = connection.subscribe("r", where="id > 1", dropping=True, sample_rate=1)
     with fails("call.timeout"):
         filtered.next(0)

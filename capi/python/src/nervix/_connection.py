@@ -126,7 +126,7 @@ class Connection:
         return result
 
     def produce(self, ingestor: str, *, domain: str | None = None, timeout: float | None = None) -> Producer:
-        """Opens a producer for an ingestor or table that is declared FROM CLIENT, in a running domain."""
+        """Opens a producer for an ingestor that is declared FROM CLIENT, in a running domain."""
         producer = Producer(self._open("producer", to_c("ingestor", ingestor), domain, timeout))
         with self._lock:
             self._producers.add(producer)
@@ -151,7 +151,7 @@ class Connection:
         where is an NSPL expression, and sample_rate the fraction of rows to keep. A slow reader applies
         backpressure; with dropping, rows are skipped instead and counted in Batch.lost.
         """
-        if not re.fullmatch(r"\w+", relay):
+        if not re.fullmatch(r"\w[\w.~-]*", relay):
             raise Error("argument.invalid", f"{relay!r} is not the name of a relay")
         statement = f"CREATE SUBSCRIPTION python TO {relay}"
         if dropping:
