@@ -4,6 +4,7 @@ package inproc
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -56,6 +57,21 @@ func (c containedSink) Drain(ctx context.Context) (err error) {
 		return d.Drain(ctx)
 	}
 	return nil
+}
+
+func (c containedSink) Token(ctx context.Context, expected []byte) (token []byte, err error) {
+	defer c.catch(&err)
+	committer, ok := c.sink.(sdk.Committer)
+	if !ok {
+		return nil, sdk.Definitive(errors.New("the sink does not support MODE EXACTLY ONCE"))
+	}
+	return committer.Token(ctx, expected)
+}
+
+// CommitToken is called only after Token has succeeded.
+func (c containedSink) CommitToken(ctx context.Context, previous, next []byte) (err error) {
+	defer c.catch(&err)
+	return c.sink.(sdk.Committer).CommitToken(ctx, previous, next)
 }
 
 func (c containedSink) Close() (err error) {

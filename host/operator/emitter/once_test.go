@@ -127,7 +127,8 @@ func (s *unreliableSink) CommitToken(_ context.Context, previous, next []byte) e
 
 // run starts an emitter on the destination.
 func (d *destination) run(t *testing.T, cadence model.Commit, use func(*bench)) {
-	runWith(t, emit("readings TO KAFKA k TOPIC t MODE ACK PARALLEL MAX 9 ENCODE JSON "+immediate), func(b *bench) connector.Sinks {
+	program := emit("readings TO KAFKA k TOPIC t ENCODE JSON " + immediate + " ON MESSAGE ERROR LOG")
+	runWith(t, program, func(b *bench) connector.Sinks {
 		launcher, installed := inproc.New(nil, sdk.Connector{
 			Descriptor: bundled.Kafka(), Sink: func() sdk.Sink { return &unreliableSink{destination: d} },
 		})

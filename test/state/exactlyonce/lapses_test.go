@@ -102,7 +102,7 @@ func TestRedeliveryAfterChanges(t *testing.T) {
 		rescale(3),
 		rescale(2) + "ALTER EMITTER writer SET TO FILE 'out-new-{{subtask}}.ndjson' MODE EXACTLY ONCE ENCODE JSON",
 	} {
-		s.Do("STOP", change, "START")
+		s.Script("STOP", change, "START")
 		s.send(41+20*i, 60+20*i)
 		s.awaitDelivery(exact)
 	}
@@ -157,7 +157,7 @@ func TestLapses(t *testing.T) {
 		"restore": {"restored from a backup", func(s *server) {
 			s.Nervix("backup", "domain", "d", "--output", "d.tar").Must(s.t)
 			s.send(4, 6)
-			s.Do("STOP", "DROP DOMAIN d")
+			s.Script("STOP", "DROP DOMAIN d")
 			s.Nervix("restore", "domain", "d", "--input", "d.tar", "--resume").Must(s.t)
 			s.Use("d")
 			s.expect(4, 6)
