@@ -196,11 +196,19 @@ func (c *candidate) plan(
 		table := c.ref(ident.KindTable, name)
 		return wantsReplay(table) && canReplay(definitions, table)
 	}
+	env.PreAggregates = func(table *ast.CreateTable) bool {
+		// A rescale keeps the state of a view, and therefore its plan.
+		if old := compiledOf(c.base.Find(c.now.Ref(view))); old.Generation == generation {
+			return slices.Contains(old.PreAggregated, table.DefName())
+		}
+		return table.Parallelism.Count() > 1
+	}
 	plan, warnings, errs := sql.CompileView(view, env)
 	if len(errs) > 0 {
 		return &sqlOutcome{errs: lookups.relate(errs)}
 	}
 	compiled := &ast.Compiled{Generation: generation, Updating: plan.Updating, Key: plan.Key, Dates: plan.Dates}
+	compiled.PreAggregated = plan.PreAggregated
 	out := &sqlOutcome{compiled: compiled, parts: asParts(view, plan.Definitions), warnings: warnings}
 
 	// A second plan shows which parts follow PARALLELISM, so that changing it needs no compiler.

@@ -17,6 +17,8 @@ type aggregation struct {
 	calls []*call
 	// isResult means that the view selects just the keys, so that its result table can remove duplicates.
 	isResult bool
+	// local is set in the first of two stages, and replaces the partitioning by the keys.
+	local partitioning
 }
 
 // keyOf returns the key column that equals v, or nil.
@@ -37,11 +39,18 @@ func (a *aggregation) lower(c *compiler, needed columnSet) *stream {
 	inputs := columnsOf(keys...).plus(operands...)
 	w, ok := a.input.operation.(*windowing)
 	if !ok || !w.suits(a, calls) {
-		return a.aggregator(c, c.lower(a.input, inputs), calls, needed)
+		s := c.lower(a.input, inputs)
+		if a.splits(c, s, nil, calls) {
+			return a.twoStages(c, s, nil, calls)
+		}
+		return a.aggregator(c, s, calls, needed)
 	}
 	// Whether the input has an event time is known only once it is lowered.
 	s := c.lower(w.input, inputs.plus(w.time).plus(a.input.conditions...))
 	if t, ok := s.timeOf(w.time); ok && t.exact && t.offset == 0 {
+		if a.splits(c, s, w, calls) {
+			return a.twoStages(c, s, w, calls)
+		}
 		return w.processor(c, s, a, calls, needed)
 	}
 	restore := c.at(a.input.span)
@@ -81,7 +90,10 @@ func (a *aggregation) aggregator(c *compiler, s *stream, calls []*call, needed c
 		s.weighted = true
 		return s
 	}
-	p := c.partitionBy(s, r, keys)
+	p := a.local
+	if p.branch == "" {
+		p = c.partitionBy(s, r, keys)
+	}
 	clauses := listClause("GROUP BY", c.fieldsFor(r, groupBy)) + c.computeClause(r, calls, op.results) + closeClause
 	in := c.send(s, r, p)
 	op.clauses = fromClause(in) + clauses

@@ -154,7 +154,7 @@ func (w *windowing) processor(c *compiler, s *stream, a *aggregation, calls []*c
 		assignments = append(assignments, assignment(k.column.field, "message."+c.fieldFor(r, c.unsignedZero(k.value))))
 		op.results[k.column] = "branch." + string(k.column.field)
 	}
-	var p partitioning
+	p := a.local
 	if len(key) > 0 {
 		p = partitioning{branch: c.branch(key), assignments: strings.Join(assignments, ", ")}
 	}

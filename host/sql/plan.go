@@ -18,6 +18,8 @@ type Environment struct {
 	// Replay reports whether the view needs its own ingestor for a table, because the table's ingestor has
 	// already read some rows.
 	Replay func(table ident.Name) bool
+	// PreAggregates reports whether the subtasks of a table should aggregate their own rows. It may be nil.
+	PreAggregates func(*ast.CreateTable) bool
 	// Endless reports whether the sources of a relay may never finish.
 	Endless func(relay ident.Name) bool
 	// Sorted means that the caller sorts the final rows by Plan.Order, so that ORDER BY needs no LIMIT.
@@ -45,6 +47,8 @@ type Plan struct {
 	Limit *ast.Uint
 	// Reads lists the tables, views and relays that the query depends on, also through other views.
 	Reads []ident.Ref
+	// PreAggregated lists the tables for which the plan follows Environment.PreAggregates.
+	PreAggregated []ident.Name
 	// Expressions has the SQL text of what the generated operators compute, by operator and output field.
 	// The empty field stands for the operator's condition.
 	Expressions map[ident.Name]map[ident.Name]string

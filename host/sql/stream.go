@@ -17,6 +17,8 @@ import (
 // A stream is the rows of a relay, with conditions and expressions that its next reader applies.
 type stream struct {
 	relay ident.Name
+	// table is set if the relay is that of a table or of its private copy.
+	table *ast.CreateTable
 	// columns has the NSPL expression of each column over the fields of the relay. sources has the SQL of
 	// those that are computed.
 	columns, sources map[*column]string

@@ -173,6 +173,7 @@ func (c *compiler) readTable(t *ast.CreateTable) *scope {
 	source := c.newScan(name)
 	source.relay = cmp.Or(c.replays[name], name)
 	source.lateness = bound.lateness
+	source.table = t
 	s := c.readRelay(source, bound.fields)
 	if bound.timeField >= 0 {
 		source.times[s.bindings[bound.timeField].value.column] = eventTime{exact: true}

@@ -44,6 +44,8 @@ type Compiled struct {
 	// relays whose earlier rows it lacks.
 	Replayed []Object `json:"replayed,omitempty"`
 	Missed   []Object `json:"missed,omitempty"`
+	// PreAggregated lists the tables whose subtasks aggregate their own rows for a view.
+	PreAggregated []ident.Name `json:"pre_aggregated,omitempty"`
 	// Updating reports whether a view can retract rows. Key then lists the fields that identify a row.
 	Updating bool         `json:"updating,omitempty"`
 	Key      []ident.Name `json:"key,omitempty"`
@@ -68,3 +70,7 @@ func IsGenerated(def Definition) bool { return OwnerOf(def) != Object{} }
 // IsPrivate reports whether def is generated and hidden from users. The relay, schema and ingestor that
 // have the name of their owner are not.
 func IsPrivate(def Definition) bool { return IsGenerated(def) && OwnerOf(def).Name != def.DefName() }
+
+// LocalKeyField is the only key field of a generated branch in which rows stay in their subtask. The
+// reingestor chooses its value.
+const LocalKeyField ident.Name = "_local"

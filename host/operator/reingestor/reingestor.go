@@ -17,6 +17,9 @@ type Reingestor struct{ *runtime.Base }
 type exit struct {
 	outlet *runtime.Outlet
 	faults *runtime.Faults
+	// localKey replaces the computed key if isLocal is set.
+	localKey int64
+	isLocal  bool
 }
 
 // New builds a reingestor without inputs attached.
@@ -33,6 +36,7 @@ func (r *Reingestor) Open(l *lanes.Lane, b *runtime.Branch) {
 		exits[i].faults = r.NewFaults(i, l, b)
 		if to := plan.Relay.Branch; plan.Key != nil {
 			exits[i].outlet = runtime.NewKeyedOutlet(r.Routes[i], to, r.Lanes, l, b, alive)
+			exits[i].localKey, exits[i].isLocal = r.localKey(to)
 		} else {
 			exits[i].outlet = runtime.NewOutlet(r.Routes[i], l, b, alive)
 		}
@@ -68,7 +72,11 @@ func (r *Reingestor) send(l *lanes.Lane, w *runtime.Workbench, work *runtime.Pas
 			work.Report(l, w, x.faults, failures)
 		}
 		piece, lin := work.Piece(w, r.Routes[route], keyed)
-		x.outlet.AddRekeyed(l, piece, w.Key.Columns, lin, work.Now)
+		keys := w.Key.Columns
+		if x.isLocal {
+			keys = repeated(x.localKey, work.In.Rows())
+		}
+		x.outlet.AddRekeyed(l, piece, keys, lin, work.Now)
 		return
 	}
 	piece, lin := work.Piece(w, r.Routes[route], rows)

@@ -56,6 +56,29 @@ func TestRandomQueries(t *testing.T) {
 	}
 }
 
+// The subtasks of a parallel table aggregate their own files, also when they are rescaled after a kill.
+func TestPreAggregation(t *testing.T) {
+	const calls = "count(*) AS c1, count(s) AS c2, sum(d) AS c3, avg(n) AS c4, min(s) AS c5, max(t) AS c6, " +
+		"sum(x) FILTER (WHERE p) AS c7"
+	for seed := range soak.Seeds(2, 50) {
+		trial := newTrial(t, seed, 120)
+		trial.files = 4
+		trial.queries = []string{
+			"SELECT " + calls + " FROM a",
+			"SELECT " + calls + " FROM b WHERE n > 100",
+			"SELECT window_start, window_end, " + calls + " FROM TUMBLE(e, t, INTERVAL 10 SECOND) GROUP BY ALL",
+			"SELECT window_end, " + calls + " FROM HOP(f, t, INTERVAL 4 SECOND, INTERVAL 12 SECOND) GROUP BY ALL " +
+				"HAVING count(*) > 5",
+		}
+		for i, plan := range trial.plans() {
+			if len(plan.PreAggregated) == 0 {
+				t.Errorf("only one stage: %s", trial.queries[i])
+			}
+		}
+		trial.run(3, seed%2 == 1)
+	}
+}
+
 // A trial runs several queries as the views of one domain.
 type trial struct {
 	*generator
@@ -64,6 +87,8 @@ type trial struct {
 	input   map[string][]string
 	tables  string
 	queries []string
+	// files, if not 0, makes the tables parallel, over so many files each.
+	files int
 }
 
 func newTrial(t *testing.T, seed uint64, rows int) *trial {
@@ -83,6 +108,10 @@ func newTrial(t *testing.T, seed uint64, rows int) *trial {
 
 func (r *trial) program(parallelism int) string {
 	text := "CREATE DOMAIN oracle;\nUSE oracle;\n" + r.tables
+	if r.files > 0 {
+		text = strings.ReplaceAll(text, " ("+columnList, fmt.Sprintf(" PARALLELISM %d (%s", parallelism+1, columnList))
+		text = strings.ReplaceAll(text, ".ndjson'", "-*.ndjson'")
+	}
 	for i, q := range r.queries {
 		text += fmt.Sprintf("CREATE VIEW v%d PARALLELISM %d AS %s;\n", i, parallelism, q)
 		text += fmt.Sprintf("CREATE EMITTER out%d FROM v%[1]d TO FILE 'out/%[1]d.ndjson' ENCODE JSON;\n", i)
@@ -100,7 +129,9 @@ func (r *trial) plans() (plans []*sql.Plan) {
 	var definitions catalog.Catalog
 	for _, s := range statements {
 		if view, ok := s.Stmt.(*ast.CreateView); ok {
-			plan, _, errs := sql.CompileView(view, sql.Environment{Catalog: definitions})
+			plan, _, errs := sql.CompileView(view, sql.Environment{
+				Catalog: definitions, PreAggregates: func(*ast.CreateTable) bool { return r.files > 0 },
+			})
 			if len(errs) > 0 {
 				r.t.Fatal(errs[0].Render(text))
 			}
@@ -121,6 +152,9 @@ func (r *trial) run(parts int, kills bool) {
 		for name, lines := range r.input {
 			added := lines[len(lines)*part/parts : len(lines)*(part+1)/parts]
 			nodes.AppendFile(r.t, filepath.Join(r.dir, name+".ndjson"), strings.Join(added, ""))
+			for i := 0; r.files > 0 && i < len(added); i++ {
+				nodes.AppendFile(r.t, filepath.Join(r.dir, fmt.Sprintf("%s-%d.ndjson", name, i%r.files)), added[i])
+			}
 		}
 		program := r.program(1 + parallelism[part])
 		if kills {
