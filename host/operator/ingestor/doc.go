@@ -9,4 +9,5 @@
 // back.
 //
 // Payloads are processed in groups of at most 1,024. All rows of a group see one reading of the clock.
+// The batches of a backlog are decoded ahead on all lanes, and routed in bursts of several groups.
 package ingestor
