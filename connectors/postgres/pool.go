@@ -85,30 +85,53 @@ func (p *pool) tryReserve() bool {
 }
 
 // use calls f with a connection and then frees the slot, which the caller must have reserved. If f
-// fails, the connection is closed, which rolls back its transaction and releases its locks.
-func (p *pool) use(ctx context.Context, config *pgconn.Config, f func(*pgconn.PgConn) error) (err error) {
-	defer func() { <-p.slots }()
+// fails, the connection is discarded.
+func (p *pool) use(ctx context.Context, config *pgconn.Config, f func(*pgconn.PgConn) error) error {
+	conn, err := p.borrow(ctx, config)
+	if err != nil {
+		return err
+	}
+	if err := f(conn); err != nil {
+		p.discard(conn)
+		return err
+	}
+	p.release(conn)
+	return nil
+}
+
+// borrow returns a connection for a slot that the caller has reserved. The caller must pass it to
+// release or discard. An error frees the slot.
+func (p *pool) borrow(ctx context.Context, config *pgconn.Config) (*pgconn.PgConn, error) {
 	var conn *pgconn.PgConn
 	p.all.mu.Lock()
 	if last := len(p.idle) - 1; last >= 0 {
 		conn, p.idle = p.idle[last], p.idle[:last]
 	}
 	p.all.mu.Unlock()
-	if conn == nil {
-		connecting, cancel := osclock.WithTimeout(ctx, openTimeout)
-		defer cancel()
-		if conn, err = pgconn.ConnectConfig(connecting, config); err != nil {
-			return err
-		}
+	if conn != nil {
+		return conn, nil
 	}
-	if err := f(conn); err != nil {
-		disconnect(conn)
-		return err
+	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	conn, err := pgconn.ConnectConfig(ctx, config)
+	if err != nil {
+		<-p.slots
 	}
+	return conn, err
+}
+
+// release returns a connection that has no open transaction, and frees its slot.
+func (p *pool) release(conn *pgconn.PgConn) {
 	p.all.mu.Lock()
-	defer p.all.mu.Unlock()
 	p.idle = append(p.idle, conn)
-	return nil
+	p.all.mu.Unlock()
+	<-p.slots
+}
+
+// discard closes a connection, which rolls back its transaction, and frees its slot.
+func (p *pool) discard(conn *pgconn.PgConn) {
+	disconnect(conn)
+	<-p.slots
 }
 
 func disconnect(conn *pgconn.PgConn) {

@@ -10,6 +10,7 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -70,6 +71,13 @@ type sink struct {
 	chunk int
 	// careful is set while rows are being rejected; chunks are then written under savepoints.
 	careful bool
+
+	// tokens is nil unless the emitter has MODE EXACTLY ONCE.
+	tokens *tokenTable
+	// staging is borrowed from the pool from the first Publish until CommitToken, and is otherwise nil.
+	// Its open transaction holds the staged rows.
+	staging    *pgconn.PgConn
+	stagedRows int
 }
 
 func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
@@ -81,7 +89,11 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 	}
 	s.lease, s.lockKey = r.Environment.Lease, lockKey(r.ID)
 	s.lockSQL = lockQuery(s.lockKey)
-	if s.pool = s.pools.join(r.Pool); !s.pool.tryReserve() {
+	if r.ExactlyOnce {
+		s.tokens = newTokenTable(r)
+	}
+	s.pool = s.pools.join(r.Pool)
+	if !s.pool.tryReserve() {
 		return nil // a full pool is not a failure; the first transaction checks the table
 	}
 	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
@@ -97,10 +109,16 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 }
 
 func (s *sink) failure(err error) error {
+	if errors.Is(err, sdk.ErrTokenMismatch) {
+		return err
+	}
 	return fmt.Errorf("PostgreSQL at %s: %s", address(s.config), cause(err))
 }
 
 func (s *sink) Close() error {
+	if s.staging != nil {
+		s.pool.discard(s.staging)
+	}
 	if s.pool != nil {
 		s.pool.leave()
 	}
@@ -109,6 +127,12 @@ func (s *sink) Close() error {
 
 func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) error {
 	defer s.writer.release()
+	if s.tokens != nil {
+		if err := s.stage(ctx, p, a); err != nil {
+			return s.failure(err)
+		}
+		return nil
+	}
 	for next, rejections := 0, 0; next < p.Len() && rejections < maxRejections; {
 		if err := s.pool.reserve(ctx); err != nil {
 			return s.failure(err)
@@ -142,9 +166,8 @@ type transaction struct {
 	diagnosed map[errorKind]bool
 }
 
-// run commits the payloads up to the new t.end. It leaves t.end unchanged and returns nil if it had to
-// roll back in order to start over with savepoints.
-func (t *transaction) run(ctx context.Context) error {
+// start begins the transaction and brings the plan up to date.
+func (t *transaction) start(ctx context.Context) error {
 	if t.target.probeSQL == "" { // Open found no free connection
 		if _, err := t.target.columns(ctx, t.conn); err != nil {
 			return err
@@ -155,29 +178,45 @@ func (t *transaction) run(ctx context.Context) error {
 		return err
 	}
 	if t.plan == nil || !slices.Equal(types, t.types) || t.expires.Left() <= 0 {
-		if t.plan, err = t.target.plan(ctx, t.conn); err != nil {
-			return err
-		}
+		t.plan, err = t.target.plan(ctx, t.conn)
 		t.types, t.expires = types, osclock.After(planLifetime)
+	}
+	return err
+}
+
+// run writes the payloads up to the new t.end, and commits them unless the sink has tokens. It leaves
+// t.end unchanged and returns nil if it had to roll back in order to start over with savepoints.
+func (t *transaction) run(ctx context.Context) error {
+	if inTransaction(t.conn) {
+		t.careful = true // a rollback must not reach the rows that are already staged
+	} else if err := t.start(ctx); err != nil {
+		return err
 	}
 	t.writer.bind(t.plan, t.payloads)
 	rows, end := t.candidates()
+	hasSavepoint := t.careful
 	left, err := t.write(ctx, rows)
-	if rowError(err) && !t.careful {
+	switch {
+	case rowError(err) && !hasSavepoint:
 		t.careful = true
 		return t.exec(ctx, "ROLLBACK")
-	}
-	if err == nil {
+	case err != nil:
+	case t.tokens == nil:
 		err = t.commit(ctx)
+	case hasSavepoint:
+		err = t.exec(ctx, "RELEASE chunk") // each nested savepoint would hold a lock
 	}
 	if err != nil {
 		return err
 	}
-	if t.end = end; len(left) > 0 {
+	t.end = end
+	if len(left) > 0 {
 		t.end = int(left[0])
 	}
 	return nil
 }
+
+func inTransaction(conn *pgconn.PgConn) bool { return conn.TxStatus() != 'I' }
 
 func (t *transaction) reject(row int, reason string) {
 	if t.rejected == nil {

@@ -48,6 +48,7 @@ func Postgres() descriptor.Descriptor {
 				{Name: "conflict_columns", Type: descriptor.TypeString, Help: "JSON array of column names"},
 			},
 			AnyValues: true,
+			Tokens:    true,
 		},
 	}
 }
