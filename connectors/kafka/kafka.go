@@ -4,7 +4,8 @@
 //
 // The source reads one topic, either as a member of a consumer group (group.go) or from offsets that
 // the host stores (domain.go). Both use a ledger, which tracks every record from fetch to commit. The
-// sink is an idempotent producer that waits for all in-sync replicas.
+// sink is an idempotent producer that waits for all in-sync replicas. Under MODE EXACTLY ONCE it
+// writes transactions (transaction.go).
 package kafka
 
 import (
@@ -17,6 +18,6 @@ func Connector() sdk.Connector {
 	return sdk.Connector{
 		Descriptor: bundled.Kafka(),
 		Source:     func() sdk.Source { return new(source) },
-		Sink:       func() sdk.Sink { return new(sink) },
+		Sink:       func() sdk.Sink { return new(transactionalSink) },
 	}
 }

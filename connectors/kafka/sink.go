@@ -38,6 +38,7 @@ var compression = map[string]kgo.CompressionCodec{
 type sink struct {
 	producer   *client
 	topic      string
+	topicID    [16]byte
 	keyColumn  int    // in Payloads.Value, or -1
 	prefix     []byte // the schema registry's, or nil
 	maxBytes   int
@@ -54,6 +55,8 @@ type sink struct {
 	// records while it already sends them, so a later one could overtake a batch that the broker rejects.
 	// Flights therefore hold one record until then.
 	knowsTopic bool
+	// accepted counts the records that brokers have appended.
+	accepted int64
 
 	flight flight
 	// done and rejected are the outcome of the current attempt, by index of the payload.
@@ -91,8 +94,8 @@ func (f *flight) copy(prefix, b []byte) []byte {
 	return f.bytes[start:len(f.bytes):len(f.bytes)]
 }
 
-// Open implements sdk.Sink.
-func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
+// open creates the producer with some further options, and checks the topic and its schema.
+func (s *sink) open(ctx context.Context, r sdk.SinkRequest, options ...kgo.Opt) (err error) {
 	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	s.topic = r.Options["topic"]
@@ -103,7 +106,7 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 	s.window = int(min(cmp.Or(r.Window, maxFlight), maxFlight))
 	s.limit = s.window
 	s.flight.bytes, s.flight.failed, s.rejected = []byte{}, make(map[*kgo.Record]error), make(map[int]string)
-	s.producer, err = newClient(r.Client, r.Environment.Lease,
+	options = append(options,
 		kgo.DefaultProduceTopic(s.topic),
 		kgo.RequiredAcks(kgo.AllISRAcks()),
 		// Keys are hashed with murmur2, as by the Java client. Records without a key change partition
@@ -116,6 +119,7 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 		kgo.ManualFlushing(),
 		kgo.MaxBufferedRecords(2*maxFlight),
 	)
+	s.producer, err = newClient(r.Client, r.Environment.Lease, options...)
 	if err != nil {
 		return err
 	}
@@ -123,6 +127,7 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 	if err != nil {
 		return errors.New(err.Error()) // not definitive: the emitter retries until the cause is fixed
 	}
+	s.topicID = topic.id
 	s.flightBytes = integer(r.Client, "batch.size") * int(topic.partitions())
 	s.prefix, err = schemaregistry.Prefix(ctx, r.Client, r.Format, s.topic+"-value")
 	return err
@@ -241,6 +246,7 @@ func (s *sink) land(p sdk.Payloads) (failure error) {
 		}
 		if err == nil {
 			s.done[i], s.knowsTopic = true, true
+			s.accepted++
 		} else if reason := s.rejection(&f.records[j], err); reason == "" {
 			failure = err
 		} else if suspects++; len(f.ids) == 1 {

@@ -94,6 +94,7 @@ func Kafka() descriptor.Descriptor {
 			Modes:   []descriptor.Mode{descriptor.AckParallel, descriptor.AckSequential, descriptor.NoAck},
 			Values:  []descriptor.Column{{Name: "key", Type: descriptor.ColumnString + descriptor.Optional}},
 			Headers: true,
+			Tokens:  true,
 		},
 	}
 }

@@ -1,0 +1,236 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafka
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// renewInterval is how often the token is written again. By default, brokers expire unused offsets and
+// transactional ids after seven days.
+const renewInterval = time.Hour
+
+// transactionalSink adds MODE EXACTLY ONCE to a sink. The emitter's ID is the transactional id, and
+// also names a consumer group whose offset metadata holds the token.
+//
+// Kafka has no conditional write, so the comparison of tokens relies on fencing. connect first takes
+// over the transactional id, which ends any earlier transaction, and only then reads the token. From
+// then on, either that token changes only through this producer, or this producer cannot commit.
+type transactionalSink struct {
+	request     sdk.SinkRequest
+	stopRenewal context.CancelFunc // nil until the renewal has started
+	renewal     sync.WaitGroup
+
+	mu sync.Mutex // guards the remaining fields against the renewal
+	sink
+	// connected is false if the producer must be replaced before the next transaction.
+	connected bool
+	token     []byte
+	current   *transaction // nil between transactions
+}
+
+// transaction is the state of the producer at the start of a transaction.
+type transaction struct {
+	producerID int64
+	epoch      int16
+	accepted   int64
+}
+
+// Open implements sdk.Sink.
+func (s *transactionalSink) Open(ctx context.Context, r sdk.SinkRequest) error {
+	s.request = r
+	if !r.ExactlyOnce {
+		return s.open(ctx, r)
+	}
+	if err := s.connect(ctx); err != nil {
+		return err
+	}
+	background, stop := context.WithCancel(context.Background())
+	s.stopRenewal = stop
+	s.renewal.Go(func() {
+		for osclock.Wait(background, renewInterval) == nil {
+			err := s.renew(background)
+			if err != nil && background.Err() == nil {
+				r.Environment.Log.Warn("cannot renew the commit token", "error", err)
+			}
+		}
+	})
+	return nil
+}
+
+// connect replaces the producer, fences all earlier ones and reads the token.
+func (s *transactionalSink) connect(ctx context.Context) error {
+	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	s.producer.close()
+	s.sink, s.connected, s.current = sink{}, false, nil
+	err := s.open(ctx, s.request,
+		kgo.TransactionalID(s.request.ID),
+		kgo.TransactionTimeout(cmp.Or(s.request.AckTimeout, defaultAckTimeout)),
+		kgo.ConcurrentTransactionsBackoff(2*time.Millisecond),
+	)
+	if err != nil {
+		return err
+	}
+	if err := s.requireTransactionVersion(ctx); err != nil {
+		return s.explain(err)
+	}
+	if _, _, err := s.producer.ProducerID(ctx); err != nil {
+		return s.explain(err)
+	}
+	s.token, err = s.fetchToken(ctx)
+	if err != nil {
+		return s.explain(err)
+	}
+	s.connected = true
+	return nil
+}
+
+// Token implements sdk.Committer.
+func (s *transactionalSink) Token(context.Context, []byte) ([]byte, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.token, nil
+}
+
+// begin starts a transaction unless one is open.
+func (s *transactionalSink) begin(ctx context.Context) error {
+	if !s.connected {
+		if err := s.connect(ctx); err != nil {
+			return err
+		}
+	}
+	if s.current != nil {
+		return nil
+	}
+	id, epoch, err := s.producer.ProducerID(ctx)
+	if err == nil {
+		err = s.producer.BeginTransaction()
+	}
+	if err != nil {
+		return s.explain(err)
+	}
+	s.current = &transaction{producerID: id, epoch: epoch, accepted: s.accepted}
+	return nil
+}
+
+func (s *transactionalSink) hasStaged() bool {
+	return s.current != nil && s.accepted > s.current.accepted
+}
+
+// Publish implements sdk.Sink. A broker appends nothing of a batch that it rejects, and leaves the
+// transaction open. Bad records are therefore isolated just as they are without a transaction.
+func (s *transactionalSink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) error {
+	if !s.request.ExactlyOnce {
+		return s.sink.Publish(ctx, p, a)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.begin(ctx); err != nil {
+		return err
+	}
+	err := s.sink.Publish(ctx, p, a)
+	if err != nil || s.hasStaged() {
+		return err
+	}
+	// All records were rejected, so no commit has to follow, and the transaction would time out.
+	s.current = nil
+	return s.explain(s.producer.EndTransaction(ctx, kgo.TryAbort))
+}
+
+// CommitToken implements sdk.Committer.
+func (s *transactionalSink) CommitToken(ctx context.Context, previous, next []byte) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.commit(ctx, previous, next)
+}
+
+func (s *transactionalSink) commit(ctx context.Context, previous, next []byte) error {
+	if err := s.begin(ctx); err != nil {
+		return err
+	}
+	if !bytes.Equal(s.token, previous) {
+		return sdk.ErrTokenMismatch
+	}
+	ctx, cancel := osclock.WithTimeout(ctx, s.ackTimeout)
+	defer cancel()
+	if err := s.stageToken(ctx, next); err != nil {
+		return s.explain(err)
+	}
+	if !s.hasStaged() {
+		// franz-go does not end a transaction without records. It does not learn the new epoch from a
+		// raw request either, so its producer is of no use afterwards.
+		if err := s.commitWithoutRecords(ctx); err != nil {
+			return s.explain(err)
+		}
+		return s.connect(ctx)
+	}
+	if err := s.producer.EndTransaction(ctx, kgo.TryCommit); err != nil {
+		return s.explain(err)
+	}
+	s.token, s.current = next, nil
+	return nil
+}
+
+// renew commits the current token again, unless a transaction is about to replace it.
+func (s *transactionalSink) renew(ctx context.Context) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.current != nil || len(s.token) == 0 {
+		return nil
+	}
+	token := s.token
+	err := s.commit(ctx, token, token)
+	if err != nil {
+		s.token, s.connected, s.current = token, false, nil
+	}
+	return err
+}
+
+// Close implements sdk.Sink. It tries to abort an open transaction, which would block read_committed
+// consumers until a successor connects or the transaction times out.
+func (s *transactionalSink) Close() error {
+	if s.stopRenewal != nil {
+		s.stopRenewal()
+		s.renewal.Wait()
+	}
+	if s.current != nil && len(s.flight.ids) == 0 {
+		ctx, cancel := osclock.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		_ = s.producer.EndTransaction(ctx, kgo.TryAbort)
+	}
+	return s.sink.Close()
+}
+
+// explain adds the broker and a remedy to the error of a request to a coordinator. It accepts nil.
+func (s *transactionalSink) explain(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, kerr.TransactionalIDAuthorizationFailed), errors.Is(err, kerr.GroupAuthorizationFailed):
+		err = fmt.Errorf("MODE EXACTLY ONCE needs WRITE on the transactional id %q and READ on the group of that name: %w",
+			s.request.ID, err)
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		err = fmt.Errorf("MODE EXACTLY ONCE also needs READ on topic %q, to store its token as an offset: %w", s.topic, err)
+	case errors.Is(err, kerr.ProducerFenced), errors.Is(err, kerr.InvalidProducerEpoch):
+		err = fmt.Errorf("the transaction timed out, or another node took over the emitter: %w", err)
+	case errors.Is(err, kerr.InvalidTransactionTimeout):
+		err = fmt.Errorf("raise the broker's transaction.max.timeout.ms to %d: %w", s.ackTimeout.Milliseconds(), err)
+	case errors.Is(err, kerr.CoordinatorNotAvailable), errors.Is(err, context.DeadlineExceeded):
+		err = fmt.Errorf("no coordinator responded (%v); with fewer than three brokers, "+
+			"check transaction.state.log.replication.factor and transaction.state.log.min.isr", err)
+	}
+	return s.producer.explain(err)
+}

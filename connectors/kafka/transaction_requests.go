@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafka
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/kernel/backoff"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+var errIncompleteResponse = errors.New("the coordinator's response lacks the requested partition")
+
+// retryWhileBusy repeats a request while its coordinator is loading, moving or completing the previous
+// transaction. It returns the last error when ctx ends.
+func retryWhileBusy(ctx context.Context, request func() error) error {
+	policy := backoff.Policy{Min: time.Millisecond, Max: 200 * time.Millisecond}
+	for failures := 1; ; failures++ {
+		err := request()
+		topicDeleted := errors.Is(err, kerr.UnknownTopicID) || errors.Is(err, kerr.UnknownTopicOrPartition)
+		busy := kerr.IsRetriable(err) && !topicDeleted || errors.Is(err, kerr.ConcurrentTransactions)
+		if !busy || osclock.Wait(ctx, policy.Delay(failures)) != nil {
+			return err
+		}
+	}
+}
+
+// requireTransactionVersion fails unless each transaction gets a new producer epoch (KIP-890).
+// Otherwise a delayed request could add records to the next transaction, or commit a part of it.
+func (s *transactionalSink) requireTransactionVersion(ctx context.Context) error {
+	request := kmsg.NewPtrApiVersionsRequest()
+	request.ClientSoftwareName, request.ClientSoftwareVersion = "nervix", "1"
+	response, err := request.RequestWith(ctx, s.producer)
+	if err != nil {
+		return err
+	}
+	for _, feature := range response.FinalizedFeatures {
+		if feature.Name == "transaction.version" && feature.MaxVersionLevel >= 2 {
+			return nil
+		}
+	}
+	return errors.New("MODE EXACTLY ONCE needs Kafka 4.0 or later with transaction.version 2; " +
+		"raise it with kafka-features.sh, or choose another MODE")
+}
+
+// fetchToken returns the committed token, or nil if the group has none. It waits for a transaction that
+// has ended but whose outcome has not reached the group's coordinator.
+func (s *transactionalSink) fetchToken(ctx context.Context) ([]byte, error) {
+	var metadata *string
+	err := retryWhileBusy(ctx, func() error {
+		group := kmsg.NewOffsetFetchRequestGroup()
+		group.Group = s.request.ID
+		group.Topics = []kmsg.OffsetFetchRequestGroupTopic{{Topic: s.topic, TopicID: s.topicID, Partitions: []int32{0}}}
+		request := kmsg.NewPtrOffsetFetchRequest()
+		request.Groups = append(request.Groups, group)
+		request.RequireStable = true
+		response, err := request.RequestWith(ctx, s.producer)
+		if err != nil {
+			return err
+		}
+		if len(response.Groups) != 1 {
+			return errIncompleteResponse
+		}
+		if err := kerr.ErrorForCode(response.Groups[0].ErrorCode); err != nil {
+			return err
+		}
+		topics := response.Groups[0].Topics
+		if len(topics) != 1 || len(topics[0].Partitions) != 1 {
+			return errIncompleteResponse
+		}
+		metadata = topics[0].Partitions[0].Metadata
+		return kerr.ErrorForCode(topics[0].Partitions[0].ErrorCode)
+	})
+	if err != nil || metadata == nil {
+		return nil, err
+	}
+	token, err := hex.DecodeString(*metadata)
+	if err != nil || len(token) != sdk.TokenSize {
+		return nil, nil // the offset is missing, or another client has replaced it
+	}
+	return token, nil
+}
+
+// stageToken adds a token to the open transaction. The request names the epoch at which the transaction
+// began, so it fails if the records have been aborted since.
+func (s *transactionalSink) stageToken(ctx context.Context, token []byte) error {
+	partition := kmsg.NewTxnOffsetCommitRequestTopicPartition()
+	partition.Offset = -1 // no position, so the group has no lag
+	partition.Metadata = new(hex.EncodeToString(token))
+	request := kmsg.NewPtrTxnOffsetCommitRequest()
+	request.TransactionalID, request.Group = s.request.ID, s.request.ID
+	request.ProducerID, request.ProducerEpoch = s.current.producerID, s.current.epoch
+	request.Topics = []kmsg.TxnOffsetCommitRequestTopic{{
+		Topic: s.topic, TopicID: s.topicID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{partition},
+	}}
+	return retryWhileBusy(ctx, func() error {
+		response, err := request.RequestWith(ctx, s.producer)
+		if err != nil {
+			return err
+		}
+		if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
+			return errIncompleteResponse
+		}
+		return kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode)
+	})
+}
+
+// commitWithoutRecords commits a transaction that holds only a token.
+func (s *transactionalSink) commitWithoutRecords(ctx context.Context) error {
+	request := kmsg.NewPtrEndTxnRequest()
+	request.TransactionalID = s.request.ID
+	request.ProducerID, request.ProducerEpoch = s.current.producerID, s.current.epoch
+	request.Commit = true
+	return retryWhileBusy(ctx, func() error {
+		response, err := request.RequestWith(ctx, s.producer)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(response.ErrorCode)
+	})
+}
