@@ -34,6 +34,7 @@ type sink struct {
 	bucket            *bucket.Bucket
 	framer            textstream.Framer
 	prefix, extension string
+	commits           *bucket.CommitLog // nil unless the emitter has MODE EXACTLY ONCE
 
 	// partitions stage the rows under PARTITION BY, by directory; otherwise it is nil. The names of
 	// their objects begin with partName.
@@ -59,6 +60,9 @@ func (s *sink) Open(_ context.Context, r sdk.SinkRequest) (err error) {
 		s.partitions, s.partName = map[string]*sink{}, "part-"+r.Options[descriptor.Subtask]+"-"
 	}
 	s.bucket, err = bucket.Open(r.Client, r.Options["bucket"], r.Environment.Lease)
+	if err == nil && r.ExactlyOnce {
+		s.commits, err = s.bucket.CommitLog(r, s.extension)
+	}
 	return err
 }
 
@@ -114,7 +118,8 @@ func (s *sink) Commit(ctx context.Context) error {
 	if s.partitions != nil {
 		return s.commitPartitions(ctx)
 	}
-	if s.endBlock(); len(s.staged) <= len(s.framer.Header) {
+	s.endBlock()
+	if len(s.staged) <= len(s.framer.Header) {
 		return nil
 	}
 	if s.key == "" {
@@ -124,10 +129,32 @@ func (s *sink) Commit(ctx context.Context) error {
 		s.shared = true
 		return err
 	}
+	s.unstage()
+	return nil
+}
+
+// unstage forgets the stored object, and keeps its buffer if that is safe and not too large.
+func (s *sink) unstage() {
 	if s.shared || cap(s.staged) > 4*len(s.staged) {
 		s.staged = nil
 	}
 	s.staged, s.key, s.shared = s.staged[:0], "", false
+}
+
+// Token implements sdk.Committer.
+func (s *sink) Token(ctx context.Context, _ []byte) ([]byte, error) { return s.commits.Token(ctx) }
+
+// CommitToken implements sdk.Committer. Without rows, the object has only the header of its format.
+func (s *sink) CommitToken(ctx context.Context, previous, next []byte) error {
+	s.endBlock()
+	if len(s.staged) == 0 {
+		s.staged = append(s.staged, s.framer.Header...)
+	}
+	empty := len(s.staged) == len(s.framer.Header)
+	if err := s.commits.Commit(ctx, previous, next, s.staged, empty); err != nil {
+		return err
+	}
+	s.unstage()
 	return nil
 }
 

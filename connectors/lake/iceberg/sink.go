@@ -7,8 +7,10 @@
 package iceberg
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -65,16 +67,22 @@ type sink struct {
 	pending *commit            // has been attempted, and may have succeeded
 
 	unmergedCommits int // left until manifests are merged again
+
+	// tokenProperty names the table property that holds the emitter's token, in hexadecimal.
+	tokenProperty string
 }
 
 type commit struct {
 	id    string
 	files []iceberg.DataFile
+	// previous and next are the tokens. next is nil unless the emitter has MODE EXACTLY ONCE.
+	previous, next []byte
 }
 
 // Open implements sdk.Sink.
 func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 	s.values, s.location = r.Values, strings.TrimRight(r.Options["location"], "/")
+	s.tokenProperty = "nervix.token." + r.ID
 	s.log = cmp.Or(r.Environment.Log, slog.Default())
 	s.storage = newStorage(r.Client, r.Environment.Lease)
 	ms, _ := strconv.ParseInt(s.storage.config[descriptor.TimeoutMS], 10, 64) // validated, and has a default
@@ -192,7 +200,7 @@ func (s *sink) Commit(ctx context.Context) error {
 	if err := s.writeFiles(ctx); err != nil || len(s.files) == 0 {
 		return err
 	}
-	s.pending, s.files = &commit{uuid.NewString(), s.files}, nil
+	s.pending, s.files = &commit{id: uuid.NewString(), files: s.files}, nil
 	return s.commitPending(ctx)
 }
 
@@ -225,6 +233,9 @@ func (s *sink) tryCommit(ctx context.Context) error {
 		return snapshot.Summary != nil && snapshot.Summary.Properties[commitProperty] == s.pending.id
 	}) {
 		return nil
+	}
+	if s.pending.next != nil && !bytes.Equal(s.storedToken(t), s.pending.previous) {
+		return sdk.ErrTokenMismatch
 	}
 	if now.TableUUID() != then.TableUUID() || t.Schema().ID != s.table.Schema().ID ||
 		now.DefaultPartitionSpec() != then.DefaultPartitionSpec() {
@@ -264,9 +275,16 @@ func (s *sink) addFiles(ctx context.Context, t *table.Table, merge bool) (*table
 		return nil, err
 	}
 	tx := t.NewTransaction()
-	// The files have field ids and new names, and the check for duplicates would read all manifests.
-	err = tx.AddDataFiles(ctx, s.pending.files, iceberg.Properties{commitProperty: s.pending.id},
-		table.WithoutAutoNameMapping(), table.WithoutDuplicateCheck())
+	summary := iceberg.Properties{commitProperty: s.pending.id}
+	if len(s.pending.files) == 0 {
+		err = appendEmptySnapshot(ctx, tx, t.Schema(), summary)
+	} else {
+		// The files have field ids and new names, and the check for duplicates would read all manifests.
+		err = tx.AddDataFiles(ctx, s.pending.files, summary, table.WithoutAutoNameMapping(), table.WithoutDuplicateCheck())
+	}
+	if err == nil && s.pending.next != nil {
+		err = tx.SetProperties(iceberg.Properties{s.tokenProperty: hex.EncodeToString(s.pending.next)})
+	}
 	return tx, err
 }
 

@@ -20,7 +20,11 @@ import (
 func FileConnector() sdk.Connector { return connector("file", openDirectory) }
 
 // S3Connector returns the connector for objects.
-func S3Connector() sdk.Connector { return connector("s3", openBucket) }
+func S3Connector() sdk.Connector {
+	c := connector("s3", openBucket)
+	c.Sink = func() sdk.Sink { return new(objectSink) }
+	return c
+}
 
 func connector(kind string, open openStore) sdk.Connector {
 	return sdk.Connector{

@@ -75,7 +75,22 @@ func (s *sink) Publish(_ context.Context, p sdk.Payloads, a *sdk.Answers) error 
 }
 
 // write appends rows to the file that is being encoded. The columns have their stored types.
-func (s *sink) write(columns []arrow.Array) (err error) {
+func (s *sink) write(columns []arrow.Array) error {
+	if s.writer == nil {
+		if err := s.startFile(columns); err != nil {
+			return err
+		}
+	}
+	record := array.NewRecordBatch(s.schema, columns, int64(columns[0].Len()))
+	defer record.Release()
+	if err := s.writer.WriteBuffered(record); err != nil {
+		return encodingFailure(err)
+	}
+	return nil
+}
+
+// startFile begins a file with the types of the given columns.
+func (s *sink) startFile(columns []arrow.Array) (err error) {
 	if s.schema == nil {
 		fields := make([]arrow.Field, len(columns))
 		for i, v := range s.values {
@@ -86,14 +101,7 @@ func (s *sink) write(columns []arrow.Array) (err error) {
 		}
 		s.schema = arrow.NewSchema(fields, nil)
 	}
-	if s.writer == nil {
-		s.writer, err = pqarrow.NewFileWriter(s.schema, s.buffer, writerProperties(), pqarrow.DefaultWriterProps())
-	}
-	if err == nil {
-		record := array.NewRecordBatch(s.schema, columns, int64(columns[0].Len()))
-		defer record.Release()
-		err = s.writer.WriteBuffered(record)
-	}
+	s.writer, err = pqarrow.NewFileWriter(s.schema, s.buffer, writerProperties(), pqarrow.DefaultWriterProps())
 	if err != nil {
 		return encodingFailure(err)
 	}

@@ -184,15 +184,20 @@ func (b *Bucket) probeArchive(ctx context.Context, o Object) error {
 // Put stores an object with one request. The server verifies its checksum. An empty contentType is
 // derived from the extension of the key.
 func (b *Bucket) Put(ctx context.Context, key, contentType string, data []byte) error {
-	sum := md5.Sum(data)
-	contentType = cmp.Or(contentType, contentTypes[path.Ext(key)], "application/octet-stream")
-	options := minio.PutObjectOptions{ContentType: contentType, DisableContentSha256: true}
-	_, err := b.core.PutObject(ctx, b.name, key, bytes.NewReader(data), int64(len(data)),
-		base64.StdEncoding.EncodeToString(sum[:]), "", options)
-	if err != nil {
+	if err := b.put(ctx, key, data, minio.PutObjectOptions{ContentType: contentType}); err != nil {
 		return b.failure("write to", err)
 	}
 	return nil
+}
+
+// put is Put with further options. It returns the library's error.
+func (b *Bucket) put(ctx context.Context, key string, data []byte, options minio.PutObjectOptions) error {
+	sum := md5.Sum(data)
+	options.ContentType = cmp.Or(options.ContentType, contentTypes[path.Ext(key)], "application/octet-stream")
+	options.DisableContentSha256 = true
+	_, err := b.core.PutObject(ctx, b.name, key, bytes.NewReader(data), int64(len(data)),
+		base64.StdEncoding.EncodeToString(sum[:]), "", options)
+	return err
 }
 
 var contentTypes = map[string]string{

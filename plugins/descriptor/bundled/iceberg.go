@@ -46,6 +46,7 @@ func Iceberg() descriptor.Descriptor {
 				descriptor.Option{Name: "location", Type: text, Required: true, Help: "s3://bucket/path of the table"},
 			),
 			AnyValues: true,
+			Tokens:    true,
 		},
 	}
 }

@@ -30,6 +30,7 @@ func Parquet(kind string) *descriptor.Descriptor {
 		d.Source.Options, d.Sink.Options = []descriptor.Option{path, follow}, commitOptions(path)
 		d.Sink.Options = append(d.Sink.Options, descriptor.PartitionOptions()...)
 		descriptor.Find(d.Sink.Options, descriptor.CommitEach).Default = "" // each flush is committed
+		d.Sink.Tokens = false
 	case "s3":
 		d = S3()
 	default:

@@ -54,6 +54,10 @@ func S3() descriptor.Descriptor {
 			Modes:    []descriptor.Mode{descriptor.AckParallel, descriptor.AckSequential},
 			Finite:   true,
 		},
-		Sink: &descriptor.Sink{Options: append(commitOptions(bucket, prefix), descriptor.PartitionOptions()...), Lines: true},
+		Sink: &descriptor.Sink{
+			Options: append(commitOptions(bucket, prefix), descriptor.PartitionOptions()...),
+			Lines:   true,
+			Tokens:  true,
+		},
 	}
 }
