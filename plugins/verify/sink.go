@@ -50,6 +50,12 @@ type sink struct {
 	bad map[int]bool
 	// beforeRetry, if set, runs once, after an attempt that left records unanswered.
 	beforeRetry func() error
+
+	// exactlyOnce is set by the first check of tokens. token is then the last one committed, and
+	// firstExact the number of the first record.
+	exactlyOnce bool
+	token       string
+	firstExact  int
 }
 
 func (s *sink) checks() []check {
@@ -59,7 +65,7 @@ func (s *sink) checks() []check {
 		{"sink.durable", "a record reported as delivered has left the process", "P-039", s.checkDurable},
 		{"sink.crash", "after SIGKILL, writing continues and earlier records remain", "P-041", s.checkCrash},
 	}
-	return slices.Insert(checks, 2, s.faultChecks()...)
+	return append(slices.Insert(checks, 2, s.faultChecks()...), s.tokenChecks()...)
 }
 
 func (s *sink) checkWrite(ctx context.Context) error {
@@ -120,9 +126,12 @@ func (s *sink) checkCrash(ctx context.Context) error {
 }
 
 func (s *sink) open(ctx context.Context) (err error) {
+	expected := s.token
+	s.status = connector.SinkStatus{}
 	s.plan = connector.SinkPlan{
 		Emitter: ident.Ref{Domain: "verify", Kind: ident.KindEmitter, Name: "sink"}, ID: s.id,
 		Kind: s.Kind, Client: s.Client, Options: s.Sink, Format: lineFormat,
+		ExactlyOnce: s.exactlyOnce, ExpectedToken: func() string { return expected },
 	}
 	side, _ := s.descriptor.Side(true)
 	if s.plan.Mode = side.Modes[0]; s.plan.Mode == descriptor.AckParallel {
@@ -157,10 +166,7 @@ var errRejected = errors.New("a record was rejected")
 
 // write offers new records until each has an answer, as an emitter does.
 func (s *sink) write(ctx context.Context, records int, text string) error {
-	var unanswered []int
-	for range records {
-		unanswered, s.next = append(unanswered, s.next), s.next+1
-	}
+	unanswered := s.newRecords(records)
 	for first := true; len(unanswered) > 0; first = false {
 		if !first {
 			s.retried = true
@@ -172,10 +178,8 @@ func (s *sink) write(ctx context.Context, records int, text string) error {
 			}
 			_ = osclock.Wait(ctx, retryInterval) // receive reports the timeout
 		}
-		for s.status.State != connector.Open {
-			if _, err := s.receive(ctx); err != nil {
-				return err
-			}
+		if err := s.awaitOpen(ctx); err != nil {
+			return err
 		}
 		batch := s.batch(unanswered, text)
 		answers, err := s.try(ctx, func() { s.session.Publish(s.attempt, batch) })
@@ -189,20 +193,51 @@ func (s *sink) write(ctx context.Context, records int, text string) error {
 		if err != nil {
 			return err
 		}
-		for _, a := range answers.list {
-			if _, bad := s.bad[int(a.FirstID)]; bad && a.Rejected != "" && a.FirstID == a.LastID {
-				s.bad[int(a.FirstID)] = true
-			} else if a.Rejected != "" {
-				return fmt.Errorf("%w: %s", errRejected, a.Rejected)
-			}
-			unanswered = slices.DeleteFunc(unanswered, func(n int) bool {
-				return a.FirstID <= uint64(n) && uint64(n) <= a.LastID
-			})
+		unanswered, err = s.applyAnswers(unanswered, answers.list)
+		if err != nil {
+			return err
 		}
 	}
+	s.markDelivered(records)
+	return nil
+}
+
+func (s *sink) newRecords(count int) (numbers []int) {
+	for range count {
+		numbers = append(numbers, s.next)
+		s.next++
+	}
+	return numbers
+}
+
+// markDelivered notes that the last records must arrive, unless they were rejected.
+func (s *sink) markDelivered(records int) {
 	for n := s.next - records; n < s.next; n++ {
 		if !s.bad[n] {
 			s.delivered = append(s.delivered, n)
+		}
+	}
+}
+
+// applyAnswers returns the records that remain unanswered. It fails if a good record was rejected.
+func (s *sink) applyAnswers(unanswered []int, answers []connector.SinkAnswer) ([]int, error) {
+	for _, a := range answers {
+		if _, bad := s.bad[int(a.FirstID)]; bad && a.Rejected != "" && a.FirstID == a.LastID {
+			s.bad[int(a.FirstID)] = true
+		} else if a.Rejected != "" {
+			return nil, fmt.Errorf("%w: %s", errRejected, a.Rejected)
+		}
+		unanswered = slices.DeleteFunc(unanswered, func(n int) bool {
+			return a.FirstID <= uint64(n) && uint64(n) <= a.LastID
+		})
+	}
+	return unanswered, nil
+}
+
+func (s *sink) awaitOpen(ctx context.Context) error {
+	for s.status.State != connector.Open {
+		if _, err := s.receive(ctx); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 			Descriptor: descriptor.Descriptor{
 				Kind: "lines", Protocol: descriptor.Range{Min: 1, Max: 1},
 				Client: []descriptor.Option{{Name: "file", Type: descriptor.TypeString}, {Name: "defect", Type: descriptor.TypeString}},
-				Source: &descriptor.Source{Position: []string{"line"}, Finite: true}, Sink: &descriptor.Sink{},
+				Source: &descriptor.Source{Position: []string{"line"}, Finite: true}, Sink: &descriptor.Sink{Tokens: true},
 			},
 			Source: func() sdk.Source { return new(lineSource) },
 			Sink:   func() sdk.Sink { return new(lineSink) },
@@ -101,9 +101,13 @@ type lineSink struct {
 	defect string
 	file   *os.File
 	held   []byte
+
+	exactlyOnce bool
+	token       []byte // the last one read or committed
 }
 
 func (s *lineSink) Open(_ context.Context, r sdk.SinkRequest) (err error) {
+	s.exactlyOnce = r.ExactlyOnce
 	flags := os.O_CREATE | os.O_WRONLY | os.O_APPEND
 	if s.defect = r.Client["defect"]; s.defect == "overwrites" {
 		flags |= os.O_TRUNC
@@ -125,12 +129,39 @@ func (s *lineSink) Publish(_ context.Context, p sdk.Payloads, a *sdk.Answers) er
 		}
 		s.held = append(append(s.held, line...), '\n')
 	}
-	if a.AllDelivered(p); s.defect == "buffers" && bytes.Contains(s.held, []byte("durable")) {
+	a.AllDelivered(p)
+	if s.exactlyOnce && s.defect != "writes before the commit" {
+		return nil
+	}
+	if s.defect == "buffers" && bytes.Contains(s.held, []byte("durable")) {
 		return nil
 	}
 	_, err := s.file.Write(s.held)
 	s.held = nil
 	return err
+}
+
+func (s *lineSink) Token(context.Context, []byte) ([]byte, error) {
+	s.token, _ = os.ReadFile(s.file.Name() + ".token")
+	return s.token, nil
+}
+
+func (s *lineSink) CommitToken(ctx context.Context, previous, next []byte) error {
+	if s.defect != "caches the token" {
+		_, _ = s.Token(ctx, nil)
+	}
+	if !bytes.Equal(s.token, previous) && s.defect != "ignores the token" {
+		return sdk.ErrTokenMismatch
+	}
+	if len(s.held) == 0 && s.defect == "skips empty commits" {
+		return nil
+	}
+	_, err := s.file.Write(s.held)
+	if s.defect != "commits twice" {
+		s.held = nil
+	}
+	s.token = next
+	return errors.Join(err, os.WriteFile(s.file.Name()+".token", next, 0o600))
 }
 
 func (s *lineSink) Close() error { return s.file.Close() }
@@ -158,6 +189,11 @@ func TestEachDefectFailsItsCheck(t *testing.T) {
 		{defect: "reorders", want: "sink.write"},
 		{defect: "duplicates", want: "sink.write"},
 		{defect: "truncates", want: "sink.large"},
+		{defect: "skips empty commits", want: "sink.token"},
+		{defect: "commits twice", want: "sink.commit"},
+		{defect: "writes before the commit", want: "sink.abort"},
+		{defect: "ignores the token", want: "sink.compare"},
+		{defect: "caches the token", want: "sink.fence"},
 		{defect: "ignores credit", want: "source.window"},
 		{defect: "buffers", want: "sink.durable", timesOut: true},
 		{defect: "overwrites", want: "sink.crash", timesOut: true},
@@ -178,6 +214,9 @@ func TestEachDefectFailsItsCheck(t *testing.T) {
 			timeout := 2 * time.Minute
 			if c.timesOut {
 				config.Source, timeout = nil, 30*time.Second
+			}
+			if strings.HasPrefix(c.want, "source.") {
+				config.Sink = nil
 			}
 			host := supervise.New(supervise.Options{Connectors: map[string]supervise.Installed{"lines": installed}})
 			defer host.Close(context.Background())

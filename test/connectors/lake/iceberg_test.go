@@ -264,7 +264,7 @@ func TestVerifyIceberg(t *testing.T) {
 		"sink": map[string]any{"table": "ns." + name, "location": "s3://lake/ns/" + name},
 		// A table has no order, so the rows are sorted by their number.
 		"read": command(t, "print(*sorted(scan('ns."+name+"')['payload'].to_pylist(), key=lambda p: int(p.split('\"')[3].split('-')[-1])))"),
-	}, 4)
+	}, 9)
 }
 
 func TestHowTo(t *testing.T) {

@@ -205,7 +205,7 @@ func TestVerifyParquet(t *testing.T) {
 			"source": map[string]any{"bucket": bucket, "prefix": "in/"}, "sink": map[string]any{"bucket": bucket, "prefix": "out/"},
 			"feed": command(t, "s3().put_object(Bucket='"+bucket+"', Key='in/1', Body="+fed+")"),
 			"read": command(t, strings.Replace(show, "%s", "objects('"+bucket+"', 'out/')", 1)),
-		}, 10)
+		}, 15)
 	})
 }
 

@@ -102,7 +102,7 @@ func TestVerifyS3(t *testing.T) {
 		"sink":   map[string]any{"bucket": s.bucket, "prefix": "out/"},
 		"feed":   curl + "/in/1 -X PUT -H Content-Type:text/plain --data-binary @-",
 		"read":   "for key in $(" + curl + " | grep -o 'out/[^<]*json'); do " + curl + "/$key; done",
-	}, 10)
+	}, 15)
 }
 
 func TestWrongPasswordAndMissingBucket(t *testing.T) {

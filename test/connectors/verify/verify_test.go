@@ -33,6 +33,9 @@ func passes(t *testing.T, dir, program string, config object, skipped ...string)
 	if config["reject"] != nil {
 		checks += 2
 	}
+	if kind := config["kind"]; kind != "pipe" && kind != "http" {
+		checks += 5 // of tokens
+	}
 	if run.Code != 0 || len(lines) != checks {
 		t.Fatalf("%+v", run)
 	}
