@@ -32,6 +32,7 @@ func (t *target) planDeletes(p *plan) {
 		conditions[i] = "t." + quote(c.name) + " = v." + conditions[i]
 	}
 	p.deleteSQL += " AS t USING " + from + " WHERE " + strings.Join(conditions, " AND ")
+	p.findSQL = "SELECT FROM " + t.table + " AS t, " + from + " WHERE " + strings.Join(conditions, " AND ")
 }
 
 // deleted reports whether a row is a delete of an updating view.
@@ -70,6 +71,9 @@ func (t *transaction) writeChunk(ctx context.Context, rows []int32) (err error) 
 	if err != nil || len(rows) == 0 {
 		return err
 	}
+	if loaded, err := t.bulkLoad(ctx, rows); loaded || err != nil {
+		return err
+	}
 	return t.writer.write(ctx, t.conn, rows, t.target.keys)
 }
 
@@ -86,14 +90,18 @@ func (t *transaction) deleteByKey(ctx context.Context, rows []int32) (upserts []
 	if len(deletes) == 0 {
 		return upserts, nil
 	}
-	var keys [][]byte
-	arrays := t.writer.arrays(deletes)
+	var statements pgconn.Batch
+	statements.ExecParams(t.plan.deleteSQL, t.keyArrays(deletes), nil, []int16{1}, nil)
+	return upserts, t.conn.ExecBatch(ctx, &statements).Close()
+}
+
+// keyArrays returns the parameters of deleteSQL and findSQL.
+func (t *transaction) keyArrays(rows []int32) (keys [][]byte) {
+	arrays := t.writer.arrays(rows)
 	for _, i := range t.plan.viewKey {
 		keys = append(keys, arrays[i])
 	}
-	var statements pgconn.Batch
-	statements.ExecParams(t.plan.deleteSQL, keys, nil, []int16{1}, nil)
-	return upserts, t.conn.ExecBatch(ctx, &statements).Close()
+	return keys
 }
 
 // deleteOnlyRow empties the table of a view with the empty key, and returns the row to insert, if any. It

@@ -66,6 +66,7 @@ type sink struct {
 	types   []uint32 // of the columns when plan was made
 	expires osclock.Deadline
 	writer  writer
+	bulk    bulkLoader
 	rows    []int32
 
 	chunk int

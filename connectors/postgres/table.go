@@ -238,6 +238,9 @@ type plan struct {
 	// viewKey has the columns by which deleteSQL deletes the rows of an updating view, with an array for each.
 	viewKey   []int
 	deleteSQL string
+	// bulk, unless nil, inserts rows of an updating view whose keys findSQL does not find.
+	bulk    *plan
+	findSQL string
 }
 
 func (t *target) plan(ctx context.Context, conn *pgconn.PgConn) (*plan, error) {
@@ -262,13 +265,14 @@ func (t *target) plan(ctx context.Context, conn *pgconn.PgConn) (*plan, error) {
 	if t.updating {
 		t.planDeletes(p)
 	}
-	p.copies = !t.updating && conflict == "" && !p.single && !holds(1)
-	if p.copies {
-		p.sql = "COPY " + t.into + " FROM STDIN"
-		if p.binary = !slices.ContainsFunc(columns, column.parsedInCopy); p.binary {
-			p.sql += " (FORMAT binary)"
-		}
-		return p, nil
+	switch {
+	case p.single || holds(1):
+	case !t.updating && conflict == "":
+		copying := t.copyPlan(columns)
+		copying.skipsConflicts = skipsConflicts
+		return copying, nil
+	case len(p.viewKey) > 0:
+		p.bulk = t.copyPlan(columns)
 	}
 	casts, from := unnest(columns)
 	p.sql = t.insert("SELECT "+strings.Join(casts, ", ")+" FROM "+from) + conflict
