@@ -70,8 +70,8 @@ type slot struct {
 	confirmed, end uint64
 	// ancestors maps the history of each earlier timeline to the LSN at which the server left it.
 	ancestors map[string]uint64
-	// invalidated means that the server has removed log that the slot needed.
-	invalidated bool
+	// invalidated means that the server has removed log that the slot needed, and missing that there is no slot.
+	invalidated, missing bool
 }
 
 // inspectSlot validates a slot and a publication over a replication connection.
@@ -99,6 +99,7 @@ SELECT FROM pg_catalog.pg_publication WHERE pubname = %s`, literal(name), litera
 			database, publication, quote(publication))
 	}
 	if len(results[0].Rows) == 0 {
+		s.missing = true
 		return refuse("there is no replication slot %q; create it: SELECT pg_create_logical_replication_slot('%s', 'pgoutput')",
 			name, name)
 	}

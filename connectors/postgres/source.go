@@ -11,6 +11,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"sort"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -51,7 +52,7 @@ const (
 
 // source reads the changes of a logical replication slot. The host stores its position, and the slot is
 // advanced to that position once it is durable. Beside the host's calls, one goroutine reads the
-// connection, one writes to it, and one watches for a shutdown of the server.
+// connection, one writes to it, one watches for a shutdown of the server, and one measures the retained log.
 type source struct {
 	config *pgconn.Config
 	slot   slot
@@ -72,6 +73,11 @@ type source struct {
 	confirm   chan struct{} // wakes the writer
 	silent    atomic.Bool   // the server has not responded for failingTicks
 	health    chan struct{} // wakes Read when silent has changed
+	// retainedLog is in bytes, or -1 if it is unknown. statusDue makes Read report it.
+	retainedLog atomic.Int64
+	statusDue   chan struct{}
+	// ledger is nil in a source without partitions.
+	ledger *ledger
 
 	// retained has the chunks with unacknowledged entries. unread is the part of the last one that Read has
 	// yet to deliver.
@@ -162,26 +168,17 @@ func (s *source) open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 			_ = conn.Close()
 		}
 	}()
-	encoding := session.ParameterStatus("server_encoding")
-	if encoding == "SQL_ASCII" { // the catalog too may hold any bytes
-		if err = session.Exec(ctx, "SET client_encoding = 'SQL_ASCII'").Close(); err != nil {
-			return opened, err
+	in := &stream{
+		conn: conn, maxPayload: cmp.Or(r.Environment.MaxPayload, maxRetained), keepaliveWanted: make(chan struct{}, 1),
+		rereads: !slices.Contains(r.Metadata, "unchanged"), // such an ingestor handles omissions itself
+	}
+	defer func() {
+		if err != nil && in.snapshots != nil {
+			in.snapshots.lookups.close()
 		}
-	}
-	if s.slot, err = inspectSlot(ctx, session, r.Options["slot"], r.Options["publication"]); err != nil {
-		return opened, s.slot.withLoss(err, r.Position)
-	}
-	s.unchanged, s.paths = map[string]bool{}, r.Paths
-	if s.omitted, err = omittedColumns(ctx, session, s.slot.publication, s.paths); err != nil {
+	}()
+	if opened, err = s.prepare(ctx, r, session, in); err != nil {
 		return opened, err
-	}
-	transcoder := newTranscoder(encoding)
-	side := lookups{config: s.sideConfig(conn.RemoteAddr()), publication: s.slot.publication}
-	if transcoder != nil {
-		side.config.RuntimeParams["client_encoding"] = encoding
-		if side.publication, err = transcoder.adopt(ctx, session, s.slot.publication); err != nil {
-			return opened, err
-		}
 	}
 	if err = session.SyncConn(ctx); err != nil {
 		return opened, err
@@ -189,16 +186,15 @@ func (s *source) open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 	if _, err = session.Hijack(); err != nil {
 		return opened, err
 	}
-	var at position
-	at, opened, s.gap = s.slot.resume(r)
+	at, side := in.last, in.lookups
 	life, stop := context.WithCancelCause(context.Background())
 	s.chunks, s.confirm = make(chan *chunk, 2), make(chan struct{}, 1)
-	s.health = make(chan struct{}, 1)
-	in := &stream{
-		ctx: life, conn: conn, out: s.chunks, maxPayload: cmp.Or(r.Environment.MaxPayload, maxRetained),
-		openedAt: s.slot.end, last: at, transcoder: transcoder, lookups: side, paths: s.paths,
-		rereads: !slices.Contains(r.Metadata, "unchanged"), // such an ingestor handles omissions itself
+	if in.snapshots != nil { // the host reads these while the next chunk of a table is queried
+		s.chunks = make(chan *chunk, 8)
 	}
+	s.health, s.statusDue = make(chan struct{}, 1), make(chan struct{}, 1)
+	s.retainedLog.Store(-1)
+	in.ctx, in.out = life, s.chunks
 	in.in, raw.stream = bufio.NewReaderSize(conn, chunkBytes), in
 	keep := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	if err = in.start(s.slot.startCommand(at.lsn, side.publication)); !keep() {
@@ -220,6 +216,7 @@ func (s *source) open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 		_ = conn.Close()
 	})
 	s.workers.Go(func() { stop(s.awaitShutdown(life, in, r.Environment.Lease)) })
+	s.workers.Go(func() { s.watchRetainedLog(life, side, r.Environment.Lease) })
 	return opened, nil
 }
 
@@ -263,11 +260,11 @@ func (s *source) sendStatus(ctx context.Context, in *stream, id string, lease *s
 	alarm := osclock.NewAlarm(0)
 	defer alarm.Stop()
 	for ended := false; !ended; {
-		ticked := false
+		requestReply := false
 		select {
 		case <-alarm.C():
 			alarm.Reset(tick)
-			ticked = true
+			requestReply = true
 			in.progressDue.Store(true)
 			if n, limit := in.silence.Load(), s.silenceLimit(id); n > limit {
 				s.stalls.Store(id, stall{s.confirmed.Load(), limit})
@@ -276,6 +273,8 @@ func (s *source) sendStatus(ctx context.Context, in *stream, id string, lease *s
 				in.silence.CompareAndSwap(n, n+1)
 			}
 			s.setSilent(in.silence.Load() > failingTicks+1) // it counts from 1
+		case <-in.keepaliveWanted:
+			requestReply = true
 		case <-s.confirm:
 		case <-ctx.Done():
 			ended = true
@@ -283,7 +282,7 @@ func (s *source) sendStatus(ctx context.Context, in *stream, id string, lease *s
 		if err := lease.Check(); err != nil {
 			return err
 		}
-		if _, err := s.conn.Write(in.status(s.confirmed.Load(), ticked)); err != nil {
+		if _, err := s.conn.Write(in.status(s.confirmed.Load(), requestReply)); err != nil {
 			<-ctx.Done() // the reader fails too, and may have the server's reason
 			return nil
 		}
@@ -294,12 +293,8 @@ func (s *source) sendStatus(ctx context.Context, in *stream, id string, lease *s
 
 // setSilent records whether the server has stopped responding, and wakes Read if that is news.
 func (s *source) setSilent(silent bool) {
-	if s.silent.Swap(silent) == silent {
-		return
-	}
-	select {
-	case s.health <- struct{}{}:
-	default:
+	if s.silent.Swap(silent) != silent {
+		signal(s.health)
 	}
 }
 
@@ -315,6 +310,9 @@ func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 		s.gap, s.omitted = "", nil
 		return nil
 	}
+	if s.ledger.storeCheckpoints(b) {
+		return s.Report(b)
+	}
 	for !b.Full() {
 		if len(s.unread) == 0 {
 			if b.Rows() > 0 && (len(s.chunks) == 0 || s.retainedBytes > maxRetained) {
@@ -327,6 +325,8 @@ func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 			select {
 			case <-ctx.Done():
 				return nil
+			case <-s.statusDue:
+				return s.Report(b)
 			case <-s.health:
 				b.Transient("")
 				if s.silent.Load() {
@@ -337,9 +337,10 @@ func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 				if !ok {
 					return s.failure
 				} else if len(c.entries) == 0 {
-					b.CaughtUp(0)
+					b.CaughtUp(s.ledger.partition())
 					return nil
 				}
+				s.ledger.number(c.entries)
 				s.retained, s.retainedBytes, s.unread = append(s.retained, c), s.retainedBytes+len(c.text), c.entries
 			}
 		}
@@ -349,18 +350,22 @@ func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 			if e.split < e.end && e.start < e.split {
 				s.reportUnchanged(b, c.text[e.split:e.end])
 			}
-			c.append(b, e)
+			if e.notice != nil {
+				s.ledger.deliver(b, e)
+			}
+			s.append(b, c, e)
 		}
 		if len(s.unread) == 0 && c.caughtUp {
-			b.CaughtUp(0)
+			b.CaughtUp(s.ledger.partition())
 		}
 	}
 	return nil
 }
 
-func (c *chunk) append(b *sdk.Batch, e *entry) {
-	var buffer [positionBytes]byte
-	switch at, note := e.put(&buffer), c.text[e.split:e.end]; {
+func (s *source) append(b *sdk.Batch, c *chunk, e *entry) {
+	var buffer [partitionPositionBytes]byte
+	at, sequence := s.ledger.place(e, &buffer)
+	switch note := c.text[e.split:e.end]; {
 	case e.start == e.end:
 		b.Progress(at)
 		return
@@ -374,49 +379,56 @@ func (c *chunk) append(b *sdk.Batch, e *entry) {
 	b.SetInt64(columnLSN, int64(e.transaction.LSN))
 	b.SetInt64(columnXID, int64(e.transaction.XID))
 	b.SetInt64(columnCommitTime, e.transaction.Time)
-	b.SetInt64(columnSequence, int64(e.sequence))
+	b.SetInt64(columnSequence, int64(sequence))
 }
 
-// search returns the index of the first retained chunk that has an entry at or after a position, and
-// whether that is its last entry.
-func (s *source) search(at position) (i int, last bool) {
-	return slices.BinarySearchFunc(s.retained, at, func(c *chunk, at position) int {
-		return c.entries[len(c.entries)-1].compare(at)
-	})
+// find returns the entry at a position and the index of its chunk, or nil if it is not retained.
+func (s *source) find(encoded []byte) (*entry, int) {
+	order := s.ledger.order(encoded)
+	i := sort.Search(len(s.retained), func(i int) bool { return order(s.retained[i].last()) >= 0 })
+	if i == len(s.retained) {
+		return nil, 0
+	}
+	entries := s.retained[i].entries
+	n, found := sort.Find(len(entries), func(n int) int { return -order(&entries[n]) })
+	if !found {
+		return nil, 0
+	}
+	return &entries[n], i
 }
+
+func (c *chunk) last() *entry { return &c.entries[len(c.entries)-1] }
 
 // Reject implements sdk.Source.
 func (s *source) Reject(_ context.Context, encoded []byte, b *sdk.Batch) error {
-	at, _ := parsePosition(encoded)
-	if i, _ := s.search(at); i < len(s.retained) {
-		c := s.retained[i]
-		if n, ok := slices.BinarySearchFunc(c.entries, at, func(e entry, at position) int { return e.compare(at) }); ok {
-			c.append(b, &c.entries[n])
-			return nil
-		}
+	e, i := s.find(encoded)
+	if e == nil {
+		return errors.New("the rejected change is no longer in memory")
 	}
-	return errors.New("the rejected change is no longer in memory")
+	s.append(b, s.retained[i], e)
+	return nil
 }
 
 // Acknowledge implements sdk.Acknowledger.
 func (s *source) Acknowledge(_ context.Context, encoded []byte) error {
-	at, _ := parsePosition(encoded)
-	n, last := s.search(at)
-	if n == len(s.retained) {
+	e, n := s.find(encoded)
+	if e == nil {
 		return nil // not a position of this session
-	} else if last {
+	}
+	if e == s.retained[n].last() {
 		n++
 	}
 	for _, c := range s.retained[:n] {
 		s.retainedBytes -= len(c.text)
 	}
 	clear(s.retained[:n])
-	if s.retained = s.retained[n:]; at.lsn > s.confirmed.Load() {
-		s.confirmed.Store(at.lsn)
-		select {
-		case s.confirm <- struct{}{}:
-		default:
-		}
+	s.retained = s.retained[n:]
+	if s.ledger != nil {
+		s.ledger.acknowledged = e.index
+	}
+	if e.lsn > s.confirmed.Load() {
+		s.confirmed.Store(e.lsn)
+		signal(s.confirm)
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ const (
 	walHeader = 25
 )
 
-// chunk is consecutive entries of a stream. It does not change once it has been sent.
+// chunk is consecutive entries of a stream. Its receiver owns it.
 type chunk struct {
 	entries []entry
 	text    []byte
@@ -54,12 +54,22 @@ type entry struct {
 	// text[start:split] is the event, and text[split:end] its unchanged columns. An entry without an event
 	// has the reason there instead, or nothing if it is only a position.
 	start, split, end int
-	// number counts the changes of the transaction from 1.
+	// number counts the changes of the transaction, or the rows of a snapshot's chunk, from 1.
 	number uint64
+
+	// The fields below are set only in a source with partitions; see partitionPosition. readFrom is nil
+	// except in a row of a snapshot, and partition unless that is outside streamPartition.
+	serial, index uint64
+	readFrom      *trackedSource
+	partition     *chunkPartition
+	notice        *notice
 }
 
 // failure returns the note of a change that cannot be delivered.
 func (e *entry) failure(reason string) []byte {
+	if e.readFrom != nil {
+		return fmt.Appendf(nil, "a row in the snapshot of %s %s", e.readFrom.Source, reason)
+	}
 	return fmt.Appendf(nil, "change %d of the transaction that committed at %s %s",
 		e.number, formatLSN(e.transaction.LSN), reason)
 }
@@ -81,6 +91,9 @@ type stream struct {
 	// rereads means that unchanged large values are read from their tables.
 	rereads bool
 	lookups lookups
+	// snapshots is nil in a source without partitions. keepaliveWanted makes the writer request a keepalive.
+	snapshots       *snapshots
+	keepaliveWanted chan struct{}
 
 	// progressDue limits positions without a change, which each cost the host an fsync, to one per tick.
 	progressDue atomic.Bool
@@ -182,8 +195,15 @@ func (s *stream) start(command string) error {
 // run reads until the connection fails.
 func (s *stream) run() error {
 	defer s.lookups.close()
+	if s.snapshots != nil {
+		defer s.snapshots.lookups.close()
+		s.snapshots.start()
+	}
 	for {
 		kind, err := s.receive()
+		if err == nil && s.snapshots != nil && !s.open {
+			err = s.snapshots.step()
+		}
 		switch {
 		case s.err != nil:
 			return s.err
@@ -246,7 +266,10 @@ func (s *stream) receive() (kind byte, err error) {
 		if !s.open {
 			s.ahead.lsn = max(s.ahead.lsn, lsn)
 			s.progress(lsn)
-			s.chunk.caughtUp = lsn >= s.openedAt
+			s.chunk.caughtUp = lsn >= s.openedAt && !s.snapshots.scanning()
+		}
+		if s.snapshots != nil {
+			s.snapshots.due = true
 		}
 	default:
 		err = pgoutput.ErrMalformed
@@ -257,14 +280,25 @@ func (s *stream) receive() (kind byte, err error) {
 // Begin implements pgoutput.Handler.
 func (s *stream) Begin(t pgoutput.Transaction) {
 	s.transaction, s.open, s.change, s.chunk.caughtUp = t, true, 0, false
+	if s.snapshots != nil {
+		s.snapshots.begin(t.XID)
+	}
 }
 
 // Change implements pgoutput.Handler.
 func (s *stream) Change(c *pgoutput.Change) {
+	before := s.last
 	e, ok := s.nextEntry()
 	if !ok {
 		return
 	}
+	if s.snapshots != nil {
+		s.snapshots.observe(c, entry{position: before, transaction: e.transaction, number: e.number}, e.sequence)
+		if s.snapshots.keyed {
+			return
+		}
+	}
+	s.held = true
 	var values []*largeValue
 	if s.rereads && (len(c.Unchanged) > 0 || len(s.ahead.queue) > 0) {
 		values = s.ahead.observe(c, s.transaction, func(column string) bool { return s.paths.reads(s.readable(column)) })
@@ -307,10 +341,14 @@ func (s *stream) skipOversized(size int) {
 	}
 	if e, ok := s.nextEntry(); ok {
 		s.add(e, nil, s.oversized(e, size))
+		s.held = true
+	}
+	if s.snapshots != nil {
+		s.snapshots.discard()
 	}
 }
 
-// nextEntry counts a change and returns its entry, which the caller must add. ok is false for a change
+// nextEntry counts a change and returns its entry. ok is false for a change
 // that was read before: the server repeats a partly acknowledged transaction from its start.
 func (s *stream) nextEntry() (e entry, ok bool) {
 	s.change++
@@ -318,12 +356,13 @@ func (s *stream) nextEntry() (e entry, ok bool) {
 	if at.compare(s.last) <= 0 {
 		return e, false
 	}
-	s.last, s.held = at, true
+	s.last = at
 	return entry{position: at, transaction: s.transaction, number: s.change}, true
 }
 
 // add appends an entry that needs no large value.
 func (s *stream) add(e entry, event, note []byte) {
+	e.position = s.snapshots.resumable(e.position)
 	if len(s.ahead.queue) > 0 {
 		s.ahead.push(queued{entry: e, event: event, note: note})
 	} else {
@@ -342,7 +381,7 @@ func (s *stream) Commit(end uint64) {
 	if queue := s.ahead.queue; len(queue) > 0 {
 		queue[len(queue)-1].position = s.last
 	} else {
-		s.chunk.entries[len(s.chunk.entries)-1].position = s.last
+		s.chunk.entries[len(s.chunk.entries)-1].position = s.snapshots.resumable(s.last)
 	}
 }
 

@@ -36,7 +36,10 @@ type Change struct {
 	// Unchanged lists the large (TOAST) values that the row of an update lacks, in column order.
 	Unchanged []Omission
 
-	row, old []field // empty if the message has no such tuple
+	// Op is "insert", "update", "delete" or "truncate".
+	Op string
+	// Row and Old are empty if the message has no such tuple.
+	Row, Old []Field
 }
 
 // Omission is a value that is missing from the row of an event.
@@ -71,26 +74,26 @@ func (k Key) Values() []string { return strings.Split(string(k), "\x00")[1:] }
 // changed the key. A truncation has none.
 func (c *Change) Keys() (before, after Key) {
 	switch {
-	case len(c.old) == 0:
-		after = c.key(c.row)
+	case len(c.Old) == 0:
+		after = c.key(c.Row)
 		return after, after
-	case len(c.row) == 0:
-		before = c.key(c.old)
+	case len(c.Row) == 0:
+		before = c.key(c.Old)
 		return before, before
 	}
-	return c.key(c.old), c.key(c.row)
+	return c.key(c.Old), c.key(c.Row)
 }
 
-func (c *Change) key(tuple []field) Key {
+func (c *Change) key(tuple []Field) Key {
 	var key []byte
 	for i, f := range tuple {
 		if !c.Table.Columns[i].Key {
 			continue
 		}
-		if f.kind != 't' {
+		if f.Kind != 't' {
 			return ""
 		}
-		key = append(append(key, 0), f.text...) // no text contains NUL
+		key = append(append(key, 0), f.Text...) // no text contains NUL
 	}
 	return Key(key)
 }

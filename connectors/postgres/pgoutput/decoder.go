@@ -9,8 +9,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-
-	"github.com/nervix-go/nervix/host/codec/jsontext"
 )
 
 // Epoch is the zero of the protocol's timestamps, in Unix microseconds.
@@ -36,17 +34,27 @@ type Handler interface {
 // Decoder decodes the messages of one replication session. The zero value is ready. The session must
 // use the settings of [Settings].
 type Decoder struct {
+	// TuplesOnly leaves Change.Event and Change.Unchanged incomplete, for a handler that reads the tuples.
+	TuplesOnly bool
+
 	relations map[uint32]*Table
 	types     map[uint32]columnType // of the types that are not built in
 
 	current Change
 }
 
-// field is one value of a tuple. Its kind is 't' for text, 'n' for null or 'u' for unchanged.
-type field struct {
-	kind byte
-	text []byte
+// Field is one value of a tuple.
+type Field struct {
+	Kind byte
+	Text []byte
 }
+
+// The kinds of fields.
+const (
+	Text      = 't'
+	Null      = 'n'
+	Unchanged = 'u'
+)
 
 // ErrMalformed is wrapped by all errors of a Decoder. The session cannot continue after one.
 var ErrMalformed = errors.New("the server sent a malformed replication message")
@@ -108,9 +116,8 @@ func (d *Decoder) defineRelation(r *reader) {
 	if len(schema) == 0 {
 		schema = []byte("pg_catalog")
 	}
-	table := &Table{OID: oid, Schema: string(schema), Name: string(name), definition: definition}
-	table.names = jsontext.AppendString([]byte(`","schema":`), schema)
-	table.names = jsontext.AppendString(append(table.names, `,"table":`...), name)
+	table := NewTable(oid, string(schema), string(name))
+	table.definition = definition
 	r.byte() // the replica identity
 	for n := r.uint16(); n > 0 && !r.failed; n-- {
 		flags, name, oid := r.byte(), r.string(), r.uint32()
@@ -119,8 +126,7 @@ func (d *Decoder) defineRelation(r *reader) {
 		if !ok {
 			t = typeOf(oid)
 		}
-		member := append(jsontext.AppendString(nil, name), ':')
-		table.Columns = append(table.Columns, Column{string(name), flags&1 != 0, member, t})
+		table.addColumn(string(name), flags&1 != 0, t)
 	}
 	if d.relations == nil {
 		d.relations = make(map[uint32]*Table)
@@ -137,7 +143,8 @@ func (d *Decoder) begin(r *reader, op string) *Change {
 		return nil
 	}
 	c.Event = append(append(append(c.Event[:0], `{"op":"`...), op...), c.Table.names...)
-	c.Unchanged, c.row, c.old = c.Unchanged[:0], c.row[:0], c.old[:0]
+	c.Op = op
+	c.Unchanged, c.Row, c.Old = c.Unchanged[:0], c.Row[:0], c.Old[:0]
 	return c
 }
 
@@ -150,29 +157,35 @@ func (d *Decoder) change(r *reader, op string, h Handler) {
 	var oldKind byte
 	next := r.byte()
 	if next == 'K' || next == 'O' {
-		oldKind, c.old = next, r.tuple(c.old, len(c.Table.Columns))
+		oldKind, c.Old = next, r.tuple(c.Old, len(c.Table.Columns))
 		next = 0
 		if op != "delete" {
 			next = r.byte()
 		}
 	}
 	if next == 'N' {
-		c.row = r.tuple(c.row, len(c.Table.Columns))
+		c.Row = r.tuple(c.Row, len(c.Table.Columns))
 	}
 	r.failed = r.failed || next != 'N' && (op != "delete" || oldKind == 0)
 	if r.failed {
 		return
 	}
-	c.Event = append(c.Event, `,"row":`...)
 	if next == 'N' {
 		c.restoreUnchanged()
-		c.appendTuple(c.row, 'N')
+	}
+	if d.TuplesOnly {
+		h.Change(c)
+		return
+	}
+	c.Event = append(c.Event, `,"row":`...)
+	if next == 'N' {
+		c.appendTuple(c.Row, 'N')
 	} else {
 		c.Event = append(c.Event, "null"...)
 	}
 	c.Event = append(c.Event, `,"old":`...)
 	if oldKind != 0 {
-		c.appendTuple(c.old, oldKind)
+		c.appendTuple(c.Old, oldKind)
 	} else {
 		c.Event = append(c.Event, "null"...)
 	}
@@ -183,9 +196,9 @@ func (d *Decoder) change(r *reader, op string, h Handler) {
 // restoreUnchanged takes from the old tuple the TOAST values that an UPDATE did not touch, which the
 // server leaves out of the new one.
 func (c *Change) restoreUnchanged() {
-	for i, old := range c.old {
-		if c.row[i].kind == 'u' && old.kind == 't' {
-			c.row[i] = old
+	for i, old := range c.Old {
+		if c.Row[i].Kind == 'u' && old.Kind == 't' {
+			c.Row[i] = old
 		}
 	}
 }
@@ -202,25 +215,25 @@ func (d *Decoder) truncate(r *reader, h Handler) {
 // appendTuple appends a tuple to the event as an object, and lists the omissions of the new tuple. In
 // a tuple of key columns, the other ones are null although the table had values there, so they are
 // left out.
-func (c *Change) appendTuple(tuple []field, kind byte) {
+func (c *Change) appendTuple(tuple []Field, kind byte) {
 	dst := append(c.Event, '{')
 	start := len(dst)
 	for i, f := range tuple {
 		column := &c.Table.Columns[i]
-		if f.kind == 'u' && kind == 'N' {
+		if f.Kind == 'u' && kind == 'N' {
 			c.Unchanged = append(c.Unchanged, Omission{column, len(dst), len(dst) == start})
 		}
-		if f.kind == 'u' || kind == 'K' && !column.Key {
+		if f.Kind == 'u' || kind == 'K' && !column.Key {
 			continue
 		}
 		if len(dst) > start {
 			dst = append(dst, ',')
 		}
 		dst = append(dst, column.member...)
-		if f.kind == 'n' {
+		if f.Kind == 'n' {
 			dst = append(dst, "null"...)
 		} else {
-			dst = column.append(dst, f.text)
+			dst = column.append(dst, f.Text)
 		}
 	}
 	c.Event = append(dst, '}')
@@ -255,13 +268,13 @@ func (r *reader) string() []byte {
 	return text
 }
 
-func (r *reader) tuple(dst []field, columns int) []field {
+func (r *reader) tuple(dst []Field, columns int) []Field {
 	r.failed = int(r.uint16()) != columns || r.failed
 	for len(dst) < columns && !r.failed {
-		f := field{kind: r.byte()}
-		if f.kind == 't' {
-			f.text = r.take(int(r.uint32()))
-		} else if f.kind != 'n' && f.kind != 'u' {
+		f := Field{Kind: r.byte()}
+		if f.Kind == 't' {
+			f.Text = r.take(int(r.uint32()))
+		} else if f.Kind != 'n' && f.Kind != 'u' {
 			r.failed = true
 		}
 		dst = append(dst, f)

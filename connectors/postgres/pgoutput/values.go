@@ -28,6 +28,8 @@ const (
 	asJSON
 	asBytes
 	asTimestamp
+	asDate    // a string
+	asInstant // like asTimestamp, but always in UTC, and also for a date
 )
 
 type columnType struct {
@@ -45,7 +47,7 @@ var builtins = [...]struct {
 	{"int4", 23, 1007, asNumber}, {"float4", 700, 1021, asNumber}, {"float8", 701, 1022, asNumber},
 	{"numeric", 1700, 1231, asNumber}, {"json", 114, 199, asJSON}, {"jsonb", 3802, 3807, asJSON},
 	{"timestamp", 1114, 1115, asTimestamp}, {"timestamptz", 1184, 1185, asTimestamp}, {"text", 25, 1009, asString},
-	{"bpchar", 1042, 1014, asString}, {"varchar", 1043, 1015, asString}, {"date", 1082, 1182, asString},
+	{"bpchar", 1042, 1014, asString}, {"varchar", 1043, 1015, asString}, {"date", 1082, 1182, asDate},
 	{"uuid", 2950, 2951, asString},
 }
 
@@ -100,10 +102,13 @@ func (f form) append(dst, text []byte) []byte {
 		if raw, err := hex.AppendDecode(nil, bytes.TrimPrefix(text, []byte(`\x`))); err == nil {
 			return append(base64.StdEncoding.AppendEncode(append(dst, '"'), raw), '"')
 		}
-	case f == asTimestamp && len(text) >= len("2006-01-02 15:04:05") && text[10] == ' ' && last != 'C':
+	case f == asInstant && len(text) == len("2006-01-02"):
+		dst = jsontext.AppendString(dst, text)
+		return append(dst[:len(dst)-1], `T00:00:00Z"`...)
+	case (f == asTimestamp || f == asInstant) && len(text) >= len("2006-01-02 15:04:05") && text[10] == ' ' && last != 'C':
 		clock, zoned := bytes.CutSuffix(text[11:], []byte("+00"))
 		dst = append(append(append(append(dst, '"'), text[:10]...), 'T'), clock...)
-		if zoned {
+		if zoned || f == asInstant {
 			dst = append(dst, 'Z')
 		}
 		return append(dst, '"')

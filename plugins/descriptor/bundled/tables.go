@@ -51,7 +51,6 @@ type ValueForm string
 const (
 	FormText   ValueForm = "text" // the server's text of any type
 	FormNumber ValueForm = "number"
-	FormFloat  ValueForm = "float" // a number in a string, so that it can be NaN or infinite
 	FormBool   ValueForm = "boolean"
 	FormBytes  ValueForm = "bytes"
 	FormTime   ValueForm = "time" // RFC 3339; dates and times without a zone count as UTC

@@ -1,0 +1,347 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// A snapshot reads a table in chunks, between the transactions of the stream. It needs no long transaction,
+// resumes after a crash, and lets the slot advance. Each row is current at its place in the stream:
+//
+//  1. The stream pauses, and a short transaction reads a chunk and the end of the log, its horizon.
+//  2. A commit reaches the log before queries see it. The chunk is therefore valid only if it sees every
+//     transaction that was streamed, and those that were running when the source was opened, which an
+//     earlier session may have streamed.
+//  3. The stream continues to the horizon, and applies to the chunk the changes that it did not see.
+//  4. The rows join the stream.
+//
+// Several chunks can wait in step 3, because the server may take a while to flush its log.
+
+const (
+	// No further chunk is read while so many, or so many bytes, wait for their horizon.
+	maxWaitingChunks, maxWaitingBytes = 16, 32 << 20
+	// maxRereads bounds the keys of one query.
+	maxRereads = 1000
+	// maxUnseen is the number of streamed transactions after which the visible ones are forgotten.
+	maxUnseen = 1 << 16
+	// After quickRetries, attempts to read a chunk wait for retryInterval.
+	quickRetries, retryInterval = 3, 500 * time.Millisecond
+	// checkInterval separates the checks for changes that the log does not show, such as a new column.
+	checkInterval = 2 * time.Second
+)
+
+// snapshots is the part of a stream that reads tables. Only the goroutine of the stream uses it.
+type snapshots struct {
+	stream  *stream
+	lookups lookups
+	tables  []*trackedSource
+	// keyed means that the tables are those of bundled.TablesOption, so that events are table changes.
+	keyed bool
+	// targets caches the tables to which the changes of a relation belong, by its OID.
+	targets map[uint32]*relationTargets
+
+	waiting []*snapshotChunk
+	// unseen has the transactions that the next chunk must see.
+	unseen []uint32
+	// due is set by a keepalive. Waiting for one gives the stream a turn after each chunk.
+	due, checkDue          bool
+	failures               int
+	nextAttempt, nextCheck osclock.Deadline
+	// obstacle is the reason why no chunk can be read, or is nil. Other goroutines may load it.
+	obstacle atomic.Pointer[string]
+
+	// lastPartition is the highest number of a source partition so far.
+	lastPartition uint32
+	// seek is sdk.Start.Seek, and resumedAt the serial of the position at which the source was opened.
+	seek, resumedAt uint64
+	event           []byte // scratch space
+}
+
+// trackedSource is a table that the stream reads. Columns is nil unless it feeds a SQL table.
+type trackedSource struct {
+	bundled.CapturedTable
+	// quotedName is in UTF-8, and index is its place in snapshots.tables.
+	quotedName string
+	index      int
+	plan       *tablePlan
+
+	// state covers the chunks that have joined the stream, and ahead also the waiting ones.
+	state tableState
+	ahead scanCursor
+	// partition stores the state, and leftovers has the chunks that an earlier session has not finished.
+	partition uint32
+	leftovers []storedChunk
+
+	// rereads has the keys whose rows must be read outside the scan, oldest first. The first issued of them
+	// are in waiting chunks. lastReread has the latest place of each key, counting the served ones.
+	rereads                     []reread
+	issued, served, rereadLimit int
+	lastReread                  map[pgoutput.Key]int
+}
+
+// scanning reports whether some table's snapshot is incomplete. s may be nil.
+func (s *snapshots) scanning() bool {
+	return s != nil && slices.ContainsFunc(s.tables, func(t *trackedSource) bool { return !t.state.Done })
+}
+
+// planTables validates tables against the catalog. It must be called within lookups.use.
+func (s *snapshots) planTables(ctx context.Context, tables ...*trackedSource) ([]*tablePlan, error) {
+	described, err := s.lookups.describeTables(ctx, tables...)
+	plans := make([]*tablePlan, len(tables))
+	for i := 0; i < len(tables) && err == nil; i++ {
+		plans[i], err = tables[i].planTable(described[i], s.lookups.publication, s.lookups.config.User)
+	}
+	return plans, err
+}
+
+// start adds the entries with which a session begins.
+func (s *snapshots) start() {
+	if s.keyed {
+		s.addControl(0, bundled.OpResume, s.resumedAt)
+	}
+	for _, t := range s.tables {
+		if t.plan != nil {
+			s.restartLostScan(t)
+			s.adopt(t, t.plan)
+			s.addNotice(&notice{unread: t.plan.warnings})
+		}
+	}
+	s.nextCheck, s.nextAttempt = osclock.After(checkInterval), osclock.After(0)
+}
+
+// adopt switches a table to a plan. It starts the snapshot again if the rows so far may be outdated.
+func (s *snapshots) adopt(t *trackedSource, plan *tablePlan) {
+	if !maps.Equal(t.plan.warnings, plan.warnings) {
+		s.addNotice(&notice{unread: plan.warnings})
+	}
+	t.plan = plan
+	old := t.state
+	erased := s.seek != 0 && s.seek != old.Seek // by START AT
+	outdated := old.Signature != plan.signature || s.keyed && (erased || old.Partitions != plan.partitionHash(old.LastLeaf))
+	if outdated {
+		s.discard()
+		clear(s.targets)
+		t.state, t.ahead = tableState{ID: old.ID, Seek: s.seek, Done: !t.Snapshot}, scanCursor{}
+		// Until OpBeginSnapshot is acknowledged, the stored state has no signature, and so is outdated.
+		begin := &notice{announced: []sdk.Partition{t.storedState()}}
+		if !t.Snapshot && old.Signature != 0 && !erased {
+			begin.gap = "the definition or the partitions of table " + t.Source + " have changed, " +
+				"which can change rows without an event; add SNAPSHOT to read them again"
+		}
+		s.addNotice(begin)
+		if s.keyed && t.Snapshot {
+			s.addControl(t.index+1, bundled.OpBeginSnapshot, 0)
+		}
+	}
+	for _, leaf := range plan.Leaves {
+		t.state.LastLeaf = max(t.state.LastLeaf, leaf.OID)
+	}
+	t.state.Signature, t.state.Partitions = plan.signature, plan.partitionHash(t.state.LastLeaf)
+	if outdated || t.state.LastLeaf != old.LastLeaf {
+		s.checkpoint(t, nil)
+	}
+}
+
+// discard drops the waiting chunks, which are then read again.
+func (s *snapshots) discard() {
+	for _, c := range s.waiting {
+		c.table.ahead, c.table.issued = c.table.state.Cursor, 0
+	}
+	s.waiting = nil
+}
+
+// step does what is due. It must be called between transactions.
+func (s *snapshots) step() error {
+	for len(s.waiting) > 0 && s.waiting[0].horizon <= s.stream.ahead.lsn && s.stream.err == nil {
+		c := s.waiting[0]
+		s.waiting = slices.Delete(s.waiting, 0, 1)
+		s.emit(c)
+	}
+	if !s.due || s.stream.err != nil {
+		return s.stream.err
+	}
+	s.due = false
+	if s.nextAttempt.Left() > 0 {
+		return nil
+	}
+	if err := s.stream.flush(); err != nil {
+		return err
+	}
+	err := s.checkCatalog()
+	if err == nil {
+		err = s.readNext()
+	}
+	switch {
+	case sqlState(err) == lockNotAvailable:
+		s.postpone("another session has locked the table")
+	case err != nil:
+		return fmt.Errorf("reading existing rows: %s", cause(err))
+	}
+	return nil
+}
+
+func (s *snapshots) postpone(reason string) {
+	s.obstacle.Store(&reason)
+	s.nextAttempt = osclock.After(retryInterval)
+}
+
+// checkCatalog adopts the current definitions of the tables, and prunes s.unseen, if either is due.
+func (s *snapshots) checkCatalog() error {
+	if !s.checkDue && len(s.unseen) < maxUnseen && (!s.keyed || s.nextCheck.Left() > 0) {
+		return nil
+	}
+	s.checkDue, s.nextCheck = false, osclock.After(checkInterval)
+	tables := s.activeTables()
+	var plans []*tablePlan
+	err := s.lookups.use(s.stream.ctx, func(ctx context.Context) error {
+		rows, err := s.lookups.query(ctx, "SELECT txid_current_snapshot()")
+		for _, row := range rows {
+			s.unseen = slices.DeleteFunc(s.unseen, parseVisibility(row[0]).sees)
+		}
+		if err == nil {
+			plans, err = s.planTables(ctx, tables...)
+		}
+		return err
+	})
+	for i := 0; i < len(tables) && err == nil; i++ {
+		s.adopt(tables[i], plans[i])
+	}
+	return err
+}
+
+// activeTables returns the tables that may still have to be read.
+func (s *snapshots) activeTables() []*trackedSource {
+	return slices.DeleteFunc(slices.Clone(s.tables), func(t *trackedSource) bool { return !s.keyed && t.state.Done })
+}
+
+// readNext reads some rereads of each table, and a chunk of the first one whose scan has not ended.
+func (s *snapshots) readNext() error {
+	for _, t := range s.tables {
+		var keys []pgoutput.Key
+		for _, r := range t.rereads[t.issued:min(len(t.rereads), t.issued+min(max(t.rereadLimit, 1), maxRereads))] {
+			keys = append(keys, r.key)
+		}
+		if len(keys) == 0 {
+			continue
+		}
+		if err := s.read(t, keys); err != nil {
+			return err
+		}
+	}
+	for _, t := range s.tables {
+		if !t.state.Done && !t.ahead.ended {
+			return s.read(t, nil)
+		}
+	}
+	return nil
+}
+
+// read adds a waiting chunk if there is room for one.
+func (s *snapshots) read(t *trackedSource, keys []pgoutput.Key) error {
+	size := 0
+	for _, c := range s.waiting {
+		size += c.bytes
+	}
+	if len(s.waiting) >= maxWaitingChunks || size >= maxWaitingBytes {
+		return nil
+	}
+	var c *snapshotChunk
+	err := s.lookups.use(s.stream.ctx, func(ctx context.Context) (err error) {
+		c, err = s.readChunk(ctx, t, keys)
+		return err
+	})
+	switch {
+	case err != nil:
+		return err
+	case c == nil && len(s.unseen) > 0 && s.failures >= quickRetries:
+		s.postpone(fmt.Sprintf("transaction %d has not ended; see backend_xid in pg_stat_activity", s.unseen[0]))
+		return nil
+	case c == nil:
+		s.failures++
+	default:
+		s.waiting, s.failures = append(s.waiting, c), 0
+		s.obstacle.Store(nil)
+		t.issued += c.rereads
+		if c.rereads == 0 {
+			t.ahead = c.cursor
+		}
+	}
+	signal(s.stream.keepaliveWanted)
+	return nil
+}
+
+// emit adds the rows of a chunk to the stream, and then a checkpoint.
+func (s *snapshots) emit(c *snapshotChunk) {
+	t := c.table
+	c.rows = slices.DeleteFunc(c.rows, func(row []pgoutput.Field) bool { return row == nil })
+	if c.rereads == 0 {
+		t.state.Cursor = c.cursor
+	}
+	if !s.keyed {
+		t.state.Done = c.cursor.ended
+		s.emitPartition(c)
+		return
+	}
+	layout := s.layoutOf(t, c.definition)
+	for i, row := range c.rows {
+		s.event = layout.appendChange(s.event[:0], bundled.OpRead, 0, row)
+		s.addRow(c, i, nil)
+	}
+	t.finishRereads(c.rereads)
+	// A session that finds the snapshot done would not repeat the rereads for changed keys.
+	if !t.state.Done && t.state.Cursor.ended && (t.WholeRows || len(t.rereads) == 0) {
+		t.state.Done = true
+		s.addControl(t.index+1, bundled.OpEndSnapshot, 0)
+	}
+	s.checkpoint(t, nil)
+}
+
+// addRow adds s.event, row i of a chunk. partition is nil for that of the stream.
+func (s *snapshots) addRow(c *snapshotChunk, i int, partition *chunkPartition) {
+	in := s.stream
+	e := entry{
+		position: in.last, transaction: pgoutput.Transaction{LSN: in.ahead.lsn, Time: c.time}, number: uint64(i + 1),
+		readFrom: c.table, partition: partition,
+	}
+	event, note := in.validate(e, s.event, nil)
+	in.add(e, event, note)
+	if in.err == nil && len(in.chunk.text) >= chunkBytes {
+		in.err = in.flush()
+	}
+}
+
+// addNotice adds an entry without a change.
+func (s *snapshots) addNotice(n *notice) {
+	s.stream.add(entry{position: s.stream.last, notice: n}, nil, nil)
+}
+
+// checkpoint stores the state of a table, and retires partitions, once the entries so far are acknowledged.
+func (s *snapshots) checkpoint(t *trackedSource, retired []uint32) {
+	c := &checkpoint{table: t.index, progress: t.progress(), state: t.storedState(), retired: retired}
+	s.addNotice(&notice{checkpoint: c})
+}
+
+func (t *trackedSource) progress() descriptor.SnapshotProgress {
+	rows := t.state.Cursor.Rows
+	switch {
+	case !t.Snapshot:
+		return descriptor.SnapshotProgress{}
+	case t.state.Done:
+		return descriptor.SnapshotProgress{Table: t.Source, State: descriptor.SnapshotComplete, Rows: rows, EstimatedRows: rows}
+	}
+	return descriptor.SnapshotProgress{
+		Table: t.Source, State: descriptor.SnapshotRunning, Rows: rows, EstimatedRows: uint64(t.plan.Estimate),
+	}
+}

@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
+)
+
+const (
+	// A chunk aims at half of maxChunkBytes. The first has firstChunkRows, which tell the size of a row.
+	maxChunkRows, firstChunkRows = 10_000, 128
+	maxChunkBytes                = 16 << 20
+	// fieldOverhead is the size of a pgoutput.Field.
+	fieldOverhead = 32
+)
+
+// visibility records which transactions had ended when a query began.
+type visibility struct {
+	// next is the first transaction id after those that had ended.
+	next    uint32
+	running []uint32
+}
+
+// parseVisibility reads a txid_snapshot, which is xmin:xmax:xip,...
+func parseVisibility(text []byte) (v visibility) {
+	for i, id := range bytes.FieldsFunc(text, func(r rune) bool { return r == ':' || r == ',' }) {
+		if i == 1 {
+			v.next = parseID(id)
+		} else if i > 1 {
+			v.running = append(v.running, parseID(id))
+		}
+	}
+	return v
+}
+
+// parseID reads an OID, or a transaction id without its epoch.
+func parseID(text []byte) uint32 {
+	id, _ := strconv.ParseUint(string(text), 10, 64)
+	return uint32(id)
+}
+
+func (v visibility) sees(xid uint32) bool {
+	return int32(xid-v.next) < 0 && !slices.Contains(v.running, xid)
+}
+
+// snapshotChunk is the rows of one query, while they wait for their place in the stream. It does no I/O.
+type snapshotChunk struct {
+	table      *trackedSource
+	definition *pgoutput.Table
+	key        []int
+	// rereads is the number of table.rereads that it serves. If that is 0, it advances the scan to cursor.
+	rereads int
+	cursor  scanCursor
+
+	visibility visibility
+	// horizon is an LSN before which every transaction that the query saw has committed. time is when it
+	// ran, in Unix nanoseconds.
+	horizon uint64
+	time    int64
+
+	// rows has nil for a deleted row. byKey indexes it once a change has needed that.
+	rows  [][]pgoutput.Field
+	byKey map[pgoutput.Key]int
+	bytes int
+	// spareText and spareFields are the unused parts of the last allocations.
+	spareText   []byte
+	spareFields []pgoutput.Field
+}
+
+// add copies a row, in which nil is NULL.
+func (c *snapshotChunk) add(values [][]byte) {
+	if len(c.spareFields) < len(values) {
+		c.spareFields = make([]pgoutput.Field, firstChunkRows*len(values))
+	}
+	row := c.spareFields[:len(values)]
+	c.spareFields = c.spareFields[len(values):]
+	for i, text := range values {
+		if len(c.spareText) < len(text) {
+			c.spareText = make([]byte, max(len(text), 32<<10))
+		}
+		n := copy(c.spareText, text)
+		row[i] = pgoutput.Field{Kind: pgoutput.Text, Text: c.spareText[:n]}
+		if text == nil {
+			row[i].Kind = pgoutput.Null
+		}
+		c.spareText = c.spareText[n:]
+		c.bytes += n + fieldOverhead
+	}
+	c.rows = append(c.rows, row)
+}
+
+// apply keeps the rows current with a change that the query did not see. before and after are the keys of
+// its row. It reports false if the chunk must be read again.
+//
+// An updated row cannot just be dropped, because the change may omit its large values. A row that the change
+// inserts or moves is left to the stream.
+func (c *snapshotChunk) apply(change *pgoutput.Change, before, after pgoutput.Key) (ok bool) {
+	if before == "" { // as for TRUNCATE
+		return false
+	}
+	if c.byKey == nil {
+		c.byKey = make(map[pgoutput.Key]int, len(c.rows))
+		for i, row := range c.rows {
+			c.byKey[pgoutput.KeyOf(row, c.key)] = i
+		}
+	}
+	at, found := c.byKey[before]
+	switch {
+	case !found:
+		return true
+	case after != before:
+		c.rows[at] = nil
+		delete(c.byKey, before)
+		return true
+	case c.table.Columns == nil && len(change.Row) != len(c.definition.Columns):
+		return false
+	}
+	for i := range c.definition.Columns {
+		column := &c.definition.Columns[i]
+		from := change.Table.Index(column.Name)
+		if from < 0 || !column.SameForm(&change.Table.Columns[from]) {
+			return false
+		}
+		if f := change.Row[from]; f.Kind != pgoutput.Unchanged {
+			c.bytes += len(f.Text) - len(c.rows[at][i].Text)
+			c.rows[at][i] = pgoutput.Field{Kind: f.Kind, Text: bytes.Clone(f.Text)}
+		}
+	}
+	return c.bytes <= 2*maxChunkBytes || len(c.rows) == 1
+}
+
+// digest identifies the rows.
+func (c *snapshotChunk) digest() uint64 {
+	hash := xxh3.New()
+	var event []byte
+	for _, row := range c.rows {
+		event = c.definition.AppendRead(event[:0], row)
+		_, _ = hash.Write(event) // it never fails
+	}
+	return hash.Sum64()
+}
+
+// beginChunkQuery starts the transaction of a chunk, and returns its visibility, horizon and time.
+//
+// The lock comes before the snapshot, to which a table that is rewritten later would look empty. Taking a
+// transaction id makes the server flush its log soon, which lets the stream reach the horizon.
+const beginChunkQuery = `BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; LOCK TABLE %s IN ACCESS SHARE MODE;
+SELECT txid_current_snapshot(), horizon, (extract(epoch FROM clock_timestamp()) * 1000000)::int8,
+  CASE WHEN horizon > pg_current_wal_flush_lsn() THEN txid_current() END
+FROM pg_current_wal_insert_lsn() horizon`
+
+// readChunk reads the next rows of a table's scan, or those of some keys. It returns nil if it must be
+// called again later. It must be called within lookups.use.
+func (s *snapshots) readChunk(ctx context.Context, t *trackedSource, keys []pgoutput.Key) (*snapshotChunk, error) {
+	conn := s.lookups.conn
+	defer func() { _ = conn.Exec(ctx, "ROLLBACK").Close() }() // after a failure, the next use reconnects
+	results, err := conn.Exec(ctx, fmt.Sprintf(beginChunkQuery, t.plan.relation())).ReadAll()
+	if err != nil {
+		return nil, err
+	}
+	if len(results) != 3 || len(results[2].Rows) != 1 || len(results[2].Rows[0]) < 3 {
+		return nil, errors.New("the server does not respond like a PostgreSQL server")
+	}
+	start := results[2].Rows[0]
+	micros, _ := strconv.ParseInt(string(start[2]), 10, 64)
+	c := &snapshotChunk{
+		table: t, rereads: len(keys), visibility: parseVisibility(start[0]), horizon: parseLSN(start[1]), time: micros * 1000,
+	}
+	s.unseen = slices.DeleteFunc(s.unseen, c.visibility.sees)
+	if len(s.unseen) > 0 {
+		return nil, nil
+	}
+	plans, err := s.planTables(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	plan := plans[0]
+	if plan.signature != t.plan.signature {
+		s.checkDue = true
+		return nil, nil
+	}
+	c.definition, c.key = plan.definition, plan.keyIn(plan.definition)
+
+	operator, limit := "IN", len(keys)
+	if c.rereads == 0 {
+		operator, limit = ">", cmp.Or(t.ahead.Limit, firstChunkRows)
+		if len(t.ahead.After) > 0 {
+			keys = []pgoutput.Key{pgoutput.Key(t.ahead.After)}
+		}
+	}
+	query, parameters := plan.selectRows(operator, keys, limit)
+	result := conn.ExecParams(ctx, query, asBytes(parameters), nil, nil, nil)
+	for c.bytes < maxChunkBytes && result.NextRow() {
+		c.add(result.Values())
+	}
+	cut := c.bytes >= maxChunkBytes && len(c.rows) < limit
+	if cut {
+		_ = conn.Conn().Close() // the rest may be gigabytes
+	}
+	if _, err = result.Close(); err != nil && !cut {
+		return nil, err
+	}
+
+	nextLimit := max(1, min(8*limit, maxChunkRows, (len(c.rows)+1)*(maxChunkBytes/2)/(c.bytes+1)))
+	if c.rereads > 0 {
+		t.rereadLimit = nextLimit
+		if cut {
+			return nil, nil
+		}
+		return c, nil
+	}
+	c.cursor = scanCursor{
+		After: t.ahead.After, Limit: nextLimit, Rows: t.ahead.Rows + uint64(len(c.rows)), ended: !cut && len(c.rows) < limit,
+	}
+	if len(c.rows) > 0 {
+		c.cursor.After = []byte(pgoutput.KeyOf(c.rows[len(c.rows)-1], c.key))
+	}
+	return c, nil
+}

@@ -1,0 +1,241 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// A source with snapshots has partitions. streamPartition has the changes, and each table stores its
+// tableState in one without a name.
+//
+// For an ingestor, each chunk is a further partition, so that the sequence of changes is unaffected. After a
+// crash, a chunk with the same digest resumes exactly.
+//
+// For SQL tables, chunks and changes need one order, so both are in streamPartition. Their sequence is the
+// serial, which no session repeats; bundled.OpResume and bundled.ChangeNumber remove the duplicates instead.
+const streamPartition = 1
+
+// maxStoredKey is the longest key that fits into the identity of a partition.
+const maxStoredKey = 450
+
+// tableState is stored as JSON in the identity of a partition.
+type tableState struct {
+	// ID is a hash of bundled.CapturedTable.ID.
+	ID uint64 `json:"id"`
+	// Signature, Partitions and Seek are those under which the snapshot began; see snapshots.adopt.
+	Signature  uint64     `json:"signature,omitempty"`
+	Partitions uint64     `json:"partitions,omitempty"`
+	LastLeaf   uint32     `json:"last_leaf,omitempty"`
+	Seek       uint64     `json:"seek,omitempty"`
+	Cursor     scanCursor `json:"cursor"`
+	Done       bool       `json:"done,omitempty"`
+	// Digest and ChunkRows are set in the partition of a chunk, where the other fields apply after it.
+	Digest    uint64 `json:"digest,omitempty"`
+	ChunkRows uint64 `json:"chunk_rows,omitempty"`
+}
+
+// scanCursor is how far a table has been read.
+type scanCursor struct {
+	// After is the pgoutput.Key of the last row, and Limit the number of rows to read next.
+	After []byte `json:"after,omitempty"`
+	Limit int    `json:"limit,omitempty"`
+	Rows  uint64 `json:"rows,omitempty"`
+	ended bool
+}
+
+func (st tableState) encode() []byte {
+	if st.Done || len(st.Cursor.After) > maxStoredKey {
+		st.Cursor.After = nil
+	}
+	text, _ := json.Marshal(st) // none of its types can fail
+	return text
+}
+
+func (t *trackedSource) storedState() sdk.Partition {
+	return sdk.Partition{Number: t.partition, Identity: t.state.encode()}
+}
+
+// chunkPartition is the partition of a chunk.
+type chunkPartition struct {
+	number uint32
+	digest uint64
+}
+
+// storedChunk is a chunk of an earlier session. In its position, lsn is the digest and sequence the row.
+type storedChunk struct {
+	sdk.Partition
+	state tableState
+}
+
+// acknowledged returns how many rows of a chunk with the given digest need not be sent again.
+func (c storedChunk) acknowledged(digest uint64) uint64 {
+	if at := parsePartitionPosition(c.Position); at.lsn == digest {
+		return at.sequence
+	}
+	return 0
+}
+
+// newSnapshots returns nil if a source has no partitions. That includes an ingestor which got SNAPSHOT when
+// it had a position already.
+func newSnapshots(r sdk.SourceRequest, in *stream) (*snapshots, error) {
+	s := &snapshots{
+		stream: in, lookups: in.lookups, seek: r.Start.Seek,
+		targets: map[uint32]*relationTargets{}, lastPartition: streamPartition,
+	}
+	s.lookups.config = in.lookups.config.Copy()
+	maps.Copy(s.lookups.config.RuntimeParams, map[string]string{"lock_timeout": "1s", "row_security": "off", "jit": "off"})
+	text := r.Options[bundled.TablesOption]
+	if text == "" {
+		if len(r.Partitions) == 0 && (r.Options[bundled.SnapshotOption] != "true" || len(r.Position) > 0) {
+			return nil, nil
+		}
+		return s, nil
+	}
+	var tables []bundled.CapturedTable
+	if json.Unmarshal([]byte(text), &tables) != nil {
+		return nil, sdk.Definitive(errors.New("the option 'tables' is malformed; only CREATE TABLE should set it"))
+	}
+	s.keyed = true
+	for _, t := range tables {
+		name := quoteAll(strings.SplitN(t.Source, ".", 2), ".")
+		s.tables = append(s.tables, &trackedSource{CapturedTable: t, quotedName: name})
+	}
+	return s, nil
+}
+
+// runningQuery lists the transactions of the database that may have written something.
+const runningQuery = `SELECT backend_xid FROM pg_catalog.pg_stat_activity
+WHERE datname = current_database() AND backend_xid IS NOT NULL
+UNION ALL SELECT transaction FROM pg_catalog.pg_prepared_xacts WHERE database = current_database()`
+
+// open restores the state of the tables from stored partitions, and validates those that may have to be
+// read. It returns the partitions to keep.
+func (s *snapshots) open(ctx context.Context, r sdk.SourceRequest, stored []sdk.Partition) (kept []sdk.Partition, err error) {
+	for _, p := range r.Partitions {
+		s.lastPartition = max(s.lastPartition, p.Number)
+	}
+	err = s.lookups.use(ctx, func(ctx context.Context) error {
+		running, err := s.lookups.query(ctx, runningQuery)
+		s.unseen = nil
+		for _, row := range running {
+			s.unseen = append(s.unseen, parseID(row[0]))
+		}
+		if err == nil && !s.keyed && r.Options[bundled.SnapshotOption] == "true" {
+			s.tables, err = s.lookups.publishedTables(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		kept = s.restore(stored)
+		active := s.activeTables()
+		plans, err := s.planTables(ctx, active...)
+		for i, t := range active {
+			t.plan = plans[i]
+		}
+		return err
+	})
+	return kept, err
+}
+
+// restore sets the state of each table, and returns the partitions to keep.
+func (s *snapshots) restore(stored []sdk.Partition) (kept []sdk.Partition) {
+	byTable := map[uint64][]storedChunk{}
+	for _, p := range stored {
+		c := storedChunk{Partition: p}
+		if p.Number != streamPartition && json.Unmarshal(p.Identity, &c.state) == nil {
+			byTable[c.state.ID] = append(byTable[c.state.ID], c)
+		}
+	}
+	for i, t := range s.tables {
+		t.index, t.state, t.partition, t.leftovers = i, tableState{ID: xxh3.HashString(t.ID)}, 0, nil
+		own := byTable[t.state.ID]
+		slices.SortStableFunc(own, func(a, b storedChunk) int { return cmp.Compare(a.state.Cursor.Rows, b.state.Cursor.Rows) })
+		for _, c := range own {
+			switch {
+			case c.Name == "":
+				t.state, t.partition = c.state, c.Number
+			case c.acknowledged(c.state.Digest) == c.state.ChunkRows: // only its checkpoint is missing
+				t.state.Signature, t.state.Cursor, t.state.Done = c.state.Signature, c.state.Cursor, c.state.Done
+			default:
+				t.leftovers = append(t.leftovers, c)
+			}
+		}
+		if t.partition == 0 {
+			t.partition = s.newPartition()
+		}
+		t.ahead = t.state.Cursor
+		kept = append(kept, t.storedState())
+		for n := 0; n < len(t.leftovers) && !t.state.Done; n++ {
+			kept = append(kept, t.leftovers[n].Partition)
+		}
+	}
+	return kept
+}
+
+func (s *snapshots) newPartition() uint32 {
+	s.lastPartition++
+	return s.lastPartition
+}
+
+// restartLostScan starts a scan again if its key was too long to be stored.
+func (s *snapshots) restartLostScan(t *trackedSource) {
+	if t.state.Done || t.ahead.Rows == 0 || len(t.ahead.After) > 0 {
+		return
+	}
+	t.state.Cursor, t.ahead = scanCursor{}, scanCursor{}
+	if !s.keyed {
+		s.addNotice(&notice{gap: fmt.Sprintf("the snapshot of %s repeats its rows, "+
+			"because it cannot resume at a key of more than %d bytes",
+			t.Source, maxStoredKey)})
+	}
+}
+
+// emitPartition adds the rows of an ingestor's chunk, in place of the table's first leftover if there is one.
+//
+// If their rows differ, the host must record that some may count twice. It does so if a partition goes back,
+// or is retired with rows in flight.
+func (s *snapshots) emitPartition(c *snapshotChunk) {
+	t, begin := c.table, new(notice)
+	var finished []uint32
+	if len(c.rows) > 0 {
+		p, first := &chunkPartition{s.newPartition(), c.digest()}, 0
+		if len(t.leftovers) > 0 {
+			old := t.leftovers[0]
+			t.leftovers = t.leftovers[1:]
+			if old.state.Digest == p.digest || len(old.Position) > 0 {
+				p.number, first = old.Number, int(old.acknowledged(p.digest))
+			} else {
+				begin.retired = []uint32{old.Number}
+			}
+		}
+		state := t.state
+		state.Digest, state.ChunkRows = p.digest, uint64(len(c.rows))
+		begin.announced = []sdk.Partition{{Number: p.number, Name: "the snapshot", Identity: state.encode()}}
+		s.addNotice(begin)
+		for i := first; i < len(c.rows); i++ {
+			s.event = c.definition.AppendRead(s.event[:0], c.rows[i])
+			s.addRow(c, i, p)
+		}
+		finished = append(finished, p.number)
+	}
+	for ; t.state.Done && len(t.leftovers) > 0; t.leftovers = t.leftovers[1:] {
+		finished = append(finished, t.leftovers[0].Number)
+	}
+	s.checkpoint(t, finished)
+	if !s.scanning() {
+		s.lookups.close()
+	}
+}

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"bytes"
+	"math"
+	"testing"
+
+	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+func TestVisibilityAcrossWraparound(t *testing.T) {
+	v := parseVisibility([]byte("4294967290:4294967301:4294967290,4294967299"))
+	for xid, want := range map[uint32]bool{4294967289: true, 4294967290: false, 3: false, 4: true, 5: false, 9: false} {
+		if v.sees(xid) != want {
+			t.Errorf("transaction %d: want %t", xid, want)
+		}
+	}
+}
+
+// tuple returns fields from their texts, in which "-" is an unchanged value.
+func tuple(texts ...string) (fields []pgoutput.Field) {
+	for _, text := range texts {
+		fields = append(fields, pgoutput.Field{Kind: pgoutput.Text, Text: []byte(text)})
+		if text == "-" {
+			fields[len(fields)-1].Kind = pgoutput.Unchanged
+		}
+	}
+	return fields
+}
+
+func TestChunkFollowsTheChangesThatItDidNotSee(t *testing.T) {
+	definition := pgoutput.NewTable(1, "s", "t")
+	table := &trackedSource{plan: &tablePlan{sourceTable: sourceTable{OID: 1}, keyNames: []string{"k"}}}
+	table.Snapshot = true
+	for _, name := range []string{"k", "n", "big"} {
+		definition.AddColumn(name, oidInt4)
+		table.Columns = append(table.Columns, bundled.CapturedColumn{Name: name, Field: name, Member: name, Key: name == "k"})
+	}
+	c := &snapshotChunk{table: table, definition: definition, key: []int{0}, visibility: visibility{next: 8}, horizon: 21}
+	for _, key := range []string{"1", "2", "3", "4"} {
+		c.add(asBytes([]string{key, "0", "99"}))
+	}
+	c.cursor.ended = true
+	in := &stream{maxPayload: 1000}
+	in.snapshots = &snapshots{
+		stream: in, keyed: true, tables: []*trackedSource{table}, targets: map[uint32]*relationTargets{}, waiting: []*snapshotChunk{c},
+	}
+	commit := func(xid uint32, lsn uint64, changes ...pgoutput.Change) {
+		in.Begin(pgoutput.Transaction{LSN: lsn, XID: xid})
+		for _, change := range changes {
+			change.Table = definition
+			in.Change(&change)
+		}
+		in.Commit(lsn + 1)
+		if err := in.snapshots.step(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	commit(7, 10, pgoutput.Change{Op: "delete", Old: tuple("1", "", "")}, pgoutput.Change{Op: "insert", Row: tuple("1", "0", "99")})
+	commit(8, 20,
+		pgoutput.Change{Op: "update", Row: tuple("2", "5", "-")},
+		pgoutput.Change{Op: "update", Old: tuple("3", "", ""), Row: tuple("0", "0", "-")},
+		pgoutput.Change{Op: "delete", Old: tuple("4", "", "")})
+
+	// The moved row is yet to be read, so the snapshot does not end, and the position stays before the move.
+	const want = `"k":4}{"_table":1,"_change":3,"k":1,"n":0,"big":99}{"_table":1,"_change":3,"k":2,"n":5,"big":99}`
+	if !bytes.HasSuffix(in.chunk.text, []byte(want)) || in.chunk.last().position != (position{20, 1, 3}) {
+		t.Errorf("got %s at %v", in.chunk.text, in.chunk.last().position)
+	}
+}
+
+func TestLargestStateFitsAPartition(t *testing.T) {
+	const most = math.MaxUint64
+	cursor := scanCursor{After: make([]byte, maxStoredKey), Limit: maxChunkRows, Rows: most}
+	state := tableState{most, most, most, math.MaxUint32, most, cursor, false, most, most}
+	if size := len(state.encode()); size > sdk.MaxPartitionBytes-len("the snapshot") {
+		t.Errorf("it has %d bytes", size)
+	}
+}

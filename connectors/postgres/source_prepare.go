@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// prepare validates the slot and the tables over a replication connection, and sets the fields of a stream
+// that depend on them. The caller closes the connection of in.snapshots after an error.
+func (s *source) prepare(
+	ctx context.Context, r sdk.SourceRequest, session *pgconn.PgConn, in *stream,
+) (opened sdk.SourceOpened, err error) {
+	name, publication := r.Options[bundled.SlotOption], r.Options["publication"]
+	encoding := session.ParameterStatus("server_encoding")
+	in.transcoder = newTranscoder(encoding)
+	in.lookups = lookups{config: s.sideConfig(in.conn.RemoteAddr()), publication: publication}
+	if in.transcoder != nil {
+		in.lookups.config.RuntimeParams["client_encoding"] = encoding
+		if in.lookups.publication, err = in.transcoder.adopt(ctx, session, publication); err != nil {
+			return opened, err
+		}
+	}
+	// The session reads the catalog in UTF-8, unless that too may hold any bytes.
+	switches := in.transcoder != nil && encoding != "SQL_ASCII"
+	if switches {
+		if err = session.Exec(ctx, "RESET client_encoding").Close(); err != nil {
+			return opened, err
+		}
+	}
+	if in.snapshots, err = newSnapshots(r, in); err != nil {
+		return opened, err
+	}
+
+	s.slot, err = inspectSlot(ctx, session, name, publication)
+	if s.slot.missing && in.snapshots.takesSnapshot(r) {
+		if err = in.snapshots.createSlot(ctx, r, session); err == nil {
+			s.slot, err = inspectSlot(ctx, session, name, publication)
+		}
+	}
+	if err != nil {
+		return opened, s.slot.withLoss(err, r.Position)
+	}
+	s.unchanged, s.paths = map[string]bool{}, r.Paths
+	in.openedAt, in.paths = s.slot.end, r.Paths
+	if in.snapshots == nil {
+		in.last, opened, s.gap = s.slot.resume(r)
+	} else {
+		in.decoder.TuplesOnly = in.snapshots.keyed
+		in.last, opened, err = s.resumePartitions(ctx, r, in.snapshots)
+	}
+	if err == nil && !in.decoder.TuplesOnly {
+		s.omitted, err = omittedColumns(ctx, session, publication, s.paths)
+	}
+	if err == nil && switches {
+		_, err = in.transcoder.adopt(ctx, session, publication)
+	}
+	return opened, err
+}
