@@ -6,11 +6,13 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -18,6 +20,7 @@ import (
 	"github.com/nervix-go/nervix/connectors/kafka/schemaregistry"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -57,6 +60,7 @@ type source struct {
 	log     *slog.Logger
 	topic   topic  // as of Open
 	group   string // empty under OFFSET BY DOMAIN
+	upserts bool   // see bundled.UpsertsOption
 	// identity is stored with each partition; see origin.
 	identity []byte
 	// starts are the offsets of partitions that have no stored or committed one.
@@ -104,6 +108,7 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 	defer cancel()
 	r.Instances = max(r.Instances, 1)
 	s.request, s.group = r, r.Options["group"]
+	s.upserts = r.Options[bundled.UpsertsOption] == "true"
 	s.log = cmp.Or(r.Environment.Log, slog.Default()).With("topic", r.Options["topic"])
 	s.life, s.stop = context.WithCancel(context.Background())
 	s.changed, s.news = make(chan struct{}), true
@@ -313,6 +318,8 @@ func (s *source) append(b *sdk.Batch, r *kgo.Record, serial uint64, gap bool) bo
 	case gap || r.Attrs.IsControl():
 		b.Progress(at)
 		return true
+	case r.Value == nil && s.upserts:
+		b.Append([]byte(bundled.Tombstone), at)
 	case r.Value == nil && s.request.Client["tombstones"] != "error":
 		b.Progress(at)
 		b.Skip(1)
@@ -343,7 +350,9 @@ func (s *source) append(b *sdk.Batch, r *kgo.Record, serial uint64, gap bool) bo
 	b.SetInt64(columnPartition, int64(r.Partition))
 	b.SetInt64(columnOffset, r.Offset)
 	b.SetInt64(columnTimestamp, r.Timestamp.UnixNano())
-	if r.Key != nil {
+	if s.upserts && !utf8.Valid(r.Key) {
+		b.SetText(columnKey, `\x`+hex.EncodeToString(r.Key))
+	} else if r.Key != nil {
 		b.SetBytes(columnKey, r.Key) // stays null unless it is UTF-8
 	}
 	if len(r.Headers) > 0 && b.Wants(columnHeaders) {

@@ -76,6 +76,8 @@ type Options struct {
 	// LenientTime, if not nil, parses a time that is not RFC 3339 into nanoseconds since the Unix epoch.
 	// An empty string is then null.
 	LenientTime func(text []byte) (ns int64, ok bool)
+	// NonFinite lets a float be one of the strings "NaN", "Infinity" and "-Infinity" in JSON.
+	NonFinite bool
 }
 
 // IsUnread reports whether nothing reads the field with the given index.

@@ -298,6 +298,9 @@ func viewLines(p planner.Step) string {
 	for _, w := range p.SQLWarnings() {
 		lines = append(lines, fmt.Sprintf("warning[%s]: %s", w.Code, w.Message))
 	}
+	for _, warning := range p.Change.AbandonedSlots() {
+		lines = append(lines, "warning: "+warning)
+	}
 	for _, r := range p.Change.Restarts {
 		lines = append(lines, object(r.Ref.Kind, r.Ref.Name)+" is reset, because "+r.Reason)
 	}

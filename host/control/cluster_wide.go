@@ -47,7 +47,8 @@ func (ld *Leader) dropCluster(h call, s *ast.Drop) response {
 			"another change of domain "+string(s.Name.Name)+" is in progress")
 	}
 	defer ld.unlock(s.Name.Name)
-	a, _ := ld.commitBody(h, &registry.DropDomain{Name: s.Name.Name}, subject(s)+" dropped")
+	text := subject(s) + " dropped" + ld.abandonedSlots(s.Name.Name)
+	a, _ := ld.commitBody(h, &registry.DropDomain{Name: s.Name.Name}, text)
 	if a.disposition() == Completed {
 		ld.preflight.Sweep()
 	}

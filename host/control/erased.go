@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/registry"
@@ -89,4 +90,21 @@ func (ld *Leader) logErased(domain ident.Domain, lines string) {
 	for _, line := range strings.Split(lines, "\nwarning: ")[1:] {
 		ld.cfg.Logger.Info("stored state was erased", "domain", string(domain), "detail", line)
 	}
+}
+
+// abandonedSlots returns a line for each replication slot that dropping a domain leaves behind, each
+// beginning with a newline.
+func (ld *Leader) abandonedSlots(domain ident.Domain) (lines string) {
+	d := ld.State().Domains[domain]
+	if d == nil {
+		return ""
+	}
+	at, bad := ld.preflight.Read(d)
+	if len(bad) > 0 {
+		return ""
+	}
+	for _, warning := range model.AbandonedSlots(at.Catalog, catalog.New(domain, nil)) {
+		lines += "\nwarning: " + warning
+	}
+	return lines
 }

@@ -36,10 +36,10 @@ func (c *candidate) resetIngestor(i int, s *ast.ResetIngestor) {
 		c.atChange(i, ownedError(e.def, s.Name.Span, "reset"))
 		return
 	}
-	if !canRewind(c.now, e.def) {
+	if !canRewind(c.now, e.def) && !takesSnapshot(c.now.Find(c.now.Declared(ref))) {
 		c.atChange(i, fault.At(fault.StageCheck, fault.RequestUnsupported, s.Name.Span,
 			object(ref)+" cannot be reset, because its source does not keep the records that were read",
-			"only files, S3 and Kafka can be read again; send the records to the source again instead"))
+			"only files, S3, Kafka and a SNAPSHOT can be read again; send the records to the source again instead"))
 		return
 	}
 	c.touched[ref] = i

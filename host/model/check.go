@@ -147,6 +147,7 @@ func (c *candidate) check(changes []ast.Statement, objects func() []ident.Ref) (
 	}
 	result.Warnings, _ = c.warnings.sorted()
 	c.recordFirstReads()
+	c.recordSerial()
 	c.difference(result)
 	c.listSQLEffects(result)
 	c.compareState(graph, result)

@@ -43,8 +43,8 @@ func (n *node) codec(c ast.Coding) *Codec {
 		return n.b.g.Codec(c.Codec.Name)
 	}
 	if c.Format == ast.InlineDebezium && !n.emits() {
-		n.r.at(fault.StageCheck, fault.SQLUnsupported, c.Span, "DECODE DEBEZIUM is not supported",
-			"decode the change events as JSON")
+		n.r.at(fault.StageCheck, fault.SQLUnsupported, c.Span, "DECODE DEBEZIUM needs a table with a PRIMARY KEY",
+			"declare the key of the source table, or decode the change events as JSON")
 		return nil
 	}
 	return n.b.inlineCodec(n.r, c.Format, c.Schema.Name, c.Span)

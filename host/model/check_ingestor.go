@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // ingestor checks an ingestor. Its failures happen before a branch exists, so its expressions and error records have none.
@@ -42,6 +43,7 @@ func decodingOptions(plan *Ingestor) (o codec.Options) {
 	def := plan.Definition
 	if ast.IsGenerated(def) && def.Decode.Format != "" {
 		o.LenientTime = scan.LenientDatetime
+		o.NonFinite = def.Decode.Format == ast.InlineDebezium || def.Source.Options.Find(bundled.TablesOption) != nil
 	}
 	// An expression reads a field by its name, and INHERIT by that of a field of its target.
 	named := map[ident.Name]bool{}
@@ -159,7 +161,7 @@ func (n *node) decoder(def *ast.CreateIngestor, plan *Ingestor) {
 	if def.Decode.Format != "" && def.Decode.Schema.Name == "" {
 		n.ambiguousSchema(def)
 	}
-	codec := n.codec(def.Decode)
+	codec := n.ingestorCodec(def)
 	if codec == nil {
 		return
 	}

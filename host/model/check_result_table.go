@@ -21,11 +21,17 @@ type ResultTable struct {
 	// Backfills has, for each emitter of the view, the value of ast.OpField with which it alone gets the rows
 	// that were sent before it existed.
 	Backfills []string
+	// Changes is nil without APPLY CHANGES.
+	Changes *TableChanges
 }
 
 func (n *node) resultTable() {
 	def, plan := n.e.def.(*ast.CreateResultTable), new(ResultTable)
 	if !n.relationalInputs(&plan.Relational) {
+		return
+	}
+	if def.ApplyChanges {
+		n.keyedTable(def, plan)
 		return
 	}
 	plan.Rows = n.rowSchema(n.input)

@@ -72,6 +72,7 @@ func (c *candidate) compileSQL() {
 		for _, ref := range affected {
 			c.compile(ref)
 		}
+		c.compileCaptures(affected)
 		changed = c.restartDownstream(affected)
 	}
 }
@@ -96,7 +97,11 @@ func (c *candidate) compile(ref ident.Ref) {
 	var out *sqlOutcome
 	switch def := e.def.(type) {
 	case *ast.CreateTable:
-		out = c.compileTable(ref, def)
+		if len(def.Key) > 0 {
+			out = c.compileKeyedTable(ref, def)
+		} else {
+			out = c.compileTable(ref, def)
+		}
 	case *ast.CreateView:
 		out = c.compileView(ref, def)
 	}

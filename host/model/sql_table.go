@@ -34,6 +34,8 @@ func (c *candidate) compileTable(ref ident.Ref, table *ast.CreateTable) *sqlOutc
 		if c.base.Find(ingestor) != nil { // the table takes the place and the position of an ingestor
 			compiled.FirstRead = 1
 		}
+	case len(old.Key) > 0:
+		out.reset = "its key is removed"
 	case c.replacesSource(old, table):
 		out.reset = "its source is replaced"
 	case slices.Contains(c.resets, ingestor):
@@ -109,7 +111,7 @@ func (c *candidate) recordFirstReads() {
 	for _, name := range names {
 		ref := c.ref(ident.KindTable, name)
 		e := c.entry(ref)
-		if e == nil || c.sql.restored[ref] || c.hasBeenRead(ref) {
+		if e == nil || c.sql.restored[ref] || c.hasBeenRead(ref) || ast.AsKeyedTable(e.def) != nil {
 			continue
 		}
 		compiled := compiledOf(e.def)

@@ -192,6 +192,7 @@ func (c *candidate) plan(
 ) *sqlOutcome {
 	env, lookups := c.environment(definitions)
 	env.Generation, env.Sorted = generation, view.DefName() == SortedView
+	env.Serial = c.serialOf(view, generation)
 	env.Replay = func(name ident.Name) bool {
 		table := c.ref(ident.KindTable, name)
 		return wantsReplay(table) && canReplay(definitions, table)
@@ -231,6 +232,9 @@ func (c *candidate) plan(
 	slices.SortFunc(uses, compareRefs)
 	for _, ref := range slices.CompactFunc(uses, func(a, b ident.Ref) bool { return compareRefs(a, b) == 0 }) {
 		compiled.Uses = append(compiled.Uses, objectOf(ref))
+		if ast.AsKeyedTable(definitions.Find(ref)) != nil {
+			compiled.Serial = env.Serial
+		}
 		if ref.Kind == ident.KindTable && env.Replay(ref.Name) {
 			compiled.Replayed = append(compiled.Replayed, objectOf(ref))
 		}

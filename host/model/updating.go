@@ -29,7 +29,7 @@ func relayFields(c catalog.Catalog, name ident.Name) []ast.FieldDecl {
 }
 
 // updatingTable returns the result table of a relay that is an updating view, and otherwise nil. Such a
-// relay starts with ast.OpField, and a result table with weighted input writes it.
+// relay starts with ast.OpField, and a result table with weighted input or APPLY CHANGES writes it.
 func updatingTable(c catalog.Catalog, relay ident.Name) *ast.CreateResultTable {
 	if fields := relayFields(c, relay); len(fields) == 0 || fields[0].Name.Name != ast.OpField {
 		return nil
@@ -37,6 +37,9 @@ func updatingTable(c catalog.Catalog, relay ident.Name) *ast.CreateResultTable {
 	isWeight := func(f ast.FieldDecl) bool { return f.Name.Name == ast.WeightField }
 	for writer := range c.Upstream(ident.Ref{Domain: c.Domain, Kind: ident.KindRelay, Name: relay}) {
 		table, ok := c.Find(writer).(*ast.CreateResultTable)
+		if ok && table.ApplyChanges {
+			return table
+		}
 		if ok && len(table.Inputs.From) > 0 && slices.ContainsFunc(relayFields(c, table.Inputs.From[0].Relay.Name), isWeight) {
 			return table
 		}
@@ -95,7 +98,14 @@ func StaleSinkWarnings(c catalog.Catalog) (warnings []string) {
 
 // needsBackfill reports whether def, which may be nil, is an emitter of an updating view that existed before
 // the changes. The view's relay must then pause, so that no node passes the backfill on without the emitter.
+// The same holds for any reader of a table with a key.
 func (c *candidate) needsBackfill(def ast.Definition) bool {
+	inputs, _ := catalog.RelaysOf(def)
+	for _, relay := range inputs {
+		if keyedOwner(c.base, c.base.Find(c.ref(ident.KindRelay, relay))) != nil {
+			return true
+		}
+	}
 	e, ok := def.(*ast.CreateEmitter)
 	return ok && len(e.Inputs.From) == 1 && updatingTable(c.base, e.Inputs.From[0].Relay.Name) != nil
 }

@@ -15,6 +15,8 @@ type Environment struct {
 	Catalog Catalog
 	// Generation is part of the names of private definitions, as the 1 in totals__1_3.
 	Generation int
+	// Serial is the ast.Compiled.Serial of a view.
+	Serial int
 	// Replay reports whether the view needs its own ingestor for a table, because the table's ingestor has
 	// already read some rows.
 	Replay func(table ident.Name) bool

@@ -15,10 +15,15 @@ import (
 )
 
 // CompileTable returns the schema, relay and ingestor of a table, which all have its name.
+// A table with a key has further definitions, and no ingestor if it is captured; see CompileCapture.
 func CompileTable(t *ast.CreateTable, env Environment) (definitions []ast.Definition, errs fault.Diagnostics) {
 	defer recoverFailure(&errs)
 	c := newCompiler(t.Name, env)
-	c.ingest(c.name, t, c.bindTable(t))
+	if len(t.Key) > 0 {
+		c.keyedTable(t)
+	} else {
+		c.ingest(c.name, t, c.bindTable(t))
+	}
 	return c.plan.Definitions, nil
 }
 
@@ -33,8 +38,11 @@ type table struct {
 	lateness  int64
 }
 
-func (c *compiler) bindTable(t *ast.CreateTable) *table {
-	bound := &table{decoded: c.decodedFields(t), source: newStream(""), timeField: -1}
+func (c *compiler) bindTable(t *ast.CreateTable) *table { return c.bindColumns(t, c.decodedFields(t)) }
+
+// bindColumns binds the columns of a table to the fields that its codec produces.
+func (c *compiler) bindColumns(t *ast.CreateTable, fields []field) *table {
+	bound := &table{decoded: fields, source: newStream(""), timeField: -1}
 	decoded := c.readRelay(bound.source, bound.decoded)
 	columns := make([]binding, len(t.Columns))
 	// A computed column can read the plain ones, the computed ones before it, and the codec's other fields.
@@ -162,6 +170,9 @@ func (c *compiler) readTable(t *ast.CreateTable) *scope {
 	defer c.enterReference()()
 	name := t.DefName()
 	c.dependOn(ident.Ref{Kind: ident.KindTable, Name: name})
+	if len(t.Key) > 0 {
+		return c.readKeyedTable(t)
+	}
 	bound := c.bindTable(t)
 	if c.replays[name] == "" && c.needsReplay(name) {
 		c.replays[name] = c.privateName()

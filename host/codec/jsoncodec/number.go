@@ -247,6 +247,10 @@ func (d *decoder) decimal(i int) (mantissa uint64, points, next int, ok bool) {
 // float64 reads a number as the nearest float64 and returns its bits. A short decimal is one exact division: both sides are exact, so
 // the result is rounded once. Overflow is an error.
 func (d *decoder) float64(index, i int) (v uint64, next int) {
+	if d.buf[i] == '"' {
+		x, next := d.nonFinite(index, i)
+		return math.Float64bits(x), next
+	}
 	begin := i
 	minus := d.buf[i] == '-'
 	if minus {
@@ -289,6 +293,10 @@ func (d *decoder) float64(index, i int) (v uint64, next int) {
 
 // float32 is rounded once, from the decimal; beyond the range it is an infinity.
 func (d *decoder) float32(index, i int) (v uint32, next int) {
+	if d.buf[i] == '"' {
+		x, next := d.nonFinite(index, i)
+		return math.Float32bits(float32(x)), next
+	}
 	begin := i
 	minus := d.buf[i] == '-'
 	if minus {
@@ -310,6 +318,18 @@ func (d *decoder) float32(index, i int) (v uint32, next int) {
 	}
 	x, _ := strconv.ParseFloat(d.view(n), 32) // the grammar was checked: only a range error is left, and it comes with the infinity
 	return math.Float32bits(float32(x)), n.end
+}
+
+var nonFiniteFloats = map[string]float64{`"NaN"`: math.NaN(), `"Infinity"`: math.Inf(1), `"-Infinity"`: math.Inf(-1)}
+
+// nonFinite reads a float from a string, which only codec.Options.NonFinite allows.
+func (d *decoder) nonFinite(index, i int) (x float64, next int) {
+	for text, x := range nonFiniteFloats {
+		if d.options.NonFinite && d.word(i, text) {
+			return x, i + len(text)
+		}
+	}
+	return 0, d.failType(i, index)
 }
 
 func (d *decoder) numeralOf(index, i int) (numeral, bool) {

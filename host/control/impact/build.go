@@ -274,6 +274,7 @@ func (b *builder) views() {
 	for _, w := range b.SQLWarnings() {
 		b.out.Warnings = append(b.out.Warnings, w.Message+" ["+string(w.Code)+"]")
 	}
+	b.out.Warnings = append(b.out.Warnings, b.Change.AbandonedSlots()...)
 	for _, r := range b.Change.Restarts {
 		b.add(StateResets, r.Ref, b.Change.ExplainRestart(r))
 	}

@@ -63,7 +63,8 @@ func StoredIdle(d *registry.Domain, ingestor *registry.Definition) bool {
 	owner, _ := StoredOwner(ingestor)
 	isReader := func(k registry.Key) bool { return k.Kind.Operator() && k != ingestor.Key }
 	relay := registry.Key{Kind: ident.KindRelay, Name: owner.Name}
-	return owner.Kind == ident.KindTable && !slices.ContainsFunc(d.Referrers(relay), isReader)
+	hasKey := d.Definitions.At(registry.Key{Kind: ident.KindResultTable, Name: owner.Name + ast.RowsSuffix}) != nil
+	return owner.Kind == ident.KindTable && !hasKey && !slices.ContainsFunc(d.Referrers(relay), isReader)
 }
 
 // unparsableSQL rejects a table or view that could be stored but not read back. Its parts can exceed the

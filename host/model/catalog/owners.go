@@ -38,8 +38,9 @@ func (c Catalog) HasReader(relay ident.Name) bool {
 	return false
 }
 
-// Idle reports whether def is the ingestor of a table without a reader. It does not run.
+// Idle reports whether def is the ingestor of a table without a key or a reader. It does not run.
 func (c Catalog) Idle(def ast.Definition) bool {
 	owner := ast.OwnerOf(def)
-	return owner.Kind == ident.KindTable && def.DefKind() == ident.KindIngestor && !c.HasReader(owner.Name)
+	return owner.Kind == ident.KindTable && def.DefKind() == ident.KindIngestor && !c.HasReader(owner.Name) &&
+		ast.AsKeyedTable(c.Find(owner.In(c.Domain))) == nil
 }

@@ -14,7 +14,7 @@ const (
 	InlineText InlineFormat = "TEXT" // the payload is one STRING
 
 	InlineParquet  InlineFormat = "PARQUET"  // columns by name
-	InlineDebezium InlineFormat = "DEBEZIUM" // a change event in JSON; only for ENCODE
+	InlineDebezium InlineFormat = "DEBEZIUM" // a change event in JSON; for ENCODE and tables with a key
 )
 
 // Coding follows DECODE or ENCODE. It is either `USING Codec` or `Format [SCHEMA Schema]`. Unused

@@ -73,11 +73,13 @@ type CreateExpirer struct {
 	Until Expr
 }
 
-// CreateResultTable is `CREATE RESULT TABLE name inputs [KEY Key] [NUMBER COPIES] branch routes`.
+// CreateResultTable is `CREATE RESULT TABLE name inputs [KEY Key] [NUMBER COPIES] [APPLY CHANGES]
+// branch routes`.
 type CreateResultTable struct {
 	CreateProcessor
 	Key          []Expr
 	NumberCopies bool
+	ApplyChanges bool
 }
 
 // References returns the objects that the definition names.

@@ -17,15 +17,29 @@ const (
 	CopyField ident.Name = "_copy"
 	// ItemField is the element of the list that an expander unnests.
 	ItemField ident.Name = "_item"
+	// ReadersField selects the views that read a weighted row of a table with a key: those whose
+	// Compiled.Serial is at most this value, or equals its negation.
+	ReadersField ident.Name = "_readers"
 )
 
-// CreateTable is `CREATE TABLE name [PARALLELISM n] (columns [, watermark]) FROM source DECODE coding`.
+// A table with a key owns these objects, whose names start with its own.
+const (
+	// ChangesSuffix names the relay from its ingestor, RowsSuffix its result table, and WeightedSuffix the
+	// relay that views read.
+	ChangesSuffix  = "__changes"
+	RowsSuffix     = "__rows"
+	WeightedSuffix = "__weighted"
+)
+
+// CreateTable is `CREATE TABLE name [PARALLELISM n] (columns [, watermark] [, key]) FROM source DECODE coding`.
 type CreateTable struct {
 	Create
 	Parallelism Parallelism
 	Columns     []TableColumn
 	// Watermark is nil if the table has no event time.
 	Watermark *Watermark
+	// Key is the PRIMARY KEY, or empty if the table is append-only.
+	Key []SQLName
 	// Text is the list of columns with its parentheses.
 	Text   SQLText
 	Source Source
@@ -76,6 +90,17 @@ func (*CreateTable) DefKind() ident.Kind { return ident.KindTable }
 func (c *CreateTable) References() []Reference {
 	return append(c.Source.references(), c.Decode.references()...)
 }
+
+// AsKeyedTable returns def if it is a table with a key, and otherwise nil. def may be nil.
+func AsKeyedTable(def Definition) *CreateTable {
+	if table, ok := def.(*CreateTable); ok && len(table.Key) > 0 {
+		return table
+	}
+	return nil
+}
+
+// Captured reports whether the table follows a table of PostgreSQL, and so has no DECODE.
+func (c *CreateTable) Captured() bool { return c.Source.Form == ClientPostgres && len(c.Key) > 0 }
 
 // DefKind returns KindView.
 func (*CreateView) DefKind() ident.Kind { return ident.KindView }

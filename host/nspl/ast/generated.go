@@ -37,6 +37,10 @@ type Compiled struct {
 	Generation int `json:"generation"`
 	// FirstRead is the start of the domain, counted from 1, in which a table first has a reader, or 0.
 	FirstRead uint64 `json:"first_read,omitempty"`
+	// Serial identifies the change that began this generation of a table with a key, or of a view that reads
+	// one. Unlike Generation, it is higher after a drop. LastSerial, in each such table, is the highest so far.
+	Serial     int `json:"serial,omitempty"`
+	LastSerial int `json:"last_serial,omitempty"`
 
 	// Uses lists the tables, views, relays, hash maps and functions of a view, also through other views.
 	Uses []Object `json:"uses,omitempty"`

@@ -20,7 +20,7 @@ func (p *parser) coding() (c ast.Coding) {
 	}
 	c.Span = p.tok.Span
 	p.advising("a named codec follows USING; only JSON, CSV, TEXT and PARQUET need no codec", func() {
-		if p.is(string(ast.InlineDebezium)) { // it is not suggested, because it only encodes
+		if p.is(string(ast.InlineDebezium)) { // it is not suggested, because ingestors cannot use it
 			p.advance()
 			c.Format = ast.InlineDebezium
 			return

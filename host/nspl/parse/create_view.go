@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // sqlObjectName parses `[IF NOT EXISTS] name` after TABLE or VIEW, where SQL has that clause.
@@ -62,7 +63,15 @@ func parseCreateTable(p *parser, _ ast.Ident) created {
 	}
 	p.advising(example, func() { p.expect("FROM") })
 	s.Source = p.source()
-	if s.Source.Form != ast.ClientRows {
+	switch {
+	case s.Captured():
+		if p.is("DECODE") {
+			p.unsupported("DECODE on a PostgreSQL table with a key", "name its source instead: SNAPSHOT TABLE 'schema.table'")
+		}
+	case s.Source.Form == ast.ClientPostgres && s.Source.Options.Find(bundled.TableOption) != nil:
+		p.unsupportedAt(s.Source.Span, "following a PostgreSQL table without a PRIMARY KEY",
+			"add PRIMARY KEY (column, ...) to the columns, as the source table has it")
+	case s.Source.Form != ast.ClientRows:
 		p.expect("DECODE")
 		s.Decode = p.coding()
 	}
@@ -70,10 +79,15 @@ func parseCreateTable(p *parser, _ ast.Ident) created {
 }
 
 func (p *parser) tableElement(s *ast.CreateTable) {
-	p.rejectPrimaryKey()
+	p.expected.add("PRIMARY KEY", groupNone)
+	if p.acceptPrimaryKey(s) {
+		s.Key = p.sqlNames()
+		p.accept("NOT ENFORCED")
+		return
+	}
 	p.expected.add("WATERMARK FOR", groupNone)
 	if !p.is("WATERMARK") || !p.peek().IsWord("FOR") {
-		s.Columns = append(s.Columns, p.tableColumn())
+		s.Columns = append(s.Columns, p.tableColumn(s))
 		return
 	}
 	if s.Watermark != nil {
@@ -82,14 +96,18 @@ func (p *parser) tableElement(s *ast.CreateTable) {
 	s.Watermark = p.watermark()
 }
 
-func (p *parser) rejectPrimaryKey() {
-	if p.is("PRIMARY") && p.peek().IsWord("KEY") {
-		p.unsupported("PRIMARY KEY on a table",
-			"keep the latest row of each key in a view: QUALIFY ROW_NUMBER() OVER (PARTITION BY k ORDER BY ts DESC) = 1")
+// acceptPrimaryKey consumes the keywords PRIMARY KEY if they follow.
+func (p *parser) acceptPrimaryKey(s *ast.CreateTable) bool {
+	if !p.is("PRIMARY") || !p.peek().IsWord("KEY") {
+		return false
 	}
+	if len(s.Key) > 0 {
+		p.unsupported("a second PRIMARY KEY", "list the columns of a composite key together: PRIMARY KEY (a, b)")
+	}
+	return p.accept("PRIMARY KEY")
 }
 
-func (p *parser) tableColumn() ast.TableColumn {
+func (p *parser) tableColumn(s *ast.CreateTable) ast.TableColumn {
 	start := p.tok.Span.Offset
 	c := ast.TableColumn{Name: p.anySQLName(classNewName)}
 	if !p.is("AS") {
@@ -106,7 +124,9 @@ func (p *parser) tableColumn() ast.TableColumn {
 		c.Computed = p.sqlExpr()
 		p.resolveWindows()
 	}
-	p.rejectPrimaryKey()
+	if p.acceptPrimaryKey(s) {
+		s.Key = []ast.SQLName{c.Name}
+	}
 	if p.tok.IsWord("DEFAULT", "UNIQUE", "CHECK", "REFERENCES", "METADATA") {
 		p.unsupported(p.keyword()+" on a column", "remove it; a view can fill in values with COALESCE and test them with WHERE")
 	}

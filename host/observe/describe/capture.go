@@ -3,7 +3,14 @@
 package describe
 
 import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // captureLines describes the retained log and the snapshots of a source. status may be nil.
@@ -33,4 +40,39 @@ func captureLines(status *descriptor.CaptureStatus) (lines section) {
 	}
 	return append(lines, pair{"snapshot", state}, pair{"snapshot rows", read}, pair{"snapshot estimate", estimated},
 		pair{"snapshot tables", tables})
+}
+
+// KeyedTable describes a table with a key. It has the lines of its ingestor, which other tables may share,
+// and those of the operator that stores its rows.
+func KeyedTable(graph *model.Graph, table *ast.CreateTable, ingestor, stored Part) Inspection {
+	written := table.Source.Options.Texts()
+	if seen := orZero(ingestor.Seen.Ingestor); seen.Capture != nil {
+		own := *seen.Capture
+		own.Snapshots = slices.DeleteFunc(slices.Clone(own.Snapshots), func(s descriptor.SnapshotProgress) bool {
+			return s.Table != written[bundled.TableOption]
+		})
+		seen.Capture = &own
+		ingestor.Seen.Ingestor = &seen
+	}
+	ingestor.Seen.Warned += stored.Seen.Warned
+	ingestor.Seen.LastWarning = cmp.Or(stored.Seen.LastWarning, ingestor.Seen.LastWarning)
+	var key words
+	for _, column := range table.Key {
+		key = append(key, column.Text)
+	}
+	state := orZero(stored.Seen.State)
+	var lines section
+	for _, line := range Table(graph, graph.Catalog().Ref(table), ingestor).lines {
+		switch {
+		case strings.HasPrefix(line.words, "output "):
+			continue
+		case line.words == "options" && table.Captured():
+			line.value = options(written)
+		case line.words == "readers":
+			lines = append(lines, pair{"updating", true}, pair{"key", key},
+				pair{"state", record{{"keys", state.Rows}, {"bytes", state.Bytes}}}, pair{"detail", optional(state.Blocked)})
+		}
+		lines = append(lines, line)
+	}
+	return inUserTerms(graph, lines)
 }

@@ -4,6 +4,7 @@ package inspect
 
 import (
 	"context"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/model"
@@ -18,7 +19,13 @@ func (i *Inspector) describeSQL(
 ) (control.Inspection, error) {
 	ref := graph.Catalog().Ref(def)
 	var parts []describe.Part
-	for part := range graph.Catalog().Parts(ref) {
+	operators := slices.Collect(graph.Catalog().Parts(ref))
+	table := ast.AsKeyedTable(def)
+	if table != nil { // its ingestor may belong to another table
+		stored := graph.ResultTableOf(ref.Name).Ref
+		operators = append(model.IngestorsAbove(graph.Catalog(), stored), stored)
+	}
+	for _, part := range operators {
 		plan := graph.NodeOrIdle(part.Kind, part.Name)
 		if plan == nil {
 			continue
@@ -31,6 +38,9 @@ func (i *Inspector) describeSQL(
 	}
 	if view, ok := def.(*ast.CreateView); ok {
 		return Render(describe.View(graph, view, parts), format), nil
+	}
+	if table != nil {
+		return Render(describe.KeyedTable(graph, table, parts[0], parts[1]), format), nil
 	}
 	return Render(describe.Table(graph, ref, parts[0]), format), nil
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/observe/describe"
+	"github.com/nervix-go/nervix/host/operator/keyedtable"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
@@ -92,8 +93,7 @@ func (r *Reader) readPage(state keyed.State, b keyed.Branch, from []byte) (next 
 			return false
 		}
 		keys++
-		r.entry.decode(state, b, key, value)
-		if row, copies := r.current(); copies > 0 {
+		if row, copies := r.current(state, b, key, value); copies > 0 {
 			_, err = r.page.Append(row)
 			r.copies = append(r.copies, copies)
 		}
@@ -102,8 +102,14 @@ func (r *Reader) readPage(state keyed.State, b keyed.Branch, from []byte) (next 
 	return next, cmp.Or(err, r.entry.err, state.Err())
 }
 
-// current returns the row of the loaded entry, even if a slow sink has not received it yet.
-func (r *Reader) current() (row []byte, copies int64) {
+// current returns the row of an entry, even if a slow sink has not received it yet.
+func (r *Reader) current(state keyed.State, b keyed.Branch, key, value []byte) (row []byte, copies int64) {
+	if r.query.Table.Changes != nil {
+		row, err := keyedtable.CurrentRow(value)
+		r.entry.err = cmp.Or(r.entry.err, err)
+		return row, int64(min(len(row), 1))
+	}
+	r.entry.decode(state, b, key, value)
 	if r.entry.negative > 0 {
 		c := cmp.Or(r.entry.lastSent(), &candidate{})
 		return c.row, c.sent

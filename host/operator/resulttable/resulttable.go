@@ -18,6 +18,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator/keyedtable"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
@@ -35,6 +36,9 @@ func encodeOp(op string) []byte {
 
 // Spec returns the description of a result table for the driver.
 func Spec(plan *model.ResultTable) stateful.Spec {
+	if plan.Changes != nil {
+		return keyedtable.Spec(plan)
+	}
 	spec := stateful.RelationalSpec(&plan.Relational, func() stateful.Machine { return newMachine(plan) })
 	spec.OrderedChanges, spec.UniqueKeys = plan.Rows.Weighted(), !plan.Multiset && len(plan.Key) < plan.Rows.Values.Len()
 	return spec

@@ -24,6 +24,8 @@ type status struct {
 	retrying                     bool // results have failed and wait for their backoff
 	flushed                      bool // set only by Operator.await
 	differing                    bool // a Differ has something to emit
+	// awaited is the result of Sequencer.Awaited.
+	awaited []origin.Origin
 
 	// timed is set if there are timers. nextEvent and nextDomain are the earliest deadlines, or never.
 	timed                 bool
@@ -91,6 +93,7 @@ func (u *unit) inspect(s *status) {
 		s.keys += u.state.Count(t)
 	}
 	s.differing = u.hasChanges()
+	s.awaited = u.awaitedFloors()
 	if u.spec.UniqueKeys {
 		s.conflicts = s.held - u.state.Count(0)
 	}
@@ -115,7 +118,7 @@ func (u *unit) inspect(s *status) {
 
 // done reports whether the unit produces nothing more unless it gets input.
 func (s status) done() bool {
-	return s.started && !s.timed && !s.unsettled && !s.holding && !s.differing
+	return s.started && !s.timed && !s.unsettled && !s.holding && !s.differing && len(s.awaited) == 0
 }
 
 // sum merges the status of all units.
@@ -131,6 +134,7 @@ func (o *Operator) sum() status {
 		all.holding, all.applying = all.holding || s.holding, all.applying || s.applying
 		all.retrying = all.retrying || s.retrying
 		all.differing = all.differing || s.differing
+		all.awaited = append(all.awaited, s.awaited...)
 		all.conflicts += s.conflicts
 		all.committing = all.committing || s.committing
 		all.nextEvent, all.oldest = min(all.nextEvent, s.nextEvent), min(all.oldest, s.oldest)
@@ -164,7 +168,7 @@ func (o *Operator) Activity() runtime.Activity {
 	watermark := o.watermark.Load()
 	s := o.sum()
 	due := s.timed && (p.Final || s.nextEvent <= watermark && watermark != origin.NoTime) && o.paused.Load() == 0
-	due = due || s.differing && o.paused.Load() == 0
+	due = due || (s.differing || o.floorReached(s.awaited, p.Final)) && o.paused.Load() == 0
 
 	a |= runtime.Applying.If(s.applying)
 	// Input and timers may be waiting for room in the outbox, which only acknowledgements make.

@@ -244,6 +244,9 @@ func (u *unit) work(l *lanes.Lane, now vtime.Logical) (more bool) {
 	if u.fireTimers(l, now) || u.evict(l, now) || u.emitChanges(l, now) {
 		return true
 	}
+	if stepped, blocked := u.continueSequence(l, now); blocked {
+		return stepped
+	}
 	if u.input.In != nil {
 		u.apply(l, now)
 		if !u.broken && u.emitChanges(l, now) { // they share the commit of their rows

@@ -120,6 +120,7 @@ var edges = []edge{
 	{"host/operator", "host/operator/stateful", "the driver of the kinds with keyed state"},
 	{"host/operator", "host/operator/materialized", "any kind may depend on materialized relays"},
 	{"host/operator/resulttable", "host/observe/describe", "the rows that a query selects are an observation"},
+	{"host/operator/resulttable", "host/operator/keyedtable", "it runs the result tables that apply changes"},
 	{"host/operator/inferencer", "host/operator/inference", "the results of its model"},
 	{"host/operator/generator", "host/operator/junction", "its routes are those of a junction"},
 	{"host/operator/ingestor", "host/operator/upstream", "it publishes the event times of its partitions"},

@@ -13,7 +13,9 @@ import (
 // TestHowTo saves the page's files, runs its sh blocks, and compares their output with its text block.
 func TestHowTo(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"write-to-postgres.md", "capture-postgres-changes.md"} {
+	for _, name := range []string{
+		"write-to-postgres.md", "capture-postgres-changes.md", "copy-a-postgres-table.md", "enrich-a-stream.md",
+	} {
 		t.Run(name, func(t *testing.T) { runPage(t, name) })
 	}
 }
@@ -24,6 +26,7 @@ func runPage(t *testing.T, name string) {
 	page = strings.ReplaceAll(page, "nervix_stock", db.schema)
 	t.Cleanup((&capture{database: db}).dropSlot)
 	page = strings.ReplaceAll(page, "postgres://app@localhost/shop?sslmode=disable", db.url)
+	page = strings.ReplaceAll(page, "postgres://app@localhost/reports?sslmode=disable", newDatabase(t, "").url)
 	if got, want := nodes.RunPage(t, page, filepath.Dir(db.Psql)); !strings.HasSuffix(got, want) {
 		t.Fatalf("the page prints\n%s\nwant:\n%s", got, want)
 	}

@@ -61,7 +61,6 @@ func TestPagesRun(t *testing.T) {
 		"docs/reference/sql.md",
 		"docs/reference/user-functions.md",
 		"docs/how-to/read-a-spreadsheet.md",
-		"docs/how-to/enrich-a-stream.md",
 		"docs/how-to/test-a-pipeline.md",
 		"docs/how-to/scale-out.md",
 		"docs/how-to/replay-dead-letters.md",

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package changecodec
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/nervix-go/nervix/host/codec"
+	"github.com/nervix-go/nervix/host/codec/jsoncodec"
+	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+)
+
+var rowSchema = types.NewSchema("row", []types.Field{
+	{Name: "id", Type: types.Of(types.I64)},
+	{Name: "price", Type: types.Type{Scalar: types.Decimal, Precision: 8, Scale: 2}, Optional: true},
+	{Name: "at", Type: types.Of(types.Datetime), Optional: true},
+})
+
+func jsonDecoder(schema *types.Schema) codec.Decoder {
+	plan, _ := jsoncodec.BindSchema(schema)
+	return plan.NewDecoder()
+}
+
+func debeziumDecoder() codec.Decoder {
+	columns := []Column{{Field: rowSchema.Field(0), Key: true}, {Field: rowSchema.Field(1)}, {Field: rowSchema.Field(2)}}
+	return NewDebezium(jsonDecoder(Schema(rowSchema)), columns)
+}
+
+// decode returns each change after the index of its payload, and then the rejects.
+func decode(t *testing.T, d codec.Decoder, payloads ...string) string {
+	mem := memory.NewCheckedAllocator(memory.DefaultAllocator)
+	defer mem.AssertSize(t, 0)
+	b := array.NewBinaryBuilder(memory.DefaultAllocator, arrow.BinaryTypes.Binary)
+	b.AppendStringValues(payloads, nil)
+	decoded, err := d.Decode(mem, b.NewBinaryArray(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer decoded.Release()
+	var text []byte
+	for i, payload := range decoded.Rows {
+		text = batch.AppendMaskedJSON(fmt.Append(text, payload), Schema(rowSchema), decoded.Columns, i)
+	}
+	for _, r := range decoded.Rejects {
+		text = fmt.Append(text, r.Row, ": ", r.Text)
+	}
+	return string(text)
+}
+
+const withSchema = `{"schema":{"fields":[{"field":"after","fields":[{"field":"at","name":"io.debezium.time.MicroTimestamp"},
+{"field":"price","name":"org.apache.kafka.connect.data.Decimal","parameters":{"scale":"1"}}]}]},"payload":`
+
+var events = []struct{ payload, want string }{
+	{`{"op":"r","after":{"ID":1,"price":"1.5","other":2}}`, `0{"id":1,"price":1.50,"_change":1}`},
+	{`{"op":"u","before":{"id":1},"after":{"id":2}}`, `0{"id":1,"_change":5}0{"id":2,"_change":1}`},
+	{`{"op":"d","before":{"id":1,"price":"AA=="}}`, `0{"id":1,"_change":4}`},
+	{`{"op":"u","after":{"id":1,"price":"__debezium_unavailable_value"}}`, `"_omitted":"price"`},
+	{`{"op":"c","after":{"id":1,"price":{"scale":2,"value":"AQA="}}}`, `"price":2.56`},
+	{withSchema + `{"op":"c","after":{"id":1,"price":"/wA=","at":1000000}}}`, `"price":-25.60,"at":"1970-01-01T00:00:01`},
+	{withSchema + `{"op":"c","after":{"id":1,"at":9223372036854775807}}}`, "outside the years"},
+	{`{"schema":null,"payload":null}`, `0{"_change":6}`},
+	{`{"op":"c","after":{"id":1,"price":"AQA="}}`, "decimal.handling.mode"},
+	{`{"op":"c","after":{"id":1,"at":1}}`, "unknown unit"},
+	{`{"op":"d"}`, "not a Debezium event"},
+	{`{"id":1}`, "not a Debezium event"},
+}
+
+func TestDebezium(t *testing.T) {
+	d := debeziumDecoder()
+	for _, e := range events {
+		if got := decode(t, d, e.payload); !strings.Contains(got, e.want) {
+			t.Errorf("%s\ngot  %s\nwant %s", e.payload, got, e.want)
+		}
+	}
+}
+
+func TestTombstonesKeepTheirPlace(t *testing.T) {
+	d := NewUpserts(jsonDecoder(rowSchema), Schema(rowSchema))
+	for want, payloads := range map[string][]string{
+		`0{"_change":6}`: {bundled.Tombstone},
+		`0: `:            {""},
+		`0{"id":1,"_change":1}2{"_change":6}3{"id":2,"_change":1}1: `: {`{"id":1}`, `{}`, bundled.Tombstone, `{"id":2}`},
+	} {
+		if got := decode(t, d, payloads...); !strings.HasPrefix(got, want) {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func FuzzDebezium(f *testing.F) {
+	for _, e := range events {
+		f.Add(e.payload)
+	}
+	f.Fuzz(func(t *testing.T, payload string) {
+		if decode(t, debeziumDecoder(), payload) == "" {
+			t.Fatal("the payload yields neither a change nor an error")
+		}
+	})
+}

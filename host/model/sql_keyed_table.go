@@ -1,0 +1,262 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+)
+
+// compileKeyedTable compiles a table with a key unless it is unchanged. compileCaptures adds the ingestor of
+// a PostgreSQL table later.
+func (c *candidate) compileKeyedTable(ref ident.Ref, table *ast.CreateTable) *sqlOutcome {
+	old, _ := c.base.Find(ref).(*ast.CreateTable)
+	compiled := compiledOf(c.base.Find(ref))
+	out := &sqlOutcome{compiled: &compiled}
+	if errs := c.checkSharedSlot(table); errs != nil {
+		return &sqlOutcome{errs: errs}
+	}
+	if old != nil && Equivalent(old, table) && c.unchanged(c.dependencies(table)) {
+		out.parts = partsOf(c.base, ref)
+	} else {
+		env, lookups := c.environment(c.now)
+		definitions, errs := sql.CompileTable(table, env)
+		if len(errs) > 0 {
+			return &sqlOutcome{errs: lookups.relate(errs)}
+		}
+		out.parts = asParts(table, definitions)
+	}
+	if table.Captured() && table.Parallelism.Count() > 1 {
+		out.warnings = append(out.warnings, fault.At(fault.StagePlan, fault.SQLUnsupported, table.Parallelism.Span,
+			"PARALLELISM has no effect on a PostgreSQL table, whose changes are applied in order", "set it on the views"))
+	}
+	if old != nil {
+		out.reset = c.keyedResetReason(old, table)
+	}
+	if old != nil && len(addedColumns(old, table)) > 0 { // makes the source take another snapshot
+		compiled.Serial = c.nextSerial()
+	}
+	if old == nil || out.reset != "" {
+		compiled = ast.Compiled{Generation: compiled.Generation + 1, Serial: c.nextSerial()}
+		ingestor := c.ref(ident.KindIngestor, ref.Name)
+		if c.base.Find(ingestor) != nil && canRewind(c.now, table) {
+			c.resets = append(c.resets, ingestor)
+		}
+	}
+	if out.reset != "" {
+		c.resets = append(c.resets, c.ref(ident.KindResultTable, ref.Name+ast.RowsSuffix))
+	}
+	return out
+}
+
+// keyedResetReason returns why a table with a key loses its rows, or "". One with SNAPSHOT keeps them where
+// it can: its source then reads the table again, and readers get only the differences.
+func (c *candidate) keyedResetReason(old, next *ast.CreateTable) string {
+	ingestor := c.ref(ident.KindIngestor, next.DefName())
+	added := addedColumns(old, next)
+	sourceTable := func(t *ast.CreateTable) string { return t.Source.Options.Texts()[bundled.TableOption] }
+	switch {
+	case shape(old.Key) != shape(next.Key):
+		return "its key changes"
+	case changesValues(old, next), c.changesFunction(partsOf(c.base, c.base.Ref(old))):
+		return "a column changes"
+	case slices.ContainsFunc(added, func(column ast.TableColumn) bool { return column.NotNull || column.Computed != nil }):
+		return "its rows lack a new column"
+	case takesSnapshot(next):
+		return ""
+	case c.replacesSource(old, next), sourceTable(old) != sourceTable(next):
+		return "its source is replaced"
+	case canRewind(c.now, next) && (len(added) > 0 || old.Decode.Format != next.Decode.Format):
+		return "its records must be decoded again"
+	case slices.Contains(c.resets, ingestor):
+		return "its ingestor is reset"
+	}
+	return ""
+}
+
+func addedColumns(old, next *ast.CreateTable) []ast.TableColumn {
+	return slices.DeleteFunc(slices.Clone(next.Columns), func(column ast.TableColumn) bool {
+		return slices.ContainsFunc(old.Columns, func(o ast.TableColumn) bool { return o.Name.Text == column.Name.Text })
+	})
+}
+
+// takesSnapshot reports whether an ingestor or table has SNAPSHOT.
+func takesSnapshot(def ast.Definition) bool {
+	source, _ := ast.ConnectionOf(def)
+	return source != nil && source.Form == ast.ClientPostgres && source.Options.Find(bundled.SnapshotOption) != nil
+}
+
+// nextSerial returns the ast.Compiled.Serial of the generations that the changes begin.
+func (c *candidate) nextSerial() (serial int) {
+	for table := range c.base.OfKind(ident.KindTable) {
+		serial = max(serial, compiledOf(table).LastSerial)
+	}
+	return serial + 1
+}
+
+// serialOf returns the ast.Compiled.Serial that a generation of a view has if it reads a table with a key.
+func (c *candidate) serialOf(view *ast.CreateView, generation int) int {
+	if old := compiledOf(c.base.Find(c.base.Ref(view))); old.Generation == generation {
+		return old.Serial
+	}
+	return c.nextSerial()
+}
+
+// recordSerial raises ast.Compiled.LastSerial if the changes have used a new serial.
+func (c *candidate) recordSerial() {
+	last := 0
+	for ref := range c.sql.outcomes {
+		last = max(last, compiledOf(c.now.Find(ref)).Serial)
+	}
+	if last == 0 {
+		return
+	}
+	for table := range c.now.OfKind(ident.KindTable) {
+		ref, compiled := c.now.Ref(table), compiledOf(table)
+		if ast.AsKeyedTable(table) == nil || compiled.LastSerial >= last {
+			continue
+		}
+		compiled.LastSerial = last
+		c.setCompiled(c.entry(ref), &compiled)
+		if _, touched := c.touched[ref]; !touched {
+			c.touched[ref] = len(c.changes) - 1
+		}
+	}
+}
+
+// replicationSlot identifies a slot within a domain.
+type replicationSlot struct {
+	client ident.Name
+	name   string
+}
+
+// capturedSlot returns the slot of a PostgreSQL table with a key, and otherwise zero. def may be nil.
+func capturedSlot(def ast.Definition) replicationSlot {
+	table := ast.AsKeyedTable(def)
+	if table == nil || !table.Captured() {
+		return replicationSlot{}
+	}
+	return replicationSlot{table.Source.Client.Name, table.Source.Options.Texts()[bundled.SlotOption]}
+}
+
+// tablesOf returns the tables that share a slot, by name. The zero slot has none.
+func tablesOf(definitions catalog.Catalog, slot replicationSlot) (tables []*ast.CreateTable) {
+	for def := range definitions.OfKind(ident.KindTable) {
+		if slot.client != "" && capturedSlot(def) == slot {
+			tables = append(tables, def.(*ast.CreateTable))
+		}
+	}
+	return tables
+}
+
+// checkSharedSlot rejects a table whose slot another one reads with a different publication. A Run skips the
+// check, because its later statements may change the other table.
+func (c *candidate) checkSharedSlot(table *ast.CreateTable) fault.Diagnostics {
+	publication := func(t *ast.CreateTable) string { return t.Source.Options.Texts()["publication"] }
+	for _, other := range tablesOf(c.now, capturedSlot(table)) {
+		if publication(other) != publication(table) && !c.early {
+			return fault.Diagnostics{fault.At(fault.StageCheck, fault.ModelOption, table.Source.Span,
+				"TABLE "+string(other.DefName())+" reads the same slot with another publication",
+				"add both source tables to one publication, or use another slot")}
+		}
+	}
+	return nil
+}
+
+// compileCaptures updates the ingestors of all slots if a table is among the changed objects.
+func (c *candidate) compileCaptures(changed []ident.Ref) {
+	if !slices.ContainsFunc(changed, func(ref ident.Ref) bool { return ref.Kind == ident.KindTable }) {
+		return
+	}
+	done := map[replicationSlot]bool{{}: true}
+	for table := range c.now.OfKind(ident.KindTable) {
+		slot := capturedSlot(table)
+		if !done[slot] && !c.sql.restored[c.now.Ref(table)] {
+			done[slot] = true
+			c.compileCapture(slot)
+		}
+	}
+}
+
+// compileCapture assigns to one table of a slot the ingestor that feeds them all. The table that had it keeps it,
+// and with it the position. Otherwise the new ingestor takes a snapshot of each table.
+func (c *candidate) compileCapture(slot replicationSlot) {
+	tables := slices.DeleteFunc(tablesOf(c.now, slot), func(t *ast.CreateTable) bool { return c.sql.failed[c.now.Ref(t)] })
+	change := -1
+	for _, t := range slices.Concat(tables, tablesOf(c.base, slot)) {
+		if i, touched := c.touched[c.now.Ref(t)]; touched {
+			change = max(change, i)
+		}
+	}
+	if len(tables) == 0 || change < 0 {
+		return
+	}
+	owner := max(0, slices.IndexFunc(tables, func(t *ast.CreateTable) bool {
+		return c.base.Find(c.ref(ident.KindIngestor, t.DefName())) != nil
+	}))
+	tables[0], tables[owner] = tables[owner], tables[0]
+	env, _ := c.environment(c.now)
+	definitions, errs := sql.CompileCapture(tables, env)
+	shared := asParts(tables[0], definitions)
+	if errs == nil {
+		errs = c.nameConflict(c.entry(c.now.Ref(tables[0])), shared)
+	}
+	if errs != nil {
+		errs[0].Span = nameSpan(c.changes[change])
+		c.atChange(change, errs[0])
+		return
+	}
+	for _, t := range tables {
+		ref := c.now.Ref(t)
+		parts := slices.DeleteFunc(partsOf(c.now, ref), func(part ast.Definition) bool {
+			return part.DefKind() == ident.KindIngestor || part.DefName() == ref.Name+"__source"
+		})
+		c.setParts(change, c.entry(ref), append(parts, shared...))
+		shared = nil
+	}
+	c.touch(change, c.now.Ref(tables[0]))
+}
+
+// AbandonedSlots returns a warning for each replication slot that ingestors read before a change and not
+// after it.
+func AbandonedSlots(before, after catalog.Catalog) (warnings []string) {
+	kept := slotsOf(after)
+	for _, slot := range slotsOf(before) {
+		// The client may have been replaced with one for the same server.
+		if slices.ContainsFunc(kept, func(k replicationSlot) bool {
+			return k == slot || k.name == slot.name && !slices.Contains(slotsOf(before), k)
+		}) {
+			continue
+		}
+		warnings = append(warnings, fmt.Sprintf("the replication slot '%s' is left behind on the server of CLIENT %s, "+
+			"which keeps its log until you run SELECT pg_drop_replication_slot('%[1]s')", slot.name, slot.client))
+	}
+	return warnings
+}
+
+// AbandonedSlots is the function of that name for the changes.
+func (c *Candidate) AbandonedSlots() []string {
+	isIngestor := func(ref ident.Ref) bool { return ref.Kind == ident.KindIngestor && c.base.Find(ref) != nil }
+	if !slices.ContainsFunc(c.baseDrops, isIngestor) &&
+		!slices.ContainsFunc(c.Puts, func(p Put) bool { return isIngestor(p.Ref) }) {
+		return nil
+	}
+	return AbandonedSlots(c.base, c.Catalog)
+}
+
+func slotsOf(definitions catalog.Catalog) (slots []replicationSlot) {
+	for def := range definitions.OfKind(ident.KindIngestor) {
+		source := def.(*ast.CreateIngestor).Source
+		if name := source.Options.Find(bundled.SlotOption); name != nil && definitions.Client(def).Type == ast.ClientPostgres {
+			slots = append(slots, replicationSlot{source.Client.Name, name.Text})
+		}
+	}
+	return slots
+}

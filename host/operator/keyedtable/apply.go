@@ -1,0 +1,206 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package keyedtable
+
+import (
+	"bytes"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+)
+
+// apply changes the table. The changes of a stream come in order, and each comes once.
+func (m *machine) apply(s *stateful.Step, st *stream, c *change) {
+	switch c.op {
+	case bundled.OpUpsert, bundled.OpPatch, bundled.OpRead:
+		m.upsert(s, st, c)
+	case bundled.OpDelete, bundled.OpRekey:
+		m.delete(s, st, c)
+	case bundled.OpTombstone:
+		if key, ok := s.State.Get(m.branch, recordKeys, c.recordKey); ok {
+			key = bytes.Clone(key)
+			m.write(s, m.entry(s, key), &change{key: key})
+		}
+	case bundled.OpBeginSnapshot:
+		m.header.beginEpoch()
+	case bundled.OpEndSnapshot:
+		m.header.beginSweep()
+	case bundled.OpTruncate:
+		m.header.beginEpoch()
+		m.header.beginSweep()
+	default:
+		m.reject(s, "the field "+bundled.ChangeOp+" is not an operation")
+	}
+	if c.number == 0 && st.number != 0 { // not a change of the log
+		return
+	}
+	if st.rekeyed && c.op != bundled.OpRekey {
+		s.State.Delete(m.branch, rekeyedRows, streamKey(st.id))
+	}
+	st.number, st.rekeyed = c.number, c.op == bundled.OpRekey
+}
+
+// entry returns the entry of a key, which is zero if there is none. It is valid until the next call.
+func (m *machine) entry(s *stateful.Step, key []byte) (e entry) {
+	if value, ok := s.State.Get(m.branch, entries, key); ok {
+		m.loadedEntry = append(m.loadedEntry[:0], value...)
+		m.check(e.decode(m.loadedEntry))
+	}
+	return e
+}
+
+// freshRow returns the row of an entry unless it is stale, and so may have missed changes.
+func (m *machine) freshRow(e entry) []byte {
+	if e.epoch != m.header.epoch {
+		return nil
+	}
+	return e.row
+}
+
+func (m *machine) upsert(s *stateful.Step, st *stream, c *change) {
+	e, whole := m.entry(s, c.key), *c
+	if len(c.omitted) > 0 {
+		base := m.freshRow(e)
+		if st.rekeyed && c.number <= st.number+1 {
+			base, _ = s.State.Get(m.branch, rekeyedRows, streamKey(st.id))
+		}
+		if len(base) == 0 {
+			if c.op != bundled.OpPatch {
+				m.reject(s, "a change omits an unchanged large value, but the table has no row to take it from; "+
+					"set REPLICA IDENTITY FULL on the source table, and update the row again")
+			}
+			return
+		}
+		whole.row = m.merge(c, base)
+	}
+	if m.requireValues(s, whole.row, m.required) {
+		m.write(s, e, &whole)
+	}
+}
+
+// merge returns the row of a change with its omitted values from base. It is valid until the next call.
+func (m *machine) merge(c *change, base []byte) []byte {
+	omitted := make([]bool, len(m.encodings))
+	for name := range strings.SplitSeq(string(c.omitted), ",") {
+		if i, ok := m.plan.Rows.Values.Index(ident.Name(name)); ok {
+			omitted[i] = true
+		}
+	}
+	var err error
+	m.merged, err = rowcodec.AppendMerged(m.merged[:0], m.encodings, c.row, base, omitted)
+	m.check(err)
+	return m.merged
+}
+
+// requireValues rejects a row that is null in one of the columns, and reports whether it is valid.
+func (m *machine) requireValues(s *stateful.Step, row []byte, columns []int) bool {
+	for _, i := range columns {
+		if rowcodec.IsNull(row, i) {
+			m.reject(s, "the column "+m.plan.Rows.Values.Field(i).External()+" is null or missing in a change, "+
+				"but is NOT NULL or part of the key")
+			return false
+		}
+	}
+	return true
+}
+
+func (m *machine) delete(s *stateful.Step, st *stream, c *change) {
+	if !m.requireValues(s, c.row, m.plan.Key) {
+		return
+	}
+	e := m.entry(s, c.key)
+	if c.op == bundled.OpRekey {
+		s.State.Delete(m.branch, rekeyedRows, streamKey(st.id))
+		if row := m.freshRow(e); len(row) > 0 {
+			s.State.Put(m.branch, rekeyedRows, streamKey(st.id), row)
+		}
+	}
+	m.write(s, e, &change{key: c.key})
+}
+
+// write replaces the row of e, the entry of c.key, with c.row. An empty one deletes it.
+func (m *machine) write(s *stateful.Step, e entry, c *change) {
+	had, has := len(e.row) > 0, len(c.row) > 0
+	if !had && !has {
+		return
+	}
+	added := bit(has) - bit(had) // wraps around for a deletion
+	s.Held += int64(added)
+	m.header.rows += added
+	m.header.staleRows -= bit(had && e.epoch != m.header.epoch)
+	m.indexRecordKey(s, e.recordKey, c)
+	if c.op == bundled.OpRead {
+		m.readsAhead++
+	}
+	switch {
+	case e.marked || bytes.Equal(e.row, c.row):
+	case c.op == bundled.OpRead && !had && m.started && !m.lastDeleted[string(c.key)]:
+		// No change of this key is in flight, so the row need not wait for the outbox. A snapshot
+		// then keeps the sink busy, is slowed down by it, and reads no entry back.
+		m.emitDifference(s, nil, c.row)
+	default:
+		e.marked, e.sent = true, e.row
+		s.MarkChanged(m.branch, c.key)
+	}
+	e.epoch, e.recordKey, e.row = m.header.epoch, c.recordKey, c.row
+	m.encoded = e.append(m.encoded[:0])
+	s.State.Put(m.branch, entries, c.key, m.encoded)
+}
+
+// indexRecordKey updates recordKeys for a row whose record key was old.
+func (m *machine) indexRecordKey(s *stateful.Step, old []byte, c *change) {
+	if len(old) > 0 {
+		indexed, _ := s.State.Get(m.branch, recordKeys, old)
+		switch {
+		case !bytes.Equal(indexed, c.key): // another row has taken the record key
+		case bytes.Equal(old, c.recordKey):
+			return
+		default:
+			s.State.Delete(m.branch, recordKeys, old)
+		}
+	}
+	if len(c.recordKey) > 0 {
+		s.State.Put(m.branch, recordKeys, c.recordKey, c.key)
+	}
+}
+
+// beginEpoch makes all rows stale.
+func (h *header) beginEpoch() {
+	h.epoch++
+	h.staleRows = h.rows
+}
+
+// beginSweep schedules the deletion of the stale rows. Later changes need not wait for it, because the
+// rows that they write are not stale.
+func (h *header) beginSweep() {
+	if h.staleRows > 0 {
+		h.sweepBefore, h.sweepFrom = h.epoch, ""
+	}
+}
+
+// sweep continues to delete stale rows.
+func (m *machine) sweep(s *stateful.Step) {
+	var next string
+	visited := 0
+	s.State.Scan(m.branch, entries, []byte(m.header.sweepFrom), nil, false, func(key, value []byte) bool {
+		if mustYield(s, visited) {
+			next = string(key)
+			return false
+		}
+		visited++
+		var e entry
+		m.loadedEntry = append(m.loadedEntry[:0], value...)
+		m.check(e.decode(m.loadedEntry))
+		if e.epoch < m.header.sweepBefore {
+			m.write(s, e, &change{key: bytes.Clone(key)})
+		}
+		return m.header.staleRows > 0
+	})
+	m.header.sweepFrom = next
+	if next == "" {
+		m.header.sweepBefore = 0
+	}
+}

@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package keyedtable
+
+import (
+	"encoding/binary"
+
+	"github.com/nervix-go/nervix/host/flow/origin"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/storage/keyed"
+	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
+)
+
+// The tables. A stored struct has its fields in order: numbers as uvarints, and bytes after their length.
+const (
+	// entries has an entry by primary key.
+	entries keyed.Table = iota
+	// recordKeys maps entry.recordKey to the primary key.
+	recordKeys
+	// heldChanges has the changes that wait for earlier ones, by originKey.
+	heldChanges
+	// rekeyedRows has the row that the last change of a stream has taken from its key, by streamKey.
+	rekeyedRows
+	// streams has a stream by streamKey.
+	streams
+	// headers has the header.
+	headers
+	// backfills has the next key to send to each new reader. The value is empty once it has all rows.
+	backfills
+)
+
+// recordKeyBytes is the length of the digest that stands for the key of a Kafka record.
+const recordKeyBytes = 16
+
+func streamKey(id origin.Stream) []byte {
+	return binary.BigEndian.AppendUint64(make([]byte, 0, origin.KeyBytes), uint64(id))
+}
+
+func originKey(o origin.Origin) []byte {
+	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(streamKey(o.Stream), o.Sequence), o.Index)
+}
+
+// entry is the state of one primary key. Rows are those of rowcodec, and empty if there is none.
+type entry struct {
+	// marked means that the readers have sent instead of row.
+	marked bool
+	// epoch is header.epoch as of the last write.
+	epoch                uint64
+	recordKey, row, sent []byte
+}
+
+func (e *entry) append(dst []byte) []byte {
+	return appendBytes(appendNumbers(dst, bit(e.marked), e.epoch), e.recordKey, e.row, e.sent)
+}
+
+// decode makes e refer to value.
+func (e *entry) decode(value []byte) error {
+	r := reader{rest: value}
+	*e = entry{r.number() != 0, r.number(), r.bytes(), r.bytes(), r.bytes()}
+	return r.err
+}
+
+// CurrentRow returns the row in a value of the first table. It is empty if the key has been deleted.
+func CurrentRow(value []byte) ([]byte, error) {
+	var e entry
+	err := e.decode(value)
+	return e.row, err
+}
+
+// change is an input row. number is 0 if it has none.
+type change struct {
+	op, number                   uint64
+	omitted, recordKey, key, row []byte
+}
+
+func (c *change) append(dst []byte) []byte {
+	return appendBytes(appendNumbers(dst, c.op, c.number), c.omitted, c.recordKey, c.key, c.row)
+}
+
+// decode makes c refer to value.
+func (c *change) decode(value []byte) error {
+	r := reader{rest: value}
+	*c = change{r.number(), r.number(), r.bytes(), r.bytes(), r.bytes(), r.bytes()}
+	return r.err
+}
+
+// header describes the whole table.
+type header struct {
+	// epoch counts snapshots and truncations. A row of an earlier epoch is stale.
+	epoch, rows, staleRows uint64
+	// sweepBefore is 0 unless the rows before that epoch are being deleted. sweepFrom is the next key.
+	sweepBefore uint64
+	sweepFrom   string
+}
+
+func (h *header) append(dst []byte) []byte {
+	return appendBytes(appendNumbers(dst, h.epoch, h.rows, h.staleRows, h.sweepBefore), []byte(h.sweepFrom))
+}
+
+func (h *header) decode(value []byte) error {
+	r := reader{rest: value}
+	*h = header{r.number(), r.number(), r.number(), r.number(), string(r.bytes())}
+	return r.err
+}
+
+func (st *stream) append(dst []byte) []byte {
+	dst = appendNumbers(dst, uint64(st.id), st.nextSequence, st.nextIndex, st.number, bit(st.rekeyed), st.held, st.awaited)
+	for _, c := range st.cancelled {
+		dst = appendNumbers(dst, c.after, c.before)
+	}
+	return dst
+}
+
+func (st *stream) decode(value []byte) error {
+	r := reader{rest: value}
+	*st = stream{
+		id: origin.Stream(r.number()), nextSequence: r.number(), nextIndex: r.number(), number: r.number(),
+		rekeyed: r.number() != 0, held: r.number(), awaited: r.number(),
+	}
+	for len(r.rest) > 0 {
+		st.cancelled = append(st.cancelled, sequenceRange{r.number(), r.number()})
+	}
+	return r.err
+}
+
+// convert implements stateful.Spec.Convert.
+func convert(dst []byte, conversion *model.StateConversion, t keyed.Table, value []byte) (_ []byte, err error) {
+	convertRow := func(row []byte) []byte {
+		if len(row) > 0 && err == nil {
+			row, err = conversion.Rows[0].Append(nil, row)
+		}
+		return row
+	}
+	switch t {
+	case entries:
+		var e entry
+		err = e.decode(value)
+		e.row, e.sent = convertRow(e.row), convertRow(e.sent)
+		dst = e.append(dst)
+	case heldChanges:
+		var c change
+		err = c.decode(value)
+		c.row = convertRow(c.row)
+		dst = c.append(dst)
+	case rekeyedRows:
+		dst = append(dst, convertRow(value)...)
+	default:
+		return nil, nil
+	}
+	return dst, err
+}
+
+func bit(b bool) uint64 {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+func appendNumbers(dst []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		dst = binary.AppendUvarint(dst, n)
+	}
+	return dst
+}
+
+func appendBytes(dst []byte, fields ...[]byte) []byte {
+	for _, b := range fields {
+		dst = append(binary.AppendUvarint(dst, uint64(len(b))), b...)
+	}
+	return dst
+}
+
+// reader reads the fields of a stored struct. After an error it returns zero values.
+type reader struct {
+	rest []byte
+	err  error
+}
+
+func (r *reader) number() uint64 {
+	v, n := binary.Uvarint(r.rest)
+	if n <= 0 {
+		r.rest, r.err = nil, rowcodec.ErrMalformed
+		return 0
+	}
+	r.rest = r.rest[n:]
+	return v
+}
+
+func (r *reader) bytes() (b []byte) {
+	size := r.number()
+	if size > uint64(len(r.rest)) {
+		r.rest, r.err = nil, rowcodec.ErrMalformed
+		return nil
+	}
+	b, r.rest = r.rest[:size], r.rest[size:]
+	return b
+}

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package keyedtable implements RESULT TABLE ... APPLY CHANGES, which stores the latest row of each key of a
+// SQL table. Package bundled defines the changes that it reads.
+//
+// Deletes, truncation and omitted values depend on order, but the engine delivers rows in any. The table
+// therefore restores the order of their origins first, and so needs neither tombstones nor a version in
+// each row. Like any result table, it then marks the changed keys, and emits their differences while its
+// outbox is empty.
+package keyedtable
+
+import (
+	"cmp"
+	"crypto/sha256"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/nervix-go/nervix/host/flow/origin"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/storage/keyed"
+	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
+)
+
+// Spec returns the description of a table for the driver. plan.Changes must be set.
+func Spec(plan *model.ResultTable) stateful.Spec {
+	spec := stateful.RelationalSpec(&plan.Relational, func() stateful.Machine { return newMachine(plan) })
+	spec.OrderedChanges = true
+	spec.Convert = convert
+	return spec
+}
+
+type machine struct {
+	plan      *model.ResultTable
+	encodings []rowcodec.Encoding
+	// required lists the columns that must not be null.
+	required []int
+	output
+
+	// These fields cache the state once loaded is set. Finish writes them back.
+	loaded               bool
+	branch               keyed.Branch
+	header, storedHeader header
+	streams              map[origin.Stream]*stream
+	err                  error
+
+	// The fields below are working memory.
+	keyFields, allFields         rowcodec.Encoder
+	incoming                     change
+	loadedEntry, encoded, merged []byte
+}
+
+var _ stateful.Sequencer = (*machine)(nil)
+
+func newMachine(plan *model.ResultTable) *machine {
+	m := &machine{plan: plan, output: newOutput(plan)}
+	for i, f := range plan.Rows.Values.Fields() {
+		m.encodings = append(m.encodings, rowcodec.EncodingOf(f.Type.Arrow()))
+		if !f.Optional {
+			m.required = append(m.required, i)
+		}
+	}
+	return m
+}
+
+// Layouts implements stateful.Machine.
+func (m *machine) Layouts() []keyed.Layout {
+	return []keyed.Layout{
+		entries: keyed.Ordered, recordKeys: keyed.Hashed, heldChanges: keyed.Ordered, rekeyedRows: keyed.Ordered,
+		streams: keyed.Ordered, headers: keyed.Ordered, backfills: keyed.Ordered,
+	}
+}
+
+// load fills the caches, unless that is done.
+func (m *machine) load(state keyed.State) {
+	if m.loaded {
+		return
+	}
+	m.loaded, m.branch, m.header = true, state.Open(nil), header{}
+	m.streams = make(map[origin.Stream]*stream)
+	if value, ok := state.Get(m.branch, headers, nil); ok {
+		m.check(m.header.decode(value))
+	}
+	m.storedHeader = m.header
+	state.Scan(m.branch, streams, nil, nil, false, func(_, value []byte) bool {
+		st := new(stream)
+		m.check(st.decode(value))
+		m.streams[st.id] = st
+		return true
+	})
+}
+
+// check records an error, which fails the step.
+func (m *machine) check(err error) {
+	if m.err == nil {
+		m.err = err
+	}
+}
+
+// Rows implements stateful.Machine.
+func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
+	m.load(s.State)
+	columns := in.Batch.Record.Columns()
+	values, controls := columns[:len(m.encodings)], columns[len(m.encodings):]
+	ops, numbers := controls[0].(*array.Int64), controls[1].(*array.Int64)
+	omitted, sourceKeys := controls[2].(*array.String), controls[3].(*array.String)
+	var keys []arrow.Array
+	for _, i := range m.plan.Key {
+		keys = append(keys, values[i])
+	}
+	m.keyFields.Reset(keys)
+	m.allFields.Reset(values)
+	defer m.keyFields.Reset(nil)
+	defer m.allFields.Reset(nil)
+
+	var st *stream
+	c := &m.incoming
+	for row := range in.All() {
+		c.op, c.number, c.omitted, c.recordKey = uint64(ops.Value(row)), 0, c.omitted[:0], c.recordKey[:0]
+		c.key = stateful.ShortenKey(m.keyFields.AppendShortKey(c.key[:0], row), 0)
+		c.row = m.allFields.AppendRow(c.row[:0], row)
+		if numbers.IsValid(row) {
+			c.number = uint64(numbers.Value(row))
+		}
+		if omitted.IsValid(row) {
+			c.omitted = append(c.omitted, omitted.Value(row)...)
+		}
+		if sourceKeys.IsValid(row) {
+			digest := sha256.Sum256([]byte(sourceKeys.Value(row)))
+			c.recordKey = append(c.recordKey, digest[:recordKeyBytes]...)
+		}
+		if st == nil || st.id != in.Origins[row].Stream {
+			st = m.openStream(s, in.Origins[row].Stream)
+		}
+		m.receive(s, st, in.Origins[row], c)
+	}
+}
+
+// Timer implements stateful.Machine. There are no timers.
+func (m *machine) Timer(*stateful.Step, keyed.Timer) {}
+
+// Evict implements stateful.Machine. It emits no deletes: sinks keep the rows of a table that is dropped.
+func (m *machine) Evict(*stateful.Step, keyed.Branch) { m.loaded = false }
+
+// Finish implements stateful.Machine.
+func (m *machine) Finish(s *stateful.Step) {
+	if m.loaded {
+		m.storeStreams(s)
+	}
+	if m.loaded && m.header != m.storedHeader {
+		m.storedHeader = m.header
+		s.State.Put(m.branch, headers, nil, m.header.append(nil))
+	}
+	s.Err = cmp.Or(s.Err, m.err)
+	m.changes.flush(s)
+	m.weighted.flush(s)
+}

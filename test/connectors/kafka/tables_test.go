@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafka
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// followTopic starts a table with a key over the input topic, and a view of its total.
+func followTopic(t *testing.T, clauses string) *world {
+	w := start(t, 3)
+	w.in += "-compacted"
+	w.create(w.in, 3, "cleanup.policy=compact")
+	w.do("CREATE DOMAIN d")
+	w.Use("d")
+	w.do(`CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER};
+CREATE TABLE t (id BIGINT PRIMARY KEY, price DECIMAL(8,2) NOT NULL, day DATE, note VARCHAR)
+  FROM KAFKA k TOPIC $IN ` + clauses + `;
+CREATE VIEW v AS SELECT COUNT(*) AS n, SUM(price) AS total FROM t;
+START;
+`)
+	return w
+}
+
+// awaitRows waits until the JSON of a query has the given list of rows.
+func (w *world) awaitRows(query, rows string) {
+	w.t.Helper()
+	var got string
+	defer func() {
+		if w.t.Failed() {
+			w.t.Log(got)
+		}
+	}()
+	w.eventually(query+" returns "+rows, func() bool {
+		out, _ := w.Try(query + " FORMAT JSON")
+		got = out.Data
+		return strings.Contains(got, "["+rows+"]")
+	})
+}
+
+func TestTableOverACompactedTopic(t *testing.T) {
+	offsetModes(t, func(t *testing.T, offsets string) {
+		w := followTopic(t, "OFFSET BY "+offsets+" DECODE JSON")
+		var records strings.Builder
+		for i := range 600 {
+			fmt.Fprintf(&records, "key\xff%d|{\"id\":%[1]d,\"price\":%d}\n", i%200, i/200)
+		}
+		w.produce("key\xff1|malformed\n"+records.String(), "-K|")
+		w.awaitRows("SELECT * FROM v", `{"n":200,"total":400.00}`)
+		w.do("STOP")
+		w.produce("key\xff0|\nunknown|\nkey\xff1|\nkey\xff1|{\"id\":1,\"price\":0.5}\nkey\xff2|\n", "-K|", "-Z")
+		w.do("START")
+		w.awaitRows("SELECT id, price FROM t WHERE id < 4 ORDER BY id", `{"id":1,"price":0.50},{"id":3,"price":2.00}`)
+		w.awaitRows("SELECT * FROM v", `{"n":198,"total":394.50}`)
+	})
+}
+
+func TestTableOverADebeziumTopic(t *testing.T) {
+	t.Parallel()
+	w := followTopic(t, "OFFSET BY DOMAIN DECODE DEBEZIUM")
+	w.produce(`9|{"before":null,"after":{"id":9,"price":1},"op":"r"}
+t|{"op":"t"}
+1|{"before":null,"after":{"id":1,"price":"1.25","day":1,"note":"kept"},"op":"c","source":{"lsn":1}}
+2|{"payload":{"after":{"id":2,"price":2},"op":"c"}}
+3|{"after":{"id":3,"price":3,"day":"2026-01-02","note":""},"op":"c"}
+4|{"after":{"id":4},"op":"c"}
+1|{"before":{"id":1},"after":{"id":5,"price":5,"day":1,"note":"__debezium_unavailable_value"},"op":"u"}
+2|{"before":{"id":2,"price":null},"after":null,"op":"d"}
+2|
+`, "-K|", "-Z", "-p", "0")
+	w.awaitRows("SELECT id, day::VARCHAR AS day, note FROM t ORDER BY id",
+		`{"id":3,"day":"2026-01-02","note":""},{"id":5,"day":"1970-01-02","note":"kept"}`)
+	w.awaitRows("SELECT * FROM v", `{"n":2,"total":8.00}`)
+	w.awaitDescribed("TABLE t", "price is null or missing")
+}
