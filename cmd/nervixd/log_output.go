@@ -29,12 +29,12 @@ type logOutput struct {
 }
 
 // nodeLogger is the logger of a node that serves.
-func nodeLogger(to io.Writer, format string) (*slog.Logger, error) {
-	direct, err := observe.NewLogger(to, format)
+func nodeLogger(to io.Writer, format string, level slog.Level) (*slog.Logger, error) {
+	direct, err := observe.NewLogger(to, format, level)
 	if err != nil {
 		return nil, err
 	}
-	return observe.NewLogger(&logOutput{to: to, direct: direct}, format)
+	return observe.NewLogger(&logOutput{to: to, direct: direct}, format, level)
 }
 
 // Write takes one line and never fails.

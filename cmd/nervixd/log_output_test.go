@@ -4,6 +4,7 @@ package main
 
 import (
 	"io"
+	"log/slog"
 	"regexp"
 	"testing"
 	"testing/synctest"
@@ -15,7 +16,7 @@ import (
 func TestALogThatIsNotReadHoldsNobodyUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, w := io.Pipe()
-		log, err := nodeLogger(w, "text")
+		log, err := nodeLogger(w, "text", slog.LevelInfo)
 		require.NoError(t, err)
 		begin := time.Now()
 		for i := range 10 {

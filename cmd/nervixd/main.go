@@ -44,6 +44,7 @@ func run(args []string) int {
 	root := &cobra.Command{
 		Use:           "nervixd",
 		Short:         "Run Nervix pipelines, once or as a server",
+		Long:          "Run Nervix pipelines, once or as a server.\n\n" + environmentHelp,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          cobra.ArbitraryArgs,
@@ -64,7 +65,17 @@ func run(args []string) int {
 		return usage(err.Error())
 	})
 	root.SetArgs(args)
-	root.PersistentPreRun = func(c *cobra.Command, _ []string) { followLogFormat(c) }
+	var env environment
+	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
+		if err := env.apply(c, os.Environ()); err != nil {
+			return err
+		}
+		followLogFormat(c)
+		if len(env.unknown) > 0 && c.Flags().Lookup("data") != nil {
+			fmt.Fprintln(stderr, "warning: ignoring variables that set no flag:", strings.Join(env.unknown, ", "))
+		}
+		return checkNodeFlags(c.Flags())
+	}
 	command, err := root.ExecuteC()
 	if err == nil {
 		return exitDrained
@@ -72,7 +83,7 @@ func run(args []string) int {
 	var silent failed
 	if !errors.As(err, &silent) {
 		followLogFormat(command) // an invalid command line fails before PersistentPreRun
-		printError(err)
+		printError(env.explain(err))
 	}
 	return exitOf(err)
 }

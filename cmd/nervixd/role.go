@@ -27,8 +27,8 @@ func (o *serveOptions) checkRole() error {
 	case joined && o.worker() != datadir.IsWorker(o.data):
 		return usage(fmt.Sprintf("--role %[1]s: the node in %[2]s is not a %[1]s, and its role cannot change; "+
 			"omit --role, or drop the node and join again with an empty directory", o.role, o.data))
-	case !joined && o.worker() && o.join == "":
-		return usage("--role worker needs --join, because only a voter can found a cluster")
+	case !joined && o.worker() && o.join == "" && len(o.seedList) == 0:
+		return usage("--role worker needs --join or --seeds, because only a voter can found a cluster")
 	}
 	return nil
 }

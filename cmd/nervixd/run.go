@@ -49,7 +49,8 @@ const (
 type runOptions struct {
 	data, connectors, fileRoot string
 	secrets                    string
-	http, https                string
+	logLevel                   logLevel
+	http, https, admin         string
 	format, logFormat          string
 	prune, verbose, strict     bool
 	final                      bool // end all waits in time once the sources have finished
@@ -113,6 +114,8 @@ func (o *runOptions) addFlags(c *cobra.Command) {
 	f.StringVar(&o.fileRoot, "file-root", "", "directory that pipelines may read and write (default: the working directory)")
 	f.StringVar(&o.http, "http-listen", "", "TCP address of endpoints (default: none)")
 	f.StringVar(&o.https, "https-listen", "", "TCP address of endpoints whose virtual host has TLS (default: none)")
+	f.StringVar(&o.admin, "admin-listen", "", "TCP address of health, metrics and profiles (default: none)")
+	f.Var(&o.logLevel, "log-level", "debug, info, warn or error (default: warn, or info with --verbose)")
 	f.StringVar(&o.format, "format", "text", "text or jsonl")
 	f.StringVar(&o.logFormat, "log-format", "text", "text or json")
 	f.DurationVar(&o.drain, "drain-timeout", 30*time.Second,
@@ -131,7 +134,7 @@ func (o *runOptions) resolve(w io.Writer) (*slog.Logger, error) {
 	if err := o.guests.check(); err != nil {
 		return nil, err
 	}
-	log, err := observe.NewLogger(w, o.logFormat)
+	log, err := observe.NewLogger(w, o.logFormat, o.logLevel.level)
 	if err != nil {
 		return nil, usage(err.Error())
 	}
@@ -174,6 +177,11 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 	}
 	again.failing = readEmitterList(o.data, failingSinksFile)
 	warnOwner(o.data, r.log)
+	stopProfile, err := startProfile(o.cpuProfile)
+	if err != nil {
+		return fmt.Errorf("--cpu-profile: %w", err)
+	}
+	defer stopProfile()
 	ctx, stop := stopSignals()
 	defer stop()
 	n, err := daemon.Open(ctx, daemon.Options{
@@ -183,7 +191,7 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 		Outdated: func(d *registry.Domain, checksum planner.ModuleChecksum) bool {
 			return again.outdated(ctx, d, checksum)
 		},
-		DrainTimeout: o.drain, HTTP: o.http, HTTPS: o.https, Secrets: o.secrets,
+		DrainTimeout: o.drain, HTTP: o.http, HTTPS: o.https, Admin: o.admin, Secrets: o.secrets,
 		BuiltIn: builtin.Set{
 			Processes: true, Streams: o.piped, Stdout: o.stdout, AllowExec: o.allowExec, FileInside: o.connectors == "",
 		},
@@ -191,11 +199,6 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o runOptions) (err
 	if err != nil {
 		return interrupted(ctx, err)
 	}
-	stopProfile, err := startProfile(o.cpuProfile)
-	if err != nil {
-		return errors.Join(err, n.Close())
-	}
-	defer stopProfile()
 	r.node, r.signaled = n, ctx.Done()
 	r.printWarnings(statements)
 	warnRepeats(o.data)

@@ -4,8 +4,19 @@ package main
 
 import "fmt"
 
-// listen serves the endpoints of the program, if it reads from any, and prints their addresses.
+// listen serves the endpoints, and then reports the run as ready.
 func (r *fileRun) listen() error {
+	if err := r.listenEndpoints(); err != nil {
+		return err
+	}
+	if admin := r.node.MarkStarted(); admin != nil {
+		fmt.Fprintf(stderr, "nervixd: serving health and metrics at admin=%s\n", admin)
+	}
+	return nil
+}
+
+// listenEndpoints serves the endpoints of the program, if it reads from any, and prints their addresses.
+func (r *fileRun) listenEndpoints() error {
 	if !r.node.HasEndpoints() {
 		return nil
 	}

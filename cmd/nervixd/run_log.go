@@ -43,5 +43,5 @@ func (h runHandler) WithGroup(name string) slog.Handler {
 
 // nodeLog returns the logger of the node inside a run.
 func (o runOptions) nodeLog(log *slog.Logger) *slog.Logger {
-	return slog.New(runHandler{log.Handler(), o.verbose || o.logFormat == "json"})
+	return slog.New(runHandler{log.Handler(), o.verbose || o.logLevel.given || o.logFormat == "json"})
 }

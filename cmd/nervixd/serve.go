@@ -29,11 +29,13 @@ type serveOptions struct {
 	reach                      reach.Names // follows from session and advertise
 	drain, shutdown            time.Duration
 	logFormat                  string
+	logLevel                   logLevel
 	guests                     guestOptions
 	stateMemory                stateMemory
 	allowExec                  bool
 	console                    reach.Console
 	clusterOptions
+	seedOptions
 }
 
 func serveCommand() *cobra.Command {
@@ -51,8 +53,11 @@ The node writes its address and credentials to DIR/context.json:
 
 "nervix console" prints the address of the web console and a login code.
 
-To form a cluster, start the first node with --link-listen, run INVITE NODE, and
-pass the result to the next node's --join. --nodes 3 does this on one machine.
+To form a cluster, give every node --link-listen and the same --seeds and
+--cluster-secret. Without seeds, pass the output of INVITE NODE to the next
+node's --join. --nodes 3 runs a cluster on one machine.
+
+` + environmentHelp + `
 
 On SIGINT, SIGTERM or SIGHUP the node moves its domains to other nodes, stops
 reading, and drains the rows in flight. A second signal exits immediately.
@@ -83,10 +88,12 @@ Exit codes:
 	f.DurationVar(&o.shutdown, "shutdown-timeout", 0,
 		"exit 1 if shutdown takes longer than this (default: --drain-timeout plus 20s)")
 	f.StringVar(&o.logFormat, "log-format", "text", "text or json")
+	f.Var(&o.logLevel, "log-level", "debug, info, warn or error (default: info)")
 	f.BoolVar(&o.allowExec, "allow-exec", false, "allow the pipe connector to run shell commands as this user")
 	o.guests.flags(f)
 	o.stateMemory.flags(f)
 	o.clusterOptions.flags(f)
+	o.seedOptions.flags(f)
 	o.consoleFlags(f)
 	return c
 }
@@ -119,6 +126,7 @@ func serve(o serveOptions) error {
 		Link: o.link, LinkAdvertise: o.linkAdvertise, KeepAddresses: o.keepAddresses, Join: o.invite, Private: o.private,
 		Worker:         o.worker(),
 		FailureTimeout: o.failureTimeout, Console: o.console, Version: shownVersion(),
+		Seeds: o.seeds,
 	})
 	if err != nil && ctx.Err() != nil && o.link != "" {
 		log.Info("stopped before it was ready")
@@ -149,7 +157,7 @@ func prepare(o *serveOptions) (*slog.Logger, error) {
 	if o.data == "" {
 		return nil, usage("--data DIR is required")
 	}
-	log, err := nodeLogger(os.Stderr, o.logFormat)
+	log, err := nodeLogger(os.Stderr, o.logFormat, o.logLevel.level)
 	if err != nil {
 		return nil, usage(err.Error())
 	}
@@ -168,6 +176,9 @@ func prepare(o *serveOptions) (*slog.Logger, error) {
 		if err := o.prepareCluster(); err != nil {
 			return nil, err
 		}
+	}
+	if err := o.prepareSeeds(log); err != nil {
+		return nil, err
 	}
 	if o.keepAddresses { // the nodes of one machine share standard error
 		log = log.With("in", filepath.Base(o.data))

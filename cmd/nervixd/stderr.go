@@ -25,7 +25,7 @@ func followLogFormat(c *cobra.Command) {
 	_, already := stderr.(messageLog)
 	format, _ := c.Flags().GetString("log-format") // empty if the command has no such flag
 	if format == "json" && !already {
-		log, _ := observe.NewLogger(os.Stderr, format) // the format is valid
+		log, _ := observe.NewLogger(os.Stderr, format, slog.LevelInfo) // the format is valid
 		stderr = messageLog{log}
 	}
 }

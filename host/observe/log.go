@@ -11,8 +11,8 @@ import (
 )
 
 // NewLogger makes the node's logger. format is `text` or `json`.
-func NewLogger(w io.Writer, format string) (*slog.Logger, error) {
-	options := &slog.HandlerOptions{Level: slog.LevelInfo}
+func NewLogger(w io.Writer, format string, level slog.Level) (*slog.Logger, error) {
+	options := &slog.HandlerOptions{Level: level}
 	w = plain.Writer{To: w} // the handlers alone let DEL pass, and that of JSON the codes above it too
 	switch format {
 	case "text":
@@ -20,6 +20,6 @@ func NewLogger(w io.Writer, format string) (*slog.Logger, error) {
 	case "json":
 		return slog.New(slog.NewJSONHandler(w, options)), nil
 	default:
-		return nil, fmt.Errorf("log format %q is unknown: use text or json", format)
+		return nil, fmt.Errorf("--log-format %q is unknown: use text or json", format)
 	}
 }

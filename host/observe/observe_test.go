@@ -5,6 +5,7 @@ package observe
 import (
 	"bytes"
 	"encoding/json"
+	"log/slog"
 	"math"
 	"slices"
 	"strings"
@@ -210,7 +211,7 @@ func TestLoggers(t *testing.T) {
 	var b bytes.Buffer
 	for _, format := range []string{"text", "json"} {
 		b.Reset()
-		log, err := NewLogger(&b, format)
+		log, err := NewLogger(&b, format, slog.LevelInfo)
 		require.NoError(t, err)
 		log.Debug("hidden")
 		log.Info("shown", "domain", "farm")
@@ -223,7 +224,7 @@ func TestLoggers(t *testing.T) {
 			t.Errorf("%s: %s", format, b.String())
 		}
 	}
-	if _, err := NewLogger(&b, "xml"); err == nil || !strings.Contains(err.Error(), "text or json") {
+	if _, err := NewLogger(&b, "xml", slog.LevelInfo); err == nil || !strings.Contains(err.Error(), "text or json") {
 		t.Errorf("%v", err)
 	}
 }

@@ -47,9 +47,9 @@ func (n *Node) openEndpoints(installed map[string]supervise.Installed, log *slog
 // the bound addresses. Listen calls it; a node without sessions calls it instead of Listen.
 func (n *Node) ListenEndpoints() (at Addresses, err error) {
 	e, o := &n.endpoints, n.options
-	var plain net.Listener
+	var plain, secure net.Listener
 	if n.sockets != nil {
-		plain = n.sockets.HTTP
+		plain, secure = n.sockets.HTTP, n.sockets.HTTPS
 	} else if o.HTTP != "" {
 		if plain, err = net.Listen("tcp", o.HTTP); err != nil {
 			return at, fmt.Errorf("--http-listen: %w", err)
@@ -58,11 +58,13 @@ func (n *Node) ListenEndpoints() (at Addresses, err error) {
 	if plain != nil {
 		e.plain, at.HTTP = e.router.Serve(plain), plain.Addr()
 	}
-	if o.HTTPS != "" {
-		secure, err := net.Listen("tcp", o.HTTPS)
+	if secure == nil && o.HTTPS != "" {
+		secure, err = net.Listen("tcp", o.HTTPS)
 		if err != nil {
 			return at, fmt.Errorf("--https-listen: %w", err)
 		}
+	}
+	if secure != nil {
 		e.secure, at.HTTPS = e.router.ServeTLS(secure), secure.Addr()
 	}
 	return at, nil

@@ -4,7 +4,7 @@ package daemon
 
 import (
 	"context"
-	"errors"
+	"net"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/edge/admin"
@@ -12,18 +12,34 @@ import (
 	"github.com/nervix-go/nervix/internal/daemon/member"
 )
 
-// serveHealth answers /livez, /readyz and /metrics from the beginning of a start.
-func (n *Node) serveHealth() {
-	if n.sockets == nil {
-		return
+// serveHealth serves /livez, /readyz and /metrics until Close. It needs no other part of the node,
+// so that a node is live while it joins or replays its log.
+func (n *Node) serveHealth(listener net.Listener) {
+	n.health = admin.Start(listener, n.options.Log, observe.NewCollector(n.allReadings), n.checks())
+}
+
+// allReadings returns the metrics of the parts that have started.
+func (n *Node) allReadings() (out []observe.Reading) {
+	for _, c := range n.checks() {
+		out = append(out, boolReading(observe.Ready, c.Ready() == nil, c.Name))
 	}
-	n.health = admin.Start(n.sockets.Admin, n.options.Log, observe.NewCollector(func() []observe.Reading {
-		always := slices.Concat(n.raftReadings(), n.controlReadings(), n.linkReadings(), n.streamReadings())
-		if !n.serving.Load() {
-			return always
-		}
-		return slices.Concat(always, n.readings(), n.dataReadings(), n.endpointReadings())
-	}), n.checks())
+	if n.readiness.logOpen.Load() {
+		out = slices.Concat(out, n.raftReadings(), n.controlReadings(), n.linkReadings(), n.streamReadings())
+	}
+	if n.serving.Load() {
+		out = slices.Concat(out, n.readings(), n.dataReadings(), n.endpointReadings())
+	}
+	return out
+}
+
+// MarkStarted lets /readyz succeed on a node without sessions, which never calls Listen. It returns
+// the address of the admin listener, or nil if there is none.
+func (n *Node) MarkStarted() net.Addr {
+	if n.health == nil {
+		return nil
+	}
+	n.serving.Store(true)
+	return n.health.Addr()
 }
 
 // closeHealth cuts off requests that outlast ctx, which is no failure of the node.
@@ -80,37 +96,4 @@ func (n *Node) readings() []observe.Reading {
 		observe.Reading{Metric: observe.GuestInstances, Value: float64(guests.Stores), Labels: me},
 		observe.Reading{Metric: observe.GuestMemoryBytes, Value: float64(guests.LinearBytes), Labels: me},
 	)
-}
-
-// checks are what /readyz asks.
-func (n *Node) checks() []admin.Check {
-	checks := []admin.Check{
-		{Name: "raft leader", Ready: func() error {
-			if n.member != nil {
-				return n.member.Quorum()
-			}
-			if !n.raft.Leader() {
-				return errors.New("no leader is known")
-			}
-			return nil
-		}},
-		{Name: "committed revision installed", Ready: func() error {
-			if n.control.Installed().Revision < n.control.State().Revision {
-				return errors.New("a committed revision is not installed yet")
-			}
-			return nil
-		}},
-		{Name: "durable store", Ready: func() error { return n.store.Err() }},
-		{Name: "disk space", Ready: func() error { return n.resources.Room() }},
-		{Name: "sessions accepted", Ready: func() error { return n.listeners.accepting() }},
-	}
-	for i, c := range checks[1:] { // their parts are there only after the start
-		checks[1+i].Ready = func() error {
-			if !n.serving.Load() {
-				return errors.New("the node is starting")
-			}
-			return c.Ready()
-		}
-	}
-	return checks
 }

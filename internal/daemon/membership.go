@@ -24,16 +24,10 @@ import (
 // openFolder takes the data folder, after a join if it has no node yet, and binds the sockets.
 func (n *Node) openFolder(ctx context.Context) (err error) {
 	o := n.options
-	if o.Join != nil && !datadir.HasNode(o.Data) {
-		if err := n.bind(); err != nil { // first, so that a port in use costs no invite
+	if !datadir.HasNode(o.Data) {
+		if err := n.enterCluster(ctx); err != nil {
 			return err
 		}
-		if err := member.Join(ctx, o.Data, *o.Join, o.Worker, o.LinkSocket, n.sockets.LinkAddress(), o.Log); err != nil {
-			return err
-		}
-	}
-	if err := n.refuseWiped(ctx); err != nil {
-		return err
 	}
 	if n.dir, err = datadir.Open(o.Data, osclock.UTC()); err != nil {
 		return err
@@ -53,15 +47,60 @@ func (n *Node) openFolder(ctx context.Context) (err error) {
 	return err
 }
 
+// enterCluster prepares a data directory that has no node. If it still has none afterwards, opening
+// it founds a cluster.
+func (n *Node) enterCluster(ctx context.Context) error {
+	o := n.options
+	// A damaged directory must not count as empty, and a port in use must not cost an invite or leave
+	// a new directory behind.
+	if err := datadir.Check(o.Data); err != nil {
+		return err
+	}
+	if err := n.bind(); err != nil {
+		return err
+	}
+	join := func(ctx context.Context, invite members.Invite) error {
+		return member.Join(ctx, o.Data, invite, o.Worker, o.LinkSocket, n.sockets.LinkAddress(), o.Log)
+	}
+	switch {
+	case o.Join != nil:
+		return join(ctx, *o.Join)
+	case len(o.Seeds.Addresses) > 0:
+		defer n.readiness.setSeedWait("")
+		empty := member.EmptyNode{
+			Seeds: o.Seeds, Socket: n.sockets.Link, Advertise: n.sockets.LinkAddress(),
+			Worker: o.Worker, Log: o.Log, Waiting: n.readiness.setSeedWait, Join: join,
+		}
+		return empty.Enter(ctx)
+	}
+	return n.refuseWiped(ctx)
+}
+
+// finishMemberStart follows the commit of a cluster node's start. On the first start it also waits
+// for the promotions and replicas that the join causes.
+func (n *Node) finishMemberStart(ctx context.Context, first bool) error {
+	if n.member == nil {
+		return nil
+	}
+	n.member.SyncSettings(ctx)
+	n.member.AdmitEmptyNodes(n.liveness)
+	if first {
+		if err := n.member.AwaitSeeds(ctx, n.readiness.setSeedWait); err != nil {
+			return err
+		}
+		n.readiness.setSeedWait("")
+		n.member.AwaitRedundancy(ctx)
+	}
+	n.readiness.watchReplicas(n.raft.Watch)
+	return nil
+}
+
 // refuseWiped founds no cluster at an address where one misses a member. Nobody knows a port that is yet to be picked, and nodes that share a
 // machine are judged by the folder above them.
 func (n *Node) refuseWiped(ctx context.Context) error {
 	o := n.options
-	if _, port, _ := net.SplitHostPort(o.Link); port == "" || port == "0" || o.KeepAddresses || datadir.HasNode(o.Data) {
+	if _, port, _ := net.SplitHostPort(o.Link); port == "" || port == "0" || o.KeepAddresses || !n.linked() {
 		return nil
-	}
-	if err := n.bind(); err != nil || !n.linked() {
-		return err
 	}
 	search, err := link.Sought(ctx, n.sockets.Link)
 	if search == nil {
@@ -73,14 +112,34 @@ func (n *Node) refuseWiped(ctx context.Context) error {
 		o.Data, search.From, search.For, members.Rejoin(search.For, o.Link)), nil)
 }
 
+// bind binds the listeners and starts to serve health, unless it has done so before.
 func (n *Node) bind() (err error) {
-	if o := n.options; n.sockets == nil && o.Session != "" {
-		n.sockets, err = reach.Bind(datadir.Addresses{Session: o.Session, HTTP: o.HTTP, Admin: o.Admin, Link: o.Link, LinkAdvertise: o.LinkAdvertise}, o.LinkSocket)
-		if err == nil {
-			err = n.bindConsole()
+	o := n.options
+	switch {
+	case n.health != nil, o.Session == "" && o.Admin == "":
+		return nil
+	case o.Session == "":
+		listener, err := net.Listen("tcp", o.Admin)
+		if err != nil {
+			return fmt.Errorf("--admin-listen: %w", err)
+		}
+		n.serveHealth(listener)
+		return nil
+	}
+	n.sockets, err = reach.Bind(datadir.Addresses{
+		Session: o.Session, HTTP: o.HTTP, Admin: o.Admin, Link: o.Link, LinkAdvertise: o.LinkAdvertise,
+	}, o.LinkSocket)
+	if err != nil {
+		return err
+	}
+	if o.HTTPS != "" {
+		n.sockets.HTTPS, err = net.Listen("tcp", o.HTTPS)
+		if err != nil {
+			return fmt.Errorf("--https-listen: %w", err)
 		}
 	}
-	return err
+	n.serveHealth(n.sockets.Admin)
+	return n.bindConsole()
 }
 
 func (n *Node) linked() bool { return n.sockets != nil && n.sockets.Link != nil }
@@ -107,7 +166,7 @@ func (n *Node) openLink(reached ident.Revision) error {
 	}
 	if n.member, err = member.Start(member.Config{
 		Dir: n.dir, Certificates: certificates, Raft: raft, Socket: n.sockets.Link, Advertise: n.sockets.LinkAddress(), Log: o.Log, Refused: n.retire,
-		FailureTimeout: o.FailureTimeout,
+		FailureTimeout: o.FailureTimeout, Seeds: o.Seeds,
 	}); err != nil {
 		return err
 	}

@@ -21,12 +21,9 @@ func boolReading(m observe.Metric, set bool, labels ...string) observe.Reading {
 	return reading(m, 0, labels...)
 }
 
-// controlReadings returns the metrics of readiness, Raft and domains. It may be called while the node starts.
+// controlReadings returns the metrics of Raft and domains. It may be called while the node starts.
 func (n *Node) controlReadings() []observe.Reading {
 	out := []observe.Reading{reading(observe.RaftTerm, n.raft.Term())}
-	for _, c := range n.checks() {
-		out = append(out, boolReading(observe.Ready, c.Ready() == nil, c.Name))
-	}
 	for name, d := range n.raft.State().Domains {
 		out = append(out, boolReading(observe.DomainRunning, d.Status == registry.Running, string(name)))
 	}
@@ -74,10 +71,12 @@ func (n *Node) streamReadings() (out []observe.Reading) {
 // dataReadings returns the metrics of a serving node that readings does not have.
 func (n *Node) dataReadings() []observe.Reading {
 	me := n.engine.NodeName()
-	open, lost := n.listeners.rows.Subscriptions()
-	out := append(n.engine.DetailReadings(), reading(observe.Subscriptions, open, me),
-		reading(observe.SubscriptionLostTotal, lost, me))
-	out = append(out, n.listeners.verifier.Load().Readings("login", "-", me)...)
+	out := n.engine.DetailReadings()
+	if n.listeners != nil {
+		open, lost := n.listeners.rows.Subscriptions()
+		out = append(out, reading(observe.Subscriptions, open, me), reading(observe.SubscriptionLostTotal, lost, me))
+		out = append(out, n.listeners.verifier.Load().Readings("login", "-", me)...)
+	}
 	if n.copies != nil {
 		out = append(out, n.copies.Readings(me)...)
 	}

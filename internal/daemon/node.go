@@ -86,7 +86,8 @@ type Options struct {
 	// DrainTimeout is how long a slow sink may delay STOP; 0 selects the engine's default.
 	DrainTimeout time.Duration
 
-	// Session, HTTP and Admin are the addresses that Open binds, unless Session is empty; Reach is how clients come to the first.
+	// Session, HTTP and Admin are the addresses that Open binds. Without Session, the other two may
+	// be empty too. Reach has the names under which clients connect to Session.
 	Session, HTTP, Admin string
 	Reach                reach.Names
 	// HTTPS is the address of the virtual hosts with TLS; empty for none.
@@ -104,6 +105,8 @@ type Options struct {
 	Join *members.Invite
 	// Worker makes the node join as a worker. It has no effect after joining.
 	Worker bool
+	// Seeds lets a directory without a node join or found a cluster, and lets a member admit others.
+	Seeds member.Seeds
 	// FailureTimeout is the value of --failure-timeout; 0 is the default.
 	FailureTimeout time.Duration
 
@@ -158,6 +161,7 @@ type Node struct {
 	monitor     *history.Monitor
 	keeper      *revisionKeeper
 	opened      atomic.Bool
+	readiness   readiness
 }
 
 // Open opens the data directory and everything above it, in the order in which each part needs the one before.
@@ -191,7 +195,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	if err = n.openLink(reached); err != nil {
 		return n, err
 	}
-	n.serveHealth()
+	n.readiness.logOpen.Store(true)
 	identity := n.dir.Identity()
 
 	// 2. The node-local store, and the files of uploaded versions.
@@ -260,11 +264,8 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	n.serveUploads()
 	n.openBackups()
 	n.opened.Store(true)
-	if n.member != nil {
-		n.member.SyncSettings(ctx)
-	}
-	if n.member != nil && reached == 0 {
-		n.member.AwaitRedundancy(ctx)
+	if err = n.finishMemberStart(ctx, reached == 0); err != nil {
+		return n, err
 	}
 	if !o.Temporary {
 		n.keeper, err = n.keepRevision()
@@ -387,6 +388,9 @@ func (n *Node) Close() error {
 	}
 	if n.plugins != nil {
 		bounded(n.plugins.Close)
+	}
+	if n.readiness.unwatch != nil {
+		n.readiness.unwatch()
 	}
 	if n.keeper != nil {
 		n.keeper.stop()

@@ -10,10 +10,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/storage/datadir"
 )
+
+// VariablePrefix begins the environment variables that set flags of nervixd.
+const VariablePrefix = "NERVIXD_"
 
 // process is the program of one node.
 type process struct {
@@ -43,6 +47,8 @@ func (c *Cluster) start(k int, more ...string) error {
 		}
 	}
 	p.cmd = exec.Command(self, append(append(arguments, "--"+KeepFlag), more...)...)
+	// The arguments already have these values, and NERVIXD_NODES would make each node start a cluster.
+	p.cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, VariablePrefix) })
 	p.cmd.Stderr, p.cmd.SysProcAttr = c.Err, attributes()
 	out, err := p.cmd.StdoutPipe()
 	if err == nil {

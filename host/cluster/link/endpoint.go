@@ -75,6 +75,8 @@ type Config struct {
 	CheckKey func(n ident.Node, key [sha256.Size]byte) error
 	// Denied hears each time that the Admit of a proven peer refused this node. It must not block.
 	Denied func(by ident.Node, reason string)
+	// Seed answers nodes that look for the cluster.
+	Seed SeedService
 	// Now and Contract let a simulation give a node another clock or build.
 	Now      func() vtime.UTC
 	Contract string
@@ -124,7 +126,7 @@ func Start(cfg Config) (*Endpoint, error) {
 	var listener *quic.Listener
 	_, err := e.identity.certificate()
 	if err == nil {
-		listener, err = e.transport.Listen(e.identity.tlsConfig(linkProtocol, joinProtocol), quicConfig())
+		listener, err = e.transport.Listen(e.identity.tlsConfig(linkProtocol, joinProtocol, seedProtocol), quicConfig())
 	}
 	if err != nil {
 		e.Close()
@@ -177,9 +179,12 @@ func (e *Endpoint) receive(conn *quic.Conn, strangers slots) {
 		}
 		defer strangers.release()
 	}
-	if handshake.NegotiatedProtocol == joinProtocol {
+	switch handshake.NegotiatedProtocol {
+	case joinProtocol:
 		e.answerJoin(conn)
-	} else {
+	case seedProtocol:
+		e.cfg.Seed.serve(e.ctx, conn)
+	default:
 		e.accept(conn)
 	}
 }

@@ -24,6 +24,7 @@ import (
 const (
 	linkProtocol = "nervix-link"
 	joinProtocol = "nervix-join"
+	seedProtocol = "nervix-seed"
 )
 
 const (

@@ -29,17 +29,10 @@ type Search struct {
 // Sought listens whether some node expects a member at socket; nil when none does. That takes about a second if no packet comes at all.
 // socket stays open.
 func Sought(ctx context.Context, socket net.PacketConn) (*Search, error) {
-	public, key, _ := ed25519.GenerateKey(nil)
-	nameless, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, public, key)
-	if err != nil {
-		return nil, err
-	}
 	watched := &watchedSocket{PacketConn: socket}
 	transport := &quic.Transport{Conn: watched}
 	defer transport.Close()
-	listener, err := transport.Listen(&tls.Config{
-		MinVersion: tls.VersionTLS13, NextProtos: []string{linkProtocol}, Certificates: []tls.Certificate{{Certificate: [][]byte{nameless}, PrivateKey: key}},
-	}, quicConfig())
+	listener, err := listenAnonymously(transport, linkProtocol)
 	if err != nil {
 		return nil, err
 	}
@@ -59,6 +52,21 @@ func Sought(ctx context.Context, socket net.PacketConn) (*Search, error) {
 			return &Search{node, conn.RemoteAddr()}, nil
 		}
 	}
+}
+
+// listenAnonymously accepts connections with a self-signed certificate that names no node.
+func listenAnonymously(transport *quic.Transport, protocols ...string) (*quic.Listener, error) {
+	public, key, _ := ed25519.GenerateKey(nil)
+	der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{}, &x509.Certificate{}, public, key)
+	if err != nil {
+		return nil, err
+	}
+	config := quicConfig()
+	config.MaxIncomingStreams = 1
+	return transport.Listen(&tls.Config{
+		MinVersion: tls.VersionTLS13, NextProtos: protocols,
+		Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}},
+	}, config)
 }
 
 func soughtBy(ctx context.Context, conn *quic.Conn) ident.Node {

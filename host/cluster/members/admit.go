@@ -102,5 +102,6 @@ func WorkersUnsupported() error {
 // Rejoin returns instructions for replacing node n, which had the address link.
 func Rejoin(n ident.Node, link string) string {
 	return fmt.Sprintf("To rejoin as a new node: `nervix -c 'DROP NODE %s'` if it is still listed, `nervix -c 'INVITE NODE' > new.invite`, "+
-		"then `nervixd serve --data EMPTY_DIR --link-listen %s --join new.invite` with its other flags", n, link)
+		"then `nervixd serve --data EMPTY_DIR --link-listen %s --join new.invite` with its other flags. "+
+		"With --seeds, starting it with an empty data directory is enough", n, link)
 }

@@ -61,11 +61,11 @@ func take(path string) (*Dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := judgeBefore(path); err != nil {
+	if err := Check(path); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(path, folderMode); err != nil {
-		return nil, fmt.Errorf("creating the data directory: %w", err)
+		return nil, fmt.Errorf("creating the data directory (--data): %w", err)
 	}
 	lock, err := acquire(path)
 	if err != nil {
@@ -74,8 +74,9 @@ func take(path string) (*Dir, error) {
 	return &Dir{path: path, lock: lock}, nil
 }
 
-// judgeBefore refuses a foreign directory before anything is written into it.
-func judgeBefore(path string) error {
+// Check returns daemon.foreign or daemon.damaged unless path is missing, empty, or belongs to a node
+// or to an unfinished join. It writes nothing.
+func Check(path string) error {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
@@ -161,6 +162,7 @@ func (d *Dir) fresh() bool {
 	for _, e := range entries {
 		switch e.Name() {
 		case SecretsName, lockName, identityName, identityName + temporarySuffix, incarnationName + temporarySuffix:
+		case "lost+found": // the directory is a mount point
 		default:
 			return false
 		}

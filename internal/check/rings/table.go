@@ -10,7 +10,7 @@ var ring = map[string]int{
 	"internal/simd": 0,
 	"host/nspl":     1, "host/expr": 1, "host/codec": 1, "host/model": 1, "host/sql": 1,
 	"host/cluster/schedule": 2, "host/clock": 2, "host/flow/ack": 2, "host/flow/branch": 2,
-	"host/registry": 2, "host/control/planner": 2, "host/flow/exactlyonce": 2,
+	"host/registry": 2, "host/control/planner": 2, "host/flow/exactlyonce": 2, "host/cluster/seeds": 2,
 	"host/aggregate": 1, "host/storage/keyed": 2, "host/flow/origin": 2, "host/cluster/placement": 2,
 	// Encoding single rows knows nothing of tables; aggregates use it too.
 	"host/storage/keyed/rowcodec": 0, "host/storage/expiry": 2,
@@ -96,6 +96,7 @@ var edges = []edge{
 	{"host/control/planner", "host/clock", "a START must fit the pace"},
 	{"host/registry", "host/clock", "clock mappings are committed as values"},
 	{"host/cluster/schedule", "host/registry", "it plans on the committed state and answers with commands"},
+	{"host/cluster/seeds", "host/registry", "it finds the member that an empty node replaces"},
 	{"host/cluster/placement", "host/registry", "it names members by their keys, and reports their owners"},
 	{"host/cluster/schedule", "host/cluster/placement", "it places what the rules relate"},
 	{"host/control/planner", "host/cluster/placement", "a change must leave rules that can hold"},

@@ -27,6 +27,8 @@ const (
 	joinTimeout = 30 * time.Second
 )
 
+var errNoResponse = errors.New("the cluster has not responded to the join request")
+
 // joinRequest holds one of two applications. That of a worker is nested, so that release 0.3 rejects
 // the request as empty. It would otherwise ignore the role and later promote the node.
 type joinRequest struct {
@@ -75,8 +77,8 @@ func Join(
 			if fault.Has(err, fault.ClusterUpgradePending) {
 				return members.WorkersUnsupported()
 			}
-			return fmt.Errorf("the cluster has not responded to the join request; "+
-				"check that it has a quorum and is reachable over UDP, then repeat this command: %w", err)
+			return fmt.Errorf("%w; check that it has a quorum and is reachable over UDP, then repeat this command: %w",
+				errNoResponse, err)
 		}
 	}
 }

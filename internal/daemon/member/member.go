@@ -40,6 +40,8 @@ type Config struct {
 	Log       *slog.Logger
 	// FailureTimeout is what this node was configured with.
 	FailureTimeout time.Duration
+	// Seeds lets empty nodes join without INVITE NODE.
+	Seeds Seeds
 	// Refused is called at most once, when a peer has told that this node may not take part. why goes on from "the data folder".
 	Refused func(why string)
 }
@@ -53,6 +55,10 @@ type Member struct {
 	book       book
 	controller *members.Controller
 	settings   *members.Settings
+	// linked is closed once Link is set.
+	linked chan struct{}
+	// probes is nil until AdmitEmptyNodes.
+	probes atomic.Pointer[peer.Liveness]
 	// slow holds the latency warning while there is one.
 	slow atomic.Pointer[string]
 	// following is set while this node is connected to a leader.
@@ -66,7 +72,7 @@ type Member struct {
 // Start opens the link and connects the log to it. The caller has made sure that the log has lost nothing.
 func Start(cfg Config) (_ *Member, err error) {
 	identity := cfg.Dir.Identity()
-	m := &Member{cfg: cfg, self: identity.Node}
+	m := &Member{cfg: cfg, self: identity.Node, linked: make(chan struct{})}
 	if m.book.known, err = cfg.Dir.Peers(); err != nil {
 		return nil, err
 	}
@@ -78,10 +84,11 @@ func Start(cfg Config) (_ *Member, err error) {
 	if m.Link, err = link.Start(link.Config{
 		Socket: cfg.Socket, Cluster: identity.Cluster, Self: self, Advertise: cfg.Advertise,
 		Authority: cfg.Certificates.Authority, ResetKey: cfg.Certificates.LinkResetKey(), Log: cfg.Log, Admit: m.admit, Denied: m.denied,
-		Key: key, CheckKey: m.checkKey,
+		Key: key, CheckKey: m.checkKey, Seed: link.SeedService{Secret: cfg.Seeds.Secret, Handle: m.answerSeed},
 	}); err != nil {
 		return nil, err
 	}
+	close(m.linked)
 	cfg.Raft.Connect(m.Link)
 	m.controller = members.Start(m.self, cfg.Raft, m.Link, cfg.Log)
 	m.settings = m.controller.NewSettings(self, m.Link.KeyHash(), cfg.FailureTimeout)

@@ -19,6 +19,7 @@ type Sockets struct {
 	Session     net.PacketConn
 	Link        net.PacketConn // nil without a link
 	HTTP, Admin net.Listener
+	HTTPS       net.Listener // nil without --https-listen
 	Console     net.Listener // nil without a console
 	// Bound are the addresses as they were asked for, with the ports that they got.
 	Bound datadir.Addresses
@@ -74,7 +75,7 @@ func (s *Sockets) LinkAddress() string {
 
 // Close closes those that their servers have not closed.
 func (s *Sockets) Close() {
-	for _, socket := range []io.Closer{s.Session, s.Link, s.HTTP, s.Admin, s.Console} {
+	for _, socket := range []io.Closer{s.Session, s.Link, s.HTTP, s.HTTPS, s.Admin, s.Console} {
 		if socket != nil {
 			_ = socket.Close()
 		}

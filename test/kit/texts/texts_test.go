@@ -5,6 +5,7 @@ package texts
 import (
 	"encoding/json"
 	"errors"
+	"log/slog"
 	"regexp"
 	"strings"
 	"testing"
@@ -26,7 +27,7 @@ func TestNoTextBendsALogLine(t *testing.T) {
 		s := rapid.OneOf(Awkward(), rapid.Just("\x7f")).Draw(t, "text")
 		for _, format := range []string{"text", "json"} {
 			var out strings.Builder
-			log, _ := observe.NewLogger(&out, format)
+			log, _ := observe.NewLogger(&out, format, slog.LevelInfo)
 			log.With("user", s).Warn(s, "error", errors.New(s), "file", s+"\x9b")
 			line, got := out.String(), map[string]string{}
 			whole := len(strings.Fields(quoted.ReplaceAllString(line, "x"))) == 6

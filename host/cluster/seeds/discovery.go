@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package seeds decides how a node with an empty data directory enters a cluster.
+//
+// The node polls a fixed list of link addresses, its seeds. [Discovery] turns their replies into a
+// decision to wait, join or found a cluster. On a member, [Replaces] decides whether the new node
+// takes the place of an earlier one. The package does no I/O and reads no clock.
+package seeds
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// QuietPeriod is how long all seeds must stay empty before a cluster is founded. A surviving member
+// that is not a seed needs this time to notice that its connections are dead, and to dial again.
+const QuietPeriod = 5 * time.Second
+
+// Status is what a node reports about itself.
+type Status struct {
+	// Member is set if the node belongs to a cluster.
+	Member bool `json:"member,omitempty"`
+	// Unavailable is why a member cannot admit nodes now, or empty if it can.
+	Unavailable string `json:"unavailable,omitempty"`
+
+	// Process is a random identifier of an empty node, which changes at each start.
+	Process string `json:"process,omitempty"`
+	// Link is the advertised address of an empty node, and Seeds are its seeds.
+	Link  string   `json:"link,omitempty"`
+	Seeds []string `json:"seeds,omitempty"`
+	// DialedBy is the address of a node that recently expected a member at Link, or empty.
+	DialedBy string `json:"dialed_by,omitempty"`
+}
+
+// Reply is the result of polling one address. Status is valid only if Err is nil.
+type Reply struct {
+	Address string
+	Status
+	Err error
+}
+
+// Action is what an empty node does next.
+type Action int
+
+// The actions.
+const (
+	Wait  Action = iota // poll again
+	Join                // ask one of Decision.Members for an invite
+	Found               // create a new cluster
+)
+
+// Decision is the outcome of one poll.
+type Decision struct {
+	Action Action
+	// Members are the addresses that can admit the node, for Join.
+	Members []string
+	// Reason explains a Wait.
+	Reason string
+}
+
+// Discovery is the state of one empty node.
+//
+// Only the first seed founds a cluster, and only when the same processes have reported in
+// consecutive polls that they are empty. A member never becomes empty without a restart, so all
+// seeds were empty at the same instant. One poll would not show this: a seed could reply, and then
+// join through another seed that loses its disk before it replies.
+type Discovery struct {
+	// Self is the status of this node. It needs at least one seed.
+	Self Status
+	// Worker is set if this node never votes, and therefore cannot found a cluster.
+	Worker bool
+
+	emptyProcesses []string      // of all seeds, if the last poll allowed founding
+	emptySince     time.Duration // when they were first seen
+}
+
+// Step decides on the replies of one poll: those of all seeds in order, followed by any others.
+// now is monotonic time since any fixed instant.
+func (d *Discovery) Step(now time.Duration, replies []Reply) Decision {
+	previous := d.emptyProcesses
+	d.emptyProcesses = nil
+
+	var members, obstacles, processes []string
+	for _, r := range replies {
+		if r.Err == nil && r.Member && r.Unavailable == "" {
+			members = append(members, r.Address)
+		}
+		if why := d.obstacle(r); why != "" {
+			obstacles = append(obstacles, r.Address+": "+why)
+		}
+		processes = append(processes, r.Process)
+	}
+	switch {
+	case len(members) > 0:
+		return Decision{Action: Join, Members: members}
+	case len(obstacles) > 0:
+		return Decision{Reason: strings.Join(obstacles, "; ")}
+	case processes[0] != d.Self.Process:
+		return Decision{Reason: "all seeds are empty; " + d.Self.Seeds[0] + " will found the cluster"}
+	case d.Worker:
+		return Decision{Reason: "the first of --seeds has --role worker and cannot found a cluster; list the voters"}
+	}
+
+	d.emptyProcesses = processes
+	if !slices.Equal(previous, processes) {
+		d.emptySince = now
+	}
+	if now-d.emptySince < QuietPeriod {
+		return Decision{Reason: "all seeds are empty; checking that no earlier cluster is still running"}
+	}
+	return Decision{Action: Found}
+}
+
+// obstacle returns why a reply rules out founding a cluster, or "".
+func (d *Discovery) obstacle(r Reply) string {
+	switch {
+	case r.Err != nil:
+		return r.Err.Error()
+	case r.Member:
+		return "it is a member that cannot admit nodes: " + r.Unavailable
+	case !strings.EqualFold(r.Link, r.Address):
+		// A name such as localhost leads each node to itself, so each would be the first seed.
+		return fmt.Sprintf("it advertises %s; use the same address in --seeds and --link-advertise", r.Link)
+	case !slices.EqualFunc(r.Seeds, d.Self.Seeds, strings.EqualFold):
+		return fmt.Sprintf("it has --seeds %s; give all nodes the same list", strings.Join(r.Seeds, ","))
+	case r.DialedBy != "":
+		return "it is empty, but a running cluster expects a member there"
+	}
+	return ""
+}

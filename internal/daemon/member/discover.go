@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package member
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/cluster/link"
+	"github.com/nervix-go/nervix/host/cluster/members"
+	"github.com/nervix-go/nervix/host/cluster/seeds"
+)
+
+const (
+	// pollInterval is the pause between two polls of the seeds, and pollTimeout bounds each.
+	pollInterval = 500 * time.Millisecond
+	pollTimeout  = 5 * time.Second
+	// inviteTimeout bounds a request for an invite, which may wait for the failure detector.
+	inviteTimeout = 20 * time.Second
+	// An empty node logs why it waits after logChangeAfter if the reason has changed, and otherwise
+	// after logRepeatAfter.
+	logChangeAfter = 2 * time.Second
+	logRepeatAfter = time.Minute
+)
+
+// Seeds are the values of --seeds and --cluster-secret. The zero value disables both.
+type Seeds struct {
+	Addresses []string // HOST:PORT
+	Secret    []byte
+}
+
+// seedRequest asks a node for its status. With Applicant set, it also asks a member for an invite.
+type seedRequest struct {
+	Applicant *seeds.Status `json:"applicant,omitempty"`
+}
+
+type seedResponse struct {
+	seeds.Status
+	Invite string `json:"invite,omitempty"`
+}
+
+func (s Seeds) ask(ctx context.Context, address string, request seedRequest) (response seedResponse, err error) {
+	timeout := pollTimeout
+	if request.Applicant != nil {
+		timeout = inviteTimeout
+	}
+	ctx, cancel := osclock.WithTimeout(ctx, timeout)
+	defer cancel()
+	encoded, _ := json.Marshal(request)
+	body, err := link.AskSeed(ctx, address, s.Secret, encoded)
+	if err != nil {
+		return response, err
+	}
+	err = json.Unmarshal(body, &response)
+	return response, err
+}
+
+// EmptyNode is a node without an identity that looks for its cluster. Set the exported fields, then
+// call Enter.
+type EmptyNode struct {
+	Seeds Seeds
+	// Socket is the link socket, which stays open. Other nodes reach it at Advertise.
+	Socket    net.PacketConn
+	Advertise string
+	// Worker is set if the node never votes.
+	Worker bool
+	Log    *slog.Logger
+	// Waiting is called after each poll with the reason why the node has not joined.
+	Waiting func(reason string)
+	// Join redeems an invite, with the errors of the function [Join].
+	Join func(context.Context, members.Invite) error
+
+	loggedReason         string
+	logChange, logRepeat osclock.Deadline
+
+	mu          sync.Mutex
+	dialedBy    string // the last node that expected a member here
+	dialExpires osclock.Deadline
+}
+
+// Enter polls the seeds, and returns nil once the node has joined or may found a cluster. It retries
+// until ctx ends, unless the cluster rejects the node for good. Only e.Join writes to disk.
+func (e *EmptyNode) Enter(ctx context.Context) error {
+	for {
+		invite, err := e.discover(ctx)
+		if invite == nil {
+			return err
+		}
+		// The node no longer answers that it is empty, so nobody founds a cluster during the join.
+		err = e.Join(ctx, *invite)
+		if !errors.Is(err, errNoResponse) || ctx.Err() != nil {
+			return err
+		}
+		e.report(ctx, slog.LevelWarn, "the cluster issued an invite, but did not respond to the join request")
+	}
+}
+
+// discover returns an invite, or nil if this node founds the cluster.
+func (e *EmptyNode) discover(ctx context.Context) (*members.Invite, error) {
+	self := seeds.Status{Process: rand.Text(), Link: e.Advertise, Seeds: e.Seeds.Addresses}
+	answer := func(context.Context, []byte) []byte {
+		status := self
+		status.DialedBy = e.recentDialer()
+		response, _ := json.Marshal(seedResponse{Status: status})
+		return response
+	}
+	stop, err := link.ServeEmpty(e.Socket, link.SeedService{Secret: e.Seeds.Secret, Handle: answer}, e.recordDial)
+	if err != nil {
+		return nil, err
+	}
+	defer stop()
+
+	discovery := seeds.Discovery{Self: self, Worker: e.Worker}
+	began := osclock.Mono()
+	for round := 0; ; round++ {
+		replies := e.poll(ctx)
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		decision := discovery.Step(osclock.Mono().Sub(began), replies)
+		switch decision.Action {
+		case seeds.Found:
+			e.Log.Info("founding a new cluster, because all seeds are empty")
+			return nil, nil
+		case seeds.Join:
+			address := decision.Members[round%len(decision.Members)]
+			invite, err := e.requestInvite(ctx, address, self)
+			if err == nil {
+				return &invite, nil
+			}
+			e.report(ctx, slog.LevelWarn, "the cluster has not admitted this node: "+err.Error())
+		case seeds.Wait:
+			e.report(ctx, waitLevel(replies), decision.Reason)
+		}
+		if err := osclock.Wait(ctx, pollInterval); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// poll asks all seeds concurrently. It also asks a node that expects a member here, which may be
+// the only way back into the cluster.
+func (e *EmptyNode) poll(ctx context.Context) []seeds.Reply {
+	addresses := slices.Clone(e.Seeds.Addresses)
+	if dialer := e.recentDialer(); dialer != "" && !slices.Contains(addresses, dialer) {
+		addresses = append(addresses, dialer)
+	}
+	replies := make([]seeds.Reply, len(addresses))
+	var calls sync.WaitGroup
+	for i, address := range addresses {
+		calls.Go(func() {
+			response, err := e.Seeds.ask(ctx, address, seedRequest{})
+			replies[i] = seeds.Reply{Address: address, Status: response.Status, Err: err}
+		})
+	}
+	calls.Wait()
+	return replies
+}
+
+func (e *EmptyNode) requestInvite(ctx context.Context, address string, self seeds.Status) (members.Invite, error) {
+	response, err := e.Seeds.ask(ctx, address, seedRequest{Applicant: &self})
+	if err != nil {
+		return members.Invite{}, fmt.Errorf("%s: %w", address, err)
+	}
+	if response.Unavailable != "" {
+		return members.Invite{}, errors.New(response.Unavailable)
+	}
+	return members.ParseInvite([]byte(response.Invite))
+}
+
+func (e *EmptyNode) recordDial(s link.Search) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.dialedBy = s.From.String()
+	e.dialExpires = osclock.After(seeds.QuietPeriod)
+}
+
+// recentDialer returns the address of a node that has expected a member here within the quiet
+// period, or "".
+func (e *EmptyNode) recentDialer() string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.dialExpires.Left() <= 0 {
+		return ""
+	}
+	return e.dialedBy
+}
+
+// waitLevel returns the log level for a poll that led nowhere.
+func waitLevel(replies []seeds.Reply) slog.Level {
+	level := slog.LevelInfo
+	for _, r := range replies {
+		if errors.Is(r.Err, link.ErrWrongSecret) {
+			return slog.LevelError
+		}
+		if r.Err != nil || r.Member {
+			level = slog.LevelWarn
+		}
+	}
+	return level
+}
+
+// report publishes why the node waits, and logs it at a limited rate.
+func (e *EmptyNode) report(ctx context.Context, level slog.Level, reason string) {
+	e.Waiting(reason)
+	due := e.logRepeat
+	if reason != e.loggedReason {
+		due = e.logChange
+	}
+	if due.Left() > 0 {
+		return
+	}
+	e.Log.Log(ctx, level, "waiting for the seeds", "why", reason)
+	e.loggedReason = reason
+	e.logChange = osclock.After(logChangeAfter)
+	e.logRepeat = osclock.After(logRepeatAfter)
+}

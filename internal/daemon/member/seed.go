@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package member
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/cluster/link"
+	"github.com/nervix-go/nervix/host/cluster/members"
+	"github.com/nervix-go/nervix/host/cluster/peer"
+	"github.com/nervix-go/nervix/host/cluster/seeds"
+)
+
+// AdmitEmptyNodes lets this member invite the nodes that prove the cluster secret. Call it once the
+// start of this node is committed. Until then it only tells them that a cluster exists.
+func (m *Member) AdmitEmptyNodes(probes peer.Liveness) { m.probes.Store(&probes) }
+
+// answerSeed is the handler of the member's link.SeedService.
+func (m *Member) answerSeed(ctx context.Context, body []byte) []byte {
+	response := seedResponse{Status: seeds.Status{Member: true}}
+	var request seedRequest
+	err := json.Unmarshal(body, &request)
+	if err == nil {
+		err = m.checkAdmitting()
+	}
+	if err == nil && request.Applicant != nil {
+		response.Invite, err = m.inviteEmpty(ctx, *request.Applicant)
+	}
+	if err != nil {
+		response.Unavailable = err.Error()
+	}
+	encoded, _ := json.Marshal(response)
+	return encoded
+}
+
+func (m *Member) checkAdmitting() error {
+	<-m.linked
+	if m.Quorum() != nil {
+		return errors.New("it has no quorum (if most voters have lost their data, use `nervixd reform` or restore a backup)")
+	}
+	if m.probes.Load() == nil {
+		return errors.New("it is starting")
+	}
+	return nil
+}
+
+// inviteEmpty drops the member that an applicant replaces, if any, and returns an invite.
+//
+// It first reads the members, and then confirms that the applicant answers at its address and is
+// still empty. In this order, a delayed request cannot drop the member that the applicant has since
+// become, and a wrong --link-advertise cannot drop another node.
+func (m *Member) inviteEmpty(ctx context.Context, applicant seeds.Status) (string, error) {
+	ctx, cancel := osclock.WithTimeout(ctx, inviteTimeout)
+	defer cancel()
+	state, err := m.cfg.Raft.Read(ctx)
+	if err != nil {
+		return "", err
+	}
+	found, err := m.cfg.Seeds.ask(ctx, applicant.Link, seedRequest{})
+	if err == nil && (found.Member || found.Process != applicant.Process) {
+		err = errors.New("another node answers there")
+	}
+	if err != nil {
+		return "", fmt.Errorf("it is not reachable at %s (check --link-advertise): %w", applicant.Link, err)
+	}
+	if err := m.controller.DropFormer(ctx, state, applicant.Link, *m.probes.Load()); err != nil {
+		return "", err
+	}
+	invite, err := m.controller.IssueInvite(ctx, link.PinOf(m.cfg.Certificates.Authority.Leaf))
+	if err != nil {
+		return "", err
+	}
+	return invite.Reveal(), nil
+}
+
+// AwaitSeeds blocks until the seeds of a new cluster vote, so that no statement is stored on the
+// founder alone. It passes its reason to waiting, and fails only when ctx ends.
+func (m *Member) AwaitSeeds(ctx context.Context, waiting func(reason string)) error {
+	warnAt := osclock.After(10 * time.Second)
+	for {
+		missing := members.MissingVoters(m.cfg.Raft.State(), m.cfg.Seeds.Addresses)
+		if missing == 0 {
+			return nil
+		}
+		reason := fmt.Sprintf("%d of the nodes in --seeds do not vote yet", missing)
+		waiting(reason)
+		if warnAt.Left() <= 0 {
+			m.cfg.Log.Warn("waiting for the seeds", "why", reason)
+			warnAt = osclock.After(logRepeatAfter)
+		}
+		if err := osclock.Wait(ctx, 50*time.Millisecond); err != nil {
+			return err
+		}
+	}
+}
