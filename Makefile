@@ -65,7 +65,7 @@ test-all: build lake capi previous
 # These packages compute without goroutines, and the race detector makes their tests ten times slower.
 SEQUENTIAL = \
   $(addprefix ./host/, aggregate/... arrowipc clock clock/timekeeper/authority cluster/placement cluster/schedule/... \
-    codec/... control/planner/... engine/lifecycle nspl/... observe/describe observe/inspect/picture registry/... \
+    cluster/seeds codec/... control/planner/... engine/lifecycle nspl/... observe/describe observe/inspect/picture registry/... \
     storage/expiry storage/keyed/... wire/...) \
   $(addprefix ./host/, expr expr/builtin expr/calendar expr/loop expr/scan model/... sql) \
   $(addprefix ./host/flow/, branch exactlyonce origin relay/remote/channel) \
@@ -221,12 +221,25 @@ bench-out/python/ready: bench/ndjson/requirements.txt
 	@touch $@
 
 # Release archives. Set the version with VERSION=0.4.0.
-.PHONY: dist dist-programs
+.PHONY: dist dist-programs release packaging-test
 dist: dist-programs dist-capi dist-python
-# Released clients are static. Other builds keep cgo on, so that dependencies compile only once.
-dist-programs: STATIC = CGO_ENABLED=0
-dist-programs: build lake
-	@GO=$(GO) packaging/archive.sh $(BIN) $(DIST)
+RELEASE = $(BIN)/release
+dist-programs: release
+	@packaging/archive.sh $(RELEASE) $(DIST)
+
+# Stripped programs and their licences, for the archive and the image. All but nervixd are static.
+# Other builds keep cgo on, so that dependencies compile only once.
+release: STATIC = CGO_ENABLED=0
+release: build lake
+	install -Ds -t $(RELEASE)/bin $(addprefix $(BIN)/,nervixd nervix nervix-connectors nervix-connectors-lake)
+	install -Ds -t $(RELEASE)/bin/connectors $(CONNECTORS:%=$(BIN)/connectors/%)
+	install -m 644 -t $(RELEASE)/bin/connectors $(CONNECTORS:%=$(BIN)/connectors/%.json)
+	GO=$(GO) packaging/copy-licenses.sh $(RELEASE)
+
+# The image, the Kubernetes manifests and the Compose file. Each script lists the tools that it needs.
+packaging-test: release
+	packaging/test-manifests.sh
+	packaging/test-image.sh $(RELEASE)
 
 # The C library: capi, dist-capi, capi-test, capi-lint, bench-capi.
 include capi/capi.mk

@@ -3,6 +3,7 @@
 package examples
 
 import (
+	"debug/elf"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -49,7 +50,7 @@ func TestArchive(t *testing.T) {
 		t.Skip("builds an installation")
 	}
 	dist, top := t.TempDir(), t.TempDir()
-	build := []string{"make", "dist-programs", "BIN=" + t.TempDir(), "DIST=" + dist}
+	build := []string{"make", "dist-programs", "BIN=" + t.TempDir(), "DIST=" + dist, "RELEASE=" + t.TempDir()}
 	if ready := os.Getenv("NERVIX_PROGRAMS"); ready != "" {
 		build = append(build, "--old-file=build", "--old-file=lake", "BIN="+ready)
 	}
@@ -59,6 +60,13 @@ func TestArchive(t *testing.T) {
 		t.Fatalf("archives: %v", archives)
 	}
 	tool(t, "tar", "-C", top, "--strip-components=1", "-xf", archives[0])
+	for _, name := range []string{"nervixd", "nervix", "nervix-connectors", "nervix-connectors-lake"} {
+		program := nodes.Must(elf.Open(top + "/bin/" + name))
+		if program.Section(".symtab") != nil {
+			t.Errorf("%s is not stripped", name)
+		}
+		program.Close()
+	}
 	runsTheTour(t, top+"/bin/nervixd", top+"/examples/tour")
 	tool(t, top+"/bin/nervix", "check", top+"/examples/tour/first.nspl")
 	tool(t, top+"/examples/weather/demo.sh")
