@@ -32,6 +32,9 @@ type Status struct {
 	Seeds []string `json:"seeds,omitempty"`
 	// DialedBy is the address of a node that recently expected a member at Link, or empty.
 	DialedBy string `json:"dialed_by,omitempty"`
+	// Joining lists the members that an empty node last chose to join through. It is never cleared:
+	// a cluster that has dropped the node's former member stops dialing, but still exists.
+	Joining []string `json:"joining,omitempty"`
 }
 
 // Reply is the result of polling one address. Status is valid only if Err is nil.
@@ -67,7 +70,7 @@ type Decision struct {
 // seeds were empty at the same instant. One poll would not show this: a seed could reply, and then
 // join through another seed that loses its disk before it replies.
 type Discovery struct {
-	// Self is the status of this node. It needs at least one seed.
+	// Self is the status of this node, which Step updates. It needs at least one seed.
 	Self Status
 	// Worker is set if this node never votes, and therefore cannot found a cluster.
 	Worker bool
@@ -76,7 +79,19 @@ type Discovery struct {
 	emptySince     time.Duration // when they were first seen
 }
 
-// Step decides on the replies of one poll: those of all seeds in order, followed by any others.
+// Targets returns the addresses to poll. They begin with the seeds. Known members follow, because they
+// may be the only way back into the cluster.
+func (s Status) Targets() []string {
+	var targets []string
+	for _, address := range slices.Concat(s.Seeds, s.Joining, []string{s.DialedBy}) {
+		if address != "" && !slices.Contains(targets, address) {
+			targets = append(targets, address)
+		}
+	}
+	return targets
+}
+
+// Step decides on the replies of one poll, which are in the order of [Status.Targets].
 // now is monotonic time since any fixed instant.
 func (d *Discovery) Step(now time.Duration, replies []Reply) Decision {
 	previous := d.emptyProcesses
@@ -94,6 +109,7 @@ func (d *Discovery) Step(now time.Duration, replies []Reply) Decision {
 	}
 	switch {
 	case len(members) > 0:
+		d.Self.Joining = members
 		return Decision{Action: Join, Members: members}
 	case len(obstacles) > 0:
 		return Decision{Reason: strings.Join(obstacles, "; ")}
@@ -125,6 +141,8 @@ func (d *Discovery) obstacle(r Reply) string {
 		return fmt.Sprintf("it advertises %s; use the same address in --seeds and --link-advertise", r.Link)
 	case !slices.EqualFunc(r.Seeds, d.Self.Seeds, strings.EqualFold):
 		return fmt.Sprintf("it has --seeds %s; give all nodes the same list", strings.Join(r.Seeds, ","))
+	case len(r.Joining) > 0:
+		return "it has begun to join the cluster at " + r.Joining[0] + "; restart it if that cluster is gone for good"
 	case r.DialedBy != "":
 		return "it is empty, but a running cluster expects a member there"
 	}

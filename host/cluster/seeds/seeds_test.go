@@ -59,6 +59,19 @@ func TestStep(t *testing.T) {
 	}
 }
 
+func TestAFailedJoinDoesNotLeadToFounding(t *testing.T) {
+	d := Discovery{Self: Status{Process: "p", Link: "a:1", Seeds: []string{"a:1"}}}
+	d.Step(0, []Reply{{Address: "a:1", Status: d.Self}, {Address: "d:1", Status: Status{Member: true}}})
+	if got := d.Self.Targets(); !slices.Equal(got, []string{"a:1", "d:1"}) {
+		t.Errorf("polls %v", got)
+	}
+	for round := range time.Duration(3) {
+		if got := d.Step(round*QuietPeriod, []Reply{{Address: "a:1", Status: d.Self}}); got.Action != Wait {
+			t.Fatalf("got %+v", got)
+		}
+	}
+}
+
 // Between any two replies, a seed may lose its disk or join through the other one. No cluster may be
 // founded while either is a member, and one must be founded once both stay empty.
 func TestNeverFoundsASecondCluster(t *testing.T) {

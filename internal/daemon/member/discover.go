@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"slices"
 	"sync"
 	"time"
 
@@ -57,6 +56,9 @@ func (s Seeds) ask(ctx context.Context, address string, request seedRequest) (re
 	defer cancel()
 	encoded, _ := json.Marshal(request)
 	body, err := link.AskSeed(ctx, address, s.Secret, encoded)
+	if ctx.Err() != nil {
+		return response, fmt.Errorf("no response within %v", timeout)
+	}
 	if err != nil {
 		return response, err
 	}
@@ -83,6 +85,7 @@ type EmptyNode struct {
 	logChange, logRepeat osclock.Deadline
 
 	mu          sync.Mutex
+	published   seeds.Status
 	dialedBy    string // the last node that expected a member here
 	dialExpires osclock.Deadline
 }
@@ -106,11 +109,12 @@ func (e *EmptyNode) Enter(ctx context.Context) error {
 
 // discover returns an invite, or nil if this node founds the cluster.
 func (e *EmptyNode) discover(ctx context.Context) (*members.Invite, error) {
-	self := seeds.Status{Process: rand.Text(), Link: e.Advertise, Seeds: e.Seeds.Addresses}
+	discovery := seeds.Discovery{Worker: e.Worker, Self: seeds.Status{
+		Process: rand.Text(), Link: e.Advertise, Seeds: e.Seeds.Addresses, Joining: e.status().Joining,
+	}}
+	e.publish(discovery.Self)
 	answer := func(context.Context, []byte) []byte {
-		status := self
-		status.DialedBy = e.recentDialer()
-		response, _ := json.Marshal(seedResponse{Status: status})
+		response, _ := json.Marshal(seedResponse{Status: e.status()})
 		return response
 	}
 	stop, err := link.ServeEmpty(e.Socket, link.SeedService{Secret: e.Seeds.Secret, Handle: answer}, e.recordDial)
@@ -119,7 +123,6 @@ func (e *EmptyNode) discover(ctx context.Context) (*members.Invite, error) {
 	}
 	defer stop()
 
-	discovery := seeds.Discovery{Self: self, Worker: e.Worker}
 	began := osclock.Mono()
 	for round := 0; ; round++ {
 		replies := e.poll(ctx)
@@ -127,13 +130,14 @@ func (e *EmptyNode) discover(ctx context.Context) (*members.Invite, error) {
 			return nil, err
 		}
 		decision := discovery.Step(osclock.Mono().Sub(began), replies)
+		e.publish(discovery.Self)
 		switch decision.Action {
 		case seeds.Found:
 			e.Log.Info("founding a new cluster, because all seeds are empty")
 			return nil, nil
 		case seeds.Join:
 			address := decision.Members[round%len(decision.Members)]
-			invite, err := e.requestInvite(ctx, address, self)
+			invite, err := e.requestInvite(ctx, address, discovery.Self)
 			if err == nil {
 				return &invite, nil
 			}
@@ -147,13 +151,9 @@ func (e *EmptyNode) discover(ctx context.Context) (*members.Invite, error) {
 	}
 }
 
-// poll asks all seeds concurrently. It also asks a node that expects a member here, which may be
-// the only way back into the cluster.
+// poll asks the seeds and the known members concurrently.
 func (e *EmptyNode) poll(ctx context.Context) []seeds.Reply {
-	addresses := slices.Clone(e.Seeds.Addresses)
-	if dialer := e.recentDialer(); dialer != "" && !slices.Contains(addresses, dialer) {
-		addresses = append(addresses, dialer)
-	}
+	addresses := e.status().Targets()
 	replies := make([]seeds.Reply, len(addresses))
 	var calls sync.WaitGroup
 	for i, address := range addresses {
@@ -184,15 +184,21 @@ func (e *EmptyNode) recordDial(s link.Search) {
 	e.dialExpires = osclock.After(seeds.QuietPeriod)
 }
 
-// recentDialer returns the address of a node that has expected a member here within the quiet
-// period, or "".
-func (e *EmptyNode) recentDialer() string {
+func (e *EmptyNode) publish(s seeds.Status) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.dialExpires.Left() <= 0 {
-		return ""
+	e.published = s
+}
+
+// status returns the published status, with the last dial if it was within the quiet period.
+func (e *EmptyNode) status() seeds.Status {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	s := e.published
+	if e.dialExpires.Left() > 0 {
+		s.DialedBy = e.dialedBy
 	}
-	return e.dialedBy
+	return s
 }
 
 // waitLevel returns the log level for a poll that led nowhere.

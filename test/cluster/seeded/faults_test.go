@@ -158,7 +158,7 @@ func TestTheOnlySeedReturnsEmpty(t *testing.T) {
 		requireMissing(t, n.Data)
 	}
 
-	seed.Kill()
+	seed.Stop()
 	returned := nodes.Start(t, c.Next(append(flags, "--link-listen", seed.Link)...))
 	nodes.Equal(t, returned.Name, "n4")
 	nodes.Equal(t, returned.Credentials().CA, authority)
