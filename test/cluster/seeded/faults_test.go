@@ -93,7 +93,7 @@ func TestAllHoldersOfAShardReturnEmpty(t *testing.T) {
 			requireMissing(t, p.Data)
 		}
 		d.awaitReady(d.pods[:3]...)
-		d.pods[0].Dial().Do(drops...)
+		d.pods[0].Dial().Script(strings.Join(drops, ";"))
 		d.awaitMembers(d.pods...)
 	})
 }
