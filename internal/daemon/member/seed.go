@@ -57,7 +57,9 @@ func (m *Member) checkAdmitting() error {
 func (m *Member) inviteEmpty(ctx context.Context, applicant seeds.Status) (string, error) {
 	ctx, cancel := osclock.WithTimeout(ctx, inviteTimeout)
 	defer cancel()
-	state, err := m.cfg.Raft.Read(ctx)
+	reading, cancelRead := osclock.WithTimeout(ctx, pollTimeout)
+	defer cancelRead()
+	state, err := m.cfg.Raft.Read(reading)
 	if err != nil {
 		return "", err
 	}
