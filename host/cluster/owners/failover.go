@@ -184,7 +184,9 @@ func (c *Controller) failOver(ctx context.Context, term uint64, plan *sharedPlan
 	missing := c.preflightWith(ctx, sh, append(f.candidates, sh.Owner()), check)
 	change := plan.review(sh, missing)
 	owner := c.cfg.Lease.Condition(sh.Owner()) // it may have recovered during the checks
-	if change != nil && (owner.Status >= schedule.Lost || owner.Evacuate) {
+	// The failure detector knows only members.
+	dropped := c.cfg.Log.State().Dropped(sh.Owner())
+	if change != nil && (dropped || owner.Status >= schedule.Lost || owner.Evacuate) {
 		c.proposeRepair(ctx, term, sh, change)
 	}
 	c.unreserve(sh.ID)

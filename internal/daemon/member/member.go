@@ -203,17 +203,17 @@ func (m *Member) AwaitRedundancy(ctx context.Context) {
 }
 
 // Underreplicated counts the domains in which a shard has fewer complete replicas than the number of
-// voters calls for.
+// voters calls for, or has not yet left a dropped owner.
 func Underreplicated(s *registry.State) (domains int) {
 	for _, d := range s.Domains {
 		for _, o := range d.Shards() {
 			missing := s.ReplicasWanted()
 			for _, r := range o.Replicas {
-				if r.Complete {
+				if r.Complete && !s.Dropped(r.Node) {
 					missing--
 				}
 			}
-			if missing > 0 {
+			if missing > 0 || s.Dropped(o.Owner()) {
 				domains++
 				break
 			}

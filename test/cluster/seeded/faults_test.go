@@ -95,6 +95,7 @@ func TestAllHoldersOfAShardReturnEmpty(t *testing.T) {
 		d.awaitReady(d.pods[:3]...)
 		d.pods[0].Dial().Script(strings.Join(drops, ";"))
 		d.awaitMembers(d.pods...)
+		d.countRow() // the state was reset, so the file is read again
 	})
 }
 
