@@ -62,7 +62,8 @@ func TestGuestsPage(t *testing.T) {
 	for _, check := range checks() {
 		fmt.Fprintf(&table, "| `%s` | %s |\n", check.name, check.title)
 	}
-	if _, got, _ := strings.Cut(text, "| check | holds if |\n| --- | --- |\n"); got != table.String() {
+	_, got, _ := strings.Cut(page(t, "internals/edge-cases/guests.md"), "| check | holds if |\n| --- | --- |\n")
+	if got != table.String() {
 		t.Errorf("the table of checks: %s", difference(table.String(), got))
 	}
 	if !clang(t) {

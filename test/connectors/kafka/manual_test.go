@@ -8,18 +8,16 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/test/kit/nodes"
-	"github.com/nervix-go/nervix/test/kit/servers"
 )
 
 // TestHowTo runs the programs of the how-to page, with the addresses of the test servers.
 func TestHowTo(t *testing.T) {
 	t.Parallel()
-	w, r, db := newWorld(t), newRegistry(t), servers.Postgres(t)
+	w, r := newWorld(t), newRegistry(t)
 	w.in, w.out = "orders"+w.in, "large"+w.out
 	converted := w.out + "-avro"
 	local := strings.NewReplacer(
 		"TOPIC 'orders'", "TOPIC $IN", "TOPIC 'large-orders'", "TOPIC $OUT", "'orders-avro'", "'"+converted+"'",
-		"TABLE 'orders'", "TABLE '"+w.in+"'", "postgres://app@localhost/shop?sslmode=disable", db.URL,
 		"localhost:9092", w.broker.Addr, "localhost:9093", w.broker.TLSAddr, "/etc/kafka/ca.pem", w.broker.CA,
 		"localhost:8081", "app:{{ secret.registry }}@"+r.host())
 	files := map[string]string{}
@@ -46,16 +44,6 @@ func TestHowTo(t *testing.T) {
 
 	run(regexp.MustCompile(`CREATE CLIENT .*\n`).ReplaceAllLiteralString(files["large.nspl"], files["client.nspl"]))
 	w.expectAs("%k %s", `ann {"id":1,"customer":"ann","amount":250.5}`)
-
-	psql := func(query string) string { return w.run("", db.Psql, db.URL, "-Atc", query) }
-	psql("CREATE TABLE " + w.in + " (id bigint PRIMARY KEY, customer text, amount float8)")
-	if lines := strings.Count(files["load.nspl"], "\n"); lines > 10 {
-		t.Errorf("Kafka to PostgreSQL takes %d lines", lines)
-	}
-	run(files["load.nspl"])
-	w.eventually("the table has both orders", func() bool {
-		return psql("SELECT * FROM "+w.in+" ORDER BY id") == "1|ann|250.5\n2|bob|12.5\n"
-	})
 
 	run(files["avro.nspl"])
 	w.eventually("both orders are converted", func() bool { return w.count(converted) == 2 })

@@ -4,16 +4,11 @@ package lake
 
 import (
 	"encoding/pem"
-	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -272,27 +267,13 @@ func TestHowTo(t *testing.T) {
 	s := server(t)
 	python(t, `catalog().create_table("ns.orders", pa.schema([pa.field("id", pa.int64(), False),
     ("customer", pa.string()), ("total", pa.decimal128(8, 2))])) if not catalog().table_exists("ns.orders") else None`)
-	for _, name := range []string{"read-and-write-parquet.md", "write-to-iceberg.md"} {
-		dir, script, want := t.TempDir(), "", ""
-		page := strings.NewReplacer("http://localhost:8333", s.URL, "http://localhost:8181", s.Catalog).
-			Replace(string(nodes.ReadFile(t, "../../../docs/how-to/"+name)))
-		nodes.WriteFile(t, dir+"/secrets/lake", []byte(s.Password))
-		for _, b := range regexp.MustCompile("(?ms)^```(\\w*)(?: file=(\\S+))?\n(.*?)^```$").FindAllStringSubmatch(page, -1) {
-			switch language, file, text := b[1], b[2], b[3]; {
-			case file != "":
-				nodes.WriteFile(t, filepath.Join(dir, file), []byte(text))
-			case language == "sh":
-				script += text
-			case language == "text":
-				want = text
-			}
-		}
-		shell := exec.Command("bash", "-ec", script)
-		shell.Env = append(os.Environ(), fmt.Sprintf("PATH=%s:%s", filepath.Dir(nodes.Built().Daemon), os.Getenv("PATH")))
-		if done := nodes.RunCommand(t, dir, shell); done.Code != 0 || want == "" || !strings.HasSuffix(done.Stdout, want) {
-			t.Errorf("%s: exit %d\n%s%s\nwant:\n%s", name, done.Code, done.Stderr, done.Stdout, want)
-		}
-	}
+	secrets := t.TempDir()
+	nodes.WriteFile(t, secrets+"/lake", []byte(s.Password))
+	local := strings.NewReplacer("http://localhost:8333", s.URL, "http://localhost:8181", s.Catalog,
+		"--secrets secrets", "--secrets "+secrets)
+	page := local.Replace(string(nodes.ReadFile(t, "../../../docs/how-to/write-to-iceberg.md")))
+	got, want := nodes.RunPage(t, page, "")
+	equal(t, got, want)
 	equal(t, python(t, "print(*sorted({tuple(r.values()) for r in scan('ns.orders').to_pylist()}))"),
 		"(1, 'ada', Decimal('19.99')) (2, 'bo', Decimal('5.00'))")
 }

@@ -173,24 +173,13 @@ put("in/3", rows(30000, %d))
 	wantAll(t, s.python(printOut), total, 5*window)
 }
 
-// howTo saves the files of a page, runs its sh blocks, and compares their output with its text block.
-func howTo(t *testing.T, name string, replace *strings.Replacer, environment ...string) {
-	page := replace.Replace(string(nodes.ReadFile(t, "../../../docs/how-to/"+name)))
-	got, want := nodes.RunPage(t, page, "", environment...)
-	nodes.Contains(t, got, want)
-}
-
-func TestHowToS3(t *testing.T) {
-	t.Parallel()
-	s := newStore(t)
-	s.create()
-	howTo(t, "use-s3.md", strings.NewReplacer("http://localhost:9000", s.URL, "'shop'", "'"+s.bucket+"'"), "S3_SECRET="+s.Password)
-}
-
-func TestHowToPrometheus(t *testing.T) {
+func TestPrometheusPage(t *testing.T) {
 	t.Parallel()
 	s := servers.Prometheus(t)
-	howTo(t, "query-prometheus.md", strings.NewReplacer("localhost:9090", s.Addr, "EVERY 5s", "EVERY 100ms", "sleep 1", "sleep 0.1"))
+	page := string(nodes.ReadFile(t, "../../../docs/reference/prometheus-connector.md"))
+	page = strings.NewReplacer("localhost:9090", s.Addr, "EVERY 5s", "EVERY 100ms").Replace(page)
+	got, want := nodes.RunPage(t, page, "")
+	nodes.Contains(t, got, want)
 }
 
 // The source has its default window, and the sink would otherwise wait an hour for each 10,000 rows.

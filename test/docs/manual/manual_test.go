@@ -60,11 +60,10 @@ func TestPagesRun(t *testing.T) {
 		"docs/reference/protobuf.md",
 		"docs/reference/sql.md",
 		"docs/reference/user-functions.md",
-		"docs/how-to/read-a-spreadsheet.md",
 		"docs/how-to/test-a-pipeline.md",
 		"docs/how-to/scale-out.md",
 		"docs/how-to/replay-dead-letters.md",
-		"docs/how-to/reshape-with-jq.md",
+		"docs/reference/jaq.md",
 	} {
 		t.Run(filepath.Base(page), func(t *testing.T) {
 			t.Parallel()

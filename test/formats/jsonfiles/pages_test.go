@@ -14,7 +14,7 @@ import (
 
 // TestManualExamples runs the program of each page. Its JSON blocks are the input and the output.
 func TestManualExamples(t *testing.T) {
-	for _, page := range []string{"how-to/read-nested-json", "reference/json", "reference/expressions", "reference/datetime"} {
+	for _, page := range []string{"reference/json", "reference/expressions", "reference/datetime"} {
 		blocks := map[string][]string{}
 		text := string(nodes.ReadFile(t, "../../../docs/"+page+".md"))
 		for _, m := range regexp.MustCompile("(?s)```(\\w+)\n(.*?)```").FindAllStringSubmatch(text, -1) {

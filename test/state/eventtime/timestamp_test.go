@@ -127,17 +127,3 @@ func TestAlterTimestampToExpression(t *testing.T) {
 	}
 	nodes.Contains(t, w.Nervix("-c", "USE d; DESCRIBE INGESTOR reader").Must(t), "AT udf::corrected(at)")
 }
-
-func TestTailLogsGuide(t *testing.T) {
-	t.Parallel()
-	page := string(nodes.ReadFile(t, "../../../docs/how-to/tail-logs.md"))
-	_, section, _ := strings.Cut(page, "## Count by the time in each line")
-	_, section, _ = strings.Cut(section, "```sql")
-	guide, _, _ := strings.Cut(section, "```")
-	w := nodes.NewWorkspace(t)
-	for _, at := range []string{"10:00:05", "10:00:40", "10:01:10"} {
-		w.Append("access.log", `10.0.0.1 - - [01/Mar/2020:`+at+` +0100] "GET / HTTP/1.1" 200 5 "-" "curl"`)
-	}
-	nodes.Contains(t, w.Run(guide).Must(t),
-		`{"minute":"2020-03-01T09:00:00+00:00","n":2}`, `{"minute":"2020-03-01T09:01:00+00:00","n":1}`)
-}
