@@ -100,8 +100,13 @@ func (l *LateRows) explain(row int) explanation {
 	if !cause.Sensitive {
 		e.watermark, value = formatTime(e.limit), " "+formatTime(reached)
 	}
-	const advice = "; if that time is wrong, exclude it by a condition on the time in the ingestor's FILTER WHERE " +
-		"or route, otherwise raise ALLOWED LATENESS"
+	exclude := "exclude it by a condition on the time in the ingestor's FILTER WHERE or route"
+	tolerate := "raise ALLOWED LATENESS"
+	if l.step.inView {
+		exclude = "compute the table's time column with a CASE that is null for it"
+		tolerate = "raise the interval of the table's WATERMARK"
+	}
+	advice := "; if that time is wrong, " + exclude + ", otherwise " + tolerate
 	switch {
 	case cause.Record != "":
 		e.cause = "; the watermark was moved by the event time" + value + " at " + cause.Record + advice
@@ -109,7 +114,7 @@ func (l *LateRows) explain(row int) explanation {
 		e.cause = "; the watermark was moved by an earlier record with the event time" + value + advice
 	default:
 		e.cause = "; the watermark was moved by a run with --final, by IDLE TIMEOUT, or by an earlier record " +
-			"with the event time" + value + "; to accept such rows, raise ALLOWED LATENESS"
+			"with the event time" + value + "; to accept such rows, " + tolerate
 	}
 	if search {
 		l.explanations = append(l.explanations, e)

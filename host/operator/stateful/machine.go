@@ -162,6 +162,7 @@ type Step struct {
 	tables      *keyed.Tables // State, or nil in tests
 	changes     *changeQueue  // nil unless the machine is a Differ
 	outOfMemory bool
+	inView      bool         // the operator was generated from SQL
 	awaited     awaitedCause // kept from step to step
 	// routeGrowth is that of the Operator, and routedBytes what the routes make of the results that were cut.
 	routeGrowth, routedBytes int64

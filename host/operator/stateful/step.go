@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
@@ -35,7 +36,7 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 		Number: s.Number + 1, Results: s.Results[:0], Rejections: s.Rejections[:0],
 		Upstream: u.op.config.Upstream, Latest: u.meta.latest, awaited: s.awaited,
 		Postponed: s.Postponed[:0], tables: u.state, routeGrowth: u.op.routeGrowth.Load(),
-		changes: u.changes,
+		changes: u.changes, inView: ast.IsGenerated(u.op.Plan.Definition),
 	}
 	if u.spec.Retain > 0 {
 		s.Expired = u.op.cutoff(now.NS(), int64(u.spec.Retain))
