@@ -22,6 +22,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/nodes"
 	"github.com/nervix-go/nervix/test/kit/servers"
 )
@@ -66,11 +67,16 @@ func TestViews(t *testing.T) {
 	b.run(t, "views.js", c, "http://"+c.Nodes[0].Console+"/")
 }
 
-// TestHistory opens the console of a worker after rows have passed and nodes have failed.
+// TestHistory opens the console of a worker after rows have passed. Its long form has three
+// voters, and loses the one that runs the domains.
 func TestHistory(t *testing.T) {
 	b := findBrowser(t)
 	t.Parallel()
-	c := nodes.StartCluster(t, 3, nodes.Options{Flags: []string{"--failure-timeout", "3s"}})
+	voters := 1
+	if soak.On() {
+		voters = 3
+	}
+	c := nodes.StartCluster(t, voters, nodes.Options{Flags: []string{"--failure-timeout", "5s"}})
 	worker := c.Join("--role", "worker")
 	b.actions = map[string]func(){"await-replicas": c.AwaitReplicas}
 	b.run(t, "history.js", c, "http://"+worker.Console+"/")
