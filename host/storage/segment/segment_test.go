@@ -190,3 +190,13 @@ func TestCompactionBoundsWritesSegmentsAndSpace(t *testing.T) {
 		}
 	}
 }
+
+func TestLongKeysMakeNeitherBlocksNorIndexLarge(t *testing.T) {
+	long := entries{}
+	for i := range 100 {
+		long[fmt.Sprintf("\x00\x00\x01%-10000d", i)] = []byte("v")
+	}
+	if s := mustOpen(t, long.encode(t)); s.blockCount() != 100 || len(s.bounds) > 1000 {
+		t.Errorf("%d blocks, whose bounds have %d bytes", s.blockCount(), len(s.bounds))
+	}
+}

@@ -14,8 +14,9 @@ import (
 const (
 	// A block ends at blockBytes, or at blockBytesPerBoundByte times the length of its bound if that
 	// is more. The index thus stays small even if keys have long common prefixes.
-	blockBytes             = 4 << 10
-	blockBytesPerBoundByte = 128
+	blockBytes             = 2 << 10
+	blockBytesPerBoundByte = 32
+	maxTightBoundBytes     = blockBytes / blockBytesPerBoundByte
 	writeBytes             = 256 << 10
 	maxSamples             = 256
 )
@@ -66,14 +67,14 @@ func (w *Writer) Add(key, value []byte, deleted bool) error {
 }
 
 // startBlock finishes the open block, and starts one whose first key is given. The bound is usually
-// the shortest possible. Around a large value it is tight, so that a seek can skip that block.
+// the shortest possible. Around a large value with a short key it is tight, so that seeks skip that block.
 func (w *Writer) startBlock(key []byte, large bool) error {
 	afterLarge := len(w.buffer)-w.blockStart > 2*w.blockLimit
 	w.finishBlock()
 	switch {
-	case afterLarge:
+	case afterLarge && len(w.lastKey) < maxTightBoundBytes:
 		w.bound = append(append(w.bound[:0], w.lastKey...), 0)
-	case large:
+	case large && len(key) < maxTightBoundBytes:
 		w.bound = append(w.bound[:0], key...)
 	default:
 		shared := 0

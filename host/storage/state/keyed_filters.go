@@ -58,17 +58,18 @@ func (d *keyedDB) tableFilters(st *stream) ([]keyed.Filter, error) {
 	if st.version != nil {
 		return st.version.filters()
 	}
-	tables, err := d.tableStats(st.slot)
-	if err != nil {
-		return nil, err
-	}
-	f, err := keyed.NewFilter(tables.entries, func(add func([]byte)) error {
+	eachKey := func(add func([]byte)) error {
 		from, to := groupBound(st.slot, 0), groupBound(st.slot, keyed.Groups)
 		return scanEntries(d.db.Load(), from, to, false, func(key, _ []byte) bool {
 			add(key)
 			return true
 		})
-	})
+	}
+	var count int64
+	if err := eachKey(func([]byte) { count++ }); err != nil {
+		return nil, err
+	}
+	f, err := keyed.NewFilter(count, eachKey)
 	if err != nil {
 		return nil, err
 	}

@@ -271,11 +271,12 @@ func (d *keyedDB) needsSegments(st *stream, m *keyed.Merger, size int) bool {
 	if !d.segmentsAllowed.Load() {
 		return false
 	}
-	tables, err := d.tableStats(st.slot)
-	if err != nil || tables.bytes+int64(size) < d.options.minSegmentBytes() && len(m.Cutoffs) == 0 {
+	stored, err := d.db.Load().EstimateDiskUsage(groupBound(st.slot, 0), groupBound(st.slot, keyed.Groups))
+	if err != nil || int64(stored)+int64(size) < d.options.minSegmentBytes() && len(m.Cutoffs) == 0 {
 		return false
 	}
-	return tables.rawBytes < d.rewriteSpace()
+	tables, err := d.tableStats(st.slot)
+	return err == nil && tables.rawBytes < d.rewriteSpace()
 }
 
 // moveToSegment moves the merged entries of a stream out of Pebble. The caller must hold exclusive.
