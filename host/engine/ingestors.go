@@ -28,6 +28,9 @@ func ingestorKind() kind {
 
 func buildIngestor(s site) (runner, error) {
 	setup, plan := s.setup(), *s.graph.Ingestor(s.ref.Name)
+	if s.x.engine.config.Transient {
+		plan.ReaderBounds = s.graph.ReaderBounds(&plan)
+	}
 	s.pressure = newPressure(&plan)
 	positions, err := s.positions()
 	if err != nil {

@@ -89,7 +89,7 @@ func convertTo[F, T loop.Number](from, to types.Scalar) (fillFunc, fineFunc) {
 	case whole(from):
 		return wholesToWhole[F, T], wholeFits[F, T]
 	default:
-		low, high := bounds(to)
+		low, high := castLimits(to)
 		fill := func(dst, src *column) bool { return floatsToWhole[F, T](dst, src, low, high) }
 		fine := func(src *column, i int) bool {
 			f := float64(loop.View[F](src.fixed)[i])
@@ -158,8 +158,8 @@ func floatsToWhole[F, T loop.Number](dst, src *column, low, high float64) bool {
 	return bad
 }
 
-// bounds are the floats just outside the values that cut to a whole number of the type.
-func bounds(to types.Scalar) (low, high float64) {
+// castLimits are the floats just outside the values that cut to a whole number of the type.
+func castLimits(to types.Scalar) (low, high float64) {
 	bits := 64
 	if to != types.Datetime {
 		bits = to.Bits()

@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/expr/construct"
+	"github.com/nervix-go/nervix/host/kernel/bounds"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -27,6 +28,9 @@ type Ingestor struct {
 	Codec     *Codec
 	Decoding  codec.Options
 	Timestamp Timestamp
+	// ReaderBounds narrows Pushdown. It is zero in a Graph. An engine that will get no further readers
+	// sets it to Graph.ReaderBounds in its copy of the plan.
+	ReaderBounds bounds.Condition
 	// GeneralLog says whether node-wide failures are reported as runtime errors (ON GENERAL ERROR LOG).
 	GeneralLog bool
 }

@@ -158,8 +158,8 @@ func (r *fileReader) bindTo(from candidate, want arrow.Field, stored arrowcodec.
 		return c, fmt.Errorf("its column %q is %s, which cannot be read as %s; %s",
 			from.name, rules.Name(field.Field.Type), convert.Name(want.Type), advice)
 	}
-	if id := field.Field.Type.ID(); id == arrow.STRING || id == arrow.BINARY {
-		c.strings = new(stringReader)
+	if !arrow.IsNested(field.Field.Type.ID()) {
+		c.scalars = newScalarReader(field.Field.Type, r.file.MetaData().Schema.Column(field.ColIndex).PhysicalType())
 	}
 	return c, nil
 }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"hash/crc32"
 	"io"
+	"sync"
 
 	"github.com/apache/thrift/lib/go/thrift"
 )
@@ -21,6 +22,7 @@ const maxPageHeader = 16 << 20
 // decodes the pages before it, however far it reads ahead, and fails at that page.
 type verifiedFile struct {
 	io.ReaderAt
+	mu     sync.Mutex       // guards the verifiers while columns are decoded
 	chunks []*chunkVerifier // of the current row group
 }
 
@@ -28,6 +30,8 @@ type verifiedFile struct {
 func (f *verifiedFile) ReadAt(p []byte, offset int64) (int, error) {
 	n, err := f.ReaderAt.ReadAt(p, offset)
 	end := offset + int64(n)
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	for _, c := range f.chunks {
 		if !c.damaged && offset <= c.next && c.next < min(end, c.end) {
 			c.consume(p[c.next-offset : min(end, c.end)-offset])

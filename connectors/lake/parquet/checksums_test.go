@@ -22,7 +22,7 @@ func TestChunkEndsInItsDamagedPageHoweverItIsRead(t *testing.T) {
 	damaged := bytes.Replace(intact, []byte("second"), []byte("secOnd"), 1)
 	for step := 1; step <= len(intact); step++ {
 		for data, want := range map[*[]byte]int{&intact: len(intact), &damaged: len(intact) - len(page("third")) - 1} {
-			f := &verifiedFile{bytes.NewReader(*data), []*chunkVerifier{{end: int64(len(intact))}}}
+			f := &verifiedFile{ReaderAt: bytes.NewReader(*data), chunks: []*chunkVerifier{{end: int64(len(intact))}}}
 			got := 0
 			for err := error(nil); err != io.EOF; {
 				var n int

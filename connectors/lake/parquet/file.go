@@ -7,7 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"slices"
+	"sync"
+	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -19,6 +22,7 @@ import (
 
 	"github.com/nervix-go/nervix/connectors/lake/convert"
 	"github.com/nervix-go/nervix/host/codec/arrowcodec"
+	"github.com/nervix-go/nervix/host/kernel/bounds"
 )
 
 const (
@@ -36,28 +40,32 @@ type fileReader struct {
 	file    *file.Reader
 	int96   map[int]bool // see readFooter
 	arrow   *pqarrow.FileReader
-	columns []column // by field of schema
+	columns []column         // by field of schema
+	wanted  bounds.Condition // row groups that cannot satisfy it are skipped
 
 	group       int   // the row group that is being read, or -1
 	start, rows int64 // its first row in the file, and its length
 	next        int64 // the first row of the next block
 	step        int64 // rows per block
+	skipped     bool  // the row group is not wanted, and its columns are not open
 }
 
 // column binds a field of the schema to a column of the file, or to a constant.
 type column struct {
 	field     *pqarrow.SchemaField
 	index     int          // of field in the file
-	convert   convert.Func // nil if the file lacks the field
-	constant  arrow.Array  // the value of a directory, repeated for the longest block
+	convert   convert.Func // nil if no column of the file is read
+	constant  arrow.Array  // then the field's one value, repeated for a block; nil means null
 	absent    string       // why nothing supplies the field, which is then null
 	verifiers []*chunkVerifier
-	// One of these reads the current row group.
+	// The current row group is read by scalars from chunk, or else by reader.
+	scalars scalarReader
+	chunk   file.ColumnChunkReader
 	reader  *pqarrow.ColumnReader
-	strings *stringReader
 }
 
-// block is consecutive rows of one row group. It is valid until the next one is read.
+// block is consecutive rows of one row group. It is valid until the next one is read. A skipped
+// row group is one block without rows, at the number of its last row.
 type block struct {
 	record arrow.RecordBatch
 	faults map[int]string // why rows of record are invalid
@@ -98,8 +106,12 @@ func openFile(content io.ReaderAt, o object, layout arrowcodec.Layout) (_ *fileR
 	if err != nil {
 		return nil, err
 	}
-	r.schema = layout.Schema
-	return r, r.bind(o.name, layout)
+	r.schema, r.wanted = layout.Schema, layout.Pushdown.Rows
+	if err := r.bind(o.name, layout); err != nil {
+		return nil, err
+	}
+	r.skipUnread(layout.Pushdown.Unread)
+	return r, nil
 }
 
 // prepare checks that the column's chunks in the current row group can be decoded, and has their
@@ -134,15 +146,11 @@ func (c *column) prepareChunk(r *fileReader, leaf int) error {
 }
 
 func (c *column) open(r *fileReader) (err error) {
-	if c.strings != nil {
-		if c.strings.chunk != nil {
-			_ = c.strings.chunk.Close() // returns its page buffers to the file's pool
-			c.strings.chunk = nil
+	if c.scalars != nil {
+		if c.chunk != nil {
+			_ = c.chunk.Close() // returns its page buffers to the file's pool
 		}
-		chunk, err := r.file.RowGroup(r.group).Column(c.field.ColIndex)
-		if err == nil {
-			c.strings.chunk = chunk.(*file.ByteArrayColumnChunkReader)
-		}
+		c.chunk, err = r.file.RowGroup(r.group).Column(c.field.ColIndex)
 		return err
 	}
 	if c.reader != nil {
@@ -157,8 +165,8 @@ func (c *column) open(r *fileReader) (err error) {
 }
 
 func (c *column) read(n int64) (arrow.Array, error) {
-	if c.strings != nil {
-		return c.strings.read(c.field.Field.Type, int(n))
+	if c.scalars != nil {
+		return c.scalars.read(c.chunk, c.field.Field.Type, int(n))
 	}
 	chunks, err := c.reader.NextBatch(n)
 	if err != nil {
@@ -177,6 +185,10 @@ func (r *fileReader) read(row int64) (b block, err error) {
 		if err := r.openGroup(row); err != nil {
 			return b, err
 		}
+	}
+	if r.skipped {
+		empty := array.NewRecordBuilder(memory.DefaultAllocator, r.schema).NewRecordBatch()
+		return block{record: empty, first: r.start + r.rows - 1}, nil
 	}
 	for r.next <= row {
 		if b, err = r.decode(); err != nil {
@@ -207,6 +219,10 @@ func (r *fileReader) openGroup(row int64) error {
 	r.rows, r.next = g.NumRows, r.start
 	r.step = min(max(blockBytes/max(g.TotalByteSize/r.rows, 1), 1), blockRows)
 	r.content.chunks = nil
+	r.skipped = !r.wanted.MayHold(r.mayOverlap)
+	if r.skipped {
+		return nil
+	}
 	for i := range r.columns {
 		if c := &r.columns[i]; c.convert != nil {
 			if err := c.prepare(r); err != nil {
@@ -220,32 +236,69 @@ func (r *fileReader) openGroup(row int64) error {
 	return nil
 }
 
+// decodedColumn is one column of a block.
+type decodedColumn struct {
+	values arrow.Array
+	faults map[int]string // by row
+	err    error
+}
+
+// decode returns the next block. Its columns are fetched and decoded in parallel.
 func (r *fileReader) decode() (block, error) {
 	n := min(r.step, r.start+r.rows-r.next)
-	b, columns := block{first: r.next, faults: map[int]string{}}, make([]arrow.Array, len(r.columns))
-	for i, c := range r.columns {
-		f := r.schema.Field(i)
-		if c.constant != nil {
-			columns[i] = array.NewSlice(c.constant, 0, n)
-			continue
-		} else if c.convert == nil {
-			columns[i] = convert.Nulls(f.Type, int(n))
-			continue
+	decoded := make([]decodedColumn, len(r.columns))
+	var taken atomic.Int64
+	work := func() {
+		for i := int(taken.Add(1) - 1); i < len(decoded); i = int(taken.Add(1) - 1) {
+			decoded[i] = r.columns[i].decode(r.schema.Field(i), n)
 		}
-		values, err := c.read(n)
-		if err != nil && slices.ContainsFunc(c.verifiers, func(v *chunkVerifier) bool { return v.damaged }) {
-			err = errors.New("a page has a wrong checksum; restore the file from a good copy")
+	}
+	var workers sync.WaitGroup
+	for range min(runtime.GOMAXPROCS(0), len(decoded)) - 1 {
+		workers.Go(work)
+	}
+	work()
+	workers.Wait()
+
+	b, columns := block{first: r.next, faults: map[int]string{}}, make([]arrow.Array, len(decoded))
+	for i, d := range decoded {
+		name := r.schema.Field(i).Name
+		if d.err != nil && slices.ContainsFunc(r.columns[i].verifiers, func(v *chunkVerifier) bool { return v.damaged }) {
+			d.err = errors.New("a page has a wrong checksum; restore the file from a good copy")
 		}
-		if err != nil {
-			return b, fmt.Errorf("column %q: %w", f.Name, err)
+		if d.err != nil {
+			return b, fmt.Errorf("column %q: %w", name, d.err)
 		}
-		columns[i] = c.convert(values, func(row int, reason string) {
+		columns[i] = d.values
+		for row, reason := range d.faults {
 			if b.faults[row] == "" {
-				b.faults[row] = fmt.Sprintf("field %q %s", f.Name, reason)
+				b.faults[row] = fmt.Sprintf("field %q %s", name, reason)
 			}
-		})
+		}
 	}
 	b.record = array.NewRecordBatch(r.schema, columns, n)
 	r.next += n
 	return b, nil
+}
+
+// decode returns the next n values of a field. Different columns may be decoded concurrently.
+func (c *column) decode(f arrow.Field, n int64) (d decodedColumn) {
+	defer catch(&d.err)
+	if c.convert == nil {
+		if c.constant == nil || int64(c.constant.Len()) < n {
+			c.constant = convert.Nulls(f.Type, int(n))
+		}
+		return decodedColumn{values: array.NewSlice(c.constant, 0, n)}
+	}
+	values, err := c.read(n)
+	if err != nil {
+		return decodedColumn{err: err}
+	}
+	d.faults = map[int]string{}
+	d.values = c.convert(values, func(row int, reason string) {
+		if d.faults[row] == "" {
+			d.faults[row] = reason
+		}
+	})
+	return d
 }

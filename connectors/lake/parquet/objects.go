@@ -8,6 +8,7 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/nervix-go/nervix/connectors/s3/bucket"
@@ -97,7 +98,9 @@ type download struct {
 	ctx    context.Context
 	bucket *bucket.Bucket
 	object bucket.Object
-	tail   []byte
+
+	mu   sync.Mutex // guards tail
+	tail []byte
 }
 
 // ReadAt implements io.ReaderAt for ranges within the object.
@@ -106,6 +109,8 @@ func (d *download) ReadAt(p []byte, offset int64) (int, error) {
 	if offset < start {
 		return d.fetch(p, offset)
 	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	if d.tail == nil {
 		tail := make([]byte, d.object.Size-start)
 		if _, err := d.fetch(tail, start); err != nil {

@@ -40,7 +40,8 @@ func parsePosition(b []byte) (p position, ok bool) {
 
 func (p position) end() int64 { return p.First + int64(p.Rows) }
 
-// piece is one delivery: consecutive valid rows as an Arrow message, or a single invalid row.
+// piece is one delivery: consecutive valid rows as an Arrow message, or a single invalid row. An empty
+// message stands for the last row of a skipped row group, so that the position passes that group.
 type piece struct {
 	position
 	message *[]byte // from messages; nil for an invalid row
@@ -55,7 +56,8 @@ type cutter struct {
 	object  object
 	number  uint32
 	content content
-	failure error // of the last read of content
+	mu      sync.Mutex // guards failure while columns are decoded
+	failure error      // of the last read of content
 	reader  *fileReader
 	limits  limits
 	encoder arrowipc.Encoder
@@ -96,7 +98,10 @@ func (c *cutter) close() {
 func (c *cutter) ReadAt(p []byte, offset int64) (int, error) {
 	n, err := c.content.ReadAt(p, offset)
 	if n < len(p) { // openFile confines the library to the size that was listed
-		if c.failure = err; err == io.EOF {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.failure = err
+		if err == io.EOF {
 			c.failure = errChanged
 		}
 		return n, c.failure
@@ -126,6 +131,10 @@ func (c *cutter) cut(row int64, one bool) (pieces []piece, err error) {
 		}
 	}
 	rows, skip := int(c.block.record.NumRows()), int(row-c.block.first)
+	if rows == 0 {
+		parts, _, err := c.encode(0, 0)
+		return []piece{c.newPiece(0, 1, parts, "")}, err
+	}
 	for from, to := 0, 0; from < rows && err == nil && !(one && len(pieces) > 0); from = to {
 		to = min(from-from%c.limits.rows+c.limits.rows, rows)
 		for i := from; i < to && len(c.block.faults) > 0; i++ {
@@ -162,6 +171,11 @@ func (c *cutter) appendPieces(pieces []piece, from, to, skip int) (_ []piece, er
 			return c.appendPieces(pieces, skip, to, skip)
 		}
 	}
+	return append(pieces, c.newPiece(from, to, parts, fault)), nil
+}
+
+// newPiece returns the piece for the rows [from, to) of the block, with a fault or a copy of a message.
+func (c *cutter) newPiece(from, to int, parts [][]byte, fault string) piece {
 	r, first := c.reader, c.block.first+int64(from)
 	p := piece{position: position{Group: int64(r.group), First: first, Rows: uint32(to - from), Number: c.number}, fault: fault}
 	p.Row, p.Last = p.end()-r.start, p.end() == r.file.NumRows()
@@ -172,7 +186,7 @@ func (c *cutter) appendPieces(pieces []piece, from, to, skip int) (_ []piece, er
 			*p.message = append(*p.message, part...)
 		}
 	}
-	return append(pieces, p), nil
+	return p
 }
 
 func (c *cutter) encode(from, to int) (parts [][]byte, size int, err error) {

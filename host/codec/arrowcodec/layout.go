@@ -3,12 +3,15 @@
 package arrowcodec
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/nervix-go/nervix/host/arrowipc"
+	"github.com/nervix-go/nervix/host/kernel/bounds"
 )
 
 // Layout describes, for the connector of a columnar format, which fields a codec has and how they
@@ -17,6 +20,32 @@ type Layout struct {
 	Schema *arrow.Schema
 	// Columns has an entry for each field that the codec names in PATHS or ENCODE.
 	Columns map[string]Column
+	// Pushdown belongs to one ingestor, which appends it to the result of Marshal.
+	Pushdown Pushdown
+}
+
+// Pushdown describes what a source may leave out. The ingestor still applies its filters.
+type Pushdown struct {
+	// Unread has the indexes of the fields that may have any value.
+	Unread []int `json:"unread,omitempty"`
+	// Rows holds for all rows that are needed.
+	Rows bounds.Condition `json:"rows,omitzero"`
+}
+
+// maxPushdownBytes bounds the encoding of a Pushdown, and so its nesting.
+const maxPushdownBytes = 32 << 10
+
+// AppendTo returns a marshaled layout followed by a newline and p as JSON. It returns layout itself if
+// p is empty or too large, and never modifies it.
+func (p Pushdown) AppendTo(layout []byte) []byte {
+	if len(p.Unread) == 0 && p.Rows.IsZero() {
+		return layout
+	}
+	encoded, err := json.Marshal(p)
+	if err != nil || len(encoded) > maxPushdownBytes {
+		return layout
+	}
+	return slices.Concat(layout, []byte("\n"), encoded)
 }
 
 // Column describes how a field is stored.
@@ -37,7 +66,7 @@ func (l Layout) Marshal() ([]byte, error) {
 	return append(message, columns...), err
 }
 
-// ParseLayout reverses Layout.Marshal.
+// ParseLayout reverses Layout.Marshal and Pushdown.AppendTo.
 func ParseLayout(b []byte) (l Layout, err error) {
 	const envelope = 8 // a marker and the length of the message
 	end := len(b)
@@ -45,8 +74,12 @@ func ParseLayout(b []byte) (l Layout, err error) {
 		end = min(end, envelope+int(binary.LittleEndian.Uint32(b[4:])))
 	}
 	l.Schema, err = arrowipc.ParseSchema(b[:end])
-	if err == nil && end < len(b) {
-		err = json.Unmarshal(b[end:], &l.Columns)
+	columns, pushdown, _ := bytes.Cut(b[end:], []byte("\n"))
+	if err == nil && len(columns) > 0 {
+		err = json.Unmarshal(columns, &l.Columns)
+	}
+	if err == nil && len(pushdown) > 0 {
+		err = json.Unmarshal(pushdown, &l.Pushdown)
 	}
 	return l, err
 }

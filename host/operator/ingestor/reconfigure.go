@@ -17,7 +17,8 @@ func SameSession(a, b *model.Ingestor) bool {
 	return a.Source.Kind == b.Source.Kind && maps.Equal(a.Source.Options, b.Source.Options) &&
 		maps.Equal(a.Client.Config, b.Client.Config) && slices.Equal(metadataColumns(a), metadataColumns(b)) &&
 		a.Source.Endless == b.Source.Endless && a.Mode == b.Mode && a.Quiesce == b.Quiesce && a.GeneralLog == b.GeneralLog &&
-		sameFormat(formatOf(a.Codec), formatOf(b.Codec)) && slices.Equal(pathsOf(a), pathsOf(b))
+		sameFormat(formatOf(a.Codec), formatOf(b.Codec)) && slices.Equal(pathsOf(a), pathsOf(b)) &&
+		bytes.Equal(a.Pushdown().AppendTo(nil), b.Pushdown().AppendTo(nil))
 }
 
 // pathsOf returns the JSON pointers that the codec reads, if the source asks for them.

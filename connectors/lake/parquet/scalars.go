@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package parquet
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/bitutil"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+	"github.com/apache/arrow-go/v18/parquet"
+	"github.com/apache/arrow-go/v18/parquet/file"
+)
+
+// scalarReader reads a column that is not in a list. Unlike the library's Arrow reader, it reuses its
+// buffers and makes no call per value.
+type scalarReader interface {
+	// read returns the next n values of a chunk. They are valid until the next call.
+	read(chunk file.ColumnChunkReader, t arrow.DataType, n int) (arrow.Array, error)
+}
+
+var errTooFewValues = errors.New("it has too few values")
+
+// newScalarReader returns a reader for a type that is stored as physical, or nil if there is none.
+func newScalarReader(t arrow.DataType, physical parquet.Type) scalarReader {
+	if t.ID() == arrow.STRING || t.ID() == arrow.BINARY {
+		return new(stringReader)
+	}
+	if !isNumber(t.ID()) || t.(arrow.FixedWidthDataType).Bytes() != physical.ByteSize() {
+		return nil
+	}
+	switch physical {
+	case parquet.Types.Int32:
+		return new(numberReader[int32])
+	case parquet.Types.Int64:
+		return new(numberReader[int64])
+	case parquet.Types.Float:
+		return new(numberReader[float32])
+	case parquet.Types.Double:
+		return new(numberReader[float64])
+	}
+	return nil
+}
+
+// allValid returns a bitmap with n set bits, in the memory of bits if it fits.
+func allValid(bits []byte, n int) []byte {
+	bits = append(bits[:0], make([]byte, bitutil.BytesForBits(int64(n)))...)
+	bitutil.SetBitsTo(bits, 0, int64(n), true)
+	return bits
+}
+
+type numberReader[T int32 | int64 | float32 | float64] struct {
+	values []T
+	levels []int16
+	bits   []byte
+}
+
+type numberChunk[T any] interface {
+	ReadBatch(n int64, values []T, definitions, repetitions []int16) (rows int64, present int, err error)
+}
+
+func (r *numberReader[T]) read(chunk file.ColumnChunkReader, t arrow.DataType, n int) (arrow.Array, error) {
+	r.values = slices.Grow(r.values[:0], n)[:n]
+	r.levels = slices.Grow(r.levels[:0], n)[:n]
+	r.bits = allValid(r.bits, n)
+	rows, present, err := chunk.(numberChunk[T]).ReadBatch(int64(n), r.values, r.levels, nil)
+	if err != nil || rows != int64(n) {
+		return nil, cmp.Or(err, chunk.Err(), errTooFewValues)
+	}
+	// The values are dense. They move to their rows from the back, until no null precedes them.
+	nulls, defined := n-present, chunk.Descriptor().MaxDefinitionLevel()
+	for row := n - 1; row >= present; row-- {
+		if r.levels[row] == defined {
+			present--
+			r.values[row] = r.values[present]
+		} else {
+			r.values[row] = 0
+			bitutil.ClearBit(r.bits, row)
+		}
+	}
+	buffers := []*memory.Buffer{memory.NewBufferBytes(r.bits), memory.NewBufferBytes(arrow.GetBytes(r.values))}
+	return array.MakeFromData(array.NewData(t, n, buffers, nil, nulls, 0)), nil
+}
+
+type stringReader struct {
+	values     [1024]parquet.ByteArray
+	levels     [1024]int16
+	offsets    []int32
+	text, bits []byte
+}
+
+func (r *stringReader) read(chunk file.ColumnChunkReader, t arrow.DataType, n int) (arrow.Array, error) {
+	offsets, text, nulls := append(slices.Grow(r.offsets[:0], n+1), 0), r.text[:0], 0
+	r.bits = allValid(r.bits, n)
+	strings, defined := chunk.(*file.ByteArrayColumnChunkReader), chunk.Descriptor().MaxDefinitionLevel()
+	for len(offsets) <= n {
+		wanted := int64(min(n+1-len(offsets), len(r.values)))
+		rows, present, err := strings.ReadBatchInPage(wanted, r.values[:], r.levels[:], nil)
+		if err != nil || rows == 0 {
+			return nil, cmp.Or(err, errTooFewValues)
+		}
+		values, dense := r.values[:present], present == int(rows)
+		for _, level := range r.levels[:rows] {
+			if dense || level == defined {
+				text, values = append(text, values[0]...), values[1:]
+			} else {
+				bitutil.ClearBit(r.bits, len(offsets)-1)
+				nulls++
+			}
+			offsets = append(offsets, int32(len(text)))
+			if len(text) > math.MaxInt32/2 {
+				return nil, errors.New("consecutive values exceed 1 GiB")
+			}
+		}
+	}
+	r.offsets, r.text = offsets, text
+	buffers := []*memory.Buffer{
+		memory.NewBufferBytes(r.bits), memory.NewBufferBytes(arrow.GetBytes(offsets)), memory.NewBufferBytes(text),
+	}
+	return array.MakeFromData(array.NewData(t, n, buffers, nil, nulls, 0)), nil
+}

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package construct
+
+import (
+	"slices"
+
+	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/kernel/bounds"
+)
+
+// CopiedFrom returns the field of the input that a field of the target always equals, if there is one.
+func (p *Plan) CopiedFrom(field int) (input int, ok bool) {
+	for _, s := range slices.Backward(p.steps) {
+		switch {
+		case s.field != field:
+		case s.program == nil:
+			return s.input, s.inherit
+		default:
+			ref, ok := s.program.Reference()
+			return ref.Column, ok && ref.Record == expr.RecordInput
+		}
+	}
+	return 0, false
+}
+
+// Bounds returns a condition on the input that holds for every row that passes WHERE.
+func (p *Plan) Bounds() bounds.Condition {
+	return p.where.Bounds(func(r expr.Ref) (int, bool) {
+		if r.Record == p.record {
+			return p.CopiedFrom(r.Column)
+		}
+		return expr.InputFields(r)
+	})
+}

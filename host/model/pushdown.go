@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"slices"
+
+	"github.com/nervix-go/nervix/host/codec/arrowcodec"
+	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/kernel/bounds"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// Pushdown returns what the source of a columnar format may leave out. What it leaves out is not
+// validated, so an ingestor with an error relay gets everything.
+func (i *Ingestor) Pushdown() (p arrowcodec.Pushdown) {
+	sendsErrors := func(r Route) bool { return r.Policy.Kind == PolicySendTo }
+	if !i.Codec.Columnar || slices.ContainsFunc(i.Routes, sendsErrors) {
+		return p
+	}
+	for field, unread := range i.Decoding.Unread {
+		if unread {
+			p.Unread = append(p.Unread, field)
+		}
+	}
+	if i.Timestamp.Declared && !i.Timestamp.Now {
+		// A row that any other condition drops still advances the watermark.
+		p.Rows = i.Timestamp.Filter.Bounds(expr.InputFields)
+		return p
+	}
+	var routes []bounds.Condition
+	for _, r := range i.Routes {
+		routes = append(routes, r.Construct.Bounds())
+	}
+	p.Rows = bounds.And(i.Filter.Bounds(expr.InputFields), bounds.Or(routes...), i.ReaderBounds)
+	return p
+}
+
+// ReaderBounds returns, for the ingestor of a table over finite input, a condition on its decoded rows
+// that holds for all that pass the filter of one of the table's readers.
+func (g *Graph) ReaderBounds(i *Ingestor) bounds.Condition {
+	if !i.Codec.Columnar || !ast.IsGenerated(i.Definition) || i.Source.Endless || len(i.Routes) != 1 {
+		return bounds.Condition{}
+	}
+	route := i.Routes[0]
+	decoded := func(r expr.Ref) (int, bool) {
+		field, ok := route.Construct.CopiedFrom(r.Column)
+		return field, ok && r.Record == expr.RecordInput
+	}
+	var readers []bounds.Condition
+	for _, n := range g.Nodes {
+		if !slices.ContainsFunc(n.Inputs, func(in Input) bool { return in.Relay.Ref == route.Relay.Ref }) {
+			continue
+		}
+		if !ast.IsGenerated(n.Definition) { // it may have an error relay
+			return bounds.Condition{}
+		}
+		readers = append(readers, n.Filter.Bounds(decoded))
+	}
+	return bounds.Or(readers...)
+}
