@@ -20,7 +20,7 @@ const (
 
 // PaceCollector keeps the garbage collector from doubling the memory of keyed state, which has few
 // pointers and is cheap to mark. After each collection it calls stateBytes, and lets the heap grow
-// by about the size of the rest. It does nothing if GOGC is set. stop restores the default.
+// the less, the more of it is state. It does nothing if GOGC is set. stop restores the default.
 func PaceCollector(stateBytes func() int64) (stop func()) {
 	if os.Getenv("GOGC") != "" {
 		return func() {}
@@ -63,6 +63,6 @@ func (p *pacer) setPercent(percent int) {
 
 // gcPercent returns the value of GOGC for a live heap that includes stateBytes of keyed state.
 func gcPercent(liveBytes, stateBytes int64) int {
-	headroom := max(liveBytes-stateBytes, minGCHeadroom)
+	headroom := max(liveBytes-2*stateBytes, minGCHeadroom)
 	return int(min(max(100*headroom/max(liveBytes, 1), minGCPercent), defaultGCPercent))
 }

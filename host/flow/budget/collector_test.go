@@ -14,7 +14,7 @@ func TestGCPercent(t *testing.T) {
 	for _, c := range []struct {
 		liveMiB, stateMiB int64
 		want              int
-	}{{0, 0, 100}, {500, 0, 100}, {40, 30, 100}, {400, 300, 25}, {1000, 1100, minGCPercent}} {
+	}{{0, 0, 100}, {500, 0, 100}, {40, 30, 100}, {400, 150, 25}, {1000, 1100, minGCPercent}} {
 		if got := gcPercent(c.liveMiB<<20, c.stateMiB<<20); got != c.want {
 			t.Errorf("%+v: got %d", c, got)
 		}

@@ -62,7 +62,7 @@ func (s *Tables) allowance() int64 {
 type workingSet struct{ base, extra int64 }
 
 const (
-	baseWorkingSetBytes = 128 << 20 // for all lanes together
+	baseWorkingSetBytes = 64 << 20 // for all lanes together
 	reloadWeight        = 64
 )
 
