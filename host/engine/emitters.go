@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/nervix-go/nervix/host/engine/keyedop"
+	"github.com/nervix-go/nervix/host/flow/exactlyonce"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/observe/describe"
@@ -53,7 +54,15 @@ func (s site) onceConfig() *emitter.OnceConfig {
 		return nil
 	}
 	c := x.engine.emitterBackend().OnceConfig(ref, s.env())
-	c.Floor, c.Fail = s.upstream().Floor, x.stateFailed
+	c.Floor, c.Fail, c.Failed = s.upstream().Floor, x.stateFailed, x.failed
+	c.Drained = func() bool { return x.drainedInto(ref) }
+	c.Routing = func() exactlyonce.Routing {
+		feed := x.hub.Feed(ref)
+		if feed == nil { // the emitter has stopped
+			return exactlyonce.Routing{}
+		}
+		return exactlyonce.Routing{Producers: feed.ProducerHashes, Keys: feed.KeyHashes}
+	}
 	c.SourceLapse = func() string {
 		if ingestor, _ := x.hub.ChangedSource(ref); ingestor != "" {
 			return "the source of ingestor " + string(ingestor) + " has changed or was rewound"

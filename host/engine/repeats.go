@@ -27,7 +27,7 @@ func (t *topology) repeatingEmitters() []ident.Ref {
 	}
 	return slices.DeleteFunc(t.graph.EmittersOf(producers...), func(ref ident.Ref) bool {
 		if t.graph.Emitter(ref.Name).Sink.ExactlyOnce {
-			return true
+			return false // an earlier execution may have written them
 		}
 		local := t.byRef[ref]
 		allLocal := len(local) == len(t.graph.Tasks(ref))
@@ -35,12 +35,25 @@ func (t *topology) repeatingEmitters() []ident.Ref {
 	})
 }
 
-// mayRepeat returns the repeatingEmitters at the end of the execution's drain, or nil before that.
+// mayRepeat returns the repeatingEmitters at the end of the execution's drain, or nil before that. It
+// omits those that skip redelivered rows.
 func (x *execution) mayRepeat() []ident.Ref {
 	if emitters := x.repeating.Load(); emitters != nil {
-		return *emitters
+		return slices.DeleteFunc(slices.Clone(*emitters), func(ref ident.Ref) bool {
+			plan := x.current().graph.Emitter(ref.Name)
+			return plan != nil && plan.Sink.ExactlyOnce
+		})
 	}
 	return nil
+}
+
+// drainedInto reports whether all rows that were sent to a stopping emitter are known to be acknowledged.
+func (x *execution) drainedInto(emitter ident.Ref) bool {
+	t, repeating := x.current(), x.repeating.Load()
+	if !x.ended() { // a change replaces the emitter
+		repeating = new(t.repeatingEmitters())
+	}
+	return repeating != nil && !t.domain.Split() && !slices.Contains(*repeating, emitter)
 }
 
 // checkSinks implements operator.Change.RequireSinks for the operators on this node. A sink that is slow

@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
@@ -39,9 +40,45 @@ func (s *Sink) setExactlyOnce(def *ast.CreateEmitter, d *descriptor.Descriptor) 
 const stagingWindow = 100_000
 
 // SinkHash identifies the settings that can decide where the emitter writes. It is stored.
-func (e *Emitter) SinkHash() uint64 {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q", e.Sink.Kind, e.Client.Config, e.Sink.Options))
+func (e *Emitter) SinkHash() uint64 { return storedHash(e.Sink.Kind, e.Client.Config, e.Sink.Options) }
+
+func storedHash(texts ...any) uint64 {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", texts))
 	return binary.BigEndian.Uint64(sum[:])
+}
+
+// routingHashes returns Feed.ProducerHashes and Feed.KeyHashes.
+func (g *Graph) routingHashes(emitter *Node, feed *Feed) (producers, keys []uint64) {
+	for _, n := range g.Nodes {
+		if slices.Contains(feed.Producers, n.Ref) {
+			producers = append(producers, storedHash(n.Ref.Kind.String(), n.StorageName()))
+		}
+		if !feed.Above[n.Ref] || emitter.Parallelism == 1 {
+			continue
+		}
+		for _, c := range ast.KindOf(n.Ref.Kind).Clauses {
+			if routes, ok := c.In(n.Definition).(*[]ast.Route); ok {
+				keys = appendKeyHashes(keys, n, *routes)
+			}
+		}
+	}
+	for _, in := range emitter.Inputs {
+		if branch := in.Relay.Branch; branch != nil && emitter.Parallelism > 1 {
+			keys = append(keys, storedHash(branch.StorageName(), branch.Schema.StoredFingerprint()))
+		} else if emitter.Parallelism > 1 {
+			keys = append(keys, storedHash("unbranched"))
+		}
+	}
+	return producers, keys
+}
+
+func appendKeyHashes(hashes []uint64, n *Node, routes []ast.Route) []uint64 {
+	for _, route := range routes {
+		for _, set := range route.Branch.Set {
+			hashes = append(hashes, storedHash(n.StorageName(), set.Field.Name, print.Expr(set.Value)))
+		}
+	}
+	return hashes
 }
 
 // exactlyOncePaths returns a list for each exactly-once emitter that the changed objects concern:

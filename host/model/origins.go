@@ -41,6 +41,9 @@ type Feed struct {
 	Lead time.Duration
 	// SensitiveTime reports whether an ingestor upstream takes event times from a sensitive value.
 	SensitiveTime bool
+	// ProducerHashes identify the Producers of an emitter, and KeyHashes the clauses that choose among
+	// its subtasks. Both are stored, and are nil for other operators.
+	ProducerHashes, KeyHashes []uint64
 }
 
 // Feeds returns the feed of each operator with keyed state, exactly-once emitter and materialized
@@ -80,6 +83,9 @@ func (g *Graph) Feeds() map[ident.Ref]*Feed {
 			feed.Inexact = cmp.Or(f.ambiguous, feed.Inexact)
 		}
 		g.setEventTime(feed)
+		if n.Ref.Kind == ident.KindEmitter {
+			feed.ProducerHashes, feed.KeyHashes = g.routingHashes(n, feed)
+		}
 		feeds[n.Ref] = feed
 	}
 	a.setExpirySources(stateful, feeds)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
 func (b *Reassign) apply(s *State, _ *Command) (*State, Result) { return s.orStale(s.reassign(b)) }
@@ -134,6 +135,9 @@ func (s *State) endRecovery(b *EndRecovery) *State {
 	o := *sh.Ownership
 	o.Recovering, o.Sources, o.Recovered = false, nil, b.Recovered
 	for _, r := range b.Recovered {
+		if len(r.Resets) > 0 && ast.StateOf(r.Key.Kind) != ast.Checkpoints {
+			sh.Domain = sh.Domain.withLapse("a failover has lost the state of "+r.Key.In("").String(), s.Revision)
+		}
 		if r.All {
 			sh.Domain = sh.Domain.discardState(r.Key)
 		}

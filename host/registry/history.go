@@ -48,3 +48,17 @@ func (d *Domain) recordHistories(histories []History, at ident.Revision) {
 		d.Define(&def)
 	}
 }
+
+// withLapse returns a copy of d in which every exactly-once emitter has a reason why it may repeat
+// rows. The registry does not know the direction in which rows flow, so it cannot choose among them.
+func (d *Domain) withLapse(reason string, at ident.Revision) *Domain {
+	next := *d
+	for k := range d.OfKind(ident.KindEmitter) {
+		h := d.History(k)
+		if h.Inexact == "" && exactlyOnce(d.Definitions.At(k)) {
+			h.Inexact = reason
+			next.recordHistories([]History{h}, at)
+		}
+	}
+	return &next
+}

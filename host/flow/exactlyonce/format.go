@@ -37,10 +37,10 @@ func StoredLapse(value []byte) string {
 
 // record is stored as follows. Numbers are uvarints, and other fields have their length before them.
 //
-//	record = version target generation begun token intent fence lapse input*
+//	record = version target generation begun token intent fence lapse producers keys input*
 //	input  = name (key value)* emptyKey
 //
-// The keys and values are the entries of the intent's origins.
+// producers and keys are a count and that many numbers. An input has the entries of the intent's origins.
 type record struct {
 	target     uint64 // Config.Target when the token was last read
 	generation uint64 // the greatest in which a commit is known to have succeeded
@@ -49,6 +49,7 @@ type record struct {
 	// intent and fence are the successors of token that may have been sent. Each may be empty.
 	intent, fence Token
 	lapse         string
+	routing       Routing
 	inputs        []string
 	intended      []*origin.Set // by input; meaningful only with an intent
 }
@@ -66,6 +67,12 @@ func (r *record) encode() []byte {
 		b = appendField(b, token)
 	}
 	b = appendField(b, r.lapse)
+	for _, hashes := range [...][]uint64{r.routing.Producers, r.routing.Keys} {
+		b = binary.AppendUvarint(b, uint64(len(hashes)))
+		for _, hash := range hashes {
+			b = binary.AppendUvarint(b, hash)
+		}
+	}
 	for i, name := range r.inputs {
 		b = appendField(b, name)
 		if r.intent != "" {
@@ -89,6 +96,7 @@ func decodeRecord(b []byte) (record, error) {
 	r := record{
 		target: in.number(), generation: in.number(), begun: in.number() != 0,
 		token: Token(in.field()), intent: Token(in.field()), fence: Token(in.field()), lapse: string(in.field()),
+		routing: Routing{Producers: in.numbers(), Keys: in.numbers()},
 	}
 	for len(in.rest) > 0 {
 		set := new(origin.Set)
@@ -131,4 +139,11 @@ func (r *reader) field() []byte {
 	field := r.rest[:n]
 	r.rest = r.rest[n:]
 	return field
+}
+
+func (r *reader) numbers() (list []uint64) {
+	for n := r.number(); n > 0 && !r.failed; n-- {
+		list = append(list, r.number())
+	}
+	return list
 }

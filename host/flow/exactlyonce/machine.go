@@ -27,14 +27,15 @@ const (
 	LapseState     = "the emitter's state is older than the sink's commit token"
 	LapseSink      = "the sink was changed while the outcome of a commit was unknown"
 	LapseRescale   = "the parallelism was changed while the outcome of a commit was unknown"
-	LapseInputs    = "several inputs were replaced while rows were unacknowledged"
+	LapseRouting   = "the path to the emitter was changed while rows were unacknowledged"
 	LapseNoOrigins = "some rows had no origins"
 )
 
 // Config describes one subtask of an emitter.
 type Config struct {
 	// Inputs has the storage name of each input relay.
-	Inputs []string
+	Inputs  []string
+	Routing Routing
 	// Target is a hash of the sink's settings. After it changes, an unknown token is no lapse.
 	Target uint64
 	// StateTag changes when the state is cleared on purpose. Tokens include it, so that lost state
@@ -213,6 +214,13 @@ func (m *Machine) BeginStore() []byte {
 	}
 	m.storing, m.storingIntent, m.changed = true, m.intent != "", false
 	return m.delta()
+}
+
+// LastDelta is like BeginStore, but may follow a write in flight. The machine must not store or
+// commit afterwards.
+func (m *Machine) LastDelta() []byte {
+	m.storing = false
+	return m.BeginStore()
 }
 
 // Stored records that the last delta is durable.

@@ -41,10 +41,12 @@ func Load(log Scanner, c Config) (*Machine, error) {
 	}
 	s.setInputs(c.Inputs)
 	inDoubt := s.intent != ""
-	return &Machine{
+	m := &Machine{
 		config: c, state: s, collected: newSets(len(c.Inputs)), staged: newSets(len(c.Inputs)),
 		inherited: inDoubt, intentSent: inDoubt, storedIntent: inDoubt, changed: true,
-	}, nil
+	}
+	m.checkRouting(c.Routing)
+	return m, nil
 }
 
 func loadState(log Scanner) (s state, err error) {
@@ -114,8 +116,8 @@ func (s *state) setInputs(inputs []string) {
 	}
 	if len(added) == 1 && len(removed) == 1 {
 		applied[added[0]], intended[added[0]] = s.applied[removed[0]], s.intended[removed[0]]
-	} else if len(added) > 0 && forgets {
-		s.lapse = cmp.Or(s.lapse, LapseInputs)
+	} else if len(added) > 0 && forgets && len(s.routing.Producers) > 0 { // see Machine.Drained
+		s.lapse = cmp.Or(s.lapse, LapseRouting)
 	}
 	s.inputs, s.applied, s.intended = inputs, applied, intended
 }
@@ -137,6 +139,7 @@ func Rescale[S Scanner](logs []S, parallelism int) (deltas [][]byte, err error) 
 		}
 		if union.inputs == nil {
 			union.inputs, union.applied = s.inputs, newSets(len(s.inputs))
+			union.routing.Producers = s.routing.Producers // the keys no longer matter
 		} else {
 			s.setInputs(union.inputs)
 		}

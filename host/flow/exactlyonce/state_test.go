@@ -14,7 +14,9 @@ import (
 var someOrigin = origin.Origin{Stream: 9, Sequence: 5}
 
 func load(t testing.TB, log memoryLog, inputs ...string) *Machine {
-	m, err := Load(log, Config{Inputs: inputs, Target: 7, StateTag: 1, Random: func() uint32 { return 2 }})
+	m, err := Load(log, Config{
+		Inputs: inputs, Routing: Routing{Producers: []uint64{3}}, Target: 7, StateTag: 1, Random: func() uint32 { return 2 },
+	})
 	require.NoError(t, err)
 	return m
 }
@@ -42,7 +44,7 @@ func TestStoredRecord(t *testing.T) {
 	log, _ := commitOne(t, someOrigin)
 	want := strings.Join(strings.Fields(`01 07 01 01
 		18 0000000000000001 0000000000000000 00000001 00000002
-		18 0000000000000001 0000000000000001 00000001 00000002 00 00
+		18 0000000000000001 0000000000000001 00000001 00000002 00 00 01 03 00
 		01 61 14 0000000000000009 0000000000000000 00000000 02 0020 00
 		01 62 00`), "")
 	if got := hex.EncodeToString([]byte(log[string(RecordKey())])); got != want {
@@ -71,7 +73,7 @@ func TestLostStateIsNoFirstStart(t *testing.T) {
 
 func TestChangedInputs(t *testing.T) {
 	for _, c := range []struct{ inputs, knowsRow, lapse string }{
-		{"b a", "a", ""}, {"c b a", "a", ""}, {"b c", "c", ""}, {"b", "", ""}, {"c d", "", LapseInputs},
+		{"b a", "a", ""}, {"c b a", "a", ""}, {"b c", "c", ""}, {"b", "", ""}, {"c d", "", LapseRouting},
 	} {
 		log, token := commitOne(t, someOrigin)
 		m := load(t, log, strings.Fields(c.inputs)...)

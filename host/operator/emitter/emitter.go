@@ -228,8 +228,12 @@ func (e *Emitter) Close(ctx context.Context, reason error) error {
 
 func (e *Emitter) close(ctx context.Context, reason error) error {
 	remaining := 0
+	drained := e.once != nil && e.once.config.Drained()
 	var session connector.SinkSession
 	e.Node().Home().Call(func(l *lanes.Lane) {
+		if e.once != nil {
+			e.once.storeLast(drained)
+		}
 		e.closed = true
 		slow := e.sink.under && e.Delivering() && (e.sink.slow || osclock.Mono().Sub(e.sink.started) >= slowAttempt/2)
 		session, e.session = e.session, nil

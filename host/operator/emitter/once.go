@@ -34,8 +34,15 @@ type OnceConfig struct {
 	// SourceLapse returns the reason why a source may have delivered rows again under new origins,
 	// or "". It must not wait.
 	SourceLapse func() string
+	// Routing describes the current graph. It must not wait.
+	Routing func() exactlyonce.Routing
+	// Drained reports whether the producers have no unacknowledged rows. It is called when the
+	// emitter closes, and not on a lane.
+	Drained func() bool
 	// Fail is called when the state cannot be stored. Nothing is committed afterwards.
 	Fail func(error)
+	// Failed returns an error once nothing may be stored any more, as after a panic.
+	Failed func() error
 }
 
 // onceDriver does the I/O of an exactlyonce.Machine. Only the emitter's lane may use it, except for
@@ -101,6 +108,7 @@ func (d *onceDriver) load(ctx context.Context) error {
 	c := exactlyonce.Config{
 		StateTag:      crc32.ChecksumIEEE([]byte(e.config.ID + " " + d.config.Generation)),
 		MinGeneration: uint64(osclock.UTC().NS() / int64(time.Millisecond)), Random: rand.Uint32,
+		Routing: d.config.Routing(),
 	}
 	loaded := false
 	e.Node().Home().Call(func(*lanes.Lane) {
@@ -194,6 +202,7 @@ func (d *onceDriver) commitStaged(l *lanes.Lane) {
 	for _, o := range d.e.commit.staged.offers {
 		if len(o.rejected) < len(o.ids) {
 			d.machine.NoteLapse(d.config.SourceLapse())
+			d.machine.SetRouting(d.config.Routing())
 			d.machine.Prepare()
 			d.advance(l)
 			return
@@ -235,7 +244,7 @@ func (d *onceDriver) upkeep(monoNS int64) {
 	for _, b := range d.deferred {
 		b.batch.Lineage.Touch(monoNS)
 	}
-	if d.machine == nil {
+	if d.machine == nil || d.e.closed {
 		return
 	}
 	d.resolveCopies()
@@ -243,6 +252,7 @@ func (d *onceDriver) upkeep(monoNS int64) {
 		c.lineage.Touch(monoNS)
 	}
 	d.machine.NoteLapse(d.config.SourceLapse())
+	d.machine.SetRouting(d.config.Routing())
 	if !d.stored {
 		d.store()
 	}
@@ -283,6 +293,20 @@ func (d *onceDriver) tokenKnown(l *lanes.Lane, published bool) {
 		// No later attempt would clear the error of a failed fence.
 		e.sink.failures, e.sink.reported = 0, ""
 		e.stats.opened()
+	}
+}
+
+// storeLast begins the last write. If it is lost, a successor merely assumes unacknowledged rows.
+func (d *onceDriver) storeLast(drained bool) {
+	if d.machine == nil || d.config.Failed() != nil {
+		return
+	}
+	d.machine.Prune(d.config.Floor)
+	if drained {
+		d.machine.Drained(d.config.Floor)
+	}
+	if delta := d.machine.LastDelta(); delta != nil {
+		d.log.Append(delta, func(error) {})
 	}
 }
 

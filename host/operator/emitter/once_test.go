@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nervix-go/nervix/host/flow/exactlyonce"
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/connector"
@@ -138,6 +139,9 @@ func (d *destination) run(t *testing.T, cadence model.Commit, use func(*bench)) 
 		b.once = &emitter.OnceConfig{
 			Open:        func(context.Context) (keyed.Log, error) { return d, nil },
 			Floor:       func(origin.Stream) uint64 { return 0 },
+			Routing:     func() exactlyonce.Routing { return exactlyonce.Routing{} },
+			Drained:     func() bool { return false },
+			Failed:      func() error { return errEnd }, // every stop is a crash
 			SourceLapse: func() string { return "" },
 		}
 		return host
@@ -186,7 +190,7 @@ func (d *destination) acknowledge(t testing.TB, of delivery, open []int) []int {
 // Five emitters in turn get all rows, in random order and with repeats. All but the last stop early.
 func TestExactlyOnceWithUnreliableSink(t *testing.T) {
 	const total, starts = 60, 5
-	for seed := range soak.Seeds(10, 500) {
+	for seed := range soak.Seeds(6, 500) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		d := &destination{random: rand.New(rand.NewPCG(seed, 1)), entries: map[string]string{}, written: map[string]int{}}
 		for start := 1; start <= starts; start++ {

@@ -154,6 +154,9 @@ func (h *Hub) AddSource(ingestor ident.Task, c Config) *Source {
 // Source returns the source of an ingestor, or nil.
 func (h *Hub) Source(ingestor ident.Task) *Source { return h.current().sources[ingestor] }
 
+// Feed returns the feed of an operator in the current graph, or nil.
+func (h *Hub) Feed(operator ident.Ref) *model.Feed { return h.current().ByOperator[operator] }
+
 // changed notifies the operators downstream of one.
 func (h *Hub) changed(ref ident.Ref) {
 	s := h.current()

@@ -107,6 +107,26 @@ func TestRedeliveryAfterChanges(t *testing.T) {
 		s.awaitDelivery(exact)
 	}
 	nodes.Equal(t, s.Ingestor("feed").Unresolved, 80)
+
+	s.Script("STOP", addReorderer, "START")
+	s.expect(1, 80)
+	s.awaitDelivery("at least once (the path to the emitter was changed")
+}
+
+// addReorderer gives the rows of writer new origins.
+const addReorderer = `BEGIN;
+CREATE RELAY sorted SCHEMA s BRANCHED BY b;
+CREATE REORDERER sorter FROM r BY input.n MAX TIME 10ms TO sorted;
+ALTER EMITTER writer ADD FROM sorted;
+ALTER EMITTER writer DROP FROM r;
+COMMIT;`
+
+func TestDrainedChangeOfOriginsIsNoLapse(t *testing.T) {
+	s := serve(t, copyProgram)
+	s.send(1, 3)
+	s.Script("STOP", addReorderer, "START")
+	s.send(4, 6)
+	s.awaitDelivery(exact)
 }
 
 func TestAlterMode(t *testing.T) {
