@@ -233,7 +233,8 @@ release: STATIC = CGO_ENABLED=0
 release: build lake
 	install -Ds -t $(RELEASE)/bin $(addprefix $(BIN)/,nervixd nervix nervix-connectors nervix-connectors-lake)
 	install -Ds -t $(RELEASE)/bin/connectors $(CONNECTORS:%=$(BIN)/connectors/%)
-	install -m 644 -t $(RELEASE)/bin/connectors $(CONNECTORS:%=$(BIN)/connectors/%.json)
+	@# A descriptor has the checksum of its program, which stripping has changed.
+	for path in $(CONNECTORS:%=$(RELEASE)/bin/connectors/%); do $$path --descriptor > $$path.json || exit 1; done
 	GO=$(GO) packaging/copy-licenses.sh $(RELEASE)
 
 # The image, the Kubernetes manifests and the Compose file. Each script lists the tools that it needs.

@@ -9,7 +9,7 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 buildah=(buildah --root "$work/storage" --runroot "$work/run" --storage-driver vfs)
 
-mmdebstrap --quiet --variant=minbase bookworm "$work/base.tar" http://deb.debian.org/debian
+mmdebstrap --quiet --variant=apt --dpkgopt=force-unsafe-io bookworm "$work/base.tar" http://deb.debian.org/debian
 base=$("${buildah[@]}" from scratch)
 "${buildah[@]}" add --quiet "$base" "$work/base.tar" /
 "${buildah[@]}" commit --quiet --rm "$base" localhost/base
