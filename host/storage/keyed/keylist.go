@@ -67,7 +67,8 @@ func (s *Tables) InsertAt(l *KeyList, i int, value []byte) (old []byte, created 
 		s.prefetchRecord(l.hashes[n])
 	}
 	var p place
-	if s.locateHashed(&p, l.key(i), l.hashes[i]); p.ref == 0 && s.spill.any() {
+	s.locateHashed(&p, l.key(i), l.hashes[i])
+	if p.ref == 0 && s.spill.any() {
 		if b := branchOf(p.key); s.maybeSpilled(b) {
 			s.loadIfSpilled(&p, b)
 		}
