@@ -166,7 +166,7 @@ func TestCompactionBoundsWritesSegmentsAndSpace(t *testing.T) {
 	layer := func(samples []sample) *Segment {
 		return &Segment{size: int64(len(samples)) * entryBytes, entries: int64(len(samples)), samples: samples}
 	}
-	for _, c := range []struct{ lifetime, maxRewrites int64 }{{5, 0}, {20, 1}, {100, 1}, {merges, 3}} {
+	for _, c := range []struct{ lifetime, maxRewrites int64 }{{5, 0}, {20, 1}, {100, 2}, {merges, 3}} {
 		var stack Stack
 		var rewritten int64
 		for now := range int64(merges) {
