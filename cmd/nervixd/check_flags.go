@@ -8,6 +8,8 @@ import (
 	"os"
 
 	"github.com/spf13/pflag"
+
+	"github.com/nervix-go/nervix/internal/local"
 )
 
 // checkNodeFlags validates the flags that a node would use only after it has opened its data
@@ -32,6 +34,13 @@ func checkNodeFlags(flags *pflag.FlagSet) error {
 	for _, name := range []string{"secrets", "connectors"} {
 		if info, err := os.Stat(given(name)); err == nil && !info.IsDir() {
 			return usage(fmt.Sprintf("--%s %s is not a directory", name, given(name)))
+		}
+	}
+	// Released versions start without these paths, so a missing one is not an error.
+	for _, name := range []string{"secrets", "connectors", "onnx-library"} {
+		_, err := os.Stat(given(name))
+		if given(name) != "" && os.IsNotExist(err) && !flags.Changed(local.KeepFlag) {
+			fmt.Fprintf(stderr, "warning: --%s %s does not exist\n", name, given(name))
 		}
 	}
 	return nil

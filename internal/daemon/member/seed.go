@@ -40,7 +40,7 @@ func (m *Member) answerSeed(ctx context.Context, body []byte) []byte {
 
 func (m *Member) checkAdmitting() error {
 	<-m.linked
-	if m.Quorum() != nil {
+	if m.Quorum() != nil && len(m.book.peers()) > 1 { // a sole member only awaits its election
 		return errors.New("it has no quorum (if most voters have lost their data, use `nervixd reform` or restore a backup)")
 	}
 	if m.probes.Load() == nil {
