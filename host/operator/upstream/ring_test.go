@@ -43,8 +43,8 @@ func TestPackedEntries(t *testing.T) {
 				}
 			}
 			q := &readers[0].ring
-			if at := q.first + random.Uint64N(q.end-q.first); random.IntN(3) == 0 {
-				for ; at < q.end; at++ {
+			if random.IntN(3) == 0 {
+				for at := q.first + random.Uint64N(q.end-q.first); at < q.end; at++ {
 					if got, want := q.at(at).numbering, readers[1].ring.at(at).numbering; got != want {
 						t.Fatalf("seed %d: entry %d is %+v, want %+v", seed, at, got, want)
 					}
