@@ -14,8 +14,9 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// heartbeatInterval is the time between two heartbeats of sendHeartbeats.
-const heartbeatInterval = 100 * time.Millisecond
+// maxHeartbeatInterval limits the time between two heartbeats of sendHeartbeats, which is otherwise half
+// the election timeout: 100 ms by default.
+const maxHeartbeatInterval = 400 * time.Millisecond
 
 // sendHeartbeats sends heartbeats to the non-voting members whenever this node leads. It returns when
 // the log closes.
@@ -26,7 +27,7 @@ const heartbeatInterval = 100 * time.Millisecond
 func (t *transport) sendHeartbeats() {
 	l := t.log
 	connections := map[ident.Node]*connection{}
-	osclock.Every(l.ctx, heartbeatInterval, func() {
+	osclock.Every(l.ctx, min(l.electionTimeout/2, maxHeartbeatInterval), func() {
 		leader, term, _ := l.Leadership()
 		nodes := l.State().Nodes
 		wanted := func(id ident.Node) bool {

@@ -47,17 +47,21 @@ type Config struct {
 	// ElectionTimeout is the least time without a heartbeat before an election starts; the most is
 	// twice that. It must be at least 50 ms. Zero is 200 ms.
 	ElectionTimeout time.Duration
+	// Worker is set for a node that will never vote, and can therefore use coarser timers.
+	Worker bool
 }
 
 // Log is an open replicated log with the state it leads to. Its methods may be called concurrently.
 type Log struct {
-	self        ident.Node
-	incarnation ident.Incarnation
-	host        *dragonboat.NodeHost
-	reader      dragonboat.ReadonlyLogReader
-	machine     *machine
-	transport   *transport
-	reigns      reigns
+	self            ident.Node
+	incarnation     ident.Incarnation
+	worker          bool
+	host            *dragonboat.NodeHost
+	reader          dragonboat.ReadonlyLogReader
+	machine         *machine
+	transport       *transport
+	reigns          reigns
+	electionTimeout time.Duration
 	// requestTimeout limits the first attempt of a read or proposal.
 	requestTimeout time.Duration
 	// termSession marks the entries of ProposeIn.
@@ -91,8 +95,9 @@ func Open(c Config) (*Log, error) {
 	}
 	fatal := once(c)
 	captureLogs(c.Logger, fatal)
-	l := &Log{self: c.Node, incarnation: max(c.Incarnation, 1), machine: newMachine(fatal)}
+	l := &Log{self: c.Node, incarnation: max(c.Incarnation, 1), worker: c.Worker, machine: newMachine(fatal)}
 	c.ElectionTimeout = cmp.Or(c.ElectionTimeout, 200*time.Millisecond)
+	l.electionTimeout = c.ElectionTimeout
 	l.requestTimeout = max(minRequestTimeout, c.ElectionTimeout*3/2)
 	l.transport = &transport{log: l, deployment: deployment(c.Cluster)}
 	l.reigns.LeaderUpdated(raftio.LeaderInfo{})

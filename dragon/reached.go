@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	reachedTopic = "raft.reached"
-	reachedEvery = 250 * time.Millisecond
+	reachedTopic       = "raft.reached"
+	reachedEvery       = 250 * time.Millisecond
+	workerReachedEvery = time.Second
 )
 
 // reached remembers how far the log of each other node has been, to know a folder that was rolled back. In Raft only the leader has that, and
@@ -47,7 +48,11 @@ func (r *reached) of(n ident.Node) ident.Revision {
 
 // tellReached tells what is both committed and stored here, which no leader can take back.
 func (l *Log) tellReached(n peer.Network) {
-	osclock.Every(l.ctx, reachedEvery, func() {
+	interval := reachedEvery
+	if l.worker {
+		interval = workerReachedEvery
+	}
+	osclock.Every(l.ctx, interval, func() {
 		s := l.State()
 		payload := binary.LittleEndian.AppendUint64(nil, uint64(min(s.Revision, l.Stored())))
 		for id, node := range s.Nodes {

@@ -25,6 +25,8 @@ const (
 	pause = 20 * time.Millisecond
 	// tick is the unit of Raft's timers.
 	tick = 10 * time.Millisecond
+	// workerTick replaces it on a worker, where it only times requests out. It saves idle CPU time.
+	workerTick = 100 * time.Millisecond
 )
 
 // hostConfig holds sizes for one small shard: few workers, and buffers of a few MiB. Shard counts are fixed for ever by the first start.
@@ -39,10 +41,14 @@ func (l *Log) hostConfig(c Config) config.NodeHostConfig {
 	log.KVMaxBytesForLevelBase = 16 << 20
 	log.KVTargetFileSizeBase = 2 << 20
 	log.MaxSaveBufferSize = 8 << 20
+	unit := tick
+	if c.Worker {
+		unit = workerTick
+	}
 	return config.NodeHostConfig{
 		DeploymentID:        deployment(c.Cluster),
 		NodeHostDir:         c.Dir,
-		RTTMillisecond:      uint64(tick / time.Millisecond),
+		RTTMillisecond:      uint64(unit / time.Millisecond),
 		RaftAddress:         address(c.Node),
 		RaftEventListener:   &l.reigns,
 		MaxSendQueueSize:    64 << 20,

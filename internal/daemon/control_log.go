@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/control/memlog"
 	"github.com/nervix-go/nervix/host/control/remote"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/storage/datadir"
 )
 
 // controlLog is the log of the control plane as a node uses it.
@@ -48,6 +49,7 @@ func (n *Node) openLog() (controlLog, error) {
 	log, err := dragon.Open(dragon.Config{
 		Dir: path, Cluster: identity.Cluster.String(), Node: identity.Node, Incarnation: n.dir.Incarnation(), Logger: n.options.Log, Fatal: n.raftFailed,
 		ElectionTimeout: election,
+		Worker:          datadir.IsWorker(n.dir.Path()),
 	})
 	if err != nil {
 		return nil, err

@@ -59,17 +59,25 @@ func (h *Holder) beginInterval() {
 	}
 }
 
-// probe sends the probes of one interval.
-//
-// The number of pairs grows with the square of the cluster's size, so a worker skips the nodes that
-// answered within the last third of the failure timeout. Its verdicts never cause a failover directly.
+// probePause returns how long after an answer one node sends another no probe. The number of pairs grows
+// with the square of the cluster's size, so pairs with a worker probe less often than every interval.
+func probePause(from, to registry.Node, timing schedule.Timing) time.Duration {
+	switch {
+	case from.Worker: // it never decides a failover
+		return timing.Timeout / 3
+	case to.Worker:
+		return timing.RenewInterval - timing.ProbeInterval
+	}
+	return 0
+}
+
+// probe sends the probes that are due.
 func (h *Holder) probe() {
-	state := h.cfg.Log.State()
-	worker := state.Nodes[h.cfg.Self.Node].Worker
-	recent := state.FailureTimeout() / 3
+	nodes, timing := h.cfg.Log.State().Nodes, h.timing()
 	for _, n := range h.others() {
 		health := h.Health(n)
-		if worker && health.Up && health.ProbeAge < recent && health.Incarnation >= state.Nodes[n].Incarnation {
+		current := health.Up && health.Incarnation >= nodes[n].Incarnation
+		if current && health.ProbeAge < probePause(nodes[h.cfg.Self.Node], nodes[n], timing) {
 			continue
 		}
 		h.cfg.Network.Send(n, probeTopic, binary.LittleEndian.AppendUint64(nil, uint64(osclock.Boot().NS())))

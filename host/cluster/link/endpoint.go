@@ -55,6 +55,21 @@ func quicConfig() *quic.Config {
 	}
 }
 
+// quicConfig returns the configuration of connections between members.
+func (e *Endpoint) quicConfig() *quic.Config {
+	config := quicConfig()
+	if e.cfg.KeepAlive == nil {
+		return config
+	}
+	config.GetConfigForClient = func(*quic.ClientInfo) (*quic.Config, error) { return e.quicConfig(), nil }
+	if period := e.cfg.KeepAlive(); period > 0 {
+		config.KeepAlivePeriod = period
+		config.HandshakeIdleTimeout = period
+		config.MaxIdleTimeout = 3 * period
+	}
+	return config
+}
+
 // Config is what an endpoint needs. The members from Log on may be left out.
 type Config struct {
 	// Socket belongs to the endpoint from Start on. A bare *net.UDPConn is fastest: the kernel then cuts large writes into packets.
@@ -66,6 +81,9 @@ type Config struct {
 	ResetKey  [32]byte        // the same at each start, so that peers learn at once that a connection is void
 
 	Log *slog.Logger
+	// KeepAlive returns the time between pings on a new connection while it is idle: 0 for the default of
+	// 500 ms, or at least a second. If both ends set it, three silent periods end the connection.
+	KeepAlive func() time.Duration
 	// Admit may refuse a node that has proved who it is. It must not block; the text of its error goes to that node.
 	Admit func(peer.Caller) error
 	// Key is the key of this node's certificates. If nil, a random one is used.
@@ -126,7 +144,7 @@ func Start(cfg Config) (*Endpoint, error) {
 	var listener *quic.Listener
 	_, err := e.identity.certificate()
 	if err == nil {
-		listener, err = e.transport.Listen(e.identity.tlsConfig(linkProtocol, joinProtocol, seedProtocol), quicConfig())
+		listener, err = e.transport.Listen(e.identity.tlsConfig(linkProtocol, joinProtocol, seedProtocol), e.quicConfig())
 	}
 	if err != nil {
 		e.Close()

@@ -144,7 +144,7 @@ func (e *Endpoint) connect(ctx context.Context, r *remote, class peer.Class, add
 	r.abandon[class-1] = abandon
 	e.mu.Unlock()
 	conn, tried, err := dial(dialing, address, func(to net.Addr) (*quic.Conn, error) {
-		return e.transport.Dial(dialing, to, e.identity.tlsConfig(linkProtocol), quicConfig())
+		return e.transport.Dial(dialing, to, e.identity.tlsConfig(linkProtocol), e.quicConfig())
 	})
 	if err == nil {
 		err = e.establish(ctx, &connection{Conn: conn, class: class, dialed: true}, func(c *connection) error { return e.greet(c, r.node) })

@@ -31,6 +31,16 @@ func Candidates(s *registry.State) (learners []ident.Node, needed int) {
 	return learners, needed
 }
 
+// HasWorkers reports whether any member is a worker.
+func HasWorkers(s *registry.State) bool {
+	for _, n := range s.Nodes {
+		if n.Worker {
+			return true
+		}
+	}
+	return false
+}
+
 // Changes returns a channel that is signalled whenever State.Nodes changes, until stop is called.
 // The initial members count as a change.
 func Changes(log Log) (changed <-chan struct{}, stop func()) {

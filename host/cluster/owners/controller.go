@@ -146,7 +146,7 @@ func Start(cfg Config) *Controller {
 	c.workers.Go(func() { c.balanceLoop(ctx) })
 	c.workers.Go(func() { c.relocationLoop(ctx) })
 	c.workers.Go(func() { osclock.Every(ctx, usageInterval, func() { c.reuniteAll(ctx) }) })
-	c.workers.Go(func() { osclock.Every(ctx, usageInterval, func() { c.pollUsage(ctx) }) })
+	c.workers.Go(func() { c.usageLoop(ctx) })
 	return c
 }
 
@@ -157,7 +157,7 @@ func (c *Controller) Close() {
 	c.unwatch()
 }
 
-// until calls done after commits and every pollInterval, until it returns true or ctx ends.
+// until calls done after commits and every pollDelay, until it returns true or ctx ends.
 func (c *Controller) until(ctx context.Context, done func(*registry.State) bool) error {
 	alarm := osclock.NewAlarm(pollInterval)
 	defer alarm.Stop()
@@ -166,7 +166,7 @@ func (c *Controller) until(ctx context.Context, done func(*registry.State) bool)
 		if done(c.cfg.Log.State()) {
 			return nil
 		}
-		alarm.Reset(pollInterval)
+		alarm.Reset(c.pollDelay())
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -175,6 +175,14 @@ func (c *Controller) until(ctx context.Context, done func(*registry.State) bool)
 			_ = osclock.Wait(ctx, debounce)
 		}
 	}
+}
+
+// pollDelay returns pollInterval, or more on a worker, where no failover waits for a poll.
+func (c *Controller) pollDelay() time.Duration {
+	if c.isWorker() {
+		return 5 * pollInterval
+	}
+	return pollInterval
 }
 
 // while returns a context that is cancelled with the first error of check. The caller must call end.

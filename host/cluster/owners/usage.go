@@ -11,8 +11,11 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// usageInterval is how often a node asks the others for their usage.
-const usageInterval = time.Second
+// A node asks the others for their usage every usageInterval, plus one for every nodesPerInterval members.
+const (
+	usageInterval    = time.Second
+	nodesPerInterval = 8
+)
 
 type usageReport struct {
 	Capacity int          `json:"capacity"`
@@ -42,11 +45,17 @@ func (c *Controller) localUsage() usageReport {
 	return r
 }
 
-// pollUsage calls collectUsage unless this node is a worker. Any other node may be the leader when an
-// owner fails, and a failed owner can no longer be asked.
-func (c *Controller) pollUsage(ctx context.Context) {
-	if !c.isWorker() {
-		c.collectUsage(ctx)
+// usageLoop calls collectUsage periodically, unless this node is a worker. Any other node may be the
+// leader when an owner fails, and a failed owner can no longer be asked.
+func (c *Controller) usageLoop(ctx context.Context) {
+	for {
+		rounds := 1 + len(c.cfg.Log.State().Nodes)/nodesPerInterval
+		if osclock.Wait(ctx, time.Duration(rounds)*usageInterval) != nil {
+			return
+		}
+		if !c.isWorker() {
+			c.collectUsage(ctx)
+		}
 	}
 }
 

@@ -80,13 +80,17 @@ func (x *Exchange) run(ctx context.Context, raised revisionSignal) {
 	defer repeat.Stop()
 	for ctx.Err() == nil {
 		revision := binary.LittleEndian.AppendUint64(nil, uint64(x.cfg.Keeper.Advertised()))
-		for node := range x.cfg.State().Nodes {
-			if node != x.cfg.Self {
+		for node, member := range x.cfg.State().Nodes {
+			if node != x.cfg.Self && !member.Worker { // a worker is never a clock authority
 				x.cfg.Network.Send(node, revisionTopic, revision)
 			}
 		}
 		x.forgetSilent()
-		repeat.Reset(repeatEvery)
+		if x.cfg.State().Nodes[x.cfg.Self].Worker { // there may be many
+			repeat.Reset(2 * repeatEvery)
+		} else {
+			repeat.Reset(repeatEvery)
+		}
 		_ = osclock.Wait(ctx, minGap)
 		select {
 		case <-raised:

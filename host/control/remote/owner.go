@@ -124,10 +124,14 @@ func (t *term) Installed(ctx context.Context, domain ident.Domain, revision iden
 	}
 	onlyStored := domain == "" || owners == nil && d != nil && d.Created < revision // no clock and no execution changes
 	began := osclock.Mono()
-	for id := range s.Nodes {
+	for id, node := range s.Nodes {
+		silence := followerSilence
+		if node.Worker { // probed only ten times per failure timeout
+			silence += s.FailureTimeout() / 10
+		}
 		live := func() bool {
 			h := n.cfg.Liveness.Health(id)
-			return h.Up && h.ProbeAge < followerSilence && osclock.Mono().Sub(began) < followerTimeout
+			return h.Up && h.ProbeAge < silence && osclock.Mono().Sub(began) < followerTimeout
 		}
 		switch {
 		case slices.Contains(owners, id) || id == n.self || !live():

@@ -85,6 +85,7 @@ func Start(cfg Config) (_ *Member, err error) {
 		Socket: cfg.Socket, Cluster: identity.Cluster, Self: self, Advertise: cfg.Advertise,
 		Authority: cfg.Certificates.Authority, ResetKey: cfg.Certificates.LinkResetKey(), Log: cfg.Log, Admit: m.admit, Denied: m.denied,
 		Key: key, CheckKey: m.checkKey, Seed: link.SeedService{Secret: cfg.Seeds.Secret, Handle: m.answerSeed},
+		KeepAlive: keepAlive(cfg),
 	}); err != nil {
 		return nil, err
 	}
@@ -109,6 +110,18 @@ func Start(cfg Config) (_ *Member, err error) {
 	m.workers.Go(func() { osclock.Every(ctx, 500*time.Millisecond, func() { m.SyncSettings(ctx) }) })
 	m.workers.Go(func() { m.watchLatency(ctx) })
 	return m, nil
+}
+
+// keepAlive returns link.Config.KeepAlive. Most connections of a cluster with workers are idle, so its
+// members ping only once per failure timeout.
+func keepAlive(cfg Config) func() time.Duration {
+	worker := datadir.IsWorker(cfg.Dir.Path()) // known before the log has caught up
+	return func() time.Duration {
+		if !worker && !members.HasWorkers(cfg.Raft.State()) {
+			return 0
+		}
+		return min(max(cfg.FailureTimeout, time.Second), 10*time.Second)
+	}
 }
 
 // SyncSettings commits this node's settings now rather than in the background. The last node of a
