@@ -4,6 +4,7 @@ package takeover
 
 import (
 	"cmp"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -44,8 +45,13 @@ func withNetwork(t *testing.T, test func(network)) {
 }
 
 // runInNamespace runs the test again in a new process, whose namespace a flag of unshare selects.
-func runInNamespace(t *testing.T, flag string) {
-	inside := exec.Command("unshare", flag, os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
+func runInNamespace(t *testing.T, namespace string) {
+	inside := exec.Command("unshare", namespace, os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
+	flag.Visit(func(f *flag.Flag) {
+		if !strings.HasPrefix(f.Name, "test.") {
+			inside.Args = append(inside.Args, "-"+f.Name+"="+f.Value.String())
+		}
+	})
 	if end, ok := t.Deadline(); ok {
 		inside.Args = append(inside.Args, "-test.timeout="+(time.Until(end)*9/10).String())
 	}

@@ -77,6 +77,11 @@ func withoutFailovers(_ int, o *nodes.Options) { o.Flags = append(o.Flags, "--fa
 
 // spreadInput starts writing the input files of a domain that does not exist yet.
 func (c *cluster) spreadInput(name string) *spreadFlow {
+	return c.spreadInputEvery(name, 40*time.Millisecond)
+}
+
+// spreadInputEvery is spreadInput with another time between writes. The rate stays 400 lines per second.
+func (c *cluster) spreadInputEvery(name string, interval time.Duration) *spreadFlow {
 	var parts []*os.File
 	for i := range spreadFiles {
 		parts = append(parts, c.share(fmt.Sprintf("%s.part-%d", name, i)))
@@ -85,8 +90,8 @@ func (c *cluster) spreadInput(name string) *spreadFlow {
 		feed: &feed{c: c, domain: name}, ledger: newLedger(spreadBranches), output: c.share(name + ".out"),
 	}}
 	f.counted = true
-	f.burst.Store(4 * spreadFiles)
-	every(c.t, 40*time.Millisecond, func() {
+	f.burst.Store(400 * interval.Milliseconds() / 1000)
+	every(c.t, interval, func() {
 		for range f.burst.Load() {
 			id := f.written.Add(1)
 			at := time.Unix(id, 0).UTC().Format(time.RFC3339)

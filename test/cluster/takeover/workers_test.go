@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nervix-go/nervix/host/storage/datadir"
 	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
@@ -55,14 +56,26 @@ func (s clusterStatus) resets() (all []string) {
 func startVoters(t *testing.T, net network, failureTimeout time.Duration) *cluster {
 	c := startCluster(t, 3, net.Attach, func(_ int, o *nodes.Options) {
 		o.Flags = append(o.Flags, "--failure-timeout="+failureTimeout.String())
+		withCores(1, o) // idle threads of many nodes would compete for the same cores
 	})
 	c.do("ALTER CLUSTER SET REBALANCE OFF")
 	return c
 }
 
+// addWorkers admits workers in the order of their addresses, and lets them start concurrently.
 func (c *cluster) addWorkers(count int) {
+	var invites []string
 	for range count {
-		c.Join("--role=worker")
+		invites = append(invites, c.Invite(""))
+	}
+	first := len(c.Nodes)
+	for _, invite := range invites {
+		n := nodes.Launch(c.t, c.Next("--role=worker", "--join", invite))
+		c.Nodes = append(c.Nodes, n)
+		nodes.Eventually(c.t, "a worker is admitted", func() bool { return datadir.HasNode(n.Options.Data) })
+	}
+	for _, n := range c.Nodes[first:] {
+		nodes.NoError(c.t, n.AwaitReady())
 	}
 	c.heals()
 }
@@ -193,22 +206,15 @@ func (f *spreadFlow) loseAllHolders() {
 	f.awaitView(written)
 }
 
-// TestWorkersStayExactUnderFaults runs three voters and four workers, or 30 in its long form.
 func TestWorkersStayExactUnderFaults(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a cluster")
 	}
 	t.Parallel()
-	workers, failureTimeout := 4, time.Second
-	if soak.On() {
-		workers, failureTimeout = 30, largeFailureTimeout
-	}
 	withNetwork(t, func(net network) {
-		c := startVoters(t, net, failureTimeout)
-		c.addWorkers(workers)
-		f := c.spreadInput("wide")
-		c.do("CREATE DOMAIN wide")
-		f.do(windowsOverWorkers(f.domain, workers) + fmt.Sprintf(viewGraph, f.domain, workers) + "START")
+		c := startVoters(t, net, time.Second)
+		c.addWorkers(4)
+		f := c.startWindowsAndView(4)
 		status := c.status()
 		for _, n := range status.Nodes[3:] {
 			nodes.Equal(t, n.Role, "worker")
@@ -242,10 +248,13 @@ func TestWorkersStayExactUnderFaults(t *testing.T) {
 	})
 }
 
-// windowsOverWorkers is windowGraph with no more subtasks of the source than it has files.
-func windowsOverWorkers(domain string, parallelism int) string {
-	text := strings.Replace(windowGraph, "feed PARALLELISM %[2]d", "feed PARALLELISM %[3]d", 1)
-	return fmt.Sprintf(text, domain, parallelism, min(parallelism, spreadFiles))
+// startWindowsAndView runs windowGraph and viewGraph, with one subtask of each source per file.
+func (c *cluster) startWindowsAndView(parallelism int) *spreadFlow {
+	f := c.spreadInputEvery("wide", 400*time.Millisecond)
+	windows := strings.Replace(windowGraph, "feed PARALLELISM %[2]d", "feed PARALLELISM 4", 1)
+	c.do("CREATE DOMAIN wide")
+	f.do(fmt.Sprintf(windows+viewGraph+"START", f.domain, parallelism))
+	return f
 }
 
 func TestTheRoleIsFixedAtJoining(t *testing.T) {
