@@ -70,6 +70,7 @@ func (n *Node) enterCluster(ctx context.Context) error {
 		empty := member.EmptyNode{
 			Seeds: o.Seeds, Socket: n.sockets.Link, Advertise: n.sockets.LinkAddress(),
 			Worker: o.Worker, Log: o.Log, Waiting: n.readiness.setSeedWait, Join: join,
+			FailureTimeout: o.FailureTimeout,
 		}
 		return empty.Enter(ctx)
 	}

@@ -74,6 +74,8 @@ type Discovery struct {
 	Self Status
 	// Worker is set if this node never votes, and therefore cannot found a cluster.
 	Worker bool
+	// Quiet replaces QuietPeriod if it is longer.
+	Quiet time.Duration
 
 	emptyProcesses []string      // of all seeds, if the last poll allowed founding
 	emptySince     time.Duration // when they were first seen
@@ -123,7 +125,7 @@ func (d *Discovery) Step(now time.Duration, replies []Reply) Decision {
 	if !slices.Equal(previous, processes) {
 		d.emptySince = now
 	}
-	if now-d.emptySince < QuietPeriod {
+	if now-d.emptySince < max(d.Quiet, QuietPeriod) {
 		return Decision{Reason: "all seeds are empty; checking that no earlier cluster is still running"}
 	}
 	return Decision{Action: Found}

@@ -75,7 +75,9 @@ type EmptyNode struct {
 	Advertise string
 	// Worker is set if the node never votes.
 	Worker bool
-	Log    *slog.Logger
+	// FailureTimeout is assumed to be that of any surviving members too.
+	FailureTimeout time.Duration
+	Log            *slog.Logger
 	// Waiting is called after each poll with the reason why the node has not joined.
 	Waiting func(reason string)
 	// Join redeems an invite, with the errors of the function [Join].
@@ -109,7 +111,7 @@ func (e *EmptyNode) Enter(ctx context.Context) error {
 
 // discover returns an invite, or nil if this node founds the cluster.
 func (e *EmptyNode) discover(ctx context.Context) (*members.Invite, error) {
-	discovery := seeds.Discovery{Worker: e.Worker, Self: seeds.Status{
+	discovery := seeds.Discovery{Worker: e.Worker, Quiet: e.quietPeriod(), Self: seeds.Status{
 		Process: rand.Text(), Link: e.Advertise, Seeds: e.Seeds.Addresses, Joining: e.status().Joining,
 	}}
 	e.publish(discovery.Self)
@@ -181,8 +183,12 @@ func (e *EmptyNode) recordDial(s link.Search) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.dialedBy = s.From.String()
-	e.dialExpires = osclock.After(seeds.QuietPeriod)
+	e.dialExpires = osclock.After(e.quietPeriod())
 }
+
+// quietPeriod is how long a surviving member may take to dial this node. Its connection ends three
+// keep-alive periods after the first unanswered ping.
+func (e *EmptyNode) quietPeriod() time.Duration { return 5 * keepAlivePeriod(e.FailureTimeout) }
 
 func (e *EmptyNode) publish(s seeds.Status) {
 	e.mu.Lock()

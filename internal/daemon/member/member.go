@@ -120,8 +120,12 @@ func keepAlive(cfg Config) func() time.Duration {
 		if !worker && !members.HasWorkers(cfg.Raft.State()) {
 			return 0
 		}
-		return min(max(cfg.FailureTimeout, time.Second), 10*time.Second)
+		return keepAlivePeriod(cfg.FailureTimeout)
 	}
+}
+
+func keepAlivePeriod(failureTimeout time.Duration) time.Duration {
+	return min(max(failureTimeout, time.Second), 10*time.Second)
 }
 
 // SyncSettings commits this node's settings now rather than in the background. The last node of a
