@@ -226,11 +226,12 @@ func (l *draft) number() (_ map[int]ident.Shard, ok bool) {
 // targetReplicas chooses the replicas of a shard that a relocation creates from others. It prefers the
 // nodes that have to copy the least, and among those the former owners.
 //
-// The replicas of new shards are instead spread over the workers, if there are any. Otherwise the node
+// The replicas of shards that gain members are instead spread over the workers. Otherwise the node
 // from which a domain was split would replicate all of it.
 func (l *draft) targetReplicas(shard int, origins []int) []ident.Node {
 	p, d, owner := l.plan, l.d, l.places[shard].owner
-	spread := cost(shard >= registry.MaxShards && len(p.workers) > 0)
+	gainsMembers := shard >= registry.MaxShards || len(origins) > 1
+	spread := cost(gainsMembers && len(p.workers) > 0)
 	list := p.ranked(func(n ident.Node) bool { return n != owner && p.Status(n) == Up }, func(n ident.Node) []int {
 		copies, owned := 0, false
 		for _, s := range origins {
