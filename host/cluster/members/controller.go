@@ -123,7 +123,11 @@ func (c *Controller) step(ctx context.Context) (changed bool, err error) {
 	for _, id := range state.NodeIDs() {
 		switch role, member := raft[id]; {
 		case !member:
-			c.logger.Info("a node joins as a learner", "node", id.String(), "link", state.Nodes[id].Link)
+			message := "a node joins as a learner"
+			if state.Nodes[id].Worker {
+				message = "a node joins as a worker"
+			}
+			c.logger.Info(message, "node", id.String(), "link", state.Nodes[id].Link)
 			return true, c.log.AddLearner(ctx, id, version)
 		case role == registry.Voter && state.Nodes[id].Role == registry.Learner:
 			c.logger.Info("a node has become a voter", "node", id.String())

@@ -61,6 +61,8 @@ type Member struct {
 	probes atomic.Pointer[peer.Liveness]
 	// slow holds the latency warning while there is one.
 	slow atomic.Pointer[string]
+	// detached is set if this node does not vote, and its last read through the leader failed.
+	detached atomic.Bool
 	// following is set while this node is connected to a leader.
 	following atomic.Bool
 	refused   sync.Once
@@ -101,7 +103,8 @@ func Start(cfg Config) (_ *Member, err error) {
 	m.cancel = cancel
 	m.workers.Go(func() {
 		osclock.Every(ctx, time.Second, func() {
-			m.following.Store(m.Quorum() == nil && !members.Detached(ctx, cfg.Raft, m.self))
+			m.detached.Store(cfg.Raft.Leader() && members.Detached(ctx, cfg.Raft, m.self))
+			m.following.Store(m.Quorum() == nil && !m.detached.Load())
 			if !m.following.Load() {
 				m.book.askAround(ctx)
 			}
@@ -182,6 +185,10 @@ func (m *Member) Quorum() error {
 		} else {
 			missing = append(missing, fmt.Sprintf("%s at %s (%s)", l.Node, l.Address, cmp.Or(l.Reason, l.State)))
 		}
+	}
+	// A non-voting member keeps naming a leader that has lost its quorum.
+	if m.detached.Load() && missing != nil {
+		reached = false
 	}
 	switch slow := m.slow.Load(); {
 	case reached:

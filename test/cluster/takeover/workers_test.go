@@ -153,7 +153,9 @@ var workerFaults = []struct {
 // loseQuorum checks that without two voters nothing is written, and that the other nodes stay live.
 func (f *spreadFlow) loseQuorum() {
 	c := f.c
-	victims, others := slices.Clone(c.Nodes[:2]), c.Nodes[2:]
+	leader := c.Leader()
+	victims := slices.DeleteFunc(slices.Clone(c.Nodes[:3]), func(n *nodes.Node) bool { return n == leader })
+	others := append(slices.Clone(c.Nodes[3:]), leader)
 	for _, n := range victims {
 		n.Kill()
 	}
@@ -174,6 +176,10 @@ func (f *spreadFlow) loseQuorum() {
 	for _, n := range others {
 		code, _ := n.TryGet("/livez")
 		nodes.Equal(c.t, code, 200)
+		nodes.Poll(c.t, n.Name+" is not ready", func() bool {
+			code, _ := n.TryGet("/readyz")
+			return code == 503
+		})
 	}
 	c.restart(victims...)
 }
