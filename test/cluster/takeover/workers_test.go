@@ -194,13 +194,14 @@ func (f *spreadFlow) loseAllHolders() {
 	if index < 0 {
 		c.t.Fatalf("no shard is only on workers: %+v", before.Shards)
 	}
-	holders := append(before.Shards[index].Replicas, before.Shards[index].Owner)
+	// The replica may be replaced before the owner counts as lost. It is then named only after the owner is dropped.
+	holders := append([]string{before.Shards[index].Owner}, before.Shards[index].Replicas...)
 	for _, name := range holders {
 		c.Node(name).Kill()
 	}
 	for _, name := range holders {
 		nodes.Poll(c.t, "the shard waits for "+name, func() bool {
-			_, awaited, _ := strings.Cut(c.status().Shards[index].Waiting, "state is only on")
+			_, awaited, _ := strings.Cut(c.status().Shards[index].Waiting, " only on ")
 			return strings.Contains(awaited, name)
 		})
 		nodes.Equal(c.t, len(c.status().resets()), 0)
