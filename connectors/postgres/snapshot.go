@@ -168,6 +168,7 @@ func (s *snapshots) step() error {
 		c := s.waiting[0]
 		s.waiting = slices.Delete(s.waiting, 0, 1)
 		s.emit(c)
+		spareSnapshotChunks.Put(c)
 	}
 	if !s.due || s.stream.err != nil {
 		return s.stream.err

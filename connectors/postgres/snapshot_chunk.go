@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"sync"
 
 	"github.com/zeebo/xxh3"
 
@@ -72,31 +73,26 @@ type snapshotChunk struct {
 	rows  [][]pgoutput.Field
 	byKey map[pgoutput.Key]int
 	bytes int
-	// spareText and spareFields are the unused parts of the last allocations.
-	spareText   []byte
-	spareFields []pgoutput.Field
+	// text and fields hold the rows as they were read. Earlier rows stay valid when they grow.
+	text   []byte
+	fields []pgoutput.Field
 }
+
+// spareSnapshotChunks has emitted chunks, whose memory the next ones reuse.
+var spareSnapshotChunks = sync.Pool{New: func() any { return new(snapshotChunk) }}
 
 // add copies a row, in which nil is NULL.
 func (c *snapshotChunk) add(values [][]byte) {
-	if len(c.spareFields) < len(values) {
-		c.spareFields = make([]pgoutput.Field, firstChunkRows*len(values))
-	}
-	row := c.spareFields[:len(values)]
-	c.spareFields = c.spareFields[len(values):]
-	for i, text := range values {
-		if len(c.spareText) < len(text) {
-			c.spareText = make([]byte, max(len(text), 32<<10))
-		}
-		n := copy(c.spareText, text)
-		row[i] = pgoutput.Field{Kind: pgoutput.Text, Text: c.spareText[:n]}
+	for _, text := range values {
+		c.text = append(c.text, text...)
+		f := pgoutput.Field{Kind: pgoutput.Text, Text: c.text[len(c.text)-len(text):]}
 		if text == nil {
-			row[i].Kind = pgoutput.Null
+			f.Kind = pgoutput.Null
 		}
-		c.spareText = c.spareText[n:]
-		c.bytes += n + fieldOverhead
+		c.fields = append(c.fields, f)
+		c.bytes += len(text) + fieldOverhead
 	}
-	c.rows = append(c.rows, row)
+	c.rows = append(c.rows, c.fields[len(c.fields)-len(values):])
 }
 
 // apply keeps the rows current with a change that the query did not see. before and after are the keys of
@@ -180,16 +176,21 @@ func (s *snapshots) readChunk(ctx context.Context, t *trackedSource, keys []pgou
 	if len(s.unseen) > 0 {
 		return nil, nil
 	}
-	plans, err := s.planTables(ctx, t)
-	if err != nil {
-		return nil, err
+	plan := t.plan
+	if !s.keyed { // an ingestor's events must have the current columns, whereas a table would start again
+		plans, err := s.planTables(ctx, t)
+		if err != nil {
+			return nil, err
+		}
+		plan = plans[0]
 	}
-	plan := plans[0]
 	if plan.signature != t.plan.signature {
 		s.checkDue = true
 		return nil, nil
 	}
 	c.definition, c.key = plan.definition, plan.keyIn(plan.definition)
+	spare := spareSnapshotChunks.Get().(*snapshotChunk)
+	c.rows, c.text, c.fields = spare.rows[:0], spare.text[:0], spare.fields[:0]
 
 	operator, limit := "IN", len(keys)
 	if c.rereads == 0 {

@@ -88,6 +88,10 @@ func (c storedChunk) acknowledged(digest uint64) uint64 {
 	return 0
 }
 
+// snapshotSettings apply to the connection that reads tables. Without statistics, the planner might sort
+// the rest of a table for each chunk.
+var snapshotSettings = map[string]string{"lock_timeout": "1s", "row_security": "off", "jit": "off", "enable_sort": "off"}
+
 // newSnapshots returns nil if a source has no partitions. That includes an ingestor which got SNAPSHOT when
 // it had a position already.
 func newSnapshots(r sdk.SourceRequest, in *stream) (*snapshots, error) {
@@ -96,7 +100,7 @@ func newSnapshots(r sdk.SourceRequest, in *stream) (*snapshots, error) {
 		targets: map[uint32]*relationTargets{}, lastPartition: streamPartition,
 	}
 	s.lookups.config = in.lookups.config.Copy()
-	maps.Copy(s.lookups.config.RuntimeParams, map[string]string{"lock_timeout": "1s", "row_security": "off", "jit": "off"})
+	maps.Copy(s.lookups.config.RuntimeParams, snapshotSettings)
 	text := r.Options[bundled.TablesOption]
 	if text == "" {
 		if len(r.Partitions) == 0 && (r.Options[bundled.SnapshotOption] != "true" || len(r.Position) > 0) {

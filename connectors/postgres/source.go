@@ -418,11 +418,6 @@ func (s *source) Acknowledge(_ context.Context, encoded []byte) error {
 	if e == s.retained[n].last() {
 		n++
 	}
-	for _, c := range s.retained[:n] {
-		s.retainedBytes -= len(c.text)
-	}
-	clear(s.retained[:n])
-	s.retained = s.retained[n:]
 	if s.ledger != nil {
 		s.ledger.acknowledged = e.index
 	}
@@ -430,6 +425,14 @@ func (s *source) Acknowledge(_ context.Context, encoded []byte) error {
 		s.confirmed.Store(e.lsn)
 		signal(s.confirm)
 	}
+	for _, c := range s.retained[:n] {
+		s.retainedBytes -= len(c.text)
+		if isOfUsualSize(len(c.text)) {
+			spareChunks.Put(c)
+		}
+	}
+	clear(s.retained[:n])
+	s.retained = s.retained[n:]
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -38,6 +39,11 @@ type chunk struct {
 	// caughtUp means that the server had nothing more to send.
 	caughtUp bool
 }
+
+// spareChunks has acknowledged chunks of the usual size. Others would hold more memory than they count for.
+var spareChunks = sync.Pool{New: func() any { return new(chunk) }}
+
+func isOfUsualSize(textBytes int) bool { return chunkBytes/2 <= textBytes && textBytes <= 2*chunkBytes }
 
 // add appends an entry with its event and note.
 func (c *chunk) add(e entry, event, note []byte) {
@@ -163,7 +169,11 @@ func (s *stream) flush() error {
 	if n == 0 && !caughtUp {
 		return nil
 	}
-	sent := &chunk{slices.Clone(c.entries[:n]), slices.Clone(c.text[:end]), caughtUp}
+	sent := new(chunk)
+	if isOfUsualSize(end) {
+		sent = spareChunks.Get().(*chunk)
+	}
+	*sent = chunk{append(sent.entries[:0], c.entries[:n]...), append(sent.text[:0], c.text[:end]...), caughtUp}
 	c.entries, c.text = append(c.entries[:0], c.entries[n:]...), append(c.text[:0], c.text[end:]...)
 	c.caughtUp = c.caughtUp && queued
 	if held {

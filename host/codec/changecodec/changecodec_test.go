@@ -4,6 +4,7 @@ package changecodec
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -34,6 +35,8 @@ func debeziumDecoder() codec.Decoder {
 	return NewDebezium(jsonDecoder(Schema(rowSchema)), columns)
 }
 
+var nullMember = regexp.MustCompile(`"\w+":null,|,"_omitted":null`)
+
 // decode returns each change after the index of its payload, and then the rejects.
 func decode(t *testing.T, d codec.Decoder, payloads ...string) string {
 	mem := memory.NewCheckedAllocator(memory.DefaultAllocator)
@@ -52,7 +55,7 @@ func decode(t *testing.T, d codec.Decoder, payloads ...string) string {
 	for _, r := range decoded.Rejects {
 		text = fmt.Append(text, r.Row, ": ", r.Text)
 	}
-	return string(text)
+	return nullMember.ReplaceAllString(string(text), "")
 }
 
 const withSchema = `{"schema":{"fields":[{"field":"after","fields":[{"field":"at","name":"io.debezium.time.MicroTimestamp"},

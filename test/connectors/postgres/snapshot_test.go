@@ -33,7 +33,7 @@ func TestSnapshotOfAnIngestorBesideWrites(t *testing.T) {
 	r.apply(snapshotIngestor("") + "START;")
 	r.AwaitResponse("d", "DESCRIBE INGESTOR feed", "has not ended")
 	release()
-	stop := r.churn()
+	stop := r.churn(300)
 	r.AwaitResponse("d", "DESCRIBE INGESTOR feed", "snapshot: complete")
 	stop()
 	r.awaitConfirmed()

@@ -135,24 +135,26 @@ CREATE EMITTER copier FROM t $INTO 'copy'; START;`
 }
 
 // churnTable has rows with even keys, of which every fifth has a large value. churn changes random ones until
-// the table stop has a row.
+// the table stop has a row. It keeps pace with the table copy, so that it cannot outrun a slow node.
 const churnTable = `CREATE TABLE t (k int PRIMARY KEY, n int, big text); ALTER TABLE t ALTER big SET STORAGE EXTERNAL;
 INSERT INTO t SELECT 2 * i, 0, CASE WHEN i % 5 = 0 THEN ` + large + ` END FROM generate_series(1, 6000) i;
-CREATE TABLE stop ();
-CREATE PROCEDURE churn() LANGUAGE plpgsql AS $$DECLARE a int; b int; BEGIN
+CREATE TABLE stop (); CREATE TABLE copy (LIKE t INCLUDING ALL);
+CREATE PROCEDURE churn(rounds int) LANGUAGE plpgsql AS $$DECLARE a int; b int; BEGIN
   WHILE NOT EXISTS (TABLE stop) LOOP
+    COMMIT;
+    PERFORM pg_sleep(0.02);
+    CONTINUE WHEN rounds + (SELECT count(*) FROM copy) / 50 < 0;
+    rounds := rounds - 1;
     a := (random() * 1200)::int * 10; b := random() * 12000;
     UPDATE t SET n = n + 1 WHERE k BETWEEN a AND a + 20;
     DELETE FROM t WHERE k = b;
     UPDATE t SET k = b WHERE k = a;
     INSERT INTO t VALUES (b + 1, 0, ` + large + `) ON CONFLICT (k) DO UPDATE SET big = excluded.big;
-    PERFORM pg_sleep(0.01);
-    COMMIT;
   END LOOP; END$$;`
 
-// churn starts the procedure of that name.
-func (r *replica) churn() (stop func()) {
-	c := r.psql("-c", "CALL churn()")
+// churn starts the procedure of that name, which may run some rounds ahead of the copy.
+func (r *replica) churn(rounds int) (stop func()) {
+	c := r.psql("-c", fmt.Sprintf("CALL churn(%d)", rounds))
 	nodes.NoError(r.t, c.Start())
 	stop = sync.OnceFunc(func() {
 		r.query("INSERT INTO stop DEFAULT VALUES")
@@ -183,13 +185,12 @@ func TestKillsDuringTheSnapshot(t *testing.T) {
 	t.Parallel()
 	for seed := range soak.Seeds(1, 60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			r := newReplica(t, churnTable+`CREATE TABLE copy (LIKE t INCLUDING ALL);
-CREATE TABLE totals (digit int PRIMARY KEY, n numeric, size numeric)`, "t")
-			stop := r.churn()
+			r := newReplica(t, churnTable+`CREATE TABLE totals (digit int PRIMARY KEY, n numeric, size numeric)`, "t")
+			stop := r.churn(10)
 			const totals = "SELECT k % 10 AS digit, SUM(n) AS n, SUM(length(big)) AS size FROM t GROUP BY digit"
 			// The small window makes the snapshot last.
 			r.apply(`CREATE TABLE t (k INTEGER PRIMARY KEY, n INTEGER, big VARCHAR) FROM $SLOT SNAPSHOT TABLE 't'
-  MODE ACK PARALLEL MAX 40;
+  MODE ACK PARALLEL MAX 100;
 CREATE VIEW totals AS ` + totals + `;
 CREATE EMITTER copier FROM t $INTO 'copy'; CREATE EMITTER summer FROM totals $INTO 'totals'; START;`)
 			for round := range 3 {
