@@ -53,6 +53,8 @@ type snapshots struct {
 	targets map[uint32]*relationTargets
 
 	waiting []*snapshotChunk
+	// warnings wait for the end of the transaction.
+	warnings []*notice
 	// unseen has the transactions that the next chunk must see.
 	unseen []uint32
 	// due is set by a keepalive. Waiting for one gives the stream a turn after each chunk.
@@ -149,7 +151,8 @@ func (s *snapshots) adopt(t *trackedSource, plan *tablePlan) {
 		t.state.LastLeaf = max(t.state.LastLeaf, leaf.OID)
 	}
 	t.state.Signature, t.state.Partitions = plan.signature, plan.partitionHash(t.state.LastLeaf)
-	if outdated || t.state.LastLeaf != old.LastLeaf {
+	t.state.Columns = plan.use
+	if outdated || t.state.LastLeaf != old.LastLeaf || plan.use != old.Columns {
 		s.checkpoint(t, nil)
 	}
 }
@@ -170,6 +173,10 @@ func (s *snapshots) step() error {
 		s.emit(c)
 		spareSnapshotChunks.Put(c)
 	}
+	for _, n := range s.warnings {
+		s.addNotice(n)
+	}
+	s.warnings = nil
 	if !s.due || s.stream.err != nil {
 		return s.stream.err
 	}
@@ -298,7 +305,7 @@ func (s *snapshots) emit(c *snapshotChunk) {
 	layout := s.layoutOf(t, c.definition)
 	for i, row := range c.rows {
 		s.event = layout.appendChange(s.event[:0], bundled.OpRead, 0, row)
-		s.addRow(c, i, nil)
+		s.addRow(c, i, nil, s.checkValues(layout, bundled.OpRead, row))
 	}
 	t.finishRereads(c.rereads)
 	// A session that finds the snapshot done would not repeat the rereads for changed keys.
@@ -310,17 +317,25 @@ func (s *snapshots) emit(c *snapshotChunk) {
 }
 
 // addRow adds s.event, row i of a chunk. partition is nil for that of the stream.
-func (s *snapshots) addRow(c *snapshotChunk, i int, partition *chunkPartition) {
+func (s *snapshots) addRow(c *snapshotChunk, i int, partition *chunkPartition, problem string) {
 	in := s.stream
 	e := entry{
 		position: in.last, transaction: pgoutput.Transaction{LSN: in.ahead.lsn, Time: c.time}, number: uint64(i + 1),
 		readFrom: c.table, partition: partition,
 	}
-	event, note := in.validate(e, s.event, nil)
-	in.add(e, event, note)
+	s.addEvent(e, problem)
 	if in.err == nil && len(in.chunk.text) >= chunkBytes {
 		in.err = in.flush()
 	}
+}
+
+// addEvent adds s.event, or a failed row if there is a problem.
+func (s *snapshots) addEvent(e entry, problem string) {
+	event, note := s.stream.validate(e, s.event, nil)
+	if problem != "" {
+		event, note = nil, e.failure(problem)
+	}
+	s.stream.add(e, event, note)
 }
 
 // addNotice adds an entry without a change.

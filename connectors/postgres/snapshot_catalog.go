@@ -155,6 +155,7 @@ type tablePlan struct {
 	keyNames   []string
 	// signature changes with everything but partitions that can alter rows without a change in the log.
 	signature uint64
+	use       columnUse
 	// warnings has the arguments of sdk.Batch.Unread.
 	warnings map[string]string
 }
@@ -163,7 +164,8 @@ type tablePlan struct {
 func (t *trackedSource) planTable(d sourceTable, publication, user string) (*tablePlan, error) {
 	p := &tablePlan{sourceTable: d, definition: pgoutput.NewTable(d.OID, string(d.Schema), string(d.Name))}
 	var problem string
-	switch name := t.quotedName; {
+	name := t.quotedName
+	switch {
 	case d.OID == 0:
 		problem = "does not exist; check its schema and the case of its name"
 	case d.Standby:
@@ -177,7 +179,8 @@ func (t *trackedSource) planTable(d sourceTable, publication, user string) (*tab
 	case d.RowSecurity:
 		problem = fmt.Sprintf("has row security, which would hide rows; run ALTER ROLE %s BYPASSRLS", quote(user))
 	case t.Columns != nil:
-		problem = cmp.Or(p.planKey(), p.checkReplication(name, publication), p.planColumns(t))
+		problem = cmp.Or(p.planKey(), p.checkReplication(name, publication), p.planColumns(t),
+			p.checkRenames(t.state.Columns))
 	default:
 		problem = p.planKey()
 		for _, c := range d.Columns {
@@ -233,6 +236,7 @@ func (p *tablePlan) planColumns(t *trackedSource) (problem string) {
 			return fmt.Sprintf("has no column %s; its columns are %s",
 				quote(declared.Name), quoteAll(names[:min(len(names), 40)], ", "))
 		case i < 0:
+			p.use.Missing++
 			p.warnings[label] = "the source table lacks it, so it is null until it is added there; check its spelling"
 			continue
 		case !p.Columns[i].Sent:
@@ -240,6 +244,10 @@ func (p *tablePlan) planColumns(t *trackedSource) (problem string) {
 				"if it is generated, compute it with AS", quote(names[i]))
 		}
 		c := p.Columns[i]
+		p.use.add(c.Number)
+		if precision, scale := c.numericLimits(); declared.Scale != nil && scale > *declared.Scale {
+			return fmt.Sprintf("would have its column %s rounded; declare DECIMAL(%d,%d)", quote(names[i]), precision, scale)
+		}
 		p.warnings[label] = ""
 		p.definition.AddColumn(string(c.Name), c.BaseType)
 		if _, fits := p.definition.Columns[len(p.definition.Columns)-1].Converter(declared); !fits {

@@ -45,6 +45,8 @@ type tableState struct {
 	// Digest and ChunkRows are set in the partition of a chunk, where the other fields apply after it.
 	Digest    uint64 `json:"digest,omitempty"`
 	ChunkRows uint64 `json:"chunk_rows,omitempty"`
+	// Columns is set only for a SQL table, which has no such partitions.
+	Columns columnUse `json:"columns,omitzero"`
 }
 
 // scanCursor is how far a table has been read.
@@ -231,7 +233,7 @@ func (s *snapshots) emitPartition(c *snapshotChunk) {
 		s.addNotice(begin)
 		for i := first; i < len(c.rows); i++ {
 			s.event = c.definition.AppendRead(s.event[:0], c.rows[i])
-			s.addRow(c, i, p)
+			s.addRow(c, i, p, "")
 		}
 		finished = append(finished, p.number)
 	}

@@ -35,7 +35,7 @@ func tuple(texts ...string) (fields []pgoutput.Field) {
 func TestChunkFollowsTheChangesThatItDidNotSee(t *testing.T) {
 	definition := pgoutput.NewTable(1, "s", "t")
 	table := &trackedSource{plan: &tablePlan{sourceTable: sourceTable{OID: 1}, keyNames: []string{"k"}}}
-	table.Snapshot = true
+	table.Snapshot, table.plan.definition = true, definition
 	for _, name := range []string{"k", "n", "big"} {
 		definition.AddColumn(name, oidInt4)
 		table.Columns = append(table.Columns, bundled.CapturedColumn{Name: name, Field: name, Member: name, Key: name == "k"})
@@ -76,8 +76,34 @@ func TestChunkFollowsTheChangesThatItDidNotSee(t *testing.T) {
 func TestLargestStateFitsAPartition(t *testing.T) {
 	const most = math.MaxUint64
 	cursor := scanCursor{After: make([]byte, maxStoredKey), Limit: maxChunkRows, Rows: most}
-	state := tableState{most, most, most, math.MaxUint32, most, cursor, false, most, most}
+	use := columnUse{[4]uint64{most, most, most, most}, 1600}
+	state := tableState{most, most, most, math.MaxUint32, most, cursor, false, most, 0, use}
 	if size := len(state.encode()); size > sdk.MaxPartitionBytes-len("the snapshot") {
 		t.Errorf("it has %d bytes", size)
+	}
+}
+
+func TestInexactValuesAreReported(t *testing.T) {
+	money := bundled.CapturedColumn{Name: "v", Form: bundled.FormNumber, Scale: new(2)}
+	date := bundled.CapturedColumn{Form: bundled.FormTime}
+	for _, c := range []struct {
+		column       bundled.CapturedColumn
+		text         string
+		fails, warns bool
+	}{
+		{money, "123.4500", false, false}, {money, "{1.25,NULL,300}", false, false}, {money, "1.239", false, true},
+		{money, "NaN", true, false}, {date, "2026-01-02", false, false}, {date, "9999-12-31", true, false},
+		{date, "-infinity", true, false}, {date, "2000-01-01 BC", true, false},
+	} {
+		var s snapshots
+		layout := &tupleLayout{table: new(trackedSource), columns: []layoutColumn{{CapturedColumn: &c.column}}}
+		problem := s.checkValues(layout, bundled.OpRead, tuple(c.text))
+		if (problem != "") != c.fails || (s.warnings != nil) != c.warns {
+			t.Errorf("%s: got %q and %d warnings", c.text, problem, len(s.warnings))
+		}
+	}
+	precision, scale := sourceColumn{BaseType: 1700, TypeModifier: 655368}.numericLimits()
+	if precision != 10 || scale != 4 {
+		t.Errorf("numeric(10,4) is read as (%d,%d)", precision, scale)
 	}
 }

@@ -32,6 +32,7 @@ type layoutColumn struct {
 	index   int
 	prefix  string // a comma, the member and a colon
 	convert func(dst, text []byte) []byte
+	warned  bool
 }
 
 func (s *snapshots) layoutOf(t *trackedSource, definition *pgoutput.Table) *tupleLayout {
@@ -43,7 +44,7 @@ func (s *snapshots) layoutOf(t *trackedSource, definition *pgoutput.Table) *tupl
 	for n, declared := range t.Columns {
 		if i := matchColumn(declared.Name, names); i >= 0 {
 			convert, _ := definition.Columns[i].Converter(declared)
-			layout.columns = append(layout.columns, layoutColumn{&t.Columns[n], i, `,"` + declared.Member + `":`, convert})
+			layout.columns = append(layout.columns, layoutColumn{&t.Columns[n], i, `,"` + declared.Member + `":`, convert, false})
 		}
 	}
 	return layout
@@ -63,7 +64,11 @@ func (s *snapshots) targetsOf(definition *pgoutput.Table) []*tupleLayout {
 	targets = &relationTargets{definition: definition, generation: definition.Generation}
 	for _, t := range s.tables {
 		if t.plan != nil && slices.Contains(oids, t.plan.OID) {
-			targets.layouts = append(targets.layouts, s.layoutOf(t, definition))
+			layout := s.layoutOf(t, definition)
+			targets.layouts = append(targets.layouts, layout)
+			if s.keyed && len(layout.columns) < len(t.plan.definition.Columns) { // a column may have been renamed
+				s.validateNow(t)
+			}
 		}
 	}
 	s.targets[definition.OID] = targets
@@ -125,8 +130,7 @@ func (s *snapshots) observe(c *pgoutput.Change, e entry, sequence uint64) {
 func (s *snapshots) addChanges(layout *tupleLayout, c *pgoutput.Change, e entry, number uint64, before, after pgoutput.Key) {
 	add := func(op int, number uint64, tuple []pgoutput.Field) {
 		s.event = layout.appendChange(s.event[:0], op, number, tuple)
-		event, note := s.stream.validate(e, s.event, nil)
-		s.stream.add(e, event, note)
+		s.addEvent(e, s.checkValues(layout, op, tuple))
 		s.stream.held = true
 	}
 	t := layout.table
@@ -142,13 +146,17 @@ func (s *snapshots) addChanges(layout *tupleLayout, c *pgoutput.Change, e entry,
 		return
 	}
 
+	// A column had another name, or did not exist, when the change was logged.
+	incomplete := len(layout.columns) < len(t.plan.definition.Columns)
+
 	// Omitted values come from the stored row. If there is none yet, the scan will bring the whole row,
 	// unless that moves to a key which the scan has passed. An insert omits values if an update makes a row
 	// pass the publication's filter.
 	op, omits, moves := bundled.OpUpsert, layout.omitted(c.Row) != nil, before != after
 	_, awaited := t.lastReread[before]
 	unscanned := !t.state.Done && !t.state.Cursor.ended
-	rereads := omits && (t.WholeRows || !t.Snapshot || c.Op == "insert" || moves && (unscanned || awaited))
+	rereads := incomplete ||
+		omits && (t.WholeRows || !t.Snapshot || c.Op == "insert" || moves && (unscanned || awaited))
 	if rereads && after != "" {
 		t.scheduleReread(after, e.position)
 		signal(s.stream.keepaliveWanted)
@@ -159,7 +167,7 @@ func (s *snapshots) addChanges(layout *tupleLayout, c *pgoutput.Change, e entry,
 	if moves {
 		add(bundled.OpRekey, number, c.Old)
 	}
-	if !omits || !t.WholeRows {
+	if !incomplete && (!omits || !t.WholeRows) {
 		add(op, number+1, c.Row)
 	}
 }

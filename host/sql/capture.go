@@ -68,11 +68,21 @@ func capturedTable(t *ast.CreateTable, bound *keyedTable) bundled.CapturedTable 
 		}
 		captured.Columns = append(captured.Columns, bundled.CapturedColumn{
 			Name: col.Name.Text, Field: string(bound.stored[i].name), Member: string(bound.decoded[len(captured.Columns)].name),
-			Form: valueForm(col.Type), List: col.Type.IsList(),
+			Form: valueForm(col.Type), List: col.Type.IsList(), Scale: scaleOf(col.Type),
 			Key: slices.Contains(bound.key, i), Required: !bound.stored[i].value.optional,
 		})
 	}
 	return captured
+}
+
+func scaleOf(t types.Type) *int {
+	for t.IsList() {
+		t = t.Item()
+	}
+	if t.Scalar != types.Decimal {
+		return nil
+	}
+	return new(int(t.Scale))
 }
 
 func valueForm(t types.Type) bundled.ValueForm {

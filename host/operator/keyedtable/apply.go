@@ -25,8 +25,11 @@ func (m *machine) apply(s *stateful.Step, st *stream, c *change) {
 			m.write(s, m.entry(s, key), &change{key: key})
 		}
 	case bundled.OpBeginSnapshot:
+		// A restore or reset begins a stream. Sinks may then differ from the stored rows.
+		m.header.resends = m.header.resends || st.number == 0
 		m.header.beginEpoch()
 	case bundled.OpEndSnapshot:
+		m.header.resends = false
 		m.header.beginSweep()
 	case bundled.OpTruncate:
 		m.header.beginEpoch()
@@ -135,8 +138,9 @@ func (m *machine) write(s *stateful.Step, e entry, c *change) {
 	if c.op == bundled.OpRead {
 		m.readsAhead++
 	}
+	e.resend = e.resend || had && m.header.resends && e.epoch != m.header.epoch
 	switch {
-	case e.marked || bytes.Equal(e.row, c.row):
+	case e.marked || bytes.Equal(e.row, c.row) && !e.resend:
 	case c.op == bundled.OpRead && !had && m.started && !m.lastDeleted[string(c.key)]:
 		// No change of this key is in flight, so the row need not wait for the outbox. A snapshot
 		// then keeps the sink busy, is slowed down by it, and reads no entry back.

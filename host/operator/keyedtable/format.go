@@ -42,21 +42,22 @@ func originKey(o origin.Origin) []byte {
 
 // entry is the state of one primary key. Rows are those of rowcodec, and empty if there is none.
 type entry struct {
-	// marked means that the readers have sent instead of row.
-	marked bool
+	// marked means that the readers have sent instead of row. resend makes emitters get row even if both are equal.
+	marked, resend bool
 	// epoch is header.epoch as of the last write.
 	epoch                uint64
 	recordKey, row, sent []byte
 }
 
 func (e *entry) append(dst []byte) []byte {
-	return appendBytes(appendNumbers(dst, bit(e.marked), e.epoch), e.recordKey, e.row, e.sent)
+	return appendBytes(appendNumbers(dst, bit(e.marked)|bit(e.resend)<<1, e.epoch), e.recordKey, e.row, e.sent)
 }
 
 // decode makes e refer to value.
 func (e *entry) decode(value []byte) error {
 	r := reader{rest: value}
-	*e = entry{r.number() != 0, r.number(), r.bytes(), r.bytes(), r.bytes()}
+	flags := r.number()
+	*e = entry{flags&1 != 0, flags&2 != 0, r.number(), r.bytes(), r.bytes(), r.bytes()}
 	return r.err
 }
 
@@ -91,15 +92,18 @@ type header struct {
 	// sweepBefore is 0 unless the rows before that epoch are being deleted. sweepFrom is the next key.
 	sweepBefore uint64
 	sweepFrom   string
+	// resends is set during a snapshot whose rows all go to the emitters.
+	resends bool
 }
 
 func (h *header) append(dst []byte) []byte {
-	return appendBytes(appendNumbers(dst, h.epoch, h.rows, h.staleRows, h.sweepBefore), []byte(h.sweepFrom))
+	dst = appendBytes(appendNumbers(dst, h.epoch, h.rows, h.staleRows, h.sweepBefore), []byte(h.sweepFrom))
+	return appendNumbers(dst, bit(h.resends))
 }
 
 func (h *header) decode(value []byte) error {
 	r := reader{rest: value}
-	*h = header{r.number(), r.number(), r.number(), r.number(), string(r.bytes())}
+	*h = header{r.number(), r.number(), r.number(), r.number(), string(r.bytes()), r.number() != 0}
 	return r.err
 }
 

@@ -179,7 +179,7 @@ func (s *simulation) fold() {
 		key, _, _ := strings.Cut(values, "|")
 		for name, rows := range s.emitters {
 			switch old := rows[key]; {
-			case (op == "insert" || op == name) && old == "", op == "update" && old != "" && old != values:
+			case (op == "insert" || op == name) && old == "", op == "update" && old != "":
 				rows[key] = values
 			case op == "delete" && old == values:
 				delete(rows, key)
@@ -263,5 +263,13 @@ func simulate(t *testing.T, seed uint64) {
 			s.requireEqual()
 		}
 	}
+	s.requireEqual()
+
+	// A snapshot that begins a stream repairs the sinks.
+	for key := range s.emitters["reader1"] {
+		s.emitters["reader1"][key] = "outdated"
+	}
+	s.writer.Stream++
+	s.snapshot()
 	s.requireEqual()
 }

@@ -115,7 +115,10 @@ func (m *machine) EmitChange(s *stateful.Step, _ keyed.Branch, key []byte) {
 		s.State.Delete(m.branch, entries, key)
 		return
 	}
-	e.marked, e.sent = false, nil
+	if e.resend && bytes.Equal(e.sent, e.row) {
+		m.changes.add(s, m.branch, 1, opUpdate, e.row, nil)
+	}
+	e.marked, e.resend, e.sent = false, false, nil
 	m.encoded = e.append(m.encoded[:0])
 	s.State.Put(m.branch, entries, key, m.encoded)
 }

@@ -42,6 +42,8 @@ type CapturedColumn struct {
 	List     bool      `json:"list,omitempty"`
 	Key      bool      `json:"key,omitempty"`
 	Required bool      `json:"required,omitempty"`
+	// Scale is the number of decimals of a DECIMAL, and otherwise nil.
+	Scale *int `json:"scale,omitempty"`
 }
 
 // ValueForm is the JSON that a column expects.

@@ -70,7 +70,7 @@ t|{"op":"t"}
 2|{"before":{"id":2,"price":null},"after":null,"op":"d"}
 2|
 `, "-K|", "-Z", "-p", "0")
-	w.awaitRows("SELECT id, day::VARCHAR AS day, note FROM t ORDER BY id",
+	w.awaitRows("SELECT id, day::DATE::VARCHAR AS day, note FROM t ORDER BY id",
 		`{"id":3,"day":"2026-01-02","note":""},{"id":5,"day":"1970-01-02","note":"kept"}`)
 	w.awaitRows("SELECT * FROM v", `{"n":2,"total":8.00}`)
 	w.awaitDescribed("TABLE t", "price is null or missing")

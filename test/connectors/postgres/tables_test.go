@@ -237,7 +237,10 @@ CREATE TABLE copy (LIKE sales INCLUDING ALL); CREATE TABLE sold (name text PRIMA
 	r.do(drop + "ALTER TABLE sales RENAME TO orders; DROP TABLE items")
 	r.query("DELETE FROM sales WHERE n < 100")
 	r.awaitEqual("copy", "TABLE sales")
-	r.do("RESET INGESTOR orders; STOP")
+	r.query("DELETE FROM copy WHERE n > 200")
+	r.do("RESET INGESTOR orders")
+	r.awaitEqual("copy", "TABLE sales")
+	r.do("STOP")
 	r.query("TRUNCATE copy")
 	r.do("START AT NOW")
 	r.awaitEqual("copy", "TABLE sales")
@@ -313,4 +316,19 @@ CREATE TABLE secured (k int PRIMARY KEY); ALTER TABLE secured ENABLE ROW LEVEL S
 	r.do(snapshotIngestor(""))
 	nodes.Contains(t, refused(), "keyless", "ADD PRIMARY KEY")
 	r.want(r.slot("count(*)"), "0")
+}
+
+func TestRenamedColumnDoesNotEraseTheCopy(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t, `CREATE TABLE t (k int PRIMARY KEY, v date); CREATE TABLE copy (LIKE t INCLUDING ALL);
+INSERT INTO t VALUES (1, '2026-01-02'), (2, '9999-12-31')`, "t")
+	r.apply(`CREATE TABLE t (k INTEGER PRIMARY KEY, v DATE) FROM $SLOT SNAPSHOT TABLE 't';
+CREATE EMITTER copier FROM t $INTO 'copy'; START;`)
+	r.AwaitResponse("d", "DESCRIBE TABLE t", "in column v of t; declare the column as VARCHAR")
+	r.awaitConfirmed()
+	r.query("ALTER TABLE t RENAME v TO w; UPDATE t SET w = '2027-01-01'")
+	r.AwaitResponse("d", "DESCRIBE TABLE t", "was renamed to")
+	r.await("TABLE copy", "1|2026-01-02")
+	r.query("ALTER TABLE t RENAME w TO v")
+	r.awaitEqual("copy", "TABLE t")
 }
