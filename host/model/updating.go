@@ -69,6 +69,12 @@ func backfillOp(c catalog.Catalog, def *ast.CreateEmitter) string {
 	for _, key := range []string{"path", "table", "topic", "subject", "queue", "bucket", "prefix"} {
 		identity = append(identity, options[key])
 	}
+	var columns []string // the existing rows need the values of a new one too
+	for _, v := range def.Sink.Values.Entries {
+		columns = append(columns, v.Key.Value)
+	}
+	slices.Sort(columns)
+	identity = append(identity, columns...)
 	return fmt.Sprintf("%s:%.8x", OpInsert, sha256.Sum256(fmt.Appendf(nil, "%q", identity)))
 }
 
