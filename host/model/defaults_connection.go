@@ -26,6 +26,9 @@ var defaultWindow = ast.Uint{Value: DefaultWindow}
 // credit. Brokers and senders fix their prefetch when they connect, whatever the size of the rows.
 func hasGrowingWindow(client *ast.CreateClient) bool {
 	d := client.Terms()
+	if d != nil && !client.Plugin {
+		d = cmp.Or(client.Type.Short().Descriptor, d) // stored terms omit Sequence
+	}
 	return d != nil && d.Source != nil && (d.Source.Finite || d.Source.Sequence != "")
 }
 
