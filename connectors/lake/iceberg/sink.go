@@ -18,6 +18,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -220,10 +221,31 @@ func (s *sink) commitPending(ctx context.Context) error {
 	return nil
 }
 
+// commitLocks has a channel of capacity 1 for each table UUID.
+var commitLocks sync.Map
+
+// lockTable serializes this process's commits to the table. Of concurrent ones, all but one would have
+// to write their manifests again, and a faulty catalog may confirm several but keep only one.
+func (s *sink) lockTable(ctx context.Context) (unlock func(), err error) {
+	value, _ := commitLocks.LoadOrStore(s.table.Metadata().TableUUID(), make(chan struct{}, 1))
+	lock := value.(chan struct{})
+	select {
+	case lock <- struct{}{}:
+		return func() { <-lock }, nil
+	case <-ctx.Done():
+		return nil, fmt.Errorf("waiting for another emitter's commit: %w", ctx.Err())
+	}
+}
+
 // tryCommit appends the pending files to the newest snapshot, unless an attempt whose response was
 // lost has done so. An attempt that is still in flight cannot succeed as well, because each requires
 // the snapshot that it is based on to be the newest.
 func (s *sink) tryCommit(ctx context.Context) error {
+	unlock, err := s.lockTable(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	t, err := s.reload(ctx)
 	if err != nil {
 		return err
