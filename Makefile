@@ -201,6 +201,7 @@ bench: build bench-out/python/ready bench-lake bench-jobs bench-nexmark
 	tools/servers.sh install
 	$(GO) test ./test/connectors/kafka -run '^$$' -bench 'KafkaToKafka/rows=1000000$$' -benchtime 5x
 	$(GO) test ./test/connectors/postgres -run '^$$' -bench . -benchtime 1x -timeout 1h
+	$(GO) test ./test/connectors/commits -run '^$$' -bench . -benchtime 1x -count 3
 	$(GO) test ./test/connectors/s3 -run '^$$' -bench . -benchtime 1x
 	$(GO) test ./test/connectors/brokers -run '^$$' -bench . -benchtime 1x
 	$(NDJSON) -csv -parts way -lines 2000000
