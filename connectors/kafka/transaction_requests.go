@@ -126,3 +126,22 @@ func (s *transactionalSink) commitWithoutRecords(ctx context.Context) error {
 		return kerr.ErrorForCode(response.ErrorCode)
 	})
 }
+
+// completionTime bounds awaitCompletion, from the end of a commit.
+const completionTime = 100 * time.Millisecond
+
+// awaitCompletion polls until the coordinator has written the markers of the last commit. This only saves
+// time: a broker delays a produce request that arrives earlier in steps of 20 ms.
+func (s *transactionalSink) awaitCompletion(ctx context.Context) {
+	ctx, cancel := osclock.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	request := kmsg.NewPtrDescribeTransactionsRequest()
+	request.TransactionalIDs = []string{s.request.ID}
+	for s.completing.Left() > 0 {
+		response, err := request.RequestWith(ctx, s.producer)
+		if err != nil || len(response.TransactionStates) != 1 || response.TransactionStates[0].State != "PrepareCommit" {
+			return
+		}
+		_ = osclock.Wait(ctx, time.Millisecond) // the next request reports the end of ctx
+	}
+}
