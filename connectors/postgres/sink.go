@@ -100,8 +100,10 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	err = s.pool.use(ctx, s.config, func(conn *pgconn.PgConn) error {
-		_, err := s.target.columns(ctx, conn)
-		return err
+		if _, err := s.target.columns(ctx, conn); err != nil {
+			return err
+		}
+		return s.target.warnOfConstraints(ctx, conn, r.Environment.Log)
 	})
 	if err != nil {
 		return s.failure(err)
