@@ -57,6 +57,10 @@ type sink struct {
 	knowsTopic bool
 	// accepted counts the records that brokers have appended.
 	accepted int64
+	// tooLarge is the least size for which a record was rejected, or 0. needsKey is set when one without a
+	// key was. Similar records are sent alone, which saves bisecting, until the broker accepts one.
+	tooLarge int
+	needsKey bool
 
 	flight flight
 	// done and rejected are the outcome of the current attempt, by index of the payload.
@@ -188,8 +192,12 @@ func (s *sink) produce(p sdk.Payloads, next int) {
 				r.Headers = append(r.Headers, kgo.RecordHeader{Key: string(name), Value: value})
 			}
 		}
-		if last := len(f.ids) - 1; last > 0 && s.flightBytes > 0 && len(f.bytes) > s.flightBytes {
+		alone := s.resemblesRejected(r)
+		if last := len(f.ids) - 1; last > 0 && (alone || s.flightBytes > 0 && len(f.bytes) > s.flightBytes) {
 			f.ids, f.records = f.ids[:last], f.records[:last]
+			break
+		}
+		if alone {
 			break
 		}
 	}
@@ -200,6 +208,24 @@ func (s *sink) produce(p sdk.Payloads, next int) {
 	for i := range f.records {
 		s.producer.Produce(context.Background(), &f.records[i], finish)
 	}
+}
+
+func (s *sink) resemblesRejected(r *kgo.Record) bool {
+	return s.needsKey && r.Key == nil || s.tooLarge > 0 && len(r.Key)+len(r.Value) >= s.tooLarge
+}
+
+// noteOutcome learns from a record that was sent alone, and reports whether it resembled a rejected one.
+func (s *sink) noteOutcome(r *kgo.Record, err error) (resembled bool) {
+	resembled = s.resemblesRejected(r)
+	switch {
+	case err == nil && resembled:
+		s.tooLarge, s.needsKey = 0, false
+	case errors.Is(err, kerr.MessageTooLarge) && !resembled:
+		s.tooLarge = len(r.Key) + len(r.Value)
+	case errors.Is(err, kerr.InvalidRecord) && r.Key == nil:
+		s.needsKey = true
+	}
+	return resembled
 }
 
 // await waits until every record of the flight has an outcome. It gives up early if a broker cannot be
@@ -253,12 +279,19 @@ func (s *sink) land(p sdk.Payloads) (failure error) {
 			s.done[i], s.rejected[i] = true, reason
 		}
 	}
-	if suspects > 0 {
+	expected := false
+	if len(f.ids) == 1 {
+		expected = s.noteOutcome(&f.records[0], f.failed[&f.records[0]])
+	}
+	if suspects > 0 && !expected {
 		s.limit = max(1, min(suspects, len(f.ids)/2))
 	} else {
 		s.limit = min(s.window, s.limit+s.limit/4+1)
 	}
 	f.ids = f.ids[:0]
+	if isFenced(failure) {
+		return sdk.Reopen(failure)
+	}
 	if failure != nil {
 		// A new producer also forgets the id of a topic that was created again.
 		return sdk.Reopen(errors.New(s.producer.topicError(s.topic, failure).Error()))

@@ -145,6 +145,9 @@ func (s *transactionalSink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.
 		return err
 	}
 	err := s.sink.Publish(ctx, p, a)
+	if isFenced(err) {
+		return s.explain(err)
+	}
 	if err != nil || s.hasStaged() {
 		return err
 	}
@@ -218,6 +221,11 @@ func (s *transactionalSink) Close() error {
 	return s.sink.Close()
 }
 
+// isFenced reports whether the broker has aborted the producer's transaction and raised its epoch.
+func isFenced(err error) bool {
+	return errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch)
+}
+
 // explain adds the broker and a remedy to the error of a request to a coordinator. It accepts nil.
 func (s *transactionalSink) explain(err error) error {
 	switch {
@@ -228,8 +236,9 @@ func (s *transactionalSink) explain(err error) error {
 			s.request.ID, err)
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
 		err = fmt.Errorf("MODE EXACTLY ONCE also needs READ on topic %q, to store its token as an offset: %w", s.topic, err)
-	case errors.Is(err, kerr.ProducerFenced), errors.Is(err, kerr.InvalidProducerEpoch):
-		err = fmt.Errorf("the transaction timed out, or another node took over the emitter: %w", err)
+	case isFenced(err):
+		err = fmt.Errorf("another node took over the emitter, or the transaction took over %v; "+
+			"if this repeats, raise the emitter's ACK TIMEOUT: %w", s.ackTimeout, err)
 	case errors.Is(err, kerr.InvalidTransactionTimeout):
 		err = fmt.Errorf("raise the broker's transaction.max.timeout.ms to %d: %w", s.ackTimeout.Milliseconds(), err)
 	case errors.Is(err, kerr.CoordinatorNotAvailable), errors.Is(err, context.DeadlineExceeded):
