@@ -96,8 +96,12 @@ func (c *component) sampleLocked(graph *model.Graph) describe.OperatorSample {
 		s.Sent[route.Relay.Ref.Name] += counts.Sent[i].Rows
 	}
 	s.RowErrors = rowErrors(counts)
-	if c.emitter() != nil {
+	if sink := c.emitter(); sink != nil {
 		s.Written = c.countWrittenLocked()
+		s.Failures, s.LastFailure = sink.Failures()
+	}
+	if source := c.ingestor(); source != nil {
+		s.Failures, s.LastFailure = source.Failures()
 	}
 	if guest, ok := c.op.(guestRunner); ok {
 		s.GuestRestarts = guest.GuestRestarts()

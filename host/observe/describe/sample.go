@@ -61,6 +61,10 @@ type OperatorSample struct {
 	// Sent counts the output rows by relay, and Written those that a sink has accepted.
 	Sent                              map[ident.Name]uint64 `json:",omitempty"`
 	Written, RowErrors, GuestRestarts uint64                `json:",omitempty"`
+	// Failures counts the errors of a source or sink, and LastFailure explains the latest. Unlike
+	// Health, they show a failure that began and ended between two samples.
+	Failures    uint64 `json:",omitempty"`
+	LastFailure string `json:",omitempty"`
 	// Lag is the number of unacknowledged records at a source.
 	Lag uint64 `json:",omitempty"`
 	// StateShapes has the shape of the operator's keyed state, followed by those that convert to it.

@@ -116,6 +116,37 @@ func TestRatesOf64Nodes(t *testing.T) {
 	}
 }
 
+func TestEachFailureIsListedOnce(t *testing.T) {
+	var tracker tracker
+	for _, step := range []struct {
+		name               string
+		instance, failures uint64
+		blocked            bool
+		want               string
+	}{
+		{"before the first sample", 1, 3, false, "[]"},
+		{"between two samples", 1, 4, false, "[failure: refused recovery: works again]"},
+		{"no new failure", 1, 4, false, "[]"},
+		{"an outage begins", 1, 5, true, "[failure: down]"},
+		{"it lasts", 1, 6, true, "[]"},
+		{"it ends", 1, 7, false, "[recovery: works again]"},
+		{"a new instance", 2, 1, false, "[failure: refused recovery: works again]"},
+	} {
+		op := describe.OperatorSample{Instance: step.instance, Failures: step.failures, LastFailure: "refused"}
+		op.Health.Status = describe.Healthy
+		if step.blocked {
+			op.Health = describe.Health{Status: describe.HealthBlocked, Reason: "down"}
+		}
+		var got []string
+		for _, e := range tracker.advance(cluster(2, 0, op)).events {
+			got = append(got, fmt.Sprintf("%s: %s", e.Kind, e.Message))
+		}
+		if fmt.Sprint(got) != step.want {
+			t.Errorf("%s: got %v, want %s", step.name, got, step.want)
+		}
+	}
+}
+
 func TestHealthOfTwoShards(t *testing.T) {
 	for _, c := range [][3]describe.HealthStatus{
 		{"healthy", "finished", "healthy"}, {"finished", "finished", "finished"}, {"starved", "starved", "starved"},

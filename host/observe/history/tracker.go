@@ -59,6 +59,8 @@ type round struct {
 	values map[seriesKey]float64
 	usage  map[ident.Node]Usage
 	events []Event
+	// newFailures has the last error of each object that has failed since its previous sample.
+	newFailures map[Subject]string
 }
 
 func (r *round) event(kind EventKind, subject Subject, message string) {
@@ -74,7 +76,7 @@ func (s Subject) object(kind ident.Kind, name ident.Name) Subject {
 }
 
 func (t *tracker) advance(state *registry.State, all reports) round {
-	r := round{values: map[seriesKey]float64{}, usage: map[ident.Node]Usage{}}
+	r := round{values: map[seriesKey]float64{}, usage: map[ident.Node]Usage{}, newFailures: map[Subject]string{}}
 	latest := reports{}
 	for _, node := range state.NodeIDs() {
 		before, now := t.previous[node], all[node]
@@ -138,6 +140,9 @@ func (r *round) addShards(node ident.Node, before, now *Report) {
 		}
 		for _, op := range shard.Operators {
 			declared := domain.object(op.Declared.Kind, op.Declared.Name)
+			if op.Failures > instances[op.Instance].Failures {
+				r.newFailures[declared] = op.LastFailure
+			}
 			if op.GuestRestarts > instances[op.Instance].GuestRestarts {
 				r.event(Restart, declared, "a guest failed, and restarts from its last checkpoint")
 			}
@@ -225,6 +230,9 @@ func (t *tracker) trackFailures(r *round, state *registry.State, all reports) {
 			case reason != "":
 				failing[subject] = true
 				r.event(Failure, subject, reason)
+			case r.newFailures[subject] != "": // it began and ended between two samples
+				r.event(Failure, subject, r.newFailures[subject])
+				r.event(Recovery, subject, "works again")
 			}
 		}
 	}

@@ -173,6 +173,9 @@ func TestBackoffDoublesAndIsResetByACompletedFlush(t *testing.T) {
 				b.T.Fatalf("%+v", o)
 			}
 		}
+		if count, reason := b.e.Failures(); count < 8 || !strings.Contains(reason, "no space left") {
+			b.T.Fatalf("after recovery: %d failures, the last %q", count, reason)
+		}
 		if n := b.Logs.Count("publishing failed", "no space left"); n != 2 {
 			b.T.Fatalf("told %d times\n%s", n, b.Logs)
 		}

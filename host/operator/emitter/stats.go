@@ -56,6 +56,9 @@ type stats struct {
 	// rejectedRun counts the payloads rejected since the last attempt of which the sink accepted any.
 	rejectedRun uint64
 
+	failures    uint64
+	lastFailure string
+
 	latencies Latencies
 }
 
@@ -80,6 +83,14 @@ func (e *Emitter) Counts() runtime.Counts {
 	}
 	c.Warned, c.LastWarning = e.Warnings().Read()
 	return c
+}
+
+// Failures returns how often the sink has failed, and the last reason. Recovery clears neither.
+// Backpressure and rejected rows do not count.
+func (e *Emitter) Failures() (count uint64, lastReason string) {
+	e.stats.mu.Lock()
+	defer e.stats.mu.Unlock()
+	return e.stats.failures, e.stats.lastFailure
 }
 
 func (s *stats) holding() uint64 {
@@ -181,6 +192,8 @@ func (s *stats) failed(cause error, wait time.Duration) {
 	s.o.Detail = unanswered
 	if cause != nil {
 		s.o.Detail = cause.Error()
+		s.failures++
+		s.lastFailure = s.o.Detail
 	}
 	s.o.Transient = s.o.Detail
 	s.mu.Unlock()
@@ -203,6 +216,8 @@ func (s *stats) setRefused(refused bool) {
 func (s *stats) lost(detail string, backoff time.Duration) {
 	s.mu.Lock()
 	s.o.Status, s.o.Detail, s.o.Transient = "ERROR", detail, detail
+	s.failures++
+	s.lastFailure = detail
 	if backoff > 0 {
 		s.o.Backoff, s.retry = backoff, osclock.After(backoff)
 	}

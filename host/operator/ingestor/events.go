@@ -91,6 +91,7 @@ func (i *instance) sourceState(l *lanes.Lane, s connector.SourceStatus) {
 		}
 		i.forget()
 		i.stats.lost(s.Detail)
+		i.failures.add(s.Detail)
 		if i.plan.GeneralLog {
 			i.config.Log.Error(message, "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "reason", s.Detail)
 		}
@@ -106,6 +107,7 @@ func (i *instance) sourceState(l *lanes.Lane, s connector.SourceStatus) {
 		}
 	case connector.Failed:
 		i.stats.lost(s.Detail)
+		i.failures.add(s.Detail)
 		if i.plan.Source.Endless {
 			i.forget()
 			i.partEnded(l)

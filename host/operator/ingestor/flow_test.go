@@ -235,6 +235,9 @@ func TestLostEpochJudgesNothing(t *testing.T) {
 		if o := b.in.Observe(); !o.Ready || o.Transient != "" {
 			b.T.Fatalf("%+v", o)
 		}
+		if count, reason := b.in.Failures(); count != 1 || !strings.Contains(reason, "signal: killed") {
+			b.T.Fatalf("after recovery: %d failures, the last %q", count, reason)
+		}
 		rows := r.Rows()
 		nodetest.WantRows(b.T, "the new epoch", rows[len(rows)-6:], row(3), row(4), row(5), row(6), row(7), row(8))
 	})

@@ -70,13 +70,14 @@ type Ingestor struct {
 	config    Config
 	instances []*instance
 	warnings  runtime.Warnings
+	failures  failureCounter
 }
 
 // New returns an ingestor that does nothing until Start.
 func New(c Config) *Ingestor {
 	in, copies := &Ingestor{config: c}, new(pendingCopies)
 	for number := range max(c.Plan.Source.Instances, 1) {
-		in.instances = append(in.instances, newInstance(c, number, &in.warnings))
+		in.instances = append(in.instances, newInstance(c, number, &in.warnings, &in.failures))
 		in.instances[number].copier.pending = copies
 	}
 	return in

@@ -44,6 +44,7 @@ type instance struct {
 	lag        lagEstimator
 	verifier   atomic.Pointer[upstream.Reader] // tracking.Reader, for the session
 	warnings   *runtime.Warnings               // of the ingestor
+	failures   *failureCounter                 // of the ingestor
 
 	// Told by holders of blocks, from any lane.
 	told struct {
@@ -97,10 +98,10 @@ type queued struct {
 	ahead *decodeJob
 }
 
-func newInstance(c Config, number int, warnings *runtime.Warnings) *instance {
+func newInstance(c Config, number int, warnings *runtime.Warnings, failures *failureCounter) *instance {
 	mode, first := c.Plan.Mode, c.Lanes.For(xxh3.HashString(c.Plan.Ref.String()))
 	i := &instance{
-		number: number, plan: c.Plan, config: c, warnings: warnings,
+		number: number, plan: c.Plan, config: c, warnings: warnings, failures: failures,
 		growth: runtime.Growth(&c.Plan.Node),
 		lane:   c.Lanes.At((first.Index() + number) % c.Lanes.Len()),
 		window: ack.NewWindow(max(mode.AckTimeout, leastSilence), mode.Retry.Backoff, mode.Retry.MaxBackoff),

@@ -143,7 +143,11 @@ func (e events) SourceNotice(epoch uint64, n connector.Notice) {
 }
 
 func (i *instance) notice(l *lanes.Lane, n connector.Notice) {
-	if began := i.stats.notice(n); began && i.plan.GeneralLog {
+	began := i.stats.notice(n)
+	if began {
+		i.failures.add(*n.Transient)
+	}
+	if began && i.plan.GeneralLog {
 		i.config.Log.Warn("the source is failing; retrying",
 			"ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "reason", *n.Transient)
 	}

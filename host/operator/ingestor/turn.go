@@ -83,6 +83,7 @@ func (i *instance) reopen(ctx context.Context, plan connector.SourcePlan, events
 			return
 		}
 		i.stats.setTransient(err.Error())
+		i.failures.add(err.Error())
 		if !told && i.plan.GeneralLog {
 			told = true
 			i.config.Log.Error("the source cannot be reopened yet; retrying", "ingestor", i.plan.Ref.Name,
