@@ -31,9 +31,17 @@ func (c *Controller) DropFormer(ctx context.Context, s *registry.State, link str
 	if err != nil {
 		return err
 	}
-	// PlanDrop has waited for the failure detector, which by now also knows of other nodes that
-	// failed at the same time.
-	current, err := seeds.Replaces(c.log.State(), link, up)
+	// The failure detector reports a node as up for a failure timeout after it has died. Dropping
+	// cannot be undone, so each copy that is relied on must be on a node that responds now.
+	responded := map[ident.Node]bool{c.self: true}
+	running := func(n ident.Node) bool {
+		if _, asked := responded[n]; !asked && up(n) {
+			_, err := pingRequest.Call(ctx, c.network, n, struct{}{})
+			responded[n] = err == nil
+		}
+		return responded[n]
+	}
+	current, err := seeds.Replaces(c.log.State(), link, running)
 	if current != former {
 		return err
 	}
