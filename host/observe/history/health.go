@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -76,6 +77,7 @@ func operatorHealth(d *registry.Domain, shards map[ident.ShardID]describe.ShardS
 // health returns the health of each running domain. up reports whether a node answers probes.
 func (all reports) health(state *registry.State, up func(ident.Node) bool) map[ident.Domain]describe.Health {
 	shards := all.currentShards(state)
+	quorum := hasQuorum(state, up)
 	result := map[ident.Domain]describe.Health{}
 	for name, d := range state.Domains {
 		if d.Status != registry.Running {
@@ -89,6 +91,8 @@ func (all reports) health(state *registry.State, up func(ident.Node) bool) map[i
 			owner := ownership.Owner()
 			status, reason := describe.HealthUnavailable, fmt.Sprintf("shard %d is not running on node %s", shard, owner)
 			switch {
+			case !up(owner) && !quorum: // even a running node counts as down then
+				reason = "no quorum of voters responds; see SHOW CLUSTER STATUS"
 			case ownership.Waiting != "":
 				reason = ownership.Waiting
 			case !up(owner):
@@ -102,13 +106,28 @@ func (all reports) health(state *registry.State, up func(ident.Node) bool) map[i
 		for _, ref := range slices.SortedFunc(maps.Keys(operators), sourcesLast) {
 			one := operators[ref]
 			if one.Reason != "" {
-				one.Reason = fmt.Sprintf("%s %s: %s", ref.Kind, ref.Name, one.Reason)
+				one.Reason = fmt.Sprintf("%s %s: %s", ref.Kind, ref.Name, strings.TrimPrefix(one.Reason, ref.String()+": "))
 			}
 			health = worse(health, one)
 		}
 		result[name] = cmp.Or(health, describe.Health{Status: describe.HealthStarved, Reason: "no source is being read"})
 	}
 	return result
+}
+
+// hasQuorum reports whether a majority of the voters is up.
+func hasQuorum(state *registry.State, up func(ident.Node) bool) bool {
+	voters, responding := 0, 0
+	for id := range state.Nodes {
+		if !isVoter(state, id) {
+			continue
+		}
+		voters++
+		if up(id) {
+			responding++
+		}
+	}
+	return responding > voters/2
 }
 
 // sourcesLast orders operators by blame: a source is often blocked only by a failure downstream.

@@ -147,6 +147,25 @@ func TestEachFailureIsListedOnce(t *testing.T) {
 	}
 }
 
+func TestHealthNamesTheCause(t *testing.T) {
+	for running, want := range map[ident.Node]string{
+		3: "GENERATOR g: refused",
+		2: "node n3 does not respond",
+		1: "no quorum of voters responds; see SHOW CLUSTER STATUS",
+	} {
+		blocked := describe.Health{Status: describe.HealthBlocked, Reason: "GENERATOR g in domain shop: refused"}
+		state, all := cluster(3, 0, describe.OperatorSample{Health: blocked})
+		state.Nodes[4] = registry.Node{ID: 4, Role: registry.Learner, Worker: true}
+		for node := running + 1; node <= 3; node++ {
+			delete(all, node)
+		}
+		got := all.health(state, func(n ident.Node) bool { return n <= running })[shop.Domain]
+		if got.Reason != want {
+			t.Errorf("%d voters run: got %q, want %q", running, got.Reason, want)
+		}
+	}
+}
+
 func TestHealthOfTwoShards(t *testing.T) {
 	for _, c := range [][3]describe.HealthStatus{
 		{"healthy", "finished", "healthy"}, {"finished", "finished", "finished"}, {"starved", "starved", "starved"},
