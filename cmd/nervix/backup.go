@@ -53,7 +53,8 @@ const restoreExample = `  nervix restore cluster --input cluster.tar --resume
 
 func backupCommand(t terminal, o *options) *cobra.Command {
 	var s ast.Backup
-	var timeout, every time.Duration
+	var timeout time.Duration
+	var every string
 	c := &cobra.Command{
 		Use:   "backup (cluster | domain [NAME]) --output PATH",
 		Short: "Write a backup archive", Long: backupHelp, Example: backupExample,
@@ -83,7 +84,7 @@ func backupCommand(t terminal, o *options) *cobra.Command {
 	}
 	flags := c.Flags()
 	flags.StringVarP(&s.Path.Value, "output", "o", "", "file or s3:// URL to write, - for standard output")
-	flags.DurationVar(&every, "every", 0, "keep running, and back up to an S3 prefix at this interval")
+	flags.StringVar(&every, "every", "", "keep running, and back up to an S3 prefix at this `interval`, such as 1h or 1d")
 	flags.BoolVar(&s.WithoutResources, "without-resources", false, "omit the files of resources")
 	flags.BoolVar(&s.WithoutState, "without-state", false, "omit state and source positions")
 	flags.BoolVar(&s.WithoutPause, "without-pause", false, "do not pause; a restore may then count rows twice")

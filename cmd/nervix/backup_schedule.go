@@ -10,7 +10,9 @@ import (
 	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/connectors/s3/bucket"
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/lex"
 )
 
 const (
@@ -111,7 +113,8 @@ func (s *backupSchedule) backUpIfDue(ctx context.Context) (time.Duration, error)
 	}
 	if nowUTC().Sub(taken) >= s.interval {
 		taken = nowUTC()
-		if err := executeArchiveCommand(ctx, s.print.terminal, s.options, &s.backup, s.session); err != nil {
+		session := pauseFallback{s.session, s.print}
+		if err := executeArchiveCommand(ctx, s.print.terminal, s.options, &s.backup, session); err != nil {
 			return 0, err
 		}
 	}
@@ -135,11 +138,44 @@ func (s *backupSchedule) disconnect() {
 	}
 }
 
+// pauseFallback is a session that repeats a backup WITHOUT PAUSE if a domain does not drain.
+// Otherwise one failing sink would leave all domains without backups for as long as it fails.
+type pauseFallback struct {
+	*client.Client
+	print printer
+}
+
+// Backup implements archiver.
+func (f pauseFallback) Backup(ctx context.Context, o client.BackupOptions) (client.BackupReport, error) {
+	report, err := f.Client.Backup(ctx, o)
+	if fault.CodeOf(err) != fault.BackupTimeout {
+		return report, err
+	}
+	f.print.notef("%v", err)
+	f.print.notef("taking this backup without a pause; restoring it is like recovering from a crash")
+	// The node sends an archive only once it is complete, so o.Output is still empty.
+	o.WithoutPause = true
+	o.Timeout = 0
+	o.Reference = client.NewReference()
+	return f.Client.Backup(ctx, o)
+}
+
+// parseInterval accepts the durations of NSPL, which has days, and of Go. It returns 0 for other text.
+func parseInterval(text string) time.Duration {
+	token := lex.Next(text, 0)
+	if token.Kind == lex.Duration && token.Text == text {
+		return ast.Duration{NS: token.Value}.Value()
+	}
+	interval, _ := time.ParseDuration(text)
+	return interval
+}
+
 // runBackupSchedule validates the flags of `nervix backup --every` and runs its schedule.
-func runBackupSchedule(ctx context.Context, t terminal, o options, backup ast.Backup, interval time.Duration) error {
+func runBackupSchedule(ctx context.Context, t terminal, o options, backup ast.Backup, every string) error {
+	interval := parseInterval(every)
 	switch {
 	case interval < time.Second:
-		return usage("--every must be at least 1s")
+		return usage("--every must be a duration of at least 1s, such as 30m or 1d")
 	case !isS3Prefix(backup.Path.Value):
 		return usage("--every needs --output s3://BUCKET/PREFIX/, with a final slash")
 	case o.reference != "":

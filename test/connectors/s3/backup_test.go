@@ -44,8 +44,9 @@ func (b *backupBucket) nervix(n *nodes.Node, arguments ...string) *exec.Cmd {
 }
 
 // schedule starts backups beside a node. It returns their output, and a function that stops them.
-func (b *backupBucket) schedule(n *nodes.Node, interval string) (*nodes.Output, func()) {
+func (b *backupBucket) schedule(n *nodes.Node, interval string, flags ...string) (*nodes.Output, func()) {
 	c := b.nervix(n, "backup", "cluster", "--output", b.prefix, "--every", interval)
+	c.Args = append(c.Args, flags...)
 	output := new(nodes.Output)
 	c.Stdout, c.Stderr = output, output
 	must(b.t, c.Start())
@@ -161,6 +162,31 @@ func TestBackupAfterAFailedUpload(t *testing.T) {
 	checksum, _, _ := strings.Cut(report, "\n")
 	nodes.Contains(t, output.String(), checksum)
 	nodes.Equal(t, interrupted.Load(), true)
+}
+
+func TestBackupScheduleWithAFailingSink(t *testing.T) {
+	b := newBackupBucket(t)
+	t.Parallel()
+	sink := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
+	t.Cleanup(sink.Close)
+	w := nodes.NewWorkspace(t)
+	w.Write("in", rows(1, 1))
+	n := w.Serve()
+	defer n.Kill() // a shutdown would wait for the sink
+	w.Apply(`CREATE DOMAIN d; USE d;
+		CREATE CLIENT api TYPE HTTP CONFIG {'endpoint' = '` + sink.URL + `'};
+		CREATE TABLE items (n BIGINT) FROM FILE 'in' FOLLOW DECODE JSON;
+		CREATE EMITTER sender FROM items TO HTTP api PATH '/' ENCODE JSON; START;`)
+	w.AwaitResponse("d", "LIST DOMAINS", "blocked")
+
+	output, stop := b.schedule(n, "1d", "--timeout", "200ms")
+	b.await(output, "the next backup is due", 1)
+	stop()
+	nodes.Contains(t, output.String(), "did not drain", "without a pause")
+	report := nodes.RunCommand(t, ".", b.nervix(n, "backup", "verify", b.archives()[0])).Must(t)
+	nodes.Contains(t, report, "cut=at_least_once")
 }
 
 // brokenResponse closes its connection after the first bytes of the body.
