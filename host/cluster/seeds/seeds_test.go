@@ -138,6 +138,10 @@ func TestReplaces(t *testing.T) {
 			if former, err := Replaces(s, "new:1", up); former != 0 || err != nil {
 				t.Errorf("at a new address: %s, %v", former, err)
 			}
+			s.Domains["d"].Generation = 0
+			if former, err := Replaces(s, "a:1", up); former != 1 || err != nil {
+				t.Errorf("with a domain that has never run: %s, %v", former, err)
+			}
 		})
 	}
 }

@@ -147,6 +147,26 @@ func TestEachFailureIsListedOnce(t *testing.T) {
 	}
 }
 
+func TestLaterRepeatIsANewEvent(t *testing.T) {
+	s := newStore()
+	s.addEvent(start, Event{Kind: Failure})
+	s.addEvent(start.Add(repeatWindow), Event{Kind: Failure})
+	if len(s.Events) != 2 {
+		t.Errorf("got %+v", s.Events)
+	}
+}
+
+func TestMissingReportIsNoRecovery(t *testing.T) {
+	var tracker tracker
+	state, all := cluster(2, 0, describe.OperatorSample{Health: describe.Health{Status: describe.Healthy}})
+	all[2].Shards[0].Operators[0].Health = describe.Health{Status: describe.HealthBlocked, Reason: "down"}
+	tracker.advance(state, all)
+	delete(all, 2)
+	if events := tracker.advance(state, all).events; len(events) > 0 {
+		t.Errorf("got %+v", events)
+	}
+}
+
 func TestHealthNamesTheCause(t *testing.T) {
 	for running, want := range map[ident.Node]string{
 		3: "GENERATOR g: refused",
