@@ -53,7 +53,8 @@ func (e *Engine) selectRows(
 		return ready
 	})
 	if !answered {
-		err = fault.New(fault.DomainBusy, "engine.Observe", domainRef(d.Name), "the view is not loaded yet; try again", nil)
+		err = fault.New(fault.DomainBusy, "engine.Observe", domainRef(d.Name),
+			"the view is not loaded yet; try again, or see in SHOW CLUSTER STATUS what its shards wait for", nil)
 	}
 	return out, err
 }
