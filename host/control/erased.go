@@ -62,6 +62,12 @@ func (ld *Leader) erasedBy(d *registry.Domain, s *ast.Start) string {
 			lines.WriteString("\nwarning: " + warning)
 		}
 	}
+	if s.AtNow && d.Generation > 0 {
+		for emitter := range at.Catalog.ExactlyOnceEmitters() {
+			lines.WriteString("\nwarning: START erased the record of what " + object(emitter.Kind, emitter.Name) +
+				" has written; it repeats the rows that are read again")
+		}
+	}
 	return lines.String()
 }
 

@@ -56,12 +56,12 @@ func (s site) onceConfig() *emitter.OnceConfig {
 	c := x.engine.emitterBackend().OnceConfig(ref, s.env())
 	c.Floor, c.Fail, c.Failed = s.upstream().Floor, x.stateFailed, x.failed
 	c.Drained = func() bool { return x.drainedInto(ref) }
-	c.Routing = func() exactlyonce.Routing {
+	c.Routing = func() *exactlyonce.Routing {
 		feed := x.hub.Feed(ref)
 		if feed == nil { // the emitter has stopped
-			return exactlyonce.Routing{}
+			return nil
 		}
-		return exactlyonce.Routing{Producers: feed.ProducerHashes, Keys: feed.KeyHashes}
+		return &exactlyonce.Routing{Producers: feed.ProducerHashes, Keys: feed.KeyHashes}
 	}
 	c.SourceLapse = func() string {
 		if ingestor, _ := x.hub.ChangedSource(ref); ingestor != "" {
@@ -115,6 +115,7 @@ func (in inspection) observeEmitter(ref ident.Ref, into *describe.Observation) {
 	c := in.x.find(in.task)
 	if in.graph.Emitter(ref.Name).Sink.ExactlyOnce {
 		into.Delivery = in.delivery(ref, c)
+		into.Delivery.Lapse = model.InUserTerms(in.graph.Catalog(), into.Delivery.Lapse)
 	}
 	if c == nil {
 		return

@@ -42,6 +42,15 @@ const stagingWindow = 100_000
 // SinkHash identifies the settings that can decide where the emitter writes. It is stored.
 func (e *Emitter) SinkHash() uint64 { return storedHash(e.Sink.Kind, e.Client.Config, e.Sink.Options) }
 
+// BackfillHash changes whenever an updating view sends the emitter its current rows again. It is
+// stored. It is 0 for other inputs, and for PostgreSQL, where an upsert cannot repeat a row.
+func (e *Emitter) BackfillHash() uint64 {
+	if e.Changes == nil || e.Sink.Kind == ast.ClientPostgres.Kind() {
+		return 0
+	}
+	return storedHash(e.Changes.Backfill)
+}
+
 func storedHash(texts ...any) uint64 {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q", texts))
 	return binary.BigEndian.Uint64(sum[:])

@@ -66,7 +66,12 @@ func (s *onceSink) Token(ctx context.Context, _ []byte) ([]byte, error) {
 		return nil, err
 	}
 	s.unlockCommits()
-	return last.of(s.request.ID), nil
+	token := last.of(s.request.ID)
+	if token == nil && last != (storedToken{}) && s.size > 0 {
+		s.log.Warn("the file was written by another emitter or with another data directory, so its rows may repeat",
+			"path", s.path)
+	}
+	return token, nil
 }
 
 // CommitToken implements sdk.Committer.

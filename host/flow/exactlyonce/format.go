@@ -37,12 +37,13 @@ func StoredLapse(value []byte) string {
 
 // record is stored as follows. Numbers are uvarints, and other fields have their length before them.
 //
-//	record = version target generation begun token intent fence lapse producers keys input*
+//	record = version target backfill generation begun token intent fence lapse producers keys input*
 //	input  = name (key value)* emptyKey
 //
 // producers and keys are a count and that many numbers. An input has the entries of the intent's origins.
 type record struct {
 	target     uint64 // Config.Target when the token was last read
+	backfill   uint64 // Config.Backfill at that time
 	generation uint64 // the greatest in which a commit is known to have succeeded
 	begun      bool   // token belongs to the current generation
 	token      Token
@@ -60,7 +61,7 @@ func (r *record) encode() []byte {
 	if r.begun {
 		begun = 1
 	}
-	for _, n := range [...]uint64{formatVersion, r.target, r.generation, begun} {
+	for _, n := range [...]uint64{formatVersion, r.target, r.backfill, r.generation, begun} {
 		b = binary.AppendUvarint(b, n)
 	}
 	for _, token := range [...]Token{r.token, r.intent, r.fence} {
@@ -94,7 +95,7 @@ func decodeRecord(b []byte) (record, error) {
 		return record{}, errNewer
 	}
 	r := record{
-		target: in.number(), generation: in.number(), begun: in.number() != 0,
+		target: in.number(), backfill: in.number(), generation: in.number(), begun: in.number() != 0,
 		token: Token(in.field()), intent: Token(in.field()), fence: Token(in.field()), lapse: string(in.field()),
 		routing: Routing{Producers: in.numbers(), Keys: in.numbers()},
 	}

@@ -27,7 +27,8 @@ const (
 	LapseState     = "the emitter's state is older than the sink's commit token"
 	LapseSink      = "the sink was changed while the outcome of a commit was unknown"
 	LapseRescale   = "the parallelism was changed while the outcome of a commit was unknown"
-	LapseRouting   = "the path to the emitter was changed while rows were unacknowledged"
+	LapseRouting   = "the path to the emitter was changed while rows could be redelivered"
+	LapseBackfill  = "the current rows were sent again to a sink that the emitter had written to"
 	LapseNoOrigins = "some rows had no origins"
 )
 
@@ -38,6 +39,9 @@ type Config struct {
 	Routing Routing
 	// Target is a hash of the sink's settings. After it changes, an unknown token is no lapse.
 	Target uint64
+	// Backfill changes when an updating view sends its current rows again, under new origins. It is
+	// 0 if that cannot repeat rows.
+	Backfill uint64
 	// StateTag changes when the state is cleared on purpose. Tokens include it, so that lost state
 	// cannot pass for a first start.
 	StateTag uint32
@@ -111,6 +115,13 @@ func (m *Machine) SinkOpened(found Token) (published bool) {
 	}
 	if m.target != m.config.Target {
 		m.target, m.changed = m.config.Target, true
+	}
+	if m.backfill != m.config.Backfill {
+		wroteHere := found != "" && found.fields().stateTag == m.config.StateTag
+		if wroteHere && m.config.Backfill != 0 {
+			m.NoteLapse(LapseBackfill)
+		}
+		m.backfill, m.changed = m.config.Backfill, true
 	}
 	// A generation also begins with a fence. Rows are thus never written without a token in the
 	// sink, and a token that gets lost cannot pass for a first commit that failed.

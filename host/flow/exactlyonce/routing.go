@@ -21,21 +21,20 @@ func containsAll(list, wanted []uint64) bool {
 	return !slices.ContainsFunc(wanted, func(hash uint64) bool { return !slices.Contains(list, hash) })
 }
 
-// checkRouting records a lapse if loaded state has rows that may be redelivered another way.
-func (m *Machine) checkRouting(r Routing) {
-	unacknowledged := m.intent != "" || slices.ContainsFunc(m.applied, func(s *origin.Set) bool { return !s.Empty() })
+// SetRouting follows a change of the graph, and records a lapse if rows may now be redelivered
+// another way. That includes live changes: they drain only the operators that they replace, so
+// another emitter can still hold rows that this one has written.
+func (m *Machine) SetRouting(r Routing) {
+	if slices.Equal(r.Producers, m.routing.Producers) && slices.Equal(r.Keys, m.routing.Keys) {
+		return
+	}
+	hasRows := func(s *origin.Set) bool { return !s.Empty() }
+	redeliverable := m.intent != "" || slices.ContainsFunc(slices.Concat(m.applied, m.staged, m.collected), hasRows)
 	kept := containsAll(r.Producers, m.routing.Producers) && containsAll(r.Keys, m.routing.Keys)
-	if unacknowledged && !kept {
+	if redeliverable && !kept {
 		m.NoteLapse(LapseRouting)
 	}
-	m.SetRouting(r)
-}
-
-// SetRouting follows a change of the running graph. That is no lapse, because it drains the rows first.
-func (m *Machine) SetRouting(r Routing) {
-	if !slices.Equal(r.Producers, m.routing.Producers) || !slices.Equal(r.Keys, m.routing.Keys) {
-		m.routing, m.changed = r, true
-	}
+	m.routing, m.changed = r, true
 }
 
 // Drained records that the emitter stops while its producers have no unacknowledged rows. Unless
@@ -48,6 +47,6 @@ func (m *Machine) Drained(floor func(origin.Stream) uint64) {
 	// The floor of a file stays at its last line, which may continue.
 	unsettled.Prune(func(s origin.Stream) uint64 { return min(floor(s), origin.Ended-1) + 1 })
 	if unsettled.Empty() && m.intent == "" {
-		m.SetRouting(Routing{})
+		m.routing, m.changed = Routing{}, true
 	}
 }

@@ -45,7 +45,7 @@ func Load(log Scanner, c Config) (*Machine, error) {
 		config: c, state: s, collected: newSets(len(c.Inputs)), staged: newSets(len(c.Inputs)),
 		inherited: inDoubt, intentSent: inDoubt, storedIntent: inDoubt, changed: true,
 	}
-	m.checkRouting(c.Routing)
+	m.SetRouting(c.Routing)
 	return m, nil
 }
 
@@ -150,6 +150,7 @@ func Rescale[S Scanner](logs []S, parallelism int) (deltas [][]byte, err error) 
 			s.lapse = cmp.Or(s.lapse, LapseRescale)
 		}
 		union.lapse = cmp.Or(union.lapse, s.lapse)
+		union.backfill = cmp.Or(union.backfill, s.backfill)
 		union.generation = max(union.generation, s.generation)
 	}
 	for i, s := range states {

@@ -42,7 +42,7 @@ func commitOne(t testing.TB, o origin.Origin) (memoryLog, Token) {
 
 func TestStoredRecord(t *testing.T) {
 	log, _ := commitOne(t, someOrigin)
-	want := strings.Join(strings.Fields(`01 07 01 01
+	want := strings.Join(strings.Fields(`01 07 00 01 01
 		18 0000000000000001 0000000000000000 00000001 00000002
 		18 0000000000000001 0000000000000001 00000001 00000002 00 00 01 03 00
 		01 61 14 0000000000000009 0000000000000000 00000000 02 0020 00
@@ -82,6 +82,38 @@ func TestChangedInputs(t *testing.T) {
 			if m.Applied(i, someOrigin) != (name == c.knowsRow) || m.Lapse() != c.lapse {
 				t.Errorf("%+v: input %s has the row: %v; lapse %q", c, name, m.Applied(i, someOrigin), m.Lapse())
 			}
+		}
+	}
+}
+
+func TestRescaleWithOpenIntentIsLapse(t *testing.T) {
+	log, _ := commitOne(t, someOrigin)
+	logs := []memoryLog{{}, log}
+	deltas, err := Rescale(logs, 1)
+	require.NoError(t, err)
+	logs[0].apply(t, deltas[0])
+	if got := load(t, logs[0], "a", "b").Lapse(); got != LapseRescale {
+		t.Errorf("the lapse is %q", got)
+	}
+}
+
+func TestLiveChangeOfRouting(t *testing.T) {
+	for _, c := range []struct {
+		producers []uint64
+		floor     uint64
+		lapse     string
+	}{
+		{[]uint64{3, 4}, someOrigin.Sequence, ""},
+		{[]uint64{4}, someOrigin.Sequence + 1, ""},
+		{[]uint64{4}, someOrigin.Sequence, LapseRouting},
+	} {
+		log, token := commitOne(t, someOrigin)
+		m := load(t, log, "a", "b")
+		m.SinkOpened(token)
+		m.Prune(func(origin.Stream) uint64 { return c.floor })
+		m.SetRouting(Routing{Producers: c.producers})
+		if m.Lapse() != c.lapse {
+			t.Errorf("%+v: the lapse is %q", c, m.Lapse())
 		}
 	}
 }

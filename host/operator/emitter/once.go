@@ -34,8 +34,8 @@ type OnceConfig struct {
 	// SourceLapse returns the reason why a source may have delivered rows again under new origins,
 	// or "". It must not wait.
 	SourceLapse func() string
-	// Routing describes the current graph. It must not wait.
-	Routing func() exactlyonce.Routing
+	// Routing describes the current graph, and is nil if the emitter has left it. It must not wait.
+	Routing func() *exactlyonce.Routing
 	// Drained reports whether the producers have no unacknowledged rows. It is called when the
 	// emitter closes, and not on a lane.
 	Drained func() bool
@@ -108,11 +108,14 @@ func (d *onceDriver) load(ctx context.Context) error {
 	c := exactlyonce.Config{
 		StateTag:      crc32.ChecksumIEEE([]byte(e.config.ID + " " + d.config.Generation)),
 		MinGeneration: uint64(osclock.UTC().NS() / int64(time.Millisecond)), Random: rand.Uint32,
-		Routing: d.config.Routing(),
+	}
+	if routing := d.config.Routing(); routing != nil {
+		c.Routing = *routing
 	}
 	loaded := false
 	e.Node().Home().Call(func(*lanes.Lane) {
 		loaded, c.Target = d.machine != nil, e.plan.SinkHash()
+		c.Backfill = e.plan.BackfillHash()
 		for _, in := range e.plan.Inputs {
 			c.Inputs = append(c.Inputs, string(in.Relay.StorageName()))
 		}
@@ -202,7 +205,7 @@ func (d *onceDriver) commitStaged(l *lanes.Lane) {
 	for _, o := range d.e.commit.staged.offers {
 		if len(o.rejected) < len(o.ids) {
 			d.machine.NoteLapse(d.config.SourceLapse())
-			d.machine.SetRouting(d.config.Routing())
+			d.followRouting()
 			d.machine.Prepare()
 			d.advance(l)
 			return
@@ -212,13 +215,29 @@ func (d *onceDriver) commitStaged(l *lanes.Lane) {
 	d.e.commitEnded(l, nil)
 }
 
+func (d *onceDriver) followRouting() {
+	if routing := d.config.Routing(); routing != nil {
+		d.machine.SetRouting(*routing)
+	}
+}
+
+// floor is OnceConfig.Floor for pruning. A stream also ends when a change reroutes its rows, and
+// the machine must learn of that change while it still has their origins.
+func (d *onceDriver) floor(stream origin.Stream) uint64 {
+	floor := d.config.Floor(stream)
+	if floor == origin.Ended {
+		d.followRouting()
+	}
+	return floor
+}
+
 // store writes the changes of the state, unless a write is in flight.
 func (d *onceDriver) store() {
 	e := d.e
 	if d.machine == nil || e.closed {
 		return
 	}
-	d.machine.Prune(d.config.Floor)
+	d.machine.Prune(d.floor)
 	delta := d.machine.BeginStore()
 	if delta == nil {
 		return
@@ -252,7 +271,7 @@ func (d *onceDriver) upkeep(monoNS int64) {
 		c.lineage.Touch(monoNS)
 	}
 	d.machine.NoteLapse(d.config.SourceLapse())
-	d.machine.SetRouting(d.config.Routing())
+	d.followRouting()
 	if !d.stored {
 		d.store()
 	}
@@ -301,9 +320,11 @@ func (d *onceDriver) storeLast(drained bool) {
 	if d.machine == nil || d.config.Failed() != nil {
 		return
 	}
-	d.machine.Prune(d.config.Floor)
 	if drained {
+		d.machine.Prune(d.config.Floor)
 		d.machine.Drained(d.config.Floor)
+	} else {
+		d.machine.Prune(d.floor)
 	}
 	if delta := d.machine.LastDelta(); delta != nil {
 		d.log.Append(delta, func(error) {})

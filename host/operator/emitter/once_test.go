@@ -139,7 +139,7 @@ func (d *destination) run(t *testing.T, cadence model.Commit, use func(*bench)) 
 		b.once = &emitter.OnceConfig{
 			Open:        func(context.Context) (keyed.Log, error) { return d, nil },
 			Floor:       func(origin.Stream) uint64 { return 0 },
-			Routing:     func() exactlyonce.Routing { return exactlyonce.Routing{} },
+			Routing:     func() *exactlyonce.Routing { return nil },
 			Drained:     func() bool { return false },
 			Failed:      func() error { return errEnd }, // every stop is a crash
 			SourceLapse: func() string { return "" },

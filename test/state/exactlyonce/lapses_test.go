@@ -129,6 +129,49 @@ func TestDrainedChangeOfOriginsIsNoLapse(t *testing.T) {
 	s.awaitDelivery(exact)
 }
 
+func TestLiveChangeOfOriginsIsLapse(t *testing.T) {
+	s := serve(t, strings.Replace(copyProgram, "DECODE JSON TO r;", `DECODE JSON TO raw;
+CREATE RELAY raw SCHEMA s BRANCHED BY b;
+CREATE JUNCTION pass FROM raw TO r;`, 1))
+	locked := nodes.Must(os.Create(s.Path("locked")))
+	defer locked.Close()
+	nodes.NoError(t, syscall.Flock(int(locked.Fd()), syscall.LOCK_EX))
+	s.Do("CREATE EMITTER stuck FROM raw TO FILE 'locked' ENCODE JSON")
+	s.send(1, 3)
+	s.awaitDelivery(exact)
+	s.Script("BEGIN; DROP JUNCTION pass; CREATE REORDERER sorter FROM raw BY input.n MAX TIME 10ms TO r; COMMIT;")
+	s.awaitDelivery("at least once (the path to the emitter was changed")
+}
+
+const viewProgram = `CREATE DOMAIN d;
+USE d;
+CREATE TABLE feed (n BIGINT) FROM FILE 'in.ndjson' FOLLOW DECODE JSON;
+CREATE VIEW v AS SELECT n, COUNT(*) AS copies FROM feed GROUP BY n;
+CREATE EMITTER writer FROM v TO FILE 'out-a.ndjson' MODE EXACTLY ONCE ENCODE JSON;
+START;
+`
+
+func TestReturnToFormerSinkIsLapse(t *testing.T) {
+	s := serve(t, viewProgram)
+	s.send(1, 3)
+	s.Apply(strings.Replace(viewProgram, "out-a", "out-b", 1))
+	s.expect(1, 3)
+	s.Script("STOP", "START")
+	s.awaitDelivery(exact)
+	s.Apply(viewProgram)
+	s.expect(1, 3)
+	s.awaitDelivery("at least once (the current rows were sent again")
+}
+
+func TestRebuiltViewIsLapse(t *testing.T) {
+	s := serve(t, viewProgram)
+	s.send(1, 3)
+	s.Apply(strings.Replace(viewProgram, "GROUP BY", "WHERE n > 0 GROUP BY", 1))
+	s.awaitDelivery("at least once (view v reads")
+	s.Do("STOP")
+	nodes.Contains(t, s.Nervix("--domain", "d", "-c", "START AT NOW").Must(t), "what EMITTER writer has written")
+}
+
 func TestAlterMode(t *testing.T) {
 	s := serve(t, strings.Replace(copyProgram, "MODE EXACTLY ONCE", "", 1))
 	for i, mode := range []string{"EXACTLY ONCE", "ACK", "EXACTLY ONCE"} {
@@ -213,4 +256,5 @@ func TestRunNeedsData(t *testing.T) {
 		w.Run(program, "--data", "state").Must(t)
 		nodes.Equal(t, len(w.Rows("out-0.ndjson")), 3)
 	}
+	nodes.Contains(t, w.Run(program, "--data", "other").Stderr, "another data directory")
 }
