@@ -9,6 +9,7 @@ bench-nexmark: build-core bench-out/python/ready $(WITH_FLINK)
 
 bench-jobs: build-core bench-out/python/ready $(WITH_FLINK)
 	bench-out/python/bin/python bench/jobs/measure.py $(COMPARE) $(JOBS_FLAGS)
+	python3 bench/jobs/latency.py $(BIN)/nervixd
 
 bench-out/flink/ready: bench/flink/pom.xml bench/flink/Jobs.java
 	rm -rf $(@D)

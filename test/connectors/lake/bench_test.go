@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"syscall"
 	"testing"
 	"time"
@@ -57,22 +56,26 @@ func BenchmarkParquet(b *testing.B) {
 			dir := b.TempDir()
 			writeOrders(b, dir+"/in.parquet", rows)
 			nodes.WriteFile(b, dir+"/p.nspl", []byte(program(orderFields,
-				"CREATE INGESTOR reader FROM FILE 'in.parquet' MODE ACK PARALLEL MAX 400000 DECODE USING pq "+
+				"CREATE INGESTOR reader FROM FILE 'in.parquet' DECODE USING pq "+
 					"FILTER WHERE input.quantity < 8 TO items INHERIT ALL EXCEPT customer SET customer = upper(input.customer)",
-				"CREATE EMITTER writer FROM items TO FILE 'out' COMMIT EACH 1s MAX SIZE 8MiB ENCODE USING pq "+
-					"FLUSH EACH 100ms MAX BATCH SIZE 1MiB")))
+				"CREATE EMITTER writer FROM items TO FILE 'out' ENCODE USING pq")))
 			b.Run("nervix", func(b *testing.B) {
 				if err := os.RemoveAll(dir + "/out"); err != nil { // -count repeats only this function
 					b.Fatal(err)
 				}
-				measure(b, dir, rows, &firstPeak, nodes.Built().Daemon, "run", "p.nspl")
+				began := time.Now()
+				measure(b, dir, rows, &firstPeak, nodes.Built().Daemon, "run", "p.nspl", "--data", b.TempDir())
+				b.ReportMetric(time.Since(began).Seconds(), "wall-s")
 			})
 			b.Run("duckdb", func(b *testing.B) {
-				seconds, _ := strconv.ParseFloat(python(b, `import time
-db = duckdb.connect(config={"threads": 1})
-start = time.process_time()
+				var seconds, wall float64
+				_, err := fmt.Sscan(python(b, `import time
+db = duckdb.connect()
+start, began = time.process_time(), time.monotonic()
 db.execute("COPY (FROM '%s/in.parquet' SELECT * REPLACE (upper(customer) AS customer) WHERE quantity < 8) TO '%[1]s/duck.parquet'")
-print(time.process_time() - start)`, dir), 64)
+print(time.process_time() - start, time.monotonic() - began)`, dir), &seconds, &wall)
+				nodes.NoError(b, err)
+				b.ReportMetric(wall, "wall-s")
 				report(b, rows, time.Duration(seconds*1e9))
 			})
 			const digest = `print(duckdb.execute("SELECT count(*), sum(hash(n, customer, product, quantity, amount)) FROM '%s/%s'").fetchall())`
