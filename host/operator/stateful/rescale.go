@@ -62,12 +62,16 @@ func Rescale(ctx context.Context, logs []keyed.Log, parallelism int) error {
 	return nil
 }
 
+// rescaler is one call of Rescale. A scan sees only the deltas that the store has merged, so a step must
+// work whether or not it sees what the earlier steps have written.
 type rescaler struct {
 	ctx         context.Context
 	logs        []keyed.Log
 	parallelism int
 	deltas      [][]byte // by subtask; not stored yet
 	bytes       int
+	// streams has the outbox stream that each subtask had before the rescale.
+	streams []origin.Stream
 }
 
 func (r *rescaler) begin() (err error) {
@@ -143,23 +147,37 @@ func (r *rescaler) tagResults() error {
 		if err != nil {
 			return err
 		}
-		if err := r.scanShared(i, tableOutbox, tableOutbox, func(key, value []byte) error {
-			_, _, subkey, err := keyed.SplitEntryKey(key)
-			if err != nil || len(subkey) != 8 {
-				return err
-			} else if stream == 0 {
+		r.streams = append(r.streams, stream)
+		err = r.scanShared(i, tableOutbox, tableOutbox, func(key, value []byte) error {
+			if !isUntaggedResult(key) {
+				return nil
+			}
+			if stream == 0 {
 				return errMalformed
 			}
-			tagged := keyed.EntryKey(keyed.Shared(key[0]), tableOutbox, outboxKey(binary.BigEndian.Uint64(subkey), stream))
-			if err := r.put(i, tagged, value); err != nil {
-				return err
-			}
-			return r.delete(i, key, nil)
-		}); err != nil {
+			// Both changes are in one delta, so a later scan sees exactly one of the two keys.
+			r.deltas[i] = keyed.AppendDeletion(r.deltas[i], key)
+			return r.put(i, r.taggedKey(i, key), value)
+		})
+		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func isUntaggedResult(key []byte) bool {
+	_, table, subkey, err := keyed.SplitEntryKey(key)
+	return err == nil && table == tableOutbox && len(subkey) == 8
+}
+
+// taggedKey returns the key that a scanned entry of a subtask has after tagResults.
+func (r *rescaler) taggedKey(subtask int, key []byte) []byte {
+	if !isUntaggedResult(key) {
+		return key
+	}
+	first := binary.BigEndian.Uint64(key[len(key)-8:])
+	return keyed.EntryKey(keyed.Shared(key[0]), tableOutbox, outboxKey(first, r.streams[subtask]))
 }
 
 // describesSubtask reports whether an entry belongs to its subtask as a whole, whatever its key group.
@@ -207,11 +225,11 @@ func (r *rescaler) copy(from int, key, value []byte) error {
 	if _, table, subkey, _ := keyed.SplitEntryKey(key); table == tableOutbox && len(subkey) > 8 && subkey[8] == asideTag {
 		key = append(slices.Clip(key), byte(from))
 	}
-	return r.put(int(ident.SubtaskOf(key[0], r.parallelism).Index), key, value)
+	return r.put(int(ident.SubtaskOf(key[0], r.parallelism).Index), r.taggedKey(from, key), value)
 }
 
 func (r *rescaler) delete(from int, key, _ []byte) error {
-	r.deltas[from] = keyed.AppendDeletion(r.deltas[from], key)
+	r.deltas[from] = keyed.AppendDeletion(r.deltas[from], r.taggedKey(from, key))
 	return r.added(len(key))
 }
 

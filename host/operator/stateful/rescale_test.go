@@ -3,6 +3,7 @@
 package stateful_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -36,8 +37,34 @@ func (l crashingLog) Append(delta []byte, done func(error)) {
 	l.Log.Append(delta, done)
 }
 
+// unmergedLog never merges its deltas: a scan sees the entries that the log was opened with.
+type unmergedLog struct {
+	keyed.Log
+	keys, values [][]byte
+}
+
+func withoutMerges(t *testing.T, log keyed.Log) keyed.Log {
+	l := &unmergedLog{Log: log}
+	require.NoError(t, log.Scan(nil, nil, false, func(key, value []byte) bool {
+		l.keys = append(l.keys, bytes.Clone(key))
+		l.values = append(l.values, bytes.Clone(value))
+		return true
+	}))
+	return l
+}
+
+func (l *unmergedLog) Scan(from, to []byte, _ bool, yield func(key, value []byte) bool) error {
+	for i, key := range l.keys {
+		inRange := bytes.Compare(key, from) >= 0 && (to == nil || bytes.Compare(key, to) < 0)
+		if inRange && !yield(key, l.values[i]) {
+			break
+		}
+	}
+	return nil
+}
+
 // newSubtasks returns five stopped subtasks of the operator o0, and a function that rescales them and
-// fails after a number of deltas.
+// fails after a number of deltas. If that number is even, the logs merge none of them meanwhile.
 func newSubtasks(t *testing.T, w *nodetest.World) (subtasks []*statefultest.Harness, rescale func(n, deltas int) error) {
 	plan, spec := operatorOf(w.Graph, "o0")
 	for i := range 5 {
@@ -50,7 +77,11 @@ func newSubtasks(t *testing.T, w *nodetest.World) (subtasks []*statefultest.Harn
 		for _, h := range subtasks {
 			opened, _ := h.Disk.Open(t.Context(), 1)
 			defer opened[0].Close()
-			logs = append(logs, crashingLog{opened[0], &deltas})
+			log := opened[0]
+			if deltas%2 == 0 {
+				log = withoutMerges(t, log)
+			}
+			logs = append(logs, crashingLog{log, &deltas})
 		}
 		return stateful.Rescale(t.Context(), logs, n)
 	}
@@ -166,13 +197,18 @@ func sendResults(
 // An operator downstream skips a result that it has applied only if the result has the same origin, and
 // skips one wrongly if a floor has passed it.
 func TestUnacknowledgedResultsKeepTheirOriginsInARescale(t *testing.T) {
+	t.Run("uninterrupted", func(t *testing.T) { checkOriginsInRescales(t, 0) })
+	t.Run("interrupted", func(t *testing.T) { checkOriginsInRescales(t, 6) })
+}
+
+func checkOriginsInRescales(t *testing.T, interruptions int) {
 	const keys = 40
 	w, random := nodetest.New(t, chainText("10s"), 2), rand.New(rand.NewPCG(3, 4))
 	defer w.Close()
 	subtasks, rescale := newSubtasks(t, w)
 	origins, distinct, steps := map[string]origin.Origin{}, map[origin.Origin]bool{}, []int{2, 5, 3, 1}
 	for step, n := range steps {
-		for range 6 {
+		for range interruptions {
 			if err := rescale(1+random.IntN(5), random.IntN(20)); err != nil && !errors.Is(err, errInjected) {
 				t.Fatal(err)
 			}
