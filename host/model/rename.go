@@ -143,7 +143,7 @@ func (c *candidate) withStorageName(def ast.Definition) ast.Definition {
 	if old := c.base.Find(c.now.Ref(def)); old != nil {
 		name = old.Head().StoredAs()
 	} else {
-		name = freeName(def.Head().StoredAs(), func(name ident.Name) bool {
+		name = freeName(c.preferredStorageName(def), func(name ident.Name) bool {
 			return c.base.FindStored(def.DefKind(), name) != nil || c.now.FindStored(def.DefKind(), name) != nil
 		})
 	}

@@ -95,7 +95,7 @@ func StaleSinkWarnings(c catalog.Catalog) (warnings []string) {
 		from := def.(*ast.CreateEmitter).Inputs.From
 		if len(from) == 1 && updatingTable(c, from[0].Relay.Name) != nil {
 			warnings = append(warnings, fmt.Sprintf("the sink of EMITTER %s may keep rows that VIEW %s no longer has; "+
-				"to remove them, drop the emitter, empty its target, and create one with another name",
+				"to remove them, drop the emitter, empty its target, and create it again",
 				def.DefName(), from[0].Relay.Name))
 		}
 	}
@@ -114,6 +114,19 @@ func (c *candidate) needsBackfill(def ast.Definition) bool {
 	}
 	e, ok := def.(*ast.CreateEmitter)
 	return ok && len(e.Inputs.From) == 1 && updatingTable(c.base, e.Inputs.From[0].Relay.Name) != nil
+}
+
+// preferredStorageName returns the storage name of a new object, unless that is taken.
+//
+// A result table forgets the backfill of a dropped emitter only when it next runs. So an emitter that is
+// added to a stopped domain needs a backfillOp that no emitter had during an earlier start.
+func (c *candidate) preferredStorageName(def ast.Definition) ident.Name {
+	name := def.Head().StoredAs()
+	if def.DefKind() != ident.KindEmitter || c.running || c.allStarts() == 0 || !c.needsBackfill(def) {
+		return name
+	}
+	suffix := ident.Name(fmt.Sprintf("~s%d", c.allStarts()))
+	return name[:min(len(name), ident.MaxNameBytes-len(suffix))] + suffix
 }
 
 // with returns a fingerprint that also covers something that the definition does not refer to.

@@ -93,6 +93,24 @@ func TestNewEmittersAndQueriesInACluster(t *testing.T) {
 	nodes.Equal(t, strings.Join(strings.Fields(w.Exec("d", top)), ""), want)
 }
 
+func TestEmitterRecreatedWhileStoppedGetsBackfill(t *testing.T) {
+	t.Parallel()
+	const keys = 5
+	const emitter = "CREATE EMITTER e FROM v TO FILE 'out' ENCODE JSON;"
+	w := nodes.NewWorkspace(t)
+	feed(w, keys)
+	w.Serve()
+	w.Apply(totals)
+	for range 3 {
+		w.Write("out", "")
+		w.Exec("d", emitter)
+		w.Exec("d", "START")
+		nodes.Poll(t, "the file has the totals", func() bool { return hasTotals(t, w.Path("out"), keys, 1) })
+		w.Exec("d", "STOP")
+		w.Exec("d", "DROP EMITTER e")
+	}
+}
+
 func TestQueries(t *testing.T) {
 	t.Parallel()
 	w := nodes.NewWorkspace(t)
