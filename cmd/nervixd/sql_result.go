@@ -17,7 +17,6 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/engine"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/session/script"
@@ -94,7 +93,7 @@ func (s *sqlRun) resultOptions(table bool) resultset.Options {
 	for i, f := range s.Schema.Fields {
 		index[f.Name.Name] = i
 		o.Columns = append(o.Columns, resultset.Column{
-			Name: cmp.Or(f.ExternalName, string(f.Name.Name)), Hidden: o.Snapshot, Binary: f.Type.Scalar == types.Bytes,
+			Name: cmp.Or(f.ExternalName, string(f.Name.Name)), Hidden: o.Snapshot, Type: f.Type,
 		})
 	}
 	for _, c := range s.Plan.Columns { // all but _op and _copy

@@ -10,6 +10,8 @@ import (
 	"iter"
 	"math"
 	"strconv"
+
+	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
 // A member is the JSON text of a value and, in an object, of its key.
@@ -79,7 +81,7 @@ const (
 )
 
 // append adds a value, which is nil for null, to a key that sorts by its bytes.
-func (k SortKey) append(key, value []byte, isBinary bool) []byte {
+func (k SortKey) append(key, value []byte, t types.Type) []byte {
 	switch {
 	case value == nil && k.NullsFirst:
 		return append(key, 0)
@@ -87,7 +89,7 @@ func (k SortKey) append(key, value []byte, isBinary bool) []byte {
 		return append(key, math.MaxUint8)
 	}
 	start := len(key)
-	key = appendValue(key, value, isBinary)
+	key = appendValue(key, value, t)
 	if k.Descending {
 		invert(key[start:])
 	}
@@ -102,21 +104,26 @@ func invert(b []byte) {
 
 // appendValue appends an encoding that keeps the order and is no prefix of another. Times sort as text,
 // because all are in UTC, and the + of their offset precedes the point and the digits.
-func appendValue(key, value []byte, isBinary bool) []byte {
+func appendValue(key, value []byte, t types.Type) []byte {
 	switch {
 	case value[0] == 'n':
 		return append(key, tagNull)
 	case isNumber(value):
 		return appendNumber(key, value)
-	case value[0] == '[' || value[0] == '{':
+	case t.Scalar == types.Struct:
+		return appendStruct(append(key, tagValue), value, t.Members)
+	case t.IsNested():
 		key = append(key, tagValue)
 		for m := range members(value) {
-			key = appendValue(key, m.value, isBinary)
+			if t.Scalar == types.Map {
+				key = appendValue(key, m.key, types.Of(types.String))
+			}
+			key = appendValue(key, m.value, t.Item())
 		}
 		return append(key, tagEnd)
 	}
 	text := unquote(value)
-	if isBinary {
+	if t.Scalar == types.Bytes {
 		text, _ = base64.StdEncoding.AppendDecode(nil, text) // the encoder has written it
 	}
 	key = append(key, tagValue)
@@ -127,6 +134,25 @@ func appendValue(key, value []byte, isBinary bool) []byte {
 		}
 	}
 	return append(key, 0, 0)
+}
+
+// appendStruct appends every declared member. The object has them in that order, but omits the nulls.
+func appendStruct(key, object []byte, declared []types.Member) []byte {
+	for m := range members(object) {
+		name := string(unquote(m.key))
+		for len(declared) > 0 && declared[0].Name != name {
+			key = append(key, tagNull)
+			declared = declared[1:]
+		}
+		if len(declared) > 0 {
+			key = appendValue(key, m.value, declared[0].Type)
+			declared = declared[1:]
+		}
+	}
+	for range declared {
+		key = append(key, tagNull)
+	}
+	return key
 }
 
 // appendNumber appends the sign, the decimal exponent and the significant digits, which is exact for

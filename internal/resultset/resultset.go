@@ -11,6 +11,8 @@ import (
 	"io"
 	"math"
 	"sync"
+
+	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
 // A Column is a key of the rows.
@@ -18,8 +20,8 @@ type Column struct {
 	Name string
 	// Hidden columns are not printed.
 	Hidden bool
-	// Binary means that strings are base64, and sort by the bytes that they encode.
-	Binary bool
+	// Type decides how the JSON of a value sorts.
+	Type types.Type
 }
 
 // A SortKey orders the rows by the column with an index.
@@ -95,7 +97,7 @@ func (p *Printer) add(line []byte) (more bool, err error) {
 	}
 	p.key = p.key[:0]
 	for _, k := range p.options.Order {
-		p.key = k.append(p.key, p.row[k.Column].value, p.options.Columns[k.Column].Binary)
+		p.key = k.append(p.key, p.row[k.Column].value, p.options.Columns[k.Column].Type)
 	}
 	return true, p.sorter.add(p.key, line)
 }

@@ -3,14 +3,14 @@
 package resultset
 
 import (
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/test/kit/require"
 )
-
-import "math/rand/v2"
 
 func render(t *testing.T, o Options, lines ...string) string {
 	t.Helper()
@@ -24,11 +24,18 @@ func render(t *testing.T, o Options, lines ...string) string {
 
 func TestOrder(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
+	integer, binary := types.Of(types.I64), types.Of(types.Bytes)
+	typeOf := map[string]types.Type{
+		"lists": types.ListOf(integer), "binary": binary, "maps": types.MapOf(binary),
+		"structs": types.StructOf(types.Member{Name: "a", Type: integer}, types.Member{Name: "b", Type: integer}),
+	}
 	for name, ascending := range map[string]string{
 		"numbers": `-1e300 -10 -9.5 -9 -0.011 -0.01 -0.0 5e-324 0.09 1 1.50 9007199254740992 9007199254740993 1e+21`,
 		"strings": `"" "\u0000" "\n" "\"," "A" "a" "a\u0000" "a}" "é"`,
 		"times":   `"2026-01-01T00:00:00+00:00" "2026-01-01T00:00:00.100+00:00" "2026-01-01T00:00:00.100001+00:00"`,
 		"lists":   `[] [2] [2,-1] [2,null] [10]`,
+		"structs": `{"a":1,"b":5} {"a":1} {"a":2,"b":1} {"b":0} {}`,
+		"maps":    `{} {"a":"aA=="} {"a":"0A=="} {"a":null} {"b":"AA=="}`,
 		"truth":   `false true`,
 		"binary":  `"AA==" "aA==" "0A==" "/w=="`,
 	} {
@@ -48,7 +55,7 @@ func TestOrder(t *testing.T) {
 			want := strings.Join(lines, "\n") + "\n"
 			random.Shuffle(len(lines), func(i, j int) { lines[i], lines[j] = lines[j], lines[i] })
 			for _, memory := range []int{150, 1 << 20} {
-				o := Options{Columns: []Column{{Name: "v", Binary: name == "binary"}}, Order: []SortKey{key}, SortBytes: memory}
+				o := Options{Columns: []Column{{Name: "v", Type: typeOf[name]}}, Order: []SortKey{key}, SortBytes: memory}
 				if got := render(t, o, lines...); got != want {
 					t.Errorf("%s by %+v in %d bytes:\n%s", name, key, memory, got)
 				}
