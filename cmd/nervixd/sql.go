@@ -42,8 +42,9 @@ sorts any result. Over other sources, or with --changes, it prints each insert,
 update and delete. With --data, the next run reads only new input: an updating
 query then prints all its rows, and an append-only query the new ones.
 
-The summary goes to standard error. After a query it is printed only if input
-was skipped, or with --verbose or --format. Exit codes are those of nervixd run.`
+The summary goes to standard output, or to standard error if a query or an
+emitter prints rows. After a query it is printed only if input was skipped, or
+with --verbose or --format. Exit codes are those of nervixd run.`
 
 type sqlOptions struct {
 	runOptions
