@@ -241,3 +241,10 @@ func TestTemporaryStateIsWrittenBeforeAPause(t *testing.T) {
 	h.Feed(0, statefultest.Row{Values: "7"})
 	expect(t, h)
 }
+
+func TestExtremesIgnoreEarlyRetractions(t *testing.T) {
+	h := start(t, "n I64, _weight I64", "UNBRANCHED", "COMPUTE min(n)", "_1 I64 OPTIONAL", 1)
+	expect(t, h, null+"|1")
+	h.Feed(0, statefultest.Row{Values: "5|2"}, statefultest.Row{Values: "1|-1"})
+	expect(t, h, "5|1", null+"|-1")
+}

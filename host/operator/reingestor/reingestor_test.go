@@ -13,6 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 )
@@ -150,4 +153,36 @@ func TestBufferedRowsAreAliveAndFailAtTheEnd(t *testing.T) {
 			t.Error("no sign of life")
 		}
 	})
+}
+
+func TestLocalKeyKeepsRowsInTheirSubtask(t *testing.T) {
+	const text = `plain TO partial INHERIT ALL BRANCHED BY own SET _local = -1;
+		CREATE SCHEMA own (_local I64); CREATE BRANCH own SCHEMA own TTL NONE;
+		CREATE RELAY partial SCHEMA row BRANCHED BY own;`
+	// check sends a row through a subtask. Only a generated reingestor may replace its key.
+	check := func(subtask ident.Subtask, generated *ast.Generated) {
+		run(t, text, func(t *testing.T, w *nodetest.World, r *Reingestor) {
+			r.Subtask = subtask
+			r.Plan.Definition.Head().Generated = generated
+			reader := w.Reader("partial")
+			w.Publish("plain", nil, nil, "a|1|1")
+			pass()
+			want := w.Key("partial", "-1")
+			for n := 0; generated != nil; n++ {
+				want = w.Key("partial", fmt.Sprint(n))
+				if ident.SubtaskOf(batch.Group{Key: want, Hash: uint32(want.Hash)}.KeyGroup(), subtask.Parallelism()) == subtask {
+					break
+				}
+			}
+			if seen := reader.Seen(); len(seen) != 1 || seen[0].Key != want.Text {
+				t.Errorf("subtask %v sent %v, want the key %s", subtask, seen, want.Text)
+			}
+		})
+	}
+	check(ident.NewSubtask(1, 2), nil)
+	for _, parallelism := range []int{1, 3, ident.MaxParallelism} {
+		for index := range parallelism {
+			check(ident.NewSubtask(index, parallelism), &ast.Generated{Owner: ast.Object{Kind: ident.KindView, Name: "v"}})
+		}
+	}
 }

@@ -218,3 +218,20 @@ func TestChangesWaitForTheOutbox(t *testing.T) {
 	feed(row(1, 40, -1), row(1, 30, -1), row(1, 50, 1), row(1, 40, 1)) // no delete while a weight is negative
 	next("update|1|50").Settle()
 }
+
+func TestReturningReaderGetsAnotherBackfill(t *testing.T) {
+	w, plan := build(t, false)
+	h := statefultest.New(t, w, &plan.Node, resulttable.Spec(plan), 1)
+	h.Feed(0, row(0, 0, 1))
+	h.Take("out")
+	for round := range 2 {
+		returning := addReader(h, plan, nil)[0]
+		h.Restart(1)
+		returning.fold(t, h.Take("out"))
+		if len(returning.rows) != 1 {
+			t.Fatalf("round %d: the reader has %v", round, returning.rows)
+		}
+		h.Spec = resulttable.Spec(plan)
+		h.Restart(1)
+	}
+}
