@@ -227,6 +227,19 @@ func dateDiff(c *compiler, args []*value) *value {
 	return c.apply("date_diff(@1, date_trunc(@4, @2), date_trunc(@4, @3))", append(args, boundary)...)
 }
 
+// dateSub counts the whole units between two times. Unlike in NSPL's date_diff, a month from January 31 is
+// complete on the last day of February.
+func dateSub(c *compiler, args []*value) *value {
+	unit, start, end := args[0], args[1], args[2]
+	if unit.text != "month" && unit.text != "quarter" && unit.text != "year" {
+		return c.apply("date_diff(@1, @2, @3)", args...)
+	}
+	boundaries := dateDiff(c, args)
+	reached := c.apply("date_add(@1, @2, @3)", unit, boundaries, start)
+	const whole = "(@1 + CASE WHEN @1 > 0 AND @2 > @3 THEN -1 WHEN @1 < 0 AND @2 < @3 THEN 1 ELSE 0 END)"
+	return c.apply(whole, boundaries, reached, end)
+}
+
 // timeBucket counts its intervals from the first Monday, or the first month, of the year 2000.
 func timeBucket(c *compiler, args []*value) *value {
 	width, t := args[0], args[1]

@@ -110,7 +110,7 @@ var functions = []function{
 	{"date_part datepart", "u*", func(c *compiler, args []*value) *value { return c.datePart(args[0].text, args[1]) }},
 	{"date_trunc datetrunc", "ut", template("date_trunc(@1, @2)")},
 	{"date_diff datediff", "utt", dateDiff},
-	{"date_sub datesub timestampdiff", "utt", template("date_diff(@1, @2, @3)")},
+	{"date_sub datesub timestampdiff", "utt", dateSub},
 	{"date_add", "t*", asOperator("+")},
 	{"timestampadd dateadd", "uit", template("date_add(@1, @2, @3)")},
 	{"time_bucket", "*t", timeBucket},

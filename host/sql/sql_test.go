@@ -105,6 +105,7 @@ var plans = []struct {
 	has, lacks            string
 }{
 	{query: "SELECT m FROM (SELECT n + 1 AS m, upper(s) FROM a) WHERE m > 2", lacks: "upper"},
+	{query: "SELECT date_sub('months', t, DATE '2024-02-29') FROM a", has: "date_add('month'"},
 	{query: "SELECT count(*) FROM a", operators: "AGGREGATOR, RESULT TABLE"},
 	{query: "SELECT * FROM totals", operators: "AGGREGATOR, RESULT TABLE", key: "k", unbounded: true, has: "JUNCTION"},
 	{query: "SELECT total FROM totals", operators: "AGGREGATOR, RESULT TABLE", key: "total _copy", unbounded: true},
