@@ -95,7 +95,7 @@ def measure(db: duckdb.DuckDBPyConnection, job: jobs.Job, args: argparse.Namespa
                 expected = digest(db, job, Path("duckdb.ndjson"))
             elif turn == 0 and digest(db, job, OUTPUT, job.key if form == "SQL" else "") != expected:
                 sys.exit(f"{form}: {OUTPUT.resolve()} differs from DuckDB's result")
-    return {form: Usage(*map(statistics.median, zip(*usages))) for form, usages in runs.items()}
+    return {form: Usage(*(statistics.median(values) for values in zip(*usages))) for form, usages in runs.items()}
 
 
 def compare(peer: Usage, ours: Usage) -> str:

@@ -36,7 +36,7 @@ const mode = " MODE EXACTLY ONCE RETRY POLICY BACKOFF 50ms MAX 1s "
 type destination struct {
 	name, sink string
 	rejects    bool // rows without a tag
-	// read returns the numbers of all rows. If it is nil, testdata/lake.py reads them.
+	// read returns the numbers of all rows. If it is nil, testdata/destinations.py reads them.
 	read func(*fixture) string
 }
 
@@ -201,7 +201,7 @@ CREATE CLIENT lake TYPE ICEBERG_REST CONFIG {'uri' = '%s', 'warehouse' = 's3://$
 }
 
 func (s *scenario) lakeClient(command ...string) {
-	arguments := []string{"testdata/lake.py", s.s3.URL, s.s3.Catalog, s.s3.User, s.s3.Password, s.name}
+	arguments := []string{"testdata/destinations.py", s.s3.URL, s.s3.Catalog, s.s3.User, s.s3.Password, s.name}
 	nodes.Pipe(s.t, "", servers.Python(s.t), append(arguments, command...)...)
 }
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The independent client for S3 and Iceberg.
 
-Usage: lake.py URL CATALOG USER PASSWORD NAME create | read DIRECTORY
+Usage: destinations.py URL CATALOG USER PASSWORD NAME create | read DIRECTORY
 
 `create` makes the bucket NAME and the table ns.rows in the table bucket NAME-tables. `read` copies the
 bucket to DIRECTORY, and writes the column n of each destination to DIRECTORY/FORMAT.txt.
