@@ -238,7 +238,8 @@ func TestCaptureMisconfiguration(t *testing.T) {
 	c.session.Do("START;")
 	c.insert(1, 3000)
 	c.awaitRows(3000)
-	c.want(c.sessions("pid IN (SELECT pid FROM pg_stat_ssl WHERE ssl)"), "1")
+	c.want(c.sessions("backend_type = 'walsender' AND pid IN (SELECT pid FROM pg_stat_ssl WHERE ssl)"), "1")
+	c.want(c.sessions("pid IN (SELECT pid FROM pg_stat_ssl WHERE NOT ssl)"), "0")
 }
 
 // The sink is blocked inside a transaction of many windows. The slot must keep that transaction, and a
