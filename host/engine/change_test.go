@@ -352,7 +352,7 @@ func TestFailedReplacementLosesNoRow(t *testing.T) {
 		bubble(t, func(n *node) {
 			n.otherSinks()
 			src, builds := n.source("probes"), 0
-			emitters := emitterKind(Config{})
+			emitters := n.e.kinds[ident.KindEmitter]
 			emitters.build = func(s site) (runner, error) {
 				if builds++; builds != 3 { // the third replaces "sink"
 					return buildEmitter(s)
