@@ -26,8 +26,10 @@ func (in *injector) replaceReplica() ident.Node {
 	former := sh.Replicas[0].Node
 	in.slowCatchUp(sh.Owner())
 	in.crash(former)
-	if !in.acknowledges(time.Minute) || !in.acknowledges(time.Minute) {
-		in.checker.failf("no replica replaced %v", former)
+	for range 2 { // the first write may have reached the former replica
+		if !in.acknowledges(time.Minute) {
+			in.checker.failf("no replica replaced %v", former)
+		}
 	}
 	in.restart(former)
 	return in.shard().Replicas[0].Node
