@@ -192,6 +192,12 @@ func (o *Operator) Reconfigure(next *model.Node, spec Spec) {
 	o.setRouteGrowth(next)
 	o.branching.Store(next.Branch)
 	o.spec.Store(&spec)
+	// A new Differ may have rows to send. The operator must be busy even before its lanes run again.
+	o.mu.Lock()
+	for _, u := range o.units {
+		u.status.differing = u.status.started && u.changes != nil
+	}
+	o.mu.Unlock()
 	o.Wake()
 }
 
