@@ -16,7 +16,8 @@ func TestEveryKindOfTheLanguageRuns(t *testing.T) {
 		if row.build == nil || row.compare == nil || row.reconfigure == nil && !recreated {
 			t.Errorf("%s has no line in kinds.go", k)
 		}
-		if (row.backend != nil) != (k.State != ast.Stateless) {
+		stores := k.State != ast.Stateless || k.Kind == ident.KindEmitter // under MODE EXACTLY ONCE
+		if (row.backend != nil) != stores {
 			t.Errorf("the line of %s in kinds.go does not fit the State in its row of ast.Kinds", k)
 		}
 		if i > 0 && ast.Kinds[i-1].Kind >= k.Kind {
