@@ -55,10 +55,14 @@ func (a *aggregation) twoStages(c *compiler, s *stream, w *windowing, calls []*c
 	}
 	results := make([]*value, len(calls))
 	for i, one := range calls {
-		switch one.function {
-		case "count":
+		switch {
+		case one.function == "sum" && one.result.typ.Scalar.Integer():
+			// A partial sum that overflowed would be dropped, and the total would be that of the others.
+			wide := types.DecimalOf(38, 0)
+			results[i] = c.cast(merged(one, "sum", wide, []*value{c.cast(one.operands[0], wide)}), one.result.typ)
+		case one.function == "count":
 			results[i] = c.apply("coalesce(@1, 0)", merged(one, "count", integerType, one.operands))
-		case "avg":
+		case one.function == "avg":
 			x := []*value{c.cast(one.operands[0], doubleType)}
 			sum, count := merged(one, "sum", doubleType, x), merged(one, "count", integerType, x)
 			results[i] = c.apply("@1 / CAST(nullif(@2, 0) AS F64)", sum, count)

@@ -123,7 +123,7 @@ func (m *machine) EmitChange(s *stateful.Step, _ keyed.Branch, key []byte) {
 	s.State.Put(m.branch, entries, key, m.encoded)
 }
 
-// emitDifference tells all readers that row replaces old. Either may be empty.
+// emitDifference reports to all readers that row replaces old. Either may be empty.
 func (m *machine) emitDifference(s *stateful.Step, old, row []byte) {
 	switch {
 	case bytes.Equal(old, row):

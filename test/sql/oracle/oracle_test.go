@@ -59,7 +59,7 @@ func TestRandomQueries(t *testing.T) {
 // The subtasks of a parallel table aggregate their own files, also when they are rescaled after a kill.
 func TestPreAggregation(t *testing.T) {
 	const calls = "count(*) AS c1, count(s) AS c2, sum(d) AS c3, avg(n) AS c4, min(s) AS c5, max(t) AS c6, " +
-		"sum(x) FILTER (WHERE p) AS c7"
+		"sum(x) FILTER (WHERE p) AS c7, sum(n) AS c8"
 	for seed := range soak.Seeds(2, 50) {
 		trial := newTrial(t, seed, 120)
 		trial.files = 4
