@@ -6,6 +6,7 @@ import (
 	"encoding/csv"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -171,6 +172,30 @@ func TestDecode(t *testing.T) {
 	for _, c := range decodings {
 		if got := show(readStream(t, bind(t, c.options, c.fields), c.input)); !matches(got, c.want) {
 			t.Errorf("%q:\n%s\nwant\n%s", c.input, got, c.want)
+		}
+	}
+}
+
+// One quote in a batch makes all its rows take the general path.
+func TestPlainRowsEqualGeneralRows(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	values := []string{"", "0", "7", "300", "-4", "1234567", "12345678", "123456789", "5.0", "a", "a longer piece of text"}
+	for _, fields := range []string{"a I64", "b U8?, a STRING", "a I32?, c I64, z I64?", "c F64, b I64?"} {
+		for _, names := range []string{"a,b,c", "c,b,a,d,e"} {
+			rows := []string{names}
+			for range 2000 {
+				row := make([]string, 1+r.IntN(6))
+				for i := range row {
+					row[i] = values[r.IntN(len(values))]
+				}
+				rows = append(rows, strings.Join(row, ","))
+			}
+			p := bind(t, header, fields)
+			plain, general := decode(t, p, []byte(names), rows...), decode(t, p, []byte(names), append(rows, `"`)...)
+			general.Rejects = general.Rejects[:len(general.Rejects)-1]
+			if plain.Len() == 0 || show(plain) != show(general) {
+				t.Errorf("%s from %s: the %d plain rows differ from the %d others", fields, names, plain.Len(), general.Len())
+			}
 		}
 	}
 }

@@ -88,12 +88,20 @@ func (d *decoder) decode(payloads *array.Binary, rows []int32, count int, out *c
 	values, base := payloads.ValueBytes(), offsets[0]
 	all := values[offsets[first]-base : offsets[last+1]-base]
 	d.ascii, d.oneLine = isASCII(all), bytes.IndexByte(all, '\n') < 0
+	read := d.plainColumns(all)
 	for n := range int32(count) {
 		if rows != nil {
 			n = rows[n]
 		}
 		// The capacity lets the scan load whole words at the end of a row.
 		row := values[offsets[n]-base : offsets[n+1]-base : len(values)]
+		if read != nil {
+			if d.plainRow(row, read) {
+				out.Rows = append(out.Rows, n)
+				continue
+			}
+			d.columns.Truncate(len(out.Rows))
+		}
 		if d.row(row) {
 			out.Rows = append(out.Rows, n)
 			continue

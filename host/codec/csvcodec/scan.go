@@ -67,7 +67,12 @@ func shortDigits(text []byte) (v uint64, ok bool) {
 	if uint(len(text)-1) >= 8 || cap(text) < 8 {
 		return 0, false
 	}
-	v = (load(text, 0) ^ zeros) << (64 - 8*uint(len(text)))
+	return leadingDigits(load(text, 0), len(text))
+}
+
+// leadingDigits returns the value of the first 1 to 8 bytes of a word, if they are decimal digits.
+func leadingDigits(word uint64, size int) (v uint64, ok bool) {
+	v = (word ^ zeros) << ((64 - 8*uint(size)) & 63)
 	ok = ((v+0x7676767676767676)|v)&highs == 0
 	v = v*10 + v>>8
 	return (v&0x000000ff000000ff*0x000f424000000064 + v>>16&0x000000ff000000ff*0x0000271000000001) >> 32, ok
