@@ -48,8 +48,12 @@ const (
 	slotsOffset  = weightOffset + 8
 )
 
-// warmRuns is how many groups are loaded into the CPU cache together.
-const warmRuns = 64
+// A block is runs whose lookups are made together. A step can yield only between blocks, so the slots of
+// one take at most blockBytes.
+const (
+	blockRuns  = 256
+	blockBytes = 64 << 10
+)
 
 // Spec returns the description of an aggregator for the driver.
 func Spec(plan *model.Aggregator) stateful.Spec {
@@ -65,6 +69,9 @@ func Spec(plan *model.Aggregator) stateful.Spec {
 type machine struct {
 	plan         *model.Aggregator
 	accumulators []accumulator
+	// detailed are the accumulators that may have details, and distinct those with DISTINCT.
+	detailed []accumulator
+	distinct []*distinct
 	// offsets has the start of each slot, followed by slotsEnd.
 	offsets  []int
 	slotsEnd int
@@ -78,6 +85,7 @@ type machine struct {
 	late       stateful.LateRows
 	keyColumns []arrow.Array
 	encoder    rowcodec.Encoder
+	lookups    keyed.KeyList
 	keys       []byte
 	rows       []uint32
 	runs       []run
@@ -97,6 +105,12 @@ func newMachine(plan *model.Aggregator) *machine {
 	for i, a := range plan.Accumulators {
 		made := newAccumulator(plan, i)
 		m.accumulators = append(m.accumulators, made)
+		if d, ok := made.(*distinct); ok {
+			m.distinct = append(m.distinct, d)
+		}
+		if a.Kind != model.ValueCount && (a.Set == nil || !a.Set.Fixed()) {
+			m.detailed = append(m.detailed, made)
+		}
 		m.slotsEnd += made.slotSize()
 		m.offsets = append(m.offsets, m.slotsEnd)
 		m.sorts = m.sorts || a.Set != nil && !a.Set.Fixed()
@@ -121,18 +135,25 @@ func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
 	if m.sorts {
 		m.mergeRuns()
 	}
-	for i, r := range m.runs {
-		if i > 0 && s.ShouldYield() {
-			s.Postponed = append(s.Postponed, m.rows[r.first:]...)
+	size := min(max(blockBytes/m.slotsEnd, 1), blockRuns)
+	if m.sorts {
+		size = 1
+	}
+	for block := range slices.Chunk(m.runs, size) {
+		if block[0].first > 0 && s.ShouldYield() {
+			s.Postponed = append(s.Postponed, m.rows[block[0].first:]...)
 			return
 		}
-		if i%warmRuns == 0 {
-			for _, next := range m.runs[i:min(i+warmRuns, len(m.runs))] {
-				s.State.Hint(next.branch, groups, m.keyOf(next))
-			}
-			s.State.Warm()
+		for _, d := range m.distinct {
+			d.findChanges(s, m, block)
 		}
-		m.apply(s, r)
+		m.lookups.Reset(groups)
+		for i := range block {
+			m.lookups.End(append(m.lookups.Begin(block[i].branch), m.keyOf(&block[i])...))
+		}
+		for i := range block {
+			m.apply(s, &block[i], i)
+		}
 	}
 }
 
@@ -167,7 +188,7 @@ func pick(dst, columns []arrow.Array, fields []int) []arrow.Array {
 	return dst
 }
 
-func (m *machine) keyOf(r run) []byte { return m.keys[r.keyFrom:r.keyTo] }
+func (m *machine) keyOf(r *run) []byte { return m.keys[r.keyFrom:r.keyTo] }
 
 // findRuns rejects the rows that are late or invalid, and divides the others into runs.
 func (m *machine) findRuns(s *stateful.Step, in *stateful.Input) {
@@ -187,47 +208,51 @@ func (m *machine) findRuns(s *stateful.Step, in *stateful.Input) {
 		from := len(m.keys)
 		m.keys = stateful.ShortenKey(m.encoder.AppendShortKey(m.keys, row), from)
 		m.rows = append(m.rows, uint32(row))
-		m.addRun(run{branch: b, keyFrom: from, keyTo: len(m.keys), first: len(m.rows) - 1, end: len(m.rows)})
+		m.addRun(b, from, len(m.keys), 1)
 	}
 	s.Refuse(refused)
 }
 
-// addRun appends a run whose rows follow those of the last one, or extends that if it has the same group.
-func (m *machine) addRun(r run) {
-	if n := len(m.runs) - 1; n >= 0 && m.runs[n].branch == r.branch && bytes.Equal(m.keyOf(m.runs[n]), m.keyOf(r)) {
-		m.runs[n].end = r.end
-	} else {
-		m.runs = append(m.runs, r)
+// addRun appends a run for the last rows of m.rows, or extends the previous run if that has the same group.
+func (m *machine) addRun(b keyed.Branch, keyFrom, keyTo, rows int) {
+	n := len(m.runs)
+	if n == 0 || m.runs[n-1].branch != b || !bytes.Equal(m.keyOf(&m.runs[n-1]), m.keys[keyFrom:keyTo]) {
+		m.runs = slices.Grow(m.runs, 1)[:n+1]
+		r := &m.runs[n]
+		r.branch, r.keyFrom, r.keyTo, r.first = b, keyFrom, keyTo, len(m.rows)-rows
 	}
+	m.runs[len(m.runs)-1].end = len(m.rows)
 }
 
 // mergeRuns joins the runs of each group, keeping the order of its rows.
 func (m *machine) mergeRuns() {
 	runs, rows := m.runs, slices.Clone(m.rows)
 	slices.SortFunc(runs, func(a, b run) int {
-		if order := bytes.Compare(m.keyOf(a), m.keyOf(b)); order != 0 {
+		if order := bytes.Compare(m.keyOf(&a), m.keyOf(&b)); order != 0 {
 			return order
 		}
 		return a.first - b.first
 	})
 	m.runs, m.rows = m.runs[:0], m.rows[:0]
 	for _, r := range runs {
-		first := len(m.rows)
 		m.rows = append(m.rows, rows[r.first:r.end]...)
-		r.first, r.end = first, len(m.rows)
-		m.addRun(r)
+		m.addRun(r.branch, r.keyFrom, r.keyTo, r.end-r.first)
 	}
 }
 
-// apply adds a run to its group. The details come first, because adding an entry invalidates the group's.
-func (m *machine) apply(s *stateful.Step, r run) {
+// apply adds a run to its group, whose key is at the given index of m.lookups. The details come first,
+// because adding an entry invalidates the group's.
+func (m *machine) apply(s *stateful.Step, r *run, lookup int) {
 	rows, weights := m.rows[r.first:r.end], m.batch.weights
 	g := m.selectGroup(s, r.branch, m.keyOf(r))
-	for _, a := range m.accumulators {
+	for _, a := range m.detailed {
 		a.addDetails(g, rows, weights)
 	}
-	m.keyRow = m.encoder.AppendRow(m.keyRow[:0], int(rows[0]))
-	entry, created := m.open(g, m.keyRow)
+	entry, existed := s.State.(*keyed.Tables).UpdateAt(&m.lookups, lookup)
+	if !existed {
+		m.keyRow = m.encoder.AppendRow(m.keyRow[:0], int(rows[0]))
+		entry, _ = m.open(g, m.keyRow)
+	}
 	if len(entry) <= m.slotsEnd {
 		s.Err = rowcodec.ErrMalformed
 		return
@@ -248,7 +273,7 @@ func (m *machine) apply(s *stateful.Step, r run) {
 	if m.batch.times[rows[0]] <= m.batch.horizon {
 		entry[0] |= flagPlausible
 	}
-	if created {
+	if !existed {
 		s.State.SetTimer(keyed.Timer{Clock: keyed.EventTime, At: m.batch.ends[rows[0]], Branch: g.branch, Subkey: g.key})
 	}
 }

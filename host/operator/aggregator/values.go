@@ -3,10 +3,12 @@
 package aggregator
 
 import (
+	"encoding/binary"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
 
@@ -74,9 +76,9 @@ func (e *extremes) appendResult(dst []byte, g *group, _ []byte, call *model.Aggr
 type distinct struct {
 	accumulator
 	seen values
-	// rows are those that the last call of addDetails passed on. weights is indexed by row.
-	rows    []uint32
+	// weights has, by row, 1 if its value appeared, -1 if it disappeared, and otherwise 0.
 	weights stateful.Weights
+	rows    []uint32 // working memory
 }
 
 func (d *distinct) load(in *operands) {
@@ -90,31 +92,72 @@ func (d *distinct) release() {
 	d.seen.release()
 }
 
-func (d *distinct) addDetails(g *group, rows []uint32, weights stateful.Weights) {
+// findChanges records the values of some runs, and sets the weights of their rows. It precedes addDetails.
+func (d *distinct) findChanges(s *stateful.Step, m *machine, runs []run) {
+	m.lookups.Reset(details)
 	d.rows = d.rows[:0]
-	for _, row := range rows {
-		if d.seen.encoder.HasNull(int(row)) {
-			continue
-		}
-		prefix := g.detail(d.seen.tag)
-		g.subkey = stateful.ShortenKey(d.seen.encoder.AppendShortKey(prefix, int(row)), len(prefix))
-		if weights == nil { // nothing is retracted, so a repeated value needs no write
-			if _, seen := g.step.State.Get(g.branch, details, g.subkey); seen {
+	for i := range runs {
+		r := &runs[i]
+		for _, row := range m.rows[r.first:r.end] {
+			d.weights[row] = 0
+			if d.seen.encoder.HasNull(int(row)) {
 				continue
 			}
-		}
-		weight := weights.At(int(row))
-		before := g.addWeight(weight, nil)
-		if (before > 0) != (before+weight > 0) {
+			prefix := binary.AppendUvarint(append(m.lookups.Begin(r.branch), m.keyOf(r)...), d.seen.tag)
+			m.lookups.End(stateful.ShortenKey(d.seen.encoder.AppendShortKey(prefix, int(row)), len(prefix)))
 			d.rows = append(d.rows, row)
+			if m.lookups.Full() {
+				d.record(s, m)
+			}
+		}
+	}
+	d.record(s, m)
+}
+
+// record adds d.rows to the details in m.lookups, and empties both.
+func (d *distinct) record(s *stateful.Step, m *machine) {
+	state := s.State.(*keyed.Tables)
+	var buffer [8]byte
+	for i, row := range d.rows {
+		before, weight := int64(0), m.batch.weights.At(int(row))
+		if weight == 0 {
+			continue
+		}
+		if _, created := state.InsertAt(&m.lookups, i, appendInt(buffer[:0], weight)); !created {
+			if m.batch.weights == nil { // nothing is retracted, so a repeated value needs no write
+				continue
+			}
+			b, subkey := m.lookups.At(i)
+			g := group{step: s, branch: b, subkey: subkey}
+			before = g.addWeight(weight, nil)
+		}
+		if (before > 0) != (before+weight > 0) {
 			d.weights[row] = max(-1, min(weight, 1))
 		}
 	}
-	if len(d.rows) > 0 {
+	m.lookups.Reset(details)
+	d.rows = d.rows[:0]
+}
+
+// selectChanges sets d.rows to those of rows whose value appeared or disappeared, and reports whether there are any.
+func (d *distinct) selectChanges(rows []uint32) bool {
+	d.rows = d.rows[:0]
+	for _, row := range rows {
+		if d.weights[row] != 0 {
+			d.rows = append(d.rows, row)
+		}
+	}
+	return len(d.rows) > 0
+}
+
+func (d *distinct) addDetails(g *group, rows []uint32, _ stateful.Weights) {
+	if d.selectChanges(rows) {
 		d.accumulator.addDetails(g, d.rows, d.weights)
 	}
 }
 
-func (d *distinct) addSlot(slot []byte, _ []uint32, _ stateful.Weights) {
-	d.accumulator.addSlot(slot, d.rows, d.weights)
+func (d *distinct) addSlot(slot []byte, rows []uint32, _ stateful.Weights) {
+	if d.selectChanges(rows) {
+		d.accumulator.addSlot(slot, d.rows, d.weights)
+	}
 }

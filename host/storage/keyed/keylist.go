@@ -5,16 +5,16 @@ package keyed
 import "github.com/nervix-go/nervix/internal/simd"
 
 // A lookup in a large table misses the CPU cache at its slot, and at its record if there is one.
-// InsertAt prefetches these for the keys that follow by the given distances.
+// A lookup in a KeyList prefetches these for the keys that follow by the given distances.
 const slotDistance, recordDistance = 16, 8
 
-// KeyList holds keys of one table that are inserted one after the other, which is faster than separate
-// calls of Insert. The zero value is ready for Reset.
+// KeyList holds keys of one table that are looked up in order, which is faster than separate calls. From
+// the first lookup until Reset, it must get no further keys. The zero value is ready for Reset.
 type KeyList struct {
 	table  Table
 	data   []byte
 	ends   []int    // of each key in data
-	hashes []uint64 // set by the first InsertAt
+	hashes []uint64 // set by the first lookup
 }
 
 // Reset empties the list, and selects the table of its keys.
@@ -27,6 +27,9 @@ func (l *KeyList) Len() int { return len(l.ends) }
 
 // Bytes returns the total length of the keys.
 func (l *KeyList) Bytes() int { return len(l.data) }
+
+// Full reports whether more keys would no longer fit in the CPU cache.
+func (l *KeyList) Full() bool { return len(l.ends) >= 512 || len(l.data) >= 32<<10 }
 
 // Begin starts a key of branch b. The caller appends the subkey to the result and passes that to End.
 func (l *KeyList) Begin(b Branch) []byte { return appendPrefix(l.data, b, l.table) }
@@ -48,9 +51,30 @@ func (l *KeyList) At(i int) (Branch, []byte) {
 }
 
 // InsertAt stores value under key i of a list, unless there is an entry already. In that case it returns
-// the entry's value, which the caller must not modify. It is fastest if i ascends. The list must be used
-// with no other Tables, and get no further keys, until it is reset.
+// the entry's value, which the caller must not modify.
 func (s *Tables) InsertAt(l *KeyList, i int, value []byte) (old []byte, created bool) {
+	var p place
+	s.lookUpAt(&p, l, i)
+	if p.found {
+		return p.value, false
+	}
+	copy(s.write(&p, l.table, len(value)), value)
+	return nil, true
+}
+
+// UpdateAt returns the value of key i of a list for modification, or false if there is none.
+func (s *Tables) UpdateAt(l *KeyList, i int) (value []byte, ok bool) {
+	var p place
+	s.lookUpAt(&p, l, i)
+	if !p.found || s.arena.isDirty(p.ref) {
+		return p.value, p.found
+	}
+	value = s.write(&p, l.table, len(p.value))
+	copy(value, p.value)
+	return value, true
+}
+
+func (s *Tables) lookUpAt(p *place, l *KeyList, i int) {
 	if len(l.hashes) == 0 {
 		for n := range l.ends {
 			l.hashes = append(l.hashes, hashKey(l.key(n)))
@@ -66,18 +90,12 @@ func (s *Tables) InsertAt(l *KeyList, i int, value []byte) (old []byte, created 
 	if n := i + recordDistance; n < len(l.hashes) {
 		s.prefetchRecord(l.hashes[n])
 	}
-	var p place
-	s.locateHashed(&p, l.key(i), l.hashes[i])
+	s.locateHashed(p, l.key(i), l.hashes[i])
 	if p.ref == 0 && s.spill.any() {
 		if b := branchOf(p.key); s.maybeSpilled(b) {
-			s.loadIfSpilled(&p, b)
+			s.loadIfSpilled(p, b)
 		}
 	}
-	if p.found {
-		return p.value, false
-	}
-	copy(s.write(&p, l.table, len(value)), value)
-	return nil, true
 }
 
 // prefetchSlots covers two cache lines, because the search for an absent key often leaves the first.

@@ -2,7 +2,10 @@
 
 package keyed
 
-import "github.com/nervix-go/nervix/host/kernel/batch"
+import (
+	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/internal/simd"
+)
 
 // A lookup misses the CPU cache at its slot and again at its record, and waits for each. The loops in
 // this file make those reads for many lookups at once. They do not depend on each other, so the CPU
@@ -24,7 +27,7 @@ func (s *Tables) Warm() {
 		for i := x.home(hash); x.slots[i] != 0; i = x.next(i) {
 			if slot := x.slots[i]; (slot^hash)>>refBits == 0 {
 				rec := s.arena.record(ref(slot & refMask))
-				sum += uint64(rec[0] + rec[min(cacheLine-1, len(rec)-1)])
+				simd.Prefetch(rec[:min(len(rec), cacheLine+1)])
 				break
 			}
 		}
