@@ -316,7 +316,10 @@ func (r *fileRun) apply(ctx context.Context, statements []parse.Parsed, again *r
 	if again.due(r.node.Control().State()) {
 		return again.apply(ctx, r)
 	}
-	for _, s := range statements {
+	for i, s := range statements {
+		if _, starts := s.Stmt.(*ast.Start); starts && i == len(statements)-1 && !r.anyRunning() {
+			r.node.Engine().FixReaders()
+		}
 		if err := r.written(ctx, s.Stmt); err != nil {
 			return err
 		}

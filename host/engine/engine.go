@@ -90,6 +90,8 @@ type Config struct {
 
 // Engine runs the shards of one node. It is safe for concurrent use.
 type Engine struct {
+	readersFixed atomic.Bool // see FixReaders
+
 	sqlCatalogs *sync.Map // see viewLog
 
 	config Config

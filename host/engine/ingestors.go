@@ -26,10 +26,17 @@ func ingestorKind() kind {
 	}
 }
 
+// FixReaders promises that no relay gets another reader or a subscription once its domain runs. The tables
+// that start from now on build only the columns that their readers use.
+func (e *Engine) FixReaders() { e.readersFixed.Store(true) }
+
 func buildIngestor(s site) (runner, error) {
 	setup, plan := s.setup(), *s.graph.Ingestor(s.ref.Name)
 	if s.x.engine.config.Transient {
 		plan.ReaderBounds = s.graph.ReaderBounds(&plan)
+	}
+	if s.x.engine.readersFixed.Load() {
+		plan.Decoding.Unread = s.graph.UnreadColumns(&plan)
 	}
 	s.pressure = newPressure(&plan)
 	positions, err := s.positions()

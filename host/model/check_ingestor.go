@@ -45,23 +45,28 @@ func decodingOptions(plan *Ingestor) (o codec.Options) {
 		o.LenientTime = scan.LenientDatetime
 		o.NonFinite = def.Decode.Format == ast.InlineDebezium || def.Source.Options.Find(bundled.TablesOption) != nil
 	}
-	// An expression reads a field by its name, and INHERIT by that of a field of its target.
-	named := map[ident.Name]bool{}
+	mentions := map[ident.Name]int{}
+	countMentions(mentions, def, plan.Routes)
+	for _, f := range plan.Codec.Schema.Fields() {
+		o.Unread = append(o.Unread, mentions[f.Name] == 0)
+	}
+	return o
+}
+
+// countMentions counts the places at which an operator may read an input field of each name. An expression
+// reads a field by its name, and INHERIT by that of a field of its target.
+func countMentions(mentions map[ident.Name]int, def ast.Definition, routes []Route) {
 	for part := range strings.SplitSeq(shape(def), `Ident{Name:"`) {
 		name, _, _ := strings.Cut(part, `"`)
-		named[ident.Name(name)] = true
+		mentions[ident.Name(name)]++
 	}
-	for _, r := range plan.Routes {
-		for _, target := range []*Relay{r.Relay, cmp.Or(r.Policy.Relay, r.Relay)} {
-			for _, f := range target.Schema.Fields() {
-				named[f.Name] = true
+	for _, r := range routes {
+		for _, target := range []*Relay{r.Relay, r.Policy.Relay} {
+			for i := 0; target != nil && i < target.Schema.Len(); i++ {
+				mentions[target.Schema.Field(i).Name]++
 			}
 		}
 	}
-	for _, f := range plan.Codec.Schema.Fields() {
-		o.Unread = append(o.Unread, !named[f.Name])
-	}
-	return o
 }
 
 // readsMetadata reports whether an expression of the ingestor reads metadata or headers.

@@ -8,6 +8,7 @@ import (
 	"github.com/nervix-go/nervix/host/codec/arrowcodec"
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/bounds"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -58,4 +59,32 @@ func (g *Graph) ReaderBounds(i *Ingestor) bounds.Condition {
 		readers = append(readers, n.Filter.Bounds(decoded))
 	}
 	return bounds.Or(readers...)
+}
+
+// UnreadColumns returns i.Decoding.Unread together with the columns of a table that none of its readers uses.
+// They may be left empty only if the table will get no further reader and no subscription.
+func (g *Graph) UnreadColumns(i *Ingestor) []bool {
+	if !ast.IsGenerated(i.Definition) || len(i.Routes) != 1 {
+		return i.Decoding.Unread
+	}
+	route, mentions := i.Routes[0], map[ident.Name]int{}
+	countMentions(mentions, i.Definition, i.Routes)
+	for ref := range g.catalog.Downstream(route.Relay.Ref) {
+		// Any other reader may use whole rows.
+		reader := g.NodeOrIdle(ref.Kind, ref.Name)
+		if ref.Kind != ident.KindReingestor || reader == nil || !ast.IsGenerated(reader.Definition) {
+			return i.Decoding.Unread
+		}
+		countMentions(mentions, reader.Definition, reader.Routes)
+	}
+	// A column that is only copied occurs on both sides of its assignment, and in the table's schema.
+	const copyMentions = 3
+	unread := slices.Clone(i.Decoding.Unread)
+	for column, f := range route.Relay.Schema.Fields() {
+		from, copied := route.Construct.CopiedFrom(column)
+		if copied && i.Codec.Schema.Field(from).Name == f.Name && mentions[f.Name] == copyMentions {
+			unread[from] = true
+		}
+	}
+	return unread
 }

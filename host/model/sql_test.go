@@ -206,3 +206,22 @@ func TestTableIsReplayedAfterFailedStart(t *testing.T) {
 		}
 	}
 }
+
+func TestUnreadColumns(t *testing.T) {
+	const table = `CREATE TABLE t (a VARCHAR, b VARCHAR, c VARCHAR, d VARCHAR, e VARCHAR AS upper(d))
+		FROM FILE 'in' DECODE JSON; CREATE VIEW v AS SELECT a AS x FROM t;`
+	for reader, want := range map[string][]bool{
+		"": {false, true, true, false},
+		"CREATE VIEW w AS SELECT count(*) FROM t WHERE c > 'x'": {false, true, false, false},
+		"CREATE EMITTER w FROM t TO STDOUT ENCODE JSON":         {false, false, false, false},
+	} {
+		checked, errs := model.Check("d", nil, nspltest.Parse[ast.Statement](t, table+reader))
+		if len(errs) > 0 {
+			t.Fatal(errs)
+		}
+		g := checked.Graph
+		if got := g.UnreadColumns(g.Ingestor("t")); !slices.Equal(got, want) {
+			t.Errorf("with %q: %v, want %v", reader, got, want)
+		}
+	}
+}
