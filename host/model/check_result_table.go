@@ -16,14 +16,20 @@ type ResultTable struct {
 	Rows RowSchema
 	// Key has indexes into Rows.Values. It lists all fields if Multiset is set.
 	Key []int
-	// Multiset means that equal rows are counted: under NUMBER COPIES, or if the input is append-only.
+	// Multiset means that equal rows are counted: under NUMBER COPIES, or for append-only input without KEY.
 	Multiset bool
+	// Distinct means that the input is append-only and all its fields form the KEY, so that the only change
+	// is the insert of a new row.
+	Distinct bool
 	// Backfills has, for each emitter of the view, the value of ast.OpField with which it alone gets the rows
 	// that were sent before it existed.
 	Backfills []string
 	// Changes is nil without APPLY CHANGES.
 	Changes *TableChanges
 }
+
+// Updating reports whether the results start with ast.OpField.
+func (t *ResultTable) Updating() bool { return t.Rows.Weighted() || t.Distinct }
 
 func (n *node) resultTable() {
 	def, plan := n.e.def.(*ast.CreateResultTable), new(ResultTable)
@@ -35,7 +41,9 @@ func (n *node) resultTable() {
 		return
 	}
 	plan.Rows = n.rowSchema(n.input)
-	values, updating := plan.Rows.Values, plan.Rows.Weighted()
+	values := plan.Rows.Values
+	plan.Distinct = !plan.Rows.Weighted() && len(def.Key) > 0 && len(def.Key) == values.Len()
+	updating := plan.Updating()
 	plan.Multiset = def.NumberCopies || !updating
 	switch {
 	case def.NumberCopies && len(def.Key) > 0:
@@ -43,7 +51,7 @@ func (n *node) resultTable() {
 			"with NUMBER COPIES, all fields form the key")
 	case !updating && (def.NumberCopies || len(def.Key) > 0):
 		n.r.at(fault.StageCheck, fault.ModelSchema, n.r.name(), "KEY and NUMBER COPIES need input with the field _weight",
-			"remove the clause to store append-only rows")
+			"remove the clause to store append-only rows, or list all fields in KEY to store the distinct ones")
 	case plan.Multiset:
 		for i := range values.Len() {
 			plan.Key = append(plan.Key, i)

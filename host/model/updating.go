@@ -29,7 +29,7 @@ func relayFields(c catalog.Catalog, name ident.Name) []ast.FieldDecl {
 }
 
 // updatingTable returns the result table of a relay that is an updating view, and otherwise nil. Such a
-// relay starts with ast.OpField, and a result table with weighted input or APPLY CHANGES writes it.
+// relay starts with ast.OpField, and a result table with weighted input, KEY or APPLY CHANGES writes it.
 func updatingTable(c catalog.Catalog, relay ident.Name) *ast.CreateResultTable {
 	if fields := relayFields(c, relay); len(fields) == 0 || fields[0].Name.Name != ast.OpField {
 		return nil
@@ -37,7 +37,7 @@ func updatingTable(c catalog.Catalog, relay ident.Name) *ast.CreateResultTable {
 	isWeight := func(f ast.FieldDecl) bool { return f.Name.Name == ast.WeightField }
 	for writer := range c.Upstream(ident.Ref{Domain: c.Domain, Kind: ident.KindRelay, Name: relay}) {
 		table, ok := c.Find(writer).(*ast.CreateResultTable)
-		if ok && table.ApplyChanges {
+		if ok && (table.ApplyChanges || len(table.Key) > 0) {
 			return table
 		}
 		if ok && len(table.Inputs.From) > 0 && slices.ContainsFunc(relayFields(c, table.Inputs.From[0].Relay.Name), isWeight) {

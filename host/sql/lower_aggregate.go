@@ -86,8 +86,7 @@ func (a *aggregation) aggregator(c *compiler, s *stream, calls []*call, needed c
 	groupBy, closeClause, window := c.closeByWindow(s, r, keys)
 	if a.isResult && window == nil {
 		c.warnOfGrowth(s, "a group for each "+sqlList(valuesOf(a.keys)))
-		s.implicitWeight = s.implicitWeight || !s.weighted
-		s.weighted = true
+		s.distinct = true
 		return s
 	}
 	p := a.local

@@ -26,8 +26,8 @@ type stream struct {
 	partitioning
 	// weighted means that the relay has a weight field, and that rows can be retracted.
 	weighted bool
-	// implicitWeight means that the relay lacks that field, and that each row has the weight 1.
-	implicitWeight bool
+	// distinct means that the result table of the view must remove duplicates.
+	distinct bool
 	// unbounded means that the number of rows that are not retracted may grow for ever.
 	unbounded bool
 	// times has the columns that bound the event time. lateness is the delay of the watermark in
@@ -237,9 +237,6 @@ func (c *compiler) sendTo(relay, schema ident.Name, s *stream, fields []field, p
 func (s *stream) weight() string {
 	if !s.weighted {
 		return ""
-	}
-	if s.implicitWeight {
-		return "1"
 	}
 	return inputField(ast.WeightField)
 }

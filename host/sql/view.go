@@ -30,12 +30,12 @@ func CompileView(v *ast.CreateView, env Environment) (plan *Plan, warnings, errs
 		a.isResult = selectsOnlyKeys(result, a)
 	}
 	s := c.lower(result.relation, columnsOf(result.values()...))
-	c.plan.Updating = s.weighted
+	c.plan.Updating = s.weighted || s.distinct
 	if len(v.Key) > 0 && !s.weighted {
 		c.failAt(v.Key[0].Span, fault.SQLUnsupported, "PRIMARY KEY is not supported on an append-only view",
 			"remove it; for the latest row of each key, add QUALIFY ROW_NUMBER() OVER (PARTITION BY key ORDER BY ts DESC) = 1")
 	}
-	if s.weighted || v.Materialized {
+	if c.plan.Updating || v.Materialized {
 		c.resultTable(s, fields, c.viewKey(v, result))
 	} else {
 		c.schema(c.name, fields, false)
@@ -128,7 +128,7 @@ func (c *compiler) resultTable(s *stream, fields []field, key []int) {
 	var clause string
 	var p partitioning
 	switch {
-	case !s.weighted:
+	case !c.plan.Updating:
 		p = c.spread(s, r)
 		c.warnOfGrowth(s, "every row, because it is MATERIALIZED")
 	case key == nil:
@@ -149,7 +149,7 @@ func (c *compiler) resultTable(s *stream, fields []field, key []int) {
 		p = c.partitionBy(s, r, values)
 		clause = listClause("KEY", names)
 	}
-	if s.weighted {
+	if c.plan.Updating {
 		output = append([]field{{name: ast.OpField, value: c.string("")}}, output...)
 	}
 	in := c.send(s, r, p)

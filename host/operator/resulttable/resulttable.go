@@ -40,7 +40,9 @@ func Spec(plan *model.ResultTable) stateful.Spec {
 		return keyedtable.Spec(plan)
 	}
 	spec := stateful.RelationalSpec(&plan.Relational, func() stateful.Machine { return newMachine(plan) })
-	spec.OrderedChanges, spec.UniqueKeys = plan.Rows.Weighted(), !plan.Multiset && len(plan.Key) < plan.Rows.Values.Len()
+	spec.OrderedChanges = plan.Updating()
+	spec.StartsBeforeRows = plan.Distinct
+	spec.UniqueKeys = !plan.Multiset && len(plan.Key) < plan.Rows.Values.Len()
 	return spec
 }
 
@@ -55,6 +57,7 @@ type machine struct {
 	// The fields below are working memory.
 	entry                             entry
 	keyFields, otherFields, allFields rowcodec.Encoder
+	lookups                           keyed.KeyList
 	pending                           []keyedRow
 	keys, order, row, copyNumber      []byte
 }
@@ -67,7 +70,7 @@ type keyedRow struct {
 
 func newMachine(plan *model.ResultTable) *machine {
 	fields, first := plan.Result.Fields(), 0
-	if plan.Rows.Weighted() {
+	if plan.Updating() {
 		first = 1
 	}
 	end := first + plan.Rows.Values.Len()
@@ -103,6 +106,10 @@ func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
 	columns, weights := in.Split(m.plan.Rows)
 	m.bind(columns)
 	defer m.bind(nil)
+	if m.plan.Distinct {
+		m.insertDistinct(s, in)
+		return
+	}
 	for row, b := range in.All() {
 		from := len(m.keys)
 		m.keys = stateful.ShortenKey(m.keyFields.AppendShortKey(m.keys, row), from)

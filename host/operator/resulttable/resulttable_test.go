@@ -151,6 +151,40 @@ func simulate(t *testing.T, seed uint64, copies bool) {
 	}
 }
 
+func TestDistinctRowsAreInsertedOnce(t *testing.T) {
+	w := nodetest.New(t, `CREATE SCHEMA s (k I64); CREATE SCHEMA r (_op STRING, k I64);
+		CREATE SCHEMA k (bucket STRING); CREATE BRANCH b SCHEMA k TTL NONE;
+		CREATE RELAY rows SCHEMA s BRANCHED BY b; CREATE RELAY out SCHEMA r BRANCHED BY b;
+		CREATE RESULT TABLE t FROM rows KEY k TO out SET _op = input._op, k = input.k;`, 2)
+	t.Cleanup(w.Close)
+	plan := model.Find[model.ResultTable](w.Graph, "t")
+	for seed := range soak.Seeds(4, 200) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			h := statefultest.New(t, w, &plan.Node, resulttable.Spec(plan), seed)
+			r, want := rand.New(rand.NewPCG(seed, 1)), map[string]string{}
+			var readers []*reader
+			for range 4 {
+				var rows []statefultest.Row
+				for range 60 {
+					k := strconv.Itoa(r.IntN(150))
+					want[k] = k
+					rows = append(rows, statefultest.Row{Key: []string{k[:min(2, len(k))]}, Values: k})
+				}
+				readers = addReader(h, plan, readers)
+				h.Restart(1 + r.IntN(3))
+				h.Feed(0, rows...)
+				changes := h.Take("out")
+				for _, reader := range readers {
+					reader.fold(t, changes)
+					if !maps.Equal(reader.rows, want) {
+						t.Fatalf("%s:\n got %v\nwant %v", reader.backfill, reader.rows, want)
+					}
+				}
+			}
+		})
+	}
+}
+
 func TestCopiesThatNeedSeveralSteps(t *testing.T) {
 	const copies = 70_000
 	w, plan := build(t, true)

@@ -244,6 +244,9 @@ func (u *unit) work(l *lanes.Lane, now vtime.Logical) (more bool) {
 	if u.fireTimers(l, now) || u.evict(l, now) || u.emitChanges(l, now) {
 		return true
 	}
+	if u.spec.StartsBeforeRows && !u.changes.started { // Start waits for the outbox
+		return false
+	}
 	if stepped, blocked := u.continueSequence(l, now); blocked {
 		return stepped
 	}
