@@ -25,6 +25,7 @@ mkdir -p "$work/in/out"
 version=$(flatc --version)
 [ "$version" = "$wanted" ] || { echo "generate: compiler says '$version', wanted '$wanted'" >&2; exit 1; }
 module=$(cd "$here" && go list -m)
+( cd "$here" && go mod download github.com/google/flatbuffers )
 reflection=$(cd "$here" && go list -m -f '{{.Dir}}' github.com/google/flatbuffers)/reflection/reflection.fbs
 cp "$fbs"/*.fbs "$work/in/"
 install -m 0644 "$reflection" "$work/reflection.fbs"
