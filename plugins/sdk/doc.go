@@ -22,4 +22,60 @@
 // Standard output is reserved for the handshake, so the SDK redirects it to standard error. Write
 // logs to Environment.Log or to standard error. The host accepts lines of up to 64 KiB and drops
 // those that exceed its rate limit. Never log a payload or a secret.
+//
+// # Sources
+//
+// Open seeks to just after the stored position. If the stored identity no longer matches the input,
+// it starts over and sets SourceOpened.Restarted. A position is up to 64 bytes of little-endian
+// int64 values. Validate it, because another version of the connector may have written it.
+//
+// A [Definitive] error of the first Open fails START, so check credentials and names there. An
+// unbounded source has 8 s to open. Further features are optional:
+//
+//   - To keep several positions, use [Partition].
+//   - To redeliver rows from memory, use [Backlog]. If the sender retries instead, implement [Failer].
+//   - To supply metadata and headers, declare Source.Metadata in the descriptor, and call
+//     [Batch.SetText] and its siblings. [Batch.UseLayout] supplies a CSV header or writer schema of
+//     up to 1 MiB.
+//   - To report skipped or lost input, call [Batch.Progress], [Batch.Unread] or [Batch.Gap].
+//   - To report status, call [Batch.Lag], [Batch.CaughtUp] or [Batch.Transient]; see [Reporter].
+//   - If the server keeps the positions, set SourceOpened.StoresPositions and implement
+//     [Acknowledger]. Finish a pending commit within 1.5 s of Close, and do not commit a row for
+//     which you returned [ErrWithdrawn]. Backups lack these positions.
+//   - To read in parallel, declare Source.Parallel, and use [SourceRequest.Owns].
+//   - To support START AT, keep the Seek of [Start] in the identity.
+//   - To poll, implement [Poller]. Of several missed polls, only the newest is made.
+//   - To support ON QUIESCE, declare Source.Quiesce and implement [Pauser]. A live ALTER or memory
+//     pressure pauses a source.
+//   - To let operators count each row once, declare Source.Sequence. A row must keep its number when
+//     it is read again, and Open must compare SourceRequest.Verify with the content.
+//
+// # Sinks
+//
+// Open repairs any partial write that a crash left. Publish reports a payload as delivered once it
+// is durable. A slow sink should return after a second with the outcomes so far. The sink itself
+// enforces the Window, AckTimeout and Pool of its [SinkRequest]. With Sink.AnyValues in the
+// descriptor, it receives Arrow columns in place of payloads, and a DECIMAL as a STRING.
+//
+// An attempt is cancelled after 60 s, or 5 s after a longer ACK TIMEOUT or timeout_ms. The process
+// is killed 15 s later.
+//
+// To support MODE EXACTLY ONCE, implement [Committer]. The destination must enforce the comparison
+// of tokens, because a former owner's request can arrive at any time. A commit without payloads
+// must also make such a request fail.
+//
+// # Clusters and processes
+//
+// Call [Lease.Check] before each visible write. Also lock the destination if possible, because a
+// process can be suspended after the check. Identities and positions must not depend on the machine.
+// Keep child processes in the connector's process group, so that they end with it.
+//
+// Nodes of release 0.2 support one instance and JSON, without polling, status or the newer metadata
+// and option types.
+//
+// # Tests
+//
+// "nervixd connector verify" checks a connector against its real system, including kills and
+// competing commits. Its read command must print only committed records. For Go tests, package
+// inproc runs a connector in the test's process, and package conformance records both sides.
 package sdk

@@ -44,7 +44,8 @@ func code(t *testing.T, name, comment string) string {
 // What the pages about guests show is what there is: the first guest and its schemas are the committed files, the statements parse, the table of
 // checks is that of the kit, and the C compiles.
 func TestGuestsPage(t *testing.T) {
-	text := page(t, "tutorial/first-wasm-module.md") + page(t, "reference/guest-api.md")
+	text := page(t, "tutorial/first-wasm-module.md") + page(t, "../wasm/guest/c/README.md") +
+		page(t, "reference/guest-api.md")
 	c, statements := blocks(text, "c"), blocks(text, "nspl")
 	if len(c) != 3 || len(statements) != 2 {
 		t.Fatalf("%d blocks of C, %d of NSPL", len(c), len(statements))

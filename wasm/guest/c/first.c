@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The first guest of docs/reference/guest-api.md: readings of 30 degrees and more go on in Fahrenheit, with the number of hot readings so far.
+// This guest converts readings of 30 degrees or more to Fahrenheit, and counts them.
 #define NERVIX_GUEST_IMPLEMENTATION
 #include "nervix_guest.h"
 
