@@ -48,7 +48,7 @@ typedef struct bundle {
   uint64_t *json;
 } bundle;
 
-/* One run of a bundle. C creates these by itself, so a relay with many keys costs no call into Go for each. */
+/* One or more runs of a bundle. C creates these by itself, so a key costs no call into Go. */
 struct nx_batch {
   object head;
   bundle *bundle;

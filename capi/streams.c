@@ -55,14 +55,20 @@ nx_status nx_subscription_open(nx_session *s, const char *domain, const char *st
   return NX_OK;
 }
 
-/* Takes the next run of the current bundle, or of a new one, without waiting. The caller holds u->lock. */
-static nx_status take_run(nx_subscription *u, nx_batch **out, nx_error **err) {
+/* Takes the next run of the current bundle, or of a new one, without waiting. With merge, it takes all
+ * remaining runs, which are adjacent rows of the same buffers. The caller holds u->lock. */
+static nx_status take_run(nx_subscription *u, int merge, nx_batch **out, nx_error **err) {
   if (!u->current) {
     TRY(with_object(goTakeBundle(u->base.number, &u->current, err), &u->current, err));
     bundle_adopt(u->current, u->base.layout);
     u->next_run = 0;
   }
   if (!(*out = batch_new(u->current, u->next_run))) return error_constant(NX_ERR_MEMORY, err);
+  if (merge) {
+    u->next_run = u->current->run_count - 1;
+    (*out)->rows = u->current->runs[u->next_run].end - (*out)->first;
+    (*out)->key = NULL;
+  }
   if (++u->next_run == u->current->run_count) {
     if (u->next_run > 1) goBundleDrained(u->base.number);
     bundle_release(u->current);
@@ -71,15 +77,11 @@ static nx_status take_run(nx_subscription *u, nx_batch **out, nx_error **err) {
   return NX_OK;
 }
 
-nx_status nx_subscription_next(nx_subscription *u, int64_t timeout_ns, nx_batch **out, nx_error **err) {
-  if (out) *out = NULL;
-  ENTER(u, KIND_SUBSCRIPTION, "the subscription");
-  NEED(out);
-  BEGIN_ON(u->base.session, call);
+static nx_status await_batch(nx_subscription *u, session_call call, int merge, nx_batch **out, nx_error **err) {
   for (;;) {
     if (!object_is(u->base.session, KIND_SESSION)) return with_object(goSessionReleased(err), NULL, err);
     pthread_mutex_lock(&u->lock);
-    const nx_status status = take_run(u, out, err);
+    const nx_status status = take_run(u, merge, out, err);
     pthread_mutex_unlock(&u->lock);
     if (status != NX_TIMEOUT || call.timeout_ns == 0) return status;
     /* Another thread may take what this one was woken for, so the wait can repeat. */
@@ -90,6 +92,22 @@ nx_status nx_subscription_next(nx_subscription *u, int64_t timeout_ns, nx_batch 
       call.timeout_ns = waited < call.timeout_ns ? call.timeout_ns - waited : 0;
     }
   }
+}
+
+nx_status nx_subscription_next(nx_subscription *u, int64_t timeout_ns, nx_batch **out, nx_error **err) {
+  if (out) *out = NULL;
+  ENTER(u, KIND_SUBSCRIPTION, "the subscription");
+  NEED(out);
+  BEGIN_ON(u->base.session, call);
+  return await_batch(u, call, 0, out, err);
+}
+
+nx_status nx_subscription_next_merged(nx_subscription *u, int64_t timeout_ns, nx_batch **out, nx_error **err) {
+  if (out) *out = NULL;
+  ENTER(u, KIND_SUBSCRIPTION, "the subscription");
+  NEED(out);
+  BEGIN_ON(u->base.session, call);
+  return await_batch(u, call, 1, out, err);
 }
 
 int nx_subscription_fd(const nx_subscription *u) { return stream_fd(u, KIND_SUBSCRIPTION); }

@@ -60,7 +60,7 @@ struct ArrowArray {
 };
 #endif
 
-#define NX_VERSION "1.1.0"
+#define NX_VERSION "1.2.0"
 const char *nx_version(void); /* of the loaded library */
 
 #define NX_FOREVER ((int64_t)-1)
@@ -131,7 +131,7 @@ void nx_result_release(nx_result *r);
 
 /* ---- rows ---- */
 
-/* Rows of one relay and one branch. A batch is immutable and outlives its session. Rows and columns count from 0. */
+/* Rows of one relay and, unless merged, one branch. A batch is immutable and outlives its session. Rows and columns count from 0. */
 typedef struct nx_batch nx_batch;
 int64_t nx_batch_rows(const nx_batch *b); /* 0 if the batch only reports a loss */
 int64_t nx_batch_lost(const nx_batch *b); /* rows missing before this batch; -1: an unknown number */
@@ -162,6 +162,9 @@ typedef struct nx_subscription nx_subscription;
 nx_status nx_subscription_open(nx_session *s, const char *domain, const char *statement, int64_t timeout_ns, nx_subscription **out,
                                nx_error **err);
 nx_status nx_subscription_next(nx_subscription *u, int64_t timeout_ns, nx_batch **out, nx_error **err);
+/* Like nx_subscription_next, but the batch has the rows of all branches that arrived together, and no key.
+ * That is faster with many small branches. Since 1.2. */
+nx_status nx_subscription_next_merged(nx_subscription *u, int64_t timeout_ns, nx_batch **out, nx_error **err);
 int nx_subscription_fd(const nx_subscription *u);
 void nx_subscription_release(nx_subscription *u);
 

@@ -14,6 +14,8 @@ import pyarrow as pa
 import pytest
 from conftest import fails
 
+import nervix
+
 NOON = datetime(2026, 3, 1, 12, tzinfo=timezone.utc)
 SAMPLES = {
     **{f"I{bits}": [-(2 ** (bits - 1)), 2 ** (bits - 1) - 1] for bits in (8, 16, 32, 64)},
@@ -74,7 +76,7 @@ def test_branches_are_slices_of_one_frame(connection, start, rows):
         "CREATE INGESTOR j FROM CLIENT SCHEMA s TO keyed",
         "CREATE EMITTER f FROM keyed WHERE false TO CLIENT SCHEMA s",
     )
-    subscription = connection.subscribe("keyed")
+    subscription = connection.subscribe("keyed", by_branch=True)
     connection.produce("j").send(rows)
     frames = []
     for _ in rows:
@@ -83,6 +85,32 @@ def test_branches_are_slices_of_one_frame(connection, start, rows):
         frames.append(pl.DataFrame(batch))
     expected = pl.DataFrame(pa.Table.from_pylist(rows, pa.schema(batch)))
     assert pl.concat(frames).sort("id").to_dicts() == expected.to_dicts()
+
+
+def test_subscription_merges_branches(connection, start):
+    start(
+        "id I64, k STRING",
+        "CREATE SCHEMA k (k STRING)",
+        "CREATE BRANCH b SCHEMA k TTL 1h",
+        "CREATE RELAY keyed SCHEMA s BRANCHED BY b",
+        "CREATE INGESTOR j FROM CLIENT SCHEMA s TO keyed",
+        "CREATE EMITTER f FROM keyed WHERE false TO CLIENT SCHEMA s",
+    )
+    keys = 1000
+    sent = [{"id": i, "k": str(i % keys)} for i in range(3 * keys)]
+    subscription = connection.subscribe("keyed")
+    connection.produce("j").send(sent)
+    received, batches = [], 0
+    while len(received) < len(sent):
+        batch = subscription.next(timeout=60)
+        assert batch.key is None
+        received += read_with_pyarrow(batch)
+        batches += 1
+    assert batches < keys
+    # The sort is stable, so this also compares the order within each branch.
+    assert sorted(received, key=lambda row: row["k"]) == sorted(sent, key=lambda row: row["k"])
+    with pytest.raises(nervix.Timeout):
+        subscription.next(timeout=0)
 
 
 def test_query_has_every_type(connection, start, round_trip, rows):

@@ -26,16 +26,18 @@ func TestABI(t *testing.T) {
 	t.Parallel()
 	check(t, "symbols", func(t *testing.T) {
 		var exported, inHeader []string
-		first := source(t, firstABI)
+		first, released := source(t, firstABI), source(t, releasedABI)
 		for line := range strings.Lines(tool(t, "nm", "-D", "--defined-only", library)) {
 			name, version, _ := strings.Cut(strings.Fields(line)[2], "@@")
 			if strings.HasPrefix(name, "NERVIX_") {
 				continue
 			}
 			// A program that was linked against 1.0 asks for each of its functions under that version.
-			want := "NERVIX_1.1"
+			want := "NERVIX_1.2"
 			if strings.Contains(first, "'"+name+"'") {
 				want = "NERVIX_1.0"
+			} else if strings.Contains(released, "'"+name+"'") {
+				want = "NERVIX_1.1"
 			}
 			if exported = append(exported, name); version != want {
 				t.Errorf("%s has the version %q, want %s", name, version, want)
@@ -58,7 +60,7 @@ func TestABI(t *testing.T) {
 		sameFiles(t, unstripped)
 		described := t.TempDir() + "/built.abi"
 		tool(t, "abidw", "--headers-dir", "include/nervix", "--drop-private-types", "--exported-interfaces-only", "--drop-undefined-syms", "--no-corpus-path",
-			"--no-comp-dir-path", "--no-show-locs", "--no-elf-needed", "--short-locs", "--out-file", described, unstripped+"/lib/libnervix.so.1.1.0")
+			"--no-comp-dir-path", "--no-show-locs", "--no-elf-needed", "--short-locs", "--out-file", described, unstripped+"/lib/libnervix.so.1.2.0")
 		for _, released := range []string{firstABI, releasedABI} {
 			tool(t, "abidiff", "--no-architecture", "--no-added-syms", released, described)
 		}

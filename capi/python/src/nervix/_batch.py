@@ -66,7 +66,7 @@ class Table(ABC):
 
 
 class Batch(Table):
-    """Rows of one relay and one branch. Arrow libraries read them without a copy."""
+    """Rows of one relay. Arrow libraries read them without a copy."""
 
     def __init__(self, batch: Owned) -> None:
         self._batch = batch
@@ -83,7 +83,10 @@ class Batch(Table):
 
     @property
     def key(self) -> dict[str, Any] | None:
-        """The branch key in its JSON form, with fractions as Decimal, or None if the relay is unbranched."""
+        """The branch key in its JSON form, with fractions as Decimal.
+
+        It is None if the relay is unbranched, and in a subscription without by_branch.
+        """
         text = lib.nx_batch_key(self._batch)
         return json.loads(text, parse_float=Decimal) if text else None
 

@@ -144,12 +144,16 @@ class Connection:
         where: str | None = None,
         dropping: bool = False,
         sample_rate: float | None = None,
+        by_branch: bool = False,
         timeout: float | None = None,
     ) -> Subscription:
         """Watches the rows that pass a relay from now on. Sensitive fields are None.
 
         where is an NSPL expression, and sample_rate the fraction of rows to keep. A slow reader applies
         backpressure; with dropping, rows are skipped instead and counted in Batch.lost.
+
+        A batch can have rows of several branches. With by_branch it has those of one, and Batch.key is
+        set. That is much slower if there are many keys.
         """
         if not re.fullmatch(r"\w[\w.~-]*", relay):
             raise Error("argument.invalid", f"{relay!r} is not the name of a relay")
@@ -160,7 +164,8 @@ class Connection:
             statement += f" BATCH SAMPLE RATE {Decimal(str(float(sample_rate))):f}"
         if where is not None:
             statement += f" WHERE {where}"
-        return Subscription(self._open("subscription", to_c("where", statement), domain, timeout), self._session)
+        handle = self._open("subscription", to_c("where", statement), domain, timeout)
+        return Subscription(handle, self._session, by_branch)
 
     def clock(self, domain: str | None = None, *, timeout: float | None = None) -> Clock:
         """Returns a domain's clock, and follows it until the statement DETACH DOMAIN CLOCK."""

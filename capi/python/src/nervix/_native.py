@@ -79,6 +79,7 @@ int nx_batch_export ptr ptr ptr ptr
 ptr nx_batch_retain ptr
 void nx_batch_release ptr
 int nx_subscription_next ptr i64 ptr ptr
+int nx_subscription_next_merged ptr i64 ptr ptr
 int nx_subscription_fd ptr
 int nx_producer_schema ptr ptr ptr
 u64 nx_outcome_batch ptr

@@ -38,9 +38,13 @@ class _Reader(Iterator[B]):
 class Subscription(_Reader[Batch]):
     """An endless iterator over the batches that pass a relay. An empty batch reports lost rows."""
 
+    def __init__(self, handle: Handle, session: Handle, by_branch: bool) -> None:
+        super().__init__(handle, session)
+        self._take = lib.nx_subscription_next if by_branch else lib.nx_subscription_next_merged
+
     def next(self, timeout: float | None = None) -> Batch:
         batch = Owned(lib.nx_batch_release)
-        receive(self._handle, lib.nx_subscription_next, lib.nx_subscription_fd, batch, Deadline(timeout))
+        receive(self._handle, self._take, lib.nx_subscription_fd, batch, Deadline(timeout))
         return Batch(batch)
 
 
