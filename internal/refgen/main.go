@@ -95,7 +95,7 @@ func writeErrors(w io.Writer) {
 			section = area
 			fmt.Fprintf(w, "\n## %s\n\n| Code | Meaning | What to do | Retry |\n| --- | --- | --- | --- |\n", area)
 		}
-		fmt.Fprintf(w, "| `%s` | %s | %s | %s |\n", e.Code, cell(e.Meaning), cell(e.Hint), retries[e.Retry])
+		fmt.Fprintf(w, "| `%s` | %s | %s | %s |\n", e.Code, cell(e.Meaning), cell(adviceFor(e)), retries[e.Retry])
 	}
 }
 
