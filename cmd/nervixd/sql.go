@@ -30,7 +30,7 @@ const sqlSampleBytes = 16 << 20
 
 const sqlHelp = `Run SQL and NSPL statements without a server. The domain sql and START are
 implied. If the last statement is a query, its rows are printed: as a table on
-a terminal, and otherwise as NDJSON.
+a terminal, and otherwise as NDJSON. --csv prints them as CSV.
 
 A quoted path can stand for a table. It names a JSON, CSV, Parquet or Avro file,
 compressed or not, or a glob. Its columns are inferred from 16 MiB of text. If a
@@ -48,8 +48,8 @@ with --verbose or --format. Exit codes are those of nervixd run.`
 
 type sqlOptions struct {
 	runOptions
-	file               string
-	changes, sampleAll bool
+	file                    string
+	changes, sampleAll, csv bool
 }
 
 func sqlCommand() *cobra.Command {
@@ -64,6 +64,9 @@ func sqlCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if o.format == "csv" {
+				return usage("--format applies to the summary; for rows as CSV, write --csv")
+			}
 			o.quiet = !o.verbose && !c.Flags().Changed("format")
 			return runSQL(text, o)
 		},
@@ -72,6 +75,7 @@ func sqlCommand() *cobra.Command {
 	f := c.Flags()
 	f.StringVarP(&o.file, "file", "f", "", "read the statements from this file, or from standard input for -")
 	f.BoolVar(&o.changes, "changes", false, "print the changes of an updating query instead of its final rows")
+	f.BoolVar(&o.csv, "csv", false, "print the rows of the query as CSV with a header")
 	f.BoolVar(&o.sampleAll, "sample-all", false, "infer the columns of quoted paths from all their rows")
 	return c
 }
@@ -118,7 +122,7 @@ func runSQL(text string, o sqlOptions) error {
 	}
 	if described != nil {
 		printInferenceNotes(described)
-		return printColumns(described)
+		return printColumns(described, o.csv)
 	}
 	program, errs := sqlscript.Expand(r.source, expansion)
 	if len(errs) == 0 {
@@ -130,12 +134,15 @@ func runSQL(text string, o sqlOptions) error {
 	for _, t := range program.Tables {
 		printInferenceNotes(t)
 	}
-	r.source, r.sql = program.Text, &sqlRun{Program: program, status: status}
+	r.source, r.sql = program.Text, &sqlRun{Program: program, status: status, csv: o.csv}
 	o.fileRoot = program.FileRoot
 	o.quiet = o.quiet && program.Plan != nil
 	run := func(stdout *os.File) error {
 		o.stdout = stdout
 		return r.run(cmp.Or(o.file, "the script"), program.Statements, o.runOptions)
+	}
+	if program.Plan == nil && o.csv {
+		return usage("--csv needs a query as the last statement; in an emitter, write ENCODE CSV")
 	}
 	if program.Plan == nil {
 		return run(nil)
@@ -151,7 +158,7 @@ func printInferenceNotes(t *sqlscript.Table) {
 }
 
 // printColumns prints the columns of a table as the rows of a result.
-func printColumns(t *sqlscript.Table) error {
+func printColumns(t *sqlscript.Table, csv bool) error {
 	var rows bytes.Buffer
 	encoder := json.NewEncoder(&rows)
 	encoder.SetEscapeHTML(false)
@@ -161,7 +168,8 @@ func printColumns(t *sqlscript.Table) error {
 		}
 	}
 	printer := resultset.NewPrinter(os.Stdout, resultset.Options{
-		Table: isTerminal(os.Stdout), Columns: []resultset.Column{{Name: "column_name"}, {Name: "column_type"}},
+		Table: !csv && isTerminal(os.Stdout), CSV: csv,
+		Columns: []resultset.Column{{Name: "column_name"}, {Name: "column_type"}},
 	})
 	defer printer.Close()
 	if err := printer.Consume(&rows); err != nil {

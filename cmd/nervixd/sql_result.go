@@ -37,6 +37,7 @@ var errNoResult = errors.New("interrupted before the result was complete; --chan
 type sqlRun struct {
 	*sqlscript.Program
 	status *statusLine
+	csv    bool
 	// printer is nil if the rows go directly to standard output. Otherwise satisfied is closed when it
 	// takes no more of them.
 	printer   *resultset.Printer
@@ -52,8 +53,8 @@ func (s *sqlRun) withholds() bool {
 
 // printResult calls run with the file to which the emitter of the query must write, and prints the rows.
 func (s *sqlRun) printResult(run func(stdout *os.File) error) error {
-	table := isTerminal(os.Stdout)
-	if !table && !s.withholds() && s.Plan.Limit == nil {
+	table := !s.csv && isTerminal(os.Stdout)
+	if !table && !s.csv && !s.withholds() && s.Plan.Limit == nil {
 		return run(os.Stdout)
 	}
 	rows, emitted, err := os.Pipe()
@@ -85,7 +86,7 @@ func (s *sqlRun) printResult(run func(stdout *os.File) error) error {
 }
 
 func (s *sqlRun) resultOptions(table bool) resultset.Options {
-	o := resultset.Options{Table: table, Snapshot: s.CreateOutput != "", SortBytes: sortBytes}
+	o := resultset.Options{Table: table, CSV: s.csv, Snapshot: s.CreateOutput != "", SortBytes: sortBytes}
 	if s.Plan.Limit != nil {
 		o.Limit = &s.Plan.Limit.Value
 	}

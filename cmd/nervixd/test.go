@@ -27,6 +27,7 @@ import (
 	"github.com/nervix-go/nervix/internal/casetest"
 	"github.com/nervix-go/nervix/internal/daemon"
 	"github.com/nervix-go/nervix/internal/daemon/builtin"
+	"github.com/nervix-go/nervix/internal/sqlscript"
 )
 
 const caseExtension = ".case"
@@ -45,7 +46,8 @@ func testCommand() *cobra.Command {
 		Short: "Test a program with simulated sources, sinks and time",
 		Long: `Run a program against case files. Its sources, sinks and clock are simulated,
 so it needs no server, secret or input file. CASES are files, or directories
-with *.case files. The default is PROGRAM.case.
+with *.case files. The default is PROGRAM.case. A program without CREATE DOMAIN
+runs in the domain sql, as under nervixd sql.
 
 A case file lists steps. Rows are indented below their step:
 
@@ -230,6 +232,13 @@ func (o testOptions) load(ctx context.Context, path, dir string) (*casetest.Prog
 func (r *fileRun) simulate(ctx context.Context, statements []parse.Parsed, asWritten bool) error {
 	if asWritten {
 		r.printWarnings(statements)
+	}
+	if !sqlscript.CreatesDomain(statements) {
+		for _, implied := range []string{"CREATE DOMAIN sql", "USE sql"} {
+			if bad := r.execute(ctx, implied); len(bad) > 0 {
+				return bad
+			}
+		}
 	}
 	for _, s := range statements {
 		if changed := simulated(s.Stmt); changed != nil && !asWritten {

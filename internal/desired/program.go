@@ -114,7 +114,9 @@ func (r *reader) refuse(code fault.Code, at fault.Span, message string) {
 func (r *reader) domain(name ident.Domain, by ast.Statement) *Domain {
 	if r.byName[name] == nil {
 		if name == "" {
-			r.refuse(fault.DomainUnselected, by.Where(), "this statement needs a domain, and none is selected")
+			r.defects = append(r.defects, fault.At(fault.StageAdmit, fault.DomainUnselected, by.Where(),
+				"this statement needs a domain, and none is selected",
+				"begin the file with CREATE DOMAIN name; USE name; and end it with START to run it"))
 		}
 		r.byName[name] = &Domain{Name: name, named: by.Where(), defined: map[key]bool{}, follows: map[key]*Upload{}}
 		r.Domains = append(r.Domains, r.byName[name])

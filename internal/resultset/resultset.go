@@ -41,6 +41,8 @@ type Options struct {
 	Snapshot bool
 	// Table prints aligned columns instead of NDJSON.
 	Table bool
+	// CSV prints a header and comma-separated values instead of NDJSON. It excludes Table.
+	CSV bool
 	// SortBytes is the memory for sorting. Rows beyond it go to temporary files.
 	SortBytes int
 }
@@ -51,7 +53,7 @@ type Printer struct {
 
 	mu      sync.Mutex
 	out     *bufio.Writer
-	table   *table // nil for NDJSON
+	table   *table // nil unless Options.Table is set
 	sorter  sorter
 	printed uint64
 	row     []member
@@ -133,6 +135,12 @@ func (p *Printer) print() error {
 	if p.table != nil {
 		return p.table.add(p.row)
 	}
+	if p.options.CSV {
+		if p.printed == 1 {
+			p.printCSVHeader()
+		}
+		return p.printCSVRow()
+	}
 	line := append(p.out.AvailableBuffer(), '{')
 	for i, m := range p.row {
 		if m.value == nil || p.options.Columns[i].Hidden {
@@ -169,6 +177,9 @@ func (p *Printer) Finish() error {
 	})
 	if err == nil && p.table != nil {
 		err = p.table.finish(p.printed)
+	}
+	if err == nil && p.options.CSV && p.printed == 0 {
+		p.printCSVHeader()
 	}
 	return cmp.Or(err, p.out.Flush())
 }

@@ -165,14 +165,18 @@ func (f form) createOutput() string {
 	return fmt.Sprintf("CREATE EMITTER %soutput FROM %s TO STDOUT ENCODE JSON", impliedPrefix, f.view)
 }
 
-// generate sets Text and Statements.
-func (p *Program) generate(f form) fault.Diagnostics {
-	p.Reset()
-	createsDomain := slices.ContainsFunc(p.script, func(s parse.Parsed) bool {
+// CreatesDomain reports whether a script has a domain of its own, so that none is implied.
+func CreatesDomain(script []parse.Parsed) bool {
+	return slices.ContainsFunc(script, func(s parse.Parsed) bool {
 		_, ok := s.Stmt.(*ast.CreateDomain)
 		return ok
 	})
-	if !createsDomain {
+}
+
+// generate sets Text and Statements.
+func (p *Program) generate(f form) fault.Diagnostics {
+	p.Reset()
+	if !CreatesDomain(p.script) {
 		p.Insert("CREATE DOMAIN sql;\nUSE sql;\n", fault.Span{})
 	}
 	var start *ast.Start

@@ -61,6 +61,8 @@ func TestPagesRun(t *testing.T) {
 		"docs/reference/sql.md",
 		"docs/reference/user-functions.md",
 		"docs/how-to/test-a-pipeline.md",
+		"docs/how-to/convert-a-file.md",
+		"docs/how-to/detect-silent-sensors.md",
 		"docs/how-to/scale-out.md",
 		"docs/how-to/replay-dead-letters.md",
 		"docs/reference/jaq.md",
