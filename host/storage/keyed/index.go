@@ -2,13 +2,16 @@
 
 package keyed
 
+import "slices"
+
 const (
 	refBits  = 36
 	tagBits  = 64 - refBits
 	refMask  = 1<<refBits - 1
 	minSlots = 64
 
-	slotsPerPage = 4096 / 8
+	// slotBatch is the number of slots that are moved together.
+	slotBatch = 256
 )
 
 // index is a hash table of records with linear probing. A slot holds the top bits of the key's hash
@@ -17,6 +20,8 @@ const (
 type index struct {
 	slots []uint64
 	used  int
+	// expected is a number of slots up to which the index grows in larger steps.
+	expected int
 }
 
 func (x *index) home(hashOrSlot uint64) int {
@@ -61,7 +66,7 @@ func (x *index) set(i int, hash uint64, r ref) {
 	x.slots[i] = hash&^refMask | uint64(r)
 	if free {
 		if x.used++; x.used*5 > len(x.slots)*4 {
-			x.resize(len(x.slots) * 7 / 4)
+			x.resize(max(len(x.slots)*7/4, min(4*len(x.slots), x.expected)))
 		}
 	}
 }
@@ -85,22 +90,73 @@ func (x *index) shrink() {
 	}
 }
 
+// makeResident returns n zero elements of a size in bytes, after writing to each page. A fresh page
+// that is read first faults twice, and the second fault interrupts the other CPUs.
+func makeResident[T any](n, size int) []T {
+	const pageBytes = 4096
+	var zero T
+	s := make([]T, n)
+	for i := 0; i < n; i += pageBytes / size {
+		s[i] = zero
+	}
+	return s
+}
+
 func (x *index) resize(n int) {
 	old := x.slots
-	x.slots = make([]uint64, n)
-	// A fresh page that is read before it is written faults twice, and the second fault interrupts the
-	// other CPUs.
-	for i := 0; i < n; i += slotsPerPage {
-		x.slots[i] = 0
-	}
-	for _, slot := range old {
-		if slot == 0 {
-			continue
+	x.slots = makeResident[uint64](n, 8)
+	var filled [slotBatch]uint64
+	for batch := range slices.Chunk(old, slotBatch) {
+		var count uint64
+		for _, slot := range batch { // without a branch, which could not be predicted
+			filled[count%slotBatch] = slot
+			count += (slot | -slot) >> 63
 		}
+		x.reinsert(filled[:count])
+	}
+}
+
+func (x *index) reinsert(slots []uint64) {
+	for _, slot := range slots {
 		i := x.home(slot)
 		for x.slots[i] != 0 {
 			i = x.next(i)
 		}
 		x.slots[i] = slot
 	}
+}
+
+// retain removes the records of all chunks n with keep[n] == 0, in one pass over the slots. The other
+// elements of keep must be 1, and keep[0] must be 0.
+//
+// The pass starts at a free slot, which no probe sequence crosses. So each slot is reinserted at or
+// before its old position, in the part that has been visited.
+func (x *index) retain(keep []uint8) {
+	var kept [slotBatch]uint64
+	free := slices.Index(x.slots, 0)
+	x.used = 0
+	for _, part := range [...][]uint64{x.slots[free:], x.slots[:free]} {
+		for batch := range slices.Chunk(part, slotBatch) {
+			var count uint
+			for _, slot := range batch {
+				kept[count%slotBatch] = slot
+				count += uint(keep[ref(slot&refMask).chunk()])
+			}
+			clear(batch)
+			x.reinsert(kept[:count])
+			x.used += int(count)
+		}
+	}
+}
+
+// warm reads the first slots of some searches into the CPU cache. The caller must store the result, or
+// the compiler drops the reads.
+func (x *index) warm(hashes []uint64) (sum uint64) {
+	const probes = 5
+	last := len(x.slots) - 1
+	for _, hash := range hashes {
+		home := x.home(hash)
+		sum += x.slots[home] + x.slots[min(home+probes, last)]
+	}
+	return sum
 }

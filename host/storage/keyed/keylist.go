@@ -4,10 +4,6 @@ package keyed
 
 import "github.com/nervix-go/nervix/internal/simd"
 
-// A lookup in a large table misses the CPU cache at its slot, and at its record if there is one.
-// A lookup in a KeyList prefetches these for the keys that follow by the given distances.
-const slotDistance, recordDistance = 16, 8
-
 // KeyList holds keys of one table that are looked up in order, which is faster than separate calls. From
 // the first lookup until Reset, it must get no further keys. The zero value is ready for Reset.
 type KeyList struct {
@@ -15,6 +11,10 @@ type KeyList struct {
 	data   []byte
 	ends   []int    // of each key in data
 	hashes []uint64 // set by the first lookup
+	// maybeStored is false for the keys that the filters ruled out when Tables.evictions had the
+	// value evictions. It is empty if no filters were in use.
+	maybeStored []bool
+	evictions   uint64
 }
 
 // Reset empties the list, and selects the table of its keys.
@@ -76,40 +76,43 @@ func (s *Tables) UpdateAt(l *KeyList, i int) (value []byte, ok bool) {
 
 func (s *Tables) lookUpAt(p *place, l *KeyList, i int) {
 	if len(l.hashes) == 0 {
-		for n := range l.ends {
-			l.hashes = append(l.hashes, hashKey(l.key(n)))
-			if n < slotDistance {
-				s.index.prefetchSlots(l.hashes[n])
-			}
-		}
-	}
-	if n := i + slotDistance; n < len(l.hashes) {
-		s.index.prefetchSlots(l.hashes[n])
-		s.prefetchFilters(l.hashes[n])
-	}
-	if n := i + recordDistance; n < len(l.hashes) {
-		s.prefetchRecord(l.hashes[n])
+		s.prepareLookups(l)
 	}
 	s.locateHashed(p, l.key(i), l.hashes[i])
-	if p.ref == 0 && s.spill.any() {
-		if b := branchOf(p.key); s.maybeSpilled(b) {
-			s.loadIfSpilled(p, b)
-		}
+	if p.ref != 0 || i < len(l.maybeStored) && !l.maybeStored[i] && l.evictions == s.evictions {
+		return
+	}
+	if s.spill.any() && s.maybeSpilled(branchOf(p.key)) {
+		s.loadIfSpilled(p, branchOf(p.key))
 	}
 }
 
-// prefetchSlots covers two cache lines, because the search for an absent key often leaves the first.
-func (x *index) prefetchSlots(hash uint64) {
-	slots := x.slots[x.home(hash):]
-	simd.PrefetchSlice(slots[:min(len(slots), 1+cacheLine/8)])
-}
-
-// prefetchRecord prefetches the record of a key if its slot is the first or second of its search. Looking
-// further would cost absent keys more than it saves the others.
-func (s *Tables) prefetchRecord(hash uint64) {
+// prepareLookups hashes the keys of a list, tests them against the filters, and loads their slots and
+// records into the CPU cache. Each step has its own loop, because misses of the TLB overlap only if few
+// instructions lie between them. That holds for prefetch instructions too.
+func (s *Tables) prepareLookups(l *KeyList) {
+	start := 0
+	for _, end := range l.ends {
+		l.hashes = append(l.hashes, hashKey(l.data[start:end]))
+		start = end
+	}
+	l.maybeStored, l.evictions = l.maybeStored[:0], s.evictions
+	if s.spill.filters != nil {
+		l.maybeStored = append(l.maybeStored, make([]bool, len(l.hashes))...)
+		for _, f := range s.spill.filters {
+			f.markCandidates(l.hashes, l.maybeStored)
+		}
+	}
+	s.sink = s.index.warm(l.hashes)
+	// Only the first two slots of a search are examined. More would cost absent keys more than it
+	// saves the others.
 	x := &s.index
-	home := x.home(hash)
-	for _, slot := range [...]uint64{x.slots[home], x.slots[x.next(home)]} {
+	for _, hash := range l.hashes {
+		home := x.home(hash)
+		slot := x.slots[home]
+		if second := x.slots[x.next(home)]; (second^hash)>>refBits == 0 {
+			slot = second
+		}
 		if (slot^hash)>>refBits == 0 && slot != 0 {
 			rec := s.arena.record(ref(slot & refMask))
 			simd.Prefetch(rec[:min(len(rec), cacheLine+1)])

@@ -10,16 +10,55 @@ import (
 	"testing"
 )
 
+// filteredLog adds a filter to a log of a Memory.
+type filteredLog struct {
+	Log
+	store *Memory
+}
+
+var _ FilteredLog = (*filteredLog)(nil)
+
+func (l *filteredLog) ExpectFilters() {}
+
+func (l *filteredLog) Filters() ([]Filter, error) {
+	b := NewFilterBuilder(int64(len(l.store.values)))
+	for key := range l.store.values {
+		b.Add([]byte(key))
+	}
+	return []Filter{b.Finish()}, nil
+}
+
+func TestKeyListFindsAKeyThatSpillsBetweenItsLookups(t *testing.T) {
+	m := NewMemory()
+	m.Limit = 1
+	s := load(t, &filteredLog{Log: m.Open(1)[0], store: m})
+	b, value := s.Open(keyOf(0)), []byte("any time")
+	commit(t, s)
+	commit(t, s)
+	s.Get(b, expiring, nil) // loads the filters
+	var list KeyList
+	list.Reset(expiring)
+	for range 2 {
+		list.End(append(list.Begin(b), 'k'))
+	}
+	s.InsertAt(&list, 0, value)
+	commit(t, s)
+	commit(t, s)
+	if _, created := s.InsertAt(&list, 1, value); created {
+		t.Error("the key was created twice")
+	}
+}
+
 func TestInsertAtKeepsTheFirstValue(t *testing.T) {
 	for _, limit := range []int64{0, 1} { // with the second, nearly everything is spilled
 		m, r := NewMemory(), rand.New(rand.NewPCG(1, 2))
 		m.Limit = limit
-		s, first := load(t, m.Open(1)[0]), map[string][]byte{}
+		s, first := load(t, &filteredLog{Log: m.Open(1)[0], store: m}), map[string][]byte{}
 		var list KeyList
-		for range 50 {
+		for round := range 50 {
 			list.Reset(expiring)
 			var names []string
-			for range r.IntN(200) {
+			for range r.IntN(2 * filterBatch) {
 				b, subkey := s.Open(keyOf(r.IntN(3))), fmt.Append(nil, r.IntN(2000))
 				list.End(append(list.Begin(b), subkey...))
 				names = append(names, fmt.Sprint(b, subkey))
@@ -37,7 +76,9 @@ func TestInsertAtKeepsTheFirstValue(t *testing.T) {
 					t.Fatalf("key %d is %v %v, want %s", i, b, subkey, name)
 				}
 			}
-			commit(t, s)
+			if round%2 == 1 { // only the second list after a commit finds the filters loaded
+				commit(t, s)
+			}
 		}
 		if s.Count(expiring) != int64(len(first)) || s.Stats().Spilled > 0 != (limit > 0) {
 			t.Errorf("limit %d: %d entries, want %d; %+v", limit, s.Count(expiring), len(first), s.Stats())

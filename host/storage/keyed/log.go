@@ -57,4 +57,6 @@ type FilteredLog interface {
 	// Filters returns filters that together have the keys of all entries merged so far. The Log
 	// accounts for their memory. It may block on the disk.
 	Filters() ([]Filter, error)
+	// ExpectFilters announces a call of Filters, so that the Log builds them during its merges.
+	ExpectFilters()
 }

@@ -59,6 +59,12 @@ func (p *partition) add(record []byte) {
 // keyPrefix is the first 16 bytes of a key, padded with zeros. A greater key never has a lesser prefix.
 type keyPrefix struct{ hi, lo uint64 }
 
+func (p keyPrefix) bytes() (b [16]byte) {
+	binary.BigEndian.PutUint64(b[:], p.hi)
+	binary.BigEndian.PutUint64(b[8:], p.lo)
+	return b
+}
+
 // prefixOf returns the prefix of the key of the record at the start of data, and the record's size.
 func prefixOf(data []byte) (prefix keyPrefix, size int) {
 	key, value, size := splitRecord(data)
@@ -160,16 +166,41 @@ func (m *Merger) divide() {
 	}
 }
 
+// sharedBytes returns the length of a prefix that all keys of a partition have.
+func (m *Merger) sharedBytes(partition int) (n int) {
+	if partition == 0 || partition == mergePartitions-1 {
+		return 0
+	}
+	start, end := m.starts[partition].bytes(), m.starts[partition+1].bytes()
+	for i := 0; i < len(start) && start[i] == end[i]; i++ {
+		if start[i] != 0 { // a zero may be the padding of a shorter key
+			n = i + 1
+		}
+	}
+	return n
+}
+
+// Records returns the number of added records, which bounds the keys that Merge yields.
+func (m *Merger) Records() int64 {
+	n := m.sample.records
+	if m.partitions != nil {
+		for i := range m.partitions {
+			n += m.partitions[i].records
+		}
+	}
+	return int64(n)
+}
+
 // Merge calls yield for the last change of each key, in ascending order, and stops at its first error.
 // It omits keys that were both created and deleted by the deltas.
 func (m *Merger) Merge(yield func(key, value []byte, deleted bool) error) error {
 	var s sorter
 	defer func() { m.Replaced = s.replaced }()
 	if m.partitions == nil {
-		return s.sort(&m.sample, yield)
+		return s.sort(&m.sample, 0, yield)
 	}
 	for i := range m.partitions {
-		if err := s.sort(&m.partitions[i], yield); err != nil {
+		if err := s.sort(&m.partitions[i], m.sharedBytes(i), yield); err != nil {
 			return err
 		}
 	}

@@ -4,6 +4,7 @@ package keyed
 
 import (
 	"encoding/binary"
+	"math/bits"
 	"slices"
 )
 
@@ -31,19 +32,19 @@ func sortWord(key []byte) uint64 {
 	return binary.BigEndian.Uint64(b[:])
 }
 
-// sort is Merger.Merge for the records of one partition.
-func (s *sorter) sort(p *partition, yield func(key, value []byte, deleted bool) error) error {
+// sort is Merger.Merge for the records of one partition, whose keys agree in their first depth bytes.
+func (s *sorter) sort(p *partition, depth int, yield func(key, value []byte, deleted bool) error) error {
 	s.chunks = append(p.full, p.open)
 	items := slices.Grow(s.items[:0], p.records)
 	for n, data := range s.chunks {
 		for at := 0; at < len(data); {
 			key, _, size := splitRecord(data[at:])
-			items = append(items, mergeItem{sortWord(key), uint32(n), uint32(at)})
+			items = append(items, mergeItem{sortWord(key[depth:]), uint32(n), uint32(at)})
 			at += size
 		}
 	}
 	s.items, s.scratch = items, slices.Grow(s.scratch[:0], len(items))[:len(items)]
-	return s.merge(items, s.scratch, 0, yield)
+	return s.merge(items, s.scratch, depth, yield)
 }
 
 // merge handles items whose keys agree in their first depth bytes. The sort is stable, so the changes
@@ -102,7 +103,8 @@ func (s *sorter) prefetch(items []mergeItem) int {
 	return len(items)
 }
 
-// sortItems is a stable sort by word: a radix sort on the bytes that differ, or an insertion sort.
+// sortItems is a stable sort by word: an insertion sort, or a radix sort on as many of the leading bytes
+// as should tell the items apart. Those that they leave tied are then sorted by the rest.
 func sortItems(items, scratch []mergeItem) {
 	if len(items) <= 48 {
 		for i := 1; i < len(items); i++ {
@@ -118,6 +120,27 @@ func sortItems(items, scratch []mergeItem) {
 	for _, it := range items {
 		differ |= it.word ^ items[0].word
 	}
+	const spareBits = 6 // the values of a byte are seldom uniform
+	lowest := 56
+	for lowest > 0 && bits.OnesCount64(differ>>lowest) < bits.Len(uint(len(items)))+spareBits {
+		lowest -= 8
+	}
+	radixSort(items, scratch, differ>>lowest<<lowest)
+	if differ>>lowest<<lowest == differ {
+		return
+	}
+	for start, end := 0, 1; start < len(items); start, end = end, end+1 {
+		for end < len(items) && (items[end].word^items[start].word)>>lowest == 0 {
+			end++
+		}
+		if end-start > 1 {
+			sortItems(items[start:end], scratch)
+		}
+	}
+}
+
+// radixSort is a stable sort by those bytes of the words in which differ is not zero.
+func radixSort(items, scratch []mergeItem, differ uint64) {
 	from, to := items, scratch[:len(items)]
 	for shift := 0; shift < 64; shift += 8 {
 		if byte(differ>>shift) == 0 {

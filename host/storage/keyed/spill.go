@@ -4,9 +4,7 @@ package keyed
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
-	"slices"
 )
 
 // maxLaneBytes bounds the memory of one lane, so that chunk numbers fit a ref.
@@ -208,6 +206,10 @@ func (s *Tables) limitMemory() {
 	case used < allowed/2 && !sp.any():
 		sp.active = false
 	}
+	if log, ok := s.config.Log.(FilteredLog); ok && s.memory() > allowed/4 {
+		log.ExpectFilters()
+	}
+	s.index.expected = int(min(s.working.base, allowed) / 4 / 8) // a quarter of the working set
 	s.evict(allowed, true)
 	sp.short = s.memory() > allowed && (sp.requested < sp.since || sp.unrequested > allowed/16)
 }
@@ -226,59 +228,5 @@ func (s *Tables) requestMerge() {
 	if (sp.short || garbage) && sp.requested < s.deltas {
 		sp.requested, sp.unrequested = s.deltas, 0
 		s.config.Log.Compact()
-	}
-}
-
-// evict spills the oldest merged chunks if more than allowed bytes are in use. It frees a little more
-// than necessary, so that it need not search the chunks at every commit.
-func (s *Tables) evict(allowed int64, reuse bool) {
-	a, merged := &s.arena, s.merged()
-	if s.memory() <= allowed || !s.spill.active || merged < s.spill.since {
-		return
-	}
-	var candidates []uint32
-	for n := range a.chunks {
-		if c := &a.chunks[n]; c.data != nil && c.sealed >= len(c.data) && c.delta <= merged {
-			candidates = append(candidates, uint32(n))
-		}
-	}
-	slices.SortFunc(candidates, func(x, y uint32) int { return cmp.Compare(a.chunks[x].born, a.chunks[y].born) })
-	for _, n := range candidates {
-		if s.memory() <= allowed-min(allowed/32, 4<<20) {
-			break
-		}
-		s.evictChunk(n)
-		a.release(n, reuse)
-		s.index.shrink()
-	}
-	s.allowance()
-}
-
-type hashedRef struct {
-	hash uint64
-	ref  ref
-}
-
-// evictChunk removes the records of a merged chunk from the index. The first pass prefetches the
-// slots that the second one clears.
-func (s *Tables) evictChunk(n uint32) {
-	s.spill.filters = nil // they may be older than the chunk
-	s.working.extra -= int64(s.arena.chunks[n].live)
-	s.evicted = s.evicted[:0]
-	s.arena.each(n, func(r ref, flags byte, key, value []byte) bool {
-		hash := hashKey(key)
-		s.index.prefetchSlots(hash)
-		s.evicted = append(s.evicted, hashedRef{hash, r})
-		if flags&flagDeleted != 0 {
-			return true
-		}
-		s.noteSpilled(key, value)
-		if s.traits[tableOf(key)].inKeySet {
-			s.setBytes += s.setOf(key).remove(key)
-		}
-		return true
-	})
-	for _, e := range s.evicted {
-		s.index.remove(s.index.slotOf(e.hash, e.ref))
 	}
 }

@@ -55,15 +55,16 @@ type Tables struct {
 	bytes  int64      // their keys and values
 	deltas uint64     // number of commits that wrote something
 	err    error
+	// evictions counts the calls of evict that have spilled something.
+	evictions uint64
 
 	keepLongKeys bool
 
 	key, subkey []byte // scratch
 	bounds      []byte // stack of the bounds of running scans
 	scans       int
-	hints       []uint64    // hashes of the keys for Warm
-	evicted     []hashedRef // scratch
-	sink        uint64      // keeps the reads of Warm
+	hints       []uint64 // hashes of the keys for Warm
+	sink        uint64   // keeps the reads of Warm
 }
 
 var _ State = (*Tables)(nil)

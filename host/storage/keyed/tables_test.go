@@ -131,6 +131,9 @@ func (x *trial) restart() {
 	all := x.durable
 	x.lanes, x.current, x.durable = make([]*Tables, n), make([]model, n), make([]model, n)
 	for lane, log := range x.store.Open(n) {
+		if n > 1 {
+			log = &filteredLog{Log: log, store: x.store}
+		}
 		var err error
 		if x.lanes[lane], err = Load(Config{Layouts: layouts, Form: form, Lane: lane, Lanes: n, Log: log}); err != nil {
 			x.t.Fatal(err)

@@ -99,6 +99,10 @@ func (c *cursor) enter(block, readAhead int) bool {
 		if c.step < 0 && block+1 < c.blockCount() && bytes.Compare(c.bound(block+1), c.from) <= 0 {
 			return false
 		}
+		if c.skippedTables[c.blockTables[block]] {
+			readAhead = 0
+			continue
+		}
 		if c.err = c.load(block, readAhead); c.err != nil {
 			return false
 		}

@@ -11,8 +11,10 @@
 //
 //	block:  record...
 //	record: len(key), len(value)+1 or 0 for a deletion, key, value
-//	index:  entries, obsolete, len(samples), (group and table, time)..., (block size, len(bound), bound)...
+//	index:  entries, obsolete, len(samples), (table, time)..., len(tables), (table, latest time)..., handle...
+//	handle: block size, table+1 or 0 if the block has several, len(bound), bound
 //
+// A table is a keyed.GroupTable, and the time of an entry is the first eight bytes of its value.
 // The bound of a block is greater than all keys of earlier blocks, and not greater than its own.
 package segment
 
@@ -46,12 +48,16 @@ type Segment struct {
 	// blocks has one more element than there are blocks, which marks the end of the last.
 	blocks []blockStart
 	bounds []byte
+	// blockTables has the table of all records of each block, or mixedTables.
+	blockTables []int32
 
 	entries int64 // including deletions
 	// obsolete estimates the entries that a compaction of the whole stack drops because of this
 	// segment: its deletions, and the entries of older segments that it overrides.
 	obsolete int64
 	samples  []sample
+	// latest has the greatest time in each table that has entries other than deletions.
+	latest map[keyed.GroupTable]int64
 
 	buildingFilter sync.Mutex
 	filter         atomic.Pointer[keyed.Filter]
@@ -62,6 +68,8 @@ type blockStart struct {
 	offset int64
 	bound  int
 }
+
+const mixedTables = -1
 
 // sample describes one of some evenly spaced entries. The time has a meaning only in Expiring tables.
 type sample struct {
@@ -108,19 +116,26 @@ func (s *Segment) parseIndex(index []byte, end int64) bool {
 	for n := next(); n > 0 && ok; n-- {
 		s.samples = append(s.samples, sample{keyed.GroupTable(next()), next()})
 	}
+	s.latest = map[keyed.GroupTable]int64{}
+	for n := next(); n > 0 && ok; n-- {
+		table := keyed.GroupTable(next())
+		s.latest[table] = next()
+	}
 	var offset int64
-	s.blocks = []blockStart{{}}
+	s.blocks = make([]blockStart, 1, 2+end/blockBytes)
 	s.bounds = index[:0] // the bounds are moved to the part that has been parsed
 	for ok && len(index) > 0 {
-		size, length := next(), next()
+		size, table, length := next(), next(), next()
 		if size <= checksumBytes || size > end-offset || length < 0 || length > int64(len(index)) {
 			return false
 		}
 		s.bounds = append(s.bounds, index[:length]...)
 		index = index[length:]
 		offset += size
+		s.blockTables = append(s.blockTables, int32(table-1))
 		s.blocks = append(s.blocks, blockStart{offset, len(s.bounds)})
 	}
+	s.bounds = bytes.Clone(s.bounds) // frees the rest of the index
 	return ok && offset == end && s.entries >= 0 && s.entries <= end
 }
 
@@ -162,8 +177,9 @@ func (s *Segment) findBlock(key []byte) int {
 	return sort.Search(s.blockCount(), func(i int) bool { return bytes.Compare(s.bound(i), key) > 0 }) - 1
 }
 
-// Filter returns a filter of the segment's keys, which Reader.Get uses from then on. The first call
-// reads the whole file. Filters are not stored, because only state that has spilled needs them.
+// Filter returns a filter of the segment's keys, which Reader.Get uses from then on. Unless the Writer
+// has built it, the first call reads the whole file. Filters are not stored, because only state
+// that has spilled needs them.
 func (s *Segment) Filter() (keyed.Filter, error) {
 	s.buildingFilter.Lock()
 	defer s.buildingFilter.Unlock()

@@ -50,18 +50,19 @@ func TestStackEqualsAMap(t *testing.T) {
 		var stack Stack
 		var reader Reader
 		expire := func() {
-			cutoffs := keyed.Cutoffs{keyed.GroupTableOf(randomKey(r)): r.Int64N(60)}
+			cutoffs := keyed.Cutoffs{keyed.GroupTableOf(randomKey(r)): r.Int64N(100)}
 			stack = stack.Expire(cutoffs)
 			maps.DeleteFunc(want, func(key string, value []byte) bool {
 				return value == nil || cutoffs.Expired([]byte(key), value)
 			})
 		}
 		for range 20 {
-			changes := entries{}
+			changes, latest := entries{}, 1+r.Uint64N(100)
 			for range 1 + r.IntN(150) {
-				value := binary.LittleEndian.AppendUint64(nil, r.Uint64N(100))
+				value := binary.LittleEndian.AppendUint64(nil, r.Uint64N(latest))
 				value = append(value, make([]byte, 3*blockBytes/(1+r.IntN(100)))...)
-				changes[string(randomKey(r))] = [][]byte{nil, {}, value, value}[r.IntN(4)]
+				// An empty value never expires, so only even seeds have any.
+				changes[string(randomKey(r))] = [][]byte{nil, value, value, {}}[r.Uint64N(4-seed%2)]
 			}
 			maps.Copy(want, changes)
 			stack = append(stack, Layer{Segment: mustOpen(t, changes.encode(t))})
@@ -131,7 +132,7 @@ func assemble(block, index []byte) (file []byte) {
 const (
 	noTime     = "\xff\xff\xff\xff\xff\xff\xff\xff\x7f"
 	smallBlock = "\x04\x02\x00\x00\x01av" + "\x04\x00\x00\x00\x01b"
-	smallIndex = "\x02\x01\x02" + "\x01" + noTime + "\x01" + noTime + "\x11\x04\x00\x00\x01a"
+	smallIndex = "\x02\x01\x02" + "\x01" + noTime + "\x01" + noTime + "\x01\x01" + noTime + "\x11\x02\x04\x00\x00\x01a"
 )
 
 func TestFormat(t *testing.T) {
@@ -164,7 +165,11 @@ func FuzzSegment(f *testing.F) {
 func TestCompactionBoundsWritesSegmentsAndSpace(t *testing.T) {
 	const merges, entryBytes = 500, 1 << 20
 	layer := func(samples []sample) *Segment {
-		return &Segment{size: int64(len(samples)) * entryBytes, entries: int64(len(samples)), samples: samples}
+		s := &Segment{size: int64(len(samples)) * entryBytes, entries: int64(len(samples)), samples: samples}
+		if len(samples) > 0 {
+			s.latest = map[keyed.GroupTable]int64{0: samples[len(samples)-1].time}
+		}
+		return s
 	}
 	for _, c := range []struct{ lifetime, maxRewrites int64 }{{5, 0}, {20, 1}, {100, 2}, {merges, 3}} {
 		var stack Stack
@@ -187,6 +192,28 @@ func TestCompactionBoundsWritesSegmentsAndSpace(t *testing.T) {
 			if len(stack) > 4*fanIn || stored > 2*(c.lifetime+1) || rewritten > c.maxRewrites*merges {
 				t.Fatalf("%+v, merge %d: %d segments, %d stored, %d rewritten", c, now, len(stack), stored, rewritten)
 			}
+		}
+	}
+}
+
+func TestCompactionDoesNotReadAnExpiredTable(t *testing.T) {
+	const keys, latest = 50_000, 7
+	e := entries{"\x00\x00\x02branch": []byte("v")}
+	for i := range keys {
+		e[fmt.Sprint("\x00\x00\x01", i)] = binary.LittleEndian.AppendUint64(nil, latest)
+	}
+	file := e.encode(t)
+	for _, c := range []struct{ cutoff, left int64 }{{latest, keys + 1}, {latest + 1, 1}} {
+		expired := c.cutoff > latest
+		if expired {
+			clear(file[:len(file)*9/10]) // reading these blocks would fail
+		}
+		stack := Stack{{Segment: mustOpen(t, file)}}.Expire(keyed.Cutoffs{1: c.cutoff})
+		w := NewWriter(new(bytes.Buffer))
+		require.NoError(t, stack.Compact(0, 1, w))
+		from, to := stack.PickCompaction(0, math.MaxInt64)
+		if w.entries != c.left || (from < to) != expired {
+			t.Errorf("%+v: %d entries are left, and the layers %d to %d are due", c, w.entries, from, to)
 		}
 	}
 }

@@ -23,6 +23,8 @@ type Layer struct {
 	*Segment
 	// Cutoffs turn the expired entries of the segment into deletions.
 	Cutoffs keyed.Cutoffs
+	// skippedTables has the tables whose blocks a cursor does not read; see skipExpired.
+	skippedTables map[int32]bool
 }
 
 // Stack has the segments of one operator, from oldest to newest. Its methods do not modify it.
@@ -50,14 +52,43 @@ func (s Stack) Replace(from, to int, compacted *Segment) Stack {
 		return slices.Concat(s[:from], s[to:])
 	}
 	// Cutoffs may have risen during the compaction. Those of the newest input hold for all inputs.
-	return slices.Concat(s[:from], Stack{{compacted, s[to-1].Cutoffs}}, s[to:])
+	return slices.Concat(s[:from], Stack{{Segment: compacted, Cutoffs: s[to-1].Cutoffs}}, s[to:])
+}
+
+// skipExpired returns a copy of s whose cursors pass over expired tables without reading them.
+//
+// An expired entry or a deletion still hides the older entries of its key. So a layer skips a table only
+// if all entries of that table have expired, both in it and in the layers below.
+func (s Stack) skipExpired() Stack {
+	s = slices.Clone(s)
+	live := map[keyed.GroupTable]bool{}
+	for i, layer := range s {
+		for table, latest := range layer.latest {
+			if before, ok := layer.Cutoffs[table]; !ok || latest >= before {
+				live[table] = true
+			}
+		}
+		s[i].skippedTables = map[int32]bool{}
+		for table := range layer.Cutoffs {
+			s[i].skippedTables[int32(table)] = !live[table]
+		}
+	}
+	return s
+}
+
+// Entries returns the number of entries and deletions in all layers.
+func (s Stack) Entries() (n int64) {
+	for _, layer := range s {
+		n += layer.entries
+	}
+	return n
 }
 
 // Compact writes the net effect of s[from:to] to w, and finishes w.
 func (s Stack) Compact(from, to int, w *Writer) error {
 	var r Reader
 	var writeErr error
-	readErr := r.merge(s[from:to], nil, nil, false, func(key, value []byte, deleted bool) bool {
+	readErr := r.merge(s[:to].skipExpired()[from:], nil, nil, false, func(key, value []byte, deleted bool) bool {
 		if !deleted || from > 0 { // a deletion is needed while an older segment may have the key
 			writeErr = w.Add(key, value, deleted)
 		}
@@ -75,6 +106,16 @@ func (s Stack) Compact(from, to int, w *Writer) error {
 		replaced += layer.obsolete - layer.entries
 	}
 	return w.Finish(max(replaced, 0))
+}
+
+// expiring reports whether a table with a cutoff has entries that have not expired yet.
+func (l Layer) expiring() bool {
+	for table, before := range l.Cutoffs {
+		if latest, ok := l.latest[table]; ok && latest >= before {
+			return true
+		}
+	}
+	return false
 }
 
 // expiredShare estimates the fraction of the layer's entries that have expired.
@@ -119,7 +160,7 @@ func (s Stack) PickCompaction(first int, maxBytes int64) (from, to int) {
 }
 
 // garbagePrefix returns how many of the oldest layers should be compacted to free space. They must
-// be mostly garbage. They end with a layer that has all but expired, so that little is copied, or
+// be mostly garbage. They end with a layer that has expired, so that little is read or copied, or
 // else they are the whole stack.
 func (s Stack) garbagePrefix(maxBytes int64) (length int) {
 	var size, entries, garbage float64
@@ -130,7 +171,7 @@ func (s Stack) garbagePrefix(maxBytes int64) (length int) {
 		garbage += float64(layer.obsolete) + expired*float64(layer.entries)
 		live := 1 - garbage/entries
 		worthwhile := live < 0.5 && size >= minTierBytes && live*size <= float64(maxBytes)
-		if worthwhile && (expired > 0.95 || i == len(s)-1 && length == 0) {
+		if worthwhile && (expired > 0.5 && !layer.expiring() || i == len(s)-1 && length == 0) {
 			length = i + 1
 		}
 	}

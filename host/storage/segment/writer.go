@@ -6,7 +6,9 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"io"
+	"maps"
 	"math"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
@@ -35,10 +37,39 @@ type Writer struct {
 	entries, deletions int64
 	samples            []sample
 	sampleInterval     int64 // a power of two
+
+	// table is that of the last record, and tableLatest the greatest time since it began.
+	table       keyed.GroupTable
+	tableLatest int64
+	latest      map[keyed.GroupTable]int64 // without tableLatest
+	blockTable  int32                      // of the open block, or mixedTables
+
+	filter     *keyed.FilterBuilder // nil without BuildFilter
+	filterKeys int64                // what it is sized for
 }
 
 // NewWriter returns a writer to out, which it neither syncs nor closes.
-func NewWriter(out io.Writer) *Writer { return &Writer{out: out, sampleInterval: 1} }
+func NewWriter(out io.Writer) *Writer {
+	return &Writer{out: out, sampleInterval: 1, tableLatest: noEntries, latest: map[keyed.GroupTable]int64{}}
+}
+
+// noEntries is less than the latest time of any table.
+const noEntries = math.MinInt64
+
+// BuildFilter makes the writer build the segment's filter, which saves reading the file for it. It must
+// precede Add. maxKeys bounds the number of entries and deletions.
+func (w *Writer) BuildFilter(maxKeys int64) {
+	w.filter, w.filterKeys = keyed.NewFilterBuilder(maxKeys), maxKeys
+}
+
+// Open returns the finished segment, which file must hold. It discards a filter that is much too large.
+func (w *Writer) Open(file io.ReaderAt) (*Segment, error) {
+	s, err := Open(file, w.written)
+	if err == nil && w.filter != nil && 3*w.entries >= 2*w.filterKeys {
+		s.filter.Store(new(w.filter.Finish()))
+	}
+	return s, err
+}
 
 // Add copies an entry or a deletion. Keys must be valid and ascending. After an error the Writer
 // must be discarded.
@@ -49,10 +80,22 @@ func (w *Writer) Add(key, value []byte, deleted bool) error {
 			return err
 		}
 	}
+	if table := keyed.GroupTableOf(key); table != w.table {
+		w.finishTable()
+		w.table = table
+		if int32(table) != w.blockTable {
+			w.blockTable = mixedTables
+		}
+	}
+	if w.filter != nil {
+		w.filter.Add(key)
+	}
 	valueCode := len(value) + 1
 	if deleted {
 		value, valueCode = nil, 0
 		w.deletions++
+	} else {
+		w.tableLatest = max(w.tableLatest, timeOf(value), noEntries+1)
 	}
 	b := binary.AppendUvarint(w.buffer, uint64(len(key)))
 	b = binary.AppendUvarint(b, uint64(valueCode))
@@ -64,6 +107,23 @@ func (w *Writer) Add(key, value []byte, deleted bool) error {
 	}
 	w.entries++
 	return nil
+}
+
+// timeOf returns the time of an entry. One that is too short to have any never expires.
+func timeOf(value []byte) int64 {
+	if len(value) < 8 {
+		return math.MaxInt64
+	}
+	return int64(binary.LittleEndian.Uint64(value))
+}
+
+// finishTable ends a run of records of one table. A table has one run for each branch.
+func (w *Writer) finishTable() {
+	old, ok := w.latest[w.table]
+	if w.tableLatest != noEntries && (!ok || old < w.tableLatest) {
+		w.latest[w.table] = w.tableLatest
+	}
+	w.tableLatest = noEntries
 }
 
 // startBlock finishes the open block, and starts one whose first key is given. The bound is usually
@@ -83,6 +143,7 @@ func (w *Writer) startBlock(key []byte, large bool) error {
 		}
 		w.bound = append(w.bound[:0], key[:shared+1]...)
 	}
+	w.blockTable = int32(keyed.GroupTableOf(key))
 	w.blockLimit = max(blockBytes, blockBytesPerBoundByte*len(w.bound))
 	if len(w.buffer) < writeBytes {
 		return nil
@@ -96,6 +157,7 @@ func (w *Writer) finishBlock() {
 	}
 	w.appendChecksum()
 	w.handles = binary.AppendUvarint(w.handles, uint64(len(w.buffer)-w.blockStart))
+	w.handles = binary.AppendUvarint(w.handles, uint64(w.blockTable+1))
 	w.handles = binary.AppendUvarint(w.handles, uint64(len(w.bound)))
 	w.handles = append(w.handles, w.bound...)
 	w.blockStart = len(w.buffer)
@@ -121,11 +183,7 @@ func (w *Writer) addSample(key, value []byte) {
 		w.samples = w.samples[:maxSamples/2]
 		w.sampleInterval *= 2
 	}
-	s := sample{keyed.GroupTableOf(key), math.MaxInt64}
-	if len(value) >= 8 {
-		s.time = int64(binary.LittleEndian.Uint64(value))
-	}
-	w.samples = append(w.samples, s)
+	w.samples = append(w.samples, sample{keyed.GroupTableOf(key), timeOf(value)})
 }
 
 // Finish writes the rest of the file. replaced estimates how many entries of older segments this
@@ -136,6 +194,11 @@ func (w *Writer) Finish(replaced int64) error {
 	numbers := []int64{w.entries, w.deletions + replaced, int64(len(w.samples))}
 	for _, s := range w.samples {
 		numbers = append(numbers, int64(s.table), s.time)
+	}
+	w.finishTable()
+	numbers = append(numbers, int64(len(w.latest)))
+	for _, table := range slices.Sorted(maps.Keys(w.latest)) {
+		numbers = append(numbers, int64(table), w.latest[table])
 	}
 	for _, n := range numbers {
 		w.buffer = binary.AppendUvarint(w.buffer, uint64(n))

@@ -58,7 +58,7 @@ func (d *keyedDB) compactSegments(st *stream, minWaiting int) {
 		return
 	}
 	err := d.rewriteSegments(st, v.stack, from, to)
-	if err != nil && !errors.Is(err, errCompactionCanceled) {
+	if err != nil && !errors.Is(err, errCompactionCanceled) && d.closing.Err() == nil {
 		d.hooks.failure("compaction", err)
 	}
 	d.releaseVersion(v)
@@ -101,12 +101,15 @@ func (d *keyedDB) rewriteSegments(st *stream, stack segment.Stack, from, to int)
 		full := d.rewriteSpace() < segmentSyncBytes
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		if full || st.gone || d.closing.Err() != nil {
+		if full || st.gone {
 			return errCompactionCanceled
 		}
 		return nil
 	})
 	defer out.release()
+	if st.filtered.Load() {
+		out.BuildFilter(stack[from:to].Entries())
+	}
 	if err := stack.Compact(from, to, out.Writer); err != nil {
 		return err
 	}

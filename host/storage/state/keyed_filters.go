@@ -11,6 +11,8 @@ import (
 // maxTableFilters bounds stream.tableFilters. Beyond it, one filter is built from all entries again.
 const maxTableFilters = 32
 
+var _ keyed.FilteredLog = (*keyedLog)(nil)
+
 // Filters implements keyed.FilteredLog.
 func (l *keyedLog) Filters() (filters []keyed.Filter, _ error) {
 	l.st.filtered.Store(true)
@@ -29,6 +31,9 @@ func (l *keyedLog) Filters() (filters []keyed.Filter, _ error) {
 	l.d.setFilterBytes(l.st, size)
 	return filters, err
 }
+
+// ExpectFilters implements keyed.FilteredLog.
+func (l *keyedLog) ExpectFilters() { l.st.filtered.Store(true) }
 
 func (d *keyedDB) setFilterBytes(st *stream, size int64) {
 	d.filterBytes.Add(size - st.filterBytes.Swap(size))

@@ -97,6 +97,9 @@ func (d *keyedDB) mergeOnce(st *stream, target uint64) (reached bool, err error)
 		if at, size, err = d.readDeltas(st, at, target, &m); err == nil {
 			err = d.storeMerged(st, at, &m, size)
 		}
+		if err != nil && d.closing.Err() != nil {
+			return true, err // the deltas stay, and those that are queued must still be committed
+		}
 	}
 	d.mu.Lock()
 	st.err = err
@@ -138,6 +141,9 @@ func (d *keyedDB) readDeltas(st *stream, from Stamp, target uint64, m *keyed.Mer
 		if !ok || !bytes.Equal(it.Key(), deltaKey(st.slot, last.Revision+1)) {
 			err = fmt.Errorf("delta %d is missing", last.Revision+1)
 			break
+		}
+		if d.closing.Err() != nil {
+			return last, 0, cmp.Or(it.Close(), errClosed())
 		}
 		last.Revision++
 		if last.OwnerEpoch, delta, err = d.readDelta(it.Value(), delta); err != nil {

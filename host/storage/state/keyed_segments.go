@@ -187,8 +187,11 @@ func (d *keyedDB) createSegment(interrupt func() error) *segmentOutput {
 	return o
 }
 
-// Write implements io.Writer.
+// Write implements io.Writer. It fails with state.closed once the store is closing.
 func (o *segmentOutput) Write(p []byte) (int, error) {
+	if o.d.closing.Err() != nil {
+		return 0, errClosed()
+	}
 	n, err := o.file.WriteAt(p, o.size)
 	o.size += int64(n)
 	if err == nil && o.size-o.synced >= segmentSyncBytes {
@@ -209,7 +212,7 @@ func (o *segmentOutput) open(st *stream) (opened *segment.Segment, _ error) {
 		if err := cmp.Or(o.file.SyncData(), syncDir(d.fs, d.dir)); err != nil {
 			return err
 		}
-		opened, err = segment.Open(o.file, o.size)
+		opened, err = o.Open(o.file)
 		if err == nil && st.filtered.Load() {
 			_, err = opened.Filter()
 		}
@@ -259,6 +262,9 @@ func (d *keyedDB) storeMerged(st *stream, at Stamp, m *keyed.Merger, size int) e
 	}
 	out := d.createSegment(nil)
 	defer out.release()
+	if st.filtered.Load() {
+		out.BuildFilter(m.Records())
+	}
 	if err := m.Merge(out.Add); err != nil {
 		return err
 	}
@@ -281,12 +287,7 @@ func (d *keyedDB) needsSegments(st *stream, m *keyed.Merger, size int) bool {
 
 // moveToSegment moves the merged entries of a stream out of Pebble. The caller must hold exclusive.
 func (d *keyedDB) moveToSegment(st *stream) error {
-	out := d.createSegment(func() error {
-		if d.closing.Err() != nil {
-			return errClosed()
-		}
-		return nil
-	})
+	out := d.createSegment(nil)
 	defer out.release()
 	var writeErr error
 	from, to := groupBound(st.slot, 0), groupBound(st.slot, keyed.Groups)
