@@ -10,15 +10,12 @@ import (
 	"fmt"
 	"os"
 
+	_ "github.com/nervix-go/nervix/cmd/nervix-connectors-lake/internal/ballast"
 	"github.com/nervix-go/nervix/connectors/lake/iceberg"
 	"github.com/nervix-go/nervix/connectors/lake/parquet"
 	"github.com/nervix-go/nervix/internal/drivers"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
-
-// ballast raises the heap's target by its size, so that the garbage collector does not run for every
-// few pages that the Parquet library allocates. It is never touched.
-var ballast []byte
 
 func main() {
 	if len(os.Args) == 2 && os.Args[1] == "--parquet-columns" { // nervix init passes a file as standard input
@@ -28,7 +25,6 @@ func main() {
 		}
 		return
 	}
-	ballast = make([]byte, 48<<20)
 	drivers.Serve(map[string]func() sdk.Connector{
 		"iceberg_rest": iceberg.Connector,
 		"parquet_file": parquet.FileConnector,
