@@ -20,6 +20,7 @@ class Job:
     nspl: str = ""
     key: str = ""  # the key columns, if the SQL view is updating
     served: bool = False  # the NSPL program also runs in a server
+    output: str = "ndjson"  # or "parquet"
 
 
 FILTER = """
@@ -29,6 +30,16 @@ CREATE SCHEMA bid (auction I64, bidder I64, price I64);
 CREATE RELAY bids SCHEMA bid UNBRANCHED;
 CREATE INGESTOR reader FROM FILE '{bids}' DECODE {format} TO bids INHERIT ALL WHERE price < 400000;
 CREATE EMITTER writer FROM bids TO FILE 'nervix.ndjson' ENCODE JSON;
+START;
+"""
+
+PARQUET = """
+CREATE DOMAIN auctions;
+USE auctions;
+CREATE SCHEMA bid (auction I64, bidder I64, price I64, channel STRING, at DATETIME);
+CREATE RELAY bids SCHEMA bid UNBRANCHED;
+CREATE INGESTOR reader FROM FILE 'bids.parquet' DECODE PARQUET TO bids INHERIT ALL WHERE price < 400000;
+CREATE EMITTER writer FROM bids TO FILE 'nervix' ENCODE PARQUET;
 START;
 """
 
@@ -115,6 +126,7 @@ JOIN = "SELECT auction, name, price FROM bid JOIN person ON bidder = id"
 JOBS = {
     "filter": Job(CHEAP, CHEAP, "{to_file} " + CHEAP, FILTER.format(bids="bids.ndjson", format="JSON"), served=True),
     "csv": Job(CHEAP_CSV, CHEAP_CSV, nspl=FILTER.format(bids="bids.csv", format="CSV"), served=True),
+    "parquet": Job("", "FROM 'bids.parquet' WHERE price < 400000", nspl=PARQUET, output="parquet"),
     "tumbling": window(10, 10),
     "sliding": window(10, 2),
     "deduplication": Job(
@@ -133,7 +145,7 @@ def write_inputs(rows: int) -> None:
             '%Y-%m-%dT%H:%M:%S.%fZ') AS "at"
         FROM (SELECT if(n % 10 = 9, n - 9, n) AS i FROM range({rows}) AS r(n))"""
     people = "SELECT id, 'person-' || id AS name FROM range(100000) r(id)"
-    for name, query in {"bids.ndjson": bids, "bids.csv": bids, "people.ndjson": people}.items():
+    typed = f'SELECT COLUMNS(* EXCLUDE (channel, "at"))::BIGINT, channel, "at"::TIMESTAMP AS "at" FROM ({bids})'
+    for name, query in {"bids.ndjson": bids, "bids.csv": bids, "bids.parquet": typed, "people.ndjson": people}.items():
         if not Path(name).exists():
-            kind = "CSV" if name.endswith(".csv") else "JSON"
-            duckdb.execute(f"COPY ({query}) TO '{name}' (FORMAT {kind}, USE_TMP_FILE true)")
+            duckdb.execute(f"COPY ({query}) TO '{name}' (USE_TMP_FILE true)")

@@ -27,6 +27,7 @@ import jobs  # noqa: E402
 import served  # noqa: E402
 
 OUTPUT = Path("nervix.ndjson")
+PARQUET_OUTPUT = Path("nervix/*.parquet")
 
 
 class Usage(NamedTuple):
@@ -41,11 +42,12 @@ def run_nervix(nervixd: Path, command: list[str], program: str) -> Usage:
     """Runs a program without earlier state or output. The times include its start."""
     Path("program").write_text(program)
     shutil.rmtree("data", ignore_errors=True)
+    shutil.rmtree(PARQUET_OUTPUT.parent, ignore_errors=True)
     OUTPUT.unlink(missing_ok=True)
     os.sync()
     start, peak = time.monotonic(), 0
     with open("nervix.log", "wb") as log:
-        process = subprocess.Popen([nervixd, *command, "program", "--data", "data", "--final"], stderr=log)
+        process = subprocess.Popen([nervixd, *command, "program", "--data", "data", "--final"], stdout=log, stderr=log)
     # ru_maxrss would include the memory of this process at the fork.
     while found := re.search(r"VmHWM:\s+(\d+)", Path(f"/proc/{process.pid}/status").read_text()):
         peak = int(found[1])
@@ -61,10 +63,10 @@ def run_server(nervixd: Path, program: str, nodes: int) -> Usage:
     return Usage(*served.measure(nervixd, program, nodes, OUTPUT, Path("duckdb.ndjson").stat().st_size))
 
 
-def run_duckdb(db: duckdb.DuckDBPyConnection, query: str) -> Usage:
-    Path("duckdb.ndjson").unlink(missing_ok=True)
+def run_duckdb(db: duckdb.DuckDBPyConnection, query: str, output: Path) -> Usage:
+    output.unlink(missing_ok=True)
     used, start = time.process_time(), time.monotonic()
-    db.execute(f"COPY ({query}) TO 'duckdb.ndjson' (FORMAT JSON)")
+    db.execute(f"COPY ({query}) TO '{output}'")
     return Usage(time.monotonic() - start, time.process_time() - used)
 
 
@@ -72,6 +74,9 @@ def digest(db: duckdb.DuckDBPyConnection, job: jobs.Job, output: Path, key: str 
     """Returns a hash of the rows in a file that ignores their order. Only the last row of each key counts."""
     columns = {name: kind for name, kind, *_ in db.execute(f"DESCRIBE {job.duckdb}").fetchall()}
     rows = f"FROM read_json('{output}', columns = {columns})"
+    if job.output == "parquet":
+        casts = ", ".join(f'"{name}"::{kind}' for name, kind in columns.items())
+        rows = f"SELECT {casts} FROM '{output}'"
     if key:
         db.execute(f"CREATE OR REPLACE TABLE written AS {rows}")
         rows = f"FROM written QUALIFY rowid = max(rowid) OVER (PARTITION BY {key})"
@@ -80,21 +85,23 @@ def digest(db: duckdb.DuckDBPyConnection, job: jobs.Job, output: Path, key: str 
 
 def measure(db: duckdb.DuckDBPyConnection, job: jobs.Job, args: argparse.Namespace) -> dict[str, Usage]:
     """Returns the medians of "DuckDB" and of each form of the job in Nervix."""
-    forms: dict[str, Callable[[], Usage]] = {"DuckDB": partial(run_duckdb, db, job.duckdb)}
+    ours, theirs = PARQUET_OUTPUT if job.output == "parquet" else OUTPUT, Path(f"duckdb.{job.output}")
+    forms: dict[str, Callable[[], Usage]] = {"DuckDB": partial(run_duckdb, db, job.duckdb, theirs)}
     if job.nspl:
         forms["NSPL"] = partial(run_nervix, args.nervixd, ["run"], job.nspl)
     if job.served:
         forms["server"] = partial(run_server, args.nervixd, job.nspl, args.nodes)
-    forms["SQL"] = partial(run_nervix, args.nervixd, ["sql", "-f"], jobs.VIEW.format(query=job.sql))
+    if job.sql:
+        forms["SQL"] = partial(run_nervix, args.nervixd, ["sql", "-f"], jobs.VIEW.format(query=job.sql))
     runs: dict[str, list[Usage]] = {form: [] for form in forms if form in ("DuckDB", *args.forms)}
     expected = None
     for turn in range(args.rounds):
         for form, usages in runs.items():
             usages.append(forms[form]())
             if turn == 0 and form == "DuckDB":
-                expected = digest(db, job, Path("duckdb.ndjson"))
-            elif turn == 0 and digest(db, job, OUTPUT, job.key if form == "SQL" else "") != expected:
-                sys.exit(f"{form}: {OUTPUT.resolve()} differs from DuckDB's result")
+                expected = digest(db, job, theirs)
+            elif turn == 0 and digest(db, job, ours, job.key if form == "SQL" else "") != expected:
+                sys.exit(f"{form}: {ours.resolve()} differs from DuckDB's result")
     return {form: Usage(*(statistics.median(values) for values in zip(*usages))) for form, usages in runs.items()}
 
 
@@ -120,6 +127,7 @@ def main() -> None:
     os.chdir(directory)
     jobs.write_inputs(args.rows)
     db = duckdb.connect()
+    db.execute("SET TimeZone = 'UTC'")
     db.execute(jobs.DUCKDB_TABLES)
 
     chosen = {name: jobs.JOBS[name] for name in args.only}

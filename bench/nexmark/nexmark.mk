@@ -7,7 +7,7 @@ COMPARE    = --nervixd $(BIN)/nervixd $(if $(FLINK),--flink bench-out/flink)
 bench-nexmark: build-core bench-out/python/ready $(WITH_FLINK)
 	bench-out/python/bin/python bench/nexmark/nexmark.py $(COMPARE) $(NEXMARK_FLAGS)
 
-bench-jobs: build-core bench-out/python/ready $(WITH_FLINK)
+bench-jobs: build-core lake bench-out/python/ready $(WITH_FLINK)
 	bench-out/python/bin/python bench/jobs/measure.py $(COMPARE) $(JOBS_FLAGS)
 	python3 bench/jobs/latency.py $(BIN)/nervixd
 
