@@ -102,6 +102,7 @@ func run(ctx context.Context, args []string, t terminal) int {
 	t.out, t.err = plain.Writer{To: t.out}, plain.Writer{To: t.err}
 	root := rootCommand(t)
 	root.SetArgs(args)
+	env := bindEnvironment(root, t)
 	err := root.ExecuteContext(ctx)
 	if err == nil {
 		return exitDone
@@ -111,7 +112,7 @@ func run(ctx context.Context, args []string, t terminal) int {
 		e = &exitError{exitFailed, err.Error()}
 	}
 	if e.text != "" {
-		fmt.Fprintln(t.err, "nervix:", e.text)
+		fmt.Fprintln(t.err, "nervix:", env.Explain(e))
 	}
 	return e.code
 }

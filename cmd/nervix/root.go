@@ -47,6 +47,9 @@ The context file has the server address, CA certificate, user and password. It i
 then NERVIX_CONTEXT, then nervix/context.json in the user's configuration directory. nervixd writes
 context.json to its data directory.
 
+Every flag has an environment variable: NERVIX_DOMAIN sets --domain, and NERVIX_BACKUP_EVERY sets
+--every of the command backup. Flags take precedence, and empty variables are ignored.
+
 Exit codes: 0 done; 1 rejected or failed; 2 usage or syntax error; 3 outcome unknown; 4 cannot connect;
 5 authentication failed.`
 

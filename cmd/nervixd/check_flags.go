@@ -3,45 +3,80 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/nervix-go/nervix/internal/envflags"
 	"github.com/nervix-go/nervix/internal/local"
 )
 
-// checkNodeFlags validates the flags that a node would use only after it has opened its data
-// directory, so that a mistake changes nothing there. It skips flags that were not given.
-func checkNodeFlags(flags *pflag.FlagSet) error {
-	given := func(name string) string {
-		if !flags.Changed(name) {
-			return ""
-		}
-		return flags.Lookup(name).Value.String()
+// This file validates the flags that a node uses only after it has opened its data directory, so
+// that a mistake changes nothing there.
+
+// givenValue returns the value of a flag, or "" if it was not set.
+func givenValue(flags *pflag.FlagSet, name string) string {
+	if !flags.Changed(name) {
+		return ""
 	}
-	for _, name := range []string{"session-listen", "link-listen", "http-listen", "https-listen", "admin-listen"} {
-		if err := checkListenAddress(name, given(name)); err != nil {
-			return err
-		}
+	return flags.Lookup(name).Value.String()
+}
+
+// checkPathFlags rejects paths that the node could not use.
+//
+// Version 0.3 starts without them, and an upgrade must not stop such a node. A missing path is
+// therefore only a warning, unless it comes with something newer: a variable, --seeds or sql.
+func checkPathFlags(c *cobra.Command, env *envflags.Binding) error {
+	flags := c.Flags()
+	if flags.Changed(local.KeepFlag) {
+		return nil // the parent of a local cluster has checked them
 	}
-	if console := given("console-listen"); console != consoleOff {
-		if err := checkListenAddress("console-listen", console); err != nil {
-			return err
-		}
-	}
-	for _, name := range []string{"secrets", "connectors"} {
-		if info, err := os.Stat(given(name)); err == nil && !info.IsDir() {
-			return usage(fmt.Sprintf("--%s %s is not a directory", name, given(name)))
-		}
-	}
-	// Released versions start without these paths, so a missing one is not an error.
 	for _, name := range []string{"secrets", "connectors", "onnx-library"} {
-		_, err := os.Stat(given(name))
-		if given(name) != "" && os.IsNotExist(err) && !flags.Changed(local.KeepFlag) {
-			fmt.Fprintf(stderr, "warning: --%s %s does not exist\n", name, given(name))
+		path := givenValue(flags, name)
+		if path == "" {
+			continue
 		}
+		info, err := os.Stat(path)
+		if err == nil && name != "onnx-library" {
+			if !info.IsDir() {
+				return usage(fmt.Sprintf("--%s %s is not a directory", name, path))
+			}
+			_, err = os.Stat(path + "/.") // needs the permission to search it
+		}
+		if err == nil {
+			continue
+		}
+		problem := fmt.Sprintf("--%s %s: %v", name, path, errors.Unwrap(err))
+		strict := env.Applied(name) || flags.Changed("seeds") || c.Name() == "sql"
+		// A data directory must be empty at the first start, so nothing in it can be required.
+		if strict && !isInside(givenValue(flags, "data"), path) {
+			return usage(problem)
+		}
+		fmt.Fprintln(stderr, "warning:", problem)
+	}
+	return nil
+}
+
+// isInside reports whether path is lexically within directory, which may be empty for none.
+func isInside(directory, path string) bool {
+	relative, err := filepath.Rel(directory, path)
+	return directory != "" && err == nil && filepath.IsLocal(relative)
+}
+
+// checkListenFlags rejects addresses on which the node could not listen.
+func checkListenFlags(flags *pflag.FlagSet) error {
+	for _, name := range []string{"session-listen", "link-listen", "http-listen", "https-listen", "admin-listen"} {
+		if err := checkListenAddress(name, givenValue(flags, name)); err != nil {
+			return err
+		}
+	}
+	if console := givenValue(flags, "console-listen"); console != consoleOff {
+		return checkListenAddress("console-listen", console)
 	}
 	return nil
 }

@@ -24,6 +24,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/internal/daemon/builtin"
+	"github.com/nervix-go/nervix/internal/envflags"
 	"github.com/nervix-go/nervix/internal/local"
 )
 
@@ -34,6 +35,10 @@ const (
 	exitUsage   = 2
 	exitData    = 3
 )
+
+const environmentHelp = `Every flag has an environment variable: NERVIXD_LINK_LISTEN sets --link-listen,
+and so on. Flags take precedence, and empty variables are ignored. Separate the
+values of a repeatable flag with commas.`
 
 func main() {
 	builtin.Serve()
@@ -65,16 +70,23 @@ func run(args []string) int {
 		return usage(err.Error())
 	})
 	root.SetArgs(args)
-	var env environment
+	env := &envflags.Binding{
+		Prefix: local.VariablePrefix, SplitLists: true,
+		Ignored: []string{"NERVIXD_FLAGS"}, // the systemd unit expands it
+	}
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
-		if err := env.apply(c, os.Environ()); err != nil {
-			return err
+		unknown, err := env.Apply(c, os.Environ())
+		if err != nil {
+			return usage(err.Error())
 		}
 		followLogFormat(c)
-		if len(env.unknown) > 0 && c.Flags().Lookup("data") != nil {
-			fmt.Fprintln(stderr, "warning: ignoring variables that set no flag:", strings.Join(env.unknown, ", "))
+		if len(unknown) > 0 && c.Flags().Lookup("data") != nil {
+			fmt.Fprintln(stderr, "warning: ignoring variables that set no flag:", strings.Join(unknown, ", "))
 		}
-		return checkNodeFlags(c.Flags())
+		if err := checkListenFlags(c.Flags()); err != nil {
+			return err
+		}
+		return checkPathFlags(c, env)
 	}
 	command, err := root.ExecuteC()
 	if err == nil {
@@ -83,7 +95,7 @@ func run(args []string) int {
 	var silent failed
 	if !errors.As(err, &silent) {
 		followLogFormat(command) // an invalid command line fails before PersistentPreRun
-		printError(env.explain(err))
+		printError(env.Explain(err))
 	}
 	return exitOf(err)
 }

@@ -51,6 +51,9 @@ func TestWrongSettingsAreNamedAndChangeNothing(t *testing.T) {
 		{env: "NERVIXD_FAILURE_TIMEOUT=1h", want: "NERVIXD_FAILURE_TIMEOUT sets"},
 		{env: "NERVIXD_SEED=a", want: "NERVIXD_SEED: unknown variable; did you mean NERVIXD_SEEDS?"},
 		{env: "NERVIXD_SESSION_ADVERTISE=a,b:x", want: `"b:x"`},
+		{env: "NERVIXD_SECRETS=gone", want: "NERVIXD_SECRETS sets --secrets"},
+		{env: "NERVIXD_ONNX_LIBRARY=./gone.so", want: "--onnx-library ./gone.so: no such file"},
+		{flags: seeded + "--cluster-secret=GOOD --connectors=gone", want: "--connectors gone: no such file"},
 		{flags: "--admin-listen=127.0.0.1:99999", want: "--admin-listen"},
 		{flags: "--https-listen=BUSY", want: "--https-listen"},
 		{flags: "--console-listen=BUSY", want: "--console-listen"},
@@ -87,6 +90,45 @@ func TestVariablesSetFlags(t *testing.T) {
 	nodes.Contains(t, n.Log(), "set no flag: NERVIXD_BIN\n")
 	if strings.Contains(n.Log(), "level=INFO") {
 		t.Error("NERVIXD_LOG_LEVEL had no effect")
+	}
+}
+
+func TestMissingPathsThatOnlyWarn(t *testing.T) {
+	t.Parallel()
+	data := t.TempDir()
+	n := nodes.Start(t, nodes.Options{
+		Data:    data,
+		Flags:   []string{"--connectors=gone"}, // as version 0.3 allows
+		Command: []string{"env", "NERVIXD_SECRETS=" + data + "/secrets", nodes.Built().Daemon},
+	})
+	n.Stop()
+	nodes.Contains(t, n.Log(), "warning: --connectors gone", "warning: --secrets")
+}
+
+func TestVariablesSetFlagsOfTheClient(t *testing.T) {
+	t.Parallel()
+	n := nodes.Start(t, nodes.Options{})
+	dir := t.TempDir()
+	for _, c := range []struct {
+		variable, arguments string
+		code                int
+		want                string
+	}{
+		{"NERVIX_COMMAND=CREATE DOMAIN d; USE d; CREATE SCHEMA s (a I64, b I64)", "", 0, ""},
+		{"NERVIX_DOMAIN=d", "-c|SHOW CREATE SCHEMA s", 0, "b I64"},
+		{"NERVIX_FILE=gone", "-c|LIST DOMAINS", 0, "d pace="},
+		{"NERVIX_FORMAT=xml", "status", 2, "NERVIX_FORMAT sets --format"},
+		{"NERVIX_DOMAN=d", "status", 2, "did you mean NERVIX_DOMAIN?"},
+		{"NERVIX_OUTPUT=b.tar", "backup|cluster", 2, "the variable for --output is NERVIX_BACKUP_OUTPUT"},
+		{"NERVIX_BACKUP_OUTPUT=b.tar", "backup|cluster", 0, ""},
+		{"NERVIX_BACKUP_EVERY=1h", "backup|verify|b.tar", 0, ""},
+	} {
+		command := nodes.NervixCommand(t, nil, strings.FieldsFunc(c.arguments, func(r rune) bool { return r == '|' })...)
+		command.Env = []string{"NERVIX_CONTEXT=" + filepath.Join(n.Data, "context.json"), c.variable}
+		done := nodes.RunCommand(t, dir, command)
+		if done.Code != c.code || !strings.Contains(done.Stdout+done.Stderr, c.want) {
+			t.Errorf("%+v: got %+v", c, done)
+		}
 	}
 }
 

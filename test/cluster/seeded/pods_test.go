@@ -113,6 +113,7 @@ func newDeployment(t *testing.T) *deployment {
 		for i := range set.Spec.Replicas {
 			p := &pod{name: fmt.Sprint(set.Metadata.Name, "-", i), env: env, volumes: t.TempDir()}
 			nodes.WriteFile(t, p.volumes+"/cluster/secret", []byte(clusterSecret))
+			nodes.NoError(t, os.Mkdir(p.volumes+"/secrets", 0o755))
 			d.pods = append(d.pods, p)
 		}
 	}
