@@ -137,6 +137,9 @@ func (c *component) health(t *topology) describe.Health {
 		if o := op.Observe(); o.Status == ingestor.Finished && o.Unresolved == 0 {
 			return describe.Health{Status: describe.HealthFinished}
 		}
+		if reason := op.MissingInput(); reason != "" {
+			return describe.Health{Status: describe.HealthStarved, Reason: reason}
+		}
 	}
 	return describe.Health{Status: describe.Healthy}
 }

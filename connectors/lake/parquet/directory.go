@@ -39,8 +39,9 @@ type directory struct {
 	lease *sdk.Lease
 	path  string
 
-	glob  fileroot.Glob
-	known map[string]inspected // the last listing
+	glob   fileroot.Glob
+	known  map[string]inspected // the last listing
+	absent bool                 // whether summarize has reported that no file matches
 
 	// A sink's files are named prefix plus a suffix. Until they are complete, their names begin with temporary.
 	folder, prefix, temporary string
@@ -111,6 +112,20 @@ func (d *directory) locate(name string) string { return d.root.Path(name) }
 
 func (d *directory) interval() time.Duration {
 	return 100*time.Millisecond + time.Duration(len(d.known))*200*time.Microsecond
+}
+
+// summarize returns a notice that lists a followed path as unread while no file matches it.
+func (d *directory) summarize(count int, follow bool) func(*sdk.Batch) {
+	absent := follow && count == 0
+	changed := absent != d.absent
+	d.absent = absent
+	return func(b *sdk.Batch) {
+		if changed && absent {
+			b.Unread(d.path, "no file matches: the file or its directory is missing")
+		} else if changed {
+			b.Unread(d.path, "")
+		}
+	}
 }
 
 // matches returns the attributes of the matching files, and the directories that cannot be listed.

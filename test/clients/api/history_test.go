@@ -3,6 +3,8 @@
 package api
 
 import (
+	"fmt"
+	"os"
 	"strings"
 	"syscall"
 	"testing"
@@ -83,6 +85,40 @@ wrong pace=UNPACED status=RUNNING start_version=1
 	nodes.Equal(t, hasRows(), false)
 	if seen := clerk.Get("/events").Want(200, "").String(); strings.Contains(seen, "private") || strings.Contains(seen, "totals") {
 		t.Errorf("the clerk sees events of other domains: %s", seen)
+	}
+}
+
+func TestASourceWithoutFilesIsStarved(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ path, clause string }{
+		"file":     {"logs/a.json", ""},
+		"glob":     {"./logs/*.json", ""},
+		"subtasks": {"logs/*.json", "PARALLELISM 3"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := nodes.NewWorkspace(t)
+			nodes.WriteFile(t, w.Path("logs/other"), nil)
+			isGlob := strings.Contains(c.path, "*")
+			if !isGlob { // START needs the file
+				w.Write("logs/a.json", "")
+			}
+			w.Serve()
+			w.Apply(fmt.Sprintf(`CREATE DOMAIN d; USE d;
+				CREATE TABLE logs %s (a BIGINT) FROM FILE '%s' FOLLOW DECODE JSON;
+				CREATE VIEW total AS SELECT SUM(a) AS a FROM logs; START;`, c.clause, c.path))
+			if isGlob {
+				w.AwaitResponse("d", "LIST DOMAINS", "no file matches")
+				nodes.NoError(t, os.Symlink("gone", w.Path("logs/b.json")))
+				w.Write("logs/a.json", "")
+				w.AwaitResponse("d", "DESCRIBE TABLE logs", "symbolic link")
+			}
+			w.AwaitResponse("d", "LIST DOMAINS", "health=healthy")
+			w.Append("logs/a.json", `{"a":7001}`)
+			w.AwaitResponse("d", "SELECT * FROM total", "7001")
+			nodes.NoError(t, os.RemoveAll(w.Path("logs")))
+			w.AwaitResponse("d", "LIST DOMAINS", "health=starved reason=TABLE logs: ")
+		})
 	}
 }
 

@@ -114,10 +114,12 @@ func TestParquetFollowsFiles(t *testing.T) {
 	}
 	p.Do(program("n I64", "CREATE INGESTOR reader FROM FILE 'in/*' FOLLOW MODE ACK PARALLEL MAX 700"+retry+
 		"DECODE PARQUET TO items ON MESSAGE ERROR LOG", toJSON))
+	p.await("INGESTOR reader", "no file matches")
 	write("b", "encode(numbers(1, 3000))[:-4]")
 	p.await("INGESTOR reader", "still being written")
 	write("b", "encode(numbers(1, 3000))")
 	awaitOutput(3000)
+	contains(t, p.Do("LIST DOMAINS").Data, "healthy")
 	p.Do("STOP")
 	write("a", "encode(numbers(3001, 3010))")
 	p.Do("START")

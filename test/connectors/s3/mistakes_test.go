@@ -19,6 +19,7 @@ func TestEmptyPrefixIsReported(t *testing.T) {
 	m.put("input/1", rows(9, 9))
 	p.Do(program(config(m.URL), reader("mock", "FOLLOW"), toFile, "START"))
 	contains(t, p.awaitDescribed("INGESTOR reader", "no object has this prefix"), "s3://mock/in/")
+	contains(t, p.Do("LIST DOMAINS").Data, "starved")
 	m.put("in/1", rows(1, 1))
 	p.awaitOutput(rows(1, 1))
 	m.put("in/1", "")
