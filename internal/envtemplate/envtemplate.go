@@ -7,6 +7,7 @@
 package envtemplate
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -45,7 +46,8 @@ func (p Program) Locate(list fault.Diagnostics) fault.Diagnostics {
 }
 
 // Expand replaces each reference with the value that lookup, usually os.LookupEnv, returns. A value
-// only ever becomes the content of a string, and is not searched for further references.
+// only ever becomes the content of a string, and is not searched for further references. Line breaks
+// after its text are removed.
 //
 // The diagnostics name unset variables and malformed references, never a value. With them, or with a
 // syntax error, which is left to the caller's parser, the text is returned unchanged.
@@ -67,7 +69,8 @@ func Expand(text string, lookup func(name string) (string, bool)) (Program, faul
 			} else if !utf8.ValidString(value) {
 				reject("the environment variable "+name+" is not valid UTF-8", "convert its value to UTF-8")
 			}
-			return value
+			// Files of variables and Secrets often add a line break, which would select another source.
+			return cmp.Or(strings.TrimRight(value, "\r\n"), value)
 		})
 		if malformed > 0 {
 			reject("this string has a malformed reference to an environment variable",

@@ -3,6 +3,7 @@
 package envtemplate
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 
@@ -38,7 +39,7 @@ func TestWhereReferencesAreReplaced(t *testing.T) {
 		if _, errs := parse.Text(text); len(errs) > 0 {
 			t.Errorf("%s: %v", text, errs)
 		}
-		got, errs := Expand(text, onlyA("x"))
+		got, errs := Expand(text, onlyA("x\r\n"))
 		want := strings.NewReplacer("@", "x", "#", ref).Replace(statement)
 		if len(errs) > 0 || got.Text != want {
 			t.Errorf("got %s (%v), want %s", got.Text, errs, want)
@@ -68,6 +69,7 @@ func TestValuesStayText(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		parts := rapid.SliceOf(rapid.OneOf(syntax, texts.Awkward())).Draw(t, "value")
 		value := strings.ToValidUTF8(strings.Join(parts, ""), "")
+		value = cmp.Or(strings.TrimRight(value, "\r\n"), value)
 		expand := func(text string) ast.Statement {
 			program, errs := Expand(text+";START", onlyA(value))
 			statements, syntaxErrs := parse.Text(program.Text)
