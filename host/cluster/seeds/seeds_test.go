@@ -59,6 +59,19 @@ func TestStep(t *testing.T) {
 	}
 }
 
+func TestAnObstacleRestartsTheQuietPeriod(t *testing.T) {
+	d := Discovery{Self: allEmpty()[0].Status, Quiet: 2 * QuietPeriod}
+	for round, want := range []Action{Wait, Wait, Wait, Wait, Found} {
+		replies := allEmpty()
+		if round == 1 {
+			replies[2].DialedBy = "d:1"
+		}
+		if got := d.Step(time.Duration(round)*QuietPeriod, replies); got.Action != want {
+			t.Errorf("round %d: got %+v", round, got)
+		}
+	}
+}
+
 func TestAFailedJoinDoesNotLeadToFounding(t *testing.T) {
 	d := Discovery{Self: Status{Process: "p", Link: "a:1", Seeds: []string{"a:1"}}}
 	d.Step(0, []Reply{{Address: "a:1", Status: d.Self}, {Address: "d:1", Status: Status{Member: true}}})

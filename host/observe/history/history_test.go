@@ -147,6 +147,25 @@ func TestEachFailureIsListedOnce(t *testing.T) {
 	}
 }
 
+func TestAFormerOwnerDoesNotReportHealth(t *testing.T) {
+	state, all := cluster(2, 0, describe.OperatorSample{Health: describe.Health{Status: describe.Healthy}})
+	state.Domains[shop.Domain].SetShard(1, &registry.Ownership{Node: 1})
+	got := all.health(state, func(ident.Node) bool { return true })[shop.Domain]
+	if got.Status != describe.HealthUnavailable {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestARestartedNodeHasNoBaseline(t *testing.T) {
+	var tracker tracker
+	tracker.advance(cluster(1, Interval, describe.OperatorSample{}))
+	state, all := cluster(1, Interval+time.Millisecond, describe.OperatorSample{Sent: map[ident.Name]uint64{"r": 100}})
+	all[1].Incarnation++
+	if got := tracker.advance(state, all).values[seriesKey{shop, RowsIn}]; got != 0 {
+		t.Errorf("got a spike of %v rows per second", got)
+	}
+}
+
 func TestLaterRepeatIsANewEvent(t *testing.T) {
 	s := newStore()
 	s.addEvent(start, Event{Kind: Failure})
