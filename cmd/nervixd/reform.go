@@ -20,8 +20,9 @@ func reformCommand() *cobra.Command {
 		Long: `Remove all other nodes from the cluster without their consent. Stop the node
 first, and run this command as the user that owns the data directory.
 
-It prints the node's last revision; changes committed after that are lost. Then
-start the node as before and invite new nodes.
+It prints the node's last revision; changes committed after that are lost. So is
+state that only other nodes hold, including workers; a warning names its domains.
+Then start the node, which is now a voter, and invite new nodes.
 
 Never start the old nodes again: they could form a second cluster that writes to
 the same outputs.`,

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/dragon"
@@ -15,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/members"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/storage/datadir"
 )
 
@@ -55,5 +57,21 @@ func Reform(ctx context.Context, folder string, log *slog.Logger) (self ident.No
 	if err := dir.SetFormed(raft.State().Revision); err != nil {
 		return 0, 0, err
 	}
+	if domains := domainsHeldElsewhere(raft.State(), identity.Node); len(domains) > 0 {
+		log.Warn("this node lacks state of some domains, and starting it resets that state; "+
+			"to avoid this, restore a backup or reform a node that has the state instead", "domains", domains)
+	}
 	return identity.Node, last, dir.Reinstate()
+}
+
+// domainsHeldElsewhere returns, in order, the domains with a shard of which a node has no complete
+// copy. For a voter in a cluster with workers, that is most of them.
+func domainsHeldElsewhere(s *registry.State, node ident.Node) (domains []ident.Domain) {
+	for shard := range s.Shards() {
+		if shard.HasRun() && !slices.Contains(shard.Holders(), node) {
+			domains = append(domains, shard.ID.Domain)
+		}
+	}
+	slices.Sort(domains)
+	return slices.Compact(domains)
 }

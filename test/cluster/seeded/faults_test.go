@@ -134,6 +134,29 @@ func TestWrongSecretAndLostQuorum(t *testing.T) {
 	})
 }
 
+func TestReformWarnsOfStateOnWorkers(t *testing.T) {
+	t.Parallel()
+	w := nodes.NewWorkspace(t)
+	w.Append("in.ndjson", `{"n":1}`)
+	c := nodes.StartCluster(t, 1, nodes.Options{Root: w.Dir, Flags: []string{"--failure-timeout=5s"}})
+	voter, worker := c.Nodes[0], c.Join("--role=worker")
+	w.Node = voter
+	w.Apply(counter)
+	voter.Dial().Do("DRAIN NODE " + voter.Name)
+	w.AwaitResponse("d", "SELECT * FROM total", `"seen":1`)
+	voter.Kill()
+	worker.Kill()
+
+	nodes.Contains(t, nodes.Run(t, "", "reform", "--data", voter.Data).Stderr, "lacks state", "domains=[d]")
+	if done := nodes.Run(t, "", "reform", "--data", worker.Data); done.Code != 0 || strings.Contains(done.Stderr, "lacks") {
+		t.Fatalf("reform of the node with the state: %+v", done)
+	}
+	worker.Flags = append(worker.Flags, "--role=voter")
+	w.Node = c.Restart(worker)
+	w.Append("in.ndjson", `{"n":1}`)
+	w.AwaitResponse("d", "SELECT * FROM total", `"seen":2`)
+}
+
 // The seeds alone cannot tell this from a first start. Only the dials of the other members can.
 func TestTheOnlySeedReturnsEmpty(t *testing.T) {
 	if testing.Short() {
