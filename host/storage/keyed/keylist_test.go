@@ -33,6 +33,7 @@ func TestKeyListFindsAKeyThatSpillsBetweenItsLookups(t *testing.T) {
 	m.Limit = 1
 	s := load(t, &filteredLog{Log: m.Open(1)[0], store: m})
 	b, value := s.Open(keyOf(0)), []byte("any time")
+	s.Put(b, expiring, []byte("spilled"), value)
 	commit(t, s)
 	commit(t, s)
 	s.Get(b, expiring, nil) // loads the filters
