@@ -9,7 +9,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/iceberg-go"
 	"github.com/apache/iceberg-go/table"
-	"github.com/google/uuid"
 
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
@@ -29,15 +28,13 @@ func (s *sink) storedToken(t *table.Table) []byte {
 // CommitToken implements sdk.Committer.
 //
 // A catalog cannot make a commit conditional on a property, only on the current snapshot. Every change
-// of the token therefore adds a snapshot, even one without rows. The token that tryCommit compares is
+// of the token therefore adds a snapshot, even one without rows. The token that appendNext compares is
 // then current for as long as the snapshot that was loaded with it.
 func (s *sink) CommitToken(ctx context.Context, previous, next []byte) error {
 	if err := s.writeFiles(ctx); err != nil {
 		return err
 	}
-	s.pending = &commit{id: uuid.NewString(), files: s.files, previous: previous, next: next}
-	s.files = nil
-	return s.commitPending(ctx)
+	return s.commitFiles(ctx, previous, next)
 }
 
 // appendEmptySnapshot adds a snapshot without new files, which AddDataFiles would skip.

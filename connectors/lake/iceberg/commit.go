@@ -1,0 +1,270 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package iceberg
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/apache/iceberg-go"
+	"github.com/apache/iceberg-go/table"
+	"github.com/google/uuid"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+const (
+	// conflictRetries is how often Commit retries by itself before it leaves that to the node's backoff.
+	conflictRetries = 8
+	// mergeRetryCommits is the number of commits after which a failed merge of manifests is tried again.
+	mergeRetryCommits = 100
+	// commitProperty, in the summary of a snapshot, identifies the commit that made it.
+	commitProperty = "nervix.commit-id"
+	// maxReadBackDelay bounds the wait between a commit and the check that the table has it.
+	maxReadBackDelay = 250 * time.Millisecond
+	// maxRecentCommits is the number of acknowledged commits whose loss the sink can notice.
+	maxRecentCommits = 8
+	// restorePeriod is how long a lost commit may be appended again. Later, the table's maintenance
+	// may have deleted its files as orphans.
+	restorePeriod = time.Hour
+	// closeTimeout bounds the last check for lost commits.
+	closeTimeout = 2 * time.Second
+)
+
+// commit is the data files that one snapshot adds to a table.
+type commit struct {
+	id    string
+	table uuid.UUID
+	files []iceberg.DataFile
+	// previous and next are the tokens. next is nil unless the emitter has MODE EXACTLY ONCE.
+	previous, next []byte
+	// sequence is the sequence number of the snapshot. It is 0 until the catalog has shown that
+	// snapshot, and always in format version 1.
+	sequence  int64
+	restoreBy osclock.Deadline
+}
+
+// findSnapshot reports whether t lists the commit's snapshot, and records its sequence number.
+func (c *commit) findSnapshot(t *table.Table) bool {
+	for _, snapshot := range slices.Backward(t.Metadata().Snapshots()) {
+		if snapshot.Summary != nil && snapshot.Summary.Properties[commitProperty] == c.id {
+			c.sequence = snapshot.SequenceNumber
+			return true
+		}
+	}
+	return false
+}
+
+// lostFrom reports whether t proves that the catalog has dropped the commit after confirming it.
+// A missing snapshot is no proof, because it may have expired. But neither expiry nor a rollback
+// to an earlier snapshot frees a sequence number.
+func (c *commit) lostFrom(t *table.Table) bool {
+	m := t.Metadata()
+	if c.sequence == 0 || m.TableUUID() != c.table || c.findSnapshot(t) {
+		return false
+	}
+	reusesSequence := func(other table.Snapshot) bool { return other.SequenceNumber == c.sequence }
+	return m.LastSequenceNumber() < c.sequence || slices.ContainsFunc(m.Snapshots(), reusesSequence)
+}
+
+// Commit implements sdk.Stager.
+func (s *sink) Commit(ctx context.Context) error {
+	if s.pending != nil {
+		if err := s.commitMissing(ctx); err != nil {
+			return err
+		}
+	}
+	if err := s.writeFiles(ctx); err != nil || len(s.files) == 0 {
+		return err
+	}
+	return s.commitFiles(ctx, nil, nil)
+}
+
+// commitFiles commits the written files, with tokens if next is not nil.
+func (s *sink) commitFiles(ctx context.Context, previous, next []byte) error {
+	s.pending = &commit{
+		id: uuid.NewString(), table: s.table.Metadata().TableUUID(), files: s.files,
+		previous: previous, next: next, restoreBy: osclock.After(restorePeriod),
+	}
+	s.files = nil
+	return s.commitMissing(ctx)
+}
+
+// commitMissing returns once it has loaded a version of the table that has the recent commits and
+// the pending one.
+//
+// The catalog's confirmation is not enough. A catalog that checks and writes in two steps can confirm
+// two concurrent commits and keep only the later one. Such a competitor is already running when our
+// commit returns, so the sink waits as long as its own attempt took and then reads the table back.
+// If the competitor is slower still, the next commit or Close finds the loss.
+func (s *sink) commitMissing(ctx context.Context) error {
+	for retry := 0; ; retry++ {
+		began := osclock.Mono()
+		done, err := s.appendNext(ctx)
+		wait := min(osclock.Mono().Sub(began), maxReadBackDelay)
+		switch {
+		case done:
+			return nil
+		case errors.Is(err, errConflict) && retry < conflictRetries:
+			wait = rand.N(10 * time.Millisecond << retry)
+		case err != nil:
+			return fmt.Errorf("%s: %w", s.name(), err)
+		case retry > conflictRetries+maxRecentCommits:
+			return fmt.Errorf("%s: the catalog confirms commits but does not keep them", s.name())
+		}
+		if err := osclock.Wait(ctx, wait); err != nil {
+			return err
+		}
+	}
+}
+
+// commitLocks has a channel of capacity 1 for each table UUID.
+var commitLocks sync.Map
+
+// lockTable serializes this process's commits to the table. Of concurrent ones, all but one would have
+// to write their manifests again, and a faulty catalog may confirm several but keep only one.
+func (s *sink) lockTable(ctx context.Context) (unlock func(), err error) {
+	value, _ := commitLocks.LoadOrStore(s.table.Metadata().TableUUID(), make(chan struct{}, 1))
+	lock := value.(chan struct{})
+	select {
+	case lock <- struct{}{}:
+		return func() { <-lock }, nil
+	case <-ctx.Done():
+		return nil, fmt.Errorf("waiting for another emitter's commit: %w", ctx.Err())
+	}
+}
+
+// appendNext loads the table and appends the oldest commit that it lacks. done means that it lacks
+// none. An earlier attempt that is still in flight cannot succeed as well, because each requires the
+// snapshot that it is based on to be the newest.
+func (s *sink) appendNext(ctx context.Context) (done bool, err error) {
+	unlock, err := s.lockTable(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer unlock()
+	t, err := s.reload(ctx)
+	if err != nil {
+		return false, err
+	}
+	if lost := s.nextToRestore(t); lost != nil {
+		return false, s.appendSnapshot(ctx, t, lost)
+	}
+	c := s.pending
+	switch {
+	case c == nil:
+		return true, nil
+	case c.findSnapshot(t) || c.sequence != 0 && !c.lostFrom(t):
+		s.recent = append(s.recent, c)
+		s.recent = slices.Delete(s.recent, 0, max(len(s.recent)-maxRecentCommits, 0))
+		s.pending = nil
+		return true, nil
+	case !s.tokenMatches(t, c):
+		return false, sdk.ErrTokenMismatch
+	case t.Metadata().TableUUID() != c.table || t.Schema().ID != s.table.Schema().ID || s.repartitioned(t):
+		const text = "it was replaced, or has a new schema or partitioning; the rows will be written again"
+		return false, sdk.Reopen(errors.New(text))
+	}
+	return false, s.appendSnapshot(ctx, t, c)
+}
+
+// nextToRestore returns the oldest acknowledged commit that t has lost, or nil. It logs and forgets
+// those that cannot be appended again.
+func (s *sink) nextToRestore(t *table.Table) *commit {
+	for {
+		i := slices.IndexFunc(s.recent, func(c *commit) bool { return c.lostFrom(t) })
+		if i < 0 {
+			return nil
+		}
+		c := s.recent[i]
+		if c.restoreBy.Left() > 0 && s.tokenMatches(t, c) && !s.repartitioned(t) {
+			return c
+		}
+		s.logFor(c).Error("the catalog has lost a confirmed commit, so the table lacks its rows; " +
+			"upgrade the catalog, or give the table a single writer")
+		s.recent = slices.Delete(s.recent, i, i+1)
+	}
+}
+
+func (s *sink) logFor(c *commit) *slog.Logger {
+	var rows int64
+	for _, file := range c.files {
+		rows += file.Count()
+	}
+	return s.log.With("table", strings.Join(s.table.Identifier(), "."), "rows", rows)
+}
+
+func (s *sink) tokenMatches(t *table.Table, c *commit) bool {
+	return c.next == nil || bytes.Equal(s.storedToken(t), c.previous)
+}
+
+func (s *sink) repartitioned(t *table.Table) bool {
+	return t.Metadata().DefaultPartitionSpec() != s.table.Metadata().DefaultPartitionSpec()
+}
+
+// appendSnapshot commits c on top of t. It returns errConflict if t is no longer current.
+func (s *sink) appendSnapshot(ctx context.Context, t *table.Table, c *commit) error {
+	if c.sequence != 0 {
+		s.logFor(c).Warn("the catalog has lost a confirmed commit; appending it again")
+	}
+	ctx, cancel := osclock.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	tx, err := s.newTransaction(ctx, t, c)
+	if err == nil {
+		t, err = tx.Commit(ctx)
+	}
+	if err == nil {
+		c.findSnapshot(t)
+	}
+	return cmp.Or(s.storage.takeFailure(), err)
+}
+
+// newTransaction returns a transaction that adds the files of c to t. Merging manifests is optional, and
+// must not block a commit: the library cannot read those of some other writers.
+func (s *sink) newTransaction(ctx context.Context, t *table.Table, c *commit) (*table.Transaction, error) {
+	// Iceberg merges manifests unless the table says otherwise, but the library's default is not to.
+	merge := s.unmergedCommits == 0 && t.Properties().GetBool(table.ManifestMergeEnabledKey, true)
+	s.unmergedCommits = max(s.unmergedCommits-1, 0)
+	tx, mergeErr := s.addFiles(ctx, t, c, merge)
+	if mergeErr == nil || !merge {
+		return tx, mergeErr
+	}
+	tx, err := s.addFiles(ctx, t, c, false)
+	if err == nil {
+		s.unmergedCommits = mergeRetryCommits
+		s.log.Warn("cannot merge the manifests; appending without that, so compact them in the table's maintenance",
+			"table", strings.Join(t.Identifier(), "."), "error", mergeErr)
+	}
+	return tx, err
+}
+
+func (s *sink) addFiles(ctx context.Context, t *table.Table, c *commit, merge bool) (*table.Transaction, error) {
+	t, err := s.withProperty(t, table.ManifestMergeEnabledKey, strconv.FormatBool(merge))
+	if err != nil {
+		return nil, err
+	}
+	tx := t.NewTransaction()
+	summary := iceberg.Properties{commitProperty: c.id}
+	if len(c.files) == 0 {
+		err = appendEmptySnapshot(ctx, tx, t.Schema(), summary)
+	} else {
+		// The files have field ids and new names, and the check for duplicates would read all manifests.
+		err = tx.AddDataFiles(ctx, c.files, summary, table.WithoutAutoNameMapping(), table.WithoutDuplicateCheck())
+	}
+	if err == nil && c.next != nil {
+		err = tx.SetProperties(iceberg.Properties{s.tokenProperty: hex.EncodeToString(c.next)})
+	}
+	return tx, err
+}
