@@ -21,9 +21,11 @@ package exactlyonce
 
 import "github.com/nervix-go/nervix/host/flow/origin"
 
-// The lapses that the protocol detects. A lapse is an event that may have repeated rows.
+// The lapses that the protocol detects. A lapse is an event that may have repeated rows, or in
+// which the sink may have lost some.
 const (
-	LapseToken     = "the sink's commit token was lost, rolled back or replaced"
+	LapseToken     = "the sink's commit token was lost or replaced; check whether the sink has also lost rows"
+	LapseRollback  = "the sink was rolled back to an earlier commit, so it may lack rows that were acknowledged"
 	LapseState     = "the emitter's state is older than the sink's commit token"
 	LapseSink      = "the sink was changed while the outcome of a commit was unknown"
 	LapseRescale   = "the parallelism was changed while the outcome of a commit was unknown"
@@ -136,10 +138,15 @@ func (m *Machine) SinkOpened(found Token) (published bool) {
 func (m *Machine) lapseOf(found Token) string {
 	f, known := found.fields(), m.token.fields()
 	newer := f.generation > m.generation && f.counter > 0 || f.generation == known.generation && f.counter > known.counter
+	// Another destination may well have a token of an earlier generation, but not of this one.
+	older := f.generation == known.generation && f.counter < known.counter ||
+		f.generation < known.generation && m.target == m.config.Target
 	switch {
+	case older && found != "" && known.stateTag == m.config.StateTag:
+		return LapseRollback
 	case newer && f.stateTag == m.config.StateTag:
 		return LapseState
-	case m.begun && m.target == m.config.Target:
+	case m.target == m.config.Target && (m.begun || found == ""):
 		return LapseToken
 	case m.intent != "":
 		return LapseSink
@@ -246,12 +253,13 @@ func (m *Machine) Verified() bool { return m.open && m.begun }
 // Token returns the last token that the sink is known to have had.
 func (m *Machine) Token() Token { return m.token }
 
-// Lapse returns the first lapse, or "".
+// Lapse returns the recorded lapse, or "".
 func (m *Machine) Lapse() string { return m.lapse }
 
 // NoteLapse records a lapse, which is durable before the next commit. An empty reason is ignored.
+// The first lapse is kept, except that a rollback replaces it: missing rows matter more than repeats.
 func (m *Machine) NoteLapse(reason string) {
-	if m.lapse == "" && reason != "" {
+	if m.lapse == "" && reason != "" || reason == LapseRollback {
 		m.lapse, m.changed = reason, true
 	}
 }

@@ -159,7 +159,7 @@ func Rescale[S Scanner](logs []S, parallelism int) (deltas [][]byte, err error) 
 			continue
 		}
 		next := state{record: union.record, applied: newSets(len(union.inputs)), deletions: s.deletions}
-		next.token = s.token
+		next.token, next.target = s.token, s.target
 		for input, set := range union.applied {
 			next.applied[input].Union(set)
 		}

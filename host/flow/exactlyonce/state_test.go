@@ -71,6 +71,55 @@ func TestLostStateIsNoFirstStart(t *testing.T) {
 	}
 }
 
+func TestUnexpectedToken(t *testing.T) {
+	previous := tokenFields{generation: 1, stateTag: 1, random: 2}.token()
+	earlierGeneration := tokenFields{counter: 5, stateTag: 1}.token()
+	for name, c := range map[string]struct {
+		found            Token
+		rescale, newSink bool
+		earlier, want    string
+	}{
+		"rollback":                  {found: previous, want: LapseRollback},
+		"rollback by a generation":  {found: earlierGeneration, want: LapseRollback},
+		"rollback during a rescale": {found: previous, rescale: true, want: LapseRollback},
+		"rollback after a lapse":    {found: previous, earlier: LapseRouting, want: LapseRollback},
+		"switch to a stale replica": {found: previous, newSink: true, want: LapseRollback},
+		"loss":                      {want: LapseToken},
+		"loss during a rescale":     {rescale: true, want: LapseToken},
+		"new sink":                  {newSink: true},
+		"former sink":               {found: earlierGeneration, newSink: true},
+	} {
+		log, token := commitOne(t, someOrigin)
+		m := load(t, log, "a", "b")
+		m.SinkOpened(token)
+		m.NoteLapse(c.earlier)
+		log.apply(t, m.BeginStore())
+		if c.rescale {
+			deltas, err := Rescale([]memoryLog{log, {}}, 2)
+			require.NoError(t, err)
+			log.apply(t, deltas[0])
+		}
+		m = load(t, log, "a", "b")
+		if c.newSink {
+			m.config.Target++
+		}
+		m.SinkOpened(c.found)
+		if m.Lapse() != c.want {
+			t.Errorf("%s: the lapse is %q, want %q", name, m.Lapse(), c.want)
+		}
+	}
+}
+
+func TestChangeOfSinkWithOpenIntentIsLapse(t *testing.T) {
+	log, _ := commitOne(t, someOrigin)
+	m := load(t, log, "a", "b")
+	m.config.Target++
+	m.SinkOpened("")
+	if m.Lapse() != LapseSink {
+		t.Errorf("the lapse is %q", m.Lapse())
+	}
+}
+
 func TestChangedInputs(t *testing.T) {
 	for _, c := range []struct{ inputs, knowsRow, lapse string }{
 		{"b a", "a", ""}, {"c b a", "a", ""}, {"b c", "c", ""}, {"b", "", ""}, {"c d", "", LapseRouting},

@@ -94,7 +94,7 @@ func (d *onceDriver) updateStatus() {
 	}
 	s.lapse = cmp.Or(s.lapse, old.lapse)
 	if s.lapse != old.lapse {
-		d.e.config.Log.Warn("the output may have repeated rows", "emitter", d.e.plan.Ref.Name,
+		d.e.config.Log.Warn("the output may not have every row exactly once", "emitter", d.e.plan.Ref.Name,
 			"domain", d.e.plan.Ref.Domain, "reason", s.lapse)
 	}
 	if s != old {
