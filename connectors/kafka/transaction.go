@@ -240,7 +240,8 @@ func (s *transactionalSink) explain(err error) error {
 		err = fmt.Errorf("another node took over the emitter, or the transaction took over %v; "+
 			"if this repeats, raise the emitter's ACK TIMEOUT: %w", s.ackTimeout, err)
 	case errors.Is(err, kerr.InvalidTransactionTimeout):
-		err = fmt.Errorf("raise the broker's transaction.max.timeout.ms to %d: %w", s.ackTimeout.Milliseconds(), err)
+		err = fmt.Errorf("lower the emitter's ACK TIMEOUT, or raise the broker's transaction.max.timeout.ms to %d: %w",
+			s.ackTimeout.Milliseconds(), err)
 	case errors.Is(err, kerr.CoordinatorNotAvailable), errors.Is(err, context.DeadlineExceeded):
 		err = fmt.Errorf("no coordinator responded (%v); with fewer than three brokers, "+
 			"check transaction.state.log.replication.factor and transaction.state.log.min.isr", err)

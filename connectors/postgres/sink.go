@@ -181,6 +181,11 @@ func (t *transaction) start(ctx context.Context) error {
 		return err
 	}
 	if t.plan == nil || !slices.Equal(types, t.types) || t.expires.Left() <= 0 {
+		if t.tokens != nil {
+			if err := requireAtomicCommits(ctx, t.conn, t.target.table); err != nil {
+				return err
+			}
+		}
 		t.plan, err = t.target.plan(ctx, t.conn)
 		t.types, t.expires = types, osclock.After(planLifetime)
 	}

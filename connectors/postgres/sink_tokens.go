@@ -74,6 +74,28 @@ func (t *tokenTable) swap(ctx context.Context, conn *pgconn.PgConn, previous, ne
 	return result.Err
 }
 
+// unsafeTablesQuery finds an unlogged or foreign table among $1 and its partitions.
+const unsafeTablesQuery = `
+SELECT oid::regclass::text, relkind FROM pg_catalog.pg_class
+WHERE (relpersistence = 'u' OR relkind = 'f') AND oid IN (
+  SELECT pg_catalog.to_regclass($1) UNION SELECT relid FROM pg_catalog.pg_partition_tree(pg_catalog.to_regclass($1)))
+LIMIT 1`
+
+// requireAtomicCommits fails if a crash of the server could separate the rows of a table from their token.
+func requireAtomicCommits(ctx context.Context, conn *pgconn.PgConn, table string) error {
+	result := conn.ExecParams(ctx, unsafeTablesQuery, [][]byte{[]byte(table)}, nil, nil, nil).Read()
+	if len(result.Rows) == 0 {
+		return result.Err
+	}
+	name, kind := result.Rows[0][0], string(result.Rows[0][1])
+	if kind == "f" {
+		return fmt.Errorf("%s is a foreign table, which commits separately from the token of MODE EXACTLY ONCE; "+
+			"connect to its server directly, or use MODE ACK", name)
+	}
+	return fmt.Errorf("%s is unlogged, so a crash of the server would erase rows that MODE EXACTLY ONCE has "+
+		"committed; run ALTER TABLE %[1]s SET LOGGED, or use MODE ACK", name)
+}
+
 // Token implements sdk.Committer.
 func (s *sink) Token(ctx context.Context, _ []byte) ([]byte, error) {
 	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
@@ -82,6 +104,9 @@ func (s *sink) Token(ctx context.Context, _ []byte) ([]byte, error) {
 		return nil, s.failure(err)
 	}
 	err := s.pool.use(ctx, s.config, func(conn *pgconn.PgConn) (err error) {
+		if err := requireAtomicCommits(ctx, conn, s.target.table); err != nil {
+			return err
+		}
 		s.tokens.known, err = s.tokens.readOrCreate(ctx, conn)
 		return err
 	})
