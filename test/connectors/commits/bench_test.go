@@ -25,7 +25,7 @@ const (
 	rowInterval            = 100 * time.Microsecond
 	warmUpRows, steadyRows = 30_000, 50_000
 	// The throughput is measured on a backlog.
-	backlogRows = 1_000_000
+	backlogRows = 2_000_000
 	// Row n belongs to customer n % customers.
 	customers = 1000
 	// pollInterval is the wait between two queries of PostgreSQL. It adds to the measured latency.
@@ -68,23 +68,28 @@ CREATE EMITTER writer FROM totals TO POSTGRES db INSERT TO TABLE '$NAME.totals' 
 	},
 }
 
-// eachMode runs a benchmark in both delivery modes, each on a new node that has processed row 0.
+// eachMode runs a benchmark in both delivery modes.
 func eachMode(b *testing.B, j job, measure func(*testing.B, *fixture, *nodes.Workspace)) {
 	for _, mode := range []struct{ name, clause string }{{"at-least-once", ""}, {"exactly-once", "MODE EXACTLY ONCE"}} {
 		b.Run(j.name+"/"+mode.name, func(b *testing.B) {
 			f := newFixture(b)
-			f.createTopic(f.name+"-in", nil)
-			f.createTopic(f.name, nil)
 			f.psql(j.table)
-			w := nodes.NewWorkspace(b)
-			w.Serve()
-			w.Apply(f.program(ordersTable + strings.Replace(j.statements, "MODE", mode.clause, 1) + "\nSTART;"))
-			f.produce(0)
-			f.awaitConsumed(1)
-			measure(b, f, w)
+			measure(b, f, f.startJob(strings.Replace(j.statements, "MODE", mode.clause, 1)))
 			b.ReportMetric(0, "ns/op")
 		})
 	}
+}
+
+// startJob runs statements that read ordersTable on a new node, and waits until it has processed row 0.
+func (f *fixture) startJob(statements string) *nodes.Workspace {
+	f.createTopic(f.name+"-in", nil)
+	f.createTopic(f.name, nil)
+	w := nodes.NewWorkspace(f.t)
+	w.Serve()
+	w.Apply(f.program(ordersTable + statements + "\nSTART;"))
+	f.produce(0)
+	f.awaitConsumed(1)
+	return w
 }
 
 // produce sends row n, of about 100 bytes. The rows of a customer share a partition.
@@ -112,24 +117,55 @@ func cpuTime(b *testing.B, n *nodes.Node) time.Duration {
 	return nodes.CPUTime(b, append(n.Children(), n.PID())...)
 }
 
-// BenchmarkThroughput times a backlog from START until the consumer group has committed all of it. The
-// CPU time is that of the node and its connectors. Use -benchtime 1x.
+// measureBacklog times a backlog from START until the consumer group has committed all of it. cpu-s
+// covers the node and its connectors, and cores also the broker.
+func measureBacklog(b *testing.B, f *fixture, w *nodes.Workspace) {
+	w.Exec("d", "STOP")
+	for n := 1; n < backlogRows; n++ {
+		f.produce(n)
+	}
+	nodes.NoError(b, f.producer.Flush(b.Context()))
+	session := w.Node.Dial()
+	session.Use("d")
+	nodeBefore := cpuTime(b, w.Node)
+	brokerBefore := nodes.CPUTime(b, f.kafka.PID(b))
+	began := time.Now()
+	session.Do("START")
+	f.awaitConsumed(backlogRows)
+	wall := time.Since(began).Seconds()
+	node := cpuTime(b, w.Node) - nodeBefore
+	broker := nodes.CPUTime(b, f.kafka.PID(b)) - brokerBefore
+	b.ReportMetric(backlogRows/wall, "rows/s")
+	b.ReportMetric(node.Seconds(), "cpu-s")
+	b.ReportMetric((node+broker).Seconds()/wall, "cores")
+	b.ReportMetric(nodes.PeakMemory(b, append(w.Node.Children(), w.Node.PID())...), "peak-MiB")
+}
+
+// BenchmarkOnePartition measures how many cores a single partition keeps busy. Use -benchtime 1x.
+func BenchmarkOnePartition(b *testing.B) {
+	for _, c := range []struct{ name, query string }{
+		{"filter", "SELECT * FROM orders WHERE amount < 200"},
+		{"totals", "SELECT customer, SUM(amount) AS total FROM orders GROUP BY customer"},
+	} {
+		b.Run(c.name, func(b *testing.B) {
+			f := newFixture(b)
+			f.partitions = 1
+			w := f.startJob("CREATE VIEW v AS " + c.query + ";\n" +
+				"CREATE EMITTER writer FROM v TO KAFKA broker TOPIC '$NAME' ENCODE JSON;")
+			measureBacklog(b, f, w)
+			b.ReportMetric(0, "ns/op")
+		})
+	}
+}
+
+// BenchmarkThroughput compares the delivery modes on a backlog. Use -benchtime 1x.
 func BenchmarkThroughput(b *testing.B) {
 	for _, j := range jobs {
 		if j.count == nil { // a view acknowledges its input before its sink has written
 			continue
 		}
 		eachMode(b, j, func(b *testing.B, f *fixture, w *nodes.Workspace) {
-			w.Exec("d", "STOP")
-			for n := 1; n < backlogRows; n++ {
-				f.produce(n)
-			}
-			nodes.NoError(b, f.producer.Flush(b.Context()))
-			cpu, began := cpuTime(b, w.Node), time.Now()
-			w.Exec("d", "START")
-			f.awaitConsumed(backlogRows)
-			b.ReportMetric(backlogRows/time.Since(began).Seconds(), "rows/s")
-			b.ReportMetric((cpuTime(b, w.Node) - cpu).Seconds(), "cpu-s")
+			measureBacklog(b, f, w)
 			nodes.Equal(b, j.count(f), strconv.Itoa(backlogRows))
 		})
 	}

@@ -3,15 +3,8 @@
 package commits
 
 import (
-	"bytes"
 	"fmt"
-	"io"
-	"maps"
 	"math/rand/v2"
-	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -37,7 +30,7 @@ type destination struct {
 	name, sink string
 	rejects    bool // rows without a tag
 	// read returns the numbers of all rows. If it is nil, testdata/destinations.py reads them.
-	read func(*fixture) string
+	read func(*scenario) string
 }
 
 func objects(format, coding string) destination {
@@ -47,18 +40,30 @@ func objects(format, coding string) destination {
 	}
 }
 
+// numbersOf returns the field n of each JSON line.
+func numbersOf(lines string) string {
+	return regexp.MustCompile(`\{"n":(\d+).*`).ReplaceAllString(lines, "$1")
+}
+
+func (s *scenario) readFiles() string {
+	var lines []byte
+	for _, path := range nodes.Must(filepath.Glob(filepath.Join(s.cluster.Root, "out-*"))) {
+		lines = append(lines, nodes.ReadFile(s.t, path)...)
+	}
+	return numbersOf(string(lines))
+}
+
 var destinations = []destination{
+	{name: "file", sink: "FILE 'out-{{subtask}}'" + mode + "ENCODE JSON", read: (*scenario).readFiles},
 	{
 		name: "postgres", rejects: true,
 		sink: "POSTGRES db INSERT TO TABLE '$NAME.items'" + mode,
-		read: func(f *fixture) string { return f.psql("SELECT n FROM items") },
+		read: func(s *scenario) string { return s.psql("SELECT n FROM items") },
 	},
 	{
 		name: "kafka", rejects: true,
 		sink: "KAFKA broker TOPIC '$NAME' VALUES {'key' = input.key}" + mode + "ENCODE JSON",
-		read: func(f *fixture) string {
-			return regexp.MustCompile(`\{"n":(\d+).*`).ReplaceAllString(f.consume(), "$1")
-		},
+		read: func(s *scenario) string { return numbersOf(s.consume()) },
 	},
 	{
 		name: "iceberg", rejects: true,
@@ -70,6 +75,7 @@ var destinations = []destination{
 
 // The trigger logs the upserts of the view, which would otherwise hide a repetition.
 const tables = `CREATE TABLE items (n bigint, k bigint, tag text NOT NULL, key text);
+CREATE TABLE copied (LIKE items);
 CREATE TABLE totals (k bigint PRIMARY KEY, total bigint);
 CREATE TABLE upserts (k bigint, total bigint);
 CREATE FUNCTION log() RETURNS trigger LANGUAGE plpgsql
@@ -85,6 +91,9 @@ CREATE RELAY items SCHEMA item BRANCHED BY by_key;
 CREATE INGESTOR reader FROM FILE 'in' FOLLOW DECODE JSON TO items INHERIT ALL BRANCHED BY by_key SET k = message.k;
 CREATE TABLE numbers (n BIGINT, k BIGINT, tag VARCHAR, "key" VARCHAR) FROM FILE 'in' FOLLOW DECODE JSON;
 CREATE VIEW totals AS SELECT k, COUNT(*) AS total FROM numbers GROUP BY k HAVING (total + k) % 3 <> 0;
+CREATE RELAY consumed SCHEMA item UNBRANCHED;
+CREATE INGESTOR consumer FROM KAFKA broker TOPIC '$NAME' OFFSET BY CONSUMER GROUP '$NAME' DECODE JSON TO consumed;
+CREATE EMITTER to_copied FROM consumed TO POSTGRES db INSERT TO TABLE '$NAME.copied'` + mode + `;
 CREATE EMITTER to_totals FROM totals TO POSTGRES db INSERT TO TABLE '$NAME.totals'` + mode + ";\n"
 
 // scenario is a cluster that writes one input to all destinations. A row is acknowledged only when the
@@ -92,7 +101,6 @@ CREATE EMITTER to_totals FROM totals TO POSTGRES db INSERT TO TABLE '$NAME.total
 type scenario struct {
 	*fixture
 	s3          *servers.Server
-	catalog     string // URL
 	cluster     *nodes.Cluster
 	random      *rand.Rand
 	rows        int
@@ -134,10 +142,14 @@ func TestEveryRowArrivesOnce(t *testing.T) {
 	for _, d := range destinations {
 		output := string(nodes.ReadFile(t, filepath.Join(downloads, d.name+".txt")))
 		if d.read != nil {
-			output = d.read(s.fixture)
+			output = d.read(s)
 		}
 		t.Run(d.name, func(t *testing.T) { s.checkOutput(t, d, output) })
 	}
+	nodes.Poll(t, "the topic is copied", func() bool {
+		return s.psql("SELECT n FROM items EXCEPT SELECT n FROM copied") == ""
+	})
+	s.checkOutput(t, destination{name: "copied", rejects: true}, s.psql("SELECT n FROM copied"))
 	want := s.psql(fmt.Sprintf(`SELECT k, count(*) FROM (SELECT n %% 7 AS k FROM generate_series(1, %d) n) t
 		GROUP BY k HAVING (count(*) + k) %% 3 <> 0 ORDER BY k`, s.rows))
 	nodes.Poll(t, "the table equals the view", func() bool { return s.psql("SELECT * FROM totals ORDER BY k") == want })
@@ -147,7 +159,6 @@ func TestEveryRowArrivesOnce(t *testing.T) {
 func newScenario(t *testing.T) *scenario {
 	nodes.Lake(t)
 	s := &scenario{fixture: newFixture(t), s3: servers.S3(t), random: rand.New(rand.NewPCG(soak.Seed(1), 0)), parallelism: 1}
-	s.catalog = serializeRequests(t, s.s3.Catalog)
 	s.psql(tables)
 	// The topic rejects records without a key. It is never compacted, which would hide repetitions.
 	s.createTopic(s.name, map[string]*string{"cleanup.policy": new("compact"), "min.compaction.lag.ms": new("86400000")})
@@ -159,30 +170,6 @@ func newScenario(t *testing.T) *scenario {
 	return s
 }
 
-// serializeRequests returns the URL of a proxy that completes one request at a time. The catalog of
-// SeaweedFS 4.18 can confirm two concurrent commits and keep only one (seaweedfs/seaweedfs#10775).
-func serializeRequests(t *testing.T, target string) string {
-	proxy := httputil.NewSingleHostReverseProxy(nodes.Must(url.Parse(target)))
-	proxy.Transport = &http.Transport{DisableKeepAlives: true}
-	proxy.ErrorHandler = func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) }
-	var mu sync.Mutex
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// Both bodies are buffered, so that a frozen or killed client cannot affect the lock.
-		body, _ := io.ReadAll(r.Body)
-		r = r.WithContext(t.Context())
-		r.Body = io.NopCloser(bytes.NewReader(body))
-		response := httptest.NewRecorder()
-		mu.Lock()
-		proxy.ServeHTTP(response, r)
-		mu.Unlock()
-		maps.Copy(w.Header(), response.Header())
-		w.WriteHeader(response.Code)
-		_, _ = response.Body.WriteTo(w)
-	}))
-	t.Cleanup(server.Close)
-	return server.URL
-}
-
 // writeProgram writes the program with the current parallelism, and returns its path.
 func (s *scenario) writeProgram() string {
 	parallelism := fmt.Sprint(" PARALLELISM ", s.parallelism)
@@ -190,7 +177,7 @@ func (s *scenario) writeProgram() string {
   'access_key_id' = '%s', 'secret_access_key' = '%s'};
 CREATE CLIENT lake TYPE ICEBERG_REST CONFIG {'uri' = '%s', 'warehouse' = 's3://$NAME-tables/',
   'prefix' = '$NAME-tables', 'sigv4' = TRUE};
-`, s.s3.URL, s.s3.User, s.s3.Password, s.catalog)
+`, s.s3.URL, s.s3.User, s.s3.Password, s.s3.Catalog)
 	text += strings.Replace(pipeline, "BRANCH by_key", "BRANCH by_key"+parallelism, 1)
 	for _, d := range destinations {
 		text += "CREATE EMITTER to_" + d.name + parallelism + " FROM items TO " + d.sink + ";\n"
@@ -261,7 +248,7 @@ func (s *scenario) killNode() {
 func (s *scenario) killConnectors() {
 	var connectors []int
 	for _, n := range s.cluster.Nodes {
-		connectors = slices.Concat(connectors, n.Drivers(), n.LakeDrivers())
+		connectors = slices.Concat(connectors, n.Children())
 	}
 	if len(connectors) == 0 {
 		s.t.Fatal("no connector is running")

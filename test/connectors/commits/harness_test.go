@@ -29,10 +29,12 @@ type fixture struct {
 	name            string
 	kafka, postgres *servers.Server
 	producer        *kgo.Client
+	partitions      int32 // of new topics
 }
 
 func newFixture(t testing.TB) *fixture {
 	f := &fixture{t: t, name: fmt.Sprint("test", fixtures.Add(1)), kafka: servers.Kafka(t), postgres: servers.Postgres(t)}
+	f.partitions = 4
 	f.producer = f.kafkaClient(kgo.ProducerLinger(0))
 	f.psql("CREATE SCHEMA $NAME")
 	return f
@@ -46,7 +48,7 @@ func (f *fixture) kafkaClient(options ...kgo.Opt) *kgo.Client {
 
 func (f *fixture) createTopic(name string, config map[string]*string) {
 	nodes.Poll(f.t, "the topic exists", func() bool { // a broker listens before it is ready
-		_, err := kadm.NewClient(f.producer).CreateTopic(f.t.Context(), 4, 1, config, name)
+		_, err := kadm.NewClient(f.producer).CreateTopic(f.t.Context(), f.partitions, 1, config, name)
 		return err == nil || strings.Contains(err.Error(), "TOPIC_ALREADY_EXISTS")
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -92,6 +93,12 @@ func Program(t testing.TB, name string) string { return require(t, name) }
 
 // Python returns an interpreter with the packages of tools/servers-requirements.txt.
 func Python(t testing.TB) string { return require(t, "python") }
+
+// PID returns the id of the running server's main process.
+func (s *Server) PID(t testing.TB) int {
+	text := nodes.ReadFile(t, filepath.Join(s.dir, s.kind+".pid"))
+	return nodes.Must(strconv.Atoi(strings.TrimSpace(string(text))))
+}
 
 // Kill ends the server with SIGKILL. If the test does not restart it, the next one that asks for it does.
 func (s *Server) Kill(t testing.TB) {

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lake
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
+)
+
+// lossyCatalog is a proxy that can confirm a commit without passing it on.
+type lossyCatalog struct {
+	mu       sync.Mutex
+	dropNext bool
+	// visibleFor is the number of loads that still show the dropped commit.
+	visibleFor int
+	table      []byte // the last response that described the table
+}
+
+func (c *lossyCatalog) dropNextCommit(visibleFor int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.dropNext, c.visibleFor = true, visibleFor
+}
+
+func (c *lossyCatalog) handle(w http.ResponseWriter, r *http.Request, next http.Handler) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.dropNext && r.Method == http.MethodPost:
+		c.dropNext = false
+		c.addSnapshot(r)
+	case !c.dropNext && c.visibleFor > 0:
+		c.visibleFor--
+	default:
+		response := httptest.NewRecorder()
+		next.ServeHTTP(response, r)
+		c.table = response.Body.Bytes()
+		w.WriteHeader(response.Code)
+	}
+	_, _ = w.Write(c.table)
+}
+
+// addSnapshot adds the snapshot of a commit request to c.table.
+func (c *lossyCatalog) addSnapshot(r *http.Request) {
+	type object = map[string]json.RawMessage
+	var request struct{ Updates []struct{ Snapshot object } }
+	var table, metadata object
+	var snapshots []object
+	// A failure to decode leaves a response that the sink rejects.
+	_ = json.NewDecoder(r.Body).Decode(&request)
+	_ = json.Unmarshal(c.table, &table)
+	_ = json.Unmarshal(table["metadata"], &metadata)
+	_ = json.Unmarshal(metadata["snapshots"], &snapshots)
+	for _, update := range request.Updates {
+		if update.Snapshot != nil {
+			metadata["snapshots"] = nodes.Must(json.Marshal(append(snapshots, update.Snapshot)))
+			metadata["last-sequence-number"] = update.Snapshot["sequence-number"]
+		}
+	}
+	table["metadata"] = nodes.Must(json.Marshal(metadata))
+	c.table = nodes.Must(json.Marshal(table))
+}
+
+func TestIcebergRestoresLostCommits(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []string{"MODE ACK", "MODE EXACTLY ONCE"} {
+		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
+			s, p := server(t), newPipeline(t)
+			name := createTable(t, unique())
+			rows, table := "scan('ns."+name+"')", "catalog().load_table('ns."+name+"')"
+			var catalog lossyCatalog
+			nodes.WriteFile(t, p.root+"/in", nil)
+			p.Do(program("n I64", s3Client(s, s.Password), catalogClient(proxy(t, s, catalog.handle)),
+				strings.Replace(fromJSON, "DECODE", "FOLLOW DECODE", 1),
+				strings.Replace(toTable(name, "10ms"), "MODE ACK", mode, 1)))
+			deliver := func(n int) {
+				nodes.AppendFile(t, p.root+"/in", lines(n, n))
+				nodes.Poll(t, "the row is acknowledged", func() bool {
+					return p.Ingestor("reader").Position.Line >= int64(n)
+				})
+			}
+			deliver(1)
+
+			// A commit that is lost at once is repeated before the acknowledgement.
+			catalog.dropNextCommit(0)
+			deliver(2)
+			wantCensus(t, rows, 2, 0)
+
+			// Another writer replaces the commit of row 3. Those of rows 1 and 2 merely expire.
+			catalog.dropNextCommit(1)
+			deliver(3)
+			python(t, `t = %s
+earlier = [s.snapshot_id for s in t.snapshots()]
+t.append(numbers(6, 6))
+t.maintenance.expire_snapshots().by_ids(earlier).commit()
+assert len(t.refresh().snapshots()) == 1`, table)
+			deliver(4)
+
+			// No commit follows the lost one.
+			catalog.dropNextCommit(1)
+			deliver(5)
+			p.Do("STOP")
+			nodes.Poll(t, "the last row is restored", func() bool {
+				return python(t, "print(5 in %s['n'].to_pylist())", rows) == "True"
+			})
+			wantCensus(t, rows, 6, 0)
+			contains(t, p.node.Log(), "has lost a confirmed commit")
+		})
+	}
+}
