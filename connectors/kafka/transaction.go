@@ -39,8 +39,6 @@ type transactionalSink struct {
 	connected bool
 	token     []byte
 	current   *transaction // nil between transactions
-	// completing is the time until which the coordinator may well be busy with the last commit.
-	completing osclock.Deadline
 }
 
 // transaction is the state of the producer at the start of a transaction.
@@ -117,7 +115,6 @@ func (s *transactionalSink) begin(ctx context.Context) error {
 	if s.current != nil {
 		return nil
 	}
-	s.awaitCompletion(ctx)
 	id, epoch, err := s.producer.ProducerID(ctx)
 	if err == nil {
 		err = s.producer.BeginTransaction()
@@ -187,7 +184,7 @@ func (s *transactionalSink) commit(ctx context.Context, previous, next []byte) e
 		return s.explain(err)
 	}
 	s.token, s.current = next, nil
-	s.completing = osclock.After(completionTime)
+	s.awaitCompletion(ctx)
 	return nil
 }
 

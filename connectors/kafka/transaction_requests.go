@@ -127,17 +127,18 @@ func (s *transactionalSink) commitWithoutRecords(ctx context.Context) error {
 	})
 }
 
-// completionTime bounds awaitCompletion, from the end of a commit.
+// completionTime bounds awaitCompletion.
 const completionTime = 100 * time.Millisecond
 
 // awaitCompletion polls until the coordinator has written the markers of the last commit. This only saves
-// time: a broker delays a produce request that arrives earlier in steps of 20 ms.
+// time: a broker delays a produce request that arrives earlier in steps of 20 ms. Waiting at the end of
+// a commit lets the rows that arrive meanwhile join the next one.
 func (s *transactionalSink) awaitCompletion(ctx context.Context) {
 	ctx, cancel := osclock.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	request := kmsg.NewPtrDescribeTransactionsRequest()
 	request.TransactionalIDs = []string{s.request.ID}
-	for s.completing.Left() > 0 {
+	for deadline := osclock.After(completionTime); deadline.Left() > 0; {
 		response, err := request.RequestWith(ctx, s.producer)
 		if err != nil || len(response.TransactionStates) != 1 || response.TransactionStates[0].State != "PrepareCommit" {
 			return
