@@ -150,7 +150,9 @@ func (u *unit) hasChanges() bool {
 // changeWait returns how long the differences still wait. ok is false if there are none, or if they wait
 // for the outbox.
 func (u *unit) changeWait(now vtime.Mono) (left time.Duration, ok bool) {
-	if !u.hasChanges() || u.spec.OrderedChanges && len(u.outbox.parcels) > 0 {
+	// Acknowledged parcels need no commit of their own. Their deletion is in the round that stores the
+	// next results, or in an earlier one, so a restart never finds both.
+	if !u.hasChanges() || u.spec.OrderedChanges && u.outbox.bytes > 0 {
 		return 0, false
 	}
 	q := u.changes

@@ -63,8 +63,8 @@ type Spec struct {
 	// DefersWrites lets the operator acknowledge rows without writing them to a temporary store; see
 	// Config.Unwritten.
 	DefersWrites bool
-	// OrderedChanges lets a Differ emit only while the outbox is empty. Each key then has at most one
-	// unacknowledged result, whose deletion is durable before the next is sent.
+	// OrderedChanges lets a Differ emit only while all its results are acknowledged. Each key then has at
+	// most one unacknowledged result, whose deletion is durable before the next is sent.
 	OrderedChanges bool
 	// StartsBeforeRows makes the input of a Differ wait until its Start is done.
 	StartsBeforeRows bool
