@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
@@ -24,13 +25,14 @@ const (
 	// The latency is measured at 10,000 rows per second, for 5 s after 3 s of warm-up.
 	rowInterval            = 100 * time.Microsecond
 	warmUpRows, steadyRows = 30_000, 50_000
-	// The throughput is measured on a backlog.
-	backlogRows = 2_000_000
 	// Row n belongs to customer n % customers.
 	customers = 1000
 	// pollInterval is the wait between two queries of PostgreSQL. It adds to the measured latency.
 	pollInterval = 5 * time.Millisecond
 )
+
+// backlogRows is the input on which the throughput is measured.
+var backlogRows = soak.Count(2_000_000, 10_000_000)
 
 const ordersTable = `CREATE TABLE orders (n BIGINT NOT NULL, customer BIGINT NOT NULL, amount DOUBLE, note VARCHAR)
   FROM KAFKA broker TOPIC '$NAME-in' OFFSET BY CONSUMER GROUP '$NAME' DECODE JSON;
@@ -131,11 +133,11 @@ func measureBacklog(b *testing.B, f *fixture, w *nodes.Workspace) {
 	brokerBefore := nodes.CPUTime(b, f.kafka.PID(b))
 	began := time.Now()
 	session.Do("START")
-	f.awaitConsumed(backlogRows)
+	f.awaitConsumed(int64(backlogRows))
 	wall := time.Since(began).Seconds()
 	node := cpuTime(b, w.Node) - nodeBefore
 	broker := nodes.CPUTime(b, f.kafka.PID(b)) - brokerBefore
-	b.ReportMetric(backlogRows/wall, "rows/s")
+	b.ReportMetric(float64(backlogRows)/wall, "rows/s")
 	b.ReportMetric(node.Seconds(), "cpu-s")
 	b.ReportMetric((node+broker).Seconds()/wall, "cores")
 	b.ReportMetric(nodes.PeakMemory(b, append(w.Node.Children(), w.Node.PID())...), "peak-MiB")

@@ -113,10 +113,11 @@ var faults = []struct {
 	weight int
 	inject func(*scenario)
 }{
-	{"kill the node", 6, (*scenario).killNode},
-	{"rescale", 2, (*scenario).rescale},
-	{"kill the connectors", 8, (*scenario).killConnectors},
-	{"freeze the owner", 3, (*scenario).freezeOwner},
+	{"kill the node", 8, (*scenario).killNode},
+	{"rescale", 4, (*scenario).rescale},
+	{"kill all connectors", 4, (*scenario).killConnectors},
+	{"kill one connector", 40, (*scenario).killConnector},
+	{"freeze the owner", 4, (*scenario).freezeOwner},
 	{"kill the servers", 1, (*scenario).killServers},
 }
 
@@ -245,8 +246,8 @@ func (s *scenario) killNode() {
 	s.cluster.Restart(owner)
 }
 
-func (s *scenario) killConnectors() {
-	var connectors []int
+// busyConnectors returns the connector processes of all nodes while they are writing.
+func (s *scenario) busyConnectors() (connectors []int) {
 	for _, n := range s.cluster.Nodes {
 		connectors = slices.Concat(connectors, n.Children())
 	}
@@ -254,7 +255,16 @@ func (s *scenario) killConnectors() {
 		s.t.Fatal("no connector is running")
 	}
 	s.feed()
-	signal(connectors, syscall.SIGKILL)
+	return connectors
+}
+
+func (s *scenario) killConnectors() { signal(s.busyConnectors(), syscall.SIGKILL) }
+
+// killConnector mostly leaves the source running, so the emitter has to stage the rows that it holds again.
+func (s *scenario) killConnector() {
+	connectors := s.busyConnectors()
+	victim := s.random.IntN(len(connectors))
+	signal(connectors[victim:victim+1], syscall.SIGKILL)
 }
 
 func (s *scenario) freezeOwner() {
