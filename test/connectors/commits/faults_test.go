@@ -249,7 +249,7 @@ func (s *scenario) killNode() {
 // busyConnectors returns the connector processes of all nodes while they are writing.
 func (s *scenario) busyConnectors() (connectors []int) {
 	for _, n := range s.cluster.Nodes {
-		connectors = slices.Concat(connectors, n.Children())
+		connectors = slices.Concat(connectors, n.Children(), n.LakeDrivers())
 	}
 	if len(connectors) == 0 {
 		s.t.Fatal("no connector is running")
