@@ -201,7 +201,8 @@ func TestIcebergLogsInAndUsesVendedKeys(t *testing.T) {
 	t.Parallel()
 	s, dir := server(t), t.TempDir()
 	name := createTable(t, unique())
-	metadata := python(t, "print(catalog().load_table('ns.%s').metadata.model_dump_json())", name)
+	var metadata atomic.Value
+	metadata.Store(json.RawMessage(python(t, "print(catalog().load_table('ns.%s').metadata.model_dump_json())", name)))
 	var commits, logins, loads atomic.Int32
 	mock := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -217,6 +218,7 @@ func TestIcebergLogsInAndUsesVendedKeys(t *testing.T) {
 		default:
 			if r.Method == http.MethodPost {
 				commits.Add(1)
+				metadata.Store(addSnapshot(metadata.Load().(json.RawMessage), r))
 			}
 			if r.Header.Get("X-Iceberg-Access-Delegation") != "vended-credentials" {
 				t.Error("the sink does not ask for credentials")
@@ -226,7 +228,7 @@ func TestIcebergLogsInAndUsesVendedKeys(t *testing.T) {
 				key = "expired"
 			}
 			_ = json.NewEncoder(w).Encode(map[string]any{
-				"metadata-location": "s3://lake/ns/" + name + "/metadata/v1.metadata.json", "metadata": json.RawMessage(metadata),
+				"metadata-location": "s3://lake/ns/" + name + "/metadata/v1.metadata.json", "metadata": metadata.Load(),
 				"config": map[string]string{"s3.access-key-id": s.User, "s3.secret-access-key": key},
 			})
 		}

@@ -34,7 +34,10 @@ func (c *lossyCatalog) handle(w http.ResponseWriter, r *http.Request, next http.
 	switch {
 	case c.dropNext && r.Method == http.MethodPost:
 		c.dropNext = false
-		c.addSnapshot(r)
+		table := jsonObject{}
+		_ = json.Unmarshal(c.table, &table)
+		table["metadata"] = addSnapshot(table["metadata"], r)
+		c.table = nodes.Must(json.Marshal(table))
 	case !c.dropNext && c.visibleFor > 0:
 		c.visibleFor--
 	default:
@@ -46,16 +49,18 @@ func (c *lossyCatalog) handle(w http.ResponseWriter, r *http.Request, next http.
 	_, _ = w.Write(c.table)
 }
 
-// addSnapshot adds the snapshot of a commit request to c.table.
-func (c *lossyCatalog) addSnapshot(r *http.Request) {
-	type object = map[string]json.RawMessage
-	var request struct{ Updates []struct{ Snapshot object } }
-	var table, metadata object
-	var snapshots []object
+type jsonObject = map[string]json.RawMessage
+
+// addSnapshot returns the metadata of a table with the snapshot of a commit request.
+func addSnapshot(before json.RawMessage, r *http.Request) json.RawMessage {
+	var request struct {
+		Updates []struct{ Snapshot jsonObject }
+	}
+	var snapshots []jsonObject
+	metadata := jsonObject{}
 	// A failure to decode leaves a response that the sink rejects.
 	_ = json.NewDecoder(r.Body).Decode(&request)
-	_ = json.Unmarshal(c.table, &table)
-	_ = json.Unmarshal(table["metadata"], &metadata)
+	_ = json.Unmarshal(before, &metadata)
 	_ = json.Unmarshal(metadata["snapshots"], &snapshots)
 	for _, update := range request.Updates {
 		if update.Snapshot != nil {
@@ -63,8 +68,7 @@ func (c *lossyCatalog) addSnapshot(r *http.Request) {
 			metadata["last-sequence-number"] = update.Snapshot["sequence-number"]
 		}
 	}
-	table["metadata"] = nodes.Must(json.Marshal(metadata))
-	c.table = nodes.Must(json.Marshal(table))
+	return nodes.Must(json.Marshal(metadata))
 }
 
 func TestIcebergRestoresLostCommits(t *testing.T) {
