@@ -123,11 +123,18 @@ func (r *rescaler) scan(subtask int, from, to []byte, f func(key, value []byte) 
 
 // scanShared calls f for the entries of a log in the driver's tables from first to last.
 func (r *rescaler) scanShared(subtask int, first, last keyed.Table, f func(key, value []byte) error) (err error) {
-	for g := 0; g < keyed.Groups && err == nil; g++ {
+	ranges := make([]keyed.Range, keyed.Groups)
+	for g := range ranges {
 		shared := keyed.Shared(uint8(g))
-		err = r.scan(subtask, keyed.EntryKey(shared, first, nil), keyed.EntryKey(shared, last+1, nil), f)
+		ranges[g] = keyed.Range{From: keyed.EntryKey(shared, first, nil), To: keyed.EntryKey(shared, last+1, nil)}
 	}
-	return err
+	failed := keyed.ScanRanges(r.logs[subtask], ranges, func(_ int, key, value []byte) bool {
+		if err == nil {
+			err = f(key, value)
+		}
+		return err == nil
+	})
+	return cmp.Or(err, failed)
 }
 
 // tagResults stores each unacknowledged result under a key that names its stream. The streams are replaced

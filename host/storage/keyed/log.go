@@ -41,7 +41,7 @@ type Log interface {
 	Close()
 }
 
-// Range is the keys with From <= key < To.
+// Range is the keys with From <= key < To. A nil To means that there is no upper bound.
 type Range struct{ From, To []byte }
 
 // RangeScanner is implemented by a Log that reads many ranges faster together than one at a time.

@@ -123,7 +123,7 @@ func (s *Tables) loadRanges(ranges []Range) {
 	slices.SortFunc(ranges, func(a, b Range) int { return bytes.Compare(a.From, b.From) })
 	ranges = slices.CompactFunc(ranges, func(a, b Range) bool { return bytes.Equal(a.From, b.From) })
 	current, entries, size := -1, 0, 0
-	s.fail(scanRanges(s.config.Log, ranges, func(i int, key, value []byte) bool {
+	s.fail(ScanRanges(s.config.Log, ranges, func(i int, key, value []byte) bool {
 		if i != current {
 			current, entries, size = i, 0, 0
 		}
@@ -140,8 +140,8 @@ func (s *Tables) loadRanges(ranges []Range) {
 	}))
 }
 
-// scanRanges calls log.ScanRanges, or scans each range if log is not a RangeScanner.
-func scanRanges(log Log, ranges []Range, yield func(i int, key, value []byte) bool) error {
+// ScanRanges calls log.ScanRanges, or scans each range if log is not a RangeScanner.
+func ScanRanges(log Log, ranges []Range, yield func(i int, key, value []byte) bool) error {
 	if scanner, ok := log.(RangeScanner); ok {
 		return scanner.ScanRanges(ranges, yield)
 	}

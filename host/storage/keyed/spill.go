@@ -139,32 +139,34 @@ func (s *Tables) reload(p *place, value []byte) {
 
 // loadAll counts the stored entries, and loads them until memory is short.
 func (s *Tables) loadAll() {
-	full, births := false, uint64(0)
-	for g := s.config.Lane; g < Groups && s.err == nil; g += s.config.Lanes {
-		var end []byte
+	var groups []Range
+	for g := s.config.Lane; g < Groups; g += s.config.Lanes {
+		r := Range{From: []byte{byte(g)}}
 		if g+1 < Groups {
-			end = []byte{byte(g + 1)}
+			r.To = []byte{byte(g + 1)}
 		}
-		s.fail(s.config.Log.Scan([]byte{byte(g)}, end, false, func(key, value []byte) bool {
-			if !s.validate(key, value) {
-				return false
-			}
-			s.counts[tableOf(key)]++
-			s.bytes += int64(len(key) + len(value))
-			if !full && births != s.arena.births { // leave room for new entries
-				full, births = s.memory() > s.allowance()/4*3, s.arena.births
-			}
-			if full {
-				s.spill.active = true
-				s.noteSpilled(key, value)
-				return true
-			}
-			var p place
-			s.locate(&p, key)
-			s.admit(&p, value)
-			return true
-		}))
+		groups = append(groups, r)
 	}
+	full, births := false, uint64(0)
+	s.fail(ScanRanges(s.config.Log, groups, func(_ int, key, value []byte) bool {
+		if s.err != nil || !s.validate(key, value) {
+			return false
+		}
+		s.counts[tableOf(key)]++
+		s.bytes += int64(len(key) + len(value))
+		if !full && births != s.arena.births { // leave room for new entries
+			full, births = s.memory() > s.allowance()/4*3, s.arena.births
+		}
+		if full {
+			s.spill.active = true
+			s.noteSpilled(key, value)
+			return true
+		}
+		var p place
+		s.locate(&p, key)
+		s.admit(&p, value)
+		return true
+	}))
 	s.allowance()
 }
 

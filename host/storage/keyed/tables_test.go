@@ -676,7 +676,7 @@ func (l *countingLog) Scan(from, to []byte, descending bool, yield func(key, val
 
 func (l *countingLog) ScanRanges(ranges []Range, yield func(i int, key, value []byte) bool) error {
 	l.reads++
-	return scanRanges(l.Log, ranges, yield)
+	return ScanRanges(l.Log, ranges, yield)
 }
 
 func TestSpilledBranchesAreReadInBatches(t *testing.T) {

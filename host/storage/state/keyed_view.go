@@ -126,6 +126,9 @@ func (v tableView) scanRanges(ranges []keyed.Range, yield func(i int, key, value
 	for i := 0; i < len(ranges) && err == nil; i++ {
 		start = appendEntryKey(start[:0], v.slot, ranges[i].From)
 		end = appendEntryKey(end[:0], v.slot, ranges[i].To)
+		if ranges[i].To == nil {
+			end = groupBound(v.slot, keyed.Groups)
+		}
 		at := it.SeekGEWithLimit(start, end)
 		for ; at == pebble.IterValid && bytes.Compare(it.Key(), end) < 0; at = it.NextWithLimit(end) {
 			value, err := it.ValueAndErr()
