@@ -12,7 +12,7 @@ import (
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
-// The defaults let 33 nodes share two cores.
+// The defaults let 33 nodes share two cores, if nothing else competes for them.
 var (
 	manyWorkers     = flag.Int("workers", 30, "the number of workers in TestManyWorkers")
 	manyParallelism = flag.Int("subtasks", 8, "the parallelism of its windows and view")
