@@ -61,6 +61,9 @@ func (t *transaction) validateValue(i int) {
 
 // writeChunk inserts rows, or applies them if they are changes.
 func (t *transaction) writeChunk(ctx context.Context, rows []int32) (err error) {
+	if err := t.discardPending(ctx, rows); err != nil {
+		return err
+	}
 	switch {
 	case !t.target.updating:
 	case len(t.plan.viewKey) == 0:

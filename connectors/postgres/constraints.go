@@ -10,24 +10,51 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// orderedConstraintsQuery names the constraints between rows of the table $1 whose outcome depends on the
-// order of changes: foreign keys, and unique indexes that lack one of the key columns in the JSON array $2.
-// An index counts only if all its columns are among the written ones, $3.
-const orderedConstraintsQuery = `
-SELECT conname::text FROM pg_catalog.pg_constraint
-WHERE contype = 'f' AND conparentid = 0 AND pg_catalog.to_regclass($1) IN (conrelid, confrelid)
-UNION
-SELECT indexrelid::regclass::text FROM pg_catalog.pg_index,
-  LATERAL (SELECT coalesce(jsonb_agg(attname), '[]') AS names FROM pg_catalog.pg_attribute
-    WHERE attrelid = indrelid AND attnum = ANY (indkey[0:indnkeyatts - 1])) indexed
-WHERE indrelid = pg_catalog.to_regclass($1) AND indisunique AND NOT names @> $2::jsonb AND names <@ $3::jsonb
-ORDER BY 1 LIMIT 20`
+// orderedConstraints has the constraints between rows whose outcome depends on the order of changes.
+type orderedConstraints struct {
+	// Triggered names the foreign keys and deferrable constraints that this session enforces.
+	Triggered []string
+	// Indexes names the other exclusion constraints, and unique indexes that lack a column of the key.
+	Indexes []string
+	// Reinsertable means that deleting and inserting a row has the effect of updating it.
+	Reinsertable bool
+	// HasPendingTable means that nervix_pending exists and may be read.
+	HasPendingTable bool
+}
 
-// warnOfConstraints logs the constraints that can reject valid changes of an updating view. Changes are
-// merged by key, so two rows that swap a unique value each conflict with the other's old one.
-func (t *target) warnOfConstraints(ctx context.Context, conn *pgconn.PgConn, log *slog.Logger) error {
+// orderedConstraintsQuery returns the orderedConstraints of the table $1. $2 and $3 are JSON arrays of the
+// key columns and the written ones, and $4 is the pending table. An index counts only if the emitter
+// determines all its columns. The bits of tgtype are INSERT 4 and DELETE 8.
+const orderedConstraintsQuery = `
+WITH tree AS (
+  SELECT pg_catalog.to_regclass($1)::oid AS id
+  UNION SELECT relid FROM pg_catalog.pg_partition_tree(pg_catalog.to_regclass($1))),
+triggers AS (
+  SELECT tgconstraint FROM pg_catalog.pg_trigger JOIN tree ON tgrelid = id
+  WHERE tgtype & 12 <> 0 AND tgenabled::text IN ('A',
+    CASE pg_catalog.current_setting('session_replication_role') WHEN 'replica' THEN 'R' ELSE 'O' END)),
+indexes AS (
+  SELECT indexrelid, indimmediate, (indisexclusion OR NOT names @> $2::jsonb) AND written AS ordered
+  FROM pg_catalog.pg_index JOIN tree ON indrelid = id,
+    LATERAL (SELECT coalesce(jsonb_agg(attname), '[]') AS names,
+        bool_and($3::jsonb ? attname OR attgenerated <> '') IS NOT FALSE AS written
+      FROM pg_catalog.pg_attribute WHERE attrelid = id AND attnum = ANY (indkey[0:indnkeyatts - 1])) indexed
+  WHERE indisunique OR indisexclusion)
+SELECT json_build_object(
+  'Triggered', ARRAY(SELECT DISTINCT conname FROM pg_catalog.pg_constraint JOIN triggers ON tgconstraint = oid
+    WHERE contype <> 't' LIMIT 20),
+  'Indexes', ARRAY(SELECT indexrelid::regclass FROM indexes WHERE ordered AND indimmediate LIMIT 20),
+  'Reinsertable', NOT (relhasrules OR pg_catalog.row_security_active(oid) OR EXISTS (TABLE triggers)
+    OR EXISTS (SELECT FROM indexes WHERE NOT indimmediate)
+    OR EXISTS (SELECT FROM pg_catalog.pg_attribute WHERE attrelid = oid AND attnum > 0 AND NOT attisdropped
+      AND attgenerated = '' AND NOT $3::jsonb ? attname)),
+  'HasPendingTable', pg_catalog.has_table_privilege(pg_catalog.to_regclass($4), 'SELECT'))
+FROM pg_catalog.pg_class WHERE oid = pg_catalog.to_regclass($1)`
+
+// orderedConstraints reads the catalog. The result is zero unless changes are applied by key.
+func (t *target) orderedConstraints(ctx context.Context, conn *pgconn.PgConn) (c orderedConstraints, err error) {
 	if !t.updating || len(t.keyNames) == 0 {
-		return nil
+		return c, nil
 	}
 	var names []string
 	for _, v := range t.values {
@@ -35,10 +62,45 @@ func (t *target) warnOfConstraints(ctx context.Context, conn *pgconn.PgConn, log
 	}
 	key, _ := json.Marshal(t.keyNames)
 	written, _ := json.Marshal(names)
-	result := conn.ExecParams(ctx, orderedConstraintsQuery, [][]byte{[]byte(t.table), key, written}, nil, nil, nil).Read()
-	for _, row := range result.Rows {
-		log.Warn("a constraint can reject valid changes and leave stale rows, because the changes of different keys "+
-			"are not ordered; drop it, or make the index non-unique", "table", t.table, "constraint", string(row[0]))
+	parameters := [][]byte{[]byte(t.table), key, written, []byte(t.pendingTable)}
+	result := conn.ExecParams(ctx, orderedConstraintsQuery, parameters, nil, nil, nil).Read()
+	if len(result.Rows) == 0 {
+		return c, result.Err
 	}
-	return result.Err
+	err = json.Unmarshal(result.Rows[0][0], &c)
+	return c, err
+}
+
+// planConstraints sets p.reinserts and p.pending.
+func (t *target) planConstraints(ctx context.Context, conn *pgconn.PgConn, p *plan) error {
+	c, err := t.orderedConstraints(ctx, conn)
+	p.reinserts = len(c.Indexes) > 0 && c.Reinsertable
+	switch {
+	case p.reinserts:
+		p.pending = t.planPending(p)
+	case c.HasPendingTable: // rows may have been pending when the table was altered
+		pending := t.planPending(p)
+		found := conn.ExecParams(ctx, "SELECT"+pending.rows+" LIMIT 1", nil, nil, nil, nil).Read()
+		if found.CommandTag.RowsAffected() > 0 {
+			p.pending = pending
+		}
+		return found.Err
+	}
+	return err
+}
+
+// warnOfConstraints logs the constraints that can reject valid changes of an updating view.
+func (t *target) warnOfConstraints(ctx context.Context, conn *pgconn.PgConn, log *slog.Logger) error {
+	const problem = "a constraint can reject valid changes and leave stale rows, because the changes of different " +
+		"keys are not ordered; "
+	c, err := t.orderedConstraints(ctx, conn)
+	if len(c.Triggered) > 0 {
+		log.Warn(problem+"drop it, or add options=-csession_replication_role%3Dreplica to addr",
+			"table", t.table, "constraints", quoteAll(c.Triggered, ", "))
+	}
+	if len(c.Indexes) > 0 && !c.Reinsertable {
+		log.Warn(problem+"make it non-unique, or write all columns of a table without triggers or foreign keys",
+			"table", t.table, "constraints", quoteAll(c.Indexes, ", "))
+	}
+	return err
 }

@@ -12,6 +12,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -61,6 +62,7 @@ type sink struct {
 	lease   interface{ Check() error } // an *sdk.Lease
 	lockKey int64
 	lockSQL string
+	log     *slog.Logger
 
 	plan    *plan
 	types   []uint32 // of the columns when plan was made
@@ -72,6 +74,10 @@ type sink struct {
 	chunk int
 	// careful is set while rows are being rejected; chunks are then written under savepoints.
 	careful bool
+
+	// warnedOfPending is set from a warning about pending rows until none is left.
+	warnedOfPending    bool
+	nextPendingWarning osclock.Deadline
 
 	// tokens is nil unless the emitter has MODE EXACTLY ONCE.
 	tokens *tokenTable
@@ -90,6 +96,7 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 	}
 	s.lease, s.lockKey = r.Environment.Lease, lockKey(r.ID)
 	s.lockSQL = lockQuery(s.lockKey)
+	s.log = r.Environment.Log
 	if r.ExactlyOnce {
 		s.tokens = newTokenTable(r)
 	}
@@ -103,7 +110,7 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 		if _, err := s.target.columns(ctx, conn); err != nil {
 			return err
 		}
-		return s.target.warnOfConstraints(ctx, conn, r.Environment.Log)
+		return s.target.warnOfConstraints(ctx, conn, s.log)
 	})
 	if err != nil {
 		return s.failure(err)
@@ -167,6 +174,8 @@ type transaction struct {
 	// diagnosed holds the errors for which the table has been found not to be at fault. The value
 	// is true if their rows are skipped rather than rejected.
 	diagnosed map[errorKind]bool
+	// hasPending means that nervix_pending may have rows of the table.
+	hasPending bool
 }
 
 // start begins the transaction and brings the plan up to date.
@@ -200,10 +209,16 @@ func (t *transaction) run(ctx context.Context) error {
 	} else if err := t.start(ctx); err != nil {
 		return err
 	}
+	if err := t.lockPending(ctx); err != nil {
+		return err
+	}
 	t.writer.bind(t.plan, t.payloads)
 	rows, end := t.candidates()
 	hasSavepoint := t.careful
 	left, err := t.write(ctx, rows)
+	if err == nil {
+		err = t.retryPending(ctx)
+	}
 	switch {
 	case rowError(err) && !hasSavepoint:
 		t.careful = true
@@ -269,6 +284,10 @@ func (t *transaction) write(ctx context.Context, rows []int32) (left []int32, er
 		}
 		quick := osclock.After(transactionTime / 4)
 		err := t.writeChunk(ctx, rows[:n])
+		if t.needsReinsert(err) {
+			failed = true
+			err = t.reinsertChunk(ctx, rows[:n])
+		}
 		if suspects == 0 {
 			t.adapt(n, err == nil && quick.Left() > 0)
 		}

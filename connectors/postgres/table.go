@@ -34,6 +34,8 @@ type target struct {
 	updating bool
 	// probeSQL is empty until the names have been resolved against the table.
 	probeSQL string
+	// pendingTable is quoted, and has the schema qualifier of table.
+	pendingTable string
 }
 
 func quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
@@ -51,6 +53,9 @@ func newTarget(r sdk.SinkRequest) (*target, error) {
 		table:  quoteAll(strings.Split(r.Options["table"], "."), "."),
 		values: slices.Clone(r.Values), action: r.Options["on_conflict"],
 	}
+	path := strings.Split(r.Options["table"], ".")
+	path[len(path)-1] = "nervix_pending"
+	t.pendingTable = quoteAll(path, ".")
 	if at := r.ValueIndex(bundled.DeletedValue); at >= 0 {
 		t.updating, t.values = true, t.values[:at]
 	}
@@ -241,6 +246,10 @@ type plan struct {
 	// bulk, unless nil, inserts rows of an updating view whose keys findSQL does not find.
 	bulk    *plan
 	findSQL string
+	// reinserts means that a change which violates a unique index becomes pending instead of being
+	// rejected. pending is nil if the table can have no such rows.
+	reinserts bool
+	pending   *pendingPlan
 }
 
 func (t *target) plan(ctx context.Context, conn *pgconn.PgConn) (*plan, error) {
@@ -264,6 +273,9 @@ func (t *target) plan(ctx context.Context, conn *pgconn.PgConn) (*plan, error) {
 	p.skipsConflicts = skipsConflicts
 	if t.updating {
 		t.planDeletes(p)
+	}
+	if err := t.planConstraints(ctx, conn, p); err != nil {
+		return nil, err
 	}
 	switch {
 	case p.single || holds(1):

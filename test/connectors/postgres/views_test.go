@@ -13,7 +13,6 @@ func TestUpdatingViews(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t, `CREATE TABLE totals (customer text PRIMARY KEY, total numeric);
 		CREATE TABLE renamed (tenant int, who text, spent numeric, UNIQUE (tenant, who));
-		CREATE UNIQUE INDEX secondary ON renamed (who, spent);
 		CREATE TABLE amounts (total numeric, _copy int, PRIMARY KEY (total, _copy));
 		CREATE TABLE overall (n bigint);
 		CREATE TABLE foreign_rows AS SELECT generate_series(1, 2) AS n;`)
@@ -42,8 +41,6 @@ func TestUpdatingViews(t *testing.T) {
 		VALUES {'tenant' = 1, 'who' = coalesce(input.customer, ''), 'spent' = input.total}
 		ON CONFLICT ('tenant', 'who') DO UPDATE`)
 	await("renamed", "1||7.00", "1|ann|1.50", "1|bob|1.50")
-	nodes.Eventually(t, "the secondary index is reported", func() bool { return strings.Contains(w.Node.Log(), "secondary") })
-	nodes.Equal(t, strings.Count(w.Node.Log(), "connector: a constraint"), 1)
 
 	w.Append("in", `{"customer":"ann","amount":-1.5}`, `{"customer":"bob","amount":1}`, `{"amount":-7}`)
 	w.Node.Kill()

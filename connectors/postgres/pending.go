@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+)
+
+// The changes of different keys arrive in any order, so a row can claim a unique value that another row
+// gives up only later, or in exchange. The sink cannot wait for that change, which the host may send only
+// after this one is acknowledged. Nor can it delete the other row, which may be valid. Instead:
+//
+//  1. If a chunk violates a unique index, the old rows of its keys are deleted. That breaks every cycle.
+//  2. Its new rows are inserted. Those that still conflict go to the table nervix_pending.
+//  3. Each transaction ends by moving the pending rows that now fit.
+//
+// A key's latest row is thus in exactly one of the two tables, and none stays pending once the view
+// satisfies the index.
+
+// pendingLogInterval separates the warnings about pending rows.
+const pendingLogInterval = time.Minute
+
+// pendingPlan has the statements for the pending rows of one target table.
+type pendingPlan struct {
+	// table is quoted, and rows is the FROM and WHERE clause of the target's rows in it.
+	table, rows string
+	// lockSQL returns whether the table is available. Its lock makes parallel emitters take turns, so that
+	// each sees the pending rows of the others.
+	lockSQL string
+	// insertSQL and storeSQL take the arrays of all columns, and discardSQL those of the key.
+	insertSQL, storeSQL, discardSQL string
+	retrySQL                        string
+}
+
+// quoteText returns a string literal, whatever standard_conforming_strings is.
+func quoteText(text string) string {
+	return "E'" + strings.NewReplacer(`\`, `\\`, `'`, `''`).Replace(text) + "'"
+}
+
+// planPending builds the statements. A pending row is a JSON object with the text of each column.
+func (t *target) planPending(p *plan) *pendingPlan {
+	casts, from := unnest(p.columns)
+	var names, texts, stored, isWritten, isMoved, isChanged []string
+	var key []column
+	for i, c := range p.columns {
+		names = append(names, quoteText(c.name))
+		texts = append(texts, casts[i]+"::text")
+		stored = append(stored, "(p.columns->>"+names[i]+")::"+c.typ.name)
+		if slices.Contains(p.viewKey, i) {
+			key = append(key, c)
+			isWritten = append(isWritten, "t."+quote(c.name)+" = v."+casts[i])
+			isMoved = append(isMoved, "t."+quote(c.name)+" = "+stored[i])
+		}
+	}
+	keyCasts, keyFrom := unnest(key)
+	for n, i := range p.viewKey {
+		isChanged = append(isChanged, stored[i]+" = v."+keyCasts[n])
+	}
+	exists := func(from string, conditions []string) string {
+		return "EXISTS (SELECT FROM " + from + " WHERE " + strings.Join(conditions, " AND ") + ")"
+	}
+	insert := func(values []string, from string) string {
+		return t.insert("SELECT "+strings.Join(values, ", ")+from) + " ON CONFLICT DO NOTHING"
+	}
+	id := quoteText(t.table) + "::regclass"
+	rows := " FROM " + t.pendingTable + " p WHERE p.target = " + id
+	return &pendingPlan{
+		table: t.pendingTable,
+		rows:  rows,
+		lockSQL: fmt.Sprintf("SELECT pg_catalog.pg_advisory_xact_lock(%d, %s::oid::int); "+
+			"SELECT pg_catalog.has_table_privilege(pg_catalog.to_regclass(%s), 'SELECT')",
+			lockKey("pending rows")>>32, id, quoteText(t.pendingTable)),
+		insertSQL: insert(casts, " FROM "+from),
+		storeSQL: fmt.Sprintf("INSERT INTO %s SELECT %s, pg_catalog.jsonb_object(ARRAY[%s], ARRAY[%s]) FROM %s WHERE NOT %s",
+			t.pendingTable, id, strings.Join(names, ", "), strings.Join(texts, ", "), from, exists(t.table+" t", isWritten)),
+		discardSQL: "DELETE" + rows + " AND " + exists(keyFrom, isChanged),
+		retrySQL:   insert(stored, rows) + "; DELETE" + rows + " AND " + exists(t.table+" t", isMoved),
+	}
+}
+
+// queryValue returns the first value of the last of some statements, which must yield a row.
+func (t *transaction) queryValue(ctx context.Context, sql string) (string, error) {
+	results, err := t.conn.Exec(ctx, sql).ReadAll()
+	if err != nil {
+		return "", err
+	}
+	return string(results[len(results)-1].Rows[0][0]), nil
+}
+
+// lockPending takes the lock for the rest of the transaction, and sets t.hasPending.
+func (t *transaction) lockPending(ctx context.Context) error {
+	p := t.plan.pending
+	if p == nil {
+		return nil
+	}
+	available, err := t.queryValue(ctx, p.lockSQL)
+	if available != "t" {
+		return err
+	}
+	found, err := t.queryValue(ctx, "SELECT EXISTS (SELECT"+p.rows+")")
+	t.hasPending = found == "t"
+	return err
+}
+
+// discardPending removes the pending rows that newer changes replace.
+func (t *transaction) discardPending(ctx context.Context, rows []int32) error {
+	if !t.hasPending {
+		return nil
+	}
+	return t.conn.ExecParams(ctx, t.plan.pending.discardSQL, t.keyArrays(rows), nil, allBinary, nil).Read().Err
+}
+
+// needsReinsert reports whether reinsertChunk resolves the error of a chunk.
+func (t *transaction) needsReinsert(err error) bool {
+	code := sqlState(err)
+	return t.careful && t.plan.reinserts && (code == duplicateKey || code == exclusionViolation)
+}
+
+// reinsertChunk rolls back a failed chunk, and applies it by steps 1 and 2.
+func (t *transaction) reinsertChunk(ctx context.Context, rows []int32) error {
+	if err := t.exec(ctx, "ROLLBACK TO chunk"); err != nil {
+		return err
+	}
+	if err := t.discardPending(ctx, rows); err != nil {
+		return err
+	}
+	deleted := t.conn.ExecParams(ctx, t.plan.deleteSQL, t.keyArrays(rows), nil, allBinary, nil).Read()
+	if deleted.Err != nil {
+		return deleted.Err
+	}
+	rows = slices.DeleteFunc(slices.Clone(rows), func(row int32) bool { return t.deleted(int(row)) })
+	arrays := t.writer.arrays(rows)
+	inserted := t.conn.ExecParams(ctx, t.plan.pending.insertSQL, arrays, nil, allBinary, nil).Read()
+	if inserted.Err != nil || inserted.CommandTag.RowsAffected() == int64(len(rows)) {
+		return inserted.Err
+	}
+	return t.storePending(ctx, arrays)
+}
+
+// storePending adds the rows whose keys the target lacks to the pending table, which it creates if
+// necessary. Its errors are never those of a row, so the emitter retries.
+func (t *transaction) storePending(ctx context.Context, arrays [][]byte) error {
+	p := t.plan.pending
+	// Without a replica identity, a publication for all tables would forbid deletes.
+	create := fmt.Sprintf("CREATE TABLE %s (target regclass NOT NULL, columns jsonb NOT NULL, "+
+		"id bigint GENERATED ALWAYS AS IDENTITY, PRIMARY KEY (target, id))", p.table)
+	available, err := t.queryValue(ctx, p.lockSQL)
+	if err == nil && available != "t" {
+		err = t.exec(ctx, create)
+	}
+	if err == nil {
+		err = t.conn.ExecParams(ctx, p.storeSQL, arrays, nil, allBinary, nil).Read().Err
+	}
+	if err != nil {
+		return fmt.Errorf("cannot store rows that wait for a unique value of %s: %s; run %s, "+
+			"and grant SELECT, INSERT and DELETE on it", t.target.table, cause(err), create)
+	}
+	t.hasPending = true
+	return nil
+}
+
+// retryPending is step 3. It warns if rows stay pending.
+func (t *transaction) retryPending(ctx context.Context) error {
+	if !t.hasPending {
+		return nil
+	}
+	p := t.plan.pending
+	count, err := t.queryValue(ctx, p.retrySQL+"; SELECT count(*)"+p.rows)
+	if err != nil {
+		return fmt.Errorf("cannot move the rows of %s to %s: %s; correct or delete those that no longer fit the table",
+			p.table, t.target.table, cause(err))
+	}
+	rows, _ := strconv.Atoi(count)
+	switch {
+	case rows == 0 && t.warnedOfPending:
+		t.warnedOfPending = false
+		t.log.Info("all pending rows are written", "table", t.target.table)
+	case rows > 0 && (!t.warnedOfPending || t.nextPendingWarning.Left() <= 0):
+		t.warnedOfPending, t.nextPendingWarning = true, osclock.After(pendingLogInterval)
+		t.log.Warn("rows wait in nervix_pending until other rows give up their unique values; "+
+			"if they stay, the source has duplicates", "table", t.target.table, "rows", rows)
+	}
+	return nil
+}

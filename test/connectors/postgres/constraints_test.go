@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
+)
+
+func (r *replica) awaitLog(text string) {
+	r.t.Helper()
+	nodes.Eventually(r.t, "the log has "+text, func() bool { return strings.Contains(r.Node.Log(), text) })
+}
+
+// Small batches put the two rows of a swap into different transactions.
+func TestRowsSwapUniqueValues(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t, `CREATE TABLE t (seat int, "it's" text, raw bytea, tags text[], k int PRIMARY KEY);
+INSERT INTO t SELECT i, 'Name ' || i, '\x00ff', '{a,NULL}', i FROM generate_series(1, 300) i;
+CREATE TABLE copy (LIKE t INCLUDING ALL, CONSTRAINT seat UNIQUE (seat), CHECK (seat > 0));
+CREATE UNIQUE INDEX name ON copy (lower("it's"));
+CREATE TABLE once (LIKE t INCLUDING ALL, EXCLUDE (seat WITH =))`, "t")
+	r.apply(`CREATE TABLE t (seat INTEGER, "it's" VARCHAR, raw BLOB, tags VARCHAR[], k INTEGER PRIMARY KEY)
+  FROM $SLOT SNAPSHOT TABLE 't';
+CREATE EMITTER a FROM t $INTO 'copy' BATCH MAX MESSAGES 50 MAX SIZE 1MiB;
+CREATE EMITTER b FROM t $INTO 'once' MODE EXACTLY ONCE; START;`)
+	for _, change := range []string{
+		``,
+		`UPDATE t SET seat = 301 - seat`,
+		`UPDATE t SET "it's" = 'NAME ' || k + 1, raw = NULL`,
+		`UPDATE t SET k = k + 300; UPDATE t SET k = 601 - k`,
+	} {
+		r.query(change)
+		r.awaitEqual("copy", "TABLE t")
+		r.awaitEqual("once", "TABLE t")
+	}
+	r.want("SELECT count(*) FROM nervix_pending", "0")
+	r.awaitLog("rows wait in nervix_pending")
+
+	// Real duplicates wait without displacing a row, survive a crash, and follow their later changes.
+	const pending = "SELECT columns->>'k' FROM nervix_pending WHERE target = 'copy'::regclass ORDER BY 1"
+	r.query("INSERT INTO t (k, seat) VALUES (401, 1), (402, 2), (403, 3), (404, 4), (405, -1)")
+	r.await(pending, "401\n402\n403\n404")
+	r.awaitEqual("copy", "SELECT * FROM t WHERE k < 400")
+	r.awaitLog("check constraint")
+	r.restart()
+	r.query("DELETE FROM t WHERE k IN (401, 405) OR k < 400 AND seat < 3; UPDATE t SET seat = 500 WHERE k = 403")
+	r.await(pending, "404")
+	r.do("STOP")
+	r.query("ALTER TABLE copy DROP CONSTRAINT seat; DROP INDEX name; DELETE FROM t WHERE seat = 9")
+	r.do("START")
+	r.awaitEqual("copy", "TABLE t")
+}
+
+func TestSwapKeepsDataThatTheEmitterDoesNotOwn(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t, `CREATE TABLE t (k int PRIMARY KEY, seat int); INSERT INTO t VALUES (1, 1), (2, 2);
+CREATE TABLE noted (k int PRIMARY KEY, seat int UNIQUE, note text); INSERT INTO noted SELECT *, 'kept' FROM t;
+CREATE TABLE parent (k int PRIMARY KEY, seat int UNIQUE); INSERT INTO parent TABLE t;
+CREATE TABLE child (k int REFERENCES parent ON DELETE CASCADE); INSERT INTO child VALUES (1);
+UPDATE t SET seat = 3 - seat`, "t")
+	r.apply(`CREATE TABLE t (k INTEGER PRIMARY KEY, seat INTEGER) FROM $SLOT SNAPSHOT TABLE 't';
+CREATE EMITTER a FROM t $INTO 'noted'; CREATE EMITTER b FROM t $INTO 'parent'; START;`)
+	r.AwaitResponse("d", "DESCRIBE EMITTER a", "duplicate key")
+	r.AwaitResponse("d", "DESCRIBE EMITTER b", "duplicate key")
+	r.awaitLog("write all columns")
+	r.awaitLog("session_replication_role")
+
+	r.do("CREATE CLIENT follower TYPE POSTGRES CONFIG {" +
+		addr(strings.Replace(r.url, "options=", "options=-csession_replication_role%3Dreplica%20", 1)) +
+		"}; CREATE EMITTER c FROM t TO POSTGRES follower INSERT TO TABLE 'parent'")
+	r.awaitEqual("parent", "TABLE t")
+	r.want("SELECT DISTINCT note FROM noted; TABLE child", "kept\n1")
+}
