@@ -66,6 +66,8 @@ type Spec struct {
 	// OrderedChanges lets a Differ emit only while all its results are acknowledged. Each key then has at
 	// most one unacknowledged result, whose deletion is durable before the next is sent.
 	OrderedChanges bool
+	// MostlyCold is keyed.Config.MostlyCold.
+	MostlyCold bool
 	// StartsBeforeRows makes the input of a Differ wait until its Start is done.
 	StartsBeforeRows bool
 	// UniqueKeys means that each entry of the first table should stand for one row. The other rows are

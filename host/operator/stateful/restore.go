@@ -52,7 +52,9 @@ func (o *Operator) restore(ctx context.Context) (all []*restored, err error) {
 		for g := i; g < batch.KeyGroups; g += len(logs) {
 			r.groups = append(r.groups, uint8(g))
 		}
-		r.state, err = keyed.Load(keyed.Config{Layouts: layouts, Form: o.form, Lane: i, Lanes: len(logs), Log: logs[i]})
+		r.state, err = keyed.Load(keyed.Config{
+			Layouts: layouts, Form: o.form, Lane: i, Lanes: len(logs), Log: logs[i], MostlyCold: o.spec.Load().MostlyCold,
+		})
 		all = append(all, r)
 	}
 	if err == nil {

@@ -23,6 +23,9 @@ type Config struct {
 	Lane, Lanes int
 	// Log stores the state. If it is nil, the state is neither durable nor bounded in memory.
 	Log Log
+	// MostlyCold means that most entries are not read again. They then spill early, and memory grows only
+	// while spilled entries are read back. An Expiring table implies it.
+	MostlyCold bool
 }
 
 // traits describes how the entries of a table are kept.
@@ -83,6 +86,9 @@ func Load(c Config) (*Tables, error) {
 			s.traits[t] = traits{defined: true, expiring: true, minValue: 8, cutoff: math.MinInt64}
 			s.working = newWorkingSet(c)
 		}
+	}
+	if c.MostlyCold {
+		s.working = newWorkingSet(c)
 	}
 	s.traits[tableNames] = traits{defined: true, minValue: 8}
 	s.traits[tableKeys] = traits{defined: true, sorted: true, inKeySet: true, minSubkey: 8, minValue: 4}
