@@ -132,6 +132,9 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 	}
 	opened = sdk.SourceOpened{Constants: map[string]string{"topic": s.topic.name}, Partitioned: true}
 	opened.AcceptsHandover = true
+	if opened.Constants[bundled.CleanupPolicy], err = s.cleanupPolicy(ctx); err != nil {
+		return opened, err
+	}
 	if s.group != "" {
 		if s.moves, err = s.pendingMoves(ctx); err != nil {
 			return opened, err

@@ -159,10 +159,16 @@ func (c *compiler) ingestChanges(t *ast.CreateTable, bound *keyedTable) {
 		decode.Schema = ast.Ident{Name: c.name + "__source", Span: c.span}
 		c.schema(decode.Schema.Name, c.decodedFields(t), false)
 	}
-	set := append(c.changeAssignments(t, bound, ""), assignment(bundled.ChangeOp, strconv.Itoa(bundled.OpUpsert)))
+	set, op := c.changeAssignments(t, bound, ""), strconv.Itoa(bundled.OpUpsert)
 	if DecodesChanges(t) {
-		set = c.changeAssignments(t, bound, writesRow, bundled.ChangeOp, bundled.ChangeOmitted)
+		set, op = c.changeAssignments(t, bound, writesRow, bundled.ChangeOmitted), inputField(bundled.ChangeOp)
 	}
+	if source.Form == ast.ClientKafka && decode.Format != ast.InlineDebezium {
+		// Without compaction, the record key may only choose the partition, and many rows may share it.
+		op = fmt.Sprintf("CASE WHEN %s AND contains(metadata.%s, 'compact') THEN %d ELSE %s END",
+			writesRow, bundled.CleanupPolicy, bundled.OpReplace, op)
+	}
+	set = append(set, assignment(bundled.ChangeOp, op))
 	if source.Form == ast.ClientKafka {
 		set = append(set, assignment(bundled.ChangeRecordKey, "metadata.key"))
 		source = withOption(source, bundled.UpsertsOption, "true")

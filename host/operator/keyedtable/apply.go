@@ -15,15 +15,12 @@ import (
 // apply changes the table. The changes of a stream come in order, and each comes once.
 func (m *machine) apply(s *stateful.Step, st *stream, c *change) {
 	switch c.op {
-	case bundled.OpUpsert, bundled.OpPatch, bundled.OpRead:
+	case bundled.OpUpsert, bundled.OpPatch, bundled.OpRead, bundled.OpReplace:
 		m.upsert(s, st, c)
 	case bundled.OpDelete, bundled.OpRekey:
 		m.delete(s, st, c)
 	case bundled.OpTombstone:
-		if key, ok := s.State.Get(m.branch, recordKeys, c.recordKey); ok {
-			key = bytes.Clone(key)
-			m.write(s, m.entry(s, key), &change{key: key})
-		}
+		m.deleteByRecordKey(s, c.recordKey, nil)
 	case bundled.OpBeginSnapshot:
 		// A restore or reset begins a stream. Sinks may then differ from the stored rows.
 		m.header.resends = m.header.resends || st.number == 0
@@ -79,9 +76,25 @@ func (m *machine) upsert(s *stateful.Step, st *stream, c *change) {
 		}
 		whole.row = m.merge(c, base)
 	}
-	if m.requireValues(s, whole.row, m.required) {
-		m.write(s, e, &whole)
+	if !m.requireValues(s, whole.row, m.required) {
+		return
 	}
+	if c.op == bundled.OpReplace && m.deleteByRecordKey(s, c.recordKey, c.key) {
+		e = m.entry(s, c.key) // the deletion has reused its memory
+	}
+	m.write(s, e, &whole)
+}
+
+// deleteByRecordKey deletes the row that was last written with a record key, unless its primary key is
+// keep. It reports whether it has deleted one.
+func (m *machine) deleteByRecordKey(s *stateful.Step, recordKey, keep []byte) bool {
+	key, ok := s.State.Get(m.branch, recordKeys, recordKey)
+	if !ok || bytes.Equal(key, keep) {
+		return false
+	}
+	key = bytes.Clone(key)
+	m.write(s, m.entry(s, key), &change{key: key})
+	return true
 }
 
 // merge returns the row of a change with its omitted values from base. It is valid until the next call.
@@ -122,6 +135,10 @@ func (m *machine) delete(s *stateful.Step, st *stream, c *change) {
 		}
 	}
 	m.write(s, e, &change{key: c.key})
+	if len(c.recordKey) > 0 {
+		// Debezium follows a delete with a tombstone, which must not hit another row with this record key.
+		s.State.Delete(m.branch, recordKeys, c.recordKey)
+	}
 }
 
 // write replaces the row of e, the entry of c.key, with c.row. An empty one deletes it.

@@ -38,6 +38,18 @@ func TestLastChangeSent(t *testing.T) {
 			recordKeys: "aaba",
 			want:       "delete|2|20|20",
 		},
+		"the tombstone after a delete spares another row with its record key": {
+			events: []event{
+				first, {bundled.OpUpsert, 5, 2, 20, 20}, {op: bundled.OpDelete, key: 1}, {op: bundled.OpTombstone},
+			},
+			recordKeys: "aaaa",
+			want:       "delete|1|10|10",
+		},
+		"a record key moves to a primary key that exists": {
+			events:     []event{first, {bundled.OpReplace, 5, 2, 20, 20}, {bundled.OpReplace, 7, 2, 20, 20}},
+			recordKeys: "aba",
+			want:       "delete|1|10|10",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := nodetest.New(t, "CREATE SCHEMA unused (n I64);", 1)

@@ -21,12 +21,14 @@ import (
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // Spec returns the description of a table for the driver. plan.Changes must be set.
 func Spec(plan *model.ResultTable) stateful.Spec {
 	spec := stateful.RelationalSpec(&plan.Relational, func() stateful.Machine { return newMachine(plan) })
 	spec.OrderedChanges = true
+	spec.MostlyCold = true
 	spec.Convert = convert
 	return spec
 }
@@ -116,10 +118,18 @@ func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
 
 	var st *stream
 	c := &m.incoming
+	warmEnd := 0
 	for row := range in.All() {
+		if row >= warmEnd {
+			warmEnd = min(row+warmRows, ops.Len())
+			m.warm(s, row, warmEnd)
+		}
 		c.op, c.number, c.omitted, c.recordKey = uint64(ops.Value(row)), 0, c.omitted[:0], c.recordKey[:0]
 		c.key = stateful.ShortenKey(m.keyFields.AppendShortKey(c.key[:0], row), 0)
 		c.row = m.allFields.AppendRow(c.row[:0], row)
+		if c.op == bundled.OpReplace && in.Origins[row].Index > 0 {
+			c.op = bundled.OpUpsert // the rows of one record do not replace each other
+		}
 		if numbers.IsValid(row) {
 			c.number = uint64(numbers.Value(row))
 		}
@@ -135,6 +145,18 @@ func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
 		}
 		m.receive(s, st, in.Origins[row], c)
 	}
+}
+
+// warmRows is how many entries are loaded into the CPU cache together.
+const warmRows = 64
+
+// warm prepares the lookups for the rows [from, to) of the current batch.
+func (m *machine) warm(s *stateful.Step, from, to int) {
+	for row := from; row < to; row++ {
+		m.encoded = m.keyFields.AppendShortKey(m.encoded[:0], row)
+		s.State.Hint(m.branch, entries, m.encoded)
+	}
+	s.State.Warm()
 }
 
 // Timer implements stateful.Machine. There are no timers.

@@ -82,6 +82,7 @@ func Kafka() descriptor.Descriptor {
 				{Name: "key", Type: descriptor.ColumnString + descriptor.Optional},
 				{Name: "timestamp", Type: descriptor.ColumnDatetime},
 				descriptor.Headers,
+				{Name: CleanupPolicy, Type: descriptor.ColumnString},
 			},
 			Position:  []string{"offset"},
 			Modes:     []descriptor.Mode{descriptor.AckParallel, descriptor.AckSequential, descriptor.NoAckParallel},

@@ -15,6 +15,9 @@ const (
 	UpsertsOption = "upserts"
 )
 
+// CleanupPolicy is the metadata with the topic's cleanup.policy under UpsertsOption. Otherwise it is empty.
+const CleanupPolicy = "cleanup_policy"
+
 // Tombstone is the payload of a record without a value under UpsertsOption.
 const Tombstone = "\xff\x00nervix tombstone"
 
@@ -95,4 +98,6 @@ const (
 	// OpResume is the first row after a reconnect. It cancels the rows with a sequence between its
 	// ChangeNumber and its own, because some of those may never arrive. The source sends their changes again.
 	OpResume = 10
+	// OpReplace is OpTombstone and OpUpsert in one, for a topic that keeps only the last record of each key.
+	OpReplace = 11
 )

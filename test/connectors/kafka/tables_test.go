@@ -9,10 +9,10 @@ import (
 )
 
 // followTopic starts a table with a key over the input topic, and a view of its total.
-func followTopic(t *testing.T, clauses string) *world {
+func followTopic(t *testing.T, policy, clauses string) *world {
 	w := start(t, 3)
-	w.in += "-compacted"
-	w.create(w.in, 3, "cleanup.policy=compact")
+	w.in += "-" + policy
+	w.create(w.in, 3, "cleanup.policy="+policy)
 	w.do("CREATE DOMAIN d")
 	w.Use("d")
 	w.do(`CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER};
@@ -42,7 +42,7 @@ func (w *world) awaitRows(query, rows string) {
 
 func TestTableOverACompactedTopic(t *testing.T) {
 	offsetModes(t, func(t *testing.T, offsets string) {
-		w := followTopic(t, "OFFSET BY "+offsets+" DECODE JSON")
+		w := followTopic(t, "compact", "OFFSET BY "+offsets+" DECODE JSON")
 		var records strings.Builder
 		for i := range 600 {
 			fmt.Fprintf(&records, "key\xff%d|{\"id\":%[1]d,\"price\":%d}\n", i%200, i/200)
@@ -54,12 +54,24 @@ func TestTableOverACompactedTopic(t *testing.T) {
 		w.do("START")
 		w.awaitRows("SELECT id, price FROM t WHERE id < 4 ORDER BY id", `{"id":1,"price":0.50},{"id":3,"price":2.00}`)
 		w.awaitRows("SELECT * FROM v", `{"n":198,"total":394.50}`)
+
+		// Compaction will remove the record with the id 3.
+		w.produce("key\xff3|{\"id\":-3,\"price\":3}\n", "-K|")
+		w.awaitRows("SELECT id FROM t WHERE id < 4 ORDER BY id", `{"id":-3},{"id":1}`)
+		w.awaitRows("SELECT * FROM v", `{"n":198,"total":395.50}`)
 	})
+}
+
+func TestRowsShareARecordKeyWithoutCompaction(t *testing.T) {
+	t.Parallel()
+	w := followTopic(t, "delete", "OFFSET BY DOMAIN DECODE JSON")
+	w.produce(`ann|{"id":1,"price":1}`+"\n"+`ann|{"id":2,"price":2}`+"\n", "-K|")
+	w.awaitRows("SELECT * FROM v", `{"n":2,"total":3.00}`)
 }
 
 func TestTableOverADebeziumTopic(t *testing.T) {
 	t.Parallel()
-	w := followTopic(t, "OFFSET BY DOMAIN DECODE DEBEZIUM")
+	w := followTopic(t, "compact", "OFFSET BY DOMAIN DECODE DEBEZIUM")
 	w.produce(`9|{"before":null,"after":{"id":9,"price":1},"op":"r"}
 t|{"op":"t"}
 1|{"before":null,"after":{"id":1,"price":"1.25","day":1,"note":"kept"},"op":"c","source":{"lsn":1}}
