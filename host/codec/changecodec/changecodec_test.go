@@ -66,6 +66,7 @@ var events = []struct{ payload, want string }{
 	{`{"op":"u","before":{"id":1},"after":{"id":2}}`, `0{"id":1,"_change":5}0{"id":2,"_change":1}`},
 	{`{"op":"d","before":{"id":1,"price":"AA=="}}`, `0{"id":1,"_change":4}`},
 	{`{"op":"u","after":{"id":1,"price":"__debezium_unavailable_value"}}`, `"_omitted":"price"`},
+	{`{"op":"u","after":{"id":1,"at":["b68a35a7-17ad-35b3-af2a-ae46edb4545a"]}}`, `"_omitted":"at"`},
 	{`{"op":"c","after":{"id":1,"price":{"scale":2,"value":"AQA="}}}`, `"price":2.56`},
 	{withSchema + `{"op":"c","after":{"id":1,"price":"/wA=","at":1000000}}}`, `"price":-25.60,"at":"1970-01-01T00:00:01`},
 	{withSchema + `{"op":"c","after":{"id":1,"at":9223372036854775807}}}`, "outside the years"},
@@ -81,6 +82,27 @@ func TestDebezium(t *testing.T) {
 	for _, e := range events {
 		if got := decode(t, d, e.payload); !strings.Contains(got, e.want) {
 			t.Errorf("%s\ngot  %s\nwant %s", e.payload, got, e.want)
+		}
+	}
+}
+
+func TestDebeziumListsAndBooleans(t *testing.T) {
+	decimal := &connectSchema{Name: "org.apache.kafka.connect.data.Decimal"}
+	decimal.Parameters.Scale = "2"
+	for _, c := range []struct {
+		element     types.Type
+		schema      *connectSchema
+		value, want string
+	}{
+		{types.DecimalOf(8, 2), decimal, `["1234",null]`, `[-26588.24,null]`}, // base64 that looks like a number
+		{types.Of(types.Datetime), &connectSchema{Name: "io.debezium.time.Date"}, `[1]`, `["1970-01-02T00:00:00Z"]`},
+		{types.Of(types.Bool), nil, `[0,1,2,true]`, `[false,true,2,true]`},
+		{types.Of(types.Bool), nil, `[]`, `[]`},
+	} {
+		column := Column{Field: types.Field{Type: types.Type{Scalar: types.List, Elem: &c.element}}}
+		got, err := column.convert([]byte(c.value), &connectSchema{Items: c.schema})
+		if string(got) != c.want {
+			t.Errorf("%s: got %s, %v; want %s", c.value, got, err, c.want)
 		}
 	}
 }

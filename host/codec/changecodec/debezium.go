@@ -147,16 +147,25 @@ func (d *debezium) changesKey(e *event) bool {
 			return false
 		}
 		old := e.Before[e.Before.member(&c)]
-		return old != nil && !bytes.Equal(old, e.After[e.After.member(&c)])
+		return old != nil && string(old) != "null" && !bytes.Equal(old, e.After[e.After.member(&c)])
 	})
 }
 
-// unavailable has the forms of Debezium's placeholder for an unchanged large value: in text, in bytes and
-// in an array.
-var unavailable = []string{
-	`"__debezium_unavailable_value"`, `"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ=="`, `["__debezium_unavailable_value"]`,
-	`[95,95,100,101,98,101,122,105,117,109,95,117,110,97,118,97,105,108,97,98,108,101,95,118,97,108,117,101]`,
-}
+// unavailable has the forms of Debezium's placeholder for an unchanged large value.
+var unavailable = func() []string {
+	const (
+		text    = `"__debezium_unavailable_value"`
+		binary  = `"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ=="`
+		uuid    = `"b68a35a7-17ad-35b3-af2a-ae46edb4545a"` // version 3, of the text
+		numbers = "95,95,100,101,98,101,122,105,117,109,95,117,110,97,118,97,105,108,97,98,108,101,95,118,97,108,117,101"
+		hstore  = "{" + text + ":" + text + "}"
+	)
+	forms := []string{text, binary, hstore, strconv.Quote(hstore)}
+	for _, elements := range []string{text, binary, uuid, numbers, strings.ReplaceAll(numbers, ",", ".0,") + ".0"} {
+		forms = append(forms, "["+elements+"]")
+	}
+	return forms
+}()
 
 // appendChange appends the JSON of one change. All but upserts have only the key.
 func (d *debezium) appendChange(changes [][]byte, op int64, row rowImage) ([][]byte, error) {

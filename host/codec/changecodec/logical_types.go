@@ -21,6 +21,7 @@ type connectSchema struct {
 	// Field is its name within a struct, and Name that of its logical type.
 	Field, Name string
 	Fields      []connectSchema
+	Items       *connectSchema // of an array
 	Parameters  struct{ Scale string }
 }
 
@@ -62,6 +63,10 @@ func (c *Column) convert(value json.RawMessage, schema *connectSchema) (json.Raw
 	schema = cmp.Or(schema, &noSchema)
 	isDecimal := c.Type.Scalar == types.Decimal
 	switch first := value[0]; {
+	case first == '[' && c.Type.IsList():
+		return c.convertList(value, schema.Items)
+	case c.Type.Scalar == types.Bool && len(value) == 1 && first <= '1': // MySQL's BOOLEAN is an integer
+		return strconv.AppendBool(nil, first == '1'), nil
 	case c.Type.Scalar == types.Datetime && first != '"' && first != 'n':
 		return c.convertTime(value, timeUnits[schema.Name])
 	case first == '{' && (isDecimal || schema.Name == "io.debezium.data.VariableScaleDecimal"):
@@ -74,6 +79,20 @@ func (c *Column) convert(value json.RawMessage, schema *connectSchema) (json.Raw
 		return nil, errDecimal
 	}
 	return value, nil
+}
+
+// convertList converts each element. itemSchema may be nil.
+func (c *Column) convertList(value json.RawMessage, itemSchema *connectSchema) (_ json.RawMessage, err error) {
+	var items []json.RawMessage
+	_ = json.Unmarshal(value, &items) // any array fits
+	element := Column{Field: types.Field{Type: c.Type.Item()}}
+	for i, item := range items {
+		items[i], err = element.convert(item, itemSchema)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return json.Marshal(items)
 }
 
 func (c *Column) convertTime(value json.RawMessage, unit time.Duration) (json.RawMessage, error) {
