@@ -94,6 +94,7 @@ func (n *node) connection(word string) (*Client, *descriptor.Descriptor) {
 			"LIST CONNECTORS shows which connectors are sources and which are sinks", ref)
 		return nil, nil
 	case d == nil, n.e.written == nil && (implied || n.b.c.entry(ref).written == nil) && !n.codecWritten():
+		n.warnOfNewColumns()
 		return client, d
 	}
 	owner := owner(def, word)

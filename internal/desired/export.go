@@ -58,7 +58,8 @@ type Version struct {
 func (a Actual) Export() string {
 	statements := []ast.Statement{a.Create, &ast.Use{Name: a.Create.Name}}
 	uploaded := map[ident.Name]uint64{} // the version of the last upload of each resource
-	for _, def := range dependenciesFirst(catalog.New(a.Create.Name.Name, a.Definitions), declared(a.exportOrder())) {
+	all := catalog.New(a.Create.Name.Name, a.Definitions)
+	for _, def := range dependenciesFirst(all, declared(a.exportOrder())) {
 		if pin, ok := ast.PinOf(def); ok {
 			if name, number := pin.Resource.Name, pin.Version.Number; uploaded[name] != number {
 				uploaded[name] = number
@@ -70,7 +71,7 @@ func (a Actual) Export() string {
 			}
 			def = ast.WithVersion(def, ast.Version{Latest: true})
 		}
-		statements = append(statements, def)
+		statements = append(statements, model.WithoutDefaultValues(all, def))
 	}
 	var text strings.Builder
 	for _, s := range statements {
