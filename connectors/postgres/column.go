@@ -29,6 +29,7 @@ const (
 	oidDate        = 1082
 	oidTimestamp   = 1114
 	oidTimestamptz = 1184
+	oidNumeric     = 1700
 	oidJSONB       = 3802
 )
 
@@ -81,7 +82,7 @@ func newColumn(name, source string, typ pgType) (c column, ok bool) {
 	case "DATETIME":
 		c.native, ok = is(oidTimestamp, oidTimestamptz), is(oidDate)
 	case "DECIMAL":
-		ok = typ.category == categoryNumber
+		c.native, ok = is(oidNumeric), typ.category == categoryNumber
 	case "F32":
 		c.native, ok = is(oidFloat4), typ.category == categoryNumber
 	case "F64":
@@ -175,6 +176,13 @@ func nativeValue(a arrow.Array, oid uint32) appender {
 	case *array.Timestamp:
 		return func(dst []byte, row int) []byte {
 			return be.AppendUint64(dst, uint64(microseconds(a.Value(row))-pgEpoch))
+		}
+	case *array.Decimal128:
+		format := textValue(a, false)
+		var text []byte
+		return func(dst []byte, row int) []byte {
+			text = format(text[:0], row)
+			return appendNumeric(dst, text)
 		}
 	case *array.Float64:
 		return func(dst []byte, row int) []byte { return be.AppendUint64(dst, math.Float64bits(a.Value(row))) }

@@ -48,6 +48,9 @@ const (
 	probeInterval = 5 * time.Second
 	// maxRetained bounds the bytes of unacknowledged changes. Reading pauses beyond it.
 	maxRetained = 256 << 20
+	// maxRetainedReads replaces it during the snapshot of a table with a key. That table acknowledges rows
+	// as soon as it has stored them, so reading further ahead would only take memory.
+	maxRetainedReads = 16 << 20
 )
 
 // source reads the changes of a logical replication slot. The host stores its position, and the slot is
@@ -315,11 +318,11 @@ func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 	}
 	for !b.Full() {
 		if len(s.unread) == 0 {
-			if b.Rows() > 0 && (len(s.chunks) == 0 || s.retainedBytes > maxRetained) {
+			if b.Rows() > 0 && (len(s.chunks) == 0 || s.retainsTooMuch()) {
 				return nil
 			}
 			chunks := s.chunks
-			if s.retainedBytes > maxRetained {
+			if s.retainsTooMuch() {
 				chunks = nil // an acknowledgement ends ctx
 			}
 			select {
@@ -360,6 +363,15 @@ func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 		}
 	}
 	return nil
+}
+
+// retainsTooMuch reports whether reading must wait for acknowledgements.
+func (s *source) retainsTooMuch() bool {
+	if s.retainedBytes <= maxRetainedReads {
+		return false
+	}
+	last := s.retained[len(s.retained)-1].last()
+	return s.retainedBytes > maxRetained || last.readFrom != nil && last.partition == nil
 }
 
 func (s *source) append(b *sdk.Batch, c *chunk, e *entry) {

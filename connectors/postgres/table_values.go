@@ -76,7 +76,7 @@ func exceedsScale(text []byte, scale int) bool {
 
 // numericLimits returns the precision and scale of a numeric column or array, or zeros if it has none.
 func (c sourceColumn) numericLimits() (precision, scale int) {
-	const oidNumeric, oidNumericArray, header = 1700, 1231, 4
+	const oidNumericArray, header = 1231, 4
 	if c.BaseType != oidNumeric && c.BaseType != oidNumericArray || c.TypeModifier < header {
 		return 0, 0
 	}
