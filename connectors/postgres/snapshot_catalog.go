@@ -25,8 +25,10 @@ type sourceTable struct {
 	OID          uint32
 	Schema, Name []byte
 	Partitioned  bool
+	// Inherited means that tables other than partitions inherit from it.
+	Inherited bool
 	// Published is also set if all partitions are published whole. Membership changes if the table is
-	// removed from the publication and added again.
+	// removed from the publication and added again, or if the publication's options are altered.
 	Published  bool
 	Membership string
 	RowFilter  []byte
@@ -65,11 +67,13 @@ WITH published AS MATERIALIZED (
   WHERE pubname = $1)
 SELECT coalesce((SELECT json_build_object(
   'OID', c.oid::int8, 'Partitioned', c.relkind = 'p', 'Standby', pg_is_in_recovery(),
+  'Inherited', c.relkind = 'r' AND EXISTS (SELECT FROM pg_catalog.pg_inherits WHERE inhparent = c.oid),
   'Schema', encode(convert_to(nspname, pg_client_encoding()), 'base64'),
   'Name', encode(convert_to(c.relname, pg_client_encoding()), 'base64'),
   'RowFilter', encode(convert_to(terms->>'rowfilter', pg_client_encoding()), 'base64'),
   'Published', terms IS NOT NULL OR c.relkind = 'p' AND leaves.published IS NOT FALSE,
-  'Membership', (SELECT r.oid::text FROM pg_catalog.pg_publication_rel r WHERE prpubid = p.oid AND prrelid = c.oid),
+  'Membership', concat(p.xmin, ' ',
+    (SELECT r.oid FROM pg_catalog.pg_publication_rel r WHERE prpubid = p.oid AND prrelid = c.oid)),
   'Unpublished', array_remove(ARRAY[CASE WHEN NOT pubinsert THEN 'insert' END, CASE WHEN NOT pubupdate THEN 'update' END,
     CASE WHEN NOT pubdelete THEN 'delete' END, CASE WHEN NOT pubtruncate THEN 'truncate' END], NULL),
   'Readable', has_table_privilege(c.oid, 'SELECT'), 'RowSecurity', row_security_active(c.oid),
@@ -225,7 +229,11 @@ func (p *tablePlan) planColumns(t *trackedSource) (problem string) {
 	for _, c := range p.Columns {
 		names = append(names, string(c.UTF8Name))
 	}
-	p.warnings = map[string]string{}
+	children := "rows of the tables that inherit from " + t.Source
+	p.warnings = map[string]string{children: ""}
+	if p.Inherited {
+		p.warnings[children] = "its primary key does not cover them; declare a table for each"
+	}
 	signature := fmt.Append(nil, p.OID, p.Key, p.Membership, p.RowFilter, t.Snapshot)
 	var key []int
 	for _, declared := range t.Columns {
