@@ -82,6 +82,8 @@ type trackedSource struct {
 	// state covers the chunks that have joined the stream, and ahead also the waiting ones.
 	state tableState
 	ahead scanCursor
+	// rowTextBytes is the mean size of the values of a row in the last chunk.
+	rowTextBytes int
 	// partition stores the state, and leftovers has the chunks that an earlier session has not finished.
 	partition uint32
 	leftovers []storedChunk

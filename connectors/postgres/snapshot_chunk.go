@@ -81,6 +81,15 @@ type snapshotChunk struct {
 // spareSnapshotChunks has emitted chunks, whose memory the next ones reuse.
 var spareSnapshotChunks = sync.Pool{New: func() any { return new(snapshotChunk) }}
 
+// reserve makes room for so many rows. Growing step by step would take several times the memory, because
+// the rows keep each outgrown array alive.
+func (c *snapshotChunk) reserve(rows int) {
+	spare := spareSnapshotChunks.Get().(*snapshotChunk)
+	c.rows = slices.Grow(spare.rows[:0], rows)
+	c.fields = slices.Grow(spare.fields[:0], rows*len(c.definition.Columns))
+	c.text = slices.Grow(spare.text[:0], min(rows*(c.table.rowTextBytes+1)*9/8, maxChunkBytes))
+}
+
 // add copies a row, in which nil is NULL.
 func (c *snapshotChunk) add(values [][]byte) {
 	for _, text := range values {
@@ -189,8 +198,6 @@ func (s *snapshots) readChunk(ctx context.Context, t *trackedSource, keys []pgou
 		return nil, nil
 	}
 	c.definition, c.key = plan.definition, plan.keyIn(plan.definition)
-	spare := spareSnapshotChunks.Get().(*snapshotChunk)
-	c.rows, c.text, c.fields = spare.rows[:0], spare.text[:0], spare.fields[:0]
 
 	operator, limit := "IN", len(keys)
 	if c.rereads == 0 {
@@ -199,6 +206,7 @@ func (s *snapshots) readChunk(ctx context.Context, t *trackedSource, keys []pgou
 			keys = []pgoutput.Key{pgoutput.Key(t.ahead.After)}
 		}
 	}
+	c.reserve(limit)
 	query, parameters := plan.selectRows(operator, keys, limit)
 	result := conn.ExecParams(ctx, query, asBytes(parameters), nil, nil, nil)
 	for c.bytes < maxChunkBytes && result.NextRow() {
@@ -212,6 +220,7 @@ func (s *snapshots) readChunk(ctx context.Context, t *trackedSource, keys []pgou
 		return nil, err
 	}
 
+	t.rowTextBytes = len(c.text) / max(len(c.rows), 1)
 	nextLimit := max(1, min(8*limit, maxChunkRows, (len(c.rows)+1)*(maxChunkBytes/2)/(c.bytes+1)))
 	if c.rereads > 0 {
 		t.rereadLimit = nextLimit
