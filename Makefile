@@ -44,10 +44,10 @@ demo-cluster: build
 RAPID_SEED ?= 1
 # Many tests wait for processes and timers, so run more packages at once than there are cores.
 TEST_JOBS ?= $(shell expr $$(nproc) + 2)
-# Each target records the time of its tests in bin/test-times; `make slowest` lists them.
+# Each target records the output and time of its tests in bin/test-times as they run; see `make slowest`.
 GOTESTSUM = $(GO) tool -modfile=tools/go.mod gotestsum
 TEST = RAPID_SEED=$(RAPID_SEED) NERVIX_PROGRAMS="$(abspath $(BIN))" $(GOTESTSUM) --format standard-quiet \
-       --hide-summary skipped --jsonfile-timing-events $(BIN)/test-times/$@.json -- -vet=off -count=1 -p $(TEST_JOBS)
+       --hide-summary skipped --jsonfile $(BIN)/test-times/$@.json -- -vet=off -count=1 -p $(TEST_JOBS)
 PROGRAM_TESTS = $(sort $(patsubst %/,%,$(dir $(wildcard ./test/*/*/*_test.go))))
 
 # The quick suite: every package, without the tests that skip under -short. It needs Go and gcc.
