@@ -8,9 +8,6 @@ const (
 	allowanceShare = 32
 	minCommitBytes = 256 << 10
 	maxCommitBytes = 32 << 20
-	// A working set leaves memory free, so its share is larger. The lane can then continue during a
-	// slow fsync.
-	workingSetShare = 8
 )
 
 // growth tracks the records that were written or loaded since the last commit.
@@ -32,8 +29,7 @@ func (s *Tables) resetGrowth() {
 func (s *Tables) UpdateCommitLimit() {
 	room := int64(maxCommitBytes)
 	if s.config.Log != nil {
-		share := min(s.config.Log.Allowance(s.memory())/allowanceShare, s.allowance()/workingSetShare)
-		room = min(max(share, minCommitBytes), room)
+		room = min(max(s.allowance()/allowanceShare, minCommitBytes), room)
 	}
 	s.growth.limit = s.growth.start + room
 }

@@ -202,7 +202,7 @@ func TestCompactionDoesNotReadAnExpiredTable(t *testing.T) {
 	for i := range keys {
 		e[fmt.Sprint("\x00\x00\x01", i)] = binary.LittleEndian.AppendUint64(nil, latest)
 	}
-	e["\x00\x01\x01\x01older, in the next branch"] = make([]byte, 8)
+	e["\x00\x01\x01older, in the next branch"] = make([]byte, 8)
 	file := e.encode(t)
 	for _, c := range []struct{ cutoff, left int64 }{{latest, keys + 1}, {latest + 1, 1}} {
 		expired := c.cutoff > latest
