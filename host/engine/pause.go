@@ -225,7 +225,22 @@ func (p *pause) drainAll(ctx context.Context) error {
 	if p.relocation != nil {
 		return p.awaitMoved(ctx)
 	}
+	if err := p.gate(ctx, p.resultRelays()); err != nil {
+		return err
+	}
 	return p.awaitStopped(ctx)
+}
+
+// resultRelays returns the outputs of the result tables in scope. They are paused even if they have no
+// reader yet. Shards install a change at different times, so the current rows for a first emitter could
+// otherwise reach a relay whose shard does not know that emitter.
+func (p *pause) resultRelays() (relays []ident.Name) {
+	for _, plan := range p.whole.plans {
+		if plan.Ref.Kind == ident.KindResultTable && p.scope[plan.Ref] != notDrained {
+			relays = append(relays, p.whole.outputs[plan]...)
+		}
+	}
+	return relays
 }
 
 // awaitStopped waits until the rows of the operators that a change stops are acknowledged.

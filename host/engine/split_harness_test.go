@@ -30,6 +30,8 @@ type trio struct {
 	mu      sync.Mutex // serializes revisions
 	// corrupt is the number of batches that node 1 has yet to corrupt when it sends them.
 	corrupt atomic.Int32
+	// lagging, unless 0, is a node that gets each revision a second after the others.
+	lagging ident.Node
 }
 
 // onThreeNodes runs a test in virtual time.
@@ -89,8 +91,14 @@ func (c *trio) revise(next func(s *registry.State, at ident.Revision) *registry.
 	c.at++
 	prev := c.state
 	c.state = next(prev, c.at)
-	for _, e := range c.engines {
-		_ = e.Install(context.Background(), prev, c.state) // it never fails
+	for id, e := range c.engines {
+		if id != c.lagging {
+			_ = e.Install(context.Background(), prev, c.state) // it never fails
+		}
+	}
+	if c.lagging != 0 {
+		pass(time.Second)
+		_ = c.engines[c.lagging].Install(context.Background(), prev, c.state)
 	}
 }
 

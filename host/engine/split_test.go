@@ -450,3 +450,29 @@ func TestShardsOnOneNodeEncodeNothing(t *testing.T) {
 		c.wantInOrder(100, count, false)
 	})
 }
+
+func TestFirstEmitterGetsCurrentRowsThroughLaggingNode(t *testing.T) {
+	view := replace(t, short[:strings.Index(short, "CREATE JUNCTION")], "TTL 1m", "TTL NONE") + `
+CREATE SCHEMA weighted (n I64, _weight I64);
+CREATE SCHEMA changed (_op STRING, n I64);
+CREATE RELAY weights SCHEMA weighted BRANCHED BY by_bed;
+CREATE RELAY changes SCHEMA changed BRANCHED BY by_bed;
+CREATE JUNCTION weigh FROM ins TO weights SET n = input.n, _weight = 1;
+CREATE RESULT TABLE stored FROM weights KEY n TO changes SET _op = input._op, n = input.n;`
+	const emitter = "CREATE EMITTER sink FROM changes TO FILE files PATH 'out' ENCODE JSON;"
+	onThreeNodes(t, func(c *trio) {
+		// An earlier emitter opens the channel to node 2. A new channel would wait for that node anyway.
+		c.source("probes", item("a", 1))
+		c.spread(view+emitter, places{"changes": {2}})
+		pass(time.Minute)
+		c.must(c.alter(model.LevelEntityPause, view))
+		pass(time.Minute)
+		// Like the relay of a view, it discards rows while it has no reader.
+		c.engines[2].executionsOf(nodetest.Domain)[0].current().relays[port{relay: "changes"}].SetDiscarding(true)
+
+		c.lagging = 2
+		c.must(c.alter(model.LevelEntityPause, view+replace(t, emitter, "'out'", "'other'")))
+		pass(time.Minute)
+		c.wantResults(`{"_op":"insert","n":1}`, `{"_op":"insert","n":1}`)
+	})
+}
