@@ -12,7 +12,10 @@ import (
 
 // Readings returns the current metrics of all relays and operators.
 func (e *Engine) Readings() (out []observe.Reading) {
-	e.eachHealthy(func(x *execution) { out = x.current().appendReadings(out, e.NodeName()) })
+	e.eachHealthy(func(x *execution) {
+		t := x.current()
+		out = append(out, t.labelViews(t.readings(e.NodeName()))...)
+	})
 	return sumSubtasks(out)
 }
 
@@ -39,7 +42,7 @@ func sumSubtasks(readings []observe.Reading) []observe.Reading {
 	return out
 }
 
-func (t *topology) appendReadings(out []observe.Reading, node string) []observe.Reading {
+func (t *topology) readings(node string) (out []observe.Reading) {
 	put := func(m observe.Metric, ref ident.Ref, value uint64, more ...string) {
 		labels := append([]string{string(ref.Domain), ref.Kind.String(), string(ref.Name), node}, more...)
 		out = append(out, observe.Reading{Metric: m, Value: float64(value), Labels: labels})
@@ -61,8 +64,8 @@ func (t *topology) appendReadings(out []observe.Reading, node string) []observe.
 	for _, c := range t.components {
 		counts := c.op.Counts()
 		if c.ref.Kind != ident.KindRelay { // the relay itself has reported its traffic
-			putTraffic(c.ref, "in", counts.Received...)
-			putTraffic(c.ref, "out", counts.Sent...)
+			putTraffic(c.ref, "in", t.publicTraffic(counts.Received, inputsOf(c.plan))...)
+			putTraffic(c.ref, "out", t.publicTraffic(counts.Sent, routeRelays(c.plan))...)
 		}
 		for reason, n := range counts.Rejected {
 			put(observe.RejectedTotal, c.ref, n, reason)

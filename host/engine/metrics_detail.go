@@ -82,7 +82,7 @@ func (r *readings) addWorkers(x *execution) {
 func (r *readings) addExecution(x *execution) {
 	x.traffic.mu.Lock() // so that the counts of each operator correspond to its plan
 	defer x.traffic.mu.Unlock()
-	t := x.current()
+	t, first := x.current(), len(r.all)
 	for _, relay := range t.owned {
 		sizes := relay.Sizes()
 		r.put(observe.RelayCapacity, relay.Ref(), relay.Observe().Capacity)
@@ -118,6 +118,7 @@ func (r *readings) addExecution(x *execution) {
 	for c, e := range t.emitters {
 		r.addEmitter(c, e)
 	}
+	r.all = append(r.all[:first], t.labelViews(r.all[first:])...)
 }
 
 func (r *readings) addChannel(relay ident.Ref, direction string, s remote.Status) {

@@ -74,6 +74,9 @@ func (r *report) members(names []ast.Ident) (refs []ident.Ref) {
 		for _, kind := range ast.RuntimeKinds() {
 			ref := r.c.ref(kind, m.Name)
 			def := r.c.now.Find(ref)
+			if ast.IsGenerated(def) && kind == ident.KindIngestor && !ast.IsPrivate(def) {
+				continue // the relay stands for the table
+			}
 			if listens(def) {
 				listeners = append(listeners, ref)
 			} else if def != nil {
@@ -81,6 +84,8 @@ func (r *report) members(names []ast.Ident) (refs []ident.Ref) {
 			}
 		}
 		switch {
+		case len(found) == 1 && ast.IsPrivate(r.c.now.Find(found[0])):
+			r.add(ownedError(r.c.now.Find(found[0]), m.Span, "placed"))
 		case len(found) == 1:
 			refs = append(refs, found[0])
 		case len(found) > 1:

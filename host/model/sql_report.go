@@ -21,6 +21,8 @@ func ownedError(part ast.Definition, span fault.Span, verb string) fault.Diagnos
 	switch verb {
 	case "read":
 		hint = "read " + string(owner.Name) + " instead"
+	case "placed":
+		hint = "name " + string(owner.Name) + " instead"
 	case "written":
 		hint = "write to a relay of your own; a view can combine both with UNION ALL"
 	}

@@ -103,7 +103,7 @@ func writeMetrics(w io.Writer) {
 	fmt.Fprint(w, "# Metrics\n\n"+
 		"Each node serves Prometheus metrics on its `--admin-listen` address:\n\n"+
 		"```sh\ncurl localhost:47430/metrics\n```\n\n"+
-		"The labels `domain`, `kind` and `name` identify an operator or relay, and `node` the server.\n"+
+		"The labels `domain`, `kind` and `name` identify an operator, relay or view, and `node` the server.\n"+
 		"[Monitor](../how-to/monitor.md) explains what to watch.\n\n"+
 		"| Metric | Type | Labels | Meaning |\n| --- | --- | --- | --- |\n")
 	for _, m := range observe.Catalogue() {

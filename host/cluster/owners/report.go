@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	definitions "github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
@@ -97,17 +98,20 @@ const maxUnits = 1000
 // units lists the operators and relays of a shard as SHOW CLUSTER STATUS names them. A shard with
 // none, or with too many, is listed as its domain.
 func units(sh registry.Shard) (list []Unit) {
-	name := sh.ID.Domain
+	name, listed := sh.ID.Domain, make(map[ident.Task]bool)
 	for k := range sh.Domain.Definitions.Keys() {
 		if !k.Kind.Runtime() || !sh.Holds(k) || len(list) > maxUnits {
 			continue
 		}
+		shown := definitions.Declared(sh.Domain, k)
 		for i, subtask := range ident.Subtasks(sh.Domain.Parallelism(k)) {
-			unit := Unit{Domain: name, Kind: strings.ToLower(strings.ReplaceAll(k.Kind.String(), " ", "_")), Name: k.Name}
+			unit := Unit{Domain: name, Kind: strings.ToLower(strings.ReplaceAll(shown.Kind.String(), " ", "_")), Name: shown.Name}
 			if subtask.Parallel() {
 				unit.Subtask = &i
 			}
-			if sh.Domain.ShardOfTask(ident.Task{Ref: k.In(name), Subtask: subtask}) == sh.ID.Shard {
+			task := ident.Task{Ref: shown.In(name), Subtask: subtask}
+			if !listed[task] && sh.Domain.ShardOfTask(ident.Task{Ref: k.In(name), Subtask: subtask}) == sh.ID.Shard {
+				listed[task] = true
 				list = append(list, unit)
 			}
 		}

@@ -16,7 +16,9 @@ import (
 // graph has the operators and relays of a domain, numbered in the order of their keys. Its edges are
 // inputs, routes, error routes and dependencies on materialized state. Those may form cycles.
 type graph struct {
-	keys           []registry.Key
+	keys []registry.Key
+	// declared has the table or view of each generated member, and the key of any other.
+	declared       []registry.Key
 	index          map[registry.Key]int
 	parallelism    []int
 	next, previous [][]int
@@ -29,6 +31,8 @@ func newGraph(c catalog.Catalog) graph {
 		for def := range c.OfKind(kind) {
 			key := registry.Key{Kind: kind, Name: def.DefName()}
 			g.index[key] = len(defs)
+			owner := c.Declared(c.Ref(def))
+			g.declared = append(g.declared, registry.Key{Kind: owner.Kind, Name: owner.Name})
 			defs, g.keys, g.parallelism = append(defs, def), append(g.keys, key), append(g.parallelism, Parallelism(c, def))
 		}
 	}
@@ -73,23 +77,45 @@ func Parallelism(c catalog.Catalog, def ast.Definition) int {
 	return Parallelism(c, c.Find(source))
 }
 
-// resolve returns the members that one side of a rule names, ascending and without duplicates.
-func (g *graph) resolve(c catalog.Catalog, names []ast.Ident) (members []int) {
+// resolve returns the members that one side of a rule names, ascending and without duplicates. outward
+// is as in ends.
+func (g *graph) resolve(c catalog.Catalog, names []ast.Ident, outward [][]int) (members []int) {
 	for _, name := range names {
-		for _, kind := range ast.RuntimeKinds() {
-			m, ok := g.index[registry.Key{Kind: kind, Name: name.Name}]
-			if !ok {
+		var named []int
+		for m, key := range g.declared {
+			if key.Name != name.Name {
 				continue
 			}
 			// A rule cannot name an ingestor that reads an endpoint.
-			to, sink := ast.ConnectionOf(c.Find(ident.Ref{Kind: kind, Name: name.Name}))
+			to, sink := ast.ConnectionOf(c.Find(g.keys[m].In("")))
 			if to == nil || sink || to.Form != ast.ClientEndpoint {
-				members = append(members, m)
+				named = append(named, m)
 			}
 		}
+		members = append(members, ends(named, outward)...)
 	}
 	slices.Sort(members)
 	return slices.Compact(members)
+}
+
+// ends returns the first members of a table or view if outward is graph.previous, and the last ones if
+// it is graph.next. The paths from or to them cover all its members.
+func ends(members []int, outward [][]int) []int {
+	isMember := func(m int) bool { return slices.Contains(members, m) }
+	return slices.DeleteFunc(slices.Clone(members), func(m int) bool { return slices.ContainsFunc(outward[m], isMember) })
+}
+
+// membersOf returns the member with a key, or the members of the table or view with that key.
+func (g *graph) membersOf(key registry.Key) (members []int) {
+	if m, known := g.index[key]; known {
+		return []int{m}
+	}
+	for m, declared := range g.declared {
+		if declared == key {
+			members = append(members, m)
+		}
+	}
+	return members
 }
 
 // between returns the members on any path from one member to another, ascending and with both ends. It
@@ -135,7 +161,7 @@ func (g *graph) keysOf(members []int) []registry.Key {
 	return keys
 }
 
-func (g *graph) label(m int) string { return g.keys[m].In("").String() }
+func (g *graph) label(m int) string { return g.declared[m].In("").String() }
 
 type bitset []uint64
 

@@ -64,16 +64,20 @@ type Unit struct {
 	PromotedReplica bool `json:"promoted_replica"`
 }
 
+// names lists members. A table or view appears once for all its parts.
 func (r *Rules) names(members []int) []ident.Name {
-	names := make([]ident.Name, len(members))
-	for i, m := range members {
-		names[i] = r.keys[m].Name
+	names, listed := []ident.Name{}, map[registry.Key]bool{}
+	for _, m := range members {
+		if key := r.declared[m]; !listed[key] {
+			listed[key] = true
+			names = append(names, key.Name)
+		}
 	}
 	return names
 }
 
 func (r *Rules) coverage(from, to int, covered []int) Coverage {
-	return Coverage{r.keys[from].Name, r.keys[to].Name, len(covered) > 0, r.names(covered)}
+	return Coverage{r.declared[from].Name, r.declared[to].Name, len(covered) > 0, r.names(covered)}
 }
 
 // Report describes the move of the selection to a node.
@@ -84,15 +88,27 @@ func (s *Selection) Report(c Change, to ident.Node) *Relocation {
 		GatedRelays: []ident.Name{}, Unsatisfied: []Preference{},
 	}
 	units, numbers, moves := s.units(), map[part]int{}, map[int]bool{}
+	type shownUnit struct { // the parts of a table or view on one node share a line
+		key     registry.Key
+		subtask int
+		owner   ident.Node
+	}
+	listed := map[shownUnit]bool{}
 	for _, u := range units {
 		p, key := r.partOf(u), r.keys[u.member]
+		old, _ := before.SubtaskAssignment(key, u.subtask)
+		now, _ := after.SubtaskAssignment(key, u.subtask)
+		moves[u.member] = moves[u.member] || old.Node != to
+		shown := shownUnit{r.declared[u.member], u.subtask, old.Node}
+		if listed[shown] {
+			continue
+		}
+		listed[shown] = true
 		if numbers[p] == 0 {
 			numbers[p] = len(numbers) + 1
 		}
-		old, _ := before.SubtaskAssignment(key, u.subtask)
-		now, _ := after.SubtaskAssignment(key, u.subtask)
 		line := Unit{
-			Kind: kindWord(key.Kind), Name: key.Name, Group: numbers[p], Strategy: "ignore", Reason: "required",
+			Kind: kindWord(shown.key.Kind), Name: shown.key.Name, Group: numbers[p], Strategy: "ignore", Reason: "required",
 			Owner: old.Node.String(), Moves: old.Node != to, Replicas: []string{},
 			PromotedReplica: slices.Contains(old.Replicas, to) && before.Shard(old.Shard).Replica(to).Complete,
 		}
@@ -110,7 +126,7 @@ func (s *Selection) Report(c Change, to ident.Node) *Relocation {
 		for _, n := range now.Replicas {
 			line.Replicas = append(line.Replicas, n.String())
 		}
-		out.Units, moves[u.member] = append(out.Units, line), moves[u.member] || line.Moves
+		out.Units = append(out.Units, line)
 	}
 	if before.Status == registry.Running {
 		out.gate(r, moves)
@@ -132,7 +148,7 @@ func (out *Relocation) gate(r *Rules, moves map[int]bool) {
 				relay = m
 			}
 			if !moves[upstream] {
-				out.GatedRelays = append(out.GatedRelays, r.keys[relay].Name)
+				out.GatedRelays = append(out.GatedRelays, r.declared[relay].Name)
 			}
 		}
 	}
@@ -141,16 +157,17 @@ func (out *Relocation) gate(r *Rules, moves map[int]bool) {
 }
 
 func (s *Selection) findUnsatisfied(out *Relocation, units []unit, d *registry.Domain) {
-	r, listed := s.rules, map[[2]int]bool{}
+	r, listed := s.rules, map[[2]registry.Key]bool{}
 	for _, u := range units {
 		owner := d.OwnerOf(r.task(d.Name, u))
 		for other, relation := range r.preferences(u.member) {
 			partner := unit{other, min(u.subtask, r.parallelism[other]-1)}
-			together, pair := d.OwnerOf(r.task(d.Name, partner)) == owner, [2]int{min(u.member, other), max(u.member, other)}
-			if together == (relation.Policy == ast.PlacementPreferColocation) || listed[pair] {
+			together := d.OwnerOf(r.task(d.Name, partner)) == owner
+			pair := [2]registry.Key{r.declared[min(u.member, other)], r.declared[max(u.member, other)]}
+			if together == (relation.Policy == ast.PlacementPreferColocation) || listed[pair] || pair[0] == pair[1] {
 				continue
 			}
-			p := Preference{Policy: relation.Policy.String(), Members: [2]ident.Name(r.names(pair[:]))}
+			p := Preference{Policy: relation.Policy.String(), Members: [2]ident.Name{pair[0].Name, pair[1].Name}}
 			if relation.Rule != "" {
 				p.Rule = &relation.Rule
 			}

@@ -116,7 +116,7 @@ func New(c catalog.Catalog, fallback ast.Placement) (*Rules, fault.Diagnostics) 
 	pairs := 0
 	for def := range c.OfKind(ident.KindPlacement) {
 		def := def.(*ast.CreatePlacement)
-		one := &rule{def: def, rank: math.MaxUint64, from: r.resolve(c, def.From), to: r.resolve(c, def.To)}
+		one := &rule{def: def, rank: math.MaxUint64, from: r.resolve(c, def.From, r.previous), to: r.resolve(c, def.To, r.next)}
 		if def.Rank != nil {
 			one.rank = min(def.Rank.Value, math.MaxUint64-1)
 		}

@@ -50,20 +50,23 @@ func (r *Rules) Select(stmt *ast.Relocate) (*Selection, fault.Diagnostics) {
 	}
 	overrides := map[part]bool{}
 	for _, f := range stmt.For {
-		u, bad := r.unit(f.Member)
+		units, bad := r.unitsOf(f.Member)
 		if len(bad) > 0 {
 			return nil, bad
 		}
-		if follow, repeated := overrides[r.partOf(u)]; repeated && follow != f.Follow {
-			return nil, reject(f.Name.Span, "this FOR contradicts an earlier one for the group of "+r.label(u.member),
-				"members that REQUIRE COLOCATION joins have one strategy")
+		for _, u := range units {
+			if follow, repeated := overrides[r.partOf(u)]; repeated && follow != f.Follow {
+				return nil, reject(f.Name.Span, "this FOR contradicts an earlier one for the group of "+r.label(u.member),
+					"members that REQUIRE COLOCATION joins have one strategy")
+			}
+			overrides[r.partOf(u)] = f.Follow
 		}
-		overrides[r.partOf(u)] = f.Follow
 	}
 	s.expand(stmt.Follow, overrides)
 	for _, f := range stmt.For {
-		if u, _ := r.unit(f.Member); s.parts[r.partOf(u)] == nil {
-			return nil, reject(f.Name.Span, "FOR names "+r.label(u.member)+", which is not part of this relocation",
+		units, _ := r.unitsOf(f.Member)
+		if !slices.ContainsFunc(units, func(u unit) bool { return s.parts[r.partOf(u)] != nil }) {
+			return nil, reject(f.Name.Span, "FOR names "+r.label(units[0].member)+", which is not part of this relocation",
 				"add it to the selection, or remove the FOR clause")
 		}
 	}
@@ -78,42 +81,52 @@ func (r *Rules) partOf(u unit) part { return part{r.groupOf[u.member], u.subtask
 
 func (r *Rules) units(members []ast.Member) (units []unit, _ fault.Diagnostics) {
 	for _, m := range members {
-		u, bad := r.unit(m)
+		named, bad := r.unitsOf(m)
 		if len(bad) > 0 {
 			return nil, bad
 		}
-		units = append(units, u)
+		units = append(units, named...)
 	}
 	slices.SortFunc(units, compareUnits)
 	return slices.Compact(units), nil
 }
 
-func (r *Rules) unit(m ast.Member) (unit, fault.Diagnostics) {
+// unitsOf returns the unit that a member names, or those of a table or view. The parts of one that are
+// not parallel belong to its subtask 0.
+func (r *Rules) unitsOf(m ast.Member) (units []unit, _ fault.Diagnostics) {
 	key := registry.Key{Kind: m.Kind, Name: m.Name.Name}
-	member, known := r.index[key]
-	if !known {
+	members := r.membersOf(key)
+	if len(members) == 0 {
 		hint := ""
-		for _, kind := range ast.RuntimeKinds() {
-			if _, other := r.index[registry.Key{Kind: kind, Name: key.Name}]; other {
+		for _, kind := range append(ast.RuntimeKinds(), ident.KindTable, ident.KindView) {
+			if len(r.membersOf(registry.Key{Kind: kind, Name: key.Name})) > 0 {
 				hint = fmt.Sprintf("did you mean %s %s?", kind, key.Name)
 			}
 		}
-		return unit{}, fault.Diagnostics{
+		return nil, fault.Diagnostics{
 			fault.At(fault.StageResolve, fault.ResolveUnknown, m.Name.Span, "there is no "+key.In("").String(), hint),
 		}
 	}
+	member := slices.MaxFunc(members, func(a, b int) int { return cmp.Compare(r.parallelism[a], r.parallelism[b]) })
+	subtask := 0
 	switch n := r.parallelism[member]; {
 	case m.Subtask == nil && n > 1:
-		return unit{}, reject(m.Name.Span, fmt.Sprintf("%s has %d subtasks, which move separately", r.label(member), n),
+		return nil, reject(m.Name.Span, fmt.Sprintf("%s has %d subtasks, which move separately", r.label(member), n),
 			fmt.Sprintf("add SUBTASK and a number from 0 to %d", n-1))
 	case m.Subtask == nil:
-		return unit{member, 0}, nil
 	case n == 1:
-		return unit{}, reject(m.Subtask.Span, r.label(member)+" is not parallel", "remove SUBTASK")
+		return nil, reject(m.Subtask.Span, r.label(member)+" is not parallel", "remove SUBTASK")
 	case m.Subtask.Value >= uint64(n):
-		return unit{}, reject(m.Subtask.Span, fmt.Sprintf("%s has the subtasks 0 to %d", r.label(member), n-1), "")
+		return nil, reject(m.Subtask.Span, fmt.Sprintf("%s has the subtasks 0 to %d", r.label(member), n-1), "")
+	default:
+		subtask = int(m.Subtask.Value)
 	}
-	return unit{member, int(m.Subtask.Value)}, nil
+	for _, member := range members {
+		if subtask < r.parallelism[member] {
+			units = append(units, unit{member, subtask})
+		}
+	}
+	return units, nil
 }
 
 // selectCorridor selects everything between FROM and TO. A parallel member inside takes the subtask of an
@@ -132,7 +145,7 @@ func (s *Selection) selectCorridor(stmt *ast.Relocate) fault.Diagnostics {
 	for _, a := range from {
 		for _, b := range to {
 			covered := r.between(a.member, b.member)
-			s.coverage = append(s.coverage, r.coverage(a.member, b.member, covered))
+			s.addCoverage(a.member, b.member, covered)
 			for _, m := range covered {
 				found := r.parallelism[m] == 1
 				if found {
@@ -155,6 +168,20 @@ func (s *Selection) selectCorridor(stmt *ast.Relocate) fault.Diagnostics {
 		return reject(span, "no path leads from a FROM member to a TO member", "FROM must be upstream of TO")
 	}
 	return nil
+}
+
+// addCoverage lists a FROM/TO pair. Of the pairs between the parts of tables and views, it keeps the one
+// that covers most.
+func (s *Selection) addCoverage(from, to int, covered []int) {
+	r := s.rules
+	added := r.coverage(from, to, covered)
+	generated := ast.IsSQL(r.declared[from].Kind) || ast.IsSQL(r.declared[to].Kind)
+	at := slices.IndexFunc(s.coverage, func(c Coverage) bool { return c.From == added.From && c.To == added.To })
+	if !generated || at < 0 {
+		s.coverage = append(s.coverage, added)
+	} else if len(added.Covered) > len(s.coverage[at].Covered) {
+		s.coverage[at] = added
+	}
 }
 
 // expand adds the groups of the selected units, and then the groups that follow them.

@@ -58,6 +58,15 @@ func StoredOwner(def *registry.Definition) (owner ast.Object, private bool) {
 	return head.Generated.Owner, head.Generated.Owner.Name != def.Key.Name
 }
 
+// Declared is catalog.Catalog.Declared for a committed definition.
+func Declared(d *registry.Domain, key registry.Key) registry.Key {
+	owner, _ := StoredOwner(d.Definitions.At(key))
+	if owner.Name == "" {
+		return key
+	}
+	return registry.Key{Kind: owner.Kind, Name: owner.Name}
+}
+
 // StoredIdle is catalog.Catalog.Idle for a committed ingestor.
 func StoredIdle(d *registry.Domain, ingestor *registry.Definition) bool {
 	owner, _ := StoredOwner(ingestor)

@@ -77,7 +77,7 @@ interface ClusterStatus {
   scheduled_nodes: Member[];
 }
 /** An operator, relay or subtask. It has a shard only if its domain has several. */
-interface Member { domain: string; kind: string; name: string; subtask?: number; shard?: number; part_of?: string }
+interface Member { domain: string; kind: string; name: string; subtask?: number; shard?: number }
 
 interface Named { kind: string; name: string; detail?: string }
 interface Step {

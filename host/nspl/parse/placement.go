@@ -127,7 +127,7 @@ func (p *parser) relocation() *ast.Relocate {
 func (p *parser) member() (m ast.Member) {
 	start := p.tok.Span.Offset
 	p.advising("write the kind before each name: RELAY r, JUNCTION j", func() {
-		m.Kind = choose(p, kindTable(ast.RuntimeKinds()...))
+		m.Kind = choose(p, kindTable(append(ast.RuntimeKinds(), ident.KindTable, ident.KindView)...))
 	})
 	m.Name = p.named(m.Kind)
 	if p.accept("SUBTASK") {

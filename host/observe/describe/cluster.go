@@ -121,7 +121,7 @@ func (r record) withOptional(words, text string) record {
 	return append(r, pair{words, text})
 }
 
-// Scheduled is the committed placement of one operator or relay.
+// Scheduled is the committed placement of one operator, relay, table or view.
 type Scheduled struct {
 	Ref ident.Ref
 	At  Placement
@@ -129,8 +129,6 @@ type Scheduled struct {
 	Subtask ident.Subtask
 	// Shard is nil if the domain has only one.
 	Shard *ident.Shard
-	// PartOf is the ID of the table or view that the operator was generated for, such as view/totals.
-	PartOf string
 }
 
 // Recovery is one outcome of state recovery after the loss of an owner. Resets are `component:cause` words.
@@ -170,9 +168,6 @@ func Cluster(s ClusterStatus) Inspection {
 		row = append(row, pair{"owner", optional(n.At.Owner)}, pair{"replicas", replicas(n.At)})
 		if n.Shard != nil {
 			row = append(row, pair{"shard", uint64(*n.Shard)})
-		}
-		if n.PartOf != "" {
-			row = append(row, pair{"part_of", n.PartOf})
 		}
 		scheduled = append(scheduled, row)
 	}

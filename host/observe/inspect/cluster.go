@@ -9,7 +9,6 @@ import (
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/observe/describe"
-	"github.com/nervix-go/nervix/host/observe/inspect/picture"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -38,6 +37,12 @@ func domainStatus(d *registry.Domain) describe.DomainStatus {
 	return out
 }
 
+// placedTask identifies a line of SHOW CLUSTER STATUS. The parts of a table or view in one shard share one.
+type placedTask struct {
+	task  ident.Task
+	shard ident.Shard
+}
+
 func (i *Inspector) clusterStatus(s *registry.State) (out describe.ClusterStatus) {
 	if i.Members != nil {
 		i.Members(s, &out)
@@ -45,18 +50,21 @@ func (i *Inspector) clusterStatus(s *registry.State) (out describe.ClusterStatus
 	for _, name := range s.DomainNames() {
 		d := s.Domains[name]
 		out.Domains = append(out.Domains, domainStatus(d))
+		listed := make(map[placedTask]bool)
 		for first := range d.Assignments() {
-			declared, _ := planner.StoredOwner(d.Definitions.At(first.Key))
+			ref := planner.Declared(d, first.Key).In(name)
 			for i, subtask := range ident.Subtasks(d.Parallelism(first.Key)) {
 				a, _ := d.SubtaskAssignment(first.Key, i)
+				task := placedTask{ident.Task{Ref: ref, Subtask: subtask}, a.Shard}
+				if listed[task] {
+					continue
+				}
+				listed[task] = true
 				at := describe.Placement{Owner: a.Node.String()}
 				for _, node := range a.Replicas {
 					at.Replicas = append(at.Replicas, node.String())
 				}
-				one := describe.Scheduled{Ref: a.Key.In(name), At: at, Subtask: subtask}
-				if declared.Name != "" {
-					one.PartOf = picture.NodeID(declared.Kind, declared.Name)
-				}
+				one := describe.Scheduled{Ref: ref, At: at, Subtask: subtask}
 				if d.Split() {
 					one.Shard = &a.Shard
 				}
@@ -65,7 +73,7 @@ func (i *Inspector) clusterStatus(s *registry.State) (out describe.ClusterStatus
 		}
 		for _, o := range d.Shards() {
 			for _, r := range o.Recovered {
-				recovery := describe.Recovery{Ref: r.Key.In(name), Outcome: "recovered", Resets: r.Resets}
+				recovery := describe.Recovery{Ref: planner.Declared(d, r.Key).In(name), Outcome: "recovered", Resets: r.Resets}
 				if len(r.Resets) > 0 {
 					recovery.Outcome = "reset"
 				}

@@ -149,16 +149,8 @@ function resourceCard({ usage, selected, timeline }) {
   return card(`Resources of ${selected}`, h("div", "charts padded", charts), spanButtons());
 }
 
-/**
- * Lists the members of a shard, with each table or view in place of its operators.
- * @type {(scheduled: Member[] | undefined) => Child}
- */
-function memberList(scheduled = []) {
-  const declared = scheduled.map((member) => {
-    const [kind, name] = member.part_of?.split("/") ?? [member.kind, member.name];
-    return { domain: member.domain, kind, name, subtask: member.subtask };
-  });
-  const members = [...new Map(declared.map((m) => [`${m.kind}/${m.name}/${m.subtask}`, m])).values()];
+/** @type {(members: Member[] | undefined) => Child} */
+function memberList(members = []) {
   return h(
     "div",
     "chips",
