@@ -93,6 +93,7 @@ type Engine struct {
 	readersFixed atomic.Bool // see FixReaders
 
 	sqlCatalogs *sync.Map // see viewLog
+	dropped     droppedHistories
 
 	config Config
 	kinds  map[ident.Kind]kind

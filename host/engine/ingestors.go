@@ -44,12 +44,13 @@ func buildIngestor(s site) (runner, error) {
 		return nil, err
 	}
 	positions.groupTag = groupTag(&plan)
+	positions.hasHistory = hasHistory(&plan)
 	return ingestor.New(ingestor.Config{
 		ID: s.connectorID(), Start: startOf(s.domain, s.created), Subtask: s.task.Subtask, HasRead: s.hasRead(&plan),
 		Handover: s.handover(&plan, positions.key), Copies: positions, Upgrading: s.x.engine.upgrading.Load,
 		Plan: &plan, Targets: setup.Targets, Sources: s.shareOf(&plan, positions), Lease: s.x.lease, Positions: positions,
 		Clock: s.x.clock, Lanes: setup.Lanes, Benches: setup.Benches, Alloc: setup.Alloc, Log: setup.Log,
-		ChangedAt: s.x.changedAt.Load,
+		ChangedAt: s.x.changedAt.Load, History: s.history(&plan),
 	}), nil
 }
 

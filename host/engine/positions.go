@@ -31,6 +31,8 @@ type positions struct {
 	copying sync.Mutex
 	// groupTag is appended to the name of each copy. It is empty unless the ingestor has a model.OriginalGroup.
 	groupTag string
+	// hasHistory is set if the first discarded position must be kept; see keepDiscarded.
+	hasHistory bool
 }
 
 func (x *execution) newPositions(key state.PositionKey) *positions {
@@ -86,6 +88,9 @@ func (p *positions) SaveRecord(identity, position, record []byte, durable func(e
 	if p.x.failed() != nil {
 		return
 	}
+	if p.hasHistory {
+		p.keepReplaced(identity, position)
+	}
 	p.sequence++
 	p.x.save(state.Selection{Positions: []state.PositionKey{p.key}}, func() state.Ticket {
 		return p.store.PutPosition(p.key, state.Position{
@@ -98,8 +103,9 @@ func (p *positions) SaveRecord(identity, position, record []byte, durable func(e
 func (p *positions) LoadPartitions() (all []connector.Partition, err error) {
 	stored, err := p.store.GetPartitions(p.key)
 	for _, s := range stored {
-		if s.Name == "" && len(s.Identity)+len(s.Bytes) == 0 && len(s.Tracking) > 0 || s.Instance == divisionNumber {
-			continue // only a record, or not the source's
+		onlyRecord := s.Name == "" && len(s.Identity)+len(s.Bytes) == 0 && len(s.Tracking) > 0
+		if onlyRecord || s.Instance == divisionNumber || s.Instance == discardedNumber {
+			continue // not the source's
 		}
 		name, _ := model.CutGroupTag(s.Name)
 		all = append(all, connector.Partition{
@@ -136,6 +142,9 @@ func (p *positions) SaveRecords(
 ) {
 	if p.x.failed() != nil {
 		return
+	}
+	if p.hasHistory {
+		p.keepRetired(changed, retired)
 	}
 	put, deleted := make([]state.Partition, len(changed)), make([]state.Instance, len(retired))
 	var touched state.Selection
@@ -211,6 +220,7 @@ func (e *Engine) deletePositions(before, now *registry.Domain) {
 		return
 	}
 	if now == nil || now.Created != before.Created {
+		e.dropped.forget(func(table state.PositionKey) bool { return table.Domain == before.Name })
 		e.config.Store.DeleteDomain(before.Name)
 		return
 	}
@@ -220,7 +230,15 @@ func (e *Engine) deletePositions(before, now *registry.Domain) {
 			continue
 		}
 		if def := now.FindStored(key.Kind, old.StoredAs()); def == nil || def.Created != old.Created {
+			e.keepHistory(before, old)
 			e.config.Store.DeletePositions(before.Name, old.StoredAs())
 		}
 	}
+	e.dropped.forget(func(table state.PositionKey) bool {
+		if table.Domain != now.Name {
+			return false
+		}
+		def := now.FindStored(ident.KindIngestor, table.Ingestor)
+		return def == nil || positionKey(now, def.Key.Name) != table
+	})
 }

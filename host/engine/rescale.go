@@ -152,6 +152,7 @@ func dividePartitions(
 			case p.Instance == divisionNumber:
 				put[key] = nil
 				continue
+			case p.Instance == discardedNumber: // it is not one of the source's numbers
 			case p.Instance == upstream.Overall:
 				overall[m.Subtask] = append(overall[m.Subtask], p.Tracking)
 			case numbered:

@@ -84,6 +84,8 @@ type SourceRequest struct {
 	// HasRead means that the ingestor has delivered rows in an earlier run, even if no position is left.
 	// It is set only if the descriptor has the trait Handover.
 	HasRead bool
+	// History is empty unless the ingestor is about to replay a table for a view.
+	History History
 	// Metadata names the metadata columns that the ingestor uses; see [Batch.Wants].
 	Metadata []string
 }

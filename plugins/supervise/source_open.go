@@ -80,6 +80,9 @@ func (s *sourceSession) callOpen(ctx context.Context, l *link, channel uint32) (
 			Id: h.ID, Rewound: h.Rewound, Partitions: partitionMessages(all), FormerGroups: h.FormerGroups,
 		}
 	}
+	if s.plan.History != nil {
+		r.History = partitionMessages(s.plan.History())
+	}
 	if s.plan.Verify != nil {
 		r.Verify = partitionMessages(s.plan.Verify())
 	}

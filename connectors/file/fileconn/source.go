@@ -43,6 +43,8 @@ type source struct {
 	root     *fileroot.Root
 	files    files
 	rejected lines
+	// history is nil unless the first Read has yet to check it.
+	history *historyCheck
 }
 
 // Open implements sdk.Source.
@@ -77,6 +79,9 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (none sdk.Source
 	if err != nil {
 		return none, failure(s.root.Path(name), err)
 	}
+	if opened.Detail != "" { // it already says that earlier files are not read
+		s.history = nil
+	}
 	return opened, nil
 }
 
@@ -96,6 +101,9 @@ func (s *source) open(d folder, r sdk.SourceRequest) (none sdk.SourceOpened, err
 	}
 	for _, stored := range r.Partitions {
 		p.restore(stored)
+	}
+	if len(r.History) > 0 {
+		s.history = &historyCheck{pattern: p, earlier: r.History}
 	}
 	previous := p.predecessor(r)
 	if p.literal = d.isLiteral(previous) && !p.divided(); !p.literal {
@@ -131,7 +139,14 @@ func (s *source) open(d folder, r sdk.SourceRequest) (none sdk.SourceOpened, err
 }
 
 // Read implements sdk.Source.
-func (s *source) Read(ctx context.Context, b *sdk.Batch) error { return s.files.read(ctx, b) }
+func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
+	if s.history != nil {
+		s.history.report(b)
+		s.history = nil
+		return nil
+	}
+	return s.files.read(ctx, b)
+}
 
 // Reject implements sdk.Source: the line is read again.
 func (s *source) Reject(_ context.Context, position []byte, b *sdk.Batch) error {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/nervix-go/nervix/connectors/s3/bucket"
 	"github.com/nervix-go/nervix/host/clock/osclock"
@@ -50,6 +51,7 @@ type scanner struct {
 	unread   map[string]string // the reported problems, by name
 	absent   map[string]bool   // the fields that were reported as null
 	versions map[string]bool   // of the last listing
+	history  sdk.History       // until the first listing
 	greatest uint32            // of the partition numbers
 }
 
@@ -123,6 +125,7 @@ func (s *scanner) scan(ctx context.Context) error {
 	for _, o := range objects {
 		listed[o.name], s.versions[o.version] = true, true
 	}
+	s.checkHistory(ctx)
 	for name := range s.unread {
 		if !listed[name] {
 			s.report(ctx, name, "")
@@ -159,6 +162,20 @@ func (s *scanner) scan(ctx context.Context) error {
 		}
 	}
 	return ctx.Err()
+}
+
+// checkHistory reports a gap if the first listing lacks a file that the table has read before.
+func (s *scanner) checkHistory(ctx context.Context) {
+	if len(s.history) == 0 {
+		return
+	}
+	history, versions := s.history, s.versions
+	s.history = nil
+	exists := func(p sdk.Partition) bool {
+		version, ours := strings.CutPrefix(string(p.Identity), identityPrefix)
+		return !ours || versions[version]
+	}
+	s.notify(ctx, func(b *sdk.Batch) { history.Check(b, exists) })
 }
 
 // summarizer is a store that has more to report about a listing than its files.

@@ -72,7 +72,7 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 		store: s.store, layout: layout, limits: limitsOf(s.window, r.Environment.MaxPayload),
 		follow: r.Options[descriptor.Follow] == "true", events: make(chan event, 16),
 		begin: func(p *partition) { s.current = p }, retire: func(n uint32) { s.retired = append(s.retired, n) },
-		files: map[string]*progress{}, unread: map[string]string{}, absent: map[string]bool{},
+		files: map[string]*progress{}, unread: map[string]string{}, absent: map[string]bool{}, history: r.History,
 	}
 	opened.Partitioned = true
 	for _, p := range r.Partitions {

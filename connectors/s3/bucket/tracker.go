@@ -81,6 +81,7 @@ type Tracker struct {
 	floor       age
 	floorNumber uint32 // the partition that stores floor; 0 if there is none
 	history     history
+	replayed    sdk.History // the objects that the first listing should have
 	lastNumber  uint32
 	queue       []*Part // the rest of the last listing
 	inFlight    []*Part // begun and not completely acknowledged, in order
@@ -115,7 +116,7 @@ func Track(ctx context.Context, r sdk.SourceRequest) (*Tracker, sdk.SourceOpened
 	t := &Tracker{
 		bucket: b, prefix: r.Options["prefix"], follow: r.Options[descriptor.Follow] == "true",
 		interval: time.Duration(milliseconds) * time.Millisecond, log: cmp.Or(r.Environment.Log, slog.Default()),
-		remembered: rememberedObjects, tracked: trackedObjects,
+		remembered: rememberedObjects, tracked: trackedObjects, replayed: r.History,
 		parts: map[objectID]*Part{}, floor: age{modified: math.MinInt64}, troubled: make(chan struct{}, 1),
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
@@ -236,6 +237,8 @@ type listing struct {
 	// restart. They are not in older.
 	olderArchived []age
 	archived      ArchivedObjects
+	// missing has the identities in Tracker.replayed that were not listed.
+	missing map[string]bool
 	// more means that fresh was cut off.
 	more bool
 	err  error
@@ -282,7 +285,7 @@ func (t *Tracker) Await(ctx context.Context, b *sdk.Batch) error {
 }
 
 // list holds a bounded number of objects, and eight bytes for each one below the floor. It reads only
-// the keys of known. t.history does not change while it runs.
+// the keys of known. t.history and t.replayed do not change while it runs.
 func (t *Tracker) list(ctx context.Context, known map[objectID]*Part, floor age) (listing, error) {
 	l, limit := listing{known: make(map[objectID]Object, len(known))}, max(1, t.tracked-len(known))
 	trim := func() {
@@ -290,8 +293,16 @@ func (t *Tracker) list(ctx context.Context, known map[objectID]*Part, floor age)
 			l.fresh, l.more = slices.Delete(l.fresh, limit, len(l.fresh)), true
 		}
 	}
+	l.missing = make(map[string]bool, len(t.replayed))
+	for _, p := range t.replayed {
+		if p.Name != "" && len(p.Identity) == len(objectID{}) {
+			l.missing[string(p.Identity)] = true
+		}
+	}
 	err := t.bucket.List(ctx, t.prefix, 0, func(o Object) bool {
-		switch id := hash(t.bucket.name, o.Key, o.ETag); {
+		id := hash(t.bucket.name, o.Key, o.ETag)
+		delete(l.missing, string(id[:]))
+		switch {
 		case o.Size == 0, IsAuxiliary(o.Key, t.prefix):
 		case known[id] != nil:
 			l.known[id] = o
@@ -318,6 +329,7 @@ func (t *Tracker) apply(b *sdk.Batch, l listing) {
 	t.queue, t.listed = l.fresh, !l.more
 	t.empty.Report(b, t.bucket, t.prefix, len(l.fresh)+len(l.known)+len(l.older)+len(l.olderArchived)+l.archived.Count)
 	t.adoptHistory(b, t.readBeforeRestart(l))
+	t.replayed.Check(b, func(p sdk.Partition) bool { return !l.missing[string(p.Identity)] })
 	t.errorParts = 0
 	floor := t.floor
 	var done, retired []*Part

@@ -48,6 +48,9 @@ type SourcePlan struct {
 	Upgrading func() bool
 	// HasRead means that the ingestor has delivered rows in an earlier run.
 	HasRead bool
+	// History, if not nil, returns what other ingestors have read of a table that this one replays.
+	// The session calls it before each epoch.
+	History func() []Partition
 	// Verify, if not nil, returns positions that the source must compare with its content. The session
 	// calls it before each epoch and reports the outcome in SourceStatus.Changed.
 	Verify func() []Partition

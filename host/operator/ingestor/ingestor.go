@@ -57,6 +57,8 @@ type Config struct {
 	ChangedAt func() int64
 	// HasRead means that the ingestor has delivered rows in an earlier run.
 	HasRead bool
+	// History is as in connector.SourcePlan.
+	History func() []connector.Partition
 
 	Clock   Clock
 	Lanes   *lanes.Executor

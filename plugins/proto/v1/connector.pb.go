@@ -351,7 +351,9 @@ type OpenSourceRequest struct {
 	// A node of the previous release may open this source next.
 	Upgrading bool `protobuf:"varint,37,opt,name=upgrading,proto3" json:"upgrading,omitempty"`
 	// The ingestor has delivered rows in an earlier run. Set only if the descriptor has the trait handover.
-	HasRead       bool `protobuf:"varint,38,opt,name=has_read,json=hasRead,proto3" json:"has_read,omitempty"`
+	HasRead bool `protobuf:"varint,38,opt,name=has_read,json=hasRead,proto3" json:"has_read,omitempty"`
+	// If the ingestor replays a table for a view: what was read before. Missing input is a gap.
+	History       []*Partition `protobuf:"bytes,39,rep,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -573,6 +575,13 @@ func (x *OpenSourceRequest) GetHasRead() bool {
 		return x.HasRead
 	}
 	return false
+}
+
+func (x *OpenSourceRequest) GetHistory() []*Partition {
+	if x != nil {
+		return x.History
+	}
+	return nil
 }
 
 // Handover asks a source to continue at the host's positions, wherever it keeps its own.
@@ -2443,7 +2452,7 @@ const file_connector_proto_rawDesc = "" +
 	"\n" +
 	"definitive\x18\x02 \x01(\bR\n" +
 	"definitive\x12\x10\n" +
-	"\x03gap\x18\x03 \x01(\tR\x03gap\"\xdf\b\n" +
+	"\x03gap\x18\x03 \x01(\tR\x03gap\"\x96\t\n" +
 	"\x11OpenSourceRequest\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\rR\achannel\x12G\n" +
 	"\x06client\x18\x02 \x03(\v2/.nervix.plugin.v1.OpenSourceRequest.ClientEntryR\x06client\x12J\n" +
@@ -2476,7 +2485,8 @@ const file_connector_proto_rawDesc = "" +
 	"\bhandover\x18# \x01(\v2\x1a.nervix.plugin.v1.HandoverR\bhandover\x12\x14\n" +
 	"\x05paths\x18$ \x03(\tR\x05paths\x12\x1c\n" +
 	"\tupgrading\x18% \x01(\bR\tupgrading\x12\x19\n" +
-	"\bhas_read\x18& \x01(\bR\ahasRead\x1a9\n" +
+	"\bhas_read\x18& \x01(\bR\ahasRead\x125\n" +
+	"\ahistory\x18' \x03(\v2\x1b.nervix.plugin.v1.PartitionR\ahistory\x1a9\n" +
 	"\vClientEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
@@ -2736,44 +2746,45 @@ var file_connector_proto_depIdxs = []int32{
 	13, // 5: nervix.plugin.v1.OpenSourceRequest.verify:type_name -> nervix.plugin.v1.Partition
 	6,  // 6: nervix.plugin.v1.OpenSourceRequest.share:type_name -> nervix.plugin.v1.Share
 	5,  // 7: nervix.plugin.v1.OpenSourceRequest.handover:type_name -> nervix.plugin.v1.Handover
-	13, // 8: nervix.plugin.v1.Handover.partitions:type_name -> nervix.plugin.v1.Partition
-	3,  // 9: nervix.plugin.v1.OpenSourceReply.refusal:type_name -> nervix.plugin.v1.Refusal
-	32, // 10: nervix.plugin.v1.OpenSourceReply.constants:type_name -> nervix.plugin.v1.OpenSourceReply.ConstantsEntry
-	13, // 11: nervix.plugin.v1.OpenSourceReply.partitions:type_name -> nervix.plugin.v1.Partition
-	0,  // 12: nervix.plugin.v1.Control.intake:type_name -> nervix.plugin.v1.Control.Intake
-	12, // 13: nervix.plugin.v1.Control.failures:type_name -> nervix.plugin.v1.Failure
-	8,  // 14: nervix.plugin.v1.Control.assignment:type_name -> nervix.plugin.v1.Assignment
-	13, // 15: nervix.plugin.v1.Notice.partitions:type_name -> nervix.plugin.v1.Partition
-	33, // 16: nervix.plugin.v1.Notice.unread:type_name -> nervix.plugin.v1.Notice.UnreadEntry
-	34, // 17: nervix.plugin.v1.Notice.lag:type_name -> nervix.plugin.v1.Notice.LagEntry
-	7,  // 18: nervix.plugin.v1.Notice.claims:type_name -> nervix.plugin.v1.Claims
-	17, // 19: nervix.plugin.v1.Notice.gaps:type_name -> nervix.plugin.v1.Gap
-	15, // 20: nervix.plugin.v1.Notice.capture:type_name -> nervix.plugin.v1.CaptureStatus
-	16, // 21: nervix.plugin.v1.CaptureStatus.snapshots:type_name -> nervix.plugin.v1.SnapshotProgress
-	35, // 22: nervix.plugin.v1.OpenSinkRequest.client:type_name -> nervix.plugin.v1.OpenSinkRequest.ClientEntry
-	36, // 23: nervix.plugin.v1.OpenSinkRequest.options:type_name -> nervix.plugin.v1.OpenSinkRequest.OptionsEntry
-	20, // 24: nervix.plugin.v1.OpenSinkRequest.format:type_name -> nervix.plugin.v1.Format
-	21, // 25: nervix.plugin.v1.OpenSinkRequest.values:type_name -> nervix.plugin.v1.Column
-	3,  // 26: nervix.plugin.v1.OpenSinkReply.refusal:type_name -> nervix.plugin.v1.Refusal
-	1,  // 27: nervix.plugin.v1.Connector.Configure:input_type -> nervix.plugin.v1.ConfigureRequest
-	4,  // 28: nervix.plugin.v1.Connector.OpenSource:input_type -> nervix.plugin.v1.OpenSourceRequest
-	18, // 29: nervix.plugin.v1.Connector.OpenSink:input_type -> nervix.plugin.v1.OpenSinkRequest
-	22, // 30: nervix.plugin.v1.Connector.Reject:input_type -> nervix.plugin.v1.RejectRequest
-	24, // 31: nervix.plugin.v1.Connector.Close:input_type -> nervix.plugin.v1.CloseRequest
-	26, // 32: nervix.plugin.v1.Connector.Ping:input_type -> nervix.plugin.v1.PingRequest
-	28, // 33: nervix.plugin.v1.Connector.Stop:input_type -> nervix.plugin.v1.StopRequest
-	2,  // 34: nervix.plugin.v1.Connector.Configure:output_type -> nervix.plugin.v1.ConfigureReply
-	10, // 35: nervix.plugin.v1.Connector.OpenSource:output_type -> nervix.plugin.v1.OpenSourceReply
-	19, // 36: nervix.plugin.v1.Connector.OpenSink:output_type -> nervix.plugin.v1.OpenSinkReply
-	23, // 37: nervix.plugin.v1.Connector.Reject:output_type -> nervix.plugin.v1.RejectReply
-	25, // 38: nervix.plugin.v1.Connector.Close:output_type -> nervix.plugin.v1.CloseReply
-	27, // 39: nervix.plugin.v1.Connector.Ping:output_type -> nervix.plugin.v1.PingReply
-	29, // 40: nervix.plugin.v1.Connector.Stop:output_type -> nervix.plugin.v1.StopReply
-	34, // [34:41] is the sub-list for method output_type
-	27, // [27:34] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	13, // 8: nervix.plugin.v1.OpenSourceRequest.history:type_name -> nervix.plugin.v1.Partition
+	13, // 9: nervix.plugin.v1.Handover.partitions:type_name -> nervix.plugin.v1.Partition
+	3,  // 10: nervix.plugin.v1.OpenSourceReply.refusal:type_name -> nervix.plugin.v1.Refusal
+	32, // 11: nervix.plugin.v1.OpenSourceReply.constants:type_name -> nervix.plugin.v1.OpenSourceReply.ConstantsEntry
+	13, // 12: nervix.plugin.v1.OpenSourceReply.partitions:type_name -> nervix.plugin.v1.Partition
+	0,  // 13: nervix.plugin.v1.Control.intake:type_name -> nervix.plugin.v1.Control.Intake
+	12, // 14: nervix.plugin.v1.Control.failures:type_name -> nervix.plugin.v1.Failure
+	8,  // 15: nervix.plugin.v1.Control.assignment:type_name -> nervix.plugin.v1.Assignment
+	13, // 16: nervix.plugin.v1.Notice.partitions:type_name -> nervix.plugin.v1.Partition
+	33, // 17: nervix.plugin.v1.Notice.unread:type_name -> nervix.plugin.v1.Notice.UnreadEntry
+	34, // 18: nervix.plugin.v1.Notice.lag:type_name -> nervix.plugin.v1.Notice.LagEntry
+	7,  // 19: nervix.plugin.v1.Notice.claims:type_name -> nervix.plugin.v1.Claims
+	17, // 20: nervix.plugin.v1.Notice.gaps:type_name -> nervix.plugin.v1.Gap
+	15, // 21: nervix.plugin.v1.Notice.capture:type_name -> nervix.plugin.v1.CaptureStatus
+	16, // 22: nervix.plugin.v1.CaptureStatus.snapshots:type_name -> nervix.plugin.v1.SnapshotProgress
+	35, // 23: nervix.plugin.v1.OpenSinkRequest.client:type_name -> nervix.plugin.v1.OpenSinkRequest.ClientEntry
+	36, // 24: nervix.plugin.v1.OpenSinkRequest.options:type_name -> nervix.plugin.v1.OpenSinkRequest.OptionsEntry
+	20, // 25: nervix.plugin.v1.OpenSinkRequest.format:type_name -> nervix.plugin.v1.Format
+	21, // 26: nervix.plugin.v1.OpenSinkRequest.values:type_name -> nervix.plugin.v1.Column
+	3,  // 27: nervix.plugin.v1.OpenSinkReply.refusal:type_name -> nervix.plugin.v1.Refusal
+	1,  // 28: nervix.plugin.v1.Connector.Configure:input_type -> nervix.plugin.v1.ConfigureRequest
+	4,  // 29: nervix.plugin.v1.Connector.OpenSource:input_type -> nervix.plugin.v1.OpenSourceRequest
+	18, // 30: nervix.plugin.v1.Connector.OpenSink:input_type -> nervix.plugin.v1.OpenSinkRequest
+	22, // 31: nervix.plugin.v1.Connector.Reject:input_type -> nervix.plugin.v1.RejectRequest
+	24, // 32: nervix.plugin.v1.Connector.Close:input_type -> nervix.plugin.v1.CloseRequest
+	26, // 33: nervix.plugin.v1.Connector.Ping:input_type -> nervix.plugin.v1.PingRequest
+	28, // 34: nervix.plugin.v1.Connector.Stop:input_type -> nervix.plugin.v1.StopRequest
+	2,  // 35: nervix.plugin.v1.Connector.Configure:output_type -> nervix.plugin.v1.ConfigureReply
+	10, // 36: nervix.plugin.v1.Connector.OpenSource:output_type -> nervix.plugin.v1.OpenSourceReply
+	19, // 37: nervix.plugin.v1.Connector.OpenSink:output_type -> nervix.plugin.v1.OpenSinkReply
+	23, // 38: nervix.plugin.v1.Connector.Reject:output_type -> nervix.plugin.v1.RejectReply
+	25, // 39: nervix.plugin.v1.Connector.Close:output_type -> nervix.plugin.v1.CloseReply
+	27, // 40: nervix.plugin.v1.Connector.Ping:output_type -> nervix.plugin.v1.PingReply
+	29, // 41: nervix.plugin.v1.Connector.Stop:output_type -> nervix.plugin.v1.StopReply
+	35, // [35:42] is the sub-list for method output_type
+	28, // [28:35] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_connector_proto_init() }

@@ -40,6 +40,24 @@ func TestFollow(t *testing.T) {
 	p.awaitOutput(rows(1, 7))
 }
 
+func TestReplayReportsDeletedObject(t *testing.T) {
+	t.Parallel()
+	m, p := newMock(t), newPipeline(t)
+	m.put("in/a", rows(1, 2))
+	m.put("in/b", rows(3, 3))
+	p.Do(program(config(m.URL), "CREATE TABLE t (n BIGINT) FROM S3 s BUCKET 'mock' PREFIX 'in/' FOLLOW DECODE JSON",
+		"CREATE EMITTER writer FROM t TO FILE 'out' ENCODE JSON", "START"))
+	p.awaitOutput(rows(1, 3))
+	p.Do("CREATE VIEW whole AS SELECT * FROM t")
+	p.AwaitDescribed("VIEW whole", "emitted: 3")
+	p.AwaitDescribed("VIEW whole", "history: replayed")
+
+	m.put("in/a", "")
+	nodes.Eventually(t, "the object is forgotten", func() bool { return !strings.Contains(p.Ingestor("t").Text, "in/a") })
+	p.Do("CREATE VIEW partial AS SELECT * FROM t")
+	p.AwaitDescribed("VIEW partial", "history: incomplete: in/a was removed")
+}
+
 // Beyond 10,000 objects, the oldest positions are replaced by a floor.
 func TestManyObjects(t *testing.T) {
 	t.Parallel()
