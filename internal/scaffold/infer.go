@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
 const (
@@ -75,11 +76,25 @@ func Infer(root, path string, files []string, sampleBytes int) (*Table, error) {
 	assignNames(t.program.fields)
 	for _, f := range t.program.fields {
 		if f.textReason != "" {
-			t.note("%q is a VARCHAR and compares as text, because %s", f.columnName(), f.textReason)
+			t.note("%s", f.textNote())
 		}
 	}
 	t.program.Root, t.program.Input = root, path
 	return t, nil
+}
+
+// TextNote explains why a column that resembles numbers or dates is a VARCHAR. It is empty for any other.
+func (t *Table) TextNote(column string) string {
+	for _, f := range t.program.fields {
+		if f.textReason != "" && strings.EqualFold(f.columnName(), column) {
+			return f.textNote()
+		}
+	}
+	return ""
+}
+
+func (f field) textNote() string {
+	return fmt.Sprintf("%q is a VARCHAR and compares as text, because %s", f.columnName(), f.textReason)
 }
 
 func (t *Table) note(format string, args ...any) {

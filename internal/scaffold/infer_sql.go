@@ -22,13 +22,22 @@ func TableName(path string) string {
 	return identifier(name, "files")
 }
 
+// MayLackMembers reports whether objects beyond the sample can have keys that their struct lacks.
+func (t *Table) MayLackMembers() bool { return t.Partial && t.format == JSON }
+
+// IgnoresNewKeys reports whether the table cannot reject a key that was not in the sample. That is so
+// for rows inside a larger document, whose other keys must be accepted.
+func (t *Table) IgnoresNewKeys() bool {
+	return t.Partial && t.program.Each != nil && len(t.program.Each.Steps) > 0
+}
+
 // Statements returns NSPL that creates the table. Its client, schemas and codec are all named helper.
 //
 // If needed is not nil, the table has only the columns for which it is true. Otherwise it has all, and
 // a JSON record with a key that was not in the sample is rejected instead of losing that key.
 func (t *Table) Statements(name, helper string, needed func(column string) bool) string {
 	p := t.program
-	p.strict = needed == nil && t.Partial && (p.Each == nil || len(p.Each.Steps) == 0)
+	p.strict = needed == nil && t.Partial && !t.IgnoresNewKeys()
 	if needed != nil && (p.csv == nil || !p.csv.byPosition) {
 		p.fields = slices.DeleteFunc(slices.Clone(p.fields), func(f field) bool { return !needed(f.columnName()) })
 		if len(p.fields) == 0 {

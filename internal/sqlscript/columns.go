@@ -57,6 +57,7 @@ func (p *Program) fitColumns(f form) (catalog.Catalog, fault.Diagnostics) {
 			reported = errs
 		}
 		if !p.adjustColumns(errs[0], firstUse) {
+			p.explainTextColumns(&reported[0])
 			return definitions, reported
 		}
 	}
@@ -65,14 +66,7 @@ func (p *Program) fitColumns(f form) (catalog.Catalog, fault.Diagnostics) {
 // adjustColumns changes the columns within the span of an error, and reports whether it could.
 // firstUse records the expression that chooses the type of each column; no other may change that type.
 func (p *Program) adjustColumns(d fault.Diagnostic, firstUse map[string]fault.Span) (changed bool) {
-	seen := map[string]bool{}
-	for _, name := range parse.Names(p.Original) {
-		column := p.spelling(name.Span)
-		inside := name.Span.Offset >= d.Span.Offset && name.Span.End() <= d.Span.End()
-		if name.Class != parse.ClassColumn || !inside || seen[column] {
-			continue
-		}
-		seen[column] = true
+	for _, column := range p.columnsIn(d.Span) {
 		if d.Code == fault.SQLType {
 			firstUse[column] = cmp.Or(firstUse[column], d.Span)
 		}
@@ -83,6 +77,30 @@ func (p *Program) adjustColumns(d fault.Diagnostic, firstUse map[string]fault.Sp
 		changed = slices.ContainsFunc(p.Tables, adjust) || changed
 	}
 	return changed
+}
+
+// explainTextColumns replaces the hint of a type error if odd values have made one of its columns a VARCHAR.
+func (p *Program) explainTextColumns(d *fault.Diagnostic) {
+	if d.Code != fault.SQLType {
+		return
+	}
+	for _, column := range p.columnsIn(d.Span) {
+		for _, t := range p.Tables {
+			d.Hint = cmp.Or(t.TextNote(column), d.Hint)
+		}
+	}
+}
+
+// columnsIn returns the distinct columns that a part of the script names.
+func (p *Program) columnsIn(span fault.Span) (columns []string) {
+	for _, name := range parse.Names(p.Original) {
+		column := p.spelling(name.Span)
+		inside := name.Span.Offset >= span.Offset && name.Span.End() <= span.End()
+		if name.Class == parse.ClassColumn && inside && !slices.Contains(columns, column) {
+			columns = append(columns, column)
+		}
+	}
+	return columns
 }
 
 // spelling returns a name of the script in lower case, without its quotes.

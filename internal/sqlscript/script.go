@@ -58,6 +58,8 @@ type Program struct {
 	script  []parse.Parsed
 	query   *ast.QueryStatement
 	options Options
+	// usesWholeStructs reports that a result depends on all members of some struct.
+	usesWholeStructs bool
 }
 
 // IsImplied reports whether Expand generates objects like def: for a last query or a quoted path.
@@ -106,6 +108,9 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 		if final.needed == nil && t.SkippedFiles > 0 {
 			t.Notes = append(t.Notes,
 				fmt.Sprintf("%d files were not examined and may have other columns; --sample-all examines them", t.SkippedFiles))
+		}
+		if final.needed == nil && t.IgnoresNewKeys() {
+			t.Notes = append(t.Notes, "keys that first appear beyond the sample are left out; --sample-all finds them")
 		}
 	}
 	if p.query == nil {
@@ -244,6 +249,7 @@ func (p *Program) validate(f form) (definitions catalog.Catalog, errs fault.Diag
 		}
 		errs = append(errs, finding.Diagnostic)
 	}
+	p.usesWholeStructs = slices.ContainsFunc(script.Catalogs(), usesWholeStructs)
 	if len(errs) > 0 || p.query == nil {
 		return definitions, p.Locate(errs)
 	}

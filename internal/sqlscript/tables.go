@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
 	"github.com/nervix-go/nervix/host/nspl/parse"
@@ -188,6 +190,10 @@ func matchingFiles(root, pattern string) (files []string, err error) {
 // neededColumns returns a test for the columns that the script may read, or nil if that could be any.
 // The others are not decoded, so an odd value in one of them costs no row.
 func (p *Program) neededColumns() func(string) bool {
+	// Like SELECT *, a whole struct must not silently lack the members that the sample did not have.
+	if p.usesWholeStructs && slices.ContainsFunc(p.Tables, (*Table).MayLackMembers) {
+		return nil
+	}
 	for _, s := range p.script {
 		if q := queryOf(s.Stmt); q != nil && readsUnnamed(q) {
 			return nil
@@ -198,6 +204,23 @@ func (p *Program) neededColumns() func(string) bool {
 		words[strings.ToLower(t.Text)] = true
 	}
 	return func(column string) bool { return words[strings.ToLower(column)] }
+}
+
+// usesWholeStructs reports whether any view outputs, groups or aggregates a struct.
+func usesWholeStructs(c catalog.Catalog) bool {
+	var relays []ident.Name
+	for view := range c.OfKind(ident.KindView) {
+		relays = append(relays, view.DefName())
+	}
+	for aggregator := range c.OfKind(ident.KindAggregator) {
+		inputs, _ := catalog.RelaysOf(aggregator)
+		relays = append(relays, inputs...)
+	}
+	hasMembers := func(f ast.FieldDecl) bool { return f.Type.MemberCount() > 0 }
+	return slices.ContainsFunc(relays, func(name ident.Name) bool {
+		schema, ok := c.Find(ident.Ref{Kind: ident.KindSchema, Name: name}).(*ast.CreateSchema)
+		return ok && slices.ContainsFunc(schema.Fields, hasMembers)
+	})
 }
 
 // readsUnnamed reports whether the result of a query may depend on columns that it does not name.
