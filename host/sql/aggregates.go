@@ -30,7 +30,7 @@ var aggregateNames = map[string]string{
 }
 
 const (
-	quantileHint = "use approx_quantile(x, 0.5)"
+	quantileHint = "use approx_quantile(x, fraction), with 0.5 for the median"
 	collectHint  = "select the rows themselves, or use approx_top_k(x, 10)"
 )
 
@@ -145,6 +145,8 @@ func (c *compiler) adaptArguments(a *call) {
 		}
 	case "sum", "avg":
 		switch {
+		case x.is(types.String):
+			c.fail(fault.SQLType, strings.ToUpper(a.function)+" needs numbers, not VARCHAR", castHint)
 		case x.is(types.Bool):
 			x = c.cast(x, integerType)
 		case x.is(types.F32):

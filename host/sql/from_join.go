@@ -102,10 +102,15 @@ func (c *compiler) joinBindings(j *ast.Join, left, right *scope) []binding {
 }
 
 func (c *compiler) joinUnnest(j *ast.Join, left *scope) *scope {
-	if j.Type != ast.InnerJoin || j.AsOf {
-		c.fail(fault.SQLUnsupported, "an outer join with UNNEST is not supported", unnestHint)
+	keepsEmpty := j.Type == ast.LeftJoin && j.On != nil && j.On.Kind == ast.SQLBool && j.On.Text == "true"
+	if j.Type != ast.InnerJoin && !keepsEmpty || j.AsOf {
+		c.fail(fault.SQLUnsupported, "this outer join with UNNEST is not supported",
+			unnestHint+", or LEFT JOIN UNNEST(list) AS u(x) ON TRUE")
 	}
 	list := (&binder{compiler: c, from: left, clause: "UNNEST"}).bind(j.Right.Unnest)
+	if keepsEmpty && list.typ.IsList() {
+		list = c.conditional([]*value{c.apply("(count(@1) > 0)", list), list, c.listOfNull(list)})
+	}
 	right := &scope{bindings: []binding{{name: cmp.Or(j.Right.Alias.Text, "unnest"), value: c.unnest(left, list)}}}
 	c.rename(right, j.Right.Alias.Text, j.Right.Columns)
 	for _, condition := range c.joinConditions(j, left, right) {

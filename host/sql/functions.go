@@ -96,8 +96,9 @@ var functions = []function{
 	{"list_value", "*+", asOperator("list")},
 	{"list_extract list_element array_extract element_at struct_extract", "**", asOperator("index")},
 	{"list_contains array_contains", "**", listContains},
-	{"list_concat array_concat", "**", template("concat(@1, @2)")},
-	{"array_to_string array_join", "*s", template("join(@1, @2)")},
+	{"list_concat array_concat", "**", listConcat},
+	{"array_to_string array_join", "*s", listJoin},
+	{"list_slice array_slice", "*ii", slice},
 	{"map_contains", "*s", template("contains(map_keys(@1), @2)")},
 	{"list_sum", "*", template("sum(@1)")},
 	{"list_min", "*", template("min(@1)")},
@@ -128,6 +129,9 @@ var functions = []function{
 	{"epoch_us", "t", template("to_unix('microsecond', @1)")},
 	{"epoch_ns", "t", template("to_unix('nanosecond', @1)")},
 	{"make_timestamp", "i", template("from_unix('microsecond', @1)")},
+	{"yearweek", "t", func(c *compiler, args []*value) *value {
+		return c.apply("(@1 * 100 + @2)", c.datePart("isoyear", args[0]), c.datePart("week", args[0]))
+	}},
 	{"to_timestamp", "*", toTimestamp},
 	{"to_timestamp", "ss", func(c *compiler, args []*value) *value {
 		return c.call("parse_datetime", c.javaFormat(args[1]), args[0])
@@ -277,13 +281,6 @@ func length(c *compiler, args []*value) *value {
 		return c.call("count", args...)
 	}
 	return c.builtin("length", args)
-}
-
-func listContains(c *compiler, args []*value) *value {
-	if args[0].typ.IsList() {
-		args[1] = c.coerce(args[1], args[0].typ.Item())
-	}
-	return c.call("contains", args...)
 }
 
 func roundToPlaces(c *compiler, args []*value) *value {

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -113,6 +114,10 @@ func (c *compiler) selectFrom(sel *ast.Select, from *scope, orderBy []ast.SortKe
 		qualify = b.condition(sel.Qualify)
 	}
 	s := &scope{relation: from.relation, bindings: b.selected, key: from.key, order: b.orderBy(orderBy)}
+	var distinctOn []*value
+	for _, e := range sel.DistinctOn {
+		distinctOn = append(distinctOn, b.sortValue(e))
+	}
 
 	if g.isGrouped() || having != nil {
 		if g.unnest != nil {
@@ -124,9 +129,15 @@ func (c *compiler) selectFrom(sel *ast.Select, from *scope, orderBy []ast.SortKe
 		}
 		c.filter(s.relation, regroup(having))
 		qualify = regroup(qualify)
+		for i, v := range distinctOn {
+			distinctOn[i] = regroup(v)
+		}
 	}
 	c.addWindows(s, windows)
 	c.filter(s.relation, qualify)
+	if distinctOn != nil {
+		s.relation, s.key = c.topRows(s.relation, distinctOn, s.order, 1), distinctOn
+	}
 	if sel.Distinct {
 		distinct := &aggregation{}
 		for _, v := range s.values() {
@@ -173,20 +184,37 @@ func (b *binder) addSelected(name string, v *value, span fault.Span) {
 	b.selected = append(b.selected, binding{name: name, value: v, span: span})
 }
 
-func (b *binder) selectStar(item ast.SelectItem) {
-	table := item.Table.Text
-	if table != "" {
-		b.requireTable(b.from.bindings, item.Table)
-	}
+// starColumns returns the columns of FROM, those of one table, or the members of a struct column.
+func (b *binder) starColumns(qualifier ast.SQLName) []binding {
+	table := qualifier.Text
 	columns := slices.DeleteFunc(slices.Clone(b.from.bindings), func(input binding) bool {
 		return input.notInStar || table == "" && input.qualifiedOnly || table != "" && !strings.EqualFold(input.table, table)
 	})
+	if table == "" || len(columns) > 0 {
+		return columns
+	}
+	parent := b.unqualified(qualifier)
+	if parent == nil || !parent.is(types.Struct) {
+		b.requireTable(b.from.bindings, qualifier)
+		return nil
+	}
+	for _, m := range parent.typ.Members {
+		columns = append(columns, binding{table: table, name: m.Name, value: b.index(parent, b.string(m.Name))})
+	}
+	return columns
+}
+
+func (b *binder) selectStar(item ast.SelectItem) {
+	table, columns := item.Table.Text, b.starColumns(item.Table)
 	for _, name := range item.Exclude {
 		before := len(columns)
 		columns = slices.DeleteFunc(columns, func(input binding) bool { return strings.EqualFold(input.name, name.Text) })
 		if len(columns) == before {
 			b.mustLookUp(columns, table, name)
 		}
+	}
+	for _, replacement := range item.Replace {
+		columns[b.mustLookUp(columns, table, replacement.Alias)].value = b.bind(replacement.Expr)
 	}
 	for _, input := range columns {
 		name := b.located(&ast.SQLExpr{Node: item.Node, Kind: ast.SQLColumn, Names: []ast.SQLName{{Text: input.name}}})
@@ -240,18 +268,23 @@ func (b *binder) orderBy(keys []ast.SortKey) (order []sortKey) {
 			}
 			continue
 		}
-		v := b.ordinal(key.Expr)
-		if key.Expr.Kind == ast.SQLColumn && len(key.Expr.Names) == 1 {
-			if i := b.lookUp(b.selected, "", key.Expr.Names[0]); i >= 0 {
-				v = b.selected[i].value
-			}
-		}
-		if v == nil {
-			v = b.bind(key.Expr)
-		}
-		order = append(order, sortKey{b.intervalCount(v), key.Descending, key.NullsFirst})
+		order = append(order, sortKey{b.sortValue(key.Expr), key.Descending, key.NullsFirst})
 	}
 	return order
+}
+
+// sortValue binds a key of ORDER BY or DISTINCT ON, where a number or a bare name means a selected column.
+func (b *binder) sortValue(e *ast.SQLExpr) *value {
+	v := b.ordinal(e)
+	if e.Kind == ast.SQLColumn && len(e.Names) == 1 {
+		if i := b.lookUp(b.selected, "", e.Names[0]); i >= 0 {
+			v = b.selected[i].value
+		}
+	}
+	if v == nil {
+		v = b.bind(e)
+	}
+	return b.intervalCount(v)
 }
 
 // group aggregates the rows of s, and expresses its values by the keys. It returns the function that does

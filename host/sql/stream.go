@@ -79,8 +79,13 @@ func (c *compiler) rejectVolatile(v *value) {
 	for at := slices.IndexFunc(v.args, isVolatile); at >= 0; at = slices.IndexFunc(v.args, isVolatile) {
 		v = v.args[at]
 	}
+	var hint string
+	if v.op == opNow {
+		hint = "for the time at which a row arrived, add a column AS now() to its table; " +
+			"to find keys that have fallen silent, group a SESSION over that column"
+	}
 	c.failIn(v, fault.SQLVolatile, cmp.Or(v.sql(), "a lookup in a hash map")+
-		" could have another value when the row is retracted or matched again", "")
+		" could have another value when the row is retracted or matched again", hint)
 }
 
 // define adds a computed column to s.

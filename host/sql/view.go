@@ -22,7 +22,8 @@ func CompileView(v *ast.CreateView, env Environment) (plan *Plan, warnings, errs
 		query.Limit = nil
 	}
 	result := c.query(&query, nil)
-	if len(query.OrderBy) > 0 && query.Limit == nil {
+	choosesRows := query.Limit != nil || len(query.Selects) == 1 && query.Selects[0].DistinctOn != nil
+	if len(query.OrderBy) > 0 && !choosesRows {
 		c.checkUnlimitedOrder(result.order[0].value)
 	}
 	fields := c.outputFields(result, env.Sorted)

@@ -37,7 +37,9 @@ type NamedQuery struct {
 // Select is one SELECT. Omitted clauses are nil.
 type Select struct {
 	Node
-	Distinct   bool
+	Distinct bool
+	// DistinctOn has the keys of DISTINCT ON, for which Distinct is false.
+	DistinctOn []*SQLExpr
 	Items      []SelectItem
 	From       *FromItem
 	Where      *SQLExpr
@@ -47,13 +49,14 @@ type Select struct {
 	Qualify    *SQLExpr
 }
 
-// SelectItem is `Expr [AS Alias]` or, if Expr is nil, `[Table.]* [EXCLUDE (Exclude)]`.
+// SelectItem is `Expr [AS Alias]` or, if Expr is nil, `[Table.]* [EXCLUDE (Exclude)] [REPLACE (Replace)]`.
 type SelectItem struct {
 	Node
 	Expr    *SQLExpr
 	Alias   SQLName
 	Table   SQLName
 	Exclude []SQLName
+	Replace []SelectItem
 }
 
 // SortKey is `Expr [ASC | DESC] [NULLS FIRST | NULLS LAST]`. Expr is nil for ORDER BY ALL.

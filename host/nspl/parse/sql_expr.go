@@ -244,11 +244,7 @@ func (p *parser) sqlUnary() *ast.SQLExpr {
 		case p.skipSign("::"):
 			x = p.sqlCast(start, "cast", x)
 		case p.skipSign("["):
-			p.rejectSlice()
-			index := p.sqlExpr()
-			p.rejectSlice()
-			p.expectSign("]")
-			x = p.sqlOperator(start, "index", x, index)
+			x = p.sqlSubscript(start, x)
 		case p.skipSign("."):
 			name := p.anySQLName(ClassColumn)
 			x = p.sqlOperator(start, "index", x, p.sqlNode(name.Span.Offset, ast.SQLString, name.Text))
@@ -258,8 +254,20 @@ func (p *parser) sqlUnary() *ast.SQLExpr {
 	}
 }
 
-func (p *parser) rejectSlice() {
-	if p.tok.IsSign(":") {
-		p.unsupported("a slice", "write substring(s, start, length)")
+// sqlSubscript parses what follows the [ of x[index] or x[from:to]. Either bound may be omitted.
+func (p *parser) sqlSubscript(start int, x *ast.SQLExpr) *ast.SQLExpr {
+	bound := func(next, omitted string) *ast.SQLExpr {
+		if p.tok.IsSign(next) {
+			return p.sqlNode(start, ast.SQLNumber, omitted)
+		}
+		return p.sqlExpr()
 	}
+	from := bound(":", "1")
+	if !p.skipSign(":") {
+		p.expectSign("]")
+		return p.sqlOperator(start, "index", x, from)
+	}
+	to := bound("]", "-1")
+	p.expectSign("]")
+	return p.sqlNode(start, ast.SQLCall, "array_slice", x, from, to)
 }

@@ -180,7 +180,7 @@ func (p *parser) rejectCallSuffix() {
 	case p.is("IGNORE") && p.peek().IsWord("NULLS"):
 		p.unsupported("IGNORE NULLS", "remove the nulls first, with WHERE x IS NOT NULL")
 	case p.is("WITHIN") && p.peek().IsWord("GROUP"):
-		p.unsupported("WITHIN GROUP", "for a percentile, write approx_quantile(x, 0.5)")
+		p.unsupported("WITHIN GROUP", "for a percentile, write approx_quantile(x, fraction)")
 	}
 }
 

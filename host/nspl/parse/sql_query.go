@@ -13,6 +13,8 @@ func (p *parser) anyStatement() ast.Statement {
 	switch {
 	case p.is("INSERT"):
 		p.unsupported("INSERT", "a table gets its rows from its source; to write a result, use CREATE VIEW and CREATE EMITTER")
+	case p.is("COPY"):
+		p.unsupported("COPY", "to write a result, use CREATE VIEW v AS .. and CREATE EMITTER e FROM v TO FILE 'out.csv' ENCODE CSV")
 	case p.tok.InSQL():
 		return parseQuery(p, start)
 	}
@@ -202,8 +204,9 @@ func (p *parser) conditionAfter(keyword string) *ast.SQLExpr {
 
 func (p *parser) selectList(s *ast.Select) {
 	s.Distinct = !p.skipWord("ALL") && p.accept("DISTINCT")
-	if s.Distinct && p.is("ON") {
-		p.unsupported("DISTINCT ON", "write QUALIFY ROW_NUMBER() OVER (PARTITION BY k ORDER BY x) = 1")
+	if s.Distinct && p.skipWord("ON") {
+		p.expectSign("(")
+		s.Distinct, s.DistinctOn = false, p.sqlExprs(")")
 	}
 	p.clauseList(func() { s.Items = append(s.Items, p.selectItem()) })
 }
@@ -219,6 +222,7 @@ func (p *parser) selectItem() (item ast.SelectItem) {
 	switch {
 	case p.acceptSign("*"):
 		item.Exclude = p.excludedColumns()
+		item.Replace = p.replacedColumns()
 	case p.atSQLName() && next.IsSign(":"):
 		item.Alias = p.sqlName(classNewName)
 		p.advance()
@@ -239,10 +243,27 @@ func (p *parser) excludedColumns() (names []ast.SQLName) {
 	default:
 		names = append(names, p.sqlName(ClassColumn))
 	}
-	if p.tok.IsWord("REPLACE", "RENAME", "EXCEPT") {
+	if p.tok.IsWord("RENAME", "EXCEPT") {
 		p.unsupported("* "+p.keyword(), "write * EXCLUDE (column), and then any new columns")
 	}
 	return names
+}
+
+// replacedColumns parses an optional `REPLACE (expression AS column, ..)`.
+func (p *parser) replacedColumns() (items []ast.SelectItem) {
+	if !p.skipWord("REPLACE") {
+		return nil
+	}
+	p.expectSign("(")
+	p.sqlList(func() {
+		start := p.tok.Span.Offset
+		value := p.sqlExpr()
+		p.expect("AS")
+		column := p.sqlName(ClassColumn)
+		items = append(items, ast.SelectItem{Node: p.from(start), Expr: value, Alias: column})
+	})
+	p.expectSign(")")
+	return items
 }
 
 func (p *parser) groupBy(s *ast.Select) {

@@ -80,3 +80,13 @@ SELECT t, t AT TIME ZONE 'UTC' AT TIME ZONE 'America/New_York', t AT TIME ZONE '
 FROM a;
 -- updating
 SELECT k, n - total FROM (SELECT *, 1 AS one FROM a) JOIN (SELECT sum(n) AS total, 1 AS one FROM b) USING (one);
+-- append-only
+SELECT list_concat(l, [n]), list_contains(l, d), list_contains([d], 1), array_to_string([s, s], '-'),
+  l[2:], l[k:n], s[:-2], s[n:k], yearweek(t)
+FROM a;
+-- append-only
+SELECT * EXCLUDE (l) REPLACE (n + item AS n) FROM a LEFT JOIN UNNEST(l) AS u(item) ON TRUE;
+-- updating
+SELECT DISTINCT ON (k) k, s, sum(n) AS total FROM a GROUP BY ALL ORDER BY total DESC, s;
+-- updating
+SELECT DISTINCT s, d, l FROM a;
