@@ -95,6 +95,7 @@ func TestSQLRestarts(t *testing.T) {
 
 		"DROP TABLE t; CREATE TABLE t (z INT, k VARCHAR NOT NULL, n BIGINT NOT NULL) FROM FILE 'in' DECODE JSON": "",
 		"DROP TABLE t; CREATE TABLE t (k VARCHAR NOT NULL, n BIGINT NOT NULL) FROM FILE 'in' DECODE CSV":         "d v w",
+		"DROP TABLE t; CREATE TABLE t (k VARCHAR NOT NULL, n BIGINT NOT NULL AS 1) FROM FILE 'in' DECODE JSON":   "d v w",
 	} {
 		c := mustChangeRunning(t, base, text)
 		var got []string
