@@ -219,7 +219,7 @@ func TestWorkersStayExactUnderFaults(t *testing.T) {
 	}
 	t.Parallel()
 	withNetwork(t, func(net network) {
-		c := startVoters(t, net, time.Second)
+		c := startVoters(t, net, 2*time.Second)
 		c.addWorkers(4)
 		f := c.startWindowsAndView(4)
 		status := c.status()
