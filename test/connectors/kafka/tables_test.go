@@ -4,6 +4,7 @@ package kafka
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 )
@@ -86,4 +87,48 @@ t|{"op":"t"}
 		`{"id":3,"day":"2026-01-02","note":""},{"id":5,"day":"1970-01-02","note":"kept"}`)
 	w.awaitRows("SELECT * FROM v", `{"n":2,"total":8.00}`)
 	w.awaitDescribed("TABLE t", "price is null or missing")
+}
+
+// The node is killed right after each series of inserts, updates and deletes.
+func TestTableOverATopicSurvivesKills(t *testing.T) {
+	for _, format := range []struct{ name, upsert, remove string }{
+		{"JSON", `%d|{"id":%[1]d,"price":%d}`, `%d|`},
+		{"DEBEZIUM", `%d|{"after":{"id":%[1]d,"price":%d},"op":"u"}`, `%d|{"before":{"id":%[1]d},"op":"d"}`},
+	} {
+		t.Run(format.name, func(t *testing.T) {
+			t.Parallel()
+			w := followTopic(t, "compact", "OFFSET BY DOMAIN DECODE "+format.name)
+			w.do("CREATE VIEW pairs AS SELECT COUNT(*) AS n, SUM(b.price) AS total FROM t a JOIN t b ON a.id + 1 = b.id")
+			random := rand.New(rand.NewPCG(1, 0))
+			prices := map[int]int{}
+			for range 3 {
+				var records strings.Builder
+				for range 3000 {
+					id := random.IntN(4000)
+					if random.IntN(4) == 0 {
+						delete(prices, id)
+						fmt.Fprintf(&records, format.remove+"\n", id)
+					} else {
+						prices[id] = random.IntN(1000)
+						fmt.Fprintf(&records, format.upsert+"\n", id, prices[id])
+					}
+				}
+				w.produce(records.String(), "-K|", "-Z")
+				w.node.Kill()
+				w.startNode(w.node.Options)
+			}
+
+			var total, pairs, pairTotal int
+			for id, price := range prices {
+				total += price
+				if _, ok := prices[id-1]; ok {
+					pairs++
+					pairTotal += price
+				}
+			}
+			w.Use("d")
+			w.awaitRows("SELECT * FROM v", fmt.Sprintf(`{"n":%d,"total":%d.00}`, len(prices), total))
+			w.awaitRows("SELECT * FROM pairs", fmt.Sprintf(`{"n":%d,"total":%d.00}`, pairs, pairTotal))
+		})
+	}
 }
