@@ -107,7 +107,7 @@ func (c *jetStreamConsumer) storedCovered(consumer *jetstream.ConsumerInfo) uint
 	return binary.LittleEndian.Uint64(covered)
 }
 
-// natsCreated tells a consumer from an earlier one of the same name.
+// natsCreated distinguishes a consumer from an earlier one of the same name.
 func natsCreated(consumer *jetstream.ConsumerInfo) []byte {
 	return binary.LittleEndian.AppendUint64(nil, uint64(consumer.Created.UnixNano()))
 }

@@ -101,7 +101,7 @@ func (r *run) blendNested(t types.Type, arms []arm, sel []byte) column {
 	})
 }
 
-// chooseNested gives each row its value in the column whose index choose returns, or null for -1.
+// chooseNested takes each row from the column whose index choose returns, or null for -1.
 func (r *run) chooseNested(t types.Type, sel []byte, columns []column, choose func(row int) int) column {
 	from := make([]arrow.ArrayData, len(columns))
 	var spans []batch.Span

@@ -121,7 +121,7 @@ func (r Renaming) callEdits(c catalog.Catalog, tree ast.Statement, text string) 
 	return edits
 }
 
-// renameParts gives the parts of a renamed table or view the names that the compiler would give them.
+// renameParts renames the parts of a renamed table or view as the compiler would name them.
 func (c *candidate) renameParts(i int, from ident.Ref, to ast.Ident) {
 	for part := range c.now.Parts(c.ref(from.Kind, to.Name)) {
 		suffix, named := strings.CutPrefix(string(part.Name), string(from.Name))

@@ -75,7 +75,7 @@ type Notice struct {
 	Buffered, Dropped, Refused uint64
 	// Backlog is nil unless it has changed.
 	Backlog *Backlog
-	// Capture is nil unless the source reports it anew. It is never modified.
+	// Capture is nil unless the source reports an update. It is never modified.
 	Capture *descriptor.CaptureStatus
 	// Claims is a request for SourcePlan.Share, which the session has passed on. It is usually nil.
 	Claims *Claims

@@ -46,7 +46,7 @@ func (t *topN) runPass(s *stateful.Step) {
 	}
 }
 
-// rankGroup gives a group the next ranks. It returns false if the step ended before all its results.
+// rankGroup assigns the next ranks to a group. It returns false if the step ended before all its results.
 func (t *topN) rankGroup(s *stateful.Step, subkey, value []byte) (complete bool) {
 	p := &t.pass
 	g, _ := decodeGroup(value)
