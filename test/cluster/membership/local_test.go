@@ -41,9 +41,11 @@ func TestAClusterOnOneMachine(t *testing.T) {
 	root := t.TempDir()
 	data := filepath.Join(root, "ann's $HOME")
 	arguments := []string{"dev", "--data", data, "--file-root", root, "--nodes", "3"}
-	out, log, stop := program(t, "cluster ready", nodes.Built().Daemon,
-		append(arguments, "--session-listen=127.0.0.1:0", "--http-listen=127.0.0.1:0", "--admin-listen=127.0.0.1:0", "--link-listen=127.0.0.1:0",
-			"--console-listen=127.0.0.1:0")...)
+	var listeners []string
+	for _, name := range []string{"session", "http", "admin", "link", "console"} {
+		listeners = append(listeners, fmt.Sprintf("--%s-listen=127.0.0.1:%d", name, nodes.ReservePort(t)))
+	}
+	out, log, stop := program(t, "cluster ready", nodes.Built().Daemon, append(arguments, listeners...)...)
 	want := "^"
 	for _, k := range []string{"1", "2", "3"} {
 		want += "nervixd ready node=n" + k + strings.ReplaceAll(" session=@ http=@ admin=@ link=@ console=@\n", "@", `127\.0\.0\.`+k+`:[1-9]\d*`)

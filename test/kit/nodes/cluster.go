@@ -4,16 +4,13 @@ package nodes
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -106,30 +103,10 @@ func (c *Cluster) Others(but *Node) (others []*Node) {
 	return others
 }
 
-// awaitFreePorts waits up to two minutes until TCP addresses can be bound. While a node is down, a
-// connection of another test can get one of its ports, and then holds it through TIME_WAIT.
-func awaitFreePorts(addresses ...string) {
-	deadline := time.Now().Add(2 * time.Minute)
-	for _, address := range addresses {
-		for ; address != "" && time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
-			l, err := net.Listen("tcp", address)
-			if err == nil {
-				l.Close()
-			}
-			if !errors.Is(err, syscall.EADDRINUSE) {
-				break
-			}
-		}
-	}
-}
-
 // Restart starts nodes that have ended, all at once, and waits until they are ready. It returns the
 // new process of the first.
 func (c *Cluster) Restart(ended ...*Node) *Node {
 	c.t.Helper()
-	for _, n := range ended {
-		awaitFreePorts(n.HTTP, n.Admin, n.Console)
-	}
 	for _, n := range ended {
 		c.Nodes[c.index(n.Name)] = Launch(c.t, n.Options)
 	}

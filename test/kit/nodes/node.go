@@ -106,6 +106,7 @@ func Launch(t testing.TB, o Options) *Node {
 	if len(o.Command) == 0 || slices.Contains(o.Command, built.Daemon) { // released versions have no console
 		arguments = slices.Insert(arguments, 1, "--console-listen=127.0.0.1:0")
 	}
+	arguments = append(arguments, reserveListeners(t, o.Data, arguments)...)
 	program := built.Daemon
 	if len(o.Command) > 0 {
 		program, arguments = o.Command[0], slices.Concat(o.Command[1:], arguments)
