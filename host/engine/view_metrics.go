@@ -17,7 +17,7 @@ var relayTraffic = []observe.Metric{
 	observe.MessagesTotal, observe.BatchesTotal, observe.BytesTotal, observe.MessagesPerBatch,
 }
 
-// labelViews gives the readings of private operators and relays the kind and name of their table or
+// labelViews labels the readings of private operators and relays with the kind and name of their table or
 // view, so that its series keep their labels when it is rebuilt. It removes the traffic within a view.
 // The readings are changed in place, and their labels must begin with domain, kind and name.
 func (t *topology) labelViews(readings []observe.Reading) []observe.Reading {

@@ -28,7 +28,8 @@ func (e *Engine) selectRows(
 	stmt, _ := parse.Statement(text)
 	parsed, ok := stmt.(*ast.QueryStatement)
 	if !ok {
-		return out, fault.New(fault.RequestUnsupported, "engine.Observe", domainRef(d.Name), "this node cannot parse the query", nil)
+		return out, fault.New(fault.RequestUnsupported, "engine.Observe", domainRef(d.Name),
+			"this node cannot parse the query", nil)
 	}
 	query, faults := graph.ViewQuery(parsed.Query)
 	if len(faults) > 0 {

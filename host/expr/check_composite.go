@@ -56,7 +56,8 @@ func (c *checker) member(x, name operand) operand {
 	text, _ := constantText(name.node)
 	i := x.typ.MemberIndex(string(text))
 	if i < 0 {
-		return c.report(name.span, fault.ExprType, "there is no member "+strconv.Quote(string(text)), "the type is "+x.typ.String())
+		return c.report(name.span, fault.ExprType, "there is no member "+strconv.Quote(string(text)),
+			"the type is "+x.typ.String())
 	}
 	x.optional = true
 	return c.compositeOperation("member", x.typ.Members[i].Type, structMember(i), x)

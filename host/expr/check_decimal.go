@@ -128,7 +128,7 @@ func (c *checker) commonDecimal(operands ...*operand) (_ types.Type, ok bool) {
 	return types.DecimalOf(min(whole+scale, decimal.MaxPrecision), scale), true
 }
 
-// unifyDecimals gives operands their common decimal type, and reports whether they have one.
+// unifyDecimals converts operands to their common decimal type, and reports whether they have one.
 func (c *checker) unifyDecimals(operands ...*operand) bool {
 	to, ok := c.commonDecimal(operands...)
 	for _, o := range operands {

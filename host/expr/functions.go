@@ -371,14 +371,17 @@ var table = []struct {
 			"dot([1, 2], [3, 4]) = 11"},
 		{"distance(a LIST<NUMBER>, b LIST<ITEM>) F64", reduceDistance.kernel,
 			"the Euclidean distance; `invalid_argument` if the lengths differ", "distance([0, 0], [3, 4]) = 5.0"},
-		{"list_of(a ANY, ...) LIST REQUIRED", nil, "a LIST of the arguments, which may be null", "count(list_of(4, nullif(5, 5))) = 2"},
+		{"list_of(a ANY, ...) LIST REQUIRED", nil,
+			"a LIST of the arguments, which may be null", "count(list_of(4, nullif(5, 5))) = 2"},
 	}},
 	{"Structs and maps", []row{
 		{"member(x OBJECT, name STRING) ITEM OPTIONAL", strict(mapValue),
 			"a member of a STRUCT, whose name must be a literal, or the value of a key of a MAP; null if the key is absent",
 			"is_null(member(CAST(NULL AS STRUCT(city STRING)), 'city'))"},
-		{"map_keys(m MAP) VEC<STRING>", strict(mapKeys), "the keys, in order", "is_null(map_keys(CAST(NULL AS MAP(STRING, I64))))"},
-		{"map_values(m MAP) LIST", strict(concatLists), "the values, in order", "is_null(map_values(CAST(NULL AS MAP(STRING, I64))))"},
+		{"map_keys(m MAP) VEC<STRING>", strict(mapKeys),
+			"the keys, in order", "is_null(map_keys(CAST(NULL AS MAP(STRING, I64))))"},
+		{"map_values(m MAP) LIST", strict(concatLists),
+			"the values, in order", "is_null(map_values(CAST(NULL AS MAP(STRING, I64))))"},
 	}},
 	{"Numbers", []row{
 		{
@@ -391,7 +394,8 @@ var table = []struct {
 		{"floor(x NUMBER) LIKE x", either(unchanged, floats(builtin.Floor)), "rounded down", "floor(-1.5) = -2.0"},
 		{"round(x NUMBER) LIKE x", either(unchanged, floats(math.Round)), "the nearest whole number, halves away from zero", "round(2.5) = 3.0"},
 		{"round(x NUMBER, places INTEGER) LIKE x", either(try2(builtin.RoundInteger), try2(builtin.RoundFloat)), "the stored binary value rounded to decimal places; -2 gives hundreds", "round(2.675, 2) = 2.67"},
-		{"round_even(x FLOAT) LIKE x", floats(math.RoundToEven), "the nearest whole number, halves to even", "round_even(2.5) = 2.0"},
+		{"round_even(x FLOAT) LIKE x", floats(math.RoundToEven),
+			"the nearest whole number, halves to even", "round_even(2.5) = 2.0"},
 		{"is_nan(x FLOAT) BOOL", map1(math.IsNaN), "whether x is NaN, which only input can contain", "NOT is_nan(1.5)"},
 		{"is_finite(x FLOAT) BOOL", map1(func(x float64) bool { return math.Abs(x) <= math.MaxFloat64 }), "whether x is neither NaN nor infinite", "is_finite(1.5)"},
 		{

@@ -236,7 +236,7 @@ func (n *node) requireViewKey(plan *Emitter, what string, key ...ast.Expr) {
 		"leave them out, or give the view another PRIMARY KEY")
 }
 
-// recordKey gives each record the view's key as a JSON object, unless VALUES has a key.
+// recordKey keys each record by the view's key as a JSON object, unless VALUES has a key.
 func (n *node) recordKey(def *ast.CreateEmitter, plan *Emitter) {
 	const column = "key"
 	if written := def.Sink.Values.Find(column); written != nil {

@@ -183,7 +183,8 @@ func (c *compiler) windowTable(table *ast.WindowTable, with *namedQueries) *scop
 // unnest repeats each row of s for the elements of a list, and returns the element.
 func (c *compiler) unnest(s *scope, list *value) *value {
 	if !list.typ.IsList() {
-		c.failIn(list, fault.SQLType, "UNNEST needs a list, not "+typeName(list.typ), "string_split(s, ',') makes one of a string")
+		c.failIn(list, fault.SQLType, "UNNEST needs a list, not "+typeName(list.typ),
+			"string_split(s, ',') makes one of a string")
 	}
 	item := c.newColumn("item", valueType{typ: list.typ.Item(), optional: list.is(types.List), sensitive: list.sensitive})
 	s.relation = c.newRelation(&unnesting{input: s.relation, list: list, item: item}, []*column{item}, s.relation)

@@ -34,7 +34,7 @@ type field struct {
 
 	// castTo is the type of the SQL column, if the table converts the decoded value.
 	castTo string
-	// textReason tells why a SQL column that resembles numbers or dates is a VARCHAR.
+	// textReason explains why a SQL column that resembles numbers or dates is a VARCHAR.
 	textReason string
 }
 

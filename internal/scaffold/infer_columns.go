@@ -63,7 +63,7 @@ func (t *Table) AddColumn(name string) bool {
 	return true
 }
 
-// TryNextType gives another type to a column that has only nulls. It reports false if there is no such
+// TryNextType assigns another type to a column that has only nulls. It reports false if there is no such
 // column, or if all types have been tried.
 func (t *Table) TryNextType(column string) bool {
 	next := map[string]string{"": "DOUBLE", "DOUBLE": sqlTimestamp, sqlTimestamp: "BOOLEAN"}

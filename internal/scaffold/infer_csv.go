@@ -11,7 +11,8 @@ import (
 )
 
 // looseFraction matches the numbers .5, 5. and +1.5, which the codec reads but does not write.
-var looseFraction = regexp.MustCompile(`^(?:[-+]?\.[0-9]+|[-+]?(?:0|[1-9][0-9]*)\.|\+(?:0|[1-9][0-9]*)\.[0-9]+)(?:[eE][-+]?[0-9]+)?$`)
+var looseFraction = regexp.MustCompile(
+	`^(?:[-+]?\.[0-9]+|[-+]?(?:0|[1-9][0-9]*)\.|\+(?:0|[1-9][0-9]*)\.[0-9]+)(?:[eE][-+]?[0-9]+)?$`)
 
 // addForSQL adds a value of row as the option TRIM reads it. Unlike a copy, a query needs the type of a
 // value more than its spelling.

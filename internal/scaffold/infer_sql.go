@@ -94,7 +94,10 @@ func (p *program) sqlCodec(format Format, name string) []string {
 		}
 	}
 	kind := "WIRE " + strings.ToUpper(string(format)) + " SCHEMA " + name
-	return []string{"CREATE " + kind + " " + wire, fmt.Sprintf("CREATE CODEC %s FROM %s TO SCHEMA %[1]s%[3]s", name, kind, clauses)}
+	return []string{
+		"CREATE " + kind + " " + wire,
+		fmt.Sprintf("CREATE CODEC %s FROM %s TO SCHEMA %[1]s%[3]s", name, kind, clauses),
+	}
 }
 
 // columnName returns the name of a field in SQL: its key in the file, if a query can spell that.

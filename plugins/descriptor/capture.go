@@ -9,7 +9,7 @@ type CaptureStatus struct {
 	Snapshots     []SnapshotProgress
 }
 
-// SnapshotProgress says how many of the existing rows of a table have been read.
+// SnapshotProgress reports how many of the existing rows of a table have been read.
 type SnapshotProgress struct {
 	Table string
 	State string

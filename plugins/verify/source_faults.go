@@ -72,7 +72,7 @@ func (s *source) checkIsolate(ctx context.Context) error {
 	return s.close(ctx)
 }
 
-// checkGap has records removed while the source is closed. The source may report that or refuse to go on.
+// checkGap has records removed while the source is closed. The source may report that or fail.
 // It is the last check, since it need not leave a source that works.
 func (s *source) checkGap(ctx context.Context) error {
 	if s.descriptor.Source.Polled {

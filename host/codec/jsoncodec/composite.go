@@ -86,7 +86,8 @@ func (d *decoder) optionalPart(p *part, b *builder.Builder, index, i int) int {
 func (d *decoder) nullPart(b *builder.Builder, index, i int) int {
 	d.nullBytes += b.ZeroSize()
 	if d.nullBytes > d.nullLimit {
-		return d.failNamed(codec.Size, i, index, "has too many null or absent members to hold in memory; declare a MAP or fewer members")
+		return d.failNamed(codec.Size, i, index,
+			"has too many null or absent members to hold in memory; declare a MAP or fewer members")
 	}
 	b.AppendNull()
 	return i

@@ -34,7 +34,10 @@ type encoder struct {
 func (p *Plan) NewEncoder() codec.Encoder { return p.newEncoder() }
 
 func (p *Plan) newEncoder() *encoder {
-	return &encoder{plan: p, payloads: column.NewPayloads(), written: make([]uint64, p.fields), members: make([]*encoder, p.fields)}
+	return &encoder{
+		plan: p, payloads: column.NewPayloads(),
+		written: make([]uint64, p.fields), members: make([]*encoder, p.fields),
+	}
 }
 
 // Encode implements [codec.Encoder].

@@ -148,7 +148,7 @@ func divide(a, b Value) (q, r Value) {
 	return q, r
 }
 
-// Rounding says which neighbor replaces a value that loses digits.
+// Rounding selects the neighbor that replaces a value that loses digits.
 type Rounding uint8
 
 // The rounding modes.

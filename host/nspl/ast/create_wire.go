@@ -53,7 +53,9 @@ var WireTypes = map[ident.Kind][]WireType{
 	ident.KindWireJSON: {WireInteger, WireNumber, WireBoolean, WireString, WireJSON, WireBytes, WireArray},
 	ident.KindWireCBOR: {WireInteger, WireNumber, WireBoolean, WireString, WireJSON, WireBytes, WireArray},
 	ident.KindWireCSV:  {WireInteger, WireNumber, WireBoolean, WireString, WireBytes},
-	ident.KindWireAvro: {WireInt, WireLong, WireFloat, WireDouble, WireBoolean, WireString, WireBytes, WireArray, WireRecord, WireMap},
+	ident.KindWireAvro: {
+		WireInt, WireLong, WireFloat, WireDouble, WireBoolean, WireString, WireBytes, WireArray, WireRecord, WireMap,
+	},
 }
 
 // CreateWire is `CREATE WIRE format SCHEMA name MODE mode [options] (fields)`. Kind is the format.

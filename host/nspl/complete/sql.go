@@ -52,7 +52,8 @@ func sqlWordAt(text string, start, cursor int) (w sqlWord, inSQL bool) {
 	w.quoted = len(w.prefix) < cursor-w.from
 	// A quote that was just opened seems to end at that of a later name.
 	whole := lex.After(text, last)
-	if end := whole.Span.End(); w.from < cursor && isSQLName(whole) && !strings.ContainsAny(text[cursor:max(cursor, end)], " ,\n") {
+	end := whole.Span.End()
+	if w.from < cursor && isSQLName(whole) && !strings.ContainsAny(text[cursor:max(cursor, end)], " ,\n") {
 		w.to = max(cursor, end)
 	}
 	last.Span = fault.Span{Offset: w.to}
@@ -181,7 +182,8 @@ func (s *scope) columnsOf(name ident.Name) (columns []string) {
 		}
 		return columns
 	}
-	for _, f := range append(s.declaredFields(ident.KindRelay, name, false), s.declaredFields(ident.KindHashMap, name, false)...) {
+	relayFields := s.declaredFields(ident.KindRelay, name, false)
+	for _, f := range append(relayFields, s.declaredFields(ident.KindHashMap, name, false)...) {
 		if f.Name.Name != ast.OpField && f.Name.Name != ast.CopyField {
 			columns = append(columns, cmp.Or(f.ExternalName, string(f.Name.Name)))
 		}

@@ -14,7 +14,8 @@ func (p *parser) anyStatement() ast.Statement {
 	case p.is("INSERT"):
 		p.unsupported("INSERT", "a table gets its rows from its source; to write a result, use CREATE VIEW and CREATE EMITTER")
 	case p.is("COPY"):
-		p.unsupported("COPY", "to write a result, use CREATE VIEW v AS .. and CREATE EMITTER e FROM v TO FILE 'out.csv' ENCODE CSV")
+		p.unsupported("COPY",
+			"to write a result, use CREATE VIEW v AS .. and CREATE EMITTER e FROM v TO FILE 'out.csv' ENCODE CSV")
 	case p.tok.InSQL():
 		return parseQuery(p, start)
 	}

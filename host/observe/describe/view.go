@@ -100,7 +100,7 @@ func relationHead(graph *model.Graph, ref ident.Ref) section {
 	}
 }
 
-// history says which rows a view covers. replays is the merged observation of its own ingestors.
+// history describes which rows a view covers. replays is the merged observation of its own ingestors.
 func history(compiled ast.Compiled, replays IngestorObservation) string {
 	switch {
 	case len(compiled.Missed) > 0:

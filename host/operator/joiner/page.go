@@ -47,7 +47,7 @@ type storedRow struct {
 	fields            []byte
 }
 
-// rowFormat says which words precede the fields of a side's rows. They have the order of these flags.
+// rowFormat lists the words that precede the fields of a side's rows. They have the order of these flags.
 type rowFormat struct{ matches, weight, eventTime bool }
 
 // add appends a row to a page.

@@ -121,7 +121,7 @@ func (t *topN) renumberCopies(s *stateful.Step, g *group, first, end int64) (com
 	}
 }
 
-// rerankPeers gives the peers of a group the rank first, or none if first equals end. It changes g only
+// rerankPeers sets the rank of a group's peers to first, or to none if first equals end. It changes g only
 // when it has reached the last one.
 func (t *topN) rerankPeers(s *stateful.Step, subkey []byte, g *group, first, end int64) (complete bool) {
 	p, from := &t.pass, subkey

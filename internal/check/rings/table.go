@@ -2,8 +2,9 @@
 
 package rings
 
-// ring gives the ring of host packages; the longest matching path counts, so a package below a listed one shares its ring. A package that
-// nothing here covers is in ring 3, the strictest place to be imported from.
+// ring maps host packages to their rings; the longest matching path counts, so a package below a
+// listed one shares its ring. A package that nothing here covers is in ring 3, the strictest place
+// to be imported from.
 var ring = map[string]int{
 	"host/kernel": 0, "host/wire": 0, "host/arrowipc": 0,
 	// Loops over bytes that know nothing of Nervix; the connector SDK uses them too.
@@ -181,8 +182,10 @@ var clientMay = []string{
 
 // impure are imports that a package of rings 0 to 2 must not have, with the reason.
 var impure = map[string]string{
-	"os": "files and environment", "os/exec": "processes", "os/signal": "signals", "io/ioutil": "files", "net": "sockets", "net/http": "sockets",
-	"syscall": "the operating system", "golang.org/x/sys": "the operating system", "sync": "locks: one owner calls a pure package",
+	"os": "files and environment", "os/exec": "processes", "os/signal": "signals", "io/ioutil": "files",
+	"net": "sockets", "net/http": "sockets",
+	"syscall": "the operating system", "golang.org/x/sys": "the operating system",
+	"sync":    "locks: one owner calls a pure package",
 	"context": "waiting", "math/rand": "global random", "math/rand/v2": "global random", "crypto/rand": "global random",
 	"testing/synctest": "tests only",
 }
@@ -203,7 +206,8 @@ var pureMay = map[string]string{
 
 // timeReads are the functions of package time that read or wait for the clock.
 var timeReads = map[string]bool{
-	"Now": true, "Since": true, "Until": true, "Sleep": true, "After": true, "AfterFunc": true, "Tick": true, "NewTimer": true, "NewTicker": true,
+	"Now": true, "Since": true, "Until": true, "Sleep": true, "After": true, "AfterFunc": true,
+	"Tick": true, "NewTimer": true, "NewTicker": true,
 }
 
 // timeMay excepts packages that are not part of a node, or that do not matter to the order of its events.

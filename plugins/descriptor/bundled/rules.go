@@ -174,7 +174,8 @@ func postgresRules() *descriptor.Rules {
 				"name one publication, in at most 63 bytes"),
 			{
 				Key: TableOption, When: all(set(TableOption)), Message: "TABLE needs a SQL table with a PRIMARY KEY",
-				Hint: "write CREATE TABLE name (columns, PRIMARY KEY (column)) FROM POSTGRES ...; an ingestor reads all published tables",
+				Hint: "write CREATE TABLE name (columns, PRIMARY KEY (column)) FROM POSTGRES ...; " +
+					"an ingestor reads all published tables",
 			},
 		},
 		Sink: []rule{
