@@ -25,7 +25,7 @@ import (
 	"github.com/nervix-go/nervix/host/wire/backupfmt"
 )
 
-// ErrBackup means that a backup or restore failed, or that an archive is invalid. [fault.CodeOf]
+// ErrBackup means that a backup or restore failed, or that an archive is invalid. [Code]
 // returns the reason.
 var ErrBackup = errors.New("backup or restore failed")
 

@@ -42,7 +42,7 @@ func (e *Error) Code() string {
 	if e.code != "" {
 		return string(e.code)
 	}
-	if code := fault.CodeOf(e.Cause); e.Kind == ErrUpload && code != "" {
+	if code := fault.CodeOf(e.Cause); code != "" && (e.Kind == ErrUpload || e.Kind == ErrBackup) {
 		return string(code)
 	}
 	return string(codeOfKind[e.Kind])

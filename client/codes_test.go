@@ -47,6 +47,15 @@ func TestRetryable(t *testing.T) {
 	}
 }
 
+func TestBackupAndUploadErrorsHaveTheCodeOfTheirCause(t *testing.T) {
+	cause := fault.Diagnostics{fault.At(fault.StagePlan, fault.DomainUnknown, fault.Span{}, "no such domain", "")}
+	for _, kind := range []error{ErrBackup, ErrUpload} {
+		if code := Code(failure(kind, "", cause)); code != "domain.unknown" || Retryable(code) {
+			t.Errorf("%v: got the code %q, want domain.unknown without a retry", kind, code)
+		}
+	}
+}
+
 func TestEveryGoroutineIsGuarded(t *testing.T) {
 	for _, start := range inSources(t, `\tgo .*|\.Go\(.*`) {
 		if !strings.Contains(strings.ToLower(start), "guard.run(") {

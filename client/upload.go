@@ -15,7 +15,7 @@ import (
 )
 
 // ErrUpload means that the directory cannot be uploaded or that the node rejected the upload.
-// [fault.CodeOf] returns the reason. Nothing was changed, but a version number may have been used
+// [Code] returns the reason. Nothing was changed, but a version number may have been used
 // up.
 var ErrUpload = errors.New("upload failed")
 
