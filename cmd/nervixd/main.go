@@ -69,7 +69,7 @@ func run(args []string) int {
 		}
 		return usage(err.Error())
 	})
-	root.SetArgs(args)
+	root.SetArgs(protectSQLComments(args))
 	env := &envflags.Binding{
 		Prefix: local.VariablePrefix, SplitLists: true,
 		Ignored: []string{"NERVIXD_FLAGS"}, // the systemd unit expands it

@@ -11,6 +11,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -78,6 +79,20 @@ func sqlCommand() *cobra.Command {
 	f.BoolVar(&o.csv, "csv", false, "print the rows of the query as CSV with a header")
 	f.BoolVar(&o.sampleAll, "sample-all", false, "infer the columns of quoted paths from all their rows")
 	return c
+}
+
+// protectSQLComments keeps a script that begins with a -- comment from being parsed as a flag, by
+// putting a space before it. Unlike a flag, it has several lines and white space before any =.
+func protectSQLComments(args []string) []string {
+	args = slices.Clone(args)
+	for i, arg := range args {
+		name, _, _ := strings.Cut(arg, "=")
+		isComment := strings.HasPrefix(arg, "--") && strings.Contains(arg, "\n") && strings.ContainsAny(name, " \n")
+		if args[0] == "sql" && isComment {
+			args[i] = " " + arg
+		}
+	}
+	return args
 }
 
 // script returns the statements that the command line gives.

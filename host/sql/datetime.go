@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"math"
 	"math/big"
-	"regexp"
 	"strings"
 	"time"
 	"unicode"
@@ -172,7 +171,7 @@ func (c *compiler) atTimeZone(t, zone *value) *value {
 		// `ts AT TIME ZONE a AT TIME ZONE b` is the idiom for a wall-clock time of a, as seen in b.
 		t = c.call("from_local", t.args...)
 	} else if t.local || t.date {
-		return c.call("from_local", t, zone).with(func(v *value) { v.local = false })
+		return c.fromLocal(t, zone)
 	}
 	local := c.call("to_local", t, zone)
 	local.op = opToLocal
@@ -180,8 +179,10 @@ func (c *compiler) atTimeZone(t, zone *value) *value {
 	return local
 }
 
-// withoutOffset matches the text of a wall-clock time.
-var withoutOffset = regexp.MustCompile(`^\s*\d+-\d+-\d+[\sT\d:.]*$`)
+// fromLocal returns the instant at which the clocks of a zone show t.
+func (c *compiler) fromLocal(t, zone *value) *value {
+	return c.call("from_local", t, zone).with(func(v *value) { v.local = false })
+}
 
 func (c *compiler) date(t *value) *value {
 	return c.apply("date_trunc('day', @1)", c.cast(t, datetimeType)).with(func(v *value) { v.date = true })
@@ -248,6 +249,17 @@ func timeBucket(c *compiler, args []*value) *value {
 		return c.apply("date_add('month', -(("+month+" % @2 + @2) % @2), date_trunc('month', @1))", t, c.intervalCount(width))
 	}
 	return c.apply("date_bin('nanosecond', @2, @1, to_datetime('2000-01-03'))", t, c.integer(c.duration(width, 1)))
+}
+
+// zonedTimeBucket is timeBucket in the calendar of a zone. Widths other than whole days or months are
+// elapsed time, so the hour that repeats when daylight saving ends has buckets of its own.
+func zonedTimeBucket(c *compiler, args []*value) *value {
+	width, t, zone := args[0], args[1], args[2]
+	if width.unit == months || c.duration(width, 1)%int64(day) == 0 {
+		return c.fromLocal(timeBucket(c, []*value{width, c.call("to_local", t, zone)}), zone)
+	}
+	origin := c.fromLocal(c.apply("to_datetime('2000-01-03')"), zone)
+	return c.apply("date_bin('nanosecond', @2, @1, @3)", t, c.intervalCount(width), origin)
 }
 
 // strftimeDirectives converts the directives of DuckDB that NSPL spells differently.

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -97,12 +96,12 @@ func (b *binder) explicitCast(e *ast.SQLExpr) *value {
 		result = b.cast(x, e.Type)
 	}
 	return result.with(func(v *value) {
-		if v.isUntyped() {
+		if v.isUntyped() || v.op == opToLocal {
 			v.op = ""
 		}
 		v.fallible = v.fallible || e.Text == "cast" && !x.readsNoColumn()
 		v.date = false
-		v.local = v.local || x.op == opString && v.is(types.Datetime) && withoutOffset.MatchString(x.text)
+		v.local = e.WithoutZone
 	})
 }
 

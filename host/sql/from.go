@@ -161,6 +161,7 @@ func (c *compiler) windowTable(table *ast.WindowTable, with *namedQueries) *scop
 	}
 
 	bound := w.time.valueType
+	bound.local = bound.local || bound.date
 	bound.date = false
 	w.start = c.newColumn("window_start", bound)
 	w.end = c.newColumn("window_end", bound)

@@ -115,6 +115,7 @@ var functions = []function{
 	{"date_add", "t*", asOperator("+")},
 	{"timestampadd dateadd", "uit", template("date_add(@1, @2, @3)")},
 	{"time_bucket", "*t", timeBucket},
+	{"time_bucket", "*ts", zonedTimeBucket},
 	{"timezone", "st", func(c *compiler, args []*value) *value { return c.atTimeZone(args[1], args[0]) }},
 	{"dayname", "t", template("format_datetime('%A', @1)")},
 	{"monthname", "t", template("format_datetime('%B', @1)")},
@@ -137,6 +138,13 @@ var functions = []function{
 		return c.call("parse_datetime", c.javaFormat(args[1]), args[0])
 	}},
 	{"to_timestamp_ltz", "ii", template("from_unix('nanosecond', @1 * CAST(round(pow(10, 9 - @2)) AS I64))")},
+	{"from_unixtime", "i", template("format_datetime('%F %T', from_unix('second', @1))")},
+	{"from_unixtime", "is", func(c *compiler, args []*value) *value {
+		return c.apply("format_datetime(@2, from_unix('second', @1))", args[0], c.javaFormat(args[1]))
+	}},
+	{"unix_timestamp", "*", func(c *compiler, args []*value) *value {
+		return c.apply("to_unix('second', @1)", c.cast(args[0], datetimeType))
+	}},
 	{"date_format", "ts", func(c *compiler, args []*value) *value {
 		return c.call("format_datetime", c.javaFormat(args[1]), args[0])
 	}},

@@ -168,7 +168,7 @@ func (c *compiler) apply(template string, args ...*value) *value {
 	for _, arg := range args {
 		v.volatile = v.volatile || arg.volatile
 		v.fallible = v.fallible || arg.fallible
-		v.local = v.local && (arg.local || !isTime(arg))
+		v.local = v.local && (arg.local || arg.date || !isTime(arg))
 	}
 	return c.intern(v)
 }

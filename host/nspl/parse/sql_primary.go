@@ -127,9 +127,11 @@ func (p *parser) sqlCast(start int, function string, x *ast.SQLExpr) *ast.SQLExp
 		return p.asInterval(x)
 	}
 	date := p.is("DATE")
+	withoutZone := p.atTimestampWithoutZone()
 	target := p.sqlType()
 	x = p.sqlNode(start, ast.SQLCast, function, x)
 	x.Type = target
+	x.WithoutZone = withoutZone && target.IsScalar()
 	if date && target.IsScalar() {
 		return p.sqlNode(start, ast.SQLCall, "date", x)
 	}

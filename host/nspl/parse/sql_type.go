@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/lex"
 )
 
 // columnTypes are the names of types that SQL has besides those of casts in NSPL.
@@ -41,6 +42,17 @@ func sqlScalar(word string) (types.Scalar, bool) {
 func (p *parser) atTypeName() bool {
 	_, ok := sqlScalar(p.keyword())
 	return ok || p.tok.IsWord("DECIMAL", "NUMERIC", "TIME")
+}
+
+// atTimestampWithoutZone reports whether the type at the current token is one of wall-clock times.
+func (p *parser) atTimestampWithoutZone() bool {
+	next := p.peek()
+	if next.IsSign("(") {
+		for range 3 { // the precision and its parentheses
+			next = lex.After(p.src, next)
+		}
+	}
+	return p.tok.IsWord("TIMESTAMP", "TIMESTAMP_NS", "DATETIME") && !next.IsWord("WITH")
 }
 
 // sqlType parses the type of a column or the target of a cast.

@@ -76,7 +76,11 @@ FROM a;
 -- append-only
 SELECT t, t AT TIME ZONE 'UTC' AT TIME ZONE 'America/New_York', t AT TIME ZONE 'Europe/Berlin' AT TIME ZONE 'UTC',
   epoch(TIMESTAMP '2026-07-01 12:00:00' AT TIME ZONE 'Europe/Berlin'),
-  epoch(strptime('3/4/2023 5:06', '%m/%d/%Y %H:%M') AT TIME ZONE 'Asia/Tokyo')
+  epoch(strptime('3/4/2023 5:06', '%m/%d/%Y %H:%M') AT TIME ZONE 'Asia/Tokyo'),
+  epoch(t::VARCHAR::TIMESTAMP AT TIME ZONE 'Asia/Tokyo'), epoch((t::DATE + INTERVAL 9 HOUR) AT TIME ZONE 'Asia/Tokyo'),
+  TIMESTAMP WITH TIME ZONE '2026-07-01 12:00:00' AT TIME ZONE 'Europe/Berlin',
+  epoch(time_bucket(INTERVAL 1 DAY, t::TIMESTAMPTZ, 'Europe/Berlin')),
+  epoch(time_bucket(INTERVAL 5 HOUR, t::TIMESTAMPTZ, 'Asia/Kathmandu'))
 FROM a;
 -- updating
 SELECT k, n - total FROM (SELECT *, 1 AS one FROM a) JOIN (SELECT sum(n) AS total, 1 AS one FROM b) USING (one);
