@@ -2,7 +2,11 @@
 
 package keyed
 
-import "math"
+import (
+	"math"
+
+	"github.com/nervix-go/nervix/internal/simd"
+)
 
 const (
 	chunkBits  = 16
@@ -21,7 +25,7 @@ func (r ref) offset() int   { return int(r & (chunkBytes - 1)) }
 
 type chunk struct {
 	data []byte // nil if the chunk number is unused
-	// Records below sealed have been committed and are immutable, except for flagDead.
+	// Records below sealed have been committed. They change only through arena.kill and arena.rewrite.
 	sealed int
 	live   int // bytes of indexed records other than tombstones
 	tombs  int // number of indexed tombstones
@@ -59,11 +63,26 @@ type arena struct {
 	due    int64 // at most the least due of all chunks
 	// allocated is the size of all chunks so far, including released ones.
 	allocated int64
+	// rewritten lists the records with flagRewritten, and rewrittenBytes is their size.
+	rewritten      []ref
+	rewrittenBytes int
 }
 
 func (a *arena) record(r ref) []byte { return a.chunks[r.chunk()].data[r.offset():] }
 
 func (a *arena) isDirty(r ref) bool { return r.offset() >= a.chunks[r.chunk()].sealed }
+
+// rewrite adds a committed record to the next delta, so that its value may be changed in place.
+func (a *arena) rewrite(r ref, size int) {
+	if rec := a.record(r); rec[0]&flagRewritten == 0 {
+		rec[0] |= flagRewritten
+		a.rewritten = append(a.rewritten, r)
+		a.rewrittenBytes += size
+	}
+}
+
+// changed reports whether there are records for the next delta.
+func (a *arena) changed() bool { return len(a.dirty) > 0 || len(a.rewritten) > 0 }
 
 // add appends a record, and returns its value for the caller to fill.
 func (a *arena) add(to tail, flags byte, key []byte, valueLen int) (ref, []byte) {
@@ -182,7 +201,7 @@ func (a *arena) release(n uint32, reuse bool) {
 // record can overtake the tombstone, or be overtaken, so the tombstones of all chunks come first.
 func (a *arena) seal(number uint64, encode bool) (delta []byte) {
 	if encode {
-		size := 1
+		size := 1 + a.rewrittenBytes
 		for _, n := range a.dirty {
 			size += len(a.chunks[n].data) - a.chunks[n].sealed
 		}
@@ -199,6 +218,27 @@ func (a *arena) seal(number uint64, encode bool) (delta []byte) {
 		a.noteIfSparse(n)
 	}
 	a.dirty = a.dirty[:0]
+	return a.sealRewritten(delta, number)
+}
+
+// sealRewritten commits the rewritten records, and appends them to delta unless that is nil. A dead one
+// has been replaced by a dirty record. A live one is the only record of its key in this delta.
+func (a *arena) sealRewritten(delta []byte, number uint64) []byte {
+	const prefetchDistance = 8
+	for i, r := range a.rewritten {
+		if i+prefetchDistance < len(a.rewritten) {
+			ahead := a.record(a.rewritten[i+prefetchDistance])
+			simd.Prefetch(ahead[:min(len(ahead), cacheLine+1)])
+		}
+		rec := a.record(r)
+		rec[0] &^= flagRewritten | flagFresh
+		if rec[0]&flagDead == 0 && delta != nil {
+			_, _, size := splitRecord(rec)
+			delta = append(delta, rec[:size]...)
+		}
+		a.chunks[r.chunk()].delta = number
+	}
+	a.rewritten, a.rewrittenBytes = a.rewritten[:0], 0
 	return delta
 }
 

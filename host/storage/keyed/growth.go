@@ -36,7 +36,7 @@ func (s *Tables) UpdateCommitLimit() {
 
 // CommitDue reports whether the lane has allocated so much since the last commit that it should commit
 // before it continues. It is cheap.
-func (s *Tables) CommitDue() bool { return s.arena.allocated >= s.growth.limit }
+func (s *Tables) CommitDue() bool { return s.arena.allocated+int64(s.arena.rewrittenBytes) >= s.growth.limit }
 
 // Growth returns by how many bytes the records in memory have grown since the last commit.
 func (s *Tables) Growth() int64 { return s.arena.bytes - s.growth.base }

@@ -66,7 +66,7 @@ func (s *Tables) InsertAt(l *KeyList, i int, value []byte) (old []byte, created 
 func (s *Tables) UpdateAt(l *KeyList, i int) (value []byte, ok bool) {
 	var p place
 	s.lookUpAt(&p, l, i)
-	if !p.found || s.arena.isDirty(p.ref) {
+	if !p.found || s.editInPlace(&p, l.table) {
 		return p.value, p.found
 	}
 	value = s.write(&p, l.table, len(p.value))

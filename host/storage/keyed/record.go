@@ -22,6 +22,8 @@ const (
 	flagDead
 	// flagPending marks a dead tombstone that still belongs in the next delta. It occurs only in memory.
 	flagPending
+	// flagRewritten marks a committed record whose value has been changed in place. It occurs only in memory.
+	flagRewritten
 
 	storedFlags = flagDeleted | flagFresh
 )

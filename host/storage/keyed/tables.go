@@ -194,10 +194,23 @@ func (s *Tables) freshFlag(p *place) byte {
 	}
 }
 
+// editInPlace reports whether the existing value at p may be modified, and if so includes it in the next
+// delta. Spilling and expiry go by the age of chunks, so there a changed record must move to a new one.
+func (s *Tables) editInPlace(p *place, t Table) bool {
+	if s.arena.isDirty(p.ref) {
+		return true
+	}
+	if s.spill.active || s.traits[t].expiring {
+		return false
+	}
+	s.arena.rewrite(p.ref, recordSize(len(p.key), len(p.value)))
+	return true
+}
+
 // write returns the value at p for modification. It has the given size, and unspecified content unless
 // it is the old one.
 func (s *Tables) write(p *place, t Table, size int) []byte {
-	if p.found && len(p.value) == size && s.arena.isDirty(p.ref) {
+	if p.found && len(p.value) == size && s.editInPlace(p, t) {
 		return p.value
 	}
 	tr := &s.traits[t]
@@ -255,7 +268,7 @@ func (s *Tables) Update(b Branch, t Table, subkey []byte, size int) (value []byt
 		clear(value)
 		return value, true
 	}
-	if s.arena.isDirty(p.ref) {
+	if s.editInPlace(&p, t) {
 		return p.value, false
 	}
 	value = s.write(&p, t, len(p.value))
@@ -333,7 +346,7 @@ func (s *Tables) Commit(done func(error)) bool {
 		done(s.err)
 		return true
 	}
-	log, changed := s.config.Log, len(s.arena.dirty) > 0
+	log, changed := s.config.Log, s.arena.changed()
 	var delta []byte
 	if changed {
 		s.deltas++
