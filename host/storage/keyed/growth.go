@@ -38,5 +38,6 @@ func (s *Tables) UpdateCommitLimit() {
 // before it continues. It is cheap.
 func (s *Tables) CommitDue() bool { return s.arena.allocated+int64(s.arena.rewrittenBytes) >= s.growth.limit }
 
-// Growth returns by how many bytes the records in memory have grown since the last commit.
-func (s *Tables) Growth() int64 { return s.arena.bytes - s.growth.base }
+// Growth returns by how many bytes the records in memory have grown since the last commit. A record that
+// was changed in place counts too, because the commit copies it.
+func (s *Tables) Growth() int64 { return s.arena.bytes - s.growth.base + int64(s.arena.rewrittenBytes) }
