@@ -111,7 +111,7 @@ var plans = []struct {
 	{query: "SELECT total FROM totals", operators: "AGGREGATOR, RESULT TABLE", key: "total _copy", unbounded: true},
 	{query: "SELECT k, k AS j FROM a GROUP BY k, n", operators: "AGGREGATOR, RESULT TABLE", key: "k j _copy", unbounded: true},
 	{query: "SELECT DISTINCT pin FROM a", operators: "RESULT TABLE", key: "pin", unbounded: true,
-		has: "bucket I64 SENSITIVE"},
+		has: "_group I64 SENSITIVE"},
 	{query: "SELECT k FROM a ORDER BY n LIMIT 3", operators: "RANKER, RESULT TABLE", key: "k _copy", lacks: "input._1"},
 	{query: "SELECT k, count(*) FROM a WHERE t >= now() - INTERVAL 1 SECOND GROUP BY k",
 		operators: "EXPIRER, AGGREGATOR, RESULT TABLE", key: "k", has: "'nanosecond', 1000000001,"},

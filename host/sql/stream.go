@@ -181,7 +181,7 @@ func (c *compiler) partitionBy(s *stream, r *record, keys []*value) partitioning
 // bucketBranch generates a branch for the hashes of keys.
 func (c *compiler) bucketBranch(keys []*value) ident.Name {
 	bucket := &value{valueType: valueType{typ: integerType, sensitive: slices.ContainsFunc(keys, isSensitive)}}
-	return c.branch([]field{{name: "bucket", value: bucket}})
+	return c.branch([]field{{name: ast.GroupKeyField, value: bucket}})
 }
 
 func isSensitive(v *value) bool { return v.sensitive }
@@ -200,7 +200,7 @@ func (c *compiler) buckets(branch ident.Name, r *record, keys []*value) partitio
 	if slices.Contains(columns, nil) {
 		columns = nil
 	}
-	return partitioning{branch: branch, assignments: "bucket = " + hash, keys: columns}
+	return partitioning{branch: branch, assignments: assignment(ast.GroupKeyField, hash), keys: columns}
 }
 
 // send applies the conditions of s and writes a record to a new relay.

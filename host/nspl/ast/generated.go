@@ -75,6 +75,10 @@ func IsGenerated(def Definition) bool { return OwnerOf(def) != Object{} }
 // have the name of their owner are not.
 func IsPrivate(def Definition) bool { return IsGenerated(def) && OwnerOf(def).Name != def.DefName() }
 
-// LocalKeyField is the only key field of a generated branch in which rows stay in their subtask. The
-// reingestor chooses its value.
-const LocalKeyField ident.Name = "_local"
+// If one of these is the only key field of a generated branch, the reingestor replaces its value.
+const (
+	// GroupKeyField is set to a hash, whose low byte selects the key group of the row.
+	GroupKeyField ident.Name = "_group"
+	// LocalKeyField keeps the row in its subtask.
+	LocalKeyField ident.Name = "_local"
+)

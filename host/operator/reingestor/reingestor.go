@@ -17,9 +17,8 @@ type Reingestor struct{ *runtime.Base }
 type exit struct {
 	outlet *runtime.Outlet
 	faults *runtime.Faults
-	// localKey replaces the computed key if isLocal is set.
-	localKey int64
-	isLocal  bool
+	// groupKeys is nil unless the computed keys are replaced.
+	groupKeys *groupKeys
 }
 
 // New builds a reingestor without inputs attached.
@@ -36,7 +35,7 @@ func (r *Reingestor) Open(l *lanes.Lane, b *runtime.Branch) {
 		exits[i].faults = r.NewFaults(i, l, b)
 		if to := plan.Relay.Branch; plan.Key != nil {
 			exits[i].outlet = runtime.NewKeyedOutlet(r.Routes[i], to, r.Lanes, l, b, alive)
-			exits[i].localKey, exits[i].isLocal = r.localKey(to)
+			exits[i].groupKeys = r.newGroupKeys(to)
 		} else {
 			exits[i].outlet = runtime.NewOutlet(r.Routes[i], l, b, alive)
 		}
@@ -73,8 +72,8 @@ func (r *Reingestor) send(l *lanes.Lane, w *runtime.Workbench, work *runtime.Pas
 		}
 		piece, lin := work.Piece(w, r.Routes[route], keyed)
 		keys := w.Key.Columns
-		if x.isLocal {
-			keys = repeated(x.localKey, work.In.Rows())
+		if x.groupKeys != nil && piece.Len() > 0 {
+			keys = x.groupKeys.replace(keys[0])
 		}
 		x.outlet.AddRekeyed(l, piece, keys, lin, work.Now)
 		return

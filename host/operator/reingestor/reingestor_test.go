@@ -30,7 +30,7 @@ CREATE RELAY rows SCHEMA row BRANCHED BY by_a CAPACITY 4;
 CREATE RELAY kept SCHEMA row BRANCHED BY by_a;
 CREATE RELAY moved SCHEMA row BRANCHED BY by_b;
 CREATE RELAY plain SCHEMA row UNBRANCHED;
-CREATE REINGESTOR r FROM `
+`
 
 const (
 	slow    = " FLUSH EACH 1s MAX BATCH SIZE 1MiB ON MESSAGE ERROR "
@@ -40,8 +40,13 @@ const (
 var errTest = errors.New("the test says so")
 
 func run(t *testing.T, text string, use func(*testing.T, *nodetest.World, *Reingestor)) {
+	runWith(t, "", text, use)
+}
+
+// runWith is run with further definitions before the reingestor.
+func runWith(t *testing.T, definitions, text string, use func(*testing.T, *nodetest.World, *Reingestor)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := nodetest.New(t, graph+text, 4)
+		w := nodetest.New(t, graph+definitions+"CREATE REINGESTOR r FROM "+text, 4)
 		defer w.Close()
 		s := runtime.Setup{Plan: w.Graph.Nodes[0], Clock: w.Clock, Lanes: w.Exec, Benches: w.Benches, Alloc: w.Heap, Log: w.Log}
 		s.Targets = w.Targets(s.Plan)
