@@ -42,6 +42,7 @@ func Spec(plan *model.ResultTable) stateful.Spec {
 	spec := stateful.RelationalSpec(&plan.Relational, func() stateful.Machine { return newMachine(plan) })
 	spec.OrderedChanges = plan.Updating()
 	spec.StartsBeforeRows = plan.Distinct
+	spec.MostlyCold = plan.Distinct
 	spec.UniqueKeys = !plan.Multiset && len(plan.Key) < plan.Rows.Values.Len()
 	return spec
 }
