@@ -48,7 +48,9 @@ TEST_JOBS ?= $(shell expr $$(nproc) + 2)
 GOTESTSUM = $(GO) tool -modfile=tools/go.mod gotestsum
 TEST = RAPID_SEED=$(RAPID_SEED) NERVIX_PROGRAMS="$(abspath $(BIN))" $(GOTESTSUM) --format standard-quiet \
        --hide-summary skipped --jsonfile $(BIN)/test-times/$@.json -- -vet=off -count=1 -p $(TEST_JOBS)
-PROGRAM_TESTS = $(sort $(patsubst %/,%,$(dir $(wildcard ./test/*/*/*_test.go))))
+# The longest packages start first, so that they do not run alone at the end.
+LONG_TESTS = ./test/state/week ./test/state/lifecycle
+PROGRAM_TESTS = $(LONG_TESTS) $(filter-out $(LONG_TESTS),$(sort $(patsubst %/,%,$(dir $(wildcard ./test/*/*/*_test.go)))))
 
 # The quick suite: every package, without the tests that skip under -short. It needs Go and gcc.
 PACKAGES ?= ./...
@@ -69,9 +71,10 @@ SEQUENTIAL = \
     storage/expiry storage/keyed/... wire/...) \
   $(addprefix ./host/, expr expr/builtin expr/calendar expr/loop expr/scan model/... sql) \
   $(addprefix ./host/flow/, branch exactlyonce origin relay/remote/channel) \
-  $(addprefix ./host/kernel/, archive backoff fault ident lineage secret sorted types vtime) \
-  $(addprefix ./host/operator/, correlator reorderer wasmproc/outputs window) \
+  $(addprefix ./host/kernel/, archive backoff decimal fault ident lineage secret sorted types vtime) \
+  $(addprefix ./host/operator/, correlator joiner ranker reorderer resulttable wasmproc/outputs window) \
   $(addprefix ./internal/, casefile check/... desired refgen scaffold simd soak) \
+  $(addprefix ./connectors/file/fileconn/, pack unpack) \
   ./bench/formats ./client/report ./plugins/descriptor/... ./plugins/fileroot ./plugins/textstream ./wasm/protocol/...
 # `go test` would also compile the packages without tests, and all that they import.
 RACE_TESTS = $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | \
