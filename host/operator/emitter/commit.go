@@ -34,9 +34,11 @@ func (e *Emitter) stage(l *lanes.Lane) {
 	if e.once != nil {
 		e.once.machine.Staged()
 	}
-	c.due = c.due || c.forced || cadence.Each == 0 || runtime.Tight(e.config.Alloc) ||
+	c.due = c.due || c.forced || cadence.Each == 0 && !e.extendsFile() || runtime.Tight(e.config.Alloc) ||
 		cadence.MaxBytes > 0 && c.staged.bytes >= cadence.MaxBytes
-	if !c.due && first {
+	if !c.due && cadence.Each == 0 {
+		l.Arm(&c.stallCheck, maxBacklogGap, lanes.Func(e.commitNow))
+	} else if !c.due && first {
 		snapshot, err := e.Clock.Snapshot()
 		if c.due = err != nil; !c.due {
 			c.deadline.Arm(l, model.Flush{Each: cadence.Each}, e.Clock, snapshot.Now)
@@ -48,6 +50,23 @@ func (e *Emitter) stage(l *lanes.Lane) {
 	} else {
 		e.park(l, false)
 	}
+}
+
+// maxBacklogGap is how long a file that is being extended waits for the next flush.
+const maxBacklogGap = 50 * time.Millisecond
+
+// extendsFile reports whether a Parquet sink without a cadence waits for more rows of a backlog, instead of
+// writing a small file for each flush. The window of each source bounds that wait.
+func (e *Emitter) extendsFile() bool {
+	if e.plan.Codec == nil || !e.plan.Codec.Columnar || !e.plan.Flush.Immediate || e.once != nil {
+		return false
+	}
+	for _, c := range e.commit.staged.batches {
+		if !c.lineage.MayDefer() {
+			return false
+		}
+	}
+	return true
 }
 
 // watchForStall commits early once a source of the staged rows waits for their acknowledgement. Otherwise

@@ -108,7 +108,7 @@ func (f *fake) run(t *testing.T, text string, use func(b *bench)) {
 	t.Helper()
 	runWith(t, text, func(b *bench) connector.Sinks {
 		var connectors []sdk.Connector
-		for _, d := range bundled.Drivers() {
+		for _, d := range slices.Concat(bundled.Drivers(), bundled.Lake()) {
 			connectors = append(connectors, sdk.Connector{Descriptor: d, Sink: func() sdk.Sink {
 				if f.commit != nil {
 					return fakeStager{&fakeSink{fake: f}}

@@ -82,3 +82,27 @@ func TestSlowFlushLengthensTheNextWait(t *testing.T) {
 		}
 	})
 }
+
+func TestBacklogExtendsAParquetFile(t *testing.T) {
+	f := &fake{commit: func(int) error { return nil }}
+	f.run(t, base+"CREATE EMITTER sink FROM readings TO FILE 'out' ENCODE PARQUET", func(b *bench) {
+		put := func(backlog bool) *nodetest.Fate {
+			fate := b.put(rows("a")...)
+			fate.SetBacklog(backlog)
+			b.pass(30 * time.Millisecond)
+			return fate
+		}
+		put(false).Want(b.T, true)
+
+		first := put(true)
+		put(true)
+		first.Want(b.T, false)
+		b.pass(30 * time.Millisecond) // no further flush follows
+		first.Want(b.T, true)
+
+		first = put(true)
+		first.SetBacklog(false) // its window is nearly full
+		put(true)
+		first.Want(b.T, true)
+	})
+}

@@ -98,8 +98,8 @@ func (c *credit) burstRows() int {
 }
 
 // hasRoom reports whether rows flow at a high rate, and the window could take many more than are in flight.
-func (c *credit) hasRoom(inFlight int64) bool {
-	return c.burstRows() == maxBurstRows && 3*inFlight < 2*c.rows.target
+func (c *credit) hasRoom(inFlight, window int64) bool {
+	return c.burstRows() == maxBurstRows && 3*inFlight < 2*window
 }
 
 // load describes an instance that has taken up a batch.

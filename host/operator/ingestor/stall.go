@@ -59,5 +59,9 @@ func (i *instance) observeStall() {
 	rowsFull := i.plan.Codec.Columnar && payloads+s.surplus+groupRows > max(i.rowCredit(), i.credit.maxRows)
 	s.stalled.Store(payloads >= i.rowCredit() || rowsFull)
 	backlog := i.burst.behind && (len(i.queue) > 0 || !i.tracking.ended)
-	s.mayDefer.Store(backlog && i.credit.hasRoom(payloads+s.surplus))
+	window := i.credit.rows.target
+	if i.plan.Codec.Columnar {
+		window = i.credit.maxRows
+	}
+	s.mayDefer.Store(backlog && i.credit.hasRoom(payloads+s.surplus, window))
 }

@@ -210,6 +210,7 @@ type Fate struct {
 	settled  bool
 	admitted bool
 	stalled  bool
+	backlog  bool
 	reports  int
 	released []*ack.Part
 	window   *ack.Window // made by the first Unresolved
@@ -227,6 +228,20 @@ func (f *Fate) Stalled() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.stalled
+}
+
+// SetBacklog sets whether the batch's source appears to read a backlog, with room for more rows.
+func (f *Fate) SetBacklog(backlog bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.backlog = backlog
+}
+
+// MayDefer implements lineage.Deferrer.
+func (f *Fate) MayDefer() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.backlog
 }
 
 // BlockSettled implements ack.Owner.
