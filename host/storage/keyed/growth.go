@@ -36,7 +36,9 @@ func (s *Tables) UpdateCommitLimit() {
 
 // CommitDue reports whether the lane has allocated so much since the last commit that it should commit
 // before it continues. It is cheap.
-func (s *Tables) CommitDue() bool { return s.arena.allocated+int64(s.arena.rewrittenBytes) >= s.growth.limit }
+func (s *Tables) CommitDue() bool {
+	return s.arena.allocated+int64(s.arena.rewrittenBytes) >= s.growth.limit
+}
 
 // Growth returns by how many bytes the records in memory have grown since the last commit. A record that
 // was changed in place counts too, because the commit copies it.

@@ -54,9 +54,9 @@ func (s *Tables) allowance() int64 {
 	return allowed
 }
 
-// workingSet limits the memory of a state with Expiring tables, most of whose entries are never read
-// again. The limit grows while more than one in reloadWeight of the spilled bytes is read back, and
-// shrinks otherwise. The zero value sets no limit.
+// workingSet limits the memory of a state that is MostlyCold or has Expiring tables. The limit grows
+// while more than one in reloadWeight of the spilled bytes is read back, and shrinks otherwise. The
+// zero value sets no limit.
 type workingSet struct{ base, extra int64 }
 
 const (

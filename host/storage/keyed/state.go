@@ -7,11 +7,12 @@
 // # Structure
 //
 // Everything is an entry with a key of the form group, branch, table, subkey: also timers and the
-// branches themselves. Entries are records in append-only chunks of bytes, found through one hash
+// branches themselves. Entries are records in chunks of bytes, found through one hash
 // index. From the first scan of a table on, its keys are also kept in a sorted set per group.
 //
-// The first change to an entry after a commit appends a copy of its record, and later ones modify
-// that copy. The records appended since the last commit therefore are the next delta.
+// The next delta consists of the records that were appended or rewritten since the last commit. A
+// value that keeps its size is rewritten in place. While spilling, and in Expiring tables, the first
+// change after a commit appends a copy of the record instead, and later changes modify that copy.
 //
 // # Spilling
 //
