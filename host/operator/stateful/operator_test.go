@@ -297,14 +297,19 @@ func (f fate) BlockSettled(b *ack.Block) { f <- statefultest.FailedMembers(b) }
 
 func (m *manual) feed(rows ...statefultest.Row) fate {
 	f := make(fate, 1)
+	m.offer(f, rows)
+	m.wait(time.Millisecond)
+	return f
+}
+
+func (m *manual) offer(owner ack.Owner, rows []statefultest.Row) {
 	for i := range rows {
 		rows[i] = from(&m.writer, m.next, rows[i])
 		m.next++
 	}
-	bundles := statefultest.Bundles(m.world, m.exec, m.world.Graph.Relay("r0"), rows, func([]int) ack.Owner { return f })
+	relay := m.world.Graph.Relay("r0")
+	bundles := statefultest.Bundles(m.world, m.exec, relay, rows, func([]int) ack.Owner { return owner })
 	m.op.Node().Input(0).Offer(bundles[0], 0)
-	m.wait(time.Millisecond)
-	return f
 }
 
 func (m *manual) take(want ...string) *batch.Batch {
