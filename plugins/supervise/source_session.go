@@ -293,7 +293,8 @@ func (s *sourceSession) reject(epoch uint64, position []byte) {
 	ctx, cancel := osclock.WithTimeout(s.life, callTimeout)
 	defer cancel()
 	s.link.expectAgain(s.channel)
-	if _, err := s.link.control.Reject(ctx, &pluginv1.RejectRequest{Channel: s.channel, Position: position}); err != nil {
+	_, err := s.link.control.Reject(ctx, &pluginv1.RejectRequest{Channel: s.channel, Position: position})
+	if err != nil && s.life.Err() == nil { // closing the session cancels the request
 		_ = s.closeChannel(s.life)
 		s.lose("could not request redelivery: " + err.Error())
 		s.retry()
