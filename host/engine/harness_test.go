@@ -82,7 +82,8 @@ type node struct {
 	heap  *nodetest.Heap
 	at    ident.Revision
 
-	laneCount int
+	laneCount   int
+	keyedMemory int64
 }
 
 const self = ident.Node(1)
@@ -104,7 +105,7 @@ func startOn(t *testing.T, laneCount int) *node {
 
 func (n *node) open() {
 	n.t.Helper()
-	store, err := state.Open("data/state", state.Options{Node: self, FS: n.fs})
+	store, err := state.Open("data/state", state.Options{Node: self, FS: n.fs, KeyedMemory: n.keyedMemory})
 	if err != nil {
 		n.t.Fatal(err)
 	}

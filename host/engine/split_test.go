@@ -222,6 +222,63 @@ func TestStopDrainsAllNodes(t *testing.T) {
 	})
 }
 
+func TestStopDoesNotWaitForRowsThatLackState(t *testing.T) {
+	bubble(t, func(n *node) {
+		n.source("rates")
+		src := n.run(pricing, item("a", 1))
+		began := time.Now()
+		n.stopDomain()
+		if took := time.Since(began); took >= stopDrain || len(src.Acks()) > 0 {
+			t.Errorf("STOP took %v of virtual time and acknowledged %v\n%s", took, src.Acks(), n.logs)
+		}
+	})
+}
+
+// Each node reports the rows that it has sent until their sink confirms them, whichever responds last.
+func TestProbeCoversLinksAndAllOwners(t *testing.T) {
+	onThreeNodes(t, func(c *trio) {
+		c.sink.Respond = silent
+		c.source("probes", bedRows(100, 1)...)
+		// Node 3 has no links, so only its missing response shows that it is cut off.
+		unused := "CREATE RELAY unused SCHEMA reading UNBRANCHED;"
+		c.spread(short+unused, places{"watch": {2}, "outs": {2}, "unused": {3}})
+		pass(time.Second)
+		middle := c.engines[2].executionsIn(runOf(c.domain()))[0]
+		status := middle.flushAndProbe(true)
+		status.add(drainStatus{})
+		if !status.Unresolved || middle.probeOwners(c.t.Context()).Cut {
+			t.Errorf("with an unconfirmed row: %+v", status)
+		}
+		c.mesh.Cut(3)
+		if status := middle.probeOwners(c.t.Context()); !status.Cut {
+			t.Errorf("without a response: %+v", status)
+		}
+	})
+}
+
+func TestProbeFindsRowsThatWaitInARelayOrLink(t *testing.T) {
+	onThreeNodes(t, func(c *trio) {
+		c.sink.Shut = true
+		src := c.source("probes")
+		c.spread(short, places{"outs": {2}, "sink": {3}})
+		relayOnly := c.engines[2].executionsIn(runOf(c.domain()))[0]
+		// Backpressure fills the link to the sink first, and then the relay.
+		var inLink bool
+		for n := 100; !relayOnly.flushAndProbe(false).Moving; n++ {
+			if n == 1000 {
+				t.Fatal("no row was found in the relay")
+			}
+			inLink = relayOnly.flushAndProbe(true).Moving
+			src.Add(bedRows(n, 1)...)
+			pass(10 * time.Millisecond)
+		}
+		if !inLink {
+			t.Error("no row was found in the link")
+		}
+		c.sink.Open()
+	})
+}
+
 func TestLiveChangesOverSeveralNodes(t *testing.T) {
 	onThreeNodes(t, func(c *trio) {
 		src := c.source("probes")
@@ -327,8 +384,12 @@ func TestMaterializedStateIsReadFromAnotherNode(t *testing.T) {
 		rates.Add(item("b", 100), item("a", 20))
 		pass(time.Second)
 		src.Add(item("a", 3))
+		pass(200 * time.Millisecond)
+		rates.Add(item("a", 30))
+		pass(200 * time.Millisecond)
+		src.Add(item("a", 3)) // must not reuse the entry that was just fetched
 		pass(time.Second)
-		c.wantResults(item("a", 10), item("b", 200), item("a", 60))
+		c.wantResults(item("a", 10), item("b", 200), item("a", 60), item("a", 90))
 		if len(src.Rejects()) > 0 {
 			t.Errorf("rejected lines %v", src.Rejects())
 		}
@@ -342,7 +403,7 @@ func TestMaterializedStateIsReadFromAnotherNode(t *testing.T) {
 		c.move(places{"prices": {1}})
 		src.Add(item("b", 5))
 		pass(time.Second)
-		c.wantResults(item("a", 10), item("b", 200), item("a", 60), item("c", 4000), item("b", 500))
+		c.wantResults(item("a", 10), item("b", 200), item("a", 60), item("a", 90), item("c", 4000), item("b", 500))
 	})
 }
 

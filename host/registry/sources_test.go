@@ -36,6 +36,10 @@ func TestAssignPartitions(t *testing.T) {
 	if got := w.state.Domains["d"].Partitions["in"]; !reflect.DeepEqual(got, want) || b.Pending(w.state) || !b.Pending(before) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
+	b.Partitions = append(b.Partitions, 6)
+	w.ends(registry.Applied, &b)
+	b.Instances = 3
+	w.ends(registry.Applied, &b)
 	mutate(registry.MutateModels{Puts: []registry.Put{{Key: key, Text: "altered", Grammar: 1}}})
 	w.ends(registry.Stale, &b)
 	mutate(registry.MutateModels{Drops: []registry.Key{key}})

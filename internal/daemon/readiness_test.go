@@ -7,6 +7,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/internal/daemon/member"
 )
 
 func TestReadinessWaitsForReplicasOnce(t *testing.T) {
@@ -24,6 +25,33 @@ func TestReadinessWaitsForReplicasOnce(t *testing.T) {
 		})
 		if err := r.checkReplicas(); (err == nil) != step.ready {
 			t.Errorf("step %d: got %v, want ready=%t", i, err, step.ready)
+		}
+	}
+}
+
+func TestUnderreplicatedChecksEveryShard(t *testing.T) {
+	const dropped = 4
+	shard := func(owner, replica ident.Node, complete bool) *registry.Ownership {
+		return &registry.Ownership{Node: owner, Replicas: []registry.Replica{{Node: replica, Complete: complete}}}
+	}
+	for name, c := range map[string]struct {
+		shard *registry.Ownership
+		want  int
+	}{
+		"complete":        {shard(2, 3, true), 0},
+		"incomplete":      {shard(2, 3, false), 1},
+		"dropped replica": {shard(2, dropped, true), 1},
+		"dropped owner":   {shard(dropped, 3, true), 1},
+	} {
+		d := &registry.Domain{Ownership: *shard(1, 2, true)}
+		d.SetShard(1, c.shard)
+		d.SetShard(2, c.shard)
+		got := member.Underreplicated(&registry.State{
+			Nodes: map[ident.Node]registry.Node{1: {}, 2: {}, 3: {}}, LastNode: dropped,
+			Domains: map[ident.Domain]*registry.Domain{"d": d},
+		})
+		if got != c.want {
+			t.Errorf("%s: got %d domains, want %d", name, got, c.want)
 		}
 	}
 }

@@ -39,13 +39,14 @@ func TestAPlannedMoveGoesToTheLeastLoadedNode(t *testing.T) {
 
 func TestAFullOwnerLosesItsStatefulShards(t *testing.T) {
 	for _, kind := range []ident.Kind{ident.KindWASM, ident.KindWindow, ident.KindDeduplicator} {
-		t.Run(kind.String(), func(t *testing.T) { testFullOwner(t, kind) })
+		t.Run(kind.String(), func(t *testing.T) { testFullOwner(t, kind, "P") })
 	}
+	testFullOwner(t, ident.KindRelay, "CREATE RELAY p WITH MATERIALIZED STATE")
 }
 
-func testFullOwner(t *testing.T, kind ident.Kind) {
+func testFullOwner(t *testing.T, kind ident.Kind, text string) {
 	w := newWorld(t, 3)
-	w.run("d", registry.Put{Key: registry.Key{Kind: kind, Name: "p"}, Text: "P", Grammar: 1})
+	w.run("d", registry.Put{Key: registry.Key{Kind: kind, Name: "p"}, Text: text, Grammar: 1})
 	w.full = []ident.Node{1, 2, 3}
 	w.becomes(equipped, "n1 [n2] its owner n1 has a full disk; n2 has a full disk; n3 has a full disk")
 	w.full = nil

@@ -14,7 +14,7 @@ import (
 )
 
 // Each test appends its name and seed to the file "ran". TestSecond waits while the file "hang"
-// exists, and fails while "fail" does.
+// exists, and fails while "fail" does. FuzzSample has no seed corpus, so it fails only under -fuzz.
 const sample = `package sample
 
 import (
@@ -47,7 +47,7 @@ func TestSecond(t *testing.T) {
 	}
 }
 
-func Fuzz` + `Sample(f *testing.F) { f.Fuzz(func(*testing.T, []byte) {}) }
+func Fuzz` + `Sample(f *testing.F) { f.Fuzz(func(t *testing.T, _ []byte) { t.Fatal("fuzzed") }) }
 `
 
 func TestResumesAfterAnInterruptionAndAFailure(t *testing.T) {
@@ -106,6 +106,24 @@ func TestResumesAfterAnInterruptionAndAFailure(t *testing.T) {
 	must(t, os.Remove("fail"))
 	step(t.Context(), 3, "TestSecond=3 ")
 	step(t.Context(), 4, "TestFirst=4 TestSecond=4 ")
+
+	// A server that a test starts reports its races in a file, and the test itself may pass.
+	must(t, os.WriteFile("bin/libraries-.-5.race.123", nil, 0o644))
+	failures = step(t.Context(), 5, "TestFirst=5 TestSecond=5 ")
+	if len(failures) != 1 || !strings.Contains(failures[0], "data race") {
+		t.Errorf("after a race, the failures are %q", failures)
+	}
+
+	if os.Getenv("NERVIX_SOAK") == "" {
+		return // fuzzing first compiles an instrumented standard library
+	}
+	r := &runner{dir: "bin"}
+	r.progress, err = openProgress(r.dir)
+	must(t, err)
+	r.runSuite(t.Context(), fuzz, 6)
+	if len(r.failures) != 1 || !strings.Contains(r.failures[0], ": FuzzSample, see") {
+		t.Errorf("after fuzzing, the failures are %q", r.failures)
+	}
 }
 
 func must(t *testing.T, err error) {

@@ -306,18 +306,23 @@ func TestLatestSkipsOnlyOnce(t *testing.T) {
 	})
 }
 
-// req: H-010
+// req: H-010 R-071
 func TestNewPartitionsAreReadFromTheirStart(t *testing.T) {
 	offsetModes(t, func(t *testing.T, offsets string) {
 		w := start(t, 1)
 		w.define(pipeline{offsets: offsets + " INSTANCES 2", config: "'auto.offset.reset' = 'latest'"})
 		w.awaitLag(0)
+		assigned := func() bool {
+			return offsets != "DOMAIN" || strings.HasPrefix(w.ingestor().Assignment, "committed at revision")
+		}
+		w.eventually("the first partition is assigned", assigned)
 		_, err := w.admin.UpdatePartitions(t.Context(), 3, w.in)
 		w.check(err)
 		w.awaitPartitions(w.in, 3)
 		w.produce(rows(1, 2), "-p", "1")
 		w.produce(rows(3, 4), "-p", "2")
 		w.expect(rows(1, 4))
+		w.eventually("the added partitions are assigned", assigned)
 
 		w.stop(offsets)
 		_, err = w.admin.UpdatePartitions(t.Context(), 4, w.in)

@@ -291,6 +291,23 @@ func TestSlotDoesNotGrowWithCapacity(t *testing.T) {
 	})
 }
 
+// req: R-030 half: subscriptions
+func TestEncoderKeepsABodyUntilTheLastSenderHasIt(t *testing.T) {
+	format, _ := formats(t)
+	e := NewEncoder(format)
+	senders := []*Sender{{}, {}, {}}
+	for _, s := range senders {
+		e.join(s)
+	}
+	for i, wantKept := range []int{1, 1, 0} {
+		_, err := e.append(nil, senders[i], newBatch(format, 1), 0)
+		require.NoError(t, err)
+		if e.Encoded() != 1 || len(e.kept) != wantKept {
+			t.Errorf("after sender %d: encoded %d bodies and kept %d", i, e.Encoded(), len(e.kept))
+		}
+	}
+}
+
 func FuzzBody(f *testing.F) {
 	_, format := formats(f)
 	b := newBatch(format, 1, 2, 1)
