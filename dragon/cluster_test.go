@@ -448,7 +448,8 @@ func TestALearnerCanBeReformed(t *testing.T) {
 }
 
 func TestALargeEntryReachesAllThroughAFollower(t *testing.T) {
-	size := 4 << 20
+	// Under the race detector, larger entries outlast the election timeout and are sent many times.
+	size := 16 * pieceBytes
 	if soak.On() {
 		size = 60 << 20
 	}

@@ -36,7 +36,7 @@ func TestFullDiskAcknowledgesNothingUntilThereIsSpace(t *testing.T) {
 		n.fs = disk
 		n.open()
 		n.must(install(n.e, nil, n.state))
-		src := n.run(hourly, item("a", 1))
+		src := n.run(windowed, item("a", 1))
 
 		disk.full.Store(true)
 		src.Add(item("a", 2))
@@ -48,19 +48,19 @@ func TestFullDiskAcknowledgesNothingUntilThereIsSpace(t *testing.T) {
 			t.Errorf("%d restarts in a minute", restarts)
 		}
 		disk.full.Store(false)
-		pass(time.Hour)
+		pass(sumWidth)
 		n.wantResults(item("a", 3))
 	})
 }
 
 func TestOldGraphResumesAfterADrainTimeout(t *testing.T) {
 	bubble(t, func(n *node) {
-		src := n.run(hourly, item("a", 1))
+		src := n.run(windowed, item("a", 1))
 		n.sink.Do(func() { n.sink.Respond = silent })
-		pass(time.Hour)
+		pass(sumWidth)
 		src.Add(item("a", 2))
 		pass(time.Second)
-		err := n.change(model.LevelEntityPause, strings.ReplaceAll(hourly, "1h DURATION", "1m DURATION"))
+		err := n.change(model.LevelEntityPause, strings.ReplaceAll(windowed, "5m DURATION", "1m DURATION"))
 		if !fault.Has(err, fault.DomainBusy) || !strings.Contains(err.Error(), "sink") {
 			t.Fatalf("a change with a blocked sink returned %v", err)
 		}
@@ -69,7 +69,7 @@ func TestOldGraphResumesAfterADrainTimeout(t *testing.T) {
 			n.sink.Answer(attempt.Number, nodetest.All(attempt))
 		}
 		src.Add(item("a", 4))
-		pass(time.Hour)
+		pass(sumWidth)
 		if got := slices.Compact(n.emitted()); !slices.Equal(got, []string{item("a", 1), item("a", 6)}) {
 			t.Errorf("emitted %q\n%s", got, n.logs)
 		}

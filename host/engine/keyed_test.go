@@ -23,8 +23,11 @@ func keyedGraph(operator string) string {
 	return strings.Replace(short[:from], "TTL 1m", "TTL 10d", 1) + operator + ";\n" + short[to:]
 }
 
-// hourly emits the sum of each bed, negated if the window is partial.
-var hourly = keyedGraph(`CREATE WINDOW PROCESSOR sums FROM ins WIDTH 1h DURATION STEP 1h DURATION ALIGNED ALLOWED LATENESS 0s
+// sumWidth is the width of the windows of windowed. Virtual time costs CPU, because upkeep runs throughout.
+const sumWidth = 5 * time.Minute
+
+// windowed emits the sum of each bed, negated if the window is partial.
+var windowed = keyedGraph(`CREATE WINDOW PROCESSOR sums FROM ins WIDTH 5m DURATION STEP 5m DURATION ALIGNED ALLOWED LATENESS 0s
 TO outs SET bed = branch.bed, n = CASE WHEN window_partial() THEN -SUM(input.n) ELSE SUM(input.n) END`)
 
 func (n *node) wantResults(want ...string) {
@@ -36,13 +39,13 @@ func (n *node) wantResults(want ...string) {
 
 func TestKeyedStateOutlastsStopAndCompatibleChanges(t *testing.T) {
 	bubble(t, func(n *node) {
-		src := n.run(hourly, item("a", 1), item("b", 2))
+		src := n.run(windowed, item("a", 1), item("b", 2))
 		n.show("DESCRIBE WINDOW PROCESSOR sums;", "state: branches=2 keys=2 rows=2 bytes=", "counting: ", "watermark: 2000-01-01T")
 		n.stopDomain()
 		n.show("DESCRIBE WINDOW PROCESSOR sums;", "state: -")
 		n.must(n.startDomain(false))
 
-		filtered := replace(t, hourly, "FROM ins WIDTH", "FROM ins WHERE n != 4 WIDTH")
+		filtered := replace(t, windowed, "FROM ins WIDTH", "FROM ins WHERE n != 4 WIDTH")
 		n.must(n.change(model.LevelDynamic, filtered))
 		src.Add(item("a", 4), item("a", 8))
 		pass(time.Second)
@@ -50,15 +53,15 @@ func TestKeyedStateOutlastsStopAndCompatibleChanges(t *testing.T) {
 			"CREATE RELAY other SCHEMA reading BRANCHED BY by_bed;"
 		n.must(n.change(model.LevelEntityPause, rewired))
 		n.wantResults()
-		pass(time.Hour)
+		pass(sumWidth)
 		n.wantResults(item("a", 9), item("b", 2))
 	})
 }
 
 func TestChangeThatResetsKeyedStateEmitsItFirst(t *testing.T) {
 	bubble(t, func(n *node) {
-		src := n.run(hourly, item("a", 1), item("b", 2))
-		minutely := strings.ReplaceAll(hourly, "1h DURATION", "1m DURATION")
+		src := n.run(windowed, item("a", 1), item("b", 2))
+		minutely := strings.ReplaceAll(windowed, "5m DURATION", "1m DURATION")
 		n.must(n.change(model.LevelEntityPause, minutely))
 		n.wantResults(item("a", -1), item("b", -2))
 		src.Add(item("a", 4))
@@ -78,12 +81,12 @@ func TestChangeThatResetsKeyedStateEmitsItFirst(t *testing.T) {
 
 func TestRejectedChangeLeavesKeyedStateAlone(t *testing.T) {
 	bubble(t, func(n *node) {
-		src := n.run(hourly, item("a", 1))
+		src := n.run(windowed, item("a", 1))
 		n.sink.Do(func() { n.sink.Respond = silent })
-		pass(time.Hour)
+		pass(sumWidth)
 		src.Add(item("a", 2))
 		pass(time.Second)
-		if err := n.change(model.LevelEntityPause, strings.ReplaceAll(hourly, "1h DURATION", "1m DURATION")); err == nil {
+		if err := n.change(model.LevelEntityPause, strings.ReplaceAll(windowed, "5m DURATION", "1m DURATION")); err == nil {
 			t.Fatal("the change was applied although the sink does not confirm")
 		}
 		n.show("DESCRIBE WINDOW PROCESSOR sums;", "rows=1 ", "partial=0")
@@ -141,7 +144,7 @@ const describeSums = "DESCRIBE WINDOW PROCESSOR sums;"
 func TestCountingIsInexactOnceTheSourceHasChanged(t *testing.T) {
 	bubble(t, func(n *node) {
 		n.numberRows()
-		src := n.run(hourly, item("a", 1))
+		src := n.run(windowed, item("a", 1))
 		restart := func(anew bool, detail string) {
 			n.stopDomain()
 			src.Restarted, src.Detail = true, detail
@@ -165,7 +168,7 @@ func TestCountingIsInexactOnceTheSourceHasChanged(t *testing.T) {
 
 func TestOperatorAddedWhileRowsAreInFlight(t *testing.T) {
 	buffered := replace(t, short, "(input.n - 13) FLUSH IMMEDIATE", "(input.n - 13) FLUSH EACH 1h MAX BATCH SIZE 1MiB")
-	window := hourly[strings.Index(hourly, "CREATE WINDOW"):strings.Index(hourly, "CREATE EMITTER")]
+	window := windowed[strings.Index(windowed, "CREATE WINDOW"):strings.Index(windowed, "CREATE EMITTER")]
 	for row, want := range map[int]string{
 		1:  "counting: exact",
 		13: "counting: at least once (some rows of ingestor probes had no origins)", // it keeps failing
@@ -213,7 +216,7 @@ func TestGroupRewoundWhileItFeedsNoKeyedState(t *testing.T) {
 		n.numberRows()
 		var rewound atomic.Bool
 		n.e.config.Sources = groupSources{Sources: n.fleet, rewound: &rewound}
-		n.run(hourly, item("a", 1), item("a", 2), item("a", 3))
+		n.run(windowed, item("a", 1), item("a", 2), item("a", 3))
 		n.must(n.change(model.LevelEntityPause, short))
 		n.stopDomain()
 
@@ -222,7 +225,7 @@ func TestGroupRewoundWhileItFeedsNoKeyedState(t *testing.T) {
 		src.End = false
 		n.must(n.startDomain(false))
 		pass(time.Second)
-		n.must(n.change(model.LevelEntityPause, hourly))
+		n.must(n.change(model.LevelEntityPause, windowed))
 		src.Add(item("a", 2), item("a", 3))
 		pass(time.Second)
 		n.show(describeSums, "rows=2 ", "has changed or was rewound")
@@ -231,11 +234,11 @@ func TestGroupRewoundWhileItFeedsNoKeyedState(t *testing.T) {
 
 func TestChangeThatStrandsFailedResultsIsRejected(t *testing.T) {
 	bubble(t, func(n *node) {
-		text := replace(t, hourly, "CREATE EMITTER sink FROM outs", `CREATE RELAY checked SCHEMA reading BRANCHED BY by_bed;
+		text := replace(t, windowed, "CREATE EMITTER sink FROM outs", `CREATE RELAY checked SCHEMA reading BRANCHED BY by_bed;
 CREATE JUNCTION watch FROM outs TO checked INHERIT ALL EXCEPT n SET n = input.n + 0 / (input.n - 13) ON MESSAGE ERROR LOG;
 CREATE EMITTER sink FROM checked`)
 		n.run(text, item("a", 13))
-		pass(time.Hour)
+		pass(sumWidth)
 		rerouted := replace(t, text, "TO outs SET", "TO checked SET")
 		if err := n.change(model.LevelEntityPause, rerouted); err == nil || !strings.Contains(err.Error(), "without a route") {
 			t.Fatalf("the change returned %v", err)

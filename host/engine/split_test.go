@@ -341,7 +341,7 @@ func TestWindowCountsExactlyAcrossNodesAndRestarts(t *testing.T) {
 		// The second sink never confirms, so every restart redelivers all rows to the window.
 		others := &nodetest.Sink{Respond: silent}
 		c.engines[1].config.Sinks = others
-		c.spread(strings.ReplaceAll(hourly, "1h DURATION", "30s DURATION")+tapOn("copy", "ins"), places{"ins": {3}, "sums": {2}, "outs": {3}, "sink": {3}})
+		c.spread(strings.ReplaceAll(windowed, "5m DURATION", "30s DURATION")+tapOn("copy", "ins"), places{"ins": {3}, "sums": {2}, "outs": {3}, "sink": {3}})
 		pass(time.Second)
 		c.describe(2, describeSums, "counting: exact", "rows=2 ")
 		c.must(c.propose(c.t.Context(), &registry.RaiseAttempt{}))

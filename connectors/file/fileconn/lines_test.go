@@ -71,6 +71,13 @@ func TestLines(t *testing.T) {
 type endless struct{ size int64 }
 
 func (e endless) ReadAt(b []byte, at int64) (int, error) {
+	if len(b) > 0 && at+int64(len(b)) <= e.size { // single bytes are slow under the race detector
+		b[0] = 'x'
+		for n := 1; n < len(b); n *= 2 {
+			copy(b[n:], b[:n])
+		}
+		return len(b), nil
+	}
 	for i := range b {
 		switch p := at + int64(i); {
 		case p >= e.size+3:

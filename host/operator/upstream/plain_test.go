@@ -14,6 +14,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/flow/ack"
 	"github.com/nervix-go/nervix/host/flow/origin"
+	"github.com/nervix-go/nervix/internal/soak"
 )
 
 // twins gives the same random deliveries to a reader that uses the fast paths and to one that does not.
@@ -32,7 +33,7 @@ type twins struct {
 }
 
 func TestFastPathsEqualGeneralPaths(t *testing.T) {
-	for seed := range uint64(300) {
+	for seed := range uint64(soak.Count(105, 300)) {
 		w := &twins{T: t, Rand: rand.New(rand.NewPCG(seed, 0)), byLine: seed%2 == 0, rarity: 8 << (seed % 5)}
 		open := func() *instance {
 			g := newRig(t, Config{}, nil)

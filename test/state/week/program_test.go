@@ -62,7 +62,7 @@ CREATE RELAY orders SCHEMA event BRANCHED BY {{.Branch}};
 CREATE RELAY payments SCHEMA event BRANCHED BY {{.Branch}};
 CREATE RELAY amounts SCHEMA amount BRANCHED BY {{.Branch}};
 CREATE RELAY recent SCHEMA event BRANCHED BY by_recent_key;
-{{if .Topic}}CREATE CLIENT broker TYPE KAFKA CONFIG {'bootstrap.servers' = '{{.Broker}}'};{{end}}
+{{if .Topic}}CREATE CLIENT broker TYPE KAFKA CONFIG {'bootstrap.servers' = '{{.Broker}}', 'session.timeout.ms' = 15000};{{end}}
 CREATE INGESTOR {{.Ingestor}}
   {{if not .Topic}}FROM FILE 'events.ndjson' {{if .Follow}}FOLLOW{{end}}
   {{- else}}FROM KAFKA broker TOPIC '{{.Topic}}'
