@@ -249,7 +249,8 @@ func TestAProposalWithoutAnAnswerIsUncertain(t *testing.T) {
 		name := ident.Domain(fmt.Sprint("d", wait.Milliseconds()))
 		short, cancel := context.WithTimeout(c.ctx, wait)
 		_, err := c.logs[2].Propose(short, encoded(domain(name, 1)))
-		if cancel(); c.read(1).Domains[name] == nil {
+		cancel()
+		if c.read(1).Domains[name] == nil {
 			continue
 		}
 		if fault.CodeOf(err) != fault.ControlUncertain {
@@ -276,7 +277,8 @@ func TestWhatALeaderJudgedIsNotPassedOn(t *testing.T) {
 	answer := raftpb.Message{Type: raftpb.ReadIndexResp, LogIndex: 1}
 	carrier := &transport{log: c.logs[1]}
 	carrier.amend(&raftpb.Message{Type: raftpb.Heartbeat, Commit: 900})
-	if carrier.amend(&answer); answer.LogIndex != 900 {
+	carrier.amend(&answer)
+	if answer.LogIndex != 900 {
 		t.Errorf("a read waits for %d after 900 was told as committed", answer.LogIndex)
 	}
 }

@@ -46,7 +46,8 @@ func TestASoleVoterTellsNoCommitBeforeItHasStoredTheEntry(t *testing.T) {
 	voter := c.logs[1]
 	var seen, early atomic.Int32
 	voter.transport.network.Store(new(peer.Network(tapped{Network: *voter.transport.network.Load(), see: func(m raftpb.Message) {
-		if seen.Add(1); m.Commit > uint64(voter.Stored()) {
+		seen.Add(1)
+		if m.Commit > uint64(voter.Stored()) {
 			early.Add(1)
 		}
 	}})))

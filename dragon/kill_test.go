@@ -155,7 +155,8 @@ func (h *history) live(t *testing.T, dir string, rng *rand.Rand) {
 		_ = osclock.Wait(context.Background(), delay)
 		_ = cmd.Process.Kill()
 	})
-	if err := cmd.Wait(); cmd.ProcessState.Exited() {
+	err = cmd.Wait()
+	if cmd.ProcessState.Exited() {
 		t.Fatalf("the child ended by itself: %v", err)
 	}
 }

@@ -156,7 +156,8 @@ func (a assembler) addJSON(s backupfmt.Section, v any) error {
 func (a assembler) addUsers() error {
 	all, users := a.state().Users, []backupfmt.User{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if u := all[name]; name != a.cfg.Administrator {
+		u := all[name]
+		if name != a.cfg.Administrator {
 			grants := maps.Clone(u.Grants)
 			maps.DeleteFunc(grants, func(d ident.Domain, _ ident.Right) bool { return a.Manifest.Find(d) == nil })
 			users = append(users, backupfmt.User{Name: name, Password: u.PHC, Restricted: u.Restricted, Grants: grants})
@@ -222,7 +223,8 @@ func (a assembler) addState(from peer.Stream, d *backupfmt.Domain) error {
 		if err := a.Add(*f.Section, io.LimitReader(from, int64(f.Section.Size))); err != nil {
 			return err
 		}
-		switch a.bytes.Add(f.Section.Size); f.Section.Kind {
+		a.bytes.Add(f.Section.Size)
+		switch f.Section.Kind {
 		case backupfmt.PositionsSection:
 			d.Positions += f.Count
 		case backupfmt.CheckpointsSection:

@@ -142,7 +142,8 @@ func (s *Service) pinState(ctx context.Context, q pinRequest) (_ operator.Settle
 	if p := s.mu.pins[q.ID]; p == nil || p.snapshot != nil {
 		err = errUnpinned(s.cfg.Node)
 	} else if err == nil {
-		if p.domain, p.snapshot = d, snapshot; q.Hold {
+		p.domain, p.snapshot = d, snapshot
+		if q.Hold {
 			p.positions, p.release = positions, release
 		}
 	}
@@ -194,7 +195,8 @@ func (s *Service) claim(id pinID) *pin {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.mu.pins[id]
-	if delete(s.mu.pins, id); p != nil {
+	delete(s.mu.pins, id)
+	if p != nil {
 		p.claimed()
 	}
 	return p

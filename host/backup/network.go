@@ -184,7 +184,8 @@ func (n *network) Handle(op peer.Operation, h peer.Handler) {
 		defer context.AfterFunc(n.s.ctx, func() { cancel(); _ = stream.Close() })()
 		h(ctx, from, stream)
 	}
-	if n.handlers[op.Name] = bound; n.s.cfg.Network != nil {
+	n.handlers[op.Name] = bound
+	if n.s.cfg.Network != nil {
 		n.s.cfg.Network.Handle(op, bound)
 	}
 }

@@ -143,7 +143,8 @@ func (r *restorer) planDomain(ctx context.Context, d backupfmt.Domain) (*target,
 		}
 	}
 	shown := d.Summary
-	if shown.Name, shown.Running = t.Name, t.Resume; r.options.WithoutState {
+	shown.Name, shown.Running = t.Name, t.Resume
+	if r.options.WithoutState {
 		shown.Cut, shown.Checkpoints = backupfmt.NoState, 0
 	}
 	if r.options.WithoutState || r.options.WithoutSourceOffsets {

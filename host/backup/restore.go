@@ -116,7 +116,8 @@ func (r *restorer) receive(ctx context.Context) error {
 	}
 	r.sections, r.resources = map[ident.Domain][]int{}, map[string]int{}
 	for i, s := range r.archive.Manifest.Sections {
-		if r.sections[s.Domain] = append(r.sections[s.Domain], i); s.Kind == backupfmt.ResourceSection {
+		r.sections[s.Domain] = append(r.sections[s.Domain], i)
+		if s.Kind == backupfmt.ResourceSection {
 			r.resources[s.BLAKE3] = i
 		}
 	}
@@ -198,7 +199,8 @@ func (r *restorer) apply(ctx context.Context, users *registry.RestoreUsers, targ
 		r.begin("restoring users", 0)
 		r.logStep("users", "")
 		err := r.retry(ctx, func() error { return r.cfg.Control.Propose(ctx, &registry.Command{User: r.user, Body: users}) })
-		if r.report.Steps[0].Fate = fateOf(err); err != nil {
+		r.report.Steps[0].Fate = fateOf(err)
+		if err != nil {
 			return err
 		}
 	}

@@ -45,7 +45,8 @@ func TestAnnounce(t *testing.T) {
 	}
 
 	for _, name := range []string{"", offer.Name[1:], offer.Name + "/" + offer.Name, strings.Repeat("A", 65)} {
-		if offer.Name = name; j.request.Invalid() == "" {
+		offer.Name = name
+		if j.request.Invalid() == "" {
 			t.Errorf("the socket name %q was accepted", name)
 		}
 	}

@@ -31,7 +31,8 @@ func TestStagingLeavesTheReserve(t *testing.T) {
 	running, f := stage(3)
 	unlock, _ := s.jobs.tryLock(running.reference)
 	defer unlock()
-	if s.sweep(retention); !exists(finished) || exists(abandoned) || !exists(running) {
+	s.sweep(retention)
+	if !exists(finished) || exists(abandoned) || !exists(running) {
 		t.Fatal("a sweep must remove only the abandoned archive")
 	}
 

@@ -44,7 +44,8 @@ func (ag *Agent) PrepareReset(ctx context.Context, s *ast.ResetState) (operator.
 	earlier, out := publishing(ag.State(), op), ag.markResetting(op, prepared)
 	out.Persist = func(ctx context.Context) {
 		if r := publishing(ag.State(), op); r.Reference != "" && r.Reference != earlier.Reference {
-			if prepared.Persist(ctx); ctx.Err() == nil {
+			prepared.Persist(ctx)
+			if ctx.Err() == nil {
 				ag.proposeWithRetry(completion(op, r), "the end of a reset could not be stored", op.Domain)
 			}
 		}

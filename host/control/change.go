@@ -71,7 +71,8 @@ func (ld *Leader) change(h call) response {
 			return a
 		}
 		bad = ld.activationErrors(plan)
-		if a.text += ld.arrange(plan); len(bad) > 0 {
+		a.text += ld.arrange(plan)
+		if len(bad) > 0 {
 			a.text, a.diagnostics = "", h.locate(bad)
 		}
 		return a

@@ -207,7 +207,8 @@ func (ld *Leader) withDrainError(h call, a response) response {
 		return a
 	}
 	warning, bad := ld.drainErrors(h.domain)
-	if a.text += warning; len(bad) > 0 {
+	a.text += warning
+	if len(bad) > 0 {
 		a.text, a.diagnostics = "", h.locate(bad)
 	}
 	return a

@@ -213,7 +213,8 @@ func (fe *Frontend) describePlacement(ctx context.Context, h call) (_ response, 
 		return formatted(report, s.Format), true
 	case *ast.ShowPlacements:
 	case *ast.Describe:
-		if name = &s.Name; s.Kind != ident.KindPlacement {
+		name = &s.Name
+		if s.Kind != ident.KindPlacement {
 			return response{}, false
 		}
 	default:

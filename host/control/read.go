@@ -170,7 +170,8 @@ func visibleText(s *registry.State, user ident.Name, d *registry.Domain, def *re
 		side, _ := terms.Side(sink)
 		options, known = &c.Options, side.Options
 	}
-	if *options = options.WithoutSecrets(def.Key.Name, known); !slices.ContainsFunc(options.Entries, ast.MapEntry.Hidden) {
+	*options = options.WithoutSecrets(def.Key.Name, known)
+	if !slices.ContainsFunc(options.Entries, ast.MapEntry.Hidden) {
 		return def.Text, nil
 	}
 	return print.Statement(stmt), nil

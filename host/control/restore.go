@@ -129,7 +129,8 @@ func (ld *Leader) FinishRestore(ctx context.Context, a Activation) error {
 	// As a pending command, it is concluded like a START by whichever node leads next.
 	res, failed := ld.submit(h, &registry.Command{Body: body, Pending: body.Start != nil})
 	generation := ld.generation(res.Revision, a.Name)
-	switch unlock(); {
+	unlock()
+	switch {
 	case failed != nil:
 		return failed.diagnostics
 	case res.Verdict == registry.Stale:

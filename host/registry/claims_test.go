@@ -55,7 +55,8 @@ func TestClaimPartitions(t *testing.T) {
 		}
 	}
 	define(3)
-	if w.ends(registry.Stale, request(0, true)); w.state.Domains["d"].Claims != nil {
+	w.ends(registry.Stale, request(0, true))
+	if w.state.Domains["d"].Claims != nil {
 		t.Error("a rescale has kept the claims")
 	}
 }

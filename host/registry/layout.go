@@ -89,7 +89,8 @@ func (d *Domain) SetShard(s ident.Shard, o *Ownership) {
 	for len(all) > 0 && all[len(all)-1] == nil {
 		all = all[:len(all)-1]
 	}
-	if d.further = all; len(all) == 0 {
+	d.further = all
+	if len(all) == 0 {
 		d.further = nil
 	}
 }

@@ -178,7 +178,8 @@ func TestTheOldestSettledOutcomesMakeRoom(t *testing.T) {
 	for range 40 {
 		w.pass(time.Second)
 		res, ref := w.do(&registry.Conclude{})
-		if ran = append(ran, ref); res.Verdict != registry.Applied || w.state.Executions() > 8 {
+		ran = append(ran, ref)
+		if res.Verdict != registry.Applied || w.state.Executions() > 8 {
 			t.Fatal(res, w.state.Executions())
 		}
 	}
@@ -196,7 +197,8 @@ func TestTheOldestSettledOutcomesMakeRoom(t *testing.T) {
 	}
 	for range 200 {
 		w.milli++
-		if w.want(&registry.Conclude{}, ""); w.state.Executions() > 4*8 {
+		w.want(&registry.Conclude{}, "")
+		if w.state.Executions() > 4*8 {
 			t.Fatalf("%d are kept", w.state.Executions())
 		}
 	}
@@ -207,11 +209,13 @@ func TestOldLimitsRiseWithTheFirstNewEntry(t *testing.T) {
 	old := registry.DefaultLimits()
 	old.Statements, old.SourceBytes = 256, 1<<20
 	w.do(&registry.Bootstrap{Cluster: "c", Limits: old})
-	if w.want(&registry.Conclude{}, ""); w.state.Limits != old {
+	w.want(&registry.Conclude{}, "")
+	if w.state.Limits != old {
 		t.Error("an old entry changed the limits")
 	}
 	w.format = 0
-	if w.want(&registry.Conclude{}, ""); w.state.Limits != registry.DefaultLimits() {
+	w.want(&registry.Conclude{}, "")
+	if w.state.Limits != registry.DefaultLimits() {
 		t.Error(w.state.Limits)
 	}
 }

@@ -96,7 +96,8 @@ func TestOnlyTheMoveUnderWayReleases(t *testing.T) {
 	w := replicatedWorld(t)
 	release := func() *registry.EndMove { return &registry.EndMove{Domain: "d", Move: w.ownership().Move} }
 	w.once(w.reassignment(1, 3, 2, 3))
-	if w.once(release()); w.ownership().Node != 1 || w.ownership().Failure.Code != fault.ClusterMove {
+	w.once(release())
+	if w.ownership().Node != 1 || w.ownership().Failure.Code != fault.ClusterMove {
 		t.Fatalf("released to an incomplete replica: %+v", w.ownership())
 	}
 	w.once(w.reassignment(1, 2, 2))
@@ -118,7 +119,8 @@ func TestTheHaltOfAFormerOwnerStopsNothing(t *testing.T) {
 	}
 	late := halt()
 	w.once(w.reassignment(2, 0, 3))
-	if w.do(late); w.state.Domains["d"].Status != registry.Running {
+	w.do(late)
+	if w.state.Domains["d"].Status != registry.Running {
 		t.Fatal("it stopped the next ownership epoch")
 	}
 	w.ends(registry.Applied, halt())
@@ -128,7 +130,8 @@ func TestThePreferredOwnerIsRecordedOnlyAfterTheUpgrade(t *testing.T) {
 	w := replicatedWorld(t)
 	failOver := func(to, wantPreferred ident.Node) {
 		t.Helper()
-		if w.once(w.reassignment(to, 0)); w.ownership().PreferredOwner() != wantPreferred {
+		w.once(w.reassignment(to, 0))
+		if w.ownership().PreferredOwner() != wantPreferred {
 			t.Fatalf("%+v, want %v preferred", w.ownership(), wantPreferred)
 		}
 	}
@@ -150,7 +153,8 @@ func TestFailbackSurvivesASnapshot(t *testing.T) {
 		t.Errorf("default %v", w.state.Failback)
 	}
 	for _, delay := range []time.Duration{0, registry.FailbackOff, time.Hour} {
-		if w.ends(registry.Applied, &registry.SetFailback{Delay: delay}); w.state.Failback != delay {
+		w.ends(registry.Applied, &registry.SetFailback{Delay: delay})
+		if w.state.Failback != delay {
 			t.Errorf("got %v, want %v", w.state.Failback, delay)
 		}
 	}

@@ -58,7 +58,8 @@ func TestRestoreUsers(t *testing.T) {
 	grants := map[ident.Domain]ident.Right{"d": ident.RightRead}
 	bob := registry.User{Name: "bob", PHC: "$b", Restricted: true, Grants: grants, Serial: 1}
 	ann := registry.User{Name: "ann", PHC: "$a", Restricted: true, Serial: 2}
-	if w.want(&registry.RestoreUsers{Users: []registry.User{bob, ann}}, fault.UserExists); len(w.state.Users) != 1 {
+	w.want(&registry.RestoreUsers{Users: []registry.User{bob, ann}}, fault.UserExists)
+	if len(w.state.Users) != 1 {
 		t.Error("a refused command created a user")
 	}
 	w.want(&registry.RestoreUsers{}, "")

@@ -99,7 +99,8 @@ func TestNoSettingOfTheClockRunsACommandTwice(t *testing.T) {
 	w, random := newWorld(t, limits), rand.New(rand.NewPCG(1, 2))
 	var ran []ident.Reference
 	for i := range 8000 { // more than are remembered one by one
-		if w.milli += random.Int64N(2000); i%20 == 0 {
+		w.milli += random.Int64N(2000)
+		if i%20 == 0 {
 			w.milli += random.Int64N(8_000_000) - 4_000_000
 		}
 		if res, r := w.do(&registry.Conclude{}); res.Verdict == registry.Applied && i%13 == 0 {

@@ -266,7 +266,8 @@ func (s *script) show() string {
 			def := d.Definitions.At(k)
 			a, _ := d.Assignment(k)
 			fmt.Fprintf(&b, "  %s created %d changed %d on %s: %s\n", k.In(""), def.Created, def.Changed, a.Node, def.Text)
-			if r := d.Resources[k.Name]; k.Kind == ident.KindResource {
+			r := d.Resources[k.Name]
+			if k.Kind == ident.KindResource {
 				b.WriteString(showVersions(r))
 			}
 		}

@@ -83,7 +83,8 @@ func (b *AssignPartitions) apply(s *State, _ *Command) (*State, Result) {
 func (d *Domain) unassign(k Key) {
 	if _, ok := d.Partitions[k.Name]; ok && k.Kind == ident.KindIngestor {
 		d.Partitions = maps.Clone(d.Partitions)
-		if delete(d.Partitions, k.Name); len(d.Partitions) == 0 {
+		delete(d.Partitions, k.Name)
+		if len(d.Partitions) == 0 {
 			d.Partitions = nil
 		}
 	}

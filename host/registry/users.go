@@ -134,10 +134,12 @@ func (s *State) usersWithout(domain ident.Domain) map[ident.Name]User {
 func (u User) holding(domain ident.Domain, rights ident.Right) User {
 	grants := map[ident.Domain]ident.Right{}
 	maps.Copy(grants, u.Grants)
-	if grants[domain] = rights; rights == 0 {
+	grants[domain] = rights
+	if rights == 0 {
 		delete(grants, domain)
 	}
-	if u.Grants = grants; len(grants) == 0 {
+	u.Grants = grants
+	if len(grants) == 0 {
 		u.Grants = nil // as a snapshot gives it
 	}
 	return u

@@ -60,11 +60,13 @@ func TestANodeWhoseReadsAreTooSlowFallsSilent(t *testing.T) {
 		}})
 		<-observer.Changed()
 		changed := observer.Changed()
-		if time.Sleep(5 * time.Second); !owner.Valid() || !observer.Health(2).Up || changed != observer.Changed() {
+		time.Sleep(5 * time.Second)
+		if !owner.Valid() || !observer.Health(2).Up || changed != observer.Changed() {
 			t.Fatal("overlapping reads do not keep the lease")
 		}
 		slow.delay.Store(int64(2 * time.Second))
-		if <-changed; owner.Valid() || observer.Health(2).Up || observer.Condition(2).Status != schedule.Lost || observer.Health(2).ProbeAge != time.Second {
+		<-changed
+		if owner.Valid() || observer.Health(2).Up || observer.Condition(2).Status != schedule.Lost || observer.Health(2).ProbeAge != time.Second {
 			t.Errorf("%+v", observer.Health(2))
 		}
 	})
@@ -79,11 +81,13 @@ func TestAStepOfTheSystemClockIsToldAndMovesNoLease(t *testing.T) {
 		two := start(t, mesh, 2, Config{Log: &slowLog{}, UTC: func() vtime.UTC { return vtime.UTCFromNS(osclock.UTC().NS() + ahead.Load()) }})
 		for _, step := range []time.Duration{500 * time.Millisecond, time.Hour} {
 			ahead.Store(int64(step))
-			if time.Sleep(3 * time.Second); one.Health(2).ClockOffset != step || two.Health(1).ClockOffset != -step || !one.Health(2).Up {
+			time.Sleep(3 * time.Second)
+			if one.Health(2).ClockOffset != step || two.Health(1).ClockOffset != -step || !one.Health(2).Up {
 				t.Errorf("%v: %+v", step, one.Health(2))
 			}
 		}
-		if one.Close(); strings.Count(told.String(), "\n") != 1 || !strings.Contains(told.String(), "peer=n2 clock_offset_ms=3600000") {
+		one.Close()
+		if strings.Count(told.String(), "\n") != 1 || !strings.Contains(told.String(), "peer=n2 clock_offset_ms=3600000") {
 			t.Error(told.String())
 		}
 	})

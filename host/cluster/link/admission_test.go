@@ -59,7 +59,8 @@ func TestRefusalsAreToldOnBothSidesOnceAMinute(t *testing.T) {
 					ends := map[ident.Node]*link.Endpoint{1: c.Start(1, logs[0].attach, hear), 2: c.Start(2, logs[1].attach, one.second)}
 					to, lines := 3-from, 1
 					ends[to].SetPeers(nil)
-					if time.Sleep(3 * time.Second); one.reason == "another node" {
+					time.Sleep(3 * time.Second)
+					if one.reason == "another node" {
 						time.Sleep(time.Minute)
 						lines++
 					}
@@ -156,7 +157,8 @@ func TestCallersWithoutACertificateKeepNoMemberOut(t *testing.T) {
 			go link.Join(t.Context(), c.Listen(at(10+i)), at(1), link.PinOf(c.Authority.Leaf), nil)
 			time.Sleep(time.Millisecond)
 		}
-		if reaches(t, c.Start(2), 1); waiting.Load() != 64 {
+		reaches(t, c.Start(2), 1)
+		if waiting.Load() != 64 {
 			t.Errorf("%d joiners wait", waiting.Load())
 		}
 	})

@@ -17,7 +17,8 @@ func TestASmallBufferIsToldWithItsSysctl(t *testing.T) {
 	defer socket.Close()
 	socket.SetReadBuffer(64 << 10)
 	var log strings.Builder
-	if warnOfSmallBuffer(socket, slog.New(slog.NewTextHandler(&log, nil))); !strings.Contains(log.String(), "net.core.rmem_max") {
+	warnOfSmallBuffer(socket, slog.New(slog.NewTextHandler(&log, nil)))
+	if !strings.Contains(log.String(), "net.core.rmem_max") {
 		t.Errorf("logged %q", &log)
 	}
 }

@@ -65,7 +65,8 @@ func (c *groConn) ReadBatch(packets []ipv4.Message, flags int) (n int, _ error) 
 		}
 		end := min(c.offset+c.segment, m.N)
 		p.N, p.NN, p.Addr = copy(p.Buffers[0], m.Buffers[0][c.offset:end]), copy(p.OOB, m.OOB[:m.NN]), m.Addr
-		if c.offset = end; end == m.N {
+		c.offset = end
+		if end == m.N {
 			c.unread, c.offset = c.unread[1:], 0
 		}
 	}

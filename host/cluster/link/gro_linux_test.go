@@ -41,7 +41,8 @@ func TestCoalescedPacketsAreSplit(t *testing.T) {
 		n, err := c.ReadBatch(packets, 0)
 		require.NoError(t, err)
 		for _, p := range packets[:n] {
-			if got = append(got, string(p.Buffers[0][:p.N])); p.Addr.String() != c.LocalAddr().String() {
+			got = append(got, string(p.Buffers[0][:p.N]))
+			if p.Addr.String() != c.LocalAddr().String() {
 				t.Errorf("a packet came from %s", p.Addr)
 			}
 		}

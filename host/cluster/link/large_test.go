@@ -37,7 +37,8 @@ func TestLargeQuestionsWaitAtTheCaller(t *testing.T) {
 			callers.Go(func() { call(65 << 10) })
 		}
 		time.Sleep(3 * time.Second)
-		if call(0); held.Load() != 4 {
+		call(0)
+		if held.Load() != 4 {
 			t.Errorf("the other node holds %d", held.Load())
 		}
 		close(release)

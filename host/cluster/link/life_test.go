@@ -108,7 +108,8 @@ func TestCloseEndsHandlersAndTellsThePeer(t *testing.T) {
 		ended, s := deaf(b, waiting), open(t, a, 2, waiting)
 		time.Sleep(time.Second)
 		lasts(t, 0, 5*time.Millisecond, func() {
-			if b.Close(); len(ended) != 1 {
+			b.Close()
+			if len(ended) != 1 {
 				t.Error("a handler outlives Close")
 			}
 			_, err := io.ReadAll(s)

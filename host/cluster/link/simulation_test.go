@@ -68,7 +68,8 @@ func runStorm(t *testing.T, seed uint64) {
 	s.calls.Wait()
 	for from, e := range s.nodes {
 		for _, l := range e.Links() {
-			if reaches(t, e, l.Node); l.State != link.Connected || e.Connections(l.Node) != 3 {
+			reaches(t, e, l.Node)
+			if l.State != link.Connected || e.Connections(l.Node) != 3 {
 				t.Errorf("%s has %+v with %d connections", from, l, e.Connections(l.Node))
 			}
 		}

@@ -59,7 +59,8 @@ func TestHandlersThatOutlastTheirCallersHoldUpOnlyTheirOwn(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 			s.Close()
 		}
-		if reaches(t, a, 2); len(begun) != 2 {
+		reaches(t, a, 2)
+		if len(begun) != 2 {
 			t.Errorf("%d handlers run for one slot", len(begun))
 		}
 	})
@@ -108,7 +109,8 @@ func TestUnreadStreamsTakeOneWindowAndHoldUpNobody(t *testing.T) {
 		time.Sleep(time.Second)
 		lasts(t, 0, 10*time.Millisecond, func() { reaches(t, a, 2) })
 		cancel()
-		if time.Sleep(time.Second); len(ended) != 8 {
+		time.Sleep(time.Second)
+		if len(ended) != 8 {
 			t.Errorf("%d handlers noticed that their callers gave up", len(ended))
 		}
 	})
@@ -129,7 +131,8 @@ func TestOnlyCloseWriteIsAnEnd(t *testing.T) {
 			if finish {
 				s.CloseWrite()
 			}
-			if s.Close(); <-whole != finish {
+			s.Close()
+			if <-whole != finish {
 				t.Errorf("CloseWrite called: %v; the handler saw the opposite", finish)
 			}
 		}
@@ -167,7 +170,8 @@ func TestDatagramsToASilentPeerHoldUpNoOthers(t *testing.T) {
 			}
 			a.Send(3, topic, make([]byte, peer.MaxDatagram))
 		})
-		if time.Sleep(time.Millisecond); len(got) == 0 || <-got != peer.MaxDatagram || a.Traffic()[0].Failures["quota"] == 0 {
+		time.Sleep(time.Millisecond)
+		if len(got) == 0 || <-got != peer.MaxDatagram || a.Traffic()[0].Failures["quota"] == 0 {
 			t.Error("the datagram is missing, or none was dropped")
 		}
 	})

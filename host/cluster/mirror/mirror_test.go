@@ -88,11 +88,13 @@ func TestSpreadWaitsForASlowNode(t *testing.T) {
 		if err := first.Spread(r.upload); err != nil || !r.has(quick) || !r.has(slow) {
 			t.Fatal(err, r.has(quick), r.has(slow))
 		}
-		if time.Sleep(time.Second); len(quick.Offered()) != 1 {
+		time.Sleep(time.Second)
+		if len(quick.Offered()) != 1 {
 			t.Error("the files are not kept until the commit")
 		}
 		r.commit(registry.VersionCompleted)
-		if time.Sleep(time.Second); len(quick.Offered()) != 0 || r.abandoned.Load() != 0 {
+		time.Sleep(time.Second)
+		if len(quick.Offered()) != 0 || r.abandoned.Load() != 0 {
 			t.Error("a completed upload is still offered, or abandoned")
 		}
 	})
@@ -124,7 +126,8 @@ func TestAFullDiskOfAnotherNodeFailsTheUpload(t *testing.T) {
 			t.Error(err)
 		}
 		r.commit(registry.VersionFailed)
-		if time.Sleep(time.Second); r.abandoned.Load() != 2 {
+		time.Sleep(time.Second)
+		if r.abandoned.Load() != 2 {
 			t.Errorf("%d nodes cleared up", r.abandoned.Load())
 		}
 	})

@@ -86,7 +86,8 @@ func TestTheTimeoutEndsCallAndHandler(t *testing.T) {
 		if _, err := call(""); fault.CodeOf(err) != fault.LinkBroken || time.Since(began) != ask.Timeout {
 			t.Errorf("%v after %v", err, time.Since(began))
 		}
-		if time.Sleep(time.Second); len(ended) == 0 {
+		time.Sleep(time.Second)
+		if len(ended) == 0 {
 			t.Fatal("the handler goes on")
 		}
 		<-ended

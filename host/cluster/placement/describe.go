@@ -175,12 +175,14 @@ func (d *Description) Text() string {
 	fmt.Fprintf(&b, "placement: %s\npolicy: %s\nrank: %s\ncoverage: %s\nfrom: %s\nto: %s\npairs:",
 		d.Name, d.Policy, d.rank(), d.Coverage, join(d.From, ", "), join(d.To, ", "))
 	for _, p := range d.Pairs {
-		if fmt.Fprintf(&b, "\n- %s", p.text()); p.Connected {
+		fmt.Fprintf(&b, "\n- %s", p.text())
+		if p.Connected {
 			fmt.Fprintf(&b, " witness=%s effective=%s overridden_by=%s",
 				join(p.Witness, ","), *p.Effective, *cmp.Or(p.OverriddenBy, new(ident.Name("none"))))
 		}
 	}
-	if b.WriteString("\ngroups:"); len(d.Groups) == 0 {
+	b.WriteString("\ngroups:")
+	if len(d.Groups) == 0 {
 		b.WriteString(" none")
 	}
 	for _, g := range d.Groups {

@@ -45,8 +45,11 @@ func newGraph(c catalog.Catalog) graph {
 			if ref.Flow == ast.Reads || ref.Flow == ast.ReadsState {
 				edge = [2]int{relay, m}
 			}
-			if from, to := edge[0], edge[1]; known && ref.Flow != 0 && !linked[edge] {
-				linked[edge], g.next[from], g.previous[to] = true, append(g.next[from], to), append(g.previous[to], from)
+			if known && ref.Flow != 0 && !linked[edge] {
+				from, to := edge[0], edge[1]
+				linked[edge] = true
+				g.next[from] = append(g.next[from], to)
+				g.previous[to] = append(g.previous[to], from)
 			}
 		}
 	}

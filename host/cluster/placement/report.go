@@ -202,13 +202,15 @@ func (out *Relocation) Text() string {
 	}
 	b.WriteString("units:\n")
 	for _, u := range out.Units {
-		if fmt.Fprintf(&b, "- kind=%s name=%s", u.Kind, u.Name); u.Subtask != nil {
+		fmt.Fprintf(&b, "- kind=%s name=%s", u.Kind, u.Name)
+		if u.Subtask != nil {
 			fmt.Fprintf(&b, " subtask=%d", *u.Subtask)
 		}
 		fmt.Fprintf(&b, " group=%d strategy=%s reason=%s owner=%s moves=%t replicas=%s promoted_replica=%t\n",
 			u.Group, u.Strategy, u.Reason, u.Owner, u.Moves, join(u.Replicas, ","), u.PromotedReplica)
 	}
-	if b.WriteString("unsatisfied preferences:"); len(out.Unsatisfied) == 0 {
+	b.WriteString("unsatisfied preferences:")
+	if len(out.Unsatisfied) == 0 {
 		b.WriteString(" none")
 	}
 	for _, p := range out.Unsatisfied {

@@ -171,7 +171,8 @@ func (r *Rules) findClasses() {
 	known := map[string]int{}
 	r.classOf = make([]int, len(r.keys))
 	for m, set := range covering {
-		if r.classOf[m] = -1; set == nil {
+		r.classOf[m] = -1
+		if set == nil {
 			continue
 		}
 		id := fmt.Sprint(set)
@@ -201,7 +202,8 @@ func (r *Rules) findGroups() fault.Diagnostics {
 	sets := newPartition(len(r.keys))
 	var bad fault.Diagnostics
 	unite := func(a, b int, why Relation) {
-		if sets.unite(a, b); r.parallelism[a] != r.parallelism[b] && bad == nil {
+		sets.unite(a, b)
+		if r.parallelism[a] != r.parallelism[b] && bad == nil {
 			bad = invalid(fmt.Sprintf("%s requires colocation of %s, with parallelism %d, and %s, with parallelism %d",
 				why.source(), r.label(a), r.parallelism[a], r.label(b), r.parallelism[b]),
 				"only equal subtasks can share a node: use PREFER COLOCATION, or give both the same PARALLELISM")
@@ -223,7 +225,8 @@ func (r *Rules) findGroups() fault.Diagnostics {
 			}
 			unite(x, y, c.relation())
 			for _, class := range [...]int{a, b} {
-				if members := r.classes[class].members; !united[class] {
+				members := r.classes[class].members
+				if !united[class] {
 					united[class] = true
 					for _, m := range members[1:] {
 						unite(members[0], m, c.relation())

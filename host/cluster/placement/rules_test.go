@@ -65,7 +65,8 @@ func newExample(random *rand.Rand) example {
 	}
 	for i := range random.IntN(8) {
 		r := rule{random.IntN(members), random.IntN(members), 1 + random.IntN(unranked), policies[random.IntN(len(policies))]}
-		if e.text += fmt.Sprintf("CREATE PLACEMENT p%d FROM m%d TO m%d %s", i, r.from, r.to, r.policy); r.rank != unranked {
+		e.text += fmt.Sprintf("CREATE PLACEMENT p%d FROM m%d TO m%d %s", i, r.from, r.to, r.policy)
+		if r.rank != unranked {
 			e.text += fmt.Sprint(" RANK ", r.rank)
 		}
 		e.text, e.rules = e.text+";", append(e.rules, r)

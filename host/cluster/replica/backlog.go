@@ -115,7 +115,8 @@ func (p *Primary) confirmedLocked() uint64 {
 	all, attached, count := p.mu.backlog.end(), p.mu.backlog.end(), 0
 	for _, f := range p.mu.feeds {
 		confirmed := max(f.confirmed, p.mu.backlog.first)
-		if all = min(all, confirmed); !f.detached {
+		all = min(all, confirmed)
+		if !f.detached {
 			attached, count = min(attached, confirmed), count+1
 		}
 	}

@@ -82,7 +82,8 @@ func (c *cluster) strike(r *rand.Rand) {
 		order = append(order, ident.Node(i+1))
 	}
 	id, replicas, owner := order[0], len(order)/2, c.domain().Owner()
-	switch n := c.nodes[id]; r.IntN(14) {
+	n := c.nodes[id]
+	switch r.IntN(14) {
 	case 0:
 		c.crash(id, []int{0, 0, 50, 100}[r.IntN(4)])
 	case 1:

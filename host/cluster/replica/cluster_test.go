@@ -217,7 +217,8 @@ func (c *cluster) content(id ident.Node) string {
 	var all []string
 	for last := []byte(nil); ; {
 		page, err := store.ListRecords(state.Scope{ShardID: ident.ShardID{Domain: shop}}, last)
-		if c.must(err); len(page) == 0 {
+		c.must(err)
+		if len(page) == 0 {
 			return strings.Join(all, " ")
 		}
 		for _, r := range page {

@@ -147,7 +147,8 @@ func (f *feed) recordOf(w *Write) (state.Record, error) {
 
 func (f *feed) positions(of state.Selection) frame {
 	out := frame{kind: kindPositions, stamp: state.Stamp{OwnerEpoch: f.p.epoch, Revision: f.p.sequence.Add(1)}}
-	if out.records = f.p.store.Excerpt(*f.p.scope.Load(), of); of.All {
+	out.records = f.p.store.Excerpt(*f.p.scope.Load(), of)
+	if of.All {
 		out.kind = kindAllPositions
 	}
 	return out

@@ -12,7 +12,8 @@ func TestAReplicaWithAHungStoreAsksToBeReplaced(t *testing.T) {
 		owner, hung := c.own(), c.nodes[2]
 		wantFull := func(after time.Duration, want bool) {
 			c.t.Helper()
-			if pass(after); hung.copies.Full() != want || c.nodes[1].copies.Full() {
+			pass(after)
+			if hung.copies.Full() != want || c.nodes[1].copies.Full() {
 				c.t.Fatalf("Full is %v on the replica and %v on the owner", hung.copies.Full(), c.nodes[1].copies.Full())
 			}
 		}
@@ -23,7 +24,8 @@ func TestAReplicaWithAHungStoreAsksToBeReplaced(t *testing.T) {
 		wantFull(2*time.Second, true)
 
 		c.assign(1, 2, 3) // the leader keeps a complete replica until its replacement is complete
-		if pass(time.Second); !c.domain().Ownership.Replica(3).Complete {
+		pass(time.Second)
+		if !c.domain().Ownership.Replica(3).Complete {
 			c.t.Fatal("the hung replica blocks its replacement")
 		}
 		c.assign(1, 3)

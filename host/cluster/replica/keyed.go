@@ -161,7 +161,8 @@ func (s *session) sendReader(id keyed.ID, r *state.KeyedReader, theirs heads) er
 			return err
 		}
 	}
-	if theirs[id] = r.Last(); r.Last().Revision == 0 {
+	theirs[id] = r.Last()
+	if r.Last().Revision == 0 {
 		delete(theirs, id)
 	}
 	return nil

@@ -87,7 +87,8 @@ func TestAReplicaThatMissedOneDeltaGetsNoSnapshot(t *testing.T) {
 			c.cut(2)
 			pass(time.Millisecond)
 			done := appendTo(journal, "b")
-			if c.waits(done); restart {
+			c.waits(done)
+			if restart {
 				c.crash(1, 100)
 				c.heal(1)
 				owner, opened := c.own(), make(chan error, 1)
@@ -100,7 +101,8 @@ func TestAReplicaThatMissedOneDeltaGetsNoSnapshot(t *testing.T) {
 			pass(time.Minute) // the owner merges
 			c.heal(2)
 			pass(time.Second)
-			if c.ends(done, ""); c.nodes[1].snapshots.Load() != 0 {
+			c.ends(done, "")
+			if c.nodes[1].snapshots.Load() != 0 {
 				c.t.Errorf("restart %v: the replica got a snapshot", restart)
 			}
 			c.crash(1, 0)
@@ -128,7 +130,8 @@ func TestAnImportWaitsForItsReplicaAndSurvivesTheOwner(t *testing.T) {
 		}
 		check := func(done chan error) {
 			c.t.Helper()
-			if c.must(<-done); len(c.heads(1)) != 1 || !maps.Equal(c.heads(1), c.heads(2)) {
+			c.must(<-done)
+			if len(c.heads(1)) != 1 || !maps.Equal(c.heads(1), c.heads(2)) {
 				c.t.Fatalf("heads %v and %v", c.heads(1), c.heads(2))
 			}
 		}
@@ -181,7 +184,8 @@ func TestOpeningWaitsUntilTheReplicaHasTheState(t *testing.T) {
 		}()
 		c.waits(opened)
 		c.heal(2)
-		if c.must(<-opened); !maps.Equal(c.heads(1), c.heads(2)) {
+		c.must(<-opened)
+		if !maps.Equal(c.heads(1), c.heads(2)) {
 			c.t.Errorf("heads %v and %v", c.heads(1), c.heads(2))
 		}
 	})
@@ -205,7 +209,8 @@ func TestDeltasDoNotWaitForTheFirstCopyOfAMove(t *testing.T) {
 		if got := entriesOf(c.openJournal(c.own())); got != "ab" {
 			c.t.Errorf("the destination has %q", got)
 		}
-		if pass(time.Minute); len(c.heads(1)) != 0 {
+		pass(time.Minute)
+		if len(c.heads(1)) != 0 {
 			c.t.Errorf("the former owner keeps %v", c.heads(1))
 		}
 	})
@@ -223,7 +228,8 @@ func TestDeletedStateBlocksNoOtherWrite(t *testing.T) {
 		c.nodes[1].store.SweepKeyed(func(keyed.ID) bool { return true }, func(err error) { swept <- err })
 		c.must(<-swept)
 		c.heal(2)
-		if c.must(<-put(owner, "a", 1, "one")); len(c.heads(2)) != 0 {
+		c.must(<-put(owner, "a", 1, "one"))
+		if len(c.heads(2)) != 0 {
 			c.t.Errorf("the replica keeps %v", c.heads(2))
 		}
 	})
@@ -252,7 +258,8 @@ func TestKeyedStateOverRandomFailovers(t *testing.T) {
 					for range r.IntN(12) {
 						entry := string(rune('a' + r.IntN(26)))
 						written, pending = written+entry, append(pending, appendTo(journal, entry))
-						if pass(time.Duration(r.Int64N(int64(6 * time.Millisecond)))); r.IntN(10) == 0 {
+						pass(time.Duration(r.Int64N(int64(6 * time.Millisecond))))
+						if r.IntN(10) == 0 {
 							pass(40 * time.Second)
 						}
 					}

@@ -105,7 +105,8 @@ func (p *Primary) follow(a *assignment) {
 			}
 			p.mu.feeds = nil
 		}
-		if p.mu.committed = a; p.mu.open {
+		p.mu.committed = a
+		if p.mu.open {
 			p.assignLocked()
 		}
 	})

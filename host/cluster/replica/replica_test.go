@@ -21,7 +21,8 @@ import (
 // ends wants a write to have ended with a code within a second; the empty code is success.
 func (c *cluster) ends(done chan error, want fault.Code) {
 	c.t.Helper()
-	if pass(time.Second); len(done) == 0 {
+	pass(time.Second)
+	if len(done) == 0 {
 		c.t.Fatal("the write still waits")
 	}
 	if err := <-done; fault.CodeOf(err) != want || want == "" && err != nil {
@@ -31,7 +32,8 @@ func (c *cluster) ends(done chan error, want fault.Code) {
 
 func (c *cluster) waits(done chan error) {
 	c.t.Helper()
-	if pass(3 * time.Second); len(done) > 0 {
+	pass(3 * time.Second)
+	if len(done) > 0 {
 		c.t.Fatalf("the write ended with %v", <-done)
 	}
 }
@@ -50,14 +52,17 @@ func TestAWriteEndsWithTheSyncOfItsSlowestReplica(t *testing.T) {
 		owner, began := c.own(), time.Now()
 		c.nodes[3].syncTime.Store(int64(4 * time.Second))
 		done := put(owner, "a", 2, "one")
-		if c.waits(done); owner.Waiting("count")["a"] != 1 {
+		c.waits(done)
+		if owner.Waiting("count")["a"] != 1 {
 			c.t.Errorf("confirmed: %v", owner.Waiting("count"))
 		}
 		c.cut(2)
-		if pass(time.Millisecond); owner.Waiting("count")["a"] != 1 {
+		pass(time.Millisecond)
+		if owner.Waiting("count")["a"] != 1 {
 			c.t.Fatal("a confirmation ended with its stream")
 		}
-		if c.must(<-done); time.Since(began) != 4*time.Second {
+		c.must(<-done)
+		if time.Since(began) != 4*time.Second {
 			c.t.Errorf("it took %s", time.Since(began))
 		}
 		c.crash(3, 0)
@@ -96,7 +101,8 @@ func TestAReplicaRejectsAnEarlierEpochOfItsOwner(t *testing.T) {
 		done := make(chan error, 1)
 		w := former.Put(branchKey("a"), operator.Checkpoint{State: []byte("stale"), Revision: 9}, 1, func(err error) { done <- err })
 		c.waits(done)
-		if c.has(2, "a=kept"); !strings.Contains(fmt.Sprint(w.Unconfirmed()), "knows a later owner") {
+		c.has(2, "a=kept")
+		if !strings.Contains(fmt.Sprint(w.Unconfirmed()), "knows a later owner") {
 			c.t.Error(w.Unconfirmed())
 		}
 	})
@@ -154,7 +160,8 @@ func TestWhatAFormerOwnerKeptIsReplaced(t *testing.T) {
 			c.waits(put(former, "a", 1<<60, "stale"))
 			c.waits(put(former, "b", 1<<60, "stale"))
 			c.has(2, "a=agreed")
-			if c.crash(1, 0); returnsAs == "replica" {
+			c.crash(1, 0)
+			if returnsAs == "replica" {
 				c.assign(2, 1)
 				c.heal(1)
 				pass(time.Second)
@@ -310,7 +317,8 @@ func TestADomainThatWasDroppedMeanwhileLeavesNothing(t *testing.T) {
 		dropped := &registry.State{Revision: 99}
 		n := c.start(2, dropped)
 		pass(time.Second)
-		if c.has(2, ""); len(n.store.Marks()) > 0 {
+		c.has(2, "")
+		if len(n.store.Marks()) > 0 {
 			c.t.Errorf("marks: %v", n.store.Marks())
 		}
 	})

@@ -159,7 +159,8 @@ func TestStateFollowsItsOperatorBetweenShards(t *testing.T) {
 		c.commit(&registry.DropDomain{Name: shop})
 		pass(time.Second)
 		for id := ident.Node(1); id <= 3; id++ {
-			if c.holdsParts(id, 0, 0); len(c.nodes[id].store.Marks()) > 0 {
+			c.holdsParts(id, 0, 0)
+			if len(c.nodes[id].store.Marks()) > 0 {
 				t.Errorf("%s keeps the marks %v", id, c.nodes[id].store.Marks())
 			}
 		}

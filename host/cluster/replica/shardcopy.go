@@ -104,7 +104,8 @@ func (sc *shardCopy) enqueueLocked(ctx context.Context, job func()) <-chan struc
 	sc.ended = ended
 	sc.copies.work.Go(func() {
 		defer close(ended)
-		if <-before; ctx.Err() == nil {
+		<-before
+		if ctx.Err() == nil {
 			sc.scope.Store(scope)
 			job()
 		}
@@ -197,7 +198,8 @@ func (sc *shardCopy) storeAll(records []state.Record, store func(state.Record, f
 	}
 	return func() (first error) {
 		for range records {
-			if err := <-responses; first == nil {
+			err := <-responses
+			if first == nil {
 				first = err
 			}
 		}

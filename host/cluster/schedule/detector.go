@@ -97,7 +97,8 @@ func (d *FailureDetector) Term(term uint64, now vtime.Boot) {
 // Probed records the probe of one probe interval.
 func (d *FailureDetector) Probed(n ident.Node, now vtime.Boot) {
 	p := d.peers[n]
-	if p.probing += d.timing.ProbeInterval; d.HasLease(now) {
+	p.probing += d.timing.ProbeInterval
+	if d.HasLease(now) {
 		p.leasedProbing += d.timing.ProbeInterval
 	}
 	d.peers[n] = p

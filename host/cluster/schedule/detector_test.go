@@ -39,10 +39,12 @@ func TestStatus(t *testing.T) {
 	} {
 		w, now := schedule.NewFailureDetector(1), vtime.BootFromNS(1e12)
 		for i, round := range rounds {
-			if now = now.Add(defaults.ProbeInterval); round == 'z' {
+			now = now.Add(defaults.ProbeInterval)
+			if round == 'z' {
 				continue
 			}
-			if w.Probed(2, now); round != 'x' {
+			w.Probed(2, now)
+			if round != 'x' {
 				w.Read(registry.NewState(), now, now)
 			}
 			switch round {

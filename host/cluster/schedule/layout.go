@@ -190,7 +190,8 @@ func (l *draft) command(reason string) (*registry.BeginRelocation, error) {
 		origins[0] = []int{0}
 	}
 	for _, shard := range slices.Sorted(maps.Keys(origins)) {
-		if place := l.places[shard]; l.restarts(shard, origins[shard]) {
+		place := l.places[shard]
+		if l.restarts(shard, origins[shard]) {
 			b.Targets = append(b.Targets, registry.Target{
 				Shard: numbers[shard], Owner: place.owner, Preferred: place.preferred,
 				Replicas: l.targetReplicas(shard, origins[shard]),

@@ -122,7 +122,8 @@ func TestDomainsAndCopiesSpread(t *testing.T) {
 			name := ident.Name(fmt.Sprint("d", i))
 			w.run(name)
 			o := w.state.Domains[name].Ownership
-			if owned[o.Node]++; len(o.Replicas) != replicas {
+			owned[o.Node]++
+			if len(o.Replicas) != replicas {
 				t.Fatalf("%d voters: %+v", voters, o)
 			}
 			for _, r := range o.Replicas {
@@ -197,7 +198,8 @@ func TestReviewsOfRandomClusters(t *testing.T) {
 		w := newWorld(t, voters)
 		w.run("d")
 		for range 40 {
-			switch n := ident.Node(1 + r.IntN(voters)); r.IntN(6) {
+			n := ident.Node(1 + r.IntN(voters))
+			switch r.IntN(6) {
 			case 0:
 				w.down[n] = schedule.Status(r.IntN(4))
 			case 1:

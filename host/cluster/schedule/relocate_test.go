@@ -135,7 +135,8 @@ func (w *world) carryOut(b *registry.BeginRelocation, err error) {
 	if b == nil {
 		return
 	}
-	if w.must(b); w.domain().Relocation == nil {
+	w.must(b)
+	if w.domain().Relocation == nil {
 		return
 	}
 	w.snapshot()
@@ -187,7 +188,8 @@ func (w *world) layout(want string) {
 			if w.domain().ShardOfTask(task) != n {
 				continue
 			}
-			if line += " " + string(task.Name); task.Subtask.Parallel() {
+			line += " " + string(task.Name)
+			if task.Subtask.Parallel() {
 				line += fmt.Sprint(task.Subtask.Index)
 			}
 		}
@@ -348,7 +350,8 @@ func TestRandomRelocationsKeepTheLayoutValid(t *testing.T) {
 		w.start()
 		for range 40 {
 			n := ident.Node(1 + random.IntN(5))
-			switch d := w.domain(); random.IntN(8) {
+			d := w.domain()
+			switch random.IntN(8) {
 			case 0:
 				w.change(fmt.Sprint("ALTER BRANCH keys SET PARALLELISM ", 1+random.IntN(7)))
 			case 1:
@@ -369,11 +372,12 @@ func TestRandomRelocationsKeepTheLayoutValid(t *testing.T) {
 				if task.Subtask.Parallel() {
 					text += fmt.Sprint(" SUBTASK ", task.Subtask.Index)
 				}
-				if w.relocate(fmt.Sprint(text, " ONTO NODE ", n, " IGNORE PREFERENCES")); w.domain().OwnerOf(task) != n {
+				w.relocate(fmt.Sprint(text, " ONTO NODE ", n, " IGNORE PREFERENCES"))
+				if w.domain().OwnerOf(task) != n {
 					t.Fatalf("seed %d: %s is not on %s", seed, task, n)
 				}
 			}
-			d := w.domain()
+			d = w.domain()
 			j, b := d.ShardsOf(registry.Key{Kind: ident.KindJunction, Name: "j"}), d.ShardsOf(registry.Key{Kind: ident.KindRelay, Name: "b"})
 			if !slices.Equal(j, b) {
 				t.Fatalf("seed %d: a group is in the shards %v and %v", seed, j, b)

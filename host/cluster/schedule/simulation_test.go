@@ -330,12 +330,14 @@ func TestOneWriterAtATime(t *testing.T) {
 		seeds++
 		for _, disagree := range []bool{false, true} {
 			s := simulate(t, seed, rightRule, disagree)
-			if epochs += s.epochs; s.violation != "" {
+			epochs += s.epochs
+			if s.violation != "" {
 				t.Fatalf("seed %d, timeouts disagree %v: %s", seed, disagree, s.violation)
 			}
 		}
 	}
-	if t.Logf("%d epochs wrote", epochs); epochs < 6*seeds {
+	t.Logf("%d epochs wrote", epochs)
+	if epochs < 6*seeds {
 		t.Error("too few")
 	}
 }

@@ -95,7 +95,8 @@ func TestALoweredTimeoutKeepsTheOldFenceUntilItsLeasesExpire(t *testing.T) {
 	if node.Next(w.state, now) != nil || node.Next(w.state, now.Add(7*time.Second-1)) != nil {
 		t.Error("the fence shrinks early")
 	}
-	if w.must(node.Next(w.state, now.Add(7*time.Second))); schedule.TimingOf(w.state) != defaults {
+	w.must(node.Next(w.state, now.Add(7*time.Second)))
+	if schedule.TimingOf(w.state) != defaults {
 		t.Errorf("%+v", schedule.TimingOf(w.state))
 	}
 }

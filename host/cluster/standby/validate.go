@@ -147,7 +147,8 @@ func (v *validation) load(store *state.Store, keys []*batch.Key) {
 	defer close(v.loaded)
 	defer reads.Wait()
 	for _, b := range all {
-		if v.slots <- struct{}{}; v.ended() {
+		v.slots <- struct{}{}
+		if v.ended() {
 			return
 		}
 		reads.Add(1)

@@ -61,7 +61,8 @@ func TestALateOrRestartedNodeGetsTheNewestTick(t *testing.T) {
 			late.Install(nil, 9)
 			time.Sleep(1100 * time.Millisecond)
 			late.Install(clocks, 10)
-			if time.Sleep(2 * minGap); late.tick() != first.tick() || late.tick().Tick.ID != 1 {
+			time.Sleep(2 * minGap)
+			if late.tick() != first.tick() || late.tick().Tick.ID != 1 {
 				t.Errorf("%+v, want %+v", late.tick(), first.tick())
 			}
 			c.Kill(2)
@@ -77,7 +78,8 @@ func TestTicksFollowTheFenceThroughAPartition(t *testing.T) {
 		nodes := []node{start(t, c, 1), start(t, c, 2), start(t, c, 3)}
 		after := func(d time.Duration, n node, id uint64, by ident.Node) {
 			t.Helper()
-			if time.Sleep(d); n.tick().Tick.ID != id || n.tick().Fence.Authority.Node != by {
+			time.Sleep(d)
+			if n.tick().Tick.ID != id || n.tick().Fence.Authority.Node != by {
 				t.Fatalf("%+v, want tick %d by %s", n.tick(), id, by)
 			}
 		}

@@ -314,7 +314,8 @@ func (b *builder) addIfRunning(c Category, ref ident.Ref) {
 func (b *builder) pause(operators, subgraph []ident.Ref) {
 	p := &b.out.Pause
 	for _, ref := range subgraph {
-		if p.Nodes = append(p.Nodes, b.node(b.Before.Catalog, ref)); ref.Kind != ident.KindRelay {
+		p.Nodes = append(p.Nodes, b.node(b.Before.Catalog, ref))
+		if ref.Kind != ident.KindRelay {
 			b.add(ForceFlushes, ref, "")
 		}
 	}
@@ -336,7 +337,8 @@ func (b *builder) node(c catalog.Catalog, ref ident.Ref) Node {
 	} else {
 		return n
 	}
-	if n.Coverage = "unbranched"; branch != nil {
+	n.Coverage = "unbranched"
+	if branch != nil {
 		n.Coverage = "branch " + string(branch.Name)
 	}
 	return n
@@ -360,7 +362,8 @@ func (b *builder) topology(c catalog.Catalog, objects []ident.Ref) (t Topology) 
 		from, seen := addNode(ref), map[ast.Reference]bool{}
 		hasEdges[from] = true
 		for _, r := range def.References() {
-			if r.Span = (fault.Span{}); seen[r] {
+			r.Span = (fault.Span{})
+			if seen[r] {
 				continue
 			}
 			seen[r] = true

@@ -216,7 +216,8 @@ func (r *Report) SetProgress(t *registry.Transaction) {
 		}
 		if s == failed {
 			// A failed START was committed and undone. A RESET that failed after its commit has lost the state.
-			if s.Outcome = Failed; len(s.Planned[Lifecycle]) > 0 {
+			s.Outcome = Failed
+			if len(s.Planned[Lifecycle]) > 0 {
 				s.Actual = Effects{}
 			}
 		}

@@ -71,7 +71,8 @@ type scriptDomain struct {
 
 // Next validates the next statement of the file.
 func (t *Script) Next(stmt ast.Statement) {
-	if t.seen++; t.domains == nil {
+	t.seen++
+	if t.domains == nil {
 		t.domains = map[ident.Domain]*scriptDomain{}
 	}
 	is := ast.TraitsOf(stmt)

@@ -132,7 +132,8 @@ func (f *flowGraph) firstOnCycle(nodes []ident.Ref) (int, fault.Diagnostic) {
 	}
 	s := search{flowGraph: f, low: map[ident.Ref]int{}, onCycle: map[ident.Ref][]ident.Ref{}}
 	for i, node := range nodes {
-		if s.visit(node); s.onCycle[node] != nil {
+		s.visit(node)
+		if s.onCycle[node] != nil {
 			return i, f.describeCycle(node, s.shortest(node))
 		}
 	}
@@ -168,7 +169,8 @@ func (s *search) visit(ref ident.Ref) int {
 	for _, to := range next {
 		low = min(low, s.visit(to))
 	}
-	if s.low[ref] = low; low <= index {
+	s.low[ref] = low
+	if low <= index {
 		s.onCycle[ref] = next
 	}
 	if low >= index {

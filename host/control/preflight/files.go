@@ -100,7 +100,8 @@ type watch struct {
 // expand resolves the glob. Any component of the path may be a symlink.
 func (s *source) expand() {
 	exact := locate(filepath.Join(s.Root, s.Path))
-	if s.files = []file{exact}; exact.info != nil && !exact.info.IsDir() || !fileroot.IsGlob(s.Path) {
+	s.files = []file{exact}
+	if exact.info != nil && !exact.info.IsDir() || !fileroot.IsGlob(s.Path) {
 		return
 	}
 	glob, _ := fileroot.ParseGlob(filepath.Clean(s.Path)) // an invalid glob reads nothing

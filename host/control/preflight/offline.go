@@ -53,7 +53,8 @@ func CheckOffline(domains []catalog.Catalog) fault.Diagnostics {
 func feedsByName(sources []Source, sinks []string) [][]int {
 	exact, globs := map[string][]int{}, map[string][]int{}
 	for i, s := range sources {
-		if name := path.Join(s.Root, s.Path); strings.ContainsAny(s.Path, "*{") {
+		name := path.Join(s.Root, s.Path)
+		if strings.ContainsAny(s.Path, "*{") {
 			globs[name] = append(globs[name], i)
 		} else {
 			exact[name] = append(exact[name], i)

@@ -159,7 +159,8 @@ func (t *term) applied(ctx context.Context, id ident.Node, revision ident.Revisi
 	p := known.(*progress)
 	p.turn <- struct{}{}
 	defer func() { <-p.turn }()
-	if newest := t.State().Revision; p.reached < revision && live() {
+	newest := t.State().Revision
+	if p.reached < revision && live() {
 		if _, err := installedRPC.call(ctx, t.n, id, domainAt{Revision: newest}, live); err == nil {
 			p.reached = newest
 		}

@@ -65,7 +65,8 @@ func TestACommandOutlivesItsSession(t *testing.T) {
 		w.change(func() { w.proposing = func(bool) { first.Do(func() { end(); w.pass(time.Second) }) } })
 		r := control.Request{User: "ann", Domain: "d", Text: "BEGIN; START; COMMIT"}
 		lost := w.nodes[asked].control.Execute(session, r)
-		if w.pass(time.Minute); lost.Disposition != control.Unknown || w.domain().Status != registry.Running {
+		w.pass(time.Minute)
+		if lost.Disposition != control.Unknown || w.domain().Status != registry.Running {
 			t.Fatalf("the domain is %v after %+v", w.domain().Status, lost)
 		}
 		r.Reference = lost.Reference
@@ -124,7 +125,8 @@ func TestSuccessWaitsForTheOwnerAndTheLiveNodes(t *testing.T) {
 		}{{"BEGIN; STOP; COMMIT", "n2 installed", time.Minute}, {"START", "n3 installed", time.Second}, {"INVITE NODE", "n2 handed", time.Second}} {
 			w.on(c.slow, func(context.Context) { w.pass(c.takes) })
 			began := osclock.Mono()
-			if w.do(c.text); osclock.Mono().Sub(began) < c.takes {
+			w.do(c.text)
+			if osclock.Mono().Sub(began) < c.takes {
 				t.Errorf("%s did not wait for %s", c.text, c.slow)
 			}
 		}
@@ -233,7 +235,8 @@ func TestTheNextOwnerCompletesAReset(t *testing.T) {
 			w.failOver(leader)
 			<-ctx.Done()
 		})
-		if w.do(reset); w.domain().Lifetimes("p").Publishing {
+		w.do(reset)
+		if w.domain().Lifetimes("p").Publishing {
 			t.Error("completed, and not ready")
 		}
 	})
@@ -317,7 +320,8 @@ func TestHaltsOfFollowers(t *testing.T) {
 		w.failOver(asked)
 		for _, from := range []ident.Node{owner, asked} {
 			w.halts[from] <- halt
-			if w.pass(time.Second); (w.domain().Status == registry.Stopped) != (from == asked) {
+			w.pass(time.Second)
+			if (w.domain().Status == registry.Stopped) != (from == asked) {
 				t.Errorf("after the halt of %v the domain is %v", from, w.domain().Status)
 			}
 			halt.OwnerEpoch = w.domain().Ownership.OwnerEpoch

@@ -280,7 +280,8 @@ func (m machine) Prepare(ctx context.Context, _ control.ModuleBinding) error {
 }
 
 func (m machine) Quiesce(ctx context.Context, c operator.Change) (func(), error) {
-	if m.hook(ctx, "drain"); errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	m.hook(ctx, "drain")
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return nil, fault.New(fault.DomainBusy, "test", c.Objects[0].In(c.Domain), "it still holds rows", nil)
 	}
 	if m.w.unbuilt.Swap(false) {

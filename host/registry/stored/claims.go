@@ -35,7 +35,8 @@ func (r *reader) claimPartitions(w *fb.ClaimPartitionsT) *registry.ClaimPartitio
 		return b
 	}
 	for i, key := range w.Keys {
-		if c[i%len(c)] = registry.ClaimKey(key); i%len(c) == len(c)-1 {
+		c[i%len(c)] = registry.ClaimKey(key)
+		if i%len(c) == len(c)-1 {
 			b.Claims = append(b.Claims, c)
 		}
 	}

@@ -27,7 +27,8 @@ func (r *reader) restoreDomain(w *fb.RestoreDomainT) *registry.RestoreDomain {
 	for _, one := range w.Resources {
 		b.Resources = append(b.Resources, d.Resources[ident.Name(one.Name)])
 	}
-	if r.lifetimes(d, w.Lifetimes); len(w.Lifetimes) > 0 {
+	r.lifetimes(d, w.Lifetimes)
+	if len(w.Lifetimes) > 0 {
 		b.Lifetimes = map[ident.Name]*registry.Lifetimes{}
 	}
 	for _, name := range d.Renewed() {
