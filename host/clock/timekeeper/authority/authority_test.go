@@ -178,7 +178,7 @@ func TestSuccessorWaitsForItsPredecessor(t *testing.T) {
 	r.end(2, false)
 	r.wake(time.Hour)
 	r.expect()
-	if r.m.UnderWay() != 0 || len(r.m.domains) != 0 {
+	if r.m.InFlight() != 0 || len(r.m.domains) != 0 {
 		t.Fatal("a removed domain is remembered")
 	}
 }

@@ -61,7 +61,7 @@ func underWay(r *rig, path int) {
 		r.wake(100 * time.Millisecond)
 	}
 	all := r.numbers()
-	if len(all) != 1 || r.m.UnderWay() != 1 {
+	if len(all) != 1 || r.m.InFlight() != 1 {
 		r.t.Fatalf("path %d: %d requests are under way", path, len(all))
 	}
 	if sent, newest := r.under[all[0]].Report, newestOf(r); sent != newest {
@@ -82,7 +82,7 @@ func follow(r *rig, path int, o outcome) {
 			r.t.Fatalf("path %d: a request is cancelled before its time", path)
 		}
 		r.wake(1)
-		if !r.asked[number] || r.m.UnderWay() != 1 || len(r.under) != 1 {
+		if !r.asked[number] || r.m.InFlight() != 1 || len(r.under) != 1 {
 			r.t.Fatalf("path %d: its time is over, and a request goes on", path)
 		}
 		r.wake(AttemptTimeout) // it may take its time to end

@@ -177,8 +177,8 @@ func (m *Machine) Producing() []ident.Domain {
 	return out
 }
 
-// UnderWay is the number of attempts that have not ended.
-func (m *Machine) UnderWay() int { return len(m.attempts) }
+// InFlight is the number of attempts that have not ended.
+func (m *Machine) InFlight() int { return len(m.attempts) }
 
 func (m *Machine) find(node ident.Node) (int, bool) {
 	return slices.BinarySearchFunc(m.peers, node, func(p *peer, n ident.Node) int {

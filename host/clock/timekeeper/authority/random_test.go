@@ -57,8 +57,8 @@ func story(t *testing.T, seed uint64) *rig {
 		default:
 			r.wake(time.Duration(rnd.Int64N(int64(3 * time.Second))))
 		}
-		if len(r.under) > quota || len(r.under) != r.m.UnderWay() {
-			t.Fatalf("seed %d: %d requests, the machine knows %d, the quota is %d", seed, len(r.under), r.m.UnderWay(), quota)
+		if len(r.under) > quota || len(r.under) != r.m.InFlight() {
+			t.Fatalf("seed %d: %d requests, the machine knows %d, the quota is %d", seed, len(r.under), r.m.InFlight(), quota)
 		}
 	}
 	settle(t, seed, r, held, revision)

@@ -3,7 +3,6 @@
 package statefultest
 
 import (
-	"cmp"
 	"context"
 	"math"
 	"sync"
@@ -41,8 +40,6 @@ type Upstream struct {
 	Bounded atomic.Bool
 	// Anonymous makes Identifies return false.
 	Anonymous bool
-
-	lag atomic.Uint32
 
 	mu        sync.Mutex
 	progress  origin.Progress
@@ -129,11 +126,8 @@ func (u *Upstream) Abandoned(o origin.Origin) bool {
 // Identifies implements origin.Upstream.
 func (u *Upstream) Identifies(int) bool { return !u.Anonymous }
 
-// Lag implements origin.Upstream. The sources are caught up until SetLag is called.
-func (u *Upstream) Lag() origin.Lag { return cmp.Or(origin.Lag(u.lag.Load()), origin.CaughtUp) }
-
-// SetLag sets the lag of the sources.
-func (u *Upstream) SetLag(lag origin.Lag) { u.lag.Store(uint32(lag)) }
+// Lag implements origin.Upstream. The sources are always caught up.
+func (u *Upstream) Lag() origin.Lag { return origin.CaughtUp }
 
 // LapsePending implements origin.Upstream.
 func (u *Upstream) LapsePending() bool { return u.Lapsing.Load() }
