@@ -29,7 +29,7 @@ func (t *target) planDeletes(p *plan) {
 	}
 	conditions, from := unnest(key)
 	for i, c := range key {
-		conditions[i] = "t." + quote(c.name) + " = v." + conditions[i]
+		conditions[i] = c.sameKey("t."+quote(c.name), "v."+conditions[i])
 	}
 	p.deleteSQL += " AS t USING " + from + " WHERE " + strings.Join(conditions, " AND ")
 	p.findSQL = "SELECT FROM " + t.table + " AS t, " + from + " WHERE " + strings.Join(conditions, " AND ")
@@ -77,7 +77,11 @@ func (t *transaction) writeChunk(ctx context.Context, rows []int32) (err error) 
 	if loaded, err := t.bulkLoad(ctx, rows); loaded || err != nil {
 		return err
 	}
-	return t.writer.write(ctx, t.conn, rows, t.target.keys)
+	err = t.writer.write(ctx, t.conn, rows, t.target.keys)
+	if err != nil || !t.plan.comparesSpellings {
+		return err
+	}
+	return t.storeSkipped(ctx, rows)
 }
 
 // deleteByKey applies the deletes among rows, and returns the others.

@@ -30,6 +30,7 @@ const (
 	oidTimestamp   = 1114
 	oidTimestamptz = 1184
 	oidNumeric     = 1700
+	oidUUID        = 2950
 	oidJSONB       = 3802
 )
 
@@ -48,12 +49,14 @@ type column struct {
 	native bool
 	// json means that the text is JSON.
 	json bool
+	// hasSpellings means that values which differ for the host may be equal in the column.
+	hasSpellings bool
 }
 
 // newColumn reports whether values of an NSPL type can fill a column. A mismatch is a configuration
 // error: sending such values anyway would reject every row.
 func newColumn(name, source string, typ pgType) (c column, ok bool) {
-	c = column{name: name, typ: typ}
+	c = column{name: name, typ: typ, hasSpellings: hasSpellings(source, typ)}
 	isJSON := typ.oid == oidJSON || typ.oid == oidJSONB
 	if strings.Contains(source, "STRUCT(") || strings.Contains(source, "MAP(") {
 		c.json = true

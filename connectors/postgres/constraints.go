@@ -76,7 +76,7 @@ func (t *target) planConstraints(ctx context.Context, conn *pgconn.PgConn, p *pl
 	c, err := t.orderedConstraints(ctx, conn)
 	p.reinserts = len(c.Indexes) > 0 && c.Reinsertable
 	switch {
-	case p.reinserts:
+	case p.reinserts, p.comparesSpellings:
 		p.pending = t.planPending(p)
 	case c.HasPendingTable: // rows may have been pending when the table was altered
 		pending := t.planPending(p)

@@ -55,13 +55,13 @@ func (t *target) planPending(p *plan) *pendingPlan {
 		stored = append(stored, "(p.columns->>"+names[i]+")::"+c.typ.name)
 		if slices.Contains(p.viewKey, i) {
 			key = append(key, c)
-			isWritten = append(isWritten, "t."+quote(c.name)+" = v."+casts[i])
-			isMoved = append(isMoved, "t."+quote(c.name)+" = "+stored[i])
+			isWritten = append(isWritten, c.sameKey("t."+quote(c.name), "v."+casts[i]))
+			isMoved = append(isMoved, c.sameKey("t."+quote(c.name), stored[i]))
 		}
 	}
 	keyCasts, keyFrom := unnest(key)
 	for n, i := range p.viewKey {
-		isChanged = append(isChanged, stored[i]+" = v."+keyCasts[n])
+		isChanged = append(isChanged, key[n].sameKey(stored[i], "v."+keyCasts[n]))
 	}
 	exists := func(from string, conditions []string) string {
 		return "EXISTS (SELECT FROM " + from + " WHERE " + strings.Join(conditions, " AND ") + ")"

@@ -145,16 +145,24 @@ type pgType struct {
 	name     string
 	category string // pg_type.typcategory
 	element  *pgType
+	// hasModifier means that the column has a length, precision or scale.
+	hasModifier bool
+	// nondeterministic means that the column or a unique index on it has such a collation.
+	nondeterministic bool
 }
 
 const columnsQuery = `
-WITH RECURSIVE c (number, name, base) AS (
-  SELECT attnum, attname, atttypid FROM pg_catalog.pg_attribute
+WITH RECURSIVE c (number, name, base, modifier, collation_id) AS (
+  SELECT attnum, attname, atttypid, atttypmod, attcollation FROM pg_catalog.pg_attribute
   WHERE attrelid = pg_catalog.to_regclass($1) AND attnum > 0 AND NOT attisdropped
   UNION ALL
-  SELECT number, name, typbasetype FROM c JOIN pg_catalog.pg_type ON oid = base WHERE typtype = 'd')
+  SELECT number, name, typbasetype, typtypmod, collation_id
+  FROM c JOIN pg_catalog.pg_type ON oid = base WHERE typtype = 'd')
 SELECT name, base, pg_catalog.format_type(base, -1), t.typcategory,
-  coalesce(nullif(e.typbasetype, 0), e.oid), e.typcategory
+  coalesce(nullif(e.typbasetype, 0), e.oid), e.typcategory, modifier >= 0,
+  EXISTS (SELECT FROM pg_catalog.pg_collation l WHERE NOT collisdeterministic AND (l.oid = collation_id
+    OR EXISTS (SELECT FROM pg_catalog.pg_index WHERE indrelid = pg_catalog.to_regclass($1) AND indisunique
+      AND number = ANY (indkey) AND l.oid = ANY (indcollation))))
 FROM c JOIN pg_catalog.pg_type t ON t.oid = base AND t.typtype <> 'd'
   LEFT JOIN pg_catalog.pg_type e ON e.oid = t.typelem AND t.typcategory = 'A'
 ORDER BY number`
@@ -178,6 +186,8 @@ func (t *target) columns(ctx context.Context, conn *pgconn.PgConn) ([]column, er
 	types, names := map[string]pgType{}, []string{}
 	for _, row := range result.Rows {
 		typ := pgType{oid: oid(row[1]), name: string(row[2]), category: string(row[3])}
+		typ.hasModifier = string(row[6]) == "t"
+		typ.nondeterministic = string(row[7]) == "t"
 		if row[4] != nil {
 			typ.element = &pgType{oid: oid(row[4]), category: string(row[5])}
 		}
@@ -243,6 +253,8 @@ type plan struct {
 	// viewKey has the columns by which deleteSQL deletes the rows of an updating view, with an array for each.
 	viewKey   []int
 	deleteSQL string
+	// comparesSpellings means that sql skips a row whose key the table has in another spelling.
+	comparesSpellings bool
 	// bulk, unless nil, inserts rows of an updating view whose keys findSQL does not find.
 	bulk    *plan
 	findSQL string
@@ -273,6 +285,11 @@ func (t *target) plan(ctx context.Context, conn *pgconn.PgConn) (*plan, error) {
 	p.skipsConflicts = skipsConflicts
 	if t.updating {
 		t.planDeletes(p)
+	}
+	filter := t.spellingFilter(p)
+	p.comparesSpellings = filter != ""
+	if conflict != "" && len(t.keys) > 0 { // DO UPDATE
+		conflict += filter
 	}
 	if err := t.planConstraints(ctx, conn, p); err != nil {
 		return nil, err

@@ -74,3 +74,46 @@ CREATE EMITTER a FROM t $INTO 'noted'; CREATE EMITTER b FROM t $INTO 'parent'; S
 	r.awaitEqual("parent", "TABLE t")
 	r.want("SELECT DISTINCT note FROM noted; TABLE child", "kept\n1")
 }
+
+// A repeated snapshot sends the new spelling of a key before it deletes the old one.
+func TestKeysThatOnlyTheTargetConsidersEqual(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t, `CREATE EXTENSION citext;
+CREATE COLLATION anycase (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+CREATE TABLE t (k citext PRIMARY KEY, n int); INSERT INTO t VALUES ('Ann', 1), ('Bob', 2);
+CREATE TABLE copy (LIKE t INCLUDING ALL, UNIQUE (n));
+CREATE TABLE collated (k varchar(9) COLLATE anycase PRIMARY KEY, n int, note text);
+CREATE TABLE indexed (k text, n int); CREATE UNIQUE INDEX ON indexed (k COLLATE anycase);
+CREATE TABLE texts (k text PRIMARY KEY); INSERT INTO texts VALUES ('1.0');
+CREATE TABLE numbers (k numeric PRIMARY KEY)`, "t, texts")
+	r.apply(`CREATE TABLE t (k VARCHAR PRIMARY KEY, n INTEGER) FROM $SLOT SNAPSHOT TABLE 't';
+CREATE TABLE texts (k VARCHAR PRIMARY KEY) FROM $SLOT SNAPSHOT TABLE 'texts';
+CREATE EMITTER a FROM t $INTO 'copy'; CREATE EMITTER b FROM t $INTO 'collated' MODE EXACTLY ONCE;
+CREATE EMITTER c FROM t $INTO 'indexed'; CREATE EMITTER d FROM texts $INTO 'numbers'; START;`)
+	awaitCopies := func() {
+		t.Helper()
+		r.awaitEqual("collated", "SELECT *, NULL FROM t")
+		r.awaitEqual("copy", "TABLE t")
+		r.awaitEqual("indexed", "TABLE t")
+		r.awaitEqual("numbers", "TABLE texts")
+	}
+	awaitCopies()
+	r.query("UPDATE t SET k = 'ANN' WHERE n = 1")
+	awaitCopies()
+
+	// The snapshot takes several commits, so the delete of Bob follows long after the insert of bob.
+	r.do("STOP")
+	r.dropSlot()
+	r.query(`UPDATE t SET k = 'bob' WHERE n = 2; UPDATE texts SET k = '1.00';
+INSERT INTO t SELECT 'z' || i, i FROM generate_series(3, 12000) i`)
+	r.do("START")
+	awaitCopies()
+
+	// If the source has both spellings, the second one waits, and deleting it leaves the first.
+	r.query("INSERT INTO texts VALUES ('1'), ('1.000')")
+	r.await("SELECT count(*) FROM nervix_pending", "2")
+	r.query("DELETE FROM texts WHERE k = '1'")
+	r.await("SELECT columns->>'k' FROM nervix_pending; TABLE numbers", "1.000\n1.00")
+	r.query("DELETE FROM texts WHERE k = '1.00'")
+	awaitCopies()
+}
