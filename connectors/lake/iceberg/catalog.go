@@ -41,7 +41,12 @@ func (l leased) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := l.lease.Check(); err != nil {
 		return nil, err
 	}
-	return l.RoundTripper.RoundTrip(r)
+	response, err := l.RoundTripper.RoundTrip(r)
+	if err == nil && response.StatusCode == http.StatusTooManyRequests { // the library's error omits the status
+		_ = response.Body.Close()
+		return nil, errors.New("status 429, too many requests; if this repeats, raise COMMIT EACH")
+	}
+	return response, err
 }
 
 func openCatalog(ctx context.Context, config map[string]string, lease *sdk.Lease, s *storage) (*restCatalog, error) {

@@ -43,24 +43,31 @@ const (
 	closeTimeout = 2 * time.Second
 )
 
-// commit is the data files that one snapshot adds to a table.
+// commit is the data files that one snapshot adds to a table. The journal stores its exported fields.
 type commit struct {
-	id    string
-	table uuid.UUID
-	files []iceberg.DataFile
-	// previous and next are the tokens. next is nil unless the emitter has MODE EXACTLY ONCE.
-	previous, next []byte
-	// sequence is the sequence number of the snapshot. It is 0 until the catalog has shown that
-	// snapshot, and always in format version 1.
-	sequence  int64
-	restoreBy osclock.Deadline
+	ID    string    `json:"id"`
+	Table uuid.UUID `json:"table"`
+	Spec  int       `json:"partition_spec"`
+	Rows  int64     `json:"rows"`
+	// Previous and Next are the tokens. Next is nil unless the emitter has MODE EXACTLY ONCE.
+	Previous []byte `json:"previous_token"`
+	Next     []byte `json:"next_token"`
+	// These describe the snapshot, and are zero until the catalog has shown it. Sequence is always 0
+	// in format version 1.
+	Sequence     int64  `json:"sequence"`
+	SnapshotID   int64  `json:"snapshot"`
+	ManifestList string `json:"manifest_list"`
+	// RestoreBy is the end of the restorePeriod, in nanoseconds since the Unix epoch.
+	RestoreBy int64 `json:"restore_by"`
+
+	files []iceberg.DataFile // nil in a commit from the journal, until it is restored
 }
 
-// findSnapshot reports whether t lists the commit's snapshot, and records its sequence number.
+// findSnapshot reports whether t lists the commit's snapshot, and records it in c.
 func (c *commit) findSnapshot(t *table.Table) bool {
 	for _, snapshot := range slices.Backward(t.Metadata().Snapshots()) {
-		if snapshot.Summary != nil && snapshot.Summary.Properties[commitProperty] == c.id {
-			c.sequence = snapshot.SequenceNumber
+		if snapshot.Summary != nil && snapshot.Summary.Properties[commitProperty] == c.ID {
+			c.Sequence, c.SnapshotID, c.ManifestList = snapshot.SequenceNumber, snapshot.SnapshotID, snapshot.ManifestList
 			return true
 		}
 	}
@@ -72,11 +79,11 @@ func (c *commit) findSnapshot(t *table.Table) bool {
 // to an earlier snapshot frees a sequence number.
 func (c *commit) lostFrom(t *table.Table) bool {
 	m := t.Metadata()
-	if c.sequence == 0 || m.TableUUID() != c.table || c.findSnapshot(t) {
+	if c.Sequence == 0 || m.TableUUID() != c.Table || c.findSnapshot(t) {
 		return false
 	}
-	reusesSequence := func(other table.Snapshot) bool { return other.SequenceNumber == c.sequence }
-	return m.LastSequenceNumber() < c.sequence || slices.ContainsFunc(m.Snapshots(), reusesSequence)
+	reusesSequence := func(other table.Snapshot) bool { return other.SequenceNumber == c.Sequence }
+	return m.LastSequenceNumber() < c.Sequence || slices.ContainsFunc(m.Snapshots(), reusesSequence)
 }
 
 // Commit implements sdk.Stager.
@@ -95,8 +102,11 @@ func (s *sink) Commit(ctx context.Context) error {
 // commitFiles commits the written files, with tokens if next is not nil.
 func (s *sink) commitFiles(ctx context.Context, previous, next []byte) error {
 	s.pending = &commit{
-		id: uuid.NewString(), table: s.table.Metadata().TableUUID(), files: s.files,
-		previous: previous, next: next, restoreBy: osclock.After(restorePeriod),
+		ID: uuid.NewString(), Table: s.table.Metadata().TableUUID(), Spec: s.table.Metadata().DefaultPartitionSpec(),
+		Previous: previous, Next: next, RestoreBy: osclock.UTC().NS() + int64(restorePeriod), files: s.files,
+	}
+	for _, file := range s.files {
+		s.pending.Rows += file.Count()
 	}
 	s.files = nil
 	return s.commitMissing(ctx)
@@ -108,7 +118,7 @@ func (s *sink) commitFiles(ctx context.Context, previous, next []byte) error {
 // The catalog's confirmation is not enough. A catalog that checks and writes in two steps can confirm
 // two concurrent commits and keep only the later one. Such a competitor is already running when our
 // commit returns, so the sink waits as long as its own attempt took and then reads the table back.
-// If the competitor is slower still, the next commit or Close finds the loss.
+// If the competitor is slower still, the next commit, Close or Open finds the loss.
 func (s *sink) commitMissing(ctx context.Context) error {
 	for retry := 0; ; retry++ {
 		began := osclock.Mono()
@@ -116,6 +126,7 @@ func (s *sink) commitMissing(ctx context.Context) error {
 		wait := min(osclock.Mono().Sub(began), maxReadBackDelay)
 		switch {
 		case done:
+			s.writeJournal(ctx)
 			return nil
 		case errors.Is(err, errConflict) && retry < conflictRetries:
 			wait = rand.N(10 * time.Millisecond << retry)
@@ -160,20 +171,20 @@ func (s *sink) appendNext(ctx context.Context) (done bool, err error) {
 		return false, err
 	}
 	if lost := s.nextToRestore(t); lost != nil {
-		return false, s.appendSnapshot(ctx, t, lost)
+		return false, s.restore(ctx, t, lost)
 	}
 	c := s.pending
 	switch {
 	case c == nil:
 		return true, nil
-	case c.findSnapshot(t) || c.sequence != 0 && !c.lostFrom(t):
+	case c.findSnapshot(t) || c.Sequence != 0 && !c.lostFrom(t):
 		s.recent = append(s.recent, c)
 		s.recent = slices.Delete(s.recent, 0, max(len(s.recent)-maxRecentCommits, 0))
 		s.pending = nil
 		return true, nil
 	case !s.tokenMatches(t, c):
 		return false, sdk.ErrTokenMismatch
-	case t.Metadata().TableUUID() != c.table || t.Schema().ID != s.table.Schema().ID || s.repartitioned(t):
+	case t.Metadata().TableUUID() != c.Table || t.Schema().ID != s.table.Schema().ID || c.repartitioned(t):
 		const text = "it was replaced, or has a new schema or partitioning; the rows will be written again"
 		return false, sdk.Reopen(errors.New(text))
 	}
@@ -189,7 +200,7 @@ func (s *sink) nextToRestore(t *table.Table) *commit {
 			return nil
 		}
 		c := s.recent[i]
-		if c.restoreBy.Left() > 0 && s.tokenMatches(t, c) && !s.repartitioned(t) {
+		if osclock.UTC().NS() < c.RestoreBy && s.tokenMatches(t, c) && !c.repartitioned(t) {
 			return c
 		}
 		s.logFor(c).Error("the catalog has lost a confirmed commit, so the table lacks its rows; " +
@@ -199,24 +210,20 @@ func (s *sink) nextToRestore(t *table.Table) *commit {
 }
 
 func (s *sink) logFor(c *commit) *slog.Logger {
-	var rows int64
-	for _, file := range c.files {
-		rows += file.Count()
-	}
-	return s.log.With("table", strings.Join(s.table.Identifier(), "."), "rows", rows)
+	return s.log.With("table", strings.Join(s.table.Identifier(), "."), "rows", c.Rows)
 }
 
 func (s *sink) tokenMatches(t *table.Table, c *commit) bool {
-	return c.next == nil || bytes.Equal(s.storedToken(t), c.previous)
+	return c.Next == nil || bytes.Equal(s.storedToken(t), c.Previous)
 }
 
-func (s *sink) repartitioned(t *table.Table) bool {
-	return t.Metadata().DefaultPartitionSpec() != s.table.Metadata().DefaultPartitionSpec()
+func (c *commit) repartitioned(t *table.Table) bool {
+	return t.Metadata().DefaultPartitionSpec() != c.Spec
 }
 
 // appendSnapshot commits c on top of t. It returns errConflict if t is no longer current.
 func (s *sink) appendSnapshot(ctx context.Context, t *table.Table, c *commit) error {
-	if c.sequence != 0 {
+	if c.Sequence != 0 {
 		s.logFor(c).Warn("the catalog has lost a confirmed commit; appending it again")
 	}
 	ctx, cancel := osclock.WithTimeout(ctx, s.timeout)
@@ -256,15 +263,15 @@ func (s *sink) addFiles(ctx context.Context, t *table.Table, c *commit, merge bo
 		return nil, err
 	}
 	tx := t.NewTransaction()
-	summary := iceberg.Properties{commitProperty: c.id}
+	summary := iceberg.Properties{commitProperty: c.ID}
 	if len(c.files) == 0 {
 		err = appendEmptySnapshot(ctx, tx, t.Schema(), summary)
 	} else {
 		// The files have field ids and new names, and the check for duplicates would read all manifests.
 		err = tx.AddDataFiles(ctx, c.files, summary, table.WithoutAutoNameMapping(), table.WithoutDuplicateCheck())
 	}
-	if err == nil && c.next != nil {
-		err = tx.SetProperties(iceberg.Properties{s.tokenProperty: hex.EncodeToString(c.next)})
+	if err == nil && c.Next != nil {
+		err = tx.SetProperties(iceberg.Properties{s.tokenProperty: hex.EncodeToString(c.Next)})
 	}
 	return tx, err
 }

@@ -55,6 +55,7 @@ type sink struct {
 	files   []iceberg.DataFile // written, and not part of a commit yet
 	pending *commit            // has been attempted, and may have succeeded
 	recent  []*commit          // the last acknowledged commits, oldest first
+	journal journal
 
 	unmergedCommits int // left until manifests are merged again
 
@@ -76,7 +77,11 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 		return err
 	}
 	s.table, err = s.catalog.LoadTable(ctx, strings.Split(r.Options["table"], "."))
-	return err
+	if err != nil {
+		return err
+	}
+	s.journal = newJournal(strings.TrimRight(s.table.Location(), "/"), r.ID)
+	return s.recoverCommits(ctx)
 }
 
 // openTimeout is less than the node waits for Open, so that a silent catalog is named as the cause.
@@ -175,7 +180,7 @@ func (s *sink) withProperty(t *table.Table, key, value string) (*table.Table, er
 	return s.catalog.table(t.Identifier(), m, t.MetadataLocation()), nil
 }
 
-// Close implements sdk.Sink. It first restores lost commits, which the next sink would not know.
+// Close implements sdk.Sink. It first restores lost commits, because no other sink may follow.
 func (s *sink) Close() error {
 	if len(s.recent) > 0 {
 		ctx, cancel := osclock.WithTimeout(context.Background(), closeTimeout)

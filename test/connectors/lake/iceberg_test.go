@@ -35,9 +35,14 @@ func createTable(t testing.TB, name string) string {
 	return name
 }
 
-// proxy returns the URL of a proxy for the catalog. It keeps the Host header, which is signed.
+// proxy returns the URL of a proxy for the catalog.
 func proxy(t testing.TB, s *servers.Server, handle func(w http.ResponseWriter, r *http.Request, next http.Handler)) string {
-	target, _ := url.Parse(s.Catalog)
+	return proxyOf(t, s.Catalog, handle)
+}
+
+// proxyOf returns the URL of a proxy for a server. It keeps the Host header, which is signed.
+func proxyOf(t testing.TB, address string, handle func(http.ResponseWriter, *http.Request, http.Handler)) string {
+	target, _ := url.Parse(address)
 	next := &httputil.ReverseProxy{
 		Rewrite:      func(r *httputil.ProxyRequest) { r.SetURL(target); r.Out.Host = r.In.Host },
 		Transport:    &http.Transport{DisableKeepAlives: true},

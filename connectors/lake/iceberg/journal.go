@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package iceberg
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/apache/iceberg-go"
+	"github.com/apache/iceberg-go/table"
+
+	"github.com/nervix-go/nervix/connectors/s3/bucket"
+	"github.com/nervix-go/nervix/host/clock/osclock"
+)
+
+// journalTimeout bounds one read or write of the journal.
+const journalTimeout = 3 * time.Second
+
+// journal is an object that has the sink's recent commits as a JSON array, so that a successor can
+// restore those that the catalog has lost. It is written before their rows are acknowledged.
+// An atomic catalog does not need it, so a failure to use it is only a warning.
+type journal struct {
+	location string
+	written  []byte // the content of the last successful write
+	failing  bool   // the last write has failed
+}
+
+// newJournal returns the journal of an emitter. Table buckets accept only some file extensions, and
+// readers open a statistics file only if the table refers to it.
+func newJournal(tableLocation, emitterID string) journal {
+	id := sha256.Sum256([]byte(emitterID))
+	return journal{location: fmt.Sprintf("%s/metadata/nervix-commits-%x.stats", tableLocation, id[:8])}
+}
+
+// writeJournal stores s.recent if it has changed.
+func (s *sink) writeJournal(ctx context.Context) {
+	j := &s.journal
+	content, _ := json.Marshal(s.recent) // none of its types can fail
+	if bytes.Equal(content, j.written) {
+		return
+	}
+	ctx, cancel := osclock.WithTimeout(ctx, journalTimeout)
+	defer cancel()
+	b, key, err := s.storage.resolve(j.location)
+	if err == nil {
+		err = b.Put(ctx, key, "application/json", content)
+	}
+	if err == nil {
+		j.written = content
+	} else if !j.failing {
+		s.log.Warn("cannot record the recent commits, so they are not checked after a crash", "error", err)
+	}
+	j.failing = err != nil
+}
+
+func (s *sink) readJournal(ctx context.Context) (commits []commit, err error) {
+	ctx, cancel := osclock.WithTimeout(ctx, journalTimeout)
+	defer cancel()
+	file, err := files{ctx, s.storage}.Open(s.journal.location)
+	if errors.Is(err, bucket.ErrGone) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	err = json.NewDecoder(file).Decode(&commits)
+	return commits, err
+}
+
+// recoverCommits adopts the recent commits of the previous sink, and restores those that s.table
+// lacks. That must precede the reading of the token, which a restored commit changes.
+func (s *sink) recoverCommits(ctx context.Context) error {
+	commits, err := s.readJournal(ctx)
+	if err != nil {
+		s.log.Warn("cannot check that the catalog has kept the last commits", "file", s.journal.location, "error", err)
+		return nil
+	}
+	for _, c := range commits {
+		s.recent = append(s.recent, &c)
+	}
+	if !slices.ContainsFunc(s.recent, func(c *commit) bool { return c.lostFrom(s.table) }) {
+		return nil
+	}
+	if err := s.commitMissing(ctx); err != nil {
+		return err
+	}
+	s.table, err = s.reload(ctx)
+	return err
+}
+
+// restore appends a lost commit again. If its manifests are gone, it marks it as not restorable.
+func (s *sink) restore(ctx context.Context, t *table.Table, c *commit) (err error) {
+	if c.files == nil && c.Rows > 0 {
+		c.files, err = c.readFiles(files{ctx, s.storage})
+	}
+	if errors.Is(err, bucket.ErrGone) {
+		c.RestoreBy = 0
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("reading the manifests of a commit that the catalog has lost: %w", err)
+	}
+	return s.appendSnapshot(ctx, t, c)
+}
+
+// readFiles returns the data files that the commit's snapshot has added.
+func (c *commit) readFiles(from files) (added []iceberg.DataFile, err error) {
+	manifests, err := table.Snapshot{ManifestList: c.ManifestList}.Manifests(from)
+	if err != nil {
+		return nil, err
+	}
+	for _, manifest := range manifests {
+		if manifest.SnapshotID() != c.SnapshotID {
+			continue
+		}
+		for entry, err := range manifest.Entries(from, true) {
+			if err != nil {
+				return nil, err
+			}
+			if entry.SnapshotID() == c.SnapshotID { // a merged manifest also has older files
+				added = append(added, entry.DataFile())
+			}
+		}
+	}
+	return added, nil
+}
