@@ -90,10 +90,16 @@ type run struct {
 	records   []*kgo.Record
 	// gap means that the only record stands for offsets that hold no data.
 	gap bool
-	// Once the run is delivered, serial is that of its first record. bytes is its size at that time, and
-	// is retained until the whole run is acknowledged.
+	// serial is that of the first record's delivery. It is set by peek and find.
 	serial uint64
-	bytes  int
+}
+
+// deliveredRun is the unacknowledged rest of a run. All its data is retained until none is left.
+type deliveredRun struct {
+	partition *partition
+	records   packedRecords
+	gap       bool
+	serial    uint64
 }
 
 // ledger tracks records from fetch to commit. The host acknowledges deliveries in order, whatever their
@@ -113,10 +119,12 @@ type ledger struct {
 	// released are former partitions that the host still lists.
 	released []*partition
 	// queue holds fetched records, and flight delivered ones until they are acknowledged.
-	queue, flight []run
-	serial        uint64 // of the next delivery
-	outstanding   int    // deliveries that count toward window
-	retained      int    // bytes in flight
+	queue       []run
+	flight      []deliveredRun
+	scratch     []byte // for packRecords
+	serial      uint64 // of the next delivery
+	outstanding int    // deliveries that count toward window
+	retained    int    // bytes in flight
 }
 
 // assign adds a partition that is read from the given offset.
@@ -180,13 +188,14 @@ func (l *ledger) deliver(n int) {
 	if l.queue[0].records = r.records[n:]; n == len(r.records) {
 		l.queue = dropFirst(l.queue)
 	}
-	r.records, r.serial, r.bytes = r.records[:n], l.serial, recordBytes(r.records[:n])
-	l.flight = append(l.flight, r)
+	packed := packRecords(r.records[:n], &l.scratch)
+	l.flight = append(l.flight, deliveredRun{partition: r.partition, records: packed, gap: r.gap, serial: l.serial})
 	l.serial += uint64(n)
 	l.outstanding += n
-	l.retained += r.bytes
+	l.retained += len(packed.data)
 	r.partition.inFlight += n
 	r.partition.delivered, r.partition.caughtUp = r.records[n-1].Offset+1, false
+	clear(r.records[:n]) // the rest of the run would keep them in memory
 }
 
 // find returns a delivery that is in flight, as a run of one record.
@@ -196,16 +205,17 @@ func (l *ledger) find(serial uint64) (run, bool) {
 		return run{}, false
 	}
 	r := l.flight[i]
-	r.records, r.serial = r.records[serial-r.serial:][:1], serial
-	return r, true
+	record := r.records.record(int(serial - r.serial))
+	record.Partition = r.partition.id
+	return run{partition: r.partition, records: []*kgo.Record{record}, gap: r.gap, serial: serial}, true
 }
 
 // acknowledge ends the flight of all deliveries up to and including serial.
 func (l *ledger) acknowledge(serial uint64) {
 	for len(l.flight) > 0 && l.flight[0].serial <= serial {
 		r := &l.flight[0]
-		n := int(min(uint64(len(r.records)), serial-r.serial+1))
-		p, last := r.partition, r.records[n-1]
+		n := int(min(uint64(len(r.records.starts)), serial-r.serial+1))
+		p, last := r.partition, r.records.record(n-1)
 		p.acknowledged = kgo.EpochOffset{Epoch: last.LeaderEpoch, Offset: last.Offset + 1}
 		p.inFlight -= n
 		if !r.gap {
@@ -217,9 +227,10 @@ func (l *ledger) acknowledge(serial uint64) {
 		} else {
 			l.outstanding -= n
 		}
-		r.records, r.serial = r.records[n:], r.serial+uint64(n)
-		if len(r.records) == 0 {
-			l.retained -= r.bytes
+		r.records.starts = r.records.starts[n:]
+		r.serial += uint64(n)
+		if len(r.records.starts) == 0 {
+			l.retained -= len(r.records.data)
 			l.flight = dropFirst(l.flight)
 		}
 	}
@@ -264,17 +275,15 @@ func (l *ledger) committed(c commit) {
 	}
 }
 
-func dropFirst(runs []run) []run {
-	runs[0] = run{} // lets the records be collected
+func dropFirst[R any](runs []R) []R {
+	clear(runs[:1]) // lets the records be collected
 	return runs[1:]
 }
 
-func recordBytes(records []*kgo.Record) (n int) {
-	for _, r := range records {
-		n += len(r.Key) + len(r.Value)
-		for _, h := range r.Headers {
-			n += len(h.Key) + len(h.Value)
-		}
+func recordBytes(r *kgo.Record) int {
+	n := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		n += len(h.Key) + len(h.Value)
 	}
 	return n
 }

@@ -3,7 +3,10 @@
 package kafka
 
 import (
+	"reflect"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"pgregory.net/rapid"
@@ -114,6 +117,28 @@ func TestLedger(t *testing.T) {
 	})
 }
 
+func TestRedeliveredRecordsEqualTheOriginals(t *testing.T) {
+	records := []*kgo.Record{
+		{Partition: 3, Offset: 1 << 40, LeaderEpoch: 7, Timestamp: time.UnixMilli(1e12), Key: []byte("k")},
+		{Partition: 3, Offset: 1<<40 + 9, LeaderEpoch: -1, Timestamp: time.UnixMilli(-1), Value: []byte{}},
+		{
+			Partition: 3, Offset: 1 << 41, Timestamp: time.UnixMilli(0), Key: []byte{}, Value: make([]byte, 300),
+			Headers: []kgo.RecordHeader{{Key: "null"}, {Value: []byte("v")}},
+		},
+	}
+	l := ledger{partitions: map[int32]*partition{}}
+	l.add(l.assign(3, kgo.EpochOffset{}), slices.Clone(records))
+	l.deliver(2)
+	l.deliver(1)
+	for serial, want := range records {
+		r, _ := l.find(uint64(serial))
+		if !reflect.DeepEqual(r.records[0], want) {
+			t.Errorf("got %+v, want %+v", r.records[0], want)
+		}
+		l.acknowledge(uint64(serial))
+	}
+}
+
 func TestRetainedBytesApplyBackpressure(t *testing.T) {
 	l := ledger{partitions: map[int32]*partition{}}
 	p, value := l.assign(0, kgo.EpochOffset{}), make([]byte, 1<<20)
@@ -138,7 +163,8 @@ func TestRewoundPartitionIsMarkedOnlyAfterAnAcknowledgement(t *testing.T) {
 	p.dirty = true
 	first := l.due()[0]
 	l.committed(first)
-	p.inFlight, l.flight = 1, []run{{partition: p, records: []*kgo.Record{{}}}}
+	l.add(p, []*kgo.Record{{}})
+	l.deliver(1)
 	l.acknowledge(0)
 	if second := l.due()[0]; first.marked || !second.marked {
 		t.Errorf("marked before the acknowledgement: %t; after it: %t", first.marked, second.marked)

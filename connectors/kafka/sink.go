@@ -304,7 +304,7 @@ func (s *sink) rejection(r *kgo.Record, err error) string {
 	switch {
 	case errors.Is(err, kerr.MessageTooLarge), errors.Is(err, kerr.RecordListTooLarge):
 		return fmt.Sprintf("the record is too large: with its framing, %d bytes exceed message.max.bytes (%d) "+
-			"or the max.message.bytes of topic %q", recordBytes([]*kgo.Record{r}), s.maxBytes, s.topic)
+			"or the max.message.bytes of topic %q", recordBytes(r), s.maxBytes, s.topic)
 	case errors.Is(err, kerr.InvalidRecord) && r.Key == nil:
 		return fmt.Sprintf("topic %q rejected the record as invalid; a compacted topic needs VALUES {'key' = ...}", s.topic)
 	case errors.Is(err, kerr.InvalidRecord):

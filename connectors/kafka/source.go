@@ -34,12 +34,8 @@ const (
 	columnHeaders
 )
 
-const (
-	// fetchBytes bounds one fetch response. An instance buffers up to two for each broker.
-	fetchBytes = 4 << 20
-	// retryInterval separates attempts to reach the schema registry or to commit.
-	retryInterval = 500 * time.Millisecond
-)
+// retryInterval separates attempts to reach the schema registry or to commit.
+const retryInterval = 500 * time.Millisecond
 
 // activity is something that can fail and recover by itself. DESCRIBE shows the failure of the first one.
 type activity int
@@ -72,6 +68,7 @@ type source struct {
 
 	// admin makes the watcher's requests. It exists before consumer, which joins its group at once.
 	admin, consumer *client
+	sizer           *fetchSizer
 	schemas         *schemaregistry.Reader // nil without a registry
 	headers         []byte                 // scratch space
 
@@ -174,11 +171,14 @@ func (s *source) isolation() kgo.IsolationLevel {
 
 func (s *source) newConsumer(more ...kgo.Opt) (err error) {
 	config := s.request.Client
+	s.sizer = newFetchSizer(config)
+	total, perPartition := s.sizer.limits()
 	s.consumer, err = newClient(config, s.request.Environment.Lease, append(more,
 		kgo.FetchIsolationLevel(s.isolation()),
 		kgo.KeepControlRecords(), // so that the offset passes transaction markers
-		kgo.FetchMaxBytes(int32(min(cmp.Or(integer(config, "fetch.max.bytes"), fetchBytes), fetchBytes))),
-		kgo.FetchMaxPartitionBytes(int32(min(cmp.Or(integer(config, "max.partition.fetch.bytes"), 1<<20), fetchBytes))),
+		kgo.WithHooks(s.sizer),
+		kgo.FetchMaxBytes(total),
+		kgo.FetchMaxPartitionBytes(perPartition),
 		kgo.FetchMinBytes(int32(max(integer(config, "fetch.min.bytes"), 1))),
 		kgo.FetchMaxWait(cmp.Or(milliseconds(config, "fetch.max.wait.ms"), time.Second)),
 		kgo.Rack(config["client.rack"]),
@@ -329,8 +329,8 @@ func (s *source) append(b *sdk.Batch, r *kgo.Record, serial uint64, gap bool) bo
 		return true
 	case r.Value == nil:
 		b.AppendError(at, "the record is a tombstone; set 'tombstones' = 'skip' to skip records without a value")
-	case limit > 0 && recordBytes([]*kgo.Record{r}) > limit:
-		b.AppendError(at, fmt.Sprintf("the record has %d bytes, the limit is %d", recordBytes([]*kgo.Record{r}), limit))
+	case limit > 0 && recordBytes(r) > limit:
+		b.AppendError(at, fmt.Sprintf("the record has %d bytes, the limit is %d", recordBytes(r), limit))
 		r = &kgo.Record{Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp}
 	case len(r.Value) > 0 && (r.Value[0] == 0 || r.Value[0] == byteOrderMark[0]) && s.request.Format.Name == "json":
 		appendPrefixedJSON(b, r.Value, at)

@@ -35,6 +35,7 @@ func (s *source) fetch() {
 		s.await(s.life, func() bool { return len(s.ledger.queue) == 0 })
 		s.mu.Unlock()
 		fetches := s.consumer.PollFetches(s.life)
+		s.consumer.UpdateFetchMaxBytes(s.sizer.limits())
 		var fatal error
 		if s.life.Err() == nil {
 			s.update(func() {
