@@ -24,6 +24,9 @@ const (
 	maxCreditBytes   = 16 << 20
 	// maxWindowBytes is the size of the payloads beyond the durable position.
 	maxWindowBytes = 64 << 20
+	// maxKafkaWindowBytes replaces it for Kafka, whose connector keeps a copy of those payloads. A larger
+	// window would only lengthen the queues, unless a sink collects rows for a commit.
+	maxKafkaWindowBytes = 20 << 20
 	// maxBurstRows fills one bundle.
 	maxBurstRows = 1 << 15
 )
@@ -110,6 +113,9 @@ type load struct {
 	// impaired means that memory is short or that a delivery has failed. Reading further ahead would then
 	// only add to the rows that a restart repeats.
 	impaired bool
+	// staged means that a sink keeps rows of the instance until its COMMIT EACH.
+	staged bool
+	kafka  bool // the source is a Kafka topic
 }
 
 // adapt sets the targets. The window doubles whenever it is half full, so it stays small for a trickle.
@@ -123,13 +129,19 @@ func (c *credit) adapt(l load) {
 	} else if 2*l.inFlight >= window {
 		window *= 2
 	}
-	fitting := min(maxWindowBytes, c.budget/2) * l.batchRows / max(l.batchBytes, 1)
+	windowBytes := min(maxWindowBytes, c.budget/2)
+	if l.kafka && !l.staged {
+		windowBytes = min(windowBytes, maxKafkaWindowBytes)
+	}
+	fitting := windowBytes * l.batchRows / max(l.batchBytes, 1)
 	c.rows.target = max(min(window, fitting, c.maxRows), model.DefaultWindow)
 	if !isLarge(l.batchRows, l.batchBytes) || c.burstRows() == groupRows {
 		ahead = 0 // a source that has to wait for credit forms larger batches
 	}
 	c.batches.target = max(min(ahead, maxCreditBatches), creditBatches)
-	c.bytes.target = max(min(ahead*l.batchBytes, maxCreditBytes, c.budget/8), creditBytes)
+	if !l.kafka { // its connector reads ahead by itself
+		c.bytes.target = max(min(ahead*l.batchBytes, maxCreditBytes, c.budget/8), creditBytes)
+	}
 }
 
 // isLarge reports whether a batch is so large that its source probably has a backlog.

@@ -15,6 +15,7 @@ type stall struct {
 	stalled   atomic.Bool // at PARALLEL MAX
 	throttled atomic.Bool // at a limit of the broker or the connector
 	mayDefer  atomic.Bool
+	watched   atomic.Bool // an emitter that stages rows has called Stalled
 
 	// The window counts payloads, but a source of columnar payloads applies MAX to their rows. groups lists
 	// the rows in flight beyond one for each payload, oldest first, and surplus is their sum. Lane only.
@@ -28,7 +29,10 @@ type groupSurplus struct {
 }
 
 // Stalled implements lineage.Staller.
-func (i *instance) Stalled() bool { return i.stall.stalled.Load() || i.stall.throttled.Load() }
+func (i *instance) Stalled() bool {
+	i.stall.watched.Store(true)
+	return i.stall.stalled.Load() || i.stall.throttled.Load()
+}
 
 // MayDefer implements lineage.Deferrer.
 func (i *instance) MayDefer() bool { return i.stall.mayDefer.Load() }
