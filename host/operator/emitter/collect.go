@@ -351,7 +351,8 @@ func (c *collection) hold(input int, record arrow.RecordBatch, rows []int32) {
 	e.held.batches = append(e.held.batches, p)
 	e.bundled = e.bundled || len(in.Groups) > 1
 	e.held.bytes += batch.Piece{Record: record}.Bytes()
-	if e.batchFull() || runtime.Tight(e.config.Alloc) || e.once.overlapFull() {
+	joinsFlush := e.due && e.once != nil
+	if joinsFlush || e.batchFull() || runtime.Tight(e.config.Alloc) || e.once.overlapFull() {
 		e.flush(c.l)
 	}
 }

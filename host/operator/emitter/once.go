@@ -20,8 +20,13 @@ import (
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
-// maxOverlapBytes bounds the payloads that are encoded while a commit is in progress.
-const maxOverlapBytes = 8 << 20
+const (
+	// maxOverlapBytes bounds the payloads that are encoded while the sink stages or commits others.
+	maxOverlapBytes = 8 << 20
+	// maxStageBytes bounds the encoded payloads of one attempt, which both the node and the connector
+	// copy. With its framing, that fits a buffer of 2 MiB. Only a commit has a high fixed cost.
+	maxStageBytes = 1792 << 10
+)
 
 // OnceConfig is what an emitter with MODE EXACTLY ONCE needs in addition.
 type OnceConfig struct {

@@ -12,6 +12,7 @@ import (
 
 // While a fast sink writes a large flush, the emitter encodes the next one, so that the pipeline does not
 // stop for an fsync or a round trip. Those rows wait in Emitter.ahead, and are published in their turn.
+// Under MODE EXACTLY ONCE they join the current flush instead, so that more rows share its commit.
 const (
 	minOverlapRows = 2048
 	maxAheadBytes  = 4 << 20
@@ -23,14 +24,19 @@ const (
 // mayEncodeAhead reports whether the emitter may take another batch although a flush is due.
 func (e *Emitter) mayEncodeAhead() bool {
 	s := &e.sink
-	if e.commit.stages || e.once != nil || !e.plan.Flush.Immediate || e.plan.Linger.Max > 0 {
+	if e.commit.stages && e.once == nil || !e.plan.Flush.Immediate || e.plan.Linger.Max > 0 {
 		return false
 	}
 	if !s.open || s.failures > 0 || s.slow || s.lastFlush == 0 || s.lastFlush > maxOverlapFlush {
 		return false
 	}
-	return e.held.unanswered() >= minOverlapRows && e.ahead.bytes < min(2*e.held.bytes, maxAheadBytes) &&
-		!runtime.Tight(e.config.Alloc)
+	if e.held.unanswered() < minOverlapRows || runtime.Tight(e.config.Alloc) {
+		return false
+	}
+	if e.once != nil {
+		return e.plan.Sink.Commit.Each == 0 && e.held.bytes < maxOverlapBytes
+	}
+	return e.ahead.bytes < min(2*e.held.bytes, maxAheadBytes)
 }
 
 // holdAhead keeps a batch for the next flush, if the current one has begun, and reports whether it did.
