@@ -117,3 +117,24 @@ INSERT INTO t SELECT 'z' || i, i FROM generate_series(3, 12000) i`)
 	r.query("DELETE FROM texts WHERE k = '1.00'")
 	awaitCopies()
 }
+
+// The two rows of a swap belong to different subtasks, and two tables need nervix_pending at once.
+func TestParallelEmittersSharePendingRows(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t, `CREATE TABLE t (k int PRIMARY KEY, seat int);
+INSERT INTO t SELECT i, i FROM generate_series(1, 600) i;
+CREATE TABLE copy (k int PRIMARY KEY, seat int UNIQUE); CREATE TABLE once (LIKE copy INCLUDING ALL)`, "t")
+	r.apply(`CREATE TABLE t (k INTEGER PRIMARY KEY, seat INTEGER) FROM $SLOT SNAPSHOT TABLE 't';
+CREATE VIEW v PARALLELISM 3 AS SELECT k, SUM(seat) AS seat FROM t GROUP BY k;
+CREATE EMITTER a PARALLELISM 3 FROM v $INTO 'copy';
+CREATE EMITTER b PARALLELISM 3 FROM v $INTO 'once' MODE EXACTLY ONCE; START;`)
+	for round, seat := range []string{"seat", "601 - seat", "seat % 600 + 1", "seat * 7 % 601"} {
+		r.query("UPDATE t SET seat = " + seat)
+		if round == 3 {
+			r.restart()
+		}
+		r.awaitEqual("copy", "TABLE t")
+		r.awaitEqual("once", "TABLE t")
+	}
+	r.want("SELECT count(*) FROM nervix_pending", "0")
+}
