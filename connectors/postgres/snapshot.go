@@ -325,17 +325,20 @@ func (s *snapshots) addRow(c *snapshotChunk, i int, partition *chunkPartition, p
 		position: in.last, transaction: pgoutput.Transaction{LSN: in.ahead.lsn, Time: c.time}, number: uint64(i + 1),
 		readFrom: c.table, partition: partition,
 	}
-	s.addEvent(e, problem)
+	s.addEvent(c.table, e, problem)
 	if in.err == nil && len(in.chunk.text) >= chunkBytes {
 		in.err = in.flush()
 	}
 }
 
 // addEvent adds s.event, or a failed row if there is a problem.
-func (s *snapshots) addEvent(e entry, problem string) {
+func (s *snapshots) addEvent(t *trackedSource, e entry, problem string) {
 	event, note := s.stream.validate(e, s.event, nil)
 	if problem != "" {
 		event, note = nil, e.failure(problem)
+	}
+	if event == nil && s.keyed && len(s.tables) > 1 {
+		note = fmt.Append(note, bundled.ErrorTable, t.index+1)
 	}
 	s.stream.add(e, event, note)
 }

@@ -130,7 +130,7 @@ func (s *snapshots) observe(c *pgoutput.Change, e entry, sequence uint64) {
 func (s *snapshots) addChanges(layout *tupleLayout, c *pgoutput.Change, e entry, number uint64, before, after pgoutput.Key) {
 	add := func(op int, number uint64, tuple []pgoutput.Field) {
 		s.event = layout.appendChange(s.event[:0], op, number, tuple)
-		s.addEvent(e, s.checkValues(layout, op, tuple))
+		s.addEvent(layout.table, e, s.checkValues(layout, op, tuple))
 		s.stream.held = true
 	}
 	t := layout.table

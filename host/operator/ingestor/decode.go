@@ -164,6 +164,10 @@ func (g *group) undecodable(l *lanes.Lane, rejects []codec.Reject, payloads [][]
 		}
 	}
 	src := runtime.Source{Metadata: g.metadata(), Now: g.now}
+	if g.i.sharedByTables() {
+		g.reportToTables(l, failures, src)
+		return
+	}
 	for part := range slices.Chunk(failures, groupRows) {
 		g.report(l, part, src, nil, nil)
 	}

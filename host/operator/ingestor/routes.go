@@ -25,7 +25,8 @@ func (i *instance) openRoutes() {
 		p := &i.plan.Routes[n]
 		r := &route{plan: p, shared: i.sharedRoute(p.Relay, i.config.Targets[n].Relay, p.Flush)}
 		r.faults = &runtime.Faults{
-			Node: i.plan.Ref, Route: n, Policy: &p.Policy, Log: i.config.Log, Warnings: i.warnings, NoAck: !i.plan.Mode.Ack,
+			Node: i.routeOwner(n), Route: n, Policy: &p.Policy, Log: i.config.Log,
+			Warnings: i.warnings, NoAck: !i.plan.Mode.Ack,
 			Input: i.plan.Codec.Schema, Metadata: i.plan.Source.Metadata, Output: p.Relay.Schema,
 		}
 		if p.Policy.Relay != nil {

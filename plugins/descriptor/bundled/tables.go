@@ -101,3 +101,6 @@ const (
 	// OpReplace is OpTombstone and OpUpsert in one, for a topic that keeps only the last record of each key.
 	OpReplace = 11
 )
+
+// ErrorTable and the value of ChangeTable end the error of a change, if there are several tables.
+const ErrorTable = "; " + ChangeTable + "="

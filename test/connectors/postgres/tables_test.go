@@ -247,6 +247,21 @@ CREATE TABLE copy (LIKE sales INCLUDING ALL); CREATE TABLE sold (name text PRIMA
 	nodes.Contains(t, r.do("STOP; DROP DOMAIN d"), "slot '"+r.schema+"' is left behind")
 }
 
+func TestWarningsOfASharedSlotNameTheTable(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t, `CREATE TABLE a (k int PRIMARY KEY); CREATE TABLE b (k int PRIMARY KEY, grid int[], s text, d date);
+INSERT INTO b VALUES (1, '{{1}}')`, "a, b")
+	r.apply(`CREATE TABLE one (k INTEGER PRIMARY KEY) FROM $SLOT SNAPSHOT TABLE 'a';
+CREATE TABLE two (k INTEGER PRIMARY KEY, grid INTEGER[], s VARCHAR, d DATE, n AS CAST(s AS INTEGER))
+  FROM $SLOT SNAPSHOT TABLE 'b'; START;`)
+	r.AwaitResponse("d", "DESCRIBE TABLE two", "decode: table two: ")
+	r.query("INSERT INTO b VALUES (2, NULL, 'x', NULL), (3, NULL, NULL, 'infinity')")
+	r.awaitLog(`field \"grid[]\"`)
+	r.awaitLog(`as VARCHAR"`)
+	r.awaitLog("cast_failed")
+	nodes.Equal(t, strings.Count(r.Node.Log(), `"row skipped" domain=d kind=TABLE name=two`), 3)
+}
+
 func TestPartitionedTables(t *testing.T) {
 	t.Parallel()
 	for _, viaRoot := range []string{"true", "false"} {
