@@ -151,7 +151,9 @@ func (t *transaction) storePending(ctx context.Context, arrays [][]byte) error {
 	// Without a replica identity, a publication for all tables would forbid deletes.
 	create := fmt.Sprintf("CREATE TABLE %s (target regclass NOT NULL, columns jsonb NOT NULL, "+
 		"id bigint GENERATED ALWAYS AS IDENTITY, PRIMARY KEY (target, id))", p.table)
-	available, err := t.queryValue(ctx, p.lockSQL)
+	// The session's own settings may round floats, or print ambiguous time zones.
+	const exactText = "SET LOCAL extra_float_digits = 3; SET LOCAL DateStyle = ISO; "
+	available, err := t.queryValue(ctx, exactText+p.lockSQL)
 	if err == nil && available != "t" {
 		err = t.exec(ctx, create)
 	}

@@ -138,3 +138,21 @@ CREATE EMITTER b PARALLELISM 3 FROM v $INTO 'once' MODE EXACTLY ONCE; START;`)
 	}
 	r.want("SELECT count(*) FROM nervix_pending", "0")
 }
+
+// In these settings, the text of a float is rounded, and that of a time has the ambiguous zone IST.
+func TestPendingRowsKeepTheirValues(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t, `CREATE TABLE t (k int PRIMARY KEY, seat int, ratio float8, at timestamptz);
+INSERT INTO t VALUES (1, 1, pi(), now());
+CREATE TABLE copy (LIKE t INCLUDING ALL, UNIQUE (seat)); INSERT INTO copy VALUES (0, 1)`, "t")
+	r.url = r.as(rolePassword)
+	r.query(strings.ReplaceAll(`ALTER ROLE @ SUPERUSER; ALTER ROLE @ SET extra_float_digits = 0;
+ALTER ROLE @ SET DateStyle = 'SQL'; ALTER ROLE @ SET TimeZone = 'Asia/Kolkata'`, "@", r.schema))
+	r.apply(`CREATE TABLE t (k INTEGER PRIMARY KEY, seat INTEGER, ratio DOUBLE, at TIMESTAMPTZ)
+  FROM $SLOT SNAPSHOT TABLE 't';
+CREATE EMITTER a FROM t $INTO 'copy'; START;`)
+	r.awaitLog("rows wait in nervix_pending")
+	r.query("DELETE FROM copy; INSERT INTO t VALUES (2, 2)")
+	r.await("SELECT count(*) FROM copy", "2")
+	r.want("TABLE copy ORDER BY k", r.query("TABLE t ORDER BY k"))
+}
