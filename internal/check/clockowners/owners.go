@@ -43,8 +43,9 @@ var owners = []Owner{
 	{"connectors/kafka/schemaregistry", Physical, "field:IdleConnTimeout field:Timeout osclock.After " +
 		"osclock.WithTimeout",
 		"request timeouts and retries"},
-	{"connectors/lake/iceberg", Physical, "osclock.After osclock.Mono osclock.Wait osclock.WithTimeout",
+	{"connectors/lake/iceberg", Physical, "osclock.Mono osclock.Wait osclock.WithTimeout",
 		"request timeouts, the backoff after a conflict, and the delay before a commit is read back"},
+	{"connectors/lake/iceberg", UTC, "osclock.UTC", "the age of a lost commit, which outlasts the process"},
 	{"connectors/lake/parquet", Physical, "osclock.Wait", "the interval between listings"},
 	{"connectors/lake/parquet", UTC, "osclock.UTC", "the time in the name of a file"},
 	{"connectors/pipe/pipeconn", Physical, "osclock.Wait osclock.WithTimeout",
