@@ -23,7 +23,7 @@ import (
 const (
 	// maxOverlapBytes bounds the payloads that are encoded while the sink stages or commits others.
 	maxOverlapBytes = 8 << 20
-	// maxStageBytes bounds the encoded payloads of one attempt, which both the node and the connector
+	// maxStageBytes bounds one attempt of a sink without COMMIT EACH, which the node and the connector
 	// copy. With its framing, that fits a buffer of 2 MiB. Only a commit has a high fixed cost.
 	maxStageBytes = 1792 << 10
 )

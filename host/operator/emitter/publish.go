@@ -205,7 +205,7 @@ func (e *Emitter) queue() {
 // portion returns references to the oldest unanswered payloads that fit into one attempt.
 func (e *Emitter) portion() []arrow.RecordBatch {
 	r := room{rows: maxAttemptRows, bytes: connector.MaxAttemptBytes}
-	if e.once != nil && e.encoder != nil {
+	if e.once != nil && e.plan.Sink.Commit.Each == 0 {
 		r.bytes = maxStageBytes
 	}
 	if f := e.plan.Flush; e.bundled && !f.Immediate { // no MAX BATCH SIZE upstream bounds a bundle as a whole
