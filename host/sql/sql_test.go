@@ -119,9 +119,14 @@ var plans = []struct {
 		operators: "WINDOW PROCESSOR", has: "LATENESS 4s", lacks: "price"},
 	{query: "SELECT count(DISTINCT k) FROM HOP(e, t, INTERVAL 1 HOUR, INTERVAL 2 HOUR) GROUP BY window_start",
 		operators: "EXPANDER, AGGREGATOR", has: "CLOSE AT"},
+	{query: "SELECT count(DISTINCT k) FROM TUMBLE(e, t, INTERVAL 1 HOUR) GROUP BY window_end",
+		operators: "AGGREGATOR", has: "LATENESS 4s"},
 	{query: "SELECT n FROM a, e WHERE a.k = e.k AND price > 1", operators: "JOINER", unbounded: true, lacks: "price_"},
 	{query: "SELECT x.k FROM e x FULL JOIN e y ON x.k = y.k AND y.t > x.t AND y.t <= x.t + INTERVAL 1 SECOND",
 		operators: "JOINER", has: "FROM 1 TO 1000000000"},
+	{query: `SELECT e.k FROM (SELECT k, window_end FROM TUMBLE(e, t, INTERVAL 1 HOUR) GROUP BY k, window_end) w
+		JOIN e ON w.k = e.k AND e.t >= window_end AND e.t <= window_end + INTERVAL 1 SECOND`,
+		operators: "WINDOW PROCESSOR, JOINER", lacks: "LATENESS 0s"},
 }
 
 func TestPlans(t *testing.T) {

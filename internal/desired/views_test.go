@@ -75,3 +75,26 @@ CREATE INGESTOR orders FROM FILE 'in/a.ndjson' DECODE JSON TO orders;`
 		t.Errorf("%d definitions remain", len(stored))
 	}
 }
+
+// The rebuilt view reads both tables again, each through an ingestor of its own.
+func TestPlanNamesEachTableAndViewOnce(t *testing.T) {
+	program := `CREATE DOMAIN d; USE d;
+CREATE TABLE a (k BIGINT) FROM FILE 'a/1.ndjson' DECODE JSON;
+CREATE TABLE b (k BIGINT) FROM FILE 'b/1.ndjson' DECODE JSON;
+CREATE VIEW v AS SELECT k FROM a JOIN b USING (k) WHERE k > 10;
+START;`
+	_, stored := planFor(t, nil, program, true)
+	program = strings.Replace(program, "> 10", "> 20", 1)
+	_, stored = planFor(t, stored, program, true)
+	plan, _ := planFor(t, stored, strings.ReplaceAll(program, "/1.", "/*."), true)
+	var paused []string
+	for _, step := range plan.Changes {
+		if step.Action == desired.Pause {
+			paused = append(paused, fmt.Sprint(step.Kind, " ", step.Name))
+		}
+	}
+	slices.Sort(paused)
+	if got, want := strings.Join(paused, ", "), "TABLE a, TABLE b, VIEW v"; got != want {
+		t.Errorf("the plan pauses %s, want %s", got, want)
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/zeebo/xxh3"
+	"golang.org/x/sys/unix"
 
 	"github.com/nervix-go/nervix/plugins/sdk"
 	"github.com/nervix-go/nervix/test/kit/require"
@@ -49,6 +50,7 @@ func TestInterruptedCommit(t *testing.T) {
 	const first = "one\n"
 	rows := strings.Repeat("row\n", 300)
 	torn := (first + rows)[:sector]
+	foreign := first + strings.ToUpper(rows)
 	for name, c := range map[string]struct {
 		left, want string
 		token      []byte
@@ -58,6 +60,8 @@ func TestInterruptedCommit(t *testing.T) {
 		"complete":            {first + rows, first + rows, testToken(2)},
 		"complete, and other": {first + rows + "other\n", first + rows + "other\n", testToken(2)},
 		"torn, and other":     {torn + "other\n", torn + "other\n", nil},
+		"other, as long":      {foreign, foreign, nil},
+		"other, as if torn":   {foreign[:sector-1] + "\n", foreign[:sector-1] + "\n", nil},
 		"truncated":           {"", "", nil},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -75,6 +79,19 @@ func TestInterruptedCommit(t *testing.T) {
 			require.WriteFile(t, s.path, c.left)
 			openOnce(t, dir, "out").want(t, c.want, c.token)
 		})
+	}
+}
+
+// An empty file shows that nothing was written only if it is the file to which the commit went.
+func TestInterruptedCommitToEmptyFile(t *testing.T) {
+	s := openOnce(t, t.TempDir(), "out")
+	var info unix.Stat_t
+	require.NoError(t, unix.Stat(s.path, &info))
+	previous := storedToken{Emitter: 1}
+	for inode, want := range map[uint64]storedToken{info.Ino: previous, info.Ino + 1: {}} {
+		got, err := s.recoverAppend(commitRecord{Previous: previous, Inode: inode, Length: 4})
+		require.NoError(t, err)
+		require.Equal(t, got, want)
 	}
 }
 

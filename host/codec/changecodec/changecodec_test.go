@@ -120,6 +120,23 @@ func TestTombstonesKeepTheirPlace(t *testing.T) {
 	}
 }
 
+// firstOnly reads one payload in each call.
+type firstOnly struct{ codec.Decoder }
+
+func (d firstOnly) Decode(mem memory.Allocator, payloads *array.Binary, rows []int32) (codec.Decoded, error) {
+	decoded, err := d.Decoder.Decode(mem, payloads, rows[:1])
+	decoded.Left = len(rows) - 1
+	return decoded, err
+}
+
+func TestTombstonesDoNotPassUnreadRecords(t *testing.T) {
+	d := NewUpserts(firstOnly{jsonDecoder(rowSchema)}, Schema(rowSchema))
+	got := decode(t, d, `{"id":1}`, bundled.Tombstone, `{"id":2}`, bundled.Tombstone, bundled.Tombstone)
+	if want := `0{"id":1,"_change":1}1{"_change":6}`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func FuzzDebezium(f *testing.F) {
 	for _, e := range events {
 		f.Add(e.payload)

@@ -180,17 +180,19 @@ func TestDecode(t *testing.T) {
 func TestPlainRowsEqualGeneralRows(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	values := []string{"", "0", "7", "300", "-4", "1234567", "12345678", "123456789", "5.0", "a", "a longer piece of text"}
-	for _, fields := range []string{"a I64", "b U8?, a STRING", "a I32?, c I64, z I64?", "c F64, b I64?"} {
-		for _, names := range []string{"a,b,c", "c,b,a,d,e"} {
+	for _, fields := range []string{"a I64", "a STRING", "b U8?, a STRING", "a I32?, c I64, z I64?", "c F64, b I64?"} {
+		for names, options := range map[string]Options{
+			"a,b,c": header, "c,b,a,d,e": header, "b,a,c": {Header: true, Nulls: []string{"7"}},
+		} {
 			rows := []string{names}
-			for range 2000 {
+			for range 500 {
 				row := make([]string, 1+r.IntN(6))
 				for i := range row {
 					row[i] = values[r.IntN(len(values))]
 				}
 				rows = append(rows, strings.Join(row, ","))
 			}
-			p := bind(t, header, fields)
+			p := bind(t, options, fields)
 			plain, general := decode(t, p, []byte(names), rows...), decode(t, p, []byte(names), append(rows, `"`)...)
 			general.Rejects = general.Rejects[:len(general.Rejects)-1]
 			if plain.Len() == 0 || show(plain) != show(general) {

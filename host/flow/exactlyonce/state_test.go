@@ -59,6 +59,12 @@ func TestRowWithoutOriginStoresLapseBeforeCommit(t *testing.T) {
 	}
 }
 
+func TestOneRowWithoutOriginIsLapse(t *testing.T) {
+	m := load(t, memoryLog{}, "a")
+	m.Admit(0, &origin.Rows{Origins: []origin.Origin{someOrigin, {}}}, nil)
+	require.Equal(t, m.Lapse(), LapseNoOrigins)
+}
+
 func TestLostStateIsNoFirstStart(t *testing.T) {
 	_, token := commitOne(t, someOrigin)
 	for tag, want := range map[uint32]string{1: LapseState, 2: ""} {
@@ -69,6 +75,9 @@ func TestLostStateIsNoFirstStart(t *testing.T) {
 			t.Errorf("tag %d: lapse %q, verified %v", tag, m.Lapse(), m.Verified())
 		}
 	}
+	m := load(t, memoryLog{}, "a")
+	m.SinkOpened(tokenFields{generation: 1, stateTag: 1}.token()) // a first fence, which has written no rows
+	require.Equal(t, m.Lapse(), "")
 }
 
 func TestUnexpectedToken(t *testing.T) {
@@ -143,6 +152,22 @@ func TestRescaleWithOpenIntentIsLapse(t *testing.T) {
 	logs[0].apply(t, deltas[0])
 	if got := load(t, logs[0], "a", "b").Lapse(); got != LapseRescale {
 		t.Errorf("the lapse is %q", got)
+	}
+}
+
+func TestRescaleKeepsOriginsOfRemovedSubtasks(t *testing.T) {
+	log, token := commitOne(t, someOrigin)
+	m := load(t, log, "a", "b")
+	m.SinkOpened(token)
+	log.apply(t, m.BeginStore())
+	logs := []memoryLog{{}, {}, log}
+	deltas, err := Rescale(logs, 2)
+	require.NoError(t, err)
+	for i, remaining := range logs[:2] {
+		remaining.apply(t, deltas[i])
+		if !load(t, remaining, "a", "b").Applied(0, someOrigin) {
+			t.Errorf("subtask %d would write the row again", i)
+		}
 	}
 }
 

@@ -48,3 +48,27 @@ func TestEncodesDuringALargeFlush(t *testing.T) {
 		put("f") // Close must release it
 	})
 }
+
+// Rows that are encoded ahead prolong a drain, so a small flush or a slow sink gets none.
+func TestEncodesAheadOnlyOfALargeFastFlush(t *testing.T) {
+	for _, c := range []struct {
+		size      int
+		lastFlush time.Duration
+	}{{10, time.Millisecond}, {2500, 300 * time.Millisecond}} {
+		sink := &nodetest.Sink{Respond: func(nodetest.Attempt) nodetest.Answer { return nodetest.Answer{None: true} }}
+		run(t, text("readings", all, immediate, "LOG"), sink, func(b *bench) {
+			put := func(wait time.Duration) {
+				b.put(slices.Repeat(rows("a"), c.size)...)
+				b.pass(wait)
+			}
+			put(c.lastFlush)
+			first := sink.Attempts()[0]
+			sink.Answer(first.Number, nodetest.All(first))
+			put(time.Millisecond)
+			put(time.Millisecond)
+			if held := b.e.Observe().Held; int(held) != c.size {
+				b.T.Errorf("%+v: %d rows are held, want one flush", c, held)
+			}
+		})
+	}
+}

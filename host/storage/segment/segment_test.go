@@ -154,6 +154,15 @@ func TestEveryDamagedByteIsDetected(t *testing.T) {
 	}
 }
 
+func TestGetReportsADamagedBlock(t *testing.T) {
+	file := smallEntries.encode(t)
+	file[0] ^= 1
+	_, _, err := new(Reader).Get(Stack{{Segment: mustOpen(t, file)}}, []byte("\x00\x00\x01a"))
+	if !errors.Is(err, ErrCorrupt) {
+		t.Errorf("got %v, want ErrCorrupt", err)
+	}
+}
+
 func FuzzSegment(f *testing.F) {
 	f.Add([]byte(smallBlock), []byte(smallIndex), false)
 	f.Fuzz(func(_ *testing.T, block, index []byte, descending bool) {
@@ -220,11 +229,15 @@ func TestCompactionDoesNotReadAnExpiredTable(t *testing.T) {
 }
 
 func TestLongKeysMakeNeitherBlocksNorIndexLarge(t *testing.T) {
-	long := entries{}
+	long, alike := entries{}, entries{}
 	for i := range 100 {
 		long[fmt.Sprintf("\x00\x00\x01%-10000d", i)] = []byte("v")
+		alike[fmt.Sprintf("\x00\x00\x01%10000d", i)] = []byte("v")
 	}
 	if s := mustOpen(t, long.encode(t)); s.blockCount() != 100 || len(s.bounds) > 1000 {
 		t.Errorf("%d blocks, whose bounds have %d bytes", s.blockCount(), len(s.bounds))
+	}
+	if s := mustOpen(t, alike.encode(t)); int64(len(s.bounds)) > s.Size()/10 {
+		t.Errorf("with a common prefix, the bounds have %d of %d bytes", len(s.bounds), s.Size())
 	}
 }
