@@ -106,7 +106,8 @@ func (b *Buffer) addEach(tokens []uint64, stamps []Stamp, rows []uint32) {
 			continue
 		}
 		if e.reading != current {
-			if current = e.reading; current.writer != b.writers[len(b.writers)-1] {
+			current = e.reading
+			if current.writer != b.writers[len(b.writers)-1] {
 				b.writers = append(b.writers, current.writer)
 			}
 		}
@@ -131,7 +132,8 @@ func (b *Buffer) Flush(handles []uint64) *origin.Table {
 		holds[t] = b.hold
 	}
 	// An outlet flushes all its rows at once, in one batch for each partition of the keys.
-	if b.waiting -= len(handles); b.waiting == 0 {
+	b.waiting -= len(handles)
+	if b.waiting == 0 {
 		b.rows, b.writers, b.hold = b.rows[:0], nil, noHold
 		b.compact = compactRows{lastHandles: b.compact.handles}
 		delete(holds, b)
@@ -152,7 +154,8 @@ func (r *Reader) Reading() {
 
 // Refresh publishes what the settled rows have released.
 func (r *Reader) Refresh(now int64) {
-	if r.holds.stamp = max(r.holds.stamp, now); r.config.Clocked {
+	r.holds.stamp = max(r.holds.stamp, now)
+	if r.config.Clocked {
 		r.oldest.Store(r.holds.oldest().stamp)
 	}
 	r.publish(now)

@@ -78,7 +78,8 @@ func (r *Reader) stampPlain(tokens []uint64, stamps []Stamp) int {
 		}
 		e.stamped, e.end, sequence, stamps[n] = true, 1, e.sequence, Stamp{origin.NoTime, 0}
 	}
-	if s := &r.stamps; n > 0 {
+	if n > 0 {
+		s := &r.stamps
 		rd.head.Sequence, rd.head.Index = sequence, 1
 		s.token, s.entered, s.leads, s.index = tokens[n-1], true, true, 1
 	}
@@ -96,7 +97,8 @@ func (r *Reader) timePlain(stamps []Stamp, tokens []uint64, times []int64, limit
 	running := rd.head.Time
 	for ; n < len(entries) && entries[n].reading == rd; n++ {
 		e := &entries[n]
-		if e.before, stamps[n].earlier = running, running; times[n] <= limit {
+		e.before, stamps[n].earlier = running, running
+		if times[n] <= limit {
 			running, e.greatest = max(running, times[n]), max(e.greatest, times[n])
 		}
 	}

@@ -81,7 +81,8 @@ func (r *Reader) Scan(b *Batch, end int) (changed int) {
 		if next := b.Again[below(b.Again, b.scanned):]; len(next) > 0 {
 			again, to = int(next[0]) == b.scanned, min(max(int(next[0]), b.scanned+1), end)
 		}
-		if limit := to; r.partitioned {
+		if r.partitioned {
+			limit := to
 			number, to = connector.PartitionOf(b.Positions.Value(b.scanned)), b.scanned+1
 			for to < limit && connector.PartitionOf(b.Positions.Value(to)) == number {
 				to++
@@ -131,6 +132,9 @@ func (r *Reader) scanRun(b *Batch, a *assignment, end int) (changed int) {
 			end = row
 		}
 	}
+	// Rows beyond the durable furthest position must wait for the next write; see Ready. If they were
+	// processed first, a crash could leave their origins applied while the source, which is not asked
+	// to confirm them, has other rows at those offsets.
 	if last >= 0 && rd.writer == p.writer && rd.scanned > p.safe {
 		if rd.scanned > p.Furthest {
 			p.Furthest, p.position, p.identity = rd.scanned, slices.Clone(b.Positions.Value(last)), a.identity
@@ -140,7 +144,9 @@ func (r *Reader) scanRun(b *Batch, a *assignment, end int) (changed int) {
 		b.needs = r.version
 	}
 	if rd != nil {
-		a.pending, r.pending, a.caughtUp = a.pending+end-from, r.pending+end-from, false
+		a.pending += end - from
+		r.pending += end - from
+		a.caughtUp = false
 		r.refresh(a, 0)
 	}
 	b.runs, b.scanned = append(b.runs, run{rd, end}), end
@@ -202,14 +208,17 @@ func (r *Reader) arriveEach(b *Batch, from int, tokens []uint64) {
 		if rd == nil || rd.writer == nil {
 			continue
 		}
-		if e.offset = b.offset(row); e.offset == noOffset {
+		e.offset = b.offset(row)
+		if e.offset == noOffset {
 			continue
 		}
-		if e.sequence = uint64(e.offset); b.Lines == nil {
+		e.sequence = uint64(e.offset)
+		if b.Lines == nil {
 			continue
 		}
 		e.sequence, e.byLine = uint64(b.Lines.Value(row))+rd.head.Shift, true
-		if e.shares = e.sequence == rd.arrived; e.shares {
+		e.shares = e.sequence == rd.arrived
+		if e.shares {
 			if previous := r.ring.at(arrival - 1); previous != nil && previous.reading == rd {
 				previous.shares = true
 			}
@@ -265,7 +274,8 @@ func (r *Reader) stampEach(tokens []uint64, stamps []Stamp) {
 		} else {
 			unnumbered = true
 		}
-		if e.end = max(e.end, s.index); s.leads {
+		e.end = max(e.end, s.index)
+		if s.leads {
 			e.reading.head.Index = s.index
 		}
 		if rd := e.reading; (s.index > 1 || e.rejected || e.shares) && !rd.fragile {
@@ -290,7 +300,8 @@ func (r *Reader) enter(e *entry, token uint64) {
 	s.token, s.entered, s.leads = token, true, false
 	switch {
 	case e.stamped:
-		if s.index = e.base; e.rejected && ack.Arrival(token) < s.recoded {
+		s.index = e.base
+		if e.rejected && ack.Arrival(token) < s.recoded {
 			s.index = noIndex // the rejected part may yield rows now, which would take the indexes of others
 		}
 		return
@@ -326,7 +337,8 @@ func (r *Reader) timeEach(stamps []Stamp, tokens []uint64, times []int64, limit 
 		}
 		running := &e.reading.head.Time
 		if ack.Attempt(token) > 0 {
-			if running = &s.time; token != s.timed {
+			running = &s.time
+			if token != s.timed {
 				s.time = e.before
 			}
 		} else if token != s.timed || !s.timing {

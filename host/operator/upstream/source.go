@@ -149,7 +149,8 @@ func (s *Source) Load(stored map[uint32][]byte) error {
 		for _, a := range r.abandoned {
 			s.abandon(a)
 		}
-		if r.abandoned, r.lapses = nil, 0; number != Overall {
+		r.abandoned, r.lapses = nil, 0
+		if number != Overall {
 			s.add(number, r)
 		}
 	}
@@ -172,7 +173,8 @@ func (s *Source) add(number uint32, r record) *partition {
 
 // endStream ends a partition's stream, and reports whether that abandoned any rows.
 func (s *Source) endStream(p *partition) (abandoned bool) {
-	if abandoned = p.Stream != 0 && p.unsettled(); abandoned {
+	abandoned = p.Stream != 0 && p.unsettled()
+	if abandoned {
 		s.abandon(abandonment{p.Stream, p.Floor})
 	}
 	delete(s.streams, p.Stream)
@@ -211,7 +213,8 @@ func (s *Source) setOwner(p *partition, a *assignment) {
 	if p.owner != nil {
 		s.assigned--
 	}
-	if p.owner = a; a != nil {
+	p.owner = a
+	if a != nil {
 		s.assigned++
 		p.elsewhere = false
 	}

@@ -35,14 +35,17 @@ func (r *Reader) settle() {
 	}
 	rd.done++
 	r.move(rd)
-	if rd.frozen = rd.frozen || e.withdrawn; rd.frozen {
+	rd.frozen = rd.frozen || e.withdrawn
+	if rd.frozen {
 		return
 	}
 	at := &rd.settled
-	if at.Time = max(at.Time, e.greatest); e.offset == noOffset {
+	at.Time = max(at.Time, e.greatest)
+	if e.offset == noOffset {
 		return
 	}
-	if at.Offset = e.offset; at.Sequence != e.sequence {
+	at.Offset = e.offset
+	if at.Sequence != e.sequence {
 		at.Sequence, at.Index = e.sequence, 0
 	}
 	at.Index, rd.floor = max(at.Index, e.end), e.sequence
@@ -52,6 +55,7 @@ func (r *Reader) settle() {
 	}
 }
 
+// move queues a reading for the next Take.
 func (r *Reader) move(rd *reading) {
 	if !rd.moved {
 		rd.moved, r.moved = true, append(r.moved, rd)
@@ -131,7 +135,8 @@ func (r *Reader) Take(numbers []uint32) *Write {
 	defer s.mu.Unlock()
 	w := &Write{version: r.version, end: r.ring.first, finished: make(map[*assignment]int, len(r.moved))}
 	if r.overall {
-		if w.lapses = s.Lapses(); !r.partitioned && s.partitions[0] != nil {
+		w.lapses = s.Lapses()
+		if !r.partitioned && s.partitions[0] != nil {
 			r.dirty[0] = s.partitions[0]
 		}
 	}
@@ -228,16 +233,21 @@ func (r *Reader) publish(now int64) {
 	h.waiting = slices.Delete(h.waiting, 0, n)
 }
 
+// apply publishes the times and floors of a write. It must be durable, because operators now forget the
+// origins below those floors, and would count a row again that a crash redelivers.
 func (r *Reader) apply(w *Write, now int64) {
 	s := r.source
 	for _, u := range w.updates {
 		if u.p.owner == nil {
 			s.reassigned.Store(true)
 		}
-		if u.p.time, s.greatest = max(u.p.time, u.time), max(s.greatest, u.time); u.writer == nil {
+		u.p.time = max(u.p.time, u.time)
+		s.greatest = max(s.greatest, u.time)
+		if u.writer == nil {
 			continue
 		}
-		if u.writer.Raise(u.floor); u.writer == u.p.writer {
+		u.writer.Raise(u.floor)
+		if u.writer == u.p.writer {
 			u.p.safe = max(u.p.safe, u.furthest)
 		}
 	}
@@ -245,7 +255,8 @@ func (r *Reader) apply(w *Write, now int64) {
 		if n > 0 {
 			s.active = max(s.active, now)
 		}
-		if a.pending -= n; a.epoch == r.epoch {
+		a.pending -= n
+		if a.epoch == r.epoch {
 			r.pending -= n
 			r.refresh(a, now)
 		}

@@ -45,7 +45,8 @@ func appendOrigins(dst []byte, l lineage.Lineage) []byte {
 				w = table.Writers[m.Writer]
 			}
 			if w != current {
-				if number, known = numbers[w]; !known {
+				number, known = numbers[w]
+				if !known {
 					number = uint64(len(numbers))
 					numbers[w] = number
 				}
@@ -55,7 +56,8 @@ func appendOrigins(dst []byte, l lineage.Lineage) []byte {
 			dst = binary.AppendVarint(dst, int64(m.Sequence-previous.Sequence))
 			dst = binary.AppendVarint(dst, m.Earlier-previous.Earlier)
 			dst = binary.AppendUvarint(dst, uint64(m.Index))
-			if previous = m; !known {
+			previous = m
+			if !known {
 				dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(w.Stream)), w.Floor())
 			}
 		}
@@ -78,7 +80,8 @@ func decodeOrigins(section []byte, rows uint32, streams *upstream.Streams) (*ori
 		m.Sequence += uint64(v.signed())
 		m.Earlier += v.signed()
 		m.Index = uint32(v.unsigned(math.MaxUint32))
-		if t.Members[i] = m; int(m.Writer) == len(t.Writers) {
+		t.Members[i] = m
+		if int(m.Writer) == len(t.Writers) {
 			stream, floor := v.unsigned(math.MaxUint64), v.unsigned(math.MaxUint64)
 			if v.bad {
 				break
