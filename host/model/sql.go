@@ -56,6 +56,7 @@ func (c *candidate) compileSQL() {
 	if !c.now.HasSQL() {
 		return
 	}
+	// A view that starts again resets the views that read it, so this repeats until none is left.
 	changed := slices.AppendSeq(slices.Clone(c.recent), maps.Keys(c.sql.failed))
 	for len(changed) > 0 {
 		affected := closure(changed, func(ref ident.Ref, add func(ident.Ref)) {

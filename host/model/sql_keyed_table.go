@@ -18,21 +18,15 @@ import (
 // a PostgreSQL table later.
 func (c *candidate) compileKeyedTable(ref ident.Ref, table *ast.CreateTable) *sqlOutcome {
 	old, _ := c.base.Find(ref).(*ast.CreateTable)
-	compiled := compiledOf(c.base.Find(ref))
-	out := &sqlOutcome{compiled: &compiled}
 	if errs := c.checkSharedSlot(table); errs != nil {
 		return &sqlOutcome{errs: errs}
 	}
-	if old != nil && Equivalent(old, table) && c.unchanged(c.dependencies(table)) {
-		out.parts = partsOf(c.base, ref)
-	} else {
-		env, lookups := c.environment(c.now)
-		definitions, errs := sql.CompileTable(table, env)
-		if len(errs) > 0 {
-			return &sqlOutcome{errs: lookups.relate(errs)}
-		}
-		out.parts = asParts(table, definitions)
+	parts, errs := c.tableParts(ref, old, table)
+	if len(errs) > 0 {
+		return &sqlOutcome{errs: errs}
 	}
+	compiled := compiledOf(c.base.Find(ref))
+	out := &sqlOutcome{compiled: &compiled, parts: parts}
 	if table.Captured() && table.Parallelism.Count() > 1 {
 		out.warnings = append(out.warnings, fault.At(fault.StagePlan, fault.SQLUnsupported, table.Parallelism.Span,
 			"PARALLELISM has no effect on a PostgreSQL table, whose changes are applied in order", "set it on the views"))

@@ -5,27 +5,35 @@ package model
 import (
 	"slices"
 
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql"
 )
 
+// tableParts returns the stored parts of a table if it is unchanged, and otherwise compiles it. old may be nil.
+func (c *candidate) tableParts(ref ident.Ref, old, table *ast.CreateTable) ([]ast.Definition, fault.Diagnostics) {
+	if old != nil && Equivalent(old, table) && c.unchanged(c.dependencies(table)) {
+		return partsOf(c.base, ref), nil
+	}
+	env, lookups := c.environment(c.now)
+	definitions, errs := sql.CompileTable(table, env)
+	if len(errs) > 0 {
+		return nil, lookups.relate(errs)
+	}
+	return asParts(table, definitions), nil
+}
+
 // compileTable compiles a table unless it is unchanged. Its ingestor keeps its name, and so its position.
 func (c *candidate) compileTable(ref ident.Ref, table *ast.CreateTable) *sqlOutcome {
-	compiled := compiledOf(c.base.Find(ref))
-	out := &sqlOutcome{compiled: &compiled}
 	old, _ := c.base.Find(ref).(*ast.CreateTable)
-	if old != nil && Equivalent(old, table) && c.unchanged(c.dependencies(table)) {
-		out.parts = partsOf(c.base, ref)
-	} else {
-		env, lookups := c.environment(c.now)
-		definitions, errs := sql.CompileTable(table, env)
-		if len(errs) > 0 {
-			return &sqlOutcome{errs: lookups.relate(errs)}
-		}
-		out.parts = asParts(table, definitions)
+	parts, errs := c.tableParts(ref, old, table)
+	if len(errs) > 0 {
+		return &sqlOutcome{errs: errs}
 	}
+	compiled := compiledOf(c.base.Find(ref))
+	out := &sqlOutcome{compiled: &compiled, parts: parts}
 
 	ingestor := c.ref(ident.KindIngestor, ref.Name)
 	switch {

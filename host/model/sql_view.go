@@ -212,7 +212,8 @@ func (c *candidate) plan(
 	compiled.PreAggregated = plan.PreAggregated
 	out := &sqlOutcome{compiled: compiled, parts: asParts(view, plan.Definitions), warnings: warnings}
 
-	// A second plan shows which parts follow PARALLELISM, so that changing it needs no compiler.
+	// A second plan, for any other PARALLELISM, shows which parts follow that clause. Changing it then
+	// needs no compiler.
 	other, _, _ := sql.CompileView(withParallelism(view, ast.Parallelism{Above: view.Parallelism.Above ^ 1}), env)
 	uses := slices.Clone(plan.Reads)
 	for i, part := range out.parts {
