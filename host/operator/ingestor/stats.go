@@ -24,7 +24,6 @@ const (
 	Running  Status = "running"
 	Finished Status = "finished"
 	Blocked  Status = "blocked"
-	Quiesced Status = "quiesced"
 	Stopped  Status = "stopped"
 )
 
