@@ -87,7 +87,9 @@ func (p *pause) engage(ctx context.Context) (err error) {
 				facts = []string{retireFact}
 			}
 		}
-		if facts, err = p.barrier.pass(ctx, p.flush, facts...); err == nil && slices.Contains(facts, retireFact) {
+		// All nodes drain again if any has such state, because the emitted rows may cross to the others.
+		facts, err = p.barrier.pass(ctx, p.flush, facts...)
+		if err == nil && slices.Contains(facts, retireFact) {
 			p.resume()
 			p.retire = true
 			err = p.drainAll(ctx)

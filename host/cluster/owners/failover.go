@@ -38,11 +38,14 @@ func (c *Controller) repairLoop(ctx context.Context) {
 			if slices.ContainsFunc(conditions, func(n schedule.Condition) bool { return n.Status >= schedule.Lost }) {
 				c.replaceUnreachableReplicas(ctx, state)
 			}
-		} else if state != clean || !slices.Equal(conditions, previous) || !maps.Equal(severed, *c.severed.Load()) {
-			clean, previous, severed = nil, conditions, *c.severed.Load()
-			if c.review(ctx, term, state) {
-				clean = state
-			}
+			return false
+		}
+		if state == clean && slices.Equal(conditions, previous) && maps.Equal(severed, *c.severed.Load()) {
+			return false
+		}
+		clean, previous, severed = nil, conditions, *c.severed.Load()
+		if c.review(ctx, term, state) {
+			clean = state
 		}
 		return false
 	})
@@ -178,13 +181,14 @@ func (c *Controller) reuniteAll(ctx context.Context) {
 	}
 }
 
-// failOver reassigns a running shard to another node, or records why none can take it.
+// failOver reassigns a running shard to another node, or records why none can take it. The reservation
+// lasts until the proposal has ended, so that no later review sees the target without this load.
 func (c *Controller) failOver(ctx context.Context, term uint64, plan *sharedPlan, f failover, check preflightCheck) {
 	sh := f.shard
 	missing := c.preflightWith(ctx, sh, append(f.candidates, sh.Owner()), check)
 	change := plan.review(sh, missing)
 	owner := c.cfg.Lease.Condition(sh.Owner()) // it may have recovered during the checks
-	// The failure detector knows only members.
+	// The failure detector knows only members, so it may never report a dropped owner as lost.
 	dropped := c.cfg.Log.State().Dropped(sh.Owner())
 	if change != nil && (dropped || owner.Status >= schedule.Lost || owner.Evacuate) {
 		c.proposeRepair(ctx, term, sh, change)

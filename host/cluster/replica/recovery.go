@@ -60,9 +60,10 @@ func (p *Primary) recover(o *registry.Ownership) error {
 // recoverFromKeepers merges the partial copies when no complete copy is reachable.
 //
 // Each acknowledged write is on at least Keepers.Copies keepers, so the merge has every write if fewer
-// than that are missing. One of the merged copies must also have been filled, because keepers that
-// were not recorded do not cover writes from before the cluster grew. Otherwise recovery fails until
-// the missing keepers return. Once all of them are dropped, it continues and reports the loss.
+// than that are missing. One of the merged copies must also have been complete at some time (Filled),
+// because keepers that were not recorded do not cover writes from before the cluster grew. Otherwise
+// recovery fails until the missing keepers return. Once all of them are dropped, it continues and
+// reports the loss.
 func (p *Primary) recoverFromKeepers(o *registry.Ownership) error {
 	s := p.copies.state()
 	keepers := s.KeepersOf(o)
@@ -129,6 +130,8 @@ func (p *Primary) pull(node ident.Node, replace bool) (filled bool, _ error) {
 	return filled, p.updateMark(positions.records, true, func(m *state.Mark) { m.Positions = s.helloReply.stamp }).Wait(p.ctx)
 }
 
+// merge resolves the differences between the local checkpoints and those of the node of s. The newer
+// stamp wins, or with replace always theirs. Equal stamps with different contents are a conflict.
 func (p *Primary) merge(s *session, found []difference, replace bool) error {
 	var wanted, decided []state.Record
 	for _, d := range found {
@@ -142,7 +145,9 @@ func (p *Primary) merge(s *session, found []difference, replace bool) error {
 			decided = append(decided, p.recordLoss(r, &p.losses.Conflicts))
 		}
 	}
-	for durable := p.put(decided); ; durable = p.put(decided) {
+	// Each reply is written while the next one is fetched. A reply may cover only the first wanted records.
+	for {
+		durable := p.put(decided)
 		if len(wanted) == 0 {
 			return durable()
 		}

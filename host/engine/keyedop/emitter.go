@@ -70,6 +70,7 @@ func rescaleEmitter(ctx context.Context, logs []keyed.Log, parallelism int) erro
 	if err != nil {
 		return err
 	}
+	// The parallelism is 0 from the first write to the last, so a crash in between repeats the rescale.
 	deltas[0] = keyed.AppendEntry(deltas[0], stateful.ParallelismKey(), []byte{0})
 	for i, delta := range deltas { // in order, so that removed subtasks lose their state last
 		if delta == nil {
@@ -86,7 +87,7 @@ func storeParallelism(ctx context.Context, log keyed.Log, parallelism int) error
 	return storeDelta(ctx, log, keyed.AppendEntry(nil, stateful.ParallelismKey(), []byte{byte(parallelism)}))
 }
 
-// storeDelta returns when a delta is durable.
+// storeDelta appends a delta and waits until it is durable.
 func storeDelta(ctx context.Context, log keyed.Log, delta []byte) error {
 	done := make(chan error, 1)
 	log.Append(delta, func(err error) { done <- err })

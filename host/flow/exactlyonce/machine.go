@@ -137,6 +137,7 @@ func (m *Machine) SinkOpened(found Token) (published bool) {
 // lapseOf returns the lapse that an unexpected token stands for, or "" if it is harmless.
 func (m *Machine) lapseOf(found Token) string {
 	f, known := found.fields(), m.token.fields()
+	// A token with counter 0 is the fence that begins a generation, so no rows were written under it.
 	newer := f.generation > m.generation && f.counter > 0 || f.generation == known.generation && f.counter > known.counter
 	// Another destination may well have a token of an earlier generation, but not of this one.
 	older := f.generation == known.generation && f.counter < known.counter ||
@@ -154,6 +155,7 @@ func (m *Machine) lapseOf(found Token) string {
 	return ""
 }
 
+// nextToken returns a new successor of m.token. It differs from the intent, with which a fence competes.
 func (m *Machine) nextToken() Token {
 	f := m.token.fields()
 	f.counter++
@@ -167,7 +169,8 @@ func (m *Machine) nextToken() Token {
 	return f.token()
 }
 
-// SinkLost records that the sink has closed or that a commit has failed.
+// SinkLost records that the sink has closed or that a commit has failed. An intent that was sent stays,
+// because it may still succeed.
 func (m *Machine) SinkLost() {
 	m.open, m.committing = false, false
 	if m.intent != "" && !m.intentSent {

@@ -116,7 +116,7 @@ func (s *state) setInputs(inputs []string) {
 	}
 	if len(added) == 1 && len(removed) == 1 {
 		applied[added[0]], intended[added[0]] = s.applied[removed[0]], s.intended[removed[0]]
-	} else if len(added) > 0 && forgets && len(s.routing.Producers) > 0 { // see Machine.Drained
+	} else if len(added) > 0 && forgets && len(s.routing.Producers) > 0 { // a drained stop clears the routing
 		s.lapse = cmp.Or(s.lapse, LapseRouting)
 	}
 	s.inputs, s.applied, s.intended = inputs, applied, intended

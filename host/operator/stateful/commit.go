@@ -82,8 +82,9 @@ func (r *round) fail(reason error) {
 
 // commit hands the gathered round to the store, unless the previous one is still in flight.
 func (u *unit) commit(l *lanes.Lane) {
+	// A closing operator stores its watermark even if nothing else has changed.
 	last := u.op.closing.Load() && u.currentMeta().watermark != u.stored.watermark && u.op.spec.Load().EventTime
-	if u.unwritten && u.stopped() && !u.inFlight {
+	if u.unwritten && u.stopped() && !u.inFlight { // a successor needs what defersWrite has kept in memory
 		u.gathering.changed = true
 	}
 	if u.inFlight || u.gathering.empty() && !last {
@@ -237,9 +238,9 @@ func (u *unit) release(l *lanes.Lane) {
 	r := u.committing
 	u.committing = round{}
 	u.inFlight = false
-	// The round is durable, so its effects may now leave the unit. An earlier acknowledgement would let
-	// a source's position pass rows that a crash removes from the state. An earlier result might differ
-	// from the one that is computed after their redelivery.
+	// The round is durable, or its store would not survive a crash anyway, so its effects may now leave
+	// the unit. An earlier acknowledgement would let a source's position pass rows that a crash removes
+	// from the state. An earlier result might differ from the one that is computed after their redelivery.
 	for _, lin := range r.acks {
 		lin.Settle()
 	}
