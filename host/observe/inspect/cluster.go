@@ -50,20 +50,23 @@ func (i *Inspector) clusterStatus(s *registry.State) (out describe.ClusterStatus
 	for _, name := range s.DomainNames() {
 		d := s.Domains[name]
 		out.Domains = append(out.Domains, domainStatus(d))
-		listed := make(map[placedTask]bool)
+		lines := make(map[placedTask]int) // indexes into out.Scheduled
 		for first := range d.Assignments() {
 			ref := planner.Declared(d, first.Key).In(name)
 			for i, subtask := range ident.Subtasks(d.Parallelism(first.Key)) {
 				a, _ := d.SubtaskAssignment(first.Key, i)
 				task := placedTask{ident.Task{Ref: ref, Subtask: subtask}, a.Shard}
-				if listed[task] {
-					continue
-				}
-				listed[task] = true
 				at := describe.Placement{Owner: a.Node.String()}
 				for _, node := range a.Replicas {
 					at.Replicas = append(at.Replicas, node.String())
 				}
+				if line, listed := lines[task]; listed {
+					if at.Replicas != nil { // only the parts that have state name them
+						out.Scheduled[line].At = at
+					}
+					continue
+				}
+				lines[task] = len(out.Scheduled)
 				one := describe.Scheduled{Ref: ref, At: at, Subtask: subtask}
 				if d.Split() {
 					one.Shard = &a.Shard
