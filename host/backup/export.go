@@ -84,10 +84,18 @@ func (s *Service) prepare(ctx context.Context, at domainAt) (*registry.Domain, e
 // owned returns a domain as it is now, unless its owners have changed since at.
 func (s *Service) owned(at domainAt) (*registry.Domain, error) {
 	d := s.state().Domains[at.Domain]
-	if d == nil || !d.OwnedAsAt(at.Revision) {
-		return nil, failed(fault.BackupInterrupted, "domain "+string(at.Domain)+" has moved, is failing over or was dropped")
+	if d != nil && d.OwnedAsAt(at.Revision) {
+		return d, nil
 	}
-	return d, nil
+	problem := "has moved, is failing over or was dropped"
+	if d != nil {
+		for _, o := range d.Shards() {
+			if o.Waiting != "" {
+				problem = "is unavailable: " + o.Waiting
+			}
+		}
+	}
+	return nil, failed(fault.BackupInterrupted, "domain "+string(at.Domain)+" "+problem)
 }
 
 func (s *Service) settlement(_ context.Context, at domainAt) (operator.Settlement, error) {
