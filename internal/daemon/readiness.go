@@ -69,6 +69,9 @@ func (n *Node) checks() []admin.Check {
 	if n.options.Link != "" {
 		checks = append(checks, afterStart("replicas complete", n.readiness.checkReplicas))
 	}
+	if len(n.options.Seeds.Addresses) > 0 {
+		checks = append(checks, afterStart("seeds in one cluster", func() error { return n.member.CheckSeeds() }))
+	}
 	return checks
 }
 

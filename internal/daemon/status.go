@@ -49,6 +49,9 @@ func (n *Node) describeMembers(s *registry.State, out *describe.ClusterStatus) {
 		if warning := n.member.LatencyWarning(); warning != "" {
 			out.Warnings = append(out.Warnings, warning)
 		}
+		if conflict := n.member.SeedConflict(); conflict != nil {
+			out.Warnings = append(out.Warnings, conflict.Error())
+		}
 		for _, l := range n.link.Links() {
 			out.Links = append(out.Links, describe.LinkStatus{
 				Node: l.Node.String(), State: string(l.State), Reason: l.Reason, RoundTrip: l.RoundTrip,

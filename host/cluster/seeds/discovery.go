@@ -4,7 +4,8 @@
 //
 // The node polls a fixed list of link addresses, its seeds. [Discovery] turns their replies into a
 // decision to wait, join or found a cluster. On a member, [Replaces] decides whether the new node
-// takes the place of an earlier one. The package does no I/O and reads no clock.
+// takes the place of an earlier one, and [Conflict] whether the seeds have formed separate clusters.
+// The package does no I/O and reads no clock.
 package seeds
 
 import (
@@ -20,21 +21,25 @@ const QuietPeriod = 5 * time.Second
 
 // Status is what a node reports about itself.
 type Status struct {
-	// Member is set if the node belongs to a cluster.
-	Member bool `json:"member,omitempty"`
+	// Link is the advertised address of the node.
+	Link string `json:"link,omitempty"`
+
+	// Member is set if the node belongs to a cluster, and Cluster is then the ID of that cluster.
+	Member  bool   `json:"member,omitempty"`
+	Cluster string `json:"cluster,omitempty"`
 	// Unavailable is why a member cannot admit nodes now, or empty if it can.
 	Unavailable string `json:"unavailable,omitempty"`
 
 	// Process is a random identifier of an empty node, which changes at each start.
 	Process string `json:"process,omitempty"`
-	// Link is the advertised address of an empty node, and Seeds are its seeds.
-	Link  string   `json:"link,omitempty"`
+	// Seeds are those of an empty node.
 	Seeds []string `json:"seeds,omitempty"`
 	// DialedBy is the address of a node that recently expected a member at Link, or empty.
 	DialedBy string `json:"dialed_by,omitempty"`
-	// Joining lists the members that an empty node last chose to join through. It is never cleared:
-	// a cluster that has dropped the node's former member stops dialing, but still exists.
-	Joining []string `json:"joining,omitempty"`
+	// Survivors are the addresses of the members, other than seeds, that an empty node has seen.
+	// Each stays until it reports that it is empty too. Silence is not enough: a member is silent
+	// while it is being reformed, and stops dialing an address once it has dropped the member there.
+	Survivors []string `json:"survivors,omitempty"`
 }
 
 // Reply is the result of polling one address. Status is valid only if Err is nil.
@@ -85,7 +90,7 @@ type Discovery struct {
 // may be the only way back into the cluster.
 func (s Status) Targets() []string {
 	var targets []string
-	for _, address := range slices.Concat(s.Seeds, s.Joining, []string{s.DialedBy}) {
+	for _, address := range slices.Concat(s.Seeds, s.Survivors, []string{s.DialedBy}) {
 		if address != "" && !slices.Contains(targets, address) {
 			targets = append(targets, address)
 		}
@@ -100,9 +105,12 @@ func (d *Discovery) Step(now time.Duration, replies []Reply) Decision {
 	d.emptyProcesses = nil
 
 	var members, obstacles, processes []string
+	clusters := map[string]bool{}
 	for _, r := range replies {
+		d.updateSurvivors(r)
 		if r.Err == nil && r.Member && r.Unavailable == "" {
 			members = append(members, r.Address)
+			clusters[r.Cluster] = true
 		}
 		if why := d.obstacle(r); why != "" {
 			obstacles = append(obstacles, r.Address+": "+why)
@@ -110,8 +118,9 @@ func (d *Discovery) Step(now time.Duration, replies []Reply) Decision {
 		processes = append(processes, r.Process)
 	}
 	switch {
+	case len(clusters) > 1:
+		return Decision{Reason: strings.Join(members, ", ") + " belong to different clusters; " + conflictAdvice}
 	case len(members) > 0:
-		d.Self.Joining = members
 		return Decision{Action: Join, Members: members}
 	case len(obstacles) > 0:
 		return Decision{Reason: strings.Join(obstacles, "; ")}
@@ -131,6 +140,19 @@ func (d *Discovery) Step(now time.Duration, replies []Reply) Decision {
 	return Decision{Action: Found}
 }
 
+// updateSurvivors records a reply in Self.Survivors. It replaces the slice, which callers may share.
+func (d *Discovery) updateSurvivors(r Reply) {
+	address := strings.ToLower(r.Link) // unlike r.Address, this outlasts a change of the IP address
+	known := slices.Index(d.Self.Survivors, address)
+	switch {
+	case r.Err != nil, slices.Contains(d.Self.Seeds, address):
+	case r.Member && known < 0:
+		d.Self.Survivors = append(slices.Clone(d.Self.Survivors), address)
+	case !r.Member && r.DialedBy == "" && known >= 0:
+		d.Self.Survivors = slices.Delete(slices.Clone(d.Self.Survivors), known, known+1)
+	}
+}
+
 // obstacle returns why a reply rules out founding a cluster, or "".
 func (d *Discovery) obstacle(r Reply) string {
 	switch {
@@ -143,8 +165,8 @@ func (d *Discovery) obstacle(r Reply) string {
 		return fmt.Sprintf("it advertises %s; use the same address in --seeds and --link-advertise", r.Link)
 	case !slices.EqualFunc(r.Seeds, d.Self.Seeds, strings.EqualFold):
 		return fmt.Sprintf("it has --seeds %s; give all nodes the same list", strings.Join(r.Seeds, ","))
-	case len(r.Joining) > 0:
-		return "it has begun to join the cluster at " + r.Joining[0] + "; restart it if that cluster is gone for good"
+	case len(r.Survivors) > 0:
+		return "it has seen a cluster at " + r.Survivors[0] + "; restart it if that cluster is gone for good"
 	case r.DialedBy != "":
 		return "it is empty, but a running cluster expects a member there"
 	}

@@ -14,9 +14,9 @@ import (
 // Replaces returns the member that must be dropped before an empty node joins at the address link,
 // or 0 if there is none. up reports whether a member is running.
 //
-// It returns an error if no running member has all state that the former member had. The missing
-// disk may only be unmounted, and dropping its node would make it useless. A copy on a node that is
-// down does not count, because that node may also return empty.
+// It returns an error if the former member had a copy of a shard, even a partial one, and no running
+// member has a complete copy. The missing disk may only be unmounted, and dropping its node would
+// make it useless. A copy on a node that is down does not count: that node may also return empty.
 func Replaces(s *registry.State, link string, up func(ident.Node) bool) (ident.Node, error) {
 	former := memberAt(s, link)
 	if former == 0 {
@@ -24,8 +24,10 @@ func Replaces(s *registry.State, link string, up func(ident.Node) bool) (ident.N
 	}
 	survives := func(n ident.Node) bool { return n != former && !s.Dropped(n) && up(n) }
 	for shard := range s.Shards() {
-		holders := shard.Holders()
-		if shard.HasRun() && slices.Contains(holders, former) && !slices.ContainsFunc(holders, survives) {
+		if !shard.HasRun() || slices.ContainsFunc(shard.Holders(), survives) {
+			continue
+		}
+		if slices.Contains(s.KeepersOf(shard.Ownership).Nodes, former) {
 			return 0, fmt.Errorf("%[1]s had this address, and no running node has all its state of domain %[2]s; "+
 				"restore its data directory, start a replica, or discard that state with DROP NODE %[1]s",
 				former, shard.ID.Domain)
@@ -42,6 +44,48 @@ func memberAt(s *registry.State, link string) ident.Node {
 		}
 	}
 	return 0
+}
+
+// Absent returns the seeds that are not the address of any member of s.
+func Absent(s *registry.State, seeds []string) []string {
+	return slices.DeleteFunc(slices.Clone(seeds), func(seed string) bool { return memberAt(s, seed) != 0 })
+}
+
+const conflictAdvice = "keep one cluster, and restart the other nodes with empty data directories"
+
+// A Conflict means that some seeds of a member belong to another cluster, as they do if they were
+// first started without --seeds.
+type Conflict struct {
+	// Foreign are the addresses of those seeds.
+	Foreign []string
+	// Minority is set unless most seeds are in the member's own cluster. It is clear for at most one
+	// of the clusters.
+	Minority bool
+}
+
+// FindConflict returns the conflict that the replies of the [Absent] seeds show to a member of
+// cluster, or nil if there is none. total is the number of all seeds.
+func FindConflict(cluster string, total int, absent []Reply) *Conflict {
+	var foreign []string
+	own := total - len(absent)
+	for _, r := range absent {
+		switch {
+		case r.Err != nil || !r.Member:
+		case r.Cluster == cluster:
+			own++
+		default:
+			foreign = append(foreign, r.Address)
+		}
+	}
+	if foreign == nil {
+		return nil
+	}
+	return &Conflict{Foreign: foreign, Minority: own <= total/2}
+}
+
+// Error implements error.
+func (c *Conflict) Error() string {
+	return "--seeds lists nodes of another cluster (" + strings.Join(c.Foreign, ", ") + "); " + conflictAdvice
 }
 
 // MissingVoters returns how many more voters a new cluster needs before it is ready. It needs one

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -73,15 +74,56 @@ func TestAnObstacleRestartsTheQuietPeriod(t *testing.T) {
 	}
 }
 
-func TestAFailedJoinDoesNotLeadToFounding(t *testing.T) {
-	d := Discovery{Self: Status{Process: "p", Link: "a:1", Seeds: []string{"a:1"}}}
-	d.Step(0, []Reply{{Address: "a:1", Status: d.Self}, {Address: "d:1", Status: Status{Member: true}}})
-	if got := d.Self.Targets(); !slices.Equal(got, []string{"a:1", "d:1"}) {
-		t.Errorf("polls %v", got)
+func TestASilentSurvivorPreventsFounding(t *testing.T) {
+	for _, unavailable := range []string{"", "no quorum"} {
+		d := Discovery{Self: Status{Process: "p", Link: "a:1", Seeds: []string{"a:1"}}}
+		survivor := Reply{Address: "192.0.2.4:1", Status: Status{Link: "D:1", Member: true, Unavailable: unavailable}}
+		d.Step(0, []Reply{{Address: "a:1", Status: d.Self}, survivor})
+		if got := d.Self.Targets(); !slices.Equal(got, []string{"a:1", "d:1"}) {
+			t.Errorf("polls %v", got)
+		}
+		for round, c := range []struct {
+			survivor []Reply
+			want     Action
+		}{
+			{[]Reply{{Err: errors.New("timeout")}}, Wait},
+			{[]Reply{{Err: errors.New("timeout")}}, Wait},
+			{[]Reply{{Status: Status{Link: "d:1", DialedBy: "e:1"}}}, Wait},
+			{[]Reply{{Status: Status{Link: "d:1"}}}, Wait}, // it is forgotten here
+			{nil, Wait},
+			{nil, Found},
+		} {
+			replies := append([]Reply{{Address: "a:1", Status: d.Self}}, c.survivor...)
+			if len(d.Self.Targets()) != len(replies) {
+				t.Fatalf("round %d: polls %v", round, d.Self.Targets())
+			}
+			if got := d.Step(time.Duration(round)*QuietPeriod, replies); got.Action != c.want {
+				t.Fatalf("round %d: got %+v", round, got)
+			}
+		}
 	}
-	for round := range time.Duration(3) {
-		if got := d.Step(round*QuietPeriod, []Reply{{Address: "a:1", Status: d.Self}}); got.Action != Wait {
-			t.Fatalf("got %+v", got)
+}
+
+func TestSeedsInDifferentClusters(t *testing.T) {
+	member := func(address, cluster string) Reply {
+		return Reply{Address: address, Status: Status{Link: address, Member: true, Cluster: cluster}}
+	}
+	empty := allEmpty()[2]
+	d := Discovery{Self: empty.Status}
+	if got := d.Step(0, []Reply{member("a:1", "x"), member("b:1", "y"), empty}); got.Action != Wait {
+		t.Errorf("an empty node decides %+v", got)
+	}
+	for name, c := range map[string]struct {
+		absent []Reply // of three seeds
+		want   *Conflict
+	}{
+		"empty and silent": {absent: []Reply{empty, {Err: errors.New("timeout")}}},
+		"one stray seed":   {[]Reply{member("b:1", "y")}, &Conflict{Foreign: []string{"b:1"}}},
+		"alias":            {[]Reply{member("a:1", "x"), member("b:1", "y")}, &Conflict{Foreign: []string{"b:1"}}},
+		"no majority":      {[]Reply{member("b:1", "y"), empty}, &Conflict{Foreign: []string{"b:1"}, Minority: true}},
+	} {
+		if got := FindConflict("x", 3, c.absent); !reflect.DeepEqual(got, c.want) {
+			t.Errorf("%s: got %#v", name, got)
 		}
 	}
 }
@@ -127,11 +169,18 @@ func TestReplaces(t *testing.T) {
 	copyOn := func(owner, replica ident.Node, complete bool) registry.Ownership {
 		return registry.Ownership{Node: owner, Replicas: []registry.Replica{{Node: replica, Complete: complete}}}
 	}
+	replaced := func(owner ident.Node) registry.Ownership { // n1 was the replica before
+		o := copyOn(owner, dropped, false)
+		o.Keepers = registry.Keepers{Nodes: []ident.Node{1, owner}, Copies: 2}
+		return o
+	}
 	for name, c := range map[string]struct {
 		shard registry.Ownership
 		waits bool
 	}{
-		"no state":           {shard: copyOn(down, 2, false)},
+		"no state":           {shard: copyOn(down, dropped, true)},
+		"former replica":     {shard: replaced(2)},
+		"last partial copy":  {shard: replaced(down), waits: true},
 		"complete replica":   {shard: copyOn(1, 2, true)},
 		"running owner":      {shard: copyOn(2, 1, true)},
 		"incomplete replica": {shard: copyOn(1, 2, false), waits: true},

@@ -39,6 +39,8 @@ type Seeds struct {
 
 // seedRequest asks a node for its status. With Applicant set, it also asks a member for an invite.
 type seedRequest struct {
+	// Member is the link address of the caller, if it is a member.
+	Member    string        `json:"member,omitempty"`
 	Applicant *seeds.Status `json:"applicant,omitempty"`
 }
 
@@ -64,6 +66,20 @@ func (s Seeds) ask(ctx context.Context, address string, request seedRequest) (re
 	}
 	err = json.Unmarshal(body, &response)
 	return response, err
+}
+
+// poll sends a request to each address, concurrently.
+func (s Seeds) poll(ctx context.Context, addresses []string, request seedRequest) []seeds.Reply {
+	replies := make([]seeds.Reply, len(addresses))
+	var calls sync.WaitGroup
+	for i, address := range addresses {
+		calls.Go(func() {
+			response, err := s.ask(ctx, address, request)
+			replies[i] = seeds.Reply{Address: address, Status: response.Status, Err: err}
+		})
+	}
+	calls.Wait()
+	return replies
 }
 
 // EmptyNode is a node without an identity that looks for its cluster. Set the exported fields, then
@@ -112,14 +128,11 @@ func (e *EmptyNode) Enter(ctx context.Context) error {
 // discover returns an invite, or nil if this node founds the cluster.
 func (e *EmptyNode) discover(ctx context.Context) (*members.Invite, error) {
 	discovery := seeds.Discovery{Worker: e.Worker, Quiet: e.quietPeriod(), Self: seeds.Status{
-		Process: rand.Text(), Link: e.Advertise, Seeds: e.Seeds.Addresses, Joining: e.status().Joining,
+		Process: rand.Text(), Link: e.Advertise, Seeds: e.Seeds.Addresses, Survivors: e.status().Survivors,
 	}}
 	e.publish(discovery.Self)
-	answer := func(context.Context, []byte) []byte {
-		response, _ := json.Marshal(seedResponse{Status: e.status()})
-		return response
-	}
-	stop, err := link.ServeEmpty(e.Socket, link.SeedService{Secret: e.Seeds.Secret, Handle: answer}, e.recordDial)
+	dialed := func(s link.Search) { e.recordDial(s.From.String()) }
+	stop, err := link.ServeEmpty(e.Socket, link.SeedService{Secret: e.Seeds.Secret, Handle: e.answer}, dialed)
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +140,7 @@ func (e *EmptyNode) discover(ctx context.Context) (*members.Invite, error) {
 
 	began := osclock.Mono()
 	for round := 0; ; round++ {
-		replies := e.poll(ctx)
+		replies := e.Seeds.poll(ctx, e.status().Targets(), seedRequest{})
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
@@ -153,21 +166,6 @@ func (e *EmptyNode) discover(ctx context.Context) (*members.Invite, error) {
 	}
 }
 
-// poll asks the seeds and the known members concurrently.
-func (e *EmptyNode) poll(ctx context.Context) []seeds.Reply {
-	addresses := e.status().Targets()
-	replies := make([]seeds.Reply, len(addresses))
-	var calls sync.WaitGroup
-	for i, address := range addresses {
-		calls.Go(func() {
-			response, err := e.Seeds.ask(ctx, address, seedRequest{})
-			replies[i] = seeds.Reply{Address: address, Status: response.Status, Err: err}
-		})
-	}
-	calls.Wait()
-	return replies
-}
-
 func (e *EmptyNode) requestInvite(ctx context.Context, address string, self seeds.Status) (members.Invite, error) {
 	response, err := e.Seeds.ask(ctx, address, seedRequest{Applicant: &self})
 	if err != nil {
@@ -179,10 +177,20 @@ func (e *EmptyNode) requestInvite(ctx context.Context, address string, self seed
 	return members.ParseInvite([]byte(response.Invite))
 }
 
-func (e *EmptyNode) recordDial(s link.Search) {
+// answer is the handler of the empty node's link.SeedService.
+func (e *EmptyNode) answer(_ context.Context, body []byte) []byte {
+	var request seedRequest
+	if json.Unmarshal(body, &request) == nil && request.Member != "" {
+		e.recordDial(request.Member)
+	}
+	response, _ := json.Marshal(seedResponse{Status: e.status()})
+	return response
+}
+
+func (e *EmptyNode) recordDial(from string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.dialedBy = s.From.String()
+	e.dialedBy = from
 	e.dialExpires = osclock.After(e.quietPeriod())
 }
 

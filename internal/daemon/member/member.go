@@ -21,6 +21,7 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/link"
 	"github.com/nervix-go/nervix/host/cluster/members"
 	"github.com/nervix-go/nervix/host/cluster/peer"
+	"github.com/nervix-go/nervix/host/cluster/seeds"
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -59,6 +60,8 @@ type Member struct {
 	linked chan struct{}
 	// probes is nil until AdmitEmptyNodes.
 	probes atomic.Pointer[peer.Liveness]
+	// conflict is set while a seed belongs to another cluster.
+	conflict atomic.Pointer[seeds.Conflict]
 	// slow holds the latency warning while there is one.
 	slow atomic.Pointer[string]
 	// detached is set if this node does not vote, and its last read through the leader failed.
@@ -112,6 +115,9 @@ func Start(cfg Config) (_ *Member, err error) {
 	})
 	m.workers.Go(func() { osclock.Every(ctx, 500*time.Millisecond, func() { m.SyncSettings(ctx) }) })
 	m.workers.Go(func() { m.watchLatency(ctx) })
+	if len(cfg.Seeds.Addresses) > 0 && !datadir.IsWorker(cfg.Dir.Path()) {
+		m.workers.Go(func() { m.watchSeeds(ctx) })
+	}
 	return m, nil
 }
 

@@ -16,13 +16,17 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/seeds"
 )
 
+// absentSeedInterval is the pause between two polls by a member. It must be well below seeds.QuietPeriod.
+const absentSeedInterval = time.Second
+
 // AdmitEmptyNodes lets this member invite the nodes that prove the cluster secret. Call it once the
 // start of this node is committed. Until then it only tells them that a cluster exists.
 func (m *Member) AdmitEmptyNodes(probes peer.Liveness) { m.probes.Store(&probes) }
 
 // answerSeed is the handler of the member's link.SeedService.
 func (m *Member) answerSeed(ctx context.Context, body []byte) []byte {
-	response := seedResponse{Status: seeds.Status{Member: true}}
+	cluster := m.cfg.Dir.Identity().Cluster.String()
+	response := seedResponse{Status: seeds.Status{Link: m.cfg.Advertise, Member: true, Cluster: cluster}}
 	var request seedRequest
 	err := json.Unmarshal(body, &request)
 	if err == nil {
@@ -45,6 +49,40 @@ func (m *Member) checkAdmitting() error {
 	}
 	if m.probes.Load() == nil {
 		return errors.New("it is starting")
+	}
+	return m.CheckSeeds()
+}
+
+// watchSeeds polls the seeds that are not members, until ctx ends. Nothing else dials them, so an empty
+// one would not learn of this cluster if no other seed is in it, as after the reform of a worker.
+// The replies show whether a seed belongs to another cluster.
+func (m *Member) watchSeeds(ctx context.Context) {
+	all := m.cfg.Seeds.Addresses
+	cluster := m.cfg.Dir.Identity().Cluster.String()
+	var nextLog osclock.Deadline
+	for {
+		replies := m.cfg.Seeds.poll(ctx, seeds.Absent(m.cfg.Raft.State(), all), seedRequest{Member: m.cfg.Advertise})
+		conflict := seeds.FindConflict(cluster, len(all), replies)
+		m.conflict.Store(conflict)
+		if conflict != nil && nextLog.Left() <= 0 {
+			m.cfg.Log.Error(conflict.Error())
+			nextLog = osclock.After(logRepeatAfter)
+		}
+		if osclock.Wait(ctx, absentSeedInterval) != nil {
+			return
+		}
+	}
+}
+
+// SeedConflict returns the seeds that belong to another cluster, or nil. Only voters look for them.
+func (m *Member) SeedConflict() *seeds.Conflict { return m.conflict.Load() }
+
+// CheckSeeds returns an error if this cluster should get no clients or new nodes, because some seeds
+// are in another cluster and it does not have most of them.
+func (m *Member) CheckSeeds() error {
+	conflict := m.SeedConflict()
+	if conflict != nil && conflict.Minority {
+		return conflict
 	}
 	return nil
 }

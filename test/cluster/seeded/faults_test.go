@@ -5,6 +5,8 @@ package seeded
 import (
 	"encoding/json"
 	"fmt"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -24,6 +26,10 @@ func (d *deployment) startCounter() {
 	d.files.Apply(counter)
 	d.countRow()
 	d.pods[0].AwaitReplicas()
+	status := d.pods[0].Dial().Do("SHOW CLUSTER STATUS").Text
+	if !regexp.MustCompile(`name=total owner=n\d+ replicas=n`).MatchString(status) {
+		d.t.Errorf("the view has no replica:\n%s", status)
+	}
 }
 
 // countRow adds a row, and waits until the pipeline has counted all rows.
@@ -93,6 +99,10 @@ func TestAllHoldersOfAShardReturnEmpty(t *testing.T) {
 			requireMissing(t, p.Data)
 		}
 		d.awaitReady(d.pods[:3]...)
+		nodes.Poll(t, "a failed backup says what the shard waits for", func() bool {
+			backup := nodes.NervixCommand(t, nil, "--context", d.pods[0].Data+"/context.json", "backup", "cluster", "-o", "b.tar")
+			return strings.Contains(nodes.RunCommand(t, t.TempDir(), backup).Stderr, "DROP NODE")
+		})
 		d.pods[0].Dial().Script(strings.Join(drops, ";"))
 		d.awaitMembers(d.pods...)
 		d.countRow() // the state was reset, so the file is read again
@@ -187,4 +197,53 @@ func TestTheOnlySeedReturnsEmpty(t *testing.T) {
 	nodes.Equal(t, returned.Name, "n4")
 	nodes.Equal(t, returned.Credentials().CA, authority)
 	returned.AwaitVote()
+}
+
+func awaitReadiness(t *testing.T, n *nodes.Node, want string) {
+	t.Helper()
+	nodes.Poll(t, "/readyz has "+want, func() bool {
+		_, page := n.TryGet("/readyz")
+		return strings.Contains(page, want)
+	})
+}
+
+// A reformed worker has dropped the seed, so only its polls keep the seed from founding a cluster.
+func TestAnEmptySeedJoinsAReformedWorker(t *testing.T) {
+	t.Parallel()
+	c := nodes.StartCluster(t, 1, nodes.Options{Flags: []string{"--failure-timeout=5s"}})
+	seed, worker := c.Nodes[0], c.Join("--role=worker")
+	flags := []string{"--seeds", seed.Link, "--cluster-secret", writeSecret(t, clusterSecret)}
+	seed.Kill()
+	worker.Kill()
+	nodes.Run(t, "", "reform", "--data", worker.Data).Must(t)
+	worker.Flags = slices.Concat(worker.Flags, flags, []string{"--role=voter"})
+	worker = c.Restart(worker)
+
+	returned := nodes.Start(t, c.Next(append(flags, "--link-listen", seed.Link)...))
+	nodes.Equal(t, returned.Credentials().CA, worker.Credentials().CA)
+}
+
+func TestSeedsThatWereFirstStartedAlone(t *testing.T) {
+	t.Parallel()
+	clusters := []*nodes.Cluster{nodes.StartCluster(t, 1, nodes.Options{}), nodes.StartCluster(t, 1, nodes.Options{})}
+	seeds := clusters[0].Nodes[0].Link + "," + clusters[1].Nodes[0].Link
+	flags := []string{"--seeds", seeds, "--cluster-secret", writeSecret(t, clusterSecret)}
+	var alone []*nodes.Node
+	for _, c := range clusters {
+		n := c.Nodes[0]
+		n.Stop()
+		n.Flags = append(n.Flags, flags...)
+		alone = append(alone, c.Restart(n))
+	}
+	const conflict = "--seeds lists nodes of another cluster"
+	for _, n := range alone {
+		awaitReadiness(t, n, conflict)
+		nodes.Contains(t, n.Dial().Do("SHOW CLUSTER STATUS").Data, conflict)
+	}
+
+	alone[1].Stop()
+	nodes.NoError(t, os.RemoveAll(alone[1].Data))
+	joined := clusters[1].Restart(alone[1])
+	nodes.Equal(t, joined.Credentials().CA, alone[0].Credentials().CA)
+	awaitReadiness(t, alone[0], "ok")
 }
