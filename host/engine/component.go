@@ -90,6 +90,8 @@ type instance struct {
 	earlier totals
 	serial  uint64      // from sampleSerial
 	written writtenRows // of an emitter; guarded by x.traffic.mu
+	// lastProgress has the totals at the last sample in which rows succeeded; guarded by x.traffic.mu.
+	lastProgress rowOutcomes
 
 	tasks     *taskGroup            // ends when the operator stops
 	opening   *taskGroup            // also ends with the execution's intake

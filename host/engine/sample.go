@@ -127,6 +127,9 @@ func (c *component) health(t *topology) describe.Health {
 	if c.rejectsEveryRow() {
 		return describe.Health{Status: describe.HealthStarved, Reason: "every row has failed since it started"}
 	}
+	if c.rejectsRecentRows() {
+		return describe.Health{Status: describe.HealthStarved, Reason: "its recent rows have failed"}
+	}
 	switch op := c.op.(type) {
 	case *generator.Generator:
 		if op.Starved() {
@@ -150,6 +153,45 @@ func (c *component) rejectsEveryRow() bool {
 	received, _ := sum(counts.Received)
 	sent, _ := sum(counts.Sent)
 	return sent+counts.Filtered == 0 && rowErrors(counts) >= max(received, 1)
+}
+
+// minFailedRows is the number of failed rows from which an operator that used to work is starved.
+const minFailedRows = 10
+
+// rowOutcomes are the totals that show whether the rows of an operator succeed.
+type rowOutcomes struct {
+	received, failed uint64
+	passed           uint64 // sent or filtered
+}
+
+// rejectsRecentRows reports whether the rows have failed since the operator last made progress, as
+// they do after a producer changes its format.
+func (c *component) rejectsRecentRows() bool {
+	c.x.traffic.mu.Lock()
+	defer c.x.traffic.mu.Unlock()
+	recent := c.trackProgressLocked()
+	// Up to a tenth of the rows may still be in flight.
+	return recent.failed >= minFailedRows && 10*recent.failed >= 9*recent.received
+}
+
+// trackProgressLocked updates lastProgress, and returns the outcomes since then. Progress is a row that
+// passed, or most rows not failing, since a stateful operator may store rows and send none.
+func (i *instance) trackProgressLocked() (recent rowOutcomes) {
+	counts := i.op.Counts()
+	received, _ := sum(counts.Received)
+	sent, _ := sum(counts.Sent)
+	now := rowOutcomes{received: received, failed: rowErrors(counts), passed: sent + counts.Filtered}
+	for _, rows := range counts.RouteFiltered {
+		now.passed += rows
+	}
+	last := i.lastProgress
+	recent = rowOutcomes{received: now.received - last.received, failed: now.failed - last.failed}
+	reconfigured := now.received < last.received || now.failed < last.failed
+	if reconfigured || now.passed != last.passed || 2*recent.failed < recent.received {
+		i.lastProgress = now
+		return rowOutcomes{}
+	}
+	return recent
 }
 
 func rowErrors(counts runtime.Counts) (total uint64) {

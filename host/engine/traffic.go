@@ -223,6 +223,7 @@ func (x *execution) sampleEdgesLocked(wall, domain time.Duration) {
 			e.wall.Sample(e.rows, wall)
 			e.domain.Sample(e.rows, domain)
 		})
+		c.trackProgressLocked()
 		if c.emitter() != nil {
 			c.written.rate.Sample(c.countWrittenLocked(), wall)
 		}

@@ -91,7 +91,7 @@ func (all reports) health(state *registry.State, up func(ident.Node) bool) map[i
 			owner := ownership.Owner()
 			status, reason := describe.HealthUnavailable, fmt.Sprintf("shard %d is not running on node %s", shard, owner)
 			switch {
-			case !up(owner) && !quorum: // even a running node counts as down then
+			case !quorum: // no owner has a lease, and even a running node counts as down
 				reason = "no quorum of voters responds; see SHOW CLUSTER STATUS"
 			case ownership.Waiting != "":
 				reason = ownership.Waiting

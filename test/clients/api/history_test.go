@@ -134,3 +134,23 @@ func eventLines(c apitest.Client) (text string) {
 	}
 	return text
 }
+
+func TestAPipelineWhoseRowsBeginToFailIsStarved(t *testing.T) {
+	t.Parallel()
+	w := nodes.NewWorkspace(t)
+	const good = `{"a":1}`
+	w.Append("in", good)
+	s := w.Serve().Dial()
+	w.Apply(`CREATE DOMAIN d; USE d;
+		CREATE TABLE t (a BIGINT NOT NULL) FROM FILE 'in' FOLLOW DECODE JSON;
+		CREATE VIEW total AS SELECT SUM(CAST(a AS TINYINT) * 0) + COUNT(*) AS n FROM t; START;`)
+	w.AwaitResponse("d", "SELECT * FROM total", `"n":1`)
+	for bad, operator := range map[string]string{`{"renamed":1}`: "TABLE t", `{"a":1000}`: "VIEW total"} {
+		nodes.Poll(t, operator+" is starved", func() bool {
+			w.Append("in", bad)
+			return strings.Contains(s.Do("LIST DOMAINS").Data, operator+": its recent rows have failed")
+		})
+		w.Append("in", good)
+		w.AwaitResponse("d", "LIST DOMAINS", "health=healthy")
+	}
+}

@@ -376,7 +376,7 @@ function tiles(traffic, history) {
     tile(
       "Row errors",
       sum ? amount(sum.rejected) : "–",
-      "in total; chart per second",
+      "since the last start or move",
       figure("Row errors per second", "row_errors"),
     ),
   );
