@@ -34,6 +34,8 @@ type backupSchedule struct {
 
 	session *client.Client // nil until it is needed, and after a failure
 	status  string         // the last line that note printed
+	// bucketChecked is set once the prefix has been listed.
+	bucketChecked bool
 }
 
 // run takes backups until ctx ends. It returns an error only for settings that can never work. Other
@@ -51,6 +53,8 @@ func (s *backupSchedule) run(ctx context.Context) error {
 		leads, err := s.nodeLeads(ctx)
 		if leads {
 			delay, err = s.backUpIfDue(ctx)
+		} else if err == nil && !s.bucketChecked {
+			_, err = s.lastBackup(ctx) // a wrong setting would otherwise show only after a failover
 		}
 		if err == nil {
 			retry = firstRetry
@@ -100,14 +104,21 @@ func (s *backupSchedule) nodeLeads(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-// backUpIfDue returns the time until the next backup is due.
-func (s *backupSchedule) backUpIfDue(ctx context.Context) (time.Duration, error) {
+// lastBackup returns the time of the newest archive, or the zero time if there is none.
+func (s *backupSchedule) lastBackup(ctx context.Context) (time.Time, error) {
 	b, prefix, err := openS3(s.backup.Path.Value)
 	if err != nil {
-		return 0, err
+		return time.Time{}, err
 	}
 	defer b.Close()
 	_, taken, err := newestArchive(ctx, b, bucket.Directory(prefix))
+	s.bucketChecked = err == nil
+	return taken, err
+}
+
+// backUpIfDue returns the time until the next backup is due.
+func (s *backupSchedule) backUpIfDue(ctx context.Context) (time.Duration, error) {
+	taken, err := s.lastBackup(ctx)
 	if err != nil {
 		return 0, err
 	}

@@ -80,7 +80,9 @@ func (p printer) staleContext(o options, altered []*ast.AlterUser) {
 	}
 	if stale {
 		p.notef("the context file %s still holds the old password of user %s, so the next command with it will fail\n"+
-			"  hint: write the new password into that file; nervixd keeps it there across restarts", path, c.Username)
+			"  hint: write the new password into that file; nervixd keeps it there across restarts\n"+
+			"  scheduled backups use the file of each voter; for admin, `nervixd reset-password` updates them all",
+			path, c.Username)
 	}
 }
 

@@ -100,6 +100,9 @@ func TestBackupScheduleFollowsTheLeaderAndRestoresElsewhere(t *testing.T) {
 		stops = append(stops, stop)
 	}
 	nodes.Equal(t, len(b.archives()), 0)
+	misspelled, stop := b.schedule(c.Others(leader)[0], "1s", "--output", "s3://no-such-bucket/")
+	b.await(misspelled, "no-such-bucket", 1)
+	stop()
 	for _, backups := range []int{1, 0} { // after a restart, the archive is recent enough
 		output, stop := b.schedule(leader, "1h")
 		b.await(output, "the next backup is due", 1)
