@@ -11,7 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"golang.org/x/sys/unix"
 
+	"github.com/nervix-go/nervix/host/storage/datadir"
 	"github.com/nervix-go/nervix/internal/envflags"
 	"github.com/nervix-go/nervix/internal/local"
 )
@@ -60,6 +62,23 @@ func checkPathFlags(c *cobra.Command, env *envflags.Binding) error {
 		fmt.Fprintln(stderr, "warning:", problem)
 	}
 	return nil
+}
+
+// checkDataWritable returns an error if a new node could not create its data directory. A node with
+// seeds would otherwise find out only after it has made the cluster drop its former member.
+func checkDataWritable(data string) error {
+	if datadir.HasNode(data) {
+		return nil
+	}
+	for path := data; ; path = filepath.Dir(path) {
+		err := unix.Access(path, unix.W_OK)
+		if errors.Is(err, os.ErrPermission) || errors.Is(err, unix.EROFS) || errors.Is(err, unix.ENOTDIR) {
+			return fmt.Errorf("--data %s: user %d cannot write to %s: %w", data, os.Getuid(), path, err)
+		}
+		if !errors.Is(err, os.ErrNotExist) || path == filepath.Dir(path) {
+			return nil // opening the directory reports any other error
+		}
+	}
 }
 
 // isInside reports whether path is lexically within directory, which may be empty for none.

@@ -192,7 +192,7 @@ func prepare(o *serveOptions) (*slog.Logger, error) {
 	if o.fileRoot, err = fileRoot(o.fileRoot); err != nil {
 		return nil, err
 	}
-	return log, nil
+	return log, checkDataWritable(o.data)
 }
 
 // fileRoot makes the directory absolute; it must exist.

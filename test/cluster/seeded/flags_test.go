@@ -4,6 +4,7 @@ package seeded
 
 import (
 	"flag"
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -77,6 +78,20 @@ func TestWrongSettingsAreNamedAndChangeNothing(t *testing.T) {
 		}
 		requireMissing(t, o.Data)
 	}
+}
+
+func TestAnUnwritableDataDirectoryIsNamedBeforeTheSeedsAreAsked(t *testing.T) {
+	t.Parallel()
+	volume := t.TempDir()
+	nodes.NoError(t, os.Chmod(volume, 0o500))
+	o := nodes.Options{Data: volume + "/new/data", Flags: []string{
+		"--link-listen=127.0.0.1:0", "--seeds=127.0.0.1:1", "--cluster-secret", writeSecret(t, clusterSecret),
+	}}
+	if os.Getuid() == 0 {
+		o.Command = []string{"setpriv", "--bounding-set=-dac_override", nodes.Built().Daemon}
+	}
+	_, err := nodes.TryStart(t, o)
+	nodes.Contains(t, fmt.Sprint(err), "--data "+o.Data, "cannot write to "+volume+":")
 }
 
 func TestVariablesSetFlags(t *testing.T) {
