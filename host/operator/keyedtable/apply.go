@@ -12,6 +12,9 @@ import (
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
+// beforeFirstChange is below the number of every change.
+const beforeFirstChange = 1
+
 // apply changes the table. The changes of a stream come in order, and each comes once.
 func (m *machine) apply(s *stateful.Step, st *stream, c *change) {
 	switch c.op {
@@ -22,8 +25,10 @@ func (m *machine) apply(s *stateful.Step, st *stream, c *change) {
 	case bundled.OpTombstone:
 		m.deleteByRecordKey(s, c.recordKey, nil)
 	case bundled.OpBeginSnapshot:
-		// A restore or reset begins a stream. Sinks may then differ from the stored rows.
-		m.header.resends = m.header.resends || st.number == 0
+		// A restore or reset begins a stream. Sinks may then differ from the stored rows. Later snapshots of
+		// that stream must not repeat rows, even if the log has had no change.
+		m.header.resends = m.header.resends || st.number == 0 && m.header.rows > 0
+		st.number = max(st.number, beforeFirstChange)
 		m.header.beginEpoch()
 	case bundled.OpEndSnapshot:
 		m.header.resends = false

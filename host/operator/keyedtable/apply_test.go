@@ -31,6 +31,17 @@ func TestLastChangeSent(t *testing.T) {
 			events: []event{first, {op: bundled.OpBeginSnapshot}, {bundled.OpPatch, 5, 1, 20, none}},
 			want:   "insert|1|10|10",
 		},
+		"another snapshot repeats no row of a table that has had no change": {
+			events: []event{
+				{op: bundled.OpBeginSnapshot}, {bundled.OpRead, 0, 1, 10, 10}, {op: bundled.OpEndSnapshot},
+				{op: bundled.OpBeginSnapshot}, {bundled.OpRead, 0, 1, 10, 10}, {op: bundled.OpEndSnapshot},
+			},
+			want: "insert|1|10|10",
+		},
+		"the first snapshot repeats no row of its backlog": {
+			events: []event{{op: bundled.OpBeginSnapshot}, first, {op: bundled.OpBeginSnapshot}, {bundled.OpRead, 0, 1, 10, 10}},
+			want:   "insert|1|10|10",
+		},
 		"a tombstone deletes the last row with its record key": {
 			events: []event{
 				first, {bundled.OpUpsert, 5, 2, 20, 20}, {bundled.OpUpsert, 7, 1, 30, 30}, {op: bundled.OpTombstone},

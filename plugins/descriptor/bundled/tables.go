@@ -68,8 +68,8 @@ const (
 	ChangeOp = "_change"
 	// ChangeTable is the position of the table in TablesOption, from 1. OpResume has 0, for all tables.
 	ChangeTable = "_table"
-	// ChangeNumber increases with the changes of a log, and is the same if the source sends one again under
-	// another origin. It is null for the rows of a snapshot.
+	// ChangeNumber increases with the changes of a log, from 2, and is the same if the source sends one again
+	// under another origin. It is null for the rows of a snapshot.
 	ChangeNumber = "_number"
 	// ChangeOmitted lists the fields that keep their stored value, separated by commas.
 	ChangeOmitted = "_omitted"
@@ -92,7 +92,7 @@ const (
 	// OpTombstone deletes the row that was last written with the same ChangeRecordKey.
 	OpTombstone = 6
 	OpTruncate  = 7
-	// OpEndSnapshot deletes the rows that were not written since OpBeginSnapshot.
+	// OpEndSnapshot deletes the rows that were not written since the last OpBeginSnapshot.
 	OpBeginSnapshot = 8
 	OpEndSnapshot   = 9
 	// OpResume is the first row after a reconnect. It cancels the rows with a sequence between its
