@@ -36,10 +36,14 @@ func sameSpelling(a, b string) string {
 // sameKey returns the condition that two values of a key column are equal for the host. It can use
 // an index on the column.
 func (c column) sameKey(a, b string) string {
-	if c.hasSpellings {
-		return a + " = " + b + " AND " + sameSpelling(a, b)
+	equal := a + " = " + b
+	if c.typ.operatorSchema != "" {
+		equal = a + " OPERATOR(" + c.typ.operatorSchema + ".=) " + b
 	}
-	return a + " = " + b
+	if c.hasSpellings {
+		return equal + " AND " + sameSpelling(a, b)
+	}
+	return equal
 }
 
 // spellingFilter returns the WHERE clause that keeps DO UPDATE from changing the row of another

@@ -28,6 +28,11 @@ import (
 //  4. The rows join the stream.
 //
 // Several chunks can wait in step 3, because the server may take a while to flush its log.
+//
+// The snapshot of a SQL table also deletes the rows that were not written during it. A backlog can still
+// insert a row that something has since removed without a change in the log, such as the truncation of a
+// partition. The scan therefore starts with a barrier, a chunk without a query, and OpBeginSnapshot is
+// repeated at its horizon.
 
 const (
 	// No further chunk is read while so many, or so many bytes, wait for their horizon.
@@ -82,6 +87,8 @@ type trackedSource struct {
 	// state covers the chunks that have joined the stream, and ahead also the waiting ones.
 	state tableState
 	ahead scanCursor
+	// caughtUp means that the stream has passed the barrier of the current snapshot.
+	caughtUp bool
 	// rowTextBytes is the mean size of the values of a row in the last chunk.
 	rowTextBytes int
 	// partition stores the state, and leftovers has the chunks that an earlier session has not finished.
@@ -133,11 +140,12 @@ func (s *snapshots) adopt(t *trackedSource, plan *tablePlan) {
 	t.plan = plan
 	old := t.state
 	erased := s.seek != 0 && s.seek != old.Seek // by START AT
-	outdated := old.Signature != plan.signature || s.keyed && (erased || old.Partitions != plan.partitionHash(old.LastLeaf))
+	outdated := old.Signature != plan.signature || s.keyed && (erased || old.Parts != plan.partsHash(old.LastPart))
 	if outdated {
 		s.discard()
 		clear(s.targets)
 		t.state, t.ahead = tableState{ID: old.ID, Seek: s.seek, Done: !t.Snapshot}, scanCursor{}
+		t.caughtUp = false
 		// Until OpBeginSnapshot is acknowledged, the stored state has no signature, and so is outdated.
 		begin := &notice{announced: []sdk.Partition{t.storedState()}}
 		if !t.Snapshot && old.Signature != 0 && !erased {
@@ -149,12 +157,12 @@ func (s *snapshots) adopt(t *trackedSource, plan *tablePlan) {
 			s.addControl(t.index+1, bundled.OpBeginSnapshot, 0)
 		}
 	}
-	for _, leaf := range plan.Leaves {
-		t.state.LastLeaf = max(t.state.LastLeaf, leaf.OID)
+	for _, part := range plan.parts {
+		t.state.LastPart = max(t.state.LastPart, part.OID)
 	}
-	t.state.Signature, t.state.Partitions = plan.signature, plan.partitionHash(t.state.LastLeaf)
+	t.state.Signature, t.state.Parts = plan.signature, plan.partsHash(t.state.LastPart)
 	t.state.Columns = plan.use
-	if outdated || t.state.LastLeaf != old.LastLeaf || plan.use != old.Columns {
+	if outdated || t.state.LastPart != old.LastPart || plan.use != old.Columns {
 		s.checkpoint(t, nil)
 	}
 }
@@ -295,6 +303,12 @@ func (s *snapshots) read(t *trackedSource, keys []pgoutput.Key) error {
 // emit adds the rows of a chunk to the stream, and then a checkpoint.
 func (s *snapshots) emit(c *snapshotChunk) {
 	t := c.table
+	if c.barrier {
+		t.ahead, t.caughtUp = t.state.Cursor, true
+		s.addControl(t.index+1, bundled.OpBeginSnapshot, 0)
+		signal(s.stream.keepaliveWanted)
+		return
+	}
 	c.rows = slices.DeleteFunc(c.rows, func(row []pgoutput.Field) bool { return row == nil })
 	if c.rereads == 0 {
 		t.state.Cursor = c.cursor

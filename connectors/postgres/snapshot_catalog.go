@@ -27,11 +27,17 @@ type sourceTable struct {
 	Partitioned  bool
 	// Inherited means that tables other than partitions inherit from it.
 	Inherited bool
-	// Published is also set if all partitions are published whole. Membership changes if the table is
-	// removed from the publication and added again, or if the publication's options are altered.
+	// Published is also set if all partitions are published whole. Membership changes if the table leaves
+	// the publication and returns to it, or if the publication's options are altered.
 	Published  bool
 	Membership string
 	RowFilter  []byte
+	// File changes with TRUNCATE and with every rewrite, such as that of SET LOGGED.
+	File uint32
+	// Unlogged names the table or a partition if it is unlogged or foreign, and OtherIdentity a partition
+	// whose replica identity lacks a key column. HiddenSchema names a schema that has an operator class of
+	// the key, and that the user may not use.
+	Unlogged, OtherIdentity, HiddenSchema string
 	// Unpublished lists the operations that the publication omits.
 	Unpublished                                []string
 	Readable, RowSecurity, NoIdentity, Standby bool
@@ -39,7 +45,7 @@ type sourceTable struct {
 	// Key has the Number of each column of the replica identity's index, or else of the primary key.
 	Key     []int
 	Columns []sourceColumn
-	Leaves  []leafPartition
+	Leaves  []tablePart
 }
 
 type sourceColumn struct {
@@ -49,16 +55,22 @@ type sourceColumn struct {
 	TypeModifier   int
 	// Sent is false for a generated column, and one outside the publication's column list.
 	Sent bool
+	// Labels has the values of an enum, or of an array's elements.
+	Labels []tablePart
 }
 
-type leafPartition struct {
-	// File changes with TRUNCATE. Attached means that the partition was a table of its own before.
-	OID, File uint32
-	Attached  bool
+// tablePart is a partition or an enum label. Adding one changes no row, but altering or removing one can.
+type tablePart struct {
+	OID uint32
+	// Version changes if a label is renamed, or if a partition is truncated, rewritten or attached again.
+	Version string
+	// Altered means that a partition has been attached or rewritten since its creation.
+	Altered bool
 }
 
 // tablesQuery returns a sourceTable for each name in $2, which is in hexadecimal UTF-8, and {} if there is
-// no such table. pg_publication_tables is read through JSON because versions before 15 lack some columns.
+// no such table. Versions before 15 lack some columns of pg_publication_tables, which is therefore read
+// through JSON, and the catalog of published schemas, whose entries are therefore found in pg_depend.
 const tablesQuery = `
 WITH published AS MATERIALIZED (
   SELECT c.oid, row_to_json(p) AS terms FROM pg_catalog.pg_publication_tables p
@@ -72,31 +84,56 @@ SELECT coalesce((SELECT json_build_object(
   'Name', encode(convert_to(c.relname, pg_client_encoding()), 'base64'),
   'RowFilter', encode(convert_to(terms->>'rowfilter', pg_client_encoding()), 'base64'),
   'Published', terms IS NOT NULL OR c.relkind = 'p' AND leaves.published IS NOT FALSE,
-  'Membership', concat(p.xmin, ' ',
-    (SELECT r.oid FROM pg_catalog.pg_publication_rel r WHERE prpubid = p.oid AND prrelid = c.oid)),
+  'Membership', concat(p.xmin,
+    ARRAY(SELECT d.xmin FROM pg_catalog.pg_depend d WHERE classid = c.tableoid AND objid = c.oid AND objsubid = 0
+      AND refobjid = ANY (related.ids) ORDER BY refobjid),
+    ARRAY(SELECT objid FROM pg_catalog.pg_depend entry JOIN pg_catalog.pg_depend member USING (classid, objid)
+      WHERE entry.refclassid = p.tableoid AND entry.refobjid = p.oid AND member.refobjsubid = 0
+        AND member.refclassid IN (c.tableoid, n.tableoid) AND member.refobjid = ANY (related.ids) ORDER BY 1)),
+  'File', c.relfilenode::int8, 'OtherIdentity', leaves.other_identity,
+  'Unlogged', CASE WHEN c.relpersistence = 'u' THEN c.oid::regclass::text ELSE leaves.unlogged END,
+  'HiddenSchema', (SELECT min(opcnamespace::regnamespace::text) FROM pg_catalog.pg_opclass o
+    WHERE o.oid = ANY (key.indclass) AND NOT has_schema_privilege(opcnamespace, 'USAGE')),
   'Unpublished', array_remove(ARRAY[CASE WHEN NOT pubinsert THEN 'insert' END, CASE WHEN NOT pubupdate THEN 'update' END,
     CASE WHEN NOT pubdelete THEN 'delete' END, CASE WHEN NOT pubtruncate THEN 'truncate' END], NULL),
   'Readable', has_table_privilege(c.oid, 'SELECT'), 'RowSecurity', row_security_active(c.oid),
   'NoIdentity', c.relreplident = 'n', 'Estimate', coalesce(leaves.estimate, greatest(c.reltuples, 0)),
-  'Key', (SELECT (indkey::int2[])[0:indnkeyatts - 1] FROM pg_catalog.pg_index
-    WHERE indrelid = c.oid AND indimmediate AND (indisprimary OR indisreplident) ORDER BY indisreplident DESC LIMIT 1),
+  'Key', key.numbers,
   'Columns', (SELECT json_agg(json_build_object('Number', attnum, 'TypeModifier', atttypmod,
       'Name', encode(convert_to(attname, pg_client_encoding()), 'base64'),
       'UTF8Name', encode(convert_to(attname, 'UTF8'), 'base64'),
       'Sent', (terms->>'attnames' IS NULL OR attname IN (SELECT json_array_elements_text(terms->'attnames')))
         AND (attgenerated = '' OR terms IS NOT NULL AND current_setting('server_version_num')::int >= 180000),
-      'BaseType', (WITH RECURSIVE t (id, depth) AS (SELECT atttypid, 0 UNION ALL
-          SELECT typbasetype, depth + 1 FROM t JOIN pg_catalog.pg_type d ON d.oid = id AND typtype = 'd')
-        SELECT id::int8 FROM t ORDER BY depth DESC LIMIT 1)) ORDER BY attnum)
-    FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped),
+      'Labels', (SELECT json_agg(json_build_object('OID', e.oid::int8, 'Version', md5(enumlabel)) ORDER BY e.oid)
+        FROM pg_catalog.pg_enum e WHERE enumtypid IN (base.id, base.element)),
+      'BaseType', base.id::int8) ORDER BY attnum)
+    FROM pg_catalog.pg_attribute,
+      LATERAL (WITH RECURSIVE t (id) AS (SELECT atttypid UNION ALL
+          SELECT typbasetype FROM t JOIN pg_catalog.pg_type d ON d.oid = id AND typtype = 'd')
+        SELECT id, (SELECT typelem FROM pg_catalog.pg_type WHERE oid = id) AS element FROM t
+        WHERE (SELECT typtype FROM pg_catalog.pg_type WHERE oid = id) <> 'd') base
+    WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped),
   'Leaves', leaves.list)
   FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
     LEFT JOIN pg_catalog.pg_publication p ON pubname = $1
-    LEFT JOIN published ON published.oid = c.oid,
+    LEFT JOIN published ON published.oid = c.oid
+    LEFT JOIN LATERAL (SELECT (indkey::int2[])[0:indnkeyatts - 1] AS numbers, indclass FROM pg_catalog.pg_index
+      WHERE indrelid = c.oid AND indimmediate AND (indisprimary OR indisreplident)
+      ORDER BY indisreplident DESC LIMIT 1) key ON TRUE,
+    LATERAL (SELECT array_agg(r.oid) || array_agg(r.relnamespace) AS ids FROM pg_catalog.pg_class r
+      WHERE r.oid = ANY (ARRAY(SELECT c.oid UNION SELECT relid FROM pg_catalog.pg_partition_ancestors(c.oid)
+        UNION SELECT relid FROM pg_catalog.pg_partition_tree(c.oid)))) related,
     LATERAL (SELECT sum(greatest(l.reltuples, 0)) AS estimate,
         bool_and(l.oid IN (SELECT oid FROM published WHERE terms->>'rowfilter' IS NULL)) AS published,
-        json_agg(json_build_object('OID', l.oid::int8, 'File', l.relfilenode::int8, 'Attached', NOT i.xmin = t.xmin)
-          ORDER BY l.oid) AS list
+        min(l.oid::regclass::text) FILTER (WHERE l.relpersistence = 'u' OR l.relkind = 'f') AS unlogged,
+        min(l.oid::regclass::text) FILTER (WHERE l.relreplident <> 'f' AND NOT
+          ARRAY(SELECT attname FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attnum = ANY (key.numbers)) <@
+          ARRAY(SELECT attname FROM pg_catalog.pg_index JOIN pg_catalog.pg_attribute
+              ON attrelid = indrelid AND attnum = ANY (indkey[0:indnkeyatts - 1])
+            WHERE indrelid = l.oid AND (indisreplident OR indisprimary AND l.relreplident = 'd'))) AS other_identity,
+        json_agg(json_build_object('OID', l.oid::int8, 'Altered', l.relfilenode <> l.oid OR NOT i.xmin = t.xmin,
+          'Version', concat(l.relfilenode, ARRAY(SELECT (SELECT xmin FROM pg_catalog.pg_inherits WHERE inhrelid = a.relid)
+            FROM pg_catalog.pg_partition_ancestors(l.oid) a))) ORDER BY l.oid) AS list
       FROM pg_catalog.pg_partition_tree(c.oid) JOIN pg_catalog.pg_class l ON l.oid = relid
         JOIN pg_catalog.pg_inherits i ON inhrelid = l.oid JOIN pg_catalog.pg_type t ON t.oid = l.reltype
       WHERE isleaf AND level > 0) leaves
@@ -157,9 +194,11 @@ type tablePlan struct {
 	// definition has the columns to read, and keyNames those of the key in its order.
 	definition *pgoutput.Table
 	keyNames   []string
-	// signature changes with everything but partitions that can alter rows without a change in the log.
+	// signature changes with everything but parts that can alter rows without a change in the log.
 	signature uint64
-	use       columnUse
+	// parts has the partitions, and the enum labels of the columns to read.
+	parts []tablePart
+	use   columnUse
 	// warnings has the arguments of sdk.Batch.Unread.
 	warnings map[string]string
 }
@@ -167,6 +206,7 @@ type tablePlan struct {
 // planTable validates a table for a user. Its errors are definitive and name the remedy.
 func (t *trackedSource) planTable(d sourceTable, publication, user string) (*tablePlan, error) {
 	p := &tablePlan{sourceTable: d, definition: pgoutput.NewTable(d.OID, string(d.Schema), string(d.Name))}
+	p.parts = d.Leaves
 	var problem string
 	name := t.quotedName
 	switch {
@@ -174,12 +214,18 @@ func (t *trackedSource) planTable(d sourceTable, publication, user string) (*tab
 		problem = "does not exist; check its schema and the case of its name"
 	case d.Standby:
 		problem = "cannot be copied from a standby; connect to the primary"
+	case d.Unlogged != "" && t.Columns != nil:
+		problem = fmt.Sprintf("would differ from its copy, because the log lacks the changes of %s; "+
+			"run ALTER TABLE %[1]s SET LOGGED, or detach it if it is a foreign table", d.Unlogged)
 	case !d.Published:
 		problem = fmt.Sprintf("is not in the publication; run ALTER PUBLICATION %s ADD TABLE %s", quote(publication), name)
 	case len(d.Key) == 0:
 		problem = fmt.Sprintf("has no primary key, or a deferrable one; run ALTER TABLE %s ADD PRIMARY KEY (...)", name)
 	case !d.Readable:
 		problem = fmt.Sprintf("needs the SELECT privilege; run GRANT SELECT ON %s TO %s", name, quote(user))
+	case d.HiddenSchema != "":
+		problem = fmt.Sprintf("needs the operators of its key's type; run GRANT USAGE ON SCHEMA %s TO %s",
+			d.HiddenSchema, quote(user))
 	case d.RowSecurity:
 		problem = fmt.Sprintf("has row security, which would hide rows; run ALTER ROLE %s BYPASSRLS", quote(user))
 	case t.Columns != nil:
@@ -216,6 +262,9 @@ func (p *tablePlan) checkReplication(name, publication string) (problem string) 
 	switch {
 	case p.NoIdentity:
 		return fmt.Sprintf("has no replica identity; run ALTER TABLE %s REPLICA IDENTITY DEFAULT", name)
+	case p.OtherIdentity != "":
+		return fmt.Sprintf("has a partition that does not log its key; run ALTER TABLE %s REPLICA IDENTITY FULL",
+			p.OtherIdentity)
 	case len(p.Unpublished) > 0:
 		return fmt.Sprintf("would differ from its copy, because the publication omits %s; run ALTER PUBLICATION %s "+
 			"SET (publish = 'insert, update, delete, truncate')", strings.Join(p.Unpublished, ", "), quote(publication))
@@ -235,6 +284,9 @@ func (p *tablePlan) planColumns(t *trackedSource) (problem string) {
 		p.warnings[children] = "its primary key does not cover them; declare a table for each"
 	}
 	signature := fmt.Append(nil, p.OID, p.Key, p.Membership, p.RowFilter, t.Snapshot)
+	if t.Snapshot { // without one, each TRUNCATE would be reported as a gap
+		signature = fmt.Appendln(signature, p.File)
+	}
 	var key []int
 	for _, declared := range t.Columns {
 		label := "column " + declared.Name + " of " + t.Source
@@ -253,6 +305,7 @@ func (p *tablePlan) planColumns(t *trackedSource) (problem string) {
 		}
 		c := p.Columns[i]
 		p.use.add(c.Number)
+		p.parts = append(p.parts, c.Labels...)
 		if precision, scale := c.numericLimits(); declared.Scale != nil && scale > *declared.Scale {
 			return fmt.Sprintf("would have its column %s rounded; declare DECIMAL(%d,%d)", quote(names[i]), precision, scale)
 		}
@@ -275,12 +328,12 @@ func (p *tablePlan) planColumns(t *trackedSource) (problem string) {
 	return ""
 }
 
-// partitionHash summarizes the partitions up to an OID. Later ones count only if they can have rows that
-// the log does not show, so that creating a partition needs no snapshot.
-func (p *tablePlan) partitionHash(through uint32) (hash uint64) {
-	for _, leaf := range p.Leaves {
-		if leaf.OID <= through || leaf.Attached || leaf.File != leaf.OID {
-			hash = xxh3.HashString(fmt.Sprint(hash, leaf.OID, leaf.File))
+// partsHash summarizes the parts up to an OID. Later ones count only if they can have rows that the log
+// does not show, so that creating a partition or a label needs no snapshot.
+func (p *tablePlan) partsHash(through uint32) (hash uint64) {
+	for _, part := range p.parts {
+		if part.OID <= through || part.Altered {
+			hash = xxh3.HashString(fmt.Sprintln(hash, part.OID, part.Version))
 		}
 	}
 	return hash

@@ -62,6 +62,8 @@ type snapshotChunk struct {
 	// rereads is the number of table.rereads that it serves. If that is 0, it advances the scan to cursor.
 	rereads int
 	cursor  scanCursor
+	// barrier marks the chunk that precedes a scan. It has no rows, and the scan waits for its horizon.
+	barrier bool
 
 	visibility visibility
 	// horizon is an LSN before which every transaction that the query saw has committed. time is when it
@@ -110,6 +112,9 @@ func (c *snapshotChunk) add(values [][]byte) {
 // An updated row cannot just be dropped, because the change may omit its large values. A row that the change
 // inserts or moves is left to the stream.
 func (c *snapshotChunk) apply(change *pgoutput.Change, before, after pgoutput.Key) (ok bool) {
+	if c.barrier {
+		return true
+	}
 	if before == "" { // as for TRUNCATE
 		return false
 	}
@@ -159,9 +164,16 @@ func (c *snapshotChunk) digest() uint64 {
 //
 // The lock comes before the snapshot, to which a table that is rewritten later would look empty. Taking a
 // transaction id makes the server flush its log soon, which lets the stream reach the horizon.
+//
+// The search path gets the operators of the key's types. ORDER BY finds those by itself, but a comparison of
+// citext would otherwise fall back to that of text, and skip rows.
 const beginChunkQuery = `BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; LOCK TABLE %s IN ACCESS SHARE MODE;
 SELECT txid_current_snapshot(), horizon, (extract(epoch FROM clock_timestamp()) * 1000000)::int8,
-  CASE WHEN horizon > pg_current_wal_flush_lsn() THEN txid_current() END
+  CASE WHEN horizon > pg_current_wal_flush_lsn() THEN txid_current() END,
+  (SELECT set_config('search_path', concat_ws(',', nullif(current_setting('search_path'), ''),
+      string_agg(opcnamespace::regnamespace::text, ',')), true)
+    FROM pg_catalog.pg_index JOIN pg_catalog.pg_opclass o ON o.oid = ANY (indclass)
+    WHERE indrelid = '%d' AND (indisprimary OR indisreplident) AND NOT pg_opclass_is_visible(o.oid))
 FROM pg_current_wal_insert_lsn() horizon`
 
 // readChunk reads the next rows of a table's scan, or those of some keys. It returns nil if it must be
@@ -169,7 +181,7 @@ FROM pg_current_wal_insert_lsn() horizon`
 func (s *snapshots) readChunk(ctx context.Context, t *trackedSource, keys []pgoutput.Key) (*snapshotChunk, error) {
 	conn := s.lookups.conn
 	defer func() { _ = conn.Exec(ctx, "ROLLBACK").Close() }() // after a failure, the next use reconnects
-	results, err := conn.Exec(ctx, fmt.Sprintf(beginChunkQuery, t.plan.relation())).ReadAll()
+	results, err := conn.Exec(ctx, fmt.Sprintf(beginChunkQuery, t.plan.relation(), t.plan.OID)).ReadAll()
 	if err != nil {
 		return nil, err
 	}
@@ -184,6 +196,10 @@ func (s *snapshots) readChunk(ctx context.Context, t *trackedSource, keys []pgou
 	s.unseen = slices.DeleteFunc(s.unseen, c.visibility.sees)
 	if len(s.unseen) > 0 {
 		return nil, nil
+	}
+	if s.keyed && c.rereads == 0 && !t.caughtUp {
+		c.barrier, c.cursor.ended = true, true
+		return c, nil
 	}
 	plan := t.plan
 	if !s.keyed { // an ingestor's events must have the current columns, whereas a table would start again

@@ -35,13 +35,13 @@ const maxStoredKey = 450
 type tableState struct {
 	// ID is a hash of bundled.CapturedTable.ID.
 	ID uint64 `json:"id"`
-	// Signature, Partitions and Seek are those under which the snapshot began; see snapshots.adopt.
-	Signature  uint64     `json:"signature,omitempty"`
-	Partitions uint64     `json:"partitions,omitempty"`
-	LastLeaf   uint32     `json:"last_leaf,omitempty"`
-	Seek       uint64     `json:"seek,omitempty"`
-	Cursor     scanCursor `json:"cursor"`
-	Done       bool       `json:"done,omitempty"`
+	// Signature, Parts and Seek are those under which the snapshot began; see snapshots.adopt.
+	Signature uint64     `json:"signature,omitempty"`
+	Parts     uint64     `json:"parts,omitempty"`
+	LastPart  uint32     `json:"last_part,omitempty"`
+	Seek      uint64     `json:"seek,omitempty"`
+	Cursor    scanCursor `json:"cursor"`
+	Done      bool       `json:"done,omitempty"`
 	// Digest and ChunkRows are set in the partition of a chunk, where the other fields apply after it.
 	Digest    uint64 `json:"digest,omitempty"`
 	ChunkRows uint64 `json:"chunk_rows,omitempty"`
@@ -182,7 +182,7 @@ func (s *snapshots) restore(stored []sdk.Partition) (kept []sdk.Partition) {
 		if t.partition == 0 {
 			t.partition = s.newPartition()
 		}
-		t.ahead = t.state.Cursor
+		t.ahead, t.caughtUp = t.state.Cursor, t.state.Cursor.Rows > 0
 		kept = append(kept, t.storedState())
 		for n := 0; n < len(t.leftovers) && !t.state.Done; n++ {
 			kept = append(kept, t.leftovers[n].Partition)

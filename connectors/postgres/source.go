@@ -144,7 +144,8 @@ var refusals = []string{"3D000", "42501", "42704", "55000"}
 func (s *source) explain(err error) error {
 	text := cause(err)
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Code == "42704" {
-		text = e.Message + "; a publication must be older than the slot that it is read with"
+		text = e.Message + "; a publication must be older than its slot, so STOP the domain, run " +
+			"SELECT pg_drop_replication_slot('" + s.slot.name + "'), and create the slot again unless SNAPSHOT does"
 	}
 	return fmt.Errorf("PostgreSQL at %s: %s", address(s.config), strings.ToValidUTF8(text, "\uFFFD"))
 }

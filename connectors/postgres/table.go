@@ -145,6 +145,8 @@ type pgType struct {
 	name     string
 	category string // pg_type.typcategory
 	element  *pgType
+	// operatorSchema has the type's comparison operators. It is quoted, and empty if the search path finds them.
+	operatorSchema string
 	// hasModifier means that the column has a length, precision or scale.
 	hasModifier bool
 	// nondeterministic means that the column or a unique index on it has such a collation.
@@ -162,7 +164,9 @@ SELECT name, base, pg_catalog.format_type(base, -1), t.typcategory,
   coalesce(nullif(e.typbasetype, 0), e.oid), e.typcategory, modifier >= 0,
   EXISTS (SELECT FROM pg_catalog.pg_collation l WHERE NOT collisdeterministic AND (l.oid = collation_id
     OR EXISTS (SELECT FROM pg_catalog.pg_index WHERE indrelid = pg_catalog.to_regclass($1) AND indisunique
-      AND number = ANY (indkey) AND l.oid = ANY (indcollation))))
+      AND number = ANY (indkey) AND l.oid = ANY (indcollation)))),
+  (SELECT opcnamespace::regnamespace FROM pg_catalog.pg_opclass o JOIN pg_catalog.pg_am m ON m.oid = opcmethod
+    WHERE opcintype = base AND opcdefault AND amname = 'btree' AND NOT pg_catalog.pg_opclass_is_visible(o.oid))
 FROM c JOIN pg_catalog.pg_type t ON t.oid = base AND t.typtype <> 'd'
   LEFT JOIN pg_catalog.pg_type e ON e.oid = t.typelem AND t.typcategory = 'A'
 ORDER BY number`
@@ -188,6 +192,7 @@ func (t *target) columns(ctx context.Context, conn *pgconn.PgConn) ([]column, er
 		typ := pgType{oid: oid(row[1]), name: string(row[2]), category: string(row[3])}
 		typ.hasModifier = string(row[6]) == "t"
 		typ.nondeterministic = string(row[7]) == "t"
+		typ.operatorSchema = string(row[8])
 		if row[4] != nil {
 			typ.element = &pgType{oid: oid(row[4]), category: string(row[5])}
 		}

@@ -102,6 +102,7 @@ INSERT INTO copy (region, id, big) SELECT region, id, 'makes COPY fail' FROM "My
 CREATE EMITTER copier FROM t $INTO 'copy'; START;`
 	}
 	r.apply(program(""))
+	r.AwaitResponse("d", "DESCRIBE TABLE t", "snapshot: complete\nsnapshot rows: 901")
 	for _, change := range []string{
 		``,
 		`CALL fill(6); UPDATE "My T" SET ok = NOT ok; DELETE FROM "My T" WHERE years > 20`,
@@ -113,8 +114,7 @@ CREATE EMITTER copier FROM t $INTO 'copy'; START;`
 		r.query(change)
 		r.awaitEqual("copy", `SELECT *, NULL FROM "My T"`)
 	}
-	nodes.Contains(t, r.do("DESCRIBE TABLE t"), "snapshot: complete", "snapshot rows: 901", "retained log bytes: ", "keys=5",
-		"column later of")
+	nodes.Contains(t, r.do("DESCRIBE TABLE t"), "retained log bytes: ", "keys=5", "column later of")
 	nodes.Contains(t, r.do("SELECT years FROM t WHERE region = 'full' ORDER BY years DESC LIMIT 1"), "4")
 
 	// The log has no event for the default of a new column.
@@ -310,10 +310,15 @@ func TestStartNamesTheRemedy(t *testing.T) {
 	r := newReplica(t, `CREATE TABLE keyless (k int); CREATE TABLE private (k int PRIMARY KEY);
 CREATE TABLE unpublished (k int PRIMARY KEY); CREATE TABLE pair (k int, j int, PRIMARY KEY (k, j));
 CREATE TABLE words (k text PRIMARY KEY); CREATE TABLE other (id int PRIMARY KEY);
-CREATE TABLE secured (k int PRIMARY KEY); ALTER TABLE secured ENABLE ROW LEVEL SECURITY`,
-		"keyless, private, pair, words, other, secured")
+CREATE TABLE secured (k int PRIMARY KEY); ALTER TABLE secured ENABLE ROW LEVEL SECURITY;
+CREATE TABLE volatile (k int PRIMARY KEY) PARTITION BY RANGE (k); CREATE UNLOGGED TABLE fast PARTITION OF volatile DEFAULT;
+CREATE TABLE tree (k int PRIMARY KEY, u int NOT NULL) PARTITION BY RANGE (k); CREATE TABLE leaf PARTITION OF tree DEFAULT;
+CREATE UNIQUE INDEX by_u ON leaf (u); ALTER TABLE leaf REPLICA IDENTITY USING INDEX by_u;
+CREATE SCHEMA hidden; CREATE EXTENSION isn SCHEMA hidden; CREATE TABLE typed (k hidden.isbn PRIMARY KEY)`,
+		"keyless, private, pair, words, other, secured, volatile, tree, typed")
 	r.url = r.as(rolePassword)
-	r.query(fmt.Sprintf("ALTER ROLE %s REPLICATION; GRANT SELECT ON keyless, pair, words, other, secured TO %[1]s", r.schema))
+	r.query(fmt.Sprintf("ALTER ROLE %s REPLICATION; GRANT SELECT ON ALL TABLES IN SCHEMA %[1]s TO %[1]s;"+
+		"REVOKE SELECT ON private FROM %[1]s", r.schema))
 	r.apply("")
 	refused := func() string {
 		done := r.Nervix("--domain", "d", "-c", "START")
@@ -323,6 +328,7 @@ CREATE TABLE secured (k int PRIMARY KEY); ALTER TABLE secured ENABLE ROW LEVEL S
 	for table, remedy := range map[string]string{
 		"keyless": "ADD PRIMARY KEY", "private": "GRANT SELECT ON", "unpublished": "ADD TABLE", "absent": "does not exist",
 		"pair": `declare PRIMARY KEY ("k", "j")`, "words": "VARCHAR", "other": `its columns are "id"`, "secured": "BYPASSRLS",
+		"volatile": "fast SET LOGGED", "tree": "leaf REPLICA IDENTITY FULL", "typed": "GRANT USAGE ON SCHEMA hidden",
 	} {
 		r.do("CREATE TABLE t (k INTEGER PRIMARY KEY) FROM $SLOT SNAPSHOT TABLE '" + table + "'")
 		nodes.Contains(t, refused(), table, remedy)
