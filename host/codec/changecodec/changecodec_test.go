@@ -96,6 +96,11 @@ func TestDebeziumListsAndBooleans(t *testing.T) {
 	}{
 		{types.DecimalOf(8, 2), decimal, `["1234",null]`, `[-26588.24,null]`}, // base64 that looks like a number
 		{types.Of(types.Datetime), &connectSchema{Name: "io.debezium.time.Date"}, `[1]`, `["1970-01-02T00:00:00Z"]`},
+		{types.Of(types.String), &connectSchema{Name: "io.debezium.time.Date"}, `[2932896,null]`, `["9999-12-31",null]`},
+		{
+			types.Of(types.String), &connectSchema{Name: "io.debezium.time.MicroTimestamp"},
+			`[253402300799000000,-1]`, `["9999-12-31 23:59:59","1969-12-31 23:59:59.999999"]`,
+		},
 		{types.Of(types.Bool), nil, `[0,1,2,true]`, `[false,true,2,true]`},
 		{types.Of(types.Bool), nil, `[]`, `[]`},
 	} {

@@ -67,7 +67,8 @@ func (c *Column) convert(value json.RawMessage, schema *connectSchema) (json.Raw
 		return c.convertList(value, schema.Items)
 	case c.Type.Scalar == types.Bool && len(value) == 1 && first <= '1': // MySQL's BOOLEAN is an integer
 		return strconv.AppendBool(nil, first == '1'), nil
-	case c.Type.Scalar == types.Datetime && first != '"' && first != 'n':
+	case first != '"' && first != 'n' &&
+		(c.Type.Scalar == types.Datetime || c.Type.Scalar == types.String && timeUnits[schema.Name] != 0):
 		return c.convertTime(value, timeUnits[schema.Name])
 	case first == '{' && (isDecimal || schema.Name == "io.debezium.data.VariableScaleDecimal"):
 		var parts struct{ Scale, Value json.RawMessage }
@@ -105,10 +106,21 @@ func (c *Column) convertTime(value json.RawMessage, unit time.Duration) (json.Ra
 		return nil, errors.New("is not a time")
 	case unit == 0:
 		return nil, errors.New("is a number of an unknown unit; enable schemas in the JSON converter, or declare it as BIGINT")
+	case c.Type.Scalar == types.String:
+		return strconv.AppendQuote(nil, timeText(n, unit)), nil
 	case n > math.MaxInt64/int64(unit) || n < math.MinInt64/int64(unit):
-		return nil, errors.New("is a time outside the years 1678 to 2261")
+		return nil, errors.New("is a time outside the years 1678 to 2261; declare it as VARCHAR")
 	}
 	return time.Unix(0, n*int64(unit)).UTC().MarshalJSON()
+}
+
+// timeText returns a date or timestamp of any year as PostgreSQL writes it. n counts units from 1970.
+func timeText(n int64, unit time.Duration) string {
+	if unit == day {
+		return time.Unix(n*int64(day/time.Second), 0).UTC().Format(time.DateOnly)
+	}
+	perSecond := int64(time.Second / unit)
+	return time.Unix(n/perSecond, n%perSecond*int64(unit)).UTC().Format(time.DateTime + ".999999999")
 }
 
 var errDecimal = errors.New("is not a decimal number with a known scale; set Debezium's decimal.handling.mode to string")
