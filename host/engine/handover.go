@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/storage/state"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // gatherTimeout is how long a source that is being opened waits for the positions of other subtasks.
@@ -39,6 +40,12 @@ type positionsQuery struct {
 // positions.
 func (s site) handover(plan *model.Ingestor, key state.PositionKey) *connector.Handover {
 	h := s.domain.History(keyOf(s.ref))
+	// A table with a key needs its whole topic, whatever the group's offsets or START AT say. Each event
+	// that leaves it without rows therefore counts as a handover.
+	feedsTable := plan.Source.Options[bundled.UpsertsOption] != ""
+	if feedsTable {
+		h.Revision = max(h.Revision, s.created, s.domain.Seek.Revision)
+	}
 	if h.Revision == 0 || !plan.Source.Traits.Handover {
 		return nil
 	}
@@ -49,7 +56,7 @@ func (s site) handover(plan *model.Ingestor, key state.PositionKey) *connector.H
 	}
 	return &connector.Handover{
 		ID:           xxh3.HashString(fmt.Sprint(s.connectorID(), " ", h.Revision, " ", s.domain.Restore.Reference)) | 1,
-		Rewound:      h.Rewound && h.Revision > s.domain.Seek.Revision,
+		Rewound:      feedsTable || h.Rewound && h.Revision > s.domain.Seek.Revision,
 		FormerGroups: h.FormerSources,
 		Partitions: func(ctx context.Context) (all []connector.Partition, _ error) {
 			ctx, cancel := osclock.WithTimeout(ctx, gatherTimeout)

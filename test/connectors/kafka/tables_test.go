@@ -16,13 +16,15 @@ func followTopic(t *testing.T, policy, clauses string) *world {
 	w.create(w.in, 3, "cleanup.policy="+policy)
 	w.do("CREATE DOMAIN d")
 	w.Use("d")
-	w.do(`CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER};
-CREATE TABLE t (id BIGINT PRIMARY KEY, price DECIMAL(8,2) NOT NULL, day DATE, note VARCHAR)
+	w.do("CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER};\n" + tableOverTopic(clauses) + "START")
+	return w
+}
+
+func tableOverTopic(clauses string) string {
+	return `CREATE TABLE t (id BIGINT PRIMARY KEY, price DECIMAL(8,2) NOT NULL, day DATE, note VARCHAR)
   FROM KAFKA k TOPIC $IN ` + clauses + `;
 CREATE VIEW v AS SELECT COUNT(*) AS n, SUM(price) AS total FROM t;
-START;
-`)
-	return w
+`
 }
 
 // awaitRows waits until the JSON of a query has the given list of rows.
@@ -60,6 +62,22 @@ func TestTableOverACompactedTopic(t *testing.T) {
 		w.produce("key\xff3|{\"id\":-3,\"price\":3}\n", "-K|")
 		w.awaitRows("SELECT id FROM t WHERE id < 4 ORDER BY id", `{"id":-3},{"id":1}`)
 		w.awaitRows("SELECT * FROM v", `{"n":198,"total":395.50}`)
+	})
+}
+
+// Neither the offsets that a group has kept nor START AT may leave a new table without the older records.
+func TestEmptyTableReadsItsWholeTopic(t *testing.T) {
+	offsetModes(t, func(t *testing.T, offsets string) {
+		w := followTopic(t, "compact", "OFFSET BY "+offsets+" DECODE JSON")
+		for i, change := range []string{
+			"STOP;\nSTART",
+			"STOP;\nSTART AT NOW",
+			"DROP VIEW v;\nDROP TABLE t;\n" + tableOverTopic("OFFSET BY "+offsets+" DECODE JSON"),
+		} {
+			w.do(change)
+			w.produce(fmt.Sprintf("%d|{\"id\":%[1]d,\"price\":1}\n", i), "-K|")
+			w.awaitRows("SELECT * FROM v", fmt.Sprintf(`{"n":%d,"total":%[1]d.00}`, i+1))
+		}
 	})
 }
 
