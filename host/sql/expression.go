@@ -21,6 +21,8 @@ type binder struct {
 	// grouping collects the aggregates, and windows the calls with OVER. Each is nil where they are not allowed.
 	grouping *grouping
 	windows  *[]*ranking
+	// source has the decoded records of a table whose columns are being bound. It is nil in a query.
+	source *stream
 }
 
 // in returns a binder for a clause that allows neither aggregates nor OVER.
@@ -107,6 +109,9 @@ func (b *binder) explicitCast(e *ast.SQLExpr) *value {
 
 // column resolves a dotted name: a column with or without its table, and then members.
 func (b *binder) column(e *ast.SQLExpr) *value {
+	if b.isMetadata(e) {
+		return b.metadata(e, stringType)
+	}
 	names, bindings := e.Names, b.from.bindings
 	var v *value
 	if len(names) == 1 || b.lookUp(bindings, names[0].Text, names[1]) < 0 {
@@ -166,6 +171,8 @@ func (b *binder) callOf(e *ast.SQLExpr) *value {
 		b.fail(fault.SQLUnsupported, "json_extract and -> are not supported", "read a scalar with doc ->> '$.a.b'")
 	case e.Text == "unnest":
 		return b.unnestInSelect(e)
+	case e.Text == "read_header" || e.Text == "read_headers":
+		return b.header(e)
 	}
 	args := slices.Clone(e.Args)
 	if forms := functionForms[e.Text]; len(args) > 0 && forms != nil && strings.HasPrefix(forms[0].parameters, "u") {

@@ -66,6 +66,7 @@ var rejections = []struct {
 	{"SELECT sum(n) AS m FROM a WHERE m > 1", fault.SQLGrouping, "m", "HAVING"},
 	{"SELECT sum(max(n)) FROM a", fault.SQLGrouping, "max(n)", "another aggregate"},
 	{"SELECT DISTINCT k FROM a ORDER BY n LIMIT 1", fault.SQLGrouping, "n", "DISTINCT"},
+	{"SELECT read_header('x') FROM a", fault.SQLType, "read_header('x')", "column of a table"},
 	{"SELECT s + 1 FROM a", fault.SQLType, "s + 1", "VARCHAR"},
 	{"SELECT sum(s) FROM a", fault.SQLType, "sum(s)", "VARCHAR"},
 	{"SELECT k FROM a WHERE t > 'soon'", fault.SQLType, "t > 'soon'", "TIMESTAMP"},

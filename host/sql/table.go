@@ -47,6 +47,7 @@ func (c *compiler) bindColumns(t *ast.CreateTable, fields []field) *table {
 	columns := make([]binding, len(t.Columns))
 	// A computed column can read the plain ones, the computed ones before it, and the codec's other fields.
 	b := &binder{compiler: c, from: &scope{relation: decoded.relation}, selected: decoded.bindings, clause: "a table"}
+	b.source = bound.source
 	for _, isComputed := range []bool{false, true} {
 		for i, col := range t.Columns {
 			if (col.Computed != nil) != isComputed {
@@ -54,7 +55,7 @@ func (c *compiler) bindColumns(t *ast.CreateTable, fields []field) *table {
 			}
 			restore := c.at(col.Span)
 			col.NotNull = col.NotNull || isWatermark(t, col)
-			columns[i] = binding{name: col.Name.Text, value: b.tableColumn(col, bound.source), span: col.Name.Span}
+			columns[i] = binding{name: col.Name.Text, value: b.tableColumn(col), span: col.Name.Span}
 			b.from.bindings = append(b.from.bindings, columns[i])
 			restore()
 		}
@@ -102,7 +103,7 @@ func (c *compiler) decodedFields(t *ast.CreateTable) []field {
 }
 
 // tableColumn returns the value of a column with its declared type.
-func (b *binder) tableColumn(col ast.TableColumn, source *stream) *value {
+func (b *binder) tableColumn(col ast.TableColumn) *value {
 	var v *value
 	switch e := col.Computed; {
 	case e == nil:
@@ -110,13 +111,11 @@ func (b *binder) tableColumn(col ast.TableColumn, source *stream) *value {
 		if v.is(types.String) && v.optional && col.Type.Scalar == types.Datetime {
 			v = b.apply("nullif(@1, '')", v)
 		}
-	case len(e.Names) == 2 && e.Names[0].Text == "metadata" && b.lookUp(b.selected, "", e.Names[0]) < 0:
+	case b.isMetadata(e):
 		if !col.Type.IsScalar() {
 			b.fail(fault.SQLType, "a column of metadata needs a type", "write line BIGINT AS metadata.line, for example")
 		}
-		metadata := b.newColumn(col.Name.Text, valueType{typ: col.Type, optional: true})
-		source.columns[metadata] = fmt.Sprintf("CAST(metadata.%s AS %s)", fieldName(e.Names[1].Text), col.Type)
-		v = b.read(metadata)
+		v = b.metadata(e, col.Type)
 	default:
 		v = b.bind(e)
 	}
@@ -132,6 +131,39 @@ func (b *binder) tableColumn(col ast.TableColumn, source *stream) *value {
 		v.sensitive = v.sensitive || col.Sensitive
 		v.optional = !col.NotNull
 	})
+}
+
+// isMetadata reports whether e is metadata.NAME in a table that has no column called metadata.
+func (b *binder) isMetadata(e *ast.SQLExpr) bool {
+	return b.source != nil && len(e.Names) == 2 && e.Names[0].Text == "metadata" &&
+		b.lookUp(b.selected, "", e.Names[0]) < 0
+}
+
+// metadata reads a metadata field as type t. The field's own type is known only when the ingestor is checked.
+func (b *binder) metadata(e *ast.SQLExpr, t types.Type) *value {
+	text := fmt.Sprintf("CAST(metadata.%s AS %s)", fieldName(e.Names[1].Text), t)
+	return b.readSource(text, valueType{typ: t, optional: true})
+}
+
+// header binds a call of read_header or read_headers.
+func (b *binder) header(e *ast.SQLExpr) *value {
+	if b.source == nil || len(e.Args) != 1 {
+		b.fail(fault.SQLType, e.Text+" takes the name of a header, and can be called only in a column of a table",
+			"declare a column such as event VARCHAR AS read_header('x-event')")
+	}
+	name := b.literalText(b.bind(e.Args[0]))
+	result := valueType{typ: stringType, optional: true}
+	if e.Text == "read_headers" {
+		result = b.call("vec", b.string("")).valueType
+	}
+	return b.readSource(e.Text+"("+quote(name)+")", result)
+}
+
+// readSource returns the value of NSPL text that only the table's ingestor can evaluate.
+func (b *binder) readSource(text string, t valueType) *value {
+	col := b.newColumn("metadata", t)
+	b.source.columns[col] = text
+	return b.read(col)
 }
 
 // ingest generates the definitions of a table under a name.

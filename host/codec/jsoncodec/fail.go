@@ -69,7 +69,13 @@ func (d *decoder) failType(at, field int) int {
 		d.failFound(codec.Syntax, at, field, "expected a value")
 		return -1
 	}
-	d.failFound(codec.Type, at, field, "must be "+d.plan.fields[field].want)
+	f := &d.plan.fields[field]
+	if f.op == opDatetime && d.options.LenientTime != nil && kindOf(d.buf[at]) == kindOf('0') {
+		// Only SQL tables have LenientTime, so the advice is SQL.
+		return d.failNamed(codec.Type, at, field, "is a number; for a Unix time, declare it BIGINT, and compute "+
+			"the TIMESTAMP column with AS epoch_ms(..) for milliseconds or AS to_timestamp(..) for seconds")
+	}
+	d.failFound(codec.Type, at, field, "must be "+f.want)
 	return -1
 }
 

@@ -3,6 +3,7 @@
 package http_test
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"os/exec"
@@ -44,6 +45,16 @@ func background(t *testing.T, dir, script string) (stderr *nodes.Output, stop fu
 	}
 }
 
+// printedAddress waits until nervixd prints the address of its endpoints, and returns it.
+func printedAddress(t *testing.T, stderr *nodes.Output) string {
+	var bound []string
+	nodes.Eventually(t, "the address is printed", func() bool {
+		bound = regexp.MustCompile(`http=(\S+) `).FindStringSubmatch(stderr.String())
+		return bound != nil
+	})
+	return bound[1]
+}
+
 func TestHowToReceive(t *testing.T) {
 	t.Parallel()
 	for _, program := range []string{"curl", "openssl"} {
@@ -58,12 +69,7 @@ func TestHowToReceive(t *testing.T) {
 		t.Errorf("without an address: %+v", done)
 	}
 	stderr, stop := background(t, dir, strings.Replace(blocks["sh"][0], address+" &", "127.0.0.1:0", 1))
-	var bound []string
-	nodes.Eventually(t, "the address is printed", func() bool {
-		bound = regexp.MustCompile(`http=(\S+) `).FindStringSubmatch(stderr.String())
-		return bound != nil
-	})
-	script := "export no_proxy='*'\n" + strings.ReplaceAll(blocks["sh"][1], address, bound[1])
+	script := "export no_proxy='*'\n" + strings.ReplaceAll(blocks["sh"][1], address, printedAddress(t, stderr))
 	if done := nodes.RunCommand(t, dir, exec.Command("bash", "-ec", script)); done.Code != 0 || done.Stdout != blocks["text"][0] {
 		t.Errorf("%+v", done)
 	}
@@ -83,6 +89,30 @@ func TestHowToForward(t *testing.T) {
 	_, stop := background(t, dir, "nervixd run forward.nspl --secrets secrets")
 	r := pager.await(t, 1)[0]
 	if r.method != "PUT" || r.target != "/orders/2" || r.body != large || r.header.Get("Authorization") != "Bearer t" {
+		t.Errorf("the request is %+v", r)
+	}
+	stop()
+}
+
+func TestHowToWebhooks(t *testing.T) {
+	t.Parallel()
+	chat, dir := newServer(t, nil), t.TempDir()
+	program := strings.Replace(howTo(t)["sql"][2], "https://chat.example", chat.URL, 1)
+	nodes.WriteFile(t, filepath.Join(dir, "builds.sql"), []byte(program))
+	nodes.WriteFile(t, filepath.Join(dir, "secrets/hook"), []byte("t\n"))
+	stderr, stop := background(t, dir, "nervixd sql -f builds.sql --secrets secrets --http-listen 127.0.0.1:0")
+	url := "http://" + printedAddress(t, stderr) + "/ci"
+	for id, event := range []string{"deploy", "build"} {
+		body := fmt.Sprintf(`{"build":{"id":%d,"result":"failure"}}`, id)
+		request := nodes.Must(http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(body)))
+		request.Header.Set("Authorization", "Bearer t")
+		request.Header.Set("X-Event", event)
+		response, err := http.DefaultClient.Do(request)
+		nodes.NoError(t, err)
+		nodes.NoError(t, response.Body.Close())
+	}
+	r := chat.await(t, 1)[0]
+	if r.target != "/hooks/builds" || r.body != `{"text":"Build 1 failed"}` {
 		t.Errorf("the request is %+v", r)
 	}
 	stop()
