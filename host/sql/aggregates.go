@@ -128,6 +128,7 @@ func (b *binder) newAggregate(e *ast.SQLExpr) *call {
 		result.sensitive = result.sensitive || v.sensitive
 	}
 	a.result = b.newColumn(a.function, result)
+	a.result.isCount = a.function == "count"
 	return a
 }
 

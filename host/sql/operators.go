@@ -135,6 +135,10 @@ func (c *compiler) arithmetic(op string, x, y *value) *value {
 	if folded := c.foldIntegers(op, x, y); folded != nil {
 		return folded
 	}
+	// A count is zero until its first row arrives, so a ratio would fail although the final one is valid.
+	if strings.ContainsAny(op, "/%") && readsCount(y) {
+		y = nullIf(c, []*value{y, c.integer(0)})
+	}
 	operands := c.unify(c.widen(x), c.widen(y))
 	switch decimal := operands[0].is(types.Decimal); {
 	case op == "/", op == "//" && decimal:
@@ -146,6 +150,11 @@ func (c *compiler) arithmetic(op string, x, y *value) *value {
 	v := c.apply("(@1 "+op[:1]+" @2)", operands...)
 	v.fallible = v.fallible || strings.ContainsAny(op, "/%") && !y.isLiteral()
 	return v
+}
+
+// readsCount reports whether v is computed from the result of COUNT.
+func readsCount(v *value) bool {
+	return v.column != nil && v.column.isCount || slices.ContainsFunc(v.args, readsCount)
 }
 
 // foldIntegers returns the sum, difference or product of integer literals as a literal, and otherwise nil.

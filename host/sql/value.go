@@ -36,6 +36,8 @@ type column struct {
 	number int
 	// field is its name in private relays.
 	field ident.Name
+	// isCount marks the result of COUNT.
+	isCount bool
 }
 
 // A value is an immutable, typed NSPL expression over columns.
