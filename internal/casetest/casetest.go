@@ -57,9 +57,23 @@ type Program struct {
 }
 
 // Load validates the program.
-func Load(ctx context.Context, c Config) (_ *Program, err error) {
+func Load(ctx context.Context, c Config) (*Program, error) {
 	p := &Program{config: c}
-	r, err := p.newRun(c.Start, nil)
+	if _, err := p.loadGraphs(ctx, true); err != nil {
+		return nil, err
+	}
+	// The plan of a view depends on parallelism, so cases need the graphs of the program as they run it.
+	graphs, err := p.loadGraphs(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	p.graphs = graphs
+	return p, nil
+}
+
+// loadGraphs executes the program on a temporary node, and returns the graphs of its domains.
+func (p *Program) loadGraphs(ctx context.Context, asWritten bool) (graphs []*model.Graph, err error) {
+	r, err := p.newRun(p.config.Start, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +81,7 @@ func Load(ctx context.Context, c Config) (_ *Program, err error) {
 	if err := r.open(ctx); err != nil {
 		return nil, err
 	}
-	if err := c.Load(ctx, r.node, true); err != nil {
+	if err := p.config.Load(ctx, r.node, asWritten); err != nil {
 		return nil, err
 	}
 	state := r.node.Control().State()
@@ -76,9 +90,9 @@ func Load(ctx context.Context, c Config) (_ *Program, err error) {
 		if err != nil {
 			return nil, err
 		}
-		p.graphs = append(p.graphs, graph)
+		graphs = append(graphs, graph)
 	}
-	return p, nil
+	return graphs, nil
 }
 
 // Result is the outcome of a case.

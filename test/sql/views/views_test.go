@@ -226,6 +226,22 @@ expect totals
 	shows(t, nodes.Run(t, w.Dir, "test", "shop.nspl").Must(t), "1 passed")
 }
 
+// A parallel table is aggregated in two stages, but a case runs it with one subtask and another plan.
+func TestCaseFileWithParallelTable(t *testing.T) {
+	t.Parallel()
+	w := nodes.NewWorkspace(t)
+	w.Write("hours.sql", `
+CREATE TABLE clicks PARALLELISM 2 (ts TIMESTAMP, WATERMARK FOR ts AS ts) FROM FILE '*.ndjson' FOLLOW DECODE JSON;
+CREATE MATERIALIZED VIEW hourly AS SELECT count(*) AS n FROM TUMBLE(clicks, ts, INTERVAL 1 HOUR) GROUP BY window_start;`)
+	w.Write("hours.case", `feed clicks
+  {"ts":"2026-01-01T00:00:00Z"}
+  {"ts":"2026-01-01T02:00:00Z"}
+expect hourly
+  {"n":1}
+`)
+	shows(t, nodes.Run(t, w.Dir, "test", "hours.sql", "hours.case").Must(t), "1 passed")
+}
+
 func TestTableNeedsThePrivilegeOfAnIngestor(t *testing.T) {
 	t.Parallel()
 	w := nodes.NewWorkspace(t)
