@@ -98,7 +98,7 @@ func (c *checker) call(e *ast.Call, want types.Type) operand {
 		return bad(e.Where())
 	}
 	typ := resultOf(f, args)
-	options, values, ok := c.timeOptions(f, e, args)
+	options, values, ok := c.literalOptions(f, e, args)
 	if !ok || !c.listFits(e.Where(), typ) || f.Name == "ip_in_network" && !c.validNetwork(args[1]) {
 		return bad(e.Where())
 	}
@@ -110,7 +110,7 @@ func (c *checker) call(e *ast.Call, want types.Type) operand {
 		values = args
 	}
 	at := newSite(f.Name, typ, values)
-	at.time = options
+	at.literals = options
 	v := c.derived(typ, f.kernel(at), args...)
 	c.warnOfPattern(v.node, args)
 	switch f.Rule {

@@ -7,24 +7,26 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/codec/jsonpath"
 	"github.com/nervix-go/nervix/host/expr/calendar"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// timeOptions are the LITERAL arguments of a date and time function, named as in its signature.
-type timeOptions struct {
+// literalOptions are the LITERAL arguments of a function, named as in its signature.
+type literalOptions struct {
 	part           calendar.Part
 	unit           calendar.Unit
 	width          int64 // nanoseconds
 	zone           calendar.Zone
 	format         *calendar.Format
 	disambiguation calendar.Disambiguation
+	path           []jsonpath.Step
 }
 
-// timeOptions parses the LITERAL arguments of a call and returns the other arguments.
-func (c *checker) timeOptions(f *Function, e *ast.Call, args []operand) (o timeOptions, values []operand, ok bool) {
+// literalOptions parses the LITERAL arguments of a call and returns the other arguments.
+func (c *checker) literalOptions(f *Function, e *ast.Call, args []operand) (o literalOptions, values []operand, ok bool) {
 	o.zone = calendar.UTC
 	before := len(c.faults)
 	for i, a := range args {
@@ -46,7 +48,7 @@ func (c *checker) timeOptions(f *Function, e *ast.Call, args []operand) (o timeO
 const formatHint = "formats use strftime directives, for example '%Y-%m-%d %H:%M:%S' or '%d/%b/%Y:%T %z'"
 
 // set parses one argument. If parsing is set, a format is used to read strings.
-func (o *timeOptions) set(parameter string, l *ast.Literal, parsing bool) (problem, hint string) {
+func (o *literalOptions) set(parameter string, l *ast.Literal, parsing bool) (problem, hint string) {
 	var err error
 	switch parameter {
 	case "part":
@@ -69,6 +71,12 @@ func (o *timeOptions) set(parameter string, l *ast.Literal, parsing bool) (probl
 		if err != nil {
 			return err.Error(), formatHint
 		}
+	case "path":
+		path, ok := singlePath(l.Text)
+		if !ok {
+			return notAPath, pathHint
+		}
+		o.path = path.Steps
 	case "zone":
 		if parsing && o.format != nil && o.format.HasOffset() {
 			return "the format already gives the offset from UTC", "remove the zone argument"

@@ -13,24 +13,28 @@ import (
 // argument is clamped to ±MaxInt64.
 
 func datePart(s site) node {
-	return map1(func(t uint64) int64 { return s.time.part.Of(int64(t), s.time.zone) })(s)
+	return map1(func(t uint64) int64 { return s.literals.part.Of(int64(t), s.literals.zone) })(s)
 }
 
 func dateTrunc(s site) node {
-	return instantOf(s, func(t uint64, _ none) (int64, error) { return calendar.Trunc(s.time.unit, int64(t), s.time.zone) })
+	return instantOf(s, func(t uint64, _ none) (int64, error) {
+		return calendar.Trunc(s.literals.unit, int64(t), s.literals.zone)
+	})
 }
 
 func dateBin(s site) node {
-	return instantOf(s, func(t, origin uint64) (int64, error) { return calendar.Bin(s.time.width, int64(t), int64(origin)) })
+	return instantOf(s, func(t, origin uint64) (int64, error) { return calendar.Bin(s.literals.width, int64(t), int64(origin)) })
 }
 
 func dateAdd(s site) node {
-	return instantOf(s, func(n, t uint64) (int64, error) { return calendar.Add(s.time.unit, s.count(n), int64(t), s.time.zone) })
+	return instantOf(s, func(n, t uint64) (int64, error) {
+		return calendar.Add(s.literals.unit, s.count(n), int64(t), s.literals.zone)
+	})
 }
 
 func dateDiff(s site) node {
 	return try2(func(r *builtin.Row, a, b uint64) int64 {
-		n, fits := calendar.Diff(s.time.unit, int64(a), int64(b), s.time.zone)
+		n, fits := calendar.Diff(s.literals.unit, int64(a), int64(b), s.literals.zone)
 		if !fits {
 			r.Defect = builtin.OutOfRange
 		}
@@ -39,22 +43,34 @@ func dateDiff(s site) node {
 }
 
 func toUnix(s site) node {
-	return map1(func(t uint64) int64 { return calendar.ToUnix(s.time.unit, int64(t)) })(s)
+	return map1(func(t uint64) int64 { return calendar.ToUnix(s.literals.unit, int64(t)) })(s)
 }
 
 func fromUnix(s site) node {
-	return instantOf(s, func(n uint64, _ none) (int64, error) { return calendar.Add(s.time.unit, s.count(n), 0, calendar.UTC) })
+	return instantOf(s, func(n uint64, _ none) (int64, error) {
+		return calendar.Add(s.literals.unit, s.count(n), 0, calendar.UTC)
+	})
 }
 
 func formatDatetime(s site) node {
-	s.factor = float64(s.time.format.Longest()) / RowFloor
-	return write1(func(r *builtin.Row, t uint64) { r.Text = s.time.format.Append(r.Text, int64(t), s.time.zone) })(s)
+	s.factor = float64(s.literals.format.Longest()) / RowFloor
+	return write1(func(r *builtin.Row, t uint64) { r.Text = s.literals.format.Append(r.Text, int64(t), s.literals.zone) })(s)
 }
 
 func parseDatetime(s site) node {
 	return instantOf(s, func(text []byte, _ none) (int64, error) {
-		return s.time.format.Parse(text, s.time.zone, s.time.disambiguation)
+		return s.literals.format.Parse(text, s.literals.zone, s.literals.disambiguation)
 	})
+}
+
+func tryParseDatetime(s site) node {
+	return try1(func(r *builtin.Row, text []byte) int64 {
+		t, err := s.literals.format.Parse(text, s.literals.zone, s.literals.disambiguation)
+		if err != nil {
+			r.Defect = builtin.Null
+		}
+		return t
+	})(s)
 }
 
 // count interprets the bits of the call's first argument, an integer of any type.

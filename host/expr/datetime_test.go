@@ -111,7 +111,7 @@ func TestDatetimeLiterals(t *testing.T) {
 		"date_part('day', t, 'Europe/Berln')":                    "'Europe/Berlin'",
 		"date_part('day', t, 'Local')":                           "unknown time zone",
 		"date_part('day', t, '+24:00')":                          "unknown time zone",
-		"format_datetime('%y', t)":                               `"%y"`,
+		"format_datetime('%C', t)":                               `"%C"`,
 		"format_datetime('%-Y', t)":                              `"%-Y"`,
 		"format_datetime('100%', t)":                             `"%"`,
 		"format_datetime('" + strings.Repeat("%B", 29) + "', t)": "256 bytes",

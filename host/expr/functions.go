@@ -182,6 +182,11 @@ var table = []struct {
 			"a group of the first match (0 is the whole match), or null",
 			"regexp_extract('id=42', 'id=(\\d+)', 1) = '42'",
 		},
+		{
+			"json_query(doc STRING, path STRING LITERAL) STRING OPTIONAL", jsonQuery,
+			"the JSON text of the value at a path; null if it is missing or `null`; `cast_failed` if doc is not JSON",
+			`json_query('{"a": [1, 2]}', '$.a') = '[1,2]'`,
+		},
 	}},
 	{"Dates and times", []row{
 		{"parse_datetime(format STRING LITERAL, s STRING) DATETIME", parseDatetime,
@@ -194,6 +199,8 @@ var table = []struct {
 			parseDatetime,
 			"s parsed as local time, with `earlier`, `later`, `compatible` or `reject` for a skipped or repeated time",
 			"parse_datetime('%F %R', '2026-10-25 02:30', 'Europe/Berlin', 'later') = '2026-10-25T01:30:00Z' AS DATETIME"},
+		{"try_parse_datetime(format STRING LITERAL, s STRING) DATETIME OPTIONAL", tryParseDatetime,
+			"`parse_datetime`, or null if that fails", "is_null(try_parse_datetime('%F', 'soon'))"},
 		{"to_datetime(s STRING) DATETIME", toDatetime(notATime),
 			"s parsed as a date with an optional time and offset, by default midnight UTC; otherwise `cast_failed`",
 			"to_datetime('2026-03-28 23:30') = '2026-03-28T23:30:00Z' AS DATETIME"},

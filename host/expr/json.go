@@ -4,6 +4,7 @@ package expr
 
 import (
 	"bytes"
+	"encoding/json"
 	"math"
 	"slices"
 	"strconv"
@@ -20,20 +21,43 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
+const (
+	notAPath = "this is not a JSON path"
+	pathHint = `write $ and up to 64 steps .name, ["any name"] or [0], as in '$.items[0].price'; there are no wildcards`
+)
+
+// singlePath parses an absolute path that names at most one value.
+func singlePath(text string) (path jsonpath.Path, ok bool) {
+	path, err := jsonpath.Parse(text)
+	hasWildcard := slices.ContainsFunc(path.Steps, func(s jsonpath.Step) bool { return s.Wildcard })
+	return path, err == nil && path.Absolute && !hasWildcard
+}
+
+// jsonQuery is the kernel of json_query.
+func jsonQuery(s site) node {
+	x := &jsonValue{path: s.literals.path}
+	return write1(func(r *builtin.Row, doc []byte) {
+		if value := x.find(r, doc); value != nil {
+			text := bytes.NewBuffer(r.Text)
+			_ = json.Compact(text, value) // find has validated it
+			r.Text = text.Bytes()
+		}
+	})(s)
+}
+
 // json checks JSON_VALUE, TRY_JSON_VALUE and JSON_EXISTS.
 func (c *checker) json(e *ast.Call) operand {
 	name := strings.ToUpper(string(e.Name.Name))
 	doc, text := c.expr(e.Args[0]), e.Args[1].(*ast.Literal)
-	path, err := jsonpath.Parse(text.Text)
+	path, isPath := singlePath(text.Text)
 	switch {
 	case !c.typed(doc):
 		return bad(e.Where())
 	case doc.typ.Scalar != types.String:
 		return c.report(doc.span, fault.ExprType, name+" needs a STRING that holds JSON, not "+doc.typ.String(),
 			ConversionHint(doc.typ, stringType))
-	case err != nil || !path.Absolute || slices.ContainsFunc(path.Steps, func(s jsonpath.Step) bool { return s.Wildcard }):
-		return c.report(text.Span, fault.ExprConstant, "this is not a JSON path",
-			`write $ and up to 64 steps .name, ["any name"] or [0], as in '$.items[0].price'; there are no wildcards`)
+	case !isPath:
+		return c.report(text.Span, fault.ExprConstant, notAPath, pathHint)
 	case e.As.IsComposite():
 		return c.report(e.Where(), fault.ExprType, name+" cannot return "+e.As.String(),
 			"read each scalar with its own path, or declare the field with this type where it is decoded")

@@ -28,8 +28,8 @@ type site struct {
 	// pattern is set by regular, factor by grownBy.
 	pattern *builtin.Pattern
 	factor  float64
-	// time holds the literal arguments of a date and time function. They are not among args.
-	time timeOptions
+	// literals holds the LITERAL arguments. They are not among args.
+	literals literalOptions
 }
 
 func newSite(name string, result types.Type, args []operand) site {

@@ -82,9 +82,9 @@ func toDatetime(otherwise *builtin.Defect) kernel {
 }
 
 func toLocal(s site) node {
-	return instantOf(s, func(t uint64, _ none) (int64, error) { return calendar.ToLocal(int64(t), s.time.zone) })
+	return instantOf(s, func(t uint64, _ none) (int64, error) { return calendar.ToLocal(int64(t), s.literals.zone) })
 }
 
 func fromLocal(s site) node {
-	return instantOf(s, func(t uint64, _ none) (int64, error) { return calendar.FromLocal(int64(t), s.time.zone) })
+	return instantOf(s, func(t uint64, _ none) (int64, error) { return calendar.FromLocal(int64(t), s.literals.zone) })
 }

@@ -22,6 +22,7 @@ const (
 	spacePadded
 	unpadded
 	named
+	shortYear      // two digits for a year from 1969 to 2068
 	fraction       // exactly width digits
 	anyFraction    // writes nine digits, reads one to nine
 	dottedFraction // a point and digits, or nothing
@@ -60,6 +61,7 @@ const (
 
 var directives = map[string]directive{
 	"%Y":   number(partYear, 4, 0, 9999),
+	"%y":   {notation: shortYear, part: partYear, width: 2},
 	"%m":   number(partMonth, 2, 1, 12),
 	"%b":   names(partMonth, 3, 1, monthNames),
 	"%B":   names(partMonth, 9, 1, monthNames),
@@ -154,6 +156,8 @@ func (f *Format) Append(b []byte, t int64, z Zone) []byte {
 			b = appendPadded(b, int64(d.part.ofWall(wall)), d.width, ' ')
 		case unpadded:
 			b = strconv.AppendInt(b, int64(d.part.ofWall(wall)), 10)
+		case shortYear:
+			b = appendPadded(b, int64(wall.Year()%100), d.width, '0')
 		case named:
 			b = append(b, d.names[d.part.ofWall(wall)-int(d.low)]...)
 		case fraction, anyFraction:

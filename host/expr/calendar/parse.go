@@ -154,6 +154,9 @@ func (d *directive) read(s []byte) (value int64, size int, ok bool) {
 			return len(s) >= len(name) && bytes.EqualFold(s[:len(name)], []byte(name))
 		})
 		return d.low + int64(i), len(d.names[max(i, 0)]), i >= 0
+	case shortYear:
+		value, size = digits(s, d.width)
+		return 1969 + (value+100-69)%100, size, size == d.width
 	case fraction, anyFraction:
 		value, size = digits(s, d.width)
 		return value * tens[9-size], size, size == d.width || size > 0 && d.notation == anyFraction
