@@ -203,7 +203,11 @@ func (r *fileRun) tellSteps(steps ...desired.Step) {
 			if sqlscript.IsHelper(s.Name) {
 				continue
 			}
-			s.Name = sqlscript.DisplayName(s.Name)
+			name := sqlscript.DisplayName(s.Name)
+			if name != s.Name && s.Action == desired.Create {
+				s.Note = "" // it would advise renaming the view of the earlier query
+			}
+			s.Name = name
 		}
 		fmt.Fprintf(stderr, "%s: %s\n", r.domain, s)
 	}

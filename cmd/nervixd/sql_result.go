@@ -200,6 +200,9 @@ func (s *sqlRun) checkSamples(report engine.Report) error {
 
 // useDisplayNames renames the view and the emitter of the last query in a report.
 func useDisplayNames(report engine.Report) {
+	for i, ingestor := range report.Ingestors {
+		report.Ingestors[i].View = sqlscript.DisplayName(ingestor.View)
+	}
 	for i, p := range report.Processors {
 		report.Processors[i].Name = sqlscript.DisplayName(p.Name)
 	}
