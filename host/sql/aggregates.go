@@ -103,7 +103,11 @@ func (b *binder) aggregateCall(e *ast.SQLExpr) *value {
 
 // newAggregate binds the arguments of an aggregate and determines its type.
 func (b *binder) newAggregate(e *ast.SQLExpr) *call {
-	a := &call{function: aggregateNames[e.Text], operands: b.bindAll(e.Args), distinct: e.Distinct, source: b.located(e)}
+	a := &call{function: aggregateNames[e.Text], operands: b.aggregateOperands(e), distinct: e.Distinct, source: b.located(e)}
+	if (a.function == "first" || a.function == "last") && e.Text != "any_value" && len(b.from.order) > 0 {
+		b.fail(fault.SQLUnsupported, strings.ToUpper(e.Text)+" over a subquery with ORDER BY is not supported",
+			"for the first or last value, write arg_min(x, key) or arg_max(x, key)")
+	}
 	if a.function == "count_if" && len(a.operands) == 1 {
 		a.function = "count"
 		a.operands[0] = b.apply("nullif(@1, FALSE)", b.coerce(a.operands[0], boolType))
@@ -130,6 +134,19 @@ func (b *binder) newAggregate(e *ast.SQLExpr) *call {
 	a.result = b.newColumn(a.function, result)
 	a.result.isCount = a.function == "count"
 	return a
+}
+
+// aggregateOperands binds the arguments of an aggregate. For COUNT(DISTINCT ..), several values become one list.
+func (b *binder) aggregateOperands(e *ast.SQLExpr) []*value {
+	switch {
+	case e.Text != "count" || !e.Distinct:
+	case len(e.Args) > 1: // as in Flink, a row with a null is not counted
+		values := b.bindAll(e.Args)
+		return []*value{b.nullIfAnyIs(b.call("list_of", b.texts(values)...), values...)}
+	case e.Args[0].Kind == ast.SQLCall && e.Args[0].Text == "row":
+		return []*value{b.call("list_of", b.texts(b.bindAll(e.Args[0].Args))...)}
+	}
+	return b.bindAll(e.Args)
 }
 
 // adaptArguments converts the arguments of an aggregate, and supplies those that SQL omits.
@@ -224,12 +241,15 @@ func (b *binder) windowCall(e *ast.SQLExpr) *value {
 		*b.windows = append(*b.windows, r)
 	}
 
-	const frameHint = "write ROWS BETWEEN n PRECEDING AND CURRENT ROW; for a total that is kept current, use GROUP BY"
+	const frameHint = "write ROWS BETWEEN n PRECEDING AND CURRENT ROW; for a total that is kept current, " +
+		"use GROUP BY, and join it to the rows"
 	plain := !e.Distinct && e.Filter == nil
 	switch {
 	case r.ranks && plain && len(e.Args) == 0:
 		result := b.newColumn(e.Text, valueType{typ: integerType, sensitive: r.isSensitive()})
 		return b.read(addCall(&r.calls, &call{function: e.Text, result: result, source: b.located(e)}))
+	case e.Text == "lead":
+		b.fail(fault.SQLUnsupported, "LEAD is not supported", "write LAG with the opposite order, as in ORDER BY ts DESC")
 	case e.Text == "lag" && plain && len(e.Args) >= 1 && len(e.Args) <= 3:
 		return b.lag(r, b.located(e), inner.bindAll(e.Args))
 	case !retractable(aggregateNames[e.Text]) || e.Distinct:

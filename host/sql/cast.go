@@ -12,7 +12,10 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
-const castHint = "convert a value with CAST(x AS type)"
+const (
+	castHint  = "convert a value with CAST(x AS type)"
+	epochHint = "use epoch(t), epoch_ms(t), to_timestamp(seconds) or epoch_ms(milliseconds)"
+)
 
 // maxDigits is the greatest precision of a decimal.
 const maxDigits = 38
@@ -113,8 +116,7 @@ func (c *compiler) convert(v *value, to types.Type, keyword string) *value {
 	case from == types.String && to.Scalar == types.Datetime:
 		template = strings.ToLower(strings.TrimSuffix(keyword, "CAST")) + "to_datetime(@1)"
 	case from == types.Datetime || to.Scalar == types.Datetime:
-		c.fail(fault.SQLType, typeName(v.typ)+" cannot be converted to "+typeName(to),
-			"use epoch(t), epoch_ms(t), to_timestamp(seconds) or epoch_ms(milliseconds)")
+		c.fail(fault.SQLType, typeName(v.typ)+" cannot be converted to "+typeName(to), epochHint)
 	case from == types.String && to.Scalar == types.Bytes:
 		template = "bytes_from_utf8(@1)"
 	case from == types.String && to.Scalar.Integer():
@@ -152,11 +154,20 @@ func (v *value) isUntyped() bool { return v.op == opNull || v.op == opString }
 
 // coerce converts v implicitly, as an argument of type to.
 func (c *compiler) coerce(v *value, to types.Type) *value {
+	c.rejectInterval(v)
 	widens := v.isNumber() && to.Scalar.Float() || v.typ.Scalar.Integer() && to.Scalar.Integer()
 	if !v.typ.Equal(to) && !v.isUntyped() && !widens && !expr.ConvertsList(v.typ, to) {
-		c.fail(fault.SQLType, "expected "+typeName(to)+", found "+typeName(v.typ), castHint)
+		c.fail(fault.SQLType, "expected "+typeName(to)+", found "+typeName(v.typ), conversionHint(v.typ, to))
 	}
 	return c.cast(v, to)
+}
+
+// conversionHint says how to convert between two types.
+func conversionHint(a, b types.Type) string {
+	if a.Scalar == types.Datetime && b.Scalar.Numeric() || a.Scalar.Numeric() && b.Scalar == types.Datetime {
+		return epochHint
+	}
+	return castHint
 }
 
 // unify converts values implicitly to their common type.
@@ -173,7 +184,8 @@ func (c *compiler) unify(values ...*value) []*value {
 		case v.is(types.List) && expr.ConvertsList(common.typ, v.typ):
 			common = v
 		case !v.typ.Equal(common.typ):
-			c.fail(fault.SQLType, typeName(common.typ)+" and "+typeName(v.typ)+" have no common type", castHint)
+			c.fail(fault.SQLType, typeName(common.typ)+" and "+typeName(v.typ)+" have no common type",
+				conversionHint(common.typ, v.typ))
 		}
 	}
 	converted := make([]*value, len(values))

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"math"
 	"math/big"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/parse"
 )
 
 // intervalUnit is what an interval counts. Intervals exist only inside expressions.
@@ -118,6 +120,10 @@ func (c *compiler) timeArithmetic(op string, x, y *value) *value {
 		return c.scaleInterval(x, y)
 	case op == "*" && yInterval:
 		return c.scaleInterval(y, x)
+	case op == "/" && x.unit == nanoseconds && !yInterval:
+		return asInterval(c.cast(c.arithmetic("//", c.intervalCount(x), y), integerType), nanoseconds)
+	case op == "+" && y.date && x.typ.Scalar.Integer():
+		return c.timeArithmetic(op, y, x)
 	case additive && x.date && y.typ.Scalar.Integer():
 		return oneOf(c.timeArithmetic(op, x, c.interval(y, "day")), x)
 	case op == "-" && x.date && y.date:
@@ -185,7 +191,21 @@ func (c *compiler) fromLocal(t, zone *value) *value {
 }
 
 func (c *compiler) date(t *value) *value {
-	return c.apply("date_trunc('day', @1)", c.cast(t, datetimeType)).with(func(v *value) { v.date = true })
+	t = c.cast(c.withoutTimeOfDay(t), datetimeType)
+	return c.apply("date_trunc('day', @1)", t).with(func(v *value) { v.date = true })
+}
+
+// withoutTimeOfDay cuts a string after its date, so that an offset from UTC cannot move it to another day.
+// It returns other values unchanged.
+func (c *compiler) withoutTimeOfDay(v *value) *value {
+	switch {
+	case v.op == opString:
+		date, _, _ := strings.Cut(strings.ReplaceAll(strings.TrimSpace(v.text), "T", " "), " ")
+		return c.string(date)
+	case v.is(types.String) && v.op != opNull:
+		return c.apply("split_part(replace(trim(@1), 'T', ' '), ' ', 1)", v)
+	}
+	return v
 }
 
 // partNames maps the names that SQL has for parts of a time to those of NSPL. Each is also a function.
@@ -194,14 +214,13 @@ var partNames = map[string]string{
 	"second": "second", "millisecond": "millisecond", "microsecond": "microsecond", "epoch": "epoch",
 	"dayofmonth": "day", "dow": "day_of_week", "dayofweek": "day_of_week", "weekday": "day_of_week",
 	"doy": "day_of_year", "dayofyear": "day_of_year", "week": "iso_week", "weekofyear": "iso_week",
-	"isodow": "iso_day_of_week", "isoyear": "iso_year",
+	"isodow": "iso_day_of_week", "isoyear": "iso_year", "yearweek": "yearweek",
 }
 
 // unitName returns a literal unit of time in the singular.
 func (c *compiler) unitName(v *value) string {
 	name := strings.ToLower(c.literalText(v))
-	short := map[string]string{"ms": "millisecond", "us": "microsecond", "s": "second", "min": "minute", "h": "hour"}
-	return cmp.Or(short[name], strings.TrimSuffix(name, "s"))
+	return cmp.Or(parse.TimeUnit(name), name)
 }
 
 func (c *compiler) datePart(part string, t *value) *value {
@@ -212,6 +231,8 @@ func (c *compiler) datePart(part string, t *value) *value {
 	switch part {
 	case "epoch":
 		return c.apply("(CAST(to_unix('microsecond', @1) AS F64) / 1000000.0)", t)
+	case "yearweek":
+		return c.apply("(@1 * 100 + @2)", c.datePart("isoyear", t), c.datePart("week", t))
 	case "millisecond", "microsecond":
 		perSecond := c.integer(int64(time.Second / intervalUnits[part].count))
 		return c.apply("(date_part('second', @1) * @2 + date_part(@3, @1))", t, perSecond, c.string(part))
@@ -251,6 +272,19 @@ func timeBucket(c *compiler, args []*value) *value {
 	return c.apply("date_bin('nanosecond', @2, @1, to_datetime('2000-01-03'))", t, c.integer(c.duration(width, 1)))
 }
 
+// alignedTimeBucket is timeBucket with a third argument: an offset, an origin or a zone.
+func alignedTimeBucket(c *compiler, args []*value) *value {
+	width, t, alignment := args[0], args[1], args[2]
+	switch {
+	case alignment.unit != noUnit:
+		start := timeBucket(c, []*value{width, c.addInterval(t, c.negate(alignment))})
+		return c.addInterval(start, alignment)
+	case alignment.is(types.Datetime):
+		return c.apply("date_bin('nanosecond', @2, @1, @3)", t, c.integer(c.duration(width, 1)), alignment)
+	}
+	return zonedTimeBucket(c, args)
+}
+
 // zonedTimeBucket is timeBucket in the calendar of a zone. Widths other than whole days or months are
 // elapsed time, so the hour that repeats when daylight saving ends has buckets of its own.
 func zonedTimeBucket(c *compiler, args []*value) *value {
@@ -269,9 +303,61 @@ var strftimeDirectives = strings.NewReplacer("%%", "%%", "%f", "%6f", "%g", "%3f
 var strptimeDirectives = strings.NewReplacer("%%", "%%", "%g", "%f", "%n", "%f", "%x", "%F", "%X", "%T",
 	"%m", "%-m", "%d", "%-d", "%H", "%-H", "%I", "%-I", "%M", "%-M", "%S", "%-S")
 
+// strptime builds a call of an NSPL function that parses args[0] with the format of DuckDB in args[1].
+func strptime(name string) buildFunc {
+	return func(c *compiler, args []*value) *value {
+		text, format := args[0], strptimeDirectives.Replace(c.literalText(args[1]))
+		has := func(directives ...string) bool {
+			return slices.ContainsFunc(directives, func(d string) bool { return strings.Contains(format, d) })
+		}
+		// NSPL needs a complete date. A year or a month stands for its first day.
+		if has("%Y", "%y") && !has("%-d", "%e", "%j") {
+			first := " 1"
+			format += " %-d"
+			if !has("%-m", "%b", "%B") {
+				first += " 1"
+				format += " %-m"
+			}
+			text = c.concatenate([]*value{text, c.string(first)})
+		}
+		parsed := c.call(name, c.string(format), text)
+		parsed.local = !has("%z", "%:z", "%::z", "%s")
+		return parsed
+	}
+}
+
+// strftime takes the time and the format in either order.
+func strftime(c *compiler, args []*value) *value {
+	t, format := args[0], args[1]
+	if format.is(types.Datetime) {
+		t, format = format, t
+	}
+	return c.call("format_datetime", c.string(strftimeDirectives.Replace(c.literalText(format))), c.coerce(t, datetimeType))
+}
+
+// parseJava parses args[0] with the Java date pattern in args[1].
+func parseJava(c *compiler, args []*value) *value {
+	return c.call("parse_datetime", c.javaFormat(args[1]), args[0])
+}
+
+// makeDate is make_date(year, month, day).
+func makeDate(c *compiler, args []*value) *value {
+	parsed := c.apply("parse_datetime('%Y-%-m-%-d', concat_ws('-', @1, @2, @3))", c.texts(args)...)
+	return c.date(c.nullIfAnyIs(parsed, args...))
+}
+
+// makeTimestamp is make_timestamp(year, month, day, hour, minute, seconds).
+func makeTimestamp(c *compiler, args []*value) *value {
+	t := makeDate(c, args[:3])
+	for i, unit := range []string{"hour", "minute", "second"} {
+		t = c.addInterval(t, c.interval(args[3+i], unit))
+	}
+	return t.with(func(v *value) { v.date = false })
+}
+
 // javaDirectives maps the letters of a Java date pattern, which Flink uses, to directives.
 var javaDirectives = map[string]string{
-	"yyyy": "%Y", "MM": "%m", "M": "%-m", "MMM": "%b", "MMMM": "%B", "dd": "%d", "d": "%-d", "HH": "%H", "H": "%-H",
+	"yyyy": "%Y", "yy": "%y", "MM": "%m", "M": "%-m", "MMM": "%b", "MMMM": "%B", "dd": "%d", "d": "%-d", "HH": "%H", "H": "%-H",
 	"hh": "%I", "mm": "%M", "ss": "%S", "SSS": "%3f", "SSSSSS": "%6f", "a": "%p", "EEE": "%a", "EEEE": "%A",
 	"Z": "%z", "XXX": "%:z",
 }

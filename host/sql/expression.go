@@ -91,6 +91,9 @@ func operands(list []*ast.SQLExpr, e *ast.SQLExpr) []*ast.SQLExpr {
 
 func (b *binder) explicitCast(e *ast.SQLExpr) *value {
 	x := b.bind(e.Args[0])
+	if e.Date {
+		x = b.withoutTimeOfDay(x)
+	}
 	var result *value
 	if e.Text == "try_cast" {
 		result = b.convert(x, e.Type, "TRY_CAST")
@@ -167,8 +170,6 @@ func (b *binder) callOf(e *ast.SQLExpr) *value {
 		b.fail(fault.SQLType, e.Text+" is not an aggregate, so it takes no DISTINCT or FILTER", "remove the clause")
 	case e.Text == "row":
 		b.fail(fault.SQLUnsupported, "a row of several values is not supported", "use each value separately")
-	case e.Text == "json_extract":
-		b.fail(fault.SQLUnsupported, "json_extract and -> are not supported", "read a scalar with doc ->> '$.a.b'")
 	case e.Text == "unnest":
 		return b.unnestInSelect(e)
 	case e.Text == "read_header" || e.Text == "read_headers":
@@ -223,6 +224,9 @@ func sqlText(e *ast.SQLExpr) string {
 		}
 		return strings.Join(args, ".")
 	case ast.SQLCast:
+		if e.Date {
+			return keyword + "(" + args[0] + " AS DATE)"
+		}
 		return keyword + "(" + args[0] + " AS " + typeName(e.Type) + ")"
 	case ast.SQLCall:
 		return e.Text + "(" + strings.Join(args, ", ") + ")"

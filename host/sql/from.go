@@ -43,7 +43,6 @@ func (c *compiler) from(item *ast.FromItem, with *namedQueries) *scope {
 
 func (c *compiler) subquery(q *ast.Query, with *namedQueries) *scope {
 	s := c.query(q, with)
-	s.order = nil
 	c.materialize(s, needsOwnStep)
 	return s
 }

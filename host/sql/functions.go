@@ -61,11 +61,16 @@ var functions = []function{
 	{"isfinite", "f", template("is_finite(@1)")},
 	{"sign", "f", template("CAST(sign(@1) AS I64)")},
 	{"round", "*i", roundToPlaces},
+	{"trunc truncate", "*i", truncateToPlaces},
+	{"xor", "ii", template("bitwise_xor(@1, @2)")},
 
 	{"concat", "*+", func(c *compiler, args []*value) *value { return c.call("concat", c.texts(args)...) }},
 	{"concat_ws", "s*+", func(c *compiler, args []*value) *value { return c.call("concat_ws", c.texts(args)...) }},
 	{"length len char_length character_length array_length cardinality", "*", length},
 	{"strlen", "s", template("octet_length(@1)")},
+	{"unicode ord", "s", template("CASE WHEN @1 = '' THEN -1 ELSE ascii(@1) END")},
+	{"chr", "i", character},
+	{"hex to_hex", "i", template("upper(to_hex(@1))")},
 	{"lcase", "s", template("lower(@1)")},
 	{"ucase", "s", template("upper(@1)")},
 	{"instr", "ss", template("strpos(@1, @2)")},
@@ -84,18 +89,21 @@ var functions = []function{
 	{"like_escape", "sss", likeWithEscape("like")},
 	{"ilike_escape", "sss", likeWithEscape("ilike")},
 	{"regexp_matches regexp", "ss", template("regexp_like(@1, @2)")},
+	{"regexp_matches", "sss", regexpMatches},
 	{"regexp_full_match", "ss", template("regexp_like(@1, concat('^(?:', @2, ')$'))")},
 	{"regexp_extract", "ss", regexpExtract},
 	{"regexp_extract", "ssi", regexpExtract},
 	{"regexp_replace", "sss", regexpReplace},
 	{"regexp_replace", "ssss", regexpReplace},
 	{"sha256", "s", template("hex_encode(sha256(bytes_from_utf8(@1)))")},
-	{"json_value json_extract_string", "*s", jsonText},
+	{"json_value json_extract_string", "**", jsonText},
+	{"json_extract json_query", "**", jsonExtract},
 	{"json_exists", "ss", template("JSON_EXISTS(@1, @2)")},
 
 	{"list_value", "*+", asOperator("list")},
 	{"list_extract list_element array_extract element_at struct_extract", "**", asOperator("index")},
-	{"list_contains array_contains", "**", listContains},
+	{"list_contains array_contains list_has array_has", "**", listContains},
+	{"array_length", "*i", firstDimension},
 	{"list_concat array_concat", "**", listConcat},
 	{"array_to_string array_join", "*s", listJoin},
 	{"list_slice array_slice", "*ii", slice},
@@ -115,32 +123,31 @@ var functions = []function{
 	{"date_add", "t*", asOperator("+")},
 	{"timestampadd dateadd", "uit", template("date_add(@1, @2, @3)")},
 	{"time_bucket", "*t", timeBucket},
-	{"time_bucket", "*ts", zonedTimeBucket},
+	{"time_bucket", "*t*", alignedTimeBucket},
 	{"timezone", "st", func(c *compiler, args []*value) *value { return c.atTimeZone(args[1], args[0]) }},
 	{"dayname", "t", template("format_datetime('%A', @1)")},
 	{"monthname", "t", template("format_datetime('%B', @1)")},
 	{"last_day", "t", func(c *compiler, args []*value) *value {
 		return c.date(c.apply("date_add('day', -1, date_add('month', 1, date_trunc('month', @1)))", args...))
 	}},
-	{"make_date", "iii", func(c *compiler, args []*value) *value {
-		parsed := c.apply("parse_datetime('%Y-%-m-%-d', concat_ws('-', @1, @2, @3))", c.texts(args)...)
-		return c.date(c.nullIfAnyIs(parsed, args...))
-	}},
+	{"make_date", "iii", makeDate},
+	{"make_timestamp", "iiiiif", makeTimestamp},
 	{"epoch_ms", "*", epochMilliseconds},
 	{"epoch_us", "t", template("to_unix('microsecond', @1)")},
 	{"epoch_ns", "t", template("to_unix('nanosecond', @1)")},
 	{"make_timestamp", "i", template("from_unix('microsecond', @1)")},
-	{"yearweek", "t", func(c *compiler, args []*value) *value {
-		return c.apply("(@1 * 100 + @2)", c.datePart("isoyear", args[0]), c.datePart("week", args[0]))
-	}},
 	{"to_timestamp", "*", toTimestamp},
-	{"to_timestamp", "ss", func(c *compiler, args []*value) *value {
-		return c.call("parse_datetime", c.javaFormat(args[1]), args[0])
-	}},
+	{"to_timestamp", "ss", parseJava},
+	{"to_date", "ss", func(c *compiler, args []*value) *value { return c.date(parseJava(c, args)) }},
+	{"to_timestamp_ltz", "i", template("from_unix('millisecond', @1)")},
 	{"to_timestamp_ltz", "ii", template("from_unix('nanosecond', @1 * CAST(round(pow(10, 9 - @2)) AS I64))")},
-	{"from_unixtime", "i", template("format_datetime('%F %T', from_unix('second', @1))")},
-	{"from_unixtime", "is", func(c *compiler, args []*value) *value {
-		return c.apply("format_datetime(@2, from_unix('second', @1))", args[0], c.javaFormat(args[1]))
+	{"from_unixtime", "f", template("format_datetime('%F %T', from_unix('second', CAST(floor(@1) AS I64)))")},
+	{"from_unixtime", "fs", func(c *compiler, args []*value) *value {
+		return c.apply("format_datetime(@2, from_unix('second', CAST(floor(@1) AS I64)))", args[0], c.javaFormat(args[1]))
+	}},
+	{"unix_timestamp", "", func(c *compiler, _ []*value) *value { return c.apply("to_unix('second', @1)", now(c, nil)) }},
+	{"unix_timestamp", "ss", func(c *compiler, args []*value) *value {
+		return c.apply("to_unix('second', @1)", parseJava(c, args))
 	}},
 	{"unix_timestamp", "*", func(c *compiler, args []*value) *value {
 		return c.apply("to_unix('second', @1)", c.cast(args[0], datetimeType))
@@ -148,15 +155,12 @@ var functions = []function{
 	{"date_format", "ts", func(c *compiler, args []*value) *value {
 		return c.call("format_datetime", c.javaFormat(args[1]), args[0])
 	}},
-	{"strftime", "ts", func(c *compiler, args []*value) *value {
-		return c.call("format_datetime", c.string(strftimeDirectives.Replace(c.literalText(args[1]))), args[0])
+	{"convert_tz", "*ss", func(c *compiler, args []*value) *value {
+		return c.atTimeZone(c.fromLocal(c.cast(args[0], datetimeType), args[1]), args[2])
 	}},
-	{"strptime", "ss", func(c *compiler, args []*value) *value {
-		format := strptimeDirectives.Replace(c.literalText(args[1]))
-		parsed := c.call("parse_datetime", c.string(format), args[0])
-		parsed.local = !strings.ContainsAny(format, "zZs")
-		return parsed
-	}},
+	{"strftime", "**", strftime},
+	{"strptime", "ss", strptime("parse_datetime")},
+	{"try_strptime", "ss", strptime("try_parse_datetime")},
 }
 
 // functionForms finds the rows of functions by name.
@@ -170,8 +174,24 @@ var functionForms = func() map[string][]function {
 	for part := range partNames {
 		forms[part] = []function{{part, "*", func(c *compiler, args []*value) *value { return c.datePart(part, args[0]) }}}
 	}
+	for unit := range intervalUnits {
+		name := "to_" + unit + "s"
+		forms[name] = []function{{name, "*", func(c *compiler, args []*value) *value { return c.interval(args[0], unit) }}}
+	}
 	return forms
 }()
+
+// missingFunctions maps common functions of other systems to a remedy.
+var missingFunctions = map[string]string{
+	"format": formatHint, "printf": formatHint,
+	"to_char":   "write strftime(ts, '%Y-%m-%d')",
+	"age":       "write date_sub('year', start, end), or another unit",
+	"try":       "use TRY_CAST, try_strptime, or nullif(divisor, 0)",
+	"typeof":    "DESCRIBE 'path' and DESCRIBE VIEW name show the types of columns",
+	"parse_url": "use url_host, url_path or url_query_value",
+}
+
+const formatHint = "join text with ||, and fix the digits with CAST(x AS DECIMAL(18,2)) or lpad"
 
 // FunctionNames returns the sorted names of the functions and aggregates that a query can call.
 func FunctionNames() []string {
@@ -214,7 +234,8 @@ func (c *compiler) function(name string, args []*value) *value {
 			"it takes "+strings.Join(counts, " or "))
 	}
 	c.fail(fault.SQLName, "there is no function `"+name+"`",
-		cmp.Or(suggestion(name, FunctionNames()), "`nervix functions` lists the functions"))
+		cmp.Or(missingFunctions[name], suggestion(name, FunctionNames()),
+			"the manual's page on SQL lists the functions, besides those of `nervix functions`"))
 	return nil
 }
 
@@ -299,6 +320,20 @@ func roundToPlaces(c *compiler, args []*value) *value {
 	// DuckDB rounds the scaled number, and NSPL the stored one. They differ for 2.675.
 	factor := c.integer(int64(math.Pow10(int(places.integer))))
 	return c.cast(c.apply("(round(@1 * @2) / @2)", c.cast(x, doubleType), factor), x.typ)
+}
+
+// truncateToPlaces is trunc(x, places).
+func truncateToPlaces(c *compiler, args []*value) *value {
+	x, places := args[0], args[1]
+	if places.op != opInteger || places.integer < 0 || places.integer > 15 {
+		c.failIn(places, fault.SQLType, "the number of places must be a constant from 0 to 15", "write trunc(x, 2), for example")
+	}
+	if x.typ.Scalar.Float() {
+		factor := c.integer(int64(math.Pow10(int(places.integer))))
+		return c.apply("(trunc(@1 * @2) / @2)", c.cast(x, doubleType), factor)
+	}
+	unit := c.number(strconv.FormatFloat(math.Pow10(-int(places.integer)), 'f', -1, 64))
+	return c.cast(c.arithmetic("-", x, c.arithmetic("%", x, unit)), x.typ)
 }
 
 func epochMilliseconds(c *compiler, args []*value) *value {

@@ -2,6 +2,16 @@
 
 package sql
 
+import "github.com/nervix-go/nervix/host/kernel/fault"
+
+// firstDimension is array_length(list, 1).
+func firstDimension(c *compiler, args []*value) *value {
+	if args[1].op != opInteger || args[1].integer != 1 {
+		c.failIn(args[1], fault.SQLUnsupported, "this dimension is not supported", "write len(list[1]) for the second")
+	}
+	return length(c, args[:1])
+}
+
 // listOfNull returns a list with one null of the element type of list.
 func (c *compiler) listOfNull(list *value) *value { return c.call("list_of", c.null(list.typ.Item())) }
 

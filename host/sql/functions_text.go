@@ -5,7 +5,6 @@ package sql
 import (
 	"fmt"
 	"regexp"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -71,6 +70,24 @@ func regexpExtract(c *compiler, args []*value) *value {
 	return c.nullIfAnyIs(c.apply("coalesce(regexp_extract(@1, @2, @3), '')", args...), args...)
 }
 
+// character is chr(n) for a constant.
+func character(c *compiler, args []*value) *value {
+	n := args[0]
+	if !isPositiveLiteral(n) || n.integer > utf8.MaxRune || !utf8.ValidRune(rune(n.integer)) {
+		c.failIn(n, fault.SQLType, "chr needs a constant code point", "write chr(10), for example")
+	}
+	return c.string(string(rune(n.integer)))
+}
+
+// regexpMatches is regexp_matches with options.
+func regexpMatches(c *compiler, args []*value) *value {
+	options := c.literalText(args[2])
+	if strings.Trim(options, "is") != "" {
+		c.failIn(args[2], fault.SQLType, "unknown option of regexp_matches", "the options are i and s")
+	}
+	return c.call("regexp_like", args[0], c.string("(?"+options+":"+c.literalText(args[1])+")"))
+}
+
 var groupReference = regexp.MustCompile(`\\[\d\\]|\$`)
 
 // regexpReplace replaces only the first match unless the options have g. Groups are written \1.
@@ -106,42 +123,4 @@ func regexpReplace(c *compiler, args []*value) *value {
 		return fmt.Sprintf("${%d}", int(s[1]-'0')+addedGroups)
 	})
 	return c.call("regexp_replace", args[0], c.string(pattern), c.string(prefix+replacement))
-}
-
-// jsonText returns a scalar in a JSON document as text. An object or array fails the row.
-func jsonText(c *compiler, args []*value) *value {
-	path := c.literalText(args[1])
-	if args[0].typ.IsNested() {
-		return c.cast(c.followPath(args[0], path), stringType)
-	}
-	args[0] = c.coerce(args[0], stringType)
-	if !strings.HasPrefix(path, "$") {
-		path = "$[" + strconv.Quote(path) + "]"
-	}
-	var forms []*value
-	for _, t := range []string{"STRING", "I64", "F64", "BOOL"} {
-		forms = append(forms, c.apply("TRY_JSON_VALUE(@1, @2 AS "+t+")", args[0], c.string(path)))
-	}
-	strict := c.apply("JSON_VALUE(@1, @2 AS STRING)", args[0], c.string(path))
-	strict.fallible = true
-	return coalesce(c, append(c.texts(forms), strict))
-}
-
-// followPath returns the part of a nested value that a key or a JSON path such as $.a[0].b names.
-func (c *compiler) followPath(v *value, path string) *value {
-	steps, isPath := strings.CutPrefix(path, "$")
-	if !isPath {
-		return c.index(v, c.string(path))
-	}
-	if strings.ContainsAny(steps, `"'*`) {
-		c.fail(fault.SQLUnsupported, "this path cannot be applied to "+typeName(v.typ), "write x['any name'] or x.name")
-	}
-	for step := range strings.FieldsFuncSeq(steps, func(r rune) bool { return strings.ContainsRune(".[]", r) }) {
-		if n, err := strconv.ParseUint(step, 10, 31); err == nil && v.typ.IsList() {
-			v = c.index(v, c.integer(int64(n)+1))
-		} else {
-			v = c.index(v, c.string(step))
-		}
-	}
-	return v
 }

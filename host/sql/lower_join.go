@@ -71,7 +71,8 @@ func (j *join) lower(c *compiler, needed columnSet) *stream {
 	}
 	if len(leftKeys) == 0 {
 		c.fail(fault.SQLUnsupported, "a JOIN without an equality between its sides is not supported",
-			"add one, as in ON a.id = b.id; tables are joined in the order in which they are written")
+			"add one, as in ON a.id = b.id; tables are joined in written order; "+
+				"to join a single total, select 1 AS one on both sides and write USING (one)")
 	}
 	left := c.lower(j.left, needed.plus(j.on...))
 	right := c.lower(j.right, needed.plus(j.on...))

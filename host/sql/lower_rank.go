@@ -52,6 +52,11 @@ func (r *ranking) values() (values []*value) {
 	return values
 }
 
+// ranksPeers reports whether r gives equal rows the same rank.
+func (r *ranking) ranksPeers() bool {
+	return r.ranks && slices.ContainsFunc(r.calls, func(a *call) bool { return a.function != "row_number" })
+}
+
 func (r *ranking) isSensitive() bool { return slices.ContainsFunc(r.values(), isSensitive) }
 
 // absorb takes the limit from a comparison of the rank with a constant.

@@ -4,6 +4,7 @@ package sql
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"math"
 	"math/big"
@@ -57,6 +58,9 @@ func (c *compiler) operator(op string, args []*value) *value {
 func (c *compiler) compare(op string, x, y *value) *value {
 	if x.unit != noUnit && x.unit == y.unit {
 		x, y = c.intervalCount(x), c.intervalCount(y)
+	}
+	if x.op == opJSON && y.op == opString && !json.Valid([]byte(y.text)) {
+		c.fail(fault.SQLType, "-> returns JSON, in which strings have quotes", "compare the text that ->> returns")
 	}
 	operands := c.unify(x, y)
 	if operands[0].is(types.Bool) && op != "=" && op != "!=" {
@@ -266,8 +270,11 @@ func (c *compiler) index(x, i *value) *value {
 	if x.typ.IsList() && i.op == opString && x.typ.Item().IsNested() {
 		c.fail(fault.SQLType, "a list has no member `"+i.text+"`", "choose an element, as in list[1].name, or "+unnestHint)
 	}
+	if x.is(types.String) && i.typ.Scalar.Integer() {
+		return slice(c, []*value{x, c.widen(i), c.widen(i)})
+	}
 	if !x.typ.IsList() {
-		c.fail(fault.SQLType, typeName(x.typ)+" has no elements or members", "for a part of a string, use substr")
+		c.fail(fault.SQLType, typeName(x.typ)+" has no elements or members", "to read JSON text, write doc ->> 'name'")
 	}
 	i = c.coerce(i, integerType)
 	if i.op == opInteger && i.integer > 0 {

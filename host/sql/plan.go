@@ -42,9 +42,9 @@ type Plan struct {
 	// Updating reports whether the view can retract rows. Key then lists the fields that identify a row.
 	Updating bool
 	Key      []ident.Name
-	// Order is the outermost ORDER BY, if Environment.Sorted is set.
+	// Order is that of the rows, if Environment.Sorted is set.
 	Order []SortField
-	// Limit is the outermost LIMIT if Environment.Sorted is set and there is no ORDER BY, and otherwise nil.
+	// Limit is the outermost LIMIT if Environment.Sorted is set and there is no Order, and otherwise nil.
 	// The caller applies it, so that it can stop after the first rows.
 	Limit *ast.Uint
 	// Reads lists the tables, views and relays that the query depends on, also through other views.

@@ -29,7 +29,7 @@ type scope struct {
 	bindings []binding
 	// key is not nil if GROUP BY or DISTINCT has made the rows unique by these values. It may be empty.
 	key []*value
-	// order is the ORDER BY of a query.
+	// order is the ORDER BY of a query, or else that of its input if the query only filters and computes columns.
 	order []sortKey
 }
 

@@ -37,11 +37,18 @@ func (c *compiler) query(q *ast.Query, with *namedQueries) *scope {
 		s = c.unionAll(q.Selects, with)
 		s.order = (&binder{compiler: c, from: s, selected: s.bindings, clause: "ORDER BY"}).orderBy(q.OrderBy)
 	}
-	if q.Limit != nil {
-		c.materialize(s, isVolatile)
-		s.relation = c.topRows(s.relation, nil, s.order, int64(min(q.Limit.Value, math.MaxInt64)))
-	}
+	c.limit(s, q)
 	return s
+}
+
+// limit applies the LIMIT of q to its rows, if it has one.
+func (c *compiler) limit(s *scope, q *ast.Query) {
+	if q.Limit == nil {
+		return
+	}
+	defer c.at(q.Span)()
+	c.materialize(s, isVolatile)
+	s.relation = c.topRows(s.relation, nil, s.order, int64(min(q.Limit.Value, math.MaxInt64)))
 }
 
 // topRows keeps the first rows of each partition.
@@ -119,7 +126,17 @@ func (c *compiler) selectFrom(sel *ast.Select, from *scope, orderBy []ast.SortKe
 		distinctOn = append(distinctOn, b.sortValue(e))
 	}
 
-	if g.isGrouped() || having != nil {
+	grouped := g.isGrouped() || having != nil
+	if len(orderBy) == 0 && !grouped && !sel.Distinct {
+		s.order = slices.Clone(from.order)
+	}
+	// Rows reach an operator in no fixed order, so that of a subquery must become explicit.
+	for _, w := range windows {
+		if len(w.order) == 0 && !grouped && !w.ranksPeers() {
+			w.order = slices.Clone(from.order)
+		}
+	}
+	if grouped {
 		if g.unnest != nil {
 			c.failAt(g.unnest.Span, fault.SQLUnsupported, "UNNEST in SELECT is not supported with aggregates", unnestHint)
 		}

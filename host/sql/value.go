@@ -75,6 +75,7 @@ const (
 	opShift   = "shift"    // args[0] plus value.integer nanoseconds
 	opToLocal = "to local" // args[0] as the wall-clock time of the zone args[1]
 	opNow     = "now"
+	opJSON    = "json" // JSON text, in which strings have quotes
 )
 
 var (
@@ -206,7 +207,7 @@ func (c *compiler) checkText(text string, scope expr.Scope, options expr.Options
 	}
 	checked, errs := expr.Check(tree, scope, options)
 	if len(errs) > 0 {
-		c.fail(fault.SQLType, sqlTypeNames.Replace(errs[0].Message), cmp.Or(errs[0].Hint, castHint))
+		c.fail(fault.SQLType, sqlTypeNames.Replace(errs[0].Message), cmp.Or(sqlTypeNames.Replace(errs[0].Hint), castHint))
 	}
 	return checked
 }

@@ -17,12 +17,14 @@ func CompileView(v *ast.CreateView, env Environment) (plan *Plan, warnings, errs
 	c := newCompiler(v.Name, env)
 	c.parallelism = v.Parallelism
 	query := *v.Query
-	if env.Sorted && len(query.OrderBy) == 0 {
-		c.plan.Limit = query.Limit
-		query.Limit = nil
-	}
+	query.Limit = nil
 	result := c.query(&query, nil)
-	choosesRows := query.Limit != nil || len(query.Selects) == 1 && query.Selects[0].DistinctOn != nil
+	if env.Sorted && len(result.order) == 0 {
+		c.plan.Limit = v.Query.Limit
+	} else {
+		c.limit(result, v.Query)
+	}
+	choosesRows := v.Query.Limit != nil || len(query.Selects) == 1 && query.Selects[0].DistinctOn != nil
 	if len(query.OrderBy) > 0 && !choosesRows {
 		c.checkUnlimitedOrder(result.order[0].value)
 	}

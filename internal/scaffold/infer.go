@@ -74,11 +74,6 @@ func Infer(root, path string, files []string, sampleBytes int) (*Table, error) {
 	}
 	t.addPartitions(files)
 	assignNames(t.program.fields)
-	for _, f := range t.program.fields {
-		if f.textReason != "" {
-			t.note("%s", f.textNote())
-		}
-	}
 	t.program.Root, t.program.Input = root, path
 	return t, nil
 }
@@ -91,6 +86,24 @@ func (t *Table) TextNote(column string) string {
 		}
 	}
 	return ""
+}
+
+// TextNotes returns the TextNote of each needed column that has one. needed is nil for all columns.
+func (t *Table) TextNotes(needed func(column string) bool) (notes []string) {
+	for _, f := range t.program.fields {
+		if f.textReason != "" && (needed == nil || needed(f.columnName())) {
+			notes = append(notes, f.textNote())
+		}
+	}
+	return notes
+}
+
+// LacksOffsets reports whether a column of a text file has times without an offset from UTC.
+func (t *Table) LacksOffsets(column string) bool {
+	return slices.ContainsFunc(t.program.fields, func(f field) bool {
+		naive := f.format != "" && !strings.Contains(f.format, "z") || f.shape != nil && f.shape.holdsLocalTimes()
+		return naive && f.castTo != sqlDate && strings.EqualFold(f.columnName(), column)
+	})
 }
 
 func (f field) textNote() string {

@@ -38,6 +38,7 @@ func Describe(text string, o Options) (*Table, fault.Diagnostics) {
 	if len(errs) > 0 {
 		return nil, errs
 	}
+	inferred.Notes = append(inferred.Notes, inferred.TextNotes(nil)...)
 	return &Table{Table: inferred, Path: path.Text}, nil
 }
 
@@ -98,6 +99,23 @@ func (p *Program) columnsIn(span fault.Span) (columns []string) {
 		inside := name.Span.Offset >= span.Offset && name.Span.End() <= span.End()
 		if name.Class == parse.ClassColumn && inside && !slices.Contains(columns, column) {
 			columns = append(columns, column)
+		}
+	}
+	return columns
+}
+
+// zonedColumns returns the distinct names to which the script applies AT TIME ZONE once, with another zone
+// than UTC. The result then depends on whether they hold instants or local times.
+func (p *Program) zonedColumns() (columns []string) {
+	next := func(t lex.Token) lex.Token { return lex.After(p.Original, t) }
+	for t := lex.First(p.Original, 0); t.Kind != lex.EOF; t = next(t) {
+		at := next(t)
+		if t.Kind == lex.String || !at.IsWord("AT") {
+			continue
+		}
+		zone := next(next(next(at)))
+		if !strings.EqualFold(zone.Text, "UTC") && !next(zone).IsWord("AT") && !slices.Contains(columns, t.Text) {
+			columns = append(columns, t.Text)
 		}
 	}
 	return columns

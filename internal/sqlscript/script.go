@@ -15,7 +15,9 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/lex"
 	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/sql"
 	"github.com/nervix-go/nervix/internal/sourcemap"
 )
@@ -105,6 +107,13 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 	final := draft
 	final.needed = p.neededColumns()
 	for _, t := range p.Tables {
+		t.Notes = append(t.Notes, t.TextNotes(final.needed)...)
+		for _, column := range p.zonedColumns() {
+			if t.LacksOffsets(column) {
+				t.Notes = append(t.Notes, fmt.Sprintf("%q has no offset, so AT TIME ZONE converts it from UTC; "+
+					"for local times, write %s::TIMESTAMP AT TIME ZONE", column, print.SQLName(column)))
+			}
+		}
 		if final.needed == nil && t.SkippedFiles > 0 {
 			t.Notes = append(t.Notes,
 				fmt.Sprintf("%d files were not examined and may have other columns; --sample-all examines them", t.SkippedFiles))
@@ -117,7 +126,7 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 		return p, p.generate(final)
 	}
 	finite := !o.Changes && !model.Endless(definitions, draft.view)
-	if q := p.query.Query; finite && (q.OrderBy != nil || q.Limit != nil) {
+	if finite && (p.query.Query.Limit != nil || p.hasOrderBy()) {
 		final.view = model.SortedView
 	}
 	definitions, errs = p.validate(final)
@@ -136,6 +145,16 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 		p.CreateOutput, final.output = final.createOutput(), false
 	}
 	return p, p.generate(final)
+}
+
+// hasOrderBy reports whether the script has an ORDER BY. Even that of a subquery or view can sort the result.
+func (p *Program) hasOrderBy() bool {
+	for t := lex.First(p.Original, 0); t.Kind != lex.EOF; t = lex.After(p.Original, t) {
+		if t.IsWord("ORDER") && lex.After(p.Original, t).IsWord("BY") {
+			return true
+		}
+	}
+	return false
 }
 
 func reject(code fault.Code, at fault.Span, message, hint string) fault.Diagnostics {

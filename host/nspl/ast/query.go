@@ -163,8 +163,8 @@ type SQLExpr struct {
 	Names []SQLName
 	Args  []*SQLExpr
 	Type  types.Type
-	// WithoutZone marks a cast to TIMESTAMP rather than TIMESTAMPTZ. Both have the same Type.
-	WithoutZone bool
+	// WithoutZone marks a cast to TIMESTAMP, and Date one to DATE. Both have the Type of TIMESTAMPTZ.
+	WithoutZone, Date bool
 
 	// Distinct, Filter and Over are the optional parts of a call.
 	Distinct bool

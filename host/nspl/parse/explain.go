@@ -19,6 +19,9 @@ func parseExplain(p *parser, start int) ast.Statement {
 		return parseDescribeTransaction(p, start)
 	}
 	s, first := &ast.Explain{}, p.tok.Span
+	if p.atQuery() {
+		p.unsupported("EXPLAIN of a bare query", "write EXPLAIN CREATE VIEW v AS SELECT ..")
+	}
 	if !p.is("EXPLAIN") {
 		s.Statement = choose(p, explainable).parse(p, first.Offset)
 	}

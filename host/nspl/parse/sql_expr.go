@@ -80,7 +80,9 @@ func (p *parser) repeat(x *ast.SQLExpr) *ast.SQLExpr {
 	const bytesPerNode = 64
 	p.nodes += len(x.Names) + len(x.Text)/bytesPerNode
 	clone := p.sqlNode(0, x.Kind, x.Text, p.repeatAll(x.Args)...)
-	clone.Node, clone.Names, clone.Type, clone.Distinct = x.Node, x.Names, x.Type, x.Distinct
+	args := clone.Args
+	*clone = *x
+	clone.Args = args
 	clone.Filter = p.repeat(x.Filter)
 	clone.Over = p.repeatWindow(x.Over)
 	return clone
@@ -130,6 +132,11 @@ func (p *parser) sqlInfix(start int, left *ast.SQLExpr, operator string) *ast.SQ
 	p.advance()
 	if operator == "AT" {
 		p.expect("TIME ZONE")
+	}
+	if operator == "=" && p.skipCall("ANY") {
+		list := p.sqlExpr()
+		p.expectSign(")")
+		return p.sqlNode(start, ast.SQLCall, "list_contains", list, left)
 	}
 	right := p.sqlBinary(sqlLevels[operator] + 1)
 	switch operator {
@@ -209,10 +216,31 @@ func (p *parser) sqlPredicate(start int, x *ast.SQLExpr) *ast.SQLExpr {
 	}
 	p.expect("IN")
 	if p.acceptSign("(") {
-		return p.sqlOperator(start, word, slices.Insert(p.sqlExprs(")"), 0, x)...)
+		return p.sqlIn(start, x, p.sqlExprs(")"))
 	}
 	list := p.sqlBinary(sqlLevelOther)
 	return p.sqlNode(start, ast.SQLCall, "list_contains", list, x)
+}
+
+// sqlIn returns x IN (choices). A row is compared with each choice element by element, and as in
+// DuckDB its nulls equal nulls.
+func (p *parser) sqlIn(start int, x *ast.SQLExpr, choices []*ast.SQLExpr) *ast.SQLExpr {
+	if len(rowElements(x)) == 1 {
+		return p.sqlOperator(start, "in", slices.Insert(choices, 0, x)...)
+	}
+	// The balanced tree keeps a long list within MaxSQLHeight.
+	if middle := len(choices) / 2; middle > 0 {
+		return p.sqlOperator(start, "or", p.sqlIn(start, x, choices[:middle]), p.sqlIn(start, p.repeat(x), choices[middle:]))
+	}
+	lefts, rights := rowElements(x), rowElements(choices[0])
+	if len(lefts) != len(rights) {
+		p.unsupportedAt(choices[0].Span, "comparing rows of different lengths", "list as many values as there are before IN")
+	}
+	differs := p.sqlOperator(start, "is distinct from", lefts[0], rights[0])
+	for i := 1; i < len(lefts); i++ {
+		differs = p.sqlOperator(start, "or", differs, p.sqlOperator(start, "is distinct from", lefts[i], rights[i]))
+	}
+	return p.sqlOperator(start, "not", differs)
 }
 
 // sqlExprs parses one or more expressions and the sign that closes their list.

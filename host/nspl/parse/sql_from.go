@@ -141,7 +141,8 @@ func (p *parser) fromTable() *ast.FromItem {
 	case p.skipCall(fileFunctions...):
 		item.Path = new(p.text())
 		if p.tok.IsSign(",") {
-			p.unsupported("an option of "+first.Text, "declare the columns and the format with CREATE TABLE")
+			p.unsupported("an option of "+first.Text,
+				"remove it, because the header, the delimiter and the types are detected; or declare them with CREATE TABLE")
 		}
 		p.expectSign(")")
 		item.Path.Span = p.spanFrom(first.Span.Offset)

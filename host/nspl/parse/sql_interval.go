@@ -47,6 +47,10 @@ func findIntervalUnit(word string, abbreviated bool) intervalUnit {
 	return intervalUnit{}
 }
 
+// TimeUnit returns the singular name of a unit of time, given its plural or an abbreviation. It returns ""
+// for any other word.
+func TimeUnit(word string) string { return findIntervalUnit(word, true).name }
+
 func isIntervalUnit(t lex.Token) bool {
 	return t.Kind == lex.Word && findIntervalUnit(t.Text, false).name != ""
 }

@@ -43,7 +43,8 @@ func (p *parser) sqlPrimary() *ast.SQLExpr {
 	case first.IsSign("{"):
 		p.unsupported("a STRUCT or MAP literal", "select the values as separate columns")
 	case first.IsWord("SELECT", "WITH"), first.IsWord("EXISTS", "ALL") && p.peek().IsSign("("):
-		p.unsupported("a subquery in an expression", "move it to FROM and join it; for NOT IN and NOT EXISTS, "+antiJoinRemedy)
+		p.unsupported("a subquery in an expression", "move it to FROM and join it, by a constant column if it has one row; "+
+			"for NOT IN and NOT EXISTS, "+antiJoinRemedy)
 	case !p.atSQLName():
 		p.fail()
 	}
@@ -126,13 +127,17 @@ func (p *parser) sqlCast(start int, function string, x *ast.SQLExpr) *ast.SQLExp
 	if x.Kind == ast.SQLString && p.skipWord("INTERVAL") {
 		return p.asInterval(x)
 	}
+	if p.skipWord("JSON", "JSONB") { // JSON functions read text
+		return x
+	}
 	date := p.is("DATE")
 	withoutZone := p.atTimestampWithoutZone()
 	target := p.sqlType()
 	x = p.sqlNode(start, ast.SQLCast, function, x)
 	x.Type = target
 	x.WithoutZone = withoutZone && target.IsScalar()
-	if date && target.IsScalar() {
+	x.Date = date && target.IsScalar()
+	if x.Date {
 		return p.sqlNode(start, ast.SQLCall, "date", x)
 	}
 	return x
@@ -207,6 +212,9 @@ func (p *parser) plainCall(start int, name string) *ast.SQLExpr {
 		if p.accept("FOR") {
 			args = append(args, p.sqlExpr())
 		}
+	}
+	if name == "time_bucket" {
+		args[0] = p.asInterval(args[0])
 	}
 	x := p.sqlNode(start, ast.SQLCall, name, args...)
 	x.Distinct = distinct

@@ -83,6 +83,7 @@ var edges = []edge{
 	{"host/sql", "host/nspl", "queries are trees, and compile to definitions"},
 	{"host/sql", "host/expr", "it checks the expressions that it generates"},
 	{"host/sql", "host/aggregate", "the types of aggregates"},
+	{"host/sql", "host/codec/jsonpath", "it converts the JSON paths of SQL"},
 	{"host/aggregate", "host/expr", "the arguments of aggregates are expressions"},
 	{"host/aggregate", "host/nspl", "calls are checked from the tree, and equal arguments are found by their text"},
 	{"host/model", "host/aggregate", "the plan of a window has its aggregates"},

@@ -94,3 +94,23 @@ SELECT * EXCLUDE (l) REPLACE (n + item AS n) FROM a LEFT JOIN UNNEST(l) AS u(ite
 SELECT DISTINCT ON (k) k, s, sum(n) AS total FROM a GROUP BY ALL ORDER BY total DESC, s;
 -- updating
 SELECT DISTINCT s, d, l FROM a;
+-- updating
+WITH totals AS (SELECT k, sum(n) AS total FROM a GROUP BY k ORDER BY total DESC, k) SELECT k FROM totals LIMIT 2;
+-- updating
+SELECT count(DISTINCT (k, s)), count(*) FILTER (WHERE (k, p) NOT IN ((1, TRUE), (2, FALSE), (0, NULL))) FROM a;
+-- append-only
+SELECT n, s[2], s[-1], unicode(s), chr(228), hex(abs(n) + 200), xor(n, 3), trunc(d, 1), trunc(x / 3, 2), trunc(n, 0),
+  regexp_matches(s, '^A', 'i'), array_length(l, 1), list_has(l, 2)
+FROM a;
+-- append-only
+SELECT t, 1 + t::DATE, t + to_days(k), t + INTERVAL 1 HOUR / 4, date_trunc('mon', t), date_part('yearweek', t),
+  strftime('%y-%m', t), strptime(strftime(t, '%Y-%m'), '%Y-%m'), strptime('3/4/69', '%m/%d/%y'), try_strptime(s, '%Y/%m/%d'),
+  make_timestamp(2026, 3, k + 1, 10, 0, 1.5), time_bucket('1 hour', t), time_bucket(INTERVAL 1 DAY, t, INTERVAL 6 HOUR),
+  time_bucket(INTERVAL 7 DAY, t, TIMESTAMP '2026-01-01'), '2026-03-01 23:00:00-05'::DATE,
+  (strftime(t, '%Y-%m-%dT%H:%M:%S') || '+14:00')::DATE
+FROM a;
+-- append-only
+WITH docs AS (SELECT '{"a": {"b-c": [' || n || ', "x"]}}' AS doc FROM a)
+SELECT doc ->> 'a', doc -> 'a' -> 'b-c' ->> 1, doc ->> '/a/b-c/0', doc::JSON ->> '$.a.b-c[1]', doc ->> '$.a."b-c"',
+  json_extract(doc, '$.a.b-c[0]')::INT, doc ->> 'missing'
+FROM docs;
