@@ -114,6 +114,9 @@ type Traits struct {
 	WantsPaths bool `json:"wants_paths,omitempty"`
 	// SharesFiles means that the subtasks of a parallel ingestor divide the files of a glob; see sdk.Share.
 	SharesFiles bool `json:"shares_files,omitempty"`
+	// BuffersRecords means that the source prefetches records and keeps them until they are acknowledged.
+	// ACK PARALLEL AUTO then uses a smaller window, so that they take less memory in both processes.
+	BuffersRecords bool `json:"buffers_records,omitempty"`
 	// FailsRun means that a lasting transient error of a finite source ends nervixd run.
 	FailsRun bool `json:"fails_run,omitempty"`
 	// LocalSink means that a target which refuses the sink will not recover by itself.

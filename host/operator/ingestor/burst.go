@@ -151,7 +151,7 @@ func (i *instance) finishBatch(l *lanes.Lane) {
 	c.adapt(load{
 		batchRows: in.batch.NumRows(), batchBytes: in.bytes, inFlight: int64(i.window.Volatile()) + waiting,
 		impaired: i.window.Failing() || runtime.Tight(i.config.Alloc),
-		staged:   i.stall.watched.Load(), kafka: i.plan.Source.Kind == "kafka",
+		staged:   i.stall.watched.Load(), buffered: i.plan.Source.Traits.BuffersRecords,
 	})
 	i.session.Grant(in.epoch, int(c.batches.renew(1)), c.bytes.renew(in.bytes), c.rows.renew(0))
 	in.ahead.discard()

@@ -24,9 +24,9 @@ const (
 	maxCreditBytes   = 16 << 20
 	// maxWindowBytes is the size of the payloads beyond the durable position.
 	maxWindowBytes = 64 << 20
-	// maxKafkaWindowBytes replaces it for Kafka, whose connector keeps a copy of those payloads. A larger
-	// window would only lengthen the queues, unless a sink collects rows for a commit.
-	maxKafkaWindowBytes = 20 << 20
+	// maxBufferedWindowBytes replaces it if the connector keeps a copy of those payloads. A larger window
+	// would only lengthen the queues, unless a sink collects rows for a commit.
+	maxBufferedWindowBytes = 20 << 20
 	// maxBurstRows fills one bundle.
 	maxBurstRows = 1 << 15
 )
@@ -115,7 +115,8 @@ type load struct {
 	impaired bool
 	// staged means that a sink keeps rows of the instance until its COMMIT EACH.
 	staged bool
-	kafka  bool // the source is a Kafka topic
+	// buffered is descriptor.Traits.BuffersRecords.
+	buffered bool
 }
 
 // adapt sets the targets. The window doubles whenever it is half full, so it stays small for a trickle.
@@ -130,8 +131,8 @@ func (c *credit) adapt(l load) {
 		window *= 2
 	}
 	windowBytes := min(maxWindowBytes, c.budget/2)
-	if l.kafka && !l.staged {
-		windowBytes = min(windowBytes, maxKafkaWindowBytes)
+	if l.buffered && !l.staged {
+		windowBytes = min(windowBytes, maxBufferedWindowBytes)
 	}
 	fitting := windowBytes * l.batchRows / max(l.batchBytes, 1)
 	c.rows.target = max(min(window, fitting, c.maxRows), model.DefaultWindow)
@@ -139,7 +140,7 @@ func (c *credit) adapt(l load) {
 		ahead = 0 // a source that has to wait for credit forms larger batches
 	}
 	c.batches.target = max(min(ahead, maxCreditBatches), creditBatches)
-	if !l.kafka { // its connector reads ahead by itself
+	if !l.buffered { // its connector reads ahead by itself
 		c.bytes.target = max(min(ahead*l.batchBytes, maxCreditBytes, c.budget/8), creditBytes)
 	}
 }

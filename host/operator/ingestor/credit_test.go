@@ -57,11 +57,11 @@ func TestCreditAdapts(t *testing.T) {
 	}
 }
 
-func TestKafkaWindowIsSmallUnlessRowsAreStaged(t *testing.T) {
+func TestBufferedWindowIsSmallUnlessRowsAreStaged(t *testing.T) {
 	for staged, want := range map[bool]int64{false: 20 << 10, true: 64 << 10} {
 		c := newCredit(model.SourceMode{Auto: true, Max: 1_000_000}, memory.DefaultAllocator)
 		for range 10 {
-			c.adapt(load{batchRows: 1, batchBytes: 1024, inFlight: c.rows.limit, kafka: true, staged: staged})
+			c.adapt(load{batchRows: 1, batchBytes: 1024, inFlight: c.rows.limit, buffered: true, staged: staged})
 			c.rows.renew(0)
 		}
 		if c.rows.limit != want {

@@ -14,7 +14,8 @@ func Kafka() descriptor.Descriptor {
 		Builtin:  true,
 		Rules:    kafkaRules(),
 		Traits: &descriptor.Traits{
-			Replayable: true, Handover: true, Reads: "{topic}", LingerKey: "linger.ms", BatchBytesKey: "batch.size",
+			Replayable: true, Handover: true, Reads: "{topic}", BuffersRecords: true,
+			LingerKey: "linger.ms", BatchBytesKey: "batch.size",
 		},
 		Client: append([]descriptor.Option{
 			{Name: "bootstrap.servers", Type: text, Required: true, Help: "host:port of brokers, separated by commas"},
