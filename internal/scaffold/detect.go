@@ -45,6 +45,8 @@ func detectFormat(raw, head []byte, extension string) Format {
 	switch {
 	case bytes.HasPrefix(raw, []byte("Obj\x01")):
 		return Avro
+	case extension == ".avro" && len(head) == 0: // compressed as a whole, and not text
+		return Avro
 	case bytes.HasPrefix(raw, []byte("PAR1\x15")), extension == ".parquet" && bytes.HasPrefix(raw, []byte("PAR")):
 		return Parquet
 	}

@@ -3,6 +3,8 @@
 package scaffold
 
 import (
+	"bytes"
+	"compress/gzip"
 	"strings"
 	"testing"
 
@@ -32,5 +34,25 @@ func TestFilesThatStateTheirSchema(t *testing.T) {
 				t.Errorf("%q is not in:\n%s", want, program)
 			}
 		}
+	}
+}
+
+func TestContainersInsideGzip(t *testing.T) {
+	generate := func(name string, content []byte) (string, error) {
+		var file bytes.Buffer
+		w := gzip.NewWriter(&file)
+		w.Write(content)
+		w.Close()
+		program, _, err := Generate(&file, Options{Input: name, Output: "out"})
+		return program, err
+	}
+	avro := textstream.AvroHeader([]byte(`{"type":"record","name":"r","fields":[{"name":"id","type":"long"}]}`))
+	program, err := generate("a.avro.gz", avro)
+	if err != nil || !strings.Contains(program, "id LONG") {
+		t.Errorf("Avro: %v\n%s", err, program)
+	}
+	_, err = generate("a.parquet.gz", []byte("PAR1\x15\x04"))
+	if err == nil || !strings.HasSuffix(err.Error(), "decompress it first") {
+		t.Errorf("Parquet: %v", err)
 	}
 }

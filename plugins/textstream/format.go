@@ -42,6 +42,8 @@ const (
 	Avro Format = "an Avro file"
 )
 
+const parquet Format = "a Parquet file"
+
 // Compressed reports whether f is a supported compression format.
 func (f Format) Compressed() bool { return f == Gzip || f == Zstd || f == Bzip2 || f == LZ4 || f == XZ }
 
@@ -78,7 +80,7 @@ var signatures = []struct {
 	{0, "Rar!\x1a\x07", "a rar archive", "extract it with unrar"},
 	{257, "ustar\x00", "a tar archive", "extract it with tar -xf"},
 	{257, "ustar  \x00", "a tar archive", "extract it with tar -xf"},
-	{0, "PAR1\x15", "a Parquet file", "read it with DECODE PARQUET"},
+	{0, "PAR1\x15", parquet, "read it with DECODE PARQUET"},
 	{0, "Obj\x01", Avro, "read it with a codec FROM WIRE AVRO SCHEMA"},
 	{0, "ARROW1\x00", "an Arrow file", exportAsJSON},
 	{0, "SQLite format 3\x00", "an SQLite database", exportAsJSON},

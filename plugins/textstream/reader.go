@@ -70,7 +70,11 @@ func (r *Reader) detect() (err error) {
 	head, rest := peek(r.from, r.kind)
 	r.head.Reset(head)
 	r.from = io.MultiReader(&r.head, rest)
-	if r.format, err = DetectFor(head, r.kind); err != nil || r.format == UTF8 || len(head) == 0 {
+	r.format, err = DetectFor(head, r.kind)
+	if r.format == parquet && r.depth > 0 { // Parquet needs random access
+		return fmt.Errorf("the input is %s; %w: decompress it first", parquet, ErrUnsupported)
+	}
+	if err != nil || r.format == UTF8 || len(head) == 0 {
 		return err
 	}
 	if r.format.Compressed() && r.depth == maxLayers {
