@@ -96,3 +96,6 @@ require (
 replace github.com/nervix-go/nervix => ../..
 
 replace github.com/nervix-go/nervix/connectors/lake => ../../connectors/lake
+
+// Shortens the startup; see the comment of that package.
+replace github.com/substrait-io/substrait => ./internal/substrait
