@@ -336,7 +336,7 @@ func (s *sinkSession) publish(attempt uint64, batches []arrow.RecordBatch) {
 		if s.body.plain() {
 			s.sent(s.body.write(s.link.conn, h, batches, bytes))
 		} else {
-			s.sent(s.link.conn.Write(h, parts...))
+			s.sent(s.link.conn.WriteShared(h, parts...))
 		}
 	}
 }

@@ -68,6 +68,19 @@ func (c *Conn) WriteBlock(h Header, b Block, parts ...[]byte) error {
 	return c.Write(h, parts...)
 }
 
+// WriteShared is Write, but copies a long body to the shared memory if a slot is free. That saves one
+// of the two copies that the socket makes.
+func (c *Conn) WriteShared(h Header, parts ...[]byte) error {
+	if c.shared != nil {
+		size := sizeOf(parts)
+		if s, buf := c.shared.claim(size); buf != nil {
+			join(buf, parts)
+			return c.writeShared(h, s, 0, size)
+		}
+	}
+	return c.Write(h, parts...)
+}
+
 // complete copies the other parts around the one that is in the block, and returns the range of the
 // body. ok is false if no part is in the block, or if the others do not fit.
 func (b Block) complete(parts [][]byte) (from, size int, ok bool) {

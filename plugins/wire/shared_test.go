@@ -79,6 +79,20 @@ func TestSharedBodiesFallBackToTheSocket(t *testing.T) {
 	}
 }
 
+func TestWriteSharedUsesASlotOnlyIfItFits(t *testing.T) {
+	host, connector, _ := sharedPair(t, true)
+	for size, shared := range map[int]bool{leastShared - 1: false, sinkSlotBytes: true, sinkSlotBytes + 1: false} {
+		want, sent := bytes.Repeat([]byte("abc"), size/3+1)[:size], make(chan error, 1)
+		go func() { sent <- host.WriteShared(Header{Kind: KindBatch}, want[:10], want[10:]) }()
+		_, body, err := connector.Read(open)
+		require.NoError(t, errors.Join(err, <-sent))
+		if used := host.shared.word(sinkArea.firstWord).Load() == 1; used != shared || !bytes.Equal(body.Bytes(), want) {
+			t.Errorf("%d bytes: the body was changed, or shared is %t", size, used)
+		}
+		body.Release()
+	}
+}
+
 func TestSinkKeepsItsSlotsUntilItReleasesThem(t *testing.T) {
 	host, connector, _ := sharedPair(t, true)
 	var held []*memory.Buffer

@@ -10,12 +10,23 @@ import (
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// Allocator recycles the buffers in which a sender joins columns. They are not cleared.
+// Allocator recycles short-lived buffers, such as those in which a sender joins columns.
+// They are not cleared.
 var Allocator memory.Allocator = recycling{&bodies}
 
 type recycling struct{ *pool }
 
 func (r recycling) Allocate(n int) []byte { return r.take(n) }
+
+func (r recycling) Reallocate(n int, b []byte) []byte {
+	if n <= cap(b) {
+		return b[:n]
+	}
+	grown := r.take(n)
+	copy(grown, b)
+	r.Free(b)
+	return grown
+}
 
 // CheckSinkSchema validates the schema of the batches to a sink: the columns of SinkSchema, then any
 // VALUES columns, then optionally the packed headers.
