@@ -279,6 +279,9 @@ func offsetAt(raw []byte, size, i int) int {
 // character.
 func validText(raw []byte, size int, values []byte, n int, validity []byte) bool {
 	first, last := offsetAt(raw, size, 0), offsetAt(raw, size, n)
+	if isASCII(values[first:last]) {
+		return true
+	}
 	if utf8.Valid(values[first:last]) {
 		whole := true
 		for i := 1; i < n && whole; i++ {
@@ -294,6 +297,20 @@ func validText(raw []byte, size int, values []byte, n int, validity []byte) bool
 			continue
 		}
 		if !utf8.Valid(values[offsetAt(raw, size, i):offsetAt(raw, size, i+1)]) {
+			return false
+		}
+	}
+	return true
+}
+
+func isASCII(text []byte) bool {
+	for ; len(text) >= 16; text = text[16:] {
+		if (binary.LittleEndian.Uint64(text)|binary.LittleEndian.Uint64(text[8:]))&0x8080808080808080 != 0 {
+			return false
+		}
+	}
+	for _, c := range text {
+		if c >= utf8.RuneSelf {
 			return false
 		}
 	}

@@ -14,7 +14,7 @@ import (
 type batchDecoder struct {
 	reader *arrowipc.Reader
 	err    error
-	rows   []int32
+	rows   [codec.GroupRows]int32
 }
 
 // NewBatchDecoder returns a decoder for the payloads of a connector that decodes a columnar format
@@ -50,10 +50,13 @@ func (d *batchDecoder) Decode(mem memory.Allocator, payloads *array.Binary, rows
 		c.Retain()
 		out.Columns = append(out.Columns, c)
 	}
-	d.rows = d.rows[:0]
-	for range record.NumRows() {
-		d.rows = append(d.rows, row)
-	}
-	out.Rows = d.rows
+	out.Rows = d.rows[:record.NumRows()]
+	fill(out.Rows, row)
 	return out, nil
+}
+
+func fill(rows []int32, row int32) {
+	for done := copy(rows, []int32{row}); done < len(rows); {
+		done += copy(rows[done:], rows[:done])
+	}
 }

@@ -42,12 +42,9 @@ const (
 // rest. It returns the number of rows that it dropped on behalf of FILTER WHERE.
 func (g *group) admit(l *lanes.Lane, m *message) (filtered int) {
 	n := int(m.record.NumRows())
-	m.marks = make([]int64, n)
 	column, failures := g.timestamps(l, m)
 	if column == nil {
-		for k := range m.marks {
-			m.marks[k] = g.now.NS()
-		}
+		m.marks = g.arrivalTimes(n)
 		g.useEventTime(m)
 		if g.paced && !g.window.Admits(g.now.NS()) { // one instant, one answer
 			g.refuse(l, m, make([]byte, (n+7)/8), nil, nil)
@@ -55,6 +52,7 @@ func (g *group) admit(l *lanes.Lane, m *message) (filtered int) {
 		return 0
 	}
 	defer column.Release()
+	m.marks = make([]int64, n)
 	greatest := copyTimes(m.marks, column.Values())
 	if g.paced || column.NullN() > 0 {
 		g.admitted = grow(g.admitted, (n+7)/8)
@@ -68,6 +66,14 @@ func (g *group) admit(l *lanes.Lane, m *message) (filtered int) {
 	}
 	g.future.possible = greatest > origin.Horizon(g.now.NS())
 	return filtered
+}
+
+// arrivalTimes returns n times g.now. The messages of a group share the result, so it must not be modified.
+func (g *group) arrivalTimes(n int) []int64 {
+	if len(g.arrivals) < n || n > 0 && g.arrivals[0] != g.now.NS() {
+		g.arrivals = slices.Repeat([]int64{g.now.NS()}, n)
+	}
+	return g.arrivals[:n:n]
 }
 
 // copyTimes copies times and returns the greatest.
@@ -93,6 +99,7 @@ func (g *group) useEventTime(m *message) {
 	if !ok {
 		return
 	}
+	m.marks = make([]int64, len(m.marks))
 	g.future.possible = copyTimes(m.marks, times.Values()) > origin.Horizon(g.now.NS())
 	if times.NullN() == 0 {
 		return

@@ -37,6 +37,8 @@ type group struct {
 	batch arrow.RecordBatch
 	ahead *decodeJob // of batch, during decode; it may be nil
 	now   vtime.Logical
+	// arrivals has the last result of arrivalTimes.
+	arrivals []int64
 	// window admits the rows of a paced domain; paced is false where there is none.
 	window   clock.Window
 	paced    bool
