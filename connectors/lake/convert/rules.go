@@ -21,6 +21,8 @@ type Rules struct {
 	Epoch time.Duration
 	// DropMembers allows a struct to lose the members that the result does not have.
 	DropMembers bool
+	// Overwrite allows a conversion to modify its input, which saves a copy of timestamps.
+	Overwrite bool
 }
 
 // Name is like the function Name, for a column with these rules.
@@ -40,6 +42,10 @@ func (r Rules) scalars(from, to arrow.DataType) Func {
 		return func(c arrow.Array, fail Fail) arrow.Array { return fromInt96(c.(*array.FixedSizeBinary), to, fail) }
 	case int96:
 		return nil
+	case r.Overwrite && from.ID() == arrow.TIMESTAMP && to.ID() == arrow.TIMESTAMP && tick(from) != tick(to):
+		return func(c arrow.Array, fail Fail) arrow.Array {
+			return rescaleTimes(c, to, arrow.GetValues[int64](c.Data(), 1), unlessNull(c, fail))
+		}
 	case r.Epoch != 0 && arrow.IsInteger(from.ID()) && to.ID() == arrow.TIMESTAMP:
 		return chain(scalars(from, arrow.PrimitiveTypes.Int64), r.timestamps(), to)
 	case r.Epoch != 0 && from.ID() == arrow.TIMESTAMP && to.ID() == arrow.INT64:

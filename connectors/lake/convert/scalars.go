@@ -50,11 +50,16 @@ func scalars(from, to arrow.DataType) Func {
 		return nil
 	}
 	return func(c arrow.Array, fail Fail) arrow.Array {
-		return convert(c, to, func(row int, reason string) {
-			if c.IsValid(row) {
-				fail(row, reason)
-			}
-		})
+		return convert(c, to, unlessNull(c, fail))
+	}
+}
+
+// unlessNull returns a Fail that ignores the null rows of c, whose values are undefined.
+func unlessNull(c arrow.Array, fail Fail) Fail {
+	return func(row int, reason string) {
+		if c.IsValid(row) {
+			fail(row, reason)
+		}
 	}
 }
 
@@ -230,23 +235,29 @@ func tick(t arrow.DataType) time.Duration {
 
 // times rounds down. Timestamps without a time zone count as UTC.
 func times(c arrow.Array, to arrow.DataType, fail Fail) arrow.Array {
-	have, want := int64(tick(c.DataType())), int64(tick(to))
-	if have == want {
+	if tick(c.DataType()) == tick(to) {
 		return retype(c, to)
 	}
-	values := widen[int64](c)
+	return rescaleTimes(c, to, widen[int64](c), fail)
+}
+
+// rescaleTimes is times for different units. It overwrites values, which are those of c.
+func rescaleTimes(c arrow.Array, to arrow.DataType, values []int64, fail Fail) arrow.Array {
+	have, want := int64(tick(c.DataType())), int64(tick(to))
 	if have > want {
 		factor := have / want
 		low, high := math.MinInt64/factor, math.MaxInt64/factor
 		for row, v := range values {
-			if values[row] = v * factor; v < low || v > high {
+			values[row] = v * factor
+			if v < low || v > high {
 				fail(row, outsideYears)
 			}
 		}
 	} else {
 		factor := want / have
 		for row, v := range values {
-			if values[row] = v / factor; v%factor < 0 {
+			values[row] = v / factor
+			if v%factor < 0 {
 				values[row]--
 			}
 		}

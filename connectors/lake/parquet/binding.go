@@ -147,7 +147,7 @@ func (r *fileReader) bindTo(from candidate, want arrow.Field, stored arrowcodec.
 		return column{constant: values}, nil
 	}
 	field := &r.arrow.Manifest.Fields[from.index]
-	rules := convert.Rules{Epoch: time.Duration(stored.Unit), DropMembers: true}
+	rules := convert.Rules{Epoch: time.Duration(stored.Unit), DropMembers: true, Overwrite: true}
 	rules.Int96 = slices.ContainsFunc(leaves(field), func(leaf int) bool { return r.int96[leaf] })
 	c := column{field: field, index: from.index, convert: rules.To(field.Field.Type, want)}
 	if c.convert == nil {

@@ -8,12 +8,29 @@ import (
 	"io"
 
 	"github.com/apache/arrow-go/v18/parquet/compress"
+	"github.com/klauspost/compress/s2"
 	"github.com/pierrec/lz4/v4"
 )
 
 func init() {
 	raw, _ := compress.GetCodec(compress.Codecs.Lz4Raw)
 	compress.RegisterCodec(compress.Codecs.Lz4, legacyLZ4{raw})
+	snappy, _ := compress.GetCodec(compress.Codecs.Snappy)
+	compress.RegisterCodec(compress.Codecs.Snappy, fastSnappy{snappy})
+}
+
+// fastSnappy replaces the library's Snappy encoder, which spends much time for slightly smaller pages.
+type fastSnappy struct{ compress.Codec }
+
+// EncodeLevel implements compress.Codec.
+func (fastSnappy) EncodeLevel(dst, src []byte, _ int) []byte { return s2.EncodeSnappy(dst, src) }
+
+// DecodeWithError is what compress.Decode uses in place of Decode, which panics.
+func (fastSnappy) DecodeWithError(dst, src []byte) ([]byte, error) {
+	if len(src) == 0 { // some writers store a page of only nulls this way
+		return dst[:0], nil
+	}
+	return s2.Decode(dst, src)
 }
 
 // legacyLZ4 decodes the deprecated codec LZ4, which writers have taken to mean Hadoop's framing, an

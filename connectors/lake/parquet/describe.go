@@ -25,7 +25,7 @@ func Describe(out io.Writer, file *os.File) (err error) {
 	if err != nil {
 		return err
 	}
-	r, err := openColumns(file, info.Size(), 1)
+	r, err := openColumns(file, info.Size(), 0)
 	if err != nil {
 		return err
 	}

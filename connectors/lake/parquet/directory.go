@@ -217,6 +217,9 @@ func versionOf(file *os.File) (version string, size int64, err error) {
 	return fmt.Sprintf("%d-%016x", size, h.Sum64()), size, err
 }
 
+// readAhead is 0 because the kernel reads ahead, and a buffer would only add a copy.
+func (d *directory) readAhead() int64 { return 0 }
+
 func (d *directory) open(_ context.Context, o object) (content, error) {
 	file, err := d.root.OpenFile(o.name, os.O_RDONLY, 0)
 	if err != nil {

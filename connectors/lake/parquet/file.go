@@ -23,14 +23,16 @@ import (
 	"github.com/nervix-go/nervix/connectors/lake/convert"
 	"github.com/nervix-go/nervix/host/codec/arrowcodec"
 	"github.com/nervix-go/nervix/host/kernel/bounds"
+	"github.com/nervix-go/nervix/plugins/wire"
 )
 
 const (
 	// A block is what is decoded at a time.
 	blockRows  = 8192
 	blockBytes = 4 << 20
-	// readAhead is divided among the columns that are read.
-	readAhead = 8 << 20
+	// minColumnBuffer is the least that is read from a column at a time. Pages that exceed the buffer are
+	// read without it.
+	minColumnBuffer = 32 << 10
 )
 
 // fileReader decodes one file, in blocks of the codec's schema.
@@ -79,14 +81,16 @@ func catch(err *error) {
 	}
 }
 
-// openColumns reads the footer of a file, of which the given number of columns will be read.
-func openColumns(content io.ReaderAt, size int64, columns int) (*fileReader, error) {
+// openColumns reads the footer of a file, whose columns will each be read through a buffer of
+// bufferBytes.
+func openColumns(content io.ReaderAt, size, bufferBytes int64) (*fileReader, error) {
 	meta, int96, err := readFooter(content, size)
 	if err != nil {
 		return nil, err
 	}
-	properties := parquet.NewReaderProperties(memory.DefaultAllocator)
-	properties.BufferedStreamEnabled, properties.BufferSize = true, max(readAhead/int64(columns), 64<<10)
+	// The allocator does not clear memory. It serves only pages, which are overwritten completely.
+	properties := parquet.NewReaderProperties(wire.Allocator)
+	properties.BufferedStreamEnabled, properties.BufferSize = true, max(bufferBytes, minColumnBuffer)
 	r := &fileReader{content: &verifiedFile{ReaderAt: content}, int96: int96, group: -1}
 	r.file, err = file.NewParquetReader(io.NewSectionReader(r.content, 0, size),
 		file.WithReadProps(properties), file.WithMetadata(meta))
@@ -100,9 +104,10 @@ func openColumns(content io.ReaderAt, size int64, columns int) (*fileReader, err
 }
 
 // openFile reads the footer of a file and binds its columns and directories to the fields of layout.
-func openFile(content io.ReaderAt, o object, layout arrowcodec.Layout) (_ *fileReader, err error) {
+// readAhead is in bytes, and is divided among the columns.
+func openFile(content io.ReaderAt, o object, layout arrowcodec.Layout, readAhead int64) (_ *fileReader, err error) {
 	defer catch(&err)
-	r, err := openColumns(content, o.size, layout.Schema.NumFields())
+	r, err := openColumns(content, o.size, readAhead/int64(layout.Schema.NumFields()))
 	if err != nil {
 		return nil, err
 	}
@@ -148,13 +153,20 @@ func (c *column) prepareChunk(r *fileReader, leaf int) error {
 func (c *column) open(r *fileReader) (err error) {
 	if c.scalars != nil {
 		if c.chunk != nil {
-			_ = c.chunk.Close() // returns its page buffers to the file's pool
+			_ = c.chunk.Close() // frees its page buffers
+			c.chunk = nil
 		}
-		c.chunk, err = r.file.RowGroup(r.group).Column(c.field.ColIndex)
-		return err
+		pages, err := r.file.RowGroup(r.group).GetColumnPageReader(c.field.ColIndex)
+		if err != nil {
+			return err
+		}
+		descriptor := r.file.MetaData().Schema.Column(c.field.ColIndex)
+		c.chunk = file.NewColumnReader(descriptor, pages, memory.DefaultAllocator, r.file.BufferPool())
+		return nil
 	}
 	if c.reader != nil {
 		c.reader.Release()
+		c.reader = nil
 	}
 	included := map[int]bool{}
 	for _, leaf := range leaves(c.field) {

@@ -59,6 +59,8 @@ func (s *objects) summarize(count int, follow bool) func(*sdk.Batch) {
 
 func (s *objects) locate(name string) string { return name }
 
+func (s *objects) readAhead() int64 { return 8 << 20 }
+
 func (s *objects) interval() time.Duration { return s.every }
 
 func (s *objects) list(ctx context.Context, known func(object) bool) (all []object, err error) {

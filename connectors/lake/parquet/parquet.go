@@ -5,6 +5,11 @@
 //
 // Rows cross the connector protocol as columns. A payload of the source is an Arrow message with up to
 // 1024 rows, and the sink receives the fields of the codec as VALUES.
+//
+// The library is arrow-go rather than parquet-go. On the file of the Parquet benchmark, both take
+// about the same CPU time to read, and to write plain pages. parquet-go writes dictionaries at least
+// twice as fast, but has no Arrow interface, so nested columns would need our own code in both
+// directions. This package builds its dictionaries itself instead; see chunkEncoder.
 package parquet
 
 import (
@@ -46,6 +51,8 @@ type store interface {
 	interval() time.Duration
 	// open returns the content of a file. Reads end with ctx, and fail if it has another version now.
 	open(ctx context.Context, o object) (content, error)
+	// readAhead returns how many bytes of a file are worth fetching before they are needed.
+	readAhead() int64
 	// locate returns the name of a file as the metadata shows it.
 	locate(name string) string
 	// put durably stores a file under a name that ends with suffix. Readers see all of it or nothing.

@@ -81,7 +81,7 @@ func newCutter(ctx context.Context, s store, f *partition, layout arrowcodec.Lay
 	if c.content, err = s.open(ctx, f.object); err != nil {
 		return nil, storeError{err}
 	}
-	if c.reader, err = openFile(c, f.object, layout); err != nil {
+	if c.reader, err = openFile(c, f.object, layout, s.readAhead()); err != nil {
 		c.close()
 		return nil, c.cause(err)
 	}

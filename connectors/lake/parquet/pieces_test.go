@@ -57,6 +57,7 @@ var errBroken = errors.New("broken")
 
 func (m memoryStore) open(context.Context, object) (content, error) { return m, nil }
 func (m memoryStore) Close() error                                  { return nil }
+func (m memoryStore) readAhead() int64                              { return 0 }
 
 func (m memoryStore) ReadAt(p []byte, offset int64) (int, error) {
 	if offset < m.broken {

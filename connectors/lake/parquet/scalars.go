@@ -30,7 +30,7 @@ func newScalarReader(t arrow.DataType, physical parquet.Type) scalarReader {
 	if t.ID() == arrow.STRING || t.ID() == arrow.BINARY {
 		return new(stringReader)
 	}
-	if !isNumber(t.ID()) || t.(arrow.FixedWidthDataType).Bytes() != physical.ByteSize() {
+	if !isPlainNumber(t, physical) {
 		return nil
 	}
 	switch physical {
@@ -44,6 +44,20 @@ func newScalarReader(t arrow.DataType, physical parquet.Type) scalarReader {
 		return new(numberReader[float64])
 	}
 	return nil
+}
+
+// isPlainNumber reports whether the values of an Arrow type are the plain encoding of a physical type.
+func isPlainNumber(t arrow.DataType, physical parquet.Type) bool {
+	return isNumber(t.ID()) && t.(arrow.FixedWidthDataType).Bytes() == physical.ByteSize()
+}
+
+// newArray returns an array that refers to the given buffers, of which the first is its validity bitmap.
+func newArray(t arrow.DataType, length, nulls int, contents ...[]byte) arrow.Array {
+	buffers := make([]*memory.Buffer, len(contents))
+	for i, content := range contents {
+		buffers[i] = memory.NewBufferBytes(content)
+	}
+	return array.MakeFromData(array.NewData(t, length, buffers, nil, nulls, 0))
 }
 
 // allValid returns a bitmap with n set bits, in the memory of bits if it fits.
@@ -82,8 +96,7 @@ func (r *numberReader[T]) read(chunk file.ColumnChunkReader, t arrow.DataType, n
 			bitutil.ClearBit(r.bits, row)
 		}
 	}
-	buffers := []*memory.Buffer{memory.NewBufferBytes(r.bits), memory.NewBufferBytes(arrow.GetBytes(r.values))}
-	return array.MakeFromData(array.NewData(t, n, buffers, nil, nulls, 0)), nil
+	return newArray(t, n, nulls, r.bits, arrow.GetBytes(r.values)), nil
 }
 
 type stringReader struct {
@@ -103,23 +116,46 @@ func (r *stringReader) read(chunk file.ColumnChunkReader, t arrow.DataType, n in
 		if err != nil || rows == 0 {
 			return nil, cmp.Or(err, errTooFewValues)
 		}
-		values, dense := r.values[:present], present == int(rows)
-		for _, level := range r.levels[:rows] {
-			if dense || level == defined {
-				text, values = append(text, values[0]...), values[1:]
+		size := len(text)
+		for _, value := range r.values[:present] {
+			size += len(value)
+		}
+		if size > math.MaxInt32/2 {
+			return nil, errors.New("consecutive values exceed 1 GiB")
+		}
+		first := len(offsets)
+		offsets = offsets[:first+int(rows)]
+		text = appendValues(slices.Grow(text, size-len(text)), offsets[first:], r.values[:present])
+		// The ends are dense. They move to their rows from the back, until no null precedes them.
+		nulls += int(rows) - present
+		for row := int(rows) - 1; row >= present; row-- {
+			offsets[first+row] = offsets[first+present-1]
+			if r.levels[row] == defined {
+				present--
 			} else {
-				bitutil.ClearBit(r.bits, len(offsets)-1)
-				nulls++
-			}
-			offsets = append(offsets, int32(len(text)))
-			if len(text) > math.MaxInt32/2 {
-				return nil, errors.New("consecutive values exceed 1 GiB")
+				bitutil.ClearBit(r.bits, first+row-1)
 			}
 		}
 	}
 	r.offsets, r.text = offsets, text
-	buffers := []*memory.Buffer{
-		memory.NewBufferBytes(r.bits), memory.NewBufferBytes(arrow.GetBytes(offsets)), memory.NewBufferBytes(text),
+	return newArray(t, n, nulls, r.bits, arrow.GetBytes(offsets), text), nil
+}
+
+// appendValues appends values to text, which must have the capacity, and stores where each one ends.
+func appendValues(text []byte, ends []int32, values []parquet.ByteArray) []byte {
+	at := len(text)
+	text = text[:cap(text)]
+	for i, value := range values {
+		// Two overlapping words cover a short value, and cost less than a call of copy.
+		if n := len(value); 8 <= n && n <= 16 {
+			to := text[at : at+n]
+			*(*[8]byte)(to) = [8]byte(value)
+			*(*[8]byte)(to[n-8:]) = [8]byte(value[n-8:])
+		} else {
+			copy(text[at:], value)
+		}
+		at += len(value)
+		ends[i] = int32(at)
 	}
-	return array.MakeFromData(array.NewData(t, n, buffers, nil, nulls, 0)), nil
+	return text[:at]
 }

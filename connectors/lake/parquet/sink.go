@@ -13,10 +13,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/apache/arrow-go/v18/parquet"
-	"github.com/apache/arrow-go/v18/parquet/compress"
-	"github.com/apache/arrow-go/v18/parquet/pqarrow"
-	"github.com/klauspost/compress/s2"
 
 	"github.com/nervix-go/nervix/connectors/lake/convert"
 	"github.com/nervix-go/nervix/host/clock/osclock"
@@ -24,9 +20,6 @@ import (
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
-
-// The greatest length of a row group, and the usual size of a page before compression.
-const groupRows, pageBytes = 128 << 10, 128 << 10
 
 // sink encodes staged rows in memory and stores one file at each commit.
 type sink struct {
@@ -36,7 +29,7 @@ type sink struct {
 	layout arrowcodec.Layout
 	schema *arrow.Schema
 
-	writer *pqarrow.FileWriter // nil if nothing was staged since the last commit
+	writer fileWriter // nil if nothing was staged since the last commit
 	buffer *bytes.Buffer
 	// sealed are the files that a failed commit has left. They keep their names, so that a request
 	// which succeeded unnoticed does not duplicate rows.
@@ -101,7 +94,7 @@ func (s *sink) startFile(columns []arrow.Array) (err error) {
 		}
 		s.schema = arrow.NewSchema(fields, nil)
 	}
-	s.writer, err = pqarrow.NewFileWriter(s.schema, s.buffer, writerProperties(), pqarrow.DefaultWriterProps())
+	s.writer, err = newFileWriter(s.schema, s.buffer)
 	if err != nil {
 		return encodingFailure(err)
 	}
@@ -146,35 +139,6 @@ func storedType(t arrow.DataType, rules convert.Rules) arrow.DataType {
 	return t
 }
 
-func writerProperties() *parquet.WriterProperties {
-	return parquet.NewWriterProperties(
-		parquet.WithCompression(compress.Codecs.Snappy),
-		parquet.WithMaxRowGroupLength(groupRows),
-		// Building the library's dictionaries costs more than all other work of a pipeline.
-		parquet.WithDictionaryDefault(false),
-		parquet.WithDataPageSize(pageBytes),
-	)
-}
-
-// fastSnappy replaces the library's Snappy encoder, which spends much time for slightly smaller pages.
-type fastSnappy struct{ compress.Codec }
-
-func init() {
-	usual, _ := compress.GetCodec(compress.Codecs.Snappy)
-	compress.RegisterCodec(compress.Codecs.Snappy, fastSnappy{usual})
-}
-
-// EncodeLevel implements compress.Codec.
-func (fastSnappy) EncodeLevel(dst, src []byte, _ int) []byte { return s2.EncodeSnappy(dst, src) }
-
-// DecodeWithError is what compress.Decode uses in place of Decode, which panics.
-func (fastSnappy) DecodeWithError(dst, src []byte) ([]byte, error) {
-	if len(src) == 0 { // some writers store a page of only nulls this way
-		return dst[:0], nil
-	}
-	return s2.Decode(dst, src)
-}
-
 // seal ends the file that is being encoded, if there is one. prefix precedes its generated name.
 func (s *sink) seal(prefix string) error {
 	if s.writer == nil {
@@ -214,6 +178,9 @@ const extension = ".parquet"
 
 // Close implements sdk.Sink.
 func (s *sink) Close() error {
+	if w, ok := s.writer.(*flatWriter); ok {
+		w.encoding.Wait() // its rows were not committed, so the file is abandoned
+	}
 	if s.store == nil {
 		return nil
 	}
