@@ -65,9 +65,9 @@ func (g *generator) rows(table string, count int) (lines []string) {
 			row["t"] = start.Add(time.Duration(i-g.IntN(5)) * time.Second)
 		}
 		line, _ := json.Marshal(row)
-		for range pick(g, 1, 1, 1, 1, 2) {
-			lines = append(lines, string(line)+"\n")
-		}
+		// A duplicate shares its element, so that all tables are cut into runs at the same event time.
+		// A finished table does not hold the watermark, so the rows of one that lagged would be late.
+		lines = append(lines, strings.Repeat(string(line)+"\n", pick(g, 1, 1, 1, 1, 2)))
 	}
 	return lines
 }
