@@ -5,6 +5,7 @@ package emitter
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"hash/crc32"
 	"math/rand/v2"
 	"sync/atomic"
@@ -286,7 +287,14 @@ func (d *onceDriver) upkeep(monoNS int64) {
 
 func (d *onceDriver) sinkOpened(l *lanes.Lane, s connector.SinkStatus) {
 	d.epoch = s.Epoch
-	d.tokenKnown(l, d.machine.SinkOpened(exactlyonce.Token(s.Token)))
+	expected, lapse := d.machine.Token(), d.machine.Lapse()
+	published := d.machine.SinkOpened(exactlyonce.Token(s.Token))
+	if d.machine.Lapse() != lapse {
+		d.e.config.Log.Info("the commit token at the time of the lapse", "emitter", d.e.plan.Ref.Name,
+			"domain", d.e.plan.Ref.Domain, "found", hex.EncodeToString([]byte(s.Token)),
+			"last_known", hex.EncodeToString([]byte(expected)))
+	}
+	d.tokenKnown(l, published)
 }
 
 // sinkLost leaves the staged rows where they are, because they may turn out to be published.

@@ -136,6 +136,7 @@ func TestEveryRowArrivesOnce(t *testing.T) {
 		faults[i].inject(s)
 		s.awaitCommit(s.cluster.Leader())
 		t.Logf("%d: %s, %.1fs", round, faults[i].name, time.Since(began).Seconds())
+		s.requireNoLapse()
 	}
 
 	downloads := t.TempDir()
@@ -221,6 +222,15 @@ func (s *scenario) awaitCommit(n *nodes.Node) {
 		reader, err := session.TryIngestor("reader", time.Second)
 		return err == nil && reader.Position.Line >= int64(s.rows)
 	})
+}
+
+// requireNoLapse ends the test at the fault that has caused a lapse, while the logs still show why.
+func (s *scenario) requireNoLapse() {
+	for _, n := range s.cluster.Nodes {
+		if log := n.Log(); strings.Contains(log, "may not have every row exactly once") {
+			s.t.Fatal(log)
+		}
+	}
 }
 
 // busyOwner returns a node that runs emitters, and its network connectors, while they are writing.
