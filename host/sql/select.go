@@ -51,9 +51,10 @@ func (c *compiler) limit(s *scope, q *ast.Query) {
 	s.relation = c.topRows(s.relation, nil, s.order, int64(min(q.Limit.Value, math.MaxInt64)))
 }
 
-// topRows keeps the first rows of each partition.
+// topRows keeps the first rows of each partition. It copies the keys, because the caller's scope may later
+// replace them with columns that are computed after the ranking.
 func (c *compiler) topRows(input *relation, partition []*value, order []sortKey, limit int64) *relation {
-	r := &ranking{input: input, partition: partition, order: order, ranks: true}
+	r := &ranking{input: input, partition: slices.Clone(partition), order: slices.Clone(order), ranks: true}
 	number := c.newColumn("row_number", valueType{typ: integerType, sensitive: r.isSensitive()})
 	r.calls = []*call{{function: "row_number", result: number}}
 	ranked := c.newRelation(r, []*column{number}, input)

@@ -114,3 +114,5 @@ WITH docs AS (SELECT '{"a": {"b-c": [' || n || ', "x"]}}' AS doc FROM a)
 SELECT doc ->> 'a', doc -> 'a' -> 'b-c' ->> 1, doc ->> '/a/b-c/0', doc::JSON ->> '$.a.b-c[1]', doc ->> '$.a."b-c"',
   json_extract(doc, '$.a.b-c[0]')::INT, doc ->> 'missing'
 FROM docs;
+-- updating
+SELECT a.k, top.n FROM a LEFT JOIN (SELECT k, n FROM b ORDER BY n DESC, k LIMIT 7) AS top ON a.k = top.k;
