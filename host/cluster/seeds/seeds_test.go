@@ -41,7 +41,7 @@ func TestStep(t *testing.T) {
 		"no quorum":   {last: func(r *Reply) { r.Member, r.Unavailable = true, "no quorum" }, reason: "no quorum"},
 		"alias":       {last: func(r *Reply) { r.Link = "a:1" }, reason: "--link-advertise"},
 		"other order": {last: func(r *Reply) { r.Seeds = []string{"c:1", "b:1", "a:1"} }, reason: "the same list"},
-		"joining":     {last: func(r *Reply) { r.Joining = []string{"d:1"} }, reason: "begun to join"},
+		"joining":     {last: func(r *Reply) { r.Survivors = []string{"d:1"} }, reason: "has seen a cluster"},
 		"survivor":    {last: func(r *Reply) { r.DialedBy = "d:1" }, reason: "a running cluster"},
 	} {
 		t.Run(name, func(t *testing.T) {
