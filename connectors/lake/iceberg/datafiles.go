@@ -12,6 +12,8 @@ import (
 	"github.com/apache/iceberg-go"
 	iceio "github.com/apache/iceberg-go/io"
 	"github.com/apache/iceberg-go/table"
+
+	"github.com/nervix-go/nervix/connectors/lake/convert"
 )
 
 // writeRecords writes the staged records as data files of t.
@@ -53,6 +55,9 @@ func (s *sink) writeRecords(ctx context.Context, t *table.Table) (written []iceb
 			}
 			if err == nil && s.binding.padded {
 				record, err = pad(ctx, t, record)
+			}
+			if err == nil {
+				convert.PrepareEmptyStrings(record.Columns()...)
 			}
 			rest = rest[n:]
 			if !yield(record, err) {

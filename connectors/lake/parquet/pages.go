@@ -18,6 +18,8 @@ import (
 	"github.com/apache/arrow-go/v18/parquet/metadata"
 	"github.com/apache/arrow-go/v18/parquet/pqarrow"
 	"github.com/apache/arrow-go/v18/parquet/schema"
+
+	"github.com/nervix-go/nervix/connectors/lake/convert"
 )
 
 // chunkEncoder writes the column chunks of columns that are not nested.
@@ -61,6 +63,7 @@ func (e *chunkEncoder) optional() bool { return e.meta.Descr().MaxDefinitionLeve
 func (e *chunkEncoder) encodeWithLibrary(parts []arrow.Array) error {
 	column := file.NewColumnChunkWriter(e.meta, e.pages, writerProperties)
 	ctx := pqarrow.NewArrowWriteContext(context.Background(), nil)
+	convert.PrepareEmptyStrings(parts...)
 	for _, part := range parts {
 		var levels []int16
 		if e.optional() {

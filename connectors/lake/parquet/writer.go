@@ -17,6 +17,7 @@ import (
 	"github.com/apache/arrow-go/v18/parquet/metadata"
 	"github.com/apache/arrow-go/v18/parquet/pqarrow"
 
+	"github.com/nervix-go/nervix/connectors/lake/convert"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/plugins/wire"
 )
@@ -56,7 +57,7 @@ func newFileWriter(schema *arrow.Schema, output *bytes.Buffer) (fileWriter, erro
 		if err != nil {
 			return nil, err
 		}
-		return w, nil
+		return nestedWriter{w}, nil
 	}
 	stored, err := pqarrow.ToParquet(schema, writerProperties, pqarrow.DefaultWriterProps())
 	if err != nil {
@@ -68,6 +69,15 @@ func newFileWriter(schema *arrow.Schema, output *bytes.Buffer) (fileWriter, erro
 		output:  fileBuffer{output},
 		footer:  metadata.NewFileMetadataBuilder(stored, writerProperties, nil),
 	}, nil
+}
+
+// nestedWriter is the fileWriter for schemas with nested columns.
+type nestedWriter struct{ *pqarrow.FileWriter }
+
+// WriteBuffered implements fileWriter.
+func (w nestedWriter) WriteBuffered(record arrow.RecordBatch) error {
+	convert.PrepareEmptyStrings(record.Columns()...)
+	return w.FileWriter.WriteBuffered(record)
 }
 
 // fileBuffer is a file in memory.

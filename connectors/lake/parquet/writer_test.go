@@ -121,3 +121,32 @@ func TestWriterChoosesTheEncodingOfEachRowGroup(t *testing.T) {
 		}
 	}
 }
+
+func TestMinimumCoversBatchesOfEmptyStrings(t *testing.T) {
+	for dataType, texts := range map[arrow.DataType][]string{
+		arrow.BinaryTypes.String:               {"", "a"},
+		arrow.ListOf(arrow.BinaryTypes.String): {`[""]`, `["a"]`},
+	} {
+		field := arrow.Field{Name: "v", Type: dataType}
+		var output bytes.Buffer
+		w, err := newFileWriter(arrow.NewSchema([]arrow.Field{field}, nil), &output)
+		require.NoError(t, err)
+		for _, text := range texts {
+			record := columnOf(t, field, 1, func(int) string { return text })
+			leaf := record.Column(0).Data()
+			if len(leaf.Children()) > 0 {
+				leaf = leaf.Children()[0]
+			}
+			if text == texts[0] {
+				leaf.Buffers()[2] = memory.NewBufferBytes(nil)
+			}
+			require.NoError(t, w.WriteBuffered(record))
+		}
+		require.NoError(t, w.Close())
+		r, err := file.NewParquetReader(bytes.NewReader(output.Bytes()))
+		require.NoError(t, err)
+		if least := r.MetaData().RowGroups[0].Columns[0].MetaData.Statistics.MinValue; len(least) > 0 {
+			t.Errorf("%s: the minimum is %q", dataType, least)
+		}
+	}
+}
