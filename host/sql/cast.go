@@ -162,7 +162,7 @@ func (c *compiler) coerce(v *value, to types.Type) *value {
 	return c.cast(v, to)
 }
 
-// conversionHint says how to convert between two types.
+// conversionHint returns the remedy for a mismatch of two types.
 func conversionHint(a, b types.Type) string {
 	if a.Scalar == types.Datetime && b.Scalar.Numeric() || a.Scalar.Numeric() && b.Scalar == types.Datetime {
 		return epochHint
