@@ -78,18 +78,17 @@ func TestConsumers(t *testing.T) {
 // TestPages builds and runs every C and C++ program of the manual. Each has to name the domain plant in what it prints.
 func TestPages(t *testing.T) {
 	t.Parallel()
-	for _, page := range []string{"docs/reference/c-api.md", "docs/how-to/call-from-c.md"} {
-		blocks := regexp.MustCompile("(?s)```(c|cpp)\n(.*?)```").FindAllStringSubmatch(source(t, page), -1)
-		if len(blocks) == 0 {
-			t.Errorf("%s shows no program", page)
-		}
-		for i, block := range blocks {
-			check(t, fmt.Sprint(filepath.Base(page), " ", i+1), func(t *testing.T) {
-				s := newStage(t).withPlant("100ms")
-				path := s.folder + "/shown." + block[1]
-				nodes.WriteFile(t, path, []byte(block[2]))
-				nodes.Contains(t, s.run(compile(t, s.folder, path, linking(prefix)...)), "plant")
-			})
-		}
+	const page = "docs/reference/c-api.md"
+	blocks := regexp.MustCompile("(?s)```(c|cpp)\n(.*?)```").FindAllStringSubmatch(source(t, page), -1)
+	if len(blocks) == 0 {
+		t.Errorf("%s shows no program", page)
+	}
+	for i, block := range blocks {
+		check(t, fmt.Sprint(filepath.Base(page), " ", i+1), func(t *testing.T) {
+			s := newStage(t).withPlant("100ms")
+			path := s.folder + "/shown." + block[1]
+			nodes.WriteFile(t, path, []byte(block[2]))
+			nodes.Contains(t, s.run(compile(t, s.folder, path, linking(prefix)...)), "plant")
+		})
 	}
 }

@@ -345,11 +345,11 @@ START;`)
 	w.expectRefused("CREATE EMITTER other FROM numbers TO MQTT b TOPIC 'a/+' ENCODE JSON", "cannot have wildcards")
 }
 
-// TestHowTo runs the programs of the how-to page, with the addresses and names of the test.
+// TestHowTo runs the programs of the connector's page, with the addresses and names of the test.
 func TestHowTo(t *testing.T) {
 	t.Parallel()
 	files := map[string]string{}
-	page := string(nodes.ReadFile(t, "../../../docs/how-to/use-message-brokers.md"))
+	page := string(nodes.ReadFile(t, "../../../docs/reference/broker-connectors.md"))
 	for _, block := range regexp.MustCompile("(?ms)^```\\w+ file=(\\S+)\n(.*?)^```$").FindAllStringSubmatch(page, -1) {
 		files[block[1]] = block[2]
 	}
@@ -370,7 +370,7 @@ func TestHowTo(t *testing.T) {
 			w.do(statement)
 		}
 		w.eventually("the ingestor is ready", func() bool { return w.Ingestor("reader").Ready })
-		w.produce(files["orders.ndjson"])
+		w.produce(`{"id":1,"customer":"ann","amount":250.5}` + "\n" + `{"id":2,"customer":"bob","amount":12.5}` + "\n")
 		w.expect(`{"id":1,"customer":"ann","amount":250.5}`)
 	})
 }

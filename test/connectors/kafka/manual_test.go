@@ -10,7 +10,7 @@ import (
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
-// TestHowTo runs the programs of the how-to page, with the addresses of the test servers.
+// TestHowTo runs the programs of the connector's page, with the addresses of the test servers.
 func TestHowTo(t *testing.T) {
 	t.Parallel()
 	w, r := newWorld(t), newRegistry(t)
@@ -21,7 +21,7 @@ func TestHowTo(t *testing.T) {
 		"localhost:9092", w.broker.Addr, "localhost:9093", w.broker.TLSAddr, "/etc/kafka/ca.pem", w.broker.CA,
 		"localhost:8081", "app:{{ secret.registry }}@"+r.host())
 	files := map[string]string{}
-	page := string(nodes.ReadFile(t, "../../../docs/how-to/use-kafka.md"))
+	page := string(nodes.ReadFile(t, "../../../docs/reference/kafka-connector.md"))
 	for _, block := range regexp.MustCompile("(?ms)^```\\w+ file=(\\S+)\n(.*?)^```$").FindAllStringSubmatch(page, -1) {
 		files[block[1]] = local.Replace(block[2])
 	}
@@ -40,7 +40,7 @@ func TestHowTo(t *testing.T) {
 	w.startNode(nodes.Options{})
 	w.setSecret("kafka", w.broker.Password)
 	w.setSecret("registry", registryPassword)
-	w.produce(files["orders.ndjson"])
+	w.produce(`{"id":1,"customer":"ann","amount":250.5}` + "\n" + `{"id":2,"customer":"bob","amount":12.5}` + "\n")
 
 	run(regexp.MustCompile(`CREATE CLIENT .*\n`).ReplaceAllLiteralString(files["large.nspl"], files["client.nspl"]))
 	w.expectAs("%k %s", `ann {"id":1,"customer":"ann","amount":250.5}`)

@@ -14,15 +14,16 @@ import (
 func TestHowTo(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{
-		"write-to-postgres.md", "capture-postgres-changes.md", "copy-a-postgres-table.md", "enrich-a-stream.md",
+		"reference/postgres-connector.md", "reference/postgres-cdc.md",
+		"how-to/copy-a-postgres-table.md", "how-to/enrich-a-stream.md",
 	} {
-		t.Run(name, func(t *testing.T) { runPage(t, name) })
+		t.Run(filepath.Base(name), func(t *testing.T) { runPage(t, name) })
 	}
 }
 
 func runPage(t *testing.T, name string) {
 	db := newDatabase(t, "")
-	page := strings.ReplaceAll(string(nodes.ReadFile(t, "../../../docs/how-to/"+name)), "stock_changes", db.schema)
+	page := strings.ReplaceAll(string(nodes.ReadFile(t, "../../../docs/"+name)), "stock_changes", db.schema)
 	page = strings.ReplaceAll(page, "nervix_stock", db.schema)
 	t.Cleanup((&capture{database: db}).dropSlot)
 	page = strings.ReplaceAll(page, "postgres://app@localhost/shop?sslmode=disable", db.url)

@@ -63,7 +63,7 @@ func TestPagesRun(t *testing.T) {
 		"docs/how-to/test-a-pipeline.md",
 		"docs/how-to/convert-a-file.md",
 		"docs/how-to/detect-silent-sensors.md",
-		"docs/how-to/scale-out.md",
+		"docs/reference/parallelism.md",
 		"docs/how-to/replay-dead-letters.md",
 		"docs/reference/jaq.md",
 	} {
