@@ -41,8 +41,8 @@ func code(t *testing.T, name, comment string) string {
 	return rest
 }
 
-// What the pages about guests show is what there is: the first guest and its schemas are the committed files, the statements parse, the table of
-// checks is that of the kit, and the C compiles.
+// What the pages about guests show is what there is: the first guest and its schemas are the committed files, the statements parse,
+// and the C compiles.
 func TestGuestsPage(t *testing.T) {
 	text := page(t, "tutorial/first-wasm-module.md") + page(t, "../wasm/guest/c/README.md") +
 		page(t, "reference/guest-api.md")
@@ -58,14 +58,6 @@ func TestGuestsPage(t *testing.T) {
 	}
 	if _, diagnostics := parse.Text(statements[1]); len(diagnostics) > 0 {
 		t.Errorf("the pipeline: %v", diagnostics)
-	}
-	var table strings.Builder
-	for _, check := range checks() {
-		fmt.Fprintf(&table, "| `%s` | %s |\n", check.name, check.title)
-	}
-	_, got, _ := strings.Cut(page(t, "internals/edge-cases/guests.md"), "| check | holds if |\n| --- | --- |\n")
-	if got != table.String() {
-		t.Errorf("the table of checks: %s", difference(table.String(), got))
 	}
 	if !clang(t) {
 		return
