@@ -16,7 +16,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // Changes is the part of an emitter's plan that concerns an updating view, whose first field is ast.OpField.
@@ -67,10 +66,12 @@ func (n *node) changes(def *ast.CreateEmitter, plan *Emitter) (valid bool) {
 		n.rejectChanges(n.r.name(), "cannot be DETACHED", unordered+"DETACHED")
 	case def.Sink.Mode == descriptor.NoAck:
 		n.rejectChanges(def.Sink.Span, "cannot have NO_ACK", unordered+"MODE")
-	case n.writesTo(ast.ClientIceberg):
-		n.rejectChanges(def.Sink.Span, "cannot write to Iceberg, which it only appends to",
+	case n.changeMode() == descriptor.ChangesRejected:
+		client := n.b.c.now.Client(def)
+		system := cmp.Or(client.Traits().SystemName, string(client.Type))
+		n.rejectChanges(def.Sink.Span, "cannot write to "+system+", which it only appends to",
 			"write an append-only view, such as one that groups by a window with a WATERMARK")
-	case def.Batch != nil && n.writesTo(ast.ClientKafka):
+	case def.Batch != nil && n.changeMode() == descriptor.ChangesKeyed:
 		n.rejectChanges(def.Batch.Span, "cannot have BATCH", "each change needs a record with its own key; remove the clause")
 	default:
 		return true
@@ -95,7 +96,8 @@ func (n *node) rejectChanges(span fault.Span, consequence, hint string) {
 		n.word()+" reads the updating view "+string(view)+", so it "+consequence, hint)
 }
 
-func (n *node) writesTo(t ast.ClientType) bool { return n.b.c.now.Client(n.e.def).Type == t }
+// changeMode returns how the sink of the emitter applies changes.
+func (n *node) changeMode() descriptor.ChangeMode { return n.b.c.now.Client(n.e.def).Traits().Changes }
 
 // plainField returns the index of the input field that x names, or NoField if it is another expression.
 func (n *node) plainField(x ast.Expr) int {
@@ -109,7 +111,8 @@ func (n *node) plainField(x ast.Expr) int {
 
 // tombstones reports whether the sink gets a delete as a key without a value.
 func (n *node) tombstones(plan *Emitter) bool {
-	return plan.Changes != nil && n.writesTo(ast.ClientKafka) && plan.Definition.Sink.Encode.Format != ast.InlineDebezium
+	return plan.Changes != nil && n.changeMode() == descriptor.ChangesKeyed &&
+		plan.Definition.Sink.Encode.Format != ast.InlineDebezium
 }
 
 // codecWithoutOp returns the inline format of a sink with tombstones, bound to the fields after ast.OpField.
@@ -136,14 +139,14 @@ func (n *node) sinkChanges(def *ast.CreateEmitter, plan *Emitter) {
 	if def.Sink.Encode.Format == ast.InlineDebezium && !startsWithOp(plan.Codec.Schema) {
 		n.rejectChanges(def.Sink.Encode.Span, "needs the first field _op STRING for DEBEZIUM", "omit SCHEMA")
 	}
-	if n.writesTo(ast.ClientPostgres) {
+	if n.changeMode() == descriptor.ChangesUpserted {
 		n.upsertKey(def, plan)
 		n.deletedValue(plan)
 	}
 	if n.tombstones(plan) {
 		n.deletedValue(plan)
 	}
-	if n.writesTo(ast.ClientKafka) {
+	if n.changeMode() == descriptor.ChangesKeyed {
 		n.recordKey(def, plan)
 	}
 }
@@ -161,7 +164,7 @@ func (n *node) deletedValue(plan *Emitter) {
 		Op: ast.OpEq, X: &ast.Path{Scope: ast.ScopeInput, Field: ast.Ident{Name: ast.OpField}},
 		Y: &ast.Literal{Kind: ast.LiteralString, Text: OpDelete},
 	}
-	n.addValue(plan, bundled.DeletedValue, isDelete)
+	n.addValue(plan, descriptor.DeletedValue, isDelete)
 }
 
 // addValue appends a column to the written VALUES.

@@ -160,7 +160,8 @@ func (x *expansion) columnValues(s *ast.Sink) bool {
 	at := ast.Node{Span: s.Client.Span}
 	s.Values = ast.Values{Node: at, Implied: true}
 	fields := schema.Fields
-	if x.catalog.Client(x.def).Type == ast.ClientPostgres && updatingTable(x.catalog, inputs[0].Relay.Name) != nil {
+	upserts := x.catalog.Client(x.def).Traits().Changes == descriptor.ChangesUpserted
+	if upserts && updatingTable(x.catalog, inputs[0].Relay.Name) != nil {
 		fields = fields[1:] // the sink applies the operation instead of storing it
 	}
 	for _, f := range fields {

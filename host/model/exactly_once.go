@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // InstalledConnectors supplies the descriptor of an installed connector, or nil. Without this option
@@ -43,9 +44,9 @@ const stagingWindow = 100_000
 func (e *Emitter) SinkHash() uint64 { return storedHash(e.Sink.Kind, e.Client.Config, e.Sink.Options) }
 
 // BackfillHash changes whenever an updating view sends the emitter its current rows again. It is
-// stored. It is 0 for other inputs, and for PostgreSQL, where an upsert cannot repeat a row.
+// stored. It is 0 for other inputs, and for a sink that upserts, which cannot repeat a row.
 func (e *Emitter) BackfillHash() uint64 {
-	if e.Changes == nil || e.Sink.Kind == ast.ClientPostgres.Kind() {
+	if e.Changes == nil || e.Sink.Traits.Changes == descriptor.ChangesUpserted {
 		return 0
 	}
 	return storedHash(e.Changes.Backfill)
@@ -152,14 +153,16 @@ func (b *builder) checkExactlyOnce(paths [][]ident.Ref) {
 func (b *builder) sinkObstacle(e *Emitter) (reason, hint string) {
 	client := b.c.now.Client(e.Definition)
 	d, known := b.c.currentDescriptor(client)
+	parquet := bundled.Parquet(client.Type.Kind())
 	switch {
 	case known && (d == nil || d.Sink == nil || !d.Sink.Tokens):
 		return "the " + string(cmp.Or(e.Definition.Sink.Form, client.Type)) + " sink does not support it",
 			"FILE, POSTGRES, KAFKA, S3 and ICEBERG do; with other sinks, remove the MODE and drop repeats in the receiver"
 	case e.Partitioning != nil:
 		return "one commit of partitioned output spans several files", "remove PARTITION BY, or write to Iceberg"
-	case client.Type == ast.ClientFile && b.c.now.UsesParquet(e.Definition):
-		return "the FILE sink does not support it for PARQUET", "write Parquet to S3 or Iceberg, or use another format"
+	case parquet != nil && !parquet.Sink.Tokens && b.c.now.UsesParquet(e.Definition):
+		return "the " + string(client.Type) + " sink does not support it for PARQUET",
+			"write Parquet to S3 or Iceberg, or use another format"
 	}
 	return "", ""
 }

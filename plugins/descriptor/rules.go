@@ -131,4 +131,29 @@ type Traits struct {
 	// waits for more rows. BatchBytesKey names one with the size in bytes that ends the wait.
 	LingerKey     string `json:"linger_key,omitempty"`
 	BatchBytesKey string `json:"batch_bytes_key,omitempty"`
+	// Changes is how the sink applies the changes of an updating view. If it is empty, the sink gets
+	// each change as an ordinary row with the field _op.
+	Changes ChangeMode `json:"changes,omitempty"`
+	// SystemName names the system in the error for ChangesRejected. The default is the client's type.
+	SystemName string `json:"system_name,omitempty"`
 }
+
+// ChangeMode is how a sink applies inserts, updates and deletes.
+type ChangeMode string
+
+// The values of Traits.Changes.
+const (
+	// ChangesUpserted is for a sink that writes VALUES to a table. The host appends DeletedValue. If
+	// the view has a key, it sets the option "on_conflict" to "update", and "conflict_columns" to a
+	// JSON array of the key's columns. Writing a change twice must be harmless.
+	ChangesUpserted ChangeMode = "upserted"
+	// ChangesKeyed is for a log of keyed records. The host sets the value "key" to the view's key and
+	// rejects BATCH. Unless the format is DEBEZIUM, it adds DeletedValue, which asks for a tombstone.
+	ChangesKeyed ChangeMode = "keyed"
+	// ChangesRejected is for a table that the sink can only append to. It cannot take an updating view.
+	ChangesRejected ChangeMode = "rejected"
+)
+
+// DeletedValue names the BOOL that follows the written VALUES under ChangesUpserted and ChangesKeyed.
+// It is true for a delete. No written key can contain NUL.
+const DeletedValue = "\x00deleted"

@@ -67,17 +67,22 @@ func (c *CreateClient) Rules() descriptor.Rules {
 
 // Traits returns the traits of the client's connector, or else of the bundled one of its kind. c may be nil.
 func (c *CreateClient) Traits() descriptor.Traits {
-	d := c.Terms()
-	if d == nil {
+	if c == nil {
 		return descriptor.Traits{}
 	}
-	if d.Traits != nil {
-		return *d.Traits
+	var traits, builtin descriptor.Traits
+	if d := c.Type.Short().Descriptor; d != nil && d.Traits != nil {
+		builtin = *d.Traits
 	}
-	if builtin := c.Type.Short().Descriptor; builtin != nil && builtin.Traits != nil {
-		return *builtin.Traits
+	if d := c.Terms(); d != nil {
+		traits = *cmp.Or(d.Traits, &builtin)
 	}
-	return descriptor.Traits{}
+	// A replacement of a bundled connector must not turn deletes into inserts by omitting this trait.
+	if traits.Changes == "" {
+		traits.Changes = builtin.Changes
+		traits.SystemName = builtin.SystemName
+	}
+	return traits
 }
 
 // DefKind is KindClient.

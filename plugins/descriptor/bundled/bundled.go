@@ -51,6 +51,5 @@ func withTLS(options ...descriptor.Option) []descriptor.Option {
 	)
 }
 
-// DeletedValue names the BOOL that follows the written VALUES of a PostgreSQL or Kafka emitter of an updating
-// view. It is true for a delete. No written key can contain NUL.
-const DeletedValue = "\x00deleted"
+// DeletedValue marks the deletes that the PostgreSQL and Kafka sinks apply.
+const DeletedValue = descriptor.DeletedValue

@@ -38,6 +38,7 @@ func Iceberg() descriptor.Descriptor {
 		Protocol:    protocol,
 		Builtin:     true,
 		Rules:       icebergRules(),
+		Traits:      &descriptor.Traits{Changes: descriptor.ChangesRejected, SystemName: "Iceberg"},
 		Client:      client,
 		Environment: AWSEnvironment(),
 		Sink: &descriptor.Sink{

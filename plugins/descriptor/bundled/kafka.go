@@ -15,7 +15,7 @@ func Kafka() descriptor.Descriptor {
 		Rules:    kafkaRules(),
 		Traits: &descriptor.Traits{
 			Replayable: true, Handover: true, Reads: "{topic}", BuffersRecords: true,
-			LingerKey: "linger.ms", BatchBytesKey: "batch.size",
+			LingerKey: "linger.ms", BatchBytesKey: "batch.size", Changes: descriptor.ChangesKeyed,
 		},
 		Client: append([]descriptor.Option{
 			{Name: "bootstrap.servers", Type: text, Required: true, Help: "host:port of brokers, separated by commas"},

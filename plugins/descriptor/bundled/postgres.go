@@ -14,6 +14,7 @@ func Postgres() descriptor.Descriptor {
 		Traits: &descriptor.Traits{
 			Reads:      "{publication}",
 			WantsPaths: true,
+			Changes:    descriptor.ChangesUpserted,
 			RestoreWarning: "cannot move its replication slot back; " +
 				"changes that were acknowledged after the backup are skipped",
 		},
