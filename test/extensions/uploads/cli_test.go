@@ -16,12 +16,8 @@ import (
 func TestCommandLine(t *testing.T) {
 	// req: X-302 half: UPLOAD
 	t.Parallel()
-	program := filepath.Join(t.TempDir(), "nervix")
-	if ready := os.Getenv("NERVIX_PROGRAMS"); ready != "" {
-		program = filepath.Join(ready, "nervix")
-	} else if text, err := exec.Command("go", "build", "-o", program, "github.com/nervix-go/nervix/cmd/nervix").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, text)
-	}
+	program, err := nodes.CLI()
+	nodes.NoError(t, err)
 	o := folders(t)
 	n := nodes.Start(t, o)
 	work := t.TempDir()
