@@ -98,3 +98,21 @@ START;`
 		t.Errorf("the plan pauses %s, want %s", got, want)
 	}
 }
+
+// The model explains a recount in terms of ingestors, but the user has written a table.
+func TestNotesUseDeclaredNames(t *testing.T) {
+	const program = `CREATE DOMAIN d; USE d;
+CREATE TABLE orders (amount BIGINT) FROM FILE 'in/a.ndjson' DECODE JSON;
+CREATE TABLE sales (amount BIGINT) FROM FILE 'in/a.ndjson' DECODE JSON;
+CREATE EMITTER saver FROM orders TO FILE 'out' MODE EXACTLY ONCE ENCODE JSON;
+START;`
+	_, stored := planFor(t, nil, program, true)
+	plan, _ := planFor(t, stored, strings.Replace(program, "FROM orders", "FROM sales", 1), false)
+	want := desired.Step{
+		Action: desired.Recount, Kind: ident.KindEmitter, Name: "saver",
+		Note: "it may count rows again, because table sales reads a source that was read before",
+	}
+	if !slices.Contains(plan.Changes, want) {
+		t.Errorf("the plan %v lacks %v", plan.Changes, want)
+	}
+}
