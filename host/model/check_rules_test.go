@@ -121,3 +121,36 @@ func TestConflictingCredentials(t *testing.T) {
 		}
 	}
 }
+
+// Any connector can declare how it applies changes, and a replacement inherits that from the bundled one.
+func TestChangeModeOfPlugins(t *testing.T) {
+	const program = `CREATE CLIENT c TYPE PLUGIN 'KIND' CONFIG {};
+CREATE TABLE t (k BIGINT NOT NULL) FROM FILE 'in' DECODE JSON;
+CREATE VIEW v AS SELECT k, COUNT(*) AS n FROM t GROUP BY k;
+CREATE EMITTER e FROM v TO PLUGIN c OPTIONS {} ENCODE JSON;`
+	for _, test := range []struct {
+		kind     string
+		mode     descriptor.ChangeMode
+		rejected string
+	}{
+		{"ledger", "", ""},
+		{"ledger", descriptor.ChangesRejected, "cannot write to LEDGER, which"},
+		{"iceberg_rest", "", "cannot write to Iceberg, which"},
+	} {
+		parsed, errs := parse.Text(strings.Replace(program, "KIND", test.kind, 1))
+		if len(errs) > 0 {
+			t.Fatal(errs)
+		}
+		var statements []ast.Statement
+		for _, p := range parsed {
+			statements = append(statements, p.Stmt)
+		}
+		statements[0].(*ast.CreateClient).Descriptor = &descriptor.Descriptor{
+			Kind: test.kind, Sink: &descriptor.Sink{}, Traits: &descriptor.Traits{Changes: test.mode},
+		}
+		_, errs = Check("d", nil, statements)
+		if (len(errs) > 0) != (test.rejected != "") || len(errs) > 0 && !strings.Contains(errs[0].Message, test.rejected) {
+			t.Errorf("%s with mode %q: got %v, want %q", test.kind, test.mode, errs, test.rejected)
+		}
+	}
+}
