@@ -145,7 +145,7 @@ lint:
 nocgo:
 	@pure=$$($(GO) list -f '{{if or .GoFiles .CgoFiles}}{{.ImportPath}}{{end}}' ./... | \
 	  grep -v -e /wasm/engine/shim -e /wasm/engine/reference -e /bench/wasm -e /bench/checkpoints \
-	    -e /cmd/nervixd -e /internal/daemon -e /internal/local -e /internal/casetest -e /capi) && \
+	    -e /cmd/nervixd -e /internal/daemon -e /internal/local -e /internal/casetest -e /internal/oneshot -e /capi) && \
 	CGO_ENABLED=0 $(GO) list -deps $$pure >/dev/null && \
 	! $(GO) list -deps -f '{{if and .CgoFiles .Module}}{{if .Module.Main}}{{.ImportPath}} uses cgo{{end}}{{end}}' $$pure | grep .
 

@@ -3,17 +3,16 @@
 package main
 
 import (
-	"context"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/wire/backupfmt"
+	"github.com/nervix-go/nervix/internal/cli"
+	"github.com/nervix-go/nervix/internal/cli/backup"
 )
 
 const backupHelp = `Write the definitions, resources, state and source positions of a domain, or of all domains and the
@@ -51,7 +50,7 @@ const restoreExample = `  nervix restore cluster --input cluster.tar --resume
   nervix restore cluster --input s3://bucket/nervix/20270101T000000Z.tar --resume
   zstd -dc weather.tar.zst | nervix restore domain weather --as copy --input -`
 
-func backupCommand(t terminal, o *options) *cobra.Command {
+func backupCommand(t cli.Terminal, o *cli.Options) *cobra.Command {
 	var s ast.Backup
 	var timeout time.Duration
 	var every string
@@ -65,21 +64,21 @@ func backupCommand(t terminal, o *options) *cobra.Command {
 			}
 			timed := cmd.Flags().Changed("timeout")
 			switch {
-			case !s.Cluster && s.Domain == nil && o.domain == "":
-				return usage("backup domain needs a name or --domain")
+			case !s.Cluster && s.Domain == nil && o.Domain == "":
+				return cli.Usage("backup domain needs a name or --domain")
 			case s.Path.Value == "":
-				return usage("backup needs --output PATH, or - for standard output")
+				return cli.Usage("backup needs --output PATH, or - for standard output")
 			case s.WithoutState && s.WithoutPause || timed && (s.WithoutState || s.WithoutPause):
-				return usage("use only one of --without-state, --without-pause and --timeout")
+				return cli.Usage("use only one of --without-state, --without-pause and --timeout")
 			case timeout <= 0:
-				return usage("--timeout must be positive")
+				return cli.Usage("--timeout must be positive")
 			case timed:
 				s.Timeout = &ast.Duration{NS: uint64(timeout), Text: timeout.String()}
 			}
 			if cmd.Flags().Changed("every") {
-				return runBackupSchedule(cmd.Context(), t, *o, s, every)
+				return backup.RunSchedule(cmd.Context(), t, *o, s, every)
 			}
-			return runArchiveCommand(cmd.Context(), t, *o, &s)
+			return backup.Run(cmd.Context(), t, *o, &s)
 		},
 	}
 	flags := c.Flags()
@@ -89,7 +88,7 @@ func backupCommand(t terminal, o *options) *cobra.Command {
 	flags.BoolVar(&s.WithoutState, "without-state", false, "omit state and source positions")
 	flags.BoolVar(&s.WithoutPause, "without-pause", false, "do not pause; a restore may then count rows twice")
 	flags.DurationVar(&timeout, "timeout", time.Minute, "longest pause of each domain")
-	flags.StringVar(&o.reference, "reference", "", "idempotency key; downloads the same archive again within 15 minutes")
+	flags.StringVar(&o.Reference, "reference", "", "idempotency key; downloads the same archive again within 15 minutes")
 	c.AddCommand(&cobra.Command{
 		Use:     "verify PATH",
 		Short:   "Verify a backup archive and list its content, without a node",
@@ -97,18 +96,18 @@ func backupCommand(t terminal, o *options) *cobra.Command {
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return usage("backup verify takes one path, or - for standard input")
+				return cli.Usage("backup verify takes one path, or - for standard input")
 			}
-			if err := endAtSignal(cmd.Context()); err != nil {
+			if err := cli.ExitOnSignal(cmd.Context()); err != nil {
 				return err
 			}
-			return runArchiveCommand(cmd.Context(), t, *o, &ast.DescribeBackup{Path: ast.Text{Value: args[0]}})
+			return backup.Run(cmd.Context(), t, *o, &ast.DescribeBackup{Path: ast.Text{Value: args[0]}})
 		},
 	})
 	return c
 }
 
-func restoreCommand(t terminal, o *options) *cobra.Command {
+func restoreCommand(t cli.Terminal, o *cli.Options) *cobra.Command {
 	var s ast.Restore
 	var as, users string
 	c := &cobra.Command{
@@ -117,26 +116,28 @@ func restoreCommand(t terminal, o *options) *cobra.Command {
 		Args: cobra.ArbitraryArgs, ValidArgs: []string{"cluster", "domain"},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			cluster, domain, err := scopeOf("restore", args)
-			if s.Domain = domain; err == nil && cmd.Flags().Changed("as") {
+			s.Domain = domain
+			if err == nil && cmd.Flags().Changed("as") {
 				s.As, err = domainArgument(as)
 			}
-			switch s.OnExistingUser = strings.ToUpper(users); {
+			s.OnExistingUser = strings.ToUpper(users)
+			switch {
 			case err != nil:
 				return err
 			case !cluster && domain == nil:
-				return usage("restore domain needs the name of a domain in the archive")
+				return cli.Usage("restore domain needs the name of a domain in the archive")
 			case s.Path.Value == "":
-				return usage("restore needs --input PATH, or - for standard input")
+				return cli.Usage("restore needs --input PATH, or - for standard input")
 			case cluster && s.As != nil:
-				return usage("--as renames one domain, so it needs restore domain NAME")
+				return cli.Usage("--as renames one domain, so it needs restore domain NAME")
 			case !cluster && cmd.Flags().Changed("on-existing-user"):
-				return usage("only restore cluster restores users, so only it takes --on-existing-user")
+				return cli.Usage("only restore cluster restores users, so only it takes --on-existing-user")
 			case s.OnExistingUser != "FAIL" && s.OnExistingUser != "SKIP" && s.OnExistingUser != "REPLACE":
-				return usage("--on-existing-user takes fail, skip or replace")
+				return cli.Usage("--on-existing-user takes fail, skip or replace")
 			case s.WithoutState && s.WithoutSourceOffsets:
-				return usage("use only one of --without-state and --without-source-offsets")
+				return cli.Usage("use only one of --without-state and --without-source-offsets")
 			}
-			return runArchiveCommand(cmd.Context(), t, *o, &s)
+			return backup.Run(cmd.Context(), t, *o, &s)
 		},
 	}
 	flags := c.Flags()
@@ -147,7 +148,7 @@ func restoreCommand(t terminal, o *options) *cobra.Command {
 	flags.StringVar(&users, "on-existing-user", "fail", "fail, skip or replace if a user exists")
 	flags.BoolVar(&s.WithoutState, "without-state", false, "restore only definitions and resources")
 	flags.BoolVar(&s.WithoutSourceOffsets, "without-source-offsets", false, "do not restore source positions")
-	flags.StringVar(&o.reference, "reference", "", "idempotency key for continuing an interrupted restore")
+	flags.StringVar(&o.Reference, "reference", "", "idempotency key for continuing an interrupted restore")
 	return c
 }
 
@@ -160,58 +161,13 @@ func scopeOf(command string, args []string) (cluster bool, domain *ast.Ident, er
 		domain, err = domainArgument(args[1])
 		return false, domain, err
 	}
-	return false, nil, usage(command + " takes `cluster` or `domain NAME`")
+	return false, nil, cli.Usage(command + " takes `cluster` or `domain NAME`")
 }
 
 func domainArgument(text string) (*ast.Ident, error) {
 	name := ident.Name(strings.ToLower(text))
 	if !backupfmt.ValidName(name) {
-		return nil, usage("the name of a domain has 1 to 255 of the characters a-z 0-9 _ - ~ .")
+		return nil, cli.Usage("the name of a domain has 1 to 255 of the characters a-z 0-9 _ - ~ .")
 	}
 	return &ast.Ident{Name: name}, nil
-}
-
-// runArchiveCommand executes the statement that a command stands for.
-func runArchiveCommand(ctx context.Context, t terminal, o options, s ast.Statement) error {
-	if _, err := ident.ParseReference(o.reference); o.reference != "" && err != nil {
-		return usage("--reference takes a UUID of version 7")
-	}
-	if _, offline := s.(*ast.DescribeBackup); offline {
-		return executeArchiveCommand(ctx, t, o, s, nil)
-	}
-	session, err := connect(ctx, t, o)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = session.Close() }()
-	return executeArchiveCommand(ctx, t, o, s, session)
-}
-
-// executeArchiveCommand executes a statement in an open session, and prints its report or failure.
-func executeArchiveCommand(ctx context.Context, t terminal, o options, s ast.Statement, session node) error {
-	src, _ := parseSource(print.Statement(s)) // only for the positions of diagnostics
-	b := &batch{
-		node: session, source: src, domain: string(o.selected()), reference: o.reference,
-		print: printer{terminal: t, format: o.format},
-	}
-	r := b.archiveResult(ctx, 1, s)
-	p := b.print.beside(s)
-	if p.format == formatTable { // the user wrote no statement that could be quoted
-		for _, d := range r.diagnostics {
-			p.notef("%s [%s]", d.Message, d.Code)
-			if d.Hint != "" {
-				_, _ = p.err.Write([]byte("  hint: " + d.Hint + "\n"))
-			}
-		}
-		if r.diagnostics = nil; r.disposition != client.Completed {
-			if r.text != "" {
-				p.notef("%s", r.text)
-			}
-			return told(r.exit)
-		}
-	}
-	if err := p.result(b.source, r); err != nil {
-		return exit(exitFailed, "standard output: %v", err)
-	}
-	return told(r.exit)
 }

@@ -3,18 +3,10 @@
 package main
 
 import (
-	"fmt"
-	"io/fs"
-	"os"
-	"slices"
-
 	"github.com/spf13/cobra"
 
-	"github.com/nervix-go/nervix/host/control/planner"
-	"github.com/nervix-go/nervix/host/control/preflight"
-	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/nspl/parse"
-	"github.com/nervix-go/nervix/internal/desired"
+	"github.com/nervix-go/nervix/internal/cli"
+	"github.com/nervix-go/nervix/internal/cli/runner"
 )
 
 const checkHelp = `check validates a program without a server. Pass - to read standard input.
@@ -28,7 +20,7 @@ validated only with --connectors.
 
 Exit codes: 0 valid, even with warnings; 1 invalid; 2 usage or syntax error.`
 
-func checkCommand(t terminal, o *options) *cobra.Command {
+func checkCommand(t cli.Terminal, o *cli.Options) *cobra.Command {
 	var folder string
 	c := &cobra.Command{
 		Use:   "check FILE",
@@ -36,64 +28,17 @@ func checkCommand(t terminal, o *options) *cobra.Command {
 		Long:  checkHelp,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return usage("check takes one file")
+				return cli.Usage("check takes one file")
 			}
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := endAtSignal(cmd.Context()); err != nil {
+			if err := cli.ExitOnSignal(cmd.Context()); err != nil {
 				return err
 			}
-			p := printer{terminal: t, format: o.format}
-			src, err := p.readSource(args[0], expandSource)
-			if err != nil {
-				return err
-			}
-			var installed fs.FS
-			if folder != "" {
-				installed = os.DirFS(folder)
-			}
-			connectors, err := desired.Connectors(installed)
-			if err != nil {
-				return usage(fmt.Sprintf("--connectors %s: %v", folder, err))
-			}
-			script, defects := checkModels(src.statements, connectors, o.selected())
-			if len(defects) > 0 {
-				p.defects(src, defects)
-				return told(exitFailed)
-			}
-			for _, w := range script.Warnings() {
-				fmt.Fprint(t.err, src.warning(w))
-			}
-			if o.format == formatTable {
-				fmt.Fprintf(t.out, "%s parsed, %s validated; no errors\n",
-					describe(len(src.statements), "statement"), describe(script.Checked, "definition"))
-			}
-			return nil
+			return runner.Check(t, *o, args[0], folder)
 		},
 	}
 	c.Flags().StringVar(&folder, "connectors", "", "directory of connectors, used to validate their options and metadata")
 	return c
-}
-
-// checkModels validates statements offline. selected is the domain before the first USE, if any.
-func checkModels(
-	list []parse.Parsed, connectors planner.Connectors, selected ident.Domain,
-) (script planner.Script, defects []defect) {
-	script.Connectors, script.Selected, script.Protobuf = connectors, selected, compileProtobuf
-	script.HashMap = validateHashMap
-	for _, p := range list {
-		script.Next(p.Stmt)
-	}
-	for _, f := range script.Findings {
-		defects = append(defects, defect{f.Operation, f.Diagnostic})
-	}
-	if len(defects) > 0 {
-		return script, defects
-	}
-	for _, d := range preflight.CheckOffline(script.Catalogs()) {
-		i := slices.IndexFunc(list, func(p parse.Parsed) bool { return d.Span.Offset < p.Span.End() })
-		defects = append(defects, defect{i + 1, d})
-	}
-	return script, defects
 }

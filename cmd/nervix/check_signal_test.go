@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"github.com/nervix-go/nervix/internal/cli"
 )
 
 func TestTheFirstSignalEndsACheck(t *testing.T) {
@@ -23,7 +25,8 @@ func TestTheFirstSignalEndsACheck(t *testing.T) {
 	if _, err := input.Write(make([]byte, 2<<20)); err != nil { // more than a pipe holds, so the check is reading
 		t.Fatal(err)
 	}
-	if err := errors.Join(check.Process.Signal(os.Interrupt), check.Wait()); check.ProcessState.ExitCode() != exitFailed {
+	err = errors.Join(check.Process.Signal(os.Interrupt), check.Wait())
+	if check.ProcessState.ExitCode() != cli.ExitFailed {
 		t.Error(err)
 	}
 }

@@ -17,12 +17,14 @@ import (
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/session/clocks/clockstest"
 	"github.com/nervix-go/nervix/host/session/commands"
 	"github.com/nervix-go/nervix/host/session/lanes"
 	"github.com/nervix-go/nervix/host/session/transport"
 	"github.com/nervix-go/nervix/host/storage/datadir"
 	"github.com/nervix-go/nervix/host/wire"
+	"github.com/nervix-go/nervix/internal/cli"
 	"github.com/nervix-go/nervix/test/kit/require"
 )
 
@@ -110,8 +112,8 @@ func (o *output) Write(p []byte) (int, error) {
 	}
 }
 
-// runner is a run of nervix domain-clock.
-type runner struct {
+// clockRun is a run of nervix domain-clock.
+type clockRun struct {
 	t      *testing.T
 	out    *output
 	notes  bytes.Buffer
@@ -119,20 +121,20 @@ type runner struct {
 	code   chan int
 }
 
-func (n *clockNode) run(args ...string) *runner {
-	r := &runner{t: n.t, out: &output{lines: make(chan string, 1000)}, code: make(chan int, 1)}
+func (n *clockNode) run(args ...string) *clockRun {
+	r := &clockRun{t: n.t, out: &output{lines: make(chan string, 1000)}, code: make(chan int, 1)}
 	var ctx context.Context
 	ctx, r.cancel = context.WithCancel(n.t.Context())
 	n.t.Cleanup(r.cancel)
 	all := append([]string{"--context", n.context, "--domain", "History", "domain-clock"}, args...)
 	go func() {
-		r.code <- run(ctx, all, terminal{strings.NewReader(""), r.out, &r.notes, func(string) string { return "" }})
+		r.code <- run(ctx, all, cli.Terminal{In: strings.NewReader(""), Out: r.out, Err: &r.notes, Getenv: func(string) string { return "" }})
 	}()
 	return r
 }
 
 // line waits for the next line of standard output; it begins with the prefix.
-func (r *runner) line(prefix string) {
+func (r *clockRun) line(prefix string) {
 	r.t.Helper()
 	got := ""
 	select {
@@ -152,7 +154,7 @@ func (r *runner) line(prefix string) {
 }
 
 // exit waits for the end; nothing may be left on standard output.
-func (r *runner) exit(want int, note string) {
+func (r *clockRun) exit(want int, note string) {
 	r.t.Helper()
 	if code := <-r.code; code != want || !strings.Contains(r.notes.String(), note) {
 		r.t.Errorf("exit %d, want %d: %s", code, want, &r.notes)
@@ -174,34 +176,39 @@ func TestDomainClockOfANode(t *testing.T) {
 	n.clocks.Publish("history", clock.Observed{Generation: 0, State: clock.Stopped})
 	r := n.run("--follow")
 	r.line("attached: generation 0, stopped")
-	n.clocks.Publish("history", pacedClock(1))
+	n.clocks.Publish("history", dailyClock(1))
 	r.line("state: generation 1, paced, period 24h,")
 	n.clocks.Tick("history", 1)
 	r.line("tick: generation 1, id 1, ")
 	n.stop()
 	r.line("interrupted: ")
 	n.clocks.Publish("history", clock.Observed{Generation: 1, State: clock.Stopped})
-	n.clocks.Publish("history", pacedClock(2))
+	n.clocks.Publish("history", dailyClock(2))
 	n.start()
 	r.line("state: generation 2, paced, ")
 	n.clocks.Tick("history", 3)
 	r.line("tick: generation 2, id 3, ")
 	n.clocks.Remove("history")
 	r.line("ended: domain removed")
-	r.exit(exitDone, "")
+	r.exit(cli.ExitDone, "")
 
 	r = n.run()
-	r.exit(exitFailed, "no such domain")
+	r.exit(cli.ExitFailed, "no such domain")
 
 	n.clocks.Publish("history", clock.Observed{Generation: 1, State: clock.Unpaced})
 	r = n.run("--format", "jsonl")
 	r.line(`{"type":"attached","generation":1,"state":"unpaced"}`)
 	r.cancel()
-	r.exit(exitDone, "")
+	r.exit(cli.ExitDone, "")
 	r = n.run("--for", "1ms")
 	r.line("attached: generation 1, unpaced")
-	r.exit(exitDone, "")
+	r.exit(cli.ExitDone, "")
 	r = n.run("--follow=false")
 	r.line("attached: generation 1, unpaced")
-	r.exit(exitDone, "")
+	r.exit(cli.ExitDone, "")
+}
+
+func dailyClock(generation ident.Generation) clock.Observed {
+	return clock.Observed{Generation: generation, State: clock.Paced, Pace: clock.Pace{Period: uint64(24 * time.Hour), Skew: 0},
+		Mapping: clock.Mapping{WallStartedAt: vtime.UTCFromNS(1_700_000_000_123_000_000), LogicalStart: vtime.LogicalFromNS(-1), Rate: 1728000}}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/nervix-go/nervix/internal/cli"
 	"github.com/nervix-go/nervix/internal/envflags"
 )
 
@@ -18,7 +19,7 @@ const variablePrefix = "NERVIX_"
 //
 // A command's own flags have its name in their variables, because --format and --without-state mean
 // different things to different commands.
-func bindEnvironment(root *cobra.Command, t terminal) *envflags.Binding {
+func bindEnvironment(root *cobra.Command, t cli.Terminal) *envflags.Binding {
 	env := &envflags.Binding{
 		Prefix: variablePrefix, PerCommand: true,
 		Ignored: []string{"NERVIX_CONTEXT"}, // client.FindContext reads it
@@ -31,12 +32,12 @@ func bindEnvironment(root *cobra.Command, t terminal) *envflags.Binding {
 		}
 		unknown, err := env.Apply(c, os.Environ())
 		if err != nil {
-			return usage(err.Error())
+			return cli.Usage(err.Error())
 		}
 		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
 			unscoped := variablePrefix + envflags.Name(f.Name)
 			if c.HasParent() && !f.Changed && f.Name != "help" && slices.Contains(unknown, unscoped) {
-				printer{terminal: t}.notef("%s is ignored; the variable for --%s is %s",
+				t.Notef("%s is ignored; the variable for --%s is %s",
 					unscoped, f.Name, variablePrefix+envflags.Name(c.Name()+"-"+f.Name))
 			}
 		})

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nervix-go/nervix/internal/cli"
 	"github.com/nervix-go/nervix/test/kit/require"
 )
 
@@ -21,7 +22,7 @@ func TestFunctionsCommand(t *testing.T) {
 		"__complete functions regexp_re": "regexp_replace\n:",
 	} {
 		var out strings.Builder
-		root := rootCommand(terminal{out: &out, err: &out})
+		root := rootCommand(cli.Terminal{Out: &out, Err: &out})
 		root.SetArgs(strings.Fields(line))
 		if err := root.Execute(); err != nil {
 			out.WriteString(err.Error())

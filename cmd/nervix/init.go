@@ -3,18 +3,10 @@
 package main
 
 import (
-	"cmp"
-	"fmt"
-	"io"
-	"os"
-	"path/filepath"
-	"strings"
-	"unicode/utf8"
-
 	"github.com/spf13/cobra"
 
 	"github.com/nervix-go/nervix/host/codec/jsonpath"
-	"github.com/nervix-go/nervix/host/kernel/plain"
+	"github.com/nervix-go/nervix/internal/cli"
 	"github.com/nervix-go/nervix/internal/scaffold"
 )
 
@@ -38,7 +30,7 @@ Malformed records, and anything that the program would skip or change, are repor
 
 Exit codes: 0 a program was printed, 1 the input is unreadable or has no valid record, 2 usage.`
 
-func initCommand(t terminal) *cobra.Command {
+func initCommand(t cli.Terminal) *cobra.Command {
 	o := scaffold.Options{SampleBytes: initSampleBytes}
 	var all bool
 	var each string
@@ -49,34 +41,34 @@ func initCommand(t terminal) *cobra.Command {
 		Example: "  nervix init data.ndjson > p.nspl && nervixd run p.nspl\n  nervix init export.json --each 'data.items'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return usage("init takes one file")
+				return cli.Usage("init takes one file")
 			}
 			if each != "" && o.NoEach {
-				return usage("--each and --no-each cannot be combined")
+				return cli.Usage("--each and --no-each cannot be combined")
 			}
 			switch o.Format {
 			case "", scaffold.JSON:
 			case scaffold.CSV, scaffold.Text, scaffold.Avro, scaffold.Parquet:
 				if each != "" || o.NoEach {
-					return usage("--each and --no-each apply only to JSON")
+					return cli.Usage("--each and --no-each apply only to JSON")
 				}
 			default:
-				return usage("--format must be json, csv, text, avro or parquet")
+				return cli.Usage("--format must be json, csv, text, avro or parquet")
 			}
 			if each != "" {
 				path, err := jsonpath.Parse(each)
 				if err != nil {
-					return usage("--each: " + err.Error())
+					return cli.Usage("--each: " + err.Error())
 				}
 				o.Each = &path
 			}
 			if all {
 				o.SampleBytes = 0
 			}
-			if err := endAtSignal(cmd.Context()); err != nil {
+			if err := cli.ExitOnSignal(cmd.Context()); err != nil {
 				return err
 			}
-			return initProgram(t, args[0], o)
+			return scaffold.WriteProgram(t.In, t.Out, t.Err, args[0], o)
 		},
 	}
 	c.Flags().BoolVar(&all, "all", false, "examine the whole file instead of its first 256 MiB")
@@ -85,98 +77,4 @@ func initCommand(t terminal) *cobra.Command {
 	c.Flags().StringVar(&each, "each", "", "`path` of the array whose elements are the rows (default: detected)")
 	c.Flags().BoolVar(&o.NoEach, "no-each", false, "make one row of each top-level value")
 	return c
-}
-
-func initProgram(t terminal, name string, o scaffold.Options) error {
-	in := t.in
-	var files programFiles
-	if name != "-" {
-		f, err := os.Open(name)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		if files, err = locateFiles(f); err != nil {
-			return err
-		}
-		in, o.Root, o.Input, o.Output = f, files.root, files.input, files.output
-		o.ParquetColumns = func() ([]scaffold.Column, error) { return scaffold.ParquetColumns(f) }
-	}
-	program, notes, err := scaffold.Generate(in, o)
-	for _, note := range notes {
-		fmt.Fprintf(t.err, "note: %s\n", plain.Line(note))
-	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
-	}
-	if files.outputExists {
-		fmt.Fprintf(t.err, "note: %s exists, and the program appends to it\n", plain.Line(files.output))
-	}
-	if files.root != "" {
-		command := plain.Line("nervixd run --file-root '" + strings.ReplaceAll(files.root, "'", `'\''`) + "' PROGRAM")
-		fmt.Fprintf(t.err, "note: the input is outside the current directory, so run the program with: %s\n", command)
-		program = "-- Run with: " + command + "\n" + program
-	}
-	_, err = io.WriteString(t.out, program)
-	return err
-}
-
-// programFiles are the paths in a generated program. They are relative to root, or to the working
-// directory if root is empty.
-type programFiles struct {
-	root, input, output string
-	outputExists        bool
-}
-
-// locateFiles chooses the paths for an input. They are empty for a pipe, which cannot be read again.
-func locateFiles(f *os.File) (files programFiles, err error) {
-	info, err := f.Stat()
-	if err == nil && info.IsDir() {
-		err = fmt.Errorf("%s is a directory; name one file in it, then change the program's path to a glob", f.Name())
-	}
-	if err != nil || !info.Mode().IsRegular() {
-		return files, err
-	}
-	cwd, err := os.Getwd()
-	if err != nil {
-		return files, err
-	}
-	if cwd, err = filepath.EvalSymlinks(cwd); err != nil {
-		return files, err
-	}
-	input, err := filepath.EvalSymlinks(f.Name())
-	if err != nil {
-		return files, err
-	}
-	if !filepath.IsAbs(input) {
-		input = filepath.Join(cwd, input)
-	}
-
-	name, _ := scaffold.SplitName(f.Name())
-	name = strings.NewReplacer("*", "_", "{", "_", "}", "_").Replace(name) // a sink takes no glob
-	const longestName = 200
-	name = cmp.Or(strings.ToValidUTF8(name[:min(len(name), longestName)], ""), "data")
-	output := filepath.Join(cwd, "out", name+".ndjson")
-	existing, err := os.Stat(output)
-	if err == nil && os.SameFile(existing, info) {
-		output = filepath.Join(cwd, "out", name+".copy.ndjson")
-		_, err = os.Stat(output)
-	}
-	files.outputExists = err == nil
-
-	for root := cwd; ; files.root = root {
-		files.input, _ = filepath.Rel(root, input) // cannot fail for absolute paths
-		files.output, _ = filepath.Rel(root, output)
-		if filepath.IsLocal(files.input) {
-			break
-		}
-		root = filepath.Dir(root)
-	}
-	if files.root == "" && filepath.IsLocal(f.Name()) && !strings.Contains(f.Name(), "../") {
-		files.input = filepath.Clean(f.Name()) // keep a link such as current.log
-	}
-	if !utf8.ValidString(files.root + files.input + files.output) {
-		return files, fmt.Errorf("the path %q is not valid UTF-8, so a program cannot name it; rename it", input)
-	}
-	return files, nil
 }

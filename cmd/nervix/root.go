@@ -9,25 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/internal/cli"
+	"github.com/nervix-go/nervix/internal/cli/runner"
+	"github.com/nervix-go/nervix/internal/cli/shell"
 )
-
-// The output formats.
-const (
-	formatTable = "table"
-	formatJSONL = "jsonl"
-)
-
-// options are the flags.
-type options struct {
-	context, domain, format string
-	onError, reference      string
-	atomic                  bool
-	commands, files         []string
-}
-
-// selected is the domain of --domain as it is stored; empty without the flag.
-func (o *options) selected() ident.Domain { return ident.Domain(strings.ToLower(o.domain)) }
 
 const rootHelp = `nervix executes NSPL statements on a node. On a terminal, without -c or -f, it opens a shell.
 
@@ -57,8 +42,8 @@ const rootExample = `  nervix --context data/context.json -f pipeline.nspl
   nervix --domain weather -c 'SHOW INGESTORS' -c 'DESCRIBE RELAY observations FORMAT JSON'
   nervix --domain weather -c 'SHOW CREATE RELAY observations' | nervix --domain copy -f -`
 
-func rootCommand(t terminal) *cobra.Command {
-	var o options
+func rootCommand(t cli.Terminal) *cobra.Command {
+	var o cli.Options
 	root := &cobra.Command{
 		Use:                        "nervix [flags] [-c TEXT ... | -f FILE | -f -]",
 		Short:                      "Nervix command line client",
@@ -68,39 +53,40 @@ func rootCommand(t terminal) *cobra.Command {
 		SilenceUsage:               true,
 		SuggestionsMinimumDistance: 2,
 		Args:                       unknownCommand,
-		PersistentPreRunE:          func(cmd *cobra.Command, _ []string) error { return checkFormat(o.format, cmd.Name()) },
-		RunE:                       func(cmd *cobra.Command, _ []string) error { return statements(cmd.Context(), t, o) },
+		PersistentPreRunE:          func(cmd *cobra.Command, _ []string) error { return checkFormat(o.Format, cmd.Name()) },
+		RunE:                       func(cmd *cobra.Command, _ []string) error { return runRoot(cmd.Context(), t, o) },
 	}
 	shared := root.PersistentFlags()
-	shared.StringVar(&o.context, "context", "", "context file")
-	shared.StringVar(&o.domain, "domain", "", "domain to use, until a USE statement selects another")
-	shared.StringVar(&o.format, "format", formatTable, "output format: table, or jsonl for one JSON object per statement")
+	shared.StringVar(&o.Context, "context", "", "context file")
+	shared.StringVar(&o.Domain, "domain", "", "domain to use, until a USE statement selects another")
+	shared.StringVar(&o.Format, "format", cli.FormatTable, "output format: table, or jsonl for one JSON object per statement")
 	own := root.Flags()
-	own.StringVar(&o.onError, "on-error", "stop", "stop or continue after a statement fails")
-	own.StringVar(&o.reference, "reference", "", "idempotency key for retrying a statement whose outcome is unknown")
-	own.BoolVar(&o.atomic, "atomic", false, "wrap the statements in one transaction")
-	own.StringArrayVarP(&o.commands, "command", "c", nil,
+	own.StringVar(&o.OnError, "on-error", "stop", "stop or continue after a statement fails")
+	own.StringVar(&o.Reference, "reference", "", "idempotency key for retrying a statement whose outcome is unknown")
+	own.BoolVar(&o.Atomic, "atomic", false, "wrap the statements in one transaction")
+	own.StringArrayVarP(&o.Commands, "command", "c", nil,
 		"statements to run; repeatable (visible in ps: pass passwords with -f -)")
-	own.StringArrayVarP(&o.files, "file", "f", nil, "file of statements, - for standard input")
-	root.AddCommand(statusCommand(t, &o), checkCommand(t, &o), domainClockCommand(t, &o), uploadCommand(t, &o), versionCommand(t, &o))
+	own.StringArrayVarP(&o.Files, "file", "f", nil, "file of statements, - for standard input")
+	root.AddCommand(statusCommand(t, &o), checkCommand(t, &o), domainClockCommand(t, &o), uploadCommand(t, &o),
+		versionCommand(t, &o))
 	root.AddCommand(applyCommand(t, &o), exportCommand(t, &o), graphCommand(t, &o), functionsCommand(t, &o), initCommand(t))
 	root.AddCommand(subscribeCommand(t, &o), backupCommand(t, &o), restoreCommand(t, &o), consoleCommand(t, &o))
 	addSuggest(root, t, &o)
 	root.Version = version // makes the flag --version
 	root.SetVersionTemplate(thisVersion().line())
-	root.SetOut(t.out)
-	root.SetErr(t.err)
+	root.SetOut(t.Out)
+	root.SetErr(t.Err)
 	root.InitDefaultCompletionCmd() // by itself it answers an unknown shell with its help and success
 	if c, _, err := root.Find([]string{"completion"}); err == nil {
 		c.Args = cobra.ArbitraryArgs
-		c.RunE = func(*cobra.Command, []string) error { return usage("name a shell: bash, zsh, fish or powershell") }
+		c.RunE = func(*cobra.Command, []string) error { return cli.Usage("name a shell: bash, zsh, fish or powershell") }
 	}
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		if words := c.Flags().Args(); c == root && len(words) > 0 {
 			return unknownCommand(root, words) // the flag is one of the command that was meant
 		}
 		text, _, _ := strings.Cut(err.Error(), " in -") // what follows quotes the whole argument
-		return usage(text)
+		return cli.Usage(text)
 	})
 	return root
 }
@@ -112,19 +98,19 @@ func unknownCommand(root *cobra.Command, args []string) error {
 	}
 	switch args[0] {
 	case "run":
-		return exit(exitUsage, "run is a command of nervixd: use `nervixd run FILE` to run a program without a server, "+
+		return cli.Exitf(cli.ExitUsage, "run is a command of nervixd: use `nervixd run FILE` to run a program without a server, "+
 			"or `nervix apply FILE` to deploy it to a server")
 	case "serve", "dev":
-		return exit(exitUsage, "%s is a command of nervixd: use `nervixd serve --data DIR`", args[0])
+		return cli.Exitf(cli.ExitUsage, "%s is a command of nervixd: use `nervixd serve --data DIR`", args[0])
 	}
 	if near := root.SuggestionsFor(args[0]); len(near) > 0 {
-		return usage("unknown command: did you mean " + strings.Join(near, " or ") + "?")
+		return cli.Usage("unknown command: did you mean " + strings.Join(near, " or ") + "?")
 	}
 	var names []string
 	for _, c := range root.Commands() {
 		names = append(names, c.Name())
 	}
-	return usage("unexpected argument: pass statements with -c TEXT or -f FILE, and the commands are " +
+	return cli.Usage("unexpected argument: pass statements with -c TEXT or -f FILE, and the commands are " +
 		strings.Join(names, ", "))
 }
 
@@ -132,70 +118,29 @@ func unknownCommand(root *cobra.Command, args []string) error {
 func none(text string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		if len(args) > 0 {
-			return usage("unexpected argument: " + text)
+			return cli.Usage("unexpected argument: " + text)
 		}
 		return nil
 	}
 }
 
 func checkFormat(format, command string) error {
-	if format == formatTable || format == formatJSONL || command == "version" && format == "json" {
+	if format == cli.FormatTable || format == cli.FormatJSONL || command == "version" && format == "json" {
 		return nil
 	}
-	return usage(fmt.Sprintf("--format %q is unknown: use table or jsonl", format))
+	return cli.Usage(fmt.Sprintf("--format %q is unknown: use table or jsonl", format))
 }
 
-// statements is nervix without a command.
-func statements(ctx context.Context, t terminal, o options) error {
-	if o.onError != "stop" && o.onError != "continue" {
-		return usage(fmt.Sprintf("--on-error %q is unknown: use stop or continue", o.onError))
+// runRoot is nervix without a command.
+func runRoot(ctx context.Context, t cli.Terminal, o cli.Options) error {
+	if o.OnError != "stop" && o.OnError != "continue" {
+		return cli.Usage(fmt.Sprintf("--on-error %q is unknown: use stop or continue", o.OnError))
 	}
-	if o.atomic && o.onError == "continue" {
-		return usage("--atomic applies all statements or none, so --on-error continue cannot be used with it")
+	if o.Atomic && o.OnError == "continue" {
+		return cli.Usage("--atomic applies all statements or none, so --on-error continue cannot be used with it")
 	}
-	if len(o.commands)+len(o.files) == 0 && interactive(t) {
-		return runShell(ctx, t, o)
+	if len(o.Commands)+len(o.Files) == 0 && shell.Interactive(t) {
+		return shell.Run(ctx, t, o)
 	}
-	text, err := readInput(t.in, o)
-	if err != nil {
-		return err
-	}
-	p := printer{terminal: t, format: o.format}
-	parseText := parseSource
-	if len(o.files) > 0 {
-		parseText = expandSource
-	}
-	src, defects := parseText(text)
-	if len(defects) == 0 && o.atomic {
-		defects = notAtomic(src)
-	}
-	if len(defects) > 0 {
-		p.defects(src, defects)
-		return exit(exitUsage, "nothing was sent")
-	}
-	if err := checkReference(o, src); err != nil {
-		return err
-	}
-	if len(src.statements) == 0 {
-		return nil
-	}
-	if o.atomic && o.domain == "" {
-		return usage("--atomic needs --domain, because a transaction belongs to one domain")
-	}
-	b := &batch{source: src, domain: strings.ToLower(o.domain), keepGoing: o.onError == "continue", print: p,
-		reference: o.reference}
-	if src.needsNode() {
-		c, err := connect(ctx, t, o)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = c.Close() }()
-		b.node = c
-	}
-	if o.atomic {
-		return told(b.atomic(ctx))
-	}
-	code := b.run(ctx)
-	p.staleContext(o, b.altered)
-	return told(code)
+	return runner.Run(ctx, t, o)
 }

@@ -3,95 +3,19 @@
 package main
 
 import (
-	"errors"
-	"fmt"
-	"io"
-	"text/tabwriter"
-
 	"github.com/spf13/cobra"
 
-	"github.com/nervix-go/nervix/client"
-	"github.com/nervix-go/nervix/host/kernel/plain"
+	"github.com/nervix-go/nervix/internal/cli"
+	"github.com/nervix-go/nervix/internal/cli/monitor"
 )
 
-// statusReport is the line of `nervix status --format jsonl`.
-type statusReport struct {
-	Node        string            `json:"node"`
-	Incarnation uint64            `json:"incarnation"`
-	Revision    uint64            `json:"revision"`
-	Role        string            `json:"role"`
-	Connectors  []connectorReport `json:"connectors"`
-	Blocked     []blockedReport   `json:"blocked,omitempty"`
-	// BlockedError is the reason why the pipelines could not be checked.
-	BlockedError string `json:"blocked_error,omitempty"`
-}
-
-type connectorReport struct {
-	Kind     string `json:"kind"`
-	PID      uint64 `json:"pid"`
-	State    string `json:"state"`
-	Restarts uint64 `json:"restarts"`
-	// Reason is present for a connector that cannot be started or is waiting for its next start.
-	Reason string `json:"reason,omitempty"`
-}
-
-func statusCommand(t terminal, o *options) *cobra.Command {
+func statusCommand(t cli.Terminal, o *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the node, its connectors, and blocked pipelines",
 		Args:  none("status takes no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := connect(cmd.Context(), t, *o)
-			if err != nil {
-				return err
-			}
-			defer func() { _ = c.Close() }()
-			s, err := c.Status(cmd.Context())
-			switch {
-			case errors.Is(err, client.ErrRejected), errors.Is(err, client.ErrReplyTooLarge):
-				return err
-			case err != nil:
-				return exit(exitConnect, "%v", err)
-			}
-			r := reportOf(s)
-			if r.Blocked, err = findBlocked(cmd.Context(), catalog{c}, o.selected()); err != nil {
-				r.BlockedError = err.Error()
-			}
-			if o.format == formatJSONL {
-				return writeLine(t.out, r)
-			}
-			return statusTable(t.out, r)
+			return monitor.Status(cmd.Context(), t, *o)
 		},
 	}
-}
-
-func reportOf(s client.Status) statusReport {
-	r := statusReport{Node: s.Node, Incarnation: s.Incarnation, Revision: s.Revision, Role: s.Role, Connectors: []connectorReport{}}
-	for _, c := range s.Connectors {
-		r.Connectors = append(r.Connectors, connectorReport(c))
-	}
-	return r
-}
-
-func statusTable(w io.Writer, r statusReport) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(table, "NODE\tINCARNATION\tREVISION\tROLE\n%s\t%d\t%d\t%s\n", r.Node, r.Incarnation, r.Revision, r.Role)
-	if len(r.Connectors) > 0 {
-		fmt.Fprint(table, "\nCONNECTOR\tPID\tSTATE\tRESTARTS\n")
-	}
-	for _, c := range r.Connectors {
-		fmt.Fprintf(table, "%s\t%d\t%s\t%d\n", plain.Line(c.Kind), c.PID, plain.Line(c.State), c.Restarts)
-	}
-	blockedTable(table, r)
-	if err := table.Flush(); err != nil {
-		return err
-	}
-	for _, c := range r.Connectors {
-		if c.Reason != "" {
-			if _, err := fmt.Fprintf(w, "\nconnector %s is %s: %s\n", plain.Line(c.Kind), plain.Line(c.State), plain.Line(c.Reason)); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }

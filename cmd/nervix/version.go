@@ -12,6 +12,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/internal/buildinfo"
+	"github.com/nervix-go/nervix/internal/cli"
 )
 
 // version is set by the linker in the release build. Another build shows its module version, as that of `go install`.
@@ -29,20 +30,21 @@ type versionReport struct {
 // line is what `nervix version` and `nervix --version` print.
 func (r versionReport) line() string {
 	known := cmp.Or(r.Commit, "unknown")
-	return fmt.Sprintf("nervix %s commit %s %s %s/%s grammar %d\n", r.Version, known, r.Go, runtime.GOOS, runtime.GOARCH, r.Grammar)
+	return fmt.Sprintf("nervix %s commit %s %s %s/%s grammar %d\n",
+		r.Version, known, r.Go, runtime.GOOS, runtime.GOARCH, r.Grammar)
 }
 
-func versionCommand(t terminal, o *options) *cobra.Command {
+func versionCommand(t cli.Terminal, o *cli.Options) *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
 		Short: "Print version and build information (--format json for JSON)",
 		Args:  none("version takes no arguments"),
 		RunE: func(*cobra.Command, []string) error {
 			r := thisVersion()
-			if o.format != formatTable {
-				return writeLine(t.out, r)
+			if o.Format != cli.FormatTable {
+				return cli.WriteJSONLine(t.Out, r)
 			}
-			_, err := fmt.Fprint(t.out, r.line())
+			_, err := fmt.Fprint(t.Out, r.line())
 			return err
 		},
 	}

@@ -11,11 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"golang.org/x/sys/unix"
 
-	"github.com/nervix-go/nervix/host/storage/datadir"
 	"github.com/nervix-go/nervix/internal/envflags"
 	"github.com/nervix-go/nervix/internal/local"
+	"github.com/nervix-go/nervix/internal/process"
 )
 
 // This file validates the flags that a node uses only after it has opened its data directory, so
@@ -46,7 +45,7 @@ func checkPathFlags(c *cobra.Command, env *envflags.Binding) error {
 		info, err := os.Stat(path)
 		if err == nil && name != "onnx-library" {
 			if !info.IsDir() {
-				return usage(fmt.Sprintf("--%s %s is not a directory", name, path))
+				return process.Usage(fmt.Sprintf("--%s %s is not a directory", name, path))
 			}
 			_, err = os.Stat(path + "/.") // needs the permission to search it
 		}
@@ -57,28 +56,11 @@ func checkPathFlags(c *cobra.Command, env *envflags.Binding) error {
 		strict := env.Applied(name) || flags.Changed("seeds") || c.Name() == "sql"
 		// A data directory must be empty at the first start, so nothing in it can be required.
 		if strict && !isInside(givenValue(flags, "data"), path) {
-			return usage(problem)
+			return process.Usage(problem)
 		}
-		fmt.Fprintln(stderr, "warning:", problem)
+		fmt.Fprintln(process.Stderr, "warning:", problem)
 	}
 	return nil
-}
-
-// checkDataWritable returns an error if a new node could not create its data directory. A node with
-// seeds would otherwise find out only after it has made the cluster drop its former member.
-func checkDataWritable(data string) error {
-	if datadir.HasNode(data) {
-		return nil
-	}
-	for path := data; ; path = filepath.Dir(path) {
-		err := unix.Access(path, unix.W_OK)
-		if errors.Is(err, os.ErrPermission) || errors.Is(err, unix.EROFS) || errors.Is(err, unix.ENOTDIR) {
-			return fmt.Errorf("--data %s: user %d cannot write to %s: %w", data, os.Getuid(), path, err)
-		}
-		if !errors.Is(err, os.ErrNotExist) || path == filepath.Dir(path) {
-			return nil // opening the directory reports any other error
-		}
-	}
 }
 
 // isInside reports whether path is lexically within directory, which may be empty for none.
@@ -110,7 +92,7 @@ func checkListenAddress(flag, address string) error {
 		_, err = net.LookupPort("tcp", port)
 	}
 	if err != nil {
-		return usage(fmt.Sprintf("--%s %q: write HOST:PORT, with a port from 0 to 65535", flag, address))
+		return process.Usage(fmt.Sprintf("--%s %q: write HOST:PORT, with a port from 0 to 65535", flag, address))
 	}
 	// This is not a usage error: the network may still be starting, and a supervisor should retry.
 	socket, err := net.ListenPacket("udp", net.JoinHostPort(host, "0"))

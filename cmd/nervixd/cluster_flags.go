@@ -5,7 +5,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -13,13 +12,14 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/cluster/members"
 	"github.com/nervix-go/nervix/host/cluster/schedule"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/storage/datadir"
 	"github.com/nervix-go/nervix/internal/daemon/reach"
+	"github.com/nervix-go/nervix/internal/daemon/server"
 	"github.com/nervix-go/nervix/internal/local"
+	"github.com/nervix-go/nervix/internal/process"
 )
 
 // clusterOptions are the flags of `nervixd serve` that make a node one of several.
@@ -52,7 +52,7 @@ func (o *clusterOptions) flags(f *pflag.FlagSet) {
 
 func (o *clusterOptions) checkFailureTimeout() error {
 	if o.failureTimeout < schedule.MinFailureTimeout || o.failureTimeout > schedule.MaxFailureTimeout {
-		return usage(fmt.Sprintf("--failure-timeout %v is out of range; use %v to %v",
+		return process.Usage(fmt.Sprintf("--failure-timeout %v is out of range; use %v to %v",
 			o.failureTimeout, schedule.MinFailureTimeout, schedule.MaxFailureTimeout))
 	}
 	return nil
@@ -71,22 +71,22 @@ func (o *serveOptions) prepareCluster() error {
 	}
 	joined := datadir.HasNode(o.data)
 	if o.link == "" && (o.linkAdvertise != "" || o.join != "" && !joined) {
-		return usage("--join and --link-advertise need --link-listen HOST:PORT, where other nodes reach this one")
+		return process.Usage("--join and --link-advertise need --link-listen HOST:PORT, where other nodes reach this one")
 	}
 	if o.link != "" {
 		everywhere, err := reach.CheckLink(o.link, o.linkAdvertise)
 		if err != nil {
-			return usage(err.Error())
+			return process.Usage(err.Error())
 		}
 		if everywhere && (o.linkAdvertise == "" || o.advertise == nil && o.given.Changed("link-listen")) {
-			return usage("--link-listen " + o.link + " names no host: " +
+			return process.Usage("--link-listen " + o.link + " names no host: " +
 				"set --link-advertise and --session-advertise to the addresses that other nodes and clients should use")
 		}
 	}
 	if o.join == "" {
 		return local.CheckAlone(o.data)
 	}
-	invite, err := readInvite(o.join, joined)
+	invite, err := server.ReadInvite(o.join, joined)
 	if err == nil {
 		o.invite = &invite
 	}
@@ -96,18 +96,8 @@ func (o *serveOptions) prepareCluster() error {
 	return err
 }
 
-// refuseMember keeps `nervixd run` off a folder that has a link. A run opens none, so it would wait for a quorum in vain, or work without
-// lease and replicas.
-func refuseMember(data string) error {
-	kept, err := datadir.ReadAddresses(data)
-	if err != nil || kept.Link == "" {
-		return err
-	}
-	return usage(data + " belongs to a cluster node, which run cannot use: " +
-		"start it with `nervixd serve` and use `nervix apply`, or choose another --data")
-}
-
-// recallAddresses takes a kept address where its flag is missing, or asks for any port of the same host: the others look for the node there.
+// recallAddresses takes a kept address where its flag is missing, or asks for any port of the same
+// host: the others look for the node there.
 func (o *serveOptions) recallAddresses() error {
 	kept, err := datadir.ReadAddresses(o.data)
 	recall := func(flag string, value *string, kept string) {
@@ -131,56 +121,31 @@ func (o *serveOptions) recallAddresses() error {
 	return err
 }
 
-// maxInviteFile is far above an invite with the longest addresses.
-const maxInviteFile = 64 << 10
-
-// readInvite reads a file or standard input. For an invite that is optional it does not wait for somebody to type.
-func readInvite(path string, optional bool) (members.Invite, error) {
-	var in io.ReadCloser = os.Stdin
-	if path != "-" {
-		f, err := os.Open(path)
-		if err != nil {
-			return members.Invite{}, usage("--join: " + err.Error())
-		}
-		defer f.Close()
-		in = f
-	} else if optional {
-		r, w := io.Pipe()
-		go func() { // a read of standard input cannot be stopped; it ends with the process
-			_, err := io.Copy(w, os.Stdin)
-			w.CloseWithError(err)
-		}()
-		defer osclock.AfterFunc(time.Second, func() { w.Close() }).Stop()
-		in = r
-	}
-	text, err := io.ReadAll(io.LimitReader(in, maxInviteFile))
-	if err != nil {
-		return members.Invite{}, usage("--join: " + err.Error())
-	}
-	return members.ParseInvite(text)
-}
-
 // serveCluster is `nervixd serve --nodes`.
 func serveCluster(o serveOptions) error {
 	if err := o.checkFailureTimeout(); err != nil {
 		return err
 	}
 	if o.role != "" && o.role != roleVoter {
-		return usage("--nodes starts only voters; omit --role, and add workers with --join")
+		return process.Usage("--nodes starts only voters; omit --role, and add workers with --join")
 	}
 	if o.nodes != 3 && o.nodes != 5 {
-		return usage(fmt.Sprintf("--nodes %d: a cluster on one machine has 1, 3 or 5 nodes", o.nodes))
+		return process.Usage(fmt.Sprintf("--nodes %d: a cluster on one machine has 1, 3 or 5 nodes", o.nodes))
 	}
 	if o.join != "" || o.linkAdvertise != "" || o.advertise != nil || o.console.PublicURL != "" {
-		return usage("--nodes creates a local cluster on 127.0.0.x and cannot be combined with --join, " +
+		return process.Usage("--nodes creates a local cluster on 127.0.0.x and cannot be combined with --join, " +
 			"--link-advertise, --session-advertise or --console-url")
 	}
-	c := local.Cluster{Data: o.data, Nodes: o.nodes, Flags: []string{"--file-root", o.fileRoot}, Out: os.Stdout, Err: os.Stderr}
-	c.Notices = stderr
+	c := local.Cluster{
+		Data: o.data, Nodes: o.nodes, Flags: []string{"--file-root", o.fileRoot}, Out: os.Stdout, Err: os.Stderr,
+	}
+	c.Notices = process.Stderr
 	if o.secrets == "" {
 		c.Flags = append(c.Flags, "--secrets", filepath.Join(o.data, datadir.SecretsName))
 	}
-	listens := map[string]string{"session-listen": o.session, "http-listen": o.http, "admin-listen": o.admin, "link-listen": cmp.Or(o.link, ":47392")}
+	listens := map[string]string{
+		"session-listen": o.session, "http-listen": o.http, "admin-listen": o.admin, "link-listen": cmp.Or(o.link, ":47392"),
+	}
 	if o.https != "" {
 		listens["https-listen"] = o.https
 	}
@@ -192,7 +157,7 @@ func serveCluster(o serveOptions) error {
 	for flag, address := range listens {
 		host, port, err := net.SplitHostPort(address)
 		if err != nil || host != "" && host != "localhost" && !net.ParseIP(host).IsLoopback() {
-			return usage(fmt.Sprintf("--%s %s: with --nodes the hosts are 127.0.0.1, 127.0.0.2 and so on; write 127.0.0.1:PORT", flag, address))
+			return process.Usage(fmt.Sprintf("--%s %s: with --nodes the hosts are 127.0.0.1, 127.0.0.2 and so on; write 127.0.0.1:PORT", flag, address))
 		}
 		if flag == "https-listen" {
 			c.HTTPSPort = port
@@ -205,7 +170,7 @@ func serveCluster(o serveOptions) error {
 			c.Flags = append(c.Flags, "--"+f.Name+"="+f.Value.String())
 		}
 	})
-	ctx, stop := stopSignals()
+	ctx, stop := process.StopSignals()
 	defer stop()
 	return c.Run(ctx)
 }

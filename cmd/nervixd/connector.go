@@ -16,6 +16,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/plain"
+	"github.com/nervix-go/nervix/internal/process"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/supervise"
 	"github.com/nervix-go/nervix/plugins/verify"
@@ -59,7 +60,7 @@ Exit codes:
   2  invalid command line or FILE, or BINARY is not such a connector`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 || o.config == "" {
-				return usage("specify one connector program and --config FILE")
+				return process.Usage("specify one connector program and --config FILE")
 			}
 			return nil
 		},
@@ -79,33 +80,33 @@ Exit codes:
 
 func verifyConnector(program string, o verifyOptions) error {
 	if o.format != "text" && o.format != "jsonl" {
-		return usage(fmt.Sprintf("--format %q is unknown: use text or jsonl", o.format))
+		return process.Usage(fmt.Sprintf("--format %q is unknown: use text or jsonl", o.format))
 	}
 	text, err := os.ReadFile(o.config)
 	if err != nil {
-		return usage(err.Error())
+		return process.Usage(err.Error())
 	}
 	config, err := verify.ParseConfig(text)
 	if err != nil {
-		return usage(o.config + ": " + err.Error())
+		return process.Usage(o.config + ": " + err.Error())
 	}
 	if root := config.Client[descriptor.Root]; o.fileRoot == "" && filepath.IsAbs(root) {
 		o.fileRoot = root
 	}
-	if o.fileRoot, err = fileRoot(o.fileRoot); err != nil {
+	if o.fileRoot, err = process.ResolveFileRoot(o.fileRoot); err != nil {
 		return err
 	}
 	if _, err := os.Stat(program); err != nil {
 		installed, _ := exec.LookPath(program)
 		program = cmp.Or(installed, program)
 	}
-	ctx, stop := stopSignals()
+	ctx, stop := process.StopSignals()
 	defer stop()
 	loading, cancel := osclock.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	installed, err := verify.Load(loading, program, config.Kind)
 	if err != nil {
-		return usage(program + ": " + err.Error())
+		return process.Usage(program + ": " + err.Error())
 	}
 	// The findings repeat what matters from the log, and the kills would fill it with expected errors.
 	log := slog.New(slog.DiscardHandler)
@@ -118,8 +119,9 @@ func verifyConnector(program string, o verifyOptions) error {
 	if err := report.Write(plain.Writer{To: os.Stdout}, o.format); err != nil {
 		return err
 	}
-	if fmt.Fprintf(stderr, "%s: %s\n", program, report.Summary()); report.Failed() > 0 {
-		return failed{}
+	fmt.Fprintf(process.Stderr, "%s: %s\n", program, report.Summary())
+	if report.Failed() > 0 {
+		return process.ReportedError{}
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/nervix-go/nervix/internal/buildinfo"
+	"github.com/nervix-go/nervix/internal/process"
 )
 
 // consoleOff is the value of --console-listen that disables the listener.
@@ -44,12 +45,12 @@ func (o *serveOptions) prepareConsole() error {
 	o.console.Optional = !o.given.Changed("console-listen")
 	switch o.console.Listen {
 	case "":
-		return usage("--console-listen takes HOST:PORT or off")
+		return process.Usage("--console-listen takes HOST:PORT or off")
 	case consoleOff:
 		o.console.Listen = ""
 	}
 	if err := o.console.Validate(); err != nil {
-		return usage(err.Error())
+		return process.Usage(err.Error())
 	}
 	if key, err := filepath.Abs(o.console.KeyFile); err == nil && o.console.KeyFile != "" {
 		o.private = append(o.private, key) // pipelines must not read it

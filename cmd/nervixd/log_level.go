@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// logLevel is the value of --log-level. The zero value is info.
+// LogLevel is the value of --log-level. The zero value is info.
 type logLevel struct {
 	level slog.Level
 	given bool

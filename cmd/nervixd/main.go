@@ -26,14 +26,8 @@ import (
 	"github.com/nervix-go/nervix/internal/daemon/builtin"
 	"github.com/nervix-go/nervix/internal/envflags"
 	"github.com/nervix-go/nervix/internal/local"
-)
-
-// The exit codes of nervixd.
-const (
-	exitDrained = 0
-	exitFailure = 1
-	exitUsage   = 2
-	exitData    = 3
+	"github.com/nervix-go/nervix/internal/oneshot"
+	"github.com/nervix-go/nervix/internal/process"
 )
 
 const environmentHelp = `Every flag has an environment variable: NERVIXD_LINK_LISTEN sets --link-listen,
@@ -67,7 +61,7 @@ func run(args []string) int {
 		if words := c.Flags().Args(); c.HasSubCommands() && len(words) > 0 {
 			return noCommand(c, words) // the flag is one of the command that was meant
 		}
-		return usage(err.Error())
+		return process.Usage(err.Error())
 	})
 	root.SetArgs(protectSQLComments(args))
 	env := &envflags.Binding{
@@ -77,11 +71,11 @@ func run(args []string) int {
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		unknown, err := env.Apply(c, os.Environ())
 		if err != nil {
-			return usage(err.Error())
+			return process.Usage(err.Error())
 		}
 		followLogFormat(c)
 		if len(unknown) > 0 && c.Flags().Lookup("data") != nil {
-			fmt.Fprintln(stderr, "warning: ignoring variables that set no flag:", strings.Join(unknown, ", "))
+			fmt.Fprintln(process.Stderr, "warning: ignoring variables that set no flag:", strings.Join(unknown, ", "))
 		}
 		if err := checkListenFlags(c.Flags()); err != nil {
 			return err
@@ -90,12 +84,12 @@ func run(args []string) int {
 	}
 	command, err := root.ExecuteC()
 	if err == nil {
-		return exitDrained
+		return process.ExitOK
 	}
-	var silent failed
+	var silent process.ReportedError
 	if !errors.As(err, &silent) {
 		followLogFormat(command) // an invalid command line fails before PersistentPreRun
-		printError(env.Explain(err))
+		process.PrintError(env.Explain(err))
 	}
 	return exitOf(err)
 }
@@ -109,61 +103,50 @@ func noCommand(c *cobra.Command, args []string) error {
 		}
 	}
 	if len(args) == 0 {
-		return usage("specify a command for " + c.Name() + ": " + strings.Join(names, ", "))
+		return process.Usage("specify a command for " + c.Name() + ": " + strings.Join(names, ", "))
 	}
 	switch args[0] {
 	case "apply", "check", "export", "functions", "graph", "init", "status":
 		if !c.HasParent() {
-			return usage(fmt.Sprintf("%s is a command of nervix: use `nervix %[1]s`", args[0]))
+			return process.Usage(fmt.Sprintf("%s is a command of nervix: use `nervix %[1]s`", args[0]))
 		}
 	}
 	c.SuggestionsMinimumDistance = 2
 	if near := c.SuggestionsFor(args[0]); len(near) > 0 {
-		return usage(fmt.Sprintf("unknown command %q: did you mean %s?", args[0], strings.Join(near, " or ")))
+		return process.Usage(fmt.Sprintf("unknown command %q: did you mean %s?", args[0], strings.Join(near, " or ")))
 	}
-	return usage(fmt.Sprintf("unknown command %q: the commands are %s", args[0], strings.Join(names, ", ")))
+	return process.Usage(fmt.Sprintf("unknown command %q: the commands are %s", args[0], strings.Join(names, ", ")))
 }
 
-// usageError is a wrong command line.
-type usageError struct{ text string }
-
-func (e usageError) Error() string { return e.text + " (see nervixd --help)" }
-
-func usage(text string) error { return usageError{text} }
-
-// failed is a failure that was told already.
-type failed struct{}
-
-func (failed) Error() string { return "failed" }
-
 func exitOf(err error) int {
-	var u usageError
+	var u process.UsageError
 	if e, ok := errors.AsType[local.Exit](err); ok {
 		return e.Code
 	}
 	switch {
-	case errors.As(err, &u), errors.Is(err, errIdle):
-		return exitUsage
-	case fault.Has(err, fault.DaemonLocked), fault.Has(err, fault.DaemonForeign), fault.Has(err, fault.DaemonNewer), fault.Has(err, fault.DaemonDamaged),
+	case errors.As(err, &u), errors.Is(err, oneshot.ErrIdle):
+		return process.ExitUsage
+	case fault.Has(err, fault.DaemonLocked), fault.Has(err, fault.DaemonForeign),
+		fault.Has(err, fault.DaemonNewer), fault.Has(err, fault.DaemonDamaged),
 		fault.Has(err, fault.ClusterRetired):
-		return exitData
+		return process.ExitData
 	default:
-		return exitFailure
+		return process.ExitFailure
 	}
 }
 
 // noArguments refuses positional arguments as a wrong command line.
 func noArguments(_ *cobra.Command, args []string) error {
 	if len(args) > 0 {
-		return usage(fmt.Sprintf("unexpected argument %q", args[0]))
+		return process.Usage(fmt.Sprintf("unexpected argument %q", args[0]))
 	}
 	return nil
 }
 
-// logFailed ends the process whose log of the control plane has failed.
-func logFailed(damaged bool) {
-	if damaged {
-		os.Exit(exitData)
+// followLogFormat applies --log-format to the messages of a command.
+func followLogFormat(c *cobra.Command) {
+	format, _ := c.Flags().GetString("log-format") // empty if the command has no such flag
+	if format == "json" {
+		process.UseJSONMessages()
 	}
-	os.Exit(exitFailure)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/plain"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/inference"
+	"github.com/nervix-go/nervix/internal/process"
 )
 
 func onnxLibraryFlag(f *pflag.FlagSet, value *string) {
@@ -28,10 +29,10 @@ func modelCommand() *cobra.Command {
 		Short: "Print the INPUTS and OUTPUT SCHEMA of an ONNX model",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return usage("specify one model file")
+				return process.Usage("specify one model file")
 			}
 			if info, err := os.Stat(args[0]); err != nil || info.IsDir() {
-				return usage(fmt.Sprintf("%q is not a file", args[0]))
+				return process.Usage(fmt.Sprintf("%q is not a file", args[0]))
 			}
 			return nil
 		},

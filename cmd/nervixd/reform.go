@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/nervix-go/nervix/internal/daemon/member"
+	"github.com/nervix-go/nervix/internal/process"
 )
 
 func reformCommand() *cobra.Command {
@@ -29,9 +30,9 @@ the same outputs.`,
 		Args: noArguments,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if data == "" {
-				return usage("--data DIR is required")
+				return process.Usage("--data DIR is required")
 			}
-			if err := checkOwner(data, os.Geteuid()); err != nil {
+			if err := process.CheckOwner(data, os.Geteuid()); err != nil {
 				return err
 			}
 			node, last, err := member.Reform(c.Context(), data, slog.New(slog.NewTextHandler(os.Stderr, nil)))

@@ -3,10 +3,6 @@
 package main
 
 import (
-	"cmp"
-	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -17,6 +13,8 @@ import (
 	"github.com/nervix-go/nervix/internal/daemon"
 	"github.com/nervix-go/nervix/internal/daemon/builtin"
 	"github.com/nervix-go/nervix/internal/daemon/reach"
+	"github.com/nervix-go/nervix/internal/daemon/server"
+	"github.com/nervix-go/nervix/internal/process"
 )
 
 // serveOptions are the flags of `nervixd serve`.
@@ -106,19 +104,9 @@ func serve(o serveOptions) error {
 	if o.nodes != 1 {
 		return serveCluster(o)
 	}
-	warnOwner(o.data, log)
-	signalled, stop := stopSignals()
-	defer stop()
-	ctx, beginStop := context.WithCancel(signalled)
-	defer beginStop()
-	entering, release := guardStop(ctx, o.shutdown, log)
-	defer release()
-	opening := ctx
-	if o.link == "" { // a start that waits for nobody is finished first
-		opening = context.WithoutCancel(ctx)
-	}
-	n, err := daemon.Open(opening, daemon.Options{
-		Data: o.data, Connectors: o.connectors, FileRoot: o.fileRoot, Guests: o.guests.options(), Log: log, LogFailed: logFailed,
+	return server.Run(daemon.Options{
+		Data: o.data, Connectors: o.connectors, FileRoot: o.fileRoot, Guests: o.guests.options(), Log: log,
+		LogFailed:    process.ExitOnLogFailure,
 		StateMemory:  int64(o.stateMemory),
 		DrainTimeout: o.drain, Secrets: o.secrets,
 		BuiltIn: builtin.Set{Processes: true, AllowExec: o.allowExec},
@@ -127,50 +115,28 @@ func serve(o serveOptions) error {
 		Worker:         o.worker(),
 		FailureTimeout: o.failureTimeout, Console: o.console, Version: shownVersion(),
 		Seeds: o.seeds,
-	})
-	if err != nil && ctx.Err() != nil && o.link != "" {
-		log.Info("stopped before it was ready")
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	at, err := n.Listen()
-	if err != nil {
-		return errors.Join(err, n.Close())
-	}
-	fmt.Printf("nervixd ready node=%s %s\n", n.Engine().NodeName(), at)
-	failure := n.Wait(ctx)
-	beginStop()
-	if n.Err() == nil {
-		log.Info("stopping: draining the rows in flight", "timeout", o.drain.String())
-	}
-	if err := cmp.Or(failure, n.Stop(o.drain, entering)); err != nil {
-		return err
-	}
-	log.Info("stopped")
-	return nil
+	}, o.shutdown)
 }
 
 // prepare checks the flags and makes the logger.
 func prepare(o *serveOptions) (*slog.Logger, error) {
 	if o.data == "" {
-		return nil, usage("--data DIR is required")
+		return nil, process.Usage("--data DIR is required")
 	}
-	log, err := nodeLogger(os.Stderr, o.logFormat, o.logLevel.level)
+	log, err := process.NodeLogger(os.Stderr, o.logFormat, o.logLevel.level)
 	if err != nil {
-		return nil, usage(err.Error())
+		return nil, process.Usage(err.Error())
 	}
 	if err := o.guests.check(); err != nil {
 		return nil, err
 	}
 	if o.drain < 0 {
-		return nil, usage("--drain-timeout is negative")
+		return nil, process.Usage("--drain-timeout is negative")
 	}
 	if !o.given.Changed("shutdown-timeout") {
 		o.shutdown = max(o.drain, o.drain+teardownTime) // the sum may overflow
 	} else if o.shutdown <= 0 {
-		return nil, usage("--shutdown-timeout must be more than 0, such as 50s")
+		return nil, process.Usage("--shutdown-timeout must be more than 0, such as 50s")
 	}
 	if o.nodes == 1 {
 		if err := o.prepareCluster(); err != nil {
@@ -184,29 +150,17 @@ func prepare(o *serveOptions) (*slog.Logger, error) {
 		log = log.With("in", filepath.Base(o.data))
 	}
 	if o.reach, err = reach.Parse(o.session, o.advertise); err != nil {
-		return nil, usage(err.Error())
+		return nil, process.Usage(err.Error())
 	}
 	if err := o.prepareConsole(); err != nil {
 		return nil, err
 	}
-	if o.fileRoot, err = fileRoot(o.fileRoot); err != nil {
+	if o.fileRoot, err = process.ResolveFileRoot(o.fileRoot); err != nil {
 		return nil, err
 	}
-	return log, checkDataWritable(o.data)
+	return log, process.CheckDataWritable(o.data)
 }
 
-// fileRoot makes the directory absolute; it must exist.
-func fileRoot(path string) (string, error) {
-	path = cmp.Or(path, ".")
-	path, err := filepath.Abs(path)
-	if err != nil {
-		return "", err
-	}
-	if path, err = filepath.EvalSymlinks(path); err != nil {
-		return "", usage("--file-root: " + err.Error())
-	}
-	if info, err := os.Stat(path); err != nil || !info.IsDir() {
-		return "", usage("--file-root " + path + " is not a directory")
-	}
-	return path, nil
-}
+// teardownTime is what the default of --shutdown-timeout adds to --drain-timeout, so that a long drain
+// is not cut short by a flag nobody gave.
+const teardownTime = 20 * time.Second

@@ -13,7 +13,7 @@ import (
 // minStateMemory is the least value of --state-memory.
 const minStateMemory = 1 << 20
 
-// stateMemory is the value of --state-memory in bytes. Zero selects the default.
+// StateMemory is the value of --state-memory in bytes. Zero selects the default.
 type stateMemory int64
 
 func (m *stateMemory) flags(f *pflag.FlagSet) {

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package oneshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/engine"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator/emitter"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+var (
+	errStalled      = errors.New("the pipeline has stalled")
+	errSinkTimeout  = errors.New("all input is read, but a sink has accepted no rows within --drain-timeout")
+	errOutputClosed = errors.New("standard output was closed before the end of the input")
+	errInterrupted  = errors.New("interrupted while the program was starting")
+)
+
+// interrupted returns errInterrupted in place of a startup error if a signal has canceled ctx.
+func interrupted(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return errInterrupted
+	}
+	return err
+}
+
+// checkSkipped fails a run that skipped rows and emitted none or, if strict, skipped any. Rows count
+// as skipped under WARN, and in operators for which drops is true. IGNORE and SEND TO handle a row
+// as its author asked.
+func checkSkipped(r engine.Report, drops func(ident.Ref) bool, strict bool) error {
+	var skipped, emitted uint64
+	count := func(ref ident.Ref, warned uint64, rejected map[string]uint64) {
+		if len(rejected) > 0 && drops(ref) {
+			warned = total(rejected)
+		}
+		skipped += warned
+	}
+	for _, i := range r.Ingestors {
+		count(ident.Ref{Domain: i.Domain, Kind: ident.KindIngestor, Name: i.Name}, i.Warned, i.Rejected)
+	}
+	for _, p := range r.Processors {
+		count(p.Ref, p.Warned, p.Rejected)
+	}
+	for _, e := range r.Emitters {
+		count(ident.Ref{Domain: e.Domain, Kind: ident.KindEmitter, Name: e.Name}, e.Warned, e.Rejected)
+		emitted += e.Emitted - min(e.Emitted, e.Rejected[emitter.RejectedBySink])
+	}
+	rows := fmt.Sprintf("%d rows were", skipped)
+	if skipped == 1 {
+		rows = "1 row was"
+	}
+	switch {
+	case skipped > 0 && emitted == 0:
+		return fmt.Errorf("%s skipped and none was emitted; the log above gives the reasons", rows)
+	case skipped > 0 && strict:
+		return fmt.Errorf("%s skipped, and --strict allows none; the log above gives the reasons", rows)
+	}
+	return nil
+}
+
+// dropsFailedRows reports whether an operator uses ON MESSAGE ERROR LOG in a domain with a NO_ACK
+// source, which never redelivers.
+func (r *fileRun) dropsFailedRows(ref ident.Ref) bool {
+	graph, err := r.node.Engine().Graph(r.node.Control().State().Domains[ref.Domain])
+	noAck := func(i *model.Ingestor) bool { return !i.Mode.Ack }
+	if err != nil || ref.Kind == ident.KindView || !slices.ContainsFunc(model.Plans[model.Ingestor](graph), noAck) {
+		return false
+	}
+	if ref.Kind == ident.KindEmitter {
+		return graph.Emitter(ref.Name).Policy.Kind == model.PolicyLog
+	}
+	logs := func(route model.Route) bool { return route.Policy.Kind == model.PolicyLog }
+	return slices.ContainsFunc(graph.Node(ref.Kind, ref.Name).Routes, logs)
+}
+
+// onlyIdleTables reports whether every source of the running domains is a table without a reader.
+func (r *fileRun) onlyIdleTables() bool {
+	for _, d := range r.node.Control().State().Domains {
+		graph, err := r.node.Engine().Graph(d)
+		if err != nil || d.Status == registry.Running && len(graph.OfKind(ident.KindIngestor)) > 0 {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,341 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package oneshot runs a program on a node of its own, without sessions, for `nervixd run` and
+// `nervixd sql`. It applies the statements, waits for the end of the input, drains, and prints a
+// summary. It uses the standard streams and signals of the process.
+package oneshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"runtime/pprof"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/nervix-go/nervix/client"
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/control"
+	"github.com/nervix-go/nervix/host/control/planner"
+	"github.com/nervix-go/nervix/host/engine"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/observe"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/session/uploads"
+	"github.com/nervix-go/nervix/host/storage/datadir"
+	"github.com/nervix-go/nervix/internal/daemon"
+	"github.com/nervix-go/nervix/internal/daemon/builtin"
+	"github.com/nervix-go/nervix/internal/desired"
+	"github.com/nervix-go/nervix/internal/envtemplate"
+	"github.com/nervix-go/nervix/internal/process"
+)
+
+// Options configure a run. Most are the flags of `nervixd run` with the same names.
+type Options struct {
+	Data                          string // empty for a temporary directory
+	Connectors, FileRoot, Secrets string // directories; empty for the defaults
+	HTTP, HTTPS, Admin            string // listen addresses; empty for none
+
+	Format     string // of the summary: "text" or "jsonl"
+	Quiet      bool   // print the summary only if some input was not processed
+	LogFormat  string // "text" or "json"
+	LogLevel   slog.Level
+	Verbose    bool // also log the node's messages below WARN
+	CPUProfile string
+
+	Prune        bool // drop or rename what the program no longer defines
+	Strict       bool // fail if any row was skipped
+	Final        bool // end all waits in time once the sources have finished
+	AllowExec    bool
+	DrainTimeout time.Duration
+	Guests       daemon.GuestOptions
+	StateMemory  int64 // in bytes; zero for the default
+
+	piped  *atomic.Bool // standard output belongs to the rows
+	stdout *os.File     // unless nil, what TO STDOUT writes to
+}
+
+// resolve completes the options, makes the file root absolute, and returns a logger that writes to w.
+func (o *Options) resolve(w io.Writer) (*slog.Logger, error) {
+	o.piped = new(atomic.Bool)
+	log, err := observe.NewLogger(w, o.LogFormat, o.LogLevel)
+	if err != nil {
+		return nil, process.Usage(err.Error())
+	}
+	o.FileRoot, err = process.ResolveFileRoot(o.FileRoot)
+	return log, err
+}
+
+// RunFile runs the program at path to the end of its input, or until a signal, and prints a summary.
+func RunFile(path string, o Options) error {
+	log, err := o.resolve(os.Stderr)
+	if err != nil {
+		return err
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	r := &fileRun{log: log}
+	statements, diagnostics := r.parseProgram(string(text))
+	if len(diagnostics) == 0 {
+		diagnostics = needServer(statements)
+	}
+	if len(diagnostics) > 0 {
+		return r.refuse(diagnostics) // nothing was applied
+	}
+	return r.run(path, statements, o)
+}
+
+// run opens a node, takes it through the file and closes it.
+func (r *fileRun) run(path string, statements []parse.Parsed, o Options) (err error) {
+	again := r.newRerun(statements, o.Prune)
+	temporary := o.Data == ""
+	if temporary {
+		if o.Data, err = os.MkdirTemp("", "nervix-run-"); err != nil {
+			return err
+		}
+		defer os.RemoveAll(o.Data)
+		o.Final = true
+	} else if err := rejectClusterMember(o.Data); err != nil {
+		return err
+	}
+	again.failing = readEmitterList(o.Data, failingSinksFile)
+	process.WarnOwner(o.Data, r.log)
+	stopProfile, err := startProfile(o.CPUProfile)
+	if err != nil {
+		return fmt.Errorf("--cpu-profile: %w", err)
+	}
+	defer stopProfile()
+	ctx, stop := process.StopSignals()
+	defer stop()
+	n, err := daemon.Open(ctx, daemon.Options{
+		Data: o.Data, Temporary: temporary, Connectors: o.Connectors, FileRoot: o.FileRoot, Guests: o.Guests,
+		StateMemory: o.StateMemory,
+		Log:         o.nodeLog(r.log), LogFailed: process.ExitOnLogFailure,
+		Outdated: func(d *registry.Domain, checksum planner.ModuleChecksum) bool {
+			return again.outdated(ctx, d, checksum)
+		},
+		DrainTimeout: o.DrainTimeout, HTTP: o.HTTP, HTTPS: o.HTTPS, Admin: o.Admin, Secrets: o.Secrets,
+		BuiltIn: builtin.Set{
+			Processes: true, Streams: o.piped, Stdout: o.stdout, AllowExec: o.AllowExec, FileInside: o.Connectors == "",
+		},
+	})
+	if err != nil {
+		return interrupted(ctx, err)
+	}
+	r.node, r.signaled = n, ctx.Done()
+	r.printWarnings(statements)
+	warnRepeats(o.Data)
+	began := osclock.Mono()
+	if err = r.apply(ctx, statements, again); err == nil {
+		err = r.checkRunning(path)
+	}
+	if err == nil {
+		err = r.listen()
+	}
+	if err != nil {
+		if r.anyRunning() { // started before the rejected statement
+			n.Drain(o.DrainTimeout)
+		}
+		return errors.Join(interrupted(ctx, err), n.Close())
+	}
+	if temporary {
+		r.warnUnrebuildable()
+		r.warnMQTTSessions()
+	}
+	outcome := r.wait(ctx, o)
+	report := n.Engine().Report() // before the drain, which stops the sources
+	failing := func(e engine.EmitterReport) bool { return e.Failing }
+	if err := writeEmitterList(o.Data, failingSinksFile, report, failing); err != nil {
+		r.log.Warn("the list of failing sinks could not be updated", "error", err)
+	}
+	var dropped []engine.EmitterReport
+	if !temporary {
+		dropped = r.dropFinalOutput(ctx, report)
+	}
+	outcome = r.drain(outcome, o.DrainTimeout, temporary)
+	report = report.Refresh(n.Engine().Report())
+	report.Emitters = append(report.Emitters, dropped...)
+	repeating := func(e engine.EmitterReport) bool { return e.MayRepeat }
+	if err := writeEmitterList(o.Data, repeatingSinksFile, report, repeating); err != nil {
+		r.log.Warn("the list of sinks that may repeat rows could not be updated", "error", err)
+	}
+	if outcome == nil {
+		outcome = checkSkipped(report, r.dropsFailedRows, o.Strict)
+	}
+	err = errors.Join(n.Close(), errors.Join(n.Engine().Failures()...), unclosed(n.Engine()))
+	if fault.Has(err, fault.StateFailed) && errors.Is(outcome, errUndrained) {
+		outcome = nil // the store failure is the cause, not the drain timeout
+	}
+	if r.sql != nil {
+		useDisplayNames(report)
+	}
+	if e := o.writeSummary(report, osclock.Mono().Sub(began)); e != nil {
+		err = errors.Join(err, e)
+	}
+	return errors.Join(outcome, incomplete(report), err)
+}
+
+// fileRun applies one file and watches what it started.
+type fileRun struct {
+	node   *daemon.Node
+	source string
+	log    *slog.Logger
+	// program has the user's text, before and after environment variables were replaced.
+	program envtemplate.Program
+	// sql is set under `nervixd sql`, where source is generated from the user's text.
+	sql *sqlRun
+	// signaled is closed by the first stop signal. It is nil until the node is open.
+	signaled <-chan struct{}
+	// domain and transaction are those of the next statement.
+	domain      ident.Domain
+	transaction ident.Reference
+}
+
+// refuse shows diagnostics with their source lines, unless a signal has canceled the statement.
+func (r *fileRun) refuse(diagnostics fault.Diagnostics) error {
+	select {
+	case <-r.signaled:
+		return errInterrupted
+	default:
+	}
+	shown, diagnostics := r.inUserText(diagnostics)
+	for _, d := range diagnostics {
+		fmt.Fprint(process.Stderr, shown.Render(d))
+	}
+	return process.ReportedError{}
+}
+
+// apply executes the statements one request each, as `nervix -f` does, unless the directory has seen
+// the file before.
+func (r *fileRun) apply(ctx context.Context, statements []parse.Parsed, again *rerun) error {
+	if err := r.awaitRecovery(ctx); err != nil {
+		return err
+	}
+	if again.due(r.node.Control().State()) {
+		return again.apply(ctx, r)
+	}
+	for i, s := range statements {
+		if _, starts := s.Stmt.(*ast.Start); starts && i == len(statements)-1 && !r.anyRunning() {
+			r.node.Engine().FixReaders()
+		}
+		if err := r.written(ctx, s.Stmt); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// written executes a statement of the file.
+func (r *fileRun) written(ctx context.Context, s ast.Statement) error {
+	if up, ok := s.(*ast.Upload); ok {
+		if d := r.upload(ctx, r.domain, !r.transaction.IsZero(), up); d != nil {
+			return r.refuse(fault.Diagnostics{*d})
+		}
+		return nil
+	}
+	if r.sql != nil && ast.TraitsOf(s).Class == ast.ClassRead {
+		return r.printAnswer(ctx, s)
+	}
+	at := s.Where()
+	defects := r.execute(ctx, r.source[at.Offset:at.End()]).Shift(at.Offset)
+	if len(defects) == 0 {
+		return nil
+	}
+	if defects[0].Code == fault.DomainExists {
+		defects[0].Hint = "to resume from --data, a program must define each object once, without BEGIN, ALTER or DROP"
+	}
+	return r.refuse(defects)
+}
+
+// execute sends one request. Only one that completed has no diagnostics.
+func (r *fileRun) execute(ctx context.Context, text string) fault.Diagnostics {
+	out := r.node.Control().Execute(ctx, control.Request{
+		User: r.node.Operator(), Domain: r.domain, Text: text, Transaction: r.transaction,
+	})
+	switch {
+	case out.Disposition == control.Completed:
+		r.domain, r.transaction = out.Domain, out.Transaction
+		for _, warning := range desired.WarningsIn(out.Text) {
+			fmt.Fprintln(process.Stderr, warning)
+		}
+		return nil
+	case len(out.Diagnostics) == 0:
+		return fault.Diagnostics{{Code: fault.ControlUncertain, Message: "it is not known whether the statement took effect"}}
+	}
+	return out.Diagnostics
+}
+
+// anyRunning reports whether a domain is started.
+func (r *fileRun) anyRunning() bool {
+	state := r.node.Control().State()
+	return slices.ContainsFunc(state.DomainNames(), func(name ident.Domain) bool {
+		return state.Domains[name].Status == registry.Running
+	})
+}
+
+// upload executes UPLOAD RESOURCE of the file. The directory is relative to the working directory, as
+// in nervix.
+func (r *fileRun) upload(ctx context.Context, domain ident.Domain, inside bool, s *ast.Upload) *fault.Diagnostic {
+	refuse := func(code fault.Code, text string) *fault.Diagnostic {
+		d := fault.At(fault.StageAdmit, code, s.Span, text, fault.Lookup(code).Hint)
+		return &d
+	}
+	switch {
+	case inside:
+		return refuse(fault.TransactionContent, "UPLOAD RESOURCE cannot be part of a transaction")
+	case domain == "":
+		return refuse(fault.DomainUnselected, "UPLOAD RESOURCE needs a domain")
+	case s.Checksum != nil:
+		if _, err := client.FolderChecksum(ctx, s.Directory.Value, s.Checksum.Value); err != nil {
+			return refuse(fault.ResourceFolder, err.Error())
+		}
+	}
+	reference, _ := ident.ParseReference(client.NewReference()) // well-formed
+	stored, err := r.node.UploadFolder(ctx, uploads.Request{
+		Reference: reference, User: r.node.Operator(), Domain: domain, Resource: s.Resource.Name,
+	}, s.Directory.Value)
+	if err != nil {
+		return refuse(fault.CodeOf(err), err.Error())
+	}
+	r.log.Info("uploaded", "domain", domain, "resource", s.Resource.Name, "version", stored.Version, "files",
+		stored.Files, "bytes", stored.Bytes)
+	return nil
+}
+
+// rejectClusterMember keeps `nervixd run` off a folder that has a link. A run opens none, so it would
+// wait for a quorum in vain, or work without lease and replicas.
+func rejectClusterMember(data string) error {
+	kept, err := datadir.ReadAddresses(data)
+	if err != nil || kept.Link == "" {
+		return err
+	}
+	return process.Usage(data + " belongs to a cluster node, which run cannot use: " +
+		"start it with `nervixd serve` and use `nervix apply`, or choose another --data")
+}
+
+// startProfile begins a CPU profile; an empty path does nothing.
+func startProfile(path string) (stop func(), err error) {
+	if path == "" {
+		return func() {}, nil
+	}
+	f, err := os.Create(path)
+	if err != nil {
+		return nil, err
+	}
+	if err := pprof.StartCPUProfile(f); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return func() {
+		pprof.StopCPUProfile()
+		_ = f.Close()
+	}, nil
+}
