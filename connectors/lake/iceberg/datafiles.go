@@ -65,7 +65,7 @@ func (s *sink) writeRecords(ctx context.Context, t *table.Table) (written []iceb
 			}
 		}
 	}
-	for file, err := range table.WriteRecords(ctx, t, schema, records, option) {
+	for file, err := range table.WriteRecords(convert.WithPreparedTake(ctx), t, schema, records, option) {
 		if err == nil {
 			file, err = relocate(file, t.Spec(), storableName(file.FilePath(), dataDirectory))
 		}
