@@ -22,12 +22,23 @@ import (
 // transactional ids after seven days.
 const renewInterval = time.Hour
 
+// A token that is missing or too old is read again, up to tokenRereads times. The pauses must leave
+// time to connect within the host's limit for opening a sink.
+const (
+	tokenRereads     = 8
+	tokenRereadPause = 500 * time.Millisecond
+)
+
 // transactionalSink adds MODE EXACTLY ONCE to a sink. The emitter's ID is the transactional id, and
 // also names a consumer group whose offset metadata holds the token.
 //
 // Kafka has no conditional write, so the comparison of tokens relies on fencing. connect first takes
 // over the transactional id, which ends any earlier transaction, and only then reads the token. From
 // then on, either that token changes only through this producer, or this producer cannot commit.
+//
+// That read can be stale. A group coordinator that loses and regains its partition while loading it
+// takes the end of the first load for the end of the second, and responds from incomplete state
+// without an error. awaitToken and commitEmpty guard against this.
 type transactionalSink struct {
 	request     sdk.SinkRequest
 	stopRenewal context.CancelFunc // nil until the renewal has started
@@ -90,7 +101,7 @@ func (s *transactionalSink) connect(ctx context.Context) error {
 	if _, _, err := s.producer.ProducerID(ctx); err != nil {
 		return s.explain(err)
 	}
-	s.token, err = s.fetchToken(ctx)
+	s.token, err = s.fetchToken(ctx, awaitPending)
 	if err != nil {
 		return s.explain(err)
 	}
@@ -99,10 +110,32 @@ func (s *transactionalSink) connect(ctx context.Context) error {
 }
 
 // Token implements sdk.Committer.
-func (s *transactionalSink) Token(context.Context, []byte) ([]byte, error) {
+func (s *transactionalSink) Token(ctx context.Context, expected []byte) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if err := s.awaitToken(ctx, expected); err != nil {
+		return nil, err
+	}
 	return s.token, nil
+}
+
+// awaitToken refreshes s.token while it is missing or older than a token that is known to be
+// committed. It is no error if that lasts, because the token may really be lost.
+func (s *transactionalSink) awaitToken(ctx context.Context, committed []byte) error {
+	for range tokenRereads {
+		if bytes.Compare(s.token, committed) >= 0 { // tokens sort by generation and counter
+			break
+		}
+		if err := osclock.Wait(ctx, tokenRereadPause); err != nil {
+			return s.explain(err)
+		}
+		token, err := s.fetchToken(ctx, awaitPending)
+		if err != nil {
+			return s.explain(err)
+		}
+		s.token = token
+	}
+	return nil
 }
 
 // begin starts a transaction unless one is open.
@@ -173,12 +206,7 @@ func (s *transactionalSink) commit(ctx context.Context, previous, next []byte) e
 		return s.explain(err)
 	}
 	if !s.hasStaged() {
-		// franz-go does not end a transaction without records. It does not learn the new epoch from a
-		// raw request either, so its producer is of no use afterwards.
-		if err := s.commitWithoutRecords(ctx); err != nil {
-			return s.explain(err)
-		}
-		return s.connect(ctx)
+		return s.commitEmpty(ctx, previous, next)
 	}
 	if err := s.producer.EndTransaction(ctx, kgo.TryCommit); err != nil {
 		return s.explain(err)
@@ -186,6 +214,28 @@ func (s *transactionalSink) commit(ctx context.Context, previous, next []byte) e
 	s.token, s.current = next, nil
 	s.awaitCompletion(ctx)
 	return nil
+}
+
+// commitEmpty commits a transaction in which only the token next is staged.
+func (s *transactionalSink) commitEmpty(ctx context.Context, previous, next []byte) error {
+	// An empty commit decides a commit in doubt, so a stale s.token would repeat rows. The coordinator
+	// has just confirmed a write, which it does only if its state has reached the end of its log.
+	stored, err := s.fetchToken(ctx, ignorePending)
+	if err != nil {
+		return s.explain(err)
+	}
+	if !bytes.Equal(stored, previous) {
+		return sdk.ErrTokenMismatch
+	}
+	// franz-go does not end a transaction without records. It does not learn the new epoch from a
+	// raw request either, so its producer is of no use afterwards.
+	if err := s.commitWithoutRecords(ctx); err != nil {
+		return s.explain(err)
+	}
+	if err := s.connect(ctx); err != nil {
+		return err
+	}
+	return s.awaitToken(ctx, next)
 }
 
 // renew commits the current token again, unless a transaction is about to replace it.

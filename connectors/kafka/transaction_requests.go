@@ -50,9 +50,17 @@ func (s *transactionalSink) requireTransactionVersion(ctx context.Context) error
 		"raise it with kafka-features.sh, or choose another MODE")
 }
 
-// fetchToken returns the committed token, or nil if the group has none. It waits for a transaction that
-// has ended but whose outcome has not reached the group's coordinator.
-func (s *transactionalSink) fetchToken(ctx context.Context) ([]byte, error) {
+// pendingPolicy says whether a read waits for transactions that have staged a token. One stays pending
+// after it has ended, until its outcome reaches the group's coordinator.
+type pendingPolicy int
+
+const (
+	awaitPending pendingPolicy = iota
+	ignorePending
+)
+
+// fetchToken returns the committed token, or nil if the group has none.
+func (s *transactionalSink) fetchToken(ctx context.Context, pending pendingPolicy) ([]byte, error) {
 	var metadata *string
 	err := retryWhileBusy(ctx, func() error {
 		group := kmsg.NewOffsetFetchRequestGroup()
@@ -60,7 +68,7 @@ func (s *transactionalSink) fetchToken(ctx context.Context) ([]byte, error) {
 		group.Topics = []kmsg.OffsetFetchRequestGroupTopic{{Topic: s.topic, TopicID: s.topicID, Partitions: []int32{0}}}
 		request := kmsg.NewPtrOffsetFetchRequest()
 		request.Groups = append(request.Groups, group)
-		request.RequireStable = true
+		request.RequireStable = pending == awaitPending
 		response, err := request.RequestWith(ctx, s.producer)
 		if err != nil {
 			return err

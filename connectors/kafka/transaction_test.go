@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package kafka
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"net"
+	"sync"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/nervix-go/nervix/plugins/sdk"
+	"github.com/nervix-go/nervix/test/kit/require"
+)
+
+// loadingBroker plays a broker whose group coordinator responds before it has loaded all offsets.
+type loadingBroker struct {
+	port int32
+
+	mu                 sync.Mutex
+	stale              [][]byte // the results of the next reads
+	committed, pending []byte
+}
+
+func (b *loadingBroker) respond(request kmsg.Request) kmsg.Response {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	response := request.ResponseKind()
+	switch r := response.(type) {
+	case *kmsg.ApiVersionsResponse:
+		for key, version := range map[kmsg.Key]int16{
+			kmsg.ApiVersions: 3, kmsg.Metadata: 1, kmsg.FindCoordinator: 1, kmsg.InitProducerID: 1,
+			kmsg.OffsetFetch: 7, kmsg.TxnOffsetCommit: 5, kmsg.EndTxn: 5,
+		} {
+			r.ApiKeys = append(r.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16(), MaxVersion: version})
+		}
+		r.FinalizedFeatures = []kmsg.ApiVersionsResponseFinalizedFeature{{Name: "transaction.version", MaxVersionLevel: 2}}
+	case *kmsg.MetadataResponse:
+		r.Brokers = []kmsg.MetadataResponseBroker{{Host: "127.0.0.1", Port: b.port}}
+		r.Topics = []kmsg.MetadataResponseTopic{{Topic: new("out"), Partitions: []kmsg.MetadataResponseTopicPartition{{}}}}
+	case *kmsg.FindCoordinatorResponse:
+		r.Host, r.Port = "127.0.0.1", b.port
+	case *kmsg.InitProducerIDResponse:
+		r.ProducerID, b.pending = 1, nil
+	case *kmsg.OffsetFetchResponse:
+		token := b.committed
+		if len(b.stale) > 0 {
+			token, b.stale = b.stale[0], b.stale[1:]
+		}
+		partitions := []kmsg.OffsetFetchResponseTopicPartition{{Metadata: new(hex.EncodeToString(token))}}
+		if b.pending != nil && request.(*kmsg.OffsetFetchRequest).RequireStable {
+			partitions[0].ErrorCode = kerr.UnstableOffsetCommit.Code
+		}
+		r.Topics = []kmsg.OffsetFetchResponseTopic{{Topic: "out", Partitions: partitions}}
+	case *kmsg.TxnOffsetCommitResponse:
+		b.stale = nil // a write succeeds only after the load
+		b.pending, _ = hex.DecodeString(*request.(*kmsg.TxnOffsetCommitRequest).Topics[0].Partitions[0].Metadata)
+		r.Topics = []kmsg.TxnOffsetCommitResponseTopic{{Partitions: []kmsg.TxnOffsetCommitResponseTopicPartition{{}}}}
+	case *kmsg.EndTxnResponse:
+		if request.(*kmsg.EndTxnRequest).Commit {
+			b.committed = b.pending
+		}
+		b.pending = nil
+	}
+	return response
+}
+
+func (b *loadingBroker) serve(conn net.Conn) {
+	defer conn.Close()
+	for {
+		request, correlation := readRequest(conn)
+		if request == nil {
+			return
+		}
+		frame := append(make([]byte, 4), correlation...)
+		if request.IsFlexible() && request.Key() != kmsg.ApiVersions.Int16() {
+			frame = append(frame, 0) // no tagged fields
+		}
+		frame = b.respond(request).AppendTo(frame)
+		binary.BigEndian.PutUint32(frame, uint32(len(frame)-4))
+		_, _ = conn.Write(frame) // the next read fails too
+	}
+}
+
+// openWhileLoading opens a sink on a broker that has a committed token, but first reports the stale ones.
+func openWhileLoading(t *testing.T, committed []byte, stale ...[]byte) *transactionalSink {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	broker := &loadingBroker{port: int32(listener.Addr().(*net.TCPAddr).Port), committed: committed, stale: stale}
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			serving.Go(func() { broker.serve(conn) })
+		}
+	})
+	s := new(transactionalSink)
+	t.Cleanup(func() {
+		s.Close()
+		listener.Close()
+		serving.Wait()
+	})
+	require.NoError(t, s.Open(t.Context(), sdk.SinkRequest{
+		ID: "emitter", ExactlyOnce: true, Options: map[string]string{"topic": "out"},
+		Client: map[string]string{"bootstrap.servers": listener.Addr().String(), "message.max.bytes": "1000000"},
+	}))
+	return s
+}
+
+func testToken(counter byte) []byte {
+	token := make([]byte, sdk.TokenSize)
+	token[15] = counter
+	return token
+}
+
+func requireToken(t *testing.T, s *transactionalSink, expected, want []byte) {
+	t.Helper()
+	got, err := s.Token(t.Context(), expected)
+	if err != nil || !bytes.Equal(got, want) {
+		t.Fatalf("Token returned %x, %v; want %x", got, err, want)
+	}
+}
+
+func TestTokenWaitsForALoadingCoordinator(t *testing.T) {
+	t.Parallel()
+	s := openWhileLoading(t, testToken(2), nil, testToken(1))
+	requireToken(t, s, testToken(2), testToken(2))
+	require.NoError(t, s.CommitToken(t.Context(), testToken(2), testToken(3)))
+	requireToken(t, s, nil, testToken(3))
+}
+
+func TestTokenIsLostOnlyAfterAllReads(t *testing.T) {
+	t.Parallel()
+	s := openWhileLoading(t, nil)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := s.Token(ctx, testToken(1)); err == nil {
+		t.Error("an interrupted call reported a lost token")
+	}
+	requireToken(t, s, testToken(1), nil)
+}
+
+// The commit of token 2 is in doubt, and the stale read suggests that it has failed. If the fence
+// succeeded, the emitter would write the rows of that commit again.
+func TestFenceFailsAfterAStaleRead(t *testing.T) {
+	t.Parallel()
+	s := openWhileLoading(t, testToken(2), testToken(1))
+	requireToken(t, s, testToken(1), testToken(1))
+	err := s.CommitToken(t.Context(), testToken(1), testToken(3))
+	if !errors.Is(err, sdk.ErrTokenMismatch) {
+		t.Fatalf("the fence returned %v", err)
+	}
+	require.NoError(t, s.connect(t.Context()))
+	requireToken(t, s, testToken(1), testToken(2))
+}
