@@ -86,7 +86,8 @@ RACE_TESTS = $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath
 test-race test-sequential: TEST_JOBS = $(shell nproc)
 test-programs: TEST_JOBS = $(shell expr $$(nproc) + 1)
 test-race:
-	GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) -toolexec nice -race -tags poison -timeout 30m $(RACE_TESTS)
+	GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) -toolexec nice -race -tags poison -timeout 30m \
+	  -exec '"$(CURDIR)/tools/race-exec.sh"' -parallel $(TEST_JOBS) $(RACE_TESTS)
 test-sequential:
 	$(TEST) -toolexec nice -tags poison -timeout 30m $(SEQUENTIAL)
 	$(GO) test -C $(LAKE) -vet=off -count=1 ./convert ./iceberg ./parquet
