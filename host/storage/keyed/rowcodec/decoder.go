@@ -41,6 +41,7 @@ type column struct {
 	items   *column
 	members []column
 	marked  bool // as in source
+	scratch []byte
 }
 
 // NewDecoder returns a decoder for rows of the given column types.
@@ -104,11 +105,15 @@ func (d *Decoder) Append(src []byte) (rest []byte, err error) {
 		case c.width == 8 && c.class <= float && len(rest) >= 8:
 			c.values, rest = binary.LittleEndian.AppendUint64(c.values, binary.LittleEndian.Uint64(rest)), rest[8:]
 			c.length++
+		case c.class == text && len(rest) > 0 && int(rest[0]) < min(len(rest), 0x80) && len(c.values) < keepBytes:
+			end := 1 + int(rest[0])
+			c.values = append(c.values, rest[1:end]...)
+			c.offsets = append(c.offsets, int32(len(c.values)))
+			c.length++
+			rest = rest[end:]
 		default:
 			if rest, err = c.decode(rest, 1); err != nil {
-				for j := range i + 1 {
-					d.columns[j].truncate(d.rows)
-				}
+				d.discardPartialRows()
 				return nil, err
 			}
 		}
@@ -116,6 +121,55 @@ func (d *Decoder) Append(src []byte) (rest []byte, err error) {
 	d.rows++
 	d.bytes += len(src) - len(rest)
 	return rest, nil
+}
+
+// CopyRows appends rows of an encoder whose columns have the decoder's types. It is faster than
+// encoding and decoding each. After an error the decoder is as it was before the call.
+func (d *Decoder) CopyRows(e *Encoder, rows []uint32) error {
+	size := 0
+	for i := range d.columns {
+		n, err := d.columns[i].copyRows(&e.columns[i], rows)
+		if err != nil {
+			d.discardPartialRows()
+			return err
+		}
+		size += n
+	}
+	d.rows += len(rows)
+	d.bytes += size
+	return nil
+}
+
+// copyRows returns the encoded size of the copied values.
+func (c *column) copyRows(s *source, rows []uint32) (size int, err error) {
+	if c.width == 8 && c.class <= float && s.validity == nil {
+		words, values := arrow.GetData[uint64](s.values)[s.offset:], c.values
+		for _, row := range rows {
+			values = binary.LittleEndian.AppendUint64(values, words[row])
+		}
+		c.values = values
+		c.length += len(rows)
+		return 8 * len(rows), nil
+	}
+	for _, row := range rows {
+		if s.null(int(row)) {
+			c.appendNull()
+			continue
+		}
+		c.scratch = s.appendValues(c.scratch[:0], int(row), int(row)+1)
+		if _, err := c.decode(c.scratch, 1); err != nil {
+			return 0, err
+		}
+		size += len(c.scratch)
+	}
+	return size, nil
+}
+
+// discardPartialRows undoes a call that has failed after it appended to some columns.
+func (d *Decoder) discardPartialRows() {
+	for i := range d.columns {
+		d.columns[i].truncate(d.rows)
+	}
 }
 
 // AppendNull appends a row that is null in every column.
@@ -198,6 +252,11 @@ func (c *column) decodeParts(src []byte, n int) (rest []byte, err error) {
 	if !c.marked {
 		return c.decode(src, n)
 	}
+	return c.decodeMarked(src, n)
+}
+
+// decodeMarked appends n values, each of which starts with presentMark or is nullMark.
+func (c *column) decodeMarked(src []byte, n int) (rest []byte, err error) {
 	for ; n > 0 && err == nil; n-- {
 		switch {
 		case len(src) > 0 && src[0] == presentMark:
@@ -260,6 +319,7 @@ func (d *Decoder) Reset() {
 func (c *column) shrink() {
 	if cap(c.values) > keepBytes {
 		c.values = nil
+		c.scratch = nil
 	}
 	if cap(c.offsets) > keepBytes/4 {
 		c.offsets = []int32{0}

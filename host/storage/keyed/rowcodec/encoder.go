@@ -219,7 +219,7 @@ func (s *source) appendParts(dst []byte, from, to int) []byte {
 }
 
 // AppendKey appends the order-preserving key of a row. Two keys are equal exactly if the values are,
-// with null equal to null. A key cannot be decoded.
+// with null equal to null.
 func (e *Encoder) AppendKey(dst []byte, row int) []byte {
 	for i := range e.columns {
 		if s := &e.columns[i]; s.null(row) {

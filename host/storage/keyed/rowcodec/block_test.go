@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rowcodec
+
+import (
+	"bytes"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/nervix-go/nervix/host/kernel/types"
+)
+
+func withoutNull(column arrow.Array) arrow.Array {
+	return array.NewSlice(column, 1, int64(column.Len()))
+}
+
+// sampleColumns returns columns of every type, with and without a null.
+func sampleColumns(t testing.TB) []arrow.Array {
+	columns := []arrow.Array{
+		parse(t, types.Of(types.String), `"ab", "ab", "a", "bab", "", "", "x", "y"`),
+		parse(t, types.Of(types.String), `"more than sixteen bytes", "more than sixteen bytes"`),
+		parse(t, types.DecimalOf(20, 2), `"-1.50", "2.25"`),
+	}
+	for _, c := range ascending {
+		columns = append(columns, parse(t, c.typ, c.values))
+	}
+	for _, c := range columns {
+		columns = append(columns, withoutNull(c))
+	}
+	return columns
+}
+
+func TestBlocksAndCopiesEqualRows(t *testing.T) {
+	for _, column := range sampleColumns(t) {
+		var e Encoder
+		e.Reset([]arrow.Array{column, column})
+		kinds := []arrow.DataType{column.DataType(), column.DataType()}
+		byRow, byBlock, byCopy := NewDecoder(kinds), NewDecoder(kinds), NewDecoder(kinds)
+		for from := range column.Len() {
+			var rows []uint32
+			for to := from + 1; to <= column.Len(); to++ {
+				rows = append(rows, uint32(to-1))
+				block := e.AppendBlock(nil, from, to)
+				for n := range block {
+					if _, err := byBlock.AppendBlock(block[:n], len(rows)); !errors.Is(err, ErrMalformed) {
+						t.Fatalf("%v: %d bytes of %x: %v", column, n, block, err)
+					}
+				}
+				rest, err := byBlock.AppendBlock(append(block, 7), len(rows))
+				err = errors.Join(err, byCopy.CopyRows(&e, rows))
+				if err != nil || string(rest) != "\x07" {
+					t.Fatalf("%v: rest %x, %v", column, rest, err)
+				}
+				for _, row := range rows {
+					_, _ = byRow.Append(e.AppendRow(nil, int(row)))
+				}
+			}
+		}
+		if got, want := byCopy.Bytes(), byRow.Bytes()-byRow.Len(); got != want {
+			t.Errorf("%v: the copies count as %d bytes, want %d", column, got, want)
+		}
+		want := fmt.Sprint(byRow.Len(), byRow.Finish(memory.DefaultAllocator))
+		for _, d := range []*Decoder{byBlock, byCopy} {
+			if got := fmt.Sprint(d.Len(), d.Finish(memory.DefaultAllocator)); got != want {
+				t.Errorf("got %s, want %s", got, want)
+			}
+		}
+	}
+}
+
+func TestStoredFormatOfBlocks(t *testing.T) {
+	var e Encoder
+	e.Reset([]arrow.Array{
+		parse(t, types.Of(types.I16), `-2`),
+		withoutNull(parse(t, types.Of(types.Bool), `true, false`)),
+		withoutNull(parse(t, types.Of(types.String), `"a", "a"`)),
+		withoutNull(parse(t, types.Of(types.I64), `256, -1`)),
+		withoutNull(parse(t, types.Of(types.String), `"a", "bc"`)),
+	})
+	const want = "000201feff" + "010100" + "020161" + "03010201010000" + "040001000103616263"
+	if got := hex.EncodeToString(e.AppendBlock(nil, 0, 2)); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func keyDecoderOf(kinds ...arrow.DataType) *KeyDecoder {
+	var fields []arrow.Field
+	for _, kind := range kinds {
+		fields = append(fields, arrow.Field{Type: kind})
+	}
+	return NewKeyDecoder(arrow.NewSchema(fields, nil))
+}
+
+func TestRowsAreRestoredFromKeys(t *testing.T) {
+	supported := map[arrow.Type]bool{
+		arrow.INT64: true, arrow.UINT64: true, arrow.TIMESTAMP: true, arrow.STRING: true, arrow.BINARY: true,
+	}
+	for _, column := range sampleColumns(t) {
+		kind := column.DataType()
+		d := keyDecoderOf(kind, kind)
+		if (d != nil) != supported[kind.ID()] {
+			t.Fatalf("%s has the decoder %v", kind, d)
+		}
+		var e Encoder
+		e.Reset([]arrow.Array{column, column})
+		for row := 0; d != nil && row < column.Len(); row++ {
+			key, want := e.AppendShortKey(nil, row), e.AppendRow([]byte{7}, row)
+			if got, err := d.AppendRow([]byte{7}, key); err != nil || !bytes.Equal(got, want) {
+				t.Errorf("%s: key %x has the row %x, %v; want %x", kind, key, got, err, want)
+			}
+			for _, damaged := range [][]byte{key[:len(key)-1], append(key, 0)} {
+				if _, err := d.AppendRow(nil, damaged); !errors.Is(err, ErrMalformed) {
+					t.Errorf("%s: key %x: %v", kind, damaged, err)
+				}
+			}
+		}
+	}
+}
+
+func FuzzBlocksAndKeys(f *testing.F) {
+	columns := sampleColumns(f)
+	for i, column := range columns {
+		var e Encoder
+		e.Reset([]arrow.Array{column})
+		f.Add(uint8(i), uint8(2), e.AppendBlock(nil, 0, 2))
+		f.Add(uint8(i), uint8(0), e.AppendShortKey(nil, 1))
+	}
+	f.Fuzz(func(t *testing.T, column, rows uint8, src []byte) {
+		kind := columns[int(column)%len(columns)].DataType()
+		d := NewDecoder([]arrow.DataType{kind})
+		_, _ = d.AppendBlock(src, int(rows))
+		if keys := keyDecoderOf(kind); keys != nil {
+			row, keyErr := keys.AppendRow(nil, src)
+			if _, err := d.Append(row); keyErr == nil && err != nil {
+				t.Fatalf("the key has the invalid row %x", row)
+			}
+		}
+		var e Encoder
+		n := d.Len()
+		e.Reset(d.Finish(memory.DefaultAllocator))
+		for row := range n {
+			if rest, err := d.Append(e.AppendRow(nil, row)); err != nil || len(rest) > 0 {
+				t.Fatalf("a decoded row does not encode: %v", err)
+			}
+		}
+	})
+}
