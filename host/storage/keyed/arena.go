@@ -43,11 +43,22 @@ type chunk struct {
 type tail int
 
 const (
-	tailChanged tail = iota // records of the next delta
-	tailMoved               // committed records that were moved out of sparse chunks
-	tailMerged              // records that the Log can return, and that can be spilled at any time
+	tailChanged   tail = iota // records of the next delta
+	tailTransient             // those that will probably be deleted soon; see tailFor
+	tailMoved                 // committed records that were moved out of sparse chunks
+	tailMerged                // records that the Log can return, and that can be spilled at any time
 	tails
 )
+
+// tailFor returns the tail for a changed entry. The large entries of shared branches are results and
+// marks, which are soon deleted. Among other records they would leave holes that only copying can free.
+func tailFor(key []byte, valueLen int) tail {
+	const minTransientBytes = 256
+	if valueLen >= minTransientBytes && idOf(key) == 0 {
+		return tailTransient
+	}
+	return tailChanged
+}
 
 // arena holds the records. A chunk's buffer is reused only during a commit, so slices into records stay
 // readable until then, whatever happens to their entries.
@@ -113,7 +124,7 @@ func (a *arena) add(to tail, flags byte, key []byte, valueLen int) (ref, []byte)
 func (a *arena) newChunk(to tail, size int) uint32 {
 	a.births++
 	c := chunk{born: a.births, open: size <= largeBytes}
-	if to != tailChanged {
+	if to >= tailMoved {
 		c.sealed = math.MaxInt
 	}
 	switch last := len(a.spare) - 1; {

@@ -5,7 +5,8 @@ package keyed
 import "github.com/nervix-go/nervix/internal/simd"
 
 // KeyList holds keys of one table that are looked up in order, which is faster than separate calls. From
-// the first lookup until Reset, it must get no further keys. The zero value is ready for Reset.
+// the first lookup until Reset, it must get no further keys, and the Tables must not commit. The zero value
+// is ready for Reset.
 type KeyList struct {
 	table  Table
 	data   []byte
@@ -15,11 +16,14 @@ type KeyList struct {
 	// value evictions. It is empty if no filters were in use.
 	maybeStored []bool
 	evictions   uint64
+	// guesses has, for GetAt and UpdateAt, the first record with the hash of each key at that time, or 0.
+	guesses []ref
 }
 
 // Reset empties the list, and selects the table of its keys.
 func (l *KeyList) Reset(t Table) {
 	l.table, l.data, l.ends, l.hashes = t, l.data[:0], l.ends[:0], l.hashes[:0]
+	l.guesses = l.guesses[:0]
 }
 
 // Len returns the number of keys.
@@ -50,6 +54,16 @@ func (l *KeyList) At(i int) (Branch, []byte) {
 	return branchOf(key), key[prefixLen(key):]
 }
 
+// GetAt is Get for key i of a list. Further lookups do not invalidate its result.
+func (s *Tables) GetAt(l *KeyList, i int) (value []byte, ok bool) {
+	if rec, value := s.guessed(l, i); rec != nil {
+		return value, true
+	}
+	var p place
+	s.lookUpAt(&p, l, i)
+	return p.value, p.found
+}
+
 // InsertAt stores value under key i of a list, unless there is an entry already. In that case it returns
 // the entry's value, which the caller must not modify.
 func (s *Tables) InsertAt(l *KeyList, i int, value []byte) (old []byte, created bool) {
@@ -64,6 +78,9 @@ func (s *Tables) InsertAt(l *KeyList, i int, value []byte) (old []byte, created 
 
 // UpdateAt returns the value of key i of a list for modification, or false if there is none.
 func (s *Tables) UpdateAt(l *KeyList, i int) (value []byte, ok bool) {
+	if rec, value := s.guessed(l, i); rec != nil && s.editRecord(l.guesses[i], len(rec), l.table) {
+		return value, true
+	}
 	var p place
 	s.lookUpAt(&p, l, i)
 	if !p.found || s.editInPlace(&p, l.table) {
@@ -74,9 +91,50 @@ func (s *Tables) UpdateAt(l *KeyList, i int) (value []byte, ok bool) {
 	return value, true
 }
 
+// guessed returns the current record of key i and its value, or nil if the index must be searched.
+// A record that was replaced or deleted since the guess has a flag, and only an eviction frees its chunk
+// before the next commit.
+func (s *Tables) guessed(l *KeyList, i int) (record, value []byte) {
+	if len(l.hashes) == 0 {
+		s.prepareLookups(l)
+		s.guessRecords(l)
+	}
+	if i >= len(l.guesses) || l.guesses[i] == 0 || l.evictions != s.evictions {
+		return nil, nil
+	}
+	record = s.arena.record(l.guesses[i])
+	key, value, size := splitRecord(record)
+	if record[0]&(flagDead|flagDeleted) != 0 || string(key) != string(l.key(i)) {
+		return nil, nil
+	}
+	return record[:size], value
+}
+
+// guessRecords sets the guesses of a list whose keys mostly exist, and loads them into the CPU cache.
+func (s *Tables) guessRecords(l *KeyList) {
+	x, guesses := &s.index, l.guesses
+	for _, hash := range l.hashes {
+		i := x.home(hash)
+		for (x.slots[i]^hash)>>refBits != 0 && x.slots[i] != 0 {
+			i = x.next(i)
+		}
+		guesses = append(guesses, ref(x.slots[i]&refMask))
+	}
+	var sum byte
+	for _, r := range guesses {
+		if r != 0 {
+			rec := s.arena.record(r)
+			sum += rec[0] + rec[min(len(rec), cacheLine)-1]
+		}
+	}
+	l.guesses = guesses
+	s.sink = uint64(sum)
+}
+
 func (s *Tables) lookUpAt(p *place, l *KeyList, i int) {
 	if len(l.hashes) == 0 {
 		s.prepareLookups(l)
+		s.prefetchRecords(l)
 	}
 	s.locateHashed(p, l.key(i), l.hashes[i])
 	if p.ref != 0 || i < len(l.maybeStored) && !l.maybeStored[i] && l.evictions == s.evictions {
@@ -87,8 +145,8 @@ func (s *Tables) lookUpAt(p *place, l *KeyList, i int) {
 	}
 }
 
-// prepareLookups hashes the keys of a list, tests them against the filters, and loads their slots and
-// records into the CPU cache. Each step has its own loop, because misses of the TLB overlap only if few
+// prepareLookups hashes the keys of a list, tests them against the filters, and loads their slots
+// into the CPU cache. Each step has its own loop, because misses of the TLB overlap only if few
 // instructions lie between them. That holds for prefetch instructions too.
 func (s *Tables) prepareLookups(l *KeyList) {
 	start := 0
@@ -104,8 +162,11 @@ func (s *Tables) prepareLookups(l *KeyList) {
 		}
 	}
 	s.sink = s.index.warm(l.hashes)
-	// Only the first two slots of a search are examined. More would cost absent keys more than it
-	// saves the others.
+}
+
+// prefetchRecords is for a list whose keys are mostly absent. It examines only the first two slots of
+// a search, because more would cost those keys more than it saves the others.
+func (s *Tables) prefetchRecords(l *KeyList) {
 	x := &s.index
 	for _, hash := range l.hashes {
 		home := x.home(hash)

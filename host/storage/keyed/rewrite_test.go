@@ -83,3 +83,32 @@ func TestEvictionKeepsAnUncommittedUpdate(t *testing.T) {
 	value, _ := s.Get(Shared(0), hashed, nil)
 	require.Equal(t, string(value), "new")
 }
+
+// The first lookup of a list guesses the records of all its keys, and later ones must notice what has changed.
+func TestListLookupsSeeLaterChanges(t *testing.T) {
+	b, key := Shared(0), []byte("k")
+	for want, change := range map[string]func(*Tables){
+		"longer": func(s *Tables) { s.Put(b, hashed, key, []byte("longer")) },
+		"":       func(s *Tables) { s.Delete(b, hashed, key) },
+		"old":    func(s *Tables) { s.evict(1, false) },
+	} {
+		m := NewMemory()
+		m.Limit = 1
+		s := load(t, m.Open(1)[0])
+		s.Put(b, hashed, key, []byte("old"))
+		commit(t, s)
+		m.Compact()
+		var list KeyList
+		for i := range 2 { // the second list guesses the changed record, which may be a tombstone
+			list.Reset(hashed)
+			list.End(append(list.Begin(b), key...))
+			if i == 0 {
+				s.GetAt(&list, 0)
+				change(s)
+			}
+			value, ok := s.GetAt(&list, 0)
+			require.Equal(t, string(value), want)
+			require.Equal(t, ok, want != "")
+		}
+	}
+}

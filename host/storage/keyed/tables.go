@@ -197,13 +197,17 @@ func (s *Tables) freshFlag(p *place) byte {
 // editInPlace reports whether the existing value at p may be modified, and if so includes it in the next
 // delta. Spilling and expiry go by the age of chunks, so there a changed record must move to a new one.
 func (s *Tables) editInPlace(p *place, t Table) bool {
-	if s.arena.isDirty(p.ref) {
+	return s.editRecord(p.ref, recordSize(len(p.key), len(p.value)), t)
+}
+
+func (s *Tables) editRecord(r ref, size int, t Table) bool {
+	if s.arena.isDirty(r) {
 		return true
 	}
 	if s.spill.active || s.traits[t].expiring {
 		return false
 	}
-	s.arena.rewrite(p.ref, recordSize(len(p.key), len(p.value)))
+	s.arena.rewrite(r, size)
 	return true
 }
 
@@ -217,7 +221,7 @@ func (s *Tables) write(p *place, t Table, size int) []byte {
 	if !tr.defined || size < tr.minValue {
 		panic(fmt.Sprintf("keyed: a value of %d bytes does not fit the layout of table %d", size, t))
 	}
-	r, value := s.arena.add(tailChanged, s.freshFlag(p), p.key, size)
+	r, value := s.arena.add(tailFor(p.key, size), s.freshFlag(p), p.key, size)
 	if p.ref != 0 {
 		s.arena.kill(p.ref)
 	}
