@@ -36,6 +36,7 @@ type ChangeOutput struct {
 	groups         []batch.Group
 	branch         keyed.Branch // of the last group
 	keyBytes       int          // of groups
+	inputRows      []uint32     // scratch
 }
 
 // NewChangeOutput returns an empty ChangeOutput.
@@ -71,15 +72,67 @@ func (o *ChangeOutput) Add(s *Step, b keyed.Branch, eventTime, weight int64, par
 		}
 		size += d.Bytes()
 	}
-	if len(o.times) == 0 || b != o.branch {
-		o.branch = b
-		if key := s.State.Key(b); key != nil {
-			o.groups = append(o.groups, batch.Group{Key: key, Hash: uint32(key.Hash)})
-			o.keyBytes += len(key.Text)
-		}
-	}
+	o.selectBranch(s, b)
 	o.times = append(o.times, eventTime)
 	o.weights = append(o.weights, weight)
+	o.endRows(s, size)
+}
+
+// InputRow is a result of which one part is a row of the input, and the other a row of rowcodec.
+type InputRow struct {
+	Row               uint32
+	EventTime, Weight int64
+	Other             []byte
+}
+
+// AddInput is Add for many rows of one branch. It copies part 0 or 1 from the columns of an encoder.
+// Any third part must have no columns. The caller must bound the size of the rows.
+func (o *ChangeOutput) AddInput(s *Step, b keyed.Branch, part int, input *rowcodec.Encoder, rows []InputRow) {
+	copied, other := o.decoders[part], o.decoders[1-part]
+	chunk := outputRows
+	if s.routeGrowth > 0 { // the result may have to end after any row
+		chunk = 1
+	}
+	for rows := range slices.Chunk(rows, chunk) {
+		o.selectBranch(s, b)
+		o.inputRows = o.inputRows[:0]
+		for i := range rows {
+			r := &rows[i]
+			if len(r.Other) == 0 {
+				other.AppendNull()
+			} else if _, err := other.Append(r.Other); err != nil {
+				s.Err = err
+				return
+			}
+			o.inputRows = append(o.inputRows, r.Row)
+			o.times = append(o.times, r.EventTime)
+			o.weights = append(o.weights, r.Weight)
+		}
+		if err := copied.CopyRows(input, o.inputRows); err != nil {
+			s.Err = err
+			return
+		}
+		o.endRows(s, copied.Bytes()+other.Bytes())
+	}
+}
+
+// selectBranch starts a group unless the last row has the same branch.
+func (o *ChangeOutput) selectBranch(s *Step, b keyed.Branch) {
+	if len(o.times) == 0 || b != o.branch {
+		o.startGroup(s, b)
+	}
+}
+
+func (o *ChangeOutput) startGroup(s *Step, b keyed.Branch) {
+	o.branch = b
+	if key := s.State.Key(b); key != nil {
+		o.groups = append(o.groups, batch.Group{Key: key, Hash: uint32(key.Hash)})
+		o.keyBytes += len(key.Text)
+	}
+}
+
+// endRows extends the last group, and flushes a full result. size is the encoded bytes of its rows.
+func (o *ChangeOutput) endRows(s *Step, size int) {
 	rows := len(o.times)
 	if len(o.groups) > 0 {
 		o.groups[len(o.groups)-1].End = uint32(rows)
@@ -94,7 +147,8 @@ func (o *ChangeOutput) Flush(s *Step) {
 	if len(o.times) == 0 || s.Err != nil {
 		return
 	}
-	r := Result{Rows: len(o.times), Low: slices.Clone(o.times), High: slices.Clone(o.times)}
+	times := slices.Clone(o.times)
+	r := Result{Rows: len(times), Low: times, High: times}
 	if len(o.groups) > 0 {
 		r.Groups = slices.Clone(o.groups)
 	}

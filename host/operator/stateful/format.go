@@ -122,12 +122,17 @@ func relayID(r *model.Relay) uint64 {
 
 // parcelEncoder writes outbox entries:
 //
-//	entry = relayID:u64 relayName:bytes rows:u64 run+
+//	entry = relayID:u64 relayName:bytes rows:u64 (run | block)+
 //	run   = offset:uvarint rows:uvarint keyText:bytes keyFields:bytes (low:u64 high-low:uvarint row)+
+//	block = offset:uvarint 0 rows:uvarint keyText:bytes keyFields:bytes lows highs columns
 //
 // A run is consecutive rows of one branch; offset is the number of its first row, counted from the
-// parcel's. bytes is a uvarint length and the data, and row is a row of package rowcodec.
+// parcel's. bytes is a uvarint length and the data, and row is a row of package rowcodec. A block is
+// a run in the form of rowcodec.AppendPacked and Encoder.AppendBlock.
 type parcelEncoder struct {
+	// blocks allows that form. Release 0.3 cannot read it, so only the operators of views use it.
+	blocks bool
+
 	rows rowcodec.Encoder
 	buf  []byte
 	// head has the first run of each key group and next the following one, both plus one.
@@ -162,17 +167,8 @@ func (e *parcelEncoder) encode(to *model.Relay, p batch.Piece, put func(group ui
 			if at > 1 {
 				from = runs[at-2].End
 			}
-			b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(from)), uint64(run.End-from))
+			b = e.appendRun(b, &p, run.Key, int(from), int(run.End))
 			rows += uint64(run.End - from)
-			if run.Key == nil {
-				b = append(b, 0, 0)
-			} else {
-				b = appendText(appendText(b, run.Key.Text), run.Key.Packed())
-			}
-			for row := from; row < run.End; row++ {
-				b = binary.LittleEndian.AppendUint64(b, uint64(p.Low[row]))
-				b = e.rows.AppendRow(binary.AppendUvarint(b, uint64(p.High[row]-p.Low[row])), int(row))
-			}
 		}
 		binary.LittleEndian.PutUint64(b[header-8:], rows)
 		put(uint8(group), b)
@@ -181,6 +177,31 @@ func (e *parcelEncoder) encode(to *model.Relay, p batch.Piece, put func(group ui
 	if cap(b) > 1<<20 {
 		e.buf = nil
 	}
+}
+
+func (e *parcelEncoder) appendRun(b []byte, p *batch.Piece, key *batch.Key, from, to int) []byte {
+	asBlock := e.blocks && to-from > 1 && to-from <= rowcodec.MaxBlockRows
+	b = binary.AppendUvarint(b, uint64(from))
+	if asBlock {
+		b = append(b, 0)
+	}
+	b = binary.AppendUvarint(b, uint64(to-from))
+	if key == nil {
+		b = append(b, 0, 0)
+	} else {
+		b = appendText(appendText(b, key.Text), key.Packed())
+	}
+	if asBlock {
+		b = rowcodec.AppendPacked(b, p.Low[from:to])
+		b = rowcodec.AppendPacked(b, p.High[from:to])
+		return e.rows.AppendBlock(b, from, to)
+	}
+	for row := from; row < to; row++ {
+		b = binary.LittleEndian.AppendUint64(b, uint64(p.Low[row]))
+		b = binary.AppendUvarint(b, uint64(p.High[row]-p.Low[row]))
+		b = e.rows.AppendRow(b, row)
+	}
+	return b
 }
 
 func appendText(b []byte, s string) []byte {
@@ -197,18 +218,18 @@ type parcelDecoder struct {
 // decode appends the runs of an entry whose header has been read. form is nil for unbranched rows.
 func (d *parcelDecoder) decode(r *reader, form *batch.KeyForm) error {
 	for more := true; more; more = len(r.rest) > 0 {
-		offset, count, text, fields := r.uvarint(), r.uvarint(), r.bytes(), r.bytes()
-		if r.failed || count == 0 {
+		offset, count := r.uvarint(), r.uvarint()
+		decode := d.decodeRows
+		if count == 0 {
+			count = r.uvarint()
+			decode = d.decodeBlock
+		}
+		text, fields := r.bytes(), r.bytes()
+		if r.failed || int(count) <= 0 || decode(r, int(count)) != nil {
 			return errMalformed
 		}
 		for i := range count {
-			low, span := int64(r.fixed()), int64(r.uvarint())
-			rest, err := d.rows.Append(r.rest)
-			if r.failed || err != nil {
-				return errMalformed
-			}
-			r.rest, d.numbers = rest, append(d.numbers, d.first+offset+i)
-			d.piece.Low, d.piece.High = append(d.piece.Low, low), append(d.piece.High, low+span)
+			d.numbers = append(d.numbers, d.first+offset+i)
 		}
 		if form != nil {
 			key := form.Unpack(string(text), fields)
@@ -219,6 +240,30 @@ func (d *parcelDecoder) decode(r *reader, form *batch.KeyForm) error {
 		}
 	}
 	return nil
+}
+
+func (d *parcelDecoder) decodeRows(r *reader, count int) (err error) {
+	for range count {
+		low, span := int64(r.fixed()), int64(r.uvarint())
+		r.rest, err = d.rows.Append(r.rest)
+		if r.failed || err != nil {
+			return errMalformed
+		}
+		d.piece.Low = append(d.piece.Low, low)
+		d.piece.High = append(d.piece.High, low+span)
+	}
+	return nil
+}
+
+func (d *parcelDecoder) decodeBlock(r *reader, count int) (err error) {
+	for _, marks := range []*[]int64{&d.piece.Low, &d.piece.High} {
+		*marks, r.rest, err = rowcodec.Unpack(*marks, r.rest, count)
+		if err != nil {
+			return err
+		}
+	}
+	r.rest, err = d.rows.AppendBlock(r.rest, count)
+	return err
 }
 
 // reader consumes a stored value. After a failure it returns zeros.

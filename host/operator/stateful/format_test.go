@@ -5,9 +5,13 @@ package stateful
 import (
 	"bytes"
 	"encoding/hex"
+	"fmt"
 	"testing"
 
+	"github.com/apache/arrow-go/v18/arrow/memory"
+
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
@@ -29,23 +33,38 @@ CREATE BRANCH b SCHEMA key TTL 1h;
 CREATE RELAY r SCHEMA s BRANCHED BY b;`, 1)
 	defer w.Close()
 	relay := w.Graph.Relay("r")
+	form := batch.NewKeyForm("b", relay.Branch.Schema)
 	piece := batch.Piece{
-		Record: w.Record(relay.Schema.Arrow(), []string{"1|a", "2|" + nodetest.Null}),
-		Low:    []int64{1, 2}, High: []int64{1, 3}, Groups: batch.OneGroup(w.Key("r", "x"), 2),
+		Record: w.Record(relay.Schema.Arrow(), []string{"0|z", "1|a", "2|" + nodetest.Null}),
+		Low:    []int64{0, 1, 2}, High: []int64{0, 1, 3},
+		Groups: append(batch.OneGroup(w.Key("r", "x"), 1), batch.OneGroup(w.Key("r", "x"), 3)...),
 	}
-	new(parcelEncoder).encode(relay, piece, func(_ uint8, value []byte) { f.Add(bytes.Clone(value)) })
+	for _, blocks := range []bool{false, true} {
+		(&parcelEncoder{blocks: blocks}).encode(relay, piece, func(_ uint8, value []byte) {
+			f.Add(bytes.Clone(value))
+			d, err := decodeEntry(relay, form, value)
+			got := fmt.Sprint(d.numbers, d.piece.Low, d.piece.High, d.rows.Finish(memory.DefaultAllocator))
+			if err != nil || got != `[0 1 2] [0 1 2] [0 1 3] [[0 1 2] ["z" "a" (null)]]` {
+				f.Errorf("blocks %t: decoded %s, %v", blocks, got, err)
+			}
+		})
+	}
 	piece.Release()
 	f.Add(meta{stream: 1}.append(nil))
-	form := batch.NewKeyForm("b", relay.Branch.Schema)
 	f.Fuzz(func(t *testing.T, value []byte) {
 		_, _ = decodeMeta(value)
-		r, d := &reader{rest: value}, parcelDecoder{rows: rowcodec.NewSchemaDecoder(relay.Schema.Arrow())}
-		_, _, _ = r.fixed(), r.bytes(), r.fixed()
-		if d.decode(r, form) != nil {
+		d, err := decodeEntry(relay, form, value)
+		if err != nil {
 			return
 		}
 		if n := d.rows.Len(); n == 0 || n != len(d.numbers) || int(d.piece.Groups[len(d.piece.Groups)-1].End) != n {
 			t.Errorf("%d rows have %d numbers and the groups %v", n, len(d.numbers), d.piece.Groups)
 		}
 	})
+}
+
+func decodeEntry(relay *model.Relay, form *batch.KeyForm, value []byte) (*parcelDecoder, error) {
+	r, d := &reader{rest: value}, &parcelDecoder{rows: rowcodec.NewSchemaDecoder(relay.Schema.Arrow())}
+	_, _, _ = r.fixed(), r.bytes(), r.fixed()
+	return d, d.decode(r, form)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/lineage"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
@@ -106,6 +107,7 @@ func (u *unit) enqueue(to target, piece batch.Piece) {
 		p.numbers[i] = p.first + uint64(i)
 	}
 	key := outboxKey(p.first, 0)
+	u.outbox.codec.blocks = ast.IsGenerated(o.Plan.Definition)
 	u.locked(func() {
 		u.outbox.codec.encode(to.relay(o.Plan), p.piece, func(group uint8, value []byte) {
 			p.groups = append(p.groups, group)

@@ -57,8 +57,14 @@ func ShortenKey(key []byte, from int) []byte {
 		return key
 	}
 	digest := sha256.Sum256(key[from:])
-	return append(append(key[:from], 0xff), digest[:]...) // no key of rowcodec starts with 0xff
+	return append(append(key[:from], digestMark), digest[:]...)
 }
+
+// digestMark precedes the digest of ShortenKey. No key of rowcodec starts with it.
+const digestMark = 0xff
+
+// IsShortened reports whether ShortenKey has replaced a key by its digest.
+func IsShortened(key []byte) bool { return len(key) > 0 && key[0] == digestMark }
 
 // TruncateKey is like ShortenKey, but keeps the order of keys that differ within keyed.LongKeyBytes.
 func TruncateKey(key []byte, from int) []byte {
