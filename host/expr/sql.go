@@ -34,6 +34,12 @@ func (x *keyBucket) eval(r *run, sel []byte) column {
 	}
 	out := r.newFixed(types.I64, n, konst, x.root)
 	buckets, seeds := loop.View[uint64](out.fixed), loop.View[uint64](seed.fixed)
+	if (value.kind == types.I64 || value.kind == types.Datetime) && !value.konst && value.valid == nil && seed.valid == nil {
+		for row := range n {
+			buckets[row] = xxh3.HashSeed(value.fixed[8*row:8*row+8], seeds[seed.at(row)]) % keyBuckets
+		}
+		return out
+	}
 	var buf [8]byte
 	for row := range n {
 		var hash uint64

@@ -96,8 +96,8 @@ type machine struct {
 // run is rows of one group: machine.rows[first:end], with the key machine.keys[keyFrom:keyTo].
 type run struct {
 	branch         keyed.Branch
-	keyFrom, keyTo int
-	first, end     int
+	keyFrom, keyTo uint32
+	first, end     uint32
 }
 
 func newMachine(plan *model.Aggregator) *machine {
@@ -192,7 +192,9 @@ func (m *machine) keyOf(r *run) []byte { return m.keys[r.keyFrom:r.keyTo] }
 
 // findRuns rejects the rows that are late or invalid, and divides the others into runs.
 func (m *machine) findRuns(s *stateful.Step, in *stateful.Input) {
-	m.keys, m.rows, m.runs = m.keys[:0], m.rows[:0], m.runs[:0]
+	keys, rows, runs := m.keys[:0], m.rows[:0], m.runs[:0]
+	var lastKey []byte
+	var lastBranch keyed.Branch
 	var refused []runtime.Failure
 	for row, b := range in.All() {
 		if m.batch.ends != nil && m.batch.ends[row] <= m.late.Limit(row) {
@@ -205,23 +207,24 @@ func (m *machine) findRuns(s *stateful.Step, in *stateful.Input) {
 				continue
 			}
 		}
-		from := len(m.keys)
-		m.keys = stateful.ShortenKey(m.encoder.AppendShortKey(m.keys, row), from)
-		m.rows = append(m.rows, uint32(row))
-		m.addRun(b, from, len(m.keys), 1)
+		from := len(keys)
+		keys = stateful.ShortenKey(m.encoder.AppendShortKey(keys, row), from)
+		rows = append(rows, uint32(row))
+		if b == lastBranch && sameKey(lastKey, keys[from:]) {
+			keys = keys[:from]
+			runs[len(runs)-1].end++
+			continue
+		}
+		lastBranch, lastKey = b, keys[from:]
+		runs = append(runs, run{b, uint32(from), uint32(len(keys)), uint32(len(rows) - 1), uint32(len(rows))})
 	}
+	m.keys, m.rows, m.runs = keys, rows, runs
 	s.Refuse(refused)
 }
 
-// addRun appends a run for the last rows of m.rows, or extends the previous run if that has the same group.
-func (m *machine) addRun(b keyed.Branch, keyFrom, keyTo, rows int) {
-	n := len(m.runs)
-	if n == 0 || m.runs[n-1].branch != b || !bytes.Equal(m.keyOf(&m.runs[n-1]), m.keys[keyFrom:keyTo]) {
-		m.runs = slices.Grow(m.runs, 1)[:n+1]
-		r := &m.runs[n]
-		r.branch, r.keyFrom, r.keyTo, r.first = b, keyFrom, keyTo, len(m.rows)-rows
-	}
-	m.runs[len(m.runs)-1].end = len(m.rows)
+// sameKey is bytes.Equal. The last byte tells most numbers apart without a call.
+func sameKey(a, b []byte) bool {
+	return len(a) == len(b) && (len(a) == 0 || a[len(a)-1] == b[len(a)-1] && bytes.Equal(a, b))
 }
 
 // mergeRuns joins the runs of each group, keeping the order of its rows.
@@ -231,12 +234,17 @@ func (m *machine) mergeRuns() {
 		if order := bytes.Compare(m.keyOf(&a), m.keyOf(&b)); order != 0 {
 			return order
 		}
-		return a.first - b.first
+		return int(a.first) - int(b.first)
 	})
 	m.runs, m.rows = m.runs[:0], m.rows[:0]
 	for _, r := range runs {
-		m.rows = append(m.rows, rows[r.first:r.end]...)
-		m.addRun(r.branch, r.keyFrom, r.keyTo, r.end-r.first)
+		added, last := rows[r.first:r.end], len(m.runs)-1
+		if last < 0 || m.runs[last].branch != r.branch || !sameKey(m.keyOf(&m.runs[last]), m.keyOf(&r)) {
+			r.first = uint32(len(m.rows))
+			m.runs = append(m.runs, r)
+		}
+		m.rows = append(m.rows, added...)
+		m.runs[len(m.runs)-1].end = uint32(len(m.rows))
 	}
 }
 
@@ -244,14 +252,13 @@ func (m *machine) mergeRuns() {
 // because adding an entry invalidates the group's.
 func (m *machine) apply(s *stateful.Step, r *run, lookup int) {
 	rows, weights := m.rows[r.first:r.end], m.batch.weights
-	g := m.selectGroup(s, r.branch, m.keyOf(r))
 	for _, a := range m.detailed {
-		a.addDetails(g, rows, weights)
+		a.addDetails(m.groupOf(s, r), rows, weights)
 	}
 	entry, existed := s.State.(*keyed.Tables).UpdateAt(&m.lookups, lookup)
 	if !existed {
 		m.keyRow = m.encoder.AppendRow(m.keyRow[:0], int(rows[0]))
-		entry, _ = m.open(g, m.keyRow)
+		entry, _ = m.open(m.groupOf(s, r), m.keyRow)
 	}
 	if len(entry) <= m.slotsEnd {
 		s.Err = rowcodec.ErrMalformed
@@ -260,13 +267,18 @@ func (m *machine) apply(s *stateful.Step, r *run, lookup int) {
 	for i, a := range m.accumulators {
 		a.addSlot(m.slot(entry, i), rows, weights)
 	}
-	var total int64
-	for _, row := range rows {
-		total += weights.At(int(row))
+	total := int64(len(rows))
+	if weights != nil {
+		total = 0
+		for _, row := range rows {
+			total += weights[row]
+		}
 	}
 	addInt(entry[weightOffset:], total)
 	if !m.plan.EventTime {
-		mark(g, entry)
+		if entry[0]&flagMarked == 0 {
+			mark(m.groupOf(s, r), entry)
+		}
 		return
 	}
 	s.Held += total
@@ -274,8 +286,12 @@ func (m *machine) apply(s *stateful.Step, r *run, lookup int) {
 		entry[0] |= flagPlausible
 	}
 	if !existed {
-		s.State.SetTimer(keyed.Timer{Clock: keyed.EventTime, At: m.batch.ends[rows[0]], Branch: g.branch, Subkey: g.key})
+		s.State.SetTimer(keyed.Timer{Clock: keyed.EventTime, At: m.batch.ends[rows[0]], Branch: r.branch, Subkey: m.keyOf(r)})
 	}
+}
+
+func (m *machine) groupOf(s *stateful.Step, r *run) *group {
+	return m.selectGroup(s, r.branch, m.keyOf(r))
 }
 
 func (m *machine) selectGroup(s *stateful.Step, b keyed.Branch, key []byte) *group {
@@ -298,10 +314,8 @@ func (m *machine) open(g *group, keyRow []byte) (entry []byte, created bool) {
 func (m *machine) slot(entry []byte, i int) []byte { return entry[m.offsets[i]:m.offsets[i+1]] }
 
 func mark(g *group, entry []byte) {
-	if entry[0]&flagMarked == 0 {
-		entry[0] |= flagMarked
-		g.step.MarkChanged(g.branch, g.key)
-	}
+	entry[0] |= flagMarked
+	g.step.MarkChanged(g.branch, g.key)
 }
 
 func failure(kind expr.Kind, text string, fields []string) runtime.Failure {

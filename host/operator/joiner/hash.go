@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// blockRows is the number of rows whose lookups are prefetched together.
-	blockRows = 128
+	// prefetchRows is the number of rows whose lookups are prefetched together.
+	prefetchRows = 128
 	// The candidates of one round end with the page that reaches either bound.
 	roundPairs = 2048
 	roundBytes = 2 << 20
@@ -29,6 +29,7 @@ type hashJoin struct {
 	machine
 	tables   [2]pageTable
 	run      unindexedRun
+	block    blockScratch
 	residual *residual // nil if the index covers ON
 	visited  int       // pairs in this step
 
@@ -76,21 +77,40 @@ func (j *hashJoin) Rows(s *stateful.Step, in *stateful.Input) {
 	defer j.end(s)
 	j.beginRuns(in.Batch.Rows())
 	defer j.endRuns(s)
-	var indexed keyed.Branch
+	var r rowRange
 	yielded := false
 	for row, b := range in.All() {
-		if b != indexed && !yielded {
-			indexed = b
-			yielded = j.indexRuns(s, b)
+		if b != r.branch || row != r.to || r.to-r.from == maxBlockRows {
+			yielded = j.joinRange(s, r, in.Batch.Low, yielded)
+			if b != r.branch && !yielded {
+				yielded = j.indexRuns(s, b)
+			}
+			r = rowRange{b, row, row}
 		}
+		r.to++
+	}
+	j.joinRange(s, r, in.Batch.Low, yielded)
+	j.joinProbes(s)
+}
+
+// joinRange joins rows or adds them to j.probes. Once the step has yielded, it postpones them. It
+// returns the new value of yielded.
+func (j *hashJoin) joinRange(s *stateful.Step, r rowRange, eventTimes []int64, yielded bool) bool {
+	if !yielded && r.to-r.from >= minBlockRows && j.joinsBlocks() {
+		yielded = j.joinProbes(s) // first, so that the rows of a key keep their order
+		if !yielded && j.joinBlock(s, r, eventTimes) {
+			return s.ShouldYield()
+		}
+	}
+	for row := r.from; row < r.to; row++ {
 		if yielded {
 			s.Postponed = append(s.Postponed, uint32(row))
 		} else if j.admit(row) {
-			j.addProbe(s, b, row, in.Batch.Low[row])
-			yielded = len(j.probes) == blockRows && j.joinProbes(s)
+			j.addProbe(s, r.branch, row, eventTimes[row])
+			yielded = len(j.probes) == prefetchRows && j.joinProbes(s)
 		}
 	}
-	j.joinProbes(s)
+	return yielded
 }
 
 func (j *hashJoin) addProbe(s *stateful.Step, b keyed.Branch, row int, eventTime int64) {
@@ -326,5 +346,6 @@ func (j *hashJoin) Timer(s *stateful.Step, t keyed.Timer) {
 // Finish implements stateful.Machine.
 func (j *hashJoin) Finish(s *stateful.Step) {
 	j.visited = 0
+	clear(j.block.results[:cap(j.block.results)]) // they would keep spilled pages in memory
 	j.out.Flush(s)
 }

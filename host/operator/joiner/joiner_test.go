@@ -166,6 +166,34 @@ func TestUpdatingJoinsEqualNestedLoops(t *testing.T) {
 	})
 }
 
+// A long streak of one side is joined and stored in blocks, which later rows of the other side must find.
+// The last keys have no match at first, key 0 has overflow pages, and a few keys are null.
+func TestStreaksEqualNestedLoops(t *testing.T) {
+	eachVariant(t, []join{{matches: always}}, func(t *testing.T, j join, seed uint64, random *rand.Rand) {
+		large, small := int(seed%2), int(1-seed%2)
+		j.weighted[small] = seed%4 < 3
+		h := j.start(t, seed)
+		var tables [2][]row
+		feed := func(side, count int, key func(i int) int) {
+			var rows []statefultest.Row
+			for i := range count {
+				r := row{key(i), i % 20, 0}
+				tables[side] = append(tables[side], r)
+				rows = append(rows, j.encode(side, r, 1))
+			}
+			h.Restart(1 + random.IntN(3)) // sets the streaks
+			h.Feed(side, rows...)
+		}
+		feed(small, 50, func(i int) int { return 1 + i%40 })
+		feed(small, maxPageRows+1, func(int) int { return 0 })
+		feed(large, 150, func(int) int { return random.IntN(60) - 1 })
+		feed(small, 55, func(i int) int { return i })
+		got := statefultest.Bag{}
+		got.Fold(t, h.Take("out"))
+		got.Require(t, j.result(tables))
+	})
+}
+
 func within(low, high int) func(l, r row) bool {
 	return func(l, r row) bool { return low <= r.time-l.time && r.time-l.time <= high }
 }

@@ -15,12 +15,13 @@ import (
 // pages before the other side next probes their branch.
 //
 // The subkey of a run is Step.Number and a counter. For each row, its value has the key and the fields
-// with their lengths, and the matches as a uvarint.
+// with their lengths, and the matches as a uvarint. block.go has a second form.
 const (
 	// quietRows is the number of consecutive rows of one side after which the other counts as quiet.
 	quietRows = 16384
 	// runBytes is the size at which a run ends.
-	runBytes = 32 << 10
+	runBytes   = 32 << 10
+	runKeySize = 12
 )
 
 // unindexedRun collects rows of the current input for one entry.
@@ -62,29 +63,46 @@ func (j *hashJoin) flushRun(s *stateful.Step) {
 	if len(run.value) == 0 {
 		return
 	}
-	run.subkey = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(run.subkey[:0], s.Number), run.count)
-	s.State.Put(run.branch, unindexedTables[j.side], run.subkey, run.value)
+	s.State.Put(run.branch, unindexedTables[j.side], j.nextRunKey(s), run.value)
 	run.value = run.value[:0]
+}
+
+// nextRunKey returns a new subkey of runKeySize bytes, which is valid until the next call.
+func (j *hashJoin) nextRunKey(s *stateful.Step) []byte {
+	run := &j.run
+	run.subkey = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(run.subkey[:0], s.Number), run.count)
 	run.count++
+	return run.subkey
 }
 
 // indexRuns moves the other side's runs of a branch to their pages. If it reports that the step must
 // end, some may remain.
 func (j *hashJoin) indexRuns(s *stateful.Step, b keyed.Branch) (yielded bool) {
-	runs, pages := unindexedTables[j.other()], &j.tables[j.other()]
+	runs := unindexedTables[j.other()]
+	if s.State.(*keyed.Tables).Count(runs) == 0 {
+		return false
+	}
 	s.Scan(b, runs, nil, nil, false, func(subkey, value []byte) bool {
 		j.from = append(j.from[:0], value...)
 		s.State.Delete(b, runs, subkey)
-		for rest := j.from; len(rest) > 0; {
-			var key, fields []byte
-			key, rest = stateful.CutSized(rest)
-			fields, rest = stateful.CutSized(rest)
-			matches, size := binary.Uvarint(rest)
-			rest = rest[size:]
-			pages.insert(s.State, b, key, &storedRow{matches: int64(matches), weight: 1, fields: fields})
+		if len(subkey) == runKeySize {
+			j.indexRows(s, b, j.from)
+		} else if err := j.indexBlock(s, b, j.from); err != nil {
+			s.Err = err
 		}
 		yielded = s.ShouldYield()
 		return !yielded
 	})
 	return yielded
+}
+
+func (j *hashJoin) indexRows(s *stateful.Step, b keyed.Branch, rest []byte) {
+	for len(rest) > 0 {
+		var key, fields []byte
+		key, rest = stateful.CutSized(rest)
+		fields, rest = stateful.CutSized(rest)
+		matches, size := binary.Uvarint(rest)
+		rest = rest[size:]
+		j.tables[j.other()].insert(s.State, b, key, &storedRow{matches: int64(matches), weight: 1, fields: fields})
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
@@ -15,7 +16,8 @@ import (
 // The tables. Integers are varints, and bytes are preceded by their length.
 const (
 	// entries has, by key: marked:u8 overflowed negative candidate*, where a candidate is
-	// weight sent order:bytes row:bytes.
+	// weight sent order:bytes row:bytes. In a Distinct table, an empty value stands for the row that
+	// the key encodes, sent once.
 	entries keyed.Table = iota
 	// overflow has the candidates that do not fit in their entry, by key and order. None of them is sent.
 	overflow
@@ -45,6 +47,9 @@ func (c *candidate) append(dst []byte) []byte {
 
 // entry is the state of one key while it is being used. Its buffers are reused for the next.
 type entry struct {
+	// keyRows is nil unless values can be empty.
+	keyRows *rowcodec.KeyDecoder
+
 	state  keyed.State
 	branch keyed.Branch
 	key    []byte
@@ -60,6 +65,13 @@ type entry struct {
 	arena, subkey, encoded []byte
 }
 
+func newEntry(plan *model.ResultTable) entry {
+	if !plan.Distinct {
+		return entry{}
+	}
+	return entry{keyRows: rowcodec.NewKeyDecoder(plan.Rows.Values.Arrow())}
+}
+
 // load reads the entry of a key, which is empty if there is none. key must stay valid until store.
 func (e *entry) load(state keyed.State, b keyed.Branch, key []byte) (exists bool) {
 	value, exists := state.Get(b, entries, key)
@@ -72,6 +84,10 @@ func (e *entry) decode(state keyed.State, b keyed.Branch, key, value []byte) {
 	e.marked, e.overflowed, e.negative = false, 0, 0
 	e.inline, e.arena = e.inline[:0], e.arena[:0]
 	if len(value) == 0 {
+		if e.keyRows != nil && e.err == nil { // such a table is only scanned, so the entry exists
+			e.arena, e.err = e.keyRows.AppendRow(e.arena, key)
+			e.inline = append(e.inline, candidate{weight: 1, sent: 1, row: e.arena})
+		}
 		return
 	}
 	e.marked = value[0] != 0

@@ -58,7 +58,8 @@ type Reader struct {
 
 // NewReader returns a reader that has read nothing. now is the result of now().
 func NewReader(query *model.ViewQuery, now vtime.Logical) *Reader {
-	return &Reader{query: query, now: now, page: rowcodec.NewSchemaDecoder(query.Table.Rows.Values.Arrow())}
+	page := rowcodec.NewSchemaDecoder(query.Table.Rows.Values.Arrow())
+	return &Reader{query: query, now: now, entry: newEntry(query.Table), page: page}
 }
 
 // Read adds the rows of a part. If loaded is false, the reader must be discarded.

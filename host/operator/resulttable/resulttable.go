@@ -60,6 +60,7 @@ type machine struct {
 	keyFields, otherFields, allFields rowcodec.Encoder
 	lookups                           keyed.KeyList
 	pending                           []keyedRow
+	inserted                          []stateful.InputRow
 	keys, order, row, copyNumber      []byte
 }
 
@@ -79,7 +80,7 @@ func newMachine(plan *model.ResultTable) *machine {
 		stateful.ChangePart{Record: expr.RecordInput, Fields: fields[:first]},
 		stateful.ChangePart{Record: expr.RecordInput, Fields: fields[first:end]},
 		stateful.ChangePart{Record: expr.RecordInput, Fields: fields[end:]})
-	return &machine{plan: plan, out: out, backfilled: make(map[keyed.Branch]bool)}
+	return &machine{plan: plan, out: out, entry: newEntry(plan), backfilled: make(map[keyed.Branch]bool)}
 }
 
 // Layouts implements stateful.Machine.

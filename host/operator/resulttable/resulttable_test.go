@@ -24,6 +24,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/operator/stateful/statefultest"
+	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/require"
 )
@@ -152,7 +153,7 @@ func simulate(t *testing.T, seed uint64, copies bool) {
 }
 
 func TestDistinctRowsAreInsertedOnce(t *testing.T) {
-	w := nodetest.New(t, `CREATE SCHEMA s (k I64); CREATE SCHEMA r (_op STRING, k I64);
+	w := nodetest.New(t, `CREATE SCHEMA s (k STRING); CREATE SCHEMA r (_op STRING, k STRING);
 		CREATE SCHEMA k (bucket STRING); CREATE BRANCH b SCHEMA k TTL NONE;
 		CREATE RELAY rows SCHEMA s BRANCHED BY b; CREATE RELAY out SCHEMA r BRANCHED BY b;
 		CREATE RESULT TABLE t FROM rows KEY k TO out SET _op = input._op, k = input.k;`, 2)
@@ -167,6 +168,9 @@ func TestDistinctRowsAreInsertedOnce(t *testing.T) {
 				var rows []statefultest.Row
 				for range 60 {
 					k := strconv.Itoa(r.IntN(150))
+					if strings.HasSuffix(k, "7") { // stored under a digest, from which the row cannot be restored
+						k += strings.Repeat("x", keyed.LongKeyBytes)
+					}
 					want[k] = k
 					rows = append(rows, statefultest.Row{Key: []string{k[:min(2, len(k))]}, Values: k})
 				}
