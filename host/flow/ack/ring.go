@@ -90,9 +90,15 @@ func (r *ring) grow(length, more int) {
 	}
 	next.items = make([]delivery, size)
 	next.positions = make([]byte, size*next.stride)
-	for n := r.base; r.holds(n); n++ {
-		*next.at(n) = *r.at(n)
-		copy(next.positions[int(n&uint64(size-1))*next.stride:], r.position(n))
+	for n := r.base; r.holds(n); {
+		from, to := int(n&uint64(len(r.items)-1)), int(n&uint64(size-1))
+		count := 1
+		if next.stride == r.stride { // the new ring wraps only where the old one does
+			count = min(len(r.items)-from, r.len-int(n-r.base))
+		}
+		copy(next.items[to:], r.items[from:from+count])
+		copy(next.positions[to*next.stride:], r.positions[from*r.stride:(from+count)*r.stride])
+		n += uint64(count)
 	}
 	*r = next
 }
