@@ -7,6 +7,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -25,6 +27,7 @@ func sampleColumns(t testing.TB) []arrow.Array {
 	columns := []arrow.Array{
 		parse(t, types.Of(types.String), `"ab", "ab", "a", "bab", "", "", "x", "y"`),
 		parse(t, types.Of(types.String), `"more than sixteen bytes", "more than sixteen bytes"`),
+		parse(t, types.Of(types.String), `"", "`+strings.Repeat("x", 128)+`"`), // its length takes two bytes
 		parse(t, types.DecimalOf(20, 2), `"-1.50", "2.25"`),
 	}
 	for _, c := range ascending {
@@ -89,6 +92,28 @@ func TestStoredFormatOfBlocks(t *testing.T) {
 	}
 }
 
+func TestBlockWithDescendingOffsetsIsMalformed(t *testing.T) {
+	block := append(AppendPacked([]byte{blockOffsets}, []int32{0, 2, 1}), "ab"...)
+	_, err := NewDecoder([]arrow.DataType{arrow.BinaryTypes.String}).AppendBlock(block, 2)
+	if !errors.Is(err, ErrMalformed) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestResetDropsTheCopyOfALargeList(t *testing.T) {
+	b := array.NewListBuilder(memory.DefaultAllocator, arrow.BinaryTypes.Binary)
+	b.Append(true)
+	b.ValueBuilder().(*array.BinaryBuilder).Append(make([]byte, 2*keepBytes))
+	var e Encoder
+	e.Reset([]arrow.Array{b.NewArray()})
+	d := NewDecoder([]arrow.DataType{b.Type()})
+	err := d.CopyRows(&e, []uint32{0})
+	d.Reset()
+	if kept := cap(d.columns[0].scratch); err != nil || kept > keepBytes {
+		t.Errorf("%d bytes are kept, %v", kept, err)
+	}
+}
+
 func keyDecoderOf(kinds ...arrow.DataType) *KeyDecoder {
 	var fields []arrow.Field
 	for _, kind := range kinds {
@@ -98,17 +123,18 @@ func keyDecoderOf(kinds ...arrow.DataType) *KeyDecoder {
 }
 
 func TestRowsAreRestoredFromKeys(t *testing.T) {
+	const width = 9 // the null bitmap takes two bytes
 	supported := map[arrow.Type]bool{
 		arrow.INT64: true, arrow.UINT64: true, arrow.TIMESTAMP: true, arrow.STRING: true, arrow.BINARY: true,
 	}
 	for _, column := range sampleColumns(t) {
 		kind := column.DataType()
-		d := keyDecoderOf(kind, kind)
+		d := keyDecoderOf(slices.Repeat([]arrow.DataType{kind}, width)...)
 		if (d != nil) != supported[kind.ID()] {
 			t.Fatalf("%s has the decoder %v", kind, d)
 		}
 		var e Encoder
-		e.Reset([]arrow.Array{column, column})
+		e.Reset(slices.Repeat([]arrow.Array{column}, width))
 		for row := 0; d != nil && row < column.Len(); row++ {
 			key, want := e.AppendShortKey(nil, row), e.AppendRow([]byte{7}, row)
 			if got, err := d.AppendRow([]byte{7}, key); err != nil || !bytes.Equal(got, want) {

@@ -319,6 +319,8 @@ func (d *Decoder) Reset() {
 func (c *column) shrink() {
 	if cap(c.values) > keepBytes {
 		c.values = nil
+	}
+	if cap(c.scratch) > keepBytes {
 		c.scratch = nil
 	}
 	if cap(c.offsets) > keepBytes/4 {
