@@ -3,9 +3,11 @@
 package expr_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
 func TestFunctionsForSQL(t *testing.T) {
@@ -31,6 +33,15 @@ func TestFunctionsForSQL(t *testing.T) {
 	} {
 		if got := one(t, src); got != want {
 			t.Errorf("%s = %v, want %v", src, got, want)
+		}
+	}
+}
+
+func TestKeyBucketOfColumnsEqualsThatOfConstants(t *testing.T) {
+	w := newWorld(col{name: "n", kind: types.I64, values: []any{int64(1), int64(2), int64(3)}})
+	for row, got := range w.run(t, "key_bucket(n, n + 1)") {
+		if want := one(t, fmt.Sprintf("key_bucket(%d, %d)", row+1, row+2)); got != want {
+			t.Errorf("row %d has the bucket %v, want %v", row, got, want)
 		}
 	}
 }

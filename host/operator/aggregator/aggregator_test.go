@@ -193,6 +193,16 @@ func TestGlobalAggregate(t *testing.T) {
 	expect(t, h, "0|"+null+"|1")
 }
 
+func TestEqualKeysOfDifferentBranchesStayApart(t *testing.T) {
+	h := start(t, "n I64", "BRANCHED BY b", "GROUP BY n COMPUTE count()", "n I64, _1 I64", 1)
+	var rows []statefultest.Row
+	for branch := range 50 {
+		rows = append(rows, statefultest.Row{Key: []string{fmt.Sprint(branch)}, Values: "7"})
+	}
+	h.Feed(0, rows...)
+	expect(t, h, slices.Repeat([]string{"7|1|1"}, len(rows))...)
+}
+
 func TestDistinctWithoutCalls(t *testing.T) {
 	h := start(t, "x F64, _weight I64", "UNBRANCHED", "GROUP BY x", "x F64", 1)
 	for _, values := range []string{"0|1", "-0|1", "7|-1", "7|1", "0|-1", "-0|-1"} {

@@ -194,6 +194,66 @@ func TestStreaksEqualNestedLoops(t *testing.T) {
 	})
 }
 
+// Key 1 has two matches, of which one is retracted later. Key 3 has a retraction before its insertion.
+func TestBlocksKeepMatchesAndEventTimes(t *testing.T) {
+	j := join{kind: ast.LeftJoin, matches: always, weighted: [2]bool{right: true}}
+	h := j.start(t, 2)
+	kept, retracted, early := row{1, 0, 0}, row{1, 1, 0}, row{3, 0, 0}
+	h.Feed(1, j.encode(1, kept, 1), j.encode(1, retracted, 1), j.encode(1, early, -1))
+	h.Restart(1)
+	tables := [2][]row{right: {kept}}
+	var rows []statefultest.Row
+	for i, key := range append(slices.Repeat([]int{1, 3}, 50), slices.Repeat([]int{-1}, 50)...) {
+		r := row{key, 0, i}
+		tables[left] = append(tables[left], r)
+		rows = append(rows, j.encode(0, r, 1))
+	}
+	h.Feed(0, rows[:100]...)
+	h.Feed(0, rows[100:]...)
+	results := h.Take("out")
+	for _, out := range results {
+		if !strings.HasPrefix(out.Values, fmt.Sprintf("0|%d|", out.Low)) {
+			t.Fatalf("%s has the event time %d", out.Values, out.Low)
+		}
+	}
+	h.Feed(1, j.encode(1, retracted, -1), j.encode(1, early, 1))
+	got := statefultest.Bag{}
+	got.Fold(t, append(results, h.Take("out")...))
+	got.Require(t, j.result(tables))
+	if stored := h.Op.Observe().Rows; stored != 101 {
+		t.Errorf("%d rows are stored, want the 101 whose key is not null", stored)
+	}
+}
+
+// Each side first delivers a few rows and then all rows, so that the new ones have gaps between them.
+// The steps yield while later branches still have unindexed rows.
+func TestBlocksSkipRedeliveredAndPostponedRows(t *testing.T) {
+	j := join{kind: ast.InnerJoin, matches: always}
+	h := j.start(t, 1)
+	h.Restart(1)
+	var tables [2][]row
+	for side := range tables {
+		writer := &origin.Writer{Stream: origin.Stream(100 + side)}
+		var first, all []statefultest.Row
+		for i := range 200 {
+			r := row{i, i, 0}
+			tables[side] = append(tables[side], r)
+			input := j.encode(side, r, 1)
+			input.Key = []string{strconv.Itoa(i / 10)}
+			input.Writer, input.Sequence = writer, uint64(i)
+			all = append(all, input)
+			if i%20 == 5 {
+				first = append(first, input)
+			}
+		}
+		h.Feed(side, first...)
+		h.Feed(side, all...)
+	}
+	got := statefultest.Bag{}
+	got.Fold(t, h.Take("out"))
+	got.Require(t, j.result(tables))
+}
+
 func within(low, high int) func(l, r row) bool {
 	return func(l, r row) bool { return low <= r.time-l.time && r.time-l.time <= high }
 }

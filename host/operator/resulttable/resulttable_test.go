@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -18,6 +19,8 @@ import (
 	"github.com/nervix-go/nervix/host/flow/ack"
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
 	"github.com/nervix-go/nervix/host/operator/resulttable"
@@ -185,8 +188,20 @@ func TestDistinctRowsAreInsertedOnce(t *testing.T) {
 					}
 				}
 			}
+			require.Equal(t, countRows(t, h.Op, plan), len(want))
 		})
 	}
+}
+
+// countRows returns the number of rows that a query of the table finds.
+func countRows(t *testing.T, op *stateful.Operator, plan *model.ResultTable) int {
+	query := &model.ViewQuery{Table: plan, Output: types.NewSchema("empty", nil), Limit: math.MaxUint64}
+	r := resulttable.NewReader(query, vtime.LogicalFromNS(0))
+	for part := range op.Parts() {
+		_, err := r.Read(t.Context(), func(read func(keyed.State)) bool { return op.View(part, read) })
+		require.NoError(t, err)
+	}
+	return len(r.Result().Listed)
 }
 
 func TestCopiesThatNeedSeveralSteps(t *testing.T) {

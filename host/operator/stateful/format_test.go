@@ -6,6 +6,8 @@ import (
 	"bytes"
 	"encoding/hex"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow/memory"
@@ -22,6 +24,32 @@ func TestMetaFormatIsFrozen(t *testing.T) {
 		"0400000000000000" + "0500000000000000" + "0600000000000000" + "0700000000000000")
 	if got, err := decodeMeta(stored); got != m || err != nil || !bytes.Equal(m.append(nil), stored) {
 		t.Errorf("decoded %+v, %v; encoded %x", got, err, m.append(nil))
+	}
+}
+
+func TestFormatOfRuns(t *testing.T) {
+	w := nodetest.New(t, `CREATE SCHEMA s (n U8); CREATE RELAY r SCHEMA s UNBRANCHED;`, 1)
+	defer w.Close()
+	const tooMany = rowcodec.MaxBlockRows + 1
+	times := make([]int64, tooMany)
+	record := w.Record(w.Graph.Relay("r").Schema.Arrow(), slices.Repeat([]string{"7"}, tooMany))
+	defer record.Release()
+	const row = "0000000000000000" + "00" + "0007"
+	for _, c := range []struct {
+		blocks bool
+		rows   int
+		want   string
+	}{
+		{false, 2, "00020000" + row + row}, // release 0.3 reads this form
+		{true, 2, "0000020000" + "0000" + "0000" + "010707"},
+		{true, tooMany, "008180010000" + strings.Repeat(row, tooMany)},
+	} {
+		e := parcelEncoder{blocks: c.blocks}
+		e.rows.Reset(record.Columns())
+		run := e.appendRun(nil, &batch.Piece{Low: times, High: times}, nil, 0, c.rows)
+		if got := hex.EncodeToString(run); got != c.want {
+			t.Errorf("blocks %t, %d rows: got %.60s, want %.60s", c.blocks, c.rows, got, c.want)
+		}
 	}
 }
 

@@ -5,8 +5,8 @@ package keyed
 import "github.com/nervix-go/nervix/internal/simd"
 
 // KeyList holds keys of one table that are looked up in order, which is faster than separate calls. From
-// the first lookup until Reset, it must get no further keys, and the Tables must not commit. The zero value
-// is ready for Reset.
+// the first lookup until Reset, it must get no further keys. If that lookup is GetAt or UpdateAt, the
+// Tables must not commit either. The zero value is ready for Reset.
 type KeyList struct {
 	table  Table
 	data   []byte

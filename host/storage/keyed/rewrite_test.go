@@ -112,3 +112,31 @@ func TestListLookupsSeeLaterChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestListLookupsCompareKeysWithEqualTags(t *testing.T) {
+	s, b := load(t, NewMemory().Open(1)[0]), Shared(0)
+	byTag := map[uint64][]byte{}
+	var stored, absent []byte
+	for i := 0; stored == nil; i++ {
+		absent = fmt.Append(nil, i)
+		tag := hashKey(s.makeKey(b, hashed, absent)) >> refBits
+		stored = byTag[tag]
+		byTag[tag] = absent
+	}
+	s.Put(b, hashed, stored, nil)
+	var list KeyList
+	list.Reset(hashed)
+	list.End(append(list.Begin(b), absent...))
+	if _, ok := s.GetAt(&list, 0); ok {
+		t.Errorf("key %s found the entry of %s", absent, stored)
+	}
+}
+
+func TestTransientEntryIsCommitted(t *testing.T) {
+	m := NewMemory()
+	s := load(t, m.Open(1)[0])
+	s.Put(Shared(0), hashed, nil, make([]byte, 1000))
+	commit(t, s)
+	value, _ := load(t, m.Open(1)[0]).Get(Shared(0), hashed, nil)
+	require.Equal(t, len(value), 1000)
+}
