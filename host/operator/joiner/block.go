@@ -49,6 +49,7 @@ func (j *hashJoin) joinsBlocks() bool {
 // their results may be too large for one round.
 func (j *hashJoin) joinBlock(s *stateful.Step, r rowRange, eventTimes []int64) bool {
 	block := &j.block
+	defer func() { clear(block.results) }() // they would keep spilled pages in memory
 	block.lookups.Reset(j.other())
 	for row := r.from; row < r.to; row++ {
 		if j.keys.HasNull(row) {

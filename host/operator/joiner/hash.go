@@ -32,6 +32,7 @@ type hashJoin struct {
 	block    blockScratch
 	residual *residual // nil if the index covers ON
 	visited  int       // pairs in this step
+	yielded  bool      // the rest of the input waits for another step
 
 	// Scratch space. probes and candidates refer to the buffers after them.
 	probes          []probe
@@ -78,39 +79,38 @@ func (j *hashJoin) Rows(s *stateful.Step, in *stateful.Input) {
 	j.beginRuns(in.Batch.Rows())
 	defer j.endRuns(s)
 	var r rowRange
-	yielded := false
+	j.yielded = false
 	for row, b := range in.All() {
 		if b != r.branch || row != r.to || r.to-r.from == maxBlockRows {
-			yielded = j.joinRange(s, r, in.Batch.Low, yielded)
-			if b != r.branch && !yielded {
-				yielded = j.indexRuns(s, b)
+			j.joinRange(s, r, in.Batch.Low)
+			if b != r.branch && !j.yielded {
+				j.yielded = j.indexRuns(s, b)
 			}
 			r = rowRange{b, row, row}
 		}
 		r.to++
 	}
-	j.joinRange(s, r, in.Batch.Low, yielded)
+	j.joinRange(s, r, in.Batch.Low)
 	j.joinProbes(s)
 }
 
-// joinRange joins rows or adds them to j.probes. Once the step has yielded, it postpones them. It
-// returns the new value of yielded.
-func (j *hashJoin) joinRange(s *stateful.Step, r rowRange, eventTimes []int64, yielded bool) bool {
-	if !yielded && r.to-r.from >= minBlockRows && j.joinsBlocks() {
-		yielded = j.joinProbes(s) // first, so that the rows of a key keep their order
-		if !yielded && j.joinBlock(s, r, eventTimes) {
-			return s.ShouldYield()
+// joinRange joins rows or adds them to j.probes. Once the step has yielded, it postpones them.
+func (j *hashJoin) joinRange(s *stateful.Step, r rowRange, eventTimes []int64) {
+	if !j.yielded && r.to-r.from >= minBlockRows && j.joinsBlocks() {
+		j.yielded = j.joinProbes(s) // first, so that the rows of a key keep their order
+		if !j.yielded && j.joinBlock(s, r, eventTimes) {
+			j.yielded = s.ShouldYield()
+			return
 		}
 	}
 	for row := r.from; row < r.to; row++ {
-		if yielded {
+		if j.yielded {
 			s.Postponed = append(s.Postponed, uint32(row))
 		} else if j.admit(row) {
 			j.addProbe(s, r.branch, row, eventTimes[row])
-			yielded = len(j.probes) == prefetchRows && j.joinProbes(s)
+			j.yielded = len(j.probes) == prefetchRows && j.joinProbes(s)
 		}
 	}
-	return yielded
 }
 
 func (j *hashJoin) addProbe(s *stateful.Step, b keyed.Branch, row int, eventTime int64) {
@@ -346,6 +346,5 @@ func (j *hashJoin) Timer(s *stateful.Step, t keyed.Timer) {
 // Finish implements stateful.Machine.
 func (j *hashJoin) Finish(s *stateful.Step) {
 	j.visited = 0
-	clear(j.block.results[:cap(j.block.results)]) // they would keep spilled pages in memory
 	j.out.Flush(s)
 }
