@@ -337,6 +337,10 @@ func (ld *Leader) fail(
 	if now, known := ld.State().Transaction(t.ID); known {
 		applied = now.Progress
 	}
+	if d := ld.State().Domains[t.Domain]; d != nil { // clients show the stored reasons as they are
+		at, _ := ld.preflight.Read(d)
+		restateRuntimeErrors(at.Catalog, why)
+	}
 	text := fmt.Sprintf("operation %d of %d failed: %s; %s", operation, t.Count, why[0].Message,
 		keptText(keptOperations(applied, uint32(operation))))
 	list := append(fault.Diagnostics{diagnostic(fault.StageApply, fault.TransactionFailed, text)}, why...)

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -40,18 +41,19 @@ func (fe *Frontend) inUserTerms(req Request, out Outcome) Outcome {
 		return out
 	}
 	at, _ := fe.preflight.Read(d) // an unreadable domain has no names to replace
-	restate := func(list fault.Diagnostics) {
-		for i, d := range list {
-			if d.Stage == fault.StageApply || d.Stage == fault.StageActivate || d.Stage == fault.StagePlan {
-				list[i].Message = model.InUserTerms(at.Catalog, d.Message)
-			}
-		}
-	}
-	restate(out.Diagnostics)
+	restateRuntimeErrors(at.Catalog, out.Diagnostics)
 	for _, s := range out.Statements {
-		restate(s.Diagnostics)
+		restateRuntimeErrors(at.Catalog, s.Diagnostics)
 	}
 	return out
+}
+
+func restateRuntimeErrors(definitions catalog.Catalog, list fault.Diagnostics) {
+	for i, d := range list {
+		if d.Stage == fault.StageApply || d.Stage == fault.StageActivate || d.Stage == fault.StagePlan {
+			list[i].Message = model.InUserTerms(definitions, d.Message)
+		}
+	}
 }
 
 // revealsSensitiveKey reports whether the response to a read would let its user test guesses of a

@@ -120,6 +120,9 @@ func sqlList(values []*value) string {
 	for _, v := range values[:min(len(values), 5)] {
 		list = append(list, v.sql())
 	}
+	if len(list) < len(values) {
+		list = append(list, "...")
+	}
 	return strings.Join(list, ", ")
 }
 

@@ -27,8 +27,9 @@ func Table(graph *model.Graph, ref ident.Ref, ingestor Part) Inspection {
 	return inUserTerms(graph, append(relationHead(graph, ref), lines...))
 }
 
-// View describes a view, with the counters of its operators added up.
-func View(graph *model.Graph, view *ast.CreateView, parts []Part) Inspection {
+// View describes a view, with the counters of its operators added up. downstream is why its rows are
+// not written, or "".
+func View(graph *model.Graph, view *ast.CreateView, parts []Part, downstream string) Inspection {
 	var all Observation
 	var owners, blocked words
 	var emitted uint64
@@ -68,7 +69,7 @@ func View(graph *model.Graph, view *ast.CreateView, parts []Part) Inspection {
 		pair{"state", record{{"keys", state.Keys}, {"bytes", state.Bytes}}},
 		pair{"late", state.Late},
 		pair{"conflicts", uint64(max(state.Conflicts, 0))},
-		pair{"detail", optional(cmp.Or(append(blocked, state.Blocked)...))},
+		pair{"detail", optional(cmp.Or(append(blocked, state.Blocked, downstream)...))},
 	)
 	if all.Counting != nil {
 		lines = append(lines, pair{"counting", all.Counting.text()})

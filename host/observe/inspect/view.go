@@ -3,10 +3,12 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/control"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/observe/describe"
@@ -37,7 +39,7 @@ func (i *Inspector) describeSQL(
 		parts = append(parts, describe.Part{Plan: plan, At: placement(d, part), Seen: seen})
 	}
 	if view, ok := def.(*ast.CreateView); ok {
-		return Render(describe.View(graph, view, parts), format), nil
+		return Render(describe.View(graph, view, parts, i.failingEmitter(ctx, d, graph, view)), format), nil
 	}
 	if table != nil {
 		return Render(describe.KeyedTable(graph, table, parts[0], parts[1]), format), nil
@@ -52,4 +54,24 @@ func (i *Inspector) observeOperator(
 		return describe.Observation{Ingestor: &describe.IngestorObservation{Status: describe.StatusIdle}}, nil
 	}
 	return i.gather(ctx, d, describe.Query{Kind: plan.Ref.Kind, Name: plan.Ref.Name})
+}
+
+// failingEmitter names an emitter of a view that cannot write, and why. It returns "" if none is known.
+func (i *Inspector) failingEmitter(
+	ctx context.Context, d *registry.Domain, graph *model.Graph, view *ast.CreateView,
+) string {
+	for ref := range graph.Catalog().Downstream(ident.Ref{Domain: d.Name, Kind: ident.KindRelay, Name: view.DefName()}) {
+		plan := graph.Node(ref.Kind, ref.Name)
+		if ref.Kind != ident.KindEmitter || plan == nil {
+			continue
+		}
+		seen, err := i.observeOperator(ctx, d, graph, plan)
+		if err != nil || seen.Emitter == nil {
+			continue
+		}
+		if why := cmp.Or(seen.Emitter.TransientError, seen.Emitter.Detail); why != "" {
+			return "EMITTER " + string(ref.Name) + " cannot write: " + why
+		}
+	}
+	return ""
 }

@@ -147,7 +147,8 @@ func (i *instance) warnChanged(partitions int) {
 	if partitions > 0 {
 		i.config.Log.Warn("the source has changed or was rewound; stateful operators may count some of its rows twice, "+
 			"or miss some",
-			"ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "partitions", partitions)
+			"ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "partitions", partitions,
+			"hint", "to compute the results again, use a new data directory; RESET INGESTOR rebuilds the views of a table")
 	}
 }
 

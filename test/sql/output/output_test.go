@@ -173,3 +173,27 @@ func TestReadersThatCannotApplyChanges(t *testing.T) {
 		nodes.Contains(t, done.Stderr, "error[sql.updating]", want)
 	}
 }
+
+func TestBlockedViewIsExplainedInTheUsersTerms(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for a drain to time out")
+	}
+	t.Parallel()
+	const program = `CREATE DOMAIN d; USE d;
+CREATE TABLE t (k BIGINT, n BIGINT) FROM FILE 'in' FOLLOW DECODE JSON;
+CREATE VIEW v AS SELECT k, a.n FROM t a JOIN t b USING (k);
+CREATE EMITTER e FROM v TO FILE 'out' PARTITION BY (k) ENCODE JSON;
+START;`
+	w := nodes.NewWorkspace(t)
+	w.Write("out/k=1", "a file in place of the directory")
+	feed(w, 3)
+	w.Serve()
+	w.Apply(program)
+	w.AwaitResponse("d", "DESCRIBE VIEW v", "detail: EMITTER e cannot write")
+	w.Write("rescaled.sql", strings.Replace(program, "VIEW v", "VIEW v PARALLELISM 2", 1))
+	out := fmt.Sprint(w.Nervix("apply", w.Path("rescaled.sql")))
+	nodes.Contains(t, out, "did not drain", "VIEW v")
+	if strings.Contains(out, "v__") {
+		t.Errorf("a generated name appears in: %s", out)
+	}
+}
