@@ -18,6 +18,19 @@ const (
 	SortedView ident.Name = "sql__sorted"
 )
 
+// QueryOutput is the emitter that prints that view.
+const QueryOutput ident.Name = "sql__output"
+
+// CoversHistory reports whether a new view with this plan would get all earlier rows of its inputs.
+func CoversHistory(definitions catalog.Catalog, plan *sql.Plan) bool {
+	for _, ref := range plan.Reads {
+		if ref.Kind == ident.KindRelay || ref.Kind == ident.KindTable && !canReplay(definitions, ref) {
+			return false
+		}
+	}
+	return true
+}
+
 // CompileView returns the plan that a view would have in a domain that has never run.
 func CompileView(definitions catalog.Catalog, view *ast.CreateView) (*sql.Plan, fault.Diagnostics) {
 	env, _ := newCandidate(definitions, nil).environment(definitions)

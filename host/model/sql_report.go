@@ -136,7 +136,7 @@ func InUserTerms(definitions catalog.Catalog, message string) string {
 		owner := ast.OwnerOf(def)
 		isTable := owner.Kind == ident.KindTable && strings.EqualFold(kind, ident.KindIngestor.String())
 		switch {
-		case owner.Name == QueryView || owner.Name == SortedView:
+		case owner.Name == QueryView || owner.Name == SortedView || name == QueryOutput:
 			return "the query"
 		case !ast.IsPrivate(def) && !isTable:
 			return mention

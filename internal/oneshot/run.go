@@ -24,6 +24,7 @@ import (
 	"github.com/nervix-go/nervix/host/engine"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/observe"
@@ -121,6 +122,11 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o Options) (err er
 		StateMemory: o.StateMemory,
 		Log:         o.nodeLog(r.log), LogFailed: process.ExitOnLogFailure,
 		Outdated: func(d *registry.Domain, checksum planner.ModuleChecksum) bool {
+			// A domain that resumes prints rows at once. recoverUnprinted reports the error.
+			if r.sql.markUnprinted() != nil || r.sql.repeatsIn(d.Name) {
+				again.halted[d.Name] = true
+				return true
+			}
 			return again.outdated(ctx, d, checksum)
 		},
 		DrainTimeout: o.DrainTimeout, HTTP: o.HTTP, HTTPS: o.HTTPS, Admin: o.Admin, Secrets: o.Secrets,
@@ -151,7 +157,12 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o Options) (err er
 		r.warnUnrebuildable()
 		r.warnMQTTSessions()
 	}
-	outcome := r.wait(ctx, o)
+	return r.finish(ctx, o, r.wait(ctx, o), temporary, began)
+}
+
+// finish drains and closes the node, and prints the summary. outcome is why the run has ended.
+func (r *fileRun) finish(ctx context.Context, o Options, outcome error, temporary bool, began vtime.Mono) (err error) {
+	n := r.node
 	report := n.Engine().Report() // before the drain, which stops the sources
 	failing := func(e engine.EmitterReport) bool { return e.Failing }
 	if err := writeEmitterList(o.Data, failingSinksFile, report, failing); err != nil {
@@ -218,6 +229,9 @@ func (r *fileRun) refuse(diagnostics fault.Diagnostics) error {
 // the file before.
 func (r *fileRun) apply(ctx context.Context, statements []parse.Parsed, again *rerun) error {
 	if err := r.awaitRecovery(ctx); err != nil {
+		return err
+	}
+	if err := r.recoverUnprinted(ctx); err != nil {
 		return err
 	}
 	if again.due(r.node.Control().State()) {

@@ -84,6 +84,7 @@ func RunSQL(text string, o SQLOptions) error {
 		return run(nil)
 	}
 	o.piped.Store(true)
+	r.sql.findUnprinted(o.Data)
 	return r.sql.printResult(run)
 }
 

@@ -39,7 +39,8 @@ type sqlRun struct {
 	printer   *resultset.Printer
 	satisfied chan struct{}
 	// complete reports that the printer was sent the whole result.
-	complete bool
+	complete  bool
+	unprinted unprintedMarker
 }
 
 // withholds reports whether no row can be printed before the end of the input.
@@ -51,7 +52,8 @@ func (s *sqlRun) withholds() bool {
 func (s *sqlRun) printResult(run func(stdout *os.File) error) error {
 	table := !s.csv && process.IsTerminal(os.Stdout)
 	if !table && !s.csv && !s.withholds() && s.Plan.Limit == nil {
-		return run(os.Stdout)
+		err := run(os.Stdout)
+		return errors.Join(err, s.unprinted.remove())
 	}
 	rows, emitted, err := os.Pipe()
 	if err != nil {
@@ -78,6 +80,9 @@ func (s *sqlRun) printResult(run func(stdout *os.File) error) error {
 		printErr = s.printer.Finish()
 	}
 	printErr = cmp.Or(printErr, s.printer.Flush())
+	if printErr == nil && !s.printer.ReachedLimit() && (s.complete || !s.withholds()) {
+		printErr = s.unprinted.remove()
+	}
 	if errors.Is(printErr, syscall.EPIPE) {
 		printErr = errOutputClosed
 	}

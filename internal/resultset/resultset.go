@@ -124,6 +124,13 @@ func (p *Printer) split(line []byte) error {
 	return nil
 }
 
+// ReachedLimit reports whether Options.Limit rows have been printed, so that further ones are discarded.
+func (p *Printer) ReachedLimit() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.full()
+}
+
 func (p *Printer) full() bool { return p.options.Limit != nil && p.printed >= *p.options.Limit }
 
 // print prints p.row, unless the limit is reached.

@@ -26,7 +26,7 @@ import (
 const impliedPrefix = "sql__"
 
 // DropOutput undoes Program.CreateOutput.
-const DropOutput = "DROP EMITTER " + impliedPrefix + "output"
+const DropOutput = "DROP EMITTER " + string(model.QueryOutput)
 
 // Options say how a script is expanded.
 type Options struct {
@@ -55,6 +55,9 @@ type Program struct {
 	// CreateOutput is set if the last query is updating and only its final rows are wanted. The caller
 	// executes it at the end of the input. It creates an emitter, which starts with the current rows.
 	CreateOutput string
+	// View stands for the last query. Repeatable means that its sources end and can be read again.
+	View       ident.Ref
+	Repeatable bool
 
 	sourcemap.Map
 	script  []parse.Parsed
@@ -141,6 +144,8 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 	if len(errs) > 0 {
 		return nil, p.Locate(errs)
 	}
+	p.View = definitions.Ref(find(ident.KindView))
+	p.Repeatable = !model.Endless(definitions, final.view) && model.CoversHistory(definitions, p.Plan)
 	if finite && p.Plan.Updating {
 		p.CreateOutput, final.output = final.createOutput(), false
 	}
@@ -186,7 +191,7 @@ type form struct {
 }
 
 func (f form) createOutput() string {
-	return fmt.Sprintf("CREATE EMITTER %soutput FROM %s TO STDOUT ENCODE JSON", impliedPrefix, f.view)
+	return fmt.Sprintf("CREATE EMITTER %s FROM %s TO STDOUT ENCODE JSON", model.QueryOutput, f.view)
 }
 
 // CreatesDomain reports whether a script has a domain of its own, so that none is implied.
@@ -293,7 +298,7 @@ func explainSensitive(d *fault.Diagnostic) {
 
 // checkOutput rejects other emitters that write to standard output.
 func checkOutput(c catalog.Catalog) fault.Diagnostics {
-	output := c.Find(ident.Ref{Domain: c.Domain, Kind: ident.KindEmitter, Name: impliedPrefix + "output"})
+	output := c.Find(ident.Ref{Domain: c.Domain, Kind: ident.KindEmitter, Name: model.QueryOutput})
 	stdout := output.(*ast.CreateEmitter).Sink.Form
 	for def := range c.OfKind(ident.KindEmitter) {
 		if def != output && def.(*ast.CreateEmitter).Sink.Form == stdout {
