@@ -81,15 +81,16 @@ RACE_TESTS = $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath
   grep -v /nervix/test/ | grep -vxF "$$($(GO) list $(SEQUENTIAL))")
 
 # A package of library tests keeps a core busy, and one of program tests up to half a core. The compiler and the
-# linker run under nice, so that they do not delay tests that have timeouts.
+# linker run under nice, so that they do not delay tests that have timeouts, and collect garbage rarely.
+TOOLEXEC = -toolexec 'nice env GOGC=800 GOMEMLIMIT=2GiB'
 .PHONY: test-race test-programs test-sequential
 test-race test-sequential: TEST_JOBS = $(shell nproc)
 test-programs: TEST_JOBS = $(shell expr $$(nproc) + 1)
 test-race:
-	GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) -toolexec nice -race -tags poison -timeout 30m \
+	GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) $(TOOLEXEC) -race -tags poison -timeout 30m \
 	  -exec '"$(CURDIR)/tools/race-exec.sh"' -parallel $(TEST_JOBS) $(RACE_TESTS)
 test-sequential:
-	$(TEST) -toolexec nice -tags poison -timeout 30m $(SEQUENTIAL)
+	$(TEST) $(TOOLEXEC) -tags poison -timeout 30m $(SEQUENTIAL)
 	$(GO) test -C $(LAKE) -vet=off -count=1 ./convert ./iceberg ./parquet
 test-programs: previous
 	$(WITH_PREVIOUS) $(TEST) -timeout 30m $(PROGRAM_TESTS)
