@@ -51,7 +51,7 @@ func Draw(ctx context.Context, t cli.Terminal, o cli.Options, format string, fil
 	return err
 }
 
-// drawFile draws what a text has defined at its end. It judges nothing, so that a draft can be looked at.
+// drawFile draws the definitions at the end of a script. It validates nothing, so it accepts a draft.
 func drawFile(p *picture.Picture, out runner.Printer, path string, only ident.Domain) error {
 	src, err := out.ReadSource(path, runner.ParseSource)
 	if err != nil {

@@ -125,7 +125,7 @@ func (c Catalog) appendDefinitions(
 	}
 }
 
-// Connectors gives what a new client of the domain, which may be empty, would take its descriptor from.
+// Connectors returns the descriptors available to a new client of the domain, which may be empty.
 func (c Catalog) Connectors(ctx context.Context, domain ident.Domain) (planner.Connectors, error) {
 	var list []struct{ Descriptor descriptor.Descriptor }
 	_, err := c.Ask(ctx, domain, &ast.ListObjects{Kind: ident.KindConnector}, &list)

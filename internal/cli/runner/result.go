@@ -27,7 +27,7 @@ type Result struct {
 	ExitCode int
 	// Final says that nothing more can be sent, whatever --on-error says.
 	Final bool
-	// consequence says that another statement is to blame.
+	// consequence means that another statement caused the failure.
 	consequence bool
 }
 

@@ -117,7 +117,7 @@ func terminator(text string) string {
 	return ";\n"
 }
 
-// checkReference judges --reference: it names one execution, so the input is one statement, beside any USE.
+// checkReference validates --reference. It names one execution, so only USE may accompany the statement.
 func checkReference(o cli.Options, src *Source) error {
 	if o.Reference == "" {
 		return nil

@@ -77,7 +77,7 @@ func (s *Source) StatementAt(at fault.Span) int {
 	return max(sort.Search(len(s.Statements), func(i int) bool { return s.Statements[i].Span.Offset > at.Offset }), 1)
 }
 
-// Numbered gives diagnostics of a text without syntax errors their statements.
+// Numbered assigns each diagnostic to its statement. The script must have no syntax errors.
 func (s *Source) Numbered(list fault.Diagnostics) (defects []Defect) {
 	for _, d := range list {
 		defects = append(defects, Defect{s.StatementAt(d.Span), d})
