@@ -152,7 +152,6 @@ func (i *instance) finishBatch(l *lanes.Lane) {
 		batchRows: in.batch.NumRows(), batchBytes: in.bytes, inFlight: int64(i.window.Volatile()) + waiting,
 		impaired: i.window.Failing() || runtime.Tight(i.config.Alloc),
 		staged:   i.stall.watched.Load(), buffered: i.plan.Source.Traits.BuffersRecords,
-		deferred: i.stall.deferred.Load(),
 	})
 	i.session.Grant(in.epoch, int(c.batches.renew(1)), c.bytes.renew(in.bytes), c.rows.renew(0))
 	in.ahead.discard()

@@ -27,9 +27,6 @@ const (
 	// maxBufferedWindowBytes replaces it if the connector keeps a copy of those payloads. A larger window
 	// would only lengthen the queues, unless a sink collects rows for a commit.
 	maxBufferedWindowBytes = 20 << 20
-	// maxDeferredWindowBytes replaces it if an operator collects rows for a commit of its state. Those
-	// rows take no memory beyond their acknowledgements.
-	maxDeferredWindowBytes = 128 << 20
 	// maxBurstRows fills one bundle.
 	maxBurstRows = 1 << 15
 )
@@ -118,8 +115,6 @@ type load struct {
 	impaired bool
 	// staged means that a sink keeps rows of the instance until its COMMIT EACH.
 	staged bool
-	// deferred means that an operator has postponed a commit of its state for more rows.
-	deferred bool
 	// buffered is descriptor.Traits.BuffersRecords.
 	buffered bool
 }
@@ -136,12 +131,8 @@ func (c *credit) adapt(l load) {
 		window *= 2
 	}
 	windowBytes := min(maxWindowBytes, c.budget/2)
-	switch {
-	case l.staged: // the sink holds the rows themselves
-	case l.buffered:
+	if l.buffered && !l.staged {
 		windowBytes = min(windowBytes, maxBufferedWindowBytes)
-	case l.deferred:
-		windowBytes = min(maxDeferredWindowBytes, c.budget/2)
 	}
 	fitting := windowBytes * l.batchRows / max(l.batchBytes, 1)
 	c.rows.target = max(min(window, fitting, c.maxRows), model.DefaultWindow)

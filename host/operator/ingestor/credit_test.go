@@ -57,24 +57,15 @@ func TestCreditAdapts(t *testing.T) {
 	}
 }
 
-func TestWindowDependsOnWhoHoldsTheRows(t *testing.T) {
-	for l, want := range map[load]int64{
-		{}:                               64 << 10,
-		{buffered: true}:                 20 << 10,
-		{buffered: true, staged: true}:   64 << 10,
-		{deferred: true}:                 128 << 10,
-		{deferred: true, buffered: true}: 20 << 10,
-		{deferred: true, staged: true}:   64 << 10,
-	} {
-		l.batchRows, l.batchBytes = 1, 1024
+func TestBufferedWindowIsSmallUnlessRowsAreStaged(t *testing.T) {
+	for staged, want := range map[bool]int64{false: 20 << 10, true: 64 << 10} {
 		c := newCredit(model.SourceMode{Auto: true, Max: 1_000_000}, memory.DefaultAllocator)
 		for range 10 {
-			l.inFlight = c.rows.limit
-			c.adapt(l)
+			c.adapt(load{batchRows: 1, batchBytes: 1024, inFlight: c.rows.limit, buffered: true, staged: staged})
 			c.rows.renew(0)
 		}
 		if c.rows.limit != want {
-			t.Errorf("%+v: the window has %d rows, want %d", l, c.rows.limit, want)
+			t.Errorf("staged = %t: the window has %d rows, want %d", staged, c.rows.limit, want)
 		}
 	}
 }

@@ -15,7 +15,6 @@ type stall struct {
 	stalled   atomic.Bool // at PARALLEL MAX
 	throttled atomic.Bool // at a limit of the broker or the connector
 	mayDefer  atomic.Bool
-	deferred  atomic.Bool // MayDefer has returned true
 	watched   atomic.Bool // an emitter that stages rows has called Stalled
 
 	// The window counts payloads, but a source of columnar payloads applies MAX to their rows. groups lists
@@ -36,13 +35,7 @@ func (i *instance) Stalled() bool {
 }
 
 // MayDefer implements lineage.Deferrer.
-func (i *instance) MayDefer() bool {
-	may := i.stall.mayDefer.Load()
-	if may {
-		i.stall.deferred.Store(true)
-	}
-	return may
-}
+func (i *instance) MayDefer() bool { return i.stall.mayDefer.Load() }
 
 // observeThrottle infers a limit below PARALLEL MAX, which a broker does not announce: rows are in
 // flight, more are waiting, and none has arrived for lagTolerance.

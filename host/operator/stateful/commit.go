@@ -21,7 +21,7 @@ const maxRoundBytes = 32 << 20
 // While its sources read a backlog, a round waits for more rows, up to maxRoundDelay and as long as the next
 // batch follows within maxInputGap. An entry that several batches change is then written only once.
 const (
-	maxRoundDelay = 600 * time.Millisecond
+	maxRoundDelay = 400 * time.Millisecond
 	maxInputGap   = 50 * time.Millisecond
 )
 

@@ -26,10 +26,10 @@ func (m *manual) feedBacklog(rows ...statefultest.Row) fate {
 	return f
 }
 
-func TestBacklogCommitIsDelayedAtMost600ms(t *testing.T) {
+func TestBacklogCommitIsDelayedAtMost400ms(t *testing.T) {
 	withManual(t, chainText("10s"), func(m *manual) {
 		first := m.feedBacklog(item(1, 1, 1, 100))
-		for range 15 {
+		for range 10 {
 			require.Equal(m.t, len(first), 0)
 			time.Sleep(40 * time.Millisecond)
 			m.feedBacklog(item(1, 1, 1, 100))
