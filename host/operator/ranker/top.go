@@ -87,6 +87,9 @@ func (t *topN) Rows(s *stateful.Step, in *stateful.Input) {
 			t.addChange(b, row)
 		}
 	}
+	if !t.single && !t.plan.Rows.Weighted() {
+		t.dropBeyondCutoffs(s)
+	}
 	t.prefetch(s)
 	horizon := s.Horizon()
 	t.applyChanges(s, func(changes []change) int {
@@ -102,6 +105,36 @@ func (t *topN) Rows(s *stateful.Step, in *stateful.Input) {
 		}
 		return len(changes)
 	})
+}
+
+// groupKey returns the subkey of a change's entry in groups.
+func (t *topN) groupKey(c *change) []byte {
+	if t.plan.Ranking == model.RowNumber {
+		return c.subkey
+	}
+	return c.subkey[:c.sortEnd]
+}
+
+// dropBeyondCutoffs removes append-only changes that cannot be ranked, so that they need no sorting.
+// It examines only those that follow another of their partition, and so can share a lookup.
+func (t *topN) dropBeyondCutoffs(s *stateful.Step) {
+	var cutoff []byte
+	var loaded, full bool
+	kept := t.changes[:0]
+	for _, c := range t.changes {
+		last := len(kept) - 1
+		switch {
+		case last < 0 || c.branch != kept[last].branch || !bytes.Equal(c.partition(), kept[last].partition()):
+			loaded, full = false, false
+		case !loaded:
+			cutoff, full = s.State.Get(c.branch, cutoffs, c.partition())
+			loaded = true
+		}
+		if !full || bytes.Compare(t.groupKey(&c), cutoff) <= 0 {
+			kept = append(kept, c)
+		}
+	}
+	t.changes = kept
 }
 
 // prefetch loads the entry that each change reads first into the CPU cache.
@@ -152,10 +185,7 @@ func (t *topN) applyPartition(s *stateful.Step, changes []change) {
 	affected := false
 	for i := range changes {
 		c := &changes[i]
-		subkey := c.subkey
-		if t.plan.Ranking != model.RowNumber {
-			subkey = subkey[:c.sortEnd]
-		}
+		subkey := t.groupKey(c)
 		if !full || bytes.Compare(subkey, p.end) <= 0 {
 			affected = true
 		} else if appendOnly {
