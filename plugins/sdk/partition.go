@@ -52,6 +52,13 @@ func (p Payloads) ByPartition() iter.Seq2[string, Payloads] {
 func take(column arrow.Array, rows []int) arrow.Array {
 	b := array.NewBuilder(memory.DefaultAllocator, column.DataType())
 	b.Reserve(len(rows))
+	if texts, ok := column.(array.BinaryLike); ok {
+		size := 0
+		for _, row := range rows {
+			size += texts.ValueLen(row)
+		}
+		b.(interface{ ReserveData(int) }).ReserveData(size)
+	}
 	for _, row := range rows {
 		appendValue(b, column, row)
 	}

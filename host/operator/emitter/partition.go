@@ -32,13 +32,34 @@ func (v *evaluation) directories(plan *model.Emitter) arrow.Array {
 	b.Reserve(v.w.Env.Rows)
 	var path []byte
 	for row := range v.w.Env.Rows {
-		path = path[:0]
-		if v.isLive(row) {
-			path = v.appendDirectory(path, plan, row)
+		switch {
+		case !v.isLive(row):
+			path = path[:0]
+		case len(path) == 0 || !v.repeatsPartition(plan, row):
+			path = v.appendDirectory(path[:0], plan, row)
 		}
 		b.BinaryBuilder.Append(path)
 	}
 	return b.NewArray()
+}
+
+// repeatsPartition reports whether a row is known to have the partition values of the previous one.
+func (v *evaluation) repeatsPartition(plan *model.Emitter, row int) bool {
+	for _, index := range plan.Partitioning.Columns {
+		column, same := v.w.Out.Columns[index], false
+		switch c := column.(type) {
+		case *array.String:
+			same = c.Value(row) == c.Value(row-1)
+		case *array.Int64:
+			same = c.Value(row) == c.Value(row-1)
+		case *array.Timestamp:
+			same = c.Value(row) == c.Value(row-1)
+		}
+		if !same || column.IsNull(row) != column.IsNull(row-1) {
+			return false
+		}
+	}
+	return true
 }
 
 // appendDirectory fails the row, and returns nothing, if a value cannot be in a path.
