@@ -22,6 +22,7 @@ func TestVerifyKeyedFindsADamagedDelta(t *testing.T) {
 		tables := mustTables(t, s, counter)
 		putGroups(t, tables, large("a"), 0)
 		require.NoError(t, s.VerifyKeyed(t.Context(), scope))
+		synctest.Wait() // for the merge that closing its reader requests, which could include the next delta
 
 		putGroups(t, tables, large("b"), 1)
 		paths := deltaFiles(fs)
