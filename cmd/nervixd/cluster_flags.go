@@ -157,7 +157,8 @@ func serveCluster(o serveOptions) error {
 	for flag, address := range listens {
 		host, port, err := net.SplitHostPort(address)
 		if err != nil || host != "" && host != "localhost" && !net.ParseIP(host).IsLoopback() {
-			return process.Usage(fmt.Sprintf("--%s %s: with --nodes the hosts are 127.0.0.1, 127.0.0.2 and so on; write 127.0.0.1:PORT", flag, address))
+			return process.Usage(fmt.Sprintf("--%s %s: with --nodes the hosts are 127.0.0.1, 127.0.0.2 and so on; "+
+				"write 127.0.0.1:PORT", flag, address))
 		}
 		if flag == "https-listen" {
 			c.HTTPSPort = port

@@ -50,7 +50,7 @@ func (s *transactionalSink) requireTransactionVersion(ctx context.Context) error
 		"raise it with kafka-features.sh, or choose another MODE")
 }
 
-// pendingPolicy says whether a read waits for transactions that have staged a token. One stays pending
+// pendingPolicy sets whether a read waits for transactions that have staged a token. One stays pending
 // after it has ended, until its outcome reaches the group's coordinator.
 type pendingPolicy int
 

@@ -30,7 +30,8 @@ func ActualOf(d *registry.Domain) (a Actual, defects fault.Diagnostics) {
 	for name, r := range d.Resources {
 		for _, v := range r.Versions {
 			if v.State == registry.VersionCompleted {
-				a.Versions[name] = append(a.Versions[name], Version{Number: v.Number, Checksum: fmt.Sprintf("blake3:%x", v.Digest[:])})
+				a.Versions[name] = append(a.Versions[name],
+					Version{Number: v.Number, Checksum: fmt.Sprintf("blake3:%x", v.Digest[:])})
 			}
 		}
 	}

@@ -64,7 +64,8 @@ func (r *fileRun) warnMQTTSessions() {
 			switch {
 			case in.Source.Kind != "mqtt" || !persistent:
 			case in.Client.Config["client_id"] == "":
-				fmt.Fprintf(process.Stderr, "warning: %s starts a new MQTT session in each run, so messages between runs are lost\n"+
+				fmt.Fprintf(process.Stderr, "warning: %s starts a new MQTT session in each run, "+
+					"so messages between runs are lost\n"+
 					"  hint: use --data DIR, or set 'client_id'\n", in.Ref)
 			default:
 				fmt.Fprintf(process.Stderr, "warning: %s cannot tell whether the broker has lost its MQTT session between runs\n"+

@@ -85,7 +85,7 @@ func (f *clockFollower) run(ctx context.Context) error {
 	return f.follow(ctx)
 }
 
-// follow tells events until one of the ends. A lost session is tried again for a while.
+// follow prints events until an end condition holds. It reconnects a lost session for a while.
 func (f *clockFollower) follow(ctx context.Context) error {
 	lost := outage{}
 	for {

@@ -166,7 +166,8 @@ func storedAs[T ast.Statement](name ident.Name, text string) (T, error) {
 	def, ok := s.(T)
 	if len(defects) > 0 || !ok {
 		return def,
-			fmt.Errorf("the node's definition of %s cannot be read: %v\n  hint: use a nervix of the node's version", name, defects)
+			fmt.Errorf("the node's definition of %s cannot be read: %v\n  hint: use a nervix of the node's version",
+				name, defects)
 	}
 	return def, nil
 }

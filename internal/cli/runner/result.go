@@ -25,7 +25,7 @@ type Result struct {
 	Diagnostics    fault.Diagnostics
 	// ExitCode is the code that this statement alone asks for.
 	ExitCode int
-	// Final says that nothing more can be sent, whatever --on-error says.
+	// Final means that nothing more can be sent, regardless of --on-error.
 	Final bool
 	// consequence means that another statement caused the failure.
 	consequence bool
@@ -120,7 +120,7 @@ func (r *Result) uncertain(why string) {
 	r.Diagnostics = fault.Diagnostics{d}
 }
 
-// worse gives the exit code that tells more: doubt about an effect, then why nothing could be sent,
+// worse returns the more important exit code: doubt about an effect, then why nothing could be sent,
 // then a failure.
 func worse(a, b int) int {
 	for _, code := range []int{cli.ExitUncertain, cli.ExitAuthentication, cli.ExitConnect, cli.ExitFailed} {
