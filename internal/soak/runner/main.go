@@ -5,7 +5,8 @@
 //
 // The runner records each test that passes, and the next run continues with the others. When all
 // tests of a suite have passed, that suite starts again with a new seed. The exit status is 1 if a
-// test failed; running out of time is no failure.
+// test failed; running out of time is no failure. A budget of 0 has no time limit, and ends when each
+// remaining test has run once.
 package main
 
 import (
@@ -22,8 +23,10 @@ import (
 	"time"
 )
 
+const defaultBudget = 30 * time.Minute
+
 func main() {
-	budget := flag.Duration("budget", 30*time.Minute, "stop after this time")
+	budget := flag.Duration("budget", defaultBudget, "stop after this time; 0 runs each remaining test once")
 	scale := flag.Float64("scale", 0.05, "the length of the long tests; 1 is their full length")
 	seed := flag.Uint64("seed", 0, "the first random seed; 0 selects a new one")
 	bin := flag.String("bin", "bin", "the directory of the programs; progress and logs go below it")

@@ -33,8 +33,17 @@ type runner struct {
 }
 
 // runLane runs one job at a time until the budget is spent. In each round the first suite may take
-// two thirds of the remaining time, so that the second always makes progress too.
+// two thirds of the remaining time, so that the second always makes progress too. Without a budget,
+// it runs the pending jobs once.
 func (r *runner) runLane(ctx context.Context, suites []*suite, budget time.Duration) {
+	if budget == 0 {
+		for _, s := range suites {
+			if len(r.progress.pending(s)) > 0 {
+				r.runSuite(ctx, s, r.seed)
+			}
+		}
+		return
+	}
 	end := time.Now().Add(budget)
 	for seed := r.seed; len(suites) > 0 && ctx.Err() == nil && time.Now().Before(end); seed += cycleStride {
 		var healthy []*suite

@@ -114,12 +114,21 @@ func TestResumesAfterAnInterruptionAndAFailure(t *testing.T) {
 		t.Errorf("after a race, the failures are %q", failures)
 	}
 
+	// Without a budget, a run completes the cycle and starts no other.
+	r := &runner{dir: "bin", seed: 6}
+	r.progress, err = openProgress(r.dir)
+	must(t, err)
+	for range 2 {
+		r.runLane(t.Context(), []*suite{libraries}, 0)
+	}
+	ran, _ := os.ReadFile("ran")
+	if string(ran) != "TestFirst=6 TestSecond=6 " {
+		t.Errorf("two runs without a budget ran %q", ran)
+	}
+
 	if os.Getenv("NERVIX_SOAK") == "" {
 		return // fuzzing first compiles an instrumented standard library
 	}
-	r := &runner{dir: "bin"}
-	r.progress, err = openProgress(r.dir)
-	must(t, err)
 	r.runSuite(t.Context(), fuzz, 6)
 	if len(r.failures) != 1 || !strings.Contains(r.failures[0], ": FuzzSample, see") {
 		t.Errorf("after fuzzing, the failures are %q", r.failures)

@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -39,8 +40,8 @@ var (
 	longForm   = regexp.MustCompile(`"[^"]*/internal/soak"|"pgregory.net/rapid"`)
 )
 
-// findSuites searches the test files for fuzz targets and long forms. It returns two lanes that run
-// side by side: the first computes, and the second mostly waits for processes. If only is not
+// findSuites searches the test files for fuzz targets and long forms. It returns lanes that run
+// side by side: the first computes, and the others mostly wait for processes. If only is not
 // empty, it returns just the suite of that name.
 func findSuites(bin, only string, budget time.Duration, scale float64) ([][]*suite, error) {
 	long := fmt.Sprint("NERVIX_SOAK=", scale)
@@ -76,10 +77,11 @@ func findSuites(bin, only string, budget time.Duration, scale float64) ([][]*sui
 	}
 
 	// The targets share a quarter of the budget. Compiling them takes about as long again.
+	budget = cmp.Or(budget, defaultBudget)
 	each := max(budget/4/time.Duration(max(len(fuzz.jobs), 1)), time.Second).Round(time.Second)
 	fuzz.flags = []string{"-parallel=1", "-fuzztime=" + each.String(), "-fuzzminimizetime=" + each.String()}
 
-	lanes := [][]*suite{{fuzz, libraries}, {race, programs}}
+	lanes := [][]*suite{{fuzz, libraries}, {race}, {programs}}
 	if only == "" {
 		return lanes, nil
 	}
