@@ -16,7 +16,7 @@ func TestCompositeRows(t *testing.T) {
 	each(t, map[string]func(*testing.T, *nodes.Node){
 		"current client": func(t *testing.T, n *nodes.Node) {
 			const row = `{"v":[null,{"Tags":{"k":1}}]}`
-			r := newRig(t, n, program)
+			r := newRowSession(t, n, program)
 			s, p := r.subscribe(""), r.produce()
 			r.put(p, row)
 			received := r.next(s)
@@ -26,7 +26,7 @@ func TestCompositeRows(t *testing.T) {
 			r.equal("the row from Arrow", string(r.next(s).AppendJSON(nil, 0)), row)
 		},
 		"older client": func(t *testing.T, n *nodes.Node) {
-			r := newRig(t, n, program)
+			r := newRowSession(t, n, program)
 			s, reply := r.openRaw(r.dialRaw(), wire.RowsProducer, "i")
 			s.ended(reply, "argument.invalid", "which this client does not support")
 		},

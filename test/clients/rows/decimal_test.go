@@ -19,7 +19,7 @@ func TestDecimalsAndExternalNames(t *testing.T) {
 	const pipeline = "\nCREATE RELAY r SCHEMA s UNBRANCHED;\n" + fromClient + toFile + "START;"
 	each(t, map[string]func(*testing.T, *nodes.Node){
 		"current client": func(t *testing.T, n *nodes.Node) {
-			r := newRig(t, n, "CREATE SCHEMA s (price DECIMAL(4, 2) NAMED 'Unit Price');"+pipeline)
+			r := newRowSession(t, n, "CREATE SCHEMA s (price DECIMAL(4, 2) NAMED 'Unit Price');"+pipeline)
 			s, p := r.subscribe(""), r.produce()
 			r.put(p, `{"Unit Price":12.5}`)
 			r.equal("the row", string(r.next(s).AppendJSON(nil, 0)), `{"Unit Price":12.50}`)
@@ -32,11 +32,11 @@ func TestDecimalsAndExternalNames(t *testing.T) {
 			}
 		},
 		"older client": func(t *testing.T, n *nodes.Node) {
-			r := newRig(t, n, "CREATE SCHEMA s (price DECIMAL(4, 2));"+pipeline)
+			r := newRowSession(t, n, "CREATE SCHEMA s (price DECIMAL(4, 2));"+pipeline)
 			s, reply := r.openRaw(r.dialRaw(), wire.RowsProducer, "i")
 			s.ended(reply, "argument.invalid", "field price is DECIMAL(4, 2), which this client does not support")
 
-			r = newRig(t, n, "CREATE SCHEMA s (price F64 NAMED 'Unit Price');"+pipeline)
+			r = newRowSession(t, n, "CREATE SCHEMA s (price F64 NAMED 'Unit Price');"+pipeline)
 			_, reply = r.openRaw(r.dialRaw(), wire.RowsProducer, "i")
 			r.equal("the external name", reply.(wire.RowsOpened).Fields[0].ExternalName, "")
 		},

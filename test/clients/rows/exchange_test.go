@@ -21,7 +21,7 @@ func TestProducersAndConsumers(t *testing.T) {
 
 func outcomesAreIndependent(t *testing.T, n *nodes.Node) {
 	// One flush makes one bundle of both batches.
-	r := newRig(t, n, unbranched+"CREATE INGESTOR i FROM CLIENT SCHEMA s TO r FLUSH EACH 200ms MAX BATCH SIZE 1MiB;\n"+
+	r := newRowSession(t, n, unbranched+"CREATE INGESTOR i FROM CLIENT SCHEMA s TO r FLUSH EACH 200ms MAX BATCH SIZE 1MiB;\n"+
 		"CREATE EMITTER e FROM r TO CLIENT SCHEMA s BATCH MAX MESSAGES 2 MAX SIZE 1MiB;\nSTART;")
 	p := r.produce()
 	first, second := r.send(p, lines(0, 2, "a")), r.send(p, lines(2, 4, "a"))
@@ -37,7 +37,7 @@ func outcomesAreIndependent(t *testing.T, n *nodes.Node) {
 }
 
 func windowIsShared(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, unbranched+"CREATE INGESTOR i FROM CLIENT SCHEMA s MODE ACK SEQUENTIAL TO r;\n"+toClient+"START;")
+	r := newRowSession(t, n, unbranched+"CREATE INGESTOR i FROM CLIENT SCHEMA s MODE ACK SEQUENTIAL TO r;\n"+toClient+"START;")
 	p1, p2, c := r.produce(), r.produce(), r.consume()
 	r.send(p1, lines(1, 2, "a"))
 	d := r.take(c, 1, 1)
@@ -49,7 +49,7 @@ func windowIsShared(t *testing.T, n *nodes.Node) {
 
 // req: C-124
 func retries(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, unbranched+fromClient+"CREATE EMITTER e FROM r TO CLIENT SCHEMA s MODE ACK SEQUENTIAL ACK TIMEOUT 1h "+
+	r := newRowSession(t, n, unbranched+fromClient+"CREATE EMITTER e FROM r TO CLIENT SCHEMA s MODE ACK SEQUENTIAL ACK TIMEOUT 1h "+
 		"RETRY POLICY BACKOFF 1ms MAX 1ms INHERIT id SET k = uuid_v4();\nSTART;")
 	p, c := r.produce(), r.consume()
 	id := r.send(p, lines(1, 2, "a"))
@@ -66,7 +66,7 @@ func retries(t *testing.T, n *nodes.Node) {
 }
 
 func reject(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, unbranched+fromClient+`CREATE RELAY bad SCHEMA s UNBRANCHED;
+	r := newRowSession(t, n, unbranched+fromClient+`CREATE RELAY bad SCHEMA s UNBRANCHED;
 		CREATE EMITTER e FROM r TO CLIENT SCHEMA s BATCH MAX MESSAGES 2 MAX SIZE 1MiB
 		  ON MESSAGE ERROR SEND TO bad SET id = input.id, k = error.message;
 		CREATE EMITTER errors FROM bad TO CLIENT SCHEMA s ON MESSAGE ERROR LOG;
@@ -86,7 +86,7 @@ func reject(t *testing.T, n *nodes.Node) {
 }
 
 func sequential(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, branched+fromClient+
+	r := newRowSession(t, n, branched+fromClient+
 		"CREATE EMITTER e FROM r TO CLIENT SCHEMA s MODE ACK SEQUENTIAL ACK TIMEOUT 1h BATCH MAX MESSAGES 1 MAX SIZE 1MiB;\nSTART;")
 	p, c := r.produce(), r.consume()
 	r.send(p, lines(0, 2, "a"))
@@ -100,7 +100,7 @@ func sequential(t *testing.T, n *nodes.Node) {
 }
 
 func competing(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, unbranched+fromClient+
+	r := newRowSession(t, n, unbranched+fromClient+
 		"CREATE EMITTER e FROM r TO CLIENT SCHEMA s ACK TIMEOUT 1h BATCH MAX MESSAGES 1 MAX SIZE 1MiB;\nSTART;")
 	p, consumers := r.produce(), []*client.Consumer{r.consume(), r.consume()}
 	r.shows("EMITTER e", `"consumers":2`)
@@ -116,7 +116,7 @@ func competing(t *testing.T, n *nodes.Node) {
 }
 
 func flushJoinsBranches(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, branched+fromClient+
+	r := newRowSession(t, n, branched+fromClient+
 		"CREATE DETACHED EMITTER e FROM r TO CLIENT SCHEMA s FLUSH EACH 1h MAX BATCH SIZE 1MiB;\nSTART;")
 	p, c := r.produce(), r.consume()
 	for id, key := range []string{"a", "b", "a", "b"} {
@@ -130,7 +130,7 @@ func flushJoinsBranches(t *testing.T, n *nodes.Node) {
 
 // req: C-029
 func changes(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, unbranched+fromClient+toClient+"START;")
+	r := newRowSession(t, n, unbranched+fromClient+toClient+"START;")
 	ended := func(p *client.Producer, c *client.Consumer, code, text string) {
 		t.Helper()
 		_, err := p.Next(r.ctx)
@@ -159,7 +159,7 @@ func changes(t *testing.T, n *nodes.Node) {
 
 func wrongOperator(t *testing.T, n *nodes.Node) {
 	nodes.WriteFile(t, filepath.Join(n.Root, "empty.ndjson"), nil)
-	r := newRig(t, n, unbranched+fromClient+toFile+"CREATE INGESTOR reader FROM FILE 'empty.ndjson' DECODE JSON TO r;")
+	r := newRowSession(t, n, unbranched+fromClient+toFile+"CREATE INGESTOR reader FROM FILE 'empty.ndjson' DECODE JSON TO r;")
 	_, err := r.Produce(r.ctx, r.domain, "reader")
 	r.fails(err, "argument.invalid", "INGESTOR reader reads from FILE, not from a CLIENT")
 	_, err = r.Consume(r.ctx, r.domain, "f")
@@ -192,7 +192,7 @@ func stopWithoutConsumer(t *testing.T, n *nodes.Node) {
 	if testing.Short() {
 		t.Skip("waits for the drain timeout")
 	}
-	r := newRig(t, n, unbranched+"CREATE INGESTOR i FROM CLIENT SCHEMA s MODE ACK SEQUENTIAL TO r;\n"+toClient+"START;")
+	r := newRowSession(t, n, unbranched+"CREATE INGESTOR i FROM CLIENT SCHEMA s MODE ACK SEQUENTIAL TO r;\n"+toClient+"START;")
 	p1, p2 := r.produce(), r.produce()
 	admitted := r.send(p1, lines(1, 2, "a"))
 	r.shows("INGESTOR i", `"in_flight":1`)
@@ -207,7 +207,7 @@ func dropWithoutConsumer(t *testing.T, n *nodes.Node) {
 	if testing.Short() {
 		t.Skip("waits for consumers")
 	}
-	r := newRig(t, n, unbranched+fromClient+toClient+"START;")
+	r := newRowSession(t, n, unbranched+fromClient+toClient+"START;")
 	p := r.produce()
 	id := r.send(p, lines(1, 2, "a"))
 	r.shows("EMITTER e", `"waiting":1`)
@@ -218,7 +218,7 @@ func dropWithoutConsumer(t *testing.T, n *nodes.Node) {
 // req: C-134
 // half: a faster clock does not shorten ACK TIMEOUT
 func paced(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, schema)
+	r := newRowSession(t, n, schema)
 	r.domain += "_paced"
 	r.Do("CREATE PACED DOMAIN " + r.domain + " WITH PERIOD 1h SKEW 1h")
 	r.Use(r.domain)

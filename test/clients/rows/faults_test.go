@@ -23,7 +23,7 @@ const batchRows = 10
 // flow produces, consumes and subscribes without pause, opens its streams again after STOP, and keeps
 // a ledger.
 type flow struct {
-	*rig
+	*rowSession
 	stop context.CancelFunc
 	work sync.WaitGroup
 
@@ -37,9 +37,9 @@ type flow struct {
 }
 
 // startFlow uses one session for each stream.
-func startFlow(producer, consumer, subscriber *rig) *flow {
+func startFlow(producer, consumer, subscriber *rowSession) *flow {
 	ctx, stop := context.WithCancel(producer.ctx)
-	f := &flow{rig: producer, stop: stop, outcomes: map[int]client.BatchKind{}, consumed: map[int]bool{}}
+	f := &flow{rowSession: producer, stop: stop, outcomes: map[int]client.BatchKind{}, consumed: map[int]bool{}}
 	f.t.Cleanup(func() { stop(); f.work.Wait() })
 	s := subscriber.subscribe("")
 	f.work.Go(func() { f.watch(ctx, s) })
@@ -98,7 +98,7 @@ func (f *flow) produceUntil(ctx context.Context) error {
 	return err
 }
 
-func (f *flow) consumeUntil(ctx context.Context, r *rig) error {
+func (f *flow) consumeUntil(ctx context.Context, r *rowSession) error {
 	c, err := r.Consume(ctx, r.domain, "e")
 	if err != nil {
 		return err
@@ -176,7 +176,7 @@ func TestRestarts(t *testing.T) {
 	}
 	t.Parallel()
 	c := nodes.StartCluster(t, 1, nodes.Options{}) // keeps its address
-	r := newRig(t, c.Nodes[0], branched+fromClient+toClient+"START;")
+	r := newRowSession(t, c.Nodes[0], branched+fromClient+toClient+"START;")
 	f := startFlow(r, r.as(r.node.Config()), r.as(r.node.Config()))
 	for range 3 {
 		f.advances("START")
@@ -192,8 +192,8 @@ func TestRestarts(t *testing.T) {
 	f.finish()
 }
 
-// owner returns the node that owns the rig's domain.
-func (r *rig) owner(c *nodes.Cluster) *nodes.Node {
+// owner returns the node that owns the rowSession's domain.
+func (r *rowSession) owner(c *nodes.Cluster) *nodes.Node {
 	var status struct {
 		Scheduled []struct{ Domain, Owner string } `json:"scheduled_nodes"`
 	}
@@ -207,8 +207,8 @@ func (r *rig) owner(c *nodes.Cluster) *nodes.Node {
 	return nil
 }
 
-// on returns a rig whose session begins on a node.
-func (r *rig) on(n *nodes.Node) *rig {
+// on returns a rowSession whose session begins on a node.
+func (r *rowSession) on(n *nodes.Node) *rowSession {
 	config := n.Config()
 	config.ServerFirst, config.OnlyListed = true, false
 	config.IdleTimeout, config.KeepAlive = 4*time.Second, 500*time.Millisecond
@@ -245,7 +245,7 @@ func TestFailover(t *testing.T) {
 	t.Parallel()
 	links := nodes.NewForwarders(t)
 	c := nodes.StartCluster(t, 3, nodes.Options{Flags: []string{"--failure-timeout=3s"}}, links.Attach)
-	r := newRig(t, c.Nodes[0], branched+fromClient+toClient+hourly+"START;")
+	r := newRowSession(t, c.Nodes[0], branched+fromClient+toClient+hourly+"START;")
 	first := r.owner(c)
 	others := c.Others(first)
 	r = r.on(others[0])

@@ -31,12 +31,12 @@ func TestBadClients(t *testing.T) {
 
 // rawStream is a row stream without a client library.
 type rawStream struct {
-	*rig
+	*rowSession
 	stream *quic.Stream
 }
 
 // dialRaw logs in and opens both lanes.
-func (r *rig) dialRaw() *quic.Conn {
+func (r *rowSession) dialRaw() *quic.Conn {
 	credentials, roots := r.node.Credentials(), x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(credentials.CA))
 	conn, err := quic.DialAddr(r.ctx, r.node.Session, &tls.Config{RootCAs: roots, NextProtos: []string{transport.ALPN}},
@@ -60,7 +60,7 @@ func (r *rig) dialRaw() *quic.Conn {
 }
 
 // openRaw opens a stream and returns the node's response.
-func (r *rig) openRaw(conn *quic.Conn, kind wire.RowsKind, text string) (rawStream, wire.RowsServerBody) {
+func (r *rowSession) openRaw(conn *quic.Conn, kind wire.RowsKind, text string) (rawStream, wire.RowsServerBody) {
 	stream, err := conn.OpenStreamSync(r.ctx)
 	r.check(err)
 	deadline, _ := r.ctx.Deadline()
@@ -102,19 +102,19 @@ func (s rawStream) ended(body wire.RowsServerBody, code, text string) {
 }
 
 // message returns an Arrow message of bare nodes and buffers.
-func (r *rig) message(rows int, arrays []arrowipc.Node, buffers ...[]byte) []byte {
+func (r *rowSession) message(rows int, arrays []arrowipc.Node, buffers ...[]byte) []byte {
 	parts, _, err := new(arrowipc.Encoder).EncodeRaw(rows, arrays, buffers)
 	r.check(err)
 	return bytes.Join(parts, nil)
 }
 
 // blank returns a valid message of rows with the id 0 and an empty key.
-func (r *rig) blank(rows int) []byte {
+func (r *rowSession) blank(rows int) []byte {
 	return r.message(rows, []arrowipc.Node{{Rows: rows}, {Rows: rows}}, nil, make([]byte, 8*rows), nil, make([]byte, 4*rows+4), nil)
 }
 
 func invalidBatches(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, unbranched+fromClient+toFile+"START;")
+	r := newRowSession(t, n, unbranched+fromClient+toFile+"START;")
 	s, _ := r.openRaw(r.dialRaw(), wire.RowsProducer, "i")
 	one, id := []arrowipc.Node{{Rows: 1}, {Rows: 1}}, make([]byte, 8)
 	offsets := func(v ...int32) []byte { return arrowipc.AsBytes(v) }
@@ -151,7 +151,7 @@ func invalidBatches(t *testing.T, n *nodes.Node) {
 }
 
 func overCredit(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, unbranched+"CREATE INGESTOR i FROM CLIENT SCHEMA s MODE ACK PARALLEL MAX 2 TO r;\n"+
+	r := newRowSession(t, n, unbranched+"CREATE INGESTOR i FROM CLIENT SCHEMA s MODE ACK PARALLEL MAX 2 TO r;\n"+
 		"CREATE EMITTER e FROM r TO CLIENT SCHEMA s BATCH MAX MESSAGES 1 MAX SIZE 1MiB;\nSTART;")
 	s, opened := r.openRaw(r.dialRaw(), wire.RowsProducer, "i")
 	r.equal("window", opened.(wire.RowsOpened).Window, 2)
@@ -168,7 +168,7 @@ func overCredit(t *testing.T, n *nodes.Node) {
 }
 
 func overBytes(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, unbranched+fromClient+toClient+"START;")
+	r := newRowSession(t, n, unbranched+fromClient+toClient+"START;")
 	s, opened := r.openRaw(r.dialRaw(), wire.RowsProducer, "i")
 	const size = 3 << 20
 	message := r.message(1, []arrowipc.Node{{Rows: 1}, {Rows: 1}},
@@ -184,7 +184,7 @@ func overBytes(t *testing.T, n *nodes.Node) {
 }
 
 func wrongFrames(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, unbranched+fromClient+toClient+"START;")
+	r := newRowSession(t, n, unbranched+fromClient+toClient+"START;")
 	conn := r.dialRaw()
 	s, _ := r.openRaw(conn, wire.RowsSubscription, "CREATE SUBSCRIPTION w TO r")
 	s.write(wire.RowsGrant{Bytes: 1}, nil)
@@ -198,7 +198,7 @@ func wrongFrames(t *testing.T, n *nodes.Node) {
 }
 
 func neverAnswers(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, unbranched+fromClient+"CREATE EMITTER e FROM r TO CLIENT SCHEMA s ACK TIMEOUT 200ms;\nSTART;")
+	r := newRowSession(t, n, unbranched+fromClient+"CREATE EMITTER e FROM r TO CLIENT SCHEMA s ACK TIMEOUT 200ms;\nSTART;")
 	s, _ := r.openRaw(r.dialRaw(), wire.RowsConsumer, "e")
 	p := r.produce()
 	id := r.send(p, lines(1, 2, "a"))
@@ -223,7 +223,7 @@ func neverAnswers(t *testing.T, n *nodes.Node) {
 }
 
 func neverReads(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, unbranched+fromClient+"CREATE EMITTER f FROM r WHERE id < 0 TO FILE '$domain.ndjson' ENCODE JSON;\nSTART;")
+	r := newRowSession(t, n, unbranched+fromClient+"CREATE EMITTER f FROM r WHERE id < 0 TO FILE '$domain.ndjson' ENCODE JSON;\nSTART;")
 	conn := r.dialRaw()
 	r.openRaw(conn, wire.RowsSubscription, "CREATE SUBSCRIPTION w TO r DROPPING")
 	p, wide := r.produce(), strings.Repeat("x", 1<<20)
@@ -247,7 +247,7 @@ func neverReads(t *testing.T, n *nodes.Node) {
 }
 
 func tooManyStreams(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, unbranched)
+	r := newRowSession(t, n, unbranched)
 	conn := r.dialRaw()
 	open := func() (rawStream, wire.RowsServerBody) {
 		return r.openRaw(conn, wire.RowsSubscription, "CREATE SUBSCRIPTION w TO r")

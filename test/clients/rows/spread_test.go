@@ -16,7 +16,7 @@ func TestStreamsOfASplitDomain(t *testing.T) {
 	}
 	t.Parallel()
 	c := nodes.StartCluster(t, 3, nodes.Options{Flags: []string{"--failure-timeout=5s"}})
-	r := newRig(t, c.Nodes[0], branched+fromClient+toClient+"START;")
+	r := newRowSession(t, c.Nodes[0], branched+fromClient+toClient+"START;")
 	r.node.AwaitReplicas()
 	eventually := func(text string) { // a loaded machine may interrupt a pause
 		t.Helper()

@@ -18,7 +18,7 @@ func TestStatefulOperators(t *testing.T) {
 
 // deduplicatedResends follows the advice for failed and unknown batches: resend, and deduplicate on an id.
 func deduplicatedResends(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, unbranched+fromClient+`CREATE RELAY firsts SCHEMA s UNBRANCHED;
+	r := newRowSession(t, n, unbranched+fromClient+`CREATE RELAY firsts SCHEMA s UNBRANCHED;
 		CREATE DEDUPLICATOR d FROM r DEDUPLICATE ON input.id MAX TIME 1h TO firsts INHERIT ALL;
 		CREATE EMITTER e FROM firsts TO CLIENT SCHEMA s ACK TIMEOUT 1h ON MESSAGE ERROR LOG;
 		START;`)
@@ -50,7 +50,7 @@ const hourly = `CREATE SCHEMA event (at DATETIME);
 	`
 
 // putEvents gives hourly one event just before the end of each hour.
-func (r *rig) putEvents(hours ...int) {
+func (r *rowSession) putEvents(hours ...int) {
 	r.t.Helper()
 	p, err := r.Produce(r.ctx, r.domain, "sensor")
 	r.check(err)
@@ -63,7 +63,7 @@ func (r *rig) putEvents(hours ...int) {
 }
 
 // takeTotal acknowledges the next result of hourly.
-func (r *rig) takeTotal(want int) {
+func (r *rowSession) takeTotal(want int) {
 	r.t.Helper()
 	c, err := r.Consume(r.ctx, r.domain, "report")
 	r.check(err)
@@ -72,7 +72,7 @@ func (r *rig) takeTotal(want int) {
 }
 
 func windowOverProducers(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, hourly+"START;")
+	r := newRowSession(t, n, hourly+"START;")
 	r.putEvents(1, 1) // done once the window has stored it
 	r.putEvents(1, 2)
 	r.takeTotal(3)
@@ -85,7 +85,7 @@ func windowOverProducers(t *testing.T, n *nodes.Node) {
 }
 
 func materializedRelay(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, schema+`CREATE RELAY r SCHEMA s UNBRANCHED WITH MATERIALIZED STATE LAST BY TIMESTAMP;
+	r := newRowSession(t, n, schema+`CREATE RELAY r SCHEMA s UNBRANCHED WITH MATERIALIZED STATE LAST BY TIMESTAMP;
 		CREATE RELAY questions SCHEMA s UNBRANCHED;
 		CREATE RELAY answers SCHEMA s UNBRANCHED;
 		CREATE INGESTOR asker FROM CLIENT SCHEMA s TO questions;

@@ -21,7 +21,7 @@ func TestSubscriptions(t *testing.T) {
 
 // req: R-042
 func subscriptionLifetime(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, branched+fromClient+toFile+"CREATE RELAY spare SCHEMA s UNBRANCHED;")
+	r := newRowSession(t, n, branched+fromClient+toFile+"CREATE RELAY spare SCHEMA s UNBRANCHED;")
 	s := r.subscribe("")
 	spare, err := r.Subscribe(r.ctx, r.domain, "CREATE SUBSCRIPTION w TO spare")
 	r.check(err)
@@ -43,7 +43,7 @@ func subscriptionLifetime(t *testing.T, n *nodes.Node) {
 }
 
 func subscriptionSelection(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, unbranched+fromClient+toFile+"START;")
+	r := newRowSession(t, n, unbranched+fromClient+toFile+"START;")
 	where, failing := r.subscribe("WHERE message.id >= 9998"), r.subscribe("WHERE 1 / id >= 1")
 	sampled, none := r.subscribe("BATCH SAMPLE RATE 0.1"), r.subscribe("BATCH SAMPLE RATE 0")
 	r.put(r.produce(), lines(0, 10000, "a"))
@@ -70,7 +70,7 @@ func subscriptionSelection(t *testing.T, n *nodes.Node) {
 }
 
 func subscriptionSensitive(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, `CREATE SCHEMA s (id I64, k STRING SENSITIVE);
+	r := newRowSession(t, n, `CREATE SCHEMA s (id I64, k STRING SENSITIVE);
 		CREATE SCHEMA ks (k STRING SENSITIVE, id I64);
 		CREATE BRANCH b SCHEMA ks TTL 1h;
 		CREATE RELAY r SCHEMA s BRANCHED BY b;
@@ -98,7 +98,7 @@ func subscriptionSensitive(t *testing.T, n *nodes.Node) {
 // req: R-041
 // half: one subscription of each kind instead of 50
 func subscriptionSlow(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, unbranched+"ALTER RELAY r SET CAPACITY 1;\n"+fromClient+
+	r := newRowSession(t, n, unbranched+"ALTER RELAY r SET CAPACITY 1;\n"+fromClient+
 		"CREATE EMITTER f FROM r WHERE id < 0 TO FILE '$domain.ndjson' ENCODE JSON;\nSTART;")
 	config := n.Config()
 	config.Credit = 64 << 10
@@ -127,7 +127,7 @@ func subscriptionSlow(t *testing.T, n *nodes.Node) {
 }
 
 func subscriptionRejected(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, unbranched)
+	r := newRowSession(t, n, unbranched)
 	for statement, want := range map[string][2]string{
 		"CREATE SUBSCRIPTION w TO rr":                      {"object.unknown", "RELAY rr does not exist (line 1, column 26)"},
 		"CREATE SUBSCRIPTION w TO r WHERE id + 1":          {"expr.type", "BOOL"},
@@ -150,7 +150,7 @@ func subscriptionRejected(t *testing.T, n *nodes.Node) {
 }
 
 func subscriptionIsNoConsumer(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, unbranched+fromClient+"START;")
+	r := newRowSession(t, n, unbranched+fromClient+"START;")
 	s, p := r.subscribe(""), r.produce()
 	r.fails(r.outcome(p, r.send(p, lines(1, 2, "a")), client.BatchFailed), "relay.no_consumer", "no operator reads this relay")
 	r.equal("rows", ids(r.next(s)), []int{1})
@@ -158,7 +158,7 @@ func subscriptionIsNoConsumer(t *testing.T, n *nodes.Node) {
 
 // subscriptionLargeRow triples a text of 2 MiB, so that the row fits into a frame only on its way in.
 func subscriptionLargeRow(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, unbranched+"CREATE INGESTOR i FROM CLIENT SCHEMA s TO r INHERIT id SET k = concat(input.k, input.k, input.k);\n"+
+	r := newRowSession(t, n, unbranched+"CREATE INGESTOR i FROM CLIENT SCHEMA s TO r INHERIT id SET k = concat(input.k, input.k, input.k);\n"+
 		"CREATE EMITTER e FROM r TO CLIENT SCHEMA s ON MESSAGE ERROR LOG;\nSTART;")
 	s, p := r.subscribe(""), r.produce()
 	err := r.outcome(p, r.send(p, lines(1, 2, strings.Repeat("x", 2<<20))), client.BatchFailed)
@@ -171,7 +171,7 @@ func subscriptionLargeRow(t *testing.T, n *nodes.Node) {
 }
 
 func privileges(t *testing.T, n *nodes.Node) {
-	r := newRig(t, n, unbranched+fromClient+toClient+"START;\nCREATE USER app WITH PASSWORD 'p' RESTRICTED;")
+	r := newRowSession(t, n, unbranched+fromClient+toClient+"START;\nCREATE USER app WITH PASSWORD 'p' RESTRICTED;")
 	config := n.Config()
 	config.User, config.Password = "app", "p"
 	app, on := r.as(config), " ON DOMAIN "+r.domain

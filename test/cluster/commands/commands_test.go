@@ -61,9 +61,7 @@ func statusOf(t testing.TB, s *nodes.Session) (got status) {
 }
 
 func session(n *nodes.Node) *nodes.Session {
-	s := n.Dial()
-	s.Use("d")
-	return s
+	return n.DialDomain("d")
 }
 
 // roaming is a client that goes by the context file of a node, seeds included.

@@ -103,8 +103,8 @@ for r in catalog.load_table("ns.revenue").scan().to_arrow().to_pylist():
     if start + 10000 <= int(end[0]):
         print(r["shop"], start, r["sales"], r["amount"], sep="|")`
 
-// world is the cluster, its input and the servers.
-type world struct {
+// shopCluster is the cluster, its input and the servers.
+type shopCluster struct {
 	t       *testing.T
 	dir     string
 	db, s3  *servers.Server
@@ -116,7 +116,7 @@ type world struct {
 // TestWholeProduct applies each disturbance once, and 25 times under NERVIX_SOAK. NERVIX_CYCLES sets
 // another number.
 func TestWholeProduct(t *testing.T) {
-	w := newWorld(t)
+	w := newShopCluster(t)
 	cycles := soak.Count(1, 25)
 	if n, err := strconv.Atoi(os.Getenv("NERVIX_CYCLES")); err == nil {
 		cycles = n
@@ -140,10 +140,10 @@ func TestWholeProduct(t *testing.T) {
 	w.check()
 }
 
-func newWorld(t *testing.T) *world {
+func newShopCluster(t *testing.T) *shopCluster {
 	producer := built(t, "capi", "capi/examples/produce")
 	nodes.Lake(t)
-	w := &world{t: t, dir: t.TempDir(), db: servers.Postgres(t), s3: servers.S3(t)}
+	w := &shopCluster{t: t, dir: t.TempDir(), db: servers.Postgres(t), s3: servers.S3(t)}
 	w.pyiceberg()
 	broker := servers.Kafka(t)
 	w.input = newInput(t, broker.Addr, producer)
@@ -174,18 +174,18 @@ func built(t *testing.T, target, name string) string {
 	return path
 }
 
-func (w *world) startCluster() {
+func (w *shopCluster) startCluster() {
 	w.cluster = nodes.StartCluster(w.t, 3, nodes.Options{Flags: []string{"--failure-timeout=2s"}})
 }
 
-func (w *world) contexts() (files []string) {
+func (w *shopCluster) contexts() (files []string) {
 	for _, n := range w.cluster.Nodes {
 		files = append(files, filepath.Join(n.Data, "context.json"))
 	}
 	return files
 }
 
-func (w *world) run(program string, arguments ...string) string {
+func (w *shopCluster) run(program string, arguments ...string) string {
 	w.t.Helper()
 	done := nodes.RunCommand(w.t, w.dir, exec.Command(program, arguments...))
 	if done.Code != 0 {
@@ -194,17 +194,17 @@ func (w *world) run(program string, arguments ...string) string {
 	return strings.TrimSpace(done.Stdout)
 }
 
-func (w *world) query(sql string) string {
+func (w *shopCluster) query(sql string) string {
 	w.t.Helper()
 	return w.run(w.db.Psql, "-XqAt", w.db.URL, "-c", sql)
 }
 
-func (w *world) pyiceberg(end ...string) string {
+func (w *shopCluster) pyiceberg(end ...string) string {
 	w.t.Helper()
 	return w.run(servers.Python(w.t), append([]string{"-c", iceberg, w.s3.URL, w.s3.Catalog, w.s3.User, w.s3.Password}, end...)...)
 }
 
-func (w *world) nervix(arguments ...string) string {
+func (w *shopCluster) nervix(arguments ...string) string {
 	w.t.Helper()
 	cli := nodes.Must(nodes.CLI())
 	return w.run(cli, append([]string{"--context", w.contexts()[0]}, arguments...)...)
@@ -212,7 +212,7 @@ func (w *world) nervix(arguments ...string) string {
 
 // retry calls attempt with a new session until it succeeds. A loaded machine can cause a failover at any
 // time, during which changes and backups are rejected.
-func (w *world) retry(what string, attempt func(*nodes.Session) error) {
+func (w *shopCluster) retry(what string, attempt func(*nodes.Session) error) {
 	w.t.Helper()
 	nodes.Within(w.t, patience, what, func() bool {
 		s := w.cluster.Leader().Dial()
@@ -227,7 +227,7 @@ func (w *world) retry(what string, attempt func(*nodes.Session) error) {
 	})
 }
 
-func (w *world) execute(statement string) {
+func (w *shopCluster) execute(statement string) {
 	w.t.Helper()
 	w.retry(statement, func(s *nodes.Session) error {
 		out, err := s.Try(statement)
@@ -239,7 +239,7 @@ func (w *world) execute(statement string) {
 }
 
 // awaitResults waits until the window of a round that has not been sent yet is in the table.
-func (w *world) awaitResults() {
+func (w *shopCluster) awaitResults() {
 	w.t.Helper()
 	next := firstSale.Add(time.Duration(w.input.acknowledged.Load()) * roundTime).Format(time.RFC3339)
 	nodes.Within(w.t, patience, "windows close from "+next, func() bool {
@@ -249,7 +249,7 @@ func (w *world) awaitResults() {
 }
 
 // kill kills a node, and restarts it once results flow without it.
-func (w *world) kill(victim *nodes.Node) {
+func (w *shopCluster) kill(victim *nodes.Node) {
 	w.cluster.AwaitReplicas()
 	victim.Kill()
 	w.awaitResults()
@@ -258,7 +258,7 @@ func (w *world) kill(victim *nodes.Node) {
 
 // restore takes a backup, lets the pipeline run on, and replaces the whole cluster. Kafka is read again
 // from the archived offsets, and the producer repeats what it has sent since the backup.
-func (w *world) restore() {
+func (w *shopCluster) restore() {
 	archived, path := w.input.acknowledged.Load(), filepath.Join(w.t.TempDir(), "backup.tar")
 	w.retry("backup", func(s *nodes.Session) error {
 		report, err := s.Backup(w.t.Context(), client.BackupOptions{Domain: "shop", Path: path})
@@ -281,7 +281,7 @@ func (w *world) restore() {
 }
 
 // check compares the windows that end before the current round with DuckDB's.
-func (w *world) check() {
+func (w *shopCluster) check() {
 	rounds := w.input.acknowledged.Load()
 	end := firstSale.Add(time.Duration(rounds) * roundTime).UnixMilli()
 	w.awaitResults()
@@ -297,7 +297,7 @@ FROM revenue) r WHERE start + 10000 <= %d`, end))
 }
 
 // compare waits until read returns all wanted rows, which may repeat. Any other row fails the test.
-func (w *world) compare(name string, want []string, read func() string) {
+func (w *shopCluster) compare(name string, want []string, read func() string) {
 	w.t.Helper()
 	slices.Sort(want)
 	nodes.Within(w.t, patience, name+" has all results", func() bool {

@@ -100,7 +100,7 @@ func TestConnectorOfAFrozenOwnerLetsGo(t *testing.T) {
 		t.Fatal("the frozen node has the output")
 	}
 	frozen.Signal(syscall.SIGCONT)
-	nodes.Eventually(t, "the former owner gives up", func() bool { return strings.Contains(frozen.Log(), "the domain ends on this node") })
+	frozen.AwaitLog(t, "the domain ends on this node")
 	c.feed()
 	c.awaitAll()
 }
@@ -113,16 +113,11 @@ func TestFailoverPastAFrozenConnector(t *testing.T) {
 	c := startCopier(t)
 	owner := c.writer()
 	pids := append(nodes.ConnectorsOf(owner.PID()), owner.PID())
-	signal := func(s syscall.Signal) {
-		for _, pid := range pids {
-			_ = syscall.Kill(pid, s)
-		}
-	}
-	signal(syscall.SIGSTOP)
-	defer signal(syscall.SIGCONT)
+	nodes.SignalAll(pids, syscall.SIGSTOP)
+	defer nodes.SignalAll(pids, syscall.SIGCONT)
 	c.feed()
 	c.awaitAll()
-	signal(syscall.SIGCONT)
+	nodes.SignalAll(pids, syscall.SIGCONT)
 	nodes.Eventually(t, "the former owner closes the output", func() bool { return !c.writes(owner) })
 	c.feed()
 	c.awaitAll()

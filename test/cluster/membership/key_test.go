@@ -5,7 +5,6 @@ package membership
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/nervix-go/nervix/test/kit/nodes"
@@ -25,7 +24,7 @@ func TestAMemberIsRejectedWithoutItsOwnKey(t *testing.T) {
 	nodes.NoError(t, os.Rename(key, key+".saved"))
 	rejected := nodes.Launch(t, n2.Options)
 	for _, n := range []*nodes.Node{n1, rejected} {
-		nodes.Eventually(t, "the rejection is logged", func() bool { return strings.Contains(n.Log(), "restore its tls/link.key") })
+		n.AwaitLog(t, "restore its tls/link.key")
 	}
 	rejected.Kill()
 	nodes.NoError(t, os.Rename(key+".saved", key))

@@ -187,7 +187,7 @@ func TestTheOnlySeedReturnsEmpty(t *testing.T) {
 		"--link-advertise": {"--link-advertise", c.Nodes[1].Link},
 	} {
 		n := nodes.Launch(t, c.Next(slices.Concat(flags, wrong)...))
-		nodes.Eventually(t, "the log names "+want, func() bool { return strings.Contains(n.Log(), want) })
+		n.AwaitLog(t, want)
 		n.Stop()
 		requireMissing(t, n.Data)
 	}

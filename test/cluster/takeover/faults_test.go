@@ -21,8 +21,8 @@ import (
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
-// trial is a cluster under load to which one fault after another happens.
-type trial struct {
+// faultCluster is a cluster under load to which one fault after another happens.
+type faultCluster struct {
 	*cluster
 	network network
 	random  *rand.Rand
@@ -31,31 +31,31 @@ type trial struct {
 }
 
 // faults happen to a minority, and are over when they return.
-var faults = map[string]func(*trial, []*nodes.Node){
-	"kill":      func(r *trial, v []*nodes.Node) { r.goesOnWithout(v, r.kill(v)) },
-	"freeze":    func(r *trial, v []*nodes.Node) { r.goesOnWithout(v, freeze(v)) },
-	"isolate":   func(r *trial, v []*nodes.Node) { r.goesOnWithout(v, r.part(v, r.rest(v))) },
-	"mute":      func(r *trial, v []*nodes.Node) { r.goesOnWithout(v, r.block(v, r.rest(v))) },
-	"deafen":    func(r *trial, v []*nodes.Node) { r.goesOnWithout(v, r.block(r.rest(v), v)) },
-	"terminate": (*trial).terminate,
-	"strand":    (*trial).strand,
-	"sever":     (*trial).sever,
+var faults = map[string]func(*faultCluster, []*nodes.Node){
+	"kill":      func(r *faultCluster, v []*nodes.Node) { r.goesOnWithout(v, r.kill(v)) },
+	"freeze":    func(r *faultCluster, v []*nodes.Node) { r.goesOnWithout(v, freeze(v)) },
+	"isolate":   func(r *faultCluster, v []*nodes.Node) { r.goesOnWithout(v, r.part(v, r.rest(v))) },
+	"mute":      func(r *faultCluster, v []*nodes.Node) { r.goesOnWithout(v, r.block(v, r.rest(v))) },
+	"deafen":    func(r *faultCluster, v []*nodes.Node) { r.goesOnWithout(v, r.block(r.rest(v), v)) },
+	"terminate": (*faultCluster).terminate,
+	"strand":    (*faultCluster).strand,
+	"sever":     (*faultCluster).sever,
 	// These end at any moment of the takeover.
-	"bounce":  func(r *trial, v []*nodes.Node) { r.briefly(r.kill(v)) },
-	"stall":   func(r *trial, v []*nodes.Node) { r.briefly(freeze(v)) },
-	"flicker": func(r *trial, v []*nodes.Node) { r.briefly(r.part(v, r.rest(v))) },
+	"bounce":  func(r *faultCluster, v []*nodes.Node) { r.briefly(r.kill(v)) },
+	"stall":   func(r *faultCluster, v []*nodes.Node) { r.briefly(freeze(v)) },
+	"flicker": func(r *faultCluster, v []*nodes.Node) { r.briefly(r.part(v, r.rest(v))) },
 	// These take the quorum.
-	"orphan":     func(r *trial, v []*nodes.Node) { r.briefly(r.kill(r.rest(v))) },
-	"blackout":   func(r *trial, _ []*nodes.Node) { r.kill(r.rest(nil))() },
-	"standstill": func(r *trial, _ []*nodes.Node) { r.briefly(freeze(r.Nodes)) },
+	"orphan":     func(r *faultCluster, v []*nodes.Node) { r.briefly(r.kill(r.rest(v))) },
+	"blackout":   func(r *faultCluster, _ []*nodes.Node) { r.kill(r.rest(nil))() },
+	"standstill": func(r *faultCluster, _ []*nodes.Node) { r.briefly(freeze(r.Nodes)) },
 }
 
-var roles = map[string]func(*trial) *nodes.Node{
-	"leader":    func(r *trial) *nodes.Node { return r.Leader() },
-	"owner":     func(r *trial) *nodes.Node { return r.owner("guests") },
-	"replica":   func(r *trial) *nodes.Node { return pick(r, r.places("guests")[1:]) },
-	"bystander": func(r *trial) *nodes.Node { return pick(r, r.rest(r.places("guests")[:len(r.Nodes)/2+1])) },
-	"writer":    func(r *trial) *nodes.Node { return r.owner("plain") },
+var roles = map[string]func(*faultCluster) *nodes.Node{
+	"leader":    func(r *faultCluster) *nodes.Node { return r.Leader() },
+	"owner":     func(r *faultCluster) *nodes.Node { return r.owner("guests") },
+	"replica":   func(r *faultCluster) *nodes.Node { return pick(r, r.places("guests")[1:]) },
+	"bystander": func(r *faultCluster) *nodes.Node { return pick(r, r.rest(r.places("guests")[:len(r.Nodes)/2+1])) },
+	"writer":    func(r *faultCluster) *nodes.Node { return r.owner("plain") },
 }
 
 func TestFaultsOfThreeNodes(t *testing.T) {
@@ -81,7 +81,7 @@ func endure(t *testing.T, size int, steps ...string) {
 		seed := soak.Seed(rand.Uint64())
 		t.Logf("NERVIX_SEED=%d", seed)
 		c := startCluster(t, size, between.Attach, func(_ int, o *nodes.Options) { o.Root = t.TempDir() })
-		r := &trial{c, between, rand.New(rand.NewPCG(seed, 0)), c.countingFlow("guests", 16), c.unlocked("plain")}
+		r := &faultCluster{c, between, rand.New(rand.NewPCG(seed, 0)), c.countingFlow("guests", 16), c.unlocked("plain")}
 		if given := os.Getenv("NERVIX_FAULTS"); given != "" {
 			steps = strings.Split(given, ",")
 			defer func() { t.Log(c.logs()) }()
@@ -103,7 +103,7 @@ func endure(t *testing.T, size int, steps ...string) {
 	})
 }
 
-func (r *trial) take(step string) {
+func (r *faultCluster) take(step string) {
 	r.heals()
 	words := strings.Fields(step)
 	var victims []*nodes.Node
@@ -118,14 +118,14 @@ func (r *trial) take(step string) {
 	r.plain.acknowledges()
 }
 
-func pick[T any](r *trial, among []T) T { return among[r.random.IntN(len(among))] }
+func pick[T any](r *faultCluster, among []T) T { return among[r.random.IntN(len(among))] }
 
-func (r *trial) rest(but []*nodes.Node) []*nodes.Node {
+func (r *faultCluster) rest(but []*nodes.Node) []*nodes.Node {
 	return slices.DeleteFunc(slices.Clone(r.Nodes), func(n *nodes.Node) bool { return slices.Contains(but, n) })
 }
 
 // goesOnWithout wants the others to take changes and acknowledge lines, and ends the fault only then.
-func (r *trial) goesOnWithout(victims []*nodes.Node, end func()) {
+func (r *faultCluster) goesOnWithout(victims []*nodes.Node, end func()) {
 	r.away = victims
 	r.do("CREATE DOMAIN passing;\nDROP DOMAIN passing;")
 	r.guests.settles()
@@ -134,7 +134,7 @@ func (r *trial) goesOnWithout(victims []*nodes.Node, end func()) {
 	r.away = nil
 }
 
-func (r *trial) briefly(end func()) {
+func (r *faultCluster) briefly(end func()) {
 	time.Sleep(time.Duration(r.random.IntN(3500)) * time.Millisecond)
 	end()
 }
@@ -150,7 +150,7 @@ func freeze(victims []*nodes.Node) (thaw func()) {
 	return func() { signal(victims, syscall.SIGCONT) }
 }
 
-func (r *trial) kill(victims []*nodes.Node) (restart func()) {
+func (r *faultCluster) kill(victims []*nodes.Node) (restart func()) {
 	signal(victims, syscall.SIGKILL)
 	for _, n := range victims {
 		n.Exit()
@@ -158,7 +158,7 @@ func (r *trial) kill(victims []*nodes.Node) (restart func()) {
 	return func() { r.restart(victims...) }
 }
 
-func (r *trial) terminate(victims []*nodes.Node) {
+func (r *faultCluster) terminate(victims []*nodes.Node) {
 	r.plain.excused.Store(math.MaxInt64)
 	signal(victims, syscall.SIGTERM)
 	for _, n := range victims {
@@ -170,7 +170,7 @@ func (r *trial) terminate(victims []*nodes.Node) {
 	r.goesOnWithout(victims, func() { r.restart(victims...) })
 }
 
-func (r *trial) block(senders, receivers []*nodes.Node) (heal func()) {
+func (r *faultCluster) block(senders, receivers []*nodes.Node) (heal func()) {
 	set := func(on bool) {
 		for _, from := range senders {
 			for _, to := range receivers {
@@ -182,13 +182,13 @@ func (r *trial) block(senders, receivers []*nodes.Node) (heal func()) {
 	return func() { set(false) }
 }
 
-func (r *trial) part(these, those []*nodes.Node) (heal func()) {
+func (r *faultCluster) part(these, those []*nodes.Node) (heal func()) {
 	forth, back := r.block(these, those), r.block(those, these)
 	return func() { forth(); back() }
 }
 
 // sever parts the victims from one more node only, so that the others hear both sides.
-func (r *trial) sever(victims []*nodes.Node) {
+func (r *faultCluster) sever(victims []*nodes.Node) {
 	other := []*nodes.Node{pick(r, r.rest(victims))}
 	r.goesOnWithout(slices.Concat(victims, other), r.part(victims, other))
 }
@@ -196,7 +196,7 @@ func (r *trial) sever(victims []*nodes.Node) {
 var activity = regexp.MustCompile(`(?m)^nervix_(messages_total|guest_instances)\b.* [1-9]\S*$`)
 
 // strand looks at the minority's side of a partition: a change ends within 30 s and has no effect, and no source, guest or sink runs.
-func (r *trial) strand(victims []*nodes.Node) {
+func (r *faultCluster) strand(victims []*nodes.Node) {
 	s := victims[0].Dial()
 	defer s.Close()
 	nodes.Eventually(r.t, "the metrics show what an owner runs", func() bool { return activity.MatchString(r.owner("guests").Get("/metrics")) })

@@ -31,12 +31,12 @@ const insideVariable = "NERVIX_TEST_NAMESPACE"
 // withNetwork runs a test over namespaces where it may make them, else or with NERVIX_FORWARDERS=1 over forwarders. For namespaces the test
 // starts again in one of its own, so the network of the machine is never changed and nothing is left of it.
 func withNetwork(t *testing.T, test func(network)) {
-	const trial = "ip link add name hub type bridge && ip link add name one type veth peer name two && nsenter --net --target $$ true"
+	const faultCluster = "ip link add name hub type bridge && ip link add name one type veth peer name two && nsenter --net --target $$ true"
 	switch {
 	case os.Getenv(insideVariable) != "":
 		t.Log("partitions by network namespaces")
 		test(newNamespaces(t))
-	case os.Getenv("NERVIX_FORWARDERS") != "" || exec.Command("unshare", "--net", "sh", "-c", trial).Run() != nil:
+	case os.Getenv("NERVIX_FORWARDERS") != "" || exec.Command("unshare", "--net", "sh", "-c", faultCluster).Run() != nil:
 		t.Log("partitions by UDP forwarders")
 		test(nodes.NewForwarders(t))
 	default:

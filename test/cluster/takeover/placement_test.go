@@ -29,8 +29,7 @@ func TestRulesAndRelocationsOfARunningDomain(t *testing.T) {
 	nodes.NoError(t, err)
 	defer input.Close()
 	s := c.Nodes[2].Dial()
-	s.Do("CREATE DOMAIN d")
-	s.Use("d")
+	s.CreateDomain("d")
 	s.Do(`CREATE SCHEMA item (id I64);
 CREATE RELAY raw SCHEMA item UNBRANCHED;
 CREATE RELAY unique SCHEMA item UNBRANCHED;

@@ -168,7 +168,7 @@ func TestAnImpossiblePlacementMovesNothing(t *testing.T) {
 
 // spreadTrial is a cluster with a spread domain, to which one fault after another happens.
 type spreadTrial struct {
-	*trial
+	*faultCluster
 	flow *spreadFlow
 }
 
@@ -213,7 +213,7 @@ func (r spreadTrial) continuesWithout(victims []*nodes.Node, end func()) {
 
 // move returns a statement that moves a random part of the domain onto a node.
 func (r spreadTrial) move(to *nodes.Node) string {
-	member := pick(r.trial, []string{"WINDOW PROCESSOR sums", "WASM PROCESSOR counter", "INGESTOR feed", "RELAY readings"})
+	member := pick(r.faultCluster, []string{"WINDOW PROCESSOR sums", "WASM PROCESSOR counter", "INGESTOR feed", "RELAY readings"})
 	return fmt.Sprintf("RELOCATE %s SUBTASK %d ONTO NODE %s IGNORE PREFERENCES", member, r.random.IntN(2), to.Name)
 }
 
@@ -249,19 +249,19 @@ func TestFaultsOfASpreadDomain(t *testing.T) {
 			o.Flags = append(o.Flags, "--failure-timeout="+timeout)
 		})
 		c.do("ALTER CLUSTER SET REBALANCE AFTER 500ms")
-		r := spreadTrial{&trial{cluster: c, network: between, random: rand.New(rand.NewPCG(seed, 0))}, c.spreadFlow("wide", 3)}
+		r := spreadTrial{&faultCluster{cluster: c, network: between, random: rand.New(rand.NewPCG(seed, 0))}, c.spreadFlow("wide", 3)}
 		r.flow.spreads()
 		steps, all := []string{"kill", "isolate", "kill-leader-in-move"}, slices.Sorted(maps.Keys(spreadFaults))
 		if given := os.Getenv("NERVIX_FAULTS"); given != "" {
 			steps = strings.Split(given, ",")
 		} else if soak.On() {
 			for steps = slices.Clone(all); len(steps) < soak.Count(0, 200); {
-				steps = append(steps, pick(r.trial, all))
+				steps = append(steps, pick(r.faultCluster, all))
 			}
 		}
 		for _, step := range steps {
 			c.heals()
-			victim := c.Node(pick(r.trial, r.flow.owners("WASM PROCESSOR counter")))
+			victim := c.Node(pick(r.faultCluster, r.flow.owners("WASM PROCESSOR counter")))
 			t.Log(time.Now().UTC().Format("15:04:05.000"), step, victim.Name)
 			spreadFaults[step](r, []*nodes.Node{victim})
 			r.flow.settles()

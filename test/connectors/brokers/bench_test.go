@@ -23,6 +23,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/redis/go-redis/v9"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
 type event struct {
@@ -63,48 +65,41 @@ type client struct {
 	close func()
 }
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
-func natsClient(w *world, in, out string) client {
-	conn := must(nats.Connect(w.url()))
-	js := must(jetstream.New(conn))
-	consumer := must(js.CreateOrUpdateConsumer(w.t.Context(), in, jetstream.ConsumerConfig{Durable: "g", MaxAckPending: -1}))
+func natsClient(w *queuePair, in, out string) client {
+	conn := nodes.Must(nats.Connect(w.url()))
+	js := nodes.Must(jetstream.New(conn))
+	consumer := nodes.Must(js.CreateOrUpdateConsumer(w.t.Context(), in, jetstream.ConsumerConfig{Durable: "g", MaxAckPending: -1}))
 	return client{func(handle func([]byte)) func() {
 		var held []jetstream.Msg
-		for m := range must(consumer.Fetch(loopBatch)).Messages() {
+		for m := range nodes.Must(consumer.Fetch(loopBatch)).Messages() {
 			handle(m.Data())
 			held = append(held, m)
 		}
 		return func() {
 			for _, m := range held {
-				w.check(m.Ack())
+				nodes.NoError(w.t, m.Ack())
 			}
 		}
 	}, func(payloads [][]byte) {
 		for _, p := range payloads {
-			must(js.PublishAsync(out, p))
+			nodes.Must(js.PublishAsync(out, p))
 		}
 		<-js.PublishAsyncComplete()
 	}, conn.Close}
 }
 
 // mqttClient subscribes only if receive is used, since it takes over the session.
-func mqttClient(w *world, in, out string) client {
+func mqttClient(w *queuePair, in, out string) client {
 	received := make(chan *paho.Publish, 10_000)
 	connect := func(id string) *paho.Client {
 		c := paho.NewClient(paho.ClientConfig{
-			Conn: packets.NewThreadSafeConn(must(net.Dial("tcp", w.broker.Addr))), PacketTimeout: time.Minute,
+			Conn: packets.NewThreadSafeConn(nodes.Must(net.Dial("tcp", w.broker.Addr))), PacketTimeout: time.Minute,
 			EnableManualAcknowledgment: true,
 			OnPublishReceived: []func(paho.PublishReceived) (bool, error){
 				func(p paho.PublishReceived) (bool, error) { received <- p.Packet; return true, nil },
 			},
 		})
-		must(c.Connect(w.t.Context(), &paho.Connect{ClientID: id, Properties: &paho.ConnectProperties{ReceiveMaximum: new(uint16(10_000))}}))
+		nodes.Must(c.Connect(w.t.Context(), &paho.Connect{ClientID: id, Properties: &paho.ConnectProperties{ReceiveMaximum: new(uint16(10_000))}}))
 		return c
 	}
 	publisher, subscriber := connect("to-"+out), sync.OnceValue(func() *paho.Client { return connect(in) })
@@ -117,7 +112,7 @@ func mqttClient(w *world, in, out string) client {
 		}
 		return func() {
 			for _, m := range held {
-				w.check(subscriber().Ack(m))
+				nodes.NoError(w.t, subscriber().Ack(m))
 			}
 		}
 	}, func(payloads [][]byte) {
@@ -126,48 +121,50 @@ func mqttClient(w *world, in, out string) client {
 			if i == len(payloads)-1 {
 				options.Method = paho.PublishMethod_Blocking
 			}
-			must(publisher.PublishWithOptions(w.t.Context(), &paho.Publish{Topic: out, QoS: 1, Payload: p}, options))
+			nodes.Must(publisher.PublishWithOptions(w.t.Context(), &paho.Publish{Topic: out, QoS: 1, Payload: p}, options))
 		}
 	}, func() { _ = publisher.Disconnect(&paho.Disconnect{}) }}
 }
 
-func redisClient(w *world, in, out string) client {
+func redisClient(w *queuePair, in, out string) client {
 	c, ctx := redis.NewClient(&redis.Options{Addr: w.broker.Addr, ReadTimeout: time.Minute}), context.Background()
-	w.check(c.XGroupCreate(ctx, in, "loop"+out, "0").Err())
+	nodes.NoError(w.t, c.XGroupCreate(ctx, in, "loop"+out, "0").Err())
 	return client{func(handle func([]byte)) func() {
 		var ids []string
 		read := &redis.XReadGroupArgs{Group: "loop" + out, Consumer: "c", Streams: []string{in, ">"}, Count: loopBatch}
-		for _, m := range must(c.XReadGroup(ctx, read).Result())[0].Messages {
+		for _, m := range nodes.Must(c.XReadGroup(ctx, read).Result())[0].Messages {
 			handle([]byte(m.Values["payload"].(string)))
 			ids = append(ids, m.ID)
 		}
-		return func() { w.check(c.XAck(ctx, in, "loop"+out, ids...).Err()) }
+		return func() { nodes.NoError(w.t, c.XAck(ctx, in, "loop"+out, ids...).Err()) }
 	}, func(payloads [][]byte) {
 		pipeline := c.Pipeline()
 		for _, p := range payloads {
 			pipeline.XAdd(ctx, &redis.XAddArgs{Stream: out, Values: []any{"payload", p}})
 		}
-		must(pipeline.Exec(ctx))
+		nodes.Must(pipeline.Exec(ctx))
 	}, func() { c.Close() }}
 }
 
-func rabbitClient(w *world, in, out string) client {
-	conn := must(amqp.Dial(w.url()))
-	channel := must(conn.Channel())
-	w.check(cmp.Or(channel.Qos(10_000, 0, false), channel.Confirm(false)))
-	deliveries := sync.OnceValue(func() <-chan amqp.Delivery { return must(channel.Consume(in, "", false, false, false, false, nil)) })
+func rabbitClient(w *queuePair, in, out string) client {
+	conn := nodes.Must(amqp.Dial(w.url()))
+	channel := nodes.Must(conn.Channel())
+	nodes.NoError(w.t, cmp.Or(channel.Qos(10_000, 0, false), channel.Confirm(false)))
+	deliveries := sync.OnceValue(func() <-chan amqp.Delivery {
+		return nodes.Must(channel.Consume(in, "", false, false, false, false, nil))
+	})
 	return client{func(handle func([]byte)) func() {
 		var last amqp.Delivery
 		for range loopBatch {
 			last = <-deliveries()
 			handle(last.Body)
 		}
-		return func() { w.check(last.Ack(true)) }
+		return func() { nodes.NoError(w.t, last.Ack(true)) }
 	}, func(payloads [][]byte) {
 		var confirms []*amqp.DeferredConfirmation
 		for _, p := range payloads {
 			m := amqp.Publishing{Body: p, DeliveryMode: amqp.Persistent}
-			confirms = append(confirms, must(channel.PublishWithDeferredConfirm("", out, true, false, m)))
+			confirms = append(confirms, nodes.Must(channel.PublishWithDeferredConfirm("", out, true, false, m)))
 		}
 		for _, confirm := range confirms {
 			confirm.Wait()
@@ -177,7 +174,7 @@ func rabbitClient(w *world, in, out string) client {
 
 // cpuSeconds returns the CPU time of the threads of a process. Go programs rarely end a thread.
 func cpuSeconds(pid int) (seconds float64) {
-	for _, path := range must(filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))) {
+	for _, path := range nodes.Must(filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))) {
 		text, _ := os.ReadFile(path)
 		nanoseconds, _, _ := strings.Cut(string(text), " ")
 		n, _ := strconv.ParseFloat(nanoseconds, 64)
@@ -187,23 +184,23 @@ func cpuSeconds(pid int) (seconds float64) {
 }
 
 func peakMiB(pid int) float64 {
-	_, rest, _ := strings.Cut(string(must(os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)))), "VmHWM:")
-	return must(strconv.ParseFloat(strings.Fields(rest)[0], 64)) / 1024
+	_, rest, _ := strings.Cut(string(nodes.Must(os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)))), "VmHWM:")
+	return nodes.Must(strconv.ParseFloat(strings.Fields(rest)[0], 64)) / 1024
 }
 
 // copyWithNervix returns the CPU seconds, from START on, and the peak memory of a node and its connector.
-func (w *world) copyWithNervix(awaitOutput func()) (cpu, peak [2]float64) {
+func (w *queuePair) copyWithNervix(awaitOutput func()) (cpu, peak [2]float64) {
 	w.domain("d", "$CONFIG")
-	defer w.node.Stop()
+	defer w.Node.Stop()
 	w.do(`CREATE SCHEMA event (id I64, user_name STRING, amount F64, keep BOOL, comment STRING);
 CREATE RELAY kept SCHEMA event UNBRANCHED;
 CREATE INGESTOR feed FROM $SOURCE DECODE JSON
   FILTER WHERE input.keep TO kept INHERIT ALL SET user_name = upper(input.user_name);
 CREATE EMITTER drain FROM kept TO $SINK ENCODE JSON;`)
-	cpu[0] = -cpuSeconds(w.node.PID())
+	cpu[0] = -cpuSeconds(w.Node.PID())
 	w.do("START")
 	awaitOutput()
-	for i, pid := range []int{w.node.PID(), w.connector()} {
+	for i, pid := range []int{w.Node.PID(), w.connector()} {
 		cpu[i], peak[i] = cpu[i]+cpuSeconds(pid), peakMiB(pid)
 	}
 	return cpu, peak
@@ -216,14 +213,14 @@ CREATE EMITTER drain FROM kept TO $SINK ENCODE JSON;`)
 func BenchmarkBrokerToBroker(b *testing.B) {
 	for _, c := range []struct {
 		*kind
-		connect func(w *world, in, out string) client
+		connect func(w *queuePair, in, out string) client
 		rows    int
 	}{
 		{natsKind, natsClient, 200_000}, {mqttKind, mqttClient, 60_000},
 		{redisKind, redisClient, 400_000}, {rabbitKind, rabbitClient, 120_000},
 	} {
-		filled := func(b *testing.B, count int) *world {
-			w := newWorld(b, c.kind)
+		filled := func(b *testing.B, count int) *queuePair {
+			w := newQueuePair(b, c.kind)
 			feeder := c.connect(w, w.out, w.in)
 			defer feeder.close()
 			for n := 0; n < count; {

@@ -15,13 +15,13 @@ import (
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
-func (w *world) secureURL(password string) string {
+func (w *queuePair) secureURL(password string) string {
 	return w.secure + "://" + w.broker.User + ":" + password + "@" + w.broker.TLSAddr
 }
 
 func TestVerify(t *testing.T) {
 	t.Parallel()
-	each(t, kinds, func(w *world) {
+	each(t, kinds, func(w *queuePair) {
 		type object = map[string]any
 		client := object{"addr": w.secureURL(w.broker.Password), "tls_ca_file": w.broker.CA}
 		sides := map[*kind][2]object{
@@ -54,7 +54,7 @@ func TestVerify(t *testing.T) {
 	})
 }
 
-func (w *world) expectRefused(statement, pattern string) {
+func (w *queuePair) expectRefused(statement, pattern string) {
 	w.t.Helper()
 	if said := w.Refused(w.expand(statement)); !regexp.MustCompile(pattern).MatchString(said) || strings.Contains(said, "wrong/pass") {
 		w.t.Fatalf("%s: %q does not match %q", statement, said, pattern)
@@ -64,27 +64,27 @@ func (w *world) expectRefused(statement, pattern string) {
 func TestLoginFailures(t *testing.T) {
 	t.Parallel()
 	const refused = `(?i)authorization violation|not authorized|WRONGPASS|username or password not allowed`
-	each(t, kinds, func(w *world) {
+	each(t, kinds, func(w *queuePair) {
 		const reader = "CREATE INGESTOR feed FROM $SOURCE DECODE JSON TO numbers"
 		w.domain("untrusted", "'addr' = '"+w.secureURL(w.broker.Password)+"'")
 		w.do(reader)
 		w.expectRefused("START", "certificate signed by unknown authority")
 
 		config := fmt.Sprintf("'addr' = '%s', 'tls_ca_file' = '%s'%s", w.secureURL("{{ secret.login }}"), w.broker.CA, w.config)
-		w.setSecret("login", "wrong/pass")
+		w.Node.SetSecret("login", "wrong/pass")
 		w.domain("reading", config)
 		w.do(reader)
 		w.expectRefused("START", refused)
 
 		w.domain("writing", config)
-		nodes.WriteFile(w.t, filepath.Join(w.node.Root, "rows"), []byte(rows(1, 3)))
+		nodes.WriteFile(w.t, filepath.Join(w.Node.Root, "rows"), []byte(rows(1, 3)))
 		w.do(`CREATE INGESTOR feed FROM FILE 'rows' DECODE JSON TO numbers;
 CREATE EMITTER drain FROM numbers TO $SINK ENCODE JSON;
 START;`)
-		w.awaitDescribed("EMITTER drain", refused)
-		w.setSecret("login", w.broker.Password)
+		w.AwaitMatch("EMITTER drain", refused)
+		w.Node.SetSecret("login", w.broker.Password)
 		w.expect(rows(1, 3))
-		if log := w.node.Log(); strings.Contains(log, "wrong/pass") || strings.Contains(log, "wrong%2Fpass") {
+		if log := w.Node.Log(); strings.Contains(log, "wrong/pass") || strings.Contains(log, "wrong%2Fpass") {
 			w.t.Errorf("the log has the password:\n%s", log)
 		}
 	})
@@ -94,7 +94,7 @@ START;`)
 func TestMissingQueue(t *testing.T) {
 	t.Parallel()
 	const missing = `no queue|does not exist|stream not found|no stream stores`
-	each(t, []*kind{natsKind, rabbitKind}, func(w *world) {
+	each(t, []*kind{natsKind, rabbitKind}, func(w *queuePair) {
 		w.domain("d", "$CONFIG")
 		w.copyRows("", "")
 		w.shell(w.in, "$CLIENT delete $Q", "")
@@ -106,12 +106,12 @@ func TestMissingQueue(t *testing.T) {
 
 		w.shell(w.out, "$CLIENT delete $Q", "")
 		w.produce(rows(2, 4))
-		w.awaitDescribed("EMITTER drain", missing)
+		w.AwaitMatch("EMITTER drain", missing)
 		w.shell(w.out, w.create, "")
 		w.expect(rows(2, 4))
 
 		w.shell(w.in, "$CLIENT delete $Q", "")
-		w.awaitDescribed("INGESTOR feed", missing)
+		w.AwaitMatch("INGESTOR feed", missing)
 		w.shell(w.in, w.create, "")
 		w.produce(rows(5, 5))
 		w.expect(rows(5, 5))
@@ -121,7 +121,7 @@ func TestMissingQueue(t *testing.T) {
 // The limit of each test server is 1 MiB, and that of a stream 500,000 bytes. Redis has none below ours.
 func TestBadMessages(t *testing.T) {
 	t.Parallel()
-	each(t, kinds, func(w *world) {
+	each(t, kinds, func(w *queuePair) {
 		w.domain("d", "$CONFIG")
 		w.do(`CREATE SCHEMA padded (n I64, text STRING);
 CREATE SCHEMA failure (n I64, why STRING);
@@ -141,14 +141,16 @@ CREATE EMITTER report FROM failures TO FILE 'failures' ENCODE JSON;`)
 		w.expect(`{"n":1,"text":"x"}` + "\n" + `{"n":2,"text":"xx"}`)
 		for _, n := range large {
 			rejected := regexp.MustCompile(fmt.Sprintf(`"n":%d,.*(too large|exceeds maximum)`, n))
-			w.eventually("the large message is rejected", func() bool { return rejected.MatchString(w.file("failures")) })
+			nodes.Poll(w.t, "the large message is rejected", func() bool {
+				return rejected.MatchString(w.Node.Read(w.t, "failures"))
+			})
 		}
 	})
 }
 
 func TestHeaders(t *testing.T) {
 	t.Parallel()
-	each(t, []*kind{natsKind, rabbitKind}, func(w *world) {
+	each(t, []*kind{natsKind, rabbitKind}, func(w *queuePair) {
 		w.domain("d", "$CONFIG")
 		w.do(`CREATE SCHEMA tagged (n I64, tag STRING OPTIONAL);
 CREATE RELAY tags SCHEMA tagged UNBRANCHED;
@@ -167,10 +169,10 @@ START;`)
 // The instances share the messages. An MQTT session that is no longer used must not keep its share.
 func TestInstances(t *testing.T) {
 	t.Parallel()
-	each(t, []*kind{natsKind, mqttKind, rabbitKind}, func(w *world) {
+	each(t, []*kind{natsKind, mqttKind, rabbitKind}, func(w *queuePair) {
 		w.domain("d", "'addr' = '"+w.url()+"'")
 		w.copyRows("INSTANCES 3", "")
-		l := &load{world: w, seen: map[int]bool{}}
+		l := &load{queuePair: w, seen: map[int]bool{}}
 		w.do("CREATE EMITTER progress FROM numbers TO FILE '$IN' ENCODE JSON")
 		for _, instances := range []int{3, 2} {
 			w.do(fmt.Sprint("ALTER INGESTOR feed SET FROM $SOURCE INSTANCES ", instances))
@@ -204,14 +206,14 @@ func TestOtherModes(t *testing.T) {
 		},
 		rabbitKind: {{"RABBITMQ b QUEUE '$IN' MODE NO_ACK", "$SOURCE MODE ACK SEQUENTIAL"}, {"$SINK MODE ACK SEQUENTIAL"}},
 	}
-	each(t, kinds, func(w *world) {
+	each(t, kinds, func(w *queuePair) {
 		hop := hops[w.kind]
 		w.domain("reading", "'addr' = '"+w.url()+"'")
 		w.do("CREATE INGESTOR feed FROM " + hop[0][1] + " DECODE JSON TO numbers;\n" +
 			"CREATE EMITTER drain FROM numbers TO " + hop[1][0] + " ENCODE JSON;\nSTART;")
 		w.awaitReady()
 		w.domain("writing", "'addr' = '"+w.url()+"'")
-		nodes.WriteFile(w.t, filepath.Join(w.node.Root, "rows"), []byte(rows(1, 100)))
+		nodes.WriteFile(w.t, filepath.Join(w.Node.Root, "rows"), []byte(rows(1, 100)))
 		w.do("CREATE INGESTOR feed FROM FILE 'rows' DECODE JSON TO numbers;\n" +
 			"CREATE EMITTER drain FROM numbers TO " + hop[0][0] + " ENCODE JSON;\nSTART;")
 		w.expect(rows(1, 100))
@@ -222,7 +224,7 @@ func TestOtherModes(t *testing.T) {
 // connection.
 func TestRedisPendingEntries(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, redisKind)
+	w := newQueuePair(t, redisKind)
 	w.shell(w.in, "$REDIS", w.expand(`XADD $IN 1 payload '{"n":1}'
 XADD $IN 2 payload '{"n":2}'
 XADD $IN 3 other '{"n":3}'
@@ -239,15 +241,15 @@ CREATE EMITTER drain FROM numbers TO REDIS STREAM one KEY '$OUT' ENCODE JSON;
 CREATE EMITTER copy FROM numbers TO REDIS STREAM one KEY '$OUT-copy' ENCODE JSON;
 START;`)
 	w.expect(rows(1, 1) + rows(4, 5))
-	w.awaitDescribed("INGESTOR feed", `"skipped": ?1\b`)
-	w.awaitDescribed("INGESTOR feed", "entry 3-0 has no field named payload")
-	w.eventually("no entry is pending", func() bool { return strings.HasPrefix(w.shell(w.in, "$REDIS XPENDING $Q g", ""), "0\n") })
+	w.AwaitMatch("INGESTOR feed", `"skipped": ?1\b`)
+	w.AwaitMatch("INGESTOR feed", "entry 3-0 has no field named payload")
+	nodes.Poll(w.t, "no entry is pending", func() bool { return strings.HasPrefix(w.shell(w.in, "$REDIS XPENDING $Q g", ""), "0\n") })
 }
 
 // Only entries that are trimmed before they are read are reported, and only once.
 func TestRedisTrimmedEntries(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, redisKind)
+	w := newQueuePair(t, redisKind)
 	trim := func(keep int) { w.shell(w.in, fmt.Sprint("$REDIS XTRIM $Q MAXLEN ", keep), "") }
 	w.produce(rows(1, 3))
 	trim(1) // before the group exists
@@ -264,17 +266,17 @@ func TestRedisTrimmedEntries(t *testing.T) {
 		trim(step.kept)
 		w.do("START")
 		reported := fmt.Sprintf(`"%d entries were trimmed or deleted before group g read them`, step.lost)
-		w.awaitDescribed("INGESTOR feed", reported)
+		w.AwaitMatch("INGESTOR feed", reported)
 		w.produce(rows(end, end))
 		w.expect(rows(end-step.kept, end))
 		trim(0)
 		w.produce(rows(end+1, end+1))
 		w.expect(rows(end+1, end+1))
-		w.awaitDescribed("INGESTOR feed", fmt.Sprintf(`"skipped": ?%d\b`, step.lost))
-		w.awaitDescribed("INGESTOR feed", fmt.Sprintf(`"lost_records": ?%d\b`, step.lost))
+		w.AwaitMatch("INGESTOR feed", fmt.Sprintf(`"skipped": ?%d\b`, step.lost))
+		w.AwaitMatch("INGESTOR feed", fmt.Sprintf(`"lost_records": ?%d\b`, step.lost))
 	}
 	w.do("STOP")
-	if log := w.node.Log(); strings.Count(log, "trimmed") != 2 {
+	if log := w.Node.Log(); strings.Count(log, "trimmed") != 2 {
 		t.Errorf("want two warnings:\n%s", log)
 	}
 }
@@ -282,7 +284,7 @@ func TestRedisTrimmedEntries(t *testing.T) {
 // Entries that another consumer takes during the ingestor's blocked read are neither lost nor to be read again.
 func TestRedisEntriesOfAnotherConsumer(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, redisKind)
+	w := newQueuePair(t, redisKind)
 	w.domain("d", "$CONFIG")
 	w.copyRows("", "")
 	w.do("START")
@@ -298,7 +300,7 @@ func TestRedisEntriesOfAnotherConsumer(t *testing.T) {
 	w.produce(rows(3, 3))
 	w.expect(rows(3, 3))
 	w.do("STOP")
-	if log := w.node.Log(); strings.Contains(log, "trimmed") {
+	if log := w.Node.Log(); strings.Contains(log, "trimmed") {
 		t.Errorf("a loss was reported:\n%s", log)
 	}
 }
@@ -307,13 +309,13 @@ func TestRedisEntriesOfAnotherConsumer(t *testing.T) {
 // meanwhile, because the sink's key has the wrong type.
 func TestRedisEntryTakenByPredecessor(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, redisKind)
+	w := newQueuePair(t, redisKind)
 	w.shell(w.out, "$REDIS SET $Q text", "")
 	w.produce(rows(1, 1))
 	w.domain("d", "$CONFIG")
 	w.copyRows("MODE ACK SEQUENTIAL", "")
 	w.do("START")
-	w.awaitDescribed("EMITTER drain", "WRONGTYPE")
+	w.AwaitMatch("EMITTER drain", "WRONGTYPE")
 	w.shell(w.in, "$REDIS", w.expand(`MULTI
 XADD $IN * payload '{"n":2}'
 XREADGROUP GROUP g nervix STREAMS $IN >
@@ -326,7 +328,7 @@ EXEC
 // A session with a fixed client id keeps the subscription of an earlier topic.
 func TestMQTTSessions(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, mqttKind)
+	w := newQueuePair(t, mqttKind)
 	w.domain("d", "$CONFIG")
 	w.do(`CREATE SCHEMA located (n I64, topic STRING OPTIONAL);
 CREATE RELAY places SCHEMA located UNBRANCHED;
@@ -337,7 +339,7 @@ START;`)
 	w.produce(rows(1, 1))
 	w.shell(w.in+"/a", w.feed, rows(2, 2))
 	w.expect(w.expand(`{"n":2,"topic":"$IN/a"}`))
-	w.awaitDescribed("INGESTOR feed", `"skipped": ?1\b`)
+	w.AwaitMatch("INGESTOR feed", `"skipped": ?1\b`)
 	w.expectRefused("CREATE INGESTOR other FROM $SOURCE DECODE JSON TO numbers", "ingestor feed already uses the client_id")
 	w.do("DROP INGESTOR other")
 	w.expectRefused("CREATE INGESTOR several FROM $SOURCE INSTANCES 2 DECODE JSON TO numbers", `must contain \{\{instance\}\}`)
@@ -353,7 +355,7 @@ func TestHowTo(t *testing.T) {
 	for _, block := range regexp.MustCompile("(?ms)^```\\w+ file=(\\S+)\n(.*?)^```$").FindAllStringSubmatch(page, -1) {
 		files[block[1]] = block[2]
 	}
-	each(t, kinds, func(w *world) {
+	each(t, kinds, func(w *queuePair) {
 		program := files["shop.nspl"] + files[w.name+".nspl"]
 		if w.kind == rabbitKind {
 			program = regexp.MustCompile(`(?s)CREATE CLIENT .*?;\n`).ReplaceAllLiteralString(program, files["client.nspl"])
@@ -361,7 +363,7 @@ func TestHowTo(t *testing.T) {
 		program = strings.NewReplacer("'orders'", "'$IN'", "'large'", "'$OUT'", "localhost:5671", w.broker.TLSAddr,
 			"localhost", w.broker.Addr, "/etc/rabbitmq/ca.pem", w.broker.CA).Replace(program)
 		w.startNode(nodes.Options{})
-		w.setSecret("rabbitmq", w.broker.Password)
+		w.Node.SetSecret("rabbitmq", w.broker.Password)
 		statements := nodes.Statements(program)
 		use := slices.IndexFunc(statements, func(s string) bool { return strings.HasPrefix(s, "USE") })
 		w.do(statements[0])
@@ -369,7 +371,7 @@ func TestHowTo(t *testing.T) {
 		for _, statement := range statements[use+1:] {
 			w.do(statement)
 		}
-		w.eventually("the ingestor is ready", func() bool { return w.Ingestor("reader").Ready })
+		nodes.Poll(w.t, "the ingestor is ready", func() bool { return w.Ingestor("reader").Ready })
 		w.produce(`{"id":1,"customer":"ann","amount":250.5}` + "\n" + `{"id":2,"customer":"bob","amount":12.5}` + "\n")
 		w.expect(`{"id":1,"customer":"ann","amount":250.5}`)
 	})

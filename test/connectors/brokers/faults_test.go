@@ -25,16 +25,16 @@ const (
 // load copies numbered rows and audits the output. A second emitter writes them to a file, which shows
 // progress cheaply and slows the flow enough for a fault to hit it.
 type load struct {
-	*world
+	*queuePair
 	written int
 	seen    map[int]bool
 }
 
-func (w *world) newLoad() *load {
+func (w *queuePair) newLoad() *load {
 	w.domain(w.name, "$CONFIG")
 	w.copyRows(windowed, "")
 	w.do("CREATE EMITTER progress FROM numbers TO FILE '$IN' ENCODE JSON")
-	return &load{world: w, seen: map[int]bool{}}
+	return &load{queuePair: w, seen: map[int]bool{}}
 }
 
 func (l *load) write() {
@@ -46,21 +46,21 @@ func (l *load) write() {
 func (l *load) startFlow() {
 	l.t.Helper()
 	l.write()
-	before := len(l.file(l.in))
+	before := len(l.Node.Read(l.t, l.in))
 	l.do("START")
-	nodes.Within(l.t, patience, "rows flow", func() bool { return len(l.file(l.in)) > before })
+	nodes.Within(l.t, patience, "rows flow", func() bool { return len(l.Node.Read(l.t, l.in)) > before })
 }
 
 func (l *load) awaitLast() {
 	l.t.Helper()
-	l.eventually("the last row has passed", func() bool { return strings.Contains(l.file(l.in), rows(l.written-1, l.written-1)) })
+	nodes.Poll(l.t, "the last row has passed", func() bool { return strings.Contains(l.Node.Read(l.t, l.in), rows(l.written-1, l.written-1)) })
 }
 
 // audit waits until the output has every row from first on, and returns how many rows were repeated.
 func (l *load) audit(first int) int {
 	l.t.Helper()
 	repeated := map[int]bool{}
-	if l.node != nil {
+	if l.Node != nil {
 		l.awaitLast() // saves polls of the broker
 	}
 	defer func() {
@@ -71,7 +71,7 @@ func (l *load) audit(first int) int {
 	l.takeUntil("every row is in the output", func() bool {
 		for _, line := range l.taken {
 			n, err := strconv.Atoi(strings.Trim(line, `{"n:}`))
-			if l.check(err); l.seen[n] {
+			if nodes.NoError(l.t, err); l.seen[n] {
 				repeated[n] = true
 			}
 			l.seen[n] = true
@@ -87,29 +87,28 @@ func (l *load) audit(first int) int {
 // req: P-007 P-010 D-032
 func TestStopsAndKills(t *testing.T) {
 	t.Parallel()
-	each(t, kinds, func(w *world) {
+	each(t, kinds, func(w *queuePair) {
 		l := w.newLoad()
 		l.startFlow()
 		w.do("STOP;\nSTART")
-		if repeated := l.audit(0); repeated > 0 && !strings.Contains(w.node.Log(), "may be redelivered") {
+		if repeated := l.audit(0); repeated > 0 && !strings.Contains(w.Node.Log(), "may be redelivered") {
 			w.t.Errorf("STOP repeated %d rows", repeated)
 		}
 		w.do("STOP")
 		for round := range soak.Count(1, 20) {
 			l.startFlow()
-			w.check(syscall.Kill(w.connector(), syscall.SIGKILL))
+			nodes.NoError(w.t, syscall.Kill(w.connector(), syscall.SIGKILL))
 			l.awaitLast()
 			w.do("STOP")
 			l.startFlow()
-			w.node.Kill()
-			w.startNode(w.node.Options)
+			w.Restart()
 			w.Use(w.name)
 			// JetStream redelivers only after its acknowledgement wait, when the output may have every row
 			// already. The repeats must not count against the next round, so wait for them and drain.
 			if l.awaitLast(); w.kind == mqttKind { // it reports no lag
 				l.audit(0)
 			} else {
-				w.awaitDescribed("INGESTOR feed", `"lag": ?0\b`)
+				w.AwaitMatch("INGESTOR feed", `"lag": ?0\b`)
 			}
 			w.do("STOP")
 			// Mosquitto can exceed Receive Maximum, and discards unread acknowledgements when a connection is reset.
@@ -122,18 +121,18 @@ func TestStopsAndKills(t *testing.T) {
 
 // The brokers are shared, so this test is not parallel with others.
 func TestServerKills(t *testing.T) {
-	each(t, kinds, func(w *world) {
+	each(t, kinds, func(w *queuePair) {
 		l := w.newLoad()
 		for round := range soak.Count(1, 5) {
 			l.startFlow()
 			w.broker.Kill(w.t)
 			down := regexp.QuoteMeta(w.broker.Addr) + ": .*connection refused"
-			w.awaitDescribed("INGESTOR feed", down)
+			w.AwaitMatch("INGESTOR feed", down)
 			w.domain(fmt.Sprint("late", round), "'addr' = '"+w.url()+"'")
 			w.copyRows("", "")
 			w.do("START")
-			w.awaitDescribed("INGESTOR feed", down)
-			w.awaitDescribed("EMITTER drain", down)
+			w.AwaitMatch("INGESTOR feed", down)
+			w.AwaitMatch("EMITTER drain", down)
 			w.do("STOP")
 			w.Use(w.name)
 
@@ -158,12 +157,11 @@ func TestFailover(t *testing.T) {
 	t.Parallel()
 	var loads []*load
 	for _, k := range kinds {
-		loads = append(loads, &load{world: newWorld(t, k), seen: map[int]bool{}})
+		loads = append(loads, &load{queuePair: newQueuePair(t, k), seen: map[int]bool{}})
 	}
 	c := nodes.StartCluster(t, 3, nodes.Options{})
 	s := c.Nodes[0].Dial()
-	s.Do("CREATE DOMAIN d")
-	s.Use("d")
+	s.CreateDomain("d")
 	s.Do("CREATE SCHEMA numbered (n I64)")
 	for _, l := range loads {
 		l.Session = s
@@ -181,7 +179,7 @@ CREATE EMITTER drain_$IN FROM r_$IN TO $SINK ENCODE JSON;`)
 	var status struct {
 		Scheduled []struct{ Owner string } `json:"scheduled_nodes"`
 	}
-	loads[0].check(json.Unmarshal([]byte(s.Do("SHOW CLUSTER STATUS").Data), &status))
+	nodes.NoError(loads[0].t, json.Unmarshal([]byte(s.Do("SHOW CLUSTER STATUS").Data), &status))
 	old := c.Node(status.Scheduled[0].Owner)
 	old.Signal(syscall.SIGSTOP)
 	defer old.Signal(syscall.SIGCONT)
@@ -198,7 +196,7 @@ CREATE EMITTER drain_$IN FROM r_$IN TO $SINK ENCODE JSON;`)
 func TestLargeMessagesInRabbitMQ(t *testing.T) {
 	soak.Only(t, "moves 1.2 GB")
 	const count, size, limitMiB = 6000, 200_000, 900
-	w := newWorld(t, rabbitKind)
+	w := newQueuePair(t, rabbitKind)
 	feeder := rabbitClient(w, w.out, w.in)
 	for n := 1; n <= count; n++ {
 		feeder.send([][]byte{fmt.Appendf(nil, `{"n":%d,"text":"%s"}`, n, strings.Repeat("x", size))})
@@ -209,7 +207,7 @@ func TestLargeMessagesInRabbitMQ(t *testing.T) {
 	w.copyRows("", "")
 	w.do("START")
 	last := 0.0
-	w.eventually("the connector's memory stops growing", func() bool {
+	nodes.Poll(w.t, "the connector's memory stops growing", func() bool {
 		time.Sleep(2 * time.Second)
 		before := last
 		last = peakMiB(w.connector())

@@ -13,14 +13,15 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
 // restartNode stops the node, calls meanwhile, and starts the node again.
-func (w *world) restartNode(meanwhile func()) {
-	w.node.Stop()
+func (w *queuePair) restartNode(meanwhile func()) {
+	w.Node.Stop()
 	meanwhile()
-	w.startNode(w.node.Options)
-	w.Use("d")
+	w.Restart()
 }
 
 func TestMQTTSessionLost(t *testing.T) {
@@ -33,7 +34,7 @@ func TestMQTTSessionLost(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t, mqttKind)
+			w := newQueuePair(t, mqttKind)
 			endSession := func() { w.shell(w.in, "$PUB -i $Q -t unused -n", "") } // by a clean login under its name
 			endSession()
 			w.domain("d", "$CONFIG")
@@ -42,41 +43,41 @@ func TestMQTTSessionLost(t *testing.T) {
 			w.awaitReady()
 			w.produce(rows(1, 2))
 			w.expect(rows(1, 2))
-			w.awaitDescribed("INGESTOR feed", `"lag": ?0\b`)
-			if log := w.node.Log(); strings.Contains(log, "lost the session") {
+			w.AwaitMatch("INGESTOR feed", `"lag": ?0\b`)
+			if log := w.Node.Log(); strings.Contains(log, "lost the session") {
 				t.Errorf("the first start reports a gap:\n%s", log)
 			}
 			w.restartNode(endSession)
-			w.awaitDescribed("INGESTOR feed", "the broker has lost the session")
+			w.AwaitMatch("INGESTOR feed", "the broker has lost the session")
 			endSession()
-			w.awaitDescribed("INGESTOR feed", `"gaps": ?2\b`)
+			w.AwaitMatch("INGESTOR feed", `"gaps": ?2\b`)
 		})
 	}
 }
 
 // redeclare replaces the input by an empty queue of a type, and returns a channel to the broker.
-func (w *world) redeclare(arguments amqp.Table) *amqp.Channel {
-	conn := must(amqp.Dial(w.url()))
+func (w *queuePair) redeclare(arguments amqp.Table) *amqp.Channel {
+	conn := nodes.Must(amqp.Dial(w.url()))
 	w.t.Cleanup(func() { conn.Close() })
-	channel := must(conn.Channel())
-	must(channel.QueueDelete(w.in, false, false, false))
-	must(channel.QueueDeclare(w.in, true, false, false, false, arguments))
-	w.check(channel.Confirm(false))
+	channel := nodes.Must(conn.Channel())
+	nodes.Must(channel.QueueDelete(w.in, false, false, false))
+	nodes.Must(channel.QueueDeclare(w.in, true, false, false, false, arguments))
+	nodes.NoError(w.t, channel.Confirm(false))
 	return channel
 }
 
 // publish sends each line, and waits for its confirmation.
-func (w *world) publish(channel *amqp.Channel, lines string) {
+func (w *queuePair) publish(channel *amqp.Channel, lines string) {
 	for line := range strings.Lines(lines) {
 		message := amqp.Publishing{Body: []byte(line), DeliveryMode: amqp.Persistent}
-		must(channel.PublishWithDeferredConfirm("", w.in, true, false, message)).Wait()
+		nodes.Must(channel.PublishWithDeferredConfirm("", w.in, true, false, message)).Wait()
 	}
 }
 
-func (w *world) awaitFile(want string) {
+func (w *queuePair) awaitFile(want string) {
 	w.t.Helper()
-	w.eventually("the file is complete", func() bool { return len(w.file("out")) >= len(want) })
-	if got := w.file("out"); got != want {
+	nodes.Poll(w.t, "the file is complete", func() bool { return len(w.Node.Read(w.t, "out")) >= len(want) })
+	if got := w.Node.Read(w.t, "out"); got != want {
 		w.t.Fatalf("the file has\n%swant\n%s", got, want)
 	}
 }
@@ -87,7 +88,7 @@ START`
 
 func TestRabbitMQStreamResumes(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, rabbitKind)
+	w := newQueuePair(t, rabbitKind)
 	stream := amqp.Table{"x-queue-type": "stream"}
 	channel := w.redeclare(stream)
 	w.domain("d", "$CONFIG")
@@ -99,8 +100,8 @@ func TestRabbitMQStreamResumes(t *testing.T) {
 	w.restartNode(func() { w.publish(channel, rows(4, 6)) })
 	w.publish(channel, rows(7, 9))
 	w.awaitFile(rows(1, 9))
-	w.awaitDescribed("INGESTOR feed", `"lag": ?0\b`)
-	if log := w.node.Log(); strings.Contains(log, "gap") {
+	w.AwaitMatch("INGESTOR feed", `"lag": ?0\b`)
+	if log := w.Node.Log(); strings.Contains(log, "gap") {
 		t.Errorf("a gap is reported:\n%s", log)
 	}
 
@@ -114,12 +115,12 @@ func TestRabbitMQStreamWithoutPosition(t *testing.T) {
 	for _, recreated := range []bool{false, true} {
 		t.Run(fmt.Sprint("recreated=", recreated), func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t, rabbitKind)
+			w := newQueuePair(t, rabbitKind)
 			stream := amqp.Table{"x-queue-type": "stream"}
 			channel := w.redeclare(stream)
 			w.domain("d", "$CONFIG")
 			for line := range strings.Lines(rows(101, 400)) { // unconfirmed, so that they share chunks
-				w.check(channel.Publish("", w.in, true, false, amqp.Publishing{Body: []byte(line)}))
+				nodes.NoError(w.t, channel.Publish("", w.in, true, false, amqp.Publishing{Body: []byte(line)}))
 			}
 			w.publish(channel, rows(401, 401))
 			w.do(copyToFile)
@@ -132,7 +133,7 @@ func TestRabbitMQStreamWithoutPosition(t *testing.T) {
 			})
 			w.awaitFile(rows(1, 3))
 			if recreated {
-				w.awaitDescribed("INGESTOR feed", "was created again")
+				w.AwaitMatch("INGESTOR feed", "was created again")
 			} else {
 				w.expectNoGap()
 			}
@@ -143,31 +144,32 @@ func TestRabbitMQStreamWithoutPosition(t *testing.T) {
 // Restarts count against the delivery limit of only one message while the sink is missing.
 func TestRabbitMQDeliveryLimit(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, rabbitKind)
+	w := newQueuePair(t, rabbitKind)
 	channel := w.redeclare(amqp.Table{"x-queue-type": "quorum", "x-delivery-limit": 2})
 	w.publish(channel, rows(1, 20))
-	must(channel.QueueDelete(w.out, false, false, false))
-	queue := func() amqp.Queue { return must(channel.QueueDeclarePassive(w.in, true, false, false, false, nil)) }
+	nodes.Must(channel.QueueDelete(w.out, false, false, false))
+	queue := func() amqp.Queue {
+		return nodes.Must(channel.QueueDeclarePassive(w.in, true, false, false, false, nil))
+	}
 	w.domain("d", "$CONFIG")
 	w.copyRows("", "")
 	w.do("START")
-	w.eventually("all messages are prefetched", func() bool { return queue().Messages == 0 })
+	nodes.Poll(w.t, "all messages are prefetched", func() bool { return queue().Messages == 0 })
 	for restart := 1; restart <= 3; restart++ {
-		w.node.Kill()
-		w.eventually("the messages have returned", func() bool { q := queue(); return q.Consumers == 0 && q.Messages >= 19 })
-		w.startNode(w.node.Options)
-		w.Use("d")
-		w.awaitDescribed("INGESTOR feed", "delivery limit")
+		w.Node.Kill()
+		nodes.Poll(w.t, "the messages have returned", func() bool { q := queue(); return q.Consumers == 0 && q.Messages >= 19 })
+		w.Restart()
+		w.AwaitMatch("INGESTOR feed", "delivery limit")
 	}
 	// Whether the one message reaches the limit depends on where the broker requeues it.
 	w.shell(w.out, w.create, "")
 	w.takeUntil("the other messages arrive", func() bool { return len(w.taken) >= 19 })
 }
 
-func (w *world) jetStream() jetstream.JetStream {
-	conn := must(nats.Connect(w.url()))
+func (w *queuePair) jetStream() jetstream.JetStream {
+	conn := nodes.Must(nats.Connect(w.url()))
 	w.t.Cleanup(conn.Close)
-	return must(jetstream.New(conn))
+	return nodes.Must(jetstream.New(conn))
 }
 
 func TestNATSMessagesRemovedUnread(t *testing.T) {
@@ -175,13 +177,13 @@ func TestNATSMessagesRemovedUnread(t *testing.T) {
 	for _, filtered := range []bool{false, true} {
 		t.Run(fmt.Sprint("filtered=", filtered), func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t, natsKind)
+			w := newQueuePair(t, natsKind)
 			js := w.jetStream()
-			stream := must(js.UpdateStream(t.Context(), jetstream.StreamConfig{
+			stream := nodes.Must(js.UpdateStream(t.Context(), jetstream.StreamConfig{
 				Name: w.in, Subjects: []string{w.in, w.in + ".other"}, MaxMsgs: 3,
 			}))
 			if filtered {
-				must(stream.CreateConsumer(t.Context(), jetstream.ConsumerConfig{Durable: "g", FilterSubject: w.in}))
+				nodes.Must(stream.CreateConsumer(t.Context(), jetstream.ConsumerConfig{Durable: "g", FilterSubject: w.in}))
 			}
 			w.domain("d", "$CONFIG")
 			w.do(copyToFile)
@@ -189,13 +191,13 @@ func TestNATSMessagesRemovedUnread(t *testing.T) {
 			w.awaitFile(rows(1, 2))
 			w.do("STOP")
 			// While a pull is outstanding, the server moves the consumer past the removed messages.
-			w.eventually("the last pull has ended", func() bool {
-				return must(stream.Consumer(t.Context(), "g")).CachedInfo().NumWaiting == 0
+			nodes.Poll(w.t, "the last pull has ended", func() bool {
+				return nodes.Must(stream.Consumer(t.Context(), "g")).CachedInfo().NumWaiting == 0
 			})
 			w.produce(rows(3, 9))
 			w.do("START")
 			w.awaitFile(rows(1, 2) + rows(7, 9))
-			w.awaitDescribed("INGESTOR feed", "removed messages")
+			w.AwaitMatch("INGESTOR feed", "removed messages")
 		})
 	}
 }
@@ -203,10 +205,10 @@ func TestNATSMessagesRemovedUnread(t *testing.T) {
 // The server disconnects a client for which too many bytes are waiting, so each pull has a limit.
 func TestNATSPullsLimitTheirBytes(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, natsKind)
+	w := newQueuePair(t, natsKind)
 	conn := w.jetStream().Conn()
-	pulls := must(conn.SubscribeSync("$JS.API.CONSUMER.MSG.NEXT." + w.in + ".g"))
-	w.check(conn.Flush())
+	pulls := nodes.Must(conn.SubscribeSync("$JS.API.CONSUMER.MSG.NEXT." + w.in + ".g"))
+	nodes.NoError(w.t, conn.Flush())
 	var backlog strings.Builder
 	for n := 1; n <= 50; n++ { // more than one pull may yield
 		fmt.Fprintf(&backlog, "{\"n\":%d%s}\n", n, strings.Repeat(" ", 400_000))
@@ -215,7 +217,7 @@ func TestNATSPullsLimitTheirBytes(t *testing.T) {
 	w.domain("d", "$CONFIG")
 	w.do(copyToFile)
 	w.awaitFile(rows(1, 50))
-	if pull := must(pulls.NextMsg(patience)); !strings.Contains(string(pull.Data), `"max_bytes":16777216`) {
+	if pull := nodes.Must(pulls.NextMsg(patience)); !strings.Contains(string(pull.Data), `"max_bytes":16777216`) {
 		t.Errorf("the request is %s", pull.Data)
 	}
 }
@@ -223,7 +225,7 @@ func TestNATSPullsLimitTheirBytes(t *testing.T) {
 // State does not age while a broker has a backlog, and ages again afterwards.
 func TestBacklogPausesExpiry(t *testing.T) {
 	t.Parallel()
-	each(t, kinds, func(w *world) {
+	each(t, kinds, func(w *queuePair) {
 		unblocked, unblock := context.WithCancel(t.Context())
 		defer unblock()
 		sink := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-unblocked.Done() }))
@@ -241,11 +243,11 @@ func TestBacklogPausesExpiry(t *testing.T) {
 		w.awaitReady()
 		w.produce(strings.ReplaceAll(rows(1, 30), "}", `,"at":"2026-03-02T10:00:00Z"}`))
 		awaitState := func(text string) {
-			w.eventually("the state shows "+text, func() bool { return strings.Contains(w.Do("DESCRIBE DEDUPLICATOR once").Text, text) })
+			nodes.Poll(w.t, "the state shows "+text, func() bool { return strings.Contains(w.Do("DESCRIBE DEDUPLICATOR once").Text, text) })
 		}
 		awaitState("a source is behind")
 		unblock()
-		w.awaitDescribed("INGESTOR feed", `"lag": ?0\b`)
+		w.AwaitMatch("INGESTOR feed", `"lag": ?0\b`)
 		awaitState("keys=0")
 	})
 }

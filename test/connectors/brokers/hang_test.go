@@ -5,12 +5,14 @@ package brokers
 import (
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
 // A hung broker keeps its connections open, and must not be taken for an idle one. The test is not
 // parallel, because it suspends the shared brokers.
 func TestHungBrokerPausesExpiry(t *testing.T) {
-	each(t, []*kind{mqttKind, redisKind}, func(w *world) {
+	each(t, []*kind{mqttKind, redisKind}, func(w *queuePair) {
 		w.domain("d", "$CONFIG")
 		w.do(`CREATE RELAY firsts SCHEMA numbered UNBRANCHED;
 			CREATE INGESTOR feed FROM $SOURCE DECODE JSON TO numbers;
@@ -23,8 +25,8 @@ func TestHungBrokerPausesExpiry(t *testing.T) {
 
 		resume := w.broker.Freeze(w.t)
 		// These are the texts from before the connection is given up.
-		w.awaitDescribed("INGESTOR feed", "no response for|not accepted an acknowledgement")
-		w.eventually("expiry is paused", func() bool {
+		w.AwaitMatch("INGESTOR feed", "no response for|not accepted an acknowledgement")
+		nodes.Poll(w.t, "expiry is paused", func() bool {
 			return strings.Contains(w.Do("DESCRIBE DEDUPLICATOR once").Text, "unreachable")
 		})
 		resume()

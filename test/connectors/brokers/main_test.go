@@ -5,7 +5,6 @@ package brokers
 import (
 	"fmt"
 	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -61,17 +60,17 @@ var (
 )
 
 // each runs a test for the given kinds in parallel.
-func each(t *testing.T, kinds []*kind, test func(w *world)) {
+func each(t *testing.T, kinds []*kind, test func(w *queuePair)) {
 	for _, k := range kinds {
 		t.Run(k.name, func(t *testing.T) {
 			t.Parallel()
-			test(newWorld(t, k))
+			test(newQueuePair(t, k))
 		})
 	}
 }
 
-// world is a shared broker and the names that one test uses on it.
-type world struct {
+// queuePair is the input and output queue of one test on a shared broker, and the node between them.
+type queuePair struct {
 	*kind
 	t       testing.TB
 	broker  *servers.Server
@@ -81,32 +80,26 @@ type world struct {
 	dir     string   // $DIR of the commands
 	follows bool
 
-	node *nodes.Node
-	*nodes.Session
+	nodes.NodeSession
 }
 
-var worlds atomic.Int32
+var queuePairs atomic.Int32
 
-func newWorld(t testing.TB, k *kind) *world {
-	n := worlds.Add(1)
-	w := &world{kind: k, t: t, broker: k.server(t), in: fmt.Sprint("in", n), out: fmt.Sprint("out", n), dir: t.TempDir()}
+func newQueuePair(t testing.TB, k *kind) *queuePair {
+	n := queuePairs.Add(1)
+	w := &queuePair{kind: k, t: t, broker: k.server(t), in: fmt.Sprint("in", n), out: fmt.Sprint("out", n), dir: t.TempDir()}
 	w.shell(w.in, w.create+" && Q="+w.out+" && "+w.create, "")
 	return w
 }
 
-func (w *world) check(err error) {
-	w.t.Helper()
-	nodes.NoError(w.t, err)
-}
-
-func (w *world) url() string {
+func (w *queuePair) url() string {
 	return w.plain + "://" + w.broker.User + ":" + w.broker.Password + "@" + w.broker.Addr
 }
 
 // programs caches the paths of the clients, since each lookup runs a script.
 var programs sync.Map
 
-func (w *world) program(name string) string {
+func (w *queuePair) program(name string) string {
 	if _, known := programs.Load(name); !known {
 		programs.Store(name, servers.Program(w.t, name))
 	}
@@ -115,7 +108,7 @@ func (w *world) program(name string) string {
 }
 
 // script returns a command with the variables that it may use.
-func (w *world) script(queue, command string) string {
+func (w *queuePair) script(queue, command string) string {
 	host, port, _ := net.SplitHostPort(w.broker.Addr)
 	var variables string
 	switch at := " -h " + host + " -p " + port; w.name {
@@ -130,39 +123,34 @@ func (w *world) script(queue, command string) string {
 	return fmt.Sprintf("%s DIR=%q Q=%s; %s", variables, w.dir, queue, command)
 }
 
-func (w *world) shell(queue, command, input string) string {
+func (w *queuePair) shell(queue, command, input string) string {
 	w.t.Helper()
 	return nodes.Pipe(w.t, input, "sh", "-c", w.script(queue, command))
 }
 
-func (w *world) produce(lines string) {
+func (w *queuePair) produce(lines string) {
 	w.t.Helper()
 	w.shell(w.in, w.feed, lines)
-}
-
-func (w *world) eventually(what string, ok func() bool) {
-	w.t.Helper()
-	nodes.Poll(w.t, what, ok)
 }
 
 const patience = 2 * time.Minute
 
 // follow prepares take. mosquitto_sub has to keep running, because it acknowledges messages without
 // printing them while it exits.
-func (w *world) follow() {
+func (w *queuePair) follow() {
 	if w.kind == mqttKind && !w.follows {
 		w.follows = true
 		c := exec.CommandContext(w.t.Context(), "sh", "-c", w.script(w.out, "exec $SUB -c -i $Q -t $Q >>$DIR/all"))
-		w.check(c.Start())
+		nodes.NoError(w.t, c.Start())
 		w.t.Cleanup(func() { _ = c.Wait() })
 	}
 }
 
 // takeUntil reads the output until done returns true.
-func (w *world) takeUntil(what string, done func() bool) {
+func (w *queuePair) takeUntil(what string, done func() bool) {
 	w.t.Helper()
 	w.follow()
-	w.eventually(what, func() bool {
+	nodes.Poll(w.t, what, func() bool {
 		for line := range strings.Lines(w.shell(w.out, w.take, "")) {
 			w.taken = append(w.taken, strings.TrimSuffix(line, "\n"))
 		}
@@ -171,7 +159,7 @@ func (w *world) takeUntil(what string, done func() bool) {
 }
 
 // expect waits until the output has the lines of want, in order. Repeats are allowed.
-func (w *world) expect(want string) {
+func (w *queuePair) expect(want string) {
 	w.t.Helper()
 	lines := strings.Split(strings.TrimSpace(want), "\n")
 	var got []string
@@ -192,64 +180,47 @@ func (w *world) expect(want string) {
 
 var rows = nodes.Numbered
 
-func (w *world) startNode(o nodes.Options) {
-	w.node = nodes.Start(w.t, o)
-	w.Session = w.node.Dial()
-}
+func (w *queuePair) startNode(o nodes.Options) { w.NodeSession = *nodes.StartSession(w.t, o) }
 
-func (w *world) expand(text string) string {
+func (w *queuePair) expand(text string) string {
 	text = strings.NewReplacer("$SOURCE", w.source, "$SINK", w.sink, "$CONFIG", "'addr' = '"+w.url()+"'"+w.config).Replace(text)
 	return strings.NewReplacer("$IN", w.in, "$OUT", w.out, "$TYPE", strings.ToUpper(w.name)).Replace(text)
 }
 
-func (w *world) do(text string) {
+func (w *queuePair) do(text string) {
 	w.t.Helper()
 	w.Do(w.expand(text))
 }
 
 // domain creates a domain with the client b and the relay numbers, and a node if there is none.
-func (w *world) domain(name, config string) {
+func (w *queuePair) domain(name, config string) {
 	w.t.Helper()
 	if w.Session == nil {
 		w.startNode(nodes.Options{})
 	}
-	w.do("CREATE DOMAIN " + name)
-	w.Use(name)
+	w.CreateDomain(name)
 	w.do("CREATE CLIENT b TYPE $TYPE CONFIG {" + config + `};
 CREATE SCHEMA numbered (n I64);
 CREATE RELAY numbers SCHEMA numbered UNBRANCHED;`)
 }
 
 // copyRows defines a pipeline from the input to the output. The clauses follow the source and the sink.
-func (w *world) copyRows(source, sink string) {
+func (w *queuePair) copyRows(source, sink string) {
 	w.t.Helper()
 	w.do("CREATE INGESTOR feed FROM $SOURCE " + source + " DECODE JSON TO numbers;\n" +
 		"CREATE EMITTER drain FROM numbers TO $SINK " + sink + " ENCODE JSON;")
 }
 
-// file returns the content of a file that the node has written, if it exists.
-func (w *world) file(name string) string {
-	text, _ := os.ReadFile(filepath.Join(w.node.Root, name))
-	return string(text)
-}
-
-func (w *world) setSecret(name, value string) { w.node.SetSecret(name, value) }
-
-func (w *world) awaitDescribed(what, pattern string) {
+func (w *queuePair) awaitReady() {
 	w.t.Helper()
-	w.AwaitMatch(what, pattern)
-}
-
-func (w *world) awaitReady() {
-	w.t.Helper()
-	w.eventually("the ingestor is ready", func() bool { i := w.Ingestor("feed"); return i.Ready && i.Transient == "" })
+	nodes.Poll(w.t, "the ingestor is ready", func() bool { i := w.Ingestor("feed"); return i.Ready && i.Transient == "" })
 }
 
 // connector returns the process id of the node's nervix-connectors, once it runs.
-func (w *world) connector() (pid int) {
+func (w *queuePair) connector() (pid int) {
 	var pids []int
-	w.eventually("the connector runs", func() bool {
-		pids = w.node.Drivers()
+	nodes.Poll(w.t, "the connector runs", func() bool {
+		pids = w.Node.Drivers()
 		return len(pids) > 0
 	})
 	return pids[len(pids)-1]

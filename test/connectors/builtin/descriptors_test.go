@@ -55,8 +55,7 @@ func TestClientKeepsItsDescriptor(t *testing.T) {
 	n.Stop()
 
 	o.Flags = []string{"--connectors", t.TempDir()}
-	s = nodes.Start(t, o).Dial()
-	s.Use("d")
+	s = nodes.Start(t, o).DialDomain("d")
 	nodes.Contains(t, s.Do("LIST CONNECTORS").Text, "source(path, whole, follow)")
 	nodes.Contains(t, s.Refused(whole), "no key 'whole'", "newer descriptor than CLIENT files")
 	nodes.Contains(t, s.Refused(ingestor("PLUGIN files OPTIONS {'path' = 'in', 'other' = TRUE}"+acked)), "of this node: other is not known")

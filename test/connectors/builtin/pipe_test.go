@@ -63,7 +63,7 @@ func TestCommandsOfANode(t *testing.T) {
 
 	o.Flags = nil
 	n = nodes.Start(t, o)
-	nodes.Eventually(t, "a stored command is refused without the flag", func() bool { return strings.Contains(n.Log(), "--allow-exec") })
+	n.AwaitLog(t, "--allow-exec")
 }
 
 // printing lists the processes whose standard output is a file.

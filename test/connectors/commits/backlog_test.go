@@ -17,7 +17,7 @@ import (
 func TestKillsDuringABacklog(t *testing.T) {
 	soak.Only(t, "writes a million rows to three sinks")
 	const rows, kills = 1_000_000, 6
-	f := newFixture(t)
+	f := newNamespace(t)
 	f.psql("CREATE TABLE orders (n bigint, customer bigint, amount float8, note text)")
 	w := f.startJob(`CREATE EMITTER a FROM orders TO KAFKA broker TOPIC '$NAME' MODE EXACTLY ONCE ENCODE JSON;
 CREATE EMITTER b FROM orders TO POSTGRES db INSERT TO TABLE '$NAME.orders' MODE EXACTLY ONCE;
@@ -35,9 +35,7 @@ CREATE EMITTER c FROM orders TO FILE 'out' MODE EXACTLY ONCE ENCODE JSON;`)
 			w.Serve()
 			continue
 		}
-		for _, pid := range w.Node.Drivers() {
-			_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended
-		}
+		nodes.SignalAll(w.Node.Drivers(), syscall.SIGKILL)
 	}
 	f.awaitConsumed(rows)
 

@@ -42,9 +42,9 @@ const ordersTable = `CREATE TABLE orders (n BIGINT NOT NULL, customer BIGINT NOT
 type job struct {
 	name, statements, table string
 	// watch returns a function that waits briefly and returns the numbers of newly visible rows.
-	watch func(*fixture) func() []int
+	watch func(*namespace) func() []int
 	// count returns the number of input rows that the destination reflects.
-	count func(*fixture) string
+	count func(*namespace) string
 }
 
 var jobs = []job{
@@ -52,14 +52,14 @@ var jobs = []job{
 		name:       "kafka",
 		statements: "CREATE EMITTER writer FROM orders TO KAFKA broker TOPIC '$NAME' MODE ENCODE JSON;",
 		watch:      watchTopic,
-		count:      func(f *fixture) string { return strconv.Itoa(strings.Count(f.consume(), "\n")) },
+		count:      func(f *namespace) string { return strconv.Itoa(strings.Count(f.consume(), "\n")) },
 	},
 	{
 		name:       "postgres",
 		statements: "CREATE EMITTER writer FROM orders TO POSTGRES db INSERT TO TABLE '$NAME.orders' MODE;",
 		table:      "CREATE TABLE orders (id bigserial PRIMARY KEY, n bigint, customer bigint, amount float8, note text)",
 		watch:      watchOrders,
-		count:      func(f *fixture) string { return f.psql("SELECT count(*) FROM orders") },
+		count:      func(f *namespace) string { return f.psql("SELECT count(*) FROM orders") },
 	},
 	{
 		name: "totals",
@@ -71,10 +71,10 @@ CREATE EMITTER writer FROM totals TO POSTGRES db INSERT TO TABLE '$NAME.totals' 
 }
 
 // eachMode runs a benchmark in both delivery modes.
-func eachMode(b *testing.B, j job, measure func(*testing.B, *fixture, *nodes.Workspace)) {
+func eachMode(b *testing.B, j job, measure func(*testing.B, *namespace, *nodes.Workspace)) {
 	for _, mode := range []struct{ name, clause string }{{"at-least-once", ""}, {"exactly-once", "MODE EXACTLY ONCE"}} {
 		b.Run(j.name+"/"+mode.name, func(b *testing.B) {
-			f := newFixture(b)
+			f := newNamespace(b)
 			f.psql(j.table)
 			measure(b, f, f.startJob(strings.Replace(j.statements, "MODE", mode.clause, 1)))
 			b.ReportMetric(0, "ns/op")
@@ -83,7 +83,7 @@ func eachMode(b *testing.B, j job, measure func(*testing.B, *fixture, *nodes.Wor
 }
 
 // startJob runs statements that read ordersTable on a new node, and waits until it has processed row 0.
-func (f *fixture) startJob(statements string) *nodes.Workspace {
+func (f *namespace) startJob(statements string) *nodes.Workspace {
 	f.createTopic(f.name+"-in", nil)
 	f.createTopic(f.name, nil)
 	w := nodes.NewWorkspace(f.t)
@@ -95,7 +95,7 @@ func (f *fixture) startJob(statements string) *nodes.Workspace {
 }
 
 // produce sends row n, of about 100 bytes. The rows of a customer share a partition.
-func (f *fixture) produce(n int) {
+func (f *namespace) produce(n int) {
 	const format = `{"n":%d,"customer":%d,"amount":%d.25,"note":"leave the parcel at the door of the neighbor"}`
 	f.producer.Produce(context.Background(), &kgo.Record{
 		Topic: f.name + "-in",
@@ -105,7 +105,7 @@ func (f *fixture) produce(n int) {
 }
 
 // awaitConsumed waits until the ingestor's group has committed a number of rows.
-func (f *fixture) awaitConsumed(rows int64) {
+func (f *namespace) awaitConsumed(rows int64) {
 	nodes.Within(f.t, 5*time.Minute, "the input is acknowledged", func() bool {
 		time.Sleep(10 * time.Millisecond)
 		offsets, _ := kadm.NewClient(f.producer).FetchOffsets(f.t.Context(), f.name)
@@ -121,14 +121,13 @@ func cpuTime(b *testing.B, n *nodes.Node) time.Duration {
 
 // measureBacklog times a backlog from START until the consumer group has committed all of it. cpu-s
 // covers the node and its connectors, and cores also the broker.
-func measureBacklog(b *testing.B, f *fixture, w *nodes.Workspace) {
+func measureBacklog(b *testing.B, f *namespace, w *nodes.Workspace) {
 	w.Exec("d", "STOP")
 	for n := 1; n < backlogRows; n++ {
 		f.produce(n)
 	}
 	nodes.NoError(b, f.producer.Flush(b.Context()))
-	session := w.Node.Dial()
-	session.Use("d")
+	session := w.Node.DialDomain("d")
 	nodeBefore := cpuTime(b, w.Node)
 	brokerBefore := nodes.CPUTime(b, f.kafka.PID(b))
 	began := time.Now()
@@ -150,7 +149,7 @@ func BenchmarkOnePartition(b *testing.B) {
 		{"totals", "SELECT customer, SUM(amount) AS total FROM orders GROUP BY customer"},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			f := newFixture(b)
+			f := newNamespace(b)
 			f.partitions = 1
 			w := f.startJob("CREATE VIEW v AS " + c.query + ";\n" +
 				"CREATE EMITTER writer FROM v TO KAFKA broker TOPIC '$NAME' ENCODE JSON;")
@@ -166,7 +165,7 @@ func BenchmarkThroughput(b *testing.B) {
 		if j.count == nil { // a view acknowledges its input before its sink has written
 			continue
 		}
-		eachMode(b, j, func(b *testing.B, f *fixture, w *nodes.Workspace) {
+		eachMode(b, j, func(b *testing.B, f *namespace, w *nodes.Workspace) {
 			measureBacklog(b, f, w)
 			nodes.Equal(b, j.count(f), strconv.Itoa(backlogRows))
 		})
@@ -177,7 +176,7 @@ func BenchmarkThroughput(b *testing.B) {
 // client sees it, or its customer's updated total. Use -benchtime 1x.
 func BenchmarkLatency(b *testing.B) {
 	for _, j := range jobs {
-		eachMode(b, j, func(b *testing.B, f *fixture, w *nodes.Workspace) {
+		eachMode(b, j, func(b *testing.B, f *namespace, w *nodes.Workspace) {
 			poll := j.watch(f)
 			cpu, began := cpuTime(b, w.Node), time.Now()
 			due := func(n int) time.Time { return began.Add(time.Duration(n) * rowInterval) }
@@ -210,7 +209,7 @@ func BenchmarkLatency(b *testing.B) {
 	}
 }
 
-func watchTopic(f *fixture) func() []int {
+func watchTopic(f *namespace) func() []int {
 	consumer := f.kafkaClient(kgo.ConsumeTopics(f.name), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	return func() (numbers []int) {
 		ctx, cancel := context.WithTimeout(f.t.Context(), time.Second)
@@ -225,7 +224,7 @@ func watchTopic(f *fixture) func() []int {
 }
 
 // pollPairs returns a function that waits for pollInterval and then runs a query of two integer columns.
-func (f *fixture) pollPairs() func(sql string) [][2]int {
+func (f *namespace) pollPairs() func(sql string) [][2]int {
 	conn := nodes.Must(pgconn.Connect(f.t.Context(), f.postgres.URL))
 	f.t.Cleanup(func() { _ = conn.Close(context.Background()) })
 	return func(sql string) (pairs [][2]int) {
@@ -237,7 +236,7 @@ func (f *fixture) pollPairs() func(sql string) [][2]int {
 	}
 }
 
-func watchOrders(f *fixture) func() []int {
+func watchOrders(f *namespace) func() []int {
 	query, lastID := f.pollPairs(), 0
 	return func() (numbers []int) {
 		for _, row := range query(fmt.Sprintf("SELECT id, n FROM $NAME.orders WHERE id > %d ORDER BY id LIMIT 5000", lastID)) {
@@ -248,7 +247,7 @@ func watchOrders(f *fixture) func() []int {
 	}
 }
 
-func watchTotals(f *fixture) func() []int {
+func watchTotals(f *namespace) func() []int {
 	query := f.pollPairs()
 	var seen [customers]int
 	return func() (numbers []int) {

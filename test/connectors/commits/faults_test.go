@@ -30,7 +30,7 @@ type destination struct {
 	name, sink string
 	rejects    bool // rows without a tag
 	// read returns the numbers of all rows. If it is nil, testdata/destinations.py reads them.
-	read func(*scenario) string
+	read func(*fanOutCluster) string
 }
 
 func objects(format, coding string) destination {
@@ -45,7 +45,7 @@ func numbersOf(lines string) string {
 	return regexp.MustCompile(`\{"n":(\d+).*`).ReplaceAllString(lines, "$1")
 }
 
-func (s *scenario) readFiles() string {
+func (s *fanOutCluster) readFiles() string {
 	var lines []byte
 	for _, path := range nodes.Must(filepath.Glob(filepath.Join(s.cluster.Root, "out-*"))) {
 		lines = append(lines, nodes.ReadFile(s.t, path)...)
@@ -54,16 +54,16 @@ func (s *scenario) readFiles() string {
 }
 
 var destinations = []destination{
-	{name: "file", sink: "FILE 'out-{{subtask}}'" + mode + "ENCODE JSON", read: (*scenario).readFiles},
+	{name: "file", sink: "FILE 'out-{{subtask}}'" + mode + "ENCODE JSON", read: (*fanOutCluster).readFiles},
 	{
 		name: "postgres", rejects: true,
 		sink: "POSTGRES db INSERT TO TABLE '$NAME.items'" + mode,
-		read: func(s *scenario) string { return s.psql("SELECT n FROM items") },
+		read: func(s *fanOutCluster) string { return s.psql("SELECT n FROM items") },
 	},
 	{
 		name: "kafka", rejects: true,
 		sink: "KAFKA broker TOPIC '$NAME' VALUES {'key' = input.key}" + mode + "ENCODE JSON",
-		read: func(s *scenario) string { return numbersOf(s.consume()) },
+		read: func(s *fanOutCluster) string { return numbersOf(s.consume()) },
 	},
 	{
 		name: "iceberg", rejects: true,
@@ -96,10 +96,10 @@ CREATE INGESTOR consumer FROM KAFKA broker TOPIC '$NAME' OFFSET BY CONSUMER GROU
 CREATE EMITTER to_copied FROM consumed TO POSTGRES db INSERT TO TABLE '$NAME.copied'` + mode + `;
 CREATE EMITTER to_totals FROM totals TO POSTGRES db INSERT TO TABLE '$NAME.totals'` + mode + ";\n"
 
-// scenario is a cluster that writes one input to all destinations. A row is acknowledged only when the
+// fanOutCluster is a cluster that writes one input to all destinations. A row is acknowledged only when the
 // slowest has committed it, so most faults redeliver rows that the others already have.
-type scenario struct {
-	*fixture
+type fanOutCluster struct {
+	*namespace
 	s3          *servers.Server
 	cluster     *nodes.Cluster
 	random      *rand.Rand
@@ -111,18 +111,18 @@ var faults = []struct {
 	name string
 	// weight is the relative frequency after each fault has occurred once.
 	weight int
-	inject func(*scenario)
+	inject func(*fanOutCluster)
 }{
-	{"kill the node", 8, (*scenario).killNode},
-	{"rescale", 4, (*scenario).rescale},
-	{"kill all connectors", 4, (*scenario).killConnectors},
-	{"kill one connector", 40, (*scenario).killConnector},
-	{"freeze the owner", 4, (*scenario).freezeOwner},
-	{"kill the servers", 1, (*scenario).killServers},
+	{"kill the node", 8, (*fanOutCluster).killNode},
+	{"rescale", 4, (*fanOutCluster).rescale},
+	{"kill all connectors", 4, (*fanOutCluster).killConnectors},
+	{"kill one connector", 40, (*fanOutCluster).killConnector},
+	{"freeze the owner", 4, (*fanOutCluster).freezeOwner},
+	{"kill the servers", 1, (*fanOutCluster).killServers},
 }
 
 func TestEveryRowArrivesOnce(t *testing.T) {
-	s := newScenario(t)
+	s := newFanOutCluster(t)
 	var weighted []int
 	for i, fault := range faults {
 		weighted = append(weighted, slices.Repeat([]int{i}, fault.weight)...)
@@ -158,9 +158,10 @@ func TestEveryRowArrivesOnce(t *testing.T) {
 	nodes.Equal(t, s.psql("SELECT k, total FROM upserts GROUP BY k, total HAVING count(*) > 1"), "")
 }
 
-func newScenario(t *testing.T) *scenario {
+func newFanOutCluster(t *testing.T) *fanOutCluster {
 	nodes.Lake(t)
-	s := &scenario{fixture: newFixture(t), s3: servers.S3(t), random: rand.New(rand.NewPCG(soak.Seed(1), 0)), parallelism: 1}
+	random := rand.New(rand.NewPCG(soak.Seed(1), 0))
+	s := &fanOutCluster{namespace: newNamespace(t), s3: servers.S3(t), random: random, parallelism: 1}
 	s.psql(tables)
 	// The topic rejects records without a key. It is never compacted, which would hide repetitions.
 	s.createTopic(s.name, map[string]*string{"cleanup.policy": new("compact"), "min.compaction.lag.ms": new("86400000")})
@@ -173,7 +174,7 @@ func newScenario(t *testing.T) *scenario {
 }
 
 // writeProgram writes the program with the current parallelism, and returns its path.
-func (s *scenario) writeProgram() string {
+func (s *fanOutCluster) writeProgram() string {
 	parallelism := fmt.Sprint(" PARALLELISM ", s.parallelism)
 	text := fmt.Sprintf(`CREATE CLIENT store TYPE S3 CONFIG {'endpoint' = '%s', 'path_style_access' = TRUE,
   'access_key_id' = '%s', 'secret_access_key' = '%s'};
@@ -189,13 +190,13 @@ CREATE CLIENT lake TYPE ICEBERG_REST CONFIG {'uri' = '%s', 'warehouse' = 's3://$
 	return path
 }
 
-func (s *scenario) lakeClient(command ...string) {
+func (s *fanOutCluster) lakeClient(command ...string) {
 	arguments := []string{"testdata/destinations.py", s.s3.URL, s.s3.Catalog, s.s3.User, s.s3.Password, s.name}
 	nodes.Pipe(s.t, "", servers.Python(s.t), append(arguments, command...)...)
 }
 
 // feed appends rows for a random time, so that a fault which follows meets the commits in any phase.
-func (s *scenario) feed() {
+func (s *fanOutCluster) feed() {
 	for range 1 + s.random.IntN(40) {
 		s.rows++
 		tag := fmt.Sprintf(`,"tag":"good","key":"%d"`, s.rows)
@@ -207,14 +208,13 @@ func (s *scenario) feed() {
 	}
 }
 
-func (s *scenario) dial(n *nodes.Node) *nodes.Session {
-	session := n.Dial()
-	session.Use("d")
+func (s *fanOutCluster) dial(n *nodes.Node) *nodes.Session {
+	session := n.DialDomain("d")
 	return session
 }
 
 // awaitCommit feeds more rows, and asks a node until all destinations have committed them.
-func (s *scenario) awaitCommit(n *nodes.Node) {
+func (s *fanOutCluster) awaitCommit(n *nodes.Node) {
 	s.feed()
 	session := s.dial(n)
 	defer session.Close()
@@ -225,7 +225,7 @@ func (s *scenario) awaitCommit(n *nodes.Node) {
 }
 
 // requireNoLapse ends the test at the fault that has caused a lapse, while the logs still show why.
-func (s *scenario) requireNoLapse() {
+func (s *fanOutCluster) requireNoLapse() {
 	for _, n := range s.cluster.Nodes {
 		if log := n.Log(); strings.Contains(log, "may not have every row exactly once") {
 			s.t.Fatal(log)
@@ -234,7 +234,7 @@ func (s *scenario) requireNoLapse() {
 }
 
 // busyOwner returns a node that runs emitters, and its network connectors, while they are writing.
-func (s *scenario) busyOwner() (owner *nodes.Node, connectors []int) {
+func (s *fanOutCluster) busyOwner() (owner *nodes.Node, connectors []int) {
 	s.cluster.AwaitReplicas()
 	session := s.dial(s.cluster.Leader())
 	defer session.Close()
@@ -244,20 +244,14 @@ func (s *scenario) busyOwner() (owner *nodes.Node, connectors []int) {
 	return owner, connectors
 }
 
-func signal(pids []int, signal syscall.Signal) {
-	for _, pid := range pids {
-		_ = syscall.Kill(pid, signal) // it may have exited
-	}
-}
-
-func (s *scenario) killNode() {
+func (s *fanOutCluster) killNode() {
 	owner, _ := s.busyOwner()
 	owner.Kill()
 	s.cluster.Restart(owner)
 }
 
 // busyConnectors returns the connector processes of all nodes while they are writing.
-func (s *scenario) busyConnectors() (connectors []int) {
+func (s *fanOutCluster) busyConnectors() (connectors []int) {
 	for _, n := range s.cluster.Nodes {
 		connectors = slices.Concat(connectors, n.Children(), n.LakeDrivers())
 	}
@@ -268,24 +262,24 @@ func (s *scenario) busyConnectors() (connectors []int) {
 	return connectors
 }
 
-func (s *scenario) killConnectors() { signal(s.busyConnectors(), syscall.SIGKILL) }
+func (s *fanOutCluster) killConnectors() { nodes.SignalAll(s.busyConnectors(), syscall.SIGKILL) }
 
 // killConnector mostly leaves the source running, so the emitter has to stage the rows that it holds again.
-func (s *scenario) killConnector() {
+func (s *fanOutCluster) killConnector() {
 	connectors := s.busyConnectors()
 	victim := s.random.IntN(len(connectors))
-	signal(connectors[victim:victim+1], syscall.SIGKILL)
+	nodes.SignalAll(connectors[victim:victim+1], syscall.SIGKILL)
 }
 
-func (s *scenario) freezeOwner() {
+func (s *fanOutCluster) freezeOwner() {
 	owner, connectors := s.busyOwner()
 	frozen := append(connectors, owner.PID())
-	signal(frozen, syscall.SIGSTOP)
-	defer signal(frozen, syscall.SIGCONT)
+	nodes.SignalAll(frozen, syscall.SIGSTOP)
+	defer nodes.SignalAll(frozen, syscall.SIGCONT)
 	s.awaitCommit(s.cluster.Others(owner)[0])
 }
 
-func (s *scenario) killServers() {
+func (s *fanOutCluster) killServers() {
 	all := []*servers.Server{s.kafka, s.postgres, s.s3}
 	for _, server := range all {
 		s.feed()
@@ -298,7 +292,7 @@ func (s *scenario) killServers() {
 	starting.Wait()
 }
 
-func (s *scenario) rescale() {
+func (s *fanOutCluster) rescale() {
 	s.cluster.AwaitReplicas()
 	s.parallelism = s.parallelism%3 + 1
 	program, leader := s.writeProgram(), s.cluster.Leader()
@@ -306,7 +300,7 @@ func (s *scenario) rescale() {
 	nodes.Nervix(s.t, leader, s.cluster.Root, "apply", program).Must(s.t)
 }
 
-func (s *scenario) checkOutput(t *testing.T, d destination, output string) {
+func (s *fanOutCluster) checkOutput(t *testing.T, d destination, output string) {
 	copies := map[string]int{}
 	for _, n := range strings.Fields(output) {
 		copies[n]++

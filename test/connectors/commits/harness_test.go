@@ -21,10 +21,10 @@ func TestMain(m *testing.M) {
 	servers.Main(m)
 }
 
-var fixtures atomic.Int64
+var namespaces atomic.Int64
 
-// fixture has the servers of a test, and a name for its topics, buckets and PostgreSQL schema.
-type fixture struct {
+// namespace has the servers of a test, and a name for its topics, buckets and PostgreSQL schema.
+type namespace struct {
 	t               testing.TB
 	name            string
 	kafka, postgres *servers.Server
@@ -32,31 +32,31 @@ type fixture struct {
 	partitions      int32 // of new topics
 }
 
-func newFixture(t testing.TB) *fixture {
-	f := &fixture{t: t, name: fmt.Sprint("test", fixtures.Add(1)), kafka: servers.Kafka(t), postgres: servers.Postgres(t)}
+func newNamespace(t testing.TB) *namespace {
+	f := &namespace{t: t, name: fmt.Sprint("test", namespaces.Add(1)), kafka: servers.Kafka(t), postgres: servers.Postgres(t)}
 	f.partitions = 4
 	f.producer = f.kafkaClient(kgo.ProducerLinger(0))
 	f.psql("CREATE SCHEMA $NAME")
 	return f
 }
 
-func (f *fixture) kafkaClient(options ...kgo.Opt) *kgo.Client {
+func (f *namespace) kafkaClient(options ...kgo.Opt) *kgo.Client {
 	client := nodes.Must(kgo.NewClient(append(options, kgo.SeedBrokers(f.kafka.Addr))...))
 	f.t.Cleanup(client.Close)
 	return client
 }
 
-func (f *fixture) createTopic(name string, config map[string]*string) {
+func (f *namespace) createTopic(name string, config map[string]*string) {
 	nodes.Poll(f.t, "the topic exists", func() bool { // a broker listens before it is ready
 		_, err := kadm.NewClient(f.producer).CreateTopic(f.t.Context(), f.partitions, 1, config, name)
 		return err == nil || strings.Contains(err.Error(), "TOPIC_ALREADY_EXISTS")
 	})
 }
 
-func (f *fixture) expand(text string) string { return strings.ReplaceAll(text, "$NAME", f.name) }
+func (f *namespace) expand(text string) string { return strings.ReplaceAll(text, "$NAME", f.name) }
 
 // program returns a domain d with the clients broker and db, and further statements.
-func (f *fixture) program(statements string) string {
+func (f *namespace) program(statements string) string {
 	return f.expand(`CREATE DOMAIN d;
 USE d;
 CREATE CLIENT broker TYPE KAFKA CONFIG {'bootstrap.servers' = '` + f.kafka.Addr + `'};
@@ -64,14 +64,14 @@ CREATE CLIENT db TYPE POSTGRES CONFIG {'addr' = '` + f.postgres.URL + `'};
 ` + statements + "\n")
 }
 
-// psql runs SQL in the fixture's schema and returns its output.
-func (f *fixture) psql(sql string) string {
+// psql runs SQL in the namespace's schema and returns its output.
+func (f *namespace) psql(sql string) string {
 	script := f.expand("SET search_path = $NAME; " + sql)
 	return strings.TrimSpace(nodes.Pipe(f.t, script, f.postgres.Psql, f.postgres.URL, "-qAtX", "-v", "ON_ERROR_STOP=1"))
 }
 
-// consume returns the committed values of the fixture's topic.
-func (f *fixture) consume() string {
+// consume returns the committed values of the namespace's topic.
+func (f *namespace) consume() string {
 	return nodes.Pipe(f.t, "", "kcat", "-C", "-eq", "-m", "60", "-X", "isolation.level=read_committed",
 		"-b", f.kafka.Addr, "-t", f.name)
 }

@@ -23,23 +23,23 @@ func deliverRange(t *testing.T, w *nodes.Workspace, first, last int) {
 	}
 }
 
-// serveKafka runs an emitter that writes to one partition of the fixture's topic. The emitter has
-// the fixture's name.
-func (f *fixture) serveKafka() *nodes.Workspace {
+// serveKafka runs an emitter that writes to one partition of the namespace's topic. The emitter has
+// the namespace's name.
+func (f *namespace) serveKafka() *nodes.Workspace {
 	f.createTopic(f.name, nil)
 	return f.serve("CREATE EMITTER $NAME FROM items TO KAFKA broker TOPIC '$NAME' VALUES {'key' = 'k'}" +
 		mode + "ENCODE JSON")
 }
 
 // awaitTopic requires the topic to have exactly the rows first to last.
-func (f *fixture) awaitTopic(first, last int) {
+func (f *namespace) awaitTopic(first, last int) {
 	want := numbersOf(nodes.Numbered(first, last))
 	nodes.Poll(f.t, "the rows are visible", func() bool { return len(numbersOf(f.consume())) >= len(want) })
 	nodes.Equal(f.t, numbersOf(f.consume()), want)
 }
 
 // listedProducer returns the transactional producer of serveKafka.
-func (f *fixture) listedProducer() kadm.ListedTransaction {
+func (f *namespace) listedProducer() kadm.ListedTransaction {
 	for id, listed := range nodes.Must(kadm.NewClient(f.producer).ListTransactions(f.t.Context(), nil, nil)) {
 		if strings.HasSuffix(id, "/d/"+f.name) {
 			return listed
@@ -51,7 +51,7 @@ func (f *fixture) listedProducer() kadm.ListedTransaction {
 
 // fenceProducer raises the epoch of a transactional id, as the timeout of a transaction does. It
 // returns the new epoch, or -1 if the coordinator is busy.
-func (f *fixture) fenceProducer(id string) int16 {
+func (f *namespace) fenceProducer(id string) int16 {
 	request := kmsg.NewPtrInitProducerIDRequest()
 	request.TransactionalID, request.TransactionTimeoutMillis = &id, 30_000
 	return nodes.Must(request.RequestWith(f.t.Context(), f.producer)).ProducerEpoch
@@ -59,7 +59,7 @@ func (f *fixture) fenceProducer(id string) int16 {
 
 func TestKafkaFencedProducerAndRecreatedTopic(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
+	f := newNamespace(t)
 	w := f.serveKafka()
 	deliverRange(t, w, 1, 2)
 	nodes.Poll(t, "the producer is fenced", func() bool { return f.fenceProducer(f.listedProducer().TxnID) >= 0 })
@@ -77,7 +77,7 @@ func TestKafkaFencedProducerAndRecreatedTopic(t *testing.T) {
 // Each transaction takes one of 32,767 epochs, so a busy emitter gets a new producer id every few minutes.
 func TestKafkaEpochOverflow(t *testing.T) {
 	soak.Only(t, "sends 32,000 requests")
-	f := newFixture(t)
+	f := newNamespace(t)
 	w := f.serveKafka()
 	deliverRange(t, w, 1, 1)
 	before := f.listedProducer()
@@ -99,7 +99,7 @@ func TestKafkaEpochOverflow(t *testing.T) {
 
 func TestPostgresTablesThatLoseRows(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
+	f := newNamespace(t)
 	f.psql(`CREATE TABLE a (n bigint, tag text) PARTITION BY RANGE (n);
 		CREATE UNLOGGED TABLE part PARTITION OF a DEFAULT`)
 	const create = "CREATE EMITTER e FROM items TO POSTGRES db INSERT TO TABLE '$NAME.a'" + mode

@@ -12,7 +12,7 @@ import (
 )
 
 // serve runs emitters on one node. They can read the relay items, which follows the file "in".
-func (f *fixture) serve(emitters string) *nodes.Workspace {
+func (f *namespace) serve(emitters string) *nodes.Workspace {
 	w := nodes.NewWorkspace(f.t)
 	w.Write("in", "")
 	w.Serve()
@@ -26,15 +26,14 @@ CREATE INGESTOR reader FROM FILE 'in' FOLLOW DECODE JSON TO items;
 // deliver appends lines to the input, and waits until they are acknowledged.
 func deliver(t *testing.T, w *nodes.Workspace, lines ...string) {
 	w.Append("in", lines...)
-	session := w.Node.Dial()
-	session.Use("d")
+	session := w.Node.DialDomain("d")
 	size := int64(len(w.Read("in")))
 	nodes.Poll(t, "all rows are acknowledged", func() bool { return session.Ingestor("reader").Position.Offset == size })
 }
 
 func TestKafkaRejectionsAndLostToken(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
+	f := newNamespace(t)
 	f.createTopic(f.name, map[string]*string{"max.message.bytes": new("1000")})
 	w := f.serve("CREATE EMITTER e FROM items TO KAFKA broker TOPIC '$NAME' VALUES {'key' = 'k'}" + mode + "ENCODE JSON")
 	row := func(n string, size int) string { return `{"n":` + n + `,"tag":"` + strings.Repeat("x", size) + `"}` }
@@ -61,7 +60,7 @@ func TestKafkaRejectionsAndLostToken(t *testing.T) {
 // Two emitters share one connection, as a role that cannot create tables.
 func TestPostgresRejectionsAndLostToken(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t)
+	f := newNamespace(t)
 	f.psql(`CREATE TABLE a (n bigint CHECK (n % 5 <> 0), tag text); CREATE TABLE b (n bigint, tag text);
 		CREATE ROLE $NAME LOGIN PASSWORD 'p'; GRANT USAGE ON SCHEMA $NAME TO $NAME; GRANT INSERT ON a, b TO $NAME`)
 	w := f.serve(`CREATE CLIENT limited TYPE POSTGRES POOL SIZE MIN 1 MAX 1

@@ -37,8 +37,7 @@ func TestGaps(t *testing.T) {
 				})
 			}
 			s := n.DialFor(t)
-			s.Do("CREATE DOMAIN " + name)
-			s.Use(name)
+			s.CreateDomain(name)
 			s.Do(fmt.Sprintf(`CREATE SCHEMA s (n I64);
 CREATE RELAY r SCHEMA s UNBRANCHED;
 CREATE RELAY firsts SCHEMA s UNBRANCHED;
@@ -68,7 +67,7 @@ CREATE EMITTER writer FROM firsts TO FILE '%[1]s/out' ENCODE JSON;`, name, c.pat
 			if c.gap == "" && operator.Counting != "exact" {
 				t.Errorf("counting is %q", operator.Counting)
 			}
-			nodes.Eventually(t, "the gap is logged", func() bool { return strings.Contains(n.Log(), seen.Last) })
+			n.AwaitLog(t, seen.Last)
 
 			counting := operator.Counting
 			s.Script("STOP; START")

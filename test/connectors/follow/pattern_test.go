@@ -69,8 +69,7 @@ func TestContainerLogs(t *testing.T) {
 		nodes.NoError(t, os.Remove(target(files/2+i)))
 	}
 	n = nodes.Start(t, o)
-	s = n.Dial()
-	s.Use("watch")
+	s = n.DialDomain("watch")
 	standing(files/2, files)
 	if repeated := all(t, o.Root, s, files+files/2); repeated != 0 {
 		t.Errorf("%d lines came again", repeated)

@@ -99,8 +99,7 @@ func rotateAndKill(t *testing.T, path string) {
 		break
 	}
 	w.check(t)
-	s = n.Dial()
-	s.Use("watch")
+	s = n.DialDomain("watch")
 	repeated := all(t, o.Root, s, w.id)
 	t.Logf("%d lines, %d repeated, %d nodes and %d connectors killed", w.id, repeated, hosts, connectors)
 	if i := s.Ingestor("feed"); i.Status != "running" || i.Rejected != 0 {
@@ -122,8 +121,7 @@ func TestKilledBeforeTheFirstLine(t *testing.T) {
 	}
 	w.check(t)
 	n = nodes.Start(t, o)
-	s := n.Dial()
-	s.Use("watch")
+	s := n.DialDomain("watch")
 	all(t, o.Root, s, w.id)
 	n.Stop()
 }

@@ -18,26 +18,26 @@ import (
 )
 
 func TestEmitter(t *testing.T) {
-	onOneNode(t, map[string]func(*testing.T, *pipeline){
+	onOneNode(t, map[string]func(*testing.T, *httpDomain){
 		"request": testRequest, "statuses": testStatuses, "invalid": testInvalidRequests, "responses": testOddResponses,
 		"formats": testEmitterFormats, "rotation": testAuthorizationRotates, "frozen": testRetriesAreFrozen,
 	})
 }
 
-func (p *pipeline) readEndpoint() {
+func (p *httpDomain) readEndpoint() {
 	p.t.Helper()
 	p.Do("CREATE INGESTOR reader FROM ENDPOINT e " + acked + " DECODE JSON TO items")
 }
 
 // keepErrors returns an error policy whose rows are written to the file of output, as the id and code.
-func (p *pipeline) keepErrors() string {
+func (p *httpDomain) keepErrors() string {
 	p.t.Helper()
 	p.Do("CREATE SCHEMA failure (id I64, code STRING)", "CREATE RELAY failures SCHEMA failure UNBRANCHED",
 		"CREATE EMITTER failed FROM failures TO FILE '"+p.domain+".ndjson' ENCODE JSON")
 	return " ON MESSAGE ERROR SEND TO failures SET id = input.id, code = error.code"
 }
 
-func testRequest(t *testing.T, p *pipeline) {
+func testRequest(t *testing.T, p *httpDomain) {
 	s := newServer(t, func(_ int, w http.ResponseWriter, _ *http.Request) { w.Header().Set("Set-Cookie", "a=b") })
 	p.readEndpoint()
 	p.connect("out", s.URL, ", 'method' = 'DELETE', 'authorization' = 'Bearer t'")
@@ -61,7 +61,7 @@ func testRequest(t *testing.T, p *pipeline) {
 }
 
 // req: P-054
-func testStatuses(t *testing.T, p *pipeline) {
+func testStatuses(t *testing.T, p *httpDomain) {
 	delivered, rejected := []int{200, 201, 204, 299}, []int{301, 302, 304, 307, 400, 404, 409, 413, 422}
 	retried := []int{401, 403, 407, 408, 425, 429, 500, 503, 599}
 	var script []int
@@ -92,7 +92,7 @@ func testStatuses(t *testing.T, p *pipeline) {
 	p.wantOutput(failures...)
 }
 
-func testInvalidRequests(t *testing.T, p *pipeline) {
+func testInvalidRequests(t *testing.T, p *httpDomain) {
 	s := newServer(t, nil)
 	p.readEndpoint()
 	p.connect("out", s.URL, "")
@@ -118,7 +118,7 @@ func respondRaw(w http.ResponseWriter, text string) {
 	}
 }
 
-func testOddResponses(t *testing.T, p *pipeline) {
+func testOddResponses(t *testing.T, p *httpDomain) {
 	const ok = "HTTP/1.1 200 OK\r\n"
 	retried := []string{
 		"", "garbage\r\n\r\n", ok + "Content-Length: 0\r\n", ok + strings.Repeat("X: y\r\n", 129) + "\r\n",
@@ -146,7 +146,7 @@ func testOddResponses(t *testing.T, p *pipeline) {
 	p.wantOutput(`{"id":3,"code":"external"}`)
 }
 
-func testEmitterFormats(t *testing.T, p *pipeline) {
+func testEmitterFormats(t *testing.T, p *httpDomain) {
 	csv, none := newServer(t, nil), newServer(t, nil)
 	p.readEndpoint()
 	p.connect("a", csv.URL, "")
@@ -161,7 +161,7 @@ func testEmitterFormats(t *testing.T, p *pipeline) {
 }
 
 // A secret is read again after a failed login, by an emitter and by a polling source.
-func testAuthorizationRotates(t *testing.T, p *pipeline) {
+func testAuthorizationRotates(t *testing.T, p *httpDomain) {
 	var polled atomic.Bool
 	s := newServer(t, func(_ int, w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer new-s3cret" {
@@ -177,8 +177,8 @@ func testAuthorizationRotates(t *testing.T, p *pipeline) {
 	p.Do("CREATE EMITTER sender FROM items TO HTTP out MODE ACK "+retry+" ENCODE JSON",
 		"CREATE INGESTOR poller FROM HTTP out EVERY 50ms DECODE JSON TO items", "START")
 	response := p.postLater(item(1))
-	p.awaitDescribed("EMITTER sender", "status 401")
-	p.awaitDescribed("INGESTOR poller", "status 401")
+	p.AwaitDescribed("EMITTER sender", "status 401")
+	p.AwaitDescribed("INGESTOR poller", "status 401")
 	nodes.WriteFile(t, secret, []byte("new-s3cret\n"))
 	(<-response).want(t, 200)
 	nodes.Eventually(t, "a poll succeeds", polled.Load)
@@ -188,7 +188,7 @@ func testAuthorizationRotates(t *testing.T, p *pipeline) {
 }
 
 // req: C-123
-func testRetriesAreFrozen(t *testing.T, p *pipeline) {
+func testRetriesAreFrozen(t *testing.T, p *httpDomain) {
 	var healthy atomic.Bool
 	s := newServer(t, func(_ int, w http.ResponseWriter, _ *http.Request) {
 		if !healthy.Load() {
@@ -252,7 +252,7 @@ func TestEmitterWaitsInRealTime(t *testing.T) {
 	if second := silent.await(t, 2)[1]; second.at.Sub(began) < time.Second {
 		t.Errorf("a timeout of 1s ended after %v", second.at.Sub(began))
 	}
-	p.awaitDescribed("EMITTER waiter", "timeout_ms")
+	p.AwaitDescribed("EMITTER waiter", "timeout_ms")
 	release()
 	(<-response).want(t, 200)
 	r := s.seen()
@@ -272,7 +272,7 @@ func TestSlowServerGetsNoDuplicates(t *testing.T) {
 	}
 	t.Parallel()
 	s := newServer(t, func(int, http.ResponseWriter, *http.Request) { time.Sleep(100 * time.Millisecond) })
-	p := newPipeline(t, startNode(t), "slow")
+	p := newHTTPDomain(t, startNode(t), "slow")
 	p.readEndpoint()
 	p.emitTo(s)
 	p.Do("START")

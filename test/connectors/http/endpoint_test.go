@@ -23,12 +23,12 @@ import (
 )
 
 // onOneNode runs each function as a subtest with a pipeline of its own.
-func onOneNode(t *testing.T, tests map[string]func(*testing.T, *pipeline)) {
+func onOneNode(t *testing.T, tests map[string]func(*testing.T, *httpDomain)) {
 	t.Parallel()
 	n := startNode(t)
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
-			p := newPipeline(t, n, name)
+			p := newHTTPDomain(t, n, name)
 			test(t, p)
 			_, _ = p.Try("STOP") // it must not call its server once another test may have that port
 		})
@@ -36,7 +36,7 @@ func onOneNode(t *testing.T, tests map[string]func(*testing.T, *pipeline)) {
 }
 
 func TestEndpoint(t *testing.T) {
-	onOneNode(t, map[string]func(*testing.T, *pipeline){
+	onOneNode(t, map[string]func(*testing.T, *httpDomain){
 		"routing": testRouting, "bodies": testBodies, "broken": testBrokenBodies, "badrows": testBadRows,
 		"token": testToken, "csv": testCSV, "text": testText, "headers": testHeaders, "waits": testResponseWaitsForSink,
 		"several": testSeveralIngestors, "reject": testReject, "buffer": testBuffer, "alter": testAlterUnderLoad,
@@ -44,7 +44,7 @@ func TestEndpoint(t *testing.T) {
 	})
 }
 
-func testRouting(t *testing.T, p *pipeline) {
+func testRouting(t *testing.T, p *httpDomain) {
 	p.post(item(1)).want(t, 503, "stopped")
 	p.startToFile()
 	p.post(item(1)).want(t, 503, "no ingestor")
@@ -73,7 +73,7 @@ func testRouting(t *testing.T, p *pipeline) {
 	p.post(item(0)).want(t, 404)
 }
 
-func testBodies(t *testing.T, p *pipeline) {
+func testBodies(t *testing.T, p *httpDomain) {
 	p.Do("CREATE INGESTOR reader FROM ENDPOINT e " + acked + " DECODE JSON TO items")
 	p.startToFile()
 	for _, c := range []struct {
@@ -86,8 +86,8 @@ func testBodies(t *testing.T, p *pipeline) {
 		{item(6) + item(7), []string{ndjson}}, // curl --data removes the newlines
 		{"", []string{ndjson}},
 		{"\n\n", []string{ndjson}},
-		{gzipped(lines(items(8, 9))) + gzipped(lines(items(10, 10))), []string{ndjson, "Content-Encoding: GZIP"}},
-		{gzipped(lines(items(11, 12))), []string{ndjson}},
+		{nodes.Gzip(lines(items(8, 9))) + nodes.Gzip(lines(items(10, 10))), []string{ndjson, "Content-Encoding: GZIP"}},
+		{nodes.Gzip(lines(items(11, 12))), []string{ndjson}},
 		{lines(items(13, 1500)) + "\n", []string{ndjson}}, // more rows than MAX
 	} {
 		p.post(c.body, c.headers...).want(t, 200)
@@ -96,7 +96,7 @@ func testBodies(t *testing.T, p *pipeline) {
 }
 
 // raw writes text to a new connection, closes its sending side, and returns the status.
-func raw(t *testing.T, p *pipeline, text string) int {
+func raw(t *testing.T, p *httpDomain, text string) int {
 	t.Helper()
 	conn, err := net.Dial("tcp", p.node.HTTP)
 	nodes.NoError(t, err)
@@ -110,18 +110,18 @@ func raw(t *testing.T, p *pipeline, text string) int {
 	return response.StatusCode
 }
 
-func testBrokenBodies(t *testing.T, p *pipeline) {
+func testBrokenBodies(t *testing.T, p *httpDomain) {
 	const limit = 16 << 20
 	p.Do("CREATE INGESTOR reader FROM ENDPOINT e " + noAck + " DECODE JSON TO items")
 	p.startToFile()
 	rows := lines(items(100, 999))
-	packed := gzipped(rows)
+	packed := nodes.Gzip(rows)
 	p.post(packed[:len(packed)-4], ndjson, "Content-Encoding: gzip").want(t, 400)
 	p.post(packed[:len(packed)-4], ndjson).want(t, 400)
 	p.post(rows, ndjson, "Content-Encoding: gzip").want(t, 400, "gzip")
 	p.post(rows, ndjson, "Content-Encoding: br").want(t, 415, "gzip")
 	largest := item(1) + strings.Repeat(" ", limit-len(item(1)))
-	tooLarge := gzipped(largest + " ")
+	tooLarge := nodes.Gzip(largest + " ")
 	p.post(tooLarge, "Content-Encoding: gzip").want(t, 413)
 	p.post(tooLarge).want(t, 413)
 	for name, c := range map[string]struct {
@@ -144,7 +144,7 @@ func testBrokenBodies(t *testing.T, p *pipeline) {
 	p.awaitOutput(item(1), item(2))
 }
 
-func testBadRows(t *testing.T, p *pipeline) {
+func testBadRows(t *testing.T, p *httpDomain) {
 	for name, c := range map[string][2]string{"log": {acked, "LOG"}, "warn": {acked, "WARN"}, "noack": {noAck, "LOG"}} {
 		p.Do(fmt.Sprintf("CREATE ENDPOINT e_%s ON v PATH '/%[1]s' TYPE HTTP", name),
 			fmt.Sprintf("CREATE INGESTOR i_%s FROM ENDPOINT e_%[1]s %s DECODE JSON TO items ON MESSAGE ERROR %s", name, c[0], c[1]))
@@ -164,7 +164,7 @@ func testBadRows(t *testing.T, p *pipeline) {
 	p.awaitOutput(items(1, 303)...)
 }
 
-func testToken(t *testing.T, p *pipeline) {
+func testToken(t *testing.T, p *httpDomain) {
 	p.Do("CREATE ENDPOINT hook ON v PATH '/hook' TYPE HTTP WITH TOKEN '{{ secret.hook }}'",
 		"CREATE INGESTOR reader FROM ENDPOINT hook "+acked+
 			" DECODE JSON TO items INHERIT id SET name = coalesce(read_header('authorization'), 'hidden')")
@@ -192,7 +192,7 @@ func testToken(t *testing.T, p *pipeline) {
 }
 
 // Each request has its own header, even when concurrent requests share a batch (telegraf#14099).
-func testCSV(t *testing.T, p *pipeline) {
+func testCSV(t *testing.T, p *httpDomain) {
 	p.Do("CREATE INGESTOR reader FROM ENDPOINT e " + acked + " DECODE CSV TO items ON MESSAGE ERROR LOG")
 	p.startToFile()
 	p.post("id,name\n1,n1\n2,n2\n").want(t, 200)
@@ -220,7 +220,7 @@ func testCSV(t *testing.T, p *pipeline) {
 	}
 }
 
-func testText(t *testing.T, p *pipeline) {
+func testText(t *testing.T, p *httpDomain) {
 	p.Do("CREATE SCHEMA line (text STRING)", "CREATE INGESTOR reader FROM ENDPOINT e "+acked+
 		" DECODE TEXT SCHEMA line TO items SET id = metadata.line, name = input.text")
 	p.startToFile()
@@ -230,7 +230,7 @@ func testText(t *testing.T, p *pipeline) {
 	p.wantOutput(slices.Concat(items(1, 3), items(5, 7), items(1, 1))...)
 }
 
-func testBinaryFormats(t *testing.T, p *pipeline) {
+func testBinaryFormats(t *testing.T, p *httpDomain) {
 	dir := t.TempDir()
 	nodes.WriteFile(t, dir+"/item.proto", []byte(`syntax = "proto3"; message Item { int64 id = 1; string name = 2; }`))
 	p.Do("CREATE RESOURCE protos")
@@ -254,7 +254,7 @@ func testBinaryFormats(t *testing.T, p *pipeline) {
 	p.wantOutput(item(10), `{"id":0,"name":""}`, item(1), item(2), item(3))
 }
 
-func testHeaders(t *testing.T, p *pipeline) {
+func testHeaders(t *testing.T, p *httpDomain) {
 	p.Do("CREATE INGESTOR reader FROM ENDPOINT e MODE ACK PARALLEL MAX 10000 DECODE JSON TO items INHERIT id " +
 		"SET name = concat(coalesce(read_header('x-prefix'), read_header('host')), join(read_headers('via'), '+'), input.name)")
 	p.startToFile()
@@ -270,7 +270,7 @@ func testHeaders(t *testing.T, p *pipeline) {
 }
 
 // A stalled sink delays the response, but not the other emitters.
-func testResponseWaitsForSink(t *testing.T, p *pipeline) {
+func testResponseWaitsForSink(t *testing.T, p *httpDomain) {
 	slow, release := stalledServer(t)
 	p.Do("CREATE INGESTOR reader FROM ENDPOINT e " + acked + " DECODE JSON TO items")
 	p.emitTo(slow)
@@ -294,7 +294,7 @@ func testResponseWaitsForSink(t *testing.T, p *pipeline) {
 
 // A request that cannot start within ACK TIMEOUT is refused and leaves no rows. One whose sender
 // disconnects does not block those after it.
-func testBackpressure(t *testing.T, p *pipeline) {
+func testBackpressure(t *testing.T, p *httpDomain) {
 	s, release := stalledServer(t)
 	p.Do("CREATE INGESTOR reader FROM ENDPOINT e MODE ACK PARALLEL MAX 1 ACK TIMEOUT 300ms " + retry + " DECODE JSON TO items")
 	p.emitTo(s)
@@ -329,7 +329,7 @@ func testBackpressure(t *testing.T, p *pipeline) {
 	}
 }
 
-func testRejectedBySink(t *testing.T, p *pipeline) {
+func testRejectedBySink(t *testing.T, p *httpDomain) {
 	s := newServer(t, func(n int, w http.ResponseWriter, _ *http.Request) { w.WriteHeader([]int{200, 422, 200}[n]) })
 	p.readEndpoint()
 	p.connect("out", s.URL, "")
@@ -340,7 +340,7 @@ func testRejectedBySink(t *testing.T, p *pipeline) {
 }
 
 // STOP delivers every row that got a 202.
-func testStopUnderLoad(t *testing.T, p *pipeline) {
+func testStopUnderLoad(t *testing.T, p *httpDomain) {
 	p.Do("CREATE INGESTOR reader FROM ENDPOINT e " + noAck + " DECODE JSON TO items")
 	p.startToFile()
 	accepted := make(chan int)
@@ -358,7 +358,7 @@ func testStopUnderLoad(t *testing.T, p *pipeline) {
 	}
 }
 
-func testSeveralIngestors(t *testing.T, p *pipeline) {
+func testSeveralIngestors(t *testing.T, p *httpDomain) {
 	p.Do("CREATE INGESTOR a FROM ENDPOINT e "+noAck+" ON QUIESCE REJECT RETRY AFTER 3s DECODE JSON TO items",
 		"CREATE INGESTOR b FROM ENDPOINT e "+noAck+" ON QUIESCE BUFFER MAX SIZE 1KiB DECODE JSON TO items")
 	if r := p.post(item(0)).want(t, 503); r.header.Get("Retry-After") != "" {
@@ -375,11 +375,11 @@ func testSeveralIngestors(t *testing.T, p *pipeline) {
 
 // pause begins an ALTER of the ingestor reader that lasts until resume is called, because row 1 is
 // stuck in a sink. The change reopens the source, and the new definition negates ids.
-func pause(t *testing.T, p *pipeline, s *server, release func()) (resume func()) {
+func pause(t *testing.T, p *httpDomain, s *server, release func()) (resume func()) {
 	t.Helper()
 	s.await(t, 1)
 	wait := p.begin("ALTER INGESTOR reader SET GENERAL ERROR IGNORE, REPLACE ROUTE TO items INHERIT name SET id = -input.id")
-	p.awaitDescribed("INGESTOR reader", "quiesced")
+	p.AwaitDescribed("INGESTOR reader", "quiesced")
 	return func() {
 		release()
 		wait()
@@ -388,7 +388,7 @@ func pause(t *testing.T, p *pipeline, s *server, release func()) (resume func())
 
 func negated(id int) string { return strings.Replace(item(id), ":", ":-", 1) }
 
-func testReject(t *testing.T, p *pipeline) {
+func testReject(t *testing.T, p *httpDomain) {
 	s, release := stalledServer(t)
 	p.Do("CREATE INGESTOR reader FROM ENDPOINT e " + acked + " ON QUIESCE REJECT RETRY AFTER 7s DECODE JSON TO items")
 	p.emitTo(s)
@@ -407,7 +407,7 @@ func testReject(t *testing.T, p *pipeline) {
 	s.wantBodies(t, item(1), negated(3))
 }
 
-func testBuffer(t *testing.T, p *pipeline) {
+func testBuffer(t *testing.T, p *httpDomain) {
 	s, release := stalledServer(t)
 	p.Do(fmt.Sprintf("CREATE INGESTOR reader FROM ENDPOINT e %s ON QUIESCE BUFFER MAX SIZE %dB DECODE JSON TO items", noAck, 2*len(item(2))))
 	p.emitTo(s)
@@ -431,7 +431,7 @@ func testBuffer(t *testing.T, p *pipeline) {
 // awaitBacklog waits until the metrics show what the ingestor reader has buffered during a pause.
 //
 // req: M-004 half: the buffer of a pause
-func (p *pipeline) awaitBacklog(t *testing.T, records, bytes int) {
+func (p *httpDomain) awaitBacklog(t *testing.T, records, bytes int) {
 	t.Helper()
 	series := fmt.Sprintf(`{domain="%s",kind="INGESTOR",name="reader",node="n1"}`, p.domain)
 	nodes.Eventually(t, fmt.Sprintf("%d records are buffered", records), func() bool {
@@ -442,7 +442,7 @@ func (p *pipeline) awaitBacklog(t *testing.T, records, bytes int) {
 }
 
 // Under BUFFER, changes that reopen the source refuse no request, and lose or repeat no row.
-func testAlterUnderLoad(t *testing.T, p *pipeline) {
+func testAlterUnderLoad(t *testing.T, p *httpDomain) {
 	source := func(mode string, size int) string {
 		return fmt.Sprintf("FROM ENDPOINT e %s ON QUIESCE BUFFER MAX SIZE %dMiB", mode, size)
 	}
@@ -475,9 +475,9 @@ func testAlterUnderLoad(t *testing.T, p *pipeline) {
 func TestAddressHasOneOwner(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
-	var pipelines []*pipeline
+	var pipelines []*httpDomain
 	for i := range 4 {
-		p := newPipeline(t, n, fmt.Sprint("d", i))
+		p := newHTTPDomain(t, n, fmt.Sprint("d", i))
 		p.Do("CREATE VHOST shared 'shared.example'")
 		pipelines = append(pipelines, p)
 	}

@@ -153,7 +153,7 @@ func TestKillsLoseNothing(t *testing.T) {
 	t.Cleanup(killServer)
 
 	n := startNode(t)
-	p := newPipeline(t, n, "kills")
+	p := newHTTPDomain(t, n, "kills")
 	p.readEndpoint()
 	p.connect("out", "http://"+listener.Addr().String(), "")
 	p.Do("CREATE EMITTER sender FROM items TO HTTP out MODE ACK "+retry+" ENCODE JSON", "START")
@@ -206,7 +206,7 @@ func TestClusterForwardsAndFailsOver(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, nil)
 	c := nodes.StartCluster(t, 3, nodes.Options{})
-	p := newPipeline(t, c.Nodes[0], "cluster")
+	p := newHTTPDomain(t, c.Nodes[0], "cluster")
 	p.Do("CREATE INGESTOR reader FROM ENDPOINT e "+acked+" DECODE JSON TO items ON MESSAGE ERROR LOG",
 		"CREATE ENDPOINT tagged ON v PATH '/tagged' TYPE HTTP WITH TOKEN 'plain'",
 		"CREATE INGESTOR tagger FROM ENDPOINT tagged "+acked+" DECODE JSON TO items INHERIT id SET name = read_header('x-name')")
@@ -223,7 +223,7 @@ func TestClusterForwardsAndFailsOver(t *testing.T) {
 	for i, n := range c.Nodes {
 		post(n, "/in", item(-1)+"\n{\n", ndjson).want(t, 400, "line 2")
 		post(n, "/tagged", item(0)).want(t, 401)
-		large := gzipped(fmt.Sprintf(`{"id":%d}`, -2-i) + strings.Repeat(" ", 15<<20))
+		large := nodes.Gzip(fmt.Sprintf(`{"id":%d}`, -2-i) + strings.Repeat(" ", 15<<20))
 		post(n, "/tagged", large, "Authorization: Bearer plain", "Content-Encoding: gzip", fmt.Sprint("X-Name: n", -2-i)).want(t, 200)
 		if !slices.Contains(s.bodies(), item(-2-i)) {
 			t.Fatalf("after a request to %s, the server has %q", n.Name, s.bodies())
@@ -263,7 +263,7 @@ func TestClusterForwardsAndFailsOver(t *testing.T) {
 func TestShutdownFinishesRequests(t *testing.T) {
 	t.Parallel()
 	s, release := stalledServer(t)
-	p := newPipeline(t, startNode(t, "--drain-timeout", "5m"), "shutdown")
+	p := newHTTPDomain(t, startNode(t, "--drain-timeout", "5m"), "shutdown")
 	p.readEndpoint()
 	p.emitTo(s)
 	p.Do("START")

@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -33,22 +32,22 @@ func startNode(t *testing.T, flags ...string) *nodes.Node {
 	return nodes.Start(t, nodes.Options{Flags: flags})
 }
 
-// pipeline is a domain with the schema item and the relay items. Its endpoint e has the path /in on a
+// httpDomain is a domain with the schema item and the relay items. Its endpoint e has the path /in on a
 // host that is named after the domain.
-type pipeline struct {
+type httpDomain struct {
 	*nodes.Session
 	t      *testing.T
 	node   *nodes.Node
 	domain string
 }
 
-func newPipeline(t *testing.T, n *nodes.Node, domain string) *pipeline {
+func newHTTPDomain(t *testing.T, n *nodes.Node, domain string) *httpDomain {
 	return define(t, n, domain, "CREATE DOMAIN "+domain)
 }
 
-func define(t *testing.T, n *nodes.Node, domain, create string) *pipeline {
+func define(t *testing.T, n *nodes.Node, domain, create string) *httpDomain {
 	t.Helper()
-	p := &pipeline{n.DialFor(t), t, n, domain}
+	p := &httpDomain{n.DialFor(t), t, n, domain}
 	p.Do(create)
 	p.Use(domain)
 	p.Do("CREATE SCHEMA item (id I64, name STRING OPTIONAL)", "CREATE RELAY items SCHEMA item UNBRANCHED",
@@ -57,57 +56,52 @@ func define(t *testing.T, n *nodes.Node, domain, create string) *pipeline {
 }
 
 // Do executes statements that must complete, and returns the outcome of the last.
-func (p *pipeline) Do(statements ...string) client.Outcome {
+func (p *httpDomain) Do(statements ...string) client.Outcome {
 	p.t.Helper()
 	return p.Session.Do(strings.Join(statements, ";\n"))
 }
 
-func (p *pipeline) host() string { return p.domain + ".example" }
+func (p *httpDomain) host() string { return p.domain + ".example" }
 
 // startToFile adds an emitter whose rows output returns, and starts the domain.
-func (p *pipeline) startToFile() {
+func (p *httpDomain) startToFile() {
 	p.t.Helper()
 	p.Do("CREATE EMITTER writer FROM items TO FILE '"+p.domain+".ndjson' ENCODE JSON", "START")
 }
 
-func (p *pipeline) output() []string {
-	return strings.Fields(string(nodes.ReadFile(p.t, filepath.Join(p.node.Root, p.domain+".ndjson"))))
+func (p *httpDomain) output() []string {
+	return strings.Fields(p.node.Read(p.t, p.domain+".ndjson"))
 }
 
 // wantOutput checks the file at once, since a 200 promises that its rows are there.
-func (p *pipeline) wantOutput(want ...string) {
+func (p *httpDomain) wantOutput(want ...string) {
 	p.t.Helper()
 	if got := p.output(); !slices.Equal(got, want) {
 		p.t.Fatalf("the output is\n%.2000s\nwant\n%.2000s", fmt.Sprint(got), fmt.Sprint(want))
 	}
 }
 
-func (p *pipeline) awaitOutput(want ...string) {
+func (p *httpDomain) awaitOutput(want ...string) {
 	p.t.Helper()
 	nodes.Eventually(p.t, "the rows arrive", func() bool { return len(p.output()) >= len(want) })
 	p.wantOutput(want...)
 }
 
 // connect creates an HTTP client for url. config holds further entries, each after a comma.
-func (p *pipeline) connect(name, url, config string) {
+func (p *httpDomain) connect(name, url, config string) {
 	p.t.Helper()
 	p.Do(fmt.Sprintf("CREATE CLIENT %s TYPE HTTP CONFIG {'endpoint' = '%s'%s}", name, url, config))
 }
 
 // emitTo adds the emitter sender, which posts each row to s.
-func (p *pipeline) emitTo(s *server) {
+func (p *httpDomain) emitTo(s *server) {
 	p.t.Helper()
 	p.connect("out", s.URL, ", 'timeout_ms' = 300000")
 	p.Do("CREATE EMITTER sender FROM items TO HTTP out METHOD 'POST' PATH '/out' MODE ACK " + retry + " ENCODE JSON")
 }
 
-func (p *pipeline) awaitDescribed(what, text string) {
-	p.t.Helper()
-	p.AwaitDescribed(what, text)
-}
-
 // begin executes a statement in the background and returns a function that waits for its success.
-func (p *pipeline) begin(statement string) (wait func()) {
+func (p *httpDomain) begin(statement string) (wait func()) {
 	s := p.node.DialFor(p.t)
 	s.Use(p.domain)
 	done := make(chan error, 1)
@@ -169,17 +163,17 @@ func send(c *http.Client, method, url, body string, headers ...string) reply {
 	return reply{response.StatusCode, response.Header, string(text)}
 }
 
-func (p *pipeline) post(body string, headers ...string) reply {
+func (p *httpDomain) post(body string, headers ...string) reply {
 	return p.postTo("/in", body, headers...)
 }
 
-func (p *pipeline) postTo(path, body string, headers ...string) reply {
+func (p *httpDomain) postTo(path, body string, headers ...string) reply {
 	return send(sender, "POST", "http://"+p.node.HTTP+path, body, append([]string{"Host: " + p.host()}, headers...)...)
 }
 
 // postAfterChange repeats a request while the ingestor is paused. Its source resumes asynchronously,
 // possibly after an ALTER has completed.
-func (p *pipeline) postAfterChange(body string) (r reply) {
+func (p *httpDomain) postAfterChange(body string) (r reply) {
 	p.t.Helper()
 	nodes.Eventually(p.t, "the ingestor resumes", func() bool {
 		r = p.post(body)
@@ -188,7 +182,7 @@ func (p *pipeline) postAfterChange(body string) (r reply) {
 	return r
 }
 
-func (p *pipeline) postLater(body string, headers ...string) <-chan reply {
+func (p *httpDomain) postLater(body string, headers ...string) <-chan reply {
 	done := make(chan reply, 1)
 	go func() { done <- p.post(body, headers...) }()
 	return done
@@ -205,8 +199,6 @@ func items(first, last int) (rows []string) {
 }
 
 func lines(rows []string) string { return strings.Join(rows, "\n") + "\n" }
-
-var gzipped = nodes.Gzip
 
 // server records requests, and passes each to a handler with its number, from 0.
 type server struct {

@@ -15,10 +15,10 @@ import (
 )
 
 func TestPolling(t *testing.T) {
-	onOneNode(t, map[string]func(*testing.T, *pipeline){
+	onOneNode(t, map[string]func(*testing.T, *httpDomain){
 		"bodies": testPolledBodies, "csv": testPolledCSV, "failure": testFailedPoll,
-		"oldest": func(t *testing.T, p *pipeline) { testPollBuffer(t, p, "OLDEST", 5, 6) },
-		"newest": func(t *testing.T, p *pipeline) { testPollBuffer(t, p, "NEWEST", 2, 3) },
+		"oldest": func(t *testing.T, p *httpDomain) { testPollBuffer(t, p, "OLDEST", 5, 6) },
+		"newest": func(t *testing.T, p *httpDomain) { testPollBuffer(t, p, "NEWEST", 2, 3) },
 	})
 }
 
@@ -38,7 +38,7 @@ func response(status int, body string, headers ...string) string {
 	return fmt.Sprintf("HTTP/1.1 %d X\r\n%s\r\n\r\n%s", status, strings.Join(headers, "\r\n"), body)
 }
 
-func testPolledBodies(t *testing.T, p *pipeline) {
+func testPolledBodies(t *testing.T, p *httpDomain) {
 	lost := lines(items(9000, 9100))
 	whole := response(200, lost, ndjson)
 	s := newServer(t, scripted(
@@ -47,10 +47,10 @@ func testPolledBodies(t *testing.T, p *pipeline) {
 		response(500, item(0)),
 		response(302, item(0), "Location: /elsewhere"),
 		whole[:len(whole)-1],
-		response(200, gzipped(lost)[:100], ndjson, "Content-Encoding: gzip"),
-		response(200, gzipped(item(0)+strings.Repeat(" ", 16<<20)), "Content-Encoding: gzip"),
+		response(200, nodes.Gzip(lost)[:100], ndjson, "Content-Encoding: gzip"),
+		response(200, nodes.Gzip(item(0)+strings.Repeat(" ", 16<<20)), "Content-Encoding: gzip"),
 		response(200, "["+item(2)+","+item(3)+"]"),
-		response(200, gzipped(lines(items(4, 15_000))), ndjson, "Content-Encoding: gzip"),
+		response(200, nodes.Gzip(lines(items(4, 15_000))), ndjson, "Content-Encoding: gzip"),
 		response(200, "{"),
 		response(200, item(15_001)),
 	))
@@ -65,7 +65,7 @@ func testPolledBodies(t *testing.T, p *pipeline) {
 	}
 }
 
-func testPolledCSV(t *testing.T, p *pipeline) {
+func testPolledCSV(t *testing.T, p *httpDomain) {
 	s := newServer(t, scripted(response(200, "id,name\n1,1\n", "X-Prefix: n"), response(200, "name;id\nn2;2\nn3;3")))
 	p.connect("api", s.URL, "")
 	p.Do("CREATE INGESTOR poller FROM HTTP api EVERY 5ms DECODE CSV TO items INHERIT id " +
@@ -74,7 +74,7 @@ func testPolledCSV(t *testing.T, p *pipeline) {
 	p.awaitOutput(items(1, 3)...)
 }
 
-func testFailedPoll(t *testing.T, p *pipeline) {
+func testFailedPoll(t *testing.T, p *httpDomain) {
 	var up atomic.Bool
 	s := newServer(t, func(_ int, w http.ResponseWriter, _ *http.Request) {
 		if up.Load() {
@@ -86,7 +86,7 @@ func testFailedPoll(t *testing.T, p *pipeline) {
 	p.connect("api", s.URL+"/?key=private", "")
 	p.Do("CREATE INGESTOR poller FROM HTTP api EVERY 20ms DECODE JSON TO items")
 	p.startToFile()
-	p.awaitDescribed("INGESTOR poller", "the request to "+s.Listener.Addr().String()+" failed")
+	p.AwaitDescribed("INGESTOR poller", "the request to "+s.Listener.Addr().String()+" failed")
 	if text := p.Ingestor("poller").Transient; strings.Contains(text+p.node.Log(), "private") {
 		t.Errorf("the error or the log has the query: %s", text)
 	}
@@ -96,7 +96,7 @@ func testFailedPoll(t *testing.T, p *pipeline) {
 }
 
 // testPollBuffer polls rows 2 to 6 during a pause, with room for two of them.
-func testPollBuffer(t *testing.T, p *pipeline, side string, kept ...int) {
+func testPollBuffer(t *testing.T, p *httpDomain, side string, kept ...int) {
 	var paused atomic.Bool
 	var last atomic.Int64
 	api := newServer(t, func(n int, w http.ResponseWriter, _ *http.Request) {
@@ -116,11 +116,11 @@ func testPollBuffer(t *testing.T, p *pipeline, side string, kept ...int) {
 	p.Do("START")
 	s.await(t, 1)
 	wait := p.begin("ALTER INGESTOR reader SET " + fmt.Sprintf(source, "1h")) // reopens the source
-	p.awaitDescribed("INGESTOR reader", "quiesced")
+	p.AwaitDescribed("INGESTOR reader", "quiesced")
 	api.await(t, len(api.seen())+3) // the connector has been told by now
 	paused.Store(true)
 	nodes.Eventually(t, "polls continue", func() bool { return last.Load() > 6 })
-	p.awaitDescribed("INGESTOR reader", "dropped=3") // before the change restarts the ingestor and its counters
+	p.AwaitDescribed("INGESTOR reader", "dropped=3") // before the change restarts the ingestor and its counters
 	p.awaitBacklog(t, 2, 2*len(item(2)))
 	release()
 	wait()

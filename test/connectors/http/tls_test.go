@@ -63,12 +63,12 @@ func TestEmitterUsesMutualTLS(t *testing.T) {
 	s.StartTLS()
 	ca := t.TempDir() + "/ca.pem"
 	nodes.WriteFile(t, ca, nodes.ReadFile(t, ours.dir+"/tls.crt")) // the wrong one
-	p := newPipeline(t, startNode(t), "mutual")
+	p := newHTTPDomain(t, startNode(t), "mutual")
 	p.readEndpoint()
 	p.connect("out", s.URL, fmt.Sprintf(", 'tls_ca_file' = '%s', 'tls_cert_file' = '%s/tls.crt', 'tls_key_file' = '%[2]s/tls.key'", ca, ours.dir))
 	p.Do("CREATE EMITTER sender FROM items TO HTTP out MODE ACK "+retry+" ENCODE JSON", "START")
 	response := p.postLater(item(1))
-	p.awaitDescribed("EMITTER sender", "certificate")
+	p.AwaitDescribed("EMITTER sender", "certificate")
 	nodes.WriteFile(t, ca, nodes.ReadFile(t, theirs.dir+"/tls.crt"))
 	(<-response).want(t, 200)
 	s.wantBodies(t, item(1))
@@ -77,7 +77,7 @@ func TestEmitterUsesMutualTLS(t *testing.T) {
 func TestVirtualHostWithTLS(t *testing.T) {
 	t.Parallel()
 	const host = "secure.example"
-	p := newPipeline(t, startNode(t, "--https-listen", "127.0.0.1:0"), "plain")
+	p := newHTTPDomain(t, startNode(t, "--https-listen", "127.0.0.1:0"), "plain")
 	first, second := newIdentity(t, host), newIdentity(t, host)
 	p.Do("CREATE RESOURCE cert")
 	for _, dir := range []string{first.dir, second.dir, newIdentity(t, "other.example").dir} {

@@ -19,25 +19,25 @@ func TestRestoreResumesAtArchivedOffsets(t *testing.T) {
 	w, path := start(t, 2), filepath.Join(t.TempDir(), "backup.tar")
 	produce := func(partition int32, n int) {
 		record := &kgo.Record{Topic: w.in, Partition: partition, Value: []byte(rows(n, n))}
-		w.check(w.client.ProduceSync(t.Context(), record).FirstErr())
+		nodes.NoError(w.t, w.client.ProduceSync(t.Context(), record).FirstErr())
 	}
 	produce(0, 1)
 	produce(1, 2)
-	w.define(pipeline{offsets: "DOMAIN", noStart: true})
+	w.define(copyProgram{offsets: "DOMAIN", noStart: true})
 	w.do("START AT NOW")
 	produce(0, 3)
 	w.expect(rows(3, 3))
 	report, err := w.Backup(t.Context(), client.BackupOptions{Domain: "d", Path: path})
-	w.check(err)
+	nodes.NoError(w.t, err)
 	if d := report.Domains[0]; d.Cut != "exact" || d.Positions != 2 {
 		t.Errorf("the backup reported %+v", d)
 	}
-	w.node.Stop()
+	w.Node.Stop()
 
 	produce(0, 4)
 	produce(1, 5)
 	w.startNode(nodes.Options{})
 	_, err = w.Restore(t.Context(), client.RestoreOptions{Domain: "d", Path: path, Resume: true})
-	w.check(err)
+	nodes.NoError(w.t, err)
 	w.expect(rows(3, 5))
 }

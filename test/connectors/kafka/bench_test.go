@@ -27,21 +27,20 @@ type event struct {
 
 const eventBytes = 137
 
-func (w *world) writeEvents(rows int) {
+func (w *topicPair) writeEvents(rows int) {
 	for n := range rows {
 		value := fmt.Appendf(nil, `{"id":%d,"user_name":"user-%d","amount":%d.25,"keep":%v,"comment":"`, n, n%1000, n%500, n%2 == 0)
 		value = append(value, strings.Repeat("lorem ipsum ", 10)[:eventBytes-len(value)-2]+`"}`...)
 		w.client.Produce(w.t.Context(), &kgo.Record{Topic: w.in, Partition: int32(n / 1000 % 4), Value: value}, nil)
 	}
-	w.check(w.client.Flush(w.t.Context()))
+	nodes.NoError(w.t, w.client.Flush(w.t.Context()))
 }
 
 // copyWithNervix returns the CPU seconds and peak memory of a node and of its connector, from their start.
-func (w *world) copyWithNervix(rows int) (cpu, peak [2]float64) {
+func (w *topicPair) copyWithNervix(rows int) (cpu, peak [2]float64) {
 	w.startNode(nodes.Options{})
-	defer w.node.Stop()
-	w.do("CREATE DOMAIN d")
-	w.Use("d")
+	defer w.Node.Stop()
+	w.CreateDomain("d")
 	w.do(`CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER};
 CREATE SCHEMA event (id I64, user_name STRING, amount F64, keep BOOL, comment STRING);
 CREATE RELAY kept SCHEMA event UNBRANCHED;
@@ -55,14 +54,14 @@ START;
 		return w.count(w.out) >= rows/2
 	})
 	w.awaitCommitted()
-	for i, pid := range []int{w.node.PID(), drivers(w.node)[0]} {
+	for i, pid := range []int{w.Node.PID(), w.Node.Drivers()[0]} {
 		cpu[i], peak[i] = nodes.CPUTime(w.t, pid).Seconds(), nodes.PeakMemory(w.t, pid)
 	}
 	return cpu, peak
 }
 
 // copyWithLoop is the usual at-least-once loop: poll, process, flush, commit. It returns its CPU seconds.
-func (w *world) copyWithLoop(rows int) float64 {
+func (w *topicPair) copyWithLoop(rows int) float64 {
 	ctx, began := context.Background(), nodes.CPUTime(w.t, os.Getpid()).Seconds()
 	client := w.connect(kgo.ConsumerGroup(w.group), kgo.ConsumeTopics(w.in), kgo.DisableAutoCommit(), kgo.DefaultProduceTopic(w.out))
 	defer client.Close()
@@ -80,8 +79,8 @@ func (w *world) copyWithLoop(rows int) float64 {
 				client.Produce(ctx, &kgo.Record{Value: value}, confirm)
 			}
 		})
-		w.check(client.Flush(ctx))
-		w.check(client.CommitUncommittedOffsets(ctx))
+		nodes.NoError(w.t, client.Flush(ctx))
+		nodes.NoError(w.t, client.CommitUncommittedOffsets(ctx))
 	}
 	return nodes.CPUTime(w.t, os.Getpid()).Seconds() - began
 }
@@ -93,12 +92,12 @@ func (w *world) copyWithLoop(rows int) float64 {
 func BenchmarkKafkaToKafka(b *testing.B) {
 	for _, rows := range []int{1_000_000, 10_000_000} {
 		b.Run(fmt.Sprint("rows=", rows), func(b *testing.B) {
-			w := newWorld(b)
+			w := newTopicPair(b)
 			w.create(w.in, 4)
 			w.writeEvents(rows)
 			samples, compare := map[string][]float64{}, rows == 1_000_000
 			run := func(copyRows func()) (sample []string) {
-				w.out, w.group = fmt.Sprint("out", worlds.Add(1)), fmt.Sprint("group", worlds.Add(1))
+				w.out, w.group = fmt.Sprint("out", topicPairs.Add(1)), fmt.Sprint("group", topicPairs.Add(1))
 				w.create(w.out, 1)
 				if copyRows(); w.count(w.out) != rows/2 {
 					b.Fatalf("the output has %d rows, want %d", w.count(w.out), rows/2)
@@ -107,7 +106,7 @@ func BenchmarkKafkaToKafka(b *testing.B) {
 					sample = slices.Sorted(slices.Values(w.consume(w.out, 0, "%s")))
 				}
 				_, err := w.admin.DeleteTopic(b.Context(), w.out)
-				w.check(err)
+				nodes.NoError(w.t, err)
 				return sample
 			}
 			for b.Loop() {

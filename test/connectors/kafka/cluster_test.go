@@ -16,21 +16,21 @@ import (
 func TestLeaderOfThreeBrokersIsKilled(t *testing.T) {
 	t.Parallel()
 	brokers := servers.KafkaCluster(t)
-	w := newWorldOn(t, brokers[0])
+	w := newTopicPairOn(t, brokers[0])
 	for _, topic := range []string{w.in, w.out} {
 		request := kmsg.NewPtrCreateTopicsRequest()
 		request.Topics = []kmsg.CreateTopicsRequestTopic{{
 			Topic: topic, NumPartitions: -1, ReplicationFactor: -1,
 			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{2, 3, 1}}},
 		}}
-		w.eventually(topic+" has three replicas in sync", func() bool {
+		nodes.Poll(w.t, topic+" has three replicas in sync", func() bool {
 			_, _ = request.RequestWith(t.Context(), w.client) // fails until all brokers have registered
 			topics, _ := w.admin.ListTopics(t.Context(), topic)
 			return len(topics[topic].Partitions[0].ISR) == 3
 		})
 	}
 	w.startNode(nodes.Options{})
-	w.define(pipeline{offsets: windowed("$GROUP"), config: longSession})
+	w.define(copyProgram{offsets: windowed("$GROUP"), config: longSession})
 	l := w.newLoad(1)
 	l.during(func() { brokers[1].Kill(t) })
 	l.during(func() {})
@@ -38,7 +38,7 @@ func TestLeaderOfThreeBrokersIsKilled(t *testing.T) {
 		t.Errorf("%d rows were repeated, MAX is %d", repeated, window)
 	}
 	w.awaitCommitted()
-	if log := w.node.Log(); strings.Contains(log, "gap in the input") {
+	if log := w.Node.Log(); strings.Contains(log, "gap in the input") {
 		t.Errorf("a gap was reported:\n%s", log)
 	}
 }

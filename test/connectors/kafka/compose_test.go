@@ -14,13 +14,13 @@ import (
 func TestComposeDemo(t *testing.T) {
 	t.Parallel()
 	const demo = "../../../packaging/demo/"
-	w, db := newWorld(t), servers.Postgres(t)
+	w, db := newTopicPair(t), servers.Postgres(t)
 	table := "demo" + w.in
 	local := strings.NewReplacer(
 		"kafka:9092", w.broker.Addr, "postgres://postgres@postgres/postgres?sslmode=disable", db.URL,
 		"TOPIC 'orders'", "TOPIC '"+w.in+"'", "TABLE 'totals'", "TABLE '"+table+"'", "TABLE totals", "TABLE "+table)
 	read := func(name string) string { return local.Replace(string(nodes.ReadFile(t, demo+name))) }
-	psql := func(query string) string { return w.run("", db.Psql, db.URL, "-Atc", query) }
+	psql := func(query string) string { return nodes.Pipe(w.t, "", db.Psql, db.URL, "-Atc", query) }
 
 	psql(read("schema.sql"))
 	w.create(w.in, 1)

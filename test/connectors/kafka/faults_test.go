@@ -22,15 +22,15 @@ import (
 
 // load writes consecutive numbers to the input, number n to partition n % partitions, and audits the output.
 type load struct {
-	*world
+	*topicPair
 	partitions int
 	written    int
 	audited    int   // records of the output
 	next       []int // for each partition, the lowest number that the output lacks
 }
 
-func (w *world) newLoad(partitions int) *load {
-	l := &load{world: w, partitions: partitions}
+func (w *topicPair) newLoad(partitions int) *load {
+	l := &load{topicPair: w, partitions: partitions}
 	for p := range partitions {
 		l.next = append(l.next, p)
 	}
@@ -59,7 +59,7 @@ func (l *load) during(fault func()) {
 			}
 		}
 	})
-	l.eventually("rows flow", func() bool { return l.count(l.out) > before })
+	nodes.Poll(l.t, "rows flow", func() bool { return l.count(l.out) > before })
 	time.Sleep(rand.N(100 * time.Millisecond)) // varies the moment of the fault
 	fault()
 }
@@ -69,7 +69,7 @@ func (l *load) during(fault func()) {
 func (l *load) audit() int {
 	l.t.Helper()
 	repeated := map[int]bool{}
-	l.eventually("every row is in the output", func() bool {
+	nodes.Poll(l.t, "every row is in the output", func() bool {
 		missing := 0
 		for _, next := range l.next {
 			missing += (l.written - next + l.partitions - 1) / l.partitions
@@ -79,7 +79,7 @@ func (l *load) audit() int {
 		}
 		for _, line := range l.consume(l.out, l.audited, "%s") {
 			n, err := strconv.Atoi(strings.Trim(line, `{"n:}`))
-			l.check(err)
+			nodes.NoError(l.t, err)
 			l.audited++
 			switch next := &l.next[n%l.partitions]; {
 			case n > *next:
@@ -94,8 +94,6 @@ func (l *load) audit() int {
 	})
 	return len(repeated)
 }
-
-var drivers = (*nodes.Node).Drivers
 
 const (
 	window = 500
@@ -121,11 +119,11 @@ func (l *load) survive(times int, fault func()) {
 func TestConnectorKills(t *testing.T) {
 	offsetModes(t, func(t *testing.T, offsets string) {
 		w := start(t, 4)
-		w.define(pipeline{offsets: windowed(offsets), config: longSession})
+		w.define(copyProgram{offsets: windowed(offsets), config: longSession})
 		w.newLoad(4).survive(soak.Count(3, 200), func() {
 			var pids []int
-			w.eventually("the connector runs", func() bool { pids = drivers(w.node); return len(pids) == 1 })
-			w.check(syscall.Kill(pids[0], syscall.SIGKILL))
+			nodes.Poll(w.t, "the connector runs", func() bool { pids = w.Node.Drivers(); return len(pids) == 1 })
+			nodes.NoError(w.t, syscall.Kill(pids[0], syscall.SIGKILL))
 		})
 	})
 }
@@ -133,11 +131,8 @@ func TestConnectorKills(t *testing.T) {
 func TestNodeKills(t *testing.T) {
 	offsetModes(t, func(t *testing.T, offsets string) {
 		w := start(t, 4)
-		w.define(pipeline{offsets: windowed(offsets), config: longSession})
-		w.newLoad(4).survive(soak.Count(3, 200), func() {
-			w.node.Kill()
-			w.startNode(w.node.Options)
-		})
+		w.define(copyProgram{offsets: windowed(offsets), config: longSession})
+		w.newLoad(4).survive(soak.Count(3, 200), w.Restart)
 	})
 }
 
@@ -145,12 +140,12 @@ func TestNodeKills(t *testing.T) {
 func TestStopUnderLoadRepeatsNothing(t *testing.T) {
 	offsetModes(t, func(t *testing.T, offsets string) {
 		w := start(t, 4)
-		w.define(pipeline{offsets: offsets})
+		w.define(copyProgram{offsets: offsets})
 		l := w.newLoad(4)
 		for range soak.Count(3, 50) {
 			l.during(func() { w.do("STOP;\nSTART") })
 		}
-		if repeated := l.audit(); repeated > 0 && !strings.Contains(w.node.Log(), "will be read again") {
+		if repeated := l.audit(); repeated > 0 && !strings.Contains(w.Node.Log(), "will be read again") {
 			t.Errorf("%d rows were repeated", repeated)
 		}
 	})
@@ -159,10 +154,10 @@ func TestStopUnderLoadRepeatsNothing(t *testing.T) {
 // The broker is shared, so this test is not parallel. One node has a group and the other OFFSET BY DOMAIN.
 func TestBrokerKills(t *testing.T) {
 	group, domain, late := start(t, 4), start(t, 4), start(t, 1)
-	group.define(pipeline{offsets: windowed("$GROUP"), config: longSession})
-	domain.define(pipeline{offsets: windowed("DOMAIN")})
+	group.define(copyProgram{offsets: windowed("$GROUP"), config: longSession})
+	domain.define(copyProgram{offsets: windowed("DOMAIN")})
 	late.produce(rows(1, 3))
-	late.define(pipeline{noStart: true})
+	late.define(copyProgram{noStart: true})
 	down := regexp.QuoteMeta(group.broker.Addr) + ": .*connection refused"
 
 	first, second := group.newLoad(4), domain.newLoad(4)
@@ -172,10 +167,10 @@ func TestBrokerKills(t *testing.T) {
 				group.broker.Kill(t)
 				if round == 0 {
 					late.do("START")
-					for _, w := range []*world{late, group, domain} {
-						w.awaitDescribed("INGESTOR feed", down)
+					for _, w := range []*topicPair{late, group, domain} {
+						w.AwaitMatch("INGESTOR feed", down)
 					}
-					late.awaitDescribed("EMITTER drain", down)
+					late.AwaitMatch("EMITTER drain", down)
 				}
 				group.broker.Start(t)
 			})
@@ -189,8 +184,8 @@ func TestBrokerKills(t *testing.T) {
 	}
 	late.expect(rows(1, 3))
 	group.awaitCommitted()
-	for _, w := range []*world{late, group, domain} {
-		w.eventually("the error is cleared", func() bool { return w.ingestor().Transient == "" })
+	for _, w := range []*topicPair{late, group, domain} {
+		nodes.Poll(w.t, "the error is cleared", func() bool { return w.ingestor().Transient == "" })
 	}
 }
 
@@ -198,8 +193,8 @@ func TestBrokerKills(t *testing.T) {
 func TestRebalancesLeaveNoGap(t *testing.T) {
 	t.Parallel()
 	w := start(t, 12)
-	w.define(pipeline{domain: "steady", offsets: windowed("$GROUP INSTANCES 2")})
-	w.define(pipeline{domain: "visitor", offsets: windowed("$GROUP"), noStart: true})
+	w.define(copyProgram{domain: "steady", offsets: windowed("$GROUP INSTANCES 2")})
+	w.define(copyProgram{domain: "visitor", offsets: windowed("$GROUP"), noStart: true})
 	w.awaitMembers(2)
 	l := w.newLoad(12)
 	repeated := 0
@@ -211,13 +206,13 @@ func TestRebalancesLeaveNoGap(t *testing.T) {
 		repeated += l.audit()
 	}
 	w.awaitCommitted()
-	if repeated > 0 && !strings.Contains(w.node.Log(), "will be read again") {
+	if repeated > 0 && !strings.Contains(w.Node.Log(), "will be read again") {
 		t.Errorf("%d rows were repeated although every revoked partition was committed in time", repeated)
 	}
 	t.Logf("%d rows, %d repeated", l.written, repeated)
 }
 
-func owner(w *world, c *nodes.Cluster) *nodes.Node { return c.Owner(w.Session, "feed") }
+func owner(w *topicPair, c *nodes.Cluster) *nodes.Node { return c.Owner(w.Session, "feed") }
 
 // The owner is killed, and the next one is frozen while its connector keeps running.
 //
@@ -225,15 +220,15 @@ func owner(w *world, c *nodes.Cluster) *nodes.Node { return c.Owner(w.Session, "
 func TestFailover(t *testing.T) {
 	for name, offsets := range map[string]string{"group": "$GROUP", "domain": "DOMAIN"} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newTopicPair(t)
 			w.create(w.in, 4)
 			w.create(w.out, 1)
 			c := nodes.StartCluster(t, 3, nodes.Options{})
 			w.Session = c.Nodes[0].Dial()
-			w.define(pipeline{offsets: windowed(offsets), config: longSession})
+			w.define(copyProgram{offsets: windowed(offsets), config: longSession})
 			l := w.newLoad(4)
 			assignment := ""
-			w.eventually("the partitions are assigned", func() bool {
+			nodes.Poll(w.t, "the partitions are assigned", func() bool {
 				assignment = w.ingestor().Assignment
 				return offsets != "DOMAIN" || strings.HasPrefix(assignment, "committed at revision")
 			})
@@ -242,8 +237,7 @@ func TestFailover(t *testing.T) {
 					n.AwaitReplicas()
 				}
 				old := owner(w, c)
-				w.Session = c.Others(old)[0].Dial()
-				w.Use("d")
+				w.Session = c.Others(old)[0].DialDomain("d")
 				signal := []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP}[round%2]
 				l.during(func() { old.Signal(signal) })
 				repeated := l.audit()
@@ -265,10 +259,9 @@ func TestFailover(t *testing.T) {
 			}
 			if offsets == "DOMAIN" {
 				leader := c.Leader()
-				w.Session = c.Others(leader)[0].Dial()
-				w.Use("d")
+				w.Session = c.Others(leader)[0].DialDomain("d")
 				leader.Kill()
-				w.eventually("the assignment is the same under a new leader", func() bool {
+				nodes.Poll(w.t, "the assignment is the same under a new leader", func() bool {
 					i, _ := w.TryIngestor("feed", 10*time.Second)
 					return strings.Contains(i.Text, strconv.Quote(assignment))
 				})

@@ -49,7 +49,7 @@ func TestEverydayJobs(t *testing.T) {
 			if statements > 10 {
 				t.Errorf("the job takes %d statements, want at most 10", statements)
 			}
-			w := newWorld(t)
+			w := newTopicPair(t)
 			g.useKafka(w, job.topics)
 			if job.postgres {
 				g.usePostgres(w)
@@ -67,7 +67,7 @@ func TestEverydayJobs(t *testing.T) {
 
 func (g *guide) replace(oldNew ...string) { g.page = strings.NewReplacer(oldNew...).Replace(g.page) }
 
-func (g *guide) useKafka(w *world, topics []string) {
+func (g *guide) useKafka(w *topicPair, topics []string) {
 	g.replace("localhost:9092", w.broker.Addr)
 	for _, topic := range topics {
 		unique := topic + "-" + w.in
@@ -76,11 +76,11 @@ func (g *guide) useKafka(w *world, topics []string) {
 	}
 }
 
-func (g *guide) usePostgres(w *world) {
+func (g *guide) usePostgres(w *topicPair) {
 	db := servers.Postgres(g.t)
 	_, definition, _ := strings.Cut(g.page, "-qc 'CREATE TABLE ")
 	table, _, _ := strings.Cut(definition, " ")
-	w.run("", db.Psql, db.URL, "-qc", "DROP TABLE IF EXISTS "+table)
+	nodes.Pipe(w.t, "", db.Psql, db.URL, "-qc", "DROP TABLE IF EXISTS "+table)
 	g.replace("postgres://app@localhost/shop?sslmode=disable", db.URL)
 	g.tools = filepath.Dir(db.Psql)
 }

@@ -15,11 +15,11 @@ import (
 )
 
 // send writes the numbers from first to last, spread over the first partitions.
-func (w *world) send(first, last, partitions int) {
+func (w *topicPair) send(first, last, partitions int) {
 	w.t.Helper()
 	for n := first; n <= last; n++ {
 		record := &kgo.Record{Topic: w.in, Partition: int32(n % partitions), Value: []byte(rows(n, n))}
-		w.check(w.client.ProduceSync(w.t.Context(), record).FirstErr())
+		nodes.NoError(w.t, w.client.ProduceSync(w.t.Context(), record).FirstErr())
 	}
 }
 
@@ -27,25 +27,25 @@ func (w *world) send(first, last, partitions int) {
 const counter = `CREATE RELAY sums SCHEMA numbered UNBRANCHED;
 CREATE WINDOW PROCESSOR total FROM numbers WIDTH 100 MESSAGES STEP 100 MESSAGES TO sums SET n = SUM(input.n);`
 
-func (w *world) setOffsets(offsets string) {
+func (w *topicPair) setOffsets(offsets string) {
 	w.t.Helper()
 	w.do("ALTER INGESTOR feed SET FROM KAFKA k TOPIC $IN OFFSET BY " + offsets)
 }
 
-func (w *world) backUp() (path string) {
+func (w *topicPair) backUp() (path string) {
 	w.t.Helper()
 	path = filepath.Join(w.t.TempDir(), "backup.tar")
 	_, err := w.Backup(w.t.Context(), client.BackupOptions{Domain: "d", Path: path})
-	w.check(err)
+	nodes.NoError(w.t, err)
 	return path
 }
 
 // restore replaces the domain with a backup, and returns the warnings.
-func (w *world) restore(path string) string {
+func (w *topicPair) restore(path string) string {
 	w.t.Helper()
 	w.Script("STOP; DROP DOMAIN d")
 	report, err := w.Restore(w.t.Context(), client.RestoreOptions{Domain: "d", Path: path, Resume: true})
-	w.check(err)
+	nodes.NoError(w.t, err)
 	return strings.Join(report.Warnings, "\n")
 }
 
@@ -57,7 +57,7 @@ func TestRestoreMovesTheGroupBack(t *testing.T) {
 			t.Parallel()
 			w := start(t, 2)
 			w.send(1, 2, 2)
-			w.define(pipeline{config: "'auto.offset.reset' = 'latest'", noStart: true})
+			w.define(copyProgram{config: "'auto.offset.reset' = 'latest'", noStart: true})
 			w.Script(state, "START")
 			w.awaitCommitted()
 			w.send(3, 3, 1)
@@ -71,14 +71,16 @@ func TestRestoreMovesTheGroupBack(t *testing.T) {
 			}
 			w.expect(rows(3, 5) + rows(4, 5))
 			if state != "" {
-				w.awaitDescribed("WINDOW PROCESSOR total", `"rows":3,.*"counting":"exact"`)
+				w.AwaitMatch("WINDOW PROCESSOR total", `"rows":3,.*"counting":"exact"`)
 			}
 
 			// The group is moved once. Afterwards its own offsets count, also if a user sets them.
 			w.stop("$GROUP")
 			var first kadm.Offsets
 			first.AddOffset(w.in, 1, 0, -1)
-			w.eventually("the group is rewound", func() bool { return w.admin.CommitAllOffsets(t.Context(), w.group, first) == nil })
+			nodes.Poll(w.t, "the group is rewound", func() bool {
+				return w.admin.CommitAllOffsets(t.Context(), w.group, first) == nil
+			})
 			w.do("START")
 			w.expect(rows(3, 5) + rows(4, 5) + rows(1, 1) + rows(5, 5))
 		})
@@ -88,7 +90,7 @@ func TestRestoreMovesTheGroupBack(t *testing.T) {
 func TestCopyIsNotResumedInTheGroupOfARunningDomain(t *testing.T) {
 	t.Parallel()
 	w := start(t, 1)
-	w.define(pipeline{})
+	w.define(copyProgram{})
 	options := client.RestoreOptions{Domain: "d", As: "copy", Path: w.backUp(), Resume: true}
 	_, err := w.Restore(t.Context(), options)
 	if err == nil || !strings.Contains(err.Error(), "would share consumer group") {
@@ -96,13 +98,13 @@ func TestCopyIsNotResumedInTheGroupOfARunningDomain(t *testing.T) {
 	}
 	w.do("STOP")
 	_, err = w.Restore(t.Context(), options)
-	w.check(err)
+	nodes.NoError(w.t, err)
 }
 
 func TestRestoreReadsAReplacedTopicFromItsStart(t *testing.T) {
 	t.Parallel()
 	w := start(t, 1)
-	w.define(pipeline{config: "'auto.offset.reset' = 'latest'"})
+	w.define(copyProgram{config: "'auto.offset.reset' = 'latest'"})
 	w.awaitLag(0)
 	w.produce(rows(1, 2))
 	w.expect(rows(1, 2))
@@ -112,14 +114,14 @@ func TestRestoreReadsAReplacedTopicFromItsStart(t *testing.T) {
 	w.recreate(w.in, 1)
 	w.produce(rows(3, 6))
 	_, err := w.Restore(t.Context(), client.RestoreOptions{Domain: "d", Path: path, Resume: true})
-	w.check(err)
+	nodes.NoError(w.t, err)
 	w.expect(rows(1, 6))
 }
 
 func TestRestoreWithoutGroupOffsetsIsNotExact(t *testing.T) {
 	t.Parallel()
 	w := start(t, 1)
-	w.define(pipeline{offsets: "DOMAIN", noStart: true})
+	w.define(copyProgram{offsets: "DOMAIN", noStart: true})
 	w.Script(counter, "START; STOP")
 	w.do("CREATE INGESTOR late FROM KAFKA k TOPIC $OUT OFFSET BY $GROUP DECODE JSON TO numbers")
 	path := w.backUp()
@@ -127,7 +129,7 @@ func TestRestoreWithoutGroupOffsetsIsNotExact(t *testing.T) {
 	if warnings := w.restore(path); !strings.Contains(warnings, "ingestor late in domain d continues at the current offsets") {
 		t.Errorf("warnings: %q", warnings)
 	}
-	w.awaitDescribed("WINDOW PROCESSOR total", "ingestor late was restored without its positions")
+	w.AwaitMatch("WINDOW PROCESSOR total", "ingestor late was restored without its positions")
 }
 
 func TestChangingTheOffsetModeContinues(t *testing.T) {
@@ -136,7 +138,7 @@ func TestChangingTheOffsetModeContinues(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := start(t, 3)
-			w.define(pipeline{offsets: "DOMAIN", noStart: true})
+			w.define(copyProgram{offsets: "DOMAIN", noStart: true})
 			w.Script(state, "START")
 			// The group has outdated offsets when it is used for the second time.
 			steps := []string{"$GROUP", "DOMAIN INSTANCES 2", "$GROUP", "CONSUMER GROUP '" + w.group + "b'", "DOMAIN"}
@@ -157,7 +159,7 @@ func TestChangingTheOffsetModeContinues(t *testing.T) {
 			w.send(11, 13, 3)
 			w.expect(rows(1, 13))
 			if state != "" {
-				w.awaitDescribed("WINDOW PROCESSOR total", `"rows":13,.*"counting":"exact"`)
+				w.AwaitMatch("WINDOW PROCESSOR total", `"rows":13,.*"counting":"exact"`)
 			}
 		})
 	}
@@ -167,12 +169,12 @@ func TestChangingTheOffsetModeContinues(t *testing.T) {
 func TestChangingTheOffsetModeWithoutCopies(t *testing.T) {
 	t.Parallel()
 	w := start(t, 2)
-	w.define(pipeline{noStart: true})
+	w.define(copyProgram{noStart: true})
 	w.send(1, 4, 2)
 	var read kadm.Offsets
 	read.AddOffset(w.in, 0, 1, -1)
 	read.AddOffset(w.in, 1, 1, -1)
-	w.eventually("the group has offsets", func() bool { return w.admin.CommitAllOffsets(t.Context(), w.group, read) == nil })
+	nodes.Poll(w.t, "the group has offsets", func() bool { return w.admin.CommitAllOffsets(t.Context(), w.group, read) == nil })
 	w.setOffsets("DOMAIN INSTANCES 2")
 	w.do("START")
 	w.expect(rows(3, 4))
@@ -185,7 +187,7 @@ func TestRestoreBetweenChangesOfTheOffsetMode(t *testing.T) {
 			t.Run(modes[1]+" "+backup, func(t *testing.T) {
 				t.Parallel()
 				w := start(t, 2)
-				w.define(pipeline{offsets: modes[0], noStart: true})
+				w.define(copyProgram{offsets: modes[0], noStart: true})
 				w.Script(counter, "START")
 				w.send(1, 2, 2)
 				w.expect(rows(1, 2))
@@ -219,7 +221,7 @@ func TestRestoreBetweenChangesOfTheOffsetMode(t *testing.T) {
 				w.setOffsets(modes[0])
 				w.send(8, 9, 2)
 				w.expect(rows(1, 9) + rows(saved+1, 7))
-				w.awaitDescribed("WINDOW PROCESSOR total", `"rows":9,.*"counting":"exact"`)
+				w.AwaitMatch("WINDOW PROCESSOR total", `"rows":9,.*"counting":"exact"`)
 			})
 		}
 	}
@@ -229,13 +231,13 @@ func TestRestoreBetweenChangesOfTheOffsetMode(t *testing.T) {
 func TestRestoreWithoutOffsetsOfAFormerGroupIsNotExact(t *testing.T) {
 	t.Parallel()
 	w := start(t, 1)
-	w.define(pipeline{noStart: true})
+	w.define(copyProgram{noStart: true})
 	w.Script(counter, "DROP INGESTOR feed; START; STOP")
 	w.do("CREATE INGESTOR feed FROM KAFKA k TOPIC $IN OFFSET BY $GROUP DECODE JSON TO numbers")
 	w.send(1, 4, 1)
 	var read kadm.Offsets
 	read.AddOffset(w.in, 0, 2, -1)
-	w.eventually("the group has offsets", func() bool { return w.admin.CommitAllOffsets(t.Context(), w.group, read) == nil })
+	nodes.Poll(w.t, "the group has offsets", func() bool { return w.admin.CommitAllOffsets(t.Context(), w.group, read) == nil })
 	w.setOffsets("DOMAIN")
 
 	path := w.backUp()
@@ -246,13 +248,13 @@ func TestRestoreWithoutOffsetsOfAFormerGroupIsNotExact(t *testing.T) {
 	}
 	w.do("START")
 	w.expect(rows(3, 4) + rows(3, 4))
-	w.awaitDescribed("WINDOW PROCESSOR total", "ingestor feed was restored without its positions")
+	w.AwaitMatch("WINDOW PROCESSOR total", "ingestor feed was restored without its positions")
 }
 
 func TestNewGroupOfAStatelessPipelineReadsAgain(t *testing.T) {
 	t.Parallel()
 	w := start(t, 1)
-	w.define(pipeline{})
+	w.define(copyProgram{})
 	w.send(1, 2, 1)
 	w.awaitCommitted()
 	w.setOffsets("CONSUMER GROUP '" + w.group + "b'")
@@ -264,7 +266,7 @@ func TestRestoreAfterChangeOfGroupInStoppedDomain(t *testing.T) {
 	t.Parallel()
 	for _, undone := range []bool{false, true} {
 		w := start(t, 1)
-		w.define(pipeline{})
+		w.define(copyProgram{})
 		w.send(1, 2, 1)
 		w.awaitCommitted()
 		w.do("STOP")
@@ -303,7 +305,7 @@ CREATE WINDOW PROCESSOR total FROM idle WIDTH 9 MESSAGES STEP 9 MESSAGES TO sums
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			w := start(t, 1)
-			w.define(pipeline{noStart: true})
+			w.define(copyProgram{noStart: true})
 			w.Script(unrelatedWindow, "START")
 			w.send(1, 2, 1)
 			w.awaitCommitted()
@@ -331,11 +333,11 @@ CREATE WINDOW PROCESSOR total FROM idle WIDTH 9 MESSAGES STEP 9 MESSAGES TO sums
 // The group assigns partitions to other subtasks than the domain does, and those run on other nodes.
 func TestSubtasksShareTheirOffsets(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newTopicPair(t)
 	w.create(w.in, 5)
 	w.create(w.out, 1)
 	w.Session = nodes.StartCluster(t, 3, nodes.Options{Flags: []string{"--failure-timeout", "10s"}}).Nodes[0].Dial()
-	w.define(pipeline{offsets: "DOMAIN", noStart: true})
+	w.define(copyProgram{offsets: "DOMAIN", noStart: true})
 	w.Script("ALTER INGESTOR feed SET PARALLELISM 3; START")
 	w.send(1, 5, 5)
 	w.expect(rows(1, 5))
@@ -357,7 +359,7 @@ func TestResetReadsTheTopicAgain(t *testing.T) {
 	offsetModes(t, func(t *testing.T, offsets string) {
 		w := start(t, 2)
 		w.send(1, 2, 2)
-		w.define(pipeline{offsets: offsets, config: "'auto.offset.reset' = 'latest'"})
+		w.define(copyProgram{offsets: offsets, config: "'auto.offset.reset' = 'latest'"})
 		w.awaitLag(0)
 		w.send(3, 4, 2)
 		w.expect(rows(3, 4))

@@ -22,8 +22,8 @@ import (
 
 func TestMain(m *testing.M) { servers.Main(m) }
 
-// world is the shared broker and the names that one test uses on it.
-type world struct {
+// topicPair is the input and output topic of one test on the shared broker, and the node between them.
+type topicPair struct {
 	t      testing.TB
 	broker *servers.Server
 	client *kgo.Client
@@ -31,58 +31,44 @@ type world struct {
 	// in and out are topics, which the test has to create.
 	in, out, group string
 
-	node *nodes.Node
-	*nodes.Session
+	nodes.NodeSession
 }
 
-var worlds atomic.Int32
+var topicPairs atomic.Int32
 
-func newWorld(t testing.TB) *world { return newWorldOn(t, servers.Kafka(t)) }
+func newTopicPair(t testing.TB) *topicPair { return newTopicPairOn(t, servers.Kafka(t)) }
 
-func newWorldOn(t testing.TB, broker *servers.Server) *world {
-	w := &world{t: t, broker: broker}
-	n := worlds.Add(1)
+func newTopicPairOn(t testing.TB, broker *servers.Server) *topicPair {
+	w := &topicPair{t: t, broker: broker}
+	n := topicPairs.Add(1)
 	w.in, w.out, w.group = fmt.Sprint("in", n), fmt.Sprint("out", n), fmt.Sprint("group", n)
 	w.client = w.connect(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	w.admin = kadm.NewClient(w.client)
 	return w
 }
 
-// start returns a world with a node, an input topic and an output topic of one partition.
-func start(t testing.TB, partitions int32) *world {
-	w := newWorld(t)
+// start returns a topicPair with a node, an input topic and an output topic of one partition.
+func start(t testing.TB, partitions int32) *topicPair {
+	w := newTopicPair(t)
 	w.create(w.in, partitions)
 	w.create(w.out, 1)
 	w.startNode(nodes.Options{})
 	return w
 }
 
-func (w *world) startNode(o nodes.Options) {
-	w.node = nodes.Start(w.t, o)
-	w.Session = w.node.Dial()
-}
+func (w *topicPair) startNode(o nodes.Options) { w.NodeSession = *nodes.StartSession(w.t, o) }
 
-func (w *world) connect(options ...kgo.Opt) *kgo.Client {
+func (w *topicPair) connect(options ...kgo.Opt) *kgo.Client {
 	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(w.broker.Addr), kgo.MetadataMinAge(50*time.Millisecond),
 		kgo.AlwaysRetryEOF(), kgo.UnknownTopicRetries(-1), kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }), kgo.RequestRetries(600))...)
-	w.check(err)
+	nodes.NoError(w.t, err)
 	w.t.Cleanup(client.Close)
 	return client
 }
 
-func (w *world) check(err error) {
-	w.t.Helper()
-	nodes.NoError(w.t, err)
-}
-
-func (w *world) eventually(what string, ok func() bool) {
-	w.t.Helper()
-	nodes.Poll(w.t, what, ok)
-}
-
 // create makes a topic with settings of the form key=value, and waits until it has leaders.
-func (w *world) create(topic string, partitions int32, settings ...string) {
+func (w *topicPair) create(topic string, partitions int32, settings ...string) {
 	w.t.Helper()
 	config := map[string]*string{}
 	for _, s := range settings {
@@ -90,24 +76,24 @@ func (w *world) create(topic string, partitions int32, settings ...string) {
 		config[key] = &value
 	}
 	_, err := w.admin.CreateTopic(w.t.Context(), partitions, 1, config, topic)
-	w.check(err)
+	nodes.NoError(w.t, err)
 	w.awaitPartitions(topic, int(partitions))
 }
 
-func (w *world) awaitPartitions(topic string, n int) {
-	w.eventually(topic+" has leaders", func() bool { return len(w.ends(topic)) == n })
+func (w *topicPair) awaitPartitions(topic string, n int) {
+	nodes.Poll(w.t, topic+" has leaders", func() bool { return len(w.ends(topic)) == n })
 }
 
 // recreate deletes a topic and creates it again.
-func (w *world) recreate(topic string, partitions int32) {
+func (w *topicPair) recreate(topic string, partitions int32) {
 	_, err := w.admin.DeleteTopic(w.t.Context(), topic)
-	w.check(err)
+	nodes.NoError(w.t, err)
 	w.awaitPartitions(topic, 0)
 	w.create(topic, partitions)
 	w.client.PurgeTopicsFromClient(topic)
 }
 
-func (w *world) ends(topic string) map[int32]int64 {
+func (w *topicPair) ends(topic string) map[int32]int64 {
 	ends := map[int32]int64{}
 	listed, _ := w.admin.ListEndOffsets(w.t.Context(), topic)
 	listed.Each(func(o kadm.ListedOffset) {
@@ -118,7 +104,7 @@ func (w *world) ends(topic string) map[int32]int64 {
 	return ends
 }
 
-func (w *world) count(topic string) (n int) {
+func (w *topicPair) count(topic string) (n int) {
 	for _, end := range w.ends(topic) {
 		n += int(end)
 	}
@@ -126,7 +112,7 @@ func (w *world) count(topic string) (n int) {
 }
 
 // committed returns the group's offset for a partition of the input, or -1.
-func (w *world) committed(partition int32) int64 {
+func (w *topicPair) committed(partition int32) int64 {
 	offsets, _ := w.admin.FetchOffsets(w.t.Context(), w.group)
 	if o, ok := offsets.Lookup(w.in, partition); ok {
 		return o.At
@@ -135,9 +121,9 @@ func (w *world) committed(partition int32) int64 {
 }
 
 // awaitCommitted waits until the group has committed the end of every partition of the input.
-func (w *world) awaitCommitted() {
+func (w *topicPair) awaitCommitted() {
 	w.t.Helper()
-	w.eventually("the group has committed everything", func() bool {
+	nodes.Poll(w.t, "the group has committed everything", func() bool {
 		ends := w.ends(w.in)
 		offsets, _ := w.admin.FetchOffsets(w.t.Context(), w.group)
 		for partition, end := range ends {
@@ -150,8 +136,8 @@ func (w *world) awaitCommitted() {
 }
 
 // deleteGroup has the same effect as the expiry of the group's offsets.
-func (w *world) deleteGroup() {
-	w.eventually("the group is deleted", func() bool {
+func (w *topicPair) deleteGroup() {
+	nodes.Poll(w.t, "the group is deleted", func() bool {
 		_, err := w.admin.DeleteGroup(w.t.Context(), w.group)
 		return err == nil
 	})
@@ -159,7 +145,7 @@ func (w *world) deleteGroup() {
 
 // stop stops the domain after its group, if it has one, has committed everything. STOP itself waits
 // only briefly for the last commit.
-func (w *world) stop(offsets string) {
+func (w *topicPair) stop(offsets string) {
 	w.t.Helper()
 	if offsets == "$GROUP" {
 		w.awaitCommitted()
@@ -167,27 +153,22 @@ func (w *world) stop(offsets string) {
 	w.do("STOP")
 }
 
-func (w *world) run(input string, program string, arguments ...string) string {
-	w.t.Helper()
-	return nodes.Pipe(w.t, input, program, arguments...)
-}
-
-func (w *world) kcat(input string, arguments ...string) string {
+func (w *topicPair) kcat(input string, arguments ...string) string {
 	w.t.Helper()
 	if _, err := exec.LookPath("kcat"); err != nil && os.Getenv("NERVIX_SERVERS") != "required" {
 		w.t.Skip("needs kcat")
 	}
-	return w.run(input, "kcat", append([]string{"-b", w.broker.Addr, "-m", "60"}, arguments...)...)
+	return nodes.Pipe(w.t, input, "kcat", append([]string{"-b", w.broker.Addr, "-m", "60"}, arguments...)...)
 }
 
 // produce writes each line to the input topic.
-func (w *world) produce(lines string, flags ...string) {
+func (w *topicPair) produce(lines string, flags ...string) {
 	w.t.Helper()
 	w.kcat(lines, append([]string{"-P", "-t", w.in, "-X", "enable.idempotence=true"}, flags...)...)
 }
 
 // consume returns one line in kcat's format for each record of a topic, from an offset on.
-func (w *world) consume(topic string, from int, format string) []string {
+func (w *topicPair) consume(topic string, from int, format string) []string {
 	w.t.Helper()
 	out := w.kcat("", "-C", "-t", topic, "-o", fmt.Sprint(from), "-e", "-q", "-Z", "-X", "fetch.wait.max.ms=20", "-f", format+`\n`)
 	return slices.Collect(func(yield func(string) bool) {
@@ -198,15 +179,15 @@ func (w *world) consume(topic string, from int, format string) []string {
 }
 
 // expect waits until the output has as many records as want has lines, and compares their values in any order.
-func (w *world) expect(want string) {
+func (w *topicPair) expect(want string) {
 	w.t.Helper()
 	w.expectAs("%s", want)
 }
 
-func (w *world) expectAs(format, want string) {
+func (w *topicPair) expectAs(format, want string) {
 	w.t.Helper()
 	lines := strings.Split(strings.TrimSpace(want), "\n")
-	w.eventually(fmt.Sprint(len(lines), " records in the output"), func() bool { return w.count(w.out) >= len(lines) })
+	nodes.Poll(w.t, fmt.Sprint(len(lines), " records in the output"), func() bool { return w.count(w.out) >= len(lines) })
 	got := w.consume(w.out, 0, format)
 	slices.Sort(got)
 	if slices.Sort(lines); !slices.Equal(got, lines) {
@@ -216,19 +197,19 @@ func (w *world) expectAs(format, want string) {
 
 var rows = nodes.Numbered
 
-// do executes statements in which $IN, $OUT, $GROUP and $BROKER stand for this world's names.
-func (w *world) do(text string) {
+// do executes statements in which $IN, $OUT, $GROUP and $BROKER stand for this topicPair's names.
+func (w *topicPair) do(text string) {
 	w.t.Helper()
 	w.Do(w.expand(text))
 }
 
-func (w *world) expand(text string) string {
+func (w *topicPair) expand(text string) string {
 	return strings.NewReplacer("$IN", "'"+w.in+"'", "$OUT", "'"+w.out+"'", "$GROUP", "CONSUMER GROUP '"+w.group+"'",
 		"$BROKER", "'bootstrap.servers' = '"+w.broker.Addr+"'").Replace(text)
 }
 
-// pipeline copies rows with a number n from the input to the output. Its fields are clauses, all optional.
-type pipeline struct {
+// copyProgram copies rows with a number n from the input to the output. Its fields are clauses, all optional.
+type copyProgram struct {
 	domain  string
 	config  string // of both clients, after $BROKER
 	offsets string // OFFSET BY and what follows; the default is the group
@@ -237,7 +218,7 @@ type pipeline struct {
 	noStart bool
 }
 
-func (w *world) define(p pipeline) {
+func (w *topicPair) define(p copyProgram) {
 	w.t.Helper()
 	if p.domain == "" {
 		p.domain = "d"
@@ -248,8 +229,7 @@ func (w *world) define(p pipeline) {
 	if p.config != "" {
 		p.config = ", " + p.config
 	}
-	w.do("CREATE DOMAIN " + p.domain)
-	w.Use(p.domain)
+	w.CreateDomain(p.domain)
 	w.do(`CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER` + p.config + `};
 CREATE SCHEMA numbered (n I64);
 CREATE RELAY numbers SCHEMA numbered UNBRANCHED;
@@ -280,28 +260,18 @@ type ingestor struct {
 	Partitions []json.RawMessage `json:"partitions"`
 }
 
-func (w *world) ingestor() (i ingestor) {
+func (w *topicPair) ingestor() (i ingestor) {
 	w.t.Helper()
 	w.Describe("INGESTOR feed", &i)
 	return i
 }
 
-func (w *world) awaitLag(lag int64) {
+func (w *topicPair) awaitLag(lag int64) {
 	w.t.Helper()
-	w.eventually(fmt.Sprint("the lag is ", lag), func() bool { i := w.ingestor(); return i.Lag != nil && *i.Lag == lag })
+	nodes.Poll(w.t, fmt.Sprint("the lag is ", lag), func() bool { i := w.ingestor(); return i.Lag != nil && *i.Lag == lag })
 }
 
-func (w *world) awaitDescribed(what, pattern string) {
-	w.t.Helper()
-	w.AwaitMatch(what, pattern)
-}
-
-func (w *world) awaitLogged(text string) {
-	w.t.Helper()
-	w.eventually("the node logs "+text, func() bool { return strings.Contains(w.node.Log(), text) })
-}
-
-func (w *world) expectRefused(statement string, parts ...string) string {
+func (w *topicPair) expectRefused(statement string, parts ...string) string {
 	w.t.Helper()
 	said := w.Refused(statement)
 	for _, part := range parts {
@@ -313,7 +283,7 @@ func (w *world) expectRefused(statement string, parts ...string) string {
 }
 
 // members returns the size of the group once it is stable with all partitions assigned, and otherwise -1.
-func (w *world) members() int {
+func (w *topicPair) members() int {
 	groups, _ := w.admin.DescribeGroups(w.t.Context(), w.group)
 	switch g := groups[w.group]; {
 	case g.State == "Empty":
@@ -324,7 +294,7 @@ func (w *world) members() int {
 	return -1
 }
 
-func (w *world) awaitMembers(n int) {
+func (w *topicPair) awaitMembers(n int) {
 	w.t.Helper()
-	w.eventually(fmt.Sprint("the group has ", n, " members"), func() bool { return w.members() == n })
+	nodes.Poll(w.t, fmt.Sprint("the group has ", n, " members"), func() bool { return w.members() == n })
 }

@@ -13,7 +13,7 @@ import (
 // TestHowTo runs the programs of the connector's page, with the addresses of the test servers.
 func TestHowTo(t *testing.T) {
 	t.Parallel()
-	w, r := newWorld(t), newRegistry(t)
+	w, r := newTopicPair(t), newRegistry(t)
 	w.in, w.out = "orders"+w.in, "large"+w.out
 	converted := w.out + "-avro"
 	local := strings.NewReplacer(
@@ -38,15 +38,15 @@ func TestHowTo(t *testing.T) {
 		w.create(topic, 1)
 	}
 	w.startNode(nodes.Options{})
-	w.setSecret("kafka", w.broker.Password)
-	w.setSecret("registry", registryPassword)
+	w.Node.SetSecret("kafka", w.broker.Password)
+	w.Node.SetSecret("registry", registryPassword)
 	w.produce(`{"id":1,"customer":"ann","amount":250.5}` + "\n" + `{"id":2,"customer":"bob","amount":12.5}` + "\n")
 
 	run(regexp.MustCompile(`CREATE CLIENT .*\n`).ReplaceAllLiteralString(files["large.nspl"], files["client.nspl"]))
 	w.expectAs("%k %s", `ann {"id":1,"customer":"ann","amount":250.5}`)
 
 	run(files["avro.nspl"])
-	w.eventually("both orders are converted", func() bool { return w.count(converted) == 2 })
+	nodes.Poll(w.t, "both orders are converted", func() bool { return w.count(converted) == 2 })
 	if got := w.confluent(r, "read_avro", converted); got != "{\"id\": 1, \"customer\": \"ann\"}\n{\"id\": 2, \"customer\": \"bob\"}\n" {
 		t.Errorf("Confluent's deserializer reads\n%s", got)
 	}

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
 // tokenService issues the unsigned JWTs that the broker accepts, over HTTPS with the broker's certificate.
@@ -25,7 +27,7 @@ type tokenService struct {
 
 const clientSecret = "the-client-secret"
 
-func (w *world) startTokenService() *tokenService {
+func (w *topicPair) startTokenService() *tokenService {
 	s := new(tokenService)
 	encode := func(text string) string { return base64.RawURLEncoding.EncodeToString([]byte(text)) }
 	s.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
@@ -42,7 +44,7 @@ func (w *world) startTokenService() *tokenService {
 		fmt.Fprintf(out, `{"access_token":"%s.%s.","expires_in":%d}`, encode(`{"alg":"none"}`), encode(claims), lifetime)
 	}))
 	certificate, err := tls.LoadX509KeyPair(w.broker.CA, w.broker.Key)
-	w.check(err)
+	nodes.NoError(w.t, err)
 	s.TLS = &tls.Config{Certificates: []tls.Certificate{certificate}}
 	s.StartTLS()
 	w.t.Cleanup(s.Close)
@@ -57,11 +59,11 @@ func TestOAuthLoginAndRenewal(t *testing.T) {
 		"'sasl.mechanism' = 'OAUTHBEARER', 'sasl.oauthbearer.token.endpoint.url' = '%s', "+
 		"'sasl.oauthbearer.client.id' = 'app', 'sasl.oauthbearer.client.secret' = '{{ secret.kafka }}'",
 		w.broker.TLSAddr, w.broker.CA, tokens.URL)
-	w.setSecret("kafka", "wrong")
+	w.Node.SetSecret("kafka", "wrong")
 	w.defineWith("d", config, config)
 	w.expectRefused("START", "the token endpoint rejected the request")
 
-	w.setSecret("kafka", clientSecret)
+	w.Node.SetSecret("kafka", clientSecret)
 	tokens.lifetime.Store(-60)
 	w.expectRefused("START", w.broker.TLSAddr, "authentication failed")
 
@@ -69,7 +71,7 @@ func TestOAuthLoginAndRenewal(t *testing.T) {
 	tokens.lifetime.Store(lifetime)
 	tokens.down.Store(true)
 	w.do("START")
-	w.awaitDescribed("INGESTOR feed", "cannot get a token from "+tokens.Listener.Addr().String())
+	w.AwaitMatch("INGESTOR feed", "cannot get a token from "+tokens.Listener.Addr().String())
 	tokens.down.Store(false)
 	w.send(1, 1, 1)
 	w.expect(rows(1, 1))
@@ -81,7 +83,7 @@ func TestOAuthLoginAndRenewal(t *testing.T) {
 	w.send(2, 2, 1)
 	w.expect(rows(1, 2))
 	w.awaitCommitted()
-	if strings.Contains(w.node.Log(), clientSecret) {
+	if strings.Contains(w.Node.Log(), clientSecret) {
 		t.Error("the log has the secret")
 	}
 }

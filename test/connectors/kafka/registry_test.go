@@ -106,12 +106,12 @@ func (r *registry) config(register bool) string {
 }
 
 // confluent runs a function of testdata/confluent.py, which uses Confluent's serializers.
-func (w *world) confluent(r *registry, function, topic string) string {
+func (w *topicPair) confluent(r *registry, function, topic string) string {
 	w.t.Helper()
-	return w.run("", servers.Python(w.t), "-B", "testdata/confluent.py", w.broker.Addr, r.URL, "app:"+registryPassword, function, topic)
+	return nodes.Pipe(w.t, "", servers.Python(w.t), "-B", "testdata/confluent.py", w.broker.Addr, r.URL, "app:"+registryPassword, function, topic)
 }
 
-func (w *world) expectConfluent(r *registry, function, want string) {
+func (w *topicPair) expectConfluent(r *registry, function, want string) {
 	w.t.Helper()
 	w.awaitCommitted()
 	if got := w.confluent(r, function, w.out); got != want {
@@ -128,10 +128,9 @@ CREATE EMITTER drain FROM orders TO KAFKA k TOPIC $OUT ENCODE USING c;
 CREATE EMITTER dead FROM failures TO FILE 'failures.ndjson' ENCODE JSON;
 `
 
-func (w *world) defineAvro(r *registry, register bool) {
-	w.setSecret("registry", registryPassword)
-	w.do("CREATE DOMAIN d")
-	w.Use("d")
+func (w *topicPair) defineAvro(r *registry, register bool) {
+	w.Node.SetSecret("registry", registryPassword)
+	w.CreateDomain("d")
 	w.do(`CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER, ` + r.config(register) + `};
 CREATE SCHEMA purchase (id I64, name STRING OPTIONAL);
 CREATE WIRE AVRO SCHEMA w MODE LOOSE (id LONG, name STRING OPTIONAL);
@@ -139,7 +138,7 @@ CREATE CODEC c FROM WIRE AVRO SCHEMA w TO SCHEMA purchase;
 ` + ordersPipeline)
 }
 
-func (w *world) expectFailures(reasons ...string) {
+func (w *topicPair) expectFailures(reasons ...string) {
 	w.t.Helper()
 	lines := strings.Split(strings.TrimSpace(w.failures()), "\n")
 	for i, reason := range reasons {
@@ -162,19 +161,19 @@ func TestAvroSchemaEvolution(t *testing.T) {
 	w.confluent(r, "write_avro", w.in)
 	w.defineAvro(r, true)
 
-	w.setSecret("registry", "wrong")
+	w.Node.SetSecret("registry", "wrong")
 	w.expectRefused("START", r.host(), "authentication failed")
-	w.setSecret("registry", registryPassword)
+	w.Node.SetSecret("registry", registryPassword)
 
 	r.down.Store(true)
 	w.do("START")
-	w.awaitDescribed("INGESTOR feed", r.host()+": status 404")
-	w.awaitDescribed("EMITTER drain", r.host()+": status 404")
+	w.AwaitMatch("INGESTOR feed", r.host()+": status 404")
+	w.AwaitMatch("EMITTER drain", r.host()+": status 404")
 	r.down.Store(false)
 
 	w.expectConfluent(r, "read_avro", avroOutput)
 	w.expectFailures("schema id 999 is unknown", "zero byte")
-	w.eventually("the error is cleared", func() bool { return w.ingestor().Transient == "" })
+	nodes.Poll(w.t, "the error is cleared", func() bool { return w.ingestor().Transient == "" })
 }
 
 // Without auto.register.schemas the sink waits for a version with its fields, whatever that is named.
@@ -184,7 +183,7 @@ func TestSinkUsesARegisteredSchema(t *testing.T) {
 	w.confluent(r, "write_avro", w.in)
 	w.defineAvro(r, false)
 	w.do("START")
-	w.awaitDescribed("EMITTER drain", w.out+"-value.*auto.register.schemas")
+	w.AwaitMatch("EMITTER drain", w.out+"-value.*auto.register.schemas")
 	w.confluent(r, "register_avro", w.out)
 	w.expectConfluent(r, "read_avro", avroOutput)
 }
@@ -194,17 +193,16 @@ func TestProtobufMessageIndexes(t *testing.T) {
 	t.Parallel()
 	w, r := start(t, 1), newRegistry(t)
 	w.confluent(r, "write_protobuf", w.in)
-	w.setSecret("registry", registryPassword)
+	w.Node.SetSecret("registry", registryPassword)
 	protos := t.TempDir()
 	nodes.WriteFile(t, protos+"/money.proto", []byte(`syntax = "proto3"; package shop; message Money { int64 cents = 1; }`))
 	nodes.WriteFile(t, protos+"/shop.proto", []byte(`syntax = "proto3"; package shop; import "money.proto";
 message A {} message B {}
 message Events { message Refund {} message Order { int64 id = 1; optional string name = 2; Money price = 9; } }`))
-	w.do("CREATE DOMAIN d")
-	w.Use("d")
+	w.CreateDomain("d")
 	w.do("CREATE RESOURCE protos")
 	_, err := w.Upload(t.Context(), client.UploadOptions{Domain: "d", Resource: "protos", Directory: protos})
-	w.check(err)
+	nodes.NoError(w.t, err)
 	w.do(`CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER, ` + r.config(true) + `};
 CREATE SCHEMA purchase (id I64, name STRING OPTIONAL);
 CREATE CODEC c FROM PROTOBUF USING RESOURCE protos VERSION 1 CONFIG {} MESSAGE 'shop.Events.Order' TO SCHEMA purchase;

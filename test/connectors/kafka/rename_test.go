@@ -7,7 +7,7 @@ import "testing"
 func TestRenameKeepsOffsets(t *testing.T) {
 	offsetModes(t, func(t *testing.T, offsets string) {
 		w := start(t, 2)
-		w.define(pipeline{offsets: offsets})
+		w.define(copyProgram{offsets: offsets})
 		w.produce(rows(1, 10))
 		w.expect(rows(1, 10))
 

@@ -4,7 +4,6 @@ package kafka
 
 import (
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -13,9 +12,8 @@ import (
 )
 
 // defineKeyed copies rows with a key and a text. Rows that the sink rejects go to failures.ndjson.
-func (w *world) defineKeyed(config string) {
-	w.do("CREATE DOMAIN d")
-	w.Use("d")
+func (w *topicPair) defineKeyed(config string) {
+	w.CreateDomain("d")
 	w.do(`CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER` + config + `};
 CREATE SCHEMA keyed (n I64, k STRING OPTIONAL, pad STRING OPTIONAL);
 CREATE SCHEMA failure (n I64, why STRING);
@@ -29,14 +27,14 @@ START;
 `)
 }
 
-func (w *world) failures() string {
-	return string(nodes.ReadFile(w.t, filepath.Join(w.node.Root, "failures.ndjson")))
+func (w *topicPair) failures() string {
+	return w.Node.Read(w.t, "failures.ndjson")
 }
 
 // librdkafka's murmur2 partitioner is the Java client's.
 func TestKeysGoToTheJavaClientsPartition(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newTopicPair(t)
 	w.create(w.in, 1)
 	w.create(w.out, 7)
 	w.create(w.out+"-reference", 7)
@@ -63,7 +61,7 @@ func TestRecordsThatKafkaRefusesFailAlone(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t)
+			w := newTopicPair(t)
 			w.create(w.in, 1)
 			w.create(w.out, 1, c.topic)
 			w.startNode(nodes.Options{})
@@ -93,16 +91,16 @@ func TestRecordsThatKafkaRefusesFailAlone(t *testing.T) {
 // req: P-051
 func TestSinkWaitsForItsTopic(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newTopicPair(t)
 	w.create(w.in, 1)
 	w.startNode(nodes.Options{})
 	w.produce(rows(1, 3))
-	w.define(pipeline{noStart: true})
+	w.define(copyProgram{noStart: true})
 	w.do("CREATE EMITTER copy FROM numbers TO FILE 'copy.ndjson' ENCODE JSON;\nSTART")
-	w.awaitDescribed("EMITTER drain", "(?s)ERROR.*does not exist")
+	w.AwaitMatch("EMITTER drain", "(?s)ERROR.*does not exist")
 	// The other emitter is not affected, and nothing is committed.
-	w.eventually("the file has all rows", func() bool {
-		return string(nodes.ReadFile(t, filepath.Join(w.node.Root, "copy.ndjson"))) == rows(1, 3)
+	nodes.Poll(w.t, "the file has all rows", func() bool {
+		return w.Node.Read(t, "copy.ndjson") == rows(1, 3)
 	})
 	if got := w.committed(0); got > 0 {
 		t.Errorf("committed offset %d before the sink had confirmed anything", got)
@@ -116,18 +114,15 @@ func TestSinkWaitsForItsTopic(t *testing.T) {
 	w.expect(rows(4, 5))
 }
 
-func (w *world) secureConfig(mechanism string) string {
+func (w *topicPair) secureConfig(mechanism string) string {
 	return fmt.Sprintf("'bootstrap.servers' = '%s', 'security.protocol' = 'SASL_SSL', 'ssl.ca.location' = '%s', "+
 		"'sasl.mechanism' = '%s', 'sasl.username' = '%s', 'sasl.password' = '{{ secret.kafka }}'",
 		w.broker.TLSAddr, w.broker.CA, mechanism, w.broker.User)
 }
 
-func (w *world) setSecret(name, value string) { w.node.SetSecret(name, value) }
-
 // defineWith is a pipeline whose source and sink have clients of their own.
-func (w *world) defineWith(domain, source, sink string) {
-	w.do("CREATE DOMAIN " + domain)
-	w.Use(domain)
+func (w *topicPair) defineWith(domain, source, sink string) {
+	w.CreateDomain(domain)
 	w.do(`CREATE CLIENT upstream TYPE KAFKA CONFIG {` + source + `};
 CREATE CLIENT downstream TYPE KAFKA CONFIG {` + sink + `};
 CREATE SCHEMA numbered (n I64);
@@ -144,12 +139,12 @@ func TestTLSAndSASL(t *testing.T) {
 	const wrong = "not-the-password"
 	for n, mechanism := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {
 		w.produce(rows(n, n))
-		w.setSecret("kafka", wrong)
+		w.Node.SetSecret("kafka", wrong)
 		w.defineWith(fmt.Sprint("d", n), w.secureConfig(mechanism), w.secureConfig(mechanism))
 		if said := w.expectRefused("START", w.broker.TLSAddr, "authentication failed"); strings.Contains(said, wrong) {
 			t.Error(said)
 		}
-		w.setSecret("kafka", w.broker.Password)
+		w.Node.SetSecret("kafka", w.broker.Password)
 		w.do("START")
 		w.expect(rows(0, n))
 		w.stop("$GROUP")
@@ -158,14 +153,14 @@ func TestTLSAndSASL(t *testing.T) {
 	w.defineWith("untrusted", strings.Replace(w.secureConfig("PLAIN"), "'ssl.ca.location' = '"+w.broker.CA+"', ", "", 1), "$BROKER")
 	w.expectRefused("START", w.broker.TLSAddr, "certificate", "ssl.ca.location")
 
-	w.setSecret("kafka", wrong)
+	w.Node.SetSecret("kafka", wrong)
 	w.produce(rows(3, 3))
 	w.defineWith("sink", "$BROKER", w.secureConfig("SCRAM-SHA-512"))
 	w.do("START")
-	w.awaitDescribed("EMITTER drain", "(?s)ERROR.*authentication failed")
-	w.setSecret("kafka", w.broker.Password)
+	w.AwaitMatch("EMITTER drain", "(?s)ERROR.*authentication failed")
+	w.Node.SetSecret("kafka", w.broker.Password)
 	w.expect(rows(0, 3))
-	if log := w.node.Log(); strings.Contains(log, wrong) || strings.Contains(log, w.broker.Password) {
+	if log := w.Node.Log(); strings.Contains(log, wrong) || strings.Contains(log, w.broker.Password) {
 		t.Error("the log has a password")
 	}
 }
@@ -178,9 +173,9 @@ func TestClientCertificate(t *testing.T) {
 	w.defineWith("anonymous", config, "$BROKER")
 	// Under TLS 1.3 the rejection follows the handshake, so its form varies.
 	out, err := w.Try("START")
-	w.check(err)
-	w.eventually("the broker rejects the client", func() bool {
-		return strings.Contains(fmt.Sprint(out.Diagnostics)+w.node.Log(), "Kafka broker "+w.broker.MutualTLSAddr)
+	nodes.NoError(w.t, err)
+	nodes.Poll(w.t, "the broker rejects the client", func() bool {
+		return strings.Contains(fmt.Sprint(out.Diagnostics)+w.Node.Log(), "Kafka broker "+w.broker.MutualTLSAddr)
 	})
 
 	config += fmt.Sprintf(", 'ssl.certificate.location' = '%s', 'ssl.key.location' = '%s'", w.broker.CA, w.broker.Key)
@@ -193,7 +188,7 @@ func TestClientCertificate(t *testing.T) {
 // The broker gives all records of a batch the same append time.
 func TestBatchSizeBoundsBatchesButNotRecords(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newTopicPair(t)
 	w.create(w.in, 1)
 	w.create(w.out, 1, "message.timestamp.type=LogAppendTime")
 	w.startNode(nodes.Options{})

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
 // Each case counts row 1 in partition 0, stops, appends a record and commits the offset after it.
@@ -28,17 +30,19 @@ func TestAdvancedGroupIsNotExact(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := start(t, 2)
-			w.define(pipeline{noStart: true})
+			w.define(copyProgram{noStart: true})
 			w.Script(counter, "START")
 			w.send(1, 1, 1)
 			w.expect(rows(1, 1))
 			w.stop("$GROUP")
 
 			record := &kgo.Record{Topic: w.in, Partition: c.partition, Key: []byte("k"), Value: c.value}
-			w.check(w.client.ProduceSync(t.Context(), record).FirstErr())
+			nodes.NoError(w.t, w.client.ProduceSync(t.Context(), record).FirstErr())
 			var next kadm.Offsets
 			next.Add(kadm.Offset{Topic: w.in, Partition: c.partition, At: record.Offset + 1, LeaderEpoch: -1, Metadata: c.metadata})
-			w.eventually("the group is advanced", func() bool { return w.admin.CommitAllOffsets(t.Context(), w.group, next) == nil })
+			nodes.Poll(w.t, "the group is advanced", func() bool {
+				return w.admin.CommitAllOffsets(t.Context(), w.group, next) == nil
+			})
 			w.do("START")
 			w.send(3, 4, 2)
 			w.expect(rows(1, 1) + rows(3, 4))
@@ -48,20 +52,18 @@ func TestAdvancedGroupIsNotExact(t *testing.T) {
 			if c.logged == "" {
 				want = `"rows":3,.*"counting":"exact"`
 			}
-			w.awaitDescribed("WINDOW PROCESSOR total", want)
+			w.AwaitMatch("WINDOW PROCESSOR total", want)
 			if c.logged != "" {
-				w.awaitDescribed("INGESTOR feed", c.logged)
+				w.AwaitMatch("INGESTOR feed", c.logged)
 			}
-			log := w.node.Log()
+			log := w.Node.Log()
 			if strings.Contains(log, "rows are skipped") != (c.logged != "") || !strings.Contains(log, c.logged) {
 				t.Errorf("want %q in\n%s", c.logged, log)
 			}
 
-			w.node.Kill()
-			w.startNode(w.node.Options)
-			w.Use("d")
+			w.Restart()
 			w.send(5, 5, 1)
-			w.awaitDescribed("WINDOW PROCESSOR total", strings.Replace(want, "3", "4", 1))
+			w.AwaitMatch("WINDOW PROCESSOR total", strings.Replace(want, "3", "4", 1))
 		})
 	}
 }
@@ -69,13 +71,13 @@ func TestAdvancedGroupIsNotExact(t *testing.T) {
 func TestSharedGroupIsNotExact(t *testing.T) {
 	t.Parallel()
 	w := start(t, 2)
-	w.define(pipeline{noStart: true})
+	w.define(copyProgram{noStart: true})
 	w.Script(counter, "START")
 	w.awaitMembers(1)
-	w.define(pipeline{domain: "other"})
+	w.define(copyProgram{domain: "other"})
 	w.awaitMembers(2)
 	w.send(1, 2, 2)
 	w.Use("d")
-	w.awaitLogged("another consumer of group")
-	w.awaitDescribed("WINDOW PROCESSOR total", `"counting":"at least once`)
+	w.Node.AwaitLog(w.t, "another consumer of group")
+	w.AwaitMatch("WINDOW PROCESSOR total", `"counting":"at least once`)
 }

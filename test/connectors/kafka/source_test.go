@@ -25,10 +25,10 @@ func TestStopAndStartRepeatNothing(t *testing.T) {
 		w := start(t, 3)
 		w.produce(rows(1, 500), "-p", "0")
 		w.produce(rows(501, 1000), "-p", "2")
-		w.define(pipeline{offsets: offsets + " INSTANCES 2"})
+		w.define(copyProgram{offsets: offsets + " INSTANCES 2"})
 		w.expect(rows(1, 1000))
 		w.awaitLag(0)
-		w.eventually("three partitions", func() bool { return len(w.ingestor().Partitions) == 3 })
+		nodes.Poll(w.t, "three partitions", func() bool { return len(w.ingestor().Partitions) == 3 })
 		w.stop(offsets)
 		if offsets == "$GROUP" {
 			w.awaitMembers(0)
@@ -44,7 +44,7 @@ func TestModesAndCompression(t *testing.T) {
 	t.Parallel()
 	w := start(t, 1)
 	want := ""
-	for i, p := range []pipeline{
+	for i, p := range []copyProgram{
 		{offsets: "$GROUP MODE ACK SEQUENTIAL", sink: "MODE ACK SEQUENTIAL", config: "'compression.type' = 'gzip'"},
 		{offsets: "$GROUP MODE NO_ACK PARALLEL", sink: "MODE NO_ACK", config: "'compression.type' = 'snappy'"},
 		{offsets: "$GROUP MODE ACK PARALLEL MAX 7", sink: "MODE ACK PARALLEL MAX 3", config: "'compression.type' = 'lz4'"},
@@ -65,7 +65,7 @@ func TestModesAndCompression(t *testing.T) {
 
 func TestMetadataKeysAndHeaders(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newTopicPair(t)
 	w.create(w.in, 2, "retention.ms=-1")
 	w.create(w.out, 1)
 	w.startNode(nodes.Options{})
@@ -73,12 +73,11 @@ func TestMetadataKeysAndHeaders(t *testing.T) {
 	record := func(n int, key []byte, headers ...kgo.RecordHeader) *kgo.Record {
 		return &kgo.Record{Topic: w.in, Partition: 1, Key: key, Value: fmt.Appendf(nil, `{"n":%d}`, n), Timestamp: at, Headers: headers}
 	}
-	w.check(w.client.ProduceSync(t.Context(),
+	nodes.NoError(w.t, w.client.ProduceSync(t.Context(),
 		record(1, []byte("é"), kgo.RecordHeader{Key: "h", Value: []byte("first")}, kgo.RecordHeader{Key: "h", Value: []byte("second")}),
 		record(2, nil), record(3, []byte{}), record(4, []byte{0xff}, kgo.RecordHeader{Key: "H", Value: []byte("other")}),
 	).FirstErr())
-	w.do("CREATE DOMAIN d")
-	w.Use("d")
+	w.CreateDomain("d")
 	w.do(`CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER};
 CREATE SCHEMA numbered (n I64);
 CREATE SCHEMA facts (n I64, topic STRING, part I32, pos I64, k STRING OPTIONAL, at DATETIME, h STRING OPTIONAL);
@@ -105,11 +104,11 @@ func TestTombstonesAreSkippedAndCommitted(t *testing.T) {
 	t.Parallel()
 	w := start(t, 1)
 	w.produce("a:{\"n\":1}\na:\nb:{\"n\":2}\nb:\n", "-K:", "-Z")
-	w.define(pipeline{})
+	w.define(copyProgram{})
 	w.expect(rows(1, 2))
 	w.awaitCommitted()
 	w.awaitLag(0)
-	w.eventually("two records are skipped", func() bool { return w.ingestor().Skipped == 2 })
+	nodes.Poll(w.t, "two records are skipped", func() bool { return w.ingestor().Skipped == 2 })
 }
 
 func TestJSONWithAPrefix(t *testing.T) {
@@ -117,9 +116,9 @@ func TestJSONWithAPrefix(t *testing.T) {
 	w := start(t, 1)
 	const prefix, avro = "\x00\x00\x00\x00\x01", "\x02\n"
 	w.produce(prefix + rows(1, 2) + prefix + avro + "\uFEFF" + rows(3, 3))
-	w.define(pipeline{})
+	w.define(copyProgram{})
 	w.expect(rows(1, 3))
-	w.awaitLogged("use an Avro or Protobuf codec")
+	w.Node.AwaitLog(w.t, "use an Avro or Protobuf codec")
 }
 
 // Each record value is one payload, with or without a line ending.
@@ -127,8 +126,7 @@ func TestCSVAndTextRecords(t *testing.T) {
 	t.Parallel()
 	w := start(t, 1)
 	w.produce("1,a|2,b\n|3,\"c\nd\"\r\n|4,e\n5,f|", "-D|")
-	w.do("CREATE DOMAIN d")
-	w.Use("d")
+	w.CreateDomain("d")
 	w.do(`CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER};
 CREATE SCHEMA named (n I64, name STRING);
 CREATE SCHEMA raw (line STRING);
@@ -144,7 +142,7 @@ START;
 {"n":2,"name":"b"}
 {"n":3,"name":"c\nd"}
 {"line":"4,e\n5,f"}`)
-	w.awaitLogged("more than one row")
+	w.Node.AwaitLog(w.t, "more than one row")
 }
 
 // req: P-020
@@ -152,8 +150,7 @@ func TestBadRecordsFailAlone(t *testing.T) {
 	t.Parallel()
 	w := start(t, 1)
 	w.produce("a:{\"n\":1}\nb:not json\nc:\nd:{\"n\":2}\n", "-K:", "-Z")
-	w.do("CREATE DOMAIN d")
-	w.Use("d")
+	w.CreateDomain("d")
 	w.do(`CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER, 'tombstones' = 'error'};
 CREATE SCHEMA numbered (n I64);
 CREATE SCHEMA failure (pos I64, k STRING OPTIONAL);
@@ -177,7 +174,7 @@ func TestCommitStopsAtARejectedRecord(t *testing.T) {
 	t.Parallel()
 	w := start(t, 1)
 	w.produce(rows(1, 3) + "not json\n" + rows(4, 100))
-	w.define(pipeline{offsets: "$GROUP MODE ACK PARALLEL MAX 10", route: "ON MESSAGE ERROR LOG"})
+	w.define(copyProgram{offsets: "$GROUP MODE ACK PARALLEL MAX 10", route: "ON MESSAGE ERROR LOG"})
 	w.expect(rows(1, 12))
 	w.awaitLag(98)
 	w.produce(rows(101, 110))
@@ -197,19 +194,19 @@ func TestRevokedPartitionWithdrawsItsRows(t *testing.T) {
 	for attempt := range 20 { // the assignor chooses which partition moves
 		w, blocked := start(t, 2), int32(1-attempt%2)
 		w.produce(rows(1, 1)+"not json\n"+rows(2, 2), "-p", fmt.Sprint(blocked))
-		w.define(pipeline{route: "ON MESSAGE ERROR LOG"})
+		w.define(copyProgram{route: "ON MESSAGE ERROR LOG"})
 		w.expect(rows(1, 2))
-		w.define(pipeline{domain: "successor", route: "ON MESSAGE ERROR LOG"})
+		w.define(copyProgram{domain: "successor", route: "ON MESSAGE ERROR LOG"})
 		w.awaitMembers(2)
-		w.eventually("the successor has a partition", func() bool { return len(w.ingestor().Partitions) == 1 })
+		nodes.Poll(w.t, "the successor has a partition", func() bool { return len(w.ingestor().Partitions) == 1 })
 		if !strings.Contains(string(w.ingestor().Partitions[0]), fmt.Sprint(w.in, "-", blocked)) {
-			w.node.Kill()
+			w.Node.Kill()
 			continue
 		}
-		w.awaitLogged("revoked with uncommitted records")
+		w.Node.AwaitLog(w.t, "revoked with uncommitted records")
 		w.produce(rows(3, 3), "-p", fmt.Sprint(1-blocked))
 		w.expect(rows(1, 3) + rows(2, 2))
-		w.eventually("the first member commits again", func() bool { return w.committed(1-blocked) == 1 })
+		nodes.Poll(w.t, "the first member commits again", func() bool { return w.committed(1-blocked) == 1 })
 		if got := w.committed(blocked); got != 1 {
 			t.Errorf("committed offset %d, want that of the bad record", got)
 		}
@@ -223,16 +220,16 @@ func TestOffsetPassesTransactionMarkers(t *testing.T) {
 		w := start(t, 1)
 		producer := w.connect(kgo.TransactionalID(w.group), kgo.DefaultProduceTopic(w.in))
 		for n, commit := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit, kgo.TryAbort} {
-			w.check(producer.BeginTransaction())
-			w.check(producer.ProduceSync(t.Context(), kgo.StringRecord(fmt.Sprintf(`{"n":%d}`, n))).FirstErr())
-			w.check(producer.EndTransaction(t.Context(), commit))
+			nodes.NoError(w.t, producer.BeginTransaction())
+			nodes.NoError(w.t, producer.ProduceSync(t.Context(), kgo.StringRecord(fmt.Sprintf(`{"n":%d}`, n))).FirstErr())
+			nodes.NoError(w.t, producer.EndTransaction(t.Context(), commit))
 		}
-		w.eventually("the last marker is written", func() bool { return w.count(w.in) == 6 })
-		w.define(pipeline{offsets: offsets})
+		nodes.Poll(w.t, "the last marker is written", func() bool { return w.count(w.in) == 6 })
+		w.define(copyProgram{offsets: offsets})
 		w.expect(rows(1, 1))
 		w.awaitLag(0)
 		w.stop(offsets)
-		w.define(pipeline{domain: "all", offsets: "DOMAIN", config: "'isolation.level' = 'read_uncommitted'"})
+		w.define(copyProgram{domain: "all", offsets: "DOMAIN", config: "'isolation.level' = 'read_uncommitted'"})
 		w.expect(rows(1, 1) + rows(0, 2))
 	})
 }
@@ -241,7 +238,7 @@ func TestExpiredOffsetResumesAtTheOldestRecord(t *testing.T) {
 	offsetModes(t, func(t *testing.T, offsets string) {
 		w := start(t, 2)
 		// Even with `latest`, a partition that has an offset must not skip retained records.
-		w.define(pipeline{offsets: offsets, config: "'auto.offset.reset' = 'latest'"})
+		w.define(copyProgram{offsets: offsets, config: "'auto.offset.reset' = 'latest'"})
 		w.produce(rows(1, 2), "-p", "0")
 		w.produce(rows(3, 3), "-p", "1")
 		w.expect(rows(1, 3))
@@ -252,12 +249,12 @@ func TestExpiredOffsetResumesAtTheOldestRecord(t *testing.T) {
 		before.AddOffset(w.in, 0, 5, -1)
 		before.AddOffset(w.in, 1, 4, -1) // nothing is left
 		_, err := w.admin.DeleteRecords(t.Context(), before)
-		w.check(err)
+		nodes.NoError(w.t, err)
 		w.do("START")
 		w.expect(rows(1, 3) + rows(7, 9))
-		w.awaitLogged("offsets 2 to 4 expired")
-		w.awaitLogged("offsets 1 to 3 expired")
-		w.awaitDescribed("INGESTOR feed", "expired before they were read")
+		w.Node.AwaitLog(w.t, "offsets 2 to 4 expired")
+		w.Node.AwaitLog(w.t, "offsets 1 to 3 expired")
+		w.AwaitMatch("INGESTOR feed", "expired before they were read")
 		w.awaitLag(0)
 	})
 }
@@ -265,7 +262,7 @@ func TestExpiredOffsetResumesAtTheOldestRecord(t *testing.T) {
 func TestExpiredGroupSkipsNothing(t *testing.T) {
 	t.Parallel()
 	w := start(t, 1)
-	w.define(pipeline{config: "'auto.offset.reset' = 'latest'"})
+	w.define(copyProgram{config: "'auto.offset.reset' = 'latest'"})
 	w.awaitLag(0)
 	w.send(1, 2, 1)
 	w.expect(rows(1, 2))
@@ -282,14 +279,14 @@ func TestExpiredGroupSkipsNothing(t *testing.T) {
 func TestExpiredGroupWithoutCopiesIsAGap(t *testing.T) {
 	t.Parallel()
 	w := start(t, 1)
-	w.define(pipeline{config: "'auto.offset.reset' = 'latest'"})
+	w.define(copyProgram{config: "'auto.offset.reset' = 'latest'"})
 	w.awaitLag(0)
 	w.send(1, 2, 1)
 	w.expect(rows(1, 2))
 	w.stop("$GROUP")
 	w.deleteGroup()
 	w.do("START AT NOW") // discards the copies
-	w.awaitDescribed("INGESTOR feed", "latest skips the backlog")
+	w.AwaitMatch("INGESTOR feed", "latest skips the backlog")
 }
 
 // With `latest`, the start is stored before any record arrives, so a restart does not skip more.
@@ -297,7 +294,7 @@ func TestLatestSkipsOnlyOnce(t *testing.T) {
 	offsetModes(t, func(t *testing.T, offsets string) {
 		w := start(t, 1)
 		w.produce(rows(1, 5))
-		w.define(pipeline{offsets: offsets, config: "'auto.offset.reset' = 'latest'"})
+		w.define(copyProgram{offsets: offsets, config: "'auto.offset.reset' = 'latest'"})
 		w.awaitLag(0)
 		w.stop(offsets)
 		w.produce(rows(6, 7))
@@ -310,23 +307,23 @@ func TestLatestSkipsOnlyOnce(t *testing.T) {
 func TestNewPartitionsAreReadFromTheirStart(t *testing.T) {
 	offsetModes(t, func(t *testing.T, offsets string) {
 		w := start(t, 1)
-		w.define(pipeline{offsets: offsets + " INSTANCES 2", config: "'auto.offset.reset' = 'latest'"})
+		w.define(copyProgram{offsets: offsets + " INSTANCES 2", config: "'auto.offset.reset' = 'latest'"})
 		w.awaitLag(0)
 		assigned := func() bool {
 			return offsets != "DOMAIN" || strings.HasPrefix(w.ingestor().Assignment, "committed at revision")
 		}
-		w.eventually("the first partition is assigned", assigned)
+		nodes.Poll(w.t, "the first partition is assigned", assigned)
 		_, err := w.admin.UpdatePartitions(t.Context(), 3, w.in)
-		w.check(err)
+		nodes.NoError(w.t, err)
 		w.awaitPartitions(w.in, 3)
 		w.produce(rows(1, 2), "-p", "1")
 		w.produce(rows(3, 4), "-p", "2")
 		w.expect(rows(1, 4))
-		w.eventually("the added partitions are assigned", assigned)
+		nodes.Poll(w.t, "the added partitions are assigned", assigned)
 
 		w.stop(offsets)
 		_, err = w.admin.UpdatePartitions(t.Context(), 4, w.in)
-		w.check(err)
+		nodes.NoError(w.t, err)
 		w.awaitPartitions(w.in, 4)
 		w.produce(rows(5, 6), "-p", "3")
 		w.do("START")
@@ -338,7 +335,7 @@ func TestRecreatedTopicIsReadFromItsStart(t *testing.T) {
 	offsetModes(t, func(t *testing.T, offsets string) {
 		w := start(t, 1)
 		w.produce(rows(1, 3))
-		w.define(pipeline{offsets: offsets})
+		w.define(copyProgram{offsets: offsets})
 		w.expect(rows(1, 3))
 		w.awaitLag(0)
 		if offsets == "$GROUP" {
@@ -347,7 +344,7 @@ func TestRecreatedTopicIsReadFromItsStart(t *testing.T) {
 		w.recreate(w.in, 1)
 		w.produce(rows(4, 9)) // past the old offset
 		w.expect(rows(1, 9))
-		w.awaitLogged("records of the earlier one")
+		w.Node.AwaitLog(w.t, "records of the earlier one")
 	})
 }
 
@@ -361,7 +358,7 @@ func TestChangingInstancesKeepsPositions(t *testing.T) {
 		}
 		w.expect(rows(0, 4*round+3))
 	}
-	w.define(pipeline{offsets: "DOMAIN INSTANCES 3"})
+	w.define(copyProgram{offsets: "DOMAIN INSTANCES 3"})
 	feed(0)
 	for round, instances := range []int{1, 5} {
 		w.do(fmt.Sprint("ALTER INGESTOR feed SET FROM KAFKA k TOPIC $IN OFFSET BY DOMAIN INSTANCES ", instances))
@@ -372,11 +369,11 @@ func TestChangingInstancesKeepsPositions(t *testing.T) {
 func TestChangingParallelismKeepsPositions(t *testing.T) {
 	offsetModes(t, func(t *testing.T, offsets string) {
 		w := start(t, 4)
-		w.define(pipeline{offsets: offsets})
+		w.define(copyProgram{offsets: offsets})
 		for round, n := range []int{1, 3, 2, 1} {
 			w.do(fmt.Sprintf("BEGIN; ALTER INGESTOR feed SET PARALLELISM %[1]d; ALTER RELAY numbers SET PARALLELISM %[1]d; "+
 				"ALTER EMITTER drain SET PARALLELISM %[1]d; COMMIT", n))
-			w.eventually("each partition has one reader", func() bool { return len(w.ingestor().Partitions) == 4 })
+			nodes.Poll(w.t, "each partition has one reader", func() bool { return len(w.ingestor().Partitions) == 4 })
 			if offsets == "$GROUP" {
 				w.awaitMembers(n)
 			}
@@ -393,7 +390,7 @@ func TestStartAtSeeksByTimestamp(t *testing.T) {
 	w := start(t, 2)
 	noon := time.Now().UTC().Add(-time.Hour).Truncate(time.Second)
 	for n := range 6 {
-		w.check(w.client.ProduceSync(t.Context(), &kgo.Record{
+		nodes.NoError(w.t, w.client.ProduceSync(t.Context(), &kgo.Record{
 			Topic: w.in, Partition: int32(n % 2), Value: fmt.Appendf(nil, `{"n":%d}`, n), Timestamp: noon.Add(time.Duration(n) * time.Second),
 		}).FirstErr())
 	}
@@ -419,7 +416,7 @@ func TestStartAtNowSkipsTheBacklog(t *testing.T) {
 	t.Parallel()
 	w := start(t, 1)
 	w.produce(rows(1, 1))
-	w.define(pipeline{offsets: "DOMAIN"})
+	w.define(copyProgram{offsets: "DOMAIN"})
 	w.expect(rows(1, 1))
 	w.do("STOP")
 	w.produce(rows(2, 3))
@@ -430,10 +427,10 @@ func TestStartAtNowSkipsTheBacklog(t *testing.T) {
 
 func TestMissingTopicRefusesStart(t *testing.T) {
 	offsetModes(t, func(t *testing.T, offsets string) {
-		w := newWorld(t)
+		w := newTopicPair(t)
 		w.create(w.out, 1)
 		w.startNode(nodes.Options{})
-		w.define(pipeline{offsets: offsets, noStart: true})
+		w.define(copyProgram{offsets: offsets, noStart: true})
 		w.expectRefused("START", w.in, "does not exist", w.broker.Addr)
 		w.create(w.in, 1)
 		w.produce(rows(1, 1))
@@ -450,27 +447,27 @@ func TestOffsetPassesAbortedRecordsWithoutAMarker(t *testing.T) {
 	for n := range producers {
 		producers[n] = w.connect(kgo.TransactionalID(fmt.Sprint(w.group, "-", n)), kgo.DefaultProduceTopic(w.in),
 			kgo.TransactionTimeout(10*time.Minute))
-		w.check(producers[n].BeginTransaction())
-		w.check(producers[n].ProduceSync(t.Context(), kgo.StringRecord(fmt.Sprintf(`{"n":%d}`, n))).FirstErr())
+		nodes.NoError(w.t, producers[n].BeginTransaction())
+		nodes.NoError(w.t, producers[n].ProduceSync(t.Context(), kgo.StringRecord(fmt.Sprintf(`{"n":%d}`, n))).FirstErr())
 	}
-	w.check(producers[0].EndTransaction(t.Context(), kgo.TryAbort))
-	w.define(pipeline{})
-	w.eventually("the aborted record is committed", func() bool { return w.committed(0) == 1 })
+	nodes.NoError(w.t, producers[0].EndTransaction(t.Context(), kgo.TryAbort))
+	w.define(copyProgram{})
+	nodes.Poll(w.t, "the aborted record is committed", func() bool { return w.committed(0) == 1 })
 	w.awaitLag(0)
-	w.check(producers[1].EndTransaction(t.Context(), kgo.TryCommit))
+	nodes.NoError(w.t, producers[1].EndTransaction(t.Context(), kgo.TryCommit))
 	w.expect(rows(1, 1))
 }
 
 // No operator asks for verification yet, so this test calls the connector directly.
 func TestOpenVerifiesPositions(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	w := newTopicPair(t)
 	w.create(w.in, 3)
 	for p := range 3 {
 		w.produce(rows(1, 2), "-p", fmt.Sprint(p))
 	}
 	open := func(verify []sdk.Partition) (opened sdk.SourceOpened) {
-		w.eventually("the source opens", func() bool {
+		nodes.Poll(w.t, "the source opens", func() bool {
 			source := kafka.Connector().Source()
 			defer source.Close()
 			var err error
@@ -500,7 +497,7 @@ func TestOpenVerifiesPositions(t *testing.T) {
 
 func TestRunCommitsAndLeavesOnInterrupt(t *testing.T) {
 	t.Parallel()
-	w, dir := newWorld(t), t.TempDir()
+	w, dir := newTopicPair(t), t.TempDir()
 	w.create(w.in, 1)
 	w.create(w.out, 1)
 	w.produce(rows(1, 3))
@@ -513,11 +510,11 @@ CREATE EMITTER drain FROM numbers TO KAFKA k TOPIC $OUT ENCODE JSON;
 START;`)))
 	run := exec.Command(nodes.Built().Daemon, "run", "copy.nspl")
 	run.Dir = dir
-	w.check(run.Start())
+	nodes.NoError(w.t, run.Start())
 	defer run.Wait()
 	defer run.Process.Kill()
 	w.expect(rows(1, 3))
-	w.check(run.Process.Signal(os.Interrupt))
+	nodes.NoError(w.t, run.Process.Signal(os.Interrupt))
 	w.awaitCommitted()
 	w.awaitMembers(0)
 }

@@ -15,16 +15,15 @@ import (
 )
 
 // startBids runs the workload of package stateful on the input topic. Its results appear in root.
-func (w *world) startBids(root, offsets string) *stateful.Bids {
+func (w *topicPair) startBids(root, offsets string) *stateful.Bids {
 	bids := stateful.NewBids(w.t, root, func(partition int, lines string) {
 		var records []*kgo.Record
 		for line := range strings.Lines(lines) {
 			records = append(records, &kgo.Record{Topic: w.in, Partition: int32(partition), Value: []byte(line)})
 		}
-		w.check(w.client.ProduceSync(w.t.Context(), records...).FirstErr())
+		nodes.NoError(w.t, w.client.ProduceSync(w.t.Context(), records...).FirstErr())
 	})
-	w.do("CREATE DOMAIN d")
-	w.Use("d")
+	w.CreateDomain("d")
 	w.do("CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER, " + longSession + "}")
 	w.do(stateful.Program("KAFKA k TOPIC $IN OFFSET BY " + offsets + " INSTANCES 2"))
 	return bids
@@ -33,11 +32,8 @@ func (w *world) startBids(root, offsets string) *stateful.Bids {
 func TestWindowsAreExactAfterKills(t *testing.T) {
 	offsetModes(t, func(t *testing.T, offsets string) {
 		w := start(t, stateful.Partitions)
-		bids := w.startBids(w.node.Root, offsets)
-		bids.Survive(soak.Count(2, 200), func() {
-			w.node.Kill()
-			w.startNode(w.node.Options)
-		})
+		bids := w.startBids(w.Node.Root, offsets)
+		bids.Survive(soak.Count(2, 200), w.Restart)
 		bids.Close()
 		bids.Check()
 	})
@@ -48,7 +44,7 @@ func TestWindowsAreExactAfterFailovers(t *testing.T) {
 		if offsets == "DOMAIN" && !soak.On() {
 			t.Skip("set NERVIX_SOAK; package stateful covers the failover of stored positions")
 		}
-		w := newWorld(t)
+		w := newTopicPair(t)
 		w.create(w.in, stateful.Partitions)
 		c := nodes.StartCluster(t, 3, nodes.Options{})
 		w.Session = c.Nodes[0].Dial()
@@ -64,8 +60,7 @@ func TestWindowsAreExactAfterFailovers(t *testing.T) {
 func TestRewoundGroupIsCountedAgain(t *testing.T) {
 	t.Parallel()
 	w := start(t, 1)
-	w.do("CREATE DOMAIN d")
-	w.Use("d")
+	w.CreateDomain("d")
 	w.do(`CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER};
 CREATE SCHEMA numbered (n I64);
 CREATE RELAY numbers SCHEMA numbered UNBRANCHED;
@@ -79,10 +74,10 @@ START;`)
 	w.stop("$GROUP")
 	var first kadm.Offsets
 	first.AddOffset(w.in, 0, 0, -1)
-	w.eventually("the group is rewound", func() bool { return w.admin.CommitAllOffsets(t.Context(), w.group, first) == nil })
+	nodes.Poll(w.t, "the group is rewound", func() bool { return w.admin.CommitAllOffsets(t.Context(), w.group, first) == nil })
 	w.do("START")
 	w.expect(`{"n":3}` + "\n" + `{"n":4}` + "\n" + `{"n":5}`)
-	if !strings.Contains(w.node.Log(), "was rewound") {
-		t.Errorf("no warning in\n%s", w.node.Log())
+	if !strings.Contains(w.Node.Log(), "was rewound") {
+		t.Errorf("no warning in\n%s", w.Node.Log())
 	}
 }

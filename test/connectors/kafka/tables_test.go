@@ -7,15 +7,16 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
 // followTopic starts a table with a key over the input topic, and a view of its total.
-func followTopic(t *testing.T, policy, clauses string) *world {
+func followTopic(t *testing.T, policy, clauses string) *topicPair {
 	w := start(t, 3)
 	w.in += "-" + policy
 	w.create(w.in, 3, "cleanup.policy="+policy)
-	w.do("CREATE DOMAIN d")
-	w.Use("d")
+	w.CreateDomain("d")
 	w.do("CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER};\n" + tableOverTopic(clauses) + "START")
 	return w
 }
@@ -28,7 +29,7 @@ CREATE VIEW v AS SELECT COUNT(*) AS n, SUM(price) AS total FROM t;
 }
 
 // awaitRows waits until the JSON of a query has the given list of rows.
-func (w *world) awaitRows(query, rows string) {
+func (w *topicPair) awaitRows(query, rows string) {
 	w.t.Helper()
 	var got string
 	defer func() {
@@ -36,7 +37,7 @@ func (w *world) awaitRows(query, rows string) {
 			w.t.Log(got)
 		}
 	}()
-	w.eventually(query+" returns "+rows, func() bool {
+	nodes.Poll(w.t, query+" returns "+rows, func() bool {
 		out, _ := w.Try(query + " FORMAT JSON")
 		got = out.Data
 		return strings.Contains(got, "["+rows+"]")
@@ -104,7 +105,7 @@ t|{"op":"t"}
 	w.awaitRows("SELECT id, day::DATE::VARCHAR AS day, note FROM t ORDER BY id",
 		`{"id":3,"day":"2026-01-02","note":""},{"id":5,"day":"1970-01-02","note":"kept"}`)
 	w.awaitRows("SELECT * FROM v", `{"n":2,"total":8.00}`)
-	w.awaitDescribed("TABLE t", "price is null or missing")
+	w.AwaitMatch("TABLE t", "price is null or missing")
 }
 
 // The node is killed right after each series of inserts, updates and deletes.
@@ -132,8 +133,7 @@ func TestTableOverATopicSurvivesKills(t *testing.T) {
 					}
 				}
 				w.produce(records.String(), "-K|", "-Z")
-				w.node.Kill()
-				w.startNode(w.node.Options)
+				w.Restart()
 			}
 
 			var total, pairs, pairTotal int

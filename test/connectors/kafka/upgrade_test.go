@@ -36,23 +36,23 @@ func TestPositionsOfThePreviousRelease(t *testing.T) {
 			t.Parallel()
 			var options nodes.Options
 			previous(t)(1, &options)
-			w := newWorld(t)
+			w := newTopicPair(t)
 			w.create(w.in, 2)
 			w.create(w.out, 1)
 			w.startNode(options)
-			w.define(pipeline{offsets: c.from, config: "'auto.offset.reset' = 'latest'", noStart: true})
+			w.define(copyProgram{offsets: c.from, config: "'auto.offset.reset' = 'latest'", noStart: true})
 			w.Script(c.state, "START")
 			w.awaitLag(0)
 			w.send(1, 2, 2)
 			w.expect(rows(1, 2))
 			w.stop(c.from)
-			w.node.Stop()
+			w.Node.Stop()
 
 			w.send(3, 4, 2)
 			if c.expired {
 				w.deleteGroup()
 			}
-			options = w.node.Options
+			options = w.Node.Options
 			options.Command = nil
 			w.startNode(options)
 			w.Use("d")
@@ -61,11 +61,11 @@ func TestPositionsOfThePreviousRelease(t *testing.T) {
 			}
 			w.do("START")
 			if c.expired {
-				w.awaitDescribed("INGESTOR feed", "latest skips the backlog")
+				w.AwaitMatch("INGESTOR feed", "latest skips the backlog")
 				return
 			}
 			w.expect(rows(1, 4))
-			w.awaitDescribed("WINDOW PROCESSOR total", `"rows":4,.*"counting":"exact"`)
+			w.AwaitMatch("WINDOW PROCESSOR total", `"rows":4,.*"counting":"exact"`)
 		})
 	}
 }
@@ -73,12 +73,12 @@ func TestPositionsOfThePreviousRelease(t *testing.T) {
 func TestCommitsAreSignedAfterARollingUpgrade(t *testing.T) {
 	t.Parallel()
 	option := previous(t)
-	w := newWorld(t)
+	w := newTopicPair(t)
 	w.create(w.in, 1)
 	w.create(w.out, 1)
 	cluster := nodes.StartCluster(t, 3, nodes.Options{Flags: []string{"--failure-timeout", "10s"}}, option)
 	w.Session = cluster.Nodes[0].Dial()
-	w.define(pipeline{})
+	w.define(copyProgram{})
 	sent := 0
 	commitsSigned := func() bool {
 		sent++
@@ -96,5 +96,5 @@ func TestCommitsAreSignedAfterARollingUpgrade(t *testing.T) {
 		node.Options.Command = nil
 		cluster.Restart(node).AwaitReplicas()
 	}
-	w.eventually("commits are signed", commitsSigned)
+	nodes.Poll(w.t, "commits are signed", commitsSigned)
 }

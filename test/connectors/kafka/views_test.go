@@ -15,8 +15,7 @@ func TestUpdatingViewHasKeysAndTombstones(t *testing.T) {
 	events, overall := w.out+"-events", w.out+"-overall"
 	w.create(events, 1)
 	w.create(overall, 1)
-	w.do("CREATE DOMAIN d")
-	w.Use("d")
+	w.CreateDomain("d")
 	w.do(`CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER};
 CREATE TABLE t (k VARCHAR, n BIGINT) FROM KAFKA k TOPIC $IN OFFSET BY DOMAIN DECODE JSON;
 CREATE VIEW v AS SELECT k AS "Key", SUM(n) AS total FROM t GROUP BY k HAVING total > 0;
@@ -28,7 +27,7 @@ START;
 `)
 	for i, n := range []string{"1", "2", "-3"} {
 		w.produce(`{"k":"a","n":` + n + "}\n")
-		w.eventually("the change is written", func() bool { return w.count(w.out) > i && w.count(events) > i })
+		nodes.Poll(w.t, "the change is written", func() bool { return w.count(w.out) > i && w.count(events) > i })
 	}
 	records := func(topic string) string { return strings.Join(w.consume(topic, 0, "%k %S %s"), "\n") }
 	nodes.Equal(t, records(w.out), `{"Key":"a"} 21 {"Key":"a","total":1}
@@ -37,5 +36,5 @@ START;
 	nodes.Equal(t, records(events), `{"Key":"a"} 54 {"before":null,"after":{"Key":"a","total":1},"op":"c"}
 {"Key":"a"} 54 {"before":null,"after":{"Key":"a","total":3},"op":"u"}
 {"Key":"a"} 54 {"before":{"Key":"a","total":3},"after":null,"op":"d"}`)
-	w.eventually("the count has the empty key", func() bool { return strings.HasSuffix(records(overall), `{} 7 {"n":3}`) })
+	nodes.Poll(w.t, "the count has the empty key", func() bool { return strings.HasSuffix(records(overall), `{} 7 {"n":3}`) })
 }

@@ -7,13 +7,14 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
 // countHours starts a pipeline that writes the number of rows of each hour to the output.
-func (w *world) countHours(parallelism int, idleTimeout string) {
+func (w *topicPair) countHours(parallelism int, idleTimeout string) {
 	w.t.Helper()
-	w.do("CREATE DOMAIN d")
-	w.Use("d")
+	w.CreateDomain("d")
 	w.do(fmt.Sprintf(`CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER};
 CREATE SCHEMA event (at DATETIME);
 CREATE SCHEMA numbered (n I64);
@@ -27,12 +28,12 @@ START;`, parallelism, idleTimeout))
 }
 
 // sendHour writes one row with a time in the given hour to each partition.
-func (w *world) sendHour(hour int) {
+func (w *topicPair) sendHour(hour int) {
 	w.t.Helper()
 	for partition := range w.ends(w.in) {
 		value := fmt.Appendf(nil, `{"at":"2020-01-01T%02d:30:00Z"}`, hour)
 		record := &kgo.Record{Topic: w.in, Partition: partition, Value: value}
-		w.check(w.client.ProduceSync(w.t.Context(), record).FirstErr())
+		nodes.NoError(w.t, w.client.ProduceSync(w.t.Context(), record).FirstErr())
 	}
 }
 
@@ -43,7 +44,7 @@ func TestMovedPartitionsDoNotHoldTheWatermark(t *testing.T) {
 	w.sendHour(1)
 	w.countHours(3, "1h")
 	w.awaitMembers(3)
-	w.awaitDescribed("WINDOW PROCESSOR hours", `"time":"2020-01-01T01:30`)
+	w.AwaitMatch("WINDOW PROCESSOR hours", `"time":"2020-01-01T01:30`)
 	w.stop("$GROUP")
 	w.Script("ALTER INGESTOR feed SET PARALLELISM 2; START")
 	w.awaitMembers(2)
@@ -56,10 +57,10 @@ func TestHangingBrokerHoldsTheWatermark(t *testing.T) {
 	w := start(t, 1)
 	w.sendHour(1)
 	w.countHours(1, "100ms")
-	w.awaitDescribed(window, idle)
+	w.AwaitMatch(window, idle)
 	resume := w.broker.Freeze(t)
-	w.awaitLogged("the source is failing")
-	w.awaitDescribed(window, `"held_by":"feed `+w.in+`-0"`)
+	w.Node.AwaitLog(w.t, "the source is failing")
+	w.AwaitMatch(window, `"held_by":"feed `+w.in+`-0"`)
 	resume()
-	w.awaitDescribed(window, idle)
+	w.AwaitMatch(window, idle)
 }

@@ -28,10 +28,10 @@ pq.write_to_dataset(pa.table({
 		"CREATE CODEC named FROM PARQUET TO SCHEMA item PATHS mark = '\u0446', city = 'Town'",
 		"CREATE INGESTOR reader FROM FILE 'in/**/*.parquet' DECODE USING named TO items", toJSON))
 	const until = `"until":"2030-05-01T00:00:00+00:00"}`
-	contains(t, string(nodes.ReadFile(t, dir+"/out")),
+	nodes.Contains(t, string(nodes.ReadFile(t, dir+"/out")),
 		`{"order_id":1,"unit_price":1.5,"mark":"a","city":"a/b c","buyer.name":"Ann",`+until,
 		`{"order_id":2,"unit_price":2.5,"mark":"b",`+until)
-	contains(t, done.Stderr, "outside the years")
+	nodes.Contains(t, done.Stderr, "outside the years")
 	if strings.Count(done.Stderr, "field misspelled") != 1 {
 		t.Errorf("the absent field is not named once:\n%s", done.Stderr)
 	}
@@ -42,13 +42,13 @@ func TestParquetNeverGuessesBetweenColumns(t *testing.T) {
 	dir := inputDir(t)
 	python(t, `for file, names in {"a": ["ID", "Id"], "b": ["id", "id"], "c": ["i d", "i d"], "d": ["ID", "id"]}.items():
     pq.write_table(pa.table([[1], [2]], names=names), "%s/in/" + file)`, dir)
-	contains(t, run(t, dir, program("id I64", fromFiles, toJSON)).Stderr, "both match the field id", "two columns named")
+	nodes.Contains(t, run(t, dir, program("id I64", fromFiles, toJSON)).Stderr, "both match the field id", "two columns named")
 	equal(t, string(nodes.ReadFile(t, dir+"/out")), `{"id":2}`+"\n")
 
 	w := nodes.NewWorkspace(t)
 	w.Write("a.parquet", string(nodes.ReadFile(t, dir+"/in/a")))
 	w.Run(w.Nervix("init", "a.parquet").Stdout).Must(t)
-	contains(t, w.Read("out/a.ndjson"), ":1,", ":2}")
+	nodes.Contains(t, w.Read("out/a.ndjson"), ":1,", ":2}")
 }
 
 func TestInitReadsJSONColumnsAsText(t *testing.T) {
@@ -69,7 +69,7 @@ damaged[damaged.index(struct.pack("<q", 2005)) + 2] ^= 1
 old = encode(numbers(1001, 2000), compression="lz4", store_schema=False).replace(b"\x01n\x15\x0e", b"\x01n\x15\x0a")
 for name, content in {"a": encode(numbers(1, 1000), write_batch_size=100, **options), "b": old, "c": damaged}.items():
     open("%s/in/" + name, "wb").write(content)`, dir)
-	contains(t, run(t, dir, program("n I64", fromFiles, toJSON)).Stderr, "wrong checksum")
+	nodes.Contains(t, run(t, dir, program("n I64", fromFiles, toJSON)).Stderr, "wrong checksum")
 	equal(t, string(nodes.ReadFile(t, dir+"/out")), lines(1, 2000))
 }
 
@@ -95,7 +95,7 @@ func TestBadLakeDefinitionsAreRejected(t *testing.T) {
 		client + "'oauth_client_id' = 'a'}": "also needs 'oauth_client_secret'",
 		client + "'oauth_client_id' = 'a', 'oauth_client_secret' = 'b', 'token' = 'c'}": "two ways to log in",
 	} {
-		contains(t, run(t, t.TempDir(), program("n I64, at DATETIME", statement)).Stderr, want)
+		nodes.Contains(t, run(t, t.TempDir(), program("n I64, at DATETIME", statement)).Stderr, want)
 	}
 }
 
@@ -150,7 +150,7 @@ with t.update_spec() as spec: spec.add_field("n", "identity", "\u0446")
 t.append(numbers(1, 1))`, name)
 	nodes.WriteFile(t, dir+"/in", []byte(lines(2, 2)))
 	done := mustRun(t, dir, program("n I64", s3Client(s, s.Password), catalogClient(s.Catalog), fromJSON, toTable(name, "1h")))
-	contains(t, done.Stderr, "cannot merge the manifests")
+	nodes.Contains(t, done.Stderr, "cannot merge the manifests")
 	wantCensus(t, "scan('ns."+name+"')", 2, 0)
 }
 

@@ -11,7 +11,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -105,8 +104,6 @@ func mustRun(t testing.TB, dir, program string) nodes.Finished {
 	return done
 }
 
-var contains = nodes.Contains
-
 var equal = nodes.Equal[string]
 
 var lines = nodes.Numbered
@@ -120,51 +117,20 @@ func wantCensus(t testing.TB, table string, last, repeats int) {
 	}
 }
 
-// pipeline is a node with a secrets directory.
-type pipeline struct {
-	*nodes.Session
-	t       testing.TB
-	options nodes.Options
-	node    *nodes.Node
-	root    string
-}
-
-func newPipeline(t testing.TB) *pipeline {
+// startNode starts a node with a separate secrets directory.
+func startNode(t testing.TB) *nodes.NodeSession {
 	nodes.Lake(t)
-	p := &pipeline{t: t, root: t.TempDir()}
-	p.options = nodes.Options{Data: t.TempDir(), Root: p.root, Flags: []string{"--secrets", t.TempDir()}}
-	p.node = nodes.Start(t, p.options)
-	p.Session = p.node.Dial()
-	return p
-}
-
-func (p *pipeline) crash() {
-	p.node = p.node.Restart()
-	p.Session = p.node.Dial()
-	p.Use("d")
-}
-
-func (p *pipeline) secret(value string) {
-	nodes.WriteFile(p.t, filepath.Join(p.options.Flags[1], "key"), []byte(value))
-}
-
-func (p *pipeline) await(what, text string) (last string) {
-	p.t.Helper()
-	return p.AwaitDescribed(what, text)
+	return nodes.StartSession(t, nodes.Options{Data: t.TempDir(), Flags: []string{"--secrets", t.TempDir()}})
 }
 
 // killConnectors kills the lake processes of the node, once it has one.
-func (p *pipeline) killConnectors() {
-	nodes.Eventually(p.t, "a connector runs", func() bool {
-		pids := connectors(p.node)
-		for _, pid := range pids {
-			_ = syscall.Kill(pid, syscall.SIGKILL)
-		}
+func killConnectors(t testing.TB, p *nodes.NodeSession) {
+	nodes.Eventually(t, "a connector runs", func() bool {
+		pids := p.Node.LakeDrivers()
+		nodes.SignalAll(pids, syscall.SIGKILL)
 		return len(pids) > 0
 	})
 }
-
-var connectors = (*nodes.Node).LakeDrivers
 
 // command returns a command that runs Python code, in which `given` is its standard input.
 func command(t testing.TB, code string) []string {

@@ -71,7 +71,7 @@ with t.update_spec() as spec: spec.add_identity("region")`, name)
 `, "@", `"at":"1969-12-31T23:59:59.9999995Z","day":"2031-05-01T23:00:00Z"`)))
 	done := mustRun(t, dir, program("n I64 OPTIONAL, region STRING OPTIONAL, price STRING OPTIONAL, at DATETIME, day DATETIME, "+
 		"id STRING OPTIONAL, tags VEC<U8>", s3Client(s, s.Password), catalogClient(s.Catalog), fromJSON, toTable(name, "1h")))
-	contains(t, done.Stderr, "is out of range", "is null, but a value is required", "fits decimal(6, 2)", "is not a UUID")
+	nodes.Contains(t, done.Stderr, "is out of range", "is null, but a value is required", "fits decimal(6, 2)", "is not a UUID")
 	equal(t, python(t, "for r in sorted(scan('ns.%s').to_pylist(), key=lambda r: r['N']): print(*r.values())", name),
 		"1 a/b c 20.00 1969-12-31 23:59:59.999999+00:00 2031-05-01 00000000-0000-0000-0000-000000000007 [1, 2] None\n"+
 			"2 None None 1969-12-31 23:59:59.999999+00:00 2031-05-01 None [] None")
@@ -92,7 +92,7 @@ func TestIcebergComposites(t *testing.T) {
 `))
 	done := mustRun(t, dir, program("tags MAP(STRING, I64) OPTIONAL, items LIST<STRUCT(qty I64)> OPTIONAL",
 		s3Client(s, s.Password), catalogClient(s.Catalog), fromJSON, toTable(name, "1h")))
-	contains(t, done.Stderr, "is out of range")
+	nodes.Contains(t, done.Stderr, "is out of range")
 	equal(t, python(t, "for r in scan('ns.%s').to_pylist(): print(r['tags'], r['items'] or None)", name),
 		"[('k', 1), ('l', None)] [{'note': None, 'Qty': 2}, None]\n[] None")
 }
@@ -129,7 +129,7 @@ func TestIcebergConflictAndLostResponse(t *testing.T) {
 // half: the reads of the clock, which the emitter's test counts
 func TestIcebergRecoversAndAcknowledgesAtTheCommit(t *testing.T) {
 	t.Parallel()
-	s, p, name := server(t), newPipeline(t), unique()
+	s, p, name := server(t), startNode(t), unique()
 	python(t, "catalog()")
 	// SeaweedFS does not check the signature of a catalog request that only reads.
 	uri := proxy(t, s, func(w http.ResponseWriter, r *http.Request, next http.Handler) {
@@ -139,19 +139,19 @@ func TestIcebergRecoversAndAcknowledgesAtTheCommit(t *testing.T) {
 			w.WriteHeader(http.StatusForbidden)
 		}
 	})
-	p.secret("wrong-password")
-	nodes.WriteFile(t, p.root+"/in", []byte(lines(1, 10)))
+	p.Node.SetSecret("key", "wrong-password")
+	nodes.WriteFile(t, p.Node.Root+"/in", []byte(lines(1, 10)))
 	storage := strings.Replace(s3Client(s, s.Password), "'"+s.User+"'", "'{{ secret.key }}'", 1)
 	p.Do(program("n I64", storage, catalogClient(uri), fromJSON, toTable(name, "1h")))
-	if text := p.await("EMITTER writer", "denied access"); strings.Contains(text+p.node.Log(), "wrong-password") {
+	if text := p.AwaitDescribed("EMITTER writer", "denied access"); strings.Contains(text+p.Node.Log(), "wrong-password") {
 		t.Error("the secret is shown")
 	}
-	p.secret(s.User)
-	p.await("EMITTER writer", "has no table ns."+name)
+	p.Node.SetSecret("key", s.User)
+	p.AwaitDescribed("EMITTER writer", "has no table ns."+name)
 	python(t, "catalog().create_table('ns.%s', pa.schema([('m', pa.int64())]))", name)
-	p.await("EMITTER writer", `has no column "n"`)
+	p.AwaitDescribed("EMITTER writer", `has no column "n"`)
 	python(t, "with catalog().load_table('ns.%s').update_schema() as u: u.rename_column('m', 'n')", name)
-	p.await("EMITTER writer", "status: OK")
+	p.AwaitDescribed("EMITTER writer", "status: OK")
 	if equal(t, python(t, "census(scan('ns.%s'))", name), "0 0 0 0"); p.Ingestor("reader").Unresolved != 10 {
 		t.Errorf("before the commit: %+v", p.Ingestor("reader"))
 	}
@@ -172,21 +172,21 @@ func TestIcebergUsesOnlyConfiguredCredentials(t *testing.T) {
 		_, _ = io.WriteString(w, `{"overrides":{"rest.sigv4-enabled":"true","rest.signing-name":"s3"}}`)
 	}))
 	defer mock.Close()
-	p := newPipeline(t)
-	nodes.WriteFile(t, p.root+"/ca", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: mock.Certificate().Raw}))
+	p := startNode(t)
+	nodes.WriteFile(t, p.Node.Root+"/ca", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: mock.Certificate().Raw}))
 	p.Do(program("n I64",
 		"CREATE CLIENT s TYPE S3 CONFIG {'endpoint' = '"+mock.URL+"', 'access_key_id' = 'configured', 'secret_access_key' = 'x'}",
-		"CREATE CLIENT c TYPE ICEBERG_REST CONFIG {'uri' = '"+mock.URL+"', 'token' = 'abc', 'tls_ca_file' = '"+p.root+"/ca'}",
+		"CREATE CLIENT c TYPE ICEBERG_REST CONFIG {'uri' = '"+mock.URL+"', 'token' = 'abc', 'tls_ca_file' = '"+p.Node.Root+"/ca'}",
 		toTable("t", "1h")))
 	nodes.Eventually(t, "two requests arrive", func() bool { return len(seen) == 2 })
 	equal(t, <-seen, "Bearer abc")
-	contains(t, <-seen, "Credential=configured/")
+	nodes.Contains(t, <-seen, "Credential=configured/")
 }
 
 // It kills the shared server, so it is not parallel.
 func TestIcebergSurvivesKills(t *testing.T) {
 	const rows, window = 6000, 500
-	s, p, bucket := server(t), newPipeline(t), unique()
+	s, p, bucket := server(t), startNode(t), unique()
 	name := createTable(t, unique())
 	python(t, "s3().create_bucket(Bucket=%q)\ns3().put_object(Bucket=%[1]q, Key='in', Body=encode(numbers(1, %d)))", bucket, rows)
 	// Each commit waits for a permit, so that every kill finds rows in flight.
@@ -202,9 +202,9 @@ func TestIcebergSurvivesKills(t *testing.T) {
 	})
 	p.Do(program("n I64", s3Client(s, s.Password), catalogClient(uri), toTable(name, "10ms"),
 		"CREATE INGESTOR reader FROM S3 s BUCKET '"+bucket+"' MODE ACK PARALLEL MAX 500"+retry+"DECODE USING pq TO items"))
-	for _, kill := range []func(){p.killConnectors, p.crash, func() {
+	for _, kill := range []func(){func() { killConnectors(t, p) }, p.Restart, func() {
 		s.Kill(t)
-		p.await("EMITTER writer", "ERROR")
+		p.AwaitDescribed("EMITTER writer", "ERROR")
 		s.Start(t)
 	}} {
 		permits.Add(2)
@@ -240,7 +240,7 @@ func TestIcebergLease(t *testing.T) {
 	c.Leader().AwaitReplicas()
 	var owner *nodes.Node
 	nodes.Eventually(t, "a commit is in flight", func() bool {
-		i := slices.IndexFunc(c.Nodes, func(n *nodes.Node) bool { return len(connectors(n)) > 0 })
+		i := slices.IndexFunc(c.Nodes, func(n *nodes.Node) bool { return len(n.LakeDrivers()) > 0 })
 		owner = c.Nodes[max(i, 0)]
 		return i >= 0 && held.Load() > abandoned.Load()
 	})

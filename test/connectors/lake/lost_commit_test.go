@@ -76,54 +76,54 @@ func TestIcebergRestoresLostCommits(t *testing.T) {
 	for _, mode := range []string{"MODE ACK", "MODE EXACTLY ONCE"} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			s, p := server(t), newPipeline(t)
+			s, p := server(t), startNode(t)
 			name := createTable(t, unique())
 			rows, table := "scan('ns."+name+"')", "catalog().load_table('ns."+name+"')"
 			var catalog lossyCatalog
-			nodes.WriteFile(t, p.root+"/in", nil)
+			nodes.WriteFile(t, p.Node.Root+"/in", nil)
 			p.Do(program("n I64", s3Client(s, s.Password), catalogClient(proxy(t, s, catalog.handle)),
 				followJSON, strings.Replace(toTable(name, "10ms"), "MODE ACK", mode, 1)))
-			p.deliver(1)
+			deliver(t, p, 1)
 
 			// A commit that is lost at once is repeated before the acknowledgement.
 			catalog.dropNextCommit(0)
-			p.deliver(2)
+			deliver(t, p, 2)
 			wantCensus(t, rows, 2, 0)
 
 			// Another writer replaces the commit of row 3. Those of rows 1 and 2 merely expire.
 			catalog.dropNextCommit(1)
-			p.deliver(3)
+			deliver(t, p, 3)
 			python(t, `t = %s
 earlier = [s.snapshot_id for s in t.snapshots()]
 t.append(numbers(9, 9))
 t.maintenance.expire_snapshots().by_ids(earlier).commit()
 assert len(t.refresh().snapshots()) == 1`, table)
-			p.deliver(4)
+			deliver(t, p, 4)
 
 			// No commit follows the lost one.
 			catalog.dropNextCommit(1)
-			p.deliver(5)
+			deliver(t, p, 5)
 			p.Do("STOP")
 			nodes.Poll(t, "the last row is restored", func() bool {
 				return python(t, "print(5 in %s['n'].to_pylist())", rows) == "True"
 			})
-			contains(t, p.node.Log(), "has lost a confirmed commit")
+			nodes.Contains(t, p.Node.Log(), "has lost a confirmed commit")
 
 			// The node crashes before it can notice the loss, and the lost commit has a merged manifest.
 			python(t, `t = %s
 t.update_spec().add_identity('n').commit()
 t.transaction().set_properties({'commit.manifest.min-count-to-merge': '2'}).commit_transaction()`, table)
 			p.Do("START")
-			p.deliver(6)
+			deliver(t, p, 6)
 			catalog.dropNextCommit(1)
-			p.deliver(7)
-			p.crash()
-			p.deliver(8)
+			deliver(t, p, 7)
+			p.Restart()
+			deliver(t, p, 8)
 			wantCensus(t, rows, 9, 0)
 			equal(t, python(t, "print(len(%s.scan('n == 7').to_arrow()))", table), "1")
-			contains(t, p.node.Log(), "has lost a confirmed commit")
+			nodes.Contains(t, p.Node.Log(), "has lost a confirmed commit")
 			if mode == "MODE EXACTLY ONCE" {
-				p.await("EMITTER writer", "delivery: exactly once")
+				p.AwaitDescribed("EMITTER writer", "delivery: exactly once")
 			}
 		})
 	}

@@ -16,10 +16,10 @@ import (
 var followJSON = strings.Replace(fromJSON, "DECODE", "FOLLOW DECODE", 1)
 
 // deliver appends row n as line n of the input, and waits until it is acknowledged.
-func (p *pipeline) deliver(n int) {
-	p.t.Helper()
-	nodes.AppendFile(p.t, p.root+"/in", lines(n, n))
-	nodes.Poll(p.t, fmt.Sprint("row ", n, " is acknowledged"), func() bool {
+func deliver(t testing.TB, p *nodes.NodeSession, n int) {
+	t.Helper()
+	nodes.AppendFile(t, p.Node.Root+"/in", lines(n, n))
+	nodes.Poll(t, fmt.Sprint("row ", n, " is acknowledged"), func() bool {
 		return p.Ingestor("reader").Position.Line >= int64(n)
 	})
 }
@@ -49,15 +49,15 @@ func failWrites(method string, faults <-chan writeFault) func(http.ResponseWrite
 
 func TestS3WritesOnceDespiteMisleadingResponses(t *testing.T) {
 	t.Parallel()
-	s, p, bucket := server(t), newPipeline(t), unique()
+	s, p, bucket := server(t), startNode(t), unique()
 	python(t, "s3().create_bucket(Bucket=%q)", bucket)
 	faults := make(chan writeFault, 1)
 	client := strings.Replace(s3Client(s, s.Password), "https://"+s.TLSAddr+"', 'tls_ca_file' = '"+s.CA,
 		proxyOf(t, s.URL, failWrites(http.MethodPut, faults)), 1)
-	nodes.WriteFile(t, p.root+"/in", nil)
+	nodes.WriteFile(t, p.Node.Root+"/in", nil)
 	p.Do(program("n I64", client, followJSON, "CREATE EMITTER writer FROM items TO S3 s BUCKET '"+bucket+
 		"' PREFIX 'a b+é/' COMMIT EACH 10ms MODE EXACTLY ONCE"+retry+"ENCODE PARQUET"))
-	p.deliver(1)
+	deliver(t, p, 1)
 	for i, fault := range []writeFault{
 		{false, 409, "<Error><Code>ConditionalRequestConflict</Code></Error>"},
 		{false, 503, "<Error><Code>SlowDown</Code></Error>"},
@@ -65,34 +65,34 @@ func TestS3WritesOnceDespiteMisleadingResponses(t *testing.T) {
 		{true, 412, "<Error><Code>PreconditionFailed</Code></Error>"}, // a gateway has repeated the request
 	} {
 		faults <- fault
-		p.deliver(2 + i)
+		deliver(t, p, 2+i)
 	}
-	p.crash()
-	p.deliver(6)
+	p.Restart()
+	deliver(t, p, 6)
 	wantCensus(t, "objects('"+bucket+"', '')", 6, 0)
-	p.await("EMITTER writer", "delivery: exactly once")
+	p.AwaitDescribed("EMITTER writer", "delivery: exactly once")
 
 	// A lifecycle rule removes the token along with the objects.
 	python(t, "for o in s3().list_objects_v2(Bucket=%q)['Contents']: s3().delete_object(Bucket=%[1]q, Key=o['Key'])", bucket)
-	p.crash()
-	p.deliver(7)
-	p.await("EMITTER writer", "token was lost")
+	p.Restart()
+	deliver(t, p, 7)
+	p.AwaitDescribed("EMITTER writer", "token was lost")
 }
 
 func TestIcebergWritesOnceDuringMaintenance(t *testing.T) {
 	t.Parallel()
-	s, p := server(t), newPipeline(t)
+	s, p := server(t), startNode(t)
 	name := createTable(t, unique())
 	faults := make(chan writeFault, 1)
-	nodes.WriteFile(t, p.root+"/in", nil)
+	nodes.WriteFile(t, p.Node.Root+"/in", nil)
 	p.Do(program("n I64", s3Client(s, s.Password), catalogClient(proxy(t, s, failWrites(http.MethodPost, faults))),
 		followJSON, strings.Replace(toTable(name, "10ms"), "MODE ACK", "MODE EXACTLY ONCE", 1)))
-	p.deliver(1)
+	deliver(t, p, 1)
 	for i, fault := range []writeFault{{true, 504, ""}, {true, 409, "{}"}, {false, 429, "{}"}} {
 		faults <- fault
-		p.deliver(2 + i)
+		deliver(t, p, 2+i)
 	}
-	contains(t, p.node.Log(), "status 429")
+	nodes.Contains(t, p.Node.Log(), "status 429")
 	for i, maintenance := range []string{
 		"t.overwrite(t.scan().to_arrow())",
 		"t.append(numbers(1, 0)); t.maintenance.expire_snapshots().by_ids([s.snapshot_id for s in t.snapshots()[:-1]]).commit()",
@@ -101,15 +101,15 @@ func TestIcebergWritesOnceDuringMaintenance(t *testing.T) {
 	} {
 		python(t, "t = catalog().load_table('ns.%s')\n%s", name, maintenance)
 		if i == 1 {
-			p.crash()
+			p.Restart()
 		}
-		p.deliver(5 + i)
+		deliver(t, p, 5+i)
 	}
 	wantCensus(t, "scan('ns."+name+"')", 8, 0)
-	p.await("EMITTER writer", "delivery: exactly once")
+	p.AwaitDescribed("EMITTER writer", "delivery: exactly once")
 
 	python(t, "catalog().drop_table('ns.%s')", name)
 	createTable(t, name)
-	p.deliver(9)
-	p.await("EMITTER writer", "token was lost")
+	deliver(t, p, 9)
+	p.AwaitDescribed("EMITTER writer", "token was lost")
 }

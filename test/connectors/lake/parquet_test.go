@@ -48,7 +48,7 @@ open("%[1]s/in/_SUCCESS", "w").close()`, dir)
 		"f BOOL OPTIONAL, g STRING OPTIONAL, h BYTES OPTIONAL, i DATETIME OPTIONAL, j VEC<VEC<STRING>> OPTIONAL, "+
 		"k ARRAY<I32, 2> OPTIONAL",
 		fromFiles, "CREATE EMITTER writer FROM items TO FILE 'out/' COMMIT EACH 1h ENCODE USING pq"))
-	contains(t, done.Stderr+done.Stdout, "read=3000 ")
+	nodes.Contains(t, done.Stderr+done.Stdout, "read=3000 ")
 	equal(t, python(t, `import os
 got = pq.read_table("%s/out")
 print(len(os.listdir("%[1]s/out")), got.cast(every.schema).equals(every), got["c"].type, got["i"].type, got.field("n").nullable)`,
@@ -75,12 +75,12 @@ for name, content in {"a": data, "cut": data[:-9], "text": b"{}\n{}\n", "lacks":
 	if done.Code != 1 {
 		t.Errorf("exit %d", done.Code)
 	}
-	contains(t, strings.ReplaceAll(done.Stderr, `\"`, `"`), `offset 1: field "n" is null`, `offset 2: field "n" is out of range`,
+	nodes.Contains(t, strings.ReplaceAll(done.Stderr, `\"`, `"`), `offset 1: field "n" is null`, `offset 2: field "n" is out of range`,
 		`offset 3: field "at" is outside the years`, `offset 4: field "text" is not valid UTF-8`, "footer is missing",
 		"not a Parquet file", `no column "day"`, `"n" is STRING, which cannot be read as U8`, "corrupt")
 	const common = `"price":"19.90","id":"00000000-0000-0000-0000-000000000007","day":"2031-05-01T00:00:00`
 	out := string(nodes.ReadFile(t, dir+"/out"))
-	contains(t, out, `{"n":1,`+common, "1970-01-01T00:00:01.5", `{"n":6,`+common, "1969-12-31T23:59:59.999", `"text":"b","tag":"t"`)
+	nodes.Contains(t, out, `{"n":1,`+common, "1970-01-01T00:00:01.5", `{"n":6,`+common, "1969-12-31T23:59:59.999", `"text":"b","tag":"t"`)
 	if strings.Count(out, "\n") != 2 {
 		t.Error(out)
 	}
@@ -97,29 +97,31 @@ func TestMisplacedParquetIsRejected(t *testing.T) {
 		"CREATE EMITTER w FROM items TO FILE 'x' COMMIT EACH 1s ENCODE JSON":        "only if it writes PARQUET",
 		"CREATE EMITTER w FROM items TO FILE '../x' COMMIT EACH 1s ENCODE USING pq": "must not contain ..",
 	} {
-		contains(t, run(t, dir, program("n I64", statement)).Stderr, want)
+		nodes.Contains(t, run(t, dir, program("n I64", statement)).Stderr, want)
 	}
 }
 
 func TestParquetFollowsFiles(t *testing.T) {
 	t.Parallel()
-	p := newPipeline(t)
+	p := startNode(t)
 	write := func(name, content string) {
-		python(t, "import os\nos.makedirs('%s/in', exist_ok=True)\nopen('%[1]s/in/%s', 'wb').write(%s)", p.root, name, content)
+		python(t, "import os\nos.makedirs('%s/in', exist_ok=True)\nopen('%[1]s/in/%s', 'wb').write(%s)", p.Node.Root, name, content)
 	}
 	awaitOutput := func(last int) {
 		t.Helper()
-		nodes.Eventually(t, "the rows arrive", func() bool { return len(nodes.ReadFile(t, p.root+"/out")) >= len(lines(1, last)) })
-		equal(t, string(nodes.ReadFile(t, p.root+"/out")), lines(1, last))
+		nodes.Eventually(t, "the rows arrive", func() bool {
+			return len(nodes.ReadFile(t, p.Node.Root+"/out")) >= len(lines(1, last))
+		})
+		equal(t, p.Node.Read(t, "out"), lines(1, last))
 	}
 	p.Do(program("n I64", "CREATE INGESTOR reader FROM FILE 'in/*' FOLLOW MODE ACK PARALLEL MAX 700"+retry+
 		"DECODE PARQUET TO items ON MESSAGE ERROR LOG", toJSON))
-	p.await("INGESTOR reader", "no file matches")
+	p.AwaitDescribed("INGESTOR reader", "no file matches")
 	write("b", "encode(numbers(1, 3000))[:-4]")
-	p.await("INGESTOR reader", "still being written")
+	p.AwaitDescribed("INGESTOR reader", "still being written")
 	write("b", "encode(numbers(1, 3000))")
 	awaitOutput(3000)
-	contains(t, p.Do("LIST DOMAINS").Data, "healthy")
+	nodes.Contains(t, p.Do("LIST DOMAINS").Data, "healthy")
 	p.Do("STOP")
 	write("a", "encode(numbers(3001, 3010))")
 	p.Do("START")
@@ -128,7 +130,7 @@ func TestParquetFollowsFiles(t *testing.T) {
 	awaitOutput(3020)
 	// Under LOG, the invalid row is read from the file again and again, and its neighbors are not.
 	write("c", "encode(pa.table({'n': [3021, None, 3022]}))")
-	contains(t, p.await("INGESTOR reader", `field "n" is null`), "row_group")
+	nodes.Contains(t, p.AwaitDescribed("INGESTOR reader", `field "n" is null`), "row_group")
 	awaitOutput(3022)
 }
 
@@ -136,25 +138,25 @@ func TestParquetFollowsFiles(t *testing.T) {
 func TestParquetSurvivesKills(t *testing.T) {
 	t.Parallel()
 	const rows, window = 30_000, 1500
-	p := newPipeline(t)
+	p := startNode(t)
 	python(t, `import os
 os.mkdir("%s/in")
-for i in range(3): pq.write_table(numbers(10000 * i + 1, 10000 * i + 10000), f"%[1]s/in/{i}", row_group_size=4000)`, p.root)
+for i in range(3): pq.write_table(numbers(10000 * i + 1, 10000 * i + 10000), f"%[1]s/in/{i}", row_group_size=4000)`, p.Node.Root)
 	p.Do(program("n I64", "CREATE INGESTOR reader FROM FILE 'in/*' MODE ACK PARALLEL MAX 1500"+retry+"DECODE USING pq TO items",
 		"CREATE EMITTER writer FROM items TO FILE 'out/part.parquet' COMMIT EACH 20ms"+retry+"ENCODE USING pq"))
 	awaitFiles := func(n int) {
 		nodes.Eventually(t, "files appear", func() bool {
-			files, _ := filepath.Glob(p.root + "/out/part-*.parquet")
+			files, _ := filepath.Glob(p.Node.Root + "/out/part-*.parquet")
 			return len(files) >= n
 		})
 	}
 	awaitFiles(3)
-	p.killConnectors()
+	killConnectors(t, p)
 	awaitFiles(10)
-	p.crash()
+	p.Restart()
 	p.Finish("reader")
-	wantCensus(t, "pq.read_table('"+p.root+"/out')", rows, 2*window)
-	if left, _ := filepath.Glob(p.root + "/out/.*"); len(left) > 0 {
+	wantCensus(t, "pq.read_table('"+p.Node.Root+"/out')", rows, 2*window)
+	if left, _ := filepath.Glob(p.Node.Root + "/out/.*"); len(left) > 0 {
 		t.Errorf("temporary files remain: %v", left)
 	}
 }
@@ -174,9 +176,9 @@ put("in/z.parquet", encode(numbers(300001, 300010)))`, bucket)
 		"CREATE INGESTOR reader FROM S3 s BUCKET '" + bucket + "' PREFIX 'in/' MODE ACK PARALLEL MAX 1000000 DECODE USING pq TO items",
 		"CREATE EMITTER writer FROM items TO S3 s BUCKET '" + bucket + "' PREFIX 'out/' COMMIT EACH 1h MAX SIZE 2MiB ENCODE USING pq",
 	}
-	contains(t, run(t, dir, program("n I64", s3Client(s, "wrong"), statements[0])).Stderr, "status 403")
+	nodes.Contains(t, run(t, dir, program("n I64", s3Client(s, "wrong"), statements[0])).Stderr, "status 403")
 	misspelled := strings.Replace(statements[0], "in/", "im/", 1)
-	contains(t, mustRun(t, dir, program("n I64", s3Client(s, s.Password), misspelled)).Stdout, "no object has this prefix")
+	nodes.Contains(t, mustRun(t, dir, program("n I64", s3Client(s, s.Password), misspelled)).Stdout, "no object has this prefix")
 	mustRun(t, dir, program("n I64", s3Client(s, s.Password), statements[0], statements[1]))
 	wantCensus(t, "objects('"+bucket+"', 'out/')", 300_010, 0)
 }

@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
 // writeSorted writes ten row groups of ten rows. All columns but junk, which is not UTF-8, ascend.
@@ -76,6 +78,6 @@ func TestQuerySkipsWhatNoReaderNeeds(t *testing.T) {
 		"CREATE TABLE sorted (s VARCHAR, n BIGINT) FROM FILE 'in/*/*' DECODE PARQUET",
 		"CREATE VIEW few AS SELECT n FROM sorted WHERE n >= 48 UNION ALL SELECT n FROM sorted WHERE s = '60'",
 		"CREATE EMITTER writer FROM few TO FILE 'out' ENCODE JSON"))
-	contains(t, done.Stdout, "read=28 ")
-	contains(t, done.Stdout, "emitted=3 ")
+	nodes.Contains(t, done.Stdout, "read=28 ")
+	nodes.Contains(t, done.Stdout, "emitted=3 ")
 }

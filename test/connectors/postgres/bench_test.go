@@ -168,7 +168,7 @@ func BenchmarkBacklog(b *testing.B) {
 			session.Finish("feed")
 			db.want("SELECT count(*) FROM t", fmt.Sprint(rows))
 			b.ReportMetric(0, "ns/op")
-			b.ReportMetric(float64(peakMemory(b, append(drivers(node), node.PID()))), "peak-MiB")
+			b.ReportMetric(float64(peakMemory(b, append(node.Drivers(), node.PID()))), "peak-MiB")
 		})
 	}
 }

@@ -51,7 +51,7 @@ CREATE EMITTER save FROM items TO FILE 'out' ENCODE JSON;`, orderFields, addr(c.
 		time.Sleep(200 * time.Millisecond)
 		return c.query(c.slot("confirmed_flush_lsn >= '"+end+"'")) == "t"
 	})
-	pids := append(append(drivers(c.node), nodes.ConnectorsOf(c.node.PID())...), c.node.PID())
+	pids := append(append(c.node.Drivers(), nodes.ConnectorsOf(c.node.PID())...), c.node.PID())
 	spent, mib = nodes.CPUTime(c.t, pids...)-before, peakMemory(c.t, pids)
 	if got := len(c.output()); got != rows {
 		c.t.Fatalf("%d rows", got)

@@ -301,14 +301,13 @@ func TestCaptureKills(t *testing.T) {
 				c.Start(t)
 			case "connector":
 				nodes.Eventually(t, "the connector is killed", func() bool {
-					pids := drivers(c.node)
+					pids := c.node.Drivers()
 					return len(pids) == 1 && syscall.Kill(pids[0], syscall.SIGKILL) == nil
 				})
 			case "node":
 				c.node.Kill()
 				c.node = nodes.Start(t, c.node.Options)
-				c.session = c.node.Dial()
-				c.session.Use("d")
+				c.session = c.node.DialDomain("d")
 			}
 		}
 	}
@@ -360,7 +359,7 @@ func TestCaptureFailover(t *testing.T) {
 	c.awaitRows(100)
 	cluster.Leader().AwaitReplicas()
 	for _, n := range cluster.Nodes {
-		if len(drivers(n)) > 0 {
+		if len(n.Drivers()) > 0 {
 			n.Signal(syscall.SIGSTOP)
 			defer n.Signal(syscall.SIGCONT)
 			break

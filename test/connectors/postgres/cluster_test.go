@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -44,17 +43,12 @@ func TestFailoverHasNoLateOverwrite(t *testing.T) {
 	var frozen []int
 	var owner *nodes.Node
 	for _, n := range c.Nodes {
-		if pids := drivers(n); len(pids) > 0 {
+		if pids := n.Drivers(); len(pids) > 0 {
 			owner, frozen = n, append(pids, n.PID())
 		}
 	}
-	signal := func(s syscall.Signal) {
-		for _, pid := range frozen {
-			_ = syscall.Kill(pid, s)
-		}
-	}
-	signal(syscall.SIGSTOP)
-	defer signal(syscall.SIGCONT)
+	nodes.SignalAll(frozen, syscall.SIGSTOP)
+	defer nodes.SignalAll(frozen, syscall.SIGCONT)
 	release()
 	in.feed(10)
 	db.await(bounds, latest())
@@ -67,8 +61,8 @@ func TestFailoverHasNoLateOverwrite(t *testing.T) {
 	release()
 	db.await(bounds, latest())
 
-	signal(syscall.SIGCONT)
-	nodes.Eventually(t, "the former owner gives up", func() bool { return strings.Contains(owner.Log(), "the domain ends on this node") })
+	nodes.SignalAll(frozen, syscall.SIGCONT)
+	owner.AwaitLog(t, "the domain ends on this node")
 	db.await(db.sessions("true"), "1")
 	db.await(bounds, latest()) // a redelivery ends here too, but a late overwrite would stay
 }

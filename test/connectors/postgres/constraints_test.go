@@ -5,14 +5,7 @@ package postgres
 import (
 	"strings"
 	"testing"
-
-	"github.com/nervix-go/nervix/test/kit/nodes"
 )
-
-func (r *replica) awaitLog(text string) {
-	r.t.Helper()
-	nodes.Eventually(r.t, "the log has "+text, func() bool { return strings.Contains(r.Node.Log(), text) })
-}
 
 // Small batches put the two rows of a swap into different transactions.
 func TestRowsSwapUniqueValues(t *testing.T) {
@@ -37,14 +30,14 @@ CREATE EMITTER b FROM t $INTO 'once' MODE EXACTLY ONCE; START;`)
 		r.awaitEqual("once", "TABLE t")
 	}
 	r.want("SELECT count(*) FROM nervix_pending", "0")
-	r.awaitLog("rows wait in nervix_pending")
+	r.Node.AwaitLog(t, "rows wait in nervix_pending")
 
 	// Real duplicates wait without displacing a row, survive a crash, and follow their later changes.
 	const pending = "SELECT columns->>'k' FROM nervix_pending WHERE target = 'copy'::regclass ORDER BY 1"
 	r.query("INSERT INTO t (k, seat) VALUES (401, 1), (402, 2), (403, 3), (404, 4), (405, -1)")
 	r.await(pending, "401\n402\n403\n404")
 	r.awaitEqual("copy", "SELECT * FROM t WHERE k < 400")
-	r.awaitLog("check constraint")
+	r.Node.AwaitLog(t, "check constraint")
 	r.restart()
 	r.query("DELETE FROM t WHERE k IN (401, 405) OR k < 400 AND seat < 3; UPDATE t SET seat = 500 WHERE k = 403")
 	r.await(pending, "404")
@@ -65,8 +58,8 @@ UPDATE t SET seat = 3 - seat`, "t")
 CREATE EMITTER a FROM t $INTO 'noted'; CREATE EMITTER b FROM t $INTO 'parent'; START;`)
 	r.AwaitResponse("d", "DESCRIBE EMITTER a", "duplicate key")
 	r.AwaitResponse("d", "DESCRIBE EMITTER b", "duplicate key")
-	r.awaitLog("write all columns")
-	r.awaitLog("session_replication_role")
+	r.Node.AwaitLog(t, "write all columns")
+	r.Node.AwaitLog(t, "session_replication_role")
 
 	r.do("CREATE CLIENT follower TYPE POSTGRES CONFIG {" +
 		addr(strings.Replace(r.url, "options=", "options=-csession_replication_role%3Dreplica%20", 1)) +
@@ -151,7 +144,7 @@ ALTER ROLE @ SET DateStyle = 'SQL'; ALTER ROLE @ SET TimeZone = 'Asia/Kolkata'`,
 	r.apply(`CREATE TABLE t (k INTEGER PRIMARY KEY, seat INTEGER, ratio DOUBLE, at TIMESTAMPTZ)
   FROM $SLOT SNAPSHOT TABLE 't';
 CREATE EMITTER a FROM t $INTO 'copy'; START;`)
-	r.awaitLog("rows wait in nervix_pending")
+	r.Node.AwaitLog(t, "rows wait in nervix_pending")
 	r.query("DELETE FROM copy; INSERT INTO t VALUES (2, 2)")
 	r.await("SELECT count(*) FROM copy", "2")
 	r.want("TABLE copy ORDER BY k", r.query("TABLE t ORDER BY k"))

@@ -96,7 +96,7 @@ CREATE EMITTER second FROM more TO POSTGRES db INSERT TO TABLE 'other'`)
 func TestEmittersShareThePool(t *testing.T) {
 	t.Parallel()
 	db, root := newDatabase(t, plainTable+"CREATE TABLE other (LIKE t);"), t.TempDir()
-	p := &pipeline{input: newInput(t, root), t: t, node: nodes.Start(t, nodes.Options{Data: t.TempDir(), Root: root})}
+	p := &sinkNode{input: newInput(t, root), t: t, node: nodes.Start(t, nodes.Options{Data: t.TempDir(), Root: root})}
 	p.session = p.node.Dial()
 	release := db.hold("LOCK t;")
 	p.session.Do(strings.Replace(program(addr(db.url), numbered, "FOLLOW", "'t'"), "POSTGRES", "POSTGRES POOL SIZE MIN 0 MAX 1", 1))
@@ -152,7 +152,7 @@ func TestKills(t *testing.T) {
 					p.node = nodes.Start(t, p.node.Options)
 				case "connector":
 					nodes.Eventually(t, "the connector is killed", func() bool {
-						pids := drivers(p.node)
+						pids := p.node.Drivers()
 						return len(pids) == 1 && syscall.Kill(pids[0], syscall.SIGKILL) == nil
 					})
 				case "server":

@@ -158,18 +158,18 @@ func (in *input) feed(rows int) {
 	_, _ = in.Write(text) // the test waits for these rows
 }
 
-// pipeline is a node that follows an input.
-type pipeline struct {
+// sinkNode is a node that follows an input.
+type sinkNode struct {
 	*input
 	node    *nodes.Node
 	session *nodes.Session
 	t       testing.TB
 }
 
-func start(t testing.TB, config, source, sink string, flags ...string) *pipeline {
+func start(t testing.TB, config, source, sink string, flags ...string) *sinkNode {
 	t.Helper()
 	root := t.TempDir()
-	p := &pipeline{input: newInput(t, root), t: t}
+	p := &sinkNode{input: newInput(t, root), t: t}
 	p.node = nodes.Start(t, nodes.Options{Root: root, Flags: flags})
 	p.session = p.node.Dial()
 	p.session.Do(program(config, numbered, "FOLLOW "+source, sink))
@@ -183,7 +183,7 @@ type emitter struct {
 }
 
 // await waits until the emitter has a status, and a detail with all the given parts.
-func (p *pipeline) await(status string, parts ...string) (e emitter) {
+func (p *sinkNode) await(status string, parts ...string) (e emitter) {
 	p.t.Helper()
 	defer func() {
 		if p.t.Failed() {
@@ -202,5 +202,3 @@ func (p *pipeline) await(status string, parts ...string) (e emitter) {
 	})
 	return e
 }
-
-var drivers = (*nodes.Node).Drivers

@@ -138,7 +138,7 @@ func benchmarkSnapshot(b *testing.B, rows int) {
 		return len(query(fmt.Sprint("SELECT n FROM t WHERE n = ", rows))) > 0
 	})
 	elapsed := time.Since(start)
-	pids := append(drivers(r.Node), r.Node.PID())
+	pids := append(r.Node.Drivers(), r.Node.PID())
 	b.ReportMetric((nodes.CPUTime(b, pids...) - before).Seconds(), "nervix-cpu-s")
 	nodes.Equal(b, string(query("SELECT count(*) FROM t")[0][0]), fmt.Sprint(rows))
 	b.ReportMetric(0, "ns/op")

@@ -170,9 +170,7 @@ func (r *replica) kill(round int) {
 	case 0:
 		r.restart()
 	case 1:
-		for _, pid := range drivers(r.Node) {
-			_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended
-		}
+		nodes.SignalAll(r.Node.Drivers(), syscall.SIGKILL)
 	default:
 		r.query(strings.Replace(r.sessions("TRUE"), "count(*)", "pg_terminate_backend(pid)", 1))
 	}
@@ -256,9 +254,9 @@ CREATE TABLE two (k INTEGER PRIMARY KEY, grid INTEGER[], s VARCHAR, d DATE, n AS
   FROM $SLOT SNAPSHOT TABLE 'b'; START;`)
 	r.AwaitResponse("d", "DESCRIBE TABLE two", "decode: table two: ")
 	r.query("INSERT INTO b VALUES (2, NULL, 'x', NULL), (3, NULL, NULL, 'infinity')")
-	r.awaitLog(`field \"grid[]\"`)
-	r.awaitLog(`as VARCHAR"`)
-	r.awaitLog("cast_failed")
+	r.Node.AwaitLog(t, `field \"grid[]\"`)
+	r.Node.AwaitLog(t, `as VARCHAR"`)
+	r.Node.AwaitLog(t, "cast_failed")
 	nodes.Equal(t, strings.Count(r.Node.Log(), `"row skipped" domain=d kind=TABLE name=two`), 3)
 }
 

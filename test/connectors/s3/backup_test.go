@@ -49,7 +49,7 @@ func (b *backupBucket) schedule(n *nodes.Node, interval string, flags ...string)
 	c.Args = append(c.Args, flags...)
 	output := new(nodes.Output)
 	c.Stdout, c.Stderr = output, output
-	must(b.t, c.Start())
+	nodes.NoError(b.t, c.Start())
 	stop := func() {
 		if c.ProcessState != nil {
 			return
@@ -71,7 +71,7 @@ func (b *backupBucket) await(output *nodes.Output, text string, count int) {
 // archives returns the URLs of all objects, oldest first.
 func (b *backupBucket) archives() (urls []string) {
 	for o := range b.client.ListObjectsIter(b.t.Context(), b.bucket, minio.ListObjectsOptions{Recursive: true}) {
-		must(b.t, o.Err)
+		nodes.NoError(b.t, o.Err)
 		urls = append(urls, "s3://"+b.bucket+"/"+o.Key)
 	}
 	return urls
@@ -206,7 +206,7 @@ func TestBackupErrorsNameTheSetting(t *testing.T) {
 	t.Parallel()
 	n := nodes.Start(t, nodes.Options{})
 	_, err := b.client.PutObject(t.Context(), b.bucket, "empty", bytes.NewReader(nil), 0, minio.PutObjectOptions{})
-	must(t, err)
+	nodes.NoError(t, err)
 	const backup = "backup cluster --output "
 	root := "s3://" + b.bucket
 	for _, c := range []struct{ command, variable, want string }{

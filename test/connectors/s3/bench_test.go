@@ -25,14 +25,12 @@ import (
 )
 
 // report publishes the rate of the node and all its connectors, and the sum of their peak memory.
-func (p *pipeline) report(b *testing.B, rows int) {
-	pids := append(append(drivers(p.node), nodes.ConnectorsOf(p.node.PID())...), p.node.PID())
+func report(b *testing.B, p *nodes.NodeSession, rows int) {
+	pids := append(append(p.Node.Drivers(), nodes.ConnectorsOf(p.Node.PID())...), p.Node.PID())
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(float64(rows)/nodes.CPUTime(b, pids...).Seconds(), "rows/cpu-s")
 	b.ReportMetric(nodes.PeakMemory(b, pids...), "peak-MiB")
 }
-
-var must = nodes.NoError
 
 // measureLoop publishes the rate of a loop in this process.
 func measureLoop(b *testing.B, rows int, loop func()) {
@@ -60,7 +58,7 @@ func BenchmarkS3(b *testing.B) {
 	put := func(key string, data []byte) {
 		_, err := client.PutObject(ctx, s.bucket, key, bytes.NewReader(data), int64(len(data)),
 			minio.PutObjectOptions{DisableContentSha256: true, SendContentMd5: true})
-		must(b, err)
+		nodes.NoError(b, err)
 	}
 	var object []byte
 	for n := range perObject {
@@ -73,7 +71,7 @@ func BenchmarkS3(b *testing.B) {
 			put(fmt.Sprint("in/", objects), object)
 		}
 		b.Run(fmt.Sprint("nervix-", size*perObject), func(b *testing.B) {
-			p := newPipeline(b)
+			p := startNode(b)
 			p.Do(strings.Replace(program(s.config(s.Password),
 				reader(s.bucket, "MODE ACK PARALLEL MAX 65536")+" INHERIT ALL SET customer = upper(input.customer) WHERE input.n % 2 = 0",
 				writer(s.bucket, "200ms MAX SIZE 2MiB"), "START"),
@@ -83,7 +81,7 @@ func BenchmarkS3(b *testing.B) {
 				i := p.Ingestor("reader")
 				return i.Status == "finished" && i.Unresolved == 0
 			})
-			p.report(b, size*perObject)
+			report(b, p, size*perObject)
 		})
 	}
 	b.Run("minio-json", func(b *testing.B) {
@@ -92,15 +90,15 @@ func BenchmarkS3(b *testing.B) {
 			var out bytes.Buffer
 			for n, encoder := 0, json.NewEncoder(&out); n < count; n++ {
 				body, err := client.GetObject(ctx, s.bucket, fmt.Sprint("in/", n), minio.GetObjectOptions{})
-				must(b, err)
+				nodes.NoError(b, err)
 				var o order
 				for lines := bufio.NewScanner(bufio.NewReaderSize(body, 1<<20)); lines.Scan(); {
-					if must(b, json.Unmarshal(lines.Bytes(), &o)); o.N%2 == 0 {
+					if nodes.NoError(b, json.Unmarshal(lines.Bytes(), &o)); o.N%2 == 0 {
 						o.Customer = strings.ToUpper(o.Customer)
-						must(b, encoder.Encode(&o))
+						nodes.NoError(b, encoder.Encode(&o))
 					}
 				}
-				must(b, body.Close())
+				nodes.NoError(b, body.Close())
 				put(fmt.Sprint("loop/", n), out.Bytes())
 				out.Reset()
 			}
@@ -131,18 +129,20 @@ func BenchmarkPrometheus(b *testing.B) {
 	for _, queries := range []int{5, 50} {
 		b.Run(fmt.Sprint("nervix-", queries*series), func(b *testing.B) {
 			left.Store(int64(queries))
-			p := newPipeline(b)
+			p := startNode(b)
 			p.Do(strings.Replace(querying("'addr' = '"+server.URL+"'", "x", "1ms"), "(job", "(code STRING, instance STRING, job", 1), "START")
 			nodes.Within(b, 10*time.Minute, "all queries are made", func() bool { return left.Load() < 0 })
-			nodes.Eventually(b, "all rows arrive", func() bool { return strings.Count(p.output(), "\n") == queries*series })
-			p.report(b, queries*series)
+			nodes.Eventually(b, "all rows arrive", func() bool {
+				return strings.Count(p.Node.Read(b, "out"), "\n") == queries*series
+			})
+			report(b, p, queries*series)
 		})
 	}
 	b.Run("http-json", func(b *testing.B) {
 		const queries = 15
 		left.Store(queries)
 		file, err := os.Create(b.TempDir() + "/out")
-		must(b, err)
+		nodes.NoError(b, err)
 		defer file.Close()
 		measureLoop(b, queries*series, func() {
 			for range queries {
@@ -154,7 +154,7 @@ func BenchmarkPrometheus(b *testing.B) {
 
 func queryLoop(b *testing.B, url string, to io.Writer) {
 	response, err := http.Get(url)
-	must(b, err)
+	nodes.NoError(b, err)
 	defer response.Body.Close()
 	var body struct {
 		Data struct {
@@ -164,16 +164,16 @@ func queryLoop(b *testing.B, url string, to io.Writer) {
 			}
 		}
 	}
-	must(b, json.NewDecoder(response.Body).Decode(&body))
+	nodes.NoError(b, json.NewDecoder(response.Body).Decode(&body))
 	out := bufio.NewWriter(to)
 	encoder := json.NewEncoder(out)
 	for _, r := range body.Data.Result {
 		value, _ := strconv.ParseFloat(r.Value[1].(string), 64)
-		must(b, encoder.Encode(struct {
+		nodes.NoError(b, encoder.Encode(struct {
 			Code, Instance, Job string
 			Value               float64
 			Timestamp           time.Time
 		}{r.Metric.Code, r.Metric.Instance, r.Metric.Job, value, time.UnixMilli(int64(r.Value[0].(float64) * 1000))}))
 	}
-	must(b, out.Flush())
+	nodes.NoError(b, out.Flush())
 }

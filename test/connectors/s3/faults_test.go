@@ -23,31 +23,31 @@ func (m *mock) awaitListings(t testing.TB) {
 
 func TestFollow(t *testing.T) {
 	t.Parallel()
-	m, p := newMock(t), newPipeline(t)
+	m, p := newMock(t), startNode(t)
 	m.put("in/m", rows(1, 2))
 	p.Do(program(config(m.URL), reader("mock", "FOLLOW"), toFile, "START"))
-	p.awaitOutput(rows(1, 2))
+	awaitOutput(t, p, rows(1, 2))
 	m.put("in/a", rows(3, 3)) // sorts before what has been read
-	p.awaitOutput(rows(1, 3))
+	awaitOutput(t, p, rows(1, 3))
 	m.put("in/m", rows(4, 6))
-	p.awaitOutput(rows(1, 6))
+	awaitOutput(t, p, rows(1, 6))
 	m.put("in/a", "")
 	nodes.Eventually(t, "the deleted object is forgotten", func() bool { return !strings.Contains(p.Ingestor("reader").Text, "in/a") })
 	p.Do("STOP")
 	m.put("in/b", rows(7, 7))
 	p.Do("START")
 	m.awaitListings(t)
-	p.awaitOutput(rows(1, 7))
+	awaitOutput(t, p, rows(1, 7))
 }
 
 func TestReplayReportsDeletedObject(t *testing.T) {
 	t.Parallel()
-	m, p := newMock(t), newPipeline(t)
+	m, p := newMock(t), startNode(t)
 	m.put("in/a", rows(1, 2))
 	m.put("in/b", rows(3, 3))
 	p.Do(program(config(m.URL), "CREATE TABLE t (n BIGINT) FROM S3 s BUCKET 'mock' PREFIX 'in/' FOLLOW DECODE JSON",
 		"CREATE EMITTER writer FROM t TO FILE 'out' ENCODE JSON", "START"))
-	p.awaitOutput(rows(1, 3))
+	awaitOutput(t, p, rows(1, 3))
 	p.Do("CREATE VIEW whole AS SELECT * FROM t")
 	p.AwaitDescribed("VIEW whole", "emitted: 3")
 	p.AwaitDescribed("VIEW whole", "history: replayed")
@@ -65,14 +65,14 @@ func TestManyObjects(t *testing.T) {
 	if soak.On() {
 		objects = 120_000 // needs several listings
 	}
-	m, p := newMock(t), newPipeline(t)
+	m, p := newMock(t), startNode(t)
 	key := func(n int) string { return fmt.Sprintf("in/%06d", n) }
 	for n := objects; n >= 1; n-- { // the oldest are read last
 		m.put(key(n), rows(n, n))
 	}
 	p.Do(program(config(m.URL), reader("mock", "FOLLOW MODE ACK PARALLEL MAX 10000 ACK TIMEOUT 10m"), toFile, "START"))
-	for size := 0; size < len(rows(1, objects)); size = len(p.output()) {
-		nodes.Eventually(t, "more rows arrive", func() bool { return len(p.output()) > size })
+	for size := 0; size < len(rows(1, objects)); size = len(p.Node.Read(t, "out")) {
+		nodes.Eventually(t, "more rows arrive", func() bool { return len(p.Node.Read(t, "out")) > size })
 	}
 	var described struct {
 		Count int `json:"file_count"`
@@ -83,7 +83,7 @@ func TestManyObjects(t *testing.T) {
 		return described.Count == 10_000
 	})
 	awaitRow := func(n int) {
-		nodes.Eventually(t, "the new object is read", func() bool { return strings.Contains(p.output(), rows(n, n)) })
+		nodes.Eventually(t, "the new object is read", func() bool { return strings.Contains(p.Node.Read(t, "out"), rows(n, n)) })
 	}
 	// A multipart upload is dated by its start, which may be below the floor.
 	m.putOld("in/late1", rows(objects+1, objects+1))
@@ -98,8 +98,8 @@ func TestManyObjects(t *testing.T) {
 	m.putOld("in/late3", rows(0, 0))
 	m.putOld("in/late4", rows(0, 0))
 	p.Do("START")
-	p.awaitDescribed("INGESTOR reader", "at least 2 objects were skipped")
-	wantAll(t, p.output(), objects+3, 0)
+	p.AwaitDescribed("INGESTOR reader", "at least 2 objects were skipped")
+	wantAll(t, p.Node.Read(t, "out"), objects+3, 0)
 }
 
 // cutOff aborts a response after a number of bytes.
@@ -117,19 +117,17 @@ func (c *cutOff) Write(p []byte) (int, error) {
 	return n, err
 }
 
-var gzipped = nodes.Gzip
-
 func TestUnreliableServer(t *testing.T) {
 	t.Parallel()
-	m, p := newMock(t), newPipeline(t)
+	m, p := newMock(t), startNode(t)
 	m.put("in/1", rows(1, 20_000))
-	m.put("in/2", gzipped(rows(20_001, 60_000)))
+	m.put("in/2", nodes.Gzip(rows(20_001, 60_000)))
 	var requests atomic.Int64
 	m.handle(func(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "<Error><Code>SlowDown</Code></Error>", http.StatusServiceUnavailable)
 	})
 	p.Do(program(config(m.URL), reader("mock", "MODE ACK PARALLEL MAX 10000 ACK TIMEOUT 10m"), toFile, "START"))
-	contains(t, p.awaitDescribed("INGESTOR reader", "503 SlowDown"), m.Listener.Addr().String())
+	nodes.Contains(t, p.AwaitDescribed("INGESTOR reader", "503 SlowDown"), m.Listener.Addr().String())
 	m.handle(func(w http.ResponseWriter, r *http.Request) {
 		if requests.Add(1)%4 == 0 {
 			w.WriteHeader(http.StatusInternalServerError)
@@ -138,7 +136,7 @@ func TestUnreliableServer(t *testing.T) {
 		}
 	})
 	p.Finish("reader")
-	p.awaitOutput(rows(1, 60_000))
+	awaitOutput(t, p, rows(1, 60_000))
 	nodes.Eventually(t, "the error is cleared", func() bool { return p.Ingestor("reader").Transient == "" })
 }
 
@@ -150,7 +148,7 @@ func TestBadObjects(t *testing.T) {
 	m, dir := newMock(t), t.TempDir()
 	m.put("in/1", rows(1, 1)+"{\"n\":\"x\"}\n{\"n\":"+strings.Repeat(" ", 100)+"0}\n\n"+rows(2, 2))
 	m.put("in/2", "PK\x03\x04 and more")
-	m.put("in/3", gzipped(rows(3, 3))+gzipped(rows(0, 0))[:12])
+	m.put("in/3", nodes.Gzip(rows(3, 3))+nodes.Gzip(rows(0, 0))[:12])
 	m.put("in/4", rows(0, 0))
 	m.put("in/5", rows(4, 4))
 	m.handle(func(w http.ResponseWriter, r *http.Request) {
@@ -163,19 +161,19 @@ func TestBadObjects(t *testing.T) {
 	if got := string(nodes.ReadFile(t, dir+"/out")); done.Code != 1 || got != rows(1, 4) {
 		t.Fatalf("%+v\n%s", done, got)
 	}
-	contains(t, done.Stderr, "in/1", "max_line_bytes (100)", "in/2", "zip archive", "in/3", "gzip", "in/4", "deleted or replaced")
+	nodes.Contains(t, done.Stderr, "in/1", "max_line_bytes (100)", "in/2", "zip archive", "in/3", "gzip", "in/4", "deleted or replaced")
 }
 
 func TestSinkRetriesUnderTheSameKey(t *testing.T) {
 	t.Parallel()
-	m, p := newMock(t), newPipeline(t)
+	m, p := newMock(t), startNode(t)
 	var puts atomic.Int64
 	m.handle(func(w http.ResponseWriter, r *http.Request) {
 		if m.serve(w, r); puts.Add(1) <= 2 {
 			panic(http.ErrAbortHandler) // the object is stored, and the response is lost
 		}
 	})
-	nodes.WriteFile(t, p.options.Root+"/in", []byte(rows(1, 100)))
+	nodes.WriteFile(t, p.Node.Root+"/in", []byte(rows(1, 100)))
 	p.Do(program(config(m.URL), fromFile, writer("mock", "1h"), "START"))
 	nodes.Eventually(t, "the rows are staged", func() bool { return p.Ingestor("reader").Unresolved == 100 })
 	if puts.Load() != 0 {
@@ -186,7 +184,7 @@ func TestSinkRetriesUnderTheSameKey(t *testing.T) {
 	if got := strings.Join(m.written(), ""); got != rows(1, 100) || puts.Load() < 3 {
 		t.Fatalf("after %d requests:\n%s", puts.Load(), got)
 	}
-	contains(t, p.Do("SHOW CREATE EMITTER writer").Text, "COMMIT EACH 10ms MAX SIZE 64MiB")
+	nodes.Contains(t, p.Do("SHOW CREATE EMITTER writer").Text, "COMMIT EACH 10ms MAX SIZE 64MiB")
 }
 
 // The owner freezes with staged rows. Its successor writes them, and the owner must not when it wakes.
@@ -211,20 +209,15 @@ func TestFormerOwnerWritesNothing(t *testing.T) {
 	var owner *nodes.Node
 	var frozen []int
 	for _, n := range c.Nodes {
-		if pids := drivers(n); len(pids) > 0 {
+		if pids := n.Drivers(); len(pids) > 0 {
 			owner, frozen = n, append(append(frozen, pids...), n.PID())
 		}
 	}
-	signal := func(s syscall.Signal) {
-		for _, pid := range frozen {
-			_ = syscall.Kill(pid, s)
-		}
-	}
-	signal(syscall.SIGSTOP)
-	defer signal(syscall.SIGCONT)
+	nodes.SignalAll(frozen, syscall.SIGSTOP)
+	defer nodes.SignalAll(frozen, syscall.SIGCONT)
 	nodes.Eventually(t, "another node opens the connector", func() bool {
 		others := c.Others(owner)
-		return len(drivers(others[0]))+len(drivers(others[1])) > 0
+		return len(others[0].Drivers())+len(others[1].Drivers()) > 0
 	})
 	m.handle(m.serve)
 	nodes.Eventually(t, "the successor commits", func() bool { return len(m.written()) > 0 })
@@ -233,7 +226,7 @@ func TestFormerOwnerWritesNothing(t *testing.T) {
 			t.Error("the former owner has written its object")
 		}
 	})
-	signal(syscall.SIGCONT)
+	nodes.SignalAll(frozen, syscall.SIGCONT)
 	nodes.Eventually(t, "the former owner gives up", func() bool {
 		return strings.Contains(owner.Log(), "the domain ends on this node")
 	})
@@ -247,7 +240,7 @@ func TestFormerOwnerWritesNothing(t *testing.T) {
 // A window waits for the objects that are still unread, but not for those that were read before a restart.
 func TestWatermark(t *testing.T) {
 	t.Parallel()
-	m, p := newMock(t), newPipeline(t)
+	m, p := newMock(t), startNode(t)
 	at := func(hours ...int) (text string) {
 		for _, hour := range hours {
 			text += fmt.Sprintf(`{"at":"2020-01-01T%02d:00:00Z"}`+"\n", hour)
@@ -261,18 +254,18 @@ func TestWatermark(t *testing.T) {
 		"CREATE WINDOW PROCESSOR hourly FROM events WIDTH 1h DURATION STEP 1h DURATION ALIGNED ALLOWED LATENESS 0s "+
 			"IDLE TIMEOUT 10ms "+
 			"TO items SET n = COUNT(at)", toFile, "START"))
-	p.awaitOutput(rows(2, 2))
+	awaitOutput(t, p, rows(2, 2))
 	p.Do("ALTER INGESTOR reader SET FROM S3 s BUCKET mock PREFIX 'in/' FOLLOW")
 	m.put("in/3", at(1, 2))
-	p.awaitOutput(rows(2, 3))
-	p.awaitDescribed("WINDOW PROCESSOR hourly", "counting: exact")
+	awaitOutput(t, p, rows(2, 3))
+	p.AwaitDescribed("WINDOW PROCESSOR hourly", "counting: exact")
 }
 
 // Staged rows are not redelivered, although the commit comes after the source's ACK TIMEOUT.
 func TestCommitAfterAckTimeout(t *testing.T) {
 	t.Parallel()
 	soak.Only(t, "waits for a timeout")
-	m, p := newMock(t), newPipeline(t)
+	m, p := newMock(t), startNode(t)
 	m.put("in/1", rows(1, 100))
 	p.Do(program(config(m.URL), reader("mock", "FOLLOW ACK TIMEOUT 2s"), writer("mock", "8s"), "START"))
 	nodes.Eventually(t, "the commit", func() bool { return len(m.written()) > 0 })

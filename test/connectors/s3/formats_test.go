@@ -95,8 +95,8 @@ CREATE EMITTER writer FROM entries TO FILE 'out' PARTITION BY (level, ` + "`end`
 	}
 	await("out/level=warn/end=1/part-0.txt", "disk full\n")
 	exported := w.Nervix("export", "--domain", "d").Stdout
-	contains(t, exported, "PARTITION BY (level, ")
-	contains(t, w.Apply(exported), "nothing to do")
+	nodes.Contains(t, exported, "PARTITION BY (level, ")
+	nodes.Contains(t, w.Apply(exported), "nothing to do")
 	w.Apply(strings.Replace(exported, "(level, `end`)", "(`end`, level)", 1))
 	w.Append("in", `{"level":"info","end":2,"line":"ready"}`)
 	await("out/end=2/level=info/part-0.txt", "ready\n")
@@ -107,7 +107,7 @@ func TestInitOfPartitionsAndArchives(t *testing.T) {
 	t.Parallel()
 	unhex := func(text string) string {
 		data, err := hex.DecodeString(text)
-		must(t, err)
+		nodes.NoError(t, err)
 		return string(data)
 	}
 	const want = `{"n":1,"day":7}` + "\n" + `{"n":2,"day":7}` + "\n"

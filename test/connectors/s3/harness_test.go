@@ -4,9 +4,7 @@ package s3
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -52,8 +50,8 @@ const printOut = "for key in keys('out/'): sys.stdout.buffer.write(get(key))\n"
 // create makes the bucket, and returns a client that is cheaper than boto3.
 func (s *store) create() *minio.Client {
 	client, err := minio.New(s.Addr, &minio.Options{Creds: credentials.NewStaticV4(s.User, s.Password, ""), Region: "us-east-1"})
-	must(s.t, err)
-	must(s.t, client.MakeBucket(s.t.Context(), s.bucket, minio.MakeBucketOptions{}))
+	nodes.NoError(s.t, err)
+	nodes.NoError(s.t, client.MakeBucket(s.t.Context(), s.bucket, minio.MakeBucketOptions{}))
 	return client
 }
 
@@ -113,54 +111,22 @@ func wantAll(t testing.TB, text string, last, repeats int) {
 	}
 }
 
-// pipeline is a node with a secrets directory.
-type pipeline struct {
-	*nodes.Session
-	t       testing.TB
-	options nodes.Options
-	node    *nodes.Node
-}
-
-func newPipeline(t testing.TB) *pipeline {
+// startNode starts a node with a separate secrets directory.
+func startNode(t testing.TB) *nodes.NodeSession {
 	if testing.Short() {
 		t.Skip("starts a node")
 	}
-	p := &pipeline{t: t, options: nodes.Options{Data: t.TempDir(), Root: t.TempDir(), Flags: []string{"--secrets", t.TempDir()}}}
-	p.node = nodes.Start(t, p.options)
-	p.Session = p.node.Dial()
-	return p
-}
-
-func (p *pipeline) crash() {
-	p.node = p.node.Restart()
-	p.Session = p.node.Dial()
-	p.Use("d")
-}
-
-func (p *pipeline) secret(value string) {
-	nodes.WriteFile(p.t, filepath.Join(p.options.Flags[1], "key"), []byte(value))
-}
-
-func (p *pipeline) output() string {
-	text, _ := os.ReadFile(filepath.Join(p.options.Root, "out")) // absent before the first row
-	return string(text)
+	return nodes.StartSession(t, nodes.Options{Data: t.TempDir(), Flags: []string{"--secrets", t.TempDir()}})
 }
 
 // awaitOutput waits for as much output as want has, and requires exactly that.
-func (p *pipeline) awaitOutput(want string) {
-	p.t.Helper()
-	nodes.Eventually(p.t, "the rows arrive", func() bool { return len(p.output()) >= len(want) })
-	if got := p.output(); got != want {
-		p.t.Fatalf("the output has %d bytes, want %d:\n%.1000s\nwant\n%.1000s", len(got), len(want), got, want)
+func awaitOutput(t testing.TB, p *nodes.NodeSession, want string) {
+	t.Helper()
+	nodes.Eventually(t, "the rows arrive", func() bool { return len(p.Node.Read(t, "out")) >= len(want) })
+	if got := p.Node.Read(t, "out"); got != want {
+		t.Fatalf("the output has %d bytes, want %d:\n%.1000s\nwant\n%.1000s", len(got), len(want), got, want)
 	}
 }
-
-func (p *pipeline) awaitDescribed(what, text string) (last string) {
-	p.t.Helper()
-	return p.AwaitDescribed(what, text)
-}
-
-var contains = nodes.Contains
 
 // run executes a program with `nervixd run` in dir.
 func run(t testing.TB, dir, program string, flags ...string) nodes.Finished {
@@ -171,5 +137,3 @@ func run(t testing.TB, dir, program string, flags ...string) nodes.Finished {
 func verify(t *testing.T, config map[string]any, holding int) {
 	nodes.VerifyConnector(t, t.TempDir(), nodes.Built().Drivers, config, holding)
 }
-
-var drivers = (*nodes.Node).Drivers

@@ -15,13 +15,13 @@ import (
 
 func TestEmptyPrefixIsReported(t *testing.T) {
 	t.Parallel()
-	m, p := newMock(t), newPipeline(t)
+	m, p := newMock(t), startNode(t)
 	m.put("input/1", rows(9, 9))
 	p.Do(program(config(m.URL), reader("mock", "FOLLOW"), toFile, "START"))
-	contains(t, p.awaitDescribed("INGESTOR reader", "no object has this prefix"), "s3://mock/in/")
-	contains(t, p.Do("LIST DOMAINS").Data, "starved")
+	nodes.Contains(t, p.AwaitDescribed("INGESTOR reader", "no object has this prefix"), "s3://mock/in/")
+	nodes.Contains(t, p.Do("LIST DOMAINS").Data, "starved")
 	m.put("in/1", rows(1, 1))
-	p.awaitOutput(rows(1, 1))
+	awaitOutput(t, p, rows(1, 1))
 	m.put("in/1", "")
 	m.awaitListings(t)
 	if shown := p.Ingestor("reader").Text; strings.Contains(shown, "no object") {
@@ -31,16 +31,16 @@ func TestEmptyPrefixIsReported(t *testing.T) {
 
 func TestRejectedUploadsAreLoggedOnce(t *testing.T) {
 	t.Parallel()
-	m, p := newMock(t), newPipeline(t)
+	m, p := newMock(t), startNode(t)
 	var uploads atomic.Int64
 	m.handle(func(w http.ResponseWriter, _ *http.Request) {
 		uploads.Add(1)
 		http.Error(w, "<Error><Code>AccessDenied</Code></Error>", http.StatusForbidden)
 	})
-	nodes.WriteFile(t, p.options.Root+"/in", []byte(rows(1, 1)))
+	nodes.WriteFile(t, p.Node.Root+"/in", []byte(rows(1, 1)))
 	p.Do(program(config(m.URL), fromFile, writer("mock", "10ms"), "START"))
 	nodes.Eventually(t, "the upload is retried", func() bool { return uploads.Load() >= 4 })
-	if log := p.node.Log(); strings.Count(log, "publishing failed") != 1 || strings.Count(log, "is unavailable") != 1 {
+	if log := p.Node.Log(); strings.Count(log, "publishing failed") != 1 || strings.Count(log, "is unavailable") != 1 {
 		t.Errorf("want each message once:\n%s", log)
 	}
 }
@@ -56,7 +56,7 @@ func TestRunFailsWhileTheServiceIsDown(t *testing.T) {
 	if done.Code != 1 {
 		t.Fatalf("%+v", done)
 	}
-	contains(t, done.Stderr, "the pipeline has stalled: INGESTOR reader", "503")
+	nodes.Contains(t, done.Stderr, "the pipeline has stalled: INGESTOR reader", "503")
 }
 
 // The signal arrives while START waits for the first response of the service.
@@ -75,11 +75,11 @@ func TestRunIsInterruptedWhileStarting(t *testing.T) {
 	var stderr strings.Builder
 	c := exec.CommandContext(t.Context(), nodes.Built().Daemon, "run", "p.nspl")
 	c.Dir, c.Stderr = dir, &stderr
-	must(t, c.Start())
+	nodes.NoError(t, c.Start())
 	nodes.Eventually(t, "the source is opening", func() bool { return len(requested) > 0 })
-	must(t, c.Process.Signal(os.Interrupt))
+	nodes.NoError(t, c.Process.Signal(os.Interrupt))
 	if err := c.Wait(); c.ProcessState.ExitCode() != 1 || strings.Contains(stderr.String(), "control.") {
 		t.Fatalf("%v\n%s", err, &stderr)
 	}
-	contains(t, stderr.String(), "interrupted while the program was starting")
+	nodes.Contains(t, stderr.String(), "interrupted while the program was starting")
 }

@@ -18,12 +18,12 @@ func TestManyPartitionsSurviveAKill(t *testing.T) {
 	if os.Getenv("NERVIX_SOAK") != "" {
 		partitions = 10_000
 	}
-	p := newPipeline(t)
+	p := startNode(t)
 	var input strings.Builder
 	for n := 1; n <= 3*partitions; n++ {
 		fmt.Fprintf(&input, `{"n":%d,"day":%d}`+"\n", n, n%partitions)
 	}
-	nodes.WriteFile(t, p.options.Root+"/in", []byte(input.String()))
+	nodes.WriteFile(t, p.Node.Root+"/in", []byte(input.String()))
 	p.Do(program(config("http://127.0.0.1:1"),
 		"CREATE SCHEMA visit (n I64, day I64)",
 		"CREATE BRANCH daily PARALLELISM 2 SCHEMA item TTL 1h",
@@ -31,11 +31,11 @@ func TestManyPartitionsSurviveAKill(t *testing.T) {
 		"CREATE INGESTOR reader FROM FILE 'in' FOLLOW DECODE JSON TO visits BRANCHED BY daily SET n = input.n % 7",
 		"CREATE EMITTER writer PARALLELISM 2 FROM visits TO FILE 'out' PARTITION BY (day) ENCODE JSON", "START"))
 	files := func(name string) []string {
-		found, _ := filepath.Glob(p.options.Root + "/out/day=*/" + name)
+		found, _ := filepath.Glob(p.Node.Root + "/out/day=*/" + name)
 		return found
 	}
 	nodes.Eventually(t, "some partitions are written", func() bool { return len(files("*")) > 100 })
-	p.crash()
+	p.Restart()
 	for p.Ingestor("reader").Position.Line != int64(3*partitions) {
 		before := len(files("*"))
 		nodes.Eventually(t, "more is written", func() bool {
@@ -43,7 +43,7 @@ func TestManyPartitionsSurviveAKill(t *testing.T) {
 		})
 	}
 	open := map[string]bool{}
-	for _, pid := range p.node.Children() {
+	for _, pid := range p.Node.Children() {
 		descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
 		for _, descriptor := range descriptors {
 			if name, _ := os.Readlink(descriptor); strings.Contains(name, "/part-") {
@@ -62,6 +62,6 @@ func TestManyPartitionsSurviveAKill(t *testing.T) {
 	if len(files("part-0.ndjson")) == 0 || len(files("part-1.ndjson")) == 0 {
 		t.Error("a subtask has no files of its own")
 	}
-	contains(t, p.Do("SHOW CREATE EMITTER writer").Text, "PARTITION BY (day)")
-	contains(t, p.Do("DESCRIBE EMITTER writer").Text, "partition_by")
+	nodes.Contains(t, p.Do("SHOW CREATE EMITTER writer").Text, "PARTITION BY (day)")
+	nodes.Contains(t, p.Do("DESCRIBE EMITTER writer").Text, "partition_by")
 }

@@ -65,7 +65,7 @@ func TestPartitionedOutputIsReadByOthers(t *testing.T) {
 		}
 	})
 	done := run(t, dir, program(config(m.URL), statements...))
-	contains(t, done.Stderr, "the value of city is too long")
+	nodes.Contains(t, done.Stderr, "the value of city is too long")
 	m.mu.Lock()
 	objects := maps.Clone(m.objects)
 	m.mu.Unlock()
@@ -86,7 +86,7 @@ func TestPartitionedOutputIsReadByOthers(t *testing.T) {
 			t.Errorf("%s gave %q", source, got)
 		}
 	}
-	must(t, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+	nodes.NoError(t, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Name() == "up" {
 			t.Errorf("a value made the directory %s", path)
 		}
@@ -122,7 +122,7 @@ func TestDirectoriesSupplyOnlyMissingValues(t *testing.T) {
 	if !slices.Equal(slices.Sorted(strings.FieldsSeq(done.Stdout)), want) {
 		t.Fatalf("%+v", done)
 	}
-	contains(t, done.Stderr, "that of its directory is not an integer")
+	nodes.Contains(t, done.Stderr, "that of its directory is not an integer")
 }
 
 func TestNewFieldStartsNewCSVFiles(t *testing.T) {
@@ -133,10 +133,10 @@ func TestNewFieldStartsNewCSVFiles(t *testing.T) {
 	for range 2 {
 		done := run(t, dir, program(config("http://127.0.0.1:1"), visits,
 			"CREATE EMITTER writer FROM visits TO FILE 'out' PARTITION BY (day) ENCODE CSV"))
-		contains(t, done.Stderr, "writing new files beside them")
+		nodes.Contains(t, done.Stderr, "writing new files beside them")
 	}
 	names, err := filepath.Glob(dir + "/out/*/*.csv")
-	must(t, err)
+	nodes.NoError(t, err)
 	var got []string
 	for _, name := range names {
 		got = append(got, string(nodes.ReadFile(t, name)))
@@ -177,6 +177,6 @@ func TestPartitionMistakes(t *testing.T) {
 		done := run(t, t.TempDir(), program(config("http://127.0.0.1:1"), strings.Replace(visits, "'in'", "'loop/day=3/*.ndjson' FOLLOW", 1),
 			"CREATE SCHEMA hidden (x F64, pin STRING SENSITIVE)", "CREATE RELAY secrets SCHEMA hidden UNBRANCHED",
 			"CREATE EMITTER writer "+clause+" ENCODE JSON"))
-		contains(t, done.Stderr, want)
+		nodes.Contains(t, done.Stderr, want)
 	}
 }

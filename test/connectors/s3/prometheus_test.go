@@ -39,10 +39,10 @@ type sample struct {
 }
 
 // awaitSamples waits until the output has at least n rows, and returns all of them.
-func (p *pipeline) awaitSamples(n int) (samples []sample) {
-	p.t.Helper()
-	nodes.Eventually(p.t, "samples arrive", func() bool { return strings.Count(p.output(), "\n") >= n })
-	for line := range strings.Lines(p.output()) {
+func awaitSamples(t testing.TB, p *nodes.NodeSession, n int) (samples []sample) {
+	t.Helper()
+	nodes.Eventually(t, "samples arrive", func() bool { return strings.Count(p.Node.Read(t, "out"), "\n") >= n })
+	for line := range strings.Lines(p.Node.Read(t, "out")) {
 		var s sample
 		if json.Unmarshal([]byte(line), &s) == nil {
 			samples = append(samples, s)
@@ -55,47 +55,47 @@ func (p *pipeline) awaitSamples(n int) (samples []sample) {
 //
 // req: C-142
 func TestPrometheusServer(t *testing.T) {
-	s, p := servers.Prometheus(t), newPipeline(t)
+	s, p := servers.Prometheus(t), startNode(t)
 	const query = `label_replace(vector(time()), "job", "clock", "", "")`
 	p.Do(querying("'addr' = 'http://"+s.Addr+"/'", query, "50ms"), "START")
-	samples := p.awaitSamples(4)
+	samples := awaitSamples(t, p, 4)
 	for _, x := range samples {
 		if x.Job != "clock" || int64(math.Round(*x.Value*1000)) != x.Timestamp.UnixMilli() ||
 			x.Timestamp.Sub(samples[0].Timestamp)%(50*time.Millisecond) != 0 {
-			t.Fatalf("%s is not on the schedule:\n%s", x.Timestamp, p.output())
+			t.Fatalf("%s is not on the schedule:\n%s", x.Timestamp, p.Node.Read(t, "out"))
 		}
 	}
 	promtool := exec.Command(servers.Program(t, "promtool"), "query", "instant",
 		"--time", samples[0].Timestamp.Format(time.RFC3339Nano), "http://"+s.Addr, query)
-	contains(t, nodes.RunCommand(t, ".", promtool).Stdout, `{job="clock"} => `+strconv.FormatFloat(*samples[0].Value, 'f', -1, 64)+" @")
+	nodes.Contains(t, nodes.RunCommand(t, ".", promtool).Stdout, `{job="clock"} => `+strconv.FormatFloat(*samples[0].Value, 'f', -1, 64)+" @")
 
-	for _, pid := range drivers(p.node) {
-		_ = syscall.Kill(pid, syscall.SIGKILL)
-	}
-	p.awaitSamples(len(p.awaitSamples(0)) + 3)
+	nodes.SignalAll(p.Node.Drivers(), syscall.SIGKILL)
+	awaitSamples(t, p, len(awaitSamples(t, p, 0))+3)
 	s.Kill(t)
-	p.crash()
-	p.awaitDescribed("INGESTOR reader", "the request to "+s.Addr+" failed")
+	p.Restart()
+	p.AwaitDescribed("INGESTOR reader", "the request to "+s.Addr+" failed")
 	s.Start(t)
-	p.awaitSamples(len(p.awaitSamples(0)) + 3)
+	awaitSamples(t, p, len(awaitSamples(t, p, 0))+3)
 
 	p.Do("ALTER INGESTOR reader SET FROM PROMETHEUS p QUERY 'sum(' EVERY 50ms")
-	p.awaitDescribed("INGESTOR reader", "parse error")
+	p.AwaitDescribed("INGESTOR reader", "parse error")
 	p.Do("ALTER INGESTOR reader SET FROM PROMETHEUS p QUERY 'vector(0/0) # " + strings.Repeat("long ", 1000) + "' EVERY 50ms")
-	nodes.Eventually(t, "NaN arrives as null", func() bool { return strings.Contains(p.output(), "\n{\"timestamp\"") })
+	nodes.Eventually(t, "NaN arrives as null", func() bool {
+		return strings.Contains(p.Node.Read(t, "out"), "\n{\"timestamp\"")
+	})
 }
 
 func TestPrometheusLogin(t *testing.T) {
 	t.Parallel()
-	s, p := servers.Prometheus(t), newPipeline(t)
-	p.secret("not-the-password")
+	s, p := servers.Prometheus(t), startNode(t)
+	p.Node.SetSecret("key", "not-the-password")
 	p.Do(querying(fmt.Sprintf("'addr' = 'https://%s:{{ secret.key }}@%s', 'tls_ca_file' = '%s'", s.User, s.TLSAddr, s.CA), "42", "20ms"))
 	refusal := p.Refused("START")
-	contains(t, refusal, s.TLSAddr, "401")
-	p.secret(s.Password)
+	nodes.Contains(t, refusal, s.TLSAddr, "401")
+	p.Node.SetSecret("key", s.Password)
 	p.Do("START")
-	if first := p.awaitSamples(1)[0]; *first.Value != 42 || strings.Contains(refusal+p.node.Log(), "-password") {
-		t.Fatal(p.output(), refusal, p.node.Log())
+	if first := awaitSamples(t, p, 1)[0]; *first.Value != 42 || strings.Contains(refusal+p.Node.Log(), "-password") {
+		t.Fatal(p.Node.Read(t, "out"), refusal, p.Node.Log())
 	}
 }
 
@@ -114,11 +114,11 @@ func TestPrometheusSchedule(t *testing.T) {
 		fmt.Fprintf(w, `{"status":"success","data":{"resultType":"scalar","result":[%f,"1"]}}`, at)
 	}))
 	defer server.Close()
-	p := newPipeline(t)
+	p := startNode(t)
 	text := strings.NewReplacer("CREATE DOMAIN d", "CREATE PACED DOMAIN d WITH PERIOD 1s SKEW 1h",
 		"DECODE JSON", "DECODE JSON TIMESTAMP NOW").Replace(querying("'addr' = '"+server.URL+"'", "1", "1m"))
 	p.Do(text, "START AT '2020-01-01T00:00:00Z' TIME RATE 100")
-	p.awaitSamples(2)
+	awaitSamples(t, p, 2)
 	p.Do("STOP")
 	mu.Lock()
 	defer mu.Unlock()

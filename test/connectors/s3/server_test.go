@@ -24,7 +24,7 @@ func TestCopyBetweenPrefixes(t *testing.T) {
 		row := rows(n, n)
 		_, err := client.PutObject(t.Context(), s.bucket, fmt.Sprintf("in/a/%04d", n), strings.NewReader(row),
 			int64(len(row)), minio.PutObjectOptions{DisableContentSha256: true})
-		must(t, err)
+		nodes.NoError(t, err)
 	}
 	s.python(`import gzip
 row = lambda n: b'{"n":%d}' % n
@@ -107,23 +107,23 @@ func TestVerifyS3(t *testing.T) {
 
 func TestWrongPasswordAndMissingBucket(t *testing.T) {
 	t.Parallel()
-	s, p := newStore(t), newPipeline(t)
-	p.secret("not-the-password")
+	s, p := newStore(t), startNode(t)
+	p.Node.SetSecret("key", "not-the-password")
 	p.Do(program(s.config("{{ secret.key }}"), reader(s.bucket, ""), writer(s.bucket, "10ms")))
 	refusal := p.Refused("START")
-	contains(t, refusal, s.Addr, "403", "'secret_access_key'")
-	p.secret(s.Password)
-	contains(t, p.Refused("START"), s.bucket, "NoSuchBucket")
+	nodes.Contains(t, refusal, s.Addr, "403", "'secret_access_key'")
+	p.Node.SetSecret("key", s.Password)
+	nodes.Contains(t, p.Refused("START"), s.bucket, "NoSuchBucket")
 
-	p.secret("not-the-password")
-	nodes.WriteFile(t, p.options.Root+"/in", []byte(rows(1, 100)))
+	p.Node.SetSecret("key", "not-the-password")
+	nodes.WriteFile(t, p.Node.Root+"/in", []byte(rows(1, 100)))
 	p.Do("DROP INGESTOR reader;", fromFile+";", "START")
-	shown := p.awaitDescribed("EMITTER writer", "403")
+	shown := p.AwaitDescribed("EMITTER writer", "403")
 	s.create()
-	p.secret(s.Password)
+	p.Node.SetSecret("key", s.Password)
 	nodes.Eventually(t, "the rows are acknowledged", func() bool { return p.Ingestor("reader").Position.Line == 100 })
 	wantAll(t, s.python(printOut), 100, 0)
-	if text := refusal + shown + p.node.Log(); strings.Contains(text, "not-the-password") || strings.Contains(text, s.Password) {
+	if text := refusal + shown + p.Node.Log(); strings.Contains(text, "not-the-password") || strings.Contains(text, s.Password) {
 		t.Errorf("a password is shown:\n%s", text)
 	}
 }
@@ -133,7 +133,7 @@ var sentLine = regexp.MustCompile(`line=(\d+)`)
 // The connector, the node and the server are killed while rows flow from one prefix to another.
 func TestKills(t *testing.T) {
 	const total, window = 60_000, 500
-	s, p := newStore(t), newPipeline(t)
+	s, p := newStore(t), startNode(t)
 	s.create()
 	s.python(fmt.Sprintf(`import gzip
 rows = lambda a, b: b"".join(b'{"n":%%d}\n' %% n for n in range(a + 1, b + 1))
@@ -155,16 +155,14 @@ put("in/3", rows(30000, %d))
 		})
 	}
 	progress(3000)
-	for _, pid := range drivers(p.node) {
-		_ = syscall.Kill(pid, syscall.SIGKILL)
-	}
+	nodes.SignalAll(p.Node.Drivers(), syscall.SIGKILL)
 	progress(12_000)
-	p.crash()
+	p.Restart()
 	progress(32_000)
 	s.Kill(t)
-	p.crash()
+	p.Restart()
 	if p.Ingestor("reader").Status != "finished" {
-		p.awaitDescribed("INGESTOR reader", s.Addr)
+		p.AwaitDescribed("INGESTOR reader", s.Addr)
 	}
 	s.Start(t)
 	if i := p.Finish("reader"); i.Rejected != 0 {

@@ -39,7 +39,7 @@ func inEachReader(t *testing.T, test func(t *testing.T, source func(clauses stri
 
 func TestForbiddenObjectIsReadOnceAllowed(t *testing.T) {
 	inEachReader(t, func(t *testing.T, source func(string) string, encode func(from, to int) string) {
-		m, p := newMock(t), newPipeline(t)
+		m, p := newMock(t), startNode(t)
 		m.put("in/a", encode(3, 3))
 		m.put("in/b", encode(1, 2))
 		var allowed atomic.Bool
@@ -55,12 +55,12 @@ func TestForbiddenObjectIsReadOnceAllowed(t *testing.T) {
 		p.Do(program(config(m.URL), "CREATE SCHEMA problem (text STRING)", "CREATE RELAY problems SCHEMA problem UNBRANCHED",
 			source("FOLLOW")+" ON MESSAGE ERROR SEND TO problems SET text = error.message", toFile,
 			"CREATE EMITTER reporter FROM problems TO FILE 'problems' ENCODE TEXT", "START"))
-		p.awaitOutput(rows(1, 2))
-		p.awaitDescribed("INGESTOR reader", "403 AccessDenied")
-		problems := func() string { return string(nodes.ReadFile(t, p.options.Root+"/problems")) }
+		awaitOutput(t, p, rows(1, 2))
+		p.AwaitDescribed("INGESTOR reader", "403 AccessDenied")
+		problems := func() string { return p.Node.Read(t, "problems") }
 		nodes.Eventually(t, "the object is requested again", func() bool { return refusals.Load() >= 3 && problems() != "" })
 		allowed.Store(true)
-		p.awaitOutput(rows(1, 3))
+		awaitOutput(t, p, rows(1, 3))
 		if got := problems(); strings.Count(got, "403 AccessDenied") != 1 {
 			t.Errorf("want one message error, got %q", got)
 		}
@@ -69,7 +69,7 @@ func TestForbiddenObjectIsReadOnceAllowed(t *testing.T) {
 
 func TestArchivedObjectsAreNotRequested(t *testing.T) {
 	inEachReader(t, func(t *testing.T, source func(string) string, encode func(from, to int) string) {
-		m, p := newMock(t), newPipeline(t)
+		m, p := newMock(t), startNode(t)
 		m.put("in/old1", encode(2, 2))
 		m.put("in/old2", encode(3, 3))
 		m.put("in/recent", encode(1, 1))
@@ -102,8 +102,8 @@ func TestArchivedObjectsAreNotRequested(t *testing.T) {
 			_, _ = io.WriteString(w, classes.Replace(listing.Body.String()))
 		})
 		p.Do(program(config(m.URL), source("FOLLOW"), toFile, "START"))
-		p.awaitOutput(rows(1, 1))
-		p.awaitDescribed("INGESTOR reader", "2 are in an archive storage class")
+		awaitOutput(t, p, rows(1, 1))
+		p.AwaitDescribed("INGESTOR reader", "2 are in an archive storage class")
 		aged.Store(true) // an object that was read keeps its position
 		refused, listings := refusals.Load(), m.listings.Load()
 		nodes.Eventually(t, "more listings", func() bool { return m.listings.Load() > listings+3 })
@@ -111,9 +111,9 @@ func TestArchivedObjectsAreNotRequested(t *testing.T) {
 			t.Fatal("an archived object was requested again")
 		}
 		restored.Store(true)
-		p.awaitOutput(rows(1, 3))
+		awaitOutput(t, p, rows(1, 3))
 		m.awaitListings(t)
-		p.awaitOutput(rows(1, 3))
+		awaitOutput(t, p, rows(1, 3))
 	})
 }
 
@@ -123,7 +123,7 @@ func TestObjectThatTheServiceDecompresses(t *testing.T) {
 	var stored bytes.Buffer
 	compressor := gzip.NewWriter(&stored)
 	_, _ = io.WriteString(compressor, rows(1, 5000))
-	must(t, compressor.Close())
+	nodes.NoError(t, compressor.Close())
 	m.put("in/a", stored.String())
 	m.handle(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Expires", "0")

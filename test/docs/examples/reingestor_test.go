@@ -18,8 +18,7 @@ func TestReingestorHoldsAcknowledgementsAndDrains(t *testing.T) {
 	_, program, _ := strings.Cut(string(nodes.ReadFile(t, examples+"tour/reingestor.nspl")), "USE regrouping;")
 	n := nodes.Start(t, o)
 	s := n.Dial()
-	s.Do("CREATE DOMAIN d")
-	s.Use("d")
+	s.CreateDomain("d")
 	for _, statement := range nodes.Statements(strings.ReplaceAll(program, "EACH 10ms", "EACH 1h")) {
 		s.Do(statement)
 	}
@@ -32,8 +31,7 @@ func TestReingestorHoldsAcknowledgementsAndDrains(t *testing.T) {
 	}
 	awaitRows()
 	n = n.Restart()
-	s = n.Dial()
-	s.Use("d")
+	s = n.DialDomain("d")
 	awaitRows()
 	s.Do("STOP")
 	if out, seen := string(nodes.ReadFile(t, o.Root+"/out/sized.ndjson")), s.Ingestor("reader"); strings.Count(out, "\n") != 5 || seen.Position.Line != 7 {

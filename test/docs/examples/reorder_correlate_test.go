@@ -64,8 +64,7 @@ func TestStoredRowsSurviveAKill(t *testing.T) {
 	nodes.WriteFile(t, o.Root+"/a.ndjson", []byte(starts.String()+early))
 	n := nodes.Start(t, o)
 	s := n.Dial()
-	s.Do("CREATE DOMAIN d")
-	s.Use("d")
+	s.CreateDomain("d")
 	for _, statement := range nodes.Statements(`
 		CREATE SCHEMA event (job I64, end BOOL);
 		CREATE RELAY events SCHEMA event UNBRANCHED;
@@ -90,8 +89,7 @@ func TestStoredRowsSurviveAKill(t *testing.T) {
 	n.Kill()
 
 	nodes.WriteFile(t, o.Root+"/b.ndjson", []byte(`{"job":250,`+late))
-	s = nodes.Start(t, o).Dial()
-	s.Use("d")
+	s = nodes.Start(t, o).DialDomain("d")
 	await("REORDERER r", jobs/2)
 	await("CORRELATOR c", jobs/2)
 	if text := s.Do("DESCRIBE CORRELATOR c").Text; !strings.Contains(text, "index: left.job = right.job") {

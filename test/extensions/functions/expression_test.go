@@ -213,8 +213,7 @@ func TestStateDependsOnlyOnStoredCalls(t *testing.T) {
 func TestFunctionsOnANode(t *testing.T) {
 	n := nodes.Start(t, nodes.Options{})
 	s := n.Dial()
-	s.Do("CREATE DOMAIN d;")
-	s.Use("d")
+	s.CreateDomain("d")
 	const body = "\n  c * 1.8 + 32.0 -- '$$'\n"
 	s.Do("CREATE UDF zf WITH NSPL_1 ARGS (c F64) RETURNS F64 CODE $x$" + body + "$x$ TEST udf::zf(100.0) = 212.0;")
 	s.Do(function("af", "(c F64) RETURNS BOOL", "udf::zf(c) > 90"))

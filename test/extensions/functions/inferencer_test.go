@@ -330,7 +330,7 @@ func TestLimitsRestartThePlugin(t *testing.T) {
 	t.Run("memory", func(t *testing.T) {
 		n, _, _, add := followed(t, greedy("MAX MEMORY 128MiB"))
 		add(1, 100_000_000)
-		nodes.Eventually(t, "a restart", func() bool { return strings.Contains(n.Log(), "exceeded MAX MEMORY 128MiB") })
+		n.AwaitLog(t, "exceeded MAX MEMORY 128MiB")
 	})
 	t.Run("backlog", func(t *testing.T) {
 		_, s, root, add := followed(t, inferencer("hungry", "MAX MEMORY 160MiB",
@@ -351,7 +351,7 @@ func TestLimitsRestartThePlugin(t *testing.T) {
 		_ = syscall.Kill(plugin(t, n, 0), syscall.SIGSTOP)
 		add(2, 1)
 		nodes.Eventually(t, "the redelivered row", func() bool { return distinct(t, root+"/good.ndjson") == 2 })
-		nodes.Eventually(t, "the reason", func() bool { return strings.Contains(n.Log(), "TIMEOUT of 300ms") })
+		n.AwaitLog(t, "TIMEOUT of 300ms")
 	})
 }
 
@@ -373,8 +373,7 @@ func TestPlacementNeedsTheRuntime(t *testing.T) {
 	t.Parallel()
 	c := nodes.StartCluster(t, 1, nodes.Options{})
 	first, s := c.Nodes[0], c.Nodes[0].Dial()
-	s.Do("CREATE DOMAIN d;")
-	s.Use("d")
+	s.CreateDomain("d")
 	s.Do("CREATE RESOURCE r;")
 	upload(t, first, directory)
 	nodes.WriteFile(t, c.Root+"/in.ndjson", []byte(`{"id":1,"x":1}`+"\n"))

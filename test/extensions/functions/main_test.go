@@ -80,8 +80,7 @@ func serve(t *testing.T, directory string, o nodes.Options) (*nodes.Node, *nodes
 	o.Data, o.Root = t.TempDir()+"/data", cmp.Or(o.Root, t.TempDir())
 	n := nodes.Start(t, o)
 	s := n.Dial()
-	s.Do("CREATE DOMAIN d;")
-	s.Use("d")
+	s.CreateDomain("d")
 	s.Do("CREATE RESOURCE r;")
 	upload(t, n, directory)
 	return n, s

@@ -69,7 +69,6 @@ func (a *arena) killDuring(c client.Command, after time.Duration) {
 	a.w.node.Kill()
 	cancel()
 	sending.Wait()
-	a.w.node = nodes.Start(a.t, nodes.Options{Data: a.w.node.Data, Root: a.w.root})
-	a.Session = a.w.node.Dial()
-	a.Use(a.domain)
+	a.w.node = nodes.Start(a.t, nodes.Options{Data: a.w.node.Data, Root: a.w.node.Root})
+	a.Session = a.w.node.DialDomain(a.domain)
 }

@@ -46,7 +46,7 @@ func TestOwnersAreKilledWhileGuestsCount(t *testing.T) {
 	const beds, ahead = 8, 400
 	kills := soak.Count(3, 30)
 	c := nodes.StartCluster(t, 3, nodes.Options{})
-	w := &world{t: t, node: c.Nodes[0], root: c.Root}
+	w := &sharedNode{node: c.Nodes[0]}
 	a := w.arena(t, "counting", arenaOptions{follow: true, window: beds, files: []file{{"puppet.wasm", wat(t, puppet())}}})
 	a.define(processor{name: "puppet", file: "puppet.wasm"}.text(), "START;")
 	a.feed(item{bed: "idle"})
@@ -59,8 +59,7 @@ func TestOwnersAreKilledWhileGuestsCount(t *testing.T) {
 	}
 	for range kills {
 		owner := a.owner(c)
-		a.Session = c.Others(owner)[0].Dial()
-		a.Use(a.domain)
+		a.Session = c.Others(owner)[0].DialDomain(a.domain)
 		flow()
 		time.Sleep(rand.N(5 * time.Millisecond))
 		owner.Kill()
@@ -110,7 +109,7 @@ func TestDrainOfGuests(t *testing.T) {
 // drainGuests is not conclusive if the machine stood still for longer than a lease: the move was not the planned one then.
 func drainGuests(t *testing.T) (conclusive bool) {
 	c := nodes.StartCluster(t, 3, nodes.Options{})
-	w := &world{t: t, node: c.Nodes[0], root: c.Root}
+	w := &sharedNode{node: c.Nodes[0]}
 	a := w.arena(t, "counting", arenaOptions{files: []file{{"puppet.wasm", wat(t, puppet())}}})
 	a.define("DROP INGESTOR feed;", `CREATE INGESTOR feed FROM FILE files PATH 'in*.ndjson' FOLLOW
   MODE ACK PARALLEL MAX 1 ACK TIMEOUT 60s RETRY POLICY BACKOFF 20ms MAX 200ms ON QUIESCE SUSPEND DECODE USING item_codec
@@ -157,7 +156,7 @@ func TestBranchesLiveOnAtTheirNextOwner(t *testing.T) {
 	}
 	t.Parallel()
 	c := nodes.StartCluster(t, 3, nodes.Options{})
-	w := &world{t: t, node: c.Nodes[0], root: c.Root}
+	w := &sharedNode{node: c.Nodes[0]}
 	a := w.arena(t, "timed", arenaOptions{follow: true, files: []file{{"puppet.wasm", wat(t, puppet())}}})
 	a.define(processor{name: "puppet", file: "puppet.wasm"}.text(), "START;")
 	const beds = 300
@@ -181,8 +180,7 @@ func TestBranchesLiveOnAtTheirNextOwner(t *testing.T) {
 		return a.owner(c)
 	}
 	first := a.owner(c)
-	a.Session = first.Dial()
-	a.Use(a.domain)
+	a.Session = first.DialDomain(a.domain)
 	a.Do("DRAIN NODE " + first.Name)
 	revived().Kill()
 	revived()
@@ -195,7 +193,7 @@ func TestResetsThatGuestsCauseOnAFollower(t *testing.T) {
 	}
 	t.Parallel()
 	c := nodes.StartCluster(t, 3, nodes.Options{})
-	w := &world{t: t, node: c.Nodes[0], root: c.Root}
+	w := &sharedNode{node: c.Nodes[0]}
 	a := w.arena(t, "asking", arenaOptions{follow: true, files: []file{{"puppet.wasm", wat(t, puppet())}}})
 	a.define(processor{name: "puppet", file: "puppet.wasm", detached: true}.text(), "START;")
 	count := func(bed string) (n int) { // a detached processor may answer after the acknowledgement
@@ -209,8 +207,7 @@ func TestResetsThatGuestsCauseOnAFollower(t *testing.T) {
 		count("asks")
 	}
 	owner := a.owner(c)
-	a.Session = c.Others(owner)[0].Dial()
-	a.Use(a.domain)
+	a.Session = c.Others(owner)[0].DialDomain(a.domain)
 	owner.Kill()
 	a.owner(c)
 	c.Restart(owner)

@@ -42,7 +42,7 @@ func TestAFailedWriteEndsARun(t *testing.T) {
 	large := watguest.Guest{Memory: "256", Bodies: map[string]string{
 		"nervix_process_batch": "i32.const 0", "nervix_buffer_capacity": "i32.const 10000000", "nervix_dump_state": "i32.const 10000000",
 	}}
-	p := pipeline{
+	p := guestProgram{
 		module: module(t, large), input: fields, relay: "out", output: fields, window: 1, follow: true,
 		processors: guestOf("large", "rows_in", "out"), rows: `{"at":"2026-07-01T12:00:00Z","act":"","n":0}` + "\n",
 	}

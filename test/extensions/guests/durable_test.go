@@ -18,9 +18,8 @@ import (
 
 // reopen starts the node of an arena again after its end.
 func (a *arena) reopen() {
-	a.w.node = nodes.Start(a.t, nodes.Options{Data: a.w.node.Data, Root: a.w.root, Flags: []string{"--log-format", "json"}})
-	a.Session = a.w.node.Dial()
-	a.Use(a.domain)
+	a.w.node = nodes.Start(a.t, nodes.Options{Data: a.w.node.Data, Root: a.w.node.Root, Flags: []string{"--log-format", "json"}})
+	a.Session = a.w.node.DialDomain(a.domain)
 }
 
 func countingArena(t *testing.T, window int) *arena {
@@ -55,9 +54,7 @@ func TestKillsWhileGuestsCount(t *testing.T) {
 		nodes.Eventually(t, "rows are acknowledged", func() bool { return line() > from+2*beds })
 		time.Sleep(time.Duration(r.IntN(5000)) * time.Microsecond)
 		if kill%3 == 1 {
-			for _, pid := range nodes.ConnectorsOf(a.w.node.PID()) {
-				_ = syscall.Kill(pid, syscall.SIGKILL)
-			}
+			nodes.SignalAll(nodes.ConnectorsOf(a.w.node.PID()), syscall.SIGKILL)
 			continue
 		}
 		a.w.node.Kill()

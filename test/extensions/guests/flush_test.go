@@ -27,10 +27,10 @@ func (a *arena) holding(name string, rows int) {
 }
 
 // chain has one row go through two puppets, each of which keeps it until its flush. A junction lies between; the second is declared first.
-func chain(t *testing.T) pipeline {
+func chain(t *testing.T) guestProgram {
 	const fields = "at DATETIME, act STRING, n I64"
 	second := strings.Replace(guestOf("behind", "passed", "out"), "guest.wasm", "second.wasm", 1)
-	return pipeline{
+	return guestProgram{
 		module: wat(t, puppetWith(rowMark, keyMark, "middle")), second: wat(t, puppet()), input: fields, relay: "out", output: fields, window: 100,
 		processors: relayOf("middle", fields) + relayOf("passed", fields) + second + guestOf("front", "rows_in", "middle") +
 			"CREATE JUNCTION pass FROM middle UNBRANCHED TO passed INHERIT ALL FLUSH EACH 1h MAX BATCH SIZE 1MiB ON MESSAGE ERROR LOG;\n",

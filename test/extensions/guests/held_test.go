@@ -24,7 +24,7 @@ func TestRowsOfAFailedCallbackComeAgain(t *testing.T) {
 	t.Parallel()
 	const fields = "k STRING, value I64, at DATETIME"
 	w := start(t)
-	p := pipeline{module: moduleFile(t, "testdata/released_fails_once.wasm"), input: fields, relay: "kept", output: fields,
+	p := guestProgram{module: moduleFile(t, "testdata/released_fails_once.wasm"), input: fields, relay: "kept", output: fields,
 		processors: guestOf("keeper", "rows_in", "kept"), follow: true, window: 100}
 	for domain, rows := range map[string]int{"by_timeout": 2, "by_batch": 3} {
 		a := p.start(t, w, domain)
@@ -50,7 +50,7 @@ func TestGuestThatKeepsRowsOverAFailure(t *testing.T) {
 	const fields = "sensor STRING, value I64 OPTIONAL, at DATETIME"
 	w := start(t)
 	job := strings.Replace(guestOf("job", "rows_in", "kept ON MESSAGE ERROR LOG TO audit"), "GLOBAL ERROR LOG", "GLOBAL ERROR IGNORE", 1)
-	a := pipeline{module: moduleFile(t, "testdata/released_reference.wasm"), input: fields, relay: "kept", output: fields + ", ordinal I64", follow: true, window: 100,
+	a := guestProgram{module: moduleFile(t, "testdata/released_reference.wasm"), input: fields, relay: "kept", output: fields + ", ordinal I64", follow: true, window: 100,
 		processors: relayOf("audit", "ordinal I64, label STRING, branch STRING OPTIONAL, released DATETIME, note STRING OPTIONAL") + job,
 		rows:       valued("sensor", 1)}.start(t, w, "job")
 	nodes.Eventually(t, "the row was given", func() bool { return a.describe("job").Rows.Given == 1 })
@@ -114,7 +114,7 @@ func TestARowThatStandsForSeveralInputs(t *testing.T) {
 	for _, kit := range kits[:soak.Count(3, 4)] {
 		t.Run(kit, func(t *testing.T) {
 			w := start(t)
-			a := pipeline{module: sessionsOf(t, kit), input: "user STRING, page STRING OPTIONAL, at DATETIME", relay: "sessions",
+			a := guestProgram{module: sessionsOf(t, kit), input: "user STRING, page STRING OPTIONAL, at DATETIME", relay: "sessions",
 				output: "user STRING, clicks I64, last DATETIME", follow: true, window: 100, rows: click(1) + click(2) + click(3) + click(4),
 				processors: guestOf("visits", "rows_in", "sessions SET clicks = output.clicks + 0 / (output.clicks / 5)")}.start(t, w, "clicks")
 			a.holding("visits", 4)

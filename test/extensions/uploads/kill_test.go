@@ -49,8 +49,7 @@ func TestNodeDiesDuringAnUpload(t *testing.T) {
 	if !killed || out.Version != 2 || out.Bytes != size+5 {
 		t.Fatalf("%+v", out)
 	}
-	s = n.Dial()
-	s.Use("one")
+	s = n.DialDomain("one")
 	if d := describe(t, s, "models"); len(d.Versions) != 2 || d.Versions[0].State != "failed" || d.Versions[1].State != "completed" || d.Replicas[0].State != "installed" {
 		t.Fatalf("%+v", d)
 	}
@@ -91,8 +90,7 @@ func TestKillsAtAnyMoment(t *testing.T) {
 	}
 	close(stop)
 	work.Wait()
-	s = n.Dial()
-	s.Use("one")
+	s = n.DialDomain("one")
 	d := describe(t, s, "models")
 	bytes := map[uint64]uint64{}
 	for _, v := range d.Versions {
@@ -118,8 +116,7 @@ func TestKillsAtAnyMoment(t *testing.T) {
 	if versions, half := stored(t, o.Data); versions != len(done) || half != 0 {
 		t.Fatalf("%d versions stored, %d uploads under way", versions, half)
 	}
-	s = n.Dial()
-	s.Use("one")
+	s = n.DialDomain("one")
 	for _, r := range describe(t, s, "models").Replicas {
 		if r.State != "installed" {
 			t.Errorf("%+v", r)

@@ -45,8 +45,7 @@ func TestVersions(t *testing.T) {
 	n.Stop()
 
 	n = nodes.Start(t, o)
-	s = n.Dial()
-	s.Use("one")
+	s = n.DialDomain("one")
 	if out := must(t, s, first); out.Version != 1 {
 		t.Fatalf("%+v", out)
 	}
@@ -107,9 +106,8 @@ func TestFilesThatAreGone(t *testing.T) {
 	n.Stop()
 	nodes.NoError(t, os.RemoveAll(filepath.Join(o.Data, "resources")))
 	n = nodes.Start(t, o)
-	nodes.Eventually(t, "the node says that files are missing", func() bool { return strings.Contains(n.Log(), string(fault.ResourceMissing)) })
-	s = n.Dial()
-	s.Use("one")
+	n.AwaitLog(t, string(fault.ResourceMissing))
+	s = n.DialDomain("one")
 	if d := describe(t, s, "models"); d.Replicas[0].State != "missing" || d.Replicas[0].Error == "" {
 		t.Fatalf("%+v", d)
 	}

@@ -163,8 +163,7 @@ func TestKilledWhileCopying(t *testing.T) {
 				nodes.Eventually(t, "more output", func() bool { return size(o.Root+"/out") > (kill+1)*count*20 })
 				n = n.Restart()
 			}
-			s := n.Dial()
-			s.Use("d")
+			s := n.DialDomain("d")
 			s.Finish("i")
 			n.Stop()
 			f.checkCopy(t, o.Root+"/out", count, kills*window)

@@ -130,8 +130,7 @@ func TestInitProgramRuns(t *testing.T) {
 func start(t *testing.T, o nodes.Options, text string) *nodes.Node {
 	n := nodes.Start(t, o)
 	s := n.Dial()
-	s.Do("CREATE DOMAIN d;")
-	s.Use("d")
+	s.CreateDomain("d")
 	for _, statement := range strings.Split(text, "\n")[1:] {
 		s.Do(statement)
 	}
@@ -182,8 +181,7 @@ func TestKillsLeaveOneHeaderAndWholeRows(t *testing.T) {
 		})
 		n = n.Restart()
 	}
-	s := n.Dial()
-	s.Use("d")
+	s := n.DialDomain("d")
 	s.Finish("i")
 	n.Stop()
 	all, err := csv.NewReader(strings.NewReader(content(out))).ReadAll()

@@ -243,7 +243,7 @@ func (s stage) clockEnds() {
 func (s stage) droppedUser() {
 	idle := s.as("nobody")
 	s.admin.Do("DROP USER nobody;\nCREATE USER nobody WITH PASSWORD 'another'")
-	nodes.Eventually(s.T, "the end of the idle session", func() bool { return strings.Contains(s.node.Log(), "the user was dropped") })
+	s.node.AwaitLog(s.T, "the user was dropped")
 	if out, err := idle.Try("LIST USERS"); !errors.Is(err, client.ErrAuthentication) {
 		s.Errorf("the session passed to the next user of its name: %v, %v", out, err)
 	}

@@ -74,8 +74,7 @@ func TestDeclarationsRoundTrip(t *testing.T) {
 	check("created from what was shown")
 	n.Kill()
 	n = nodes.Start(t, nodes.Options{Data: data, Root: root})
-	s = n.Dial()
-	s.Use("d")
+	s = n.DialDomain("d")
 	check("after kill -9")
 	var described struct {
 		Capacity any `json:"capacity"`
@@ -93,8 +92,7 @@ func TestDeclarationsRoundTrip(t *testing.T) {
 	want[largest] = strings.Replace(want[largest], greatest, "18446744073709551614", 1)
 	n.Stop()
 	n = nodes.Start(t, nodes.Options{Data: data, Root: root})
-	s = n.Dial()
-	s.Use("d")
+	s = n.DialDomain("d")
 	check("after an orderly restart")
 	n.Stop()
 }

@@ -194,8 +194,7 @@ func stoppedAmid(t *testing.T, count int) bool {
 		return false
 	}
 	n = nodes.Start(t, o)
-	s = n.Dial()
-	s.Use("d")
+	s = n.DialDomain("d")
 	s.Finish("feed")
 	n.Stop()
 	sameLines(t, p.root+"/out.ndjson", lines(goods(1, count))...)

@@ -222,8 +222,7 @@ type probe struct {
 
 func (p *probe) begin(domain string, beyond bool) {
 	p.domain, p.folder, p.beyond = domain, p.node.Root+"/"+domain, beyond
-	p.Do("CREATE DOMAIN " + domain)
-	p.Use(domain)
+	p.CreateDomain(domain)
 	p.Do("CREATE SCHEMA s (text STRING);", "CREATE RELAY a SCHEMA s UNBRANCHED;", "CREATE RELAY b SCHEMA s UNBRANCHED;", "CREATE RESOURCE r")
 }
 

@@ -99,8 +99,7 @@ func TestLargeRowsLeaveInOrder(t *testing.T) {
 		CREATE EMITTER e FROM o TO FILE 'out' ENCODE JSON; START`)
 	s.await(t, "all rows are applied", func() bool { return session.Ingestor("i").Position.Line == rows })
 	s.killAndRestart(t)
-	session = s.Node.Dial()
-	session.Use("d")
+	session = s.Node.DialDomain("d")
 	session.Do("ALTER REORDERER x SET MAX TIME 1ms")
 	s.await(t, "all rows have left", func() bool { return strings.Count(s.Read("out"), "\n") >= rows })
 	if got := s.Read("out"); got != strings.Join(want, "") {

@@ -20,15 +20,13 @@ var repeat = strings.Repeat
 // server is a node of 1 GiB. Its domain "bystander" copies a file and must never be affected.
 type server struct {
 	*nodes.Workspace
-	options nodes.Options
-	copied  int
+	copied int
 }
 
 // newServer starts a server. command is nodes.Options.Command.
 func newServer(t *testing.T, command ...string) *server {
 	s := &server{Workspace: nodes.NewWorkspace(t)}
-	s.options = nodes.Options{Data: s.Path("data"), Root: s.Dir, MemoryCap: 1 << 30, Command: command}
-	s.Node = nodes.Start(t, s.options)
+	s.Node = nodes.Start(t, nodes.Options{Data: s.Path("data"), Root: s.Dir, MemoryCap: 1 << 30, Command: command})
 	s.Write("bystander.in", "")
 	s.domain(t, "bystander").Script(`CREATE SCHEMA s (id I64); CREATE RELAY r SCHEMA s UNBRANCHED;
 		CREATE INGESTOR i FROM FILE 'bystander.in' FOLLOW DECODE JSON TO r;
@@ -39,14 +37,13 @@ func newServer(t *testing.T, command ...string) *server {
 // domain creates a domain and returns a session that uses it.
 func (s *server) domain(t *testing.T, name string) *nodes.Session {
 	session := s.Node.DialFor(t)
-	session.Do("CREATE DOMAIN " + name)
-	session.Use(name)
+	session.CreateDomain(name)
 	return session
 }
 
 func (s *server) killAndRestart(t *testing.T) {
 	s.Node.Kill()
-	s.Node = nodes.Start(t, s.options)
+	s.Node = nodes.Start(t, s.Node.Options)
 }
 
 // requireHealthy passes a row through the bystander.

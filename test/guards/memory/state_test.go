@@ -30,8 +30,7 @@ func TestLargePanesSpill(t *testing.T) {
 	describe := func() string { return session.Do("DESCRIBE WINDOW PROCESSOR w").Text }
 	s.await(t, "a part of the rows is applied", func() bool { return regexp.MustCompile(` rows=\d{4}`).MatchString(describe()) })
 	s.killAndRestart(t)
-	session = s.Node.Dial()
-	session.Use("d")
+	session = s.Node.DialDomain("d")
 	s.await(t, "all rows are applied", func() bool { return session.Ingestor("i").Position.Line == keys })
 	nodes.Contains(t, describe(), fmt.Sprintf(" rows=%d ", keys))
 	s.requireHealthy(t)

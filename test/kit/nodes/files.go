@@ -4,6 +4,7 @@ package nodes
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"encoding/json"
 	"os"
@@ -57,10 +58,16 @@ func Numbered(first, last int) string {
 	return string(text)
 }
 
-// SetSecret atomically creates or replaces a secret in the node's default secrets directory.
+// Read returns the content of a file below the node's file root, or "" if it is missing.
+func (n *Node) Read(t testing.TB, name string) string {
+	t.Helper()
+	return string(ReadFile(t, filepath.Join(n.Root, name)))
+}
+
+// SetSecret atomically creates or replaces a secret in the node's secrets directory.
 func (n *Node) SetSecret(name, value string) {
 	n.t.Helper()
-	dir := filepath.Join(n.Data, "secrets")
+	dir := cmp.Or(flagValue(n.Flags, "--secrets"), filepath.Join(n.Data, "secrets"))
 	NoError(n.t, os.MkdirAll(dir, 0o700))
 	NoError(n.t, os.WriteFile(filepath.Join(dir, ".new"), []byte(value+"\n"), 0o600))
 	NoError(n.t, os.Rename(filepath.Join(dir, ".new"), filepath.Join(dir, name)))

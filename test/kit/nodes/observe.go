@@ -44,6 +44,12 @@ func Poll(t testing.TB, what string, ok func() bool) {
 	})
 }
 
+// AwaitLog waits until the node's log contains part.
+func (n *Node) AwaitLog(t testing.TB, part string) {
+	t.Helper()
+	Within(t, 2*waitLimit, "the node logs "+part, func() bool { return strings.Contains(n.Log(), part) })
+}
+
 // AwaitMatch waits until the JSON document of DESCRIBE matches a regular expression.
 func (s *Session) AwaitMatch(what, pattern string) {
 	s.t.Helper()

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 )
 
 // Connectors lists the live processes of the file connector that this test binary built, whoever is their parent. A process that has ended and
@@ -27,6 +28,13 @@ func running(program string) []int {
 		}
 	}
 	return out
+}
+
+// SignalAll sends a signal to each process. It ignores errors, because a process may have exited.
+func SignalAll(pids []int, signal syscall.Signal) {
+	for _, pid := range pids {
+		_ = syscall.Kill(pid, signal)
+	}
 }
 
 // ConnectorsOf lists the live connectors whose parent is a process.

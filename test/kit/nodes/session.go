@@ -56,6 +56,14 @@ func (n *Node) Dial() *Session {
 	return n.DialFor(n.t)
 }
 
+// DialDomain is Dial for a session whose statements go to a domain.
+func (n *Node) DialDomain(domain string) *Session {
+	n.t.Helper()
+	s := n.Dial()
+	s.Use(domain)
+	return s
+}
+
 // DialFor is Dial for a subtest that shares the node: the session fails that test, and ends with it.
 func (n *Node) DialFor(t testing.TB) *Session {
 	t.Helper()
@@ -73,6 +81,33 @@ func (n *Node) DialWith(t testing.TB, config client.Config) *Session {
 	}
 	t.Cleanup(func() { _ = c.Close() })
 	return &Session{t: t, Client: c}
+}
+
+// NodeSession is a node and a session that is reopened when the node restarts.
+type NodeSession struct {
+	*Session
+	Node *Node
+}
+
+// StartSession starts a node and opens a session on it.
+func StartSession(t testing.TB, o Options) *NodeSession {
+	t.Helper()
+	n := Start(t, o)
+	return &NodeSession{Session: n.Dial(), Node: n}
+}
+
+// Restart kills the node if it still runs, starts it again, and opens a session in the same domain.
+func (s *NodeSession) Restart() {
+	s.t.Helper()
+	s.Node = s.Node.Restart()
+	s.Session = s.Node.DialDomain(s.domain)
+}
+
+// CreateDomain creates a domain and selects it for later statements.
+func (s *Session) CreateDomain(name string) {
+	s.t.Helper()
+	s.Do("CREATE DOMAIN " + name)
+	s.Use(name)
 }
 
 // Use chooses the domain of later statements.

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -85,6 +86,26 @@ func (w *Workspace) Fields(name string, fields ...string) string {
 func (w *Workspace) AwaitRows(name string, n int) {
 	w.t.Helper()
 	Eventually(w.t, fmt.Sprintf("%s has %d rows", name, n), func() bool { return len(w.Rows(name)) >= n })
+}
+
+// ExpectRows waits for as many rows as want has, and requires Fields to return want.
+func (w *Workspace) ExpectRows(name, want string, fields ...string) {
+	w.t.Helper()
+	w.AwaitRows(name, len(strings.Fields(want)))
+	if got := w.Fields(name, fields...); got != want {
+		w.t.Fatalf("%s has %v = %s, want %s", name, fields, got, want)
+	}
+}
+
+// ExpectUnordered is ExpectRows for rows in any order.
+func (w *Workspace) ExpectUnordered(name, want string, fields ...string) {
+	w.t.Helper()
+	rows := slices.Sorted(strings.FieldsSeq(want))
+	w.AwaitRows(name, len(rows))
+	got := slices.Sorted(strings.FieldsSeq(w.Fields(name, fields...)))
+	if !slices.Equal(got, rows) {
+		w.t.Fatalf("%s has %v = %v, want %v", name, fields, got, rows)
+	}
 }
 
 // Serve starts a server on the data directory "data". After Node.Stop or Node.Kill it restarts it.

@@ -31,27 +31,27 @@ func TestMain(m *testing.M) { servers.Main(m) }
 func TestWrittenQueries(t *testing.T) {
 	text := string(nodes.ReadFile(t, "testdata/queries.sql"))
 	written := regexp.MustCompile(`(?s)\n-- (\S+)\n(.*?);`).FindAllStringSubmatch(text, -1)
-	trial := newTrial(t, soak.Seed(1), 120)
+	batch := newQueryBatch(t, soak.Seed(1), 120)
 	for _, match := range written {
-		trial.queries = append(trial.queries, match[2])
+		batch.queries = append(batch.queries, match[2])
 	}
-	for i, plan := range trial.plans() {
+	for i, plan := range batch.plans() {
 		if plan.Updating != (written[i][1] == "updating") {
-			t.Errorf("not %s: %s", written[i][1], trial.queries[i])
+			t.Errorf("not %s: %s", written[i][1], batch.queries[i])
 		}
 	}
-	trial.run(2, false)
+	batch.run(2, false)
 }
 
 func TestRandomQueries(t *testing.T) {
 	const queriesPerSeed = 25
 	for seed := range soak.Seeds(9, 800) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			trial := newTrial(t, seed, 40)
+			batch := newQueryBatch(t, seed, 40)
 			for range queriesPerSeed {
-				trial.queries = append(trial.queries, trial.query(trial.IntN(3)).text)
+				batch.queries = append(batch.queries, batch.query(batch.IntN(3)).text)
 			}
-			trial.run([]int{1, 2, 2}[seed%3], seed%3 == 2)
+			batch.run([]int{1, 2, 2}[seed%3], seed%3 == 2)
 		})
 	}
 }
@@ -61,26 +61,26 @@ func TestPreAggregation(t *testing.T) {
 	const calls = "count(*) AS c1, count(s) AS c2, sum(d) AS c3, avg(n) AS c4, min(s) AS c5, max(t) AS c6, " +
 		"sum(x) FILTER (WHERE p) AS c7, sum(n) AS c8"
 	for seed := range soak.Seeds(2, 50) {
-		trial := newTrial(t, seed, 120)
-		trial.files = 4
-		trial.queries = []string{
+		batch := newQueryBatch(t, seed, 120)
+		batch.files = 4
+		batch.queries = []string{
 			"SELECT " + calls + " FROM a",
 			"SELECT " + calls + " FROM b WHERE n > 100",
 			"SELECT window_start, window_end, " + calls + " FROM TUMBLE(e, t, INTERVAL 10 SECOND) GROUP BY ALL",
 			"SELECT window_end, " + calls + " FROM HOP(f, t, INTERVAL 4 SECOND, INTERVAL 12 SECOND) GROUP BY ALL " +
 				"HAVING count(*) > 5",
 		}
-		for i, plan := range trial.plans() {
+		for i, plan := range batch.plans() {
 			if len(plan.PreAggregated) == 0 {
-				t.Errorf("only one stage: %s", trial.queries[i])
+				t.Errorf("only one stage: %s", batch.queries[i])
 			}
 		}
-		trial.run(3, seed%2 == 1)
+		batch.run(3, seed%2 == 1)
 	}
 }
 
-// A trial runs several queries as the views of one domain.
-type trial struct {
+// A queryBatch runs several queries as the views of one domain.
+type queryBatch struct {
 	*generator
 	t       *testing.T
 	dir     string
@@ -91,9 +91,9 @@ type trial struct {
 	files int
 }
 
-func newTrial(t *testing.T, seed uint64, rows int) *trial {
+func newQueryBatch(t *testing.T, seed uint64, rows int) *queryBatch {
 	servers.Python(t)
-	r := &trial{generator: &generator{Rand: rand.New(rand.NewPCG(seed, 0))}, t: t, dir: t.TempDir(), input: map[string][]string{}}
+	r := &queryBatch{generator: &generator{Rand: rand.New(rand.NewPCG(seed, 0))}, t: t, dir: t.TempDir(), input: map[string][]string{}}
 	for _, name := range tableNames {
 		r.input[name] = r.rows(name, rows)
 		columns := columnList
@@ -106,7 +106,7 @@ func newTrial(t *testing.T, seed uint64, rows int) *trial {
 	return r
 }
 
-func (r *trial) program(parallelism int) string {
+func (r *queryBatch) program(parallelism int) string {
 	text := "CREATE DOMAIN oracle;\nUSE oracle;\n" + r.tables
 	if r.files > 0 {
 		text = strings.ReplaceAll(text, " ("+columnList, fmt.Sprintf(" PARALLELISM %d (%s", parallelism+1, columnList))
@@ -120,7 +120,7 @@ func (r *trial) program(parallelism int) string {
 }
 
 // plans compiles the views, for their columns and keys.
-func (r *trial) plans() (plans []*sql.Plan) {
+func (r *queryBatch) plans() (plans []*sql.Plan) {
 	text := r.program(1)
 	statements, errs := parse.Text(text)
 	if len(errs) > 0 {
@@ -145,7 +145,7 @@ func (r *trial) plans() (plans []*sql.Plan) {
 }
 
 // run supplies the input in parts, each to a run with another parallelism, and checks the output.
-func (r *trial) run(parts int, kills bool) {
+func (r *queryBatch) run(parts int, kills bool) {
 	plans := r.plans()
 	parallelism := r.Perm(parts + 1)
 	for part := range parts {
@@ -173,7 +173,7 @@ func (r *trial) run(parts int, kills bool) {
 }
 
 // runAndKill kills a run once it has written a random amount of output.
-func (r *trial) runAndKill(program string) {
+func (r *queryBatch) runAndKill(program string) {
 	nodes.WriteFile(r.t, filepath.Join(r.dir, "p.nspl"), []byte(program))
 	written := func() (size int64) {
 		entries, _ := os.ReadDir(filepath.Join(r.dir, "out"))
@@ -197,7 +197,7 @@ func (r *trial) runAndKill(program string) {
 	<-ended
 }
 
-func (r *trial) expected() (results [][][]any) {
+func (r *queryBatch) expected() (results [][][]any) {
 	paths := map[string]string{}
 	for _, name := range tableNames {
 		paths[name] = filepath.Join(r.dir, name+".ndjson")
@@ -210,7 +210,7 @@ func (r *trial) expected() (results [][][]any) {
 }
 
 // output counts the rows of a view. It folds the changes of an updating one by their key.
-func (r *trial) output(view int, plan *sql.Plan) map[string]int {
+func (r *queryBatch) output(view int, plan *sql.Plan) map[string]int {
 	current := map[string]string{}
 	for line, change := range nodes.ReadRows[map[string]any](r.t, filepath.Join(r.dir, "out", fmt.Sprint(view, ".ndjson"))) {
 		var row []any
@@ -258,7 +258,7 @@ func canonical(row []any) string {
 	return strings.Join(values, " | ")
 }
 
-func (r *trial) compare(view int, got, want map[string]int, repeats bool) {
+func (r *queryBatch) compare(view int, got, want map[string]int, repeats bool) {
 	rows := maps.Clone(got)
 	maps.Copy(rows, want)
 	var differences []string

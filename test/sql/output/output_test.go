@@ -130,8 +130,7 @@ func TestQueries(t *testing.T) {
 		nodes.Poll(t, query+" returns "+want, func() bool { return strings.Join(strings.Fields(w.Exec("d", query)), " ") == want })
 	}
 	w.AwaitResponse("d", "DESCRIBE VIEW by_total", "conflicts: 1")
-	session := w.Node.Dial()
-	session.Use("d")
+	session := w.Node.DialDomain("d")
 	for query, want := range map[string]string{
 		"SELECT * FROM t":                                    "stores no rows",
 		"SELECT * FROM absent":                               "there is no view",

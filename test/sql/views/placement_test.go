@@ -31,8 +31,7 @@ func TestPlacementAndMetricsNameTheView(t *testing.T) {
 	const labels = `domain="d",kind="VIEW",name="totals",node="n3"}`
 	shows(t, cluster.Node("n3").Get("/metrics"), "nervix_state_keys{"+labels,
 		`nervix_messages_total{direction="in",`+labels+" 1\n", `nervix_messages_total{direction="out",`+labels+" 1\n")
-	session := w.Node.Dial()
-	session.Use("d")
+	session := w.Node.DialDomain("d")
 	shows(t, session.Do("DRAIN NODE n3").Data, `"kind":"view","name":"totals"`)
 
 	w.Exec("d", "CREATE PLACEMENT near FROM orders TO totals REQUIRE COLOCATION")

@@ -133,8 +133,7 @@ func TestTableWaitsForReader(t *testing.T) {
 	w.Exec("d", "STOP; DROP DOMAIN d")
 	w.Nervix("-c", "RESTORE DOMAIN d FROM 'backup' RESUME").Must(t)
 	w.Exec("d", copier)
-	w.AwaitRows("out", 2)
-	nodes.Equal(t, w.Fields("out", "customer"), "ann bob")
+	w.ExpectRows("out", "ann bob", "customer")
 
 	// A view needs no reader, and covers the rows that the emitter has already read.
 	shows(t, w.Exec("d", "CREATE VIEW names AS SELECT DISTINCT customer FROM orders"), "warning[sql.unbounded]")
@@ -193,8 +192,7 @@ START;`
 	w.AwaitRows("out", 1)
 	w.Apply(edit(program, "COUNT(*)", "COUNT(*) * 10"))
 	w.Append("in", at("11:30"), at("12:00"), at("09:00"))
-	w.AwaitRows("out", 3)
-	nodes.Equal(t, w.Fields("out", "n"), "1 10 20")
+	w.ExpectRows("out", "1 10 20", "n")
 	w.AwaitResponse("d", "DESCRIBE VIEW v", "late: 1")
 	shows(t, w.Exec("d", "DESCRIBE VIEW v"), "watermark: 2020-01-01T12:00:00Z")
 	shows(t, w.Node.Log())

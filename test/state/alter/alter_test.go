@@ -72,7 +72,7 @@ func TestRandomChangesUnderLoad(t *testing.T) {
 			seed := soak.Seed(0) + uint64(size)
 			t.Log("seed", seed)
 			// A lease that expires on a busy machine would redeliver rows.
-			random, p := rand.New(rand.NewPCG(seed, 0)), startPipeline(t, size, 5000, "--failure-timeout=5s")
+			random, p := rand.New(rand.NewPCG(seed, 0)), startLiveDomain(t, size, 5000, "--failure-timeout=5s")
 			uses := make([]int, len(changes))
 			var promised []row // each row from ID on must have at least this U and V
 			for n, alters := 1, 0; alters < 200; n++ {
@@ -116,7 +116,7 @@ func checkVersions(t *testing.T, rows, promised []row) {
 }
 
 // checkTaps verifies that each temporary emitter wrote a contiguous range of rows.
-func checkTaps(t *testing.T, p *pipeline) {
+func checkTaps(t *testing.T, p *liveDomain) {
 	taps, err := filepath.Glob(filepath.Join(p.root, "tap-*.ndjson"))
 	nodes.NoError(t, err)
 	total := 0
@@ -145,7 +145,7 @@ func BenchmarkEntityPause(b *testing.B) {
 	}
 	for _, size := range []int{1, 3} {
 		b.Run(fmt.Sprint("nodes=", size), func(b *testing.B) {
-			p := startPipeline(b, size, 20_000)
+			p := startLiveDomain(b, size, 20_000)
 			var took []time.Duration
 			for n := 0; b.Loop(); n++ {
 				nodes.NoError(b, osclock.Wait(b.Context(), 20*time.Millisecond)) // let the graph fill again

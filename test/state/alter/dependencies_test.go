@@ -12,11 +12,11 @@ import (
 )
 
 // newShop starts a node with the empty domain d, which the statement creates.
-func newShop(t *testing.T, create string) *pipeline {
+func newShop(t *testing.T, create string) *liveDomain {
 	if testing.Short() {
 		t.Skip("starts a node")
 	}
-	p := &pipeline{t: t, root: t.TempDir()}
+	p := &liveDomain{t: t, root: t.TempDir()}
 	node := nodes.Start(t, nodes.Options{Root: p.root})
 	node.Dial().Do(create)
 	p.use(node)
@@ -26,7 +26,7 @@ func newShop(t *testing.T, create string) *pipeline {
 }
 
 // upload adds a version with one file to RESOURCE r.
-func (p *pipeline) upload(name string, content []byte) {
+func (p *liveDomain) upload(name string, content []byte) {
 	dir := p.t.TempDir()
 	nodes.WriteFile(p.t, filepath.Join(dir, name), content)
 	p.MustUpload("d", "r", dir)
@@ -79,7 +79,7 @@ func TestRunEndsIfTheSourceOfTheEntriesIsBlocked(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for retries")
 	}
-	p := &pipeline{t: t, root: t.TempDir()}
+	p := &liveDomain{t: t, root: t.TempDir()}
 	program := strings.Replace(fmt.Sprintf(shop, ""), "TO prices;", "TO prices ON MESSAGE ERROR LOG;", 1)
 	nodes.WriteFile(t, filepath.Join(p.root, "p.nspl"), []byte("CREATE DOMAIN d; USE d;"+program+"START;"))
 	p.add("prices", "jam=malformed")

@@ -26,7 +26,7 @@ func TestFailoverDuringChanges(t *testing.T) {
 	}
 	faults := []string{"kill leader", "kill owner", "drain owner"}
 	rounds := soak.Count(2, 12)
-	p := startPipeline(t, 3, 200)
+	p := startLiveDomain(t, 3, 200)
 	for round := range rounds {
 		fault, victim := faults[round%len(faults)], p.cluster.Leader()
 		if fault != "kill leader" {
@@ -35,8 +35,7 @@ func TestFailoverDuringChanges(t *testing.T) {
 			victim = p.cluster.Node(reader.Owner)
 		}
 		entry := p.cluster.Others(victim)[0]
-		p.Session = entry.Dial()
-		p.Use("d")
+		p.Session = entry.DialDomain("d")
 
 		disconnect := p.keepChanging(entry)
 		nodes.NoError(t, osclock.Wait(t.Context(), rand.N(100*time.Millisecond)))
@@ -78,7 +77,7 @@ func TestFailoverDuringChanges(t *testing.T) {
 
 // keepChanging sends pausing changes through node, and returns once a few have completed.
 // disconnect closes the session without waiting for the change in progress.
-func (p *pipeline) keepChanging(node *nodes.Node) (disconnect func()) {
+func (p *liveDomain) keepChanging(node *nodes.Node) (disconnect func()) {
 	session := node.Dial()
 	ctx, cancel := context.WithCancel(p.t.Context())
 	var completed atomic.Int64
@@ -105,7 +104,7 @@ func (p *pipeline) keepChanging(node *nodes.Node) (disconnect func()) {
 	}
 }
 
-func (p *pipeline) awaitAcknowledged(rows int64) {
+func (p *liveDomain) awaitAcknowledged(rows int64) {
 	nodes.Eventually(p.t, fmt.Sprint(rows, " rows are acknowledged"), func() bool {
 		reader, err := p.TryIngestor("reader", 2*time.Second)
 		return err == nil && reader.Position.Line >= rows

@@ -5,7 +5,6 @@ package alter
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -30,25 +29,22 @@ CREATE JUNCTION pricing FROM sales USING MATERIALIZED STATE prices REQUIRED WAIT
 CREATE EMITTER writer FROM bills TO FILE 'bills.ndjson' ENCODE JSON;
 `
 
-// add appends rows, given as "item=n", to a file.
-func (p *pipeline) add(name string, rows ...string) {
-	f, err := os.OpenFile(filepath.Join(p.root, name+".ndjson"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
-	nodes.NoError(p.t, err)
-	defer f.Close()
+// add appends rows, given as "item=n", to a file. It creates the file even without rows.
+func (p *liveDomain) add(name string, rows ...string) {
+	var text strings.Builder
 	for _, row := range rows {
 		item, n, _ := strings.Cut(row, "=")
-		_, err = fmt.Fprintf(f, "{\"item\":%q,\"n\":%s}\n", item, n)
-		nodes.NoError(p.t, err)
+		fmt.Fprintf(&text, "{\"item\":%q,\"n\":%s}\n", item, n)
 	}
+	nodes.AppendFile(p.t, filepath.Join(p.root, name+".ndjson"), text.String())
 }
 
 // use switches to a new session on a node.
-func (p *pipeline) use(n *nodes.Node) {
-	p.Session = n.Dial()
-	p.Use("d")
+func (p *liveDomain) use(n *nodes.Node) {
+	p.Session = n.DialDomain("d")
 }
 
-func (p *pipeline) startShop() {
+func (p *liveDomain) startShop() {
 	p.add("prices")
 	p.add("sales")
 	p.Do(fmt.Sprintf(shop, "FOLLOW") + "START;\n")
@@ -60,13 +56,13 @@ type state struct {
 	Entries  []struct{ Key, Payload json.RawMessage }
 }
 
-func (p *pipeline) state(relay string) (s state, ok bool) {
+func (p *liveDomain) state(relay string) (s state, ok bool) {
 	out, err := p.Try("SHOW RELAY " + relay + " MATERIALIZED STATE FORMAT JSON")
 	return s, err == nil && out.Disposition == client.Completed && json.Unmarshal([]byte(out.Data), &s) == nil
 }
 
 // awaitPrices waits until the relay prices has exactly these entries, given as "item=n".
-func (p *pipeline) awaitPrices(want ...string) (s state) {
+func (p *liveDomain) awaitPrices(want ...string) (s state) {
 	p.t.Helper()
 	nodes.Eventually(p.t, fmt.Sprint("the prices are ", want), func() (ok bool) {
 		s, ok = p.state("prices")
@@ -88,7 +84,7 @@ func itemOf(object []byte) string {
 	return fmt.Sprint(row.Item, "=", row.N)
 }
 
-func (p *pipeline) awaitBill(want string) {
+func (p *liveDomain) awaitBill(want string) {
 	p.t.Helper()
 	nodes.Eventually(p.t, "the bill "+want, func() bool {
 		return slices.ContainsFunc(strings.Fields(string(p.read("bills.ndjson"))), func(line string) bool {
@@ -97,12 +93,12 @@ func (p *pipeline) awaitBill(want string) {
 	})
 }
 
-func (p *pipeline) awaitText(statement, want string) {
+func (p *liveDomain) awaitText(statement, want string) {
 	p.t.Helper()
 	nodes.Eventually(p.t, statement+" shows "+want, func() bool { return strings.Contains(p.Do(statement).Text, want) })
 }
 
-func (p *pipeline) wantRefused(statement, want string) {
+func (p *liveDomain) wantRefused(statement, want string) {
 	p.t.Helper()
 	if got := p.Refused(statement); !strings.Contains(got, want) {
 		p.t.Errorf("%s: got %q, want %q", statement, got, want)
@@ -119,7 +115,7 @@ func TestMaterializedStateAcrossRestarts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("kills a node")
 	}
-	p := &pipeline{t: t, root: t.TempDir()}
+	p := &liveDomain{t: t, root: t.TempDir()}
 	options := nodes.Options{Data: filepath.Join(t.TempDir(), "data"), Root: p.root}
 	node := nodes.Start(t, options)
 	node.Dial().Do("CREATE DOMAIN d")
@@ -141,7 +137,7 @@ func TestMaterializedStateAcrossRestarts(t *testing.T) {
 	p.Do("CREATE USER clerk WITH PASSWORD 'a long one' RESTRICTED;\n", "GRANT READ ON DOMAIN d TO clerk")
 	config := node.Config()
 	config.User, config.Password = "clerk", "a long one"
-	clerk := &pipeline{t: t, Session: node.DialWith(t, config)}
+	clerk := &liveDomain{t: t, Session: node.DialWith(t, config)}
 	clerk.Use("d")
 	clerk.wantRefused(show, "lacks the privilege ROWS ON DOMAIN d")
 	p.Do("GRANT ROWS ON DOMAIN d TO clerk")
@@ -188,7 +184,7 @@ func TestMaterializedStateIsAddedAndDroppedUnderLoad(t *testing.T) {
 		t.Skip("runs a pipeline under load")
 	}
 	const add, drop = "ALTER RELAY keyed SET MATERIALIZED STATE LAST BY TIMESTAMP", "ALTER RELAY keyed DROP MATERIALIZED STATE"
-	p := startPipeline(t, 1, 2000)
+	p := startLiveDomain(t, 1, 2000)
 	p.change(add, entityPause)
 	p.change(drop, entityPause)
 	p.change(add, entityPause)
@@ -218,7 +214,7 @@ func TestMaterializedStateSurvivesFailover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("kills a node")
 	}
-	p := &pipeline{t: t, root: t.TempDir()}
+	p := &liveDomain{t: t, root: t.TempDir()}
 	cluster := nodes.StartCluster(t, 3, nodes.Options{Root: p.root})
 	first := cluster.Leader()
 	first.Dial().Do("CREATE DOMAIN d")
@@ -285,7 +281,7 @@ CREATE GENERATOR t USING MATERIALIZED STATE prices EACH 1ms BRANCHED BY by_item 
   FLUSH EACH 1h MAX BATCH SIZE 1MiB;
 CREATE EMITTER q FROM quotes TO FILE 'quotes.ndjson' ENCODE JSON;
 START;`
-	p := &pipeline{t: t, root: t.TempDir()}
+	p := &liveDomain{t: t, root: t.TempDir()}
 	nodes.WriteFile(t, filepath.Join(p.root, "p.nspl"), []byte(program))
 	nodes.WriteFile(t, filepath.Join(p.root, "guests/pass.wasm"), nodes.ReadFile(t, "../../../wasm/guest/testdata/c_passthrough.wasm"))
 	p.add("prices", "tea=10")

@@ -47,8 +47,7 @@ func TestNetworkOperatorsChangeLive(t *testing.T) {
 	t.Cleanup(server.Close)
 	node := nodes.Start(t, nodes.Options{})
 	s := node.DialFor(t)
-	s.Do("CREATE DOMAIN d")
-	s.Use("d")
+	s.CreateDomain("d")
 	s.Do("CREATE SCHEMA row (id I64);\nCREATE RELAY rows SCHEMA row UNBRANCHED;\nSTART")
 
 	change := func(level model.Level, text string) {

@@ -54,8 +54,8 @@ const keys = 8
 
 type row struct{ ID, Key, U, V int }
 
-// pipeline is program, running under load.
-type pipeline struct {
+// liveDomain is program, running under load.
+type liveDomain struct {
 	*nodes.Session
 	t       testing.TB
 	root    string
@@ -65,10 +65,10 @@ type pipeline struct {
 	stopLoad func()
 }
 
-// startPipeline runs program on size nodes and appends rate rows per second to its input. In a
+// startLiveDomain runs program on size nodes and appends rate rows per second to its input. In a
 // cluster the leader, the owner and the node of the session are all different.
-func startPipeline(t testing.TB, size, rate int, clusterFlags ...string) *pipeline {
-	p := &pipeline{t: t, root: t.TempDir()}
+func startLiveDomain(t testing.TB, size, rate int, clusterFlags ...string) *liveDomain {
+	p := &liveDomain{t: t, root: t.TempDir()}
 	options := nodes.Options{Data: filepath.Join(t.TempDir(), "data"), Root: p.root}
 	if size == 1 {
 		p.Session = nodes.Start(t, options).Dial()
@@ -108,7 +108,7 @@ func startPipeline(t testing.TB, size, rate int, clusterFlags ...string) *pipeli
 	return p
 }
 
-func (p *pipeline) load(ctx context.Context, in io.Writer, rate int) (err error) {
+func (p *liveDomain) load(ctx context.Context, in io.Writer, rate int) (err error) {
 	for began := osclock.Mono(); err == nil && osclock.Wait(ctx, 2*time.Millisecond) == nil; {
 		var lines []byte
 		for due := int64(osclock.Mono().Sub(began).Seconds() * float64(rate)); p.issued.Load() < due; {
@@ -120,9 +120,11 @@ func (p *pipeline) load(ctx context.Context, in io.Writer, rate int) (err error)
 	return err
 }
 
-func (p *pipeline) read(name string) []byte { return nodes.ReadFile(p.t, filepath.Join(p.root, name)) }
+func (p *liveDomain) read(name string) []byte {
+	return nodes.ReadFile(p.t, filepath.Join(p.root, name))
+}
 
-func (p *pipeline) rows(name string) (rows []row) {
+func (p *liveDomain) rows(name string) (rows []row) {
 	for line := range bytes.Lines(p.read(name)) {
 		var r row
 		nodes.NoError(p.t, json.Unmarshal(line, &r))
@@ -132,7 +134,7 @@ func (p *pipeline) rows(name string) (rows []row) {
 }
 
 // change executes one request and requires the given pause level.
-func (p *pipeline) change(text string, level model.Level) {
+func (p *liveDomain) change(text string, level model.Level) {
 	p.t.Helper()
 	if out := p.Do(text); !strings.HasSuffix(out.Text, "quiesce level: "+level.String()) {
 		p.t.Fatalf("%s: got %q, want level %s", text, out.Text, level)
@@ -141,7 +143,7 @@ func (p *pipeline) change(text string, level model.Level) {
 
 // finish ends the load, verifies that both files have every row once and in order, and returns the
 // rows.
-func (p *pipeline) finish() []row {
+func (p *liveDomain) finish() []row {
 	p.stopLoad()
 	total := int(p.issued.Load())
 	nodes.Eventually(p.t, "all rows are acknowledged", func() bool { return p.Ingestor("reader").Position.Line >= int64(total) })

@@ -187,8 +187,7 @@ func TestResumeOnAnotherCluster(t *testing.T) {
 			}
 			if name == "relocated" {
 				var placed struct{ Owner string }
-				s := c.Nodes[0].Dial()
-				s.Use("weather")
+				s := c.Nodes[0].DialDomain("weather")
 				s.Describe("INGESTOR feed", &placed)
 				for i, operator := range []string{"WASM PROCESSOR counter", "WINDOW PROCESSOR summing"} {
 					s.Do("RELOCATE " + operator + " ONTO NODE " + c.Others(c.Node(placed.Owner))[i].Name + " IGNORE PREFERENCES")
@@ -230,8 +229,7 @@ func TestRestoredStateIsReplicated(t *testing.T) {
 	lost := c.Node(placed.Owner)
 	lost.Kill()
 
-	s = c.Others(lost)[0].Dial()
-	s.Use("weather")
+	s = c.Others(lost)[0].DialDomain("weather")
 	nodes.Eventually(t, "the domain starts on another node", func() bool {
 		out, err := s.Try("START")
 		return err == nil && out.Disposition == client.Completed

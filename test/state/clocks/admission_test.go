@@ -38,9 +38,9 @@ const (
 	sendBad = "ON MESSAGE ERROR SEND TO bad SET line = metadata.line, code = error.code, operation = error.operation, why = error.message, at = error.occurred_at "
 )
 
-func (w *world) stage(t *testing.T, domain string, o stageOptions) *stage {
+func newStage(t *testing.T, node *nodes.Node, domain string, o stageOptions) *stage {
 	t.Helper()
-	s := &stage{session: w.session(t, domain), at: w.root + "/" + domain}
+	s := &stage{session: dial(t, node, domain), at: node.Root + "/" + domain}
 	nodes.WriteFile(t, s.at+"/in.ndjson", []byte(strings.Join(append(slices.Clone(o.rows), ""), "\n")))
 	what := "UNPACED DOMAIN " + domain
 	if o.pace != "" {
@@ -132,7 +132,7 @@ type description struct {
 
 func (s *stage) source() (d description) {
 	s.t.Helper()
-	s.describe("INGESTOR feed", &d)
+	s.Describe("INGESTOR feed", &d)
 	return d
 }
 
@@ -151,7 +151,7 @@ func (s *stage) settled(rows int64) description {
 const still = " TIME RATE 1e-300"
 
 // edges: where time stands still at the origin, the window is the origin and SKEW around it.
-func edges(t *testing.T, w *world) {
+func edges(t *testing.T, node *nodes.Node) {
 	// req: C-125 half: time and window of one row agree
 	// req: C-127
 	// req: C-128 half: the centre that comes next is not eligible
@@ -159,7 +159,7 @@ func edges(t *testing.T, w *world) {
 	// req: C-143 half: FLUSH IMMEDIATE is physical
 	// req: I05 half: late rows are routed, and counted
 	// req: I07 half: what no instant can hold is a row error, and the rows around it pass
-	s := w.stage(t, "edges", stageOptions{pace: "WITH PERIOD 1h SKEW 10m", timestamp: "TIMESTAMP AT at", routes: toGood + sendBad, rows: []string{
+	s := newStage(t, node, "edges", stageOptions{pace: "WITH PERIOD 1h SKEW 10m", timestamp: "TIMESTAMP AT at", routes: toGood + sendBad, rows: []string{
 		row(1, "2012-01-01T00:00:00Z"), row(2, "2012-01-01T00:10:00Z"), row(3, "2012-01-01T00:10:00.000000001Z"),
 		row(4, "2011-12-31T23:50:00Z"), row(5, "2011-12-31T23:49:59.999999999Z"), row(6, "2012-01-01T01:00:00Z"), row(7, "2012-01-01T00:50:00Z"),
 		row(8, "1677-09-21T00:12:43.145224192Z"), row(9, "2262-04-11T23:47:16.854775807Z"), row(10, ""), row(11, "2012-01-01T02:05:00+02:00"),
@@ -201,17 +201,17 @@ func edges(t *testing.T, w *world) {
 }
 
 // movingWindow: centres that were reached are eligible, those between two are not, and the oldest fall out after 256.
-func movingWindow(t *testing.T, w *world) {
+func movingWindow(t *testing.T, node *nodes.Node) {
 	// req: C-126 half: the oldest centre falls out
 	// req: C-127 half: between two centres
 	// req: C-129 half: AT
 	// req: C-018 half: PERIOD and SKEW at a rate that is not one
-	slow := w.stage(t, "hours", stageOptions{pace: "WITH PERIOD 1h SKEW 10m", timestamp: "TIMESTAMP AT at", routes: toGood + sendBad, follow: true})
+	slow := newStage(t, node, "hours", stageOptions{pace: "WITH PERIOD 1h SKEW 10m", timestamp: "TIMESTAMP AT at", routes: toGood + sendBad, follow: true})
 	slow.Do("START AT '2012-01-01T00:00:00Z' TIME RATE 3600.0") // a second an hour: 256 s until the origin falls out
-	quick := w.stage(t, "milliseconds", stageOptions{pace: "WITH PERIOD 1ms SKEW 0s", timestamp: "TIMESTAMP AT at", routes: toGood + sendBad, follow: true})
+	quick := newStage(t, node, "milliseconds", stageOptions{pace: "WITH PERIOD 1ms SKEW 0s", timestamp: "TIMESTAMP AT at", routes: toGood + sendBad, follow: true})
 	quick.Do("START AT '2012-01-01T00:00:00Z'")
 
-	w.jsonl(t, "hours").sees("the second tick", ticked(1, 2))
+	followJSONL(t, node, "hours").sees("the second tick", ticked(1, 2))
 	slow.append(row(1, "2012-01-01T00:10:00Z"), row(2, "2012-01-01T00:10:00.000000001Z"), row(3, "2012-01-01T00:30:00Z"), row(4, "2012-01-01T00:49:59.999999999Z"),
 		row(5, "2012-01-01T00:50:00Z"), row(6, "2012-01-01T01:00:00Z"), row(7, "2011-12-31T23:49:59.999999999Z"), row(8, "2050-01-01T00:00:00Z"))
 	got := slow.settled(8)
@@ -232,7 +232,7 @@ func movingWindow(t *testing.T, w *world) {
 		}
 	}
 
-	w.jsonl(t, "milliseconds").sees("more ticks than a window holds", ticked(1, 258))
+	followJSONL(t, node, "milliseconds").sees("more ticks than a window holds", ticked(1, 258))
 	quick.append(row(1, "2012-01-01T00:00:00Z"), row(2, "2012-01-01T00:00:00.001Z"))
 	if got := quick.settled(2); got.RejectedBy["late"] != 2 || len(quick.numbers()) != 0 {
 		t.Errorf("%+v %v", got, quick.numbers())
@@ -242,18 +242,18 @@ func movingWindow(t *testing.T, w *world) {
 }
 
 // policies: each route does with a refused row what it says, whatever the others do.
-func policies(t *testing.T, w *world) {
+func policies(t *testing.T, node *nodes.Node) {
 	// req: C-131
 	// req: C-134 half: a source of files
 	// req: C-018 half: retries are physical
 	// req: I05
 	const early, fits = "2012-01-01T02:00:00Z", "2012-01-01T00:00:00Z"
 	rows := []string{row(1, fits), row(2, early), row(3, fits), row(4, ""), row(5, fits)}
-	ignored := w.stage(t, "ignored", stageOptions{pace: "WITH PERIOD 1h SKEW 0s", timestamp: "TIMESTAMP AT at", rows: rows,
+	ignored := newStage(t, node, "ignored", stageOptions{pace: "WITH PERIOD 1h SKEW 0s", timestamp: "TIMESTAMP AT at", rows: rows,
 		routes: toGood + "ON MESSAGE ERROR IGNORE " + strings.Replace(toGood, "'x'", "'y'", 1) + sendBad})
-	logged := w.stage(t, "logged", stageOptions{pace: "WITH PERIOD 1h SKEW 0s", timestamp: "TIMESTAMP AT at", rows: rows, routes: toGood + "ON MESSAGE ERROR LOG "})
+	logged := newStage(t, node, "logged", stageOptions{pace: "WITH PERIOD 1h SKEW 0s", timestamp: "TIMESTAMP AT at", rows: rows, routes: toGood + "ON MESSAGE ERROR LOG "})
 	// Too early by an hour, which passes: tried again, the row is in time.
-	waits := w.stage(t, "waits", stageOptions{pace: "WITH PERIOD 1h SKEW 0s", timestamp: "TIMESTAMP AT at", rows: rows[:2], routes: toGood + "ON MESSAGE ERROR LOG "})
+	waits := newStage(t, node, "waits", stageOptions{pace: "WITH PERIOD 1h SKEW 0s", timestamp: "TIMESTAMP AT at", rows: rows[:2], routes: toGood + "ON MESSAGE ERROR LOG "})
 	ignored.Do("START AT '2012-01-01T00:00:00Z'" + still)
 	logged.Do("START AT '2012-01-01T00:00:00Z'" + still)
 	waits.Do("START AT '2012-01-01T00:00:00Z' TIME RATE 3600.0")

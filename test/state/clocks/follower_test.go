@@ -116,10 +116,12 @@ type follower struct {
 	done   chan struct{}
 }
 
-// follow starts one, which is killed when the test ends.
-func (w *world) follow(t *testing.T, domain string, arguments ...string) *follower {
+// followClock starts a follower, which is killed when the test ends.
+func followClock(t *testing.T, node *nodes.Node, domain string, arguments ...string) *follower {
 	t.Helper()
-	f := &follower{t: t, cmd: w.nervix(t, append([]string{"--domain", domain, "domain-clock"}, arguments...)...), done: make(chan struct{})}
+	cmd := nodes.NervixCommand(t, node, append([]string{"--domain", domain, "domain-clock"}, arguments...)...)
+	cmd.Dir = node.Root
+	f := &follower{t: t, cmd: cmd, done: make(chan struct{})}
 	f.cmd.Stdout, f.cmd.Stderr = &f.out, &f.stderr
 	nodes.NoError(t, f.cmd.Start())
 	go func() {
@@ -133,10 +135,10 @@ func (w *world) follow(t *testing.T, domain string, arguments ...string) *follow
 	return f
 }
 
-// jsonl is follow with objects.
-func (w *world) jsonl(t *testing.T, domain string, arguments ...string) *follower {
+// followJSONL is followClock with JSON output.
+func followJSONL(t *testing.T, node *nodes.Node, domain string, arguments ...string) *follower {
 	t.Helper()
-	return w.follow(t, domain, append([]string{"--format", "jsonl"}, arguments...)...)
+	return followClock(t, node, domain, append([]string{"--format", "jsonl"}, arguments...)...)
 }
 
 func (f *follower) signal(s syscall.Signal) {

@@ -16,7 +16,7 @@ import (
 )
 
 // followersSeeALife: three followers with objects and one with lines, from before the first START to the removal of the domain.
-func followersSeeALife(t *testing.T, w *world) {
+func followersSeeALife(t *testing.T, node *nodes.Node) {
 	// req: C-007
 	// req: C-020 half: what several followers of one node see
 	// req: C-021 half: the clock of a stopped domain cannot be read, so the anchor is the origin
@@ -33,9 +33,12 @@ func followersSeeALife(t *testing.T, w *world) {
 	// req: X-294 half: generations
 	// req: X-295
 	// req: X-296 half: the removal
-	s := w.session(t, "life")
+	s := dial(t, node, "life")
 	s.Do("CREATE PACED DOMAIN life WITH PERIOD 20ms SKEW 5ms")
-	all := []*follower{w.jsonl(t, "life"), w.jsonl(t, "LIFE"), w.jsonl(t, "life"), w.follow(t, "life")}
+	all := []*follower{
+		followJSONL(t, node, "life"), followJSONL(t, node, "LIFE"),
+		followJSONL(t, node, "life"), followClock(t, node, "life"),
+	}
 	each := func(what string, is func(event) bool) {
 		t.Helper()
 		for _, f := range all {
@@ -91,7 +94,7 @@ func followersSeeALife(t *testing.T, w *world) {
 		t.Error(told)
 	}
 	s.Do("CREATE DOMAIN life")
-	again := w.jsonl(t, "life")
+	again := followJSONL(t, node, "life")
 	again.sees("the new domain of this name", observed(0, "stopped"))
 	s.Do("START")
 	again.sees("an unpaced clock", observed(1, "unpaced"))
@@ -107,11 +110,12 @@ func followersSeeALife(t *testing.T, w *world) {
 }
 
 // ends are the ways a follower ends, but for the removal.
-func ends(t *testing.T, w *world) {
+func ends(t *testing.T, node *nodes.Node) {
 	// req: X-296
-	s := w.session(t, "ends")
+	s := dial(t, node, "ends")
 	s.Do("CREATE PACED DOMAIN ends WITH PERIOD 10ms SKEW 0s;\nSTART AT '2012-01-01T00:00:00Z';\n")
-	interrupted, terminated, bounded, once := w.jsonl(t, "ends"), w.follow(t, "ends"), w.jsonl(t, "ends", "--for", "1ms"), w.follow(t, "ends", "--follow=false")
+	interrupted, terminated := followJSONL(t, node, "ends"), followClock(t, node, "ends")
+	bounded, once := followJSONL(t, node, "ends", "--for", "1ms"), followClock(t, node, "ends", "--follow=false")
 	interrupted.sees("a tick", ticked(1, 1))
 	interrupted.signal(syscall.SIGINT)
 	terminated.sees("a tick", ticked(1, 1))
@@ -125,12 +129,12 @@ func ends(t *testing.T, w *world) {
 	if got := once.events(); len(got) != 1 {
 		t.Errorf("%+v", got)
 	}
-	unknown := w.jsonl(t, "nowhere")
+	unknown := followJSONL(t, node, "nowhere")
 	if code := unknown.ends(); code != 1 || unknown.out.String() != "" || !strings.Contains(unknown.stderr.String(), "no such domain") || !strings.Contains(unknown.stderr.String(), "LIST DOMAINS") {
 		t.Errorf("exit %d: %s%s", code, unknown.out.String(), unknown.stderr.String()) // req: X-294 half: a missing domain
 	}
 	for _, arguments := range [][]string{{"--for", "0s"}, {"--for", "5"}, {"--format", "xml"}, {"extra"}} {
-		f := w.follow(t, "ends", arguments...)
+		f := followClock(t, node, "ends", arguments...)
 		if code := f.ends(); code != 2 || f.out.String() != "" {
 			t.Errorf("%v: exit %d: %s", arguments, code, f.out.String())
 		}
@@ -138,13 +142,13 @@ func ends(t *testing.T, w *world) {
 }
 
 // attachments are the statements, as a session sends them.
-func attachments(t *testing.T, w *world) {
+func attachments(t *testing.T, node *nodes.Node) {
 	// req: C-088
 	// req: C-089
 	// req: C-091
 	// req: X-172 half: the statements
 	// req: X-174
-	s := w.session(t, "one")
+	s := dial(t, node, "one")
 	s.Do("CREATE DOMAIN one;\nCREATE DOMAIN two;\nATTACH DOMAIN CLOCK;\nUSE two;\nATTACH DOMAIN CLOCK;\nUSE one;\n")
 	refused := func(text string, want ...string) {
 		t.Helper()
@@ -163,11 +167,11 @@ func attachments(t *testing.T, w *world) {
 }
 
 // aClientComputes: the Go client answers domain time, waits and windows from what it was told.
-func aClientComputes(t *testing.T, w *world) {
+func aClientComputes(t *testing.T, node *nodes.Node) {
 	// req: C-111 half: against the formula
 	// req: X-195 half: the wait
 	// req: C-214 half: a client that paces events by its clock, on one node
-	s := w.session(t, "paces")
+	s := dial(t, node, "paces")
 	s.Do("CREATE PACED DOMAIN paces WITH PERIOD 10s SKEW 0s;\nSTART AT '1960-01-01T00:00:00Z' TIME RATE 1000.0;\n")
 	ctx := t.Context()
 	followed, err := s.AttachDomainClock(ctx, "paces")
@@ -208,14 +212,14 @@ func aClientComputes(t *testing.T, w *world) {
 // TestOneNode has what needs a node and no particular one.
 func TestOneNode(t *testing.T) {
 	t.Parallel()
-	w := start(t)
-	for name, test := range map[string]func(*testing.T, *world){
+	node := nodes.Start(t, nodes.Options{})
+	for name, test := range map[string]func(*testing.T, *nodes.Node){
 		"life": followersSeeALife, "ends": ends, "attachments": attachments, "client": aClientComputes, "refusals": refusals,
 		"edges": edges, "window": movingWindow, "policies": policies, "instants": instants, "fast": fastTime, "slow": slowTime, "range": outOfRange, "run": runs,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(t, w)
+			test(t, node)
 		})
 	}
 }

@@ -5,14 +5,16 @@ package clocks
 import (
 	"strings"
 	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
 // refusals: what is wrong, why, and what to do instead.
-func refusals(t *testing.T, w *world) {
+func refusals(t *testing.T, node *nodes.Node) {
 	// req: C-012
 	// req: C-017 half: what a statement can say
 	// req: C-133 half: START of an unpaced domain takes neither instant nor rate
-	s := w.session(t, "")
+	s := dial(t, node, "")
 	s.Do("CREATE PACED DOMAIN strict WITH PERIOD 1s SKEW 0s;\nCREATE DOMAIN loose;\n")
 	const (
 		pace     = "PACED DOMAIN"
@@ -90,7 +92,7 @@ func refusals(t *testing.T, w *world) {
 	} {
 		s.Do(text, ";\nSTOP;\n")
 	}
-	f := w.follow(t, "widest", "--follow=false")
+	f := followClock(t, node, "widest", "--follow=false")
 	if f.ends(); f.holds()[0].generation != 5 {
 		t.Errorf("%+v", f.events())
 	}

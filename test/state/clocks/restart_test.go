@@ -31,12 +31,6 @@ func fixed(t *testing.T) string {
 	return ""
 }
 
-// again starts the node of a world on its folders.
-func (w *world) again(t *testing.T, address string) {
-	t.Helper()
-	w.node = nodes.Start(t, nodes.Options{Data: w.data, Root: w.root, Flags: []string{"--session-listen", address}})
-}
-
 // TestFollowersOutliveTheNode: the node is killed, comes back, is stopped, and comes back. Generation and mapping are those committed, the first
 // tick is the latest due, and what happened while nobody listened is one state.
 func TestFollowersOutliveTheNode(t *testing.T) {
@@ -59,8 +53,8 @@ func TestFollowersOutliveTheNode(t *testing.T) {
 	// req: X-294
 	t.Parallel()
 	address := fixed(t)
-	w := start(t, "--session-listen", address)
-	s := w.session(t, "")
+	node := nodes.Start(t, nodes.Options{Flags: []string{"--session-listen", address}})
+	s := dial(t, node, "")
 	s.Do(`CREATE PACED DOMAIN runs WITH PERIOD 10ms SKEW 1ms;
 CREATE PACED DOMAIN turns WITH PERIOD 10ms SKEW 0s;
 CREATE DOMAIN goes;
@@ -69,7 +63,8 @@ START AT '2012-01-01T00:00:00Z' TIME RATE 0.75;
 USE turns;
 START;
 `)
-	runs, turns, goes := []*follower{w.jsonl(t, "runs"), w.follow(t, "runs")}, w.jsonl(t, "turns"), w.jsonl(t, "goes")
+	runs := []*follower{followJSONL(t, node, "runs"), followClock(t, node, "runs")}
+	turns, goes := followJSONL(t, node, "turns"), followJSONL(t, node, "goes")
 	for _, f := range runs {
 		f.sees("a tick", ticked(1, 2))
 	}
@@ -81,9 +76,9 @@ START;
 	goes.signal(syscall.SIGSTOP)
 	s.Use("turns")
 	s.Do("STOP;\nSTART AT '2012-01-01T00:00:00Z' TIME RATE 2.0;\n")
-	w.node.Kill() // with the reply to START just written
-	w.again(t, address)
-	s = w.session(t, "turns")
+	node.Kill() // with the reply to START just written
+	node = node.Restart()
+	s = dial(t, node, "turns")
 	if got := entry(t, s, "turns"); got.Status != "RUNNING" || got.StartVersion != 2 {
 		t.Errorf("an acknowledged START: %+v", got)
 	}
@@ -100,13 +95,13 @@ START;
 		t.Errorf("exit %d: %s", code, goes.stderr.String())
 	}
 
-	w.node.Stop()
-	w.again(t, address)
+	node.Stop()
+	node = node.Restart()
 	for i, f := range runs {
 		lost := f.after(places[i], "the second interruption", kind("interrupted"))
 		f.after(lost, "a tick of the third process", ticked(1, 4))
 	}
-	s = w.session(t, "runs")
+	s = dial(t, node, "runs")
 	if got := entry(t, s, "runs"); got.Status != "RUNNING" || got.StartVersion != 1 {
 		t.Errorf("%+v", got)
 	}
@@ -161,15 +156,15 @@ func TestFollowersThroughAStorm(t *testing.T) {
 	// req: C-206 half: states of one generation agree
 	t.Parallel()
 	address := fixed(t)
-	w := start(t, "--session-listen", address)
-	w.session(t, "").Do("CREATE PACED DOMAIN storm WITH PERIOD 3ms SKEW 0s")
-	all := []*follower{w.jsonl(t, "storm"), w.jsonl(t, "storm"), w.follow(t, "storm")}
+	node := nodes.Start(t, nodes.Options{Flags: []string{"--session-listen", address}})
+	dial(t, node, "").Do("CREATE PACED DOMAIN storm WITH PERIOD 3ms SKEW 0s")
+	all := []*follower{followJSONL(t, node, "storm"), followJSONL(t, node, "storm"), followClock(t, node, "storm")}
 	for _, f := range all {
 		f.sees("the domain", observed(0, "stopped"))
 	}
 	acknowledged := uint64(0)
 	for range soak.Count(3, 100) {
-		s := w.session(t, "storm")
+		s := dial(t, node, "storm")
 		if got := entry(t, s, "storm"); got.StartVersion < acknowledged {
 			t.Fatalf("%d starts were acknowledged: %+v", acknowledged, got)
 		} else if got.Status == "RUNNING" {
@@ -179,12 +174,12 @@ func TestFollowersThroughAStorm(t *testing.T) {
 		reached := make(chan uint64, 1)
 		go func() { reached <- starts(s, &over) }()
 		time.Sleep(time.Duration(rand.IntN(300)) * time.Millisecond) // wherever it is by then
-		w.node.Kill()
+		node.Kill()
 		over.Store(true)
-		w.again(t, address)
+		node = node.Restart()
 		acknowledged = max(acknowledged, <-reached)
 	}
-	s := w.session(t, "storm")
+	s := dial(t, node, "storm")
 	if entry(t, s, "storm").Status == "RUNNING" {
 		s.Do("STOP")
 	}

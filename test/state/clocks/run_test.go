@@ -13,7 +13,7 @@ import (
 )
 
 // runs: `nervixd run` of a paced domain ends when its finite source has, and counts what the clock refused.
-func runs(t *testing.T, w *world) {
+func runs(t *testing.T, node *nodes.Node) {
 	folder := t.TempDir()
 	nodes.WriteFile(t, folder+"/in.ndjson", []byte(strings.Join([]string{row(1, "2012-01-01T00:00:00Z"), row(2, "2013-01-01T00:00:00Z"), row(3, ""), ""}, "\n")))
 	nodes.WriteFile(t, folder+"/run.nspl", []byte(`CREATE PACED DOMAIN once WITH PERIOD 1h SKEW 0s;

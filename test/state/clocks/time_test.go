@@ -14,14 +14,14 @@ import (
 )
 
 // instants: what expressions see of domain time.
-func instants(t *testing.T, w *world) {
+func instants(t *testing.T, node *nodes.Node) {
 	// req: C-114 half: SET and WHERE
 	// req: C-116
 	// req: C-129
 	withID := strings.Replace(toGood, "'x'", "uuid_v7()", 1)
-	old := w.stage(t, "sixties", stageOptions{pace: "WITH PERIOD 1h SKEW 0s", timestamp: "TIMESTAMP NOW", rows: []string{row(1, ""), row(2, "")},
+	old := newStage(t, node, "sixties", stageOptions{pace: "WITH PERIOD 1h SKEW 0s", timestamp: "TIMESTAMP NOW", rows: []string{row(1, ""), row(2, "")},
 		routes: toGood + "ON MESSAGE ERROR LOG " + withID + sendBad})
-	young := w.stage(t, "tens", stageOptions{pace: "WITH PERIOD 1h SKEW 0s", timestamp: "TIMESTAMP NOW", rows: []string{row(1, ""), row(2, "")},
+	young := newStage(t, node, "tens", stageOptions{pace: "WITH PERIOD 1h SKEW 0s", timestamp: "TIMESTAMP NOW", rows: []string{row(1, ""), row(2, "")},
 		routes: strings.Replace(withID, "UNBRANCHED", "WHERE seen = now() UNBRANCHED", 1) + sendBad})
 	old.Do("START AT '1960-07-01T12:00:00.123456789Z'" + still)
 	young.Do("START AT '2012-07-01T12:00:00.123Z'" + still)
@@ -52,7 +52,7 @@ func instants(t *testing.T, w *world) {
 	}
 
 	// Unpaced: every timestamp is admitted, and the time is UTC. Both readings are of one host.
-	free := w.stage(t, "free", stageOptions{timestamp: "TIMESTAMP AT at", rows: []string{row(1, "1677-09-21T00:12:43.145224192Z"), row(2, "2262-04-11T23:47:16.854775807Z"), row(3, "")}, routes: toGood + sendBad})
+	free := newStage(t, node, "free", stageOptions{timestamp: "TIMESTAMP AT at", rows: []string{row(1, "1677-09-21T00:12:43.145224192Z"), row(2, "2262-04-11T23:47:16.854775807Z"), row(3, "")}, routes: toGood + sendBad})
 	free.Do("START")
 	if got := free.settled(3); got.RejectedBy["timestamp"] != 1 || got.Rejected != 1 { // req: C-133
 		t.Errorf("%+v", got)
@@ -71,11 +71,11 @@ func instants(t *testing.T, w *world) {
 	}
 }
 
-// held is a domain whose rows rest in the reference guest (wasm/guest/reference.md), in a branch each, until the second is over that it asked for;
+// heldStage is a domain whose rows rest in the reference guest (wasm/guest/reference.md), in a branch each, until the second is over that it asked for;
 // flush is how they go on, further are routes beside the one to the guest.
-func (w *world) held(t *testing.T, domain, ackTimeout, flush, ttl, further string, rows int) *stage {
+func heldStage(t *testing.T, node *nodes.Node, domain, ackTimeout, flush, ttl, further string, rows int) *stage {
 	t.Helper()
-	s := &stage{session: w.session(t, domain), at: w.root + "/" + domain}
+	s := &stage{session: dial(t, node, domain), at: node.Root + "/" + domain}
 	module, err := os.ReadFile("../../../wasm/guest/testdata/c_reference.wasm")
 	nodes.NoError(t, err)
 	nodes.WriteFile(t, s.at+"/modules/reference.wasm", module)
@@ -125,17 +125,17 @@ type guest struct {
 
 func (s *stage) guest() (g guest) {
 	s.t.Helper()
-	s.describe("WASM PROCESSOR hold", &g)
+	s.Describe("WASM PROCESSOR hold", &g)
 	return g
 }
 
 // fastTime: at a million to one, an hour of FLUSH EACH and two days of a branch's life pass at once.
-func fastTime(t *testing.T, w *world) {
+func fastTime(t *testing.T, node *nodes.Node) {
 	// req: C-018
 	// req: C-135 half: timeouts of guests and FLUSH EACH
 	// req: C-143 half: FLUSH EACH
 	const rows = 5
-	s := w.held(t, "fast", "60s", "FLUSH EACH 1h MAX BATCH SIZE 64KiB", "2d", "", rows)
+	s := heldStage(t, node, "fast", "60s", "FLUSH EACH 1h MAX BATCH SIZE 64KiB", "2d", "", rows)
 	s.Do("START AT '2012-01-01T00:00:00Z' TIME RATE 1e6")
 	if got := s.settled(rows); got.Rejected != 0 {
 		t.Errorf("%+v", got)
@@ -156,11 +156,11 @@ func fastTime(t *testing.T, w *world) {
 
 // slowTime: where time stands still a guest's timeout, a flush and a branch's life of a nanosecond are never over. The backoff of a retry passes all the
 // same; fifteen of them are longer than the second that the guest asked for.
-func slowTime(t *testing.T, w *world) {
+func slowTime(t *testing.T, node *nodes.Node) {
 	// req: C-018
 	// req: C-134 half: backoff, of a source of files
 	// req: C-135 half: a deadline that is not due does not fire
-	s := w.held(t, "slow", "60s", "FLUSH IMMEDIATE", "1ns", "TO later INHERIT ALL UNBRANCHED FLUSH EACH 1ns MAX BATCH SIZE 64KiB ON MESSAGE ERROR LOG", 1)
+	s := heldStage(t, node, "slow", "60s", "FLUSH IMMEDIATE", "1ns", "TO later INHERIT ALL UNBRANCHED FLUSH EACH 1ns MAX BATCH SIZE 64KiB ON MESSAGE ERROR LOG", 1)
 	nodes.WriteFile(t, s.at+"/early.ndjson", []byte(`{"sensor":"within SKEW","at":"2012-01-01T01:00:00Z"}`+"\n"+`{"sensor":"x","at":"2050-01-01T00:00:00Z"}`+"\n"))
 	s.Do(`CREATE INGESTOR early FROM FILE files PATH 'early.ndjson'
   MODE ACK PARALLEL MAX 1 ACK TIMEOUT 60s RETRY POLICY BACKOFF 100ms MAX 100ms ON QUIESCE SUSPEND
@@ -169,7 +169,7 @@ func slowTime(t *testing.T, w *world) {
 	nodes.Eventually(t, "the guest has the row", func() bool { return s.guest().Rows.Given == 1 })
 	nodes.Eventually(t, "a row was tried again and again", func() bool {
 		var d description
-		s.describe("INGESTOR early", &d)
+		s.Describe("INGESTOR early", &d)
 		return d.Status == "blocked" && d.Blocked.Attempt >= 15
 	})
 	nodes.Eventually(t, "SKEW is a whole hour at any rate", func() bool { return len(nodes.ReadFile(t, s.at+"/later.ndjson")) > 0 })
@@ -188,11 +188,11 @@ func slowTime(t *testing.T, w *world) {
 }
 
 // outOfRange: a clock that runs out of instants is an error that says so, never UTC.
-func outOfRange(t *testing.T, w *world) {
+func outOfRange(t *testing.T, node *nodes.Node) {
 	// req: C-017
 	// req: C-075 half: no wall time instead
 	// req: C-147 half: DESCRIBE and log of a source, log of the authority
-	s := w.stage(t, "range", stageOptions{pace: "WITH PERIOD 1h SKEW 1h", timestamp: "TIMESTAMP NOW", rows: []string{row(1, "")}, routes: toGood + sendBad})
+	s := newStage(t, node, "range", stageOptions{pace: "WITH PERIOD 1h SKEW 1h", timestamp: "TIMESTAMP NOW", rows: []string{row(1, "")}, routes: toGood + sendBad})
 	s.Do("START AT '2262-04-11T23:47:16.854775807Z'")
 	var got description
 	nodes.Eventually(t, "the clock cannot be read", func() bool {
@@ -210,7 +210,7 @@ func outOfRange(t *testing.T, w *world) {
 	for _, said := range []string{"the domain clock cannot be read; deliveries wait", "the next tick of a domain clock cannot be produced"} {
 		nodes.Eventually(t, "the log says once that "+said, func() bool {
 			n := 0
-			for line := range strings.Lines(w.node.Log()) {
+			for line := range strings.Lines(node.Log()) {
 				if strings.Contains(line, said) && strings.Contains(line, "domain=range") && strings.Contains(line, "clock.range") {
 					n++
 				}
@@ -218,7 +218,7 @@ func outOfRange(t *testing.T, w *world) {
 			return n == 1
 		})
 	}
-	f := w.jsonl(t, "range", "--for", "1ms")
+	f := followJSONL(t, node, "range", "--for", "1ms")
 	f.ends()
 	for _, e := range f.holds() {
 		if e.kind == "tick" {

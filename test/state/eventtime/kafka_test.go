@@ -42,6 +42,6 @@ func TestKafkaRecordTimes(t *testing.T) {
 	if got, want := results(w, "since", "n"), "10:00,2"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	nodes.Eventually(t, "the late row is logged", func() bool { return strings.Contains(node.Log(), "operation=late") })
+	node.AwaitLog(t, "operation=late")
 	nodes.Contains(t, node.Log(), "ingestor reader, "+topic, ", offset 3;")
 }

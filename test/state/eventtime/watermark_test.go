@@ -116,8 +116,7 @@ func TestAcrossNodes(t *testing.T) {
 	ingestor := "FROM FILE 'in.ndjson' FOLLOW DECODE JSON TIMESTAMP AT at FILTER WHERE date_part('month', at) != 9 TO events"
 	p := program(ingestor, hourly)
 	w.Apply(strings.Replace(p, "by_key;", "by_key WITH MATERIALIZED STATE LAST BY TIMESTAMP;", 1))
-	s := w.Node.Dial()
-	s.Use("d")
+	s := w.Node.DialDomain("d")
 	s.Script("RELOCATE INGESTOR reader ONTO NODE n1 IGNORE PREFERENCES",
 		"RELOCATE WINDOW PROCESSOR totals ONTO NODE n2 IGNORE PREFERENCES",
 		"RELOCATE RELAY events ONTO NODE n3 IGNORE PREFERENCES")

@@ -5,7 +5,6 @@ package evolution
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -79,8 +78,7 @@ func eachDriver(t *testing.T, test func(*testing.T, *driver)) {
 func newDriver(t *testing.T, name string) *driver {
 	d := &driver{Workspace: nodes.NewWorkspace(t), t: t, stopped: strings.Contains(name, "stopped")}
 	if name != "run" {
-		d.session = d.Serve().Dial()
-		d.session.Use("d")
+		d.session = d.Serve().DialDomain("d")
 	}
 	return d
 }
@@ -116,19 +114,6 @@ func (d *driver) awaitDescribed(object, text string) {
 	})
 }
 
-// want waits for the rows of an output file, in any order, as Workspace.Fields shows them.
-func (d *driver) want(file, rows string, fields ...string) {
-	d.t.Helper()
-	want := strings.Fields(rows)
-	d.AwaitRows(file, len(want))
-	got := strings.Fields(d.Fields(file, fields...))
-	slices.Sort(got)
-	slices.Sort(want)
-	if !slices.Equal(got, want) {
-		d.t.Errorf("%s has %q, want %q", file, got, want)
-	}
-}
-
 // fill starts allKinds and stores two rows of key a and one of key b.
 func (d *driver) fill() {
 	d.Write("first.ndjson", "")
@@ -143,11 +128,11 @@ func (d *driver) fill() {
 // wantKept checks the results of one more row, with key a and value 2, after fill.
 func (d *driver) wantKept() {
 	d.t.Helper()
-	d.want("lookup.ndjson", "a,1", "key", "n")
-	d.want("pairs.ndjson", "a,2", "key", "n")
-	d.want("sums.ndjson", "a,5", "key", "n")
-	d.want("unique.ndjson", "a,2 a,1 b,7", "key", "n")
-	d.want("ordered.ndjson", "")
+	d.ExpectUnordered("lookup.ndjson", "a,1", "key", "n")
+	d.ExpectUnordered("pairs.ndjson", "a,2", "key", "n")
+	d.ExpectUnordered("sums.ndjson", "a,5", "key", "n")
+	d.ExpectUnordered("unique.ndjson", "a,2 a,1 b,7", "key", "n")
+	d.ExpectUnordered("ordered.ndjson", "")
 }
 
 func TestFieldChangesKeepState(t *testing.T) {
@@ -169,7 +154,7 @@ func TestFieldChangesKeepState(t *testing.T) {
 		if d.session == nil {
 			d.Run(d.Read("program.nspl"), "--data", "data", "--final").Must(t)
 		}
-		d.want("ordered.ndjson", "a,1,<nil> a,2,<nil> b,7,<nil>", "customer", "amount", "note")
+		d.ExpectUnordered("ordered.ndjson", "a,1,<nil> a,2,<nil> b,7,<nil>", "customer", "amount", "note")
 	})
 }
 

@@ -59,13 +59,14 @@ func TestGuestStateSurvivesSchemaChanges(t *testing.T) {
 		program = strings.NewReplacer("location", "city", "by_place", "by_city").Replace(program)
 		d.deploy(program, "in.ndjson", reading(`"city":"x"`, 6))
 		d.awaitDescribed("WASM PROCESSOR counter", "branch.city as location")
-		d.want("out.ndjson", "1,2,<nil>,<nil>,<nil> 2,3,n,<nil>,<nil> 3,4,<nil>,x,<nil>", "days", "mean", "note", "city", "extra")
+		d.ExpectUnordered("out.ndjson", "1,2,<nil>,<nil>,<nil> 2,3,n,<nil>,<nil> 3,4,<nil>,x,<nil>",
+			"days", "mean", "note", "city", "extra")
 
 		// A required field resets the state. The module still knows only the old names and outputs.
 		program = strings.NewReplacer("reading (", "reading (id I64, ", "out.ndjson", "reset.ndjson").Replace(program)
 		plan = d.deploy(program, "in.ndjson", reading(`"id":1,"city":"x"`, 8))
 		nodes.Contains(t, plan, "reset WASM PROCESSOR counter")
-		d.want("reset.ndjson", "1,8,x", "days", "mean", "city")
+		d.ExpectUnordered("reset.ndjson", "1,8,x", "days", "mean", "city")
 	})
 }
 
@@ -79,7 +80,7 @@ func TestUnchangedModuleKeepsItsNamesAfterResets(t *testing.T) {
 	program := strings.NewReplacer("location", "city", "trends", "results").Replace(counting)
 	d.deploy(program, "in.ndjson", reading(`"city":"x"`, 2))
 	want := "1,x"
-	d.want("out.ndjson", want, "days", "city")
+	d.ExpectUnordered("out.ndjson", want, "days", "city")
 
 	for _, reset := range []string{
 		"RESET WASM PROCESSOR counter STATE IN DOMAIN d FOR ALL BRANCHES",
@@ -93,7 +94,7 @@ func TestUnchangedModuleKeepsItsNamesAfterResets(t *testing.T) {
 		}
 		d.Append("in.ndjson", row)
 		want += " 1,x"
-		d.want("out.ndjson", want, "days", "city")
+		d.ExpectUnordered("out.ndjson", want, "days", "city")
 	}
 }
 
@@ -126,7 +127,7 @@ func TestApplyKeepsStateIfTheModuleHasTheSameBytes(t *testing.T) {
 			}
 			plan := d.deploy(program, "in.ndjson", reading(`"location":"x"`, 2))
 			want += fmt.Sprint(" ", days)
-			d.want("out.ndjson", want, "days")
+			d.ExpectUnordered("out.ndjson", want, "days")
 			return plan
 		}
 		deploy(1)
@@ -164,19 +165,19 @@ func TestGuestSeesActualFieldsWithAnotherModule(t *testing.T) {
 	d.session.Do("DROP DOMAIN d")
 	d.Nervix("restore", "domain", "d", "--input", "d.tar", "--resume").Must(t)
 	d.Append("in.ndjson", reading(`"location":"x"`, 4))
-	d.want("out.ndjson", "1,2 2,3", "days", "mean")
+	d.ExpectUnordered("out.ndjson", "1,2 2,3", "days", "mean")
 
 	d.Nervix("--domain", "d", "-c", "ALTER WASM PROCESSOR counter SET RESOURCE files VERSION 1 FILE 'other.wasm'").Must(t)
 	if described := d.Nervix("--domain", "d", "-c", "DESCRIBE WASM PROCESSOR counter").Stdout; strings.Contains(described, "guest fields") {
 		t.Errorf("the new module sees the previous fields:\n%s", described)
 	}
 	d.Append("in.ndjson", reading(`"location":"x"`, 6))
-	d.want("out.ndjson", "1,2 2,3 1,6", "days", "mean")
+	d.ExpectUnordered("out.ndjson", "1,2 2,3 1,6", "days", "mean")
 
 	// The new state must have been saved under the actual fields.
 	d.Nervix("--domain", "d", "-c", "STOP; START").Must(t)
 	d.Append("in.ndjson", reading(`"location":"x"`, 8))
-	d.want("out.ndjson", "1,2 2,3 1,6 2,7", "days", "mean")
+	d.ExpectUnordered("out.ndjson", "1,2 2,3 1,6 2,7", "days", "mean")
 }
 
 func TestExportWarnsThatItLacksTheNamesOfAGuest(t *testing.T) {

@@ -51,8 +51,8 @@ func TestRepairOfSinkThatBrokeWhileStopped(t *testing.T) {
 			d.replaceWithFile("old")
 
 			output := d.deploy(repaired, "")
-			d.want("out.ndjson", "8", "n")
-			d.want("healthy.ndjson", c.healthy, "n")
+			d.ExpectUnordered("out.ndjson", "8", "n")
+			d.ExpectUnordered("healthy.ndjson", c.healthy, "n")
 			if strings.Contains(output, repeatWarning) != (c.healthy != "8") {
 				t.Errorf("the healthy sink has %q, and the output is:\n%s", c.healthy, output)
 			}
@@ -87,8 +87,8 @@ func TestRepairWithWaitingResultAnnouncesOneRepeat(t *testing.T) {
 		if strings.Contains(output, " copier ") {
 			t.Errorf("an emitter upstream of the window is named:\n%s", output)
 		}
-		d.want("out.ndjson", "8 4", "n")
-		d.want("healthy.ndjson", "8 8 4", "n")
+		d.ExpectUnordered("out.ndjson", "8 4", "n")
+		d.ExpectUnordered("healthy.ndjson", "8 8 4", "n")
 	})
 }
 
@@ -107,8 +107,8 @@ func TestRepairOfOnlyTheSinkInStoppedDomainPlansRepeat(t *testing.T) {
 	d.Write("next.nspl", repaired)
 	nodes.Contains(t, d.Nervix("apply", "--plan", "next.nspl").Stdout, "repeat EMITTER healthy")
 	d.Apply(repaired)
-	d.want("out.ndjson", "8", "n")
-	d.want("healthy.ndjson", "8 8", "n")
+	d.ExpectUnordered("out.ndjson", "8", "n")
+	d.ExpectUnordered("healthy.ndjson", "8 8", "n")
 }
 
 // The position stays at the row whose error record fails, so the next run reads the later rows again.
@@ -135,8 +135,8 @@ START;`
 			d.Append("in.ndjson", `{"n":0}`, `{"n":2}`)
 			d.Run(broken, "--data", "data")
 			nodes.Contains(t, d.deploy(repaired, ""), repeatWarning)
-			d.want("healthy.ndjson", "3 3", "n")
-			d.want("dead.ndjson", "7", "n")
+			d.ExpectUnordered("healthy.ndjson", "3 3", "n")
+			d.ExpectUnordered("dead.ndjson", "7", "n")
 			if output := d.deploy(repaired, ""); strings.Contains(output, "may repeat") {
 				t.Errorf("the run after a complete one warns:\n%s", output)
 			}

@@ -22,8 +22,8 @@ func TestStateSurvivesManyChangesToStoppedDomain(t *testing.T) {
 	}
 	d.session.Do("START KEEP STATE")
 	d.Append("second.ndjson", event("b", "10:03", 7))
-	d.want("pairs.ndjson", "b,7", "key", "n")
-	d.want("lookup.ndjson", "b,7", "key", "n")
+	d.ExpectUnordered("pairs.ndjson", "b,7", "key", "n")
+	d.ExpectUnordered("lookup.ndjson", "b,7", "key", "n")
 }
 
 // The sink breaks while the domain is stopped, so only the node can find that out, by trying it.
@@ -45,7 +45,7 @@ func TestSinkOfStoppedDomainIsRepairedBeforeReset(t *testing.T) {
 
 			changed := strings.NewReplacer("1h DURATION", "1d DURATION", " top I64,", "", " top = MAX(vv),", "").Replace(hourly)
 			d.deploy(source+changed+start, "")
-			d.want("out.ndjson", "8,8,true", "n", "top", "cut")
+			d.ExpectUnordered("out.ndjson", "8,8,true", "n", "top", "cut")
 		})
 	}
 }

@@ -80,7 +80,7 @@ func TestWindowChanges(t *testing.T) {
 				}
 				d.deploy(source+c.after+start, "in.ndjson",
 					event("a", "10:30", 1), event("b", "10:31", 2), event("a", "11:00", 5), event("a", "13:00", 0))
-				d.want("out.ndjson", c.results, "key", "n", "top", "cut")
+				d.ExpectUnordered("out.ndjson", c.results, "key", "n", "top", "cut")
 			})
 		})
 	}
@@ -97,7 +97,7 @@ func TestNewWindowUnderTheNameOfARenamedOneIsPartial(t *testing.T) {
 		  TO results SET key = 'new', n = SUM(vv), top = MAX(vv), cut = window_partial();
 		COMMIT;`).Must(t)
 	d.Append("in.ndjson", event("a", "10:30", 1), event("a", "13:00", 0))
-	d.want("out.ndjson", "a,9,false new,1,true", "key", "n", "cut")
+	d.ExpectUnordered("out.ndjson", "a,9,false new,1,true", "key", "n", "cut")
 }
 
 // An added aggregate has no value in a window that gets no further row.
@@ -107,7 +107,7 @@ func TestAddedAggregateWithoutRows(t *testing.T) {
 	optional := strings.Replace(hourly, "top I64", "top I64 OPTIONAL", 1)
 	d.deploy(source+strings.Replace(optional, " top = MAX(vv),", "", 1)+start, "in.ndjson", event("a", "10:00", 8))
 	d.deploy(source+optional+start, "in.ndjson", event("a", "13:00", 0))
-	d.want("out.ndjson", "a,8,<nil>,true", "key", "n", "top", "cut")
+	d.ExpectUnordered("out.ndjson", "a,8,<nil>,true", "key", "n", "top", "cut")
 }
 
 // A result waits for a failing sink when one apply repairs the sink and changes the result's schema.
@@ -126,7 +126,7 @@ func TestWaitingResultIsSentBeforeItsSchemaChanges(t *testing.T) {
 
 	withoutTop := strings.NewReplacer(" top I64,", "", " top = MAX(vv),", "").Replace(hourly)
 	d.deploy(source+client+withoutTop+start, "in.ndjson", event("a", "11:31", 1), event("a", "13:00", 0))
-	d.want("out.ndjson", "8,8,false 5,<nil>,false", "n", "top", "cut")
+	d.ExpectUnordered("out.ndjson", "8,8,false 5,<nil>,false", "n", "top", "cut")
 }
 
 // A run learns from the previous one that the sink must be replaced before the result is sent.
@@ -142,7 +142,7 @@ func TestRunRepairsTheSinkBeforeTheSchemaChanges(t *testing.T) {
 
 	withoutTop := strings.NewReplacer(" top I64,", "", " top = MAX(vv),", "").Replace(hourly)
 	d.deploy(source+withoutTop+start, "in.ndjson", event("a", "11:31", 1), event("a", "13:00", 0))
-	d.want("out.ndjson", "8,8,false 5,<nil>,false", "n", "top", "cut")
+	d.ExpectUnordered("out.ndjson", "8,8,false 5,<nil>,false", "n", "top", "cut")
 }
 
 // Most subtasks run on another node than the ingestor, and must ask it what they have missed.
@@ -167,6 +167,6 @@ func TestWindowChangesOnThreeNodes(t *testing.T) {
 	added := strings.Replace(other, "MAX(vv)", "MIN(vv)", 1) // an exact copy would count as a rename
 	d.deploy(parallel+withoutTop+added+start, "in.ndjson", everyKey(event("#", "10:30", 1))...)
 	d.Append("in.ndjson", append(everyKey(event("#", "11:00", 5)), event("0", "13:00", 0))...)
-	d.want("out.ndjson", strings.Join(everyKey("#,9,false #,5,false"), " "), "key", "n", "cut")
-	d.want("other.ndjson", strings.Join(everyKey("#,1,true #,5,false"), " "), "key", "n", "cut")
+	d.ExpectUnordered("out.ndjson", strings.Join(everyKey("#,9,false #,5,false"), " "), "key", "n", "cut")
+	d.ExpectUnordered("other.ndjson", strings.Join(everyKey("#,1,true #,5,false"), " "), "key", "n", "cut")
 }

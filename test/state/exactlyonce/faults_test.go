@@ -49,8 +49,8 @@ func rescale(parallelism int) string {
 		parallelism)
 }
 
-// pipeline is faultProgram on a cluster, with a growing input.
-type pipeline struct {
+// faultCluster is faultProgram on a cluster, with a growing input.
+type faultCluster struct {
 	*nodes.Cluster
 	t           *testing.T
 	random      *rand.Rand
@@ -58,16 +58,14 @@ type pipeline struct {
 	parallelism int
 }
 
-func (p *pipeline) path(name string) string { return filepath.Join(p.Root, name) }
+func (p *faultCluster) path(name string) string { return filepath.Join(p.Root, name) }
 
-func (p *pipeline) dial() *nodes.Session {
-	s := p.Leader().Dial()
-	s.Use("d")
-	return s
+func (p *faultCluster) dial() *nodes.Session {
+	return p.Leader().DialDomain("d")
 }
 
 // feed appends rows until stop is called.
-func (p *pipeline) feed() (stop func()) {
+func (p *faultCluster) feed() (stop func()) {
 	var stopped atomic.Bool
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -88,7 +86,7 @@ func (p *pipeline) feed() (stop func()) {
 }
 
 // awaitProgress waits until writer has committed rows that are sent from now on.
-func (p *pipeline) awaitProgress() {
+func (p *faultCluster) awaitProgress() {
 	sent := int(p.sent.Load())
 	nodes.Poll(p.t, "new rows", func() bool {
 		lines := 0
@@ -100,7 +98,7 @@ func (p *pipeline) awaitProgress() {
 }
 
 // owner returns the node whose connector writes the file of a random subtask.
-func (p *pipeline) owner() (owner *nodes.Node) {
+func (p *faultCluster) owner() (owner *nodes.Node) {
 	path := p.path(fmt.Sprintf("out-%d.ndjson", p.random.IntN(p.parallelism)))
 	nodes.Poll(p.t, "a writer", func() bool {
 		for _, pid := range nodes.Writers(path) {
@@ -115,7 +113,7 @@ func (p *pipeline) owner() (owner *nodes.Node) {
 	return owner
 }
 
-func (p *pipeline) killNode() {
+func (p *faultCluster) killNode() {
 	owner := p.owner()
 	owner.Kill()
 	if len(p.Nodes) > 1 {
@@ -124,21 +122,19 @@ func (p *pipeline) killNode() {
 	p.Restart(owner)
 }
 
-func (p *pipeline) killConnector() {
-	for _, pid := range p.owner().Children() {
-		_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended
-	}
+func (p *faultCluster) killConnector() {
+	nodes.SignalAll(p.owner().Children(), syscall.SIGKILL)
 }
 
 // freeze stops an owner until its successor has committed.
-func (p *pipeline) freeze() {
+func (p *faultCluster) freeze() {
 	owner := p.owner()
 	owner.Signal(syscall.SIGSTOP)
 	defer owner.Signal(syscall.SIGCONT)
 	p.awaitProgress()
 }
 
-func (p *pipeline) rescale() {
+func (p *faultCluster) rescale() {
 	p.parallelism = (p.parallelism+1)%3 + 1
 	nodes.Poll(p.t, "the rescale", func() bool { // it is refused while subtasks move back after a fault
 		return nodes.Nervix(p.t, p.Leader(), p.Root, "--domain", "d", "-c", rescale(p.parallelism)).Code == 0
@@ -146,7 +142,7 @@ func (p *pipeline) rescale() {
 }
 
 // verify compares all outputs with the input, which must have stopped growing.
-func (p *pipeline) verify() {
+func (p *faultCluster) verify() {
 	t, sent := p.t, int(p.sent.Load())
 	type change struct{ K, N int }
 	counts := func() []change { return nodes.ReadRows[change](t, p.path("counts.ndjson")) }
@@ -184,12 +180,12 @@ func (p *pipeline) verify() {
 }
 
 // runFaults injects each fault in turn. In the long form, random ones follow.
-func runFaults(t *testing.T, size int, faults ...func(*pipeline)) {
+func runFaults(t *testing.T, size int, faults ...func(*faultCluster)) {
 	if testing.Short() {
 		t.Skip("kills processes")
 	}
 	t.Parallel()
-	p := &pipeline{
+	p := &faultCluster{
 		Cluster: nodes.StartCluster(t, size, nodes.Options{}), t: t,
 		random: rand.New(rand.NewPCG(soak.Seed(1), 0)), parallelism: 1,
 	}
@@ -214,9 +210,9 @@ func runFaults(t *testing.T, size int, faults ...func(*pipeline)) {
 }
 
 func TestFaultsOfOneNode(t *testing.T) {
-	runFaults(t, 1, (*pipeline).killNode, (*pipeline).rescale, (*pipeline).killConnector, (*pipeline).killNode)
+	runFaults(t, 1, (*faultCluster).killNode, (*faultCluster).rescale, (*faultCluster).killConnector, (*faultCluster).killNode)
 }
 
 func TestFaultsOfThreeNodes(t *testing.T) {
-	runFaults(t, 3, (*pipeline).freeze, (*pipeline).rescale, (*pipeline).killNode, (*pipeline).killConnector)
+	runFaults(t, 3, (*faultCluster).freeze, (*faultCluster).rescale, (*faultCluster).killNode, (*faultCluster).killConnector)
 }

@@ -45,8 +45,7 @@ func serve(t *testing.T, program string) *server {
 }
 
 func (s *server) start() {
-	s.Session = s.Serve("--drain-timeout", "1s").Dial()
-	s.Use("d")
+	s.Session = s.Serve("--drain-timeout", "1s").DialDomain("d")
 }
 
 func (s *server) send(first, last int) {

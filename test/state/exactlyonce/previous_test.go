@@ -16,8 +16,7 @@ func TestConnectorOfThePreviousRelease(t *testing.T) {
 	s := serve(t, copyProgram)
 	s.send(1, 3)
 	s.Node.Stop()
-	s.Session = s.Serve("--connectors", filepath.Join(filepath.Dir(previous.Command[0]), "connectors")).Dial()
-	s.Use("d")
+	s.Session = s.Serve("--connectors", filepath.Join(filepath.Dir(previous.Command[0]), "connectors")).DialDomain("d")
 	nodes.Contains(t, s.AwaitDescribed("EMITTER writer", "does not support"), "delivery: unknown")
 
 	s.Do("STOP")

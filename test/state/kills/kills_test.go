@@ -91,8 +91,7 @@ func (r *rampage) output() string { return r.options.Root + "/out.ndjson" }
 func (r *rampage) start() {
 	r.t.Helper()
 	r.host = nodes.Start(r.t, r.options)
-	r.session = r.host.Dial()
-	r.session.Use("load")
+	r.session = r.host.DialDomain("load")
 }
 
 // await waits until the durable position has advanced by some lines, so that each kill happens under load. A file that is at its end grows.

@@ -63,8 +63,7 @@ func TestFirstConnectorDiesWhileItStarts(t *testing.T) {
 		s.Close()
 		n = n.Restart()
 		killSoon(t, n, random)
-		s = n.Dial()
-		s.Use("load")
+		s = n.DialDomain("load")
 		if !moves(t, s) {
 			break
 		}

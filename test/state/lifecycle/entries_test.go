@@ -21,8 +21,8 @@ CREATE JUNCTION pricing FROM events
 const showPrices = "SHOW RELAY prices MATERIALIZED STATE"
 
 // startPricing applies a program and waits until it has stored the prices 350 for tea and 420 for jam.
-func startPricing(t *testing.T, n *nodes.Node, program string) *pipeline {
-	p := newPipeline(t, n)
+func startPricing(t *testing.T, n *nodes.Node, program string) *eventDomain {
+	p := newEventDomain(t, n)
 	p.Write("in.ndjson", "")
 	p.add("prices.ndjson", "tea", "00:00", 350)
 	p.add("prices.ndjson", "jam", "00:00", 420)
@@ -32,7 +32,7 @@ func startPricing(t *testing.T, n *nodes.Node, program string) *pipeline {
 	return p
 }
 
-func (p *pipeline) expectPriceOfTea(want string) {
+func (p *eventDomain) expectPriceOfTea(want string) {
 	p.t.Helper()
 	p.add("in.ndjson", "tea", "10:00", 1)
 	p.expectOutput(want, "v")
@@ -40,23 +40,23 @@ func (p *pipeline) expectPriceOfTea(want string) {
 
 func testRestartsKeepEntries(t *testing.T, n *nodes.Node) {
 	edited := edit(pricing, "input.v * relay_state.prices.v", "relay_state.prices.v * input.v")
-	restarts := map[string]func(p *pipeline) string{
-		"START KEEP STATE": func(p *pipeline) string { return p.do("STOP; START KEEP STATE; STOP; START KEEP STATE") },
-		"a transaction":    func(p *pipeline) string { return p.do("BEGIN; STOP; START KEEP STATE; COMMIT") },
-		"apply --restart":  func(p *pipeline) string { return p.apply(edited, "--restart") },
-		"apply after STOP": func(p *pipeline) string { return p.do("STOP") + p.apply(pricing) },
-		"apply of STOP and then of START": func(p *pipeline) string {
+	restarts := map[string]func(p *eventDomain) string{
+		"START KEEP STATE": func(p *eventDomain) string { return p.do("STOP; START KEEP STATE; STOP; START KEEP STATE") },
+		"a transaction":    func(p *eventDomain) string { return p.do("BEGIN; STOP; START KEEP STATE; COMMIT") },
+		"apply --restart":  func(p *eventDomain) string { return p.apply(edited, "--restart") },
+		"apply after STOP": func(p *eventDomain) string { return p.do("STOP") + p.apply(pricing) },
+		"apply of STOP and then of START": func(p *eventDomain) string {
 			return p.apply(edit(edited, "START;", "STOP;")) + p.apply(pricing)
 		},
-		"apply of START AT NOW": func(p *pipeline) string {
+		"apply of START AT NOW": func(p *eventDomain) string {
 			return p.do("STOP") + p.apply(edit(pricing, "START;", "START AT NOW;"))
 		},
-		"SHOW while stopped": func(p *pipeline) string { return p.do("STOP;" + showPrices + "; START KEEP STATE") },
-		"apply after a restore": func(p *pipeline) string {
+		"SHOW while stopped": func(p *eventDomain) string { return p.do("STOP;" + showPrices + "; START KEEP STATE") },
+		"apply after a restore": func(p *eventDomain) string {
 			p.do("STOP; START KEEP STATE; STOP; BACKUP DOMAIN $name TO 'backup.tar'; DROP DOMAIN $name")
 			return p.do("RESTORE DOMAIN $name FROM 'backup.tar'") + p.apply(pricing)
 		},
-		"a restore with RESUME": func(p *pipeline) string {
+		"a restore with RESUME": func(p *eventDomain) string {
 			p.do("STOP; START KEEP STATE; BACKUP DOMAIN $name TO 'backup.tar'; STOP; DROP DOMAIN $name")
 			return p.do("RESTORE DOMAIN $name FROM 'backup.tar' RESUME")
 		},
@@ -125,7 +125,7 @@ func TestKeptEntriesSurviveFailover(t *testing.T) {
 
 func TestEditBetweenRunsKeepsEntries(t *testing.T) {
 	t.Parallel()
-	p := newPipeline(t, nil)
+	p := newEventDomain(t, nil)
 	program := finite(pricing)
 	p.Write(p.file("in.ndjson"), "")
 	p.add("prices.ndjson", "tea", "00:00", 350)
@@ -186,7 +186,7 @@ func testDeletedKeysStayDeleted(t *testing.T, n *nodes.Node) {
 	t.Parallel()
 	const program = header + `CREATE RELAY results SCHEMA event BRANCHED BY by_key;
 		CREATE DEDUPLICATOR once FROM events DEDUPLICATE ON v MAX TIME 1h TO results;` + footer
-	p := newPipeline(t, n)
+	p := newEventDomain(t, n)
 	p.add("in.ndjson", "a", "10:00", 1)
 	p.apply(program)
 	p.expectOutput("1", "v")

@@ -7,7 +7,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -18,9 +17,9 @@ import (
 
 func TestMain(m *testing.M) { servers.Main(m) }
 
-// pipeline is a domain with a directory of its own. In its programs and statements, $name stands for the
+// eventDomain is a domain with a directory of its own. In its programs and statements, $name stands for the
 // name of both.
-type pipeline struct {
+type eventDomain struct {
 	*nodes.Workspace
 	t    *testing.T
 	name string
@@ -28,9 +27,9 @@ type pipeline struct {
 
 var pipelines atomic.Int32
 
-// newPipeline returns a pipeline on a node. If n is nil, it is for `nervixd run`.
-func newPipeline(t *testing.T, n *nodes.Node) *pipeline {
-	p := &pipeline{Workspace: nodes.NewWorkspace(t), t: t, name: fmt.Sprint("d", pipelines.Add(1))}
+// newEventDomain returns a domain on a node. If n is nil, it is for `nervixd run`.
+func newEventDomain(t *testing.T, n *nodes.Node) *eventDomain {
+	p := &eventDomain{Workspace: nodes.NewWorkspace(t), t: t, name: fmt.Sprint("d", pipelines.Add(1))}
 	dir := filepath.Join(p.Dir, p.name)
 	if n != nil {
 		p.Node, p.Dir = n, filepath.Join(n.Root, p.name)
@@ -82,41 +81,41 @@ func runOn(t *testing.T, n *nodes.Node, tests map[string]nodeTest) {
 	}
 }
 
-func (p *pipeline) expand(text string) string { return strings.ReplaceAll(text, "$name", p.name) }
+func (p *eventDomain) expand(text string) string { return strings.ReplaceAll(text, "$name", p.name) }
 
 // file returns the workspace's name for a file that programs call '$name/base'.
-func (p *pipeline) file(base string) string {
+func (p *eventDomain) file(base string) string {
 	if p.Node != nil {
 		return base
 	}
 	return filepath.Join(p.name, base)
 }
 
-func (p *pipeline) apply(program string, flags ...string) string {
+func (p *eventDomain) apply(program string, flags ...string) string {
 	p.t.Helper()
 	return p.Apply(p.expand(program), flags...)
 }
 
 // rerun runs a program to its end with a data directory, and returns what it printed.
-func (p *pipeline) rerun(program string) string {
+func (p *eventDomain) rerun(program string) string {
 	p.t.Helper()
 	return p.Run(p.expand(program), "--data", "data").Must(p.t)
 }
 
 // do executes a script with the CLI and returns what it printed.
-func (p *pipeline) do(script string) string {
+func (p *eventDomain) do(script string) string {
 	p.t.Helper()
 	return p.Exec(p.name, p.expand(script))
 }
 
 // await repeats a statement until its response contains want.
-func (p *pipeline) await(statement, want string) {
+func (p *eventDomain) await(statement, want string) {
 	p.t.Helper()
 	p.AwaitResponse(p.name, statement, want)
 }
 
 // add appends an event to a file. clock is its time of day.
-func (p *pipeline) add(base, key, clock string, v int) {
+func (p *eventDomain) add(base, key, clock string, v int) {
 	p.t.Helper()
 	p.Append(p.file(base), event(key, clock, v))
 }
@@ -126,16 +125,9 @@ func event(key, clock string, v int) string {
 }
 
 // expectOutput waits for as many rows in out.ndjson as want has, and compares their fields in any order.
-func (p *pipeline) expectOutput(want string, fields ...string) {
+func (p *eventDomain) expectOutput(want string, fields ...string) {
 	p.t.Helper()
-	rows := strings.Fields(want)
-	p.AwaitRows(p.file("out.ndjson"), len(rows))
-	got := strings.Fields(p.Fields(p.file("out.ndjson"), fields...))
-	slices.Sort(got)
-	slices.Sort(rows)
-	if !slices.Equal(got, rows) {
-		p.t.Fatalf("the output has %v = %v, want %v", fields, got, rows)
-	}
+	p.ExpectUnordered(p.file("out.ndjson"), want, fields...)
 }
 
 func rejectText(t *testing.T, got string, unwanted ...string) {

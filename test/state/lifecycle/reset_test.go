@@ -34,14 +34,14 @@ var resets = []struct {
 		"left.v = right.v", "left.at = right.at", "1 2", []string{"v"}},
 }
 
-func (p *pipeline) addTwoEvents() {
+func (p *eventDomain) addTwoEvents() {
 	p.add("in.ndjson", "a", "10:00", 1)
 	p.add("in.ndjson", "a", "10:01", 2)
 }
 
 // startHolding applies a program and waits until its operator holds two events.
-func startHolding(t *testing.T, n *nodes.Node, kind, program string) *pipeline {
-	p := newPipeline(t, n)
+func startHolding(t *testing.T, n *nodes.Node, kind, program string) *eventDomain {
+	p := newEventDomain(t, n)
 	p.addTwoEvents()
 	p.apply(program)
 	p.await("DESCRIBE "+kind+" holder", "rows=2")
@@ -78,15 +78,15 @@ func testEveryResetEmitsWindows(t *testing.T, n *nodes.Node) {
 	parallel := func(program string) string { return edit(program, "BRANCH by_key", "BRANCH by_key PARALLELISM 3") }
 	cases := []struct {
 		name, program string
-		reset         func(p *pipeline) string
+		reset         func(p *eventDomain) string
 	}{
-		{"apply --restart", hourly, func(p *pipeline) string { return p.apply(daily, "--restart") }},
-		{"DROP", hourly, func(p *pipeline) string { return p.do("STOP; DROP WINDOW PROCESSOR holder") }},
-		{"DROP with its sink", hourly, func(p *pipeline) string {
+		{"apply --restart", hourly, func(p *eventDomain) string { return p.apply(daily, "--restart") }},
+		{"DROP", hourly, func(p *eventDomain) string { return p.do("STOP; DROP WINDOW PROCESSOR holder") }},
+		{"DROP with its sink", hourly, func(p *eventDomain) string {
 			return p.do("BEGIN; STOP; DROP EMITTER writer; DROP WINDOW PROCESSOR holder; COMMIT")
 		}},
-		{"a paced domain", paced(hourly), func(p *pipeline) string { return p.apply(paced(daily), "--restart") }},
-		{"subtasks", parallel(hourly), func(p *pipeline) string { return p.apply(parallel(daily), "--restart") }},
+		{"a paced domain", paced(hourly), func(p *eventDomain) string { return p.apply(paced(daily), "--restart") }},
+		{"subtasks", parallel(hourly), func(p *eventDomain) string { return p.apply(parallel(daily), "--restart") }},
 	}
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
@@ -113,7 +113,7 @@ func TestResetBetweenRunsEmitsState(t *testing.T) {
 	for _, c := range resets {
 		t.Run(c.kind, func(t *testing.T) {
 			t.Parallel()
-			p := newPipeline(t, nil)
+			p := newEventDomain(t, nil)
 			program := finite(c.program)
 			p.addTwoEvents()
 			p.rerun(program)
@@ -126,7 +126,7 @@ func TestResetBetweenRunsEmitsState(t *testing.T) {
 
 func TestWindowThatSpansResetIsPartial(t *testing.T) {
 	t.Parallel()
-	p := newPipeline(t, nil)
+	p := newEventDomain(t, nil)
 	p.addTwoEvents()
 	p.rerun(finite(hourly))
 	p.add("in.ndjson", "a", "10:30", 3)

@@ -18,7 +18,7 @@ import (
 )
 
 // runUntil starts `nervixd run`, calls act, and stops the run with SIGTERM. It returns standard error.
-func (p *pipeline) runUntil(program string, flags []string, act func()) string {
+func (p *eventDomain) runUntil(program string, flags []string, act func()) string {
 	p.t.Helper()
 	p.Write("program.nspl", p.expand(program))
 	var stderr nodes.Output
@@ -54,7 +54,7 @@ func TestStopOfRun(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			p := newPipeline(t, nil)
+			p := newEventDomain(t, nil)
 			p.Append(p.file("in.ndjson"), threeEvents...)
 			program := hourly
 			if c.offsets != "" {
@@ -78,7 +78,7 @@ func TestStopOfRun(t *testing.T) {
 // Each operator of a chain emits only when it has the results of those before it.
 func TestStopOfRunEmitsChain(t *testing.T) {
 	t.Parallel()
-	p := newPipeline(t, nil)
+	p := newEventDomain(t, nil)
 	program := edit(hourly, "BRANCH by_key", "BRANCH by_key PARALLELISM 3")
 	program = edit(program, "CREATE WINDOW PROCESSOR holder FROM events", `
 		CREATE RELAY sorted SCHEMA event BRANCHED BY by_key;
@@ -90,7 +90,7 @@ func TestStopOfRunEmitsChain(t *testing.T) {
 }
 
 // fromKafka writes threeEvents to a new topic, and returns a program that reads it in place of in.ndjson.
-func (p *pipeline) fromKafka(program, offsets string) string {
+func (p *eventDomain) fromKafka(program, offsets string) string {
 	broker := servers.Kafka(p.t)
 	kafka, err := kgo.NewClient(kgo.SeedBrokers(broker.Addr), kgo.DefaultProduceTopic(p.name),
 		kgo.UnknownTopicRetries(-1), kgo.AlwaysRetryEOF(), kgo.RequestRetries(600))
@@ -125,7 +125,7 @@ func TestJSONLogHasNoPlainLines(t *testing.T) {
 		{edit(program, "COUNT(*)", "COUNT(missing)"), "missing"},
 		{"CREATE NONSENSE;", "NONSENSE"},
 	}
-	p := newPipeline(t, nil)
+	p := newEventDomain(t, nil)
 	p.Append(p.file("in.ndjson"), threeEvents...)
 	for _, s := range steps {
 		run := p.Run(p.expand(s.program), "--data", "data", "--log-format", "json")

@@ -45,7 +45,7 @@ func TestEvictionFollowsRows(t *testing.T) {
 			"CREATE JUNCTION pass FROM raw TO events;",
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := newPipeline(t)
+			p := newExpiringDomain(t)
 			p.Append("events.ndjson", lines...)
 			p.Run(`CREATE DOMAIN d; USE d;
 				CREATE SCHEMA event (k STRING, at DATETIME, v I64);

@@ -69,27 +69,16 @@ func row(key string, second, v int) string {
 	return fmt.Sprintf(`{"k":%q,"at":%q,"v":%d}`, key, at.Format(time.RFC3339), v)
 }
 
-// pipeline is a program on a server, or on one node of a cluster.
-type pipeline struct {
+// expiringDomain runs a program whose state has a lifetime, on a server or on one node of a cluster.
+type expiringDomain struct {
 	*nodes.Workspace
 	t *testing.T
 }
 
-func newPipeline(t *testing.T) pipeline { return pipeline{nodes.NewWorkspace(t), t} }
-
-func (p pipeline) do(statement string) string {
-	p.t.Helper()
-	return p.Exec("d", statement)
-}
-
-// await waits until the response to a statement has a text.
-func (p pipeline) await(statement, text string) {
-	p.t.Helper()
-	p.AwaitResponse("d", statement, text)
-}
+func newExpiringDomain(t *testing.T) expiringDomain { return expiringDomain{nodes.NewWorkspace(t), t} }
 
 // expect waits for as many rows as want has, and compares some of their fields with it.
-func (p pipeline) expect(name, want string, fields ...string) {
+func (p expiringDomain) expect(name, want string, fields ...string) {
 	p.t.Helper()
 	var got string
 	nodes.Eventually(p.t, name+" has "+want, func() bool {
@@ -117,67 +106,66 @@ func (p pipeline) expect(name, want string, fields ...string) {
 }
 
 // begin starts everyKind, and returns when all its operators have stored some state.
-func (p pipeline) begin() {
+func (p expiringDomain) begin() {
 	p.start(everyKind)
 	p.fill()
 }
 
-func (p pipeline) start(program string) {
+func (p expiringDomain) start(program string) {
 	p.Write("events.ndjson", "")
 	p.Write("replies.ndjson", "")
 	p.Write("prices.ndjson", "")
 	p.Apply(program)
 }
 
-func (p pipeline) fill() {
+func (p expiringDomain) fill() {
 	p.Append("prices.ndjson", row("a", 0, 50))
-	p.await("SHOW RELAY prices MATERIALIZED STATE", "50")
+	p.AwaitResponse("d", "SHOW RELAY prices MATERIALIZED STATE", "50")
 	p.Append("events.ndjson", row("a", 13, 1), row("a", 14, 2))
-	p.await("DESCRIBE INGESTOR reader", "line=2")
+	p.AwaitResponse("d", "DESCRIBE INGESTOR reader", "line=2")
 }
 
 // wait writes rows that need the state, and lets more than its lifetime pass.
-func (p pipeline) wait() {
+func (p expiringDomain) wait() {
 	p.Append("events.ndjson", row("a", 12, 1), row("a", 30, 3))
 	p.Append("replies.ndjson", row("a", 14, 2))
 	time.Sleep(outage)
 }
 
 // checkKept expects the results that need the state from before the outage.
-func (p pipeline) checkKept() {
+func (p expiringDomain) checkKept() {
 	p.expect("priced", "50 50 50 50", "v")
 	p.expect("pairs", "2", "v")
 	p.expect("firsts", "1 2 3", "v")
 }
 
 // check expects the results of a run without an outage, including those that need state to expire.
-func (p pipeline) check() {
+func (p expiringDomain) check() {
 	p.checkKept()
 	p.expect("aligned", "3,false 1,true", "n", "cut")
 	p.expect("arrivals", "3 1", "n")
 	p.expect("sorted", "1 1 2 3", "v")
 	p.expect("unpaired", "1 1 3", "v")
-	p.await("DESCRIBE DEDUPLICATOR once", "keys=0")
-	s := p.Node.Dial()
-	s.Use("d")
+	p.AwaitResponse("d", "DESCRIBE DEDUPLICATOR once", "keys=0")
+	s := p.Node.DialDomain("d")
 	nodes.Eventually(p.t, "the price expires", func() bool {
 		return !strings.Contains(s.Do("SHOW RELAY prices MATERIALIZED STATE").Text, "payload=")
 	})
 }
 
 // concurrently runs subtests that mostly sleep, so the limit of t.Parallel does not suit them.
-func concurrently(t *testing.T, tests map[string]func(pipeline)) {
+func concurrently(t *testing.T, tests map[string]func(expiringDomain)) {
 	var all sync.WaitGroup
 	for name, test := range tests {
-		all.Go(func() { t.Run(name, func(t *testing.T) { test(newPipeline(t)) }) })
+		all.Go(func() { t.Run(name, func(t *testing.T) { test(newExpiringDomain(t)) }) })
 	}
 	all.Wait()
 }
 
 func TestOutageChangesNoResult(t *testing.T) {
 	t.Parallel()
-	concurrently(t, map[string]func(pipeline){
-		"crash": func(p pipeline) {
+	concurrently(t, map[string]func(expiringDomain){
+		"crash": func(p expiringDomain) {
 			p.Serve()
 			p.begin()
 			p.Node.Kill()
@@ -185,7 +173,7 @@ func TestOutageChangesNoResult(t *testing.T) {
 			p.Serve()
 			p.check()
 		},
-		"suspended process": func(p pipeline) {
+		"suspended process": func(p expiringDomain) {
 			p.Serve()
 			p.begin()
 			p.Node.Signal(syscall.SIGSTOP)
@@ -193,15 +181,15 @@ func TestOutageChangesNoResult(t *testing.T) {
 			p.Node.Signal(syscall.SIGCONT)
 			p.check()
 		},
-		"stopped domain": func(p pipeline) {
+		"stopped domain": func(p expiringDomain) {
 			p.Serve()
 			p.begin()
-			p.do("STOP")
+			p.Exec("d", "STOP")
 			p.wait()
-			p.do("START KEEP STATE")
+			p.Exec("d", "START KEEP STATE")
 			p.check()
 		},
-		"old backup": func(p pipeline) {
+		"old backup": func(p expiringDomain) {
 			p.Serve()
 			p.begin()
 			p.Nervix("backup", "cluster", "--output", "backup.tar").Must(p.t)
@@ -218,7 +206,7 @@ func TestOutageChangesNoResult(t *testing.T) {
 }
 
 // owner returns the node that runs the domain, and the one that has its replica.
-func (p pipeline) owner(c *nodes.Cluster) (owner, replica *nodes.Node) {
+func (p expiringDomain) owner(c *nodes.Cluster) (owner, replica *nodes.Node) {
 	s := p.Node.Dial()
 	defer s.Close()
 	var status struct {
@@ -238,7 +226,7 @@ func (p pipeline) owner(c *nodes.Cluster) (owner, replica *nodes.Node) {
 }
 
 // failover takes two of three nodes down, so that the domain cannot run. Its owner does not return.
-func failover(p pipeline) {
+func failover(p expiringDomain) {
 	c := nodes.StartCluster(p.t, 3, nodes.Options{Root: p.Dir})
 	p.Node = c.Nodes[0]
 	p.start(everyKind)
@@ -254,7 +242,7 @@ func failover(p pipeline) {
 
 // blockedSink stalls the input relay of a window. The source is not held up, because the reorderer in
 // between stores the rows.
-func blockedSink(p pipeline) {
+func blockedSink(p expiringDomain) {
 	unblocked, unblock := context.WithCancel(p.t.Context())
 	defer unblock()
 	sink := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-unblocked.Done() }))
@@ -269,8 +257,7 @@ func blockedSink(p pipeline) {
 		CREATE WINDOW PROCESSOR counter FROM sorted WIDTH 3s DURATION STEP 3s DURATION ALIGNED ALLOWED LATENESS 0s
 		  TO totals SET k = branch.k, n = COUNT(*), cut = window_partial();
 		START;`)
-	s := p.Node.Dial()
-	s.Use("d")
+	s := p.Node.DialDomain("d")
 	rows := 0
 	nodes.Eventually(p.t, "the window gets no more rows", func() bool {
 		rows++
@@ -284,7 +271,7 @@ func blockedSink(p pipeline) {
 }
 
 // A periodic run finds its state as the last one left it.
-func pauseBetweenRuns(p pipeline) {
+func pauseBetweenRuns(p expiringDomain) {
 	program := strings.ReplaceAll(everyKind, " FOLLOW", "")
 	p.Write("events.ndjson", "")
 	p.Write("replies.ndjson", "")
@@ -302,7 +289,7 @@ func pauseBetweenRuns(p pipeline) {
 // State that the previous release has written begins to age when it is loaded.
 func TestOutageBeforeRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	p := newPipeline(t)
+	p := newExpiringDomain(t)
 	previous := nodes.Options{Data: p.Path("data"), Root: p.Dir}
 	nodes.Previous(t)(1, &previous)
 	p.Node = nodes.Start(t, previous)
@@ -316,7 +303,7 @@ func TestOutageBeforeRollingUpgrade(t *testing.T) {
 // The previous release can take over state that an upgraded node has stored with its expiry clock.
 func TestStateReturnsDuringRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	p := newPipeline(t)
+	p := newExpiringDomain(t)
 	c := nodes.StartCluster(t, 3, nodes.Options{Root: p.Dir}, nodes.Previous(t))
 	p.Node = c.Nodes[0]
 	p.start(strings.ReplaceAll(everyKind, " 8s", " 1h"))
@@ -339,7 +326,7 @@ func TestStateReturnsDuringRollingUpgrade(t *testing.T) {
 			restart(owner)
 			return false
 		})
-		p.await("DESCRIBE REORDERER sorter", "rows=2")
+		p.AwaitResponse("d", "DESCRIBE REORDERER sorter", "rows=2")
 	}
 	p.Append("events.ndjson", row("a", 12, 1), row("a", 30, 3))
 	p.Append("replies.ndjson", row("a", 14, 2))

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -88,12 +87,9 @@ func (in installation) checkResumes(t *testing.T, n *nodes.Node, newFile string)
 	for name, want := range in.Domains {
 		dir := filepath.Join(n.Root, name)
 		for location, file := range files {
-			f, err := os.OpenFile(filepath.Join(dir, file), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o644)
-			nodes.NoError(t, err)
-			_, err = fmt.Fprintf(f, `{"@timestamp":1767226000000,"station":{"id":%q},`+
+			line := fmt.Sprintf(`{"@timestamp":1767226000000,"station":{"id":%q},`+
 				`"readings":[{"place":{"name":%q},"temp":{"max":%d}}]}`+"\n", newFile, location, temperature)
-			nodes.NoError(t, err)
-			nodes.NoError(t, f.Close())
+			nodes.AppendFile(t, filepath.Join(dir, file), line)
 		}
 		total := want.Rows + len(files)
 		nodes.Eventually(t, name+" emits the new rows", func() bool { return len(nodes.ReadRows[trend](t, filepath.Join(dir, "out.ndjson"))) >= total })

@@ -15,7 +15,7 @@ import (
 
 // Under NO_ACK, a request that arrives during the pause of a rename gets its 202 before it is read.
 func TestRenameKeepsBufferedRequests(t *testing.T) {
-	p := newPipeline(t)
+	p := newRenamedProgram(t)
 	p.text = `CREATE DOMAIN d; USE d;
 CREATE SCHEMA a_row (id I64);
 CREATE RELAY a_rows SCHEMA a_row UNBRANCHED;
@@ -56,18 +56,18 @@ START;`
 	})
 	p.AwaitRows("out.ndjson", 1)
 	p.expectRenames(p.renameAll("a", "b"), p.Apply(p.text, "--prune"))
-	p.execute("ALTER INGESTOR b_reader RENAME TO reader")
-	p.execute("ALTER ENDPOINT b_hook RENAME TO hook")
+	p.Exec("d", "ALTER INGESTOR b_reader RENAME TO reader")
+	p.Exec("d", "ALTER ENDPOINT b_hook RENAME TO hook")
 	p.AwaitRows("out.ndjson", len(p.Rows("out.ndjson"))+1)
 	stop()
-	p.execute("STOP")
+	p.Exec("d", "STOP")
 	if got := p.Fields("out.ndjson", "id"); got != strings.Join(accepted, " ") {
 		t.Errorf("%d requests were accepted, and the output has %d rows", len(accepted), len(strings.Fields(got)))
 	}
 }
 
 func TestRenameKeepsGuestState(t *testing.T) {
-	p := newPipeline(t)
+	p := newRenamedProgram(t)
 	p.text = `CREATE DOMAIN d; USE d;
 CREATE RESOURCE files;
 UPLOAD RESOURCE files VERSION 'files';
@@ -97,7 +97,7 @@ START;`
 	feed()
 	p.expectRenames(p.renameAll("a", "b"), p.Apply(p.text, "--prune"))
 	feed()
-	p.execute("ALTER WASM PROCESSOR b_counter RENAME TO counter")
+	p.Exec("d", "ALTER WASM PROCESSOR b_counter RENAME TO counter")
 	feed()
 
 	p.Nervix("backup", "domain", "d", "--output", "d.tar").Must(t)

@@ -52,46 +52,43 @@ var (
 	definition = regexp.MustCompile(`(?m)^CREATE ([A-Z ]+) ([a-z]_\w+)`)
 )
 
-// pipeline is a workspace that runs program under changing names.
-type pipeline struct {
+// renamedProgram is a workspace that runs program under changing names.
+type renamedProgram struct {
 	*nodes.Workspace
 	t      *testing.T
 	text   string // the current program
 	rounds int    // calls of feed
 }
 
-func newPipeline(t *testing.T) *pipeline {
+func newRenamedProgram(t *testing.T) *renamedProgram {
 	t.Parallel()
-	p := &pipeline{Workspace: nodes.NewWorkspace(t), t: t}
+	p := &renamedProgram{Workspace: nodes.NewWorkspace(t), t: t}
 	p.text = strings.Replace(program, "'root' = '.'", "'root' = '"+p.Dir+"'", 1)
 	p.Write("in.ndjson", "")
 	return p
 }
 
 // edit replaces pairs of old and new text in the program.
-func (p *pipeline) edit(pairs ...string) { p.text = strings.NewReplacer(pairs...).Replace(p.text) }
+func (p *renamedProgram) edit(pairs ...string) {
+	p.text = strings.NewReplacer(pairs...).Replace(p.text)
+}
 
 // renameAll changes the prefix of every name in the program, and returns the number of names.
-func (p *pipeline) renameAll(from, to string) int {
+func (p *renamedProgram) renameAll(from, to string) int {
 	p.text = regexp.MustCompile(`\b`+from+`_`).ReplaceAllString(p.text, to+"_")
 	return len(definition.FindAllString(p.text, -1))
 }
 
 // expectRenames requires a plan to have n renames and to replace or lose nothing.
-func (p *pipeline) expectRenames(n int, plan string) {
+func (p *renamedProgram) expectRenames(n int, plan string) {
 	p.t.Helper()
 	if strings.Count(plan, "d: rename ") != n || regexp.MustCompile(`d: (drop|replace|reset|recount) `).MatchString(plan) {
 		p.t.Fatalf("want %d renames, got\n%s", n, plan)
 	}
 }
 
-func (p *pipeline) execute(text string) string {
-	p.t.Helper()
-	return p.Exec("d", text)
-}
-
 // write adds a row for each key to the input.
-func (p *pipeline) write(clock string, id int) {
+func (p *renamedProgram) write(clock string, id int) {
 	var lines []string
 	for _, k := range keys {
 		lines = append(lines, fmt.Sprintf(`{"k":%q,"at":"2026-03-02T%sZ","id":%d}`, k, clock, id))
@@ -100,34 +97,34 @@ func (p *pipeline) write(clock string, id int) {
 }
 
 // addRound adds a new row and a duplicate of the first one for each key.
-func (p *pipeline) addRound() {
+func (p *renamedProgram) addRound() {
 	p.rounds++
 	p.write("10:00:00", p.rounds)
 	p.write("10:00:00", 1)
 }
 
 // feed adds a round and waits until it has been read.
-func (p *pipeline) feed() {
+func (p *renamedProgram) feed() {
 	p.t.Helper()
 	p.addRound()
 	p.AwaitRows("copy.ndjson", len(p.Rows("in.ndjson")))
 }
 
 // finish closes the window and checks the output.
-func (p *pipeline) finish() {
+func (p *renamedProgram) finish() {
 	p.t.Helper()
 	p.write("13:00:00", 0)
 	p.AwaitRows("out.ndjson", len(keys))
 	p.AwaitRows("pairs.ndjson", len(keys))
 	p.AwaitRows("copy.ndjson", len(p.Rows("in.ndjson")))
 	p.check()
-	described := p.execute("DESCRIBE WINDOW PROCESSOR " + regexp.MustCompile(`\w+_hourly`).FindString(p.text))
+	described := p.Exec("d", "DESCRIBE WINDOW PROCESSOR "+regexp.MustCompile(`\w+_hourly`).FindString(p.text))
 	if !strings.Contains(described, "counting: exact") {
 		p.t.Errorf("the window is not exact:\n%s", described)
 	}
 }
 
-func (p *pipeline) check() {
+func (p *renamedProgram) check() {
 	p.t.Helper()
 	sorted := func(name string, fields ...string) []string {
 		return slices.Sorted(strings.FieldsSeq(p.Fields(name, fields...)))

@@ -14,17 +14,17 @@ import (
 )
 
 func TestAlterRenamesEveryKindWhileRowsFlow(t *testing.T) {
-	p := newPipeline(t)
+	p := newRenamedProgram(t)
 	p.Serve()
 	p.Apply(p.text)
 	p.feed()
-	explained := p.execute("EXPLAIN ALTER DEDUPLICATOR a_once RENAME TO x")
+	explained := p.Exec("d", "EXPLAIN ALTER DEDUPLICATOR a_once RENAME TO x")
 	if !strings.Contains(explained, "renamed from a_once") || strings.Contains(explained, "created") {
 		t.Errorf("EXPLAIN does not show a rename:\n%s", explained)
 	}
 	for _, m := range definition.FindAllStringSubmatch(p.text, -1) {
 		p.addRound()
-		p.execute(fmt.Sprintf("ALTER %s %s RENAME TO b%s", m[1], m[2], m[2][1:]))
+		p.Exec("d", fmt.Sprintf("ALTER %s %s RENAME TO b%s", m[1], m[2], m[2][1:]))
 	}
 	p.renameAll("a", "b")
 	if plan := p.Apply(p.text, "--prune"); !strings.Contains(plan, "nothing to do") {
@@ -34,7 +34,7 @@ func TestAlterRenamesEveryKindWhileRowsFlow(t *testing.T) {
 }
 
 func TestApplyRenamesAcrossRestartsAndRestore(t *testing.T) {
-	p := newPipeline(t)
+	p := newRenamedProgram(t)
 	p.Serve()
 	p.Apply(p.text)
 	p.feed()
@@ -46,7 +46,7 @@ func TestApplyRenamesAcrossRestartsAndRestore(t *testing.T) {
 	p.Apply(p.text, "--prune")
 	p.expectRenames(p.renameAll("a", "b"), p.Apply(p.text, "--prune"))
 	p.feed()
-	if described := p.execute("DESCRIBE DEDUPLICATOR b_once"); strings.Contains(described, "=a_") {
+	if described := p.Exec("d", "DESCRIBE DEDUPLICATOR b_once"); strings.Contains(described, "=a_") {
 		t.Errorf("an old name is shown:\n%s", described)
 	}
 
@@ -54,7 +54,7 @@ func TestApplyRenamesAcrossRestartsAndRestore(t *testing.T) {
 	p.Serve()
 	p.feed()
 
-	p.execute("STOP")
+	p.Exec("d", "STOP")
 	p.addRound()
 	p.expectRenames(p.renameAll("b", "c"), p.Apply(p.text, "--prune"))
 	p.feed()
@@ -78,7 +78,7 @@ func TestApplyRenamesAcrossRestartsAndRestore(t *testing.T) {
 }
 
 func TestNamesPassToOtherObjects(t *testing.T) {
-	p := newPipeline(t)
+	p := newRenamedProgram(t)
 	p.Serve()
 	p.Apply(p.text)
 	p.feed()
@@ -128,7 +128,7 @@ START;`)
 }
 
 func TestRunRenames(t *testing.T) {
-	p := newPipeline(t)
+	p := newRenamedProgram(t)
 	p.edit(" FOLLOW", "")
 	run := func() string { return p.Run(p.text, "--data", "data", "--prune").Must(t) }
 	p.addRound()
@@ -141,7 +141,7 @@ func TestRunRenames(t *testing.T) {
 }
 
 func TestRenamesInParallelPipelineOnThreeNodes(t *testing.T) {
-	p := newPipeline(t)
+	p := newRenamedProgram(t)
 	cluster := nodes.StartCluster(t, 3, nodes.Options{Root: p.Dir})
 	p.Node = cluster.Nodes[0]
 	p.edit("BRANCH a_by_key", "BRANCH a_by_key PARALLELISM 3")
@@ -151,12 +151,12 @@ func TestRenamesInParallelPipelineOnThreeNodes(t *testing.T) {
 	p.expectRenames(p.renameAll("a", "b"), p.Apply(p.text, "--prune"))
 	p.feed()
 
-	p.execute("ALTER WINDOW PROCESSOR b_hourly RENAME TO x_hourly")
-	p.execute("ALTER INGESTOR b_reader RENAME TO x_reader")
+	p.Exec("d", "ALTER WINDOW PROCESSOR b_hourly RENAME TO x_hourly")
+	p.Exec("d", "ALTER INGESTOR b_reader RENAME TO x_reader")
 	p.edit("b_hourly", "x_hourly", "b_reader", "x_reader")
 	p.feed()
 
-	p.execute("ALTER BRANCH b_by_key SET PARALLELISM 2")
+	p.Exec("d", "ALTER BRANCH b_by_key SET PARALLELISM 2")
 	p.feed()
 	p.Node.AwaitReplicas()
 	cluster.Nodes[1].Stop()
@@ -165,7 +165,7 @@ func TestRenamesInParallelPipelineOnThreeNodes(t *testing.T) {
 }
 
 func TestRenamesWithRepairOfFailingSink(t *testing.T) {
-	p := newPipeline(t)
+	p := newRenamedProgram(t)
 	p.Serve()
 	sink := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusServiceUnavailable)
@@ -176,7 +176,7 @@ func TestRenamesWithRepairOfFailingSink(t *testing.T) {
 	p.Apply(p.text)
 	p.addRound()
 	nodes.Eventually(t, "the sink fails", func() bool {
-		return strings.Contains(p.execute("DESCRIBE EMITTER a_copier"), "503")
+		return strings.Contains(p.Exec("d", "DESCRIBE EMITTER a_copier"), "503")
 	})
 	p.edit(bad, good, "a_reader", "x_reader", "a_hourly", "x_hourly")
 	if plan := p.Apply(p.text, "--prune"); strings.Count(plan, "d: rename ") != 2 {

@@ -39,8 +39,7 @@ func overFiles(t *testing.T, root string) *Bids {
 
 func define(t *testing.T, n *nodes.Node, program string) *nodes.Session {
 	s := n.DialFor(t)
-	s.Do("CREATE DOMAIN d")
-	s.Use("d")
+	s.CreateDomain("d")
 	s.Do(program)
 	return s
 }
@@ -69,9 +68,7 @@ func TestKills(t *testing.T) {
 			t.Error("the files have not changed")
 		}
 		if round++; round%4 == 0 {
-			for _, pid := range nodes.ConnectorsOf(n.PID()) {
-				_ = syscall.Kill(pid, syscall.SIGKILL)
-			}
+			nodes.SignalAll(nodes.ConnectorsOf(n.PID()), syscall.SIGKILL)
 			return
 		}
 		n = n.Restart()

@@ -182,13 +182,9 @@ func (w *week) freezeConnectors() {
 	if len(frozen) == 0 {
 		w.t.Fatal("no connector runs")
 	}
-	for _, pid := range frozen {
-		_ = syscall.Kill(pid, syscall.SIGSTOP)
-	}
+	nodes.SignalAll(frozen, syscall.SIGSTOP)
 	time.Sleep(2 * time.Second)
-	for _, pid := range frozen {
-		_ = syscall.Kill(pid, syscall.SIGCONT)
-	}
+	nodes.SignalAll(frozen, syscall.SIGCONT)
 }
 
 func (w *week) backUp() {

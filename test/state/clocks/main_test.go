@@ -4,7 +4,6 @@ package clocks
 
 import (
 	"encoding/json"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -14,47 +13,20 @@ import (
 
 func TestMain(m *testing.M) { nodes.Main(m) }
 
-// world is a node and the folders it works in.
-type world struct {
-	node       *nodes.Node
-	data, root string
-}
-
-func start(t *testing.T, flags ...string) *world {
-	t.Helper()
-	w := &world{data: t.TempDir() + "/data", root: t.TempDir()}
-	w.node = nodes.Start(t, nodes.Options{Data: w.data, Root: w.root, Flags: flags})
-	return w
-}
-
-// nervix prepares the command with the context of the node.
-func (w *world) nervix(t *testing.T, arguments ...string) *exec.Cmd {
-	t.Helper()
-	c := nodes.NervixCommand(t, w.node, arguments...)
-	c.Dir = w.root
-	return c
-}
-
 // session is a session of the administrator that fails the test it is of, not the one that started the node.
 type session struct {
 	*nodes.Session
 	t *testing.T
 }
 
-// session opens one whose statements go to a domain. It notices soon that a node was killed.
-func (w *world) session(t *testing.T, domain string) *session {
+// dial opens a session whose statements go to a domain. It notices soon that a node was killed.
+func dial(t *testing.T, node *nodes.Node, domain string) *session {
 	t.Helper()
-	config := w.node.Config()
+	config := node.Config()
 	config.KeepAlive = 200 * time.Millisecond
-	s := &session{w.node.DialWith(t, config), t}
+	s := &session{node.DialWith(t, config), t}
 	s.Use(domain)
 	return s
-}
-
-// describe reads DESCRIBE of an object into a value.
-func (s *session) describe(what string, target any) {
-	s.t.Helper()
-	s.Describe(what, target)
 }
 
 // domainEntry is what LIST DOMAINS has of a domain.

@@ -11,8 +11,8 @@ import (
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
-// pipeline is an unbranched domain for guests that ask for schemas of their own: from in.ndjson over the relay `rows_in` and processors to out.ndjson.
-type pipeline struct {
+// guestProgram is an unbranched domain for guests that ask for schemas of their own: from in.ndjson over the relay `rows_in` and processors to out.ndjson.
+type guestProgram struct {
 	module, second []byte // guest.wasm and second.wasm
 	// input are the fields of rows_in, output those of relay, which the emitter reads.
 	input, relay, output string
@@ -41,7 +41,7 @@ CREATE RELAY %[1]s SCHEMA %[1]s_row UNBRANCHED CAPACITY 64;
 }
 
 // write puts the files into a folder and gives the statements that follow the upload of its folder `modules`.
-func (p pipeline) write(t *testing.T, folder string) string {
+func (p guestProgram) write(t *testing.T, folder string) string {
 	nodes.WriteFile(t, folder+"/modules/guest.wasm", p.module)
 	nodes.WriteFile(t, folder+"/modules/second.wasm", p.second)
 	nodes.WriteFile(t, folder+"/in.ndjson", []byte(p.rows))
@@ -58,8 +58,8 @@ func domainOf(name string) string {
 }
 
 // start runs the pipeline on a node.
-func (p pipeline) start(t *testing.T, w *world, domain string) *arena {
-	a := &arena{Session: w.node.Dial(), w: w, t: t, domain: domain, at: w.root + "/" + domain, rows: strings.Count(p.rows, "\n")}
+func (p guestProgram) start(t *testing.T, w *sharedNode, domain string) *arena {
+	a := &arena{Session: w.node.Dial(), w: w, t: t, domain: domain, at: w.node.Root + "/" + domain, rows: strings.Count(p.rows, "\n")}
 	text := p.write(t, a.at)
 	a.Do(domainOf(domain))
 	a.uploadFolder(a.at + "/modules")
@@ -68,7 +68,7 @@ func (p pipeline) start(t *testing.T, w *world, domain string) *arena {
 }
 
 // run gives the pipeline to `nervixd run`.
-func (p pipeline) run(t *testing.T, folder string) nodes.Finished {
+func (p guestProgram) run(t *testing.T, folder string) nodes.Finished {
 	nodes.WriteFile(t, folder+"/p.nspl", []byte(domainOf("once")+"UPLOAD RESOURCE modules VERSION '"+folder+"/modules';\n"+p.write(t, folder)))
 	return nodes.Run(t, folder, "run", "p.nspl")
 }

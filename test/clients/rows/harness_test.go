@@ -28,8 +28,8 @@ const (
 	toFile     = "CREATE EMITTER f FROM r TO FILE '$domain.ndjson' ENCODE JSON;\n"
 )
 
-// rig is a session with a domain of its own.
-type rig struct {
+// rowSession is a session with a domain of its own.
+type rowSession struct {
 	*nodes.Session
 	t      *testing.T
 	ctx    context.Context
@@ -39,20 +39,19 @@ type rig struct {
 
 var domains atomic.Int64
 
-// newRig creates a domain and executes a program in it, in which $domain stands for its name.
-func newRig(t *testing.T, n *nodes.Node, program string) *rig {
+// newRowSession creates a domain and executes a program in it, in which $domain stands for its name.
+func newRowSession(t *testing.T, n *nodes.Node, program string) *rowSession {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(cancel)
-	r := &rig{Session: n.DialFor(t), t: t, ctx: ctx, node: n, domain: fmt.Sprint("d", domains.Add(1))}
-	r.Do("CREATE DOMAIN " + r.domain)
-	r.Use(r.domain)
+	r := &rowSession{Session: n.DialFor(t), t: t, ctx: ctx, node: n, domain: fmt.Sprint("d", domains.Add(1))}
+	r.CreateDomain(r.domain)
 	r.Do(strings.ReplaceAll(program, "$domain", r.domain))
 	return r
 }
 
-// as returns a rig for the same domain with another session.
-func (r *rig) as(config client.Config) *rig {
+// as returns a rowSession for the same domain with another session.
+func (r *rowSession) as(config client.Config) *rowSession {
 	other := *r
 	other.Session = r.node.DialWith(r.t, config)
 	other.Use(r.domain)
@@ -71,42 +70,42 @@ func each(t *testing.T, cases map[string]func(*testing.T, *nodes.Node)) {
 	}
 }
 
-func (r *rig) check(err error) {
+func (r *rowSession) check(err error) {
 	r.t.Helper()
 	if err != nil {
 		r.t.Fatalf("%v\n%s", err, r.node.Log())
 	}
 }
 
-func (r *rig) equal(what string, got, want any) {
+func (r *rowSession) equal(what string, got, want any) {
 	r.t.Helper()
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		r.t.Fatalf("%s: got %v, want %v", what, got, want)
 	}
 }
 
-func (r *rig) fails(err error, code, text string) {
+func (r *rowSession) fails(err error, code, text string) {
 	r.t.Helper()
 	if err == nil || client.Code(err) != code || !strings.Contains(err.Error(), text) {
 		r.t.Fatalf("got %v [%s], want %q [%s]", err, client.Code(err), text, code)
 	}
 }
 
-func (r *rig) subscribe(clauses string) *client.Subscription {
+func (r *rowSession) subscribe(clauses string) *client.Subscription {
 	r.t.Helper()
 	s, err := r.Subscribe(r.ctx, r.domain, "CREATE SUBSCRIPTION w TO r "+clauses)
 	r.check(err)
 	return s
 }
 
-func (r *rig) produce() *client.Producer {
+func (r *rowSession) produce() *client.Producer {
 	r.t.Helper()
 	p, err := r.Produce(r.ctx, r.domain, "i")
 	r.check(err)
 	return p
 }
 
-func (r *rig) consume() *client.Consumer {
+func (r *rowSession) consume() *client.Consumer {
 	r.t.Helper()
 	c, err := r.Consume(r.ctx, r.domain, "e")
 	r.check(err)
@@ -122,14 +121,14 @@ func lines(from, to int, key string) (text string) {
 	return b.String()
 }
 
-func (r *rig) send(p *client.Producer, text string) uint64 {
+func (r *rowSession) send(p *client.Producer, text string) uint64 {
 	r.t.Helper()
 	id, err := p.SendJSON(r.ctx, []byte(text))
 	r.check(err)
 	return id
 }
 
-func (r *rig) outcome(p *client.Producer, id uint64, kind client.BatchKind) error {
+func (r *rowSession) outcome(p *client.Producer, id uint64, kind client.BatchKind) error {
 	r.t.Helper()
 	o, err := p.Next(r.ctx)
 	r.check(err)
@@ -140,12 +139,12 @@ func (r *rig) outcome(p *client.Producer, id uint64, kind client.BatchKind) erro
 }
 
 // put sends a batch and waits until it is done.
-func (r *rig) put(p *client.Producer, text string) {
+func (r *rowSession) put(p *client.Producer, text string) {
 	r.t.Helper()
 	_ = r.outcome(p, r.send(p, text), client.BatchDone)
 }
 
-func (r *rig) next(s *client.Subscription) client.Rows {
+func (r *rowSession) next(s *client.Subscription) client.Rows {
 	r.t.Helper()
 	rows, err := s.Next(r.ctx)
 	r.check(err)
@@ -153,7 +152,7 @@ func (r *rig) next(s *client.Subscription) client.Rows {
 }
 
 // read returns the next n rows of a subscription, counting lost ones.
-func (r *rig) read(s *client.Subscription, n int) (got []int, lost int) {
+func (r *rowSession) read(s *client.Subscription, n int) (got []int, lost int) {
 	r.t.Helper()
 	for len(got)+lost < n {
 		rows := r.next(s)
@@ -164,7 +163,7 @@ func (r *rig) read(s *client.Subscription, n int) (got []int, lost int) {
 }
 
 // take returns the next delivery, which must have the given attempt and rows.
-func (r *rig) take(c *client.Consumer, attempt uint32, want ...int) *client.Delivery {
+func (r *rowSession) take(c *client.Consumer, attempt uint32, want ...int) *client.Delivery {
 	r.t.Helper()
 	d, err := c.Next(r.ctx)
 	r.check(err)
@@ -182,7 +181,7 @@ func ids(rows client.Rows) (all []int) {
 }
 
 // shows waits until the JSON of DESCRIBE contains a text, ignoring white space.
-func (r *rig) shows(what, text string) {
+func (r *rowSession) shows(what, text string) {
 	r.t.Helper()
 	var document json.RawMessage
 	defer func() {

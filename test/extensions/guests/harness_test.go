@@ -3,6 +3,7 @@
 package guests
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -19,19 +20,15 @@ import (
 	"github.com/nervix-go/nervix/wasm/engine/watguest"
 )
 
-// world is a node and a session of its administrator. Files below root are those of domains, one folder each.
-type world struct {
-	t    testing.TB
-	node *nodes.Node
-	root string
-}
+// sharedNode holds the current process of a node, which several arenas share across restarts. Each of
+// their domains has a directory below the file root.
+type sharedNode struct{ node *nodes.Node }
 
 // start runs a node.
-func start(t testing.TB, flags ...string) *world {
+func start(t testing.TB, flags ...string) *sharedNode {
 	t.Helper()
-	root := t.TempDir()
-	n := nodes.Start(t, nodes.Options{Root: root, Flags: append([]string{"--log-format", "json"}, flags...)})
-	return &world{t: t, node: n, root: root}
+	n := nodes.Start(t, nodes.Options{Flags: append([]string{"--log-format", "json"}, flags...)})
+	return &sharedNode{node: n}
 }
 
 // file is a file of the resource of a domain.
@@ -58,7 +55,7 @@ func module(t testing.TB, g watguest.Guest) []byte {
 // arena is a domain with rows that come from in.ndjson, a processor's way out to out.ndjson, and message errors that go to faults.ndjson.
 type arena struct {
 	*nodes.Session
-	w      *world
+	w      *sharedNode
 	t      testing.TB
 	domain string
 	at     string // folder of its files
@@ -83,16 +80,10 @@ type arenaOptions struct {
 }
 
 // arena makes a domain without processors.
-func (w *world) arena(t testing.TB, domain string, o arenaOptions) *arena {
+func (w *sharedNode) arena(t testing.TB, domain string, o arenaOptions) *arena {
 	t.Helper()
-	a := &arena{Session: w.node.Dial(), w: w, t: t, domain: domain, at: w.root + "/" + domain, unbranched: o.unbranched}
+	a := &arena{Session: w.node.Dial(), w: w, t: t, domain: domain, at: w.node.Root + "/" + domain, unbranched: o.unbranched}
 	nodes.WriteFile(t, a.at+"/in.ndjson", nil)
-	or := func(text, otherwise string) string {
-		if text == "" {
-			return otherwise
-		}
-		return text
-	}
 	sensitive, leak := "", "INHERIT ALL"
 	if o.sensitive {
 		sensitive, leak = " SENSITIVE", "INHERIT id, n, bed LEAK SENSITIVE"
@@ -125,7 +116,7 @@ CREATE INGESTOR feed FROM FILE files PATH 'in.ndjson'%s
   DECODE USING item_codec
   TO items INHERIT ALL BRANCHED BY by_bed SET bed = message.bed FLUSH IMMEDIATE ON MESSAGE ERROR LOG
   ON GENERAL ERROR LOG;`,
-		domain, domain, sensitive, sensitive, sensitive, sensitive, or(o.branch, "TTL 1h"), a.at, follow, max(o.window, 1)))
+		domain, domain, sensitive, sensitive, sensitive, sensitive, cmp.Or(o.branch, "TTL 1h"), a.at, follow, max(o.window, 1)))
 	for _, out := range []struct{ relay, codec, columns string }{{"out", "seen_codec", leak}, {"side", "seen_codec", leak}, {"calm", "seen_codec", leak}, {"faults", "fault_codec", "INHERIT ALL"}} {
 		a.define(fmt.Sprintf(`CREATE EMITTER %s_file FROM %s
   TO FILE files PATH '%s.ndjson' MODE ACK RETRY POLICY BACKOFF 50ms MAX 200ms ENCODE USING %s
@@ -186,12 +177,6 @@ type processor struct {
 const sendFaults = `ON MESSAGE ERROR SEND TO faults SET id = input.id, ref = error.reference, code = error.code, operation = error.operation, why = error.message`
 
 func (p processor) text() string {
-	or := func(text, otherwise string) string {
-		if text == "" {
-			return otherwise
-		}
-		return text
-	}
 	attachment, policy := "ATTACHED", "LOG"
 	if p.detached {
 		attachment = "DETACHED"
@@ -204,8 +189,8 @@ func (p processor) text() string {
 		where = " WHERE " + p.where
 	}
 	return fmt.Sprintf(`CREATE %s WASM PROCESSOR %s FROM items%s USING RESOURCE modules VERSION 1 FILE '%s' MAX FUEL %s MAX MEMORY %s BRANCHED BY by_bed
-  %s ON GLOBAL ERROR %s;`, attachment, p.name, where, p.file, or(p.fuel, "20000000"), or(p.memory, "8MiB"),
-		or(p.routes, "TO out ON MESSAGE ERROR LOG TO side ON MESSAGE ERROR LOG"), policy)
+  %s ON GLOBAL ERROR %s;`, attachment, p.name, where, p.file, cmp.Or(p.fuel, "20000000"), cmp.Or(p.memory, "8MiB"),
+		cmp.Or(p.routes, "TO out ON MESSAGE ERROR LOG TO side ON MESSAGE ERROR LOG"), policy)
 }
 
 // item is an input row.
@@ -289,7 +274,7 @@ type failure struct {
 }
 
 // caughtUp waits until the test has read all that the node has logged by now: the log comes over a pipe, and what it is held against over another way.
-func (w *world) caughtUp(t testing.TB) {
+func (w *sharedNode) caughtUp(t testing.TB) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
