@@ -26,7 +26,7 @@ func Dial(ctx context.Context, path string, c client.Context) (*client.Client, e
 	return DialConfig(ctx, path, c.Config())
 }
 
-// DialConfig is dial for a configuration that the caller has adjusted.
+// DialConfig is Dial for a configuration that the caller has adjusted.
 func DialConfig(ctx context.Context, path string, c client.Config) (*client.Client, error) {
 	c.Program = "nervix"
 	session, err := client.Dial(ctx, c)

@@ -27,7 +27,7 @@ import (
 	"github.com/nervix-go/nervix/internal/sqlscript"
 )
 
-// rerun takes a file as `nervix apply` does, for a data directory that has a domain which the file creates.
+// rerun applies a file as `nervix apply` does, if the data directory already has one of its domains.
 type rerun struct {
 	program *desired.Program
 	prune   bool
@@ -35,13 +35,14 @@ type rerun struct {
 	connectors planner.Connectors
 	// moduleChecksum reads the resources of the node.
 	moduleChecksum planner.ModuleChecksum
-	// halted are the domains that did not resume, so that no row passes definitions which the file has changed.
+	// halted has the domains that were not resumed, so that outdated definitions process no rows.
 	halted map[ident.Domain]bool
 	// failing has the sinks that the previous run could not write to.
 	failing emitterList
 }
 
-// newRerun reads a file. One with steps like ALTER describes no state, and is never due.
+// newRerun reads the desired state from a file. If the file has imperative statements such as ALTER, due
+// always returns false.
 func (r *fileRun) newRerun(statements []parse.Parsed, prune bool) *rerun {
 	program, steps := desired.Read(statements, "")
 	if len(steps) > 0 {
@@ -64,7 +65,7 @@ func (a *rerun) due(s *registry.State) bool {
 	return false
 }
 
-// outdated says, while the node opens, whether the file wants a running domain otherwise.
+// outdated reports whether the file changes a running domain. It is called while the node opens.
 func (a *rerun) outdated(ctx context.Context, stored *registry.Domain, checksum planner.ModuleChecksum) bool {
 	a.moduleChecksum = checksum
 	for _, d := range a.program.Domains {
@@ -135,14 +136,14 @@ func (a *rerun) apply(ctx context.Context, r *fileRun) error {
 		if err := r.steps(ctx, before[i]); err != nil {
 			return err
 		}
-		plan, defects := a.plan(ctx, d, state().Domains[d.Name]) // with the numbers that the uploads got
+		plan, defects := a.plan(ctx, d, state().Domains[d.Name]) // with the uploaded versions
 		if len(defects) > 0 {
 			return r.refuse(defects)
 		}
 		if err := r.commitPlan(ctx, plan); err != nil {
 			return err
 		}
-		// A node waits for the files of a domain that resumes; a run ends, as at its first START.
+		// A server waits for the missing files of a resumed domain. A run fails, as at its first START.
 		if now := state().Domains[d.Name]; now.Status == registry.Running {
 			if err := r.node.Engine().Opened(ctx, d.Name, now.Generation); err != nil {
 				return err
@@ -154,7 +155,7 @@ func (a *rerun) apply(ctx context.Context, r *fileRun) error {
 
 // usersOf reads the users as a client would.
 func usersOf(s *registry.State) (known []desired.User) {
-	_ = json.Unmarshal(control.ListUsers(s, slices.Collect(maps.Keys(s.Users))...).JSON, &known) // made right here
+	_ = json.Unmarshal(control.ListUsers(s, slices.Collect(maps.Keys(s.Users))...).JSON, &known) // ListUsers returns valid JSON
 	return known
 }
 

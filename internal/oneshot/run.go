@@ -95,7 +95,7 @@ func RunFile(path string, o Options) error {
 	return r.run(path, statements, o)
 }
 
-// run opens a node, takes it through the file and closes it.
+// run opens a node, runs the program on it and closes it.
 func (r *fileRun) run(path string, statements []parse.Parsed, o Options) (err error) {
 	again := r.newRerun(statements, o.Prune)
 	temporary := o.Data == ""
@@ -211,7 +211,7 @@ type fileRun struct {
 	transaction ident.Reference
 }
 
-// refuse shows diagnostics with their source lines, unless a signal has canceled the statement.
+// refuse prints diagnostics with their source lines, unless a signal has canceled the statement.
 func (r *fileRun) refuse(diagnostics fault.Diagnostics) error {
 	select {
 	case <-r.signaled:
@@ -225,8 +225,8 @@ func (r *fileRun) refuse(diagnostics fault.Diagnostics) error {
 	return process.ReportedError{}
 }
 
-// apply executes the statements one request each, as `nervix -f` does, unless the directory has seen
-// the file before.
+// apply sends one request per statement, as `nervix -f` does, unless the data directory already has a
+// domain of the file.
 func (r *fileRun) apply(ctx context.Context, statements []parse.Parsed, again *rerun) error {
 	if err := r.awaitRecovery(ctx); err != nil {
 		return err
@@ -270,7 +270,7 @@ func (r *fileRun) written(ctx context.Context, s ast.Statement) error {
 	return r.refuse(defects)
 }
 
-// execute sends one request. Only one that completed has no diagnostics.
+// execute sends one request. It returns diagnostics unless the request succeeded.
 func (r *fileRun) execute(ctx context.Context, text string) fault.Diagnostics {
 	out := r.node.Control().Execute(ctx, control.Request{
 		User: r.node.Operator(), Domain: r.domain, Text: text, Transaction: r.transaction,
@@ -325,8 +325,8 @@ func (r *fileRun) upload(ctx context.Context, domain ident.Domain, inside bool, 
 	return nil
 }
 
-// rejectClusterMember keeps `nervixd run` off a folder that has a link. A run opens none, so it would
-// wait for a quorum in vain, or work without lease and replicas.
+// rejectClusterMember rejects the data directory of a cluster member. A run does not connect to peers,
+// so it would wait forever for a quorum, or work without a lease and replicas.
 func rejectClusterMember(data string) error {
 	kept, err := datadir.ReadAddresses(data)
 	if err != nil || kept.Link == "" {

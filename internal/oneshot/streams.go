@@ -27,7 +27,7 @@ func (o Options) writeSummary(report engine.Report, took time.Duration) error {
 	return writeReport(os.Stderr, o.Format, report, took)
 }
 
-// outputGone says that standard output is a pipe whose reader has left, as head does.
+// outputGone reports whether standard output is a pipe that its reader, such as head, has closed.
 func outputGone() bool {
 	out := []unix.PollFd{{Fd: int32(unix.Stdout)}}
 	_, _ = unix.Poll(out, 0) // a failure sets no event
@@ -41,7 +41,7 @@ func outputPaused() bool {
 	return out[0].Revents == 0
 }
 
-// unclosed fails a run whose sink took all rows and failed afterwards, as a program can.
+// unclosed returns an error if a sink accepted all rows and then failed, as an external command can.
 func unclosed(e *engine.Engine) error {
 	if e.SinkUnclosed() {
 		return errors.New("a sink did not finish, so its output may be incomplete; see the warning above")

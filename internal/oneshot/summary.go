@@ -17,7 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/plain"
 )
 
-// writeReport prints one summary per node.
+// writeReport prints one summary per operator.
 func writeReport(w io.Writer, format string, r engine.Report, took time.Duration) error {
 	w = plain.Writer{To: w}
 	if format == "jsonl" {
@@ -138,7 +138,7 @@ func writeJSON(w io.Writer, r engine.Report, took time.Duration) error {
 	return encoder.Encode(map[string]any{"kind": "run", "seconds": took.Seconds()})
 }
 
-// incomplete is the error of a run whose sources left out files that they should have read.
+// incomplete returns an error if the sources skipped files that they should have read.
 func incomplete(r engine.Report) error {
 	for _, i := range r.Ingestors {
 		if i.Incomplete {

@@ -29,7 +29,7 @@ func (r *fileRun) warnUnrebuildable() {
 			"and a crash loses them\n", strings.Join(names, ", "))
 }
 
-// printWarnings prints the warnings that `nervix check` gives about the file's definitions.
+// printWarnings prints the same warnings about the file's definitions as `nervix check`.
 func (r *fileRun) printWarnings(statements []parse.Parsed) {
 	script := planner.Script{Connectors: r.node.Connectors()}
 	for _, s := range statements {
@@ -49,8 +49,8 @@ func (r *fileRun) printWarnings(statements []parse.Parsed) {
 	}
 }
 
-// warnMQTTSessions warns if a run without --data uses a persistent MQTT session. A broker says only whether
-// it has the session, so without stored data a lost one looks like that of a first run.
+// warnMQTTSessions warns if a run without --data uses a persistent MQTT session. A broker reports only
+// whether it has the session, so without stored data a lost one looks like that of a first run.
 func (r *fileRun) warnMQTTSessions() {
 	state := r.node.Control().State()
 	for _, name := range state.DomainNames() {

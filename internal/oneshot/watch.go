@@ -17,14 +17,14 @@ import (
 	"github.com/nervix-go/nervix/internal/process"
 )
 
-// How `nervixd run` watches for its end.
+// The intervals and timeouts with which `nervixd run` detects its end.
 const (
 	watchEvery = 20 * time.Millisecond
-	// stuckAfter is how long nothing may move while a sink or source reports an error before the run gives up.
+	// stuckAfter is how long a run may make no progress while a sink or source reports an error.
 	stuckAfter = 15 * time.Second
-	// stuckDrain bounds the drain of a run that gave up.
+	// stuckDrain bounds the drain of a stalled run.
 	stuckDrain = time.Second
-	// blockedAfter is how long a source or an output file stays blocked, with all else settled,
+	// blockedAfter is how long a source or an output file may stay blocked, with no other rows in flight,
 	// before the run ends.
 	blockedAfter = time.Second
 )
@@ -50,7 +50,7 @@ func (r *fileRun) checkRunning(path string) error {
 			ErrIdle, path)
 	case r.onlyIdleTables():
 		fmt.Fprintln(process.Stderr, "warning: nothing is read, because no table has a reader\n  hint: add a view or an emitter")
-	case r.node.HasEndpoints(): // listen says how to stop
+	case r.node.HasEndpoints(): // listen prints how to stop
 	case r.node.Engine().Progress().Finite == 0:
 		fmt.Fprintf(process.Stderr, "nervixd: no finite source runs after the last statement of %s; press Ctrl-C to stop\n"+
 			"  hint: brokers, polling, change capture and FOLLOW wait for new data; "+
@@ -59,8 +59,8 @@ func (r *fileRun) checkRunning(path string) error {
 	return nil
 }
 
-// watch returns when every finite source is finished with nothing unresolved, when a source is blocked
-// and the rest has settled, when a node failed, or when a signal came.
+// watch returns when every finite source has finished with no rows in flight, when a source is blocked
+// and all other rows are acknowledged, when an operator fails, or on a signal.
 func (r *fileRun) watch(ctx context.Context, o Options) error {
 	if r.onlyIdleTables() {
 		return nil
@@ -68,12 +68,12 @@ func (r *fileRun) watch(ctx context.Context, o Options) error {
 	var moved engine.Progress
 	movedAt, blockedSince, pausedAt := osclock.Mono(), osclock.Mono(), osclock.Mono()
 	starvedSince := movedAt
-	failed := false // a sink or source has failed since the last movement
+	failed := false // a sink or source has failed since the last progress
 	for {
 		emitted := !o.Final || r.node.Engine().Finish() // before Progress, which then covers the last results
 		p := r.node.Engine().Progress()
 		now := osclock.Mono()
-		// Waiting for a commit is no stall, so the first failure after it restarts the wait.
+		// Waiting for a commit is not a stall, so the first failure after it restarts the wait.
 		if p.Moved != moved.Moved || p.Failing != "" && !failed {
 			movedAt, failed = now, p.Failing != ""
 		}
@@ -89,7 +89,7 @@ func (r *fileRun) watch(ctx context.Context, o Options) error {
 		moved = p
 		switch {
 		case len(r.node.Engine().Failures()) > 0 || r.node.Err() != nil:
-			return nil // RunFile tells them, with those of the drain
+			return nil // RunFile reports these failures with those of the drain
 		case p.Finite > 0 && p.Finished == p.Finite && !p.Busy && emitted:
 			return nil
 		case p.Finite > 0 && p.Blocked > 0 && p.Finished+p.Blocked == p.Finite && !p.Busy &&
@@ -109,7 +109,7 @@ func (r *fileRun) watch(ctx context.Context, o Options) error {
 		pause := watchEvery
 		if p.Finite > 0 && p.Ended+p.Blocked == p.Finite {
 			pause /= 5
-			r.node.Engine().Flush() // no more rows come, so none waits for the end of a FLUSH EACH
+			r.node.Engine().Flush() // the input has ended, so do not wait for FLUSH EACH
 		}
 		if osclock.Wait(ctx, pause) != nil {
 			return nil // a signal: drain and report
@@ -133,7 +133,7 @@ var errUndrained = errors.New("still had rows in flight at the end of the drain"
 // temporary is true if the data directory will be removed.
 func (r *fileRun) drain(outcome error, timeout time.Duration, temporary bool) error {
 	if errors.Is(outcome, errSinkTimeout) {
-		timeout = min(timeout, stuckDrain) // the sink has had its time
+		timeout = min(timeout, stuckDrain) // watch has already waited for the sink
 	}
 	sinks, cancel := osclock.WithTimeout(context.Background(), timeout)
 	defer cancel()

@@ -268,7 +268,7 @@ func (a *application) report(steps ...desired.Step) error {
 			a.changes++
 		}
 		if a.Printer.Format == cli.FormatJSONL {
-			_ = cli.WriteJSONLine(out, stepReport{s.Action, a.Domain, s.Kind.String(), s.Name, s.Note}) // a buffer takes all
+			_ = cli.WriteJSONLine(out, stepReport{s.Action, a.Domain, s.Kind.String(), s.Name, s.Note}) // writes to a buffer cannot fail
 			continue
 		}
 		line := s.String()

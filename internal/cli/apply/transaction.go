@@ -17,7 +17,7 @@ import (
 	"github.com/nervix-go/nervix/internal/desired"
 )
 
-// One request queues many operations. Its answer has a line for each, and must fit a frame too.
+// One request queues many operations. Its response has a line for each, and must fit a frame too.
 const (
 	requestBytes      = 1 << 20
 	requestOperations = 4000

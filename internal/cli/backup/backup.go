@@ -12,7 +12,7 @@ import (
 	"github.com/nervix-go/nervix/internal/cli/runner"
 )
 
-// Run executes the statement that a command stands for.
+// Run executes the statement that is equivalent to a command.
 func Run(ctx context.Context, t cli.Terminal, o cli.Options, s ast.Statement) error {
 	if _, err := ident.ParseReference(o.Reference); o.Reference != "" && err != nil {
 		return cli.Usage("--reference takes a UUID of version 7")

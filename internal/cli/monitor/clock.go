@@ -42,11 +42,11 @@ func FollowClock(ctx context.Context, t cli.Terminal, o cli.Options, own ClockOp
 	return f.run(ctx)
 }
 
-// Bounds of a run that follows a clock.
+// Timeouts and delays of domain-clock.
 const (
-	// reconnectTimeout is how long a lost session may stay lost.
+	// reconnectTimeout bounds the time spent reconnecting a lost session.
 	reconnectTimeout = 2 * time.Minute
-	// Pauses between tries to get it back.
+	// The delays between attempts to reconnect.
 	minReconnectDelay = 250 * time.Millisecond
 	MaxReconnectDelay = 2 * time.Second
 	// detachTimeout bounds the detach at the end.
@@ -62,7 +62,7 @@ type clockFollower struct {
 	note    func(format string, args ...any)
 }
 
-// run attaches, tells what comes, and detaches at the end unless the node ended the attachment.
+// run attaches, prints events, and detaches at the end unless the node ended the attachment.
 func (f *clockFollower) run(ctx context.Context) error {
 	clock, err := f.session.AttachDomainClock(ctx, f.domain)
 	switch {
@@ -111,8 +111,8 @@ func (f *clockFollower) follow(ctx context.Context) error {
 	}
 }
 
-// leave detaches before the session ends. What keeps it from doing so is told and is no failure: the
-// end of the session detaches too.
+// leave detaches before the session ends. An error is printed but does not fail the command, because
+// closing the session also detaches.
 func (f *clockFollower) leave() error {
 	ctx, stop := osclock.WithTimeout(context.Background(), detachTimeout)
 	defer stop()
@@ -129,7 +129,7 @@ type outage struct {
 	retry   osclock.Backoff
 }
 
-// again waits before the next try; an error is the end of the run.
+// again waits before the next attempt. An error ends the run.
 func (o *outage) again(ctx context.Context, err error, note func(format string, args ...any)) error {
 	if !errors.Is(err, client.ErrConnect) {
 		return cli.SessionExit(err)

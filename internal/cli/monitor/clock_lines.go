@@ -14,7 +14,7 @@ import (
 	"github.com/nervix-go/nervix/internal/cli"
 )
 
-// clockLines writes what happens to a followed clock, one line each. The error is that of standard output.
+// clockLines writes one line for each clock event. Its methods return write errors.
 type clockLines interface {
 	attached(c clock.Observed) error
 	event(e client.ClockEvent) error
@@ -27,7 +27,7 @@ func clockLinesTo(w io.Writer, format string) clockLines {
 	return clockTexts{w}
 }
 
-// clockTexts are the line forms for people.
+// clockTexts writes human-readable lines.
 type clockTexts struct{ out io.Writer }
 
 func (t clockTexts) attached(c clock.Observed) error { return t.line("attached: %s", ClockText(c)) }
@@ -87,7 +87,7 @@ func instantText(ns int64) string {
 	return time.Unix(0, ns).UTC().Format(layout)
 }
 
-// lengthText is a length as NSPL writes it: a whole number of the largest unit that fits.
+// lengthText formats a duration as NSPL does: a whole number of the largest unit that fits.
 func lengthText(ns uint64) string {
 	for _, unit := range []struct {
 		ns   uint64
@@ -103,7 +103,7 @@ func lengthText(ns uint64) string {
 	return strconv.FormatUint(ns, 10) + "ns"
 }
 
-// oneLine keeps a text of the node from breaking the line.
+// oneLine keeps a message from the node on one line.
 func oneLine(text string) string {
 	out := []rune(text)
 	for i, r := range out {

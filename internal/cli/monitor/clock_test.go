@@ -24,7 +24,7 @@ import (
 	"github.com/nervix-go/nervix/internal/cli"
 )
 
-// fakeClock is a session that follows a clock as a script says. It notes what it was asked.
+// fakeClock is a session that returns scripted clock events and records its requests.
 type fakeClock struct {
 	mu     sync.Mutex
 	asked  []string
@@ -81,8 +81,8 @@ var (
 	endedEvent       = client.ClockEvent{Kind: client.ClockEnded, Reason: client.EndDomainRemoved}
 )
 
-// following runs domain-clock against a fake session in virtual time and gives the two outputs and the
-// exit code.
+// following runs domain-clock against a fake session in virtual time. It returns standard output,
+// standard error and the exit code.
 func following(t *testing.T, format string, o ClockOptions, f *fakeClock, during func(cancel context.CancelFunc)) (out, notes string, code int) {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
@@ -112,7 +112,7 @@ func following(t *testing.T, format string, o ClockOptions, f *fakeClock, during
 	return stdout.String(), stderr.String(), code
 }
 
-// TestClockLines has every line form of both formats.
+// TestClockLines covers every kind of line in both formats.
 func TestClockLines(t *testing.T) {
 	// req: X-295
 	// req: X-291 half: this command prints bare lines, not among those of a REPL
@@ -143,7 +143,7 @@ ended: domain removed
 	}
 }
 
-// lineForm is the grammar of the lines for people.
+// lineForm is the grammar of the human-readable lines.
 var lineForm = func() *regexp.Regexp {
 	const instant = `\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{3}|\.\d{6}|\.\d{9})?Z`
 	const length = `\d+(h|m|s|ms|us|ns)`
@@ -153,7 +153,7 @@ var lineForm = func() *regexp.Regexp {
 		`, authority UTC ` + instant + `, node logical ` + instant + `|interrupted: [^,]+|refused: retry in ` + length + `, .*|ended: domain removed)$`)
 }()
 
-// TestEveryClockHasALine: whatever the numbers, a line has its form.
+// TestEveryClockHasALine: lines match the grammar for any clock values.
 func TestEveryClockHasALine(t *testing.T) {
 	// req: X-295
 	var out bytes.Buffer
@@ -181,7 +181,7 @@ func TestEveryClockHasALine(t *testing.T) {
 	}
 }
 
-// TestEndsOfAFollowing has the exits.
+// TestEndsOfAFollowing checks the exit codes.
 func TestEndsOfAFollowing(t *testing.T) {
 	// req: X-296
 	attached := `{"type":"attached","generation":1,"state":"paced"`

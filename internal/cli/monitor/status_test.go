@@ -14,7 +14,7 @@ import (
 	"github.com/nervix-go/nervix/test/kit/texts"
 )
 
-// The reason of a connector that does not run is below the table, and a member only where there is one.
+// The reason why a connector is not running is printed below the table. JSON omits an empty reason.
 func TestStatusShowsWhyAConnectorDoesNotRun(t *testing.T) {
 	r := reportOf(client.Status{Node: "n1", Connectors: []client.Connector{
 		{Kind: "file", PID: 3, State: "running"}, {Kind: "kafka", State: "failed", Reason: "exit status 2"},

@@ -29,7 +29,7 @@ func (c Catalog) AskBriefly(ctx context.Context, domain ident.Domain, s ast.Stat
 	return err
 }
 
-// OperatorHealth is the part of DESCRIBE that tells whether an operator is blocked.
+// OperatorHealth is the part of DESCRIBE that shows whether an operator is blocked.
 type OperatorHealth struct {
 	Owner, Status, Detail string
 	TransientError        string `json:"transient_error"`
@@ -45,7 +45,7 @@ func (h OperatorHealth) Reason() string {
 	b := h.Blocked
 	switch {
 	case h.Consumers > 0 && !strings.EqualFold(h.Status, "error"):
-		return "" // the detail only says that deliveries are in flight
+		return "" // the detail only reports deliveries in flight
 	case b == nil:
 		return cmp.Or(h.Detail, h.TransientError)
 	case b.Line == 0 || strings.Contains(b.Reason, fmt.Sprintf("line %d", b.Line)) && strings.Contains(b.Reason, b.Path):

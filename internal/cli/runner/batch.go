@@ -29,9 +29,9 @@ type Batch struct {
 	Source    *Source
 	Printer   Printer
 	keepGoing bool
-	// reference is that of --reference, for the one statement that is no USE.
+	// reference is the idempotency key from --reference, for the only statement that is not USE.
 	reference string
-	// Domain is that of the next statement. InTransaction says that the session holds a transaction.
+	// Domain is the domain of the next statement. InTransaction is true while a transaction is open.
 	Domain        string
 	InTransaction bool
 	// Transaction is the ID of the last transaction that was open.
@@ -40,7 +40,7 @@ type Batch struct {
 	Altered []*ast.AlterUser
 }
 
-// run executes all statements and gives the exit code.
+// run executes all statements and returns the exit code.
 func (b *Batch) run(ctx context.Context) int {
 	code := cli.ExitDone
 	for i := range b.Source.Statements {

@@ -19,7 +19,8 @@ import (
 	"github.com/nervix-go/nervix/internal/cli"
 )
 
-// fakeNode answers by the first words of a text; what it does not know completes. It notes domain and text.
+// fakeNode chooses a response by the first words of a statement; unknown statements succeed. It records
+// the domain and text of each request.
 type fakeNode struct {
 	sent    []string
 	answers map[string]answer
@@ -46,7 +47,7 @@ func (f *fakeNode) Execute(_ context.Context, c client.Command) (client.Outcome,
 		}
 	}
 	a.out.Reference = fmt.Sprintf("ref-%d", len(f.sent))
-	if f.open && c.Text != "COMMIT" { // an answer to COMMIT says itself whether the transaction is still open
+	if f.open && c.Text != "COMMIT" { // the response to COMMIT has its own transaction state
 		a.out.Transaction.State = "open"
 	}
 	return a.out, a.err
@@ -57,7 +58,7 @@ func refusal(code fault.Code) answer {
 		{Stage: fault.StageCheck, Code: code, Message: "refused", Span: fault.Span{Offset: 0, Length: 2}, Located: true}}}}
 }
 
-// cutShort is the answer to a COMMIT that stopped at an operation.
+// cutShort returns the response to a COMMIT that stopped at an operation.
 func cutShort(c client.Commit) answer {
 	a := refusal(fault.TransactionFailed)
 	a.out.Commit = &c
@@ -66,7 +67,7 @@ func cutShort(c client.Commit) answer {
 
 func lost(kind error) answer { return answer{err: &client.Error{Kind: kind, Reference: "ref-lost"}} }
 
-// play runs a text and gives exit code, the fate of each statement shown, and what was sent.
+// play runs a script and returns the exit code, the printed outcomes and the requests.
 func play(t *testing.T, f *fakeNode, text string, keepGoing, atomic bool) (code int, fates []string, errors string) {
 	t.Helper()
 	src, defects := ParseSource(text)
@@ -221,7 +222,7 @@ type brokenPipe struct{}
 
 func (brokenPipe) Write([]byte) (int, error) { return 0, errors.New("broken pipe") }
 
-// TestStandardOutputFails: nothing more is sent when nobody can learn its result.
+// TestStandardOutputFails: no further statement is sent once results cannot be printed.
 func TestStandardOutputFails(t *testing.T) {
 	src, _ := ParseSource("START; STOP")
 	f := &fakeNode{}
@@ -232,7 +233,7 @@ func TestStandardOutputFails(t *testing.T) {
 	}
 }
 
-// jsonl asks for the data of what is read, a table does not.
+// The jsonl format requests the results of reads as JSON; the table format does not.
 func TestDataIsAskedForByFormat(t *testing.T) {
 	for format, want := range map[string]bool{cli.FormatJSONL: true, cli.FormatTable: false} {
 		src, _ := ParseSource("SHOW INGESTORS; DESCRIBE RELAY r")
@@ -245,7 +246,7 @@ func TestDataIsAskedForByFormat(t *testing.T) {
 	}
 }
 
-// `nervix -c "INVITE NODE" > file` leaves the one line, not its data.
+// `nervix -c "INVITE NODE" > file` writes only the invitation line, not its JSON data.
 func TestAnInviteIsPrintedAsText(t *testing.T) {
 	if !ast.TraitsOf(&ast.ChangeNode{Verb: ast.InviteNode}).Data {
 		t.Error("it is printed as JSON")

@@ -15,14 +15,14 @@ import (
 	"github.com/nervix-go/nervix/internal/cli"
 )
 
-// Printer shows results: tables on standard output and diagnostics on standard error, or one JSON
-// object a statement.
+// Printer prints results: tables on standard output and diagnostics on standard error, or one JSON
+// object per statement.
 type Printer struct {
 	cli.Terminal
 	Format string
 }
 
-// Result shows the outcome of one statement. The error is that of standard output.
+// Result prints the outcome of one statement. It returns an error if standard output fails.
 func (p Printer) Result(src *Source, r Result) error {
 	if p.Format == cli.FormatJSONL {
 		return cli.WriteJSONLine(p.Out, objectOf(src, r))
@@ -32,7 +32,7 @@ func (p Printer) Result(src *Source, r Result) error {
 
 func (p Printer) table(src *Source, r Result) error {
 	if r.consequence {
-		return nil // the statement to blame says it
+		return nil // the statement that caused the failure reports it
 	}
 	for _, d := range r.Diagnostics {
 		fmt.Fprint(p.Err, src.render(d))
@@ -72,7 +72,7 @@ func (p Printer) Summary(text string) {
 	}
 }
 
-// Defects shows what keeps an input from being sent.
+// Defects prints the errors that prevent an input from being sent.
 func (p Printer) Defects(src *Source, list []Defect) {
 	if p.Format == cli.FormatTable {
 		for _, d := range list {
@@ -144,7 +144,7 @@ func (p Printer) WarnStaleContext(o cli.Options, altered []*ast.AlterUser) {
 	}
 	path, c, err := cli.ReadContext(p.Terminal, o)
 	if err != nil {
-		return // it was there a moment ago, and the next command tells
+		return // the next command reports an unreadable context file
 	}
 	stale := false
 	for _, s := range altered {

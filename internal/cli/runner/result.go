@@ -14,7 +14,7 @@ import (
 	"github.com/nervix-go/nervix/internal/cli"
 )
 
-// Result is the outcome of one statement. Diagnostics have places in the whole input.
+// Result is the outcome of one statement. The spans of diagnostics are relative to the whole input.
 type Result struct {
 	Statement      int // from 1
 	Parsed         parse.Parsed
@@ -23,7 +23,7 @@ type Result struct {
 	alreadyExisted bool
 	Text, Data     string
 	Diagnostics    fault.Diagnostics
-	// ExitCode is the code that this statement alone asks for.
+	// ExitCode is the exit code for this statement alone.
 	ExitCode int
 	// Final means that nothing more can be sent, regardless of --on-error.
 	Final bool
@@ -77,7 +77,7 @@ func (r *Result) answered(out client.Outcome) {
 func (r *Result) failed(err error, interrupted bool) {
 	var e *client.Error
 	if errors.As(err, &e) {
-		r.reference, e.Reference = e.Reference, "" // it has a place of its own
+		r.reference, e.Reference = e.Reference, "" // it is printed separately
 	}
 	r.Disposition, r.ExitCode = client.Failed, cli.ExitFailed
 	tell := func(code fault.Code) {
@@ -120,8 +120,8 @@ func (r *Result) uncertain(why string) {
 	r.Diagnostics = fault.Diagnostics{d}
 }
 
-// worse returns the more important exit code: doubt about an effect, then why nothing could be sent,
-// then a failure.
+// worse returns the more important exit code: an unknown outcome, then an error that prevented sending,
+// then a failed statement.
 func worse(a, b int) int {
 	for _, code := range []int{cli.ExitUncertain, cli.ExitAuthentication, cli.ExitConnect, cli.ExitFailed} {
 		if a == code || b == code {

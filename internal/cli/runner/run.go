@@ -63,7 +63,7 @@ func Run(ctx context.Context, t cli.Terminal, o cli.Options) error {
 	return cli.SilentExit(code)
 }
 
-// readInput gathers the whole text of a run.
+// readInput returns the whole input of a run.
 func readInput(in io.Reader, o cli.Options) (string, error) {
 	switch {
 	case len(o.Commands) > 0 && len(o.Files) > 0:
@@ -92,7 +92,8 @@ func readFile(in io.Reader, path string) (string, error) {
 	return string(content), nil
 }
 
-// joinCommands makes one text of several -c texts. Each begins a line of its own and ends its last statement.
+// joinCommands joins the -c arguments into one script. Each starts on a new line, and its last statement
+// is terminated.
 func joinCommands(texts []string) string {
 	var b strings.Builder
 	for i, text := range texts {
@@ -104,8 +105,8 @@ func joinCommands(texts []string) string {
 	return b.String()
 }
 
-// terminator is what ends the last statement of a text: a comment at its end would swallow a `;` on
-// the same line.
+// terminator returns the suffix that terminates the last statement of a script. A `;` on the same line
+// as a trailing comment would be part of that comment.
 func terminator(text string) string {
 	tok := lex.First(text, 0)
 	for tok.Kind != lex.EOF {

@@ -29,7 +29,7 @@ type Defect struct {
 	fault.Diagnostic
 }
 
-// ParseSource parses the input; with defects the source is only good for showing them.
+// ParseSource parses the input. If it has errors, the source can only be used to print them.
 func ParseSource(text string) (*Source, []Defect) {
 	return parseProgram(envtemplate.Program{Original: text, Text: text})
 }
@@ -62,7 +62,7 @@ func (s *Source) Locate(p parse.Parsed, list fault.Diagnostics) fault.Diagnostic
 	return script.Locate(p.Span, list)
 }
 
-// render draws a diagnostic whose place counts bytes of the whole input.
+// render formats a diagnostic whose span is relative to the whole input.
 func (s *Source) render(d fault.Diagnostic) string { return s.shown.Render(s.inUserText(d)) }
 
 // Warning renders a diagnostic as a warning, with the line that the user wrote.

@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// pieces are statements, good and bad, and what may stand between them.
+// pieces are valid statements, invalid statements and separators.
 var pieces = []string{
 	"CREATE SCHEMA s (a I64)", "CREATE SCHEMA s (a 'grüße' I64)", "LIST DOMAINS", "SHOW NOTHING", "START", "START START", "STOP ?", ";", ";;", "\n", " ",
 	"-- comment ; with sign\n", "CREATE USER u WITH PASSWORD 'p'", "CREATE USER u WITH PASSWORD p", "'open", "$$ open", "\nSTOP", "\nUSE d", "ü", "", "BEGIN;",
@@ -35,7 +35,7 @@ func TestNumbersAgreeWithTheParser(t *testing.T) {
 	})
 }
 
-// TestTheRestOfALongListOfErrors: the parser stops at 50 defects and says so at the last one.
+// TestTheRestOfALongListOfErrors: the parser stops after 50 errors and notes that in the last one.
 func TestTheRestOfALongListOfErrors(t *testing.T) {
 	_, defects := ParseSource(strings.Repeat("SHOW NOTHING;", 60))
 	if n := len(defects); n != 51 || defects[49].statement != 50 || defects[50].statement != 50 {
@@ -67,7 +67,7 @@ func TestJoinedCommands(t *testing.T) {
 	}
 }
 
-// FuzzSource: no input makes the client fail before it sends anything, and every defect can be shown.
+// FuzzSource: no input crashes the client before it sends anything, and every error can be printed.
 func FuzzSource(f *testing.F) {
 	for _, p := range pieces {
 		f.Add(p + ";" + p)

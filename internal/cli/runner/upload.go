@@ -15,7 +15,7 @@ import (
 	"github.com/nervix-go/nervix/internal/cli/transfer"
 )
 
-// upload executes UPLOAD RESOURCE of the text: the node does not know the folder.
+// upload executes UPLOAD RESOURCE in the client, because the node cannot read the directory.
 func (b *Batch) upload(ctx context.Context, statement int, s *ast.Upload) Result {
 	r := Result{Statement: statement, Parsed: b.Source.Statements[statement-1]}
 	refuse := func(code fault.Code, message string) Result {

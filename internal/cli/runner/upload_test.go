@@ -21,11 +21,11 @@ import (
 	"github.com/nervix-go/nervix/internal/cli/transfer"
 )
 
-// uploaded is what a fake node says of an upload; it is kept with the answers to texts under the
-// resource's name.
+// uploaded is a fake node's response to an upload. It is stored with the responses to statements, under
+// the resource's name.
 func uploaded(err error) answer { return answer{err: err} }
 
-// Upload notes domain, resource and folder.
+// Upload records the domain, resource and directory.
 func (f *fakeNode) Upload(_ context.Context, o client.UploadOptions) (client.UploadOutcome, error) {
 	f.sent = append(f.sent, fmt.Sprintf("%s: upload %s %s %s", o.Domain, o.Resource, o.Directory, o.Reference))
 	if a, known := f.answers[o.Resource]; known {
@@ -39,8 +39,8 @@ func remote(code fault.Code, text string) *client.Error {
 	return &client.Error{Kind: client.ErrUpload, Reference: "ref-u", Cause: fault.New(code, "", ident.Ref{}, text, nil)}
 }
 
-// TestUploadStatement: the client executes the statement, in the domain of the text, with the home
-// folder in place of `~`.
+// TestUploadStatement: the client executes the statement in the script's domain, and expands `~` to the
+// home directory.
 func TestUploadStatement(t *testing.T) {
 	// req: X-250 half: UPLOAD, and no markers of a suggestion yet
 	home := t.TempDir()
@@ -73,8 +73,8 @@ func TestUploadStatementAsJSON(t *testing.T) {
 	}
 }
 
-// TestUploadStatementFails: each failure has its place in the text, its code and its exit, and what
-// follows is sent or not as after any other.
+// TestUploadStatementFails: each failure has a position, an error code and an exit code. Later
+// statements are treated as after any other failure.
 func TestUploadStatementFails(t *testing.T) {
 	for name, one := range map[string]struct {
 		text, domain string
@@ -108,7 +108,7 @@ func TestUploadStatementFails(t *testing.T) {
 	}
 }
 
-// TestUploadIsNotAtomic: it is found before anything is sent.
+// TestUploadIsNotAtomic: --atomic rejects an upload before anything is sent.
 func TestUploadIsNotAtomic(t *testing.T) {
 	src, _ := ParseSource("CREATE RESOURCE models; UPLOAD RESOURCE models VERSION 'x'")
 	found := notAtomic(src)
@@ -117,7 +117,7 @@ func TestUploadIsNotAtomic(t *testing.T) {
 	}
 }
 
-// TestUploadCommand: the number alone on standard output, and the exits of the table.
+// TestUploadCommand checks the exit codes, and that standard output has only the version number.
 func TestUploadCommand(t *testing.T) {
 	// req: X-302 half: UPLOAD
 	// req: X-299 half: uploads
@@ -171,7 +171,7 @@ func TestUploadCommand(t *testing.T) {
 	}
 }
 
-// runText runs a text and gives exit code and both outputs.
+// runText runs a script and returns the exit code, standard output and standard error.
 func runText(t *testing.T, f *fakeNode, format, domain string, keepGoing bool, text string) (code int, out, told string) {
 	t.Helper()
 	src, defects := ParseSource(text)

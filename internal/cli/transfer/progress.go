@@ -14,22 +14,23 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
 
-// How often progress is shown: on a terminal one line is written over, elsewhere a line is added.
+// The intervals between progress updates. A terminal has one line redrawn; other outputs get new lines.
 const (
 	terminalEvery = 100 * time.Millisecond
 	lineEvery     = 5 * time.Second
 )
 
-// progress shows how far an upload is. One that is over soon shows its end alone, and nothing on a terminal.
+// progress prints the progress of an upload. A short upload prints only its final line, or nothing on a
+// terminal.
 type progress struct {
 	to       io.Writer
 	resource string
 	terminal bool
 	every    time.Duration
 	now      func() vtime.Mono
-	shown    vtime.Mono // last time
+	shown    vtime.Mono // time of the last printed update
 	drawn    bool       // the line is on the terminal
-	sent     int64      // told last, as total
+	sent     int64      // bytes at the last update, like total
 	total    int64
 }
 
@@ -66,7 +67,7 @@ func (p *progress) line() string {
 	return fmt.Sprintf("nervix: uploading %s: %d %% of %s", p.resource, p.sent*100/max(1, p.total), mebibytes(p.total))
 }
 
-// end removes the line from a terminal; elsewhere an upload that succeeded ends with a line of its own.
+// end erases the line on a terminal. Elsewhere it prints a final line if the upload succeeded.
 func (p *progress) end(succeeded bool) {
 	switch {
 	case p.drawn:

@@ -88,7 +88,7 @@ func verifiedBackup(
 	verified := make(chan error, 1)
 	go func() {
 		_, err := client.VerifyBackup(reader)
-		reader.CloseWithError(err) // stops the download of a damaged archive
+		reader.CloseWithError(err) // stops the download of a corrupt archive
 		verified <- err
 	}()
 	o.Output = io.MultiWriter(writer, w)

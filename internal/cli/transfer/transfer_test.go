@@ -14,7 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
 
-// damagedArchiver reports success for bytes that are no archive.
+// damagedArchiver writes an invalid archive and reports success.
 type damagedArchiver struct{ Archiver }
 
 func (damagedArchiver) Backup(_ context.Context, o client.BackupOptions) (client.BackupReport, error) {
@@ -29,7 +29,7 @@ func TestDamagedArchiveFailsTheUpload(t *testing.T) {
 	}
 }
 
-// TestProgress: a file gets a line now and then and one at the end, a terminal one line that is written over.
+// TestProgress: a file gets periodic lines and a final one; a terminal gets one line that is redrawn.
 func TestProgress(t *testing.T) {
 	var to bytes.Buffer
 	clock := time.Duration(0)

@@ -91,13 +91,13 @@ func Upload(ctx context.Context, t cli.Terminal, n Uploader, u client.UploadOpti
 // CancelledHint is the hint that follows CancelledMessage.
 const CancelledHint = "run the command again to restart the upload"
 
-// CancelledMessage says what became of an upload that was interrupted before the whole folder was sent.
+// CancelledMessage describes an upload that was interrupted before the whole directory was sent.
 func CancelledMessage(resource string) string {
 	return "interrupted: the upload to resource " + resource +
 		" was cancelled and no version was created; its version number will not be reused"
 }
 
-// quote shows a path that may hold anything.
+// quote formats a path that may contain any character.
 func quote(path string) string { return fmt.Sprintf("%q", path) }
 
 // UploadReportOf returns the report of a completed upload.
