@@ -84,7 +84,8 @@ func addedColumns(old, next *ast.CreateTable) []ast.TableColumn {
 // takesSnapshot reports whether an ingestor or table has SNAPSHOT.
 func takesSnapshot(def ast.Definition) bool {
 	source, _ := ast.ConnectionOf(def)
-	return source != nil && source.Form == ast.ClientPostgres && source.Options.Find(bundled.SnapshotOption) != nil
+	return source != nil && source.Options.Find(bundled.SnapshotOption) != nil &&
+		source.Form.HasSourceOption(bundled.SnapshotOption)
 }
 
 // nextSerial returns the ast.Compiled.Serial of the generations that the changes begin.
@@ -248,7 +249,8 @@ func (c *Candidate) AbandonedSlots() []string {
 func slotsOf(definitions catalog.Catalog) (slots []replicationSlot) {
 	for def := range definitions.OfKind(ident.KindIngestor) {
 		source := def.(*ast.CreateIngestor).Source
-		if name := source.Options.Find(bundled.SlotOption); name != nil && definitions.Client(def).Type == ast.ClientPostgres {
+		name := source.Options.Find(bundled.SlotOption)
+		if name != nil && definitions.Client(def).Type.HasSourceOption(bundled.SlotOption) {
 			slots = append(slots, replicationSlot{source.Client.Name, name.Text})
 		}
 	}

@@ -149,7 +149,7 @@ var writesRow = fmt.Sprintf("%s <= %d", inputField(bundled.ChangeOp), bundled.Op
 // DecodesChanges reports whether the codec of a table with a key must be extended to yield deletes, in the
 // fields bundled.ChangeOp and bundled.ChangeOmitted.
 func DecodesChanges(t *ast.CreateTable) bool {
-	return t.Source.Form == ast.ClientKafka || t.Decode.Format == ast.InlineDebezium
+	return t.Source.Form.HasSourceOption(bundled.UpsertsOption) || t.Decode.Format == ast.InlineDebezium
 }
 
 // ingestChanges generates the ingestor of a table with a key that has DECODE.
@@ -163,13 +163,14 @@ func (c *compiler) ingestChanges(t *ast.CreateTable, bound *keyedTable) {
 	if DecodesChanges(t) {
 		set, op = c.changeAssignments(t, bound, writesRow, bundled.ChangeOmitted), inputField(bundled.ChangeOp)
 	}
-	if source.Form == ast.ClientKafka && decode.Format != ast.InlineDebezium {
+	upserts := source.Form.HasSourceOption(bundled.UpsertsOption)
+	if upserts && decode.Format != ast.InlineDebezium {
 		// Without compaction, the record key may only choose the partition, and many rows may share it.
 		op = fmt.Sprintf("CASE WHEN %s AND contains(metadata.%s, 'compact') THEN %d ELSE %s END",
 			writesRow, bundled.CleanupPolicy, bundled.OpReplace, op)
 	}
 	set = append(set, assignment(bundled.ChangeOp, op))
-	if source.Form == ast.ClientKafka {
+	if upserts {
 		set = append(set, assignment(bundled.ChangeRecordKey, "metadata.key"))
 		source = withOption(source, bundled.UpsertsOption, "true")
 	}

@@ -281,6 +281,13 @@ var standardStreams = &CreateClient{Type: "PIPE", Descriptor: &descriptor.Descri
 	Sink: &descriptor.Sink{Modes: []descriptor.Mode{descriptor.Ack, descriptor.NoAck}},
 }}
 
+// HasSourceOption reports whether the bundled connector of a type declares a source option. It is false
+// for all other types, whose options may have the same names with other meanings.
+func (t ClientType) HasSourceOption(name string) bool {
+	d := t.Short().Descriptor
+	return d != nil && d.Source != nil && descriptor.Find(d.Source.Options, name) != nil
+}
+
 // Short returns the short form of a type, or PluginForm if it has none.
 func (t ClientType) Short() ShortForm {
 	if t == ClientRows {

@@ -2,7 +2,8 @@
 
 package bundled
 
-// The options of sources that concern snapshots and tables with a key.
+// The options of sources that concern snapshots and tables with a key. The host treats a bundled source
+// that declares SlotOption, SnapshotOption or UpsertsOption as having that feature.
 const (
 	SlotOption     = "slot"
 	SnapshotOption = "snapshot"

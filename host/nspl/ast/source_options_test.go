@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ast
+
+import (
+	"testing"
+
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+)
+
+// These options change how the host treats a source, so no connector may declare one by accident.
+func TestHasSourceOption(t *testing.T) {
+	for option, owner := range map[string]ClientType{
+		bundled.SlotOption: ClientPostgres, bundled.SnapshotOption: ClientPostgres, bundled.UpsertsOption: ClientKafka,
+	} {
+		for _, form := range append([]ShortForm{PluginForm, clientRowsForm}, ShortForms...) {
+			if got := form.Type.HasSourceOption(option); got != (form.Type == owner) {
+				t.Errorf("%q.HasSourceOption(%q) = %v", form.Type, option, got)
+			}
+		}
+	}
+}
