@@ -3,9 +3,12 @@
 package keyed
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math/bits"
 	"slices"
+
+	"github.com/nervix-go/nervix/internal/simd"
 )
 
 // sorter finds the last change of each key in some records, in the order of the keys.
@@ -37,6 +40,7 @@ func (s *sorter) sort(p *partition, depth int, yield func(key, value []byte, del
 	s.chunks = append(p.full, p.open)
 	items := slices.Grow(s.items[:0], p.records)
 	for n, data := range s.chunks {
+		simd.PrefetchSlice(data) // each record is found through the size of the previous one
 		for at := 0; at < len(data); {
 			key, _, size := splitRecord(data[at:])
 			items = append(items, mergeItem{sortWord(key[depth:]), uint32(n), uint32(at)})
@@ -61,7 +65,7 @@ func (s *sorter) merge(items, scratch []mergeItem, depth int, yield func(key, va
 		}
 		run := items[:n]
 		items = items[n:]
-		if n > 1 && byte(run[0].word) == 8 {
+		if n > 1 && byte(run[0].word) == 8 && !s.isOneKey(run, depth+7) {
 			for i, it := range run {
 				if i%prefetchItems == 0 {
 					s.prefetch(run[i:])
@@ -89,7 +93,28 @@ func (s *sorter) merge(items, scratch []mergeItem, depth int, yield func(key, va
 	return nil
 }
 
-const prefetchItems = 64
+// isOneKey reports whether a few items, which agree in their first depth bytes, have the same key. That
+// saves sorting the changes of a long key by each of its words. It returns false for many items, because
+// it is called at each depth.
+func (s *sorter) isOneKey(items []mergeItem, depth int) bool {
+	if len(items) > prefetchItems || depth > maxComparedDepth {
+		return false
+	}
+	first, _, _ := splitRecord(s.chunks[items[0].chunk][items[0].offset:])
+	for _, it := range items[1:] {
+		key, _, _ := splitRecord(s.chunks[it.chunk][it.offset:])
+		if !bytes.Equal(first[depth:], key[depth:]) {
+			return false
+		}
+	}
+	return true
+}
+
+const (
+	prefetchItems = 64
+	// maxComparedDepth keeps the time linear for long keys that differ only near their end.
+	maxComparedDepth = 128
+)
 
 // prefetch reads from the records of the first items, and returns their number. Sorted items lie all
 // over the chunks. These reads do not depend on each other, so their cache misses overlap.
