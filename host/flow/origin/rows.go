@@ -144,10 +144,18 @@ func (r *Rows) gatherCompact(first int, t *Table, members lineage.Members, ident
 	if len(times) <= 8*len(origins) { // nearly every cache line is read
 		simd.PrefetchSlice(times)
 	}
-	for i := range origins {
-		offset, o := offsets[members.At(i)], &origins[i]
-		o.Stream, o.Sequence, o.Index, earlier[i] = stream, c.First+uint64(offset), 0, NoTime
-		if times != nil {
+	// Each lookup has a short loop of its own, so that its cache misses overlap. Until the last loop,
+	// earlier holds the offsets.
+	for i := range earlier {
+		earlier[i] = int64(offsets[members.At(i)])
+	}
+	for i, offset := range earlier {
+		origins[i] = Origin{Stream: stream, Sequence: c.First + uint64(offset)}
+	}
+	for i, offset := range earlier {
+		if times == nil {
+			earlier[i] = NoTime
+		} else {
 			earlier[i] = times[offset]
 		}
 	}
