@@ -43,7 +43,15 @@ func (s *sqlRun) markUnprinted() error {
 	if s == nil || s.unprinted.path == "" || s.printer == nil {
 		return nil
 	}
-	return os.WriteFile(s.unprinted.path, nil, 0o600)
+	if err := os.WriteFile(s.unprinted.path, nil, 0o600); err != nil {
+		return err
+	}
+	// Positions are fsynced, so the file must survive a power loss too.
+	dir, err := os.Open(filepath.Dir(s.unprinted.path))
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
 }
 
 // repeatsIn reports whether the query is in the given domain and must start again. s may be nil.
