@@ -22,6 +22,7 @@ import (
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/engine"
+	"github.com/nervix-go/nervix/host/flow/budget"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -76,6 +77,7 @@ func (o *Options) resolve(w io.Writer) (*slog.Logger, error) {
 
 // RunFile runs the program at path to the end of its input, or until a signal, and prints a summary.
 func RunFile(path string, o Options) error {
+	budget.DelayFirstCollection()
 	log, err := o.resolve(os.Stderr)
 	if err != nil {
 		return err

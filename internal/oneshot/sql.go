@@ -12,6 +12,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/control/planner"
+	"github.com/nervix-go/nervix/host/flow/budget"
 	"github.com/nervix-go/nervix/host/kernel/plain"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/internal/desired"
@@ -34,6 +35,7 @@ type SQLOptions struct {
 
 // RunSQL runs a script as RunFile does, and prints the rows of its last query.
 func RunSQL(text string, o SQLOptions) error {
+	budget.DelayFirstCollection()
 	status := process.NewStatusLine(o.LogFormat)
 	confined := o.FileRoot != ""
 	log, err := o.resolve(status.Share(os.Stderr))

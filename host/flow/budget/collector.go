@@ -16,7 +16,24 @@ const (
 	minGCPercent = 15
 	// minGCHeadroom is the growth of the heap, in bytes, up to which the default applies.
 	minGCHeadroom = 48 << 20
+	// startGCPercent raises the runtime's least heap goal, 4 MiB by default, to minGCHeadroom.
+	startGCPercent = defaultGCPercent * minGCHeadroom / (4 << 20)
 )
+
+// DelayFirstCollection skips the collections that a new process makes while its heap grows to 48 MiB.
+// They take a tenth of the CPU time of a short query. It does nothing if GOGC is set.
+func DelayFirstCollection() {
+	if os.Getenv("GOGC") != "" {
+		return
+	}
+	debug.SetGCPercent(startGCPercent)
+	runtime.AddCleanup(new(*byte), func(struct{}) {
+		previous := debug.SetGCPercent(defaultGCPercent)
+		if previous != startGCPercent { // PaceCollector came first
+			debug.SetGCPercent(previous)
+		}
+	}, struct{}{})
+}
 
 // PaceCollector keeps the garbage collector from doubling the memory of keyed state, which has few
 // pointers and is cheap to mark. After each collection it calls stateBytes, and lets the heap grow

@@ -4,6 +4,7 @@ package budget
 
 import (
 	"runtime"
+	"runtime/metrics"
 	"sync/atomic"
 	"testing"
 
@@ -30,4 +31,20 @@ func TestPacerRunsAfterEachCollection(t *testing.T) {
 		runtime.GC()
 		return calls.Load() >= 3
 	})
+}
+
+func TestOnlyTheFirstCollectionIsDelayed(t *testing.T) {
+	t.Setenv("GOGC", "")
+	percent := func() uint64 {
+		samples := []metrics.Sample{{Name: "/gc/gogc:percent"}}
+		metrics.Read(samples)
+		return samples[0].Value.Uint64()
+	}
+	runtime.GC()
+	DelayFirstCollection()
+	if percent() <= defaultGCPercent {
+		t.Errorf("before the first collection, GOGC is %d", percent())
+	}
+	runtime.GC()
+	require.Eventually(t, "the default", func() bool { return percent() == defaultGCPercent })
 }
