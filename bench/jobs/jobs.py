@@ -4,6 +4,7 @@
 The input is auction bids with 1,000 keys, up to 3 s out of order; every tenth repeats an earlier one.
 """
 
+import re
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -71,13 +72,11 @@ CREATE EMITTER writer FROM unique_bids TO FILE 'nervix.ndjson' ENCODE JSON;
 START;
 """
 
-VIEW = """CREATE TABLE bid (auction BIGINT, bidder BIGINT, price BIGINT) FROM FILE 'bids.ndjson' DECODE JSON;
+TABLES = """CREATE TABLE bid (auction BIGINT, bidder BIGINT, price BIGINT) FROM FILE 'bids.ndjson' DECODE JSON;
 CREATE TABLE csv_bid (auction BIGINT, bidder BIGINT, price BIGINT) FROM FILE 'bids.csv' DECODE CSV;
 CREATE TABLE timed (auction BIGINT, price BIGINT, "at" TIMESTAMP, WATERMARK FOR "at" AS "at" - INTERVAL '4' SECOND)
   FROM FILE 'bids.ndjson' DECODE JSON;
 CREATE TABLE person (id BIGINT, name VARCHAR) FROM FILE 'people.ndjson' DECODE JSON;
-CREATE VIEW result AS {query};
-CREATE EMITTER writer FROM result TO FILE 'nervix.ndjson' ENCODE JSON;
 """
 
 DUCKDB_TABLES = """
@@ -95,6 +94,14 @@ FLINK_TABLES = (
     "CREATE TABLE timed (auction BIGINT, price BIGINT, `at` TIMESTAMP_LTZ(3), "
     f"WATERMARK FOR `at` AS `at` - INTERVAL '4' SECOND) {FLINK_FILE % 'bids'}"
 )
+
+
+def view(query: str) -> str:
+    """Returns the SQL program of a query. Like those in NSPL, it declares only what it reads."""
+    words = re.findall(r"\w+", query)
+    tables = [table for table in TABLES.split(";")[:-1] if table.split()[2] in words]
+    emitter = "CREATE EMITTER writer FROM result TO FILE 'nervix.ndjson' ENCODE JSON;"
+    return ";\n".join([*tables, f"CREATE VIEW result AS {query}", emitter])
 
 
 def window(width: int, step: int) -> Job:

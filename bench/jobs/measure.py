@@ -92,7 +92,7 @@ def measure(db: duckdb.DuckDBPyConnection, job: jobs.Job, args: argparse.Namespa
     if job.served:
         forms["server"] = partial(run_server, args.nervixd, job.nspl, args.nodes)
     if job.sql:
-        forms["SQL"] = partial(run_nervix, args.nervixd, ["sql", "-f"], jobs.VIEW.format(query=job.sql))
+        forms["SQL"] = partial(run_nervix, args.nervixd, ["sql", "-f"], jobs.view(job.sql))
     runs: dict[str, list[Usage]] = {form: [] for form in forms if form in ("DuckDB", *args.forms)}
     expected = None
     for turn in range(args.rounds):

@@ -74,6 +74,8 @@ def measure(rounds: int, nervixd: Path, directory: Path, *arguments: str) -> tup
 def measure_sql(rounds: int, nervixd: Path, directory: Path, query: str) -> tuple[float, float, Path]:
     """Is measure for a query of nervix.sql. It also returns a glob for the files with the final rows."""
     shared, queries = read_queries("nervix.sql")
+    if query != "q13":  # no other query needs the hash map, which is loaded at the start
+        shared = shared[: shared.index("CREATE RESOURCE")]
     target, output = f"'out/{query}.ndjson'", f"out/{query}.ndjson"
     if query == "q10":
         target, output = "'out/q10' PARTITION BY (dt, hm)", "out/q10/*/*/part-*"
