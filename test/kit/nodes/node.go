@@ -277,13 +277,23 @@ func Eventually(t testing.TB, what string, ok func() bool) {
 	Within(t, waitLimit, what, ok)
 }
 
-// Within polls until ok says yes, for at most the given time.
+// Within polls until ok returns true, for at most the given time. It pauses longer after a slow call,
+// such as one that runs a program, so that polling leaves the CPU to what it waits for.
 func Within(t testing.TB, limit time.Duration, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(limit); !ok(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
+	poll(t, limit, 10*time.Millisecond, what, ok)
+}
+
+func poll(t testing.TB, limit, minPause time.Duration, what string, ok func() bool) {
+	t.Helper()
+	const maxPause = 500 * time.Millisecond
+	first := time.Now()
+	for began := first; !ok(); began = time.Now() {
+		waited := time.Since(first)
+		if waited > limit {
 			t.Fatalf("not within %s: %s", limit, what)
 		}
+		time.Sleep(max(minPause, min(5*time.Since(began), waited/4, maxPause)))
 	}
 }
 

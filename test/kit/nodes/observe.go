@@ -35,13 +35,7 @@ func PeakMemory(t testing.TB, pids ...int) (mib float64) {
 // often and waits twice as long.
 func Poll(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	Within(t, 2*waitLimit, what, func() bool {
-		if ok() {
-			return true
-		}
-		time.Sleep(40 * time.Millisecond)
-		return false
-	})
+	poll(t, 2*waitLimit, 50*time.Millisecond, what, ok)
 }
 
 // AwaitLog waits until the node's log contains part.
