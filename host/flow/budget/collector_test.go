@@ -4,6 +4,7 @@ package budget
 
 import (
 	"runtime"
+	"runtime/debug"
 	"runtime/metrics"
 	"sync/atomic"
 	"testing"
@@ -33,18 +34,47 @@ func TestPacerRunsAfterEachCollection(t *testing.T) {
 	})
 }
 
-func TestOnlyTheFirstCollectionIsDelayed(t *testing.T) {
-	t.Setenv("GOGC", "")
-	percent := func() uint64 {
-		samples := []metrics.Sample{{Name: "/gc/gogc:percent"}}
-		metrics.Read(samples)
-		return samples[0].Value.Uint64()
-	}
+func readMetric(name string) uint64 {
+	samples := []metrics.Sample{{Name: name}}
+	metrics.Read(samples)
+	return samples[0].Value.Uint64()
+}
+
+// collect runs a garbage collection and waits for the cleanups that it queues.
+func collect(t *testing.T) {
+	t.Helper()
 	runtime.GC()
-	DelayFirstCollection()
-	if percent() <= defaultGCPercent {
-		t.Errorf("before the first collection, GOGC is %d", percent())
+	require.Eventually(t, "the cleanups", func() bool {
+		return readMetric("/gc/cleanups/executed:cleanups") == readMetric("/gc/cleanups/queued:cleanups")
+	})
+}
+
+func TestDelayFirstCollection(t *testing.T) {
+	for name, c := range map[string]struct {
+		env           string
+		paced         bool
+		before, after uint64 // GOGC around the first collection
+	}{
+		"default":              {before: 1200, after: defaultGCPercent},
+		"GOGC is set":          {env: "100", before: 100, after: 100},
+		"the pacer came first": {paced: true, before: minGCPercent, after: minGCPercent},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Setenv("GOGC", c.env)
+			collect(t)
+			original := debug.SetGCPercent(defaultGCPercent)
+			defer debug.SetGCPercent(original)
+
+			DelayFirstCollection()
+			if c.paced {
+				debug.SetGCPercent(minGCPercent)
+			}
+			before := readMetric("/gc/gogc:percent")
+			collect(t)
+			after := readMetric("/gc/gogc:percent")
+			if before != c.before || after != c.after {
+				t.Errorf("GOGC went from %d to %d, want from %d to %d", before, after, c.before, c.after)
+			}
+		})
 	}
-	runtime.GC()
-	require.Eventually(t, "the default", func() bool { return percent() == defaultGCPercent })
 }

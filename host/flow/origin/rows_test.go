@@ -69,6 +69,19 @@ func TestCompactRowsHaveNoStreamUnlessIdentified(t *testing.T) {
 	}
 }
 
+func TestReadSelectedCompactRows(t *testing.T) {
+	compact := &Compact{Writer: 1, First: 100, Offsets: []uint32{2, 0, 3, 1}, Earlier: []int64{10, 11, 12, 13}}
+	table := &Table{Writers: []*Writer{nil, {Stream: 9}}, Compact: compact}
+	selected := lineage.Of(&block{table: table}, 4).Select([]uint32{0, 3})
+
+	// Read reuses the slices, and must leave nothing of the previous batch in them.
+	rows := Rows{Origins: []Origin{{7, 7, 7}, {7, 7, 7}}, Earlier: []int64{7, 7}}
+	rows.Read(selected, 2, true)
+	if !slices.Equal(rows.Origins, []Origin{{9, 102, 0}, {9, 101, 0}}) || !slices.Equal(rows.Earlier, []int64{12, 11}) {
+		t.Errorf("origins %v, earlier times %v", rows.Origins, rows.Earlier)
+	}
+}
+
 // Each batch is applied after the changes of the one before have been stored.
 func TestApplyStoresEveryNewOrigin(t *testing.T) {
 	var set Set

@@ -69,6 +69,34 @@ func TestMergerEqualsAMap(t *testing.T) {
 	}
 }
 
+// With more than prefetchItems keys or a long prefix, the sorter must not take the keys to be equal.
+func TestMergeSeparatesKeysThatDifferAtTheEnd(t *testing.T) {
+	for _, keys := range []int{2, prefetchItems + 1} {
+		for prefix := range 2 * maxComparedDepth {
+			var delta, want []byte
+			for n := range keys {
+				key := EntryKey(Shared(0), 0, append(make([]byte, prefix), byte(n)))
+				delta = AppendEntry(delta, key, []byte("old"))
+				delta = AppendEntry(delta, key, []byte{byte(n)})
+				want = append(want, byte(n))
+			}
+			// This key keeps the merger from skipping the prefix as common to all.
+			delta = AppendEntry(delta, EntryKey(Shared(1), 0, nil), nil)
+
+			var m Merger
+			require.NoError(t, m.Add(delta))
+			var got []byte
+			require.NoError(t, m.Merge(func(_, value []byte, _ bool) error {
+				got = append(got, value...)
+				return nil
+			}))
+			if !bytes.Equal(got, want) {
+				t.Fatalf("%d keys with a prefix of %d bytes have the values %v", keys, prefix, got)
+			}
+		}
+	}
+}
+
 func TestMergeStopsAtTheFirstError(t *testing.T) {
 	for _, records := range []int{2, 2 * maxSampleBytes >> 10} { // without and with partitions
 		var delta []byte

@@ -135,6 +135,31 @@ func TestResumesAfterAnInterruptionAndAFailure(t *testing.T) {
 	}
 }
 
+func TestRunWithoutABudgetCoversAllSuites(t *testing.T) {
+	t.Chdir(t.TempDir())
+	must(t, os.Mkdir("bin", 0o755))
+	must(t, os.MkdirAll("test/program", 0o755))
+	must(t, os.WriteFile("sample_test.go", []byte(sample), 0o644))
+	must(t, os.WriteFile("test/program/sample_test.go", []byte(sample), 0o644))
+	must(t, exec.Command("git", "init", "-q").Run())
+	must(t, exec.Command("git", "add", ".").Run())
+
+	// This go command only records its arguments.
+	must(t, os.WriteFile("bin/go", []byte("#!/bin/sh\necho \"$*\" >> calls\n"), 0o755))
+	bin, err := filepath.Abs("bin")
+	must(t, err)
+	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
+
+	failed, err := soak(bin, "", 0, 1, 1)
+	must(t, err)
+	calls, err := os.ReadFile("calls")
+	must(t, err)
+	// Two fuzz targets share a quarter of the default budget. Each other suite has one job.
+	if failed || strings.Count(string(calls), "\n") != 5 || strings.Count(string(calls), "-fuzztime=3m45s") != 2 {
+		t.Errorf("failed: %v, after the calls\n%s", failed, calls)
+	}
+}
+
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
