@@ -137,6 +137,9 @@ func (c *cursor) load(block, readAhead int) error {
 	start, end := c.blocks[block].offset, c.blocks[block+1].offset
 	if start < c.bufferOffset || end > c.bufferOffset+int64(len(c.buffer)) {
 		size := int(min(max(end-start, int64(readAhead)), c.size-start))
+		if cap(c.buffer) > 2*max(size, maxReadAhead) { // it held a large record
+			c.buffer = nil
+		}
 		c.buffer = slices.Grow(c.buffer[:0], size)
 		if err := c.readAt(c.buffer[:size], start); err != nil {
 			return err

@@ -23,7 +23,7 @@ func (r *Reader) bind(stack Stack) {
 	}
 	for i, layer := range stack {
 		c := &r.cursors[i]
-		if c.Segment != layer.Segment || cap(c.buffer) > 2*maxReadAhead {
+		if c.Segment != layer.Segment {
 			*c = cursor{}
 		}
 		c.Layer = layer

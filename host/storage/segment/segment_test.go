@@ -241,3 +241,36 @@ func TestLongKeysMakeNeitherBlocksNorIndexLarge(t *testing.T) {
 		t.Errorf("with a common prefix, the bounds have %d of %d bytes", len(s.bounds), s.Size())
 	}
 }
+
+type countingFile struct {
+	*bytes.Reader
+	bytesRead int
+}
+
+func (f *countingFile) ReadAt(p []byte, offset int64) (int, error) {
+	f.bytesRead += len(p)
+	return f.Reader.ReadAt(p, offset)
+}
+
+// Loading state scans each key group, and the scan of an empty one ends in the block before it.
+func TestScansBesideALargeRecordReadItOnce(t *testing.T) {
+	content := entries{"\x00\x00\x00": make([]byte, 2*blockBytes), "\x01\x00\x00": make([]byte, 1<<20)}.encode(t)
+	file := &countingFile{Reader: bytes.NewReader(content)}
+	s, err := Open(file, file.Size())
+	require.NoError(t, err)
+	var reader Reader
+	stack := Stack{{Segment: s}}
+	for group := range byte(100) {
+		err := reader.Scan(stack, []byte{group}, []byte{group + 1}, false, func(_, _ []byte) bool { return true })
+		require.NoError(t, err)
+	}
+	if file.bytesRead > 2*len(content) {
+		t.Errorf("read %d bytes from a file of %d", file.bytesRead, len(content))
+	}
+
+	_, _, err = reader.Get(stack, []byte{0, 0, 0})
+	require.NoError(t, err)
+	if size := cap(reader.cursors[0].buffer); size >= 1<<20 {
+		t.Errorf("after reading a small block, the reader holds %d bytes", size)
+	}
+}
