@@ -133,6 +133,10 @@ func (r *runner) runJob(ctx context.Context, s *suite, j job, seed uint64) (done
 	switch {
 	case len(races) > 0:
 		return false, fmt.Errorf("data race, see %s\n\t%s", races[0], repeat)
+	case j.target != "" && result.onlyDeadline:
+		// The fuzzing engine sometimes reports the end of -fuzztime as a failure.
+		err = nil
+		rec.Done = true
 	case len(result.failed) > 0:
 		err = errors.New(strings.Join(result.failed, ", "))
 	case ctx.Err() != nil:
@@ -154,7 +158,12 @@ func (r *runner) runJob(ctx context.Context, s *suite, j job, seed uint64) (done
 }
 
 // result lists the tests that ended. passed has only top-level tests.
-type result struct{ passed, failed []string }
+type result struct {
+	passed, failed []string
+	// onlyDeadline means that the fuzzing engine returned its own deadline. The messages of a target
+	// differ, because they start with a file name.
+	onlyDeadline bool
+}
 
 // execute runs `go test -json` and copies the output of the tests to output. When ctx is done, it
 // kills the command with all its children, and ignores what they report from then on.
@@ -195,6 +204,8 @@ func execute(ctx context.Context, command, env []string, output io.Writer) (resu
 		}
 		fmt.Fprint(output, event.Output)
 		switch {
+		case event.Output == "    context deadline exceeded\n":
+			r.onlyDeadline = true
 		case event.Test == "":
 		case event.Action == "fail":
 			r.failed = append(r.failed, event.Test)
