@@ -269,7 +269,7 @@ func TestForeignMessagesAllocateInProportion(t *testing.T) {
 		}
 	}
 	all := samples(t)
-	r := rand.New(rand.NewPCG(7, 8))
+	r := rand.New(rand.NewPCG(soak.Seed(7), 8))
 	for _, name := range slices.Sorted(mapKeys(all)) {
 		check(name, all[name])
 		for range 700 {

@@ -225,7 +225,7 @@ func FuzzWays(f *testing.F) {
 
 // events are payloads whose members come in a number of orders, in turn.
 func events(n, orders int, text string) (payloads [][]byte) {
-	r := rand.New(rand.NewPCG(7, 7))
+	r := rand.New(rand.NewPCG(soak.Seed(7), 7))
 	for i := range n {
 		members := strings.Split(fmt.Sprintf(`"id":%d|"device":"dev-%04d"|"at":"2026-01-01T00:00:%02dZ"|"value":%.3f|"ok":%t|"message":"%s"`,
 			100_000+i, i%1000, i%60, r.Float64()*100, r.IntN(2) == 0, strings.Repeat(text, 9+r.IntN(5))), "|")

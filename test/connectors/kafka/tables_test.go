@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
@@ -118,7 +119,7 @@ func TestTableOverATopicSurvivesKills(t *testing.T) {
 			t.Parallel()
 			w := followTopic(t, "compact", "OFFSET BY DOMAIN DECODE "+format.name)
 			w.do("CREATE VIEW pairs AS SELECT COUNT(*) AS n, SUM(b.price) AS total FROM t a JOIN t b ON a.id + 1 = b.id")
-			random := rand.New(rand.NewPCG(1, 0))
+			random := rand.New(rand.NewPCG(soak.Seed(1), 0))
 			prices := map[int]int{}
 			for range 3 {
 				var records strings.Builder

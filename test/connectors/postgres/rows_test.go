@@ -153,7 +153,7 @@ CREATE TRIGGER note BEFORE INSERT ON @ FOR EACH ROW EXECUTE FUNCTION @_note();`
 
 // randomRows returns rows as JSON, and as a psql script that prints the number of each failing row.
 func randomRows(conflict string) (input, script string) {
-	r := rand.New(rand.NewPCG(1, 2))
+	r := rand.New(rand.NewPCG(soak.Seed(1), 2))
 	for n := range 400 {
 		k := fmt.Sprint(r.IntN(200), []string{"", "", "", ".0"}[r.IntN(4)])
 		name, qty, parent := fmt.Sprintf(`"private%d"`, n), r.IntN(100), "null"

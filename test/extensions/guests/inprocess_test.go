@@ -248,7 +248,7 @@ func TestComeAndGo(t *testing.T) {
 			r := in.start("TTL 1h MAX INSTANCES 8 EVICT LRU", 200_000, 1)
 			defer r.end()
 			const beds = 60
-			random := rand.New(rand.NewPCG(1, 2))
+			random := rand.New(rand.NewPCG(soak.Seed(1), 2))
 			given := map[string]int{}
 			turn := func() {
 				bed := fmt.Sprint("b", random.IntN(beds))
@@ -320,7 +320,7 @@ func TestMutatedGuests(t *testing.T) {
 	// req: A09
 	// req: A03 half: guests by chance; those on purpose are in TestHostileGuests
 	in := within(t, engine.ProfileDense)
-	random := rand.New(rand.NewPCG(7, 7))
+	random := rand.New(rand.NewPCG(soak.Seed(7), 7))
 	seed := wat(t, puppet())
 	rows := []string{"", "p(ihk)", "p(k" + timer(1) + ")t(k)", "p(x)", "", malformed()[3].rows[1], ""}
 	ran := 0

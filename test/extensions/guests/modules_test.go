@@ -125,7 +125,7 @@ func TestMutatedModules(t *testing.T) {
 	t.Parallel()
 	// req: A09
 	w := start(t)
-	random := rand.New(rand.NewPCG(6, 3))
+	random := rand.New(rand.NewPCG(soak.Seed(6), 3))
 	seed := wat(t, puppet())
 	var files []file
 	for n := range soak.Count(60, 600) {

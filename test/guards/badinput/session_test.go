@@ -18,6 +18,7 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"github.com/nervix-go/nervix/client"
+	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
@@ -53,7 +54,7 @@ func TestBadSessions(t *testing.T) {
 		c, err := net.Dial("udp", n.Session)
 		nodes.NoError(t, err)
 		defer c.Close()
-		random := rand.New(rand.NewPCG(1, 2))
+		random := rand.New(rand.NewPCG(soak.Seed(1), 2))
 		for range 500 {
 			b := make([]byte, 1+random.IntN(1400))
 			for i := range b {

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/nodes"
 	"github.com/nervix-go/nervix/test/kit/servers"
 )
@@ -74,7 +75,7 @@ type Bids struct {
 // NewBids returns a workload whose results appear in the directory root. write appends lines to a
 // partition. The test is skipped if DuckDB is missing.
 func NewBids(t testing.TB, root string, write func(partition int, lines string)) *Bids {
-	return &Bids{t: t, python: servers.Python(t), root: root, write: write, random: rand.New(rand.NewPCG(1, 2))}
+	return &Bids{t: t, python: servers.Python(t), root: root, write: write, random: rand.New(rand.NewPCG(soak.Seed(1), 2))}
 }
 
 var firstBid = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)

@@ -129,7 +129,7 @@ func TestCreateAndEvictIsFlat(t *testing.T) {
 	leakVariants(t, func(w world) {
 		m := w.module(watguest.Guest{Memory: "1", Extra: `(data (i32.const 100) "data")`})
 		const window = 300
-		random := rand.New(rand.NewPCG(1, 2))
+		random := rand.New(rand.NewPCG(soak.Seed(1), 2))
 		var live []*engine.Instance
 		cycle := func() {
 			i, err := m.Instantiate(plain, now)

@@ -188,7 +188,7 @@ func TestMutatedModules(t *testing.T) {
 			w := open(t, engine.Config{Profile: v.profile}, v.open)
 			seeds := [][]byte{wasm(t, watguest.Guest{Errors: true, Extra: `(data (i32.const 9) "some data") (table 4 funcref) (elem (i32.const 0) 1 2)`}),
 				wasm(t, watguest.With("nervix_process_batch", spin(100)+"(drop (memory.grow (i32.const 1))) (memory.copy (local.get 0) (local.get 1) (i32.const 3)) i32.const 0"))}
-			random := rand.New(rand.NewPCG(3, 20))
+			random := rand.New(rand.NewPCG(soak.Seed(3), 20))
 			lim := w.Limits()
 			ran := 0
 			n := soak.Count(1_000, 10_000)
