@@ -36,6 +36,8 @@ type Table struct {
 	format  Format
 	program program
 	json    sample // of all files
+	// headers has the keys of the columns of each examined CSV file, without consecutive duplicates.
+	headers [][]string
 }
 
 // Infer finds the columns of the files that a path or glob matches. All names are relative to root.
@@ -157,7 +159,20 @@ func (t *Table) addFile(o Options) error {
 	t.Malformed += s.malformed
 	t.program.longRecords = t.program.longRecords || p.longRecords
 	t.merge(p.fields)
+	if format == CSV {
+		t.addHeader(p.fields)
+	}
 	return t.addDialect(p.csv)
+}
+
+func (t *Table) addHeader(fields []field) {
+	var keys []string
+	for _, f := range fields {
+		keys = append(keys, f.key())
+	}
+	if len(t.headers) == 0 || !slices.Equal(keys, t.headers[len(t.headers)-1]) {
+		t.headers = append(t.headers, keys)
+	}
 }
 
 // addDialect records how a CSV file is written. c is nil for other formats.
@@ -241,7 +256,7 @@ func (t *Table) addPartitions(files []string) {
 		if i > 0 && filepath.Dir(file) == filepath.Dir(files[i-1]) {
 			continue
 		}
-		p := program{Options: Options{Input: file}, csv: t.program.csv, fields: slices.Clip(own)}
+		p := program{Options: Options{Input: file}, csv: t.program.csv, fields: slices.Clip(own), forSQL: true}
 		s.addPartitionFields(&p)
 		t.merge(p.fields[len(own):])
 	}
@@ -273,6 +288,11 @@ var widerTypes = []string{"I8", "I16", "I32", "I64", "F32", "F64", "STRING"}
 func (f *field) widen(other field) {
 	f.textReason = cmp.Or(f.textReason, other.textReason)
 	switch {
+	case other.column != nil && other.column.nullPartition:
+		return
+	case f.column != nil && f.column.nullPartition:
+		f.column, f.castTo = other.column, other.castTo
+		return
 	case f.untyped():
 		f.castTo = other.castTo
 	case other.untyped(), f.castTo == other.castTo:

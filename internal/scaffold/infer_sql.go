@@ -43,6 +43,7 @@ func (t *Table) Statements(name, helper string, needed func(column string) bool)
 		if len(p.fields) == 0 {
 			p.fields = t.program.fields[:1]
 		}
+		p.fields = t.coverHeaders(p.fields)
 	}
 	config := "'root' = " + quote(p.Root)
 	if p.longRecords {
@@ -68,6 +69,22 @@ func (t *Table) Statements(name, helper string, needed func(column string) bool)
 	statements = append(statements, fmt.Sprintf("CREATE TABLE %s (%s) FROM FILE %s PATH %s DECODE %s",
 		print.SQLName(name), strings.Join(columns, ", "), helper, quote(p.Input), decode))
 	return strings.Join(statements, ";\n") + ";\n"
+}
+
+// coverHeaders returns fields with a column added for each CSV header that names none of them, because
+// the codec would reject that file. The added columns are text, so that no value can fail a row.
+func (t *Table) coverHeaders(fields []field) []field {
+	for _, header := range t.headers {
+		inHeader := func(f field) bool { return slices.Contains(header, f.key()) }
+		first := slices.IndexFunc(t.program.fields, inHeader)
+		if first < 0 || slices.ContainsFunc(fields, inHeader) {
+			continue
+		}
+		f := t.program.fields[first]
+		f.shape, f.format, f.castTo = &shape{strings: 1, notTime: true}, "", ""
+		fields = append(slices.Clip(fields), f)
+	}
+	return fields
 }
 
 // sqlCodec returns the statements that create a codec with the name of its schema.

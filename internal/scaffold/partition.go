@@ -20,6 +20,7 @@ func partitionColumns(path string, own []Column) (columns []Column) {
 			continue
 		}
 		c := Column{Name: d.Key, Type: "STRING", Optional: true, TimeType: timeTypeOf(d.Value)}
+		c.nullPartition = d.Value == hivepath.Null
 		n, err := strconv.ParseInt(d.Value, 10, 64)
 		if err == nil && strconv.FormatInt(n, 10) == d.Value {
 			c.Type = "I64"
@@ -58,8 +59,11 @@ func (s *sample) addPartitionFields(p *program) {
 			continue
 		}
 		values := &shape{strings: 1, notTime: true}
-		if c.Type == "I64" {
+		switch {
+		case c.Type == "I64":
 			values = &shape{numbers: 1}
+		case c.nullPartition && p.forSQL:
+			values = &shape{}
 		}
 		name := strings.ToLower(c.Name)
 		p.fields = append(p.fields, field{

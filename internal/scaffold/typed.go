@@ -35,6 +35,8 @@ type Column struct {
 
 	wire string        // the Avro wire type
 	path jsonpath.Path // of an Avro field
+	// nullPartition marks the column of a directory that stands for null. Other files decide its type.
+	nullPartition bool
 }
 
 // planParquet plans a program for a Parquet file and the key=value directories of its path.
