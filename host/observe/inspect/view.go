@@ -39,7 +39,11 @@ func (i *Inspector) describeSQL(
 		parts = append(parts, describe.Part{Plan: plan, At: placement(d, part), Seen: seen})
 	}
 	if view, ok := def.(*ast.CreateView); ok {
-		return Render(describe.View(graph, view, parts, i.failingEmitter(ctx, d, graph, view)), format), nil
+		blocked := i.failingEmitter(ctx, d, graph, view)
+		if blocked == "" {
+			blocked = i.failingSibling(ctx, d, graph, view)
+		}
+		return Render(describe.View(graph, view, parts, blocked), format), nil
 	}
 	if table != nil {
 		return Render(describe.KeyedTable(graph, table, parts[0], parts[1]), format), nil
@@ -72,6 +76,40 @@ func (i *Inspector) failingEmitter(
 		if why := cmp.Or(seen.Emitter.TransientError, seen.Emitter.Detail); why != "" {
 			return "EMITTER " + string(ref.Name) + " cannot write: " + why
 		}
+	}
+	return ""
+}
+
+// maxSiblings bounds the operators that failingSibling observes, because `nervix status` describes every view.
+const maxSiblings = 16
+
+// failingSibling names an emitter that cannot write, and whose backpressure can stall a source of the
+// view. It returns "" if none is known.
+func (i *Inspector) failingSibling(
+	ctx context.Context, d *registry.Domain, graph *model.Graph, view *ast.CreateView,
+) string {
+	// Search downstream from the sources that wait for acknowledgements.
+	queue := model.IngestorsAbove(graph.Catalog(), ident.Ref{Domain: d.Name, Kind: ident.KindRelay, Name: view.DefName()})
+	visited := map[ident.Ref]bool{}
+	for observed := 0; len(queue) > 0 && observed < maxSiblings; queue = queue[1:] {
+		ref := queue[0]
+		if visited[ref] {
+			continue
+		}
+		visited[ref] = true
+		plan := graph.Node(ref.Kind, ref.Name)
+		if plan != nil && (ref.Kind == ident.KindIngestor || ref.Kind == ident.KindEmitter) {
+			observed++
+			seen, err := i.observeOperator(ctx, d, graph, plan)
+			if err != nil || seen.Ingestor != nil && seen.Ingestor.Unresolved == 0 {
+				continue
+			}
+			if seen.Emitter != nil && seen.Emitter.TransientError != "" {
+				return "it may wait for EMITTER " + string(ref.Name) + ", which shares a source and cannot write: " +
+					seen.Emitter.TransientError
+			}
+		}
+		queue = slices.AppendSeq(queue, graph.Catalog().Downstream(ref))
 	}
 	return ""
 }

@@ -289,3 +289,17 @@ CREATE TABLE unread (amount BIGINT) FROM ENDPOINT hook DECODE JSON;`)
 	post(1)
 	shows(t, w.Exec("d", "DESCRIBE VIEW totals"), "history: only later rows of TABLE orders")
 }
+
+func TestDescribeNamesEmitterThatStallsSource(t *testing.T) {
+	t.Parallel()
+	w := nodes.NewWorkspace(t)
+	w.Append("in", order("ann", 1))
+	w.Write("blocked", "")
+	w.Serve()
+	w.Apply(edit(shop, "START;", "CREATE EMITTER copier FROM orders TO FILE 'blocked/out' ENCODE JSON; START;"))
+	w.AwaitResponse("d", "DESCRIBE VIEW totals", "detail: it may wait for EMITTER copier")
+	if err := os.Remove(w.Path("blocked")); err != nil {
+		t.Fatal(err)
+	}
+	w.AwaitResponse("d", "DESCRIBE VIEW totals", "detail: -")
+}
