@@ -139,10 +139,10 @@ func New(c Config) *Engine {
 		c.Clocks = timekeeper.New(timekeeper.Config{})
 	}
 	c.DrainTimeout = cmp.Or(c.DrainTimeout, stopDrain)
-	catalogs := new(sync.Map)
-	c.Log = slog.New(viewLog{Handler: cmp.Or(c.Log, slog.Default()).Handler(), catalogs: catalogs})
+	handler := asViewLog(c.Log)
+	c.Log = slog.New(handler)
 	e := &Engine{
-		config: c, kinds: newKinds(c), sqlCatalogs: catalogs, halts: make(chan operator.Halt),
+		config: c, kinds: newKinds(c), sqlCatalogs: handler.catalogs, halts: make(chan operator.Halt),
 		budget: budget.New(cmp.Or(c.RowBudget, budget.DefaultRows), &recycler.Allocator{}),
 	}
 	e.ctx, e.cancel = context.WithCancel(context.Background())

@@ -3,6 +3,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -21,6 +22,19 @@ type viewLog struct {
 	catalogs *sync.Map
 	// attrs are those of WithAttrs. They are passed on with each record, when the domain is known.
 	attrs []slog.Attr
+}
+
+// NewViewLog returns a logger that names tables and views in place of their operators, in records with
+// the attribute "domain". It learns the names from the one engine that gets it as Config.Log, so
+// components that open before that engine can share it. A nil log means slog.Default.
+func NewViewLog(log *slog.Logger) *slog.Logger { return slog.New(asViewLog(log)) }
+
+func asViewLog(log *slog.Logger) viewLog {
+	handler := cmp.Or(log, slog.Default()).Handler()
+	if shared, ok := handler.(viewLog); ok {
+		return shared
+	}
+	return viewLog{Handler: handler, catalogs: new(sync.Map)}
 }
 
 // WithAttrs implements slog.Handler.

@@ -25,6 +25,7 @@ func (n *Node) withReplicas(c engine.Config) engine.Config {
 	if n.network == nil {
 		return c
 	}
+	c.Log = engine.NewViewLog(c.Log)
 	ports := failoverPorts{n}
 	n.copies = replica.New(replica.Config{Node: c.Node, Store: n.store, Network: n.network, Proposer: ports, Log: c.Log})
 	n.standby = standby.New(standby.Config{

@@ -13,6 +13,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/engine"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/internal/process"
 )
 
@@ -43,8 +44,12 @@ func readEmitterList(data, file string) emitterList {
 func warnRepeats(data string) {
 	for _, entry := range slices.Compact(readEmitterList(data, repeatingSinksFile)) {
 		domain, emitter, _ := strings.Cut(entry, ".")
-		fmt.Fprintf(process.Stderr, "warning: emitter %s may repeat rows that it has written; "+
-			"the previous run of domain %s left rows unacknowledged, and they are redelivered\n", emitter, domain)
+		subject := "emitter " + emitter
+		if ident.Name(emitter) == model.QueryOutput {
+			subject = "the query"
+		}
+		fmt.Fprintf(process.Stderr, "warning: %s may repeat rows that it has written; "+
+			"the previous run of domain %s left rows unacknowledged, and they are redelivered\n", subject, domain)
 	}
 }
 
