@@ -63,6 +63,14 @@ func (w *Warnings) add(f *Faults, failures []Failure, src Source, monoNS int64) 
 // generatedOperands matches the arguments of an aggregate in a view's operator.
 var generatedOperands = regexp.MustCompile(`\(input\.[^)]*\)`)
 
+// sqlDivisions rewords failed divisions. SQL's / and // both compile to NSPL's /, and the first divides
+// even integers and decimals as floats.
+var sqlDivisions = strings.NewReplacer(
+	"`/`: result is NaN or infinite", "division by zero, or a quotient that is NaN or infinite",
+	"`/`: result", "the quotient",
+	"`/`: division", "division",
+)
+
 // inSQL restates the failure of a view's operator, with the SQL expression in place of generated fields.
 func (f *Faults) inSQL(x Failure) Failure {
 	if ast.OwnerOf(f.Definition).Kind != ident.KindView {
@@ -70,6 +78,7 @@ func (f *Faults) inSQL(x Failure) Failure {
 	}
 	expressions := f.Definition.Head().Generated.Expressions
 	x.Fields = nil
+	x.Reason = sqlDivisions.Replace(x.Reason)
 	before, rest, assigned := strings.Cut(x.Reason, "field `")
 	field, after, _ := strings.Cut(rest, "`")
 	switch {
