@@ -42,7 +42,8 @@ func (n *node) emitter() {
 		return
 	}
 	if encodes {
-		plan.Construct = n.construct(def.Construct, plan.Codec.Schema, cmp.Or(def.Sink.Encode.Span, def.Sink.Client.Span))
+		span := cmp.Or(def.Sink.Encode.Span, def.Sink.Client.Span)
+		plan.Construct = n.construct(def.Construct, plan.Codec.Schema, span, plan.Changes)
 	} else if def.Construct.Where != nil {
 		plan.Where = n.predicate(def.Construct.Where)
 	}

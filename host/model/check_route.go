@@ -143,7 +143,7 @@ func (n *node) route(index int, route ast.Route) (Route, bool) {
 		plan.Construct = n.generated(route, output)
 	case !n.hasRecords():
 	case n.kind.Routes.Inherits():
-		plan.Construct = n.construct(route.Construct, output, route.To.Span)
+		plan.Construct = n.construct(route.Construct, output, route.To.Span, nil)
 	case n.setOnly != nil:
 		plan.Construct = n.setOnly(route, output)
 	default:

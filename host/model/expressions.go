@@ -42,9 +42,14 @@ func (n *node) predicate(x ast.Expr) *expr.Program {
 	return program
 }
 
-// construct compiles the construction of a route. An unset required field is reported at span, the name of the target.
-func (n *node) construct(c ast.Construct, output *types.Schema, span fault.Span) *construct.Plan {
-	plan, faults := construct.Check(construct.Route{Construct: c, Records: n.records(), Output: output, Span: span, Leaving: n.emits()})
+// construct compiles the construction of a route. An unset required field is reported at span, the name
+// of the target. changes is nil unless the route emits an updating view.
+func (n *node) construct(c ast.Construct, output *types.Schema, span fault.Span, changes *Changes) *construct.Plan {
+	route := construct.Route{Construct: c, Records: n.records(), Output: output, Span: span, Leaving: n.emits()}
+	if changes != nil {
+		route.ViewKey = changes.Key
+	}
+	plan, faults := construct.Check(route)
 	n.r.all(faults)
 	return plan
 }

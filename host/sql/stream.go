@@ -311,8 +311,11 @@ func (c *compiler) generate(name ident.Name, in *stream, op step, needed columnS
 }
 
 // warnOfGrowth warns that an operator keeps what for ever, if its input has no bound.
-func (c *compiler) warnOfGrowth(in *stream, what string) {
+func (c *compiler) warnOfGrowth(in *stream, what string) { c.warnOfGrowthWithHint(in, what, "") }
+
+// warnOfGrowthWithHint is warnOfGrowth with a hint that replaces the default one, unless it is empty.
+func (c *compiler) warnOfGrowthWithHint(in *stream, what, hint string) {
 	if in.unbounded {
-		c.warn(fault.SQLUnbounded, "the state of `"+string(c.name)+"` grows without bound: it keeps "+what, "")
+		c.warn(fault.SQLUnbounded, "the state of `"+string(c.name)+"` grows without bound: it keeps "+what, hint)
 	}
 }

@@ -133,7 +133,8 @@ func (c *compiler) resultTable(s *stream, fields []field, key []int) {
 	switch {
 	case !c.plan.Updating:
 		p = c.spread(s, r)
-		c.warnOfGrowth(s, "every row, because it is MATERIALIZED")
+		c.warnOfGrowthWithHint(s, "every row, because it is MATERIALIZED",
+			"remove MATERIALIZED, or keep recent rows with WHERE ts > now() - INTERVAL '1' DAY")
 	case key == nil:
 		p = c.partitionBy(s, r, r.values())
 		clause = " NUMBER COPIES"

@@ -22,6 +22,9 @@ type Route struct {
 	// Leaving says that the output leaves the system, so that a sensitive value needs an explicit leak even for a sensitive field
 	//.
 	Leaving bool
+	// ViewKey has the indexes of the input fields that cannot be omitted, because they are the key of an
+	// updating view. It affects only hints.
+	ViewKey []int
 	// KeepConstants is expr.Options.KeepConstants.
 	KeepConstants bool
 }
@@ -30,8 +33,8 @@ type Route struct {
 func Check(r Route) (*Plan, fault.Diagnostics) {
 	c := &checker{
 		scope: NewTransformScope(r.Records, r.Output), target: r.Output, input: r.Records.Input, leaving: r.Leaving,
-		keepConstants: r.KeepConstants,
-		plan:          &Plan{target: r.Output, record: expr.RecordOutput, setOp: OpSet},
+		keepConstants: r.KeepConstants, viewKey: r.ViewKey,
+		plan: &Plan{target: r.Output, record: expr.RecordOutput, setOp: OpSet},
 	}
 	c.inherit(r.Construct)
 	c.assignments(r.Construct.Set)
@@ -89,6 +92,8 @@ type checker struct {
 	unsetHint string
 	// window is set for the route of a window processor.
 	window expr.WindowCalls
+
+	viewKey []int // see Route.ViewKey
 }
 
 func (c *checker) options() expr.Options {

@@ -3,6 +3,7 @@
 package construct
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/expr"
@@ -83,6 +84,9 @@ func (c *checker) inheritField(in *ast.Inherit, i, j int) {
 	name := string(to.Name)
 	leaks := from.Sensitive && (c.leaving || !to.Sensitive)
 	leakHint := "write INHERIT ALL EXCEPT " + name + ", or list the fields with `" + name + " LEAK SENSITIVE`"
+	if leaks && slices.Contains(c.viewKey, j) {
+		leakHint = "it is in the view's key, so leave it out of the view, or write " + c.inheritWithKey()
+	}
 	switch {
 	case copyable(from, to) && leaks && !to.SameShape(from) && !in.Implied:
 		c.warn(in.Span, fault.ConstructSensitive, "INHERIT ALL leaves `"+name+"` null because its value is sensitive", leakHint)
@@ -98,6 +102,22 @@ func (c *checker) inheritField(in *ast.Inherit, i, j int) {
 	default:
 		c.unsetHint = mismatch(from, to) + ", so INHERIT ALL does not copy it; add " + conversion(from, to)
 	}
+}
+
+// inheritWithKey returns an INHERIT clause that leaks the view's key, and omits other sensitive fields.
+func (c *checker) inheritWithKey() string {
+	var fields []string
+	for j, f := range c.input.Fields() {
+		_, inOutput := c.target.Index(f.Name)
+		switch {
+		case !inOutput:
+		case !f.Sensitive:
+			fields = append(fields, string(f.Name))
+		case slices.Contains(c.viewKey, j):
+			fields = append(fields, string(f.Name)+" LEAK SENSITIVE")
+		}
+	}
+	return "INHERIT " + strings.Join(fields, ", ")
 }
 
 // uninherited points out input fields that are lost because a route has SET but no INHERIT. Adding
