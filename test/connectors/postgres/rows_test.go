@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/internal/soak"
 )
 
 // Each type must arrive the same by binary COPY, by text COPY and in the arrays of an upsert.
