@@ -14,8 +14,9 @@ import (
 	"github.com/nervix-go/nervix/host/storage/datadir"
 )
 
-// Reserved ports lie above those of tools/servers.sh and below the kernel's ephemeral range.
-const firstReservedPort, reservedPorts = 26000, 6000
+// Reserved ports lie above those of tools/servers.sh and of the archived clusters in test/state/released,
+// and below the kernel's ephemeral range.
+const firstReservedPort, reservedPorts = 28000, 4700
 
 // ReservePort returns a TCP and UDP port that stays available until the test ends. A port that the
 // kernel chooses can go to any client while its server restarts.
