@@ -190,7 +190,8 @@ var owners = []Owner{
 	{"test/clients/api/apitest", Physical, "context.WithTimeout time.After", "test kit: timeouts of requests"},
 	{"test/clients/console", Physical, "performance.now requestAnimationFrame setTimeout",
 		"timeouts of browser tests; measures elapsed time"},
-	{"test/kit/nodes", Physical, "context.WithTimeout field:Timeout time.After time.AfterFunc time.Now time.Sleep",
+	{"test/kit/nodes", Physical, "context.WithTimeout field:Timeout time.After time.AfterFunc time.Now time.Since " +
+		"time.Sleep",
 		"test kit: timeouts for processes of a test"},
 	{"test/kit/require", Physical, "time.Sleep", "test kit: polls for a condition"},
 	{"test/state/stateful", Physical, "context.WithTimeout", "timeouts of tests"},
