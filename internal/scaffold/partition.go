@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/nervix-go/nervix/host/codec/hivepath"
 	"github.com/nervix-go/nervix/host/codec/jsonpath"
 )
@@ -20,7 +22,7 @@ func partitionColumns(path string, own []Column) (columns []Column) {
 			continue
 		}
 		c := Column{Name: d.Key, Type: "STRING", Optional: true, TimeType: timeTypeOf(d.Value)}
-		c.nullPartition = d.Value == hivepath.Null
+		c.nullPartition = d.IsNull(arrow.PrimitiveTypes.Int64)
 		n, err := strconv.ParseInt(d.Value, 10, 64)
 		if err == nil && strconv.FormatInt(n, 10) == d.Value {
 			c.Type = "I64"
