@@ -284,12 +284,16 @@ func recountSuffix(p planner.Step) (text string) {
 	const maxNamed = 16
 	recounts := p.Recounts()
 	for _, c := range recounts[:min(len(recounts), maxNamed)] {
-		text += "; " + object(c.Ref.Kind, c.Ref.Name) + " may count rows again, because " + c.Recount
+		clause := p.InUserTerms("; " + object(c.Ref.Kind, c.Ref.Name) + " may count rows again, because " + c.Recount)
+		// All operators of a view have the name of the view.
+		if !strings.Contains(text, clause) {
+			text += clause
+		}
 	}
 	if more := len(recounts) - maxNamed; more > 0 {
 		text += fmt.Sprintf("; so may %d more operators", more)
 	}
-	return p.InUserTerms(text)
+	return text
 }
 
 // viewLines lists the warnings about views, and what a step resets with them. Each line starts with "\n".

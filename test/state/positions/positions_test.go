@@ -81,6 +81,17 @@ func TestResetReadsFilesAgain(t *testing.T) {
 	}
 }
 
+func TestResetNamesAViewOnce(t *testing.T) {
+	t.Parallel()
+	w := start(t, "in.ndjson")
+	w.Exec("d", `CREATE VIEW sizes AS SELECT size, COUNT(*) AS groups_of_size
+  FROM (SELECT n, COUNT(*) AS size FROM numbers GROUP BY n) GROUP BY size`)
+	reply := w.Exec("d", "RESET INGESTOR feed")
+	if strings.Count(reply, "sizes may count rows again") != 1 {
+		t.Errorf("the reply should name the view once: %s", reply)
+	}
+}
+
 func TestResetIsRejectedForASourceWithoutALog(t *testing.T) {
 	t.Parallel()
 	w := nodes.NewWorkspace(t)
