@@ -50,7 +50,7 @@ func TestArchive(t *testing.T) {
 		t.Skip("builds an installation")
 	}
 	dist, top := t.TempDir(), t.TempDir()
-	build := []string{"make", "dist-programs", "BIN=" + t.TempDir(), "DIST=" + dist, "RELEASE=" + t.TempDir()}
+	build := []string{"make", "dist-programs", "GZIP=-1", "BIN=" + t.TempDir(), "DIST=" + dist, "RELEASE=" + t.TempDir()}
 	if ready := os.Getenv("NERVIX_PROGRAMS"); ready != "" {
 		build = append(build, "--old-file=build", "--old-file=lake", "BIN="+ready)
 	}
