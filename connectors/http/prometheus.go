@@ -61,7 +61,8 @@ func (p *prometheus) Open(ctx context.Context, r sdk.SourceRequest) (none sdk.So
 	defer cancel()
 	probe := &http.Request{Method: http.MethodGet, URL: p.api("status/buildinfo"), Header: p.header()}
 	if response, err := p.send(probe.WithContext(ctx)); err == nil {
-		if _ = response.Body.Close(); response.StatusCode == http.StatusUnauthorized {
+		_ = response.Body.Close()
+		if response.StatusCode == http.StatusUnauthorized {
 			p.paused = true // Close then parks the buffer again
 			return none, sdk.Definitive(fmt.Errorf(
 				"%s rejected the credentials with status 401; check 'addr' and 'authorization'", p.endpoint.Host))
