@@ -168,7 +168,7 @@ manual: build
 # Fuzzing, long tests with a new seed, and the tests of programs against a server with the race detector.
 # It stops after SOAK, and the next run continues. For the flags, run bin/soak-runner -help.
 SOAK ?= 30m
-soak: build lake previous onnx onnx-models
+soak: build lake capi previous onnx onnx-models
 	tools/servers.sh install
 	rm -rf $(BIN)/race && mkdir $(BIN)/race
 	cp -r $(BIN)/nervix $(BIN)/nervix-connector* $(BIN)/connectors $(BIN)/race
