@@ -139,3 +139,18 @@ def test_exit_flushes_and_needs_no_other_package(connection, start, run_python):
     """)
     assert finished.stderr == ""
     assert [list(subscription.next()) for _ in range(2)] == [ROW, ROW]
+
+
+def test_exit_waits_for_outcomes(connection, start, run_python):
+    start(consumed=True)
+    finished = run_python("""
+        import threading
+        import nervix
+
+        c = nervix.connect(domain=DOMAIN)
+        c.produce("i").send_async([{"id": 1}]).add_done_callback(lambda sent: print(sent.exception()))
+        late_ack = threading.Timer(0.5, c.consume("e").next().ack)
+        late_ack.daemon = True
+        late_ack.start()
+    """)
+    assert finished.stdout == "None\n"

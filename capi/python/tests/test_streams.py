@@ -2,12 +2,18 @@
 """Statements, producers, consumers, subscriptions and clocks."""
 
 import asyncio
+import os
 import pickle
 import queue
 import re
+import signal
+import sys
+import time
+from concurrent import futures
 from concurrent.futures import ThreadPoolExecutor
-from datetime import timedelta
+from datetime import datetime, timedelta
 
+import pyarrow as pa
 import pytest
 from conftest import REPOSITORY, fails
 
@@ -90,13 +96,13 @@ def test_backpressure_and_close(connection, start):
     producer = connection.produce("i")
     with fails("call.timeout", outcome="unknown"):
         producer.send(ROW, timeout=0.01)
-    futures = []
+    sends = []
     with fails("call.timeout", outcome="refused"):
         while True:
-            futures.append(producer.send_async(ROW * 100, timeout=0))
+            sends.append(producer.send_async(ROW * 100, timeout=0))
     with fails("call.timeout", outcome="unknown"):
         producer.close(timeout=0)
-    assert {(f.exception().code, f.exception().outcome) for f in futures} == {("session.closed", "unknown")}
+    assert {(f.exception().code, f.exception().outcome) for f in sends} == {("session.closed", "unknown")}
 
 
 def test_a_callback_cannot_wait_for_its_producer(connection, start):
@@ -158,11 +164,15 @@ def test_killed_node(private_node, start):
         connection.execute("CREATE DOMAIN d")
         connection.execute("USE d")
         start(consumed=True, connection=connection)
-        sent = connection.produce("i").send_async(ROW)
+        producer = connection.produce("i")
+        sent = producer.send_async(ROW)
         connection.consume("e").next()
         private_node.kill()
         with fails("session.lost", outcome="unknown"):
             sent.result()
+        with fails("session.lost", outcome="refused") as caught:
+            producer.send(ROW)
+        assert caught.value.retryable
 
 
 def test_clock(connection):
@@ -185,3 +195,102 @@ def test_clock(connection):
     next(e for e in iter(connection.next_clock_event, None) if e.state == "stopped")
     with fails("domain.stopped"):
         clock.now()
+
+
+def test_timeouts_of_a_future_and_a_response(connection, start):
+    start(consumed=True)
+    sent = connection.produce("i").send_async(ROW)
+    for wait in (sent.result, sent.exception):
+        with fails("call.timeout", outcome="unknown") as caught:
+            wait(0)
+        assert isinstance(caught.value, futures.TimeoutError)
+        assert vars(pickle.loads(pickle.dumps(caught.value))) == vars(caught.value)
+    delivery = connection.consume("e").next()
+    with fails("call.timeout"):
+        delivery.ack(timeout=0)
+    sent.result(20)
+
+
+def test_close_waits_for_callbacks(connection, start):
+    start(consumed=True)
+    producer, results = connection.produce("i"), []
+
+    def record(future):
+        result = future.result()
+        producer.flush()  # must not wait for this callback
+        time.sleep(0.3)
+        results.append(result)
+
+    sent = producer.send_async(ROW)
+    sent.add_done_callback(record)
+    connection.consume("e").next().ack()
+    sent.result()
+    producer.close()
+    assert results == [None]
+
+
+@pytest.mark.parametrize("owner", ["producer", "connection"])
+@pytest.mark.parametrize(("status", "raised"), [(0, nervix.Error), (1, SystemExit)])
+def test_leaving_a_block_reports_failed_sends(connection, start, caplog, owner, status, raised):
+    start("id I64", "CREATE EMITTER picky FROM r TO CLIENT SCHEMA s ON MESSAGE ERROR LOG")
+    producer = connection.produce("i")
+    producer.send_async(ROW)
+    connection.consume("picky").next().reject("no stock")
+    with pytest.raises(raised), producer if owner == "producer" else connection:
+        sys.exit(status)
+    assert ("unacknowledged sends: 1" in caplog.text) == bool(status)
+
+
+def test_mistakes_get_advice_for_python(start, round_trip):
+    start("at DATETIME")
+    with fails("setting.invalid", r"(?s)connect_timeout.*help\(nervix.connect\)"):
+        nervix.connect(connect_timeout=1.5)
+    with pytest.raises(TypeError, match="seeds must be a str"):
+        nervix.connect(seeds=[])
+    with fails("batch.invalid", "without a time zone"):
+        round_trip([{"at": datetime(2026, 1, 1)}])
+    with pytest.raises(TypeError, match="to_pylist"):
+        pickle.dumps(round_trip([{"at": 0}]))
+
+
+def test_an_uncertain_statement_can_be_repeated(connection, node):
+    node.send_signal(signal.SIGSTOP)
+    os.waitid(os.P_PID, node.pid, os.WSTOPPED)
+    try:
+        with fails("control.uncertain") as caught:
+            connection.execute("CREATE SCHEMA once (id I64)", timeout=1)
+    finally:
+        node.send_signal(signal.SIGCONT)
+    for _ in range(2):
+        connection.execute("CREATE SCHEMA once (id I64)", reference=caught.value.reference)
+
+
+def test_a_send_fails_if_its_first_batch_fails(connection, start):
+    start("id I64", "CREATE EMITTER picky FROM r TO CLIENT SCHEMA s ON MESSAGE ERROR LOG")
+    consumer, producer = connection.consume("picky"), connection.produce("i")
+    batch = pa.RecordBatch.from_pylist(ROW)
+
+    def batches():
+        yield batch
+        consumer.next().reject("no stock")
+        yield batch
+
+    sent = producer.send_async(pa.RecordBatchReader.from_batches(batch.schema, batches()))
+    consumer.next().ack()
+    assert sent.exception().outcome == "failed"
+
+
+def test_sampling(connection, start):
+    start()
+    sampled = connection.subscribe("r", sample_rate=1e-9)
+    connection.produce("i").send(ROW)
+    with fails("call.timeout"):
+        sampled.next(0.3)
+
+
+def test_a_clock_keeps_its_domain(connection, start, domain):
+    start()
+    clock = connection.clock()
+    connection.execute(f"CREATE DOMAIN other_{domain}")
+    connection.execute(f"USE other_{domain}")
+    assert clock.state == "unpaced"

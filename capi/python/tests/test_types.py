@@ -201,6 +201,7 @@ def test_invalid_rows_are_refused(connection, start):
         ({"n": 1}, "a list of dicts"),
         ([(1,)], "expected a dict"),
         ([None], "row 0"),
+        ([{"n": 1}] * 65_536 + [{}], "row 65536"),
         ([{"n": 1, "typo": 1}], "unknown field 'typo'"),
         (pa.table({"n": [1], "typo": [1]}), "unknown field 'typo'"),
         (pa.table([[1], [1]], names=["n", "n"]), "two columns"),
@@ -241,3 +242,29 @@ def test_sends_release_their_input(connection, start):
     for make in (pa.table, pa.record_batch):
         producer.send(make({"id": range(10_000)}))
     assert pa.total_allocated_bytes() <= before
+
+
+def test_an_iterator_has_every_type(start, round_trip, rows):
+    start(EVERY_TYPE)
+    assert round_trip(iter(rows)).to_pylist() == rows
+
+
+def test_a_generator_may_reuse_its_row(start, round_trip):
+    start("n I64, b BYTES, m MAP(STRING, LIST<I64>)")
+
+    def generate():
+        row = {"b": bytearray(1), "m": {"k": [0]}}
+        for n in range(3):
+            row["n"] = row["b"][0] = row["m"]["k"][0] = n
+            yield row
+
+    assert round_trip(generate()).to_pylist() == [{"n": n, "b": bytes([n]), "m": {"k": [n]}} for n in range(3)]
+
+
+def test_columns_as_pandas_exports_them(start, round_trip):
+    start("n I64 OPTIONAL, at DATETIME OPTIONAL")
+    table = pa.table({"n": [1.0, None], "at": pa.nulls(2, "float64"), "__index_level_0__": [0, 3]})
+    assert round_trip(table).to_pylist() == [{"n": 1, "at": None}, {"n": None, "at": None}]
+    for inexact in (2.0**53, -(2.0**53), 0.5, math.nan, math.inf, Decimal("NaN")):
+        with fails("batch.invalid", "row 0, column n"):
+            round_trip([{"n": inexact}])

@@ -7,11 +7,11 @@ from collections.abc import Callable, Iterator
 from ctypes import byref
 from datetime import datetime
 from decimal import Decimal
-from typing import Any
+from typing import Any, NoReturn
 
 from ._arrow import Array, Field, Schema, Stream, check_allocation
 from ._decode import decode
-from ._errors import Error
+from ._errors import Error, Timeout
 from ._native import Deadline, Handle, Owned, attempt, call, from_c, lib, to_c
 from ._time import from_ns
 
@@ -76,6 +76,12 @@ class Batch(Table):
 
     def __len__(self) -> int:
         return int(lib.nx_batch_rows(self._batch))
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError("a batch cannot be pickled; pass batch.to_pylist() or pyarrow.table(batch)")
+
+    def __copy__(self) -> "Batch":
+        return self
 
     @property
     def relay(self) -> str:
@@ -148,7 +154,11 @@ class Delivery(Batch):
         deadline = Deadline(timeout)
         while True:  # repeating a response resumes the wait for its confirmation
             (self._consumer or self._session).check()
-            wait_ns = int(deadline.next_wait() * 1e9) + 1 if wait else 0
+            try:
+                wait_ns = int(deadline.next_wait() * 1e9) + 1 if wait else 0
+            except Timeout:  # like a send, a response is queued even if there is no time to wait
+                attempt(respond, self._delivery, *arguments, 0)
+                raise
             try:
                 if attempt(respond, self._delivery, *arguments, wait_ns):
                     self._consumer = None

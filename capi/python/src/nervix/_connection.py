@@ -17,7 +17,7 @@ from typing import Any
 from weakref import WeakSet
 
 from ._clock import Clock, ClockEvent, read_event
-from ._errors import Error, exiting
+from ._errors import Error, exiting, is_failure
 from ._native import Deadline, Handle, Owned, call, from_c, interruptible, lib, receive, to_c
 from ._producer import CLOSE_SECONDS, Producer
 from ._query import QueryResult
@@ -52,7 +52,9 @@ def connect(
     words = []
     for key, value in {"context": context, **settings}.items():
         if value is not None:
-            text = str(value) if isinstance(value, int) else os.fspath(value)
+            text = os.fspath(value) if isinstance(value, os.PathLike) else value
+            if isinstance(text, (int, float)):
+                text = str(text)
             words += [to_c("a setting's name", key), to_c(key, text)]
     terminated = (c_char_p * (len(words) + 1))(*words)
     session = Owned(lib.nx_session_release)
@@ -200,8 +202,8 @@ class Connection:
     def __enter__(self) -> Connection:
         return self
 
-    def __exit__(self, exception_type: object, *_: object) -> None:
-        if exception_type:
+    def __exit__(self, exception_type: object, exception: object, traceback: object) -> None:
+        if is_failure(exception):
             self._abort()
         self.close()
 
@@ -211,6 +213,9 @@ class Connection:
             with self._lock:
                 self._session.close()
                 streams = list(self._streams)
+                producers = list(self._producers)
+            for producer in producers:
+                producer._abort()
             for stream in streams:
                 stream.close()
 

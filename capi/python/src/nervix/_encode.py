@@ -5,6 +5,8 @@ import decimal
 import struct
 from bisect import bisect_right
 from collections.abc import Callable, Collection, Mapping, Sequence, Set
+from contextlib import suppress
+from datetime import datetime
 from itertools import accumulate, chain
 from typing import Any
 
@@ -47,6 +49,29 @@ def encode(field: Field, values: Sequence[Any], out: Array, first_row: int = 0) 
         raise invalid_batch(f"row {first_row + bad.index}{where}: {bad.problem}") from None
 
 
+def snapshot(field: Field, value: Any) -> Any:
+    """Copies the mutable parts of a value. One of the wrong type is left for encode to report."""
+    match field.kind:
+        case "+s" if isinstance(value, Mapping):
+            members = dict(value)
+            for child in field.children:
+                if child.children or child.kind == "z":
+                    members[child.name] = snapshot(child, members.get(child.name))
+            return members
+        case "+m" if isinstance(value, (Mapping, list, tuple)):
+            with suppress(*_CONVERSION_ERRORS):
+                return [snapshot(field.children[0], entry) for entry in _map_entries(value)]
+        case "+l" | "+w" if _is_list_type(type(value)):
+            return [snapshot(field.children[0], item) for item in value]
+        case "z" if isinstance(value, (bytearray, memoryview)):
+            return bytes(value)
+    return value
+
+
+def _is_list_type(value_type: type) -> bool:
+    return issubclass(value_type, Collection) and not issubclass(value_type, (str, bytes, Mapping, Set))
+
+
 def _encode(field: Field, values: Sequence[Any], out: Array) -> None:
     out.init(len(values), len(field.children))
     flags = ""
@@ -87,7 +112,10 @@ def _convert_or_locate(field: Field, values: Sequence[Any]) -> Any:
                 _convert(field, [value])
             except _CONVERSION_ERRORS:
                 expected = _EXPECTED[field.kind].format(field.parameters)
-                raise _BadValue(index, f"expected {expected}, got {type(value).__name__}") from None
+                given = type(value).__name__
+                if isinstance(value, datetime) and value.tzinfo is None:
+                    given += " without a time zone"
+                raise _BadValue(index, f"expected {expected}, got {given}") from None
         raise
 
 
@@ -120,13 +148,24 @@ def _convert(field: Field, values: Sequence[Any]) -> Any:
             require(lambda t: issubclass(t, (Mapping, list, tuple)))
             return [_map_entries(value) for value in values]
         case "+l" | "+w":
-            require(lambda t: issubclass(t, Collection) and not issubclass(t, (str, bytes, Mapping, Set)))
+            require(_is_list_type)
             if field.kind == "+w" and set(map(len, values)) - {int(field.parameters)}:
                 raise ValueError
             return values
-    if decimal.Decimal in types and field.kind not in ("f", "g"):  # DuckDB sums integers as decimals
-        values = [int(value) if abs(value) < 2**64 and value % 1 == 0 else value for value in values]
+    if types != {int} and field.kind not in ("f", "g"):
+        values = list(map(_int_if_exact, values))
     return struct.pack(f"={len(values)}{NUMBERS[field.kind][1]}", *values)
+
+
+def _int_if_exact(value: Any) -> Any:
+    """Converts a whole number. DuckDB sums integers as decimals, and pandas stores them as floats beside a null."""
+    if isinstance(value, float):
+        limit = 2**53  # from here on, a float may be a rounded integer
+    elif isinstance(value, decimal.Decimal):
+        limit = 2**64
+    else:
+        return value
+    return int(value) if -limit < value < limit and value == int(value) else value
 
 
 def _map_entries(value: Any) -> list[dict[str, Any]]:

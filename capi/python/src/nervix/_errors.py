@@ -53,5 +53,12 @@ def closed_error(what: str) -> BaseException:
     return Error("session.closed", f"the {what} is closed")
 
 
+def is_failure(exception: object) -> bool:
+    """Reports whether the exception that ends a with block, if any, is other than sys.exit(0)."""
+    if isinstance(exception, SystemExit):
+        return exception.code not in (None, 0)
+    return exception is not None
+
+
 def invalid_batch(problem: str) -> Error:
     return Error("batch.invalid", problem)

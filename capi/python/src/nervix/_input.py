@@ -11,7 +11,7 @@ from typing import Any, Protocol
 
 from ._arrow import Array, Field, Schema, Stream, check_allocation
 from ._decode import decode, validity
-from ._encode import encode, unknown_field
+from ._encode import encode, snapshot, unknown_field
 from ._errors import invalid_batch
 from ._native import from_c, lib
 
@@ -45,9 +45,12 @@ def batches(schema: Schema, rows: Any) -> Iterable[Array]:
         return _from_arrow(schema, source, _read_stream(stream))
     if isinstance(rows, (str, bytes, Mapping)) or not isinstance(rows, Iterable):
         raise invalid_batch(f"expected a list of dicts or an Arrow table, got {type(rows).__name__}")
-    arrays = _from_dicts(Field.read(schema), iter(rows))
-    # A list is in memory already, so all of it can be validated before any row is sent.
-    return list(arrays) if isinstance(rows, list) else arrays
+    row_type = Field.read(schema)
+    if isinstance(rows, (list, tuple)):
+        # The rows are in memory already, so all of them can be validated before any is sent.
+        return list(_from_dicts(row_type, iter(rows)))
+    # An iterator may overwrite one row to produce the next, long before the batch is encoded.
+    return _from_dicts(row_type, (snapshot(row_type, row) for row in rows))
 
 
 def _from_dicts(schema: Field, rows: Iterator[Any]) -> Iterator[Array]:
@@ -80,6 +83,8 @@ def _column_positions(schema: Field, source: Field) -> dict[str, int]:
     positions: dict[str, int] = {}
     for position, column in enumerate(source.children):
         if column.name not in known:
+            if column.name.startswith("__index_level_"):  # the unnamed index of a pandas frame
+                continue
             raise invalid_batch(unknown_field(column.name, schema))
         if column.name in positions:
             raise invalid_batch(f"the table has two columns named {column.name!r}")
@@ -118,8 +123,10 @@ def _convert_arrays(target: Schema, source: Schema, arrays: Iterable[Array]) -> 
                 elif _PLAIN_STRING_KINDS.get(column_type.kind) == field.kind:
                     _copy_strings(column_type, column, out.child(i))
                 else:
-                    _check_convertible(field, column_type)
-                    encode(field, decode(column_type, column, 0, count, for_send=True), out.child(i), first_row)
+                    values = decode(column_type, column, 0, count, for_send=True)
+                    if any(value is not None for value in values):  # pandas types an empty column as float
+                        _check_convertible(field, column_type)
+                    encode(field, values, out.child(i), first_row)
             yield out
             first_row += count
 

@@ -125,12 +125,15 @@ void array_release_borrowed ptr
 int stream_init ptr ptr ptr
 """
 
-# Reports that name a C function get its Python counterpart.
+# Reports that refer to the C interface get the Python counterpart.
 _PYTHON_NAMES = {
     "nx_error_reference": "Error.reference",
     "nx_session_attach_clock": "Connection.clock",
     "nx_session_domain_clock": "Clock.generation",
     "nx_domain_clock_logical_at": "Clock.now",
+    "nx_session_execute": "Connection.execute",
+    "see nervix.h": "see help(nervix)",
+    "settings are key, value, key, value, NULL": "see help(nervix.connect)",
 }
 
 

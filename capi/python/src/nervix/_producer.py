@@ -6,11 +6,13 @@ from __future__ import annotations
 import copy
 import logging
 import threading
+from collections.abc import Callable
+from concurrent import futures
 from concurrent.futures import Future
 from ctypes import byref, c_uint64, c_void_p, cast
 
 from ._arrow import Array, Field, Schema
-from ._errors import Error, Outcome, Timeout
+from ._errors import Error, Outcome, Timeout, is_failure
 from ._input import MAX_ROWS, Rows, batches, borrow
 from ._native import POLL_SECONDS, Deadline, Handle, Owned, attempt, call, check_fork, lib, read_error
 
@@ -19,6 +21,16 @@ CLOSE_SECONDS = 10.0
 _log = logging.getLogger("nervix")
 
 _FAILURES: dict[int, Outcome] = {2: "refused", 3: "failed", 4: "unknown"}
+
+
+class _AckTimeout(Timeout, futures.TimeoutError):
+    """A wait for an outcome has expired. In Python 3.10, futures have their own TimeoutError."""
+
+    def __init__(
+        self, code: str = "call.timeout", message: str = "the rows were sent, but not acknowledged before the timeout"
+    ) -> None:
+        super().__init__(code, message)
+        self.outcome = "unknown"
 
 
 class _Send(Future[None]):
@@ -31,7 +43,12 @@ class _Send(Future[None]):
         self.queued_rows = 0
         self.entered = False  # whether any row may have entered the pipeline
         self.error: Error | None = None
+        self.has_callbacks = False
         self._unreported = unreported
+
+    def add_done_callback(self, fn: Callable[[Future[None]], object]) -> None:
+        self.has_callbacks = True
+        super().add_done_callback(fn)
 
     def complete(self) -> None:
         if self.error is None:
@@ -44,7 +61,10 @@ class _Send(Future[None]):
 
     def exception(self, timeout: float | None = None) -> BaseException | None:
         check_fork()
-        error = super().exception(timeout)
+        try:
+            error = super().exception(timeout)
+        except futures.TimeoutError:
+            raise _AckTimeout from None
         self._unreported.pop(self, None)
         return error
 
@@ -58,10 +78,11 @@ class Producer:
 
     def __init__(self, handle: Handle) -> None:
         self._handle = handle
-        # Guards _in_flight and _collector, and is notified after outcomes.
+        # Guards _in_flight, _collector and _completing, and is notified after outcomes.
         self._changed = threading.Condition()
         self._in_flight: dict[int, _Send] = {}  # by batch number
         self._collector: threading.Thread | None = None  # runs while batches are in flight
+        self._completing: _Send | None = None  # the send whose callbacks the collector runs
         # An ordered set of the asynchronous sends that are pending, or have failed unnoticed.
         self._unreported: dict[_Send, None] = {}
         self._schema = Schema.new()
@@ -100,12 +121,13 @@ class Producer:
         return send
 
     def flush(self, timeout: float | None = None) -> None:
-        """Waits for all earlier calls of send_async, and raises the first failure that nobody has read."""
+        """Waits for earlier calls of send_async and their callbacks, and raises the first unread failure."""
         check_fork()
         deadline = Deadline(timeout)
         sends = list(self._unreported)
         for send in sends:
             self._await(send, deadline)
+        self._await_callbacks(deadline)
         errors = [send.exception() for send in sends if send in self._unreported]
         for error in errors:
             if error:
@@ -123,9 +145,9 @@ class Producer:
     def __enter__(self) -> Producer:
         return self
 
-    def __exit__(self, exception_type: object, *_: object) -> None:
-        if exception_type:
-            self._handle.close()
+    def __exit__(self, exception_type: object, exception: object, traceback: object) -> None:
+        if is_failure(exception):
+            self._abort()
         self.close()
 
     def __del__(self) -> None:
@@ -133,6 +155,15 @@ class Producer:
             for send in list(self._unreported):
                 if send.error:
                     _log.error("a send failed, and its producer was never flushed: %s", send.error)
+
+    def _abort(self) -> None:
+        """Closes without a flush. It logs the sends that flush would have waited for or raised."""
+        if lib.forked or self._handle.closed:
+            return
+        unacknowledged = [send for send in list(self._unreported) if send.error or not send.done()]
+        self._handle.close()
+        if unacknowledged:
+            _log.warning("an exception closed a producer; unacknowledged sends: %d", len(unacknowledged))
 
     def _check_may_wait(self) -> None:
         if threading.current_thread() is self._collector:
@@ -145,9 +176,16 @@ class Producer:
                     self._check_may_wait()
                     self._changed.wait(deadline.next_wait())
         except Timeout:
-            error = Timeout(message="the rows were sent, but not acknowledged before the timeout")
-            error.outcome = "unknown"
-            raise error from None
+            raise _AckTimeout from None
+
+    def _await_callbacks(self, deadline: Deadline) -> None:
+        """Waits for the callbacks that are running now. A future is done before they start."""
+        with self._changed:
+            if threading.current_thread() is self._collector:
+                return
+            send = self._completing
+            while send and send.has_callbacks and self._completing is send:
+                self._changed.wait(deadline.next_wait())
 
     def _submit(self, rows: Rows, deadline: Deadline) -> _Send:
         send = _Send(self._unreported)
@@ -241,6 +279,11 @@ class Producer:
             send.error = send.error or error
             send.entered |= not error or error.outcome != "refused"
             send.open_parts -= 1
-            finished = not send.open_parts
-        if finished:
+            if send.open_parts:
+                return
+            self._completing = send
+        try:
             send.complete()  # runs callbacks, so the lock is not held
+        finally:
+            with self._changed:
+                self._completing = None
