@@ -28,6 +28,10 @@ type runner struct {
 	seed     uint64
 	progress *progress
 
+	// cores is held by each foreground job, and exclusively by a test of clusters. Beside another
+	// job, its nodes would get too little CPU time to keep their leases.
+	cores sync.RWMutex
+
 	mu       sync.Mutex
 	failures []string
 }
@@ -77,12 +81,15 @@ func (r *runner) runSuite(ctx context.Context, s *suite, seed uint64) bool {
 
 	ok := len(jobs) > 0
 	for _, j := range jobs {
+		release := r.acquireCores(s, j)
 		if ctx.Err() != nil {
+			release()
 			break
 		}
 		began := time.Now()
 		outcome := "passed"
 		done, err := r.runJob(ctx, s, j, seed)
+		release()
 		switch {
 		case err != nil:
 			outcome = "FAILED"
@@ -98,6 +105,20 @@ func (r *runner) runSuite(ctx context.Context, s *suite, seed uint64) bool {
 		log.Printf("%-10s %s: %s after %s", s.name, j, outcome, time.Since(began).Round(time.Second))
 	}
 	return ok
+}
+
+// acquireCores waits until a job may run beside those of the other lanes.
+func (r *runner) acquireCores(s *suite, j job) (release func()) {
+	switch {
+	case s.background:
+		return func() {}
+	case strings.HasPrefix(j.dir, "test/cluster/"):
+		r.cores.Lock()
+		return r.cores.Unlock
+	default:
+		r.cores.RLock()
+		return r.cores.RUnlock
+	}
 }
 
 // runJob runs the tests of a job that have not passed yet, and records those that pass. done is

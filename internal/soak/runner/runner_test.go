@@ -166,3 +166,22 @@ func must(t *testing.T, err error) {
 		t.Fatal(err)
 	}
 }
+
+func TestClusterJobsRunAlone(t *testing.T) {
+	var r runner
+	for dir, wantShared := range map[string]bool{"test/cluster/takeover": false, "test/sql/views": true} {
+		release := r.acquireCores(&suite{}, job{dir: dir})
+		r.acquireCores(&suite{background: true}, job{dir: "host/wire"})()
+		if r.cores.TryLock() {
+			t.Fatalf("a test of clusters can start beside %s", dir)
+		}
+		shared := r.cores.TryRLock()
+		if shared != wantShared {
+			t.Errorf("%s shares the cores: %t", dir, shared)
+		}
+		if shared {
+			r.cores.RUnlock()
+		}
+		release()
+	}
+}
