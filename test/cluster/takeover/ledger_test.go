@@ -43,8 +43,10 @@ func (l *ledger) enter(line []byte) error {
 	case !l.counted:
 	case row.N > before:
 		l.recounted += row.N - before - 1
-	case row.N == 1 && l.resets[branch] > 0:
+	case l.resets[branch] > 0:
+		// If the owner fails right after a reset, the first counts are stored but never emitted.
 		l.resets[branch]--
+		l.recounted += row.N - 1
 	default:
 		return fmt.Errorf("%q: the guest had counted %d before", line, before)
 	}
