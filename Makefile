@@ -172,9 +172,11 @@ soak: build lake capi previous onnx onnx-models
 	tools/servers.sh install
 	rm -rf $(BIN)/race && mkdir $(BIN)/race
 	cp -r $(BIN)/nervix $(BIN)/nervix-connector* $(BIN)/connectors $(BIN)/race
+	ln -s ../capi ../onnx $(BIN)/race
 	$(GO) build -race $(STAMP) -o $(BIN)/race/nervixd ./cmd/nervixd
 	$(GO) build -o $(BIN)/soak-runner ./internal/soak/runner
-	$(WITH_PREVIOUS) NERVIX_SERVERS=required $(BIN)/soak-runner -bin $(BIN) -budget $(SOAK) $(SOAK_FLAGS)
+	$(WITH_PREVIOUS) NERVIX_SERVERS=required NERVIX_ONNX=required \
+	  $(BIN)/soak-runner -bin $(BIN) -budget $(SOAK) $(SOAK_FLAGS)
 
 # The benchmarks in docs/reference/benchmarks.md. bench/peers downloads Benthos. The last ones need
 # CMake, npm and Chromium.
