@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/budget"
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/fifo"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
@@ -57,7 +58,7 @@ type execution struct {
 	repeating atomic.Pointer[[]ident.Ref] // see mayRepeat
 
 	// changing is held while components stop or start outside of teardown.
-	changing  sync.Mutex
+	changing  fifo.Mutex
 	polling   *taskGroup // asks other shards for their progress; guarded by changing
 	lingering lingering
 	// releasedFor is the beginning of the last relocation that stopped components; guarded by changing.

@@ -9,10 +9,10 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/fifo"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/upstream"
@@ -28,7 +28,7 @@ import (
 // subtaskState is what the engine needs only for PARALLELISM. The zero value is ready to use.
 type subtaskState struct {
 	claimer   atomic.Pointer[claimer]
-	rescaling sync.Mutex // serializes rescalePositions
+	rescaling fifo.Mutex // serializes rescalePositions
 }
 
 // rescaler is a backend whose stored state depends on the parallelism.

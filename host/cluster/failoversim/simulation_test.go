@@ -72,6 +72,17 @@ func TestRevisionDuringMove(t *testing.T) {
 	})
 }
 
+// TestCrashDuringRelease closes an owner while a move is stopping its operators, which wait for a slow disk.
+func TestCrashDuringRelease(t *testing.T) {
+	simulate(t, 0, func(in *injector) {
+		owner := in.shard().Owner()
+		in.slow(in.shard().ReplicaNodes()[0], fsyncDelay, 200*time.Millisecond)
+		in.moveTo(0)
+		time.Sleep(10 * time.Millisecond)
+		in.crash(owner)
+	})
+}
+
 func TestRandomFaults(t *testing.T) {
 	// req: H-031, H-035, H-036, H-038 half: Raft, the link and the connectors are modelled
 	var runs, rows, failovers, moves int

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/cluster/peer"
+	"github.com/nervix-go/nervix/host/kernel/fifo"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/storage/state"
 )
@@ -20,7 +21,7 @@ type feed struct {
 	wake    chan struct{} // signals that the backlog has grown
 	// order is held from reading records until they are sent. Without it, catchUp could overwrite a
 	// confirmed write with an older version that it had read before.
-	order fifoMutex
+	order fifo.Mutex
 
 	// Guarded by p.mu.
 	confirmed uint64 // the replica has the writes before this number
@@ -87,8 +88,8 @@ func (f *feed) unconfirmed(from uint64) (writes []*Write) {
 
 // send sends as many writes as fit in a frame and returns the number of the next write.
 func (f *feed) send(s *session, writes []*Write, theirs heads) (next uint64, _ error) {
-	f.order.lock()
-	defer f.order.unlock()
+	f.order.Lock()
+	defer f.order.Unlock()
 	put := frame{kind: kindPut}
 	var changed state.Selection
 	all := writes
@@ -187,8 +188,8 @@ func (f *feed) catchUp(s *session) error {
 
 // overwrite sends our records for as many of the differences as fit a frame.
 func (f *feed) overwrite(s *session, found []difference) (rest []difference, _ error) {
-	f.order.lock()
-	defer f.order.unlock()
+	f.order.Lock()
+	defer f.order.Unlock()
 	put := frame{kind: kindPut}
 	for bytes := 0; len(found) > 0 && bytes < frameBytes; found = found[1:] {
 		r, readable, err := f.p.get(found[0].key)

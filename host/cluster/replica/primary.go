@@ -127,7 +127,7 @@ func (p *Primary) assignLocked() {
 		ctx, cancel := context.WithCancel(p.ctx)
 		f := &feed{
 			p: p, replica: r, cancel: cancel, confirmed: p.mu.backlog.first,
-			wake: make(chan struct{}, 1), order: make(fifoMutex, 1),
+			wake: make(chan struct{}, 1),
 		}
 		p.mu.feeds = append(p.mu.feeds, f)
 		p.work.Go(func() { f.run(ctx) })

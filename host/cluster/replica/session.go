@@ -12,6 +12,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/cluster/peer"
+	"github.com/nervix-go/nervix/host/kernel/fifo"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/storage/state"
 )
@@ -19,12 +20,6 @@ import (
 // maxInFlight bounds the frames of a session that await replies. Writes that arrive meanwhile
 // accumulate, and share a frame and an fsync.
 const maxInFlight = 6
-
-// fifoMutex is a fair mutex for sections that block on I/O. Its capacity must be 1.
-type fifoMutex chan struct{}
-
-func (m fifoMutex) lock()   { m <- struct{}{} }
-func (m fifoMutex) unlock() { <-m }
 
 // session is the owner's end of a stream. The first error ends it and becomes the cause of ctx.
 type session struct {
@@ -38,7 +33,7 @@ type session struct {
 	work     sync.WaitGroup
 	expected chan func(frame)
 
-	writing fifoMutex
+	writing fifo.Mutex
 	writer  *bufio.Writer
 }
 
@@ -46,7 +41,7 @@ type session struct {
 func (p *Primary) dial(
 	ctx context.Context, node ident.Node, k kind, since ident.Revision, timeout time.Duration,
 ) (*session, error) {
-	s := &session{expected: make(chan func(frame), maxInFlight), writing: make(fifoMutex, 1)}
+	s := &session{expected: make(chan func(frame), maxInFlight)}
 	scope := p.scope.Load()
 	s.outdated = func() bool { return p.scope.Load() != scope }
 	s.ctx, s.fail = context.WithCancelCause(ctx)
@@ -92,8 +87,8 @@ func (s *session) readReplies() error {
 
 // send writes a frame. then receives the reply unless the session ends first, and must not block.
 func (s *session) send(f frame, then func(frame)) error {
-	s.writing.lock()
-	defer s.writing.unlock()
+	s.writing.Lock()
+	defer s.writing.Unlock()
 	if s.outdated() { // the frame may describe other operators than the receiver would replace with it
 		s.fail(errors.New("the division of the domain into shards has changed"))
 		return context.Cause(s.ctx)

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/nervix-go/nervix/host/cluster/standby"
+	"github.com/nervix-go/nervix/host/kernel/fifo"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/operator"
@@ -32,7 +33,7 @@ type Backend struct {
 	Standby *standby.Standby
 	Log     *slog.Logger
 
-	rescaling sync.Mutex // held by Rescale
+	rescaling fifo.Mutex // held by Rescale
 	// Reading must be locked around Read. An operator that opens its state waits for it.
 	Reading sync.RWMutex
 	// Transient is set if Store is discarded with the process. unwritten then maps each keyed.ID to its

@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/fifo"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/storage/keyed"
@@ -90,7 +91,7 @@ type Operator struct {
 	inputs    []storedInput
 	inputTags []origin.Stream
 
-	lifecycle  sync.Mutex // serializes Start and End
+	lifecycle  fifo.Mutex // serializes Start and End
 	logs       []keyed.Log
 	started    bool
 	stopNotify func()
