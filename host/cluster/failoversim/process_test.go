@@ -6,12 +6,10 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/cluster/lease"
@@ -68,7 +66,7 @@ func (c *cluster) start(id ident.Node, timeout time.Duration) {
 		p.incarnation, p.disk, p.log.applied = old.incarnation+1, old.disk, old.log.State()
 	}
 	c.checker.logf("%v starts with a failure timeout of %v", id, timeout)
-	store, err := state.Open("state", state.Options{Node: id, FS: errorfs.Wrap(p.disk, errorfs.InjectorFunc(p.slowFsync))})
+	store, err := state.Open("state", state.Options{Node: id, FS: p.disk, CommitDelay: p.delayCommit})
 	if err != nil {
 		c.t.Fatalf("%v cannot open its store: %v", id, err)
 	}
@@ -90,11 +88,9 @@ func (p *process) crash(keepPercent int, seed uint64) {
 	p.disk = p.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: keepPercent, RNG: rand.New(rand.NewPCG(seed, 0))})
 }
 
-func (p *process) slowFsync(op errorfs.Op) error {
-	if op.Kind == errorfs.OpFileSyncData && strings.HasSuffix(op.Path, ".log") {
-		_ = osclock.Wait(p.ctx, p.c.delay(p.id, fsyncDelay))
-	}
-	return nil
+// delayCommit waits for half an fsync. A crash can thus lose a write, or keep one that was never confirmed.
+func (p *process) delayCommit() {
+	_ = osclock.Wait(p.ctx, p.c.delay(p.id, fsyncDelay)/2)
 }
 
 func (p *process) wire(store *state.Store, net peer.Network) (closeAll func() error) {

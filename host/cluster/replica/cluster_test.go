@@ -6,7 +6,6 @@ import (
 	"context"
 	"log/slog"
 	"math/rand/v2"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -127,7 +126,7 @@ func (c *cluster) start(id ident.Node, replayed *registry.State) *node {
 	n := &node{id: id, fs: c.nodes[id].fs, network: c.mesh.Start(id)}
 	c.nodes[id] = n
 	var err error
-	n.store, err = state.Open("state", state.Options{Node: id, FS: n.disk()})
+	n.store, err = state.Open("state", state.Options{Node: id, FS: n.disk(), CommitDelay: n.delayCommit})
 	c.must(err)
 	n.copies = replica.New(replica.Config{
 		Node: id, Store: slowStore{n.store, n}, Network: n.network, Proposer: proposer{c, n}, Log: quiet,
@@ -237,7 +236,10 @@ func (c *cluster) has(id ident.Node, want string) {
 	}
 }
 
-// disk counts the synchronizations of logs and lets them take time.
+// delayCommit waits for half an fsync.
+func (n *node) delayCommit() { time.Sleep(time.Duration(n.syncTime.Load() / 2)) }
+
+// disk counts the fsyncs of logs, and fails the next failedOpens reads of checkpoint files.
 func (n *node) disk() vfs.FS {
 	return errorfs.Wrap(n.fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind == errorfs.OpOpen && strings.Contains(op.Path, "/state-") && n.failedOpens.Add(-1) >= 0 {
@@ -245,10 +247,6 @@ func (n *node) disk() vfs.FS {
 		}
 		if op.Kind == errorfs.OpFileSyncData && strings.HasSuffix(op.Path, ".log") {
 			n.syncs.Add(1)
-			// Pebble holds a mutex while it rotates its log, and fake time stops while a goroutine waits for one.
-			if !strings.Contains(string(debug.Stack()), "rotateWAL") {
-				time.Sleep(time.Duration(n.syncTime.Load()))
-			}
 		}
 		return nil
 	}))

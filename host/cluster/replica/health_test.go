@@ -31,8 +31,8 @@ func TestAReplicaWithAHungStoreAsksToBeReplaced(t *testing.T) {
 		c.assign(1, 3)
 		c.ends(done, "")
 		c.has(3, "a=one b=two")
-		hung.syncTime.Store(0)
 		wantFull(40*time.Second, true)
+		hung.syncTime.Store(0)
 		wantFull(10*time.Second, false)
 	})
 }

@@ -73,9 +73,9 @@ func (s *Store) openCheckpoints(o Options) error {
 	d.sweeps = queue{workers: 1, batchSize: 1, work: runEach}
 	d.closing, d.beginClosing = context.WithCancel(context.Background())
 	d.mu.last = make(map[string]*request)
-	d.create = sync.OnceValue(s.createCheckpoints)
+	d.create = commitOnce(s.createCheckpoints)
 	d.packs.used = make(map[uint64]*pack)
-	d.enablePacks = sync.OnceValue(func() error { return s.raiseFormat(formatPacks) })
+	d.enablePacks = commitOnce(func() error { return s.raiseFormat(formatPacks) })
 	s.checkpoints = d
 	_, err := o.FS.Stat(d.dir)
 	switch {

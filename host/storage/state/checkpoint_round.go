@@ -89,7 +89,7 @@ func (d *checkpointDB) commit(round []*request) error {
 		}
 	}
 	if err == nil && !b.Empty() {
-		err = errors.Join(b.Set(bytesKey, binary.LittleEndian.AppendUint64(nil, sum), nil), b.Commit(pebble.Sync))
+		err = errors.Join(b.Set(bytesKey, binary.LittleEndian.AppendUint64(nil, sum), nil), d.hooks.commit(b))
 	}
 	if err != nil {
 		d.hooks.failure("commit", err)

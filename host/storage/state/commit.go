@@ -7,9 +7,8 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/fifo"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
@@ -214,7 +213,7 @@ func (s *Store) commit(r *round) (err error) {
 			return s.latch.err()
 		}
 	}
-	if err := b.Commit(pebble.Sync); err != nil {
+	if err := s.hooks.commit(b); err != nil {
 		s.hooks.failure("commit", err)
 	}
 	// Our Fatalf returns, so a failed commit may report success. Only the latch is reliable.
@@ -222,4 +221,16 @@ func (s *Store) commit(r *round) (err error) {
 		return err
 	}
 	return b.Close()
+}
+
+// commitOnce is sync.OnceValue for a function that waits for a commit. Concurrent callers queue at a
+// fifo.Mutex, so that none waits for a sync.Mutex during Options.CommitDelay.
+func commitOnce(f func() error) func() error {
+	once := sync.OnceValue(f)
+	var mu fifo.Mutex
+	return func() error {
+		mu.Lock()
+		defer mu.Unlock()
+		return once()
+	}
 }

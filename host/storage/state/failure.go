@@ -10,6 +10,8 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/cockroachdb/pebble/v2"
+
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
@@ -54,6 +56,17 @@ type hooks struct {
 	log   *slog.Logger
 	latch *latch
 	hold  hold
+
+	commitDelay func() // see Options.CommitDelay
+}
+
+// commit commits a batch and waits for its fsync.
+func (h *hooks) commit(b *pebble.Batch) error {
+	if h.commitDelay != nil {
+		h.commitDelay()
+		defer h.commitDelay()
+	}
+	return b.Commit(pebble.Sync)
 }
 
 // Infof implements pebble.Logger: Pebble's event log.

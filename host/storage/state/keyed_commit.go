@@ -185,7 +185,7 @@ func (d *keyedDB) commitBatch(db *pebble.DB, admitted []*deltaRequest) error {
 	if err := b.Set(commitsKey(), encodeCommits(d.commits.Load()+1), nil); err != nil {
 		return err
 	}
-	if err := b.Commit(pebble.Sync); err != nil || d.hooks.frozen() {
+	if err := d.hooks.commit(b); err != nil || d.hooks.frozen() {
 		return err
 	}
 	return b.Close()

@@ -115,7 +115,7 @@ func (s *Store) openKeyed(o Options, complete bool) error {
 	d.mu.streams, d.mu.shrink = make(map[keyed.ID]*stream), make(map[uint32]bool)
 	d.mu.files = make(map[uint64]*deltaFile)
 	d.mu.segments = make(map[*segment.Segment]*segmentFile)
-	d.create = sync.OnceValue(d.createDatabase)
+	d.create = commitOnce(d.createDatabase)
 	s.keyed = d
 	_, err := o.FS.Stat(d.dir)
 	switch {

@@ -402,7 +402,7 @@ func (d *keyedDB) replace(id keyed.ID, next *stream) error {
 			if next != nil {
 				err = errors.Join(err, b.Set(slotKey(keyedCatalog, next.slot), appendKeyedID([]byte{catalogVersion}, id), nil))
 			}
-			return cmp.Or(err, b.Commit(pebble.Sync))
+			return cmp.Or(err, d.hooks.commit(b))
 		})
 	}
 	var files []*deltaFile

@@ -27,6 +27,10 @@ type Options struct {
 	// KeyedMemory is the memory in bytes that the keyed state of all operators may use before it spills.
 	// Zero means DefaultKeyedMemory.
 	KeyedMemory int64
+	// CommitDelay, if not nil, is called before and after each commit, outside of Pebble. Tests that
+	// use testing/synctest sleep here to simulate a slow disk. They must not sleep in FS: Pebble holds
+	// a mutex while it rotates its log, and virtual time stops while a goroutine waits for a mutex.
+	CommitDelay func()
 }
 
 // DefaultKeyedMemory is the default of Options.KeyedMemory.

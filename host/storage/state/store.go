@@ -70,7 +70,7 @@ func Open(dir string, o Options) (*Store, error) {
 	}
 	l := newLatch()
 	s := &Store{
-		dir: dir, lock: lock, latch: l, hooks: &hooks{dir: dir, log: o.Logger, latch: l},
+		dir: dir, lock: lock, latch: l, hooks: &hooks{dir: dir, log: o.Logger, latch: l, commitDelay: o.CommitDelay},
 		wake: make(chan struct{}, 1), ended: make(chan struct{}),
 	}
 	s.cache = pebble.NewCache(cacheBytes)
