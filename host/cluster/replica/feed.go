@@ -6,8 +6,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/nervix-go/nervix/host/clock/fifo"
 	"github.com/nervix-go/nervix/host/cluster/peer"
-	"github.com/nervix-go/nervix/host/kernel/fifo"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/storage/state"
 )

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/nervix-go/nervix/host/clock/fifo"
 	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/kernel/fifo"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 

@@ -19,7 +19,7 @@ var ring = map[string]int{
 	"plugins/textstream": 2,
 	"host":               3,
 	// These read the machine's clock; the arithmetic in their parent does not.
-	"host/clock/osclock": 3, "host/clock/timekeeper": 3,
+	"host/clock/fifo": 3, "host/clock/osclock": 3, "host/clock/timekeeper": 3,
 	"host/cluster/failoversim": 4,
 	// The decisions of the timekeeper are pure, so that host/clock/sim drives them with clocks of its own.
 	"host/clock/timekeeper/authority": 2,
@@ -107,6 +107,7 @@ var edges = []edge{
 	// Ring 3.
 	{"host/control/preflight", "plugins/fileroot", "links and patterns are read as the FILE connector reads them"},
 	{"host", "host/clock/osclock", "the only reader of the clock serves every driver"},
+	{"host", "host/clock/fifo", "any driver may hold a lock while it waits"},
 	{"host", "host/operator/.", "the contracts of running operators"},
 	{"host/operator/.", "host/observe/describe", "stateful operators report typed observations"},
 	{"host", "host/observe/.", "every driver may report metrics"},
