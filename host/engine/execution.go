@@ -79,7 +79,7 @@ type execution struct {
 	closing      sync.Once
 	closed       <-chan struct{} // closed when closeErr is final
 	closeErr     error
-	sinkUnclosed atomic.Bool   // a sink may still be writing
+	sinkUnclosed func()        // reports that a sink may still be writing
 	removed      chan struct{} // closed when the reconciler has let go of the execution
 }
 
@@ -340,7 +340,7 @@ func (x *execution) stopComponents(ctx context.Context, components []*component)
 	wg.Wait()
 	err := errors.Join(errs...)
 	if err != nil {
-		x.sinkUnclosed.Store(true)
+		x.sinkUnclosed()
 		x.engine.sinkUnclosed.Store(true)
 	}
 	return err

@@ -208,6 +208,7 @@ func (r *reconciler) build(a lifecycle.Action) error {
 
 	x := newExecution(e, r.shard, a.Domain)
 	x.leaseExpired = func() { r.event(func(m *lifecycle.Machine) { m.Tick(osclock.Boot()) }) }
+	x.sinkUnclosed = func() { r.event(func(m *lifecycle.Machine) { m.SinkUnclosed(osclock.Boot()) }) }
 	err := x.build()
 	r.event(func(m *lifecycle.Machine) {
 		r.buildErr = err
@@ -259,7 +260,7 @@ func (r *reconciler) close(timeout time.Duration) {
 	err := x.close(timeout)
 	r.event(func(m *lifecycle.Machine) {
 		result, _ := x.startResult()
-		m.Stopped(lifecycle.Outcome{Started: result.opened, SinksClosed: err == nil && !x.sinkUnclosed.Load()}, osclock.Boot())
+		m.Stopped(lifecycle.Outcome{Started: result.opened, SinksClosed: err == nil}, osclock.Boot())
 		r.execution, r.stopErr, r.unwritten, r.stopped = nil, err, unwritten, x.built.Generation
 	})
 	close(x.removed)

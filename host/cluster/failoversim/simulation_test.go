@@ -83,6 +83,23 @@ func TestCrashDuringRelease(t *testing.T) {
 	})
 }
 
+// TestMoveAfterASinkFailedToClose repeats a move that failed because a sink hung. The reopened sink
+// closes, but the hung one can write until its lease expires.
+func TestMoveAfterASinkFailedToClose(t *testing.T) {
+	simulate(t, 0, func(in *injector) {
+		owner := in.shard().Owner()
+		in.update(func() { in.faults[owner].sinkHangs = true })
+		in.moveTo(0)
+		in.eventually(time.Minute, func() bool { return in.shard().Domain.Relocation == nil })
+		time.Sleep(100 * time.Millisecond)
+		in.heal()
+		in.moveTo(0)
+		if !in.eventually(time.Minute, func() bool { return in.shard().Owner() != owner }) {
+			in.checker.failf("the second move failed too")
+		}
+	})
+}
+
 func TestRandomFaults(t *testing.T) {
 	// req: H-031, H-035, H-036, H-038 half: Raft, the link and the connectors are modelled
 	var runs, rows, failovers, moves int

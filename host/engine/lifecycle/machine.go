@@ -126,7 +126,11 @@ func (m *Machine) acquire(epoch Epoch, now vtime.Boot) {
 	if m.ownership().Forced {
 		now = now.Add(m.config.Fence(m.committed))
 	}
-	m.own = ownership{role: Owner, epoch: epoch, sinksAt: now, quietAt: now}
+	quietAt := m.own.quietAt // a sink of this node's last epoch may have failed to close
+	if quietAt.Before(now) {
+		quietAt = now
+	}
+	m.own = ownership{role: Owner, epoch: epoch, sinksAt: now, quietAt: quietAt}
 	if m.config.Prepares {
 		m.own.role = Assigned
 	}
@@ -255,10 +259,18 @@ func (m *Machine) Retry() {
 // Stopped completes a Stop action.
 func (m *Machine) Stopped(o Outcome, now vtime.Boot) {
 	m.resume = m.resume || o.Started && sameGeneration(m.run.domain, m.Domain())
-	if at := now.Add(m.config.Fence(m.committed)); !o.SinksClosed && m.own.quietAt.Before(at) {
-		m.own.quietAt = at
+	if !o.SinksClosed {
+		m.SinkUnclosed(now)
 	}
 	m.run = run{}
+}
+
+// SinkUnclosed reports that a sink failed to close, and so may write until its lease expires. That
+// delays Quiet even if the execution continues with a new sink.
+func (m *Machine) SinkUnclosed(now vtime.Boot) {
+	if at := now.Add(m.config.Fence(m.committed)); m.own.quietAt.Before(at) {
+		m.own.quietAt = at
+	}
 }
 
 // Relocate prevents further executions while the relocation that began at a revision may still be
