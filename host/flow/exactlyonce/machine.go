@@ -161,6 +161,10 @@ func (m *Machine) nextToken() Token {
 	f.counter++
 	if !m.begun {
 		f.generation, f.counter = max(f.generation+1, m.generation+1, m.config.MinGeneration), 0
+		// If the state is lost again, so is its lapse. lapseOf must then not take this token as harmless.
+		if m.lapse != "" {
+			f.counter = 1
+		}
 	}
 	f.stateTag, f.random = m.config.StateTag, m.config.Random()
 	if f.token() == m.intent {

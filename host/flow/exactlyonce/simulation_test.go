@@ -98,6 +98,13 @@ type world struct {
 
 const maxSubtasks, totalRows = 3, 40
 
+func newWorld(t *testing.T, seed uint64) *world {
+	return &world{
+		Rand: rand.New(rand.NewPCG(seed, 0)), t: t, parallelism: 1, output: make(map[row]int),
+		snapshot: snapshot{logs: []memoryLog{{}, {}, {}}}, tokens: make([]Token, maxSubtasks),
+	}
+}
+
 func (w *world) failover() {
 	w.owners = w.owners[max(len(w.owners)-4, 0):]
 	for _, o := range w.owners {
@@ -294,11 +301,7 @@ func TestSimulation(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			repeats := 0
 			for seed := range soak.Seeds(100, 5000) {
-				w := &world{
-					Rand: rand.New(rand.NewPCG(seed, 0)), t: t, parallelism: 1, output: make(map[row]int),
-					snapshot: snapshot{logs: []memoryLog{{}, {}, {}}}, tokens: make([]Token, maxSubtasks),
-				}
-				repeated, lapsed := w.run(c.fault)
+				repeated, lapsed := newWorld(t, seed).run(c.fault)
 				if repeated && !lapsed || c.exact && lapsed {
 					t.Fatalf("seed %d: repeated %v, lapsed %v", seed, repeated, lapsed)
 				}
@@ -310,5 +313,21 @@ func TestSimulation(t *testing.T) {
 				t.Error("the fault never repeated a row")
 			}
 		})
+	}
+}
+
+// The second loss also loses the lapse of the first, and the sink has only the fence of a new generation.
+func TestStateIsLostTwiceWithoutRowsInBetween(t *testing.T) {
+	token := tokenFields{generation: 1, counter: 5, stateTag: 1}.token()
+	for loss := range 2 {
+		m, err := Load(memoryLog{}, Config{Inputs: []string{"r"}, StateTag: 1, Random: rand.Uint32})
+		require.NoError(t, err)
+		m.SinkOpened(token)
+		if m.Lapse() != LapseState {
+			t.Fatalf("loss %d: the lapse is %q", loss+1, m.Lapse())
+		}
+		m.BeginStore()
+		m.Stored()
+		_, token = m.BeginCommit()
 	}
 }

@@ -12,7 +12,7 @@ type Token string
 // tokenFields are the parts of a Token, which has them in this order and big-endian.
 type tokenFields struct {
 	generation uint64
-	counter    uint64 // of the commits within the generation, from 0
+	counter    uint64 // of the commits within the generation, from 0, or from 1 after a lapse
 	stateTag   uint32 // Config.StateTag of its writer
 	random     uint32
 }
