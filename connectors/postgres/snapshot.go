@@ -144,7 +144,9 @@ func (s *snapshots) adopt(t *trackedSource, plan *tablePlan) {
 	if outdated {
 		s.discard()
 		clear(s.targets)
-		t.state, t.ahead = tableState{ID: old.ID, Seek: s.seek, Done: !t.Snapshot}, scanCursor{}
+		// The columns are stored before the first row, so that a rename is noticed even without a checkpoint.
+		t.state = tableState{ID: old.ID, Seek: s.seek, Done: !t.Snapshot, Columns: plan.use}
+		t.ahead = scanCursor{}
 		t.caughtUp = false
 		// Until OpBeginSnapshot is acknowledged, the stored state has no signature, and so is outdated.
 		begin := &notice{announced: []sdk.Partition{t.storedState()}}

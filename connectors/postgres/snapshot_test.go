@@ -107,3 +107,22 @@ func TestInexactValuesAreReported(t *testing.T) {
 		t.Errorf("numeric(10,4) is read as (%d,%d)", precision, scale)
 	}
 }
+
+// A source can be reopened before its first checkpoint, and must still recognize a renamed column.
+func TestColumnsAreStoredBeforeTheFirstRow(t *testing.T) {
+	plan := &tablePlan{signature: 1}
+	plan.use.add(2)
+	table := &trackedSource{plan: plan}
+	table.Snapshot = true
+	in := &stream{maxPayload: 1000}
+	s := &snapshots{stream: in, keyed: true, tables: []*trackedSource{table}}
+	s.restore(nil)
+	table.partition = 2
+	s.adopt(table, plan)
+	s.restore(in.chunk.entries[0].notice.announced)
+
+	renamed := &tablePlan{sourceTable: sourceTable{Columns: []sourceColumn{{Number: 2}}}, use: columnUse{Missing: 1}}
+	if renamed.checkRenames(table.state.Columns) == "" {
+		t.Error("the renamed column counts as dropped")
+	}
+}
