@@ -76,6 +76,7 @@ type delivery struct {
 	cursor      *httpbody.Cursor // nil unless it is started and has records left
 	rows, acked uint32           // passed to the host, and acknowledged by it
 	invalid     int              // rows that the host has rejected
+	firstRow    uint32           // the least of those rows
 	firstReason string
 }
 
@@ -303,8 +304,11 @@ func (q *queue) fail(p httpbody.Position, f sdk.Failure) {
 	d := q.started[i]
 	if !f.Invalid {
 		q.abort(d, ingest.Unavailable("a row could not be delivered"+partly))
-	} else if d.invalid++; d.invalid == 1 {
-		d.firstReason = q.explain(p, f)
+		return
+	}
+	d.invalid++
+	if d.invalid == 1 || p.Row < d.firstRow { // failures arrive in any order
+		d.firstRow, d.firstReason = p.Row, q.explain(p, f)
 	}
 }
 

@@ -28,6 +28,32 @@ func TestAbandonedDeliveryIsReportedOnce(t *testing.T) {
 	}
 }
 
+func TestDeliveryWithAnInvalidRowWaitsForItsOtherRows(t *testing.T) {
+	invalid, lost := errors.New("invalid"), errors.New("lost")
+	for _, want := range []error{invalid, lost} {
+		w, now := ack.NewWindow(time.Minute, time.Second, time.Second), vtime.MonoFromNS(1)
+		w.Abandon = true
+		w.Invalid = func(reason error) bool { return reason == invalid }
+		token, _ := w.Arrive([]byte("a"))
+		w.Fail(token, invalid, true, now)
+		w.Expect(token)
+		w.Seal(token)
+		valid := ack.NewBlock(nil, []uint64{token}, now.NS())
+		w.Begin(valid)
+		if _, count := w.Advance(); count != 0 || w.Abandoned() != nil {
+			t.Fatal("the delivery has ended before its valid row")
+		}
+		if want == lost {
+			w.Fail(token, lost, true, now)
+		}
+		w.Settled(valid, now)
+		given := w.Abandoned()
+		if _, count := w.Advance(); count != 1 || len(given) != 1 || given[0].Reason != want {
+			t.Errorf("advanced by %d and abandoned %v, want one that is %v", count, given, want)
+		}
+	}
+}
+
 // A partition that is revoked and assigned again can deliver one position twice.
 func TestEqualPositionsAreRejectedInTurn(t *testing.T) {
 	w, now := ack.NewWindow(time.Minute, time.Second, time.Second), vtime.MonoFromNS(1)

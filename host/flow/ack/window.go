@@ -31,6 +31,9 @@ type Window struct {
 	// Abandon stops retrying a delivery at its first failure, for a source whose sender retries. The
 	// delivery then counts as succeeded, and Abandoned returns it.
 	Abandon bool
+	// Invalid, if not nil, selects the row errors after which the sender does not retry. Such a delivery is
+	// abandoned only when its other rows have succeeded. If one of them is lost, that is the reason instead.
+	Invalid func(reason error) bool
 
 	timeout time.Duration
 	retry   backoff.Policy
@@ -42,6 +45,7 @@ type Window struct {
 	trouble  map[uint64]*trouble // of deliveries that failed at least once, by arrival number
 	rejected map[string]uint64   // position -> arrival number of deliveries the source was asked for again
 	retries  []uint64            // arrival numbers that failed and wait for their backoff
+	invalid  map[uint64]error    // the first Invalid reason of deliveries that wait for their other rows
 	given    []Abandonment
 	ended    []uint64 // arrival numbers for Ended
 	live     []*Part
@@ -63,7 +67,7 @@ type trouble struct {
 func NewWindow(timeout, minBackoff, maxBackoff time.Duration) *Window {
 	return &Window{
 		timeout: timeout, retry: backoff.Policy{Min: minBackoff, Max: maxBackoff},
-		trouble: make(map[uint64]*trouble), rejected: make(map[string]uint64),
+		trouble: make(map[uint64]*trouble), rejected: make(map[string]uint64), invalid: make(map[uint64]error),
 	}
 }
 
@@ -104,6 +108,9 @@ func (w *Window) settle(d *delivery, n uint64) {
 	w.open--
 	if w.Abandon {
 		w.ended = append(w.ended, n)
+		if reason, failed := w.invalid[n]; failed {
+			w.abandon(n, reason)
+		}
 	}
 	if len(w.trouble) > 0 {
 		delete(w.trouble, n)
@@ -122,7 +129,13 @@ func (w *Window) Fail(token uint64, reason error, rowError bool, now vtime.Mono)
 	}
 	n := token >> attemptBits
 	if w.Abandon {
-		w.given = append(w.given, Abandonment{bytes.Clone(w.ring.position(n)), reason})
+		if rowError && w.Invalid != nil && w.Invalid(reason) {
+			if w.invalid[n] == nil {
+				w.invalid[n] = reason
+			}
+			return
+		}
+		w.abandon(n, reason)
 		w.settle(d, n)
 		return
 	}
@@ -142,6 +155,11 @@ func (w *Window) Fail(token uint64, reason error, rowError bool, now vtime.Mono)
 	}
 	t.retryAt = now.Add(w.retry.Delay(t.attempts))
 	w.retries = append(w.retries, n)
+}
+
+func (w *Window) abandon(n uint64, reason error) {
+	delete(w.invalid, n)
+	w.given = append(w.given, Abandonment{bytes.Clone(w.ring.position(n)), reason})
 }
 
 // Abandonment is a delivery that failed and is not retried.
@@ -318,5 +336,6 @@ func (w *Window) Reset() {
 	w.retries, w.given, w.ended = nil, nil, nil
 	clear(w.trouble)
 	clear(w.rejected)
+	clear(w.invalid)
 	w.live = nil
 }

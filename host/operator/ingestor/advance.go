@@ -91,11 +91,19 @@ func (i *instance) reportAbandoned() {
 	}
 	failures := make([]connector.Failure, len(abandoned))
 	for n, a := range abandoned {
-		code := fault.CodeOf(a.Reason)
-		invalid := code == fault.RowValidation || code == fault.EvaluationFailed || code == fault.RowExternal
-		failures[n] = connector.Failure{Position: a.Position, Invalid: invalid, Reason: a.Reason.Error()}
+		failures[n] = connector.Failure{Position: a.Position, Invalid: i.reportsInvalid(a.Reason), Reason: a.Reason.Error()}
 	}
 	control.Fail(i.epoch, failures)
+}
+
+// reportsInvalid reports whether the source is told that a retry would fail again. A source of outcomes
+// gets the reason itself, at once.
+func (i *instance) reportsInvalid(reason error) bool {
+	if _, ok := i.session.(connector.SourceOutcomes); ok {
+		return false
+	}
+	code := fault.CodeOf(reason)
+	return code == fault.RowValidation || code == fault.EvaluationFailed || code == fault.RowExternal
 }
 
 // save hands the position to the store unless a write is in progress. The position of a source that

@@ -63,6 +63,7 @@ func (i *instance) sourceState(l *lanes.Lane, s connector.SourceStatus) {
 	switch s.State {
 	case connector.Open:
 		i.epoch, i.external, i.window.Abandon = s.Epoch, s.StoresPositions, s.Fails
+		i.window.Invalid = i.reportsInvalid
 		i.identity = append([]byte(nil), s.Identity...)
 		i.credit = newCredit(i.plan.Mode, i.config.Alloc)
 		i.stats.opened(s)

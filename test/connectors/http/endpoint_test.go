@@ -158,6 +158,7 @@ func testBadRows(t *testing.T, p *httpDomain) {
 	p.postTo("/log", bad).want(t, 400)
 	p.postTo("/log", "").want(t, 400)
 	p.postTo("/log", "["+bad+","+item(301)+"]").want(t, 400, "valid ones were processed")
+	p.wantOutput(items(1, 301)...)
 	p.postTo("/warn", lines([]string{bad, item(302)}), ndjson).want(t, 200)
 	p.wantOutput(items(1, 302)...)
 	p.postTo("/noack", lines([]string{bad, item(303)}), ndjson).want(t, 202)
