@@ -10,6 +10,7 @@ import (
 
 // Each junction is a short statement that compiles to a step for each field of its schema.
 func TestDefinitionsOfAllDomainsAreLimited(t *testing.T) {
+	skipWithoutMemoryCap(t)
 	t.Parallel()
 	s := newServer(t)
 	// 120 junctions over 2,000 fields are estimated at more than half of the limit.

@@ -13,9 +13,7 @@ import (
 // TestLongKeysAndRows has an expression make a key or a stored row of 330 KB from each short row. The keys
 // differ only at their ends, and each occurs twice.
 func TestLongKeysAndRows(t *testing.T) {
-	if nodes.Race() {
-		t.Skip("moves gigabytes to test a memory limit, which a server with the race detector does not have")
-	}
+	skipWithoutMemoryCap(t)
 	if testing.Short() {
 		t.Skip("writes hundreds of MB")
 	}

@@ -34,6 +34,14 @@ func newServer(t *testing.T, command ...string) *server {
 	return s
 }
 
+// skipWithoutMemoryCap skips a test of limits that follow from the server's memory cap.
+func skipWithoutMemoryCap(t *testing.T) {
+	t.Helper()
+	if nodes.Race() {
+		t.Skip("a server with the race detector has no memory cap")
+	}
+}
+
 // domain creates a domain and returns a session that uses it.
 func (s *server) domain(t *testing.T, name string) *nodes.Session {
 	session := s.Node.DialFor(t)

@@ -21,6 +21,7 @@ const endpoint = `CREATE SCHEMA failure (message STRING); CREATE RELAY failures 
 	CREATE EMITTER o FROM r WHERE input.id = 2 TO FILE '%[1]s.out' ENCODE JSON; START`
 
 func TestPayloads(t *testing.T) {
+	skipWithoutMemoryCap(t)
 	t.Parallel()
 	const (
 		deep     = 900_000

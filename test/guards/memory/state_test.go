@@ -60,6 +60,7 @@ func TestLargeIntermediateValues(t *testing.T) {
 }
 
 func TestWindowThatCannotFitStopsItsDomain(t *testing.T) {
+	skipWithoutMemoryCap(t)
 	t.Parallel()
 	const relays = `CREATE SCHEMA s (at DATETIME, t STRING); CREATE SCHEMA z (v F64 OPTIONAL, t STRING OPTIONAL);
 		CREATE RELAY r SCHEMA s UNBRANCHED; CREATE RELAY o SCHEMA z UNBRANCHED;

@@ -11,6 +11,7 @@ import (
 )
 
 func TestStatements(t *testing.T) {
+	skipWithoutMemoryCap(t)
 	t.Parallel()
 	const (
 		deep   = 400_000
