@@ -80,9 +80,10 @@ func TestBehindAProxy(t *testing.T) {
 	proxy := httptest.NewUnstartedServer(nil)
 	origin := "https://" + proxy.Listener.Addr().String()
 	n := start(t, "--console-url", origin+"/tools/nervix/")
-	proxy.Config.Handler = http.StripPrefix("/tools/nervix", &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+	forward := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		r.SetURL(&url.URL{Scheme: "http", Host: n.Console})
-	}})
+	}}
+	proxy.Config.Handler = http.StripPrefix("/tools/nervix", nodes.BufferRequests(forward))
 	proxy.StartTLS()
 	t.Cleanup(proxy.Close)
 	printed := apitest.Parse(t, []byte(cli(t, n, "console", "--format=jsonl").Stdout))

@@ -41,7 +41,7 @@ func TestOneNode(t *testing.T) {
 	c := nodes.StartCluster(t, 1, nodes.Options{Flags: []string{"--console-url", public}})
 	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.Nodes[0].Console})
 	forward.ErrorLog = log.New(io.Discard, "", 0) // the node is down for a while
-	proxy.Config.Handler = http.StripPrefix("/tools/nervix", forward)
+	proxy.Config.Handler = http.StripPrefix("/tools/nervix", nodes.BufferRequests(forward))
 	proxy.Start()
 	defer proxy.Close()
 	b.run(t, "one_node.js", c, public+"/")

@@ -43,11 +43,11 @@ func proxy(t testing.TB, s *servers.Server, handle func(w http.ResponseWriter, r
 // proxyOf returns the URL of a proxy for a server. It keeps the Host header, which is signed.
 func proxyOf(t testing.TB, address string, handle func(http.ResponseWriter, *http.Request, http.Handler)) string {
 	target, _ := url.Parse(address)
-	next := &httputil.ReverseProxy{
+	next := nodes.BufferRequests(&httputil.ReverseProxy{
 		Rewrite:      func(r *httputil.ProxyRequest) { r.SetURL(target); r.Out.Host = r.In.Host },
 		Transport:    &http.Transport{DisableKeepAlives: true},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
-	}
+	})
 	p := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handle(w, r, next) }))
 	t.Cleanup(p.Close)
 	return p.URL

@@ -130,7 +130,7 @@ func TestBackupAfterAFailedUpload(t *testing.T) {
 	b := newBackupBucket(t)
 	t.Parallel()
 	var repaired, interrupted atomic.Bool
-	forward := httputil.NewSingleHostReverseProxy(nodes.Must(url.Parse(b.URL)))
+	forward := nodes.BufferRequests(httputil.NewSingleHostReverseProxy(nodes.Must(url.Parse(b.URL))))
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.URL.Query().Get("partNumber") == "2" && !repaired.Load():
