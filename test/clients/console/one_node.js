@@ -127,8 +127,13 @@ await scenario({
     await nspl(
       "USE shop; ALTER RELAY receipts SET CAPACITY 2; CREATE EMITTER copy FROM receipts TO FILE '<b>copy' ENCODE JSON",
     );
+    // The first request for the new report gets a truncated response.
+    await page.route("**/statements", (route) => route.fulfill({ body: "{" }));
     await click(page, "Commit");
     await see(page, "nothing was committed");
+    await page.getByRole("button", { name: "Commit", exact: true, disabled: true }).waitFor();
+    await page.unrouteAll({ behavior: "wait" });
+    await click(page, "Try again");
     assert.doesNotMatch(await nspl("USE shop; LIST RELAYS"), /keyed/);
     await click(page, "Commit");
     await see(page, "Actual effects");

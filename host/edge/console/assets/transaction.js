@@ -84,6 +84,23 @@ export function transactionPage({ domain, signal }) {
     canvas.draw(graph);
   }
 
+  /**
+   * Loads the report, or shows why that failed and offers to try again.
+   * @param {string} id
+   */
+  async function refresh(id) {
+    try {
+      await load(id);
+    } catch (error) {
+      const retry = button("Try again", () => {
+        alerts.lastChild?.remove();
+        void refresh(id);
+      });
+      picture.hidden = true;
+      alerts.append(problem(error, retry));
+    }
+  }
+
   async function commit() {
     if (!transaction || !report) return;
     busy = true;
@@ -101,7 +118,8 @@ export function transactionPage({ domain, signal }) {
       );
     }
     ended = state.transaction?.id !== transaction.id;
-    await load(transaction.id).catch((error) => alerts.append(problem(error)));
+    report = undefined; // it is outdated, even if no new one can be loaded
+    await refresh(transaction.id);
     busy = false;
     render();
   }
@@ -140,13 +158,7 @@ export function transactionPage({ domain, signal }) {
   }
   choose("changes");
   render();
-  /** @type {() => Promise<void>} */
-  const open = () =>
-    load(transaction.id).then(
-      () => patch(alerts),
-      (error) => patch(alerts, problem(error, button("Try again", open))),
-    );
-  void open();
+  void refresh(transaction.id);
   return { element: h("div", "page", head, alerts, summary, picture, steps) };
 }
 
