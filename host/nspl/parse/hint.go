@@ -199,7 +199,8 @@ func (p *parser) hintForClass() string {
 	return ""
 }
 
-const typeHint = "types are U8 to U64, I8 to I64, F32, F64, BOOL, STRING, BYTES and DATETIME; fields may also be ARRAY or VEC"
+const typeHint = "types are U8 to U64, I8 to I64, F32, F64, DECIMAL, BOOL, STRING, BYTES and DATETIME; " +
+	"fields may also be ARRAY, VEC, LIST, MAP or STRUCT"
 
 func (p *parser) wantsField() bool {
 	return p.expected.hasClass("field") || p.expected.hasGroup(groupExpression)
