@@ -268,7 +268,8 @@ func (a *application) report(steps ...desired.Step) error {
 			a.changes++
 		}
 		if a.Printer.Format == cli.FormatJSONL {
-			_ = cli.WriteJSONLine(out, stepReport{s.Action, a.Domain, s.Kind.String(), s.Name, s.Note}) // writes to a buffer cannot fail
+			// Writes to a buffer cannot fail.
+			_ = cli.WriteJSONLine(out, stepReport{s.Action, a.Domain, s.Kind.String(), s.Name, s.Note})
 			continue
 		}
 		line := s.String()
