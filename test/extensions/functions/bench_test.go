@@ -80,7 +80,7 @@ func BenchmarkFunctions(b *testing.B) {
 // Python's onnxruntime on the same rows.
 func BenchmarkInference(b *testing.B) {
 	dir := onnxDir(b)
-	rows := lines(b, dir+"/test/clients/rows.ndjson")
+	rows := lines(b, dir+"/test/rows.ndjson")
 	builder := array.NewFixedSizeListBuilder(memory.DefaultAllocator, 16, arrow.PrimitiveTypes.Float32)
 	for i := range benchRows {
 		var row struct{ X []float32 }
