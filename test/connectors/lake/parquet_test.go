@@ -49,10 +49,12 @@ open("%[1]s/in/_SUCCESS", "w").close()`, dir)
 		"k ARRAY<I32, 2> OPTIONAL",
 		fromFiles, "CREATE EMITTER writer FROM items TO FILE 'out/' COMMIT EACH 1h ENCODE USING pq"))
 	nodes.Contains(t, done.Stderr+done.Stdout, "read=3000 ")
+	// The number of files varies, because the final drain can commit before the last rows reach the sink.
 	equal(t, python(t, `import os
 got = pq.read_table("%s/out")
-print(len(os.listdir("%[1]s/out")), got.cast(every.schema).equals(every), got["c"].type, got["i"].type, got.field("n").nullable)`,
-		dir), "1 True uint64 timestamp[ns, tz=UTC] False")
+leftovers = [name for name in os.listdir("%[1]s/out") if name[0] in "._" or not name.endswith(".parquet")]
+print(leftovers, got.cast(every.schema).equals(every), got["c"].type, got["i"].type, got.field("n").nullable)`,
+		dir), "[] True uint64 timestamp[ns, tz=UTC] False")
 }
 
 func TestParquetConversionsAndBadInput(t *testing.T) {
