@@ -39,8 +39,8 @@ type checkpointDB struct {
 	fs      vfs.FS // frozen by the first failure
 	hooks   *hooks
 
-	db       atomic.Pointer[pebble.DB] // nil until there is one
-	create   func() error              // creates db if necessary
+	db       handle       // of a pebble.DB, once there is one
+	create   func() error // creates db if necessary
 	bytes    atomic.Uint64
 	lastFile atomic.Uint64
 	rejected atomic.Int64 // bytes of the last write that did not fit; see Store.DiskFull
@@ -96,7 +96,7 @@ func (s *Store) createCheckpoints() error {
 	if s.hasCheckpoints {
 		return nil
 	}
-	if d := s.checkpoints; d.db.Load() == nil {
+	if d := s.checkpoints; dbIn(&d.db) == nil {
 		err := makeDir(d.dir, d.fs)
 		if err == nil {
 			err = d.open(false)
@@ -117,10 +117,10 @@ func (d *checkpointDB) open(complete bool) error {
 	if err := inspect(d.dir, d.options.FS, !complete); err != nil {
 		return err
 	}
-	options := d.options.checkpointOptions(d.hooks)
+	options := checkpointOptions(d.options, d.hooks)
 	options.ErrorIfNotExists = complete
 	db, err := openPebble(d.dir, options, d.hooks)
-	d.db.Store(db)
+	d.db.set(db)
 	if err != nil {
 		return err
 	}
@@ -141,7 +141,7 @@ func (d *checkpointDB) open(complete bool) error {
 
 // get returns a copy of a value, or nil if the key does not exist.
 func (d *checkpointDB) get(key []byte) ([]byte, error) {
-	db := d.db.Load()
+	db := dbIn(&d.db)
 	if db == nil {
 		return nil, nil
 	}

@@ -34,7 +34,7 @@ func (d *checkpointDB) checkSpace(bytes int) error {
 // flush or compaction whether or not it fits on the disk, and one that does not fit fails the
 // store.
 func (d *checkpointDB) compactionBytes() uint64 {
-	db := d.db.Load()
+	db := dbIn(&d.db)
 	if db == nil {
 		return 0
 	}
@@ -73,13 +73,13 @@ func (d *checkpointDB) admit(round []*request) error {
 // commit writes one round as an atomic batch with one fsync. The keys in a round are distinct.
 // Files are released only after the batch that removes their last pointer is durable.
 func (d *checkpointDB) commit(round []*request) error {
-	if err := d.admit(round); err != nil || d.db.Load() == nil {
+	if err := d.admit(round); err != nil || dbIn(&d.db) == nil {
 		return err
 	}
 	if err := d.packRound(round); err != nil {
 		return unusable(d.dir, err)
 	}
-	b := d.db.Load().NewBatchWithSize(batchBytes(round)+64, pebble.WithMaxRetainedSizeBytes(2*roundBytes))
+	b := dbIn(&d.db).NewBatchWithSize(batchBytes(round)+64, pebble.WithMaxRetainedSizeBytes(2*roundBytes))
 	sum := d.bytes.Load()
 	var err error
 	for _, r := range round {
@@ -89,7 +89,7 @@ func (d *checkpointDB) commit(round []*request) error {
 		}
 	}
 	if err == nil && !b.Empty() {
-		err = errors.Join(b.Set(bytesKey, binary.LittleEndian.AppendUint64(nil, sum), nil), d.hooks.commit(b))
+		err = errors.Join(b.Set(bytesKey, binary.LittleEndian.AppendUint64(nil, sum), nil), commitSynced(d.hooks, b))
 	}
 	if err != nil {
 		d.hooks.failure("commit", err)

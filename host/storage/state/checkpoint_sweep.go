@@ -76,7 +76,7 @@ func (d *checkpointDB) compact(ranges []keyRange) error {
 			if err := cmp.Or(d.hooks.latch.err(), d.closing.Err()); err != nil {
 				return err
 			}
-			if err := compactRange(d.db.Load(), keys[0], prefixEnd(keys[1])); err != nil {
+			if err := compactRange(dbIn(&d.db), keys[0], prefixEnd(keys[1])); err != nil {
 				return err
 			}
 		}
@@ -88,7 +88,7 @@ func (d *checkpointDB) compact(ranges []keyRange) error {
 // is open during a visit. An iterator pins the tables that compactions replace, so a long sweep
 // would fill the disk that it is meant to free.
 func (d *checkpointDB) scan(prefix []byte, visit func(key, value []byte) error) error {
-	db := d.db.Load()
+	db := dbIn(&d.db)
 	if db == nil {
 		return nil
 	}

@@ -205,7 +205,7 @@ func TestTheReserveHasRoomForACompaction(t *testing.T) {
 	for i := range 8 {
 		require.NoError(t, put(s, branchKey(i), saved(1, 512<<10)))
 	}
-	require.NoError(t, s.checkpoints.db.Load().Flush())
+	require.NoError(t, dbIn(&s.checkpoints.db).Flush())
 	fs.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: (256 + 3) << 20})
 	wantCode(t, put(s, branchKey(0), saved(2, 8)), fault.StateDiskFull)
 	fs.TestingSetDiskUsage(vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: (256 + 5) << 20})
@@ -217,7 +217,7 @@ func TestASweepHoldsNoTables(t *testing.T) {
 	s := mustOpen(t, vfs.NewMem())
 	defer mustClose(t, s)
 	require.NoError(t, put(s, branchKey(0), saved(1, 8)))
-	db := s.checkpoints.db.Load()
+	db := dbIn(&s.checkpoints.db)
 	require.NoError(t, db.Flush())
 	require.NoError(t, await(func(done func(error)) {
 		s.SweepCheckpoints(func(operator.StateKey) bool {

@@ -198,7 +198,7 @@ func (s *Store) commit(r *round) (err error) {
 			err = s.latch.err()
 		}
 	}()
-	b := s.db.NewBatch()
+	b := dbIn(&s.db).NewBatch()
 	for _, o := range r.ops {
 		switch {
 		case o.end != nil:
@@ -213,7 +213,7 @@ func (s *Store) commit(r *round) (err error) {
 			return s.latch.err()
 		}
 	}
-	if err := s.hooks.commit(b); err != nil {
+	if err := commitSynced(s.hooks, b); err != nil {
 		s.hooks.failure("commit", err)
 	}
 	// Our Fatalf returns, so a failed commit may report success. Only the latch is reliable.

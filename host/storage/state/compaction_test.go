@@ -48,7 +48,7 @@ func TestClosingDoesNotCancelCompaction(t *testing.T) {
 		require.NoError(t, put(s, branchKey(1), saved(1, 10)))
 		d, key := s.checkpoints, append(partPrefix(partEntry), "key"...)
 		fs.hook.Store(&d.beginClosing)
-		requireFinishes(t, d.db.Load(), valueKey(key), func() {
+		requireFinishes(t, dbIn(&d.db), valueKey(key), func() {
 			if err := d.compact([]keyRange{{first: key, last: key}}); !errors.Is(err, context.Canceled) {
 				t.Errorf("the next range was not skipped: %v", err)
 			}
@@ -63,7 +63,7 @@ func TestClosingDoesNotCancelCompaction(t *testing.T) {
 		putGroups(t, mustTables(t, s, counter), "a", 0)
 		d := s.keyed
 		fs.hook.Store(&d.beginClosing)
-		requireFinishes(t, d.db.Load(), append(slotKey(keyedDeltas, slot), 1), func() {
+		requireFinishes(t, dbIn(&d.db), append(slotKey(keyedDeltas, slot), 1), func() {
 			d.mu.Lock()
 			d.mu.shrink[slot] = true
 			d.mu.Unlock()

@@ -428,8 +428,8 @@ func TestWaitContext(t *testing.T) {
 
 func TestAPanicInACommitFailsTheStore(t *testing.T) {
 	s := mustOpen(t, vfs.NewMem())
-	defer s.db.Close() // a store that met a panic leaves it open
-	s.db = nil
+	defer dbIn(&s.db).Close() // a store that met a panic leaves it open
+	s.db = handle{}
 	r := newRound()
 	r.put([]byte("key"), []byte("value"))
 	if err := s.commit(r); !fault.Has(err, fault.StateFailed) {

@@ -60,8 +60,8 @@ type hooks struct {
 	commitDelay func() // see Options.CommitDelay
 }
 
-// commit commits a batch and waits for its fsync.
-func (h *hooks) commit(b *pebble.Batch) error {
+// commitSynced commits a batch and waits for its fsync.
+func commitSynced(h *hooks, b *pebble.Batch) error {
 	if h.commitDelay != nil {
 		h.commitDelay()
 		defer h.commitDelay()

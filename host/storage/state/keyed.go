@@ -197,7 +197,7 @@ func (l *keyedLog) read(f func(mergedView) error) error {
 		return err
 	}
 	defer l.d.users.Done()
-	if l.d.db.Load() != nil {
+	if dbIn(&l.d.db) != nil {
 		l.d.mu.Lock()
 		view := l.d.viewLocked(l.st)
 		l.d.mu.Unlock()

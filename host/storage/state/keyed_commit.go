@@ -115,12 +115,12 @@ func (d *keyedDB) commit(round []*deltaRequest) {
 		return
 	}
 	var file *deltaFile
-	err = d.write("commit", func(db *pebble.DB) (err error) {
+	err = writeKeyed(d, "commit", func(db *pebble.DB) (err error) {
 		// The file is fsynced before the batch, so a durable pointer always has its delta.
 		if file, err = d.writeLargeDeltas(admitted); err != nil {
 			return err
 		}
-		return d.commitBatch(db, admitted)
+		return commitBatch(d, db, admitted)
 	})
 	if file != nil {
 		// The round's reference keeps the file until the streams have taken theirs below.
@@ -160,7 +160,7 @@ func (r *deltaRequest) stored() []byte {
 }
 
 // commitBatch stores the admitted deltas of a round atomically and durably.
-func (d *keyedDB) commitBatch(db *pebble.DB, admitted []*deltaRequest) error {
+func commitBatch(d *keyedDB, db *pebble.DB, admitted []*deltaRequest) error {
 	size := 64
 	for _, r := range admitted {
 		size += 64 + len(r.stored())
@@ -185,7 +185,7 @@ func (d *keyedDB) commitBatch(db *pebble.DB, admitted []*deltaRequest) error {
 	if err := b.Set(commitsKey(), encodeCommits(d.commits.Load()+1), nil); err != nil {
 		return err
 	}
-	if err := d.hooks.commit(b); err != nil || d.hooks.frozen() {
+	if err := commitSynced(d.hooks, b); err != nil || d.hooks.frozen() {
 		return err
 	}
 	return b.Close()
@@ -239,7 +239,7 @@ func (d *keyedDB) checkSpace(bytes int) error {
 		return nil
 	}
 	reserve := min(reserveBytes, usage.TotalBytes/reserveShare)
-	if db := d.db.Load(); db != nil {
+	if db := dbIn(&d.db); db != nil {
 		m := db.Metrics()
 		reserve += min(m.Table.Local.LiveSize+m.WAL.Size+d.fileBytes(), keyedRewriteBytes)
 	}

@@ -158,7 +158,7 @@ func (r *KeyedReader) Next() (_ Record, ok bool, err error) {
 }
 
 func (r *KeyedReader) delta(sequence uint64) (Delta, error) {
-	value, closer, err := r.d.db.Load().Get(deltaKey(r.st.slot, sequence))
+	value, closer, err := dbIn(&r.d.db).Get(deltaKey(r.st.slot, sequence))
 	if err != nil {
 		return Delta{}, r.d.unreadable(r.st, err)
 	}
@@ -434,7 +434,7 @@ func (w *KeyedWriter) Close() {
 		return
 	}
 	defer d.users.Done()
-	_ = d.write("commit", func(db *pebble.DB) error {
+	_ = writeKeyed(d, "commit", func(db *pebble.DB) error {
 		return db.DeleteRange(slotKey(keyedMerged, next.slot), slotKey(keyedMerged, next.slot+1), pebble.NoSync)
 	})
 	d.mu.Lock()

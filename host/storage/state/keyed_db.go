@@ -33,9 +33,9 @@ type keyedDB struct {
 	fs      vfs.FS // frozen by the first failure
 	hooks   *hooks
 
-	db       atomic.Pointer[pebble.DB] // nil until there is one
-	settings *pebble.Options           // set before db
-	complete bool                      // the database was fully created when the store opened
+	db       handle // of a pebble.DB, once there is one
+	settings handle // of the pebble.Options; set before db
+	complete bool   // the database was fully created when the store opened
 	create   func() error
 	stuck    atomic.Bool
 	lastFile atomic.Uint64
@@ -142,7 +142,7 @@ func (d *keyedDB) createDatabase() error {
 	case d.complete:
 		return d.store.raiseFormat(formatKeyed)
 	}
-	if d.db.Load() == nil {
+	if dbIn(&d.db) == nil {
 		err := makeDir(d.dir, d.fs)
 		if err == nil {
 			err = d.open()
@@ -174,17 +174,18 @@ func (d *keyedDB) open() error {
 	if err := inspect(d.dir, d.options.FS, !d.complete); err != nil {
 		return err
 	}
-	d.settings = d.options.keyedOptions(d.hooks)
-	d.settings.ErrorIfNotExists = d.complete
-	db, err := openPebble(d.dir, d.settings, d.hooks)
-	d.db.Store(db)
+	settings := keyedOptions(d.options, d.hooks)
+	settings.ErrorIfNotExists = d.complete
+	d.settings.set(settings)
+	db, err := openPebble(d.dir, settings, d.hooks)
+	d.db.set(db)
 	return err
 }
 
 // load reads the catalog, validates the sequence of each stream's deltas, and deletes what a crash has
 // left of unfinished merges and snapshots.
 func (d *keyedDB) load() error {
-	db := d.db.Load()
+	db := dbIn(&d.db)
 	it, err := db.NewIter(nil)
 	if err != nil {
 		return openError(d.dir, err)
@@ -271,7 +272,7 @@ func (d *keyedDB) loadStream(slot uint32, value []byte) (*stream, error) {
 		return nil, damaged(d.dir, "its list of operators is unreadable", nil)
 	}
 	st := &stream{id: id, slot: slot}
-	stamp, closer, err := d.db.Load().Get(mergedStampKey(slot))
+	stamp, closer, err := dbIn(&d.db).Get(mergedStampKey(slot))
 	switch {
 	case errors.Is(err, pebble.ErrNotFound):
 	case err != nil:
@@ -392,8 +393,8 @@ func (d *keyedDB) startLocked(running *bool, work func()) {
 	}
 }
 
-// write runs f, which changes the database. An error or a panic fails the store.
-func (d *keyedDB) write(what string, f func(*pebble.DB) error) (err error) {
+// writeKeyed runs f, which changes the database. An error or a panic fails the store.
+func writeKeyed(d *keyedDB, what string, f func(*pebble.DB) error) (err error) {
 	if err := d.hooks.latch.err(); err != nil {
 		return err
 	}
@@ -404,7 +405,7 @@ func (d *keyedDB) write(what string, f func(*pebble.DB) error) (err error) {
 			err = d.hooks.latch.err()
 		}
 	}()
-	if err := f(d.db.Load()); err != nil {
+	if err := f(dbIn(&d.db)); err != nil {
 		d.hooks.failure(what, err)
 	}
 	return d.hooks.latch.err() // a failed commit may report success

@@ -290,7 +290,7 @@ func TestFirstDeltaRaisesFormat5(t *testing.T) {
 	putGroups(t, mustTables(t, s, counter), "a", 0)
 	header := slices.Clone(s.mu.header)
 	header[8] = 5
-	require.NoError(t, s.db.Set(headerKey, header, nil))
+	require.NoError(t, dbIn(&s.db).Set(headerKey, header, nil))
 	mustClose(t, s)
 	s = openKeyedStore(t, fs, 0)
 	defer mustClose(t, s)
@@ -360,6 +360,6 @@ func TestLargeMergeSurvivesPowerLossAndCompaction(t *testing.T) {
 	next := openKeyedStore(t, fs.CrashClone(vfs.CrashCloneCfg{}), 0)
 	defer mustClose(t, next)
 	wantGroups(t, next, counter, want)
-	require.NoError(t, next.keyed.db.Load().Compact(t.Context(), slotKey(keyedMerged, 0), slotKey(keyedMerged, 9), false))
+	require.NoError(t, dbIn(&next.keyed.db).Compact(t.Context(), slotKey(keyedMerged, 0), slotKey(keyedMerged, 9), false))
 	wantGroups(t, next, counter, want)
 }

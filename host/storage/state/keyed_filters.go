@@ -65,7 +65,7 @@ func (d *keyedDB) tableFilters(st *stream) ([]keyed.Filter, error) {
 	}
 	eachKey := func(add func([]byte)) error {
 		from, to := groupBound(st.slot, 0), groupBound(st.slot, keyed.Groups)
-		return scanEntries(d.db.Load(), from, to, false, func(key, _ []byte) bool {
+		return scanEntries(dbIn(&d.db), from, to, false, func(key, _ []byte) bool {
 			add(key)
 			return true
 		})

@@ -129,7 +129,7 @@ func (d *keyedDB) mergeOnce(st *stream, target uint64) (reached bool, err error)
 
 // readDeltas adds the deltas after from to m, and returns the stamp of the last and their size.
 func (d *keyedDB) readDeltas(st *stream, from Stamp, target uint64, m *keyed.Merger) (last Stamp, size int, _ error) {
-	it, err := d.db.Load().NewIter(&pebble.IterOptions{
+	it, err := dbIn(&d.db).NewIter(&pebble.IterOptions{
 		LowerBound: deltaKey(st.slot, from.Revision+1), UpperBound: deltaKey(st.slot, target+1),
 	})
 	if err != nil {
@@ -178,7 +178,7 @@ type tableStats struct{ bytes, rawBytes, entries, deletions int64 }
 
 // tableStats describes the tables with merged entries of a slot. They may have other slots too.
 func (d *keyedDB) tableStats(slot uint32) (sum tableStats, _ error) {
-	levels, err := d.db.Load().SSTables(pebble.WithProperties(),
+	levels, err := dbIn(&d.db).SSTables(pebble.WithProperties(),
 		pebble.WithKeyRangeFilter(slotKey(keyedMerged, slot), slotKey(keyedMerged, slot+1)))
 	for _, tables := range levels {
 		for _, t := range tables {
@@ -194,7 +194,7 @@ func (d *keyedDB) tableStats(slot uint32) (sum tableStats, _ error) {
 // trim deletes the deltas up to a sequence number, and has the slot compacted if much of it is garbage.
 // Pebble would keep deleted data until further writes push it down.
 func (d *keyedDB) trim(st *stream, sequence uint64) error {
-	return d.write("merge", func(db *pebble.DB) error {
+	return writeKeyed(d, "merge", func(db *pebble.DB) error {
 		if err := db.DeleteRange(slotKey(keyedDeltas, st.slot), deltaKey(st.slot, sequence+1), pebble.NoSync); err != nil {
 			return err
 		}
@@ -233,7 +233,7 @@ func (d *keyedDB) runCompactions() {
 			return
 		}
 		for _, part := range parts {
-			_ = d.write("compaction", func(db *pebble.DB) error {
+			_ = writeKeyed(d, "compaction", func(db *pebble.DB) error {
 				if d.closing.Err() != nil {
 					return nil
 				}
@@ -254,7 +254,7 @@ func compactRange(db *pebble.DB, start, end []byte) error {
 type tableWriter struct {
 	d     *keyedDB
 	slot  uint32
-	w     *sstable.Writer
+	w     entryWriter
 	paths []string // of the tables so far; the last is that of w
 	key   []byte
 	bytes int
@@ -272,11 +272,12 @@ func (t *tableWriter) start() bool {
 		t.paths, t.longKeyBytes = append(t.paths, path), 0
 		var f vfs.File
 		if f, t.err = d.fs.Create(path, vfs.WriteCategoryUnspecified); t.err == nil {
-			format := d.db.Load().TableFormat()
+			format := dbIn(&d.db).TableFormat()
 			if t.rowBlocks {
 				format = sstable.TableFormatPebblev2
 			}
-			t.w = sstable.NewWriter(newBufferedTable(f), d.settings.MakeWriterOptions(0, format))
+			settings := pointerIn[pebble.Options](&d.settings)
+			t.w = sstable.NewWriter(newBufferedTable(f), settings.MakeWriterOptions(0, format))
 		}
 	}
 	return t.err == nil
@@ -348,7 +349,7 @@ func (t *tableWriter) ingest() error {
 	}
 	paths := t.paths
 	t.w, t.paths, t.bytes = nil, nil, 0
-	return t.d.write("merge", func(db *pebble.DB) error {
+	return writeKeyed(t.d, "merge", func(db *pebble.DB) error {
 		if t.err != nil {
 			return t.err
 		}
@@ -394,7 +395,7 @@ func (d *keyedDB) replace(id keyed.ID, next *stream) error {
 	}
 	var err error
 	if stored || next != nil {
-		err = d.write("commit", func(db *pebble.DB) (err error) {
+		err = writeKeyed(d, "commit", func(db *pebble.DB) (err error) {
 			b := db.NewBatch()
 			for part := keyedCatalog; stored && part <= keyedMerged; part++ {
 				err = errors.Join(err, b.DeleteRange(slotKey(part, old.slot), slotKey(part, old.slot+1), nil))
@@ -402,7 +403,7 @@ func (d *keyedDB) replace(id keyed.ID, next *stream) error {
 			if next != nil {
 				err = errors.Join(err, b.Set(slotKey(keyedCatalog, next.slot), appendKeyedID([]byte{catalogVersion}, id), nil))
 			}
-			return cmp.Or(err, d.hooks.commit(b))
+			return cmp.Or(err, commitSynced(d.hooks, b))
 		})
 	}
 	var files []*deltaFile

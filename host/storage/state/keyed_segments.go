@@ -98,7 +98,7 @@ func (d *keyedDB) install(st *stream, at Stamp, stack segment.Stack) error {
 			return err
 		}
 	}
-	err := d.write("merge", func(db *pebble.DB) error {
+	err := writeKeyed(d, "merge", func(db *pebble.DB) error {
 		return db.Set(mergedStampKey(st.slot), d.encodeManifest(at, stack), pebble.Sync)
 	})
 	if err != nil {
@@ -208,7 +208,7 @@ func (o *segmentOutput) Write(p []byte) (int, error) {
 // filter, so that the operator does not have to wait for that.
 func (o *segmentOutput) open(st *stream) (opened *segment.Segment, _ error) {
 	d := o.d
-	err := d.write("merge", func(*pebble.DB) (err error) {
+	err := writeKeyed(d, "merge", func(*pebble.DB) (err error) {
 		if err := cmp.Or(o.file.SyncData(), syncDir(d.fs, d.dir)); err != nil {
 			return err
 		}
@@ -277,7 +277,7 @@ func (d *keyedDB) needsSegments(st *stream, m *keyed.Merger, size int) bool {
 	if !d.segmentsAllowed.Load() {
 		return false
 	}
-	stored, err := d.db.Load().EstimateDiskUsage(groupBound(st.slot, 0), groupBound(st.slot, keyed.Groups))
+	stored, err := dbIn(&d.db).EstimateDiskUsage(groupBound(st.slot, 0), groupBound(st.slot, keyed.Groups))
 	if err != nil || int64(stored)+int64(size) < d.options.minSegmentBytes() && len(m.Cutoffs) == 0 {
 		return false
 	}
@@ -291,7 +291,7 @@ func (d *keyedDB) moveToSegment(st *stream) error {
 	defer out.release()
 	var writeErr error
 	from, to := groupBound(st.slot, 0), groupBound(st.slot, keyed.Groups)
-	err := scanEntries(d.db.Load(), from, to, false, func(key, value []byte) bool {
+	err := scanEntries(dbIn(&d.db), from, to, false, func(key, value []byte) bool {
 		writeErr = out.Add(key, value, false)
 		return writeErr == nil
 	})
@@ -305,7 +305,7 @@ func (d *keyedDB) moveToSegment(st *stream) error {
 		return err
 	}
 	// The entries are deleted only now that new views no longer read them. After a crash, load does it.
-	err = d.write("merge", func(db *pebble.DB) error { return db.DeleteRange(from, to, pebble.NoSync) })
+	err = writeKeyed(d, "merge", func(db *pebble.DB) error { return db.DeleteRange(from, to, pebble.NoSync) })
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(st.version.stack) > 0 {

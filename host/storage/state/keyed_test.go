@@ -239,7 +239,7 @@ func TestOnlyKeyedStateRaisesTheFormat(t *testing.T) {
 
 func TestDamagedOrNewerKeyedStateIsRefused(t *testing.T) {
 	change := func(f func(*pebble.DB) error) func(*Store) error {
-		return func(s *Store) error { return f(s.keyed.db.Load()) }
+		return func(s *Store) error { return f(dbIn(&s.keyed.db)) }
 	}
 	for name, c := range map[string]struct {
 		code   fault.Code

@@ -26,7 +26,7 @@ type mergedView interface {
 // the caller holds exclusive. The database must exist.
 func (d *keyedDB) viewLocked(st *stream) mergedView {
 	if st.version == nil {
-		return tableView{d.db.Load().NewSnapshot(), st.slot}
+		return tableView{dbIn(&d.db).NewSnapshot(), st.slot}
 	}
 	st.version.refs++
 	v, ok := st.idleViews.Get().(*segmentView)

@@ -74,8 +74,8 @@ const (
 
 // checkpointOptions compacts late and does not compress, because checkpoints are overwritten soon
 // and rarely read.
-func (o Options) checkpointOptions(hooks *hooks) *pebble.Options {
-	p := o.pebbleOptions(nil, nil, hooks)
+func checkpointOptions(o Options, hooks *hooks) *pebble.Options {
+	p := pebbleOptions(o, nil, nil, hooks)
 	p.CacheSize, p.MemTableSize = checkpointCacheBytes, checkpointMemtableBytes
 	p.L0CompactionThreshold, p.L0StopWritesThreshold = 16, 32
 	p.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // each new branch asks for a key that is not there
@@ -121,8 +121,8 @@ func (o Options) minSegmentBytes() int64 { return int64(min(o.mergeBytes(), 4<<2
 func (o Options) keyedMemtableBytes() int64 { return min(max(o.KeyedMemory/32, 8<<20), 32<<20) }
 
 // keyedOptions compacts late, because each merge adds a table that spans all keys of an operator.
-func (o Options) keyedOptions(hooks *hooks) *pebble.Options {
-	p := o.checkpointOptions(hooks)
+func keyedOptions(o Options, hooks *hooks) *pebble.Options {
+	p := checkpointOptions(o, hooks)
 	p.MemTableSize, p.LBaseMaxBytes = uint64(o.keyedMemtableBytes()), keyedRewriteBytes
 	p.CacheSize = memtablesStop*o.keyedMemtableBytes() + keyedBlockCacheBytes
 	// Operators filter absent keys themselves. Filters of large tables would not fit the cache, and be
@@ -151,7 +151,7 @@ func (o Options) ensureDefaults() Options {
 }
 
 // pebbleOptions returns the options that all databases share.
-func (o Options) pebbleOptions(cache *pebble.Cache, lock *pebble.Lock, hooks *hooks) *pebble.Options {
+func pebbleOptions(o Options, cache *pebble.Cache, lock *pebble.Lock, hooks *hooks) *pebble.Options {
 	listener := pebble.MakeLoggingEventListener(hooks)
 	listener.BackgroundError = func(err error) { hooks.failure("background work", err) }
 	listener.DataCorruption = func(info pebble.DataCorruptionInfo) { hooks.failure("data corruption", info.Details) }

@@ -101,7 +101,7 @@ func (s *Store) ListRecords(scope Scope, last []byte) (page []Record, _ error) {
 }
 
 func (d *checkpointDB) list(scope Scope, prefix, last []byte) (page []Record, _ error) {
-	db, from := d.db.Load(), prefix
+	db, from := dbIn(&d.db), prefix
 	if db == nil {
 		return nil, nil
 	}

@@ -25,10 +25,10 @@ import (
 type Snapshot struct {
 	store       *Store
 	domain      ident.Domain
-	keyed       *pebble.Snapshot // nil if there is no database
+	keyed       handle // of a pebble.Snapshot, if there is a database
 	streams     map[keyed.ID]pinnedStream
-	checkpoints *pebble.Snapshot // likewise
-	files       []*deltaFile     // references to the files of the streams' deltas
+	checkpoints handle       // likewise
+	files       []*deltaFile // references to the files of the streams' deltas
 	closed      bool
 }
 
@@ -62,10 +62,10 @@ func (s *Store) Snapshot(domain ident.Domain) (*Snapshot, error) {
 		}
 	}
 	if len(v.streams) > 0 {
-		v.keyed = d.db.Load().NewSnapshot()
+		v.keyed.set(dbIn(&d.db).NewSnapshot())
 	}
 	d.mu.Unlock()
-	v.checkpoints = s.checkpoints.pin()
+	v.checkpoints.set(pinCheckpoints(s.checkpoints))
 	return v, nil
 }
 
@@ -78,11 +78,11 @@ func (v *Snapshot) Close() {
 	for _, st := range v.streams {
 		st.view.close()
 	}
-	if v.keyed != nil {
-		_ = v.keyed.Close()
+	if snapshot := snapshotIn(&v.keyed); snapshot != nil {
+		_ = snapshot.Close()
 	}
-	if v.checkpoints != nil {
-		v.store.checkpoints.unpin(v.checkpoints)
+	if snapshot := snapshotIn(&v.checkpoints); snapshot != nil {
+		unpinCheckpoints(v.store.checkpoints, snapshot)
 	}
 	v.store.keyed.releaseFiles(v.files...)
 	v.store.keyed.users.Done()
@@ -98,8 +98,8 @@ type pins struct {
 	deferred []entry
 }
 
-func (d *checkpointDB) pin() *pebble.Snapshot {
-	db := d.db.Load()
+func pinCheckpoints(d *checkpointDB) *pebble.Snapshot {
+	db := dbIn(&d.db)
 	if db == nil {
 		return nil
 	}
@@ -110,7 +110,7 @@ func (d *checkpointDB) pin() *pebble.Snapshot {
 	return snapshot
 }
 
-func (d *checkpointDB) unpin(snapshot *pebble.Snapshot) {
+func unpinCheckpoints(d *checkpointDB, snapshot *pebble.Snapshot) {
 	_ = snapshot.Close()
 	var deferred []entry
 	d.pins.Lock()
@@ -143,18 +143,19 @@ func (p *pins) retain(e entry) bool {
 func (v *Snapshot) Checkpoints(
 	processor ident.Name, wanted func(operator.StateKey) bool, yield func(operator.StateKey, operator.Checkpoint) error,
 ) (err error) {
-	if v.checkpoints == nil {
+	snapshot := snapshotIn(&v.checkpoints)
+	if snapshot == nil {
 		return nil
 	}
 	d := v.store.checkpoints
 	prefix := appendName(appendName(partPrefix(partEntry), v.domain), processor)
-	entries, err := v.checkpoints.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: prefixEnd(prefix)})
+	entries, err := snapshot.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: prefixEnd(prefix)})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, entries.Close()) }()
 	// Inline states are in the same order as their entries, so one iterator passes over them once.
-	states, err := v.checkpoints.NewIter(&pebble.IterOptions{
+	states, err := snapshot.NewIter(&pebble.IterOptions{
 		LowerBound: valueKey(prefix), UpperBound: prefixEnd(valueKey(prefix)),
 	})
 	if err != nil {
@@ -263,7 +264,7 @@ func (v *Snapshot) readUnmerged(st pinnedStream, m *keyed.Merger) error {
 		}
 	}
 	for sequence := first; sequence <= st.last; sequence++ {
-		delta, err := get(v.keyed, deltaKey(st.slot, sequence))
+		delta, err := get(snapshotIn(&v.keyed), deltaKey(st.slot, sequence))
 		if err == nil {
 			_, delta, err = v.store.keyed.readDelta(delta, nil)
 		}

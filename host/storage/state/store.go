@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"sync"
 	"syscall"
@@ -20,9 +21,9 @@ import (
 // Store is an open store. It is safe for concurrent use. Methods that block on the disk say so.
 type Store struct {
 	dir   string
-	db    *pebble.DB
-	cache *pebble.Cache
-	lock  *pebble.Lock
+	db    handle // of a pebble.DB
+	cache interface{ Unref() }
+	lock  io.Closer
 	hooks *hooks
 	latch *latch
 
@@ -73,11 +74,14 @@ func Open(dir string, o Options) (*Store, error) {
 		dir: dir, lock: lock, latch: l, hooks: &hooks{dir: dir, log: o.Logger, latch: l, commitDelay: o.CommitDelay},
 		wake: make(chan struct{}, 1), ended: make(chan struct{}),
 	}
-	s.cache = pebble.NewCache(cacheBytes)
+	cache := pebble.NewCache(cacheBytes)
+	s.cache = cache
 	s.mu.positions = make(map[ingestorID]*progress)
 	s.mu.marks = make(map[ident.ShardID]Mark)
 	s.mu.traffic, s.mu.header = make(map[ident.ShardID][]Traffic), encodeHeader(o)
-	if s.db, err = openPebble(dir, o.pebbleOptions(s.cache, lock, s.hooks), s.hooks); err != nil {
+	db, err := openPebble(dir, pebbleOptions(o, cache, lock, s.hooks), s.hooks)
+	s.db.set(db)
+	if err != nil {
 		return nil, errors.Join(err, s.release())
 	}
 	if err := s.load(o); err != nil {
@@ -140,7 +144,7 @@ func openPebble(dir string, options *pebble.Options, hooks *hooks) (db *pebble.D
 
 // load checks the header, or writes it into a new store, and reads positions and traffic.
 func (s *Store) load(o Options) error {
-	it, err := s.db.NewIter(nil)
+	it, err := dbIn(&s.db).NewIter(nil)
 	if err != nil {
 		return openError(s.dir, err)
 	}
@@ -163,7 +167,7 @@ func (s *Store) load(o Options) error {
 	}
 	// Flush the header to a table now. A log that is corrupt from its first byte reads as empty, and
 	// the store must not be mistaken for a new one then.
-	if err := errors.Join(s.db.Set(headerKey, encodeHeader(o), pebble.Sync), s.db.Flush()); err != nil {
+	if err := errors.Join(dbIn(&s.db).Set(headerKey, encodeHeader(o), pebble.Sync), dbIn(&s.db).Flush()); err != nil {
 		s.hooks.failure("creation", err)
 	}
 	return s.latch.err()
@@ -250,12 +254,12 @@ func (s *Store) Close() error {
 
 // release closes what Open opened.
 func (s *Store) release() (err error) {
-	dbs := []*pebble.DB{s.db}
+	dbs := []*pebble.DB{dbIn(&s.db)}
 	if s.checkpoints != nil {
-		dbs = append(dbs, s.checkpoints.db.Load())
+		dbs = append(dbs, dbIn(&s.checkpoints.db))
 	}
 	if s.keyed != nil {
-		dbs = append(dbs, s.keyed.db.Load())
+		dbs = append(dbs, dbIn(&s.keyed.db))
 	}
 	if s.stuck || s.checkpoints != nil && s.checkpoints.stuck.Load() || s.keyed != nil && s.keyed.stuck.Load() {
 		return nil
