@@ -27,6 +27,8 @@ type Decoded struct {
 	Rows []int32
 	// Rejects are the payloads, and the elements of those that unfold, that gave no message because they do not fit, in the given order.
 	Rejects []Reject
+	// Nulled lists the values that became null under Options.NullInvalid, in the given order.
+	Nulled []Reject
 	// Left is how many payloads at the end of the given ones were not read, because those before them unfolded into a full group. The first
 	// is always read.
 	Left int
@@ -78,6 +80,9 @@ type Options struct {
 	LenientTime func(text []byte) (ns int64, ok bool)
 	// NonFinite lets a float be one of the strings "NaN", "Infinity" and "-Infinity" in JSON.
 	NonFinite bool
+	// NullInvalid marks, by index in the schema, the optional fields in which a value that the field
+	// cannot hold becomes null, and does not reject its payload. It may be nil.
+	NullInvalid []bool
 }
 
 // IsUnread reports whether nothing reads the field with the given index.

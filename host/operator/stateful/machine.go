@@ -23,6 +23,7 @@ import (
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/runtime"
@@ -157,6 +158,8 @@ type Step struct {
 	// Results and Rejections are appended to by the machine. The caller takes them after the step.
 	Results    []Result
 	Rejections []Rejection
+	// Losses is appended to by the machine, for damage to its result that is not among Rejections.
+	Losses []loss.Event
 	// ResultBytes is added to by a machine whose results can be much larger than its state.
 	ResultBytes int64
 	// Postponed is appended to by Rows: the rows of the Input that it left for another step, in any order.

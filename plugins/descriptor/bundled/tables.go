@@ -104,4 +104,5 @@ const (
 )
 
 // ErrorTable and the value of ChangeTable end the error of a change, if there are several tables.
+// They also end the reason of a gap that concerns only one of them.
 const ErrorTable = "; " + ChangeTable + "="
