@@ -59,26 +59,31 @@ func (t *transcoder) width(first byte) int {
 	return 2
 }
 
-// convert returns text in UTF-8. ok is false if a character has no equivalent.
+// convert returns text in UTF-8. ok is false if a character has no equivalent. Such a character
+// becomes a byte that is not UTF-8.
 func (t *transcoder) convert(ctx context.Context, l *lookups, text []byte) (converted []byte, ok bool, err error) {
 	if t.encoding == "SQL_ASCII" { // any bytes, of no declared encoding
 		return text, utf8.Valid(text), nil
 	}
+	ok = true
 	for {
 		i := slices.IndexFunc(text, func(b byte) bool { return b >= utf8.RuneSelf })
 		if i < 0 && converted == nil {
 			return text, true, nil
 		}
 		if i < 0 {
-			return append(converted, text...), true, nil
+			return append(converted, text...), ok, nil
 		}
 		end := min(i+t.width(text[i]), len(text))
 		character, known := t.characters[string(text[i:end])]
 		if !known {
 			character, err = t.ask(ctx, l, text[i:end])
 		}
-		if character == "" {
+		if err != nil {
 			return nil, false, err
+		}
+		if character == "" {
+			character, ok = "\xff", false
 		}
 		converted = append(append(converted, text[:i]...), character...)
 		text = text[end:]

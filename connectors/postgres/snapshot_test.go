@@ -84,8 +84,8 @@ func TestLargestStateFitsAPartition(t *testing.T) {
 }
 
 func TestInexactValuesAreReported(t *testing.T) {
-	money := bundled.CapturedColumn{Name: "v", Form: bundled.FormNumber, Scale: new(2)}
-	date := bundled.CapturedColumn{Form: bundled.FormTime}
+	money := bundled.CapturedColumn{Name: "v", Form: bundled.FormNumber, Scale: new(2), Required: true}
+	date := bundled.CapturedColumn{Form: bundled.FormTime, Required: true}
 	for _, c := range []struct {
 		column       bundled.CapturedColumn
 		text         string
@@ -94,6 +94,7 @@ func TestInexactValuesAreReported(t *testing.T) {
 		{money, "123.4500", false, false}, {money, "{1.25,NULL,300}", false, false}, {money, "1.239", false, true},
 		{money, "NaN", true, false}, {date, "2026-01-02", false, false}, {date, "9999-12-31", true, false},
 		{date, "-infinity", true, false}, {date, "2000-01-01 BC", true, false},
+		{bundled.CapturedColumn{Form: bundled.FormTime}, "9999-12-31", false, false},
 	} {
 		var s snapshots
 		layout := &tupleLayout{table: new(trackedSource), columns: []layoutColumn{{CapturedColumn: &c.column}}}

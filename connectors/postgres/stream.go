@@ -325,7 +325,9 @@ func (s *stream) Change(c *pgoutput.Change) {
 // it cannot be delivered.
 func (s *stream) validate(e entry, event []byte, missing []pgoutput.Omission) (_, note []byte) {
 	event, ok := s.toUTF8(event)
-	if !ok {
+	// For a table, the host finds the columns with invalid text, and makes them null if it can.
+	forTable := s.snapshots != nil && s.snapshots.keyed && s.err == nil
+	if !ok && !forTable {
 		return nil, e.failure("has text that cannot be converted from " + s.transcoder.encoding + " to UTF-8")
 	}
 	for i, o := range missing {

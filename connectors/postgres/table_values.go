@@ -13,7 +13,8 @@ import (
 )
 
 // checkValues returns why a SQL table cannot hold a tuple, or "". The host's decoder would reject most of
-// these values too, but could name neither the table nor the remedy.
+// these values too, but could name neither the table nor the remedy. In a nullable column they
+// are no problem: the decoder makes them null and counts them.
 func (s *snapshots) checkValues(l *tupleLayout, op int, tuple []pgoutput.Field) (problem string) {
 	for i := range l.columns {
 		c := &l.columns[i]
@@ -23,9 +24,9 @@ func (s *snapshots) checkValues(l *tupleLayout, op int, tuple []pgoutput.Field) 
 		text := tuple[c.index].Text
 		rounded := c.Scale != nil && exceedsScale(text, *c.Scale)
 		switch {
-		case c.Form == bundled.FormTime && !c.List && text[0] != '"' && !isSupportedTime(text):
+		case c.Required && c.Form == bundled.FormTime && !c.List && text[0] != '"' && !isSupportedTime(text):
 			problem = "a time outside the years 1678 to 2261"
-		case c.Scale != nil && bytes.ContainsAny(text, "aI"):
+		case c.Required && c.Scale != nil && bytes.ContainsAny(text, "aI"):
 			problem = "NaN or an infinity"
 		case rounded && c.Key:
 			problem = "more decimals than the key declares"

@@ -3,6 +3,8 @@
 package codec
 
 import (
+	"strings"
+
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
@@ -80,9 +82,26 @@ type Options struct {
 	LenientTime func(text []byte) (ns int64, ok bool)
 	// NonFinite lets a float be one of the strings "NaN", "Infinity" and "-Infinity" in JSON.
 	NonFinite bool
-	// NullInvalid marks, by index in the schema, the optional fields in which a value that the field
+	// NullInvalid marks, by index in the schema, the fields in which a value that the field
 	// cannot hold becomes null, and does not reject its payload. It may be nil.
 	NullInvalid []bool
+	// Unreported marks the fields of NullInvalid that are left out of Decoded.Nulled, because no
+	// result depends on them. It may be nil.
+	Unreported []bool
+}
+
+// NullsInvalid reports whether NullInvalid marks the field with the given index.
+func (o *Options) NullsInvalid(field int) bool {
+	return field < len(o.NullInvalid) && o.NullInvalid[field]
+}
+
+// AppendNulled adds a value of a field to a list for Decoded.Nulled, unless the field is Unreported.
+func (o *Options) AppendNulled(nulled []Reject, field int, why Reject) []Reject {
+	if field < len(o.Unreported) && o.Unreported[field] {
+		return nulled
+	}
+	why.Text = strings.Replace(why.Text, NotATime, NotATime+" in the years 1678 to 2261", 1)
+	return append(nulled, why)
 }
 
 // IsUnread reports whether nothing reads the field with the given index.

@@ -37,6 +37,10 @@ func (r Reason) String() string {
 	return "other"
 }
 
+// ConcernsValue reports whether the reason is a value that its field cannot hold, as opposed to a
+// malformed or incomplete payload.
+func (r Reason) ConcernsValue() bool { return r == Type || r == Range || r == Text }
+
 // Reject is one payload that gave no message, or one row that gave no payload.
 type Reject struct {
 	// Row is the index in the payload column or record.

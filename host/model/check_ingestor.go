@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
@@ -34,6 +35,7 @@ func (n *node) ingestor() {
 	n.timestamp(def, plan)
 	if complete && plan.Client != nil && n.add(plan) {
 		plan.Decoding = decodingOptions(plan)
+		n.nullInvalidValues(plan)
 		n.warnOfSlowCommits()
 	}
 }
@@ -173,6 +175,9 @@ func (n *node) decoder(def *ast.CreateIngestor, plan *Ingestor) {
 	if codec.NewDecoder == nil {
 		n.r.check(fault.ModelDirection, def.Decode.Span, object(codec.Ref)+" cannot decode: it has no ON INGESTION", codec.Ref)
 		return
+	}
+	if table := keyedOwner(n.b.c.now, def); table != nil && !sql.DecodesChanges(table) {
+		codec = withOptionalFields(codec)
 	}
 	plan.Codec, n.input = codec, codec.Schema
 }

@@ -22,6 +22,8 @@ func (i *Ingestor) Pushdown() (p arrowcodec.Pushdown) {
 	for field, unread := range i.Decoding.Unread {
 		if unread {
 			p.Unread = append(p.Unread, field)
+		} else if i.Decoding.NullsInvalid(field) {
+			p.NullInvalid = append(p.NullInvalid, field)
 		}
 	}
 	if i.Timestamp.Declared && !i.Timestamp.Now {

@@ -22,6 +22,7 @@ import (
 
 	"github.com/nervix-go/nervix/connectors/lake/convert"
 	"github.com/nervix-go/nervix/host/codec/arrowcodec"
+	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/bounds"
 	"github.com/nervix-go/nervix/plugins/wire"
 )
@@ -60,6 +61,8 @@ type column struct {
 	constant  arrow.Array  // then the field's one value, repeated for a block; nil means null
 	absent    string       // why nothing supplies the field, which is then null
 	verifiers []*chunkVerifier
+	// nullsInvalid makes a value that does not fit null, instead of failing its row.
+	nullsInvalid bool
 	// The current row group is read by scalars from chunk, or else by reader.
 	scalars scalarReader
 	chunk   file.ColumnChunkReader
@@ -70,8 +73,9 @@ type column struct {
 // row group is one block without rows, at the number of its last row.
 type block struct {
 	record arrow.RecordBatch
-	faults map[int]string // why rows of record are invalid
-	first  int64          // the number of its first row in the file
+	faults map[int]string   // why rows of record are invalid
+	nulled map[int][]string // by row, why values of record have become null
+	first  int64            // the number of its first row in the file
 }
 
 // catch turns a panic into an error, because the library panics on many corrupt files.
@@ -116,6 +120,9 @@ func openFile(content io.ReaderAt, o object, layout arrowcodec.Layout, readAhead
 		return nil, err
 	}
 	r.skipUnread(layout.Pushdown.Unread)
+	for _, field := range layout.Pushdown.NullInvalid {
+		r.columns[field].nullsInvalid = true
+	}
 	return r, nil
 }
 
@@ -272,7 +279,8 @@ func (r *fileReader) decode() (block, error) {
 	work()
 	workers.Wait()
 
-	b, columns := block{first: r.next, faults: map[int]string{}}, make([]arrow.Array, len(decoded))
+	b := block{first: r.next, faults: map[int]string{}, nulled: map[int][]string{}}
+	columns := make([]arrow.Array, len(decoded))
 	for i, d := range decoded {
 		name := r.schema.Field(i).Name
 		if d.err != nil && slices.ContainsFunc(r.columns[i].verifiers, func(v *chunkVerifier) bool { return v.damaged }) {
@@ -283,8 +291,11 @@ func (r *fileReader) decode() (block, error) {
 		}
 		columns[i] = d.values
 		for row, reason := range d.faults {
-			if b.faults[row] == "" {
-				b.faults[row] = fmt.Sprintf("field %q %s", name, reason)
+			reason = fmt.Sprintf("field %q %s", name, reason)
+			if r.columns[i].nullsInvalid {
+				b.nulled[row] = append(b.nulled[row], reason)
+			} else if b.faults[row] == "" {
+				b.faults[row] = reason
 			}
 		}
 	}
@@ -312,5 +323,21 @@ func (c *column) decode(f arrow.Field, n int64) (d decodedColumn) {
 			d.faults[row] = reason
 		}
 	})
+	if c.nullsInvalid && len(d.faults) > 0 {
+		d.values = withNulls(d.values, d.faults)
+	}
 	return d
+}
+
+// withNulls returns a copy of a column in which the rows with a fault are null.
+func withNulls(values arrow.Array, faults map[int]string) arrow.Array {
+	var spans []batch.Span
+	for row := range values.Len() {
+		from := 0
+		if faults[row] != "" {
+			from = batch.NullColumn
+		}
+		spans = batch.AppendSpan(spans, from, row, row+1)
+	}
+	return batch.Splice(values.DataType(), []arrow.ArrayData{values.Data()}, spans, memory.DefaultAllocator)
 }

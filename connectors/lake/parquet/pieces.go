@@ -137,8 +137,9 @@ func (c *cutter) cut(row int64, one bool) (pieces []piece, err error) {
 	}
 	for from, to := 0, 0; from < rows && err == nil && !(one && len(pieces) > 0); from = to {
 		to = min(from-from%c.limits.rows+c.limits.rows, rows)
-		for i := from; i < to && len(c.block.faults) > 0; i++ {
-			if c.block.faults[i] != "" {
+		// A row with an invalid value is a piece of its own, whether it fails or gets a null.
+		for i := from; i < to && len(c.block.faults)+len(c.block.nulled) > 0; i++ {
+			if c.block.faults[i] != "" || c.block.nulled[i] != nil {
 				to = max(i, from+1)
 			}
 		}
@@ -190,5 +191,9 @@ func (c *cutter) newPiece(from, to int, parts [][]byte, fault string) piece {
 }
 
 func (c *cutter) encode(from, to int) (parts [][]byte, size int, err error) {
-	return c.encoder.Encode(c.block.record.NewSlice(int64(from), int64(to)))
+	parts, size, err = c.encoder.Encode(c.block.record.NewSlice(int64(from), int64(to)))
+	if prefix := arrowcodec.NulledPrefix(c.block.nulled[from]); prefix != nil {
+		return append([][]byte{prefix}, parts...), size + len(prefix), err
+	}
+	return parts, size, err
 }

@@ -28,6 +28,9 @@ type Layout struct {
 type Pushdown struct {
 	// Unread has the indexes of the fields that may have any value.
 	Unread []int `json:"unread,omitempty"`
+	// NullInvalid has the indexes of the fields in which a value that does not fit becomes null. The source
+	// reports each with NulledPrefix.
+	NullInvalid []int `json:"null_invalid,omitempty"`
 	// Rows holds for all rows that are needed.
 	Rows bounds.Condition `json:"rows,omitzero"`
 }
@@ -38,7 +41,7 @@ const maxPushdownBytes = 32 << 10
 // AppendTo returns a marshaled layout followed by a newline and p as JSON. It returns layout itself if
 // p is empty or too large, and never modifies it.
 func (p Pushdown) AppendTo(layout []byte) []byte {
-	if len(p.Unread) == 0 && p.Rows.IsZero() {
+	if len(p.Unread) == 0 && len(p.NullInvalid) == 0 && p.Rows.IsZero() {
 		return layout
 	}
 	encoded, err := json.Marshal(p)

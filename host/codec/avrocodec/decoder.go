@@ -32,8 +32,11 @@ const (
 )
 
 type program struct {
-	ops  []op
-	cost int
+	ops []op
+	// guarded is like ops, but has an opGuard around each field of codec.Options.NullInvalid. It reads
+	// only the payloads that ops rejects, and is nil without that option.
+	guarded []op
+	cost    int
 	// missing names the fields that the writer's schema lacks.
 	missing []string
 }
@@ -49,6 +52,7 @@ type decoder struct {
 
 	expanded column.Expansion
 	bad      codec.Reject
+	invalid  column.InvalidValues
 	scratch  []byte
 }
 
@@ -72,6 +76,11 @@ func (d *decoder) compile() {
 	r := resolver{strict: d.plan.strict, columns: d.columns, supplied: map[*value]bool{}}
 	ops := r.program(d.layout, d.plan.root)
 	d.program = &program{ops: ops, cost: len(d.layout) + r.visits*visitBytes}
+	if d.invalid.Options.NullInvalid != nil {
+		r.options, r.visits = d.invalid.Options, 0
+		d.program.guarded = r.program(d.layout, d.plan.root)
+		d.program.cost += r.visits * visitBytes
+	}
 	rejectsAll := len(ops) == 1 && ops[0].code == opAbsent && ops[0].reject != nil
 	for _, f := range d.plan.root.fields(nil) {
 		if !rejectsAll && !r.supplied[&f.value] {
@@ -97,19 +106,29 @@ func (d *decoder) MissingFields() []string {
 	return d.program.missing
 }
 
+// Configure serves codec.Configure.
+func (d *decoder) Configure(o codec.Options) { d.invalid.Options = o }
+
 // Decode implements [codec.Decoder].
 func (d *decoder) Decode(mem memory.Allocator, payloads *array.Binary, rows []int32) (codec.Decoded, error) {
 	if d.program == nil {
 		d.compile()
 	}
-	return d.columns.Decode(mem, payloads, rows, d.decode)
+	return d.columns.Decode(mem, payloads, rows, &d.invalid, d.decode)
 }
 
 func (d *decoder) decode(payload []byte, done int) *codec.Reject {
 	if !d.expanded.Begin(done) {
 		return column.Enough
 	}
-	switch end := d.run(d.program.ops, payload, 0); {
+	expanded := d.expanded
+	end := d.run(d.program.ops, payload, 0)
+	if end < 0 && d.program.guarded != nil {
+		d.columns.Truncate(done)
+		d.expanded = expanded
+		end = d.run(d.program.guarded, payload, 0)
+	}
+	switch {
 	case end == len(payload):
 		return nil
 	case end >= 0:
@@ -228,6 +247,8 @@ func (d *decoder) run(ops []op, data []byte, i int) int {
 			i = d.run(o.nested[n], data, i)
 		case opEndStruct:
 			o.column.EndStruct()
+		case opGuard:
+			i = d.guard(o, data, i)
 		case opArray:
 			i = d.array(o, data, i)
 		default:
@@ -238,6 +259,22 @@ func (d *decoder) run(ops []op, data []byte, i int) int {
 		}
 	}
 	return i
+}
+
+// guard reads a field. If the value is well-formed but does not fit, it skips it and records it as invalid.
+func (d *decoder) guard(o *op, data []byte, start int) int {
+	if end := d.run(o.nested[0], data, start); end >= 0 {
+		return end
+	}
+	why := d.bad
+	if why.Reason == codec.Missing && o.value.inner.IsNested() { // an element is null
+		why.Reason = codec.Type
+	}
+	end := o.writer.Skip(data, start)
+	if end < 0 || !d.invalid.Tolerate(o.field, why) {
+		return rejected
+	}
+	return end
 }
 
 func (d *decoder) array(o *op, data []byte, start int) int {

@@ -34,6 +34,7 @@ const (
 	opAbsent    // reads nothing, and appends nulls or rejects the row
 	opArray     // or a map
 	opEndStruct // reads nothing
+	opGuard     // the whole value of op.field, which becomes null if it does not fit
 	opBytes
 	opTimeText
 	opUUID
@@ -53,9 +54,10 @@ type op struct {
 	// An absent value appends to nulls, unless reject is set.
 	nulls  []*column.Builder
 	reject *codec.Reject
-	// nested has the operations for each branch of a union, or for the items of an array.
+	// nested has the operations for each branch of a union, for the items of an array, or within a guard.
 	nested  [][]op
 	symbols [][]byte
+	field   int // index in the schema
 }
 
 const (
@@ -73,6 +75,7 @@ var tooComplex = reject(codec.Size, "the writer's Avro schema is too complex to 
 type resolver struct {
 	strict  bool
 	columns column.Set
+	options codec.Options
 	visits  int
 	// supplied has the fields for which some branch of the writer's schema has a value.
 	supplied map[*value]bool
@@ -209,7 +212,7 @@ func (r *resolver) record(t *avroschema.Type, n *node) (ops []op, bad *codec.Rej
 	for i, f := range t.Fields {
 		switch child := bound[i]; {
 		case child != nil:
-			more, bad := r.resolve(f.Type, r.target(child))
+			more, bad := r.child(f.Type, child)
 			if bad != nil {
 				return nil, bad
 			}
@@ -236,6 +239,18 @@ func (r *resolver) record(t *avroschema.Type, n *node) (ops []op, bad *codec.Rej
 		ops = append(ops, o)
 	}
 	return ops, nil
+}
+
+// child resolves a field of a record, within an opGuard if its invalid values become null.
+func (r *resolver) child(t *avroschema.Type, n *node) ([]op, *codec.Reject) {
+	ops, bad := r.resolve(t, r.target(n))
+	if !n.leaf || !r.options.NullsInvalid(n.field.column) {
+		return ops, bad
+	}
+	if bad != nil {
+		ops = rejecting(bad)
+	}
+	return []op{{code: opGuard, writer: t, value: &n.field.value, field: n.field.column, nested: [][]op{ops}}}, nil
 }
 
 // matchFields returns the child of n for each field of a writer's record, or nil, and the set of

@@ -102,6 +102,16 @@ type decoder struct {
 	sources []int32 // the payload of each text
 }
 
+// Configure serves codec.Configure.
+func (d *decoder) Configure(o codec.Options) {
+	if o.NullInvalid != nil {
+		// Only the JSON decoder knows which field a value belongs to. It must not replace a NaN that fits.
+		d.reader.keepsInvalidText = true
+		o.NonFinite = true
+	}
+	codec.Configure(d.json, o)
+}
+
 // Decode implements codec.Decoder.
 func (d *decoder) Decode(mem memory.Allocator, payloads *array.Binary, rows []int32) (codec.Decoded, error) {
 	if rows == nil {

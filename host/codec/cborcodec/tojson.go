@@ -32,6 +32,8 @@ type Reader struct {
 	elements int    // counts the elements of arrays
 	// decimals makes a decimal fraction a number instead of the array of its exponent and mantissa.
 	decimals bool
+	// keepsInvalidText copies text that is not UTF-8, which makes the JSON invalid too.
+	keepsInvalidText bool
 }
 
 // AppendJSON converts the item that starts at payload[at] and returns where it ends. If the item is
@@ -160,7 +162,7 @@ func (r *Reader) content(h framing.CBORHead) (content []byte, ok bool) {
 			return nil, r.truncated()
 		}
 		content = r.in[r.at:][:h.Argument]
-		if h.Major == framing.CBORText && !utf8.Valid(content) {
+		if h.Major == framing.CBORText && !r.keepsInvalidText && !utf8.Valid(content) {
 			return nil, r.fail(codec.Text, "a text string is not valid UTF-8")
 		}
 		r.at += len(content)

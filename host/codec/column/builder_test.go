@@ -43,7 +43,7 @@ func TestDecodeRejectsInvalidText(t *testing.T) {
 		in := array.NewBinaryBuilder(memory.DefaultAllocator, arrow.BinaryTypes.Binary)
 		in.AppendStringValues(strings.Split(payloads, "|"), nil)
 		count := in.Len()
-		got, err := set.Decode(memory.DefaultAllocator, in.NewBinaryArray(), nil, func(payload []byte, _ int) *codec.Reject {
+		got, err := set.Decode(memory.DefaultAllocator, in.NewBinaryArray(), nil, new(InvalidValues), func(payload []byte, _ int) *codec.Reject {
 			set[0].AppendBytes([]byte{0xff})
 			for word := range bytes.SplitSeq(payload, []byte(" ")) {
 				set[1].Elem().AppendPadded(word)

@@ -4,6 +4,7 @@ package column
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -20,9 +21,11 @@ var Enough = new(codec.Reject)
 
 // Decode implements [codec.Decoder] for a format with one row per payload. decode either appends one
 // value to each builder of s, which holds done rows, or returns a reject. Its Row need not be set.
-// decode need not validate UTF-8, and may be called twice for a payload.
+// decode need not validate UTF-8, and may be called twice for a payload. The values that it records
+// in invalid become null.
 func (s Set) Decode(
-	mem memory.Allocator, payloads *array.Binary, rows []int32, decode func(payload []byte, done int) *codec.Reject,
+	mem memory.Allocator, payloads *array.Binary, rows []int32, invalid *InvalidValues,
+	decode func(payload []byte, done int) *codec.Reject,
 ) (out codec.Decoded, err error) {
 	count, err := countRows(rows, payloads.Len())
 	if err != nil {
@@ -31,14 +34,14 @@ func (s Set) Decode(
 	given, count := count, min(count, s.maxRows())
 	// Validating each column's text at once is much faster than validating each value. Only a group
 	// with invalid text is decoded again, to find the rows.
-	count = s.fill(&out, payloads, rows, count, decode)
-	if s.invalidText(0) != nil {
+	count = s.fill(&out, payloads, rows, count, invalid, decode)
+	if slices.ContainsFunc(s, func(b *Builder) bool { return !b.validText(0) }) {
 		s.Truncate(0)
-		count = s.fill(&out, payloads, rows, count, func(payload []byte, done int) *codec.Reject {
+		count = s.fill(&out, payloads, rows, count, invalid, func(payload []byte, done int) *codec.Reject {
 			if bad := decode(payload, done); bad != nil {
 				return bad
 			}
-			return s.invalidText(done)
+			return invalid.checkText(s, done)
 		})
 	}
 	out.Left = given - count
@@ -50,10 +53,11 @@ func (s Set) Decode(
 
 // fill decodes at most count payloads into s, sets the rows and rejects of out, and returns how many it read.
 func (s Set) fill(
-	out *codec.Decoded, payloads *array.Binary, rows []int32, count int, decode func([]byte, int) *codec.Reject,
+	out *codec.Decoded, payloads *array.Binary, rows []int32, count int, invalid *InvalidValues,
+	decode func([]byte, int) *codec.Reject,
 ) int {
 	in, kept := NewReader(payloads.Data()), make([]int32, 0, count)
-	out.Rejects = nil
+	out.Rejects, out.Nulled = nil, nil
 	for n := range count {
 		row := int32(n)
 		if rows != nil {
@@ -65,8 +69,12 @@ func (s Set) fill(
 				break
 			}
 			s.Truncate(len(kept))
+			invalid.Discard()
 			out.Rejects = appendReject(out.Rejects, *bad, row)
 			continue
+		}
+		if invalid.Any() {
+			invalid.Commit(s, len(kept), row, out)
 		}
 		kept = append(kept, row)
 	}
@@ -91,16 +99,6 @@ func (e *Expansion) Begin(done int) bool {
 func (e *Expansion) Add(bytes int) bool {
 	e.payload += bytes
 	return e.payload <= types.MaxPayload
-}
-
-// invalidText returns a reject if a string in the rows from index first on is not UTF-8.
-func (s Set) invalidText(first int) *codec.Reject {
-	for _, b := range s {
-		if !b.validText(first) {
-			return &codec.Reject{Reason: codec.Text, Text: "field " + string(b.name) + " is not valid UTF-8"}
-		}
-	}
-	return nil
 }
 
 // maxRows returns the RowLimit of the columns.

@@ -28,6 +28,7 @@ type decoder struct {
 	layout  *layout
 	layouts map[string]*layout
 	columns column.Set
+	invalid column.InvalidValues
 
 	// ascii and oneLine hold for all payloads of the current call, which spares checks per field.
 	ascii, oneLine bool
@@ -59,7 +60,7 @@ func (d *decoder) SetLayout(serialized []byte) {
 func (d *decoder) MissingFields() []string { return d.layout.missing }
 
 // Configure serves codec.Configure.
-func (d *decoder) Configure(o codec.Options) { d.options = o }
+func (d *decoder) Configure(o codec.Options) { d.options, d.invalid.Options = o, o }
 
 // Decode implements codec.Decoder.
 func (d *decoder) Decode(mem memory.Allocator, payloads *array.Binary, rows []int32) (out codec.Decoded, err error) {
@@ -103,10 +104,14 @@ func (d *decoder) decode(payloads *array.Binary, rows []int32, count int, out *c
 			d.columns.Truncate(len(out.Rows))
 		}
 		if d.row(row) {
+			if d.invalid.Any() {
+				d.invalid.Commit(d.columns, len(out.Rows), n, out)
+			}
 			out.Rows = append(out.Rows, n)
 			continue
 		}
 		d.columns.Truncate(len(out.Rows))
+		d.invalid.Discard()
 		d.bad.Row = n
 		out.Rejects = append(out.Rejects, d.bad)
 	}
@@ -159,7 +164,9 @@ func (d *decoder) row(row []byte) bool {
 		}
 		if at++; !d.value(f, text, quoted) {
 			d.locate(f, n, start)
-			return d.explain(row)
+			if !d.tolerate(f, row) {
+				return false
+			}
 		}
 	}
 	if n < len(l.columns) {

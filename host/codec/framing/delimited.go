@@ -36,7 +36,7 @@ func (s *Splitter) nextDelimited(data []byte, input Input) (int, *Record) {
 			size := prefix + int(length)
 			return size, s.emitDelimited(Record{Text: data[prefix:size], Size: int64(size)})
 		case input == Ended:
-			return len(data), s.emitDelimited(Record{Size: int64(len(data)), Unfinished: true, Truncated: true})
+			return len(data), s.emitDelimited(Record{Text: data, Size: int64(len(data)), Unfinished: true, Truncated: true})
 		default:
 			return 0, nil
 		}
@@ -50,7 +50,7 @@ func (s *Splitter) nextDelimited(data []byte, input Input) (int, *Record) {
 }
 
 func (s *Splitter) emitDelimited(r Record) *Record {
-	if s.search, s.replay = (search{}), 0; s.NeedsLayout() && r.Text != nil {
+	if s.search, s.replay = (search{}), 0; s.NeedsLayout() && r.Text != nil && !r.Truncated {
 		s.layout = bytes.Clone(r.Text)
 		return nil
 	}

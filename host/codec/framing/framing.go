@@ -66,8 +66,8 @@ const (
 
 // Record is one record found by a Splitter.
 type Record struct {
-	// Text is the payload without line terminator or byte order mark, or nil if TooLong or
-	// Truncated. It may alias the input.
+	// Text is the payload without line terminator or byte order mark, or nil if TooLong.
+	// It may alias the input.
 	Text []byte
 	// Size is the length of the record in the input, in bytes.
 	Size int64
@@ -77,7 +77,8 @@ type Record struct {
 	TooLong bool
 	// Unfinished reports that the input ended inside the record.
 	Unfinished bool
-	// Truncated reports an Unfinished record that is known to lack bytes. It has no payload.
+	// Truncated reports an Unfinished record that is known to lack bytes. It is no payload: Text has
+	// what is there, with its length prefix, unless that prefix exceeds the limit.
 	Truncated bool
 	// Continued reports, under an Unchecked framing, the rest of a line whose start was consumed as an
 	// Unfinished record before Resume. Neither part was a whole record.

@@ -72,6 +72,9 @@ type output struct {
 // Pace implements codec.Paced.
 func (d *decoder) Pace() int { return d.pace }
 
+// Configure serves codec.Configure.
+func (d *decoder) Configure(o codec.Options) { codec.Configure(d.json, o) }
+
 // Decode implements codec.Decoder. A payload gives either all its rows or one reject.
 func (d *decoder) Decode(mem memory.Allocator, payloads *array.Binary, rows []int32) (codec.Decoded, error) {
 	if rows == nil {

@@ -254,7 +254,9 @@ func (c *column) drop() {
 
 // gather opens the column with some rows of another, which may repeat.
 func (c *column) gather(mem memory.Allocator, f *field, from *column, rows []int32) {
-	if c.open(mem, f.op, f.optional, len(rows)); f.optional {
+	optional := from.validity != nil
+	c.open(mem, f.op, optional, len(rows))
+	if optional {
 		takeBits(c.valid, from.valid, rows)
 	}
 	switch f.op {

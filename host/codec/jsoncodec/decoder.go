@@ -45,6 +45,11 @@ type decoder struct {
 	discarded   *discarded // nil until a sweep skips a member
 	refused     []int      // rows of rejected payloads
 
+	// nulled has the invalid values that became null, by row of the columns, in ascending order.
+	nulled []codec.Reject
+	// keepsText is set while skipValue validates text that a field will hold.
+	keepsText bool
+
 	entered  []uint64 // by node of a tree: the attempt in which it was last met
 	repeated uint64   // the last attempt in which a node was met twice
 	list     *list    // nil unless it reads the envelopes of EACH
@@ -116,6 +121,7 @@ func (d *decoder) Decode(mem memory.Allocator, payloads *array.Binary, rows []in
 			}
 		}
 	}
+	out.Nulled = d.appendNulled(nil, func(row int32) int32 { return out.Rows[row] })
 	out.Rows = d.removeRefused(out.Rows)
 	return finish(mem, out, d)
 }
@@ -135,7 +141,8 @@ func (d *decoder) open(mem memory.Allocator, payloads *array.Binary, count int) 
 		d.buf = values.Bytes()
 	}
 	for i := range d.cols {
-		d.cols[i].open(mem, d.plan.fields[i].op, d.plan.fields[i].optional, count)
+		f := &d.plan.fields[i]
+		d.cols[i].open(mem, f.op, f.optional || d.options.NullsInvalid(f.column), count)
 	}
 }
 
@@ -143,6 +150,7 @@ func (d *decoder) open(mem memory.Allocator, payloads *array.Binary, count int) 
 func (d *decoder) drop() {
 	d.buf = nil
 	d.nullBytes = 0
+	d.nulled = nil
 	for i := range d.cols {
 		if d.cols[i].drop(); d.built[i] != nil {
 			d.built[i].Truncate(0)
@@ -182,7 +190,11 @@ func (d *decoder) cursors(payloads *array.Binary, rows []int32, from int) []curs
 func (d *decoder) general(c cursor) bool {
 	d.end, d.row = int(c.End), int(c.Row)
 	d.attempt++
-	return d.payload(int(c.At))
+	if d.payload(int(c.At)) {
+		return true
+	}
+	d.forgetNulled()
+	return false
 }
 
 // finish adds the columns, in schema order, from decoders that have all fields between them.
@@ -278,6 +290,9 @@ func (d *decoder) members(i int) int {
 			}
 			last = f
 			i = d.value(&fields[f], &d.cols[f], f, i)
+			if i < 0 {
+				i = d.nullInvalid(f, begin)
+			}
 		}
 		if i < 0 {
 			return -1
@@ -331,7 +346,9 @@ func (d *decoder) value(f *field, c *column, index, i int) int {
 	}
 	switch f.form {
 	case opJSON:
+		d.keepsText = true
 		j := d.skipValue(i, f.depth)
+		d.keepsText = false
 		c.spans[d.row] = newSpan(i, max(i, j), false)
 		return j
 	case opBytes, opList, opComposite:

@@ -170,9 +170,10 @@ func (u *unfolder) Decode(mem memory.Allocator, payloads *array.Binary, rows []i
 	for i := range rejects {
 		rejects[i].Row = rows[rejects[i].Row]
 	}
+	nulled := u.nulled(rows)
 	owners := u.element.removeRefused(u.owners)
 	out := codec.Decoded{
-		Rows: make([]int32, len(owners)), Rejects: rejects, Left: len(rows) - len(u.begins),
+		Rows: make([]int32, len(owners)), Rejects: rejects, Nulled: nulled, Left: len(rows) - len(u.begins),
 		Unmatched: u.unmatched, Selector: u.selector,
 	}
 	take(out.Rows, rows, owners)
@@ -270,6 +271,7 @@ func (u *unfolder) delimit(c cursor, guess bool) bool {
 	u.list.drop()
 	u.list.guess, u.list.scope, u.list.matched = guess, u.list.first, false
 	if !d.general(c) || guess && d.repeated == d.attempt { // nobody would check the elements of a list that a later one replaced
+		d.forgetNulled()
 		return false
 	}
 	return u.repeatedText(int(c.Row)) <= types.MaxPayload ||

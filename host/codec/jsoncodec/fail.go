@@ -116,8 +116,8 @@ func (d *decoder) failUnknown(at int, name []byte) int {
 	return -1
 }
 
-// reject puts the message together. It holds names and places, never a value. within names the element, if it is one.
-func (d *decoder) reject(row int32, begin int, within string) codec.Reject {
+// describeFailure returns the message for d.bad, without its position.
+func (d *decoder) describeFailure() string {
 	b := d.bad
 	text := ""
 	if b.field != noField {
@@ -129,6 +129,12 @@ func (d *decoder) reject(row int32, begin int, within string) codec.Reject {
 			text += ", found " + kind
 		}
 	}
+	return text
+}
+
+// reject puts the message together. It holds names and places, never a value. within names the element, if it is one.
+func (d *decoder) reject(row int32, begin int, within string) codec.Reject {
+	b, text := d.bad, d.describeFailure()
 	offset := b.at - begin
 	if offset == 0 && b.found && d.buf[begin] == '[' && !d.plan.arrays {
 		text += " (to read an array of rows, use a codec with EACH '$'; nervix init generates one)"

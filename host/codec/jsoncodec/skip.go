@@ -162,11 +162,11 @@ func (d *decoder) skipName(i int) int {
 		d.failFound(codec.Syntax, i, noField, "expected a field name in quotes")
 		return -1
 	}
-	i, _ = d.text(i + 1)
+	i = d.skipScalar(i)
 	if i < 0 {
 		return -1
 	}
-	if i = d.colon(i + 1); i < 0 {
+	if i = d.colon(i); i < 0 {
 		return -1
 	}
 	if i = d.skipSpace(i); i >= d.end {
@@ -181,11 +181,14 @@ func (d *decoder) skipScalar(i int) int {
 	case c == '"':
 		quote, _ := d.text(i + 1)
 		if quote < 0 {
-			return -1
+			return d.skipInvalid(i)
 		}
 		return quote + 1
 	case c == '-' || c >= '0' && c <= '9':
 		n := d.number(i)
+		if n.end < 0 {
+			return d.skipInvalid(i)
+		}
 		return n.end
 	case d.word(i, "true"), d.word(i, "null"):
 		return i + 4
@@ -195,6 +198,6 @@ func (d *decoder) skipScalar(i int) int {
 		return d.failWord(i)
 	default:
 		d.failFound(codec.Syntax, i, noField, "expected a value")
-		return -1
+		return d.skipInvalid(i)
 	}
 }

@@ -25,7 +25,10 @@ func (d *decoder) nested(i int) bool {
 func (d *decoder) walk(n *node, i int) int {
 	if n.field >= 0 {
 		d.seen[n.field] = d.attempt
-		return d.value(&d.plan.fields[n.field], &d.cols[n.field], n.field, i)
+		if next := d.value(&d.plan.fields[n.field], &d.cols[n.field], n.field, i); next >= 0 {
+			return next
+		}
+		return d.nullInvalid(n.field, i)
 	}
 	if n.field == inParent {
 		return d.skipValue(i, n.depth)

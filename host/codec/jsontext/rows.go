@@ -39,6 +39,9 @@ func Restore(d *codec.Decoded, sources, rows []int32, read int, rejects []codec.
 		r := &d.Rejects[i]
 		r.Row, r.Offset, r.Text, r.Private = sources[r.Row], 0, WithoutOffset(r.Text), WithoutOffset(r.Private)
 	}
+	for i, r := range d.Nulled {
+		d.Nulled[i].Row = sources[r.Row]
+	}
 	d.Left, d.Rejects = len(rows)-read, append(d.Rejects, rejects...)
 	slices.SortStableFunc(d.Rejects, func(a, b codec.Reject) int { return cmp.Compare(a.Row, b.Row) })
 }

@@ -104,7 +104,7 @@ func (d *decoder) appendStruct(f *field, s *structDecoder, content []byte) bool 
 	m.row = s.structs.Len()
 	if !m.parse(m.plan.root, content, 0) || !m.finish(m.plan.root, true) {
 		d.bad = codec.Reject{Reason: m.bad.Reason, Text: m.bad.Text}
-		return false
+		return d.invalid.Tolerate(f.column, d.bad)
 	}
 	s.structs.EndStruct()
 	return true

@@ -31,6 +31,7 @@ type decoder struct {
 	row      int               // the number of complete rows in the columns
 	expanded *column.Expansion // shared with the decoders of members
 	bad      codec.Reject
+	invalid  column.InvalidValues // tolerates nothing in the decoders of members
 	scratch  []byte
 }
 
@@ -71,9 +72,12 @@ func (d *decoder) attach(m *message) {
 	}
 }
 
+// Configure serves codec.Configure.
+func (d *decoder) Configure(o codec.Options) { d.invalid.Options = o }
+
 // Decode implements [codec.Decoder].
 func (d *decoder) Decode(mem memory.Allocator, payloads *array.Binary, rows []int32) (codec.Decoded, error) {
-	return d.columns.Decode(mem, payloads, rows, d.decode)
+	return d.columns.Decode(mem, payloads, rows, &d.invalid, d.decode)
 }
 
 func (d *decoder) decode(payload []byte, done int) *codec.Reject {
@@ -420,10 +424,11 @@ func (d *decoder) finish(m *message, present bool) bool {
 	return true
 }
 
-// fail records why the payload is rejected, and returns false.
+// fail records why a value is invalid. It returns false if that rejects the payload, and true if the
+// value will be null.
 func (d *decoder) fail(f *field, reason codec.Reason, text string) bool {
 	d.bad = codec.Reject{Reason: reason, Text: f.name + " " + text}
-	return false
+	return f.op != opMessage && d.invalid.Tolerate(f.column, d.bad)
 }
 
 func (d *decoder) outOfRange(f *field) bool {

@@ -40,18 +40,22 @@ func Bind(schema *types.Schema) (*Plan, []binding.Mismatch) {
 func (*Plan) Format() codec.Format { return codec.Format{Name: "text", Framing: framing.Text} }
 
 // NewDecoder returns a decoder that rejects invalid UTF-8 and changes nothing else.
-func (p *Plan) NewDecoder() codec.Decoder { return decoder{p, column.New(p.field.Type)} }
+func (p *Plan) NewDecoder() codec.Decoder { return &decoder{Plan: p, texts: column.New(p.field.Type)} }
 
 // NewEncoder returns an encoder that rejects null.
 func (p *Plan) NewEncoder() codec.Encoder { return encoder{p, column.NewPayloads()} }
 
 type decoder struct {
 	*Plan
-	texts *column.Builder
+	texts   *column.Builder
+	options codec.Options
 }
 
+// Configure serves codec.Configure.
+func (d *decoder) Configure(o codec.Options) { d.options = o }
+
 // Decode implements codec.Decoder.
-func (d decoder) Decode(mem memory.Allocator, payloads *array.Binary, rows []int32) (out codec.Decoded, err error) {
+func (d *decoder) Decode(mem memory.Allocator, payloads *array.Binary, rows []int32) (out codec.Decoded, err error) {
 	out.Rows = selected(rows, payloads.Len(), func(row int32) bool {
 		text := payloads.Value(int(row))
 		if utf8.Valid(text) {
@@ -59,8 +63,14 @@ func (d decoder) Decode(mem memory.Allocator, payloads *array.Binary, rows []int
 			return true
 		}
 		at := firstInvalid(text)
-		out.Rejects = append(out.Rejects, codec.Reject{Row: row, Offset: at, Reason: codec.Text, Text: fmt.Sprintf(
-			"field %q is not valid UTF-8, at byte %d; convert the input, for example with iconv", d.field.Name, at)})
+		why := codec.Reject{Row: row, Offset: at, Reason: codec.Text, Text: fmt.Sprintf(
+			"field %q is not valid UTF-8, at byte %d; convert the input, for example with iconv", d.field.Name, at)}
+		if d.options.NullsInvalid(0) {
+			d.texts.AppendNull()
+			out.Nulled = d.options.AppendNulled(out.Nulled, 0, why)
+			return true
+		}
+		out.Rejects = append(out.Rejects, why)
 		return false
 	})
 	texts, err := d.texts.Finish(mem)

@@ -51,6 +51,8 @@ type step struct {
 	paths []string
 	// label names the field in the message of a row that program fails.
 	label string
+	// nullable means that such a row continues with a null; see Plan.NullOnFailure.
+	nullable bool
 }
 
 // Target is the schema the plan builds.

@@ -61,6 +61,8 @@ type Outcome struct {
 	Kept int
 	// Failures lists the failed rows in row order, each once.
 	Failures []Failure
+	// Nulled lists the values of kept rows that are null because of Plan.NullOnFailure.
+	Nulled []Failure
 
 	failed []byte
 	shots  [][]arrow.Array
@@ -77,6 +79,7 @@ func (o *Outcome) Release() {
 		releaseAll(s)
 	}
 	o.Columns, o.shots, o.Failures = o.Columns[:0], o.shots[:0], o.Failures[:0]
+	o.Nulled = nil
 }
 
 func releaseAll(columns []arrow.Array) {
@@ -131,6 +134,9 @@ func (p *Plan) build(env *expr.Env, out *Outcome) {
 	mask := p.filter(env, out)
 	env.Columns[p.record], env.TextHeld = nil, 0
 	out.keep(mask)
+	if len(out.Nulled) > 0 && !out.All {
+		out.trimNulled()
+	}
 	slices.SortStableFunc(out.Failures, func(a, b Failure) int { return cmp.Compare(a.Row, b.Row) })
 }
 
@@ -159,6 +165,9 @@ func (s *step) run(p *Plan, env *expr.Env, out *Outcome) {
 			env.TextHeld = min(env.TextHeld, out.text) + textBytes(next) // less if fields were overwritten
 		}
 		what := Failure{Operation: p.setOp, Index: s.index, Fields: s.paths, Reason: s.label}
+		if s.nullable && res.Failed != nil {
+			res.Failed = out.tolerate(res.Failed, what)
+		}
 		out.fail(res.Failed, what)
 		out.fail(out.tooLong(s.field, next), what)
 	}

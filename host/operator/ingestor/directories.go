@@ -94,13 +94,18 @@ func (g *group) decoderFor(fields []directoryField) codec.Decoder {
 }
 
 // supply replaces the nulls of a column with the directory's value. If that does not fit the field, it
-// rejects those rows instead. After an error, decoded is released.
+// rejects those rows or reports their nulls instead. After an error, decoded is released.
 func (g *group) supply(decoded *codec.Decoded, f directoryField) error {
 	alloc := g.i.config.Alloc
 	field, column := g.i.plan.Codec.Schema.Arrow().Field(f.column), decoded.Columns[f.column]
 	value, problem := f.Column(alloc, field, 1)
 	if problem != nil {
-		g.rejectNulls(decoded, column, fmt.Sprintf("field %q has no value, and that of its directory %v", field.Name, problem))
+		reason := fmt.Sprintf("field %q has no value, and that of its directory %v", field.Name, problem)
+		if g.i.plan.Decoding.NullsInvalid(f.column) {
+			g.keepNulls(decoded, f.column, reason)
+		} else {
+			g.rejectNulls(decoded, column, reason)
+		}
 		return nil
 	}
 	defer value.Release()
@@ -120,6 +125,17 @@ func (g *group) supply(decoded *codec.Decoded, f directoryField) error {
 	decoded.Columns[f.column] = batch.TakeColumn(both, picks, alloc)
 	column.Release()
 	return nil
+}
+
+// keepNulls lists the nulls of a field as replaced values.
+func (g *group) keepNulls(decoded *codec.Decoded, field int, reason string) {
+	for row, payload := range decoded.Rows {
+		if decoded.Columns[field].IsNull(row) {
+			why := codec.Reject{Row: payload, Reason: codec.Type, Text: reason}
+			decoded.Nulled = g.i.plan.Decoding.AppendNulled(decoded.Nulled, field, why)
+		}
+	}
+	slices.SortStableFunc(decoded.Nulled, func(a, b codec.Reject) int { return cmp.Compare(a.Row, b.Row) })
 }
 
 func (g *group) rejectNulls(decoded *codec.Decoded, column arrow.Array, reason string) {

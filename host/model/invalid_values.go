@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// In a table with a key, skipping a change would leave the previous row in place. So a value that its
+// nullable column cannot hold becomes null there. The rule follows from the table, and is not part of its
+// generated definitions, so it also applies to those that an earlier release has stored.
+
+// nullInvalidValues applies that rule to the decoder and the routes of a valid ingestor.
+func (n *node) nullInvalidValues(plan *Ingestor) {
+	definitions, decoded := n.b.c.now, plan.Codec.Schema
+	if keyedOwner(definitions, plan.Definition) == nil {
+		return
+	}
+	o := &plan.Decoding
+	o.NullInvalid = make([]bool, decoded.Len())
+	for i, f := range decoded.Fields() {
+		o.NullInvalid[i] = f.Optional
+	}
+	o.Unreported = slices.Clone(o.NullInvalid)
+	// Each route feeds one table. Its fields are the columns, and then those that describe the change.
+	for i := range plan.Routes {
+		route := &plan.Routes[i]
+		table := keyedOwner(definitions, definitions.Find(route.Relay.Ref))
+		nullable := make([]bool, route.Relay.Schema.Len())
+		for field, paths := range route.Construct.ReadsOf() {
+			nullOperands := false
+			if table != nil && field < len(table.Columns) && !isKeyColumn(table, field) {
+				column := table.Columns[field]
+				nullable[field] = !column.NotNull
+				// A computed column may have a value although an operand is null. A key would be another row's.
+				nullOperands = !column.NotNull || column.Computed != nil
+			}
+			for _, path := range paths {
+				if operand, ok := decoded.Index(ident.Name(strings.TrimPrefix(path, "input."))); ok {
+					o.NullInvalid[operand] = o.NullInvalid[operand] && nullOperands
+					o.Unreported[operand] = false
+				}
+			}
+		}
+		route.Construct = route.Construct.NullOnFailure(nullable)
+	}
+}
+
+func isKeyColumn(table *ast.CreateTable, column int) bool {
+	return slices.ContainsFunc(table.Key, func(name ast.SQLName) bool {
+		return strings.EqualFold(name.Text, table.Columns[column].Name.Text)
+	})
+}
+
+// withOptionalFields returns a codec whose decoded rows may have a null in any field, because a field that
+// the codec requires can belong to a nullable column. Inline JSON, CSV and Parquet already follow the columns.
+func withOptionalFields(c *Codec) *Codec {
+	if c.NewDecoderFor != nil || c.Columnar {
+		return c
+	}
+	fields := slices.Clone(c.Schema.Fields())
+	for i := range fields {
+		fields[i].Optional = true
+	}
+	relaxed := *c
+	relaxed.Schema = types.NewSchema(c.Schema.Name(), fields)
+	return &relaxed
+}
