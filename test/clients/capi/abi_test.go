@@ -16,28 +16,30 @@ import (
 
 var record = flag.String("record", "", "write the description of the ABI to this `file`, for a release")
 
-// The descriptions of released versions are never written again.
-const (
-	firstABI    = "capi/abi/nervix-1.0.abi"
-	releasedABI = "capi/abi/nervix-1.1.abi"
-)
+// releasedVersions lists the released versions of the library, oldest first. Their descriptions are
+// never written again.
+var releasedVersions = []string{"1.0", "1.1", "1.2"}
+
+// nextVersion is the symbol version of functions that no release has.
+const nextVersion = "1.3"
+
+func abiFile(version string) string { return "capi/abi/nervix-" + version + ".abi" }
 
 func TestABI(t *testing.T) {
 	t.Parallel()
 	check(t, "symbols", func(t *testing.T) {
 		var exported, inHeader []string
-		first, released := source(t, firstABI), source(t, releasedABI)
 		for line := range strings.Lines(tool(t, "nm", "-D", "--defined-only", library)) {
 			name, version, _ := strings.Cut(strings.Fields(line)[2], "@@")
 			if strings.HasPrefix(name, "NERVIX_") {
 				continue
 			}
 			// A program that was linked against 1.0 asks for each of its functions under that version.
-			want := "NERVIX_1.2"
-			if strings.Contains(first, "'"+name+"'") {
-				want = "NERVIX_1.0"
-			} else if strings.Contains(released, "'"+name+"'") {
-				want = "NERVIX_1.1"
+			want := "NERVIX_" + nextVersion
+			for _, released := range slices.Backward(releasedVersions) {
+				if strings.Contains(source(t, abiFile(released)), "'"+name+"'") {
+					want = "NERVIX_" + released
+				}
 			}
 			if exported = append(exported, name); version != want {
 				t.Errorf("%s has the version %q, want %s", name, version, want)
@@ -61,8 +63,8 @@ func TestABI(t *testing.T) {
 		described := t.TempDir() + "/built.abi"
 		tool(t, "abidw", "--headers-dir", "include/nervix", "--drop-private-types", "--exported-interfaces-only", "--drop-undefined-syms", "--no-corpus-path",
 			"--no-comp-dir-path", "--no-show-locs", "--no-elf-needed", "--short-locs", "--out-file", described, unstripped+"/lib/libnervix.so.1.2.0")
-		for _, released := range []string{firstABI, releasedABI} {
-			tool(t, "abidiff", "--no-architecture", "--no-added-syms", released, described)
+		for _, released := range releasedVersions {
+			tool(t, "abidiff", "--no-architecture", "--no-added-syms", abiFile(released), described)
 		}
 		if *record != "" {
 			tool(t, "cp", described, *record)

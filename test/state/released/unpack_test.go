@@ -9,9 +9,11 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"io"
+	"math/bits"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
@@ -24,8 +26,8 @@ import (
 const origin = "/tmp/nervix-released"
 
 // unpack copies an archive to a folder of this test, whose path is as long as origin and takes its place in the snapshot. Tests that run at
-// the same time thus share nothing.
-func unpack(t *testing.T, archive string) nodes.Options {
+// the same time thus share nothing. If parts are given, other top-level entries are left out.
+func unpack(t *testing.T, archive string, parts ...string) nodes.Options {
 	t.Helper()
 	home := ("/tmp/nervix-" + rand.Text())[:len(origin)]
 	nodes.NoError(t, os.Mkdir(home, 0o700))
@@ -39,6 +41,10 @@ func unpack(t *testing.T, archive string) nodes.Options {
 			return nodes.Options{Data: filepath.Join(home, "data"), Root: filepath.Join(home, "files")}
 		}
 		nodes.NoError(t, err)
+		part, _, _ := strings.Cut(filepath.Clean(h.Name), "/")
+		if len(parts) > 0 && !slices.Contains(parts, part) {
+			continue
+		}
 		switch path := filepath.Join(home, h.Name); h.Typeflag {
 		case tar.TypeDir:
 			nodes.NoError(t, os.Mkdir(path, h.FileInfo().Mode()))
@@ -73,4 +79,22 @@ func relocate(file []byte, home string) []byte {
 		out = binary.BigEndian.AppendUint32(append(out, b...), crc32.ChecksumIEEE(b))
 	}
 	return append(out, file[len(file)-tail:]...)
+}
+
+// replaceInLog replaces text of the same length in a write-ahead log of Pebble, and computes the
+// checksums of its chunks again.
+func replaceInLog(t *testing.T, path, from, to string) {
+	t.Helper()
+	const blockBytes, headerBytes = 32 << 10, 11
+	file := bytes.ReplaceAll(nodes.ReadFile(t, path), []byte(from), []byte(to))
+	for block := range slices.Chunk(file, blockBytes) {
+		// A header has the checksum, the length, the type and the log's number. Padding has no checksum.
+		for len(block) >= headerBytes && binary.LittleEndian.Uint32(block) != 0 {
+			end := headerBytes + int(binary.LittleEndian.Uint16(block[4:]))
+			sum := crc32.Checksum(block[6:end], crc32.MakeTable(crc32.Castagnoli))
+			binary.LittleEndian.PutUint32(block, bits.RotateLeft32(sum, 17)+0xa282ead8)
+			block = block[end:]
+		}
+	}
+	nodes.WriteFile(t, path, file)
 }
