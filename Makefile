@@ -102,7 +102,7 @@ slowest:
 
 # The previous release, from which a rolling upgrade must work. Its programs are built once, from the Git history.
 # A shallow clone or a source archive lacks it, and skips those tests.
-PREVIOUS_COMMIT := 4a5b2ce
+PREVIOUS_COMMIT := 5ac23bf
 PREVIOUS = $(BIN)/release-$(PREVIOUS_COMMIT)
 HAS_PREVIOUS := $(shell git rev-parse -q --verify '$(PREVIOUS_COMMIT)^{commit}' 2>/dev/null)
 WITH_PREVIOUS = $(if $(HAS_PREVIOUS),NERVIX_PREVIOUS="$(abspath $(PREVIOUS))")

@@ -79,9 +79,6 @@ func (s *source) openGroup(ctx context.Context, opened *sdk.SourceOpened) (err e
 			return err
 		}
 	}
-	if s.upgrading() || s.request.Instances > 1 {
-		s.unsignedChecks = signingChecks
-	}
 	session := milliseconds(s.request.Client, "session.timeout.ms")
 	heartbeat := cmp.Or(milliseconds(s.request.Client, "heartbeat.interval.ms"), time.Second)
 	err = s.newConsumer(

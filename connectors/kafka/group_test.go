@@ -128,34 +128,15 @@ func TestRowsAreWithdrawnOnlyAfterTheLastCommit(t *testing.T) {
 	})
 }
 
-func TestCommitsAreUnsignedDuringAnUpgrade(t *testing.T) {
-	upgrading := true
-	s := &source{request: sdk.SourceRequest{ID: "a", Upgrading: func() bool { return upgrading }}}
-	if got := s.mark(); got != "nervix" {
-		t.Errorf("release 0.3 does not recognize the metadata %q", got)
+func TestOnlySignedCommitsAreOwn(t *testing.T) {
+	s := &source{request: sdk.SourceRequest{ID: "a"}}
+	s.observeCommit(0, 1, commitMark)
+	s.observeCommit(0, 2, s.mark())
+	if len(s.gaps) != 0 {
+		t.Errorf("after its own commit, the gaps are %v", s.gaps)
 	}
-	upgrading = false
-	if got := s.mark(); got != "nervix"+s.signature() {
-		t.Errorf("after the upgrade, the metadata is %q", got)
-	}
-}
-
-func TestUnsignedCommitsAreForeignAfterAnUpgrade(t *testing.T) {
-	for name, c := range map[string]struct {
-		upgrading      bool
-		unsignedChecks int
-		gaps           int
-	}{
-		"during the upgrade":         {true, 0, 0},
-		"while other subtasks learn": {false, 1, 0},
-		"afterwards":                 {false, 0, 1},
-	} {
-		s := &source{request: sdk.SourceRequest{Upgrading: func() bool { return c.upgrading }}}
-		s.unsignedChecks = c.unsignedChecks
-		s.observeCommit(0, 1, commitMark)
-		s.observeCommit(0, 2, commitMark)
-		if len(s.gaps) != c.gaps {
-			t.Errorf("%s: the gaps are %v", name, s.gaps)
-		}
+	s.observeCommit(0, 3, commitMark)
+	if len(s.gaps) != 1 {
+		t.Errorf("after an unsigned commit, the gaps are %v", s.gaps)
 	}
 }

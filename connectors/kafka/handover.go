@@ -30,13 +30,8 @@ func (s *source) mark() string {
 	if id := s.request.Handover.ID; id != 0 {
 		return fmt.Sprintf("%s:%x%s", commitMark, id, s.signature())
 	}
-	if s.upgrading() { // release 0.3 would take a signed commit for another program's
-		return commitMark
-	}
 	return commitMark + s.signature()
 }
-
-func (s *source) upgrading() bool { return s.request.Upgrading != nil && s.request.Upgrading() }
 
 // copyFormerGroups adds the offsets of the groups that the ingestor has left to the handover, for the
 // partitions of which the host has no position. Release 0.3 kept no copies.

@@ -19,10 +19,6 @@ import (
 const (
 	// maxSkipFetches bounds the fetch requests that look for a skipped row in one partition.
 	maxSkipFetches = 16
-	// signingChecks is how many checks of the group pass before all subtasks are taken to sign their
-	// commits. Each node learns separately that an upgrade has ended. It counts checks instead of time, so
-	// that the last unsigned commit has been seen even if the broker was unreachable.
-	signingChecks = 30
 )
 
 // signature ends the metadata of this ingestor's commits. All its instances and subtasks have the same.
@@ -45,10 +41,7 @@ func (s *source) observeCommit(id int32, offset int64, metadata string) {
 	}
 	before, seen := s.groupOffset[id]
 	s.groupOffset[id] = max(before, offset)
-	if s.upgrading() {
-		s.unsignedChecks = signingChecks
-	}
-	own := s.mayBeOwnCommit(metadata) && (s.unsignedChecks > 0 || strings.HasSuffix(metadata, s.signature()))
+	own := strings.HasPrefix(metadata, commitMark) && strings.HasSuffix(metadata, s.signature())
 	if seen && offset > before && !s.shared && !own && !s.ledger.rewound[id] {
 		s.shared = true
 		s.addGap(0, "another consumer of group %q has advanced partition %s to offset %d, so this ingestor does not "+
@@ -68,7 +61,6 @@ func (s *source) observeGroup(ctx context.Context, t topic) {
 				s.observeCommit(id, o.At, o.Metadata)
 			}
 		}
-		s.unsignedChecks = max(s.unsignedChecks-1, 0)
 	})
 }
 

@@ -86,8 +86,6 @@ type source struct {
 	// once another consumer's commit has been reported.
 	groupOffset map[int32]int64
 	shared      bool
-	// unsignedChecks is how many more checks of the group may find unsigned commits of this ingestor.
-	unsignedChecks int
 	// news means that report has something to tell, and lagDue that it includes every changed lag.
 	news, lagDue bool
 	// closing ends the interval between commits.

@@ -64,7 +64,7 @@ func (s *Service) cut(ctx context.Context, ld *control.Leader, q cutRequest) (ou
 		return out, err
 	}
 	out.Domain, out.Definitions = describe(d, committed.Revision), definitionsOf(d)
-	out.Domain.GroupOffsets = committed.Upgraded()
+	out.Domain.GroupOffsets = true
 	if q.Options.WithoutState {
 		return out, nil
 	}

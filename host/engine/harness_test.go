@@ -82,8 +82,7 @@ type node struct {
 	heap  *nodetest.Heap
 	at    ident.Revision
 
-	laneCount   int
-	keyedMemory int64
+	laneCount int
 }
 
 const self = ident.Node(1)
@@ -105,7 +104,7 @@ func startOn(t *testing.T, laneCount int) *node {
 
 func (n *node) open() {
 	n.t.Helper()
-	store, err := state.Open("data/state", state.Options{Node: self, FS: n.fs, KeyedMemory: n.keyedMemory})
+	store, err := state.Open("data/state", state.Options{Node: self, FS: n.fs})
 	if err != nil {
 		n.t.Fatal(err)
 	}

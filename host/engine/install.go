@@ -24,7 +24,7 @@ import (
 func (e *Engine) Install(_ context.Context, prev, next *registry.State) error {
 	e.upgrading.Store(!next.Upgraded())
 	if next.Upgraded() && e.config.Store != nil {
-		e.config.Store.AllowSegments()
+		e.config.Store.UseCurrentFormat()
 	}
 	totals := e.totalsBeforeMoves(prev, next)
 	if e.config.Standby != nil {

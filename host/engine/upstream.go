@@ -158,7 +158,7 @@ func (in inspection) countingOf(plan *model.Ingestor) string {
 		lapses, err = in.storedLapses(plan.Ref)
 	}
 	name := "ingestor " + string(plan.Ref.Name)
-	gap := lapses&upstream.Gap != 0 || lapses&upstream.Changed != 0 && in.hasGap(plan.Ref)
+	gap := lapses&upstream.Gap != 0
 	switch {
 	case !plan.Mode.Ack:
 		return name + " uses NO_ACK, so a crash can also lose rows"
@@ -176,20 +176,6 @@ func (in inspection) countingOf(plan *model.Ingestor) string {
 		return "some rows of " + name + " had no origins"
 	}
 	return ""
-}
-
-// hasGap reports whether an ingestor that runs in this shard has reported lost input. It covers the
-// gaps during a rolling upgrade, which are not stored as such.
-func (in inspection) hasGap(ref ident.Ref) bool {
-	if in.x == nil {
-		return false
-	}
-	for c, i := range in.x.current().ingestors {
-		if c.ref == ref && i.Observe().Gaps.Count > 0 {
-			return true
-		}
-	}
-	return false
 }
 
 // storedLapses covers the subtasks of an ingestor whose positions this node has.

@@ -12,11 +12,16 @@ import (
 	"github.com/nervix-go/nervix/host/registry/stored"
 )
 
-// Until the cluster version rises, members may run release 0.3, which halts on any field that it does not
-// know. It may get a snapshot from an upgraded leader, so applying its own commands must set no new field
-// either. The digest is that of the entries and snapshots that 0.3 writes for the same commands.
+// Until the cluster version rises, members may run the previous release, which halts on any field that
+// it does not know. It may get a snapshot from an upgraded leader, so applying its own commands must set
+// no new field either. Each digest is that of the entries and snapshots that the release with that
+// cluster version writes for the same commands.
 func TestNothingNewIsWrittenBeforeTheUpgrade(t *testing.T) {
-	const want = "3a777efb39c0854a7591f937fb6cd7f8fd5fa32a1605e07c573edab590185e2d"
+	checkDigestAt(t, 1, "3a777efb39c0854a7591f937fb6cd7f8fd5fa32a1605e07c573edab590185e2d")
+	checkDigestAt(t, 2, "871b3cfbe45249c8acb1a8d8c1398431ba8d5f235f5bbdca293b0419da7f699e")
+}
+
+func checkDigestAt(t *testing.T, version registry.ClusterVersion, want string) {
 	relay := registry.Key{Kind: ident.KindRelay, Name: "r"}
 	ingestor := registry.Key{Kind: ident.KindIngestor, Name: "i"}
 	window := registry.Key{Kind: ident.KindWindow, Name: "w"}
@@ -51,7 +56,7 @@ func TestNothingNewIsWrittenBeforeTheUpgrade(t *testing.T) {
 
 	apply(&registry.Bootstrap{Cluster: "c", Limits: registry.DefaultLimits()})
 	apply(&registry.NodeStarted{Node: registry.Node{ID: 1, Incarnation: 1, Logical: "n"}})
-	apply(&registry.RaiseVersion{Version: 1})
+	apply(&registry.RaiseVersion{Version: version})
 	apply(&registry.NodeStarted{Node: registry.Node{ID: 2, Incarnation: 1, Logical: "n"}})
 	apply(&registry.SetLinkKey{Node: 2, Key: registry.Digest{1}})
 	apply(create("d"))

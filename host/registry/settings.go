@@ -14,8 +14,9 @@ import (
 // than State.Version.
 type ClusterVersion uint32
 
-// CurrentVersion is the cluster version of this build. Releases up to 0.2 have version 0, and 0.3 has 1.
-const CurrentVersion ClusterVersion = 2
+// CurrentVersion is the cluster version of this build. Releases up to 0.2 have version 0, 0.3 has 1,
+// and 0.4 has 2.
+const CurrentVersion ClusterVersion = 3
 
 // The defaults are part of the stored format, which omits them.
 const (

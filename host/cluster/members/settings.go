@@ -50,6 +50,7 @@ func (s *Settings) Sync(ctx context.Context) {
 		}
 	}
 	if log.State().Version < registry.CurrentVersion {
+		s.controller.excludeOldReleases(ctx)
 		_, _ = s.controller.raiseVersion(ctx)
 	}
 }

@@ -50,6 +50,9 @@ func TestTheVersionRisesOnlyWhenEveryMemberReportsIt(t *testing.T) {
 		if s := m.state; s.Upgraded() || s.FailureTimeout() != 5*time.Second || s.Nodes[1].LinkKey != (registry.Digest{7}) {
 			t.Errorf("in a mixed cluster: version %d, %+v", s.Version, s.Nodes[1])
 		}
+		if m.state.Version != previousVersion {
+			t.Errorf("version %d lets n3 return with a release that is too old", m.state.Version)
+		}
 		old := Application{Ticket: m.invite().Ticket, Link: "d:1", Version: registry.CurrentVersion - 1}
 		_, err := Admit(t.Context(), m, old)
 		expect(err, fault.ClusterInvite, "older")

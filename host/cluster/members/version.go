@@ -22,6 +22,8 @@ const (
 	startGrace = 5 * time.Second
 	// pollInterval is the delay before such members are asked again.
 	pollInterval = 100 * time.Millisecond
+	// previousVersion is the oldest cluster version whose members can run beside this build.
+	previousVersion = registry.CurrentVersion - 1
 )
 
 // versionPoll lists, in ascending order, the members that did not report a required version.
@@ -101,17 +103,43 @@ func (c *Controller) CheckUpgraded(ctx context.Context) error {
 // CheckRollingUpgrade returns cluster.upgrade_unsupported if a running member is more than one release
 // behind. Such a member would halt on this node's commands, so call it before proposing any.
 func (c *Controller) CheckRollingUpgrade(ctx context.Context) error {
-	const previous = registry.CurrentVersion - 1
-	if c.log.State().Version >= previous {
+	if c.log.State().Version >= previousVersion {
 		return nil
 	}
-	poll := c.pollVersions(ctx, previous)
+	poll := c.pollVersions(ctx, previousVersion)
 	if len(poll.older) == 0 {
 		return nil
 	}
 	return fault.New(fault.ClusterUpgradeUnsupported, "", ident.Ref{},
 		"a rolling upgrade must start from the previous release, but an earlier one runs on "+joinNames(poll.older)+
 			"; stop all nodes and then start them with this release, or upgrade one release at a time", nil)
+}
+
+// excludeOldReleases raises the cluster version to that of the previous release once most voters
+// support it. A member that was down during an upgrade, and returns with an even older release, then
+// exits with control.format instead of misreading state. The caller repeats it periodically.
+func (c *Controller) excludeOldReleases(ctx context.Context) {
+	state := c.log.State()
+	if state.Version >= previousVersion {
+		return
+	}
+	polling, cancel := osclock.WithTimeout(ctx, peer.DefaultTimeout/4)
+	defer cancel()
+	poll := c.pollVersions(polling, previousVersion)
+	voters, supporting := 0, 0
+	for id, n := range state.Nodes {
+		if n.Role != registry.Voter {
+			continue
+		}
+		voters++
+		if !slices.Contains(poll.older, id) && !slices.Contains(poll.unreachable, id) {
+			supporting++
+		}
+	}
+	// If all members support it, raiseVersion or the previous release raises the version anyway.
+	if 2*supporting > voters && len(poll.older)+len(poll.unreachable) > 0 {
+		_, _ = c.log.Propose(ctx, entry(&registry.RaiseVersion{Version: previousVersion}))
+	}
 }
 
 func (p versionPoll) String() string {

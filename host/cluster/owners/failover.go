@@ -112,7 +112,7 @@ func (c *Controller) review(ctx context.Context, term uint64, state *registry.St
 
 	shared := &sharedPlan{plan: plan}
 	for _, list := range failovers {
-		check := c.missingOn // unlike the check of a whole domain, release 0.3 supports it
+		check := c.missingOn
 		if len(list) > 1 {
 			check = c.checkOncePerNode()
 		}

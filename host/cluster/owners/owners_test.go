@@ -120,23 +120,6 @@ func TestAMoveOutlivesItsRequesterAndTheLeader(t *testing.T) {
 	})
 }
 
-func TestAnOwnerDeclinesAMoveOfThePreviousRelease(t *testing.T) {
-	inCluster(t, func(t *testing.T, c *cluster) {
-		c.run("a")
-		d := c.log.State().Domains["a"]
-		c.do(&registry.Reassign{
-			Domain: "a", Base: d.Ownership.Changed, Generation: d.Generation,
-			Owner: 1, Replicas: []ident.Node{2, 3}, Successor: 3,
-		})
-		time.Sleep(time.Second)
-		c.want("a", "n1 [n2] forced=false")
-		failure := c.log.State().Domains["a"].Ownership.Failure
-		if !strings.Contains(failure.Text, "n1 is upgraded") || len(c.trace) > 0 {
-			t.Errorf("%+v after %d steps", failure, len(c.trace))
-		}
-	})
-}
-
 func TestADomainTakenByForceIsPassedOnOnlyAfterTheFence(t *testing.T) {
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.run("a")

@@ -18,8 +18,7 @@ import (
 // ownedShard is what this node remembers about a shard for one ownership epoch.
 type ownedShard struct {
 	epoch      ident.Revision
-	writableAt vtime.Boot     // when the lease of the previous owner has expired
-	declined   ident.Revision // the last move passed to declineMove
+	writableAt vtime.Boot // when the lease of the previous owner has expired
 }
 
 // ownership is the shards that this node owns at a revision. It is immutable.
@@ -48,26 +47,10 @@ func (c *Controller) ownershipLoop(ctx context.Context) {
 				o.writableAt = schedule.TimingOf(state).WritableAt(sh.Ownership, osclock.Boot())
 				c.cfg.Lease.Refresh() // the shard starts only after a read that shows this epoch
 			}
-			if sh.Successor != 0 && sh.Move != o.declined {
-				o.declined = sh.Move
-				c.workers.Go(func() { c.declineMove(ctx, sh) })
-			}
 			owned[sh.ID] = o
 		}
 		c.ownership.Store(&ownership{state.Revision, owned})
 		return false
-	})
-}
-
-// declineMove cancels a move that a node of release 0.3 has begun by naming a successor. Only the owner
-// can complete such a move, and this release has no code for that. Nothing has been stopped, so the
-// shard keeps running here, and the requester reports the failure.
-func (c *Controller) declineMove(ctx context.Context, sh registry.Shard) {
-	why := "node " + c.cfg.Self.Node.String() + " is upgraded, and the node that requested the move is not; " +
-		"try again after the upgrade"
-	_ = c.commit(ctx, &registry.EndMove{
-		Domain: sh.ID.Domain, Shard: sh.ID.Shard, Move: sh.Move,
-		Failure: registry.MoveFailure{Code: fault.ClusterMove, Text: why},
 	})
 }
 

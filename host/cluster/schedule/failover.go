@@ -49,7 +49,7 @@ func (p *Plan) Review(sh registry.Shard, missing Missing) *registry.Reassign {
 			r.Reason = "failover: " + p.ownerFault(owner)
 		}
 	}
-	// An owner of release 0.3 may be moving the shard to a successor.
+	// The log of release 0.3 may end during a move to a successor.
 	if r.Owner != owner || p.Lost(owner) || p.Lost(r.Successor) || !p.state.Schedulable(r.Successor) {
 		r.Successor = 0
 	}

@@ -44,7 +44,7 @@ func (i *instance) reportGaps(gaps []connector.Gap) {
 		i.logGap(gap)
 	}
 	if i.tracking.Reader != nil {
-		i.tracking.NoteGap(i.config.Upgrading != nil && i.config.Upgrading())
+		i.tracking.NoteGap()
 		i.save()
 	}
 }

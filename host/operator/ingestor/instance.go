@@ -178,9 +178,7 @@ func (i *instance) use(l *lanes.Lane, session connector.SourceSession) {
 func (i *instance) sourcePlan(identity, position []byte) connector.SourcePlan {
 	p := i.plan
 	format, initial := formatOf(p.Codec), newCredit(p.Mode, i.config.Alloc)
-	if i.config.Upgrading == nil || !i.config.Upgrading() { // release 0.3 must redeliver the same payloads
-		format.Layout = p.Pushdown().AppendTo(format.Layout)
-	}
+	format.Layout = p.Pushdown().AppendTo(format.Layout)
 	return connector.SourcePlan{
 		Ingestor: p.Ref, Kind: p.Source.Kind, Client: p.Client.Config, Options: p.Source.Options,
 		Identity: identity, Position: position, Partitions: i.resumeAt, Verify: i.verify, Metadata: metadataColumns(p),

@@ -130,7 +130,7 @@ func relayID(r *model.Relay) uint64 {
 // parcel's. bytes is a uvarint length and the data, and row is a row of package rowcodec. A block is
 // a run in the form of rowcodec.AppendPacked and Encoder.AppendBlock.
 type parcelEncoder struct {
-	// blocks allows that form. Release 0.3 cannot read it, so only the operators of views use it.
+	// blocks allows that form. Only the operators of views use it.
 	blocks bool
 
 	rows rowcodec.Encoder

@@ -56,9 +56,7 @@ func TestDeduplicatorExpiresMoreKeysThanOneStepRemoves(t *testing.T) {
 	}
 }
 
-// Release 0.3 stores long keys in full, and so must a node during a rolling upgrade. Keys of either form
-// match in either mode.
-func TestLongKeysMatchInBothForms(t *testing.T) {
+func TestLongKeysMatchAfterARestart(t *testing.T) {
 	const relays = `CREATE SCHEMA s (t STRING); CREATE SCHEMA z (n I64); CREATE BRANCH b SCHEMA s TTL 1h;
 		CREATE RELAY r SCHEMA s BRANCHED BY b; CREATE RELAY q SCHEMA s BRANCHED BY b; CREATE RELAY o SCHEMA z BRANCHED BY b;`
 	long := strings.Repeat("a", 10*keyed.LongKeyBytes)
@@ -75,39 +73,30 @@ func TestLongKeysMatchInBothForms(t *testing.T) {
 			MATCH EARLIEST MAX TIME 1m ON CORRELATION TIMEOUT DROP, DROP TO o SET n = 1`, 1, 0, 2},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			var sizes []int64
-			for _, upgrading := range []bool{false, true} {
-				w := nodetest.New(t, relays+"CREATE "+c.definition+";", 1)
-				t.Cleanup(w.Close)
-				var h *statefultest.Harness
-				if plan := model.Find[model.Correlator](w.Graph, "o0"); plan != nil {
-					h = statefultest.New(t, w, &plan.Node, correlator.Spec(plan), 1)
-				} else {
-					node, spec := operatorOf(w.Graph, "o0")
-					h = statefultest.New(t, w, node, spec, 1)
-				}
-				stats := func() (stats keyed.Stats) {
-					h.Op.View(h.Op.PartOf(w.Key("r", long)), func(s keyed.State) { stats = s.(*keyed.Tables).Stats() })
-					return stats
-				}
-				h.Upgrading.Store(upgrading)
-				h.Feed(0, row("1"), row("2"))
-				before := len(h.Take("o"))
-				sizes = append(sizes, stats().Bytes)
-
-				h.Upgrading.Store(!upgrading)
-				h.Restart(1)
-				h.Feed(c.second, row("1"), row("2"), row("3"))
-				if after := len(h.Take("o")); before != c.before || after != c.after {
-					t.Errorf("upgrading=%t: %d and %d results, want %d and %d", upgrading, before, after, c.before, c.after)
-				}
-				h.SetNow(1e5 * second)
-				if left := stats(); left.Branches != 0 || left.Bytes > keyed.LongKeyBytes {
-					t.Errorf("upgrading=%t: after the TTL, the state has %+v", upgrading, left)
-				}
+			w := nodetest.New(t, relays+"CREATE "+c.definition+";", 1)
+			t.Cleanup(w.Close)
+			var h *statefultest.Harness
+			if plan := model.Find[model.Correlator](w.Graph, "o0"); plan != nil {
+				h = statefultest.New(t, w, &plan.Node, correlator.Spec(plan), 1)
+			} else {
+				node, spec := operatorOf(w.Graph, "o0")
+				h = statefultest.New(t, w, node, spec, 1)
 			}
-			if sizes[1]-sizes[0] < int64(2*len(long)) {
-				t.Errorf("the state takes %d bytes with digests and %d without", sizes[0], sizes[1])
+			stats := func() (stats keyed.Stats) {
+				h.Op.View(h.Op.PartOf(w.Key("r", long)), func(s keyed.State) { stats = s.(*keyed.Tables).Stats() })
+				return stats
+			}
+			h.Feed(0, row("1"), row("2"))
+			before := len(h.Take("o"))
+
+			h.Restart(1)
+			h.Feed(c.second, row("1"), row("2"), row("3"))
+			if after := len(h.Take("o")); before != c.before || after != c.after {
+				t.Errorf("%d and %d results, want %d and %d", before, after, c.before, c.after)
+			}
+			h.SetNow(1e5 * second)
+			if left := stats(); left.Branches != 0 || left.Bytes > keyed.LongKeyBytes {
+				t.Errorf("after the TTL, the state has %+v", left)
 			}
 		})
 	}

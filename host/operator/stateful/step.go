@@ -94,7 +94,6 @@ func (u *unit) guarded(l *lanes.Lane, f func(*Step)) error {
 	u.stateMu.Lock()
 	defer u.stateMu.Unlock()
 	u.state.UpdateCommitLimit()
-	u.state.KeepLongKeys(u.op.config.Upgrading != nil && u.op.config.Upgrading())
 	f(&u.step)
 	u.machine.Finish(&u.step)
 	if u.changes != nil {

@@ -87,9 +87,5 @@ func (s *hubState) lag(task ident.Task) origin.Lag {
 	if r == nil {
 		return s.LagOf(task)
 	}
-	answer := r.answer()
-	if answer.Lag == 0 && answer.Loaded { // the node runs release 0.3
-		return origin.CaughtUp
-	}
-	return cmp.Or(answer.Lag, origin.Unreachable)
+	return cmp.Or(r.answer().Lag, origin.Unreachable)
 }

@@ -50,7 +50,6 @@ func TestLag(t *testing.T) {
 		{"local backlog", origin.Behind, caughtUp, false, "", origin.Behind},
 		{"remote backlog", origin.CaughtUp, Answer{Lag: origin.Behind}, false, "", origin.Behind},
 		{"no answer", origin.CaughtUp, Answer{}, false, "", origin.Unreachable},
-		{"answer of release 0.3", origin.CaughtUp, Answer{Loaded: true}, false, "", origin.CaughtUp},
 		{"stalled relay on the way", origin.CaughtUp, caughtUp, false, "input", origin.Behind},
 		{"stalled relay elsewhere", origin.CaughtUp, caughtUp, false, "other", origin.CaughtUp},
 		{"rows wait for the operator", origin.Behind, caughtUp, true, "input", origin.CaughtUp},

@@ -49,14 +49,11 @@ func (r *Reader) note(l Lapses) {
 	}
 }
 
-// NoteGap records that the source has lost input. During a rolling upgrade it records only Changed,
-// because release 0.3 rejects a record with Gap.
-func (r *Reader) NoteGap(upgrading bool) {
+// NoteGap records that the source has lost input.
+func (r *Reader) NoteGap() {
 	r.update(func(*Source) {
 		r.note(Changed)
-		if !upgrading {
-			r.note(Gap)
-		}
+		r.note(Gap)
 	})
 }
 

@@ -48,7 +48,7 @@ type Answer struct {
 	Lag origin.Lag `json:",omitempty"`
 	// Missed has an entry for each window processor downstream of an ingestor, by storage name.
 	Missed map[ident.Name]Missed `json:",omitempty"`
-	// Causes corresponds to Question.Causes. An unknown record is empty. Release 0.3 sends none.
+	// Causes corresponds to Question.Causes. An unknown record is empty.
 	Causes []string `json:",omitempty"`
 }
 

@@ -8,16 +8,12 @@ import "crypto/sha256"
 // digest. A Log repeats keys in its indexes, which it must read whole, so long keys take memory that
 // cannot be spilled.
 //
-// Release 0.3 stores all keys in full. Such a key keeps its form for as long as it has an entry, so a
+// Release 0.3 stored all keys in full. Such a key keeps its form for as long as it has an entry, so a
 // key never has entries in both forms.
 const LongKeyBytes = 1 << 10
 
 // digestTag starts a digest. Neither the text of a branch key nor a key of rowcodec starts with it.
 const digestTag = 0xff
-
-// KeepLongKeys selects whether new long keys are stored in full, as release 0.3 needs them. Keys of both
-// forms are found in either case.
-func (s *Tables) KeepLongKeys(keep bool) { s.keepLongKeys = keep }
 
 // StoredForm returns the form in which a key of more than LongKeyBytes is stored, or is to be stored if
 // it is new: key itself or its digest. exists reports whether there are entries under a form.
@@ -26,11 +22,7 @@ func (s *Tables) StoredForm(key []byte, exists func(form []byte) bool) []byte {
 		return key
 	}
 	sum := sha256.Sum256(key)
-	digest := append([]byte{digestTag}, sum[:]...)
-	if s.keepLongKeys && !exists(digest) {
-		return key
-	}
-	return digest
+	return append([]byte{digestTag}, sum[:]...)
 }
 
 // StoredSubkey is StoredForm for a key of any length that is the whole subkey of an entry.

@@ -61,8 +61,6 @@ type Tables struct {
 	// evictions counts the calls of evict that have spilled something.
 	evictions uint64
 
-	keepLongKeys bool
-
 	key, subkey []byte // scratch
 	bounds      []byte // stack of the bounds of running scans
 	scans       int

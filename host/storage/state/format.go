@@ -22,8 +22,8 @@ import (
 )
 
 // FormatVersion is the newest store format that this build reads. A store starts at format 1 and is
-// raised only by the first write that an older build would misread.
-const FormatVersion = 7
+// raised by the first write that an older build would misread, or by UseCurrentFormat.
+const FormatVersion = 8
 
 // The format that each kind of data needs.
 const (
@@ -50,6 +50,18 @@ func (s *Store) Format() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return int(binary.LittleEndian.Uint32(s.mu.header[8:]))
+}
+
+// UseCurrentFormat raises the header to FormatVersion, so that earlier releases reject the store. A node
+// calls it once all members of its cluster are upgraded. From then on, operators may store values that
+// those releases would misread, and that are opaque to the store. It does not block.
+func (s *Store) UseCurrentFormat() {
+	if s.Format() < FormatVersion {
+		s.accept(func(r *round) error {
+			s.raiseFormatLocked(r, FormatVersion)
+			return nil
+		})
+	}
 }
 
 // raiseFormatLocked raises the header to at least format, atomically with the other writes of r.

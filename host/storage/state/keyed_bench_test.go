@@ -65,7 +65,6 @@ func (l *dedupLoad) commit() {
 }
 
 func newDedupLoad(t testing.TB, s *Store, branched bool) *dedupLoad {
-	s.AllowSegments()
 	logs, err := s.OpenKeyed(t.Context(), counter, 1)
 	require.NoError(t, err)
 	tables, err := keyed.Load(keyed.Config{Layouts: keyedLayouts, Log: logs[0]})

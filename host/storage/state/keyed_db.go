@@ -50,7 +50,7 @@ type keyedDB struct {
 	filterBytes atomic.Int64 // of all streams
 	mergerBytes atomic.Int64 // of the deltas that the running merge has read
 
-	segmentsAllowed atomic.Bool
+	minSegmentBytes int64 // see Options.minSegmentBytes
 
 	// exclusive is held to merge, drop or replace a stream. It keeps a table from being ingested into a
 	// slot that is gone, and bounds the memory of merges. It is taken before mu.
@@ -109,7 +109,7 @@ type stream struct {
 func (s *Store) openKeyed(o Options, complete bool) error {
 	d := &keyedDB{
 		store: s, dir: o.FS.PathJoin(s.dir, keyedDir), options: o, fs: &freezer{FS: o.FS, hooks: s.hooks},
-		hooks: s.hooks, complete: complete, exclusive: make(chan struct{}, 1),
+		hooks: s.hooks, complete: complete, exclusive: make(chan struct{}, 1), minSegmentBytes: o.minSegmentBytes(),
 	}
 	d.closing, d.beginClosing = context.WithCancel(context.Background())
 	d.mu.streams, d.mu.shrink = make(map[keyed.ID]*stream), make(map[uint32]bool)

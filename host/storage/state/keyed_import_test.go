@@ -27,13 +27,12 @@ func TestImportTakesEffectAtItsCommit(t *testing.T) {
 				defer mustClose(t, s)
 				putGroups(t, mustTables(t, s, counter), "old", 0, 3)
 				before := s.KeyedHeads(shopScope)[counter]
+				if useSegment {
+					s.keyed.minSegmentBytes = 1 << 20
+				}
 				im, err := s.ImportKeyed(counter, 7)
 				require.NoError(t, err)
 				require.NoError(t, im.Add(groupKey(1), []byte(strings.Repeat("a", 2<<20))))
-				require.NoError(t, im.w.entries.startWriting(useSegment))
-				if !useSegment {
-					require.NoError(t, im.w.entries.table.ingest()) // as after maxMergeBytes
-				}
 				require.NoError(t, im.Add(groupKey(2), []byte("b")))
 
 				want, stamp := "0=old 3=old", before

@@ -257,7 +257,6 @@ type tableWriter struct {
 	w     entryWriter
 	paths []string // of the tables so far; the last is that of w
 	key   []byte
-	bytes int
 	err   error
 	// longKeyBytes counts the keys in w that exceed keyed.LongKeyBytes.
 	longKeyBytes int
@@ -332,7 +331,7 @@ func (t *tableWriter) add(key, value []byte, deleted bool) {
 	if len(key) > keyed.LongKeyBytes {
 		t.longKeyBytes += len(key)
 	}
-	t.key, t.bytes = appendEntryKey(t.key[:0], t.slot, key), t.bytes+len(key)+len(value)
+	t.key = appendEntryKey(t.key[:0], t.slot, key)
 	if deleted {
 		t.err = t.w.Delete(t.key)
 	} else {
@@ -348,24 +347,13 @@ func (t *tableWriter) ingest() error {
 		t.err = cmp.Or(t.err, t.w.Close())
 	}
 	paths := t.paths
-	t.w, t.paths, t.bytes = nil, nil, 0
+	t.w, t.paths = nil, nil
 	return writeKeyed(t.d, "merge", func(db *pebble.DB) error {
 		if t.err != nil {
 			return t.err
 		}
 		return db.Ingest(context.Background(), paths)
 	})
-}
-
-// discard removes the tables that have not been ingested.
-func (t *tableWriter) discard() {
-	if t.w != nil {
-		_ = t.w.Close()
-	}
-	for _, path := range t.paths {
-		_ = t.d.fs.Remove(path)
-	}
-	t.w, t.paths = nil, nil
 }
 
 // replace atomically deletes the stream of id, if there is one, and makes next take its place unless

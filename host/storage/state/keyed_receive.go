@@ -11,39 +11,22 @@ type snapshotOutput struct {
 	st *stream
 	// At most one of these is set.
 	buffered []byte // in the form of a delta
-	table    *tableWriter
 	segment  *segmentOutput
 }
 
 func (o *snapshotOutput) add(key, value []byte) error {
-	switch {
-	case o.segment != nil:
+	if o.segment != nil {
 		return o.segment.Add(key, value, false)
-	case o.table != nil:
-		o.table.add(key, value, false)
-		if o.table.bytes >= maxMergeBytes {
-			return o.table.ingest()
-		}
-	default:
-		o.buffered = keyed.AppendEntry(o.buffered, key, value)
-		if int64(len(o.buffered)) >= o.d.options.minSegmentBytes() {
-			return o.startWriting(o.d.segmentsAllowed.Load())
-		}
 	}
-	return nil
-}
-
-// startWriting moves the buffered entries to a new segment or table.
-func (o *snapshotOutput) startWriting(useSegment bool) (err error) {
-	if useSegment {
-		o.segment = o.d.createSegment(nil)
-	} else {
-		o.table = &tableWriter{d: o.d, slot: o.st.slot}
-		o.table.setStamp(o.st.merged)
+	o.buffered = keyed.AppendEntry(o.buffered, key, value)
+	if int64(len(o.buffered)) < o.d.minSegmentBytes {
+		return nil
 	}
-	_ = keyed.ReadDelta(o.buffered, func(key, value []byte, _ bool) { // it fails only if there are none
+	o.segment = o.d.createSegment(nil)
+	var err error
+	_ = keyed.ReadDelta(o.buffered, func(key, value []byte, _ bool) {
 		if err == nil {
-			err = o.add(key, value)
+			err = o.segment.Add(key, value, false)
 		}
 	})
 	o.buffered = nil
@@ -57,21 +40,17 @@ func (o *snapshotOutput) finish() error {
 		defer out.release()
 		return out.push(o.st, o.st.merged, nil, 0)
 	}
-	if o.table == nil {
-		if err := o.startWriting(false); err != nil {
-			return err
-		}
-	}
-	return o.table.ingest()
+	table := tableWriter{d: o.d, slot: o.st.slot}
+	table.setStamp(o.st.merged)
+	_ = keyed.ReadDelta(o.buffered, table.add) // it fails only if there are no entries
+	o.buffered = nil
+	return table.ingest()
 }
 
 // discard removes the files of a stream that will not be used. What Pebble has ingested remains.
 func (o *snapshotOutput) discard() {
 	if o.segment != nil {
 		o.segment.release()
-	}
-	if o.table != nil {
-		o.table.discard()
 	}
 	// A replace that fails the store publishes the stream regardless, so others may see it.
 	if !o.d.hooks.frozen() {

@@ -31,10 +31,6 @@ const (
 	segmentSyncBytes = 16 << 20
 )
 
-// AllowSegments lets keyed state use a format that release 0.3 cannot read. A node calls it once all
-// members of its cluster are upgraded.
-func (s *Store) AllowSegments() { s.keyed.segmentsAllowed.Store(true) }
-
 func segmentFileName(number uint64) string {
 	return fmt.Sprintf("%s%016x.blob", segmentFilePrefix, number)
 }
@@ -274,11 +270,8 @@ func (d *keyedDB) storeMerged(st *stream, at Stamp, m *keyed.Merger, size int) e
 // needsSegments reports whether a stream should leave Pebble before a merge of size bytes. Only
 // segments apply cutoffs.
 func (d *keyedDB) needsSegments(st *stream, m *keyed.Merger, size int) bool {
-	if !d.segmentsAllowed.Load() {
-		return false
-	}
 	stored, err := dbIn(&d.db).EstimateDiskUsage(groupBound(st.slot, 0), groupBound(st.slot, keyed.Groups))
-	if err != nil || int64(stored)+int64(size) < d.options.minSegmentBytes() && len(m.Cutoffs) == 0 {
+	if err != nil || int64(stored)+int64(size) < d.minSegmentBytes && len(m.Cutoffs) == 0 {
 		return false
 	}
 	tables, err := d.tableStats(st.slot)

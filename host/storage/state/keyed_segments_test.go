@@ -3,6 +3,7 @@
 package state
 
 import (
+	"math"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -52,16 +53,16 @@ func TestSegmentsFromUpgradeToExpiry(t *testing.T) {
 		s := openKeyedStore(t, fs, spillingMemory)
 		defer mustClose(t, s)
 		l := newDedupLoad(t, s, false)
-		s.keyed.segmentsAllowed.Store(false)
+		s.keyed.minSegmentBytes = math.MaxInt64
 		l.insertRange(0, keys/2, 1, true)
 		l.insertRange(0, keys/2, 37, false)
 		if s.Format() != formatKeyed || segmentPaths(fs) != nil || l.tables.Stats().Spilled == 0 {
-			t.Fatalf("during the upgrade: format %d, %+v", s.Format(), l.tables.Stats())
+			t.Fatalf("before the upgrade: format %d, %+v", s.Format(), l.tables.Stats())
 		}
 		early, err := s.Snapshot("shop")
 		require.NoError(t, err)
 
-		s.AllowSegments()
+		s.keyed.minSegmentBytes = s.keyed.options.minSegmentBytes()
 		l.insertRange(keys/2, keys, 1, true)
 		l.insertRange(0, keys, 37, false)
 		if n := len(segmentPaths(fs)); s.Format() != formatSegments || n == 0 || n > 8 {

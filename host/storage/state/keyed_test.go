@@ -39,7 +39,6 @@ func openKeyedStore(t testing.TB, fs vfs.FS, memory int64) *Store {
 	t.Helper()
 	s, err := Open("state", Options{FS: fs, KeyedMemory: memory})
 	require.NoError(t, err)
-	s.AllowSegments()
 	return s
 }
 

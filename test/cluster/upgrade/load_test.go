@@ -45,6 +45,17 @@ func (s sale) line() string {
 	return fmt.Sprintf(`{"id":%d,"site":%d,"buyer":%d,"sold":%q}`, s.id, s.site, s.buyer, sold)
 }
 
+// appendSales appends sales to the input, and the changes that keep each buyer's latest sale.
+func appendSales(w *nodes.Workspace, sales ...sale) {
+	var lines, changes []string
+	for _, s := range sales {
+		lines = append(lines, s.line())
+		changes = append(changes, fmt.Sprintf(`{"op":"u","after":{"buyer":%d,"id":%d}}`, s.buyer, s.id))
+	}
+	w.Append("sales.ndjson", lines...)
+	w.Append("buyers.ndjson", changes...)
+}
+
 func centsAt(site int) int { return 100 + site }
 
 func writePrices(w *nodes.Workspace) {
@@ -66,12 +77,12 @@ func startLoad(t *testing.T, w *nodes.Workspace) *load {
 	t.Cleanup(l.stop)
 	writer.Go(func() {
 		for id := 0; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
-			var lines []string
+			var sales []sale
 			for range 30 {
-				lines = append(lines, saleOf(id).line())
+				sales = append(sales, saleOf(id))
 				id++
 			}
-			w.Append("sales.ndjson", lines...)
+			appendSales(w, sales...)
 			l.written.Store(int64(id))
 		}
 	})
@@ -87,7 +98,7 @@ func (l *load) finish(w *nodes.Workspace) (sales []sale) {
 		s := saleOf(id)
 		if id >= n {
 			s.second = n/salesPerSec + 2*slidingWidth
-			w.Append("sales.ndjson", s.line())
+			appendSales(w, s)
 		}
 		sales = append(sales, s)
 	}
@@ -161,4 +172,25 @@ func (o output) await(t *testing.T, w *nodes.Workspace, domain string) {
 		}
 		return len(missing) == 0
 	})
+}
+
+// awaitViews waits until the views of a domain, and the file that one is written to, have the results
+// of the whole input.
+func awaitViews(t *testing.T, w *nodes.Workspace, domain string, sales []sale) {
+	t.Helper()
+	var counts [sites]int
+	latest, ids := map[int]int{}, 0
+	for _, s := range sales {
+		counts[s.site]++
+		ids += s.id - latest[s.buyer]
+		latest[s.buyer] = s.id
+	}
+	w.AwaitResponse(domain, "SELECT * FROM latest", fmt.Sprintf(`{"n":%d,"ids":%d}`, len(latest), ids))
+	for site, n := range counts {
+		want := fmt.Sprintf(`"site":%d,"n":%d,"cents":%d}`, site, n, n*centsAt(site))
+		w.AwaitResponse(domain, "SELECT * FROM revenue", want)
+		nodes.Eventually(t, domain+" writes "+want, func() bool {
+			return strings.Contains(w.Read(domain+"/revenue.ndjson"), want)
+		})
+	}
 }

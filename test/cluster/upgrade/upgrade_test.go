@@ -28,10 +28,8 @@ func TestRollingUpgrade(t *testing.T) {
 	c.gatherOn("n1")
 	c.crash("n1")
 	c.gatherOn("n1")
-	if text := c.dial("n1").Refused("DRAIN NODE n1"); !strings.Contains(text, "n1 is upgraded") {
-		t.Errorf("an old leader drained an upgraded node: %s", text)
-	}
-	c.dial("n1").Do("UNCORDON NODE n1")
+	c.gatherOn("n2")
+	c.gatherOn("n1")
 	c.restart("n1")
 	c.rebalance()
 
@@ -51,10 +49,12 @@ func TestRollingUpgrade(t *testing.T) {
 	c.dial("n1").Do("CREATE DOMAIN later")
 	c.dial("n1").Script("USE split; STOP; START KEEP STATE")
 
-	for _, o := range batchResults(c.load.finish(c.w)) {
-		for domain := range domains {
+	sales := c.load.finish(c.w)
+	for domain := range domains {
+		for _, o := range batchResults(sales) {
 			o.await(t, c.w, domain)
 		}
+		awaitViews(t, c.w, domain, sales)
 	}
 }
 
@@ -81,6 +81,7 @@ func startPrevious(t *testing.T) *cluster {
 	c.dial("n1").Do("ALTER CLUSTER SET REBALANCE OFF")
 	writePrices(c.w)
 	c.w.Write("sales.ndjson", "")
+	c.w.Write("buyers.ndjson", "")
 	c.w.Node = c.Node("n1")
 	for domain := range domains {
 		c.w.Apply(c.program(domain))
@@ -193,7 +194,8 @@ func (c *cluster) rebalance() {
 	c.awaitSteady("REBALANCE")
 }
 
-// checkMixed checks, through one node, that definitions cannot change and that domains stop and start.
+// checkMixed checks, through one node, that definitions cannot change, that domains stop and start,
+// and that views can be queried.
 func (c *cluster) checkMixed(through, names string) {
 	c.t.Helper()
 	s := c.dial(through)
@@ -210,16 +212,10 @@ func (c *cluster) checkMixed(through, names string) {
 	}
 	c.awaitSteady("the rejected changes")
 
-	s.Use("whole")
-	s.Do("STOP")
-	if got := s.Refused("START KEEP STATE"); !strings.Contains(got, names) && !strings.Contains(got, "syntax.") {
-		c.t.Errorf("START KEEP STATE: got %q, want %q", got, names)
+	for domain := range domains {
+		s.Use(domain)
+		s.Do("STOP;", "START KEEP STATE")
+		c.w.AwaitResponse(domain, "SELECT site FROM revenue", `{"site":0}`)
 	}
-	if got := c.w.Apply(c.program("whole")); !strings.Contains(got, "reset RELAY prices") {
-		c.t.Errorf("apply does not say that it erases the entries: %s", got)
-	}
-	s.Use("split")
-	s.Do("STOP;", "START")
-	writePrices(c.w) // START has cleared them
 	c.awaitSteady("STOP and START")
 }

@@ -286,7 +286,7 @@ func pauseBetweenRuns(p expiringDomain) {
 	p.expect("sorted", "1 1 2 3", "v")
 }
 
-// State that the previous release has written begins to age when it is loaded.
+// State that the previous release has written does not age during the upgrade.
 func TestOutageBeforeRollingUpgrade(t *testing.T) {
 	t.Parallel()
 	p := newExpiringDomain(t)

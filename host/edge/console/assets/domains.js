@@ -2,7 +2,7 @@
 
 // The list of domains, and the buttons that start and stop one.
 
-import { command, domainPath, Failure, observe, poll, query, request, state } from "./api.js";
+import { command, domainPath, observe, poll, request, state } from "./api.js";
 import { chart, sampleInterval, spanButtons } from "./chart.js";
 import { health, totals } from "./diagnosis.js";
 import { h, link, patch } from "./dom.js";
@@ -13,29 +13,6 @@ import { ask, badge, button, empty, field, icon, pageHead } from "./widgets.js";
 const maxWatched = 12;
 
 /**
- * Starts a domain and keeps its state. During a rolling upgrade only a plain START is available, so the
- * user must confirm that it erases materialized relays.
- * @param {string} domain
- */
-async function start(domain) {
-  try {
-    await command("START KEEP STATE", domain);
-    return;
-  } catch (error) {
-    if (!(error instanceof Failure) || error.code !== "cluster.upgrade_pending") throw error;
-  }
-  /** @type {{name: string, definition: string}[]} */
-  const relays = (await query("LIST RELAYS WITH DEFINITIONS", domain)).data;
-  const names = relays.filter((r) => r.definition.includes("WITH MATERIALIZED STATE")).map((r) => r.name);
-  if (names.length === 0) {
-    await command("START", domain);
-    return;
-  }
-  const text = h("p", {}, `Until every node is upgraded, starting erases the entries of ${names.join(", ")}.`);
-  ask("Erase materialized state?", text, "Erase and start", () => command("START", domain), true);
-}
-
-/**
  * Returns the button that stops a running domain or starts a stopped one.
  * @param {string} domain
  * @param {string} status
@@ -43,7 +20,9 @@ async function start(domain) {
 export function lifecycleButton(domain, status) {
   if (status === "STOPPED") {
     const text = h("p", {}, "Its sources resume at their stored positions, and all state is kept.");
-    return button([icon("play"), "Start"], () => ask(`Start ${domain}?`, text, "Start", () => start(domain)));
+    return button([icon("play"), "Start"], () =>
+      ask(`Start ${domain}?`, text, "Start", () => command("START KEEP STATE", domain)),
+    );
   }
   const text = h("p", {}, "Its sources stop reading, and the rows in flight are drained.");
   return button([icon("stop"), "Stop"], () =>
