@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -31,6 +32,8 @@ type lookups struct {
 	config      *pgconn.Config
 	publication string
 	conn        *pgconn.PgConn
+	// xminDenied has the tables on which the user has at most column privileges, which do not cover xmin.
+	xminDenied []uint32
 }
 
 // use calls f with the connection. The server may have closed an idle one, so f is repeated once on
@@ -135,9 +138,13 @@ const unalteredColumn = ` AND EXISTS (SELECT FROM pg_catalog.pg_attribute a WHER
 // if the row could have been replaced without an event.
 func (l *lookups) rowQuery(v *largeValue) (sql string, parameters []string) {
 	table := quote(v.table.Schema) + "." + quote(v.table.Name)
-	sql = fmt.Sprintf(`SELECT t.%s, t.xmin FROM %s t WHERE $1::oid = pg_catalog.to_regclass($2)
+	xmin := "t.xmin"
+	if slices.Contains(l.xminDenied, v.table.OID) {
+		xmin = "NULL"
+	}
+	sql = fmt.Sprintf(`SELECT t.%s, %s FROM %s t WHERE $1::oid = pg_catalog.to_regclass($2)
 AND EXISTS (SELECT FROM pg_catalog.pg_publication p WHERE p.pubname = $4 AND p.pubinsert AND p.pubupdate)`,
-		quote(v.column.Name), table)
+		quote(v.column.Name), xmin, table)
 	parameters = []string{strconv.FormatUint(uint64(v.table.OID), 10), table, v.xid(), l.publication, v.column.Name}
 	sql += fmt.Sprintf(unalteredColumn, len(parameters))
 	key := v.key.Values()
@@ -168,6 +175,10 @@ func (l *lookups) readRows(ctx context.Context, values []*largeValue, maxBytes i
 	refusal, ok := errors.AsType[*pgconn.PgError](err)
 	if !ok || hasCode(refusal, serverClasses) || len(rest) == 0 {
 		return nil, err
+	}
+	if oid := rest[0].table.OID; refusal.Code == insufficientPrivilege && !slices.Contains(l.xminDenied, oid) {
+		l.xminDenied = append(l.xminDenied, oid)
+		return rest, nil
 	}
 	rest[0].lost = cause(err)
 	return rest[1:], nil

@@ -72,6 +72,8 @@ type slot struct {
 	ancestors map[string]uint64
 	// invalidated means that the server has removed log that the slot needed, and missing that there is no slot.
 	invalidated, missing bool
+	// creating means that the server has not finished creating the slot.
+	creating bool
 }
 
 // inspectSlot validates a slot and a publication over a replication connection.
@@ -115,6 +117,7 @@ SELECT FROM pg_catalog.pg_publication WHERE pubname = %s`, literal(name), litera
 	case string(row[4]) == "t":
 		return refuse("slot %q uses two-phase decoding, which is not supported; create a slot without it", name)
 	case row[2] == nil:
+		s.creating = true
 		return s, fmt.Errorf("slot %q is still being created", name)
 	default:
 		s.history = s.historyOf(string(server[0]), string(server[1]))

@@ -4,9 +4,10 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"maps"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -54,6 +55,8 @@ type snapshots struct {
 	tables  []*trackedSource
 	// keyed means that the tables are those of bundled.TablesOption, so that events are table changes.
 	keyed bool
+	// upgrading is sdk.SourceRequest.Upgrading, and may be nil.
+	upgrading func() bool
 	// targets caches the tables to which the changes of a relation belong, by its OID.
 	targets map[uint32]*relationTargets
 
@@ -82,7 +85,13 @@ type trackedSource struct {
 	// quotedName is in UTF-8, and index is its place in snapshots.tables.
 	quotedName string
 	index      int
-	plan       *tablePlan
+	// plan is nil if the table has not been valid in this session, or an ingestor has read it in an earlier one.
+	plan *tablePlan
+	// problem is the reason why the table is suspended, or is empty.
+	problem string
+	// truncated means that the stream has shown a TRUNCATE since the last check of the catalog.
+	truncated bool
+	written   writtenKeys
 
 	// state covers the chunks that have joined the stream, and ahead also the waiting ones.
 	state tableState
@@ -104,17 +113,31 @@ type trackedSource struct {
 
 // scanning reports whether some table's snapshot is incomplete. s may be nil.
 func (s *snapshots) scanning() bool {
-	return s != nil && slices.ContainsFunc(s.tables, func(t *trackedSource) bool { return !t.state.Done })
+	return s != nil && slices.ContainsFunc(s.tables, (*trackedSource).scanning)
 }
 
-// planTables validates tables against the catalog. It must be called within lookups.use.
+func (t *trackedSource) scanning() bool { return !t.state.Done && t.problem == "" }
+
+// planTables validates tables against the catalog. An invalid table is a definitive error for an ingestor,
+// whereas a SQL table gets a plan with a problem. It must be called within lookups.use.
 func (s *snapshots) planTables(ctx context.Context, tables ...*trackedSource) ([]*tablePlan, error) {
 	described, err := s.lookups.describeTables(ctx, tables...)
-	plans := make([]*tablePlan, len(tables))
-	for i := 0; i < len(tables) && err == nil; i++ {
-		plans[i], err = tables[i].planTable(described[i], s.lookups.publication, s.lookups.config.User)
+	if err != nil {
+		return nil, err
 	}
-	return plans, err
+	var plans []*tablePlan
+	for i, t := range tables {
+		plan := t.planTable(described[i], s.lookups.publication, s.lookups.config.User)
+		if plan.problem == "" && plan.indirect && s.upgrading != nil && s.upgrading() {
+			plan.problem = "table " + t.Source + " has a replica identity other than the declared key; " +
+				"upgrade all nodes first"
+		}
+		if plan.problem != "" && !s.keyed {
+			return nil, sdk.Definitive(errors.New(plan.problem))
+		}
+		plans = append(plans, plan)
+	}
+	return plans, nil
 }
 
 // start adds the entries with which a session begins.
@@ -123,50 +146,13 @@ func (s *snapshots) start() {
 		s.addControl(0, bundled.OpResume, s.resumedAt)
 	}
 	for _, t := range s.tables {
-		if t.plan != nil {
+		if plan := t.plan; plan != nil {
+			t.plan = nil // it has yet to be adopted
 			s.restartLostScan(t)
-			s.adopt(t, t.plan)
-			s.addNotice(&notice{unread: t.plan.warnings})
+			s.adopt(t, plan)
 		}
 	}
 	s.nextCheck, s.nextAttempt = osclock.After(checkInterval), osclock.After(0)
-}
-
-// adopt switches a table to a plan. It starts the snapshot again if the rows so far may be outdated.
-func (s *snapshots) adopt(t *trackedSource, plan *tablePlan) {
-	if !maps.Equal(t.plan.warnings, plan.warnings) {
-		s.addNotice(&notice{unread: plan.warnings})
-	}
-	t.plan = plan
-	old := t.state
-	erased := s.seek != 0 && s.seek != old.Seek // by START AT
-	outdated := old.Signature != plan.signature || s.keyed && (erased || old.Parts != plan.partsHash(old.LastPart))
-	if outdated {
-		s.discard()
-		clear(s.targets)
-		// The columns are stored before the first row, so that a rename is noticed even without a checkpoint.
-		t.state = tableState{ID: old.ID, Seek: s.seek, Done: !t.Snapshot, Columns: plan.use}
-		t.ahead = scanCursor{}
-		t.caughtUp = false
-		// Until OpBeginSnapshot is acknowledged, the stored state has no signature, and so is outdated.
-		begin := &notice{announced: []sdk.Partition{t.storedState()}}
-		if !t.Snapshot && old.Signature != 0 && !erased {
-			begin.gap = "the definition or the partitions of table " + t.Source + " have changed, " +
-				"which can change rows without an event; add SNAPSHOT to read them again"
-		}
-		s.addNotice(begin)
-		if s.keyed && t.Snapshot {
-			s.addControl(t.index+1, bundled.OpBeginSnapshot, 0)
-		}
-	}
-	for _, part := range plan.parts {
-		t.state.LastPart = max(t.state.LastPart, part.OID)
-	}
-	t.state.Signature, t.state.Parts = plan.signature, plan.partsHash(t.state.LastPart)
-	t.state.Columns = plan.use
-	if outdated || t.state.LastPart != old.LastPart || plan.use != old.Columns {
-		s.checkpoint(t, nil)
-	}
 }
 
 // discard drops the waiting chunks, which are then read again.
@@ -206,10 +192,19 @@ func (s *snapshots) step() error {
 	switch {
 	case sqlState(err) == lockNotAvailable:
 		s.postpone("another session has locked the table")
+	case s.keyed && isCatalogError(err): // the next check adopts the new definition, or suspends the table
+		s.checkDue = true
+		s.postpone(cause(err))
 	case err != nil:
 		return fmt.Errorf("reading existing rows: %s", cause(err))
 	}
 	return nil
+}
+
+// isCatalogError reports whether a query failed for lack of a schema, table, column or privilege.
+func isCatalogError(err error) bool {
+	code := sqlState(err)
+	return strings.HasPrefix(code, "42") || code == "3F000"
 }
 
 func (s *snapshots) postpone(reason string) {
@@ -222,7 +217,7 @@ func (s *snapshots) checkCatalog() error {
 	if !s.checkDue && len(s.unseen) < maxUnseen && (!s.keyed || s.nextCheck.Left() > 0) {
 		return nil
 	}
-	s.checkDue, s.nextCheck = false, osclock.After(checkInterval)
+	s.nextCheck = osclock.After(checkInterval)
 	tables := s.activeTables()
 	var plans []*tablePlan
 	err := s.lookups.use(s.stream.ctx, func(ctx context.Context) error {
@@ -235,6 +230,7 @@ func (s *snapshots) checkCatalog() error {
 		}
 		return err
 	})
+	s.checkDue = err != nil
 	for i := 0; i < len(tables) && err == nil; i++ {
 		s.adopt(tables[i], plans[i])
 	}
@@ -261,7 +257,7 @@ func (s *snapshots) readNext() error {
 		}
 	}
 	for _, t := range s.tables {
-		if !t.state.Done && !t.ahead.ended {
+		if t.scanning() && !t.ahead.ended {
 			return s.read(t, nil)
 		}
 	}
@@ -322,7 +318,7 @@ func (s *snapshots) emit(c *snapshotChunk) {
 	}
 	layout := s.layoutOf(t, c.definition)
 	for i, row := range c.rows {
-		s.event = layout.appendChange(s.event[:0], bundled.OpRead, 0, row)
+		s.event = layout.appendChange(s.event[:0], bundled.OpRead, 0, row, "")
 		s.addRow(c, i, nil, s.checkValues(layout, bundled.OpRead, row))
 	}
 	t.finishRereads(c.rereads)
@@ -375,6 +371,8 @@ func (t *trackedSource) progress() descriptor.SnapshotProgress {
 	switch {
 	case !t.Snapshot:
 		return descriptor.SnapshotProgress{}
+	case t.problem != "":
+		return descriptor.SnapshotProgress{Table: t.Source, State: descriptor.SnapshotWaiting, Detail: t.problem}
 	case t.state.Done:
 		return descriptor.SnapshotProgress{Table: t.Source, State: descriptor.SnapshotComplete, Rows: rows, EstimatedRows: rows}
 	}

@@ -16,7 +16,6 @@ import (
 
 	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
-	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
 // sourceTable is the catalog's description of a published table. Fields of type []byte are in the encoding
@@ -32,18 +31,22 @@ type sourceTable struct {
 	Published  bool
 	Membership string
 	RowFilter  []byte
+	// NoPublication means that the publication does not exist.
+	NoPublication bool
 	// File changes with TRUNCATE and with every rewrite, such as that of SET LOGGED.
 	File uint32
-	// Unlogged names the table or a partition if it is unlogged or foreign, and OtherIdentity a partition
-	// whose replica identity lacks a key column. HiddenSchema names a schema that has an operator class of
-	// the key, and that the user may not use.
-	Unlogged, OtherIdentity, HiddenSchema string
+	// Unlogged names the table or a partition if it is unlogged or foreign.
+	Unlogged string
 	// Unpublished lists the operations that the publication omits.
-	Unpublished                                []string
-	Readable, RowSecurity, NoIdentity, Standby bool
-	Estimate                                   float64
-	// Key has the Number of each column of the replica identity's index, or else of the primary key.
-	Key     []int
+	Unpublished []string
+	// Readable means that the user may select from the whole table, and not only from some columns.
+	Readable bool
+	// SchemaDenied means that the user may not use the table's schema. No other field is set then.
+	SchemaDenied         bool
+	RowSecurity, Standby bool
+	Estimate             float64
+	// Keys starts with the replica identity, followed by the keys that are not deferrable.
+	Keys    []uniqueKey
 	Columns []sourceColumn
 	Leaves  []tablePart
 }
@@ -54,7 +57,10 @@ type sourceColumn struct {
 	BaseType       uint32
 	TypeModifier   int
 	// Sent is false for a generated column, and one outside the publication's column list.
-	Sent bool
+	Sent              bool
+	NotNull, Readable bool
+	// Version changes whenever the column is altered.
+	Version string
 	// Labels has the values of an enum, or of an array's elements.
 	Labels []tablePart
 }
@@ -66,6 +72,10 @@ type tablePart struct {
 	Version string
 	// Altered means that a partition has been attached or rewritten since its creation.
 	Altered bool
+	// Name and Identity are set for a partition. Identity has the columns of its replica identity, by their
+	// Number in the table. It is empty under REPLICA IDENTITY FULL, and if there is none.
+	Name     string
+	Identity []int
 }
 
 // tablesQuery returns a sourceTable for each name in $2, which is in hexadecimal UTF-8, and {} if there is
@@ -90,20 +100,30 @@ SELECT coalesce((SELECT json_build_object(
     ARRAY(SELECT objid FROM pg_catalog.pg_depend entry JOIN pg_catalog.pg_depend member USING (classid, objid)
       WHERE entry.refclassid = p.tableoid AND entry.refobjid = p.oid AND member.refobjsubid = 0
         AND member.refclassid IN (c.tableoid, n.tableoid) AND member.refobjid = ANY (related.ids) ORDER BY 1)),
-  'File', c.relfilenode::int8, 'OtherIdentity', leaves.other_identity,
+  'File', c.relfilenode::int8, 'NoPublication', p.oid IS NULL,
   'Unlogged', CASE WHEN c.relpersistence = 'u' THEN c.oid::regclass::text ELSE leaves.unlogged END,
-  'HiddenSchema', (SELECT min(opcnamespace::regnamespace::text) FROM pg_catalog.pg_opclass o
-    WHERE o.oid = ANY (key.indclass) AND NOT has_schema_privilege(opcnamespace, 'USAGE')),
   'Unpublished', array_remove(ARRAY[CASE WHEN NOT pubinsert THEN 'insert' END, CASE WHEN NOT pubupdate THEN 'update' END,
     CASE WHEN NOT pubdelete THEN 'delete' END, CASE WHEN NOT pubtruncate THEN 'truncate' END], NULL),
   'Readable', has_table_privilege(c.oid, 'SELECT'), 'RowSecurity', row_security_active(c.oid),
-  'NoIdentity', c.relreplident = 'n', 'Estimate', coalesce(leaves.estimate, greatest(c.reltuples, 0)),
-  'Key', key.numbers,
+  'Estimate', coalesce(leaves.estimate, greatest(c.reltuples, 0)),
+  'Keys', (SELECT json_agg(json_build_object('Columns', (indkey::int2[])[0:indnkeyatts - 1],
+      'Deferrable', NOT indimmediate, 'Identity', is_identity,
+      'OID', coalesce((SELECT min(k.oid::int8) FROM pg_catalog.pg_constraint k
+        WHERE conrelid = c.oid AND conindid = indexrelid AND contype IN ('p', 'u')), indexrelid::int8),
+      'HiddenSchema', (SELECT min(opcnamespace::regnamespace::text) FROM pg_catalog.pg_opclass o
+        WHERE o.oid = ANY (indclass) AND NOT has_schema_privilege(opcnamespace, 'USAGE')))
+      ORDER BY is_identity DESC, indimmediate DESC, indisprimary DESC, indexrelid)
+    FROM pg_catalog.pg_index,
+      LATERAL (SELECT indimmediate AND (indisreplident OR indisprimary AND c.relreplident = 'd') AS is_identity) i
+    WHERE indrelid = c.oid AND indisunique AND (indisvalid OR indisprimary) AND indpred IS NULL AND indexprs IS NULL),
   'Columns', (SELECT json_agg(json_build_object('Number', attnum, 'TypeModifier', atttypmod,
       'Name', encode(convert_to(attname, pg_client_encoding()), 'base64'),
       'UTF8Name', encode(convert_to(attname, 'UTF8'), 'base64'),
       'Sent', (terms->>'attnames' IS NULL OR attname IN (SELECT json_array_elements_text(terms->'attnames')))
         AND (attgenerated = '' OR terms IS NOT NULL AND current_setting('server_version_num')::int >= 180000),
+      'Readable', has_column_privilege(c.oid, attnum, 'SELECT'), 'Version', pg_attribute.xmin::text,
+      'NotNull', attnotnull AND NOT EXISTS (SELECT FROM pg_catalog.pg_constraint
+        WHERE conrelid = c.oid AND contype = 'n' AND conkey[1] = attnum AND NOT convalidated),
       'Labels', (SELECT json_agg(json_build_object('OID', e.oid::int8, 'Version', md5(enumlabel)) ORDER BY e.oid)
         FROM pg_catalog.pg_enum e WHERE enumtypid IN (base.id, base.element)),
       'BaseType', base.id::int8) ORDER BY attnum)
@@ -116,22 +136,19 @@ SELECT coalesce((SELECT json_build_object(
   'Leaves', leaves.list)
   FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
     LEFT JOIN pg_catalog.pg_publication p ON pubname = $1
-    LEFT JOIN published ON published.oid = c.oid
-    LEFT JOIN LATERAL (SELECT (indkey::int2[])[0:indnkeyatts - 1] AS numbers, indclass FROM pg_catalog.pg_index
-      WHERE indrelid = c.oid AND indimmediate AND (indisprimary OR indisreplident)
-      ORDER BY indisreplident DESC LIMIT 1) key ON TRUE,
+    LEFT JOIN published ON published.oid = c.oid,
     LATERAL (SELECT array_agg(r.oid) || array_agg(r.relnamespace) AS ids FROM pg_catalog.pg_class r
       WHERE r.oid = ANY (ARRAY(SELECT c.oid UNION SELECT relid FROM pg_catalog.pg_partition_ancestors(c.oid)
         UNION SELECT relid FROM pg_catalog.pg_partition_tree(c.oid)))) related,
     LATERAL (SELECT sum(greatest(l.reltuples, 0)) AS estimate,
         bool_and(l.oid IN (SELECT oid FROM published WHERE terms->>'rowfilter' IS NULL)) AS published,
         min(l.oid::regclass::text) FILTER (WHERE l.relpersistence = 'u' OR l.relkind = 'f') AS unlogged,
-        min(l.oid::regclass::text) FILTER (WHERE l.relreplident <> 'f' AND NOT
-          ARRAY(SELECT attname FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attnum = ANY (key.numbers)) <@
-          ARRAY(SELECT attname FROM pg_catalog.pg_index JOIN pg_catalog.pg_attribute
-              ON attrelid = indrelid AND attnum = ANY (indkey[0:indnkeyatts - 1])
-            WHERE indrelid = l.oid AND (indisreplident OR indisprimary AND l.relreplident = 'd'))) AS other_identity,
         json_agg(json_build_object('OID', l.oid::int8, 'Altered', l.relfilenode <> l.oid OR NOT i.xmin = t.xmin,
+          'Name', l.oid::regclass::text,
+          'Identity', ARRAY(SELECT root.attnum FROM pg_catalog.pg_index
+              JOIN pg_catalog.pg_attribute own ON own.attrelid = indrelid AND own.attnum = ANY (indkey[0:indnkeyatts - 1])
+              JOIN pg_catalog.pg_attribute root ON root.attrelid = c.oid AND root.attname = own.attname
+            WHERE indrelid = l.oid AND (indisreplident OR indisprimary AND l.relreplident = 'd')),
           'Version', concat(l.relfilenode, ARRAY(SELECT (SELECT xmin FROM pg_catalog.pg_inherits WHERE inhrelid = a.relid)
             FROM pg_catalog.pg_partition_ancestors(l.oid) a))) ORDER BY l.oid) AS list
       FROM pg_catalog.pg_partition_tree(c.oid) JOIN pg_catalog.pg_class l ON l.oid = relid
@@ -150,13 +167,29 @@ func (l *lookups) describeTables(ctx context.Context, tables ...*trackedSource) 
 	}
 	rows, err := l.query(ctx, tablesQuery, l.publication, "{"+strings.Join(names, ",")+"}")
 	if sqlState(err) == insufficientPrivilege {
-		return nil, sdk.Definitive(fmt.Errorf("%s; run GRANT USAGE ON SCHEMA ... TO %s", cause(err), quote(l.config.User)))
+		return l.describeSeparately(ctx, tables)
 	}
 	described := make([]sourceTable, len(tables))
 	for i := 0; i < min(len(rows), len(tables)) && err == nil; i++ {
 		err = json.Unmarshal(rows[i][0], &described[i])
 	}
 	return described, err
+}
+
+// describeSeparately finds the tables whose schema the user may not use, each of which fails tablesQuery.
+func (l *lookups) describeSeparately(ctx context.Context, tables []*trackedSource) ([]sourceTable, error) {
+	if len(tables) == 1 {
+		return []sourceTable{{SchemaDenied: true}}, nil
+	}
+	var all []sourceTable
+	for _, t := range tables {
+		described, err := l.describeTables(ctx, t)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, described...)
+	}
+	return all, nil
 }
 
 const insufficientPrivilege, lockNotAvailable = "42501", "55P03"
@@ -191,10 +224,14 @@ func matchColumn(name string, among []string) int {
 // tablePlan describes how to read a table as it is currently defined.
 type tablePlan struct {
 	sourceTable
-	// definition has the columns to read, and keyNames those of the key in its order.
+	keyPlan
+	// problem says why the table cannot be read, and names the remedy. If it is set, the plan is unusable.
+	problem string
+	// definition has the columns to read, and read has their descriptions.
 	definition *pgoutput.Table
-	keyNames   []string
-	// signature changes with everything but parts that can alter rows without a change in the log.
+	read       []sourceColumn
+	// signature changes with everything but parts and keyVersion that can alter rows without a change in
+	// the log. It is stored, so computing it differently would repeat all snapshots after an upgrade.
 	signature uint64
 	// parts has the partitions, and the enum labels of the columns to read.
 	parts []tablePart
@@ -203,13 +240,15 @@ type tablePlan struct {
 	warnings map[string]string
 }
 
-// planTable validates a table for a user. Its errors are definitive and name the remedy.
-func (t *trackedSource) planTable(d sourceTable, publication, user string) (*tablePlan, error) {
+// planTable validates a table for a user.
+func (t *trackedSource) planTable(d sourceTable, publication, user string) *tablePlan {
 	p := &tablePlan{sourceTable: d, definition: pgoutput.NewTable(d.OID, string(d.Schema), string(d.Name))}
 	p.parts = d.Leaves
 	var problem string
 	name := t.quotedName
 	switch {
+	case d.SchemaDenied:
+		problem = "is in a schema that the user may not use; run GRANT USAGE ON SCHEMA ... TO " + quote(user)
 	case d.OID == 0:
 		problem = "does not exist; check its schema and the case of its name"
 	case d.Standby:
@@ -217,59 +256,68 @@ func (t *trackedSource) planTable(d sourceTable, publication, user string) (*tab
 	case d.Unlogged != "" && t.Columns != nil:
 		problem = fmt.Sprintf("would differ from its copy, because the log lacks the changes of %s; "+
 			"run ALTER TABLE %[1]s SET LOGGED, or detach it if it is a foreign table", d.Unlogged)
+	case d.NoPublication:
+		problem = fmt.Sprintf("has lost its publication; run CREATE PUBLICATION %s FOR TABLE %s", quote(publication), name)
 	case !d.Published:
 		problem = fmt.Sprintf("is not in the publication; run ALTER PUBLICATION %s ADD TABLE %s", quote(publication), name)
-	case len(d.Key) == 0:
-		problem = fmt.Sprintf("has no primary key, or a deferrable one; run ALTER TABLE %s ADD PRIMARY KEY (...)", name)
-	case !d.Readable:
-		problem = fmt.Sprintf("needs the SELECT privilege; run GRANT SELECT ON %s TO %s", name, quote(user))
-	case d.HiddenSchema != "":
-		problem = fmt.Sprintf("needs the operators of its key's type; run GRANT USAGE ON SCHEMA %s TO %s",
-			d.HiddenSchema, quote(user))
 	case d.RowSecurity:
 		problem = fmt.Sprintf("has row security, which would hide rows; run ALTER ROLE %s BYPASSRLS", quote(user))
-	case t.Columns != nil:
-		problem = cmp.Or(p.planKey(), p.checkReplication(name, publication), p.planColumns(t),
-			p.checkRenames(t.state.Columns))
+	case t.Columns == nil:
+		problem = p.planEvents(name)
+	case len(d.Unpublished) > 0:
+		problem = fmt.Sprintf("would differ from its copy, because the publication omits %s; run ALTER PUBLICATION %s "+
+			"SET (publish = 'insert, update, delete, truncate')", strings.Join(d.Unpublished, ", "), quote(publication))
 	default:
-		problem = p.planKey()
-		for _, c := range d.Columns {
-			if c.Sent {
-				p.definition.AddColumn(string(c.Name), c.BaseType)
-			}
-		}
-		p.signature = xxh3.HashString(fmt.Sprint(d.OID, d.Key))
+		problem = cmp.Or(p.planColumns(t), p.checkRenames(t.state.Columns))
 	}
+	problem = cmp.Or(problem, p.checkPrivileges(name, user))
 	if problem != "" {
-		return nil, sdk.Definitive(fmt.Errorf("table %s %s", t.Source, problem))
+		p.problem = "table " + t.Source + " " + problem
 	}
-	return p, nil
+	return p
 }
 
-// planKey sets keyNames. Like the methods below, it returns what is wrong with the table, or "".
-func (p *tablePlan) planKey() (problem string) {
-	for _, number := range p.Key {
-		i := slices.IndexFunc(p.Columns, func(c sourceColumn) bool { return c.Number == number && c.Sent })
-		if i < 0 {
-			return "has a key column that the server does not send; add it to the publication's column list"
+// planEvents plans the snapshot of an ingestor, which has all published columns. Like the methods below,
+// it returns what is wrong with the table, or "".
+func (p *tablePlan) planEvents(name string) (problem string) {
+	keys := p.nonNullKeys()
+	if len(keys) == 0 || keys[0].Deferrable {
+		return fmt.Sprintf("has no unique key without nulls, or only a deferrable one; "+
+			"run ALTER TABLE %s ADD PRIMARY KEY (...)", name)
+	}
+	for _, c := range p.Columns {
+		if c.Sent {
+			p.addColumn(c)
 		}
-		p.keyNames = append(p.keyNames, string(p.Columns[i].Name))
 	}
-	return ""
+	p.signature = xxh3.HashString(fmt.Sprint(p.OID, keys[0].Columns))
+	return p.setRowKey(keys[0])
 }
 
-func (p *tablePlan) checkReplication(name, publication string) (problem string) {
-	switch {
-	case p.NoIdentity:
-		return fmt.Sprintf("has no replica identity; run ALTER TABLE %s REPLICA IDENTITY DEFAULT", name)
-	case p.OtherIdentity != "":
-		return fmt.Sprintf("has a partition that does not log its key; run ALTER TABLE %s REPLICA IDENTITY FULL",
-			p.OtherIdentity)
-	case len(p.Unpublished) > 0:
-		return fmt.Sprintf("would differ from its copy, because the publication omits %s; run ALTER PUBLICATION %s "+
-			"SET (publish = 'insert, update, delete, truncate')", strings.Join(p.Unpublished, ", "), quote(publication))
+func (p *tablePlan) addColumn(c sourceColumn) {
+	p.definition.AddColumn(string(c.Name), c.BaseType)
+	p.read = append(p.read, c)
+}
+
+// checkPrivileges advises no grant on a column that is not read.
+func (p *tablePlan) checkPrivileges(name, user string) (problem string) {
+	var denied []string
+	for _, c := range p.read {
+		if !c.Readable {
+			denied = append(denied, string(c.UTF8Name))
+		}
 	}
-	return ""
+	switch {
+	case p.rowKey.HiddenSchema != "":
+		return fmt.Sprintf("needs the operators of its key's type; run GRANT USAGE ON SCHEMA %s TO %s",
+			p.rowKey.HiddenSchema, quote(user))
+	case len(denied) == 0:
+		return ""
+	case len(denied) == len(p.Columns):
+		return fmt.Sprintf("needs the SELECT privilege; run GRANT SELECT ON %s TO %s", name, quote(user))
+	}
+	return fmt.Sprintf("needs the SELECT privilege; run GRANT SELECT (%s) ON %s TO %s",
+		quoteAll(denied, ", "), name, quote(user))
 }
 
 // planColumns finds the columns of a SQL table.
@@ -283,7 +331,7 @@ func (p *tablePlan) planColumns(t *trackedSource) (problem string) {
 	if p.Inherited {
 		p.warnings[children] = "its primary key does not cover them; declare a table for each"
 	}
-	signature := fmt.Append(nil, p.OID, p.Key, p.Membership, p.RowFilter, t.Snapshot)
+	var signature []byte
 	if t.Snapshot { // without one, each TRUNCATE would be reported as a gap
 		signature = fmt.Appendln(signature, p.File)
 	}
@@ -310,7 +358,7 @@ func (p *tablePlan) planColumns(t *trackedSource) (problem string) {
 			return fmt.Sprintf("would have its column %s rounded; declare DECIMAL(%d,%d)", quote(names[i]), precision, scale)
 		}
 		p.warnings[label] = ""
-		p.definition.AddColumn(string(c.Name), c.BaseType)
+		p.addColumn(c)
 		if _, fits := p.definition.Columns[len(p.definition.Columns)-1].Converter(declared); !fits {
 			return fmt.Sprintf("has another type in its column %s; declare the matching type, or VARCHAR for its text",
 				quote(names[i]))
@@ -320,12 +368,10 @@ func (p *tablePlan) planColumns(t *trackedSource) (problem string) {
 			key = append(key, c.Number)
 		}
 	}
-	slices.Sort(key)
-	if !slices.Equal(key, slices.Sorted(slices.Values(p.Key))) {
-		return fmt.Sprintf("has another key; declare PRIMARY KEY (%s)", quoteAll(p.keyNames, ", "))
-	}
-	p.signature = xxh3.Hash(signature)
-	return ""
+	problem = p.planKey(t.quotedName, key)
+	table := fmt.Append(nil, p.OID, p.rowKey.Columns, p.Membership, p.RowFilter, t.Snapshot)
+	p.signature = xxh3.Hash(append(table, signature...))
+	return problem
 }
 
 // partsHash summarizes the parts up to an OID. Later ones count only if they can have rows that the log

@@ -167,26 +167,46 @@ func (c *snapshotChunk) digest() uint64 {
 //
 // The search path gets the operators of the key's types. ORDER BY finds those by itself, but a comparison of
 // citext would otherwise fall back to that of text, and skip rows.
-const beginChunkQuery = `BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; LOCK TABLE %s IN ACCESS SHARE MODE;
+const beginChunkQuery = `BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; %s;
 SELECT txid_current_snapshot(), horizon, (extract(epoch FROM clock_timestamp()) * 1000000)::int8,
   CASE WHEN horizon > pg_current_wal_flush_lsn() THEN txid_current() END,
   (SELECT set_config('search_path', concat_ws(',', nullif(current_setting('search_path'), ''),
       string_agg(opcnamespace::regnamespace::text, ',')), true)
     FROM pg_catalog.pg_index JOIN pg_catalog.pg_opclass o ON o.oid = ANY (indclass)
-    WHERE indrelid = '%d' AND (indisprimary OR indisreplident) AND NOT pg_opclass_is_visible(o.oid))
+    WHERE indrelid = '%d' AND indisunique AND NOT pg_opclass_is_visible(o.oid))
 FROM pg_current_wal_insert_lsn() horizon`
+
+// lockStatement returns the statement that locks a table and its partitions. LOCK TABLE needs a privilege on
+// the whole table. A query does not, but takes its snapshot before the lock, so rewrittenQuery must follow.
+func (p *tablePlan) lockStatement() string {
+	if p.Readable {
+		return "LOCK TABLE " + p.relation() + " IN ACCESS SHARE MODE"
+	}
+	return "SELECT FROM " + p.relation() + " LIMIT 0"
+}
+
+// rewrittenQuery returns a row if a table or a partition was rewritten after the transaction's snapshot.
+const rewrittenQuery = `SELECT 1 FROM pg_catalog.pg_class
+WHERE oid IN (SELECT $1::oid UNION SELECT relid FROM pg_catalog.pg_partition_tree($1::oid))
+  AND relfilenode <> pg_catalog.pg_relation_filenode(oid)`
 
 // readChunk reads the next rows of a table's scan, or those of some keys. It returns nil if it must be
 // called again later. It must be called within lookups.use.
 func (s *snapshots) readChunk(ctx context.Context, t *trackedSource, keys []pgoutput.Key) (*snapshotChunk, error) {
 	conn := s.lookups.conn
 	defer func() { _ = conn.Exec(ctx, "ROLLBACK").Close() }() // after a failure, the next use reconnects
-	results, err := conn.Exec(ctx, fmt.Sprintf(beginChunkQuery, t.plan.relation(), t.plan.OID)).ReadAll()
+	results, err := conn.Exec(ctx, fmt.Sprintf(beginChunkQuery, t.plan.lockStatement(), t.plan.OID)).ReadAll()
 	if err != nil {
 		return nil, err
 	}
 	if len(results) != 3 || len(results[2].Rows) != 1 || len(results[2].Rows[0]) < 3 {
 		return nil, errors.New("the server does not respond like a PostgreSQL server")
+	}
+	if !t.plan.Readable {
+		rewritten, err := s.lookups.query(ctx, rewrittenQuery, fmt.Sprint(t.plan.OID))
+		if err != nil || len(rewritten) > 0 {
+			return nil, err
+		}
 	}
 	start := results[2].Rows[0]
 	micros, _ := strconv.ParseInt(string(start[2]), 10, 64)

@@ -45,8 +45,15 @@ type tableState struct {
 	// Digest and ChunkRows are set in the partition of a chunk, where the other fields apply after it.
 	Digest    uint64 `json:"digest,omitempty"`
 	ChunkRows uint64 `json:"chunk_rows,omitempty"`
-	// Columns is set only for a SQL table, which has no such partitions.
+
+	// The fields below are set only for a SQL table, which has no such partitions.
 	Columns columnUse `json:"columns,omitzero"`
+	// Key is keyPlan.keyVersion, and Declared is trackedSource.declaration. Release 0.4 stores neither.
+	Key      uint32 `json:"key,omitempty"`
+	Declared uint32 `json:"declared,omitempty"`
+	// Storage and Suspended are set only while Cursor is zero.
+	Storage   storageVersion `json:"storage,omitzero"`
+	Suspended bool           `json:"suspended,omitempty"`
 }
 
 // scanCursor is how far a table has been read.
@@ -98,7 +105,7 @@ var snapshotSettings = map[string]string{"lock_timeout": "1s", "row_security": "
 // it had a position already.
 func newSnapshots(r sdk.SourceRequest, in *stream) (*snapshots, error) {
 	s := &snapshots{
-		stream: in, lookups: in.lookups, seek: r.Start.Seek,
+		stream: in, lookups: in.lookups, seek: r.Start.Seek, upgrading: r.Upgrading,
 		targets: map[uint32]*relationTargets{}, lastPartition: streamPartition,
 	}
 	s.lookups.config = in.lookups.config.Copy()
@@ -130,8 +137,13 @@ UNION ALL SELECT transaction FROM pg_catalog.pg_prepared_xacts WHERE database = 
 // open restores the state of the tables from stored partitions, and validates those that may have to be
 // read. It returns the partitions to keep.
 func (s *snapshots) open(ctx context.Context, r sdk.SourceRequest, stored []sdk.Partition) (kept []sdk.Partition, err error) {
+	previous := map[uint64]tableState{}
 	for _, p := range r.Partitions {
 		s.lastPartition = max(s.lastPartition, p.Number)
+		var state tableState
+		if s.keyed && json.Unmarshal(p.Identity, &state) == nil {
+			previous[state.ID] = state
+		}
 	}
 	err = s.lookups.use(ctx, func(ctx context.Context) error {
 		running, err := s.lookups.query(ctx, runningQuery)
@@ -145,19 +157,31 @@ func (s *snapshots) open(ctx context.Context, r sdk.SourceRequest, stored []sdk.
 		if err != nil {
 			return err
 		}
-		kept = s.restore(stored)
+		kept = s.restore(stored, previous)
 		active := s.activeTables()
 		plans, err := s.planTables(ctx, active...)
-		for i, t := range active {
-			t.plan = plans[i]
+		for i, plan := range plans {
+			active[i].plan = plan
 		}
 		return err
 	})
-	return kept, err
+	if err != nil {
+		return nil, err
+	}
+
+	// A table that was valid as it is declared now will be suspended. Any other rejects START.
+	for _, t := range s.activeTables() {
+		old, known := previous[t.state.ID]
+		if t.plan.problem != "" && (!known || t.redeclaredSince(old)) {
+			return nil, sdk.Definitive(errors.New(t.plan.problem))
+		}
+	}
+	return kept, nil
 }
 
-// restore sets the state of each table, and returns the partitions to keep.
-func (s *snapshots) restore(stored []sdk.Partition) (kept []sdk.Partition) {
+// restore sets the state of each table, and returns the partitions to keep. previous has the last state
+// of each SQL table by its ID, even if stored is empty because the position was lost.
+func (s *snapshots) restore(stored []sdk.Partition, previous map[uint64]tableState) (kept []sdk.Partition) {
 	byTable := map[uint64][]storedChunk{}
 	for _, p := range stored {
 		c := storedChunk{Partition: p}
@@ -167,6 +191,7 @@ func (s *snapshots) restore(stored []sdk.Partition) (kept []sdk.Partition) {
 	}
 	for i, t := range s.tables {
 		t.index, t.state, t.partition, t.leftovers = i, tableState{ID: xxh3.HashString(t.ID)}, 0, nil
+		t.state.Columns = previous[t.state.ID].Columns
 		own := byTable[t.state.ID]
 		slices.SortStableFunc(own, func(a, b storedChunk) int { return cmp.Compare(a.state.Cursor.Rows, b.state.Cursor.Rows) })
 		for _, c := range own {

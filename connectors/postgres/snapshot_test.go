@@ -34,12 +34,13 @@ func tuple(texts ...string) (fields []pgoutput.Field) {
 
 func TestChunkFollowsTheChangesThatItDidNotSee(t *testing.T) {
 	definition := pgoutput.NewTable(1, "s", "t")
-	table := &trackedSource{plan: &tablePlan{sourceTable: sourceTable{OID: 1}, keyNames: []string{"k"}}}
+	table := &trackedSource{plan: &tablePlan{sourceTable: sourceTable{OID: 1}, keyPlan: keyPlan{keyNames: []string{"k"}}}}
 	table.Snapshot, table.plan.definition = true, definition
 	for _, name := range []string{"k", "n", "big"} {
 		definition.AddColumn(name, oidInt4)
 		table.Columns = append(table.Columns, bundled.CapturedColumn{Name: name, Field: name, Member: name, Key: name == "k"})
 	}
+	definition.Columns[0].Key = true
 	c := &snapshotChunk{table: table, definition: definition, key: []int{0}, visibility: visibility{next: 8}, horizon: 21}
 	for _, key := range []string{"1", "2", "3", "4"} {
 		c.add(asBytes([]string{key, "0", "99"}))
@@ -77,8 +78,11 @@ func TestLargestStateFitsAPartition(t *testing.T) {
 	const most = math.MaxUint64
 	cursor := scanCursor{After: make([]byte, maxStoredKey), Limit: maxChunkRows, Rows: most}
 	use := columnUse{[4]uint64{most, most, most, most}, 1600}
-	state := tableState{most, most, most, math.MaxUint32, most, cursor, false, most, 0, use}
-	if size := len(state.encode()); size > sdk.MaxPartitionBytes-len("the snapshot") {
+	table := tableState{ID: most, Signature: most, Parts: most, LastPart: math.MaxUint32, Seek: most, Cursor: cursor}
+	chunk := table
+	chunk.Digest, chunk.ChunkRows = most, most
+	table.Columns, table.Key, table.Declared = use, math.MaxUint32, math.MaxUint32
+	if size := max(len(table.encode()), len(chunk.encode())); size > sdk.MaxPartitionBytes-len("the snapshot") {
 		t.Errorf("it has %d bytes", size)
 	}
 }
@@ -117,10 +121,10 @@ func TestColumnsAreStoredBeforeTheFirstRow(t *testing.T) {
 	table.Snapshot = true
 	in := &stream{maxPayload: 1000}
 	s := &snapshots{stream: in, keyed: true, tables: []*trackedSource{table}}
-	s.restore(nil)
+	s.restore(nil, nil)
 	table.partition = 2
 	s.adopt(table, plan)
-	s.restore(in.chunk.entries[0].notice.announced)
+	s.restore(in.chunk.entries[0].notice.announced, nil)
 
 	renamed := &tablePlan{sourceTable: sourceTable{Columns: []sourceColumn{{Number: 2}}}, use: columnUse{Missing: 1}}
 	if renamed.checkRenames(table.state.Columns) == "" {

@@ -114,6 +114,7 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 	}
 	maps.Copy(s.config.RuntimeParams, pgoutput.Settings())
 	s.config.RuntimeParams["replication"], s.config.RuntimeParams["wal_sender_timeout"] = "database", senderTimeout
+	s.config.RuntimeParams["client_min_messages"] = "warning" // for handleNotice, whatever the role has set
 	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	for deadline := osclock.After(releaseTime); ; {
@@ -212,6 +213,9 @@ func (s *source) open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 	s.confirmed.Store(at.lsn)
 	s.workers.Go(func() {
 		err := in.run()
+		if isMissingPublication(err) && in.snapshots != nil && in.snapshots.keyed {
+			err = s.skipUnreadableLog(in)
+		}
 		s.failure = s.explain(cmp.Or(context.Cause(life), err))
 		close(s.chunks)
 	})
@@ -340,8 +344,14 @@ func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 			case c, ok := <-chunks:
 				if !ok {
 					return s.failure
-				} else if len(c.entries) == 0 {
-					b.CaughtUp(s.ledger.partition())
+				}
+				if c.gap != "" {
+					b.Gap(c.gap, 0)
+				}
+				if len(c.entries) == 0 {
+					if c.caughtUp {
+						b.CaughtUp(s.ledger.partition())
+					}
 					return nil
 				}
 				s.ledger.number(c.entries)
@@ -355,6 +365,10 @@ func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 				s.reportUnchanged(b, c.text[e.split:e.end])
 			}
 			if e.notice != nil {
+				// Notices precede the rows of their batch. An earlier snapshot must not seem to repair a gap.
+				if e.notice.gap != "" && b.Rows() > 0 {
+					return nil
+				}
 				s.ledger.deliver(b, e)
 			}
 			s.append(b, c, e)

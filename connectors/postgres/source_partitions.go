@@ -6,12 +6,9 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync/atomic"
-
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
@@ -81,19 +78,6 @@ func (s *snapshots) takesSnapshot(r sdk.SourceRequest) bool {
 		slices.ContainsFunc(s.tables, func(t *trackedSource) bool { return t.Snapshot }))
 }
 
-// createSlot validates the tables first, so that a rejected START leaves no slot behind.
-func (s *snapshots) createSlot(ctx context.Context, r sdk.SourceRequest, session *pgconn.PgConn) error {
-	if _, err := s.open(ctx, r, nil); err != nil {
-		return err
-	}
-	name := r.Options[bundled.SlotOption]
-	err := session.Exec(ctx, "CREATE_REPLICATION_SLOT "+quote(name)+" LOGICAL pgoutput NOEXPORT_SNAPSHOT").Close()
-	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("creating slot %q waits for the server's running transactions to end", name)
-	}
-	return err
-}
-
 // resumePartitions is slot.resume for a source with partitions. It sets s.ledger and s.gap.
 func (s *source) resumePartitions(
 	ctx context.Context, r sdk.SourceRequest, tables *snapshots,
@@ -119,6 +103,9 @@ func (s *source) resumePartitions(
 	stored := r.Partitions
 	if opened.Restarted || tables.keyed && len(opened.Changed) > 0 { // only new snapshots can make up for that
 		stored = nil
+		if tables.keyed {
+			s.gap = cmp.Or(gap, opened.Detail, "the server's log no longer has some changes that were read")
+		}
 	}
 	kept, err := tables.open(ctx, r, stored)
 	if err != nil {
@@ -186,6 +173,11 @@ func (l *ledger) deliver(b *sdk.Batch, e *entry) {
 	n := e.notice
 	for _, p := range n.announced {
 		b.Announce(p.Number, p.Name, p.Identity)
+		for _, c := range l.checkpoints { // an earlier one must not bring back the state that p replaces
+			if c.state.Number == p.Number {
+				c.state = p
+			}
+		}
 	}
 	for _, number := range n.retired {
 		b.Retire(number)

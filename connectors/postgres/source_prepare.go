@@ -38,10 +38,8 @@ func (s *source) prepare(
 	}
 
 	s.slot, err = inspectSlot(ctx, session, name, publication)
-	if s.slot.missing && in.snapshots.takesSnapshot(r) {
-		if err = in.snapshots.createSlot(ctx, r, session); err == nil {
-			s.slot, err = inspectSlot(ctx, session, name, publication)
-		}
+	if (s.slot.missing || s.slot.creating) && in.snapshots.takesSnapshot(r) {
+		err = s.awaitNewSlot(ctx, r, session, in)
 	}
 	if err != nil {
 		return opened, s.slot.withLoss(err, r.Position)

@@ -15,6 +15,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/jackc/pgx/v5/pgproto3"
+
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -85,6 +87,20 @@ func TestStreamPositions(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("from %v: got %q, want %q", from, got, want)
 		}
+	}
+}
+
+func TestSkippedPublicationIsAGap(t *testing.T) {
+	skipped, _ := (&pgproto3.NoticeResponse{Code: "55000", Routine: "LoadPublications"}).Encode(nil)
+	other, _ := (&pgproto3.NoticeResponse{Code: "55000", Routine: "other"}).Encode(nil)
+	var gaps []string
+	for _, c := range readStream(position{}, other, keepalive(5), skipped, skipped, begin(6), commit(7), skipped) {
+		if c.gap != "" {
+			gaps = append(gaps, c.gap)
+		}
+	}
+	if len(gaps) != 2 || !strings.Contains(gaps[0], "after 0/5") || !strings.Contains(gaps[1], "after 0/7") {
+		t.Errorf("got %q", gaps)
 	}
 }
 

@@ -38,6 +38,8 @@ type chunk struct {
 	text    []byte
 	// caughtUp means that the server had nothing more to send.
 	caughtUp bool
+	// gap describes changes that the server has left out among the entries, or is empty.
+	gap string
 }
 
 // spareChunks has acknowledged chunks of the usual size. Others would hold more memory than they count for.
@@ -124,6 +126,8 @@ type stream struct {
 	ahead lookahead
 	// drainDue means that the queue is to be drained once the open transaction ends.
 	drainDue bool
+	// skipping means that the server has reported a missing publication, and has sent no transaction since.
+	skipping bool
 	// err is a failure in a call that cannot return one. Nothing is sent after it.
 	err error
 }
@@ -166,14 +170,15 @@ func (s *stream) flush() error {
 	if held {
 		n, end = n-1, c.entries[n-1].start
 	}
-	if n == 0 && !caughtUp {
+	if n == 0 && !caughtUp && c.gap == "" {
 		return nil
 	}
 	sent := new(chunk)
 	if isOfUsualSize(end) {
 		sent = spareChunks.Get().(*chunk)
 	}
-	*sent = chunk{append(sent.entries[:0], c.entries[:n]...), append(sent.text[:0], c.text[:end]...), caughtUp}
+	*sent = chunk{append(sent.entries[:0], c.entries[:n]...), append(sent.text[:0], c.text[:end]...), caughtUp, c.gap}
+	c.gap = ""
 	c.entries, c.text = append(c.entries[:0], c.entries[n:]...), append(c.text[:0], c.text[end:]...)
 	c.caughtUp = c.caughtUp && queued
 	if held {
@@ -264,6 +269,8 @@ func (s *stream) receive() (kind byte, err error) {
 		if err = response.Decode(body); err == nil {
 			err = pgconn.ErrorResponseToPgError(&response)
 		}
+	case kind == 'N':
+		err = s.handleNotice(body)
 	case kind != 'd':
 	case len(body) > walHeader && body[0] == 'w':
 		err = s.decoder.Decode(body[walHeader:], s)
@@ -290,6 +297,7 @@ func (s *stream) receive() (kind byte, err error) {
 // Begin implements pgoutput.Handler.
 func (s *stream) Begin(t pgoutput.Transaction) {
 	s.transaction, s.open, s.change, s.chunk.caughtUp = t, true, 0, false
+	s.skipping = false
 	if s.snapshots != nil {
 		s.snapshots.begin(t.XID)
 	}
@@ -300,6 +308,7 @@ func (s *stream) Change(c *pgoutput.Change) {
 	before := s.last
 	e, ok := s.nextEntry()
 	if !ok {
+		s.snapshots.observeRepeated(c)
 		return
 	}
 	if s.snapshots != nil {

@@ -3,6 +3,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -25,6 +26,12 @@ type tupleLayout struct {
 	table   *trackedSource
 	key     []int
 	columns []layoutColumn
+	// logsKey means that the replica identity covers key, so an update without an old tuple has not changed it.
+	logsKey bool
+	// incomplete means that a column had another name, or did not exist, when the changes were logged.
+	incomplete bool
+	// gapReported means that a change without a key has been reported.
+	gapReported bool
 }
 
 type layoutColumn struct {
@@ -47,6 +54,8 @@ func (s *snapshots) layoutOf(t *trackedSource, definition *pgoutput.Table) *tupl
 			layout.columns = append(layout.columns, layoutColumn{&t.Columns[n], i, `,"` + declared.Member + `":`, convert, false})
 		}
 	}
+	layout.logsKey = !slices.ContainsFunc(layout.key, func(i int) bool { return i < 0 || !definition.Columns[i].Key })
+	layout.incomplete = len(layout.columns) < len(t.Columns)-t.plan.use.Missing
 	return layout
 }
 
@@ -58,16 +67,17 @@ func (s *snapshots) targetsOf(definition *pgoutput.Table) []*tupleLayout {
 		return targets.layouts
 	}
 	oids := []uint32{definition.OID}
-	if s.keyed && slices.ContainsFunc(s.tables, func(t *trackedSource) bool { return t.plan.Partitioned }) {
+	if s.keyed && slices.ContainsFunc(s.tables, func(t *trackedSource) bool { return t.takesChanges() && t.plan.Partitioned }) {
 		oids = append(oids, s.ancestors(definition.OID)...)
 	}
+	altered := targets != nil && targets.definition != definition
 	targets = &relationTargets{definition: definition, generation: definition.Generation}
 	for _, t := range s.tables {
-		if t.plan != nil && slices.Contains(oids, t.plan.OID) {
+		if t.takesChanges() && slices.Contains(oids, t.plan.OID) {
 			layout := s.layoutOf(t, definition)
 			targets.layouts = append(targets.layouts, layout)
-			if s.keyed && len(layout.columns) < len(t.plan.definition.Columns) { // a column may have been renamed
-				s.validateNow(t)
+			if s.keyed && (altered || layout.incomplete) {
+				s.checkDue = true
 			}
 		}
 	}
@@ -107,69 +117,115 @@ func (s *snapshots) observe(c *pgoutput.Change, e entry, sequence uint64) {
 	if !s.keyed && len(s.waiting) == 0 {
 		return
 	}
+	var missed []*tupleLayout
 	for _, layout := range s.targetsOf(c.Table) {
-		after := pgoutput.KeyOf(c.Row, layout.key)
-		before := after
-		if len(c.Old) > 0 {
-			before = pgoutput.KeyOf(c.Old, layout.key)
-		}
+		before, after := layout.keys(c)
 		for _, chunk := range s.waiting {
 			if chunk.table == layout.table && !chunk.visibility.sees(e.transaction.XID) && !chunk.apply(c, before, after) {
 				s.discard()
 				break
 			}
 		}
-		if s.keyed {
-			s.addChanges(layout, c, e, 2*sequence, before, after)
+		if s.keyed && !s.addChanges(layout, c, e, 2*sequence, before, after) {
+			missed = append(missed, layout)
+		}
+	}
+	// A notice has the position after the change, so it must follow the entries of all tables.
+	for _, layout := range missed {
+		if t := layout.table; t.Snapshot || !layout.gapReported {
+			layout.gapReported = true
+			s.missChanges(t, "the log does not identify a changed row of table "+t.Source+
+				", because its key or replica identity was altered, or the key was not unique")
 		}
 	}
 }
 
+// keys returns the row key before and after a change. Either is empty if the change lacks it.
+func (l *tupleLayout) keys(c *pgoutput.Change) (before, after pgoutput.Key) {
+	after = pgoutput.KeyOf(c.Row, l.key)
+	if len(c.Old) == 0 {
+		return after, after
+	}
+	return pgoutput.KeyOf(c.Old, l.key), after
+}
+
 // addChanges adds the table changes for one change of the log. Deleting an old key takes number, and
-// everything else the one after it.
-func (s *snapshots) addChanges(layout *tupleLayout, c *pgoutput.Change, e entry, number uint64, before, after pgoutput.Key) {
+// everything else the one after it. It reports false if the table may differ from its source afterwards.
+func (s *snapshots) addChanges(
+	layout *tupleLayout, c *pgoutput.Change, e entry, number uint64, before, after pgoutput.Key,
+) (exact bool) {
 	add := func(op int, number uint64, tuple []pgoutput.Field) {
-		s.event = layout.appendChange(s.event[:0], op, number, tuple)
+		s.event = layout.appendChange(s.event[:0], op, number, tuple, before)
 		s.addEvent(layout.table, e, s.checkValues(layout, op, tuple))
 		s.stream.held = true
 	}
 	t := layout.table
-	switch {
-	case c.Op == "delete":
-		add(bundled.OpDelete, number+1, c.Old)
-		return
-	case c.Op == "truncate" && c.Table.OID == t.plan.OID:
-		add(bundled.OpTruncate, number+1, nil)
-		return
-	case c.Op == "truncate": // only a snapshot can tell which rows the partition had
-		s.checkDue = true
-		return
+	if c.Op == "truncate" {
+		if c.Table.OID == t.plan.OID {
+			add(bundled.OpTruncate, number+1, nil)
+			t.truncated = true
+		} else { // only a snapshot can tell which rows the partition had
+			s.checkDue = true
+		}
+		return true
 	}
+	exact = before != "" && (layout.logsKey || len(c.Old) > 0 || c.Op == "insert")
+	moves := before != after && before != ""
 
-	// A column had another name, or did not exist, when the change was logged.
-	incomplete := len(layout.columns) < len(t.plan.definition.Columns)
+	// Another row may have the old key too.
+	switch t.written.observe(layout, c, e.transaction.LSN, before, after) {
+	case noCollision:
+	case keyTaken:
+		moves = false
+	case keyUncertain:
+		s.reread(t, before, e.position)
+	case rowDisplaced:
+		exact = false
+	}
+	if after == "" { // a delete, unless the new row has no key
+		if moves {
+			add(bundled.OpDelete, number+1, c.Old)
+		}
+		return exact && c.Op == "delete"
+	}
 
 	// Omitted values come from the stored row. If there is none yet, the scan will bring the whole row,
 	// unless that moves to a key which the scan has passed. An insert omits values if an update makes a row
-	// pass the publication's filter.
-	op, omits, moves := bundled.OpUpsert, layout.omitted(c.Row) != nil, before != after
+	// pass the publication's filter. Under a deferrable key, another row may have replaced the stored one.
+	op, omits := bundled.OpUpsert, layout.omitted(c.Row) != nil
 	_, awaited := t.lastReread[before]
 	unscanned := !t.state.Done && !t.state.Cursor.ended
-	rereads := incomplete ||
-		omits && (t.WholeRows || !t.Snapshot || c.Op == "insert" || moves && (unscanned || awaited))
-	if rereads && after != "" {
-		t.scheduleReread(after, e.position)
-		signal(s.stream.keepaliveWanted)
+	unusable := layout.incomplete || omits && (t.WholeRows || layout.omitsKey(c.Row))
+	rereads := unusable ||
+		omits && (!t.Snapshot || t.plan.deferrable || c.Op == "insert" || moves && (unscanned || awaited))
+	if rereads {
+		s.reread(t, after, e.position)
 	}
 	if rereads || unscanned || awaited {
 		op = bundled.OpPatch
 	}
-	if moves {
+	if moves && (unusable || !t.plan.indirect) { // a change with row ids removes the old row itself
 		add(bundled.OpRekey, number, c.Old)
 	}
-	if !incomplete && (!omits || !t.WholeRows) {
+	if !unusable {
 		add(op, number+1, c.Row)
 	}
+	return exact
+}
+
+// reread schedules a query for the row of a key, unless the table is suspended.
+func (s *snapshots) reread(t *trackedSource, key pgoutput.Key, cause position) {
+	if t.problem == "" {
+		t.scheduleReread(key, cause)
+		signal(s.stream.keepaliveWanted)
+	}
+}
+
+// omitsKey reports whether a tuple lacks a value of the declared key.
+func (l *tupleLayout) omitsKey(tuple []pgoutput.Field) bool {
+	return slices.ContainsFunc(l.columns, func(c layoutColumn) bool {
+		return c.Key && tuple[c.index].Kind == pgoutput.Unchanged
+	})
 }
 
 // omitted lists the fields whose values a tuple lacks.
@@ -182,8 +238,9 @@ func (l *tupleLayout) omitted(tuple []pgoutput.Field) (fields []string) {
 	return fields
 }
 
-// appendChange appends the JSON of a table change. number is 0 and tuple nil if it has none.
-func (l *tupleLayout) appendChange(dst []byte, op int, number uint64, tuple []pgoutput.Field) []byte {
+// appendChange appends the JSON of a table change. number is 0 and tuple nil if it has none. before is
+// the row key before the change, or empty for a row of a snapshot.
+func (l *tupleLayout) appendChange(dst []byte, op int, number uint64, tuple []pgoutput.Field, before pgoutput.Key) []byte {
 	dst = appendChangeHead(dst, l.table.index+1, op, number)
 	omits := false
 	for i := range l.columns {
@@ -197,7 +254,14 @@ func (l *tupleLayout) appendChange(dst []byte, op int, number uint64, tuple []pg
 			omits = omits || tuple[c.index].Kind == pgoutput.Unchanged
 		}
 	}
-	if omits {
+	if l.table.plan.indirect && tuple != nil {
+		after := pgoutput.KeyOf(tuple, l.key)
+		dst = append(dst, `,"`+bundled.ChangeOmitted+`":"`+bundled.RowIDs...)
+		dst = append(appendRowID(dst, cmp.Or(before, after)), ',')
+		dst = append(appendRowID(dst, after), ',')
+		dst = append(dst, strings.Join(l.omitted(tuple), ",")...)
+		dst = append(dst, '"')
+	} else if omits {
 		dst = fmt.Appendf(dst, `,"%s":"%s"`, bundled.ChangeOmitted, strings.Join(l.omitted(tuple), ","))
 	}
 	return append(dst, '}')

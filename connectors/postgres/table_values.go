@@ -4,8 +4,6 @@ package postgres
 
 import (
 	"bytes"
-	"cmp"
-	"context"
 	"fmt"
 
 	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
@@ -112,16 +110,4 @@ func (p *tablePlan) checkRenames(before columnUse) (problem string) {
 		}
 	}
 	return ""
-}
-
-// validateNow fails the stream if a table is invalid, as of the transaction that is being streamed or later.
-func (s *snapshots) validateNow(t *trackedSource) {
-	err := s.lookups.use(s.stream.ctx, func(ctx context.Context) error {
-		_, err := s.lookups.awaitVisible(ctx, []*largeValue{{transaction: s.stream.transaction}})
-		if err == nil {
-			_, err = s.planTables(ctx, t)
-		}
-		return err
-	})
-	s.stream.err = cmp.Or(s.stream.err, err)
 }

@@ -10,6 +10,8 @@ type Table struct {
 	OID          uint32
 	Schema, Name string
 	Columns      []Column
+	// FullIdentity means REPLICA IDENTITY FULL.
+	FullIdentity bool
 	// Generation counts the times that the server has repeated the definition, as it does after
 	// VACUUM, but also after an ALTER TABLE that rewrites values without any event.
 	Generation int

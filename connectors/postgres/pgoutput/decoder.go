@@ -118,7 +118,7 @@ func (d *Decoder) defineRelation(r *reader) {
 	}
 	table := NewTable(oid, string(schema), string(name))
 	table.definition = definition
-	r.byte() // the replica identity
+	table.FullIdentity = r.byte() == 'f'
 	for n := r.uint16(); n > 0 && !r.failed; n-- {
 		flags, name, oid := r.byte(), r.string(), r.uint32()
 		r.uint32() // the type modifier

@@ -66,6 +66,10 @@ func (m *machine) freshRow(e entry) []byte {
 }
 
 func (m *machine) upsert(s *stateful.Step, st *stream, c *change) {
+	if c.hasRowIDs() {
+		m.applyByRowID(s, c)
+		return
+	}
 	e, whole := m.entry(s, c.key), *c
 	if len(c.omitted) > 0 {
 		base := m.freshRow(e)
@@ -73,10 +77,7 @@ func (m *machine) upsert(s *stateful.Step, st *stream, c *change) {
 			base, _ = s.State.Get(m.branch, rekeyedRows, streamKey(st.id))
 		}
 		if len(base) == 0 {
-			if c.op != bundled.OpPatch {
-				m.reject(s, "a change omits an unchanged large value, but the table has no row to take it from; "+
-					"set REPLICA IDENTITY FULL on the source table, and update the row again")
-			}
+			m.rejectOmission(s, c)
 			return
 		}
 		whole.row = m.merge(c, base)
@@ -88,6 +89,14 @@ func (m *machine) upsert(s *stateful.Step, st *stream, c *change) {
 		e = m.entry(s, c.key) // the deletion has reused its memory
 	}
 	m.write(s, e, &whole)
+}
+
+// rejectOmission rejects a change whose omitted values are unknown, unless the source will read its row.
+func (m *machine) rejectOmission(s *stateful.Step, c *change) {
+	if c.op != bundled.OpPatch {
+		m.reject(s, "a change omits an unchanged large value, but the table has no row to take it from; "+
+			"set REPLICA IDENTITY FULL on the source table, and update the row again")
+	}
 }
 
 // deleteByRecordKey deletes the row that was last written with a record key, unless its primary key is
@@ -129,6 +138,10 @@ func (m *machine) requireValues(s *stateful.Step, row []byte, columns []int) boo
 }
 
 func (m *machine) delete(s *stateful.Step, st *stream, c *change) {
+	if c.hasRowIDs() {
+		m.applyByRowID(s, c)
+		return
+	}
 	if !m.requireValues(s, c.row, m.plan.Key) {
 		return
 	}

@@ -78,6 +78,12 @@ const (
 	ChangeRecordKey = "_record_key"
 )
 
+// RowIDs starts ChangeOmitted if the log identifies rows by other columns than the table's key. Two opaque
+// ids follow, each ended by a comma: that of the row before the change, and that after it. The change
+// replaces or deletes the row that has the first id, whatever its key. The ids are no field of their own,
+// because stored plans would not pass it on.
+const RowIDs = "@"
+
 // The operations of table changes. They are stored.
 const (
 	// OpUpsert replaces the row of a key. It fails if it omits values and no row is stored.

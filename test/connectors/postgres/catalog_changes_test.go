@@ -45,7 +45,8 @@ ALTER TABLE $NAME_away.t SET SCHEMA $NAME`,
 	}
 }
 
-func TestRecreatedPublicationNamesTheRemedy(t *testing.T) {
+func TestRecreatedPublicationIsRepaired(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	r := newReplica(t, "CREATE TABLE t (k int PRIMARY KEY, v text); INSERT INTO t VALUES (1), (2);"+
 		"CREATE TABLE copy (LIKE t INCLUDING ALL)", "t")
@@ -53,11 +54,14 @@ func TestRecreatedPublicationNamesTheRemedy(t *testing.T) {
 	r.awaitEqual("copy", "TABLE t")
 	r.query("BEGIN; DROP PUBLICATION " + r.schema + "; DELETE FROM t WHERE k = 1;" +
 		"CREATE PUBLICATION " + r.schema + " FOR TABLE t; COMMIT")
-	r.AwaitResponse("d", "DESCRIBE TABLE t", "pg_drop_replication_slot('"+r.schema+"')")
-	r.do("STOP")
-	r.dropSlot()
-	r.do("START")
 	r.awaitEqual("copy", "TABLE t")
+	r.Node.AwaitLog(t, gapWarning)
+
+	r.query("DROP PUBLICATION " + r.schema + "; INSERT INTO t VALUES (3)")
+	r.AwaitResponse("d", "DESCRIBE TABLE t", "CREATE PUBLICATION")
+	r.query("DELETE FROM t WHERE k = 2; CREATE PUBLICATION " + r.schema + " FOR TABLE t; INSERT INTO t VALUES (4)")
+	r.awaitEqual("copy", "TABLE t")
+	r.awaitConfirmed()
 }
 
 // Hosted services install extensions in a schema of their own. Outside the search path, ltree has no

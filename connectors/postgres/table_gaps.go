@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// Some events change a table without a change in the log. Most are found by comparing the catalog with the
+// stored tableState, so it does not matter whether the source was running. Each is reported as a gap, and
+// then repaired by a new snapshot if the table takes snapshots.
+//
+// A SQL table that cannot be read at all is suspended. It keeps its rows, and the slot advances without it.
+
+// storageVersion detects ALTER COLUMN ... USING in a table without snapshots. That changes both fields,
+// whereas TRUNCATE and VACUUM FULL change only File.
+type storageVersion struct {
+	File    uint32 `json:"file"`
+	Columns uint32 `json:"columns"`
+}
+
+func (p *tablePlan) storageVersion() storageVersion {
+	var versions []string
+	for _, c := range p.read {
+		versions = append(versions, c.Version)
+	}
+	return storageVersion{p.File, shortHash(strings.Join(versions, " "))}
+}
+
+func (p *tablePlan) rewrittenSince(old storageVersion) bool {
+	return old.File != 0 && old.File != p.File && old.Columns != p.storageVersion().Columns
+}
+
+// declaration returns a hash of the source and the columns of a SQL table.
+func (t *trackedSource) declaration() uint32 {
+	text := fmt.Appendln(nil, t.Source, t.Snapshot)
+	for _, c := range t.Columns {
+		text = fmt.Appendln(text, c.Name, c.Form, c.List, c.Required)
+	}
+	return shortHash(string(text))
+}
+
+func (t *trackedSource) redeclaredSince(old tableState) bool {
+	return old.Declared != 0 && old.Declared != t.declaration()
+}
+
+// takesChanges reports whether the changes in the log are applied to a table. A suspended one still takes
+// those that it can if no snapshot will make up for them.
+func (t *trackedSource) takesChanges() bool {
+	return t.plan != nil && (t.problem == "" || !t.Snapshot)
+}
+
+// compare reports whether the rows so far may be outdated under a plan. gap is the reason to report, if any.
+func (s *snapshots) compare(t *trackedSource, plan *tablePlan) (outdated bool, gap string) {
+	old := t.state
+	switch {
+	case !s.keyed:
+		return old.Signature != plan.signature, ""
+	case s.seek != 0 && s.seek != old.Seek: // START AT has erased the table
+		return true, ""
+	case old.Suspended:
+		return true, "changes of table " + t.Source + " may have been missed while it could not be read"
+	case old.Signature == 0:
+		return true, ""
+	case old.Key != 0 && old.Key != plan.keyVersion:
+		return true, "table " + t.Source + ", its key or its replica identity was replaced, which the log does not show"
+	case old.Signature == plan.signature && old.Parts == plan.partsHash(old.LastPart) && !plan.rewrittenSince(old.Storage):
+		return false, ""
+	case t.Snapshot && (t.truncated || t.redeclaredSince(old)): // either explains the difference
+		return true, ""
+	}
+	return true, "the definition, storage, partitions or publication of table " + t.Source + " have changed, " +
+		"which can change rows without an event"
+}
+
+// adopt switches a table to a plan, or suspends it if the plan has a problem. It starts the snapshot again
+// if the rows so far may be outdated.
+func (s *snapshots) adopt(t *trackedSource, plan *tablePlan) {
+	if plan.problem != "" {
+		s.suspend(t, plan.problem)
+		return
+	}
+	s.setProblem(t, "")
+	if t.plan == nil || !maps.Equal(t.plan.warnings, plan.warnings) {
+		s.addNotice(&notice{unread: plan.warnings})
+	}
+	old := t.state
+	outdated, gap := s.compare(t, plan)
+	t.plan = plan
+	t.truncated = false
+	// The columns are stored before the first row, so that a rename is noticed even without a checkpoint.
+	t.state.Columns = plan.use
+	if outdated {
+		if old.Key != plan.keyVersion {
+			s.cancelRereads(t)
+		}
+		s.invalidate(t, gap)
+		if s.keyed && t.Snapshot {
+			s.addControl(t.index+1, bundled.OpBeginSnapshot, 0)
+		}
+	}
+
+	// The checkpoint stores the signature only once OpBeginSnapshot is acknowledged.
+	state := &t.state
+	for _, part := range plan.parts {
+		state.LastPart = max(state.LastPart, part.OID)
+	}
+	state.Signature = plan.signature
+	state.Parts = plan.partsHash(state.LastPart)
+	state.Key = plan.keyVersion
+	if s.keyed {
+		state.Declared = t.declaration()
+	}
+	if !t.Snapshot {
+		state.Storage = plan.storageVersion()
+	}
+	if outdated || string(state.encode()) != string(old.encode()) {
+		s.checkpoint(t, nil)
+	}
+}
+
+// invalidate reports a gap, unless that is empty, and stores a state without a signature. The next call of
+// adopt, in this session or a later one, then finds the table outdated.
+func (s *snapshots) invalidate(t *trackedSource, gap string) {
+	s.discard()
+	clear(s.targets)
+	if t.Snapshot || t.problem != "" {
+		s.cancelRereads(t)
+	}
+	t.state = tableState{
+		ID: t.state.ID, Seek: s.seek, Done: !t.Snapshot, Columns: t.state.Columns, Suspended: t.problem != "",
+	}
+	t.ahead = scanCursor{}
+	t.caughtUp = false
+	s.addNotice(&notice{announced: []sdk.Partition{t.storedState()}, gap: s.tableGap(t, gap)})
+}
+
+// cancelRereads drops the rereads of a table, which would keep the slot from advancing.
+func (s *snapshots) cancelRereads(t *trackedSource) {
+	s.discard()
+	t.rereads = nil
+	t.lastReread = nil
+}
+
+// maxGapBytes keeps the host from cutting off the end of a reason, which has the number of the table.
+const maxGapBytes = 2000
+
+// tableGap completes the reason of a gap that concerns one table. An empty reason stays empty.
+func (s *snapshots) tableGap(t *trackedSource, reason string) string {
+	if reason == "" {
+		return ""
+	}
+	if len(reason) > maxGapBytes {
+		reason = strings.ToValidUTF8(reason[:maxGapBytes], "") + "..."
+	}
+	if !t.Snapshot && t.problem == "" {
+		reason += "; add SNAPSHOT to read the rows again"
+	}
+	if len(s.tables) > 1 {
+		reason += fmt.Sprint(bundled.ErrorTable, t.index+1)
+	}
+	return reason
+}
+
+// suspend stops reading a table until adopt gets a valid plan. Each session reports that as a gap.
+func (s *snapshots) suspend(t *trackedSource, problem string) {
+	previous := t.problem
+	s.setProblem(t, problem)
+	if previous == "" {
+		s.invalidate(t, problem)
+	}
+	if previous != problem {
+		s.checkpoint(t, nil)
+	}
+}
+
+func (s *snapshots) setProblem(t *trackedSource, problem string) {
+	if t.problem != problem {
+		t.problem = problem
+		s.addNotice(&notice{unread: map[string]string{"changes of " + t.Source: problem}})
+	}
+}
+
+// missChanges reports a gap of a SQL table at the current place in the stream, which may be inside a
+// transaction, and schedules a snapshot.
+func (s *snapshots) missChanges(t *trackedSource, reason string) {
+	switch {
+	case !t.Snapshot:
+		s.addNotice(&notice{gap: s.tableGap(t, reason)})
+	case t.state.Done || t.caughtUp: // otherwise a scan that covers the gap has yet to start
+		s.invalidate(t, reason)
+		s.checkDue = true
+	}
+}
