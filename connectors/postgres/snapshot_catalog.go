@@ -59,6 +59,8 @@ type sourceColumn struct {
 	// Sent is false for a generated column, and one outside the publication's column list.
 	Sent              bool
 	NotNull, Readable bool
+	// Filtered means that the publication's row filter reads the column.
+	Filtered bool
 	// Version changes whenever the column is altered.
 	Version string
 	// Labels has the values of an enum, or of an array's elements.
@@ -122,6 +124,8 @@ SELECT coalesce((SELECT json_build_object(
       'Sent', (terms->>'attnames' IS NULL OR attname IN (SELECT json_array_elements_text(terms->'attnames')))
         AND (attgenerated = '' OR terms IS NOT NULL AND current_setting('server_version_num')::int >= 180000),
       'Readable', has_column_privilege(c.oid, attnum, 'SELECT'), 'Version', pg_attribute.xmin::text,
+      'Filtered', terms->>'rowfilter' IS NOT NULL AND EXISTS (SELECT FROM pg_catalog.pg_publication_rel r
+        WHERE prrelid = c.oid AND prpubid = p.oid AND to_json(r)->>'prqual' LIKE concat('%:varattno ', attnum, ' %')),
       'NotNull', attnotnull AND NOT EXISTS (SELECT FROM pg_catalog.pg_constraint
         WHERE conrelid = c.oid AND contype = 'n' AND conkey[1] = attnum AND NOT convalidated),
       'Labels', (SELECT json_agg(json_build_object('OID', e.oid::int8, 'Version', md5(enumlabel)) ORDER BY e.oid)
@@ -225,7 +229,7 @@ func matchColumn(name string, among []string) int {
 type tablePlan struct {
 	sourceTable
 	keyPlan
-	// problem says why the table cannot be read, and names the remedy. If it is set, the plan is unusable.
+	// problem is the reason why the table cannot be read, with the remedy. If it is set, the plan is unusable.
 	problem string
 	// definition has the columns to read, and read has their descriptions.
 	definition *pgoutput.Table
@@ -302,8 +306,8 @@ func (p *tablePlan) addColumn(c sourceColumn) {
 // checkPrivileges advises no grant on a column that is not read.
 func (p *tablePlan) checkPrivileges(name, user string) (problem string) {
 	var denied []string
-	for _, c := range p.read {
-		if !c.Readable {
+	for _, c := range p.Columns {
+		if !c.Readable && (c.Filtered || p.definition.Index(string(c.Name)) >= 0) {
 			denied = append(denied, string(c.UTF8Name))
 		}
 	}

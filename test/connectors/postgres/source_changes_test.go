@@ -129,3 +129,17 @@ func TestGapsWithoutASnapshot(t *testing.T) {
 		nodes.Equal(t, strings.Count(r.Node.Log(), gapWarning), c.gaps)
 	}
 }
+
+// The test is not parallel, because its transaction would delay the slots of the others.
+func TestSlotCreationOutlastsTheAttemptToOpen(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for an attempt to time out")
+	}
+	r := newReplica(t, "CREATE TABLE t (k int PRIMARY KEY, v text); CREATE TABLE copy (LIKE t INCLUDING ALL)", "t")
+	release := r.hold("INSERT INTO t VALUES (1);")
+	r.apply(copyOfT)
+	r.AwaitResponse("d", "DESCRIBE TABLE t", "running transactions to end")
+	r.await(r.sessions("state = 'active' AND query LIKE '%create_logical%' AND now() - query_start > '9 s'"), "1")
+	release()
+	r.AwaitResponse("d", "DESCRIBE TABLE t", "snapshot: complete")
+}

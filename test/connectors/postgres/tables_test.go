@@ -312,11 +312,12 @@ CREATE TABLE secured (k int PRIMARY KEY); ALTER TABLE secured ENABLE ROW LEVEL S
 CREATE TABLE volatile (k int PRIMARY KEY) PARTITION BY RANGE (k); CREATE UNLOGGED TABLE fast PARTITION OF volatile DEFAULT;
 CREATE TABLE tree (k int PRIMARY KEY, u int NOT NULL) PARTITION BY RANGE (k); CREATE TABLE leaf PARTITION OF tree DEFAULT;
 CREATE UNIQUE INDEX by_u ON leaf (u); ALTER TABLE leaf REPLICA IDENTITY USING INDEX by_u;
+CREATE TABLE nullable (k int UNIQUE); CREATE TABLE sieved (k int PRIMARY KEY, f int, secret int);
 CREATE SCHEMA hidden; CREATE EXTENSION isn SCHEMA hidden; CREATE TABLE typed (k hidden.isbn PRIMARY KEY)`,
-		"keyless, private, pair, words, other, secured, volatile, tree, typed")
+		"keyless, private, pair, words, other, secured, volatile, tree, typed, nullable, sieved WHERE (f > 0)")
 	r.url = r.as(rolePassword)
 	r.query(fmt.Sprintf("ALTER ROLE %s REPLICATION; GRANT SELECT ON ALL TABLES IN SCHEMA %[1]s TO %[1]s;"+
-		"REVOKE SELECT ON private FROM %[1]s", r.schema))
+		"REVOKE SELECT ON private, sieved FROM %[1]s", r.schema))
 	r.apply("")
 	refused := func() string {
 		done := r.Nervix("--domain", "d", "-c", "START")
@@ -327,8 +328,13 @@ CREATE SCHEMA hidden; CREATE EXTENSION isn SCHEMA hidden; CREATE TABLE typed (k 
 		"keyless": "ADD PRIMARY KEY", "private": "GRANT SELECT ON", "unpublished": "ADD TABLE", "absent": "does not exist",
 		"pair": `declare PRIMARY KEY ("k", "j")`, "words": "VARCHAR", "other": `its columns are "id"`, "secured": "BYPASSRLS",
 		"volatile": "fast SET LOGGED", "tree": "leaf REPLICA IDENTITY FULL", "typed": "GRANT USAGE ON SCHEMA hidden",
+		"nullable": "SET NOT NULL", "sieved": `GRANT SELECT ("k", "f") ON`, "hidden.t": "GRANT USAGE ON SCHEMA",
 	} {
-		r.do("CREATE TABLE t (k INTEGER PRIMARY KEY) FROM $SLOT SNAPSHOT TABLE '" + table + "'")
+		keyType := "INTEGER"
+		if table == "typed" {
+			keyType = "VARCHAR"
+		}
+		r.do("CREATE TABLE t (k " + keyType + " PRIMARY KEY) FROM $SLOT SNAPSHOT TABLE '" + table + "'")
 		nodes.Contains(t, refused(), table, remedy)
 		r.do("DROP TABLE t")
 	}
