@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/wire/backupfmt"
@@ -84,11 +85,28 @@ func (s *Service) cut(ctx context.Context, ld *control.Leader, q cutRequest) (ou
 		pins.Frozen = true
 		err = s.pinFrozen(ctx, ld, pins, min(cmp.Or(time.Duration(q.Options.TimeoutNS), defaultTimeout), maxTimeout), &out)
 	}
-	if now := s.state().Domains[d.Name]; now == nil || !now.OwnedAsAt(at.Revision) || now.Status != d.Status ||
-		now.Attempt != d.Attempt {
-		err = failed(fault.BackupInterrupted, "domain "+string(d.Name)+" moved, restarted or stopped during its backup")
+	now := s.state().Domains[d.Name]
+	if now == nil || !now.OwnedAsAt(at.Revision) || now.Status != d.Status || now.Attempt != d.Attempt {
+		return out, failed(fault.BackupInterrupted,
+			"domain "+string(d.Name)+" moved, restarted or stopped during its backup")
 	}
+	out.Definitions.Marks = archivedMarks(d, now)
 	return out, err
+}
+
+// archivedMarks returns the marks for state that was pinned between two revisions. That state may have
+// the losses of either, and may lack a repair between them.
+func archivedMarks(before, after *registry.Domain) []loss.Mark {
+	marks := after.CurrentMarks()
+	for _, old := range before.CurrentMarks() {
+		at := slices.IndexFunc(marks, func(m loss.Mark) bool { return m.Origin == old.Origin && m.Reader == old.Reader })
+		if at < 0 {
+			marks = append(marks, old)
+		} else if marks[at].Total().Count() < old.Total().Count() {
+			marks[at] = old
+		}
+	}
+	return marks
 }
 
 // pinAll has every owner pin its positions and its state.

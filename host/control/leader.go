@@ -193,6 +193,8 @@ func (ld *Leader) dispatch(h call) response {
 		return ld.resetState(h, s)
 	case *ast.Stop:
 		return ld.stop(h)
+	case *ast.Acknowledge:
+		return ld.acknowledge(h, s)
 	case *ast.CreateDomain:
 		return ld.createDomain(h, s)
 	case *ast.CreateUser:

@@ -180,6 +180,7 @@ func (ld *Leader) planRestore(r Restored) (*registry.RestoreDomain, planner.Step
 	}
 	body.Puts = append(body.Puts, step.Mutation(base, GrammarVersion).Puts...)
 	body.Histories, _ = r.histories(step)
+	body.Marks = r.marks(step.Change.Catalog)
 	return body, step, nil
 }
 

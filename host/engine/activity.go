@@ -109,6 +109,7 @@ func (x *execution) flushAndProbe(withLinks bool) drainStatus {
 	t.flush()
 	before := t.admissions()
 	a := t.activity()
+	a |= runtime.Working.If(x.engine.losses.Flush(x.shard.Domain))
 	var links remote.Status
 	if withLinks {
 		links = x.linkStatus()

@@ -36,7 +36,8 @@ func buildEmitter(s site) (runner, error) {
 		id += "/" + strconv.Itoa(int(index))
 	}
 	return emitter.New(emitter.Config{
-		Plan: &plan, Error: s.target(plan.Policy.Relay), Sinks: s.x.engine.config.Sinks, Lease: s.x.lease, ID: id,
+		Losses: setup.Losses,
+		Plan:   &plan, Error: s.target(plan.Policy.Relay), Sinks: s.x.engine.config.Sinks, Lease: s.x.lease, ID: id,
 		Clock: setup.Clock, Lanes: setup.Lanes, Benches: setup.Benches, Alloc: setup.Alloc, Log: setup.Log,
 		Once: s.onceConfig(),
 	}), nil

@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock/timekeeper"
 	"github.com/nervix-go/nervix/host/cluster/peer"
 	"github.com/nervix-go/nervix/host/cluster/standby"
+	"github.com/nervix-go/nervix/host/engine/losslog"
 	"github.com/nervix-go/nervix/host/flow/budget"
 	"github.com/nervix-go/nervix/host/flow/recycler"
 	"github.com/nervix-go/nervix/host/flow/relay/tap"
@@ -48,6 +49,8 @@ type Config struct {
 	Sinks   connector.Sinks
 	Store   *state.Store
 	Log     *slog.Logger
+	// CommitMarks commits a command and returns its revision. If it is nil, nothing is marked as incomplete.
+	CommitMarks func(context.Context, *registry.UpdateMarks) (ident.Revision, error)
 	// Kinds configures individual kinds of operators.
 	Kinds KindConfig
 	// Clocks provides domain time. If it is nil, the engine creates its own.
@@ -101,12 +104,13 @@ type Engine struct {
 	halts  chan operator.Halt
 	resets resetQueue
 	taps   tap.Registry
+	losses *losslog.Writer
 
 	subtasks subtaskState
 
 	ctx         context.Context // ends with Close
 	cancel      context.CancelFunc
-	reconciling sync.WaitGroup // reconcilers and their preparations
+	reconciling sync.WaitGroup // reconcilers, their preparations, and the writer of losses
 	supervising sync.WaitGroup // one goroutine per execution
 
 	sinkUnclosed atomic.Bool
@@ -153,6 +157,10 @@ func New(c Config) *Engine {
 	e.mu.domains = make(map[ident.Domain]*domainState)
 	e.mu.arrivals = make(map[pauseID]*arrivals)
 	e.mu.changed = make(chan struct{})
+	e.losses = losslog.New(losslog.Config{Commit: e.commitMarks, Transient: c.Transient})
+	if c.CommitMarks != nil {
+		e.reconciling.Go(func() { e.losses.Run(e.ctx) })
+	}
 	if c.Network != nil {
 		e.servePeers()
 	}

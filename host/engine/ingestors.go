@@ -50,7 +50,7 @@ func buildIngestor(s site) (runner, error) {
 		Handover: s.handover(&plan, positions.key), Copies: positions, Upgrading: s.x.engine.upgrading.Load,
 		Plan: &plan, Targets: setup.Targets, Sources: s.shareOf(&plan, positions), Lease: s.x.lease, Positions: positions,
 		Clock: s.x.clock, Lanes: setup.Lanes, Benches: setup.Benches, Alloc: setup.Alloc, Log: setup.Log,
-		ChangedAt: s.x.changedAt.Load, History: s.history(&plan),
+		ChangedAt: s.x.changedAt.Load, History: s.history(&plan), Losses: setup.Losses,
 	}), nil
 }
 

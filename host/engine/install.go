@@ -23,6 +23,7 @@ import (
 // epoch has ended is revoked before Install returns, even if its reconciler is busy.
 func (e *Engine) Install(_ context.Context, prev, next *registry.State) error {
 	e.upgrading.Store(!next.Upgraded())
+	e.losses.Follow(next)
 	if next.Upgraded() && e.config.Store != nil {
 		e.config.Store.UseCurrentFormat()
 	}

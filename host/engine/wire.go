@@ -244,7 +244,7 @@ func (s site) setup() runtime.Setup {
 	x, plan := s.x, *s.plan
 	plan.Inputs, plan.Routes = slices.Clone(plan.Inputs), slices.Clone(plan.Routes)
 	out := runtime.Setup{
-		Plan: &plan, Subtask: s.task.Subtask,
+		Plan: &plan, Subtask: s.task.Subtask, Losses: s.lossRecorder(),
 		Clock: x.clock, Lanes: x.exec, Benches: x.benches, Alloc: x.alloc, Log: x.engine.config.Log,
 	}
 	for _, r := range plan.Routes {

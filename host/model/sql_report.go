@@ -148,3 +148,13 @@ func InUserTerms(definitions catalog.Catalog, message string) string {
 		return owner.Kind.String() + " " + domain + string(owner.Name)
 	})
 }
+
+// ReadsSQL reports whether the rows of a table or view can reach an operator.
+func ReadsSQL(definitions catalog.Catalog, operator ident.Ref) bool {
+	above := closure([]ident.Ref{operator}, func(ref ident.Ref, add func(ident.Ref)) {
+		for next := range definitions.Upstream(ref) {
+			add(next)
+		}
+	})
+	return slices.ContainsFunc(above, func(ref ident.Ref) bool { return ast.IsGenerated(definitions.Find(ref)) })
+}

@@ -61,6 +61,7 @@ const (
 	SubscriptionLostTotal
 	DomainRunning
 	DomainFailed
+	Incomplete
 	Workers
 	WorkerTasksTotal
 	LinkConnections
@@ -296,6 +297,10 @@ var definitions = [metricCount]definition{
 	DomainRunning: {
 		"nervix_domain_running", "1 if a domain is started, and 0 if it is stopped.",
 		false, []string{"domain"},
+	},
+	Incomplete: {
+		"nervix_incomplete", "Losses of an incomplete table, view or emitter. The origin had the first of them.",
+		false, []string{"domain", "kind", "name", "origin"},
 	},
 	DomainFailed: {
 		"nervix_domain_failed", "1 if a failure has stopped a domain on this node.",

@@ -134,6 +134,7 @@ func (s *State) endRecovery(b *EndRecovery) *State {
 	}
 	o := *sh.Ownership
 	o.Recovering, o.Sources, o.Recovered = false, nil, b.Recovered
+	sh.Domain = s.markLostState(sh.Domain, b.Recovered)
 	for _, r := range b.Recovered {
 		if len(r.Resets) > 0 && ast.StateOf(r.Key.Kind) != ast.Checkpoints {
 			sh.Domain = sh.Domain.withLapse("a failover has lost the state of "+r.Key.In("").String(), s.Revision)

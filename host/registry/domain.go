@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/kernel/sorted"
 )
 
@@ -140,6 +141,8 @@ type Domain struct {
 	Partitions map[ident.Name]PartitionAssignment
 	// Claims has the assignment of each parallel ingestor whose partitions have no numbers.
 	Claims map[ident.Name]*Claims
+	// Marks has the losses of tables, views and emitters. Some may be outdated; see CurrentMarks.
+	Marks []loss.Mark
 	// Model is the revision that last changed the definitions; a mutation names the one it was planned against.
 	Model   ident.Revision
 	Created ident.Revision

@@ -8,6 +8,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/loss"
 )
 
 // Restore identifies the restore that created a domain. It is zero for any other domain.
@@ -33,6 +34,8 @@ type RestoreDomain struct {
 	// Lifetimes are those of checkpointed operators, by name. Their epochs are ignored.
 	Lifetimes map[ident.Name]*Lifetimes
 	Histories []History
+	// The epochs of Marks are ignored.
+	Marks []loss.Mark
 }
 
 // FinishRestore makes a restored domain usable, and applies Start to it unless that is nil. It is stale
@@ -93,6 +96,7 @@ func (b *RestoreDomain) apply(s *State, _ *Command) (*State, Result) {
 	// build, and all builds must reach the same state.
 	d.Imported = s.Version >= 2 || len(s.Nodes) <= 1
 	d.recordHistories(b.Histories, s.Revision)
+	d.restoreMarks(b.Marks)
 	d.Resources = cloneOrMake(d.Resources)
 	for _, r := range b.Resources {
 		if d.Resources[r.Name] == nil {

@@ -27,7 +27,7 @@ func (n *Node) allReadings() (out []observe.Reading) {
 		out = slices.Concat(out, n.raftReadings(), n.controlReadings(), n.linkReadings(), n.streamReadings())
 	}
 	if n.serving.Load() {
-		out = slices.Concat(out, n.readings(), n.dataReadings(), n.endpointReadings())
+		out = slices.Concat(out, n.readings(), n.dataReadings(), n.endpointReadings(), n.markReadings())
 	}
 	return out
 }

@@ -34,7 +34,7 @@ func (n *Node) openMonitor() {
 }
 
 func (n *Node) listDomains(ctx context.Context, s *registry.State) control.Inspection {
-	return inspect.ListDomains(s, n.monitor.Health(ctx, s))
+	return inspect.ListDomains(s, n.monitor.Health(ctx, s), n.Incomplete)
 }
 
 func (n *Node) historyReport(uptime time.Duration) *history.Report {

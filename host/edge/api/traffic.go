@@ -13,8 +13,10 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/observe/inspect/picture"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/marks"
 )
 
 const (
@@ -46,8 +48,10 @@ func (s *Server) traffic(_ http.ResponseWriter, r *http.Request, l *login) (any,
 			Time     time.Time      `json:"time"`
 			Status   string         `json:"status"`
 			picture.Traffic
+			Incomplete []loss.Report `json:"incomplete,omitempty"`
 		}{
 			v.model, time.Unix(0, osclock.UTC().NS()).UTC(), stored.Status.String(), traffic,
+			marks.New(stored, d.Committed.Catalog).All(),
 		}, new(osclock.After(max(sampleAge, time.Duration(len(g.Nodes))*sampleAgePerNode))), nil
 	})
 }

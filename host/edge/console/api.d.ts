@@ -34,9 +34,13 @@ interface NodeTraffic {
   watermark?: { time: string | null; held_by: string | null }; rejected: Integer; errors: string[]; reason?: string;
 }
 interface Blocker { node: string; cause: string; reason: string; waiting: string[] }
+interface Incomplete {
+  kind: string; name: string; count: Integer; skipped_rows: Integer; nulled_values: Integer; missed_changes: Integer;
+  origin: string; cause: string; since?: string;
+}
 interface Traffic {
   revision: Integer; time: string; status: string;
-  nodes: Record<string, NodeTraffic>; edges: Record<string, Flow>; blockers: Blocker[];
+  nodes: Record<string, NodeTraffic>; edges: Record<string, Flow>; blockers: Blocker[]; incomplete?: Incomplete[];
 }
 
 type Values = (Integer | null)[];
@@ -61,7 +65,7 @@ interface ClockState {
 }
 interface ClockTick { type: "tick"; generation: Integer; id: Integer; boundary_ns: Integer }
 
-interface Domain { name: string; pace: string; status: string; health?: string; reason?: string }
+interface Domain { name: string; pace: string; status: string; health?: string; reason?: string; incomplete?: number }
 interface User { name: string; admin: boolean; grants: { right: string; domain: string }[] }
 interface ClusterStatus {
   leader: string | null;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package loss describes the events that make a table or view incomplete.
+// Package loss describes the events that make a table or view incomplete, and the marks that
+// record them.
 package loss
 
 // Kind is the way in which a result differs from its input. The values are stored.

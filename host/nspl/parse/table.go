@@ -16,6 +16,7 @@ type statementForm struct {
 
 // statements is the language: one line a statement that has more than keywords. CREATE has a table of its own.
 var statements = withKeywordStatements(append(alterations(), []choice[statementForm]{
+	{"ACKNOWLEDGE", statementForm{parseAcknowledge}},
 	{"ALTER CLUSTER", statementForm{parseAlterCluster}},
 	{"ALTER DOMAIN", statementForm{parseAlterDomain}},
 	{"ALTER USER", statementForm{parseAlterUser}},

@@ -76,6 +76,8 @@ func (p *printer) command(stmt ast.Statement) {
 		p.rebind(s)
 	case *ast.ResetState:
 		p.reset(s)
+	case *ast.Acknowledge:
+		p.line(0, "ACKNOWLEDGE "+s.Kind.String()+" "+name(s.Name))
 	case *ast.ResetIngestor:
 		p.line(0, "RESET INGESTOR "+name(s.Name))
 	case *ast.AlterUser:

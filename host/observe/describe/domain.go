@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock"
+	"github.com/nervix-go/nervix/host/kernel/loss"
 )
 
 // DomainObservation is what DESCRIBE DOMAIN shows.
@@ -24,6 +25,8 @@ type DomainObservation struct {
 	Placement string
 	Rules     int
 	Groups    []PlacementGroup
+	// Incomplete has the incomplete tables, views and emitters.
+	Incomplete []loss.Report
 }
 
 // PlacementGroup is a set of operators and relays that must share a node.
@@ -54,7 +57,7 @@ func Domain(seen DomainObservation) Inspection {
 	for _, g := range seen.Groups {
 		groups = append(groups, record{{"members", words(g.Members)}, {"hosts", words(g.Hosts)}})
 	}
-	return Inspection{section{
+	lines := section{
 		{"domain", string(seen.Name)}, {"kind", "DOMAIN"}, {"status", seen.Status}, {"waiting", optional(seen.Waiting)},
 		{"owners", words(seen.Owners)}, {"pace", seen.Pace}, {"period", period}, {"skew", skew},
 		{"start version", uint64(seen.Generation)}, {"start point", point}, {"mapping", mapping},
@@ -63,5 +66,6 @@ func Domain(seen DomainObservation) Inspection {
 			{"processed", seen.Processed},
 		}},
 		{"placement", seen.Placement}, {"rules", uint64(seen.Rules)}, {"groups", groups},
-	}}
+	}
+	return Inspection{append(lines, incompleteLines(seen.Incomplete)...)}
 }

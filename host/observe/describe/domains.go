@@ -28,6 +28,8 @@ type DomainStatus struct {
 	Waiting string
 	// Health is set only for a running domain in LIST DOMAINS.
 	Health Health
+	// IncompleteObjects counts the incomplete tables, views and emitters. It is set only in LIST DOMAINS.
+	IncompleteObjects int
 }
 
 // DomainList renders LIST DOMAINS: `name pace=UNPACED status=STOPPED start_version=0`, one domain a
@@ -64,11 +66,13 @@ func (l DomainList) JSON() []byte {
 		Imported     bool         `json:"imported,omitempty"`
 		Health       HealthStatus `json:"health,omitempty"`
 		Reason       string       `json:"reason,omitempty"`
+		Incomplete   int          `json:"incomplete,omitempty"`
 	}
 	list := make([]entry, 0, len(l))
 	for _, d := range l {
 		e := entry{Name: string(d.Name), Pace: d.Pace, Status: d.Status, StartVersion: uint64(d.Generation), FailedStarts: d.FailedStarts}
 		e.Imported = d.Imported
+		e.Incomplete = d.IncompleteObjects
 		e.Health, e.Reason = d.Health.Status, d.Health.Reason
 		if d.Cadence != nil {
 			e.PeriodNS, e.SkewNS = &d.Cadence.Period, &d.Cadence.Skew

@@ -17,7 +17,7 @@ type Inspection struct {
 }
 
 // pair is one fact. Its value is one of: nil (not available), string, uint64, int64, float64, bool,
-// words, record, rows, section, spoken, bare.
+// words, record, rows, section, spoken, repeated, bare.
 type pair struct {
 	words string
 	value any
@@ -36,6 +36,11 @@ type (
 	// spoken is a value with its own text form.
 	spoken struct {
 		text  string
+		value any
+	}
+	// repeated is a value that text shows as several lines with the same key.
+	repeated struct {
+		texts []string
 		value any
 	}
 	// bare is a boolean that text shows as one of two phrases, without a key.
@@ -70,6 +75,10 @@ func writeLines(b *strings.Builder, lines section, indent string) {
 				phrase = v.yes
 			}
 			b.WriteString(indent + phrase + "\n")
+		case repeated:
+			for _, text := range v.texts {
+				b.WriteString(indent + p.words + ": " + inline(text) + "\n")
+			}
 		case section:
 			b.WriteString(indent + p.words + ":\n")
 			writeLines(b, v, indent+"  ")
@@ -158,6 +167,8 @@ func writeJSON(b *bytes.Buffer, value any) {
 		}
 		b.WriteByte(']')
 	case spoken:
+		writeJSON(b, v.value)
+	case repeated:
 		writeJSON(b, v.value)
 	case bare:
 		writeScalar(b, v.holds)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/kernel/plain"
 	"github.com/nervix-go/nervix/host/model"
 )
@@ -23,8 +24,8 @@ func SelectedText(selected Entries) string {
 	return b.String()
 }
 
-// SelectedJSON returns the JSON of the result of a query of a view.
-func SelectedJSON(plan *model.ViewQuery, selected Entries) []byte {
+// SelectedJSON returns the JSON of the result of a query of a view. incomplete may be nil.
+func SelectedJSON(plan *model.ViewQuery, selected Entries, incomplete *loss.Report) []byte {
 	var columns rows
 	for _, f := range plan.Output.Fields() {
 		columns = append(columns, record{{"name", f.External()}, {"type", f.Type.String()}})
@@ -33,5 +34,9 @@ func SelectedJSON(plan *model.ViewQuery, selected Entries) []byte {
 	for i, e := range selected.Listed {
 		objects[i] = e.Payload
 	}
-	return Inspection{section{{"columns", columns}, {"rows", objects}, {"omitted", selected.Omitted}}}.JSON()
+	members := section{{"columns", columns}, {"rows", objects}, {"omitted", selected.Omitted}}
+	if incomplete != nil {
+		members = append(members, pair{"incomplete", incomplete})
+	}
+	return Inspection{members}.JSON()
 }

@@ -8,16 +8,20 @@ import (
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
 // ListDomains renders LIST DOMAINS, given the health of those that run.
-func ListDomains(s *registry.State, health map[ident.Domain]describe.Health) control.Inspection {
+func ListDomains(
+	s *registry.State, health map[ident.Domain]describe.Health, incomplete func(*registry.Domain) []loss.Report,
+) control.Inspection {
 	var list describe.DomainList
 	for _, name := range s.DomainNames() {
 		status := domainStatus(s.Domains[name])
 		status.Health = health[name]
+		status.IncompleteObjects = len(incomplete(s.Domains[name]))
 		list = append(list, status)
 	}
 	return control.Inspection{Text: list.Text(), JSON: list.JSON()}

@@ -15,12 +15,14 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/marks"
 )
 
 func (i *Inspector) describeDomain(
 	ctx context.Context, d *registry.Domain, graph *model.Graph, format ast.Format,
 ) (control.Inspection, error) {
 	out := describe.DomainObservation{DomainStatus: domainStatus(d), Mapping: d.Mapping}
+	out.Incomplete = marks.New(d, graph.Catalog()).All()
 	if d.Seek.Revision != 0 {
 		out.StartPoint = time.Unix(0, d.Seek.At.NS())
 	}

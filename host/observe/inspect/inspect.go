@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/marks"
 )
 
 // Observer reports what one node knows. The engine implements it.
@@ -168,6 +169,10 @@ func (i *Inspector) describeOperator(
 	seen, err := i.observeOperator(ctx, d, graph, plan)
 	if err != nil {
 		return control.Inspection{}, err
+	}
+	if stmt.Kind == ident.KindEmitter {
+		incomplete := marks.New(d, graph.Catalog()).Report(plan.Ref)
+		return Render(describe.Operator(plan, placement(d, plan.Ref), seen).WithIncomplete(incomplete), stmt.Format), nil
 	}
 	return RenderOperator(graph, plan.Ref, placement(d, plan.Ref), seen, stmt.Format), nil
 }

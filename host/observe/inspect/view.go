@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/marks"
 )
 
 // describeSQL describes a table or view from the observations of its operators.
@@ -38,17 +39,18 @@ func (i *Inspector) describeSQL(
 		}
 		parts = append(parts, describe.Part{Plan: plan, At: placement(d, part), Seen: seen})
 	}
+	incomplete := marks.New(d, graph.Catalog()).Report(ref)
 	if view, ok := def.(*ast.CreateView); ok {
 		blocked := i.failingEmitter(ctx, d, graph, view)
 		if blocked == "" {
 			blocked = i.failingSibling(ctx, d, graph, view)
 		}
-		return Render(describe.View(graph, view, parts, blocked), format), nil
+		return Render(describe.View(graph, view, parts, blocked).WithIncomplete(incomplete), format), nil
 	}
 	if table != nil {
-		return Render(describe.KeyedTable(graph, table, parts[0], parts[1]), format), nil
+		return Render(describe.KeyedTable(graph, table, parts[0], parts[1]).WithIncomplete(incomplete), format), nil
 	}
-	return Render(describe.Table(graph, ref, parts[0]), format), nil
+	return Render(describe.Table(graph, ref, parts[0]).WithIncomplete(incomplete), format), nil
 }
 
 func (i *Inspector) observeOperator(

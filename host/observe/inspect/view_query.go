@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/marks"
 )
 
 // selectRows merges the rows that the owners of a view have selected.
@@ -31,7 +32,8 @@ func (i *Inspector) selectRows(
 	rows.Listed = rows.Listed[:min(uint64(len(rows.Listed)), total)]
 	rows.Omitted = total - uint64(len(rows.Listed))
 	if stmt.Format == ast.FormatJSON {
-		out.JSON = describe.SelectedJSON(plan, rows)
+		incomplete := marks.New(d, graph.Catalog()).Report(graph.Catalog().Declared(table))
+		out.JSON = describe.SelectedJSON(plan, rows, incomplete)
 	}
 	if len(out.JSON) > maxBothForms {
 		rows = describe.Entries{Omitted: total}

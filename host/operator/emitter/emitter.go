@@ -33,6 +33,8 @@ type Config struct {
 	// Error is the relay of error records, nil unless the policy is SEND TO.
 	Error runtime.Target
 	Sinks connector.Sinks
+	// Losses may be nil.
+	Losses runtime.LossRecorder
 	// ID identifies the emitter among all clusters.
 	ID    string
 	Lease *connector.Lease // nil on a node without peers

@@ -90,6 +90,6 @@ func (e *Emitter) newFaults() *runtime.Faults {
 	}
 	return &runtime.Faults{
 		Node: e.plan.Ref, Policy: &e.plan.Policy, Log: e.config.Log, Input: e.plan.InputSchema, Output: e.plan.Output(),
-		Count: e.Reject, Warnings: e.Warnings(),
+		Count: e.Reject, Warnings: e.Warnings(), Losses: e.config.Losses,
 	}
 }

@@ -66,6 +66,9 @@ func (i *instance) marked() {
 
 // advance moves the position over the settled prefix and asks for due redeliveries again.
 func (i *instance) advance(l *lanes.Lane) {
+	if _, direct := i.session.(connector.SourceOutcomes); direct && i.losses.pending > 0 {
+		return // its acknowledgements do not wait for save
+	}
 	i.reportOutcomes()
 	i.reportAbandoned()
 	if position, count := i.window.Advance(); count > 0 {
@@ -73,6 +76,7 @@ func (i *instance) advance(l *lanes.Lane) {
 		i.commit.count += count
 		i.credit.acknowledged(count, l.Now())
 		i.partitions.advance(position, count)
+		i.recordRepairs()
 		if i.tracking.Reader != nil {
 			i.tracking.Advance(i.window.FirstArrival())
 		}
@@ -111,7 +115,7 @@ func (i *instance) reportsInvalid(reason error) bool {
 func (i *instance) save() {
 	tracked := i.tracking.Reader != nil
 	unsaved := i.commit.count > 0 || i.commit.begun != nil || i.partitions.unsaved() || tracked && i.tracking.Unsaved()
-	if i.commit.writing || i.commit.failed || !unsaved || tracked && i.postponeSave() {
+	if i.commit.writing || i.commit.failed || i.losses.pending > 0 || !unsaved || tracked && i.postponeSave() {
 		return
 	}
 	i.commit.overdue = false

@@ -71,6 +71,8 @@ func (g *group) decode(l *lanes.Lane) (filtered int, err error) {
 		if in.advance(&decoded); len(in.rows) > 0 {
 			to = int(in.origin(in.rows[0]).row)
 		}
+		g.findSnapshots(decoded)
+		g.markNulled(decoded.Nulled)
 		g.undecodable(l, decoded.Rejects, payloads, from, to)
 		filtered += g.inGroups(l, decoded)
 		from = to
@@ -102,6 +104,9 @@ func (in *decodeInput) advance(d *codec.Decoded) {
 	}
 	for n, row := range d.Rows {
 		d.Rows[n] = in.origins[row].row
+	}
+	for n, r := range d.Nulled {
+		d.Nulled[n].Row = in.origins[r.Row].row
 	}
 	for n, r := range d.Rejects {
 		at := in.origins[r.Row]

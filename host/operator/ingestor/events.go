@@ -69,6 +69,8 @@ func (i *instance) sourceState(l *lanes.Lane, s connector.SourceStatus) {
 		i.stats.opened(s)
 		i.copier.opened(s.StoresPositions && s.Partitioned && s.AcceptsHandover && i.config.Copies != nil)
 		i.notices.opened()
+		i.losses.unread = unreadInput{}
+		i.markRestart(s)
 		i.partitions.opened(s)
 		i.lag.opened(i.column(s.Sequence) >= 0, l.Now())
 		i.trackState(s)
@@ -97,6 +99,7 @@ func (i *instance) sourceState(l *lanes.Lane, s connector.SourceStatus) {
 			i.config.Log.Error(message, "ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "reason", s.Detail)
 		}
 	case connector.Finished:
+		i.recordUnread()
 		if len(i.commit.stored) == 0 && len(i.queue) == 0 && i.window.Volatile() == 0 {
 			i.mark(false) // a file that is empty in its first run must still be found after it is rotated
 		}
@@ -122,6 +125,7 @@ func (i *instance) sourceState(l *lanes.Lane, s connector.SourceStatus) {
 // position. A write in flight belongs to the old epoch, so it returns no credit.
 func (i *instance) forget() {
 	i.window.Reset()
+	clear(i.losses.snapshotEnds)
 	i.commit.count, i.epoch = 0, 0
 	i.dropQueue()
 	i.next.wanted, i.polls.running, i.polls.reopen, i.group.delivered = false, false, false, nil

@@ -57,8 +57,10 @@ func (i *instance) checkHistory(s connector.SourceStatus) {
 	}
 }
 
-// logGap logs and counts one gap.
+// logGap logs and counts one gap, and marks the tables that it concerns.
 func (i *instance) logGap(gap connector.Gap) {
+	table := i.cutTable(&gap)
+	i.markMissed(table, gap.Reason, gap.Records)
 	attributes := []any{"ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "reason", gap.Reason}
 	if gap.Records > 0 {
 		attributes = append(attributes, "records", gap.Records)

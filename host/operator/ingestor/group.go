@@ -52,6 +52,8 @@ type group struct {
 
 	// layouts is by row of batch. delivered is by arrival in the window, for redeliveries.
 	layouts, delivered layoutRuns
+	// laterGaps is that of the queued batch.
+	laterGaps []int
 
 	locator locator
 	timing  timing
@@ -87,6 +89,9 @@ func (i *instance) reject(class string, rows int) { i.group.rejected[class] += u
 // run takes up rows from..to of a source batch: decode, timestamp, filter, routes.
 func (g *group) run(l *lanes.Lane, in *queued, from, to int) {
 	g.batch, g.first, g.again, g.surplus = in.batch, from, 0, 0
+	g.laterGaps = in.laterGaps
+	clear(g.i.losses.snapshotBegins)
+	clear(g.i.losses.nextIDs)
 	g.arrive(from, to)
 	if t := &g.i.tracking; t.Reader != nil {
 		t.Reading()
@@ -252,6 +257,7 @@ func (g *group) report(l *lanes.Lane, failures []runtime.Failure, src runtime.So
 	if rows != nil { // the reason of a decode failure has its location already
 		src.Locate = func(row uint32) string { return g.locate(int(rows[row]), g.place(int(rows[row]))) }
 	}
+	g.markSkipped(failures, src, only, rows)
 	reporting := runtime.ReportingRoute(g.i.plan.Routes)
 	for n, r := range g.i.routes {
 		if only != nil && r != only {

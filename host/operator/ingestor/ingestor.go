@@ -57,6 +57,8 @@ type Config struct {
 	ChangedAt func() int64
 	// HasRead means that the ingestor has delivered rows in an earlier run.
 	HasRead bool
+	// Losses is nil unless the ingestor belongs to a table or view.
+	Losses runtime.LossRecorder
 	// History is as in connector.SourcePlan.
 	History func() []connector.Partition
 
@@ -220,5 +222,5 @@ func (in *Ingestor) Full() bool {
 
 func (i *instance) moving() bool {
 	return i.alive.Len() > 0 || i.parked > 0 || i.commit.writing || i.commit.count > 0 && !i.commit.failed ||
-		i.copier.busy()
+		i.copier.busy() || i.losses.pending > 0
 }

@@ -79,6 +79,7 @@ type instance struct {
 	commit   commit
 	copier   copier
 	tracking tracking
+	losses   losses
 	retry    lanes.Timer
 	check    lanes.Timer
 }
@@ -92,6 +93,8 @@ type queued struct {
 	batchNotes
 	// caughtUp lists the partitions that had no further rows after this batch.
 	caughtUp []uint32
+	// laterGaps lists the tables for which the source has reported a gap after this batch.
+	laterGaps []int
 	// tracked is nil while tracking is off.
 	tracked *upstream.Batch
 	// ahead is nil unless the batch was offered to all lanes for decoding.

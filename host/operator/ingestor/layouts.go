@@ -97,6 +97,7 @@ func (g *group) decodeRows(payloads *array.Binary, rows []int32) (codec.Decoded,
 			return codec.Decoded{}, err
 		}
 		part.Rows, part.Rejects = slices.Clone(part.Rows), slices.Clone(part.Rejects)
+		part.Nulled = slices.Clone(part.Nulled)
 		if parts = append(parts, part); part.Left > 0 {
 			end = min(end, same[len(same)-part.Left])
 		}
@@ -131,6 +132,7 @@ func merge(parts []codec.Decoded, end int32, alloc memory.Allocator) (merged cod
 	for _, p := range parts {
 		merged.Unmatched, merged.Selector = merged.Unmatched+p.Unmatched, p.Selector
 		merged.Rejects = append(merged.Rejects, p.Rejects...)
+		merged.Nulled = append(merged.Nulled, p.Nulled...)
 		if p.Len() == 0 {
 			continue
 		}
@@ -147,8 +149,8 @@ func merge(parts []codec.Decoded, end int32, alloc memory.Allocator) (merged cod
 			columns[c] = append(columns[c], column)
 		}
 	}
-	merged.Rejects = slices.DeleteFunc(merged.Rejects, func(r codec.Reject) bool { return r.Row >= end })
-	slices.SortStableFunc(merged.Rejects, func(a, b codec.Reject) int { return cmp.Compare(a.Row, b.Row) })
+	merged.Rejects = sortedBefore(merged.Rejects, end)
+	merged.Nulled = sortedBefore(merged.Nulled, end)
 	if len(picks) == 0 {
 		return merged, nil
 	}
@@ -166,4 +168,11 @@ func merge(parts []codec.Decoded, end int32, alloc memory.Allocator) (merged cod
 		all.Release()
 	}
 	return merged, nil
+}
+
+// sortedBefore sorts a list by row, and removes the rows from end on.
+func sortedBefore(list []codec.Reject, end int32) []codec.Reject {
+	list = slices.DeleteFunc(list, func(r codec.Reject) bool { return r.Row >= end })
+	slices.SortStableFunc(list, func(a, b codec.Reject) int { return cmp.Compare(a.Row, b.Row) })
+	return list
 }

@@ -170,6 +170,10 @@ func (i *instance) notice(l *lanes.Lane, n connector.Notice) {
 	for name, reason := range n.Unread {
 		i.reportUnread(name, reason)
 	}
+	i.markUnread(n)
+	if n.Dropped > 0 {
+		i.markMissed(allTables, "the source dropped records while it was paused", n.Dropped)
+	}
 	if i.partitions.notice(n); i.tracking.Reader != nil {
 		i.warnChanged(i.tracking.Notice(n, i.domainTime()))
 	}

@@ -33,6 +33,8 @@ type Setup struct {
 	Log     *slog.Logger
 	// Subtask is the part of the operator that is being built.
 	Subtask ident.Subtask
+	// Losses is nil unless skipped rows can make a table, view or emitter incomplete.
+	Losses LossRecorder
 }
 
 // NewRoute returns a route to a relay, or nil if relay is nil.
@@ -113,7 +115,7 @@ func (b *Base) NewFaults(route int, l *lanes.Lane, holder Holder) *Faults {
 	r := &b.Plan.Routes[route]
 	f := &Faults{
 		Node: b.Plan.Ref, Route: route, Policy: &r.Policy, Log: b.Log, Input: b.Plan.InputSchema, Output: r.Relay.Schema,
-		Count: b.Reject, Warnings: b.Warnings(), Definition: b.Plan.Definition,
+		Count: b.Reject, Warnings: b.Warnings(), Definition: b.Plan.Definition, Losses: b.Losses,
 	}
 	if b.ErrorRoutes[route] != nil {
 		f.Outlet = NewOutlet(b.ErrorRoutes[route], l, holder, b.node.Alive(l))

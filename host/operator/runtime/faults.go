@@ -35,6 +35,8 @@ type Faults struct {
 	Count func(class string, rows int)
 	// Warnings receives the rows that WARN skips.
 	Warnings *Warnings
+	// Losses, if not nil, is told of those rows too.
+	Losses LossRecorder
 	// NoAck is true if the rows come from a source that never redelivers.
 	NoAck bool
 }
@@ -97,6 +99,7 @@ func (f *Faults) Report(l *lanes.Lane, w *Workbench, failures []Failure, src Sou
 	case model.PolicyWarn:
 		if !src.Reported {
 			f.Warnings.add(f, failures, src, l.Now().NS())
+			f.markSkipped(l, src, answers)
 		}
 	case model.PolicyLog:
 		f.refuse(failures, answers, src.Reported)

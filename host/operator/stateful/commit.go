@@ -87,7 +87,7 @@ func (u *unit) commit(l *lanes.Lane) {
 	if u.unwritten && u.stopped() && !u.inFlight { // a successor needs what defersWrite has kept in memory
 		u.gathering.changed = true
 	}
-	if u.inFlight || u.gathering.empty() && !last {
+	if u.inFlight || u.pendingMarks > 0 || u.gathering.empty() && !last {
 		return
 	}
 	if u.op.config.Upstream.LapsePending() { // a notification or the next tick tries again

@@ -146,6 +146,7 @@ func (u *unit) report(
 				"operation", f.Operation, "code", f.Code, "reason", f.Reason, "rows", len(failures))
 		}
 	}
+	u.markSkipped(&faults, failures, src, refuse != nil)
 	faults.Report(l, u.bench, failures, src, answers{u, route, failures, refuse})
 }
 

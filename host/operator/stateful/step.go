@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/runtime"
@@ -48,6 +49,9 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 	u.meta.held += s.Held
 	u.counters.add(counters{s.Late, s.Partial, s.Duplicates})
 	u.gathering.stepped = true
+	for _, event := range s.Losses {
+		u.recordLoss(loss.Update{Op: loss.Add, Event: event})
+	}
 	if s.Final && u.spec.EventTime {
 		u.meta.watermark = max(u.meta.watermark, s.Watermark)
 	}

@@ -51,6 +51,7 @@ type unit struct {
 
 	gathering, committing round
 	inFlight              bool // a commit
+	pendingMarks          int  // see recordLoss
 	unwritten             bool // the unit is counted in Config.Unwritten
 	active                bool // it has had rows or results since the last housekeeping
 	outbox                outbox
@@ -267,13 +268,13 @@ func (u *unit) work(l *lanes.Lane, now vtime.Logical) (more bool) {
 
 func (u *unit) stopped() bool { return u.op.paused.Load() > 0 || u.op.closing.Load() }
 
-// full reports whether the unit must wait for a commit or for acknowledgements.
+// full reports whether the unit must wait for a commit, a mark or acknowledgements.
 func (u *unit) full() bool {
 	if u.outbox.bytes >= maxOutboxBytes {
 		u.op.Flush() // the results may be waiting for FLUSH EACH
 		return true
 	}
-	return u.inFlight && u.roundFull()
+	return u.pendingMarks > 0 || u.inFlight && u.roundFull()
 }
 
 // arm sets the lane timer to the next deadline that no event announces.

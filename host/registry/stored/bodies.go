@@ -341,4 +341,5 @@ var bodyFormats = []bodyFormat{
 	}, func(r *reader, v *fb.RestoreUsersT) *registry.RestoreUsers {
 		return &registry.RestoreUsers{Users: each(v.Users, r.user), Skip: v.Skip, Replace: v.Replace}
 	}),
+	format(fb.BodyUpdateMarks, packUpdateMarks, (*reader).updateMarks),
 }

@@ -104,6 +104,7 @@ func packDomain(d *registry.Domain) *fb.StoredDomainT {
 	}
 	packSources(d, w)
 	w.Restore = packRestore(d.Restore)
+	w.Marks = each(d.Marks, packMark)
 	packLayout(d, w)
 	for _, k := range d.Keys() {
 		def := d.Definitions.At(k)
@@ -208,6 +209,7 @@ func (r *reader) domain(w *fb.StoredDomainT) *registry.Domain {
 	r.lifetimes(d, w.Lifetimes)
 	r.sources(d, w)
 	d.Restore = r.restore(w.Restore)
+	d.Marks = each(w.Marks, r.mark)
 	r.layout(d, w)
 	return d
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/loss"
 )
 
 // User is an account. Password is an argon2id hash in PHC form.
@@ -24,6 +25,8 @@ type Definitions struct {
 	Definitions []Definition  `json:"definitions"`
 	Resources   []Resource    `json:"resources,omitempty"`
 	Generations []Generations `json:"generations,omitempty"`
+	// Marks describe the losses in the archived state.
+	Marks []loss.Mark `json:"marks,omitempty"`
 }
 
 // Definition is one object as canonical NSPL. Descriptor is stored with clients and Protobuf codecs.

@@ -114,6 +114,7 @@ var owners = []Owner{
 	{"host/edge/ingest", UTC, "osclock.UTC", "timeouts and read deadlines of HTTP requests"},
 	{"host/engine", Physical, "osclock.After osclock.Boot osclock.Every osclock.Mono osclock.NewAlarm osclock.Wait osclock.WaitUntil osclock.WithTimeout", "reports of life, drain bounds, opening backoff, rates of the last minute, durations of checkpoints, leases"},
 	{"host/engine", UTC, "osclock.UTC", "noticing that the process or the machine was suspended"},
+	{"host/engine/losslog", Physical, "osclock.Wait osclock.WithTimeout", "batching and retry delays"},
 	{"host/engine/wasmop", Physical, "osclock.Mono osclock.Wait", "checkpoint durations and retry delays"},
 	{"host/flow/budget", Physical, "osclock.After", "the interval between checks of key memory"},
 	{"host/flow/lanes", Physical, "osclock.Mono osclock.NewAlarm", "the timers of lanes"},

@@ -26,7 +26,8 @@ type statusReport struct {
 	Connectors  []connectorReport `json:"connectors"`
 	Blocked     []Blocked         `json:"blocked,omitempty"`
 	// BlockedError is the reason why the pipelines could not be checked.
-	BlockedError string `json:"blocked_error,omitempty"`
+	BlockedError string       `json:"blocked_error,omitempty"`
+	Incomplete   []incomplete `json:"incomplete,omitempty"`
 }
 
 type connectorReport struct {
@@ -56,6 +57,10 @@ func Status(ctx context.Context, t cli.Terminal, o cli.Options) error {
 	if r.Blocked, err = FindBlocked(ctx, remote.Catalog{Session: c}, o.SelectedDomain()); err != nil {
 		r.BlockedError = err.Error()
 	}
+	r.Incomplete, err = findIncomplete(ctx, remote.Catalog{Session: c}, o.SelectedDomain())
+	if err != nil && r.BlockedError == "" {
+		r.BlockedError = err.Error()
+	}
 	if o.Format == cli.FormatJSONL {
 		return cli.WriteJSONLine(t.Out, r)
 	}
@@ -82,6 +87,7 @@ func statusTable(w io.Writer, r statusReport) error {
 		fmt.Fprintf(table, "%s\t%d\t%s\t%d\n", plain.Line(c.Kind), c.PID, plain.Line(c.State), c.Restarts)
 	}
 	blockedTable(table, r)
+	incompleteTable(table, r.Incomplete)
 	if err := table.Flush(); err != nil {
 		return err
 	}

@@ -39,6 +39,8 @@ type Entry struct {
 	Starts     uint64          `json:"start_version"`
 	Failed     uint64          `json:"failed_starts"`
 	Imported   bool            `json:"imported"`
+	// Incomplete counts the incomplete tables, views and emitters of a domain.
+	Incomplete int `json:"incomplete"`
 	// StorageName is empty unless the object is stored under another name, as after a rename.
 	StorageName ident.Name `json:"storage_name"`
 }

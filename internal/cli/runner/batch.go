@@ -112,6 +112,7 @@ func (b *Batch) command(ctx context.Context, c script.Command) script.Result {
 	}
 	r := Result{Parsed: parse.Parsed{Stmt: c.Stmt}}
 	r.SetOutcome(ctx, out, err)
+	b.noteIncomplete(ctx, c.Domain, r)
 	sent := script.Result{
 		Disposition: wire.DispositionFailed, Reference: r.reference, AlreadyExisted: r.alreadyExisted,
 		Text: r.Text, Data: r.Data, Diagnostics: r.Diagnostics, Final: r.Final,

@@ -4,6 +4,7 @@
 
 import { state } from "./api.js";
 import { h, link } from "./dom.js";
+import { incompleteNotice } from "./incomplete.js";
 import { amount, count, words } from "./text.js";
 import { meter, notice, table } from "./widgets.js";
 
@@ -116,7 +117,8 @@ export const errorList = (node) => node.errors.map((text) => h("pre", "row-error
  * @returns {Child}
  */
 export function diagnosis(domain, traffic) {
-  if (traffic.status === "STOPPED") return notice("info", "The domain is stopped, so no rows flow.");
+  const marks = traffic.incomplete?.map(incompleteNotice);
+  if (traffic.status === "STOPPED") return [notice("info", "The domain is stopped, so no rows flow."), marks];
   /** @type {(none: string, has: (node: NodeTraffic) => unknown, show: (node: NodeTraffic) => Child) => Child} */
   const list = (none, has, show) => {
     const found = Object.entries(traffic.nodes).filter(([, node]) => !node.part_of && has(node));
@@ -127,6 +129,7 @@ export function diagnosis(domain, traffic) {
   return [
     traffic.blockers.map((blocker) => blockerNotice(domain, blocker)),
     healthNotice(domain),
+    marks,
     traffic.blockers.length === 0 &&
       !healthNotice(domain) &&
       notice("good", [

@@ -52,7 +52,7 @@ export function domainsPage({ signal }) {
   const timelines = new Map();
 
   /** @param {Domain} domain */
-  function domainCard({ name, pace, status, reason }) {
+  function domainCard({ name, pace, status, reason, incomplete }) {
     const traffic = status === "RUNNING" ? samples.get(name) : undefined;
     const sum = traffic && totals(traffic);
     return h(
@@ -67,6 +67,7 @@ export function domainsPage({ signal }) {
         ),
       ),
       traffic && chart("Rows in per second", timelines.get(name), timelines.get(name)?.series.rows_in),
+      incomplete !== undefined && h("p", {}, badge("incomplete", count(incomplete, "incomplete object"))),
       reason && h("p", "reason", reason),
       h(
         "span",

@@ -19,6 +19,7 @@ import {
   totals,
 } from "./diagnosis.js";
 import { h, link, patch } from "./dom.js";
+import { incompleteNotice, markOf } from "./incomplete.js";
 import { lifecycleButton } from "./domains.js";
 import { openInEditor } from "./editor.js";
 import { amount, count, quoteName, words } from "./text.js";
@@ -290,6 +291,7 @@ class GraphPage {
           h("a", { class: "button", href: link("graph", domain, "diagnosis") }, "Diagnose"),
         ),
       traffic?.blockers.length === 0 && !blank && this.#selected !== "diagnosis" && healthNotice(domain),
+      !this.#selected && incompleteNotice(traffic?.incomplete?.[0]),
       blank
         ? h(
             "div",
@@ -338,6 +340,7 @@ class GraphPage {
         h(
           "div",
           "stack",
+          incompleteNotice(markOf(traffic, id)),
           !name
             ? diagnosis(this.#domain, traffic)
             : !seen
@@ -392,7 +395,7 @@ function nodeTable(domain, ids, traffic, trends) {
       return [
         nodeLink(domain, id),
         h("span", "muted", words(n.kind)),
-        badge(n.status),
+        [badge(n.status), markOf(traffic, id) && badge("incomplete")],
         n.owner,
         amount(n.in.rate),
         amount((n.written ?? n.out).rate),

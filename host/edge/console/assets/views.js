@@ -4,12 +4,15 @@
 
 import { query } from "./api.js";
 import { h } from "./dom.js";
+import { incompleteNotice } from "./incomplete.js";
 import { count, decimalText } from "./text.js";
 import { cellValue, problem, table } from "./widgets.js";
 
 /**
  * The answer to a SELECT.
- * @typedef {{columns: {name: string, type: string}[], rows: Record<string, unknown>[], omitted: Integer}} ResultSet
+ * @typedef {{
+ *   columns: {name: string, type: string}[], rows: Record<string, unknown>[], omitted: Integer, incomplete?: Incomplete,
+ * }} ResultSet
  */
 
 const previewRows = 100;
@@ -24,7 +27,7 @@ export const isResultSet = (data) => Array.isArray(data?.columns) && Array.isArr
 export const selectAll = (view) => `SELECT * FROM "${view.replaceAll('"', '""')}"`;
 
 /** @type {(label: string, result: ResultSet, limit: number) => Child} */
-export function resultTable(label, { columns, rows, omitted }, limit) {
+export function resultTable(label, { columns, rows, omitted, incomplete }, limit) {
   const headings = columns.map(({ name, type }) =>
     /^([IUF]\d|DECIMAL)/.test(type) ? "#" + name : name.replace(/^#/, " #"),
   );
@@ -37,6 +40,7 @@ export function resultTable(label, { columns, rows, omitted }, limit) {
   );
   const partial = rows.length > limit || omitted > 0;
   return [
+    incompleteNotice(incomplete),
     h("div", "card data", table(label, headings, cells)),
     h("span", "muted", (partial ? "The first " : "") + count(cells.length, "row")),
   ];

@@ -80,6 +80,7 @@ const tones = {
   waiting: "warn",
   terminating: "warn",
   starved: "warn",
+  incomplete: "warn",
   failover: "warn",
   reset: "warn",
   failure: "bad",

@@ -59,6 +59,7 @@ const (
 	BodyRestoreDomain       Body = 44
 	BodyFinishRestore       Body = 45
 	BodyRestoreUsers        Body = 46
+	BodyUpdateMarks         Body = 47
 )
 
 var EnumNamesBody = map[Body]string{
@@ -109,6 +110,7 @@ var EnumNamesBody = map[Body]string{
 	BodyRestoreDomain:       "RestoreDomain",
 	BodyFinishRestore:       "FinishRestore",
 	BodyRestoreUsers:        "RestoreUsers",
+	BodyUpdateMarks:         "UpdateMarks",
 }
 
 var EnumValuesBody = map[string]Body{
@@ -159,6 +161,7 @@ var EnumValuesBody = map[string]Body{
 	"RestoreDomain":       BodyRestoreDomain,
 	"FinishRestore":       BodyFinishRestore,
 	"RestoreUsers":        BodyRestoreUsers,
+	"UpdateMarks":         BodyUpdateMarks,
 }
 
 func (v Body) String() string {
@@ -270,6 +273,8 @@ func (t *BodyT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 		return t.Value.(*FinishRestoreT).Pack(builder)
 	case BodyRestoreUsers:
 		return t.Value.(*RestoreUsersT).Pack(builder)
+	case BodyUpdateMarks:
+		return t.Value.(*UpdateMarksT).Pack(builder)
 	}
 	return 0
 }
@@ -460,6 +465,10 @@ func (rcv Body) UnPack(table flatbuffers.Table) *BodyT {
 		var x RestoreUsers
 		x.Init(table.Bytes, table.Pos)
 		return &BodyT{Type: BodyRestoreUsers, Value: x.UnPack()}
+	case BodyUpdateMarks:
+		var x UpdateMarks
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodyUpdateMarks, Value: x.UnPack()}
 	}
 	return nil
 }

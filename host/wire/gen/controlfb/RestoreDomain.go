@@ -17,6 +17,7 @@ type RestoreDomainT struct {
 	Resources  []*StoredResourceT  `json:"resources"`
 	Lifetimes  []*StoredLifetimesT `json:"lifetimes"`
 	Histories  []*HistoryT         `json:"histories"`
+	Marks      []*LossMarkT        `json:"marks"`
 }
 
 func (t *RestoreDomainT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -84,6 +85,19 @@ func (t *RestoreDomainT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT
 		}
 		historiesOffset = builder.EndVector(historiesLength)
 	}
+	marksOffset := flatbuffers.UOffsetT(0)
+	if t.Marks != nil {
+		marksLength := len(t.Marks)
+		marksOffsets := make([]flatbuffers.UOffsetT, marksLength)
+		for j := 0; j < marksLength; j++ {
+			marksOffsets[j] = t.Marks[j].Pack(builder)
+		}
+		RestoreDomainStartMarksVector(builder, marksLength)
+		for j := marksLength - 1; j >= 0; j-- {
+			builder.PrependUOffsetT(marksOffsets[j])
+		}
+		marksOffset = builder.EndVector(marksLength)
+	}
 	RestoreDomainStart(builder)
 	RestoreDomainAddCreate(builder, createOffset)
 	RestoreDomainAddReference(builder, referenceOffset)
@@ -93,6 +107,7 @@ func (t *RestoreDomainT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT
 	RestoreDomainAddResources(builder, resourcesOffset)
 	RestoreDomainAddLifetimes(builder, lifetimesOffset)
 	RestoreDomainAddHistories(builder, historiesOffset)
+	RestoreDomainAddMarks(builder, marksOffset)
 	return RestoreDomainEnd(builder)
 }
 
@@ -128,6 +143,13 @@ func (rcv *RestoreDomain) UnPackTo(t *RestoreDomainT) {
 		x := History{}
 		rcv.Histories(&x, j)
 		t.Histories[j] = x.UnPack()
+	}
+	marksLength := rcv.MarksLength()
+	t.Marks = make([]*LossMarkT, marksLength)
+	for j := 0; j < marksLength; j++ {
+		x := LossMark{}
+		rcv.Marks(&x, j)
+		t.Marks[j] = x.UnPack()
 	}
 }
 
@@ -360,8 +382,31 @@ func (rcv *RestoreDomain) HistoriesLength() int {
 	return 0
 }
 
+func (rcv *RestoreDomain) Marks(obj *LossMark, j int) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(20))
+	if o != 0 {
+		x := rcv._tab.Vector(o)
+		x += flatbuffers.UOffsetT(j) * 4
+		x = rcv._tab.Indirect(x)
+		if obj == nil {
+			obj = new(LossMark)
+		}
+		obj.Init(rcv._tab.Bytes, x)
+		return true
+	}
+	return false
+}
+
+func (rcv *RestoreDomain) MarksLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(20))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
 func RestoreDomainStart(builder *flatbuffers.Builder) {
-	builder.StartObject(8)
+	builder.StartObject(9)
 }
 func RestoreDomainAddCreate(builder *flatbuffers.Builder, create flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(create), 0)
@@ -403,6 +448,12 @@ func RestoreDomainAddHistories(builder *flatbuffers.Builder, histories flatbuffe
 	builder.PrependUOffsetTSlot(7, flatbuffers.UOffsetT(histories), 0)
 }
 func RestoreDomainStartHistoriesVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(4, numElems, 4)
+}
+func RestoreDomainAddMarks(builder *flatbuffers.Builder, marks flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(8, flatbuffers.UOffsetT(marks), 0)
+}
+func RestoreDomainStartMarksVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(4, numElems, 4)
 }
 func RestoreDomainEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {

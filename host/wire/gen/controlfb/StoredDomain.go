@@ -49,6 +49,7 @@ type StoredDomainT struct {
 	KeptStarts           uint64               `json:"kept_starts"`
 	Flushing             bool                 `json:"flushing"`
 	Imported             bool                 `json:"imported"`
+	Marks                []*LossMarkT         `json:"marks"`
 }
 
 func (t *StoredDomainT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -173,6 +174,19 @@ func (t *StoredDomainT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT 
 		claimsOffset = builder.EndVector(claimsLength)
 	}
 	restoreOffset := t.Restore.Pack(builder)
+	marksOffset := flatbuffers.UOffsetT(0)
+	if t.Marks != nil {
+		marksLength := len(t.Marks)
+		marksOffsets := make([]flatbuffers.UOffsetT, marksLength)
+		for j := 0; j < marksLength; j++ {
+			marksOffsets[j] = t.Marks[j].Pack(builder)
+		}
+		StoredDomainStartMarksVector(builder, marksLength)
+		for j := marksLength - 1; j >= 0; j-- {
+			builder.PrependUOffsetT(marksOffsets[j])
+		}
+		marksOffset = builder.EndVector(marksLength)
+	}
 	StoredDomainStart(builder)
 	StoredDomainAddName(builder, nameOffset)
 	StoredDomainAddText(builder, textOffset)
@@ -214,6 +228,7 @@ func (t *StoredDomainT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT 
 	StoredDomainAddKeptStarts(builder, t.KeptStarts)
 	StoredDomainAddFlushing(builder, t.Flushing)
 	StoredDomainAddImported(builder, t.Imported)
+	StoredDomainAddMarks(builder, marksOffset)
 	return StoredDomainEnd(builder)
 }
 
@@ -306,6 +321,13 @@ func (rcv *StoredDomain) UnPackTo(t *StoredDomainT) {
 	t.KeptStarts = rcv.KeptStarts()
 	t.Flushing = rcv.Flushing()
 	t.Imported = rcv.Imported()
+	marksLength := rcv.MarksLength()
+	t.Marks = make([]*LossMarkT, marksLength)
+	for j := 0; j < marksLength; j++ {
+		x := LossMark{}
+		rcv.Marks(&x, j)
+		t.Marks[j] = x.UnPack()
+	}
 }
 
 func (rcv *StoredDomain) UnPack() *StoredDomainT {
@@ -934,8 +956,31 @@ func (rcv *StoredDomain) MutateImported(n bool) bool {
 	return rcv._tab.MutateBoolSlot(82, n)
 }
 
+func (rcv *StoredDomain) Marks(obj *LossMark, j int) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(84))
+	if o != 0 {
+		x := rcv._tab.Vector(o)
+		x += flatbuffers.UOffsetT(j) * 4
+		x = rcv._tab.Indirect(x)
+		if obj == nil {
+			obj = new(LossMark)
+		}
+		obj.Init(rcv._tab.Bytes, x)
+		return true
+	}
+	return false
+}
+
+func (rcv *StoredDomain) MarksLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(84))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
 func StoredDomainStart(builder *flatbuffers.Builder) {
-	builder.StartObject(40)
+	builder.StartObject(41)
 }
 func StoredDomainAddName(builder *flatbuffers.Builder, name flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(name), 0)
@@ -1083,6 +1128,12 @@ func StoredDomainAddFlushing(builder *flatbuffers.Builder, flushing bool) {
 }
 func StoredDomainAddImported(builder *flatbuffers.Builder, imported bool) {
 	builder.PrependBoolSlot(39, imported, false)
+}
+func StoredDomainAddMarks(builder *flatbuffers.Builder, marks flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(40, flatbuffers.UOffsetT(marks), 0)
+}
+func StoredDomainStartMarksVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(4, numElems, 4)
 }
 func StoredDomainEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package losslog
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/loss"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/test/kit/require"
+)
+
+// world is a writer whose commits wait for their outcome, and take effect even if that is an error.
+type world struct {
+	*Writer
+	outcomes chan error
+	marks    []loss.Mark
+	released int
+}
+
+func newWorld(t *testing.T) *world {
+	w := &world{outcomes: make(chan error)}
+	w.Writer = New(Config{Commit: func(ctx context.Context, command *registry.UpdateMarks) error {
+		select {
+		case err := <-w.outcomes:
+			for _, u := range command.Updates {
+				w.marks = u.ApplyTo(w.marks, 1)
+			}
+			w.Follow(&registry.State{Domains: map[ident.Domain]*registry.Domain{"d": {Marks: w.marks}}})
+			return err
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}})
+	go w.Run(t.Context())
+	return w
+}
+
+func (w *world) record(op loss.Op, count uint64) (wait bool) {
+	defer synctest.Wait()
+	update := loss.Update{Op: op, Event: loss.Event{Count: count}}
+	return w.Record("d", loss.Object{Kind: ident.KindTable, Name: "t"}, update, func() { w.released++ })
+}
+
+func (w *world) commit(outcome error) (count uint64) {
+	w.outcomes <- outcome
+	synctest.Wait()
+	return w.marks[0].Total().Count()
+}
+
+func TestUncertainCommitIsRepeatedAndCountsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		require.Equal(t, w.record(loss.BeginSnapshot, 0), false)
+		require.Equal(t, w.record(loss.Add, 3), true)
+		w.commit(errors.New("the leader is lost"))
+		require.Equal(t, w.released, 0)
+		require.Equal(t, w.commit(nil), 3)
+		require.Equal(t, w.released, 1)
+	})
+}
+
+func TestOnlyCountsAreWrittenLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.record(loss.Add, loss.ExactCount)
+		w.commit(nil)
+		require.Equal(t, w.record(loss.Add, 1), false)
+		require.Equal(t, w.commit(nil), loss.ExactCount+1)
+
+		// The snapshot will clear the earlier losses, so the next one is the mark itself.
+		w.record(loss.BeginSnapshot, 0)
+		require.Equal(t, w.record(loss.Add, 1), true)
+	})
+}
+
+func TestUpdatesKeepTheirOrderUntilTheUpgradeEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.Follow(&registry.State{Nodes: map[ident.Node]registry.Node{1: {}, 2: {}}})
+		require.Equal(t, w.record(loss.Add, 1), false)
+		w.record(loss.BeginSnapshot, 0)
+		for range 5 {
+			w.record(loss.Add, 1)
+		}
+		w.record(loss.EndSnapshot, 0)
+		require.Equal(t, len(w.queue), 4)
+		select {
+		case w.outcomes <- nil:
+			t.Fatal("a command was proposed during the upgrade")
+		case <-time.After(time.Minute):
+		}
+		w.Follow(registry.NewState())
+		require.Equal(t, w.commit(nil), 5)
+	})
+}

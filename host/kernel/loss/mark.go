@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package loss
+
+import (
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+// ExactCount is the number of losses up to which a mark recognizes those that are reported again.
+// The results of stored commands depend on it.
+const ExactCount = 1000
+
+// Object identifies a table, view or emitter from one reset to the next.
+type Object struct {
+	Kind ident.Kind `json:"kind"`
+	// Name is the storage name, which a rename keeps.
+	Name ident.Name `json:"name"`
+	// Epoch is the revision that created the object, or last erased the state of its domain.
+	Epoch ident.Revision `json:"-"`
+	// Generation is that of a table or view.
+	Generation uint64 `json:"generation,omitempty"`
+}
+
+// Mark has the losses of one object that are neither repaired nor acknowledged. Its slices are never
+// modified. Its JSON is part of backups.
+type Mark struct {
+	// Origin is where the losses happened.
+	Origin Object `json:"origin"`
+	// Reader is zero in the origin's own mark. A reader that acknowledges the losses of an input gets
+	// a mark of its own, which has only the later ones.
+	Reader Object `json:"reader,omitzero"`
+	// Earlier has the losses from before the last snapshot began, and Recent the others.
+	Earlier Tally `json:"earlier,omitzero"`
+	Recent  Tally `json:"recent,omitzero"`
+	// Counted has the IDs of up to ExactCount losses of Recent, in ascending order.
+	Counted []uint64 `json:"counted,omitempty"`
+	Unread  []Unread `json:"unread,omitempty"`
+	// Acknowledged reports whether the mark was ever acknowledged.
+	Acknowledged bool `json:"acknowledged,omitempty"`
+}
+
+// Unread is input that a source cannot read now, but may read later.
+type Unread struct {
+	// Source identifies an instance of an ingestor.
+	Source  uint64 `json:"source"`
+	Cause   string `json:"cause"`
+	SinceNS int64  `json:"since_ns"`
+}
+
+// Op is what an Update does. The values are stored.
+type Op uint8
+
+// The operations.
+const (
+	// Add counts the event.
+	Add Op = iota + 1
+	// AddEarlier counts an event that preceded the last BeginSnapshot, but is reported after it.
+	AddEarlier
+	BeginSnapshot
+	// EndSnapshot clears the losses from before the last BeginSnapshot.
+	EndSnapshot
+	// SetUnread replaces the Unread of a source. An empty cause removes it.
+	SetUnread
+	// Acknowledge clears all losses.
+	Acknowledge
+)
+
+// Update is a change to a mark.
+type Update struct {
+	Op Op
+	Event
+	// IDs identify some or all losses of the event. A redelivered row has the same ID.
+	IDs []uint64
+	// Source is that of SetUnread.
+	Source uint64
+}
+
+// Total returns all losses. Unread input counts as one missed change for each source.
+func (m Mark) Total() Tally {
+	total := m.Earlier.Plus(m.Recent)
+	for _, u := range m.Unread {
+		total = total.Plus(Tally{MissedChanges: 1, Cause: u.Cause, SinceNS: u.SinceNS})
+	}
+	return total
+}
+
+// Apply returns the mark after an update at a time in Unix nanoseconds.
+func (m Mark) Apply(u Update, nowNS int64) Mark {
+	switch u.Op {
+	case Add:
+		// Counted is cleared together with Recent. So a wrong ID can lower the count, but not to zero.
+		m.Counted = slices.Clone(m.Counted)
+		for _, id := range u.IDs[:min(uint64(len(u.IDs)), u.Count)] {
+			at, found := slices.BinarySearch(m.Counted, id)
+			if found {
+				u.Count--
+			} else if len(m.Counted) < ExactCount {
+				m.Counted = slices.Insert(m.Counted, at, id)
+			}
+		}
+		m.Recent = m.Recent.Plus(u.Tally(nowNS))
+	case AddEarlier:
+		m.Earlier = m.Earlier.Plus(u.Tally(nowNS))
+	case BeginSnapshot:
+		m.Earlier = m.Earlier.Plus(m.Recent)
+		m.Recent = Tally{}
+		m.Counted = nil
+	case EndSnapshot:
+		m.Earlier = Tally{}
+	case SetUnread:
+		m.Unread = replaceUnread(m.Unread, Unread{Source: u.Source, Cause: u.Cause, SinceNS: nowNS})
+	case Acknowledge:
+		m = Mark{Origin: m.Origin, Reader: m.Reader, Acknowledged: true}
+	}
+	return m
+}
+
+func replaceUnread(list []Unread, next Unread) (result []Unread) {
+	for _, old := range list {
+		if old.Source == next.Source {
+			next.SinceNS = old.SinceNS
+		} else {
+			result = append(result, old)
+		}
+	}
+	if next.Cause != "" {
+		result = append(result, next)
+	}
+	return result
+}

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package runtime
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/nervix-go/nervix/host/flow/lanes"
+	"github.com/nervix-go/nervix/host/flow/origin"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/loss"
+	"github.com/nervix-go/nervix/host/model"
+)
+
+// LossRecorder marks tables, views and their emitters as incomplete. It is safe for concurrent use.
+type LossRecorder interface {
+	// Record updates the mark of an object, or of the table or view that owns it, and takes ownership of
+	// the update. It does not block. If it returns true, the caller must not acknowledge the affected
+	// rows until another goroutine calls durable.
+	Record(ref ident.Ref, u loss.Update, durable func()) (wait bool)
+}
+
+// Skips reports whether Report acknowledges failed rows with only a warning.
+func (f *Faults) Skips(failures []Failure) bool {
+	return f.Policy.Kind == model.PolicyWarn && !slices.ContainsFunc(failures, Failure.transient)
+}
+
+// Cause explains a failure to users. It contains no value of the row.
+func (f *Faults) Cause(failure Failure, src Source) string { return src.explain(f.inSQL(failure)) }
+
+// Skipped returns the update that counts a non-empty list of failed rows. origins is nil, or has the
+// origin for each Failure.Row.
+func (f *Faults) Skipped(failures []Failure, src Source, origins []origin.Origin) loss.Update {
+	u := loss.Update{
+		Op:    loss.Add,
+		Event: loss.Event{Kind: loss.SkippedRow, Count: uint64(len(failures)), Cause: f.Cause(failures[0], src)},
+	}
+	for _, failure := range failures[:min(len(failures), loss.ExactCount)] {
+		if int(failure.Row) >= len(origins) || origins[failure.Row].Stream == 0 {
+			continue
+		}
+		var id [20]byte
+		o := origins[failure.Row]
+		binary.LittleEndian.PutUint64(id[:], uint64(o.Stream))
+		binary.LittleEndian.PutUint64(id[8:], o.Sequence)
+		binary.LittleEndian.PutUint32(id[16:], o.Index)
+		u.IDs = append(u.IDs, xxh3.Hash(id[:]))
+	}
+	return u
+}
+
+// markSkipped records skipped rows of a batch, and holds its acknowledgement until the mark is durable.
+// Operators that acknowledge rows by other means than a lineage record their losses themselves.
+func (f *Faults) markSkipped(l *lanes.Lane, src Source, answers Answers) {
+	batch, ok := answers.(LineageAnswers)
+	if !ok || f.Losses == nil {
+		return
+	}
+	held, length := batch.Lineage, 0
+	for _, run := range held.Runs() {
+		length += run.Members.Len()
+	}
+	var rows origin.Rows
+	rows.Read(held, length, true)
+
+	held.Share(1)
+	release := lanes.Func(func(*lanes.Lane) { held.Settle() })
+	wait := f.Losses.Record(f.Node, f.Skipped(batch.Failures, src, rows.Origins), func() { l.Post(release) })
+	if !wait {
+		held.Settle()
+	}
+}

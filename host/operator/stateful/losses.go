@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stateful
+
+import (
+	"github.com/nervix-go/nervix/host/flow/lanes"
+	"github.com/nervix-go/nervix/host/flow/origin"
+	"github.com/nervix-go/nervix/host/kernel/loss"
+	"github.com/nervix-go/nervix/host/operator/runtime"
+)
+
+// recordLoss marks the operator's table or view as incomplete. The unit commits nothing until the mark is
+// durable: a committed row is skipped when it is redelivered, so its loss would not be found again.
+func (u *unit) recordLoss(update loss.Update) {
+	if u.op.Losses == nil {
+		return
+	}
+	wait := u.op.Losses.Record(u.op.Plan.Ref, update, func() {
+		u.post(func(*lanes.Lane) { u.pendingMarks-- })
+	})
+	if wait {
+		u.pendingMarks++
+	}
+}
+
+// markSkipped records failed rows that will not be redelivered. They are rows of the current input, or
+// else results, which never are.
+func (u *unit) markSkipped(faults *runtime.Faults, failures []runtime.Failure, src runtime.Source, ofInput bool) {
+	if u.op.Losses == nil || src.Reported || ofInput && !faults.Skips(failures) {
+		return
+	}
+	var origins []origin.Origin
+	if ofInput {
+		origins = u.origins.Origins
+	}
+	u.recordLoss(faults.Skipped(failures, src, origins))
+}

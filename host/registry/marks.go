@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package registry
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/loss"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// marksVersion is the first cluster version with Domain.Marks.
+const marksVersion ClusterVersion = 3
+
+// UpdateMarks changes the marks of a domain. It ignores the updates of objects that were dropped or
+// reset since. It requires State.Upgraded.
+//
+// It changes no definition, so it is allowed while a transaction commits. It is also allowed from a
+// former owner, whose acknowledged rows stay acknowledged.
+type UpdateMarks struct {
+	Domain  ident.Domain
+	Updates []MarkUpdate
+}
+
+// MarkUpdate changes all marks of an origin, or only that of one Reader.
+type MarkUpdate struct {
+	Origin, Reader loss.Object
+	loss.Update
+}
+
+func (b *UpdateMarks) apply(s *State, c *Command) (*State, Result) {
+	d := s.Domains[b.Domain]
+	if d == nil {
+		return s, Result{Verdict: Stale}
+	}
+	next := d.withMarks(b.Updates, c.UTC.NS())
+	if len(d.Marks)+len(next.Marks) == 0 {
+		return s, applied()
+	}
+	return s.withDomain(next), applied()
+}
+
+// withMarks returns a copy of d after some updates.
+func (d *Domain) withMarks(updates []MarkUpdate, nowNS int64) *Domain {
+	next := *d
+	next.Marks = slices.Clone(d.Marks)
+	for _, u := range updates {
+		next.Marks = u.ApplyTo(next.Marks, nowNS)
+	}
+	next.Marks = next.CurrentMarks()
+	return &next
+}
+
+// ApplyTo updates a list of marks in place, at a time in Unix nanoseconds, and returns it.
+func (u MarkUpdate) ApplyTo(marks []loss.Mark, nowNS int64) []loss.Mark {
+	if !slices.ContainsFunc(marks, func(m loss.Mark) bool { return m.Origin == u.Origin && m.Reader == u.Reader }) {
+		marks = append(marks, loss.Mark{Origin: u.Origin, Reader: u.Reader})
+	}
+	for i, m := range marks {
+		if m.Origin == u.Origin && (u.Reader == loss.Object{} || u.Reader == m.Reader) {
+			marks[i] = m.Apply(u.Update, nowNS)
+		}
+	}
+	return marks
+}
+
+// CurrentMarks returns Marks without those that are empty, or whose objects were dropped or reset.
+func (d *Domain) CurrentMarks() (marks []loss.Mark) {
+	current := func(o loss.Object) bool {
+		def := d.FindStored(o.Kind, o.Name)
+		return def != nil && d.MarkObject(def.Key) == o
+	}
+	for _, m := range d.Marks {
+		empty := m.Total().Count() == 0 && !m.Acknowledged
+		if !empty && current(m.Origin) && (m.Reader == loss.Object{} || current(m.Reader)) {
+			marks = append(marks, m)
+		}
+	}
+	return marks
+}
+
+// MarkObject returns the object that the losses of a definition mark: the table or view that owns it,
+// or else the table, view or emitter itself. It returns the zero value for any other key.
+func (d *Domain) MarkObject(k Key) loss.Object {
+	def := d.Definitions.At(k)
+	if def == nil {
+		return loss.Object{}
+	}
+	var descriptor struct {
+		SQL struct {
+			Generated struct{ Owner ast.Object }
+			Compiled  struct{ Generation uint64 }
+		}
+	}
+	_ = json.Unmarshal([]byte(def.Descriptor), &descriptor) // any other descriptor leaves it empty
+	owner := descriptor.SQL.Generated.Owner
+	switch {
+	case ast.IsSQL(k.Kind), k.Kind == ident.KindEmitter:
+		return loss.Object{
+			Kind: k.Kind, Name: def.StoredAs(), Epoch: max(def.Created, ident.Revision(d.PositionEpoch)),
+			Generation: descriptor.SQL.Compiled.Generation,
+		}
+	case ast.IsSQL(owner.Kind):
+		return d.MarkObject(Key(owner))
+	}
+	return loss.Object{}
+}
+
+// markLostState returns d with a mark on each table and view of which a failover has lost state.
+func (s *State) markLostState(d *Domain, recovered []Recovered) *Domain {
+	if s.Version < marksVersion { // not Upgraded, because all builds must reach the same state
+		return d
+	}
+	lost := loss.Update{
+		Op:    loss.Add,
+		Event: loss.Event{Kind: loss.MissedChange, Count: 1, Cause: "no complete copy of its state survived a failover"},
+		IDs:   []uint64{uint64(s.Revision)}, // the operators of one view count once
+	}
+	var updates []MarkUpdate
+	for _, r := range recovered {
+		if object := d.MarkObject(r.Key); len(r.Resets) > 0 && ast.IsSQL(object.Kind) {
+			updates = append(updates, MarkUpdate{Origin: object, Update: lost})
+		}
+	}
+	return d.withMarks(updates, s.Now.NS())
+}
+
+// restoreMarks gives archived marks to a domain that was just created. d is private to the caller.
+func (d *Domain) restoreMarks(archived []loss.Mark) {
+	for _, m := range archived {
+		m.Origin.Epoch = d.Created
+		if m.Reader != (loss.Object{}) {
+			m.Reader.Epoch = d.Created
+		}
+		d.Marks = append(d.Marks, m)
+	}
+}

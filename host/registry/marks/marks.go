@@ -1,0 +1,212 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package marks finds the incomplete tables, views and emitters of a committed domain.
+//
+// The registry stores each loss once, where it happened. A reader inherits the losses of its inputs
+// when it is inspected, so a new reader or a repair needs no further write.
+package marks
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/loss"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// Possible reports whether a domain can have an incomplete object. It parses no definition.
+func Possible(d *registry.Domain) bool {
+	for _, view := range d.OfKind(ident.KindView) {
+		if strings.Contains(view.Descriptor, `"missed":`) { // ast.Compiled.Missed
+			return true
+		}
+	}
+	return len(d.Marks) > 0
+}
+
+// Resolver answers questions about one revision of a domain. It is not safe for concurrent use.
+type Resolver struct {
+	domain      *registry.Domain
+	definitions catalog.Catalog
+	stored      map[markKey]loss.Mark
+	resolved    map[ident.Ref][]share
+}
+
+type markKey struct{ origin, reader loss.Object }
+
+// share is the part of an object's losses that happened in one origin.
+type share struct {
+	origin ident.Ref
+	object loss.Object
+	loss.Tally
+}
+
+// New returns the resolver of a domain and its parsed definitions.
+func New(d *registry.Domain, definitions catalog.Catalog) *Resolver {
+	r := &Resolver{
+		domain: d, definitions: definitions, stored: map[markKey]loss.Mark{}, resolved: map[ident.Ref][]share{},
+	}
+	for _, m := range d.Marks {
+		r.stored[markKey{m.Origin, m.Reader}] = m
+	}
+	return r
+}
+
+// All returns the reports of all incomplete objects, by kind and name.
+func (r *Resolver) All() (all []loss.Report) {
+	if !Possible(r.domain) {
+		return nil
+	}
+	for _, kind := range []ident.Kind{ident.KindTable, ident.KindView, ident.KindEmitter} {
+		for def := range r.definitions.OfKind(kind) {
+			if report := r.Report(r.definitions.Ref(def)); report != nil {
+				all = append(all, *report)
+			}
+		}
+	}
+	return all
+}
+
+// Report describes the losses of an object and its inputs. It returns nil if there are none.
+func (r *Resolver) Report(ref ident.Ref) *loss.Report {
+	if !r.definitions.HasSQL() && len(r.stored) == 0 {
+		return nil
+	}
+	shares := r.shares(ref)
+	if len(shares) == 0 {
+		return nil
+	}
+	var total loss.Tally
+	for _, s := range shares {
+		total = total.Plus(s.Tally)
+	}
+	first := shares[0]
+	report := &loss.Report{
+		Kind: ref.Kind.String(), Name: ref.Name, Count: total.Count(),
+		SkippedRows: total.SkippedRows, NulledValues: total.NulledValues, MissedChanges: total.MissedChanges,
+		Origin: first.origin.Kind.String() + " " + string(first.origin.Name),
+		Cause:  model.InUserTerms(r.definitions, first.Cause),
+	}
+	if first.SinceNS != 0 {
+		report.Since = time.Unix(0, first.SinceNS).UTC().Truncate(time.Second)
+	}
+	return report
+}
+
+// Acknowledge returns the command that clears an object and what its readers inherit through it. Its
+// inputs stay incomplete.
+func (r *Resolver) Acknowledge(ref ident.Ref) *registry.UpdateMarks {
+	command := &registry.UpdateMarks{Domain: r.domain.Name}
+	add := func(origin, reader loss.Object) {
+		update := registry.MarkUpdate{Origin: origin, Reader: reader, Update: loss.Update{Op: loss.Acknowledge}}
+		command.Updates = append(command.Updates, update)
+	}
+	self, shares := r.own(ref).object, r.shares(ref)
+	add(self, loss.Object{})
+	for _, s := range shares {
+		if s.object != self {
+			add(s.object, self)
+		}
+	}
+	for reader := range r.definitions.Referrers(ref) {
+		if own := r.own(reader); own.Count() > 0 && slices.ContainsFunc(shares, own.repeats) {
+			add(own.object, loss.Object{})
+		}
+	}
+	return command
+}
+
+// shares returns the losses of an object by origin, oldest first. The caller must not modify them.
+func (r *Resolver) shares(ref ident.Ref) []share {
+	list, known := r.resolved[ref]
+	if known {
+		return list
+	}
+	r.resolved[ref] = nil // ends a cycle
+
+	own := r.own(ref)
+	inputs, replayed := r.inputs(ref)
+	for _, input := range inputs {
+		for _, s := range r.shares(input) {
+			// A view that replays a table has read the source itself, and has found its own losses.
+			if slices.Contains(replayed, ast.Object{Kind: s.origin.Kind, Name: s.origin.Name}) {
+				continue
+			}
+			later, acknowledged := r.stored[markKey{s.object, own.object}]
+			if acknowledged && own.object != (loss.Object{}) && later.Total().Count() < s.Count() {
+				s.Tally = later.Total()
+			}
+			list = include(list, s)
+		}
+	}
+	if !slices.ContainsFunc(list, own.repeats) {
+		list = include(list, own)
+	}
+	slices.SortStableFunc(list, func(a, b share) int { return cmp.Compare(a.SinceNS, b.SinceNS) })
+	r.resolved[ref] = list
+	return list
+}
+
+// include adds a share to a list. An origin that is reached by several paths counts once.
+func include(list []share, s share) []share {
+	at := slices.IndexFunc(list, func(other share) bool { return other.object == s.object })
+	switch {
+	case s.Count() == 0:
+	case at < 0:
+		list = append(list, s)
+	case list[at].Count() < s.Count():
+		list[at] = s
+	}
+	return list
+}
+
+// repeats reports whether a view has the same losses as one that it reads. That happens if it runs its own
+// copy of the other's query.
+func (s share) repeats(input share) bool {
+	s.SinceNS = input.SinceNS
+	return s.origin.Kind == ident.KindView && input.origin.Kind == ident.KindView && s.Tally == input.Tally
+}
+
+// own returns the losses that happened in an object itself.
+func (r *Resolver) own(ref ident.Ref) share {
+	key := registry.Key{Kind: ref.Kind, Name: ref.Name}
+	own := share{origin: ref, object: r.domain.MarkObject(key)}
+	mark := r.stored[markKey{origin: own.object}]
+
+	// Missing history is part of a view's plan. It no longer matters once START AT NOW has erased all state.
+	view, isView := r.definitions.Find(ref).(*ast.CreateView)
+	if isView && view.Compiled != nil && !mark.Acknowledged &&
+		uint64(r.domain.Definitions.At(key).Changed) >= r.domain.PositionEpoch {
+		for _, input := range view.Compiled.Missed {
+			cause := "it sees only later rows of " + input.String() + ", whose earlier rows cannot be read again"
+			own.Tally = own.Plus(loss.Tally{MissedChanges: 1, Cause: cause})
+		}
+	}
+	own.Tally = own.Plus(mark.Total())
+	return own
+}
+
+// inputs returns what an object reads directly, and the tables that it replays.
+func (r *Resolver) inputs(ref ident.Ref) (inputs []ident.Ref, replayed []ast.Object) {
+	view, isView := r.definitions.Find(ref).(*ast.CreateView)
+	if !isView || view.Compiled == nil {
+		for input := range r.definitions.Upstream(ref) {
+			inputs = append(inputs, r.definitions.Declared(input))
+		}
+		return inputs, nil
+	}
+	items := view.Query.Tables()
+	for _, used := range view.Compiled.Uses {
+		names := func(item *ast.FromItem) bool { return strings.EqualFold(item.Name.Text, string(used.Name)) }
+		if slices.ContainsFunc(items, names) {
+			inputs = append(inputs, r.definitions.Declared(used.In(ref.Domain)))
+		}
+	}
+	return inputs, view.Compiled.Replayed
+}
