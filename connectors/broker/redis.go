@@ -5,6 +5,7 @@ package broker
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -258,6 +259,7 @@ func (c *redisStreamConsumer) push(entries []redis.XMessage) {
 		m := message{payload: []byte(payload), label: e.ID, ref: e.ID, tag: 1}
 		if !ok {
 			m.problem = fmt.Sprintf("entry %s has no field named %s", e.ID, redisField)
+			m.payload, _ = json.Marshal(e.Values) // they are strings
 		}
 		c.source.push(m)
 	}

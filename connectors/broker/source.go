@@ -40,7 +40,7 @@ type message struct {
 	payload []byte
 	label   string // the text metadata column: a subject, topic or entry id
 	headers []byte // packed by descriptor.AppendHeader
-	problem string // why there is no payload
+	problem string // why the payload is only fit for a dead letter
 
 	// tag is not 0 while the broker waits for an acknowledgement. Its value and ref are the consumer's.
 	tag uint64
@@ -330,10 +330,10 @@ func (s *source) appendRow(b *sdk.Batch, m *message, position []byte) {
 		position = []byte(m.ref)
 	}
 	switch {
-	case m.problem != "":
-		b.AppendError(position, m.problem)
 	case limit > 0 && size > limit:
 		b.AppendError(position, fmt.Sprintf("the message has %d bytes, the limit is %d", size, limit))
+	case m.problem != "":
+		b.AppendInvalid(m.payload, position, m.problem)
 	default:
 		if b.Append(m.payload, position); len(m.headers) > 0 {
 			b.SetBytes(s.headersColumn, m.headers)

@@ -32,6 +32,7 @@ const (
 	columnKey
 	columnTimestamp
 	columnHeaders
+	columnValuePrefix
 )
 
 // retryInterval separates attempts to reach the schema registry or to commit.
@@ -333,7 +334,7 @@ func (s *source) append(b *sdk.Batch, r *kgo.Record, serial uint64, gap bool) bo
 	case len(r.Value) > 0 && (r.Value[0] == 0 || r.Value[0] == byteOrderMark[0]) && s.request.Format.Name == "json":
 		appendPrefixedJSON(b, r.Value, at)
 	case s.schemas == nil && len(r.Value) > 0 && r.Value[0] == 0 && s.request.Format.Name == "protobuf":
-		b.AppendError(at, "the record starts with a zero byte, like one written with a schema registry; "+
+		b.AppendInvalid(r.Value, at, "the record starts with a zero byte, like one written with a schema registry; "+
 			"set schema.registry.url to read those")
 	case s.schemas == nil:
 		b.Append(r.Value, at)
@@ -342,11 +343,11 @@ func (s *source) append(b *sdk.Batch, r *kgo.Record, serial uint64, gap bool) bo
 		if errors.Is(err, schemaregistry.ErrNotCached) {
 			return false
 		} else if err != nil {
-			b.AppendError(at, err.Error())
+			b.AppendInvalid(r.Value, at, err.Error())
 			break
 		}
 		b.UseLayout(layout)
-		b.Append(payload, at)
+		appendUnwrapped(b, r.Value, payload, at)
 	}
 	b.SetInt64(columnPartition, int64(r.Partition))
 	b.SetInt64(columnOffset, r.Offset)
@@ -373,11 +374,19 @@ const byteOrderMark = "\uFEFF"
 func appendPrefixedJSON(b *sdk.Batch, value, at []byte) {
 	payload, ok := schemaregistry.TrimJSONPrefix(bytes.TrimPrefix(value, []byte(byteOrderMark)))
 	if !ok {
-		b.AppendError(at, "the record has the prefix of a schema registry, but no JSON follows it; "+
+		b.AppendInvalid(value, at, "the record has the prefix of a schema registry, but no JSON follows it; "+
 			"use an Avro or Protobuf codec, and set schema.registry.url")
 		return
 	}
+	appendUnwrapped(b, value, payload, at)
+}
+
+// appendUnwrapped adds a payload that is the end of a record's value.
+func appendUnwrapped(b *sdk.Batch, value, payload, at []byte) {
 	b.Append(payload, at)
+	if b.Wants(columnValuePrefix) {
+		b.SetBytes(columnValuePrefix, value[:len(value)-len(payload)])
+	}
 }
 
 // schemaHeader returns the header that names the schema of a record's value, or nil.

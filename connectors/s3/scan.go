@@ -20,7 +20,7 @@ const chunkBytes = 256 << 10
 // record is one record of an object.
 type record struct {
 	text []byte
-	// problem is the reason why the record has no text.
+	// problem is the reason why text is missing or incomplete.
 	problem string
 	// start is its offset after decompression, and line the number of its first line.
 	start, line int64

@@ -186,7 +186,7 @@ func (s *source) add(b *sdk.Batch, part *bucket.Part, r *record) {
 	if position := part.Encode(s.position[:], r.after); r.problem == "" {
 		b.Append(r.text, position)
 	} else {
-		b.AppendError(position, r.problem)
+		b.AppendInvalid(r.text, position, r.problem)
 	}
 	b.SetText(metaKey, part.Key)
 	b.SetInt64(metaLine, r.line)

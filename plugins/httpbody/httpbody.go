@@ -198,7 +198,7 @@ func (c *Cursor) add(b *sdk.Batch, record *framing.Record) {
 	c.last.put(position[:])
 	b.UseLayout(c.split.Layout())
 	if record.TooLong || record.Truncated {
-		b.AppendError(position[:], "the body ends inside this record")
+		b.AppendInvalid(record.Text, position[:], "the body ends inside this record")
 	} else {
 		b.Append(record.Text, position[:])
 	}

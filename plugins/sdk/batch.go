@@ -82,8 +82,12 @@ func (b *Batch) Append(payload, position []byte) {
 }
 
 // AppendError adds a row whose payload could not be read. reason must not quote the payload.
-func (b *Batch) AppendError(position []byte, reason string) {
-	b.payload.add(nil)
+func (b *Batch) AppendError(position []byte, reason string) { b.AppendInvalid(nil, position, reason) }
+
+// AppendInvalid is AppendError for a record whose bytes are known. They are not decoded, but become the
+// error.payload of its dead letter. They must not exceed Environment.MaxPayload.
+func (b *Batch) AppendInvalid(record, position []byte, reason string) {
+	b.payload.add(record)
 	b.position.add(position)
 	if !b.bad {
 		b.bad = true

@@ -51,7 +51,7 @@ type line struct {
 	text    []byte
 	tooLong bool
 	unended bool // the file ends inside the record
-	// truncated is unended for a binary record, which then has no text.
+	// truncated is unended for a binary record, whose text is then no payload.
 	truncated bool
 	// continued is framing.Record.Continued.
 	continued bool

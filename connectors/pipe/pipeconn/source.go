@@ -169,7 +169,7 @@ func (s *source) add(b *sdk.Batch, l *record, position []byte) {
 	}
 	switch {
 	case l.Truncated:
-		b.AppendError(position, "the input ends inside a record")
+		b.AppendInvalid(l.Text, position, "the input ends inside a record")
 	case l.TooLong:
 		b.AppendError(position, fmt.Sprintf("the line is longer than max_line_bytes, %d", s.split.Limit))
 	case !l.Blank:

@@ -24,7 +24,7 @@ func metadataColumns(plan *model.Ingestor) []connector.MetadataColumn {
 		if field.Optional {
 			m.Type += descriptor.Optional
 		}
-		m.Unused = !read && c != eventTime && !slices.Contains(placeColumns, m.Name)
+		m.Unused = !read && c != eventTime && c != valuePrefixColumn(plan) && !slices.Contains(placeColumns, m.Name)
 		columns[c] = m
 	}
 	return columns

@@ -83,6 +83,7 @@ func Kafka() descriptor.Descriptor {
 				{Name: "key", Type: descriptor.ColumnString + descriptor.Optional},
 				{Name: "timestamp", Type: descriptor.ColumnDatetime},
 				descriptor.Headers,
+				{Name: ValuePrefix, Type: descriptor.ColumnBytes},
 				{Name: CleanupPolicy, Type: descriptor.ColumnString},
 			},
 			Position:  []string{"offset"},
@@ -194,3 +195,7 @@ func registryBearerRules() []rule {
 	}
 	return rules
 }
+
+// ValuePrefix is the metadata with the bytes that the Kafka source has removed from the start of a record's
+// value, such as the id of its schema. The host puts them back in error.payload.
+const ValuePrefix = "value_prefix"
