@@ -101,24 +101,26 @@ func partitionText(column arrow.Array, row int) (text string, null bool) {
 	if times, ok := column.(*array.Timestamp); ok {
 		return time.Unix(0, int64(times.Value(row))).UTC().Format(time.RFC3339Nano), false
 	}
-	return column.ValueStr(row), false
+	text = column.ValueStr(row)
+	if text == "" { // as in Hive and Spark, which rejects a whole tree for one directory without a value
+		return nullPartition, true
+	}
+	return text, false
 }
 
-// appendEscaped percent-encodes all but letters, digits, '-', '_' and '.'. A name also contains '=', so
-// it is never "." or "..".
+// appendEscaped percent-encodes all of ASCII but letters, digits, '-', '_' and '.'. Other characters stay,
+// because Spark and Hive decode each escape as one character, not as a byte of UTF-8. A name also
+// contains '=', so it is never "." or "..".
 func appendEscaped(dst []byte, text string) []byte {
 	const digits = "0123456789ABCDEF"
 	escapeAll := strings.EqualFold(text, "null") // DuckDB reads the bare word as null
-	for len(text) > 0 {
-		r, size := utf8.DecodeRuneInString(text)
-		if !escapeAll && (unicode.IsLetter(r) || unicode.IsDigit(r) || r == '-' || r == '_' || r == '.') {
-			dst = append(dst, text[:size]...)
+	for _, c := range []byte(text) {
+		plain := unicode.IsLetter(rune(c)) || unicode.IsDigit(rune(c)) || c == '-' || c == '_' || c == '.'
+		if c >= utf8.RuneSelf || plain && !escapeAll {
+			dst = append(dst, c)
 		} else {
-			for _, c := range []byte(text[:size]) {
-				dst = append(dst, '%', digits[c>>4], digits[c&0xf])
-			}
+			dst = append(dst, '%', digits[c>>4], digits[c&0xf])
 		}
-		text = text[size:]
 	}
 	return dst
 }

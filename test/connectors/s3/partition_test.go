@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -25,7 +26,7 @@ CREATE INGESTOR reader FROM FILE 'in' DECODE JSON TO visits`
 // readPartitions requires that DuckDB and pyarrow find the rows of the input in each tree, apart from
 // those with a negative n.
 const readPartitions = `import duckdb, json, sys, pyarrow.dataset as ds
-want = sorted((r["n"], r["city"], r["day"]) for r in map(json.loads, open("in")) if r["n"] >= 0)
+want = sorted((r["n"], r["city"] or None, r["day"]) for r in map(json.loads, open("in")) if r["n"] >= 0)
 for tree in sys.argv[1:]:
     format = tree.split("_")[1]
     got = sorted((r["n"], r["city"], r["day"]) for r in ds.dataset(tree, format=format, partitioning="hive").to_table().to_pylist())
@@ -38,7 +39,7 @@ func TestPartitionedOutputIsReadByOthers(t *testing.T) {
 	t.Parallel()
 	nodes.Lake(t)
 	python, m, dir := servers.Python(t), newMock(t), t.TempDir()
-	cities := []string{`null`, `""`, `"a/b"`, `"../../up"`, `".."`, `"null"`, `"NULL"`, `"50% = é+ ?*"`, `"a\nb"`}
+	cities := []string{`null`, `""`, `"a/b"`, `"../../up"`, `".."`, `"null"`, `"NULL"`, `"50% = é+ ?*"`, `"a\nb"`, `"O’Fallon"`}
 	for n := range 70 { // more than a sink keeps open
 		cities = append(cities, fmt.Sprintf(`"c%d"`, n))
 	}
@@ -66,6 +67,8 @@ func TestPartitionedOutputIsReadByOthers(t *testing.T) {
 	})
 	done := run(t, dir, program(config(m.URL), statements...))
 	nodes.Contains(t, done.Stderr, "the value of city is too long")
+	_, err := os.Stat(dir + "/file_json/day=7/city=O’Fallon") // Spark misreads escapes outside ASCII
+	nodes.NoError(t, err)
 	m.mu.Lock()
 	objects := maps.Clone(m.objects)
 	m.mu.Unlock()
@@ -82,6 +85,9 @@ func TestPartitionedOutputIsReadByOthers(t *testing.T) {
 		"S3 s BUCKET 'mock' PREFIX 's3_json/' DECODE JSON", "S3 s BUCKET 'mock' PREFIX 's3_csv/' DECODE CSV",
 	} {
 		got, want := readBack(t, dir, m, source), readBack(t, dir, m, "FILE 'in' DECODE JSON")
+		for i := range want { // the empty string shares the directory of null
+			want[i] = strings.Replace(want[i], `"city":"",`, "", 1)
+		}
 		if !slices.Equal(got, want) || len(got) != 2*len(cities) {
 			t.Errorf("%s gave %q", source, got)
 		}
