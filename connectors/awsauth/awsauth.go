@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"golang.org/x/net/http/httpproxy"
 )
 
 // requestTimeout bounds each request to a token service.
@@ -116,13 +117,15 @@ func explain(source string, err error) *Error {
 // nodeIdentity chooses the first source that the environment configures, in the order of the AWS SDKs.
 // It never falls back to a later one, which would be another identity.
 func nodeIdentity(region string) *provider {
-	iam := &credentials.IAM{Client: newClient(nil)}
+	// The container and metadata services are local. Through a proxy, they would give its identity.
+	iam := &credentials.IAM{Client: newClient(nil, nil)}
 	p := &provider{Provider: iam}
 	switch {
 	case os.Getenv("AWS_ACCESS_KEY_ID") != "":
 		p.Provider = &credentials.EnvAWS{}
 		p.source = "from the node's AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
 	case os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "":
+		iam.Client = newClient(nil, Proxy())
 		iam.Endpoint = stsEndpoint(cmp.Or(os.Getenv("AWS_REGION"), region))
 		p.source = "for the node's web identity token"
 	case os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") != "", os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI") != "":
@@ -142,14 +145,14 @@ func nodeIdentity(region string) *provider {
 // assumedRole signs each request for the role with the current value of keys.
 func assumedRole(c Config, keys *credentials.Credentials) *provider {
 	role := &credentials.STSAssumeRole{
-		Client:      newClient(nil),
+		Client:      newClient(nil, Proxy()),
 		STSEndpoint: stsEndpoint(c.Region),
 		Options: credentials.STSAssumeRoleOptions{
 			Location: c.Region, RoleARN: c.RoleARN, RoleSessionName: "nervix", ExternalID: c.ExternalID,
 		},
 	}
 	if c.STSEndpoint != "" {
-		role.Client, role.STSEndpoint = newClient(c.TLS), c.STSEndpoint
+		role.Client, role.STSEndpoint = newClient(c.TLS, Proxy()), c.STSEndpoint
 	}
 	prepare := func(cc *credentials.CredContext) error {
 		value, err := keys.GetWithContext(cc)
@@ -169,13 +172,19 @@ func stsEndpoint(region string) string {
 	return cmp.Or(os.Getenv("AWS_ENDPOINT_URL_STS"), "https://sts."+region+domain)
 }
 
+// Proxy returns an http.Transport.Proxy that follows the current HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
+func Proxy() func(*http.Request) (*url.URL, error) {
+	proxyOf := httpproxy.FromEnvironment().ProxyFunc()
+	return func(r *http.Request) (*url.URL, error) { return proxyOf(r.URL) }
+}
+
 // newClient returns a client that keeps no connections, so it needs no closing. It dials like
 // http.DefaultTransport, which tests confine to loopback.
-func newClient(secure *tls.Config) *http.Client {
+func newClient(secure *tls.Config, proxy func(*http.Request) (*url.URL, error)) *http.Client {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig = secure.Clone()
 	transport.DisableKeepAlives = true
-	transport.Proxy = nil
+	transport.Proxy = proxy
 	return &http.Client{
 		Transport: transport,
 		Timeout:   requestTimeout,

@@ -18,6 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/test/kit/require"
 )
@@ -169,4 +171,18 @@ func TestFailures(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The token service plays the proxy too. TestMain fails a request that bypasses it, without dialing.
+func TestOnlySTSIsReachedThroughAProxy(t *testing.T) {
+	env := []string{"HTTP_PROXY=URL", "AWS_ENDPOINT_URL_STS=http://sts.invalid"}
+	newTokenService(t, time.Hour, env...)
+	_, err := Get(t.Context(), New(Config{AccessKeyID: "a", SecretAccessKey: "s", RoleARN: "role"}))
+	require.NoError(t, err)
+	if nodeIdentity("").Provider.(*credentials.IAM).Client.Transport.(*http.Transport).Proxy != nil {
+		t.Error("the metadata service would be asked through the proxy")
+	}
+	newTokenService(t, time.Hour, append(env, "AWS_WEB_IDENTITY_TOKEN_FILE=TOKEN", "AWS_ROLE_ARN=role")...)
+	_, err = Get(t.Context(), New(Config{NodeIdentity: true}))
+	require.NoError(t, err)
 }

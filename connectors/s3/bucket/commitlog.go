@@ -38,9 +38,14 @@ var commitSuffix = regexp.MustCompile(`^([0-9]{12})-[0-9a-f]{8}(\.[a-z]+)?$`)
 // does not depend on the new token, so all successors of a token compete for one key, even if they
 // belong to different generations. If-None-Match lets only one of them win. The hash of the token
 // keeps keys from being reused after all objects were removed and the numbers start again.
+//
+// pyarrow rejects a data set with a JSON file without rows, but ignores names that begin with an
+// underscore. The first commit never has rows, so if it has no bytes it gets such a name. A later commit
+// without rows cannot: it must take the key from a commit with rows that may still be in flight.
 type CommitLog struct {
 	bucket          *Bucket
 	stem, extension string // the start and end of each key
+	hiddenStem      string // replaces stem in an empty first object
 	// number and token belong to the newest commit. They are zero if there is none.
 	number uint64
 	token  []byte
@@ -52,12 +57,16 @@ func (b *Bucket) CommitLog(r sdk.SinkRequest, extension string) (*CommitLog, err
 		return nil, sdk.Definitive(errors.New("MODE EXACTLY ONCE commits one object at a time; remove PARTITION BY"))
 	}
 	id := sha256.Sum256([]byte(r.ID))
-	return &CommitLog{bucket: b, stem: fmt.Sprintf("%s%x-", r.Options["prefix"], id[:8]), extension: extension}, nil
+	prefix, name := r.Options["prefix"], fmt.Sprintf("%x-", id[:8])
+	return &CommitLog{bucket: b, stem: prefix + name, hiddenStem: prefix + "_" + name, extension: extension}, nil
 }
 
 // Token returns the token of the newest object, or nil if there is none. It must precede Commit.
 func (l *CommitLog) Token(ctx context.Context) ([]byte, error) {
-	newest, err := findNewest(func(from uint64) (commitObject, error) { return l.firstFrom(ctx, from) })
+	newest, err := findNewest(func(from uint64) (commitObject, error) { return l.firstFrom(ctx, l.stem, from) })
+	if err == nil && newest.number == 0 {
+		newest, err = l.firstFrom(ctx, l.hiddenStem, 1)
+	}
 	l.number, l.token = newest.number, nil
 	if err != nil || newest.number == 0 {
 		return nil, err
@@ -82,17 +91,17 @@ type commitObject struct {
 	number uint64
 }
 
-// firstFrom returns the oldest object whose number is at least from.
-func (l *CommitLog) firstFrom(ctx context.Context, from uint64) (commitObject, error) {
+// firstFrom returns the oldest object with a stem whose number is at least from.
+func (l *CommitLog) firstFrom(ctx context.Context, stem string, from uint64) (commitObject, error) {
 	options := minio.ListObjectsOptions{
-		Prefix: l.stem, StartAfter: fmt.Sprintf("%s%012d", l.stem, from),
+		Prefix: stem, StartAfter: fmt.Sprintf("%s%012d", stem, from),
 		Recursive: true, MaxKeys: 8, FetchOwner: new(false),
 	}
 	for listed := range l.bucket.core.ListObjectsIter(ctx, l.bucket.name, options) {
 		if listed.Err != nil {
 			return commitObject{}, l.bucket.failure("list", listed.Err)
 		}
-		match := commitSuffix.FindStringSubmatch(strings.TrimPrefix(listed.Key, l.stem))
+		match := commitSuffix.FindStringSubmatch(strings.TrimPrefix(listed.Key, stem))
 		if match == nil {
 			continue
 		}
@@ -129,8 +138,12 @@ func (l *CommitLog) Commit(ctx context.Context, previous, next, data []byte, emp
 	if !bytes.Equal(previous, l.token) {
 		return sdk.ErrTokenMismatch
 	}
+	stem := l.stem
+	if l.number == 0 && len(data) == 0 {
+		stem = l.hiddenStem
+	}
 	hash := sha256.Sum256(previous)
-	key := fmt.Sprintf("%s%012d-%x%s", l.stem, l.number+1, hash[:4], l.extension)
+	key := fmt.Sprintf("%s%012d-%x%s", stem, l.number+1, hash[:4], l.extension)
 	if err := l.create(ctx, key, hex.EncodeToString(next), data); err != nil {
 		return err
 	}

@@ -68,6 +68,11 @@ func TestServiceThatIgnoresIfNoneMatch(t *testing.T) {
 
 	commitErr := log.Commit(t.Context(), nil, make([]byte, sdk.TokenSize), nil, true)
 	_, tokenErr := log.Token(t.Context())
+	mu.Lock()
+	defer mu.Unlock()
+	if !strings.HasPrefix(key, "_") {
+		t.Errorf("readers would not ignore the empty object %s", key)
+	}
 	for _, err := range []error{commitErr, tokenErr} {
 		if err == nil || !strings.Contains(err.Error(), "ignores If-None-Match") {
 			t.Errorf("got %v", err)

@@ -9,6 +9,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -21,6 +22,8 @@ const (
 	firstPartBytes = 16 << 20
 	partsPerSize   = 2000
 
+	// equalPartBytes allows an object of about the same size where parts must not grow.
+	equalPartBytes = 100 << 20
 	streamAttempts = 4
 	abortTimeout   = 5 * time.Second
 )
@@ -93,7 +96,7 @@ type partWriter struct {
 // Write implements io.Writer. It uploads a full part only when more follows, so the last is not empty.
 func (w *partWriter) Write(p []byte) (written int, _ error) {
 	for written < len(p) {
-		room := firstPartBytes<<(len(w.parts)/partsPerSize) - len(w.buffer)
+		room := partBytes(w.bucket.core.EndpointURL().Hostname(), len(w.parts)) - len(w.buffer)
 		if room == 0 {
 			if err := w.uploadPart(); err != nil {
 				return written, err
@@ -105,6 +108,15 @@ func (w *partWriter) Write(p []byte) (written int, _ error) {
 		written += n
 	}
 	return written, nil
+}
+
+// partBytes returns the size of the part with an index. Cloudflare R2 rejects an upload, but only when it
+// is complete, unless all parts but the last have the same size.
+func partBytes(host string, index int) int {
+	if strings.HasSuffix(strings.ToLower(host), ".r2.cloudflarestorage.com") {
+		return equalPartBytes
+	}
+	return firstPartBytes << (index / partsPerSize)
 }
 
 func (w *partWriter) uploadPart() error {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/nervix-go/nervix/connectors/awsauth"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
@@ -31,6 +32,7 @@ func newTransport(endpoint string, secure *tls.Config, lease *sdk.Lease, timeout
 			}
 			return &guardedConn{conn, lease, timeout}, nil
 		},
+		Proxy:           awsauth.Proxy(),
 		TLSClientConfig: secure,
 		// Offsets count the stored bytes, also of an object with a Content-Encoding.
 		DisableCompression:  true,

@@ -5,7 +5,7 @@ package bundled
 // NodeIdentity is the key that lets a client use the AWS identity of the node that it runs on.
 const NodeIdentity = "node_identity"
 
-// AWSEnvironment returns the variables through which a connector finds the node's AWS identity.
+// AWSEnvironment returns the variables through which a connector finds the node's AWS identity and proxy.
 func AWSEnvironment() []string {
 	return []string{
 		"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_REGION",
@@ -13,6 +13,7 @@ func AWSEnvironment() []string {
 		"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI",
 		"AWS_CONTAINER_AUTHORIZATION_TOKEN", "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
 		"AWS_EC2_METADATA_DISABLED", "AWS_EC2_METADATA_SERVICE_ENDPOINT",
+		"HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY", "https_proxy", "http_proxy", "no_proxy",
 	}
 }
 
