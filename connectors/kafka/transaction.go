@@ -39,6 +39,9 @@ const (
 // That read can be stale. A group coordinator that loses and regains its partition while loading it
 // takes the end of the first load for the end of the second, and responds from incomplete state
 // without an error. awaitToken and commitEmpty guard against this.
+//
+// No two transactions share a producer epoch. Otherwise a delayed request could add records to the next
+// one, or commit a part of it. If the broker does not raise the epoch, the sink does, by connecting again.
 type transactionalSink struct {
 	request     sdk.SinkRequest
 	stopRenewal context.CancelFunc // nil until the renewal has started
@@ -47,9 +50,10 @@ type transactionalSink struct {
 	mu sync.Mutex // guards the remaining fields against the renewal
 	sink
 	// connected is false if the producer must be replaced before the next transaction.
-	connected bool
-	token     []byte
-	current   *transaction // nil between transactions
+	connected   bool
+	raisesEpoch bool // the result of brokerRaisesEpoch
+	token       []byte
+	current     *transaction // nil between transactions
 }
 
 // transaction is the state of the producer at the start of a transaction.
@@ -95,7 +99,8 @@ func (s *transactionalSink) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.requireTransactionVersion(ctx); err != nil {
+	s.raisesEpoch, err = s.brokerRaisesEpoch(ctx)
+	if err != nil {
 		return s.explain(err)
 	}
 	if _, _, err := s.producer.ProducerID(ctx); err != nil {
@@ -183,6 +188,7 @@ func (s *transactionalSink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.
 	}
 	// All records were rejected, so no commit has to follow, and the transaction would time out.
 	s.current = nil
+	s.connected = s.raisesEpoch
 	return s.explain(s.producer.EndTransaction(ctx, kgo.TryAbort))
 }
 
@@ -213,6 +219,9 @@ func (s *transactionalSink) commit(ctx context.Context, previous, next []byte) e
 	}
 	s.token, s.current = next, nil
 	s.awaitCompletion(ctx)
+	if !s.raisesEpoch {
+		return s.reconnect(ctx, next)
+	}
 	return nil
 }
 
@@ -232,10 +241,15 @@ func (s *transactionalSink) commitEmpty(ctx context.Context, previous, next []by
 	if err := s.commitWithoutRecords(ctx); err != nil {
 		return s.explain(err)
 	}
+	return s.reconnect(ctx, next)
+}
+
+// reconnect replaces the producer after it has committed a token.
+func (s *transactionalSink) reconnect(ctx context.Context, committed []byte) error {
 	if err := s.connect(ctx); err != nil {
 		return err
 	}
-	return s.awaitToken(ctx, next)
+	return s.awaitToken(ctx, committed)
 }
 
 // renew commits the current token again, unless a transaction is about to replace it.

@@ -32,22 +32,41 @@ func retryWhileBusy(ctx context.Context, request func() error) error {
 	}
 }
 
-// requireTransactionVersion fails unless each transaction gets a new producer epoch (KIP-890).
-// Otherwise a delayed request could add records to the next transaction, or commit a part of it.
-func (s *transactionalSink) requireTransactionVersion(ctx context.Context) error {
+// brokerRaisesEpoch reports whether each transaction gets a new producer epoch (KIP-890).
+func (s *transactionalSink) brokerRaisesEpoch(ctx context.Context) (bool, error) {
 	request := kmsg.NewPtrApiVersionsRequest()
 	request.ClientSoftwareName, request.ClientSoftwareVersion = "nervix", "1"
 	response, err := request.RequestWith(ctx, s.producer)
 	if err != nil {
-		return err
+		return false, err
 	}
 	for _, feature := range response.FinalizedFeatures {
 		if feature.Name == "transaction.version" && feature.MaxVersionLevel >= 2 {
-			return nil
+			return true, nil
 		}
 	}
-	return errors.New("MODE EXACTLY ONCE needs Kafka 4.0 or later with transaction.version 2; " +
-		"raise it with kafka-features.sh, or choose another MODE")
+	// Before version 7, OffsetFetch cannot wait for a pending token, and would return the previous one.
+	for _, key := range response.ApiKeys {
+		if key.ApiKey == kmsg.OffsetFetch.Int16() && key.MaxVersion >= 7 {
+			return false, nil
+		}
+	}
+	return false, errors.New("MODE EXACTLY ONCE needs the protocol of Kafka 2.5 or later; " +
+		"upgrade the brokers, or choose another MODE")
+}
+
+// addGroup makes the group of the token part of the open transaction. With KIP-890 that is implied.
+func (s *transactionalSink) addGroup(ctx context.Context) error {
+	request := kmsg.NewPtrAddOffsetsToTxnRequest()
+	request.TransactionalID, request.Group = s.request.ID, s.request.ID
+	request.ProducerID, request.ProducerEpoch = s.current.producerID, s.current.epoch
+	return retryWhileBusy(ctx, func() error {
+		response, err := request.RequestWith(ctx, s.producer)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(response.ErrorCode)
+	})
 }
 
 // pendingPolicy sets whether a read waits for transactions that have staged a token. One stays pending
@@ -99,6 +118,11 @@ func (s *transactionalSink) fetchToken(ctx context.Context, pending pendingPolic
 // stageToken adds a token to the open transaction. The request names the epoch at which the transaction
 // began, so it fails if the records have been aborted since.
 func (s *transactionalSink) stageToken(ctx context.Context, token []byte) error {
+	if !s.raisesEpoch {
+		if err := s.addGroup(ctx); err != nil {
+			return err
+		}
+	}
 	partition := kmsg.NewTxnOffsetCommitRequestTopicPartition()
 	partition.Offset = -1 // no position, so the group has no lag
 	partition.Metadata = new(hex.EncodeToString(token))

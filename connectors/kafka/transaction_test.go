@@ -22,10 +22,13 @@ import (
 // loadingBroker plays a broker whose group coordinator responds before it has loaded all offsets.
 type loadingBroker struct {
 	port int32
+	// original selects the transaction protocol before KIP-890, in which a group must be added.
+	original bool
 
 	mu                 sync.Mutex
 	stale              [][]byte // the results of the next reads
 	committed, pending []byte
+	groupAdded         bool
 }
 
 func (b *loadingBroker) respond(request kmsg.Request) kmsg.Response {
@@ -36,11 +39,16 @@ func (b *loadingBroker) respond(request kmsg.Request) kmsg.Response {
 	case *kmsg.ApiVersionsResponse:
 		for key, version := range map[kmsg.Key]int16{
 			kmsg.ApiVersions: 3, kmsg.Metadata: 1, kmsg.FindCoordinator: 1, kmsg.InitProducerID: 1,
-			kmsg.OffsetFetch: 7, kmsg.TxnOffsetCommit: 5, kmsg.EndTxn: 5,
+			kmsg.OffsetFetch: 7, kmsg.TxnOffsetCommit: 5, kmsg.EndTxn: 5, kmsg.AddOffsetsToTxn: 1,
 		} {
 			r.ApiKeys = append(r.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16(), MaxVersion: version})
 		}
 		r.FinalizedFeatures = []kmsg.ApiVersionsResponseFinalizedFeature{{Name: "transaction.version", MaxVersionLevel: 2}}
+		if b.original {
+			r.FinalizedFeatures = nil
+		}
+	case *kmsg.AddOffsetsToTxnResponse:
+		b.groupAdded = true
 	case *kmsg.MetadataResponse:
 		r.Brokers = []kmsg.MetadataResponseBroker{{Host: "127.0.0.1", Port: b.port}}
 		r.Topics = []kmsg.MetadataResponseTopic{{Topic: new("out"), Partitions: []kmsg.MetadataResponseTopicPartition{{}}}}
@@ -63,10 +71,10 @@ func (b *loadingBroker) respond(request kmsg.Request) kmsg.Response {
 		b.pending, _ = hex.DecodeString(*request.(*kmsg.TxnOffsetCommitRequest).Topics[0].Partitions[0].Metadata)
 		r.Topics = []kmsg.TxnOffsetCommitResponseTopic{{Partitions: []kmsg.TxnOffsetCommitResponseTopicPartition{{}}}}
 	case *kmsg.EndTxnResponse:
-		if request.(*kmsg.EndTxnRequest).Commit {
+		if request.(*kmsg.EndTxnRequest).Commit && b.groupAdded == b.original {
 			b.committed = b.pending
 		}
-		b.pending = nil
+		b.pending, b.groupAdded = nil, false
 	}
 	return response
 }
@@ -90,9 +98,13 @@ func (b *loadingBroker) serve(conn net.Conn) {
 
 // openWhileLoading opens a sink on a broker that has a committed token, but first reports the stale ones.
 func openWhileLoading(t *testing.T, committed []byte, stale ...[]byte) *transactionalSink {
+	return openOn(t, &loadingBroker{committed: committed, stale: stale})
+}
+
+func openOn(t *testing.T, broker *loadingBroker) *transactionalSink {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	broker := &loadingBroker{port: int32(listener.Addr().(*net.TCPAddr).Port), committed: committed, stale: stale}
+	broker.port = int32(listener.Addr().(*net.TCPAddr).Port)
 	var serving sync.WaitGroup
 	serving.Go(func() {
 		for {
@@ -161,4 +173,11 @@ func TestFenceFailsAfterAStaleRead(t *testing.T) {
 	}
 	require.NoError(t, s.connect(t.Context()))
 	requireToken(t, s, testToken(1), testToken(2))
+}
+
+func TestCommitWithoutTransactionVersion2(t *testing.T) {
+	t.Parallel()
+	s := openOn(t, &loadingBroker{original: true})
+	require.NoError(t, s.CommitToken(t.Context(), nil, testToken(1)))
+	requireToken(t, s, nil, testToken(1))
 }
