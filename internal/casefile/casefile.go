@@ -24,6 +24,7 @@ type Verb string
 const (
 	Start   Verb = "start"
 	Feed    Verb = "feed"
+	Delete  Verb = "delete"
 	Advance Verb = "advance"
 	Restart Verb = "restart"
 	Finish  Verb = "finish"
@@ -35,6 +36,8 @@ const (
 	Emitter = "emitter"
 	Relay   = "relay"
 	Failed  = "failed"
+	// Rows selects the current rows of a table or view. In a feed step, it bypasses the format of a table.
+	Rows = "rows"
 )
 
 // File is a parsed case file.
@@ -55,13 +58,13 @@ type Case struct {
 type Step struct {
 	Verb Verb
 	Line int
-	// Name is the object of feed and expect, in lower case, as NAME or DOMAIN.NAME.
+	// Name is the object of feed, delete and expect, in lower case, as NAME or DOMAIN.NAME.
 	Name string
 	Rows []Row
 
 	// From is the file whose rows are fed, and Metadata the JSON object after `with`. Both may be empty.
 	From, Metadata string
-	// Kind is Emitter, Relay, Failed or empty.
+	// Kind is Emitter, Relay, Failed, Rows or empty.
 	Kind    string
 	Ordered bool
 	// Duration is that of `advance`. It is 0 if the step has a Time, in Unix nanoseconds, instead.
@@ -157,8 +160,8 @@ func (f *File) parseRow(number int, text string) error {
 			s = steps[len(steps)-1]
 		}
 	}
-	if s == nil || s.Verb != Expect && (s.Verb != Feed || s.From != "") {
-		return Errorf(number, "an indented line is a row, and must follow `feed INGESTOR` or `expect`; steps are not indented")
+	if s == nil || s.Verb != Expect && (s.Verb != Feed && s.Verb != Delete || s.From != "") {
+		return Errorf(number, "an indented line is a row, and must follow `feed`, `delete` or `expect`; steps are not indented")
 	}
 	row := Row{Line: number, Text: text, Raw: strings.HasPrefix(text, rawPrefix)}
 	if row.Raw {
@@ -197,7 +200,13 @@ func (s *Step) parse(text string) error {
 		if text != "" {
 			return Errorf(s.Line, "%s takes no arguments", s.Verb)
 		}
-	case Feed:
+	case Feed, Delete:
+		// The word may also be the name of an ingestor.
+		next, _ := cutWord(strings.ToLower(rest))
+		if strings.EqualFold(word, Rows) && next != "" && next != "from" && next != "with" {
+			s.Kind = Rows
+			word, rest = cutWord(rest)
+		}
 		s.Name = strings.ToLower(word)
 		option, value := cutWord(rest)
 		switch option = strings.ToLower(option); {
@@ -208,6 +217,8 @@ func (s *Step) parse(text string) error {
 			if key, found := DuplicateKey(value); found {
 				return Errorf(s.Line, "the metadata has the key %.40q twice; remove one", key)
 			}
+		case s.Verb == Delete && (option != "" || word == ""):
+			return Errorf(s.Line, "expected `delete TABLE [from FILE | with METADATA]`; indent the keys below it")
 		case option != "" || word == "":
 			return Errorf(s.Line, "expected `feed INGESTOR [from FILE | with METADATA]`; indent its rows below it")
 		}
@@ -217,7 +228,8 @@ func (s *Step) parse(text string) error {
 		if strings.ContainsAny(string(s.Verb), `{[",`) {
 			return Errorf(s.Line, "this looks like a row; indent it below its feed or expect step")
 		}
-		return Errorf(s.Line, "unknown step %.40q; the steps are case, start, feed, advance, restart, finish and expect", s.Verb)
+		return Errorf(s.Line,
+			"unknown step %.40q; the steps are case, start, feed, delete, advance, restart, finish and expect", s.Verb)
 	}
 	return nil
 }
@@ -226,11 +238,14 @@ func (s *Step) parseExpect(words []string) error {
 	if n := len(words); n > 2 && words[n-2] == "in" && words[n-1] == "order" {
 		s.Ordered, words = true, words[:n-2]
 	}
-	if len(words) == 2 && slices.Contains([]string{Emitter, Relay, Failed}, words[0]) {
+	if len(words) == 2 && slices.Contains([]string{Emitter, Relay, Failed, Rows}, words[0]) {
 		s.Kind, words = words[0], words[1:]
 	}
 	if len(words) != 1 {
-		return Errorf(s.Line, "expected `expect [emitter | relay | failed] NAME [in order]`; indent its rows below it")
+		return Errorf(s.Line, "expected `expect [emitter | relay | failed | rows] NAME [in order]`; indent its rows below it")
+	}
+	if s.Kind == Rows && s.Ordered {
+		return Errorf(s.Line, "the rows of a table or view have no order; remove `in order`")
 	}
 	s.Name = words[0]
 	return nil
@@ -269,6 +284,8 @@ func (c *Case) validate() error {
 			return Errorf(s.Line, "start must be the first step of its case; use `advance to TIME` later")
 		case finished && s.Verb != Expect:
 			return Errorf(s.Line, "only expect can follow finish")
+		case s.Verb == Delete && s.From == "" && s.Metadata == "" && len(s.Rows) == 0:
+			return Errorf(s.Line, `delete has no keys; write them on indented lines below it, as in {"id":1}`)
 		case s.Verb == Feed && s.From == "" && len(s.Rows) == 0:
 			return Errorf(s.Line, "feed has no rows; write them on indented lines below it")
 		}

@@ -67,6 +67,10 @@ func Compare(s *Step, got []string, isJSON bool) Diff {
 	for i, row := range s.Rows {
 		m.want[i] = newValue(row.Text, isJSON)
 	}
+	if s.Kind == Rows {
+		omitNulls(m.got)
+		omitNulls(m.want)
+	}
 	d := Diff{Step: s, isJSON: isJSON}
 	expected := func(op Op, i int) { d.Edits = append(d.Edits, Edit{op, s.Rows[i].Line, s.Rows[i].Text}) }
 	if s.Ordered {
@@ -130,6 +134,16 @@ func newValue(text string, isJSON bool) value {
 	_ = newDecoder(text).Decode(&v.tree) // it is valid
 	v.key, v.shape = string(appendKey(nil, v.tree, nil)), shapeOf(v.tree)
 	return v
+}
+
+// omitNulls makes a null column equal to one that is left out.
+func omitNulls(rows []value) {
+	for i, v := range rows {
+		if columns, ok := v.tree.(map[string]any); ok {
+			maps.DeleteFunc(columns, func(_ string, column any) bool { return column == nil })
+			rows[i].key = string(appendKey(nil, columns, nil))
+		}
+	}
 }
 
 // maskedBy returns the key that v has if it gets Any wherever pattern has it.

@@ -112,7 +112,7 @@ type Result struct {
 // Mismatch is an expectation that did not hold.
 type Mismatch struct {
 	casefile.Diff
-	// Object is the emitter, relay or ingestor.
+	// Object is the emitter, relay, ingestor, table or view.
 	Object ident.Ref
 	// Now is the time of the clock, in Unix nanoseconds.
 	Now int64
@@ -148,13 +148,15 @@ func (p *Program) Run(ctx context.Context, c *Case) (result Result) {
 		return result
 	}
 	for _, s := range c.steps {
-		if s.Verb != casefile.Expect {
-			if err := r.perform(ctx, s); err != nil {
-				fail(s.Line, err)
-				return result
-			}
-		} else if d := casefile.Compare(s.Step, r.take(s.object), s.isJSON); !d.Equal() {
-			result.Mismatches = append(result.Mismatches, Mismatch{d, s.object, r.now.Load(), r.notes()})
+		result.Warnings = append(result.Warnings, s.warnings...)
+		if s.Verb == casefile.Expect {
+			err = r.expect(ctx, s, &result)
+		} else {
+			err = r.perform(ctx, s)
+		}
+		if err != nil {
+			fail(s.Line, err)
+			return result
 		}
 	}
 	for _, s := range r.sources {
@@ -163,7 +165,7 @@ func (p *Program) Run(ctx context.Context, c *Case) (result Result) {
 				"if that is intended, list it under `expect failed %s`", f.reason, s.ref.Name))
 		}
 	}
-	result.Warnings = r.warnings()
+	result.Warnings = append(result.Warnings, r.warnings()...)
 	return result
 }
 
@@ -235,9 +237,23 @@ func (r *run) close() error {
 
 func (r *run) end() error { return errors.Join(r.close(), os.RemoveAll(r.dir)) }
 
+// expect adds a mismatch to result unless the expectation of a step holds.
+func (r *run) expect(ctx context.Context, s step, result *Result) (err error) {
+	var rows []string
+	if s.Kind != casefile.Rows {
+		rows = r.take(s.object)
+	} else if rows, err = r.currentRows(ctx, s.object); err != nil {
+		return err
+	}
+	if d := casefile.Compare(s.Step, rows, s.isJSON); !d.Equal() {
+		result.Mismatches = append(result.Mismatches, Mismatch{d, s.object, r.now.Load(), r.notes()})
+	}
+	return nil
+}
+
 func (r *run) perform(ctx context.Context, s step) error {
 	switch s.Verb {
-	case casefile.Feed:
+	case casefile.Feed, casefile.Delete:
 		g := r.graph(s.object)
 		for _, plan := range model.Plans[model.Ingestor](g) {
 			replays := ast.IsPrivate(plan.Definition) && model.TableOf(g.Catalog(), plan.Definition) == s.object.Name

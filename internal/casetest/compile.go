@@ -26,10 +26,11 @@ type Case struct {
 
 type step struct {
 	*casefile.Step
-	object ident.Ref
-	inputs []input // of feed
-	until  int64   // of advance
-	isJSON bool    // of expect
+	object   ident.Ref
+	inputs   []input  // of feed and delete
+	warnings []string // about inputs
+	until    int64    // of advance
+	isJSON   bool     // of expect
 }
 
 // Compile checks a case against the program. dir is the base of the files that it feeds. The error is a
@@ -54,7 +55,7 @@ func (p *Program) Compile(c *casefile.Case, dir string) (*Case, error) {
 					FormatTime(now))
 			}
 			now = s.until
-		case casefile.Feed:
+		case casefile.Feed, casefile.Delete:
 			err = p.compileFeed(&s, dir)
 		case casefile.Expect:
 			err = p.compileExpect(&s)
@@ -98,14 +99,18 @@ func (p *Program) resolve(s *casefile.Step, kinds ...ident.Kind) (ident.Ref, err
 			if len(p.graphs) == 1 {
 				qualified = string(ref.Name)
 			}
-			known = append(known, qualified)
+			if !slices.Contains(known, qualified) {
+				known = append(known, qualified)
+			}
 		}
 		if len(found) == 1 {
 			return found[0], nil
 		} else if len(found) > 1 {
 			return ident.Ref{}, casefile.Errorf(s.Line, "several domains have %s; write %s.%[1]s", s.Name, found[0].Domain)
 		}
-		nouns = append(nouns, strings.ToLower(kind.String()))
+		if kind != ident.KindTable || len(kinds) == 1 || len(known) > 0 {
+			nouns = append(nouns, strings.ToLower(kind.String()))
+		}
 	}
 	const most = 20
 	has := ""
@@ -120,6 +125,12 @@ func (p *Program) resolve(s *casefile.Step, kinds ...ident.Kind) (ident.Ref, err
 
 func (p *Program) objects(kind ident.Kind) (refs []ident.Ref) {
 	for _, g := range p.graphs {
+		if ast.IsSQL(kind) {
+			for def := range g.Catalog().OfKind(kind) {
+				refs = append(refs, g.Catalog().Ref(def))
+			}
+			continue
+		}
 		if kind == ident.KindRelay {
 			for _, r := range g.Relays {
 				refs = append(refs, r.Ref)
@@ -139,11 +150,14 @@ func (p *Program) compileExpect(s *step) (err error) {
 	kinds := map[string][]ident.Kind{
 		"":               {ident.KindEmitter, ident.KindRelay},
 		casefile.Emitter: {ident.KindEmitter}, casefile.Relay: {ident.KindRelay}, casefile.Failed: {ident.KindIngestor},
+		casefile.Rows: {ident.KindTable, ident.KindView},
 	}
 	if s.object, err = p.resolve(s.Step, kinds[s.Kind]...); err != nil {
 		return err
 	}
 	switch g := p.graph(s.object); s.Kind {
+	case casefile.Rows:
+		s.isJSON = true
 	case casefile.Failed:
 		s.isJSON = newInputFormat(g.Ingestor(s.object.Name)).isJSON()
 	default:
@@ -168,18 +182,47 @@ func jsonError(row casefile.Row, hint string) error {
 	return casefile.Errorf(row.Line, "the row is not one JSON value on one line: %v%s", err, hint)
 }
 
+// resolveFeed sets the object of a feed or delete step to the ingestor that gets its rows.
+func (p *Program) resolveFeed(s *step) (_ *inputFormat, err error) {
+	kinds := []ident.Kind{ident.KindTable}
+	if s.Verb == casefile.Feed && s.Kind != casefile.Rows {
+		kinds = append(kinds, ident.KindIngestor)
+	}
+	if s.object, err = p.resolve(s.Step, kinds...); err != nil {
+		return nil, err
+	}
+	g := p.graph(s.object)
+	if s.object.Kind == ident.KindIngestor {
+		return newInputFormat(g.Ingestor(s.object.Name)), nil
+	}
+	if ast.AsKeyedTable(g.Catalog().Find(s.object)) == nil && g.Ingestor(s.object.Name) == nil {
+		return nil, casefile.Errorf(s.Line, "%s does not run, because it has no key and no view or emitter reads it", s.object)
+	}
+	table := newTableFeed(g, s)
+	s.object = table.plan.Ref
+	f := newInputFormat(table.plan)
+	f.table = table
+	if name := table.plan.Codec.Ref.Name; name != "" {
+		f.declared = g.Codec(name)
+	}
+	return f, nil
+}
+
 func (p *Program) compileFeed(s *step, dir string) (err error) {
-	if s.object, err = p.resolve(s.Step, ident.KindIngestor); err != nil {
+	f, err := p.resolveFeed(s)
+	if err != nil {
 		return err
 	}
-	f := newInputFormat(p.graph(s.object).Ingestor(s.object.Name))
 	metadata, err := f.parseMetadata(s.Metadata)
 	if err != nil {
 		return casefile.Errorf(s.Line, "%v", err)
 	}
-	if s.From == "" {
+	switch {
+	case s.From == "" && len(s.Rows) == 0:
+		s.inputs, err = f.table.tombstone(metadata)
+	case s.From == "":
 		s.inputs, err = f.inline(s.Rows)
-	} else {
+	default:
 		path := s.From
 		if !filepath.IsAbs(path) {
 			path = filepath.Join(dir, path)

@@ -21,6 +21,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/internal/casefile"
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -29,13 +30,16 @@ import (
 var alloc = memory.DefaultAllocator
 
 // adapt limits every ingestor to one source, and lets operators that exchange rows with applications or
-// columns with a connector use JSON payloads like the others.
+// columns with a connector use JSON payloads like the others. Tables also accept plain rows.
 func adapt(g *model.Graph) {
 	for _, plan := range model.Plans[model.Ingestor](g) {
 		if plan.Source.Instances = 0; plan.FromClient() || plan.Codec.Columnar {
 			def := *plan.Definition
 			def.Source.Form = ""
 			plan.Definition, plan.Codec = &def, jsonCodec(plan.Codec.Schema)
+		}
+		if ast.IsGenerated(plan.Definition) {
+			acceptPlainRows(g, plan)
 		}
 	}
 	for _, plan := range model.Plans[model.Emitter](g) {
@@ -132,10 +136,13 @@ type inputFormat struct {
 	plan     *model.Ingestor
 	framing  framing.Kind
 	metadata codec.Decoder // nil if the source has none
+	// declared is the codec as the program defines it, before a table extends its schema.
+	declared *model.Codec
+	table    *tableFeed // nil unless a step feeds a table
 }
 
 func newInputFormat(plan *model.Ingestor) *inputFormat {
-	f := &inputFormat{plan: plan, framing: plan.Codec.Payloads.Framing}
+	f := &inputFormat{plan: plan, declared: plan.Codec, framing: plan.Codec.Payloads.Framing}
 	if m := plan.Source.Metadata; m != nil && m.Len() > 0 {
 		f.metadata = jsonCodec(m).NewDecoder()
 	}
@@ -149,10 +156,8 @@ func (f *inputFormat) isJSON() bool {
 // inline converts the rows below a feed step.
 func (f *inputFormat) inline(rows []casefile.Row) (inputs []input, err error) {
 	var layout []byte
-	if f.framing.IsCSV() && f.framing.CSV().Header {
-		layout, rows = []byte(rows[0].Text), rows[1:]
-	}
-	c := f.plan.Codec
+	needsHeader := f.framing.IsCSV() && f.framing.CSV().Header
+	c := f.declared
 	var fields codec.Decoder
 	var encoder codec.Encoder
 	if !isText(c) && c.NewEncoder != nil {
@@ -160,7 +165,18 @@ func (f *inputFormat) inline(rows []casefile.Row) (inputs []input, err error) {
 	}
 	for _, row := range rows {
 		in := input{line: row.Line, text: row.Text, payload: []byte(row.Text), layout: layout}
+		isPlain := f.table.isPlain(row)
+		if !isPlain {
+			f.table.checkPayload(row)
+		}
 		switch {
+		case isPlain:
+			if in, err = f.table.convert(row); err != nil {
+				return nil, err
+			}
+		case needsHeader:
+			layout, needsHeader = []byte(row.Text), false
+			continue
 		case f.isJSON() && invalidJSON(row):
 			return nil, jsonError(row, `; to feed a malformed payload, write it as raw "..."`)
 		case row.Raw || isText(c):
@@ -192,20 +208,31 @@ func transcode(from codec.Decoder, to codec.Encoder, schema *types.Schema, paylo
 
 // split cuts a file into payloads as the FILE connector does. line is that of the feed step.
 func (f *inputFormat) split(data []byte, line int) (inputs []input, err error) {
-	if f.framing == framing.Avro {
+	kind := f.framing
+	if f.table.onlyPlain() {
+		kind = framing.JSON
+	}
+	if kind == framing.Avro {
 		return nil, casefile.Errorf(line, "Avro files cannot be fed; write the rows as JSON below the step")
 	}
-	s := framing.Splitter{Kind: f.framing, Limit: len(data)}
+	s := framing.Splitter{Kind: kind, Limit: len(data)}
 	for len(data) > 0 {
 		n, record := s.Next(data, framing.Ended)
 		if n == 0 && record == nil || record != nil && (record.Truncated || record.TooLong) {
 			return nil, casefile.Errorf(line, "the file ends inside a record")
 		}
-		if data = data[n:]; record != nil && !record.Blank {
-			inputs = append(inputs, input{
-				line: line, text: string(record.Text), payload: bytes.Clone(record.Text), layout: s.Layout(),
-			})
+		data = data[n:]
+		if record == nil || record.Blank {
+			continue
 		}
+		row := casefile.Row{Line: line, Text: string(record.Text)}
+		in := input{line: line, text: row.Text, payload: bytes.Clone(record.Text), layout: s.Layout()}
+		if f.table.isPlain(row) {
+			if in, err = f.table.convert(row); err != nil {
+				return nil, err
+			}
+		}
+		inputs = append(inputs, in)
 	}
 	return inputs, nil
 }

@@ -17,24 +17,56 @@ import (
 	"github.com/nervix-go/nervix/host/flow/relay/tap"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/internal/casefile"
 )
 
-// output collects the rows of an emitter or a relay until an expect step takes them.
+// output collects the rows of an emitter or a relay.
 type output struct {
 	mu   sync.Mutex
 	rows []string
+	// taken counts the rows that expect steps have compared. Only the runner uses it.
+	taken int
 }
 
 func (r *run) addOutputs(c *Case) {
 	for _, s := range c.steps {
-		if s.Verb == casefile.Expect && s.Kind != casefile.Failed && r.outputs[s.object] == nil {
-			if r.outputs[s.object] = new(output); s.object.Kind == ident.KindRelay {
-				r.relays = append(r.relays, r.graph(s.object).Relay(s.object.Name))
+		if s.Verb != casefile.Expect || s.Kind == casefile.Failed {
+			continue
+		}
+		object := s.object
+		if s.Kind == casefile.Rows {
+			object.Kind = ident.KindRelay
+		}
+		if r.outputs[object] == nil {
+			r.outputs[object] = new(output)
+			if object.Kind == ident.KindRelay {
+				r.relays = append(r.relays, r.graph(object).Relay(object.Name))
 			}
 		}
 	}
+}
+
+// currentRows returns the rows that a table or view stores or, if it is append-only, all that it has had.
+func (r *run) currentRows(ctx context.Context, object ident.Ref) (rows []string, _ error) {
+	if r.graph(object).ResultTableOf(object.Name) == nil {
+		object.Kind = ident.KindRelay
+		return r.received(r.outputs[object]), nil
+	}
+	query := describe.Query{Select: `SELECT * FROM "` + string(object.Name) + `"`}
+	seen, err := r.node.Engine().Observe(ctx, r.node.Control().State().Domains[object.Domain], query)
+	if err != nil {
+		return nil, err
+	}
+	if seen.Entries.Omitted > 0 {
+		return nil, fmt.Errorf("%s has more rows than the %d that a query returns; feed fewer, or expect its changes",
+			object, len(seen.Entries.Listed))
+	}
+	for _, entry := range seen.Entries.Listed {
+		rows = append(rows, string(entry.Payload))
+	}
+	return rows, nil
 }
 
 // take returns the rows that an emitter or relay has received, or the rows of an ingestor that have failed,
@@ -47,13 +79,19 @@ func (r *run) take(object ident.Ref) (rows []string) {
 		}
 		return rows
 	}
+	rows = r.received(o)[o.taken:]
+	o.taken += len(rows)
+	return rows
+}
+
+// received returns all rows of an output so far.
+func (r *run) received(o *output) []string {
 	for _, t := range r.taps {
 		t.collect()
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	rows, o.rows = o.rows, nil
-	return rows
+	return o.rows
 }
 
 // sink confirms every payload at once.

@@ -65,7 +65,10 @@ func (r *run) OpenSource(
 	defer s.mu.Unlock()
 	s.events, s.window, s.active = events, plan.CreditRows, r.now.Load()
 	s.next, s.unread, s.unsettled, s.stopping = 0, false, nil, false
-	events.SourceState(connector.SourceStatus{State: connector.Open, Epoch: epoch, StoresPositions: true, Fails: true})
+	events.SourceState(connector.SourceStatus{
+		State: connector.Open, Epoch: epoch, StoresPositions: true, Fails: true,
+		AcceptsHandover: plan.Handover != nil, // there are no earlier positions to move
+	})
 	return s, nil
 }
 

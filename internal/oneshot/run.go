@@ -214,6 +214,8 @@ type fileRun struct {
 	// domain and transaction are those of the next statement.
 	domain      ident.Domain
 	transaction ident.Reference
+
+	simulated bool // by `nervixd test`
 }
 
 // refuse prints diagnostics with their source lines, unless a signal has canceled the statement.

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"slices"
 
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
@@ -25,7 +26,7 @@ type Simulation struct {
 
 // ParseSimulation parses a program, and prints its syntax errors.
 func ParseSimulation(text string) (*Simulation, error) {
-	r := fileRun{log: slog.New(slog.DiscardHandler)}
+	r := fileRun{log: slog.New(slog.DiscardHandler), simulated: true}
 	statements, diagnostics := r.parseProgram(text)
 	if len(diagnostics) > 0 {
 		return nil, r.refuse(diagnostics)
@@ -73,6 +74,19 @@ func (r *fileRun) simulate(ctx context.Context, statements []parse.Parsed, asWri
 		}
 	}
 	return nil
+}
+
+// withoutClients removes the warnings that point into a CREATE CLIENT.
+func withoutClients(warnings fault.Diagnostics, statements []parse.Parsed) fault.Diagnostics {
+	for _, s := range statements {
+		if client, ok := s.Stmt.(*ast.CreateClient); ok {
+			span := client.Where()
+			warnings = slices.DeleteFunc(warnings, func(w fault.Diagnostic) bool {
+				return span.Offset <= w.Span.Offset && w.Span.Offset < span.End()
+			})
+		}
+	}
+	return warnings
 }
 
 // simulated returns what replaces a statement in a case, or nil. Clocks start at the simulated time with the

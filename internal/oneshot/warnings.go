@@ -35,6 +35,9 @@ func (r *fileRun) printWarnings(statements []parse.Parsed) {
 	for _, s := range statements {
 		script.Next(s.Stmt)
 	}
+	if r.simulated { // no connector runs, so the settings of clients have no effect
+		script.Suspicious = withoutClients(script.Suspicious, statements)
+	}
 	source, suspicious := r.inUserText(script.Suspicious)
 	for _, w := range suspicious {
 		if w.Code != fault.UDFTest { // the node runs the tests that an offline check skips

@@ -83,6 +83,13 @@ func (p *Plan) Only(field int) *Plan {
 	return part
 }
 
+// WithCopy returns a plan that ends by replacing a field with a column of the input, which must have its type.
+func (p *Plan) WithCopy(field, input int) *Plan {
+	extended := *p
+	extended.steps = append(slices.Clone(p.steps), step{index: len(p.steps), field: field, inherit: true, input: input})
+	return &extended
+}
+
 // paths joins the assigned field with the fields read.
 func paths(assigned string, reads []string) []string {
 	out := append([]string{assigned}, reads...)

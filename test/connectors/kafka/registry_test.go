@@ -119,11 +119,11 @@ func (w *topicPair) expectConfluent(r *registry, function, want string) {
 	}
 }
 
-const ordersPipeline = `CREATE SCHEMA failure (pos I64, why STRING);
+const ordersPipeline = `CREATE SCHEMA failure (pos I64, why STRING, payload BYTES);
 CREATE RELAY orders SCHEMA purchase UNBRANCHED;
 CREATE RELAY failures SCHEMA failure UNBRANCHED;
 CREATE INGESTOR feed FROM KAFKA k TOPIC $IN OFFSET BY $GROUP DECODE USING c
-  TO orders ON MESSAGE ERROR SEND TO failures SET pos = metadata.offset, why = error.message;
+  TO orders ON MESSAGE ERROR SEND TO failures SET pos = metadata.offset, why = error.message, payload = error.payload;
 CREATE EMITTER drain FROM orders TO KAFKA k TOPIC $OUT ENCODE USING c;
 CREATE EMITTER dead FROM failures TO FILE 'failures.ndjson' ENCODE JSON;
 `
@@ -154,7 +154,7 @@ const avroOutput = `{"id": 1, "name": null}
 {"id": 4, "name": "bob"}
 `
 
-// The topic interleaves three versions of a schema, one with a reference, and two bad records.
+// The topic interleaves three versions of a schema, one with a reference, and three bad records.
 func TestAvroSchemaEvolution(t *testing.T) {
 	t.Parallel()
 	w, r := start(t, 1), newRegistry(t)
@@ -172,7 +172,9 @@ func TestAvroSchemaEvolution(t *testing.T) {
 	r.down.Store(false)
 
 	w.expectConfluent(r, "read_avro", avroOutput)
-	w.expectFailures("schema id 999 is unknown", "zero byte")
+	w.expectFailures("schema id 999 is unknown", "zero byte", "invalid Avro")
+	// The payloads are in base64. The first and last begin with a schema id.
+	w.expectFailures(`"payload":"AAAAA+cC"`, `"payload":"eyJpZCI6IDV9"`, `"payload":"AAAA`)
 	nodes.Poll(w.t, "the error is cleared", func() bool { return w.ingestor().Transient == "" })
 }
 

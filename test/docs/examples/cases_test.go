@@ -167,3 +167,21 @@ func TestMalformedCases(t *testing.T) {
 	wantOutput(t, nodes.Run(t, dir, "run", "open.nspl"), 2, "never committed")
 	wantOutput(t, withConnectors(t, dir, "good.case", "--junit", "./good.case"), 2, "would overwrite")
 }
+
+func TestTablesWarnOnlyAboutRows(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	program, _ := filepath.Abs("testdata/tables.nspl")
+	nodes.WriteFile(t, dir+"/a.case", []byte("feed items\n  {\"id\":1,\"m\":1}\nrestart\nexpect rows items\n"))
+	done := nodes.Run(t, dir, "test", program, "a.case")
+	wantOutput(t, done, 1, `+ {"id":1,"n":null}`, `items reads no column "m"`)
+	if strings.Contains(done.Stdout, "log:") || strings.Contains(done.Stderr, "sslmode") {
+		t.Errorf("%s%s", done.Stdout, done.Stderr)
+	}
+	for step, want := range map[string]string{
+		"delete visits": "has no PRIMARY KEY", "delete shops": "needs the key column id", "feed unread": "does not run",
+	} {
+		nodes.WriteFile(t, dir+"/a.case", []byte(step+"\n  {}\nexpect rows shops\n"))
+		wantOutput(t, nodes.Run(t, dir, "test", program, "a.case"), 2, want)
+	}
+}

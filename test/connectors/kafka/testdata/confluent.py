@@ -55,6 +55,7 @@ def write_avro():
         b"\0" + (999).to_bytes(4, "big") + b"\2",
         first({"id": 3}, context),
         b'{"id": 5}',
+        second({"id": 6, "name": "cut"}, context)[:-1],
         third({"id": 4, "name": "bob", "net": {"cents": 1}, "gross": {"cents": 2}}, context),
     ])
 
