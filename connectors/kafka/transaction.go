@@ -13,6 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -50,10 +52,10 @@ type transactionalSink struct {
 	mu sync.Mutex // guards the remaining fields against the renewal
 	sink
 	// connected is false if the producer must be replaced before the next transaction.
-	connected   bool
-	raisesEpoch bool // the result of brokerRaisesEpoch
-	token       []byte
-	current     *transaction // nil between transactions
+	connected  bool
+	keepsEpoch bool // the broker lacks KIP-890
+	token      []byte
+	current    *transaction // nil between transactions
 }
 
 // transaction is the state of the producer at the start of a transaction.
@@ -89,19 +91,18 @@ func (s *transactionalSink) Open(ctx context.Context, r sdk.SinkRequest) error {
 func (s *transactionalSink) connect(ctx context.Context) error {
 	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
 	defer cancel()
-	s.producer.close()
-	s.sink, s.connected, s.current = sink{}, false, nil
-	err := s.open(ctx, s.request,
-		kgo.TransactionalID(s.request.ID),
-		kgo.TransactionTimeout(cmp.Or(s.request.AckTimeout, defaultAckTimeout)),
-		kgo.ConcurrentTransactionsBackoff(2*time.Millisecond),
-	)
-	if err != nil {
+	if err := s.replaceProducer(ctx); err != nil {
 		return err
 	}
-	s.raisesEpoch, err = s.brokerRaisesEpoch(ctx)
+	raisesEpoch, err := s.brokerRaisesEpoch(ctx)
 	if err != nil {
 		return s.explain(err)
+	}
+	if raisesEpoch == s.keepsEpoch { // the producer was made for the other protocol
+		s.keepsEpoch = !raisesEpoch
+		if err := s.replaceProducer(ctx); err != nil {
+			return err
+		}
 	}
 	if _, _, err := s.producer.ProducerID(ctx); err != nil {
 		return s.explain(err)
@@ -112,6 +113,23 @@ func (s *transactionalSink) connect(ctx context.Context) error {
 	}
 	s.connected = true
 	return nil
+}
+
+// replaceProducer opens a producer that has no epoch yet.
+func (s *transactionalSink) replaceProducer(ctx context.Context) error {
+	s.producer.close()
+	s.sink, s.connected, s.current = sink{}, false, nil
+	versions := kversion.Stable()
+	if s.keepsEpoch { // later versions imply KIP-890, and Kafka offers them even if that is disabled
+		versions.SetMaxKeyVersion(kmsg.TxnOffsetCommit.Int16(), 4)
+		versions.SetMaxKeyVersion(kmsg.EndTxn.Int16(), 4)
+	}
+	return s.open(ctx, s.request,
+		kgo.MaxVersions(versions),
+		kgo.TransactionalID(s.request.ID),
+		kgo.TransactionTimeout(cmp.Or(s.request.AckTimeout, defaultAckTimeout)),
+		kgo.ConcurrentTransactionsBackoff(2*time.Millisecond),
+	)
 }
 
 // Token implements sdk.Committer.
@@ -188,7 +206,7 @@ func (s *transactionalSink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.
 	}
 	// All records were rejected, so no commit has to follow, and the transaction would time out.
 	s.current = nil
-	s.connected = s.raisesEpoch
+	s.connected = !s.keepsEpoch
 	return s.explain(s.producer.EndTransaction(ctx, kgo.TryAbort))
 }
 
@@ -219,7 +237,7 @@ func (s *transactionalSink) commit(ctx context.Context, previous, next []byte) e
 	}
 	s.token, s.current = next, nil
 	s.awaitCompletion(ctx)
-	if !s.raisesEpoch {
+	if s.keepsEpoch {
 		return s.reconnect(ctx, next)
 	}
 	return nil

@@ -118,7 +118,7 @@ func (s *transactionalSink) fetchToken(ctx context.Context, pending pendingPolic
 // stageToken adds a token to the open transaction. The request names the epoch at which the transaction
 // began, so it fails if the records have been aborted since.
 func (s *transactionalSink) stageToken(ctx context.Context, token []byte) error {
-	if !s.raisesEpoch {
+	if s.keepsEpoch {
 		if err := s.addGroup(ctx); err != nil {
 			return err
 		}

@@ -71,7 +71,7 @@ func (b *loadingBroker) respond(request kmsg.Request) kmsg.Response {
 		b.pending, _ = hex.DecodeString(*request.(*kmsg.TxnOffsetCommitRequest).Topics[0].Partitions[0].Metadata)
 		r.Topics = []kmsg.TxnOffsetCommitResponseTopic{{Partitions: []kmsg.TxnOffsetCommitResponseTopicPartition{{}}}}
 	case *kmsg.EndTxnResponse:
-		if request.(*kmsg.EndTxnRequest).Commit && b.groupAdded == b.original {
+		if request.(*kmsg.EndTxnRequest).Commit && b.groupAdded == b.original && (request.GetVersion() < 5) == b.original {
 			b.committed = b.pending
 		}
 		b.pending, b.groupAdded = nil, false
