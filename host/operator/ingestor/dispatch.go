@@ -113,6 +113,7 @@ func (g *group) route(l *lanes.Lane, w *runtime.Workbench, r *route, m *message)
 		partial := func() ([]arrow.Array, error) { return plan.Partial(&w.Env, &w.Out) }
 		g.report(l, runtime.FromConstruct(nil, w.Out.Failures), g.source(m, partial), r, m.rows)
 	}
+	g.markFailedColumns(w.Out.Nulled, m)
 	if w.Out.Kept == 0 {
 		return
 	}

@@ -3,6 +3,7 @@
 package ingestor
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -12,6 +13,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/nervix-go/nervix/host/codec"
+	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/operator/connector"
@@ -132,7 +134,17 @@ func (g *group) markSkipped(failures []runtime.Failure, src runtime.Source, only
 	g.markRows(table, loss.SkippedRow, sourceRows, func(n int) string { return faults.Cause(failures[n], src) })
 }
 
-// markNulled records the values that the decoder has replaced by null.
+// markFailedColumns records the casts and computed columns of a message that have failed and are null.
+func (g *group) markFailedColumns(failures []construct.Failure, m *message) {
+	var nulled []codec.Reject
+	for _, f := range failures {
+		nulled = append(nulled, codec.Reject{Row: m.rows[f.Row], Text: f.Reason})
+	}
+	slices.SortStableFunc(nulled, func(a, b codec.Reject) int { return cmp.Compare(a.Row, b.Row) })
+	g.markNulled(nulled)
+}
+
+// markNulled records the values that were replaced by null, given in the order of their payloads.
 func (g *group) markNulled(nulled []codec.Reject) {
 	if len(nulled) == 0 || g.i.config.Losses == nil {
 		return
