@@ -100,7 +100,7 @@ func (o *Options) AppendNulled(nulled []Reject, field int, why Reject) []Reject 
 	if field < len(o.Unreported) && o.Unreported[field] {
 		return nulled
 	}
-	why.Text = strings.Replace(why.Text, NotATime, NotATime+" in the years 1678 to 2261", 1)
+	why.Text = strings.Replace(why.Text, NotATime, NotATime+" in the years 1678 to 2261 (VARCHAR holds any)", 1)
 	return append(nulled, why)
 }
 

@@ -38,7 +38,10 @@ func (e *Engine) commitMarks(ctx context.Context, command *registry.UpdateMarks)
 func (s site) lossRecorder() runtime.LossRecorder {
 	config := &s.x.engine.config
 	markable := ast.IsGenerated(s.plan.Definition) || s.ref.Kind == ident.KindEmitter
-	if !markable || config.CommitMarks == nil || config.Simulation != nil {
+	if markable && config.Simulation != nil {
+		return config.Simulation.Losses
+	}
+	if !markable || config.CommitMarks == nil {
 		return nil
 	}
 	return &lossRecorder{x: s.x}

@@ -30,6 +30,8 @@ type Simulation struct {
 	Adapt func(*model.Graph)
 	// Random is the source of random bytes for expressions. It must be safe for concurrent use.
 	Random func([]byte)
+	// Losses, if not nil, receives the losses of tables and views, which a simulation does not mark.
+	Losses runtime.LossRecorder
 
 	// watermarks has the watermark of each operator at the last call of NextTimer.
 	watermarks map[ident.Ref]int64

@@ -183,6 +183,7 @@ type run struct {
 	relays  []*model.Relay
 	taps    []*relayTap
 	skipped map[ident.Ref]uint64 // rows that ON MESSAGE ERROR WARN has skipped, as of countSkipped
+	nulled  nulledValues
 }
 
 // newRun prepares a case. c is nil for a node that only validates the program.
@@ -197,7 +198,7 @@ func (p *Program) newRun(start int64, c *Case) (_ *run, err error) {
 	r.simulation = daemon.Simulation{
 		UTC:     func() vtime.UTC { return vtime.UTCFromNS(r.now.Load()) },
 		Sources: r, Sinks: r, Opening: r.openTaps, Modules: filepath.Join(p.config.Dir, "modules"),
-		Engine: engine.Simulation{Adapt: adapt, Random: func(b []byte) {
+		Engine: engine.Simulation{Adapt: adapt, Losses: &r.nulled, Random: func(b []byte) {
 			mu.Lock()
 			defer mu.Unlock()
 			_, _ = random.Read(b) // never fails
@@ -400,6 +401,7 @@ func (r *run) countSkipped() {
 // warnings returns Result.Warnings at the end of a case.
 func (r *run) warnings() (warnings []string) {
 	r.countSkipped()
+	warnings = r.nulled.warnings()
 	for ref, n := range r.skipped {
 		if n > 0 {
 			warnings = append(warnings, fmt.Sprintf("%s skipped %s because of errors", ref, countRows(n)))

@@ -175,9 +175,7 @@ func (r *fileRun) finish(ctx context.Context, o Options, outcome error, temporar
 		dropped = r.dropFinalOutput(ctx, report)
 	}
 	outcome = r.drain(outcome, o.DrainTimeout, temporary)
-	if !temporary {
-		r.noteIncomplete()
-	}
+	r.noteIncomplete(temporary)
 	report = report.Refresh(n.Engine().Report())
 	report.Emitters = append(report.Emitters, dropped...)
 	repeating := func(e engine.EmitterReport) bool { return e.MayRepeat }

@@ -130,3 +130,24 @@ func FuzzFile(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) { _, _, _ = cutFrom(t, memoryStore{data: data}, 0) })
 }
+
+func TestInvalidValuesBecomeNull(t *testing.T) {
+	m := memoryStore{data: testFile(t)}
+	layout := arrowcodec.Layout{Schema: testSchema, Pushdown: arrowcodec.Pushdown{NullInvalid: []int{1}}}
+	c, err := newCutter(t.Context(), m, &partition{object{size: int64(len(m.data))}, 1}, layout, limits{16, 2000})
+	if err != nil {
+		t.Fatal(err)
+	}
+	pieces, err := c.cut(10, false)
+	if err != nil || pieces[0].fault == "" {
+		t.Fatalf("got %+v and %v, want a failure of the required field", pieces, err)
+	}
+	for _, p := range pieces[1:4] {
+		payloads := array.NewBinaryBuilder(memory.DefaultAllocator, arrow.BinaryTypes.Binary)
+		payloads.Append(*p.message)
+		got, err := arrowcodec.NewBatchDecoder(testSchema).Decode(memory.DefaultAllocator, payloads.NewBinaryArray(), nil)
+		if err != nil || got.Len() != 1 || len(got.Nulled) != 1 || got.Columns[1].IsValid(0) {
+			t.Errorf("row %d: got %+v and %v", p.First, got, err)
+		}
+	}
+}

@@ -250,7 +250,8 @@ func TestWarningsOfASharedSlotNameTheTable(t *testing.T) {
 	r := newReplica(t, `CREATE TABLE a (k int PRIMARY KEY); CREATE TABLE b (k int PRIMARY KEY, grid int[], s text, d date);
 INSERT INTO b VALUES (1, '{{1}}')`, "a, b")
 	r.apply(`CREATE TABLE one (k INTEGER PRIMARY KEY) FROM $SLOT SNAPSHOT TABLE 'a';
-CREATE TABLE two (k INTEGER PRIMARY KEY, grid INTEGER[], s VARCHAR, d DATE, n AS CAST(s AS INTEGER))
+CREATE TABLE two (k INTEGER PRIMARY KEY, grid INTEGER[] NOT NULL, s VARCHAR, d DATE NOT NULL,
+  n INTEGER NOT NULL AS CAST(s AS INTEGER))
   FROM $SLOT SNAPSHOT TABLE 'b'; START;`)
 	r.AwaitResponse("d", "DESCRIBE TABLE two", "decode: table two: ")
 	r.query("INSERT INTO b VALUES (2, NULL, 'x', NULL), (3, NULL, NULL, 'infinity')")
@@ -258,6 +259,22 @@ CREATE TABLE two (k INTEGER PRIMARY KEY, grid INTEGER[], s VARCHAR, d DATE, n AS
 	r.Node.AwaitLog(t, `as VARCHAR"`)
 	r.Node.AwaitLog(t, "cast_failed")
 	nodes.Equal(t, strings.Count(r.Node.Log(), `"row skipped" domain=d kind=TABLE name=two`), 3)
+}
+
+func TestInvalidValuesBecomeNull(t *testing.T) {
+	t.Parallel()
+	const invalid = `'0044-03-15 BC', 'infinity', 'NaN', 1000, '{{1}}', '{2026-01-01,9999-12-31}', 'x'`
+	r := newReplica(t, `CREATE TABLE t (k int PRIMARY KEY, d date, ts timestamptz, a numeric, b numeric, grid int[], days date[], s text);
+CREATE TABLE copy (LIKE t INCLUDING ALL, n int); ALTER TABLE t REPLICA IDENTITY FULL;
+INSERT INTO t VALUES (1, `+invalid+`), (2, `+invalid+`); INSERT INTO t VALUES (3, '2026-01-01')`, "t")
+	r.apply(`CREATE TABLE t (k INTEGER PRIMARY KEY, d DATE, ts TIMESTAMP, a DECIMAL(4,2), b DECIMAL(4,2), grid INTEGER[],
+  days TIMESTAMP[], s VARCHAR, n AS CAST(s AS INTEGER)) FROM $SLOT SNAPSHOT TABLE 't';
+CREATE EMITTER copier FROM t $INTO 'copy'; START;`)
+	const copied = "SELECT string_agg(concat(k, d, ts, a, b, grid, days, s, n), ' ' ORDER BY k) FROM copy"
+	r.await(copied, "1x 2x 32026-01-01")
+	r.query("DELETE FROM t WHERE k = 2; UPDATE t SET (d, ts, a, b, grid, days, s) = (" + invalid + ") WHERE k = 3")
+	r.await(copied, "1x 3x")
+	r.AwaitResponse("d", "DESCRIBE TABLE t", "incomplete: 21 nulled values")
 }
 
 func TestPartitionedTables(t *testing.T) {
@@ -349,11 +366,11 @@ func TestRenamedColumnDoesNotEraseTheCopy(t *testing.T) {
 INSERT INTO t VALUES (1, '2026-01-02'), (2, '9999-12-31')`, "t")
 	r.apply(`CREATE TABLE t (k INTEGER PRIMARY KEY, v DATE) FROM $SLOT SNAPSHOT TABLE 't';
 CREATE EMITTER copier FROM t $INTO 'copy'; START;`)
-	r.AwaitResponse("d", "DESCRIBE TABLE t", "in column v of t; declare the column as VARCHAR")
+	r.AwaitResponse("d", "DESCRIBE TABLE t", "1678 to 2261")
 	r.awaitConfirmed()
 	r.query("ALTER TABLE t RENAME v TO w; UPDATE t SET w = '2027-01-01'")
 	r.AwaitResponse("d", "DESCRIBE TABLE t", "was renamed to")
-	r.await("TABLE copy", "1|2026-01-02")
+	r.await("SELECT * FROM copy WHERE v IS NOT NULL", "1|2026-01-02")
 	r.query("ALTER TABLE t RENAME w TO v")
 	r.awaitEqual("copy", "TABLE t")
 }

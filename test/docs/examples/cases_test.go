@@ -172,9 +172,9 @@ func TestTablesWarnOnlyAboutRows(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	program, _ := filepath.Abs("testdata/tables.nspl")
-	nodes.WriteFile(t, dir+"/a.case", []byte("feed items\n  {\"id\":1,\"m\":1}\nrestart\nexpect rows items\n"))
+	nodes.WriteFile(t, dir+"/a.case", []byte("feed items\n  {\"id\":1,\"m\":1,\"n\":99999}\nrestart\nexpect rows items\n"))
 	done := nodes.Run(t, dir, "test", program, "a.case")
-	wantOutput(t, done, 1, `+ {"id":1,"n":null}`, `items reads no column "m"`)
+	wantOutput(t, done, 1, `+ {"id":1,"n":null}`, `items reads no column "m"`, "made 1 of its values null")
 	if strings.Contains(done.Stdout, "log:") || strings.Contains(done.Stderr, "sslmode") {
 		t.Errorf("%s%s", done.Stdout, done.Stderr)
 	}
