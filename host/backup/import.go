@@ -203,7 +203,12 @@ func (im *importer) importSection(s *backupfmt.Section, from io.Reader) error {
 			return err
 		}
 	}
-	err := im.readRecords(s, content, im.entries.Add)
+	err := im.readRecords(s, content, func(key, value []byte) error {
+		if l.NotRestored != nil && l.NotRestored(key) {
+			return nil
+		}
+		return im.entries.Add(key, value)
+	})
 	if errors.Is(err, state.ErrImportedKey) {
 		return backupfmt.Damaged(s.Path, err.Error())
 	}

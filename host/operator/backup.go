@@ -24,6 +24,8 @@ type Location struct {
 	// Epoch is that of positions, and Generation that of keyed state.
 	Epoch      uint64
 	Generation string
+	// NotRestored, if set, reports whether a restore leaves out the entry of keyed state with this key.
+	NotRestored func(key []byte) bool
 	// StateKey returns the key of a branch's checkpoint.
 	StateKey func(branch string) StateKey
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
@@ -66,6 +67,13 @@ func (m *machine) backfill(s *stateful.Step, b keyed.Branch, op string) (done bo
 	})
 	s.State.Put(b, backfills, []byte(op), progress)
 	return progress == nil
+}
+
+// IsEmitterBackfill reports whether a stored entry records which rows an emitter has got. That holds
+// for tables with APPLY CHANGES too. No key of a row starts like the name of a backfill.
+func IsEmitterBackfill(plan *model.ResultTable, entryKey []byte) bool {
+	_, _, subkey, err := keyed.SplitEntryKey(entryKey)
+	return err == nil && slices.ContainsFunc(plan.Backfills, func(op string) bool { return op == string(subkey) })
 }
 
 // skipBackfills records, before the first row of a new branch is sent, that the emitters miss none of it.
