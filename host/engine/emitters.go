@@ -39,7 +39,8 @@ func buildEmitter(s site) (runner, error) {
 		Losses: setup.Losses,
 		Plan:   &plan, Error: s.target(plan.Policy.Relay), Sinks: s.x.engine.config.Sinks, Lease: s.x.lease, ID: id,
 		Clock: setup.Clock, Lanes: setup.Lanes, Benches: setup.Benches, Alloc: setup.Alloc, Log: setup.Log,
-		Once: s.onceConfig(),
+		Once: s.onceConfig(), Pending: s.pendingConfig(),
+		OpenState: s.x.engine.emitterBackend().Opener(s.ref, s.env(), plan.Sink.ExactlyOnce),
 	}), nil
 }
 
@@ -54,7 +55,7 @@ func (s site) onceConfig() *emitter.OnceConfig {
 	if !s.graph.Emitter(ref.Name).Sink.ExactlyOnce || x.engine.config.Simulation != nil {
 		return nil
 	}
-	c := x.engine.emitterBackend().OnceConfig(ref, s.env())
+	c := &emitter.OnceConfig{Generation: x.engine.emitterBackend().Generation(s.env().Domain, ref)}
 	c.Floor, c.Fail, c.Failed = s.upstream().Floor, x.stateFailed, x.failed
 	c.Drained = func() bool { return x.drainedInto(ref) }
 	c.Routing = func() *exactlyonce.Routing {
@@ -91,7 +92,8 @@ func (in inspection) delivery(ref ident.Ref, c *component) *describe.Delivery {
 func compareEmitters(old, next *model.Graph, ref ident.Ref) action {
 	a, b := old.Emitter(ref.Name), next.Emitter(ref.Name)
 	if !maps.Equal(a.Client.Config, b.Client.Config) || !reflect.DeepEqual(a.Sink, b.Sink) ||
-		!a.Policy.Relay.Same(b.Policy.Relay) || a.ToClient() && a.Contract() != b.Contract() {
+		!a.Policy.Relay.Same(b.Policy.Relay) || a.ToClient() && a.Contract() != b.Contract() ||
+		keepsPending(a) != keepsPending(b) {
 		return recreate
 	}
 	return compareWiring(old, next, ref)
@@ -118,6 +120,7 @@ func (in inspection) observeEmitter(ref ident.Ref, into *describe.Observation) {
 		into.Delivery = in.delivery(ref, c)
 		into.Delivery.Lapse = model.InUserTerms(in.graph.Catalog(), into.Delivery.Lapse)
 	}
+	in.observePending(ref, c, into)
 	if c == nil {
 		return
 	}

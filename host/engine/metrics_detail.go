@@ -166,6 +166,7 @@ func (r *readings) addIngestor(c *component, o ingestor.Observation) {
 func (r *readings) addEmitter(c *component, e *emitter.Emitter) {
 	o, latencies := e.Observe(), e.Latencies()
 	r.putBool(observe.OperatorFailing, c.ref, o.Failing() || o.Rejecting != "" || c.openError() != nil)
+	r.put(observe.PendingChanges, c.ref, o.Pending.Count)
 	r.putHistogram(observe.DeliveryLatencySeconds, c.ref,
 		observe.Histogram{Bounds: emitter.LatencyBounds[:], Counts: latencies.Rows[:], Sum: latencies.Seconds})
 	if e.Contract() != "" {

@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/observe/describe"
+	"github.com/nervix-go/nervix/host/operator/emitter"
 	"github.com/nervix-go/nervix/host/operator/ingestor"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 )
@@ -98,6 +99,8 @@ type EmitterReport struct {
 	Emitted, Filtered uint64
 	// Failing is set while the sink has an error.
 	Failing bool
+	// Pending describes the changes of an updating view that could not be written.
+	Pending emitter.PendingChanges
 	// MayRepeat is set after a drain that left rows unacknowledged which the sink may have written.
 	MayRepeat bool
 	// Rejected counts failed rows by class, and Warned those that ON MESSAGE ERROR WARN skipped.
@@ -157,9 +160,9 @@ func (x *execution) addTo(r *Report) {
 			Routes: routeReports(c.plan, n), State: stateReport(c),
 		})
 	}
-	failing := map[*component]bool{}
+	observed := map[*component]emitter.Observation{}
 	for c, e := range t.emitters {
-		failing[c] = e.Observe().Failing()
+		observed[c] = e.Observe()
 	}
 	for _, c := range t.withRole(sink) {
 		n := counts[c]
@@ -170,7 +173,8 @@ func (x *execution) addTo(r *Report) {
 		}
 		r.Emitters = append(r.Emitters, EmitterReport{
 			Domain: c.ref.Domain, Name: c.ref.Name, Emitted: emitted, Filtered: n.Filtered, Rejected: n.Rejected,
-			Warned: n.Warned, Failing: failing[c], MayRepeat: slices.Contains(x.mayRepeat(), c.ref),
+			Warned: n.Warned, Failing: observed[c].Failing(), MayRepeat: slices.Contains(x.mayRepeat(), c.ref),
+			Pending: observed[c].Pending,
 		})
 	}
 }

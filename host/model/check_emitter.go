@@ -59,7 +59,7 @@ func (n *node) emitter() {
 		return
 	}
 	if plan.Changes != nil {
-		plan.Fingerprint = plan.Fingerprint.with(plan.Changes.Key)
+		plan.Fingerprint = plan.Fingerprint.with(plan.Changes.Key).with(plan.Changes.Table)
 	}
 	n.warnOfSlowCommits()
 }

@@ -50,6 +50,7 @@ const (
 	RelayCapacity
 	RelayChannels
 	RelayChannelUnacknowledged
+	PendingChanges
 	OperatorFailing
 	SkippedTotal
 	Unacknowledged
@@ -250,6 +251,10 @@ var definitions = [metricCount]definition{
 	RelayCapacity: {
 		"nervix_relay_capacity",
 		"Batches that a relay buffers before it applies backpressure.",
+		false, objectLabels,
+	},
+	PendingChanges: {
+		"nervix_pending_changes", "Changes of keyed rows that an emitter could not write, and keeps retrying.",
 		false, objectLabels,
 	},
 	OperatorFailing: {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/engine"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/plain"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/internal/process"
 )
@@ -50,6 +51,20 @@ func warnRepeats(data string) {
 		}
 		fmt.Fprintf(process.Stderr, "warning: %s may repeat rows that it has written; "+
 			"the previous run of domain %s left rows unacknowledged, and they are redelivered\n", subject, domain)
+	}
+}
+
+// warnPending names the emitters that end the run with pending changes.
+func warnPending(report engine.Report, temporary bool) {
+	fate := "the next run retries them"
+	if temporary {
+		fate = "without --data they are not retried"
+	}
+	for _, e := range report.Emitters {
+		if e.Pending.Count > 0 {
+			fmt.Fprintf(process.Stderr, "warning: emitter %s has pending changes: %d (%s); %s\n",
+				e.Name, e.Pending.Count, plain.Line(e.Pending.Reason), fate)
+		}
 	}
 }
 

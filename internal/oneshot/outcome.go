@@ -31,10 +31,10 @@ func interrupted(ctx context.Context, err error) error {
 }
 
 // checkSkipped fails a run that skipped rows and emitted none or, if strict, skipped any. Rows count
-// as skipped under WARN, and in operators for which drops is true. IGNORE and SEND TO handle a row
-// as its author asked.
+// as skipped under WARN, and in operators for which drops is true. So do pending changes. IGNORE and
+// SEND TO handle a row as its author asked.
 func checkSkipped(r engine.Report, drops func(ident.Ref) bool, strict bool) error {
-	var skipped, emitted uint64
+	var skipped, emitted, pending uint64
 	count := func(ref ident.Ref, warned uint64, rejected map[string]uint64) {
 		if len(rejected) > 0 && drops(ref) {
 			warned = total(rejected)
@@ -49,6 +49,8 @@ func checkSkipped(r engine.Report, drops func(ident.Ref) bool, strict bool) erro
 	}
 	for _, e := range r.Emitters {
 		count(ident.Ref{Domain: e.Domain, Kind: ident.KindEmitter, Name: e.Name}, e.Warned, e.Rejected)
+		pending += e.Pending.Count
+		skipped += min(e.Pending.Count, total(e.Rejected)) // not those of earlier runs
 		emitted += e.Emitted - min(e.Emitted, e.Rejected[emitter.RejectedBySink])
 	}
 	rows := fmt.Sprintf("%d rows were", skipped)
@@ -58,6 +60,8 @@ func checkSkipped(r engine.Report, drops func(ident.Ref) bool, strict bool) erro
 	switch {
 	case skipped > 0 && emitted == 0:
 		return fmt.Errorf("%s skipped and none was emitted; the log above gives the reasons", rows)
+	case pending > 0 && strict:
+		return errors.New("changes are still pending, and --strict allows none")
 	case skipped > 0 && strict:
 		return fmt.Errorf("%s skipped, and --strict allows none; the log above gives the reasons", rows)
 	}

@@ -182,6 +182,7 @@ func (r *fileRun) finish(ctx context.Context, o Options, outcome error, temporar
 	if err := writeEmitterList(o.Data, repeatingSinksFile, report, repeating); err != nil {
 		r.log.Warn("the list of sinks that may repeat rows could not be updated", "error", err)
 	}
+	warnPending(report, temporary)
 	if outcome == nil {
 		outcome = checkSkipped(report, r.dropsFailedRows, o.Strict)
 	}

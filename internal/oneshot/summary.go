@@ -44,8 +44,9 @@ func writeReport(w io.Writer, format string, r engine.Report, took time.Duration
 		writeRoutes(w, p.Routes)
 	}
 	for _, e := range r.Emitters {
-		fmt.Fprintf(w, "emitter %s.%s: emitted=%d rejected=%d%s%s\n",
-			e.Domain, e.Name, e.Emitted, total(e.Rejected), reasons(e.Rejected), ifAny("filtered", e.Filtered))
+		fmt.Fprintf(w, "emitter %s.%s: emitted=%d rejected=%d%s%s%s\n",
+			e.Domain, e.Name, e.Emitted, total(e.Rejected), reasons(e.Rejected), ifAny("filtered", e.Filtered),
+			ifAny("pending", e.Pending.Count))
 	}
 	fmt.Fprintf(w, "seconds=%.3f\n", took.Seconds())
 	return nil
@@ -128,10 +129,14 @@ func writeJSON(w io.Writer, r engine.Report, took time.Duration) error {
 		}
 	}
 	for _, e := range r.Emitters {
-		if err := encoder.Encode(map[string]any{
+		line := map[string]any{
 			"kind": "emitter", "domain": e.Domain, "name": e.Name, "emitted": e.Emitted, "filtered": e.Filtered,
 			"rejected": total(e.Rejected), "reasons": nonNil(e.Rejected),
-		}); err != nil {
+		}
+		if e.Pending.Count > 0 {
+			line["pending"], line["pending_reason"] = e.Pending.Count, e.Pending.Reason
+		}
+		if err := encoder.Encode(line); err != nil {
 			return err
 		}
 	}

@@ -91,6 +91,7 @@ func (r *fileRun) watch(ctx context.Context, o Options) error {
 		case len(r.node.Engine().Failures()) > 0 || r.node.Err() != nil:
 			return nil // RunFile reports these failures with those of the drain
 		case p.Finite > 0 && p.Finished == p.Finite && !p.Busy && emitted:
+			r.node.Engine().RetryPending(ctx)
 			return nil
 		case p.Finite > 0 && p.Blocked > 0 && p.Finished+p.Blocked == p.Finite && !p.Busy &&
 			now.Sub(blockedSince) >= blockedAfter:

@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
 	"github.com/nervix-go/nervix/plugins/wire"
 )
@@ -387,7 +388,7 @@ func (s *sinkSession) answered(f frame) (ended bool) {
 	answers := make([]connector.SinkAnswer, len(a.List))
 	for i, one := range a.List {
 		answers[i] = connector.SinkAnswer{FirstID: one.First, LastID: one.Last, Rejected: one.Rejected}
-		if one.Rejected != "" {
+		if one.Rejected != "" && one.Rejected != bundled.Deferred { // the emitter must recognize that constant
 			answers[i].Rejected = s.p.secrets.Redact(one.Rejected)
 		}
 	}

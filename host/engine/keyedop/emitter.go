@@ -16,23 +16,30 @@ import (
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
-// EmitterBackend stores the state of emitters with MODE EXACTLY ONCE. An emitter that leaves the
-// mode keeps that state, and finds it again if it returns.
+// EmitterBackend stores the pending changes of emitters, and the state of MODE EXACTLY ONCE. An emitter
+// that leaves the mode keeps that state, and finds it again if it returns.
 type EmitterBackend struct{ *Backend }
 
-// OnceConfig returns a configuration in which Open and Generation are set.
-func (b EmitterBackend) OnceConfig(ref ident.Ref, env operator.Env) *emitter.OnceConfig {
+// Generation returns that of the emitter's state in d.
+func (b EmitterBackend) Generation(d *registry.Domain, ref ident.Ref) string {
+	return b.id(d, ref, 0).Generation
+}
+
+// Opener returns an emitter.Config.OpenState.
+func (b EmitterBackend) Opener(
+	ref ident.Ref, env operator.Env, exactlyOnce bool,
+) func(context.Context, int) ([]keyed.Log, error) {
 	d, shard := env.Domain, env.Shard
 	id := b.id(d, ref, env.Subtask.Index)
-	open := func(ctx context.Context) (keyed.Log, error) {
-		if b.Transient {
+	return func(ctx context.Context, count int) ([]keyed.Log, error) {
+		if b.Transient && exactlyOnce {
 			const text = "MODE EXACTLY ONCE must remember what it has written; name a data directory with --data"
 			return nil, fault.New(fault.ModelExactlyOnce, "keyedop.Open", ref, text, nil)
 		}
 		if err := b.rescaleWith(ctx, d, ref, rescaleEmitter); err != nil {
 			return nil, err
 		}
-		logs, err := b.open(ctx, d, shard, id, 1)
+		logs, err := b.open(ctx, d, shard, id, count)
 		if err != nil {
 			return nil, err
 		}
@@ -40,13 +47,14 @@ func (b EmitterBackend) OnceConfig(ref ident.Ref, env operator.Env) *emitter.Onc
 		key := registry.Key{Kind: ref.Kind, Name: ref.Name}
 		if id.Subtask == 0 && len(d.ShardsOf(key)) > 1 {
 			if err := storeParallelism(ctx, logs[0], d.Parallelism(key)); err != nil {
-				logs[0].Close()
+				for _, log := range logs {
+					log.Close()
+				}
 				return nil, err
 			}
 		}
-		return logs[0], nil
+		return logs, nil
 	}
-	return &emitter.OnceConfig{Open: open, Generation: id.Generation}
 }
 
 // Rescale is Backend.Rescale. It stores nothing for an emitter that has no state.
@@ -64,6 +72,13 @@ func (b EmitterBackend) StoredLapse(d *registry.Domain, task ident.Task) string 
 	return exactlyonce.StoredLapse(value)
 }
 
+// StoredPending returns the pending changes that a subtask has stored on this node, or zero if none
+// can be read.
+func (b EmitterBackend) StoredPending(d *registry.Domain, task ident.Task) emitter.PendingChanges {
+	value, _ := b.Store.GetKeyed(b.id(d, task.Ref, task.Subtask.Index), emitter.PendingSummaryKey())
+	return emitter.DecodePendingSummary(value)
+}
+
 // rescaleEmitter is stateful.Rescale for the state of an emitter.
 func rescaleEmitter(ctx context.Context, logs []keyed.Log, parallelism int) error {
 	deltas, err := exactlyonce.Rescale(logs, parallelism)
@@ -79,6 +94,10 @@ func rescaleEmitter(ctx context.Context, logs []keyed.Log, parallelism int) erro
 		if err := storeDelta(ctx, logs[i], delta); err != nil {
 			return err
 		}
+	}
+	store := func(log keyed.Log, delta []byte) error { return storeDelta(ctx, log, delta) }
+	if err := emitter.RescalePending(logs, parallelism, store); err != nil {
+		return err
 	}
 	return storeParallelism(ctx, logs[0], parallelism)
 }

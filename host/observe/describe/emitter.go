@@ -42,6 +42,7 @@ type EmitterObservation struct {
 	Consumers *Consumers `json:",omitempty"`
 
 	delivery Delivery
+	drift    SinkDrift
 }
 
 // Delivery is what the owners of an emitter with MODE EXACTLY ONCE know about that guarantee.
@@ -101,6 +102,7 @@ func Emitter(plan *model.Emitter, at Placement, seen EmitterObservation) Inspect
 		pair{"published", seen.Published},
 		pair{"written", record{{"total", seen.Written}, {"rate", seen.WriteRate}}},
 	)
+	lines = append(lines, seen.drift.lines()...)
 	if plan.ToClient() {
 		lines = append(lines, seen.Consumers.lines()...)
 	}

@@ -38,7 +38,8 @@ type Observation struct {
 	WASM      *WASMObservation
 	State     *StateObservation
 	Counting  *Counting
-	Delivery  *Delivery `json:",omitempty"`
+	Delivery  *Delivery  `json:",omitempty"`
+	SinkDrift *SinkDrift `json:",omitempty"`
 	Ingestors map[ident.Name]IngestorEntry
 
 	// Dependencies has an element for each USING MATERIALIZED STATE of a running operator.
@@ -64,6 +65,7 @@ func (o *Observation) Merge(other Observation) {
 	o.WASM = mergeOptional(o.WASM, other.WASM, mergeWASM)
 	o.State = mergeOptional(o.State, other.State, mergeState)
 	o.Entries = mergeEntries(o.Entries, other.Entries)
+	o.SinkDrift = mergeOptional(o.SinkDrift, other.SinkDrift, mergeSinkDrift)
 	o.Delivery = mergeOptional(o.Delivery, other.Delivery, mergeDelivery)
 	o.Counting = mergeOptional(o.Counting, other.Counting, mergeCounting)
 	if o.Ingestors == nil {

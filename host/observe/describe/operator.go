@@ -30,6 +30,7 @@ func definition(plan *model.Node, at Placement, seen Observation) Inspection {
 	case *ast.CreateEmitter:
 		o := orZero(seen.Emitter)
 		o.Received = seen.Traffic.Received
+		o.drift = orZero(seen.SinkDrift)
 		o.delivery = orZero(seen.Delivery)
 		return Emitter(model.PlanOf[model.Emitter](plan), at, o)
 	case *ast.CreateWASM:

@@ -5,6 +5,7 @@ package emitter
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -37,12 +38,27 @@ type collected struct {
 	// rowOrigins is set under MODE EXACTLY ONCE when the sink first rejects one of the rows.
 	rowOrigins []origin.Origin
 
-	// For error records.
-	source    arrow.RecordBatch // the input record; nil unless the policy is SEND TO
+	// retry is set if the rows are pending changes, and layout if those that fail become pending.
+	retry  *retryBatch
+	layout *changeLayout
+
+	// For error records and pending changes.
+	source    arrow.RecordBatch // the input record; nil without SEND TO or a layout
 	origin    []uint32          // the source row of each row; nil if they are the same
 	now       vtime.Logical
 	low, high []int64
 	groups    []batch.Group
+}
+
+// has reports whether one of the rows has the given number.
+func (c *collected) has(id uint64) bool { return id >= c.firstID && id-c.firstID < uint64(c.rows) }
+
+// sourceRow returns the index in the input batch of one of the rows.
+func (c *collected) sourceRow(row uint32) uint32 {
+	if c.origin == nil {
+		return row
+	}
+	return c.origin[row]
 }
 
 // collection is the work on one input batch.
@@ -52,6 +68,8 @@ type collection struct {
 	w   *runtime.Workbench
 	in  *batch.Batch
 	now vtime.Logical
+	// retried is nil unless the batch has pending changes.
+	retried *retryBatch
 }
 
 // Handle implements runtime.Handler. It evaluates and encodes a batch under the batch's snapshot of
@@ -70,14 +88,23 @@ func (e *Emitter) Handle(l *lanes.Lane, _ *runtime.Branch, input int, in *batch.
 			return
 		}
 	}
+	if e.pending != nil && !e.pending.supersede(l, input, in) {
+		return
+	}
 	now, ok := e.Receive(input, in)
 	if !ok {
 		return
 	}
 	e.stats.arrived(in, now)
+	e.evaluate(l, input, in, now, nil)
+}
+
+// evaluate filters, constructs and encodes the rows of a batch, and holds them for the next flush. It
+// takes ownership of the batch. retry is nil unless the rows are pending changes.
+func (e *Emitter) evaluate(l *lanes.Lane, input int, in *batch.Batch, now vtime.Logical, retry *retryBatch) {
 	w := e.Benches.At(l)
 	defer w.End()
-	c := collection{e, l, w, in, now}
+	c := collection{e, l, w, in, now, retry}
 	work := runtime.Passing{In: in, Now: now}
 	report := func(in *batch.Batch, failures []runtime.Failure) {
 		c.in = in
@@ -103,12 +130,26 @@ func (e *Emitter) Handle(l *lanes.Lane, _ *runtime.Branch, input int, in *batch.
 			keep = w.Out.Keep
 		}
 	}
-	e.stats.collected(work.Filtered, c.collect(input, keep))
+	kept := c.collect(input, keep)
+	if retry == nil { // no drain waits for pending changes
+		e.stats.collected(work.Filtered, kept)
+	}
 }
 
 // fail applies the error policy to rows of the batch. partial may be nil.
 func (c *collection) fail(failures []runtime.Failure, partial func() ([]arrow.Array, error)) {
 	in := c.in
+	if c.retried != nil {
+		c.retried.fail(failures)
+		return
+	}
+	if len(failures) > 0 && c.pending.keepsFailures() {
+		c.pending.add(c.l, failedChanges{
+			record: in.Record, layout: c.pending.layout, groups: in.Groups, failures: failures,
+			tracked: failures, lineage: in.Lineage, lineageRows: in.Rows(),
+		})
+		return
+	}
 	src := runtime.Source{Input: in.Record.Columns(), Groups: in.Groups, Now: c.now, Low: in.Low, High: in.High, Partial: partial}
 	c.report(c.l, c.w, failures, src, runtime.LineageAnswers{Lineage: in.Lineage, Failures: failures})
 }
@@ -134,6 +175,10 @@ func (c *collection) collect(input int, keep []byte) int {
 		c.once.withdraw(input, rows, encoded)
 	}
 	switch {
+	case err != nil && c.retried != nil:
+		c.retried.reasons = slices.Repeat([]string{"a batch could not be encoded: " + err.Error()}, c.in.Rows())
+		c.in.Settle()
+		return 0
 	case err != nil:
 		c.config.Log.Error("a batch could not be encoded", "emitter", c.plan.Ref.Name, "domain", c.plan.Ref.Domain, "error", err)
 		c.Reject("encode", c.in.Rows())
@@ -150,7 +195,7 @@ func (c *collection) collect(input int, keep []byte) int {
 
 func (c *collection) rowsToWrite(input int, keep []byte) (rows []int32, none bool) {
 	if c.once != nil {
-		return c.once.admit(input, c.in, keep)
+		return c.once.admit(input, c.in, keep, c.retried)
 	}
 	return chosen(keep, c.in.Rows())
 }
@@ -338,10 +383,16 @@ func (c *collection) hold(input int, record arrow.RecordBatch, rows []int32) {
 		p.pack = e.plan.Batch
 		p.packer, _ = e.encoder.(packer)
 	}
+	if c.retried != nil {
+		p.retry, c.retried.held = c.retried, p
+		p.pack.MaxMessages = min(p.pack.MaxMessages, 1) // one bad row would fail its container again
+	} else if e.pending.keepsFailures() {
+		p.layout = e.pending.layout
+	}
 	if len(e.held.batches) == 0 {
 		e.deadline.Arm(c.l, e.plan.Flush, e.Clock, c.now)
 	}
-	if e.plan.Policy.Kind != model.PolicySendTo {
+	if e.plan.Policy.Kind != model.PolicySendTo && p.layout == nil {
 		p.source = nil
 		in.Record.Release() // so that wide rows with small payloads do not pile up
 	}

@@ -12,6 +12,9 @@
 // commit acknowledges the rows. Under MODE EXACTLY ONCE every sink stages, and package exactlyonce
 // decides which rows are written and when a commit may be sent.
 //
+// A change of an updating view that cannot be written is stored, and retried until it is written or a
+// later change of its key supersedes it. See pending.go.
+//
 // An emitter TO CLIENT has no sink. A flush turns its rows into deliveries, which are sent to competing
 // consumers and acknowledged one by one.
 package emitter

@@ -25,6 +25,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/runtime"
+	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
 // Config is what an emitter is built from. Nothing in it changes while it runs.
@@ -46,6 +47,11 @@ type Config struct {
 	Log     *slog.Logger
 	// Once is nil unless the emitter delivers exactly once.
 	Once *OnceConfig
+	// Pending is nil unless the emitter reads an updating view and retries the changes that fail.
+	Pending *PendingConfig
+	// OpenState returns count logs of the emitter's state, which the emitter closes. Their deltas
+	// become durable in the order of the appends. Once and Pending need it.
+	OpenState func(ctx context.Context, count int) ([]keyed.Log, error)
 }
 
 var errEnded = errors.New("the emitter has ended")
@@ -63,8 +69,8 @@ type Emitter struct {
 	closeErr  error
 
 	// Lane only.
-	branch    *runtime.Branch
-	encoder   codec.Encoder // nil if the sink takes no payload
+	branch    *runtime.Branch // nil until the first batch arrives
+	encoder   codec.Encoder   // nil if the sink takes no payload
 	faults    *runtime.Faults
 	errors    *runtime.Route    // of error records, nil unless the policy is SEND TO
 	outlets   []*runtime.Outlet // of error records, by partition of keys
@@ -77,8 +83,9 @@ type Emitter struct {
 	lingering lanes.Timer // follows deadline under FLUSH IMMEDIATE
 	sink      sinkState
 	commit    commitState
-	clients   *clients    // nil unless the emitter is TO CLIENT; the pointer never changes
-	once      *onceDriver // nil without Config.Once; the pointer never changes
+	clients   *clients       // nil unless the emitter is TO CLIENT; the pointer never changes
+	once      *onceDriver    // nil without Config.Once; the pointer never changes
+	pending   *pendingDriver // likewise for Config.Pending
 	closed    bool
 
 	keyEncoder codec.Encoder // nil unless the sink gets the keys of an updating view
@@ -112,6 +119,9 @@ func New(c Config) *Emitter {
 	e.commit.deadline.Reached = e.commitNow
 	if c.Once != nil {
 		e.once = newOnceDriver(e, *c.Once)
+	}
+	if c.Pending != nil {
+		e.pending = newPendingDriver(e, *c.Pending)
 	}
 	if c.Plan.ToClient() {
 		e.clients = newClients(e)
@@ -163,15 +173,13 @@ func (e *Emitter) sinkPlan() connector.SinkPlan {
 }
 
 // Start opens the sink. A sink that cannot be opened now is reported and retried; an error means that
-// its kind or options are invalid, or that the state of MODE EXACTLY ONCE cannot be loaded.
+// its kind or options are invalid, or that the stored state cannot be loaded.
 func (e *Emitter) Start(ctx context.Context) error {
 	if e.clients != nil {
 		return nil
 	}
-	if e.once != nil {
-		if err := e.once.load(ctx); err != nil {
-			return err
-		}
+	if err := e.loadState(ctx); err != nil {
+		return err
 	}
 	session, err := e.config.Sinks.OpenSink(ctx, e.sinkPlan(), events{e})
 	if err != nil {
@@ -187,6 +195,9 @@ func (e *Emitter) Start(ctx context.Context) error {
 // Open implements runtime.Handler.
 func (e *Emitter) Open(_ *lanes.Lane, b *runtime.Branch) {
 	e.branch = b
+	if e.sink.parked { // by a retry of pending changes
+		b.Park()
+	}
 	e.faults = e.newFaults()
 }
 
@@ -199,6 +210,9 @@ func (e *Emitter) Touch(monoNS int64) {
 		if e.once != nil {
 			e.once.upkeep(monoNS)
 		}
+		if e.pending != nil {
+			e.pending.upkeep(monoNS)
+		}
 		if e.clients != nil {
 			e.clients.upkeep(l, monoNS)
 		}
@@ -208,7 +222,12 @@ func (e *Emitter) Touch(monoNS int64) {
 
 // Flush publishes and commits what is held without waiting for size or deadline.
 func (e *Emitter) Flush() {
-	e.Node().PostHome(e.drain)
+	e.Node().PostHome(func(l *lanes.Lane) {
+		if e.pending != nil {
+			e.pending.retries.quietUntil = osclock.Mono().Add(drainQuiet)
+		}
+		e.drain(l)
+	})
 	e.Node().ForceFlush()
 }
 
@@ -216,7 +235,7 @@ func (e *Emitter) Flush() {
 // rows move, so that none is missed between two checks: from the node to the held payloads, and from
 // there, as error records, back to the node's outlets.
 func (e *Emitter) Activity() runtime.Activity {
-	elsewhere := func() bool { return e.Node().Busy() || e.once.read().working }
+	elsewhere := func() bool { return e.Node().Busy() || e.once.read().working || e.pending.read().working() }
 	return runtime.Working.If(elsewhere() || e.stats.holding() > 0 || elsewhere())
 }
 
@@ -250,11 +269,14 @@ func (e *Emitter) close(ctx context.Context, reason error) error {
 		if e.once != nil {
 			e.once.close(failure)
 		}
+		if e.pending != nil {
+			e.pending.close(l, failure)
+		}
 		if e.clients != nil {
 			e.clients.close(l, failure)
 		}
 		if slow {
-			remaining = unanswered + staged
+			remaining = min(unanswered+staged, int(e.stats.holding())) // retries do not count
 		}
 		e.stats.hold(0)
 	})

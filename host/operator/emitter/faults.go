@@ -9,12 +9,33 @@ import (
 
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/flow/lanes"
+	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/runtime"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // RejectedBySink is the key in Observation.Rejected of rows that the sink rejected. They also count
 // as emitted.
 const RejectedBySink = "rejected by the sink"
+
+// applyAnswers applies the answers to one attempt.
+func (e *Emitter) applyAnswers(l *lanes.Lane, answers []connector.SinkAnswer) {
+	var counted []connector.SinkAnswer // toward Observation.Rejecting
+	retry := e.pending.inFlight()
+	for _, a := range answers {
+		deferred := a.Rejected == bundled.Deferred
+		if deferred && !e.pending.keepsFailures() {
+			a.Rejected = ""
+		} else if deferred && e.once != nil {
+			e.once.sinkDeferred = true
+		}
+		if a.Rejected == "" || !deferred && (retry == nil || !retry.has(a.FirstID)) {
+			counted = append(counted, a)
+		}
+		e.apply(l, a)
+	}
+	e.stats.answered(counted)
+}
 
 // rejected notes the rows [from, to) of a payload that the sink rejected; they share one error reference.
 // Each reason gets its line in the log. Error records are made once per attempt, because that takes a
@@ -37,7 +58,7 @@ func (e *Emitter) rejected(l *lanes.Lane, from, to uint64, reason string) {
 				e.once.reject(c, failure.Row)
 			}
 		}
-		if e.errors == nil {
+		if e.errors == nil && c.retry == nil && c.layout == nil {
 			e.reportRefused(l, c)
 		}
 	}
@@ -51,10 +72,19 @@ func (e *Emitter) reportRefused(l *lanes.Lane, p *collected) {
 	}
 	slices.SortFunc(answers, func(a, b runtime.Failure) int { return cmp.Compare(a.Row, b.Row) })
 	failures := slices.Clone(answers)
-	if p.origin != nil {
-		for i := range failures {
-			failures[i].Row = p.origin[failures[i].Row]
-		}
+	for i := range failures {
+		failures[i].Row = p.sourceRow(failures[i].Row)
+	}
+	if p.retry != nil {
+		p.retry.fail(failures)
+		return
+	}
+	if p.layout != nil {
+		e.pending.add(l, failedChanges{
+			record: p.source, layout: p.layout, groups: p.groups, failures: failures,
+			tracked: answers, lineage: p.lineage, lineageRows: p.rows,
+		})
+		return
 	}
 	src := runtime.Source{Groups: p.groups, Now: p.now, Low: p.low, High: p.high}
 	if p.source != nil {

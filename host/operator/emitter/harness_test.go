@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/emitter"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
+	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/test/kit/require"
 )
 
@@ -58,8 +59,10 @@ type bench struct {
 	sink *nodetest.Sink
 	e    *emitter.Emitter
 
-	lease *connector.Lease    // open may set it
-	once  *emitter.OnceConfig // likewise
+	lease   *connector.Lease       // open may set it
+	once    *emitter.OnceConfig    // likewise
+	pending *emitter.PendingConfig // likewise
+	logs    []keyed.Log            // of once and pending
 }
 
 // run builds and starts an emitter and calls use in a bubble.
@@ -82,6 +85,7 @@ func runWith(t *testing.T, text string, open func(b *bench) connector.Sinks, use
 		b.e = emitter.New(emitter.Config{
 			Plan: plan, Error: w.Target(plan.Policy.Relay), Sinks: sinks, Lease: b.lease, ID: "c/d/sink", Once: b.once,
 			Clock: w.Clock, Lanes: w.Exec, Benches: w.Benches, Alloc: w.Heap, Log: w.Log,
+			Pending: b.pending, OpenState: func(context.Context, int) ([]keyed.Log, error) { return b.logs, nil },
 		})
 		w.Connect(&plan.Node, b.e.Node())
 		stop := w.Upkeep(b.e.Touch)

@@ -4,7 +4,6 @@ package emitter
 
 import (
 	"cmp"
-	"context"
 	"encoding/hex"
 	"hash/crc32"
 	"math/rand/v2"
@@ -15,7 +14,6 @@ import (
 	"github.com/nervix-go/nervix/host/flow/exactlyonce"
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/flow/origin"
-	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/storage/keyed"
@@ -31,8 +29,6 @@ const (
 
 // OnceConfig is what an emitter with MODE EXACTLY ONCE needs in addition.
 type OnceConfig struct {
-	// Open returns the log of the emitter's state, which the emitter closes.
-	Open func(context.Context) (keyed.Log, error)
 	// Generation is that of the state's keyed.ID.
 	Generation string
 	// Floor is origin.Upstream.Floor.
@@ -63,6 +59,10 @@ type onceDriver struct {
 	epoch   uint64 // of the open sink
 	restage bool   // the sink has lost what it had staged
 	stored  bool   // a write has begun since the last upkeep
+	// inherited is set until the outcome of a predecessor's last commit is known.
+	inherited bool
+	// sinkDeferred means that the sink has staged a row which counts as rejected; see bundled.Deferred.
+	sinkDeferred bool
 
 	origins  origin.Rows // of the batch that is being collected
 	deferred []deferredBatch
@@ -108,8 +108,8 @@ func (d *onceDriver) updateStatus() {
 	}
 }
 
-// load restores the state, unless an earlier call has. It must not be called on a lane.
-func (d *onceDriver) load(ctx context.Context) error {
+// machineConfig describes the emitter to its machine. It must not be called on a lane.
+func (d *onceDriver) machineConfig() exactlyonce.Config {
 	e := d.e
 	c := exactlyonce.Config{
 		StateTag:      crc32.ChecksumIEEE([]byte(e.config.ID + " " + d.config.Generation)),
@@ -118,32 +118,14 @@ func (d *onceDriver) load(ctx context.Context) error {
 	if routing := d.config.Routing(); routing != nil {
 		c.Routing = *routing
 	}
-	loaded := false
 	e.Node().Home().Call(func(*lanes.Lane) {
-		loaded, c.Target = d.machine != nil, e.plan.SinkHash()
+		c.Target = e.plan.SinkHash()
 		c.Backfill = e.plan.BackfillHash()
 		for _, in := range e.plan.Inputs {
 			c.Inputs = append(c.Inputs, string(in.Relay.StorageName()))
 		}
 	})
-	if loaded {
-		return nil
-	}
-	log, err := d.config.Open(ctx)
-	if err != nil {
-		return err
-	}
-	machine, err := exactlyonce.Load(log, c)
-	if err != nil {
-		log.Close()
-		return fault.New(fault.StateUnreadable, "emitter.Start", e.plan.Ref,
-			"its stored state cannot be read; restore the data directory, or DROP the emitter to discard the state", err)
-	}
-	e.Node().Home().Call(func(*lanes.Lane) {
-		d.machine, d.log = machine, log
-		d.updateStatus()
-	})
-	return nil
+	return c
 }
 
 // advance takes the next step of the protocol, and reports whether rows may be staged. While they
@@ -209,7 +191,8 @@ func (d *onceDriver) overlapFull() bool {
 // commitStaged begins the commit of the staged rows.
 func (d *onceDriver) commitStaged(l *lanes.Lane) {
 	for _, o := range d.e.commit.staged.offers {
-		if len(o.rejected) < len(o.ids) {
+		if len(o.rejected) < len(o.ids) || d.sinkDeferred {
+			d.sinkDeferred = false
 			d.machine.NoteLapse(d.config.SourceLapse())
 			d.followRouting()
 			d.machine.Prepare()
@@ -317,6 +300,12 @@ func (d *onceDriver) commitEnded(l *lanes.Lane, failure error) {
 // tokenKnown acknowledges the staged rows if they are published.
 func (d *onceDriver) tokenKnown(l *lanes.Lane, published bool) {
 	e := d.e
+	if d.inherited && d.machine.CanAdmit() {
+		d.inherited = false
+		if e.pending != nil {
+			e.pending.deleteApplied()
+		}
+	}
 	switch {
 	case published:
 		d.resolveCopies()

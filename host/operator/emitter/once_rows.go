@@ -39,8 +39,9 @@ func (d *onceDriver) deferBatch(l *lanes.Lane, input int, in *batch.Batch) bool 
 	return true
 }
 
-// admit is like chosen, but leaves out the rows that have been delivered before.
-func (d *onceDriver) admit(input int, in *batch.Batch, keep []byte) (rows []int32, none bool) {
+// admit is like chosen, but leaves out the rows that have been delivered before. retry is nil
+// unless the batch has pending changes.
+func (d *onceDriver) admit(input int, in *batch.Batch, keep []byte, retry *retryBatch) (rows []int32, none bool) {
 	n := in.Rows()
 	var kept []uint32
 	if keep != nil {
@@ -52,8 +53,11 @@ func (d *onceDriver) admit(input int, in *batch.Batch, keep []byte) (rows []int3
 		}
 	}
 	d.origins.Read(in.Lineage, n, true)
+	if retry != nil {
+		copy(d.origins.Origins, retry.origins)
+	}
 	fresh, copies := d.machine.Admit(input, &d.origins, kept)
-	if len(copies) > 0 {
+	if len(copies) > 0 && retry == nil {
 		d.holdCopies(input, in.Lineage, copies)
 	}
 	if len(fresh) == n {
@@ -109,6 +113,10 @@ func (d *onceDriver) withdraw(input int, admitted, held []int32) {
 
 // reject keeps a row that the sink has rejected out of the intent.
 func (d *onceDriver) reject(c *collected, row uint32) {
+	if c.retry != nil {
+		d.machine.Reject(c.input, c.retry.origins[c.sourceRow(row)])
+		return
+	}
 	if c.rowOrigins == nil {
 		var rows origin.Rows
 		rows.Read(c.lineage, c.rows, true)

@@ -4,6 +4,7 @@ package emitter_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,7 +39,10 @@ type destination struct {
 	entries map[string]string
 	token   []byte
 	written map[string]int
-	delayed []func() error // commits whose sender has given up
+	order   []string // of the written rows
+	// rejectOneIn is the inverse of the chance that a row is rejected. The default is 8.
+	rejectOneIn int
+	delayed     []func() error // commits whose sender has given up
 }
 
 func (d *destination) Append(delta []byte, done func(error)) {
@@ -81,7 +85,7 @@ func (s *unreliableSink) Publish(_ context.Context, p sdk.Payloads, a *sdk.Answe
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range p.Len() {
-		if s.random.IntN(8) == 0 {
+		if s.random.IntN(cmp.Or(s.rejectOneIn, 8)) == 0 {
 			a.Rejected(p.ID(i), p.ID(i), "not now")
 		} else {
 			s.staged = append(s.staged, string(p.Payload(i)))
@@ -108,6 +112,7 @@ func (s *unreliableSink) CommitToken(_ context.Context, previous, next []byte) e
 			return sdk.ErrTokenMismatch
 		}
 		s.token = next
+		s.order = append(s.order, rows...)
 		for _, row := range rows {
 			s.written[row]++
 		}
@@ -130,22 +135,27 @@ func (s *unreliableSink) CommitToken(_ context.Context, previous, next []byte) e
 func (d *destination) run(t *testing.T, cadence model.Commit, use func(*bench)) {
 	program := emit("readings TO KAFKA k TOPIC t ENCODE JSON " + immediate + " ON MESSAGE ERROR LOG")
 	runWith(t, program, func(b *bench) connector.Sinks {
-		launcher, installed := inproc.New(nil, sdk.Connector{
-			Descriptor: bundled.Kafka(), Sink: func() sdk.Sink { return &unreliableSink{destination: d} },
-		})
-		host := supervise.New(supervise.Options{Connectors: installed, Launcher: launcher})
-		b.T.Cleanup(func() { host.Close(context.Background()) })
-		model.Plans[model.Emitter](b.Graph)[0].Sink.Commit = cadence
-		b.once = &emitter.OnceConfig{
-			Open:        func(context.Context) (keyed.Log, error) { return d, nil },
-			Floor:       func(origin.Stream) uint64 { return 0 },
-			Routing:     func() *exactlyonce.Routing { return nil },
-			Drained:     func() bool { return false },
-			Failed:      func() error { return errEnd }, // every stop is a crash
-			SourceLapse: func() string { return "" },
-		}
-		return host
+		b.logs = []keyed.Log{d}
+		return d.connect(b, cadence)
 	}, use)
+}
+
+// connect gives the emitter MODE EXACTLY ONCE, and returns the sinks of the destination.
+func (d *destination) connect(b *bench, cadence model.Commit) connector.Sinks {
+	launcher, installed := inproc.New(nil, sdk.Connector{
+		Descriptor: bundled.Kafka(), Sink: func() sdk.Sink { return &unreliableSink{destination: d} },
+	})
+	host := supervise.New(supervise.Options{Connectors: installed, Launcher: launcher})
+	b.T.Cleanup(func() { host.Close(context.Background()) })
+	model.Plans[model.Emitter](b.Graph)[0].Sink.Commit = cadence
+	b.once = &emitter.OnceConfig{
+		Floor:       func(origin.Stream) uint64 { return 0 },
+		Routing:     func() *exactlyonce.Routing { return nil },
+		Drained:     func() bool { return false },
+		Failed:      func() error { return errEnd }, // every stop is a crash
+		SourceLapse: func() string { return "" },
+	}
+	return host
 }
 
 // delivery is a batch of numbered rows.

@@ -50,7 +50,8 @@ func (b *backlog) reset() {
 	*b = backlog{batches: b.batches[:0], offers: b.offers[:0]}
 }
 
-// end acknowledges the rows, or fails them if reason is not nil, and returns their number.
+// end acknowledges the rows, or fails them if reason is not nil, and returns their number, without
+// retries of pending changes.
 func (b *backlog) end(reason error) (rows int) {
 	for _, o := range b.offers {
 		o.record.Release()
@@ -62,7 +63,12 @@ func (b *backlog) end(reason error) (rows int) {
 		if c.source != nil {
 			c.source.Release()
 		}
-		if rows += c.rows; reason != nil {
+		if c.retry == nil {
+			rows += c.rows
+		} else if reason == nil {
+			c.retry.finish()
+		}
+		if reason != nil {
 			c.lineage.Fail(reason)
 		} else {
 			c.lineage.Settle()
@@ -139,7 +145,7 @@ func (e *Emitter) publish(l *lanes.Lane) {
 		e.queue()
 	}
 	e.park(l, !e.mayEncodeAhead())
-	if e.sink.under || e.sink.waiting || !e.sink.open || e.session == nil {
+	if e.sink.under || e.sink.waiting || !e.sink.open || e.session == nil || e.pending.blocksSink() {
 		return
 	}
 	if e.due && e.held.unanswered() == 0 { // a sink was lost that had rejected all it was offered
@@ -175,12 +181,16 @@ func (e *Emitter) beginAttempt(commit bool) {
 }
 
 func (e *Emitter) park(l *lanes.Lane, parked bool) {
+	parked = parked || e.pending.blocksInput()
 	if e.sink.parked == parked {
 		return
 	}
-	if e.sink.parked = parked; parked {
+	e.sink.parked = parked
+	switch {
+	case e.branch == nil: // Open parks it
+	case parked:
 		e.branch.Park()
-	} else {
+	default:
 		e.branch.Unpark(l)
 	}
 }
@@ -216,6 +226,12 @@ func (e *Emitter) portion() []arrow.RecordBatch {
 	}
 	pieces, all := make([]arrow.RecordBatch, 0, len(e.held.offers)), true
 	for _, o := range e.held.offers {
+		if o.open > 0 && e.pending.isJoint(o) { // it gets an attempt of its own, whatever the limits are
+			if len(pieces) == 0 {
+				pieces, _ = o.take(pieces, &room{rows: maxAttemptRows, bytes: connector.MaxAttemptBytes})
+			}
+			break
+		}
 		if o.open > 0 && all {
 			pieces, all = o.take(pieces, &r)
 		}
@@ -239,9 +255,9 @@ func (e *Emitter) attemptEnded(l *lanes.Lane, attempt uint64, answers []connecto
 	}
 	took := osclock.Mono().Sub(e.sink.started)
 	e.sink.thisFlush += took
-	e.stats.answered(answers)
-	for _, a := range answers {
-		e.apply(l, a)
+	e.applyAnswers(l, answers)
+	if failure == nil {
+		e.endJointAttempt(l)
 	}
 	for _, c := range e.held.batches {
 		e.reportRefused(l, c)

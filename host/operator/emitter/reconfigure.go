@@ -19,6 +19,9 @@ func (e *Emitter) Reconfigure(next *model.Emitter) {
 	p.Retry, p.Policy, p.GeneralLog = next.Retry, next.Policy, next.GeneralLog
 	p.Changes = next.Changes
 	e.encoder, e.keyEncoder = newEncoder(next), newKeyEncoder(next)
+	if e.pending != nil {
+		e.pending.followPlan()
+	}
 	if e.faults != nil {
 		e.faults.Output = next.Output()
 	}

@@ -42,6 +42,9 @@ type Observation struct {
 	// event that may have repeated rows. Both are zero without MODE EXACTLY ONCE.
 	Verified bool
 	Lapse    string
+	// Pending is zero unless changes are pending. Retrying is set while RetryPending is at work.
+	Pending  PendingChanges
+	Retrying bool
 }
 
 type stats struct {
@@ -70,6 +73,8 @@ func (e *Emitter) Observe() Observation {
 	o.Inputs, o.Rejected = c.Received, c.Rejected
 	once := e.once.read()
 	o.Verified, o.Lapse = once.verified, once.lapse
+	pending := e.pending.read()
+	o.Pending, o.Retrying = pending.PendingChanges, pending.requested
 	o.Wait = min(o.Backoff, max(e.stats.retry.Left(), 0))
 	return o
 }
@@ -124,6 +129,13 @@ func (s *stats) completed(rows int) {
 	s.o.Flushes++
 	s.o.Held, s.o.Waiting, s.active = s.o.Held-min(s.o.Held, uint64(rows)), 0, osclock.After(100*time.Millisecond)
 	s.o.Status, s.o.Detail, s.o.Transient, s.o.Backoff = "OK", "", "", 0
+	s.mu.Unlock()
+}
+
+// retried counts pending changes that have been written.
+func (s *stats) retried(rows int) {
+	s.mu.Lock()
+	s.o.Emitted += uint64(rows)
 	s.mu.Unlock()
 }
 

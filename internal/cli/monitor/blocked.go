@@ -34,11 +34,18 @@ type Blocked struct {
 // FindBlocked inspects the given domain, or all that the user may read. The node forwards DESCRIBE
 // to each owner, so this covers the whole cluster.
 func FindBlocked(ctx context.Context, c remote.Catalog, only ident.Domain) ([]Blocked, error) {
+	blocked, _, err := inspectDomains(ctx, c, only)
+	return blocked, err
+}
+
+// inspectDomains is FindBlocked that also returns the emitters with pending changes.
+func inspectDomains(ctx context.Context, c remote.Catalog, only ident.Domain) ([]Blocked, []pendingChanges, error) {
 	var domains []remote.Entry
 	if err := c.AskBriefly(ctx, "", &ast.ListDomains{}, &domains); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	found, workers := make([][]Blocked, len(domains)), make(chan struct{}, statusWorkers)
+	pending := make([][]pendingChanges, len(domains))
 	var wg sync.WaitGroup
 	var incomplete error
 	deadline := osclock.After(remote.BriefTimeout)
@@ -54,27 +61,27 @@ func FindBlocked(ctx context.Context, c remote.Catalog, only ident.Domain) ([]Bl
 		wg.Go(func() {
 			defer func() { <-workers }()
 			var err error
-			if found[i], err = blockedIn(ctx, c, d); err != nil && d.Status != "STOPPED" {
+			found[i], pending[i], err = blockedIn(ctx, c, d)
+			if err != nil && d.Status != "STOPPED" {
 				reason := "cannot be inspected (see SHOW CLUSTER STATUS): " + err.Error()
 				found[i] = append(found[i], Blocked{Domain: d.Name, Kind: "domain", Name: d.Name, Reason: reason})
 			}
 		})
 	}
 	wg.Wait()
-	return slices.Concat(found...), incomplete
+	return slices.Concat(found...), slices.Concat(pending...), incomplete
 }
 
 // blockedIn inspects sources and sinks. A row that fails in between blocks its source, which reports
 // the reason. The sources of a stopped domain report a failure that stopped it.
-func blockedIn(ctx context.Context, c remote.Catalog, d remote.Entry) (found []Blocked, err error) {
+func blockedIn(
+	ctx context.Context, c remote.Catalog, d remote.Entry,
+) (found []Blocked, pending []pendingChanges, err error) {
 	kinds := []ident.Kind{ident.KindIngestor, ident.KindTable, ident.KindView, ident.KindEmitter}
-	if d.Status == "STOPPED" {
-		kinds = kinds[:len(kinds)-1]
-	}
 	for _, kind := range kinds {
 		var operators []remote.Entry
 		if err := c.AskBriefly(ctx, d.Name, &ast.ListObjects{Kind: kind}, &operators); err != nil {
-			return found, err
+			return found, pending, err
 		}
 		for _, op := range operators {
 			if op.Owner != "" { // it is inspected as a table
@@ -83,19 +90,25 @@ func blockedIn(ctx context.Context, c remote.Catalog, d remote.Entry) (found []B
 			var h remote.OperatorHealth
 			describe := &ast.Describe{Kind: kind, Name: ast.Ident{Name: op.Name}, Format: ast.FormatJSON}
 			if err := c.AskBriefly(ctx, d.Name, describe, &h); err != nil {
-				return found, err
+				return found, pending, err
+			}
+			if p := h.PendingChanges; p.Count > 0 {
+				pending = append(pending, pendingChanges{d.Name, op.Name, p.Count, p.Reason})
+			}
+			if d.Status == "STOPPED" && kind == ident.KindEmitter {
+				continue
 			}
 			if d.Status == "RUNNING" && h.Status == "stopped" && h.Reason() == "" {
 				const reason = "not running on its owner: " +
 					"it is starting or moving, or there is no quorum (see SHOW CLUSTER STATUS)"
-				return append(found, Blocked{d.Name, "domain", d.Name, h.Owner, reason}), nil
+				return append(found, Blocked{d.Name, "domain", d.Name, h.Owner, reason}), pending, nil
 			}
 			if reason := h.Reason(); reason != "" {
 				found = append(found, Blocked{d.Name, strings.ToLower(kind.String()), op.Name, h.Owner, reason})
 			}
 		}
 	}
-	return found, nil
+	return found, pending, nil
 }
 
 func blockedTable(w io.Writer, r statusReport) {

@@ -24,6 +24,7 @@ type statusReport struct {
 	Revision    uint64            `json:"revision"`
 	Role        string            `json:"role"`
 	Connectors  []connectorReport `json:"connectors"`
+	Pending     []pendingChanges  `json:"pending_changes,omitempty"`
 	Blocked     []Blocked         `json:"blocked,omitempty"`
 	// BlockedError is the reason why the pipelines could not be checked.
 	BlockedError string       `json:"blocked_error,omitempty"`
@@ -54,7 +55,7 @@ func Status(ctx context.Context, t cli.Terminal, o cli.Options) error {
 		return cli.Exitf(cli.ExitConnect, "%v", err)
 	}
 	r := reportOf(s)
-	if r.Blocked, err = FindBlocked(ctx, remote.Catalog{Session: c}, o.SelectedDomain()); err != nil {
+	if r.Blocked, r.Pending, err = inspectDomains(ctx, remote.Catalog{Session: c}, o.SelectedDomain()); err != nil {
 		r.BlockedError = err.Error()
 	}
 	r.Incomplete, err = findIncomplete(ctx, remote.Catalog{Session: c}, o.SelectedDomain())
@@ -86,6 +87,7 @@ func statusTable(w io.Writer, r statusReport) error {
 	for _, c := range r.Connectors {
 		fmt.Fprintf(table, "%s\t%d\t%s\t%d\n", plain.Line(c.Kind), c.PID, plain.Line(c.State), c.Restarts)
 	}
+	pendingTable(table, r.Pending)
 	blockedTable(table, r)
 	incompleteTable(table, r.Incomplete)
 	if err := table.Flush(); err != nil {

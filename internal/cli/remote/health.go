@@ -34,7 +34,11 @@ type OperatorHealth struct {
 	Owner, Status, Detail string
 	TransientError        string `json:"transient_error"`
 	Consumers             uint64
-	Blocked               *struct {
+	PendingChanges        struct {
+		Count  uint64
+		Reason string
+	} `json:"pending_changes"`
+	Blocked *struct {
 		Path, Reason string
 		Line         uint64
 	}

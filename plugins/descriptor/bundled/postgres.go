@@ -4,6 +4,11 @@ package bundled
 
 import "github.com/nervix-go/nervix/plugins/descriptor"
 
+// Deferred is the reason with which the PostgreSQL sink rejects a change that it has stored in
+// nervix_pending, and will write by itself. An emitter that keeps pending changes shows and retries
+// such a change. For any other emitter it counts as delivered.
+const Deferred = "duplicate key: the row waits in nervix_pending until another row gives up a unique value"
+
 // Postgres describes the PostgreSQL sink and the source for change data capture.
 func Postgres() descriptor.Descriptor {
 	return descriptor.Descriptor{

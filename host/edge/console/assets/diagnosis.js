@@ -107,6 +107,21 @@ export const partitionTable = ({ name, partitions = [] }, limit) =>
     partitions.slice(0, limit).map(({ partition, lag }) => [partition, lag?.toLocaleString("en") ?? "unknown"]),
   );
 
+/**
+ * Returns a notice for each emitter that has pending changes.
+ * @param {string} domain
+ * @param {Traffic | undefined} traffic
+ */
+export const pendingNotices = (domain, traffic) =>
+  Object.entries(traffic?.nodes ?? {}).map(
+    ([id, { pending_changes: pending }]) =>
+      pending &&
+      notice("warn", [
+        h("strong", {}, "Emitter ", nodeLink(domain, id), ` has ${count(pending.count, "pending change")}.`),
+        h("p", {}, pending.reason),
+      ]),
+  );
+
 /** @param {NodeTraffic} node */
 export const errorList = (node) => node.errors.map((text) => h("pre", "row-error", text));
 

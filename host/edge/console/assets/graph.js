@@ -15,6 +15,7 @@ import {
   isTableOrView,
   nodeLink,
   partitionTable,
+  pendingNotices,
   section,
   totals,
 } from "./diagnosis.js";
@@ -290,6 +291,7 @@ class GraphPage {
           traffic.blockers[0],
           h("a", { class: "button", href: link("graph", domain, "diagnosis") }, "Diagnose"),
         ),
+      pendingNotices(domain, traffic),
       traffic?.blockers.length === 0 && !blank && this.#selected !== "diagnosis" && healthNotice(domain),
       !this.#selected && incompleteNotice(traffic?.incomplete?.[0]),
       blank

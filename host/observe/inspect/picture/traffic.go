@@ -71,12 +71,20 @@ type NodeTraffic struct {
 	Rejected   uint64      `json:"rejected"`
 	Errors     []string    `json:"errors"`
 	Reason     string      `json:"reason,omitempty"`
+	// Pending is nil unless an emitter has pending changes.
+	Pending *PendingChanges `json:"pending_changes,omitempty"`
 	// PartOf is the ID of the table or view whose figures include these.
 	PartOf string `json:"part_of,omitempty"`
 
 	kind ident.Kind
 	// unacknowledged is set if a source has as many deliveries in flight as its mode allows.
 	unacknowledged uint64
+}
+
+// PendingChanges counts the changes that an emitter keeps retrying, and explains the latest failure.
+type PendingChanges struct {
+	Count  uint64 `json:"count"`
+	Reason string `json:"reason"`
 }
 
 // Partition is the lag of one partition of a source, or nil if that is unknown.
@@ -118,6 +126,7 @@ type described struct {
 	Blocked                      json.RawMessage
 	Unresolved, Rejected, Warned uint64
 	LastWarning                  string                     `json:"last_warning"`
+	PendingChanges               *PendingChanges            `json:"pending_changes"`
 	LastErrors                   []struct{ Message string } `json:"last_errors"`
 	Lag, Capacity, Consumers     *uint64
 	Deliveries                   struct{ Waiting uint64 }
@@ -161,7 +170,7 @@ func newNodeTraffic(n Node, d *described, running bool) *NodeTraffic {
 	t := &NodeTraffic{
 		Kind: n.Kind, Name: n.Name, Status: "running", Owner: d.Owner, Lag: d.Lag, Watermark: d.Watermark,
 		Rejected: max(d.Rejected, d.Warned), Errors: []string{}, Reason: d.obstacle(), kind: n.Ref.Kind,
-		Written: d.Written, PartOf: n.PartOf,
+		Written: d.Written, PartOf: n.PartOf, Pending: d.PendingChanges,
 	}
 	switch {
 	case t.Reason != "":

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"time"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/observe/describe"
+	"github.com/nervix-go/nervix/host/operator/emitter"
+)
+
+// finalRetryTimeout is how long RetryPending continues while no pending change is written.
+const finalRetryTimeout = 5 * time.Second
+
+// keepsPending reports whether an emitter can have pending changes.
+func keepsPending(plan *model.Emitter) bool {
+	return plan.Changes != nil && !plan.ToClient() && plan.Ref.Name != model.QueryOutput
+}
+
+// pendingConfig returns nil unless the emitter keeps pending changes. A simulation skips failed rows.
+func (s site) pendingConfig() *emitter.PendingConfig {
+	if !keepsPending(s.graph.Emitter(s.ref.Name)) || s.x.engine.config.Simulation != nil {
+		return nil
+	}
+	return &emitter.PendingConfig{Fail: s.x.stateFailed, Upgrading: s.x.engine.upgrading.Load}
+}
+
+// observePending describes how the sink of one subtask may differ from its view. c is nil if the
+// subtask does not run.
+func (in inspection) observePending(ref ident.Ref, c *component, into *describe.Observation) {
+	if !keepsPending(in.graph.Emitter(ref.Name)) {
+		return
+	}
+	var pending emitter.PendingChanges
+	if c != nil {
+		pending = c.emitter().Observe().Pending
+	} else {
+		pending = in.e.emitterBackend().StoredPending(in.d, in.task)
+	}
+	def := in.d.Definitions.At(keyOf(ref))
+	into.SinkDrift = &describe.SinkDrift{
+		Pending: pending.Count, Reason: pending.Reason,
+		Restored: !in.d.Restore.Reference.IsZero() && def != nil && def.Created == in.d.Created,
+	}
+}
+
+// RetryPending retries the pending changes of all emitters until that writes no more of them. It is
+// meant for the end of a run. One round may not suffice, because a row can wait for that of another emitter.
+func (e *Engine) RetryPending(ctx context.Context) {
+	eachEmitter := func(visit func(*emitter.Emitter)) {
+		e.eachHealthy(func(x *execution) {
+			for _, op := range x.current().emitters {
+				visit(op)
+			}
+		})
+	}
+	var atRoundStart, atLastPoll uint64
+	var deadline osclock.Deadline
+	for {
+		var count uint64
+		retrying := false
+		eachEmitter(func(op *emitter.Emitter) {
+			o := op.Observe()
+			count += o.Pending.Count
+			retrying = retrying || o.Retrying
+		})
+		if count != atLastPoll {
+			deadline = osclock.After(finalRetryTimeout)
+		}
+		// Endless sources can add changes meanwhile, so each round must end with fewer.
+		if count == 0 || deadline.Left() <= 0 || !retrying && atRoundStart > 0 && count >= atRoundStart {
+			return
+		}
+		atLastPoll = count
+		if !retrying {
+			atRoundStart = count
+			eachEmitter((*emitter.Emitter).RetryPending)
+		}
+		if osclock.Wait(ctx, splitPollInterval) != nil {
+			return
+		}
+	}
+}

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package describe
+
+import "fmt"
+
+// SinkDrift describes how the sink of an updating view may differ from that view.
+type SinkDrift struct {
+	// Pending counts the changes that could not be written, and Reason explains the latest failure.
+	Pending uint64
+	Reason  string
+	// Restored means that the emitter comes from a backup, and does not know the keys that it wrote
+	// after that.
+	Restored bool
+}
+
+func mergeSinkDrift(a, b SinkDrift) SinkDrift {
+	if a.Pending == 0 {
+		a.Reason = b.Reason
+	}
+	a.Pending += b.Pending
+	return a
+}
+
+func (d SinkDrift) lines() (lines section) {
+	if d.Pending > 0 {
+		text := fmt.Sprintf("%d (%s)", d.Pending, d.Reason)
+		lines = append(lines, pair{"pending changes", spoken{text, record{{"count", d.Pending}, {"reason", d.Reason}}}})
+	}
+	if d.Restored {
+		lines = append(lines, pair{"restored", "the sink may keep rows that were added after the backup and that the " +
+			"view no longer has; to remove them, drop the emitter, empty its target, and create it again"})
+	}
+	return lines
+}

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package emitter
+
+import (
+	"context"
+
+	"github.com/nervix-go/nervix/host/flow/exactlyonce"
+	"github.com/nervix-go/nervix/host/flow/lanes"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/storage/keyed"
+)
+
+// loadState restores the state of MODE EXACTLY ONCE and the pending changes, unless an earlier call
+// has. It must not be called on a lane.
+func (e *Emitter) loadState(ctx context.Context) error {
+	count := 0
+	e.Node().Home().Call(func(*lanes.Lane) {
+		if e.once != nil && e.once.machine == nil {
+			count++
+		}
+		if e.pending != nil && e.pending.tables == nil {
+			count++
+		}
+	})
+	if count == 0 {
+		return nil
+	}
+	logs, err := e.config.OpenState(ctx, count)
+	if err != nil {
+		return err
+	}
+	onceLog, pendingLog := logs[0], logs[count-1]
+	var machine *exactlyonce.Machine
+	var tables *keyed.Tables
+	if e.once != nil {
+		machine, err = exactlyonce.Load(onceLog, e.once.machineConfig())
+	}
+	if e.pending != nil && err == nil {
+		tables, err = loadPendingTables(pendingLog)
+	}
+	if err != nil {
+		for _, log := range logs {
+			log.Close()
+		}
+		return e.unreadableState(err)
+	}
+	e.Node().Home().Call(func(l *lanes.Lane) {
+		if e.once != nil {
+			e.once.machine, e.once.log = machine, onceLog
+			e.once.inherited = !machine.CanAdmit()
+			e.once.updateStatus()
+		}
+		if e.pending != nil {
+			e.pending.loaded(l, pendingLog, tables)
+		}
+	})
+	return nil
+}
+
+func (e *Emitter) unreadableState(cause error) error {
+	return fault.New(fault.StateUnreadable, "emitter", e.plan.Ref,
+		"its stored state cannot be read; restore the data directory, or DROP the emitter to discard the state", cause)
+}

@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package emitter
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+
+	"github.com/nervix-go/nervix/host/flow/origin"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/storage/keyed"
+	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
+)
+
+// pendingGroup is the key group of all entries about pending changes. Package exactlyonce uses
+// group 0 of the same state.
+const pendingGroup = 1
+
+var pendingBranch = keyed.Shared(pendingGroup)
+
+const (
+	// tableLayouts has the JSON of each changeLayout, under its layoutID.
+	tableLayouts keyed.Table = iota
+	// tableChanges has each storedChange, under the view's key.
+	tableChanges
+	// tableSummary has the count as a uvarint and then the reason, under the empty key.
+	tableSummary
+)
+
+// PendingChanges describes the changes that an emitter could not write, and keeps retrying.
+type PendingChanges struct {
+	// Count is the number of keys that have such a change.
+	Count uint64
+	// Reason explains the latest failure, without any value of a row.
+	Reason string
+}
+
+// PendingSummaryKey returns the key of the entry that DecodePendingSummary reads.
+func PendingSummaryKey() []byte { return keyed.EntryKey(pendingBranch, tableSummary, nil) }
+
+// DecodePendingSummary decodes the value of PendingSummaryKey. It returns zero if there is none.
+func DecodePendingSummary(value []byte) PendingChanges {
+	count, size := binary.Uvarint(value)
+	if size <= 0 {
+		return PendingChanges{}
+	}
+	return PendingChanges{Count: count, Reason: string(value[size:])}
+}
+
+func (p PendingChanges) encode() []byte {
+	return append(binary.AppendUvarint(nil, p.Count), p.Reason...)
+}
+
+// storedChange is an input row of the emitter. Numbers are little-endian:
+//
+//	group:u8 deleted:u8 layout:8 stream:u64 sequence:u64 index:u32 row
+type storedChange struct {
+	group   uint8 // the key group of the row's branch, which decides its subtask
+	deleted bool
+	layout  layoutID
+	origin  origin.Origin
+	row     []byte // in the format of rowcodec
+}
+
+const changeHeaderBytes = 30
+
+func (c storedChange) append(dst []byte) []byte {
+	var deleted byte
+	if c.deleted {
+		deleted = 1
+	}
+	dst = append(dst, c.group, deleted)
+	dst = append(dst, c.layout[:]...)
+	dst = binary.LittleEndian.AppendUint64(dst, uint64(c.origin.Stream))
+	dst = binary.LittleEndian.AppendUint64(dst, c.origin.Sequence)
+	dst = binary.LittleEndian.AppendUint32(dst, c.origin.Index)
+	return append(dst, c.row...)
+}
+
+// decodeChange returns a change whose row shares the bytes of value.
+func decodeChange(value []byte) (storedChange, error) {
+	if len(value) < changeHeaderBytes {
+		return storedChange{}, rowcodec.ErrMalformed
+	}
+	return storedChange{
+		group: value[0], deleted: value[1] != 0, layout: layoutID(value[2:10]), row: value[changeHeaderBytes:],
+		origin: origin.Origin{
+			Stream:   origin.Stream(binary.LittleEndian.Uint64(value[10:])),
+			Sequence: binary.LittleEndian.Uint64(value[18:]),
+			Index:    binary.LittleEndian.Uint32(value[26:]),
+		},
+	}, nil
+}
+
+// loadPendingTables reads the entries of pendingGroup. Those that do not fit in memory stay on disk.
+func loadPendingTables(log keyed.Log) (*keyed.Tables, error) {
+	return keyed.Load(keyed.Config{
+		Layouts: []keyed.Layout{tableLayouts: keyed.Ordered, tableChanges: keyed.Ordered, tableSummary: keyed.Ordered},
+		Lane:    pendingGroup, Lanes: keyed.Groups, Log: log, MostlyCold: true,
+	})
+}
+
+// rescalePageBytes bounds the entries that RescalePending reads at a time.
+const rescalePageBytes = 4 << 20
+
+// RescalePending moves each pending change to the subtask that receives its key at the given
+// parallelism. logs has a freshly opened log for each subtask that exists or has stored state, and
+// store makes a delta durable. After a failure it can be called again, also with another parallelism.
+func RescalePending(logs []keyed.Log, parallelism int, store func(keyed.Log, []byte) error) error {
+	r := pendingRescale{logs: logs, parallelism: parallelism, store: store, counts: make([]uint64, len(logs))}
+	// Count before anything moves, because a later scan may or may not see the moved entries.
+	for _, log := range logs {
+		if err := r.count(log); err != nil {
+			return err
+		}
+	}
+	if r.reason == "" { // no change has ever been pending
+		return nil
+	}
+	for i := range logs {
+		for from := keyed.EntryKey(pendingBranch, tableLayouts, nil); from != nil; {
+			var err error
+			from, err = r.movePage(i, from)
+			if err != nil {
+				return err
+			}
+		}
+	}
+	for i, log := range logs {
+		summary := PendingChanges{Count: r.counts[i], Reason: r.reason}
+		if err := store(log, keyed.AppendEntry(nil, PendingSummaryKey(), summary.encode())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+type pendingRescale struct {
+	logs        []keyed.Log
+	parallelism int
+	store       func(keyed.Log, []byte) error
+
+	counts []uint64 // of the changes that each subtask will have
+	reason string
+}
+
+func (r *pendingRescale) subtaskOf(value []byte) int {
+	change, _ := decodeChange(value) // subtask 0 reports a malformed one
+	return int(ident.SubtaskOf(change.group, r.parallelism).Index)
+}
+
+func (r *pendingRescale) count(log keyed.Log) error {
+	summary, _, err := log.Get(nil, PendingSummaryKey())
+	if err != nil {
+		return err
+	}
+	r.reason = cmp.Or(r.reason, DecodePendingSummary(summary).Reason)
+	first := keyed.EntryKey(pendingBranch, tableChanges, nil)
+	return log.Scan(first, PendingSummaryKey(), false, func(_, value []byte) bool {
+		r.counts[r.subtaskOf(value)]++
+		return true
+	})
+}
+
+// movePage copies layouts to all subtasks and moves changes to theirs, starting at an entry of one
+// log. It returns the key at which to continue, or nil at the end.
+func (r *pendingRescale) movePage(source int, from []byte) (next []byte, err error) {
+	copies := make([][]byte, r.parallelism)
+	var deletions []byte
+	size := 0
+	err = r.logs[source].Scan(from, PendingSummaryKey(), false, func(key, value []byte) bool {
+		if size >= rescalePageBytes {
+			next = bytes.Clone(key)
+			return false
+		}
+		size += len(key) + len(value)
+		if _, table, _, _ := keyed.SplitEntryKey(key); table == tableLayouts {
+			for i := range copies {
+				copies[i] = keyed.AppendEntry(copies[i], key, value)
+			}
+		} else if target := r.subtaskOf(value); target != source {
+			copies[target] = keyed.AppendEntry(copies[target], key, value)
+			deletions = keyed.AppendDeletion(deletions, key)
+		}
+		return true
+	})
+	// The copies are durable before the originals are deleted.
+	for i, delta := range copies {
+		if err == nil && delta != nil {
+			err = r.store(r.logs[i], delta)
+		}
+	}
+	if err == nil && deletions != nil {
+		err = r.store(r.logs[source], deletions)
+	}
+	return next, err
+}
