@@ -40,23 +40,20 @@ func (t *transaction) deleted(row int) bool {
 	return t.target.updating && t.payloads.Value(len(t.target.values)).(*array.Boolean).Value(row)
 }
 
-// validateValue rejects the rows whose value i cannot be sent. A delete sends only its key.
+// validateValue rejects the rows whose value i cannot be sent. A delete sends only its key, and is
+// skipped if the table cannot have that key.
 func (t *transaction) validateValue(i int) {
 	c, values, inKey := t.plan.columns[i], t.payloads.Value(i), slices.Contains(t.plan.viewKey, i)
 	c.validate(values, func(row int, reason string) {
-		if inKey || !t.deleted(row) {
+		switch {
+		case !t.deleted(row):
 			t.reject(row, reason)
+		case inKey && t.skipped == nil:
+			t.skipped = map[int]bool{row: true}
+		case inKey:
+			t.skipped[row] = true
 		}
 	})
-	if !inKey || values.NullN() == 0 {
-		return
-	}
-	for row := range values.Len() {
-		if values.IsNull(row) {
-			t.reject(row, "the key column "+quote(c.name)+" is null, so the row cannot be found again; "+
-				"use COALESCE in the view, or give it another PRIMARY KEY")
-		}
-	}
 }
 
 // writeChunk inserts rows, or applies them if they are changes.
@@ -64,8 +61,9 @@ func (t *transaction) writeChunk(ctx context.Context, rows []int32) (err error) 
 	if err := t.discardPending(ctx, rows); err != nil {
 		return err
 	}
+	rows, err = t.writeNullKeys(ctx, rows)
 	switch {
-	case !t.target.updating:
+	case err != nil, !t.target.updating:
 	case len(t.plan.viewKey) == 0:
 		rows, err = t.deleteOnlyRow(ctx, rows)
 	default:

@@ -39,6 +39,7 @@ const (
 	categoryEnum   = "E"
 	categoryNumber = "N"
 	categoryString = "S"
+	categoryTime   = "D"
 )
 
 // column is how one value of the emitter reaches its column of the table.

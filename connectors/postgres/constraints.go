@@ -5,21 +5,20 @@ package postgres
 import (
 	"context"
 	"encoding/json"
-	"log/slog"
 
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
 // orderedConstraints has the constraints between rows whose outcome depends on the order of changes.
 type orderedConstraints struct {
-	// Triggered names the foreign keys and deferrable constraints that this session enforces.
-	Triggered []string
-	// Indexes names the other exclusion constraints, and unique indexes that lack a column of the key.
+	// Indexes names the immediate exclusion constraints, and unique indexes that lack a column of the key.
 	Indexes []string
 	// Reinsertable means that deleting and inserting a row has the effect of updating it.
 	Reinsertable bool
 	// HasPendingTable means that nervix_pending exists and may be read.
 	HasPendingTable bool
+	// MayCreate means that the role may create tables in the schema.
+	MayCreate bool
 }
 
 // orderedConstraintsQuery returns the orderedConstraints of the table $1. $2 and $3 are JSON arrays of the
@@ -41,13 +40,12 @@ indexes AS (
       FROM pg_catalog.pg_attribute WHERE attrelid = id AND attnum = ANY (indkey[0:indnkeyatts - 1])) indexed
   WHERE indisunique OR indisexclusion)
 SELECT json_build_object(
-  'Triggered', ARRAY(SELECT DISTINCT conname FROM pg_catalog.pg_constraint JOIN triggers ON tgconstraint = oid
-    WHERE contype <> 't' LIMIT 20),
   'Indexes', ARRAY(SELECT indexrelid::regclass FROM indexes WHERE ordered AND indimmediate LIMIT 20),
   'Reinsertable', NOT (relhasrules OR pg_catalog.row_security_active(oid) OR EXISTS (TABLE triggers)
     OR EXISTS (SELECT FROM indexes WHERE NOT indimmediate)
     OR EXISTS (SELECT FROM pg_catalog.pg_attribute WHERE attrelid = oid AND attnum > 0 AND NOT attisdropped
       AND attgenerated = '' AND NOT $3::jsonb ? attname)),
+  'MayCreate', pg_catalog.has_schema_privilege(relnamespace, 'CREATE'),
   'HasPendingTable', pg_catalog.has_table_privilege(pg_catalog.to_regclass($4), 'SELECT'))
 FROM pg_catalog.pg_class WHERE oid = pg_catalog.to_regclass($1)`
 
@@ -74,7 +72,7 @@ func (t *target) orderedConstraints(ctx context.Context, conn *pgconn.PgConn) (c
 // planConstraints sets p.reinserts and p.pending.
 func (t *target) planConstraints(ctx context.Context, conn *pgconn.PgConn, p *plan) error {
 	c, err := t.orderedConstraints(ctx, conn)
-	p.reinserts = len(c.Indexes) > 0 && c.Reinsertable
+	p.reinserts = len(c.Indexes) > 0 && c.Reinsertable && (c.HasPendingTable || c.MayCreate)
 	switch {
 	case p.reinserts, p.comparesSpellings:
 		p.pending = t.planPending(p)
@@ -85,22 +83,6 @@ func (t *target) planConstraints(ctx context.Context, conn *pgconn.PgConn, p *pl
 			p.pending = pending
 		}
 		return found.Err
-	}
-	return err
-}
-
-// warnOfConstraints logs the constraints that can reject valid changes of an updating view.
-func (t *target) warnOfConstraints(ctx context.Context, conn *pgconn.PgConn, log *slog.Logger) error {
-	const problem = "a constraint can reject valid changes and leave stale rows, because the changes of different " +
-		"keys are not ordered; "
-	c, err := t.orderedConstraints(ctx, conn)
-	if len(c.Triggered) > 0 {
-		log.Warn(problem+"drop it, or add options=-csession_replication_role%3Dreplica to addr",
-			"table", t.table, "constraints", quoteAll(c.Triggered, ", "))
-	}
-	if len(c.Indexes) > 0 && !c.Reinsertable {
-		log.Warn(problem+"make it non-unique, or write all columns of a table without triggers or foreign keys",
-			"table", t.table, "constraints", quoteAll(c.Indexes, ", "))
 	}
 	return err
 }

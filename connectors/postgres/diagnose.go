@@ -48,10 +48,12 @@ WHERE a.attrelid = pg_catalog.to_regclass($1) AND a.attnum > 0 AND NOT a.attisdr
 
 // The SQLSTATEs that are diagnosed.
 const (
-	outOfRange         = "22003"
-	notNull            = "23502"
-	duplicateKey       = "23505"
-	exclusionViolation = "23P01"
+	dataException       = "22" // a class
+	outOfRange          = "22003"
+	notNull             = "23502"
+	foreignKeyViolation = "23503"
+	duplicateKey        = "23505"
+	exclusionViolation  = "23P01"
 )
 
 // omittedColumn is a row of defaultsQuery for a column that the emitter does not write.
@@ -99,6 +101,13 @@ func (t *transaction) rejectOrFail(ctx context.Context, row int, failure error) 
 		return err
 	}
 	e, _ := errors.AsType[*pgconn.PgError](failure)
+	if t.deleted(row) && strings.HasPrefix(e.Code, dataException) {
+		// The table has no such row if the key itself is invalid, as a malformed UUID is.
+		valid, err := t.isValidKey(ctx, row)
+		if err != nil || !valid {
+			return err
+		}
+	}
 	key := errorKind{e.Code, e.SchemaName, e.TableName, e.ColumnName, e.ConstraintName}
 	skip, known := t.diagnosed[key]
 	if !known {
@@ -111,10 +120,31 @@ func (t *transaction) rejectOrFail(ctx context.Context, row int, failure error) 
 		}
 		t.diagnosed[key] = skip
 	}
+	if e.Code == duplicateKey || e.Code == exclusionViolation || e.Code == foreignKeyViolation {
+		t.conflicting = append(t.conflicting, int32(row))
+	}
 	if !skip {
 		t.reject(row, t.target.rejection(failure))
 	}
 	return nil
+}
+
+// isValidKey reports whether the key of a change can be converted to the types of its columns.
+func (t *transaction) isValidKey(ctx context.Context, row int) (bool, error) {
+	var key []column
+	for _, i := range t.plan.viewKey {
+		key = append(key, t.plan.columns[i])
+	}
+	if len(key) == 0 {
+		return true, nil
+	}
+	casts, from := unnest(key)
+	sql := "SELECT " + strings.Join(casts, ", ") + " FROM " + from
+	err := t.conn.ExecParams(ctx, sql, t.keyArrays([]int32{int32(row)}), nil, allBinary, nil).Read().Err
+	if strings.HasPrefix(sqlState(err), dataException) {
+		return false, t.exec(ctx, "ROLLBACK TO chunk")
+	}
+	return true, err
 }
 
 // diagnose returns an error if a column outside VALUES explains e. Otherwise it reports whether e is a

@@ -68,6 +68,7 @@ var conditions = map[string]string{
 	"22021": "a string has a character that PostgreSQL cannot store",
 	"22P02": "a value is not valid for the type of its column",
 	"22P05": "a string has a character that the database cannot store",
+	"23001": "another row still refers to it",
 	"23502": "null in a NOT NULL column",
 	"23503": "foreign key violation",
 	"23505": "duplicate key",
@@ -90,6 +91,9 @@ func (t *target) rejection(err error) string {
 	}
 	if e.ConstraintName != "" {
 		reason += ", constraint " + quote(e.ConstraintName)
+	}
+	if t.updating && e.Code == notNull && slices.Contains(t.keyNames, e.ColumnName) {
+		reason += "; the view's key is null, so use a UNIQUE column that allows nulls, or COALESCE in the view"
 	}
 	return "PostgreSQL rejected the row: " + reason
 }

@@ -22,9 +22,13 @@ import (
 //   - If the old transaction got the lock first, the successor writes only after it has ended.
 //   - If it got the lock later, its lease had ended by then, and it never commits.
 //
-// The server ends a lock holder that has been silent for stallTimeout, so a frozen node cannot block
-// its successor.
+// The server or the successor ends a lock holder that has been silent for stallTimeout, so a frozen node
+// cannot block its successor.
 const stallTimeout = "5s"
+
+// stagingTimeout replaces the server's stallTimeout under MODE EXACTLY ONCE. That transaction is idle
+// while the host replicates its state, which can outlast the longest failure timeout of one minute.
+const stagingTimeout = "150s"
 
 // lockTimeout is how long a transaction waits for the advisory lock before it reports the holder.
 const lockTimeout, lockPoll = 10 * time.Second, 50 * time.Millisecond
@@ -36,21 +40,25 @@ func lockKey(emitterID string) int64 {
 
 // lockQuery tries to take the lock. It also overrides synchronous_commit = off, under which a crash of
 // the server would lose acknowledged rows.
-func lockQuery(key int64) string {
+func lockQuery(key int64, stages bool) string {
+	idleTimeout := stallTimeout
+	if stages {
+		idleTimeout = stagingTimeout
+	}
 	return fmt.Sprintf(`SELECT pg_catalog.pg_try_advisory_xact_lock(%d),
   pg_catalog.set_config('idle_in_transaction_session_timeout', '%s', true),
   CASE pg_catalog.current_setting('synchronous_commit') WHEN 'off'
-    THEN pg_catalog.set_config('synchronous_commit', 'local', true) END`, key, stallTimeout)
+    THEN pg_catalog.set_config('synchronous_commit', 'local', true) END`, key, idleTimeout)
 }
 
-// evictQuery ends a lock holder whose client has stalled inside a statement, such as a COPY. The
-// server's timeouts do not apply while it waits for the rest of a statement's data.
+// evictQuery ends a lock holder whose client has stalled between statements or inside one, such as a
+// COPY. The server's timeouts do not apply while it waits for the rest of a statement's data.
 func evictQuery(key int64) string {
 	return fmt.Sprintf(`SELECT pg_catalog.pg_terminate_backend(pid)
 FROM pg_catalog.pg_locks JOIN pg_catalog.pg_stat_activity USING (pid)
 WHERE locktype = 'advisory' AND granted AND classid = %d AND objid = %d AND objsubid = 1
-  AND datname = pg_catalog.current_database() AND usename = session_user AND state = 'active'
-  AND wait_event = 'ClientRead' AND query_start < pg_catalog.clock_timestamp() - interval '%s'`,
+  AND datname = pg_catalog.current_database() AND usename = session_user
+  AND wait_event = 'ClientRead' AND state_change < pg_catalog.clock_timestamp() - interval '%s'`,
 		key>>32, uint32(key), stallTimeout)
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // The changes of different keys arrive in any order, so a row can claim a unique value that another row
@@ -22,7 +23,8 @@ import (
 //  3. Each transaction ends by moving the pending rows that now fit.
 //
 // A key's latest row is thus in exactly one of the two tables, and none stays pending once the view
-// satisfies the index.
+// satisfies the index. The host is told which rows wait, so that it shows and retries them. Tables
+// whose rows must not be deleted use writeJointly instead.
 
 // pendingLogInterval separates the warnings about pending rows.
 const pendingLogInterval = time.Minute
@@ -34,9 +36,10 @@ type pendingPlan struct {
 	// lockSQL returns whether the table is available. Its lock makes parallel emitters take turns, so that
 	// each sees the pending rows of the others.
 	lockSQL string
-	// insertSQL and storeSQL take the arrays of all columns, and discardSQL those of the key.
-	insertSQL, storeSQL, discardSQL string
-	retrySQL                        string
+	// insertSQL and storeSQL take the arrays of all columns, and discardSQL and findSQL those of the
+	// key. findSQL returns the positions of the keys that are pending.
+	insertSQL, storeSQL, discardSQL, findSQL string
+	retrySQL                                 string
 }
 
 // quoteText returns a string literal, whatever standard_conforming_strings is.
@@ -59,7 +62,7 @@ func (t *target) planPending(p *plan) *pendingPlan {
 			isMoved = append(isMoved, c.sameKey("t."+quote(c.name), stored[i]))
 		}
 	}
-	keyCasts, keyFrom := unnest(key)
+	keyCasts, keyFrom := unnestNumbered(key)
 	for n, i := range p.viewKey {
 		isChanged = append(isChanged, key[n].sameKey(stored[i], "v."+keyCasts[n]))
 	}
@@ -81,7 +84,9 @@ func (t *target) planPending(p *plan) *pendingPlan {
 		storeSQL: fmt.Sprintf("INSERT INTO %s SELECT %s, pg_catalog.jsonb_object(ARRAY[%s], ARRAY[%s]) FROM %s WHERE NOT %s",
 			t.pendingTable, id, strings.Join(names, ", "), strings.Join(texts, ", "), from, exists(t.table+" t", isWritten)),
 		discardSQL: "DELETE" + rows + " AND " + exists(keyFrom, isChanged),
-		retrySQL:   insert(stored, rows) + "; DELETE" + rows + " AND " + exists(t.table+" t", isMoved),
+		findSQL: "SELECT v.n FROM " + keyFrom + " WHERE EXISTS (SELECT" + rows + " AND " +
+			strings.Join(isChanged, " AND ") + ")",
+		retrySQL: insert(stored, rows) + "; DELETE" + rows + " AND " + exists(t.table+" t", isMoved),
 	}
 }
 
@@ -118,9 +123,9 @@ func (t *transaction) discardPending(ctx context.Context, rows []int32) error {
 }
 
 // needsReinsert reports whether reinsertChunk resolves the error of a chunk.
-func (t *transaction) needsReinsert(err error) bool {
+func (t *transaction) needsReinsert(err error, rows []int32) bool {
 	code := sqlState(err)
-	return t.careful && t.plan.reinserts && (code == duplicateKey || code == exclusionViolation)
+	return t.careful && t.plan.reinserts && (code == duplicateKey || code == exclusionViolation) && !t.hasNullKey(rows...)
 }
 
 // reinsertChunk rolls back a failed chunk, and applies it by steps 1 and 2.
@@ -164,8 +169,21 @@ func (t *transaction) storePending(ctx context.Context, arrays [][]byte) error {
 		return fmt.Errorf("cannot store rows that wait for a unique value of %s: %s; run %s, "+
 			"and grant SELECT, INSERT and DELETE on it", t.target.table, cause(err), create)
 	}
-	t.hasPending = true
+	t.hasPending, t.storedPending = true, true
 	return nil
+}
+
+// reportPending rejects those of the written rows that are still pending, with bundled.Deferred.
+func (t *transaction) reportPending(ctx context.Context, rows []int32) error {
+	rows = slices.DeleteFunc(slices.Clone(rows), func(row int32) bool {
+		return t.rejected[int(row)] != "" || t.deleted(int(row))
+	})
+	found := t.conn.ExecParams(ctx, t.plan.pending.findSQL, t.keyArrays(rows), nil, allBinary, nil).Read()
+	for _, position := range found.Rows {
+		n, _ := strconv.Atoi(string(position[0]))
+		t.reject(int(rows[n-1]), bundled.Deferred)
+	}
+	return found.Err
 }
 
 // retryPending is step 3. It warns if rows stay pending.
@@ -174,10 +192,13 @@ func (t *transaction) retryPending(ctx context.Context) error {
 		return nil
 	}
 	p := t.plan.pending
-	count, err := t.queryValue(ctx, p.retrySQL+"; SELECT count(*)"+p.rows)
+	// A row that violates a newer constraint must not stop the others. The host retries each by itself.
+	if _, err := t.try(ctx, func() error { return t.exec(ctx, p.retrySQL) }); err != nil {
+		return err
+	}
+	count, err := t.queryValue(ctx, "SELECT count(*)"+p.rows)
 	if err != nil {
-		return fmt.Errorf("cannot move the rows of %s to %s: %s; correct or delete those that no longer fit the table",
-			p.table, t.target.table, cause(err))
+		return err
 	}
 	rows, _ := strconv.Atoi(count)
 	switch {

@@ -74,6 +74,8 @@ type sink struct {
 	chunk int
 	// careful is set while rows are being rejected; chunks are then written under savepoints.
 	careful bool
+	// mayWriteJointly is set until writeJointly has seen the changes of the current attempt.
+	mayWriteJointly bool
 
 	// warnedOfPending is set from a warning about pending rows until none is left.
 	warnedOfPending    bool
@@ -95,7 +97,7 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 		return sdk.Definitive(err)
 	}
 	s.lease, s.lockKey = r.Environment.Lease, lockKey(r.ID)
-	s.lockSQL = lockQuery(s.lockKey)
+	s.lockSQL = lockQuery(s.lockKey, r.ExactlyOnce)
 	s.log = r.Environment.Log
 	if r.ExactlyOnce {
 		s.tokens = newTokenTable(r)
@@ -107,10 +109,8 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	err = s.pool.use(ctx, s.config, func(conn *pgconn.PgConn) error {
-		if _, err := s.target.columns(ctx, conn); err != nil {
-			return err
-		}
-		return s.target.warnOfConstraints(ctx, conn, s.log)
+		_, err := s.target.columns(ctx, conn)
+		return err
 	})
 	if err != nil {
 		return s.failure(err)
@@ -137,12 +137,14 @@ func (s *sink) Close() error {
 
 func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) error {
 	defer s.writer.release()
+	s.mayWriteJointly = s.target.updating && len(s.target.keyNames) > 0
 	if s.tokens != nil {
 		if err := s.stage(ctx, p, a); err != nil {
 			return s.failure(err)
 		}
 		return nil
 	}
+	deadline := osclock.After(transactionTime)
 	for next, rejections := 0, 0; next < p.Len() && rejections < maxRejections; {
 		if err := s.pool.reserve(ctx); err != nil {
 			return s.failure(err)
@@ -155,8 +157,13 @@ func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) erro
 		if err != nil {
 			return sdk.Reopen(s.failure(err))
 		}
-		rejections += t.answer(next, a)
+		rejected, _ := t.answer(next, a)
+		rejections += rejected
 		next = t.end
+		// Rejections are slow, and other changes may be waiting behind a retry.
+		if t.answeredAhead || s.target.updating && rejections > 0 && deadline.Left() <= 0 {
+			break
+		}
 	}
 	return nil
 }
@@ -176,6 +183,19 @@ type transaction struct {
 	diagnosed map[errorKind]bool
 	// hasPending means that nervix_pending may have rows of the table.
 	hasPending bool
+	// storedPending means that this transaction has added some.
+	storedPending bool
+	// skipped has the payloads that need no statement.
+	skipped map[int]bool
+
+	// writtenJointly has the payloads that writeJointly has written. answeredAhead is set if some lie
+	// beyond end. Answers must ascend, so that ends the attempt.
+	writtenJointly map[int32]bool
+	answeredAhead  bool
+	// dependenciesUnknown means that writeJointly failed on some value. It then gets another try with
+	// the conflicting payloads: those that were rejected because of another row.
+	dependenciesUnknown bool
+	conflicting         []int32
 }
 
 // start begins the transaction and brings the plan up to date.
@@ -216,8 +236,18 @@ func (t *transaction) run(ctx context.Context) error {
 	rows, end := t.candidates()
 	hasSavepoint := t.careful
 	left, err := t.write(ctx, rows)
+	if err == nil && t.dependenciesUnknown {
+		err = t.writeJointly(ctx, t.conflicting)
+	}
 	if err == nil {
 		err = t.retryPending(ctx)
+	}
+	if len(left) > 0 {
+		end = int(left[0])
+	}
+	if err == nil && t.storedPending {
+		untried := func(row int32) bool { return int(row) >= end && !t.writtenJointly[row] }
+		err = t.reportPending(ctx, slices.DeleteFunc(rows, untried))
 	}
 	switch {
 	case rowError(err) && !hasSavepoint:
@@ -233,9 +263,6 @@ func (t *transaction) run(ctx context.Context) error {
 		return err
 	}
 	t.end = end
-	if len(left) > 0 {
-		t.end = int(left[0])
-	}
 	return nil
 }
 
@@ -258,7 +285,7 @@ func (t *transaction) candidates() (rows []int32, end int) {
 	}
 	t.rows = t.rows[:0]
 	for end = t.end; end < t.payloads.Len() && end-t.end-len(t.rows) < maxRejections; end++ {
-		if t.rejected == nil || t.rejected[end] == "" {
+		if (t.rejected == nil || t.rejected[end] == "") && (t.skipped == nil || !t.skipped[end]) {
 			t.rows = append(t.rows, int32(end))
 		}
 	}
@@ -284,7 +311,7 @@ func (t *transaction) write(ctx context.Context, rows []int32) (left []int32, er
 		}
 		quick := osclock.After(transactionTime / 4)
 		err := t.writeChunk(ctx, rows[:n])
-		if t.needsReinsert(err) {
+		if t.needsReinsert(err, rows[:n]) {
 			failed = true
 			err = t.reinsertChunk(ctx, rows[:n])
 		}
@@ -298,6 +325,15 @@ func (t *transaction) write(ctx context.Context, rows []int32) (left []int32, er
 			savepoints, err = savepoints+1, t.exec(ctx, "RELEASE chunk; SAVEPOINT chunk")
 		case !t.careful || !rowError(err):
 			return nil, err
+		case t.mayWriteJointly:
+			t.mayWriteJointly, failed = false, true
+			err = t.exec(ctx, "ROLLBACK TO chunk")
+			if err == nil {
+				err = t.writeJointly(ctx, rows)
+			}
+			rows = slices.DeleteFunc(slices.Clone(rows), func(row int32) bool { return t.writtenJointly[row] })
+			done, total = 0, len(rows)
+			deadline = osclock.After(transactionTime)
 		default:
 			suspects, failed = n, true
 			if n == 1 {
@@ -324,20 +360,37 @@ func (s *sink) adapt(n int, grow bool) {
 	}
 }
 
-// answer reports the payloads [from, t.end) and returns how many were rejected.
-func (t *transaction) answer(from int, a *sdk.Answers) (rejections int) {
+// answer reports the payloads [from, t.end) and those that were written jointly. It returns the number
+// of rejections, and of the payloads that the transaction has stored in either table.
+func (t *transaction) answer(from int, a *sdk.Answers) (rejections, stored int) {
 	p := t.payloads
-	for row := from; row < t.end && t.rejected != nil; row++ {
-		if reason := t.rejected[row]; reason != "" {
-			if from < row {
-				a.Delivered(p.ID(from), p.ID(row-1))
-			}
-			a.Rejected(p.ID(row), p.ID(row), reason)
-			from, rejections = row+1, rejections+1
+	report := func(first, end int) {
+		reason := t.rejected[first]
+		if reason == "" {
+			a.Delivered(p.ID(first), p.ID(end-1))
+		} else {
+			a.Rejected(p.ID(first), p.ID(end-1), reason)
+			rejections++
+		}
+		if reason == "" || reason == bundled.Deferred {
+			stored += end - first
+		}
+	}
+	// Consecutive payloads that were stored in the same table share an answer.
+	for row := from + 1; row < t.end && t.rejected != nil; row++ {
+		if reason := t.rejected[row]; reason != t.rejected[from] || reason != "" && reason != bundled.Deferred {
+			report(from, row)
+			from = row
 		}
 	}
 	if from < t.end {
-		a.Delivered(p.ID(from), p.ID(t.end-1))
+		report(from, t.end)
 	}
-	return rejections
+	for row := t.end; row < p.Len() && t.writtenJointly != nil; row++ {
+		if t.writtenJointly[int32(row)] {
+			report(row, row+1)
+			t.answeredAhead = true
+		}
+	}
+	return rejections, stored
 }

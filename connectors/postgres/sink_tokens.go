@@ -156,10 +156,13 @@ func (s *sink) stage(ctx context.Context, p sdk.Payloads, a *sdk.Answers) error 
 				return sdk.ErrTokenMismatch
 			}
 		}
-		rejected := t.answer(next, a)
+		rejected, stored := t.answer(next, a)
 		rejections += rejected
-		s.stagedRows += t.end - next - rejected
+		s.stagedRows += stored
 		next = t.end
+		if t.answeredAhead {
+			break
+		}
 	}
 	if s.stagedRows > 0 {
 		return nil

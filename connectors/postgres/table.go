@@ -267,6 +267,8 @@ type plan struct {
 	// rejected. pending is nil if the table can have no such rows.
 	reinserts bool
 	pending   *pendingPlan
+	// joint is nil until a change has failed.
+	joint *jointPlan
 }
 
 func (t *target) plan(ctx context.Context, conn *pgconn.PgConn) (*plan, error) {
@@ -315,6 +317,17 @@ func (t *target) plan(ctx context.Context, conn *pgconn.PgConn) (*plan, error) {
 
 // unnest returns a table v that reads one array parameter for each column, and its values in their types.
 func unnest(columns []column) (casts []string, from string) {
+	casts, function, aliases := unnestParts(columns)
+	return casts, function + " AS v (" + aliases + ")"
+}
+
+// unnestNumbered is unnest with a last column n, which counts the rows from 1.
+func unnestNumbered(columns []column) (casts []string, from string) {
+	casts, function, aliases := unnestParts(columns)
+	return casts, function + " WITH ORDINALITY AS v (" + aliases + ", n)"
+}
+
+func unnestParts(columns []column) (casts []string, function, aliasList string) {
 	var arrays, aliases []string
 	for i, c := range columns {
 		n, element := strconv.Itoa(i+1), "text"
@@ -324,5 +337,5 @@ func unnest(columns []column) (casts []string, from string) {
 		casts, aliases = append(casts, "c"+n+"::"+c.typ.name), append(aliases, "c"+n)
 		arrays = append(arrays, "pg_catalog.unnest($"+n+"::"+element+"[])")
 	}
-	return casts, "ROWS FROM (" + strings.Join(arrays, ", ") + ") AS v (" + strings.Join(aliases, ", ") + ")"
+	return casts, "ROWS FROM (" + strings.Join(arrays, ", ") + ")", strings.Join(aliases, ", ")
 }

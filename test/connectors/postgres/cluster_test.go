@@ -67,6 +67,26 @@ func TestFailoverHasNoLateOverwrite(t *testing.T) {
 	db.await(bounds, latest()) // a redelivery ends here too, but a late overwrite would stay
 }
 
+// A predecessor with MODE EXACTLY ONCE may be idle for minutes, so its successor has to end it.
+func TestIdleLockHolderIsEvicted(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t, `CREATE TABLE t (n int, k int,
+  timeout text DEFAULT current_setting('idle_in_transaction_session_timeout'));`)
+	release := db.hold("LOCK t;")
+	p := start(t, addr(db.url), "", "'t' MODE EXACTLY ONCE")
+	p.feed(1)
+	key := db.emitterLock()
+	release()
+	db.await("SELECT timeout FROM t", "150s")
+
+	ctx := context.Background()
+	idle := nodes.Must(pgconn.Connect(ctx, db.url))
+	defer idle.Close(ctx)
+	nodes.Must(idle.Exec(ctx, "BEGIN; SELECT pg_advisory_xact_lock("+key+")").ReadAll())
+	p.feed(1)
+	db.await(counts, "2|2")
+}
+
 // A predecessor that stalls inside a COPY is not idle, so the server's timeout does not end it.
 func TestStalledLockHolderIsWaitedForAndEvicted(t *testing.T) {
 	t.Parallel()

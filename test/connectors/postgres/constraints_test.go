@@ -37,7 +37,8 @@ CREATE EMITTER b FROM t $INTO 'once' MODE EXACTLY ONCE; START;`)
 	r.query("INSERT INTO t (k, seat) VALUES (401, 1), (402, 2), (403, 3), (404, 4), (405, -1)")
 	r.await(pending, "401\n402\n403\n404")
 	r.awaitEqual("copy", "SELECT * FROM t WHERE k < 400")
-	r.Node.AwaitLog(t, "check constraint")
+	r.awaitPending(5, "a")
+	r.awaitPending(4, "b")
 	r.restart()
 	r.query("DELETE FROM t WHERE k IN (401, 405) OR k < 400 AND seat < 3; UPDATE t SET seat = 500 WHERE k = 403")
 	r.await(pending, "404")
@@ -45,27 +46,6 @@ CREATE EMITTER b FROM t $INTO 'once' MODE EXACTLY ONCE; START;`)
 	r.query("ALTER TABLE copy DROP CONSTRAINT seat; DROP INDEX name; DELETE FROM t WHERE seat = 9")
 	r.do("START")
 	r.awaitEqual("copy", "TABLE t")
-}
-
-func TestSwapKeepsDataThatTheEmitterDoesNotOwn(t *testing.T) {
-	t.Parallel()
-	r := newReplica(t, `CREATE TABLE t (k int PRIMARY KEY, seat int); INSERT INTO t VALUES (1, 1), (2, 2);
-CREATE TABLE noted (k int PRIMARY KEY, seat int UNIQUE, note text); INSERT INTO noted SELECT *, 'kept' FROM t;
-CREATE TABLE parent (k int PRIMARY KEY, seat int UNIQUE); INSERT INTO parent TABLE t;
-CREATE TABLE child (k int REFERENCES parent ON DELETE CASCADE); INSERT INTO child VALUES (1);
-UPDATE t SET seat = 3 - seat`, "t")
-	r.apply(`CREATE TABLE t (k INTEGER PRIMARY KEY, seat INTEGER) FROM $SLOT SNAPSHOT TABLE 't';
-CREATE EMITTER a FROM t $INTO 'noted'; CREATE EMITTER b FROM t $INTO 'parent'; START;`)
-	r.AwaitResponse("d", "DESCRIBE EMITTER a", "duplicate key")
-	r.AwaitResponse("d", "DESCRIBE EMITTER b", "duplicate key")
-	r.Node.AwaitLog(t, "write all columns")
-	r.Node.AwaitLog(t, "session_replication_role")
-
-	r.do("CREATE CLIENT follower TYPE POSTGRES CONFIG {" +
-		addr(strings.Replace(r.url, "options=", "options=-csession_replication_role%3Dreplica%20", 1)) +
-		"}; CREATE EMITTER c FROM t TO POSTGRES follower INSERT TO TABLE 'parent'")
-	r.awaitEqual("parent", "TABLE t")
-	r.want("SELECT DISTINCT note FROM noted; TABLE child", "kept\n1")
 }
 
 // A repeated snapshot sends the new spelling of a key before it deletes the old one.
