@@ -28,6 +28,8 @@ type Changes struct {
 	Backfill string
 	// NewKeyEncoder, if set, returns an encoder of input rows. Its payloads are the last column of Sink.Values.
 	NewKeyEncoder func() codec.Encoder
+	// EncodesPrevious means that the encoder takes ast.OpField as the view sent it; see PreviousRowMark.
+	EncodesPrevious bool
 }
 
 // changes sets plan.Changes if the emitter reads an updating view. It rejects the clauses that could lose or
@@ -140,6 +142,8 @@ func (n *node) sinkChanges(def *ast.CreateEmitter, plan *Emitter) {
 	}
 	if def.Sink.Encode.Format == ast.InlineDebezium && !startsWithOp(plan.Codec.Schema) {
 		n.rejectChanges(def.Sink.Encode.Span, "needs the first field _op STRING for DEBEZIUM", "omit SCHEMA")
+	} else if def.Sink.Encode.Format == ast.InlineDebezium {
+		n.encodePreviousRows(plan)
 	}
 	if n.changeMode() == descriptor.ChangesUpserted {
 		n.upsertKey(def, plan)

@@ -24,6 +24,8 @@ type ResultTable struct {
 	// Backfills has, for each emitter of the view, the value of ast.OpField with which it alone gets the rows
 	// that were sent before it existed.
 	Backfills []string
+	// PreviousRows is empty unless an emitter needs the row that each update replaces.
+	PreviousRows PreviousRows
 	// Changes is nil without APPLY CHANGES.
 	Changes *TableChanges
 }
@@ -80,7 +82,8 @@ func (n *node) resultTable() {
 	n.relationalState(&plan.Relational, "", n.input)
 	if n.add(plan) && updating {
 		plan.Backfills = backfillsOf(n.b.c.now, plan.Routes[0].Relay.Ref)
-		plan.Fingerprint = plan.Fingerprint.with(plan.Backfills)
+		plan.PreviousRows = previousRowsFor(n.b.c.now, plan.Routes[0].Relay.Ref, values)
+		plan.Fingerprint = plan.Fingerprint.with(plan.Backfills).with(plan.PreviousRows)
 	}
 }
 

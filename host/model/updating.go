@@ -13,7 +13,8 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// The values of ast.OpField. Any longer value is an insert that is meant for one emitter; see backfillOp.
+// The values of ast.OpField. A longer value is an insert that is meant for one emitter, or an update with
+// its previous row; see backfillOp and PreviousRowMark.
 const (
 	OpInsert = "insert"
 	OpUpdate = "update"

@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/operator/connector"
+	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/internal/casefile"
 )
 
@@ -166,6 +167,11 @@ func (t *relayTap) collect() {
 		if item.Record == nil {
 			t.output.rows = append(t.output.rows, fmt.Sprintf("(%d rows were not recorded during the restart)", item.Lost))
 			continue
+		}
+		if f := item.Record.Schema().Field(0); f.Name == "_op" && f.Type.ID() == arrow.STRING && !f.Nullable {
+			plain := runtime.WithoutPreviousRows(item.Record, alloc)
+			item.Record.Release()
+			item.Record = plain
 		}
 		t.output.rows = append(t.output.rows, toJSON(t.encoder, item.Record)...)
 		item.Record.Release()

@@ -4,6 +4,7 @@ package emitter
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -17,7 +18,8 @@ import (
 )
 
 // ownChanges takes ownership of a batch of an updating view. It acknowledges the rows that backfill other
-// emitters, and turns those for this one into inserts. It returns nil if no row is left.
+// emitters, and turns those for this one into inserts. Updates keep their previous rows only if it encodes
+// them. It returns nil if no row is left.
 func (e *Emitter) ownChanges(w *runtime.Workbench, in *batch.Batch) *batch.Batch {
 	work := runtime.Passing{In: in, Rows: runtime.OwnChanges(in.Record, e.plan.Changes.Backfill)}
 	if work.Rows == nil {
@@ -32,12 +34,20 @@ func (e *Emitter) ownChanges(w *runtime.Workbench, in *batch.Batch) *batch.Batch
 	ops := array.NewStringBuilder(w.Alloc())
 	defer ops.Release()
 	for row := range in.Rows() {
-		ops.Append(columns[0].(*array.String).Value(row)[:len(model.OpInsert)])
+		op := columns[0].(*array.String).Value(row)
+		if !e.encodesPrevious() || !strings.HasPrefix(op, model.PreviousRowMark) {
+			op = op[:len(model.OpInsert)]
+		}
+		ops.Append(op)
 	}
 	columns[0] = ops.NewArray()
 	defer columns[0].Release()
 	record := array.NewRecordBatch(in.Record.Schema(), columns, in.Record.NumRows())
 	return batch.NewBundle(record, in.Groups, in.Lineage, in.Low, in.High)
+}
+
+func (e *Emitter) encodesPrevious() bool {
+	return e.plan.Changes != nil && e.plan.Changes.EncodesPrevious
 }
 
 func newKeyEncoder(plan *model.Emitter) codec.Encoder {

@@ -116,7 +116,12 @@ func (e *Emitter) evaluate(l *lanes.Lane, input int, in *batch.Batch, now vtime.
 		return
 	}
 	c.in = work.CopyOut(w)
-	w.Begin(c.in.Record, nil, now)
+	visible := c.in.Record
+	if e.plan.Changes != nil {
+		visible = runtime.WithoutPreviousRows(visible, w.Alloc())
+		defer visible.Release()
+	}
+	w.Begin(visible, nil, now)
 	var keep []byte
 	if plan := e.plan.Construct; plan != nil {
 		plan.Run(&w.Env, &w.Out)
@@ -266,7 +271,11 @@ func chosen(keep []byte, n int) (rows []int32, none bool) {
 func (c *collection) encode(rows []int32) (codec.Encoded, error) {
 	n := c.in.Rows()
 	if c.encoder != nil {
-		record := array.NewRecordBatch(c.plan.Codec.Schema.Arrow(), c.w.Out.Columns, int64(n))
+		columns := c.w.Out.Columns
+		if c.encodesPrevious() {
+			columns = append([]arrow.Array{c.in.Record.Column(0)}, columns[1:]...)
+		}
+		record := array.NewRecordBatch(c.plan.Codec.Schema.Arrow(), columns, int64(n))
 		defer record.Release()
 		return c.encoder.Encode(c.w.Alloc(), record, rows)
 	}

@@ -98,6 +98,11 @@ func (e *Emitter) report(l *lanes.Lane, w *runtime.Workbench, failures []runtime
 	if len(failures) == 0 {
 		return
 	}
+	if e.plan.Changes != nil && len(src.Input) > 0 {
+		src.Input = slices.Clone(src.Input)
+		src.Input[0] = runtime.PlainUpdates(src.Input[0], w.Alloc())
+		defer src.Input[0].Release()
+	}
 	f := *e.faults
 	if e.errors != nil {
 		f.Outlet = e.errorOutlet(l, e.Node().Partition(src.Groups))

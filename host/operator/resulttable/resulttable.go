@@ -61,7 +61,7 @@ type machine struct {
 	lookups                           keyed.KeyList
 	pending                           []keyedRow
 	inserted                          []stateful.InputRow
-	keys, order, row, copyNumber      []byte
+	keys, order, row, copyNumber, op  []byte
 }
 
 type keyedRow struct {
@@ -184,6 +184,9 @@ func (m *machine) emitWinner(s *stateful.Step) {
 		m.emit(s, opInsert, winner.row, 1)
 	case winner.weight == 0:
 		m.emit(s, opDelete, old.row, 1)
+	case m.plan.PreviousRows != "" && !s.Upgrading:
+		m.op = m.plan.PreviousRows.AppendOp(m.op[:0], old.row)
+		m.emit(s, m.op, winner.row, 1)
 	default:
 		m.emit(s, opUpdate, winner.row, 1)
 	}

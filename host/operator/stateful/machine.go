@@ -130,6 +130,8 @@ type Step struct {
 	// Final reports that timers fire early because no more input will come. If the machine then raises
 	// Watermark, the next run starts with that.
 	Final bool
+	// Upgrading reports that a node of the previous release may get the state or the results.
+	Upgrading bool
 	// ResetAt is the greatest event time that the operator had applied when a change last reset its
 	// state, or that it missed because it was added later, or math.MinInt64. A window that starts at or
 	// before it is partial.

@@ -39,6 +39,7 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 		Postponed: s.Postponed[:0], tables: u.state, routeGrowth: u.op.routeGrowth.Load(),
 		changes: u.changes, inView: ast.IsGenerated(u.op.Plan.Definition),
 	}
+	s.Upgrading = u.op.config.Upgrading != nil && u.op.config.Upgrading()
 	if u.spec.Retain > 0 {
 		s.Expired = u.op.cutoff(now.NS(), int64(u.spec.Retain))
 	}

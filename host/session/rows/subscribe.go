@@ -227,6 +227,10 @@ func (s *subscriber) deliverNext(queue *tap.Tap) bool {
 		return ok
 	}
 	defer item.Record.Release()
+	if s.plan.Updating {
+		item.Record = runtime.WithoutPreviousRows(item.Record, s.server.alloc)
+		defer item.Record.Release()
+	}
 	rows, all := s.choose(item)
 	switch n := int64(len(rows)); {
 	case !all && n == 0:

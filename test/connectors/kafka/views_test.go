@@ -34,7 +34,7 @@ START;
 {"Key":"a"} 21 {"Key":"a","total":3}
 {"Key":"a"} -1 NULL`)
 	nodes.Equal(t, records(events), `{"Key":"a"} 54 {"before":null,"after":{"Key":"a","total":1},"op":"c"}
-{"Key":"a"} 54 {"before":null,"after":{"Key":"a","total":3},"op":"u"}
+{"Key":"a"} 71 {"before":{"Key":"a","total":1},"after":{"Key":"a","total":3},"op":"u"}
 {"Key":"a"} 54 {"before":{"Key":"a","total":3},"after":null,"op":"d"}`)
 	nodes.Poll(w.t, "the count has the empty key", func() bool { return strings.HasSuffix(records(overall), `{} 7 {"n":3}`) })
 }
