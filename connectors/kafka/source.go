@@ -71,7 +71,7 @@ type source struct {
 	admin, consumer *client
 	sizer           *fetchSizer
 	schemas         *schemaregistry.Reader // nil without a registry
-	headers         []byte                 // scratch space
+	headers, key    []byte                 // scratch space
 
 	life    context.Context
 	stop    context.CancelFunc
@@ -113,7 +113,7 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 	if s.admin, err = newClient(r.Client, r.Environment.Lease, kgo.RequestRetries(2)); err != nil {
 		return opened, err
 	}
-	if s.schemas, err = schemaregistry.NewReader(r.Client, r.Format); err != nil {
+	if s.schemas, err = s.newSchemaReader(); err != nil {
 		return opened, err
 	}
 	if s.topic, err = s.admin.probe(ctx, r.Options["topic"]); err != nil {
@@ -298,7 +298,7 @@ func (s *source) fill(b *sdk.Batch) (unresolved *kgo.Record) {
 // resolve fetches the schema of a record. The caller holds mu, which is released meanwhile.
 func (s *source) resolve(ctx context.Context, r *kgo.Record) {
 	s.mu.Unlock()
-	err := s.schemas.Fetch(ctx, schemaHeader(r), r.Value)
+	err := s.fetchSchema(ctx, r)
 	interrupted := ctx.Err() != nil
 	if err != nil {
 		_ = osclock.Wait(ctx, retryInterval)
@@ -316,10 +316,14 @@ func (s *source) append(b *sdk.Batch, r *kgo.Record, serial uint64, gap bool) bo
 	var buffer [positionBytes]byte
 	at := position{r.Offset, r.LeaderEpoch, serial, r.Partition}.put(&buffer)
 	limit := s.request.Environment.MaxPayload
-	switch {
-	case gap || r.Attrs.IsControl():
+	if gap || r.Attrs.IsControl() {
 		b.Progress(at)
 		return true
+	}
+	key, cached := s.recordKey(r)
+	switch {
+	case !cached:
+		return false
 	case r.Value == nil && s.upserts:
 		b.Append([]byte(bundled.Tombstone), at)
 	case r.Value == nil && s.request.Client["tombstones"] != "error":
@@ -331,6 +335,11 @@ func (s *source) append(b *sdk.Batch, r *kgo.Record, serial uint64, gap bool) bo
 	case limit > 0 && recordBytes(r) > limit:
 		b.AppendError(at, fmt.Sprintf("the record has %d bytes, the limit is %d", recordBytes(r), limit))
 		r = &kgo.Record{Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp}
+		key = nil
+	case s.schemas != nil && s.request.Format.Name == "json":
+		if !s.appendEvent(b, r, at) {
+			return false
+		}
 	case len(r.Value) > 0 && (r.Value[0] == 0 || r.Value[0] == byteOrderMark[0]) && s.request.Format.Name == "json":
 		appendPrefixedJSON(b, r.Value, at)
 	case s.schemas == nil && len(r.Value) > 0 && r.Value[0] == 0 && s.request.Format.Name == "protobuf":
@@ -339,7 +348,7 @@ func (s *source) append(b *sdk.Batch, r *kgo.Record, serial uint64, gap bool) bo
 	case s.schemas == nil:
 		b.Append(r.Value, at)
 	default:
-		payload, layout, err := s.schemas.Unwrap(schemaHeader(r), r.Value)
+		payload, layout, err := s.schemas.Unwrap(schemaHeader(r, schemaregistry.IDHeader), r.Value)
 		if errors.Is(err, schemaregistry.ErrNotCached) {
 			return false
 		} else if err != nil {
@@ -352,10 +361,10 @@ func (s *source) append(b *sdk.Batch, r *kgo.Record, serial uint64, gap bool) bo
 	b.SetInt64(columnPartition, int64(r.Partition))
 	b.SetInt64(columnOffset, r.Offset)
 	b.SetInt64(columnTimestamp, r.Timestamp.UnixNano())
-	if s.upserts && !utf8.Valid(r.Key) {
-		b.SetText(columnKey, `\x`+hex.EncodeToString(r.Key))
-	} else if r.Key != nil {
-		b.SetBytes(columnKey, r.Key) // stays null unless it is UTF-8
+	if s.upserts && !utf8.Valid(key) {
+		b.SetText(columnKey, `\x`+hex.EncodeToString(key))
+	} else if key != nil {
+		b.SetBytes(columnKey, key) // stays null unless it is UTF-8
 	}
 	if len(r.Headers) > 0 && b.Wants(columnHeaders) {
 		s.headers = s.headers[:0]
@@ -375,7 +384,7 @@ func appendPrefixedJSON(b *sdk.Batch, value, at []byte) {
 	payload, ok := schemaregistry.TrimJSONPrefix(bytes.TrimPrefix(value, []byte(byteOrderMark)))
 	if !ok {
 		b.AppendInvalid(value, at, "the record has the prefix of a schema registry, but no JSON follows it; "+
-			"use an Avro or Protobuf codec, and set schema.registry.url")
+			"use an Avro or Protobuf codec or DEBEZIUM, and set schema.registry.url")
 		return
 	}
 	appendUnwrapped(b, value, payload, at)
@@ -389,10 +398,10 @@ func appendUnwrapped(b *sdk.Batch, value, payload, at []byte) {
 	}
 }
 
-// schemaHeader returns the header that names the schema of a record's value, or nil.
-func schemaHeader(r *kgo.Record) (value []byte) {
+// schemaHeader returns the header that names the schema of a record's key or value, or nil.
+func schemaHeader(r *kgo.Record, name string) (value []byte) {
 	for _, h := range r.Headers {
-		if h.Key == schemaregistry.IDHeader && len(h.Value) > 0 {
+		if h.Key == name && len(h.Value) > 0 {
 			value = h.Value
 		}
 	}
@@ -413,7 +422,7 @@ func (s *source) Reject(ctx context.Context, at []byte, b *sdk.Batch) error {
 		return sdk.ErrWithdrawn
 	}
 	for !s.append(b, r.records[0], r.serial, r.gap) {
-		if err := s.schemas.Fetch(ctx, schemaHeader(r.records[0]), r.records[0].Value); err != nil {
+		if err := s.fetchSchema(ctx, r.records[0]); err != nil {
 			return err
 		}
 	}

@@ -31,12 +31,15 @@ func (n *node) ingestor() {
 	if n.metadata == nil && readsMetadata(def) {
 		n.input = nil // its expressions read columns that are unknown here
 	}
-	complete := n.routes(&plan.Node, def.Filter, def.Routes)
+	complete := n.ingestorRoutes(def, plan)
 	n.timestamp(def, plan)
 	if complete && plan.Client != nil && n.add(plan) {
 		plan.Decoding = decodingOptions(plan)
 		n.nullInvalidValues(plan)
 		n.warnOfSlowCommits()
+		if table := keyedOwner(n.b.c.now, def); table != nil {
+			plan.Fingerprint = plan.Fingerprint.with(table.Decode.Debezium)
+		}
 	}
 }
 

@@ -4,17 +4,12 @@ package model
 
 import (
 	"maps"
-	"reflect"
 	"slices"
-	"strings"
 
-	"github.com/nervix-go/nervix/host/codec"
-	"github.com/nervix-go/nervix/host/codec/changecodec"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/sql"
 )
 
 // TableChanges is the part of a ResultTable that concerns APPLY CHANGES. Its input has the columns, and
@@ -23,6 +18,10 @@ import (
 type TableChanges struct {
 	// Views has the distinct ast.Compiled.Serial of the views that read the table.
 	Views []int
+	// Partitioned means that the changes are Kafka records, which are in order only within a partition.
+	Partitioned bool
+	// Debezium means that they are change events, whose record keys name the key of the source table.
+	Debezium bool
 }
 
 func (n *node) keyedTable(def *ast.CreateResultTable, plan *ResultTable) {
@@ -48,62 +47,21 @@ func (n *node) keyedTable(def *ast.CreateResultTable, plan *ResultTable) {
 		return
 	}
 	definitions := n.b.c.now
+	if table := keyedOwner(definitions, def); table != nil {
+		plan.Changes.Partitioned = readsRecords(table)
+		plan.Changes.Debezium = table.Decode.Format == ast.InlineDebezium
+	}
 	serials := map[int]bool{}
 	for reader := range definitions.Downstream(plan.Routes[1].Relay.Ref) {
 		serials[compiledOf(definitions.Find(definitions.Declared(reader))).Serial] = true
 	}
 	plan.Changes.Views = slices.Sorted(maps.Keys(serials))
 	plan.Backfills = backfillsOf(definitions, public.Ref)
-	plan.Fingerprint = plan.Fingerprint.with(plan.Backfills).with(plan.Changes.Views)
+	plan.PreviousRows = previousRowsFor(definitions, public.Ref, values)
+	plan.Fingerprint = plan.Fingerprint.with(plan.Backfills).with(plan.PreviousRows).with(*plan.Changes)
 }
 
 // keyedOwner returns the table with a key that def, which may be nil, is a part of, or nil.
 func keyedOwner(definitions catalog.Catalog, def ast.Definition) *ast.CreateTable {
 	return ast.AsKeyedTable(definitions.Find(ast.OwnerOf(def).In(definitions.Domain)))
-}
-
-// ingestorCodec is like codec, but extends that of a table with a key to decode changes.
-func (n *node) ingestorCodec(def *ast.CreateIngestor) *Codec {
-	table := keyedOwner(n.b.c.now, def)
-	if table == nil || !sql.DecodesChanges(table) {
-		return n.codec(def.Decode)
-	}
-	coding, debezium := def.Decode, def.Decode.Format == ast.InlineDebezium
-	if debezium {
-		coding.Format = ast.InlineJSON
-	}
-	rows := n.codec(coding)
-	if rows == nil || rows.NewDecoder == nil {
-		return rows
-	}
-	schema := changecodec.Schema(rows.Schema)
-	changes := &Codec{
-		Ref: rows.Ref, Fingerprint: rows.Fingerprint, Content: rows.Content, Schema: schema, Format: rows.Format,
-		Payloads: rows.Payloads, Volatile: rows.Volatile,
-		NewDecoder: func() codec.Decoder { return changecodec.NewUpserts(rows.NewDecoder(), schema) },
-	}
-	if debezium {
-		columns := debeziumColumns(table, rows.Schema)
-		changes.Format = string(ast.InlineDebezium)
-		changes.NewDecoder = func() codec.Decoder { return changecodec.NewDebezium(rows.NewDecoderFor(schema), columns) }
-	}
-	return changes
-}
-
-func debeziumColumns(table *ast.CreateTable, decoded *types.Schema) (columns []changecodec.Column) {
-	for _, f := range decoded.Fields() {
-		matches := func(name ast.SQLName) bool { return strings.EqualFold(name.Text, f.External()) }
-		column := changecodec.Column{Field: f, Key: slices.ContainsFunc(table.Key, matches)}
-		for _, declared := range table.Columns {
-			if matches(declared.Name) {
-				column.Date = declared.Date
-			}
-			eachStruct(reflect.ValueOf(declared.Computed), func(node any) {
-				x, ok := node.(*ast.SQLExpr)
-				column.Operand = column.Operand || ok && slices.ContainsFunc(x.Names, matches)
-			})
-		}
-		columns = append(columns, column)
-	}
-	return columns
 }

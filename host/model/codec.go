@@ -44,6 +44,9 @@ type Codec struct {
 	// NewDecoderFor makes a decoder for a copy of Schema in which more fields are optional. It is nil
 	// unless the format is inline JSON or CSV.
 	NewDecoderFor func(relaxed *types.Schema) codec.Decoder
+	// Plain is set if this codec only adds Debezium's flattened deletes to another one. NewDecoderFor
+	// then takes a copy of that one's Schema.
+	Plain *Codec
 	// Volatile means that a payload can be decoded to other rows when it is redelivered.
 	Volatile bool
 	// NewEncoder makes an encoder; nil when the codec cannot encode.
@@ -63,4 +66,12 @@ func (c *Codec) Name() string {
 		return c.Format + " SCHEMA " + string(c.Schema.Name())
 	}
 	return string(c.Ref.Name)
+}
+
+// RowSchema returns the schema of Plain, if that is set, and otherwise Schema.
+func (c *Codec) RowSchema() *types.Schema {
+	if c.Plain != nil {
+		return c.Plain.Schema
+	}
+	return c.Schema
 }

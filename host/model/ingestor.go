@@ -28,6 +28,8 @@ type Ingestor struct {
 	Codec     *Codec
 	Decoding  codec.Options
 	Timestamp Timestamp
+	// UpgradeConstruct, if not nil, replaces the Construct of the only route during a rolling upgrade.
+	UpgradeConstruct *construct.Plan
 	// ReaderBounds narrows Pushdown. It is zero in a Graph. An engine that will get no further readers
 	// sets it to Graph.ReaderBounds in its copy of the plan.
 	ReaderBounds bounds.Condition

@@ -48,6 +48,9 @@ func (n *node) nullInvalidValues(plan *Ingestor) {
 			}
 		}
 		route.Construct = route.Construct.NullOnFailure(nullable)
+		if plan.UpgradeConstruct != nil {
+			plan.UpgradeConstruct = plan.UpgradeConstruct.NullOnFailure(nullable)
+		}
 	}
 }
 
@@ -60,7 +63,7 @@ func isKeyColumn(table *ast.CreateTable, column int) bool {
 // withOptionalFields returns a codec whose decoded rows may have a null in any field, because a field that
 // the codec requires can belong to a nullable column. Inline JSON, CSV and Parquet already follow the columns.
 func withOptionalFields(c *Codec) *Codec {
-	if c.NewDecoderFor != nil || c.Columnar {
+	if c.NewDecoderFor != nil || c.Columnar || c.Plain != nil {
 		return c
 	}
 	fields := slices.Clone(c.Schema.Fields())

@@ -155,6 +155,7 @@ func DecodesChanges(t *ast.CreateTable) bool {
 // ingestChanges generates the ingestor of a table with a key that has DECODE.
 func (c *compiler) ingestChanges(t *ast.CreateTable, bound *keyedTable) {
 	decode, source := t.Decode, t.Source
+	decode.Debezium = ast.DebeziumOptions{} // the ingestor takes them from its table
 	if decode.Format != "" && decode.Schema.Name == "" {
 		decode.Schema = ast.Ident{Name: c.name + "__source", Span: c.span}
 		c.schema(decode.Schema.Name, c.decodedFields(t), false)

@@ -13,6 +13,9 @@ import (
 // IDHeader is the record header in which a serializer may name the schema, in place of a prefix.
 const IDHeader = "__value_schema_id"
 
+// KeyIDHeader is the same for the record's key.
+const KeyIDHeader = "__key_schema_id"
+
 const (
 	prefixBytes     = 5
 	guidHeaderBytes = 17

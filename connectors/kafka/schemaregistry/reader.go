@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/codec/avrocodec/avroschema"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -48,6 +49,8 @@ type Reader struct {
 type writerSchema struct {
 	// layout is the Avro schema, with its references resolved.
 	layout []byte
+	// keyType is parsed from layout when a key first needs it.
+	keyType *avroschema.Type
 	// indexes are the encoded message indexes that name the codec's Protobuf message.
 	indexes [][]byte
 	// problem is why records with this id fail. If a schema was unknown, that holds until expires.
@@ -121,6 +124,27 @@ func (r *Reader) Unwrap(header, value []byte) (payload, layout []byte, err error
 		}
 	}
 	return nil, nil, fmt.Errorf("the record holds another message of schema %v than %s", id, r.message)
+}
+
+// AppendKeyJSON appends the JSON of an Avro key. header is the record's KeyIDHeader, or nil. Its errors
+// are like those of Unwrap.
+func (r *Reader) AppendKeyJSON(dst, header, key []byte) ([]byte, error) {
+	id, _, _ := cutID(header, key)
+	if id == (schemaID{}) {
+		return dst, errNoPrefix // a plain 64-bit integer also starts with zeros
+	}
+	datum, layout, err := r.Unwrap(header, key)
+	if err != nil {
+		return dst, err
+	}
+	s := r.cache[id]
+	if s.keyType == nil {
+		s.keyType, s.problem = avroschema.Parse(layout)
+	}
+	if s.problem != nil {
+		return dst, s.problem
+	}
+	return s.keyType.AppendJSON(dst, datum)
 }
 
 // Fetch caches the schema of a value for which Unwrap returned ErrNotCached. An error means that the

@@ -30,12 +30,12 @@ func jsonDecoder(schema *types.Schema) codec.Decoder {
 	return plan.NewDecoder()
 }
 
-func debeziumDecoder() codec.Decoder {
+func debeziumDecoder() codec.LayoutDecoder {
 	columns := []Column{{Field: rowSchema.Field(0), Key: true}, {Field: rowSchema.Field(1)}, {Field: rowSchema.Field(2)}}
 	return NewDebezium(jsonDecoder(Schema(rowSchema)), columns)
 }
 
-var nullMember = regexp.MustCompile(`"\w+":null,|,"_omitted":null`)
+var nullMember = regexp.MustCompile(`"\w+":null,|,"_omitted":(null|";.0;")`)
 
 // decode returns each change after the index of its payload, and then the rejects.
 func decode(t *testing.T, d codec.Decoder, payloads ...string) string {
@@ -55,6 +55,9 @@ func decode(t *testing.T, d codec.Decoder, payloads ...string) string {
 	for _, r := range decoded.Rejects {
 		text = fmt.Append(text, r.Row, ": ", r.Text)
 	}
+	for _, r := range decoded.Nulled {
+		text = fmt.Append(text, r.Row, " nulled: ", r.Text)
+	}
 	return nullMember.ReplaceAllString(string(text), "")
 }
 
@@ -65,8 +68,8 @@ var events = []struct{ payload, want string }{
 	{`{"op":"r","after":{"ID":1,"price":"1.5","other":2}}`, `0{"id":1,"price":1.50,"_change":1}`},
 	{`{"op":"u","before":{"id":1},"after":{"id":2}}`, `0{"id":1,"_change":5}0{"id":2,"_change":1}`},
 	{`{"op":"d","before":{"id":1,"price":"AA=="}}`, `0{"id":1,"_change":4}`},
-	{`{"op":"u","after":{"id":1,"price":"__debezium_unavailable_value"}}`, `"_omitted":"price"`},
-	{`{"op":"u","after":{"id":1,"at":["b68a35a7-17ad-35b3-af2a-ae46edb4545a"]}}`, `"_omitted":"at"`},
+	{`{"op":"u","after":{"id":1,"price":"__debezium_unavailable_value"}}`, `"_omitted":"price;`},
+	{`{"op":"u","after":{"id":1,"at":["b68a35a7-17ad-35b3-af2a-ae46edb4545a"]}}`, `"_omitted":"at;`},
 	{`{"op":"c","after":{"id":1,"price":{"scale":2,"value":"AQA="}}}`, `"price":2.56`},
 	{withSchema + `{"op":"c","after":{"id":1,"price":"/wA=","at":1000000}}}`, `"price":-25.60,"at":"1970-01-01T00:00:01`},
 	{withSchema + `{"op":"c","after":{"id":1,"at":9223372036854775807}}}`, "outside the years"},
@@ -74,7 +77,20 @@ var events = []struct{ payload, want string }{
 	{`{"op":"c","after":{"id":1,"price":"AQA="}}`, "decimal.handling.mode"},
 	{`{"op":"c","after":{"id":1,"at":1}}`, "unknown unit"},
 	{`{"op":"d"}`, "not a Debezium event"},
-	{`{"id":1}`, "not a Debezium event"},
+	{`{"price":1}`, "not a Debezium event"},
+	{`{"specversion":"1.0","id":"7","data":{}}`, "not a Debezium event"},
+	{` { "op" : "c" , "after" : { "x" : [ "}\\\"" , { } ] , "id" : 1 } } `, `0{"id":1,"_change":1}`},
+	{`{"op":"t","source":{"ts_ms":5,"lsn":30}}`, `";-5;a230"`},
+	{`{"op":"t","source":{"file":"b.07","pos":154,"row":0}}`, `";-0;b4b.07315410"`},
+
+	// Flattened events.
+	{`{"id":1,"op":"t","payload":{}}`, `0{"id":1,"_change":1}`},
+	{`{"id":1,"at":0,"__deleted":"true"}`, `0{"id":1,"_change":4}`},
+	{`{"id":1,"__op":"d","__source_lsn":7,"__ts_ms":9}`, `"_change":4,"_omitted":";-0;a17"`},
+	{
+		`{"schema":{"fields":[{"field":"at","name":"io.debezium.time.Date"}]},"payload":{"id":1,"at":1,"__deleted":"false"}}`,
+		`"at":"1970-01-02`,
+	},
 }
 
 func TestDebezium(t *testing.T) {
@@ -105,7 +121,7 @@ func TestDebeziumListsAndBooleans(t *testing.T) {
 		{types.Of(types.Bool), nil, `[]`, `[]`},
 	} {
 		column := Column{Field: types.Field{Type: types.Type{Scalar: types.List, Elem: &c.element}}}
-		got, err := column.convert([]byte(c.value), &connectSchema{Items: c.schema})
+		got, err := column.convert([]byte(c.value), column.Type, &connectSchema{Items: c.schema})
 		if string(got) != c.want {
 			t.Errorf("%s: got %s, %v; want %s", c.value, got, err, c.want)
 		}
@@ -113,10 +129,13 @@ func TestDebeziumListsAndBooleans(t *testing.T) {
 }
 
 func TestTombstonesKeepTheirPlace(t *testing.T) {
-	d := NewUpserts(jsonDecoder(rowSchema), Schema(rowSchema))
+	d := NewUpserts(jsonDecoder(rowSchema), Schema(rowSchema), UpsertOptions{Tombstones: true, Flattened: true})
 	for want, payloads := range map[string][]string{
 		`0{"_change":6}`: {bundled.Tombstone},
-		`0: `:            {""},
+		`0{"id":1,"_change":4}1{"_change":6}2{"id":3,"_change":1}3{"id":4,"_change":4}`: {
+			`{"id":1,"__deleted": true}`, `{"__op":"d"}`, `{"id":3,"x":{"__op":"d"}}`, `{"id":4,"__op":"d"}`,
+		},
+		`0: `: {""},
 		`0{"id":1,"_change":1}2{"_change":6}3{"id":2,"_change":1}1: `: {`{"id":1}`, `{}`, bundled.Tombstone, `{"id":2}`},
 	} {
 		if got := decode(t, d, payloads...); !strings.HasPrefix(got, want) {
@@ -135,7 +154,7 @@ func (d firstOnly) Decode(mem memory.Allocator, payloads *array.Binary, rows []i
 }
 
 func TestTombstonesDoNotPassUnreadRecords(t *testing.T) {
-	d := NewUpserts(firstOnly{jsonDecoder(rowSchema)}, Schema(rowSchema))
+	d := NewUpserts(firstOnly{jsonDecoder(rowSchema)}, Schema(rowSchema), UpsertOptions{Tombstones: true})
 	got := decode(t, d, `{"id":1}`, bundled.Tombstone, `{"id":2}`, bundled.Tombstone, bundled.Tombstone)
 	if want := `0{"id":1,"_change":1}1{"_change":6}`; got != want {
 		t.Errorf("got %s, want %s", got, want)
@@ -148,6 +167,86 @@ func FuzzDebezium(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, payload string) {
 		if decode(t, debeziumDecoder(), payload) == "" {
+			t.Fatal("the payload yields neither a change nor an error")
+		}
+	})
+}
+
+func TestDecimalModes(t *testing.T) {
+	money, whole, float, text := types.DecimalOf(8, 2), types.Of(types.I64), types.Of(types.F64), types.Of(types.String)
+	for _, c := range []struct {
+		mode        DecimalMode
+		typ         types.Type
+		value, want string // empty for an error
+	}{
+		{"", money, `"1234"`, `"1234"`},
+		{"", whole, `"20.00"`, `20`},
+		{"", whole, `1.5E10`, `15000000000`},
+		{"", whole, `"1-2"`, ``},
+		{"", whole, `1e999999999`, `1e999999999`},
+		{"", float, `"19.5"`, `19.5`},
+		{"", float, `"NEGATIVE_INFINITY"`, `"-Infinity"`},
+		{"", money, `"NAN"`, ``},
+		{"", text, `19.5`, `"19.5"`},
+		{"", whole, `{"scale":1,"value":"FA=="}`, `2`},
+		{"", text, `{"scale":-1,"value":"FA=="}`, `"200"`},
+		{PreciseDecimals, money, `"1234"`, `-26588.24`},
+		{PreciseDecimals, whole, `"FA=="`, `20`},
+		{PreciseDecimals, money, `"1.5"`, ``},
+		{PreciseDecimals, float, `"1234"`, ``},
+	} {
+		column := Column{Decimals: c.mode}
+		got, err := column.convert([]byte(c.value), c.typ, nil)
+		if string(got) != c.want {
+			t.Errorf("%s as %v in mode %q: got %s, %v; want %s", c.value, c.typ, c.mode, got, err, c.want)
+		}
+	}
+}
+
+func TestBase64ThatLooksLikeANumberIsNulled(t *testing.T) {
+	d := codec.Configure(debeziumDecoder(), codec.Options{NullInvalid: []bool{false, true, true}})
+	got := decode(t, d, `{}`, `{"id":1,"price":"1234"}`, `{"id":2,"price":"AQA="}`, `{"id":true,"price":"AQA="}`)
+	want := regexp.MustCompile(`^1{"id":1,"_change":1}2{"id":2,"_change":1}0: .*3: .*1 nulled: .*2 nulled: [^:]*$`)
+	if !want.MatchString(got) {
+		t.Errorf("got %s", got)
+	}
+}
+
+const avroEnvelope = `{"type":"record","name":"Envelope","fields":[
+{"name":"before","type":["null",{"type":"record","name":"Value","fields":[
+  {"name":"id","type":"long"},
+  {"name":"price","type":["null",{"type":"bytes","connect.parameters":{"scale":"1"}}]},
+  {"name":"at","type":{"type":"int","connect.name":"io.debezium.time.Date"}},
+  {"name":"other","type":{"type":"map","values":{"type":"array","items":"null"}}}]}]},
+{"name":"after","type":["null","Value"]},{"name":"op","type":"string"}]}`
+
+var avroEvents = map[string]string{
+	"\x00\x02\x0e\x02\x02\x0f\x02\x02\x02k\x04\x00\x00\x02c": `0{"id":7,"price":1.50,"at":"1970-01-02T00:00:00`,
+	"\x02\x0e\x00\x00\x00\x00\x02d":                          `0{"id":7,"_change":4}`,
+	"\x02\x0e\x00\x00\x02\x02k\xfe\xff\xff\xff\xff\x7f":      "expands to more than",
+	"\x00\x00\x02t!":  "1 bytes follow",
+	"\x02":            "ends inside",
+	bundled.Tombstone: `0{"_change":6}`,
+}
+
+func TestDebeziumInAvro(t *testing.T) {
+	d := debeziumDecoder()
+	d.SetLayout([]byte(avroEnvelope))
+	for payload, want := range avroEvents {
+		if got := decode(t, d, payload); !strings.Contains(got, want) {
+			t.Errorf("%q\ngot  %s\nwant %s", payload, got, want)
+		}
+	}
+}
+
+func FuzzDebeziumInAvro(f *testing.F) {
+	for payload := range avroEvents {
+		f.Add(payload)
+	}
+	d := debeziumDecoder()
+	d.SetLayout([]byte(avroEnvelope))
+	f.Fuzz(func(t *testing.T, payload string) {
+		if decode(t, d, payload) == "" {
 			t.Fatal("the payload yields neither a change nor an error")
 		}
 	})

@@ -30,48 +30,49 @@ type Column struct {
 	Date bool
 	// Operand means that another column is computed from it, so that it must not be omitted.
 	Operand bool
+	// Decimals is how events without a schema write decimals.
+	Decimals DecimalMode
+
+	// sawBase64 is set once a value has shown that the producer does not write decimals as text.
+	sawBase64 bool
 }
 
-// NewDebezium returns a decoder of Debezium's change events in JSON, with or without their schema. changes
-// must decode flat JSON objects into the Schema of the columns.
-func NewDebezium(changes codec.Decoder, columns []Column) codec.Decoder {
-	return &debezium{changes: changes, columns: columns}
+// NewDebezium returns a decoder of Debezium's change events, whole or flattened. They are in JSON, with
+// or without their schema, or in Avro while a layout is selected. changes must decode flat JSON objects
+// into the Schema of the columns.
+func NewDebezium(changes codec.Decoder, columns []Column) codec.LayoutDecoder {
+	return &debezium{changes: changes, columns: slices.Clone(columns)}
 }
 
 type debezium struct {
 	changes codec.Decoder
 	columns []Column
-	// logicalTypes describes the members of rows according to schemaText, the schema of the last event.
-	schemaText   json.RawMessage
-	logicalTypes map[string]*connectSchema
-}
+	options codec.Options
+	avro    avroWriters
+	// jsonSchema is parsed from schemaText, the last schema in a JSON event.
+	schemaText []byte
+	jsonSchema *connectSchema
 
-// event is a change event, or the object that has one beside its schema.
-type event struct {
-	Op            string
-	Before, After rowImage
-	Schema        json.RawMessage
-	Payload       *event
-}
+	// These fields describe the current event. rowSchema is nil if it has no schema.
+	event, before, after, source object
+	rowSchema                    *connectSchema
+	// texts has its changes as flat JSON objects, and nulled a message for each value that they lack.
+	texts  [][]byte
+	nulled []string
+	// foundBase64 means that a column has set sawBase64 during this call of Decode.
+	foundBase64 bool
 
-// rowImage has the values of a row by column.
-type rowImage map[string]json.RawMessage
-
-// member returns the name that a column has in the row. As in DECODE JSON, the exact spelling wins.
-func (r rowImage) member(c *Column) (name string) {
-	if r[c.External()] != nil || c.ExternalName != "" {
-		return c.External()
-	}
-	for other := range r {
-		if strings.EqualFold(other, c.External()) {
-			name = max(name, other)
-		}
-	}
-	return cmp.Or(name, c.External())
+	converted, text, omitted []byte // working memory
 }
 
 // Configure passes on the options.
-func (d *debezium) Configure(o codec.Options) { codec.Configure(d.changes, o) }
+func (d *debezium) Configure(o codec.Options) {
+	d.options = o
+	codec.Configure(d.changes, o)
+}
+
+// SetLayout implements codec.LayoutDecoder.
+func (d *debezium) SetLayout(layout []byte) { d.avro.selectLayout(layout) }
 
 // Decode implements codec.Decoder.
 func (d *debezium) Decode(mem memory.Allocator, payloads *array.Binary, rows []int32) (codec.Decoded, error) {
@@ -81,74 +82,173 @@ func (d *debezium) Decode(mem memory.Allocator, payloads *array.Binary, rows []i
 	texts := array.NewBinaryBuilder(mem, arrow.BinaryTypes.Binary)
 	defer texts.Release()
 	var sources []int32
-	var rejects []codec.Reject
+	var rejects, nulled []codec.Reject // by payload and by text
 	read := 0
+	d.foundBase64 = false
 	for ; read < len(rows) && texts.DataLen() < jsontext.CallBytes && texts.Len() < codec.GroupRows-1; read++ {
-		changes, err := d.translate(payloads.Value(int(rows[read])))
-		if err != nil {
+		if err := d.translate(payloads.Value(int(rows[read]))); err != nil {
 			rejects = append(rejects, codec.Reject{Row: rows[read], Reason: codec.Type, Text: err.Error()})
 			continue
 		}
-		for _, text := range changes {
+		for _, text := range d.texts {
 			texts.Append(text)
 			sources = append(sources, rows[read])
 		}
+		for _, message := range d.nulled {
+			nulled = append(nulled, codec.Reject{Row: int32(texts.Len() - 1), Reason: codec.Type, Text: message})
+		}
+	}
+	if d.foundBase64 { // earlier values of that column may only have looked like numbers
+		return d.Decode(mem, payloads, rows)
 	}
 	column := texts.NewBinaryArray()
 	defer column.Release()
 	decoded, err := d.changes.Decode(mem, column, nil)
-	if err == nil {
-		jsontext.Restore(&decoded, sources, rows, read, rejects)
-	}
-	return decoded, err
-}
-
-var errEnvelope = errors.New(`the payload is not a Debezium event in JSON, ` +
-	`with "before", "after" and an "op" of c, r, u, d or t; ` +
-	"read plain rows with DECODE JSON")
-
-// translate returns the changes of a payload as flat JSON objects. Its errors quote no value.
-func (d *debezium) translate(payload []byte) ([][]byte, error) {
-	if string(payload) == bundled.Tombstone {
-		return d.appendChange(nil, bundled.OpTombstone, nil)
-	}
-	var e *event
-	if json.Unmarshal(payload, &e) != nil {
-		return nil, errEnvelope
-	}
-	if e != nil {
-		d.useSchema(e.Schema)
-		if e.Op == "" && (e.Payload != nil || string(e.Schema) == "null") {
-			e = e.Payload
-		}
-	}
-	switch {
-	case e == nil: // how some converters write a tombstone
-		return d.appendChange(nil, bundled.OpTombstone, nil)
-	case e.Op == "t":
-		return d.appendChange(nil, bundled.OpTruncate, nil)
-	case e.Op == "d" && e.Before != nil:
-		return d.appendChange(nil, bundled.OpDelete, e.Before)
-	case e.After == nil || e.Op != "c" && e.Op != "r" && e.Op != "u":
-		return nil, errEnvelope
-	case !d.changesKey(e):
-		return d.appendChange(nil, bundled.OpUpsert, e.After)
-	}
-	changes, err := d.appendChange(nil, bundled.OpRekey, e.Before)
 	if err != nil {
-		return nil, err
+		return decoded, err
 	}
-	return d.appendChange(changes, bundled.OpUpsert, e.After)
+	for _, r := range nulled {
+		if _, kept := slices.BinarySearch(decoded.Rows, r.Row); kept {
+			decoded.Nulled = append(decoded.Nulled, r)
+		}
+	}
+	slices.SortStableFunc(decoded.Nulled, func(a, b codec.Reject) int { return cmp.Compare(a.Row, b.Row) })
+	jsontext.Restore(&decoded, sources, rows, read, rejects)
+	return decoded, nil
 }
 
-func (d *debezium) changesKey(e *event) bool {
-	return slices.ContainsFunc(d.columns, func(c Column) bool {
-		if !c.Key {
-			return false
+var errEnvelope = errors.New(`the payload is not a Debezium event: it needs either "before", "after" and ` +
+	`an "op" of c, r, u, d or t, or the columns of the key; events in Avro need schema.registry.url in the client`)
+
+// translate sets d.texts and d.nulled for a payload. Its errors quote no value.
+func (d *debezium) translate(payload []byte) error {
+	d.text = d.text[:0]
+	d.texts = d.texts[:0]
+	d.nulled = d.nulled[:0]
+	text, schema, err := d.unwrap(payload)
+	switch {
+	case err != nil:
+		return err
+	case string(text) == "null":
+		d.source.parse(nil)
+		return d.addChange(bundled.OpTombstone, OtherEvent, &object{})
+	case d.isFlattened():
+		d.rowSchema = schema
+		return d.translateFlattened()
+	}
+	d.rowSchema = cmp.Or(schema.field("after"), schema.field("before"))
+	return d.translateEnvelope()
+}
+
+// unwrap parses a payload into d.event. It returns the JSON of the event, which is null for a tombstone,
+// and its schema, if it has one.
+func (d *debezium) unwrap(payload []byte) (text []byte, schema *connectSchema, err error) {
+	switch writer := d.avro.current; {
+	case string(payload) == bundled.Tombstone:
+		return []byte("null"), nil, nil
+	case writer != nil && writer.err != nil:
+		return nil, nil, writer.err
+	case writer != nil:
+		d.converted, err = writer.root.AppendJSON(d.converted[:0], payload)
+		d.event.parse(d.converted)
+		return d.converted, writer.schema, err
+	case !json.Valid(payload):
+		return nil, nil, errEnvelope
+	}
+	d.event.parse(payload)
+	text = d.event.get("payload")
+	if text == nil || d.event.get("op") != nil || d.isFlattened() {
+		return bytes.TrimSpace(payload), nil, nil
+	}
+	if schemaText := d.event.get("schema"); !bytes.Equal(schemaText, d.schemaText) {
+		d.schemaText = bytes.Clone(schemaText)
+		d.jsonSchema = nil
+		_ = json.Unmarshal(schemaText, &d.jsonSchema) // a value whose type is needed and unknown fails by itself
+	}
+	d.event.parse(text)
+	return text, d.jsonSchema, nil
+}
+
+// isFlattened reports whether d.event is a row. A row may have columns that are named like the members of
+// an envelope. A CloudEvent has an id, but is not a row.
+func (d *debezium) isFlattened() bool {
+	e := &d.event
+	if isObject(e.get("after")) || isObject(e.get("before")) || e.get("specversion") != nil {
+		return false
+	}
+	return slices.ContainsFunc(DeleteMarkers, func(name string) bool { return e.get(name) != nil }) ||
+		!d.anyKeyValue(e, func(value []byte) bool { return value == nil })
+}
+
+func (d *debezium) translateFlattened() error {
+	row := &d.event
+	flattenedSource(&d.source, row)
+	if isFlattenedDelete(row) {
+		return d.addChange(bundled.OpDelete, d.kindOf(row), row)
+	}
+	switch string(row.get("__op")) {
+	case `"t"`:
+		return d.addChange(bundled.OpTruncate, OtherEvent, &object{})
+	case `"c"`:
+		return d.addChange(bundled.OpUpsert, Creation, row)
+	case `"u"`:
+		return d.addChange(bundled.OpUpsert, OldKeyUnknown, row)
+	}
+	return d.addChange(bundled.OpUpsert, OtherEvent, row)
+}
+
+func (d *debezium) translateEnvelope() error {
+	hasBefore := d.before.parse(d.event.get("before"))
+	hasAfter := d.after.parse(d.event.get("after"))
+	d.source.parse(d.event.get("source"))
+	switch op := string(unquote(d.event.get("op"))); {
+	case op == "t":
+		return d.addChange(bundled.OpTruncate, OtherEvent, &object{})
+	case op == "d" && hasBefore:
+		return d.addChange(bundled.OpDelete, d.kindOf(&d.before), &d.before)
+	case !hasAfter || op != "c" && op != "r" && op != "u":
+		return errEnvelope
+	case d.changesKey():
+		if err := d.addChange(bundled.OpRekey, d.kindOf(&d.before), &d.before); err != nil {
+			return err
 		}
-		old := e.Before[e.Before.member(&c)]
-		return old != nil && string(old) != "null" && !bytes.Equal(old, e.After[e.After.member(&c)])
-	})
+		return d.addChange(bundled.OpUpsert, Creation, &d.after)
+	case op == "c":
+		return d.addChange(bundled.OpUpsert, Creation, &d.after)
+	case op == "u" && d.anyKeyValue(&d.before, isAbsent):
+		return d.addChange(bundled.OpUpsert, OldKeyUnknown, &d.after)
+	}
+	return d.addChange(bundled.OpUpsert, OtherEvent, &d.after)
+}
+
+// kindOf returns the kind of an event that deletes a row.
+func (d *debezium) kindOf(old *object) EventKind {
+	if d.anyKeyValue(old, isDefault) {
+		return OldKeyUnknown
+	}
+	return OtherEvent
+}
+
+func (d *debezium) anyKeyValue(row *object, test func(value []byte) bool) bool {
+	for i := range d.columns {
+		if c := &d.columns[i]; c.Key && test(row.column(c).value) {
+			return true
+		}
+	}
+	return false
+}
+
+func (d *debezium) changesKey() bool {
+	for i := range d.columns {
+		c := &d.columns[i]
+		if !c.Key {
+			continue
+		}
+		if old := d.before.column(c).value; !isAbsent(old) && !bytes.Equal(old, d.after.column(c).value) {
+			return true
+		}
+	}
+	return false
 }
 
 // unavailable has the forms of Debezium's placeholder for an unchanged large value.
@@ -167,34 +267,47 @@ var unavailable = func() []string {
 	return forms
 }()
 
-// appendChange appends the JSON of one change. All but upserts have only the key.
-func (d *debezium) appendChange(changes [][]byte, op int64, row rowImage) ([][]byte, error) {
-	text := strconv.AppendInt([]byte(`{"`+bundled.ChangeOp+`":`), op, 10)
-	var omitted []string
+// addChange adds one change to d.texts. All but upserts have only the key.
+func (d *debezium) addChange(op int64, kind EventKind, row *object) error {
+	text := strconv.AppendInt(append(d.text, `{"`+bundled.ChangeOp+`":`...), op, 10)
+	omitted := d.omitted[:0]
 	for i := range d.columns {
 		c := &d.columns[i]
-		member := row.member(c)
-		value := row[member]
-		if value == nil || op != bundled.OpUpsert && !c.Key {
+		if op != bundled.OpUpsert && !c.Key {
 			continue
 		}
-		if slices.ContainsFunc(unavailable, func(placeholder string) bool { return string(value) == placeholder }) {
+		m := row.column(c)
+		if isAbsent(m.value) {
+			continue
+		}
+		if slices.ContainsFunc(unavailable, func(placeholder string) bool { return string(m.value) == placeholder }) {
 			if c.Operand {
-				return nil, fmt.Errorf("the event omits the unchanged large value of %s, from which a column is computed; "+
+				return fmt.Errorf("the event omits the unchanged large value of %s, from which a column is computed; "+
 					"compute that column in a view", c.External())
 			}
-			omitted = append(omitted, string(c.Name))
+			omitted = append(append(omitted, c.Name...), ',')
 			continue
 		}
-		value, err := c.convert(value, d.logicalTypes[member])
+		sawBase64 := c.sawBase64
+		value, err := c.convert(m.value, c.Type, d.rowSchema.field(string(m.name)))
 		if err != nil {
-			return nil, fmt.Errorf("the column %s %w", c.External(), err)
+			d.foundBase64 = d.foundBase64 || c.sawBase64 != sawBase64
+			err = fmt.Errorf("the column %s %w", c.External(), err)
+			if !d.options.NullsInvalid(i) {
+				return err
+			}
+			d.nulled = append(d.nulled, err.Error())
+			continue
 		}
 		text = jsontext.AppendString(append(text, ','), c.External())
 		text = append(append(text, ':'), value...)
 	}
-	if omitted != nil {
-		text = jsontext.AppendString(append(text, `,"`+bundled.ChangeOmitted+`":`...), strings.Join(omitted, ","))
-	}
-	return append(changes, append(text, '}')), nil
+
+	omitted = append(bytes.TrimSuffix(omitted, []byte(",")), InfoSeparator[0], byte(kind))
+	d.omitted = appendSourceInfo(omitted, &d.source)
+	text = jsontext.AppendString(append(text, `,"`+bundled.ChangeOmitted+`":`...), d.omitted)
+	text = append(text, '}')
+	d.texts = append(d.texts, text[len(d.text):])
+	d.text = text
+	return nil
 }

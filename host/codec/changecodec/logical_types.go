@@ -7,9 +7,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"math"
-	"math/big"
 	"strconv"
 	"time"
 
@@ -20,27 +18,26 @@ import (
 type connectSchema struct {
 	// Field is its name within a struct, and Name that of its logical type.
 	Field, Name string
+	Type        string
 	Fields      []connectSchema
 	Items       *connectSchema // of an array
 	Parameters  struct{ Scale string }
+
+	byField map[string]*connectSchema
 }
 
-// useSchema sets d.logicalTypes from the schema of an event, which may be empty.
-func (d *debezium) useSchema(text json.RawMessage) {
-	if bytes.Equal(text, d.schemaText) {
-		return
+// field returns the schema of a member, or nil. s may be nil.
+func (s *connectSchema) field(name string) *connectSchema {
+	if s == nil {
+		return nil
 	}
-	d.schemaText, d.logicalTypes = text, map[string]*connectSchema{}
-	var envelope connectSchema
-	_ = json.Unmarshal(text, &envelope) // a value whose type is needed and unknown fails by itself
-	for _, row := range envelope.Fields {
-		if row.Field != "after" && row.Field != "before" {
-			continue
-		}
-		for i, column := range row.Fields {
-			d.logicalTypes[column.Field] = &row.Fields[i]
+	if s.byField == nil {
+		s.byField = make(map[string]*connectSchema, len(s.Fields))
+		for i := range s.Fields {
+			s.byField[s.Fields[i].Field] = &s.Fields[i]
 		}
 	}
+	return s.byField[name]
 }
 
 const day = 24 * time.Hour
@@ -53,42 +50,53 @@ var timeUnits = map[string]time.Duration{
 	"io.debezium.time.NanoTimestamp":          time.Nanosecond,
 	"org.apache.kafka.connect.data.Date":      day,
 	"org.apache.kafka.connect.data.Timestamp": time.Millisecond,
+
+	// The names in Avro.
+	"date":                   day,
+	"timestamp-millis":       time.Millisecond,
+	"timestamp-micros":       time.Microsecond,
+	"timestamp-nanos":        time.Nanosecond,
+	"local-timestamp-millis": time.Millisecond,
+	"local-timestamp-micros": time.Microsecond,
+	"local-timestamp-nanos":  time.Nanosecond,
 }
 
 var noSchema connectSchema
 
-// convert returns a value as DECODE JSON reads it. schema is nil if the event has none. An error continues
-// a sentence about the column.
-func (c *Column) convert(value json.RawMessage, schema *connectSchema) (json.RawMessage, error) {
+// convert returns a value as DECODE JSON reads it into t, the type of the column or of its elements.
+// schema is nil if the event has none. An error continues a sentence about the column.
+func (c *Column) convert(value []byte, t types.Type, schema *connectSchema) ([]byte, error) {
 	schema = cmp.Or(schema, &noSchema)
-	isDecimal := c.Type.Scalar == types.Decimal
-	switch first := value[0]; {
-	case first == '[' && c.Type.IsList():
-		return c.convertList(value, schema.Items)
-	case c.Type.Scalar == types.Bool && len(value) == 1 && first <= '1': // MySQL's BOOLEAN is an integer
+	isText := t.Scalar == types.String
+	isNumeric := t.Scalar == types.Decimal || t.Scalar.Numeric()
+	first := value[0]
+	isNumber := first == '-' || first >= '0' && first <= '9'
+	switch {
+	case first == '[' && t.IsList():
+		return c.convertList(value, t.Item(), schema.Items)
+	case t.Scalar == types.Bool && len(value) == 1 && first <= '1': // MySQL's BOOLEAN is an integer
 		return strconv.AppendBool(nil, first == '1'), nil
-	case first != '"' && first != 'n' &&
-		(c.Type.Scalar == types.Datetime || c.Type.Scalar == types.String && timeUnits[schema.Name] != 0):
-		return c.convertTime(value, timeUnits[schema.Name])
-	case first == '{' && (isDecimal || schema.Name == "io.debezium.data.VariableScaleDecimal"):
-		var parts struct{ Scale, Value json.RawMessage }
-		_ = json.Unmarshal(value, &parts) // any object fits
-		return c.convertDecimal(parts.Value, string(parts.Scale))
-	case first == '"' && schema.Name == "org.apache.kafka.connect.data.Decimal":
-		return c.convertDecimal(value, schema.Parameters.Scale)
-	case first == '"' && isDecimal && len(bytes.Trim(value, `"+-.0123456789eE`)) > 0:
-		return nil, errDecimal
+	case isNumber && (t.Scalar == types.Datetime || isText && timeUnits[schema.Name] != 0):
+		return c.convertTime(value, t, timeUnits[schema.Name])
+	case first == '{' && (isNumeric || isText):
+		return convertVariableScale(value, t)
+	case first == '"' && schema.Name == decimalType:
+		return convertUnscaled(value, schema.Parameters.Scale, t)
+	case first == '"' && isNumeric:
+		return c.convertNumericString(value, t, schema)
+	case isNumber && t.Scalar.Integer(),
+		isNumber && isText && (schema != &noSchema || bytes.ContainsAny(value, ".eE")): // else it may be a time
+		return numberAs(value, t), nil
 	}
 	return value, nil
 }
 
 // convertList converts each element. itemSchema may be nil.
-func (c *Column) convertList(value json.RawMessage, itemSchema *connectSchema) (_ json.RawMessage, err error) {
+func (c *Column) convertList(value []byte, itemType types.Type, itemSchema *connectSchema) (_ []byte, err error) {
 	var items []json.RawMessage
 	_ = json.Unmarshal(value, &items) // any array fits
-	element := Column{Field: types.Field{Type: c.Type.Item()}}
 	for i, item := range items {
-		items[i], err = element.convert(item, itemSchema)
+		items[i], err = c.convert(item, itemType, itemSchema)
 		if err != nil {
 			return nil, err
 		}
@@ -96,7 +104,7 @@ func (c *Column) convertList(value json.RawMessage, itemSchema *connectSchema) (
 	return json.Marshal(items)
 }
 
-func (c *Column) convertTime(value json.RawMessage, unit time.Duration) (json.RawMessage, error) {
+func (c *Column) convertTime(value []byte, t types.Type, unit time.Duration) ([]byte, error) {
 	if unit == 0 && c.Date {
 		unit = day
 	}
@@ -106,7 +114,7 @@ func (c *Column) convertTime(value json.RawMessage, unit time.Duration) (json.Ra
 		return nil, errors.New("is not a time")
 	case unit == 0:
 		return nil, errors.New("is a number of an unknown unit; enable schemas in the JSON converter, or declare it as BIGINT")
-	case c.Type.Scalar == types.String:
+	case t.Scalar == types.String:
 		return strconv.AppendQuote(nil, timeText(n, unit)), nil
 	case n > math.MaxInt64/int64(unit) || n < math.MinInt64/int64(unit):
 		return nil, errors.New("is a time outside the years 1678 to 2261; declare it as VARCHAR")
@@ -121,29 +129,4 @@ func timeText(n int64, unit time.Duration) string {
 	}
 	perSecond := int64(time.Second / unit)
 	return time.Unix(n/perSecond, n%perSecond*int64(unit)).UTC().Format(time.DateTime + ".999999999")
-}
-
-var errDecimal = errors.New("is not a decimal number with a known scale; set Debezium's decimal.handling.mode to string")
-
-// maxDecimalSize bounds the bytes and the scale of a decimal, whose conversion takes more than linear time.
-const maxDecimalSize = 1000
-
-// convertDecimal converts an unscaled value, which is in base64, big-endian and in two's complement.
-func (c *Column) convertDecimal(encoded json.RawMessage, scaleText string) (json.RawMessage, error) {
-	var raw []byte
-	scale, err := strconv.Atoi(scaleText)
-	err = cmp.Or(err, json.Unmarshal(encoded, &raw))
-	if err != nil || len(raw) == 0 || max(len(raw), scale) > maxDecimalSize || scale < -maxDecimalSize {
-		return nil, errDecimal
-	}
-	unscaled := new(big.Int).SetBytes(raw)
-	if raw[0] >= 0x80 {
-		unscaled.Sub(unscaled, new(big.Int).Lsh(big.NewInt(1), uint(8*len(raw))))
-	}
-	exact, _ := new(big.Rat).SetString(fmt.Sprintf("%de%d", unscaled, -scale)) // it is well-formed
-	text := exact.FloatString(max(scale, 0))
-	if c.Type.Scalar == types.String {
-		text = strconv.Quote(text)
-	}
-	return json.RawMessage(text), nil
 }

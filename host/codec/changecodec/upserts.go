@@ -12,6 +12,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/codec"
+	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/host/codec/jsontext"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -30,21 +31,35 @@ func Schema(rows *types.Schema) *types.Schema {
 		types.Field{Name: bundled.ChangeOmitted, Type: types.Of(types.String), Optional: true}))
 }
 
-// NewUpserts returns a decoder that makes an upsert of each row of another one, and a delete of each
-// bundled.Tombstone. changes is the Schema of those rows.
-func NewUpserts(rows codec.Decoder, changes *types.Schema) codec.Decoder {
-	return &upserts{rows, changes}
+// UpsertOptions describes the payloads of NewUpserts that are deletes.
+type UpsertOptions struct {
+	// Tombstones means that the source has record keys, and sends bundled.Tombstone.
+	Tombstones bool
+	// Flattened means that a row with one of DeleteMarkers can be a delete. Format is then JSON or Avro.
+	Flattened bool
+	Format    codec.Format
+	// Relaxed, if not nil, decodes the same rows but requires no field, since a delete has only its key.
+	Relaxed codec.Decoder
+}
+
+// NewUpserts returns a decoder that makes an upsert or a delete of each row of another one. changes is
+// the Schema of those rows.
+func NewUpserts(rows codec.Decoder, changes *types.Schema, o UpsertOptions) codec.Decoder {
+	return &upserts{UpsertOptions: o, rows: rows, schema: changes}
 }
 
 type upserts struct {
-	rows   codec.Decoder
-	schema *types.Schema
+	UpsertOptions
+	rows    codec.Decoder
+	schema  *types.Schema
+	deletes deleteFinder
 }
 
 // Configure passes on the options, except that every field is read.
 func (u *upserts) Configure(o codec.Options) {
 	o.Unread = nil
 	codec.Configure(u.rows, o)
+	codec.Configure(u.Relaxed, o)
 }
 
 // SetLayout implements codec.LayoutDecoder.
@@ -52,6 +67,28 @@ func (u *upserts) SetLayout(layout []byte) {
 	if d, ok := u.rows.(codec.LayoutDecoder); ok {
 		d.SetLayout(layout)
 	}
+	if layout == nil {
+		layout = u.Format.Layout
+	}
+	if u.Flattened && u.Format.Name == "avro" {
+		u.deletes.avro.selectLayout(layout)
+	}
+}
+
+// Framing returns that of the rows. A record with a key is never split into several.
+func (u *upserts) Framing() framing.Kind {
+	if d, ok := u.rows.(interface{ Framing() framing.Kind }); ok && !u.Tombstones {
+		return d.Framing()
+	}
+	return framing.Lines
+}
+
+// MissingFields names the optional fields that the selected layout lacks.
+func (u *upserts) MissingFields() []string {
+	if d, ok := u.rows.(interface{ MissingFields() []string }); ok {
+		return d.MissingFields()
+	}
+	return nil
 }
 
 // Decode implements codec.Decoder.
@@ -59,40 +96,65 @@ func (u *upserts) Decode(mem memory.Allocator, payloads *array.Binary, rows []in
 	if rows == nil {
 		rows = jsontext.AllRows(payloads.Len())
 	}
-	isTombstone := func(row int32) bool { return string(payloads.Value(int(row))) == bundled.Tombstone }
-	records := slices.DeleteFunc(slices.Clone(rows), isTombstone)
-	decoded, err := u.rows.Decode(mem, payloads, records)
+	isTombstone := func(row int32) bool { return u.Tombstones && string(payloads.Value(int(row))) == bundled.Tombstone }
+	records := rows
+	if u.Tombstones {
+		records = slices.DeleteFunc(slices.Clone(rows), isTombstone)
+	}
+	var deletes map[int32]bool
+	if u.Flattened {
+		deletes = u.deletes.find(payloads, records)
+	}
+	decoder := u.rows
+	if len(deletes) > 0 && u.Relaxed != nil { // the table then rejects the upserts that lack a value
+		decoder = u.Relaxed
+	}
+	decoded, err := decoder.Decode(mem, payloads, records)
 	if err != nil {
 		return decoded, err
 	}
 	defer decoded.Release()
 	out := decoded
-	out.Columns, out.Rows = nil, nil
+	out.Columns = nil
+	out.Rows = make([]int32, 0, len(rows))
 	if decoded.Left > 0 {
 		out.Left = len(rows) - slices.Index(rows, records[len(records)-decoded.Left])
 	}
 
+	// The other values of a delete do not matter. If it cannot be decoded, its record key finds the row.
+	ofDelete := func(r codec.Reject) bool { return deletes[r.Row] }
+	out.Nulled = slices.DeleteFunc(out.Nulled, ofDelete)
+	if u.Tombstones {
+		out.Rejects = slices.DeleteFunc(out.Rejects, ofDelete)
+	}
+
 	// picks has the index of each change among the decoded rows, or for a tombstone that of a null row after them.
-	var picks []int32
+	picks := make([]int32, 0, len(rows))
 	ops := array.NewInt64Builder(mem)
 	defer ops.Release()
+	ops.Reserve(len(rows))
 	add := func(payload int32, pick int, op int64) {
 		out.Rows, picks = append(out.Rows, payload), append(picks, int32(pick))
 		ops.Append(op)
 	}
 	next := 0
 	for _, row := range rows[:len(rows)-out.Left] {
-		if isTombstone(row) {
-			add(row, decoded.Len(), bundled.OpTombstone)
+		first := next
+		op := int64(bundled.OpUpsert)
+		if len(deletes) > 0 && deletes[row] {
+			op = bundled.OpDelete
 		}
 		for ; next < decoded.Len() && decoded.Rows[next] == row; next++ {
-			add(row, next, bundled.OpUpsert)
+			add(row, next, op)
+		}
+		if next == first && (isTombstone(row) || op == bundled.OpDelete && u.Tombstones) {
+			add(row, decoded.Len(), bundled.OpTombstone)
 		}
 	}
 	for i, f := range u.schema.Fields()[:u.schema.Len()-2] {
 		var column arrow.Array
 		if decoded.Len() == 0 {
-			column = nulls(mem, f.Type.Arrow(), len(picks))
+			column = batch.Nulls(f.Type.Arrow(), len(picks), mem)
 		} else {
 			column, err = withNulls(mem, decoded.Columns[i], picks)
 		}
@@ -102,15 +164,8 @@ func (u *upserts) Decode(mem memory.Allocator, payloads *array.Binary, rows []in
 		}
 		out.Columns = append(out.Columns, column)
 	}
-	out.Columns = append(out.Columns, ops.NewArray(), nulls(mem, arrow.BinaryTypes.String, len(picks)))
+	out.Columns = append(out.Columns, ops.NewArray(), batch.Nulls(arrow.BinaryTypes.String, len(picks), mem))
 	return out, nil
-}
-
-func nulls(mem memory.Allocator, t arrow.DataType, n int) arrow.Array {
-	b := array.NewBuilder(mem, t)
-	defer b.Release()
-	b.AppendNulls(n)
-	return b.NewArray()
 }
 
 // withNulls returns all rows of a column, and a null wherever picks has its length.
@@ -119,7 +174,7 @@ func withNulls(mem memory.Allocator, column arrow.Array, picks []int32) (arrow.A
 		column.Retain()
 		return column, nil
 	}
-	null := nulls(mem, column.DataType(), 1)
+	null := batch.Nulls(column.DataType(), 1, mem)
 	defer null.Release()
 	padded, err := array.Concatenate([]arrow.Array{column, null}, mem)
 	if err != nil {

@@ -14,7 +14,7 @@ const (
 	InlineText InlineFormat = "TEXT" // the payload is one STRING
 
 	InlineParquet  InlineFormat = "PARQUET"  // columns by name
-	InlineDebezium InlineFormat = "DEBEZIUM" // a change event in JSON; for ENCODE and tables with a key
+	InlineDebezium InlineFormat = "DEBEZIUM" // a change event; for ENCODE and tables with a key
 )
 
 // Coding follows DECODE or ENCODE. It is either `USING Codec` or `Format [SCHEMA Schema]`. Unused
@@ -24,6 +24,16 @@ type Coding struct {
 	Codec  Ident
 	Format InlineFormat
 	Schema Ident
+	// Debezium has the options of a table's DECODE DEBEZIUM.
+	Debezium DebeziumOptions `shape:"omitzero"`
+}
+
+// DebeziumOptions is `[AVRO] [DECIMALS mode]`.
+type DebeziumOptions struct {
+	// Avro means that all events are in Avro. Otherwise only those of a schema registry are.
+	Avro bool
+	// Decimals is the producer's decimal.handling.mode: PRECISE, STRING, DOUBLE, or empty if omitted.
+	Decimals string
 }
 
 func (c Coding) references() []Reference {

@@ -32,3 +32,18 @@ func (p *parser) coding() (c ast.Coding) {
 	}
 	return c
 }
+
+var decimalModes = []choice[string]{{"PRECISE", "PRECISE"}, {"STRING", "STRING"}, {"DOUBLE", "DOUBLE"}}
+
+// tableCoding parses what follows DECODE in a table, where DEBEZIUM takes [AVRO] [DECIMALS mode].
+func (p *parser) tableCoding() ast.Coding {
+	c := p.coding()
+	if c.Format != ast.InlineDebezium {
+		return c
+	}
+	c.Debezium.Avro = p.accept("AVRO")
+	if p.accept("DECIMALS") {
+		c.Debezium.Decimals = choose(p, decimalModes)
+	}
+	return c
+}

@@ -73,7 +73,7 @@ func parseCreateTable(p *parser, _ ast.Ident) created {
 			"add PRIMARY KEY (column, ...) to the columns, as the source table has it")
 	case s.Source.Form != ast.ClientRows:
 		p.expect("DECODE")
-		s.Decode = p.coding()
+		s.Decode = p.tableCoding()
 	}
 	return s
 }

@@ -120,13 +120,20 @@ func (p *printer) delivery(m ast.SinkMode, batchTimeout *ast.Duration) {
 }
 
 func coding(c ast.Coding) string {
-	switch {
-	case c.Format == "":
+	if c.Format == "" {
 		return "USING " + name(c.Codec)
-	case c.Schema.Name == "":
-		return string(c.Format)
 	}
-	return string(c.Format) + " SCHEMA " + name(c.Schema)
+	text := string(c.Format)
+	if c.Schema.Name != "" {
+		text += " SCHEMA " + name(c.Schema)
+	}
+	if c.Debezium.Avro {
+		text += " AVRO"
+	}
+	if c.Debezium.Decimals != "" {
+		text += " DECIMALS " + c.Debezium.Decimals
+	}
+	return text
 }
 
 // connection prints a source or sink up to its mode. line is the keyword that precedes it.

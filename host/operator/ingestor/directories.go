@@ -56,7 +56,7 @@ func (g *group) directoryFields(directory []byte) (fields []directoryField) {
 		return nil
 	}
 	for _, d := range hivepath.Parse(string(directory)) {
-		column := slices.IndexFunc(g.i.plan.Codec.Schema.Fields(), func(f types.Field) bool {
+		column := slices.IndexFunc(g.i.plan.Codec.RowSchema().Fields(), func(f types.Field) bool {
 			return strings.EqualFold(f.External(), d.Key)
 		})
 		if column >= 0 {
@@ -71,7 +71,7 @@ func (g *group) decoderFor(fields []directoryField) codec.Decoder {
 	c := g.i.plan.Codec
 	var required []int
 	for _, f := range fields {
-		if !c.Schema.Field(f.column).Optional {
+		if !c.RowSchema().Field(f.column).Optional {
 			required = append(required, f.column)
 		}
 	}
@@ -85,7 +85,7 @@ func (g *group) decoderFor(fields []directoryField) codec.Decoder {
 	if g.relaxed == nil || len(g.relaxed) == maxRelaxedDecoders {
 		g.relaxed = map[string]codec.Decoder{}
 	}
-	relaxed := slices.Clone(c.Schema.Fields())
+	relaxed := slices.Clone(c.RowSchema().Fields())
 	for _, column := range required {
 		relaxed[column].Optional = true
 	}

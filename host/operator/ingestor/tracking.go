@@ -57,7 +57,7 @@ func TrackingConfig(p *model.Ingestor) upstream.Config {
 		Shared: p.Parallelism > 1, Claims: p.Parallelism > 1 && !p.Source.Parallel(),
 		Clocked: p.Timestamp.Now || !p.Timestamp.Declared && eventTimeColumn(p) < 0,
 		Options: xxh3.HashString(fmt.Sprint(p.Source.Kind, p.Source.Options)),
-		Codec: xxh3.HashString(fmt.Sprint(p.Codec.Format, p.Codec.Content, p.Codec.Schema.Fingerprint(),
+		Codec: xxh3.HashString(fmt.Sprint(p.Codec.Format, p.Codec.Content, p.Codec.RowSchema().Fingerprint(),
 			p.Client.Config["max_line_bytes"])),
 	}
 }

@@ -17,6 +17,9 @@ const beforeFirstChange = 1
 
 // apply changes the table. The changes of a stream come in order, and each comes once.
 func (m *machine) apply(s *stateful.Step, st *stream, c *change) {
+	if m.applyEvent(s, st, c) {
+		return
+	}
 	switch c.op {
 	case bundled.OpUpsert, bundled.OpPatch, bundled.OpRead, bundled.OpReplace:
 		m.upsert(s, st, c)
@@ -34,8 +37,7 @@ func (m *machine) apply(s *stateful.Step, st *stream, c *change) {
 		m.header.resends = false
 		m.header.beginSweep()
 	case bundled.OpTruncate:
-		m.header.beginEpoch()
-		m.header.beginSweep()
+		m.truncate(version{})
 	default:
 		m.reject(s, "the field "+bundled.ChangeOp+" is not an operation")
 	}
@@ -162,7 +164,7 @@ func (m *machine) delete(s *stateful.Step, st *stream, c *change) {
 // write replaces the row of e, the entry of c.key, with c.row. An empty one deletes it.
 func (m *machine) write(s *stateful.Step, e entry, c *change) {
 	had, has := len(e.row) > 0, len(c.row) > 0
-	if !had && !has {
+	if !had && !has && len(e.provenance) == 0 && len(c.provenance) == 0 {
 		return
 	}
 	added := bit(has) - bit(had) // wraps around for a deletion
@@ -185,6 +187,11 @@ func (m *machine) write(s *stateful.Step, e entry, c *change) {
 		s.MarkChanged(m.branch, c.key)
 	}
 	e.epoch, e.recordKey, e.row = m.header.epoch, c.recordKey, c.row
+	e.provenance = c.provenance
+	if !has && !e.marked && len(e.provenance) == 0 { // a withheld row, which no reader has
+		s.State.Delete(m.branch, entries, c.key)
+		return
+	}
 	m.encoded = e.append(m.encoded[:0])
 	s.State.Put(m.branch, entries, c.key, m.encoded)
 }
@@ -234,7 +241,7 @@ func (m *machine) sweep(s *stateful.Step) {
 		m.loadedEntry = append(m.loadedEntry[:0], value...)
 		m.check(e.decode(m.loadedEntry))
 		if e.epoch < m.header.sweepBefore {
-			m.write(s, e, &change{key: bytes.Clone(key)})
+			m.sweepEntry(s, bytes.Clone(key), e)
 		}
 		return m.header.staleRows > 0
 	})

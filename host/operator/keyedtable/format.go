@@ -3,6 +3,7 @@
 package keyedtable
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"github.com/nervix-go/nervix/host/flow/origin"
@@ -27,6 +28,8 @@ const (
 	headers
 	// backfills has the next key to send to each new reader. The value is empty once it has all rows.
 	backfills
+	// history has a memo by memoKey.
+	history
 )
 
 // recordKeyBytes is the length of the digest that stands for the key of a Kafka record.
@@ -47,17 +50,21 @@ type entry struct {
 	// epoch is header.epoch as of the last write.
 	epoch                uint64
 	recordKey, row, sent []byte
+	// provenance is empty or an encoded provenance. It takes the rest of the value, without a length.
+	provenance []byte
 }
 
 func (e *entry) append(dst []byte) []byte {
-	return appendBytes(appendNumbers(dst, bit(e.marked)|bit(e.resend)<<1, e.epoch), e.recordKey, e.row, e.sent)
+	dst = appendBytes(appendNumbers(dst, bit(e.marked)|bit(e.resend)<<1, e.epoch), e.recordKey, e.row, e.sent)
+	return append(dst, e.provenance...)
 }
 
 // decode makes e refer to value.
 func (e *entry) decode(value []byte) error {
 	r := reader{rest: value}
 	flags := r.number()
-	*e = entry{flags&1 != 0, flags&2 != 0, r.number(), r.bytes(), r.bytes(), r.bytes()}
+	*e = entry{flags&1 != 0, flags&2 != 0, r.number(), r.bytes(), r.bytes(), r.bytes(), nil}
+	e.provenance = r.rest
 	return r.err
 }
 
@@ -72,6 +79,8 @@ func CurrentRow(value []byte) ([]byte, error) {
 type change struct {
 	op, number                   uint64
 	omitted, recordKey, key, row []byte
+	// provenance is for the entry that write stores. Input has none.
+	provenance []byte
 }
 
 func (c *change) append(dst []byte) []byte {
@@ -81,7 +90,7 @@ func (c *change) append(dst []byte) []byte {
 // decode makes c refer to value.
 func (c *change) decode(value []byte) error {
 	r := reader{rest: value}
-	*c = change{r.number(), r.number(), r.bytes(), r.bytes(), r.bytes(), r.bytes()}
+	*c = change{r.number(), r.number(), r.bytes(), r.bytes(), r.bytes(), r.bytes(), nil}
 	return r.err
 }
 
@@ -94,16 +103,32 @@ type header struct {
 	sweepFrom   string
 	// resends is set during a snapshot whose rows all go to the emitters.
 	resends bool
+
+	// The fields below are stored only if one is set. keyReported means that the table has reported that
+	// its key is not that of its events.
+	keyReported bool
+	truncation  version
 }
 
 func (h *header) append(dst []byte) []byte {
 	dst = appendBytes(appendNumbers(dst, h.epoch, h.rows, h.staleRows, h.sweepBefore), []byte(h.sweepFrom))
-	return appendNumbers(dst, bit(h.resends))
+	dst = appendNumbers(dst, bit(h.resends))
+	if h.keyReported || h.truncation != (version{}) {
+		dst = h.truncation.append(appendNumbers(dst, bit(h.keyReported)))
+	}
+	return dst
 }
 
 func (h *header) decode(value []byte) error {
 	r := reader{rest: value}
-	*h = header{r.number(), r.number(), r.number(), r.number(), string(r.bytes()), r.number() != 0}
+	*h = header{
+		epoch: r.number(), rows: r.number(), staleRows: r.number(), sweepBefore: r.number(),
+		sweepFrom: string(r.bytes()), resends: r.number() != 0,
+	}
+	if len(r.rest) > 0 {
+		h.keyReported = r.number() != 0
+		h.truncation = r.version()
+	}
 	return r.err
 }
 
@@ -140,7 +165,16 @@ func convert(dst []byte, conversion *model.StateConversion, t keyed.Table, value
 		var e entry
 		err = e.decode(value)
 		e.row, e.sent = convertRow(e.row), convertRow(e.sent)
+		var p provenance
+		err = cmp.Or(err, p.decode(e.provenance))
+		p.withheld = convertRow(p.withheld)
+		e.provenance = p.append(nil)
 		dst = e.append(dst)
+	case history:
+		var o memo
+		err = o.decode(value)
+		o.values = convertRow(o.values)
+		dst = o.append(dst)
 	case heldChanges:
 		var c change
 		err = c.decode(value)

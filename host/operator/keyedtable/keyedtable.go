@@ -4,14 +4,15 @@
 // SQL table. Package bundled defines the changes that it reads.
 //
 // Deletes, truncation and omitted values depend on order, but the engine delivers rows in any. The table
-// therefore restores the order of their origins first, and so needs neither tombstones nor a version in
-// each row. Like any result table, it then marks the changed keys, and emits their differences while its
-// outbox is empty.
+// therefore restores the order of their origins first. Only the partitions of a topic, which have no common
+// order, need a version in each row. Like any result table, it then marks the changed keys, and emits their
+// differences while its outbox is empty.
 package keyedtable
 
 import (
 	"cmp"
 	"crypto/sha256"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -38,7 +39,12 @@ type machine struct {
 	encodings []rowcodec.Encoding
 	// required lists the columns that must not be null.
 	required []int
+	// hasLargeValues means that a column outside the key has values of varying size, which can be omitted.
+	hasLargeValues bool
+	// keyConfirmed means that the record keys of Debezium name the declared key.
+	keyConfirmed bool
 	output
+	historyState
 
 	// These fields cache the state once loaded is set. Finish writes them back.
 	loaded               bool
@@ -51,6 +57,7 @@ type machine struct {
 	keyFields, allFields         rowcodec.Encoder
 	incoming                     change
 	loadedEntry, encoded, merged []byte
+	encodedProvenance            []byte
 }
 
 var _ stateful.Sequencer = (*machine)(nil)
@@ -59,6 +66,9 @@ func newMachine(plan *model.ResultTable) *machine {
 	m := &machine{plan: plan, output: newOutput(plan)}
 	for i, f := range plan.Rows.Values.Fields() {
 		m.encodings = append(m.encodings, rowcodec.EncodingOf(f.Type.Arrow()))
+		if m.encodings[i].Length == 0 && !slices.Contains(plan.Key, i) {
+			m.hasLargeValues = true
+		}
 		if !f.Optional {
 			m.required = append(m.required, i)
 		}
@@ -70,7 +80,7 @@ func newMachine(plan *model.ResultTable) *machine {
 func (m *machine) Layouts() []keyed.Layout {
 	return []keyed.Layout{
 		entries: keyed.Ordered, recordKeys: keyed.Hashed, heldChanges: keyed.Ordered, rekeyedRows: keyed.Ordered,
-		streams: keyed.Ordered, headers: keyed.Ordered, backfills: keyed.Ordered,
+		streams: keyed.Ordered, headers: keyed.Ordered, backfills: keyed.Ordered, history: keyed.Ordered,
 	}
 }
 
@@ -85,6 +95,9 @@ func (m *machine) load(state keyed.State) {
 		m.check(m.header.decode(value))
 	}
 	m.storedHeader = m.header
+	for kind := range memoKinds {
+		m.findMemos(state, kind)
+	}
 	state.Scan(m.branch, streams, nil, nil, false, func(_, value []byte) bool {
 		st := new(stream)
 		m.check(st.decode(value))
@@ -119,6 +132,7 @@ func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
 	var st *stream
 	c := &m.incoming
 	warmEnd := 0
+	checksKey := m.plan.Changes.Debezium // once in a batch
 	for row := range in.All() {
 		if row >= warmEnd {
 			warmEnd = min(row+warmRows, ops.Len())
@@ -139,6 +153,10 @@ func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
 		if sourceKeys.IsValid(row) {
 			digest := sha256.Sum256([]byte(sourceKeys.Value(row)))
 			c.recordKey = append(c.recordKey, digest[:recordKeyBytes]...)
+			if checksKey && c.number != 0 && c.op == bundled.OpUpsert {
+				checksKey = false
+				m.compareKeyColumns(s, sourceKeys.Value(row))
+			}
 		}
 		if st == nil || st.id != in.Origins[row].Stream {
 			st = m.openStream(s, in.Origins[row].Stream)
@@ -169,6 +187,7 @@ func (m *machine) Evict(*stateful.Step, keyed.Branch) { m.loaded = false }
 func (m *machine) Finish(s *stateful.Step) {
 	if m.loaded {
 		m.storeStreams(s)
+		m.expireHistory(s)
 	}
 	if m.loaded && m.header != m.storedHeader {
 		m.storedHeader = m.header

@@ -43,6 +43,7 @@ type output struct {
 	lastDeleted map[string]bool
 	lastStep    uint64
 	readsAhead  int
+	encodedOp   []byte
 }
 
 func newOutput(plan *model.ResultTable) output {
@@ -112,11 +113,14 @@ func (m *machine) EmitChange(s *stateful.Step, _ keyed.Branch, key []byte) {
 	m.emitDifference(s, e.sent, e.row)
 	if len(e.row) == 0 {
 		m.lastDeleted[string(key)] = true
-		s.State.Delete(m.branch, entries, key)
-		return
+		e.resend = false
+		if len(e.provenance) == 0 { // else the row is withheld
+			s.State.Delete(m.branch, entries, key)
+			return
+		}
 	}
 	if e.resend && bytes.Equal(e.sent, e.row) {
-		m.changes.add(s, m.branch, 1, opUpdate, e.row, nil)
+		m.changes.add(s, m.branch, 1, m.updateOp(s, e.row), e.row, nil)
 	}
 	e.marked, e.resend, e.sent = false, false, nil
 	m.encoded = e.append(m.encoded[:0])
@@ -133,7 +137,7 @@ func (m *machine) emitDifference(s *stateful.Step, old, row []byte) {
 	case len(row) == 0:
 		m.changes.add(s, m.branch, 1, opDelete, old, nil)
 	default:
-		m.changes.add(s, m.branch, 1, opUpdate, row, nil)
+		m.changes.add(s, m.branch, 1, m.updateOp(s, old), row, nil)
 	}
 	if m.allViews != nil && len(row) > 0 {
 		m.weighted.add(s, m.branch, 1, opInsert, row, m.allViews)
@@ -141,6 +145,15 @@ func (m *machine) emitDifference(s *stateful.Step, old, row []byte) {
 	if m.allViews != nil && len(old) > 0 {
 		m.weighted.add(s, m.branch, -1, opDelete, old, m.allViews)
 	}
+}
+
+// updateOp returns the operation of an update that replaces old. It is valid until the next call.
+func (m *machine) updateOp(s *stateful.Step, old []byte) []byte {
+	if m.plan.PreviousRows == "" || s.Upgrading {
+		return opUpdate
+	}
+	m.encodedOp = m.plan.PreviousRows.AppendOp(m.encodedOp[:0], old)
+	return m.encodedOp
 }
 
 // Start implements stateful.Differ. It sends each new reader the rows that the others have. No change is

@@ -22,6 +22,10 @@ const CleanupPolicy = "cleanup_policy"
 // Tombstone is the payload of a record without a value under UpsertsOption.
 const Tombstone = "\xff\x00nervix tombstone"
 
+// DebeziumMessage is the message name in the format of DECODE DEBEZIUM. The Kafka source then passes on
+// Avro values with their schema as the layout, even if the format is JSON, and converts Avro keys to JSON.
+const DebeziumMessage = "debezium"
+
 // CapturedTable describes a SQL table that follows a PostgreSQL table.
 type CapturedTable struct {
 	// ID changes whenever the SQL table starts without rows.
@@ -70,9 +74,11 @@ const (
 	// ChangeTable is the position of the table in TablesOption, from 1. OpResume has 0, for all tables.
 	ChangeTable = "_table"
 	// ChangeNumber increases with the changes of a log, from 2, and is the same if the source sends one again
-	// under another origin. It is null for the rows of a snapshot.
+	// under another origin. It is null for the rows of a snapshot. For Kafka it has another meaning:
+	// the record's timestamp and partition, as package changecodec defines.
 	ChangeNumber = "_number"
 	// ChangeOmitted lists the fields that keep their stored value, separated by commas.
+	// For Debezium, a changecodec.EventInfo follows them.
 	ChangeOmitted = "_omitted"
 	// ChangeRecordKey is the key of a Kafka record.
 	ChangeRecordKey = "_record_key"

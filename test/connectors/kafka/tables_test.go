@@ -151,3 +151,37 @@ func TestTableOverATopicSurvivesKills(t *testing.T) {
 		})
 	}
 }
+
+func TestTableOverDebeziumInAvro(t *testing.T) {
+	t.Parallel()
+	w, r := start(t, 2), newRegistry(t)
+	w.confluent(r, "write_debezium", w.in)
+	w.Node.SetSecret("registry", registryPassword)
+	w.CreateDomain("d")
+	w.do("CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER, " + r.config(false) + "};\n" +
+		tableOverTopic("OFFSET BY DOMAIN DECODE DEBEZIUM") + `
+CREATE SCHEMA item (id I64);
+CREATE WIRE AVRO SCHEMA w MODE LOOSE (id LONG);
+CREATE CODEC c FROM WIRE AVRO SCHEMA w TO SCHEMA item;
+CREATE TABLE flat (id BIGINT PRIMARY KEY) FROM KAFKA k TOPIC $IN OFFSET BY DOMAIN DECODE USING c;
+CREATE TABLE days (day BIGINT PRIMARY KEY) FROM KAFKA k TOPIC $IN OFFSET BY DOMAIN DECODE DEBEZIUM;
+START`)
+	w.awaitRows("SELECT price, day::DATE::VARCHAR AS day FROM t ORDER BY id",
+		`{"price":0.75,"day":"1970-01-04"},{"price":1.00,"day":"1970-01-05"},{"price":1.25,"day":"1970-01-06"}`)
+	w.awaitRows("SELECT id FROM flat", `{"id":4}`)
+	w.awaitRows("SELECT day FROM days ORDER BY day", `{"day":3},{"day":4},{"day":5}`)
+	w.AwaitMatch("TABLE days", "their Kafka key has the columns")
+}
+
+// Each partition has the later change of one key, so every order of reading meets an outdated one.
+func TestKeysInSeveralPartitions(t *testing.T) {
+	t.Parallel()
+	w := followTopic(t, "compact", "OFFSET BY DOMAIN DECODE JSON")
+	w.do("STOP")
+	w.produce(`1|{"id":1,"price":1}`+"\n"+`3|{"id":3,"price":1}`+"\n", "-K|", "-p", "0")
+	w.produce(`1|{"id":1,"price":2}`+"\n3|\n"+`2|{"id":2,"price":1}`+"\n", "-K|", "-Z", "-p", "1")
+	w.produce(`2|{"id":2,"price":2}`+"\n"+`4|{"id":4,"price":4}`+"\n", "-K|", "-p", "0")
+	w.produce(`5|{"id":5,"price":50}`+"\n", "-K|", "-p", "1")
+	w.do("START")
+	w.awaitRows("SELECT * FROM v", `{"n":4,"total":58.00}`)
+}

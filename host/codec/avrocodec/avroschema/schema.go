@@ -53,6 +53,9 @@ type Type struct {
 	Logical string
 	// Precision is the number of digits of a decimal, and Scale that of its fraction.
 	Precision, Scale int
+	// ConnectScale is the scale in the parameters of a Kafka Connect decimal, or empty. Such a type
+	// need not have a valid logical type: its scale may be negative, or exceed its precision.
+	ConnectScale string
 	// Width is the size of every value in bytes, or -1 if it varies.
 	Width int64
 
@@ -228,6 +231,9 @@ func (c *converter) convert(n *avro.SchemaNode, namespace string) *Type {
 	} else if kind == Int || kind == Long {
 		name, _ := n.Props["connect.name"].(string)
 		t.Logical = connectTypes[name]
+	}
+	if parameters, ok := n.Props["connect.parameters"].(map[string]any); ok && kind == Bytes {
+		t.ConnectScale, _ = parameters["scale"].(string)
 	}
 	switch kind {
 	case Null:

@@ -5,6 +5,7 @@ import base64
 import io
 import json
 import sys
+from decimal import Decimal
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient
@@ -40,6 +41,32 @@ def consume():
 def avro_schema(*fields, name="Order", references=()):
     text = json.dumps({"type": "record", "name": name, "namespace": "shop", "doc": "by a user", "fields": fields})
     return Schema(text, "AVRO", list(references))
+
+
+def write_debezium() -> None:
+    price = {"type": "bytes", "logicalType": "decimal", "precision": 8, "scale": 2}
+    day = {"type": "int", "connect.name": "io.debezium.time.Date"}
+    columns = [ID, {"name": "price", "type": ["null", price]}, {"name": "day", "type": ["null", day]}]
+    key = AvroSerializer(registry, avro_schema(ID, name="Key"))
+    flattened = AvroSerializer(registry, avro_schema(*columns, {"name": "__deleted", "type": "string"}))
+    envelope = AvroSerializer(registry, avro_schema(
+        {"name": "before", "type": ["null", {"type": "record", "name": "Value", "fields": columns}]},
+        {"name": "after", "type": ["null", "Value"]},
+        {"name": "op", "type": "string"}))
+    rows = [{"id": n, "price": Decimal(n) / 4, "day": n} for n in range(5)]
+    records = [(n, envelope({"before": None, "after": rows[n], "op": "c"}, context)) for n in range(4)] + [
+        (0, envelope({"before": rows[0], "after": None, "op": "d"}, context)),
+        (1, None),
+        (2, flattened({"id": 2, "price": None, "day": None, "__deleted": "true"}, context)),
+        (2, flattened(rows[2] | {"__deleted": "false"}, context)),
+        (4, flattened(rows[4] | {"__deleted": "false"}, context)),
+        (2, flattened(rows[2] | {"__deleted": "true"}, context)),
+        (5, b'{"after":{"id":5,"price":"1.25","day":5},"op":"c"}'),
+    ]
+    producer = Producer({"bootstrap.servers": broker, "enable.idempotence": True})
+    for n, value in records:
+        producer.produce(topic, value, key({"id": n}, SerializationContext(topic, MessageField.KEY)))
+    assert producer.flush(120) == 0
 
 
 def write_avro():

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package changecodec
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/nervix-go/nervix/host/codec/avrocodec/avroschema"
+)
+
+// Debezium's transformation ExtractNewRecordState flattens an event into its row, and adds fields
+// with this prefix.
+const addedPrefix = "__"
+
+// DeleteMarkers has the added fields that can mark a row as deleted.
+var DeleteMarkers = []string{"__deleted", "__op"}
+
+func isFlattenedDelete(row *object) bool {
+	return string(unquote(row.get("__deleted"))) == "true" || string(row.get("__op")) == `"d"`
+}
+
+// flattenedSource sets source to the members of an event's `source` that were added to its row,
+// where they are called __source_lsn or just __lsn. __ts_ms is not one of them.
+func flattenedSource(source, row *object) {
+	source.parse(nil)
+	for _, m := range row.members {
+		name, added := bytes.CutPrefix(m.name, []byte(addedPrefix))
+		if added && string(name) != "ts_ms" {
+			source.members = append(source.members, member{bytes.TrimPrefix(name, []byte("source_")), m.value})
+		}
+	}
+}
+
+// deleteFinder finds the flattened deletes among payloads in JSON or, if a layout is selected, in Avro.
+type deleteFinder struct {
+	avro avroWriters
+	row  object
+	text []byte
+}
+
+// find returns those of rows that are deletes.
+func (f *deleteFinder) find(payloads *array.Binary, rows []int32) (deletes map[int32]bool) {
+	if len(rows) == 0 || !f.mayHaveMarkers(payloads, rows) {
+		return nil
+	}
+	deletes = map[int32]bool{}
+	for _, row := range rows {
+		if f.isDelete(payloads.Value(int(row))) {
+			deletes[row] = true
+		}
+	}
+	return deletes
+}
+
+// mayHaveMarkers spares ordinary input the work for each row.
+func (f *deleteFinder) mayHaveMarkers(payloads *array.Binary, rows []int32) bool {
+	if writer := f.avro.current; writer != nil {
+		return writer.err == nil && slices.ContainsFunc(writer.root.Fields, func(field avroschema.Field) bool {
+			return slices.Contains(DeleteMarkers, field.Name)
+		})
+	}
+	offsets := payloads.ValueOffsets()
+	from := offsets[slices.Min(rows)] - offsets[0]
+	to := offsets[slices.Max(rows)+1] - offsets[0]
+	return bytes.Contains(payloads.ValueBytes()[from:to], []byte(addedPrefix))
+}
+
+func (f *deleteFinder) isDelete(payload []byte) bool {
+	if writer := f.avro.current; writer != nil {
+		f.text, _ = writer.root.AppendJSON(f.text[:0], payload) // the decoder reports the error
+		payload = f.text
+	}
+	return mentionsDelete(payload) && json.Valid(payload) && f.row.parse(payload) && isFlattenedDelete(&f.row)
+}
+
+// mentionsDelete reports whether a marker in JSON text, at any depth, may have the value of a delete.
+func mentionsDelete(text []byte) bool {
+	for len(text) > 0 {
+		_, text, _ = bytes.Cut(text, []byte(addedPrefix))
+		for _, name := range [...]string{`deleted"`, `op"`} {
+			rest, found := bytes.CutPrefix(text, []byte(name))
+			rest = bytes.TrimPrefix(skipSeparators(rest), []byte(`"`))
+			if found && len(rest) > 0 && (rest[0] == 't' || rest[0] == 'd') {
+				return true
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/codec"
+	"github.com/nervix-go/nervix/host/codec/changecodec"
+	"github.com/nervix-go/nervix/host/codec/framing"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/sql"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+)
+
+// readsRecords reports whether the source of a table has record keys, tombstones and partitions.
+func readsRecords(table *ast.CreateTable) bool {
+	return table.Source.Form.HasSourceOption(bundled.UpsertsOption)
+}
+
+// ingestorCodec is like codec, but extends that of a table with a key to decode changes.
+func (n *node) ingestorCodec(def *ast.CreateIngestor) *Codec {
+	table := keyedOwner(n.b.c.now, def)
+	if table == nil || table.Captured() {
+		return n.codec(def.Decode)
+	}
+	coding, debezium := def.Decode, def.Decode.Format == ast.InlineDebezium
+	if debezium {
+		coding.Format = ast.InlineJSON
+	}
+	rows := n.codec(coding)
+	if rows == nil || rows.NewDecoder == nil {
+		return rows
+	}
+	flattened := deletesFlattened(table, rows)
+	if !sql.DecodesChanges(table) && !flattened {
+		return rows
+	}
+	schema := changecodec.Schema(rows.Schema)
+	changes := &Codec{
+		Ref: rows.Ref, Fingerprint: rows.Fingerprint, Content: rows.Content, Schema: schema, Format: rows.Format,
+		Payloads: rows.Payloads, Volatile: rows.Volatile,
+	}
+	if debezium {
+		columns := debeziumColumns(table, rows.Schema)
+		changes.Format = string(ast.InlineDebezium)
+		changes.NewDecoder = func() codec.Decoder { return changecodec.NewDebezium(rows.NewDecoderFor(schema), columns) }
+		if table.Decode.Debezium.Avro {
+			changes.Payloads = codec.Format{Name: "avro", Framing: framing.Avro}
+		}
+		if readsRecords(table) {
+			changes.Payloads.Message = bundled.DebeziumMessage
+		}
+		return changes
+	}
+
+	extend := func(d codec.Decoder) codec.Decoder {
+		o := changecodec.UpsertOptions{Tombstones: readsRecords(table), Flattened: flattened, Format: rows.Payloads}
+		if flattened && rows.NewDecoderFor != nil {
+			o.Relaxed = rows.NewDecoderFor(types.NewSchema(schema.Name(), schema.Fields()[:rows.Schema.Len()]))
+		}
+		return changecodec.NewUpserts(d, schema, o)
+	}
+	changes.NewDecoder = func() codec.Decoder { return extend(rows.NewDecoder()) }
+	if !readsRecords(table) {
+		changes.Plain = rows
+		changes.Paths = rows.Paths
+		if rows.NewDecoderFor != nil {
+			changes.NewDecoderFor = func(relaxed *types.Schema) codec.Decoder { return extend(rows.NewDecoderFor(relaxed)) }
+		}
+	}
+	return changes
+}
+
+// deletesFlattened reports whether a table applies the deletes among Debezium's flattened events, although
+// its format is plain JSON or Avro. One that reads their marker keeps such rows, to filter them itself.
+func deletesFlattened(table *ast.CreateTable, rows *Codec) bool {
+	if !slices.Contains([]string{"JSON", "WIRE JSON", "WIRE AVRO"}, rows.Format) {
+		return false
+	}
+	return !slices.ContainsFunc(rows.Schema.Fields(), func(f types.Field) bool {
+		declared, operand := columnUse(table, f)
+		isMarker := slices.Contains(changecodec.DeleteMarkers, f.External())
+		return isMarker && (declared != nil || operand) || f.Name == bundled.ChangeOp || f.Name == bundled.ChangeOmitted
+	})
+}
+
+// columnUse returns the column for a decoded field, or nil, and whether a column is computed from it.
+func columnUse(table *ast.CreateTable, f types.Field) (declared *ast.TableColumn, operand bool) {
+	matches := func(name ast.SQLName) bool { return strings.EqualFold(name.Text, f.External()) }
+	for i, column := range table.Columns {
+		if matches(column.Name) {
+			declared = &table.Columns[i]
+		}
+		eachStruct(reflect.ValueOf(column.Computed), func(node any) {
+			x, ok := node.(*ast.SQLExpr)
+			operand = operand || ok && slices.ContainsFunc(x.Names, matches)
+		})
+	}
+	return declared, operand
+}
+
+func debeziumColumns(table *ast.CreateTable, decoded *types.Schema) (columns []changecodec.Column) {
+	for _, f := range decoded.Fields() {
+		matches := func(name ast.SQLName) bool { return strings.EqualFold(name.Text, f.External()) }
+		declared, operand := columnUse(table, f)
+		columns = append(columns, changecodec.Column{
+			Field: f, Key: slices.ContainsFunc(table.Key, matches), Date: declared != nil && declared.Date,
+			Operand: operand, Decimals: changecodec.DecimalMode(table.Decode.Debezium.Decimals),
+		})
+	}
+	return columns
+}
+
+// ingestorRoutes is like routes, but lets the ingestor of a table with a key pass on all that its codec and
+// source know of a change. The compiler does not write those assignments, so that stored plans get them too.
+func (n *node) ingestorRoutes(def *ast.CreateIngestor, plan *Ingestor) (complete bool) {
+	table := keyedOwner(n.b.c.now, def)
+	if table == nil || table.Captured() || plan.Codec == nil || len(def.Routes) != 1 {
+		return n.routes(&plan.Node, def.Filter, def.Routes)
+	}
+	route := def.Routes[0]
+	if plan.Codec.Plain != nil {
+		route.Construct = withAssignment(route.Construct, bundled.ChangeOp, "input."+bundled.ChangeOp)
+		route.Construct = withAssignment(route.Construct, bundled.ChangeOmitted, "input."+bundled.ChangeOmitted)
+	}
+	if readsRecords(table) {
+		route.Construct = withAssignment(route.Construct, bundled.ChangeNumber, fmt.Sprintf(
+			"to_unix('millisecond', metadata.timestamp) * %d + CAST(metadata.partition AS I64) + 1",
+			1<<changecodec.PartitionBits))
+	}
+	complete = n.routes(&plan.Node, def.Filter, []ast.Route{route})
+	if complete && !n.r.failed && sql.DecodesChanges(table) {
+		// A table of release 0.4 would misread both the number and the changecodec.EventInfo.
+		former := withAssignment(def.Routes[0].Construct, bundled.ChangeOmitted,
+			"split_part(input."+bundled.ChangeOmitted+", '"+changecodec.InfoSeparator+"', 1)")
+		plan.UpgradeConstruct = n.construct(former, plan.Routes[0].Relay.Schema, route.To.Span, nil)
+	}
+	return complete
+}
+
+// withAssignment returns a copy of c that sets a field to an expression, which must be well-formed.
+func withAssignment(c ast.Construct, field ident.Name, expression string) ast.Construct {
+	value, _ := parse.Expr(expression)
+	c.Set = slices.DeleteFunc(slices.Clone(c.Set), func(a ast.Assignment) bool { return a.Field.Name == field })
+	c.Set = append(c.Set, ast.Assignment{Field: ast.Ident{Name: field}, Value: value})
+	return c
+}
