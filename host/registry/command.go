@@ -118,6 +118,8 @@ type MutateModels struct {
 	Histories []History
 	// Clears lists the definitions whose keyed state is deleted for good. It requires State.Upgraded.
 	Clears []Key
+	// Marks are applied after the puts. They require State.Upgraded.
+	Marks []MarkUpdate
 	// Earlier counts the parts of the same step before this one, and Partial says that more follow; see Divide.
 	Earlier uint32
 	Partial bool

@@ -127,7 +127,7 @@ func (s *State) markLostState(d *Domain, recovered []Recovered) *Domain {
 	return d.withMarks(updates, s.Now.NS())
 }
 
-// restoreMarks gives archived marks to a domain that was just created. d is private to the caller.
+// restoreMarks adds archived marks to a domain that was just created. d is private to the caller.
 func (d *Domain) restoreMarks(archived []loss.Mark) {
 	for _, m := range archived {
 		m.Origin.Epoch = d.Created

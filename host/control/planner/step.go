@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/registry/marks"
 )
 
 // Step is a part of a batch that commits as one: a maximal run of model statements, or one other statement.
@@ -172,6 +173,7 @@ func (s Step) Mutation(d *registry.Domain, grammar uint32) *registry.MutateModel
 	m.Live = s.Live()
 	m.Histories = s.histories(d)
 	m.Clears = s.clears()
+	m.Marks = marks.Transfer(d, s.Before.Catalog, &s.Change)
 	for _, r := range s.Change.Renewals {
 		m.Renew = append(m.Renew, registry.Renewal(r))
 	}

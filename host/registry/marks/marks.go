@@ -45,6 +45,8 @@ type share struct {
 	origin ident.Ref
 	object loss.Object
 	loss.Tally
+	// throughView is set if the object has inherited the losses from a view.
+	throughView bool
 }
 
 // New returns the resolver of a domain and its parsed definitions.
@@ -142,6 +144,7 @@ func (r *Resolver) shares(ref ident.Ref) []share {
 			if acknowledged && own.object != (loss.Object{}) && later.Total().Count() < s.Count() {
 				s.Tally = later.Total()
 			}
+			s.throughView = s.throughView || input.Kind == ident.KindView
 			list = include(list, s)
 		}
 	}
@@ -175,15 +178,23 @@ func (s share) repeats(input share) bool {
 
 // own returns the losses that happened in an object itself.
 func (r *Resolver) own(ref ident.Ref) share {
-	key := registry.Key{Kind: ref.Kind, Name: ref.Name}
-	own := share{origin: ref, object: r.domain.MarkObject(key)}
+	own, def := share{origin: ref}, r.definitions.Find(ref)
+	if def == nil {
+		return own
+	}
+	// For Transfer, the definitions are ahead of the domain, and may have other names and generations.
+	committed := r.domain.FindStored(ref.Kind, def.Head().StoredAs())
+	if committed == nil {
+		return own
+	}
+	compiled := cmp.Or(def.Head().Compiled, new(ast.Compiled))
+	own.object = r.domain.MarkObject(committed.Key)
+	own.object.Generation = uint64(compiled.Generation)
 	mark := r.stored[markKey{origin: own.object}]
 
 	// Missing history is part of a view's plan. It no longer matters once START AT NOW has erased all state.
-	view, isView := r.definitions.Find(ref).(*ast.CreateView)
-	if isView && view.Compiled != nil && !mark.Acknowledged &&
-		uint64(r.domain.Definitions.At(key).Changed) >= r.domain.PositionEpoch {
-		for _, input := range view.Compiled.Missed {
+	if !mark.Acknowledged && uint64(committed.Changed) >= r.domain.PositionEpoch {
+		for _, input := range compiled.Missed {
 			cause := "it sees only later rows of " + input.String() + ", whose earlier rows cannot be read again"
 			own.Tally = own.Plus(loss.Tally{MissedChanges: 1, Cause: cause})
 		}

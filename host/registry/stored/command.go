@@ -109,7 +109,7 @@ func (r *reader) mutation(v *fb.MutateModelsT) *registry.MutateModels {
 		Assign: each(v.Assign, r.assignment), Binds: each(v.Binds, r.binding), Renew: each(v.Renew, r.renewal),
 		Histories: each(v.Histories, r.history),
 		Earlier:   v.Earlier, Partial: v.Partial, Live: v.Live,
-		Clears: r.keys(v.Clears),
+		Clears: r.keys(v.Clears), Marks: each(v.Marks, r.markUpdate),
 	}
 }
 
@@ -119,6 +119,7 @@ func packMutation(v *registry.MutateModels) *fb.MutateModelsT {
 		Assign: each(v.Assign, packAssignment), Binds: each(v.Binds, packBinding), Renew: each(v.Renew, packRenewal),
 		Histories: each(v.Histories, packHistory),
 		Clears:    each(v.Clears, packKey),
+		Marks:     each(v.Marks, packMarkUpdate),
 		Earlier:   v.Earlier, Partial: v.Partial, Live: v.Live,
 	}
 }

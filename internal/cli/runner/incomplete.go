@@ -13,7 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// noteIncomplete says on standard error if a query has read an incomplete table or view.
+// noteIncomplete prints a note on standard error if a query has read an incomplete table or view.
 func (b *Batch) noteIncomplete(ctx context.Context, domain string, r Result) {
 	query, ok := r.Parsed.Stmt.(*ast.QueryStatement)
 	if !ok || !r.Completed() || len(query.Query.Tables()) == 0 {

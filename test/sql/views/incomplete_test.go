@@ -122,6 +122,35 @@ START;`)
 	nodes.Poll(t, "the completed file clears the mark", func() bool { return markOf(s, "VIEW counted") == "" })
 }
 
+func TestReaderThatKeepsItsRowsStaysMarked(t *testing.T) {
+	t.Parallel()
+	w := nodes.NewWorkspace(t)
+	w.Append("in", `{"customer":"ann","amount":1.5}`, order("ann", 2))
+	s := w.Serve().DialDomain("d")
+	program := edit(shop, "START;", `CREATE EMITTER copier FROM orders TO FILE 'copy' ENCODE JSON;
+CREATE SCHEMA ids (id I64); CREATE RELAY ids SCHEMA ids UNBRANCHED; CREATE JUNCTION j FROM orders TO ids SET id = 1;
+CREATE VIEW counted AS SELECT COUNT(*) AS n FROM ids; CREATE VIEW above AS SELECT n FROM counted; START;`)
+	w.Apply(program)
+	s.AwaitDescribed("VIEW totals", "incomplete: 1 skipped row")
+
+	// This replaces the view, but keeps its state.
+	program = edit(program, "SUM(amount)", "SUM(orders.amount)")
+	w.Apply(program)
+	shows(t, markOf(s, "VIEW totals"), "1 skipped row")
+
+	// Only totals reads the file again.
+	w.Apply(edit(program, "BIGINT", "DOUBLE"))
+	w.AwaitResponse("d", "SELECT total FROM totals", "3.5")
+	requireUnmarked(t, s, "TABLE orders", "VIEW totals", "EMITTER saver")
+	for _, reader := range []string{"VIEW counted", "VIEW above", "EMITTER copier"} {
+		shows(t, markOf(s, reader), "1 skipped row;", "its former input TABLE orders")
+	}
+	w.Exec("d", "BEGIN; DROP VIEW above; DROP VIEW counted; CREATE VIEW counted AS SELECT COUNT(*) AS n FROM ids; COMMIT")
+	shows(t, markOf(s, "VIEW counted"), "1 skipped row;")
+	w.Exec("d", "STOP; START AT NOW")
+	requireUnmarked(t, s, "DOMAIN")
+}
+
 func TestLaterRunNotesEarlierLoss(t *testing.T) {
 	t.Parallel()
 	w := nodes.NewWorkspace(t)

@@ -21,6 +21,7 @@ type MutateModelsT struct {
 	Live      bool           `json:"live"`
 	Clears    []*KeyT        `json:"clears"`
 	Histories []*HistoryT    `json:"histories"`
+	Marks     []*LossUpdateT `json:"marks"`
 }
 
 func (t *MutateModelsT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -119,6 +120,19 @@ func (t *MutateModelsT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT 
 		}
 		historiesOffset = builder.EndVector(historiesLength)
 	}
+	marksOffset := flatbuffers.UOffsetT(0)
+	if t.Marks != nil {
+		marksLength := len(t.Marks)
+		marksOffsets := make([]flatbuffers.UOffsetT, marksLength)
+		for j := 0; j < marksLength; j++ {
+			marksOffsets[j] = t.Marks[j].Pack(builder)
+		}
+		MutateModelsStartMarksVector(builder, marksLength)
+		for j := marksLength - 1; j >= 0; j-- {
+			builder.PrependUOffsetT(marksOffsets[j])
+		}
+		marksOffset = builder.EndVector(marksLength)
+	}
 	MutateModelsStart(builder)
 	MutateModelsAddDomain(builder, domainOffset)
 	MutateModelsAddBase(builder, t.Base)
@@ -132,6 +146,7 @@ func (t *MutateModelsT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT 
 	MutateModelsAddLive(builder, t.Live)
 	MutateModelsAddClears(builder, clearsOffset)
 	MutateModelsAddHistories(builder, historiesOffset)
+	MutateModelsAddMarks(builder, marksOffset)
 	return MutateModelsEnd(builder)
 }
 
@@ -189,6 +204,13 @@ func (rcv *MutateModels) UnPackTo(t *MutateModelsT) {
 		x := History{}
 		rcv.Histories(&x, j)
 		t.Histories[j] = x.UnPack()
+	}
+	marksLength := rcv.MarksLength()
+	t.Marks = make([]*LossUpdateT, marksLength)
+	for j := 0; j < marksLength; j++ {
+		x := LossUpdate{}
+		rcv.Marks(&x, j)
+		t.Marks[j] = x.UnPack()
 	}
 }
 
@@ -453,8 +475,31 @@ func (rcv *MutateModels) HistoriesLength() int {
 	return 0
 }
 
+func (rcv *MutateModels) Marks(obj *LossUpdate, j int) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(28))
+	if o != 0 {
+		x := rcv._tab.Vector(o)
+		x += flatbuffers.UOffsetT(j) * 4
+		x = rcv._tab.Indirect(x)
+		if obj == nil {
+			obj = new(LossUpdate)
+		}
+		obj.Init(rcv._tab.Bytes, x)
+		return true
+	}
+	return false
+}
+
+func (rcv *MutateModels) MarksLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(28))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
 func MutateModelsStart(builder *flatbuffers.Builder) {
-	builder.StartObject(12)
+	builder.StartObject(13)
 }
 func MutateModelsAddDomain(builder *flatbuffers.Builder, domain flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(domain), 0)
@@ -511,6 +556,12 @@ func MutateModelsAddHistories(builder *flatbuffers.Builder, histories flatbuffer
 	builder.PrependUOffsetTSlot(11, flatbuffers.UOffsetT(histories), 0)
 }
 func MutateModelsStartHistoriesVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(4, numElems, 4)
+}
+func MutateModelsAddMarks(builder *flatbuffers.Builder, marks flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(12, flatbuffers.UOffsetT(marks), 0)
+}
+func MutateModelsStartMarksVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(4, numElems, 4)
 }
 func MutateModelsEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {

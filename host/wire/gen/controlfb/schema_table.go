@@ -279,7 +279,7 @@ var Schema = verify.Schema{
 			{Name: "ids", Slot: 6, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 8, Align: 8},
 			{Name: "source", Slot: 7, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		40: {Name: "MutateModels", Slots: 12, Cost: 280, Fields: []verify.Field{
+		40: {Name: "MutateModels", Slots: 13, Cost: 304, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "base", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "drops", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 33},
@@ -292,6 +292,7 @@ var Schema = verify.Schema{
 			{Name: "live", Slot: 9, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "clears", Slot: 10, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 33},
 			{Name: "histories", Slot: 11, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 31},
+			{Name: "marks", Slot: 12, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 39},
 		}},
 		41: {Name: "NodeStarted", Slots: 5, Cost: 112, Fields: []verify.Field{
 			{Name: "logical", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},

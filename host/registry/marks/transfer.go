@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package marks
+
+import (
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/loss"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// Transfer returns the updates that keep readers marked across a change of definitions. The change may drop
+// a table, reset it or disconnect it, while a view keeps its state or a sink its rows. The losses that such
+// a reader has inherited then become its own.
+func Transfer(d *registry.Domain, before catalog.Catalog, change *model.Candidate) (updates []registry.MarkUpdate) {
+	if len(d.Marks) == 0 {
+		return nil
+	}
+	old, next := New(d, before), New(d, change.Catalog)
+	for _, kind := range []ident.Kind{ident.KindView, ident.KindEmitter} {
+		for def := range before.OfKind(kind) {
+			successor := change.Catalog.FindStored(kind, def.Head().StoredAs())
+			if successor == nil {
+				continue
+			}
+			from, to := before.Ref(def), change.Catalog.Ref(successor)
+			reader := old.own(from).object
+			resent := slices.ContainsFunc(change.Repeats, func(r model.Repeat) bool { return r.Emitter == to })
+			if resent || next.own(to).object != reader {
+				continue
+			}
+			for _, s := range old.shares(from) {
+				kept := slices.ContainsFunc(next.shares(to), func(later share) bool { return later.object == s.object })
+				// A view in between takes the losses over itself, unless it is reset with its readers.
+				if !kept && !s.throughView && s.object != reader {
+					updates = append(updates, s.addTo(reader)...)
+				}
+			}
+		}
+	}
+	return updates
+}
+
+// addTo returns the updates that add the losses of a share to the mark of a reader.
+func (s share) addTo(reader loss.Object) (updates []registry.MarkUpdate) {
+	cause := "its former input " + s.origin.Kind.String() + " " + string(s.origin.Name) + " was incomplete: " + s.Cause
+	add := func(kind loss.Kind, count uint64) {
+		if count > 0 {
+			update := loss.Update{Op: loss.Add, Event: loss.Event{Kind: kind, Count: count, Cause: cause}}
+			updates = append(updates, registry.MarkUpdate{Origin: reader, Update: update})
+		}
+	}
+	add(loss.SkippedRow, s.SkippedRows)
+	add(loss.NulledValue, s.NulledValues)
+	add(loss.MissedChange, s.MissedChanges)
+	return updates
+}
