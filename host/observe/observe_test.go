@@ -136,6 +136,7 @@ func TestMetricsAreDeclared(t *testing.T) {
 		"nervix_subscription_lost_total":    "node",
 		"nervix_domain_running":             "domain",
 		"nervix_domain_failed":              "domain,node",
+		"nervix_incomplete":                 "domain,kind,name,origin",
 		"nervix_workers":                    "class,domain,node",
 		"nervix_worker_tasks_total":         "class,domain,node",
 		"nervix_link_connections":           "class",

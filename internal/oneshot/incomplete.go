@@ -3,13 +3,50 @@
 package oneshot
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/plain"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/internal/process"
 )
+
+// acknowledgement is an ACKNOWLEDGE of the program, with the domain that is selected there.
+type acknowledgement struct {
+	*ast.Acknowledge
+	domain ident.Domain
+}
+
+// deferAcknowledgements returns the statements without ACKNOWLEDGE. Those run at the end, so that a program
+// with one can still resume from --data.
+func (r *fileRun) deferAcknowledgements(statements []parse.Parsed) (others []parse.Parsed) {
+	var selected ident.Domain
+	for _, p := range statements {
+		switch s := p.Stmt.(type) {
+		case *ast.Acknowledge:
+			r.acknowledgements = append(r.acknowledgements, acknowledgement{s, selected})
+			continue
+		case *ast.Use:
+			selected = s.Name.Name
+		}
+		others = append(others, p)
+	}
+	return others
+}
+
+// acknowledge executes the deferred statements, also after a signal has ended the run.
+func (r *fileRun) acknowledge(ctx context.Context) error {
+	for _, a := range r.acknowledgements {
+		r.domain = a.domain
+		if err := r.written(context.WithoutCancel(ctx), a.Acknowledge); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // noteIncomplete prints the marks in the data directory. The summary covers only this run, but results
 // also lack what earlier runs have lost. If the run prints a query, only that is reported.

@@ -99,6 +99,7 @@ func RunFile(path string, o Options) error {
 
 // run opens a node, runs the program on it and closes it.
 func (r *fileRun) run(path string, statements []parse.Parsed, o Options) (err error) {
+	statements = r.deferAcknowledgements(statements)
 	again := r.newRerun(statements, o.Prune)
 	temporary := o.Data == ""
 	if temporary {
@@ -175,6 +176,9 @@ func (r *fileRun) finish(ctx context.Context, o Options, outcome error, temporar
 		dropped = r.dropFinalOutput(ctx, report)
 	}
 	outcome = r.drain(outcome, o.DrainTimeout, temporary)
+	if outcome == nil {
+		outcome = r.acknowledge(ctx)
+	}
 	r.noteIncomplete(temporary)
 	report = report.Refresh(n.Engine().Report())
 	report.Emitters = append(report.Emitters, dropped...)
@@ -208,6 +212,8 @@ type fileRun struct {
 	program envtemplate.Program
 	// sql is set under `nervixd sql`, where source is generated from the user's text.
 	sql *sqlRun
+	// acknowledgements are executed when the run ends.
+	acknowledgements []acknowledgement
 	// signaled is closed by the first stop signal. It is nil until the node is open.
 	signaled <-chan struct{}
 	// domain and transaction are those of the next statement.

@@ -49,4 +49,14 @@ await scenario({
     await submit(page, await editor.inputValue());
     await cell(page, "20.00");
   },
+
+  async "a skipped row marks the view until it is acknowledged"() {
+    append("sales.ndjson", '{"amount":true}');
+    await go(page, "graph/shop/diagnosis");
+    const mark = page.getByText("View totals is incomplete: 1 skipped row.");
+    await mark.waitFor();
+    await audit(page);
+    await nspl("USE shop; ACKNOWLEDGE TABLE sales");
+    await mark.waitFor({ state: "detached" });
+  },
 });

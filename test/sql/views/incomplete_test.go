@@ -161,6 +161,8 @@ func TestLaterRunNotesEarlierLoss(t *testing.T) {
 		run.Must(t)
 		shows(t, run.Stderr, "note: the result is incomplete: 1 skipped row; first cause, in TABLE t")
 	}
+	nodes.Run(t, w.Dir, "sql", "--data", "state", edit(script, "SELECT", "ACKNOWLEDGE TABLE t; SELECT")).Must(t)
+	nodes.Equal(t, nodes.Run(t, w.Dir, "sql", "--data", "state", script), nodes.Finished{Stdout: `{"total":1}` + "\n"})
 }
 
 func TestMarkSurvivesFailover(t *testing.T) {

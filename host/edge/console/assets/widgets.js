@@ -80,7 +80,6 @@ const tones = {
   waiting: "warn",
   terminating: "warn",
   starved: "warn",
-  incomplete: "warn",
   failover: "warn",
   reset: "warn",
   failure: "bad",
