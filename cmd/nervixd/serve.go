@@ -30,7 +30,7 @@ type serveOptions struct {
 	logLevel                   logLevel
 	guests                     guestOptions
 	stateMemory                stateMemory
-	allowExec                  bool
+	allowExec, verifyState     bool
 	console                    reach.Console
 	clusterOptions
 	seedOptions
@@ -88,6 +88,7 @@ Exit codes:
 	f.StringVar(&o.logFormat, "log-format", "text", "text or json")
 	f.Var(&o.logLevel, "log-level", "debug, info, warn or error (default: info)")
 	f.BoolVar(&o.allowExec, "allow-exec", false, "allow the pipe connector to run shell commands as this user")
+	f.BoolVar(&o.verifyState, "verify-state", true, "verify the checksums of stored state at the start and in the background")
 	o.guests.flags(f)
 	o.stateMemory.flags(f)
 	o.clusterOptions.flags(f)
@@ -108,7 +109,7 @@ func serve(o serveOptions) error {
 		Data: o.data, Connectors: o.connectors, FileRoot: o.fileRoot, Guests: o.guests.options(), Log: log,
 		LogFailed:    process.ExitOnLogFailure,
 		StateMemory:  int64(o.stateMemory),
-		DrainTimeout: o.drain, Secrets: o.secrets,
+		DrainTimeout: o.drain, Secrets: o.secrets, SkipVerification: !o.verifyState,
 		BuiltIn: builtin.Set{Processes: true, AllowExec: o.allowExec},
 		Session: o.session, HTTP: o.http, HTTPS: o.https, Admin: o.admin, Reach: o.reach,
 		Link: o.link, LinkAdvertise: o.linkAdvertise, KeepAddresses: o.keepAddresses, Join: o.invite, Private: o.private,

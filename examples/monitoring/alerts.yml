@@ -32,6 +32,12 @@ groups:
         annotations:
           summary: "Domains without enough replicas: {{ $value }}"
           description: Another failure may lose their state. SHOW CLUSTER STATUS lists the replicas.
+      - alert: NervixStateRepaired
+        expr: nervix_state_repairs_total > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.node }} has replaced damaged state"
+          description: Its log names the file. Check its disk; a restart clears this alert.
       - alert: NervixFrequentElections
         expr: max by (job) (delta(nervix_raft_term[15m])) > 5
         for: 5m

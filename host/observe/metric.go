@@ -41,6 +41,9 @@ const (
 	CheckpointSeconds
 	CheckpointFailuresTotal
 	GuestStateBytes
+	StateVerifiedBytesTotal
+	StateVerificationsTotal
+	StateRepairsTotal
 	ClusterNodes
 	EndpointRequestsTotal
 	BytesTotal
@@ -220,6 +223,18 @@ var definitions = [metricCount]definition{
 		"nervix_endpoint_requests_total",
 		"Requests to an endpoint, by the node that received them and the HTTP status of the response.", true,
 		[]string{"domain", "name", "node", "status"},
+	},
+	StateVerifiedBytesTotal: {
+		"nervix_state_verified_bytes_total", "Bytes of stored state that were read to verify their checksums.", true,
+		[]string{"node"},
+	},
+	StateVerificationsTotal: {
+		"nervix_state_verifications_total", "Passes that found all stored state of a node intact.", true,
+		[]string{"node"},
+	},
+	StateRepairsTotal: {
+		"nervix_state_repairs_total", "Times that a node discarded damaged state to copy it from other nodes.", true,
+		[]string{"node"},
 	},
 	GuestStateBytes: {
 		"nervix_guest_state_bytes", "Saved guest state in the store of a node, including evicted branches.", false,

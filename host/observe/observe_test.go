@@ -109,6 +109,7 @@ func TestMetricsAreDeclared(t *testing.T) {
 		"nervix_key_budget_bytes":         "node",
 		"nervix_row_memory_bytes":         "node", "nervix_row_budget_bytes": "node",
 		"nervix_guest_restarts_total": "domain,kind,name,node", "nervix_guest_errors_total": "domain,kind,name,node",
+		"nervix_state_verified_bytes_total": "node", "nervix_state_verifications_total": "node", "nervix_state_repairs_total": "node",
 		"nervix_guest_instances": "node", "nervix_guest_memory_bytes": "node", "nervix_guest_state_bytes": "node",
 		"nervix_link_bytes_total": "class,direction", "nervix_link_failures_total": "class,reason",
 		"nervix_cluster_nodes": "state", "nervix_raft_role": "node,role",

@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/storage/datadir"
 )
 
 // checkFormed rejects a data directory that has lost part of its contents. It must be called before
@@ -26,6 +27,9 @@ func (n *Node) checkFormed() (ident.Revision, error) {
 		return 0, err
 	}
 	names := []string{"raft", "state", "admin.json"}
+	if n.dir.HasFlag(datadir.StateDiscarded) {
+		names = []string{"raft", "admin.json"}
+	}
 	if len(n.dir.Lost("context.json")) == 0 {
 		names = append(names, "tls") // clients were told of this authority
 	}

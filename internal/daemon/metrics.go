@@ -72,6 +72,9 @@ func (n *Node) streamReadings() (out []observe.Reading) {
 func (n *Node) dataReadings() []observe.Reading {
 	me := n.engine.NodeName()
 	out := n.engine.DetailReadings()
+	verified, passes := n.store.Verified()
+	out = append(out, reading(observe.StateVerifiedBytesTotal, verified, me),
+		reading(observe.StateVerificationsTotal, passes, me), reading(observe.StateRepairsTotal, n.repairs, me))
 	if n.listeners != nil {
 		open, lost := n.listeners.rows.Subscriptions()
 		out = append(out, reading(observe.Subscriptions, open, me), reading(observe.SubscriptionLostTotal, lost, me))

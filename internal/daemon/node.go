@@ -5,7 +5,6 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -83,6 +82,8 @@ type Options struct {
 
 	// StateMemory is the value of --state-memory in bytes; 0 selects the default.
 	StateMemory int64
+	// SkipVerification is --verify-state=false: damage is found only by reads.
+	SkipVerification bool
 	// DrainTimeout is how long a slow sink may delay STOP; 0 selects the engine's default.
 	DrainTimeout time.Duration
 
@@ -113,11 +114,14 @@ type Options struct {
 	// LogFailed is called, on a goroutine of Raft, when the log can no longer be stored or applied. The reason is logged already, and the node is
 	// of no more use. damaged tells that the fault lies with the data directory.
 	LogFailed func(damaged bool)
+
+	earlierRepairs int // Node.repairs before a ReopenError
 }
 
 // Node is everything that a host runs. Several may run in one process.
 type Node struct {
 	stopPacing func() // ends budget.PaceCollector; set together with store
+	repairs    int    // how often this process has replaced a damaged store
 
 	options  Options
 	secrets  *supervise.Secrets
@@ -169,8 +173,11 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	if o.FailureTimeout == 0 || o.Link == "" && o.LinkSocket == nil {
 		o.FailureTimeout = registry.DefaultFailureTimeout
 	}
-	n = &Node{options: o, statements: map[ast.NodeVerb]control.NodeStatement{}}
+	n = &Node{options: o, repairs: o.earlierRepairs, statements: map[ast.NodeVerb]control.NodeStatement{}}
 	defer func() {
+		if err != nil && n.store != nil && state.IsDamage(n.store.Err()) {
+			err = n.Err() // what else has failed follows from it
+		}
 		if err != nil {
 			n.Close()
 			n = nil
@@ -199,17 +206,9 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	identity := n.dir.Identity()
 
 	// 2. The node-local store, and the files of uploaded versions.
-	path, err := n.dir.Sub("state")
-	if err != nil {
-		return n, err
-	}
 	rowBudget := budget.LimitProcess(o.Log)
 	limitCHeap()
-	n.store, err = state.Open(path, state.Options{
-		Node: identity.Node, Folder: identity.Cluster, Logger: o.Log, FS: o.Simulation.disk(),
-		KeyedMemory: cmp.Or(o.StateMemory, min(state.DefaultKeyedMemory, budget.KeyLimit())),
-	})
-	if err != nil {
+	if err = n.openStore(ctx); err != nil {
 		return n, err
 	}
 	n.stopPacing = budget.PaceCollector(n.store.KeyedMemory)
@@ -407,7 +406,8 @@ func (n *Node) Close() error {
 	}
 	if n.store != nil {
 		n.stopPacing()
-		errs = append(errs, n.store.Close())
+		n.noteDamage(n.store.Err())
+		errs = append(errs, n.withRemedy(n.store.Close()))
 	}
 	if n.dir != nil {
 		errs = append(errs, n.dir.Close())
@@ -423,6 +423,3 @@ func (n *Node) Engine() *engine.Engine { return n.engine }
 
 // Connectors are those that this node has.
 func (n *Node) Connectors() planner.Connectors { return n.plugins.Descriptors() }
-
-// Err says why the durable store has failed; nil while it works.
-func (n *Node) Err() error { return n.store.Err() }

@@ -19,7 +19,7 @@ func (n *Node) Wait(ctx context.Context) error {
 		return nil
 	case <-n.store.Failed():
 		n.options.Log.Error("the durable store failed; shutting down") // the store has logged why
-		return n.store.Err()
+		return n.Err()
 	case <-n.listeners.sessions.Ended():
 		return errors.New("the socket of --session-listen has failed; restart the node")
 	case <-n.endpoints.secure.Ended():
@@ -54,7 +54,7 @@ func (n *Node) Stop(drain time.Duration, entering func(phase string)) (err error
 	// Nothing settles on a failed store, and the others take over only once this node is gone.
 	phase("drain", "abandoned", func() bool { return n.store.Err() == nil && n.Drain(drain) })
 	phase("teardown", "forced", func() bool {
-		err = cmp.Or(n.store.Err(), n.Close()) // what else fails after the store follows from it
+		err = cmp.Or(n.Err(), n.Close()) // what else fails after the store follows from it
 		return err == nil
 	})
 	return err

@@ -142,7 +142,7 @@ func (c *cursor) load(block, readAhead int) error {
 		}
 		c.buffer = slices.Grow(c.buffer[:0], size)
 		if err := c.readAt(c.buffer[:size], start); err != nil {
-			return err
+			return &BlockError{c.file, start, err}
 		}
 		c.buffer, c.bufferOffset = c.buffer[:size], start
 	}
@@ -151,7 +151,7 @@ func (c *cursor) load(block, readAhead int) error {
 		c.records, ok = appendRecords(c.records[:0], data)
 	}
 	if !ok {
-		return ErrCorrupt
+		return &BlockError{c.file, start, ErrCorrupt}
 	}
 	c.block, c.data = block, data
 	return nil

@@ -22,6 +22,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"hash/crc32"
 	"io"
 	"sort"
@@ -159,6 +160,30 @@ func cutChecksum(data []byte) (content []byte, ok bool) {
 	}
 	return data[:n], crc32.Checksum(data[:n], castagnoli) == binary.LittleEndian.Uint32(data[n:])
 }
+
+// Verify reads all blocks, and returns ErrCorrupt if one is damaged.
+func (s *Segment) Verify() error {
+	c := cursor{Layer: Layer{Segment: s}}
+	for block := range s.blockCount() {
+		if err := c.load(block, maxReadAhead); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// BlockError is a failure to read a block of a segment.
+type BlockError struct {
+	// File is the argument of Open.
+	File   io.ReaderAt
+	Offset int64
+	Err    error
+}
+
+func (e *BlockError) Error() string { return fmt.Sprintf("at offset %d: %v", e.Offset, e.Err) }
+
+// Unwrap returns ErrCorrupt or the error of the file.
+func (e *BlockError) Unwrap() error { return e.Err }
 
 // Size returns the length of the file in bytes.
 func (s *Segment) Size() int64 { return s.size }

@@ -184,7 +184,11 @@ func (d *checkpointDB) read(key []byte) (Record, error) {
 
 func (d *checkpointDB) unreadable(key []byte, cause error) error {
 	p, _ := parseEntryKey(key)
-	return fault.New(fault.StateUnreadable, "state", p.Ref(), "a checkpoint in "+d.dir+" cannot be read", cause)
+	err := fault.New(fault.StateUnreadable, "state", p.Ref(), "a checkpoint in "+d.dir+" cannot be read", cause)
+	if d.options.Scrub && IsCorrupt(err) {
+		d.hooks.failure("a read", damaged(d.dir, "a checkpoint of "+p.Ref().String()+" is corrupt", cause))
+	}
+	return err
 }
 
 // IsCorrupt reports whether a read failed because the checkpoint is damaged or missing. Only then may

@@ -31,5 +31,8 @@
 // A failed write or fsync is never retried. The kernel may have dropped the dirty pages, so a later
 // successful fsync would prove nothing. Instead, the first failure in any database fails the
 // whole store: the files stop changing (see freezer), pending and later calls return state.failed,
-// and Failed is closed. The process must restart to use the store again.
+// and Failed is closed. The store must be opened again, which may need a new process.
+//
+// A damaged file fails the store in the same way, whether a read or the background verification
+// (Options.Scrub) finds it. See IsDamage.
 package state

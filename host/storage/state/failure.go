@@ -101,7 +101,7 @@ func (h *hooks) failure(during string, cause error) {
 	if errors.Is(cause, syscall.ENOSPC) || errors.Is(cause, syscall.EDQUOT) {
 		detail += ": the disk is full, free space and restart"
 	}
-	err := fault.New(fault.StateFailed, "state", ident.Ref{}, detail, cause)
+	err := fault.New(fault.StateFailed, "state", ident.Ref{}, detail, h.classify(cause))
 	if h.latch.set(err) {
 		h.log.Error("durable store failed; nothing is acknowledged until restart", "dir", h.dir, "error", err)
 	}

@@ -427,11 +427,12 @@ func (d *keyedDB) drain() {
 	}
 }
 
-// unreadable describes a failed read of an operator's state. A corrupt segment also fails the store, as
-// a corrupt table does, so that a replica takes over.
+// unreadable describes a failed read of an operator's state. A damaged file also fails the store, so
+// that another copy replaces it.
 func (d *keyedDB) unreadable(st *stream, cause error) error {
-	if errors.Is(cause, segment.ErrCorrupt) {
-		d.hooks.failure("data corruption", cause)
+	cause = d.hooks.classify(cause)
+	if IsDamage(cause) {
+		d.hooks.failure("a read", cause)
 	}
 	return fault.New(fault.StateUnreadable, "state", st.id.Ref, "keyed state in "+d.dir+" cannot be read", cause)
 }

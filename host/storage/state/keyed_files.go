@@ -249,12 +249,18 @@ func (d *keyedDB) readDelta(value, buffer []byte) (epoch uint64, delta []byte, e
 		return 0, nil, fmt.Errorf("%s is truncated or has been removed", deltaFileName(p.file))
 	}
 	defer d.releaseFiles(file)
-	delta = slices.Grow(buffer[:0], int(p.size))[:p.size]
+	delta, err = p.read(file, buffer)
+	return epoch, delta, fileError(d.deltaFilePath(p.file), err)
+}
+
+// read reads and verifies the delta. The result overwrites buffer if it fits.
+func (p deltaPointer) read(file io.ReaderAt, buffer []byte) ([]byte, error) {
+	delta := slices.Grow(buffer[:0], int(p.size))[:p.size]
 	if _, err := io.ReadFull(io.NewSectionReader(file, int64(p.offset), int64(p.size)), delta); err != nil {
-		return 0, nil, fmt.Errorf("reading %s: %w", deltaFileName(p.file), err)
+		return nil, err
 	}
 	if checksum(delta) != p.checksum {
-		return 0, nil, fmt.Errorf("%s has a wrong checksum at offset %d", deltaFileName(p.file), p.offset)
+		return nil, fmt.Errorf("wrong checksum at offset %d", p.offset)
 	}
-	return epoch, delta, nil
+	return delta, nil
 }

@@ -262,6 +262,8 @@ type tableWriter struct {
 	longKeyBytes int
 	// rowBlocks selects Pebble's older table format, which takes half the time to write.
 	rowBlocks bool
+	// readBack makes ingest verify the tables first.
+	readBack bool
 }
 
 func (t *tableWriter) start() bool {
@@ -351,6 +353,12 @@ func (t *tableWriter) ingest() error {
 	return writeKeyed(t.d, "merge", func(db *pebble.DB) error {
 		if t.err != nil {
 			return t.err
+		}
+		for i := 0; t.readBack && i < len(paths); i++ {
+			v := verifier{store: t.d.store, pace: func(int) error { return nil }}
+			if err := v.checkFile(paths[i], verifyTable); err != nil {
+				return err
+			}
 		}
 		return db.Ingest(context.Background(), paths)
 	})

@@ -5,7 +5,8 @@ package state
 import "github.com/nervix-go/nervix/host/storage/keyed"
 
 // snapshotOutput writes the ascending entries of a snapshot to a stream that is not in the catalog
-// yet. It buffers them until it knows whether they are enough for a segment.
+// yet. It buffers them until it knows whether they are enough for a segment. The file is verified
+// before it is installed, so a copy never counts as complete with blocks that cannot be read.
 type snapshotOutput struct {
 	d  *keyedDB
 	st *stream
@@ -23,6 +24,7 @@ func (o *snapshotOutput) add(key, value []byte) error {
 		return nil
 	}
 	o.segment = o.d.createSegment(nil)
+	o.segment.readBack = true
 	var err error
 	_ = keyed.ReadDelta(o.buffered, func(key, value []byte, _ bool) {
 		if err == nil {
@@ -40,7 +42,7 @@ func (o *snapshotOutput) finish() error {
 		defer out.release()
 		return out.push(o.st, o.st.merged, nil, 0)
 	}
-	table := tableWriter{d: o.d, slot: o.st.slot}
+	table := tableWriter{d: o.d, slot: o.st.slot, readBack: true}
 	table.setStamp(o.st.merged)
 	_ = keyed.ReadDelta(o.buffered, table.add) // it fails only if there are no entries
 	o.buffered = nil

@@ -150,12 +150,13 @@ func (d *keyedDB) loadManifest(b []byte) (*version, error) {
 		if err != nil {
 			return nil, err
 		}
-		opened, err := segment.Open(file, size)
+		named := &segmentFile{File: file, number: number}
+		opened, err := segment.Open(named, size)
 		if err != nil {
 			_ = file.Close()
 			return nil, fmt.Errorf("%s: %w", segmentFileName(number), err)
 		}
-		d.mu.segments[opened] = &segmentFile{File: file, number: number}
+		d.mu.segments[opened] = named
 		d.lastFile.Store(max(d.lastFile.Load(), number))
 		stack = append(stack, segment.Layer{Segment: opened, Cutoffs: cutoffs})
 	}
@@ -171,6 +172,7 @@ type segmentOutput struct {
 	size, synced int64
 	// interrupt, if set, is called after each fsync. An error from it ends the writing.
 	interrupt func() error
+	readBack  bool     // open verifies all blocks
 	opened    *version // keeps the file between open and release
 }
 
@@ -209,6 +211,9 @@ func (o *segmentOutput) open(st *stream) (opened *segment.Segment, _ error) {
 			return err
 		}
 		opened, err = o.Open(o.file)
+		if err == nil && o.readBack {
+			err = opened.Verify()
+		}
 		if err == nil && st.filtered.Load() {
 			_, err = opened.Filter()
 		}

@@ -27,6 +27,9 @@ type Options struct {
 	// KeyedMemory is the memory in bytes that the keyed state of all operators may use before it spills.
 	// Zero means DefaultKeyedMemory.
 	KeyedMemory int64
+	// Scrub verifies all files repeatedly in the background, and makes any damage fail the store. Without
+	// it, a corrupt checkpoint fails only the read.
+	Scrub bool
 	// CommitDelay, if not nil, is called before and after each commit, outside of Pebble. Tests that
 	// use testing/synctest sleep here to simulate a slow disk. They must not sleep in FS: Pebble holds
 	// a mutex while it rotates its log, and virtual time stops while a goroutine waits for a mutex.
@@ -154,7 +157,9 @@ func (o Options) ensureDefaults() Options {
 func pebbleOptions(o Options, cache *pebble.Cache, lock *pebble.Lock, hooks *hooks) *pebble.Options {
 	listener := pebble.MakeLoggingEventListener(hooks)
 	listener.BackgroundError = func(err error) { hooks.failure("background work", err) }
-	listener.DataCorruption = func(info pebble.DataCorruptionInfo) { hooks.failure("data corruption", info.Details) }
+	listener.DataCorruption = func(info pebble.DataCorruptionInfo) {
+		hooks.failure("a read", corruptFile(info.Path, info.Details))
+	}
 	return &pebble.Options{
 		FS:                          &freezer{FS: o.FS, hooks: hooks},
 		Lock:                        lock,

@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -32,6 +33,8 @@ type Store struct {
 	keyedCommits   uint64 // as last recorded; after Open, used by the commit goroutine only
 	checkpoints    *checkpointDB
 	hasCheckpoints bool // the checkpoint database was fully created when the store opened
+
+	verifiedBytes, verifications atomic.Uint64 // see Verified
 
 	wake  chan struct{} // signals an open round
 	ended chan struct{} // closed when the commit goroutine has exited
@@ -95,6 +98,9 @@ func Open(dir string, o Options) (*Store, error) {
 	}
 	go s.run()
 	s.keyed.resume()
+	if o.Scrub {
+		s.keyed.users.Go(s.scrub)
+	}
 	return s, nil
 }
 

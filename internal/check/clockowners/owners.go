@@ -150,7 +150,7 @@ var owners = []Owner{
 	{"host/session/transport", Physical, "field:HandshakeIdleTimeout field:KeepAlivePeriod field:MaxIdleTimeout osclock.AfterFunc osclock.WithTimeout", "bounds of connections and of the greeting"},
 	{"host/session/uploads", Physical, "osclock.NewAlarm osclock.WithTimeout", "silence, turn and settling of uploads"},
 	{"host/storage/state", Physical, "osclock.After osclock.AfterFunc osclock.Wait",
-		"how long a failed store waits for its workers when it closes; the interval of merges"},
+		"how long a failed store waits for its workers when it closes; the interval of merges; the pace of the scrub"},
 	{"internal/casetest", Physical, "osclock.Mono osclock.WithTimeout", "elapsed time of a test case, and its --timeout"},
 	{"internal/cli/backup", Physical, "field:Timeout osclock.Wait osclock.WithTimeout", "the schedule of backups"},
 	{"internal/cli/monitor", Physical, "osclock.After osclock.Mono osclock.Wait osclock.WithTimeout",

@@ -144,6 +144,18 @@ func (m *Member) SyncSettings(ctx context.Context) { m.settings.Sync(ctx) }
 // CheckUpgraded is members.Controller.CheckUpgraded.
 func (m *Member) CheckUpgraded(ctx context.Context) error { return m.controller.CheckUpgraded(ctx) }
 
+// DiscardCopies waits for a quorum, and then runs a members.Discard.
+func (m *Member) DiscardCopies(ctx context.Context) error {
+	if err := m.AwaitQuorum(ctx); err != nil {
+		return err
+	}
+	discard := members.Discard{
+		Self: peer.Caller{Node: m.self, Incarnation: m.cfg.Dir.Incarnation()},
+		Log:  m.cfg.Raft, Network: m.Link, Resign: m.cfg.Raft.Resign,
+	}
+	return discard.Run(ctx)
+}
+
 // CheckRollingUpgrade is members.Controller.CheckRollingUpgrade.
 func (m *Member) CheckRollingUpgrade(ctx context.Context) error {
 	return m.controller.CheckRollingUpgrade(ctx)

@@ -9,19 +9,40 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/internal/daemon"
 	"github.com/nervix-go/nervix/internal/process"
 )
 
 // Run opens a node, prints its ready line, and serves until a signal or a failure. It exits the
-// process if stopping takes longer than shutdownTimeout.
+// process if stopping takes longer than shutdownTimeout. A cluster node whose state is damaged is
+// opened again, which repairs it.
 func Run(o daemon.Options, shutdownTimeout time.Duration) error {
-	log := o.Log
-	process.WarnOwner(o.Data, log)
+	process.WarnOwner(o.Data, o.Log)
 	signalled, stop := process.StopSignals()
 	defer stop()
+	var ready sync.Once
+	err := serve(signalled, o, shutdownTimeout, &ready)
+	for {
+		reopen, damaged := errors.AsType[*daemon.ReopenError](err)
+		if !damaged || signalled.Err() != nil {
+			return err
+		}
+		o.Log.Warn("restarting the node to replace its damaged state")
+		err = serve(signalled, reopen.Options, shutdownTimeout, &ready)
+		if fault.Has(err, fault.DaemonLocked) {
+			// The failed store could not be closed. This error has the exit code after which a supervisor restarts.
+			return errors.New("stored state is damaged; start the node again to replace it from other nodes")
+		}
+	}
+}
+
+// serve opens a node, serves and closes it. ready guards the ready line, which a process prints once.
+func serve(signalled context.Context, o daemon.Options, shutdownTimeout time.Duration, ready *sync.Once) error {
+	log := o.Log
 	ctx, beginStop := context.WithCancel(signalled)
 	defer beginStop()
 	entering, release := process.GuardStop(ctx, shutdownTimeout, log)
@@ -42,7 +63,7 @@ func Run(o daemon.Options, shutdownTimeout time.Duration) error {
 	if err != nil {
 		return errors.Join(err, n.Close())
 	}
-	fmt.Printf("nervixd ready node=%s %s\n", n.Engine().NodeName(), at)
+	ready.Do(func() { fmt.Printf("nervixd ready node=%s %s\n", n.Engine().NodeName(), at) })
 	failure := n.Wait(ctx)
 	beginStop()
 	if n.Err() == nil {

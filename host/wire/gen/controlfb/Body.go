@@ -60,6 +60,7 @@ const (
 	BodyFinishRestore       Body = 45
 	BodyRestoreUsers        Body = 46
 	BodyUpdateMarks         Body = 47
+	BodyDiscardCopies       Body = 48
 )
 
 var EnumNamesBody = map[Body]string{
@@ -111,6 +112,7 @@ var EnumNamesBody = map[Body]string{
 	BodyFinishRestore:       "FinishRestore",
 	BodyRestoreUsers:        "RestoreUsers",
 	BodyUpdateMarks:         "UpdateMarks",
+	BodyDiscardCopies:       "DiscardCopies",
 }
 
 var EnumValuesBody = map[string]Body{
@@ -162,6 +164,7 @@ var EnumValuesBody = map[string]Body{
 	"FinishRestore":       BodyFinishRestore,
 	"RestoreUsers":        BodyRestoreUsers,
 	"UpdateMarks":         BodyUpdateMarks,
+	"DiscardCopies":       BodyDiscardCopies,
 }
 
 func (v Body) String() string {
@@ -275,6 +278,8 @@ func (t *BodyT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 		return t.Value.(*RestoreUsersT).Pack(builder)
 	case BodyUpdateMarks:
 		return t.Value.(*UpdateMarksT).Pack(builder)
+	case BodyDiscardCopies:
+		return t.Value.(*DiscardCopiesT).Pack(builder)
 	}
 	return 0
 }
@@ -469,6 +474,10 @@ func (rcv Body) UnPack(table flatbuffers.Table) *BodyT {
 		var x UpdateMarks
 		x.Init(table.Bytes, table.Pos)
 		return &BodyT{Type: BodyUpdateMarks, Value: x.UnPack()}
+	case BodyDiscardCopies:
+		var x DiscardCopies
+		x.Init(table.Bytes, table.Pos)
+		return &BodyT{Type: BodyDiscardCopies, Value: x.UnPack()}
 	}
 	return nil
 }
