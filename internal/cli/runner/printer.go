@@ -24,6 +24,7 @@ type Printer struct {
 
 // Result prints the outcome of one statement. It returns an error if standard output fails.
 func (p Printer) Result(src *Source, r Result) error {
+	defer p.noteTruncation(r)
 	if p.Format == cli.FormatJSONL {
 		return cli.WriteJSONLine(p.Out, objectOf(src, r))
 	}
@@ -48,8 +49,11 @@ func (p Printer) table(src *Source, r Result) error {
 		return nil
 	}
 	text := r.Text
-	if _, show := r.Parsed.Stmt.(*ast.ShowCreate); show {
+	switch r.Parsed.Stmt.(type) {
+	case *ast.ShowCreate:
 		text += ";"
+	case *ast.QueryStatement: // standard output has only rows
+		text, _ = cutOmitted(text)
 	}
 	if r.Data != "" && !ast.TraitsOf(r.Parsed.Stmt).Data {
 		var pretty bytes.Buffer
