@@ -89,15 +89,19 @@ func (f *frame) prepare() bool {
 			n, konst = r.n, false
 		}
 	}
+	for i := range f.args {
+		r.spendOn(&f.args[i], n)
+	}
 	f.limit = r.textLimit()
 	switch {
 	case !f.call.result.IsScalar():
+		r.Charge(n * f.call.result.FixedBytes()) // nulls take this much too
 		f.out = column{kind: kind, n: n, konst: konst}
 	case kind == types.Bool:
 		f.out = r.newBits(n, konst, root)
 	case textual(kind):
 		size := 0
-		if textual(f.call.first) {
+		if textual(f.call.first) && n > 1 { // a single value gets exactly the room that it needs
 			size = len(f.args[0].texts().All())
 		}
 		f.out = r.newText(kind, n, min(size, f.limit), konst, root)
@@ -241,10 +245,22 @@ func (f *frame) storeTexts(src [][]byte) {
 	}
 }
 
+// storeText appends the text that a function has written for one row.
+func (f *frame) storeText(row *builtin.Row) {
+	if f.out.n == 1 && f.out.textMem == nil && len(row.Text) > UnmeteredBytes { // too large to have twice
+		f.out.text, f.size = row.Text, len(row.Text)
+		row.Text = nil
+		return
+	}
+	f.run.growText(&f.out, f.size+len(row.Text))
+	f.size += copy(f.out.text[f.size:], row.Text)
+}
+
 // row is the lane's Row, set up for this call.
 func (f *frame) row() *builtin.Row {
 	row := &f.run.mem.row
 	row.Type, row.Pattern, row.Defect = f.call.first, f.call.pattern, nil
+	row.Room = f.limit
 	return row
 }
 

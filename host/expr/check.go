@@ -61,7 +61,8 @@ func Check(e ast.Expr, scope Scope, opts Options) (*Checked, fault.Diagnostics) 
 		return nil, c.faults
 	}
 	return &Checked{
-		Type: v.typ, Optional: v.optional, Sensitive: v.sensitive, Volatile: c.volatile, Span: v.span, root: v.node, reads: c.reads, growth: c.growth,
+		Type: v.typ, Optional: v.optional, Sensitive: v.sensitive, Volatile: c.volatile, Span: v.span,
+		root: v.node, reads: c.reads, growth: c.finalGrowth(),
 	}, nil
 }
 
@@ -88,7 +89,10 @@ func Compile(c *Checked) *Program {
 		reads[i] = r.Path()
 	}
 	slices.Sort(reads)
-	return &Program{root: c.root, typ: c.Type, optional: c.Optional, sensitive: c.Sensitive, reads: slices.Compact(reads), growth: c.growth, textRecords: texts}
+	return &Program{
+		root: c.root, typ: c.Type, optional: c.Optional, sensitive: c.Sensitive,
+		reads: slices.Compact(reads), refs: c.reads, growth: c.growth, textRecords: texts,
+	}
 }
 
 // operand is a checked subexpression.
@@ -99,6 +103,8 @@ type operand struct {
 	sensitive bool
 	// constant says that the value depends on nothing.
 	constant bool
+	// computedBytes is the length of a constant text that was too long to be folded, if that is known.
+	computedBytes int
 	// literal is set for a literal and for arithmetic on literals; see promote. An integer quotient
 	// such as 9 / 5 does not count, because it has already lost its fraction.
 	literal bool
@@ -125,6 +131,8 @@ type checker struct {
 	warned fault.Span
 	// growth.Result sums the operands checked so far of the operation in work.
 	growth Growth
+	// underestimate is the factor by which those operands can exceed growth.Result in the worst case.
+	underestimate float64
 	// terms counts the operands that were weighed.
 	terms int
 	// slots is the number of slots that the enclosing calls of user-defined functions use.
@@ -146,8 +154,8 @@ func (c *checker) report(span fault.Span, code fault.Code, message, hint string)
 }
 
 func (c *checker) expr(e ast.Expr) operand {
-	siblings := c.growth.Result
-	c.growth.Result = 0
+	siblings, underestimate := c.growth.Result, c.underestimate
+	c.growth.Result, c.underestimate = 0, 1
 	var want types.Type
 	if e == c.root {
 		want = c.opts.Want
@@ -187,6 +195,7 @@ func (c *checker) expr(e ast.Expr) operand {
 	c.warnOfQuotedField(e, v)
 	v = c.fold(v)
 	c.growth.Result = siblings + c.weigh(v)
+	c.underestimate = max(c.underestimate, underestimate)
 	return v
 }
 

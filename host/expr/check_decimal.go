@@ -31,7 +31,7 @@ var integerDigits = map[types.Scalar]int{
 func (c *checker) asDecimal(o operand) operand {
 	text := o.spelling
 	if o.literal && o.typ.Scalar == types.I64 {
-		if col, failures := evalConstant(o.node, 0); failures.Len() == 0 {
+		if col, failures := evalConstant(o.node); failures.Len() == 0 {
 			text = strconv.FormatInt(loop.View[int64](col.fixed)[0], 10)
 		}
 	}
@@ -81,7 +81,7 @@ func (c *checker) promoteToDecimal(o *operand, to types.Type) {
 	if !isDecimal(exact) || exact.typ.Scale > to.Scale {
 		return
 	}
-	if col, failures := evalConstant(newDecimalCast(exact.node, exact.typ, to, false), 0); failures.Len() == 0 {
+	if col, failures := evalConstant(newDecimalCast(exact.node, exact.typ, to, false)); failures.Len() == 0 {
 		o.typ, o.node = to, &constant{col}
 	}
 }
@@ -239,7 +239,7 @@ func (c *checker) roundToPlaces(f *Function, mode decimal.Rounding, x, places op
 	}
 	precision, scale := x.typ.Digits()
 	if places.constant {
-		col, _ := evalConstant(places.node, 0)
+		col, _ := evalConstant(places.node)
 		n, ok := constantNumber(&constant{col})
 		if ok {
 			scale = int(min(max(n, 0), float64(scale)))

@@ -238,7 +238,7 @@ func (c *checker) element(x operand, e ast.Expr, comparable bool) (column, bool)
 	if comparable && !c.same("IN", v.span, x, v) {
 		return column{}, false
 	}
-	col, failures := evalConstant(v.node, 0)
+	col, failures := evalConstant(v.node)
 	if failures.Len() > 0 {
 		c.report(v.span, fault.ExprConstant, "an element of IN fails: "+failures.Rows[0].Text, "")
 		return column{}, false

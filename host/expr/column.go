@@ -41,6 +41,17 @@ func (c *column) span(i int) []byte { return c.text[c.offs[i]:c.offs[i+1]] }
 
 func (c *column) texts() builtin.Texts { return builtin.Texts{Offsets: c.offs, Data: c.text} }
 
+// variableBytes is the size of the column's texts or nested values.
+func (c *column) variableBytes() int {
+	switch {
+	case c.offs != nil:
+		return int(c.offs[c.n] - c.offs[0])
+	case c.src != nil && c.fixed == nil:
+		return VariableBytes(c.src, 0, c.n)
+	}
+	return 0
+}
+
 // at is the index of row i: 0 for a constant.
 func (c *column) at(i int) int {
 	if c.konst {
@@ -146,7 +157,9 @@ func (r *run) room(n int, root bool) ([]byte, *memory.Buffer) {
 	if !root || r.transient {
 		return r.mem.bytes(n), nil
 	}
+	r.Charge(n)
 	b := memory.NewResizableBuffer(r.env.alloc())
+	r.unfinished = append(r.unfinished, b)
 	b.Resize(n)
 	return b.Bytes(), b
 }
@@ -154,6 +167,7 @@ func (r *run) room(n int, root bool) ([]byte, *memory.Buffer) {
 // cut ends the text of a column whose room was an upper bound.
 func (r *run) cut(c *column, size int) {
 	r.made += size
+	r.mem.row.Spend(size)
 	c.text = c.text[:size]
 	if c.textMem != nil {
 		c.textMem.ResizeNoShrink(size)
@@ -165,8 +179,9 @@ func (r *run) growText(c *column, size int) {
 	if size <= len(c.text) {
 		return
 	}
-	size = max(size, 2*len(c.text))
+	size = max(size, min(2*len(c.text), r.textLimit()))
 	if c.textMem != nil {
+		r.Charge(size)
 		c.textMem.Resize(size)
 		c.text = c.textMem.Bytes()
 		return

@@ -59,7 +59,7 @@ func (f *frame) pickNested(l *lists, pick func(row, from, to int) int) {
 		}
 		spans = batch.AppendSpan(spans, source, k, k+1)
 	}
-	f.run.made += f.size
+	f.run.produce(f.size)
 	picked := batch.Splice(f.call.result.Arrow(), []arrow.ArrayData{items}, spans, f.run.env.alloc())
 	f.out = f.run.own(picked, f.call.result, f.out.konst)
 }
@@ -72,6 +72,7 @@ func skipNulls(f *frame) {
 		f.out = f.args[0]
 		return
 	}
+	f.run.Charge(f.args[0].variableBytes())
 	var spans []batch.Span
 	offsets := make([]int32, f.out.n+1)
 	for row := range f.out.n {

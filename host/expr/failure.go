@@ -5,8 +5,12 @@ package expr
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/nervix-go/nervix/host/expr/builtin"
 )
 
 // Kind is the kind of a row's failure. All of them have error.code `evaluation`.
@@ -20,8 +24,8 @@ const (
 	InvalidArgument Kind = 4
 	// FunctionFailed means that a WASM function trapped, exceeded a limit or broke its contract.
 	FunctionFailed Kind = 5
-	// Unavailable means that the node could not run a WASM function. The row is not at fault, so it must
-	// not be acknowledged.
+	// Unavailable means that the node could not run a WASM function, or has interrupted the evaluation.
+	// The row is not at fault, so it must not be acknowledged.
 	Unavailable Kind = 6
 )
 
@@ -88,12 +92,48 @@ type run struct {
 	owned []arrow.Array
 	// bound holds the arguments of the inlined functions that have begun, by slot.
 	bound []column
+
+	// from is the row of env that the nodes see as row 0.
+	from int
+	// metered is set during an attempt. allocated is what it has charged, in bytes, and reserved the part
+	// of that which the Meter has granted.
+	metered             bool
+	allocated, reserved int
+	// unfinished are the buffers from Env.Alloc that no array owns yet.
+	unfinished []*memory.Buffer
 }
 
-func (r *run) start(env *Env, mem *Scratch) {
-	mem.reset()
-	r.env, r.mem, r.n = env, mem, env.Rows
-	r.failed, r.list, r.transient, r.made = nil, r.list[:0], false, 0
+func (r *run) start(env *Env, from, to int) {
+	r.env, r.from, r.n = env, from, to-from
+	r.failed, r.list = nil, r.list[:0]
+	r.transient, r.metered = false, true
+	r.made, r.allocated, r.reserved = 0, 0, 0
+}
+
+// release ends an attempt, which may have been aborted in any node.
+func (r *run) release() {
+	for _, a := range r.owned {
+		a.Release()
+	}
+	for _, b := range r.unfinished {
+		b.Release()
+	}
+	r.owned = emptied(r.owned)
+	r.unfinished = emptied(r.unfinished)
+	r.bound = emptied(r.bound)
+	r.stack = emptied(r.stack)
+	r.frame = frame{}
+	r.metered = false
+	r.mem.reset()
+	if r.reserved > 0 && r.mem.meter != nil {
+		r.mem.meter.Release()
+	}
+}
+
+// emptied returns s without elements, and keeps none of them alive.
+func emptied[T any](s []T) []T {
+	clear(s)
+	return s[:0]
 }
 
 func (r *run) fail(row int, kind Kind, text string) {
@@ -102,6 +142,9 @@ func (r *run) fail(row int, kind Kind, text string) {
 	}
 	if bitAt(r.failed, row) {
 		return
+	}
+	if kind == Overflow && r.env.TextLimit == 0 && strings.HasSuffix(text, builtin.NoRoom.Text) {
+		panic(tooMuchWork) // other rows may have taken the room
 	}
 	setBit(r.failed, row)
 	r.list = append(r.list, Failure{row, kind, text})

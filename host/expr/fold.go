@@ -10,8 +10,13 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
-// maxFolded is the longest text that a check computes and a program keeps: repeat makes a long one of a few words.
-const maxFolded = 16 << 10
+const (
+	// maxFolded is the longest text that a check computes: repeat makes a long one of a few words.
+	maxFolded = 16 << 10
+	// maxFoldedSurplus is by how much a text that a program keeps may exceed its expression. It keeps the
+	// memory of a statement in proportion to its length.
+	maxFoldedSurplus = 1 << 10
+)
 
 // fold replaces an expression that depends on nothing by its value. One that fails stays as it is: its rows fail where and when they would
 // have failed, because the same node computes it.
@@ -22,23 +27,33 @@ func (c *checker) fold(v operand) operand {
 	if _, done := v.node.(*constant); done {
 		return v
 	}
-	if col, failures := evalConstant(v.node, maxFolded); failures.Len() == 0 && col.konst {
-		v.node = &constant{col}
-	} else if failures.Len() > 0 {
+	// Folding is optional, so it gets no more than the smallest evaluation.
+	env := &Env{Rows: 1, TextLimit: maxFolded, Scratch: NewMeteredScratch(&fixedAllowance{})}
+	switch col, failures := evalDetached(v.node, env); {
+	case env.Scratch.interrupted:
+	case failures.Len() > 0:
 		c.warnOfFailure(v, failures.Rows[0])
+	case len(col.text) > v.span.Length+maxFoldedSurplus:
+		v.computedBytes = len(col.text)
+	case col.konst:
+		v.node = &constant{col}
 	}
 	return v
 }
 
 // evalConstant runs a node that depends on nothing and copies its one value.
-func evalConstant(n node, textLimit int) (column, *Failures) {
-	env := Env{Rows: 1, TextLimit: textLimit}
-	mem := NewScratch()
-	r := &mem.run
-	r.start(&env, mem)
-	defer r.release()
-	col := n.eval(r, nil)
-	return detach(col), r.failures()
+func evalConstant(n node) (column, *Failures) { return evalDetached(n, ConstantEnv()) }
+
+func evalDetached(n node, env *Env) (col column, failures *Failures) {
+	r := env.newRun()
+	reason := r.attempt(env, 0, 1, func() {
+		col = detach(n.eval(r, nil))
+		failures = r.failures()
+	})
+	if reason != completed {
+		return r.nulls(types.I64), &Failures{Rows: []Failure{r.mem.explain(reason)}, Bits: []byte{1}}
+	}
+	return col, failures
 }
 
 // detach copies a column out of the scratch.

@@ -172,7 +172,7 @@ var table = []struct {
 		{"regexp_like(s STRING, pattern STRING) BOOL", regular(try2(builtin.Matches)), "whether the regular expression matches anywhere", "regexp_like('bed 17', '\\d+$')"},
 		{
 			"regexp_replace(s STRING, pattern STRING, to STRING) STRING",
-			grownBy(2, regular(write3(builtin.ReplaceMatches))),
+			regular(grownBy(2, write3(builtin.ReplaceMatches))),
 			"s with all matches replaced; `to` may contain `$1`, `${name}` and `$$`; write `${1}` before a letter, " +
 				"digit or `_`", "regexp_replace('a=1', '(\\w)=(\\d)', '$2:$1') = '1:a'",
 		},

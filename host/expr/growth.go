@@ -3,14 +3,15 @@
 package expr
 
 import (
+	"bytes"
+
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
 // RowFloor is the bytes that a row weighs beside its text, so that constants and printed numbers have a share in Growth.
 const RowFloor = 64
 
-// maxWork is the most text of one evaluation, intermediate results included. Nodes cut batches by Growth, so that a row that comes near
-// it is evaluated alone.
+// maxWork is Limits.Work on a large node.
 const maxWork = 4 * types.MaxPayload
 
 // Growth estimates from above the text that a program makes, as multiples of the longest text column that it reads plus RowFloor a row.
@@ -37,7 +38,12 @@ func (c *checker) weigh(v operand) float64 {
 		c.growth.Work += 8.0 / RowFloor
 	}
 	if v.bad || v.null || !textual(v.typ.Scalar) && !v.typ.IsNested() {
+		c.underestimate = 1
 		return 0
+	}
+	if v.computedBytes > 0 {
+		c.underestimate = 1
+		return float64(v.computedBytes) / RowFloor
 	}
 	size := max(c.growth.Result, 1)
 	switch x := v.node.(type) {
@@ -50,15 +56,18 @@ func (c *checker) weigh(v operand) float64 {
 	case *concat:
 		if x.separated {
 			size *= 1 + float64(len(x.args))/rarity
+			c.underestimate *= min(float64(len(x.args)), rarity)
 		}
 	case *call:
 		if v.typ.IsNested() { // each argument takes a batch.Span, and a number becomes part of the value
 			size += float64(len(x.args)) / 2
 		}
 		size = min(size*max(x.factor, 1), maxWork)
+		c.underestimate *= max(x.worstFactor/max(x.factor, 1), 1)
 	case *lookup, *guestCall: // the length of the value is unrelated to that of the arguments
 		size = max(size, rarity)
 	case *constant:
+		c.underestimate = 1
 		return float64(len(x.col.text)) / RowFloor
 	}
 	if v.typ.Scalar == types.Array || v.typ.Scalar == types.Struct { // a null takes this much too
@@ -73,24 +82,59 @@ const (
 	manyTerms = 256
 	// unknownFactor stands for a count or a length that only the row knows.
 	unknownFactor = 256
-	// rarity discounts text that is put in at matches: nested replacements would otherwise be worked row by row. Nodes cut batches to a
-	// sixteenth of maxWork, which leaves room for a match at every place.
+	// rarity discounts text that is put in at matches, since most places do not match.
 	rarity = 8
+	// batchSlack is how many times Limits.Batch exceeds the text for which operators cut their batches.
+	batchSlack = 4
+	// fewRowsWork makes operators take at most batchSlack rows at once. So many always fit in Limits.Batch.
+	fewRowsWork = types.MaxPayload / batchSlack / batchSlack / RowFloor
+	// columnFactor is the worst factor of a replacement that is not a constant. It cuts batches to
+	// about as many bytes, so no replacement in a batch of several rows is longer.
+	columnFactor = 8 << 10
 )
+
+// finalGrowth returns the growth of the whole expression. If intermediate results exceed the estimate, the
+// evaluation divides its rows. That does not help with the result, so for it the worst case counts.
+func (c *checker) finalGrowth() Growth {
+	g := c.growth
+	if c.underestimate > batchSlack {
+		g.Work = max(g.Work, min(max(g.Result, 1)*c.underestimate/batchSlack, fewRowsWork))
+	}
+	return g
+}
 
 // grownBy marks a function whose text is multiplied by an argument: a count, or a text that is put in many times.
 func grownBy(argument int, k kernel) kernel {
 	return func(s site) node {
-		switch by, known := s.args[argument].(*constant); {
-		case !known:
-			s.factor = unknownFactor
-		case textual(by.col.kind):
+		by, known := s.args[argument].(*constant)
+		switch isText := textual(s.types[argument].Scalar); {
+		case known && isText:
 			s.factor = 1 + float64(len(by.col.text))/rarity
-		default:
+			s.worstFactor = s.replacementFactor(by.col.text)
+		case known:
 			s.factor, _ = constantNumber(by)
+		case isText:
+			s.factor, s.worstFactor = unknownFactor, columnFactor
+		default:
+			s.factor, s.worstFactor = unknownFactor, types.MaxPayload
 		}
 		return k(s)
 	}
+}
+
+// replacementFactor returns by how much a call multiplies its text if it inserts replacement wherever it can.
+func (s *site) replacementFactor(replacement []byte) float64 {
+	shortestMatch, references := 0, 0
+	if s.pattern != nil {
+		shortestMatch, references = s.pattern.ShortestMatch(), bytes.Count(replacement, []byte("$"))
+	} else if s.name == "replace" {
+		from, _ := constantText(s.args[1])
+		shortestMatch = len(from)
+	}
+	if shortestMatch == 0 {
+		return float64(1 + len(replacement))
+	}
+	return float64(references) + float64(len(replacement)-2*references)/float64(shortestMatch)
 }
 
 // grown marks a function whose result is up to factor times as long as its argument.
@@ -103,7 +147,7 @@ func grown(factor float64, k kernel) kernel {
 
 // textLimit is the most bytes that the next text column may have.
 func (r *run) textLimit() int {
-	left := max(maxWork-r.env.TextHeld-r.made, 0)
+	left := max(r.mem.limits.Work-r.made, 0)
 	if r.env.TextLimit > 0 {
 		return min(r.env.TextLimit, left)
 	}

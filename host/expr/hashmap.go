@@ -165,7 +165,8 @@ type lookup struct {
 
 func (x *lookup) eval(r *run, sel []byte) column {
 	key, index := x.args[0].eval(r, sel), x.table.Index
-	values, room := index.columns[x.field], r.textLimit()
+	values, limit := index.columns[x.field], r.textLimit()
+	room := limit
 	rows := loop.View[int32](r.mem.bytes(4 * r.n))
 	sized := textual(x.result.Scalar) || x.result.IsNested()
 	for i := range rows {
@@ -182,6 +183,7 @@ func (x *lookup) eval(r *run, sel []byte) column {
 		}
 	}
 	if x.result.IsNested() {
+		r.Charge(limit - room)
 		var spans []batch.Span
 		for _, row := range rows {
 			if row < 0 {

@@ -38,6 +38,7 @@ func jsonQuery(s site) node {
 	x := &jsonValue{path: s.literals.path}
 	return write1(func(r *builtin.Row, doc []byte) {
 		if value := x.find(r, doc); value != nil {
+			r.Grow(len(value))
 			text := bytes.NewBuffer(r.Text)
 			_ = json.Compact(text, value) // find has validated it
 			r.Text = text.Bytes()
@@ -119,6 +120,7 @@ func (x *jsonValue) kernel(t types.Type) kernel {
 	case t.Scalar == types.String:
 		return write1(func(r *builtin.Row, doc []byte) {
 			if value := x.find(r, doc); value != nil && value[0] == '"' {
+				r.Grow(len(value))
 				r.Text = builtin.AppendJSONString(r.Text, value)
 			} else if value != nil {
 				x.fail(r, x.mismatch)
@@ -234,9 +236,9 @@ func (x *jsonValue) lists(f *frame) {
 			continue
 		}
 		f.size += 4 * len(value)
+		f.run.produce(4 * len(value))
 		appendJSON(b, value, t, row)
 	}
-	f.run.made += f.size
 	f.out = f.run.own(b.NewArray(), t, f.out.konst)
 }
 

@@ -25,9 +25,9 @@ type site struct {
 	first types.Scalar
 	// types are those of all arguments.
 	types []types.Type
-	// pattern is set by regular, factor by grownBy.
-	pattern *builtin.Pattern
-	factor  float64
+	// pattern is set by regular, factor and worstFactor by grownBy.
+	pattern             *builtin.Pattern
+	factor, worstFactor float64
 	// literals holds the LITERAL arguments. They are not among args.
 	literals literalOptions
 }
@@ -149,11 +149,13 @@ func writeRows[A, B, C argument](f *frame, fn func(*builtin.Row, A, B, C)) {
 			if f.live>>i&1 != 0 {
 				row.Text, row.Room = row.Text[:0], f.limit-f.size
 				fn(row, a[i], b[i], c[i])
-				if row.Fits(0) {
-					f.run.growText(&f.out, f.size+len(row.Text))
-					f.size += copy(f.out.text[f.size:], row.Text)
-				} else {
+				switch {
+				case !row.Fits(0):
 					f.failed(i, row)
+				case f.size+len(row.Text) <= len(f.out.text):
+					f.size += copy(f.out.text[f.size:], row.Text)
+				default:
+					f.storeText(row)
 				}
 			}
 			f.out.offs[f.from+i+1] = int32(f.size)
@@ -165,7 +167,11 @@ func writeRows[A, B, C argument](f *frame, fn func(*builtin.Row, A, B, C)) {
 func bytewise(all func(dst, src []byte) bool, one func(*builtin.Row, []byte)) kernel {
 	return strict(func(f *frame) {
 		s := f.args[0].texts()
-		if src := s.All(); len(src) > f.limit || !all(f.out.text, src) {
+		src := s.All()
+		if len(src) <= f.limit {
+			f.run.growText(&f.out, len(src))
+		}
+		if len(src) > f.limit || !all(f.out.text, src) {
 			writeRows(f, func(r *builtin.Row, s []byte, _, _ none) { one(r, s) })
 			return
 		}

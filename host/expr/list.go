@@ -22,15 +22,6 @@ func (r *run) own(a arrow.Array, t types.Type, konst bool) column {
 	return r.input(a, t, konst)
 }
 
-func (r *run) release() {
-	for _, a := range r.owned {
-		a.Release()
-	}
-	clear(r.owned)
-	clear(r.bound)
-	r.owned, r.bound = r.owned[:0], r.bound[:0]
-}
-
 // loadLists reads lists of texts, beginning at a row.
 func loadLists(dst []builtin.Texts, c *column, from int) {
 	lists := c.src.(array.ListLike)
@@ -64,12 +55,13 @@ func (f *frame) writeLists(write func(row *builtin.Row, i int)) {
 		}
 		lists.Append(live)
 		if live {
+			r.produce(len(row.Text) + 4*len(row.Ends))
+			items.ReserveData(len(row.Text))
 			from := 0
 			for _, end := range row.Ends {
 				items.Append(row.Text[from:end])
 				from = end
 			}
-			r.made += len(row.Text) + 4*len(row.Ends)
 		}
 	}
 	f.out = r.own(lists.NewArray(), t, f.out.konst)
@@ -106,6 +98,7 @@ func (r *run) chooseNested(t types.Type, sel []byte, columns []column, choose fu
 	from := make([]arrow.ArrayData, len(columns))
 	var spans []batch.Span
 	room := r.textLimit()
+	r.Charge(r.n * t.FixedBytes()) // nulls take this much too
 	for row := range r.n {
 		i := choose(row)
 		if i < 0 || !validAt(sel, row) {
@@ -119,7 +112,8 @@ func (r *run) chooseNested(t types.Type, sel []byte, columns []column, choose fu
 			r.fail(row, Overflow, builtin.NoRoom.Text)
 			i, size = batch.NullColumn, 0
 		}
-		room, r.made = room-size, r.made+size
+		room -= size
+		r.produce(size)
 		spans = batch.AppendSpan(spans, i, at, at+1)
 	}
 	return r.own(batch.Splice(t.Arrow(), from, spans, r.env.alloc()), t, false)

@@ -13,9 +13,13 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
+// spanBytes is about the size of a batch.Span.
+const spanBytes = 24
+
 // spliceLists makes a list for each row from one range of each source, which part returns.
 func (f *frame) spliceLists(sources []arrow.ArrayData, part func(source, row int) (from, to int)) {
 	r, t, n := f.run, f.call.result, f.out.n
+	r.Charge(n * len(sources) * spanBytes)
 	spans := make([]batch.Span, 0, n*max(len(sources), 1))
 	offsets := loop.View[int32](r.mem.bytes(4 * (n + 1)))
 	offsets[0] = 0
@@ -44,7 +48,7 @@ func (f *frame) spliceLists(sources []arrow.ArrayData, part func(source, row int
 			spans = batch.AppendSpan(spans, batch.NullColumn, 0, int(t.Dims[0]))
 		}
 	}
-	r.made += f.size
+	r.produce(f.size)
 	f.finishLists(sources, spans, offsets)
 }
 
@@ -98,6 +102,7 @@ func (f *frame) interleave() bool {
 	if width(kind) < 4 || size > f.limit-f.size {
 		return false
 	}
+	r.produce(size)
 	values := memory.NewResizableBuffer(r.env.alloc())
 	defer values.Release()
 	values.Resize(size)
@@ -106,7 +111,6 @@ func (f *frame) interleave() bool {
 	} else {
 		transpose(loop.View[uint64](values.Bytes()), f.args, n)
 	}
-	r.made += size
 	items := array.NewData(kind.Arrow(), n*k, []*memory.Buffer{nil, values}, nil, 0, 0)
 	defer items.Release()
 	f.out = r.own(wrap(t.Arrow(), n, make([]*memory.Buffer, 1), 0, items), t, f.out.konst)

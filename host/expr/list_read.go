@@ -219,6 +219,10 @@ func overlap(f *frame) {
 			continue
 		}
 		if !a.konst || sorted == nil {
+			if from, to := a.at(row); to-from > cap(sorted) {
+				f.run.Charge(8 * (to - from))
+				sorted = make([]int, 0, to-from)
+			}
 			sorted = sorted[:0]
 			for k, to := a.at(row); k < to; k++ {
 				sorted = append(sorted, k)

@@ -2,7 +2,12 @@
 
 package expr
 
-import "github.com/nervix-go/nervix/host/kernel/types"
+import (
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/nervix-go/nervix/host/kernel/types"
+)
 
 // node is one operation of a program. eval computes its column; sel is the selection under which failures count (nil: all rows). A
 // node is immutable and holds no state of an evaluation.
@@ -22,11 +27,21 @@ type reference struct {
 }
 
 func (x *reference) eval(r *run, _ []byte) column {
-	if x.konst && r.env.Branch != nil {
-		values := r.env.Branch.Field(x.ref.Column)
-		return r.input(values, x.ref.Type, values.Len() == 1)
+	var values arrow.Array
+	konst := x.konst
+	if konst && r.env.Branch != nil {
+		values = r.env.Branch.Field(x.ref.Column)
+		konst = values.Len() == 1
+	} else {
+		values = r.env.Columns[x.ref.Record][x.ref.Column]
 	}
-	return r.input(r.env.Columns[x.ref.Record][x.ref.Column], x.ref.Type, x.konst)
+	if !konst && r.n < r.env.Rows {
+		values = array.NewSlice(values, int64(r.from), int64(r.from+r.n))
+		r.owned = append(r.owned, values)
+	}
+	c := r.input(values, x.ref.Type, konst)
+	r.spendOn(&c, 1) // for the operator that reads it
+	return c
 }
 
 // constant is a literal or a folded expression. Its column is shared by all evaluations and never written.

@@ -29,8 +29,6 @@ type Env struct {
 	Scratch *Scratch
 	// TextLimit lowers the bytes a text column may hold; 0 leaves the limit of an evaluation.
 	TextLimit int
-	// TextHeld is the text that earlier evaluations made for the same rows. It counts toward the limit of this one.
-	TextHeld int
 	// Section, if not nil, is told about each call of a WASM function, which may take long.
 	Section Section
 }
@@ -55,6 +53,7 @@ type Program struct {
 	optional    bool
 	sensitive   bool
 	reads       []string
+	refs        []Ref
 	growth      Growth
 	textRecords [RecordCount]bool
 }
@@ -79,45 +78,16 @@ type Result struct {
 	Failed *Failures
 }
 
-// Eval computes the column. It cannot fail as a whole.
-func (p *Program) Eval(env *Env) Result {
-	r := start(env)
-	c := p.root.eval(r, nil)
-	array := r.finish(c, p.typ)
-	r.release()
-	return Result{Array: array, Failed: r.failures()}
-}
-
-// EvalMask computes a predicate of type BOOL and writes the selection of the rows that are TRUE into dst, growing it when it is too short.
-// Rows that are null or failed are not selected. Bits past the last row are zero.
-func (p *Program) EvalMask(env *Env, dst []byte) ([]byte, *Failures) {
-	r := start(env)
-	r.transient = true
-	c := p.root.eval(r, nil)
-	if need := bitmapBytes(r.n); cap(dst) < need {
-		dst = make([]byte, need)
-	} else {
-		dst = dst[:need]
+// newRun returns the state for an evaluation, which lives in the Scratch.
+func (e *Env) newRun() *run {
+	s := e.Scratch
+	if s == nil {
+		s = NewScratch()
 	}
-	for w := range words(r.n) {
-		v := boolWord(&c, w) & constWord(&c, w) & tail(r.n, w)
-		if r.failed != nil {
-			v &^= word(r.failed, w)
-		}
-		putWord(dst, w, v)
+	if s.run.mem == nil {
+		s.init()
 	}
-	r.release()
-	return dst, r.failures()
-}
-
-func start(env *Env) *run {
-	mem := env.Scratch
-	if mem == nil {
-		mem = NewScratch()
-	}
-	r := &mem.run
-	r.start(env, mem)
-	return r
+	return &s.run
 }
 
 // alloc is the allocator of results.

@@ -28,7 +28,7 @@ func (c *checker) promote(o *operand, to types.Type) {
 	case from == types.I64 && to.Scalar.Float():
 		col, fits = exactFloat(o.node, to.Scalar)
 	case from == types.I64 && to.Scalar.Integer(), from == types.F64 && to.Scalar == types.F32:
-		converted, failures := evalConstant(newCast(o.node, from, to.Scalar, false, false), 0)
+		converted, failures := evalConstant(newCast(o.node, from, to.Scalar, false, false))
 		col, fits = converted, failures.Len() == 0
 	case from == types.String && to.Scalar == types.Datetime:
 		col, fits = datetimeLiteral(o.node)
@@ -40,7 +40,7 @@ func (c *checker) promote(o *operand, to types.Type) {
 
 // exactFloat converts a constant I64 to a float type and reports whether that type holds it exactly.
 func exactFloat(integer node, to types.Scalar) (column, bool) {
-	col, failures := evalConstant(integer, 0)
+	col, failures := evalConstant(integer)
 	if failures.Len() > 0 {
 		return column{}, false
 	}

@@ -28,6 +28,11 @@ func (r *run) finish(c column, t types.Type) arrow.Array {
 		c = r.spreadRoot(&c)
 	}
 	r.nullFailed(&c)
+	if c.offs != nil && c.textMem == nil {
+		r.trimText(&c)
+		r.Charge(len(c.text))
+	}
+	r.unfinished = emptied(r.unfinished) // the array takes them over
 	buffers := make([]*memory.Buffer, 2, 3)
 	nulls := 0
 	if c.valid != nil {
@@ -45,6 +50,20 @@ func (r *run) finish(c column, t types.Type) arrow.Array {
 		buffers[1] = r.settle(c.fixedMem, c.fixed)
 	}
 	return wrap(t.Arrow(), r.n, buffers, nulls)
+}
+
+// trimText drops the text of other rows from a column that views a slice of an input.
+func (r *run) trimText(c *column) {
+	first := c.offs[0]
+	c.text = c.text[first:c.offs[c.n]]
+	if first == 0 {
+		return
+	}
+	offs := loop.View[int32](r.mem.bytes(4 * len(c.offs)))
+	for i, offset := range c.offs {
+		offs[i] = offset - first
+	}
+	c.offs = offs
 }
 
 // wrap builds the array and hands it the buffers.
@@ -124,6 +143,7 @@ func (r *run) spreadRoot(c *column) column {
 		}
 		out = r.newText(c.kind, n, fit*len(one), false, true)
 		loop.Repeat(out.text, one)
+		r.made += len(out.text)
 		for i := range n {
 			out.offs[i+1] = int32(min(i+1, fit) * len(one))
 		}

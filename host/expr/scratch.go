@@ -2,7 +2,10 @@
 
 package expr
 
-import "github.com/nervix-go/nervix/host/expr/builtin"
+import (
+	"github.com/nervix-go/nervix/host/expr/builtin"
+	"github.com/nervix-go/nervix/host/kernel/heap"
+)
 
 const (
 	slabBytes = 64 << 10
@@ -19,10 +22,31 @@ type Scratch struct {
 	total int
 	run   run
 	row   builtin.Row
+
+	meter       Meter // may be nil
+	limits      Limits
+	interrupted bool
 }
 
 // NewScratch makes the working memory of one lane.
 func NewScratch() *Scratch { return &Scratch{} }
+
+// NewMeteredScratch is NewScratch for evaluations that m may delay and interrupt.
+func NewMeteredScratch(m Meter) *Scratch { return &Scratch{meter: m} }
+
+// Interrupted reports whether the Meter has interrupted an evaluation. Its remaining rows, and those of
+// all later evaluations, fail as Unavailable.
+func (s *Scratch) Interrupted() bool { return s.interrupted }
+
+func (s *Scratch) init() {
+	s.run.mem = s
+	s.row.Meter = &s.run
+	if s.meter != nil {
+		s.limits = LimitsFor(s.meter.HeapLimit())
+	} else {
+		s.limits = LimitsFor(heap.Limit())
+	}
+}
 
 // bytes gives n bytes of unspecified content, aligned for every fixed-width type, valid until reset.
 func (s *Scratch) bytes(n int) []byte {
@@ -36,6 +60,7 @@ func (s *Scratch) bytes(n int) []byte {
 		s.slab++
 		s.used = 0
 	}
+	s.run.Charge(max(size, slabBytes))
 	slab := make([]byte, max(size, slabBytes))
 	s.slabs = append(s.slabs, slab)
 	s.total += len(slab)
@@ -56,7 +81,7 @@ func (s *Scratch) zeros(n int) []byte {
 // reset ends all slices given so far.
 func (s *Scratch) reset() {
 	s.slab, s.used = 0, 0
-	s.row.Shrink(keepBytes)
+	s.row.Shrink(UnmeteredBytes)
 	if s.total > keepBytes {
 		s.slabs, s.total = nil, 0
 	}

@@ -228,6 +228,7 @@ func (c *checker) inline(e *ast.Call, scope *bodyScope, args []operand, sizes []
 	}
 	v := inner.body(f)
 	c.growth.Result, c.growth.Work = inner.growth.Result, c.growth.Work+inner.growth.Work
+	c.underestimate *= inner.underestimate
 	if len(inner.faults) > 0 { // a constant argument is invalid where the body uses it
 		d := inner.faults[0]
 		return c.report(e.Where(), d.Code, "in "+string(e.Name.Name)+": "+d.Message, d.Hint)

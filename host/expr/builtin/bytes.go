@@ -29,13 +29,14 @@ func ToUTF8(r *Row, b []byte) []byte {
 
 // EncodeBase64 writes b in the standard alphabet, with padding.
 func EncodeBase64(r *Row, b []byte) {
-	if r.Fits(strictBase64.EncodedLen(len(b))) {
+	if r.reserve(strictBase64.EncodedLen(len(b))) {
 		r.Text = strictBase64.AppendEncode(r.Text, b)
 	}
 }
 
 // DecodeBase64 accepts exactly the strings that EncodeBase64 writes.
 func DecodeBase64(r *Row, s []byte) {
+	r.Grow(strictBase64.DecodedLen(len(s)))
 	var err error
 	r.Text, err = strictBase64.AppendDecode(r.Text, s)
 	// Go's decoder skips line breaks even in strict mode.
@@ -46,13 +47,14 @@ func DecodeBase64(r *Row, s []byte) {
 
 // EncodeHex writes two lower-case digits for each byte.
 func EncodeHex(r *Row, b []byte) {
-	if r.Fits(2 * len(b)) {
+	if r.reserve(2 * len(b)) {
 		r.Text = hex.AppendEncode(r.Text, b)
 	}
 }
 
 // DecodeHex reads pairs of digits in either case.
 func DecodeHex(r *Row, s []byte) {
+	r.Grow(len(s) / 2)
 	var err error
 	if r.Text, err = hex.AppendDecode(r.Text, s); err != nil {
 		r.Defect = notHex

@@ -29,7 +29,8 @@ func Upper(r *Row, s []byte) { r.changeCase(s, true) }
 
 func (r *Row) changeCase(s []byte, up bool) {
 	at := len(r.Text)
-	r.Text = slices.Grow(r.Text, len(s))[:at+len(s)]
+	r.Grow(len(s))
+	r.Text = r.Text[:at+len(s)]
 	if loop.MapASCII(r.Text[at:], s, up) {
 		return
 	}
@@ -47,13 +48,17 @@ func (r *Row) changeCase(s []byte, up bool) {
 			r.Text = r.Text[:at+n]
 			return
 		}
-		r.Text = slices.Grow(r.Text[:at], 2*cap(r.Text))
+		r.Text = r.Text[:at]
+		if !r.Fits(n) {
+			return
+		}
+		r.Grow(cap(r.Text) - at + len(s)/2 + 1)
 	}
 }
 
 // Initcap appends s with each word in lower case but for its first character. A word is letters and digits with their accents.
 func Initcap(r *Row, s []byte) {
-	for {
+	for r.Defect == nil {
 		at := bytes.IndexFunc(s, alphanumeric)
 		if at < 0 {
 			r.write(s)
@@ -80,5 +85,7 @@ func (r *Row) capitalize(word []byte) {
 	to := len(r.Text)
 	r.Text = r.Text[:from]
 	Lower(r, word)
-	r.Text = slices.Delete(r.Text, from, to)
+	if r.Defect == nil {
+		r.Text = slices.Delete(r.Text, from, to)
+	}
 }

@@ -36,7 +36,7 @@ func like(r *Row, s, p []byte, fold bool) bool {
 			if r.like == nil || r.like.pattern != string(pattern) || r.like.fold != fold {
 				r.like = newLikeAutomaton(string(pattern), fold)
 			}
-			return r.like.match(text)
+			return r.like.match(r, text)
 		}
 		if len(p) > 0 && p[0] == '%' {
 			if p = p[1:]; len(p) == 0 {

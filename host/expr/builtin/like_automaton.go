@@ -60,11 +60,12 @@ func newLikeAutomaton(pattern string, fold bool) *likeAutomaton {
 // size estimates the automaton's memory in bytes.
 func (a *likeAutomaton) size() int { return 8 * len(a.any) * len(a.literal) }
 
-func (a *likeAutomaton) match(s []byte) bool {
+func (a *likeAutomaton) match(r *Row, s []byte) bool {
 	active, stay := a.active, a.stay[:len(a.active)]
 	clear(active)
 	active[0] = 1
 	for len(s) > 0 {
+		r.Spend(len(active))
 		c, n := utf8.DecodeRune(s)
 		s = s[n:]
 		enter, ok := a.literal[c]

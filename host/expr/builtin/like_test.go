@@ -29,7 +29,7 @@ func TestLikeAgainstRegexp(t *testing.T) {
 		for flags, fold := range map[string]bool{"(?s)": false, "(?si)": true} {
 			want := regexp.MustCompile(flags + "^" + re + "$").MatchString(text)
 			results[want]++
-			if newLikeAutomaton(pattern, fold).match([]byte(text)) != want || like(&Row{}, []byte(text), []byte(pattern), fold) != want {
+			if newLikeAutomaton(pattern, fold).match(new(Row), []byte(text)) != want || like(&Row{}, []byte(text), []byte(pattern), fold) != want {
 				t.Fatalf("%q LIKE %q, fold %v: want %v", text, pattern, fold, want)
 			}
 		}

@@ -2,8 +2,6 @@
 
 package builtin
 
-import "bytes"
-
 const (
 	maxParts       = 65536
 	maxNeedles     = 128
@@ -44,12 +42,15 @@ func cut(s, delimiter []byte) (before, after []byte, found bool) {
 	if len(delimiter) == 0 {
 		return s, nil, false
 	}
-	return bytes.Cut(s, delimiter)
+	if at := index(s, delimiter); at >= 0 {
+		return s[:at], s[at+len(delimiter):], true
+	}
+	return s, nil, false
 }
 
 // Join appends the texts with a separator between them.
 func Join(r *Row, list Texts, separator []byte) {
-	if list.Len() == 0 || !r.Fits(len(list.All())+(list.Len()-1)*len(separator)) {
+	if list.Len() == 0 || !r.reserve(len(list.All())+(list.Len()-1)*len(separator)) {
 		return
 	}
 	r.write(list.At(0))
@@ -65,7 +66,8 @@ func ContainsAny(r *Row, s []byte, list Texts) bool {
 		return false
 	}
 	for i := range list.Len() {
-		if bytes.Contains(s, list.At(i)) {
+		r.Spend(len(s))
+		if index(s, list.At(i)) >= 0 {
 			return true
 		}
 	}

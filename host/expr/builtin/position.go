@@ -100,7 +100,7 @@ func offsetOfLast(s []byte, n int64) int {
 
 // Position is where t first occurs in s, or 0.
 func Position(s, t []byte) int64 {
-	if at := bytes.Index(s, t); at >= 0 {
+	if at := index(s, t); at >= 0 {
 		return length(s[:at]) + 1
 	}
 	return 0

@@ -3,12 +3,12 @@
 package builtin
 
 import (
+	"bytes"
 	"errors"
+	"math"
 	"regexp"
 	"regexp/syntax"
-	"strconv"
-
-	"github.com/nervix-go/nervix/host/kernel/types"
+	"slices"
 )
 
 const (
@@ -16,6 +16,8 @@ const (
 	maxCompiled      = 10 << 20
 	maxKept          = 64
 	instructionBytes = 40
+	// compilerOverhead is about how many times its result the compiler and the first search allocate.
+	compilerOverhead = 6
 	// maxPatternBytes bounds the parser's memory, which is spent before the compiled size is known.
 	maxPatternBytes = 256 << 10
 )
@@ -31,6 +33,12 @@ type Pattern struct {
 	size   int
 	// groups has the name of each capturing group, after an empty one for the whole match.
 	groups []string
+	// instructions estimates the steps that a search takes for each byte, in the worst case.
+	instructions  int
+	shortestMatch int
+	// looksBehind means that a match depends on the character before it, and anchored that it can only
+	// start at the beginning of the text.
+	looksBehind, anchored bool
 }
 
 // CompileConstant is Compile for a pattern that a program keeps. A definition can have thousands, so one
@@ -55,6 +63,10 @@ func compile(text []byte, limit int) *Pattern {
 			return p
 		}
 		p.groups = tree.CapNames()
+		p.instructions = size/instructionBytes + 1
+		p.shortestMatch = shortestMatch(tree)
+		p.looksBehind = looksBehind(tree)
+		p.anchored = tree.Op == syntax.OpConcat && tree.Sub[0].Op == syntax.OpBeginText
 		if size <= limit {
 			p.re, err = regexp.Compile(string(text))
 			p.size += size
@@ -83,10 +95,43 @@ func compiledSize(e *syntax.Regexp, copies int) int {
 	return size
 }
 
+// ShortestMatch returns a lower bound on the length of a match in bytes.
+func (p *Pattern) ShortestMatch() int { return p.shortestMatch }
+
+func shortestMatch(e *syntax.Regexp) (n int) {
+	switch e.Op {
+	case syntax.OpLiteral:
+		return len(e.Rune)
+	case syntax.OpCharClass, syntax.OpAnyChar, syntax.OpAnyCharNotNL:
+		return 1
+	case syntax.OpRepeat:
+		return e.Min * shortestMatch(e.Sub[0])
+	case syntax.OpConcat, syntax.OpCapture, syntax.OpPlus:
+		for _, sub := range e.Sub {
+			n += shortestMatch(sub)
+		}
+	case syntax.OpAlternate:
+		n = math.MaxInt
+		for _, sub := range e.Sub {
+			n = min(n, shortestMatch(sub))
+		}
+	}
+	return n
+}
+
+func looksBehind(e *syntax.Regexp) bool {
+	switch e.Op {
+	case syntax.OpBeginLine, syntax.OpBeginText, syntax.OpWordBoundary, syntax.OpNoWordBoundary:
+		return true
+	}
+	return slices.ContainsFunc(e.Sub, looksBehind)
+}
+
 // patterns keeps those that came with rows.
 type patterns struct {
-	byText map[string]*Pattern
-	size   int
+	byText  map[string]*Pattern
+	size    int
+	largest int // the greatest compiled size so far
 }
 
 func (c *patterns) get(text []byte) *Pattern {
@@ -112,66 +157,32 @@ func (c *patterns) get(text []byte) *Pattern {
 }
 
 // compiled is the pattern of the row, or nil if that fails it.
-func (r *Row) compiled(text []byte) *regexp.Regexp {
+func (r *Row) compiled(text []byte) *Pattern {
 	p := r.Pattern
 	if p == nil || p.re == nil && p.defect == nil {
-		p = r.patterns.get(text)
+		p = r.cached(text)
 	}
 	r.Defect = p.defect
-	return p.re
+	if p.re == nil {
+		return nil
+	}
+	return p
 }
 
-// Matches says whether the pattern matches anywhere.
-func Matches(r *Row, s, pattern []byte) bool {
-	re := r.compiled(pattern)
-	return re != nil && re.Match(s)
-}
-
-// FirstMatch appends the first match.
-func FirstMatch(r *Row, s, pattern []byte) { Group(r, s, pattern, 0) }
-
-// Group appends a group of the first match.
-func Group(r *Row, s, pattern []byte, group int64) {
-	re := r.compiled(pattern)
-	if re == nil {
-		return
+// cached returns a pattern from the lane's cache, and accounts for compiling it if it is not there.
+func (r *Row) cached(text []byte) *Pattern {
+	if p := r.patterns.byText[string(text)]; p != nil {
+		return p
 	}
-	if at := re.FindSubmatchIndex(s); group < 0 || group >= int64(len(at)/2) || at[2*group] < 0 {
-		r.Defect = Null
-	} else {
-		r.write(s[at[2*group]:at[2*group+1]])
+	// The compiler's memory is garbage at once, so only the largest pattern so far is charged.
+	size := len(text) * instructionBytes
+	if len(text) > maxPatternBytes || bytes.IndexByte(text, '{') >= 0 { // only counts multiply a pattern
+		size = compile(text, 0).instructions * instructionBytes
 	}
-}
-
-// ReplaceMatches appends s with all matches replaced by a template.
-func ReplaceMatches(r *Row, s, pattern, template []byte) {
-	re := r.compiled(pattern)
-	if re == nil {
-		return
+	r.Spend(size + len(text))
+	if size > r.patterns.largest {
+		r.charge(compilerOverhead * (size - r.patterns.largest))
+		r.patterns.largest = size
 	}
-	if (len(s)+1)*(len(template)+1) > min(r.Room, types.MaxPayload) && !r.Fits(replacedSize(re, s, template)) {
-		return
-	}
-	r.write(re.ReplaceAll(s, template))
-}
-
-// replacedSize measures the result of ReplaceAll, which has no limit of its own, without making it. It stops counting above the payload limit.
-func replacedSize(re *regexp.Regexp, s, template []byte) int {
-	groups := make([]int, 2*re.NumSubexp()+2)
-	plain := len(re.Expand(nil, template, nil, groups))
-	matches := 0
-	unmatched := len(re.ReplaceAllFunc(s, func([]byte) []byte { matches++; return nil }))
-	size := unmatched + matches*plain
-	for i := range groups {
-		groups[i] = -1
-	}
-	for g := 0; g <= re.NumSubexp() && size <= types.MaxPayload; g++ {
-		// With one byte in this group alone, the template grows by the number of its references.
-		groups[2*g], groups[2*g+1] = 0, 1
-		if uses := len(re.Expand(nil, template, []byte{0}, groups)) - plain; uses > 0 {
-			size += uses * (len(re.ReplaceAll(s, []byte("$"+strconv.Itoa(g)))) - unmatched)
-		}
-		groups[2*g], groups[2*g+1] = -1, -1
-	}
-	return size
+	return r.patterns.get(text)
 }

@@ -3,10 +3,8 @@
 package builtin
 
 import (
-	"bytes"
 	"crypto/md5"
 	"encoding/hex"
-	"slices"
 	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
@@ -17,6 +15,7 @@ import (
 
 // Reverse appends the characters from the last to the first.
 func Reverse(r *Row, s []byte) {
+	r.Grow(len(s))
 	for end := len(s); end > 0; {
 		c, n := utf8.DecodeLastRune(s[:end])
 		r.Text, end = utf8.AppendRune(r.Text, c), end-n
@@ -27,28 +26,41 @@ func Reverse(r *Row, s []byte) {
 func Normalize(r *Row, s []byte) {
 	if norm.NFC.QuickSpan(s) == len(s) {
 		r.write(s)
-	} else {
-		r.Text = norm.NFC.Append(r.Text, s...)
+		return
+	}
+	// The result can be three times as long as s, so a long text is composed in pieces.
+	const pieceBytes = 16 << 10
+	for len(s) > 0 && r.Fits(0) {
+		end := min(len(s), pieceBytes)
+		for end < len(s) && !(utf8.RuneStart(s[end]) && norm.NFC.Properties(s[end:]).BoundaryBefore()) {
+			end++
+		}
+		r.Spend(end)
+		r.Grow(3 * end)
+		r.Text = norm.NFC.Append(r.Text, s[:end]...)
+		s = s[end:]
 	}
 }
 
 // Repeat appends s n times.
 func Repeat(r *Row, s []byte, n int64) {
 	size := len(s) * int(min(max(n, 0), types.MaxPayload+1))
-	if size == 0 || !r.Fits(size) {
+	if size == 0 || !r.reserve(size) {
 		return
 	}
 	at := len(r.Text)
-	r.Text = slices.Grow(r.Text, size)[:at+size]
+	r.Text = r.Text[:at+size]
 	loop.Repeat(r.Text[at:], s)
 }
 
 // Replace appends s with every from replaced; an empty one stands before each character and at the end.
 func Replace(r *Row, s, from, to []byte) {
-	if len(to) > len(from) && !r.Fits(len(s)+bytes.Count(s, from)*(len(to)-len(from))) {
+	if len(to) <= len(from) {
+		r.Grow(len(s))
+	} else if !r.reserve(len(s) + count(s, from)*(len(to)-len(from))) {
 		return
 	}
-	for at := bytes.Index(s, from); at >= 0; at = bytes.Index(s, from) {
+	for at := index(s, from); at >= 0; at = index(s, from) {
 		r.Text = append(append(r.Text, s[:at]...), to...)
 		if s = s[at+len(from):]; len(s) == 0 {
 			return
@@ -90,6 +102,8 @@ func (a *alphabet) set(from, to []byte) {
 func Translate(r *Row, s, from, to []byte) {
 	a := &r.alphabet
 	if a.all == nil || a.from != string(from) || a.to != string(to) {
+		r.Spend(16 * len(from))
+		r.charge(max(len(from)+len(to)-len(a.from)-len(a.to), 0))
 		a.set(from, to)
 	}
 	for len(s) > 0 {
@@ -100,6 +114,9 @@ func Translate(r *Row, s, from, to []byte) {
 			c = other
 		}
 		if c >= 0 {
+			if cap(r.Text)-len(r.Text) < utf8.UTFMax && !r.reserve(utf8.RuneLen(c)) {
+				return
+			}
 			r.Text = utf8.AppendRune(r.Text, c)
 		}
 	}

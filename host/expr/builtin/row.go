@@ -24,14 +24,22 @@ var (
 	NotFinite  = &Defect{Text: "the argument or the result is NaN or infinite"}
 	Undefined  = &Defect{Text: "there is no finite result for the argument; test it first with IF"}
 	TooLong    = &Defect{Overflow: true, Text: "the result would be " + types.BeyondMaxPayload}
-	NoRoom     = &Defect{
-		Overflow: true, Text: "the expression makes more than 256 MiB of text at once, intermediate results " +
-			"included; shorten its input",
-	}
+	NoRoom     = &Defect{Overflow: true, Text: "the expression makes too much text at once"}
 )
 
 // Null is no failure: the function has no value for the row. Its signature must say OPTIONAL.
 var Null = &Defect{}
+
+// Meter accounts for the memory and time of a function. Its methods may panic to end the evaluation.
+type Meter interface {
+	// Charge precedes an allocation.
+	Charge(bytes int)
+	// Poll is called once in pollSteps steps.
+	Poll()
+}
+
+// pollSteps is the work between two polls, a few milliseconds at most. A step reads about one byte.
+const pollSteps = 1 << 20
 
 // Row is given to functions that can fail or that make text. It belongs to one lane; the zero value is ready.
 type Row struct {
@@ -46,7 +54,11 @@ type Row struct {
 	Ends []int
 	// Pattern is the regular expression of the call, where that is a constant.
 	Pattern *Pattern
+	// Meter may be nil.
+	Meter Meter
 
+	searchBytes  int // charged for the threads of searches since Shrink
+	steps        int // since the last poll
 	upper, lower *cases.Caser
 	alphabet     alphabet
 	patterns     patterns
@@ -66,8 +78,53 @@ func (r *Row) Fits(n int) bool {
 	return r.Defect == nil
 }
 
+// Spend announces work. A function calls it if it takes much longer than reading its arguments.
+func (r *Row) Spend(steps int) {
+	r.steps += steps
+	if r.steps >= pollSteps {
+		r.poll()
+	}
+}
+
+func (r *Row) poll() {
+	r.steps = 0
+	if r.Meter != nil {
+		r.Meter.Poll()
+	}
+}
+
+func (r *Row) charge(bytes int) {
+	if r.Meter != nil {
+		r.Meter.Charge(bytes)
+	}
+}
+
+// Grow makes room for n more bytes of Text, and charges for it. A function calls it or reserve before
+// it appends more than a few bytes.
+func (r *Row) Grow(n int) {
+	if n > cap(r.Text)-len(r.Text) {
+		r.reallocate(len(r.Text) + n)
+	}
+}
+
+func (r *Row) reallocate(size int) {
+	const spare = 4 << 10 // so that a short suffix does not double a long text
+	size = max(size, min(2*cap(r.Text), r.Room, types.MaxPayload)) + min(size, spare)
+	r.charge(size - cap(r.Text))
+	r.Text = append(make([]byte, 0, size), r.Text...)
+}
+
+// reserve is Fits followed by Grow.
+func (r *Row) reserve(n int) bool {
+	if !r.Fits(n) {
+		return false
+	}
+	r.Grow(n)
+	return true
+}
+
 func (r *Row) write(s []byte) {
-	if r.Fits(len(s)) {
+	if r.reserve(len(s)) {
 		r.Text = append(r.Text, s...)
 	}
 }
@@ -80,6 +137,7 @@ func (r *Row) Item(s []byte) {
 
 // Shrink gives up working memory of more than about limit bytes.
 func (r *Row) Shrink(limit int) {
+	r.searchBytes = 0
 	if r.like != nil && r.like.size() > limit {
 		r.like = nil
 	}

@@ -4,6 +4,7 @@ package builtin
 
 import (
 	"bytes"
+	"math/bits"
 
 	"github.com/nervix-go/nervix/host/expr/loop"
 )
@@ -30,12 +31,12 @@ func EndsWith(dst []byte, s, t Texts) {
 
 // Contains sets the bits of the texts that hold their t.
 func Contains(dst []byte, s, t Texts) {
-	if t.Len() == 1 && len(t.At(0)) > 0 {
+	if t.Len() == 1 && len(t.At(0)) > 0 && len(t.At(0)) <= longNeedle {
 		findAll(dst, &s, t.At(0))
 		return
 	}
 	for i := range max(s.Len(), t.Len()) {
-		mark(dst, i, bytes.Contains(s.At(i), t.At(i)))
+		mark(dst, i, index(s.At(i), t.At(i)) >= 0)
 	}
 }
 
@@ -56,5 +57,57 @@ func findAll(dst []byte, a *Texts, needle []byte) {
 		if pos+len(needle) <= int(offs[row+1]) {
 			mark(dst, row, true)
 		}
+	}
+}
+
+// longNeedle is the length above which a search must not compare the needle at every candidate position,
+// as bytes.Index does. In periodic text, that takes time in proportion to the product of the lengths.
+const longNeedle = 512
+
+// index is bytes.Index in linear time.
+func index(s, needle []byte) int {
+	if len(needle) > longNeedle {
+		return indexByHash(s, needle)
+	}
+	return bytes.Index(s, needle)
+}
+
+// count is bytes.Count in linear time.
+func count(s, needle []byte) (n int) {
+	if len(needle) <= longNeedle {
+		return bytes.Count(s, needle)
+	}
+	for at := index(s, needle); at >= 0; at = index(s, needle) {
+		s = s[at+len(needle):]
+		n++
+	}
+	return n
+}
+
+// indexByHash is the Rabin-Karp search, with a polynomial hash modulo a Mersenne prime.
+func indexByHash(s, needle []byte) int {
+	const prime, base = 1<<61 - 1, 0x1b873593cc9e2d51
+	multiplyAdd := func(a, b, c uint64) uint64 {
+		high, low := bits.Mul64(a, b)
+		return (high<<3 + low>>61 + low&prime + c) % prime
+	}
+	n := len(needle)
+	if n > len(s) {
+		return -1
+	}
+	wanted, window, power := uint64(0), uint64(0), uint64(1)
+	for i, c := range needle {
+		wanted = multiplyAdd(wanted, base, uint64(c))
+		window = multiplyAdd(window, base, uint64(s[i]))
+		power = multiplyAdd(power, base, 0)
+	}
+	for at := 0; ; at++ {
+		if window == wanted && bytes.Equal(s[at:at+n], needle) {
+			return at
+		}
+		if at+n == len(s) {
+			return -1
+		}
+		window = multiplyAdd(window, base, multiplyAdd(prime-power, uint64(s[at]), uint64(s[at+n])))
 	}
 }

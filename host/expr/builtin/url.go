@@ -116,6 +116,7 @@ func splitPlainURL(s []byte) (u urlParts, ok bool) {
 }
 
 func (r *Row) url(s []byte) (u urlParts) {
+	r.Spend(16 * len(s))
 	u, r.Defect = parseURL(s)
 	return u
 }
@@ -213,6 +214,12 @@ func (r *Row) nextParameter(query, name []byte) (rest []byte, found bool) {
 func URLEncode(r *Row, s []byte) {
 	const digits = "0123456789ABCDEF"
 	for _, c := range s {
+		if cap(r.Text)-len(r.Text) < len("%00") {
+			if !r.Fits(1) {
+				return
+			}
+			r.Grow(len("%00"))
+		}
 		switch {
 		case 'a' <= c|0x20 && c|0x20 <= 'z', '0' <= c && c <= '9', c == '-', c == '.', c == '_', c == '~':
 			r.Text = append(r.Text, c)
@@ -224,6 +231,7 @@ func URLEncode(r *Row, s []byte) {
 
 // URLDecode writes s with its percent escapes decoded.
 func URLDecode(r *Row, s []byte) {
+	r.Grow(len(s))
 	var ok bool
 	if r.Text, ok = unescape(r.Text, s, false); !ok {
 		r.Defect = badEscape

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -75,7 +74,7 @@ func Constant(set []ast.Assignment, rec Records, target *types.Schema, span faul
 		return nil, c.faults
 	}
 	var out Outcome
-	c.plan.Run(&expr.Env{Rows: 1, Alloc: memory.DefaultAllocator, Scratch: expr.NewScratch()}, &out)
+	c.plan.Run(expr.ConstantEnv(), &out)
 	for _, f := range out.Failures {
 		if f.Index != NoIndex {
 			span = set[f.Index].Value.Where()

@@ -68,6 +68,8 @@ type Outcome struct {
 	shots  [][]arrow.Array
 	rows   int
 	text   int // bytes of the texts in Columns
+	// computed has the columns that programs have set so far.
+	computed expr.Results
 	// absent says, in RunOver, which fields are neither initialised nor assigned.
 	absent []bool
 }
@@ -132,7 +134,8 @@ func (p *Plan) build(env *expr.Env, out *Outcome) {
 		p.finalise(env, out)
 	}
 	mask := p.filter(env, out)
-	env.Columns[p.record], env.TextHeld = nil, 0
+	env.Columns[p.record] = nil
+	out.computed.Reset()
 	out.keep(mask)
 	if len(out.Nulled) > 0 && !out.All {
 		out.trimNulled()
@@ -151,6 +154,9 @@ func (o *Outcome) start(fields, rows int) {
 }
 
 func (s *step) run(p *Plan, env *expr.Env, out *Outcome) {
+	if old := out.Columns[s.field]; old != nil {
+		out.computed.Forget(old)
+	}
 	var next arrow.Array
 	switch {
 	case s.inherit:
@@ -159,11 +165,8 @@ func (s *step) run(p *Plan, env *expr.Env, out *Outcome) {
 	case s.program == nil, len(out.Failures) == out.rows: // with no row left nothing more is computed
 		next = expr.Nulls(env.Alloc, p.target.Field(s.field).Type, env.Rows)
 	default:
-		res := s.program.Eval(env)
+		res := out.computed.Eval(s.program, env)
 		next = res.Array
-		if s.program.Growth().Work > 0 {
-			env.TextHeld = min(env.TextHeld, out.text) + textBytes(next) // less if fields were overwritten
-		}
 		what := Failure{Operation: p.setOp, Index: s.index, Fields: s.paths, Reason: s.label}
 		if s.nullable && res.Failed != nil {
 			res.Failed = out.tolerate(res.Failed, what)
