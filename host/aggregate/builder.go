@@ -301,7 +301,7 @@ func (c *binding) constant(i int) (arrow.Array, types.Scalar) {
 	if c.faults = append(c.faults, faults...); checked == nil {
 		return nil, types.Invalid
 	}
-	result := expr.Compile(checked).Eval(&expr.Env{Rows: 1})
+	result := expr.Compile(checked).Eval(expr.ConstantEnv())
 	if result.Array.IsNull(0) {
 		c.report(fault.ExprConstant, x.Where(), c.parameter(i)+" has no value", "write a literal")
 		return nil, types.Invalid

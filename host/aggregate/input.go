@@ -24,6 +24,7 @@ type Input struct {
 	operands []operands
 	present  []uint32
 	failures []Failure
+	results  expr.Results
 }
 
 // operands are the arguments of one structure; b is a if it has only one.
@@ -67,8 +68,9 @@ func (s *Set) NewInput() *Input {
 // caller calls Release when it has added the others.
 func (in *Input) Load(env *expr.Env, times []int64) []Failure {
 	in.failures = in.failures[:0]
+	defer in.results.Reset()
 	for i, a := range in.set.args {
-		result := a.program.Eval(env)
+		result := in.results.Eval(a.program, env)
 		in.columns[i].load(a.typ.Scalar, result.Array)
 		if result.Failed != nil {
 			for _, f := range result.Failed.Rows {

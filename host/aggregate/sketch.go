@@ -36,6 +36,11 @@ type sketch struct {
 	limit int
 }
 
+// HasUnboundedSketch reports whether a state has a sketch whose size depends on the length of its values.
+func (s *Set) HasUnboundedSketch() bool {
+	return slices.ContainsFunc(s.parts, func(p *part) bool { return p.Reserved > 0 && !p.bounded })
+}
+
 func splitSketch(contents []byte) (count int, folded, pending []byte) {
 	if len(contents) == 0 {
 		return 0, nil, nil

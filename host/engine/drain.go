@@ -36,6 +36,7 @@ const (
 // drain stops the sources for good, calls settle, and closes them while the lease still lets them
 // commit their last positions.
 func (x *execution) drain(ctx context.Context) bool {
+	defer x.evaluations.interruptAfter(ctx)()
 	if x.failed() == nil {
 		x.stopIntake(ctx)
 	}

@@ -47,6 +47,8 @@ type execution struct {
 	alloc   *budget.Account
 	failure atomic.Pointer[fault.Error]
 
+	evaluations evaluations
+
 	topology atomic.Pointer[topology] // stored by the reconciler, with traffic.mu held
 	quiesced atomic.Pointer[diff]     // the change that Quiesce has drained for, until it resumes
 	traffic  traffic
@@ -101,6 +103,8 @@ func newExecution(e *Engine, shard ident.ShardID, d *registry.Domain) *execution
 	x.exec = lanes.Recovering(e.config.Lanes, x.panicked)
 	x.alloc = e.budget.Open()
 	x.benches = runtime.NewBenches(x.exec, x.alloc, e.config.Simulation.random)
+	x.evaluations.x = x
+	x.benches.SetMeters(x.evaluations.newMeter)
 	x.authority, x.abort = context.WithCancel(e.ctx)
 	x.tasks = x.newTaskGroup(x.authority)
 	x.intake = x.newTaskGroup(x.tasks.ctx)

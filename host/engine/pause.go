@@ -3,7 +3,6 @@
 package engine
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -72,6 +71,7 @@ func (p *pause) engage(ctx context.Context) (err error) {
 		var release func()
 		ctx, release = change.x.tasks.bind(ctx)
 		defer release()
+		defer change.x.evaluations.interruptAfter(ctx)()
 	}
 	p.changes[0].x.guarded(func() {
 		if err = p.drainAll(ctx); err != nil {
@@ -97,7 +97,7 @@ func (p *pause) engage(ctx context.Context) (err error) {
 	})
 	for _, change := range p.changes {
 		if x := change.x; x.ended() {
-			err = cmp.Or(x.failed(), errNotRunning(x.shard.Domain))
+			err = x.whyEnded()
 		}
 	}
 	rank := 0

@@ -70,7 +70,7 @@ func (e *Engine) Quiesce(ctx context.Context, c operator.Change) (resume func(),
 		defer cancel()
 	}
 	p.level, p.modules, p.requireSinks = c.Level, c.Modules, c.RequireSinks
-	if err := p.engage(ctx); err != nil {
+	if err := p.engageFor(ctx, c); err != nil {
 		return nil, err
 	}
 	return p.resume, nil

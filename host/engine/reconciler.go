@@ -209,6 +209,13 @@ func (r *reconciler) build(a lifecycle.Action) error {
 	x := newExecution(e, r.shard, a.Domain)
 	x.leaseExpired = func() { r.event(func(m *lifecycle.Machine) { m.Tick(osclock.Boot()) }) }
 	x.sinkUnclosed = func() { r.event(func(m *lifecycle.Machine) { m.SinkUnclosed(osclock.Boot()) }) }
+	x.evaluations.rebuild = func() {
+		r.event(func(m *lifecycle.Machine) {
+			if r.execution == x {
+				m.Rebuild()
+			}
+		})
+	}
 	err := x.build()
 	r.event(func(m *lifecycle.Machine) {
 		r.buildErr = err

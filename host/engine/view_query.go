@@ -5,6 +5,8 @@ package engine
 import (
 	"cmp"
 	"context"
+	"sync"
+	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/engine/keyedop"
@@ -18,6 +20,13 @@ import (
 	"github.com/nervix-go/nervix/host/operator/resulttable"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/storage/keyed"
+)
+
+const (
+	// queryTimeout ends a query whose client keeps waiting.
+	queryTimeout = 10 * time.Minute
+	// storedQueryTurn is how long a query of a stopped domain may delay the start of another view.
+	storedQueryTurn = 2 * time.Second
 )
 
 // selectRows answers a query from this node's part of a view: that of the running domain, or what its last
@@ -35,6 +44,8 @@ func (e *Engine) selectRows(
 	if len(faults) > 0 {
 		return out, faults
 	}
+	limited, stop := osclock.WithTimeout(ctx, queryTimeout)
+	defer stop()
 	loading, cancel := osclock.WithTimeout(ctx, loadWait)
 	defer cancel()
 	answered := poll(loading, func() (ready bool) {
@@ -46,13 +57,17 @@ func (e *Engine) selectRows(
 		}
 		switch {
 		case len(running) == 0 && d.Status != registry.Running:
-			out, err = e.selectStored(ctx, d, query)
+			out, err = e.selectStored(limited, d, query)
 			return true
 		case len(running) > 0 && len(running) == len(e.ownSubtasks(d, &query.Table.Node)):
-			out, ready, err = selectRunning(ctx, running, query)
+			out, ready, err = e.selectRunning(limited, running, query)
 		}
 		return ready
 	})
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		return out, fault.New(fault.RequestUnsupported, "engine.Observe", domainRef(d.Name),
+			"the query did not finish within 10 minutes; simplify it, or create a view for it", nil)
+	}
 	if !answered {
 		err = fault.New(fault.DomainBusy, "engine.Observe", domainRef(d.Name),
 			"the view is not loaded yet; try again, or see in SHOW CLUSTER STATUS what its shards wait for", nil)
@@ -60,14 +75,16 @@ func (e *Engine) selectRows(
 	return out, err
 }
 
-func selectRunning(
+func (e *Engine) selectRunning(
 	ctx context.Context, subtasks []*component, query *model.ViewQuery,
 ) (out describe.Entries, ready bool, _ error) {
 	snapshot, err := subtasks[0].keyed().Clock.Snapshot()
 	if err != nil { // the domain is starting or stopping
 		return out, false, nil
 	}
-	reader := resulttable.NewReader(query, snapshot.Now)
+	meter := e.budget.NewReaderMeter(ctx)
+	defer meter.Close()
+	reader := resulttable.NewReader(query, snapshot.Now, meter)
 	for _, c := range subtasks {
 		if c.plan.State != query.Table.State || c.x.failed() != nil { // the execution is ahead or behind
 			return out, false, nil
@@ -85,7 +102,11 @@ func selectRunning(
 func (e *Engine) selectStored(ctx context.Context, d *registry.Domain, query *model.ViewQuery) (describe.Entries, error) {
 	plan := &query.Table.Node
 	backend := e.kinds[plan.Ref.Kind].backend.(*keyedop.Backend)
-	reader := resulttable.NewReader(query, vtime.LogicalFromNS(osclock.UTC().NS()))
+	ctx, stop := yieldToStarts(ctx, backend, d.Name)
+	defer stop()
+	meter := e.budget.NewReaderMeter(ctx)
+	defer meter.Close()
+	reader := resulttable.NewReader(query, vtime.LogicalFromNS(osclock.UTC().NS()), meter)
 	var readErr error
 	err := e.readStored(ctx, backend, d, plan, resulttable.Spec(query.Table), func(state keyed.State) {
 		_, err := reader.Read(ctx, func(f func(keyed.State)) bool {
@@ -95,6 +116,24 @@ func (e *Engine) selectStored(ctx context.Context, d *registry.Domain, query *mo
 		readErr = cmp.Or(readErr, err)
 	})
 	return reader.Result(), cmp.Or(err, readErr)
+}
+
+// yieldToStarts returns a context that ends if an operator waits for the backend's Reading lock.
+func yieldToStarts(ctx context.Context, b *keyedop.Backend, domain ident.Domain) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		for osclock.Wait(ctx, storedQueryTurn) == nil {
+			if b.Waiting.Load() > 0 {
+				cancel(fault.New(fault.DomainBusy, "engine.Observe", domainRef(domain),
+					"the query was interrupted because a view is starting; try again", nil))
+			}
+		}
+	})
+	return ctx, func() {
+		cancel(nil)
+		watcher.Wait()
+	}
 }
 
 // ownSubtasks returns the subtasks of an operator that this node answers for. It is asked about an operator

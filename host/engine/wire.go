@@ -42,6 +42,7 @@ func (x *execution) build() error {
 func (x *execution) install(d *registry.Domain, stopped func()) (err error) {
 	err = errStopped // remains after a panic
 	defer x.contain()
+	defer x.evaluations.interruptForChange()()
 	x.changing.Lock()
 	defer x.changing.Unlock()
 	t := x.current()

@@ -318,7 +318,9 @@ func evalOnce(checked *expr.Checked) (value, failure string) {
 			state = sha256.Sum256(state[:])
 		}
 	}
-	result := expr.Compile(checked).Eval(&expr.Env{Rows: 1, Random: random})
+	env := expr.ConstantEnv()
+	env.Random = random
+	result := expr.Compile(checked).Eval(env)
 	defer result.Array.Release()
 	switch {
 	case result.Failed != nil:

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/lex"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/session/commands"
@@ -23,7 +24,9 @@ type executor struct{ n *Node }
 
 // Execute implements commands.Executor.
 func (e executor) Execute(ctx context.Context, r commands.Request) commands.Outcome {
-	if !r.Admit() {
+	// Admitted work outlives its client. A query has no effect, so it is admitted only when it is over, and
+	// until then ctx ends if the client cancels it or leaves.
+	if !isQuery(r.Text) && !r.Admit() {
 		return commands.Outcome{Cancelled: true}
 	}
 	transaction, _ := ident.ParseReference(r.Transaction.Reference)
@@ -34,7 +37,23 @@ func (e executor) Execute(ctx context.Context, r commands.Request) commands.Outc
 		Reference: r.Reference, User: userName(r.User), Domain: r.Domain, Text: r.Text, Transaction: transaction, Attach: r.Attach,
 		Preview: control.Preview(r.Preview),
 	})
+	if !r.Admit() && !r.Attach { // the session must learn of a transaction that was attached
+		return commands.Outcome{Cancelled: true}
+	}
 	return translate(out)
+}
+
+// isQuery reports whether a text is one SELECT.
+func isQuery(text string) bool {
+	if strings.EqualFold(lex.First(text, 0).Text, "CREATE") { // spares parsing the longest statements
+		return false
+	}
+	statements, _ := parse.Text(text)
+	if len(statements) != 1 {
+		return false
+	}
+	_, ok := statements[0].Stmt.(*ast.QueryStatement)
+	return ok
 }
 
 // askingData adds FORMAT JSON to a text that is one SHOW or DESCRIBE without a format: who asks for data need not write it. The answer has its

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/nervix-go/nervix/host/clock/fifo"
 	"github.com/nervix-go/nervix/host/cluster/standby"
@@ -36,6 +37,8 @@ type Backend struct {
 	rescaling fifo.Mutex // held by Rescale
 	// Reading must be locked around Read. An operator that opens its state waits for it.
 	Reading sync.RWMutex
+	// Waiting counts those operators, so that a long query can give way.
+	Waiting atomic.Int32
 	// Transient is set if Store is discarded with the process. unwritten then maps each keyed.ID to its
 	// stateful.Config.Unwritten.
 	Transient bool

@@ -5,6 +5,8 @@
 // It never blocks or fails an allocation. While rows exceed their budget, buffers flush immediately
 // and relays hold one batch, so sources run at the speed of sinks. Every graph can make progress
 // that way, so the budget cannot cause a deadlock.
+//
+// The working memory of expressions is different: meters reserve it before it is allocated.
 package budget
 
 import (
@@ -13,7 +15,9 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/heap"
 )
 
 // Budget counts the columns of all domains of a node. It is safe for concurrent use.
@@ -22,11 +26,19 @@ type Budget struct {
 	alloc memory.Allocator
 	held  atomic.Int64
 	keys  keyBudget
+
+	heapBytes int64
+	// The pools for evaluations, and for what queries keep between them.
+	operatorWork, readerWork, readerResults *pool
 }
 
 // New makes a budget of limit bytes over an allocator.
 func New(limit int64, alloc memory.Allocator) *Budget {
-	return &Budget{limit: limit, alloc: alloc, keys: keyBudget{tables: map[*keyTable]struct{}{}}}
+	heapBytes := heap.Limit()
+	return &Budget{
+		limit: limit, alloc: alloc, keys: keyBudget{tables: map[*keyTable]struct{}{}}, heapBytes: heapBytes,
+		operatorWork: newPool(heapBytes), readerWork: newPool(heapBytes), readerResults: newPool(heapBytes),
+	}
 }
 
 // Limit is the bytes beyond which the budget is tight.
@@ -44,6 +56,8 @@ type Account struct {
 	held     atomic.Int64
 	err      atomic.Pointer[fault.Error]
 	evicting atomic.Int32 // relays that have recently exceeded the key budget
+	// largeRowsUntil is set while expressions have recently made large rows.
+	largeRowsUntil atomic.Pointer[osclock.Deadline]
 }
 
 const (
@@ -51,12 +65,18 @@ const (
 	closed = math.MinInt64 / 2
 	// An account with less than this part of the budget is not what fills it.
 	modestPart = 64
+	// A domain that makes large rows is tight from this part of the budget on, which leaves room for the
+	// copies that its operators keep.
+	largeRowsPart = 8
 )
 
 // Tight reports whether the domain must stop buffering, because it contributes to an overrun of the
 // row or key budget.
 func (a *Account) Tight() bool {
 	b := a.budget
+	if a.largeRowsUntil.Load() != nil && b.held.Load() > b.limit/largeRowsPart {
+		return true
+	}
 	return b.held.Load() > b.limit && a.held.Load() > b.limit/modestPart || a.evicting.Load() > 0
 }
 

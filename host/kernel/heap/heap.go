@@ -34,6 +34,9 @@ func Room() int64 {
 // Allocated returns the bytes that the process has allocated since its start, including freed ones.
 func Allocated() int64 { return read("/gc/heap/allocs:bytes") }
 
+// InUse returns the bytes of all objects, including garbage that has not been collected.
+func InUse() int64 { return read("/memory/classes/heap/objects:bytes") }
+
 func read(metric string) int64 {
 	sample := []metrics.Sample{{Name: metric}}
 	metrics.Read(sample)

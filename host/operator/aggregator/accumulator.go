@@ -33,7 +33,10 @@ func newAccumulator(plan *model.Aggregator, index int) (made accumulator) {
 	a, tag := plan.Accumulators[index], uint64(2*index)
 	switch a.Kind {
 	case model.AppendOnly:
-		made = &appendOnly{set: a.Set, in: a.Set.NewInput(), tag: tag, empty: make([]byte, a.Set.Size())}
+		made = &appendOnly{
+			set: a.Set, in: a.Set.NewInput(), tag: tag, empty: make([]byte, a.Set.Size()),
+			storesValues: a.Set.HasUnboundedSketch(),
+		}
 	case model.ValueCount:
 		made = &valueCount{field: a.Fields[0]}
 	case model.SortedValues:
@@ -111,6 +114,7 @@ type appendOnly struct {
 	in           *aggregate.Input
 	tag          uint64
 	empty, state []byte
+	storesValues bool // see aggregate.Set.HasUnboundedSketch
 }
 
 func (a *appendOnly) slotSize() int {
@@ -142,7 +146,9 @@ func (a *appendOnly) stored(g *group) []byte {
 func (a *appendOnly) addDetails(g *group, rows []uint32, _ stateful.Weights) {
 	if !a.set.Fixed() {
 		a.state = a.in.Add(a.state[:0], a.stored(g), rows)
-		g.step.State.Put(g.branch, details, g.detail(a.tag), a.state)
+		if !a.storesValues || g.step.AdmitSketch(len(a.state)) {
+			g.step.State.Put(g.branch, details, g.detail(a.tag), a.state)
+		}
 	}
 }
 

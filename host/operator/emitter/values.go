@@ -25,6 +25,7 @@ type evaluation struct {
 	w        *runtime.Workbench
 	live     []byte // bitmap of rows
 	failures []runtime.Failure
+	results  expr.Results
 }
 
 // newEvaluation starts with the rows of the bitmap keep, or with all rows if it is nil.
@@ -71,7 +72,7 @@ func (v *evaluation) column(c *model.Computed, t types.Type) arrow.Array {
 	if c.Program == nil {
 		return expr.Nulls(env.Alloc, t, env.Rows)
 	}
-	result := c.Program.Eval(env)
+	result := v.results.Eval(c.Program, env)
 	if result.Failed != nil {
 		for _, f := range result.Failed.Rows {
 			if v.isLive(f.Row) {

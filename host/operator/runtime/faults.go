@@ -81,6 +81,10 @@ func (f *Faults) Report(l *lanes.Lane, w *Workbench, failures []Failure, src Sou
 	if len(failures) == 0 {
 		return
 	}
+	if w != nil && w.Interrupted() { // the engine has logged why
+		f.refuse(failures, answers, true)
+		return
+	}
 	if f.Count != nil && !src.Reported {
 		classes := make(map[string]int, 1)
 		for _, x := range failures {

@@ -18,6 +18,13 @@ import (
 // portionBytes is roughly the most text that an operator produces before it checks for backpressure.
 const portionBytes = 16 << 20
 
+// While the row budget is exceeded, an operator with at least largeGrowth takes portions that are smaller
+// by tightDivisor, since backpressure leaves a few portions with every operator.
+const (
+	largeGrowth  = 128
+	tightDivisor = 16
+)
+
 // Budgeted is an allocator that knows when the node's rows take more memory than they should.
 type Budgeted interface{ Tight() bool }
 
@@ -55,7 +62,11 @@ func PortionEnd(record arrow.RecordBatch, from, to int, growth float64) int {
 
 // portionEnd returns the end of the rows, starting at from, that the handler may process at once.
 func (n *Node) portionEnd(b *batch.Batch, from int) int {
-	return PortionEnd(b.Record, from, n.segments.endRow(b, from), n.growth)
+	growth := n.growth
+	if growth >= largeGrowth && n.setup != nil && Tight(n.setup.Alloc) {
+		growth *= tightDivisor
+	}
+	return PortionEnd(b.Record, from, n.segments.endRow(b, from), growth)
 }
 
 // portion returns the next rows of the oldest arrival if the rest is too large to process at once. The

@@ -19,7 +19,9 @@ func (w *Workbench) BeginColumns(columns [expr.RecordCount][]arrow.Array, rows i
 // Clone returns a new workbench with the same allocator and source of randomness. A task needs its
 // own to evaluate programs inside a lane section.
 func (w *Workbench) Clone() *Workbench {
-	return &Workbench{scratch: expr.NewScratch(), random: w.random, alloc: w.alloc, branch: branchFields{alloc: w.alloc}}
+	c := &Workbench{scratch: expr.NewScratch(), random: w.random, alloc: w.alloc, branch: branchFields{alloc: w.alloc}}
+	c.setMeter(w.newMeter)
+	return c
 }
 
 // Random fills b with random bytes.

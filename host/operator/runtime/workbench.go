@@ -29,6 +29,9 @@ type Workbench struct {
 	random           func([]byte)
 	alloc            memory.Allocator
 
+	// meter and newMeter are nil without SetMeters.
+	meter    Meter
+	newMeter func() Meter
 	// section is set from Base.AllowSections until End.
 	section expr.Section
 	// active is the workbench that the tasks of this one's lane use. It differs from this one once a task
@@ -55,6 +58,7 @@ func (b Benches) At(l *lanes.Lane) *Workbench { return b[l.Index()].active }
 // Begin sets up a unit of work over the columns of an input record; groups are the branches of its
 // rows, or nil.
 func (w *Workbench) Begin(input arrow.RecordBatch, groups []batch.Group, now vtime.Logical) {
+	w.beginBatch()
 	w.Env = expr.Env{Rows: int(input.NumRows()), Now: now, Random: w.random, Alloc: w.alloc, Scratch: w.scratch,
 		Section: w.section}
 	w.Env.Columns[expr.RecordInput], w.Env.Columns[expr.RecordState] = SplitState(input)
@@ -64,6 +68,7 @@ func (w *Workbench) Begin(input arrow.RecordBatch, groups []batch.Group, now vti
 // BeginRows sets up a unit of work over rows that the node made itself, so that there is no input
 // record. key may be nil.
 func (w *Workbench) BeginRows(rows int, key *batch.Key, now vtime.Logical) {
+	w.beginBatch()
 	w.Env = expr.Env{Rows: rows, Now: now, Random: w.random, Alloc: w.alloc, Scratch: w.scratch}
 	w.Env.Branch = w.branch.of(key)
 }

@@ -173,6 +173,8 @@ type Step struct {
 	outOfMemory bool
 	inView      bool         // the operator was generated from SQL
 	awaited     awaitedCause // kept from step to step
+	// oversizedSketch is set by AdmitSketch.
+	oversizedSketch bool
 	// routeGrowth is that of the Operator, and routedBytes what the routes make of the results that were cut.
 	routeGrowth, routedBytes int64
 }

@@ -3,6 +3,7 @@
 package stateful
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -15,11 +16,12 @@ import (
 	"github.com/nervix-go/nervix/host/operator/runtime"
 )
 
-// The fractions of the heap that one step and one entry may take. A step's changes are in memory up to four
+// The fractions of the heap that one step, entry or sketch may take. A step's changes are in memory up to four
 // times: in the tables, in the delta, and twice in the merge. A machine works on several copies of an entry.
 const (
-	stepHeapShare  = 8
-	entryHeapShare = 128
+	stepHeapShare   = 8
+	entryHeapShare  = 128
+	sketchHeapShare = 64
 )
 
 // ShouldYield reports whether the step has so many results or changes that the machine should leave the
@@ -42,6 +44,35 @@ func (o *Operator) stepTooLarge() error {
 	text := fmt.Sprintf("the windows of one branch need more than %d MiB at once, which is all that this node allows; "+
 		"give the node more memory, or use a longer STEP, a shorter WIDTH or smaller aggregates", maxStepBytes()>>20)
 	return fault.New(fault.StateMemory, "stateful", o.built.Ref, text, nil)
+}
+
+// maxSketchBytes bounds a sketch that stores values, which is rewritten whole for each batch.
+func maxSketchBytes() int { return int(heap.Limit() / sketchHeapShare) }
+
+// AdmitSketch reports whether the node can keep a sketch of the given size. If not, nothing is committed,
+// and the domain stops.
+func (s *Step) AdmitSketch(bytes int) bool {
+	if bytes > expr.UnmeteredBytes && bytes > maxSketchBytes() {
+		s.oversizedSketch = true
+	}
+	return !s.oversizedSketch
+}
+
+func (o *Operator) sketchTooLarge() error {
+	text := fmt.Sprintf("APPROX_TOP_K needs more than %d MiB for one group, which is all that this node allows; "+
+		"shorten its values, for example with left(x, 100), or lower its capacity", maxSketchBytes()>>20)
+	return fault.New(fault.StateMemory, "stateful", o.built.Ref, text, nil)
+}
+
+var errInterrupted = errors.New("an expression was interrupted")
+
+// failIfInterrupted keeps the unit from committing a step that lacks the rows of an interrupted evaluation.
+// The execution is already ending, and the next one repeats the step.
+func (u *unit) failIfInterrupted() {
+	if u.bench.Interrupted() {
+		u.broken = true // so that fail does not stop the domain
+		u.fail(errInterrupted)
+	}
 }
 
 // checkEntrySize fails if the node is too small for Spec.EntryBytes.

@@ -95,6 +95,7 @@ func (u *unit) reject(l *lanes.Lane, p *runtime.Passing, known []uint32) {
 	}
 	w, in := u.bench, p.In
 	defer w.End()
+	defer u.failIfInterrupted()
 	p.Begin(w)
 	src := runtime.Source{
 		Input: w.Env.Columns[expr.RecordInput], State: w.Env.Columns[expr.RecordState],

@@ -47,6 +47,7 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 		u.fail(err)
 	}
 	u.bench.End()
+	u.failIfInterrupted()
 	u.meta.held += s.Held
 	u.counters.add(counters{s.Late, s.Partial, s.Duplicates})
 	u.gathering.stepped = true
@@ -69,6 +70,7 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 		}
 	}
 	clear(s.Results)
+	u.failIfInterrupted()
 }
 
 // currentMachine returns the unit's machine, which it replaces after a live change.
@@ -103,6 +105,9 @@ func (u *unit) guarded(l *lanes.Lane, f func(*Step)) error {
 	u.machine.Finish(&u.step)
 	if u.changes != nil {
 		u.changes.store(&u.step)
+	}
+	if u.step.oversizedSketch {
+		return u.op.sketchTooLarge()
 	}
 	if u.step.outOfMemory {
 		return u.op.stepTooLarge()

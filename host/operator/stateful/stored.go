@@ -47,12 +47,15 @@ type Keys struct {
 	// Failed has the first failure of each row whose key cannot be computed. It is usually nil, and may
 	// include rows that are not to be applied.
 	Failed map[int]runtime.Failure
+
+	results expr.Results
 }
 
 // Eval computes the keys. operation names the clause in failures. The caller must call Release.
 func (k *Keys) Eval(env *expr.Env, programs []*expr.Program, operation string) {
+	defer k.results.Reset()
 	for _, p := range programs {
-		result := p.Eval(env)
+		result := k.results.Eval(p, env)
 		k.Columns = append(k.Columns, result.Array)
 		for _, f := range runtime.FromPredicate(nil, operation, p.Reads(), result.Failed) {
 			if k.Failed == nil {

@@ -3,11 +3,13 @@
 package rows
 
 import (
+	"context"
 	crand "crypto/rand"
 	"fmt"
 	"math/rand/v2"
 	"runtime/debug"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -32,6 +34,8 @@ const (
 	lossDelay = 250 * time.Millisecond
 	// installWait bounds the wait for the last rows of a relay that has changed.
 	installWait = 10 * time.Second
+	// filterGrace is how long WHERE may take for the last rows when the node shuts down.
+	filterGrace = time.Second
 )
 
 const tooSlow = "the subscriber did not keep up"
@@ -70,10 +74,13 @@ func (st *stream) subscribe(d *registry.Domain) (e *ending) {
 		return diagnosed(bad[0], st.open.Text)
 	}
 	relay := plan.Relay
+	filtering, stop := st.filterContext()
+	defer stop()
 	s := &subscriber{
 		stream: st, plan: plan, contract: relay.Contract(), began: d, checked: d,
 		schema: wire.RowsSchema(wire.RowsSubscription, relay.Schema.Fields()), keyText: rowstream.KeyText(relay),
-		encoder: rowstream.Encoder{Alloc: st.server.alloc}, scratch: expr.NewScratch(),
+		encoder: rowstream.Encoder{Alloc: st.server.alloc},
+		scratch: expr.NewMeteredScratch(st.server.config.Engine.Budget().NewReaderMeter(filtering)),
 		granted: make(chan struct{}, 1), lossWait: osclock.NewAlarm(lossDelay),
 	}
 	defer s.lossWait.Stop()
@@ -123,6 +130,25 @@ func (st *stream) subscribe(d *registry.Domain) (e *ending) {
 	}
 	s.reportLoss()
 	return e
+}
+
+// filterContext returns the context in which WHERE is evaluated. It ends with the stream, or shortly
+// after the node begins to shut down.
+func (st *stream) filterContext() (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(st.ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		select {
+		case <-st.server.closing:
+			_ = osclock.Wait(ctx, filterGrace) // it fails only if ctx has ended
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+	return ctx, func() {
+		cancel()
+		watcher.Wait()
+	}
 }
 
 // follow delivers the rows of a tap until the subscription has to end, and returns why.

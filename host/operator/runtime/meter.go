@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package runtime
+
+import "github.com/nervix-go/nervix/host/expr"
+
+// Meter is the expr.Meter of a workbench.
+type Meter interface {
+	expr.Meter
+	// BeginBatch precedes the evaluations for a new set of rows.
+	BeginBatch()
+}
+
+// SetMeters gives each workbench, and each later clone, its own meter. It must precede their first use.
+func (b Benches) SetMeters(newMeter func() Meter) {
+	for _, w := range b {
+		w.setMeter(newMeter)
+	}
+}
+
+func (w *Workbench) setMeter(newMeter func() Meter) {
+	if newMeter != nil {
+		w.newMeter, w.meter = newMeter, newMeter()
+		w.scratch = expr.NewMeteredScratch(w.meter)
+	}
+}
+
+func (w *Workbench) beginBatch() {
+	if w.meter != nil {
+		w.meter.BeginBatch()
+	}
+}
+
+// Interrupted reports whether the meter has interrupted an evaluation, which ends the execution. Rows have
+// then failed without being at fault, so nothing that was computed with the workbench may be stored.
+func (w *Workbench) Interrupted() bool { return w.scratch.Interrupted() }
