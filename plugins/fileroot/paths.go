@@ -44,3 +44,6 @@ func below(folder, path string) (name string, ok bool) {
 	name, err := filepath.Rel(folder, path)
 	return name, err == nil && filepath.IsLocal(name)
 }
+
+// RewrittenGap ends the reason of a gap that a source reports when it reads a changed file again.
+const RewrittenGap = "the rows of its earlier content still count"

@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/connectors/file/fileconn/unpack"
+	"github.com/nervix-go/nervix/plugins/fileroot"
+	"github.com/nervix-go/nervix/plugins/fileroot/rotation"
 )
 
 // neighbours lists the directory in which a file is rotated, once per scan.
@@ -237,17 +239,7 @@ func (s *scan) retire() {
 			staying[m.name] = true
 			return false
 		}
-		if m.overwritten() && !s.whole && (s.follow || m.seen.size > m.last.end) {
-			s.gaps.add("%s: a file was truncated or overwritten and is read from its beginning; "+
-				"it may have had unread records after line %d", m.path, m.last.line)
-		} else if m.overwritten() {
-			s.log.Warn("a file was truncated or overwritten and is read from its beginning", "path", m.path)
-		} else if !s.follow && m.due && m.found.name != "" {
-			s.unread[m.found.name] = fmt.Sprintf("%s was renamed to this name, which does not match and is not a rotation; "+
-				"what follows line %d is not read", m.name, m.last.line)
-		} else if s.follow && m.lost() && (m.due || !m.seen.valid) || !s.follow && s.mayHaveGrown(m) {
-			s.gaps.add("%s: a file disappeared and may have had unread records after line %d", m.path, m.last.line)
-		}
+		s.reportDeparture(m)
 		if !s.parkDeparted(m) {
 			s.release(m)
 			s.retired = append(s.retired, m.last.partition)
@@ -256,11 +248,37 @@ func (s *scan) retire() {
 	})
 }
 
-// mayHaveGrown reports whether a finite source may have missed records of a departed member: it saw
-// some, or the file was replaced between two runs, as by a rotation into another directory.
-func (s *scan) mayHaveGrown(m *member) bool {
+// reportDeparture reports what a retiring member leaves unread, or has delivered and no longer holds.
+func (s *scan) reportDeparture(m *member) {
+	const overwritten = "a file was truncated or overwritten and is read from its beginning"
 	_, replaced := s.matching.named(m.name)
-	return m.seen.size > m.last.end || replaced && m.lost() && !s.whole && !packedName(m.name)
+	unread := m.seen.size > m.last.end
+	switch {
+	case m.overwritten() && !s.whole && (s.follow || unread):
+		s.gaps.add("%s: %s; it may have had unread records after line %d", m.path, overwritten, m.last.line)
+	case m.overwritten() && !s.whole && m.last.end > 0:
+		s.gaps.add("%s: %s; %s", m.path, overwritten, fileroot.RewrittenGap)
+	case m.overwritten(): // under WHOLE, each version of a file is a record
+		s.log.Warn(overwritten, "path", m.path)
+	case !s.follow && m.due && m.found.name != "":
+		s.unread[m.found.name] = fmt.Sprintf("%s was renamed to this name, which does not match and is not a rotation; "+
+			"what follows line %d is not read", m.name, m.last.line)
+	case s.follow && m.lost() && (m.due || !m.seen.valid), !s.follow && unread:
+		s.gaps.add("%s: a file disappeared and may have had unread records after line %d", m.path, m.last.line)
+	case !s.follow && !s.whole && replaced && m.lost() && !s.isRotatedArchive(m):
+		s.gaps.add("%s: a file disappeared after line %d and another has its name; %s",
+			m.path, m.last.line, fileroot.RewrittenGap)
+	}
+}
+
+// isRotatedArchive reports whether a member has a name such as app.log.4.gz beside app.log. Rotation
+// gives that name to the next archive when it deletes the oldest.
+func (s *scan) isRotatedArchive(m *member) bool {
+	_, rotated := rotation.Original(m.name, func(name string) bool {
+		_, exists := s.neighbours(m.home).named(name)
+		return exists
+	})
+	return rotated && packedName(m.name)
 }
 
 // pending reports whether a departed member must be kept. older says that one of the same name is.

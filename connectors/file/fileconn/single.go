@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/plugins/fileroot"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -54,8 +55,12 @@ func (s *single) open(d folder, r sdk.SourceRequest) (none sdk.SourceOpened, err
 		out.Detail = s.path + " has been rotated, and its earlier files are not read"
 	}
 	s.gaps = b.gaps
-	if !s.finite && b.why != "" && b.why != foreignIdentity && b.why != foreignPosition {
+	switch {
+	case b.why == "", b.why == foreignIdentity, b.why == foreignPosition:
+	case !s.finite:
 		s.gaps.add("%s: records may have been removed before they were read: %s", s.path, b.why)
+	case len(r.Position) > 0:
+		s.gaps.add("%s: %s; %s", s.path, b.why, fileroot.RewrittenGap)
 	}
 	return out, s.seek(&s.lines, s.file)
 }

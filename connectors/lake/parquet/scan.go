@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/connectors/s3/bucket"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/codec/arrowcodec"
+	"github.com/nervix-go/nervix/plugins/fileroot"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -234,6 +235,9 @@ func (s *scanner) admit(ctx context.Context, o object) *progress {
 	case f != nil && f.version == o.version:
 		f.partition = &partition{o, f.number} // a stored partition has no size
 	default:
+		if f != nil && f.next == ended {
+			s.notify(ctx, func(b *sdk.Batch) { b.Gap(o.name+" was replaced; "+fileroot.RewrittenGap, 0) })
+		}
 		if f != nil {
 			s.forget(ctx, f)
 		}
