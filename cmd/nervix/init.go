@@ -62,6 +62,9 @@ func initCommand(t cli.Terminal) *cobra.Command {
 				}
 				o.Each = &path
 			}
+			if err := o.Validate(); err != nil {
+				return cli.Usage(err.Error())
+			}
 			if all {
 				o.SampleBytes = 0
 			}
@@ -76,5 +79,6 @@ func initCommand(t cli.Terminal) *cobra.Command {
 		"`format` of the input: json, csv, text, avro or parquet (default: detected)")
 	c.Flags().StringVar(&each, "each", "", "`path` of the array whose elements are the rows (default: detected)")
 	c.Flags().BoolVar(&o.NoEach, "no-each", false, "make one row of each top-level value")
+	c.Flags().StringVar(&o.Encoding, "encoding", "", "the encoding of a CSV file, such as windows-1251 or shift_jis")
 	return c
 }

@@ -26,7 +26,8 @@ DESCRIBE 'path' prints the columns.
 Over sources that end, an updating query prints its final rows, and ORDER BY
 sorts any result. Over other sources, or with --changes, it prints each insert,
 update and delete. With --data, the next run reads only new input: an updating
-query then prints all its rows, and an append-only query the new ones.
+query then prints all its rows, and an append-only query the new ones. If a file
+was rewritten, the query is computed again.
 
 The summary goes to standard output, or to standard error if a query or an
 emitter prints rows. After a query it is printed only if input was skipped, or
@@ -35,6 +36,7 @@ with --verbose or --format. Exit codes are those of nervixd run.`
 func sqlCommand() *cobra.Command {
 	var o runFlags
 	var own oneshot.SQLOptions
+	var header, noHeader bool
 	c := &cobra.Command{
 		Use:     "sql (TEXT | -f FILE)",
 		Short:   "Run a SQL query over files or streams, without a server",
@@ -47,6 +49,18 @@ func sqlCommand() *cobra.Command {
 			}
 			if o.Format == "csv" {
 				return process.Usage("--format applies to the summary; for rows as CSV, write --csv")
+			}
+			if header && noHeader {
+				return process.Usage("--header and --no-header cannot be combined")
+			}
+			if c.Flags().Changed("header") || noHeader {
+				own.Input.Header = &header
+			}
+			if err := own.Input.Validate(); err != nil {
+				return process.Usage(err.Error())
+			}
+			if own.EscapeFormulas && !own.CSV {
+				return process.Usage("--escape-formulas needs --csv")
 			}
 			o.Quiet = !o.Verbose && !c.Flags().Changed("format")
 			options, err := o.options()
@@ -63,6 +77,10 @@ func sqlCommand() *cobra.Command {
 	f.BoolVar(&own.Changes, "changes", false, "print the changes of an updating query instead of its final rows")
 	f.BoolVar(&own.CSV, "csv", false, "print the rows of the query as CSV with a header")
 	f.BoolVar(&own.SampleAll, "sample-all", false, "infer the columns of quoted paths from all their rows")
+	f.BoolVar(&own.EscapeFormulas, "escape-formulas", false, "with --csv, write ' before text that a spreadsheet would evaluate")
+	f.StringVar(&own.Input.Encoding, "encoding", "", "the encoding of quoted CSV paths, such as windows-1251 or shift_jis")
+	f.BoolVar(&header, "header", false, "read the first row of quoted CSV paths as the names of the columns")
+	f.BoolVar(&noHeader, "no-header", false, "read the first row of quoted CSV paths as data")
 	return c
 }
 

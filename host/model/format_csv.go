@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/codec/binding"
+	"github.com/nervix-go/nervix/host/codec/charset"
 	"github.com/nervix-go/nervix/host/codec/csvcodec"
 	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -28,7 +29,12 @@ func csvCodec(plan *csvcodec.Plan, mismatches []binding.Mismatch) (*Codec, []bin
 	if plan == nil {
 		return nil, mismatches
 	}
-	return &Codec{Payloads: plan.Format(), NewDecoder: plan.NewDecoder, NewEncoder: plan.NewEncoder}, nil
+	made := &Codec{Payloads: plan.Format(), NewDecoder: plan.NewDecoder, NewEncoder: plan.NewEncoder}
+	if plan.Charset.Wide() {
+		made.NewEncoder = nil
+		made.DecodeOnly = "UTF-16 and UTF-32 can only be read; remove ENCODING to write UTF-8"
+	}
+	return made, nil
 }
 
 // csvOptions returns the options of a wire schema and reports invalid ones.
@@ -60,15 +66,14 @@ func csvOptions(r *report, w *Wire) csvcodec.Options {
 		}
 	}
 	if e := given.Encoding; e != nil {
-		switch strings.ToLower(e.Value) {
-		case "utf-8", "utf8":
-		case "windows-1252", "cp1252":
-			o.Windows1252 = true
-		default:
-			invalid(e.Span, "ENCODING must be 'utf-8' or 'windows-1252'",
-				"'windows-1252' also reads Latin-1; UTF-16 is detected without an option; convert other encodings with iconv")
+		var known bool
+		o.Charset, known = charset.Lookup(e.Value)
+		if !known {
+			invalid(e.Span, "ENCODING must be the name of a supported encoding", "for example utf-8, "+charset.Examples)
 		}
 	}
+	o.IgnoreEmptyRows = given.IgnoreEmptyRows
+	o.TrailingDelimiters = given.TrailingDelimiters
 	o.Trim = given.Trim
 	for _, marker := range given.Nulls {
 		if !csvcodec.ValidNull(marker.Value, o.Delimiter) {

@@ -68,6 +68,27 @@ func checkSkipped(r engine.Report, drops func(ident.Ref) bool, strict bool) erro
 	return nil
 }
 
+// checkAnyAccepted fails a run that skipped all its input. An aggregate emits a row even then, such as
+// a count of 0, which a script would take for the result of empty input.
+func checkAnyAccepted(r engine.Report) error {
+	var read, skipped, passed uint64
+	for _, i := range r.Ingestors {
+		read += i.Read
+		skipped += i.Warned
+		passed += i.Filtered
+		for _, route := range i.Routes { // one payload can have many rows
+			passed += route.Sent + route.Filtered
+		}
+	}
+	for _, p := range r.Processors {
+		passed += p.Received
+	}
+	if skipped > 0 && skipped >= read && passed == 0 {
+		return errors.New("every row of the input was skipped; the log above gives the reasons")
+	}
+	return nil
+}
+
 // dropsFailedRows reports whether an operator uses ON MESSAGE ERROR LOG in a domain with a NO_ACK
 // source, which never redelivers.
 func (r *fileRun) dropsFailedRows(ref ident.Ref) bool {

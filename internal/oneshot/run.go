@@ -126,7 +126,7 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o Options) (err er
 		Log:         o.nodeLog(r.log), LogFailed: process.ExitOnLogFailure,
 		Outdated: func(d *registry.Domain, checksum planner.ModuleChecksum) bool {
 			// A domain that resumes prints rows at once. recoverUnprinted reports the error.
-			if r.sql.markUnprinted() != nil || r.sql.repeatsIn(d.Name) {
+			if r.sql.markUnprinted() != nil || r.sql.repeatsIn(d.Name) || r.sql.resetsIn(d) {
 				again.halted[d.Name] = true
 				return true
 			}
@@ -190,6 +190,12 @@ func (r *fileRun) finish(ctx context.Context, o Options, outcome error, temporar
 	if outcome == nil {
 		outcome = checkSkipped(report, r.dropsFailedRows, o.Strict)
 	}
+	if outcome == nil && r.sql != nil && !r.sql.resumed {
+		outcome = checkAnyAccepted(report)
+	}
+	if err := r.sql.recordGrowth(); err != nil {
+		r.log.Warn("the checksums of the input files could not be updated", "error", err)
+	}
 	err = errors.Join(n.Close(), errors.Join(n.Engine().Failures()...), unclosed(n.Engine()))
 	if fault.Has(err, fault.StateFailed) && errors.Is(outcome, errUndrained) {
 		outcome = nil // the store failure is the cause, not the drain timeout
@@ -244,6 +250,9 @@ func (r *fileRun) apply(ctx context.Context, statements []parse.Parsed, again *r
 		return err
 	}
 	if err := r.recoverUnprinted(ctx); err != nil {
+		return err
+	}
+	if err := r.resetRewritten(ctx); err != nil {
 		return err
 	}
 	if again.due(r.node.Control().State()) {

@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/internal/desired"
 	"github.com/nervix-go/nervix/internal/process"
 	"github.com/nervix-go/nervix/internal/resultset"
+	"github.com/nervix-go/nervix/internal/scaffold"
 	"github.com/nervix-go/nervix/internal/sqlscript"
 )
 
@@ -31,6 +32,10 @@ type SQLOptions struct {
 	Changes   bool   // print the changes of an updating query, not its final rows
 	SampleAll bool   // infer columns from all rows
 	CSV       bool
+	// EscapeFormulas applies to the output of CSV.
+	EscapeFormulas bool
+	// Input applies to the CSV files behind quoted paths.
+	Input scaffold.CSVOptions
 }
 
 // RunSQL runs a script as RunFile does, and prints the rows of its last query.
@@ -43,7 +48,7 @@ func RunSQL(text string, o SQLOptions) error {
 		return err
 	}
 	process.Stderr = status.Share(process.Stderr)
-	expansion := sqlscript.Options{Directory: o.FileRoot, Confined: confined, Changes: o.Changes}
+	expansion := sqlscript.Options{Directory: o.FileRoot, Confined: confined, Changes: o.Changes, CSV: o.Input}
 	if !o.SampleAll {
 		expansion.SampleBytes = sqlSampleBytes
 	}
@@ -59,7 +64,7 @@ func RunSQL(text string, o SQLOptions) error {
 	if described != nil {
 		printInferenceNotes(described)
 		return sqlscript.PrintColumns(os.Stdout, described, resultset.Options{
-			Table: !o.CSV && process.IsTerminal(os.Stdout), CSV: o.CSV,
+			Table: !o.CSV && process.IsTerminal(os.Stdout), CSV: o.CSV, EscapeFormulas: o.EscapeFormulas,
 		})
 	}
 	program, errs := sqlscript.Expand(r.source, expansion)
@@ -69,10 +74,18 @@ func RunSQL(text string, o SQLOptions) error {
 	if len(errs) > 0 {
 		return r.refuse(errs)
 	}
+	if len(program.Tables) == 0 && o.Input != (scaffold.CSVOptions{}) {
+		return process.Usage("--encoding, --header and --no-header apply to quoted paths; " +
+			"for a declared table, write ENCODING or HEADER in a CSV wire schema")
+	}
 	for _, t := range program.Tables {
 		printInferenceNotes(t)
 	}
-	r.source, r.sql = program.Text, &sqlRun{Program: program, status: status, csv: o.CSV}
+	r.source = program.Text
+	r.sql = &sqlRun{Program: program, status: status, csv: o.CSV, escapeFormulas: o.EscapeFormulas}
+	if err := r.sql.compareInputs(o); err != nil {
+		return err
+	}
 	o.FileRoot = program.FileRoot
 	o.Quiet = o.Quiet && program.Plan != nil
 	run := func(stdout *os.File) error {

@@ -32,8 +32,9 @@ var errNoResult = errors.New("interrupted before the result was complete; --chan
 // sqlRun is what `nervixd sql` adds to a run.
 type sqlRun struct {
 	*sqlscript.Program
-	status *process.StatusLine
-	csv    bool
+	status         *process.StatusLine
+	csv            bool
+	escapeFormulas bool
 	// printer is nil if the rows go directly to standard output. Otherwise satisfied is closed when it
 	// takes no more of them.
 	printer   *resultset.Printer
@@ -41,6 +42,9 @@ type sqlRun struct {
 	// complete reports that the printer was sent the whole result.
 	complete  bool
 	unprinted unprintedMarker
+	inputs    inputLedger
+	// resumed reports that the result includes what earlier runs have read.
+	resumed bool
 }
 
 // withholds reports whether no row can be printed before the end of the input.
@@ -63,6 +67,7 @@ func (s *sqlRun) printResult(run func(stdout *os.File) error) error {
 	options := sqlscript.ResultOptions(s.Program)
 	options.Table = table
 	options.CSV = s.csv
+	options.EscapeFormulas = s.escapeFormulas
 	s.printer = resultset.NewPrinter(s.status.Share(os.Stdout), options)
 	defer s.printer.Close()
 	s.satisfied = make(chan struct{})
@@ -108,6 +113,9 @@ func (r *fileRun) wait(ctx context.Context, o Options) error {
 		}
 	})
 	err := r.watch(reading, o)
+	if err == nil && reading.Err() == nil {
+		err = r.repeatAfterGaps(reading, o)
+	}
 	stop()
 	helpers.Wait()
 	if err != nil || len(r.node.Engine().Failures()) > 0 || r.node.Err() != nil {

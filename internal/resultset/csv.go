@@ -2,16 +2,33 @@
 
 package resultset
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/nervix-go/nervix/host/codec/csvcodec"
+)
 
 func (p *Printer) printCSVHeader() {
 	// The buffered writer repeats an error at the next write or flush.
-	_ = p.printCSVLine(func(i int) []byte { return []byte(p.options.Columns[i].Name) })
+	_ = p.printCSVLine(func(i int) []byte { return p.escapeFormula([]byte(p.options.Columns[i].Name)) })
 }
 
 // printCSVRow prints p.row. Lists, structs and maps are JSON text.
 func (p *Printer) printCSVRow() error {
-	return p.printCSVLine(func(i int) []byte { return unquote(p.row[i].value) })
+	return p.printCSVLine(func(i int) []byte {
+		value := p.row[i].value
+		if len(value) > 0 && value[0] == '"' { // a negative number is no formula
+			return p.escapeFormula(unquote(value))
+		}
+		return unquote(value)
+	})
+}
+
+func (p *Printer) escapeFormula(text []byte) []byte {
+	if p.options.EscapeFormulas && csvcodec.IsFormula(text) {
+		return append([]byte{'\''}, text...)
+	}
+	return text
 }
 
 // printCSVLine prints the text of each visible column, which is nil for null. An empty string has

@@ -43,6 +43,8 @@ type Options struct {
 	Table bool
 	// CSV prints a header and comma-separated values instead of NDJSON. It excludes Table.
 	CSV bool
+	// EscapeFormulas writes an apostrophe before CSV text that a spreadsheet would evaluate.
+	EscapeFormulas bool
 	// SortBytes is the memory for sorting. Rows beyond it go to temporary files.
 	SortBytes int
 }

@@ -33,8 +33,9 @@ type column struct {
 	cleaning cleaning
 
 	// Only addForSQL sets these.
-	isoTimes int  // how many of the first values a cast reads as times
-	padded   bool // some value had spaces around it
+	isoTimes  int // how many of the first values a cast reads as times
+	padded    int // how many values had spaces around them
+	spellings spellings
 }
 
 const probedValues = 100

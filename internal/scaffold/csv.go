@@ -13,7 +13,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/nervix-go/nervix/host/codec/csvcodec"
+	"github.com/nervix-go/nervix/host/codec/charset"
 	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/host/codec/jsonpath"
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -25,34 +25,64 @@ type csvPlan struct {
 	table
 	columns []column
 	// byPosition reports that the columns have no unique names.
-	byPosition, decimalComma, windows1252 bool
-	rows, longest                         int
+	byPosition, decimalComma bool
+	rows, longest            int
 	// The number of rows that are UTF-8 beyond ASCII, and of those that are not UTF-8.
 	unicode, invalid int
-	// trim adds the option TRIM. It is set only if forSQL is.
+	// trim adds the option TRIM.
 	forSQL, trim bool
+	// charset is nil for UTF-8. guessedCharset reports that the user has not named it.
+	charset        *charset.Charset
+	guessedCharset bool
+	// ignoresUTF8 reports that the user has named another encoding for a file that is valid UTF-8.
+	ignoresUTF8 bool
+	// emptyRows counts the rows of only delimiters, and quotedEmptyRows those that also have "". Like
+	// totals, they are set only if forSQL is.
+	emptyRows, quotedEmptyRows int
+	totals                     totals
+	// keys has the key of each column, or "" if it is left out.
+	keys []string
 }
 
 // planCSV plans a program that copies the rows of a table.
 func (s *sample) planCSV(head []byte, r io.Reader, p *program) error {
-	c := &csvPlan{table: findTable(head), forSQL: p.forSQL}
+	dialect := p.dialect()
+	c := &csvPlan{forSQL: p.forSQL, charset: dialect.Charset()}
+	var convert *charset.Charset
+	if c.charset != nil && !c.charset.Wide() && !bytes.HasPrefix(head, []byte("\ufeff")) {
+		convert = c.charset
+		head = convert.Decode(nil, head)
+	}
+	c.table = findTable(head, p.Header)
 	if c.width > maxFields {
 		return fmt.Errorf("the table has %d columns; init handles at most %d", c.width, maxFields)
 	}
 	c.columns = make([]column, c.width)
-	dialect := framing.CSV{Delimiter: c.delimiter, Header: c.header, SkipRows: c.titles}
-	var fields [][]byte
+	dialect.Delimiter = c.delimiter
+	dialect.Header = c.header
+	dialect.SkipRows = c.titles
+	dialect.Trim = c.paddedQuotes
+	dialect.KeepEmpty = c.forSQL
+	var fields cells
 	layout, err := s.scan(r, dialect.Kind(), p.SampleBytes, func(r textstream.Record) {
+		c.longest = max(c.longest, len(r.Text))
+		row := c.decode(r.Text, convert)
 		var ok bool
-		switch fields, ok = csvcodec.Split(fields[:0], r.Text, c.delimiter); {
+		fields, ok = c.split(fields, row)
+		if c.least > 0 && len(fields) >= c.least && fields.used() <= c.width {
+			fields = fields.resize(c.width)
+		}
+		switch {
 		case r.TooLong:
 			s.reject(r.Line, fmt.Sprintf("the row exceeds %d MiB", descriptor.MaxLineBytes.Max>>20))
 		case !ok:
 			s.reject(r.Line, "a quote is not closed, or text follows a closing quote")
+		case c.forSQL && c.isEmptyRow(row):
+			c.emptyRows++
 		case len(fields) != c.width:
 			s.reject(r.Line, fmt.Sprintf("the row has %d fields instead of %d", len(fields), c.width))
 		default:
-			c.add(r.Text, fields)
+			c.add(row, fields)
 		}
 	})
 	onlyHeader := c.rows+s.malformed == 0 && err == nil && layout != nil
@@ -62,24 +92,54 @@ func (s *sample) planCSV(head []byte, r io.Reader, p *program) error {
 	if err := s.finish(c.rows, "CSV row", err); err != nil && !onlyHeader {
 		return err
 	}
-	c.windows1252 = (c.invalid > c.unicode || !utf8.Valid(layout)) && !bytes.HasPrefix(layout, []byte("\ufeff"))
-	dialect.Windows1252 = c.windows1252
+	c.trim = c.paddedQuotes
+	c.guessedCharset = p.Encoding == "" && (c.invalid > c.unicode || !utf8.Valid(layout)) &&
+		!bytes.HasPrefix(layout, []byte("\ufeff"))
+	if c.guessedCharset {
+		c.charset = charset.Windows1252
+		dialect.SetCharset(c.charset)
+	}
 	names := dialect.ParseLayout(layout).Names
-	if c.header && len(names) != c.width || !utf8.ValidString(strings.Join(names, "")) {
+	if c.header && len(names) != c.width {
 		return errors.New("the header is malformed")
 	}
+	if !utf8.ValidString(strings.Join(names, "")) {
+		return fmt.Errorf("the header is not valid %s; name its encoding with --encoding", cmp.Or(p.Encoding, "UTF-8"))
+	}
+	c.ignoresUTF8 = convert != nil && c.unicode > 0 && c.invalid == 0
 	s.noteTable(c)
 	p.longRecords = exceedsDefault(c.longest)
 	s.csvFields(c, names, p)
 	return nil
 }
 
-func (c *csvPlan) add(row []byte, fields [][]byte) {
-	c.rows, c.longest = c.rows+1, max(c.longest, len(row))
+// decode counts how a row is encoded and returns it as UTF-8. from is nil if the encoding is unknown.
+func (c *csvPlan) decode(row []byte, from *charset.Charset) []byte {
 	if !utf8.Valid(row) {
 		c.invalid++
+		from = cmp.Or(from, charset.Windows1252)
 	} else if slices.ContainsFunc(row, func(b byte) bool { return b >= utf8.RuneSelf }) {
 		c.unicode++
+	}
+	if from == nil {
+		return row
+	}
+	return from.Decode(nil, row)
+}
+
+// isEmptyRow reports whether a row is what a spreadsheet writes for cleared cells.
+func (c *csvPlan) isEmptyRow(row []byte) bool {
+	hasText := slices.ContainsFunc(row, func(b byte) bool { return b != c.delimiter && b != ' ' && b != '\t' })
+	return !hasText && bytes.IndexByte(row, c.delimiter) >= 0
+}
+
+func (c *csvPlan) add(row []byte, fields cells) {
+	c.rows++
+	if c.forSQL {
+		c.totals.add(fields)
+		if row[0] == '"' && c.width > 1 && fields.filled() == 0 {
+			c.quotedEmptyRows++
+		}
 	}
 	for i, value := range fields {
 		column := &c.columns[i]
@@ -92,6 +152,9 @@ func (c *csvPlan) add(row []byte, fields [][]byte) {
 	}
 }
 
+const guessedCharsetNote = "the input is not UTF-8, so it is read as Windows-1252; " +
+	"if its text is garbled, pass --encoding with a name such as " + charset.Examples
+
 func (s *sample) noteTable(c *csvPlan) {
 	if c.titles > 0 {
 		s.note("rows above the table: %d; the program skips them with SKIP ROWS", c.titles)
@@ -99,9 +162,9 @@ func (s *sample) noteTable(c *csvPlan) {
 	if !c.header {
 		s.note("the first row looks like data, so the columns are numbered; if it is a header, add 1 to SKIP ROWS")
 	}
-	if c.windows1252 {
-		s.note("the input is not UTF-8, so it is read as Windows-1252; convert any other encoding with iconv")
-	} else if c.invalid > 0 {
+	if c.guessedCharset {
+		s.note(guessedCharsetNote)
+	} else if c.invalid > 0 && c.charset == nil {
 		s.note("rows that are not UTF-8: %d; the program skips them with a warning", c.invalid)
 	}
 	if s.partial {
@@ -133,6 +196,7 @@ func (s *sample) csvFields(c *csvPlan, names []string, p *program) {
 		c.decimalComma = false // "1,2" may be a list, and nobody reviews the codec of a query
 	}
 	keys := map[string]bool{}
+	c.keys = make([]string, c.width)
 	var columns []*column
 	for i := range c.columns {
 		key := ""
@@ -144,11 +208,13 @@ func (s *sample) csvFields(c *csvPlan, names []string, p *program) {
 		for n := i + 1; key == "" || keys[key]; n++ {
 			key = cmp.Or(key, "column") + "_" + strconv.Itoa(n)
 		}
+		c.keys[i] = key
 		keys[key], columns = true, append(columns, &c.columns[i])
 		p.fields = append(p.fields, field{path: child(jsonpath.Path{}, key)})
 	}
 	assignNames(p.fields)
-	inline := !p.forSQL && !c.byPosition && c.titles == 0 && !c.decimalComma && !c.windows1252 &&
+	inline := !p.forSQL && !c.byPosition && c.titles == 0 && !c.decimalComma && c.charset == nil &&
+		!c.trim && c.least == 0 &&
 		strings.Contains(framing.Delimiters, string(c.delimiter)) &&
 		!slices.ContainsFunc(p.fields, func(f field) bool { return framing.FoldName(f.key()) != f.name }) &&
 		!slices.ContainsFunc(columns, func(c *column) bool {
@@ -234,11 +300,17 @@ func (c *csvPlan) options() string {
 	if c.decimalComma {
 		text += " DECIMAL ','"
 	}
-	if c.windows1252 {
-		text += " ENCODING 'windows-1252'"
+	if c.charset != nil {
+		text += " ENCODING " + quote(c.charset.Name)
 	}
 	if c.trim {
 		text += " TRIM"
+	}
+	if c.emptyRows > 0 {
+		text += " IGNORE EMPTY ROWS"
+	}
+	if c.least > 0 {
+		text += " TRAILING DELIMITERS"
 	}
 	return text
 }

@@ -35,7 +35,11 @@ type field struct {
 	// castTo is the type of the SQL column, if the table converts the decoded value.
 	castTo string
 	// textReason explains why a SQL column that resembles numbers or dates is a VARCHAR.
+	// It applies if the spellings of its values give no better explanation.
 	textReason string
+	spellings  spellings
+	// padded reports that every value of a CSV column has spaces around it.
+	padded bool
 }
 
 // key returns the field's key if it is a top-level one, and "" otherwise.

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/codec/charset"
 	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/host/codec/jsoncodec"
 	"github.com/nervix-go/nervix/host/codec/jsonpath"
@@ -29,6 +30,7 @@ type Options struct {
 	Root string
 	// Format is that of the input, or empty to detect it.
 	Format Format
+	CSVOptions
 	// SampleBytes is the amount of text to examine, or 0 for all of it.
 	SampleBytes int
 	// Each is the path of the array whose elements are the rows. If nil, Generate looks for one,
@@ -39,6 +41,40 @@ type Options struct {
 	ParquetColumns func() ([]Column, error)
 }
 
+// CSVOptions replace guesses about CSV files. The zero value replaces none.
+type CSVOptions struct {
+	// Encoding is a name that charset.Lookup knows. If empty, it is UTF-8 or else Windows-1252.
+	Encoding string
+	// Header, unless nil, says whether the first row of the table names its columns.
+	Header *bool
+}
+
+// Validate returns an error if the encoding is unknown.
+func (o CSVOptions) Validate() error {
+	if _, known := charset.Lookup(o.Encoding); !known && o.Encoding != "" {
+		return fmt.Errorf("unknown --encoding %q; use a name such as utf-8, %s", o.Encoding, charset.Examples)
+	}
+	return nil
+}
+
+// Key returns a text that differs between options that read a file differently.
+func (o CSVOptions) Key() (key string) {
+	if named := o.dialect().Charset(); named != nil {
+		key = named.Name
+	}
+	if o.Header != nil {
+		key += fmt.Sprintf(" header=%t", *o.Header)
+	}
+	return key
+}
+
+func (o CSVOptions) dialect() *framing.CSV {
+	named, _ := charset.Lookup(o.Encoding)
+	dialect := new(framing.CSV)
+	dialect.SetCharset(named)
+	return dialect
+}
+
 // Generate reads JSON, CSV, Avro, Parquet or lines of text from r, and returns a program
 // that copies them to NDJSON. The notes tell the user what the program skips or changes, and may
 // accompany an error.
@@ -47,7 +83,7 @@ func Generate(r io.Reader, o Options) (text string, notes []string, err error) {
 	name, extension := SplitName(o.Input)
 	p := program{Options: o, domain: identifier(name, "data"), decode: "JSON"}
 
-	r, head, detected := sniff(r, o.Input)
+	r, head, detected := sniff(r, o)
 	if o.Each != nil || o.NoEach {
 		o.Format = cmp.Or(o.Format, JSON)
 	}
@@ -78,12 +114,16 @@ func Generate(r io.Reader, o Options) (text string, notes []string, err error) {
 
 // sniff returns the start of the text in r, and its format. The format decides how line endings are
 // read, so again reads the input from its start. A read error recurs there.
-func sniff(r io.Reader, path string) (again io.Reader, head []byte, format Format) {
+func sniff(r io.Reader, o Options) (again io.Reader, head []byte, format Format) {
 	var raw bytes.Buffer
-	text := textstream.NewReaderFor(io.TeeReader(r, &raw), new(framing.CSV).Kind())
+	text := textstream.NewReaderFor(io.TeeReader(r, &raw), o.dialect().Kind())
 	head, _ = io.ReadAll(io.LimitReader(text, headBytes))
-	_, extension := SplitName(path)
-	return io.MultiReader(&raw, r), head, detectFormat(raw.Bytes(), head, extension)
+	_, extension := SplitName(o.Input)
+	format = detectFormat(raw.Bytes(), head, extension)
+	if format == Text && o.Header != nil && extension != ".log" {
+		format = CSV
+	}
+	return io.MultiReader(&raw, r), head, format
 }
 
 var errOtherFormat = errors.New("the input looks like")

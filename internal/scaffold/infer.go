@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/nervix-go/nervix/host/nspl/print"
 )
 
 const (
@@ -38,14 +40,16 @@ type Table struct {
 	json    sample // of all files
 	// headers has the keys of the columns of each examined CSV file, without consecutive duplicates.
 	headers [][]string
+	// totals has the labels of the rows of totals, by the key of their column.
+	totals map[string][]string
 }
 
 // Infer finds the columns of the files that a path or glob matches. All names are relative to root.
 // It examines about sampleBytes of text, spread over the files, or everything if that is 0.
-func Infer(root, path string, files []string, sampleBytes int) (*Table, error) {
+func Infer(root, path string, files []string, sampleBytes int, csv CSVOptions) (*Table, error) {
 	t := &Table{}
 	t.json.note = func(string, ...any) {} // the run reports malformed records
-	o := Options{Root: root}
+	o := Options{Root: root, CSVOptions: csv}
 	most := len(files)
 	if sampleBytes > 0 {
 		most = min(most, max(1, sampleBytes/minFileSample))
@@ -76,6 +80,7 @@ func Infer(root, path string, files []string, sampleBytes int) (*Table, error) {
 	}
 	t.addPartitions(files)
 	assignNames(t.program.fields)
+	t.noteTotals()
 	t.program.Root, t.program.Input = root, path
 	return t, nil
 }
@@ -83,8 +88,8 @@ func Infer(root, path string, files []string, sampleBytes int) (*Table, error) {
 // TextNote explains why a column that resembles numbers or dates is a VARCHAR. It is empty for any other.
 func (t *Table) TextNote(column string) string {
 	for _, f := range t.program.fields {
-		if f.textReason != "" && strings.EqualFold(f.columnName(), column) {
-			return f.textNote()
+		if strings.EqualFold(f.columnName(), column) {
+			return t.textNote(f)
 		}
 	}
 	return ""
@@ -93,8 +98,11 @@ func (t *Table) TextNote(column string) string {
 // TextNotes returns the TextNote of each needed column that has one. needed is nil for all columns.
 func (t *Table) TextNotes(needed func(column string) bool) (notes []string) {
 	for _, f := range t.program.fields {
-		if f.textReason != "" && (needed == nil || needed(f.columnName())) {
-			notes = append(notes, f.textNote())
+		if needed != nil && !needed(f.columnName()) {
+			continue
+		}
+		if note := t.textNote(f); note != "" {
+			notes = append(notes, note)
 		}
 	}
 	return notes
@@ -108,8 +116,19 @@ func (t *Table) LacksOffsets(column string) bool {
 	})
 }
 
-func (f field) textNote() string {
-	return fmt.Sprintf("%q is a VARCHAR and compares as text, because %s", f.columnName(), f.textReason)
+func (t *Table) textNote(f field) string {
+	if f.shape == nil || f.columnType() != "STRING" {
+		return ""
+	}
+	csv, name := t.program.csv, print.SQLName(f.columnName())
+	reason := cmp.Or(f.spellings.explain(name, csv), f.textReason)
+	switch {
+	case reason != "":
+		return fmt.Sprintf("%q is a VARCHAR and compares as text, because %s", f.columnName(), reason)
+	case f.padded && !csv.trim:
+		return fmt.Sprintf("%q has spaces around its values; remove them with trim(%s)", f.columnName(), name)
+	}
+	return ""
 }
 
 func (t *Table) note(format string, args ...any) {
@@ -125,7 +144,7 @@ func (t *Table) addFile(o Options) error {
 	}
 	defer file.Close()
 	o.ParquetColumns = func() ([]Column, error) { return ParquetColumns(file) }
-	r, head, format := sniff(file, o.Input)
+	r, head, format := sniff(file, o)
 	if info, err := file.Stat(); err != nil || info.Size() == 0 {
 		return cmp.Or(err, errEmpty)
 	}
@@ -161,8 +180,11 @@ func (t *Table) addFile(o Options) error {
 	t.merge(p.fields)
 	if format == CSV {
 		t.addHeader(p.fields)
+		if s.partial {
+			p.csv.examineEnd(file)
+		}
 	}
-	return t.addDialect(p.csv)
+	return t.addDialect(p.csv, o.CSVOptions)
 }
 
 func (t *Table) addHeader(fields []field) {
@@ -173,37 +195,6 @@ func (t *Table) addHeader(fields []field) {
 	if len(t.headers) == 0 || !slices.Equal(keys, t.headers[len(t.headers)-1]) {
 		t.headers = append(t.headers, keys)
 	}
-}
-
-// addDialect records how a CSV file is written. c is nil for other formats.
-func (t *Table) addDialect(c *csvPlan) error {
-	if c == nil {
-		return nil
-	}
-	first := cmp.Or(t.program.csv, c)
-	if first.titles != c.titles || first.header != c.header || first.byPosition != c.byPosition {
-		return errors.New("its header differs in form from that of earlier files")
-	}
-	first.decimalComma = first.decimalComma || c.decimalComma
-	first.windows1252 = first.windows1252 || c.windows1252
-	first.trim = first.trim || c.trim
-	t.program.csv = first
-	if c.decimalComma {
-		t.note("a comma in a number is read as the decimal separator")
-	}
-	if c.trim {
-		t.note("spaces around unquoted values are ignored")
-	}
-	if c.titles > 0 {
-		t.note("rows above the table are skipped: %d", c.titles)
-	}
-	if !c.header {
-		t.note("the first row looks like data, so the columns are named column_1, column_2 and so on")
-	}
-	if c.windows1252 {
-		t.note("the input is not UTF-8, so it is read as Windows-1252")
-	}
-	return nil
 }
 
 // addJSONFields makes a field of each top-level key. The rows are the records, or the elements of
@@ -232,9 +223,13 @@ func (t *Table) addJSONFields() (err error) {
 	}
 	t.merge(flatten(nil, field{shape: rows}, 1))
 	for i, f := range p.fields {
+		if f.shape.arrays+f.shape.objects == 0 {
+			p.fields[i].spellings = f.shape.spellings
+		}
 		switch s := f.shape; {
 		case s.mixed():
-			p.fields[i].textReason = "its values have several types; TRY_CAST converts them"
+			p.fields[i].spellings.addUnquoted(s)
+			p.fields[i].textReason = "its values have several types"
 		case s.holdsLocalTimes() && s.longest == len(`"2006-01-02"`):
 			// The format rejects a time of day beyond the sample, which a cast would drop.
 			s.notTime = false
@@ -287,6 +282,7 @@ var widerTypes = []string{"I8", "I16", "I32", "I64", "F32", "F64", "STRING"}
 // widen makes f hold the values of another file too. Their shapes must be scalars.
 func (f *field) widen(other field) {
 	f.textReason = cmp.Or(f.textReason, other.textReason)
+	f.spellings.merge(other.spellings)
 	switch {
 	case other.column != nil && other.column.nullPartition:
 		return
@@ -323,7 +319,7 @@ func (f *field) widen(other field) {
 	default:
 		if f.format != "" {
 			f.castTo = ""
-			f.textReason = "the files differ in its format; strptime converts it"
+			f.textReason = "the files differ in its format"
 		}
 		f.shape, f.format = &shape{strings: 1, notTime: true}, ""
 	}

@@ -32,6 +32,8 @@ type shape struct {
 	times                  int  // how many of the first strings are times, with or without an offset
 	needsCast              bool // some time has padding or an offset such as +02, which only a cast reads
 
+	spellings spellings // of the strings
+
 	element *shape // of all arrays; nil if they are empty
 
 	members   []*member // of all objects, in order of first appearance
@@ -162,6 +164,9 @@ func unquote(quoted []byte) []byte {
 
 func (s *shape) addString(quoted []byte) {
 	s.strings++
+	if (s.strings <= probedValues || s.times < s.strings-1) && !s.spellings.abandoned {
+		s.spellings.add(unquote(quoted))
+	}
 	if s.times < s.strings-1 {
 		return
 	}

@@ -39,6 +39,9 @@ func Describe(text string, o Options) (*Table, fault.Diagnostics) {
 		return nil, errs
 	}
 	inferred.Notes = append(inferred.Notes, inferred.TextNotes(nil)...)
+	if note := inferred.HeaderNote(func(string) bool { return false }); note != "" {
+		inferred.Notes = append(inferred.Notes, note)
+	}
 	return &Table{Table: inferred, Path: path.Text}, nil
 }
 
@@ -59,6 +62,9 @@ func (p *Program) fitColumns(f form) (catalog.Catalog, fault.Diagnostics) {
 		}
 		if !p.adjustColumns(errs[0], firstUse) {
 			p.explainTextColumns(&reported[0])
+			if p.options.CSV.Header == nil {
+				p.explainHeaders(&reported[0])
+			}
 			return definitions, reported
 		}
 	}
@@ -92,6 +98,16 @@ func (p *Program) explainTextColumns(d *fault.Diagnostic) {
 	}
 }
 
+// explainHeaders extends the hint for an unknown name if the names of a CSV file may have been misread.
+func (p *Program) explainHeaders(d *fault.Diagnostic) {
+	for _, t := range p.Tables {
+		if hint := t.NamesHint(); hint != "" && d.Code == fault.SQLName {
+			d.Hint += "; " + hint
+			return
+		}
+	}
+}
+
 // columnsIn returns the distinct columns that a part of the script names.
 func (p *Program) columnsIn(span fault.Span) (columns []string) {
 	for _, name := range parse.Names(p.Original) {
@@ -102,6 +118,17 @@ func (p *Program) columnsIn(span fault.Span) (columns []string) {
 		}
 	}
 	return columns
+}
+
+// namedColumns returns a test for the columns that the script names.
+func (p *Program) namedColumns() func(string) bool {
+	named := map[string]bool{}
+	for _, name := range parse.Names(p.Original) {
+		if name.Class == parse.ClassColumn {
+			named[p.spelling(name.Span)] = true
+		}
+	}
+	return func(column string) bool { return named[strings.ToLower(column)] }
 }
 
 // zonedColumns returns the distinct names to which the script applies AT TIME ZONE once, with another zone

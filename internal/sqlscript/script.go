@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/sql"
+	"github.com/nervix-go/nervix/internal/scaffold"
 	"github.com/nervix-go/nervix/internal/sourcemap"
 )
 
@@ -36,6 +37,8 @@ type Options struct {
 	Confined bool
 	// SampleBytes is how much text is examined for each quoted path, or 0 for all of it.
 	SampleBytes int
+	// CSV applies to all quoted paths.
+	CSV scaffold.CSVOptions
 	// Changes asks for the changes of the last query instead of its final rows.
 	Changes    bool
 	Connectors planner.Connectors
@@ -49,6 +52,8 @@ type Program struct {
 	// FileRoot is the directory that contains all quoted paths.
 	FileRoot string
 	Tables   []*Table
+	// Catalogs has the definitions of each domain, as if it had never run.
+	Catalogs []catalog.Catalog
 	// Plan is that of the last query, or nil if the script has none. Schema has the fields of its rows.
 	Plan   *sql.Plan
 	Schema *ast.CreateSchema
@@ -111,6 +116,9 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 	final.needed = p.neededColumns()
 	for _, t := range p.Tables {
 		t.Notes = append(t.Notes, t.TextNotes(final.needed)...)
+		if note := t.HeaderNote(p.namedColumns()); note != "" {
+			t.Notes = append(t.Notes, note)
+		}
 		for _, column := range p.zonedColumns() {
 			if t.LacksOffsets(column) {
 				t.Notes = append(t.Notes, fmt.Sprintf("%q has no offset, so AT TIME ZONE converts it from UTC; "+
@@ -273,7 +281,8 @@ func (p *Program) validate(f form) (definitions catalog.Catalog, errs fault.Diag
 		}
 		errs = append(errs, finding.Diagnostic)
 	}
-	p.usesWholeStructs = slices.ContainsFunc(script.Catalogs(), usesWholeStructs)
+	p.Catalogs = script.Catalogs()
+	p.usesWholeStructs = slices.ContainsFunc(p.Catalogs, usesWholeStructs)
 	if len(errs) > 0 || p.query == nil {
 		return definitions, p.Locate(errs)
 	}

@@ -103,12 +103,12 @@ func (p *Program) infer(path *ast.Text) (*scaffold.Table, fault.Diagnostics) {
 	}
 	p.FileRoot = commonDirectory(p.FileRoot, absolute)
 	relative, _ := filepath.Rel(root, absolute) // both are absolute
-	files, err := matchingFiles(root, relative)
+	files, err := MatchingFiles(root, relative)
 	if err != nil {
 		return nil, reject(fault.SQLName, path.Span, fmt.Sprintf("cannot read '%s': %v", path.Value, err),
 			"name a file, or a glob such as 'logs/**/*.json'; relative paths start at "+p.options.Directory)
 	}
-	t, err := scaffold.Infer(root, relative, files, p.options.SampleBytes)
+	t, err := scaffold.Infer(root, relative, files, p.options.SampleBytes, p.options.CSV)
 	if err != nil {
 		return nil, reject(fault.SQLType, path.Span, "cannot infer the columns: "+err.Error(),
 			"declare them, as in CREATE TABLE t (id BIGINT) FROM FILE '..' DECODE JSON")
@@ -155,11 +155,20 @@ func (p *Program) namesOtherFiles() bool {
 	})
 }
 
-// matchingFiles returns the regular files that a path or glob below root names, in order.
-func matchingFiles(root, pattern string) (files []string, err error) {
+// MatchingFiles returns the regular files that a path or glob below root names, in order. Like a source,
+// it leaves out links that lead out of root. It fails if no file remains.
+func MatchingFiles(root, pattern string) (files []string, err error) {
 	glob, err := fileroot.ParseGlob(pattern)
 	if err != nil {
 		return nil, err
+	}
+	realRoot, err := fileroot.Real(root)
+	if err != nil {
+		return nil, err
+	}
+	escapes := func(name string) bool {
+		target, err := fileroot.Real(filepath.Join(root, name))
+		return err != nil || commonDirectory(realRoot, target) != realRoot
 	}
 	problem := errors.New("no such file")
 	list := func(dir string, _ fileroot.Glob) []fs.DirEntry {
@@ -171,6 +180,8 @@ func matchingFiles(root, pattern string) (files []string, err error) {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
 			problem = err
+		case escapes(name):
+			problem = errors.New("a link leads outside the file root " + root)
 		case info.IsDir():
 			problem = fmt.Errorf("%s is a directory", name)
 		case !info.Mode().IsRegular():

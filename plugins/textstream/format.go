@@ -10,6 +10,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -141,6 +142,8 @@ func DetectFor(head []byte, kind framing.Kind) (Format, error) {
 		return format, fmt.Errorf("the input is not an Avro container file; %w", ErrUnsupported)
 	case (kind == framing.Delimited || kind == framing.CBOR) && format != Avro:
 		return UTF8, nil
+	case format == UTF8 && kind.IsCSV() && bytes.IndexByte(head, 0) >= 0 && kind.CSV().Charset().Wide():
+		return Format(strings.ToUpper(kind.CSV().Encoding)), nil
 	case format == UTF8 && kind.IsCSV() && framing.LoneCR(head[:min(len(head), HeadBytes)]):
 		return CRLines, nil
 	case format == UTF8 && kind == framing.Text && hasOnlyCRLines(head[:min(len(head), HeadBytes)]):

@@ -54,7 +54,7 @@ func (s *sink) checkHeader(size int64) (empty bool, err error) {
 	}
 	found, want := dialect.ParseLayout(layout), dialect.ParseLayout(s.request.Format.Layout)
 	sameName := func(a, b string) bool { return framing.FoldName(a) == framing.FoldName(b) }
-	if found.Delimiter != want.Delimiter || found.Windows1252 != want.Windows1252 ||
+	if found.Delimiter != want.Delimiter || found.Charset != want.Charset ||
 		!slices.EqualFunc(found.Names, want.Names, sameName) {
 		return false, sdk.Definitive(headerMismatch{fmt.Sprintf(
 			"the file does not start with this emitter's header, %.200q, so appended rows would be misread",

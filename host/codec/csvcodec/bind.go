@@ -16,6 +16,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/codec/binding"
+	"github.com/nervix-go/nervix/host/codec/charset"
 	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/host/codec/timeformat"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -30,7 +31,8 @@ type Options struct {
 	Delimiter    byte
 	SkipRows     int
 	DecimalComma bool
-	Windows1252  bool
+	// Charset is nil for UTF-8. A plan whose Charset is Wide can only decode.
+	Charset *charset.Charset
 	// EscapeFormulas prefixes an apostrophe to strings that a spreadsheet would evaluate.
 	EscapeFormulas bool
 	// Nulls are the texts that mean null unless they are quoted. They satisfy ValidNull. The encoder
@@ -38,6 +40,10 @@ type Options struct {
 	Nulls []string
 	// Trim ignores spaces and tabs around a field, but not inside its quotes.
 	Trim bool
+	// IgnoreEmptyRows skips a row of only delimiters even if it could be a row of nulls.
+	IgnoreEmptyRows bool
+	// TrailingDelimiters ignores delimiters at the end of the header, and after the last column of a row.
+	TrailingDelimiters bool
 	// Columns has the header name of each wire field. A missing or empty entry means the field's name.
 	Columns []string
 }
@@ -98,8 +104,9 @@ func Bind(o Options, wire []binding.Field, schema *types.Schema, times []binding
 	}
 	p.dialect = framing.CSV{
 		Delimiter: o.Delimiter, Header: o.Header, SkipRows: o.SkipRows,
-		Windows1252: o.Windows1252, DecimalComma: o.DecimalComma, KeepEmpty: true,
+		DecimalComma: o.DecimalComma, KeepEmpty: !o.IgnoreEmptyRows, Trim: o.Trim,
 	}
+	p.dialect.SetCharset(o.Charset)
 	headings := make(map[string]string, len(pairs))
 	for _, pair := range pairs {
 		f, problem := newField(pair, o.Columns)
@@ -152,11 +159,11 @@ func (p *Plan) addHeading(name string) (problem string) {
 		p.header = append(p.header, p.written)
 	}
 	text, ok := []byte(name), true
-	if p.Windows1252 {
-		text, ok = appendWindows1252(nil, text)
+	if p.Charset != nil && !p.Charset.Wide() {
+		text, ok = p.Charset.Encode(nil, text)
 	}
 	if !ok {
-		return "has a column name that Windows-1252 cannot express"
+		return "has a column name that " + p.Charset.Name + " cannot express"
 	}
 	if special := specialBytes(p.written); special.in(text) {
 		p.header = appendQuoted(p.header, text)

@@ -74,8 +74,49 @@ func (d *decoder) cleanField(row []byte, at int) (text []byte, next int, quoted 
 }
 
 func (d *decoder) skipPadding(row []byte, at int) int {
-	for d.plan.Trim && at < len(row) && row[at] != d.layout.Delimiter && strings.IndexByte(padding, row[at]) >= 0 {
+	if !d.plan.Trim {
+		return at
+	}
+	return afterPadding(row, at, d.layout.Delimiter)
+}
+
+func afterPadding(row []byte, at int, delimiter byte) int {
+	for at < len(row) && row[at] != delimiter && strings.IndexByte(padding, row[at]) >= 0 {
 		at++
 	}
 	return at
+}
+
+// onlyDelimiters reports whether the rest of a row has nothing but delimiters and padding.
+func onlyDelimiters(rest []byte, delimiter byte) bool {
+	return len(bytes.Trim(rest, padding+string(delimiter))) == 0
+}
+
+// SplitPadded is like Split, but allows padding around quotes, as TRIM does. It reports whether the
+// row is well formed and has such padding. Unquoted fields keep theirs.
+func SplitPadded(fields [][]byte, row []byte, delimiter byte) (_ [][]byte, padded bool) {
+	if bytes.IndexByte(row, '"') < 0 {
+		return fields, false
+	}
+	for at := 0; at <= len(row); at++ {
+		var text []byte
+		start := at
+		opening := afterPadding(row, at, delimiter)
+		if opening < len(row) && row[opening] == '"' {
+			var end int
+			text, end = unquote(row, opening, new([]byte))
+			if end < 0 {
+				return fields, false
+			}
+			at = afterPadding(row, end, delimiter)
+			if at < len(row) && row[at] != delimiter {
+				return fields, false
+			}
+			padded = padded || opening > start || at > end
+		} else if at = fieldEnd(row, at, delimiter); at > start {
+			text = row[start:at]
+		}
+		fields = append(fields, text)
+	}
+	return fields, padded
 }

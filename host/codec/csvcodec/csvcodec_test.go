@@ -19,6 +19,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/codec/binding"
+	"github.com/nervix-go/nervix/host/codec/charset"
 	"github.com/nervix-go/nervix/host/codec/column"
 	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -110,8 +111,13 @@ var (
 	header = Options{Header: true}
 	strict = Options{Header: true, Strict: true}
 	german = Options{Header: true, DecimalComma: true}
-	ansi   = Options{Header: true, Windows1252: true}
+	ansi   = Options{Header: true, Charset: charset.Windows1252}
 )
+
+func encoded(name string) Options {
+	found, _ := charset.Lookup(name)
+	return Options{Header: true, Charset: found}
+}
 
 const person = "id I64, name STRING?"
 
@@ -153,6 +159,17 @@ var decodings = []struct {
 	{header, "a DATETIME", "a\n31.01.2026\n", "error: ...ENCODE a AS FORMAT '%d.%m.%Y'..."},
 	{header, person, "id,name\n1,K\xf6ln\n2,Köln\n", "2|Köln\nerror: ...not valid UTF-8...ENCODING 'windows-1252'..."},
 	{ansi, person, "id,name\n1,\x80 \x84Gru\xdf\x93\n2,Köln\n", "1|€ „Gruß“\nerror: ...is UTF-8...remove ENCODING..."},
+	{ansi, person, "id,name\n1,\x81\n", "1|\u0081"},
+	{encoded("CP1251"), person, "id,name\n1,\xc2\xb3\n2,\x98\n", "1|Ві\nerror: ...not valid windows-1251..."},
+	{encoded("Shift JIS"), person, "name|id\n\x83|\x95\\|1\n\"\x83\"|2\n", "1|ポ表\nerror: ..."},
+	{encoded("gb2312"), person, "id,name\n1,\xd6\xd0\n2,\xd6\n", "1|中\nerror: ...not valid gbk..."},
+	{encoded("big5"), person, "name|id\n\xa5||1\n", "1|四"},
+	{encoded("cp949"), person, "id,name\n1,\xc7\xd1\n", "1|한"},
+	{Options{Header: true, Trim: true}, person, "id,name\n1,a\n2, \"b,\nc\" \nx, \"d,e\"\n", "1|a\n2|b,\nc\nerror: field \"id\"..."},
+	{Options{Header: true, IgnoreEmptyRows: true}, "a I64?, b I64?", "a,b\n,\n1,\n", "1|(null)"},
+	{header, person, "id,name\n1,a,\n", "error: the row has 3 fields...TRAILING DELIMITERS..."},
+	{Options{Header: true, TrailingDelimiters: true}, person, "id,name,\n1,a\n2,,,,\n3\n4,a,,b\nx,a,,,\n",
+		"1|a\n2|(null)\nerror: the row has 1 field...\nerror: the row has 4 fields...\nerror: field \"id\"..."},
 	{ansi, person, "\ufeffid,name\n1,Köln\n", "1|Köln"},
 	{Options{Header: true, Columns: []string{"id", "Größe"}}, person, "id,Gr\xf6\xdfe\n1,a\n", "error: the header is not valid UTF-8...ENCODING..."},
 }
@@ -240,7 +257,8 @@ func TestEncode(t *testing.T) {
 		{Options{DecimalComma: true, Delimiter: ','}, "a F64", "a\n1.5\n", "\"1,5\"\n"},
 		{Options{EscapeFormulas: true}, "a I64, b STRING", "a,b\n-1,=1+1\n1,\" @x,\"\n1,a=b\n", "-1,'=1+1\n1,\"' @x,\"\n1,a=b\n"},
 		{Options{EscapeFormulas: true}, "a STRING", "a\n+1\n-1\n\tx\n\"\nx\"\n", "'+1\n'-1\n'\tx\n\"'\nx\"\n"},
-		{ansi, person, "id,name\n1,€ö\n2,名\n", "id,name\n1,\x80\xf6\nerror: ...Windows-1252 cannot express..."},
+		{encoded("sjis"), person, "id,name\n1,ポ\n2,한\n", "id,name\n1,\x83|\nerror: ...shift_jis cannot express..."},
+		{ansi, person, "id,name\n1,€ö\n2,名\n", "id,name\n1,\x80\xf6\nerror: ...windows-1252 cannot express..."},
 		{header, "a STRING?", "a,b\n ,1\n,1\n", "a\n\" \"\nerror: ...blank line..."},
 		{header, "a STRING, b STRING", "b,a\n\"b\",a\n", "a,b\n\"a\",b\n"},
 		{header, "a I64?", "a,b\n,1\n", "a\n\"\"\n"},
@@ -266,7 +284,7 @@ func FuzzDecode(f *testing.F) {
 		decode(t, p, nil, input)
 		first := readStream(t, p, input)
 		text, rejects := encode(t, p, first.Columns)
-		if first.Rejects = nil; len(rejects) > 0 || p.Windows1252 || !p.Header || p.SkipRows > 0 {
+		if first.Rejects = nil; len(rejects) > 0 || p.Charset != nil || p.IgnoreEmptyRows || !p.Header || p.SkipRows > 0 {
 			return
 		}
 		if again := readStream(t, p, text); show(again) != show(first) {

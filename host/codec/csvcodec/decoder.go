@@ -12,8 +12,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/codec"
+	"github.com/nervix-go/nervix/host/codec/charset"
 	"github.com/nervix-go/nervix/host/codec/column"
-	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
@@ -34,7 +34,9 @@ type decoder struct {
 	ascii, oneLine bool
 	// unquoted and converted are scratch space for one field.
 	unquoted, converted []byte
-	bad                 codec.Reject
+	// decoded is the current row in UTF-8, if its encoding is MultiByte.
+	decoded []byte
+	bad     codec.Reject
 }
 
 // NewDecoder returns a decoder, which implements codec.LayoutDecoder.
@@ -130,18 +132,24 @@ func (d *decoder) row(row []byte) bool {
 			return d.explain(row)
 		}
 	} else {
-		if !d.ascii && !l.Windows1252 { // concatenated files have a byte order mark each
+		if !d.ascii && l.Charset == nil { // concatenated files have a byte order mark each
 			row = bytes.TrimPrefix(row, []byte("\ufeff"))
 		}
 		if l.Repeats(row) {
 			return d.explain(row)
 		}
 	}
+	if !d.ascii && l.multiByte {
+		d.decoded = l.Charset.Decode(d.decoded[:0], row)
+		row = d.decoded
+	}
 	at, n, cleans := 0, 0, d.plan.cleans()
 	for ; at <= len(row); n++ {
 		f := ignored
 		if n < len(l.columns) {
 			f = l.columns[n]
+		} else if d.plan.TrailingDelimiters && onlyDelimiters(row[at:], l.Delimiter) {
+			break
 		} else if !l.open {
 			return d.explain(row)
 		}
@@ -181,7 +189,9 @@ func (d *decoder) row(row []byte) bool {
 
 func (d *decoder) appendNulls(fields []*field) {
 	for _, f := range fields {
-		d.columns[f.column].AppendNull()
+		if f.op > opUnnamed {
+			d.columns[f.column].AppendNull()
+		}
 	}
 }
 
@@ -251,16 +261,21 @@ func (d *decoder) value(f *field, text []byte, quoted bool) bool {
 }
 
 func (d *decoder) text(to *column.Builder, text []byte) bool {
-	switch {
-	case !d.layout.Windows1252:
+	switch l := d.layout; {
+	case l.Charset == nil:
 		if !utf8.Valid(text) {
 			return d.fail(codec.Text, 0, "is not valid UTF-8%s", d.plan.advise(encodingAdvice))
 		}
-	case looksUTF8(text):
+	case l.Charset == charset.Windows1252 && looksUTF8(text):
 		return d.fail(codec.Text, 0, notWindows1252)
 	default:
-		d.converted = framing.AppendWindows1252(d.converted[:0], text)
-		text = d.converted
+		if !l.multiByte { // otherwise the whole row has been converted
+			d.converted = l.Charset.Decode(d.converted[:0], text)
+			text = d.converted
+		}
+		if l.Charset != charset.Windows1252 && !utf8.Valid(text) {
+			return d.fail(codec.Text, 0, "is not valid %s; check the encoding of the input", l.Charset.Name)
+		}
 	}
 	to.AppendBytes(text)
 	return true

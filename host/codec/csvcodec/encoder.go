@@ -207,12 +207,12 @@ func (e *encoder) fail(s *source, problem string) []byte {
 // escape converts and quotes the value b[from:] as needed.
 func (e *encoder) escape(b []byte, from int, s *source) []byte {
 	text := b[from:]
-	formula := s.op == opString && e.plan.EscapeFormulas && isFormula(text)
+	formula := s.op == opString && e.plan.EscapeFormulas && IsFormula(text)
 	ascii := isASCII(text)
 	if !ascii && !utf8.Valid(text) {
 		return e.fail(s, "is not valid UTF-8")
 	}
-	convert, quote := !ascii && e.plan.Windows1252, e.special.in(text) || e.plan.wouldClean(text)
+	convert, quote := !ascii && e.plan.Charset != nil, e.special.in(text) || e.plan.wouldClean(text)
 	if !formula && !convert && !quote {
 		return b
 	}
@@ -221,8 +221,8 @@ func (e *encoder) escape(b []byte, from int, s *source) []byte {
 	}
 	if ok := true; !convert {
 		e.scratch = append(e.scratch, text...)
-	} else if e.scratch, ok = appendWindows1252(e.scratch, text); !ok {
-		return e.fail(s, "has a character that Windows-1252 cannot express; remove ENCODING to write UTF-8")
+	} else if e.scratch, ok = e.plan.Charset.Encode(e.scratch, text); !ok {
+		return e.fail(s, "has a character that "+e.plan.Charset.Name+" cannot express; remove ENCODING to write UTF-8")
 	}
 	if quote {
 		return appendQuoted(b[:from], e.scratch)
@@ -230,8 +230,8 @@ func (e *encoder) escape(b []byte, from int, s *source) []byte {
 	return append(b[:from], e.scratch...)
 }
 
-// isFormula reports whether a spreadsheet may evaluate text. Some skip leading spaces.
-func isFormula(text []byte) bool {
+// IsFormula reports whether a spreadsheet may evaluate text. Some skip leading spaces.
+func IsFormula(text []byte) bool {
 	text = bytes.TrimLeft(text, " ")
 	return len(text) > 0 && strings.IndexByte("=+-@\t\r\n", text[0]) >= 0
 }

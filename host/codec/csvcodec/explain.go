@@ -14,7 +14,11 @@ import (
 // about a value that d.bad has. A value in the wrong column is only a symptom. It returns false.
 func (d *decoder) explain(row []byte) bool {
 	l, p := d.layout, d.plan
-	fields, newline := shape(row, l.Delimiter)
+	fields, newline := shape(row, l.Delimiter, p.Trim)
+	if p.TrailingDelimiters && fields > len(l.columns) {
+		used, _ := shape(bytes.TrimRight(row, padding+string(l.Delimiter)), l.Delimiter, p.Trim)
+		fields = max(used, len(l.columns))
+	}
 	other := d.otherDelimiter(row)
 	switch {
 	case len(row) == 0:
@@ -41,6 +45,9 @@ func (d *decoder) explain(row []byte) bool {
 	if hint = "; a value that contains the delimiter must be in quotes"; l.Delimiter == ',' {
 		hint += ", as must a number with a decimal comma"
 	}
+	if row[len(row)-1] == l.Delimiter && !p.TrailingDelimiters {
+		hint += p.advise("TRAILING DELIMITERS if rows may end with one")
+	}
 	return d.fail(codec.Trailing, 0, "the row has %s, but %s has %d%s", plural(fields), of, len(l.columns), hint)
 }
 
@@ -52,7 +59,7 @@ func plural(fields int) string {
 }
 
 // shape returns the number of fields of a row and the offset of a newline outside quotes, or -1.
-func shape(row []byte, delimiter byte) (fields, newline int) {
+func shape(row []byte, delimiter byte, trim bool) (fields, newline int) {
 	quoted, mayOpen := false, true
 	for i, c := range row {
 		switch {
@@ -61,6 +68,7 @@ func shape(row []byte, delimiter byte) (fields, newline int) {
 		case quoted:
 		case c == '\n':
 			return fields + 1, i
+		case trim && c != delimiter && (c == ' ' || c == '\t'):
 		default:
 			if mayOpen = c == delimiter; mayOpen {
 				fields++
@@ -78,7 +86,7 @@ func (d *decoder) otherDelimiter(row []byte) byte {
 	}
 	for _, other := range []byte(framing.Delimiters) {
 		// A written DELIMITER stands unless the row fits another exactly.
-		fields, _ := shape(row, other)
+		fields, _ := shape(row, other, d.plan.Trim)
 		if other != d.layout.Delimiter && fields > 1 && (d.plan.Delimiter == 0 || fields == len(d.layout.columns)) {
 			return other
 		}

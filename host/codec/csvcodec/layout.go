@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/nervix-go/nervix/host/codec"
+	"github.com/nervix-go/nervix/host/codec/charset"
 	"github.com/nervix-go/nervix/host/codec/framing"
 )
 
@@ -28,6 +29,8 @@ type layout struct {
 	open  bool
 	// message reports that the source sent no layout, so a payload may have its own line ending.
 	message bool
+	// multiByte caches Charset.MultiByte.
+	multiByte bool
 	// failure is why no row can be read, or has an empty Text.
 	failure codec.Reject
 }
@@ -36,8 +39,15 @@ var ignored, unnamed = &field{op: opIgnore}, &field{op: opUnnamed}
 
 func (p *Plan) newLayout(serialized []byte) *layout {
 	l := &layout{CSVLayout: p.dialect.ParseLayout(serialized), message: len(serialized) == 0}
+	l.multiByte = l.Charset.MultiByte()
+	if l.message && p.Charset.Wide() {
+		l.failure = codec.Reject{Reason: codec.Text, Text: p.Charset.Name + " is supported in files, but not in messages"}
+	}
 	if p.Header && !l.message {
 		l.failure, l.least = p.bindHeader(l), len(l.Names)
+		for p.TrailingDelimiters && l.least > 1 && l.Names[l.least-1] == "" {
+			l.least--
+		}
 		if l.failure.Text == "" {
 			for _, f := range l.absent {
 				l.missing = append(l.missing, "field "+f.name)
@@ -108,9 +118,9 @@ func (p *Plan) headerProblem(l *layout) string {
 		return "the lines end with CR alone; save the file with LF or CRLF"
 	case l.Matches == len(p.fields):
 		return ""
-	case !l.Windows1252 && !utf8.Valid(l.Header) && !isASCII([]byte(strings.Join(p.dialect.Names, ""))):
+	case l.Charset == nil && !utf8.Valid(l.Header) && !isASCII([]byte(strings.Join(p.dialect.Names, ""))):
 		return "the header is not valid UTF-8" + p.advise(encodingAdvice)
-	case l.Windows1252 && looksUTF8(l.Header):
+	case l.Charset == charset.Windows1252 && looksUTF8(l.Header):
 		return "the header " + notWindows1252
 	}
 	other := p.dialect
@@ -169,7 +179,7 @@ func letters(name string) string {
 }
 
 const (
-	encodingAdvice = "ENCODING 'windows-1252' if a Windows program saved the file"
+	encodingAdvice = "ENCODING 'windows-1252', or the encoding in which the file was saved"
 	notWindows1252 = "is UTF-8 and would be garbled; remove ENCODING 'windows-1252' from the wire schema"
 )
 

@@ -8,8 +8,6 @@ import (
 	"math"
 	"math/bits"
 	"strconv"
-
-	"github.com/nervix-go/nervix/host/codec/framing"
 )
 
 type byteSet [256]bool
@@ -36,18 +34,6 @@ func appendQuoted(b, text []byte) []byte {
 		b, text = append(append(b, text[:i+1]...), '"'), text[i+1:]
 	}
 	return append(append(b, text...), '"')
-}
-
-// appendWindows1252 converts UTF-8 and reports whether every character could be converted.
-func appendWindows1252(b, text []byte) ([]byte, bool) {
-	for _, r := range string(text) {
-		c, ok := framing.ToWindows1252(r)
-		if !ok {
-			return b, false
-		}
-		b = append(b, c)
-	}
-	return b, true
 }
 
 // spread returns the eight digits of v < 1e8, one per byte, the first in the lowest.

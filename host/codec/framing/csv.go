@@ -86,7 +86,7 @@ func (s *Splitter) scanCSV(data []byte, final bool) (end int, broken bool) {
 		default:
 			q.inQuotes = false
 			if next := data[min(i+1, len(data)-1)]; q.lines > 0 && next != '"' && next != '\r' && next != '\n' &&
-				!s.csv.isDelimiter(next) {
+				!s.csv.isDelimiter(next) && !s.csv.isPadding(next) {
 				return 0, true
 			}
 		}
@@ -95,7 +95,14 @@ func (s *Splitter) scanCSV(data []byte, final bool) (end int, broken bool) {
 	return 0, false
 }
 
+func (c *csvStream) isPadding(b byte) bool {
+	return (b == ' ' || b == '\t') && c.dialect.Trim && !c.isDelimiter(b)
+}
+
 func (s *Splitter) startsField(data []byte, i int) bool {
+	for i > 0 && s.csv.isPadding(data[i-1]) {
+		i--
+	}
 	return i == 0 || s.csv.isDelimiter(data[i-1]) || i == len(bom) && s.previous == 0 && string(data[:i]) == bom
 }
 
@@ -114,7 +121,7 @@ func (s *Splitter) ordinaryCSV(line []byte) bool {
 		switch {
 		case line[i] != '"':
 		case !inQuotes:
-			inQuotes = i == 0 || line[i-1] == d
+			inQuotes = i == 0 || line[i-1] == d || s.startsField(line, i)
 		case line[i+1] == '"': // the line ends with LF, so there is a next byte
 			i++
 		default:

@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/nervix-go/nervix/host/codec/charset"
 )
 
 const csvPrefix = "csv"
@@ -26,10 +28,32 @@ type CSV struct {
 	Names []string `json:"names,omitempty"`
 	// KeepEmpty makes a row of only delimiters a record. Otherwise it is blank.
 	KeepEmpty bool `json:"keep_empty,omitempty"`
-	// Windows1252 is the encoding of a stream without a byte order mark.
-	Windows1252 bool `json:"windows1252,omitempty"`
+	// Encoding names the encoding of a stream without a byte order mark, or is empty for UTF-8.
+	// Windows-1252 has a flag instead, which older connectors know. See SetCharset.
+	Encoding    string `json:"encoding,omitempty"`
+	Windows1252 bool   `json:"windows1252,omitempty"`
+	// Trim allows spaces and tabs around the quotes of a field.
+	Trim bool `json:"trim,omitempty"`
 	// DecimalComma makes the semicolon the delimiter if nothing else determines one.
 	DecimalComma bool `json:"decimal_comma,omitempty"`
+}
+
+// SetCharset sets the encoding, which is nil for UTF-8.
+func (c *CSV) SetCharset(to *charset.Charset) {
+	c.Encoding = ""
+	c.Windows1252 = to == charset.Windows1252
+	if to != nil && !c.Windows1252 {
+		c.Encoding = to.Name
+	}
+}
+
+// Charset returns what SetCharset has set.
+func (c *CSV) Charset() *charset.Charset {
+	if c.Windows1252 {
+		return charset.Windows1252
+	}
+	found, _ := charset.Lookup(c.Encoding)
+	return found
 }
 
 // Kind returns the framing for c.
@@ -53,8 +77,8 @@ func (k Kind) CSV() *CSV {
 // "sep=" line, and the header without its newline.
 type CSVLayout struct {
 	Delimiter byte
-	// Windows1252 reports the encoding of the rows.
-	Windows1252 bool
+	// Charset is the encoding of the rows as a splitter returns them, or nil for UTF-8.
+	Charset *charset.Charset
 	// Header is the header row as written, or empty.
 	Header []byte
 	// Names are its fields in UTF-8, without quotes and padding.
@@ -71,13 +95,15 @@ func (l *CSVLayout) Repeats(row []byte) bool { return len(l.Names) > 1 && bytes.
 // "sep=" line, c.Delimiter, and the one under which the header has the most of c.Names.
 func (c *CSV) ParseLayout(layout []byte) CSVLayout {
 	header, marked := bytes.CutPrefix(layout, []byte(bom))
-	l := CSVLayout{Delimiter: c.Delimiter, Windows1252: c.Windows1252 && !marked}
+	l := CSVLayout{Delimiter: c.Delimiter}
 	first, after, _ := bytes.Cut(header, []byte{'\n'})
 	if d := SepLine(first); d != 0 {
 		l.Delimiter, header = d, after
 	}
-	if l.Header = header; l.Windows1252 {
-		header = AppendWindows1252(nil, header)
+	l.Header = header
+	if declared := c.Charset(); declared != nil && !declared.Wide() && !marked {
+		l.Charset = declared
+		header = declared.Decode(nil, header)
 	}
 	candidates := Delimiters
 	if l.Delimiter != 0 {
@@ -131,7 +157,7 @@ func headerNames(header []byte, delimiter byte) (names []string) {
 		case c == delimiter && !quoted:
 			names, name, blank = append(names, string(bytes.TrimSpace(name))), name[:0], true
 		default:
-			name, blank = append(name, c), blank && c == ' '
+			name, blank = append(name, c), blank && (c == ' ' || c == '\t')
 		}
 	}
 	return append(names, string(bytes.TrimSpace(name)))
@@ -159,36 +185,4 @@ func SepLine(line []byte) byte {
 // newline, a letter or a digit.
 func ValidDelimiter(c byte) bool {
 	return c > 0 && c < utf8.RuneSelf && c != '"' && c != '\r' && c != '\n' && c-'0' > 9 && (c|0x20)-'a' > 25
-}
-
-// windows1252 holds the characters of the bytes 0x80 to 0x9F. All other bytes are their own code
-// point. As in Windows, the five unassigned bytes stand for the control characters of Latin-1.
-var windows1252 = []rune("€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ")
-
-// AppendWindows1252 appends Windows-1252 text to dst as UTF-8.
-func AppendWindows1252(dst, text []byte) []byte {
-	for _, c := range text {
-		switch {
-		case c < 0x80:
-			dst = append(dst, c)
-		case c < 0xa0:
-			dst = utf8.AppendRune(dst, windows1252[c-0x80])
-		default:
-			dst = utf8.AppendRune(dst, rune(c))
-		}
-	}
-	return dst
-}
-
-// ToWindows1252 returns the byte for r and reports whether there is one.
-func ToWindows1252(r rune) (byte, bool) {
-	if r < 0x80 || r >= 0xa0 && r <= 0xff {
-		return byte(r), true
-	}
-	for i, c := range windows1252 {
-		if c == r {
-			return byte(0x80 + i), true
-		}
-	}
-	return 0, false
 }

@@ -77,6 +77,9 @@ type CSVOptions struct {
 	EscapeFormulas bool
 	Nulls          []Text `shape:"omitzero"`
 	Trim           bool   `shape:"omitzero"`
+
+	IgnoreEmptyRows    bool `shape:"omitzero"`
+	TrailingDelimiters bool `shape:"omitzero"`
 }
 
 // WireField declares one payload field. Name keeps its spelling, because it is matched with payload keys exactly.

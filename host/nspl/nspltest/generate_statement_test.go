@@ -174,6 +174,7 @@ func wireOf(t *rapid.T, kind ident.Kind) *ast.CreateWire {
 	if kind == ident.KindWireCSV {
 		s.CSV = ast.CSVOptions{
 			Header: rapid.Bool().Draw(t, "header"), Delimiter: maybePath(t), Decimal: maybePath(t), Encoding: maybePath(t),
+			IgnoreEmptyRows: rapid.Bool().Draw(t, "empty"), TrailingDelimiters: rapid.Bool().Draw(t, "trailing"),
 			SkipRows: rapid.Ptr(rapid.Custom(count), true).Draw(t, "skip"), EscapeFormulas: rapid.Bool().Draw(t, "escape"),
 		}
 	}

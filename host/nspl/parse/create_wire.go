@@ -90,6 +90,10 @@ func (p *parser) csvOptions() (o ast.CSVOptions) {
 			p.list(func() { o.Nulls = append(o.Nulls, p.text()) })
 		case !o.Trim && p.accept("TRIM"):
 			o.Trim = true
+		case !o.IgnoreEmptyRows && p.accept("IGNORE EMPTY ROWS"):
+			o.IgnoreEmptyRows = true
+		case !o.TrailingDelimiters && p.accept("TRAILING DELIMITERS"):
+			o.TrailingDelimiters = true
 		default:
 			return o
 		}

@@ -38,6 +38,12 @@ func csvOptions(o ast.CSVOptions) (s string) {
 	if o.Trim {
 		s += " TRIM"
 	}
+	if o.IgnoreEmptyRows {
+		s += " IGNORE EMPTY ROWS"
+	}
+	if o.TrailingDelimiters {
+		s += " TRAILING DELIMITERS"
+	}
 	return s
 }
 

@@ -50,6 +50,9 @@ func replace(path string, content []byte, mode os.FileMode) (err error) {
 	return err
 }
 
+// ReplaceFile writes a private file of a data directory atomically and durably.
+func ReplaceFile(path string, content []byte) error { return replace(path, content, 0o600) }
+
 func syncFolder(path string) error {
 	d, err := os.Open(path)
 	if err != nil {

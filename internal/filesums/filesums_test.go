@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package filesums
+
+import (
+	"io/fs"
+	"os"
+	"os/exec"
+	"testing"
+)
+
+func TestCompare(t *testing.T) {
+	const setup = `seq 9000 >a.csv; printf 'n\n1' >b.csv; seq 5 | gzip >c.gz; : >empty.csv
+		echo new >app.log; echo old >app.log.1; ln -s app.log current.log`
+	for _, c := range []struct {
+		pattern, change, rewritten string
+		departed                   int
+	}{
+		{"*", "touch *; cp a.csv x; mv x a.csv", "", 0},
+		{"*", "echo 1 | tee -a a.csv empty.csv new.csv; printf '\\n2' >>b.csv; seq 2 | gzip >>c.gz", "", 0},
+		{"*.csv", "touch -r a.csv x; printf x | dd of=a.csv bs=1 seek=5000 conv=notrunc; touch -r x a.csv", "a.csv", 0},
+		{"*", "seq 8999 >a.csv", "a.csv", 0},
+		{"*", "seq 2 9999 >a.csv", "a.csv", 0},
+		{"*", "echo 0 >>b.csv", "b.csv", 0},
+		{"*", "seq 2 6 | gzip >c.gz", "c.gz", 0},
+		{"*", "mv b.csv a.csv", "a.csv", 0},
+		{"*", "cp a.csv copy.csv; echo 1 >a.csv", "a.csv", 0},
+		{"*", "mv a.csv z.csv; gzip b.csv", "", 0},
+		{"*", "rm a.csv", "", 1},
+		{"a.csv", "mv a.csv a.csv.bak; echo 1 >a.csv", "a.csv", 0},
+		{"a.csv", "mv a.csv a.csv.1; echo 1 >a.csv", "", 1},
+		{"app.log", "echo late >>app.log; mv app.log app.log.1; gzip app.log.1; echo x >app.log", "", 0},
+		{"app.log", "cp app.log app-20310101.log; : >app.log", "", 0},
+		{"app.log*", "mv app.log app.log.1; echo x >app.log", "", 1},
+		{"app.log*", "gzip <app.log.1 >app.log.2.gz; mv app.log app.log.1; echo x >app.log", "", 0},
+		{"app.log*", "echo x >app.log.1", "app.log.1", 0},
+		{"current.log", "echo x >next.log; ln -sf next.log current.log", "", 0},
+		{"current.log", "mv app.log app.log.1; echo x >app.log", "", 0},
+	} {
+		source := Source{Root: t.TempDir(), Pattern: c.pattern}
+		var got Result
+		for _, script := range []string{setup, c.change} {
+			command := exec.CommandContext(t.Context(), "sh", "-ec", script)
+			command.Dir = source.Root
+			if out, err := command.CombinedOutput(); err != nil {
+				t.Fatalf("%s: %v\n%s", script, err, out)
+			}
+			names, _ := fs.Glob(os.DirFS(source.Root), c.pattern)
+			got = source.Compare(got.Files, names)
+		}
+		if got.Rewritten != c.rewritten || got.Departed != c.departed {
+			t.Errorf("%s: rewritten %q, departed %d; want %q, %d", c.change, got.Rewritten, got.Departed, c.rewritten, c.departed)
+		}
+	}
+}

@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package scaffold
+
+import (
+	"bytes"
+	"regexp"
+	"slices"
+)
+
+// cellKind is what a field looks like. The kinds after textCell are values.
+type cellKind int
+
+const (
+	emptyCell cellKind = iota
+	textCell
+	numberCell // or a boolean
+	dateCell   // or a month or a time of day
+	cellKinds
+)
+
+var (
+	periodCell = regexp.MustCompile(`^(?:[0-9]{1,4}(?:[-/:]|\.[0-9]{1,2}\.)[0-9.:/ TZ+-]*|(?:0[1-9]|1[0-2])\.20[0-9]{2})$`)
+	// compactDate matches 202601 and 20260131.
+	compactDate = regexp.MustCompile(`^20[0-9]{2}(?:0[1-9]|1[0-2])(?:[0-3][0-9])?$`)
+	commonName  = regexp.MustCompile(`(?i)(?:^|[ _])(?:id|key|\w*name|title|type|code|city|country|e-?mail|status|` +
+		`category|description|text|value|label|user|product)$`)
+)
+
+func kindOf(cell []byte) cellKind {
+	cell = bytes.TrimSpace(cell)
+	switch {
+	case len(cell) == 0, slices.Contains(nullMarkers, string(cell)):
+		return emptyCell
+	case periodCell.Match(cell), compactDate.Match(cell), datePattern.Match(cell):
+		return dateCell
+	case valueCell.Match(cell), quantity.Match(cell):
+		return numberCell
+	}
+	return textCell
+}
+
+// comparison counts how the cells of a row relate to the columns below them.
+type comparison struct {
+	labels  int // text above values
+	periods int // dates above anything else
+	alike   int // values above values of their kind
+	years   int // those of alike that are years above years
+	// labelsFirst reports that the first column is among labels.
+	labelsFirst bool
+	// title reports that the next row is more likely to be the header.
+	title bool
+}
+
+// isHeader reports whether a row that has numbers or dates names the columns anyway.
+func (c comparison) isHeader() bool {
+	return !c.title && (c.labelsFirst || c.labels+c.periods > c.alike)
+}
+
+// compare compares rows[at] with the rows below it.
+func (t *table) compare(rows []cells, at int) comparison {
+	c := t.compareColumns(rows, at)
+	next := at + 1
+	for next < len(rows) && rows[next] == nil {
+		next++
+	}
+	if next < len(rows) && t.fits(rows[next]) && rows[next].names() {
+		c.title = next > at+1 || t.compareColumns(rows, next).labels > 0
+	}
+	return c
+}
+
+func (t *table) compareColumns(rows []cells, at int) (c comparison) {
+	for i, cell := range rows[at] {
+		var below [cellKinds]int
+		years := 0
+		for _, row := range rows[at+1 : min(len(rows), at+maxTitleRows)] {
+			if !t.fits(row) {
+				continue
+			}
+			below[kindOf(row[i])]++
+			if yearCell.Match(row[i]) {
+				years++
+			}
+		}
+		values := below[numberCell] + below[dateCell]
+		switch kind := kindOf(cell); {
+		case kind == textCell && values > 3*below[textCell]:
+			c.labels++
+			c.labelsFirst = c.labelsFirst || i == 0 && below[textCell] == 0
+		case kind == dateCell && below[dateCell] == 0 && values+below[textCell] > 0:
+			c.periods++
+		case kind > textCell && below[kind] > 0:
+			c.alike++
+			if yearCell.Match(cell) && years == values {
+				c.years++
+			}
+		}
+	}
+	return c
+}
+
+// reviewHeader checks a header that was chosen only because it has no plain numbers.
+func (t *table) reviewHeader(rows []cells) {
+	at := t.titles + t.blanks
+	if !t.header || at+1 >= len(rows) || !t.fits(rows[at]) {
+		return
+	}
+	c := t.compareColumns(rows, at)
+	switch {
+	case c.labels+c.periods > 0, slices.ContainsFunc(rows[at], commonName.Match):
+	case c.years == 1 && c.alike == 1: // as in "Ann,1999"; years that are names come in series
+		t.header = false
+	default:
+		t.doubtful = true
+	}
+}

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package scaffold
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// infer returns the columns, notes and statements for a CSV file.
+func infer(t *testing.T, content string, sampleBytes int) string {
+	root := t.TempDir()
+	if err := os.WriteFile(filepath.Join(root, "a.csv"), []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	table, err := Infer(root, "a.csv", []string{"a.csv"}, sampleBytes, CSVOptions{})
+	if err != nil {
+		return err.Error()
+	}
+	return fmt.Sprintln(table.Columns(), table.Notes, table.TextNotes(nil),
+		table.HeaderNote(func(string) bool { return false }), table.Statements("a", "h", nil))
+}
+
+func TestInferSavedSheets(t *testing.T) {
+	// Each case is a file and parts of the result. Those after "!" must be absent.
+	for _, c := range [][]string{
+		{"k,n\na,1\nb,2\nc,3\n", "[{k VARCHAR} {n BIGINT}] [] []  CREATE"},
+		{"k,n\na,1,\nb,2,,\n", "[{k VARCHAR} {n BIGINT}]", "TRAILING"},
+		{"Title\nk,n,\na,1\nb,2\n", "[{k VARCHAR} {n BIGINT}]", "SKIP ROWS 1 TRAILING"},
+		{"k,n\na,1\nb,2,\nc,3\n", "TRAILING"},
+		{"k\na,\nb,\n", "[{k VARCHAR}]", "TRAILING"},
+		{"id,name,note\n1,a,\n2,Doe, Jo,\n3,c,x\n", "!TRAILING"},
+		{"name,n,m\na,1,2\nDoe, Jo,3,\nc,4,5\n", "{n BIGINT}", "!TRAILING"},
+		{"k, n\n \"a, b\" , 1\n \"c,\nd\", 2\n", "[{k VARCHAR} {n BIGINT}]", "TRIM"},
+		{"k,n\n \"a\" b,1\n", "!TRIM"},
+		{"k,2026-01-01,2026-02-01\na,1,2\n", "{2026-01-01 BIGINT}"},
+		{"k;31.01.26;02.2026\na;;x\nb;x;x\n", "{31.01.26 VARCHAR}"},
+		{"Title\n,1/2026,08:00\na,1,2\n", "{1/2026 BIGINT}"},
+		{"day,1,2\n2026-01-01,5,6\n", "{day DATE}"},
+		{"size,10,20\na,1,2\n", "column_1", "--header"},
+		{"a,2026-01-01,NA\nb,2026-01-02,2\n", "column_1"},
+		{"Ann,1999\nBob,2005\n", "column_1"},
+		{"Ann,Rome\nBob,Oslo\n", "{Ann VARCHAR}", "--no-header"},
+		{"Name,City\nBob,Oslo\n", "!--no-header"},
+		{"k,n\na,1\n,\n", "IGNORE EMPTY ROWS"},
+		{"k,n\na,1\nEast Total,1\nb,2\nGrand Total,3\n", "'East Total' AND", "'Grand Total'"},
+		{"id,n\n1,1.5\n2,2.25\n,3.75\n", "WHERE id IS NOT NULL"},
+		{"k,n\na,10\nb,25\nc,7\nAll,42\n", "FROM 'All'"},
+		{"k,n\nTotal Recall,1\n", "!totals"},
+		{"d,n\n1/2/26,\"1,234\"\n", "'%d/%m/%y') or strptime(d, '%m/%d/%y')", "thousands or decimals"},
+		{"k;n\na;1,234.5\nb;1,5\n", "disagree", "!CAST"},
+		{"id,ip,phone,zip\n1,10.0.0.1,+49 123,01234\n", "!compares as text"},
+	} {
+		got := infer(t, c[0], 0)
+		for _, want := range c[1:] {
+			if part, absent := strings.CutPrefix(want, "!"); strings.Contains(got, part) == absent {
+				t.Errorf("%q: want %q in\n%s", c[0], want, got)
+			}
+		}
+	}
+}
+
+func TestInferExaminesTheEnd(t *testing.T) {
+	got := infer(t, "k,n\n"+strings.Repeat("a,1\n", 99)+",\nTotal,99\n", 20)
+	if !strings.Contains(got, "IGNORE EMPTY ROWS") || !strings.Contains(got, "'Total'") {
+		t.Error(got)
+	}
+}
