@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/engine"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/plain"
@@ -59,6 +60,7 @@ type inputTable struct {
 	ref    ident.Ref
 	source filesums.Source
 	now    inputRecord
+	keyed  bool
 	// verified reports that an earlier run has stored checksums.
 	verified bool
 	// changed says why the stored results are outdated, or is empty.
@@ -71,8 +73,6 @@ type inputTable struct {
 }
 
 func (t *inputTable) key() string { return string(t.ref.Domain) + "." + string(t.ref.Name) }
-
-func (t *inputTable) resettable() bool { return t.computes && t.replays }
 
 func (t *inputTable) storedIn(d *registry.Domain) bool {
 	if d == nil || d.Name != t.ref.Domain {
@@ -137,6 +137,7 @@ func (s *sqlRun) newInputTable(definitions catalog.Catalog, table ast.Definition
 		Root: root, Pattern: filepath.Clean(pattern),
 		Parquet: definitions.UsesParquet(ingestor), Whole: ingestor.Source.Options.Texts()["whole"] == "true",
 	}}
+	t.keyed = ast.AsKeyedTable(table) != nil
 	// A reset erases all state downstream, including what other sources have contributed to it.
 	below := []ident.Ref{ref}
 	for i := 0; i < len(below); i++ {
@@ -195,10 +196,50 @@ func (l *inputLedger) matches(t *inputTable) []string {
 	})
 }
 
+func (s *sqlRun) canReset(t *inputTable, stored *registry.Domain) bool {
+	return t.computes && t.replays && s.resetStatements(t, stored) != nil
+}
+
+// resetStatements returns the statements that discard what was computed from a table, or nil if that is
+// not safe. stored is used only for a table with a key.
+func (s *sqlRun) resetStatements(t *inputTable, stored *registry.Domain) (statements []string) {
+	if !t.keyed {
+		return []string{print.Statement(&ast.ResetIngestor{Name: ast.Ident{Name: t.ref.Name}})}
+	}
+	// RESET would keep the keys that the file no longer has. So the table is dropped after its readers,
+	// provided that those are views which the script creates again.
+	domain, _ := planner.Read(stored, planner.Domain{})
+	definitions := domain.Catalog
+	visited := map[ident.Ref]bool{}
+	safe := true
+	var visit func(ident.Ref)
+	visit = func(ref ident.Ref) {
+		if visited[ref] {
+			return
+		}
+		visited[ref] = true
+		for next := range definitions.Downstream(ref) {
+			visit(next)
+		}
+		owner := definitions.Declared(ref)
+		inScript := func(c catalog.Catalog) bool { return c.Domain == stored.Name && c.Find(owner) != nil }
+		safe = safe && (sqlscript.IsImplied(definitions.Find(owner)) ||
+			ast.IsSQL(owner.Kind) && slices.ContainsFunc(s.Catalogs, inScript))
+		if drop := fmt.Sprintf("DROP %s `%s`", owner.Kind, owner.Name); !slices.Contains(statements, drop) {
+			statements = append(statements, drop)
+		}
+	}
+	visit(t.ref)
+	if !safe {
+		return nil
+	}
+	return statements
+}
+
 // resetsIn reports whether resetRewritten will reset a table of a domain. s may be nil.
 func (s *sqlRun) resetsIn(d *registry.Domain) bool {
 	return s != nil && slices.ContainsFunc(s.inputs.tables, func(t *inputTable) bool {
-		return t.changed != "" && t.resettable() && t.storedIn(d)
+		return t.changed != "" && t.storedIn(d) && s.canReset(t, d)
 	})
 }
 
@@ -219,13 +260,13 @@ func (r *fileRun) resetRewritten(ctx context.Context) error {
 			t.now.Departed = 0
 		case t.changed == "":
 			s.resumed = true
-		case t.resettable():
-			if err := r.resetTable(ctx, t, d.Status == registry.Running); err != nil {
+		case s.canReset(t, d):
+			if err := r.resetTable(ctx, t, d, d.Status == registry.Running); err != nil {
 				return err
 			}
 		case t.computes:
-			fmt.Fprintf(process.Stderr, "warning: %s, but its earlier rows still count, "+
-				"because another source of the result cannot be read again\n  hint: start with a new --data\n", t.changed)
+			fmt.Fprintf(process.Stderr, "warning: %s, but its earlier rows still count, because a reset "+
+				"would affect another source or sink\n  hint: start with a new --data\n", t.changed)
 			s.resumed = true
 			continue // the old checksums stay, so every run warns
 		default: // a reset would only make the emitters repeat the other files
@@ -244,7 +285,7 @@ func (r *fileRun) resetRewritten(ctx context.Context) error {
 }
 
 // resetTable makes a table and its views start again at the beginning, after stopping the domain if stop is set.
-func (r *fileRun) resetTable(ctx context.Context, t *inputTable, stop bool) error {
+func (r *fileRun) resetTable(ctx context.Context, t *inputTable, d *registry.Domain, stop bool) error {
 	fmt.Fprintf(process.Stderr, "note: %s, so what depends on table %s is computed again\n", t.changed, t.ref.Name)
 	for _, other := range r.sql.inputs.tables {
 		if other == t || slices.Contains(t.rebuilds, other.ref) {
@@ -254,12 +295,12 @@ func (r *fileRun) resetTable(ctx context.Context, t *inputTable, stop bool) erro
 	selected := r.domain
 	defer func() { r.domain = selected }()
 	r.domain = t.ref.Domain
-	var statements []ast.Statement
+	statements := r.sql.resetStatements(t, d)
 	if stop {
-		statements = append(statements, &ast.Stop{})
+		statements = slices.Insert(statements, 0, "STOP")
 	}
-	for _, s := range append(statements, &ast.ResetIngestor{Name: ast.Ident{Name: t.ref.Name}}) {
-		if errs := r.execute(ctx, print.Statement(s)); len(errs) > 0 {
+	for _, statement := range statements {
+		if errs := r.execute(ctx, statement); len(errs) > 0 {
 			return r.refuse(script.Unlocated(errs))
 		}
 	}
@@ -278,11 +319,11 @@ func (r *fileRun) repeatAfterGaps(ctx context.Context, o Options) error {
 		reread := func(i engine.IngestorReport) bool {
 			return i.Domain == t.ref.Domain && i.Table == t.ref.Name && strings.HasSuffix(i.Gaps.Last, fileroot.RewrittenGap)
 		}
-		if t.verified || !t.resettable() || !slices.ContainsFunc(ingestors, reread) {
+		if t.verified || t.keyed || !s.canReset(t, nil) || !slices.ContainsFunc(ingestors, reread) {
 			continue
 		}
 		t.changed = plain.Line(t.source.Pattern) + " was rewritten"
-		if err := r.resetTable(ctx, t, false); err != nil {
+		if err := r.resetTable(ctx, t, nil, false); err != nil {
 			return err
 		}
 		if err := r.watch(ctx, o); err != nil {

@@ -33,8 +33,9 @@ type column struct {
 	cleaning cleaning
 
 	// Only addForSQL sets these.
-	isoTimes  int // how many of the first values a cast reads as times
-	padded    int // how many values had spaces around them
+	isoTimes  int  // how many of the first values a cast reads as times
+	padded    int  // how many values had spaces around them
+	notSerial bool // some value is not the day number that a spreadsheet has for a recent date
 	spellings spellings
 }
 

@@ -40,6 +40,8 @@ type field struct {
 	spellings  spellings
 	// padded reports that every value of a CSV column has spaces around it.
 	padded bool
+	// serialDates reports that the name and values of a CSV column suggest the day numbers of a spreadsheet.
+	serialDates bool
 }
 
 // key returns the field's key if it is a top-level one, and "" otherwise.

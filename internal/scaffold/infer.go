@@ -117,6 +117,10 @@ func (t *Table) LacksOffsets(column string) bool {
 }
 
 func (t *Table) textNote(f field) string {
+	if f.serialDates && f.columnType() == "I64" {
+		return fmt.Sprintf("%q is a BIGINT; if it has the serial dates of a spreadsheet, use DATE '1899-12-30' + %s",
+			f.columnName(), print.SQLName(f.columnName()))
+	}
 	if f.shape == nil || f.columnType() != "STRING" {
 		return ""
 	}
@@ -203,7 +207,7 @@ func (t *Table) addJSONFields() (err error) {
 	p, rows := &t.program, &t.json.root
 	switch {
 	case t.json.salvaged:
-		return errors.New("an element of the top-level array is not valid JSON")
+		return errors.New("an element of the top-level array is not valid JSON: " + t.json.arrayError)
 	case p.Each != nil:
 		t.note("the document is too large for one row, so the rows are the elements of '%s'", p.Each)
 	default:

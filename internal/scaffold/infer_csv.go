@@ -15,6 +15,8 @@ import (
 var looseFraction = regexp.MustCompile(
 	`^(?:[-+]?\.[0-9]+|[-+]?(?:0|[1-9][0-9]*)\.|\+(?:0|[1-9][0-9]*)\.[0-9]+)(?:[eE][-+]?[0-9]+)?$`)
 
+var dateName = regexp.MustCompile(`(?i)(?:^|[ _])(?:date|day|datum|fecha)$`)
+
 // addForSQL adds a value of row as the option TRIM reads it. Unlike a copy, a query needs the type of a
 // value more than its spelling.
 func (c *column) addForSQL(value, row []byte) {
@@ -26,14 +28,17 @@ func (c *column) addForSQL(value, row []byte) {
 	if c.isoTimes == c.values && isISOTime(value) {
 		c.isoTimes++
 	}
+	formats, point, certain := len(c.dates), c.point, c.certain
 	if !c.notNumber && bytes.IndexByte(value, '.') >= 0 && looseFraction.Match(value) {
 		c.add([]byte("0.5")) // any fraction gives the same type
 	} else {
 		c.add(value)
 	}
-	// While all values have one type, the first of them stand for the rest.
+	c.notSerial = c.notSerial || len(value) > 0 && (len(value) != len("46052") || value[0] < '2' || value[0] > '5')
+	// While all values have one type, the first of them and those that narrow it stand for the rest.
 	typed := c.numeric() || len(c.dates) > 0 || c.isoTimes == c.values
-	if value != nil && (c.values <= tableRows || !typed) {
+	narrows := len(c.dates) != formats || c.point != point || c.certain != certain
+	if value != nil && (c.values <= probedValues || !typed || narrows) {
 		c.spellings.add(value)
 	}
 }
@@ -47,6 +52,7 @@ func (c *csvPlan) refineForSQL(f *field, values *column) {
 	isText := values.values > 0 && f.shape.notTime && !f.shape.holdsLocalTimes()
 	f.spellings = values.spellings
 	f.spellings.padded = f.spellings.padded || values.padded > 0
+	f.serialDates = !values.notSerial && dateName.MatchString(f.key())
 	f.padded = isText && values.padded >= values.values
 	c.trim = c.trim || !isText && values.padded > 0
 }

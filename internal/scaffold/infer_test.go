@@ -52,6 +52,8 @@ func TestInferSavedSheets(t *testing.T) {
 		{"k,n\nTotal Recall,1\n", "!totals"},
 		{"d,n\n1/2/26,\"1,234\"\n", "'%d/%m/%y') or strptime(d, '%m/%d/%y')", "thousands or decimals"},
 		{"k;n\na;1,234.5\nb;1,5\n", "disagree", "!CAST"},
+		{"Sale date\n46052\n", `DATE '1899-12-30' + "Sale date"`},
+		{"k,n\n" + strings.Repeat("a,1\n", 200) + "b,\"1,5\"\n", "replace(n, ',', '.')"},
 		{"id,ip,phone,zip\n1,10.0.0.1,+49 123,01234\n", "!compares as text"},
 	} {
 		got := infer(t, c[0], 0)

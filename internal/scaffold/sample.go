@@ -27,8 +27,9 @@ type sample struct {
 	partial   bool // the input continues after the sample
 	whole     bool // the input is small enough for no array to be divided
 	// salvaged reports that the valid elements of a malformed top-level array are the records.
-	salvaged bool
-	head     []byte // the start of the first record, to name a format other than JSON
+	salvaged   bool
+	arrayError string // where and why that array is malformed
+	head       []byte // the start of the first record, to name a format other than JSON
 
 	note      func(format string, args ...any)
 	validator jsoncodec.Validator
@@ -66,10 +67,13 @@ func (s *sample) add(r textstream.Record) {
 	if text[0] != '{' && text[0] != '[' {
 		s.reject(r.Line, "not a JSON object or array")
 	} else if bad := s.validator.Validate(r.Text); bad != nil {
+		line := r.Line + int64(bytes.Count(r.Text[:bad.Offset], []byte{'\n'}))
+		reason := bad.Text
 		if text[0] == '[' && s.whole && s.root.arrays == 0 && s.addElements(r) {
+			s.arrayError = fmt.Sprintf("line %d: %s", line, reason)
 			return
 		}
-		s.reject(r.Line+int64(bytes.Count(r.Text[:bad.Offset], []byte{'\n'})), "invalid JSON: "+bad.Text)
+		s.reject(line, "invalid JSON: "+reason)
 	} else {
 		s.walker.text, s.walker.at = text, 0
 		s.walker.value(&s.root)

@@ -26,10 +26,21 @@ type spellings struct {
 	values, others, missing int
 	padded                  bool // some value has spaces around it
 	nonFinite               bool // some value is NaN or infinity
+	fullWidth               bool // some value has characters of fullWidth
 	// unquoted reports that JSON numbers stand among the strings.
 	unquoted bool
 	// abandoned reports that the column is ordinary text.
 	abandoned bool
+}
+
+// fullWidth has the East Asian forms of digits and their punctuation.
+const fullWidth = "，－．／０１２３４５６７８９："
+
+func narrow(r rune) rune {
+	if strings.ContainsRune(fullWidth, r) {
+		return r - '０' + '0'
+	}
+	return r
 }
 
 type spelling struct {
@@ -43,6 +54,10 @@ func (s *spellings) add(value []byte) {
 	}
 	text := bytes.TrimSpace(value)
 	s.padded = s.padded || len(text) < len(value)
+	if len(text) <= maxSpellingBytes && bytes.IndexByte(text, fullWidth[0]) >= 0 && bytes.ContainsAny(text, fullWidth) {
+		s.fullWidth = true
+		text = bytes.Map(narrow, text)
+	}
 	if len(text) <= len("-infinity") {
 		word := strings.ToLower(strings.TrimLeft(string(text), "+-"))
 		s.nonFinite = s.nonFinite || word == "nan" || word == "inf" || word == "infinity"
@@ -124,6 +139,7 @@ func (s *spellings) merge(other spellings) {
 	s.missing += other.missing
 	s.padded = s.padded || other.padded
 	s.nonFinite = s.nonFinite || other.nonFinite
+	s.fullWidth = s.fullWidth || other.fullWidth
 	s.abandoned = s.abandoned || other.abandoned
 	for _, one := range other.byPattern {
 		s.addExample([]byte(one.example), one.count)
@@ -152,6 +168,9 @@ func (s *spellings) explain(column string, csv *csvPlan) string {
 	}
 	if s.padded {
 		column = "trim(" + column + ")"
+	}
+	if s.fullWidth {
+		column = "translate(" + column + ", '" + fullWidth + "', '" + strings.Map(narrow, fullWidth) + "')"
 	}
 	ambiguity := "day and month could be in either order"
 	best := s.best(s.dateConversions(column))

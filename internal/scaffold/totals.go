@@ -5,7 +5,6 @@ package scaffold
 import (
 	"bytes"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -24,9 +23,17 @@ const (
 	endBytes = 16 << 10
 )
 
-var totalLabel = regexp.MustCompile(`(?i)^(?:(?:.* |sub-?)?total(?:s|e|es|t)?(?: g[ée]n[ée]ral| geral| \(.*\))?|totaal|sum|` +
-	`(?:gesamt|zwischen)?summe|(?:ins)?gesamt(?:ergebnis)?|somme|summ?a|razem|celkem|toplam|итого|всего|` +
-	`[合総總总小][計计]|합계) ?:?$`)
+var totalWords = strings.Fields("total totals totale totales totalt totaal subtotal sub-total sum summe gesamt " +
+	"gesamtsumme zwischensumme insgesamt gesamtergebnis somme suma summa razem celkem toplam итого всего " +
+	"合計 合计 総計 總計 总计 小計 小计 합계")
+
+// isTotalLabel reports whether a cell is a label such as "Sum:", "East Total" or "Total (EUR)".
+func isTotalLabel(cell []byte) bool {
+	label, _, _ := strings.Cut(strings.ToLower(string(cell)), "(")
+	label = strings.Trim(label, " :")
+	return slices.Contains(totalWords, label) || strings.HasSuffix(label, " total") ||
+		label == "total general" || label == "total général" || label == "total geral"
+}
 
 // totals finds the rows of a CSV file that sum up others: by their label, or by the sum in the last row.
 type totals struct {
@@ -63,7 +70,7 @@ func (t *totals) add(row cells) {
 // findLabel records a row whose first value is a word such as Total, if it also has a number.
 func (t *totals) findLabel(row cells) {
 	i := slices.IndexFunc(row, func(cell []byte) bool { return len(cell) > 0 })
-	if i < 0 || len(row[i]) > maxLabelBytes || row[i][0]-'0' <= 9 || !totalLabel.Match(bytes.TrimSpace(row[i])) {
+	if i < 0 || len(row[i]) > maxLabelBytes || row[i][0]-'0' <= 9 || !isTotalLabel(row[i]) {
 		return
 	}
 	if slices.ContainsFunc(row, func(cell []byte) bool { return kindOf(cell) == numberCell }) {

@@ -172,7 +172,7 @@ var owners = []Owner{
 	{"internal/daemon/server", Physical, "osclock.AfterFunc osclock.Wait osclock.WithTimeout",
 		"the waits for an invite and for a new password"},
 	{"internal/local", Physical, "osclock.Wait osclock.WithTimeout", "looks whether the nodes have a leader"},
-	{"internal/filesums", Physical, "osclock.UTC", "a recent ctime does not prove that a file is unchanged"},
+	{"internal/filesums", UTC, "osclock.UTC", "a recent ctime does not prove that a file is unchanged"},
 	{"internal/oneshot", Physical, "osclock.Every osclock.Mono osclock.Wait osclock.WithTimeout unix.Poll",
 		"stalls, the drain, progress and elapsed time of a run"},
 	{"internal/process", Physical, "osclock.After osclock.AfterFunc osclock.NewAlarm osclock.Wait",
