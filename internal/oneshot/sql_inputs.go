@@ -63,7 +63,7 @@ type inputTable struct {
 	keyed  bool
 	// verified reports that an earlier run has stored checksums.
 	verified bool
-	// changed says why the stored results are outdated, or is empty.
+	// changed is the reason why the stored results are outdated, or is empty.
 	changed string
 	// computes reports that the query or some state depends on the table. replays reports that all
 	// other inputs of those can be read again too.
@@ -214,20 +214,20 @@ func (s *sqlRun) resetStatements(t *inputTable, stored *registry.Domain) (statem
 	safe := true
 	var visit func(ident.Ref)
 	visit = func(ref ident.Ref) {
-		if visited[ref] {
+		owner := definitions.Declared(ref)
+		if visited[owner] {
 			return
 		}
-		visited[ref] = true
-		for next := range definitions.Downstream(ref) {
-			visit(next)
+		visited[owner] = true
+		for _, part := range slices.AppendSeq([]ident.Ref{owner}, definitions.Parts(owner)) {
+			for reader := range definitions.Referrers(part) {
+				visit(reader)
+			}
 		}
-		owner := definitions.Declared(ref)
 		inScript := func(c catalog.Catalog) bool { return c.Domain == stored.Name && c.Find(owner) != nil }
 		safe = safe && (sqlscript.IsImplied(definitions.Find(owner)) ||
 			ast.IsSQL(owner.Kind) && slices.ContainsFunc(s.Catalogs, inScript))
-		if drop := fmt.Sprintf("DROP %s `%s`", owner.Kind, owner.Name); !slices.Contains(statements, drop) {
-			statements = append(statements, drop)
-		}
+		statements = append(statements, fmt.Sprintf("DROP %s `%s`", owner.Kind, owner.Name))
 	}
 	visit(t.ref)
 	if !safe {

@@ -127,7 +127,7 @@ func (t *Table) HeaderNote(named func(column string) bool) string {
 	return "the first row is read as the header, but resembles the others; if it is data, pass --no-header"
 }
 
-// NamesHint says which flag could give the columns other names. It is empty if their names are certain.
+// NamesHint names the flag that could correct the names of the columns. It is empty if they are certain.
 func (t *Table) NamesHint() string {
 	switch c := t.program.csv; {
 	case c == nil:

@@ -160,7 +160,7 @@ type conversion struct {
 	covered    int    // how many values it reads
 }
 
-// explain says why a column that resembles numbers or dates is text, and how SQL converts it. It
+// explain describes why a column that resembles numbers or dates is text, and how SQL converts it. It
 // returns "" for any other column. csv is nil for JSON.
 func (s *spellings) explain(column string, csv *csvPlan) string {
 	if s.abandoned || len(s.byPattern) == 0 {

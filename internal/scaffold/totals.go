@@ -177,7 +177,7 @@ func (t *Table) addTotals(c *csvPlan) {
 	}
 }
 
-// noteTotals gives the condition that excludes the rows of totals. They are not skipped, because Total
+// noteTotals notes the condition that excludes the rows of totals. They are not skipped, because Total
 // can also be the name of a customer.
 func (t *Table) noteTotals() {
 	var conditions []string
