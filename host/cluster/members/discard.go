@@ -102,7 +102,8 @@ func (d *Discard) attempt(ctx context.Context) error {
 			return fmt.Errorf("%w of domain %s", ErrLastCopy, sh.ID.Domain)
 		}
 		if !d.verifyAny(ctx, holders) {
-			return fmt.Errorf("the other copies of domain %s, on %s, are unreachable or damaged", sh.ID.Domain, joinNames(holders))
+			return fmt.Errorf("the other copies of domain %s, on %s, are unreachable or damaged",
+				sh.ID.Domain, joinNames(holders))
 		}
 	}
 
