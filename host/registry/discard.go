@@ -17,7 +17,7 @@ import (
 type DiscardCopies struct {
 	Node        ident.Node
 	Incarnation ident.Incarnation
-	// Verified are other nodes that have found their stores intact.
+	// Verified are other nodes that have found their stores intact. There is at least one.
 	Verified []ident.Node
 }
 

@@ -320,13 +320,6 @@ var bodyFormats = []bodyFormat{
 			Reason: v.Reason,
 		}
 	}),
-	format(fb.BodyDiscardCopies, func(v *registry.DiscardCopies) *fb.DiscardCopiesT {
-		return &fb.DiscardCopiesT{Node: uint64(v.Node), Incarnation: uint64(v.Incarnation), Verified: packNodes(v.Verified)}
-	}, func(_ *reader, v *fb.DiscardCopiesT) *registry.DiscardCopies {
-		return &registry.DiscardCopies{
-			Node: ident.Node(v.Node), Incarnation: ident.Incarnation(v.Incarnation), Verified: nodes(v.Verified),
-		}
-	}),
 	format(fb.BodyAlterDomain, func(v *registry.AlterDomain) *fb.AlterDomainT {
 		return &fb.AlterDomainT{
 			Name: string(v.Name), Base: uint64(v.Base), Text: v.Text, Grammar: v.Grammar,
@@ -349,4 +342,11 @@ var bodyFormats = []bodyFormat{
 		return &registry.RestoreUsers{Users: each(v.Users, r.user), Skip: v.Skip, Replace: v.Replace}
 	}),
 	format(fb.BodyUpdateMarks, packUpdateMarks, (*reader).updateMarks),
+	format(fb.BodyDiscardCopies, func(v *registry.DiscardCopies) *fb.DiscardCopiesT {
+		return &fb.DiscardCopiesT{Node: uint64(v.Node), Incarnation: uint64(v.Incarnation), Verified: packNodes(v.Verified)}
+	}, func(_ *reader, v *fb.DiscardCopiesT) *registry.DiscardCopies {
+		return &registry.DiscardCopies{
+			Node: ident.Node(v.Node), Incarnation: ident.Incarnation(v.Incarnation), Verified: nodes(v.Verified),
+		}
+	}),
 }

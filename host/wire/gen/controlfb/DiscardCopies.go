@@ -9,9 +9,9 @@ import (
 )
 
 type DiscardCopiesT struct {
+	Verified    []uint64 `json:"verified"`
 	Node        uint64   `json:"node"`
 	Incarnation uint64   `json:"incarnation"`
-	Verified    []uint64 `json:"verified"`
 }
 
 func (t *DiscardCopiesT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -28,20 +28,20 @@ func (t *DiscardCopiesT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT
 		verifiedOffset = builder.EndVector(verifiedLength)
 	}
 	DiscardCopiesStart(builder)
+	DiscardCopiesAddVerified(builder, verifiedOffset)
 	DiscardCopiesAddNode(builder, t.Node)
 	DiscardCopiesAddIncarnation(builder, t.Incarnation)
-	DiscardCopiesAddVerified(builder, verifiedOffset)
 	return DiscardCopiesEnd(builder)
 }
 
 func (rcv *DiscardCopies) UnPackTo(t *DiscardCopiesT) {
-	t.Node = rcv.Node()
-	t.Incarnation = rcv.Incarnation()
 	verifiedLength := rcv.VerifiedLength()
 	t.Verified = make([]uint64, verifiedLength)
 	for j := 0; j < verifiedLength; j++ {
 		t.Verified[j] = rcv.Verified(j)
 	}
+	t.Node = rcv.Node()
+	t.Incarnation = rcv.Incarnation()
 }
 
 func (rcv *DiscardCopies) UnPack() *DiscardCopiesT {
@@ -88,32 +88,8 @@ func (rcv *DiscardCopies) Table() flatbuffers.Table {
 	return rcv._tab
 }
 
-func (rcv *DiscardCopies) Node() uint64 {
-	o := flatbuffers.UOffsetT(rcv._tab.Offset(4))
-	if o != 0 {
-		return rcv._tab.GetUint64(o + rcv._tab.Pos)
-	}
-	return 0
-}
-
-func (rcv *DiscardCopies) MutateNode(n uint64) bool {
-	return rcv._tab.MutateUint64Slot(4, n)
-}
-
-func (rcv *DiscardCopies) Incarnation() uint64 {
-	o := flatbuffers.UOffsetT(rcv._tab.Offset(6))
-	if o != 0 {
-		return rcv._tab.GetUint64(o + rcv._tab.Pos)
-	}
-	return 0
-}
-
-func (rcv *DiscardCopies) MutateIncarnation(n uint64) bool {
-	return rcv._tab.MutateUint64Slot(6, n)
-}
-
 func (rcv *DiscardCopies) Verified(j int) uint64 {
-	o := flatbuffers.UOffsetT(rcv._tab.Offset(8))
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(4))
 	if o != 0 {
 		a := rcv._tab.Vector(o)
 		return rcv._tab.GetUint64(a + flatbuffers.UOffsetT(j*8))
@@ -122,7 +98,7 @@ func (rcv *DiscardCopies) Verified(j int) uint64 {
 }
 
 func (rcv *DiscardCopies) VerifiedLength() int {
-	o := flatbuffers.UOffsetT(rcv._tab.Offset(8))
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(4))
 	if o != 0 {
 		return rcv._tab.VectorLen(o)
 	}
@@ -130,7 +106,7 @@ func (rcv *DiscardCopies) VerifiedLength() int {
 }
 
 func (rcv *DiscardCopies) MutateVerified(j int, n uint64) bool {
-	o := flatbuffers.UOffsetT(rcv._tab.Offset(8))
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(4))
 	if o != 0 {
 		a := rcv._tab.Vector(o)
 		return rcv._tab.MutateUint64(a+flatbuffers.UOffsetT(j*8), n)
@@ -138,20 +114,44 @@ func (rcv *DiscardCopies) MutateVerified(j int, n uint64) bool {
 	return false
 }
 
+func (rcv *DiscardCopies) Node() uint64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(6))
+	if o != 0 {
+		return rcv._tab.GetUint64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *DiscardCopies) MutateNode(n uint64) bool {
+	return rcv._tab.MutateUint64Slot(6, n)
+}
+
+func (rcv *DiscardCopies) Incarnation() uint64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(8))
+	if o != 0 {
+		return rcv._tab.GetUint64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *DiscardCopies) MutateIncarnation(n uint64) bool {
+	return rcv._tab.MutateUint64Slot(8, n)
+}
+
 func DiscardCopiesStart(builder *flatbuffers.Builder) {
 	builder.StartObject(3)
 }
-func DiscardCopiesAddNode(builder *flatbuffers.Builder, node uint64) {
-	builder.PrependUint64Slot(0, node, 0)
-}
-func DiscardCopiesAddIncarnation(builder *flatbuffers.Builder, incarnation uint64) {
-	builder.PrependUint64Slot(1, incarnation, 0)
-}
 func DiscardCopiesAddVerified(builder *flatbuffers.Builder, verified flatbuffers.UOffsetT) {
-	builder.PrependUOffsetTSlot(2, flatbuffers.UOffsetT(verified), 0)
+	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(verified), 0)
 }
 func DiscardCopiesStartVerifiedVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(8, numElems, 8)
+}
+func DiscardCopiesAddNode(builder *flatbuffers.Builder, node uint64) {
+	builder.PrependUint64Slot(1, node, 0)
+}
+func DiscardCopiesAddIncarnation(builder *flatbuffers.Builder, incarnation uint64) {
+	builder.PrependUint64Slot(2, incarnation, 0)
 }
 func DiscardCopiesEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -155,9 +155,9 @@ var Schema = verify.Schema{
 			{Name: "related", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 56},
 		}},
 		20: {Name: "DiscardCopies", Slots: 3, Cost: 88, Fields: []verify.Field{
-			{Name: "node", Slot: 0, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
-			{Name: "incarnation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "verified", Slot: 2, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 8, Align: 8},
+			{Name: "verified", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Required},
+			{Name: "node", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
+			{Name: "incarnation", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
 		21: {Name: "DropDomain", Slots: 1, Cost: 48, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
