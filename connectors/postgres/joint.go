@@ -163,7 +163,7 @@ func (t *transaction) writeDeferred(ctx context.Context, rows []int32, prepare f
 	return t.exec(ctx, "SET CONSTRAINTS ALL IMMEDIATE")
 }
 
-// breakCycles gives temporary values to the rows that the dependencies wait for, as far as the table
+// breakCycles assigns temporary values to the rows that the dependencies wait for, as far as the table
 // accepts any. reversed tries the alternatives in the opposite order.
 func (t *transaction) breakCycles(ctx context.Context, cycles []dependency, reversed bool) error {
 	holders := map[int][]int32{} // by index

@@ -10,7 +10,7 @@ import (
 // noChange stands for a change that is needed but not at hand.
 const noChange = -1
 
-// dependency says that the change in one row of the payloads waits for that in another.
+// dependency means that the change in one row of the payloads waits for that in another.
 type dependency struct {
 	row, on int32
 	// cause is needsParent, hasChild or an index into rowConstraints.Indexes.

@@ -117,6 +117,7 @@ func TestMetricsAreDeclared(t *testing.T) {
 		"nervix_state_keys": "domain,kind,name,node", "nervix_state_bytes": "domain,kind,name,node",
 		"nervix_late_total": "domain,kind,name,node", "nervix_duplicates_total": "domain,kind,name,node",
 		"nervix_watermark_lag_seconds": "domain,kind,name,node",
+		"nervix_pending_changes":       "domain,kind,name,node",
 		"nervix_checkpoint_seconds":    "domain,kind,name,node,stage", "nervix_checkpoint_failures_total": "domain,kind,name,node,stage",
 
 		"nervix_bytes_total":                "domain,kind,name,node",

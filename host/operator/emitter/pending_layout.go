@@ -77,7 +77,7 @@ func decodeLayout(text []byte) (l changeLayout, err error) {
 	return l, nil
 }
 
-// layoutConversion says what becomes of the changes of one layout under the current plan.
+// layoutConversion decides what becomes of the changes of one layout under the current plan.
 type layoutConversion struct {
 	mapping rowcodec.Mapping
 	// Changes that are not kept are obsolete.

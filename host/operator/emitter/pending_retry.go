@@ -75,7 +75,7 @@ type retryBatch struct {
 	driver  *pendingDriver
 	keys    [][]byte // ascending
 	origins []origin.Origin
-	// reasons says why a row has failed. At the end, the others are in the sink.
+	// reasons records why a row has failed. At the end, the others are in the sink.
 	reasons []string
 	next    []byte // the first key after the batch, or nil
 	joint   bool

@@ -4,6 +4,7 @@ package postgres
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -140,4 +141,30 @@ CREATE EMITTER a FROM v TO POSTGRES db INSERT TO TABLE 'counts'; START;`
 	db.query("ALTER TABLE counts DROP CONSTRAINT small")
 	w.Run(program, "--data", "state", "--strict").Must(t)
 	db.want("TABLE counts ORDER BY k", "1|1\n2|1")
+}
+
+func TestPendingChangesSurviveAFailover(t *testing.T) {
+	db := newDatabase(t, "CREATE TABLE t (k int PRIMARY KEY, n int CONSTRAINT small CHECK (n < 0))")
+	c := nodes.StartCluster(t, 3, nodes.Options{})
+	w := nodes.NewWorkspace(t)
+	w.Dir = c.Root
+	w.Append("in", `{"k":1}`, `{"k":2}`)
+	s := c.Leader().Dial()
+	s.Do(`CREATE DOMAIN d;
+USE d;
+CREATE CLIENT db TYPE POSTGRES CONFIG {` + addr(db.url) + `};
+CREATE TABLE t (k INTEGER) FROM FILE 'in' FOLLOW DECODE JSON;
+CREATE VIEW v AS SELECT k, COUNT(*) AS n FROM t GROUP BY k;
+CREATE EMITTER a FROM v TO POSTGRES db INSERT TO TABLE 't';
+START;`)
+	owner := c.Owner(s, "a")
+	nodes.Eventually(t, "the metric counts two pending changes", func() bool {
+		_, page := owner.TryGet("/metrics")
+		return regexp.MustCompile(`nervix_pending_changes\{.*\} 2\n`).MatchString(page)
+	})
+	s.Do("STOP;\nSTART KEEP STATE") // after the drain, the view cannot redeliver them
+	c.AwaitReplicas()
+	c.Owner(s, "a").Kill()
+	db.query("ALTER TABLE t DROP CONSTRAINT small")
+	db.await("TABLE t ORDER BY k", "1|1\n2|1")
 }
