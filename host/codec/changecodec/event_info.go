@@ -21,7 +21,7 @@ const (
 	InfoSeparator = ";"
 )
 
-// EventKind tells what an event knows about the earlier key of its row. The values are stored.
+// EventKind describes what an event knows about the earlier key of its row. The values are stored.
 type EventKind byte
 
 // The kinds of events.

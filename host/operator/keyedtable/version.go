@@ -60,7 +60,7 @@ func (r *reader) version() version {
 	return version{r.number(), int64(r.number()), int64(r.number()), string(r.bytes())}
 }
 
-// provenance tells which changes have written a row. It is stored as entry.provenance.
+// provenance records which changes have written a row. It is stored as entry.provenance.
 type provenance struct {
 	// version is that of the latest change, and inherited has the columns that it omitted.
 	version   version
