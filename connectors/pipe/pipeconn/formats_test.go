@@ -48,7 +48,7 @@ func TestCrashCountsOnlyAfterAcknowledgedRows(t *testing.T) {
 func TestLastRowOfAFailedCommandIsAnError(t *testing.T) {
 	for end, want := range map[string]conformance.Row{
 		"exit 0":     {Payload: "12"},
-		"kill -9 $$": {Error: "the input ends inside a record"},
+		"kill -9 $$": {Payload: "12", Error: "the input ends inside a record"},
 	} {
 		h, _ := host(t, Streams{})
 		client := map[string]string{"command": `printf '1\n12'; ` + end}
