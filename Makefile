@@ -1,4 +1,4 @@
-# Start with `make build`, `make demo` or `make test`.
+# Start with `make help`, which lists the targets that have a ## comment.
 GO       ?= go
 BIN      := bin
 DIST     := dist
@@ -8,8 +8,19 @@ CONNECTORS := file
 
 .PHONY: build demo test test-all apidiff lint nocgo generate soak bench licenses clean
 
-build: build-core
+# With the default GOGC, the compiler spends a quarter of its time collecting garbage. It runs under nice,
+# so that it does not delay tests that have timeouts. Neither setting changes the keys of Go's build cache,
+# which plain go commands therefore share.
+ifeq (,$(findstring -toolexec,$(GOFLAGS)))
+export GOFLAGS := $(shell $(GO) env GOFLAGS) '-toolexec=nice env GOGC=800 GOMEMLIMIT=2GiB'
+endif
+
+build: build-core ## build the server, the client and the connectors into bin/
 	$(STATIC) $(GO) build -o $(BIN)/nervix-connectors ./cmd/nervix-connectors
+
+.PHONY: help
+help:
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 # Everything but the network connectors.
 .PHONY: build-core
@@ -23,7 +34,7 @@ build-core:
 	done
 
 # The example pipelines on real data; writes below bin/ and demo-out/ only.
-demo: build-core
+demo: build-core ## run the example pipelines on weather data
 	@./examples/weather/replay.sh
 	@echo
 	@./examples/weather/kill.sh
@@ -32,12 +43,12 @@ demo: build-core
 
 # Three nodes on this machine, until Ctrl-C. Their data is kept between runs.
 .PHONY: cluster
-cluster: build
+cluster: build ## start three nodes on this machine
 	$(BIN)/nervixd serve --data demo-out/cluster --nodes 3 $(CLUSTER_FLAGS)
 
 # Failover demo: runs the weather pipeline on three nodes and kills its owner.
 .PHONY: demo-cluster
-demo-cluster: build
+demo-cluster: build ## show a failover
 	@./examples/weather/cluster.sh
 
 # Property tests use a fixed seed, so a commit always gives the same result; `make soak` varies it.
@@ -46,23 +57,40 @@ RAPID_SEED ?= 1
 TEST_JOBS ?= $(shell expr $$(nproc) + 2)
 # Each target records the output and time of its tests in bin/test-times as they run; see `make slowest`.
 GOTESTSUM = $(GO) tool -modfile=tools/go.mod gotestsum
-TEST = RAPID_SEED=$(RAPID_SEED) NERVIX_PROGRAMS="$(abspath $(BIN))" $(GOTESTSUM) --format standard-quiet \
-       --hide-summary skipped --jsonfile $(BIN)/test-times/$@.json -- -vet=off -count=1 -p $(TEST_JOBS)
+CACHED_TEST = RAPID_SEED=$(RAPID_SEED) NERVIX_PROGRAMS="$(abspath $(BIN))" $(GOTESTSUM) --format standard-quiet \
+       --hide-summary skipped --jsonfile $(BIN)/test-times/$@.json -- -vet=off -p $(TEST_JOBS)
+TEST = $(CACHED_TEST) -count=1
 # The longest packages start first, so that they do not run alone at the end.
 LONG_TESTS = ./test/state/week ./test/state/lifecycle
 PROGRAM_TESTS = $(LONG_TESTS) $(filter-out $(LONG_TESTS),$(sort $(patsubst %/,%,$(dir $(wildcard ./test/*/*/*_test.go)))))
 
 # The quick suite: every package, without the tests that skip under -short. It needs Go and gcc.
 PACKAGES ?= ./...
-test: build
-	$(TEST) -short -timeout 15m $(PACKAGES)
+test: build ## run the quick tests; PACKAGES=./host/sql selects some
+	@$(MAKE) -k -j2 quick-programs quick-libraries
+
+# Go reuses the result of a test whose code and files are unchanged, but cannot see what other processes read.
+# So tests that start programs get a digest of the whole tree, and run again after any edit.
+.PHONY: quick-programs quick-libraries test-changed
+quick-programs: QUICK_FLAGS = -exec "env SOURCE_DIGEST=$$(tools/tree-digest.sh)"
+quick-libraries: TEST_JOBS = $(shell nproc)
+quick-programs quick-libraries:
+	@packages=$$(GO=$(GO) tools/test-packages.sh $(@:quick-%=%) $(PACKAGES)) && \
+	  if [ -n "$$packages" ]; then $(CACHED_TEST) -short -timeout 15m $(QUICK_FLAGS) $$packages; fi
+
+SINCE ?= HEAD
+test-changed: ## test the packages edited since SINCE=HEAD, and those that import them
+	@packages=$$(GO=$(GO) tools/test-packages.sh changed $(SINCE)) && \
+	  if [ -n "$$packages" ]; then $(MAKE) test PACKAGES="$$packages"; \
+	  else echo "no package has changed since $(SINCE)"; fi
 
 # Every test. Code that runs inside a test binary gets the race detector, and a tag that overwrites released
 # buffers to expose use after release. The tests below test/ drive separate programs, and mostly wait for them,
 # so they run beside the others.
-test-all: build lake capi previous
+SUITES ?= test-programs test-race test-sequential
+test-all: build lake capi ## run every test, with the race detector and real servers
 	tools/servers.sh install
-	NERVIX_SERVERS=required $(MAKE) -k -j2 -Otarget test-programs test-race test-sequential
+	NERVIX_SERVERS=required $(MAKE) -k -j2 -Otarget $(SUITES)
 
 # These packages compute without goroutines, and the race detector makes their tests ten times slower.
 SEQUENTIAL = \
@@ -80,24 +108,22 @@ SEQUENTIAL = \
 RACE_TESTS = $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | \
   grep -v /nervix/test/ | grep -vxF "$$($(GO) list $(SEQUENTIAL))")
 
-# A package of library tests keeps a core busy, and one of program tests up to half a core. The compiler and the
-# linker run under nice, so that they do not delay tests that have timeouts, and collect garbage rarely.
-TOOLEXEC = -toolexec 'nice env GOGC=800 GOMEMLIMIT=2GiB'
+# A package of library tests keeps a core busy, and one of program tests up to half a core.
 .PHONY: test-race test-programs test-sequential
 test-race test-sequential: TEST_JOBS = $(shell nproc)
 test-programs: TEST_JOBS = $(shell expr $$(nproc) + 1)
 test-race:
-	GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) $(TOOLEXEC) -race -tags poison -timeout 30m \
+	GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) -race -tags poison -timeout 30m \
 	  -exec '"$(CURDIR)/tools/race-exec.sh"' -parallel $(TEST_JOBS) $(RACE_TESTS)
 test-sequential:
-	$(TEST) $(TOOLEXEC) -tags poison -timeout 30m $(SEQUENTIAL)
+	$(TEST) -tags poison -timeout 30m $(SEQUENTIAL)
 	$(GO) test -C $(LAKE) -vet=off -count=1 ./convert ./iceberg ./parquet
 test-programs: previous
 	$(WITH_PREVIOUS) $(TEST) -timeout 30m $(PROGRAM_TESTS)
 
 SLOWER ?= 10s
 .PHONY: slowest
-slowest:
+slowest: ## list the slowest tests of the last runs
 	@cat $(BIN)/test-times/*.json | $(GOTESTSUM) tool slowest --threshold $(SLOWER)
 
 # The previous release, from which a rolling upgrade must work. Its programs are built once, from the Git history.
@@ -131,11 +157,15 @@ kit-test:
 SCRIPTS = $(filter-out $(file < tools/unlinted-scripts.txt),$(shell git ls-files '*.sh' '*.py' ':!capi/python'))
 .PHONY: lint-scripts
 lint-scripts:
-	shellcheck $(filter %.sh,$(SCRIPTS))
+	shellcheck .ci/run $(filter %.sh,$(SCRIPTS))
 	pyflakes3 $(filter %.py,$(SCRIPTS))
 	mypy --ignore-missing-imports --disable-error-code import --cache-dir $(BIN)/mypy $(filter %.py,$(SCRIPTS))
 
-lint:
+.PHONY: lint-format
+lint-format:
+	@! gofmt -l $$(git ls-files '*.go' | grep -v /gen/) | grep .
+
+lint: ## run vet and staticcheck
 	$(GO) vet -tags capi ./...
 	$(GO) tool -modfile=tools/go.mod staticcheck -tags capi ./...
 	$(GO) vet -C plugins/onnx .
@@ -152,7 +182,7 @@ nocgo:
 	! $(GO) list -deps -f '{{if and .CgoFiles .Module}}{{if .Module.Main}}{{.ImportPath}} uses cgo{{end}}{{end}}' $$pure | grep .
 
 # Regenerates everything that is generated; CI fails if that changes a file.
-generate:
+generate: ## regenerate protocol code and reference pages
 	./host/wire/generate.sh
 	./host/wire/generate.sh wasm/protocol/fbs wasm/protocol/gen
 	./plugins/proto/v1/generate.sh
@@ -168,7 +198,7 @@ manual: build
 # Fuzzing, long tests with a new seed, and the tests of programs against a server with the race detector.
 # It stops after SOAK, and the next run continues. For the flags, run bin/soak-runner -help.
 SOAK ?= 30m
-soak: build lake capi previous onnx onnx-models
+soak: build lake capi previous onnx onnx-models ## fuzz and run the long tests, for SOAK=30m
 	tools/servers.sh install
 	rm -rf $(BIN)/race && mkdir $(BIN)/race
 	cp -r $(BIN)/nervix $(BIN)/nervix-connector* $(BIN)/connectors $(BIN)/race
@@ -178,59 +208,9 @@ soak: build lake capi previous onnx onnx-models
 	$(WITH_PREVIOUS) NERVIX_SERVERS=required NERVIX_ONNX=required \
 	  $(BIN)/soak-runner -bin $(BIN) -budget $(SOAK) $(SOAK_FLAGS)
 
-# The benchmarks in docs/reference/benchmarks.md. bench/peers downloads Benthos. The last ones need
-# CMake, npm and Chromium.
-bench: build bench-out/python/ready bench-lake bench-jobs bench-nexmark
-	$(GO) test ./bench/relayhop -run '^$$' -bench . -benchtime 300000x -count 5 -cpu 2
-	$(GO) run ./bench/keys -nervixd $(BIN)/nervixd $(KEYS_FLAGS)
-	$(GO) run ./bench/checkpoints
-	$(GO) test ./test/cluster/commands -run '^$$' -bench Commands -benchtime 20000x -count 3
-	$(GO) test ./test/cluster/commands -run '^$$' -bench LeaderKilled -benchtime 60x
-	$(GO) test ./test/cluster/commands -run '^$$' -bench Join -benchtime 7x
-	$(GO) test ./test/cluster/takeover -run '^$$' -bench 'Pause|Lapse|Idle' -benchtime 20x
-	$(GO) test ./test/cluster/takeover -run '^$$' -bench Lease -benchtime 300x
-	$(GO) test ./test/cluster/takeover -run '^$$' -bench Failover -benchtime 3x
-	$(GO) test ./test/cluster/takeover -run '^$$' -bench ScaleOut -benchtime 3x
-	$(GO) test ./test/cluster/takeover -run '^$$' -bench Relocate -benchtime 20x
-	$(GO) test ./host/flow/relay/remote -run '^$$' -bench Hop -count 5
-	$(GO) test ./host/cluster/schedule -run '^$$' -bench Scale -benchtime 1x
-	$(GO) test ./test/state/alter -run '^$$' -bench EntityPause -benchtime 300x
-	$(GO) test ./test/state/backups -run '^$$' -bench Pause -benchtime 7x
-	$(GO) test ./test/state/backups -run '^$$' -bench Gibibyte -benchtime 1x
-	$(GO) test ./test/clients/api -run '^$$' -bench 'Suggest|Graph'
-	$(GO) test ./test/clients/api -run '^$$' -bench Viewers -benchtime 30x
-	$(GO) test ./test/extensions/functions -run '^$$' -bench Functions
-	$(GO) test ./host/cluster/link -run '^$$' -bench Bulk -count 5
-	$(GO) test ./bench/definitions -run '^$$' -bench . -benchtime 1x
-	$(GO) test ./bench/formats -run '^$$' -bench . -cpu 1 -benchtime 30x -count 3
-	$(GO) test ./host/codec/jaqcodec -run '^$$' -bench Formats -count 3
-	$(GO) run ./bench/httpingest -nervixd $(BIN)/nervixd
-	tools/servers.sh install
-	$(GO) test ./test/connectors/kafka -run '^$$' -bench 'KafkaToKafka/rows=1000000$$' -benchtime 5x
-	$(GO) test ./test/connectors/postgres -run '^$$' -bench . -benchtime 1x -timeout 1h
-	$(GO) test ./test/connectors/commits -run '^$$' -bench . -benchtime 1x -count 3
-	$(GO) test ./test/connectors/s3 -run '^$$' -bench . -benchtime 1x
-	$(GO) test ./test/connectors/brokers -run '^$$' -bench . -benchtime 1x
-	$(NDJSON) -csv -parts way -lines 2000000
-	cd bench/peers && $(GO) build -o ../../bench-out/peers .
-	$(NDJSON) -peers bench-out/peers
-	$(MAKE) bench-onnx bench-capi bench-console
-
-# Only the file-to-file benchmark, without Benthos. For example: make bench-ndjson NDJSON_FLAGS='-contenders run,duckdb -parts way'
-NDJSON = $(GO) run ./bench/ndjson -nervixd $(BIN)/nervixd -python bench-out/python/bin/python $(NDJSON_FLAGS)
-.PHONY: bench-ndjson
-bench-ndjson: build bench-out/python/ready
-	$(NDJSON)
-
-# DuckDB and Polars, the baselines, in a Python virtual environment.
-bench-out/python/ready: bench/ndjson/requirements.txt
-	python3 -m venv bench-out/python
-	bench-out/python/bin/pip install --quiet -r $<
-	@touch $@
-
 # Release archives. Set the version with VERSION=0.4.0.
 .PHONY: dist dist-programs release packaging-test
-dist: dist-programs dist-capi dist-python
+dist: dist-programs dist-capi dist-python ## build the release archives into dist/
 RELEASE = $(BIN)/release
 dist-programs: release
 	@packaging/archive.sh $(RELEASE) $(DIST)
@@ -259,6 +239,9 @@ include capi/python/python.mk
 # The web console: demo-live, lint-console, screenshots.
 include test/clients/console/console.mk
 
+# The benchmarks of the manual: bench, bench-ndjson.
+include bench/bench.mk
+
 # Stateful operators beside DuckDB and Flink: bench-nexmark, bench-jobs.
 include bench/nexmark/nexmark.mk
 
@@ -268,10 +251,10 @@ include connectors/lake/lake.mk
 # Inferencers: onnx, onnx-models, onnx-test, bench-onnx.
 include plugins/onnx/onnx.mk
 
-licenses:
+licenses: ## list the dependencies and their licenses
 	@cd tools && $(GO) build -o ../$(BIN)/licenses ./licenses
 	@$(BIN)/licenses ./cmd/... ./connectors/... ./capi
 	@cd $(LAKE_COMMAND) && $(abspath $(BIN))/licenses .
 
-clean:
+clean: ## remove what the other targets have written
 	rm -rf $(BIN) dist demo-out bench-out

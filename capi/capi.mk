@@ -12,7 +12,7 @@ MAKEFLAGS += --no-print-directory
 .PHONY: capi dist-capi capi-driver capi-test capi-lint bench-capi
 
 # A prefix that may be moved. CMake's cache holds absolute paths, so that of a tree that was moved or copied is dropped.
-capi:
+capi: ## build the C library into bin/capi
 	@grep -qsxF 'CMAKE_HOME_DIRECTORY:INTERNAL=$(CURDIR)' $(BIN)/capi-build/CMakeCache.txt || rm -rf $(BIN)/capi-build
 	cmake -S . -B $(BIN)/capi-build -DCMAKE_INSTALL_MESSAGE=NEVER -DNERVIX_GO="$$(command -v $(GO))"
 	cmake --build $(BIN)/capi-build
@@ -26,7 +26,7 @@ capi-driver: build capi
 	$(GO) test -c -vet=off -tags capi -o $(BIN)/capi.test ./test/clients/capi
 
 # CAPI_FLAGS goes to the test binary, for example CAPI_FLAGS='-test.run Valgrind/clocks -test.v'.
-capi-test: capi-driver dist-capi
+capi-test: capi-driver dist-capi ## test the C library
 	@$(CAPI_TEST) -test.timeout 15m $(CAPI_FLAGS)
 
 bench-capi: capi-driver python-install

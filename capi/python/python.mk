@@ -22,7 +22,7 @@ python-install: dist-python python-tools
 	$(PIP) install --force-reinstall --no-index $(DIST)/nervix-*.whl
 
 # Tests the wheel. For example: make python-test PYTEST_FLAGS='-k fork'
-python-test: build-core python-install
+python-test: build-core python-install ## test the Python package
 	cd capi/python && NERVIX_PROGRAMS="$(abspath $(BIN))" "$(PYTHON_ENV)/bin/python" -m pytest -q $(PYTEST_FLAGS)
 
 python-lint: python-tools

@@ -3,7 +3,7 @@ LAKE := connectors/lake
 LAKE_COMMAND := cmd/nervix-connectors-lake
 .PHONY: lake lake-test bench-lake
 
-lake:
+lake: ## build the Iceberg and Parquet connectors
 	$(STATIC) $(GO) build -C $(LAKE_COMMAND) -o $(abspath $(BIN))/nervix-connectors-lake .
 
 # test/connectors/lake skips without the program, unless NERVIX_SERVERS=required is set.

@@ -2,7 +2,7 @@
 ONNX_DIR := $(BIN)/onnx
 .PHONY: onnx onnx-models onnx-test bench-onnx
 
-onnx: $(BIN)/connectors/libonnxruntime.so.1
+onnx: $(BIN)/connectors/libonnxruntime.so.1 ## build the plugin that runs ONNX models
 	$(GO) build -C plugins/onnx -o $(abspath $(BIN))/connectors/nervix-onnx .
 	@install -m 644 "$$($(GO) list -C plugins/onnx -m -f '{{.Dir}}' github.com/yalue/onnxruntime_go)/LICENSE" \
 	  $(BIN)/connectors/nervix-onnx-binding-license.txt

@@ -2,7 +2,7 @@
 
 # A node with a pipeline that runs until Ctrl-C, to explore in the console.
 .PHONY: demo-live
-demo-live: build-core
+demo-live: build-core ## run a pipeline to explore in the web console
 	@./examples/live/run.sh
 
 # Type-checks the console's JavaScript, and lints it and its tests. PRETTIER=--write reformats them.

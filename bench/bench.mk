@@ -1,0 +1,49 @@
+# The benchmarks in docs/reference/benchmarks.md. bench/peers downloads Benthos. The last ones need
+# CMake, npm and Chromium.
+bench: build bench-out/python/ready bench-lake bench-jobs bench-nexmark ## run the benchmarks of the manual
+	$(GO) test ./bench/relayhop -run '^$$' -bench . -benchtime 300000x -count 5 -cpu 2
+	$(GO) run ./bench/keys -nervixd $(BIN)/nervixd $(KEYS_FLAGS)
+	$(GO) run ./bench/checkpoints
+	$(GO) test ./test/cluster/commands -run '^$$' -bench Commands -benchtime 20000x -count 3
+	$(GO) test ./test/cluster/commands -run '^$$' -bench LeaderKilled -benchtime 60x
+	$(GO) test ./test/cluster/commands -run '^$$' -bench Join -benchtime 7x
+	$(GO) test ./test/cluster/takeover -run '^$$' -bench 'Pause|Lapse|Idle' -benchtime 20x
+	$(GO) test ./test/cluster/takeover -run '^$$' -bench Lease -benchtime 300x
+	$(GO) test ./test/cluster/takeover -run '^$$' -bench Failover -benchtime 3x
+	$(GO) test ./test/cluster/takeover -run '^$$' -bench ScaleOut -benchtime 3x
+	$(GO) test ./test/cluster/takeover -run '^$$' -bench Relocate -benchtime 20x
+	$(GO) test ./host/flow/relay/remote -run '^$$' -bench Hop -count 5
+	$(GO) test ./host/cluster/schedule -run '^$$' -bench Scale -benchtime 1x
+	$(GO) test ./test/state/alter -run '^$$' -bench EntityPause -benchtime 300x
+	$(GO) test ./test/state/backups -run '^$$' -bench Pause -benchtime 7x
+	$(GO) test ./test/state/backups -run '^$$' -bench Gibibyte -benchtime 1x
+	$(GO) test ./test/clients/api -run '^$$' -bench 'Suggest|Graph'
+	$(GO) test ./test/clients/api -run '^$$' -bench Viewers -benchtime 30x
+	$(GO) test ./test/extensions/functions -run '^$$' -bench Functions
+	$(GO) test ./host/cluster/link -run '^$$' -bench Bulk -count 5
+	$(GO) test ./bench/definitions -run '^$$' -bench . -benchtime 1x
+	$(GO) test ./bench/formats -run '^$$' -bench . -cpu 1 -benchtime 30x -count 3
+	$(GO) test ./host/codec/jaqcodec -run '^$$' -bench Formats -count 3
+	$(GO) run ./bench/httpingest -nervixd $(BIN)/nervixd
+	tools/servers.sh install
+	$(GO) test ./test/connectors/kafka -run '^$$' -bench 'KafkaToKafka/rows=1000000$$' -benchtime 5x
+	$(GO) test ./test/connectors/postgres -run '^$$' -bench . -benchtime 1x -timeout 1h
+	$(GO) test ./test/connectors/commits -run '^$$' -bench . -benchtime 1x -count 3
+	$(GO) test ./test/connectors/s3 -run '^$$' -bench . -benchtime 1x
+	$(GO) test ./test/connectors/brokers -run '^$$' -bench . -benchtime 1x
+	$(NDJSON) -csv -parts way -lines 2000000
+	cd bench/peers && $(GO) build -o ../../bench-out/peers .
+	$(NDJSON) -peers bench-out/peers
+	$(MAKE) bench-onnx bench-capi bench-console
+
+# Only the file-to-file benchmark, without Benthos. For example: make bench-ndjson NDJSON_FLAGS='-contenders run,duckdb -parts way'
+NDJSON = $(GO) run ./bench/ndjson -nervixd $(BIN)/nervixd -python bench-out/python/bin/python $(NDJSON_FLAGS)
+.PHONY: bench-ndjson
+bench-ndjson: build bench-out/python/ready
+	$(NDJSON)
+
+# DuckDB and Polars, the baselines, in a Python virtual environment.
+bench-out/python/ready: bench/ndjson/requirements.txt
+	python3 -m venv bench-out/python
+	bench-out/python/bin/pip install --quiet -r $<
+	@touch $@
