@@ -74,7 +74,7 @@ const (
 // row or key budget.
 func (a *Account) Tight() bool {
 	b := a.budget
-	if a.largeRowsUntil.Load() != nil && b.held.Load() > b.limit/largeRowsPart {
+	if a.largeRowsUntil.Load() != nil && a.held.Load() > b.limit/largeRowsPart {
 		return true
 	}
 	return b.held.Load() > b.limit && a.held.Load() > b.limit/modestPart || a.evicting.Load() > 0

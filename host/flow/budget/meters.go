@@ -65,7 +65,7 @@ func (m *ReaderMeter) Close() { m.results.Release() }
 
 // Supervisor decides about the long or large evaluations of a domain. It must be safe for concurrent use.
 type Supervisor interface {
-	// Continue reports whether the evaluation of a batch may go on after the given time.
+	// Continue reports whether the evaluation of a batch may continue after the given time.
 	Continue(elapsed time.Duration) bool
 	// OutOfMemory must stop the domain. Continue then returns false.
 	OutOfMemory()
