@@ -201,6 +201,14 @@ func (s *session) Send(lane lanes.Lane, f wire.ServerFrame) bool {
 		return false
 	}
 	frame, err := wire.EncodeServer(f, limit)
+	if out, ok := f.Body.(wire.CommandOutcome); ok && len(out.Statements) == 1 && fault.Has(err, fault.WireTooLarge) {
+		// The outcome has the result of its only statement twice, and the rows of a query can fill a frame.
+		only := out.Statements[0]
+		only.Text, only.Data = "", ""
+		out.Statements = []wire.StatementResult{only}
+		f.Body = out
+		frame, err = wire.EncodeServer(f, limit)
+	}
 	whole := err == nil
 	if err != nil {
 		s.server.config.Log.Warn("reply replaced by a rejection", "remote", s.opened.Remote, "error", err.Error())

@@ -50,12 +50,13 @@ func TestLargeValuesInQueriesAndViews(t *testing.T) {
 		"SELECT length(upper(repeat(s, 30000000))) FROM v":                     "more than 80 MiB of text",
 		"SELECT length(repeat(s, 30000000 + k)) FROM v WHERE k = 1":            "60000002",
 		"SELECT repeat(s, 2400000) FROM v WHERE k < 2":                         "omitted: 2",
+		"SELECT repeat(s, 500000) FROM v":                                      `"omitted":37`,
 	} {
 		for range 3 {
 			reader := s.Node.DialDomain("d")
 			queries.Go(func() {
 				out, err := reader.Try(query)
-				if got := fmt.Sprint(out.Text, out.Diagnostics, err); !strings.Contains(got, want) {
+				if got := fmt.Sprint(out.Text, out.Data, out.Diagnostics, err); !strings.Contains(got, want) {
 					t.Errorf("%.60s: got %.300s, want %s", query, got, want)
 				}
 			})
