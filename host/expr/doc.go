@@ -20,8 +20,9 @@
 //     IF and CASE narrow the selection; that is how an unselected arm never reports an error.
 //   - A failure belongs to a row, never to a batch. The row's value becomes null and the first failure in evaluation order is kept.
 //   - A value that is the same for every row (literal, now(), branch key) is a constant column of one value, computed once.
-//   - Memory is charged before it is allocated, and long loops report their steps. Either can abort the attempt by a panic, so a node
-//     holds memory from Env.Alloc only in run.owned, in run.unfinished or under a defer. See meter.go and evaluate.go.
+//   - Memory is charged before it is allocated, and long loops report their steps. Either can abort the
+//     attempt by a panic, so a node holds memory from Env.Alloc only in run.owned, in run.unfinished or
+//     under a defer. See meter.go and evaluate.go.
 //   - The bytes below a null are unspecified; no node fails because of them.
 //
 // The package starts no goroutine and reads no clock and no random source: Env carries the execution snapshot and the source of random bytes.

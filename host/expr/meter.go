@@ -47,7 +47,7 @@ func LimitsFor(heapBytes int64) Limits {
 	}
 }
 
-// abortReason says why an attempt ended early. Nodes panic with it, and run.attempt recovers.
+// abortReason is why an attempt ended early. Nodes panic with it, and run.attempt recovers.
 type abortReason uint8
 
 const (

@@ -35,7 +35,7 @@ func (m *meteredReader) ReadRune() (c rune, size int, _ error) {
 	return c, size, nil
 }
 
-// Matches says whether the pattern matches anywhere.
+// Matches reports whether the pattern matches anywhere.
 func Matches(r *Row, s, pattern []byte) bool {
 	p := r.compiled(pattern)
 	if p == nil {

@@ -11,7 +11,7 @@ type Meter interface {
 	BeginBatch()
 }
 
-// SetMeters gives each workbench, and each later clone, its own meter. It must precede their first use.
+// SetMeters creates a meter for each workbench and each later clone. It must precede their first use.
 func (b Benches) SetMeters(newMeter func() Meter) {
 	for _, w := range b {
 		w.setMeter(newMeter)
