@@ -9,15 +9,12 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-	"github.com/redis/go-redis/v9/logging"
+	"github.com/gomodule/redigo/redis"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
@@ -38,7 +35,6 @@ var redisProtocol = protocol{name: "Redis", plain: "redis", secure: "rediss", pl
 
 // Redis returns the connector for Redis streams and Pub/Sub.
 func Redis() sdk.Connector {
-	logging.Disable() // it logs the errors that it also returns
 	pools := &redisPools{byName: map[string]*redisPool{}}
 	return (&kind{
 		descriptor: bundled.Redis(),
@@ -53,53 +49,10 @@ func Redis() sdk.Connector {
 	}).connector()
 }
 
-// redisClient is a client that never retries: a repeated XADD would be a duplicate, and a repeated
-// XREADGROUP would skip the entries of the lost reply.
-type redisClient struct {
-	link   *link
-	client *redis.Client
-}
-
-func (c *redisClient) connect(l *link, connections int) error {
-	u := l.urls[0]
-	database, err := strconv.ParseUint(cmp.Or(strings.TrimPrefix(u.Path, "/"), "0"), 10, 31)
-	if err != nil {
-		return sdk.Definitive(errors.New("the path of 'addr' must be the number of a database, such as /0"))
-	}
-	password, _ := u.User.Password()
-	c.link, c.client = l, redis.NewClient(&redis.Options{
-		Addr: u.Host, Username: u.User.Username(), Password: password, DB: int(database),
-		Dialer:   func(context.Context, string, string) (net.Conn, error) { return l.dial() },
-		Protocol: 2, DisableIdentity: true, PoolSize: connections, MaxRetries: -1, DialerRetries: 1,
-		ReadTimeout: -1, WriteTimeout: -1, // the link has the timeouts
-		ReadBufferSize: bufferBytes, WriteBufferSize: bufferBytes,
-	})
-	if err := c.client.Ping(l.life).Err(); !redis.IsPermissionError(err) { // a user need not be allowed to ping
-		return redisError(err)
-	}
-	return nil
-}
-
-// redisError marks the replies that only a change of configuration can fix as definitive.
-func redisError(err error) error {
-	for _, prefix := range []string{"WRONGPASS", "NOAUTH", "NOPERM", "WRONGTYPE", "MOVED", "DB index", "AUTH"} {
-		if redis.HasErrorPrefix(err, prefix) {
-			return sdk.Definitive(err)
-		}
-	}
-	return err
-}
-
-func (c *redisClient) close() {
-	if c.client != nil {
-		_ = c.client.Close()
-	}
-}
-
 // redisSubscriber reads a Pub/Sub channel.
 type redisSubscriber struct {
 	redisClient
-	subscription *redis.PubSub
+	subscription redis.PubSubConn
 }
 
 func (c *redisSubscriber) open(s *source) error {
@@ -109,17 +62,23 @@ func (c *redisSubscriber) open(s *source) error {
 	if err := c.connect(s.link, 1); err != nil {
 		return err
 	}
-	c.subscription = c.client.Subscribe(s.link.life, s.request.Options["channel"])
-	if _, err := c.subscription.Receive(s.link.life); err != nil {
+	conn, err := c.dial(responseTimeout)
+	if err != nil {
+		return redisError(err)
+	}
+	c.subscription.Conn = conn
+	if _, err := conn.Do("subscribe", s.request.Options["channel"]); err != nil {
 		return redisError(err)
 	}
 	s.link.run(func() error {
 		for {
-			received, err := c.subscription.ReceiveTimeout(s.link.life, responseTimeout)
-			if err != nil && !redis.IsPermissionError(err) {
-				return err
-			} else if m, ok := received.(*redis.Message); ok {
-				s.push(message{payload: []byte(m.Payload)})
+			switch received := c.subscription.Receive().(type) {
+			case redis.Message:
+				s.push(message{payload: received.Data})
+			case error:
+				if !isRedisError(received, "NOPERM") {
+					return received
+				}
 			}
 		}
 	})
@@ -129,14 +88,13 @@ func (c *redisSubscriber) open(s *source) error {
 func (c *redisSubscriber) acknowledge([]message) error { return nil }
 
 // waiting pings the server, whose replies show the reader that an idle connection is alive.
-func (c *redisSubscriber) waiting() (int64, error) { return -1, c.subscription.Ping(c.link.life) }
+func (c *redisSubscriber) waiting() (int64, error) { return -1, c.subscription.Ping("") }
 
 // redisStreamConsumer reads a stream in a consumer group. A message's label and ref are its entry id.
 type redisStreamConsumer struct {
 	redisClient
 	source     *source
 	key, group string
-	ids        []string // scratch space of acknowledge
 
 	// Owned by the reader once it has started.
 	unchecked bool  // the server cannot or may not show whether entries were trimmed
@@ -148,13 +106,13 @@ func (c *redisStreamConsumer) open(s *source) error {
 	if err := c.connect(s.link, 3); err != nil { // to read, to acknowledge and to poll the lag
 		return err
 	}
-	existed := s.identify("group", strconv.Itoa(c.client.Options().DB), c.key, c.group)
+	existed := s.identify("group", strconv.Itoa(c.database), c.key, c.group)
 	// A user who only reads an existing group need not be allowed to create one.
-	err := c.client.XPending(s.link.life, c.key, c.group).Err()
-	if redis.HasErrorPrefix(err, "NOGROUP") {
+	_, err := c.do("xpending", c.key, c.group)
+	if isRedisError(err, "NOGROUP") {
 		err = c.createGroup(existed)
 	}
-	if err != nil && !redis.HasErrorPrefix(err, "BUSYGROUP") {
+	if err != nil && !isRedisError(err, "BUSYGROUP") {
 		return redisError(fmt.Errorf("group %q of stream %q: %w", c.group, c.key, err))
 	}
 	s.link.run(c.read)
@@ -163,7 +121,7 @@ func (c *redisStreamConsumer) open(s *source) error {
 
 // createGroup creates the group at the first entry, and the stream if that is missing too.
 func (c *redisStreamConsumer) createGroup(existed bool) error {
-	if err := c.client.XGroupCreateMkStream(c.link.life, c.key, c.group, "0").Err(); err != nil {
+	if _, err := c.do("xgroup", "create", c.key, c.group, "0", "mkstream"); err != nil {
 		return err
 	}
 	if existed {
@@ -204,28 +162,22 @@ func (c *redisStreamConsumer) request(f func(room int64) error) error {
 // has passed over trimmed ones.
 func (c *redisStreamConsumer) readNew() error {
 	return c.request(func(room int64) error {
-		ctx, pipeline := c.link.life, c.client.Pipeline()
-		var groups, stream *redis.Cmd
-		if !c.unchecked {
-			groups = pipeline.Do(ctx, "xinfo", "groups", c.key)
+		read := []any{
+			"xreadgroup", "group", c.group, redisConsumerName, "count", room, "block", redisBlock.Milliseconds(),
+			"streams", c.key, ">",
 		}
-		read := pipeline.XReadGroup(ctx, &redis.XReadGroupArgs{
-			Streams: []string{c.key, ">"}, Group: c.group, Consumer: redisConsumerName, Count: room, Block: redisBlock,
-		})
-		if !c.unchecked {
-			stream = pipeline.Do(ctx, "xinfo", "stream", c.key)
+		if c.unchecked {
+			reply := c.pipeline(read)[0]
+			c.push(parseRedisRead(reply.value))
+			return reply.err
 		}
-		_, _ = pipeline.Exec(ctx) // each command has its own error
-		var entries []redis.XMessage
-		if streams, err := read.Result(); len(streams) > 0 {
-			entries = streams[0].Messages
-		} else if !errors.Is(err, redis.Nil) {
+		replies := c.pipeline([]any{"xinfo", "groups", c.key}, read, []any{"xinfo", "stream", c.key})
+		if err := replies[1].err; err != nil {
 			return err
 		}
-		if c.push(entries); c.unchecked {
-			return nil
-		}
-		return c.checkTrimmed(groups, stream, entries)
+		entries := parseRedisRead(replies[1].value)
+		c.push(entries)
+		return c.checkTrimmed(replies[0], replies[2], entries)
 	})
 }
 
@@ -245,7 +197,7 @@ func (c *redisStreamConsumer) claimPending() (err error) {
 				c.source.gap(fmt.Sprintf("stream %s: pending entries were deleted or trimmed before they were acknowledged, "+
 					"the first being %s", c.key, deleted[0]), int64(len(deleted)))
 			}
-			c.push(slices.DeleteFunc(reply.entries, func(e redis.XMessage) bool { return held[e.ID] }))
+			c.push(slices.DeleteFunc(reply.entries, func(e redisEntry) bool { return held[e.id] }))
 			cursor = reply.next
 			return err
 		})
@@ -253,34 +205,38 @@ func (c *redisStreamConsumer) claimPending() (err error) {
 	return err
 }
 
-func (c *redisStreamConsumer) push(entries []redis.XMessage) {
+func (c *redisStreamConsumer) push(entries []redisEntry) {
 	for _, e := range entries {
-		payload, ok := e.Values[redisField].(string)
-		m := message{payload: []byte(payload), label: e.ID, ref: e.ID, tag: 1}
-		if !ok {
-			m.problem = fmt.Sprintf("entry %s has no field named %s", e.ID, redisField)
-			m.payload, _ = json.Marshal(e.Values) // they are strings
+		m := message{payload: e.payload, label: e.id, ref: e.id, tag: 1}
+		if e.payload == nil {
+			m.problem = fmt.Sprintf("entry %s has no field named %s", e.id, redisField)
+			fields, _ := redis.StringMap(e.fields, nil)
+			m.payload, _ = json.Marshal(fields)
 		}
 		c.source.push(m)
 	}
 }
 
 func (c *redisStreamConsumer) acknowledge(messages []message) error {
-	c.ids = c.ids[:0]
+	args := append(make([]any, 0, 2+len(messages)), c.key, c.group)
 	for i := range messages {
-		c.ids = append(c.ids, messages[i].label)
+		args = append(args, messages[i].label)
 	}
-	return c.client.XAck(c.link.life, c.key, c.group, c.ids...).Err()
+	_, err := c.do("xack", args...)
+	return err
 }
 
 func (c *redisStreamConsumer) waiting() (int64, error) {
-	groups, err := c.client.XInfoGroups(c.link.life, c.key).Result()
-	for _, g := range groups {
-		if g.Name == c.group && g.Lag >= 0 { // unknown after entries were deleted
-			return c.source.undelivered(g.Lag, g.Pending), nil
-		}
+	groups, err := c.do("xinfo", "groups", c.key)
+	group := c.findGroup(groups)
+	// The lag is null after entries were deleted. Redis 6.2 omits it, which counts as 0.
+	value, reported := group["lag"]
+	lag, known := value.(int64)
+	if group != nil && (known || !reported) && lag >= 0 {
+		pending, _ := group["pending"].(int64)
+		return c.source.undelivered(lag, pending), nil
 	}
-	if redis.IsPermissionError(err) {
+	if isRedisError(err, "NOPERM") {
 		err = nil
 	}
 	return -1, err
@@ -314,15 +270,16 @@ func (p *redisProducer) open(l *link, r sdk.SinkRequest) error {
 	if p.pool = p.pools.byName[r.Pool.Name]; p.pool == nil {
 		p.pool = &redisPool{slots: make(chan struct{}, min(max(r.Pool.Max, 1), math.MaxInt32))}
 	}
-	if p.pool.users++; r.Pool.Name != "" {
+	p.pool.users++
+	if r.Pool.Name != "" {
 		p.pools.byName[r.Pool.Name] = p.pool
 	}
 	p.pools.mu.Unlock()
-	return p.borrow(func(*redis.Client) error { return nil })
+	return p.borrow(func(*redisClient) error { return nil })
 }
 
 // borrow calls use with a connection that is under the sink's lease and ends with the sink's link.
-func (p *redisProducer) borrow(use func(*redis.Client) error) (err error) {
+func (p *redisProducer) borrow(use func(*redisClient) error) (err error) {
 	select {
 	case p.pool.slots <- struct{}{}:
 		defer func() { <-p.pool.slots }()
@@ -343,11 +300,11 @@ func (p *redisProducer) borrow(use func(*redis.Client) error) (err error) {
 	own := c.link
 	own.lease.Store(lease)
 	release := context.AfterFunc(p.link.life, func() { own.abort(errClosed) })
-	if c.client == nil {
+	if c.conns == nil {
 		err = c.connect(own, 1)
 	}
 	if err == nil {
-		err = use(c.client)
+		err = use(c)
 	}
 	if !release() || err != nil {
 		own.close(c.close)
@@ -360,23 +317,24 @@ func (p *redisProducer) borrow(use func(*redis.Client) error) (err error) {
 }
 
 func (p *redisProducer) send(f *flight) error {
-	ctx, command := p.link.life, []any{"xadd", p.request.Options["key"], "*", redisField}
+	command := []any{"XADD", p.request.Options["key"], "*", redisField}
 	if channel := p.request.Options["channel"]; channel != "" {
-		command = []any{"publish", channel}
+		command = []any{"PUBLISH", channel}
 	}
-	return p.borrow(func(client *redis.Client) error {
-		pipeline := client.Pipeline()
-		for i := range f.len() {
-			pipeline.Do(ctx, append(command[:len(command):len(command)], f.payload(i))...)
+	return p.borrow(func(client *redisClient) error {
+		commands := make([][]any, f.len())
+		for i := range commands {
+			commands[i] = append(slices.Clip(command), f.payload(i))
 		}
-		replies, err := pipeline.Exec(ctx)
-		for i, reply := range replies {
-			if reply.Err() == nil && reply.(*redis.Cmd).Val() != nil {
+		var err error
+		for i, reply := range client.pipeline(commands...) {
+			err = cmp.Or(err, reply.err)
+			if reply.err == nil && reply.value != nil {
 				f.confirm(i)
 			}
 		}
 		if err != nil {
-			return fmt.Errorf("%s %q: %w", strings.ToUpper(command[0].(string)), command[1], err)
+			return fmt.Errorf("%s %q: %w", command[0], command[1], err)
 		}
 		return nil
 	})

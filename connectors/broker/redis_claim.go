@@ -5,42 +5,31 @@ package broker
 import (
 	"errors"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/gomodule/redigo/redis"
 )
 
 // claimed is a reply of XAUTOCLAIM.
 type claimed struct {
 	next    string
-	entries []redis.XMessage
+	entries []redisEntry
 	// deleted has the ids of pending entries that are no longer in the stream.
 	deleted []string
 }
 
-// autoClaim claims up to count pending entries from an id on. It parses the reply itself, because the
-// library fails on the null that Redis 6.2 sends in place of a deleted entry.
+// autoClaim claims up to count pending entries from an id on.
 func (c *redisStreamConsumer) autoClaim(start string, count int64) (result claimed, err error) {
-	command := []any{"xautoclaim", c.key, c.group, redisConsumerName, 0, start, "count", count}
-	reply, err := c.client.Do(c.link.life, command...).Slice()
+	reply, err := redis.Values(c.do("xautoclaim", c.key, c.group, redisConsumerName, 0, start, "count", count))
 	if err != nil {
 		return result, err
 	}
 	if len(reply) < 2 {
 		return result, errors.New("the reply to XAUTOCLAIM is malformed")
 	}
-	result.next, _ = reply[0].(string)
+	result.next = redisText(reply[0])
 	list, _ := reply[1].([]any)
-	for _, item := range list {
-		if pair, _ := item.([]any); len(pair) == 2 && pair[1] != nil {
-			id, _ := pair[0].(string)
-			result.entries = append(result.entries, redis.XMessage{ID: id, Values: parseRedisInfo(pair[1])})
-		}
-	}
+	result.entries = parseRedisEntries(list)
 	if len(reply) > 2 {
-		ids, _ := reply[2].([]any)
-		for _, item := range ids {
-			id, _ := item.(string)
-			result.deleted = append(result.deleted, id)
-		}
+		result.deleted, _ = redis.Strings(reply[2], nil)
 	} else if len(result.entries) < len(list) {
 		result.deleted, err = c.releaseDeleted(start, count)
 	}
@@ -50,28 +39,31 @@ func (c *redisStreamConsumer) autoClaim(start string, count int64) (result claim
 // releaseDeleted does for Redis 6.2 what XAUTOCLAIM does since Redis 7: among count pending entries from an
 // id on, it acknowledges those that are no longer in the stream, and returns their ids.
 func (c *redisStreamConsumer) releaseDeleted(start string, count int64) (deleted []string, err error) {
-	ctx := c.link.life
-	pending, err := c.client.XPendingExt(ctx, &redis.XPendingExtArgs{
-		Stream: c.key, Group: c.group, Start: start, End: "+", Count: count,
-	}).Result()
+	pending, err := redis.Values(c.do("xpending", c.key, c.group, start, "+", count))
 	if err != nil {
 		return nil, err
 	}
-	pipeline := c.client.Pipeline()
-	lookups := make([]*redis.XMessageSliceCmd, len(pending))
+	ids := make([]string, len(pending))
+	lookups := make([][]any, len(pending))
 	for i, entry := range pending {
-		lookups[i] = pipeline.XRange(ctx, c.key, entry.ID, entry.ID)
+		fields, _ := entry.([]any)
+		if len(fields) == 0 {
+			return nil, errors.New("the reply to XPENDING is malformed")
+		}
+		ids[i] = redisText(fields[0])
+		lookups[i] = []any{"xrange", c.key, ids[i], ids[i]}
 	}
-	if _, err := pipeline.Exec(ctx); err != nil {
-		return nil, err
-	}
-	for i, lookup := range lookups {
-		if len(lookup.Val()) == 0 {
-			deleted = append(deleted, pending[i].ID)
+	for i, reply := range c.pipeline(lookups...) {
+		found, err := redis.Values(reply.value, reply.err)
+		if err != nil {
+			return nil, err
+		}
+		if len(found) == 0 {
+			deleted = append(deleted, ids[i])
 		}
 	}
-	if len(deleted) == 0 {
-		return nil, nil
+	if len(deleted) > 0 {
+		_, err = c.do("xack", redis.Args{c.key, c.group}.AddFlat(deleted)...)
 	}
-	return deleted, c.client.XAck(ctx, c.key, c.group, deleted...).Err()
+	return deleted, err
 }

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/redis/go-redis/v9"
 )
 
 // XREADGROUP passes over trimmed entries without a sign, but since Redis 7 they can be counted. A stream
@@ -17,22 +15,18 @@ import (
 // (entries-read). Trimming removes the oldest entries. So if the stream now begins after the group's last
 // entry, all that the group has read are gone, and any further removed entries were never delivered.
 
-// redisInfo is a reply of XINFO. The library's types cannot tell a counter that is unknown from 0.
+// redisInfo is a reply of XINFO. A counter that the server does not know is nil.
 type redisInfo map[string]any
 
 func parseRedisInfo(reply any) redisInfo {
 	info := redisInfo{}
 	for list, _ := reply.([]any); len(list) >= 2; list = list[2:] {
-		name, _ := list[0].(string)
-		info[name] = list[1]
+		info[redisText(list[0])] = list[1]
 	}
 	return info
 }
 
-func (i redisInfo) text(name string) string {
-	text, _ := i[name].(string)
-	return text
-}
+func (i redisInfo) text(name string) string { return redisText(i[name]) }
 
 // removed returns how many entries have left a stream. ok is false before Redis 7.
 func (i redisInfo) removed() (n int64, ok bool) {
@@ -60,7 +54,7 @@ func compareEntryIDs(a, b string) int {
 
 // skipRemoved starts the counter of a new group after the entries that were removed before it existed.
 func (c *redisStreamConsumer) skipRemoved() error {
-	reply, err := c.client.Do(c.link.life, "xinfo", "stream", c.key).Result()
+	reply, err := c.do("xinfo", "stream", c.key)
 	if removed, ok := parseRedisInfo(reply).removed(); ok {
 		err = c.setEntriesRead("0", removed)
 	}
@@ -68,12 +62,13 @@ func (c *redisStreamConsumer) skipRemoved() error {
 }
 
 func (c *redisStreamConsumer) setEntriesRead(lastID string, n int64) error {
-	return c.client.Do(c.link.life, "xgroup", "setid", c.key, c.group, lastID, "entriesread", n).Err()
+	_, err := c.do("xgroup", "setid", c.key, c.group, lastID, "entriesread", n)
+	return err
 }
 
 // unlessRefused returns err, unless the user lacks a permission; that only ends the checks.
 func (c *redisStreamConsumer) unlessRefused(err error) error {
-	if !redis.IsPermissionError(err) {
+	if !isRedisError(err, "NOPERM") {
 		return err
 	}
 	c.stopChecking("allow the user XINFO and XGROUP SETID")
@@ -87,17 +82,17 @@ func (c *redisStreamConsumer) stopChecking(remedy string) {
 
 // checkTrimmed reports the entries that a read has passed over. groups is the reply to XINFO GROUPS before
 // the read, and streamReply that to XINFO STREAM after it.
-func (c *redisStreamConsumer) checkTrimmed(groups, streamReply *redis.Cmd, entries []redis.XMessage) error {
-	if err := cmp.Or(groups.Err(), streamReply.Err()); err != nil {
+func (c *redisStreamConsumer) checkTrimmed(groups, streamReply redisReply, entries []redisEntry) error {
+	if err := cmp.Or(groups.err, streamReply.err); err != nil {
 		return c.unlessRefused(err)
 	}
-	stream := parseRedisInfo(streamReply.Val())
+	stream := parseRedisInfo(streamReply.value)
 	removed, ok := stream.removed()
 	if !ok {
 		c.stopChecking("that needs Redis 7")
 		return nil
 	}
-	group := c.findGroup(groups)
+	group := c.findGroup(groups.value)
 	if group == nil {
 		return nil
 	}
@@ -108,7 +103,7 @@ func (c *redisStreamConsumer) checkTrimmed(groups, streamReply *redis.Cmd, entri
 	}
 	// Some of the entries just read may have been trimmed since.
 	kept := int64(len(entries))
-	if n := slices.IndexFunc(entries, func(e redis.XMessage) bool { return !stream.beginsAfter(e.ID) }); n >= 0 {
+	if n := slices.IndexFunc(entries, func(e redisEntry) bool { return !stream.beginsAfter(e.id) }); n >= 0 {
 		kept -= int64(n)
 	} else {
 		kept = 0
@@ -135,14 +130,14 @@ func (c *redisStreamConsumer) checkTrimmed(groups, streamReply *redis.Cmd, entri
 	}
 	// Redis 7.0 never adds passed entries to the counter, so they would be reported again.
 	if len(entries) > 0 {
-		last = entries[len(entries)-1].ID
+		last = entries[len(entries)-1].id
 	}
 	return c.unlessRefused(c.setEntriesRead(last, removed+kept))
 }
 
 // findGroup returns the consumer's group in a reply to XINFO GROUPS, or nil.
-func (c *redisStreamConsumer) findGroup(reply *redis.Cmd) redisInfo {
-	list, _ := reply.Slice()
+func (c *redisStreamConsumer) findGroup(reply any) redisInfo {
+	list, _ := reply.([]any)
 	for _, item := range list {
 		if group := parseRedisInfo(item); group.text("name") == c.group {
 			return group
@@ -154,16 +149,16 @@ func (c *redisStreamConsumer) findGroup(reply *redis.Cmd) redisInfo {
 // readAlone reports whether the group has moved only by the given entries since it was in the state before.
 // A read blocks, so other clients can move the group meanwhile. The entries that they took are not lost, and
 // XGROUP SETID would rewind the group and deliver them again.
-func (c *redisStreamConsumer) readAlone(before redisInfo, entries []redis.XMessage) (bool, error) {
-	reply := c.client.Do(c.link.life, "xinfo", "groups", c.key)
+func (c *redisStreamConsumer) readAlone(before redisInfo, entries []redisEntry) (bool, error) {
+	reply, err := c.do("xinfo", "groups", c.key)
 	now, last := c.findGroup(reply), before.text("last-delivered-id")
 	if len(entries) > 0 {
-		last = entries[len(entries)-1].ID
+		last = entries[len(entries)-1].id
 	}
 	// If the counter grew by more than these entries, another consumer may have read some. With only one
 	// consumer, Redis has corrected the counter instead.
 	from, _ := before["entries-read"].(int64)
 	to, _ := now["entries-read"].(int64)
 	consumers, _ := now["consumers"].(int64)
-	return now.text("last-delivered-id") == last && (consumers <= 1 || to-from <= int64(len(entries))), reply.Err()
+	return now.text("last-delivered-id") == last && (consumers <= 1 || to-from <= int64(len(entries))), err
 }

@@ -8,12 +8,12 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
 
 	amqp "github.com/rabbitmq/amqp091-go"
-	"github.com/redis/go-redis/v9"
 )
 
 // scriptedLink returns a link to a server that runs a script on its first connection.
@@ -49,6 +49,9 @@ func TestRedis6ClaimsTrimmedEntry(t *testing.T) {
 	pending := func(id string) string { return list(bulk(id), bulk("nervix"), ":0\r\n", ":2\r\n") }
 	entry := list(bulk("2-0"), list(bulk("payload"), bulk("two")))
 	replies := map[string]string{
+		"auth secret":                         "+OK\r\n", // the server lacks HELLO
+		"select 3":                            "+OK\r\n",
+		"ping":                                "-NOPERM no ping\r\n",
 		"xautoclaim s g nervix 0 0-0 count 5": list(bulk("0-0"), list("$-1\r\n", entry)),
 		"xpending s g 0-0 + 5":                list(pending("1-0"), pending("2-0")),
 		"xrange s 1-0 1-0":                    list(),
@@ -76,12 +79,36 @@ func TestRedis6ClaimsTrimmedEntry(t *testing.T) {
 		}
 	})
 	c := &redisStreamConsumer{key: "s", group: "g"}
-	c.link, c.client = l, redis.NewClient(&redis.Options{Addr: l.urls[0].Host, Protocol: 2})
-	defer c.client.Close()
+	l.urls[0].User = url.UserPassword("", "secret")
+	l.urls[0].Path = "/3"
+	if err := c.connect(l, 1); err != nil {
+		t.Fatal(err)
+	}
+	defer c.close()
 	got, err := c.autoClaim("0-0", 5)
-	if err != nil || len(got.entries) != 1 || got.entries[0].Values["payload"] != "two" ||
+	if err != nil || len(got.entries) != 1 || string(got.entries[0].payload) != "two" ||
 		!slices.Equal(got.deleted, []string{"1-0"}) {
 		t.Fatalf("got %+v, %v", got, err)
+	}
+}
+
+// A sink confirms exactly the commands that got a reply before the connection failed.
+func TestRedisPipelineKeepsEarlierReplies(t *testing.T) {
+	const ping = "*1\r\n$4\r\nping\r\n"
+	l := scriptedLink(t, redisProtocol, func(conn net.Conn) {
+		io.ReadFull(conn, make([]byte, len(ping)))
+		io.WriteString(conn, "+PONG\r\n")
+		io.ReadFull(conn, make([]byte, 4*len(ping)))
+		io.WriteString(conn, "-OOM full\r\n+PONG\r\n")
+	})
+	var c redisClient
+	if err := c.connect(l, 1); err != nil {
+		t.Fatal(err)
+	}
+	defer c.close()
+	got := c.pipeline(slices.Repeat([][]any{{"ping"}}, 4)...)
+	if !isRedisError(got[0].err, "OOM") || !slices.Equal(got[1:], []redisReply{{"PONG", nil}, {nil, io.EOF}, {nil, io.EOF}}) {
+		t.Fatalf("got %v", got)
 	}
 }
 

@@ -4,7 +4,6 @@ package brokers
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -19,10 +18,10 @@ import (
 
 	"github.com/eclipse/paho.golang/packets"
 	"github.com/eclipse/paho.golang/paho"
+	"github.com/gomodule/redigo/redis"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 	amqp "github.com/rabbitmq/amqp091-go"
-	"github.com/redis/go-redis/v9"
 
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
@@ -127,22 +126,27 @@ func mqttClient(w *queuePair, in, out string) client {
 }
 
 func redisClient(w *queuePair, in, out string) client {
-	c, ctx := redis.NewClient(&redis.Options{Addr: w.broker.Addr, ReadTimeout: time.Minute}), context.Background()
-	nodes.NoError(w.t, c.XGroupCreate(ctx, in, "loop"+out, "0").Err())
+	c := nodes.Must(redis.Dial("tcp", w.broker.Addr, redis.DialReadTimeout(time.Minute)))
+	group := "loop" + out
+	nodes.Must(c.Do("XGROUP", "CREATE", in, group, "0"))
 	return client{func(handle func([]byte)) func() {
-		var ids []string
-		read := &redis.XReadGroupArgs{Group: "loop" + out, Consumer: "c", Streams: []string{in, ">"}, Count: loopBatch}
-		for _, m := range nodes.Must(c.XReadGroup(ctx, read).Result())[0].Messages {
-			handle([]byte(m.Values["payload"].(string)))
-			ids = append(ids, m.ID)
+		ack := []any{in, group}
+		streams := nodes.Must(c.Do("XREADGROUP", "GROUP", group, "c", "COUNT", loopBatch, "BLOCK", 0, "STREAMS", in, ">"))
+		nameAndEntries := streams.([]any)[0].([]any)
+		for _, entry := range nameAndEntries[1].([]any) {
+			idAndFields := entry.([]any)
+			handle(idAndFields[1].([]any)[1].([]byte))
+			ack = append(ack, idAndFields[0])
 		}
-		return func() { nodes.NoError(w.t, c.XAck(ctx, in, "loop"+out, ids...).Err()) }
+		return func() { nodes.Must(c.Do("XACK", ack...)) }
 	}, func(payloads [][]byte) {
-		pipeline := c.Pipeline()
 		for _, p := range payloads {
-			pipeline.XAdd(ctx, &redis.XAddArgs{Stream: out, Values: []any{"payload", p}})
+			nodes.NoError(w.t, c.Send("XADD", out, "*", "payload", p))
 		}
-		nodes.Must(pipeline.Exec(ctx))
+		nodes.NoError(w.t, c.Flush())
+		for range payloads {
+			nodes.Must(c.Receive())
+		}
 	}, func() { c.Close() }}
 }
 
