@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package clockowners checks who reads the clocks of the operating system and who arms physical deadlines. It finds every such
-// use in the code of the whole repository and compares it with the list in owners.go: a use that no line declares fails, and so does a line that
-// nothing needs any more. A new path has to choose its time class there; most want domain time from a bound clock instead, which needs no line.
+// Package clockowners tests that only the packages in owners.txt use the machine's clock. Most code
+// should take domain time from a bound clock instead, which needs no permission.
 //
-// Code is every file that is not a test: _test.go files and testdata are left out, and nothing else is. A package of test helpers, a build tag or
-// a name gives no permission; helpers have lines like everybody. It is a test; nothing imports it.
+// Each line of owners.txt has a directory, its classes separated by commas, and a reason:
 //
-// What cannot be seen from the text is not found: clocks that libraries read inside themselves (log records, certificate validity, Raft ticks), and
-// fields of library types that are set outside a literal.
+//	utc     reads the time of day through osclock, or makes a time-based UUID
+//	timers  uses the monotonic clock through osclock, a lane, a socket or a library's timeout
+//	direct  bypasses osclock, as time.Now and all C and JavaScript do
+//
+// Only _test.go files and testdata are exempt. The check reads source text, so it does not see the
+// clocks that libraries read internally, or a library's timeout that is set outside a literal.
 package clockowners
