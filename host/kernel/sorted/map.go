@@ -17,16 +17,8 @@ type Key[K any] interface {
 
 // Map is a value that any number of goroutines may read. The zero value is empty.
 type Map[K Key[K], V any] struct {
-	root *node[K, V]
+	root *node
 	size int
-}
-
-// node belongs to a treap whose ranks are hashes of the keys. So the same keys have the same tree, whatever their history.
-type node[K Key[K], V any] struct {
-	key         K
-	value       V
-	rank        uint64
-	left, right *node[K, V]
 }
 
 // seed keeps chosen names from making a deep tree. No result depends on it.
@@ -38,13 +30,14 @@ func (m Map[K, V]) Len() int { return m.size }
 // Get finds the value of a key.
 func (m Map[K, V]) Get(key K) (value V, ok bool) {
 	for n := m.root; n != nil; {
-		switch order := key.Compare(n.key); {
+		switch order := key.Compare(n.key.(K)); {
 		case order < 0:
 			n = n.left
 		case order > 0:
 			n = n.right
 		default:
-			return n.value, true
+			value, _ = n.value.(V) // fails only for a nil interface
+			return value, true
 		}
 	}
 	return value, false
@@ -64,7 +57,7 @@ func (m Map[K, V]) Has(key K) bool {
 
 // With gives a map in which the key has this value.
 func (m Map[K, V]) With(key K, value V) Map[K, V] {
-	root, replaced := m.root.insert(&node[K, V]{key: key, value: value, rank: maphash.Comparable(seed, key)})
+	root, replaced := m.root.insert(&node{key: key, value: value, rank: maphash.Comparable(seed, key)}, compareAs[K])
 	if replaced != nil {
 		return Map[K, V]{root, m.size}
 	}
@@ -73,7 +66,7 @@ func (m Map[K, V]) With(key K, value V) Map[K, V] {
 
 // Without gives a map that lacks the key.
 func (m Map[K, V]) Without(key K) Map[K, V] {
-	if root := m.root.remove(key); root != m.root {
+	if root := m.root.remove(key, compareAs[K]); root != m.root {
 		return Map[K, V]{root, m.size - 1}
 	}
 	return m
@@ -81,104 +74,38 @@ func (m Map[K, V]) Without(key K) Map[K, V] {
 
 // All yields the entries in ascending order.
 func (m Map[K, V]) All() iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) { m.root.walk(nil, yield) }
+	return entries[K, V](m.root, nil)
 }
 
 // From is All without the keys before first.
 func (m Map[K, V]) From(first K) iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) { m.root.walk(&first, yield) }
+	return entries[K, V](m.root, first)
 }
 
 // Keys yields the keys in ascending order.
 func (m Map[K, V]) Keys() iter.Seq[K] {
-	return func(yield func(K) bool) { m.root.walk(nil, func(key K, _ V) bool { return yield(key) }) }
+	return func(yield func(K) bool) { m.root.walk(nil, nil, func(n *node) bool { return yield(n.key.(K)) }) }
 }
 
 // Changed yields in ascending order the keys that only one map has or whose values differ. What both have from a common ancestor is not looked at.
 func Changed[K Key[K], V comparable](a, b Map[K, V]) iter.Seq[K] {
-	return func(yield func(K) bool) { differ(a.root, b.root, yield) }
+	return func(yield func(K) bool) {
+		differ(a.root, b.root, compareAs[K], func(key any) bool { return yield(key.(K)) })
+	}
 }
 
-func differ[K Key[K], V comparable](a, b *node[K, V], yield func(K) bool) bool {
-	if a == b {
-		return true
-	}
-	if a == nil || b != nil && b.rank > a.rank {
-		a, b = b, a
-	}
-	left, same, right := b.split(a.key)
-	return differ(a.left, left, yield) && (same != nil && same.value == a.value || yield(a.key)) && differ(a.right, right, yield)
-}
+// compareAs is the compareFunc for keys of type K.
+func compareAs[K Key[K]](a, b any) int { return a.(K).Compare(b.(K)) }
 
-// over is n with these children; n itself if it has them.
-func (n *node[K, V]) over(left, right *node[K, V]) *node[K, V] {
-	if left == n.left && right == n.right {
-		return n
+// entries yields the entries of a tree from the key first on, or all of them if that is nil.
+// Inlining it would add its closures to every package that can reach a Map.
+//
+//go:noinline
+func entries[K Key[K], V any](root *node, first any) iter.Seq2[K, V] {
+	return func(yield func(K, V) bool) {
+		root.walk(first, compareAs[K], func(n *node) bool {
+			value, _ := n.value.(V)
+			return yield(n.key.(K), value)
+		})
 	}
-	return &node[K, V]{n.key, n.value, n.rank, left, right}
-}
-
-// split gives the trees before and behind a key, and its node if there is one.
-func (n *node[K, V]) split(key K) (left, same, right *node[K, V]) {
-	if n == nil {
-		return nil, nil, nil
-	}
-	switch order := key.Compare(n.key); {
-	case order < 0:
-		left, same, right = n.left.split(key)
-		return left, same, n.over(right, n.right)
-	case order > 0:
-		left, same, right = n.right.split(key)
-		return n.over(n.left, left), same, right
-	}
-	return n.left, n, n.right
-}
-
-func (n *node[K, V]) insert(fresh *node[K, V]) (root, replaced *node[K, V]) {
-	if n == nil || fresh.rank >= n.rank {
-		fresh.left, replaced, fresh.right = n.split(fresh.key)
-		return fresh, replaced
-	}
-	if fresh.key.Compare(n.key) < 0 {
-		root, replaced = n.left.insert(fresh)
-		return n.over(root, n.right), replaced
-	}
-	root, replaced = n.right.insert(fresh)
-	return n.over(n.left, root), replaced
-}
-
-func (n *node[K, V]) remove(key K) *node[K, V] {
-	if n == nil {
-		return nil
-	}
-	switch order := key.Compare(n.key); {
-	case order < 0:
-		return n.over(n.left.remove(key), n.right)
-	case order > 0:
-		return n.over(n.left, n.right.remove(key))
-	}
-	return n.left.join(n.right)
-}
-
-// join appends a tree whose keys are all greater.
-func (n *node[K, V]) join(behind *node[K, V]) *node[K, V] {
-	switch {
-	case n == nil:
-		return behind
-	case behind == nil:
-		return n
-	case n.rank >= behind.rank:
-		return n.over(n.left, n.right.join(behind))
-	}
-	return behind.over(n.join(behind.left), behind.right)
-}
-
-func (n *node[K, V]) walk(first *K, yield func(K, V) bool) bool {
-	switch {
-	case n == nil:
-		return true
-	case first != nil && n.key.Compare(*first) < 0:
-		return n.right.walk(first, yield)
-	}
-	return n.left.walk(first, yield) && yield(n.key, n.value) && n.right.walk(nil, yield)
 }
