@@ -3,17 +3,11 @@
 package batch
 
 import (
-	"math"
 	"slices"
-	"strconv"
-	"time"
-	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
-	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
@@ -67,9 +61,13 @@ func (f *KeyForm) AppendText(dst []byte, columns []arrow.Array, row int) []byte 
 		if n > 0 {
 			dst = append(dst, ',')
 		}
-		dst = appendQuoted(dst, string(f.schema.Field(i).StoredAs()))
+		dst = AppendJSONString(dst, string(f.schema.Field(i).StoredAs()))
 		dst = append(dst, ':')
-		dst = appendValue(dst, columns[i], row)
+		if columns[i].IsNull(row) {
+			dst = append(dst, "null"...)
+		} else {
+			dst = keyStyle.AppendValue(dst, columns[i], row)
+		}
 	}
 	return append(dst, '}')
 }
@@ -100,102 +98,4 @@ func (k *Key) TextIn(form *KeyForm) string {
 
 func (f *KeyForm) key(text, values string) *Key {
 	return &Key{Branch: f.branch, Text: text, Hash: HashKey(f.branch, text), values: values, form: f}
-}
-
-func appendValue(dst []byte, column arrow.Array, row int) []byte {
-	if column.IsNull(row) {
-		return append(dst, "null"...)
-	}
-	switch c := column.(type) {
-	case *array.String:
-		return appendQuoted(dst, c.Value(row))
-	case *array.Boolean:
-		return strconv.AppendBool(dst, c.Value(row))
-	case *array.Int64:
-		return strconv.AppendInt(dst, c.Value(row), 10)
-	case *array.Int32:
-		return strconv.AppendInt(dst, int64(c.Value(row)), 10)
-	case *array.Int16:
-		return strconv.AppendInt(dst, int64(c.Value(row)), 10)
-	case *array.Int8:
-		return strconv.AppendInt(dst, int64(c.Value(row)), 10)
-	case *array.Uint64:
-		return strconv.AppendUint(dst, c.Value(row), 10)
-	case *array.Uint32:
-		return strconv.AppendUint(dst, uint64(c.Value(row)), 10)
-	case *array.Uint16:
-		return strconv.AppendUint(dst, uint64(c.Value(row)), 10)
-	case *array.Uint8:
-		return strconv.AppendUint(dst, uint64(c.Value(row)), 10)
-	case *array.Float64:
-		return appendFloat(dst, c.Value(row), 64)
-	case *array.Float32:
-		return appendFloat(dst, float64(c.Value(row)), 32)
-	case *array.Decimal128:
-		return decimal.AppendRow(dst, c.Data(), row)
-	case *array.Timestamp:
-		return appendInstant(dst, int64(c.Value(row)))
-	default:
-		panic("batch: no key text for columns of type " + column.DataType().String())
-	}
-}
-
-func appendFloat(dst []byte, v float64, bits int) []byte {
-	switch {
-	case math.IsNaN(v):
-		return append(dst, `"NaN"`...)
-	case math.IsInf(v, 1):
-		return append(dst, `"Infinity"`...)
-	case math.IsInf(v, -1):
-		return append(dst, `"-Infinity"`...)
-	case v == 0:
-		return append(dst, '0') // both zeros are one key
-	default:
-		return strconv.AppendFloat(dst, v, 'g', -1, bits)
-	}
-}
-
-// appendInstant writes RFC 3339 with 0, 3, 6 or 9 fraction digits as needed.
-func appendInstant(dst []byte, ns int64) []byte {
-	layout := `"2006-01-02T15:04:05.000000000-07:00"`
-	switch {
-	case ns%1e9 == 0:
-		layout = `"2006-01-02T15:04:05-07:00"`
-	case ns%1e6 == 0:
-		layout = `"2006-01-02T15:04:05.000-07:00"`
-	case ns%1e3 == 0:
-		layout = `"2006-01-02T15:04:05.000000-07:00"`
-	}
-	return time.Unix(0, ns).UTC().AppendFormat(dst, layout)
-}
-
-const hexDigits = "0123456789abcdef"
-
-// appendQuoted writes a JSON string with the shortest escapes.
-func appendQuoted(dst []byte, s string) []byte {
-	dst = append(dst, '"')
-	for i := 0; i < len(s); {
-		c := s[i]
-		switch {
-		case c >= utf8.RuneSelf:
-			_, n := utf8.DecodeRuneInString(s[i:])
-			dst = append(dst, s[i:i+n]...)
-			i += n
-			continue
-		case c == '"' || c == '\\':
-			dst = append(dst, '\\', c)
-		case c == '\n':
-			dst = append(dst, '\\', 'n')
-		case c == '\r':
-			dst = append(dst, '\\', 'r')
-		case c == '\t':
-			dst = append(dst, '\\', 't')
-		case c < 0x20:
-			dst = append(dst, '\\', 'u', '0', '0', hexDigits[c>>4], hexDigits[c&15])
-		default:
-			dst = append(dst, c)
-		}
-		i++
-	}
-	return append(dst, '"')
 }
