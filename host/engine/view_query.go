@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/operator/resulttable"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/sql"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
@@ -40,7 +41,7 @@ func (e *Engine) selectRows(
 		return out, fault.New(fault.RequestUnsupported, "engine.Observe", domainRef(d.Name),
 			"this node cannot parse the query", nil)
 	}
-	query, faults := graph.ViewQuery(parsed.Query)
+	query, faults := graph.ViewQuery(sql.Compiler(), parsed.Query)
 	if len(faults) > 0 {
 		return out, faults
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
@@ -74,6 +75,8 @@ type candidate struct {
 	respell bool
 	// compileProtobuf is set by CompileProtobuf.
 	compileProtobuf func(*ast.ProtobufCodec) ([]byte, error)
+	// compiler is set by CompileSQL.
+	compiler *sqlapi.Compiler
 	// validateHashMap is set by ValidateHashMaps.
 	validateHashMap func(*HashMap) error
 	// compareModules is set by CompareModules.

@@ -17,7 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/sql"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
@@ -179,7 +179,7 @@ func (n *node) decoder(def *ast.CreateIngestor, plan *Ingestor) {
 		n.r.check(fault.ModelDirection, def.Decode.Span, object(codec.Ref)+" cannot decode: it has no ON INGESTION", codec.Ref)
 		return
 	}
-	if table := keyedOwner(n.b.c.now, def); table != nil && !sql.DecodesChanges(table) {
+	if table := keyedOwner(n.b.c.now, def); table != nil && !sqlapi.DecodesChanges(table) {
 		codec = withOptionalFields(codec)
 	}
 	plan.Codec, n.input = codec, codec.Schema

@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/sql"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
@@ -148,7 +149,7 @@ CREATE EMITTER e FROM v TO PLUGIN c OPTIONS {} ENCODE JSON;`
 		statements[0].(*ast.CreateClient).Descriptor = &descriptor.Descriptor{
 			Kind: test.kind, Sink: &descriptor.Sink{}, Traits: &descriptor.Traits{Changes: test.mode},
 		}
-		_, errs = Check("d", nil, statements)
+		_, errs = Check("d", nil, statements, CompileSQL(sql.Compiler()))
 		if (len(errs) > 0) != (test.rejected != "") || len(errs) > 0 && !strings.Contains(errs[0].Message, test.rejected) {
 			t.Errorf("%s with mode %q: got %v, want %q", test.kind, test.mode, errs, test.rejected)
 		}

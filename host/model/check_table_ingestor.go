@@ -15,7 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
-	"github.com/nervix-go/nervix/host/sql"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
@@ -39,7 +39,7 @@ func (n *node) ingestorCodec(def *ast.CreateIngestor) *Codec {
 		return rows
 	}
 	flattened := deletesFlattened(table, rows)
-	if !sql.DecodesChanges(table) && !flattened {
+	if !sqlapi.DecodesChanges(table) && !flattened {
 		return rows
 	}
 	schema := changecodec.Schema(rows.Schema)
@@ -136,7 +136,7 @@ func (n *node) ingestorRoutes(def *ast.CreateIngestor, plan *Ingestor) (complete
 			1<<changecodec.PartitionBits))
 	}
 	complete = n.routes(&plan.Node, def.Filter, []ast.Route{route})
-	if complete && !n.r.failed && sql.DecodesChanges(table) {
+	if complete && !n.r.failed && sqlapi.DecodesChanges(table) {
 		// A table of release 0.4 would misread both the number and the changecodec.EventInfo.
 		former := withAssignment(def.Routes[0].Construct, bundled.ChangeOmitted,
 			"split_part(input."+bundled.ChangeOmitted+", '"+changecodec.InfoSeparator+"', 1)")

@@ -8,7 +8,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/sql"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
 
 // The names of the view that stands for the last query of `nervixd sql`. The caller sorts the rows of
@@ -21,8 +21,21 @@ const (
 // QueryOutput is the emitter that prints that view.
 const QueryOutput ident.Name = "sql__output"
 
+// CompileSQL supplies the SQL compiler. Check, CheckChanges and NewRun require it if the domain or the
+// changes may have tables or views. Build does not, because it uses their stored plans.
+func CompileSQL(compiler *sqlapi.Compiler) Option {
+	return func(c *candidate) { c.compiler = compiler }
+}
+
+func (c *candidate) sqlCompiler() *sqlapi.Compiler {
+	if c.compiler == nil {
+		panic("model: checking a table or view needs the option model.CompileSQL(sql.Compiler())")
+	}
+	return c.compiler
+}
+
 // CoversHistory reports whether a new view with this plan would get all earlier rows of its inputs.
-func CoversHistory(definitions catalog.Catalog, plan *sql.Plan) bool {
+func CoversHistory(definitions catalog.Catalog, plan *sqlapi.Plan) bool {
 	for _, ref := range plan.Reads {
 		if ref.Kind == ident.KindRelay || ref.Kind == ident.KindTable && !canReplay(definitions, ref) {
 			return false
@@ -32,10 +45,12 @@ func CoversHistory(definitions catalog.Catalog, plan *sql.Plan) bool {
 }
 
 // CompileView returns the plan that a view would have in a domain that has never run.
-func CompileView(definitions catalog.Catalog, view *ast.CreateView) (*sql.Plan, fault.Diagnostics) {
+func CompileView(
+	compiler *sqlapi.Compiler, definitions catalog.Catalog, view *ast.CreateView,
+) (*sqlapi.Plan, fault.Diagnostics) {
 	env, _ := newCandidate(definitions, nil).environment(definitions)
 	env.Generation, env.Sorted = 1, view.DefName() == SortedView
-	plan, _, errs := sql.CompileView(view, env)
+	plan, _, errs := compiler.CompileView(view, env)
 	return plan, errs
 }
 
@@ -57,7 +72,7 @@ func Endless(definitions catalog.Catalog, relay ident.Name) (endless bool) {
 	return endless
 }
 
-func (c *candidate) environment(definitions catalog.Catalog) (sql.Environment, *compilerCatalog) {
+func (c *candidate) environment(definitions catalog.Catalog) (sqlapi.Environment, *compilerCatalog) {
 	lookups := &compilerCatalog{Catalog: definitions}
 	graphs := map[ident.Ref]*Graph{}
 	graphOf := func(kind ident.Kind, name ident.Name) *Graph {
@@ -68,7 +83,7 @@ func (c *candidate) environment(definitions catalog.Catalog) (sql.Environment, *
 		}
 		return graphs[ref]
 	}
-	return sql.Environment{
+	return sqlapi.Environment{
 		Catalog: lookups,
 		Endless: func(relay ident.Name) bool { return Endless(definitions, relay) },
 		Extend:  func(fields expr.Scope) expr.Scope { return domainScope{fields, graphOf} },
@@ -81,7 +96,7 @@ type compilerCatalog struct {
 	missing []ident.Ref
 }
 
-// Find implements sql.Catalog. Each table and view is also a relay, so only that kind is recorded.
+// Find implements sqlapi.Catalog. Each table and view is also a relay, so only that kind is recorded.
 func (c *compilerCatalog) Find(ref ident.Ref) ast.Definition {
 	def := c.Catalog.Find(ref)
 	if def == nil && !ast.IsSQL(ref.Kind) && ref.Kind != ident.KindHashMap {

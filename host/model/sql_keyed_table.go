@@ -10,7 +10,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/sql"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
@@ -199,7 +198,7 @@ func (c *candidate) compileCapture(slot replicationSlot) {
 	}))
 	tables[0], tables[owner] = tables[owner], tables[0]
 	env, _ := c.environment(c.now)
-	definitions, errs := sql.CompileCapture(tables, env)
+	definitions, errs := c.sqlCompiler().CompileCapture(tables, env)
 	shared := asParts(tables[0], definitions)
 	if errs == nil {
 		errs = c.nameConflict(c.entry(c.now.Ref(tables[0])), shared)

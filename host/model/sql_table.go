@@ -9,7 +9,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/sql"
 )
 
 // tableParts returns the stored parts of a table if it is unchanged, and otherwise compiles it. old may be nil.
@@ -18,7 +17,7 @@ func (c *candidate) tableParts(ref ident.Ref, old, table *ast.CreateTable) ([]as
 		return partsOf(c.base, ref), nil
 	}
 	env, lookups := c.environment(c.now)
-	definitions, errs := sql.CompileTable(table, env)
+	definitions, errs := c.sqlCompiler().CompileTable(table, env)
 	if len(errs) > 0 {
 		return nil, lookups.relate(errs)
 	}

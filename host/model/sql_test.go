@@ -14,7 +14,10 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/nspltest"
 	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/host/sql"
 )
+
+var withSQL = model.CompileSQL(sql.Compiler())
 
 // sqlDomain names each object before it defines it.
 const sqlDomain = `
@@ -29,7 +32,7 @@ CREATE UDF twice WITH NSPL_1 ARGS (x I64) RETURNS I64 CODE $$ x * 2 $$`
 
 func changeRunning(t *testing.T, base catalog.Catalog, text string) (*model.Candidate, fault.Diagnostics) {
 	t.Helper()
-	return model.CheckChanges(base, nspltest.Parse[ast.Statement](t, text), model.Started(1, true))
+	return model.CheckChanges(base, nspltest.Parse[ast.Statement](t, text), model.Started(1, true), withSQL)
 }
 
 func mustChangeRunning(t *testing.T, base catalog.Catalog, text string) *model.Candidate {
@@ -107,7 +110,7 @@ func TestSQLRestarts(t *testing.T) {
 		}
 		for view := range c.Catalog.OfKind(ident.KindView) {
 			printed := nspltest.Parse[*ast.CreateView](t, print.Statement(view))[0]
-			if _, errs := model.CompileView(c.Catalog, printed); len(errs) > 0 {
+			if _, errs := model.CompileView(sql.Compiler(), c.Catalog, printed); len(errs) > 0 {
 				t.Errorf("%s: the text of %s is outdated: %v", text, view.DefName(), errs)
 			}
 		}
@@ -151,7 +154,7 @@ func TestUnusedColumnKeepsState(t *testing.T) {
 func TestFirstEmitterOfStoppedViewIsWarned(t *testing.T) {
 	base := mustChangeRunning(t, sqlCatalog(t), "CREATE VIEW x AS SELECT k FROM t").Catalog
 	add := nspltest.Parse[ast.Statement](t, "CREATE EMITTER late FROM x TO STDOUT ENCODE JSON")
-	c, errs := model.CheckChanges(base, add, model.Started(1, false))
+	c, errs := model.CheckChanges(base, add, model.Started(1, false), withSQL)
 	if len(errs) > 0 || len(c.Warnings) != 1 || c.Warnings[0].Code != fault.SQLHistory {
 		t.Errorf("errors %v, or no warning", errs)
 	}
@@ -167,7 +170,7 @@ func TestStoredPartsAreNotRecompiled(t *testing.T) {
 	for def := range base.With(&relay).All() {
 		archived = append(archived, def)
 	}
-	c, errs := model.Check("d", nil, archived)
+	c, errs := model.Check("d", nil, archived, withSQL)
 	if len(errs) > 0 {
 		t.Fatal(errs)
 	}
@@ -184,7 +187,7 @@ func TestStoredPartsAreNotRecompiled(t *testing.T) {
 }
 
 func TestViewsInAnyOrderOfATransaction(t *testing.T) {
-	run := model.NewRun(catalog.Catalog{Domain: "d"})
+	run := model.NewRun(catalog.Catalog{Domain: "d"}, withSQL)
 	statements := nspltest.Parse[ast.Statement](t, sqlDomain)
 	for i := range statements {
 		_, errs := run.Add(statements[i : i+1])
@@ -197,7 +200,7 @@ func TestViewsInAnyOrderOfATransaction(t *testing.T) {
 func TestTableIsReplayedAfterFailedStart(t *testing.T) {
 	add := nspltest.Parse[ast.Statement](t, "CREATE VIEW x AS SELECT k FROM t")
 	for failed := range 2 {
-		c, errs := model.CheckChanges(sqlCatalog(t), add, model.FailedStarts(uint64(failed)))
+		c, errs := model.CheckChanges(sqlCatalog(t), add, model.FailedStarts(uint64(failed)), withSQL)
 		if len(errs) > 0 {
 			t.Fatal(errs)
 		}
@@ -216,7 +219,7 @@ func TestUnreadColumns(t *testing.T) {
 		"CREATE VIEW w AS SELECT count(*) FROM t WHERE c > 'x'": {false, true, false, false},
 		"CREATE EMITTER w FROM t TO STDOUT ENCODE JSON":         {false, false, false, false},
 	} {
-		checked, errs := model.Check("d", nil, nspltest.Parse[ast.Statement](t, table+reader))
+		checked, errs := model.Check("d", nil, nspltest.Parse[ast.Statement](t, table+reader), withSQL)
 		if len(errs) > 0 {
 			t.Fatal(errs)
 		}

@@ -13,7 +13,6 @@ import (
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
-	"github.com/nervix-go/nervix/host/sql"
 )
 
 // compileView keeps the generation of a view if its state remains valid, and otherwise starts a new one.
@@ -204,7 +203,7 @@ func (c *candidate) plan(
 		}
 		return table.Parallelism.Count() > 1
 	}
-	plan, warnings, errs := sql.CompileView(view, env)
+	plan, warnings, errs := c.sqlCompiler().CompileView(view, env)
 	if len(errs) > 0 {
 		return &sqlOutcome{errs: lookups.relate(errs)}
 	}
@@ -214,7 +213,7 @@ func (c *candidate) plan(
 
 	// A second plan, for any other PARALLELISM, shows which parts follow that clause. Changing it then
 	// needs no compiler.
-	other, _, _ := sql.CompileView(withParallelism(view, ast.Parallelism{Above: view.Parallelism.Above ^ 1}), env)
+	other, _, _ := c.sqlCompiler().CompileView(withParallelism(view, ast.Parallelism{Above: view.Parallelism.Above ^ 1}), env)
 	uses := slices.Clone(plan.Reads)
 	for i, part := range out.parts {
 		generated := part.Head().Generated

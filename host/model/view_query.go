@@ -12,7 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/sql"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
 
 // ViewQuery is the plan of a query of the current rows of a view. Its programs read Table.Rows.Values.
@@ -38,12 +38,12 @@ type SortColumn struct {
 }
 
 // ViewQuery checks a query that stands alone.
-func (g *Graph) ViewQuery(q *ast.Query) (*ViewQuery, fault.Diagnostics) {
+func (g *Graph) ViewQuery(compiler *sqlapi.Compiler, q *ast.Query) (*ViewQuery, fault.Diagnostics) {
 	table, schema, faults := g.queriedTable(q)
 	if len(faults) > 0 {
 		return nil, faults
 	}
-	scan, faults := sql.CompileScan(q, schema)
+	scan, faults := compiler.CompileScan(q, schema)
 	if len(faults) > 0 {
 		return nil, faults
 	}
@@ -64,7 +64,7 @@ func (g *Graph) ViewQuery(q *ast.Query) (*ViewQuery, fault.Diagnostics) {
 	plan.Output = types.NewSchema(schema.Name(), fields)
 	reveals := scan.Where != nil && readsSensitive(scan.Where, schema)
 	for _, key := range scan.Order {
-		at := slices.IndexFunc(scan.Columns, func(c sql.Column) bool { return c.Field == key.Field })
+		at := slices.IndexFunc(scan.Columns, func(c sqlapi.Column) bool { return c.Field == key.Field })
 		plan.Order = append(plan.Order, SortColumn{at, key.Descending, key.NullsFirst})
 		reveals = reveals || readsSensitive(scan.Values[at], schema)
 	}

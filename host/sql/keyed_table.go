@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
@@ -146,12 +147,6 @@ func (c *compiler) changeAssignments(
 // writesRow is the condition that a decoded change has a whole row.
 var writesRow = fmt.Sprintf("%s <= %d", inputField(bundled.ChangeOp), bundled.OpRead)
 
-// DecodesChanges reports whether the codec of a table with a key must be extended to yield deletes, in the
-// fields bundled.ChangeOp and bundled.ChangeOmitted.
-func DecodesChanges(t *ast.CreateTable) bool {
-	return t.Source.Form.HasSourceOption(bundled.UpsertsOption) || t.Decode.Format == ast.InlineDebezium
-}
-
 // ingestChanges generates the ingestor of a table with a key that has DECODE.
 func (c *compiler) ingestChanges(t *ast.CreateTable, bound *keyedTable) {
 	decode, source := t.Decode, t.Source
@@ -161,7 +156,7 @@ func (c *compiler) ingestChanges(t *ast.CreateTable, bound *keyedTable) {
 		c.schema(decode.Schema.Name, c.decodedFields(t), false)
 	}
 	set, op := c.changeAssignments(t, bound, ""), strconv.Itoa(bundled.OpUpsert)
-	if DecodesChanges(t) {
+	if sqlapi.DecodesChanges(t) {
 		set, op = c.changeAssignments(t, bound, writesRow, bundled.ChangeOmitted), inputField(bundled.ChangeOp)
 	}
 	upserts := source.Form.HasSourceOption(bundled.UpsertsOption)

@@ -12,17 +12,6 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// Scan is a compiled query over the stored rows of a view. Its programs read those rows as their input.
-type Scan struct {
-	// Values has a program for each of the Columns.
-	Columns []Column
-	Values  []*expr.Program
-	// Where and Limit are nil if omitted. Order refers to Columns.
-	Where *expr.Program
-	Order []SortField
-	Limit *ast.Uint
-}
-
 // CompileScan compiles `SELECT columns FROM view [WHERE] [ORDER BY] [LIMIT]` for rows of the given schema.
 func CompileScan(q *ast.Query, schema *types.Schema) (result *Scan, errs fault.Diagnostics) {
 	defer recoverFailure(&errs)

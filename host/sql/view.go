@@ -85,7 +85,9 @@ func (c *compiler) outputFields(result *scope, sorted bool) []field {
 		}
 	}
 	for _, key := range result.order {
-		c.plan.Order = append(c.plan.Order, SortField{fields[result.indexOf(key.value)].name, key.descending, key.nullsFirst})
+		c.plan.Order = append(c.plan.Order, SortField{
+			Field: fields[result.indexOf(key.value)].name, Descending: key.descending, NullsFirst: key.nullsFirst,
+		})
 	}
 	return fields
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql"
 )
 
 // Action is what happens to an object.
@@ -153,7 +154,7 @@ func (d *Domain) Plan(have Actual, prune bool) (Plan, fault.Diagnostics) {
 func (p *planning) check(base []ast.Definition, changes []ast.Statement) (*model.Candidate, fault.Diagnostics) {
 	paced := cmp.Or(p.want.create, p.have.Create).Pace == ast.Paced
 	return model.Check(p.want.Name, base, changes, model.Paced(paced), model.Started(p.have.Starts, p.have.Running),
-		model.FailedStarts(p.have.FailedStarts))
+		model.FailedStarts(p.have.FailedStarts), model.CompileSQL(sql.Compiler()))
 }
 
 // stalls returns warnings about a change after which rows will not move: a new pipeline without

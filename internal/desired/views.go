@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql"
 )
 
 // declared returns the definitions that users have written.
@@ -25,7 +26,7 @@ func generatedFrom(domain ident.Domain, written []ast.Definition) []ast.Definiti
 	for i, def := range written {
 		statements[i] = def
 	}
-	run := model.NewRun(catalog.Catalog{Domain: domain})
+	run := model.NewRun(catalog.Catalog{Domain: domain}, model.CompileSQL(sql.Compiler()))
 	run.Add(statements) // the plan reports errors later
 	return slices.DeleteFunc(slices.Collect(run.Catalog().All()), func(def ast.Definition) bool { return !ast.IsGenerated(def) })
 }

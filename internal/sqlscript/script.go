@@ -148,7 +148,7 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 		return definitions.Find(ident.Ref{Domain: definitions.Domain, Kind: kind, Name: final.view})
 	}
 	p.Schema = find(ident.KindSchema).(*ast.CreateSchema)
-	p.Plan, errs = model.CompileView(definitions, find(ident.KindView).(*ast.CreateView))
+	p.Plan, errs = model.CompileView(sql.Compiler(), definitions, find(ident.KindView).(*ast.CreateView))
 	if len(errs) > 0 {
 		return nil, p.Locate(errs)
 	}

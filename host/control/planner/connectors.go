@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/sql"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
@@ -65,7 +66,8 @@ func (d Domain) outdated(s Step, bad Findings) Findings {
 		if unknown != nil || client.Terms().Stored() == old.Terms().Stored() {
 			continue
 		}
-		_, left := model.CheckChanges(d.Catalog.Without(d.Catalog.Ref(def)).With(client), []ast.Statement{def}, d.pace())
+		_, left := model.CheckChanges(d.Catalog.Without(d.Catalog.Ref(def)).With(client), []ast.Statement{def}, d.pace(),
+			model.CompileSQL(sql.Compiler()))
 		if !slices.ContainsFunc(left, func(l fault.Diagnostic) bool { return l.Span == f.Span }) {
 			bad[i].Hint = fmt.Sprintf("this needs a newer descriptor than CLIENT %[1]s was created with. "+
 				"Recreate it, which keeps positions: "+

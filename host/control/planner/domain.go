@@ -20,6 +20,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/sql"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
@@ -138,7 +139,7 @@ func (d Domain) check(stmts []ast.Statement) (*model.Candidate, fault.Diagnostic
 		model.CompileProtobuf(d.compileProtobuf),
 		model.ValidateHashMaps(d.validateHashMap), model.HostFunctions(d.Functions), model.StoreSpelling(!d.Running),
 		model.Started(d.Stored.Starts(), d.Running), model.FailedStarts(d.Stored.FailedStarts),
-		model.CompareModules(d.sameModule))
+		model.CompareModules(d.sameModule), model.CompileSQL(sql.Compiler()))
 }
 
 // expand returns a copy of stmts in which the definitions have their defaults.

@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/sql"
 )
 
 // Draft is the plan of an open transaction. It validates a further statement without planning the
@@ -151,6 +152,7 @@ func (t *Draft) options() []model.Option {
 	return []model.Option{
 		t.at.pace(),
 		t.at.memoryRoom(),
+		model.CompileSQL(sql.Compiler()),
 		model.CompileProtobuf(func(c *ast.ProtobufCodec) ([]byte, error) { return t.at.compileProtobuf(c) }),
 		model.ValidateHashMaps(func(m *model.HashMap) error { return t.at.validateHashMap(m) }),
 		model.HostFunctions(t.at.Functions),

@@ -12,13 +12,14 @@ import (
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/marks"
+	"github.com/nervix-go/nervix/host/sql"
 )
 
 // selectRows merges the rows that the owners of a view have selected.
 func (i *Inspector) selectRows(
 	ctx context.Context, d *registry.Domain, graph *model.Graph, stmt *ast.QueryStatement,
 ) (out control.Inspection, _ error) {
-	plan, faults := graph.ViewQuery(stmt.Query)
+	plan, faults := graph.ViewQuery(sql.Compiler(), stmt.Query)
 	if len(faults) > 0 {
 		return out, faults
 	}

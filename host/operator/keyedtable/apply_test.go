@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/keyedtable"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
 	"github.com/nervix-go/nervix/host/operator/stateful/statefultest"
+	"github.com/nervix-go/nervix/host/sql"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
@@ -66,7 +67,8 @@ func TestLastChangeSent(t *testing.T) {
 			w := nodetest.New(t, "CREATE SCHEMA unused (n I64);", 1)
 			defer w.Close()
 			statement, _ := parse.Statement(definition)
-			compiled, errs := model.Check(nodetest.Domain, nil, []ast.Statement{statement})
+			compiled, errs := model.Check(nodetest.Domain, nil, []ast.Statement{statement},
+				model.CompileSQL(sql.Compiler()))
 			if len(errs) > 0 {
 				t.Fatal(errs)
 			}

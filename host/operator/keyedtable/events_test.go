@@ -21,6 +21,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/nodetest"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/operator/stateful/statefultest"
+	"github.com/nervix-go/nervix/host/sql"
 	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
@@ -63,7 +64,7 @@ func newTopicTable(t *testing.T, constraint string) *topicTable {
 	t.Cleanup(w.Close)
 	statement, _ := parse.Statement("CREATE TABLE t (k BIGINT PRIMARY KEY, body VARCHAR " + constraint +
 		") FROM FILE 'in' DECODE DEBEZIUM;")
-	compiled, errs := model.Check(nodetest.Domain, nil, []ast.Statement{statement})
+	compiled, errs := model.Check(nodetest.Domain, nil, []ast.Statement{statement}, model.CompileSQL(sql.Compiler()))
 	if len(errs) > 0 {
 		t.Fatal(errs)
 	}

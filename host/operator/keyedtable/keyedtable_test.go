@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/keyedtable"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
 	"github.com/nervix-go/nervix/host/operator/stateful/statefultest"
+	"github.com/nervix-go/nervix/host/sql"
 	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
@@ -231,7 +232,7 @@ func simulate(t *testing.T, seed uint64) {
 	w := nodetest.New(t, "CREATE SCHEMA unused (n I64);", 2)
 	defer w.Close()
 	statement, _ := parse.Statement(definition)
-	compiled, errs := model.Check(nodetest.Domain, nil, []ast.Statement{statement})
+	compiled, errs := model.Check(nodetest.Domain, nil, []ast.Statement{statement}, model.CompileSQL(sql.Compiler()))
 	if len(errs) > 0 {
 		t.Fatal(errs)
 	}

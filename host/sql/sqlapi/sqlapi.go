@@ -1,14 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package sql
+// Package sqlapi declares the inputs and outputs of the SQL compiler. Package model imports it instead
+// of the compiler, so that an edit of the compiler does not rebuild and retest every operator.
+package sqlapi
 
 import (
 	"iter"
 
 	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
+
+// Compiler holds the functions of package sql with the same names. sql.Compiler returns it.
+type Compiler struct {
+	CompileTable   func(t *ast.CreateTable, env Environment) ([]ast.Definition, fault.Diagnostics)
+	CompileCapture func(tables []*ast.CreateTable, env Environment) ([]ast.Definition, fault.Diagnostics)
+	CompileView    func(v *ast.CreateView, env Environment) (plan *Plan, warnings, errs fault.Diagnostics)
+	CompileScan    func(q *ast.Query, schema *types.Schema) (*Scan, fault.Diagnostics)
+}
 
 // Environment is what the compiler knows about the domain. Only Catalog is required.
 type Environment struct {
@@ -78,4 +91,21 @@ type Catalog interface {
 	Find(ident.Ref) ast.Definition
 	// OfKind yields the definitions of a kind.
 	OfKind(ident.Kind) iter.Seq[ast.Definition]
+}
+
+// Scan is a compiled query over the stored rows of a view. Its programs read those rows as their input.
+type Scan struct {
+	// Values has a program for each of the Columns.
+	Columns []Column
+	Values  []*expr.Program
+	// Where and Limit are nil if omitted. Order refers to Columns.
+	Where *expr.Program
+	Order []SortField
+	Limit *ast.Uint
+}
+
+// DecodesChanges reports whether the codec of a table with a key must be extended to yield deletes, in the
+// fields bundled.ChangeOp and bundled.ChangeOmitted.
+func DecodesChanges(t *ast.CreateTable) bool {
+	return t.Source.Form.HasSourceOption(bundled.UpsertsOption) || t.Decode.Format == ast.InlineDebezium
 }
