@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/sql"
 	"github.com/nervix-go/nervix/internal/desired"
 )
 
@@ -58,7 +59,7 @@ func planFor(t *testing.T, stored []ast.Definition, program string, prune bool) 
 			changes = append(changes, o.Statement)
 		}
 	}
-	after, defects := model.Check("d", stored, changes, model.Started(1, true))
+	after, defects := model.Check("d", stored, changes, model.Started(1, true), model.CompileSQL(sql.Compiler()))
 	if len(defects) > 0 {
 		t.Fatal(defects)
 	}
