@@ -36,7 +36,7 @@ func (n *node) over(left, right *node) *node {
 	return &node{n.key, n.value, n.rank, left, right}
 }
 
-// split gives the trees before and behind a key, and its node if there is one.
+// split returns the trees before and after a key, and its node if there is one.
 func (n *node) split(key any, compare compareFunc) (left, same, right *node) {
 	if n == nil {
 		return nil, nil, nil
