@@ -236,6 +236,11 @@ func (w *Writer) takeCommands() (commands []*registry.UpdateMarks) {
 			commands = append(commands, command)
 		}
 		command.Updates = append(command.Updates, e.MarkUpdate)
+		// A command whose outcome is unknown is committed again. If the next snapshot began in the same
+		// one, the repeated end would clear the losses which that snapshot has yet to repair.
+		if e.Op == loss.EndSnapshot {
+			delete(last, e.domain)
+		}
 	}
 	return commands
 }

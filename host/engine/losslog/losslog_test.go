@@ -90,6 +90,7 @@ func TestUpdatesKeepTheirOrderUntilTheUpgradeEnds(t *testing.T) {
 		}
 		w.record(loss.EndSnapshot, 0)
 		require.Equal(t, len(w.queue), 4)
+		require.Equal(t, w.Flush("d"), false) // a drain must not wait for the upgrade
 		select {
 		case w.outcomes <- nil:
 			t.Fatal("a command was proposed during the upgrade")
@@ -97,5 +98,20 @@ func TestUpdatesKeepTheirOrderUntilTheUpgradeEnds(t *testing.T) {
 		}
 		w.Follow(registry.NewState())
 		require.Equal(t, w.commit(nil), 5)
+	})
+}
+
+func TestRepeatedCommitDoesNotEndTheNextSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.record(loss.Add, 1) // during the first snapshot
+		w.record(loss.EndSnapshot, 0)
+		w.record(loss.BeginSnapshot, 0)
+		w.commit(nil)
+		for w.Flush("d") {
+			w.commit(errors.New("the leader is lost"))
+			require.Equal(t, w.commit(nil), 1)
+		}
+		require.Equal(t, w.released, 3)
 	})
 }
