@@ -38,6 +38,11 @@ func (s *section) Enter() {
 // Leave implements expr.Section. When a task gets the lane back, the active workbench is unused: its last
 // user has either finished or replaced it to enter a section.
 func (s *section) Leave() {
+	// The task that now has the lane may be waiting for this evaluation's memory, so keeping the
+	// reservation could deadlock. Later allocations are reserved again.
+	if s.w.meter != nil {
+		s.w.meter.Release()
+	}
 	s.entered.Leave()
 	s.home.active, s.w.spare = s.w, s.home.active
 }
