@@ -139,4 +139,10 @@ func TestOnlySignedCommitsAreOwn(t *testing.T) {
 	if len(s.gaps) != 1 {
 		t.Errorf("after an unsigned commit, the gaps are %v", s.gaps)
 	}
+	other := &source{request: sdk.SourceRequest{ID: "b"}}
+	other.observeCommit(0, 1, other.mark())
+	other.observeCommit(0, 2, s.mark())
+	if len(other.gaps) != 1 {
+		t.Errorf("after a commit of another ingestor, the gaps are %v", other.gaps)
+	}
 }

@@ -80,7 +80,7 @@ var largeCalls = []string{
 	"array(s, s)", "vec(s, u)", "list_of(s, repeat('a', 2000000))", "first(l)", "last(l)", "nth(l, 0)", "min(l)",
 	"max(l)", "slice(l, 0, 1)", "concat(l, l)", "coalesce(slice(l, 0, 1), l)", "member(m, s)", "map_keys(m)",
 	"map_values(m)", "CASE WHEN n % 2 = 0 THEN s ELSE u END", "IF n % 2 = 0 THEN list_of(s) ELSE list_of(u) END",
-	"(n AS F64 * pow(10, 300)) AS STRING",
+	"(n AS F64 * pow(10, 300)) AS STRING", "concat(s, s) = u",
 }
 
 // largeWorld has rows whose values have about the given sizes in bytes.

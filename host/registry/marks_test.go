@@ -34,11 +34,16 @@ func TestLostStateMarksItsView(t *testing.T) {
 		},
 	})
 	domain := func() *registry.Domain { return w.state.Domains["r"] }
-	w.ends(registry.Applied, &registry.Reassign{Domain: "r", Base: domain().Ownership.Changed, Generation: 1, Owner: 2})
-	w.ends(registry.Applied, &registry.EndRecovery{
-		Domain: "r", OwnerEpoch: domain().Ownership.OwnerEpoch,
-		Recovered: []registry.Recovered{{Key: part, Resets: []string{"keyed_state:lost"}}},
-	})
+	failOver := func(to ident.Node, resets ...string) {
+		w.ends(registry.Applied, &registry.Reassign{Domain: "r", Base: domain().Ownership.Changed, Generation: 1, Owner: to})
+		w.ends(registry.Applied, &registry.EndRecovery{
+			Domain: "r", OwnerEpoch: domain().Ownership.OwnerEpoch,
+			Recovered: []registry.Recovered{{Key: part, Resets: resets}},
+		})
+	}
+	failOver(2)
+	require.Equal(t, len(domain().Marks), 0)
+	failOver(1, "keyed_state:lost")
 
 	// A late update for the previous generation has no effect.
 	current, previous := domain().MarkObject(view), domain().MarkObject(view)

@@ -49,6 +49,8 @@ func TestInferSavedSheets(t *testing.T) {
 		{"k,n\na,1\nEast Total,1\nb,2\nGrand Total,3\n", "'East Total' AND", "'Grand Total'"},
 		{"id,n\n1,1.5\n2,2.25\n,3.75\n", "WHERE id IS NOT NULL"},
 		{"k,n\na,10\nb,25\nc,7\nAll,42\n", "FROM 'All'"},
+		{"k,n\na,1\nb,2\nc,3\nd,6\n", "!totals"},
+		{"k,n\na,10\nb,25\nc,7\nAll,43\n", "!totals"},
 		{"k,n\nTotal Recall,1\n", "!totals"},
 		{"d,n\n1/2/26,\"1,234\"\n", "'%d/%m/%y') or strptime(d, '%m/%d/%y')", "thousands or decimals"},
 		{"k;n\na;1,234.5\nb;1,5\n", "disagree", "!CAST"},

@@ -192,6 +192,8 @@ func TestDecimalModes(t *testing.T) {
 		{"", text, `{"scale":-1,"value":"FA=="}`, `"200"`},
 		{PreciseDecimals, money, `"1234"`, `-26588.24`},
 		{PreciseDecimals, whole, `"FA=="`, `20`},
+		{PreciseDecimals, whole, `"gA=="`, `-128`},
+		{"", whole, `"20.5"`, `20.5`}, // the decoder rejects it
 		{PreciseDecimals, money, `"1.5"`, ``},
 		{PreciseDecimals, float, `"1234"`, ``},
 	} {

@@ -28,6 +28,8 @@ func TestApply(t *testing.T) {
 		"reported after begin":     {[]Update{begin, {Op: AddEarlier, Event: Event{SkippedRow, 1, "a"}}, end}, 0, ""},
 		"after acknowledgement":    {[]Update{skip("a", 1, 2), {Op: Acknowledge}, skip("b", 1)}, 1, "b"},
 		"one source recovers":      {[]Update{unread(1, "a"), unread(2, "b"), unread(2, "b"), unread(1, "")}, 1, "b"},
+		"acknowledged in snapshot": {[]Update{skip("a", 1), begin, unread(1, "b"), {Op: Acknowledge}}, 0, ""},
+		"restarted snapshot":       {[]Update{skip("a", 1), begin, skip("b", 2), begin}, 2, "a"},
 		"overflow":                 {[]Update{half, half}, math.MaxUint64, "a"},
 	} {
 		var m Mark

@@ -14,6 +14,7 @@ import (
 // loadState restores the state of MODE EXACTLY ONCE and the pending changes, unless an earlier call
 // has. It must not be called on a lane.
 func (e *Emitter) loadState(ctx context.Context) error {
+	// Each driver needs a log. Both are loaded together, so count is 0 or the number of drivers.
 	count := 0
 	e.Node().Home().Call(func(*lanes.Lane) {
 		if e.once != nil && e.once.machine == nil {
@@ -30,7 +31,7 @@ func (e *Emitter) loadState(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	onceLog, pendingLog := logs[0], logs[count-1]
+	onceLog, pendingLog := logs[0], logs[count-1] // the same log if there is only one driver
 	var machine *exactlyonce.Machine
 	var tables *keyed.Tables
 	if e.once != nil {

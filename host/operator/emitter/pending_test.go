@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -53,6 +54,12 @@ func (l lockedLog) Append(delta []byte, done func(error)) {
 	l.Log.Append(delta, done)
 }
 
+func (l lockedLog) Compact() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.Log.Compact()
+}
+
 func (s *pendingState) sync(deltas int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,6 +83,37 @@ func (s *pendingState) run(t *testing.T, program string, verdict func(string) st
 		b.sink = &nodetest.Sink{Respond: judging(verdict, nil)}
 		return b.sink
 	}, use)
+}
+
+// runOnce starts an emitter with MODE EXACTLY ONCE and the given commit interval.
+func (s *pendingState) runOnce(t *testing.T, d *destination, interval time.Duration, use func(*bench)) {
+	t.Helper()
+	runWith(t, updatingView("TO KAFKA k TOPIC t ENCODE JSON"), func(b *bench) connector.Sinks {
+		s.attach(b)
+		return d.connect(b, model.Commit{Each: interval})
+	}, use)
+}
+
+func (d *destination) stopRejecting() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.rejectOneIn = math.MaxInt
+}
+
+func (d *destination) hasWritten() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.order) > 0
+}
+
+func (b *bench) passUntil(done func() bool) {
+	b.T.Helper()
+	for step := 0; !done(); step++ {
+		if step > 10_000 {
+			b.T.Fatalf("no progress: %+v", b.e.Observe())
+		}
+		b.pass(10 * time.Millisecond)
+	}
 }
 
 func rejectAll(string) string { return "not now" }
@@ -159,10 +197,7 @@ func TestPendingChangesConvergeAcrossCrashes(t *testing.T) {
 					state.run(t, updatingView(toFile), verdict, use)
 					continue
 				}
-				runWith(t, updatingView("TO KAFKA k TOPIC t ENCODE JSON"), func(b *bench) connector.Sinks {
-					state.attach(b)
-					return d.connect(b, model.Commit{Each: time.Duration(seed/2%2) * 70 * time.Millisecond})
-				}, use)
+				state.runOnce(t, d, time.Duration(seed/2%2)*70*time.Millisecond, use)
 			}
 			view.check(t, d.order)
 			if slices.ContainsFunc(slices.Collect(maps.Values(d.written)), func(n int) bool { return n > 1 }) {
@@ -170,6 +205,61 @@ func TestPendingChangesConvergeAcrossCrashes(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPendingChangeIsAcknowledgedOnceDurable(t *testing.T) {
+	state := &pendingState{memory: keyed.NewMemory()}
+	state.memory.Manual = true
+	state.run(t, updatingView(toFile), rejectAll, func(b *bench) {
+		fate := b.Publish("changes", nil, nil, "insert|1|1")
+		b.pass(time.Second)
+		b.wantPending(1)
+		fate.Want(b.T, false)
+		state.sync(math.MaxInt)
+		b.pass(time.Millisecond)
+		fate.Want(b.T, true)
+	})
+}
+
+// If the newer change became pending now, a success of the retry would delete its entry.
+func TestChangeWaitsForTheRetryOfItsKey(t *testing.T) {
+	state := &pendingState{memory: keyed.NewMemory()}
+	d := &destination{random: rand.New(rand.NewPCG(1, 1)), written: map[string]int{}, rejectOneIn: 1}
+	state.runOnce(t, d, time.Minute, func(b *bench) {
+		b.Publish("changes", nil, nil, "insert|1|1")
+		b.passUntil(func() bool { return b.e.Observe().Pending.Count == 1 })
+		d.stopRejecting()
+		// The retry is staged with the row of another key, and both wait for the commit.
+		b.Publish("changes", nil, nil, "insert|2|1")
+		b.pass(10 * time.Second)
+		fate := b.Publish("changes", nil, nil, "update|1|NaN")
+		b.pass(2 * time.Minute)
+		fate.Want(b.T, true)
+		b.wantPending(1)
+	})
+}
+
+func TestCommittedRetryIsNotPendingAfterACrash(t *testing.T) {
+	state := &pendingState{memory: keyed.NewMemory()}
+	state.memory.Manual = true
+	d := &destination{random: rand.New(rand.NewPCG(1, 1)), written: map[string]int{}, rejectOneIn: 1}
+	state.runOnce(t, d, 0, func(b *bench) {
+		fate := b.PublishOrigins("changes", origin.Consecutive(&origin.Writer{Stream: 1}, 0, 1), "insert|1|1")
+		b.passUntil(func() bool {
+			if d.hasWritten() { // crash before the deletion of the entry is durable
+				return true
+			}
+			if fate.Settled() {
+				d.stopRejecting()
+			}
+			state.sync(math.MaxInt)
+			return false
+		})
+	})
+	state.runOnce(t, d, 0, func(b *bench) {
+		b.pass(50 * time.Millisecond) // no retry is due yet
+		b.wantPending(0)
+	})
 }
 
 func TestPendingChangesAfterAnEdit(t *testing.T) {

@@ -115,7 +115,7 @@ func (table *topicTable) read(records ...record) {
 	}
 }
 
-// idle lets time pass without a backlog.
+// idle lets time pass without records.
 func (table *topicTable) idle(d time.Duration) {
 	table.SetNow(1)
 	table.SetNow(int64(d))
@@ -263,5 +263,16 @@ func TestDeletesAreForgottenWithoutABacklog(t *testing.T) {
 		if len(table.rows) != want {
 			t.Errorf("after %v the table has %v", wait, table.rows)
 		}
+	}
+}
+
+func TestDeletesAreKeptDuringABacklog(t *testing.T) {
+	table := newTopicTable(t, "")
+	table.Upstream.Backlog.Store(true)
+	table.read(record{op: bundled.OpTombstone, time: 9})
+	table.idle(2 * time.Hour)
+	table.read(record{op: bundled.OpUpsert, partition: 1, body: "older"})
+	if len(table.rows) != 0 {
+		t.Errorf("the table has %v", table.rows)
 	}
 }

@@ -54,7 +54,13 @@ func damageFile(t *testing.T, fs *vfs.MemFS, pattern string, remove bool) string
 		}
 		data, err := fs.UnsafeGetFileDataBuffer(dir + "/" + name)
 		require.NoError(t, err)
-		data[len(data)/3] ^= 1
+		// Writing to the buffer itself would race with the scrub.
+		f, err := fs.OpenReadWrite(dir+"/"+name, vfs.WriteCategoryUnspecified)
+		require.NoError(t, err)
+		at := len(data) / 3
+		_, err = f.WriteAt([]byte{data[at] ^ 1}, int64(at))
+		require.NoError(t, err)
+		require.NoError(t, f.Close())
 		return name
 	}
 	t.Fatalf("no file of %v matches %s", names, pattern)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/client"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/internal/cli"
 )
 
@@ -28,5 +29,16 @@ func TestTruncationIsReportedOnStandardError(t *testing.T) {
 		if !strings.Contains(notes.String(), c.note) || c.note == "" && notes.Len() > 0 {
 			t.Errorf("%+v: standard error has %q", c, notes.String())
 		}
+	}
+}
+
+func TestTruncatedEntriesAreReported(t *testing.T) {
+	var notes strings.Builder
+	p := Printer{Terminal: cli.Terminal{Err: &notes}}
+	r := Result{Text: "{}\nomitted: 3\n"}
+	r.Parsed.Stmt = &ast.ShowMaterialized{}
+	p.noteTruncation(r)
+	if !strings.Contains(notes.String(), "3 rows omitted") {
+		t.Errorf("standard error has %q", notes.String())
 	}
 }

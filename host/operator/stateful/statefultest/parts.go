@@ -36,6 +36,8 @@ type Upstream struct {
 	Lapsing atomic.Bool
 	// Behind, if set, belongs to the operator that feeds this one.
 	Behind *Upstream
+	// Backlog means that the sources have unread rows.
+	Backlog atomic.Bool
 	// Bounded makes Horizon follow the clock.
 	Bounded atomic.Bool
 	// Anonymous makes Identifies return false.
@@ -126,8 +128,13 @@ func (u *Upstream) Abandoned(o origin.Origin) bool {
 // Identifies implements origin.Upstream.
 func (u *Upstream) Identifies(int) bool { return !u.Anonymous }
 
-// Lag implements origin.Upstream. The sources are always caught up.
-func (u *Upstream) Lag() origin.Lag { return origin.CaughtUp }
+// Lag implements origin.Upstream.
+func (u *Upstream) Lag() origin.Lag {
+	if u.Backlog.Load() {
+		return origin.Behind
+	}
+	return origin.CaughtUp
+}
 
 // LapsePending implements origin.Upstream.
 func (u *Upstream) LapsePending() bool { return u.Lapsing.Load() }
