@@ -17,6 +17,8 @@ type ending struct {
 	// shorter is true if the file was truncated or overwritten, so that it no longer holds what was
 	// read. Otherwise the file was renamed and is complete.
 	shorter bool
+	// edited reports that a complete file was replaced by an edited copy.
+	edited bool
 	// size is that of a complete file; last is the end of its last line.
 	size, last int64
 	// head is how a shortened file began before; since is when it was opened, ns of UTC.

@@ -3,6 +3,7 @@
 package fileconn
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -28,6 +29,8 @@ type identity struct {
 	// tag identifies the path under which the file was read, where no name is stored; 0 if unknown.
 	// Version 0.2 reads it as part of the device number and so recognizes the file by content.
 	tag pathTag
+	// body reveals edits before the position, and is zero for small files. See putBody for its stored form.
+	body rawPrefix
 }
 
 // pathTag is a nonzero hash of a path relative to the root.
@@ -39,6 +42,8 @@ const (
 	birthlessBytes = 52
 	identityBytes  = 60
 	hashedBytes    = 1 << 10
+	// shortSumBytes is how much of the hash is stored beside a body, and therefore how much is compared.
+	shortSumBytes = 12
 )
 
 func identityOf(f *input, hashed int64) (identity, error) {
@@ -82,6 +87,9 @@ func headOf(f io.ReaderAt, size int64) ([]byte, error) {
 func (id identity) bytes() []byte {
 	b := binary.LittleEndian.AppendUint64(make([]byte, 0, identityBytes), uint64(id.tag)<<32|id.dev)
 	b = binary.LittleEndian.AppendUint64(b, id.ino)
+	if id.body.Size > 0 && id.hashed == hashedBytes {
+		id.putBody()
+	}
 	b = binary.LittleEndian.AppendUint32(b, id.hashed)
 	if id.emptied != 0 {
 		clear(id.sum[:])
@@ -89,6 +97,31 @@ func (id identity) bytes() []byte {
 	}
 	b = append(b, id.sum[:]...)
 	return binary.LittleEndian.AppendUint64(b, uint64(id.born))
+}
+
+// putBody stores the body in the fields of the hash. Version 0.4 accepts no longer identity. It reads
+// this form as one without hashed bytes, and verifies only the position.
+//
+//	16  12 zero bytes   28  i64 body size   36  u32 body CRC-32C   40  the first 12 bytes of the SHA-256
+func (id *identity) putBody() {
+	var packed [sha256.Size]byte
+	binary.LittleEndian.PutUint64(packed[8:], uint64(id.body.Size))
+	binary.LittleEndian.PutUint32(packed[16:], id.body.Sum)
+	copy(packed[20:], id.sum[:shortSumBytes])
+	id.hashed, id.sum = 0, packed
+}
+
+// takeBody reverses putBody. It leaves any other identity unchanged.
+func (id *identity) takeBody() {
+	packed := id.sum
+	size := int64(binary.LittleEndian.Uint64(packed[8:]))
+	if id.hashed != 0 || binary.LittleEndian.Uint64(packed[:]) != 0 || size <= 0 {
+		return
+	}
+	id.body = rawPrefix{size, binary.LittleEndian.Uint32(packed[16:])}
+	id.hashed = hashedBytes
+	clear(id.sum[:])
+	copy(id.sum[:], packed[20:])
 }
 
 func parseIdentity(b []byte) (id identity, ok bool) {
@@ -99,6 +132,7 @@ func parseIdentity(b []byte) (id identity, ok bool) {
 	id.ino = binary.LittleEndian.Uint64(b[8:])
 	id.hashed = binary.LittleEndian.Uint32(b[16:])
 	copy(id.sum[:], b[20:])
+	id.takeBody()
 	if id.hashed == 0 && id.sum != hashOf(nil) {
 		id.emptied, id.sum = int64(binary.LittleEndian.Uint64(b[20:])), hashOf(nil)
 	}
@@ -119,7 +153,8 @@ func (id identity) inode(other identity) bool {
 func (id identity) fits(f io.ReaderAt, at position) (bool, error) {
 	if !at.checked || int64(id.hashed) <= at.end {
 		head, err := headOf(f, int64(id.hashed))
-		if err != nil || hashOf(head) != id.sum {
+		sum := hashOf(head)
+		if err != nil || !bytes.Equal(sum[:shortSumBytes], id.sum[:shortSumBytes]) {
 			return false, unlessShort(err)
 		}
 	}

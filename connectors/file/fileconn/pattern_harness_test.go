@@ -28,6 +28,7 @@ type keeper struct {
 	mu     sync.Mutex
 	stored map[uint32]connector.Partition
 	unread map[string]string
+	gaps   []connector.Gap
 }
 
 // eachBound runs a test with files that stay open, and with files that are opened whenever they are read.
@@ -98,6 +99,7 @@ func (k *keeper) SourceNotice(_ uint64, n connector.Notice) {
 		delete(k.stored, number)
 	}
 	maps.Copy(k.unread, n.Unread)
+	k.gaps = append(k.gaps, n.Gaps...)
 }
 
 // took takes these lines; all of them are durable then.

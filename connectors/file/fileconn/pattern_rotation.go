@@ -255,7 +255,8 @@ func (s *scan) reportDeparture(m *member) {
 	unread := m.seen.size > m.last.end
 	switch {
 	case m.overwritten() && !s.whole && (s.follow || unread):
-		s.gaps.add("%s: %s; it may have had unread records after line %d", m.path, overwritten, m.last.line)
+		s.gaps.add("%s: %s; it may have had unread records after line %d, and %s",
+			m.path, overwritten, m.last.line, fileroot.RewrittenGap)
 	case m.overwritten() && !s.whole && m.last.end > 0:
 		s.gaps.add("%s: %s; %s", m.path, overwritten, fileroot.RewrittenGap)
 	case m.overwritten(): // under WHOLE, each version of a file is a record
@@ -265,6 +266,8 @@ func (s *scan) reportDeparture(m *member) {
 			"what follows line %d is not read", m.name, m.last.line)
 	case s.follow && m.lost() && (m.due || !m.seen.valid), !s.follow && unread:
 		s.gaps.add("%s: a file disappeared and may have had unread records after line %d", m.path, m.last.line)
+	case s.follow && !s.whole && m.file != nil && !s.isRotatedCopy(m) && s.hasEditedCopy(m.file, m.name):
+		s.gaps.add("%s: %s; %s", m.path, replacedWhy, fileroot.RewrittenGap)
 	case !s.follow && !s.whole && replaced && m.lost() && !s.isRotatedArchive(m):
 		s.gaps.add("%s: a file disappeared after line %d and another has its name; %s",
 			m.path, m.last.line, fileroot.RewrittenGap)
@@ -273,12 +276,15 @@ func (s *scan) reportDeparture(m *member) {
 
 // isRotatedArchive reports whether a member has a name such as app.log.4.gz beside app.log. Rotation
 // gives that name to the next archive when it deletes the oldest.
-func (s *scan) isRotatedArchive(m *member) bool {
+func (s *scan) isRotatedArchive(m *member) bool { return packedName(m.name) && s.isRotatedCopy(m) }
+
+// isRotatedCopy is like isRotatedArchive, but the file need not be compressed.
+func (s *scan) isRotatedCopy(m *member) bool {
 	_, rotated := rotation.Original(m.name, func(name string) bool {
 		_, exists := s.neighbours(m.home).named(name)
 		return exists
 	})
-	return rotated && packedName(m.name)
+	return rotated
 }
 
 // pending reports whether a departed member must be kept. older says that one of the same name is.

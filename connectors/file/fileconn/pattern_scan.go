@@ -34,6 +34,8 @@ type scan struct {
 	freePacked []beside
 	// assigned counts the matching files whose subtask is known or has been asked for.
 	assigned int
+	// checksummed counts the bytes of bodies, toward maxBodyBytes.
+	checksummed int64
 }
 
 func (p *pattern) newScan() (s *scan, err error) {
@@ -201,6 +203,7 @@ func (s *scan) claim(m *member, one beside, byContent bool) (ok bool, err error)
 		}
 		return false, errors.Join(err, f.Close())
 	}
+	id.body = s.checkBody(m, f, stampOf(info), same)
 	if id != m.id {
 		m.sealed = seal{}
 		if m.id.emptied != 0 && m.last.end == 0 {

@@ -108,6 +108,8 @@ func (s *search) among(all []beside) (beginning, error) {
 		why := ""
 		if !s.endKnown || s.ended.shorter || s.at.end < s.ended.last {
 			why = anotherFile + ", and the one that was read is gone"
+		} else if s.ended.edited {
+			why = replacedWhy
 		}
 		return s.after(all, s.id, why)
 	}

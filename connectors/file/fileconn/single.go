@@ -37,6 +37,7 @@ func (s *single) open(d folder, r sdk.SourceRequest) (none sdk.SourceOpened, err
 	if err := checkEncoding(s.file, d.framing); err != nil {
 		return none, err
 	}
+	s.checkBody(&b, r.Identity)
 	if !s.finite {
 		s.tail = &tail{folder: d, now: s.now, wait: osclock.Wait, unwritten: unwritten}
 		if err := s.tail.begin(b.file, b.id, b.at.place); err != nil {
@@ -57,8 +58,8 @@ func (s *single) open(d folder, r sdk.SourceRequest) (none sdk.SourceOpened, err
 	s.gaps = b.gaps
 	switch {
 	case b.why == "", b.why == foreignIdentity, b.why == foreignPosition:
-	case !s.finite:
-		s.gaps.add("%s: records may have been removed before they were read: %s", s.path, b.why)
+	case !s.finite && b.why != replacedWhy:
+		s.gaps.add("%s: records may have been removed before they were read: %s; %s", s.path, b.why, fileroot.RewrittenGap)
 	case len(r.Position) > 0:
 		s.gaps.add("%s: %s; %s", s.path, b.why, fileroot.RewrittenGap)
 	}

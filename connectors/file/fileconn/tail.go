@@ -38,7 +38,9 @@ type tail struct {
 	since int64  // when the file was opened, ns of UTC
 	// searched is the state of the empty file in which copies of it were last looked for.
 	searched stamp
-	absence  absence
+	// idle is the state in which the file was last seen with all its records acknowledged.
+	idle    stamp
+	absence absence
 	// absent is why the path cannot be read, or ""; reported is what the host was last told.
 	absent, reported string
 
@@ -74,7 +76,7 @@ type fate uint8
 const (
 	unchanged fate = iota
 	grown
-	known    // grown so far that its identity can cover more of it
+	known    // grown so far that its identity can cover more of it, or edited in place
 	shorter  // or written anew
 	complete // renamed, and nobody writes it any more
 )
@@ -95,6 +97,8 @@ func (t *tail) look(f *input, readTo int64) (fate, error) {
 		t.quiet = t.now()
 		return grown, t.keepHead(f)
 	case t.id.hashed < hashedBytes && readTo >= hashedBytes && t.safe >= t.last: // else it would have to wait for deliveries that are under way
+		return known, nil
+	case t.safe >= t.last && t.editedInPlace(f, stampOf(mine)):
 		return known, nil
 	case errors.Is(err, fs.ErrNotExist), err == nil && os.SameFile(mine, there): // a path that is missing is between two names
 		t.renamed = false
@@ -149,7 +153,8 @@ func (s *single) follow(ctx context.Context, b *sdk.Batch) error {
 		case !errors.Is(err, io.EOF):
 			return err
 		case what == complete:
-			s.seen.tell(s.path, ending{id: s.tail.id, size: s.lines.readTo(), last: s.tail.last})
+			edited := s.tail.hasEditedCopy(s.file, s.tail.name)
+			s.seen.tell(s.path, ending{id: s.tail.id, size: s.lines.readTo(), last: s.tail.last, edited: edited})
 			return io.EOF
 		case b.Rows() > 0 || s.counted > counted:
 			s.reportEnd(b)

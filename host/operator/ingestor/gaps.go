@@ -4,11 +4,13 @@ package ingestor
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/connector"
+	"github.com/nervix-go/nervix/plugins/fileroot"
 )
 
 // Gaps sums up the input that a source has reported as lost.
@@ -46,6 +48,9 @@ func (i *instance) reportGaps(gaps []connector.Gap) {
 	if i.tracking.Reader != nil {
 		i.tracking.NoteGap()
 		i.save()
+	}
+	if strings.HasSuffix(gaps[len(gaps)-1].Reason, fileroot.RewrittenGap) {
+		i.mark(false) // no row may follow, and with the old identity every start would report the gap again
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/fileroot"
 )
 
 // allTables stands for every table of a slot, where a function takes the index of a table's route.
@@ -94,7 +95,9 @@ func (i *instance) markMissed(table int, reason string, records uint64) {
 		return
 	}
 	u := loss.Update{Op: loss.Add, Event: loss.Event{Kind: loss.MissedChange, Count: max(records, 1), Cause: reason}}
-	if records == 0 { // a source may repeat it whenever it is opened
+	if strings.HasSuffix(reason, fileroot.RewrittenGap) {
+		u = SourceChange(reason)
+	} else if records == 0 { // a source may repeat it whenever it is opened
 		u.IDs = []uint64{xxh3.HashString(reason)}
 	}
 	i.recordLoss(table, u)
@@ -107,11 +110,17 @@ func (i *instance) markMissed(table int, reason string, records uint64) {
 func (i *instance) markRestart(s connector.SourceStatus) {
 	traits := i.plan.Source.Traits
 	if s.Restarted && s.Detail != "" && traits.Replayable && !traits.Handover && len(i.position) > 0 {
-		i.recordLoss(allTables, loss.Update{
-			Op:    loss.Add,
-			Event: loss.Event{Kind: loss.MissedChange, Count: 1, Cause: "the source is read again: " + s.Detail},
-			IDs:   []uint64{xxh3.HashString(sourceChanged)}, // tracking reports the same event
-		})
+		i.recordLoss(allTables, SourceChange("the source is read again: "+s.Detail))
+	}
+}
+
+// SourceChange returns the update that marks a table whose input was rewritten. The source, the
+// ingestor and `nervixd sql` may each notice the same rewrite, so all of these updates count as one.
+func SourceChange(cause string) loss.Update {
+	return loss.Update{
+		Op:    loss.Add,
+		Event: loss.Event{Kind: loss.MissedChange, Count: 1, Cause: cause},
+		IDs:   []uint64{xxh3.HashString(sourceChanged)},
 	}
 }
 
