@@ -45,3 +45,10 @@ func (n *Node) markReadings() (out []observe.Reading) {
 	}
 	return out
 }
+
+// Mark durably applies an update to the table or view that owns an operator of a committed domain.
+func (n *Node) Mark(ctx context.Context, d *registry.Domain, operator registry.Key, u loss.Update) error {
+	updates := []registry.MarkUpdate{{Origin: d.MarkObject(operator), Update: u}}
+	_, err := n.commitMarks(ctx, &registry.UpdateMarks{Domain: d.Name, Updates: updates})
+	return err
+}

@@ -24,6 +24,7 @@ type acknowledgement struct {
 // with one can still resume from --data.
 func (r *fileRun) deferAcknowledgements(statements []parse.Parsed) (others []parse.Parsed) {
 	var selected ident.Domain
+	doesMore := false
 	for _, p := range statements {
 		switch s := p.Stmt.(type) {
 		case *ast.Acknowledge:
@@ -31,9 +32,14 @@ func (r *fileRun) deferAcknowledgements(statements []parse.Parsed) (others []par
 			continue
 		case *ast.Use:
 			selected = s.Name.Name
+		case *ast.CreateDomain, *ast.Start: // `nervixd sql` implies them
+			doesMore = doesMore || r.sql == nil
+		default:
+			doesMore = true
 		}
 		others = append(others, p)
 	}
+	r.onlyAcknowledges = len(r.acknowledgements) > 0 && !doesMore
 	return others
 }
 

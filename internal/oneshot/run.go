@@ -126,7 +126,7 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o Options) (err er
 		Log:         o.nodeLog(r.log), LogFailed: process.ExitOnLogFailure,
 		Outdated: func(d *registry.Domain, checksum planner.ModuleChecksum) bool {
 			// A domain that resumes prints rows at once. recoverUnprinted reports the error.
-			if r.sql.markUnprinted() != nil || r.sql.repeatsIn(d.Name) || r.sql.resetsIn(d) {
+			if r.onlyAcknowledges || r.sql.markUnprinted() != nil || r.sql.repeatsIn(d.Name) || r.sql.resetsIn(d) {
 				again.halted[d.Name] = true
 				return true
 			}
@@ -141,6 +141,9 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o Options) (err er
 		return interrupted(ctx, err)
 	}
 	r.node, r.signaled = n, ctx.Done()
+	if r.onlyAcknowledges {
+		return errors.Join(r.awaitRecovery(ctx), r.acknowledge(ctx), n.Close())
+	}
 	r.printWarnings(statements)
 	warnRepeats(o.Data)
 	began := osclock.Mono()
@@ -220,6 +223,9 @@ type fileRun struct {
 	sql *sqlRun
 	// acknowledgements are executed when the run ends.
 	acknowledgements []acknowledgement
+	// onlyAcknowledges reports that the program does nothing else. It is then not applied, which would
+	// drop the stored query.
+	onlyAcknowledges bool
 	// signaled is closed by the first stop signal. It is nil until the node is open.
 	signaled <-chan struct{}
 	// domain and transaction are those of the next statement.

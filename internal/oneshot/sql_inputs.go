@@ -22,6 +22,7 @@ import (
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/host/operator/ingestor"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/session/script"
 	"github.com/nervix-go/nervix/host/storage/datadir"
@@ -251,7 +252,6 @@ func (r *fileRun) resetRewritten(ctx context.Context) error {
 		return nil
 	}
 	state := r.node.Control().State
-	var current []*inputTable
 	s.resumed = len(s.inputs.tables) == 0 && len(state().Domains) > 0
 	for _, t := range s.inputs.tables {
 		d := state().Domains[t.ref.Domain]
@@ -264,17 +264,14 @@ func (r *fileRun) resetRewritten(ctx context.Context) error {
 			if err := r.resetTable(ctx, t, d, d.Status == registry.Running); err != nil {
 				return err
 			}
-		case t.computes:
-			fmt.Fprintf(process.Stderr, "warning: %s, but its earlier rows still count, because a reset "+
-				"would affect another source or sink\n  hint: start with a new --data\n", t.changed)
-			s.resumed = true
-			continue // the old checksums stay, so every run warns
-		default: // a reset would only make the emitters repeat the other files
-			fmt.Fprintf(process.Stderr, "warning: %s, and the rows that were emitted from it are not corrected\n", t.changed)
+		default:
+			s.resumed = s.resumed || t.computes
+			if err := r.markRewritten(ctx, t, d); err != nil {
+				return err
+			}
 		}
-		current = append(current, t)
 	}
-	for _, t := range current {
+	for _, t := range s.inputs.tables {
 		if t.now.Departed > 0 && s.CreateOutput != "" {
 			fmt.Fprintf(process.Stderr, "note: %s: the result includes the rows of removed or rotated files (%d); "+
 				"to leave them out, use a new --data\n", plain.Line(t.source.Pattern), t.now.Departed)
@@ -282,6 +279,27 @@ func (r *fileRun) resetRewritten(ctx context.Context) error {
 		s.inputs.records[t.key()] = t.now
 	}
 	return s.inputs.store()
+}
+
+// markRewritten marks a table that cannot be reset as incomplete, and also the views that replay it.
+func (r *fileRun) markRewritten(ctx context.Context, t *inputTable, d *registry.Domain) error {
+	if t.computes {
+		fmt.Fprintf(process.Stderr, "warning: %s, but its earlier rows still count, because a reset "+
+			"would affect another source or sink\n  hint: start with a new --data\n", t.changed)
+	} else { // a reset would only make the emitters repeat the other files
+		fmt.Fprintf(process.Stderr, "warning: %s, and the rows that were emitted from it are not corrected\n", t.changed)
+	}
+	domain, _ := planner.Read(d, planner.Domain{})
+	for def := range domain.Catalog.OfKind(ident.KindIngestor) {
+		if !ast.IsGenerated(def) || model.TableOf(domain.Catalog, def.(*ast.CreateIngestor)) != t.ref.Name {
+			continue
+		}
+		key := registry.Key{Kind: ident.KindIngestor, Name: def.DefName()}
+		if err := r.node.Mark(ctx, d, key, ingestor.SourceChange(t.changed)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // resetTable makes a table and its views start again at the beginning, after stopping the domain if stop is set.
