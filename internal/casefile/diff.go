@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
@@ -68,8 +69,9 @@ func Compare(s *Step, got []string, isJSON bool) Diff {
 		m.want[i] = newValue(row.Text, isJSON)
 	}
 	if s.Kind == Rows {
-		omitNulls(m.got)
-		omitNulls(m.want)
+		times := timeColumns(m.got)
+		normalizeColumns(m.got, times)
+		normalizeColumns(m.want, times)
 	}
 	d := Diff{Step: s, isJSON: isJSON}
 	expected := func(op Op, i int) { d.Edits = append(d.Edits, Edit{op, s.Rows[i].Line, s.Rows[i].Text}) }
@@ -136,14 +138,45 @@ func newValue(text string, isJSON bool) value {
 	return v
 }
 
-// omitNulls makes a null column equal to one that is left out.
-func omitNulls(rows []value) {
+// normalizeColumns makes a null column equal to one that is left out, and a date or a time without an
+// offset equal to that instant in UTC. A row can then be expected as it was fed.
+func normalizeColumns(rows []value, times map[string]bool) {
 	for i, v := range rows {
 		if columns, ok := v.tree.(map[string]any); ok {
 			maps.DeleteFunc(columns, func(_ string, column any) bool { return column == nil })
+			for name, column := range columns {
+				if times[name] {
+					columns[name] = normalizeTime(column)
+				}
+			}
 			rows[i].key = string(appendKey(nil, columns, nil))
 		}
 	}
+}
+
+// timeColumns reports for each column of text whether all its values end as encoders end a time.
+func timeColumns(rows []value) map[string]bool {
+	times := map[string]bool{}
+	for _, v := range rows {
+		columns, _ := v.tree.(map[string]any)
+		for name, column := range columns {
+			if text, ok := column.(string); ok {
+				all, seen := times[name]
+				times[name] = (all || !seen) && strings.HasSuffix(text, "+00:00")
+			}
+		}
+	}
+	return times
+}
+
+func normalizeTime(column any) any {
+	text, _ := column.(string)
+	for _, layout := range []string{time.DateOnly, time.DateTime, "2006-01-02T15:04:05", time.RFC3339} {
+		if t, err := time.Parse(layout, text); err == nil {
+			return t.Format(time.RFC3339Nano)
+		}
+	}
+	return column
 }
 
 // maskedBy returns the key that v has if it gets Any wherever pattern has it.

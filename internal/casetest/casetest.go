@@ -54,6 +54,8 @@ type Config struct {
 type Program struct {
 	config Config
 	graphs []*model.Graph
+	// implied has the operators of graphs that run only in cases. See run.load.
+	implied []ident.Ref
 }
 
 // Load validates the program.
@@ -81,9 +83,10 @@ func (p *Program) loadGraphs(ctx context.Context, asWritten bool) (graphs []*mod
 	if err := r.open(ctx); err != nil {
 		return nil, err
 	}
-	if err := p.config.Load(ctx, r.node, asWritten); err != nil {
+	if err := r.load(ctx, asWritten); err != nil {
 		return nil, err
 	}
+	p.implied = r.added
 	state := r.node.Control().State()
 	for _, name := range state.DomainNames() {
 		graph, err := r.node.Engine().Graph(state.Domains[name])
@@ -139,7 +142,7 @@ func (p *Program) Run(ctx context.Context, c *Case) (result Result) {
 		result.Elapsed = osclock.Mono().Sub(began)
 	}()
 	if err = r.open(ctx); err == nil {
-		err = p.config.Load(ctx, r.node, false)
+		err = r.load(ctx, false)
 	}
 	if err == nil {
 		err = r.deliver(ctx)
@@ -184,6 +187,7 @@ type run struct {
 	taps    []*relayTap
 	skipped map[ident.Ref]uint64 // rows that ON MESSAGE ERROR WARN has skipped, as of countSkipped
 	nulled  nulledValues
+	added   []ident.Ref // the operators that load has added or started
 }
 
 // newRun prepares a case. c is nil for a node that only validates the program.

@@ -77,7 +77,7 @@ func FormatTime(ns int64) string { return time.Unix(0, ns).UTC().Format(time.RFC
 func (p *Program) checkFinite(line int) error {
 	for _, g := range p.graphs {
 		for _, plan := range model.Plans[model.Ingestor](g) {
-			if plan.Source.Endless {
+			if plan.Source.Endless && !slices.Contains(p.implied, plan.Ref) {
 				return casefile.Errorf(line, "the source of %s never finishes; close its windows with a later row, "+
 					"or with `advance` and an IDLE TIMEOUT", plan.Ref)
 			}
@@ -138,7 +138,7 @@ func (p *Program) objects(kind ident.Kind) (refs []ident.Ref) {
 			continue
 		}
 		for _, n := range g.Nodes {
-			if n.Ref.Kind == kind {
+			if n.Ref.Kind == kind && !slices.Contains(p.implied, n.Ref) {
 				refs = append(refs, n.Ref)
 			}
 		}

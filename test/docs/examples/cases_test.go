@@ -179,7 +179,7 @@ func TestTablesWarnOnlyAboutRows(t *testing.T) {
 		t.Errorf("%s%s", done.Stdout, done.Stderr)
 	}
 	for step, want := range map[string]string{
-		"delete visits": "has no PRIMARY KEY", "delete shops": "needs the key column id", "feed unread": "does not run",
+		"delete visits": "has no PRIMARY KEY", "delete shops": "needs the key column id",
 	} {
 		nodes.WriteFile(t, dir+"/a.case", []byte(step+"\n  {}\nexpect rows shops\n"))
 		wantOutput(t, nodes.Run(t, dir, "test", program, "a.case"), 2, want)
