@@ -34,7 +34,7 @@ func kindOf(cell []byte) cellKind {
 		return emptyCell
 	case periodCell.Match(cell), compactDate.Match(cell), datePattern.Match(cell):
 		return dateCell
-	case valueCell.Match(cell), quantity.Match(cell):
+	case valueCell.Match(cell), quantity.Match(cell), amountPattern.Match(cell):
 		return numberCell
 	}
 	return textCell

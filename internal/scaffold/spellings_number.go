@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// unit matches a currency or a percent sign.
-	unit = `(?:R|US)?\p{Sc}|%|USD|EUR|GBP|CHF|JPY|kr|zł|Kč|円|元`
+	// unit matches a currency or a percent sign. Japanese and Korean code pages write theirs as a backslash.
+	unit = `(?:R|US)?\p{Sc}|%|USD|EUR|GBP|CHF|JPY|kr|zł|Kč|円|元|원|Ft|lei|TL|PLN|SEK|NOK|DKK|CZK|CAD|AUD|CNY|INR|\\`
 	// groupMarks separate thousands with either decimal separator.
 	groupMarks = `'’ \x{a0}\x{202f}\x{2009}`
 	decoration = `(?:` + unit + `|[-+−() \x{a0}\x{202f}])*`
@@ -50,6 +50,13 @@ func (s *spellings) numberConversions(column string, csv *csvPlan) []conversion 
 	}
 	if !slices.ContainsFunc(examples, func(one *spelling) bool { return !isCode(one) }) {
 		return nil // telephone numbers
+	}
+	hasLeadingZero := func(one *spelling) bool { return len(one.example) > 1 && one.example[0] == '0' }
+	onlyDigits := s.others == 0 && !s.unquoted && !slices.ContainsFunc(examples, hasSymbols)
+	isPlain := func(one *spelling) bool { return !hasLeadingZero(one) }
+	if onlyDigits && slices.ContainsFunc(examples, hasLeadingZero) && slices.ContainsFunc(examples, isPlain) {
+		cast := "TRY_CAST(" + column + " AS DECIMAL(38, 0))"
+		return []conversion{{reason: "some of its values have leading zeros", expression: cast, covered: s.values}}
 	}
 	all := []conversion{s.asNumbers(column, pointNotation), s.asNumbers(column, commaNotation)}
 	if csv != nil && csv.delimiter == ';' {

@@ -190,6 +190,10 @@ func (t *table) findHeader(rows []cells) {
 	t.titles, t.header = first, rows[first].names() || t.compare(rows, first).isHeader()
 	// A title such as "Created;2026-01-31" can fill a narrow table. Then a full row of names follows.
 	for i := first + 1; !t.header && i < min(first+10, len(rows)); i++ {
+		hasNull := slices.ContainsFunc(rows[i], func(cell []byte) bool { return slices.Contains(nullMarkers, string(cell)) })
+		if hasNull && rows[i-1].filled() > 0 { // as in "Ann,n/a", which is data
+			continue
+		}
 		if row := rows[i]; len(row) == t.width && row.filled() == used && row.names() &&
 			(rows[i-1] == nil || rows[i-1].filled() < used) {
 			t.titles, t.header = i, true
