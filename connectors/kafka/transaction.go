@@ -40,7 +40,7 @@ const (
 //
 // That read can be stale. A group coordinator that loses and regains its partition while loading it
 // takes the end of the first load for the end of the second, and responds from incomplete state
-// without an error. awaitToken and commitEmpty guard against this.
+// without an error. awaitToken and confirmToken guard against this.
 //
 // No two transactions share a producer epoch. Otherwise a delayed request could add records to the next
 // one, or commit a part of it. If the broker does not raise the epoch, the sink does, by connecting again.
@@ -55,6 +55,7 @@ type transactionalSink struct {
 	connected  bool
 	keepsEpoch bool // the broker lacks KIP-890
 	token      []byte
+	confirmed  bool         // confirmToken has succeeded with this producer
 	current    *transaction // nil between transactions
 }
 
@@ -112,6 +113,7 @@ func (s *transactionalSink) connect(ctx context.Context) error {
 		return s.explain(err)
 	}
 	s.connected = true
+	s.confirmed = false
 	return nil
 }
 
@@ -229,31 +231,47 @@ func (s *transactionalSink) commit(ctx context.Context, previous, next []byte) e
 	if err := s.stageToken(ctx, next); err != nil {
 		return s.explain(err)
 	}
+	// A stale s.token would repeat rows in two cases. An empty commit decides a commit in doubt. And a
+	// sink that has connected again may have taken the id back from a successor that has committed.
+	if !s.hasStaged() || !s.confirmed {
+		if err := s.confirmToken(ctx); err != nil {
+			return err
+		}
+	}
 	if !s.hasStaged() {
-		return s.commitEmpty(ctx, previous, next)
+		return s.commitEmpty(ctx, next)
 	}
 	if err := s.producer.EndTransaction(ctx, kgo.TryCommit); err != nil {
 		return s.explain(err)
 	}
+	ended := s.current
 	s.token, s.current = next, nil
 	s.awaitCompletion(ctx)
-	if s.keepsEpoch {
+
+	// The epoch also stays if transaction.version was lowered after the sink had connected.
+	id, epoch, err := s.producer.ProducerID(ctx)
+	if s.keepsEpoch || err != nil || id == ended.producerID && epoch == ended.epoch {
 		return s.reconnect(ctx, next)
 	}
 	return nil
 }
 
-// commitEmpty commits a transaction in which only the token next is staged.
-func (s *transactionalSink) commitEmpty(ctx context.Context, previous, next []byte) error {
-	// An empty commit decides a commit in doubt, so a stale s.token would repeat rows. The coordinator
-	// has just confirmed a write, which it does only if its state has reached the end of its log.
+// confirmToken returns sdk.ErrTokenMismatch if s.token is stale. It must follow stageToken, because the
+// coordinator confirms a write only if its state has reached the end of its log.
+func (s *transactionalSink) confirmToken(ctx context.Context) error {
 	stored, err := s.fetchToken(ctx, ignorePending)
 	if err != nil {
 		return s.explain(err)
 	}
-	if !bytes.Equal(stored, previous) {
+	if !bytes.Equal(stored, s.token) {
 		return sdk.ErrTokenMismatch
 	}
+	s.confirmed = true
+	return nil
+}
+
+// commitEmpty commits a transaction in which only the token next is staged.
+func (s *transactionalSink) commitEmpty(ctx context.Context, next []byte) error {
 	// franz-go does not end a transaction without records. It does not learn the new epoch from a
 	// raw request either, so its producer is of no use afterwards.
 	if err := s.commitWithoutRecords(ctx); err != nil {

@@ -181,3 +181,15 @@ func TestCommitWithoutTransactionVersion2(t *testing.T) {
 	require.NoError(t, s.CommitToken(t.Context(), nil, testToken(1)))
 	requireToken(t, s, nil, testToken(1))
 }
+
+// A successor has committed token 2. Its predecessor connects again, and the stale read shows its own token.
+func TestRowsAreNotCommittedAfterAStaleRead(t *testing.T) {
+	t.Parallel()
+	s := openOn(t, &loadingBroker{original: true, committed: testToken(2), stale: [][]byte{testToken(1)}})
+	require.NoError(t, s.begin(t.Context()))
+	s.accepted++
+	err := s.CommitToken(t.Context(), testToken(1), testToken(3))
+	if !errors.Is(err, sdk.ErrTokenMismatch) {
+		t.Fatalf("the commit returned %v", err)
+	}
+}
