@@ -7,6 +7,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/operator/connector"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // OpenSink implements connector.Sinks.
@@ -22,6 +23,9 @@ func (h *Host) OpenSink(_ context.Context, plan connector.SinkPlan, events conne
 	}
 	if plan.Client, plan.Options, err = checked(plan.Emitter, d.Client, d.Sink.Options, plan.Client, plan.Options); err != nil {
 		return nil, err
+	}
+	if plan.Upgrading && plan.Kind == bundled.S3().Kind {
+		plan.Options[bundled.Upgrading] = "true"
 	}
 	s := newSinkSession(p, plan, events)
 	go s.run()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -46,6 +47,7 @@ type CommitLog struct {
 	bucket          *Bucket
 	stem, extension string // the start and end of each key
 	hiddenStem      string // replaces stem in an empty first object
+	upgrading       bool   // a node of release 0.4 may take over, and would not find hiddenStem
 	// number and token belong to the newest commit. They are zero if there is none.
 	number uint64
 	token  []byte
@@ -58,7 +60,10 @@ func (b *Bucket) CommitLog(r sdk.SinkRequest, extension string) (*CommitLog, err
 	}
 	id := sha256.Sum256([]byte(r.ID))
 	prefix, name := r.Options["prefix"], fmt.Sprintf("%x-", id[:8])
-	return &CommitLog{bucket: b, stem: prefix + name, hiddenStem: prefix + "_" + name, extension: extension}, nil
+	return &CommitLog{
+		bucket: b, stem: prefix + name, hiddenStem: prefix + "_" + name, extension: extension,
+		upgrading: r.Options[bundled.Upgrading] != "",
+	}, nil
 }
 
 // Token returns the token of the newest object, or nil if there is none. It must precede Commit.
@@ -139,7 +144,7 @@ func (l *CommitLog) Commit(ctx context.Context, previous, next, data []byte, emp
 		return sdk.ErrTokenMismatch
 	}
 	stem := l.stem
-	if l.number == 0 && len(data) == 0 {
+	if l.number == 0 && len(data) == 0 && !l.upgrading {
 		stem = l.hiddenStem
 	}
 	hash := sha256.Sum256(previous)

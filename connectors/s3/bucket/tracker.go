@@ -21,6 +21,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/fileroot"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -239,6 +240,8 @@ type listing struct {
 	archived      ArchivedObjects
 	// missing has the identities in Tracker.replayed that were not listed.
 	missing map[string]bool
+	// keyExists has the key of each object with a position, and whether it is listed with any ETag.
+	keyExists map[string]bool
 	// more means that fresh was cut off.
 	more bool
 	err  error
@@ -284,8 +287,8 @@ func (t *Tracker) Await(ctx context.Context, b *sdk.Batch) error {
 	return nil
 }
 
-// list holds a bounded number of objects, and eight bytes for each one below the floor. It reads only
-// the keys of known. t.history and t.replayed do not change while it runs.
+// list holds a bounded number of objects, and eight bytes for each one below the floor. Of the parts in
+// known, it reads only Key. That, t.history and t.replayed do not change while it runs.
 func (t *Tracker) list(ctx context.Context, known map[objectID]*Part, floor age) (listing, error) {
 	l, limit := listing{known: make(map[objectID]Object, len(known))}, max(1, t.tracked-len(known))
 	trim := func() {
@@ -299,9 +302,16 @@ func (t *Tracker) list(ctx context.Context, known map[objectID]*Part, floor age)
 			l.missing[string(p.Identity)] = true
 		}
 	}
+	l.keyExists = make(map[string]bool, len(known))
+	for _, p := range known {
+		l.keyExists[p.Key] = false
+	}
 	err := t.bucket.List(ctx, t.prefix, 0, func(o Object) bool {
 		id := hash(t.bucket.name, o.Key, o.ETag)
 		delete(l.missing, string(id[:]))
+		if _, ok := l.keyExists[o.Key]; ok {
+			l.keyExists[o.Key] = true
+		}
 		switch {
 		case o.Size == 0, IsAuxiliary(o.Key, t.prefix):
 		case known[id] != nil:
@@ -345,6 +355,8 @@ func (t *Tracker) apply(b *sdk.Batch, l listing) {
 			}
 			if !p.complete && !p.errorOnly {
 				b.Gap("the object "+p.Key+" was deleted or replaced before it was read to its end", 0)
+			} else if !p.errorOnly && l.keyExists[p.Key] {
+				b.Gap("the object "+p.Key+" was overwritten; "+fileroot.RewrittenGap, 0)
 			}
 			retired = append(retired, p)
 			continue

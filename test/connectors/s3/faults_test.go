@@ -272,3 +272,19 @@ func TestCommitAfterAckTimeout(t *testing.T) {
 	p.Do("STOP")
 	wantAll(t, strings.Join(m.written(), ""), 100, 0)
 }
+
+func TestOverwrittenObjectIsAGap(t *testing.T) {
+	t.Parallel()
+	m, dir := newMock(t), t.TempDir()
+	text := program(config(m.URL), reader("mock", ""), toFile)
+	m.put("in/changed", rows(1, 2))
+	m.put("in/expired", rows(3, 4))
+	run(t, dir, text, "--data", "data")
+	m.put("in/changed", rows(5, 6))
+	m.put("in/expired", "")
+	done := run(t, dir, text, "--data", "data")
+	nodes.Contains(t, done.Stderr, "in/changed was overwritten")
+	if strings.Contains(done.Stderr, "in/expired") {
+		t.Errorf("an object that was read and deleted is reported: %s", done.Stderr)
+	}
+}
