@@ -5,7 +5,9 @@ package oneshot
 import (
 	"context"
 	"fmt"
+	"slices"
 
+	"github.com/nervix-go/nervix/host/engine"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/plain"
 	"github.com/nervix-go/nervix/host/model"
@@ -58,12 +60,16 @@ func (r *fileRun) acknowledge(ctx context.Context) error {
 // also lack what earlier runs have lost. If the run prints a query, only that is reported.
 func (r *fileRun) noteIncomplete(temporary bool) {
 	state := r.node.Control().State()
+	// The summary has skipped rows and what sources have missed, but not what a table finds by itself.
+	sourceMissed := slices.ContainsFunc(r.node.Engine().Report().Ingestors, func(i engine.IngestorReport) bool {
+		return i.Gaps.Last != "" || len(i.Unread) > 0
+	})
 	hasQuery := r.sql != nil && r.sql.Plan != nil
 	for _, domain := range state.DomainNames() {
 		for _, report := range r.node.Incomplete(state.Domains[domain]) {
 			subject := report.Object()
 			switch {
-			case temporary && report.NulledValues == 0: // the summary has all other losses
+			case temporary && report.NulledValues == 0 && (report.MissedChanges == 0 || sourceMissed):
 				continue
 			case report.Name == model.QueryView || report.Name == model.SortedView:
 				subject = "the result"

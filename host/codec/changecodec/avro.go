@@ -64,7 +64,8 @@ func connectSchemaOf(t *avroschema.Type, seen map[*avroschema.Type]*connectSchem
 	if s := seen[t]; s != nil {
 		return s
 	}
-	s := &connectSchema{Type: t.Kind.String(), Name: t.Logical, byField: map[string]*connectSchema{}}
+	s := &connectSchema{Type: t.Kind.String(), byField: map[string]*connectSchema{}}
+	s.Name = cmp.Or(t.Logical, t.ConnectName)
 	seen[t] = s
 	if t.Logical == "decimal" || t.ConnectScale != "" {
 		s.Name = decimalType

@@ -35,7 +35,7 @@ func debeziumDecoder() codec.LayoutDecoder {
 	return NewDebezium(jsonDecoder(Schema(rowSchema)), columns)
 }
 
-var nullMember = regexp.MustCompile(`"\w+":null,|,"_omitted":(null|";.0;")`)
+var nullMember = regexp.MustCompile(`"\w+":null,|,"_omitted":(null|";.[at]?0;")`)
 
 // decode returns each change after the index of its payload, and then the rejects.
 func decode(t *testing.T, d codec.Decoder, payloads ...string) string {
@@ -76,6 +76,8 @@ var events = []struct{ payload, want string }{
 	{`{"schema":null,"payload":null}`, `0{"_change":6}`},
 	{`{"op":"c","after":{"id":1,"price":"AQA="}}`, "decimal.handling.mode"},
 	{`{"op":"c","after":{"id":1,"at":1}}`, "unknown unit"},
+	{`{"op":"d","before":null}`, `0{"_change":4}`},
+	{`{"id":1,"at":"5f5f646562657a69756d5f756e617661696c61626c655f76616c7565"}`, `"_omitted":"at;`},
 	{`{"op":"d"}`, "not a Debezium event"},
 	{`{"price":1}`, "not a Debezium event"},
 	{`{"specversion":"1.0","id":"7","data":{}}`, "not a Debezium event"},
@@ -94,9 +96,8 @@ var events = []struct{ payload, want string }{
 }
 
 func TestDebezium(t *testing.T) {
-	d := debeziumDecoder()
 	for _, e := range events {
-		if got := decode(t, d, e.payload); !strings.Contains(got, e.want) {
+		if got := decode(t, debeziumDecoder(), e.payload); !strings.Contains(got, e.want) {
 			t.Errorf("%s\ngot  %s\nwant %s", e.payload, got, e.want)
 		}
 	}
@@ -117,6 +118,11 @@ func TestDebeziumListsAndBooleans(t *testing.T) {
 			types.Of(types.String), &connectSchema{Name: "io.debezium.time.MicroTimestamp"},
 			`[253402300799000000,-1]`, `["9999-12-31 23:59:59","1969-12-31 23:59:59.999999"]`,
 		},
+		{
+			types.Of(types.String), &connectSchema{Name: "io.debezium.time.MicroTime"},
+			`[0,86399500000,-90000000000]`, `["00:00:00","23:59:59.5","-25:00:00"]`,
+		},
+		{types.Of(types.String), &connectSchema{Name: "timestamp-micros"}, `[9223372036825200000]`, `["infinity"]`},
 		{types.Of(types.Bool), nil, `[0,1,2,true]`, `[false,true,2,true]`},
 		{types.Of(types.Bool), nil, `[]`, `[]`},
 	} {
@@ -161,12 +167,40 @@ func TestTombstonesDoNotPassUnreadRecords(t *testing.T) {
 	}
 }
 
+// mayChangeNoRow matches all heartbeats and logical messages, also those with escapes.
+var mayChangeNoRow = regexp.MustCompile(`(?i)"ts_ms"|"m"|\\u`)
+
+func TestEventsThatChangeNoRow(t *testing.T) {
+	got := decode(t, debeziumDecoder(), `{"ts_ms":1}`, `{"op":"m","source":{"lsn":1}}`, `{"id":1}`)
+	if got != `2{"id":1,"_change":1}` {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestRoutedKeyNamesNoColumns(t *testing.T) {
+	if names := KeyColumns([]byte(`{"id":1,"__dbz__physicalTableIdentifier":"a"}`)); names != nil {
+		t.Errorf("got %q", names)
+	}
+}
+
+func TestDecimalEvidence(t *testing.T) {
+	const ambiguous = `{"id":1,"price":"1234","__source_ts_ms":5}`
+	for want, payloads := range map[string][]string{
+		`";-a5;"`: {ambiguous},
+		`";-t5;"`: {ambiguous, `{"id":2,"price":"1.5"}`},
+	} {
+		if got := decode(t, debeziumDecoder(), payloads...); !strings.Contains(got, want) {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
 func FuzzDebezium(f *testing.F) {
 	for _, e := range events {
 		f.Add(e.payload)
 	}
 	f.Fuzz(func(t *testing.T, payload string) {
-		if decode(t, debeziumDecoder(), payload) == "" {
+		if decode(t, debeziumDecoder(), payload) == "" && !mayChangeNoRow.MatchString(payload) {
 			t.Fatal("the payload yields neither a change nor an error")
 		}
 	})

@@ -35,6 +35,8 @@ type Column struct {
 
 	// sawBase64 is set once a value has shown that the producer does not write decimals as text.
 	sawBase64 bool
+	// evidence sums up the values that were read as text.
+	evidence DecimalEvidence
 }
 
 // NewDebezium returns a decoder of Debezium's change events, whole or flattened. They are in JSON, with
@@ -59,8 +61,11 @@ type debezium struct {
 	// texts has its changes as flat JSON objects, and nulled a message for each value that they lack.
 	texts  [][]byte
 	nulled []string
-	// foundBase64 means that a column has set sawBase64 during this call of Decode.
-	foundBase64 bool
+
+	// evidence is the greatest of all columns, because a producer has one mode for decimals.
+	evidence DecimalEvidence
+	// foundMode means that this call of Decode has learned how ambiguous decimals are written.
+	foundMode bool
 
 	converted, text, omitted []byte // working memory
 }
@@ -84,7 +89,7 @@ func (d *debezium) Decode(mem memory.Allocator, payloads *array.Binary, rows []i
 	var sources []int32
 	var rejects, nulled []codec.Reject // by payload and by text
 	read := 0
-	d.foundBase64 = false
+	d.foundMode = false
 	for ; read < len(rows) && texts.DataLen() < jsontext.CallBytes && texts.Len() < codec.GroupRows-1; read++ {
 		if err := d.translate(payloads.Value(int(rows[read]))); err != nil {
 			rejects = append(rejects, codec.Reject{Row: rows[read], Reason: codec.Type, Text: err.Error()})
@@ -98,7 +103,7 @@ func (d *debezium) Decode(mem memory.Allocator, payloads *array.Binary, rows []i
 			nulled = append(nulled, codec.Reject{Row: int32(texts.Len() - 1), Reason: codec.Type, Text: message})
 		}
 	}
-	if d.foundBase64 { // earlier values of that column may only have looked like numbers
+	if d.foundMode { // that also applies to the earlier events of this call
 		return d.Decode(mem, payloads, rows)
 	}
 	column := texts.NewBinaryArray()
@@ -204,7 +209,9 @@ func (d *debezium) translateEnvelope() error {
 	switch op := string(unquote(d.event.get("op"))); {
 	case op == "t":
 		return d.addChange(bundled.OpTruncate, OtherEvent, &object{})
-	case op == "d" && hasBefore:
+	case op == "m" && isObject(d.event.get("source")), len(d.event.members) == 1 && d.event.get("ts_ms") != nil:
+		return nil // a logical message or a heartbeat changes no row
+	case op == "d" && (hasBefore || d.event.get("before") != nil): // if that is null, the record key finds the row
 		return d.addChange(bundled.OpDelete, d.kindOf(&d.before), &d.before)
 	case !hasAfter || op != "c" && op != "r" && op != "u":
 		return errEnvelope
@@ -256,12 +263,13 @@ var unavailable = func() []string {
 	const (
 		text    = `"__debezium_unavailable_value"`
 		binary  = `"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ=="`
+		hex     = `"5f5f646562657a69756d5f756e617661696c61626c655f76616c7565"`
 		uuid    = `"b68a35a7-17ad-35b3-af2a-ae46edb4545a"` // version 3, of the text
 		numbers = "95,95,100,101,98,101,122,105,117,109,95,117,110,97,118,97,105,108,97,98,108,101,95,118,97,108,117,101"
 		hstore  = "{" + text + ":" + text + "}"
 	)
-	forms := []string{text, binary, hstore, strconv.Quote(hstore)}
-	for _, elements := range []string{text, binary, uuid, numbers, strings.ReplaceAll(numbers, ",", ".0,") + ".0"} {
+	forms := []string{text, binary, hex, hstore, strconv.Quote(hstore)}
+	for _, elements := range []string{text, binary, hex, uuid, numbers, strings.ReplaceAll(numbers, ",", ".0,") + ".0"} {
 		forms = append(forms, "["+elements+"]")
 	}
 	return forms
@@ -291,7 +299,7 @@ func (d *debezium) addChange(op int64, kind EventKind, row *object) error {
 		sawBase64 := c.sawBase64
 		value, err := c.convert(m.value, c.Type, d.rowSchema.field(string(m.name)))
 		if err != nil {
-			d.foundBase64 = d.foundBase64 || c.sawBase64 != sawBase64
+			d.foundMode = d.foundMode || c.sawBase64 != sawBase64
 			err = fmt.Errorf("the column %s %w", c.External(), err)
 			if !d.options.NullsInvalid(i) {
 				return err
@@ -299,11 +307,18 @@ func (d *debezium) addChange(op int64, kind EventKind, row *object) error {
 			d.nulled = append(d.nulled, err.Error())
 			continue
 		}
+		if c.evidence > d.evidence {
+			d.foundMode = d.foundMode || d.evidence == AmbiguousDecimals
+			d.evidence = c.evidence
+		}
 		text = jsontext.AppendString(append(text, ','), c.External())
 		text = append(append(text, ':'), value...)
 	}
 
 	omitted = append(bytes.TrimSuffix(omitted, []byte(",")), InfoSeparator[0], byte(kind))
+	if d.evidence != 0 {
+		omitted = append(omitted, byte(d.evidence))
+	}
 	d.omitted = appendSourceInfo(omitted, &d.source)
 	text = jsontext.AppendString(append(text, `,"`+bundled.ChangeOmitted+`":`...), d.omitted)
 	text = append(text, '}')

@@ -22,6 +22,18 @@ type DecimalMode string
 // PreciseDecimals are unscaled integers in base64. In any other mode, a string is the text of a number.
 const PreciseDecimals DecimalMode = "PRECISE"
 
+// DecimalEvidence is what the numeric strings of events show about a DecimalMode that is not stated. Such
+// strings are read as text. The values are stored, and a greater one overrules a smaller one.
+type DecimalEvidence byte
+
+// The kinds of evidence. Zero means none.
+const (
+	// AmbiguousDecimals means that every number so far is also valid base64.
+	AmbiguousDecimals DecimalEvidence = 'a'
+	// TextDecimals means that a number is not valid base64.
+	TextDecimals DecimalEvidence = 't'
+)
+
 const decimalType = "org.apache.kafka.connect.data.Decimal"
 
 // maxDecimalSize bounds the bytes and the scale of a decimal, whose conversion takes more than linear time.
@@ -59,9 +71,16 @@ func (c *Column) convertNumericString(value []byte, t types.Type, schema *connec
 	// If the mode was not stated and proves not to be text, the values that only look like numbers
 	// must fail with the others. A stray word in a column of integers proves nothing.
 	isNumber := len(text) > 0 && len(bytes.Trim(text, "+-.0123456789eE")) == 0
-	if schema == &noSchema && c.Decimals == "" && (c.sawBase64 || !isNumber) && isBase64(text) {
+	unstated := schema == &noSchema && c.Decimals == ""
+	if unstated && (c.sawBase64 || !isNumber) && isBase64(text) {
 		c.sawBase64 = c.sawBase64 || t.Scalar == types.Decimal || text[len(text)-1] == '='
 		return nil, errBase64
+	}
+	if unstated && isNumber && c.evidence != TextDecimals {
+		c.evidence = TextDecimals
+		if isBase64(text) {
+			c.evidence = AmbiguousDecimals
+		}
 	}
 	switch {
 	case isNumber && t.Scalar == types.Decimal:

@@ -17,7 +17,7 @@ const (
 	// partition plus one, and the others its timestamp in milliseconds.
 	PartitionBits = 19
 	// InfoSeparator ends the names in bundled.ChangeOmitted if an EventInfo follows. That consists of
-	// its Kind, its SourceTime in decimal, another separator, and its Position.
+	// its Kind, any Decimals, its SourceTime in decimal, another separator, and its Position.
 	InfoSeparator = ";"
 )
 
@@ -36,7 +36,8 @@ const (
 
 // EventInfo is what a Debezium event has beside its row. It is zero for other changes.
 type EventInfo struct {
-	Kind EventKind
+	Kind     EventKind
+	Decimals DecimalEvidence
 	// SourceTime is when the database made the change, in Unix milliseconds, or 0.
 	SourceTime int64
 	// Position is the place in the database's log, or empty. Positions with the same first byte sort
@@ -50,9 +51,16 @@ func CutEventInfo(value []byte) (omitted []byte, info EventInfo) {
 	if len(rest) == 0 {
 		return omitted, info
 	}
-	millis, position, _ := strings.Cut(string(rest[1:]), InfoSeparator)
-	sourceTime, _ := strconv.ParseInt(millis, 10, 64)
-	return omitted, EventInfo{EventKind(rest[0]), sourceTime, position}
+	info.Kind = EventKind(rest[0])
+	rest = rest[1:]
+	if len(rest) > 0 && DecimalEvidence(rest[0]) >= AmbiguousDecimals {
+		info.Decimals = DecimalEvidence(rest[0])
+		rest = rest[1:]
+	}
+	millis, position, _ := strings.Cut(string(rest), InfoSeparator)
+	info.SourceTime, _ = strconv.ParseInt(millis, 10, 64)
+	info.Position = position
+	return omitted, info
 }
 
 // positionMembers has the members of `source` that form a log position, the most significant first.
@@ -102,7 +110,7 @@ func isDefault(value []byte) bool {
 }
 
 // KeyColumns returns the sorted names in a record key of Debezium, in lower case. It returns nil
-// unless the key is a JSON object.
+// unless the key is a JSON object with only columns.
 func KeyColumns(recordKey []byte) (names []string) {
 	var key object
 	if !json.Valid(recordKey) || !key.parse(recordKey) {
@@ -110,6 +118,11 @@ func KeyColumns(recordKey []byte) (names []string) {
 	}
 	if payload := key.get("payload"); isObject(payload) || payload != nil && key.get("schema") != nil {
 		key.parse(payload)
+	}
+	// Debezium adds this member when it routes several tables to one topic. Whether their keys collide
+	// shows only in the rows.
+	if key.get("__dbz__physicalTableIdentifier") != nil {
+		return nil
 	}
 	for _, m := range key.members {
 		names = append(names, strings.ToLower(string(m.name)))

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"math"
 	"strconv"
 	"time"
@@ -61,6 +62,19 @@ var timeUnits = map[string]time.Duration{
 	"local-timestamp-nanos":  time.Nanosecond,
 }
 
+// timeOfDayUnits has the logical types that count from midnight.
+var timeOfDayUnits = map[string]time.Duration{
+	"io.debezium.time.Time":              time.Millisecond,
+	"io.debezium.time.MicroTime":         time.Microsecond,
+	"io.debezium.time.NanoTime":          time.Nanosecond,
+	"org.apache.kafka.connect.data.Time": time.Millisecond,
+	"time-millis":                        time.Millisecond,
+	"time-micros":                        time.Microsecond,
+}
+
+// infiniteTimes has the numbers that Debezium writes for PostgreSQL's infinite timestamps, in any unit.
+var infiniteTimes = map[int64]string{9223372036825200000: "infinity", -9223372036832400000: "-infinity"}
+
 var noSchema connectSchema
 
 // convert returns a value as DECODE JSON reads it into t, the type of the column or of its elements.
@@ -78,6 +92,8 @@ func (c *Column) convert(value []byte, t types.Type, schema *connectSchema) ([]b
 		return strconv.AppendBool(nil, first == '1'), nil
 	case isNumber && (t.Scalar == types.Datetime || isText && timeUnits[schema.Name] != 0):
 		return c.convertTime(value, t, timeUnits[schema.Name])
+	case isNumber && isText && timeOfDayUnits[schema.Name] != 0:
+		return convertTimeOfDay(value, timeOfDayUnits[schema.Name])
 	case first == '{' && (isNumeric || isText):
 		return convertVariableScale(value, t)
 	case first == '"' && schema.Name == decimalType:
@@ -115,7 +131,7 @@ func (c *Column) convertTime(value []byte, t types.Type, unit time.Duration) ([]
 	case unit == 0:
 		return nil, errors.New("is a number of an unknown unit; enable schemas in the JSON converter, or declare it as BIGINT")
 	case t.Scalar == types.String:
-		return strconv.AppendQuote(nil, timeText(n, unit)), nil
+		return strconv.AppendQuote(nil, cmp.Or(infiniteTimes[n], timeText(n, unit))), nil
 	case n > math.MaxInt64/int64(unit) || n < math.MinInt64/int64(unit):
 		return nil, errors.New("is a time outside the years 1678 to 2261; declare it as VARCHAR")
 	}
@@ -129,4 +145,17 @@ func timeText(n int64, unit time.Duration) string {
 	}
 	perSecond := int64(time.Second / unit)
 	return time.Unix(n/perSecond, n%perSecond*int64(unit)).UTC().Format(time.DateTime + ".999999999")
+}
+
+// convertTimeOfDay returns a string such as "09:30:00.5". MySQL's TIME can be negative or exceed a day.
+func convertTimeOfDay(value []byte, unit time.Duration) ([]byte, error) {
+	digits := bytes.TrimPrefix(value, []byte("-"))
+	sign := value[:len(value)-len(digits)]
+	n, err := strconv.ParseInt(string(digits), 10, 64)
+	if err != nil || n > math.MaxInt64/int64(unit) {
+		return nil, errors.New("is not a time")
+	}
+	elapsed := time.Duration(n) * unit
+	withinHour := time.Time{}.Add(elapsed).Format("04:05.999999999")
+	return fmt.Appendf(nil, `"%s%02d:%s"`, sign, int64(elapsed/time.Hour), withinHour), nil
 }

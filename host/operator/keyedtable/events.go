@@ -47,6 +47,7 @@ func (m *machine) applyEvent(s *stateful.Step, st *stream, c *change) bool {
 	if info.Kind == 0 && (!m.plan.Changes.Partitioned || c.number == 0) {
 		return false
 	}
+	m.checkDecimals(s, info.Decimals)
 	ev := event{change: c, version: versionOf(c.number, info), kind: info.Kind}
 	switch c.op {
 	case bundled.OpUpsert, bundled.OpReplace:
@@ -68,6 +69,19 @@ func (m *machine) applyEvent(s *stateful.Step, st *stream, c *change) bool {
 		m.remember(s, lastDelete, streamKey(st.id), &memo{key: c.recordKey, position: appendNumbers(nil, st.nextSequence)})
 	}
 	return true
+}
+
+// checkDecimals marks the table if it takes a string for a number before any event has ruled out base64.
+// The decoder cannot do that, because it forgets the earlier events in a restart.
+func (m *machine) checkDecimals(s *stateful.Step, evidence changecodec.DecimalEvidence) {
+	if evidence == 0 || m.header.decimalsChecked {
+		return
+	}
+	m.header.decimalsChecked = true
+	if evidence == changecodec.AmbiguousDecimals {
+		addLoss(s, loss.MissedChange, "a decimal was read as text but may be base64, and the events have no schema; "+
+			"write DECODE DEBEZIUM DECIMALS STRING or DECIMALS PRECISE, as in Debezium's decimal.handling.mode")
+	}
 }
 
 // followsDelete reports whether the record just before an event was a delete with the same record key.

@@ -30,7 +30,7 @@ import (
 type record struct {
 	op, partition, time, position, key int
 	kind                               changecodec.EventKind
-	recordKey, body                    string
+	decimals, recordKey, body          string
 }
 
 // topicTable is a table over a topic, and the rows that its emitter has.
@@ -91,7 +91,7 @@ func (table *topicTable) read(records ...record) {
 			omitted = "body"
 		}
 		if r.kind != 0 {
-			omitted += fmt.Sprintf(";%c%d;", r.kind, r.time)
+			omitted += fmt.Sprintf(";%c%s%d;", r.kind, r.decimals, r.time)
 		}
 		if r.position != 0 {
 			omitted += fmt.Sprintf("a%05d", r.position)
@@ -274,5 +274,17 @@ func TestDeletesAreKeptDuringABacklog(t *testing.T) {
 	table.read(record{op: bundled.OpUpsert, partition: 1, body: "older"})
 	if len(table.rows) != 0 {
 		t.Errorf("the table has %v", table.rows)
+	}
+}
+
+func TestAmbiguousDecimalsMarkATableUnlessTextCameFirst(t *testing.T) {
+	for evidence, want := range map[string]int{"a a t": 1, "t a": 0} {
+		table := newTopicTable(t, "")
+		for decimals := range strings.FieldsSeq(evidence) {
+			table.read(record{op: bundled.OpUpsert, kind: changecodec.OtherEvent, key: 1, body: "x", decimals: decimals})
+		}
+		if len(table.losses) != want {
+			t.Errorf("%s: got %q", evidence, table.losses)
+		}
 	}
 }

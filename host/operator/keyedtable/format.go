@@ -107,14 +107,16 @@ type header struct {
 	// The fields below are stored only if one is set. keyReported means that the table has reported that
 	// its key is not that of its events.
 	keyReported bool
-	truncation  version
+	// decimalsChecked means that the decimals have proved to be text, or were reported as ambiguous.
+	decimalsChecked bool
+	truncation      version
 }
 
 func (h *header) append(dst []byte) []byte {
 	dst = appendBytes(appendNumbers(dst, h.epoch, h.rows, h.staleRows, h.sweepBefore), []byte(h.sweepFrom))
 	dst = appendNumbers(dst, bit(h.resends))
-	if h.keyReported || h.truncation != (version{}) {
-		dst = h.truncation.append(appendNumbers(dst, bit(h.keyReported)))
+	if h.keyReported || h.decimalsChecked || h.truncation != (version{}) {
+		dst = h.truncation.append(appendNumbers(dst, bit(h.keyReported)|bit(h.decimalsChecked)<<1))
 	}
 	return dst
 }
@@ -126,7 +128,9 @@ func (h *header) decode(value []byte) error {
 		sweepFrom: string(r.bytes()), resends: r.number() != 0,
 	}
 	if len(r.rest) > 0 {
-		h.keyReported = r.number() != 0
+		flags := r.number()
+		h.keyReported = flags&1 != 0
+		h.decimalsChecked = flags&2 != 0
 		h.truncation = r.version()
 	}
 	return r.err

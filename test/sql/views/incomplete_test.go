@@ -185,3 +185,13 @@ func TestMarkSurvivesFailover(t *testing.T) {
 	awaitTotals(t, w.Path("out"), map[string]int{"ann": 3})
 	c.Others(owner)[0].DialDomain("d").AwaitDescribed("VIEW totals", "incomplete: 2 skipped rows;")
 }
+
+func TestTemporaryRunNotesAmbiguousDecimals(t *testing.T) {
+	t.Parallel()
+	w := nodes.NewWorkspace(t)
+	w.Append("in", `{"op":"c","after":{"id":1,"price":"1234"}}`)
+	run := nodes.Run(t, w.Dir, "sql",
+		"CREATE TABLE t (id INT PRIMARY KEY, price DECIMAL(8,2)) FROM FILE 'in' DECODE DEBEZIUM; SELECT * FROM t")
+	run.Must(t)
+	shows(t, run.Stderr, "may be base64")
+}

@@ -51,6 +51,8 @@ type Type struct {
 	Kind Kind
 	// Logical is the logical type, or empty if there is none or it is invalid.
 	Logical string
+	// ConnectName is the type's name in Kafka Connect, if it has one and no logical type of Avro.
+	ConnectName string
 	// Precision is the number of digits of a decimal, and Scale that of its fraction.
 	Precision, Scale int
 	// ConnectScale is the scale in the parameters of a Kafka Connect decimal, or empty. Such a type
@@ -231,6 +233,7 @@ func (c *converter) convert(n *avro.SchemaNode, namespace string) *Type {
 	} else if kind == Int || kind == Long {
 		name, _ := n.Props["connect.name"].(string)
 		t.Logical = connectTypes[name]
+		t.ConnectName = name
 	}
 	if parameters, ok := n.Props["connect.parameters"].(map[string]any); ok && kind == Bytes {
 		t.ConnectScale, _ = parameters["scale"].(string)
