@@ -60,6 +60,10 @@ type lossRecorder struct {
 // Record implements runtime.LossRecorder.
 func (r *lossRecorder) Record(ref ident.Ref, u loss.Update, durable func()) (wait bool) {
 	object := r.objectOf(ref)
+	if object == (loss.Object{}) && ref.Kind == ident.KindEmitter && u.Kind == loss.NulledValue {
+		// No error policy or counter shows this loss, so it also marks an emitter outside SQL.
+		object = r.x.current().domain.MarkObject(keyOf(ref))
+	}
 	return object != loss.Object{} && r.x.engine.losses.Record(r.x.shard.Domain, object, u, durable)
 }
 

@@ -28,8 +28,8 @@ type Changes struct {
 	Backfill string
 	// NewKeyEncoder, if set, returns an encoder of input rows. Its payloads are the last column of Sink.Values.
 	NewKeyEncoder func() codec.Encoder
-	// EncodesPrevious means that the encoder takes ast.OpField as the view sent it; see PreviousRowMark.
-	EncodesPrevious bool
+	// PreviousRows is set if the encoder takes ast.OpField as the view sent it; see PreviousRowMark.
+	PreviousRows PreviousRows
 }
 
 // changes sets plan.Changes if the emitter reads an updating view. It rejects the clauses that could lose or

@@ -70,7 +70,7 @@ func (n *node) encodePreviousRows(plan *Emitter) {
 		sources = append(sources, source)
 	}
 	newEncoder := plan.Codec.NewEncoder
-	plan.Changes.EncodesPrevious = true
+	plan.Changes.PreviousRows = previousRowsOf(view.Fields())
 	plan.Codec.NewEncoder = func() codec.Encoder {
 		e := newEncoder().(debeziumEncoder)
 		e.previous = &previousEncoder{
@@ -89,7 +89,7 @@ func (p *previousEncoder) encode(mem memory.Allocator, record arrow.RecordBatch)
 	var stored []byte
 	for row := range ops.Len() {
 		var ok bool
-		stored, ok = p.prefix.appendRow(stored[:0], ops.Value(row))
+		stored, ok = p.prefix.AppendRow(stored[:0], ops.Value(row))
 		if !ok {
 			continue
 		}

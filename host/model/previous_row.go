@@ -49,8 +49,8 @@ func (p PreviousRows) AppendOp(dst, previous []byte) []byte {
 	return base64.RawStdEncoding.AppendEncode(append(dst, p...), previous)
 }
 
-// appendRow appends the previous row in a value of ast.OpField, and reports whether that has one.
-func (p PreviousRows) appendRow(dst []byte, op string) (_ []byte, ok bool) {
+// AppendRow appends the previous row in a value of ast.OpField, and reports whether that has one.
+func (p PreviousRows) AppendRow(dst []byte, op string) (_ []byte, ok bool) {
 	encoded, ok := strings.CutPrefix(op, string(p))
 	if !ok {
 		return dst, false

@@ -21,6 +21,9 @@ import (
 // emitters, and turns those for this one into inserts. Updates keep their previous rows only if it encodes
 // them. It returns nil if no row is left.
 func (e *Emitter) ownChanges(w *runtime.Workbench, in *batch.Batch) *batch.Batch {
+	if e.pending != nil && e.encodesPrevious() {
+		e.pending.noteRepeats(in)
+	}
 	work := runtime.Passing{In: in, Rows: runtime.OwnChanges(in.Record, e.plan.Changes.Backfill)}
 	if work.Rows == nil {
 		return in
@@ -47,7 +50,7 @@ func (e *Emitter) ownChanges(w *runtime.Workbench, in *batch.Batch) *batch.Batch
 }
 
 func (e *Emitter) encodesPrevious() bool {
-	return e.plan.Changes != nil && e.plan.Changes.EncodesPrevious
+	return e.plan.Changes != nil && e.plan.Changes.PreviousRows != ""
 }
 
 func newKeyEncoder(plan *model.Emitter) codec.Encoder {

@@ -88,8 +88,11 @@ func (e *Emitter) Handle(l *lanes.Lane, _ *runtime.Branch, input int, in *batch.
 			return
 		}
 	}
-	if e.pending != nil && !e.pending.supersede(l, input, in) {
-		return
+	if e.pending != nil {
+		in = e.pending.supersede(l, input, in)
+		if in == nil {
+			return
+		}
 	}
 	now, ok := e.Receive(input, in)
 	if !ok {
@@ -233,6 +236,7 @@ func (c *collection) compute(keep []byte) (columns []arrow.Array, live []byte) {
 	v := newEvaluation(w, keep)
 	w.Env.Columns[expr.RecordOutput] = w.Out.Columns
 	columns = v.columns(c.plan, c.keyEncoder)
+	c.markEmptyPartitions(v)
 	c.fail(v.failures, func() (partial []arrow.Array, err error) {
 		picks := make([]expr.Pick, len(v.failures))
 		for i, f := range c.plan.Output().Fields() {

@@ -31,12 +31,15 @@ func (v *evaluation) directories(plan *model.Emitter) arrow.Array {
 	defer b.Release()
 	b.Reserve(v.w.Env.Rows)
 	var path []byte
+	hasEmpty := false // the last directory has an empty string, which counts for each row
 	for row := range v.w.Env.Rows {
 		switch {
 		case !v.isLive(row):
 			path = path[:0]
-		case len(path) == 0 || !v.repeatsPartition(plan, row):
+		case len(path) == 0 || hasEmpty || !v.repeatsPartition(plan, row):
+			counted := len(v.emptied)
 			path = v.appendDirectory(path[:0], plan, row)
+			hasEmpty = len(v.emptied) > counted
 		}
 		b.BinaryBuilder.Append(path)
 	}
@@ -71,6 +74,11 @@ func (v *evaluation) appendDirectory(path []byte, plan *model.Emitter, row int) 
 		start := len(path)
 		name := string(plan.Output().Field(column).Name)
 		text, null := partitionText(v.w.Out.Columns[column], row)
+		// Spark rejects a whole tree for one directory without a value, and no escape stands for nothing.
+		if text == "" {
+			text, null = nullPartition, true
+			v.emptied = append(v.emptied, uint32(row))
+		}
 		if slices.Contains(plan.Partitioning.Dates, column) {
 			text = strings.TrimSuffix(text, "T00:00:00Z")
 		}
@@ -101,11 +109,21 @@ func partitionText(column arrow.Array, row int) (text string, null bool) {
 	if times, ok := column.(*array.Timestamp); ok {
 		return time.Unix(0, int64(times.Value(row))).UTC().Format(time.RFC3339Nano), false
 	}
-	text = column.ValueStr(row)
-	if text == "" { // as in Hive and Spark, which rejects a whole tree for one directory without a value
-		return nullPartition, true
+	return column.ValueStr(row), false
+}
+
+// markEmptyPartitions marks the emitter as incomplete if it writes empty strings as null.
+func (c *collection) markEmptyPartitions(v *evaluation) {
+	var values []runtime.Failure
+	for _, row := range v.emptied {
+		if v.isLive(int(row)) {
+			values = append(values, runtime.Failure{Row: row})
+		}
 	}
-	return text, false
+	if len(values) > 0 && c.retried == nil {
+		c.faults.MarkNulled(c.l, runtime.LineageAnswers{Lineage: c.in.Lineage, Failures: values},
+			"PARTITION BY writes an empty string as null; to keep it, partition by a computed field that is never empty")
+	}
 }
 
 // appendEscaped percent-encodes all of ASCII but letters, digits, '-', '_' and '.'. Other characters stay,

@@ -27,8 +27,8 @@ import (
 // after the last is acknowledged. Three rules then make the sink converge:
 //
 //  1. A failed change is acknowledged only when its entry is durable.
-//  2. A change that arrives deletes the entry of its key, and nothing is published until all
-//     deletions are durable. So no restart finds an entry that is older than a row in the sink.
+//  2. A change that arrives deletes or replaces the entry of its key, and nothing is published
+//     until that is durable. So no restart finds an entry that is older than a row in the sink.
 //  3. A change that arrives during the retry of its key waits for the outcome of that retry.
 
 // pendingLogInterval separates the warnings about pending changes.
@@ -63,6 +63,8 @@ type pendingDriver struct {
 	unstored []lineage.Lineage
 	deferred []deferredBatch
 	retries  retrySchedule
+	// mayRepeat means that the sink may have a row for the key of a pending insert.
+	mayRepeat bool
 
 	warned      bool // a warning was logged, and changes have been pending ever since
 	nextWarning osclock.Deadline
@@ -135,6 +137,7 @@ func (d *pendingDriver) loaded(l *lanes.Lane, log keyed.Log, tables *keyed.Table
 	summary, _ := tables.Get(pendingBranch, tableSummary, nil)
 	d.summary = DecodePendingSummary(summary)
 	d.reason = d.summary.Reason
+	d.mayRepeat = d.mayRepeat || d.count() > 0
 	d.resume(l)
 	d.schedule(l, retryBackoff.Min)
 }
@@ -164,12 +167,12 @@ func (d *pendingDriver) keyOf(row int) []byte {
 	return d.key
 }
 
-// supersede deletes the pending changes that a batch replaces. If the batch has to wait instead, it
-// takes ownership of it and returns false.
-func (d *pendingDriver) supersede(l *lanes.Lane, input int, in *batch.Batch) (ready bool) {
+// supersede deletes the pending changes that a batch replaces. It takes ownership of the batch,
+// and returns the rows to publish now, or nil.
+func (d *pendingDriver) supersede(l *lanes.Lane, input int, in *batch.Batch) *batch.Batch {
 	mustWait := d.tables == nil || len(d.deferred) > 0
 	if !mustWait && d.count() == 0 {
-		return true
+		return in
 	}
 	d.bindKey(in.Record.Columns(), d.layout)
 	defer d.keyFields.Reset(nil)
@@ -181,16 +184,19 @@ func (d *pendingDriver) supersede(l *lanes.Lane, input int, in *batch.Batch) (re
 		d.updateStatus()
 		d.e.park(l, true)
 		d.e.drain(l) // the retry must not wait for a flush or commit interval
-		return false
+		return nil
 	}
 	d.origins.Read(in.Lineage, in.Rows(), true)
+	if d.e.encodesPrevious() && d.keepsFailures() {
+		return d.mergeBatch(l, in)
+	}
 	for row := range in.Rows() {
 		if !d.origins.Settled(uint32(row)) { // otherwise it is a late copy of an acknowledged change
 			d.tables.Delete(pendingBranch, tableChanges, d.keyOf(row))
 		}
 	}
 	d.commit()
-	return true
+	return in
 }
 
 // resume handles the deferred batches.
@@ -224,10 +230,7 @@ type failedChanges struct {
 
 // add makes at least one change pending. It borrows the record and the lineage.
 func (d *pendingDriver) add(l *lanes.Lane, f failedChanges) {
-	id, layout := f.layout.encode()
-	if _, known := d.tables.Get(pendingBranch, tableLayouts, id[:]); !known {
-		d.tables.Put(pendingBranch, tableLayouts, id[:], layout)
-	}
+	id := d.storeLayout(f.layout)
 	d.bindKey(f.record.Columns(), f.layout)
 	defer d.keyFields.Reset(nil)
 	d.allFields.Reset(f.record.Columns())
@@ -249,10 +252,23 @@ func (d *pendingDriver) add(l *lanes.Lane, f failedChanges) {
 		d.e.Reject(failure.Class, 1)
 		d.reason = failure.Reason
 	}
+	d.commitAndRetry(l, f.lineage)
+}
+
+func (d *pendingDriver) storeLayout(layout *changeLayout) layoutID {
+	id, encoded := layout.encode()
+	if _, known := d.tables.Get(pendingBranch, tableLayouts, id[:]); !known {
+		d.tables.Put(pendingBranch, tableLayouts, id[:], encoded)
+	}
+	return id
+}
+
+// commitAndRetry stores new entries, and holds back the acknowledgement of their rows meanwhile.
+func (d *pendingDriver) commitAndRetry(l *lanes.Lane, rows lineage.Lineage) {
 	d.commit()
 	if d.blocksSink() { // rule 1
-		f.lineage.Share(1)
-		d.unstored = append(d.unstored, f.lineage)
+		rows.Share(1)
+		d.unstored = append(d.unstored, rows)
 	}
 	d.schedule(l, retryBackoff.Min)
 }

@@ -54,10 +54,11 @@ func (p PendingChanges) encode() []byte {
 
 // storedChange is an input row of the emitter. Numbers are little-endian:
 //
-//	group:u8 deleted:u8 layout:8 stream:u64 sequence:u64 index:u32 row
+//	group:u8 flags:u8 layout:8 stream:u64 sequence:u64 index:u32 row
 type storedChange struct {
 	group   uint8 // the key group of the row's branch, which decides its subtask
-	deleted bool
+	deleted bool  // flag 1
+	keyOnly bool  // flag 2: the delete lacks the other values of its row
 	layout  layoutID
 	origin  origin.Origin
 	row     []byte // in the format of rowcodec
@@ -66,11 +67,14 @@ type storedChange struct {
 const changeHeaderBytes = 30
 
 func (c storedChange) append(dst []byte) []byte {
-	var deleted byte
+	var flags byte
 	if c.deleted {
-		deleted = 1
+		flags |= 1
 	}
-	dst = append(dst, c.group, deleted)
+	if c.keyOnly {
+		flags |= 2
+	}
+	dst = append(dst, c.group, flags)
 	dst = append(dst, c.layout[:]...)
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(c.origin.Stream))
 	dst = binary.LittleEndian.AppendUint64(dst, c.origin.Sequence)
@@ -84,7 +88,8 @@ func decodeChange(value []byte) (storedChange, error) {
 		return storedChange{}, rowcodec.ErrMalformed
 	}
 	return storedChange{
-		group: value[0], deleted: value[1] != 0, layout: layoutID(value[2:10]), row: value[changeHeaderBytes:],
+		group: value[0], deleted: value[1]&1 != 0, keyOnly: value[1]&2 != 0,
+		layout: layoutID(value[2:10]), row: value[changeHeaderBytes:],
 		origin: origin.Origin{
 			Stream:   origin.Stream(binary.LittleEndian.Uint64(value[10:])),
 			Sequence: binary.LittleEndian.Uint64(value[18:]),

@@ -366,3 +366,36 @@ func TestPendingChangesAreNotStoredDuringAnUpgrade(t *testing.T) {
 		t.Errorf("%d deltas were appended", n)
 	}
 }
+
+// JSON cannot express NaN, so a change is also pending for as long as it names such a row in before.
+func TestDebeziumEventsStartFromTheDeliveredRow(t *testing.T) {
+	const deleteOne = `{"before":{"k":1,"v":1},"after":null,"op":"d"}`
+	program := updatingView("TO FILE files PATH 'out' ENCODE DEBEZIUM")
+	for script, want := range map[string][]string{ // a slash is a restart
+		"insert|1|NaN update|1|2":                {`{"before":null,"after":{"k":1,"v":2},"op":"c"}`},
+		"insert|1|NaN delete|1|NaN":              nil,
+		"insert|1|NaN / delete|1|NaN":            {`{"before":{"k":1,"v":0},"after":null,"op":"d"}`},
+		"insert|1|NaN / delete|1|NaN insert|1|2": {`{"before":null,"after":{"k":1,"v":2},"op":"c"}`},
+		"delete|1|1 insert|1|NaN / update|1|3":   {`{"before":{"k":1,"v":1},"after":{"k":1,"v":3},"op":"u"}`},
+		"delete|1|1 insert|1|NaN delete|1|NaN":   {deleteOne},
+		"delete|1|1 / delete|1|1":                {deleteOne},
+	} {
+		t.Run(script, func(t *testing.T) {
+			state := &pendingState{memory: keyed.NewMemory()}
+			for changes := range strings.SplitSeq(script, "/") {
+				state.run(t, program, rejectAll, func(b *bench) {
+					for change := range strings.FieldsSeq(changes) {
+						fate := b.Publish("changes", nil, nil, change)
+						b.pass(time.Second)
+						fate.Want(b.T, true)
+					}
+				})
+			}
+			state.run(t, program, acceptAll, func(b *bench) {
+				b.pass(time.Second)
+				b.attempts(want...)
+				b.wantPending(0)
+			})
+		})
+	}
+}

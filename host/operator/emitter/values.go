@@ -26,6 +26,8 @@ type evaluation struct {
 	live     []byte // bitmap of rows
 	failures []runtime.Failure
 	results  expr.Results
+	// emptied has a row for each empty string that PARTITION BY has replaced by null.
+	emptied []uint32
 }
 
 // newEvaluation starts with the rows of the bitmap keep, or with all rows if it is nil.

@@ -34,10 +34,11 @@ func (f *Faults) Cause(failure Failure, src Source) string { return src.explain(
 // Skipped returns the update that counts a non-empty list of failed rows. origins is nil, or has the
 // origin for each Failure.Row.
 func (f *Faults) Skipped(failures []Failure, src Source, origins []origin.Origin) loss.Update {
-	u := loss.Update{
-		Op:    loss.Add,
-		Event: loss.Event{Kind: loss.SkippedRow, Count: uint64(len(failures)), Cause: f.Cause(failures[0], src)},
-	}
+	return countLosses(loss.SkippedRow, f.Cause(failures[0], src), failures, origins)
+}
+
+func countLosses(kind loss.Kind, cause string, failures []Failure, origins []origin.Origin) loss.Update {
+	u := loss.Update{Op: loss.Add, Event: loss.Event{Kind: kind, Count: uint64(len(failures)), Cause: cause}}
 	for _, failure := range failures[:min(len(failures), loss.ExactCount)] {
 		if int(failure.Row) >= len(origins) || origins[failure.Row].Stream == 0 {
 			continue
@@ -59,6 +60,18 @@ func (f *Faults) markSkipped(l *lanes.Lane, src Source, answers Answers) {
 	if !ok || f.Losses == nil {
 		return
 	}
+	f.markRows(l, batch, loss.SkippedRow, f.Cause(batch.Failures[0], src))
+}
+
+// MarkNulled records a value that became null in the row of each failure. The rows do not fail, but are
+// acknowledged only when the mark is durable.
+func (f *Faults) MarkNulled(l *lanes.Lane, batch LineageAnswers, cause string) {
+	if f.Losses != nil {
+		f.markRows(l, batch, loss.NulledValue, cause)
+	}
+}
+
+func (f *Faults) markRows(l *lanes.Lane, batch LineageAnswers, kind loss.Kind, cause string) {
 	held, length := batch.Lineage, 0
 	for _, run := range held.Runs() {
 		length += run.Members.Len()
@@ -68,7 +81,7 @@ func (f *Faults) markSkipped(l *lanes.Lane, src Source, answers Answers) {
 
 	held.Share(1)
 	release := lanes.Func(func(*lanes.Lane) { held.Settle() })
-	wait := f.Losses.Record(f.Node, f.Skipped(batch.Failures, src, rows.Origins), func() { l.Post(release) })
+	wait := f.Losses.Record(f.Node, countLosses(kind, cause, batch.Failures, rows.Origins), func() { l.Post(release) })
 	if !wait {
 		held.Settle()
 	}

@@ -66,7 +66,7 @@ func TestPartitionedOutputIsReadByOthers(t *testing.T) {
 		}
 	})
 	done := run(t, dir, program(config(m.URL), statements...))
-	nodes.Contains(t, done.Stderr, "the value of city is too long")
+	nodes.Contains(t, done.Stderr, "the value of city is too long", "2 nulled values", "writes an empty string as null")
 	_, err := os.Stat(dir + "/file_json/day=7/city=O’Fallon") // Spark misreads escapes outside ASCII
 	nodes.NoError(t, err)
 	m.mu.Lock()
