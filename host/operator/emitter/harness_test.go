@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/emitter"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
+	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/test/kit/require"
 )
@@ -62,6 +63,7 @@ type bench struct {
 	lease   *connector.Lease       // open may set it
 	once    *emitter.OnceConfig    // likewise
 	pending *emitter.PendingConfig // likewise
+	losses  runtime.LossRecorder   // likewise
 	logs    []keyed.Log            // of once and pending
 }
 
@@ -84,7 +86,7 @@ func runWith(t *testing.T, text string, open func(b *bench) connector.Sinks, use
 		sinks := open(b)
 		b.e = emitter.New(emitter.Config{
 			Plan: plan, Error: w.Target(plan.Policy.Relay), Sinks: sinks, Lease: b.lease, ID: "c/d/sink", Once: b.once,
-			Clock: w.Clock, Lanes: w.Exec, Benches: w.Benches, Alloc: w.Heap, Log: w.Log,
+			Clock: w.Clock, Lanes: w.Exec, Benches: w.Benches, Alloc: w.Heap, Log: w.Log, Losses: b.losses,
 			Pending: b.pending, OpenState: func(context.Context, int) ([]keyed.Log, error) { return b.logs, nil },
 		})
 		w.Connect(&plan.Node, b.e.Node())

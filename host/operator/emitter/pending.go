@@ -65,6 +65,7 @@ type pendingDriver struct {
 	retries  retrySchedule
 	// mayRepeat means that the sink may have a row for the key of a pending insert.
 	mayRepeat bool
+	upgrade   upgradeState
 
 	warned      bool // a warning was logged, and changes have been pending ever since
 	nextWarning osclock.Deadline
@@ -138,6 +139,8 @@ func (d *pendingDriver) loaded(l *lanes.Lane, log keyed.Log, tables *keyed.Table
 	d.summary = DecodePendingSummary(summary)
 	d.reason = d.summary.Reason
 	d.mayRepeat = d.mayRepeat || d.count() > 0
+	_, d.upgrade.flagged = tables.Get(pendingBranch, tableSummary, upgradeFlagKey)
+	d.upgrade.inDoubt = d.upgrade.flagged
 	d.resume(l)
 	d.schedule(l, retryBackoff.Min)
 }
@@ -277,11 +280,10 @@ func (d *pendingDriver) commitAndRetry(l *lanes.Lane, rows lineage.Lineage) {
 func (d *pendingDriver) commit() {
 	defer d.updateStatus()
 	d.logProgress()
-	// A node of an older release would not delete superseded entries, so the first ones stay in
-	// memory until the upgrade is complete.
-	if d.failed || d.summary == (PendingChanges{}) && d.config.Upgrading() {
+	if d.failed {
 		return
 	}
+	d.trackUpgrade()
 	if summary := (PendingChanges{Count: d.count(), Reason: d.reason}); summary != d.summary {
 		d.summary = summary
 		d.tables.Put(pendingBranch, tableSummary, nil, summary.encode())
@@ -357,10 +359,6 @@ func (d *pendingDriver) close(l *lanes.Lane, reason error) {
 		rows.Fail(reason)
 	}
 	d.deferred, d.unstored = nil, nil
-	if d.count() > 0 && d.summary == (PendingChanges{}) {
-		d.e.config.Log.Error("pending changes are lost, because they cannot be stored during an upgrade",
-			"emitter", d.e.plan.Ref.Name, "domain", d.e.plan.Ref.Domain, "pending", d.count(), "reason", d.reason)
-	}
 	if d.log != nil {
 		d.log.Close()
 	}

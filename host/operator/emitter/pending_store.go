@@ -24,7 +24,8 @@ const (
 	tableLayouts keyed.Table = iota
 	// tableChanges has each storedChange, under the view's key.
 	tableChanges
-	// tableSummary has the count as a uvarint and then the reason, under the empty key.
+	// tableSummary has the count as a uvarint and then the reason, under the empty key. It can also
+	// have upgradeFlagKey.
 	tableSummary
 )
 

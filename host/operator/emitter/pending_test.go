@@ -40,6 +40,7 @@ type pendingState struct {
 	mu        sync.Mutex
 	memory    *keyed.Memory
 	upgrading bool
+	losses    nodetest.Losses
 }
 
 // lockedLog lets the test make deltas durable while the emitter runs.
@@ -70,6 +71,7 @@ func (s *pendingState) sync(deltas int) {
 func (s *pendingState) attach(b *bench) {
 	logs := s.memory.Open(2)
 	b.logs = []keyed.Log{lockedLog{logs[0], &s.mu}, lockedLog{logs[1], &s.mu}}
+	b.losses = &s.losses
 	b.pending = &emitter.PendingConfig{
 		Fail: func(err error) { b.T.Error(err) }, Upgrading: func() bool { return s.upgrading },
 	}
@@ -354,16 +356,26 @@ func TestStalledRetryDoesNotBlockADrain(t *testing.T) {
 	})
 }
 
-func TestPendingChangesAreNotStoredDuringAnUpgrade(t *testing.T) {
+func TestPendingChangesSurviveAnUpgrade(t *testing.T) {
 	state := &pendingState{memory: keyed.NewMemory(), upgrading: true}
-	state.memory.Manual = true
 	state.run(t, updatingView(toFile), rejectAll, func(b *bench) {
 		b.Publish("changes", nil, nil, "insert|1|1")
 		b.pass(time.Second)
-		b.wantPending(1)
 	})
-	if n := state.memory.Waiting(); n != 0 {
-		t.Errorf("%d deltas were appended", n)
+	state.run(t, updatingView(toFile), acceptAll, func(b *bench) {
+		b.pass(5 * time.Second)
+		b.attempts(`{"_op":"insert","k":1,"v":1}`)
+		require.Equal(b.T, state.losses.Commit(), 0)
+	})
+
+	// An older node may have run between the two. That is marked once, after the upgrade.
+	state.upgrading = false
+	for range 2 {
+		state.run(t, updatingView(toFile), acceptAll, func(b *bench) {
+			b.pass(5 * time.Second)
+			require.Equal(b.T, state.losses.Commit(), 1)
+			b.pass(5 * time.Second)
+		})
 	}
 }
 
