@@ -46,13 +46,19 @@ func (ld *Leader) acknowledge(h call, s *ast.Acknowledge) response {
 	return a
 }
 
-// marks returns the marks of a restored domain: those of the archive, and one for each table or view whose
-// source does not continue where its state was archived.
-func (r Restored) marks(definitions catalog.Catalog) []loss.Mark {
-	if !r.Sources.WithState {
-		return nil
+// marks returns the marks of a restored domain: those of the archive, those of sinks that may be ahead of it,
+// and one for each table or view whose source does not continue where its state was archived.
+func (r Restored) marks(definitions catalog.Catalog) (list []loss.Mark) {
+	if r.Sources.WithState {
+		list = slices.Clone(r.Definitions.Marks)
 	}
-	list, archived := slices.Clone(r.Definitions.Marks), r.definitionsByRef()
+	for _, update := range marks.RestoredSinks(definitions) {
+		list = update.ApplyTo(list, 0)
+	}
+	if !r.Sources.WithState {
+		return list
+	}
+	archived := r.definitionsByRef()
 	for def := range definitions.OfKind(ident.KindIngestor) {
 		ref := definitions.Ref(def)
 		rewound := archived[ref].Rewound && r.Sources.WithPositions

@@ -41,11 +41,7 @@ func (in inspection) observePending(ref ident.Ref, c *component, into *describe.
 	} else {
 		pending = in.e.emitterBackend().StoredPending(in.d, in.task)
 	}
-	def := in.d.Definitions.At(keyOf(ref))
-	into.SinkDrift = &describe.SinkDrift{
-		Pending: pending.Count, Reason: pending.Reason,
-		Restored: !in.d.Restore.Reference.IsZero() && def != nil && def.Created == in.d.Created,
-	}
+	into.SinkDrift = &describe.SinkDrift{Pending: pending.Count, Reason: pending.Reason}
 }
 
 // RetryPending retries the pending changes of all emitters until that writes no more of them. It is

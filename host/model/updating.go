@@ -62,14 +62,7 @@ func (g *Graph) ResultTableOf(relay ident.Name) *ResultTable {
 // emitter. The relay passes them to all readers, and the others skip them. The value depends on where the
 // emitter writes, so that a new destination gets the rows too. It is stored, and must not change.
 func backfillOp(c catalog.Catalog, def *ast.CreateEmitter) string {
-	identity := []string{string(def.StoredAs())}
-	if client := c.Find(ident.Ref{Kind: ident.KindClient, Name: def.Sink.Client.Name}); client != nil {
-		identity = append(identity, string(client.Head().StoredAs()))
-	}
-	options := def.Sink.Options.Texts()
-	for _, key := range []string{"path", "table", "topic", "subject", "queue", "bucket", "prefix"} {
-		identity = append(identity, options[key])
-	}
+	identity := append([]string{string(def.StoredAs())}, destinationOf(c, def)...)
 	var columns []string // the existing rows need the values of a new one too
 	for _, v := range def.Sink.Values.Entries {
 		columns = append(columns, v.Key.Value)

@@ -108,7 +108,31 @@ func (d *Domain) MarkObject(k Key) loss.Object {
 	return loss.Object{}
 }
 
-// markLostState returns d with a mark on each table and view of which a failover has lost state.
+// UpdatingInput returns the updating view or table with a key that an emitter reads. Only such an emitter can
+// have pending changes. ok is false for any other key.
+func (d *Domain) UpdatingInput(k Key) (input loss.Object, ok bool) {
+	if k.Kind != ident.KindEmitter || !d.Definitions.Has(k) {
+		return loss.Object{}, false
+	}
+	for _, dependency := range d.Definitions.At(k).Dependencies {
+		input = d.MarkObject(dependency)
+		if !ast.IsSQL(input.Kind) {
+			continue
+		}
+		var descriptor struct {
+			SQL struct{ Compiled ast.Compiled }
+		}
+		_ = json.Unmarshal([]byte(d.FindStored(input.Kind, input.Name).Descriptor), &descriptor) // as in MarkObject
+		compiled := descriptor.SQL.Compiled
+		keyedTable := input.Kind == ident.KindTable && compiled.Serial > 0
+		if compiled.Updating || keyedTable {
+			return input, true
+		}
+	}
+	return loss.Object{}, false
+}
+
+// markLostState returns d with a mark on each table, view and emitter of which a failover has lost state.
 func (s *State) markLostState(d *Domain, recovered []Recovered) *Domain {
 	if s.Version < marksVersion { // not Upgraded, because all builds must reach the same state
 		return d
@@ -119,9 +143,26 @@ func (s *State) markLostState(d *Domain, recovered []Recovered) *Domain {
 		IDs:   []uint64{uint64(s.Revision)}, // the operators of one view count once
 	}
 	var updates []MarkUpdate
+	damaged := map[loss.Object]bool{}
 	for _, r := range recovered {
-		if object := d.MarkObject(r.Key); len(r.Resets) > 0 && ast.IsSQL(object.Kind) {
+		if len(r.Resets) == 0 {
+			continue
+		}
+		object := d.MarkObject(r.Key)
+		damaged[object] = true
+		if ast.IsSQL(object.Kind) {
 			updates = append(updates, MarkUpdate{Origin: object, Update: lost})
+		}
+	}
+
+	// An emitter needs its own mark even if only its input has lost state. A snapshot clears the mark of
+	// a table, but sends no deletes for the rows that the table has forgotten.
+	lost.Cause = "a failover has lost its pending changes or the state of its input; " +
+		"drop the emitter, empty its target, and create it again"
+	for k := range d.OfKind(ident.KindEmitter) {
+		emitter := d.MarkObject(k)
+		if input, ok := d.UpdatingInput(k); ok && (damaged[emitter] || damaged[input]) {
+			updates = append(updates, MarkUpdate{Origin: emitter, Update: lost})
 		}
 	}
 	return d.withMarks(updates, s.Now.NS())

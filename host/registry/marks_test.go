@@ -21,6 +21,7 @@ func TestLostStateMarksItsView(t *testing.T) {
 	w.starts(2)
 	w.ends(registry.Applied, &registry.RaiseVersion{Version: registry.CurrentVersion})
 	view, part := registry.Key{Kind: ident.KindView, Name: "v"}, registry.Key{Kind: ident.KindAggregator, Name: "v__1"}
+	emitter := registry.Key{Kind: ident.KindEmitter, Name: "e"}
 	owner, err := json.Marshal(ast.Object(view))
 	require.NoError(t, err)
 	w.ends(registry.Applied, &registry.RestoreDomain{
@@ -29,7 +30,8 @@ func TestLostStateMarksItsView(t *testing.T) {
 		},
 		Reference: ident.NewReference(epoch, [10]byte{1}), Digest: registry.Digest{1}, Generation: 1,
 		Puts: []registry.Put{
-			{Key: view, Text: "V", Grammar: 1, Descriptor: `{"sql":{"compiled":{"generation":2}}}`},
+			{Key: view, Text: "V", Grammar: 1, Descriptor: `{"sql":{"compiled":{"generation":2,"updating":true}}}`},
+			{Key: emitter, Text: "E", Grammar: 1, Dependencies: []registry.Key{part}},
 			{Key: part, Text: "A", Grammar: 1, Descriptor: `{"sql":{"generated":{"owner":` + string(owner) + `}}}`},
 		},
 	})
@@ -52,7 +54,8 @@ func TestLostStateMarksItsView(t *testing.T) {
 	w.ends(registry.Applied, &registry.UpdateMarks{Domain: "r", Updates: []registry.MarkUpdate{
 		{Origin: previous, Update: unread}, {Origin: current, Update: unread},
 	}})
-	require.Equal(t, len(domain().Marks), 1)
+	require.Equal(t, len(domain().Marks), 2)
+	require.Equal(t, domain().Marks[1].Origin, domain().MarkObject(emitter))
 	require.Equal(t, domain().Marks[0].Total().MissedChanges, 2)
 
 	decoded, err := stored.DecodeSnapshot(stored.EncodeSnapshot(w.state))

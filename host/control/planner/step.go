@@ -174,6 +174,7 @@ func (s Step) Mutation(d *registry.Domain, grammar uint32) *registry.MutateModel
 	m.Histories = s.histories(d)
 	m.Clears = s.clears()
 	m.Marks = marks.Transfer(d, s.Before.Catalog, &s.Change)
+	m.Marks = append(m.Marks, marks.AbandonedRows(d, s.Before.Catalog, s.Change.Catalog)...)
 	for _, r := range s.Change.Renewals {
 		m.Renew = append(m.Renew, registry.Renewal(r))
 	}

@@ -9,9 +9,6 @@ type SinkDrift struct {
 	// Pending counts the changes that could not be written, and Reason explains the latest failure.
 	Pending uint64
 	Reason  string
-	// Restored means that the emitter comes from a backup, and does not know the keys that it wrote
-	// after that.
-	Restored bool
 }
 
 func mergeSinkDrift(a, b SinkDrift) SinkDrift {
@@ -26,10 +23,6 @@ func (d SinkDrift) lines() (lines section) {
 	if d.Pending > 0 {
 		text := fmt.Sprintf("%d (%s)", d.Pending, d.Reason)
 		lines = append(lines, pair{"pending changes", spoken{text, record{{"count", d.Pending}, {"reason", d.Reason}}}})
-	}
-	if d.Restored {
-		lines = append(lines, pair{"restored", "the sink may keep rows that were added after the backup and that the " +
-			"view no longer has; to remove them, drop the emitter, empty its target, and create it again"})
 	}
 	return lines
 }

@@ -53,7 +53,9 @@ CREATE EMITTER b PARALLELISM %[1]d FROM v $INTO 'once' MODE EXACTLY ONCE; START;
 	r.AwaitResponse("d", "DESCRIBE EMITTER b", "delivery: exactly once")
 
 	// A view that is computed again drops the rows that it no longer has, but not the delete.
+	nodes.Equal(t, strings.Contains(r.do("DESCRIBE DOMAIN"), "incomplete"), false)
 	r.apply(program(1, "WHERE n <> 15"))
+	nodes.Contains(t, r.do("ACKNOWLEDGE EMITTER a"), "the sink may keep rows from before its input was reset")
 	r.awaitPending(5, "a")
 	r.do("STOP")
 	r.awaitPending(5, "a")
@@ -69,7 +71,9 @@ CREATE EMITTER b PARALLELISM %[1]d FROM v $INTO 'once' MODE EXACTLY ONCE; START;
 	r.awaitEqual("copy", "SELECT * FROM t WHERE n <> 15")
 	r.awaitEqual("once", "SELECT * FROM t WHERE n <> 15")
 	r.awaitPending(0, "a", "b")
-	nodes.Contains(t, r.do("DESCRIBE EMITTER a"), "restored: the sink may keep rows")
+	nodes.Contains(t, r.Nervix("status").Stdout, "the sink may keep rows that the restored backup lacks")
+	r.do("ACKNOWLEDGE EMITTER a")
+	nodes.Equal(t, strings.Contains(r.do("DESCRIBE EMITTER a"), "may keep rows"), false)
 }
 
 // No target may lose its column note, or the rows that refer to it. Small batches split the cycles.

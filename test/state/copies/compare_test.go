@@ -42,7 +42,7 @@ var objects = []object{
 var (
 	incompleteLine = regexp.MustCompile(`(?m)^\s*incomplete: `)
 	pendingLine    = regexp.MustCompile(`(?m)^\s*pending changes: [1-9]`)
-	restoredLine   = regexp.MustCompile(`(?m)^\s*restored: `)
+	restoredLine   = regexp.MustCompile(`(?m)^\s*incomplete: .*restored backup`)
 )
 
 // await waits until a check passes for each object.

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"fmt"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// KeyedSink describes an emitter whose sink stores the rows of an updating view by key. Such a sink keeps
+// a row until it gets a delete.
+type KeyedSink struct {
+	// Input is the table or view that the emitter reads.
+	Input ident.Ref
+	// Destination identifies the client and its table or topic. Renames do not change it.
+	Destination string
+}
+
+// KeyedSinkOf returns false if def is not such an emitter.
+func KeyedSinkOf(c catalog.Catalog, def ast.Definition) (KeyedSink, bool) {
+	emitter, ok := def.(*ast.CreateEmitter)
+	if !ok || len(emitter.Inputs.From) != 1 || c.Client(def).Traits().Changes == "" {
+		return KeyedSink{}, false
+	}
+	relay := ident.Ref{Domain: c.Domain, Kind: ident.KindRelay, Name: emitter.Inputs.From[0].Relay.Name}
+	sink := KeyedSink{Input: c.Declared(relay), Destination: fmt.Sprintf("%q", destinationOf(c, emitter))}
+	return sink, updatingTable(c, relay.Name) != nil
+}
+
+// destinationOf returns the names that say where an emitter writes. They are part of backfillOp.
+func destinationOf(c catalog.Catalog, def *ast.CreateEmitter) (names []string) {
+	if client := c.Find(ident.Ref{Kind: ident.KindClient, Name: def.Sink.Client.Name}); client != nil {
+		names = append(names, string(client.Head().StoredAs()))
+	}
+	options := def.Sink.Options.Texts()
+	for _, key := range []string{"path", "table", "topic", "subject", "queue", "bucket", "prefix"} {
+		names = append(names, options[key])
+	}
+	return names
+}

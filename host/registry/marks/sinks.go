@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package marks
+
+import (
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/loss"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// AbandonedRows returns an update for each emitter whose input is reset or replaced by a change, while its
+// sink stays the same. The new input sends no deletes for the rows of the old one.
+func AbandonedRows(d *registry.Domain, before, after catalog.Catalog) (updates []registry.MarkUpdate) {
+	if d.Generation == 0 || !before.HasSQL() {
+		return nil
+	}
+	old, next := New(d, before), New(d, after)
+	for def := range before.OfKind(ident.KindEmitter) {
+		from, wasKeyed := model.KeyedSinkOf(before, def)
+		if !wasKeyed {
+			continue
+		}
+		to, isKeyed := model.KeyedSinkOf(after, after.FindStored(ident.KindEmitter, def.Head().StoredAs()))
+		if isKeyed && from.Destination == to.Destination && old.own(from.Input).object != next.own(to.Input).object {
+			emitter := old.own(before.Ref(def)).object
+			updates = append(updates, surplusRows(emitter, "from before its input was reset or replaced"))
+		}
+	}
+	return updates
+}
+
+// RestoredSinks returns an update for each emitter of a restored domain that may have written keys which
+// the backup lacks.
+func RestoredSinks(definitions catalog.Catalog) (updates []registry.MarkUpdate) {
+	for def := range definitions.OfKind(ident.KindEmitter) {
+		if _, keyed := model.KeyedSinkOf(definitions, def); keyed {
+			emitter := loss.Object{Kind: ident.KindEmitter, Name: def.Head().StoredAs()}
+			updates = append(updates, surplusRows(emitter, "that the restored backup lacks"))
+		}
+	}
+	return updates
+}
+
+func surplusRows(emitter loss.Object, which string) registry.MarkUpdate {
+	cause := "the sink may keep rows " + which + "; delete any such rows and run ACKNOWLEDGE EMITTER, " +
+		"or drop the emitter, empty its target, and create it again"
+	event := loss.Event{Kind: loss.MissedChange, Count: 1, Cause: cause}
+	return registry.MarkUpdate{Origin: emitter, Update: loss.Update{Op: loss.Add, Event: event}}
+}
