@@ -107,7 +107,7 @@ func (l *tupleLayout) digest(tuple []pgoutput.Field) (digest uint64) {
 		f := tuple[c.index]
 		switch {
 		case l.table.plan.indirect && !c.Key:
-		case l.incomplete, f.Kind == pgoutput.Unchanged:
+		case l.incomplete, f.Kind == pgoutput.Unchanged, f.Kind == pgoutput.Oversized:
 			return 0
 		default:
 			digest = xxh3.HashSeed(f.Text, digest+uint64(f.Kind))

@@ -119,7 +119,7 @@ func (s *snapshots) scanning() bool {
 func (t *trackedSource) scanning() bool { return !t.state.Done && t.problem == "" }
 
 // planTables validates tables against the catalog. An invalid table is a definitive error for an ingestor,
-// whereas a SQL table gets a plan with a problem. It must be called within lookups.use.
+// whereas a SQL table gets a plan with a problem, unless it must wait. It must be called within lookups.use.
 func (s *snapshots) planTables(ctx context.Context, tables ...*trackedSource) ([]*tablePlan, error) {
 	described, err := s.lookups.describeTables(ctx, tables...)
 	if err != nil {
@@ -132,7 +132,7 @@ func (s *snapshots) planTables(ctx context.Context, tables ...*trackedSource) ([
 			plan.problem = "table " + t.Source + " has a replica identity other than the declared key; " +
 				"upgrade all nodes first"
 		}
-		if plan.problem != "" && !s.keyed {
+		if plan.problem != "" && (!s.keyed || t.mustWait(plan)) {
 			return nil, sdk.Definitive(errors.New(plan.problem))
 		}
 		plans = append(plans, plan)
@@ -318,7 +318,7 @@ func (s *snapshots) emit(c *snapshotChunk) {
 	}
 	layout := s.layoutOf(t, c.definition)
 	for i, row := range c.rows {
-		s.event = layout.appendChange(s.event[:0], bundled.OpRead, 0, row, "")
+		s.encodeChange(layout, bundled.OpRead, 0, row, "")
 		s.addRow(c, i, nil, s.checkValues(layout, bundled.OpRead, row))
 	}
 	t.finishRereads(c.rereads)

@@ -170,6 +170,10 @@ func (s *snapshots) open(ctx context.Context, r sdk.SourceRequest, stored []sdk.
 	}
 
 	// A table that was valid as it is declared now will be suspended. Any other rejects START.
+	// After a reset nothing is known about any table, and one of them must not stop its neighbours.
+	if r.HasRead && len(previous) == 0 && len(s.tables) > 1 {
+		return kept, nil
+	}
 	for _, t := range s.activeTables() {
 		old, known := previous[t.state.ID]
 		if t.plan.problem != "" && (!known || t.redeclaredSince(old)) {

@@ -254,6 +254,8 @@ func (s *stream) receive() (kind byte, err error) {
 	case size <= s.maxPayload+chunkBytes:
 		body = make([]byte, size)
 		_, err = io.ReadFull(s.in, body)
+	case kind == 'd' && s.open && s.decoder.TuplesOnly:
+		return kind, s.receiveOversized(size)
 	case kind == 'd' && s.open: // only a changed row can be so long
 		if _, err = s.in.Discard(size); err == nil {
 			s.skipOversized(size)
@@ -353,6 +355,18 @@ func (s *stream) validate(e entry, event []byte, missing []pgoutput.Omission) (_
 
 func (s *stream) oversized(e entry, size int) []byte {
 	return e.failure(fmt.Sprintf("has %d bytes, the limit is %d", size, s.maxPayload))
+}
+
+// receiveOversized handles a change of a SQL table without the values that exceed the payload limit.
+func (s *stream) receiveOversized(size int) error {
+	if _, err := s.in.Discard(walHeader); err != nil {
+		return err
+	}
+	message, err := pgoutput.ReadShortened(s.in, size-walHeader, s.maxPayload)
+	if err != nil {
+		return err
+	}
+	return s.decoder.Decode(message, s)
 }
 
 // skipOversized fails a change that was not decoded. It may have replaced any large value.

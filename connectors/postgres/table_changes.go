@@ -155,7 +155,7 @@ func (s *snapshots) addChanges(
 	layout *tupleLayout, c *pgoutput.Change, e entry, number uint64, before, after pgoutput.Key,
 ) (exact bool) {
 	add := func(op int, number uint64, tuple []pgoutput.Field) {
-		s.event = layout.appendChange(s.event[:0], op, number, tuple, before)
+		s.encodeChange(layout, op, number, tuple, before)
 		s.addEvent(layout.table, e, s.checkValues(layout, op, tuple))
 		s.stream.held = true
 	}
@@ -238,6 +238,28 @@ func (l *tupleLayout) omitted(tuple []pgoutput.Field) (fields []string) {
 	return fields
 }
 
+// encodeChange sets s.event to the result of appendChange. While that exceeds the payload limit, it drops the
+// largest value of a nullable column.
+func (s *snapshots) encodeChange(l *tupleLayout, op int, number uint64, tuple []pgoutput.Field, before pgoutput.Key) {
+	for {
+		s.event = l.appendChange(s.event[:0], op, number, tuple, before)
+		if len(s.event) <= s.stream.maxPayload || tuple == nil {
+			return
+		}
+		largest, size := -1, len(bundled.OversizedValue)
+		for _, c := range l.columns {
+			if !c.Required && len(tuple[c.index].Text) > size && !slices.Contains(l.key, c.index) {
+				largest, size = c.index, len(tuple[c.index].Text)
+			}
+		}
+		if largest < 0 {
+			return
+		}
+		tuple = slices.Clone(tuple) // other tables may read it too
+		tuple[largest] = pgoutput.Field{Kind: pgoutput.Oversized}
+	}
+}
+
 // appendChange appends the JSON of a table change. number is 0 and tuple nil if it has none. before is
 // the row key before the change, or empty for a row of a snapshot.
 func (l *tupleLayout) appendChange(dst []byte, op int, number uint64, tuple []pgoutput.Field, before pgoutput.Key) []byte {
@@ -249,6 +271,8 @@ func (l *tupleLayout) appendChange(dst []byte, op int, number uint64, tuple []pg
 		case tuple == nil, op > bundled.OpRead && !c.Key:
 		case tuple[c.index].Kind == pgoutput.Text:
 			dst = c.convert(append(dst, c.prefix...), tuple[c.index].Text)
+		case tuple[c.index].Kind == pgoutput.Oversized:
+			dst = append(append(dst, c.prefix...), bundled.OversizedValue...)
 		default:
 			dst = append(append(dst, c.prefix...), "null"...)
 			omits = omits || tuple[c.index].Kind == pgoutput.Unchanged

@@ -5,6 +5,7 @@ package postgres
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
@@ -53,6 +54,20 @@ func (t *trackedSource) redeclaredSince(old tableState) bool {
 // those that it can if no snapshot will make up for them.
 func (t *trackedSource) takesChanges() bool {
 	return t.plan != nil && (t.problem == "" || !t.Snapshot)
+}
+
+// mustWait reports whether the slot has to wait for an invalid table, instead of suspending it. That holds
+// if a column that it reads was renamed, and no snapshot could make up for the changes meanwhile.
+func (t *trackedSource) mustWait(plan *tablePlan) bool {
+	if t.Snapshot || t.state.Suspended || !plan.Published {
+		return false
+	}
+	return slices.ContainsFunc(plan.Columns, func(c sourceColumn) bool {
+		declares := func(declared bundled.CapturedColumn) bool {
+			return strings.EqualFold(declared.Name, string(c.UTF8Name))
+		}
+		return t.state.Columns.has(c.Number) && !slices.ContainsFunc(t.Columns, declares)
+	})
 }
 
 // compare reports whether the rows so far may be outdated under a plan. gap is the reason to report, if any.

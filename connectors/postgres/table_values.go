@@ -16,10 +16,16 @@ import (
 func (s *snapshots) checkValues(l *tupleLayout, op int, tuple []pgoutput.Field) (problem string) {
 	for i := range l.columns {
 		c := &l.columns[i]
-		if tuple == nil || op > bundled.OpRead && !c.Key || len(tuple[c.index].Text) == 0 {
+		if tuple == nil || op > bundled.OpRead && !c.Key {
 			continue
 		}
 		text := tuple[c.index].Text
+		if len(text) == 0 {
+			if c.Required && tuple[c.index].Kind == pgoutput.Oversized {
+				return fmt.Sprintf("exceeds the payload limit in column %s of %s", c.Name, l.table.Source)
+			}
+			continue
+		}
 		rounded := c.Scale != nil && exceedsScale(text, *c.Scale)
 		switch {
 		case c.Required && c.Form == bundled.FormTime && !c.List && text[0] != '"' && !isSupportedTime(text):

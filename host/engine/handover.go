@@ -77,7 +77,13 @@ func (s site) handover(plan *model.Ingestor, key state.PositionKey) *connector.H
 
 // hasRead reports whether the stored totals show output of an ingestor that accepts handovers. They are
 // the only trace of a stateless ingestor that release 0.3 has run in a consumer group.
+//
+// For captured tables, it reports whether the ingestor replaces an earlier one, as after RESET INGESTOR.
 func (s site) hasRead(plan *model.Ingestor) bool {
+	if plan.Source.Options[bundled.TablesOption] != "" {
+		table := s.domain.Definitions.At(keyOf(s.graph.Catalog().Declared(s.ref)))
+		return table != nil && table.Created < s.created
+	}
 	if !plan.Source.Traits.Handover {
 		return false
 	}

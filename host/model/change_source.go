@@ -27,6 +27,14 @@ const anySource = "*:**"
 
 func (c *candidate) resetIngestor(i int, s *ast.ResetIngestor) {
 	ref := c.ref(ident.KindIngestor, s.Name.Name)
+	named := c.now.Find(c.now.Declared(ref))
+	if table := ast.AsKeyedTable(c.now.Find(c.ref(ident.KindTable, s.Name.Name))); table != nil && named == nil {
+		// The tables of a slot share the ingestor of the first one.
+		named = table
+		for writer := range c.now.Upstream(c.ref(ident.KindRelay, s.Name.Name+ast.ChangesSuffix)) {
+			ref = writer
+		}
+	}
 	e := c.entry(ref)
 	if e == nil {
 		c.unknownTarget(i, ref, s.Name.Span)
@@ -36,9 +44,9 @@ func (c *candidate) resetIngestor(i int, s *ast.ResetIngestor) {
 		c.atChange(i, ownedError(e.def, s.Name.Span, "reset"))
 		return
 	}
-	if !canRewind(c.now, e.def) && !takesSnapshot(c.now.Find(c.now.Declared(ref))) {
+	if !canRewind(c.now, e.def) && !takesSnapshot(named) {
 		c.atChange(i, fault.At(fault.StageCheck, fault.RequestUnsupported, s.Name.Span,
-			object(ref)+" cannot be reset, because its source does not keep the records that were read",
+			"INGESTOR "+string(s.Name.Name)+" cannot be reset, because its source does not keep the records that were read",
 			"only files, S3, Kafka and a SNAPSHOT can be read again; send the records to the source again instead"))
 		return
 	}

@@ -69,7 +69,7 @@ func (c *candidate) keyedResetReason(old, next *ast.CreateTable) string {
 	case canRewind(c.now, next) && (len(added) > 0 || old.Decode.Format != next.Decode.Format),
 		canRewind(c.now, next) && old.Decode.Debezium != next.Decode.Debezium:
 		return "its records must be decoded again"
-	case slices.Contains(c.resets, ingestor):
+	case slices.Contains(c.resets, ingestor) && !next.Captured(): // another table of the slot is read again
 		return "its ingestor is reset"
 	}
 	return ""

@@ -82,7 +82,7 @@ type SourceRequest struct {
 	// The result is updated about once a second for a [Reporter], and is otherwise that of Open.
 	Upgrading func() bool
 	// HasRead means that the ingestor has delivered rows in an earlier run, even if no position is left.
-	// It is set only if the descriptor has the trait Handover.
+	// It is set only if the descriptor has the trait Handover, or for the tables of a replication slot.
 	HasRead bool
 	// History is empty unless the ingestor is about to replay a table for a view.
 	History History

@@ -54,6 +54,8 @@ const (
 	Text      = 't'
 	Null      = 'n'
 	Unchanged = 'u'
+	// Oversized is a value that was dropped for its size. The server never sends this kind.
+	Oversized = 'x'
 )
 
 // ErrMalformed is wrapped by all errors of a Decoder. The session cannot continue after one.
@@ -61,7 +63,7 @@ var ErrMalformed = errors.New("the server sent a malformed replication message")
 
 // Decode passes the content of one message to h.
 func (d *Decoder) Decode(message []byte, h Handler) error {
-	r := &reader{rest: message}
+	r := &reader{rest: message, shortened: d.TuplesOnly}
 	kind := r.byte()
 	switch kind {
 	case 'B':
@@ -243,6 +245,8 @@ func (c *Change) appendTuple(tuple []Field, kind byte) {
 type reader struct {
 	rest   []byte
 	failed bool
+	// shortened allows the kind Oversized.
+	shortened bool
 }
 
 var zeros [8]byte
@@ -274,7 +278,7 @@ func (r *reader) tuple(dst []Field, columns int) []Field {
 		f := Field{Kind: r.byte()}
 		if f.Kind == 't' {
 			f.Text = r.take(int(r.uint32()))
-		} else if f.Kind != 'n' && f.Kind != 'u' {
+		} else if f.Kind != Null && f.Kind != Unchanged && (f.Kind != Oversized || !r.shortened) {
 			r.failed = true
 		}
 		dst = append(dst, f)

@@ -37,15 +37,14 @@ func (e events) SourceGap(gap connector.Gap) {
 	}))
 }
 
-// reportGaps logs and counts lost input, and ends exact counting downstream.
+// reportGaps logs and counts lost input. Unless a snapshot will repair it, it ends exact counting downstream.
 func (i *instance) reportGaps(gaps []connector.Gap) {
-	if len(gaps) == 0 {
-		return
-	}
+	permanent := false
 	for _, gap := range gaps {
 		i.logGap(gap)
+		permanent = permanent || !i.snapshotRepairs(gap)
 	}
-	if i.tracking.Reader != nil {
+	if permanent && i.tracking.Reader != nil {
 		i.tracking.NoteGap()
 		i.save()
 	}

@@ -3,6 +3,7 @@
 package ingestor
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
@@ -172,6 +173,9 @@ func (g *group) markNulled(nulled []codec.Reject) {
 			rows[n] = int(r.Row)
 		}
 		g.markRows(table, loss.NulledValue, rows, func(n int) string {
+			if g.i.capturesTables() && bytes.Contains(g.payloads().Value(rows[n]), []byte(bundled.OversizedValue)) {
+				return g.locate(rows[n], g.place(rows[n])) + "a value makes its row longer than the payload limit"
+			}
 			columnPrefix := fmt.Sprintf("t%d_%.40s_", table+1, g.i.routeOwner(max(table, 0)).Name)
 			return g.locate(rows[n], g.place(rows[n])) + strings.Replace(values[n].Text, columnPrefix, "", 1)
 		})

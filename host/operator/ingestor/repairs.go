@@ -3,6 +3,7 @@
 package ingestor
 
 import (
+	"encoding/json"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -10,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/flow/ack"
 	"github.com/nervix-go/nervix/host/kernel/loss"
+	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
@@ -18,6 +20,18 @@ import (
 // records the end once that row and all before it are acknowledged, and so are stored in the table.
 
 func (i *instance) capturesTables() bool { return i.plan.Source.Options[bundled.TablesOption] != "" }
+
+// snapshotRepairs reports whether each table that a gap concerns has SNAPSHOT.
+func (i *instance) snapshotRepairs(gap connector.Gap) bool {
+	var tables []bundled.CapturedTable
+	if json.Unmarshal([]byte(i.plan.Source.Options[bundled.TablesOption]), &tables) != nil {
+		return false
+	}
+	if table := i.cutTable(&gap); table != allTables && table < len(tables) {
+		return tables[table].Snapshot
+	}
+	return !slices.ContainsFunc(tables, func(t bundled.CapturedTable) bool { return !t.Snapshot })
+}
 
 // findSnapshots handles the decoded rows that begin or end a snapshot.
 func (g *group) findSnapshots(d codec.Decoded) {

@@ -118,3 +118,7 @@ const (
 // ErrorTable and the value of ChangeTable end the error of a change, if there are several tables.
 // They also end the reason of a gap that concerns only one of them.
 const ErrorTable = "; " + ChangeTable + "="
+
+// OversizedValue replaces a value that would make the JSON of a change exceed the payload limit. It is not
+// JSON, so the host makes it null and counts it. The tab distinguishes it from any content of a string.
+const OversizedValue = "\tNaN"

@@ -32,3 +32,70 @@ CREATE VIEW total AS SELECT SUM(n) AS n FROM b; START;`)
 	r.AwaitResponse("d", "SELECT n FROM total", "10")
 	nodes.Eventually(t, "no mark is left", func() bool { return !strings.Contains(r.do("DESCRIBE DOMAIN"), "incomplete") })
 }
+
+func TestRepairsBesideADroppedTable(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	tables := []string{"a", "b", "c"}
+	r := newReplica(t, forEachTable(tables, "CREATE TABLE $T (k int PRIMARY KEY, v text); INSERT INTO $T VALUES (1, 'x')"),
+		"a, b, c")
+	r.copyTables(tables)
+	r.do("CREATE VIEW total AS SELECT SUM(k) AS n FROM b")
+	r.query("DROP TABLE c; ALTER TABLE b ALTER v TYPE text USING upper(v)")
+	r.awaitCopies(tables[:2])
+	nodes.Contains(t, r.do("DESCRIBE VIEW total"), "counting: exact")
+
+	r.query("TRUNCATE b_copy")
+	r.do("RESET INGESTOR b")
+	r.awaitCopies(tables[:2])
+	r.AwaitResponse("d", "DESCRIBE TABLE c", "does not exist")
+	nodes.Eventually(t, "the copy is not marked", func() bool {
+		return !strings.Contains(r.do("DESCRIBE EMITTER b_copier"), "incomplete")
+	})
+}
+
+func TestTableWithoutSnapshotWaitsForARenamedColumn(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	r := newReplica(t, "CREATE TABLE t (k int PRIMARY KEY, v text); CREATE TABLE copy (LIKE t INCLUDING ALL)", "t")
+	r.createSlot()
+	r.apply(strings.Replace(copyOfT, "SNAPSHOT ", "", 1))
+	r.query("INSERT INTO t VALUES (1, 'a'), (2, 'b')")
+	r.awaitEqual("copy", "TABLE t")
+	r.query("ALTER TABLE t RENAME v TO w; UPDATE t SET w = 'c'")
+	r.AwaitResponse("d", "DESCRIBE TABLE t", "was renamed to")
+	r.restart()
+	r.query("DELETE FROM t WHERE k = 1; ALTER TABLE t RENAME w TO v")
+	r.awaitEqual("copy", "TABLE t")
+	nodes.Equal(t, strings.Contains(r.do("DESCRIBE TABLE t"), "incomplete"), false)
+}
+
+func TestOversizedValueBecomesNull(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it sends values above the payload limit")
+	}
+	t.Parallel()
+	const huge = "repeat('0123456789', 6800000)"
+	r := newReplica(t, `CREATE TABLE t (v text, unread text, k int PRIMARY KEY); CREATE TABLE copy (LIKE t INCLUDING ALL);
+INSERT INTO t VALUES (`+huge+", NULL, 1)", "t")
+	r.apply(copyOfT)
+	r.await("SELECT k FROM copy", "1")
+	r.query("INSERT INTO t VALUES (" + huge + ", NULL, 2), ('kept', " + huge + ", 3)")
+	r.await("SELECT k, coalesce(v, 'null') FROM copy ORDER BY k", "1|null\n2|null\n3|kept")
+	r.AwaitResponse("d", "DESCRIBE TABLE t", "incomplete: 2 nulled values")
+	nodes.Contains(t, r.do("DESCRIBE TABLE t"), "longer than the payload limit")
+}
+
+func TestResetKeepsTheRowsOfANeighbourWithoutSnapshot(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t, "CREATE TABLE a (k int PRIMARY KEY); CREATE TABLE b (k int PRIMARY KEY)", "a, b")
+	r.createSlot()
+	r.apply(`CREATE TABLE a (k INT PRIMARY KEY) FROM $SLOT TABLE 'a';
+CREATE TABLE b (k INT PRIMARY KEY) FROM $SLOT SNAPSHOT TABLE 'b'; START;`)
+	r.query("INSERT INTO a VALUES (41)")
+	r.awaitConfirmed()
+	r.do("RESET INGESTOR b")
+	r.query("INSERT INTO a VALUES (42)")
+	r.AwaitResponse("d", "SELECT k FROM a", "42")
+	nodes.Contains(t, r.do("SELECT k FROM a"), "41")
+}
