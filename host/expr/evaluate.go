@@ -146,8 +146,8 @@ func (p *Program) checkEnlargement(r *run, values arrow.Array, earlier *Results)
 		if size <= smallValueBytes || values.IsNull(i) {
 			continue
 		}
-		excess := size + r.env.rowBytes(earlier.columns, row) - r.mem.limits.Enlargement
-		if excess > 0 && excess > p.inputBytes(r.env, row) {
+		size += r.env.rowBytes(earlier.columns, row)
+		if size > r.mem.limits.Enlargement && size > r.mem.limits.rowLimit(p.inputBytes(r.env, row)) {
 			panic(rowTooLarge)
 		}
 	}

@@ -113,13 +113,36 @@ func grownBy(argument int, k kernel) kernel {
 			s.worstFactor = s.replacementFactor(by.col.text)
 		case known:
 			s.factor, _ = constantNumber(by)
-		case isText:
+		case isText, smallCount(s.args[argument]):
 			s.factor, s.worstFactor = unknownFactor, columnFactor
 		default:
 			s.factor, s.worstFactor = unknownFactor, types.MaxPayload
 		}
 		return k(s)
 	}
+}
+
+// smallCount reports whether the magnitude of an integer is at most about the length of a field, plus a
+// short constant. Such a count enlarges text no more than a replacement from a column does.
+func smallCount(count node) bool {
+	switch x := count.(type) {
+	case *constant:
+		value, _ := constantNumber(x)
+		return max(value, -value) <= unknownFactor
+	case *call:
+		if x.name != "length" && x.name != "char_length" {
+			return false
+		}
+		_, isField := x.args[0].(*reference)
+		return isField
+	case *arith[int64]:
+		// One operand of a sum must be constant, so that it cannot add up many lengths.
+		_, constantA := x.a.(*constant)
+		_, constantB := x.b.(*constant)
+		shifted := (x.op == opAdd || x.op == opSub) && (constantA || constantB)
+		return (x.op == opRem || shifted && smallCount(x.a)) && smallCount(x.b)
+	}
+	return false
 }
 
 // replacementFactor returns by how much a call multiplies its text if it inserts replacement wherever it can.

@@ -30,8 +30,8 @@ const UnmeteredBytes = 1 << 20
 type Limits struct {
 	// Work is what one expression may compute for one row, intermediate results included.
 	Work int
-	// Enlargement is by how much the results for one row may exceed its input. It is small because a
-	// stateful operator keeps many copies of a row.
+	// Enlargement is by how much the results for one row may exceed a short input. It is small because
+	// a stateful operator keeps many copies of a row.
 	Enlargement int
 	// Batch is the size of the results for all rows. Callers stay below it by following Growth.
 	Batch int
@@ -45,6 +45,12 @@ func LimitsFor(heapBytes int64) Limits {
 		Enlargement: share(128, 256<<10, types.MaxPayload),
 		Batch:       share(6, types.MaxPayload, maxWork),
 	}
+}
+
+// rowLimit returns how large the results for an input row may be. A long input may triple, so that a
+// document can stand beside two converted copies. That growth is capped, because it compounds over views.
+func (l Limits) rowLimit(inputBytes int) int {
+	return inputBytes + min(max(2*inputBytes, l.Enlargement), 4*l.Enlargement, types.MaxPayload)
 }
 
 // abortReason is why an attempt ended early. Nodes panic with it, and run.attempt recovers.

@@ -180,11 +180,11 @@ func TestARowFailsOnlyIfItDoesAlone(t *testing.T) {
 }
 
 func TestColumnsShareTheEnlargement(t *testing.T) {
-	w := newWorld(col{name: "s", kind: types.String, values: []any{"a", strings.Repeat("a", 1<<20), strings.Repeat("a", 200_000)}})
+	w := newWorld(col{name: "s", kind: types.String, values: []any{"a", strings.Repeat("a", 900_000), strings.Repeat("a", 200_000)}})
 	w.metered(&testMeter{heapBytes: 16 << 20})
 	p := expr.Compile(mustCheck(t, w, "upper(s)"))
 	var results expr.Results
-	for _, want := range [][3]bool{{}, {false, true, false}, {false, true, true}} {
+	for _, want := range [][3]bool{{}, {}, {false, true, false}, {false, true, true}} {
 		failed := results.Eval(p, &w.env).Failed
 		require.Equal(t, [3]bool{failed.Failed(0), failed.Failed(1), failed.Failed(2)}, want)
 	}
@@ -197,6 +197,8 @@ func TestGrowthCoversTheWorstResult(t *testing.T) {
 	for src, fewRows := range map[string]bool{
 		"upper(repeat(s, n))": true, "[lpad(s, n, ' ')]": true, "replace(replace(s, 'a', u), 'a', u)": true,
 		strings.Repeat("replace(", 6) + "s" + strings.Repeat(", 'a', 'aaaaaaaaaa')", 6): true,
+		"repeat('*', length(s) - 4)": false, "lpad(s, n % 30, ' ')": false, "repeat(s, length(s) + 9000000)": true,
+		"repeat(s, length(repeat(s, n)))": true, "repeat(s, 4 - n)": true, "repeat(s, length(s) * 1000)": true,
 		"length(repeat(s, n))": false, "replace(s, 'a', u)": false, `regexp_replace(s, '\d{4}', '[hidden]')`: false,
 	} {
 		if work := expr.Compile(mustCheck(t, w, src)).Growth().Work; work >= fourRows != fewRows {
