@@ -166,6 +166,9 @@ func isIOError(err error) bool {
 
 // openError classifies an error from Pebble as an I/O error or as corruption.
 func openError(dir string, err error) error {
+	if info := pebble.ExtractDataCorruptionInfo(err); info != nil {
+		return corruptFile(info.Path, info.Details)
+	}
 	if isIOError(err) {
 		return unusable(dir, err)
 	}

@@ -108,6 +108,16 @@ func TestReadsReportDamage(t *testing.T) {
 	}
 }
 
+func TestOpenNamesACorruptTable(t *testing.T) {
+	fs := vfs.NewMem()
+	require.NoError(t, openScrubbed(t, fs, 0).Close())
+	name := damageFile(t, fs, "*.sst", false)
+	_, err := Open("state", Options{FS: fs})
+	if !IsDamage(err) || !strings.Contains(err.Error(), name+" is corrupt") || strings.Contains(err.Error(), "\n") {
+		t.Errorf("got %q, want one line that names %s", err, name)
+	}
+}
+
 func TestVerificationIsLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := storeWithEveryFile(t, vfs.NewMem())
