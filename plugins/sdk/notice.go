@@ -69,13 +69,24 @@ func (b *Batch) Retire(number uint32) {
 }
 
 // Unread reports to users why the named input is skipped while the source continues with the
-// others. An empty reason clears the report.
+// others. An empty reason clears the report. Until then, a table that reads the source may be marked
+// as incomplete.
 func (b *Batch) Unread(name, reason string) {
 	n := b.note()
 	if n.Unread == nil {
 		n.Unread = make(map[string]string)
 	}
-	n.Unread[strings.ToValidUTF8(name, "\uFFFD")] = strings.ToValidUTF8(reason, "\uFFFD")
+	name = strings.ToValidUTF8(name, "\uFFFD")
+	n.Unread[name] = strings.ToValidUTF8(reason, "\uFFFD")
+	n.Harmless = slices.DeleteFunc(n.Harmless, func(other string) bool { return other == name })
+}
+
+// UnreadHarmless is like [Batch.Unread] if no complete record is left out, as with a path that matches
+// nothing yet. It marks no table as incomplete.
+func (b *Batch) UnreadHarmless(name, reason string) {
+	b.Unread(name, reason)
+	n := b.notices[len(b.notices)-1]
+	n.Harmless = append(n.Harmless, strings.ToValidUTF8(name, "\uFFFD"))
 }
 
 // Gap reports input that the source should have read and can no longer read, such as records that

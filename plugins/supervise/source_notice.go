@@ -60,6 +60,9 @@ func parseNotice(body []byte, layouts *layoutTable, secrets *Secrets) (n connect
 	for name, reason := range sent.GetUnread() {
 		n.Unread[shown(name)] = shown(reason)
 	}
+	for _, name := range sent.GetHarmless() {
+		n.Harmless = append(n.Harmless, shown(name))
+	}
 	for _, gap := range sent.GetGaps() {
 		n.Gaps = append(n.Gaps, connector.Gap{Reason: shown(gap.GetReason()), Records: gap.GetRecords()})
 	}

@@ -54,6 +54,7 @@ func (s *scan) reportAlternatives() {
 		}
 		if _, err := os.Stat(s.root.Path(fixed)); missing(err) && s.unread[path] == "" {
 			s.unread[path] = absentReason
+			s.harmless[path] = true
 		}
 	}
 }

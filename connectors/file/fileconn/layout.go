@@ -57,7 +57,7 @@ func (r *reader) fillFinite(from *lines, f *input, b *sdk.Batch) error {
 		return err
 	}
 	if beingWritten(f.raw) || !endsAt(f, from.readTo()) {
-		b.Unread(r.name, "the last record is unfinished, and the file is being written; "+
+		b.UnreadHarmless(r.name, "the last record is unfinished, and the file is being written; "+
 			"the position stays before it, and the next START reads it again")
 		return io.EOF
 	}

@@ -73,6 +73,8 @@ type pattern struct {
 	gaps             gapList
 	// unread maps skipped names to reasons; told is the version that the host has.
 	unread, told map[string]string
+	// harmless has the names in unread that leave out no record.
+	harmless map[string]bool
 	// incomplete reports that a finite source skips a file other than the node's own.
 	incomplete bool
 }
@@ -212,7 +214,11 @@ func (p *pattern) tell(b *sdk.Batch) {
 		b.Retire(number)
 	}
 	for name, why := range p.unread {
-		if p.told[name] != why {
+		switch {
+		case p.told[name] == why:
+		case p.harmless[name]:
+			b.UnreadHarmless(name, why)
+		default:
 			b.Unread(name, why)
 		}
 	}

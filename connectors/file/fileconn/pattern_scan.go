@@ -40,6 +40,7 @@ type scan struct {
 
 func (p *pattern) newScan() (s *scan, err error) {
 	p.unread = make(map[string]string)
+	p.harmless = make(map[string]bool)
 	s = &scan{pattern: p, claimed: make(map[inode]bool, len(p.members)), folders: make(map[string]listing)}
 	s.began, s.late = osclock.UTC().NS(), p.told == nil || osclock.Mono().Sub(p.nextScan) > heldUp
 	start := osclock.Mono()
@@ -56,7 +57,8 @@ func (p *pattern) newScan() (s *scan, err error) {
 func (s *scan) leaveOut(name string, why error) {
 	if !s.follow || !errors.Is(why, errChanging) {
 		s.unread[name] = withoutPath(why).Error()
-		s.incomplete = s.incomplete || !s.follow && !errors.Is(why, fileroot.ErrPrivate)
+		s.harmless[name] = errors.Is(why, fileroot.ErrPrivate)
+		s.incomplete = s.incomplete || !s.follow && !s.harmless[name]
 	}
 }
 
@@ -110,6 +112,7 @@ func (s *scan) run() {
 	}
 	if reason := s.absence.observe(len(s.matching.all) > 0, s.now()); reason != "" && s.unread[s.name] == "" {
 		s.unread[s.name] = reason
+		s.harmless[s.name] = true
 	}
 	s.reportDangling()
 	s.reportAlternatives()
@@ -126,6 +129,7 @@ func (s *scan) beingPacked(one beside) bool {
 	_, twin := s.matching.named(plain)
 	if twin {
 		s.unread[one.name] = "it is taken for a compressed copy of " + plain + " as long as that is there"
+		s.harmless[one.name] = true
 	}
 	return twin
 }

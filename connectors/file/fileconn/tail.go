@@ -130,7 +130,7 @@ func (s *single) follow(ctx context.Context, b *sdk.Batch) error {
 		}
 		if t := s.tail; t.absent != t.reported {
 			t.reported = t.absent
-			b.Unread(s.name, t.absent)
+			b.UnreadHarmless(s.name, t.absent)
 			return nil
 		}
 		if empty && s.tail.missedCopy(s.file) {

@@ -121,7 +121,7 @@ func (d *directory) summarize(count int, follow bool) func(*sdk.Batch) {
 	d.absent = absent
 	return func(b *sdk.Batch) {
 		if changed && absent {
-			b.Unread(d.path, "no file matches: the file or its directory is missing")
+			b.UnreadHarmless(d.path, "no file matches: the file or its directory is missing")
 		} else if changed {
 			b.Unread(d.path, "")
 		}

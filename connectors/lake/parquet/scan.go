@@ -280,7 +280,7 @@ func (s *scanner) reportAbsent(ctx context.Context, c *cutter) {
 		}
 		s.absent[field] = true
 		s.notify(ctx, func(b *sdk.Batch) {
-			b.Unread("field "+field, fmt.Sprintf("it is null in the rows of %s: %s", c.object.name, column.absent))
+			b.UnreadHarmless("field "+field, fmt.Sprintf("it is null in the rows of %s: %s", c.object.name, column.absent))
 		})
 	}
 }

@@ -15,7 +15,7 @@ func (e *EmptyPrefix) Report(b *sdk.Batch, bucket *Bucket, prefix string, object
 	switch {
 	case !e.matched && !e.reported:
 		e.reported = true
-		b.Unread(name, "no object has this prefix, other than empty and auxiliary ones; "+
+		b.UnreadHarmless(name, "no object has this prefix, other than empty and auxiliary ones; "+
 			"a prefix is literal text, without wildcards")
 	case e.matched && e.reported:
 		e.reported = false

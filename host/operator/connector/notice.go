@@ -47,6 +47,8 @@ type Notice struct {
 	Retired    []uint32
 	// Unread says by name why something is left out; an empty reason takes that back.
 	Unread map[string]string
+	// Harmless lists the names in Unread that leave out no complete record.
+	Harmless []string
 	// Incomplete says that a finite source leaves out something that it should have read. It holds for the epoch.
 	Incomplete bool
 	// Gaps lists the lost input that the source has found since the last notice.

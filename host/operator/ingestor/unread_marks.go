@@ -5,7 +5,6 @@ package ingestor
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/zeebo/xxh3"
 
@@ -23,12 +22,6 @@ type unreadInput struct {
 	recorded *string
 }
 
-// harmlessNotices are parts of the reasons for unread input that mean that no complete record is left out.
-var harmlessNotices = []string{
-	"no file matches", "no object has", "is being written", "taken for a compressed copy", "the data directory",
-	"it is null in",
-}
-
 // markUnread follows a notice about unread input.
 func (i *instance) markUnread(n connector.Notice) {
 	if i.config.Losses == nil || !i.plan.Source.Traits.Replayable || i.plan.Source.Traits.Handover {
@@ -37,7 +30,7 @@ func (i *instance) markUnread(n connector.Notice) {
 	unread := &i.losses.unread
 	for name, reason := range n.Unread {
 		delete(unread.causes, name)
-		harmless := slices.ContainsFunc(harmlessNotices, func(part string) bool { return strings.Contains(reason, part) })
+		harmless := slices.Contains(n.Harmless, name)
 		// Only a finite source says whether it should have read the input.
 		missing := i.notices.incomplete.Load() || i.plan.Source.Options[descriptor.Follow] == "true"
 		if reason == "" || harmless || !missing || len(unread.causes) >= connector.MaxPartitions {

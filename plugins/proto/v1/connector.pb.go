@@ -1343,7 +1343,9 @@ type Notice struct {
 	// If not empty, replaces the identity of a source that stores its positions and has no partitions.
 	Identity []byte `protobuf:"bytes,24,opt,name=identity,proto3" json:"identity,omitempty"`
 	// If present, replaces the status of a source that captures the changes of a database.
-	Capture       *CaptureStatus `protobuf:"bytes,25,opt,name=capture,proto3" json:"capture,omitempty"`
+	Capture *CaptureStatus `protobuf:"bytes,25,opt,name=capture,proto3" json:"capture,omitempty"`
+	// The names in unread that leave out no complete record, and so make no table incomplete.
+	Harmless      []string `protobuf:"bytes,26,rep,name=harmless,proto3" json:"harmless,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1549,6 +1551,13 @@ func (x *Notice) GetIdentity() []byte {
 func (x *Notice) GetCapture() *CaptureStatus {
 	if x != nil {
 		return x.Capture
+	}
+	return nil
+}
+
+func (x *Notice) GetHarmless() []string {
+	if x != nil {
+		return x.Harmless
 	}
 	return nil
 }
@@ -2565,7 +2574,7 @@ const file_connector_proto_rawDesc = "" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x1a\n" +
 	"\bidentity\x18\x03 \x01(\fR\bidentity\x12\x1a\n" +
-	"\bposition\x18\x04 \x01(\fR\bposition\"\xbe\b\n" +
+	"\bposition\x18\x04 \x01(\fR\bposition\"\xda\b\n" +
 	"\x06Notice\x12\x18\n" +
 	"\askipped\x18\x01 \x01(\x04R\askipped\x12\x1e\n" +
 	"\n" +
@@ -2599,7 +2608,8 @@ const file_connector_proto_rawDesc = "" +
 	"\rbacklog_bytes\x18\x16 \x01(\x04H\x02R\fbacklogBytes\x88\x01\x01\x12)\n" +
 	"\x04gaps\x18\x17 \x03(\v2\x15.nervix.plugin.v1.GapR\x04gaps\x12\x1a\n" +
 	"\bidentity\x18\x18 \x01(\fR\bidentity\x129\n" +
-	"\acapture\x18\x19 \x01(\v2\x1f.nervix.plugin.v1.CaptureStatusR\acapture\x1a9\n" +
+	"\acapture\x18\x19 \x01(\v2\x1f.nervix.plugin.v1.CaptureStatusR\acapture\x12\x1a\n" +
+	"\bharmless\x18\x1a \x03(\tR\bharmless\x1a9\n" +
 	"\vUnreadEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a6\n" +
