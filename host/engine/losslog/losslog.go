@@ -24,7 +24,7 @@ import (
 
 const (
 	// countDelay is how long the updates that nothing waits for are gathered.
-	countDelay = 200 * time.Millisecond
+	countDelay = time.Second
 	// maxUpdates bounds one command, and maxCauseBytes a cause.
 	maxUpdates    = 256
 	maxCauseBytes = 1024
@@ -96,6 +96,9 @@ func (w *Writer) Record(domain ident.Domain, origin loss.Object, u loss.Update, 
 		return false
 	}
 	onlyCounts := u.Op == loss.Add && onlyAdds && saturated
+	if onlyCounts { // the marks have no room for more IDs, which would be most of the command
+		u.IDs = nil
+	}
 
 	e := w.enqueueLocked(domain, registry.MarkUpdate{Origin: origin, Update: u})
 	wait = !onlyCounts && !w.config.Transient && w.state.Upgraded()

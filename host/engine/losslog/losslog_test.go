@@ -71,6 +71,7 @@ func TestOnlyCountsAreWrittenLater(t *testing.T) {
 		w.record(loss.Add, loss.ExactCount)
 		w.commit(nil)
 		require.Equal(t, w.record(loss.Add, 1), false)
+		require.Equal(t, len(w.queue[0].IDs), 0)
 		require.Equal(t, w.commit(nil), loss.ExactCount+1)
 
 		// The snapshot will clear the earlier losses, so the next one is the mark itself.
