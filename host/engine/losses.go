@@ -4,7 +4,9 @@ package engine
 
 import (
 	"context"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
@@ -37,48 +39,78 @@ func (e *Engine) commitMarks(ctx context.Context, command *registry.UpdateMarks)
 // lossRecorder returns nil for an operator whose losses never mark anything.
 func (s site) lossRecorder() runtime.LossRecorder {
 	config := &s.x.engine.config
-	markable := ast.IsGenerated(s.plan.Definition) || s.ref.Kind == ident.KindEmitter
-	if markable && config.Simulation != nil {
+	marksItself := ast.IsGenerated(s.plan.Definition) || s.ref.Kind == ident.KindEmitter
+	switch {
+	case config.Simulation != nil && marksItself:
 		return config.Simulation.Losses
-	}
-	if !markable || config.CommitMarks == nil {
+	case config.Simulation != nil, config.CommitMarks == nil:
 		return nil
+	case marksItself:
+		return &lossRecorder{x: s.x}
 	}
-	return &lossRecorder{x: s.x}
+	return &lossRecorder{x: s.x, causePrefix: s.ref.Kind.String() + " " + string(s.ref.Name) + ": "}
 }
 
-// lossRecorder implements runtime.LossRecorder. An operator can outlive a generation of its table, so the
-// object to mark is that of the current topology.
+// lossRecorder implements runtime.LossRecorder. An operator can outlive a generation of its table, and can
+// get new readers, so the objects to mark are those of the current topology.
 type lossRecorder struct {
 	x *execution
+	// causePrefix names an NSPL operator in the marks of the views behind it.
+	causePrefix string
 
 	mu       sync.Mutex
 	revision ident.Revision // of the definitions for which objects is valid
-	objects  map[ident.Ref]loss.Object
+	objects  map[ident.Ref][]loss.Object
 }
 
 // Record implements runtime.LossRecorder.
 func (r *lossRecorder) Record(ref ident.Ref, u loss.Update, durable func()) (wait bool) {
-	object := r.objectOf(ref)
-	if object == (loss.Object{}) && ref.Kind == ident.KindEmitter && u.Kind == loss.NulledValue {
+	objects := r.objectsOf(ref)
+	if len(objects) == 0 && ref.Kind == ident.KindEmitter && u.Kind == loss.NulledValue {
 		// No error policy or counter shows this loss, so it also marks an emitter outside SQL.
-		object = r.x.current().domain.MarkObject(keyOf(ref))
+		if object := r.x.current().domain.MarkObject(keyOf(ref)); object != (loss.Object{}) {
+			objects = []loss.Object{object}
+		}
 	}
-	return object != loss.Object{} && r.x.engine.losses.Record(r.x.shard.Domain, object, u, durable)
+	if u.Cause != "" {
+		u.Cause = r.causePrefix + u.Cause
+	}
+	// pending counts the updates to wait for, and this call. So durable runs only if the result is true.
+	var pending atomic.Int32
+	pending.Store(1)
+	committed := func() {
+		if pending.Add(-1) == 0 {
+			durable()
+		}
+	}
+	ids := u.IDs
+	for _, object := range objects {
+		u.IDs = slices.Clone(ids)
+		pending.Add(1)
+		if !r.x.engine.losses.Record(r.x.shard.Domain, object, u, committed) {
+			pending.Add(-1)
+		}
+	}
+	return pending.Add(-1) > 0
 }
 
-func (r *lossRecorder) objectOf(ref ident.Ref) loss.Object {
+func (r *lossRecorder) objectsOf(ref ident.Ref) []loss.Object {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t := r.x.current()
 	if r.objects == nil || r.revision != t.domain.Model {
 		r.revision = t.domain.Model
-		r.objects = make(map[ident.Ref]loss.Object)
+		r.objects = make(map[ident.Ref][]loss.Object)
 	}
-	object, known := r.objects[ref]
-	if !known && (ref.Kind != ident.KindEmitter || model.ReadsSQL(t.graph.Catalog(), ref)) {
-		object = t.domain.MarkObject(keyOf(ref))
+	objects, known := r.objects[ref]
+	if known {
+		return objects
 	}
-	r.objects[ref] = object
-	return object
+	for _, target := range model.LossTargets(t.graph.Catalog(), ref) {
+		if object := t.domain.MarkObject(keyOf(target)); object != (loss.Object{}) {
+			objects = append(objects, object)
+		}
+	}
+	r.objects[ref] = objects
+	return objects
 }

@@ -158,3 +158,22 @@ func ReadsSQL(definitions catalog.Catalog, operator ident.Ref) bool {
 	})
 	return slices.ContainsFunc(above, func(ref ident.Ref) bool { return ast.IsGenerated(definitions.Find(ref)) })
 }
+
+// LossTargets returns the objects that become incomplete if an operator or a relay loses rows. A table, a
+// view or a part of one is its own target. Otherwise, the target on each path downstream is the first view,
+// or an emitter that ReadsSQL. Their readers inherit the mark.
+func LossTargets(definitions catalog.Catalog, from ident.Ref) (targets []ident.Ref) {
+	if !definitions.HasSQL() {
+		return nil
+	}
+	closure([]ident.Ref{definitions.Declared(from)}, func(ref ident.Ref, add func(ident.Ref)) {
+		if ast.IsSQL(ref.Kind) || ref.Kind == ident.KindEmitter && ReadsSQL(definitions, ref) {
+			targets = append(targets, ref)
+			return
+		}
+		for next := range definitions.Downstream(ref) {
+			add(definitions.Declared(next))
+		}
+	})
+	return targets
+}

@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/kernel/loss"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
@@ -40,7 +41,8 @@ type losses struct {
 	unread  unreadInput
 }
 
-// recordLoss updates the mark of a table of the slot, or of the ingestor's only table or view.
+// recordLoss updates the mark of a table of the slot, or of the ingestor's only table or view. For an
+// NSPL ingestor, table selects a route, and the views behind that are marked.
 func (i *instance) recordLoss(table int, u loss.Update) {
 	if i.config.Losses == nil {
 		return
@@ -59,7 +61,11 @@ func (i *instance) recordLoss(table int, u loss.Update) {
 		}
 	})
 	u.IDs = slices.Clone(u.IDs)
-	wait := i.config.Losses.Record(i.routeOwner(table), u, func() { i.lane.Post(durable) })
+	ref := i.routeOwner(table)
+	if table != allTables && !ast.IsGenerated(i.plan.Node.Definition) {
+		ref = i.plan.Routes[table].Relay.Ref
+	}
+	wait := i.config.Losses.Record(ref, u, func() { i.lane.Post(durable) })
 	if wait {
 		i.losses.pending++
 	}
@@ -129,8 +135,8 @@ const sourceChanged = "the source has changed or was rewound, so rows may be mis
 
 // markSkipped records failed rows that will not be redelivered. Its arguments are those of report.
 func (g *group) markSkipped(failures []runtime.Failure, src runtime.Source, only *route, rows []int32) {
-	faults := g.i.routes[0].faults // all routes of a table or view have the same policy
-	if g.i.config.Losses == nil || !faults.Skips(failures) && g.i.plan.Mode.Ack {
+	faults := cmp.Or(only, g.i.routes[runtime.ReportingRoute(g.i.plan.Routes)]).faults
+	if g.i.config.Losses == nil || faults.ExpectsFailures() || !faults.Skips(failures) && g.i.plan.Mode.Ack {
 		return
 	}
 	sourceRows := make([]int, len(failures))
@@ -141,6 +147,9 @@ func (g *group) markSkipped(failures []runtime.Failure, src runtime.Source, only
 		}
 	}
 	table := g.i.tableNumbered(slices.Index(g.i.routes, only) + 1)
+	if !ast.IsGenerated(g.i.plan.Node.Definition) {
+		table = slices.Index(g.i.routes, only) // allTables if it is nil
+	}
 	g.markRows(table, loss.SkippedRow, sourceRows, func(n int) string { return faults.Cause(failures[n], src) })
 }
 

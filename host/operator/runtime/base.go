@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
 // Targets are where one route leads: its relay, and the relay of its error records (nil unless the
@@ -116,6 +117,9 @@ func (b *Base) NewFaults(route int, l *lanes.Lane, holder Holder) *Faults {
 	f := &Faults{
 		Node: b.Plan.Ref, Route: route, Policy: &r.Policy, Log: b.Log, Input: b.Plan.InputSchema, Output: r.Relay.Schema,
 		Count: b.Reject, Warnings: b.Warnings(), Definition: b.Plan.Definition, Losses: b.Losses,
+	}
+	if !ast.IsGenerated(b.Plan.Definition) {
+		f.Relay = r.Relay.Ref
 	}
 	if b.ErrorRoutes[route] != nil {
 		f.Outlet = NewOutlet(b.ErrorRoutes[route], l, holder, b.node.Alive(l))

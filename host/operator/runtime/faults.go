@@ -37,6 +37,8 @@ type Faults struct {
 	Warnings *Warnings
 	// Losses, if not nil, is told of those rows too.
 	Losses LossRecorder
+	// Relay is the output of the route, if the operator is an NSPL processor.
+	Relay ident.Ref
 	// NoAck is true if the rows come from a source that never redelivers.
 	NoAck bool
 }
@@ -103,8 +105,8 @@ func (f *Faults) Report(l *lanes.Lane, w *Workbench, failures []Failure, src Sou
 	case model.PolicyWarn:
 		if !src.Reported {
 			f.Warnings.add(f, failures, src, l.Now().NS())
-			f.markSkipped(l, src, answers)
 		}
+		f.markSkipped(l, src, answers)
 	case model.PolicyLog:
 		f.refuse(failures, answers, src.Reported)
 	case model.PolicySendTo:

@@ -3,6 +3,7 @@
 package runtime
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 
@@ -11,21 +12,33 @@ import (
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/lineage"
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/model"
 )
 
 // LossRecorder marks tables, views and their emitters as incomplete. It is safe for concurrent use.
 type LossRecorder interface {
-	// Record updates the mark of an object, or of the table or view that owns it, and takes ownership of
-	// the update. It does not block. If it returns true, the caller must not acknowledge the affected
-	// rows until another goroutine calls durable.
+	// Record updates the marks of the model.LossTargets of ref, and takes ownership of the update. It does
+	// not block. If it returns true, the caller must not acknowledge the affected rows until another
+	// goroutine calls durable.
 	Record(ref ident.Ref, u loss.Update, durable func()) (wait bool)
 }
 
 // Skips reports whether Report acknowledges failed rows with only a warning.
 func (f *Faults) Skips(failures []Failure) bool {
 	return f.Policy.Kind == model.PolicyWarn && !slices.ContainsFunc(failures, Failure.transient)
+}
+
+// ExpectsFailures reports whether the user has chosen to ignore or collect failed rows. They mark nothing.
+func (f *Faults) ExpectsFailures() bool {
+	return f.Policy.Kind == model.PolicyIgnore || f.Policy.Kind == model.PolicySendTo
+}
+
+// LossRef returns the argument of LossRecorder.Record for failed rows, or false if this route records none.
+// The routes of an NSPL processor can lead to different views, so each records a shared failure.
+func (f *Faults) LossRef(src Source) (ref ident.Ref, ok bool) {
+	return cmp.Or(f.Relay, f.Node), f.Losses != nil && (!src.Reported || f.Relay != ident.Ref{})
 }
 
 // Cause explains a failure to users. It contains no value of the row.
@@ -53,25 +66,32 @@ func countLosses(kind loss.Kind, cause string, failures []Failure, origins []ori
 	return u
 }
 
-// markSkipped records skipped rows of a batch, and holds its acknowledgement until the mark is durable.
-// Operators that acknowledge rows by other means than a lineage record their losses themselves.
+// markSkipped records skipped rows of a batch. Operators that acknowledge rows by other means than
+// LineageAnswers record their losses themselves.
 func (f *Faults) markSkipped(l *lanes.Lane, src Source, answers Answers) {
-	batch, ok := answers.(LineageAnswers)
-	if !ok || f.Losses == nil {
+	if batch, ok := answers.(LineageAnswers); ok {
+		f.MarkSkipped(l, batch.Failures, src, batch.Lineage)
+	}
+}
+
+// MarkSkipped records failed rows of a lineage, and holds its acknowledgement until the mark is durable.
+func (f *Faults) MarkSkipped(l *lanes.Lane, failures []Failure, src Source, held lineage.Lineage) {
+	ref, ok := f.LossRef(src)
+	if !ok {
 		return
 	}
-	f.markRows(l, batch, loss.SkippedRow, f.Cause(batch.Failures[0], src))
+	f.markRows(l, ref, LineageAnswers{Lineage: held, Failures: failures}, loss.SkippedRow, f.Cause(failures[0], src))
 }
 
 // MarkNulled records a value that became null in the row of each failure. The rows do not fail, but are
 // acknowledged only when the mark is durable.
 func (f *Faults) MarkNulled(l *lanes.Lane, batch LineageAnswers, cause string) {
 	if f.Losses != nil {
-		f.markRows(l, batch, loss.NulledValue, cause)
+		f.markRows(l, f.Node, batch, loss.NulledValue, cause)
 	}
 }
 
-func (f *Faults) markRows(l *lanes.Lane, batch LineageAnswers, kind loss.Kind, cause string) {
+func (f *Faults) markRows(l *lanes.Lane, ref ident.Ref, batch LineageAnswers, kind loss.Kind, cause string) {
 	held, length := batch.Lineage, 0
 	for _, run := range held.Runs() {
 		length += run.Members.Len()
@@ -81,7 +101,7 @@ func (f *Faults) markRows(l *lanes.Lane, batch LineageAnswers, kind loss.Kind, c
 
 	held.Share(1)
 	release := lanes.Func(func(*lanes.Lane) { held.Settle() })
-	wait := f.Losses.Record(f.Node, countLosses(kind, cause, batch.Failures, rows.Origins), func() { l.Post(release) })
+	wait := f.Losses.Record(ref, countLosses(kind, cause, batch.Failures, rows.Origins), func() { l.Post(release) })
 	if !wait {
 		held.Settle()
 	}

@@ -5,17 +5,18 @@ package stateful
 import (
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/flow/origin"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 )
 
-// recordLoss marks the operator's table or view as incomplete. The unit commits nothing until the mark is
+// recordLoss passes a loss to the runtime.LossRecorder. The unit commits nothing until the mark is
 // durable: a committed row is skipped when it is redelivered, so its loss would not be found again.
-func (u *unit) recordLoss(update loss.Update) {
+func (u *unit) recordLoss(ref ident.Ref, update loss.Update) {
 	if u.op.Losses == nil {
 		return
 	}
-	wait := u.op.Losses.Record(u.op.Plan.Ref, update, func() {
+	wait := u.op.Losses.Record(ref, update, func() {
 		u.post(func(*lanes.Lane) { u.pendingMarks-- })
 	})
 	if wait {
@@ -24,14 +25,15 @@ func (u *unit) recordLoss(update loss.Update) {
 }
 
 // markSkipped records failed rows that will not be redelivered. They are rows of the current input, or
-// else results, which never are.
+// else results.
 func (u *unit) markSkipped(faults *runtime.Faults, failures []runtime.Failure, src runtime.Source, ofInput bool) {
-	if u.op.Losses == nil || src.Reported || ofInput && !faults.Skips(failures) {
+	ref, ok := faults.LossRef(src)
+	if !ok || faults.ExpectsFailures() {
 		return
 	}
 	var origins []origin.Origin
 	if ofInput {
 		origins = u.origins.Origins
 	}
-	u.recordLoss(faults.Skipped(failures, src, origins))
+	u.recordLoss(ref, faults.Skipped(failures, src, origins))
 }

@@ -139,6 +139,9 @@ func (u *unit) report(
 		return
 	}
 	faults := *u.exits[route].faults
+	if permanent || refuse == nil || faults.Skips(failures) {
+		u.markSkipped(&faults, failures, src, refuse != nil)
+	}
 	if permanent && faults.Policy.Kind == model.PolicyLog {
 		faults.Policy = &model.Policy{Kind: model.PolicyIgnore}
 		if !src.Reported {
@@ -147,7 +150,6 @@ func (u *unit) report(
 				"operation", f.Operation, "code", f.Code, "reason", f.Reason, "rows", len(failures))
 		}
 	}
-	u.markSkipped(&faults, failures, src, refuse != nil)
 	faults.Report(l, u.bench, failures, src, answers{u, route, failures, refuse})
 }
 

@@ -52,7 +52,7 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 	u.counters.add(counters{s.Late, s.Partial, s.Duplicates})
 	u.gathering.stepped = true
 	for _, event := range s.Losses {
-		u.recordLoss(loss.Update{Op: loss.Add, Event: event})
+		u.recordLoss(u.op.Plan.Ref, loss.Update{Op: loss.Add, Event: event})
 	}
 	if s.Final && u.spec.EventTime {
 		u.meta.watermark = max(u.meta.watermark, s.Watermark)

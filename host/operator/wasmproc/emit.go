@@ -119,6 +119,9 @@ func (s *state) failRows(l *lanes.Lane, w *runtime.Workbench, out *protocol.Boun
 	r := &s.p.plan.Routes[out.Route]
 	failures := runtime.FromConstruct(nil, w.Out.Failures)
 	src := runtime.Source{State: w.Env.Columns[expr.RecordState], Groups: batch.OneGroup(s.b.Key, len(failures)), Now: s.turn.now}
+	if f := s.policy(l, out.Route); f.Skips(failures) {
+		f.MarkSkipped(l, failures, src, from.Lin)
+	}
 	a := outputAnswers{lin: from.Lin, rows: make([]uint32, len(failures))}
 	for i := range failures {
 		a.rows[i] = failures[i].Row

@@ -122,6 +122,57 @@ START;`)
 	nodes.Poll(t, "the completed file clears the mark", func() bool { return markOf(s, "VIEW counted") == "" })
 }
 
+func TestNSPLOperatorsMarkTheViewsBehindThem(t *testing.T) {
+	t.Parallel()
+	w := nodes.NewWorkspace(t)
+	w.Append("in", `{"n":0}`, `{"n":1}`)
+	s := w.Serve().DialDomain("d")
+	program := "CREATE DOMAIN d; USE d; CREATE SCHEMA s (n I64);"
+	for _, relay := range []string{"raw", "routed", "computed", "ignored", "intact", "sifted", "twin", "deduplicated"} {
+		program += strings.ReplaceAll(
+			"CREATE RELAY # SCHEMA s UNBRANCHED; CREATE VIEW of_# AS SELECT COUNT(*) AS n FROM #;", "#", relay)
+	}
+	w.Apply(program + `
+CREATE INGESTOR reader FROM FILE 'in' FOLLOW DECODE JSON TO raw TO routed SET n = 1 / input.n;
+CREATE JUNCTION divider FROM raw TO intact TO computed SET n = 1 / input.n
+  TO ignored SET n = 1 / input.n ON MESSAGE ERROR IGNORE;
+CREATE JUNCTION sifter FROM raw WHERE 1 / n > 0 TO sifted TO twin;
+CREATE DEDUPLICATOR once FROM raw DEDUPLICATE ON 1 / n MAX TIME 1h TO deduplicated;
+START;`)
+	for view, operator := range map[string]string{
+		"of_routed": "INGESTOR reader", "of_computed": "JUNCTION divider", "of_sifted": "JUNCTION sifter",
+		"of_twin": "JUNCTION sifter", "of_deduplicated": "DEDUPLICATOR once",
+	} {
+		s.AwaitDescribed("VIEW "+view, "incomplete: 1 skipped row; first cause: "+operator+": ")
+	}
+	requireUnmarked(t, s, "VIEW of_raw", "VIEW of_ignored", "VIEW of_intact")
+
+	w.Append("in", "{]")
+	s.AwaitDescribed("VIEW of_intact", "incomplete: 1 skipped row; first cause: INGESTOR reader: ")
+	s.AwaitDescribed("VIEW of_routed", "incomplete: 2 skipped rows")
+	w.Exec("d", "STOP; ACKNOWLEDGE VIEW of_intact")
+	requireUnmarked(t, s, "VIEW of_intact")
+	shows(t, markOf(s, "VIEW of_raw"), "1 skipped row")
+}
+
+func TestHarmlessUnreadInputMarksNothing(t *testing.T) {
+	t.Parallel()
+	w := nodes.NewWorkspace(t)
+	w.Append("log1", `{"n":1}`)
+	w.Write("log1.gz", nodes.Gzip(`{"n":1}`+"\n"))
+	s := w.Serve().DialDomain("d")
+	w.Apply(`CREATE DOMAIN d; USE d;
+CREATE TABLE copied (n BIGINT PRIMARY KEY) FROM FILE 'log*' FOLLOW DECODE JSON;
+CREATE TABLE awaited (n BIGINT PRIMARY KEY) FROM FILE 'later*' FOLLOW DECODE JSON;
+CREATE TABLE either (n BIGINT PRIMARY KEY) FROM FILE '{log1,later}' FOLLOW DECODE JSON;
+START;`)
+	nodes.Eventually(t, "each table reports unread input", func() bool {
+		return strings.Count(w.Node.Log(), "some input is not being read") >= 3
+	})
+	s.Do("STOP")
+	requireUnmarked(t, s, "DOMAIN")
+}
+
 func TestReaderThatKeepsItsRowsStaysMarked(t *testing.T) {
 	t.Parallel()
 	w := nodes.NewWorkspace(t)
