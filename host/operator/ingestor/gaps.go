@@ -39,16 +39,17 @@ func (e events) SourceGap(gap connector.Gap) {
 
 // reportGaps logs and counts lost input. Unless a snapshot will repair it, it ends exact counting downstream.
 func (i *instance) reportGaps(gaps []connector.Gap) {
-	permanent := false
+	var permanent, rewritten bool
 	for _, gap := range gaps {
 		i.logGap(gap)
 		permanent = permanent || !i.snapshotRepairs(gap)
+		rewritten = rewritten || strings.HasSuffix(gap.Reason, fileroot.RewrittenGap)
 	}
 	if permanent && i.tracking.Reader != nil {
 		i.tracking.NoteGap()
 		i.save()
 	}
-	if strings.HasSuffix(gaps[len(gaps)-1].Reason, fileroot.RewrittenGap) {
+	if rewritten {
 		i.mark(false) // no row may follow, and with the old identity every start would report the gap again
 	}
 }
