@@ -42,6 +42,7 @@ func TestProveRejectsDamagedKeyedState(t *testing.T) {
 		d := &registry.Domain{Name: "d"}
 		commit()
 		require.NoError(t, s.Prove(t.Context(), d, 0))
+		synctest.Wait() // the proof has requested a merge, which must not include the next delta
 
 		commit()
 		names, err := fs.List("state/keyed.blob")
