@@ -23,8 +23,11 @@ var (
 	periodCell = regexp.MustCompile(`^(?:[0-9]{1,4}(?:[-/:]|\.[0-9]{1,2}\.)[0-9.:/ TZ+-]*|(?:0[1-9]|1[0-2])\.20[0-9]{2})$`)
 	// compactDate matches 202601 and 20260131.
 	compactDate = regexp.MustCompile(`^20[0-9]{2}(?:0[1-9]|1[0-2])(?:[0-3][0-9])?$`)
-	commonName  = regexp.MustCompile(`(?i)(?:^|[ _])(?:id|key|\w*name|title|type|code|city|country|e-?mail|status|` +
-		`category|description|text|value|label|user|product)$`)
+	// commonName matches usual column names. The second group cannot follow a space, because values such
+	// as "Mexico City" end in those words.
+	commonName = regexp.MustCompile(`(?i)(?:(?:^|[ _])(?:id|key|\w*name|title|type|code|e-?mail|status|category|` +
+		`description|text|value|label|user|product|amount|quantity|date)|` +
+		`(?:^|_)(?:city|country|region|state|store|department|item|customer|account|price|month|year))$`)
 )
 
 func kindOf(cell []byte) cellKind {
@@ -46,15 +49,25 @@ type comparison struct {
 	periods int // dates above anything else
 	alike   int // values above values of their kind
 	years   int // those of alike that are years above years
-	// labelsFirst reports that the first column is among labels.
+	dates   int // those of alike that are dates above dates
+	// periodsAboveText counts those of periods whose column has no numbers.
+	periodsAboveText int
+	// labelsFirst reports that the first column is among labels, and that its cell has no digit.
 	labelsFirst bool
+	// named reports that some cell is a usual column name.
+	named bool
 	// title reports that the next row is more likely to be the header.
 	title bool
 }
 
 // isHeader reports whether a row that has numbers or dates names the columns anyway.
 func (c comparison) isHeader() bool {
-	return !c.title && (c.labelsFirst || c.labels+c.periods > c.alike)
+	// In "Ann,2026-01-31" above "Bob,never", the date is the only value that is known.
+	loneDate := c.labels == 0 && c.periods == 1 && c.periodsAboveText == 1
+	if c.title || !c.named && (c.dates > 0 || loneDate) {
+		return false
+	}
+	return c.labelsFirst || c.labels+c.periods > c.alike
 }
 
 // compare compares rows[at] with the rows below it.
@@ -71,6 +84,7 @@ func (t *table) compare(rows []cells, at int) comparison {
 }
 
 func (t *table) compareColumns(rows []cells, at int) (c comparison) {
+	c.named = slices.ContainsFunc(rows[at], commonName.Match)
 	for i, cell := range rows[at] {
 		var below [cellKinds]int
 		years := 0
@@ -87,11 +101,17 @@ func (t *table) compareColumns(rows []cells, at int) (c comparison) {
 		switch kind := kindOf(cell); {
 		case kind == textCell && values > 3*below[textCell]:
 			c.labels++
-			c.labelsFirst = c.labelsFirst || i == 0 && below[textCell] == 0
+			c.labelsFirst = c.labelsFirst || i == 0 && below[textCell] == 0 && !bytes.ContainsAny(cell, "0123456789")
 		case kind == dateCell && below[dateCell] == 0 && values+below[textCell] > 0:
 			c.periods++
+			if values == 0 {
+				c.periodsAboveText++
+			}
 		case kind > textCell && below[kind] > 0:
 			c.alike++
+			if kind == dateCell {
+				c.dates++
+			}
 			if yearCell.Match(cell) && years == values {
 				c.years++
 			}
@@ -100,7 +120,8 @@ func (t *table) compareColumns(rows []cells, at int) (c comparison) {
 	return c
 }
 
-// reviewHeader checks a header that was chosen only because it has no plain numbers.
+// reviewHeader checks whether the header could be a row of data. If so, it rejects the header or sets
+// t.doubtful, so that no row is lost without a note.
 func (t *table) reviewHeader(rows []cells) {
 	at := t.titles + t.blanks
 	if !t.header || at+1 >= len(rows) || !t.fits(rows[at]) {
@@ -108,7 +129,10 @@ func (t *table) reviewHeader(rows []cells) {
 	}
 	c := t.compareColumns(rows, at)
 	switch {
-	case c.labels+c.periods > 0, slices.ContainsFunc(rows[at], commonName.Match):
+	case c.named:
+	case c.alike > 0 && !rows[at].names(): // as in "none,5,6" above "1,2,3"
+		t.doubtful = true
+	case c.labels+c.periods > 0:
 	case c.years == 1 && c.alike == 1: // as in "Ann,1999"; years that are names come in series
 		t.header = false
 	default:

@@ -42,6 +42,8 @@ type Table struct {
 	headers [][]string
 	// totals has the labels of the rows of totals, by the key of their column.
 	totals map[string][]string
+	// hasUTF8 and hasOtherEncoding report what the CSV files have besides ASCII.
+	hasUTF8, hasOtherEncoding bool
 }
 
 // Infer finds the columns of the files that a path or glob matches. All names are relative to root.

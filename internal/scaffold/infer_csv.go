@@ -83,7 +83,18 @@ func (t *Table) addDialect(c *csvPlan, o CSVOptions) error {
 	t.program.csv = first
 	t.addTotals(c)
 	t.noteDialect(c, o)
+	t.noteMixedEncodings(c, o)
 	return nil
+}
+
+// noteMixedEncodings adds a note once there is UTF-8 and other text, which no --encoding reads together.
+func (t *Table) noteMixedEncodings(c *csvPlan, o CSVOptions) {
+	// In a file of another encoding, a few rows can be valid UTF-8 by chance.
+	t.hasUTF8 = t.hasUTF8 || c.unicode > 0 && !c.guessedCharset
+	t.hasOtherEncoding = t.hasOtherEncoding || c.invalid > 0
+	if o.Encoding == "" && t.hasUTF8 && t.hasOtherEncoding {
+		t.note("some rows are UTF-8 and others are not, so one kind is skipped; convert them to one encoding")
+	}
 }
 
 func (t *Table) noteDialect(c *csvPlan, o CSVOptions) {

@@ -43,6 +43,15 @@ func TestInferSavedSheets(t *testing.T) {
 		{"size,10,20\na,1,2\n", "column_1", "--header"},
 		{"a,2026-01-01,NA\nb,2026-01-02,2\n", "column_1"},
 		{"Ann,1999\nBob,2005\n", "column_1"},
+		{"A12,5,6\n100,6,7\n200,1,1\n", "column_1", "--header"},
+		{"Ann,2026-01-31\nBob,never\n", "column_1", "--header"},
+		{"none,2026-01-01,5\n17,2026-01-02,6\n", "column_1", "--header"},
+		{"none,5,6\n1,2,3\n", "{none BIGINT}", "--no-header"},
+		{"x,open,none,5\ny,1,2,6\n", "--no-header"},
+		{"k,2026-01-31\na,1\n", "{2026-01-31 BIGINT}", "!--no-header"},
+		{"Region,2026\nEast,1950\nWest,2010\n", "{Region VARCHAR}", "!--no-header"},
+		{"name,2026-01-31\nBob,absent\n", "{2026-01-31 VARCHAR}"},
+		{"Ann,Mexico City\nBob,Oslo\n", "--no-header"},
 		{"Ann,Rome\nBob,Oslo\n", "{Ann VARCHAR}", "--no-header"},
 		{"Name,City\nBob,Oslo\n", "!--no-header"},
 		{"k,n\na,1\n,\n", "IGNORE EMPTY ROWS"},
@@ -51,9 +60,19 @@ func TestInferSavedSheets(t *testing.T) {
 		{"k,n\na,10\nb,25\nc,7\nAll,42\n", "FROM 'All'"},
 		{"k,n\na,1\nb,2\nc,3\nd,6\n", "!totals"},
 		{"k,n\na,10\nb,25\nc,7\nAll,43\n", "!totals"},
+		{"k,n\na,1\nb,2\nTotal sales,3\n", "FROM 'Total sales'"},
+		{"d,k,n\n2026-01-01,a,1\n2026-01-02,b,2\n2026-01-31,Total,3\n", "trim(k) IS DISTINCT FROM 'Total'"},
+		{"k,n\na,10\nb,25\nc,7\nAll,42\nAverage,14\nPrinted today,\n", "FROM 'All' AND", "FROM 'Average'"},
+		{"k,n\n" + strings.Repeat("a,2\n", 20) + ",40\nPage one,\n", "WHERE k <> ''"},
+		{"k,n\na,10\nb,25\nc,7\nd,42\ne,5\n", "!totals"},
+		{"k,n\na,1\nb,2\nTotal Recall,4\nAverage,2\n", "!totals"},
 		{"k,n\nTotal Recall,1\n", "!totals"},
 		{"d,n\n1/2/26,\"1,234\"\n", "'%d/%m/%y') or strptime(d, '%m/%d/%y')", "thousands or decimals"},
 		{"k;n\na;1,234.5\nb;1,5\n", "disagree", "!CAST"},
+		{"k,n\na,$10\nb,€20\n", "several units or currencies"},
+		{"k,n\na,$10\nb,20\nc,$5\n", "!several units"},
+		{"d\n26-01-15\n25-12-31\n", "years could come first or last"},
+		{"k,n\né,1\nö,2\n\xfc,3\n", "convert them to one encoding"},
 		{"zip\n01234\n99999\n", "leading zeros", "!become null"},
 		{"k;n\na;R$ 1.234,50\nb;R$ 2,00\n", "!--no-header"},
 		{"k;n\na;\\1,200.5\nb;\\300\n", `replace(n, '\', '')`},
@@ -66,6 +85,18 @@ func TestInferSavedSheets(t *testing.T) {
 		for _, want := range c[1:] {
 			if part, absent := strings.CutPrefix(want, "!"); strings.Contains(got, part) == absent {
 				t.Errorf("%q: want %q in\n%s", c[0], want, got)
+			}
+		}
+	}
+}
+
+func TestInferFindsUnlabeledTotalsOfLongTables(t *testing.T) {
+	table := "k,n\n" + strings.Repeat("a,2\n", 2*maxSummedRows)
+	for _, sampleBytes := range []int{0, 1000} {
+		for last, want := range map[string]bool{",40000\n": true, ",2\n": false, "b,50000\n": false} {
+			got := infer(t, table+last, sampleBytes)
+			if strings.Contains(got, "WHERE k <> ''") != want {
+				t.Errorf("sample of %d bytes, last row %q: %s", sampleBytes, last, got)
 			}
 		}
 	}

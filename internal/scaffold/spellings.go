@@ -193,6 +193,9 @@ func (s *spellings) explain(column string, csv *csvPlan) string {
 	}
 	if len(expressions) > 1 {
 		reason = ambiguity
+		if strings.Contains(expressions[len(expressions)-1], "'%y") {
+			reason = "its two-digit years could come first or last"
+		}
 	}
 	if best[0].covered < s.values {
 		reason += "; some values cannot be converted and become null"

@@ -24,6 +24,8 @@ var (
 	// removable matches what a conversion deletes, besides points and commas.
 	removable = regexp.MustCompile(unit + `|[)` + groupMarks + `]`)
 
+	unitPattern = regexp.MustCompile(unit)
+
 	pointNotation = newNotation(".", ",")
 	commaNotation = newNotation(",", ".")
 )
@@ -119,6 +121,11 @@ func (s *spellings) asNumbers(column string, n notation) (c conversion) {
 	c.reason = "its numbers have thousands separators, decimal commas or symbols"
 	if text == column {
 		c.reason = "not all of its values are plain, finite numbers"
+	}
+	units := unitPattern.FindAllString(seen.String(), -1)
+	slices.Sort(units)
+	if len(slices.Compact(units)) > 1 {
+		c.reason = "its numbers have several units or currencies, which a conversion drops"
 	}
 	if s.nonFinite { // a cast would read them, and one NaN makes a sum NaN
 		text = fmt.Sprintf("regexp_replace(%s, 'nan|inf', '?', 'i')", text)

@@ -19,6 +19,10 @@ const (
 	maxLabelBytes = 60
 	// maxLabels bounds the labels that a note lists.
 	maxLabels = 50
+	// maxSummedRows bounds the tables whose columns are summed.
+	maxSummedRows = 10 * tableRows
+	// footerRows is how many rows at the end are compared with the sums.
+	footerRows = 5
 	// endBytes is how much of the end of a file is examined if the sample stops before it.
 	endBytes = 16 << 10
 )
@@ -27,23 +31,39 @@ var totalWords = strings.Fields("total totals totale totales totalt totaal subto
 	"gesamtsumme zwischensumme insgesamt gesamtergebnis somme suma summa razem celkem toplam итого всего " +
 	"合計 合计 総計 總計 总计 小計 小计 합계")
 
+var averageWords = strings.Fields("average avg mean median durchschnitt mittelwert moyenne promedio")
+
+// normalizeLabel returns a label in lower case, without a colon or a remark in parentheses.
+func normalizeLabel(cell []byte) string {
+	label, _, _ := strings.Cut(strings.ToLower(string(cell)), "(")
+	return strings.Trim(label, " :")
+}
+
+// mentionsTotal reports whether a cell has a word such as Total, as in "Total sales" or "Sum of March".
+func mentionsTotal(cell []byte) bool {
+	isTotal := func(word string) bool { return slices.Contains(totalWords, word) }
+	return len(cell) <= maxLabelBytes && slices.ContainsFunc(strings.Fields(normalizeLabel(cell)), isTotal)
+}
+
 // isTotalLabel reports whether a cell is a label such as "Sum:", "East Total" or "Total (EUR)".
 func isTotalLabel(cell []byte) bool {
-	label, _, _ := strings.Cut(strings.ToLower(string(cell)), "(")
-	label = strings.Trim(label, " :")
+	label := normalizeLabel(cell)
 	return slices.Contains(totalWords, label) || strings.HasSuffix(label, " total") ||
 		label == "total general" || label == "total général" || label == "total geral"
 }
 
-// totals finds the rows of a CSV file that sum up others: by their label, or by the sum in the last row.
+// totals finds the rows of a CSV file that sum up others: by their label, or by their sums.
 type totals struct {
 	// labels has the labels by column. "" stands for an empty field.
 	labels map[int][]string
 	rows   int
-	last   cells
-	// sums has the sum of each column above the last row, in thousandths, and gaps its empty fields.
+	// tail has the last rows, at most footerRows of them.
+	tail []cells
+	// sums has the sum of each column above the tail, in thousandths, and gaps its empty fields.
 	sums []int64
 	gaps []int
+	// partial reports that sums and gaps leave out some rows.
+	partial bool
 }
 
 // add takes the next row. It keeps the fields, but not the slice.
@@ -52,19 +72,32 @@ func (t *totals) add(row cells) {
 		t.sums = make([]int64, len(row))
 		t.gaps = make([]int, len(row))
 	}
-	// Long tables come from programs, and are only searched for a label at their end.
+	// To save time, only the start and the end of a long table are examined.
 	t.rows++
-	if t.rows <= 10*tableRows {
+	short := t.rows <= maxSummedRows
+	t.partial = t.partial || !short
+	if short {
 		t.findLabel(row)
-		for i, cell := range t.last {
-			amount, _ := thousandths(cell)
-			t.sums[i] += amount
-			if len(cell) == 0 {
-				t.gaps[i]++
-			}
+	}
+	var spare cells
+	if len(t.tail) == footerRows {
+		spare = t.tail[0]
+		t.tail = slices.Delete(t.tail, 0, 1)
+		if short {
+			t.addToSums(spare)
 		}
 	}
-	t.last = append(t.last[:0], row...)
+	t.tail = append(t.tail, append(spare[:0], row...))
+}
+
+func (t *totals) addToSums(row cells) {
+	for i, cell := range row {
+		amount, _ := thousandths(cell)
+		t.sums[i] += amount
+		if len(cell) == 0 {
+			t.gaps[i]++
+		}
+	}
 }
 
 // findLabel records a row whose first value is a word such as Total, if it also has a number.
@@ -73,9 +106,13 @@ func (t *totals) findLabel(row cells) {
 	if i < 0 || len(row[i]) > maxLabelBytes || row[i][0]-'0' <= 9 || !isTotalLabel(row[i]) {
 		return
 	}
-	if slices.ContainsFunc(row, func(cell []byte) bool { return kindOf(cell) == numberCell }) {
+	if row.hasNumber() {
 		t.addLabel(i, row[i])
 	}
+}
+
+func (c cells) hasNumber() bool {
+	return slices.ContainsFunc(c, func(cell []byte) bool { return kindOf(cell) == numberCell })
 }
 
 func (t *totals) addLabel(column int, cell []byte) {
@@ -89,26 +126,51 @@ func (t *totals) addLabel(column int, cell []byte) {
 	}
 }
 
-// finish examines the last row. Small sums such as 1 + 2 = 3 occur by chance, so the row must also lack
-// a value that all others have, or sum up at least three rows to a larger amount.
+// finish examines the last rows. Totals may be followed by an average, or by a footer without numbers.
 func (t *totals) finish() {
-	t.findLabel(t.last)
+	for _, row := range t.tail {
+		t.findLabel(row)
+	}
+	isAverage := func(row cells) bool { return slices.Contains(averageWords, normalizeLabel(row[0])) }
+	isData := func(row cells) bool { return row.hasNumber() && !isAverage(row) }
+	for i, row := range t.tail {
+		above := t.rows - len(t.tail) + i
+		switch {
+		case len(t.labels) > 0 && isAverage(row):
+			t.addLabel(0, row[0])
+		case above >= 2 && !slices.ContainsFunc(t.tail[i+1:], isData):
+			t.findSum(row, above)
+		}
+		t.addToSums(row)
+	}
+}
+
+// findSum records a row that has the sum of the rows above it in some column. Small sums such as
+// 1 + 2 = 3 occur by chance. So the row must also mention a total, lack a value that all others have,
+// or sum up at least three rows to a larger amount. If the sums are partial, an amount that reaches one
+// of them takes the place of the exact sum, and the last reason does not suffice.
+func (t *totals) findSum(row cells, above int) {
 	var sum int64
 	gap := -1
-	for i, cell := range t.last {
-		if amount, ok := thousandths(cell); ok && amount == t.sums[i] {
+	for i, cell := range row {
+		amount, ok := thousandths(cell)
+		exceeds := t.partial && t.sums[i] != 0 && amount/t.sums[i] >= 1
+		if ok && (amount == t.sums[i] || exceeds) {
 			sum = max(sum, amount, -amount)
 		}
 		if len(cell) == 0 && t.gaps[i] == 0 && gap < 0 {
 			gap = i
 		}
 	}
+	mention := slices.IndexFunc(row, mentionsTotal)
 	switch {
-	case len(t.labels) > 0, sum == 0, t.rows < 3:
+	case len(t.labels) > 0, sum == 0:
+	case mention >= 0:
+		t.addLabel(mention, row[mention])
 	case gap >= 0:
 		t.addLabel(gap, nil)
-	case t.rows > 3 && sum > 20_000 && kindOf(t.last[0]) == textCell && len(t.last[0]) <= maxLabelBytes:
-		t.addLabel(0, t.last[0])
+	case !t.partial && above >= 3 && sum > 20_000 && kindOf(row[0]) == textCell && len(row[0]) <= maxLabelBytes:
+		t.addLabel(0, row[0])
 	}
 }
 
@@ -160,7 +222,9 @@ func (c *csvPlan) examineEnd(file *os.File) {
 		if c.isEmptyRow(line) {
 			c.emptyRows++
 		} else if ok && c.fits(row) {
+			c.totals.partial = true
 			c.totals.findLabel(row)
+			c.totals.add(row)
 		}
 	}
 }
