@@ -52,9 +52,12 @@ type Result struct {
 	Files []File
 	// Rewritten names a file whose earlier rows are outdated or would be read twice, or is empty.
 	Rewritten string
-	// Departed counts the files that were removed. It includes rotated CSV files, because a backup such
-	// as sales.csv.old cannot be told from a rotation.
+	// Departed counts the files of a glob that were removed. It includes rotated CSV files, because a
+	// backup such as sales.csv.old cannot always be told from a rotation.
 	Departed int
+	// Missing reports that the only file of a source without a glob is gone. It stays among Files, so
+	// that it counts as rewritten if it returns with other content.
+	Missing bool
 }
 
 // comparison is one call of Compare.
@@ -112,6 +115,9 @@ func (s Source) Compare(before []File, names []string) (r Result) {
 	moved := map[string]bool{}
 	for name, old := range displaced {
 		to := c.successor(old)
+		if to != "" && c.present[name] && !c.present[to] && c.isEditedCopy(name, to) {
+			to = ""
+		}
 		moved[name] = to != ""
 		if to != "" && !c.present[to] && isCSV(name) {
 			r.Departed++
@@ -126,6 +132,9 @@ func (s Source) Compare(before []File, names []string) (r Result) {
 		_, copied := c.bySum[old.Sum]
 		if !expired && (c.present[old.Name] || copied && c.Parquet) {
 			r.Rewritten = cmp.Or(r.Rewritten, old.Name)
+		} else if old.Name == s.Pattern {
+			r.Missing = true
+			r.Files = append(r.Files, old)
 		} else {
 			r.Departed++
 		}

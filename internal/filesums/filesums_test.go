@@ -11,6 +11,7 @@ import (
 
 func TestCompare(t *testing.T) {
 	const setup = `seq 9000 >a.csv; printf 'n\n1' >b.csv; seq 5 | gzip >c.gz; : >empty.csv
+		seq 3 >d.json; (seq 2; seq 2; seq 2) >e.json
 		echo new >app.log; echo old >app.log.1; ln -s app.log current.log`
 	for _, c := range []struct {
 		pattern, change, rewritten string
@@ -29,6 +30,12 @@ func TestCompare(t *testing.T) {
 		{"*", "rm a.csv", "", 1},
 		{"a.csv", "mv a.csv a.csv.bak; echo 1 >a.csv", "a.csv", 0},
 		{"a.csv", "mv a.csv a.csv.1; echo 1 >a.csv", "", 1},
+		{"a.csv", "cp a.csv a.csv.old; sed -i 2d a.csv", "a.csv", 0},
+		{"a.csv", "gzip <a.csv >a-2031.csv.gz; sed -i 2d a.csv", "a.csv", 0},
+		{"a.csv", "mv a.csv a.csv.1; seq 8990 18000 >a.csv", "", 1},
+		{"a.csv*", "cp a.csv a.csv.1; sed -i 2d a.csv", "", 0},
+		{"d.json", "cp d.json d.json.old; sed -i s/2/7/ d.json", "d.json", 0},
+		{"e.json", "mv e.json e.json.1; seq 2 >e.json", "", 0},
 		{"app.log", "echo late >>app.log; mv app.log app.log.1; gzip app.log.1; echo x >app.log", "", 0},
 		{"app.log", "cp app.log app-20310101.log; : >app.log", "", 0},
 		{"app.log*", "mv app.log app.log.1; echo x >app.log", "", 1},

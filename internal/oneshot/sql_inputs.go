@@ -64,6 +64,8 @@ type inputTable struct {
 	keyed  bool
 	// verified reports that an earlier run has stored checksums.
 	verified bool
+	// missing reports that the table's only file is gone.
+	missing bool
 	// changed is the reason why the stored results are outdated, or is empty.
 	changed string
 	// computes reports that the query or some state depends on the table. replays reports that all
@@ -101,6 +103,7 @@ func (s *sqlRun) compareInputs(o SQLOptions) error {
 			before, known := l.records[t.key()]
 			t.verified = known
 			found := t.source.Compare(before.Files, l.matches(t))
+			t.missing = found.Missing
 			t.now = inputRecord{Files: found.Files, Script: crc32.ChecksumIEEE([]byte(s.Original))}
 			if before.Script == t.now.Script {
 				t.now.Departed = before.Departed + found.Departed
@@ -258,6 +261,7 @@ func (r *fileRun) resetRewritten(ctx context.Context) error {
 		switch {
 		case !t.storedIn(d):
 			t.now.Departed = 0
+			t.missing = false
 		case t.changed == "":
 			s.resumed = true
 		case s.canReset(t, d):
@@ -272,9 +276,13 @@ func (r *fileRun) resetRewritten(ctx context.Context) error {
 		}
 	}
 	for _, t := range s.inputs.tables {
-		if t.now.Departed > 0 && s.CreateOutput != "" {
+		departed := t.now.Departed
+		if t.missing {
+			departed++
+		}
+		if departed > 0 && s.CreateOutput != "" {
 			fmt.Fprintf(process.Stderr, "note: %s: the result includes the rows of removed or rotated files (%d); "+
-				"to leave them out, use a new --data\n", plain.Line(t.source.Pattern), t.now.Departed)
+				"to leave them out, use a new --data\n", plain.Line(t.source.Pattern), departed)
 		}
 		s.inputs.records[t.key()] = t.now
 	}
@@ -308,6 +316,7 @@ func (r *fileRun) resetTable(ctx context.Context, t *inputTable, d *registry.Dom
 	for _, other := range r.sql.inputs.tables {
 		if other == t || slices.Contains(t.rebuilds, other.ref) {
 			other.now.Departed = 0
+			other.missing = false
 		}
 	}
 	selected := r.domain
