@@ -87,10 +87,13 @@ func fold(name string) string { return spellings.Replace(strings.ToLower(name)) 
 // Lookup finds an encoding, ignoring case and punctuation. It returns nil and true for UTF-8 and ASCII.
 func Lookup(name string) (c *Charset, ok bool) {
 	name = fold(name)
+	if name != "" && strings.Trim(name, "0123456789") == "" { // the number of a code page
+		name = "cp" + name
+	}
 	switch name {
 	case "":
 		return nil, false
-	case "utf8", "utf8sig", "ascii", "usascii":
+	case "utf8", "utf8sig", "utf8bom", "utf8mb4", "cp65001", "ascii", "usascii":
 		return nil, true
 	}
 	for _, c := range charsets {
