@@ -133,6 +133,10 @@ func (m *machine) loadRow(s *stateful.Step, key []byte, r *versionedRow) {
 }
 
 func (m *machine) upsertEvent(s *stateful.Step, st *stream, ev *event) {
+	// A truncation has no record key, so its repetition may be in another partition, and is then ignored.
+	if ev.version.loggedBefore(m.header.truncation) {
+		return
+	}
 	required := m.required
 	if len(ev.omitted) > 0 {
 		required = m.requiredDespite(ev.omitted)
@@ -269,7 +273,7 @@ func (m *machine) deleteEvent(s *stateful.Step, ev *event) {
 func (m *machine) truncate(v version) {
 	last := m.header.truncation
 	isCopy := v.partition != last.partition && v.position != "" && v.position == last.position
-	if isCopy || v.compare(last) < 0 {
+	if isCopy || v.loggedBefore(last) || v.compare(last) < 0 {
 		return
 	}
 	m.header.truncation = v

@@ -200,6 +200,55 @@ func TestPartitionsInAnyOrder(t *testing.T) {
 	}
 }
 
+// After a crash, Debezium repeats its latest events. Truncations then go to any partition.
+func TestRepeatedEvents(t *testing.T) {
+	for seed := range soak.Seeds(60, 2000) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 3))
+			var log []record
+			var partitions [4][]record
+			want := map[string]string{}
+			for n := 1; n < 40; n++ {
+				r := record{op: bundled.OpUpsert, kind: changecodec.OtherEvent, time: 1 + n/4, position: n}
+				r.key = random.IntN(keys)
+				switch choice := random.IntN(10); {
+				case choice == 0:
+					r.op = bundled.OpTruncate
+					clear(want)
+				case choice < 3:
+					r.op = bundled.OpDelete
+					delete(want, fmt.Sprint(r.key))
+				default:
+					r.body = fmt.Sprint("v", n)
+					want[fmt.Sprint(r.key)] = r.body
+				}
+				log = append(log, r)
+				sent := log[len(log)-1:]
+				if random.IntN(6) == 0 {
+					sent = slices.Concat(sent, log[random.IntN(len(log)):])
+				}
+				for _, r := range sent {
+					r.partition = r.key % len(partitions)
+					if r.op == bundled.OpTruncate {
+						r.partition = random.IntN(len(partitions))
+					}
+					partitions[r.partition] = append(partitions[r.partition], r)
+				}
+			}
+			table := newTopicTable(t, "")
+			for len(slices.Concat(partitions[:]...)) > 0 {
+				p := &partitions[random.IntN(len(partitions))]
+				n := min(len(*p), 1+random.IntN(20))
+				table.read((*p)[:n]...)
+				*p = (*p)[n:]
+			}
+			if !maps.Equal(table.rows, want) || len(table.losses) > 0 {
+				t.Errorf("got %v, want %v; losses: %q", table.rows, want, table.losses)
+			}
+		})
+	}
+}
+
 func TestEventsWithDoubts(t *testing.T) {
 	const (
 		upsert, truncate          = bundled.OpUpsert, bundled.OpTruncate

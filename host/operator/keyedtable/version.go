@@ -51,6 +51,13 @@ func (v version) compare(stored version) int {
 	return cmp.Compare(cmp.Or(sourceGap, recordGap), 0)
 }
 
+// loggedBefore reports whether both the log position and the database's clock put v before other. That
+// overrules the order within a partition, where Debezium repeats its latest events after a crash.
+func (v version) loggedBefore(other version) bool {
+	return v.position != "" && v.position < other.position && v.position[0] == other.position[0] &&
+		v.sourceTime != 0 && v.sourceTime <= other.sourceTime
+}
+
 func (v version) append(dst []byte) []byte {
 	dst = appendNumbers(dst, v.partition, uint64(v.recordTime), uint64(v.sourceTime), uint64(len(v.position)))
 	return append(dst, v.position...)
