@@ -3,6 +3,7 @@
 package changecodec
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -286,4 +287,31 @@ func FuzzDebeziumInAvro(f *testing.F) {
 			t.Fatal("the payload yields neither a change nor an error")
 		}
 	})
+}
+
+func TestKeyNormalizer(t *testing.T) {
+	key := func(name, kind, id string) string {
+		return `{"schema":{"fields":[{"type":"` + kind + `"}],"name":"` + name + `"},"payload":{"id":` + id + `}}`
+	}
+	for _, c := range []struct {
+		a, b  string
+		equal bool
+	}{
+		{key("t", "int32", "1"), key("t", "int64", "1"), true},
+		{key("t", "int32", "1"), key("t", "int32", "2"), false},
+		{key("t", "int32", "1"), key("u", "int32", "1"), false},
+		{`{"schema": {"type": "int32"}, "payload": 1 } `, `{"schema": {"type": "int64"}, "payload": 1 } `, true},
+		{`{"schema":"a","payload":1}`, `{"schema":"b","payload":1}`, false},
+		{`{"schema":{"a":1},"id":1}`, `{"schema":{"a":2},"id":1}`, false},
+		{"\x00\x00\x00\x00\x01" + `{"a":1}`, `\x00000000c97b2261223a317d`, true},
+		{"\x00\x00\x00\x00\x01{", "\x00\x00\x00\x00\x02{", false},
+		{`{"schema"`, `\x00`, false},
+	} {
+		n := KeyNormalizer{TrimSchemaID: true}
+		a := cmp.Or(string(n.Normalize(c.a)), c.a)
+		b := cmp.Or(string(n.Normalize(c.b)), c.b)
+		if (a == b) != c.equal {
+			t.Errorf("%q and %q become %q and %q", c.a, c.b, a, b)
+		}
+	}
 }

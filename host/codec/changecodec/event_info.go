@@ -4,8 +4,6 @@ package changecodec
 
 import (
 	"bytes"
-	"encoding/json"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -107,26 +105,4 @@ func appendSourceInfo(dst []byte, source *object) []byte {
 // isDefault reports whether a value is missing, null, zero or the empty string.
 func isDefault(value []byte) bool {
 	return isAbsent(value) || string(value) == "0" || string(value) == `""`
-}
-
-// KeyColumns returns the sorted names in a record key of Debezium, in lower case. It returns nil
-// unless the key is a JSON object with only columns.
-func KeyColumns(recordKey []byte) (names []string) {
-	var key object
-	if !json.Valid(recordKey) || !key.parse(recordKey) {
-		return nil
-	}
-	if payload := key.get("payload"); isObject(payload) || payload != nil && key.get("schema") != nil {
-		key.parse(payload)
-	}
-	// Debezium adds this member when it routes several tables to one topic. Whether their keys collide
-	// shows only in the rows.
-	if key.get("__dbz__physicalTableIdentifier") != nil {
-		return nil
-	}
-	for _, m := range key.members {
-		names = append(names, strings.ToLower(string(m.name)))
-	}
-	slices.Sort(names)
-	return names
 }

@@ -4,6 +4,7 @@ package keyedtable
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
@@ -35,6 +36,24 @@ type versionedRow struct {
 	provenance
 	// values is the row, even if it is withheld. It is empty if the key has none.
 	values []byte
+}
+
+// setRecordKey sets c.recordKey to the digest of a key in its stable form. Release 0.4 knows only the
+// original form, which therefore applies during a rolling upgrade and to the rows that are stored under it.
+func (m *machine) setRecordKey(s *stateful.Step, c *change, key string) {
+	digest := sha256.Sum256([]byte(key))
+	c.recordKey = append(c.recordKey[:0], digest[:recordKeyBytes]...)
+	if !m.plan.Changes.Partitioned || c.number == 0 {
+		return
+	}
+	stable := m.normalizer.Normalize(key)
+	if stable == nil {
+		return
+	}
+	if _, stored := s.State.Get(m.branch, recordKeys, c.recordKey); !stored {
+		digest = sha256.Sum256(stable)
+		copy(c.recordKey, digest[:])
+	}
 }
 
 // applyEvent applies a change if it is an event, and reports whether it is. During a rolling upgrade

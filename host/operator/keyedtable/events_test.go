@@ -27,6 +27,7 @@ import (
 )
 
 // record is a change in a topic. An upsert without a body omits it, and a key of none is null.
+// Without a time, a partition of -1 gives a change of partition 0 as release 0.4 sends it.
 type record struct {
 	op, partition, time, position, key int
 	kind                               changecodec.EventKind
@@ -99,10 +100,11 @@ func (table *topicTable) read(records ...record) {
 		values := fmt.Sprintf("%s|%s|%d|%d|%s|%s", statefultest.Optional(r.key), cmp.Or(r.body, nodetest.Null), r.op,
 			r.time<<changecodec.PartitionBits+r.partition+1, cmp.Or(omitted, nodetest.Null),
 			cmp.Or(r.recordKey, fmt.Sprint(r.key)))
+		stream := max(r.partition, 0)
 		rows = append(rows, statefultest.Row{
-			Values: values, Writer: &table.writers[r.partition], Sequence: table.offsets[r.partition],
+			Values: values, Writer: &table.writers[stream], Sequence: table.offsets[stream],
 		})
-		table.offsets[r.partition]++
+		table.offsets[stream]++
 	}
 	table.Feed(0, rows...)
 	table.Settle()
@@ -277,6 +279,18 @@ func TestEventsWithDoubts(t *testing.T) {
 		"the same key columns":       {[]record{{op: upsert, kind: creation, recordKey: `{"K":0}`, body: "a"}}, "0:a", ""},
 		"other key columns": {
 			[]record{{op: upsert, kind: creation, recordKey: `{"schema":{},"payload":{"id":1}}`, body: "a"}}, "0:a", `"id"`,
+		},
+		"a tombstone after the key has changed its type": {
+			[]record{
+				{op: upsert, kind: others, recordKey: `{"schema":{"type":"int32"},"payload":{"k":0}}`, body: "a"},
+				{op: bundled.OpTombstone, recordKey: `{"schema":{"type":"int64"},"payload":{"k":0}}`},
+			}, "", "",
+		},
+		"a tombstone for a row from before an upgrade": {
+			[]record{
+				{op: upsert, partition: -1, recordKey: `{"schema":{},"payload":{"k":0}}`, body: "a"},
+				{op: bundled.OpTombstone, recordKey: `{"schema":{},"payload":{"k":0}}`},
+			}, "", "",
 		},
 		"an update of the declared key": {
 			[]record{first, {op: upsert, kind: unknown, key: 2, recordKey: "x"}}, "2:a", "PRIMARY KEY (k)",

@@ -11,12 +11,12 @@ package keyedtable
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/nervix-go/nervix/host/codec/changecodec"
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/stateful"
@@ -58,12 +58,14 @@ type machine struct {
 	incoming                     change
 	loadedEntry, encoded, merged []byte
 	encodedProvenance            []byte
+	normalizer                   changecodec.KeyNormalizer
 }
 
 var _ stateful.Sequencer = (*machine)(nil)
 
 func newMachine(plan *model.ResultTable) *machine {
 	m := &machine{plan: plan, output: newOutput(plan)}
+	m.normalizer.TrimSchemaID = plan.Changes.Debezium
 	for i, f := range plan.Rows.Values.Fields() {
 		m.encodings = append(m.encodings, rowcodec.EncodingOf(f.Type.Arrow()))
 		if m.encodings[i].Length == 0 && !slices.Contains(plan.Key, i) {
@@ -151,8 +153,7 @@ func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
 			c.omitted = append(c.omitted, omitted.Value(row)...)
 		}
 		if sourceKeys.IsValid(row) {
-			digest := sha256.Sum256([]byte(sourceKeys.Value(row)))
-			c.recordKey = append(c.recordKey, digest[:recordKeyBytes]...)
+			m.setRecordKey(s, c, sourceKeys.Value(row))
 			if checksKey && c.number != 0 && c.op == bundled.OpUpsert {
 				checksKey = false
 				m.compareKeyColumns(s, sourceKeys.Value(row))
