@@ -315,3 +315,37 @@ func TestKeyNormalizer(t *testing.T) {
 		}
 	}
 }
+
+func TestDebeziumReportsARenamedColumn(t *testing.T) {
+	const source = `"source":{"lsn":1},`
+	for _, c := range []struct {
+		source, row string
+		reported    bool
+	}{
+		{source, `{"id":1,"cost":2}`, true},
+		{source, `{"id":1}`, false},
+		{source, `{"id":1,"price":null,"cost":2}`, false},
+		{"", `{"id":1,"cost":2}`, false},
+	} {
+		d := debeziumDecoder()
+		codec.Configure(d, codec.Options{NullInvalid: []bool{false, true, true}})
+		head := `{"op":"u",` + c.source + `"after":`
+		got := decode(t, d, head+`{"id":1,"price":1}}`, head+c.row+"}")
+		if strings.Contains(got, "1 nulled: the column price is no longer") != c.reported {
+			t.Errorf("%s%s: got %s", c.source, c.row, got)
+		}
+	}
+}
+
+func TestDebeziumEventsWithoutRowsAreNotFlattened(t *testing.T) {
+	boundary := `{"status":"BEGIN","id":"571","event_count":null,"data_collections":null}`
+	if got := decode(t, debeziumDecoder(), boundary); got != "" {
+		t.Errorf("the start of a transaction became %s", got)
+	}
+	key := Column{Field: rowSchema.Field(0), Key: true}
+	key.ExternalName = "ts_ms"
+	d := NewDebezium(jsonDecoder(Schema(rowSchema)), []Column{key})
+	if got := decode(t, d, `{"op":"t","source":{},"ts_ms":5}`); !strings.Contains(got, fmt.Sprint(`"_change":`, bundled.OpTruncate)) {
+		t.Errorf("a truncation became %s", got)
+	}
+}

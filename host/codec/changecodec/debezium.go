@@ -37,6 +37,8 @@ type Column struct {
 	sawBase64 bool
 	// evidence sums up the values that were read as text.
 	evidence DecimalEvidence
+	// rowWidth is the number of members in the last row that had the column.
+	rowWidth int
 }
 
 // NewDebezium returns a decoder of Debezium's change events, whole or flattened. They are in JSON, with
@@ -181,8 +183,16 @@ func (d *debezium) isFlattened() bool {
 	if isObject(e.get("after")) || isObject(e.get("before")) || e.get("specversion") != nil {
 		return false
 	}
+	if isObject(e.get("source")) && e.get("op") != nil || d.isTransactionBoundary() {
+		return false
+	}
 	return slices.ContainsFunc(DeleteMarkers, func(name string) bool { return e.get(name) != nil }) ||
 		!d.anyKeyValue(e, func(value []byte) bool { return value == nil })
+}
+
+// isTransactionBoundary reports whether d.event is the BEGIN or END of a transaction, which has an id.
+func (d *debezium) isTransactionBoundary() bool {
+	return d.event.get("data_collections") != nil && d.event.get("event_count") != nil && d.event.get("status") != nil
 }
 
 func (d *debezium) translateFlattened() error {
@@ -211,6 +221,8 @@ func (d *debezium) translateEnvelope() error {
 		return d.addChange(bundled.OpTruncate, OtherEvent, &object{})
 	case op == "m" && isObject(d.event.get("source")), len(d.event.members) == 1 && d.event.get("ts_ms") != nil:
 		return nil // a logical message or a heartbeat changes no row
+	case op == "" && d.isTransactionBoundary():
+		return nil
 	case op == "d" && (hasBefore || d.event.get("before") != nil): // if that is null, the record key finds the row
 		return d.addChange(bundled.OpDelete, d.kindOf(&d.before), &d.before)
 	case !hasAfter || op != "c" && op != "r" && op != "u":
@@ -275,6 +287,18 @@ var unavailable = func() []string {
 	return forms
 }()
 
+// isRenamed reports whether a row lacks a column that an earlier row had, although it has no fewer members.
+// A narrower row is from before the column was added or after it was dropped. found is the row's member for
+// the column. Events without a source or schema are not from Debezium, and may leave out their nulls.
+func (d *debezium) isRenamed(c *Column, row *object, found member) bool {
+	if found.value != nil {
+		c.rowWidth = len(row.members)
+		return false
+	}
+	hasAllColumns := d.rowSchema != nil || len(d.source.members) > 0
+	return hasAllColumns && c.rowWidth > 0 && len(row.members) >= c.rowWidth
+}
+
 // addChange adds one change to d.texts. All but upserts have only the key.
 func (d *debezium) addChange(op int64, kind EventKind, row *object) error {
 	text := strconv.AppendInt(append(d.text, `{"`+bundled.ChangeOp+`":`...), op, 10)
@@ -285,6 +309,14 @@ func (d *debezium) addChange(op int64, kind EventKind, row *object) error {
 			continue
 		}
 		m := row.column(c)
+		if op == bundled.OpUpsert && d.isRenamed(c, row, m) {
+			err := fmt.Errorf("the column %s is no longer in the events, and another one has appeared; "+
+				"if it was renamed, declare it under its new name", c.External())
+			if !d.options.NullsInvalid(i) {
+				return err
+			}
+			d.nulled = append(d.nulled, err.Error())
+		}
 		if isAbsent(m.value) {
 			continue
 		}
