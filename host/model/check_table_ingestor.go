@@ -47,8 +47,8 @@ func (n *node) ingestorCodec(def *ast.CreateIngestor) *Codec {
 		Ref: rows.Ref, Fingerprint: rows.Fingerprint, Content: rows.Content, Schema: schema, Format: rows.Format,
 		Payloads: rows.Payloads, Volatile: rows.Volatile,
 	}
+	columns := debeziumColumns(table, rows.Schema)
 	if debezium {
-		columns := debeziumColumns(table, rows.Schema)
 		changes.Format = string(ast.InlineDebezium)
 		changes.NewDecoder = func() codec.Decoder { return changecodec.NewDebezium(rows.NewDecoderFor(schema), columns) }
 		if table.Decode.Debezium.Avro {
@@ -61,7 +61,9 @@ func (n *node) ingestorCodec(def *ast.CreateIngestor) *Codec {
 	}
 
 	extend := func(d codec.Decoder) codec.Decoder {
-		o := changecodec.UpsertOptions{Tombstones: readsRecords(table), Flattened: flattened, Format: rows.Payloads}
+		o := changecodec.UpsertOptions{
+			Tombstones: readsRecords(table), Flattened: flattened, Format: rows.Payloads, Columns: columns,
+		}
 		if flattened && rows.NewDecoderFor != nil {
 			o.Relaxed = rows.NewDecoderFor(types.NewSchema(schema.Name(), schema.Fields()[:rows.Schema.Len()]))
 		}

@@ -349,3 +349,25 @@ func TestDebeziumEventsWithoutRowsAreNotFlattened(t *testing.T) {
 		t.Errorf("a truncation became %s", got)
 	}
 }
+
+func TestUpsertsOmitPlaceholders(t *testing.T) {
+	text := types.Of(types.String)
+	rows := types.NewSchema("row", []types.Field{{Name: "a", Type: text}, {Name: "b", Type: text}, {Name: "c", Type: text}})
+	columns := []Column{{Field: rows.Field(0)}, {Field: rows.Field(1)}, {Field: rows.Field(2), Operand: true}}
+	d := NewUpserts(jsonDecoder(rows), Schema(rows), UpsertOptions{Tombstones: true, Columns: columns})
+	mem := memory.NewCheckedAllocator(memory.DefaultAllocator)
+	defer mem.AssertSize(t, 0)
+	b := array.NewBinaryBuilder(memory.DefaultAllocator, arrow.BinaryTypes.Binary)
+	for _, payload := range []string{bundled.Tombstone, `{"a":"?","b":"?","c":"x"}`, `{"a":"??","b":"x","c":"?"}`} {
+		b.AppendString(strings.ReplaceAll(payload, `"?"`, `"`+unavailableText+`"`))
+	}
+	decoded, err := d.Decode(mem, b.NewBinaryArray(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer decoded.Release()
+	const want = `[[(null) (null) "??"] [(null) (null) "x"] [(null) "x" (null)] [6 1 1] ["" "a,b" ""]]`
+	if got := fmt.Sprint(decoded.Columns); got != want || len(decoded.Nulled) != 1 || decoded.Nulled[0].Row != 2 {
+		t.Errorf("got %s and %v, want %s and a nulled value in the last row", got, decoded.Nulled, want)
+	}
+}

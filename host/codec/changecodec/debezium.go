@@ -270,10 +270,12 @@ func (d *debezium) changesKey() bool {
 	return false
 }
 
+const unavailableText = "__debezium_unavailable_value"
+
 // unavailable has the forms of Debezium's placeholder for an unchanged large value.
 var unavailable = func() []string {
 	const (
-		text    = `"__debezium_unavailable_value"`
+		text    = `"` + unavailableText + `"`
 		binary  = `"X19kZWJleml1bV91bmF2YWlsYWJsZV92YWx1ZQ=="`
 		hex     = `"5f5f646562657a69756d5f756e617661696c61626c655f76616c7565"`
 		uuid    = `"b68a35a7-17ad-35b3-af2a-ae46edb4545a"` // version 3, of the text
@@ -286,6 +288,11 @@ var unavailable = func() []string {
 	}
 	return forms
 }()
+
+func omittedOperand(c *Column) error {
+	return fmt.Errorf("the event omits the unchanged large value of %s, from which a column is computed; "+
+		"compute that column in a view", c.External())
+}
 
 // isRenamed reports whether a row lacks a column that an earlier row had, although it has no fewer members.
 // A narrower row is from before the column was added or after it was dropped. found is the row's member for
@@ -322,8 +329,7 @@ func (d *debezium) addChange(op int64, kind EventKind, row *object) error {
 		}
 		if slices.ContainsFunc(unavailable, func(placeholder string) bool { return string(m.value) == placeholder }) {
 			if c.Operand {
-				return fmt.Errorf("the event omits the unchanged large value of %s, from which a column is computed; "+
-					"compute that column in a view", c.External())
+				return omittedOperand(c)
 			}
 			omitted = append(append(omitted, c.Name...), ',')
 			continue

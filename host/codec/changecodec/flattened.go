@@ -4,11 +4,15 @@ package changecodec
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/codec/avrocodec/avroschema"
 )
 
@@ -90,4 +94,53 @@ func mentionsDelete(text []byte) bool {
 		}
 	}
 	return false
+}
+
+// omitPlaceholders replaces Debezium's placeholders in the text columns of changes by null, and names
+// those columns in the last one, so that the table keeps their values. It cannot keep a value that another
+// column is computed from, which is reported as nulled instead.
+func (u *upserts) omitPlaceholders(mem memory.Allocator, changes *codec.Decoded) {
+	var omitted []string // by row
+	for i := range u.Columns {
+		c := &u.Columns[i]
+		texts, isText := changes.Columns[i].(*array.String)
+		if !isText || c.Key || texts.NullN() == texts.Len() || !bytes.Contains(texts.ValueBytes(), []byte(unavailableText)) {
+			continue
+		}
+		if omitted == nil {
+			omitted = make([]string, texts.Len())
+		}
+		kept := array.NewStringBuilder(mem)
+		for row := range texts.Len() {
+			switch {
+			case texts.IsNull(row):
+			case texts.Value(row) != unavailableText:
+				kept.Append(texts.Value(row))
+				continue
+			case c.Operand:
+				changes.Nulled = append(changes.Nulled, codec.Reject{
+					Row: changes.Rows[row], Reason: codec.Type, Text: omittedOperand(c).Error(),
+				})
+			default:
+				omitted[row] += "," + string(c.Name)
+			}
+			kept.AppendNull()
+		}
+		changes.Columns[i] = kept.NewArray()
+		kept.Release()
+		texts.Release()
+	}
+	if omitted == nil {
+		return
+	}
+
+	slices.SortStableFunc(changes.Nulled, func(a, b codec.Reject) int { return cmp.Compare(a.Row, b.Row) })
+	names := array.NewStringBuilder(mem)
+	defer names.Release()
+	for _, list := range omitted {
+		names.Append(strings.TrimPrefix(list, ","))
+	}
+	last := len(changes.Columns) - 1
+	changes.Columns[last].Release()
+	changes.Columns[last] = names.NewArray()
 }

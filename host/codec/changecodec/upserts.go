@@ -40,6 +40,9 @@ type UpsertOptions struct {
 	Format    codec.Format
 	// Relaxed, if not nil, decodes the same rows but requires no field, since a delete has only its key.
 	Relaxed codec.Decoder
+	// Columns describes the fields of the rows. If it is set, Debezium's placeholder for an unchanged
+	// large value counts as omitted.
+	Columns []Column
 }
 
 // NewUpserts returns a decoder that makes an upsert or a delete of each row of another one. changes is
@@ -165,6 +168,7 @@ func (u *upserts) Decode(mem memory.Allocator, payloads *array.Binary, rows []in
 		out.Columns = append(out.Columns, column)
 	}
 	out.Columns = append(out.Columns, ops.NewArray(), batch.Nulls(arrow.BinaryTypes.String, len(picks), mem))
+	u.omitPlaceholders(mem, &out)
 	return out, nil
 }
 
