@@ -195,7 +195,12 @@ func (l *link) failure() error {
 	} else if errors.Is(err, io.EOF) {
 		err = errClosed
 	}
-	return fmt.Errorf("%s: %v", l.name, err)
+	// The local port differs in each attempt, and the node logs a failure again whenever its text changes.
+	text := err.Error()
+	if network, ok := errors.AsType[*net.OpError](err); ok && network.Source != nil {
+		text = strings.Replace(text, network.Error(), network.Err.Error(), 1)
+	}
+	return fmt.Errorf("%s: %s", l.name, text)
 }
 
 // run starts a goroutine that close waits for. If f returns an error, the link is aborted.

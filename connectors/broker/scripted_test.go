@@ -112,6 +112,19 @@ func TestRedisPipelineKeepsEarlierReplies(t *testing.T) {
 	}
 }
 
+func TestFailureOmitsTheLocalPort(t *testing.T) {
+	l := scriptedLink(t, redisProtocol, func(conn net.Conn) {
+		conn.Read(make([]byte, 1))
+		conn.(*net.TCPConn).SetLinger(0)
+	})
+	var c redisClient
+	defer c.close()
+	err := l.within(t.Context(), responseTimeout, func() error { return c.connect(l, 1) })
+	if want := l.name + ": read: connection reset by peer"; err == nil || err.Error() != want {
+		t.Fatalf("got %v, want %s", err, want)
+	}
+}
+
 // Some versions of RabbitMQ refuse a passive declaration to a user who may only read.
 func TestRefusedLagQueryKeepsTheConnection(t *testing.T) {
 	const (
