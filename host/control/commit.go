@@ -296,7 +296,7 @@ func (ld *Leader) stepBody(
 				fault.ControlCorrupt, "the COMMIT stored no clock for this START")}}
 		}
 		ld.place(d.Name)
-		return opening.Start(d.Name, d.Model, nil), s, nil
+		return ld.startBody(d, opening), s, nil
 	case *ast.Stop:
 		return &registry.Stop{Domain: d.Name}, s, nil
 	}

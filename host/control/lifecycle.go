@@ -55,7 +55,7 @@ func (ld *Leader) commitStart(h call, s *ast.Start) (registry.Result, ident.Gene
 		if len(bad) > 0 {
 			return registry.Result{}, 0, response{diagnostics: bad}, false
 		}
-		res, failed := ld.submit(h, &registry.Command{Body: opening.Start(d.Name, d.Model, nil), Pending: true,
+		res, failed := ld.submit(h, &registry.Command{Body: ld.startBody(d, opening), Pending: true,
 			Text: startedText(h.domain) + erased})
 		if failed != nil {
 			return res, 0, *failed, false
@@ -69,6 +69,13 @@ func (ld *Leader) commitStart(h call, s *ast.Start) (registry.Result, ident.Gene
 	}
 	return registry.Result{}, 0, reject(fault.StagePlan, fault.ControlPlanning, h.span,
 		"domain "+string(h.domain)+" kept changing"), false
+}
+
+// startBody returns the command body of a START statement.
+func (ld *Leader) startBody(d *registry.Domain, opening registry.Opening) *registry.Start {
+	start := opening.Start(d.Name, d.Model, nil)
+	start.MarkSinks = start.RestartPositions && d.Generation > 0 && ld.State().Upgraded()
+	return start
 }
 
 // clockSample holds the times that a START reads: the anchor, and the domain time from which to resume.

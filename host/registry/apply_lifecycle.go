@@ -42,6 +42,9 @@ func (b *Start) apply(s *State, c *Command) (*State, Result) {
 	if res, ok := s.checkAssignments(&next, b.Assign); !ok {
 		return s, res
 	}
+	if b.MarkSinks {
+		return s.withDomain(next.withErasedInputs(c.UTC.NS())), applied()
+	}
 	return s.withDomain(&next), applied()
 }
 

@@ -156,6 +156,9 @@ type Start struct {
 	// Flush sets Domain.Flushing. Such a start is part of a change, so it is allowed while the
 	// transaction of that change commits. It requires State.Upgraded.
 	Flush bool
+	// MarkSinks marks the emitters whose sinks may keep rows that RestartPositions erases. It requires
+	// State.Upgraded.
+	MarkSinks bool
 }
 
 // Opening is what a START decided about the generation it begins.

@@ -168,6 +168,41 @@ func (s *State) markLostState(d *Domain, recovered []Recovered) *Domain {
 	return d.withMarks(updates, s.Now.NS())
 }
 
+// withErasedInputs returns d, whose state was just erased, with a mark on each emitter whose sink stores
+// rows by key. The tables and views send no deletes for the rows that they have forgotten.
+func (d *Domain) withErasedInputs(nowNS int64) *Domain {
+	var updates []MarkUpdate
+	for k, def := range d.OfKind(ident.KindEmitter) {
+		if _, ok := d.UpdatingInput(k); ok && slices.ContainsFunc(def.Dependencies, d.storesByKey) {
+			updates = append(updates, SurplusRows(d.MarkObject(k), "from before START AT NOW"))
+		}
+	}
+	return d.withMarks(updates, nowNS)
+}
+
+// storesByKey reports whether k is a client whose sink keeps a row until it gets a delete. The stored
+// descriptor of a bundled connector has no traits, and the result must not depend on the build.
+func (d *Domain) storesByKey(k Key) bool {
+	if k.Kind != ident.KindClient || !d.Definitions.Has(k) {
+		return false
+	}
+	var terms struct {
+		Kind   string
+		Traits struct{ Changes string }
+	}
+	_ = json.Unmarshal([]byte(d.Definitions.At(k).Descriptor), &terms) // an empty one is that of files
+	return terms.Kind == "postgres" || terms.Kind == "kafka" || terms.Traits.Changes != ""
+}
+
+// SurplusRows returns the update that marks an emitter whose sink may keep rows that its input lacks.
+// which describes those rows, as in "from before the reset".
+func SurplusRows(emitter loss.Object, which string) MarkUpdate {
+	cause := "the sink may keep rows " + which + "; delete any such rows and run ACKNOWLEDGE EMITTER, " +
+		"or drop the emitter, empty its target, and create it again"
+	event := loss.Event{Kind: loss.MissedChange, Count: 1, Cause: cause}
+	return MarkUpdate{Origin: emitter, Update: loss.Update{Op: loss.Add, Event: event}}
+}
+
 // restoreMarks adds archived marks to a domain that was just created. d is private to the caller.
 func (d *Domain) restoreMarks(archived []loss.Mark) {
 	for _, m := range archived {

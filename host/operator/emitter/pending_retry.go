@@ -51,7 +51,7 @@ var retryBackoff = backoff.Policy{Min: 100 * time.Millisecond, Max: 5 * time.Sec
 const notAttempted = "not attempted"
 
 const lacksValuesReason = "the emitter now reads a column that the change lacks; " +
-	"drop the emitter and create it again to send the current rows"
+	"drop the emitter, empty its target, and create it again"
 
 // retrySchedule is the progress of the passes.
 type retrySchedule struct {

@@ -25,7 +25,7 @@ func AbandonedRows(d *registry.Domain, before, after catalog.Catalog) (updates [
 		to, isKeyed := model.KeyedSinkOf(after, after.FindStored(ident.KindEmitter, def.Head().StoredAs()))
 		if isKeyed && from.Destination == to.Destination && old.own(from.Input).object != next.own(to.Input).object {
 			emitter := old.own(before.Ref(def)).object
-			updates = append(updates, surplusRows(emitter, "from before its input was reset or replaced"))
+			updates = append(updates, registry.SurplusRows(emitter, "from before its input was reset or replaced"))
 		}
 	}
 	return updates
@@ -37,15 +37,8 @@ func RestoredSinks(definitions catalog.Catalog) (updates []registry.MarkUpdate) 
 	for def := range definitions.OfKind(ident.KindEmitter) {
 		if _, keyed := model.KeyedSinkOf(definitions, def); keyed {
 			emitter := loss.Object{Kind: ident.KindEmitter, Name: def.Head().StoredAs()}
-			updates = append(updates, surplusRows(emitter, "that the restored backup lacks"))
+			updates = append(updates, registry.SurplusRows(emitter, "that the restored backup lacks"))
 		}
 	}
 	return updates
-}
-
-func surplusRows(emitter loss.Object, which string) registry.MarkUpdate {
-	cause := "the sink may keep rows " + which + "; delete any such rows and run ACKNOWLEDGE EMITTER, " +
-		"or drop the emitter, empty its target, and create it again"
-	event := loss.Event{Kind: loss.MissedChange, Count: 1, Cause: cause}
-	return registry.MarkUpdate{Origin: emitter, Update: loss.Update{Op: loss.Add, Event: event}}
 }

@@ -149,7 +149,7 @@ func packStart(v *registry.Start) *fb.StartT {
 		WallStartedAtNs:  v.Mapping.WallStartedAt.NS(), LogicalStartNs: v.Mapping.LogicalStart.NS(),
 		Rate:          v.Mapping.Rate,
 		AuthorityNode: uint64(v.Authority.Node), AuthorityIncarnation: uint64(v.Authority.Incarnation),
-		Seek: v.Seek, SeekNs: v.SeekAt.NS(), KeepState: v.KeepState, Flush: v.Flush,
+		Seek: v.Seek, SeekNs: v.SeekAt.NS(), KeepState: v.KeepState, Flush: v.Flush, MarkSinks: v.MarkSinks,
 	}
 }
 
@@ -158,5 +158,6 @@ func (r *reader) start(v *fb.StartT) *registry.Start {
 	o.Seek, o.SeekAt = v.Seek, vtime.LogicalFromNS(v.SeekNs)
 	start := o.Start(ident.Name(v.Domain), ident.Revision(v.Base), each(v.Assign, r.assignment))
 	start.KeepState, start.Flush = v.KeepState, v.Flush
+	start.MarkSinks = v.MarkSinks
 	return start
 }

@@ -99,3 +99,19 @@ CREATE TABLE b (k INT PRIMARY KEY) FROM $SLOT SNAPSHOT TABLE 'b'; START;`)
 	r.AwaitResponse("d", "SELECT k FROM a", "42")
 	nodes.Contains(t, r.do("SELECT k FROM a"), "41")
 }
+
+func TestStartAtNowMarksTheCopy(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t, `CREATE TABLE t (k int PRIMARY KEY, v text); CREATE TABLE copy (LIKE t INCLUDING ALL);
+INSERT INTO t VALUES (1, 'a'), (2, 'b')`, "t")
+	r.apply(strings.Replace(copyOfT, "START", "START AT NOW", 1))
+	r.awaitEqual("copy", "TABLE t")
+	nodes.Equal(t, strings.Contains(r.do("DESCRIBE DOMAIN"), "incomplete"), false)
+
+	r.do("STOP")
+	r.query("DELETE FROM t WHERE k = 1; UPDATE t SET v = 'c'")
+	r.do("START AT NOW")
+	r.await("SELECT v FROM copy WHERE k = 2", "c")
+	r.restart()
+	r.AwaitResponse("d", "DESCRIBE EMITTER copier", "the sink may keep rows from before START AT NOW")
+}

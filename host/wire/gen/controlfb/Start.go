@@ -22,6 +22,7 @@ type StartT struct {
 	SeekNs               int64          `json:"seek_ns"`
 	KeepState            bool           `json:"keep_state"`
 	Flush                bool           `json:"flush"`
+	MarkSinks            bool           `json:"mark_sinks"`
 }
 
 func (t *StartT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -56,6 +57,7 @@ func (t *StartT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	StartAddSeekNs(builder, t.SeekNs)
 	StartAddKeepState(builder, t.KeepState)
 	StartAddFlush(builder, t.Flush)
+	StartAddMarkSinks(builder, t.MarkSinks)
 	return StartEnd(builder)
 }
 
@@ -79,6 +81,7 @@ func (rcv *Start) UnPackTo(t *StartT) {
 	t.SeekNs = rcv.SeekNs()
 	t.KeepState = rcv.KeepState()
 	t.Flush = rcv.Flush()
+	t.MarkSinks = rcv.MarkSinks()
 }
 
 func (rcv *Start) UnPack() *StartT {
@@ -288,8 +291,20 @@ func (rcv *Start) MutateFlush(n bool) bool {
 	return rcv._tab.MutateBoolSlot(28, n)
 }
 
+func (rcv *Start) MarkSinks() bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(30))
+	if o != 0 {
+		return rcv._tab.GetBool(o + rcv._tab.Pos)
+	}
+	return false
+}
+
+func (rcv *Start) MutateMarkSinks(n bool) bool {
+	return rcv._tab.MutateBoolSlot(30, n)
+}
+
 func StartStart(builder *flatbuffers.Builder) {
-	builder.StartObject(13)
+	builder.StartObject(14)
 }
 func StartAddDomain(builder *flatbuffers.Builder, domain flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(domain), 0)
@@ -332,6 +347,9 @@ func StartAddKeepState(builder *flatbuffers.Builder, keepState bool) {
 }
 func StartAddFlush(builder *flatbuffers.Builder, flush bool) {
 	builder.PrependBoolSlot(12, flush, false)
+}
+func StartAddMarkSinks(builder *flatbuffers.Builder, markSinks bool) {
+	builder.PrependBoolSlot(13, markSinks, false)
 }
 func StartEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

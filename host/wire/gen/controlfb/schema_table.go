@@ -483,7 +483,7 @@ var Schema = verify.Schema{
 			{Name: "old_timeout_ns", Slot: 16, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "old_timeout_until", Slot: 17, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		70: {Name: "Start", Slots: 13, Cost: 248, Fields: []verify.Field{
+		70: {Name: "Start", Slots: 14, Cost: 264, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "base", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "restart_positions", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
@@ -497,6 +497,7 @@ var Schema = verify.Schema{
 			{Name: "seek_ns", Slot: 10, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "keep_state", Slot: 11, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "flush", Slot: 12, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
+			{Name: "mark_sinks", Slot: 13, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
 		71: {Name: "StateReset", Slots: 5, Cost: 112, Fields: []verify.Field{
 			{Name: "reference", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
