@@ -72,6 +72,9 @@ func (t *transaction) writeJointly(ctx context.Context, rows []int32) (err error
 	if err := t.writeGroups(ctx, groupChanges(dependencies), osclock.After(jointTime)); err != nil {
 		return err
 	}
+	if err := t.writeGroups(ctx, t.successorGroups(dependencies), osclock.After(jointTime)); err != nil {
+		return err
+	}
 	return t.exec(ctx, "RELEASE chunk; SAVEPOINT chunk")
 }
 

@@ -36,6 +36,8 @@ type target struct {
 	probeSQL string
 	// pendingTable is quoted, and has the schema qualifier of table.
 	pendingTable string
+	// copies has the quoted names of bundled.CopiesOption.
+	copies []string
 }
 
 func quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
@@ -61,6 +63,10 @@ func newTarget(r sdk.SinkRequest) (*target, error) {
 	}
 	if text := r.Options["conflict_columns"]; text != "" && json.Unmarshal([]byte(text), &t.keyNames) != nil {
 		return nil, errors.New(`conflict_columns must be a JSON array of names, such as ["id"]`)
+	}
+	_ = json.Unmarshal([]byte(r.Options[bundled.CopiesOption]), &t.copies) // it may be absent
+	for i, name := range t.copies {
+		t.copies[i] = quoteAll(strings.Split(name, "."), ".")
 	}
 	t.buildClauses()
 	switch {
@@ -258,6 +264,7 @@ type plan struct {
 	// viewKey has the columns by which deleteSQL deletes the rows of an updating view, with an array for each.
 	viewKey   []int
 	deleteSQL string
+	references
 	// comparesSpellings means that sql skips a row whose key the table has in another spelling.
 	comparesSpellings bool
 	// bulk, unless nil, inserts rows of an updating view whose keys findSQL does not find.
@@ -292,6 +299,10 @@ func (t *target) plan(ctx context.Context, conn *pgconn.PgConn) (*plan, error) {
 	p.skipsConflicts = skipsConflicts
 	if t.updating {
 		t.planDeletes(p)
+		p.references, err = t.findReferences(ctx, conn)
+		if err != nil {
+			return nil, err
+		}
 	}
 	filter := t.spellingFilter(p)
 	p.comparesSpellings = filter != ""

@@ -55,6 +55,7 @@ func (n *node) emitter() {
 	n.sinkHeaders(def, plan, terms)
 	n.sinkBatch(def.Batch, plan)
 	plan.Policy = n.emitterPolicy(def, plan)
+	n.sinkCopies(def, plan)
 	if plan.Client == nil || (def.OnError.Policy == ast.PolicySendTo && plan.Policy.Relay == nil) || !n.add(plan) {
 		return
 	}

@@ -3,11 +3,14 @@
 package model
 
 import (
+	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // KeyedSink describes an emitter whose sink stores the rows of an updating view by key. Such a sink keeps
@@ -28,6 +31,25 @@ func KeyedSinkOf(c catalog.Catalog, def ast.Definition) (KeyedSink, bool) {
 	relay := ident.Ref{Domain: c.Domain, Kind: ident.KindRelay, Name: emitter.Inputs.From[0].Relay.Name}
 	sink := KeyedSink{Input: c.Declared(relay), Destination: fmt.Sprintf("%q", destinationOf(c, emitter))}
 	return sink, updatingTable(c, relay.Name) != nil
+}
+
+// sinkCopies sets bundled.CopiesOption. The fingerprint omits it, so that adding an emitter restarts no other.
+func (n *node) sinkCopies(def *ast.CreateEmitter, plan *Emitter) {
+	if plan.Changes == nil || plan.Policy.Kind != PolicyWarn || plan.Sink.Kind != "postgres" {
+		return
+	}
+	var tables []string
+	definitions := n.b.c.now
+	client := ident.Ref{Domain: definitions.Domain, Kind: ident.KindClient, Name: def.Sink.Client.Name}
+	for reader := range definitions.Referrers(client) {
+		other := definitions.Find(reader)
+		if _, keyed := KeyedSinkOf(definitions, other); keyed {
+			tables = append(tables, other.(*ast.CreateEmitter).Sink.Options.Texts()["table"])
+		}
+	}
+	slices.Sort(tables)
+	text, _ := json.Marshal(tables) // strings cannot fail
+	plan.Sink.Options[bundled.CopiesOption] = string(text)
 }
 
 // destinationOf returns the names that say where an emitter writes. They are part of backfillOp.

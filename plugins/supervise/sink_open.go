@@ -4,6 +4,7 @@ package supervise
 
 import (
 	"context"
+	"maps"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/operator/connector"
@@ -21,8 +22,18 @@ func (h *Host) OpenSink(_ context.Context, plan connector.SinkPlan, events conne
 		return nil, fault.New(fault.PluginRefused, "supervise.OpenSink", plan.Emitter,
 			"connector "+plan.Kind+" is not a sink", nil)
 	}
+	// The descriptor lacks this option, so that users cannot set it.
+	copies := plan.Options[bundled.CopiesOption]
+	hasCopies := copies != "" && plan.Kind == "postgres"
+	if hasCopies {
+		plan.Options = maps.Clone(plan.Options)
+		delete(plan.Options, bundled.CopiesOption)
+	}
 	if plan.Client, plan.Options, err = checked(plan.Emitter, d.Client, d.Sink.Options, plan.Client, plan.Options); err != nil {
 		return nil, err
+	}
+	if hasCopies {
+		plan.Options[bundled.CopiesOption] = copies
 	}
 	if plan.Upgrading && plan.Kind == bundled.S3().Kind {
 		plan.Options[bundled.Upgrading] = "true"

@@ -9,6 +9,11 @@ import "github.com/nervix-go/nervix/plugins/descriptor"
 // such a change. For any other emitter it counts as delivered.
 const Deferred = "duplicate key: the row waits in nervix_pending until another row gives up a unique value"
 
+// CopiesOption is an option of the PostgreSQL sink that only the host sets, for an emitter that retries
+// rejected changes. It is a JSON array of the tables to which the emitters of the same client apply
+// changes, including its own. The sink rejects a delete that would cascade to a row of one of them.
+const CopiesOption = "copies"
+
 // Postgres describes the PostgreSQL sink and the source for change data capture.
 func Postgres() descriptor.Descriptor {
 	return descriptor.Descriptor{
