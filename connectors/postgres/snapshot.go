@@ -92,6 +92,10 @@ type trackedSource struct {
 	// truncated means that the stream has shown a TRUNCATE since the last check of the catalog.
 	truncated bool
 	written   writtenKeys
+	// newPartitions has the OIDs of the partitions that plan lacks, and from which the table has taken changes.
+	newPartitions []uint32
+	// newLabels likewise has the enum labels that plan lacks.
+	newLabels map[columnLabel]bool
 
 	// state covers the chunks that have joined the stream, and ahead also the waiting ones.
 	state tableState

@@ -65,6 +65,8 @@ type sourceColumn struct {
 	Version string
 	// Labels has the values of an enum, or of an array's elements.
 	Labels []tablePart
+	// Enum means that the column is an enum, and not an array of one.
+	Enum bool
 }
 
 // tablePart is a partition or an enum label. Adding one changes no row, but altering or removing one can.
@@ -78,6 +80,8 @@ type tablePart struct {
 	// Number in the table. It is empty under REPLICA IDENTITY FULL, and if there is none.
 	Name     string
 	Identity []int
+	// Text is set for a label.
+	Text []byte
 }
 
 // tablesQuery returns a sourceTable for each name in $2, which is in hexadecimal UTF-8, and {} if there is
@@ -128,8 +132,10 @@ SELECT coalesce((SELECT json_build_object(
         WHERE prrelid = c.oid AND prpubid = p.oid AND to_json(r)->>'prqual' LIKE concat('%:varattno ', attnum, ' %')),
       'NotNull', attnotnull AND NOT EXISTS (SELECT FROM pg_catalog.pg_constraint
         WHERE conrelid = c.oid AND contype = 'n' AND conkey[1] = attnum AND NOT convalidated),
-      'Labels', (SELECT json_agg(json_build_object('OID', e.oid::int8, 'Version', md5(enumlabel)) ORDER BY e.oid)
+      'Labels', (SELECT json_agg(json_build_object('OID', e.oid::int8, 'Version', md5(enumlabel),
+          'Text', encode(convert_to(enumlabel, pg_client_encoding()), 'base64')) ORDER BY e.oid)
         FROM pg_catalog.pg_enum e WHERE enumtypid IN (base.id, base.element)),
+      'Enum', EXISTS (SELECT FROM pg_catalog.pg_enum WHERE enumtypid = base.id),
       'BaseType', base.id::int8) ORDER BY attnum)
     FROM pg_catalog.pg_attribute,
       LATERAL (WITH RECURSIVE t (id) AS (SELECT atttypid UNION ALL

@@ -26,6 +26,7 @@ type tupleLayout struct {
 	table   *trackedSource
 	key     []int
 	columns []layoutColumn
+	enums   []enumColumn
 	// logsKey means that the replica identity covers key, so an update without an old tuple has not changed it.
 	logsKey bool
 	// incomplete means that a column had another name, or did not exist, when the changes were logged.
@@ -43,7 +44,7 @@ type layoutColumn struct {
 }
 
 func (s *snapshots) layoutOf(t *trackedSource, definition *pgoutput.Table) *tupleLayout {
-	layout := &tupleLayout{table: t, key: t.plan.keyIn(definition)}
+	layout := &tupleLayout{table: t, key: t.plan.keyIn(definition), enums: t.plan.enumsIn(definition)}
 	var names []string
 	for _, c := range definition.Columns {
 		names = append(names, s.stream.readable(c.Name))
@@ -118,7 +119,8 @@ func (s *snapshots) observe(c *pgoutput.Change, e entry, sequence uint64) {
 		return
 	}
 	var missed []*tupleLayout
-	for _, layout := range s.targetsOf(c.Table) {
+	layouts := s.targetsOf(c.Table)
+	for _, layout := range layouts {
 		before, after := layout.keys(c)
 		for _, chunk := range s.waiting {
 			if chunk.table == layout.table && !chunk.visibility.sees(e.transaction.XID) && !chunk.apply(c, before, after) {
@@ -129,6 +131,9 @@ func (s *snapshots) observe(c *pgoutput.Change, e entry, sequence uint64) {
 		if s.keyed && !s.addChanges(layout, c, e, 2*sequence, before, after) {
 			missed = append(missed, layout)
 		}
+		if s.keyed && len(layout.enums) > 0 {
+			s.noteLabels(layout, c.Row)
+		}
 	}
 	// A notice has the position after the change, so it must follow the entries of all tables.
 	for _, layout := range missed {
@@ -136,6 +141,11 @@ func (s *snapshots) observe(c *pgoutput.Change, e entry, sequence uint64) {
 			layout.gapReported = true
 			s.missChanges(t, "the log does not identify a changed row of table "+t.Source+
 				", because its key or replica identity was altered, or the key was not unique")
+		}
+	}
+	if s.keyed && c.Defined != 0 && c.Op != "truncate" {
+		for _, layout := range layouts {
+			s.notePartition(layout.table, c.Defined)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
@@ -70,6 +71,88 @@ func (t *trackedSource) mustWait(plan *tablePlan) bool {
 	})
 }
 
+func (p *tablePlan) lacksPartition(oid uint32) bool {
+	return !slices.ContainsFunc(p.Leaves, func(leaf tablePart) bool { return leaf.OID == oid })
+}
+
+func removedPartitionGap(t *trackedSource) string {
+	return "a partition of table " + t.Source + " was detached or dropped, which the log does not show"
+}
+
+// notePartition handles the first change that a SQL table takes from a relation. A partition can be
+// created, filled and removed between two checks of the catalog, which would then show no difference.
+func (s *snapshots) notePartition(t *trackedSource, oid uint32) {
+	plan := t.plan
+	if !plan.Partitioned || oid == plan.OID || !plan.lacksPartition(oid) || slices.Contains(t.newPartitions, oid) {
+		return
+	}
+	attached := slices.Contains(s.ancestors(oid), plan.OID)
+	switch {
+	case s.stream.err != nil:
+	case attached: // the next check stores it, or finds it gone
+		t.newPartitions = append(t.newPartitions, oid)
+		s.checkDue = true
+		signal(s.stream.keepaliveWanted)
+	default:
+		s.missChanges(t, removedPartitionGap(t))
+	}
+}
+
+// columnLabel is a value of the enum column with a sourceColumn.Number.
+type columnLabel struct {
+	column int
+	text   string
+}
+
+func (p *tablePlan) lacksLabel(l columnLabel) bool {
+	hasText := func(label tablePart) bool { return string(label.Text) == l.text }
+	return !slices.ContainsFunc(p.column(l.column).Labels, hasText)
+}
+
+// enumColumn locates an enum column in the tuples of a relation.
+type enumColumn struct {
+	index, number int
+	// labels has the texts that need no further check.
+	labels map[string]bool
+}
+
+// enumsIn returns the enum columns that a table reads from a relation.
+func (p *tablePlan) enumsIn(definition *pgoutput.Table) (enums []enumColumn) {
+	for _, c := range p.read {
+		index := definition.Index(string(c.Name))
+		if c.Enum && index >= 0 {
+			enums = append(enums, enumColumn{index: index, number: c.Number, labels: map[string]bool{}})
+		}
+	}
+	return enums
+}
+
+// noteLabels has the next check of the catalog look for the unknown labels of a row. Like a partition, a
+// label can be added, used and renamed between two checks.
+func (s *snapshots) noteLabels(layout *tupleLayout, row []pgoutput.Field) {
+	t := layout.table
+	if len(row) == 0 || !t.state.Done && !t.caughtUp { // a scan that replaces the row has yet to start
+		return
+	}
+	for _, c := range layout.enums {
+		value := row[c.index]
+		if value.Kind != pgoutput.Text || c.labels[string(value.Text)] {
+			continue
+		}
+		label := columnLabel{c.number, string(value.Text)}
+		c.labels[label.text] = true
+		if !t.plan.lacksLabel(label) {
+			continue
+		}
+		if t.newLabels == nil {
+			t.newLabels = map[columnLabel]bool{}
+		}
+		t.newLabels[label] = true
+		s.checkDue = true
+		signal(s.stream.keepaliveWanted)
+	}
+}
+
 // compare reports whether the rows so far may be outdated under a plan. gap is the reason to report, if any.
 func (s *snapshots) compare(t *trackedSource, plan *tablePlan) (outdated bool, gap string) {
 	old := t.state
@@ -84,6 +167,10 @@ func (s *snapshots) compare(t *trackedSource, plan *tablePlan) (outdated bool, g
 		return true, ""
 	case old.Key != 0 && old.Key != plan.keyVersion:
 		return true, "table " + t.Source + ", its key or its replica identity was replaced, which the log does not show"
+	case slices.ContainsFunc(t.newPartitions, plan.lacksPartition):
+		return true, removedPartitionGap(t)
+	case slices.ContainsFunc(slices.Collect(maps.Keys(t.newLabels)), plan.lacksLabel):
+		return true, "an enum label of table " + t.Source + " was renamed, which the log does not show"
 	case old.Signature == plan.signature && old.Parts == plan.partsHash(old.LastPart) && !plan.rewrittenSince(old.Storage):
 		return false, ""
 	case t.Snapshot && (t.truncated || t.redeclaredSince(old)): // either explains the difference
@@ -108,6 +195,8 @@ func (s *snapshots) adopt(t *trackedSource, plan *tablePlan) {
 	outdated, gap := s.compare(t, plan)
 	t.plan = plan
 	t.truncated = false
+	t.newPartitions = nil
+	t.newLabels = nil
 	// The columns are stored before the first row, so that a rename is noticed even without a checkpoint.
 	t.state.Columns = plan.use
 	if outdated {

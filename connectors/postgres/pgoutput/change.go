@@ -35,6 +35,9 @@ type Change struct {
 	// Event is the JSON text.
 	Event []byte
 	Table *Table
+	// Defined is the OID of the relation that the server has defined just before this change, or 0. If a
+	// partition is published through its root, its first change has the partition here, and the root in Table.
+	Defined uint32
 	// Unchanged lists the large (TOAST) values that the row of an update lacks, in column order.
 	Unchanged []Omission
 

@@ -41,6 +41,8 @@ type Decoder struct {
 	types     map[uint32]columnType // of the types that are not built in
 
 	current Change
+	// defined is the Change.Defined of the next change.
+	defined uint32
 }
 
 // Field is one value of a tuple.
@@ -111,6 +113,7 @@ func (d *Decoder) Decode(message []byte, h Handler) error {
 func (d *Decoder) defineRelation(r *reader) {
 	definition := string(r.rest)
 	oid, schema, name := r.uint32(), r.string(), r.string()
+	d.defined = oid
 	if old := d.relations[oid]; old != nil && old.definition == definition {
 		old.Generation++
 		return
@@ -146,6 +149,7 @@ func (d *Decoder) begin(r *reader, op string) *Change {
 	}
 	c.Event = append(append(append(c.Event[:0], `{"op":"`...), op...), c.Table.names...)
 	c.Op = op
+	c.Defined, d.defined = d.defined, 0
 	c.Unchanged, c.Row, c.Old = c.Unchanged[:0], c.Row[:0], c.Old[:0]
 	return c
 }

@@ -115,3 +115,46 @@ INSERT INTO t VALUES (1, 'a'), (2, 'b')`, "t")
 	r.restart()
 	r.AwaitResponse("d", "DESCRIBE EMITTER copier", "the sink may keep rows from before START AT NOW")
 }
+
+// The catalog is the same before and after the life of such a partition.
+func TestShortLivedPartitionLeavesNoRows(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	for _, viaRoot := range []string{"true", "false"} {
+		t.Run(viaRoot, func(t *testing.T) {
+			r := newReplica(t, `CREATE TABLE t (k int PRIMARY KEY, v text) PARTITION BY RANGE (k);
+CREATE TABLE low PARTITION OF t FOR VALUES FROM (0) TO (10); INSERT INTO t VALUES (1, '');
+CREATE TABLE copy (k int PRIMARY KEY, v text)`, "t WITH (publish_via_partition_root = "+viaRoot+")")
+			r.apply(copyOfT)
+			r.awaitEqual("copy", "TABLE t")
+			for _, stopped := range []bool{false, true} {
+				if stopped {
+					r.do("STOP")
+				}
+				r.query("CREATE TABLE high PARTITION OF t FOR VALUES FROM (10) TO (20); INSERT INTO t VALUES (11, '')")
+				if !stopped {
+					r.await("SELECT count(*) FROM copy", "2")
+				}
+				r.query("DROP TABLE high; UPDATE t SET v = v || 'x'")
+				if stopped {
+					r.do("START")
+				}
+				r.awaitEqual("copy", "TABLE t")
+			}
+		})
+	}
+}
+
+func TestNewLabelThatIsRenamed(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t, `CREATE TYPE state AS ENUM ('open'); CREATE TABLE t (k int PRIMARY KEY, v state);
+INSERT INTO t VALUES (1, 'open'); CREATE TABLE copy (k int PRIMARY KEY, v text)`, "t")
+	r.apply(copyOfT)
+	r.awaitEqual("copy", "TABLE t")
+	r.do("STOP")
+	r.query("ALTER TYPE state ADD VALUE 'payed'")
+	r.query("INSERT INTO t VALUES (2, 'payed')")
+	r.query("ALTER TYPE state RENAME VALUE 'payed' TO 'paid'")
+	r.do("START")
+	r.awaitEqual("copy", "TABLE t")
+}
