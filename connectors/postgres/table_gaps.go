@@ -265,6 +265,11 @@ func (s *snapshots) tableGap(t *trackedSource, reason string) string {
 	if !t.Snapshot && t.problem == "" {
 		reason += "; add SNAPSHOT to read the rows again"
 	}
+	return s.numberedGap(t, reason)
+}
+
+// numberedGap appends what tells the host that a gap concerns only one table.
+func (s *snapshots) numberedGap(t *trackedSource, reason string) string {
 	if len(s.tables) > 1 {
 		reason += fmt.Sprint(bundled.ErrorTable, t.index+1)
 	}

@@ -32,6 +32,11 @@ func (s *snapshots) checkValues(l *tupleLayout, op int, tuple []pgoutput.Field) 
 			problem = "a time outside the years 1678 to 2261"
 		case c.Required && c.Scale != nil && bytes.ContainsAny(text, "aI"):
 			problem = "NaN or an infinity"
+		case c.DateKey && !c.warned && hasTimeOfDay(text):
+			c.warned = true
+			reason := "column " + c.Name + " of " + l.table.Source + " has a time of day, " +
+				"so the rows of one day replace each other; declare it as TIMESTAMP"
+			s.warnings = append(s.warnings, &notice{gap: s.numberedGap(l.table, reason)})
 		case rounded && c.Key:
 			problem = "more decimals than the key declares"
 		case rounded:
@@ -59,6 +64,12 @@ func (s *snapshots) warnOnce(l *tupleLayout, c *layoutColumn, reason string) {
 func isSupportedTime(text []byte) bool {
 	year, _, _ := bytes.Cut(text, []byte("-"))
 	return len(year) == 4 && string(year) >= "1678" && string(year) <= "2261" && text[len(text)-1] != 'C'
+}
+
+// hasTimeOfDay reports whether a date or timestamp in ISO style and UTC is later than midnight.
+func hasTimeOfDay(text []byte) bool {
+	_, clock, _ := bytes.Cut(text, []byte(" "))
+	return bytes.ContainsAny(clock, "123456789")
 }
 
 // exceedsScale reports whether a number, or one in an array, has a nonzero digit after so many decimals.

@@ -70,6 +70,7 @@ func capturedTable(t *ast.CreateTable, bound *keyedTable) bundled.CapturedTable 
 			Name: col.Name.Text, Field: string(bound.stored[i].name), Member: string(bound.decoded[len(captured.Columns)].name),
 			Form: valueForm(col.Type), List: col.Type.IsList(), Scale: scaleOf(col.Type),
 			Key: slices.Contains(bound.key, i), Required: !bound.stored[i].value.optional,
+			DateKey: col.Date && slices.Contains(bound.key, i),
 		})
 	}
 	return captured

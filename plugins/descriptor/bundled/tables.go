@@ -50,6 +50,8 @@ type CapturedColumn struct {
 	List     bool      `json:"list,omitempty"`
 	Key      bool      `json:"key,omitempty"`
 	Required bool      `json:"required,omitempty"`
+	// DateKey marks a DATE column of the key. The table drops its time of day.
+	DateKey bool `json:"date_key,omitempty"`
 	// Scale is the number of decimals of a DECIMAL, and otherwise nil.
 	Scale *int `json:"scale,omitempty"`
 }

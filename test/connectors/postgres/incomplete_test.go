@@ -158,3 +158,22 @@ INSERT INTO t VALUES (1, 'open'); CREATE TABLE copy (k int PRIMARY KEY, v text)`
 	r.do("START")
 	r.awaitEqual("copy", "TABLE t")
 }
+
+func TestDateKeyWithATimeOfDayIsMarked(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t, `CREATE TABLE days (k timestamptz PRIMARY KEY); INSERT INTO days VALUES ('2026-01-01 00:00Z');
+CREATE TABLE hours (k timestamp PRIMARY KEY); INSERT INTO hours VALUES ('2026-01-01 10:00'), ('2026-01-01 11:00')`,
+		"days, hours")
+	r.apply(`CREATE TABLE days (k DATE PRIMARY KEY) FROM $SLOT SNAPSHOT TABLE 'days';
+CREATE TABLE hours (k DATE PRIMARY KEY) FROM $SLOT SNAPSHOT TABLE 'hours'; START;`)
+	const cause = "incomplete: 1 missed change; first cause: column k of "
+	r.AwaitResponse("d", "DESCRIBE TABLE hours", cause)
+	r.query("INSERT INTO days VALUES ('2026-01-02 00:00Z')")
+	r.AwaitResponse("d", "SELECT k FROM days", "2026-01-02")
+	nodes.Equal(t, strings.Contains(r.do("DESCRIBE TABLE days"), "incomplete"), false)
+
+	r.query("INSERT INTO days VALUES ('2026-01-02 00:00:00.5Z')")
+	r.AwaitResponse("d", "DESCRIBE TABLE days", cause)
+	r.restart()
+	r.AwaitResponse("d", "DESCRIBE TABLE hours", cause) // its snapshot is no repair
+}
