@@ -116,3 +116,41 @@ func TestRepeatedCommitDoesNotEndTheNextSnapshot(t *testing.T) {
 		require.Equal(t, w.released, 3)
 	})
 }
+
+// The snapshot will clear the earlier losses, however many they are.
+func TestFirstLossOfASnapshotIsAwaited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.record(loss.Add, loss.ExactCount)
+		w.commit(nil)
+		w.record(loss.BeginSnapshot, 0)
+		w.commit(nil)
+		require.Equal(t, w.record(loss.Add, 1), true)
+	})
+}
+
+func TestLossDuringACommitWaitsForTheNext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.record(loss.Add, 1)
+		w.record(loss.Add, 2)
+		require.Equal(t, w.commit(nil), 1)
+		require.Equal(t, w.released, 1)
+		require.Equal(t, w.commit(nil), 3)
+		require.Equal(t, w.released, 2)
+	})
+}
+
+func TestQueuedLossesKeepTheirKinds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		w.record(loss.Add, 1) // the others queue behind its commit
+		for _, kind := range []loss.Kind{loss.SkippedRow, loss.NulledValue, loss.SkippedRow} {
+			update := loss.Update{Op: loss.Add, Event: loss.Event{Kind: kind, Count: 1}}
+			w.Record("d", loss.Object{Kind: ident.KindTable, Name: "t"}, update, func() {})
+		}
+		w.commit(nil)
+		w.commit(nil)
+		require.Equal(t, w.marks[0].Total().Summary(), "2 skipped rows, 1 nulled value, 1 missed change")
+	})
+}

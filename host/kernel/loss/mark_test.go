@@ -4,6 +4,7 @@ package loss
 
 import (
 	"math"
+	"slices"
 	"testing"
 )
 
@@ -39,5 +40,32 @@ func TestApply(t *testing.T) {
 		if got := m.Total(); got.Count() != c.count || got.Cause != c.cause {
 			t.Errorf("%s: got %+v, want %d losses and the cause %q", name, got, c.count, c.cause)
 		}
+	}
+}
+
+func TestUnreadKeepsItsTimeWhenTheCauseChanges(t *testing.T) {
+	m := Mark{}.Apply(Update{Op: SetUnread, Event: Event{Cause: "a"}}, 1)
+	m = m.Apply(Update{Op: SetUnread, Event: Event{Cause: "b"}}, 2)
+	if got, want := m.Total(), (Tally{MissedChanges: 1, Cause: "b", SinceNS: 1}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestIDsAreBounded(t *testing.T) {
+	var m Mark
+	for id := range uint64(ExactCount + 1) {
+		m = m.Apply(Update{Op: Add, Event: Event{SkippedRow, 1, "a"}, IDs: []uint64{id}}, 1)
+	}
+	if len(m.Counted) != ExactCount || m.Total().Count() != ExactCount+1 {
+		t.Errorf("got %d IDs and %d losses", len(m.Counted), m.Total().Count())
+	}
+}
+
+// Earlier revisions of the registry share the slices of a mark.
+func TestApplyDoesNotModifyItsReceiver(t *testing.T) {
+	m := Mark{Counted: append(make([]uint64, 0, 2), 2)}
+	m.Apply(Update{Op: Add, Event: Event{SkippedRow, 1, "a"}, IDs: []uint64{1}}, 1)
+	if !slices.Equal(m.Counted, []uint64{2}) {
+		t.Errorf("the IDs have become %v", m.Counted)
 	}
 }
