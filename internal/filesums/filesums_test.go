@@ -9,6 +9,18 @@ import (
 	"testing"
 )
 
+// compareAfter runs a shell script in the root of a source, and compares its files with before.
+func compareAfter(t *testing.T, source Source, before []File, script string) Result {
+	t.Helper()
+	command := exec.CommandContext(t.Context(), "sh", "-ec", script)
+	command.Dir = source.Root
+	if out, err := command.CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", script, err, out)
+	}
+	names, _ := fs.Glob(os.DirFS(source.Root), source.Pattern)
+	return source.Compare(before, names)
+}
+
 func TestCompare(t *testing.T) {
 	const setup = `seq 9000 >a.csv; printf 'n\n1' >b.csv; seq 5 | gzip >c.gz; : >empty.csv
 		seq 3 >d.json; (seq 2; seq 2; seq 2) >e.json
@@ -47,16 +59,32 @@ func TestCompare(t *testing.T) {
 		source := Source{Root: t.TempDir(), Pattern: c.pattern}
 		var got Result
 		for _, script := range []string{setup, c.change} {
-			command := exec.CommandContext(t.Context(), "sh", "-ec", script)
-			command.Dir = source.Root
-			if out, err := command.CombinedOutput(); err != nil {
-				t.Fatalf("%s: %v\n%s", script, err, out)
-			}
-			names, _ := fs.Glob(os.DirFS(source.Root), c.pattern)
-			got = source.Compare(got.Files, names)
+			got = compareAfter(t, source, got.Files, script)
 		}
 		if got.Rewritten != c.rewritten || got.Departed != c.departed {
 			t.Errorf("%s: rewritten %q, departed %d; want %q, %d", c.change, got.Rewritten, got.Departed, c.rewritten, c.departed)
 		}
+	}
+}
+
+func TestWholeFileThatGrowsIsRewritten(t *testing.T) {
+	source := Source{Root: t.TempDir(), Pattern: "a.json", Whole: true}
+	got := compareAfter(t, source, nil, "echo 1 >a.json")
+	got = compareAfter(t, source, got.Files, "echo 2 >>a.json")
+	if got.Rewritten != "a.json" {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestMissingFileIsComparedWhenItReturns(t *testing.T) {
+	source := Source{Root: t.TempDir(), Pattern: "a.csv"}
+	got := compareAfter(t, source, nil, "echo 1 >a.csv")
+	got = compareAfter(t, source, got.Files, "rm a.csv")
+	if !got.Missing || got.Departed != 0 {
+		t.Errorf("after its removal: got %+v", got)
+	}
+	got = compareAfter(t, source, got.Files, "echo 2 >a.csv")
+	if got.Missing || got.Rewritten != "a.csv" {
+		t.Errorf("after its return: got %+v", got)
 	}
 }
