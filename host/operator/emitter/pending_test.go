@@ -296,6 +296,42 @@ func TestPendingChangesAfterAnEdit(t *testing.T) {
 	}
 }
 
+func TestLateCopyDoesNotSupersedeAPendingChange(t *testing.T) {
+	state := &pendingState{memory: keyed.NewMemory()}
+	rejectSecond := func(payload string) string {
+		if strings.Contains(payload, `"v":2`) {
+			return "not now"
+		}
+		return ""
+	}
+	state.run(t, updatingView(toFile), rejectSecond, func(b *bench) {
+		view := &origin.Writer{Stream: 1}
+		b.PublishOrigins("changes", origin.Consecutive(view, 1, 1), "update|1|2")
+		b.pass(time.Second)
+		view.Raise(2)
+		b.PublishOrigins("changes", origin.Consecutive(view, 0, 1), "update|1|1")
+		b.pass(time.Second)
+		b.wantPending(1)
+	})
+}
+
+func TestUpsertThatLacksARequiredColumnStaysPending(t *testing.T) {
+	state := &pendingState{memory: keyed.NewMemory()}
+	state.run(t, updatingView(toFile), rejectAll, func(b *bench) {
+		b.Publish("changes", nil, nil, "insert|1|1")
+		b.pass(time.Second)
+	})
+	widen := strings.NewReplacer("v F64", "v F64, w I64", "v = input.v", "v = input.v, w = input.w")
+	state.run(t, widen.Replace(updatingView(toFile)), acceptAll, func(b *bench) {
+		b.pass(time.Second)
+		b.attempts()
+		b.wantPending(1)
+		if reason := b.e.Observe().Pending.Reason; !strings.Contains(reason, "a column that the change lacks") {
+			b.T.Errorf("the reason is %q", reason)
+		}
+	})
+}
+
 func TestOnlyWarnMakesChangesPending(t *testing.T) {
 	state := &pendingState{memory: keyed.NewMemory()}
 	for i, c := range []struct {
