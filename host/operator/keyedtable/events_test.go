@@ -292,6 +292,14 @@ func TestEventsWithDoubts(t *testing.T) {
 				{op: bundled.OpTombstone, recordKey: `{"schema":{},"payload":{"k":0}}`},
 			}, "", "",
 		},
+		"a value that is read after its key has changed": {
+			[]record{
+				{op: upsert, kind: creation, key: 1, body: "a", position: 1},
+				{op: bundled.OpDelete, kind: others, key: 1, partition: 2, position: 3},
+				{op: upsert, kind: creation, key: 2, partition: 2, position: 3},
+				{op: upsert, kind: others, key: 1, body: "b", partition: 1, position: 2},
+			}, "2:a", "may be outdated",
+		},
 		"an update of the declared key": {
 			[]record{first, {op: upsert, kind: unknown, key: 2, recordKey: "x"}}, "2:a", "PRIMARY KEY (k)",
 		},
@@ -314,6 +322,21 @@ func TestEventsWithDoubts(t *testing.T) {
 				t.Errorf("got %v and the losses %q; want %s and %q", table.rows, losses, c.rows, c.loss)
 			}
 		})
+	}
+}
+
+// Otherwise the next batch would undo an acknowledgement.
+func TestOtherKeyColumnsAreReportedOnce(t *testing.T) {
+	table := newTopicTable(t, "")
+	for key := range 3 {
+		recordKey := fmt.Sprintf(`{"id":%d}`, key)
+		table.read(record{op: bundled.OpUpsert, kind: changecodec.Creation, key: key, recordKey: recordKey, body: "a"})
+		if key == 1 {
+			table.Restart(1)
+		}
+	}
+	if len(table.losses) != 1 {
+		t.Errorf("got the losses %q", table.losses)
 	}
 }
 
