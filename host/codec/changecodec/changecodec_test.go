@@ -168,8 +168,9 @@ func TestTombstonesDoNotPassUnreadRecords(t *testing.T) {
 	}
 }
 
-// mayChangeNoRow matches all heartbeats and logical messages, also those with escapes.
-var mayChangeNoRow = regexp.MustCompile(`(?i)"ts_ms"|"m"|\\u`)
+// mayChangeNoRow matches all heartbeats, logical messages and transaction boundaries, also those
+// with escapes.
+var mayChangeNoRow = regexp.MustCompile(`(?i)"ts_ms"|"m"|"data_collections"|\\u`)
 
 func TestEventsThatChangeNoRow(t *testing.T) {
 	got := decode(t, debeziumDecoder(), `{"ts_ms":1}`, `{"op":"m","source":{"lsn":1}}`, `{"id":1}`)
@@ -200,6 +201,7 @@ func FuzzDebezium(f *testing.F) {
 	for _, e := range events {
 		f.Add(e.payload)
 	}
+	f.Add(`{"status":"END","id":"571","event_count":0,"data_collections":[]}`)
 	f.Fuzz(func(t *testing.T, payload string) {
 		if decode(t, debeziumDecoder(), payload) == "" && !mayChangeNoRow.MatchString(payload) {
 			t.Fatal("the payload yields neither a change nor an error")
@@ -347,6 +349,15 @@ func TestDebeziumEventsWithoutRowsAreNotFlattened(t *testing.T) {
 	d := NewDebezium(jsonDecoder(Schema(rowSchema)), []Column{key})
 	if got := decode(t, d, `{"op":"t","source":{},"ts_ms":5}`); !strings.Contains(got, fmt.Sprint(`"_change":`, bundled.OpTruncate)) {
 		t.Errorf("a truncation became %s", got)
+	}
+}
+
+func TestDebeziumRejectsAnOmittedOperand(t *testing.T) {
+	columns := []Column{{Field: rowSchema.Field(0), Key: true}, {Field: rowSchema.Field(1), Operand: true}}
+	d := NewDebezium(jsonDecoder(Schema(rowSchema)), columns)
+	got := decode(t, d, `{"op":"u","after":{"id":1,"price":"`+unavailableText+`"}}`)
+	if !strings.HasPrefix(got, "0: the event omits the unchanged large value of price") {
+		t.Errorf("got %s", got)
 	}
 }
 
