@@ -60,6 +60,20 @@ func TestShiftedKeysNeedNoQuery(t *testing.T) {
 	}
 }
 
+func TestKeysCollideOnlyWithinATransaction(t *testing.T) {
+	layout := &tupleLayout{table: &trackedSource{plan: &tablePlan{keyPlan: keyPlan{deferrable: true}}}}
+	definition := pgoutput.NewTable(1, "s", "t")
+	const insertLSN = 10
+	for deleteLSN, want := range map[uint64]collision{insertLSN: keyUncertain, insertLSN + 1: noCollision} {
+		var written writtenKeys
+		written.observe(layout, &pgoutput.Change{Op: "insert", Table: definition}, insertLSN, "k", "k")
+		got := written.observe(layout, &pgoutput.Change{Op: "delete", Table: definition}, deleteLSN, "k", "")
+		if got != want {
+			t.Errorf("a delete that commits at %d: got %v, want %v", deleteLSN, got, want)
+		}
+	}
+}
+
 func TestCollidingKeysConverge(t *testing.T) {
 	for seed := range uint64(1000) {
 		random := rand.New(rand.NewPCG(seed, 0))
