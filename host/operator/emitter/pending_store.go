@@ -124,6 +124,11 @@ func RescalePending(logs []keyed.Log, parallelism int, store func(keyed.Log, []b
 	if r.reason == "" { // no change has ever been pending
 		return nil
 	}
+	for _, removed := range logs[parallelism:] {
+		if err := r.moveUpgradeFlag(removed); err != nil {
+			return err
+		}
+	}
 	for i := range logs {
 		for from := keyed.EntryKey(pendingBranch, tableLayouts, nil); from != nil; {
 			var err error
@@ -167,6 +172,20 @@ func (r *pendingRescale) count(log keyed.Log) error {
 		r.counts[r.subtaskOf(value)]++
 		return true
 	})
+}
+
+// moveUpgradeFlag passes the upgradeFlagKey of a removed subtask to subtask 0, which then marks the
+// emitter in its place. The copy is durable before the original is deleted.
+func (r *pendingRescale) moveUpgradeFlag(removed keyed.Log) error {
+	key := keyed.EntryKey(pendingBranch, tableSummary, upgradeFlagKey)
+	value, flagged, err := removed.Get(nil, key)
+	if err != nil || !flagged {
+		return err
+	}
+	if err := r.store(r.logs[0], keyed.AppendEntry(nil, key, value)); err != nil {
+		return err
+	}
+	return r.store(removed, keyed.AppendDeletion(nil, key))
 }
 
 // movePage copies layouts to all subtasks and moves changes to theirs, starting at an entry of one

@@ -415,6 +415,34 @@ func TestPendingChangesSurviveAnUpgrade(t *testing.T) {
 	}
 }
 
+func TestRescaleKeepsTheDoubtOfARemovedSubtask(t *testing.T) {
+	kept := &pendingState{memory: keyed.NewMemory()}
+	removed := &pendingState{memory: keyed.NewMemory(), upgrading: true}
+	removed.run(t, updatingView(toFile), rejectAll, func(b *bench) {
+		b.Publish("changes", nil, nil, "insert|1|1")
+		b.pass(time.Second)
+	})
+	logs := []keyed.Log{kept.memory.Open(1)[0], removed.memory.Open(1)[0]}
+	store := func(log keyed.Log, delta []byte) (err error) {
+		log.Append(delta, func(outcome error) { err = outcome })
+		return err
+	}
+	require.NoError(t, emitter.RescalePending(logs, 1, store))
+
+	kept.run(t, updatingView(toFile), acceptAll, func(b *bench) {
+		b.pass(5 * time.Second)
+		b.attempts(`{"_op":"insert","k":1,"v":1}`)
+		require.Equal(b.T, kept.losses.Commit(), 1)
+	})
+	// A subtask that returns must not mark the emitter again.
+	removed.upgrading = false
+	removed.run(t, updatingView(toFile), acceptAll, func(b *bench) {
+		b.pass(5 * time.Second)
+		b.wantPending(0)
+		require.Equal(b.T, removed.losses.Commit(), 0)
+	})
+}
+
 // JSON cannot express NaN, so a change is also pending for as long as it names such a row in before.
 func TestDebeziumEventsStartFromTheDeliveredRow(t *testing.T) {
 	const deleteOne = `{"before":{"k":1,"v":1},"after":null,"op":"d"}`
