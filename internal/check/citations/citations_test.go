@@ -18,7 +18,7 @@ var (
 	sourceExtensions   = []string{".go", ".c", ".h", ".fbs", ".proto", ".rs", ".ts"}
 	skippedDirectories = []string{".git", "bin", "gen", "node_modules", "target", "testdata"}
 
-	external = regexp.MustCompile(`\b[CGPRWX]-\d{3}\b|\([AQ]\d\d\)|\b(nspl|gaps) Q?\d|\b[Cc]hapter\b|\bdesign/`)
+	external = regexp.MustCompile(`\b[BCDGHMNPRTWX]-\d{3}\b|\([AQ]\d\d\)|\b(nspl|gaps) Q?\d|\b[Cc]hapter\b|\bdesign/`)
 	markdown = regexp.MustCompile(`\w[\w./-]*\.md\b`)
 
 	// allowed matches req: tags, names of elliptic curves, and a string that is only an id. The verify
@@ -62,6 +62,7 @@ func TestCitation(t *testing.T) {
 	for line, want := range map[string]string{
 		"// It never waits (X-052).":                "X-052",
 		`return errors.New("too large, see R-048")`: "R-048",
+		"// The owner moves (H-012).":               "H-012",
 		"// Names are lower-case (nspl 1.3).":       "nspl 1",
 		"// Overflow is an error (Q52).":            "(Q52)",
 		"// As the chapter says.":                   "chapter",
