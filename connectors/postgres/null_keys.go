@@ -32,6 +32,8 @@ func (t *transaction) writeNullKeys(ctx context.Context, rows []int32) (others [
 	if !t.hasNullKey(rows...) {
 		return rows, nil
 	}
+
+	// Group the changes by their operation and their null key columns.
 	groups := map[string][]int32{}
 	for _, row := range rows {
 		if !t.hasNullKey(row) {
@@ -49,6 +51,8 @@ func (t *transaction) writeNullKeys(ctx context.Context, rows []int32) (others [
 		}
 		groups[string(shape)] = append(groups[string(shape)], row)
 	}
+
+	// Send all groups in one round trip. Deletes go first, because they can free unique values.
 	var statements pgconn.Batch
 	if t.writer.plan.defers {
 		statements.ExecParams("SET CONSTRAINTS ALL DEFERRED", nil, nil, nil, nil)
@@ -75,6 +79,8 @@ func (t *transaction) queueNullKeys(statements *pgconn.Batch, rows []int32) {
 			arrays = append(arrays, array)
 		}
 	}
+
+	// The first row shows which key columns are null in all of them.
 	casts, from := unnest(columns)
 	var conditions, assignments []string
 	for n, c := range columns {
@@ -93,6 +99,8 @@ func (t *transaction) queueNullKeys(statements *pgconn.Batch, rows []int32) {
 		queue("DELETE FROM " + table + " USING " + from + where)
 		return
 	}
+
+	// An upsert updates the rows that exist, and then inserts the others.
 	if len(assignments) > 0 {
 		queue("UPDATE " + table + " SET " + strings.Join(assignments, ", ") + " FROM " + from + where)
 	}

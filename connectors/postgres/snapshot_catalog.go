@@ -256,6 +256,8 @@ func (t *trackedSource) planTable(d sourceTable, publication, user string) *tabl
 	p.parts = d.Leaves
 	var problem string
 	name := t.quotedName
+	// Only the first problem is reported, so a cause precedes its consequences: a table that does not
+	// exist is not published either. The columns are planned once the table itself is usable.
 	switch {
 	case d.SchemaDenied:
 		problem = "is in a schema that the user may not use; run GRANT USAGE ON SCHEMA ... TO " + quote(user)

@@ -193,6 +193,9 @@ func (s *snapshots) restore(stored []sdk.Partition, previous map[uint64]tableSta
 			byTable[c.state.ID] = append(byTable[c.state.ID], c)
 		}
 	}
+
+	// The partition without a name is the table's checkpoint, and the others are chunks of its scan. In the
+	// order of the scan, each acknowledged chunk advances the cursor. The others remain as leftovers.
 	for i, t := range s.tables {
 		t.index, t.state, t.partition, t.leftovers = i, tableState{ID: xxh3.HashString(t.ID)}, 0, nil
 		t.state.Columns = previous[t.state.ID].Columns

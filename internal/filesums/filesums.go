@@ -165,12 +165,16 @@ func (c *comparison) measure(name string, old File) (now File, extends bool, err
 	if target, _ := c.root.Resolve(name); target != name {
 		now.Target = target
 	}
+
+	// Every write changes the ctime, so a file with the same metadata need not be read.
 	if now == old && old.Changed != 0 {
 		return now, true, nil
 	}
 	if osclock.UTC().NS()-now.Changed < int64(clockGrain) {
 		now.Changed = 0
 	}
+
+	// One pass yields both checksums: that of the earlier length, and that of the whole file.
 	hash := xxh3.New()
 	shared, err := io.Copy(hash, io.LimitReader(f, old.Size))
 	if err != nil {

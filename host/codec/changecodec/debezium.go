@@ -324,6 +324,9 @@ func (d *debezium) addChange(op int64, kind EventKind, row *object) error {
 			}
 			d.nulled = append(d.nulled, err.Error())
 		}
+
+		// A column that the text lacks is decoded as null. If it is also named in omitted, the table
+		// keeps its stored value.
 		if isAbsent(m.value) {
 			continue
 		}
@@ -334,6 +337,8 @@ func (d *debezium) addChange(op int64, kind EventKind, row *object) error {
 			omitted = append(append(omitted, c.Name...), ',')
 			continue
 		}
+
+		// A value can reveal how decimals are written. foundMode then makes Decode start again.
 		sawBase64 := c.sawBase64
 		value, err := c.convert(m.value, c.Type, d.rowSchema.field(string(m.name)))
 		if err != nil {
@@ -353,6 +358,7 @@ func (d *debezium) addChange(op int64, kind EventKind, row *object) error {
 		text = append(append(text, ':'), value...)
 	}
 
+	// The EventInfo follows the names of the omitted columns; see InfoSeparator.
 	omitted = append(bytes.TrimSuffix(omitted, []byte(",")), InfoSeparator[0], byte(kind))
 	if d.evidence != 0 {
 		omitted = append(omitted, byte(d.evidence))

@@ -100,6 +100,7 @@ func mentionsDelete(text []byte) bool {
 // those columns in the last one, so that the table keeps their values. It cannot keep a value that another
 // column is computed from, which is reported as nulled instead.
 func (u *upserts) omitPlaceholders(mem memory.Allocator, changes *codec.Decoded) {
+	// Rebuild only the columns that may contain a placeholder, which one search of their bytes shows.
 	var omitted []string // by row
 	for i := range u.Columns {
 		c := &u.Columns[i]
@@ -134,6 +135,7 @@ func (u *upserts) omitPlaceholders(mem memory.Allocator, changes *codec.Decoded)
 		return
 	}
 
+	// Restore the order of the nulled values, and replace the column bundled.ChangeOmitted.
 	slices.SortStableFunc(changes.Nulled, func(a, b codec.Reject) int { return cmp.Compare(a.Row, b.Row) })
 	names := array.NewStringBuilder(mem)
 	defer names.Release()

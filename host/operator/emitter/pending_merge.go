@@ -83,6 +83,9 @@ func (d *pendingDriver) mergeRow(merger *changeMerger, id layoutID, row int) (me
 		d.tables.Delete(pendingBranch, tableChanges, key)
 		return false, nil
 	}
+
+	// Convert the entry to the current layout, and merge. The result has the origin of the later change,
+	// and no row if the two cancel out.
 	earlier, err := conversion.mapping.Append(nil, change.row)
 	if err != nil {
 		return false, err

@@ -169,6 +169,8 @@ func (d *pendingDriver) readBatch() (r *retryBatch, record arrow.RecordBatch, er
 	if err := d.readLayouts(); err != nil {
 		return nil, nil, err
 	}
+
+	// Skipped entries count toward the limit too, which bounds the work for one batch.
 	decoder := rowcodec.NewSchemaDecoder(d.schema)
 	d.tables.Scan(pendingBranch, tableChanges, s.cursor, nil, false, func(key, value []byte) bool {
 		if left == 0 || decoder.Bytes() >= maxRetryBytes {

@@ -148,6 +148,8 @@ func (m *machine) expireMemos(s *stateful.Step, kind memoKind, now time.Duration
 	if kind == unknownValues {
 		retention, interval = settleTime, time.Second
 	}
+
+	// Collect the expired keys until the step must yield. A memo starts with its storedAt.
 	scan := &m.scans[kind]
 	from := append([]byte{byte(kind)}, scan.from...)
 	scan.from = nil
@@ -173,6 +175,8 @@ func (m *machine) expireMemos(s *stateful.Step, kind memoKind, now time.Duration
 			reportUnknown(s, &r.provenance)
 		}
 	}
+
+	// An unfinished scan stays due, and continues in the next step.
 	if scan.from != nil {
 		s.Again = true
 		return
