@@ -75,7 +75,7 @@ func TestNewEmittersAndQueriesInACluster(t *testing.T) {
 	w.Node = nodes.StartCluster(t, 3, nodes.Options{Root: w.Dir}).Nodes[0]
 	feed(w, keys)
 	w.Apply(strings.Replace(totals, "VIEW v", "VIEW v PARALLELISM 3", 1) + "START;")
-	w.AwaitResponse("d", "SELECT * FROM v FORMAT JSON", `"omitted": 1000`)
+	w.AwaitResponse("d", "SELECT * FROM v", "omitted: 1000")
 	files := []string{"first", "second", "third"}
 	for i, file := range files {
 		if i == 1 { // this emitter arrives while changes are in flight
