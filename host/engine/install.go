@@ -24,9 +24,6 @@ import (
 func (e *Engine) Install(_ context.Context, prev, next *registry.State) error {
 	e.upgrading.Store(!next.Upgraded())
 	e.losses.Follow(next)
-	if next.Upgraded() && e.config.Store != nil {
-		e.config.Store.UseCurrentFormat()
-	}
 	totals := e.totalsBeforeMoves(prev, next)
 	if e.config.Standby != nil {
 		e.config.Standby.Follow(next) // first, so that no execution is ahead of its replication
@@ -34,6 +31,9 @@ func (e *Engine) Install(_ context.Context, prev, next *registry.State) error {
 	var outdated map[ident.Domain]bool
 	if prev == nil {
 		outdated = e.recoverNode(next)
+	}
+	if next.Upgraded() && e.config.Store != nil {
+		e.config.Store.UseCurrentFormat() // after recoverNode, which needs the format that the store had
 	}
 	e.config.Clocks.InstallFences(Clocks(next), next.Revision)
 
