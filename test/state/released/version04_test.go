@@ -151,6 +151,12 @@ func TestBackupOf5ac23bf(t *testing.T) {
 	a := unpack04(t, "backup.tar", "restored")
 	n := nodes.Start(t, nodes.Options{Root: a.dir + "/restored/files"})
 	nervix(t, n, "restore", "cluster", "--input", a.dir+"/backup.tar", "--resume")
+	for _, views := range a.Results {
+		for name, v := range views {
+			v.resent = true
+			views[name] = v
+		}
+	}
 	a.checkResumes(t, a.Restored, n)
 	n.Stop()
 }

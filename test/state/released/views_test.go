@@ -20,6 +20,8 @@ type view struct {
 	Key     any
 	Columns []string
 	Rows    [][]any
+	// resent allows an insert of an existing key, as emitters send after a restore.
+	resent bool
 }
 
 // decodeJSON keeps the digits of numbers.
@@ -61,7 +63,7 @@ func (v view) fold(t *testing.T, ndjson string) []string {
 		switch op := r["_op"]; {
 		case op == nil:
 			rows[fmt.Sprint(len(rows))] = text
-		case op == "insert" && !exists, op == "update" && exists && old != text:
+		case op == "insert" && (!exists || v.resent), op == "update" && exists && old != text:
 			rows[key] = text
 		case op == "delete" && exists:
 			delete(rows, key)
