@@ -95,12 +95,9 @@ func (t *transaction) deleteByKey(ctx context.Context, rows []int32) (upserts []
 	if len(deletes) == 0 {
 		return upserts, nil
 	}
-	if len(t.plan.Cascades) > 0 {
-		return upserts, t.deleteWithoutCascade(ctx, deletes)
-	}
-	var statements pgconn.Batch
-	statements.ExecParams(t.plan.deleteSQL, t.keyArrays(deletes), nil, []int16{1}, nil)
-	return upserts, t.conn.ExecBatch(ctx, &statements).Close()
+	return upserts, t.execWithoutCascade(ctx, func(statements *pgconn.Batch) {
+		statements.ExecParams(t.plan.deleteSQL, t.keyArrays(deletes), nil, allBinary, nil)
+	})
 }
 
 // keyArrays returns the parameters of deleteSQL and findSQL.

@@ -53,17 +53,17 @@ func (t *transaction) writeNullKeys(ctx context.Context, rows []int32) (others [
 	}
 
 	// Send all groups in one round trip. Deletes go first, because they can free unique values.
-	var statements pgconn.Batch
-	if t.writer.plan.defers {
-		statements.ExecParams("SET CONSTRAINTS ALL DEFERRED", nil, nil, nil, nil)
-	}
-	for _, shape := range slices.Sorted(maps.Keys(groups)) {
-		t.queueNullKeys(&statements, groups[shape])
-	}
-	if t.writer.plan.defers {
-		statements.ExecParams("SET CONSTRAINTS ALL IMMEDIATE", nil, nil, nil, nil)
-	}
-	return others, t.conn.ExecBatch(ctx, &statements).Close()
+	return others, t.execWithoutCascade(ctx, func(statements *pgconn.Batch) {
+		if t.writer.plan.defers {
+			statements.ExecParams("SET CONSTRAINTS ALL DEFERRED", nil, nil, nil, nil)
+		}
+		for _, shape := range slices.Sorted(maps.Keys(groups)) {
+			t.queueNullKeys(statements, groups[shape])
+		}
+		if t.writer.plan.defers {
+			statements.ExecParams("SET CONSTRAINTS ALL IMMEDIATE", nil, nil, nil, nil)
+		}
+	})
 }
 
 // queueNullKeys adds the statements for rows that have the same operation and null key columns.

@@ -67,29 +67,39 @@ func (t *target) findReferences(ctx context.Context, conn *pgconn.PgConn) (r ref
 // errCascade is handled like the server's own error for ON DELETE RESTRICT.
 var errCascade = &pgconn.PgError{Code: "23001"}
 
-// deleteWithoutCascade applies deletes. It returns errCascade if they have removed further rows of a copy,
-// and the caller must then roll them back.
+// execWithoutCascade runs the statements that queue adds. It returns errCascade if their deletes have
+// removed further rows of a copy, and the caller must then roll them back.
 //
 // The server's counters of deleted rows show that at any depth, and need no privilege on the other tables.
-func (t *transaction) deleteWithoutCascade(ctx context.Context, deletes []int32) error {
+func (t *transaction) execWithoutCascade(ctx context.Context, queue func(*pgconn.Batch)) error {
+	var statements pgconn.Batch
+	if len(t.plan.Cascades) == 0 {
+		queue(&statements)
+		return t.conn.ExecBatch(ctx, &statements).Close()
+	}
+
+	// Read the counters before and after the statements.
 	var counters []string
 	for _, oid := range t.plan.Cascades {
 		counters = append(counters, "pg_catalog.pg_stat_get_xact_tuples_deleted('"+strconv.FormatUint(uint64(oid), 10)+"')")
 	}
 	countSQL := "SELECT pg_catalog.sum(n) FROM pg_catalog.unnest(ARRAY[" + strings.Join(counters, ", ") + "]) n"
-	var statements pgconn.Batch
 	statements.ExecParams(countSQL, nil, nil, nil, nil)
-	statements.ExecParams(t.plan.deleteSQL, t.keyArrays(deletes), nil, allBinary, nil)
+	queue(&statements)
 	statements.ExecParams(countSQL, nil, nil, nil, nil)
 	results, err := t.conn.ExecBatch(ctx, &statements).ReadAll()
 	if err != nil {
 		return err
 	}
 	before, _ := strconv.ParseInt(string(results[0].Rows[0][0]), 10, 64)
-	after, _ := strconv.ParseInt(string(results[2].Rows[0][0]), 10, 64)
+	after, _ := strconv.ParseInt(string(results[len(results)-1].Rows[0][0]), 10, 64)
+
+	// If the table itself is counted, the rows that the statements name are no cascade.
 	cascaded := after - before
-	if t.plan.CascadesToItself {
-		cascaded -= results[1].CommandTag.RowsAffected()
+	for _, result := range results {
+		if t.plan.CascadesToItself && result.CommandTag.Delete() {
+			cascaded -= result.CommandTag.RowsAffected()
+		}
 	}
 	if cascaded > 0 {
 		return errCascade

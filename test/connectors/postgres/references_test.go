@@ -54,3 +54,24 @@ UPDATE tree SET up = 4 WHERE k = 2; DELETE FROM tree WHERE k IN (1, 5, 6)`)
 		})
 	}
 }
+
+func TestDeleteOfNullKeyDoesNotCascade(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t, `CREATE TABLE users (k int PRIMARY KEY, team int); CREATE TABLE badges (k int PRIMARY KEY, up int);
+CREATE TABLE teams_copy (team int UNIQUE, lead int UNIQUE);
+CREATE TABLE badges_copy (k int PRIMARY KEY, up int REFERENCES teams_copy (lead) ON DELETE CASCADE);
+INSERT INTO users VALUES (1, NULL); INSERT INTO badges VALUES (10, 1)`, "users, badges")
+	r.apply(`CREATE TABLE users (k INT PRIMARY KEY, team INT) FROM $SLOT SNAPSHOT TABLE 'users';
+CREATE TABLE badges (k INT PRIMARY KEY, up INT) FROM $SLOT SNAPSHOT TABLE 'badges';
+CREATE VIEW teams AS SELECT team, min(k) AS lead FROM users GROUP BY team;
+CREATE EMITTER teams_copier FROM teams $INTO 'teams_copy';
+CREATE EMITTER badges_copier FROM badges $INTO 'badges_copy'; START;`)
+	r.awaitEqual("badges_copy", "TABLE badges")
+
+	r.query("DELETE FROM users")
+	r.awaitPending(1, "teams_copier")
+	r.awaitEqual("badges_copy", "TABLE badges")
+
+	r.query("DELETE FROM badges")
+	r.await("SELECT count(*) FROM teams_copy", "0")
+}
