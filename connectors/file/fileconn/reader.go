@@ -108,8 +108,9 @@ func (r *reader) add(from *lines, l line, b *sdk.Batch) {
 		}
 		b.AppendInvalid(l.text, r.pass(from, l.place.start), why)
 	case l.continued:
-		b.AppendInvalid(l.text, r.pass(from, l.place.start), fmt.Sprintf("line %d had no newline when it was delivered, and more "+
-			"text has been appended to it at offset %d; read a growing file with FOLLOW", l.first, l.place.start))
+		why := fmt.Sprintf("line %d had no newline when it was delivered, and more text has been appended to it "+
+			"at offset %d; read a growing file with FOLLOW", l.first, l.place.start)
+		b.AppendInvalid(l.text, r.pass(from, l.place.start), why)
 	case unfinished && hostChecksEnd(from.split.Kind):
 		b.AppendUnfinished(l.text, r.pass(from, l.place.start))
 	default:
