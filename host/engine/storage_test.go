@@ -83,6 +83,13 @@ func TestReplicatedStateHasNoPlaceForRows(t *testing.T) {
 				t.Errorf("%s is a %s", path, kind)
 			}
 		}
+		if strings.HasSuffix(kind.PkgPath(), "/host/kernel/sorted") {
+			// The tree of a Map has untyped fields, so take the types of its keys and values from a method.
+			at, _ := kind.MethodByName("At")
+			walk(at.Type.In(1), path)
+			walk(at.Type.Out(0), path)
+			return
+		}
 		switch kind.Kind() {
 		case reflect.Pointer, reflect.Slice, reflect.Array:
 			walk(kind.Elem(), path)

@@ -22,7 +22,7 @@ var mutants = []struct{ name, file, right, wrong string }{
 	{"release after a failed write", "operator/wasmproc/checkpoint.go", "kind: evStored, outcome: faulty", "kind: evStored"},
 	{"no wait for the write", "storage/checkpoints/durable.go", "done)\n\treturn true, nil", "done)\n\treturn false, nil"},
 	{"the previous save is written", "storage/checkpoints/durable.go", "s.captured, done", "operator.Checkpoint{State: s.committed.State, Revision: s.revision}, done"},
-	{"no sync of the round", "storage/state/checkpoint_round.go", "d.hooks.commit(b)", "b.Commit(pebble.NoSync)"},
+	{"no sync of the round", "storage/state/checkpoint_round.go", "commitSynced(d.hooks, b)", "b.Commit(pebble.NoSync)"},
 	{"no sync of a pack", "storage/state/checkpoint_pack.go", "f.SyncData(), ", ""},
 	{"no sync of a pack's name", "storage/state/checkpoint_pack.go", "syncDir(d.fs, d.dir)", "nil"},
 	{"no sync of a file", "storage/state/checkpoint_file.go", "f.SyncData()", "error(nil)"},
