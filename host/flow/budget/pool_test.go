@@ -13,7 +13,9 @@ func TestOneReservationMayExceedThePool(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPool(100 * poolHeapShare)
 		a, b, c := reservation{pool: p}, reservation{pool: p}, reservation{pool: p}
-		require.Equal(t, a.tryGrow(60) && a.tryGrow(60) && a.tryGrow(1000), true)
+		for _, bytes := range []int{60, 60, 1000} {
+			require.Equal(t, a.tryGrow(bytes), true)
+		}
 		require.Equal(t, b.tryGrow(100), true)
 		require.Equal(t, c.grow(1, func() bool { return false }), false)
 
