@@ -64,19 +64,37 @@ TEST = $(CACHED_TEST) -count=1
 LONG_TESTS = ./test/state/week ./test/state/lifecycle
 PROGRAM_TESTS = $(LONG_TESTS) $(filter-out $(LONG_TESTS),$(sort $(patsubst %/,%,$(dir $(wildcard ./test/*/*/*_test.go)))))
 
-# The quick suite: every package, without the tests that skip under -short. It needs Go and gcc.
-PACKAGES ?= ./...
+# The quick suite needs Go and gcc. It leaves out the tests that skip under -short, and these packages, which
+# need a server or test the faults and edge cases of a feature that another package runs end to end.
+SLOW_PACKAGES = \
+  $(addprefix ./test/clients/, capi console) \
+  $(addprefix ./test/cluster/, commands endtoend links membership repair seeded upgrade) \
+  $(addprefix ./test/connectors/, brokers commits follow kafka lake postgres s3 verify) \
+  $(addprefix ./test/guards/, badinput limits memory) \
+  $(addprefix ./test/state/, copies evolution lifecycle outages released renames week) \
+  ./test/extensions/guests ./test/formats/jsonfiles ./test/sql/oracle ./plugins/conformance ./wasm/verify
+PACKAGES ?= $$($(GO) list ./... | grep -vxF "$$($(GO) list $(SLOW_PACKAGES))")
 test: build ## run the quick tests; PACKAGES=./host/sql selects some
 	@$(MAKE) -k -j2 quick-programs quick-libraries
 
-# Go reuses the result of a test whose code and files are unchanged, but cannot see what other processes read.
-# So tests that start programs get a digest of the whole tree, and run again after any edit.
+# Go reuses the result of a test whose code and files are unchanged.
 .PHONY: quick-programs quick-libraries test-changed
-quick-programs: QUICK_FLAGS = -exec "env SOURCE_DIGEST=$$(tools/tree-digest.sh)"
 quick-libraries: TEST_JOBS = $(shell nproc)
-quick-programs quick-libraries:
-	@packages=$$(GO=$(GO) tools/test-packages.sh $(@:quick-%=%) $(PACKAGES)) && \
-	  if [ -n "$$packages" ]; then $(CACHED_TEST) -short -timeout 15m $(QUICK_FLAGS) $$packages; fi
+quick-libraries:
+	@packages=$$(GO=$(GO) tools/test-packages.sh libraries $(PACKAGES)) && \
+	  if [ -n "$$packages" ]; then $(CACHED_TEST) -short -timeout 15m $$packages; fi
+
+# Go cannot see what other processes read. So the tests that start programs run again unless they have
+# passed with exactly the same tree.
+PASSED = $(BIN)/quick-programs.passed
+quick-programs:
+	@packages=$$(GO=$(GO) tools/test-packages.sh programs $(PACKAGES)) && \
+	  inputs="$$(tools/tree-digest.sh) $$($(GO) env GOVERSION) $(RAPID_SEED) $$packages" && \
+	  if [ "$$inputs" = "$$(cat $(PASSED) 2>/dev/null)" ]; then \
+	    echo "the tests of programs have passed with this tree; remove $(PASSED) to repeat them"; \
+	  elif [ -n "$$packages" ]; then \
+	    $(TEST) -short -timeout 15m $$packages && echo "$$inputs" >$(PASSED); \
+	  fi
 
 SINCE ?= HEAD
 test-changed: ## test the packages edited since SINCE=HEAD, and those that import them
