@@ -92,10 +92,18 @@ const (
 	LeftJoin
 	RightJoin
 	FullJoin
+	// SemiJoin keeps the left rows that have a match, and AntiJoin those that have none.
+	SemiJoin
+	AntiJoin
 )
 
 // String returns the keyword.
-func (t JoinType) String() string { return [...]string{"INNER", "LEFT", "RIGHT", "FULL"}[t&3] }
+func (t JoinType) String() string {
+	return [...]string{"INNER", "LEFT", "RIGHT", "FULL", "SEMI", "ANTI"}[t]
+}
+
+// FiltersLeft reports whether the result has only left rows, each at most once.
+func (t JoinType) FiltersLeft() bool { return t == SemiJoin || t == AntiJoin }
 
 // KeepsLeft reports whether a left row without a match is padded with nulls.
 func (t JoinType) KeepsLeft() bool { return t == LeftJoin || t == FullJoin }

@@ -77,7 +77,7 @@ var edges = []edge{
 	{"host/model", "host/nspl/print", "a change of spelling shows in the canonical text"},
 	{"host/model", "host/nspl/parse", "a rename edits the text of a query"},
 	{"host/model", "host/sql/sqlapi", "a change compiles tables and views, with a compiler that is passed in"},
-	{"host/sql", "host/sql/sqlapi", "the inputs and outputs of the compiler"},
+	{"host/sql", "host/sql", "the stages of the compiler, and its inputs and outputs"},
 	{"host/model", "host/expr", "expressions of definitions are checked and compiled"},
 	{"host/model", "host/codec", "wire schemas are bound to formats"},
 	{"host/model", "host/model/catalog", "the indexes by which a change finds what it concerns"},

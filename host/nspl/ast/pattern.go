@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ast
+
+// Pattern is a row pattern of MATCH_RECOGNIZE: a variable or a group, with a quantifier.
+type Pattern struct {
+	// Variable is empty for a group.
+	Variable string
+	// Parts match one after another or, if Alternatives is set, one instead of the others. An earlier
+	// alternative is preferred.
+	Parts        []*Pattern
+	Alternatives bool
+	// Min and Max bound the repetitions. Both are 1 without a quantifier, and Max is -1 without a limit.
+	Min, Max int
+	// Reluctant prefers fewer repetitions.
+	Reluctant bool
+}
