@@ -12,10 +12,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/nervix-go/nervix/host/kernel/decimal"
+	"github.com/nervix-go/nervix/host/kernel/temporal"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
-// JSONStyle selects how floats and the null members of structs are written as JSON.
+// JSONStyle selects how floats, dates and the null members of structs are written as JSON.
 type JSONStyle uint8
 
 const (
@@ -24,6 +25,8 @@ const (
 	// CodecStyle follows the JSON codec: it uses exponents only for very small and very large floats,
 	// and omits null members.
 	CodecStyle
+	// DateStyle is CodecStyle, but writes a DATE as 2026-03-01. The others write its midnight.
+	DateStyle
 )
 
 // AppendMaskedJSON appends a row as a JSON object for people to read. Sensitive fields are "<masked>",
@@ -77,6 +80,16 @@ func (s JSONStyle) AppendValue(dst []byte, column arrow.Array, row int) []byte {
 		return append(base64.StdEncoding.AppendEncode(append(dst, '"'), c.Value(row)), '"')
 	case *array.Timestamp:
 		return appendInstant(dst, int64(c.Value(row)))
+	case *array.Date32:
+		dst = temporal.Date(c.Value(row)).Append(append(dst, '"'))
+		if s != DateStyle {
+			dst = append(dst, "T00:00:00+00:00"...)
+		}
+		return append(dst, '"')
+	case *array.Time64:
+		return append(temporal.Time(c.Value(row)).Append(append(dst, '"')), '"')
+	case *array.MonthDayNanoInterval:
+		return append(temporal.Interval(c.Value(row)).Append(append(dst, '"')), '"')
 	case *array.Struct:
 		dst = append(dst, '{')
 		for i := range c.NumField() {

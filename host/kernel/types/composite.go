@@ -61,6 +61,27 @@ func (t Type) Contains(match func(Type) bool) bool {
 		slices.ContainsFunc(t.Members, func(m Member) bool { return m.Type.Contains(match) })
 }
 
+// Has reports whether t or any type inside it is of one of the given kinds.
+func (t Type) Has(kinds ...Scalar) bool {
+	return t.Contains(func(part Type) bool { return slices.Contains(kinds, part.Scalar) })
+}
+
+// Replace returns t with one scalar type in place of another, at every level.
+func (t Type) Replace(from, to Scalar) Type {
+	switch {
+	case t.Scalar == from:
+		return Of(to)
+	case t.Elem != nil:
+		elem := t.Elem.Replace(from, to)
+		t.Elem = &elem
+	}
+	t.Members = slices.Clone(t.Members)
+	for i, m := range t.Members {
+		t.Members[i].Type = m.Type.Replace(from, to)
+	}
+	return t
+}
+
 // MemberCount returns the number of members at all levels.
 func (t Type) MemberCount() int {
 	if t.Elem != nil {

@@ -35,6 +35,9 @@ const (
 	Struct   Scalar = 18
 	Map      Scalar = 19
 	List     Scalar = 20
+	Date     Scalar = 21
+	Time     Scalar = 22
+	Interval Scalar = 23
 )
 
 // traits is a set of properties of a type.
@@ -47,6 +50,7 @@ const (
 	float
 	signed
 	ordered
+	temporal
 
 	unsignedInteger = scalar | ordered | integer
 	signedInteger   = unsignedInteger | signed
@@ -87,13 +91,17 @@ var properties = [256]struct {
 	Struct:   {name: "STRUCT"},
 	Map:      {name: "MAP", size: 4},
 	List:     {name: "LIST", size: 4},
+	Date:     {"DATE", "", scalar | ordered | temporal, 4, arrow.FixedWidthTypes.Date32},
+	Time:     {"TIME", "", scalar | ordered | temporal, 8, arrow.FixedWidthTypes.Time64us},
+	Interval: {"INTERVAL", "", scalar | ordered | temporal, 16, arrow.FixedWidthTypes.MonthDayNanoInterval},
 }
 
-// All lists every type, and Scalars those without parameters, elements or members, in the order of
-// their numbers. Neither may be modified.
+// All lists every type in the order of their numbers. Scalars lists those that every guest, plugin and
+// client knows: the types without parameters, elements or members that are not Temporal. Neither may
+// be modified.
 var (
 	All     = matching(func(s Scalar) bool { return properties[s].name != "" })
-	Scalars = matching(func(s Scalar) bool { return s.Arrow() != nil })
+	Scalars = matching(func(s Scalar) bool { return s.Arrow() != nil && !s.Temporal() })
 )
 
 func matching(test func(Scalar) bool) (list []Scalar) {
@@ -111,10 +119,10 @@ func (s Scalar) is(t traits) bool { return properties[s].traits&t != 0 }
 // String is the short NSPL spelling.
 func (s Scalar) String() string { return cmp.Or(properties[s].name, "INVALID") }
 
-// ParseScalar reads an upper-case type word, long spellings included. It knows only Scalars.
+// ParseScalar reads the upper-case name of one of Scalars or a Temporal type, in either spelling.
 func ParseScalar(word string) (Scalar, bool) {
-	for _, s := range Scalars {
-		if p := &properties[s]; word == p.name || word == p.alias && word != "" {
+	for _, s := range All {
+		if p := &properties[s]; p.arrow != nil && (word == p.name || word == p.alias && word != "") {
 			return s, true
 		}
 	}
@@ -136,6 +144,9 @@ func (s Scalar) Numeric() bool { return s.is(integer | float) }
 // Ordered reports whether `<`, `<=`, `>` and `>=` are defined on s.
 func (s Scalar) Ordered() bool { return s.is(ordered) }
 
+// Temporal reports whether s is DATE, TIME or INTERVAL, whose values package temporal defines.
+func (s Scalar) Temporal() bool { return s.is(temporal) }
+
 // Bits returns the width of a number, and 0 for other types.
 func (s Scalar) Bits() int {
 	if !s.Numeric() {
@@ -144,5 +155,5 @@ func (s Scalar) Bits() int {
 	return 8 * properties[s].size
 }
 
-// Arrow returns the Arrow type of one of Scalars, and nil for other types; see Type.Arrow.
+// Arrow returns the Arrow type of one of Scalars or a Temporal type, and otherwise nil; see Type.Arrow.
 func (s Scalar) Arrow() arrow.DataType { return properties[s].arrow }

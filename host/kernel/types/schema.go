@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"slices"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -94,6 +95,18 @@ func (s *Schema) Fields() []Field { return s.fields }
 func (s *Schema) Index(name ident.Name) (int, bool) {
 	i, ok := s.byName[name]
 	return i, ok
+}
+
+// Replace applies Type.Replace to each field. It returns s itself if no field changes.
+func (s *Schema) Replace(from, to Scalar) *Schema {
+	if !slices.ContainsFunc(s.fields, func(f Field) bool { return f.Type.Has(from) }) {
+		return s
+	}
+	fields := slices.Clone(s.fields)
+	for i, f := range fields {
+		fields[i].Type = f.Type.Replace(from, to)
+	}
+	return NewSchema(s.name, fields)
 }
 
 // Arrow is the Arrow schema of a record batch of this schema. It is shared and must not be changed.

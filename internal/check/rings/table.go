@@ -53,6 +53,8 @@ var edges = []edge{
 	{"host/kernel/batch", "host/kernel/ident", "a key names its branch declaration"},
 	{"host/kernel/batch", "host/kernel/types", "the canonical text of a key follows its schema"},
 	{"host/kernel/batch", "host/kernel/decimal", "a key may be a decimal"},
+	{"host/kernel/batch", "host/kernel/temporal", "a key may be a date, time or interval"},
+	{"host/storage/keyed/rowcodec", "host/kernel/temporal", "a key may be an interval"},
 	{"host/kernel/batch", "internal/simd", "texts are gathered by vectors, and columns are prefetched"},
 	{"host/storage/keyed/rowcodec", "host/kernel/decimal", "a key may be a decimal"},
 	{"host/arrowipc", "host/kernel", "refusals are faults"},
