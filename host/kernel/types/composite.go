@@ -4,6 +4,7 @@ package types
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -101,4 +102,17 @@ func (t Type) MemberIndex(name string) int {
 		return i
 	}
 	return slices.IndexFunc(t.Members, func(m Member) bool { return strings.EqualFold(m.Name, name) })
+}
+
+// TupleMemberName returns the name under which a tuple of SQL stores a member. The index counts from 0.
+func TupleMemberName(index int) string { return "element" + strconv.Itoa(index+1) }
+
+// IsTuple reports whether t is a STRUCT whose members are named by TupleMemberName.
+func (t Type) IsTuple() bool {
+	for i, m := range t.Members {
+		if m.Name != TupleMemberName(i) {
+			return false
+		}
+	}
+	return t.Scalar == Struct
 }

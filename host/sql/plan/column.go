@@ -12,8 +12,10 @@ import (
 // Type is the type of a column or expression.
 type Type struct {
 	types.Type
-	// Logical refines the type or, in a list, the type of its innermost elements.
+	// Logical refines the type or, in a list or map, the type of its innermost elements.
 	Logical Logical
+	// memberTypes refines the members, if those innermost elements are structs. It may be nil.
+	memberTypes []Type
 	// Optional means that the value may be null.
 	Optional  bool
 	Sensitive bool
