@@ -224,8 +224,11 @@ func (n *node) routesRead(name ident.Name) (reads bool) {
 func (n *node) relationalState(plan *Relational, variant string, inputs ...*types.Schema) {
 	meaning := fmt.Sprintf("event time %t %s", plan.EventTime, variant)
 	for _, c := range n.kind.Clauses {
-		if c.Resets {
-			meaning += "\n" + c.Words + " " + print.Clause(n.kind, c, n.e.def)
+		if !c.Resets {
+			continue
+		}
+		if value := print.Clause(n.kind, c, n.e.def); value != "" || !c.Added {
+			meaning += "\n" + c.Words + " " + value
 		}
 	}
 	for _, schema := range inputs {

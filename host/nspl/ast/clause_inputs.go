@@ -2,7 +2,7 @@
 
 package ast
 
-// Inputs is the FROM clause of a relay-consuming node. It holds at least one relay.
+// Inputs is the FROM clause of a relay-consuming node. It holds at least one relay, except in an expander.
 type Inputs struct {
 	Node
 	From []Input

@@ -40,32 +40,45 @@ type OrderKey struct {
 	NullsFirst bool
 }
 
-// CreateJoiner is `CREATE JOINER name LEFT inputs RIGHT inputs TYPE Type ON On [TIMES Times]
-// [ALLOWED LATENESS Lateness] branch routes`. The embedded Inputs are unused.
+// CreateJoiner is `CREATE JOINER name LEFT inputs RIGHT inputs TYPE Type [KEY Key] ON On
+// [TIMES Times] [CURRENT] [ONE MATCH] [ALLOWED LATENESS Lateness] branch routes`. The embedded Inputs
+// are unused.
 type CreateJoiner struct {
 	CreateProcessor
 	Left, Right Inputs
 	Type        JoinType
-	On          Expr
-	Times       *JoinTimes
-	Lateness    *Duration
+	// Key compares a left field with a right field, by = or IS NOT DISTINCT FROM.
+	Key               []Expr
+	On                Expr
+	Times             *JoinTimes
+	Current, OneMatch bool
+	Lateness          *Duration
 }
 
-// JoinTimes is `Left, Right (FROM Low TO High | ASOF [STRICT])`.
+// JoinTimes is `Left, Right (FROM Low TO High | ASOF [STRICT] [FORWARD])`.
 type JoinTimes struct {
 	Node
 	// Left and Right are a field of each side, with ScopeLeft and ScopeRight.
 	Left, Right *Path
 	// Low and High are the inclusive bounds of Right minus Left, in nanoseconds.
-	Low, High    int64
-	AsOf, Strict bool
+	Low, High             int64
+	AsOf, Strict, Forward bool
 }
 
-// CreateExpander is `CREATE EXPANDER name inputs [UNNEST Unnest] branch routes`.
+// CreateExpander is `CREATE EXPANDER name [inputs] [UNNEST Unnest] [SERIES Series] [INCLUSIVE]
+// [ASSERT Assert] branch routes`.
 type CreateExpander struct {
 	CreateProcessor
 	Unnest Expr
+	// Series has the start, the stop and the step.
+	Series    []Expr
+	Inclusive bool
+	// Assert has a BOOL field and the message for the rows in which it is not true.
+	Assert []Expr
 }
+
+// OrdinalField names the position of an item in the results of an expander, counted from 1.
+const OrdinalField = "_ordinal"
 
 // CreateExpirer is `CREATE EXPIRER name inputs UNTIL Until branch routes`.
 type CreateExpirer struct {

@@ -141,8 +141,11 @@ var Kinds = indexed([]*Kind{
 			{Words: "LEFT", Field: "Left", Rewired: EntityPause, Verbs: []Verb{SetAttached, SetDetached}},
 			{Words: "RIGHT", Field: "Right", Rewired: EntityPause},
 			{Words: "TYPE", Field: "Type", Level: EntityPause, Resets: true},
+			{Words: "KEY", Field: "Key", Optional: true, Level: EntityPause, Resets: true, Added: true},
 			{Words: "ON", Field: "On", Level: EntityPause, Resets: true},
 			{Words: "TIMES", Field: "Times", Optional: true, Level: EntityPause, Resets: true},
+			{Words: "CURRENT", Field: "Current", Optional: true, Level: EntityPause, Resets: true, Added: true},
+			{Words: "ONE MATCH", Field: "OneMatch", Optional: true, Level: EntityPause, Resets: true, Added: true},
 			lateness, branch, routes,
 		},
 	},
@@ -164,6 +167,9 @@ var Kinds = indexed([]*Kind{
 		Clauses: []Clause{
 			from,
 			{Words: "UNNEST", Field: "Unnest", Optional: true, Level: EntityPause, Resets: true},
+			{Words: "SERIES", Field: "Series", Optional: true, Level: EntityPause, Resets: true, Added: true},
+			{Words: "INCLUSIVE", Field: "Inclusive", Optional: true, Level: EntityPause, Resets: true, Added: true},
+			{Words: "ASSERT", Field: "Assert", Optional: true, Level: EntityPause, Resets: true, Added: true},
 			branch, routes,
 		},
 	},
@@ -238,6 +244,9 @@ type Clause struct {
 	Level, Rewired Level
 	// Resets means that the state of the operator cannot be kept across a change of the clause.
 	Resets bool
+	// Added marks a clause that is newer than its kind. While it is omitted, it is no part of the
+	// fingerprint of the state, so that state from before the clause stays valid.
+	Added bool
 	// Verbs are the operations of ALTER on the clause.
 	Verbs []Verb
 

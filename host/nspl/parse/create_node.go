@@ -105,7 +105,11 @@ func (p *parser) clause(k *ast.Kind, c ast.Clause, def ast.Definition) {
 	case *ast.Version:
 		*v = p.version()
 	case *ast.Inputs:
-		*v = p.inputs()
+		if k.Kind != ident.KindExpander || p.is("FROM") {
+			*v = p.inputs()
+		} else {
+			p.expected.add("FROM", groupNone)
+		}
 	case *ast.BranchDecl:
 		*v = p.branchDecl()
 	case *[]ast.Route:

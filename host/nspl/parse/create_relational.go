@@ -11,6 +11,7 @@ import (
 
 var joinerTypes = []choice[ast.JoinType]{
 	{"INNER", ast.InnerJoin}, {"LEFT", ast.LeftJoin}, {"RIGHT", ast.RightJoin}, {"FULL", ast.FullJoin},
+	{"SEMI", ast.SemiJoin}, {"ANTI", ast.AntiJoin},
 }
 
 // computeCalls parses the list after COMPUTE, in which the reserved word DISTINCT is a function.
@@ -40,7 +41,7 @@ func (p *parser) rankerOrder() (list []ast.OrderKey) {
 	return list
 }
 
-// joinTimes parses field, field (FROM low TO high | ASOF [STRICT]).
+// joinTimes parses field, field (FROM low TO high | ASOF [STRICT] [FORWARD]).
 func (p *parser) joinTimes() *ast.JoinTimes {
 	start := p.tok.Span.Offset
 	side := func(scope ast.Scope) *ast.Path {
@@ -53,6 +54,7 @@ func (p *parser) joinTimes() *ast.JoinTimes {
 	if p.accept("ASOF") {
 		t.AsOf = true
 		t.Strict = p.accept("STRICT")
+		t.Forward = p.accept("FORWARD")
 	} else {
 		p.expect("FROM")
 		t.Low = p.nanoseconds()

@@ -101,7 +101,9 @@ func (p *printer) clause(k *ast.Kind, words string, value any) {
 	case *ast.Version:
 		p.b.WriteString(" " + version(*v))
 	case *ast.Inputs:
-		p.inputs(strings.TrimLeft(words+"FROM", " "), *v)
+		if len(v.From) > 0 {
+			p.inputs(strings.TrimLeft(words+"FROM", " "), *v)
+		}
 	case *ast.BranchDecl:
 		if !v.Omitted {
 			p.line(2, branch(*v))

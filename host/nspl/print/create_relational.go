@@ -42,11 +42,15 @@ func rankerOrder(list []ast.OrderKey) []string {
 
 func joinTimes(t *ast.JoinTimes) string {
 	sides := field(t.Left.Field.Name) + ", " + field(t.Right.Field.Name)
-	switch {
-	case t.Strict:
-		return sides + " ASOF STRICT"
-	case t.AsOf:
-		return sides + " ASOF"
+	if !t.AsOf {
+		return fmt.Sprintf("%s FROM %d TO %d", sides, t.Low, t.High)
 	}
-	return fmt.Sprintf("%s FROM %d TO %d", sides, t.Low, t.High)
+	clause := sides + " ASOF"
+	if t.Strict {
+		clause += " STRICT"
+	}
+	if t.Forward {
+		clause += " FORWARD"
+	}
+	return clause
 }
