@@ -83,6 +83,9 @@ const (
 	OpParameter
 )
 
+// IsEquality reports whether op is a comparison by which rows can be looked up.
+func (op Op) IsEquality() bool { return op == OpEq || op == OpNotDistinct }
+
 // Mirror returns the comparison that holds for exchanged arguments. ok is false for other operations.
 func (op Op) Mirror() (mirrored Op, ok bool) {
 	mirrored, ok = mirrors[op]

@@ -2,6 +2,8 @@
 
 package plan
 
+import "slices"
+
 // Columns returns the columns of the rows of n.
 func (c *Context) Columns(n Node) ColumnSet {
 	if known, ok := c.outputs[n]; ok {
@@ -45,4 +47,42 @@ func OuterColumns(root Node) ColumnSet {
 		Mapper{Expr: collect(&exprs), Column: collect(&defined)}.Map(n)
 	}
 	return Reads(exprs...).Minus(SetOf(defined...))
+}
+
+// paddedBy returns the columns that n sets to null in a row without a match.
+func (c *Context) paddedBy(n Node) (padded ColumnSet) {
+	switch n := n.(type) {
+	case *Join:
+		if n.Type.KeepsLeft() {
+			padded = c.Columns(n.Right)
+		}
+		if n.Type.KeepsRight() {
+			padded = padded.Union(c.Columns(n.Left))
+		}
+	case *Apply:
+		if n.Type.KeepsLeft() {
+			padded = c.Columns(n.Subquery)
+		}
+	}
+	return padded
+}
+
+// Readable returns the columns of n that a node above it may read. It omits those that an outer join
+// pads although they are not optional.
+func (c *Context) Readable(n Node) []*Column {
+	var padded ColumnSet
+	for _, below := range Nodes(n) {
+		padded = padded.Union(c.paddedBy(below))
+	}
+	return slices.DeleteFunc(c.List(c.Columns(n)), func(column *Column) bool {
+		return padded.Has(column) && !column.Type.Optional
+	})
+}
+
+// ReadsEventTime reports whether a plan reads a source that has a watermark.
+func ReadsEventTime(root Node) bool {
+	return slices.ContainsFunc(Nodes(root), func(n Node) bool {
+		scan, ok := n.(*Scan)
+		return ok && slices.ContainsFunc(scan.Source.Fields, func(f SourceField) bool { return f.Time != nil })
+	})
 }
