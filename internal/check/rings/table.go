@@ -91,6 +91,8 @@ var edges = []edge{
 	{"host/aggregate", "host/expr", "the arguments of aggregates are expressions"},
 	{"host/aggregate", "host/nspl", "calls are checked from the tree, and equal arguments are found by their text"},
 	{"host/model", "host/aggregate", "the plan of a window has its aggregates"},
+	{"host/aggregate", "host/aggregate/sqlagg", "windows also compute the aggregates of SQL"},
+	{"host/expr", "host/aggregate/sqlagg", "the aggregates of SQL also apply to lists"},
 	// Ring 2.
 	{"host/storage/expiry", "host/flow/origin", "the lag of sources decides whether state ages"},
 	{"host/flow/exactlyonce", "host/flow/origin", "an emitter skips the rows whose origins it has written"},

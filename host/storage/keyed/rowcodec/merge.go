@@ -37,3 +37,12 @@ func AppendMerged(dst []byte, columns []Encoding, row, base []byte, fromBase []b
 	}
 	return dst, nil
 }
+
+// AppendPart appends an encoded value as an element of a LIST, a member of a STRUCT or a value of a MAP. An
+// empty value stands for null.
+func AppendPart(dst, value []byte) []byte {
+	if len(value) == 0 {
+		return append(dst, nullMark)
+	}
+	return append(append(dst, presentMark), value...)
+}
