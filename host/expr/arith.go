@@ -32,7 +32,8 @@ type arith[T loop.Number] struct {
 	op   arithOp
 	loop func(dst, a, b []T) bool
 	// by is the loop for a constant right operand, or nil.
-	by    func(dst, a []T, b T) bool
+	by func(dst, a []T, b T) bool
+	// exact is nil if no row can fail.
 	exact func(a, b T) Kind
 	texts [5]string
 	place
@@ -60,7 +61,7 @@ func (x *arith[T]) eval(r *run, sel []byte) column {
 		}
 		bad = x.loop(dst, loop.View[T](a.fixed), loop.View[T](b.fixed))
 	}
-	if bad {
+	if bad && x.exact != nil {
 		x.report(r, sel, &out, loop.View[T](a.fixed), loop.View[T](b.fixed), b.konst && !konst)
 	}
 	return out

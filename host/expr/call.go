@@ -12,7 +12,7 @@ import (
 )
 
 // argument is how a Go function sees a value: STRING as []byte, which it must not change; any number as float64; any integer as a count
-// (int64, cut at ±MaxInt64) or as its bits (uint64, the sign extended); a list of STRING as Texts.
+// (int64, cut at ±MaxInt64 outside SQL) or as its bits (uint64, the sign extended); a list of STRING as Texts.
 type argument interface {
 	[]byte | int64 | uint64 | float64 | builtin.Texts | none
 }
@@ -156,7 +156,7 @@ func (f *frame) load(into any, c *column, n int) {
 		for i, v := range dst[:f.count] {
 			if v < 0 && c.kind == types.U64 {
 				dst[i] = math.MaxInt64
-			} else if v == math.MinInt64 {
+			} else if v == math.MinInt64 && !f.call.sql {
 				dst[i]++
 			}
 		}
@@ -221,7 +221,7 @@ func storeAs[T, S loop.Number](f *frame, src *[stride]S) {
 	dst := loop.View[T](f.out.fixed)[f.from:]
 	for i, s := range src[:f.count] {
 		v := T(s)
-		if dst[i] = v; v-v != 0 && f.live>>i&1 != 0 {
+		if dst[i] = v; v-v != 0 && !f.call.sql && f.live>>i&1 != 0 {
 			f.reject(f.from+i, builtin.NotFinite)
 		}
 	}

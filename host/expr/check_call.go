@@ -60,6 +60,8 @@ func (c *checker) call(e *ast.Call, want types.Type) operand {
 		return c.udfCall(e, name)
 	}
 	switch {
+	case sqlChecks[string(e.Name.Name)] != nil:
+		return sqlChecks[string(e.Name.Name)](c, e)
 	case e.IsJSON():
 		return c.json(e)
 	case e.Name.Name == "lookup_hash_map":
@@ -113,9 +115,14 @@ func (c *checker) call(e *ast.Call, want types.Type) operand {
 	at.literals = options
 	v := c.derived(typ, f.kernel(at), args...)
 	c.warnOfPattern(v.node, args)
-	switch f.Rule {
+	return c.applyRule(f.Rule, v, args)
+}
+
+// applyRule adjusts v, the result of a call, for the rule of the function's signature.
+func (c *checker) applyRule(rule signature.Rule, v operand, args []operand) operand {
+	switch rule {
 	case signature.Optional, signature.Required:
-		v.optional = f.Rule == signature.Optional
+		v.optional = rule == signature.Optional
 	case signature.OptionalIfAll:
 		v.optional = !slices.ContainsFunc(args, func(a operand) bool { return !a.optional })
 	case signature.NotSensitive:

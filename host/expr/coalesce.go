@@ -4,10 +4,12 @@ package expr
 
 import "github.com/nervix-go/nervix/host/kernel/types"
 
-// coalesce is the first non-null argument; all arguments are evaluated for every row.
+// coalesce is the first non-null argument.
 type coalesce struct {
 	typ  types.Type
 	args []node
+	// lazy evaluates an argument only for the rows in which all earlier ones are null.
+	lazy bool
 	place
 }
 
@@ -16,8 +18,13 @@ func newCoalesce(s site) node { return &coalesce{typ: s.result, args: s.args} }
 func (x *coalesce) eval(r *run, sel []byte) column {
 	var room [8]column
 	cols := room[:0]
+	needed := sel
 	for _, a := range x.args {
-		cols = append(cols, a.eval(r, sel))
+		c := a.eval(r, needed)
+		cols = append(cols, c)
+		if x.lazy {
+			needed = r.nullRows(&c, needed)
+		}
 	}
 	var armRoom [8]arm
 	arms := armRoom[:0]

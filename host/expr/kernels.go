@@ -30,6 +30,8 @@ type site struct {
 	factor, worstFactor float64
 	// literals holds the LITERAL arguments. They are not among args.
 	literals literalOptions
+	// sql is set for a kernel of compiled SQL, whose result may be NaN or infinite.
+	sql bool
 }
 
 func newSite(name string, result types.Type, args []operand) site {
@@ -212,7 +214,7 @@ func mapFloats[T loop.Float](f *frame, fn func(float64) float64) {
 	dst := loop.View[T](f.out.fixed)[:len(src)]
 	for i, x := range src {
 		v := T(fn(float64(x)))
-		if dst[i] = v; v-v != 0 && validAt(f.out.valid, i) {
+		if dst[i] = v; v-v != 0 && !f.call.sql && validAt(f.out.valid, i) {
 			f.reject(i, builtin.Undefined)
 		}
 	}

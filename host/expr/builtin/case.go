@@ -61,10 +61,10 @@ func Initcap(r *Row, s []byte) {
 	for r.Defect == nil {
 		at := bytes.IndexFunc(s, alphanumeric)
 		if at < 0 {
-			r.write(s)
+			r.Write(s)
 			return
 		}
-		r.write(s[:at])
+		r.Write(s[:at])
 		word := s[at:]
 		if end := bytes.IndexFunc(word, func(c rune) bool { return !alphanumeric(c) && !unicode.IsMark(c) }); end >= 0 {
 			word = word[:end]

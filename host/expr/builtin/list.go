@@ -53,7 +53,7 @@ func Join(r *Row, list Texts, separator []byte) {
 	if list.Len() == 0 || !r.reserve(len(list.All())+(list.Len()-1)*len(separator)) {
 		return
 	}
-	r.write(list.At(0))
+	r.Write(list.At(0))
 	for i := 1; i < list.Len(); i++ {
 		r.Text = append(append(r.Text, separator...), list.At(i)...)
 	}

@@ -86,7 +86,7 @@ func Group(r *Row, s, pattern []byte, group int64) {
 	if at := r.find(p, s); group < 0 || group >= int64(len(at)/2) || at[2*group] < 0 {
 		r.Defect = Null
 	} else {
-		r.write(s[at[2*group]:at[2*group+1]])
+		r.Write(s[at[2*group]:at[2*group+1]])
 	}
 }
 
@@ -100,7 +100,7 @@ func ReplaceMatches(r *Row, s, pattern, template []byte) {
 	places := len(s) + 1
 	if places*(len(template)+1) <= maxDirectBytes && places*places/2 <= maxDirectSteps/p.captureSteps() {
 		r.Spend(places * places / 2 * p.captureSteps())
-		r.write(p.re.ReplaceAll(s, template))
+		r.Write(p.re.ReplaceAll(s, template))
 		return
 	}
 	r.replaceEach(p, s, pattern, template)
@@ -119,7 +119,7 @@ func (r *Row) replaceEach(p *Pattern, s, pattern, template []byte) {
 			break
 		}
 		start, end := base+match[0], base+match[1]
-		r.write(s[copied:start])
+		r.Write(s[copied:start])
 		if from == 0 || end > copied { // an empty match directly after another does not count
 			r.expand(p, template, s[base:], match)
 		}
@@ -127,7 +127,7 @@ func (r *Row) replaceEach(p *Pattern, s, pattern, template []byte) {
 		_, size := utf8.DecodeRune(s[from:])
 		from = max(end, from+size, from+1)
 	}
-	r.write(s[copied:])
+	r.Write(s[copied:])
 }
 
 // afterAnyCharacter returns a pattern that matches one character and then the given one. Package regexp
@@ -175,7 +175,7 @@ func (r *Row) expand(p *Pattern, template, s []byte, match []int) {
 			r.Grow(end + match[1] - match[0])
 			r.Text = p.re.Expand(r.Text, template[:end], s, match)
 		} else {
-			r.write(template[:end])
+			r.Write(template[:end])
 		}
 		template = template[end:]
 	}

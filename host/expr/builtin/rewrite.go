@@ -25,7 +25,7 @@ func Reverse(r *Row, s []byte) {
 // Normalize appends the canonical composition.
 func Normalize(r *Row, s []byte) {
 	if norm.NFC.QuickSpan(s) == len(s) {
-		r.write(s)
+		r.Write(s)
 		return
 	}
 	// The result can be three times as long as s, so a long text is composed in pieces.
@@ -70,7 +70,7 @@ func Replace(r *Row, s, from, to []byte) {
 			r.Text, s = append(r.Text, s[:n]...), s[n:]
 		}
 	}
-	r.write(s)
+	r.Write(s)
 }
 
 // alphabet is what Translate made of its last from and to; -1 removes a character.
@@ -126,20 +126,20 @@ func Translate(r *Row, s, from, to []byte) {
 func PadLeft(r *Row, s []byte, n int64, fill []byte) {
 	s = s[:offset(s, n)]
 	r.pad(n-length(s), fill)
-	r.write(s)
+	r.Write(s)
 }
 
 // PadRight appends s, filled behind or cut to n characters.
 func PadRight(r *Row, s []byte, n int64, fill []byte) {
 	s = s[:offset(s, n)]
-	r.write(s)
+	r.Write(s)
 	r.pad(n-length(s), fill)
 }
 
 func (r *Row) pad(n int64, fill []byte) {
 	if each := length(fill); each > 0 {
 		Repeat(r, fill, n/each)
-		r.write(fill[:offset(fill, n%each)])
+		r.Write(fill[:offset(fill, n%each)])
 	}
 }
 

@@ -123,7 +123,8 @@ func (r *Row) reserve(n int) bool {
 	return true
 }
 
-func (r *Row) write(s []byte) {
+// Write appends to Text, or fails the row if there is no room.
+func (r *Row) Write(s []byte) {
 	if r.reserve(len(s)) {
 		r.Text = append(r.Text, s...)
 	}
@@ -131,7 +132,7 @@ func (r *Row) write(s []byte) {
 
 // Item adds a text to a result that is a list.
 func (r *Row) Item(s []byte) {
-	r.write(s)
+	r.Write(s)
 	r.Ends = append(r.Ends, len(r.Text))
 }
 

@@ -38,6 +38,7 @@ var classes = map[string]Class{
 	"INTEGER":      {"an integer", func(t types.Type) bool { return t.Scalar.Integer() }},
 	"NUMBER":       {"a number", func(t types.Type) bool { return t.Scalar.Numeric() }},
 	"FLOAT":        {"F32 or F64", func(t types.Type) bool { return t.Scalar.Float() }},
+	"DECIMAL":      {"a decimal", func(t types.Type) bool { return t.Scalar == types.Decimal }},
 	"ORDERED":      {"a number, STRING or DATETIME", func(t types.Type) bool { return t.Scalar.Ordered() }},
 	"LIST<STRING>": {"an ARRAY or VEC of STRING", IsTextList},
 	"LIST":         {"an ARRAY or VEC", types.Type.IsList},

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package scalar
+
+import (
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/sql/plan"
+)
+
+var arithmeticOps = map[string]plan.Op{
+	"+": plan.OpAdd, "-": plan.OpSub, "*": plan.OpMul, "/": plan.OpDiv, "//": plan.OpDiv, "%": plan.OpMod,
+}
+
+// MarkCount notes that count reads the result of a COUNT, and returns it. A count is zero until its first
+// row arrives, so a division by a value that is computed from it is null where that value is zero.
+func (b *Builder) MarkCount(count *plan.Expr) *plan.Expr {
+	b.counts = b.counts.WithReads(count)
+	return count
+}
+
+// arithmetic applies a sign or a binary operator to numbers.
+func (b *Builder) arithmetic(op string, args []*plan.Expr) *plan.Expr {
+	if op == "negate" {
+		op = "-"
+	}
+	for _, x := range args {
+		if !isNumber(x) {
+			b.Fail(fault.SQLType, "`"+op+"` needs numbers, not "+TypeName(x.Type), castHint+"; join text with ||")
+		}
+	}
+	x := b.widen(args[0])
+	switch {
+	case len(args) == 2:
+		return b.binaryArithmetic(op, x, b.widen(args[1]))
+	case op == "+":
+		return x
+	case x.Is(types.U64):
+		return b.binaryArithmetic(op, plan.Integer(0), x)
+	}
+	return plan.Operation(plan.OpNeg, x.Type, x)
+}
+
+func (b *Builder) binaryArithmetic(op string, x, y *plan.Expr) *plan.Expr {
+	divides := strings.ContainsAny(op, "/%")
+	if divides && b.counts.ReadBy(y) {
+		y = b.Function("nullif", y, plan.Integer(0))
+	}
+	operands := b.Unify(x, y)
+	whole := x.Type.Scale == 0 && y.Type.Scale == 0
+	switch common := operands[0].Type.Scalar; {
+	case common.Float():
+	case op == "/", op == "//" && !whole, op == "//" && common == types.Decimal:
+		operands = b.castAll([]*plan.Expr{x, y}, plan.TypeOf(types.F64))
+	case common == types.Decimal:
+		// Each keeps its own scale, which determines that of a product.
+		operands = []*plan.Expr{b.Cast(x, plan.Type{Type: exactDecimal(x)}), b.Cast(y, plan.Type{Type: exactDecimal(y)})}
+	}
+	isFloat := operands[0].Type.Scalar.Float()
+	if op == "//" && isFloat {
+		return b.Call("sql_quotient", operands...)
+	}
+	e := b.typed(&plan.Expr{Op: arithmeticOps[op], Args: operands})
+	nonzero := y.Op == plan.OpLiteral && (y.Int != 0 || strings.ContainsAny(y.Text, "123456789"))
+	e.Fallible = divides && !isFloat && !nonzero
+	e, fails := b.fold(e)
+	if fails && !divides && x.IsInteger() && y.IsInteger() && b.tryDepth == 0 {
+		b.Fail(fault.SQLType, "the constant is out of range", "a BIGINT is at most 9.2e18; use DECIMAL(38,0) or DOUBLE")
+	}
+	return e
+}

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package scalar
+
+import (
+	"github.com/nervix-go/nervix/host/kernel/decimal"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/sql/plan"
+)
+
+var (
+	boolType     = types.Of(types.Bool)
+	integerType  = types.Of(types.I64)
+	doubleType   = types.Of(types.F64)
+	stringType   = types.Of(types.String)
+	blobType     = types.Of(types.Bytes)
+	datetimeType = types.Of(types.Datetime)
+)
+
+// decimalType returns a DECIMAL whose precision is limited to the valid range.
+func decimalType(precision, scale int) types.Type {
+	return types.DecimalOf(min(max(precision, 1), decimal.MaxPrecision), scale)
+}
+
+// Cast converts x as CAST does. It rejects a string literal that would fail in every row. Whether the
+// result is optional or sensitive follows from x alone.
+func (b *Builder) Cast(x *plan.Expr, to plan.Type) *plan.Expr {
+	result, fails := b.fold(b.convert(x, to, false))
+	if fails && isStringLiteral(x) && b.tryDepth == 0 {
+		hint := "check the spelling and the range of the value"
+		if to.Scalar == types.Datetime {
+			hint = "write a time from 1678 to 2261 as '2026-03-01', '2026-03-01 09:00:00' or '2026-03-01T10:00:00+01:00'"
+		}
+		b.Fail(fault.SQLType, "the string is not a valid "+TypeName(to), hint)
+	}
+	return result
+}
+
+// TryCast is Cast with null for the values that do not convert.
+func (b *Builder) TryCast(x *plan.Expr, to plan.Type) *plan.Expr {
+	return b.Fold(b.convert(x, to, true))
+}
+
+// castAll converts each of some values.
+func (b *Builder) castAll(values []*plan.Expr, to plan.Type) []*plan.Expr {
+	converted := make([]*plan.Expr, len(values))
+	for i, x := range values {
+		converted[i] = b.Cast(x, to)
+	}
+	return converted
+}
+
+// convert is CAST or TRY_CAST, without folding.
+func (b *Builder) convert(x *plan.Expr, to plan.Type, try bool) *plan.Expr {
+	from := x.Type
+	to = plan.Type{Type: to.Type, Logical: to.Logical}
+	switch {
+	case from.Equal(to.Type) && from.Logical == to.Logical:
+		return x
+	case isNull(x), x.Op == plan.OpNull:
+		return plan.Null(to)
+	}
+	if e := b.castNested(x, to, try); e != nil {
+		return e
+	}
+	if e := b.castTime(x, to, try); e != nil {
+		return e
+	}
+	parse := func(kernel, tryKernel string) *plan.Expr {
+		if try {
+			return withLogical(b.SafeCall(tryKernel, x), to.Logical)
+		}
+		return withLogical(b.Call(kernel, x), to.Logical)
+	}
+	switch {
+	case to.Logical == plan.UUID && (x.Is(types.String) || x.Is(types.Bytes)):
+		return parse("sql_uuid", "sql_try_uuid")
+	case from.Equal(to.Type):
+		return withLogical(x, to.Logical)
+	case from.Logical == plan.UUID && to.Equal(blobType):
+		return b.SafeCall("hex_decode", b.SafeCall("replace", x, plan.String("-"), plan.String("")))
+	case x.Is(types.String) && to.Equal(blobType):
+		return parse("sql_blob", "sql_try_blob")
+	case x.Is(types.Bytes) && to.Equal(stringType):
+		return b.SafeCall("sql_blob_text", x)
+	case isPrimitive(from) && isPrimitive(to):
+		return conversion(x, to, try)
+	case !try:
+		b.Fail(fault.SQLType, TypeName(from)+" cannot be converted to "+TypeName(to), conversionHint(from, to))
+	}
+	return plan.Null(to)
+}
+
+// isPrimitive reports whether t is a number, BOOLEAN or VARCHAR. All of these convert to each other.
+func isPrimitive(t plan.Type) bool {
+	return isNumberType(t) || t.Scalar == types.Bool || t.Scalar == types.String && t.Logical != plan.UUID
+}
+
+// conversion returns an OpCast or OpTryCast between types that NSPL converts.
+func conversion(x *plan.Expr, to plan.Type, try bool) *plan.Expr {
+	to = plan.Type{Type: to.Type, Logical: to.Logical, Optional: try}
+	if try {
+		return plan.Operation(plan.OpTryCast, to, x)
+	}
+	e := plan.Operation(plan.OpCast, to, x)
+	widens := isNumber(x) && isNumberType(to) && commonNumber(x.Type.Type, to.Type).Equal(to.Type)
+	e.Fallible = !widens && to.Scalar != types.String && !x.Is(types.Bool)
+	return e
+}

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package scalar
+
+import "github.com/nervix-go/nervix/host/sql/plan"
+
+func init() {
+	register("Nulls and conditions", []function{
+		{"coalesce|ifnull|nvl(x ANY...)", coalesce,
+			"The first argument that is not null. Later ones are not evaluated.", "coalesce(NULL, 2, 3) = 2"},
+		{"nullif(a ANY, b ANY)", nullIf, "Null if a equals b, and otherwise a.", "nullif('n/a', 'n/a') IS NULL"},
+		{"if|iif(condition ANY, a ANY, b ANY)", asOperator("case"),
+			"a if the condition is true, and otherwise b.", "if(2 > 1, 'yes', 'no') = 'yes'"},
+		{"greatest(x ANY...)", selecting("greatest"), "The largest argument that is not null.", "greatest(3, NULL, 9) = 9"},
+		{"least(x ANY...)", selecting("least"), "The smallest argument that is not null.", "least('rain', 'fog') = 'fog'"},
+		{"clamp(x ANY, low ANY, high ANY)", selecting("clamp"), "x limited to a range.", "clamp(120, 0, 100) = 100"},
+		{"try(x ANY)", selecting("sql_try"), "x, or null where computing it fails.", "try(1 // 0) IS NULL"},
+	})
+}
+
+// selecting builds a call of a kernel that returns one of its arguments.
+func selecting(name string) buildFunc {
+	return func(b *Builder, args []*plan.Expr) *plan.Expr {
+		args = b.Unify(args...)
+		return withLogical(b.Call(name, args...), args[0].Type.Logical)
+	}
+}
+
+func coalesce(b *Builder, args []*plan.Expr) *plan.Expr { return plan.Coalesce(b.Unify(args...)...) }
+
+func nullIf(b *Builder, args []*plan.Expr) *plan.Expr {
+	x := b.Unify(args[0])[0]
+	equal := b.Operator("=", args...)
+	// NSPL's nullif computes x once. It applies if NSPL's equality does, and converting x loses nothing.
+	if equal.Op == plan.OpEq && isPrimitive(x.Type) && !needsOrdinals(equal) {
+		compared := equal.Args[0]
+		if compared.Equal(x) || isNumber(x) && !compared.Type.Scalar.Float() {
+			return b.Cast(withLogical(b.SafeCall("nullif", equal.Args...), compared.Type.Logical), x.Type)
+		}
+	}
+	b.spendCopy(x)
+	return plan.Case(equal, plan.Null(x.Type), x)
+}

@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package scalar
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/plan"
+)
+
+// Function applies a scalar function of SQL, of NSPL or of the user, in that order of preference.
+func (b *Builder) Function(name string, args ...*plan.Expr) *plan.Expr {
+	return b.callAs(cmp.Or(b.function, name), name, args)
+}
+
+// callAs is Function, with the name by which messages refer to the call.
+func (b *Builder) callAs(written, name string, args []*plan.Expr) *plan.Expr {
+	outer := b.function
+	b.function = written
+	defer func() { b.function = outer }()
+
+	args = slices.Clone(args)
+	if o := b.chooseOverload(name, args); o != nil {
+		for i, arg := range args {
+			if p := o.parameter(i); p.exact.IsScalar() {
+				args[i] = b.Coerce(arg, p.exact)
+			}
+		}
+		return b.Fold(o.build(b, args))
+	}
+	if e := b.nsplFunction(name, slices.Clone(args)); e != nil {
+		return b.Fold(e)
+	}
+	if def := b.findUserFunction(name); def != nil {
+		return b.userFunction(def, args)
+	}
+	b.rejectCall(name, args)
+	return nil
+}
+
+// The costs of passing an argument to a parameter.
+const (
+	costExact = iota
+	costClass
+	costWidening
+	costConversion
+	costAny
+	costParsing
+	costImpossible = 1 << 30
+)
+
+// chooseOverload returns the first of the overloads with the cheapest conversions, or nil if none matches.
+func (b *Builder) chooseOverload(name string, args []*plan.Expr) (best *Overload) {
+	least := costImpossible
+	for _, o := range overloadsByName[name] {
+		if !o.takes(len(args)) {
+			continue
+		}
+		cost := 0
+		for i, arg := range args {
+			cost += b.argumentCost(arg, o.parameter(i))
+		}
+		if cost < least {
+			best, least = o, cost
+		}
+	}
+	return best
+}
+
+func (b *Builder) argumentCost(x *plan.Expr, p Parameter) int {
+	switch class := parameterClasses[p.Type]; {
+	case (x.Op == plan.OpLambda) != (p.Type == "LAMBDA"):
+		return costImpossible
+	case p.Type == "ANY":
+		return costAny
+	case class != nil && class(x):
+		return costClass
+	case class != nil && isNull(x):
+		return costParsing
+	case class != nil, !b.coerces(x, p.exact):
+		return costImpossible
+	case x.Type.Equal(p.exact) && x.Type.Logical != plan.JSON:
+		return costExact
+	case isStringLiteral(x):
+		return costParsing
+	case p.exact.Scalar.Integer(), p.exact.Equal(stringType):
+		return costWidening
+	}
+	return costConversion
+}
+
+// nsplFunction calls a function of NSPL, with the arguments converted as its signature requires. It returns
+// nil if there is none, or if the arguments do not match and SQL has a function of that name.
+func (b *Builder) nsplFunction(name string, args []*plan.Expr) *plan.Expr {
+	canonical, exists := expr.Canonical(name)
+	if !exists {
+		return nil
+	}
+	for _, f := range expr.Functions() {
+		if f.Name == canonical && f.Takes(len(args)) {
+			args = b.nsplArguments(f, args)
+			break
+		}
+	}
+	e := &plan.Expr{Op: plan.OpCall, Text: canonical, Args: args, Fallible: true}
+	if _, errs := b.check(e.MapArgs(standIn)); len(errs) > 0 && overloadsByName[name] != nil {
+		return nil
+	}
+	return b.typed(e)
+}
+
+func (b *Builder) nsplArguments(f *expr.Function, args []*plan.Expr) []*plan.Expr {
+	if len(args) > 1 && f.At(1).LikeFirst {
+		args = b.Unify(args...)
+	}
+	for i, arg := range args {
+		for _, t := range []types.Type{stringType, datetimeType, doubleType, integerType, blobType} {
+			keepsDecimal := arg.Is(types.Decimal) && f.Result.Scalar == types.Invalid
+			if !f.At(i).Has(args[i].Type.Type) && f.At(i).Has(t) && b.coerces(arg, t) && !keepsDecimal {
+				args[i] = b.Coerce(arg, t)
+			}
+		}
+	}
+	return args
+}
+
+// findUserFunction returns the definition of a user's function, or nil.
+func (b *Builder) findUserFunction(name string) *ast.CreateUDF {
+	if b.env.Catalog == nil {
+		return nil
+	}
+	ref := ident.Ref{Kind: ident.KindUDF, Name: ident.Name(strings.ToLower(strings.TrimPrefix(name, ast.UDFPrefix)))}
+	def, _ := b.env.Catalog.Find(ref).(*ast.CreateUDF)
+	return def
+}
+
+func (b *Builder) userFunction(def *ast.CreateUDF, args []*plan.Expr) *plan.Expr {
+	for i, p := range def.Args[:min(len(args), len(def.Args))] {
+		args[i] = b.Coerce(args[i], p.Type)
+	}
+	return b.Call(ast.UDFPrefix+string(def.DefName()), args...)
+}
+
+// rejectCall reports why no function matches a call.
+func (b *Builder) rejectCall(name string, args []*plan.Expr) {
+	candidates := overloadsByName[name]
+	if len(candidates) == 0 {
+		b.Fail(fault.SQLName, "there is no function `"+name+"`",
+			cmp.Or(suggestion(name, FunctionNames()), "the manual's page on SQL functions lists them"))
+	}
+	problem := fmt.Sprintf("%d arguments", len(args))
+	if len(args) == 1 {
+		problem = "1 argument"
+	}
+	var signatures []string
+	for _, o := range candidates {
+		signatures = append(signatures, strings.TrimPrefix(o.Signature, o.Names[0]))
+		if o.takes(len(args)) {
+			problem = typeList(args)
+		}
+	}
+	b.Fail(fault.SQLType, b.function+" cannot be called with "+problem,
+		"it takes "+strings.Join(signatures, " or ")+"; "+castHint)
+}
+
+// typeList returns the types of some values, for a message.
+func typeList(values []*plan.Expr) string {
+	var names []string
+	for _, x := range values {
+		names = append(names, TypeName(x.Type))
+	}
+	return "(" + strings.Join(names, ", ") + ")"
+}
