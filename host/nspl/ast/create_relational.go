@@ -22,13 +22,18 @@ type Calls []Expr
 const DistinctFunction = "distinct"
 
 // CreateRanker is `CREATE RANKER name inputs [PARTITION BY PartitionBy] [ORDER BY OrderBy] COMPUTE Compute
-// [LIMIT Limit] [CLOSE AT CloseAt ALLOWED LATENESS Lateness] branch routes`.
+// [LIMIT Limit] [PATTERN Pattern DEFINE Define WITHIN Within [OVERLAPPING]]
+// [CLOSE AT CloseAt ALLOWED LATENESS Lateness] branch routes`.
 type CreateRanker struct {
 	CreateProcessor
 	PartitionBy []Expr
 	OrderBy     []OrderKey
 	Compute     Calls
 	Limit       *Uint
+	Pattern     Expr
+	Define      []Expr
+	Within      *Duration
+	Overlapping bool
 	CloseAt     Expr
 	Lateness    *Duration
 }

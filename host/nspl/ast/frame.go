@@ -47,3 +47,16 @@ const (
 func (e FrameExclusion) String() string {
 	return [...]string{"NO OTHERS", "CURRENT ROW", "GROUP", "TIES"}[e]
 }
+
+// Function returns the name by which a call of a ranker spells the unit.
+func (u FrameUnit) Function() string { return [...]string{"range", "rows", "groups"}[u] }
+
+// Function returns the name by which a call of a ranker spells the kind.
+func (k BoundKind) Function() string {
+	return [...]string{"partition_start", "preceding", "current_row", "following", "partition_end"}[k]
+}
+
+// Function returns the name by which a call of a ranker spells the exclusion.
+func (e FrameExclusion) Function() string {
+	return [...]string{"exclude_no_others", "exclude_current_row", "exclude_group", "exclude_ties"}[e]
+}

@@ -15,3 +15,18 @@ type Pattern struct {
 	// Reluctant prefers fewer repetitions.
 	Reluctant bool
 }
+
+// MaxPatternStates bounds Pattern.States.
+const MaxPatternStates = 256
+
+// States returns how many variables p has once its quantifiers are written out, or MaxPatternStates + 1
+// if there are more. An empty group counts as one.
+func (p *Pattern) States() int {
+	const tooMany = MaxPatternStates + 1
+	states := 0
+	for _, part := range p.Parts {
+		states += part.States()
+	}
+	copies := min(max(p.Min, p.Max, 1), tooMany)
+	return min(max(states, 1)*copies, tooMany)
+}
