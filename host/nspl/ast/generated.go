@@ -55,6 +55,26 @@ type Compiled struct {
 	Key      []ident.Name `json:"key,omitempty"`
 	// Dates lists the fields of a view that are a DATE in SQL.
 	Dates []ident.Name `json:"dates,omitempty"`
+	// Layout is nil if the relay was compiled by a release that did not record it.
+	Layout *Layout `json:"layout,omitempty"`
+}
+
+// Layout has what a query must know about the relay of a table or view, besides its schema and key.
+type Layout struct {
+	// Dialect is the version of the rules by which the compiler chose the types of the fields.
+	Dialect int `json:"dialect"`
+	// Logical has the SQL type of the fields for which the schema does not tell it, such as JSON.
+	Logical map[ident.Name]string `json:"logical,omitempty"`
+	// Times has the fields that bound the event time. Lateness is the delay of the watermark in nanoseconds.
+	Times    map[ident.Name]EventTime `json:"times,omitempty"`
+	Lateness int64                    `json:"lateness,omitempty"`
+}
+
+// EventTime is the stored form of plan.EventTime.
+type EventTime struct {
+	Offset int64 `json:"offset,omitempty"`
+	Exact  bool  `json:"exact,omitempty"`
+	Window int   `json:"window,omitempty"`
 }
 
 // IsSQL reports whether a kind is TABLE or VIEW.

@@ -70,11 +70,15 @@ type Source struct {
 	Key []int
 	// Lateness is the delay of the watermark in nanoseconds.
 	Lateness int64
+	// Replay is set if the view reads the table from its beginning, with an ingestor of its own.
+	Replay *Table
 }
 
 // A SourceField is a field of a Source.
 type SourceField struct {
 	Field ident.Name
+	// Stored is its type in the relay. An earlier release stored a DATE as a DATETIME.
+	Stored Type
 	// Time is nil unless the field bounds the event time.
 	Time *EventTime
 }

@@ -64,6 +64,10 @@ type Plan struct {
 	Reads []ident.Ref
 	// PreAggregated lists the tables for which the plan follows Environment.PreAggregates.
 	PreAggregated []ident.Name
+	// Parallel lists the branches that have the PARALLELISM of the view.
+	Parallel []ident.Name
+	// Layout describes the relay to the queries that read it.
+	Layout *ast.Layout
 	// Expressions has the SQL text of what the generated operators compute, by operator and output field.
 	// The empty field stands for the operator's condition.
 	Expressions map[ident.Name]map[ident.Name]string

@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stream
+
+import (
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/plan"
+)
+
+// An aggregation is an Aggregate node with the calls that are needed, or one of its two stages.
+type aggregation struct {
+	keys  []plan.Definition
+	calls []*plan.Call
+	// isResult is set for generator.distinctResult.
+	isResult bool
+	// local is set in the first of two stages, and replaces the partitioning by the keys.
+	local partitioning
+}
+
+// reads returns the columns of the input that a needs.
+func (a *aggregation) reads() plan.ColumnSet {
+	reads := plan.Reads(valuesOf(a.keys)...)
+	for _, c := range a.calls {
+		reads = reads.WithReads(c.Exprs()...)
+	}
+	return reads
+}
+
+// aggregate chooses between an aggregator and a window processor, each in one stage or two.
+func (g *generator) aggregate(n *plan.Aggregate, needed plan.ColumnSet) *stream {
+	calls, _ := neededCalls(n.Calls, needed)
+	a := &aggregation{keys: n.Keys, calls: calls, isResult: n == g.distinctResult}
+	w, windowed := g.windowBelow(n.Input, *a)
+	if w == nil || !g.suitsProcessor(w, windowed) {
+		s := g.lower(n.Input, a.reads())
+		if g.splits(s, nil, a) {
+			return g.twoStages(s, nil, a)
+		}
+		return g.aggregator(s, a, needed)
+	}
+
+	// Whether the input has an event time is known only once it is lowered.
+	s := g.lower(w.Input, windowed.reads().WithReads(w.Time).WithReads(w.conditions...))
+	if t, ok := s.timeOf(w.Time); ok && t.Exact && t.Offset == 0 {
+		if g.splits(s, w, windowed) {
+			return g.twoStages(s, w, windowed)
+		}
+		return g.windowProcessor(s, w, windowed, needed)
+	}
+	return g.aggregator(g.addBounds(s, w.TimeWindow, windowed.reads()), windowed, needed)
+}
+
+func (g *generator) aggregator(s *stream, a *aggregation, needed plan.ColumnSet) *stream {
+	calls := a.calls
+	if len(a.keys) == 0 && len(calls) == 0 {
+		calls = []*plan.Call{g.countRows()}
+	}
+
+	// The keys become columns of the input, so that their partitioning and event times hold for the output.
+	var keys []*plan.Expr
+	for _, key := range a.keys {
+		g.define(s, key.Column, key.Value)
+		keys = append(keys, plan.Read(key.Column))
+	}
+	r := g.newRecord(s, plan.ColumnSet{})
+	r.operands(keys)
+	groupBy, closes := g.closeByWindow(r, keys)
+	switch {
+	case closes.window != 0:
+		g.keeps("each group until the watermark passes")
+	case a.local.branch != "":
+	case len(keys) > 0:
+		g.keepsForever(s, "a group for each "+sqlList(valuesOf(a.keys)))
+	case slices.ContainsFunc(calls, func(c *plan.Call) bool { return c.Distinct }):
+		g.keepsForever(s, "each DISTINCT value")
+	default:
+		g.keeps("one group")
+	}
+	if a.isResult && closes.window == 0 {
+		s.distinct = true
+		return s
+	}
+
+	p := a.local
+	if p.branch == "" {
+		p = g.partitionBy(r, keys)
+	}
+	def := &ast.CreateAggregator{GroupBy: r.operands(groupBy), CloseAt: closes.at, Lateness: closes.lateness}
+	op := step{
+		kind: ident.KindAggregator, definition: def, results: r.results(ast.ScopeInput), calls: calls,
+		weighted: closes.window == 0,
+	}
+	for i, c := range calls {
+		def.Compute = append(def.Compute, g.aggregateCall(r, c))
+		op.results[c.Result] = computed(i)
+	}
+	in := g.send(r, p)
+	def.Inputs = inputs(in)
+	out := g.generate(in, op, needed)
+	out.keepWindowTimes(closes.window)
+	out.unbounded = s.unbounded && len(keys) > 0
+	return out
+}
+
+func (g *generator) countRows() *plan.Call {
+	return &plan.Call{Function: "count", Result: g.NewColumn("count", plan.TypeOf(types.I64))}
+}
+
+// retractable reports whether rows can be removed from an aggregate.
+func retractable(function string) bool {
+	return slices.Contains([]string{"count", "sum", "avg", "min", "max"}, function)
+}
+
+// aggregateCall returns a call over the fields of r, to which it adds the operands.
+func (g *generator) aggregateCall(r *record, c *plan.Call) ast.Expr {
+	var args []ast.Expr
+	for _, operand := range g.filteredArgs(c) {
+		args = append(args, r.operand(operand))
+	}
+	for _, parameter := range c.Parameters {
+		args = append(args, g.constant(parameter))
+	}
+	if c.Distinct {
+		return call(ast.DistinctFunction, call(c.Function, args...))
+	}
+	return call(c.Function, args...)
+}
+
+// filteredArgs returns arguments that are null in the rows which fail the filter of a call.
+func (g *generator) filteredArgs(c *plan.Call) (args []*plan.Expr) {
+	switch {
+	case c.Filter == nil:
+		return c.Args
+	case len(c.Args) == 0:
+		return []*plan.Expr{g.scalar.Call("nullif", c.Filter, plan.Bool(false))}
+	}
+	for _, arg := range c.Args {
+		args = append(args, plan.OnlyIf(c.Filter, arg))
+	}
+	return args
+}

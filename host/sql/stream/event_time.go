@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stream
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/plan"
+)
+
+// timeOf reports whether a value bounds the event time, and how.
+func (s *stream) timeOf(e *plan.Expr) (t plan.EventTime, ok bool) {
+	base, ns := e.Unshift()
+	if base.Op == plan.OpCast && base.Is(types.Datetime) { // a DATE stands for its midnight
+		t, ok = s.timeOf(base.Args[0])
+	} else {
+		t, ok = s.times[base.Column]
+	}
+	t.Offset -= ns
+	return t, ok && !s.weighted && max(t.Offset, -t.Offset) <= int64(plan.MaxDuration)
+}
+
+// timeOperand returns the time e plus ns nanoseconds, as a DATETIME that is not optional.
+func (g *generator) timeOperand(e *plan.Expr, ns int64) *plan.Expr {
+	base, before := e.Unshift()
+	if !base.Is(types.Datetime) {
+		base = g.scalar.Cast(base, plan.TypeOf(types.Datetime))
+	}
+	return plan.NotNull(plan.Shift(base, before+ns))
+}
+
+// windowOf returns a plan.EventTime.Window that no window without this bound has.
+func windowOf(bound *plan.Column) int { return bound.ID + 1 }
+
+// A closing is the CLOSE AT clause of an operator. It is zero if the operator closes no window.
+type closing struct {
+	at       ast.Expr
+	lateness *ast.Duration
+	window   int
+}
+
+// closeByWindow looks for a window bound among the keys. If there is one, it adds the end of that window
+// to the record and to the keys.
+func (g *generator) closeByWindow(r *record, keys []*plan.Expr) ([]*plan.Expr, closing) {
+	for _, key := range keys {
+		if t, ok := r.from.timeOf(key); ok && t.Window != 0 {
+			end := g.timeOperand(key, t.Offset+1)
+			return append(slices.Clone(keys), end), closing{r.operand(end), duration(r.from.lateness), t.Window}
+		}
+	}
+	return keys, closing{}
+}
+
+// keepWindowTimes describes the results of an operator that closes a window, which may be 0. Their event
+// time is the window's end, so its bounds are the only columns that still bound it.
+func (s *stream) keepWindowTimes(window int) {
+	maps.DeleteFunc(s.times, func(_ *plan.Column, t plan.EventTime) bool { return window == 0 || t.Window != window })
+	s.lateness = 0
+}

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stream
+
+import (
+	"maps"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
+)
+
+// sourceSuffix names the schema of the records that a table decodes.
+const sourceSuffix = "__source"
+
+// Table generates the schema, relay and ingestor of a table, which all have its name. A table with a key
+// has further definitions, and no ingestor if it is captured; see Capture.
+func Table(ctx *plan.Context, env sqlapi.Environment, t *plan.Table) *sqlapi.Plan {
+	g := newGenerator(ctx, env, t.Definition.DefName())
+	if len(t.Key) > 0 {
+		g.keyedTable(t)
+	} else {
+		g.ingest(g.name, t)
+	}
+	g.result.Layout = t.Layout()
+	return &g.result
+}
+
+// ingest generates the definitions of an append-only table under a name.
+func (g *generator) ingest(name ident.Name, t *plan.Table) {
+	g.schema(name, t.Fields, false)
+	g.relay(name, name, "").Parallelism = t.Definition.Parallelism
+	columns := decodedColumns(t, "")
+	var set []ast.Assignment
+	for _, f := range t.Fields {
+		set = append(set, assign(f.Name, g.translateOver(f.Value, columns)))
+	}
+	def := g.tableIngestor(name, t, route(name, set))
+	if t.TimeField < 0 {
+		return
+	}
+	def.Timestamp = &ast.Timestamp{}
+	if time := t.Fields[t.TimeField].Value; time.Op != plan.OpNow {
+		def.Timestamp.Expr = g.translateOver(g.timeOperand(time, 0), columns)
+	}
+}
+
+// decodedColumns returns the expressions by which an ingestor reads the columns that the values of a table
+// use. prefix precedes the names of the decoded fields.
+func decodedColumns(t *plan.Table, prefix ident.Name) map[*plan.Column]ast.Expr {
+	columns := map[*plan.Column]ast.Expr{}
+	maps.Copy(columns, t.Metadata)
+	for _, f := range t.Decoded {
+		columns[f.Value.Column] = path(ast.ScopeInput, prefix+f.Name)
+	}
+	return columns
+}
+
+// tableIngestor adds an ingestor with the source and coding of a table, and the schema of an inline format.
+func (g *generator) tableIngestor(name ident.Name, t *plan.Table, to ast.Route) *ast.CreateIngestor {
+	decode := t.Definition.Decode
+	if decode.Format != "" && decode.Schema.Name == "" {
+		decode.Schema.Name = name + sourceSuffix
+		g.schema(decode.Schema.Name, t.Decoded, false)
+	}
+	def := g.ingestor(name, t.Definition.Source, decode, to)
+	def.Parallelism = t.Definition.Parallelism
+	return def
+}
+
+func (g *generator) ingestor(name ident.Name, from ast.Source, decode ast.Coding, routes ...ast.Route) *ast.CreateIngestor {
+	for i := range routes {
+		routes[i].Branch.Omitted = true
+	}
+	def := &ast.CreateIngestor{Source: from, Decode: decode, Routes: routes, OnGeneral: ast.GeneralPolicy{Omitted: true}}
+	g.add(name, def)
+	return def
+}

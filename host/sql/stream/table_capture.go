@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stream
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+)
+
+// Capture generates the ingestor that the tables of one replication slot share, and its schema. Both are
+// named after the first table. The definition of each table must have its ast.Compiled.
+//
+// The schema has the columns of all tables. A change sets only those of its own, and takes that one's route.
+func Capture(ctx *plan.Context, env sqlapi.Environment, tables []*plan.Table) []ast.Definition {
+	g := newGenerator(ctx, env, tables[0].Definition.DefName())
+	decoded := append(slices.Clone(changeFields), plan.Field{Name: bundled.ChangeTable, Type: plan.TypeOf(types.I64)})
+	var captured []bundled.CapturedTable
+	var routes []ast.Route
+	for i, t := range tables {
+		name := t.Definition.DefName()
+		var prefix ident.Name
+		if len(tables) > 1 {
+			prefix = ident.Name(fmt.Sprintf("t%d_%.40s_", i+1, plan.FieldName(string(name))))
+		}
+		for _, f := range t.Decoded {
+			decoded = append(decoded, plan.Field{Name: prefix + f.Name, Type: f.Type.OrNull()})
+		}
+		captured = append(captured, capturedTable(t, prefix))
+
+		// The tables are numbered from 1, and a change with the number 0 is for all of them.
+		isOwn := g.compareInput(bundled.ChangeTable, ast.OpEq, i+1)
+		set := g.changeAssignments(t, prefix, and(isOwn, g.writesRow()))
+		for _, f := range changeFields {
+			set = append(set, copyInput(f.Name))
+		}
+		to := route(name+ast.ChangesSuffix, set)
+		to.Construct.Where = &ast.Binary{Op: ast.OpOr, X: isOwn, Y: g.compareInput(bundled.ChangeTable, ast.OpEq, 0)}
+		routes = append(routes, to)
+	}
+
+	text, _ := json.Marshal(captured) // none of its types can fail
+	source := withOption(tables[0].Definition.Source, bundled.TablesOption, string(text))
+	source.Options.Entries = slices.DeleteFunc(source.Options.Entries, func(e ast.MapEntry) bool {
+		return e.Key.Value == bundled.TableOption || e.Key.Value == bundled.SnapshotOption
+	})
+	decode := ast.Coding{Format: ast.InlineJSON, Schema: ast.Ident{Name: g.name + sourceSuffix}}
+	g.schema(decode.Schema.Name, decoded, false)
+	g.ingestor(g.name, source, decode, routes...).Timestamp = &ast.Timestamp{}
+	return g.result.Definitions
+}
+
+// capturedTable describes a table to the connector.
+func capturedTable(t *plan.Table, prefix ident.Name) bundled.CapturedTable {
+	def := t.Definition
+	options := def.Source.Options.Texts()
+	captured := bundled.CapturedTable{
+		ID: fmt.Sprint(def.StoredAs(), "#", def.Compiled.Serial), Source: options[bundled.TableOption],
+		Snapshot: options[bundled.SnapshotOption] == "true",
+	}
+	for i, column := range def.Columns {
+		if column.Computed != nil {
+			captured.WholeRows = true
+			continue
+		}
+		isKey := slices.Contains(t.Key, i)
+		captured.Columns = append(captured.Columns, bundled.CapturedColumn{
+			Name: column.Name.Text, Field: string(t.Fields[i].Name),
+			Member: string(prefix + t.Decoded[len(captured.Columns)].Name),
+			Form:   valueForm(column.Type), List: column.Type.IsList(), Scale: scaleOf(column.Type),
+			Key: isKey, Required: !t.Fields[i].Type.Optional, DateKey: isKey && column.Date,
+		})
+	}
+	return captured
+}
+
+func scaleOf(t types.Type) *int {
+	for t.IsList() {
+		t = t.Item()
+	}
+	if t.Scalar != types.Decimal {
+		return nil
+	}
+	return new(int(t.Scale))
+}
+
+func valueForm(t types.Type) bundled.ValueForm {
+	for t.IsList() {
+		t = t.Item()
+	}
+	if t.Scalar.Numeric() || t.Scalar == types.Decimal {
+		return bundled.FormNumber
+	}
+	return cmp.Or(scalarForms[t.Scalar], bundled.FormNested)
+}
+
+var scalarForms = map[types.Scalar]bundled.ValueForm{
+	types.String: bundled.FormText, types.Bool: bundled.FormBool,
+	types.Bytes: bundled.FormBytes, types.Datetime: bundled.FormTime,
+}
