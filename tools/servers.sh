@@ -5,7 +5,7 @@
 #
 #   servers.sh install          downloads the servers, except PostgreSQL, and the Python clients into the
 #                               cache; it installs no system package and starts no service
-#   servers.sh check KIND       fails unless the server is installed; KIND may also be python or a
+#   servers.sh check KIND       fails unless the server is installed; KIND may also be python, tpc or a
 #                               client (promtool, mosquitto_pub, mosquitto_sub, redis-cli); prints its path
 #   servers.sh start DIR KIND   starts a server with its state in DIR and prints NAME=VALUE lines;
 #                               after kill or stop, it restarts with the same data and ports
@@ -52,6 +52,14 @@ import confluent_kafka.schema_registry.protobuf, nats, pika, pyarrow.parquet, py
   cp "$requirements" "$cache/python/requirements.txt"
 }
 
+# The generators of TPC-H and TPC-DS need an older DuckDB than the one that tests compare with.
+install_tpc() {
+  [[ ! -f $cache/tpc/ready ]] || return 0
+  python3 -m venv "$cache/tpc"
+  "$cache/tpc/bin/pip" install --quiet --disable-pip-version-check duckdb{,-extension-tpch,-extension-tpcds}==1.5.5
+  touch "$cache/tpc/ready"
+}
+
 install_seaweedfs() {
   type -P weed >/dev/null || micromamba create -y -q --no-deps -p "$cache/seaweedfs" -c conda-forge seaweedfs=4.18 >&2
 }
@@ -88,6 +96,7 @@ install() {
   mkdir -p "$cache"
   install_kafka & jobs+=($!)
   install_python & jobs+=($!)
+  install_tpc & jobs+=($!)
   install_seaweedfs & jobs+=($!)
   install_debian & jobs+=($!)
   for job in "${jobs[@]}"; do wait "$job" || failed=1; done
@@ -100,6 +109,7 @@ check() {
   case $1 in
   kafka) [[ -d $jars ]] && echo "$jars" && return ;;
   python) [[ -f $cache/python/requirements.txt ]] && echo "$cache/python/bin/python" && return ;;
+  tpc) [[ -f $cache/tpc/ready ]] && echo "$cache/tpc/bin/python" && return ;;
   s3) type -P weed && return ;;
   prometheus | promtool | mosquitto | mosquitto_pub | mosquitto_sub | redis-cli) type -P "$1" && return ;;
   nats | redis | rabbitmq) type -P "$1-server" && return ;;

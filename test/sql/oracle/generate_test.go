@@ -72,18 +72,42 @@ func (g *generator) rows(table string, count int) (lines []string) {
 	return lines
 }
 
+// changes turns NDJSON rows into Debezium events that insert or update them, with deletes in between. It
+// also returns the rows that remain.
+func (g *generator) changes(rows string) (events []string, final string) {
+	current := make([]string, strings.Count(rows, "\n"))
+	for line := range strings.Lines(rows) {
+		id := g.IntN(len(current))
+		op := "c"
+		if current[id] != "" {
+			op = "u"
+		}
+		current[id] = fmt.Sprintf(`{"row_id":%d,%s`, id, line[1:])
+		events = append(events, fmt.Sprintf(`{"op":%q,"after":%s}`+"\n", op, strings.TrimSpace(current[id])))
+
+		id = g.IntN(len(current))
+		if current[id] != "" && g.IntN(2) == 0 {
+			current[id] = ""
+			events = append(events, fmt.Sprintf(`{"op":"d","before":{"row_id":%d}}`+"\n", id))
+		}
+	}
+	return events, strings.Join(current, "")
+}
+
 // In a form, # and a kind stand for an expression. The first form of each kind is a constant.
 // Rounded decimals are narrowed, because DuckDB drops digits when it combines two of precision 38.
 var forms = map[kind][]string{
 	'n': {"3", "(#n + #n)", "(#n - 1)", "(#n * 2)", "(#n % 3)", "(#n // 2)", "abs(#n)", "length(#s)", "#d::BIGINT",
-		"#x::BIGINT", "second(#t)", "(- #n)"},
+		"#x::BIGINT", "second(#t)", "(- #n)", "(#t::DATE - DATE '2026-03-01')", "[#n, #n][2]",
+		"list_reduce(list_transform([1, 2], lambda v: v + 1), lambda u, w: u + w)", "{'m': #n}.m"},
 	'd': {"1.50", "(#d + #n)", "(#d - #d)", "(#d * 2)", "round(#d, 1)::DECIMAL(18,1)", "(#d * 0.5)::DECIMAL(18,2)",
 		"floor(#d)::DECIMAL(18,0)"},
 	'x': {"25e-2", "(#x + #x)", "(#x - #n)", "(#n / 4)", "round(#x)", "(#x * 1.5)"},
-	's': {"'ab'", "(#s || #s)", "upper(#s)", "substr(#s, 2, 2)", "concat(#s, #n)", "#n::VARCHAR", "left(#s, 1)"},
+	's': {"'ab'", "(#s || #s)", "upper(#s)", "substr(#s, 2, 2)", "concat(#s, #n)", "#n::VARCHAR", "left(#s, 1)",
+		"#t::DATE::VARCHAR", "#t::TIME::VARCHAR", "(#t - #t)::VARCHAR", "[#n, NULL]::VARCHAR"},
 	'p': {"TRUE", "(#n < #n)", "(#d >= #n)", "(#x <> #n)", "(#s <= #s)", "(#p AND #p)", "(#p OR #p)", "(NOT #p)",
 		"(#n IS NULL)", "(#s LIKE 'a%')", "(#n IN (0, 1, 4))", "(#n NOT IN (2, #n))", "(#d BETWEEN 0 AND 20.5)",
-		"(#t <= #t)", "(#n IS DISTINCT FROM #n)"},
+		"(#t <= #t)", "(#n IS DISTINCT FROM #n)", "([#n, 1] < [#n])", "(#n / #n > 1)"},
 	't': {"TIMESTAMP '2026-03-29 01:00:00'", "(#t + INTERVAL 3 SECOND)", "date_trunc('minute', #t)"},
 }
 
@@ -169,6 +193,9 @@ func (g *generator) operand(depth int) source {
 	if depth > 0 && g.IntN(3) > 0 {
 		return g.subquery(g.query(depth - 1))
 	}
+	if g.IntN(15) == 0 {
+		return g.constantRows()
+	}
 	s, _ := g.table(pick(g, tableNames...))
 	return s
 }
@@ -181,7 +208,11 @@ func (g *generator) join(left, right source, condition string) source {
 }
 
 func (g *generator) from(depth int) source {
-	switch g.IntN(9) {
+	switch g.IntN(12) {
+	case 4:
+		return g.unusualJoin(depth)
+	case 5:
+		return g.lateral(g.operand(depth))
 	case 0, 1:
 		return g.join(g.operand(depth), g.operand(min(depth, 1)), "")
 	case 2:
@@ -212,7 +243,9 @@ func (g *generator) grouped(from source, keys []term, distinct bool) query {
 	}
 	for range 1 + g.IntN(3) {
 		a := pick(g, aggregates...)
-		if distinct && g.IntN(4) == 0 {
+		if g.IntN(4) == 0 {
+			a = g.holisticAggregate(from)
+		} else if distinct && g.IntN(4) == 0 {
 			a.text = strings.Replace(a.text, "#", "DISTINCT #", 1)
 		}
 		columns = append(columns, term{g.fill(from, a.text, 1) + g.sometimes(from, " FILTER (WHERE #p)"), a.kind})
@@ -233,6 +266,8 @@ func (g *generator) windowed() query {
 		text = fmt.Sprintf("SESSION(%s PARTITION BY k, t, INTERVAL %d SECOND)", table, 2+g.IntN(9))
 	} else if g.IntN(3) == 0 {
 		text = fmt.Sprintf("HOP(%s, t, INTERVAL 5 SECOND, INTERVAL %d SECOND)", table, pick(g, 10, 12))
+	} else if g.IntN(4) == 0 {
+		text = fmt.Sprintf("CUMULATE(%s, t, INTERVAL 5 SECOND, INTERVAL %d SECOND)", table, pick(g, 10, 20))
 	}
 	from, alias := g.table(text)
 	keys := []term{from.columns[0], {alias + ".window_end", 't'}, {alias + ".window_start", 't'}}
@@ -259,9 +294,12 @@ func (g *generator) ordered(from source) query {
 	partition := pick(g, "", "PARTITION BY "+pick(g, columns...).text, "PARTITION BY "+columns[min(1, len(columns)-1)].text)
 	over := " OVER (" + partition + g.order(columns)
 	rank := "row_number()" + over + ")"
-	switch g.IntN(5) {
+	switch g.IntN(8) {
+	case 5, 6, 7:
+		return g.windowFunctions(source{from.text, columns}, partition)
 	case 0:
-		return selectOf("SELECT", columns, fmt.Sprint(from.text, g.order(columns), " LIMIT ", g.IntN(9)))
+		limit := pick(g, " LIMIT %d", " LIMIT %d", " LIMIT %d OFFSET 2", " OFFSET %d")
+		return selectOf("SELECT", columns, from.text+g.order(columns)+fmt.Sprintf(limit, g.IntN(9)))
 	case 1:
 		a := pick(g, aggregates...)
 		frame := fmt.Sprintf("%s%s ROWS BETWEEN %d PRECEDING AND CURRENT ROW)", g.fill(from, a.text, 1), over, g.IntN(4))
@@ -279,27 +317,37 @@ func (g *generator) ordered(from source) query {
 func (g *generator) query(depth int) query {
 	from := g.from(depth)
 	rest := from.text + g.sometimes(from, " WHERE #p")
-	switch g.IntN(12) {
+	switch g.IntN(19) {
+	case 12, 13:
+		return selectOf("SELECT", g.terms(from, 2), from.text+" WHERE "+g.subqueryCondition(from, 1))
+	case 14:
+		return selectOf("SELECT", append(g.terms(from, 1), term{g.subqueryCondition(from, 1), 'p'}), rest)
+	case 15:
+		return selectOf("SELECT", append(g.terms(from, 1), term{g.scalarSubquery(from, 1), 'n'}), rest)
+	case 16:
+		return g.groupingSets(from)
+	case 17:
+		return g.reusedQuery(from)
 	case 0, 1:
 		return g.grouped(from, g.terms(from, 1), true)
 	case 2:
 		return g.grouped(from, nil, true)
 	case 3:
 		return selectOf("SELECT DISTINCT", g.terms(from, 2), rest)
-	case 4, 5:
+	case 4, 5, 18:
 		return g.ordered(g.subquery(selectOf("SELECT", g.terms(from, 3), rest)))
 	case 6:
 		return g.windowed()
 	case 7:
 		return g.overWindows()
-	case 8:
+	case 8, 9:
 		first := selectOf("SELECT", g.terms(from, 2), rest)
 		other := g.operand(depth)
 		var columns []term
 		for _, c := range first.columns {
 			columns = append(columns, term{g.expression(other, c.kind, 1), c.kind})
 		}
-		return selectOf(first.text+" UNION ALL SELECT", columns, other.text)
+		return selectOf(first.text+g.setOperator()+"SELECT", columns, other.text)
 	}
 	return selectOf("SELECT", append(g.terms(from, 3), pick(g, from.columns...)), rest)
 }

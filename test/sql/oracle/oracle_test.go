@@ -28,28 +28,46 @@ import (
 
 func TestMain(m *testing.M) { servers.Main(m) }
 
+// Each file of queries runs over append-only tables, and again while rows are updated and deleted.
 func TestWrittenQueries(t *testing.T) {
-	text := string(nodes.ReadFile(t, "testdata/queries.sql"))
-	written := regexp.MustCompile(`(?s)\n-- (\S+)\n(.*?);`).FindAllStringSubmatch(text, -1)
-	batch := newQueryBatch(t, soak.Seed(1), 120)
-	for _, match := range written {
-		batch.queries = append(batch.queries, match[2])
-	}
-	for i, plan := range batch.plans() {
-		if plan.Updating != (written[i][1] == "updating") {
-			t.Errorf("not %s: %s", written[i][1], batch.queries[i])
+	for _, path := range nodes.Must(filepath.Glob("testdata/*.sql")) {
+		written := regexp.MustCompile(`(?s)\n-- (\S+)\n(.*?);`).FindAllStringSubmatch(string(nodes.ReadFile(t, path)), -1)
+		var queries []string
+		for _, match := range written {
+			queries = append(queries, match[2])
 		}
+		name := strings.TrimSuffix(filepath.Base(path), ".sql")
+		t.Run(name+"/appended", func(t *testing.T) {
+			batch := newQueryBatch(t, soak.Seed(1), 120, false)
+			batch.queries = queries
+			for i, plan := range batch.plans() {
+				if plan.Updating != (written[i][1] == "updating") {
+					t.Errorf("not %s: %s", written[i][1], queries[i])
+				}
+			}
+			batch.run(2, false)
+		})
+		t.Run(name+"/changed", func(t *testing.T) {
+			batch := newQueryBatch(t, soak.Seed(1), 120, true)
+			for _, query := range queries {
+				if strings.Contains(query, "now()") { // it needs append-only rows
+					query = strings.ReplaceAll(query, "FROM a", "FROM e")
+				}
+				batch.queries = append(batch.queries, query)
+			}
+			batch.run(2, false)
+		})
 	}
-	batch.run(2, false)
 }
 
 func TestRandomQueries(t *testing.T) {
 	const queriesPerSeed = 25
-	for seed := range soak.Seeds(9, 800) {
+	for seed := range soak.Seeds(12, 800) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			batch := newQueryBatch(t, seed, 40)
+			batch := newQueryBatch(t, seed, 40, seed%2 == 0)
+			batch.mayReject = 3
 			for range queriesPerSeed {
-				batch.queries = append(batch.queries, batch.query(batch.IntN(3)).text)
+				batch.queries = append(batch.queries, batch.view())
 			}
 			batch.run([]int{1, 2, 2}[seed%3], seed%3 == 2)
 		})
@@ -61,7 +79,7 @@ func TestPreAggregation(t *testing.T) {
 	const calls = "count(*) AS c1, count(s) AS c2, sum(d) AS c3, avg(n) AS c4, min(s) AS c5, max(t) AS c6, " +
 		"sum(x) FILTER (WHERE p) AS c7, sum(n) AS c8"
 	for seed := range soak.Seeds(2, 50) {
-		batch := newQueryBatch(t, seed, 120)
+		batch := newQueryBatch(t, seed, 120, false)
 		batch.files = 4
 		batch.queries = []string{
 			"SELECT " + calls + " FROM a",
@@ -89,19 +107,35 @@ type queryBatch struct {
 	queries []string
 	// files, if not 0, makes the tables parallel, over so many files each.
 	files int
+	// columns are those of each table, and final has the rows that remain after all input.
+	columns, final map[string]string
+	// mayReject is how many queries DuckDB may fail on. It lacks some forms of correlated subqueries.
+	mayReject int
 }
 
-func newQueryBatch(t *testing.T, seed uint64, rows int) *queryBatch {
+// newQueryBatch generates the tables. If keyed is set, those without event time also update and delete rows.
+func newQueryBatch(t *testing.T, seed uint64, rows int, keyed bool) *queryBatch {
 	servers.Python(t)
-	r := &queryBatch{generator: &generator{Rand: rand.New(rand.NewPCG(seed, 0))}, t: t, dir: t.TempDir(), input: map[string][]string{}}
+	r := &queryBatch{
+		generator: &generator{Rand: rand.New(rand.NewPCG(seed, 0))}, t: t, dir: t.TempDir(),
+		input: map[string][]string{}, final: map[string]string{}, columns: map[string]string{},
+	}
 	for _, name := range tableNames {
+		r.columns[name] = columnList
+		if keyed {
+			r.columns[name] += ", row_id BIGINT"
+		}
 		r.input[name] = r.rows(name, rows)
-		columns := columnList
+		r.final[name] = strings.Join(r.input[name], "")
+		columns, format := r.columns[name], "JSON"
 		if hasEventTime(name) {
 			columns += ", WATERMARK FOR t AS t - INTERVAL 5 SECOND"
+		} else if keyed {
+			columns, format = columns+" PRIMARY KEY", "DEBEZIUM"
+			r.input[name], r.final[name] = r.changes(r.final[name] + strings.Join(r.rows(name, rows/2), ""))
 		}
-		r.tables += fmt.Sprintf("CREATE TABLE %s (%s) FROM FILE '%[1]s.ndjson' MODE ACK PARALLEL MAX %[3]d DECODE JSON;\n",
-			name, columns, pick(r.generator, 3, 11, 1000))
+		r.tables += fmt.Sprintf("CREATE TABLE %s (%s) FROM FILE '%[1]s.ndjson' MODE ACK PARALLEL MAX %[3]d DECODE %s;\n",
+			name, columns, pick(r.generator, 3, 11, 1000), format)
 	}
 	return r
 }
@@ -162,7 +196,15 @@ func (r *queryBatch) run(parts int, kills bool) {
 		}
 		nodes.RunProgram(r.t, r.dir, program, "--data", "data", "--strict", fmt.Sprint("--final=", part == parts-1)).Must(r.t)
 	}
+	r.check(plans, kills)
+}
+
+// check compares the output of all views with DuckDB's results over the final rows.
+func (r *queryBatch) check(plans []*sql.Plan, kills bool) {
 	for i, rows := range r.expected() {
+		if rows == nil {
+			continue
+		}
 		want := map[string]int{}
 		for _, row := range rows {
 			want[canonical(row)]++
@@ -197,15 +239,33 @@ func (r *queryBatch) runAndKill(program string) {
 	<-ended
 }
 
+// expected returns DuckDB's rows for each query, or nil if it has failed.
 func (r *queryBatch) expected() (results [][][]any) {
-	paths := map[string]string{}
-	for _, name := range tableNames {
-		paths[name] = filepath.Join(r.dir, name+".ndjson")
+	tables := map[string]any{}
+	for name, rows := range r.final {
+		path := filepath.Join(r.dir, name+".final")
+		nodes.WriteFile(r.t, path, []byte(rows))
+		tables[name] = map[string]string{"Path": path, "Columns": r.columns[name]}
 	}
-	request := nodes.Must(json.Marshal(map[string]any{"tables": paths, "columns": columnList, "queries": r.queries}))
+	request := nodes.Must(json.Marshal(map[string]any{"tables": tables, "queries": r.queries}))
+	var answers []struct {
+		Rows  [][]any
+		Error string
+	}
 	response := nodes.Pipe(r.t, string(request), servers.Python(r.t), "testdata/duck.py")
-	nodes.NoError(r.t, json.Unmarshal([]byte(response), &results))
-	nodes.Equal(r.t, len(results), len(r.queries))
+	nodes.NoError(r.t, json.Unmarshal([]byte(response), &answers))
+	nodes.Equal(r.t, len(answers), len(r.queries))
+	rejected := 0
+	for i, answer := range answers {
+		results = append(results, answer.Rows)
+		if answer.Error != "" {
+			rejected++
+			r.t.Logf("DuckDB fails on %s\n%.200s", r.queries[i], answer.Error)
+		}
+	}
+	if rejected > r.mayReject {
+		r.t.Errorf("DuckDB has failed on %d queries", rejected)
+	}
 	return results
 }
 
@@ -248,6 +308,16 @@ func canonical(row []any) string {
 			if v == float64(int64(v)) {
 				text = fmt.Sprint(int64(v))
 			}
+		case []any:
+			text = "[" + canonical(v) + "]"
+		case map[string]any:
+			var members []any
+			for _, name := range slices.Sorted(maps.Keys(v)) {
+				if v[name] != nil {
+					members = append(members, name, v[name])
+				}
+			}
+			text = "{" + canonical(members) + "}"
 		case string:
 			if at, err := time.Parse(time.RFC3339, v); err == nil {
 				text = at.UTC().Format(time.RFC3339Nano)

@@ -2,7 +2,9 @@
 """Reads tables and queries as JSON, and prints DuckDB's rows for each query."""
 
 import datetime
+import decimal
 import json
+import math
 import re
 import sys
 
@@ -18,6 +20,10 @@ WINDOWS = {
     rf"HOP\((\w+), t, {SECONDS}, {SECONDS}\)":
         rf"""(SELECT \1.*, {BUCKET} - to_seconds(i * \2) AS window_start, window_start + INTERVAL \3 SECOND AS window_end
         FROM \1, range(\3) AS steps(i) WHERE t < window_end)""",
+    rf"CUMULATE\((\w+), t, {SECONDS}, {SECONDS}\)":
+        r"""(SELECT \1.*, time_bucket(INTERVAL \3 SECOND, t, TIMESTAMP '1970-01-01') AS window_start,
+        window_start + to_seconds(i) AS window_end FROM \1, generate_series(\2, \3, \2) AS steps(i) WHERE t < window_end)""",
+    r"\sEMIT FINAL": "",
     rf"SESSION\((\w+) PARTITION BY k, t, {SECONDS}\)":
         r"""(SELECT *, min(t) OVER w AS window_start, max(t) OVER w + INTERVAL \2 SECOND AS window_end FROM (
         SELECT *, count(*) FILTER (opens) OVER (PARTITION BY k ORDER BY t) AS session FROM (
@@ -25,23 +31,46 @@ WINDOWS = {
         WINDOW w AS (PARTITION BY k, session))""",
 }
 
+# Python would convert these types with a loss.
+CASTS = {"INTERVAL": "::VARCHAR", "TIME": "::VARCHAR", "UUID": "::VARCHAR", "TIMESTAMP WITH TIME ZONE": "::TIMESTAMP"}
 
-def encode(value):
+
+def encode(value: object) -> object:
+    """Returns a value as Nervix writes it in JSON."""
     if isinstance(value, datetime.datetime):
-        return value.isoformat() + "Z"
+        return value.replace(tzinfo=None).isoformat() + "Z"
     if isinstance(value, datetime.date):
         return value.isoformat() + "T00:00:00Z"
-    return float(value)
+    if isinstance(value, decimal.Decimal):
+        return float(value)
+    if isinstance(value, float) and not math.isfinite(value):
+        return str(value)
+    if isinstance(value, (list, tuple)):
+        return [encode(element) for element in value]
+    if isinstance(value, dict):
+        return {name: encode(member) for name, member in value.items()}
+    return value
 
 
-request = json.load(sys.stdin)
-db = duckdb.connect(config={"threads": 1})
-db.execute("SET enable_progress_bar = false; SET TimeZone = 'UTC'")
-for name, path in request["tables"].items():
-    db.execute(f"CREATE TABLE {name} ({request['columns']}); COPY {name} FROM '{path}' (FORMAT JSON)")
-results = []
-for number, query in enumerate(request["queries"]):
+def answer(db: duckdb.DuckDBPyConnection, name: str, query: str) -> dict[str, object]:
+    """Stores the result of a query as a table, and returns its rows or the error."""
     for pattern, replacement in WINDOWS.items():
         query = re.sub(pattern, replacement, query)
-    results.append(db.execute(f"CREATE TABLE v{number} AS {query}; FROM v{number}").fetchall())
-json.dump(results, sys.stdout, default=encode)
+    try:
+        columns = db.execute(f"CREATE TABLE {name} AS {query}; FROM {name} LIMIT 0").description
+        values = [f"#{i + 1}{CASTS.get(str(column[1]), '')}" for i, column in enumerate(columns)]
+        return {"Rows": encode(db.execute(f"SELECT {', '.join(values)} FROM {name}").fetchall())}
+    except duckdb.Error as error:
+        return {"Error": str(error)}
+
+
+def main() -> None:
+    request = json.load(sys.stdin)
+    db = duckdb.connect(config={"threads": 1})
+    db.execute("SET enable_progress_bar = false; SET TimeZone = 'UTC'")
+    for name, table in request["tables"].items():
+        db.execute(f"CREATE TABLE {name} ({table['Columns']}); COPY {name} FROM '{table['Path']}' (FORMAT JSON)")
+    json.dump([answer(db, f"v{number}", query) for number, query in enumerate(request["queries"])], sys.stdout)
+
+
+main()
