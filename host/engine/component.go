@@ -58,7 +58,7 @@ const (
 
 func roleOf(plan *model.Node) role {
 	switch {
-	case len(plan.Inputs) == 0:
+	case len(plan.Inputs) == 0 && plan.Ref.Kind != ident.KindExpander:
 		return source
 	case len(plan.Routes) == 0 && plan.Ref.Kind != ident.KindRelay:
 		return sink

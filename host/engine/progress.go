@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/ingestor"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 )
@@ -15,6 +17,8 @@ type Progress struct {
 	// Finite counts the ingestors whose sources end by themselves. Of those, Ended are read to their end,
 	// Finished are also fully acknowledged, and Blocked are stuck on a failing row.
 	Finite, Finished, Blocked, Ended int
+	// Endless counts the other ingestors, and Constants the expanders without inputs.
+	Endless, Constants int
 	// Busy is set if rows are in flight in an execution whose sources are all finite.
 	Busy bool
 	// Read counts the payloads read from finite sources, without redeliveries. Moved adds those emitted.
@@ -31,6 +35,37 @@ type Progress struct {
 	Waiting string
 }
 
+// Ends reports whether a run ends by itself: it has a finite source, or reads only constants.
+func (p Progress) Ends() bool { return p.Finite > 0 || p.Constants > 0 && p.Endless == 0 }
+
+// A Violation describes the rows that an assertion skips at present.
+type Violation struct {
+	// Owner is the view, or the expander if a user has written that.
+	Owner   ident.Ref
+	Message string
+	Rows    int64
+}
+
+// Violations returns the assertions that skip rows on this node.
+func (e *Engine) Violations() (all []Violation) {
+	e.eachHealthy(func(x *execution) {
+		t := x.current()
+		for _, plan := range model.Plans[model.Expander](t.graph) {
+			if plan.Condition == model.NoField {
+				continue
+			}
+			v := Violation{Owner: t.graph.Catalog().Declared(plan.Ref), Message: plan.Message}
+			for _, c := range t.byRef[plan.Ref] {
+				v.Rows += c.keyed().Observe().Rows
+			}
+			if v.Rows > 0 {
+				all = append(all, v)
+			}
+		}
+	})
+	return all
+}
+
 // Progress polls all running operators. It must not be called on a lane.
 func (e *Engine) Progress() (p Progress) {
 	e.eachHealthy(func(x *execution) { p.add(x.current()) })
@@ -44,6 +79,7 @@ func (p *Progress) add(t *topology) {
 		source := &t.graph.Ingestor(c.ref.Name).Source
 		if source.Endless {
 			endless = true
+			p.Endless++
 			continue
 		}
 		o := i.Observe()
@@ -78,6 +114,9 @@ func (p *Progress) add(t *topology) {
 		}
 	}
 	for _, c := range t.components {
+		if model.EmitsOneRow(c.plan.Definition) {
+			p.Constants++
+		}
 		if o := c.keyed(); o != nil && p.Failing == "" {
 			if err := o.Observe().Blocked; err != nil {
 				p.Failing = c.ref.String() + ": its results are not acknowledged: " + err.Error()

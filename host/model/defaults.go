@@ -61,6 +61,10 @@ var Defaults = []Default{
 	defaultOf("`SCHEMA` of an inline format", "that of the ingestor's target relays or the emitter's input relays",
 		(*expansion).formatSchema),
 	defaultOf("Branch of a processor", "that of its inputs", func(x *expansion, b *ast.BranchDecl) bool {
+		if b.Omitted && EmitsOneRow(x.def) {
+			b.Omitted = false
+			return true
+		}
 		return b.Omitted && x.copyBranch(b, x.firstInput())
 	}),
 	defaultOf("Branch of a route", "that of the target relay", func(x *expansion, r *ast.Route) bool {

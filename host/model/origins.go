@@ -18,6 +18,8 @@ type Feed struct {
 	// Producers are the nearest operators that give rows their origins and event times: ingestors,
 	// generators, and operators that store rows. They are in order of kind and name.
 	Producers []ident.Ref
+	// InputProducers has the Producers of each input.
+	InputProducers [][]ident.Ref
 	// Endless has the producers that never finish and give their rows no origins.
 	Endless map[ident.Ref]bool
 	// Above has all operators upstream, also those beyond the producers.
@@ -79,6 +81,7 @@ func (g *Graph) Feeds() map[ident.Ref]*Feed {
 		}
 		for _, input := range n.Inputs {
 			f := a.relay(input.Relay.Ref.Name)
+			feed.InputProducers = append(feed.InputProducers, f.producers(1))
 			feed.Identifies = append(feed.Identifies, f.ambiguous == "" && n.Attached)
 			feed.Inexact = cmp.Or(f.ambiguous, feed.Inexact)
 		}

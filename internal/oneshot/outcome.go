@@ -68,6 +68,19 @@ func checkSkipped(r engine.Report, drops func(ident.Ref) bool, strict bool) erro
 	return nil
 }
 
+// checkViolations fails a run in which an assertion skips rows of the bare query or, if strict, any rows.
+func checkViolations(violations []engine.Violation, strict bool) error {
+	for _, v := range violations {
+		switch {
+		case v.Owner.Name == model.QueryView || v.Owner.Name == model.SortedView:
+			return fmt.Errorf("the query has failed: %s", v.Message)
+		case strict:
+			return fmt.Errorf("%s %s skips rows, and --strict allows none: %s", v.Owner.Kind, v.Owner.Name, v.Message)
+		}
+	}
+	return nil
+}
+
 // checkAnyAccepted fails a run that skipped all its input. An aggregate emits a row even then, such as
 // a count of 0, which a script would take for the result of empty input.
 func checkAnyAccepted(r engine.Report) error {
@@ -112,5 +125,5 @@ func (r *fileRun) onlyIdleTables() bool {
 			return false
 		}
 	}
-	return true
+	return r.node.Engine().Progress().Constants == 0
 }

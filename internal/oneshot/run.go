@@ -178,6 +178,7 @@ func (r *fileRun) finish(ctx context.Context, o Options, outcome error, temporar
 	if !temporary {
 		dropped = r.dropFinalOutput(ctx, report)
 	}
+	violations := n.Engine().Violations()
 	outcome = r.drain(outcome, o.DrainTimeout, temporary)
 	if outcome == nil {
 		outcome = r.acknowledge(ctx)
@@ -190,6 +191,9 @@ func (r *fileRun) finish(ctx context.Context, o Options, outcome error, temporar
 		r.log.Warn("the list of sinks that may repeat rows could not be updated", "error", err)
 	}
 	warnPending(report, temporary)
+	if outcome == nil {
+		outcome = checkViolations(violations, o.Strict)
+	}
 	if outcome == nil {
 		outcome = checkSkipped(report, r.dropsFailedRows, o.Strict)
 	}

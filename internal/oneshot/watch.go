@@ -45,13 +45,13 @@ func (r *fileRun) checkRunning(path string) error {
 	}
 	switch {
 	case len(r.node.Engine().Failures()) > 0: // they end the run
-	case sources == 0:
+	case sources == 0 && r.node.Engine().Progress().Constants == 0:
 		return fmt.Errorf("%w after the last statement of %s\n  hint: a program needs an INGESTOR and ends with START;",
 			ErrIdle, path)
 	case r.onlyIdleTables():
 		fmt.Fprintln(process.Stderr, "warning: nothing is read, because no table has a reader\n  hint: add a view or an emitter")
 	case r.node.HasEndpoints(): // listen prints how to stop
-	case r.node.Engine().Progress().Finite == 0:
+	case !r.node.Engine().Progress().Ends():
 		fmt.Fprintf(process.Stderr, "nervixd: no finite source runs after the last statement of %s; press Ctrl-C to stop\n"+
 			"  hint: brokers, polling, change capture and FOLLOW wait for new data; "+
 			"without FOLLOW, a file is read to its end\n", path)
@@ -87,28 +87,31 @@ func (r *fileRun) watch(ctx context.Context, o Options) error {
 			pausedAt = now
 		}
 		moved = p
+		violated := checkViolations(r.node.Engine().Violations(), false)
 		switch {
 		case len(r.node.Engine().Failures()) > 0 || r.node.Err() != nil:
 			return nil // RunFile reports these failures with those of the drain
-		case p.Finite > 0 && p.Finished == p.Finite && !p.Busy && emitted:
+		case violated != nil:
+			return violated
+		case p.Ends() && p.Finished == p.Finite && !p.Busy && emitted:
 			r.node.Engine().RetryPending(ctx)
 			return nil
-		case p.Finite > 0 && p.Blocked > 0 && p.Finished+p.Blocked == p.Finite && !p.Busy &&
+		case p.Ends() && p.Blocked > 0 && p.Finished+p.Blocked == p.Finite && !p.Busy &&
 			now.Sub(blockedSince) >= blockedAfter:
 			return r.blocked()
 		case p.Failing != "" && o.piped.Load() && outputGone():
 			return errOutputClosed
-		case p.Finite > 0 && p.RefusedFile != "" && now.Sub(movedAt) >= blockedAfter:
+		case p.Ends() && p.RefusedFile != "" && now.Sub(movedAt) >= blockedAfter:
 			return fmt.Errorf("%w on an unusable output file: %s", errStalled, p.RefusedFile)
 		case now.Sub(starvedSince) >= blockedAfter:
 			return fmt.Errorf("%w: %s", errStalled, p.Waiting)
 		case p.Failing != "" && now.Sub(movedAt) >= stuckAfter:
 			return fmt.Errorf("%w: %s", errStalled, p.Failing)
-		case p.Finite > 0 && p.Ended+p.Blocked == p.Finite && p.SinkWait > o.DrainTimeout && now.Sub(pausedAt) > o.DrainTimeout:
+		case p.Ends() && p.Ended+p.Blocked == p.Finite && p.SinkWait > o.DrainTimeout && now.Sub(pausedAt) > o.DrainTimeout:
 			return errSinkTimeout
 		}
 		pause := watchEvery
-		if p.Finite > 0 && p.Ended+p.Blocked == p.Finite {
+		if p.Ends() && p.Ended+p.Blocked == p.Finite {
 			pause /= 5
 			r.node.Engine().Flush() // the input has ended, so do not wait for FLUSH EACH
 		}

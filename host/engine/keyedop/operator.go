@@ -106,6 +106,9 @@ func (o *Operator) Inspect(_ *registry.Domain, into *describe.Observation) {
 		EventTime: live.EventTime, HeldBy: live.HeldBy, Owed: uint64(max(-live.Rows, 0)),
 		ExpiryPaused: live.ExpiryPaused,
 	}
+	if live.Violation != "" {
+		into.State.Violation, into.State.Violations = live.Violation, live.Rows
+	}
 	if live.Watermark != origin.NoTime {
 		into.State.Watermark = &live.Watermark
 	}

@@ -63,7 +63,25 @@ type Progress struct {
 	Idle bool
 	// HeldBy names the ingestor and partition, or the operator, that holds Time back.
 	HeldBy string
+	// Phase is valid only under Idleness.WithPhase. It can change without a notification.
+	Phase Phase `json:",omitempty"`
 }
+
+// Phase tells how much of the data upstream has reached an operator. The phase of several producers is
+// the least of theirs. The values are sent between nodes.
+type Phase uint8
+
+// The phases.
+const (
+	// Loading means that a source has a backlog or is unreachable, or that stored rows are being sent.
+	Loading Phase = iota
+	// Streaming means that the sources have caught up, and that rows are in flight.
+	Streaming
+	// Quiescent means that no row is in flight.
+	Quiescent
+	// Exhausted is Quiescent with sources that have all ended.
+	Exhausted
+)
 
 // MaxAhead is how far ahead of the domain clock a plausible event time can be.
 const MaxAhead = time.Minute
@@ -90,6 +108,8 @@ type Idleness struct {
 	// AwaitTimers means that an operator upstream is not idle while it has timers in event time. Otherwise
 	// other sources could move the watermark past its open windows, whose results would then be late.
 	AwaitTimers bool `json:",omitempty"`
+	// WithPhase asks for Progress.Phase in place of the other fields.
+	WithPhase bool `json:",omitempty"`
 }
 
 // Upstream is an operator's view of the sources and stateful operators that feed it. It follows live
@@ -97,6 +117,8 @@ type Idleness struct {
 type Upstream interface {
 	// Progress returns the progress at domain time now, which the caller must have read before the call.
 	Progress(now int64, idle Idleness) Progress
+	// InputProgress is Progress for what feeds one input of the operator.
+	InputProgress(input int, now int64, idle Idleness) Progress
 	// Floor returns the floor of a stream. It is Ended if the stream no longer exists, and 0 while that
 	// is not known yet.
 	Floor(Stream) uint64

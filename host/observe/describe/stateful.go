@@ -24,6 +24,10 @@ type StateObservation struct {
 	// Conflicts counts the rows of a view that share a key with a greater one. It can be negative in one
 	// subtask, or while rows are in flight.
 	Conflicts int64 `json:",omitempty"`
+	// Violations counts the rows that an assertion skips at present, and Violation is its message. The count
+	// can be negative in one subtask.
+	Violations int64  `json:",omitempty"`
+	Violation  string `json:",omitempty"`
 	// EventTime is set if the operator uses a watermark.
 	EventTime bool
 	// Watermark is in nanoseconds since 1970, or nil if there is none yet. HeldBy names what holds it.
@@ -56,6 +60,8 @@ func mergeState(a, b StateObservation) StateObservation {
 	a.Late, a.Partial, a.Duplicates = a.Late+b.Late, a.Partial+b.Partial, a.Duplicates+b.Duplicates
 	a.Blocked, a.Owed = cmp.Or(a.Blocked, b.Blocked), a.Owed+b.Owed
 	a.Conflicts += b.Conflicts
+	a.Violations += b.Violations
+	a.Violation = cmp.Or(a.Violation, b.Violation)
 	a.ExpiryPaused = cmp.Or(a.ExpiryPaused, b.ExpiryPaused)
 	return a
 }

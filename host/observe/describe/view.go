@@ -71,6 +71,9 @@ func View(graph *model.Graph, view *ast.CreateView, parts []Part, downstream str
 		pair{"conflicts", uint64(max(state.Conflicts, 0))},
 		pair{"detail", optional(cmp.Or(append(blocked, state.Blocked, downstream)...))},
 	)
+	if state.Violations > 0 {
+		lines = append(lines, pair{"skipping", record{{"rows", uint64(state.Violations)}, {"reason", state.Violation}}})
+	}
 	if all.Counting != nil {
 		lines = append(lines, pair{"counting", all.Counting.text()})
 	}

@@ -74,6 +74,10 @@ type Spec struct {
 	// UniqueKeys means that each entry of the first table should stand for one row. The other rows are
 	// Observation.Conflicts.
 	UniqueKeys bool
+	// Awaits, if set, turns the EventTime timers into waits for an input. It excludes EventTime.
+	Awaits *AwaitedInput
+	// Violation is the message of an assertion. Step.Held then counts the rows that violate it.
+	Violation string
 	// Forwards is set if the machine is a Forwarder.
 	Forwards bool
 }
@@ -130,6 +134,8 @@ type Step struct {
 	// Final reports that timers fire early because no more input will come. If the machine then raises
 	// Watermark, the next run starts with that.
 	Final bool
+	// Loaded reports that a wait for Spec.Awaits has ended since the operator was started.
+	Loaded bool
 	// Upgrading reports that a node of the previous release may get the state or the results.
 	Upgrading bool
 	// ResetAt is the greatest event time that the operator had applied when a change last reset its

@@ -340,7 +340,13 @@ func (o *Operator) readProgress(now int64, idle origin.Idleness) origin.Progress
 	spec := o.spec.Load()
 	if !spec.EventTime {
 		idle.AwaitTimers = idle.AwaitTimers || spec.Idle.AwaitTimers
-		return o.config.Upstream.Progress(now, idle)
+		p := o.config.Upstream.Progress(now, idle)
+		if spec.Awaits != nil && spec.Awaits.Lookup {
+			final := p.Final
+			p = o.config.Upstream.InputProgress(0, now, idle)
+			p.Final = final
+		}
+		return p
 	}
 	p := o.config.Upstream.Progress(now, spec.Idle)
 	if p.Known && p.Time >= math.MinInt64+int64(spec.Lateness) {

@@ -24,6 +24,8 @@ type status struct {
 	retrying                     bool // results have failed and wait for their backoff
 	flushed                      bool // set only by Operator.await
 	differing                    bool // a Differ has something to emit
+	starting                     bool // Differ.Start is not done
+	waiting                      bool // for Spec.Awaits
 	// awaited is the result of Sequencer.Awaited.
 	awaited []origin.Origin
 
@@ -93,6 +95,8 @@ func (u *unit) inspect(s *status) {
 		s.keys += u.state.Count(t)
 	}
 	s.differing = u.hasChanges()
+	s.starting = u.changes != nil && !u.changes.started
+	_, s.waiting = u.oldestWait()
 	s.awaited = u.awaitedFloors()
 	if u.spec.UniqueKeys {
 		s.conflicts = s.held - u.state.Count(0)
@@ -118,7 +122,7 @@ func (u *unit) inspect(s *status) {
 
 // done reports whether the unit produces nothing more unless it gets input.
 func (s status) done() bool {
-	return s.started && !s.timed && !s.unsettled && !s.holding && !s.differing && len(s.awaited) == 0
+	return s.started && !s.timed && !s.unsettled && !s.holding && !s.differing && !s.waiting && len(s.awaited) == 0
 }
 
 // sum merges the status of all units.
@@ -134,6 +138,10 @@ func (o *Operator) sum() status {
 		all.holding, all.applying = all.holding || s.holding, all.applying || s.applying
 		all.retrying = all.retrying || s.retrying
 		all.differing = all.differing || s.differing
+		all.starting = all.starting || s.starting
+		all.waiting = all.waiting || s.waiting
+		all.full = all.full || s.full
+		all.nextDomain = min(all.nextDomain, s.nextDomain)
 		all.awaited = append(all.awaited, s.awaited...)
 		all.conflicts += s.conflicts
 		all.committing = all.committing || s.committing
@@ -160,7 +168,7 @@ func (o *Operator) Activity() runtime.Activity {
 		if !o.Forwards() {
 			p = o.readProgress(snapshot.Now.NS(), origin.Idleness{})
 		}
-		if o.age(snapshot.Now.NS()) { // a run must not end before what is due has expired
+		if o.age(snapshot.Now.NS()) || o.hasEndedWait(snapshot.Now.NS()) { // a run must not end before what is due has expired
 			o.Wake()
 			a = runtime.Working
 		}
@@ -184,6 +192,9 @@ type output struct{ *Operator }
 // Progress reads the progress upstream first and the units second. The former covers only rows that
 // were acknowledged, and a unit's status includes a row before that, so no row is missed by both.
 func (o output) Progress(now int64, idle origin.Idleness) origin.Progress {
+	if idle.WithPhase {
+		return origin.Progress{Phase: o.phase(now)}
+	}
 	p := o.readProgress(now, idle)
 	if o.spec.Load().EventTime {
 		p.Time = o.watermark.Load()
@@ -224,6 +235,8 @@ type Observation struct {
 	// Conflicts counts the rows that share a key with a greater one. Only the sum over all subtasks is
 	// meaningful, and only while no rows are in flight.
 	Conflicts int64
+	// Violation is the message of the operator's assertion while Rows rows violate it, and otherwise empty.
+	Violation string
 	// Late, Partial and Duplicates count from the start of the operator; see Step.
 	Late, Partial, Duplicates uint64
 	// Watermark is origin.NoTime if the operator has none yet. HeldBy names what holds it back.
@@ -242,10 +255,14 @@ func (o *Operator) Observe() Observation {
 		p = o.readProgress(snapshot.Now.NS(), origin.Idleness{})
 	}
 	s := o.sum()
+	var violation string
+	if s.held != 0 {
+		violation = o.spec.Load().Violation
+	}
 	return Observation{
 		Restored: s.started, EventTime: o.spec.Load().EventTime,
 		Branches: s.branches, Keys: s.keys, Rows: s.held, Bytes: s.bytes, Late: s.late, Partial: s.partial,
 		Duplicates: s.duplicates, Watermark: o.watermark.Load(), HeldBy: p.HeldBy, Blocked: s.blocked,
-		ExpiryPaused: o.expiryPaused(), Conflicts: s.conflicts,
+		ExpiryPaused: o.expiryPaused(), Conflicts: s.conflicts, Violation: violation,
 	}
 }

@@ -37,7 +37,7 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 		Number: s.Number + 1, Results: s.Results[:0], Rejections: s.Rejections[:0],
 		Upstream: u.op.config.Upstream, Latest: u.meta.latest, awaited: s.awaited,
 		Postponed: s.Postponed[:0], tables: u.state, routeGrowth: u.op.routeGrowth.Load(),
-		changes: u.changes, inView: ast.IsGenerated(u.op.Plan.Definition),
+		changes: u.changes, inView: ast.IsGenerated(u.op.Plan.Definition), Loaded: u.wait.loaded,
 	}
 	s.Upgrading = u.op.config.Upgrading != nil && u.op.config.Upgrading()
 	if u.spec.Retain > 0 {

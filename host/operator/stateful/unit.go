@@ -60,6 +60,7 @@ type unit struct {
 	progress     origin.Progress
 	watermark    int64 // of the current step
 	catchUp      catchUp
+	wait         inputWait
 	nextCauseLog vtime.Mono // see logCause
 	stepping     bool
 	housework    bool // an empty step is due
@@ -242,7 +243,7 @@ func (u *unit) work(l *lanes.Lane, now vtime.Logical) (more bool) {
 	if !u.op.Forwards() {
 		u.progress = u.op.readProgress(now.NS(), origin.Idleness{})
 	}
-	if u.fireTimers(l, now) || u.evict(l, now) || u.emitChanges(l, now) {
+	if u.fireTimers(l, now) || u.endWaits(l, now) || u.evict(l, now) || u.emitChanges(l, now) {
 		return true
 	}
 	if u.spec.StartsBeforeRows && !u.changes.started { // Start waits for the outbox

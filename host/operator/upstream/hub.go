@@ -203,7 +203,11 @@ type view struct {
 // progress returns the progress of one producer.
 func (s *hubState) progress(task ident.Task, now int64, idle origin.Idleness) origin.Progress {
 	if source := s.sources[task]; source != nil {
-		return source.progress(now, idle)
+		p := source.progress(now, idle)
+		if idle.WithPhase {
+			p.Phase = source.phase(now, p.Final, s.lag(task))
+		}
+		return p
 	} else if output := s.outputs[task]; output != nil {
 		return output.Progress(now, idle)
 	} else if r := s.remotes[task]; r != nil {
@@ -225,17 +229,32 @@ func (s *hubState) floor(task ident.Task, stream origin.Stream) (floor uint64, o
 	return 0, false, false
 }
 
+// allInputs stands for the index of every input.
+const allInputs = -1
+
 func (v *view) Progress(now int64, idle origin.Idleness) origin.Progress {
+	return v.InputProgress(allInputs, now, idle)
+}
+
+func (v *view) InputProgress(input int, now int64, idle origin.Idleness) origin.Progress {
 	s := v.hub.current()
 	feed := s.ByOperator[v.operator.Ref]
-	if feed == nil {
+	if feed == nil || input >= len(feed.InputProducers) {
 		return origin.Progress{}
 	}
 	// The least time of the active producers counts. If none is active, the greatest time counts.
 	active, idlest := origin.Progress{Time: math.MaxInt64, Idle: true}, origin.Progress{Time: origin.NoTime, Idle: true}
 	final, ticking := v.hub.final.Load(), false
+	phase := origin.Exhausted
 	for _, task := range s.producers[v.operator.Ref] {
+		if input != allInputs && !slices.Contains(feed.InputProducers[input], task.Ref) {
+			continue
+		}
 		p := s.progress(task, now, idle)
+		if idle.WithPhase && feed.Endless[task.Ref] {
+			p.Phase = origin.Streaming
+		}
+		phase = min(phase, p.Phase)
 		if !p.Known {
 			p.Time = origin.NoTime
 		}
@@ -251,6 +270,9 @@ func (v *view) Progress(now int64, idle origin.Idleness) origin.Progress {
 		active = idlest
 	}
 	active.Final, active.Ticking = final, ticking
+	if idle.WithPhase {
+		active.Phase = phase
+	}
 	return active
 }
 

@@ -89,3 +89,22 @@ func (s *hubState) lag(task ident.Task) origin.Lag {
 	}
 	return cmp.Or(r.answer().Lag, origin.Unreachable)
 }
+
+// phase returns the phase of a source with the given lag. finished means that all its rows are acknowledged.
+func (s *Source) phase(now int64, finished bool, lag origin.Lag) origin.Phase {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case finished:
+		return origin.Exhausted
+	case s.config.Finite || lag > origin.CaughtUp:
+		return origin.Loading
+	case s.hold(new(origin.Progress), now, origin.Idleness{Timeout: quietPeriod}):
+		return origin.Streaming
+	}
+	return origin.Quiescent
+}
+
+// quietPeriod is how long a source must be without rows to be quiescent. A source that has just opened
+// may not have announced its partitions yet.
+const quietPeriod = 500 * time.Millisecond

@@ -105,6 +105,11 @@ func (u *Upstream) Progress(now int64, idle origin.Idleness) origin.Progress {
 	return u.progress
 }
 
+// InputProgress implements origin.Upstream. All inputs have the same progress.
+func (u *Upstream) InputProgress(_ int, now int64, idle origin.Idleness) origin.Progress {
+	return u.Progress(now, idle)
+}
+
 // Floor implements origin.Upstream.
 func (u *Upstream) Floor(s origin.Stream) uint64 {
 	if out := u.Behind.Output(); out != nil {
