@@ -42,7 +42,8 @@ type blockScratch struct {
 
 // joinsBlocks reports whether joinBlock applies to the current input.
 func (j *hashJoin) joinsBlocks() bool {
-	return j.run.enabled && j.residual == nil && !j.tables[j.other()].matches && j.keys.Failed == nil
+	return j.run.enabled && j.residual == nil && !j.tables[j.other()].matches && j.keys.Failed == nil &&
+		!j.plan.Type.FiltersLeft()
 }
 
 // joinBlock joins and stores rows. It returns false, without any effect, if one has a null key or if
@@ -52,7 +53,7 @@ func (j *hashJoin) joinBlock(s *stateful.Step, r rowRange, eventTimes []int64) b
 	defer func() { clear(block.results) }() // they would keep spilled pages in memory
 	block.lookups.Reset(j.other())
 	for row := r.from; row < r.to; row++ {
-		if j.keys.HasNull(row) {
+		if j.hasNullKey(row) {
 			return false
 		}
 		block.lookups.End(j.appendKey(block.lookups.Begin(r.branch), row))

@@ -64,7 +64,8 @@ type candidate struct {
 func newHashJoin(base machine) *hashJoin {
 	j := &hashJoin{machine: base, residual: newResidual(base.plan)}
 	for i, side := range j.plan.Sides {
-		j.tables[i] = pageTable{table: keyed.Table(i), rowFormat: rowFormat{side.Outer, side.Weighted(), j.plan.EventTime}}
+		counts := side.Outer || keyed.Table(i) == left && j.plan.Type.FiltersLeft()
+		j.tables[i] = pageTable{table: keyed.Table(i), rowFormat: rowFormat{counts, side.Weighted(), j.plan.EventTime}}
 	}
 	return j
 }
@@ -118,19 +119,36 @@ func (j *hashJoin) addProbe(s *stateful.Step, b keyed.Branch, row int, eventTime
 	start := len(j.probeBytes)
 	j.probeBytes = j.fields.AppendRow(j.probeBytes, row)
 	p.fields = j.probeBytes[start:]
-	if !j.keys.HasNull(row) {
+	if !j.hasNullKey(row) {
 		start = len(j.probeBytes)
 		j.probeBytes = j.appendKey(j.probeBytes, row)
 		if j.plan.EventTime {
 			j.probeBytes = stateful.AppendTimeKey(j.probeBytes, j.times[row])
 		}
 		p.key = j.probeBytes[start:]
+		if j.absorb(s, &p) {
+			j.probeBytes = j.probeBytes[:start-len(p.fields)]
+			return
+		}
 		s.State.Hint(b, j.other(), p.key)
 		if !j.run.enabled {
 			s.State.Hint(b, j.side, p.key)
 		}
 	}
 	j.probes = append(j.probes, p)
+}
+
+// absorb reports whether a probe has been stored in a way that needs no visit of its candidates now.
+func (j *hashJoin) absorb(s *stateful.Step, p *probe) bool {
+	switch {
+	case j.countsCopies():
+		p.weight = j.countCopies(s, p)
+		return p.weight == 0
+	case j.plan.Current && j.side == left && !s.Loaded:
+		j.awaitLoad(s, p)
+		return true
+	}
+	return false
 }
 
 // joinProbes empties j.probes, and reports whether the step must end. In that case it suspends a probe
@@ -151,6 +169,7 @@ func (j *hashJoin) joinProbes(s *stateful.Step) (yielded bool) {
 		if p := &probes[i]; p.cursor != nil {
 			j.suspend(s, p)
 		} else {
+			j.uncountCopies(s, p)
 			s.Postponed = append(s.Postponed, uint32(p.row))
 		}
 	}
@@ -167,7 +186,7 @@ func (j *hashJoin) collect(s *stateful.Step, probes []probe) (complete int) {
 	j.pairs, j.size = 0, 0
 	for i := range probes {
 		p := &probes[i]
-		if j.roundFull() || p.key != nil && !j.collectPages(s, p) {
+		if j.roundFull() || p.key != nil && !j.isDecided(p) && !j.collectPages(s, p) {
 			return i
 		}
 	}
@@ -232,17 +251,28 @@ func (j *hashJoin) matchCandidates(s *stateful.Step) {
 		for offset := pageHeader; offset < len(c.page); pair++ {
 			next := format.read(c.page, offset, &stored)
 			if j.residual == nil || j.residual.holds(pair) {
-				j.emitPair(s, c.probe, &stored)
-				c.probe.matches += stored.weight
-				if format.matches {
-					j.countMatch(s, c, offset, &stored)
-				}
+				j.match(s, c, offset, &stored)
 			} else if failure, failed := j.residual.failure(pair); failed {
 				j.out.FailNext(failure)
 				j.emitPair(s, c.probe, &stored)
 			}
 			offset = next
 		}
+	}
+}
+
+// match handles a pair of a probe and the row at an offset of its candidate.
+func (j *hashJoin) match(s *stateful.Step, c *candidate, offset int, stored *storedRow) {
+	if j.plan.Current {
+		j.matchCurrent(s, c.probe, *stored)
+		return
+	}
+	if !j.plan.Type.FiltersLeft() {
+		j.emitPair(s, c.probe, stored)
+	}
+	c.probe.matches += stored.weight
+	if j.tables[j.other()].matches {
+		j.countMatch(s, c, offset, stored)
 	}
 }
 
@@ -257,14 +287,8 @@ func (j *hashJoin) emitPair(s *stateful.Step, p *probe, stored *storedRow) {
 	j.out.Add(s, p.branch, eventTime, l.weight*r.weight, l.fields, r.fields)
 }
 
-func (j *hashJoin) emitPadded(s *stateful.Step, b keyed.Branch, side keyed.Table, r storedRow) {
-	var parts [2][]byte
-	parts[side] = r.fields
-	j.out.Add(s, b, r.eventTime, r.weight, parts[left], parts[right])
-}
-
-// countMatch adds the probe's weight to the matches of the row at an offset of a candidate. An updating
-// join then retracts or restores the row's padded form.
+// countMatch adds the probe's weight to the matches of the row at an offset of a candidate. With its
+// first match or the loss of its last, the row by itself enters or leaves the result.
 func (j *hashJoin) countMatch(s *stateful.Step, c *candidate, offset int, stored *storedRow) {
 	if stored.matches > 0 && !j.tables[j.side].weight {
 		return
@@ -275,22 +299,28 @@ func (j *hashJoin) countMatch(s *stateful.Step, c *candidate, offset int, stored
 	before := stateful.Word(current[offset:], 0)
 	after := before + p.weight
 	stateful.PutWord(current[offset:], 0, after)
-	if j.plan.EventTime || (before > 0) == (after > 0) {
+	enters := j.emitsAlone(j.other(), after > 0)
+	if (before > 0) == (after > 0) || j.plan.EventTime && !enters {
 		return
 	}
 	change := storedRow{weight: stored.weight, eventTime: p.eventTime, fields: stored.fields}
-	if after > 0 {
+	if j.plan.EventTime {
+		change.eventTime = stored.eventTime
+	}
+	if !enters {
 		change.weight = -change.weight
 	}
-	j.emitPadded(s, p.branch, j.other(), change)
+	j.emitAlone(s, p.branch, j.other(), change)
 }
 
 // store completes a probe that has visited all its candidates.
 func (j *hashJoin) store(s *stateful.Step, p *probe) {
-	if j.plan.Sides[j.side].Outer && p.matches <= 0 && (p.key == nil || !j.plan.EventTime) {
-		j.emitPadded(s, p.branch, j.side, p.storedRow)
+	// With event time, only its expiry shows that a row has no match.
+	matched := p.matches > 0
+	if j.emitsAlone(j.side, matched) && (matched || p.key == nil || !j.plan.EventTime) {
+		j.emitAlone(s, p.branch, j.side, p.storedRow)
 	}
-	if p.key == nil {
+	if p.key == nil || j.plan.Current && j.side == left || j.isDecided(p) && !j.tables[left].weight {
 		return
 	}
 	s.Held += p.weight
@@ -311,6 +341,9 @@ func (j *hashJoin) suspend(s *stateful.Step, p *probe) {
 	value = stateful.AppendSized(stateful.AppendSized(value, p.key), p.cursor)
 	s.State.Put(p.branch, suspended, nil, append(value, p.fields...))
 	s.Suspend(p.branch)
+	if j.plan.Current {
+		s.State.SetTimer(loadTimer(p.branch))
+	}
 	if j.plan.EventTime { // its remaining results must hold back the watermark
 		j.scheduleExpiry(s, p, true)
 	}
@@ -338,7 +371,18 @@ func (j *hashJoin) resume(s *stateful.Step, b keyed.Branch) bool {
 // Timer implements stateful.Machine.
 func (j *hashJoin) Timer(s *stateful.Step, t keyed.Timer) {
 	resumed := j.resume(s, t.Branch)
-	if t.Clock == keyed.EventTime && (resumed || !j.expire(s, t)) {
+	if t.Clock != keyed.EventTime {
+		return
+	}
+	complete := false
+	switch {
+	case resumed:
+	case j.plan.Current:
+		complete = j.joinWaiting(s, t.Branch)
+	default:
+		complete = j.expire(s, t)
+	}
+	if !complete {
 		s.State.SetTimer(t)
 	}
 }

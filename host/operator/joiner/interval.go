@@ -56,8 +56,8 @@ func (j *hashJoin) expirePage(s *stateful.Step, t keyed.Timer, table *pageTable,
 	var r storedRow
 	for offset := pageHeader; offset < len(rows); {
 		offset = table.read(rows, offset, &r)
-		if table.matches && r.matches == 0 {
-			j.emitPadded(s, t.Branch, table.table, r)
+		if r.matches == 0 && j.emitsAlone(table.table, false) {
+			j.emitAlone(s, t.Branch, table.table, r)
 		}
 		s.CloseEarly(t.At, r.eventTime)
 		s.Held--

@@ -1,20 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package joiner implements JOINER. It has two machines: a symmetric hash join, which also serves
-// interval joins, and the ASOF join.
+// Package joiner implements JOINER. It has three machines: a symmetric hash join, which also serves
+// interval joins and lookups of current rows, the ASOF join, and a semi join by an inequality.
 //
 // Without event time, the summed results depend only on the summed weights of the inputs, in whatever
 // order they arrive. With it, the results are append-only and the watermark frees the state.
 package joiner
 
 import (
+	"encoding/binary"
 	"math"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
@@ -33,6 +36,13 @@ const (
 	// leftRuns and rightRuns have the rows that are not in left and right yet; see unindexedRun.
 	leftRuns
 	rightRuns
+	// rightCounts maps the identity of a right row to counters; see hashJoin.countCopies and
+	// asOfJoin.countMatches.
+	rightCounts
+	// thresholds has the threshold of each key of a thresholdJoin.
+	thresholds
+	// waiting has the left rows of a CURRENT join whose right side has not loaded.
+	waiting
 )
 
 var unindexedTables = [...]keyed.Table{left: leftRuns, right: rightRuns}
@@ -49,12 +59,18 @@ func Spec(plan *model.Joiner) stateful.Spec {
 			stateful.ChangePart{Record: expr.RecordLeft, Fields: plan.Sides[left].Values.Fields()},
 			stateful.ChangePart{Record: expr.RecordRight, Fields: plan.Sides[right].Values.Fields()},
 		)}
-		if plan.AsOf {
+		switch {
+		case plan.AsOf && plan.Type.FiltersLeft():
+			return &thresholdJoin{newOrderedJoin(base)}
+		case plan.AsOf:
 			return newAsOfJoin(base)
 		}
 		return newHashJoin(base)
 	})
 	spec.Programs = slices.Concat(plan.Sides[left].Keys, plan.Sides[right].Keys)
+	if plan.Current {
+		spec.Awaits = &stateful.AwaitedInput{Input: int(right), Lookup: true}
+	}
 	return spec
 }
 
@@ -71,7 +87,7 @@ type machine struct {
 	side    keyed.Table
 	columns []arrow.Array
 	weights stateful.Weights
-	times   []int64 // of the field in TIMES
+	times   []int64 // of the field in TIMES, if that is a DATETIME
 	keys    stateful.Keys
 	fields  rowcodec.Encoder
 	late    stateful.LateRows
@@ -83,6 +99,7 @@ func (m *machine) Layouts() []keyed.Layout {
 	return []keyed.Layout{
 		left: keyed.Ordered, right: keyed.Ordered, suspended: keyed.Hashed, retention: keyed.Hashed,
 		leftRuns: keyed.Ordered, rightRuns: keyed.Ordered,
+		rightCounts: keyed.Hashed, thresholds: keyed.Hashed, waiting: keyed.Ordered,
 	}
 }
 
@@ -99,7 +116,7 @@ func (m *machine) begin(s *stateful.Step, in *stateful.Input) {
 	m.keys.Eval(&env, side.Keys, operation)
 	m.fields.Reset(m.columns)
 	m.late.Begin(s, in, m.plan.Lateness)
-	if side.Time != model.NoField {
+	if side.Time != model.NoField && side.TimeType().Scalar == types.Datetime {
 		m.times = stateful.Times(m.columns[side.Time])
 	}
 }
@@ -122,6 +139,39 @@ func (m *machine) admit(row int) bool {
 		return false
 	}
 	return m.weights.At(row) != 0
+}
+
+// hasNullKey reports whether a null in its key keeps a row from matching any other.
+func (m *machine) hasNullKey(row int) bool {
+	if !m.keys.HasNull(row) {
+		return false
+	}
+	for i, column := range m.keys.Columns {
+		if !m.plan.NullSafe[i] && column.IsNull(row) {
+			return true
+		}
+	}
+	return false
+}
+
+// emitsAlone reports whether the result has a row of a side by itself, with nulls for the other side.
+func (m *machine) emitsAlone(side keyed.Table, matched bool) bool {
+	if side == left && m.plan.Type.FiltersLeft() {
+		return matched == (m.plan.Type == ast.SemiJoin)
+	}
+	return !matched && m.plan.Sides[side].Outer
+}
+
+// emitAlone adds a row of one side by itself.
+func (m *machine) emitAlone(s *stateful.Step, b keyed.Branch, side keyed.Table, r storedRow) {
+	var parts [2][]byte
+	parts[side] = r.fields
+	m.out.Add(s, b, r.eventTime, r.weight, parts[left], parts[right])
+}
+
+// appendArrival appends a suffix that makes the subkey of an input row unique.
+func appendArrival(subkey []byte, s *stateful.Step, row int) []byte {
+	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(subkey, s.Number), uint32(row))
 }
 
 // appendKey appends the values of a row's equalities.

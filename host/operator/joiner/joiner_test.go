@@ -31,8 +31,16 @@ type join struct {
 	clauses  string
 	matches  func(l, r row) bool
 	weighted [2]bool
-	padding  int // lengthens the keys
+	// key replaces "ON left.k = right.k", and sameKey is its model.
+	key     string
+	sameKey func(l, r int) bool
+	padding int // lengthens the keys
 }
+
+func (j join) has(clause string) bool { return strings.Contains(j.clauses, clause) }
+
+// sameBranch models a join without a key.
+func sameBranch(l, r int) bool { return l&1 == r&1 }
 
 func always(_, _ row) bool { return true }
 
@@ -45,10 +53,10 @@ func (j join) start(t testing.TB, seed uint64) *statefultest.Harness {
 		CREATE SCHEMA bucket (n I64); CREATE BRANCH b SCHEMA bucket TTL NONE;
 		CREATE RELAY ls SCHEMA l BRANCHED BY b; CREATE RELAY rs SCHEMA r BRANCHED BY b;
 		CREATE RELAY out SCHEMA o BRANCHED BY b;
-		CREATE JOINER j LEFT FROM ls RIGHT FROM rs TYPE %s ON left.k = right.k %s
+		CREATE JOINER j LEFT FROM ls RIGHT FROM rs TYPE %s %s %s
 		TO out SET lv = coalesce(left.v, -1), lt = coalesce(left.t, -1),
 			rv = coalesce(right.v, -1), rt = coalesce(right.t, -1), w = input._weight ON MESSAGE ERROR WARN;`,
-		weight[j.weighted[left]], weight[j.weighted[right]], j.kind, j.clauses), 2)
+		weight[j.weighted[left]], weight[j.weighted[right]], j.kind, cmp.Or(j.key, "ON left.k = right.k"), j.clauses), 2)
 	t.Cleanup(w.Close)
 	plan := model.Find[model.Joiner](w.Graph, "j")
 	spec := Spec(plan)
@@ -82,10 +90,22 @@ func (j join) result(tables [2][]row) statefultest.Bag {
 	matched := map[row]bool{}
 	for _, l := range tables[left] {
 		found := slices.DeleteFunc(slices.Clone(tables[right]), func(r row) bool {
+			if j.sameKey != nil {
+				return !j.sameKey(l.key, r.key) || !j.matches(l, r)
+			}
 			return l.key < 0 || l.key != r.key || !j.matches(l, r)
 		})
-		if strings.Contains(j.clauses, "ASOF") && len(found) > 0 {
-			found = []row{slices.MaxFunc(found, func(a, b row) int { return cmp.Or(a.time-b.time, a.value-b.value) })}
+		if j.kind.FiltersLeft() {
+			if (len(found) > 0) == (j.kind == ast.SemiJoin) {
+				add(l, null)
+			}
+			continue
+		}
+		if j.has("ASOF") && len(found) > 0 {
+			distance := func(r row) int { return max(r.time-l.time, l.time-r.time) }
+			found = []row{slices.MaxFunc(found, func(a, b row) int {
+				return cmp.Or(distance(b)-distance(a), cmp.Compare(uint(a.key), uint(b.key)), a.value-b.value)
+			})}
 		}
 		for _, r := range found {
 			add(l, r)
@@ -99,6 +119,9 @@ func (j join) result(tables [2][]row) statefultest.Bag {
 		if !matched[r] && j.kind.KeepsRight() {
 			add(null, r)
 		}
+		if j.has("ASOF") { // only one copy is matched
+			delete(matched, r)
+		}
 	}
 	return want
 }
@@ -106,13 +129,16 @@ func (j join) result(tables [2][]row) statefultest.Bag {
 // eachVariant runs a test for every type of each join, with several seeds.
 func eachVariant(t *testing.T, joins []join, test func(*testing.T, join, uint64, *rand.Rand)) {
 	for i, j := range joins {
-		for j.kind = range ast.FullJoin + 1 {
-			if strings.Contains(j.clauses, "ASOF") && j.kind.KeepsRight() {
+		for j.kind = range ast.AntiJoin + 1 {
+			if j.has("ASOF") && j.has("LATENESS") && j.kind > ast.LeftJoin || j.has("CURRENT") && j.kind.KeepsRight() {
 				continue
 			}
 			for seed := range soak.Seeds(4, 40) {
-				random := rand.New(rand.NewPCG(seed, uint64(4*i)+uint64(j.kind)))
+				random := rand.New(rand.NewPCG(seed, uint64(6*i)+uint64(j.kind)))
 				j.padding = []int{0, 0, 100, keyed.LongKeyBytes}[random.IntN(4)]
+				if j.has("ASOF") && j.sameKey != nil { // the key breaks ties, and a long one does so by its digest
+					j.padding = 0
+				}
 				t.Run(fmt.Sprint(j.kind, " ", j.clauses, " ", seed), func(t *testing.T) { test(t, j, seed, random) })
 			}
 		}
@@ -126,6 +152,15 @@ func TestUpdatingJoinsEqualNestedLoops(t *testing.T) {
 		{clauses: "AND left.v / right.v > 1", matches: func(l, r row) bool { return r.value > 0 && l.value/r.value > 1 }},
 		{clauses: "TIMES at, at ASOF", matches: func(l, r row) bool { return r.time <= l.time }},
 		{clauses: "TIMES at, at ASOF STRICT", matches: func(l, r row) bool { return r.time < l.time }},
+		{clauses: "TIMES at, at ASOF STRICT FORWARD", matches: within(1, math.MaxInt)},
+		{clauses: "TIMES t, t ASOF STRICT", matches: within(math.MinInt, -1)},
+		{clauses: "TIMES t, t ASOF FORWARD", matches: within(0, math.MaxInt)},
+		{key: "ON TRUE", sameKey: sameBranch, clauses: "TIMES t, t ASOF", matches: within(math.MinInt, 0)},
+		{key: "ON left.t < right.t", sameKey: sameBranch, matches: within(1, math.MaxInt)},
+		{
+			key:     "KEY left.k IS NOT DISTINCT FROM right.k ON left.t = right.t",
+			sameKey: func(l, r int) bool { return l == r }, matches: within(0, 0),
+		},
 	}
 	eachVariant(t, joins, func(t *testing.T, j join, seed uint64, random *rand.Rand) {
 		j.weighted = [2]bool{random.IntN(3) > 0, random.IntN(3) > 0}
@@ -157,7 +192,11 @@ func TestUpdatingJoinsEqualNestedLoops(t *testing.T) {
 					h.Restart(1 + random.IntN(3))
 				}
 			}
-			got.Fold(t, h.Take("out"))
+			outputs := h.Take("out")
+			if j.kind == ast.SemiJoin && j.weighted == [2]bool{} {
+				requireAppendOnly(t, outputs)
+			}
+			got.Fold(t, outputs)
 			got.Require(t, j.result(tables))
 		}
 		if state := h.Op.Observe(); j.weighted == [2]bool{true, true} && (state.Keys != 0 || state.Rows != 0) {
@@ -271,8 +310,10 @@ func TestEventTimeJoinsEqualNestedLoops(t *testing.T) {
 		{clauses: "TIMES at, at ASOF", matches: within(math.MinInt, 0)},
 		{clauses: "TIMES at, at ASOF STRICT", matches: within(math.MinInt, -1)},
 	}
+	for i := range joins {
+		joins[i].clauses += " ALLOWED LATENESS 3ns"
+	}
 	eachVariant(t, joins, func(t *testing.T, j join, seed uint64, random *rand.Rand) {
-		j.clauses += " ALLOWED LATENESS 3ns"
 		h, got := j.start(t, seed), statefultest.Bag{}
 		var tables [2][]row
 		promised := int64(math.MinInt64)
@@ -326,6 +367,8 @@ func TestEventTimeJoinsEqualNestedLoops(t *testing.T) {
 func TestKeyWithManyMatches(t *testing.T) {
 	for _, j := range []join{
 		{kind: ast.FullJoin, matches: always, weighted: [2]bool{true, true}},
+		{kind: ast.SemiJoin, matches: always},
+		{kind: ast.AntiJoin, clauses: "AND left.v > right.v", matches: func(l, r row) bool { return l.value > r.value }},
 		{kind: ast.FullJoin, clauses: "AND left.v % 2 = right.v", matches: func(l, r row) bool { return l.value%2 == r.value }},
 		{kind: ast.FullJoin, clauses: "TIMES at, at FROM -5 TO -1 ALLOWED LATENESS 0s", matches: always},
 	} {
@@ -364,5 +407,120 @@ func TestIdleJoinHoldsTheWatermarkForItsRows(t *testing.T) {
 	h.EvictAll()
 	if rows := h.Take("out"); len(rows) > 0 {
 		t.Errorf("a row that could still match was padded: %v", rows)
+	}
+}
+
+func requireAppendOnly(t *testing.T, outputs []statefultest.Output) {
+	t.Helper()
+	for _, out := range outputs {
+		if !strings.HasSuffix(out.Values, "|1") {
+			t.Fatalf("the weight of %s is not 1", out.Values)
+		}
+	}
+}
+
+// Each key fills a round, so that the probes of the following keys are postponed after their copies were counted.
+func TestPostponedRightRowsOfSemiJoinCountOnce(t *testing.T) {
+	j := join{kind: ast.SemiJoin, matches: always, weighted: [2]bool{right: true}}
+	h, got := j.start(t, 1), statefultest.Bag{}
+	var tables [2][]row
+	var lefts, insertions, retractions []statefultest.Row
+	for i := range 2 * roundPairs {
+		r := row{i % 4 * 2, i % 4, 0}
+		tables[left] = append(tables[left], r)
+		lefts = append(lefts, j.encode(0, r, 1))
+		if i < 100 {
+			tables[right] = append(tables[right], r)
+			insertions = append(insertions, j.encode(1, r, 1))
+			retractions = append(retractions, j.encode(1, r, -1))
+		}
+	}
+	h.Feed(0, lefts...)
+	h.Feed(1, insertions...)
+	got.Fold(t, h.Take("out"))
+	got.Require(t, j.result(tables))
+	h.Feed(1, retractions...)
+	got.Fold(t, h.Take("out"))
+	got.Require(t, statefultest.Bag{})
+}
+
+func TestThresholdEmitsOnlyTheRowsThatItPasses(t *testing.T) {
+	j := join{kind: ast.SemiJoin, clauses: "TIMES t, t ASOF STRICT", weighted: [2]bool{right: true}}
+	h := j.start(t, 1)
+	var rows []statefultest.Row
+	for i := range 600 {
+		rows = append(rows, j.encode(0, row{0, 0, i}, 1))
+	}
+	h.Feed(0, rows...)
+	old := 599
+	h.Feed(1, j.encode(1, row{0, 0, old}, 1))
+	for _, next := range []int{256, 255, 512, 0} {
+		h.Feed(1, j.encode(1, row{0, 0, next}, 1), j.encode(1, row{0, 0, old}, -1))
+		if changes := len(h.Take("out")); changes != max(next-old, old-next) {
+			t.Errorf("the move from %d to %d has emitted %d changes", old, next, changes)
+		}
+		old = next
+	}
+}
+
+func TestCurrentJoinsEqualLookups(t *testing.T) {
+	joins := []join{
+		{clauses: "CURRENT", matches: always},
+		{clauses: "AND left.v > right.v CURRENT", matches: func(l, r row) bool { return l.value > r.value }},
+	}
+	eachVariant(t, joins, func(t *testing.T, j join, seed uint64, random *rand.Rand) {
+		j.weighted[right] = true
+		h := j.start(t, seed)
+		var tables [2][]row
+		insert := func(side, count int) {
+			var rows []statefultest.Row
+			for range count {
+				r := row{random.IntN(4) - 1, random.IntN(6), random.IntN(6)}
+				tables[side] = append(tables[side], r)
+				rows = append(rows, j.encode(side, r, 1))
+			}
+			h.Feed(side, rows...)
+		}
+		watermark := func() int64 { return h.Upstream.Output().Progress(0, origin.Idleness{}).Time }
+
+		// The first left rows arrive before the right side, and wait across a restart.
+		h.SetProgress(100)
+		insert(0, 200)
+		h.Restart(1 + random.IntN(3))
+		insert(1, 100)
+		h.Feed(1, j.encode(1, row{1, 0, 99}, -1))
+		if watermark() > 0 {
+			t.Errorf("the watermark %d has passed rows that wait", watermark())
+		}
+		h.Upstream.Set(origin.Progress{Time: 100, Known: true, Phase: origin.Quiescent})
+		h.Settle()
+		h.SetProgress(100) // a later backlog does not stop the join
+
+		for _, kept := range []int{20, 2, 0, 0} {
+			outputs, got := h.Take("out"), statefultest.Bag{}
+			requireAppendOnly(t, outputs)
+			got.Fold(t, outputs)
+			got.Require(t, j.result(tables))
+			for _, r := range tables[right][kept:] {
+				h.Feed(1, j.encode(1, r, -1))
+			}
+			tables = [2][]row{right: tables[right][:kept]}
+			insert(0, 20)
+		}
+		if state := h.Op.Observe(); state.Keys > 2 || watermark() != 100 { // the early retraction remains
+			t.Errorf("the watermark is %d, and the state %+v", watermark(), state)
+		}
+	})
+}
+
+// An update has inserted the new row, and not yet retracted the old one.
+func TestOneMatchHidesAnUpdateInProgress(t *testing.T) {
+	j := join{clauses: "CURRENT ONE MATCH", weighted: [2]bool{right: true}}
+	h := j.start(t, 0)
+	h.Feed(1, j.encode(1, row{1, 1, 0}, 1), j.encode(1, row{1, 2, 0}, 1))
+	h.Feed(0, j.encode(0, row{1, 0, 0}, 1))
+	h.Final()
+	if outputs := h.Take("out"); len(outputs) != 1 {
+		t.Errorf("the results are %v, want one", outputs)
 	}
 }

@@ -40,7 +40,7 @@ func (j *hashJoin) beginRuns(rows int) {
 	run := &j.run
 	run.streak[j.side] += rows
 	run.streak[j.other()] = 0
-	run.enabled = run.streak[j.side] > quietRows && !j.plan.EventTime && !j.tables[j.side].weight
+	run.enabled = run.streak[j.side] > quietRows && !j.plan.EventTime && !j.plan.Current && !j.tables[j.side].weight
 }
 
 func (j *hashJoin) endRuns(s *stateful.Step) {
@@ -70,7 +70,7 @@ func (j *hashJoin) flushRun(s *stateful.Step) {
 // nextRunKey returns a new subkey of runKeySize bytes, which is valid until the next call.
 func (j *hashJoin) nextRunKey(s *stateful.Step) []byte {
 	run := &j.run
-	run.subkey = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(run.subkey[:0], s.Number), run.count)
+	run.subkey = appendArrival(run.subkey[:0], s, int(run.count))
 	run.count++
 	return run.subkey
 }
