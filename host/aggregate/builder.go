@@ -13,6 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/nervix-go/nervix/host/aggregate/sqlagg"
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -75,6 +76,10 @@ func (b *Builder) Set(route int) expr.WindowCalls {
 		if e.Name.Name == "lookup_hash_map" {
 			return expr.Ref{}, problem(fault.ExprPlace, e.Where(), "LOOKUP_HASH_MAP cannot be called in the SET of a window",
 				"look the value up in a junction before or after the window processor"), true
+		}
+		if sqlagg.IsCall(e) {
+			ref, faults := b.bindSQL(e, route)
+			return ref, faults, true
 		}
 		f := lookUp(string(e.Name.Name))
 		if f == nil || b.overList(e, scope) {
@@ -155,8 +160,12 @@ type binding struct {
 	ref    expr.Ref
 }
 
+func (b *Builder) newBinding(f *function, e *ast.Call) *binding {
+	return &binding{Builder: b, f: f, call: e, ref: expr.Ref{Record: expr.RecordWindow, Field: e.Name.Name}}
+}
+
 func (b *Builder) bind(f *function, e *ast.Call, route int) (expr.Ref, fault.Diagnostics) {
-	if want := strings.Count(f.parameters, ",") + 1; len(e.Args) != want {
+	if want := f.arity(); len(e.Args) != want {
 		hint := "it is " + f.signature()
 		if f.name == "COUNT" {
 			hint += "; COUNT(1) counts the rows"
@@ -164,7 +173,7 @@ func (b *Builder) bind(f *function, e *ast.Call, route int) (expr.Ref, fault.Dia
 		message := fmt.Sprintf("%s takes %d argument%s, not %d", f.name, want, "s"[:min(want-1, 1)], len(e.Args))
 		return expr.Ref{}, problem(fault.ExprArguments, e.Where(), message, hint)
 	}
-	c := &binding{Builder: b, f: f, call: e, ref: expr.Ref{Record: expr.RecordWindow, Field: e.Name.Name}}
+	c := b.newBinding(f, e)
 	for i, class := range f.classes {
 		c.argument(e.Args[i], class)
 	}
@@ -172,6 +181,12 @@ func (b *Builder) bind(f *function, e *ast.Call, route int) (expr.Ref, fault.Dia
 		return expr.Ref{}, c.faults
 	}
 	p, result := f.build(c)
+	return c.finish(e, route, p, result)
+}
+
+// finish adds a call with its structure to the set, unless an equal one is there, and records its use.
+func (c *binding) finish(e *ast.Call, route int, p *part, result resultFunc) (expr.Ref, fault.Diagnostics) {
+	b, f := c.Builder, c.f
 	if len(c.faults) > 0 {
 		return expr.Ref{}, c.faults
 	}
@@ -179,6 +194,9 @@ func (b *Builder) bind(f *function, e *ast.Call, route int) (expr.Ref, fault.Dia
 	texts, written := make([]string, len(e.Args)), make([]string, len(e.Args))
 	for i, x := range e.Args {
 		texts[i], written[i] = canonical(b.StoredForm(x)), canonical(x)
+	}
+	if sqlagg.IsCall(e) {
+		written = written[1:] // the name of the function
 	}
 	text := f.name + "(" + strings.Join(texts, ", ") + ")"
 	at := slices.IndexFunc(b.set.calls, func(other *call) bool { return other.text == text })
@@ -240,6 +258,11 @@ func (c *binding) argument(x ast.Expr, class class) {
 			"it is "+c.f.signature())
 		return
 	}
+	c.addArgument(x, checked)
+}
+
+// addArgument appends a valid argument to c.args. Equal arguments are evaluated once.
+func (c *binding) addArgument(x ast.Expr, checked *expr.Checked) {
 	c.ref.Optional = c.ref.Optional || checked.Optional
 	c.ref.Sensitive = c.ref.Sensitive || checked.Sensitive
 	text := canonical(c.StoredForm(x))

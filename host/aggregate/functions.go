@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/aggregate/sqlagg"
 	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -39,7 +40,7 @@ func (c class) has(t types.Type) bool {
 	case numeric:
 		return t.Scalar.Numeric() || t.Scalar == types.Decimal
 	case ordered:
-		return t.IsScalar()
+		return t.IsScalar() && t.Scalar != types.Interval
 	}
 	return true
 }
@@ -58,6 +59,8 @@ type function struct {
 	// function that reads it. The result is optional if an argument is, unless build changes that.
 	build func(*binding) (*part, resultFunc)
 }
+
+func (f *function) arity() int { return strings.Count(f.parameters, ",") + 1 }
 
 func (f *function) signature() string { return f.name + "(" + f.parameters + ")" }
 
@@ -150,7 +153,7 @@ func (c *binding) pick(kind string, keyed, greatest bool) (*part, resultFunc) {
 		return p, extreme.value
 	}
 	for _, a := range c.args {
-		if a.typ.Scalar == types.String || a.typ.Scalar == types.Decimal || a.typ.IsNested() {
+		if a.typ.Has(types.String, types.Decimal, types.Interval) || a.typ.IsNested() {
 			wide := widePick{o, self}
 			p.grows = wide
 			return p, wide.value
@@ -228,6 +231,10 @@ func Stored(exprs []ast.Expr) []string {
 		e, ok := x.(*ast.Call)
 		if !ok {
 			return true
+		}
+		if sqlagg.IsCall(e) {
+			names = append(names, canonical(e))
+			return false
 		}
 		f := lookUp(string(e.Name.Name))
 		if f == nil || len(e.Args) < len(f.classes) || readsResult(e.Args[0]) {

@@ -31,6 +31,8 @@ type Input struct {
 type operands struct {
 	a, b  *column
 	times []int64
+	// sql is set if the part's is. It reads all arguments, and decides itself what a null means.
+	sql *sqlOperands
 }
 
 // column is the values of an argument.
@@ -59,6 +61,9 @@ func (s *Set) NewInput() *Input {
 	in := &Input{set: s, columns: make([]column, len(s.args)), operands: make([]operands, len(s.parts))}
 	for i, p := range s.parts {
 		in.operands[i] = operands{a: &in.columns[p.args[0].index], b: &in.columns[p.args[len(p.args)-1].index]}
+		if p.sql != nil {
+			in.operands[i].sql = &sqlOperands{Input: p.sql.NewInput(), added: p.sql.NewAccumulator(nil)}
+		}
 	}
 	return in
 }
@@ -81,6 +86,13 @@ func (in *Input) Load(env *expr.Env, times []int64) []Failure {
 	}
 	for i, p := range in.set.parts {
 		in.operands[i].times = times
+		if p.sql != nil {
+			arrays := make([]arrow.Array, len(p.args))
+			for at, a := range p.args {
+				arrays[at] = in.columns[a.index].array
+			}
+			in.operands[i].sql.Reset(arrays)
+		}
 		if p.finite {
 			in.rejectNonFinite(p, &in.operands[i])
 		}
@@ -114,6 +126,9 @@ func (in *Input) Release() {
 	}
 	for i := range in.operands {
 		in.operands[i].times = nil
+		if o := in.operands[i].sql; o != nil {
+			o.Reset(nil)
+		}
 	}
 }
 
@@ -154,7 +169,7 @@ func (in *Input) Add(dst, state []byte, rows []uint32) []byte {
 
 // complete returns the rows in which no operand is null.
 func (in *Input) complete(o *operands, rows []uint32) []uint32 {
-	if !o.a.nulls && !o.b.nulls {
+	if !o.a.nulls && !o.b.nulls || o.sql != nil {
 		return rows
 	}
 	in.present = in.present[:0]
@@ -176,10 +191,10 @@ func (c *column) load(kind types.Scalar, a arrow.Array) {
 		return
 	}
 	switch a := a.(type) {
-	case *array.Int64, *array.Uint64, *array.Float64, *array.Timestamp:
+	case *array.Int64, *array.Uint64, *array.Float64, *array.Timestamp, *array.Time64:
 		c.words = arrow.GetValues[uint64](a.Data(), 1)
-	case *array.Int32:
-		widen(c, a.Int32Values())
+	case *array.Int32, *array.Date32:
+		widen(c, arrow.GetValues[int32](a.Data(), 1))
 	case *array.Uint32:
 		widen(c, a.Uint32Values())
 	case *array.Int16:
@@ -307,7 +322,7 @@ func appendScalar(dst []byte, kind types.Scalar, w uint64) []byte {
 		size = 1
 	case types.U16, types.I16:
 		size = 2
-	case types.U32, types.I32:
+	case types.U32, types.I32, types.Date:
 		size = 4
 	case types.F32:
 		size, w = 4, uint64(math.Float32bits(float32(math.Float64frombits(w))))

@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/aggregate/sqlagg"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
@@ -19,16 +20,21 @@ const (
 	present outcome = iota
 	null
 	overflow
+	// tooLarge is an overflow of the limit on collected values.
+	tooLarge
 )
 
 // resultFunc appends the value of a function in the encoding of rowcodec. It appends nothing for a
-// null, and a placeholder for an overflow.
+// null, and a placeholder for an overflow, which may be a null if the result is optional.
 type resultFunc func(dst, contents []byte) ([]byte, outcome)
 
-// finite returns an F64 result.
+// finite returns an F64 result. NaN and the infinities are overflows, and their own placeholders.
 func finite(dst []byte, v float64) ([]byte, outcome) {
-	if math.IsInf(v, 0) || math.IsNaN(v) {
-		return appendWord(dst, 0), overflow
+	switch {
+	case math.IsNaN(v):
+		return appendWord(dst, math.Float64bits(math.NaN())), overflow
+	case math.IsInf(v, 0):
+		return appendWord(dst, math.Float64bits(v)), overflow
 	}
 	return appendWord(dst, math.Float64bits(v)), present
 }
@@ -67,11 +73,13 @@ func (o *Output) Append(start, end int64, partial bool, state []byte) error {
 	row = append(appendWord(appendWord(row, uint64(start)), uint64(end)), byte(bit(partial)))
 	for _, c := range o.set.calls {
 		var result outcome
-		switch row, result = c.result(row, o.set.contents(state, c.part)); result {
-		case null:
+		before := len(row)
+		row, result = c.result(row, o.set.contents(state, c.part))
+		if len(row) == before {
 			row[c.ref.Column/8] |= 1 << (c.ref.Column % 8)
-		case overflow:
-			o.overflowed(c)
+		}
+		if result >= overflow {
+			o.overflowed(c, result)
 		}
 	}
 	o.row = row
@@ -79,13 +87,16 @@ func (o *Output) Append(start, end int64, partial bool, state []byte) error {
 	return err
 }
 
-func (o *Output) overflowed(c *call) {
+func (o *Output) overflowed(c *call, result outcome) {
 	if o.overflows == nil {
 		o.overflows = make([][]Overflow, o.set.routes)
 	}
 	row, text := o.decoder.Len(), c.written+" does not fit "+c.ref.Type.String()
 	if kind := c.ref.Type.Scalar; kind.Numeric() && kind.Bits() < 64 { // only sums have such a type
 		text += "; convert the argument to a 64-bit type with AS"
+	}
+	if result == tooLarge {
+		text = c.written + " " + sqlagg.ErrTooLarge.Error()
 	}
 	for _, route := range c.routes {
 		if list := o.overflows[route]; len(list) == 0 || list[len(list)-1].Row != row {

@@ -6,5 +6,5 @@ package aggregate
 // nothing for a null, and a placeholder if the value does not fit its type.
 func (s *Set) AppendResult(dst, state []byte, use *Use) (_ []byte, fits bool) {
 	dst, result := use.call.result(dst, s.contents(state, use.call.part))
-	return dst, result != overflow
+	return dst, result < overflow
 }

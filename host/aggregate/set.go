@@ -19,6 +19,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nervix-go/nervix/host/aggregate/sqlagg"
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
@@ -70,6 +71,8 @@ type part struct {
 	fixed        fixed
 	grows        growing
 	offset, size int
+	// sql is set if grows is of type accumulators.
+	sql *sqlagg.Aggregate
 }
 
 // fixed is a structure of constant size that is updated in place.

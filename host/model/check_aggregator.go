@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/aggregate"
+	"github.com/nervix-go/nervix/host/aggregate/sqlagg"
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -40,6 +41,8 @@ const (
 	ExactSum
 	// SortedValues has the weight of each value.
 	SortedValues
+	// SQLAggregate is an accumulator of Accumulator.SQL.
+	SQLAggregate
 )
 
 // Accumulator is a part of the state of a group. Calls share it where they can.
@@ -49,6 +52,7 @@ type Accumulator struct {
 	Fields   []int
 	Distinct bool
 	Set      *aggregate.Set
+	SQL      *sqlagg.Aggregate
 
 	builder *aggregate.Builder
 }
@@ -106,6 +110,9 @@ func (n *node) requireUnbranched(clause string) {
 
 // aggregatorCall adds a call to the plan and returns the field of its result, without a name.
 func (n *node) aggregatorCall(plan *Aggregator, x ast.Expr) (field types.Field) {
+	if sqlagg.IsCall(x) {
+		return n.sqlAggregatorCall(plan, x.(*ast.Call))
+	}
 	var want Accumulator
 	call, ok := x.(*ast.Call)
 	if ok && call.Name.Name == ast.DistinctFunction && len(call.Args) == 1 {
@@ -139,6 +146,41 @@ func (n *node) aggregatorCall(plan *Aggregator, x ast.Expr) (field types.Field) 
 	}
 	plan.Calls = append(plan.Calls, made)
 	field.Type, field.Optional = made.Type, !strings.Contains(made.Function, "COUNT")
+	return field
+}
+
+// sqlAggregatorCall is aggregatorCall for sql_aggregate.
+func (n *node) sqlAggregatorCall(plan *Aggregator, x *ast.Call) (field types.Field) {
+	call, err := sqlagg.Parse(x, func(arg ast.Expr) int { return n.operand(n.input, arg, "COMPUTE") })
+	if slices.Contains(call.Columns(), NoField) {
+		return field
+	}
+	columns := make([]types.Type, n.input.Len())
+	for _, at := range call.Columns() {
+		columns[at] = n.input.Field(at).Type
+		field.Sensitive = field.Sensitive || n.input.Field(at).Sensitive
+	}
+	mode := sqlagg.Arriving
+	if plan.Rows.Weighted() {
+		mode = sqlagg.Weighted
+	}
+	var bound *sqlagg.Aggregate
+	if err == nil {
+		bound, err = sqlagg.Bind(call, columns, mode)
+	}
+	if err != nil {
+		n.r.at(fault.StageCheck, fault.ExprArguments, x.Where(), err.Error(), "write the query as CREATE VIEW")
+		return field
+	}
+
+	made := AggregatorCall{Function: strings.ToUpper(bound.Function), Type: bound.Type, Accumulator: len(plan.Accumulators)}
+	if mode == sqlagg.Arriving && aggregate.HasStructure(bound.Call, columns) {
+		n.bindAggregate(plan, x, Accumulator{}, &made)
+	} else {
+		plan.Accumulators = append(plan.Accumulators, Accumulator{Kind: SQLAggregate, SQL: bound})
+	}
+	plan.Calls = append(plan.Calls, made)
+	field.Type, field.Optional = bound.Type, bound.Optional
 	return field
 }
 

@@ -129,6 +129,14 @@ func (acc *Accumulator) AppendResult(dst []byte) ([]byte, error) {
 	return result, nil
 }
 
+// Err returns rowcodec.ErrMalformed if an item, entry or state was invalid since the last Reset or Load.
+func (acc *Accumulator) Err() error {
+	if acc.malformed {
+		return rowcodec.ErrMalformed
+	}
+	return nil
+}
+
 // AppendState appends the state, which is empty if all weights have cancelled. Otherwise it is
 //
 //	count:varint [oldest:uvarint next:uvarint] totals {below:varint key} {key value}
@@ -173,9 +181,6 @@ func (acc *Accumulator) Load(state []byte) error {
 	for len(r.rest) > 0 {
 		acc.own.Put(r.sized(), r.sized())
 	}
-	if r.failed {
-		acc.malformed = true
-		return rowcodec.ErrMalformed
-	}
-	return nil
+	acc.malformed = r.failed
+	return acc.Err()
 }

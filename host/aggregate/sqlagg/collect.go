@@ -5,8 +5,11 @@ package sqlagg
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
+	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
@@ -90,6 +93,9 @@ func insertLength(dst []byte, start, length int) []byte {
 	return slices.Insert(dst, start, binary.AppendUvarint(buffer[:0], uint64(length))...)
 }
 
+// ErrTooLarge means that a result exceeds types.MaxPayload. Its text follows the name of the function.
+var ErrTooLarge = errors.New("collects more than 64 MiB; use smaller groups, FILTER, or max(x, n)")
+
 func (a *Aggregate) tooLarge() error {
-	return a.errorf("collects more than %d MiB; use smaller groups, FILTER, or max(x, n)", types.MaxPayload>>20)
+	return fmt.Errorf("%s %w", strings.ToUpper(a.Function), ErrTooLarge)
 }

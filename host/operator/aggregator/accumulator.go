@@ -4,6 +4,7 @@ package aggregator
 
 import (
 	"encoding/binary"
+	"errors"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -25,8 +26,16 @@ type accumulator interface {
 	// addDetails and then addSlot add the same rows to a group. addSlot must not use the state.
 	addDetails(g *group, rows []uint32, weights stateful.Weights)
 	addSlot(slot []byte, rows []uint32, weights stateful.Weights)
-	// appendResult appends a value of rowcodec, or nothing for a null.
-	appendResult(dst []byte, g *group, slot []byte, call *model.AggregatorCall) (_ []byte, fits bool)
+	// appendResult appends a value of rowcodec, or nothing for a null. It fails if the value is too large.
+	appendResult(dst []byte, g *group, slot []byte, call *model.AggregatorCall) ([]byte, error)
+}
+
+// overflowUnless returns the error of a result that does not fit its type, or nil.
+func overflowUnless(fits bool, call *model.AggregatorCall) error {
+	if fits {
+		return nil
+	}
+	return errors.New(call.Function + " does not fit " + call.Type.String())
 }
 
 func newAccumulator(plan *model.Aggregator, index int) (made accumulator) {
@@ -37,6 +46,8 @@ func newAccumulator(plan *model.Aggregator, index int) (made accumulator) {
 			set: a.Set, in: a.Set.NewInput(), tag: tag, empty: make([]byte, a.Set.Size()),
 			storesValues: a.Set.HasUnboundedSketch(),
 		}
+	case model.SQLAggregate:
+		made = newSQLAccumulator(a.SQL, tag)
 	case model.ValueCount:
 		made = &valueCount{field: a.Fields[0]}
 	case model.SortedValues:
@@ -158,11 +169,12 @@ func (a *appendOnly) addSlot(slot []byte, rows []uint32, _ stateful.Weights) {
 	}
 }
 
-func (a *appendOnly) appendResult(dst []byte, g *group, slot []byte, call *model.AggregatorCall) ([]byte, bool) {
+func (a *appendOnly) appendResult(dst []byte, g *group, slot []byte, call *model.AggregatorCall) ([]byte, error) {
 	if !a.set.Fixed() {
 		slot = a.stored(g)
 	}
-	return a.set.AppendResult(dst, slot, &call.Use)
+	dst, fits := a.set.AppendResult(dst, slot, &call.Use)
+	return dst, overflowUnless(fits, call)
 }
 
 // valueCount sums the weights of the values that are not null, in the first word of its slot.
@@ -187,6 +199,6 @@ func (c *valueCount) addSlot(slot []byte, rows []uint32, weights stateful.Weight
 	addInt(slot, n)
 }
 
-func (c *valueCount) appendResult(dst []byte, _ *group, slot []byte, _ *model.AggregatorCall) ([]byte, bool) {
-	return appendInt(dst, max(getInt(slot), 0)), true
+func (c *valueCount) appendResult(dst []byte, _ *group, slot []byte, _ *model.AggregatorCall) ([]byte, error) {
+	return appendInt(dst, max(getInt(slot), 0)), nil
 }

@@ -41,7 +41,7 @@ func (m *machine) read(g *group) (keyRow, sent []byte, ok bool) {
 	return tail[n:][:size], tail[n:][size:], true
 }
 
-// compute sets m.results from m.entry. If a result does not fit its type, it reports that instead, and
+// compute sets m.results from m.entry. If a result is too large, it reports that instead, and
 // the group has no row.
 func (m *machine) compute(g *group, keyRow []byte, eventTime int64) (fits bool) {
 	m.results = append(m.results[:0], make([]byte, (len(m.plan.Calls)+7)/8)...)
@@ -51,9 +51,10 @@ func (m *machine) compute(g *group, keyRow []byte, eventTime int64) (fits bool) 
 			m.results = appendInt(m.results, max(getInt(m.entry[weightOffset:]), 0))
 			continue
 		}
-		m.results, fits = m.accumulators[call.Accumulator].appendResult(m.results, g, m.slot(m.entry, call.Accumulator), call)
-		if !fits {
-			m.out.FailNext(failure(expr.Overflow, call.Function+" does not fit "+call.Type.String(), nil))
+		var err error
+		m.results, err = m.accumulators[call.Accumulator].appendResult(m.results, g, m.slot(m.entry, call.Accumulator), call)
+		if err != nil {
+			m.out.FailNext(failure(expr.Overflow, err.Error(), nil))
 			m.out.Add(g.step, g.branch, eventTime, 1, keyRow, nil)
 			return false
 		}

@@ -80,17 +80,17 @@ func (f *fixedSum) addSlot(slot []byte, rows []uint32, weights stateful.Weights)
 	}
 }
 
-func (f *fixedSum) appendResult(dst []byte, _ *group, slot []byte, call *model.AggregatorCall) ([]byte, bool) {
+func (f *fixedSum) appendResult(dst []byte, _ *group, slot []byte, call *model.AggregatorCall) ([]byte, error) {
 	count, sum := getInt(slot), loadSum(slot)
 	if count <= 0 {
-		return dst, true
+		return dst, nil
 	}
 	if call.Function == "AVG" {
-		return appendFloat(dst, sum.Mean(count, int(f.typ.Scale)))
+		return appendFloat(dst, sum.Mean(count, int(f.typ.Scale)), call)
 	}
 	v, fits := sum.Value()
 	if f.typ.Scalar == types.Decimal {
-		return v.AppendLittleEndian(dst), fits
+		return v.AppendLittleEndian(dst), overflowUnless(fits, call)
 	}
 	bits := f.typ.Scalar.Bits()
 	spare := 64 - bits
@@ -99,11 +99,11 @@ func (f *fixedSum) appendResult(dst []byte, _ *group, slot []byte, call *model.A
 	} else {
 		fits = fits && v == decimal.Value{Lo: v.Lo << spare >> spare}
 	}
-	return appendInt(dst, int64(v.Lo))[:len(dst)+bits/8], fits
+	return appendInt(dst, int64(v.Lo))[:len(dst)+bits/8], overflowUnless(fits, call)
 }
 
-func appendFloat(dst []byte, v float64) (_ []byte, fits bool) {
-	return binary.LittleEndian.AppendUint64(dst, math.Float64bits(v)), !math.IsInf(v, 0)
+func appendFloat(dst []byte, v float64, call *model.AggregatorCall) ([]byte, error) {
+	return binary.LittleEndian.AppendUint64(dst, math.Float64bits(v)), overflowUnless(!math.IsInf(v, 0), call)
 }
 
 // floatSum computes SUM and AVG of floats without rounding, so that a retraction undoes its insertion. Its
@@ -200,21 +200,22 @@ func (f *floatSum) addDetails(g *group, rows []uint32, weights stateful.Weights)
 	f.write(g)
 }
 
-func (f *floatSum) appendResult(dst []byte, g *group, slot []byte, call *model.AggregatorCall) ([]byte, bool) {
+func (f *floatSum) appendResult(dst []byte, g *group, slot []byte, call *model.AggregatorCall) ([]byte, error) {
 	count := getInt(slot)
 	if count <= 0 {
-		return dst, true
+		return dst, nil
 	}
 	f.read(g)
 	f.exact.SetPrec(0).SetInt(&f.total)
 	f.exact.SetMantExp(&f.exact, f.exponent)
 	if call.Type.Scalar == types.F32 {
 		sum, _ := f.exact.Float32()
-		return binary.LittleEndian.AppendUint32(dst, math.Float32bits(sum)), !math.IsInf(float64(sum), 0)
+		dst = binary.LittleEndian.AppendUint32(dst, math.Float32bits(sum))
+		return dst, overflowUnless(!math.IsInf(float64(sum), 0), call)
 	}
 	sum, _ := f.exact.Float64()
 	if call.Function == "AVG" {
 		sum /= float64(count)
 	}
-	return appendFloat(dst, sum)
+	return appendFloat(dst, sum, call)
 }

@@ -61,7 +61,7 @@ func (e *extremes) addDetails(g *group, rows []uint32, weights stateful.Weights)
 	}
 }
 
-func (e *extremes) appendResult(dst []byte, g *group, _ []byte, call *model.AggregatorCall) ([]byte, bool) {
+func (e *extremes) appendResult(dst []byte, g *group, _ []byte, call *model.AggregatorCall) ([]byte, error) {
 	g.scan(g.detail(e.tag), call.Function == "MAX", func(_, value []byte) bool {
 		present := len(value) > 8 && getInt(value) > 0
 		if present {
@@ -69,7 +69,7 @@ func (e *extremes) appendResult(dst []byte, g *group, _ []byte, call *model.Aggr
 		}
 		return !present
 	})
-	return dst, true
+	return dst, nil
 }
 
 // distinct passes a row to another accumulator when its value appears or disappears.

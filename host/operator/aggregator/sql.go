@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package aggregator
+
+import (
+	"bytes"
+
+	"github.com/nervix-go/nervix/host/aggregate/sqlagg"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator/stateful"
+)
+
+// sqlAccumulator keeps an accumulator of package sqlagg. Its state is the detail with its tag, and its
+// entries are the details with the next tag. It has no slot.
+type sqlAccumulator struct {
+	tag         uint64
+	in          *sqlagg.Input
+	accumulator *sqlagg.Accumulator
+	entries     entryStore
+	// stored is the state as it was read.
+	stored []byte
+
+	item, state []byte // working memory
+}
+
+func newSQLAccumulator(bound *sqlagg.Aggregate, tag uint64) *sqlAccumulator {
+	a := &sqlAccumulator{tag: tag, in: bound.NewInput(), entries: entryStore{tag: tag + 1}}
+	a.accumulator = bound.NewAccumulator(&a.entries)
+	return a
+}
+
+func (a *sqlAccumulator) slotSize() int     { return 0 }
+func (a *sqlAccumulator) load(in *operands) { a.in.Reset(in.columns) }
+func (a *sqlAccumulator) release()          { a.in.Reset(nil) }
+
+func (a *sqlAccumulator) addSlot([]byte, []uint32, stateful.Weights) {}
+
+// read points the accumulator at a group.
+func (a *sqlAccumulator) read(g *group) {
+	a.entries.group = g
+	stored, _ := g.step.State.Get(g.branch, details, g.detail(a.tag))
+	a.stored = append(a.stored[:0], stored...)
+	if err := a.accumulator.Load(stored); err != nil {
+		g.step.Err = err
+	}
+}
+
+func (a *sqlAccumulator) write(g *group) {
+	a.state = a.accumulator.AppendState(a.state[:0])
+	switch {
+	case a.accumulator.Err() != nil:
+		g.step.Err = a.accumulator.Err()
+	case bytes.Equal(a.state, a.stored):
+	case len(a.state) == 0:
+		g.step.State.Delete(g.branch, details, g.detail(a.tag))
+	default:
+		g.step.State.Put(g.branch, details, g.detail(a.tag), a.state)
+	}
+}
+
+func (a *sqlAccumulator) addDetails(g *group, rows []uint32, weights stateful.Weights) {
+	a.read(g)
+	for _, row := range rows {
+		a.item = a.in.AppendItem(a.item[:0], int(row))
+		a.accumulator.Update(a.item, weights.At(int(row)))
+	}
+	a.write(g)
+}
+
+// appendResult writes the state too, because the cursors of quantiles move.
+func (a *sqlAccumulator) appendResult(dst []byte, g *group, _ []byte, _ *model.AggregatorCall) ([]byte, error) {
+	a.read(g)
+	defer a.write(g)
+	return a.accumulator.AppendResult(dst)
+}
+
+// entryStore implements sqlagg.Store with the details of a group that have one tag.
+type entryStore struct {
+	*group
+	tag uint64
+}
+
+// subkeyOf returns the subkey of an entry. It is valid until the next call.
+func (s *entryStore) subkeyOf(key []byte) []byte {
+	s.subkey = append(s.detail(s.tag), key...)
+	return s.subkey
+}
+
+func (s *entryStore) Get(key []byte) ([]byte, bool) {
+	return s.step.State.Get(s.branch, details, s.subkeyOf(key))
+}
+func (s *entryStore) Put(key, value []byte) {
+	s.step.State.Put(s.branch, details, s.subkeyOf(key), value)
+}
+func (s *entryStore) Delete(key []byte) { s.step.State.Delete(s.branch, details, s.subkeyOf(key)) }
+
+func (s *entryStore) Scan(bound []byte, descending bool, yield func(key, value []byte) bool) {
+	from := s.subkeyOf(bound)
+	prefix := from[:len(from)-len(bound)]
+	s.end = append(s.end[:0], prefix...)
+	to := stateful.PrefixEnd(s.end)
+	if descending && len(bound) > 0 {
+		from, to = prefix, from
+	}
+	s.step.State.Scan(s.branch, details, from, to, descending, func(subkey, value []byte) bool {
+		return yield(subkey[len(prefix):], value)
+	})
+}
