@@ -81,6 +81,12 @@ func (g *generator) lowerNode(n plan.Node, needed plan.ColumnSet) *stream {
 		return g.union(n, needed)
 	case *plan.Join:
 		return g.join(n, needed)
+	case *plan.Values:
+		return g.oneRow()
+	case *plan.Series:
+		return g.series(n, needed)
+	case *plan.Assert:
+		return g.assert(n, needed)
 	case *plan.Unnest:
 		return g.unnest(n, needed)
 	case *plan.Aggregate:

@@ -4,172 +4,173 @@ package stream
 
 import (
 	"maps"
-	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
 )
 
-// joinTimes is the TIMES clause of a joiner. It is zero if there is none.
-type joinTimes struct {
-	left, right *plan.Expr
-	// clause lacks the fields that hold left and right.
-	clause *ast.JoinTimes
-	// byWatermark means that the joiner uses event time, and its output is append-only.
-	byWatermark bool
+// joinParts is a join with its lowered inputs. Its conditions are divided into keys, bounds between times,
+// and a residual that is tested for each pair.
+type joinParts struct {
+	*plan.Join
+	left, right *stream
+	// keys has each side's operands of the equalities, and keyOps their operations.
+	keys     [2][]*plan.Expr
+	keyOps   []plan.Op
+	times    joinTimes
+	residual []*plan.Expr
+}
+
+func (j *joinParts) addKey(x *plan.Expr, op plan.Op, y *plan.Expr) {
+	j.keys[0] = append(j.keys[0], x)
+	j.keys[1] = append(j.keys[1], y)
+	j.keyOps = append(j.keyOps, op)
+}
+
+// retracts reports whether the results are updating.
+func (j *joinParts) retracts() bool {
+	if j.Current || j.times.byWatermark {
+		return false
+	}
+	onlyGrows := j.Type == ast.SemiJoin || j.Type == ast.InnerJoin && !j.AsOf
+	return j.left.weighted || j.right.weighted || j.Updating || !onlyGrows
 }
 
 func (g *generator) join(n *plan.Join, needed plan.ColumnSet) *stream {
-	// The conditions become keys, bounds between times, and a residual that is tested for each pair.
-	keys, residual := g.joinKeys(n)
-	left := g.lower(n.Left, needed.WithReads(n.On...))
-	right := g.lower(n.Right, needed.WithReads(n.On...))
-	var times joinTimes
-	if n.AsOf {
-		times = g.asOfTimes(n, left, right, residual)
-		residual = nil
-	} else {
-		times, residual = g.intervalTimes(n, left, right, residual)
-	}
+	j := &joinParts{Join: n}
+	j.left = g.lower(n.Left, needed.WithReads(n.On...))
+	j.right = g.lower(n.Right, needed.WithReads(n.On...))
+	g.divideConditions(j)
 
 	// Each side stores the columns that the results and the residual read.
-	stored := needed.WithReads(residual...)
+	stored := needed.WithReads(j.residual...)
 	sides := [2]*record{
-		g.newRecord(left, stored.Intersect(g.Columns(n.Left))),
-		g.newRecord(right, stored.Intersect(g.Columns(n.Right))),
+		g.newRecord(j.left, stored.Intersect(g.Columns(n.Left))),
+		g.newRecord(j.right, stored.Intersect(g.Columns(n.Right))),
 	}
-	def := &ast.CreateJoiner{Type: n.Type, Times: times.clause}
-	op := step{kind: ident.KindJoiner, definition: def, results: sides[0].results(ast.ScopeLeft), conditions: residual}
-	maps.Copy(op.results, sides[1].results(ast.ScopeRight))
-	for i := range keys[0] {
-		x, y := path(ast.ScopeLeft, sides[0].field(keys[0][i])), path(ast.ScopeRight, sides[1].field(keys[1][i]))
-		def.On = and(def.On, &ast.Binary{Op: ast.OpEq, X: x, Y: y})
-	}
-	if len(residual) > 0 {
-		def.On = and(def.On, g.translateOver(plan.And(residual...), op.results))
-	}
-	if def.Times != nil {
-		def.Times.Left = path(ast.ScopeLeft, sides[0].field(times.left))
-		def.Times.Right = path(ast.ScopeRight, sides[1].field(times.right))
-	}
-	if times.byWatermark {
-		def.Lateness = duration(max(left.lateness, right.lateness))
-	}
-	partitionings := g.partitionBoth(sides, keys)
-	left, right = g.send(sides[0], partitionings[0]), g.send(sides[1], partitionings[1])
+	results := sides[0].results(ast.ScopeLeft)
+	maps.Copy(results, sides[1].results(ast.ScopeRight))
+	def := g.joiner(j, sides, results)
+	partitionings := g.partitionBoth(sides, j.keys)
+	left, right := g.send(sides[0], partitionings[0]), g.send(sides[1], partitionings[1])
 	def.Left, def.Right = inputs(left), inputs(right)
-	retracts := n.Type != ast.InnerJoin || n.AsOf || n.Updating
-	op.weighted = !times.byWatermark && (left.weighted || right.weighted || retracts)
-
-	// A result has the event time of its left row, if the joiner waits for the watermark.
+	op := step{kind: ident.KindJoiner, definition: def, results: results, conditions: j.residual, weighted: j.retracts()}
 	out := g.generate(left, op, needed)
 	out.keys = joinedKeys(n.Type, left, right)
-	out.unbounded = left.unbounded || right.unbounded
-	out.lateness = 0
-	if n.Type.KeepsRight() || !times.byWatermark {
-		clear(out.times)
+	g.describeJoin(j)
+
+	// A result has the event time of its left row, if it is emitted at once or waits for the watermark.
+	if n.Current {
+		return out
 	}
-	switch {
-	case !times.byWatermark:
-		g.keepsForever(out, "every row of both sides of the join")
-	case n.AsOf:
-		g.keeps("the latest right row of each key, and other rows until the watermark passes")
-	default:
-		g.keeps("each row until the watermark passes")
+	out.unbounded = left.unbounded || right.unbounded && !n.Type.FiltersLeft()
+	out.lateness = 0
+	if n.Type.KeepsRight() || !j.times.byWatermark {
+		clear(out.times)
 	}
 	return out
 }
 
-// joinKeys returns the operands of the equalities between the sides, and the other conditions.
-func (g *generator) joinKeys(n *plan.Join) (keys [2][]*plan.Expr, residual []*plan.Expr) {
-	for _, condition := range n.On {
+// divideConditions sets the keys, the times and the residual.
+func (g *generator) divideConditions(j *joinParts) {
+	for _, condition := range j.On {
 		g.rejectVolatile(condition)
-		if x, op, y, _ := condition.Between(g.Columns(n.Left), g.Columns(n.Right)); op == plan.OpEq {
-			keys[0] = append(keys[0], x)
-			keys[1] = append(keys[1], y)
+		if x, op, y, _ := condition.Between(g.Columns(j.Left), g.Columns(j.Right)); op.IsEquality() {
+			j.addKey(x, op, y)
 		} else {
-			residual = append(residual, condition)
+			j.residual = append(j.residual, condition)
 		}
 	}
-	if len(keys[0]) == 0 || n.Type.FiltersLeft() || n.Current {
-		g.Fail(fault.SQLUnsupported, "this JOIN is not supported", "use an inner or outer join with an equality")
+	switch {
+	case j.Current && j.Type.KeepsRight():
+		g.Fail(fault.SQLUnsupported, "FOR SYSTEM_TIME AS OF now() is not supported in a RIGHT or FULL JOIN",
+			"use JOIN or LEFT JOIN")
+	case j.Current && j.left.weighted:
+		g.Fail(fault.SQLVolatile, "FOR SYSTEM_TIME AS OF now() could find another row when the left row is retracted",
+			"look the rows up before they are grouped or ranked, or use an ordinary JOIN")
+	case j.Current:
+	case j.AsOf && !j.Type.FiltersLeft():
+		g.chooseAsOf(j)
+	default:
+		j.times, j.residual = g.intervalTimes(j.Join, j.left, j.right, j.residual)
+		if j.times.clause == nil {
+			g.chooseThreshold(j)
+		}
 	}
-	return keys, residual
 }
 
-func (g *generator) asOfTimes(n *plan.Join, left, right *stream, residual []*plan.Expr) (times joinTimes) {
-	var op plan.Op
-	if len(residual) == 1 {
-		times.left, op, times.right, _ = residual[0].Between(g.Columns(n.Left), g.Columns(n.Right))
+// joiner returns the operator without its inputs and routes. It adds its operands to the records.
+func (g *generator) joiner(j *joinParts, sides [2]*record, columns map[*plan.Column]ast.Expr) *ast.CreateJoiner {
+	def := &ast.CreateJoiner{Type: j.Type, Times: j.times.clause, Current: j.Current}
+	def.OneMatch = j.Current && g.IsKey(j.Right, copiedColumns(j.keys[1]))
+	for i, op := range j.keyOps {
+		x, y := path(ast.ScopeLeft, sides[0].field(j.keys[0][i])), path(ast.ScopeRight, sides[1].field(j.keys[1][i]))
+		equality := &ast.Binary{Op: ast.OpEq, X: x, Y: y}
+		switch {
+		case op == plan.OpNotDistinct:
+			def.Key = append(def.Key, &ast.Distinct{X: x, Y: y, Not: true})
+		case j.keys[0][i].Type.IsScalar():
+			def.On = and(def.On, equality)
+		default:
+			def.Key = append(def.Key, equality)
+		}
 	}
-	if op != plan.OpGe && op != plan.OpGt || !times.left.Is(types.Datetime) || n.Type.KeepsRight() {
-		g.Fail(fault.SQLUnsupported, "this form of ASOF JOIN is not supported",
-			"write a ASOF [LEFT] JOIN b ON a.key = b.key AND a.time >= b.time, and put other conditions into WHERE")
+	if len(j.residual) > 0 {
+		def.On = and(def.On, g.translateOver(plan.And(j.residual...), columns))
 	}
-	times.clause = &ast.JoinTimes{AsOf: true, Strict: op == plan.OpGt}
-	x, leftOK := left.timeOf(times.left)
-	y, rightOK := right.timeOf(times.right)
-	if leftOK && rightOK {
-		// An equal shift keeps the order of the sides, and makes both fields bounds of the event time.
-		offset := max(x.Offset, y.Offset)
-		times.left = g.timeOperand(times.left, offset)
-		times.right = g.timeOperand(times.right, offset)
-		times.byWatermark = true
+	if def.On == nil {
+		def.On = g.constant(plan.Bool(true))
 	}
-	return times
+	if def.Times != nil {
+		def.Times.Left = path(ast.ScopeLeft, sides[0].field(j.times.left))
+		def.Times.Right = path(ast.ScopeRight, sides[1].field(j.times.right))
+	}
+	if j.times.byWatermark {
+		def.Lateness = duration(max(j.left.lateness, j.right.lateness))
+	}
+	return def
 }
 
-// timeBounds collects the conditions on one pair of event times.
-type timeBounds struct {
-	joinTimes
-	// bases are the resolved times without their shifts, which identify the pair.
-	bases      [2]*plan.Expr
-	low, high  []int64
-	conditions []*plan.Expr
+// copiedColumns returns the columns that are among some values.
+func copiedColumns(values []*plan.Expr) (columns plan.ColumnSet) {
+	for _, value := range values {
+		if value.Op == plan.OpColumn {
+			columns = columns.With(value.Column)
+		}
+	}
+	return columns
 }
 
-// intervalTimes looks for a pair of event times whose difference has a lower and an upper bound. It returns
-// the residual conditions that those bounds do not replace.
-func (g *generator) intervalTimes(n *plan.Join, left, right *stream, residual []*plan.Expr) (joinTimes, []*plan.Expr) {
-	var pairs []*timeBounds
-	for _, condition := range n.On {
-		x, op, y, ok := condition.Between(g.Columns(n.Left), g.Columns(n.Right))
-		if !ok || op == plan.OpNe || op == plan.OpNotDistinct {
-			continue
-		}
-		xTime, leftOK := left.timeOf(x)
-		yTime, rightOK := right.timeOf(y)
-		if !leftOK || !rightOK {
-			continue
-		}
-		xBase, _ := g.resolve(left, x).Unshift()
-		yBase, _ := g.resolve(right, y).Unshift()
-		at := slices.IndexFunc(pairs, func(b *timeBounds) bool { return b.bases[0].Equal(xBase) && b.bases[1].Equal(yBase) })
-		if at < 0 {
-			at = len(pairs)
-			times := joinTimes{left: g.timeOperand(x, xTime.Offset), right: g.timeOperand(y, yTime.Offset), byWatermark: true}
-			pairs = append(pairs, &timeBounds{joinTimes: times, bases: [2]*plan.Expr{xBase, yBase}})
-		}
-		// The fields are each operand plus its offset. Their difference is this where the operands are equal.
-		equal := yTime.Offset - xTime.Offset
-		b := pairs[at]
-		b.conditions = append(b.conditions, condition)
-		if gap, ok := map[plan.Op]int64{plan.OpEq: 0, plan.OpLe: 0, plan.OpLt: 1}[op]; ok {
-			b.low = append(b.low, equal+gap)
-		}
-		if gap, ok := map[plan.Op]int64{plan.OpEq: 0, plan.OpGe: 0, plan.OpGt: 1}[op]; ok {
-			b.high = append(b.high, equal-gap)
+// describeJoin notes the state and the work of a join, and warns if they grow without bound.
+func (g *generator) describeJoin(j *joinParts) {
+	growing := j.left
+	if j.right.unbounded {
+		growing = j.right
+	}
+	switch {
+	case j.Current:
+		g.keepsForever(j.right, "every row of the right side of the join")
+	case j.times.byWatermark && j.times.clause.AsOf:
+		g.keeps("the latest right row of each key, and other rows until the watermark passes")
+	case j.times.byWatermark:
+		g.keeps("each row until the watermark passes")
+	default:
+		g.keepsForever(growing, "every row of both sides of the join")
+	}
+
+	switch {
+	case j.times.clause != nil && !j.times.byWatermark:
+		g.describe("sorted by " + sqlList([]*plan.Expr{j.times.left}))
+	case j.times.clause != nil || len(j.keyOps) > 0:
+	case g.AtMostOneRow(j.Left) || g.AtMostOneRow(j.Right) || j.Type.FiltersLeft() && len(j.residual) == 0:
+		g.describe("runs on one core")
+	default:
+		g.describe("compares all pairs on one core")
+		if j.left.unbounded && j.right.unbounded {
+			g.Warn(fault.SQLUnbounded, "the work of `"+string(g.name)+"` is quadratic: a join without a key "+
+				"compares all pairs of two inputs that grow without bound", "add an equality, as in ON a.id = b.id")
 		}
 	}
-	for _, b := range pairs {
-		if len(b.low) == 0 || len(b.high) == 0 || slices.Max(b.low) > slices.Min(b.high) {
-			continue
-		}
-		b.clause = &ast.JoinTimes{Low: slices.Max(b.low), High: slices.Min(b.high)}
-		return b.joinTimes, slices.DeleteFunc(residual, func(e *plan.Expr) bool { return slices.Contains(b.conditions, e) })
-	}
-	return joinTimes{}, residual
 }
