@@ -108,7 +108,7 @@ func (a aggregation) compute(name string, args ...*plan.Expr) *plan.Expr {
 	}
 	result := a.add(&c)
 	if c.Function == "count" {
-		a.counts = a.counts.WithReads(result)
+		return a.MarkCount(result)
 	}
 	return result
 }

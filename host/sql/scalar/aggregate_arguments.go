@@ -7,10 +7,13 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/aggregate"
 	"github.com/nervix-go/nervix/host/aggregate/sqlagg"
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
 )
 
@@ -132,12 +135,30 @@ func (a aggregation) completeSketch(c *plan.Call) {
 	case c.Function == "approx_count_distinct" && given == 0:
 		c.Parameters = []*plan.Expr{plan.Integer(defaultPrecision)}
 	case c.Function == "approx_top_k" && given == 1:
-		c.Parameters = append(c.Parameters, plan.Integer(max(defaultCapacity, c.Parameters[0].Int)))
+		// A longer list is computed exactly.
+		if k := c.Parameters[0]; k.IsInteger() && k.Int <= defaultCapacity {
+			c.Parameters = append(c.Parameters, plan.Integer(defaultCapacity))
+		}
 	case c.Function == "approx_quantile" && given == 1:
 		fraction, err := strconv.ParseFloat(a.constantText(c.Parameters[0]), 64)
 		if err != nil || fraction < 0 || fraction > 1 {
 			a.Fail(fault.SQLType, "APPROX_QUANTILE needs a fraction from 0 to 1", "for the median, write 0.5")
 		}
 		c.Parameters = []*plan.Expr{floatLiteral(100*fraction, types.F64), plan.Integer(defaultCapacity)}
+	case strings.HasPrefix(c.Function, "approx_") && given > 0, c.Function == "percentile_linear_histogram":
+		a.checkSketch(c)
+	}
+}
+
+// checkSketch applies NSPL's limits to constants that are written as in NSPL.
+func (a aggregation) checkSketch(c *plan.Call) {
+	args := []ast.Expr{nsplInteger(0)}
+	for _, parameter := range c.Parameters {
+		args = append(args, a.NSPL(parameter, nil))
+	}
+	call := &ast.Call{Name: ast.Ident{Name: ident.Name(c.Function)}, Args: args}
+	resolve := aggregate.NewBuilder(fieldScope{}, expr.Options{}).Set(0)
+	if _, errs, _ := resolve(call, fieldScope{}); len(errs) > 0 {
+		a.Fail(fault.SQLType, errs[0].Message, errs[0].Hint)
 	}
 }

@@ -19,7 +19,8 @@ func init() {
 		"geomean": aggregation.geometricMean, "geometric_mean": aggregation.geometricMean,
 		"weighted_avg": aggregation.weightedAverage, "wavg": aggregation.weightedAverage,
 		"json_group_array": aggregation.jsonArray, "json_group_object": aggregation.jsonObject,
-		"approx_quantile": aggregation.approximateQuantile,
+		"approx_quantile":             aggregation.approximateQuantile,
+		"percentile_linear_histogram": aggregation.approximateQuantile,
 	}
 }
 
@@ -34,9 +35,7 @@ func (a aggregation) arguments(names ...string) []*plan.Expr {
 
 // countIf is a sum, and so is null if no row has a condition that is true or false.
 func (a aggregation) countIf() *plan.Expr {
-	result := a.compute("sum", a.Coerce(a.arguments("condition")[0], boolType))
-	a.counts = a.counts.WithReads(result)
-	return result
+	return a.MarkCount(a.compute("sum", a.Coerce(a.arguments("condition")[0], boolType)))
 }
 
 func (a aggregation) geometricMean() *plan.Expr {
@@ -72,8 +71,8 @@ func (a aggregation) approximateQuantile() *plan.Expr {
 		restrict(&a.written, a.Function("isfinite", args[0]))
 	}
 	a.written.Order = nil
-	if len(args) != 2 || isNumber(args[0]) && !args[1].Type.IsList() {
-		return a.compute("approx_quantile", args...)
+	if a.written.Function != "approx_quantile" || len(args) != 2 || isNumber(args[0]) && !args[1].Type.IsList() {
+		return a.compute(a.written.Function, args...)
 	}
 	t := args[0].Type
 	if args[1].Type.IsList() {

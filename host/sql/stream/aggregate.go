@@ -3,8 +3,6 @@
 package stream
 
 import (
-	"slices"
-
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -35,6 +33,9 @@ func (g *generator) aggregate(n *plan.Aggregate, needed plan.ColumnSet) *stream 
 	calls, _ := neededCalls(n.Calls, needed)
 	a := &aggregation{keys: n.Keys, calls: calls, isResult: n == g.distinctResult}
 	w, windowed := g.windowBelow(n.Input, *a)
+	if w != nil && w.Kind == plan.Cumulate && g.aggregatesSteps(w, windowed) {
+		return g.cumulateSteps(w, windowed)
+	}
 	if w == nil || !g.suitsProcessor(w, windowed) {
 		s := g.lower(n.Input, a.reads())
 		if g.splits(s, nil, a) {
@@ -75,11 +76,10 @@ func (g *generator) aggregator(s *stream, a *aggregation, needed plan.ColumnSet)
 	case a.local.branch != "":
 	case len(keys) > 0:
 		g.keepsForever(s, "a group for each "+sqlList(valuesOf(a.keys)))
-	case slices.ContainsFunc(calls, func(c *plan.Call) bool { return c.Distinct }):
-		g.keepsForever(s, "each DISTINCT value")
 	default:
 		g.keeps("one group")
 	}
+	g.describeCalls(s, calls, len(keys) == 0 && !s.weighted)
 	if a.isResult && closes.window == 0 {
 		s.distinct = true
 		return s
@@ -108,38 +108,4 @@ func (g *generator) aggregator(s *stream, a *aggregation, needed plan.ColumnSet)
 
 func (g *generator) countRows() *plan.Call {
 	return &plan.Call{Function: "count", Result: g.NewColumn("count", plan.TypeOf(types.I64))}
-}
-
-// retractable reports whether rows can be removed from an aggregate.
-func retractable(function string) bool {
-	return slices.Contains([]string{"count", "sum", "avg", "min", "max"}, function)
-}
-
-// aggregateCall returns a call over the fields of r, to which it adds the operands.
-func (g *generator) aggregateCall(r *record, c *plan.Call) ast.Expr {
-	var args []ast.Expr
-	for _, operand := range g.filteredArgs(c) {
-		args = append(args, r.operand(operand))
-	}
-	for _, parameter := range c.Parameters {
-		args = append(args, g.constant(parameter))
-	}
-	if c.Distinct {
-		return call(ast.DistinctFunction, call(c.Function, args...))
-	}
-	return call(c.Function, args...)
-}
-
-// filteredArgs returns arguments that are null in the rows which fail the filter of a call.
-func (g *generator) filteredArgs(c *plan.Call) (args []*plan.Expr) {
-	switch {
-	case c.Filter == nil:
-		return c.Args
-	case len(c.Args) == 0:
-		return []*plan.Expr{g.scalar.Call("nullif", c.Filter, plan.Bool(false))}
-	}
-	for _, arg := range c.Args {
-		args = append(args, plan.OnlyIf(c.Filter, arg))
-	}
-	return args
 }

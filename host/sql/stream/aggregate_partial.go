@@ -21,7 +21,7 @@ func (g *generator) splits(s *stream, w *groupedWindow, a *aggregation) bool {
 		return false
 	}
 	isBound := func(key *plan.Expr) bool { return w != nil && w.Kind != plan.Session && w.isBound(key) }
-	isWhole := func(c *plan.Call) bool { return c.Distinct || !retractable(c.Function) }
+	isWhole := func(c *plan.Call) bool { return !merges(c) }
 	return all(valuesOf(a.keys), isBound) && !slices.ContainsFunc(a.calls, isWhole) && g.env.PreAggregates(s.table)
 }
 
@@ -29,14 +29,42 @@ func (g *generator) splits(s *stream, w *groupedWindow, a *aggregation) bool {
 func (g *generator) twoStages(s *stream, w *groupedWindow, a *aggregation) *stream {
 	g.result.PreAggregated = append(g.result.PreAggregated, s.table.DefName())
 	g.describe("pre-aggregates in each subtask of " + string(s.table.DefName()))
-	first, second := &aggregation{keys: a.keys, local: g.localBranch(s.table)}, &aggregation{}
-	var partials plan.ColumnSet
+	stages := g.splitCalls(a.calls)
+	first := &aggregation{keys: a.keys, calls: stages.partials, local: g.localBranch(s.table)}
+	second := &aggregation{calls: stages.totals}
 	for _, key := range a.keys {
 		second.keys = append(second.keys, plan.Definition{Column: key.Column, Value: plan.Read(key.Column)})
-		partials = partials.With(key.Column)
 	}
-	totals := partials
+	if w != nil {
+		s = g.windowProcessor(s, w, first, second.reads())
+	} else {
+		// An aggregator without a key must be unbranched.
+		first.keys = []plan.Definition{g.Define("all", plan.Integer(0))}
+		s = g.aggregator(s, first, second.reads())
+	}
+	return g.mergeStage(s, second, stages)
+}
 
+// merges reports whether the result of a call follows from results for parts of its rows.
+func merges(c *plan.Call) bool {
+	switch c.Function {
+	case "count", "sum", "min", "max", "bool_and", "bool_or", "bit_and", "bit_or", "bit_xor":
+		return !c.Distinct && len(c.Parameters) == 0
+	case "avg":
+		return !c.Distinct && c.Result.Type.Scalar == types.F64
+	}
+	return false
+}
+
+// stagedCalls computes calls in two stages: partials aggregate the rows, and totals their results.
+type stagedCalls struct {
+	partials, totals []*plan.Call
+	// results defines the results of the original calls by those of totals.
+	results []plan.Definition
+}
+
+// splitCalls divides calls for which merges holds.
+func (g *generator) splitCalls(calls []*plan.Call) (stages stagedCalls) {
 	// merged applies a function in the first stage, and returns its merged result in the second.
 	merged := func(original *plan.Call, function string, t plan.Type, args ...*plan.Expr) *plan.Expr {
 		t.Optional, t.Sensitive = true, original.Result.Type.Sensitive
@@ -50,39 +78,41 @@ func (g *generator) twoStages(s *stream, w *groupedWindow, a *aggregation) *stre
 		if function == "count" {
 			total.Function = "sum"
 		}
-		first.calls, second.calls = append(first.calls, partial), append(second.calls, total)
-		partials, totals = partials.With(partial.Result), totals.With(total.Result)
+		stages.partials = append(stages.partials, partial)
+		stages.totals = append(stages.totals, total)
 		return plan.Read(total.Result)
 	}
 	integer, double := plan.TypeOf(types.I64), plan.TypeOf(types.F64)
-	results := make([]*plan.Expr, len(a.calls))
-	for i, c := range a.calls {
+	for _, c := range calls {
+		var result *plan.Expr
 		switch {
 		case c.Function == "sum" && c.Result.Type.Scalar.Integer():
 			// A partial sum that overflowed would be dropped, and the total would be that of the others.
 			wide := plan.Type{Type: types.DecimalOf(38, 0)}
-			results[i] = g.scalar.Cast(merged(c, "sum", wide, g.scalar.Cast(c.Args[0], wide)), c.Result.Type)
+			result = g.scalar.Cast(merged(c, "sum", wide, g.scalar.Cast(c.Args[0], wide)), c.Result.Type)
 		case c.Function == "count":
-			results[i] = plan.Coalesce(merged(c, "count", integer, c.Args...), plan.Integer(0))
+			result = plan.Coalesce(merged(c, "count", integer, c.Args...), plan.Integer(0))
 		case c.Function == "avg":
 			x := g.scalar.Cast(c.Args[0], double)
 			sum, count := merged(c, "sum", double, x), merged(c, "count", integer, x)
-			results[i] = g.scalar.Operator("/", sum, count)
+			result = g.scalar.Operator("/", sum, count)
 		default:
-			results[i] = merged(c, c.Function, c.Result.Type, c.Args...)
+			result = merged(c, c.Function, c.Result.Type, c.Args...)
 		}
+		stages.results = append(stages.results, plan.Definition{Column: c.Result, Value: result})
 	}
+	return stages
+}
 
-	if w != nil {
-		s = g.windowProcessor(s, w, first, partials)
-	} else {
-		// An aggregator without a key must be unbranched.
-		first.keys = []plan.Definition{g.Define("all", plan.Integer(0))}
-		s = g.aggregator(s, first, partials)
+// mergeStage generates the second stage, whose calls are stages.totals.
+func (g *generator) mergeStage(s *stream, second *aggregation, stages stagedCalls) *stream {
+	needed := plan.Reads(valuesOf(stages.results)...)
+	for _, key := range second.keys {
+		needed = needed.With(key.Column)
 	}
-	s = g.aggregator(s, second, totals)
-	for i, c := range a.calls {
-		g.define(s, c.Result, results[i])
+	s = g.aggregator(s, second, needed)
+	for _, result := range stages.results {
+		g.define(s, result.Column, result.Value)
 	}
 	return s
 }

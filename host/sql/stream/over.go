@@ -71,7 +71,7 @@ func (g *generator) over(n *plan.Over, needed plan.ColumnSet) *stream {
 // frameCall returns LAG, or an aggregate over ROWS BETWEEN n PRECEDING AND CURRENT ROW.
 func (g *generator) frameCall(r *record, c plan.Call) ast.Expr {
 	if c.Function != "lag" {
-		if c.Frame.Start.Offset == nil || c.Frame.End.Offset != nil || !retractable(c.Function) {
+		if c.Frame.Start.Offset == nil || c.Frame.End.Offset != nil || !merges(&c) {
 			g.FailAt(c.Span, fault.SQLUnsupported, "this call of "+strings.ToUpper(c.Function)+" is not supported with OVER",
 				"write ROWS BETWEEN n PRECEDING AND CURRENT ROW")
 		}

@@ -5,7 +5,6 @@ package stream
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -14,16 +13,25 @@ import (
 	"github.com/nervix-go/nervix/host/sql/plan"
 )
 
-// MaxHopOverlap is the number of windows to which HOP can copy a row.
+// MaxHopOverlap is the number of windows to which HOP or CUMULATE can copy a row.
 const MaxHopOverlap = 1440
 
 // timeWindow generates windows that no window processor aggregates.
 func (g *generator) timeWindow(n *plan.TimeWindow, needed plan.ColumnSet) *stream {
 	if n.Kind == plan.Session {
 		g.Fail(fault.SQLUnsupported, "this use of SESSION is not supported",
-			"GROUP BY exactly its PARTITION BY columns, window_start and window_end, without DISTINCT or APPROX aggregates")
+			"GROUP BY exactly its PARTITION BY columns, window_start and window_end")
+	}
+	if n.Kind == plan.Cumulate {
+		return g.cumulate(n, needed, MaxHopOverlap)
 	}
 	return g.addBounds(g.lower(n.Input, needed.WithReads(n.Time)), n, needed)
+}
+
+// windowStart rounds a time down to a multiple of some nanoseconds since 1970.
+func (g *generator) windowStart(t *plan.Expr, ns int64) *plan.Expr {
+	epoch := g.scalar.Call("from_unix", plan.String("second"), plan.Integer(0))
+	return g.scalar.Call("date_bin", plan.String("nanosecond"), plan.Integer(ns), t, epoch)
 }
 
 // addBounds adds the start of the window to each row. It repeats a row that is in several windows.
@@ -33,8 +41,7 @@ func (g *generator) addBounds(s *stream, w *plan.TimeWindow, needed plan.ColumnS
 		g.Fail(fault.SQLUnsupported, "SESSION without event time is not supported",
 			"declare a table with WATERMARK FOR the time column, and apply SESSION to that column")
 	}
-	nanosecond, epoch := plan.String("nanosecond"), g.scalar.Call("from_unix", plan.String("second"), plan.Integer(0))
-	start := g.scalar.Call("date_bin", nanosecond, plan.Integer(w.Step), w.Time, epoch)
+	start := g.windowStart(w.Time, w.Step)
 	if w.Step < w.Size {
 		// Copy i of a row belongs to the window that starts i steps before the latest one.
 		overlap := (w.Size-1)/w.Step + 1
@@ -49,7 +56,7 @@ func (g *generator) addBounds(s *stream, w *plan.TimeWindow, needed plan.ColumnS
 		}
 		s = g.expand(s, needed.WithReads(w.Time).Intersect(g.Columns(w.Input)), g.scalar.Call("vec", indexes...), index)
 		distance := plan.Operation(plan.OpMul, integer, g.scalar.Cast(plan.Read(index), integer), plan.Integer(-w.Step))
-		start = g.scalar.Call("date_add", nanosecond, distance, start)
+		start = g.scalar.Call("date_add", plan.String("nanosecond"), distance, start)
 		if w.Size%w.Step != 0 || w.Time.Type.Optional {
 			g.where(s, plan.Compare(plan.OpLt, w.Time, plan.Shift(start, w.Size)))
 		}
@@ -110,22 +117,31 @@ func (g *generator) windowBelow(input plan.Node, a aggregation) (*groupedWindow,
 // suitsProcessor reports whether a window processor can compute an aggregation. That shares panes between
 // overlapping windows, and is the only operator with sessions.
 func (g *generator) suitsProcessor(w *groupedWindow, a *aggregation) bool {
-	ofInput := func(e *plan.Expr) bool { return g.Columns(w.Input).Covers(e) && e.Type.Leaf() != types.Bytes }
+	ofInput := g.Columns(w.Input).Covers
 	others := slices.DeleteFunc(valuesOf(a.keys), w.isBound)
-	if len(others) == len(a.keys) || !all(others, func(key *plan.Expr) bool { return ofInput(key) && key.Type.IsScalar() }) {
+	if w.Kind == plan.Cumulate || len(others) == len(a.keys) || !all(others, ofInput) {
 		return false
 	}
+	large := false
 	for _, c := range a.calls {
-		if c.Distinct || strings.HasPrefix(c.Function, "approx_") || !all(c.Exprs(), ofInput) {
+		if !all(c.Exprs(), ofInput) {
 			return false
 		}
+		stores, _ := costOf(c, false)
+		large = large || stores || isSketch(c) || c.Result.Type.IsList() && len(c.Parameters) > 0
 	}
 	if w.Kind != plan.Session {
-		return len(w.conditions) == 0
+		// A pane is one value, which each batch rewrites. An aggregator has an entry for each collected value.
+		return !large && len(w.conditions) == 0 && all(others, isBranchKey)
 	}
 	return all(others, func(e *plan.Expr) bool { return slices.ContainsFunc(w.Partition, e.Equal) }) &&
 		all(w.Partition, func(e *plan.Expr) bool { return slices.ContainsFunc(others, e.Equal) }) &&
 		all(w.conditions, func(e *plan.Expr) bool { return ofInput(e) && !e.IsVolatile() })
+}
+
+// isBranchKey reports whether a value can be a field of a branch.
+func isBranchKey(e *plan.Expr) bool {
+	return e.Type.IsScalar() && !e.Is(types.Bytes) && !e.Type.Scalar.Temporal()
 }
 
 func all(values []*plan.Expr, test func(*plan.Expr) bool) bool {
@@ -168,9 +184,19 @@ func (g *generator) windowProcessor(s *stream, w *groupedWindow, a *aggregation,
 			continue
 		}
 		name := g.privateField(key.Column.Name)
-		branchKey = append(branchKey, plan.Field{Name: name, Type: key.Value.Type})
-		p.shuffle = append(p.shuffle, assign(name, path(ast.ScopeMessage, r.field(g.unsignedZero(key.Value)))))
+		value := g.unsignedZero(key.Value)
 		op.results[key.Column] = path(ast.ScopeBranch, name)
+		if !isBranchKey(value) {
+			// The branch has a text that stands for the value, which is then taken from a row.
+			result := g.sqlAggregateCall(r, plan.Call{Function: "any_value", Args: []*plan.Expr{value}})
+			if !key.Column.Type.Optional {
+				result = call("not_null", result)
+			}
+			op.results[key.Column] = result
+			value = g.scalar.SafeCall("hex_encode", g.scalar.SafeCall("sql_sort_key", value))
+		}
+		branchKey = append(branchKey, plan.Field{Name: name, Type: value.Type})
+		p.shuffle = append(p.shuffle, assign(name, path(ast.ScopeMessage, r.field(value))))
 	}
 	if len(branchKey) > 0 {
 		p.branch = g.branch(branchKey)
@@ -184,6 +210,7 @@ func (g *generator) windowProcessor(s *stream, w *groupedWindow, a *aggregation,
 		g.where(out, plan.Compare(plan.OpGt, plan.Read(rows.Result), plan.Integer(0)))
 	}
 	g.keeps("each group until the watermark passes")
+	g.describeCalls(s, calls, false)
 	return out
 }
 
@@ -198,6 +225,12 @@ func (g *generator) processorCall(r *record, c plan.Call, conditions []*plan.Exp
 		c.Filter = plan.And(filters...)
 	}
 	switch args := g.filteredArgs(&c); {
+	case isSketch(&c) && c.Function != "approx_quantile":
+		// The sketches of a window processor need a limit on its branches, so a session computes them exactly.
+		c.Parameters = c.Parameters[:len(c.Parameters)-1]
+		return g.sqlAggregateCall(r, c)
+	case isSketch(&c), c.Distinct:
+		return g.sqlAggregateCall(r, c)
 	case c.Function != "count":
 		return g.aggregateCall(r, &c)
 	case len(args) == 0:

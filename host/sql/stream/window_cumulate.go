@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stream
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/sql/plan"
+)
+
+// MaxCumulateSteps is the greatest size / step of a CUMULATE whose steps are aggregated first.
+const MaxCumulateSteps = 100_000
+
+// cumulate copies each row to the windows that end after it, up to the one of full size. There may be at most
+// limit windows with one start.
+func (g *generator) cumulate(w *plan.TimeWindow, needed plan.ColumnSet, limit int64) *stream {
+	if w.Size/w.Step > limit {
+		g.FailAt(w.Span, fault.SQLLimit, fmt.Sprintf("each row would be copied to more than %d windows", limit),
+			"use a longer step, or group by window_end directly, with COUNT, SUM, AVG, MIN and MAX")
+	}
+	// The series has the start of the last step of each window, in nanoseconds.
+	nanosecond, start := plan.String("nanosecond"), g.windowStart(w.Time, w.Size)
+	steps := &plan.Series{
+		Place: w.Place, Input: w.Input, Item: g.NewColumn("step", plan.TypeOf(types.I64)),
+		Start: g.scalar.Call("to_unix", nanosecond, g.windowStart(w.Time, w.Step)),
+		Stop:  g.scalar.Call("to_unix", nanosecond, plan.Shift(start, w.Size)),
+		Step:  plan.Integer(w.Step),
+	}
+	s := g.lower(steps, needed.WithReads(w.Time).With(steps.Item))
+	g.define(s, w.Start, start)
+	g.define(s, w.End, plan.Shift(g.scalar.Call("from_unix", nanosecond, plan.Read(steps.Item)), w.Step))
+	if t, ok := s.timeOf(w.Time); ok {
+		// Several windows share their start, so only the end identifies one.
+		s.times[w.End] = plan.EventTime{Offset: t.Offset - 1, Window: windowOf(w.End)}
+	}
+	return s
+}
+
+// aggregatesSteps reports whether cumulateSteps can compute an aggregation. Its keys and conditions must each
+// read either the bounds or the input, and its calls only the input.
+func (g *generator) aggregatesSteps(w *groupedWindow, a *aggregation) bool {
+	input, bounds := g.Columns(w.Input), plan.SetOf(w.Start, w.End)
+	ofBounds := func(e *plan.Expr) bool { return bounds.Covers(e) && !e.IsVolatile() }
+	for _, c := range a.calls {
+		if !merges(c) || !all(c.Exprs(), input.Covers) {
+			return false
+		}
+	}
+	return all(w.conditions, ofBounds) && all(valuesOf(a.keys), func(e *plan.Expr) bool { return ofBounds(e) || input.Covers(e) })
+}
+
+// cumulateSteps aggregates each step as a tumbling window, and copies those partial results instead of the rows.
+func (g *generator) cumulateSteps(w *groupedWindow, a *aggregation) *stream {
+	g.describe("aggregates each step first")
+	stages := g.splitCalls(a.calls)
+	tumble := &plan.TimeWindow{
+		Place: w.Place, Input: w.Input, Kind: plan.Tumble, Time: w.Time, Step: w.Step, Size: w.Step,
+		Start: g.NewColumn("step_start", w.Time.Type),
+	}
+	step := g.Define("step_start", plan.Read(tumble.Start))
+	first := &plan.Aggregate{Place: w.Place, Input: tumble, Keys: []plan.Definition{step}, Calls: stages.partials}
+	second := &aggregation{keys: slices.Clone(a.keys), calls: stages.totals}
+	for i, key := range a.keys {
+		if g.Columns(w.Input).Covers(key.Value) {
+			partial := g.Define(key.Column.Name, key.Value)
+			first.Keys = append(first.Keys, partial)
+			second.keys[i].Value = plan.Read(partial.Column).WrittenAs(key.Value)
+		}
+	}
+
+	// A partial result has the last instant of its step as its event time.
+	windows := *w.TimeWindow
+	windows.Input = first
+	windows.Time = plan.Shift(plan.Read(step.Column), w.Step-1)
+	s := g.cumulate(&windows, second.reads(), MaxCumulateSteps)
+	for _, condition := range w.conditions {
+		g.where(s, condition)
+	}
+	return g.mergeStage(s, second, stages)
+}
