@@ -21,6 +21,7 @@ const (
 	typeDate            = 8
 	typeTime            = 9
 	typeTimestamp       = 10
+	typeInterval        = 11
 	typeList            = 12
 	typeStruct          = 13
 	typeFixedSizeBinary = 15
@@ -30,6 +31,9 @@ const (
 	typeLargeBinary     = 19
 	typeLargeUtf8       = 20
 )
+
+// unitMonthDayNano is the only supported IntervalUnit.
+const unitMonthDayNano = 2
 
 // ParseSchema checks one encapsulated schema message that fills b exactly. Metadata of fields and schema are left out.
 func ParseSchema(b []byte) (*arrow.Schema, error) {
@@ -180,6 +184,10 @@ func (p *schemaParser) dtype(kind uint8, d table, children []arrow.Field) arrow.
 	case typeTimestamp:
 		if u := p.flat.int16(d, 0, 0); u >= 0 && u <= 3 {
 			return &arrow.TimestampType{Unit: arrow.TimeUnit(u), TimeZone: p.text(d, 1)}
+		}
+	case typeInterval:
+		if p.flat.int16(d, 0, 0) == unitMonthDayNano {
+			return arrow.FixedWidthTypes.MonthDayNanoInterval
 		}
 	case typeDuration:
 		if u := p.flat.int16(d, 0, 1); u >= 0 && u <= 3 {

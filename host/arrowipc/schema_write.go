@@ -121,6 +121,8 @@ func writeType(b *flatbuffers.Builder, t arrow.DataType) (byte, flatbuffers.UOff
 		})
 	case *arrow.DurationType:
 		return unit(typeDuration, int16(t.Unit), 1)
+	case *arrow.MonthDayNanoIntervalType:
+		return unit(typeInterval, unitMonthDayNano, 0)
 	case *arrow.Date32Type:
 		return unit(typeDate, 0, 1)
 	case *arrow.Date64Type:

@@ -52,6 +52,7 @@ func Check(e ast.Expr, scope Scope, opts Options) (*Checked, fault.Diagnostics) 
 	c := &checker{scope: scope, opts: opts, root: e}
 	v := c.expr(e)
 	c.assign(&v, opts.Want)
+	adaptDates(&v, opts.Want)
 	if v.null {
 		c.report(v.span, fault.ExprNull, "NULL has no type here", "")
 	} else if v.emptyVec {
@@ -237,7 +238,12 @@ func (c *checker) path(e *ast.Path) operand {
 		return operand{bad: true}
 	}
 	c.read(ref)
-	return operand{node: &reference{ref: ref, konst: ref.Record == RecordBranch}, typ: ref.Type, optional: ref.Optional, sensitive: ref.Sensitive}
+	v := operand{typ: ref.Type, optional: ref.Optional, sensitive: ref.Sensitive}
+	v.node = &reference{ref: ref, konst: ref.Record == RecordBranch}
+	if ref.Midnight {
+		adaptDates(&v, ref.Type.Replace(types.Date, types.Datetime))
+	}
+	return v
 }
 
 func (c *checker) place() string {

@@ -82,13 +82,14 @@ func (o *literalOptions) set(parameter string, l *ast.Literal, parsing bool) (pr
 			return "the format already gives the offset from UTC", "remove the zone argument"
 		}
 		if o.zone, err = calendar.LoadZone(l.Text); err != nil {
-			return err.Error(), zoneHint(l.Text)
+			return err.Error(), ZoneHint(l.Text)
 		}
 	}
 	return "", ""
 }
 
-func zoneHint(name string) string {
+// ZoneHint returns the remedy for an unknown time zone.
+func ZoneHint(name string) string {
 	// A near abbreviation such as EST for PST would be a different zone.
 	if strings.Contains(name, "/") && len(name) < 64 {
 		if near := Suggest(name, calendar.ZoneNames()); near != "" {

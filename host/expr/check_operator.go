@@ -132,6 +132,8 @@ func (c *checker) cast(e ast.Expr, to types.Type, toSpan fault.Span, try bool) o
 	case !x.typ.IsScalar():
 		return c.report(toSpan, fault.ExprType, "lists cannot be converted: "+x.typ.String()+" to "+to.String(),
 			ConversionHint(x.typ, to))
+	case from.Temporal(), to.Scalar.Temporal():
+		return c.castTemporal(x, to, toSpan, try)
 	case (from == types.Bytes) != (to.Scalar == types.Bytes):
 		return c.report(toSpan, fault.ExprType, from.String()+" does not convert to "+to.String(),
 			cmp.Or(ConversionHint(x.typ, to),

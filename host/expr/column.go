@@ -68,6 +68,9 @@ func width(k types.Scalar) int {
 	if k == types.Decimal {
 		return decimal.Size
 	}
+	if k.Temporal() {
+		return types.Of(k).FixedBytes()
+	}
 	return k.Bits() / 8
 }
 

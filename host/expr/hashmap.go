@@ -97,6 +97,9 @@ func keyBytes(c *column, row int, buf *[8]byte) []byte {
 	case types.Bool:
 		buf[0] = byte(loop.Bit(bitAt(c.bits, row)))
 		return buf[:1]
+	case types.Interval:
+		key := intervalKey(c, row)
+		return key[:]
 	case types.F32:
 		f = float64(loop.View[float32](c.fixed)[row])
 	case types.F64:

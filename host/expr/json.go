@@ -62,7 +62,7 @@ func (c *checker) json(e *ast.Call) operand {
 	case e.As.IsComposite():
 		return c.report(e.Where(), fault.ExprType, name+" cannot return "+e.As.String(),
 			"read each scalar with its own path, or declare the field with this type where it is decoded")
-	case e.As.Leaf() == types.Datetime || e.As.Leaf() == types.Bytes:
+	case e.As.Leaf() == types.Datetime || e.As.Leaf().Temporal() || e.As.Leaf() == types.Bytes:
 		return c.report(e.Where(), fault.ExprType, "JSON has no "+e.As.Leaf().String()+" values",
 			"read the value AS STRING, and convert it with AS DATETIME, parse_datetime or base64_decode")
 	case !c.listFits(e.Where(), e.As):

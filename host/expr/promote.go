@@ -30,6 +30,9 @@ func (c *checker) promote(o *operand, to types.Type) {
 	case from == types.I64 && to.Scalar.Integer(), from == types.F64 && to.Scalar == types.F32:
 		converted, failures := evalConstant(newCast(o.node, from, to.Scalar, false, false))
 		col, fits = converted, failures.Len() == 0
+	case from == types.String && to.Scalar.Temporal():
+		converted, failures := evalConstant(c.castTemporal(*o, to, o.span, false).node)
+		col, fits = converted, failures.Len() == 0
 	case from == types.String && to.Scalar == types.Datetime:
 		col, fits = datetimeLiteral(o.node)
 	}

@@ -59,6 +59,8 @@ type Ref struct {
 	Type      types.Type
 	Optional  bool
 	Sensitive bool
+	// Midnight makes expressions read each DATE in the field as a DATETIME.
+	Midnight bool
 }
 
 // Path is `record.field`, as in error.fields.

@@ -99,9 +99,15 @@ func (z Zone) offset(unix int64) int64 {
 	return int64(offset)
 }
 
-func (z Zone) wall(t int64) time.Time {
-	utc := time.Unix(0, t)
-	return shift(utc, z.offset(utc.Unix()))
+func (z Zone) wall(t int64) time.Time { return z.Wall(time.Unix(0, t)) }
+
+// Wall returns what the zone's clock shows at t.
+func (z Zone) Wall(t time.Time) time.Time { return shift(t, z.offset(t.Unix())) }
+
+// Instant is the inverse of Wall. It takes the later instant for a skipped or repeated time.
+func (z Zone) Instant(wall time.Time) time.Time {
+	t, _ := z.resolve(wall, Later)
+	return t
 }
 
 func shift(t time.Time, seconds int64) time.Time {
@@ -152,9 +158,5 @@ func ToLocal(t int64, z Zone) (int64, error) { return instant(z.wall(t)) }
 
 // FromLocal is the inverse of ToLocal. It takes the later instant for a skipped or repeated time.
 func FromLocal(wall int64, z Zone) (int64, error) {
-	t, err := z.resolve(time.Unix(0, wall).UTC(), Later)
-	if err != nil {
-		return 0, err
-	}
-	return instant(t)
+	return instant(z.Instant(time.Unix(0, wall).UTC()))
 }

@@ -47,6 +47,9 @@ var classes = map[string]Class{
 	"LIST<SCALAR>": {"an ARRAY or VEC of scalars", listOf(func(s types.Scalar) bool { return types.Of(s).IsScalar() })},
 	"LIST<SIMPLE>": {"an ARRAY or VEC of numbers, BOOL, STRING or DATETIME",
 		listOf(func(s types.Scalar) bool { return s.Ordered() || s == types.Bool })},
+	"MOMENT": {"a DATE, DATETIME or TIME", func(t types.Type) bool {
+		return t.Scalar == types.Date || t.Scalar == types.Datetime || t.Scalar == types.Time
+	}},
 	"MAP":    {"a MAP", func(t types.Type) bool { return t.Scalar == types.Map }},
 	"OBJECT": {"a STRUCT or MAP", func(t types.Type) bool { return t.Scalar == types.Struct || t.Scalar == types.Map }},
 	"ITEM":   {"a scalar", types.Type.IsScalar},

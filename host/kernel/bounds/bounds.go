@@ -37,6 +37,8 @@ func KeyOf(values arrow.Array, row int) Key {
 		return signedKey(v.Value(row))
 	case *array.Timestamp:
 		return signedKey(int64(v.Value(row)))
+	case *array.Date32:
+		return signedKey(int64(v.Value(row)))
 	case *array.Uint8:
 		return unsignedKey(uint64(v.Value(row)))
 	case *array.Uint16:

@@ -36,6 +36,8 @@ const (
 	JSON
 	// UUID is a STRING that holds a UUID in its canonical form.
 	UUID
+	// Instant is a DATETIME that is known to be a TIMESTAMPTZ. Its text ends in +00.
+	Instant
 )
 
 // TypeOf returns the type of a scalar that is neither optional nor sensitive.

@@ -34,6 +34,8 @@ type Builder struct {
 	function string
 	// tryDepth counts the enclosing calls of try.
 	tryDepth int
+	// checking is set while an expression is translated only to be typed or folded.
+	checking bool
 	// counts has the columns that hold the result of a COUNT.
 	counts plan.ColumnSet
 	// parameters counts the parameters of lambdas, to number them.
@@ -121,6 +123,8 @@ func standIn(arg *plan.Expr) *plan.Expr {
 
 // check asks package expr about the translation of e.
 func (b *Builder) check(e *plan.Expr) (*expr.Checked, fault.Diagnostics) {
+	defer func(outer bool) { b.checking = outer }(b.checking)
+	b.checking = true
 	fields := fieldScope{}
 	tree := b.NSPL(e, func(column *plan.Column) ast.Expr {
 		path := &ast.Path{Scope: ast.ScopeInput, Field: ast.Ident{Name: "argument"}}

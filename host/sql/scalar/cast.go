@@ -3,6 +3,8 @@
 package scalar
 
 import (
+	"cmp"
+
 	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -27,11 +29,8 @@ func decimalType(precision, scale int) types.Type {
 // result is optional or sensitive follows from x alone.
 func (b *Builder) Cast(x *plan.Expr, to plan.Type) *plan.Expr {
 	result, fails := b.fold(b.convert(x, to, false))
-	if fails && isStringLiteral(x) && b.tryDepth == 0 {
-		hint := "check the spelling and the range of the value"
-		if to.Scalar == types.Datetime {
-			hint = "write a time from 1678 to 2261 as '2026-03-01', '2026-03-01 09:00:00' or '2026-03-01T10:00:00+01:00'"
-		}
+	if fails && isStringLiteral(x) && b.tryDepth == 0 && !isDistantConstant(result) {
+		hint := cmp.Or(timeHints[to.Scalar], "check the spelling and the range of the value")
 		b.Fail(fault.SQLType, "the string is not a valid "+TypeName(to), hint)
 	}
 	return result

@@ -38,6 +38,7 @@ func (b *Builder) NSPL(e *plan.Expr, column func(*plan.Column) ast.Expr) ast.Exp
 	if e.Op == plan.OpColumn {
 		return column(e.Column)
 	}
+	b.rejectDistantConstant(e)
 	if _, compares := e.Op.Mirror(); compares || e.Op == plan.OpIn {
 		if needsOrdinals(e) {
 			e = e.MapArgs(func(arg *plan.Expr) *plan.Expr { return b.Fold(ordinal(arg)) })
@@ -213,7 +214,7 @@ func comparisonKey(x ast.Expr, t types.Type) ast.Expr {
 	if t.Scalar == types.Bytes {
 		return x
 	}
-	return cmp.Or(nestedKey(x, t), timeKey(x, t))
+	return nestedKey(x, t)
 }
 
 func nsplComparison(op plan.Op, t types.Type, x, y ast.Expr) ast.Expr {

@@ -45,15 +45,16 @@ func asOperator(op string) buildFunc {
 // parameterClasses has the parameters that take several types, without a conversion. All but LAMBDA also
 // take the literal NULL.
 var parameterClasses = map[string]func(*plan.Expr) bool{
-	"ANY":     func(*plan.Expr) bool { return true },
-	"NUMBER":  isNumber,
-	"INTEGER": func(x *plan.Expr) bool { return x.Type.Scalar.Integer() },
-	"DECIMAL": func(x *plan.Expr) bool { return x.Is(types.Decimal) },
-	"LIST":    func(x *plan.Expr) bool { return x.Type.IsList() },
-	"STRUCT":  func(x *plan.Expr) bool { return x.Is(types.Struct) },
-	"MAP":     func(x *plan.Expr) bool { return x.Is(types.Map) },
-	"JSON":    func(x *plan.Expr) bool { return x.Is(types.String) && x.Type.Logical == plan.JSON },
-	"LAMBDA":  func(x *plan.Expr) bool { return x.Op == plan.OpLambda },
+	"ANY":      func(*plan.Expr) bool { return true },
+	"NUMBER":   isNumber,
+	"INTEGER":  func(x *plan.Expr) bool { return x.Type.Scalar.Integer() },
+	"DECIMAL":  func(x *plan.Expr) bool { return x.Is(types.Decimal) },
+	"LIST":     func(x *plan.Expr) bool { return x.Type.IsList() },
+	"STRUCT":   func(x *plan.Expr) bool { return x.Is(types.Struct) },
+	"MAP":      func(x *plan.Expr) bool { return x.Is(types.Map) },
+	"JSON":     func(x *plan.Expr) bool { return x.Is(types.String) && x.Type.Logical == plan.JSON },
+	"TEMPORAL": func(x *plan.Expr) bool { return isTemporal(x) || isStringLiteral(x) },
+	"LAMBDA":   func(x *plan.Expr) bool { return x.Op == plan.OpLambda },
 }
 
 // An Overload describes one form of a function.

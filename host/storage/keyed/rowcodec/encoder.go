@@ -26,6 +26,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 
 	"github.com/nervix-go/nervix/host/kernel/decimal"
+	"github.com/nervix-go/nervix/host/kernel/temporal"
 )
 
 // class groups the Arrow types that are encoded alike.
@@ -84,6 +85,8 @@ type source struct {
 	members  []source
 	// marked is set for members and elements that can be null.
 	marked bool
+	// interval distinguishes an INTERVAL from a DECIMAL, which has the same class and width.
+	interval bool
 }
 
 // Reset selects the columns to encode. They are borrowed until the next Reset; Reset(nil) drops them.
@@ -100,7 +103,7 @@ func (e *Encoder) Reset(columns []arrow.Array) {
 }
 
 func sourceOf(d arrow.ArrayData) source {
-	s := source{offset: d.Offset()}
+	s := source{offset: d.Offset(), interval: d.DataType().ID() == arrow.INTERVAL_MONTH_DAY_NANO}
 	s.class, s.width = classify(d.DataType())
 	buffer := func(i int) []byte {
 		if b := d.Buffers(); i < len(b) && b[i] != nil {
@@ -279,6 +282,10 @@ func (s *source) appendKey(dst []byte, row int) []byte {
 			dst = s.items.appendPartKey(append(dst, 1), item)
 		}
 		return append(dst, 0)
+	}
+	if s.interval {
+		days, nanos := temporal.ReadInterval(s.values[i*temporal.IntervalSize:]).Length()
+		return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, uint64(days)^1<<63), uint64(nanos))
 	}
 	if s.width == decimal.Size {
 		return decimal.Load(s.values[i*decimal.Size:]).AppendKey(dst)

@@ -1,0 +1,287 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package expr
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"strconv"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/nervix-go/nervix/host/expr/builtin"
+	"github.com/nervix-go/nervix/host/expr/loop"
+	"github.com/nervix-go/nervix/host/expr/scan"
+	"github.com/nervix-go/nervix/host/expr/sqltime"
+	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/temporal"
+	"github.com/nervix-go/nervix/host/kernel/types"
+)
+
+// In these signatures, a MOMENT is a DATE, DATETIME or TIME.
+func init() {
+	for _, k := range []struct {
+		signature string
+		fn        timeFunc
+	}{
+		{"sql_add_interval(t TIME, v INTERVAL) TIME", addIntervalToTime},
+		{"sql_add_interval(t MOMENT, v INTERVAL) DATETIME", addIntervalToTime},
+		{"sql_add_interval(t DATE, v TIME) DATETIME", addIntervalToTime},
+		{"sql_add_interval(a INTERVAL, b INTERVAL) INTERVAL", func(r *timeRow) error {
+			return r.setInterval(sqltime.Sum(r.interval(0), r.interval(1)))
+		}},
+		{"sql_add_days(d DATE, n I64) DATE", func(r *timeRow) error {
+			days, err := sqltime.Multiply(sqltime.Day.Interval(), r.integer(1))
+			return r.setTime(sqltime.Add(r.time(0), days), err)
+		}},
+		{"sql_subtract_times(a MOMENT, b MOMENT) INTERVAL", func(r *timeRow) error {
+			return r.setInterval(sqltime.Subtract(r.time(0), r.time(1)), nil)
+		}},
+		{"sql_age(a MOMENT, b MOMENT) INTERVAL", func(r *timeRow) error {
+			return r.setInterval(sqltime.Age(r.time(0), r.time(1)), nil)
+		}},
+		{"sql_multiply_interval(v INTERVAL, n I64) INTERVAL", func(r *timeRow) error {
+			return r.setInterval(sqltime.Multiply(r.interval(0), r.integer(1)))
+		}},
+		{"sql_multiply_interval(v INTERVAL, x F64) INTERVAL", func(r *timeRow) error {
+			return r.setInterval(sqltime.Scale(r.interval(0), r.float(1), 1))
+		}},
+		{"sql_divide_interval(v INTERVAL, x F64) INTERVAL", func(r *timeRow) error {
+			if r.float(1) == 0 {
+				return errors.New("division by zero")
+			}
+			return r.setInterval(sqltime.Scale(r.interval(0), 1, r.float(1)))
+		}},
+		{"sql_normalized_interval(v INTERVAL) INTERVAL", func(r *timeRow) error {
+			return r.setInterval(sqltime.Normalize(r.interval(0)))
+		}},
+		{"sql_saturate(t MOMENT) DATETIME", func(r *timeRow) error {
+			return r.setTime(time.Unix(0, sqltime.Saturate(r.time(0))), nil)
+		}},
+
+		{"sql_date_part(part STRING, t MOMENT) F64", timePart},
+		{"sql_date_part(part STRING, t INTERVAL) F64", timePart},
+		{"sql_extract(part STRING, t MOMENT) I64", timePart},
+		{"sql_extract(part STRING, t INTERVAL) I64", timePart},
+		{"sql_epoch(unit STRING, t MOMENT) I64", withTimeUnit(unitsSinceEpoch)},
+		{"sql_epoch(unit STRING, t INTERVAL) I64", withTimeUnit(unitsSinceEpoch)},
+		{"sql_date_trunc(unit STRING, t MOMENT) DATETIME", withTimeUnit(func(r *timeRow, unit sqltime.Part) error {
+			return r.setTime(sqltime.Trunc(unit, r.time(1)), nil)
+		})},
+		{"sql_date_trunc(unit STRING, t INTERVAL) INTERVAL", withTimeUnit(func(r *timeRow, unit sqltime.Part) error {
+			return r.setInterval(sqltime.TruncInterval(unit, r.interval(1)), nil)
+		})},
+		{"sql_round_time(unit STRING, t MOMENT) DATETIME", withTimeUnit(func(r *timeRow, unit sqltime.Part) error {
+			return r.setTime(sqltime.RoundAway(unit, r.time(1)), nil)
+		})},
+		{"sql_date_diff(unit STRING, a MOMENT, b MOMENT) I64", withTimeUnit(func(r *timeRow, unit sqltime.Part) error {
+			return r.setInteger(sqltime.Boundaries(unit, r.time(1), r.time(2)))
+		})},
+		{"sql_date_sub(unit STRING, a MOMENT, b MOMENT) I64", withTimeUnit(func(r *timeRow, unit sqltime.Part) error {
+			return r.setInteger(sqltime.WholeUnits(unit, r.time(1), r.time(2)))
+		})},
+		{"sql_last_day(t MOMENT) DATE", func(r *timeRow) error { return r.setTime(sqltime.LastDay(r.time(0)), nil) }},
+		{"sql_time_bucket(t MOMENT, width INTERVAL, offset INTERVAL) LIKE t", shiftedTimeBucket},
+		{"sql_time_bucket(t MOMENT, width INTERVAL, origin MOMENT) LIKE t", func(r *timeRow) error {
+			return r.setTime(sqltime.Bucket(r.interval(1), r.time(0), r.time(2)))
+		}},
+		{"sql_time_bucket(t MOMENT, width INTERVAL, zone STRING) DATETIME", func(r *timeRow) error {
+			zone, unknown := r.zone(2)
+			return cmp.Or(unknown, r.setTime(sqltime.ZonedBucket(r.interval(1), r.time(0), zone)))
+		}},
+		{"sql_to_local(t MOMENT, zone STRING) DATETIME", func(r *timeRow) error {
+			zone, err := r.zone(1)
+			return r.setTime(zone.Wall(r.time(0)), err)
+		}},
+		{"sql_from_local(t MOMENT, zone STRING) DATETIME", func(r *timeRow) error {
+			zone, err := r.zone(1)
+			return r.setTime(zone.Instant(r.time(0)), err)
+		}},
+
+		{"sql_make_date(year I64, month I64, day I64) DATE", func(r *timeRow) error {
+			return r.setTime(sqltime.MakeDate(r.integer(0), r.integer(1), r.integer(2)))
+		}},
+		{"sql_make_time(hour I64, minute I64, seconds F64) TIME", func(r *timeRow) error {
+			return r.setClock(sqltime.MakeTime(r.integer(0), r.integer(1), r.float(2)))
+		}},
+		{"sql_to_timestamp(seconds F64) DATETIME", func(r *timeRow) error {
+			micros := math.RoundToEven(r.float(0) * 1e6)
+			if math.IsNaN(micros) || math.Abs(micros) >= 1<<63 {
+				return errTimestampRange
+			}
+			return r.setTime(time.UnixMicro(int64(micros)), nil)
+		}},
+		{"sql_uuid_extract_timestamp(id STRING) DATETIME", uuidTimestamp},
+
+		{"sql_timestamp_text(t MOMENT, suffix STRING) STRING", func(r *timeRow) error {
+			return r.setText(append(sqltime.AppendTimestamp(r.buffer(), r.time(0)), r.text(1)...), nil)
+		}},
+		{"sql_strftime(t MOMENT, format STRING, zone STRING) STRING", withTimeFormat(func(r *timeRow) error {
+			return r.setText(sqltime.Strftime(r.buffer(), r.time(0), r.text(1), r.text(2)))
+		})},
+		{"sql_time_to_char(t MOMENT, format STRING) STRING", withTimeFormat(func(r *timeRow) error {
+			return r.setText(sqltime.ToChar(r.buffer(), r.time(0), r.text(1)), nil)
+		})},
+		{"sql_strptime(s STRING, format STRING, ...) DATETIME", parseWithFormats},
+		{"sql_try_strptime(s STRING, format STRING, ...) DATETIME OPTIONAL", timeFunc(parseWithFormats).orNull},
+		{"sql_timestamp(s STRING) DATETIME", timestampParser(sqltime.ParseLocal, true)},
+		{"sql_timestamptz(s STRING) DATETIME", timestampParser(sqltime.ParseInstant, true)},
+		{"sql_interval(s STRING) INTERVAL", intervalParser(true)},
+		{"sql_try_timestamp(s STRING) DATETIME OPTIONAL", timestampParser(sqltime.ParseLocal, false).orNull},
+		{"sql_try_timestamptz(s STRING) DATETIME OPTIONAL", timestampParser(sqltime.ParseInstant, false).orNull},
+		{"sql_try_interval(s STRING) INTERVAL OPTIONAL", intervalParser(false).orNull},
+	} {
+		registerSQL([]sqlKernel{{k.signature, k.fn.kernel}})
+	}
+	registerSQL([]sqlKernel{
+		{"sql_time_range(start DATETIME, stop DATETIME, step INTERVAL, inclusive BOOL) VEC<DATETIME>", newTimeRange},
+	})
+}
+
+func addIntervalToTime(r *timeRow) error {
+	return r.setTime(sqltime.Add(r.time(0), r.interval(1)), nil)
+}
+
+// withTimeUnit passes the first argument as a unit that suits the type of the second.
+func withTimeUnit(fn func(*timeRow, sqltime.Part) error) timeFunc {
+	return func(r *timeRow) error {
+		unit := sqltime.FindPart(r.text(0))
+		if unit.Unit() == sqltime.NoPart || r.is(1, types.Time) && !unit.InTime() {
+			return sqltime.ErrPart
+		}
+		return fn(r, unit)
+	}
+}
+
+// withTimeFormat limits the second argument, a format, and with it the memory for one result.
+func withTimeFormat(fn timeFunc) timeFunc {
+	return func(r *timeRow) error {
+		if len(r.text(1)) > 4<<10 || len(r.args) > 2 && len(r.text(2)) > sqltime.MaxExpansion {
+			return errors.New("the format is longer than 4 KiB")
+		}
+		return fn(r)
+	}
+}
+
+func timePart(r *timeRow) error {
+	var value float64
+	switch part := sqltime.FindPart(r.text(0)); {
+	case r.is(1, types.Interval) && part.InInterval(), r.is(1, types.Time) && part.InTime():
+		value = part.OfInterval(r.interval(1))
+	case r.is(1, types.Interval), r.is(1, types.Time), part == sqltime.NoPart:
+		return sqltime.ErrPart
+	default:
+		value = part.Of(r.time(1))
+	}
+	if r.out.kind == types.I64 {
+		return r.setInteger(int64(value), nil)
+	}
+	loop.View[float64](r.out.fixed)[r.index] = value
+	return nil
+}
+
+// unitsSinceEpoch rounds a timestamp, but truncates a TIME or an INTERVAL.
+func unitsSinceEpoch(r *timeRow, unit sqltime.Part) error {
+	switch {
+	case unit > sqltime.Second:
+		return sqltime.ErrPart
+	case r.is(1, types.Interval), r.is(1, types.Time):
+		return r.setInteger(sqltime.Count(unit, r.interval(1)))
+	case unit == sqltime.Microsecond:
+		return r.setInteger(r.time(1).UnixMicro(), nil)
+	}
+	return r.setInteger(sqltime.WholeUnits(unit, time.Unix(0, 0), sqltime.RoundAway(unit, r.time(1))))
+}
+
+func shiftedTimeBucket(r *timeRow) error {
+	width, offset := r.interval(1), r.interval(2)
+	back, overflow := sqltime.Multiply(offset, -1)
+	start, err := sqltime.Bucket(width, sqltime.Add(r.time(0), back), sqltime.BucketOrigin(width))
+	return r.setTime(sqltime.Add(start, offset), cmp.Or(overflow, err))
+}
+
+// uuidTimestamp reads the milliseconds in the first 12 digits of a UUID in its canonical form.
+func uuidTimestamp(r *timeRow) error {
+	id := r.text(0)
+	if len(id) != 36 || id[14] != '7' {
+		return errors.New("the UUID is not of version 7")
+	}
+	millis, _ := strconv.ParseInt(string(id[:8])+string(id[9:13]), 16, 64)
+	return r.setTime(time.UnixMilli(millis), nil)
+}
+
+// parseWithFormats reads the first argument with the first of the others that matches it.
+func parseWithFormats(r *timeRow) error {
+	t, err := sqltime.Strptime(r.text(0), r.text(1))
+	for i := 2; i < len(r.args) && err != nil; i++ {
+		t, err = sqltime.Strptime(r.text(0), r.text(i))
+	}
+	return r.setTime(t, err)
+}
+
+// timestampParser returns a cast from text. A lenient one also reads whatever a table's column accepts.
+func timestampParser(parse func([]byte) (time.Time, error), lenient bool) timeFunc {
+	return func(r *timeRow) error {
+		t, err := parse(r.text(0))
+		if err != nil && lenient {
+			if ns, ok := scan.LenientDatetime(r.text(0)); ok {
+				return r.setTime(time.Unix(0, ns), nil)
+			}
+		}
+		return r.setTime(t, err)
+	}
+}
+
+// intervalParser is like timestampParser.
+func intervalParser(lenient bool) timeFunc {
+	return func(r *timeRow) error {
+		v, err := sqltime.ParseInterval(r.text(0), false)
+		if err != nil && lenient {
+			v, err = sqltime.ParseInterval(r.text(0), true)
+		}
+		return r.setInterval(v, err)
+	}
+}
+
+func newTimeRange(s site) node {
+	s.factor, s.worstFactor = unknownFactor, types.MaxPayload
+	return &call{site: s, work: func(f *frame) {
+		r := &timeRow{frame: f, written: f.row()}
+		offsets := make([]int32, f.out.n+1)
+		var items []int64
+		for r.index = range f.out.n {
+			if f.wanted(r.index) {
+				items = r.appendRange(items)
+			}
+			offsets[r.index+1] = int32(len(items))
+		}
+		all := column{kind: types.Datetime, n: len(items), fixed: loop.Raw(items)}
+		f.finishLists([]arrow.ArrayData{all.data()}, batch.AppendSpan(nil, 0, 0, len(items)), offsets)
+	}}
+}
+
+// appendRange appends the items of sql_time_range. Each step is added to the previous item.
+func (r *timeRow) appendRange(items []int64) []int64 {
+	stop, step := r.integer(1), r.interval(2)
+	inclusive := bitAt(r.args[3].bits, r.args[3].at(r.index))
+	months, days := int64(step.Months), int64(step.Days)
+	if min(months, days, step.Nanoseconds) < 0 && max(months, days, step.Nanoseconds) > 0 {
+		r.fail(errors.New("the step has both positive and negative parts"))
+		return items
+	}
+	first, direction := len(items), step.Compare(temporal.Interval{})
+	for t, ok := r.integer(0), direction != 0; ok; t, ok = step.AddTo(t) {
+		if cmp.Compare(stop, t) != direction && (t != stop || !inclusive) {
+			break
+		}
+		if 8*len(items) >= min(r.limit, 8*first+types.MaxPayload) {
+			r.reject(r.index, builtin.NoRoom)
+			return items[:first]
+		}
+		r.run.produce(8)
+		items = append(items, t)
+	}
+	return items
+}

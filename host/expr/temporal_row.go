@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package expr
+
+import (
+	"bytes"
+	"errors"
+	"time"
+
+	"github.com/nervix-go/nervix/host/expr/builtin"
+	"github.com/nervix-go/nervix/host/expr/calendar"
+	"github.com/nervix-go/nervix/host/expr/loop"
+	"github.com/nervix-go/nervix/host/expr/sqltime"
+	"github.com/nervix-go/nervix/host/kernel/temporal"
+	"github.com/nervix-go/nervix/host/kernel/types"
+)
+
+// A timeFunc computes one row of a function of package sqltime. It ends by calling a setter of the row,
+// which passes on the error that it is given. An error fails the row.
+type timeFunc func(*timeRow) error
+
+var (
+	// errNull makes the result null instead.
+	errNull           = errors.New("no value")
+	errDateRange      = errors.New("the result is outside the years 1 to 9999")
+	errTimestampRange = errors.New("a timestamp must be within the years 1678 to 2261")
+)
+
+// orNull is fn with null in place of each failure.
+func (fn timeFunc) orNull(r *timeRow) error {
+	if fn(r) != nil {
+		return errNull
+	}
+	return nil
+}
+
+// timestampCall is the node of a timeFunc that returns a DATETIME.
+type timestampCall struct{ call }
+
+// kernel is the kernel that calls fn for each row.
+//
+// A timestamp that one timeFunc passes directly to another is held as the INTERVAL since 1970. It can then
+// have any year of a DATE, so that `CAST(date_trunc('month', d) AS DATE)` works for every d.
+func (fn timeFunc) kernel(s site) node {
+	for i, arg := range s.args {
+		if inner, ok := arg.(*timestampCall); ok {
+			wide := inner.call
+			wide.result = types.Of(types.Interval)
+			s.args[i] = &wide
+		}
+	}
+	if s.result.Scalar == types.Datetime {
+		return &timestampCall{call{site: s, work: fn.run}}
+	}
+	s.factor = sqltime.MaxExpansion
+	return &call{site: s, work: fn.run}
+}
+
+func (fn timeFunc) run(f *frame) {
+	r := &timeRow{frame: f, written: f.row()}
+	clear(f.out.fixed)
+	clear(f.out.bits)
+	for r.index = range f.out.n {
+		if f.wanted(r.index) {
+			r.fail(fn(r))
+		}
+		if f.out.offs != nil {
+			f.out.offs[r.index+1] = int32(f.size)
+		}
+	}
+}
+
+// timeRow gives access to the arguments and the result of a call in one row.
+type timeRow struct {
+	*frame
+	index   int
+	written *builtin.Row
+	// zoneName is the name for which lastZone was looked up, or nil.
+	zoneName []byte
+	lastZone calendar.Zone
+}
+
+// fail rejects the row unless err is nil.
+func (r *timeRow) fail(err error) {
+	if errors.Is(err, errNull) {
+		r.reject(r.index, builtin.Null)
+	} else if err != nil {
+		_, unparsable := errors.AsType[sqltime.SyntaxError](err)
+		overflow := errors.Is(err, sqltime.ErrRange) || errors.Is(err, errDateRange) || errors.Is(err, errTimestampRange)
+		r.reject(r.index, &builtin.Defect{Overflow: overflow, Unparsable: unparsable, Text: err.Error()})
+	}
+}
+
+func fixedArgument[T loop.Number](r *timeRow, i int) T {
+	return loop.View[T](r.args[i].fixed)[r.args[i].at(r.index)]
+}
+
+func (r *timeRow) integer(i int) int64      { return fixedArgument[int64](r, i) }
+func (r *timeRow) float(i int) float64      { return fixedArgument[float64](r, i) }
+func (r *timeRow) date(i int) temporal.Date { return temporal.Date(fixedArgument[int32](r, i)) }
+func (r *timeRow) text(i int) []byte        { return r.args[i].span(r.args[i].at(r.index)) }
+
+// is reports whether argument i is declared with a type.
+func (r *timeRow) is(i int, s types.Scalar) bool { return r.call.types[i].Scalar == s }
+
+// interval returns an INTERVAL, or a TIME as the interval since midnight.
+func (r *timeRow) interval(i int) temporal.Interval {
+	if r.is(i, types.Time) {
+		return temporal.Interval{Nanoseconds: r.integer(i) * 1000}
+	}
+	return temporal.Interval(intervals(r.args[i].fixed)[r.args[i].at(r.index)])
+}
+
+// time returns a DATE, DATETIME or TIME.
+func (r *timeRow) time(i int) time.Time {
+	switch r.args[i].kind {
+	case types.Date:
+		return r.date(i).Time()
+	case types.Datetime:
+		return time.Unix(0, r.integer(i)).UTC()
+	default: // a TIME or a wide timestamp
+		return sqltime.Add(time.Unix(0, 0), r.interval(i))
+	}
+}
+
+func (r *timeRow) zone(i int) (calendar.Zone, error) {
+	if name := r.text(i); r.zoneName == nil || !bytes.Equal(name, r.zoneName) {
+		zone, err := sqltime.FindZone(name)
+		if err != nil {
+			return calendar.UTC, err
+		}
+		r.zoneName, r.lastZone = name, zone
+	}
+	return r.lastZone, nil
+}
+
+func (r *timeRow) setInteger(n int64, err error) error {
+	loop.View[int64](r.out.fixed)[r.index] = n
+	return err
+}
+
+func (r *timeRow) setClock(t temporal.Time, err error) error { return r.setInteger(int64(t), err) }
+
+func (r *timeRow) setInterval(v temporal.Interval, err error) error {
+	v.Put(r.out.fixed[r.index*temporal.IntervalSize:])
+	return err
+}
+
+// setTime stores as much of t as the type of the result holds.
+func (r *timeRow) setTime(t time.Time, err error) error {
+	day, inRange := sqltime.ToDate(t)
+	switch kind := r.out.kind; {
+	case err != nil:
+		return err
+	case kind == types.Time:
+		return r.setClock(sqltime.ToTime(t), nil)
+	case kind == types.Datetime:
+		ns, ok := sqltime.ToDatetime(t)
+		if !ok {
+			return errTimestampRange
+		}
+		return r.setInteger(ns, nil)
+	case !inRange:
+		return errDateRange
+	case kind == types.Interval:
+		return r.setInterval(sqltime.Subtract(t, time.Unix(0, 0)), nil)
+	}
+	loop.View[int32](r.out.fixed)[r.index] = int32(day)
+	return nil
+}
+
+// buffer returns empty memory for the argument of setText.
+func (r *timeRow) buffer() []byte { return r.written.Text[:0] }
+
+func (r *timeRow) setText(text []byte, err error) error {
+	r.written.Text, r.written.Room = text, r.limit-r.size
+	if err != nil {
+		return err
+	}
+	if r.written.Fits(0) {
+		r.storeText(r.written)
+	} else {
+		r.failed(r.index, r.written)
+	}
+	return nil
+}

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package scalar
+
+import (
+	"errors"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/nervix-go/nervix/host/expr/sqltime"
+	"github.com/nervix-go/nervix/host/kernel/temporal"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/plan"
+)
+
+// timeHints says how to spell a value of each type.
+var timeHints = map[types.Scalar]string{
+	types.Datetime: "write a time from 1678 to 2261 as '2026-03-01', '2026-03-01 09:00:00' or '2026-03-01T10:00:00+01:00'",
+	types.Date:     "write a date of the years 1 to 9999 as '2026-03-01'",
+	types.Time:     "write a time of day as '09:30' or '09:30:15.25'",
+	types.Interval: "write INTERVAL '90' MINUTE, INTERVAL '1 hour 30 minutes' or INTERVAL '1 day 02:30:00'",
+}
+
+// castTime converts from or to a time. It returns nil for other conversions.
+func (b *Builder) castTime(x *plan.Expr, to plan.Type, try bool) *plan.Expr {
+	switch {
+	case x.Is(types.String) && x.Type.Logical != plan.UUID && timeHints[to.Scalar] != "":
+		return b.parseTime(x, to, try && !isOutOfRange(x, to.Scalar))
+	case x.Is(types.Datetime) && isVarchar(to):
+		return b.SafeCall("sql_timestamp_text", x, ifInstant(x, "+00"))
+	case x.Is(types.Date) && to.Scalar == types.Datetime:
+		return conversion(x, to, try && x.Op != plan.OpLiteral)
+	case isTemporal(x) && isVarchar(to), x.Is(types.Datetime) && (to.Scalar == types.Date || to.Scalar == types.Time):
+		return plan.Operation(plan.OpCast, to, x)
+	}
+	return nil
+}
+
+// ifInstant returns a string literal that is empty unless x is known to be a TIMESTAMPTZ.
+func ifInstant(x *plan.Expr, text string) *plan.Expr {
+	if x.Type.Logical != plan.Instant {
+		text = ""
+	}
+	return plan.String(text)
+}
+
+// parseTime converts a text to one of the four types.
+func (b *Builder) parseTime(x *plan.Expr, to plan.Type, try bool) *plan.Expr {
+	name := "timestamptz"
+	switch {
+	case to.Scalar == types.Interval:
+		name = "interval"
+	case to.Scalar != types.Datetime:
+		return conversion(x, to, try)
+	case to.Logical == plan.LocalTime:
+		name = "timestamp"
+	}
+	if try {
+		return withLogical(b.SafeCall("sql_try_"+name, x), to.Logical)
+	}
+	return withLogical(b.Call("sql_"+name, x), to.Logical)
+}
+
+// isOutOfRange reports whether x is a literal that is well-formed, but exceeds a type. DuckDB's types are
+// wider, so TRY_CAST must not turn it into null.
+func isOutOfRange(x *plan.Expr, to types.Scalar) bool {
+	if x.Op != plan.OpLiteral || to == types.Time {
+		return false
+	}
+	if to == types.Interval {
+		_, err := sqltime.ParseInterval([]byte(x.Text), false)
+		return errors.Is(err, sqltime.ErrRange)
+	}
+	t, err := sqltime.ParseLocal([]byte(x.Text))
+	_, fits := sqltime.ToDate(t)
+	if to == types.Datetime {
+		_, fits = sqltime.ToDatetime(t)
+	}
+	return err == nil && !fits
+}
+
+// commonTimeType is CommonType for dates and timestamps of different types.
+func commonTimeType(x, y plan.Type) (_ plan.Type, ok bool) {
+	if x.Scalar == types.Date || y.Logical == plan.Instant {
+		x, y = y, x
+	}
+	return x, x.Scalar == types.Datetime && (y.Scalar == types.Date || x.Logical == plan.Instant && y.Equal(x.Type))
+}
+
+// timeLiteral translates a literal of one of the four types.
+func timeLiteral(e *plan.Expr) ast.Expr {
+	text := e.Text
+	if e.Is(types.Datetime) {
+		text += "Z"
+	}
+	return ast.NewCast(nsplString(text), e.Type.Type)
+}
+
+func timestampLiteral(ns int64, t plan.Type) *plan.Expr {
+	return &plan.Expr{Op: plan.OpLiteral, Type: t, Text: string(sqltime.AppendTimestamp(nil, time.Unix(0, ns)))}
+}
+
+func dateLiteral(d temporal.Date) *plan.Expr {
+	return &plan.Expr{Op: plan.OpLiteral, Type: plan.TypeOf(types.Date), Text: string(d.Append(nil))}
+}
+
+// foldedTime returns the first of some times as a literal, or nil.
+func foldedTime(values arrow.Array, t plan.Type) *plan.Expr {
+	switch values := values.(type) {
+	case *array.Timestamp:
+		return timestampLiteral(int64(values.Value(0)), t)
+	case *array.Date32:
+		return dateLiteral(temporal.Date(values.Value(0)))
+	case *array.Time64:
+		return &plan.Expr{Op: plan.OpLiteral, Type: t, Text: string(temporal.Time(values.Value(0)).Append(nil))}
+	case *array.MonthDayNanoInterval:
+		return intervalLiteral(temporal.Interval(values.Value(0)))
+	}
+	return nil
+}
