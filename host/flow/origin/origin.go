@@ -110,6 +110,8 @@ type Idleness struct {
 	AwaitTimers bool `json:",omitempty"`
 	// WithPhase asks for Progress.Phase in place of the other fields.
 	WithPhase bool `json:",omitempty"`
+	// Memo belongs to the Upstream that asks an Output, which passes it on when it asks its own Upstream.
+	Memo any `json:"-"`
 }
 
 // Upstream is an operator's view of the sources and stateful operators that feed it. It follows live
@@ -146,8 +148,8 @@ type Upstream interface {
 	Publish(Output) (changed func())
 }
 
-// Output is what an operator that stores or generates rows passes downstream. It must be safe for
-// concurrent use and must not wait.
+// Output is what an operator that stores or generates rows passes downstream. It must be comparable
+// and safe for concurrent use, and must not wait.
 type Output interface {
 	// Progress returns a time that no row which is held, unsettled or still to be emitted lies before.
 	// Final is set once the operator's input is final and all its results are settled.

@@ -33,8 +33,6 @@ const (
 	violationLogInterval = 10 * time.Second
 )
 
-var askPhase = origin.Idleness{WithPhase: true}
-
 // inputWait is what a unit knows about its AwaitedInput.
 type inputWait struct {
 	// caughtUp means that the input has not been loading from the domain time since on.
@@ -106,7 +104,7 @@ func (u *unit) endWaits(l *lanes.Lane, now vtime.Logical) bool {
 }
 
 func (o *Operator) awaitedPhase(now int64) origin.Phase {
-	return o.config.Upstream.InputProgress(o.spec.Load().Awaits.Input, now, askPhase).Phase
+	return o.config.Upstream.InputProgress(o.spec.Load().Awaits.Input, now, origin.Idleness{WithPhase: true}).Phase
 }
 
 // hasEndedWait reports whether a unit has a wait that is over, whatever its time. A run must not end
@@ -121,10 +119,10 @@ func (o *Operator) hasEndedWait(now int64) bool {
 }
 
 // phase returns the phase of the operator's results. Like output.Progress, it reads upstream first.
-func (o *Operator) phase(now int64) origin.Phase {
-	upstream := o.config.Upstream.Progress(now, askPhase).Phase
+func (o *Operator) phase(now int64, ask origin.Idleness) origin.Phase {
+	upstream := o.config.Upstream.Progress(now, ask).Phase
 	spec := o.spec.Load()
-	final := spec.EventTime && o.readProgress(now, origin.Idleness{}).Final // also raises the watermark
+	final := spec.EventTime && o.readProgress(now, origin.Idleness{Memo: ask.Memo}).Final // also raises the watermark
 	s := o.sum()
 	timersDue := final && s.timed || s.nextEvent <= o.watermark.Load() || s.nextDomain != never && !spec.KeepsTimers
 	switch {

@@ -348,7 +348,9 @@ func (o *Operator) readProgress(now int64, idle origin.Idleness) origin.Progress
 		}
 		return p
 	}
-	p := o.config.Upstream.Progress(now, spec.Idle)
+	own := spec.Idle
+	own.Memo = idle.Memo
+	p := o.config.Upstream.Progress(now, own)
 	if p.Known && p.Time >= math.MinInt64+int64(spec.Lateness) {
 		o.raiseWatermark(p.Time - int64(spec.Lateness))
 	}

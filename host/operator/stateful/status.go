@@ -193,7 +193,7 @@ type output struct{ *Operator }
 // were acknowledged, and a unit's status includes a row before that, so no row is missed by both.
 func (o output) Progress(now int64, idle origin.Idleness) origin.Progress {
 	if idle.WithPhase {
-		return origin.Progress{Phase: o.phase(now)}
+		return origin.Progress{Phase: o.phase(now, idle)}
 	}
 	p := o.readProgress(now, idle)
 	if o.spec.Load().EventTime {

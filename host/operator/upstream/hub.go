@@ -209,11 +209,39 @@ func (s *hubState) progress(task ident.Task, now int64, idle origin.Idleness) or
 		}
 		return p
 	} else if output := s.outputs[task]; output != nil {
-		return output.Progress(now, idle)
+		return outputProgress(output, now, idle)
 	} else if r := s.remotes[task]; r != nil {
+		idle.Memo = nil
 		return r.progressFor(task, idle)
 	}
 	return origin.Progress{HeldBy: string(task.Name)}
+}
+
+// progressMemo has the answers within one call of Progress. Each operator asks its own producers, so
+// without it, every fork that is joined again would double the work.
+type progressMemo struct {
+	answers map[progressQuestion]origin.Progress
+}
+
+type progressQuestion struct {
+	output origin.Output
+	idle   origin.Idleness
+}
+
+// memoOperators is the number of operators upstream above which a progressMemo is worth its allocations.
+const memoOperators = 32
+
+func outputProgress(output origin.Output, now int64, idle origin.Idleness) origin.Progress {
+	memo, ok := idle.Memo.(*progressMemo)
+	if !ok {
+		return output.Progress(now, idle)
+	}
+	p, known := memo.answers[progressQuestion{output, idle}]
+	if !known {
+		p = output.Progress(now, idle)
+		memo.answers[progressQuestion{output, idle}] = p
+	}
+	return p
 }
 
 // floor returns the floor of a stream if it is one of a producer's. loaded is false while that is unknown.
@@ -241,6 +269,9 @@ func (v *view) InputProgress(input int, now int64, idle origin.Idleness) origin.
 	feed := s.ByOperator[v.operator.Ref]
 	if feed == nil || input >= len(feed.InputProducers) {
 		return origin.Progress{}
+	}
+	if idle.Memo == nil && len(feed.Above) > memoOperators {
+		idle.Memo = &progressMemo{make(map[progressQuestion]origin.Progress)}
 	}
 	// The least time of the active producers counts. If none is active, the greatest time counts.
 	active, idlest := origin.Progress{Time: math.MaxInt64, Idle: true}, origin.Progress{Time: origin.NoTime, Idle: true}
