@@ -59,6 +59,10 @@ func (f *frame) writeLists(write func(row *builtin.Row, i int)) {
 			items.ReserveData(len(row.Text))
 			from := 0
 			for _, end := range row.Ends {
+				if end == builtin.NullItem {
+					items.AppendNull()
+					continue
+				}
 				items.Append(row.Text[from:end])
 				from = end
 			}

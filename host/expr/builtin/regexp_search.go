@@ -130,6 +130,37 @@ func (r *Row) replaceEach(p *Pattern, s, pattern, template []byte) {
 	r.Write(s[copied:])
 }
 
+// A Search finds the matches of a pattern in one text.
+type Search struct {
+	row              *Row
+	text, source     []byte
+	pattern, shifted *Pattern
+}
+
+// NewSearch prepares a search. It fails the row if the pattern is invalid.
+func (r *Row) NewSearch(text, pattern []byte) Search {
+	return Search{row: r, text: text, source: pattern, pattern: r.capturing(pattern)}
+}
+
+// From returns the offsets of the first match at or after an offset, followed by those of its groups. It
+// returns nil if there is none, or if the row has failed.
+func (s *Search) From(offset int) []int {
+	if s.row.Defect != nil || offset > len(s.text) || offset > 0 && s.pattern.anchored {
+		return nil
+	}
+	if offset > 0 && s.pattern.looksBehind && s.shifted == nil {
+		s.shifted = s.row.afterAnyCharacter(s.source)
+		return s.From(offset)
+	}
+	base, match := s.row.findFrom(s.pattern, s.shifted, s.text, offset)
+	for i := range match {
+		if match[i] >= 0 {
+			match[i] += base
+		}
+	}
+	return match
+}
+
 // afterAnyCharacter returns a pattern that matches one character and then the given one. Package regexp
 // cannot start in the middle of a text, so this is how ^ and \b get to see the preceding character.
 func (r *Row) afterAnyCharacter(pattern []byte) *Pattern {

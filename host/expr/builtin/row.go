@@ -130,6 +130,9 @@ func (r *Row) Write(s []byte) {
 	}
 }
 
+// NullItem stands in Row.Ends for an item that is null.
+const NullItem = -1
+
 // Item adds a text to a result that is a list.
 func (r *Row) Item(s []byte) {
 	r.Write(s)

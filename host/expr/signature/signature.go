@@ -149,6 +149,9 @@ func (s *Signature) exact(word string) types.Type {
 	if item, ok := strings.CutPrefix(word, "VEC<"); ok {
 		return types.Type{Scalar: types.Vec, Elem: new(s.exact(strings.TrimSuffix(item, ">")))}
 	}
+	if item, ok := strings.CutPrefix(word, "LIST<"); ok {
+		return types.ListOf(s.exact(strings.TrimSuffix(item, ">")))
+	}
 	scalar, ok := types.ParseScalar(word)
 	if !ok {
 		panic("signature " + s.Text + ": no type `" + word + "`")

@@ -3,6 +3,7 @@
 package scalar
 
 import (
+	"strconv"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -49,17 +50,17 @@ func (b *Builder) binaryArithmetic(op string, x, y *plan.Expr) *plan.Expr {
 		y = b.Function("nullif", y, plan.Integer(0))
 	}
 	operands := b.Unify(x, y)
-	whole := x.Type.Scale == 0 && y.Type.Scale == 0
+	whole := (x.Type.Scalar.Integer() || isWideInteger(x)) && (y.Type.Scalar.Integer() || isWideInteger(y))
 	switch common := operands[0].Type.Scalar; {
 	case common.Float():
-	case op == "/", op == "//" && !whole, op == "//" && common == types.Decimal:
+	case op == "/", op == "//" && !whole:
 		operands = b.castAll([]*plan.Expr{x, y}, plan.TypeOf(types.F64))
-	case common == types.Decimal:
+	case common == types.Decimal && op != "//":
 		// Each keeps its own scale, which determines that of a product.
 		operands = []*plan.Expr{b.Cast(x, plan.Type{Type: exactDecimal(x)}), b.Cast(y, plan.Type{Type: exactDecimal(y)})}
 	}
 	isFloat := operands[0].Type.Scalar.Float()
-	if op == "//" && isFloat {
+	if op == "//" && !operands[0].Type.Scalar.Integer() {
 		return b.Call("sql_quotient", operands...)
 	}
 	e := b.typed(&plan.Expr{Op: arithmeticOps[op], Args: operands})
@@ -70,4 +71,13 @@ func (b *Builder) binaryArithmetic(op string, x, y *plan.Expr) *plan.Expr {
 		b.Fail(fault.SQLType, "the constant is out of range", "a BIGINT is at most 9.2e18; use DECIMAL(38,0) or DOUBLE")
 	}
 	return e
+}
+
+// isWideInteger reports whether x is an integer literal that is a DECIMAL because no BIGINT holds it.
+func isWideInteger(x *plan.Expr) bool {
+	if x.Op != plan.OpLiteral || !x.Is(types.Decimal) || x.Type.Scale != 0 {
+		return false
+	}
+	_, err := strconv.ParseInt(x.Text, 10, 64)
+	return err != nil && int(x.Type.Precision) == len(strings.TrimPrefix(x.Text, "-"))
 }

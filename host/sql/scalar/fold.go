@@ -31,23 +31,29 @@ func (b *Builder) Fold(x *plan.Expr) *plan.Expr {
 
 // fold is Fold, and also reports whether x is a constant that fails.
 func (b *Builder) fold(x *plan.Expr) (_ *plan.Expr, fails bool) {
+	folded, failure := b.evaluate(x)
+	return folded, failure.Kind != 0 && failure.Kind != expr.Unavailable
+}
+
+// evaluate is Fold, and also returns the failure of a constant. Its Kind is zero if there is none.
+func (b *Builder) evaluate(x *plan.Expr) (*plan.Expr, expr.Failure) {
 	if x.Op == plan.OpLiteral || x.Op == plan.OpNull || !x.Type.IsScalar() || x.Contains(variesAtRunTime) {
-		return x, false
+		return x, expr.Failure{}
 	}
 	checked, errs := b.check(x)
 	if len(errs) > 0 { // it reads the parameter of an enclosing lambda
-		return x, false
+		return x, expr.Failure{}
 	}
 	result := expr.Compile(checked).Eval(expr.ConstantEnv())
 	defer result.Array.Release()
 	if result.Failed.Len() > 0 {
-		return x, result.Failed.Rows[0].Kind != expr.Unavailable
+		return x, result.Failed.Rows[0]
 	}
 	literal := literalOf(result.Array, plan.Type{Type: x.Type.Type, Logical: x.Type.Logical})
 	if literal == nil || len(literal.Text) > maxFoldedBytes {
-		return x, false
+		return x, expr.Failure{}
 	}
-	return literal.WrittenAs(x), false
+	return literal.WrittenAs(x), expr.Failure{}
 }
 
 // variesAtRunTime reports whether an operation depends on more than its arguments.

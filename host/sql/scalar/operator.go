@@ -19,7 +19,7 @@ var comparisons = map[string]plan.Op{
 // operatorFunctions has the operators that are other spellings of a function.
 var operatorFunctions = map[string]string{
 	"^": "pow", "**": "pow", "@": "abs", "!": "factorial", "^@": "starts_with",
-	"&": "bitwise_and", "|": "bitwise_or", "<<": "shift_left", ">>": "shift_right",
+	"&": "bitwise_and", "|": "bitwise_or", "<<": "shift_left",
 	"like": "like_escape", "~~": "like_escape", "ilike": "ilike_escape", "~~*": "ilike_escape",
 	"~": "regexp_matches", "similar to": "regexp_full_match", "glob": "glob", "~~~": "glob",
 }
@@ -74,6 +74,8 @@ func (b *Builder) plainOperator(op string, args []*plan.Expr) *plan.Expr {
 	switch {
 	case op == "~" && len(args) == 1:
 		return b.callAs("`~`", "bitwise_not", args)
+	case op == ">>" && x.Type.Scalar.Integer() && args[1].Type.Scalar.Integer():
+		return b.SafeCall("sql_shift_right", args...)
 	case negatedOperators[op] != "":
 		return plan.Not(b.Operator(negatedOperators[op], args...))
 	case operatorFunctions[op] == "":

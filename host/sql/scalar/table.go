@@ -49,6 +49,7 @@ var parameterClasses = map[string]func(*plan.Expr) bool{
 	"NUMBER":   isNumber,
 	"INTEGER":  func(x *plan.Expr) bool { return x.Type.Scalar.Integer() },
 	"DECIMAL":  func(x *plan.Expr) bool { return x.Is(types.Decimal) },
+	"BINARY":   func(x *plan.Expr) bool { return x.Is(types.String) || x.Is(types.Bytes) },
 	"LIST":     func(x *plan.Expr) bool { return x.Type.IsList() },
 	"STRUCT":   func(x *plan.Expr) bool { return x.Is(types.Struct) },
 	"MAP":      func(x *plan.Expr) bool { return x.Is(types.Map) },
