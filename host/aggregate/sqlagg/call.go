@@ -43,6 +43,7 @@ func (k SortKey) direction() string {
 // The names in the NSPL form of a call.
 const (
 	callName   = "sql_aggregate"
+	uniqueName = "unique"
 	filterName = "filter"
 	orderName  = "order_by"
 )
@@ -55,7 +56,7 @@ func IsCall(x ast.Expr) bool {
 
 // Expr returns the NSPL form of c, in which column supplies the fields:
 //
-//	sql_aggregate('string_agg', name, ', ', distinct(), filter(paid), order_by(name, 'DESC NULLS FIRST'))
+//	sql_aggregate('string_agg', name, ', ', unique(), filter(paid), order_by(name, 'DESC NULLS FIRST'))
 func (c Call) Expr(column func(int) ast.Expr) *ast.Call {
 	text := func(s string) ast.Expr { return &ast.Literal{Kind: ast.LiteralString, Text: s} }
 	call := func(name ident.Name, args ...ast.Expr) *ast.Call {
@@ -69,7 +70,7 @@ func (c Call) Expr(column func(int) ast.Expr) *ast.Call {
 		args = append(args, text(parameter))
 	}
 	if c.Distinct {
-		args = append(args, call(ast.DistinctFunction))
+		args = append(args, call(uniqueName))
 	}
 	for _, at := range c.Filter {
 		args = append(args, call(filterName, column(at)))
@@ -81,7 +82,7 @@ func (c Call) Expr(column func(int) ast.Expr) *ast.Call {
 }
 
 var errSpelling = errors.New(callName + " takes the name of an aggregate in quotes, fields, constants in quotes, " +
-	"distinct(), filter(field) and order_by(field, 'DESC NULLS FIRST')")
+	"unique(), filter(field) and order_by(field, 'DESC NULLS FIRST')")
 
 // Parse is the inverse of Call.Expr. column returns the index of a field, or a negative number if there is
 // no such field, in which case Bind fails.
@@ -100,7 +101,7 @@ func Parse(x ast.Expr, column func(ast.Expr) int) (Call, error) {
 			c.Parameters = append(c.Parameters, text)
 		case !isClause:
 			c.Args = append(c.Args, column(arg))
-		case clause.Name.Name == ast.DistinctFunction && len(clause.Args) == 0:
+		case clause.Name.Name == uniqueName && len(clause.Args) == 0:
 			c.Distinct = true
 		case clause.Name.Name == filterName && len(clause.Args) == 1:
 			c.Filter = append(c.Filter, column(clause.Args[0]))
