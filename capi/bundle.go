@@ -88,7 +88,8 @@ func formatOf(t arrow.DataType) string {
 	}
 	return [...]string{arrow.BOOL: "b", arrow.INT8: "c", arrow.UINT8: "C", arrow.INT16: "s", arrow.UINT16: "S",
 		arrow.INT32: "i", arrow.UINT32: "I", arrow.INT64: "l", arrow.UINT64: "L", arrow.FLOAT32: "f", arrow.FLOAT64: "g",
-		arrow.STRING: "u", arrow.BINARY: "z", arrow.LIST: "+l", arrow.MAP: "+m", arrow.STRUCT: "+s"}[t.ID()]
+		arrow.STRING: "u", arrow.BINARY: "z", arrow.LIST: "+l", arrow.MAP: "+m", arrow.STRUCT: "+s",
+		arrow.TIME64: "ttu", arrow.INTERVAL_MONTH_DAY_NANO: "tin"}[t.ID()]
 }
 
 // partsOf returns the children of a type.

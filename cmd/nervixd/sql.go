@@ -76,6 +76,7 @@ func sqlCommand() *cobra.Command {
 	f.StringVarP(&own.File, "file", "f", "", "read the statements from this file, or from standard input for -")
 	f.BoolVar(&own.Changes, "changes", false, "print the changes of an updating query instead of its final rows")
 	f.BoolVar(&own.CSV, "csv", false, "print the rows of the query as CSV with a header")
+	f.BoolVar(&own.Dates, "dates", false, "print a DATE as 2026-03-01, and not as a timestamp at midnight")
 	f.BoolVar(&own.SampleAll, "sample-all", false, "infer the columns of quoted paths from all their rows")
 	f.BoolVar(&own.EscapeFormulas, "escape-formulas", false, "with --csv, write ' before text that a spreadsheet would evaluate")
 	f.StringVar(&own.Input.Encoding, "encoding", "", "the encoding of quoted CSV paths, such as windows-1251 or shift_jis")

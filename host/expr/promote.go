@@ -70,6 +70,14 @@ func datetimeLiteral(literal node) (column, bool) {
 // unify promotes the literals among operands to the type of the first operand that is not a literal.
 // If there are only literals, a float decides the type.
 func (c *checker) unify(operands ...*operand) {
+	for _, date := range operands {
+		if date.typ.Scalar == types.Date {
+			for _, o := range operands {
+				restoreDates(o, date.typ)
+			}
+			break
+		}
+	}
 	var to types.Type
 	for _, o := range operands {
 		if !o.literal && o.typ.Scalar != types.Invalid {

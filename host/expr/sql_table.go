@@ -55,6 +55,9 @@ func (c *checker) sqlCall(e *ast.Call) operand {
 	if !c.all(args...) {
 		return bad(e.Where())
 	}
+	for i := range args {
+		restoreDates(&args[i], types.Of(types.Date))
+	}
 	candidates := sqlForms[string(e.Name.Name)]
 	i := slices.IndexFunc(candidates, func(f *Function) bool { return f.accepts(args) })
 	if i < 0 {

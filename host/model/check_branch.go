@@ -14,7 +14,7 @@ import (
 // branch checks a branch declaration.
 func (b *builder) branch(r *report, e *entry) {
 	def := e.def.(*ast.CreateBranch)
-	schema := b.g.Schema(def.Schema.Name)
+	schema := b.externalSchema(def.Schema.Name)
 	if schema == nil {
 		return
 	}
@@ -23,6 +23,10 @@ func (b *builder) branch(r *report, e *entry) {
 		case f.Type.Leaf() == types.Bytes:
 			r.check(fault.ModelPlacement, def.Schema.Span, "SCHEMA "+string(schema.Name())+" cannot be a branch key: field "+string(f.Name)+" holds BYTES",
 				b.c.ref(ident.KindSchema, schema.Name()))
+		case f.Type.Scalar.Temporal():
+			r.at(fault.StageCheck, fault.ModelPlacement, def.Schema.Span,
+				"SCHEMA "+string(schema.Name())+" cannot be a branch key: field "+string(f.Name)+" is "+f.Type.String(),
+				"declare a STRING, and convert the value with CAST", b.c.ref(ident.KindSchema, schema.Name()))
 		case !f.Type.IsScalar():
 			r.check(fault.ModelUnsupported, def.Schema.Span,
 				"SCHEMA "+string(schema.Name())+" cannot be a branch key: field "+string(f.Name)+" is "+f.Type.String()+

@@ -128,7 +128,7 @@ func (n *node) codecWithoutOp(plan *Emitter) *Codec {
 		return nil
 	}
 	schema = types.NewSchema(schema.Name(), schema.Fields()[1:])
-	made, _ := inlineFormats[coding.Format].inline(schema)
+	made, _ := inlineFormats[coding.Format].inline(schema, coding.Dates)
 	if made != nil {
 		made.Schema, made.Format = schema, string(coding.Format)
 	}
@@ -268,7 +268,7 @@ func (n *node) recordKey(def *ast.CreateEmitter, plan *Emitter) {
 		fields = append(fields, f)
 	}
 	schema := types.NewSchema(n.input.Name(), fields)
-	made, mismatches := jsonFormat.inline(schema)
+	made, mismatches := jsonFormat.inline(schema, def.Sink.Encode.Dates)
 	for _, m := range mismatches {
 		n.r.check(fault.ModelCodec, def.Sink.Span, "the key field "+m.Field+" "+m.Text)
 	}

@@ -75,7 +75,7 @@ func (b *builder) codec(r *report, e *entry) {
 	case *ast.WireCodec:
 		plan = b.wireCodec(r, body)
 	case *ast.TextCodec:
-		plan = b.inlineCodec(r, ast.InlineText, body.Schema.Name, body.Schema.Span)
+		plan = b.inlineCodec(r, ast.Coding{Node: ast.Node{Span: body.Schema.Span}, Format: ast.InlineText, Schema: body.Schema})
 	case *ast.ParquetCodec:
 		plan = b.parquetCodec(r, body)
 	case *ast.JaqCodec:
@@ -102,7 +102,7 @@ type wireCodec struct {
 }
 
 func (b *builder) wireCodec(r *report, def *ast.WireCodec) *Codec {
-	c := &wireCodec{def, b.g.Wire(def.WireKind, def.Wire.Name), b.g.Schema(def.Schema.Name), timeEncodings(r, def.Encode)}
+	c := &wireCodec{def, b.g.Wire(def.WireKind, def.Wire.Name), b.externalSchema(def.Schema.Name), timeEncodings(r, def.Encode)}
 	if def.Each != nil && def.WireKind != ident.KindWireJSON && def.WireKind != ident.KindWireCBOR {
 		r.at(fault.StageCheck, fault.ModelCodec, def.Each.Span, "EACH needs a WIRE JSON SCHEMA or a WIRE CBOR SCHEMA",
 			"remove EACH")

@@ -21,8 +21,8 @@ type format struct {
 	wire func(r *report, w *Wire)
 	// bind makes the codec of CREATE CODEC FROM WIRE.
 	bind func(r *report, c *wireCodec) (*Codec, []binding.Mismatch)
-	// inline makes the codec for a schema that has no wire schema.
-	inline func(schema *types.Schema) (*Codec, []binding.Mismatch)
+	// inline makes the codec for a schema that has no wire schema. dates is ast.Coding.Dates.
+	inline func(schema *types.Schema, dates bool) (*Codec, []binding.Mismatch)
 }
 
 var (
@@ -47,17 +47,32 @@ func (n *node) codec(c ast.Coding) *Codec {
 			"declare the key of the source table, or decode the change events as JSON")
 		return nil
 	}
-	return n.b.inlineCodec(n.r, c.Format, c.Schema.Name, c.Span)
+	c.Dates = c.Dates || !n.emits()
+	return n.b.inlineCodec(n.r, c)
 }
 
-// inlineCodec binds a format directly to a schema. It reports errors at span and then returns nil.
-func (b *builder) inlineCodec(r *report, name ast.InlineFormat, schemaName ident.Name, span fault.Span) *Codec {
+// externalSchema returns a schema as named codecs and clients see it, with a DATETIME for each DATE. Routes
+// convert between the two. It returns nil if the schema is invalid.
+func (b *builder) externalSchema(name ident.Name) *types.Schema {
+	schema := b.g.Schema(name)
+	if schema == nil {
+		return nil
+	}
+	return schema.Replace(types.Date, types.Datetime)
+}
+
+// inlineCodec binds a format directly to a schema. It reports errors at the clause and then returns nil.
+func (b *builder) inlineCodec(r *report, c ast.Coding) *Codec {
+	name, schemaName, span := c.Format, c.Schema.Name, c.Span
 	schema := b.g.Schema(schemaName)
+	if name == ast.InlineParquet && !c.Dates { // text formats write the midnight of any DATE themselves
+		schema = b.externalSchema(schemaName)
+	}
 	if schema == nil {
 		return nil
 	}
 	checkArrayBytes(r, schema, span)
-	plan, mismatches := inlineFormats[name].inline(schema)
+	plan, mismatches := inlineFormats[name].inline(schema, c.Dates)
 	for _, m := range mismatches {
 		r.check(fault.ModelCodec, span, "field "+m.Field+" "+m.Text, b.c.ref(ident.KindSchema, schemaName))
 	}
@@ -67,7 +82,7 @@ func (b *builder) inlineCodec(r *report, name ast.InlineFormat, schemaName ident
 	plan.Schema, plan.Format = schema, string(name)
 	if name == ast.InlineJSON || name == ast.InlineCSV {
 		plan.NewDecoderFor = func(relaxed *types.Schema) codec.Decoder {
-			rebound, _ := inlineFormats[name].inline(relaxed) // optional fields bind like required ones
+			rebound, _ := inlineFormats[name].inline(relaxed, c.Dates) // optional fields bind like required ones
 			return rebound.NewDecoder()
 		}
 	}

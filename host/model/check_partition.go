@@ -93,6 +93,9 @@ func (n *node) sinkPartitioning(def *ast.CreateEmitter, plan *Emitter) {
 
 // isSQLDate reports whether a relay belongs to a table or view in which a field is a DATE.
 func (n *node) isSQLDate(relay ident.Name, f types.Field) bool {
+	if at, ok := n.input.Index(f.Name); ok && n.input.Field(at).Type.Scalar == types.Date {
+		return true
+	}
 	c := n.b.c
 	owner := ast.OwnerOf(c.now.Find(c.ref(ident.KindRelay, relay)))
 	switch def := c.now.Find(owner.In(c.domain)).(type) {
@@ -123,7 +126,7 @@ func (n *node) partitionedText(def *ast.CreateEmitter) *Codec {
 	if len(kept) != 1 {
 		return nil
 	}
-	text, _ := inlineFormats[ast.InlineText].inline(types.NewSchema(schema.Name(), kept))
+	text, _ := inlineFormats[ast.InlineText].inline(types.NewSchema(schema.Name(), kept), false)
 	if text != nil { // omitPartitionFields makes its encoder select that field
 		text.Schema, text.Format = schema, string(ast.InlineText)
 	}
@@ -131,7 +134,7 @@ func (n *node) partitionedText(def *ast.CreateEmitter) *Codec {
 }
 
 func namesDirectory(s types.Scalar) bool {
-	return s == types.String || s == types.Bool || s == types.Datetime || s.Integer()
+	return s == types.String || s == types.Bool || s == types.Datetime || s == types.Date || s.Integer()
 }
 
 // omitPartitionFields keeps the partition fields out of the files, as readers of such directories
@@ -155,7 +158,7 @@ func (n *node) omitPartitionFields(def *ast.CreateEmitter, plan *Emitter, omitte
 		return
 	}
 	schema := types.NewSchema(plan.Output().Name(), fields)
-	narrow, _ := inlineFormats[def.Sink.Encode.Format].inline(schema) // all its fields are bound already
+	narrow, _ := inlineFormats[def.Sink.Encode.Format].inline(schema, def.Sink.Encode.Dates) // all its fields are bound already
 	if narrow == nil {
 		return
 	}

@@ -56,8 +56,12 @@ func (n *node) sinkValues(def *ast.CreateEmitter, plan *Emitter, terms *descript
 			}
 		}
 		field := n.computed(&c, v.Expr, want, plan)
-		if (field.Type.Leaf() == types.Decimal || field.Type.IsComposite()) && !n.r.failed && isPlugin(n.b.c.now.Client(def)) {
-			field = n.decimalAsText(&c, v.Expr, field, plan)
+		switch t := field.Type; {
+		case n.r.failed:
+		case (t.Leaf() == types.Decimal || t.IsComposite()) && isPlugin(n.b.c.now.Client(def)):
+			field = n.valueAsText(&c, v.Expr, field, plan, "a plugin")
+		case t.Has(types.Date, types.Time, types.Interval):
+			field = n.valueAsText(&c, v.Expr, field, plan, n.sinkName())
 		}
 		field.Name = ident.Name(key)
 		plan.Values, plan.Sink.Values = append(plan.Values, c), append(plan.Sink.Values, field)
@@ -79,12 +83,12 @@ func isPlugin(client *ast.CreateClient) bool {
 	return client.Plugin || client.Type.Short().Descriptor == nil
 }
 
-// decimalAsText compiles a DECIMAL value again as a STRING, because the connector protocol promises
-// plugins no other types than they were built with. It rejects a nested value.
-func (n *node) decimalAsText(c *Computed, e ast.Expr, field types.Field, plan *Emitter) types.Field {
+// valueAsText compiles a value again as a STRING, for a receiver that lacks its type: the connector protocol
+// promises plugins no other types than they were built with. It rejects a nested value.
+func (n *node) valueAsText(c *Computed, e ast.Expr, field types.Field, plan *Emitter, receiver string) types.Field {
 	if field.Type.IsNested() {
 		n.r.at(fault.StageCheck, fault.ConstructType, e.Where(),
-			c.Label+" is "+field.Type.String()+", which a plugin cannot receive", "send its elements as separate values")
+			c.Label+" is "+field.Type.String()+", which "+receiver+" cannot receive", "send its elements as separate values")
 		return field
 	}
 	return n.computed(c, ast.NewCast(e, types.Of(types.String)), "", plan)

@@ -80,7 +80,9 @@ func (n *node) window() {
 	var required []aggregate.Use
 	n.setOnly = func(route ast.Route, output *types.Schema) *construct.Plan {
 		if calls == nil {
-			input := construct.FilterScope(construct.Records{Place: n.kind.Noun(), Input: n.input, UDFs: n.b.g.function})
+			input := construct.FilterScope(construct.Records{
+				Place: n.kind.Noun(), Input: n.input, UDFs: n.b.g.function, Midnight: !ast.IsGenerated(n.e.def),
+			})
 			calls = aggregate.NewBuilder(input, expr.Options{Warn: n.r.warn})
 			calls.StoredForm = n.storedExpr
 		}

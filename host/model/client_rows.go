@@ -32,7 +32,7 @@ func (e *Emitter) ToClient() bool {
 
 // clientCodec returns the codec of CLIENT SCHEMA, or nil if the schema is invalid.
 func (n *node) clientCodec(c ast.Connection) *Codec {
-	schema := n.b.g.Schema(c.Client.Name)
+	schema := n.b.externalSchema(c.Client.Name)
 	if schema == nil {
 		return nil
 	}
@@ -134,7 +134,7 @@ func (g *Graph) Subscription(s *ast.CreateSubscription) (*Subscription, fault.Di
 	if d := checkInlined(ast.UDFCalls(s.Filter), 0, g.UDF); d != nil {
 		return nil, fault.Diagnostics{*d}
 	}
-	rec := construct.Records{Place: "subscription", Input: schema, UDFs: g.function}
+	rec := construct.Records{Place: "subscription", Input: schema, UDFs: g.function, Midnight: true}
 	where, bad := construct.CheckFilter(s.Filter, construct.EmitterFilterScope(rec))
 	if len(bad) > 0 {
 		return nil, bad

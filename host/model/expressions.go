@@ -18,7 +18,7 @@ func (n *node) records() construct.Records {
 	rec := construct.Records{
 		Place: n.kind.Noun(), Input: n.input, Metadata: n.metadata, MetadataRead: n.metadataRead,
 		InputAs: n.side, Left: n.left, Right: n.right, Warn: n.r.warn, HashMap: n.hashMapTable,
-		State: StateSchema(n.dependencies), UDFs: n.b.g.function,
+		State: StateSchema(n.dependencies), UDFs: n.b.g.function, Midnight: !ast.IsGenerated(n.e.def),
 	}
 	if def, ok := n.e.def.(*ast.CreateIngestor); ok {
 		rec.LowerCaseHeaders = def.Source.Form == ast.ClientHTTP || def.Source.Form == ast.ClientEndpoint

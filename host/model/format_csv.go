@@ -22,7 +22,13 @@ var csvFormat = format{
 	bind: func(r *report, c *wireCodec) (*Codec, []binding.Mismatch) {
 		return csvCodec(csvcodec.Bind(csvOptions(r, c.wire), c.wire.fields, c.schema, c.times))
 	},
-	inline: func(schema *types.Schema) (*Codec, []binding.Mismatch) { return csvCodec(csvcodec.BindSchema(schema)) },
+	inline: func(schema *types.Schema, dates bool) (*Codec, []binding.Mismatch) {
+		plan, mismatches := csvcodec.BindSchema(schema)
+		if plan != nil {
+			plan.Dates = dates
+		}
+		return csvCodec(plan, mismatches)
+	},
 }
 
 func csvCodec(plan *csvcodec.Plan, mismatches []binding.Mismatch) (*Codec, []binding.Mismatch) {

@@ -22,7 +22,7 @@ import (
 // debeziumFormat puts the JSON of each row into a change event. A first field _op selects the operation;
 // without one, every row is an insert. The format only encodes.
 var debeziumFormat = format{
-	inline: func(schema *types.Schema) (*Codec, []binding.Mismatch) {
+	inline: func(schema *types.Schema, dates bool) (*Codec, []binding.Mismatch) {
 		hasOp := startsWithOp(schema)
 		var columns []int
 		for i := range schema.Len() {
@@ -31,7 +31,7 @@ var debeziumFormat = format{
 		if hasOp {
 			columns, schema = columns[1:], types.NewSchema(schema.Name(), schema.Fields()[1:])
 		}
-		rows, mismatches := jsonFormat.inline(schema)
+		rows, mismatches := jsonFormat.inline(schema, dates)
 		if rows == nil {
 			return nil, mismatches
 		}

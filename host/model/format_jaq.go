@@ -31,7 +31,7 @@ var cborFormat = format{
 }
 
 func (b *builder) jaqCodec(r *report, def *ast.JaqCodec) *Codec {
-	plan := jaqPlan(r, &def.Jaq, b.g.Schema(def.Schema.Name), def.Schema.Span)
+	plan := jaqPlan(r, &def.Jaq, b.externalSchema(def.Schema.Name), def.Schema.Span)
 	if plan == nil {
 		return nil
 	}

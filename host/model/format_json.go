@@ -16,11 +16,13 @@ import (
 var jsonFormat = format{
 	wire: func(r *report, w *Wire) { w.pathConflicts(r, jsoncodec.CheckPaths(jsonFields(w))) },
 	bind: bindJSON,
-	inline: func(schema *types.Schema) (*Codec, []binding.Mismatch) {
-		made, mismatches := jsonCodec(jsoncodec.BindSchema(schema))
-		if made == nil {
+	inline: func(schema *types.Schema, dates bool) (*Codec, []binding.Mismatch) {
+		plan, mismatches := jsoncodec.BindSchema(schema)
+		if plan == nil {
 			return nil, mismatches
 		}
+		plan.Dates = dates
+		made, _ := jsonCodec(plan, nil)
 		for _, f := range schema.Fields() {
 			made.Paths = append(made.Paths, "/"+pointerEscaper.Replace(f.External()))
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -25,7 +26,7 @@ import (
 
 // parquetFormat leaves the files to a connector of its own, which exchanges columns with the node.
 var parquetFormat = format{
-	inline: func(schema *types.Schema) (*Codec, []binding.Mismatch) {
+	inline: func(schema *types.Schema, _ bool) (*Codec, []binding.Mismatch) {
 		layout, err := arrowcodec.Layout{Schema: schema.Arrow(), Columns: withExternalNames(schema, nil)}.Marshal()
 		if err != nil {
 			return nil, []binding.Mismatch{{Field: string(schema.Field(0).Name), Text: "cannot be bound: " + err.Error()}}
@@ -40,7 +41,10 @@ var parquetFormat = format{
 
 // parquetCodec validates CREATE CODEC FROM PARQUET. Its PATHS and ENCODE reach the connector in the layout.
 func (b *builder) parquetCodec(r *report, def *ast.ParquetCodec) *Codec {
-	plan := b.inlineCodec(r, ast.InlineParquet, def.Schema.Name, def.Schema.Span)
+	// A field is a date in the files if a user's schema says so, but not for the DATE of a table or view.
+	coding := ast.Coding{Node: ast.Node{Span: def.Schema.Span}, Format: ast.InlineParquet, Schema: def.Schema}
+	coding.Dates = !ast.IsGenerated(b.c.now.Find(b.c.ref(ident.KindSchema, def.Schema.Name)))
+	plan := b.inlineCodec(r, coding)
 	if plan == nil {
 		return nil
 	}
@@ -129,7 +133,15 @@ func (n *node) parquetTerms(client *ast.CreateClient) *descriptor.Descriptor {
 func (n *node) columnValues(plan *Emitter) {
 	scope := construct.NewTransformScope(n.records(), plan.Codec.Schema).Finished()
 	for i, f := range plan.Codec.Schema.Fields() {
-		checked, faults := expr.Check(&ast.Path{Scope: ast.ScopeOutput, Field: ast.Ident{Name: f.Name}}, scope, expr.Options{})
+		var value ast.Expr = &ast.Path{Scope: ast.ScopeOutput, Field: ast.Ident{Name: f.Name}}
+		if f.Type.Scalar == types.Interval { // Parquet's own intervals have no sign, and only milliseconds
+			f.Type = types.Of(types.String)
+			value = ast.NewCast(value, f.Type)
+		} else if f.Type.Has(types.Interval) {
+			n.r.at(fault.StageCheck, fault.ModelCodec, plan.Definition.Sink.Encode.Span,
+				"field "+string(f.Name)+" is "+f.Type.String()+", which PARQUET cannot carry", "cast its intervals to text")
+		}
+		checked, faults := expr.Check(value, scope, expr.Options{Want: f.Type})
 		if n.r.all(faults); checked == nil {
 			return
 		}

@@ -24,7 +24,7 @@ func CompileProtobuf(compile func(*ast.ProtobufCodec) ([]byte, error)) Option {
 }
 
 func (b *builder) protobufCodec(r *report, def *ast.ProtobufCodec) *Codec {
-	schema, times := b.g.Schema(def.Schema.Name), timeEncodings(r, def.Encode)
+	schema, times := b.externalSchema(def.Schema.Name), timeEncodings(r, def.Encode)
 	checkProtobufConfig(r, def)
 	if schema == nil {
 		return nil

@@ -9,7 +9,7 @@ import (
 )
 
 var textFormat = format{
-	inline: func(schema *types.Schema) (*Codec, []binding.Mismatch) {
+	inline: func(schema *types.Schema, _ bool) (*Codec, []binding.Mismatch) {
 		plan, mismatches := textcodec.Bind(schema)
 		if plan == nil {
 			return nil, mismatches

@@ -42,12 +42,12 @@ func newGuestField(name, knownAs ident.Name) guestField {
 
 func (f guestField) knownName() ident.Name { return cmp.Or(f.KnownAs, f.Name) }
 
-// GuestSchema is a schema as a guest knows it.
+// GuestSchema is a schema as a guest knows it, which includes a DATETIME for each DATE.
 type GuestSchema struct {
 	*types.Schema
 	// Actual is the schema of the rows outside the guest.
 	Actual *types.Schema
-	// Columns has the index in Actual of each field of Schema. It is nil if the two are the same.
+	// Columns has the index in Actual of each field of Schema. It is nil if the two have the same fields.
 	Columns []int
 
 	recorded []guestField // empty if the guest has only known the actual fields
@@ -56,7 +56,7 @@ type GuestSchema struct {
 // guestSchema returns the given fields of actual under the names that the guest knows. It returns all of
 // actual if fields is empty or was recorded for another schema.
 func guestSchema(actual *types.Schema, fields []guestField) GuestSchema {
-	s := GuestSchema{Schema: actual, Actual: actual}
+	s := GuestSchema{Schema: actual.Replace(types.Date, types.Datetime), Actual: actual}
 	var known []types.Field
 	var columns []int
 	differs := false
@@ -69,7 +69,7 @@ func guestSchema(actual *types.Schema, fields []guestField) GuestSchema {
 			return s
 		}
 		differs = differs || column != len(columns) || f.KnownAs != ""
-		field := actual.Field(column)
+		field := s.Field(column)
 		field.Name, field.StorageName = f.knownName(), ""
 		known, columns = append(known, field), append(columns, column)
 	}

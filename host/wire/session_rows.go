@@ -16,6 +16,10 @@ import (
 // ending or resetting the stream. The node responds with RowsOpened or RowsEnded.
 const FeatureRows = "rows"
 
+// StoredTypes as RowsOpen.NewestType asks a subscription for every type as it is stored. Other clients get
+// a DATETIME for each DATE.
+const StoredTypes types.Scalar = 255
+
 // FeatureTypes in a greeting means that the node accepts RowsOpen.NewestType.
 const FeatureTypes = "types"
 

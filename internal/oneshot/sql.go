@@ -31,6 +31,7 @@ type SQLOptions struct {
 	File      string // names the script in messages; may be empty
 	Changes   bool   // print the changes of an updating query, not its final rows
 	SampleAll bool   // infer columns from all rows
+	Dates     bool   // print a DATE without a time of day
 	CSV       bool
 	// EscapeFormulas applies to the output of CSV.
 	EscapeFormulas bool
@@ -48,7 +49,7 @@ func RunSQL(text string, o SQLOptions) error {
 		return err
 	}
 	process.Stderr = status.Share(process.Stderr)
-	expansion := sqlscript.Options{Directory: o.FileRoot, Confined: confined, Changes: o.Changes, CSV: o.Input}
+	expansion := sqlscript.Options{Directory: o.FileRoot, Confined: confined, Changes: o.Changes, CSV: o.Input, Dates: o.Dates}
 	if !o.SampleAll {
 		expansion.SampleBytes = sqlSampleBytes
 	}
@@ -94,6 +95,9 @@ func RunSQL(text string, o SQLOptions) error {
 	}
 	if program.Plan == nil && o.CSV {
 		return process.Usage("--csv needs a query as the last statement; in an emitter, write ENCODE CSV")
+	}
+	if program.Plan == nil && o.Dates {
+		return process.Usage("--dates needs a query as the last statement; in an emitter, write ENCODE JSON WITH DATES")
 	}
 	if program.Plan == nil {
 		return run(nil)

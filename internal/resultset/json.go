@@ -11,6 +11,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/nervix-go/nervix/host/expr/sqltime"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
@@ -110,6 +111,11 @@ func appendValue(key, value []byte, t types.Type) []byte {
 		return append(key, tagNull)
 	case isNumber(value):
 		return appendNumber(key, value)
+	case t.Scalar == types.Interval:
+		v, _ := sqltime.ParseInterval(unquote(value), true) // the encoder has written it
+		days, nanos := v.Length()
+		key = binary.BigEndian.AppendUint64(append(key, tagValue), uint64(days)^1<<63)
+		return binary.BigEndian.AppendUint64(key, uint64(nanos))
 	case t.Scalar == types.Struct:
 		return appendStruct(append(key, tagValue), value, t.Members)
 	case t.IsNested():

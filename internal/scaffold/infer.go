@@ -304,6 +304,9 @@ func (f *field) widen(other field) {
 		f.castTo = ""
 	}
 	if f.column != nil {
+		if f.column.Type == sqlDate && other.column.Type != sqlDate {
+			f.column.Type = "DATETIME"
+		}
 		f.column.Type = widerDecimal(f.column.Type, other.column.Type)
 		rank := slices.Index(widerTypes, f.column.Type)
 		if rank >= 0 && rank < slices.Index(widerTypes, other.column.Type) {

@@ -49,6 +49,11 @@ func (s *sample) planParquet(p *program) error {
 		return fmt.Errorf("cannot read the Parquet schema: %w", err)
 	}
 	columns = chooseNesting(columns, p.forSQL)
+	for i, c := range columns {
+		if p.forSQL && c.TimeType == sqlDate { // a DATETIME would not hold all years
+			columns[i].Type = sqlDate
+		}
+	}
 	columns = append(columns, partitionColumns(p.Input, columns)...)
 	if err := s.declare(p, columns); err != nil {
 		return err

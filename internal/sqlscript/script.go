@@ -37,6 +37,8 @@ type Options struct {
 	Confined bool
 	// SampleBytes is how much text is examined for each quoted path, or 0 for all of it.
 	SampleBytes int
+	// Dates adds WITH DATES to the emitter of the last query.
+	Dates bool
 	// CSV applies to all quoted paths.
 	CSV scaffold.CSVOptions
 	// Changes asks for the changes of the last query instead of its final rows.
@@ -107,7 +109,7 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 	}
 
 	// The first draft has all columns, so that an error can suggest them.
-	draft := form{view: model.QueryView, output: true}
+	draft := form{view: model.QueryView, output: true, dates: o.Dates}
 	definitions, errs := p.fitColumns(draft)
 	if len(errs) > 0 {
 		return nil, errs
@@ -194,12 +196,17 @@ type form struct {
 	// view is the name of the last query, and output adds its emitter.
 	view   ident.Name
 	output bool
+	dates  bool // see Options.Dates
 	// needed selects the columns of inferred tables. It is nil for all.
 	needed func(column string) bool
 }
 
 func (f form) createOutput() string {
-	return fmt.Sprintf("CREATE EMITTER %s FROM %s TO STDOUT ENCODE JSON", model.QueryOutput, f.view)
+	text := fmt.Sprintf("CREATE EMITTER %s FROM %s TO STDOUT ENCODE JSON", model.QueryOutput, f.view)
+	if f.dates {
+		text += " WITH DATES"
+	}
+	return text
 }
 
 // CreatesDomain reports whether a script has a domain of its own, so that none is implied.

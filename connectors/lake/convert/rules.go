@@ -40,6 +40,8 @@ func (r Rules) scalars(from, to arrow.DataType) Func {
 	switch {
 	case int96 && to.ID() == arrow.TIMESTAMP:
 		return func(c arrow.Array, fail Fail) arrow.Array { return fromInt96(c.(*array.FixedSizeBinary), to, fail) }
+	case int96 && to.ID() == arrow.DATE32:
+		return chain(r.scalars(from, arrow.FixedWidthTypes.Timestamp_ns), arrow.FixedWidthTypes.Timestamp_ns, to)
 	case int96:
 		return nil
 	case r.Overwrite && from.ID() == arrow.TIMESTAMP && to.ID() == arrow.TIMESTAMP && tick(from) != tick(to):

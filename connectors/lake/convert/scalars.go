@@ -35,6 +35,12 @@ func scalars(from, to arrow.DataType) Func {
 		convert = integers
 	case (arrow.IsInteger(f) || arrow.IsFloating(f) || isDecimal) && (t == arrow.FLOAT32 || t == arrow.FLOAT64):
 		convert = floats
+	case tick(from) > 0 && t == arrow.DATE32:
+		convert = toDates
+	case (f == arrow.STRING || f == arrow.TIME32 || f == arrow.TIME64) && arrow.TypeEqual(to, arrow.FixedWidthTypes.Time64us):
+		convert = toTimesOfDay
+	case (f == arrow.STRING || arrow.TypeEqual(from, parquetInterval)) && t == arrow.INTERVAL_MONTH_DAY_NANO:
+		convert = toIntervals
 	case tick(from) > 0 && tick(to) > 0:
 		convert = times
 	case isDecimal && arrow.IsInteger(t):

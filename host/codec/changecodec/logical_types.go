@@ -90,10 +90,12 @@ func (c *Column) convert(value []byte, t types.Type, schema *connectSchema) ([]b
 		return c.convertList(value, t.Item(), schema.Items)
 	case t.Scalar == types.Bool && len(value) == 1 && first <= '1': // MySQL's BOOLEAN is an integer
 		return strconv.AppendBool(nil, first == '1'), nil
-	case isNumber && (t.Scalar == types.Datetime || isText && timeUnits[schema.Name] != 0):
+	case isNumber && (t.Scalar == types.Datetime || t.Scalar == types.Date || isText && timeUnits[schema.Name] != 0):
 		return c.convertTime(value, t, timeUnits[schema.Name])
-	case isNumber && isText && timeOfDayUnits[schema.Name] != 0:
+	case isNumber && (isText || t.Scalar == types.Time) && timeOfDayUnits[schema.Name] != 0:
 		return convertTimeOfDay(value, timeOfDayUnits[schema.Name])
+	case isNumber && t.Scalar == types.Interval && schema.Name == "io.debezium.time.MicroDuration":
+		return convertTimeOfDay(value, time.Microsecond)
 	case first == '{' && (isNumeric || isText):
 		return convertVariableScale(value, t)
 	case first == '"' && schema.Name == decimalType:
@@ -121,7 +123,7 @@ func (c *Column) convertList(value []byte, itemType types.Type, itemSchema *conn
 }
 
 func (c *Column) convertTime(value []byte, t types.Type, unit time.Duration) ([]byte, error) {
-	if unit == 0 && c.Date {
+	if unit == 0 && (c.Date || t.Scalar == types.Date) {
 		unit = day
 	}
 	n, err := strconv.ParseInt(string(value), 10, 64)
@@ -130,7 +132,7 @@ func (c *Column) convertTime(value []byte, t types.Type, unit time.Duration) ([]
 		return nil, errors.New("is not a time")
 	case unit == 0:
 		return nil, errors.New("is a number of an unknown unit; enable schemas in the JSON converter, or declare it as BIGINT")
-	case t.Scalar == types.String:
+	case t.Scalar == types.String, t.Scalar == types.Date:
 		return strconv.AppendQuote(nil, cmp.Or(infiniteTimes[n], timeText(n, unit))), nil
 	case n > math.MaxInt64/int64(unit) || n < math.MinInt64/int64(unit):
 		return nil, errors.New("is a time outside the years 1678 to 2261; declare it as VARCHAR")

@@ -31,7 +31,7 @@ const maxScratch = 4 << 20
 type Builder struct {
 	// words has one entry per value: its bits, or for text, decimals and lists the end of its content.
 	words []uint64
-	data  []byte // the content of STRING, BYTES and DECIMAL
+	data  []byte // the content of STRING, BYTES, DECIMAL and INTERVAL
 	// An integer v is in range if uint64(v-least) <= span.
 	least int64
 	span  uint64
@@ -85,6 +85,9 @@ func Element(t types.Type) (elem types.Type, size int) {
 	}
 	return types.Type{Scalar: types.Array, Elem: t.Elem, Dims: t.Dims[1:]}, int(t.Dims[0])
 }
+
+// isWide reports whether each value is 16 bytes of data.
+func (b *Builder) isWide() bool { return b.scalar == types.Decimal || b.scalar == types.Interval }
 
 // Len returns the number of values.
 func (b *Builder) Len() int { return len(b.words) }
@@ -167,7 +170,7 @@ func (b *Builder) AppendNull() {
 
 // AppendZero appends 0, FALSE, an empty string or VEC, or an ARRAY or STRUCT of zeros.
 func (b *Builder) AppendZero() {
-	if b.scalar == types.Decimal {
+	if b.isWide() {
 		b.appendUnscaled(decimal.Value{})
 		return
 	}
@@ -313,7 +316,7 @@ func (b *Builder) values(mem memory.Allocator) *memory.Buffer {
 		for i, w := range b.words {
 			floats[i] = float32(math.Float64frombits(w))
 		}
-	case b.scalar == types.Decimal:
+	case b.isWide():
 		copy(out, b.data)
 	case width == 1:
 		narrow(out, b.words)

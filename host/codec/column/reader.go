@@ -80,7 +80,7 @@ func (r *Reader) Int(i int) (v int64, ok bool) {
 		return int64(int16(le.Uint16(r.values[2*i:]))), true
 	case arrow.UINT16:
 		return int64(le.Uint16(r.values[2*i:])), true
-	case arrow.INT32:
+	case arrow.INT32, arrow.DATE32:
 		return int64(int32(le.Uint32(r.values[4*i:]))), true
 	case arrow.UINT32:
 		return int64(le.Uint32(r.values[4*i:])), true

@@ -114,7 +114,7 @@ func (s Set) maxRows() int {
 
 // measureZero returns the memory that AppendZero takes.
 func (b *Builder) measureZero() int {
-	if b.scalar == types.Decimal {
+	if b.isWide() {
 		return 8 + decimal.Size
 	}
 	if b.size == 0 {

@@ -46,6 +46,8 @@ type Options struct {
 	TrailingDelimiters bool
 	// Columns has the header name of each wire field. A missing or empty entry means the field's name.
 	Columns []string
+	// Dates writes a DATE without a time of day.
+	Dates bool
 }
 
 // operation is the conversion between a field's text and its column.
@@ -60,6 +62,7 @@ const (
 	opDecimal
 	opBool
 	opTime
+	opTemporal
 	opBytes
 )
 
@@ -183,6 +186,8 @@ func newField(pair binding.Pair, columns []string) (f field, problem string) {
 		f.op = opString
 	case f.scalar == types.Bytes:
 		f.op = opBytes
+	case f.scalar.Temporal():
+		f.op = opTemporal
 	case f.scalar == types.Bool:
 		f.op = opBool
 	case f.scalar.Integer():
@@ -218,7 +223,7 @@ func wireType(s types.Scalar) string {
 		return "BOOLEAN"
 	case s == types.Bytes:
 		return "BYTES"
-	case s == types.String, s == types.Datetime:
+	case s == types.String, s == types.Datetime, s.Temporal():
 		return "STRING"
 	}
 	return ""

@@ -249,6 +249,9 @@ func (d *decoder) value(f *field, text []byte, quoted bool) bool {
 		v, ok := parseBool(text)
 		to.AppendBool(v)
 		return ok || d.fail(codec.Type, 0, "must be true or false, in any case%s", paddingHint(text))
+	case opTemporal:
+		problem := to.ParseTemporal(text)
+		return problem == "" || d.fail(codec.Type, 0, "%s", problem)
 	case opTime:
 		return d.time(f, to, text)
 	default:

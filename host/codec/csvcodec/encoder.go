@@ -154,6 +154,9 @@ func (e *encoder) row(b []byte, r int) []byte {
 			} else {
 				b = append(b, "false"...)
 			}
+		case opTemporal:
+			e.scratch = column.AppendQuotedTemporal(e.scratch[:0], s.array, r, e.plan.Dates)
+			b = append(b, e.scratch[1:len(e.scratch)-1]...)
 		case opTime:
 			b = s.appendTime(b, r, e.plan.point)
 		default:

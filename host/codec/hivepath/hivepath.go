@@ -16,6 +16,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/codec/column"
 	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
@@ -139,6 +140,14 @@ func appender(b array.Builder, text string) (func(), error) {
 			return nil, errors.New("is not a number that fits the field")
 		}
 		return func() { b.Append(decimal128.New(v.Hi, v.Lo)) }, nil
+	case *array.Date32Builder:
+		day, ok := column.ParseDate([]byte(text))
+		if !ok {
+			return nil, errors.New(column.NotADate)
+		}
+		return func() { b.Append(arrow.Date32(day)) }, nil
+	case *array.Time64Builder, *array.MonthDayNanoIntervalBuilder:
+		return nil, errors.New("cannot be a TIME or an INTERVAL; declare it as text")
 	case *array.TimestampBuilder:
 		ns, ok := ParseTime(text)
 		if !ok {

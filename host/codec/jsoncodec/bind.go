@@ -32,6 +32,7 @@ const (
 	opTimeFormat
 	// Forms whose columns are those of opString until the end of a call; see list.go.
 	opBytes
+	opTemporal
 	opList
 	opComposite
 )
@@ -67,6 +68,9 @@ type field struct {
 
 // Plan is a checked binding of a wire schema and an internal schema. It is immutable and shared by decoders and encoders.
 type Plan struct {
+	// Dates writes a DATE without a time of day. It must be set before the plan is shared.
+	Dates bool
+
 	schema *types.Schema
 	fields []field
 	byName map[string]int
@@ -160,8 +164,10 @@ func bindField(w WireField, s types.Field, time *binding.Time) (f field, text st
 		f.form, f.want = opTimeFormat, String.String()
 	case s.Type.Leaf() == types.Bytes:
 		f.form = opBytes
+	case s.Type.Leaf().Temporal():
+		f.form = opTemporal
 	}
-	if s.Type.IsList() || f.form == opBytes {
+	if s.Type.IsList() || f.form == opBytes || f.form == opTemporal {
 		f.bindLeaf(s.Type)
 	}
 	return f, ""
@@ -246,7 +252,7 @@ func (f *field) bindType(s types.Scalar) {
 		f.op = opDecimal
 	case types.Bool:
 		f.op = opBool
-	case types.String, types.Bytes:
+	case types.String, types.Bytes, types.Date, types.Time, types.Interval:
 		f.op = opString
 	case types.Datetime:
 		f.op, f.want = opDatetime, "a STRING with an RFC 3339 time"

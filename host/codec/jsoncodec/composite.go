@@ -56,6 +56,8 @@ func newPart(t types.Type, path string) *part {
 		f.form = f.op
 		if t.Scalar == types.Bytes {
 			f.form = opBytes
+		} else if t.Scalar.Temporal() {
+			f.form = opTemporal
 		}
 		p.scalar = f
 	}

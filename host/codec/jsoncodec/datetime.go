@@ -75,3 +75,8 @@ func floorDiv(a, b int64) int64 {
 	}
 	return q
 }
+
+// isBlankTime reports whether the value at i is an empty string that stands for a null time.
+func (d *decoder) isBlankTime(f *field, i int) bool {
+	return f.optional && d.options.LenientTime != nil && d.word(i, `""`)
+}

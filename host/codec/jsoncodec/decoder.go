@@ -351,6 +351,12 @@ func (d *decoder) value(f *field, c *column, index, i int) int {
 		d.keepsText = false
 		c.spans[d.row] = newSpan(i, max(i, j), false)
 		return j
+	case opTemporal:
+		if d.isBlankTime(f, i) {
+			c.setNull(f.op, d.row)
+			return i + 2
+		}
+		return d.builtValue(f, c, index, i)
 	case opBytes, opList, opComposite:
 		return d.builtValue(f, c, index, i)
 	case opEpoch:
@@ -380,7 +386,7 @@ func (d *decoder) value(f *field, c *column, index, i int) int {
 		c.setBit(d.row, v)
 		return j
 	case opDatetime, opTimeFormat:
-		if f.optional && d.options.LenientTime != nil && d.word(i, `""`) {
+		if d.isBlankTime(f, i) {
 			c.setNull(f.op, d.row)
 			return i + 2
 		}

@@ -178,7 +178,7 @@ func (e *encoder) bind(record arrow.RecordBatch) error {
 func (s *source) view(f *field, a arrow.Array) (texts int) {
 	*s = source{field: f, array: a, nulls: a.Data().NullN() != 0}
 	buffers, from, n := a.Data().Buffers(), a.Data().Offset(), a.Len()
-	if n == 0 {
+	if n == 0 || f.form == opTemporal {
 		return 0
 	}
 	fixed := buffers[1].Bytes()
@@ -272,6 +272,8 @@ func (e *encoder) value(f *field, c *source, index, r int) bool {
 	case opTimeFormat:
 		e.time = f.format.Append(e.time[:0], int64(c.u64[r]))
 		return e.text(e.time, 0, len(e.time), index)
+	case opTemporal:
+		e.temporal(c.array, r)
 	case opEpoch:
 		e.epoch(f, int64(c.u64[r]))
 	case opString:

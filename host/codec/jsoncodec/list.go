@@ -91,7 +91,7 @@ func (d *decoder) listValue(f *field, b *builder.Builder, level, index, i int) i
 func (d *decoder) leafValue(f *field, b *builder.Builder, index, i int) (next int) {
 	var bits uint64
 	switch f.form {
-	case opString, opBytes:
+	case opString, opBytes, opTemporal:
 		return d.leafText(f, b, index, i)
 	case opF64:
 		bits, next = d.float64(index, i)
@@ -134,6 +134,12 @@ func (d *decoder) leafText(f *field, b *builder.Builder, index, i int) int {
 	if d.decoded = d.decoded[:0]; escaped {
 		d.decoded = slices.Grow(d.decoded, len(value))[:len(value)]
 		value = d.decoded[:unescape(d.decoded, value)]
+	}
+	if f.form == opTemporal {
+		if problem := b.ParseTemporal(value); problem != "" {
+			return d.failNamed(codec.Type, i, index, problem)
+		}
+		return quote + 1
 	}
 	if f.form == opBytes {
 		// Go's decoder skips line breaks, which can only get here as escapes.
@@ -202,6 +208,13 @@ func (e *encoder) list(lists arrow.ArrayData, r int, leaf *source, index int) bo
 	e.out[e.w] = ']'
 	e.w++
 	return true
+}
+
+// temporal writes a DATE, TIME or INTERVAL.
+func (e *encoder) temporal(values arrow.Array, r int) {
+	e.time = builder.AppendQuotedTemporal(e.time[:0], values, r, e.plan.Dates)
+	e.grow(len(e.time) + e.rowMost)
+	e.w += copy(e.out[e.w:], e.time)
 }
 
 func (e *encoder) base64(value []byte, index int) bool {

@@ -13,6 +13,9 @@ import (
 // Writer writes rows in the form of the JSON codec. The codec itself cannot be used: it rejects
 // rows with NaN or infinity, which a reader must still see, and it has no withheld values.
 type Writer struct {
+	// Style is batch.CodecStyle at first.
+	Style batch.JSONStyle
+
 	names    []string // each is `"name":`
 	withheld []bool
 }
@@ -20,7 +23,7 @@ type Writer struct {
 // NewWriter returns a writer for records with these fields. With withhold set, sensitive fields are
 // written as "<masked>".
 func NewWriter(fields []types.Field, withhold bool) *Writer {
-	w := &Writer{}
+	w := &Writer{Style: batch.CodecStyle}
 	for _, f := range fields {
 		w.names = append(w.names, string(batch.AppendJSONString(nil, f.External()))+":")
 		w.withheld = append(w.withheld, withhold && f.Sensitive)
@@ -43,7 +46,7 @@ func (w *Writer) AppendRow(dst []byte, record arrow.RecordBatch, row int) []byte
 		if w.withheld[i] {
 			dst = append(dst, `"<masked>"`...)
 		} else {
-			dst = batch.CodecStyle.AppendValue(dst, column, row)
+			dst = w.Style.AppendValue(dst, column, row)
 		}
 	}
 	return append(dst, '}')

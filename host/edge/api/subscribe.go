@@ -20,8 +20,8 @@ import (
 	"github.com/nervix-go/nervix/host/arrowipc"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/codec/rowjson"
+	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
 	"github.com/nervix-go/nervix/host/nspl/parse"
@@ -42,6 +42,7 @@ type subscribeRequest struct {
 	Domain, Relay, Where, Text string
 	Sample                     *float64
 	Dropping                   *bool
+	Dates                      bool
 }
 
 // statement returns the CREATE SUBSCRIPTION of the request.
@@ -83,6 +84,7 @@ type subscription struct {
 	call     *call
 	open     []byte // the first frame
 	dropping bool
+	dates    bool             // write a DATE without a time of day
 	opened   *wire.RowsOpened // the first reply; nil until then
 }
 
@@ -95,9 +97,9 @@ func (k *socket) subscribe(c *call, r subscribeRequest) error {
 	} else if r.Domain == "" {
 		return failf(fault.APIInvalid, "subscribe needs domain, or an earlier USE statement")
 	}
-	s := &subscription{socket: k, call: c, dropping: isDropping(text)}
+	s := &subscription{socket: k, call: c, dropping: isDropping(text), dates: r.Dates}
 	s.open, err = wire.EncodeRowsClient(wire.RowsOpen{
-		Kind: wire.RowsSubscription, Domain: r.Domain, Text: text, Credit: subscriptionCredit, NewestType: types.List,
+		Kind: wire.RowsSubscription, Domain: r.Domain, Text: text, Credit: subscriptionCredit, NewestType: wire.StoredTypes,
 	})
 	if err != nil {
 		return failf(fault.APIInvalid, "the domain or the statement is too long")
@@ -256,6 +258,9 @@ func (s *subscription) forward(in io.Reader, records *arrowipc.Reader, data wire
 	}
 	defer record.Release()
 	total, payloads := int(record.NumRows()), rowjson.NewWriter(s.opened.Fields, true)
+	if s.dates {
+		payloads.Style = batch.DateStyle
+	}
 	paced := osclock.After(time.Duration(total) * time.Second / MaxDroppingRate)
 	var message []byte
 	for row, groups := 0, data.Groups; row < total; {

@@ -3,6 +3,7 @@
 package construct
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -15,7 +16,7 @@ import (
 
 // copyable reports whether every value of one field is a valid value of another.
 func copyable(from, to types.Field) bool {
-	return from.Type.Equal(to.Type) && (to.Optional || !from.Optional)
+	return expr.SameButForDates(from.Type, to.Type) && (to.Optional || !from.Optional)
 }
 
 func mismatch(from, to types.Field) string {
@@ -173,8 +174,12 @@ func (c *checker) inheritListed(in *ast.Inherit) {
 func (c *checker) copyField(span fault.Span, i, j int, leak bool, hint string) {
 	name := string(c.target.Field(i).Name)
 	c.sensitive(span, name, c.input.Field(j).Sensitive && !leak, i, hint)
-	c.step(step{
-		field: i, inherit: true, input: j, paths: paths(c.assigned(name), []string{"input." + name}),
-	})
+	s := step{field: i, inherit: true, input: j, paths: paths(c.assigned(name), []string{"input." + name})}
+	if to := c.target.Field(i).Type; !to.Equal(c.input.Field(j).Type) { // one has a DATE for a DATETIME
+		read := &ast.Path{Scope: cmp.Or(c.scope.inputAs, ast.ScopeInput), Field: ast.Ident{Name: ident.Name(name)}}
+		checked, _ := expr.Check(read, c.scope, expr.Options{Want: to})
+		s.inherit, s.program, s.label = false, expr.Compile(checked), "field `"+name+"`: "
+	}
+	c.step(s)
 	c.scope.Initialise(i)
 }

@@ -32,6 +32,8 @@ type Records struct {
 	MetadataRead []bool
 	// LowerCaseHeaders means that the source converts the names of its headers to lower case.
 	LowerCaseHeaders bool
+	// Midnight makes expressions read a DATE as a DATETIME. It is set for the NSPL that users write.
+	Midnight bool
 	// HashMap returns a hash map of the domain, or nil if it is invalid. It is nil where lookups are
 	// not allowed.
 	HashMap func(ident.Name) *expr.HashMap

@@ -106,6 +106,8 @@ func (p *Plan) RunOver(env *expr.Env, base []arrow.Array, out *Outcome) {
 	for i := range out.Columns {
 		out.absent[i] = base == nil || base[i] == nil
 		switch {
+		case !out.absent[i] && !arrow.TypeEqual(base[i].DataType(), p.target.Arrow().Field(i).Type):
+			p.convertDates(env, base[i], i, out)
 		case !out.absent[i]:
 			base[i].Retain()
 			out.replace(i, base[i])
@@ -115,6 +117,20 @@ func (p *Plan) RunOver(env *expr.Env, base []arrow.Array, out *Outcome) {
 		out.absent[i] = out.absent[i] && !p.assigned[i]
 	}
 	p.build(env, out)
+}
+
+// convertDates initializes a field from a column that has a DATE for a DATETIME, or the reverse.
+func (p *Plan) convertDates(env *expr.Env, column arrow.Array, field int, out *Outcome) {
+	f := p.target.Arrow().Field(field)
+	converted, rows := expr.ConvertDates(column.Data(), f.Type, env.Alloc)
+	out.replace(field, converted)
+	var failed expr.Failures
+	for _, row := range rows {
+		failed.Rows = append(failed.Rows, expr.Failure{Row: row, Kind: expr.CastFailed, Text: "the time is not midnight UTC"})
+	}
+	out.fail(&failed, Failure{
+		Operation: p.setOp, Index: NoIndex, Fields: []string{"output." + f.Name}, Reason: "field `" + f.Name + "` is a DATE: ",
+	})
 }
 
 // Run builds the records of a batch. env holds the columns the plan's scopes name; Run fills and clears env.Columns of its own record.

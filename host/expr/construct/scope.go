@@ -50,6 +50,8 @@ type scope struct {
 	metadataRead []bool
 	// lowerCaseHeaders is Records.LowerCaseHeaders.
 	lowerCaseHeaders bool
+	// midnight is Records.Midnight.
+	midnight bool
 	// hashMap is Records.HashMap.
 	hashMap func(ident.Name) *expr.HashMap
 	expr.UDFs
@@ -58,7 +60,7 @@ type scope struct {
 }
 
 func (r Records) scope() *scope {
-	s := &scope{place: r.Place, metadataRead: r.MetadataRead, warn: r.Warn}
+	s := &scope{place: r.Place, metadataRead: r.MetadataRead, warn: r.Warn, midnight: r.Midnight}
 	s.lowerCaseHeaders, s.hashMap = r.LowerCaseHeaders, r.HashMap
 	s.records[expr.RecordInput], s.inputAs = r.Input, r.InputAs
 	s.records[expr.RecordLeft], s.records[expr.RecordRight] = r.Left, r.Right
@@ -84,6 +86,12 @@ func (s *scope) record(name ast.Scope) (expr.RecordID, bool) {
 
 // Resolve implements expr.Scope.
 func (s *scope) Resolve(p *ast.Path) (expr.Ref, *fault.Diagnostic) {
+	ref, refusal := s.resolve(p)
+	ref.Midnight = s.midnight && ref.Type.Has(types.Date)
+	return ref, refusal
+}
+
+func (s *scope) resolve(p *ast.Path) (expr.Ref, *fault.Diagnostic) {
 	switch p.Scope {
 	case ast.ScopeBare:
 		return s.read(p, s.bare)

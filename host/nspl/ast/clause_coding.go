@@ -24,6 +24,8 @@ type Coding struct {
 	Codec  Ident
 	Format InlineFormat
 	Schema Ident
+	// Dates is WITH DATES after the format of ENCODE: a DATE is written as a date, and not as its midnight.
+	Dates bool `shape:"omitzero"`
 	// Debezium has the options of a table's DECODE DEBEZIUM.
 	Debezium DebeziumOptions `shape:"omitzero"`
 }

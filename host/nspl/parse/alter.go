@@ -177,7 +177,9 @@ func (p *parser) operatorValue(k *ast.Kind, verb ast.Verb) any {
 		return choose(p, generalPolicies)
 	case ast.SetSource:
 		return p.source()
-	case ast.SetDecode, ast.SetEncode:
+	case ast.SetEncode:
+		return p.encoding()
+	case ast.SetDecode:
 		return p.coding()
 	case ast.SetTimestamp:
 		return *p.timestampBody(start)

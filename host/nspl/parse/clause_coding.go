@@ -33,6 +33,17 @@ func (p *parser) coding() (c ast.Coding) {
 	return c
 }
 
+// encoding parses what follows ENCODE, where an inline format takes [WITH DATES].
+func (p *parser) encoding() ast.Coding {
+	c := p.coding()
+	if c.Format == "" {
+		p.note("WITH", "a named codec decides how it writes a date, as in ENCODE day AS FORMAT '%Y-%m-%d'")
+		return c
+	}
+	c.Dates = p.accept("WITH DATES")
+	return c
+}
+
 var decimalModes = []choice[string]{{"PRECISE", "PRECISE"}, {"STRING", "STRING"}, {"DOUBLE", "DOUBLE"}}
 
 // tableCoding parses what follows DECODE in a table, where DEBEZIUM takes [AVRO] [DECIMALS mode].

@@ -87,7 +87,7 @@ func (p *parser) sink() (s ast.Sink) {
 	switch payload := form.Sink.Payload; {
 	case payload == ast.NoPayload:
 	case p.accept("ENCODE"):
-		s.Encode = p.coding()
+		s.Encode = p.encoding()
 	case payload != ast.Encoded && p.accept("WITHOUT BODY"):
 		s.WithoutBody = true
 	case payload != ast.AnyPayload:

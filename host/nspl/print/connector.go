@@ -127,6 +127,9 @@ func coding(c ast.Coding) string {
 	if c.Schema.Name != "" {
 		text += " SCHEMA " + name(c.Schema)
 	}
+	if c.Dates {
+		text += " WITH DATES"
+	}
 	if c.Debezium.Avro {
 		text += " AVRO"
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/kernel/plain"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
 )
 
@@ -28,7 +29,11 @@ func SelectedText(selected Entries) string {
 func SelectedJSON(plan *model.ViewQuery, selected Entries, incomplete *loss.Report) []byte {
 	var columns rows
 	for _, f := range plan.Output.Fields() {
-		columns = append(columns, record{{"name", f.External()}, {"type", f.Type.String()}})
+		column := record{{"name", f.External()}, {"type", f.Type.Replace(types.Date, types.Datetime).String()}}
+		if f.Type.Scalar == types.Date {
+			column = append(column, pair{"date", true})
+		}
+		columns = append(columns, column)
 	}
 	objects := make([]json.RawMessage, len(selected.Listed))
 	for i, e := range selected.Listed {

@@ -7,8 +7,12 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
@@ -69,12 +73,18 @@ func (m *fieldMap) keyText(key *batch.Key) string {
 
 // prepare encodes the columns of an input batch that the guest knows. See InputEncoder.Prepare.
 func (m *fieldMap) prepare(encoder *protocol.InputEncoder, record arrow.RecordBatch, firstToken uint64) error {
-	if m.input.Columns == nil {
+	if m.input.Schema == m.input.Actual {
 		return encoder.Prepare(record, firstToken)
 	}
-	columns := make([]arrow.Array, len(m.input.Columns))
-	for i, column := range m.input.Columns {
-		columns[i] = record.Column(column)
+	columns := make([]arrow.Array, m.input.Len())
+	for i, f := range m.input.Arrow().Fields() {
+		// Memory of the default allocator stays valid after its release.
+		converted, failed := expr.ConvertDates(record.Column(m.input.Column(i)).Data(), f.Type, memory.DefaultAllocator)
+		defer converted.Release()
+		if len(failed) > 0 {
+			return fault.New(fault.WasmUnencodable, "wasmproc.prepare", ident.Ref{}, "field "+f.Name+": "+expr.DateOutOfRange, nil)
+		}
+		columns[i] = converted
 	}
 	known := array.NewRecordBatch(m.input.Arrow(), columns, record.NumRows())
 	defer known.Release() // record keeps the columns alive for the encoder

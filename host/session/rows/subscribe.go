@@ -23,6 +23,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/registry"
@@ -74,11 +75,15 @@ func (st *stream) subscribe(d *registry.Domain) (e *ending) {
 		return diagnosed(bad[0], st.open.Text)
 	}
 	relay := plan.Relay
+	shown := relay.Schema
+	if st.open.NewestType != wire.StoredTypes {
+		shown = shown.Replace(types.Date, types.Datetime)
+	}
 	filtering, stop := st.filterContext()
 	defer stop()
 	s := &subscriber{
 		stream: st, plan: plan, contract: relay.Contract(), began: d, checked: d,
-		schema: wire.RowsSchema(wire.RowsSubscription, relay.Schema.Fields()), keyText: rowstream.KeyText(relay),
+		schema: wire.RowsSchema(wire.RowsSubscription, shown.Fields()), keyText: rowstream.KeyText(relay),
 		encoder: rowstream.Encoder{Alloc: st.server.alloc},
 		scratch: expr.NewMeteredScratch(st.server.config.Engine.Budget().NewReaderMeter(filtering)),
 		granted: make(chan struct{}, 1), lossWait: osclock.NewAlarm(lossDelay),
@@ -96,7 +101,7 @@ func (st *stream) subscribe(d *registry.Domain) (e *ending) {
 	defer detach()
 	st.server.subscriptions.Add(1)
 	defer st.server.subscriptions.Add(-1)
-	opened := wire.RowsOpened{Fields: relay.Schema.Fields(), Relay: string(relay.Ref.Name)}
+	opened := wire.RowsOpened{Fields: shown.Fields(), Relay: string(relay.Ref.Name)}
 	if relay.Branch != nil {
 		opened.KeyFields = relay.Branch.Schema.Fields()
 	}
@@ -258,6 +263,12 @@ func (s *subscriber) deliverNext(queue *tap.Tap) bool {
 		defer item.Record.Release()
 	}
 	rows, all := s.choose(item)
+	var distant []int
+	item.Record, distant = s.convertDates(item.Record)
+	defer item.Record.Release()
+	if len(distant) > 0 {
+		rows, all = s.withoutDistant(item.Record, rows, all, distant), false
+	}
 	switch n := int64(len(rows)); {
 	case !all && n == 0:
 	case s.plan.Dropping && s.credit.Load() <= 0:
@@ -302,12 +313,50 @@ func (s *subscriber) choose(item tap.Item) (rows []uint32, all bool) {
 		return rows, all
 	}
 	if all {
-		rows = make([]uint32, n)
-		for i := range rows {
-			rows[i] = uint32(i)
-		}
+		rows = allRows(n)
 	}
 	return slices.DeleteFunc(rows, func(uint32) bool { return rand.Float64() >= s.plan.Rate }), false
+}
+
+func allRows(n int) []uint32 {
+	rows := make([]uint32, n)
+	for i := range rows {
+		rows[i] = uint32(i)
+	}
+	return rows
+}
+
+// convertDates returns a record with the subscriber's types, which the caller releases. distant lists the
+// rows in which a DATE that would be sent is outside the range of DATETIME.
+func (s *subscriber) convertDates(record arrow.RecordBatch) (_ arrow.RecordBatch, distant []int) {
+	columns := slices.Clone(record.Columns())
+	for i, f := range s.plan.Relay.Schema.Fields() {
+		if !f.Type.Has(types.Date) {
+			continue
+		}
+		converted, failed := expr.ConvertDates(columns[i].Data(), s.schema.Field(i).Type, s.server.alloc)
+		defer converted.Release()
+		columns[i] = converted
+		if !f.Sensitive {
+			distant = append(distant, failed...)
+		}
+	}
+	slices.Sort(distant)
+	return array.NewRecordBatch(s.schema, columns, record.NumRows()), distant
+}
+
+// withoutDistant removes such rows from a choice, and reports them as lost.
+func (s *subscriber) withoutDistant(record arrow.RecordBatch, rows []uint32, all bool, distant []int) []uint32 {
+	if all {
+		rows = allRows(int(record.NumRows()))
+	}
+	return slices.DeleteFunc(rows, func(row uint32) bool {
+		_, isDistant := slices.BinarySearch(distant, int(row))
+		if isDistant {
+			s.lose(1, expr.DateOutOfRange)
+		}
+		return isDistant
+	})
 }
 
 // withoutBackfills removes from a choice the rows that an updating view sends to a new emitter only.
@@ -332,7 +381,7 @@ func (s *subscriber) project(record arrow.RecordBatch, rows []uint32) arrow.Reco
 	for i, c := range record.Columns() {
 		switch {
 		case s.plan.Relay.Schema.Field(i).Sensitive:
-			columns[i] = batch.Nulls(c.DataType(), n, s.server.alloc)
+			columns[i] = batch.Nulls(s.schema.Field(i).Type, n, s.server.alloc)
 		case rows != nil:
 			columns[i] = batch.TakeColumn(c, picks, s.server.alloc)
 		default:

@@ -74,6 +74,7 @@ var edges = []edge{
 	{"host/expr", "host/expr", "column loops, text scans and construction are its parts"},
 	{"host/codec", "host/codec", "each format implements the codec port"},
 	{"host/codec/timeformat", "host/expr/calendar", "codecs and functions share one syntax for date formats"},
+	{"host/codec/column", "host/expr/scan", "a DATE is read from whatever a DATETIME is"},
 	{"host/codec/column", "host/expr/sqltime", "codecs and casts read the same dates, times and intervals"},
 	{"host/model", "host/nspl/ast", "definitions are checked from the tree"},
 	{"host/model", "host/nspl/lex", "a rename finds the calls in the source of a function"},

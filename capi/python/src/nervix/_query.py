@@ -54,6 +54,8 @@ def _parse_type(name: str, tokens: deque[str]) -> Field:
     match word:
         case "DATETIME":
             return Field(name, "tsn", "+00:00")
+        case "TIME" | "INTERVAL":
+            return Field(name, "u")
         case "DECIMAL":
             field = Field(name, "d", f"{tokens.popleft()},{tokens.popleft()}")
         case "VEC" | "LIST":

@@ -174,7 +174,7 @@ class LiveRows {
     this.#socket.unsubscribe(this.#subscription);
     this.#throttled = false;
     if (this.#status !== "active") this.#status = "connecting";
-    const fields = { ...this.#target, where: this.#where || undefined, dropping: true };
+    const fields = { ...this.#target, where: this.#where || undefined, dropping: true, dates: true };
     const reply = this.#socket.send("subscribe", fields, (event) => this.#receive(event));
     const id = (this.#subscription = this.#socket.lastID);
     try {

@@ -11,7 +11,7 @@ import { cellValue, problem, table } from "./widgets.js";
 /**
  * The answer to a SELECT.
  * @typedef {{
- *   columns: {name: string, type: string}[], rows: Record<string, unknown>[], omitted: Integer, incomplete?: Incomplete,
+ *   columns: {name: string, type: string, date?: boolean}[], rows: Record<string, unknown>[], omitted: Integer, incomplete?: Incomplete,
  * }} ResultSet
  */
 
@@ -32,8 +32,9 @@ export function resultTable(label, { columns, rows, omitted, incomplete }, limit
     /^([IUF]\d|DECIMAL)/.test(type) ? "#" + name : name.replace(/^#/, " #"),
   );
   const cells = rows.slice(0, limit).map((row) =>
-    columns.map(({ name, type }) => {
+    columns.map(({ name, type, date }) => {
       const value = Object.hasOwn(row, name) ? row[name] : null;
+      if (date && typeof value === "string") return cellValue(value.split("T")[0]);
       const scale = /^DECIMAL\(\d+, ?(\d+)\)/.exec(type)?.[1];
       return cellValue(scale && typeof value === "number" ? decimalText(value, Number(scale)) : value);
     }),
