@@ -140,6 +140,8 @@ type checker struct {
 	slots int
 	// signaturesOnly leaves those calls uninlined. The result must not be run.
 	signaturesOnly bool
+	// lambda is the innermost lambda whose body is being checked, or nil.
+	lambda *lambdaScope
 }
 
 func (c *checker) report(span fault.Span, code fault.Code, message, hint string) operand {
@@ -197,7 +199,7 @@ func (c *checker) expr(e ast.Expr) operand {
 	v = c.fold(v)
 	c.growth.Result = siblings + c.weigh(v)
 	c.underestimate = max(c.underestimate, underestimate)
-	return v
+	return c.lambda.capture(v)
 }
 
 func (c *checker) literal(e *ast.Literal) operand {

@@ -92,6 +92,10 @@ type run struct {
 	owned []arrow.Array
 	// bound holds the arguments of the inlined functions that have begun, by slot.
 	bound []column
+	// variables holds the parameters and captures of the innermost lambda. In its body, n counts
+	// elements, and rows still counts the rows of the attempt.
+	variables []column
+	rows      int
 
 	// from is the row of env that the nodes see as row 0.
 	from int
@@ -105,6 +109,7 @@ type run struct {
 
 func (r *run) start(env *Env, from, to int) {
 	r.env, r.from, r.n = env, from, to-from
+	r.rows = r.n
 	r.failed, r.list = nil, r.list[:0]
 	r.transient, r.metered = false, true
 	r.made, r.allocated, r.reserved = 0, 0, 0
@@ -122,6 +127,7 @@ func (r *run) release() {
 	r.unfinished = emptied(r.unfinished)
 	r.bound = emptied(r.bound)
 	r.stack = emptied(r.stack)
+	r.variables = nil
 	r.frame = frame{}
 	r.metered = false
 	r.mem.reset()

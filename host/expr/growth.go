@@ -47,11 +47,11 @@ func (c *checker) weigh(v operand) float64 {
 	}
 	size := max(c.growth.Result, 1)
 	switch x := v.node.(type) {
-	case *reference:
+	case *reference, variable:
 		return 1
 	case *parameter:
 		return x.size
-	case *binding: // its body is counted already
+	case *binding, *let: // its body is counted already
 		return size
 	case *concat:
 		if x.separated {

@@ -45,7 +45,7 @@ func (c *checker) headers(e *ast.Call) operand {
 	c.read(ref)
 	v := operand{node: &reference{ref: ref}, typ: ref.Type}
 	c.growth.Result += c.weigh(v)
-	return v
+	return c.lambda.capture(v)
 }
 
 // read notes that the expression reads a column.

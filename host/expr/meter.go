@@ -101,7 +101,7 @@ func (r *run) reserve() {
 	}
 	// Only a single row waits. Several are divided instead, so that ordinary rows make progress within
 	// UnmeteredBytes even while others hold the whole budget.
-	bytes, wait := r.allocated-r.reserved, r.n <= 1
+	bytes, wait := r.allocated-r.reserved, r.rows <= 1
 	switch {
 	case r.mem.meter == nil || r.mem.meter.Reserve(bytes, wait):
 		r.reserved += bytes

@@ -98,6 +98,8 @@ type jsonScanner struct {
 	doc, found []byte
 	path       []jsonpath.Step
 	defect     *Defect
+	// lenient allows trailing commas, NaN and infinity.
+	lenient bool
 }
 
 func (s *jsonScanner) at(i int) byte {
@@ -129,6 +131,9 @@ func (s *jsonScanner) value(i, depth int, onPath bool) (end int) {
 		end = s.word(i, "null")
 	default:
 		end = s.number(i)
+	}
+	if end < 0 && s.lenient {
+		end = s.nonFinite(i)
 	}
 	if onPath && depth == len(s.path) && end >= 0 {
 		s.found = s.doc[i:end]
@@ -166,6 +171,9 @@ func (s *jsonScanner) container(i, depth int, onPath bool) int {
 			return i + 1
 		case ',':
 			i = s.space(i + 1)
+			if s.lenient && s.at(i) == closer {
+				return i + 1
+			}
 		default:
 			return -1
 		}
