@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
 )
@@ -57,21 +58,27 @@ func Statement(src string) (ast.Statement, fault.Diagnostics) {
 }
 
 // Expr parses a text that is one expression; for tests and tools.
-func Expr(src string) (ast.Expr, fault.Diagnostics) {
+func Expr(src string) (ast.Expr, fault.Diagnostics) { return fragment(src, (*parser).expr) }
+
+// SQLType parses a text that is one type of SQL.
+func SQLType(src string) (types.Type, fault.Diagnostics) { return fragment(src, (*parser).sqlType) }
+
+// fragment parses a whole text by one rule of the grammar.
+func fragment[T any](src string, rule func(*parser) T) (none T, _ fault.Diagnostics) {
 	if d := invalidEncoding(src); d != nil {
-		return nil, d
+		return none, d
 	}
 	p := newParser(src)
 	p.tok = lex.Next(src, 0) // a parenthesis begins no query here
-	var x ast.Expr
+	var x T
 	defect := p.attempt(func() {
-		x = p.expr()
+		x = rule(p)
 		if !p.atEnd() {
 			p.fail()
 		}
 	})
 	if defect != nil {
-		return nil, fault.Diagnostics{*defect}
+		return none, fault.Diagnostics{*defect}
 	}
 	return x, nil
 }

@@ -53,9 +53,9 @@ func (b *Builder) castAll(values []*plan.Expr, to plan.Type) []*plan.Expr {
 // convert is CAST or TRY_CAST, without folding.
 func (b *Builder) convert(x *plan.Expr, to plan.Type, try bool) *plan.Expr {
 	from := x.Type
-	to = plan.Type{Type: to.Type, Logical: to.Logical}
+	to.Optional, to.Sensitive = false, false
 	switch {
-	case from.Equal(to.Type) && from.Logical == to.Logical:
+	case sameType(from, to):
 		return x
 	case isNull(x), x.Op == plan.OpNull:
 		return plan.Null(to)

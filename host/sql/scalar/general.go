@@ -22,7 +22,10 @@ func init() {
 func selecting(name string) buildFunc {
 	return func(b *Builder, args []*plan.Expr) *plan.Expr {
 		args = b.Unify(args...)
-		return withLogical(b.Call(name, args...), args[0].Type.Logical)
+		if args[0].Type.IsNested() && (name == "greatest" || name == "least") {
+			return b.keepingElements("sql_nested_"+name, args...)
+		}
+		return refined(b.Call(name, args...), args[0].Type)
 	}
 }
 

@@ -37,13 +37,13 @@ func InSQLTerms(message string) string {
 func TypeName(t plan.Type) string {
 	switch {
 	case t.IsList():
-		return TypeName(plan.Type{Type: t.Item(), Logical: t.Logical}) + "[]"
+		return TypeName(t.Element()) + "[]"
 	case t.Scalar == types.Map:
-		return "MAP(VARCHAR, " + TypeName(plan.Type{Type: *t.Elem}) + ")"
+		return "MAP(VARCHAR, " + TypeName(t.Element()) + ")"
 	case t.Scalar == types.Struct:
 		var members []string
-		for _, m := range t.Members {
-			members = append(members, strings.TrimSuffix(m.String(), m.Type.String())+TypeName(plan.Type{Type: m.Type}))
+		for i, m := range t.Members {
+			members = append(members, strings.TrimSuffix(m.String(), m.Type.String())+TypeName(t.Member(i)))
 		}
 		return "STRUCT(" + strings.Join(members, ", ") + ")"
 	case t.Scalar == types.Decimal:

@@ -112,7 +112,7 @@ func (b *Builder) CommonType(x, y plan.Type) (_ plan.Type, ok bool) {
 	switch {
 	case isNullType(x):
 		return y, true
-	case isNullType(y), x.Equal(y.Type) && x.Logical == y.Logical:
+	case isNullType(y), sameType(x, y):
 		return x, true
 	}
 	if t, ok := b.commonNestedType(x, y); ok {
@@ -139,6 +139,9 @@ func (b *Builder) equalityType(x, y plan.Type) (_ plan.Type, ok bool) {
 	}
 	if t, ok := b.CommonType(x, y); ok && y.Logical != plan.UUID {
 		return t, true
+	}
+	if x.IsNested() {
+		return combineParts(x, y, b.equalityType)
 	}
 	return y, isNullType(x) || x.Scalar == types.String || x.Scalar == types.Bool && isNumberType(y)
 }

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package scalar
+
+import (
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/sql/plan"
+)
+
+// listAggregates are the aggregates that have a function with the prefix list_.
+const listAggregates = "any_value approx_count_distinct avg bit_and bit_or bit_xor bool_and bool_or count entropy " +
+	"first histogram kurtosis kurtosis_pop last mad max median min mode product sem skewness stddev_pop stddev_samp " +
+	"string_agg sum var_pop var_samp"
+
+func init() {
+	rows := []function{
+		{"list_aggregate|list_aggr|array_aggregate|array_aggr|aggregate(list LIST, name VARCHAR, [constant ANY]...)",
+			func(b *Builder, args []*plan.Expr) *plan.Expr {
+				return b.listAggregate(strings.ToLower(b.literalText(args[1])), args[0], args[2:])
+			},
+			"The named aggregate of the elements.", "list_aggregate([4, 5], 'string_agg', '-') = '4-5'"},
+	}
+	for name := range strings.FieldsSeq(listAggregates) {
+		sample := "[1, 2, 4, 8]"
+		if strings.HasPrefix(name, "bool_") {
+			sample = "[true, false]"
+		}
+		rows = append(rows, function{
+			"list_" + name + "(list LIST)",
+			func(b *Builder, args []*plan.Expr) *plan.Expr { return b.listAggregate(name, args[0], nil) },
+			"The aggregate `" + name + "` of the elements.", "list_" + name + "(" + sample + ") IS NOT NULL",
+		})
+	}
+	register("Aggregates of a list", rows)
+}
+
+// listAggregate binds an aggregate as if the elements were the rows of a column. Each expression that
+// the aggregate computes from that column then becomes a lambda.
+func (b *Builder) listAggregate(name string, list *plan.Expr, constants []*plan.Expr) *plan.Expr {
+	if !IsAggregate(name) {
+		b.Fail(fault.SQLName, "there is no aggregate `"+name+"`", Alternatives("aggregates", name, AggregateNames()))
+	}
+	counts := b.counts
+	defer func() { b.counts = counts }() // Aggregate takes the columns that list_count reads for counts
+
+	return b.let(b.asList(list), func(list *plan.Expr) *plan.Expr {
+		element := &plan.Column{Type: list.Type.Element().OrNull()}
+		written := plan.Call{Function: name, Args: append([]*plan.Expr{plan.Read(element)}, constants...)}
+		return b.Aggregate(written, func(c *plan.Call) *plan.Expr { return b.aggregateElements(list, element, c) })
+	})
+}
+
+// aggregateElements computes a call for a list, whose elements the call reads as a column.
+func (b *Builder) aggregateElements(list *plan.Expr, element *plan.Column, c *plan.Call) *plan.Expr {
+	if len(c.Args) != 1 {
+		b.Fail(fault.SQLUnsupported, strings.ToUpper(c.Function)+" of a list is not supported",
+			"aggregate the rows of UNNEST(list)")
+	}
+	asLambda := func(body *plan.Expr) *plan.Expr {
+		return b.unaryLambda(element.Type, func(x *plan.Expr) *plan.Expr {
+			// The lambdas inside body were numbered without x, and must not hide it.
+			return renumbered(body, x.Int).Substitute(map[*plan.Column]*plan.Expr{element: x})
+		})
+	}
+	if c.Filter != nil {
+		list = listFilter(b, []*plan.Expr{list, asLambda(c.Filter)})
+	}
+	value := c.Args[0]
+	if len(c.Order) > 0 {
+		value = makeTuple(b, []*plan.Expr{value, c.Order[0].Value})
+	}
+	args := []*plan.Expr{listTransform(b, []*plan.Expr{list, asLambda(value)}), plan.String(c.Function)}
+	call, _ := AggregateCall(c)
+	for _, parameter := range call.Parameters {
+		args = append(args, plan.String(parameter))
+	}
+	return refined(b.Call("sql_list_aggregate", args...), c.Result.Type)
+}
+
+// renumbered increments the numbers of the parameters from first on.
+func renumbered(x *plan.Expr, first int64) *plan.Expr {
+	return x.Replace(func(part *plan.Expr) *plan.Expr {
+		if part.Op != plan.OpParameter || part.Int < first {
+			return nil
+		}
+		return part.With(func(e *plan.Expr) { e.Int++ })
+	})
+}
