@@ -97,6 +97,8 @@ type Put struct {
 	Reset bool
 	// Derived is set if the put needs no statement, because it follows from a table or view.
 	Derived bool
+	// Explain returns the plan of a view as a tree. It is nil unless the change has compiled the view.
+	Explain func() string
 	// NamesOnly is set if only names differ: that of the definition, or those that it refers to.
 	NamesOnly bool
 	// Note describes what the change means for state that is kept. It is usually empty.

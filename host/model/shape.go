@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -47,6 +48,13 @@ func writeShape(b *strings.Builder, v reflect.Value) {
 			writeShape(b, v.Index(i))
 		}
 		b.WriteByte(']')
+	case reflect.Map:
+		entries := make([]string, 0, v.Len())
+		for key, value := range v.Seq2() {
+			entries = append(entries, shape(key.Interface())+":"+shape(value.Interface()))
+		}
+		slices.Sort(entries)
+		b.WriteString("{" + strings.Join(entries, " ") + "}")
 	case reflect.Struct:
 		writeStruct(b, v)
 	case reflect.String:

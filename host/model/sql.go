@@ -42,6 +42,8 @@ type sqlOutcome struct {
 	errs, warnings fault.Diagnostics
 	// reset is the reason why an existing table or view starts again without rows, or empty.
 	reset string
+	// explain is sqlapi.Plan.Explain if the parts are those of a view that was just compiled.
+	explain func() string
 }
 
 func newSQLState() sqlState {
@@ -239,6 +241,9 @@ func (c *candidate) listSQLEffects(result *Candidate) {
 		owner, restarted := c.sql.restarted[put.Ref]
 		unchanged := (restarted || ast.IsSQL(put.Ref.Kind)) && old != nil && Equivalent(old, put.Definition)
 		result.Puts[i].Derived = unchanged || ast.IsGenerated(put.Definition)
+		if out := c.sql.outcomes[put.Ref]; out != nil {
+			result.Puts[i].Explain = out.explain
+		}
 		switch {
 		case c.allStarts() == 0:
 		case c.startsAgain(put.Ref):

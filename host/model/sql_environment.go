@@ -48,8 +48,7 @@ func CoversHistory(definitions catalog.Catalog, plan *sqlapi.Plan) bool {
 func CompileView(
 	compiler *sqlapi.Compiler, definitions catalog.Catalog, view *ast.CreateView,
 ) (*sqlapi.Plan, fault.Diagnostics) {
-	env, _ := newCandidate(definitions, nil).environment(definitions)
-	env.Generation, env.Sorted = 1, view.DefName() == SortedView
+	env, _ := newCandidate(definitions, nil).viewEnvironment(definitions, view, 1)
 	plan, _, errs := compiler.CompileView(view, env)
 	return plan, errs
 }
@@ -88,6 +87,16 @@ func (c *candidate) environment(definitions catalog.Catalog) (sqlapi.Environment
 		Endless: func(relay ident.Name) bool { return Endless(definitions, relay) },
 		Extend:  func(fields expr.Scope) expr.Scope { return domainScope{fields, graphOf} },
 	}, lookups
+}
+
+func (c *candidate) viewEnvironment(
+	definitions catalog.Catalog, view *ast.CreateView, generation int,
+) (sqlapi.Environment, *compilerCatalog) {
+	env, lookups := c.environment(definitions)
+	env.Generation = generation
+	env.Sorted = view.DefName() == SortedView
+	env.Bare = env.Sorted || view.DefName() == QueryView
+	return env, lookups
 }
 
 // compilerCatalog records the last object that the compiler does not find.

@@ -20,12 +20,11 @@ func (c *candidate) compileKeyedTable(ref ident.Ref, table *ast.CreateTable) *sq
 	if errs := c.checkSharedSlot(table); errs != nil {
 		return &sqlOutcome{errs: errs}
 	}
-	parts, errs := c.tableParts(ref, old, table)
-	if len(errs) > 0 {
-		return &sqlOutcome{errs: errs}
+	out := c.tableParts(ref, old, table)
+	compiled := out.compiled
+	if compiled == nil {
+		return out
 	}
-	compiled := compiledOf(c.base.Find(ref))
-	out := &sqlOutcome{compiled: &compiled, parts: parts}
 	if table.Captured() && table.Parallelism.Count() > 1 {
 		out.warnings = append(out.warnings, fault.At(fault.StagePlan, fault.SQLUnsupported, table.Parallelism.Span,
 			"PARALLELISM has no effect on a PostgreSQL table, whose changes are applied in order", "set it on the views"))
@@ -37,7 +36,7 @@ func (c *candidate) compileKeyedTable(ref ident.Ref, table *ast.CreateTable) *sq
 		compiled.Serial = c.nextSerial()
 	}
 	if old == nil || out.reset != "" {
-		compiled = ast.Compiled{Generation: compiled.Generation + 1, Serial: c.nextSerial()}
+		*compiled = ast.Compiled{Generation: compiled.Generation + 1, Layout: compiled.Layout, Serial: c.nextSerial()}
 		ingestor := c.ref(ident.KindIngestor, ref.Name)
 		if c.base.Find(ingestor) != nil && canRewind(c.now, table) {
 			c.resets = append(c.resets, ingestor)
@@ -190,7 +189,7 @@ func (c *candidate) compileCapture(slot replicationSlot) {
 			change = max(change, i)
 		}
 	}
-	if len(tables) == 0 || change < 0 {
+	if len(tables) == 0 || change < 0 || c.keepsCapture(slot, tables) {
 		return
 	}
 	owner := max(0, slices.IndexFunc(tables, func(t *ast.CreateTable) bool {
@@ -217,6 +216,16 @@ func (c *candidate) compileCapture(slot replicationSlot) {
 		shared = nil
 	}
 	c.touch(change, c.now.Ref(tables[0]))
+}
+
+// keepsCapture reports whether the stored ingestor of a slot still fits, because its tables are as in the base.
+func (c *candidate) keepsCapture(slot replicationSlot, tables []*ast.CreateTable) bool {
+	return slices.EqualFunc(tablesOf(c.base, slot), tables, func(old, next *ast.CreateTable) bool {
+		ingestor := c.ref(ident.KindIngestor, next.DefName())
+		before, after := c.base.Find(ingestor), c.now.Find(ingestor)
+		return Equivalent(old, next) && compiledOf(old).Serial == compiledOf(next).Serial &&
+			shape(&before) == shape(&after) && c.unchanged(c.dependencies(next))
+	})
 }
 
 // AbandonedSlots returns a warning for each replication slot that ingestors read before a change and not

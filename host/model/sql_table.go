@@ -12,27 +12,35 @@ import (
 )
 
 // tableParts returns the stored parts of a table if it is unchanged, and otherwise compiles it. old may be nil.
-func (c *candidate) tableParts(ref ident.Ref, old, table *ast.CreateTable) ([]ast.Definition, fault.Diagnostics) {
+// The outcome has the records of the old table, with the layout of the parts.
+func (c *candidate) tableParts(ref ident.Ref, old, table *ast.CreateTable) *sqlOutcome {
+	compiled := compiledOf(c.base.Find(ref))
+	stored := partsOf(c.base, ref)
 	if old != nil && Equivalent(old, table) && c.unchanged(c.dependencies(table)) {
-		return partsOf(c.base, ref), nil
+		return &sqlOutcome{compiled: &compiled, parts: stored}
 	}
 	env, lookups := c.environment(c.now)
-	definitions, errs := c.sqlCompiler().CompileTable(table, env)
-	if len(errs) > 0 {
-		return nil, lookups.relate(errs)
+	if old != nil && compiled.Layout == nil && !changesValues(old, table) && !c.changesFunction(stored) {
+		env.Retained, _ = c.base.Find(c.ref(ident.KindSchema, ref.Name)).(*ast.CreateSchema)
 	}
-	return asParts(table, definitions), nil
+	plan, errs := c.sqlCompiler().CompileTable(table, env)
+	if len(errs) > 0 {
+		return &sqlOutcome{errs: lookups.relate(errs)}
+	}
+	if env.Retained == nil {
+		compiled.Layout = plan.Layout
+	}
+	return &sqlOutcome{compiled: &compiled, parts: asParts(table, plan.Definitions)}
 }
 
 // compileTable compiles a table unless it is unchanged. Its ingestor keeps its name, and so its position.
 func (c *candidate) compileTable(ref ident.Ref, table *ast.CreateTable) *sqlOutcome {
 	old, _ := c.base.Find(ref).(*ast.CreateTable)
-	parts, errs := c.tableParts(ref, old, table)
-	if len(errs) > 0 {
-		return &sqlOutcome{errs: errs}
+	out := c.tableParts(ref, old, table)
+	compiled := out.compiled
+	if compiled == nil {
+		return out
 	}
-	compiled := compiledOf(c.base.Find(ref))
-	out := &sqlOutcome{compiled: &compiled, parts: parts}
 
 	ingestor := c.ref(ident.KindIngestor, ref.Name)
 	switch {
@@ -53,7 +61,7 @@ func (c *candidate) compileTable(ref ident.Ref, table *ast.CreateTable) *sqlOutc
 		compiled.Generation++
 	}
 	if out.reset != "" {
-		compiled = ast.Compiled{Generation: compiled.Generation + 1}
+		*compiled = ast.Compiled{Generation: compiled.Generation + 1, Layout: compiled.Layout}
 		if canRewind(c.now, table) {
 			c.resets = append(c.resets, ingestor)
 		}

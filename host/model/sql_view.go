@@ -3,6 +3,7 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"reflect"
@@ -126,23 +127,59 @@ func (c *candidate) sameGeneration(ref ident.Ref, old, view *ast.CreateView) *sq
 
 	replayed := func(table ident.Ref) bool { return slices.Contains(compiled.Replayed, objectOf(table)) }
 	next := c.plan(c.now, view, compiled.Generation, replayed)
-	if next.compiled == nil {
+	// The private ingestors of two tables can differ in nothing but their sources, so the names must agree.
+	if next.compiled == nil || !slices.Equal(inputNames(old), inputNames(view)) {
 		return nil
 	}
-	// The private ingestors of two tables can differ in nothing but their sources.
-	sameTables := slices.Equal(inputNames(old), inputNames(view))
-	if sameTables && maps.Equal(c.computation(kept.parts), c.computation(next.parts)) {
+	computation := c.computation(next.parts)
+	if maps.Equal(c.computation(kept.parts), computation) {
 		next.compiled.Missed, next.warnings = compiled.Missed, nil
 		return next
 	}
 
 	// Another version may have compiled the stored parts. They stay if the changes make no difference
 	// to this compiler.
-	before := c.plan(c.base, withParallelism(old, view.Parallelism), compiled.Generation, replayed)
-	if sameTables && shape(before.parts) == shape(next.parts) {
-		return kept
+	before := c.plan(c.base, old, compiled.Generation, replayed)
+	if !maps.Equal(c.computation(before.parts), computation) {
+		return nil
 	}
-	return nil
+	if compiled.Layout != nil {
+		compiled.Layout = new(*compiled.Layout)
+		compiled.Layout.Times, compiled.Layout.Lateness = next.compiled.Layout.Times, next.compiled.Layout.Lateness
+	}
+	c.followTables(kept.parts)
+	return kept
+}
+
+// followTables updates the stored parts of a view that have the source or the parallelism of a table: the
+// ingestor and relay that replay it, and the branch in which its subtasks aggregate their own rows.
+func (c *candidate) followTables(parts []ast.Definition) {
+	tables := map[ident.Name]ident.Name{}
+	for _, part := range parts {
+		if ingestor, ok := part.(*ast.CreateIngestor); ok {
+			tables[part.DefName()] = TableOf(c.base, ingestor)
+		}
+	}
+	for _, part := range parts {
+		if part.DefKind() != ident.KindReingestor {
+			continue
+		}
+		reingestor := ast.ProcessorOf(part)
+		input, target := reingestor.Inputs.From[0].Relay.Name, reingestor.Routes[0].Branch
+		if len(target.Set) == 1 && target.Set[0].Field.Name == ast.LocalKeyField {
+			tables[target.Branch.Name] = cmp.Or(tables[input], input)
+		}
+	}
+	for i, part := range parts {
+		table, ok := c.now.Find(c.ref(ident.KindTable, tables[part.DefName()])).(*ast.CreateTable)
+		if !ok {
+			continue
+		}
+		parts[i] = withParallelism(part, table.Parallelism)
+		if ingestor, ok := parts[i].(*ast.CreateIngestor); ok {
+			ingestor.Source = table.Source
+		}
+	}
 }
 
 // computation describes what parts compute. It omits what can change without affecting state.
@@ -189,8 +226,7 @@ func (c *candidate) newGeneration(view *ast.CreateView, generation int) *sqlOutc
 func (c *candidate) plan(
 	definitions catalog.Catalog, view *ast.CreateView, generation int, wantsReplay func(ident.Ref) bool,
 ) *sqlOutcome {
-	env, lookups := c.environment(definitions)
-	env.Generation, env.Sorted = generation, view.DefName() == SortedView
+	env, lookups := c.viewEnvironment(definitions, view, generation)
 	env.Serial = c.serialOf(view, generation)
 	env.Replay = func(name ident.Name) bool {
 		table := c.ref(ident.KindTable, name)
@@ -207,19 +243,17 @@ func (c *candidate) plan(
 	if len(errs) > 0 {
 		return &sqlOutcome{errs: lookups.relate(errs)}
 	}
-	compiled := &ast.Compiled{Generation: generation, Updating: plan.Updating, Key: plan.Key, Dates: plan.Dates}
-	compiled.PreAggregated = plan.PreAggregated
-	out := &sqlOutcome{compiled: compiled, parts: asParts(view, plan.Definitions), warnings: warnings}
+	compiled := &ast.Compiled{
+		Generation: generation, Updating: plan.Updating, Key: plan.Key, Dates: plan.Dates,
+		PreAggregated: plan.PreAggregated, Layout: plan.Layout,
+	}
+	out := &sqlOutcome{compiled: compiled, parts: asParts(view, plan.Definitions), warnings: warnings, explain: plan.Explain}
 
-	// A second plan, for any other PARALLELISM, shows which parts follow that clause. Changing it then
-	// needs no compiler.
-	other, _, _ := c.sqlCompiler().CompileView(withParallelism(view, ast.Parallelism{Above: view.Parallelism.Above ^ 1}), env)
+	// The parts record which of them follow PARALLELISM, so that changing it needs no compiler.
 	uses := slices.Clone(plan.Reads)
-	for i, part := range out.parts {
+	for _, part := range out.parts {
 		generated := part.Head().Generated
-		if other != nil && i < len(other.Definitions) {
-			generated.Parallel = ast.ParallelismOf(other.Definitions[i]).Above != ast.ParallelismOf(part).Above
-		}
+		generated.Parallel = part.DefKind() == ident.KindBranch && slices.Contains(plan.Parallel, part.DefName())
 		if expressions := plan.Expressions[part.DefName()]; part.DefKind().Operator() && len(expressions) > 0 {
 			generated.Expressions = expressions
 		}

@@ -27,8 +27,8 @@ type ViewQuery struct {
 	// Where is nil if every row is selected.
 	Where *expr.Program
 	Order []SortColumn
-	// Limit is math.MaxUint64 if omitted.
-	Limit uint64
+	// Limit is the number of rows to select, or math.MaxUint64 for all. The first Offset of them are not shown.
+	Limit, Offset uint64
 }
 
 // SortColumn is a key of ORDER BY. Column is an index into ViewQuery.Values.
@@ -47,9 +47,9 @@ func (g *Graph) ViewQuery(compiler *sqlapi.Compiler, q *ast.Query) (*ViewQuery, 
 	if len(faults) > 0 {
 		return nil, faults
 	}
-	plan := &ViewQuery{Table: table, Values: scan.Values, Where: scan.Where, Limit: math.MaxUint64}
+	plan := &ViewQuery{Table: table, Values: scan.Values, Where: scan.Where, Limit: math.MaxUint64, Offset: scan.Offset}
 	if scan.Limit != nil {
-		plan.Limit = scan.Limit.Value
+		plan.Limit = scan.Offset + min(scan.Limit.Value, math.MaxUint64-scan.Offset)
 	}
 	var fields []types.Field
 	for i, c := range scan.Columns {
@@ -89,7 +89,7 @@ func (g *Graph) queriedTable(q *ast.Query) (*ResultTable, *types.Schema, fault.D
 	from := q.Selects[0].From
 	if len(q.With) > 0 || from == nil || from.Name.Text == "" {
 		return nil, nil, fault.Diagnostics{fault.At(fault.StageCheck, fault.SQLUnsupported, q.Span,
-			"a server answers only SELECT columns FROM view [WHERE] [ORDER BY] [LIMIT]",
+			"a server answers only SELECT columns FROM view [WHERE] [ORDER BY] [LIMIT] [OFFSET]",
 			"create a view for this query and select from that, or query files with nervixd sql")}
 	}
 	name := ident.Name(strings.ToLower(from.Name.Text))

@@ -2,7 +2,12 @@
 
 package sql
 
-import "github.com/nervix-go/nervix/host/sql/sqlapi"
+import (
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/rules"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
+)
 
 // The inputs and outputs of the compiler.
 type (
@@ -15,11 +20,16 @@ type (
 )
 
 // Compiler returns the compiler in the form that package model takes.
-func Compiler() *sqlapi.Compiler {
+func Compiler() *sqlapi.Compiler { return CompilerWith(rules.List) }
+
+// CompilerWith returns a compiler that applies only some of rules.List. It must have all that are not optional.
+func CompilerWith(list []rules.Rule) *sqlapi.Compiler {
 	return &sqlapi.Compiler{
 		CompileTable:   CompileTable,
 		CompileCapture: CompileCapture,
-		CompileView:    CompileView,
 		CompileScan:    CompileScan,
+		CompileView: func(v *ast.CreateView, env Environment) (*Plan, fault.Diagnostics, fault.Diagnostics) {
+			return compileView(v, env, list)
+		},
 	}
 }

@@ -63,11 +63,14 @@ type Compiled struct {
 type Layout struct {
 	// Dialect is the version of the rules by which the compiler chose the types of the fields.
 	Dialect int `json:"dialect"`
-	// Logical has the SQL type of the fields for which the schema does not tell it, such as JSON.
-	Logical map[ident.Name]string `json:"logical,omitempty"`
+	// Logical has the SQL type of the fields for which the schema does not tell it, such as JSON. The key of
+	// a struct's member is that of the struct, a dot and its index.
+	Logical map[string]string `json:"logical,omitempty"`
 	// Times has the fields that bound the event time. Lateness is the delay of the watermark in nanoseconds.
 	Times    map[ident.Name]EventTime `json:"times,omitempty"`
 	Lateness int64                    `json:"lateness,omitempty"`
+	// Constant means that some rows come from the query itself, as with VALUES, and are emitted only once.
+	Constant bool `json:"constant,omitempty"`
 }
 
 // EventTime is the stored form of plan.EventTime.

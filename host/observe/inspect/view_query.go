@@ -31,6 +31,8 @@ func (i *Inspector) selectRows(
 	rows := seen.Entries
 	total := min(uint64(len(rows.Listed))+rows.Omitted, plan.Limit)
 	rows.Listed = rows.Listed[:min(uint64(len(rows.Listed)), total)]
+	rows.Listed = rows.Listed[min(uint64(len(rows.Listed)), plan.Offset):]
+	total -= min(total, plan.Offset)
 	rows.Omitted = total - uint64(len(rows.Listed))
 	if stmt.Format == ast.FormatJSON {
 		incomplete := marks.New(d, graph.Catalog()).Report(graph.Catalog().Declared(table))

@@ -26,8 +26,8 @@ type Field struct {
 func (f Field) SQLName() string { return cmp.Or(f.External, string(f.Name)) }
 
 // FieldsOf returns the fields of a schema.
-func FieldsOf(schema *ast.CreateSchema) []Field {
-	return mapAll(schema.Fields, func(f ast.FieldDecl) Field {
+func FieldsOf(schema []ast.FieldDecl) []Field {
+	return mapAll(schema, func(f ast.FieldDecl) Field {
 		t := Type{Type: f.Type, Optional: f.Optional, Sensitive: f.Sensitive}
 		return Field{Name: f.Name.Name, External: f.ExternalName, Type: t}
 	})
@@ -73,31 +73,4 @@ func (c *Context) PublicFields(outputs []Output) []Field {
 		}
 	}
 	return fields
-}
-
-// dialect is the ast.Layout.Dialect of this compiler. Dialect 1 introduced DATE, TIME and INTERVAL fields.
-const dialect = 1
-
-// storedLogicals has the spellings in ast.Layout.Logical, which must not change.
-var storedLogicals = map[Logical]string{LocalTime: "local", JSON: "json", UUID: "uuid"}
-
-// NewLayout returns the layout of a relay with the given fields, and without event time.
-func NewLayout(fields []Field) *ast.Layout {
-	layout := &ast.Layout{Dialect: dialect, Logical: map[ident.Name]string{}, Times: map[ident.Name]ast.EventTime{}}
-	for _, f := range fields {
-		if name, ok := storedLogicals[f.Type.Logical]; ok {
-			layout.Logical[f.Name] = name
-		}
-	}
-	return layout
-}
-
-// LogicalIn returns the logical type that a layout records for a field.
-func LogicalIn(layout *ast.Layout, field ident.Name) Logical {
-	for logical, name := range storedLogicals {
-		if layout.Logical[field] == name {
-			return logical
-		}
-	}
-	return Plain
 }

@@ -17,7 +17,7 @@ import (
 
 // Compiler holds the functions of package sql with the same names. sql.Compiler returns it.
 type Compiler struct {
-	CompileTable   func(t *ast.CreateTable, env Environment) ([]ast.Definition, fault.Diagnostics)
+	CompileTable   func(t *ast.CreateTable, env Environment) (*Plan, fault.Diagnostics)
 	CompileCapture func(tables []*ast.CreateTable, env Environment) ([]ast.Definition, fault.Diagnostics)
 	CompileView    func(v *ast.CreateView, env Environment) (plan *Plan, warnings, errs fault.Diagnostics)
 	CompileScan    func(q *ast.Query, schema *types.Schema) (*Scan, fault.Diagnostics)
@@ -39,18 +39,23 @@ type Environment struct {
 	Endless func(relay ident.Name) bool
 	// Sorted means that the caller sorts the final rows by Plan.Order, so that ORDER BY needs no LIMIT.
 	Sorted bool
+	// Bare means that the view stands for a query without a name, whose columns may share a name.
+	Bare bool
+	// Retained is the stored schema of a table without an ast.Layout that is compiled again, or nil. Its
+	// fields keep their types, on which stored rows and the stored plans of views depend.
+	Retained *ast.CreateSchema
 	// Extend adds the domain's user functions and hash maps to a scope.
 	Extend func(expr.Scope) expr.Scope
 }
 
-// Plan is a compiled view.
+// Plan is a compiled view. That of a table has only Definitions and Layout.
 type Plan struct {
 	// Definitions implement the view. Their defaults are not filled in. They include a relay with the
 	// view's name, and its schema.
 	Definitions []ast.Definition
 	// Columns are the selected columns, without _op and _copy.
 	Columns []Column
-	// Dates lists the DATETIME fields that are a DATE in SQL.
+	// Dates lists the fields that are a DATE.
 	Dates []ident.Name
 	// Updating reports whether the view can retract rows. Key then lists the fields that identify a row.
 	Updating bool
@@ -68,6 +73,8 @@ type Plan struct {
 	Parallel []ident.Name
 	// Layout describes the relay to the queries that read it.
 	Layout *ast.Layout
+	// Explain returns the plan as a tree in the terms of the query.
+	Explain func() string
 	// Expressions has the SQL text of what the generated operators compute, by operator and output field.
 	// The empty field stands for the operator's condition.
 	Expressions map[ident.Name]map[ident.Name]string
@@ -106,6 +113,8 @@ type Scan struct {
 	Where *expr.Program
 	Order []SortField
 	Limit *ast.Uint
+	// Offset is the number of rows to skip before those that Limit counts.
+	Offset uint64
 }
 
 // DecodesChanges reports whether the codec of a table with a key must be extended to yield deletes, in the

@@ -4,6 +4,7 @@ package stream
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -33,6 +34,9 @@ func (g *generator) scan(n *plan.Scan, needed plan.ColumnSet) *stream {
 			t.Window = windows[t.Window]
 		}
 		s.times[column] = t
+		if t.Exact {
+			g.describe("event time: " + column.Name)
+		}
 	}
 	return s
 }
@@ -43,6 +47,11 @@ func (g *generator) openSource(source *plan.Source) *stream {
 		// A table with a key sends its stored rows to each new view, and then its changes to all views.
 		s := newStream(source.Name + ast.WeightedSuffix)
 		s.weighted = true
+		var key []string
+		for _, name := range source.Table.Key {
+			key = append(key, name.Text)
+		}
+		g.describe("key: " + strings.Join(key, ", "))
 		readers, serial := readField(ast.ReadersField, plan.TypeOf(types.I64)), int64(g.env.Serial)
 		s.conditions = []*plan.Expr{plan.Or(
 			plan.Compare(plan.OpGe, readers, plan.Integer(serial)),

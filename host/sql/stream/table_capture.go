@@ -104,5 +104,6 @@ func valueForm(t types.Type) bundled.ValueForm {
 
 var scalarForms = map[types.Scalar]bundled.ValueForm{
 	types.String: bundled.FormText, types.Bool: bundled.FormBool,
-	types.Bytes: bundled.FormBytes, types.Datetime: bundled.FormTime,
+	types.Bytes: bundled.FormBytes, types.Datetime: bundled.FormTime, types.Date: bundled.FormTime,
+	types.Time: bundled.FormText, types.Interval: bundled.FormText,
 }

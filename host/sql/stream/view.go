@@ -26,6 +26,11 @@ func View(ctx *plan.Context, env sqlapi.Environment, v *ast.CreateView, q *plan.
 	s := g.lowerQuery(q)
 	g.result.Updating = s.weighted || s.distinct
 	g.result.Layout = layoutOf(s, fields)
+	g.result.Layout.Constant = slices.ContainsFunc(plan.Nodes(q.Root), func(n plan.Node) bool {
+		_, ok := n.(*plan.Values)
+		return ok
+	})
+	g.result.Explain = func() string { return g.explain(q) }
 	switch {
 	case q.Final && g.result.Updating:
 		g.rejectRetractions(q.Root)
@@ -61,6 +66,9 @@ func (g *generator) outputFields(q *plan.Query) []plan.Field {
 	for i, f := range fields {
 		column := sqlapi.Column{Name: f.SQLName(), Field: f.Name, Hidden: q.Outputs[i].Hidden}
 		g.result.Columns = append(g.result.Columns, column)
+		if f.Type.Scalar == types.Date {
+			g.result.Dates = append(g.result.Dates, f.Name)
+		}
 	}
 	for _, key := range q.Order {
 		at := slices.IndexFunc(q.Outputs, func(output plan.Output) bool { return output.Column == key.Value.Column })

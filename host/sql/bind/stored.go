@@ -1,0 +1,234 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bind
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
+)
+
+// A query must agree with the relay that is stored for a table or view, whichever release compiled that.
+// So the names and types of its fields come from the stored schema, and the rest from its ast.Layout. Only
+// where no layout was recorded is the SQL of the table or view compiled again.
+
+// storedObjects is what a Binder knows about the tables, views and relays that it has read.
+type storedObjects struct {
+	relays map[ident.Name]*storedRelay
+	reads  []ident.Ref
+	// viewName is that of the view that reads them.
+	viewName ident.Name
+	// compileView is the argument of Binder.View. If it is nil, views without a layout are inlined.
+	compileView func(*ast.CreateView) *sqlapi.Plan
+}
+
+// A storedRelay is a source with the name and the type that a query sees for each field.
+type storedRelay struct {
+	plan.Source
+	columns []plan.Field
+}
+
+func objectName(name ast.SQLName) ident.Name { return ident.Name(strings.ToLower(name.Text)) }
+
+// stored reads a table, view or relay. It returns nil if there is none of that name.
+func (b *Binder) stored(name ast.SQLName) *scope {
+	defer b.Pin()()
+	if known := b.relays[objectName(name)]; known != nil {
+		return b.scanRelay(known)
+	}
+	for _, kind := range []ident.Kind{ident.KindTable, ident.KindView, ident.KindRelay} {
+		def := b.find(kind, name.Text)
+		if def == nil {
+			continue
+		}
+		b.dependOn(ident.Ref{Kind: kind, Name: def.DefName()})
+		switch def := def.(type) {
+		case *ast.CreateTable:
+			return b.scanRelay(b.tableRelay(def))
+		case *ast.CreateView:
+			return b.readView(def)
+		}
+		return b.scanRelay(b.addRelay(def.DefName(), plan.FieldsOf(b.schemaFields(def)), &ast.Layout{}))
+	}
+	return nil
+}
+
+func (b *Binder) dependOn(refs ...ident.Ref) {
+	for _, ref := range refs {
+		if !slices.Contains(b.reads, ref) {
+			b.reads = append(b.reads, ref)
+		}
+	}
+}
+
+// addRelay describes a relay for all its scans. It takes ownership of fields.
+func (b *Binder) addRelay(name ident.Name, fields []plan.Field, layout *ast.Layout) *storedRelay {
+	relay := &storedRelay{Source: plan.Source{Name: name, Lateness: layout.Lateness}, columns: fields}
+	for i, f := range fields {
+		fields[i].Type = plan.TypeIn(layout, f)
+		field := plan.SourceField{Field: f.Name, Stored: fields[i].Type}
+		if t, ok := layout.Times[f.Name]; ok {
+			field.Time = new(plan.EventTime(t))
+		}
+		relay.Fields = append(relay.Fields, field)
+	}
+	if b.relays == nil {
+		b.relays = map[ident.Name]*storedRelay{}
+	}
+	b.relays[name] = relay
+	return relay
+}
+
+// addRecompiledRelay is addRelay for a table or view without a stored layout. fields and layout are what this
+// compiler makes of it. A stored type prevails, except that a DATE which is stored as DATETIME is still a DATE.
+func (b *Binder) addRecompiledRelay(def ast.Definition, fields []plan.Field, layout *ast.Layout) *storedRelay {
+	stored := b.storedFields(def)
+	if stored == nil {
+		return b.addRelay(def.DefName(), slices.Clone(fields), layout)
+	}
+	relay := b.addRelay(def.DefName(), stored, layout)
+	for i, f := range fields[:min(len(fields), len(stored))] {
+		if isStoredAs(f.Type.Type, stored[i].Type.Type) {
+			relay.columns[i].Type.Type = f.Type.Type
+		}
+	}
+	return relay
+}
+
+// isStoredAs reports whether a release without DATE would have given the type t the stored type.
+func isStoredAs(t, stored types.Type) bool {
+	return t.Replace(types.Date, types.Datetime).Equal(stored)
+}
+
+// storedSchema returns the schema of a table or view, or nil if that has not been compiled.
+func (b *Binder) storedSchema(def ast.Definition) *ast.CreateSchema {
+	if def.Head().Compiled == nil {
+		return nil
+	}
+	schema, _ := b.find(ident.KindSchema, string(def.DefName())).(*ast.CreateSchema)
+	return schema
+}
+
+// storedFields returns the columns of a table or append-only view, or nil if that has not been compiled.
+func (b *Binder) storedFields(def ast.Definition) []plan.Field {
+	schema := b.storedSchema(def)
+	switch {
+	case schema == nil:
+		return nil
+	case ast.AsKeyedTable(def) != nil: // its first field is _op
+		return plan.FieldsOf(schema.Fields[1:])
+	}
+	return plan.FieldsOf(schema.Fields)
+}
+
+// scanRelay returns a Scan with new columns.
+func (b *Binder) scanRelay(relay *storedRelay) *scope {
+	scan := &plan.Scan{Place: b.step(), Source: &relay.Source}
+	s := &scope{node: scan}
+	for _, f := range relay.columns {
+		b.Spend()
+		column := b.NewColumn(f.SQLName(), f.Type)
+		scan.Columns = append(scan.Columns, column)
+		s.bindings = append(s.bindings, binding{name: f.SQLName(), value: plan.Read(column)})
+	}
+	for _, i := range relay.Key {
+		s.key = append(s.key, s.bindings[i].value)
+	}
+	return s
+}
+
+// tableRelay describes the relay of a table, or of a private copy that starts at the beginning of the source.
+func (b *Binder) tableRelay(t *ast.CreateTable) (relay *storedRelay) {
+	if fields := b.storedFields(t); fields != nil && t.Compiled.Layout != nil {
+		relay = b.addRelay(t.DefName(), fields, t.Compiled.Layout)
+	} else {
+		bound := b.Table(t, nil)
+		relay = b.addRecompiledRelay(t, bound.Fields, bound.Layout())
+	}
+	relay.Table = t
+	var names []binding
+	for _, f := range relay.columns {
+		names = append(names, binding{name: f.SQLName()})
+	}
+	relay.Key = b.primaryKey(t.Key, names)
+	if len(t.Key) == 0 && b.needsReplay(ident.Ref{Kind: ident.KindTable, Name: t.DefName()}) {
+		relay.Replay = b.StoredTable(t)
+		if slices.ContainsFunc(relay.Replay.Fields, func(f plan.Field) bool { return f.Value.IsVolatile() }) {
+			b.warnOfRecomputing(t.DefName())
+		}
+	}
+	return relay
+}
+
+func (b *Binder) needsReplay(ref ident.Ref) bool {
+	return ref.Kind == ident.KindTable && b.env.Replay != nil && b.env.Replay(ref.Name)
+}
+
+// readView reads the relay of an append-only view. It copies the plan of a view whose earlier rows are
+// needed, and of an updating view, whose relay could retract rows that this reader never got.
+func (b *Binder) readView(v *ast.CreateView) *scope {
+	compiled := cmp.Or(v.Compiled, &ast.Compiled{})
+	if compiled.Updating || compiled.Layout == nil && b.compileView == nil {
+		return b.inlineView(v)
+	}
+	known := &sqlapi.Plan{Layout: compiled.Layout}
+	for _, used := range compiled.Uses {
+		if ast.IsSQL(used.Kind) || used.Kind == ident.KindRelay {
+			known.Reads = append(known.Reads, used.In(""))
+		}
+	}
+	if compiled.Layout == nil {
+		known = b.compileView(v)
+	}
+	b.dependOn(known.Reads...)
+	switch {
+	case known.Updating || known.Layout.Constant || slices.ContainsFunc(known.Reads, b.needsReplay):
+		return b.inlineView(v)
+	case compiled.Layout != nil:
+		return b.scanRelay(b.addRelay(v.DefName(), b.storedFields(v), compiled.Layout))
+	}
+	at := slices.IndexFunc(known.Definitions, func(def ast.Definition) bool {
+		return def.DefKind() == ident.KindSchema && def.DefName() == v.DefName()
+	})
+	fields := plan.FieldsOf(known.Definitions[at].(*ast.CreateSchema).Fields)
+	return b.scanRelay(b.addRecompiledRelay(v, fields, known.Layout))
+}
+
+// inlineView binds the query of a view as a subquery.
+func (b *Binder) inlineView(v *ast.CreateView) *scope {
+	before := b.volatileColumns
+	s := b.subquery(v.Query, enclosing{})
+	if b.volatileColumns > before {
+		b.warnOfRecomputing(v.DefName())
+	}
+	if len(v.Key) == 0 {
+		return s
+	}
+
+	// Of several rows with one PRIMARY KEY, the greatest wins, as in the result table of the view.
+	key := b.primaryKey(v.Key, s.bindings)
+	var order []plan.SortKey
+	s.key = nil
+	for i, value := range s.values() {
+		if slices.Contains(key, i) {
+			s.key = append(s.key, value)
+		} else {
+			order = append(order, plan.SortKey{Value: value, Descending: true})
+		}
+	}
+	s.node = b.topRows(s.node, s.key, order, 1)
+	return s
+}
+
+// warnOfRecomputing warns that a private copy of a table or view has its own volatile values.
+func (b *Binder) warnOfRecomputing(original ident.Name) {
+	b.Warn(fault.SQLHistory, "`"+string(b.viewName)+"` computes the rows of `"+string(original)+"` again, so their values "+
+		"from now(), uuid() or a hash map can differ; old rows get the current time", "take such values from the source")
+}

@@ -1,0 +1,238 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bind
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/host/sql/scalar"
+)
+
+// A tableBinder binds the columns of a table to the fields that its codec produces.
+type tableBinder struct {
+	// clause has the columns so far in its FROM, and the decoded fields as its selected columns.
+	*clause
+	table *plan.Table
+	// retained has the stored types that the columns must keep, by their names.
+	retained map[string]types.Type
+}
+
+// StoredTable binds a table that has been compiled, with the types of its stored relay.
+func (b *Binder) StoredTable(t *ast.CreateTable) *plan.Table { return b.Table(t, b.storedSchema(t)) }
+
+// Table binds a table. Its columns keep the types that they have in retained, unless that is nil.
+func (b *Binder) Table(def *ast.CreateTable, retained *ast.CreateSchema) *plan.Table {
+	t := &tableBinder{
+		table:    &plan.Table{Definition: def, Metadata: map[*plan.Column]ast.Expr{}, TimeField: -1},
+		retained: map[string]types.Type{},
+	}
+	records := &plan.Values{}
+	t.clause = &clause{Binder: b, name: "a table", from: &scope{node: records}, intercept: t.readSource}
+	if retained != nil {
+		for _, f := range plan.FieldsOf(retained.Fields) {
+			t.retained[f.SQLName()] = f.Type.Type
+		}
+	}
+	if len(def.Key) > 0 {
+		b.checkKeyedClauses(def)
+	}
+	for _, f := range t.decodedFields() {
+		column := b.NewColumn(f.SQLName(), f.Type)
+		column.Type.Optional = f.Type.Optional || len(def.Key) > 0
+		f.Value = plan.Read(column)
+		records.Columns = append(records.Columns, column)
+		t.table.Decoded = append(t.table.Decoded, f)
+		t.selected = append(t.selected, binding{name: f.SQLName(), value: f.Value})
+	}
+	columns := t.bindColumns()
+	if def.Watermark != nil {
+		t.bindWatermark(def.Watermark, columns)
+	}
+	if len(def.Key) > 0 {
+		b.bindTableKey(t.table, columns)
+	}
+	return t.table
+}
+
+// decodedFields returns the fields of a named codec, or else those that an inline format must read.
+func (t *tableBinder) decodedFields() []plan.Field {
+	def := t.table.Definition
+	if name := def.Decode.Codec; name.Name != "" {
+		codec := t.find(ident.KindCodec, string(name.Name))
+		if codec == nil {
+			t.FailAt(name.Span, fault.ObjectUnknown, "there is no CODEC "+string(name.Name), "create it before the table")
+		}
+		return plan.FieldsOf(t.schemaFields(codec))
+	}
+	var plain []plan.Output
+	for _, column := range def.Columns {
+		if column.Computed != nil {
+			continue
+		}
+		decoded := plan.Type{Type: t.storedType(column, column.Type), Sensitive: column.Sensitive}
+		decoded.Optional = !t.isRequired(column) && def.Decode.Format != ast.InlineText
+		plain = append(plain, t.output(column, decoded))
+	}
+	if len(plain) == 0 {
+		t.Fail(fault.SQLName, "the table has only computed columns", "declare the columns that its source has")
+	}
+	return t.PublicFields(plain)
+}
+
+func (t *tableBinder) output(column ast.TableColumn, typ plan.Type) plan.Output {
+	return plan.Output{Name: column.Name.Text, Column: t.NewColumn(column.Name.Text, typ), Span: column.Name.Span}
+}
+
+func (t *tableBinder) isRequired(column ast.TableColumn) bool {
+	watermark := t.table.Definition.Watermark
+	return column.NotNull || watermark != nil && strings.EqualFold(watermark.Column.Text, column.Name.Text)
+}
+
+// storedType returns the type in which a column's values of type own are stored. A type that comes from a
+// named codec follows the changes of that codec.
+func (t *tableBinder) storedType(column ast.TableColumn, own types.Type) types.Type {
+	stored, ok := t.retained[column.Name.Text]
+	if ok && (t.table.Definition.Decode.Codec.Name == "" || isStoredAs(own, stored)) {
+		return stored
+	}
+	return own
+}
+
+// bindColumns sets the fields of the table, and returns its columns.
+func (t *tableBinder) bindColumns() []binding {
+	// A computed column can read the plain ones, the computed ones before it, and the codec's other fields.
+	declared := t.table.Definition.Columns
+	columns := make([]binding, len(declared))
+	for _, isComputed := range []bool{false, true} {
+		for i, column := range declared {
+			if (column.Computed != nil) == isComputed {
+				columns[i] = binding{name: column.Name.Text, value: t.columnValue(column)}
+				t.from.bindings = append(t.from.bindings, columns[i])
+			}
+		}
+	}
+
+	values := boundValues(columns)
+	outputs := make([]plan.Output, len(declared))
+	for i, column := range declared {
+		stored := values[i].Type
+		stored.Type = t.storedType(column, stored.Type)
+		stored.Optional = !t.isRequired(column)
+		if !stored.Equal(values[i].Type.Type) {
+			values[i] = t.Cast(values[i], stored)
+		}
+		outputs[i] = t.output(column, stored)
+	}
+	t.table.Fields = t.PublicFields(outputs)
+	for i, value := range values {
+		t.table.Fields[i].Value = value
+	}
+	return columns
+}
+
+// columnValue returns the value of a column with its declared type.
+func (t *tableBinder) columnValue(column ast.TableColumn) (value *plan.Expr) {
+	defer t.At(column.Span)()
+	switch e := column.Computed; {
+	case e == nil:
+		value = t.selected[t.mustLookUp(t.selected, "", column.Name)].value
+		isTime := column.Type.Scalar == types.Datetime || column.Type.Scalar.Temporal()
+		if isTime && value.Is(types.String) && value.Type.Optional {
+			value = t.SafeCall("nullif", value, plan.String(""))
+		}
+	case t.isMetadata(e):
+		if !column.Type.IsScalar() {
+			t.Fail(fault.SQLType, "a column of metadata needs a type", "write line BIGINT AS metadata.line, for example")
+		}
+		value = t.metadata(e, column.Type.Replace(types.Date, types.Datetime))
+	default:
+		value = t.rowExpression(e)
+	}
+	if column.Type.Scalar != types.Invalid && !column.Type.Equal(value.Type.Type) {
+		value = t.Cast(value, plan.Type{Type: column.Type})
+	}
+	// A table with a key checks for nulls when it applies a change.
+	if t.isRequired(column) && len(t.table.Definition.Key) == 0 {
+		value = plan.NotNull(value)
+	}
+	return typed(value).With(func(e *plan.Expr) { e.Type.Sensitive = e.Type.Sensitive || column.Sensitive })
+}
+
+// rowExpression binds an expression that may depend only on the record.
+func (t *tableBinder) rowExpression(e *ast.SQLExpr) *plan.Expr {
+	ast.InspectSQL(e, func(node any) bool {
+		if q, ok := node.(*ast.Query); ok {
+			t.FailAt(q.Span, fault.SQLUnsupported, "a subquery is not supported in a table", "compute the column in a view")
+		}
+		return true
+	})
+	value := t.expression(e)
+	if value.Exceeds(plan.MaxTerms) {
+		t.Fail(fault.SQLLimit, "the expression is too large", "compute parts of it in a view")
+	}
+	return value
+}
+
+func (t *tableBinder) bindWatermark(w *ast.Watermark, columns []binding) {
+	t.table.TimeField = t.mustLookUp(columns, "", w.Column)
+	if time := columns[t.table.TimeField].value; !time.Is(types.Datetime) && !time.Is(types.Date) {
+		t.FailAt(w.Column.Span, fault.SQLType, "WATERMARK needs a TIMESTAMP, not "+scalar.TypeName(time.Type),
+			"add a computed column, such as at TIMESTAMP AS epoch_ms("+w.Column.Text+")")
+	}
+	if w.Delay != nil {
+		t.table.Lateness = t.Duration(t.rowExpression(w.Delay), 0)
+	}
+}
+
+// readSource binds metadata.NAME and the functions that read headers. It returns nil for other expressions.
+func (t *tableBinder) readSource(e *ast.SQLExpr) *plan.Expr {
+	switch {
+	case t.isMetadata(e):
+		return t.metadata(e, types.Of(types.String))
+	case e.Kind == ast.SQLCall && slices.Contains([]string{"read_header", "read_headers"}, e.Text):
+		return t.header(e)
+	}
+	return nil
+}
+
+// isMetadata reports whether e is metadata.NAME in a table that has no column called metadata.
+func (t *tableBinder) isMetadata(e *ast.SQLExpr) bool {
+	return e.Kind == ast.SQLColumn && len(e.Names) == 2 && e.Names[0].Text == "metadata" &&
+		t.lookUp(t.selected, "", e.Names[0]) < 0
+}
+
+// metadata reads a metadata field as a type. The field's own type is known only when the ingestor is checked.
+func (t *tableBinder) metadata(e *ast.SQLExpr, as types.Type) *plan.Expr {
+	field := &ast.Path{Scope: ast.ScopeMetadata, Field: ast.Ident{Name: plan.FieldName(e.Names[1].Text)}}
+	return t.sourceColumn(ast.NewCast(field, as), plan.Type{Type: as, Optional: true})
+}
+
+// header binds a call of read_header or read_headers.
+func (t *tableBinder) header(e *ast.SQLExpr) *plan.Expr {
+	name := t.Null()
+	if len(e.Args) == 1 {
+		name = t.expression(e.Args[0])
+	}
+	if name.Op != plan.OpLiteral || !name.Is(types.String) {
+		t.Fail(fault.SQLType, e.Text+" takes the name of a header as a string literal",
+			"declare a column such as event VARCHAR AS read_header('x-event')")
+	}
+	result := plan.TypeOf(types.String).OrNull()
+	if e.Text == "read_headers" {
+		result = t.SafeCall("vec", name).Type
+	}
+	return t.sourceColumn(&ast.Call{Name: ast.Ident{Name: ident.Name(e.Text)}, Args: []ast.Expr{t.NSPL(name, nil)}}, result)
+}
+
+// sourceColumn returns the value of an NSPL expression that only the table's ingestor can evaluate.
+func (t *tableBinder) sourceColumn(x ast.Expr, typ plan.Type) *plan.Expr {
+	column := t.NewColumn("metadata", typ)
+	t.table.Metadata[column] = x
+	return plan.Read(column)
+}

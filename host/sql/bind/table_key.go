@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bind
+
+import (
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+)
+
+// reservedFields cannot be columns of a table with a key.
+var reservedFields = []ident.Name{
+	ast.OpField, ast.WeightField, ast.ReadersField,
+	bundled.ChangeOp, bundled.ChangeTable, bundled.ChangeNumber, bundled.ChangeOmitted, bundled.ChangeRecordKey,
+}
+
+// checkKeyedClauses rejects the clauses that a table with a key cannot have.
+func (b *Binder) checkKeyedClauses(t *ast.CreateTable) {
+	switch {
+	case t.Watermark != nil:
+		b.FailAt(t.Watermark.Span, fault.SQLUnsupported, "WATERMARK is not supported on a table with a key",
+			"remove it; only append-only rows have an event time")
+	case t.Source.Mode != "" && !ast.Windowed(t.Source.Mode):
+		b.FailAt(t.Source.Span, fault.SQLUnsupported,
+			"NO_ACK is not supported on a table with a key, which must not lose a change", "remove MODE")
+	case t.Captured() && t.Source.Options.Find(bundled.TableOption) == nil:
+		b.FailAt(t.Source.Span, fault.SQLName, "the table does not name its source table",
+			"add SNAPSHOT TABLE 'schema.table' after the publication")
+	}
+}
+
+// bindTableKey sets the key of a table, whose columns are then never null.
+func (b *Binder) bindTableKey(t *plan.Table, columns []binding) {
+	def := t.Definition
+	t.Key = b.primaryKey(def.Key, columns)
+	for i, f := range t.Fields {
+		column := def.Columns[i]
+		switch {
+		case slices.Contains(reservedFields, f.Name):
+			b.FailAt(column.Span, fault.SQLName, "the name `"+string(f.Name)+"` is reserved in a table with a key",
+				"leave the column out")
+		case !slices.Contains(t.Key, i):
+			continue
+		case f.Value.IsVolatile():
+			b.FailAt(column.Span, fault.SQLVolatile, "the key could have another value when its row is changed",
+				"take it from the source")
+		case column.Computed != nil && (def.Captured() || def.Decode.Format == ast.InlineDebezium):
+			b.FailAt(column.Span, fault.SQLUnsupported,
+				"a computed column cannot be in the key of a table that follows a database",
+				"use the key of the source table")
+		}
+		t.Fields[i].Type.Optional = false
+	}
+}

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stream
+
+import (
+	"cmp"
+
+	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/expr/construct"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/host/sql/scalar"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
+)
+
+// CurrentRows compiles a query of the rows that a view has stored, which have the given schema. The plan
+// must be one Scan with filters and projections. It is evaluated once, so now() is an ordinary function.
+func CurrentRows(ctx *plan.Context, q *plan.Query, schema *types.Schema) *sqlapi.Scan {
+	g := newGenerator(ctx, sqlapi.Environment{}, "")
+	var s *stream
+	for _, n := range plan.Nodes(q.Root) {
+		switch n := n.(type) {
+		case *plan.Scan:
+			s = g.scan(n, g.Columns(n))
+		case *plan.Filter:
+			g.where(s, plan.And(n.Conditions...))
+		case *plan.Project:
+			for _, d := range n.Columns {
+				g.define(s, d.Column, d.Value)
+			}
+		}
+	}
+
+	scope := construct.FilterScope(construct.Records{Place: "query", Input: schema})
+	compile := func(resolved *plan.Expr) *expr.Program {
+		checked, errs := expr.Check(g.translate(resolved, readInput), scope, expr.Options{})
+		if len(errs) > 0 {
+			g.FailAt(resolved.Span, fault.SQLType, scalar.InSQLTerms(errs[0].Message),
+				cmp.Or(scalar.InSQLTerms(errs[0].Hint), "create a view for this query, and select from that"))
+		}
+		return expr.Compile(checked)
+	}
+	result := &sqlapi.Scan{}
+	for _, f := range g.outputFields(q) {
+		result.Values = append(result.Values, compile(g.resolve(s, f.Value)))
+	}
+	if len(s.conditions) > 0 {
+		result.Where = compile(plan.And(s.conditions...))
+	}
+	result.Columns = g.result.Columns
+	result.Order = g.result.Order
+	return result
+}
