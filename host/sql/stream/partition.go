@@ -115,12 +115,18 @@ func (g *generator) hashBranch(keys []*plan.Expr) partitioning {
 func (g *generator) hashInto(target partitioning, r *record, keys []*plan.Expr) partitioning {
 	p := partitioning{branch: target.branch, sensitive: target.sensitive}
 	hash := g.constant(plan.Integer(0))
-	for _, key := range keys {
-		if !key.Type.IsScalar() || len(p.keys) == maxHashedKeys {
-			continue
-		}
+	// Nested values are slow to hash, and are used only if there is no other key.
+	scalars := slices.DeleteFunc(slices.Clone(keys), func(key *plan.Expr) bool { return !key.Type.IsScalar() })
+	if len(scalars) > 0 {
+		keys = scalars
+	}
+	for _, key := range keys[:min(len(keys), maxHashedKeys)] {
 		name := r.field(key)
-		hash = call("key_bucket", path(ast.ScopeMessage, name), hash)
+		var value ast.Expr = path(ast.ScopeMessage, name)
+		if !key.Type.IsScalar() {
+			value = call("sql_sort_key", value)
+		}
+		hash = call("key_bucket", value, hash)
 		var equal []*plan.Column
 		for column, i := range r.columns {
 			if r.fields[i].Name == name {

@@ -128,6 +128,41 @@ func TestSingleNodeOf5ac23bf(t *testing.T) {
 	n.Stop()
 }
 
+// Changes that need no reset keep the stored plans, and new views agree with the stored relays.
+func TestChangesTo5ac23bf(t *testing.T) {
+	a := unpack04(t, "single")
+	n := nodes.Start(t, nodes.Options{Data: a.dir + "/single/data", Root: a.dir + "/single/files"})
+	awaitAnswers(t, n, a.Single.Answers)
+	path := a.dir + "/single/exports/shop.nspl"
+	program := string(nodes.ReadFile(t, path))
+	edit := func(old, new string) {
+		nodes.Contains(t, program, old)
+		program = strings.Replace(program, old, new, 1)
+	}
+	edit("order_id BIGINT,", "due DATE, order_id BIGINT,")
+	edit("qty INTEGER,", "qty INTEGER, due DATE,")
+	edit("CREATE VIEW totals", "CREATE VIEW totals PARALLELISM 2")
+	copied := []string{"customers", "cities", "tumbling", "kept"}
+	for _, name := range copied {
+		edit("CREATE VIEW totals", fmt.Sprintf("CREATE MATERIALIZED VIEW new_%s AS SELECT * FROM %[1]s;\nCREATE VIEW totals", name))
+	}
+	nodes.NoError(t, os.WriteFile(path, []byte(program), 0o600))
+
+	// A view that replays a table has its own copy of the columns, and is the only one that starts again.
+	for line := range strings.Lines(nervix(t, n, "apply", "--plan", path)) {
+		if strings.Contains(line, "discarded") && !strings.Contains(line, "VIEW replayed") {
+			t.Errorf("the plan has: %s", line)
+		}
+	}
+	nervix(t, n, "apply", path)
+	delete(a.Results["shop"], "replayed")
+	a.checkResumes(t, a.Single, n)
+	for _, name := range copied {
+		a.Results["shop"][name].check(t, name, nervix(t, n, "--domain", "shop", "-c", "SELECT * FROM new_"+name))
+	}
+	n.Stop()
+}
+
 // The archived Raft log fixes the link addresses: UDP ports 27411 to 27414 on 127.0.0.1.
 func TestClusterOf5ac23bf(t *testing.T) {
 	a := unpack04(t, "cluster")
