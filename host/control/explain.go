@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -28,6 +29,11 @@ const (
 // runs on the Leader, which can check files and modules on the domain's owner.
 func (ld *Leader) explain(h call, s *ast.Explain) response {
 	h.stmt = s.Statement
+	query, isQuery := s.Statement.(*ast.QueryStatement)
+	if isQuery {
+		name := ast.Ident{Name: model.SortedView, Span: query.Span}
+		h.stmt = &ast.CreateView{Create: ast.Create{Node: query.Node, Name: name}, Query: query.Query}
+	}
 	if a, denied := ld.denied(h); denied {
 		return a
 	}
@@ -54,7 +60,13 @@ func (ld *Leader) explain(h call, s *ast.Explain) response {
 	if t != nil {
 		report.SetProgress(t)
 	}
-	return renderReport(h, report, 0, s.Format)
+	switch {
+	case s.Verbose:
+		return renderReport(h, report, report.Text(0), s.Format)
+	case isQuery && report.Completeness == impact.Complete:
+		return renderReport(h, report, report.PlanText(), s.Format)
+	}
+	return renderReport(h, report, report.Brief().Text(0), s.Format)
 }
 
 // describeTransaction returns the impact report of one of the user's transactions. It neither
@@ -88,7 +100,7 @@ func (fe *Frontend) describeTransaction(h call, s *ast.DescribeTransaction) resp
 		return h.failure(err)
 	}
 	report.SetProgress(t)
-	return renderReport(h, report, int(lead.Value), s.Format)
+	return renderReport(h, report, report.Text(int(lead.Value)), s.Format)
 }
 
 // impactOf plans an open transaction against state. For any other it returns the report that its
@@ -109,8 +121,8 @@ func (fe *Frontend) impactOf(state *registry.State, t *registry.Transaction) (*i
 	return impact.Build(d, steps, incomplete)
 }
 
-func renderReport(h call, r *impact.Report, lead int, format ast.Format) response {
-	a := response{text: r.Text(lead)}
+func renderReport(h call, r *impact.Report, text string, format ast.Format) response {
+	a := response{text: text}
 	if format == ast.FormatJSON {
 		a.json = encode(r)
 	}

@@ -133,6 +133,7 @@ func (r *fileRun) printAnswer(ctx context.Context, s ast.Statement) error {
 	if out.Disposition != control.Completed {
 		return r.refuse(out.Diagnostics.Shift(at.Offset))
 	}
+	r.sql.answered = true
 	w := process.Stderr
 	if r.sql.Plan == nil {
 		w = plain.Writer{To: os.Stdout}

@@ -266,7 +266,14 @@ func (b *builder) definitions() {
 
 // views adds what the step compiles, and the generations that it starts.
 func (b *builder) views() {
+	for _, ref := range b.Change.Drops {
+		b.noteGenerated(b.Before.Catalog.Find(ref))
+	}
 	for _, p := range b.Change.Puts {
+		b.noteGenerated(p.Definition)
+		if p.Explain != nil {
+			b.out.Plans = append(b.out.Plans, ViewPlan{p.Ref.Name, strings.TrimSuffix(p.Explain(), "\n")})
+		}
 		if ast.IsGenerated(p.Definition) && !p.NamesOnly {
 			b.out.Definitions = append(b.out.Definitions, print.Masked(p.Definition))
 		}
@@ -281,6 +288,17 @@ func (b *builder) views() {
 	for _, r := range b.Change.Repeats {
 		b.add(Recounts, r.Emitter, r.Text)
 	}
+}
+
+// noteGenerated records a definition, which may be nil, if it belongs to a table or view.
+func (b *builder) noteGenerated(def ast.Definition) {
+	if !ast.IsGenerated(def) {
+		return
+	}
+	if b.out.generated == nil {
+		b.out.generated = map[Object]bool{}
+	}
+	b.out.generated[objectOf(b.After.Catalog.Ref(def))] = true
 }
 
 // upstreamOfSwitch returns what drains because the changed objects move reading between relays: those

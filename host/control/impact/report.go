@@ -85,10 +85,21 @@ type Step struct {
 	Engagement []Engagement `json:"engagement"`
 	Actual     Effects      `json:"actual_effects"`
 	Outcome    Outcome      `json:"outcome"`
+	// Plans has the views that the step compiles.
+	Plans []ViewPlan `json:"plans,omitempty"`
 	// Definitions has the statements that tables and views compile to, with option values masked.
 	Definitions []string `json:"definitions,omitempty"`
 	// Warnings are those about tables and views.
 	Warnings []string `json:"warnings,omitempty"`
+
+	// generated has the objects that tables and views own, and that the step creates, changes or drops.
+	generated map[Object]bool
+}
+
+// ViewPlan is the plan of a view. Tree has a line for each of its nodes.
+type ViewPlan struct {
+	View ident.Name `json:"view"`
+	Tree string     `json:"tree"`
 }
 
 // Outcome is how far a step has got.

@@ -4,6 +4,7 @@ package impact
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -48,6 +49,41 @@ func (r *Report) Text(lead int) string {
 	return strings.TrimSuffix(w.String(), "\n")
 }
 
+// PlanText renders only the plans of views, and the warnings about them.
+func (r *Report) PlanText() string {
+	var w writer
+	for _, s := range r.Steps {
+		for _, plan := range s.Plans {
+			w.WriteString(plan.Tree + "\n")
+		}
+		for _, text := range s.Warnings {
+			w.line("warning", text)
+		}
+	}
+	return strings.TrimSuffix(w.String(), "\n")
+}
+
+// Brief returns a copy of a new report whose steps name generated objects only if those are paused, lose
+// state or count rows again.
+func (r *Report) Brief() *Report {
+	brief := *r
+	brief.Steps = slices.Clone(r.Steps)
+	for i := range brief.Steps {
+		s := &brief.Steps[i]
+		s.Definitions = nil
+		isGenerated := func(e Edge) bool { return s.generated[e.From] || s.generated[e.To] }
+		s.Before.Edges = slices.DeleteFunc(slices.Clone(s.Before.Edges), isGenerated)
+		s.After.Edges = slices.DeleteFunc(slices.Clone(s.After.Edges), isGenerated)
+		s.Planned = maps.Clone(s.Planned)
+		for category, effects := range s.Planned {
+			if category != StateResets && category != Recounts {
+				s.Planned[category] = slices.DeleteFunc(slices.Clone(effects), func(e Effect) bool { return s.generated[e.Object] })
+			}
+		}
+	}
+	return &brief
+}
+
 type writer struct{ strings.Builder }
 
 // line writes nothing if value is empty.
@@ -80,6 +116,9 @@ func (w *writer) step(number int, s Step) {
 	w.effects(s.Planned)
 	w.line("  edges added", join(difference(s.After.Edges, s.Before.Edges)))
 	w.line("  edges removed", join(difference(s.Before.Edges, s.After.Edges)))
+	for _, plan := range s.Plans {
+		w.WriteString("  plan of " + string(plan.View) + ":\n    " + strings.ReplaceAll(plan.Tree, "\n", "\n    ") + "\n")
+	}
 	for _, text := range s.Definitions {
 		w.line("  definition", strings.ReplaceAll(text, "\n", "\n    "))
 	}

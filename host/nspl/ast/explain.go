@@ -2,9 +2,10 @@
 
 package ast
 
-// Explain is `EXPLAIN statement [FORMAT ..]`. Statement is one that a transaction may hold.
+// Explain is `EXPLAIN [VERBOSE] statement [FORMAT ..]`. Statement is a query, or one that a transaction may hold.
 type Explain struct {
 	Node
+	Verbose   bool
 	Statement Statement
 	Format    Format
 }

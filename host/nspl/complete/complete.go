@@ -269,7 +269,7 @@ func byLabel(a, b Candidate) int { return strings.Compare(a.Label, b.Label) }
 // namesNewObject reports whether the next name is the one that a CREATE statement defines.
 func namesNewObject(before string) bool {
 	t := lex.Next(before, 0)
-	if strings.EqualFold(t.Text, "EXPLAIN") {
+	for t.IsWord("EXPLAIN", "VERBOSE") {
 		t = lex.Next(before, t.Span.End())
 	}
 	return strings.EqualFold(t.Text, "CREATE") && len(parse.Names(before)) == 0

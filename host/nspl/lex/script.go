@@ -106,7 +106,7 @@ func (s state) advance(t Token) state {
 		return state{region: afterSQL}
 	case t.IsSign(";"):
 		return state{region: betweenStatements}
-	case between && t.IsWord("EXPLAIN"):
+	case between && t.IsWord("EXPLAIN", "VERBOSE"):
 	case between && t.IsWord("CREATE"):
 		s.region = inCreate
 	case between && (t.IsWord("SELECT", "WITH", "FROM", "INSERT") || t.IsSign("(")):

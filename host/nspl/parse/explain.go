@@ -18,16 +18,21 @@ func parseExplain(p *parser, start int) ast.Statement {
 	if p.accept("TRANSACTION") {
 		return parseDescribeTransaction(p, start)
 	}
-	s, first := &ast.Explain{}, p.tok.Span
+	s := &ast.Explain{Verbose: p.accept("VERBOSE")}
+	first := p.tok.Span
 	if p.atQuery() {
-		p.unsupported("EXPLAIN of a bare query", "write EXPLAIN CREATE VIEW v AS SELECT ..")
+		query := p.outermostQuery()
+		s.Statement = &ast.QueryStatement{Node: query.Node, Query: query}
+		s.Format = p.format()
+		s.Node = p.from(start)
+		return s
 	}
 	if !p.is("EXPLAIN") {
 		s.Statement = choose(p, explainable).parse(p, first.Offset)
 	}
 	if s.Statement == nil || !ast.TraitsOf(s.Statement).Queueable() {
 		p.refuse(fault.SyntaxUnexpected, first, "EXPLAIN needs a statement that changes an existing domain",
-			"it takes CREATE, ALTER or DROP of a domain's objects, REBIND, RESET, START and STOP")
+			"it takes a query, CREATE, ALTER or DROP of a domain's objects, REBIND, RESET, START and STOP")
 	}
 	s.Format = p.format()
 	s.Node = p.from(start)

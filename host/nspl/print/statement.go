@@ -69,7 +69,11 @@ func (p *printer) command(stmt ast.Statement) {
 	case *ast.Alter:
 		p.alter(s)
 	case *ast.Explain:
-		p.line(0, "EXPLAIN "+write(s.Statement, &printer{mask: p.mask})+format(s.Format))
+		keywords := "EXPLAIN "
+		if s.Verbose {
+			keywords += "VERBOSE "
+		}
+		p.line(0, keywords+write(s.Statement, &printer{mask: p.mask})+format(s.Format))
 	case *ast.DescribeTransaction:
 		p.line(0, describeTransaction(s))
 	case *ast.Rebind:

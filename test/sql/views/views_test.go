@@ -105,7 +105,13 @@ func TestChangeRunningView(t *testing.T) {
 		shows(t, w.Exec("d", statement), "sums")
 	}
 	shows(t, w.Nervix("status").Must(t))
-	nodes.Contains(t, w.Exec("d", "EXPLAIN CREATE VIEW n AS SELECT COUNT(*) FROM sales"), "COMPUTE count()")
+	brief := w.Exec("d", "EXPLAIN CREATE VIEW n AS SELECT COUNT(*) FROM sales")
+	nodes.Contains(t, brief, "[updating; keeps one group")
+	if strings.Contains(brief, "n__1") {
+		t.Errorf("EXPLAIN names generated objects:\n%s", brief)
+	}
+	nodes.Contains(t, w.Exec("d", "EXPLAIN SELECT COUNT(*) FROM sales"), "Scan sales")
+	nodes.Contains(t, w.Exec("d", "EXPLAIN VERBOSE CREATE VIEW n AS SELECT COUNT(*) FROM sales"), "COMPUTE count()")
 
 	w.Exec("d", "BACKUP DOMAIN d TO 'backup'")
 	w.Exec("d", "STOP; DROP DOMAIN d")
