@@ -5,7 +5,6 @@ package model
 import (
 	"cmp"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -47,7 +46,7 @@ type textEdit struct {
 func (r Renaming) sql(c catalog.Catalog, def ast.Definition) {
 	text := print.Statement(def)
 	tree, _ := parse.Statement(text)
-	edits := r.callEdits(c, tree, text)
+	edits := r.callEdits(c, tree)
 	if view, ok := tree.(*ast.CreateView); ok {
 		edits = append(edits, r.inputEdits(c, view.Query)...)
 	}
@@ -55,7 +54,7 @@ func (r Renaming) sql(c catalog.Catalog, def ast.Definition) {
 		return
 	}
 	slices.SortFunc(edits, func(a, b textEdit) int { return cmp.Compare(b.span.Offset, a.span.Offset) })
-	for _, edit := range slices.Compact(edits) { // the parser can use one node in several places
+	for _, edit := range edits {
 		text = text[:edit.span.Offset] + edit.text + text[edit.span.End():]
 	}
 	tree, _ = parse.Statement(text)
@@ -73,13 +72,9 @@ func (r Renaming) sql(c catalog.Catalog, def ast.Definition) {
 func (r Renaming) inputEdits(c catalog.Catalog, q *ast.Query) (edits []textEdit) {
 	qualifiers := map[string]bool{}
 	eachStruct(reflect.ValueOf(q), func(node any) {
-		switch node := node.(type) {
-		case *ast.SQLExpr:
-			if len(node.Names) > 1 {
-				qualifiers[strings.ToLower(node.Names[0].Text)] = true
-			}
-		case *ast.SelectItem:
-			qualifiers[strings.ToLower(node.Table.Text)] = true
+		// A name without a dot can also stand for a table, as in t.* or to_json(t).
+		if e, ok := node.(*ast.SQLExpr); ok && e.Kind == ast.SQLColumn {
+			qualifiers[strings.ToLower(e.Names[0].Text)] = true
 		}
 	})
 	for _, item := range q.Tables() {
@@ -97,25 +92,20 @@ func (r Renaming) inputEdits(c catalog.Catalog, q *ast.Query) (edits []textEdit)
 	return edits
 }
 
-// calleePattern matches the start of a call, which may be in parentheses. Its group is the function.
-var calleePattern = regexp.MustCompile(`^[(\s]*([^(]*[^(\s])`)
-
 // callEdits renames the user functions that a statement calls. The new names get the prefix udf::, so that
 // no built-in function hides them.
-func (r Renaming) callEdits(c catalog.Catalog, tree ast.Statement, text string) (edits []textEdit) {
+func (r Renaming) callEdits(c catalog.Catalog, tree ast.Statement) (edits []textEdit) {
 	eachStruct(reflect.ValueOf(tree), func(node any) {
 		call, ok := node.(*ast.SQLExpr)
-		if !ok || call.Kind != ast.SQLCall {
+		if !ok || call.Callee.Length == 0 {
 			return
 		}
 		old := ident.Name(strings.TrimPrefix(call.Text, ast.UDFPrefix))
 		if c.Find(ident.Ref{Kind: ident.KindUDF, Name: old}) == nil {
 			return
 		}
-		name, at := r(ident.KindUDF, old), calleePattern.FindStringSubmatchIndex(text[call.Span.Offset:])
-		if name != old && at != nil {
-			callee := fault.Span{Offset: call.Span.Offset + at[2], Length: at[3] - at[2]}
-			edits = append(edits, textEdit{callee, ast.UDFPrefix + print.SQLName(string(name))})
+		if name := r(ident.KindUDF, old); name != old {
+			edits = append(edits, textEdit{call.Callee, ast.UDFPrefix + print.SQLName(string(name))})
 		}
 	})
 	return edits

@@ -139,7 +139,7 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 		return p, p.generate(final)
 	}
 	finite := !o.Changes && !model.Endless(definitions, draft.view)
-	if finite && (p.query.Query.Limit != nil || p.hasOrderBy()) {
+	if finite && (p.query.Query.Limited() || p.hasOrderBy()) {
 		final.view = model.SortedView
 	}
 	definitions, errs = p.validate(final)

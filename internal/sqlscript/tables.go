@@ -51,6 +51,7 @@ func pathsOf(s ast.Statement) (paths []*ast.Text) {
 			}
 		}
 	}
+	slices.SortFunc(paths, func(a, b *ast.Text) int { return a.Span.Offset - b.Span.Offset })
 	return paths
 }
 
@@ -235,27 +236,33 @@ func usesWholeStructs(c catalog.Catalog) bool {
 }
 
 // readsUnnamed reports whether the result of a query may depend on columns that it does not name.
-func readsUnnamed(q *ast.Query) bool {
-	for _, s := range q.Selects {
-		// The other columns break the ties of a ranking.
-		all := func(item ast.SelectItem) bool { return item.Expr == nil || item.Expr.Over != nil }
-		if slices.ContainsFunc(s.Items, all) || s.Qualify != nil || fromReadsUnnamed(s.From) {
-			return true
+func readsUnnamed(q *ast.Query) (reads bool) {
+	tables := map[string]bool{}
+	var bareNames []string
+	ast.InspectSQL(q, func(node any) bool {
+		switch node := node.(type) {
+		case *ast.Star, *ast.Pivot, *ast.Unpivot, *ast.Over: // the other columns break the ties of a ranking
+			reads = true
+		case *ast.Join:
+			reads = reads || node.Natural
+		case *ast.FromItem:
+			if node.Call != nil || node.Values != nil {
+				break
+			}
+			reads = reads || node.Columns != nil
+			tables[strings.ToLower(node.Alias.Text)] = true
+			if node.Path != nil {
+				stem, _, _ := strings.Cut(filepath.Base(node.Path.Value), ".")
+				tables[strings.ToLower(stem)] = true
+			}
+		case *ast.SQLExpr:
+			reads = reads || node.Kind == ast.SQLColumns || node.Kind == ast.SQLPosition
+			if node.Kind == ast.SQLColumn && len(node.Names) == 1 {
+				bareNames = append(bareNames, strings.ToLower(node.Names[0].Text))
+			}
 		}
-	}
-	return slices.ContainsFunc(q.With, func(with ast.NamedQuery) bool { return readsUnnamed(with.Query) })
-}
-
-func fromReadsUnnamed(f *ast.FromItem) bool {
-	switch {
-	case f == nil, f.Unnest != nil:
-		return false
-	case f.Columns != nil:
-		return true
-	case f.Join != nil:
-		return fromReadsUnnamed(f.Join.Left) || fromReadsUnnamed(f.Join.Right)
-	case f.Window != nil:
-		return fromReadsUnnamed(f.Window.Input)
-	}
-	return f.Query != nil && readsUnnamed(f.Query)
+		return !reads
+	})
+	// The name of a table stands for its whole row.
+	return reads || slices.ContainsFunc(bareNames, func(name string) bool { return tables[name] })
 }

@@ -2,10 +2,7 @@
 
 package ast
 
-import (
-	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/kernel/types"
-)
+import "github.com/nervix-go/nervix/host/kernel/fault"
 
 // SQLName is a name in SQL. Text is lower-case unless the name was quoted, and empty if it was omitted.
 type SQLName struct {
@@ -13,18 +10,31 @@ type SQLName struct {
 	Span fault.Span
 }
 
-// Query is `[WITH ..] select [UNION ALL select ..] [ORDER BY ..] [LIMIT n]`.
+// Query is `[WITH ..] select [UNION select ..] [ORDER BY ..] [LIMIT n] [OFFSET n] [EMIT FINAL]`.
 type Query struct {
 	Node
 	With []NamedQuery
-	// Selects has the operands of UNION ALL, or one element. A query in parentheses is represented as
-	// `SELECT * FROM (query)`, and `a UNION b` as `SELECT DISTINCT * FROM (a UNION ALL b)`.
+	// Selects has one element, or the operands of set operations, which apply from left to right. An operand
+	// that is no SELECT, such as VALUES or a query in parentheses, is represented as `SELECT * FROM (operand)`.
 	Selects []*Select
 	OrderBy []SortKey
-	// Limit is nil if omitted.
-	Limit *Uint
-	// Text is set for the outermost query only.
-	Text SQLText
+	// Limit and Offset are nil if omitted.
+	Limit, Offset *SQLExpr
+	// Percent is `LIMIT n PERCENT`, and WithTies is `FETCH FIRST n ROWS WITH TIES`.
+	Percent, WithTies bool
+	// Final and Text are set for the outermost query only.
+	Final bool
+	Text  SQLText
+}
+
+// Limited reports whether q has LIMIT, FETCH or OFFSET.
+func (q *Query) Limited() bool { return q.Limit != nil || q.Offset != nil }
+
+// SetOperator combines a SELECT with those before it.
+type SetOperator struct {
+	// Keyword is "UNION", "INTERSECT" or "EXCEPT". It is empty for the first SELECT.
+	Keyword     string
+	All, ByName bool
 }
 
 // NamedQuery is `Name [(Columns)] AS (Query)` in a WITH clause.
@@ -37,6 +47,7 @@ type NamedQuery struct {
 // Select is one SELECT. Omitted clauses are nil.
 type Select struct {
 	Node
+	Operator SetOperator
 	Distinct bool
 	// DistinctOn has the keys of DISTINCT ON, for which Distinct is false.
 	DistinctOn []*SQLExpr
@@ -45,18 +56,18 @@ type Select struct {
 	Where      *SQLExpr
 	GroupBy    []*SQLExpr
 	GroupByAll bool
-	Having     *SQLExpr
-	Qualify    *SQLExpr
+	// GroupingSets has indexes into GroupBy, with ROLLUP and CUBE written out. It is nil for plain keys.
+	GroupingSets [][]int
+	Having       *SQLExpr
+	Windows      []NamedWindow
+	Qualify      *SQLExpr
 }
 
-// SelectItem is `Expr [AS Alias]` or, if Expr is nil, `[Table.]* [EXCLUDE (Exclude)] [REPLACE (Replace)]`.
+// SelectItem is `Expr [AS Alias]`.
 type SelectItem struct {
 	Node
-	Expr    *SQLExpr
-	Alias   SQLName
-	Table   SQLName
-	Exclude []SQLName
-	Replace []SelectItem
+	Expr  *SQLExpr
+	Alias SQLName
 }
 
 // SortKey is `Expr [ASC | DESC] [NULLS FIRST | NULLS LAST]`. Expr is nil for ORDER BY ALL.
@@ -66,7 +77,7 @@ type SortKey struct {
 	NullsFirst bool
 }
 
-// FromItem is an operand of FROM with `[AS Alias [(Columns)]]`. Exactly one of the other fields is set.
+// FromItem is an operand of FROM with `[AS Alias [(Columns)]]`. Exactly one field of the first group is set.
 type FromItem struct {
 	Node
 	// Name is a table, view, relay, hash map or named query.
@@ -76,11 +87,19 @@ type FromItem struct {
 	Query  *Query
 	Join   *Join
 	Window *WindowTable
-	// Unnest is the argument of UNNEST.
-	Unnest *SQLExpr
+	// Call is a table function, such as UNNEST or range.
+	Call    *SQLExpr
+	Values  [][]*SQLExpr
+	Pivot   *Pivot
+	Unpivot *Unpivot
+	Match   *MatchRecognize
 
-	Alias   SQLName
-	Columns []SQLName
+	// Ordinality is WITH ORDINALITY after a Call.
+	Ordinality bool
+	// SystemTime is the time of FOR SYSTEM_TIME AS OF, or nil.
+	SystemTime *SQLExpr
+	Alias      SQLName
+	Columns    []SQLName
 }
 
 // JoinType determines which sides of a join keep their unmatched rows.
@@ -111,80 +130,60 @@ func (t JoinType) KeepsLeft() bool { return t == LeftJoin || t == FullJoin }
 // KeepsRight reports whether a right row without a match is padded with nulls.
 func (t JoinType) KeepsRight() bool { return t == RightJoin || t == FullJoin }
 
-// Join is `Left [ASOF] Type JOIN Right (ON On | USING (Using))`. A comma and CROSS JOIN are inner joins
-// without a condition.
+// Join is `Left [ASOF | NATURAL] Type JOIN Right [ON On | USING (Using)]`. A comma and CROSS JOIN are
+// inner joins without a condition.
 type Join struct {
-	Type        JoinType
-	AsOf        bool
-	Left, Right *FromItem
-	On          *SQLExpr
-	Using       []SQLName
+	Type          JoinType
+	AsOf, Natural bool
+	Left, Right   *FromItem
+	On            *SQLExpr
+	Using         []SQLName
 }
 
-// WindowTable is a call of TUMBLE, HOP or SESSION in FROM.
+// WindowTable is a call of TUMBLE, HOP, CUMULATE or SESSION in FROM.
 type WindowTable struct {
-	// Function is "tumble", "hop" or "session".
+	// Function is "tumble", "hop", "cumulate" or "session".
 	Function    string
 	Input       *FromItem
 	PartitionBy []*SQLExpr
 	Time        *SQLExpr
-	// Intervals has the size; the slide and the size; or the gap.
+	// Intervals has the size; the slide or step, and the size; or the gap.
 	Intervals []*SQLExpr
 }
 
-// SQLExprKind determines which fields of an SQLExpr are set.
-type SQLExprKind uint8
-
-// The kinds of SQL expressions.
-const (
-	// SQLNull is NULL.
-	SQLNull SQLExprKind = iota
-	// SQLBool has "true" or "false" in Text.
-	SQLBool
-	// SQLNumber has its spelling in Text, without a sign or underscores.
-	SQLNumber
-	// SQLString has its content in Text.
-	SQLString
-	// SQLInterval is Args[0] times the unit in Text, which is singular, from "nanosecond" to "year". An
-	// interval of several units is a sum.
-	SQLInterval
-	// SQLColumn has the parts of a dotted name in Names.
-	SQLColumn
-	// SQLCast converts Args[0] to Type. Text is "cast" or "try_cast". A typed literal is a cast, and a
-	// cast to DATE is the function date applied to a cast to DATETIME.
-	SQLCast
-	// SQLOperator applies the operator in Text to Args. The operators are + - * / // % || = != < <= > >=,
-	// "negate", "and", "or", "not", "is null", "is distinct from", "like", "ilike", "between", "in",
-	// "at time zone", "index" for x[i] and (x).name, "list", and "case", whose Args are pairs of a
-	// condition and a value, followed by the value of ELSE. Other forms are reduced to these.
-	SQLOperator
-	// SQLCall calls the function whose lower-case name is in Text. COUNT(*) has no Args. EXTRACT is
-	// date_part, and the other functions with keywords between their arguments are ordinary calls too.
-	SQLCall
-)
-
-// SQLExpr is an expression in a query. Package sql translates it to an Expr.
-type SQLExpr struct {
-	Node
-	Kind  SQLExprKind
-	Text  string
-	Names []SQLName
-	Args  []*SQLExpr
-	Type  types.Type
-	// WithoutZone marks a cast to TIMESTAMP, and Date one to DATE. Both have the Type of TIMESTAMPTZ.
-	WithoutZone, Date bool
-
-	// Distinct, Filter and Over are the optional parts of a call.
-	Distinct bool
-	Filter   *SQLExpr
-	Over     *Over
+// Pivot is `PIVOT Input ON On [USING Using] [GROUP BY GroupBy]`, or the same in the standard syntax.
+type Pivot struct {
+	Input   *FromItem
+	On      []PivotColumn
+	Using   []SelectItem
+	GroupBy []*SQLExpr
 }
 
-// Over is `OVER ([PARTITION BY ..] [ORDER BY ..] [ROWS BETWEEN Preceding PRECEDING AND CURRENT ROW])`.
-type Over struct {
-	Node
+// PivotColumn is `Expr IN (Values)`.
+type PivotColumn struct {
+	Expr   *SQLExpr
+	Values []SelectItem
+}
+
+// Unpivot is `UNPIVOT Input ON On [INTO NAME Name VALUE Values]`, or the same in the standard syntax.
+type Unpivot struct {
+	Input        *FromItem
+	On           []SelectItem
+	Name         SQLName
+	Values       []SQLName
+	IncludeNulls bool
+}
+
+// MatchRecognize is `Input MATCH_RECOGNIZE (..)`.
+type MatchRecognize struct {
+	Input       *FromItem
 	PartitionBy []*SQLExpr
 	OrderBy     []SortKey
-	// Preceding is nil if there is no frame.
-	Preceding *Uint
+	Measures    []SelectItem
+	// Overlapping is AFTER MATCH SKIP TO NEXT ROW.
+	Overlapping bool
+	Pattern     *Pattern
+	Within      *SQLExpr
+	// Define has the condition of each variable, whose name is the alias.
+	Define []SelectItem
 }

@@ -3,10 +3,12 @@
 package ast
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
 // SQLReservedWords must be quoted to name a column or table in a query.
@@ -30,33 +32,54 @@ func (t SQLText) At(span fault.Span) string {
 	return t.Value[start : start+span.Length]
 }
 
-// Tables returns the operands of FROM that are a path or the name of an object, at any depth and in
-// written order. References to named queries are left out.
-func (q *Query) Tables() []*FromItem { return q.tables(nil) }
+// InspectSQL calls visit with a pointer to each struct in a part of a query, parents first. It skips what
+// is inside a struct for which visit returns false. root is a pointer or a slice, and may be nil.
+func InspectSQL(root any, visit func(node any) bool) { inspectSQL(reflect.ValueOf(root), visit) }
 
-func (q *Query) tables(named []SQLName) (items []*FromItem) {
-	for _, with := range q.With {
-		items = append(items, with.Query.tables(named)...)
-		named = append(named, with.Name)
+func inspectSQL(v reflect.Value, visit func(node any) bool) {
+	switch v.Kind() {
+	case reflect.Pointer:
+		inspectSQL(v.Elem(), visit)
+	case reflect.Slice:
+		for i := range v.Len() {
+			inspectSQL(v.Index(i), visit)
+		}
+	case reflect.Struct:
+		node := v.Addr().Interface()
+		if _, isType := node.(*types.Type); !visit(node) || isType {
+			return
+		}
+		for i := range v.NumField() {
+			inspectSQL(v.Field(i), visit)
+		}
 	}
-	for _, s := range q.Selects {
-		items = append(items, s.From.tables(named)...)
-	}
-	return items
 }
 
-func (f *FromItem) tables(named []SQLName) []*FromItem {
-	switch {
-	case f == nil, f.Unnest != nil:
-		return nil
-	case f.Query != nil:
-		return f.Query.tables(named)
-	case f.Join != nil:
-		return append(f.Join.Left.tables(named), f.Join.Right.tables(named)...)
-	case f.Window != nil:
-		return f.Window.Input.tables(named)
-	case slices.ContainsFunc(named, func(n SQLName) bool { return strings.EqualFold(n.Text, f.Name.Text) }):
-		return nil
+// Tables returns the operands of FROM that are a path or the name of an object, at any depth and clause
+// by clause. References to named queries are left out.
+func (q *Query) Tables() []*FromItem { return q.appendTables(nil, nil) }
+
+func (q *Query) appendTables(items []*FromItem, named []SQLName) []*FromItem {
+	for _, with := range q.With {
+		items = with.Query.appendTables(items, named)
+		named = append(named, with.Name)
 	}
-	return []*FromItem{f}
+	InspectSQL(q, func(node any) bool {
+		switch node := node.(type) {
+		case *NamedQuery:
+			return false
+		case *Query:
+			if node != q {
+				items = node.appendTables(items, named)
+				return false
+			}
+		case *FromItem:
+			hides := func(name SQLName) bool { return strings.EqualFold(name.Text, node.Name.Text) }
+			if node.Path != nil || node.Name.Text != "" && !slices.ContainsFunc(named, hides) {
+				items = append(items, node)
+			}
+		}
+		return true
+	})
+	return items
 }

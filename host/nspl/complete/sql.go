@@ -143,7 +143,7 @@ func (s *scope) sqlColumns(w sqlWord) (all []string) {
 		name := strings.ToLower(t.Text)
 		switch {
 		case !isSQLName(t):
-		case t.IsWord("TUMBLE", "HOP", "SESSION") && next.IsSign("("):
+		case t.IsWord("TUMBLE", "HOP", "CUMULATE", "SESSION") && next.IsSign("("):
 			all = append(all, "window_start", "window_end")
 		case previous.IsWord("AS") && (next.IsSign(",") || next.IsWord("FROM")):
 			all = append(all, sqlSpelling(t))
@@ -176,7 +176,7 @@ func (s *scope) columnsOf(name ident.Name) (columns []string) {
 		for _, item := range view.Query.Selects[0].Items {
 			if item.Alias.Text != "" {
 				columns = append(columns, item.Alias.Text)
-			} else if x := item.Expr; x != nil && x.Kind == ast.SQLColumn {
+			} else if x := item.Expr; x.Kind == ast.SQLColumn {
 				columns = append(columns, x.Names[len(x.Names)-1].Text)
 			}
 		}

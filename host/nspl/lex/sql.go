@@ -62,7 +62,9 @@ func blockCommentEnd(src string, i int) int {
 }
 
 // sqlSigns are the signs that NSPL lacks, each before its prefixes.
-var sqlSigns = []string{"->>", "->", "||", "//", "==", "=>", "**", "!~", "::", ":", "^", "~", "&", "|"}
+// There is no >>, which can also close two types.
+var sqlSigns = strings.Fields("->> -> || // == => ** != !~~* !~~ !~* !~ ! :: := : ^@ ^ ~~~ ~~* ~~ ~* ~ && & | " +
+	"<< <@ <-> <=> @> @ # ?")
 
 func (s *scanner) sqlToken() Token {
 	rest := s.src[s.pos:]
@@ -86,7 +88,7 @@ func (s *scanner) sqlToken() Token {
 		return s.doubledQuotes(Backquoted)
 	case first == '$':
 		return s.dollar()
-	case first == '#':
+	case first == '#' && (len(rest) == 1 || !isDigit(rest[1])):
 		s.pos++
 		return invalid("stray `#`", "comments in SQL begin with -- or /*")
 	case strings.HasPrefix(rest, "/*"):

@@ -122,7 +122,6 @@ func (p *parser) tableColumn(s *ast.CreateTable) ast.TableColumn {
 	c.Sensitive = p.accept("SENSITIVE")
 	if p.accept("AS") {
 		c.Computed = p.sqlExpr()
-		p.resolveWindows()
 	}
 	if p.acceptPrimaryKey(s) {
 		s.Key = []ast.SQLName{c.Name}

@@ -22,6 +22,8 @@ const (
 	MaxSQLHeight = 1000
 	// MaxSQLOperands limits the number of SELECTs and operands of FROM together.
 	MaxSQLOperands = 512
+	// MaxGroupingSets limits the sets of one GROUP BY.
+	MaxGroupingSets = 256
 )
 
 // The classes that Expected and Names report in SQL.
@@ -37,7 +39,8 @@ const (
 type sqlState struct {
 	operands int
 	heights  map[*ast.SQLExpr]int // absent for leaves
-	windows  windowScope
+	// inLimit is set in the count of LIMIT, where % can mean PERCENT.
+	inLimit bool
 }
 
 var sqlReserved = wordSet(ast.SQLReservedWords)
@@ -55,6 +58,16 @@ func (p *parser) skipWord(words ...string) bool {
 		p.advance()
 	}
 	return found
+}
+
+// atWords reports whether the current token is first, and the next is one of second.
+func (p *parser) atWords(first string, second ...string) bool {
+	return p.is(first) && p.peek().IsWord(second...)
+}
+
+// skipWords consumes two words if both are there.
+func (p *parser) skipWords(first, second string) bool {
+	return p.atWords(first, second) && p.skipWord(first) && p.skipWord(second)
 }
 
 // skipSign is skipWord for a sign.
@@ -91,10 +104,10 @@ func (p *parser) checkSQLLimit(n, limit int, message string) {
 	}
 }
 
-// nest enters a level of nesting, which unnest leaves.
+// nest enters a level of nesting, which unnest leaves. The outermost level does not count.
 func (p *parser) nest() {
-	p.depth++
 	p.checkSQLLimit(p.depth, MaxSQLNesting, "the query is nested more than %d levels deep")
+	p.depth++
 }
 
 func (p *parser) unnest() { p.depth-- }
@@ -126,8 +139,10 @@ func (p *parser) checkPrintable(start int) {
 	}
 }
 
-func (p *parser) atSQLName() bool {
-	return p.tok.Kind == lex.Backquoted || p.tok.Kind == lex.Word && !sqlReserved[p.keyword()]
+func (p *parser) atSQLName() bool { return isSQLName(p.tok) }
+
+func isSQLName(t lex.Token) bool {
+	return t.Kind == lex.Backquoted || t.Kind == lex.Word && !sqlReserved[strings.ToUpper(t.Text)]
 }
 
 // sqlName parses a quoted name, or a word that is not reserved.
@@ -163,15 +178,20 @@ func (p *parser) sqlNames() (names []ast.SQLName) {
 	return names
 }
 
+// nameOrString parses a new name, which may also be in single quotes.
+func (p *parser) nameOrString() ast.SQLName {
+	if p.tok.Kind == lex.String && p.tok.Text != "" && plain.Line(p.tok.Text) == p.tok.Text {
+		p.tok.Kind = lex.Backquoted
+	}
+	return p.anySQLName(classNewName)
+}
+
 // alias parses `[[AS] name]`.
 func (p *parser) alias() ast.SQLName {
 	if p.accept("AS") {
-		if p.tok.Kind == lex.String && p.tok.Text != "" && plain.Line(p.tok.Text) == p.tok.Text {
-			p.tok.Kind = lex.Backquoted
-		}
-		return p.anySQLName(classNewName)
+		return p.nameOrString()
 	}
-	if !p.atSQLName() || notAliases[p.keyword()] || p.is("FORMAT") && p.peek().IsWord("JSON", "TEXT") {
+	if !p.atSQLName() || notAliases[p.keyword()] || p.atStatementSuffix() {
 		return ast.SQLName{}
 	}
 	p.name = p.tok.Text
@@ -179,10 +199,33 @@ func (p *parser) alias() ast.SQLName {
 	return p.anySQLName(classNewName)
 }
 
+func (p *parser) atStatementSuffix() bool {
+	return p.atWords("FORMAT", "JSON", "TEXT") || p.atWords("EMIT", "FINAL")
+}
+
+// prefixAlias parses an optional `name:`.
+func (p *parser) prefixAlias() (name ast.SQLName) {
+	if p.atSQLName() && p.peek().IsSign(":") {
+		name = p.sqlName(classNewName)
+		p.advance()
+	}
+	return name
+}
+
+// oneOrList parses one item, or a list of them in parentheses.
+func (p *parser) oneOrList(item func()) {
+	if !p.acceptSign("(") {
+		item()
+		return
+	}
+	p.sqlList(item)
+	p.expectSign(")")
+}
+
 // sqlList parses items that are separated by commas. The last may be followed by a comma.
 func (p *parser) sqlList(item func()) {
 	item()
-	for p.acceptSign(",") && !p.tok.IsSign(")") && !p.tok.IsSign("]") {
+	for p.acceptSign(",") && !p.tok.IsSign(")") && !p.tok.IsSign("]") && !p.tok.IsSign("}") {
 		item()
 	}
 }
@@ -192,14 +235,17 @@ func (p *parser) clauseList(item func()) {
 	item()
 	for p.acceptSign(",") {
 		p.offerSQLExpr()
-		ends := p.tok.Kind == lex.EOF || p.tok.IsSign(";") || p.tok.IsSign(")") ||
-			p.tok.IsWord("FROM", "WHERE", "HAVING", "QUALIFY", "LIMIT", "UNION") ||
-			p.tok.IsWord("GROUP", "ORDER") && p.peek().IsWord("BY")
-		if ends {
+		if p.atClauseEnd() {
 			return
 		}
 		item()
 	}
+}
+
+func (p *parser) atClauseEnd() bool {
+	return p.tok.Kind == lex.EOF || p.tok.IsSign(";") || p.tok.IsSign(")") ||
+		p.tok.IsWord("FROM", "WHERE", "HAVING", "QUALIFY", "LIMIT", "UNION", "INTERSECT", "EXCEPT") ||
+		p.atWords("GROUP", "BY") || p.atWords("ORDER", "BY")
 }
 
 // sqlHint is the hint for a syntax error in SQL.

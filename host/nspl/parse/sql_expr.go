@@ -3,9 +3,11 @@
 package parse
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
 )
@@ -31,18 +33,25 @@ var sqlLevels = map[string]int{
 	"=": sqlLevelCompare, "==": sqlLevelCompare, "!=": sqlLevelCompare, "<>": sqlLevelCompare,
 	"<": sqlLevelCompare, "<=": sqlLevelCompare, ">": sqlLevelCompare, ">=": sqlLevelCompare,
 	"NOT": sqlLevelLike, "BETWEEN": sqlLevelLike, "IN": sqlLevelLike,
-	"LIKE": sqlLevelLike, "ILIKE": sqlLevelLike, "SIMILAR": sqlLevelLike,
+	"LIKE": sqlLevelLike, "ILIKE": sqlLevelLike, "SIMILAR": sqlLevelLike, "GLOB": sqlLevelLike,
 	"||": sqlLevelOther, "~": sqlLevelOther, "!~": sqlLevelOther,
 	"->": sqlLevelOther, "->>": sqlLevelOther, "&": sqlLevelOther, "|": sqlLevelOther,
+	"<<": sqlLevelOther, ">>": sqlLevelOther, "^@": sqlLevelOther, "&&": sqlLevelOther, "@>": sqlLevelOther,
+	"<@": sqlLevelOther, "<->": sqlLevelOther, "<=>": sqlLevelOther, "~*": sqlLevelOther, "!~*": sqlLevelOther,
+	"~~": sqlLevelLike, "!~~": sqlLevelLike, "~~*": sqlLevelLike, "!~~*": sqlLevelLike, "~~~": sqlLevelLike,
 	"+": sqlLevelAdd, "-": sqlLevelAdd, "*": sqlLevelMul, "/": sqlLevelMul, "//": sqlLevelMul, "%": sqlLevelMul,
 	"^": sqlLevelPower, "**": sqlLevelPower, "AT": sqlLevelZone, "COLLATE": sqlLevelZone,
 }
 
 // sqlOperatorCalls has the operators that stand for a function.
 var sqlOperatorCalls = map[string]string{
-	"^": "pow", "**": "pow", "~": "regexp_full_match", "->": "json_extract", "->>": "json_extract_string",
-	"&": "bitwise_and", "|": "bitwise_or",
+	"^": "pow", "**": "pow", "->": "json_extract", "->>": "json_extract_string",
 }
+
+// sqlSynonyms maps operators to their name in the tree.
+var sqlSynonyms = map[string]string{"==": "=", "<>": "!=", "~~~": "glob"}
+
+var oppositeComparisons = map[string]string{"=": "!=", "!=": "=", "<": ">=", "<=": ">", ">": "<=", ">=": "<"}
 
 var sqlOperatorWords = []string{"AND", "OR", "IS", "IN", "NOT", "BETWEEN", "LIKE", "ILIKE", "AT TIME ZONE"}
 
@@ -71,52 +80,31 @@ func (p *parser) negatedIf(negated bool, x *ast.SQLExpr) *ast.SQLExpr {
 	return x
 }
 
-// repeat returns a deep copy of x for a reduction that needs it again. The copy counts toward MaxNodes,
-// so that nested reductions cannot grow exponentially.
-func (p *parser) repeat(x *ast.SQLExpr) *ast.SQLExpr {
-	if x == nil {
-		return nil
-	}
-	const bytesPerNode = 64
-	p.nodes += len(x.Names) + len(x.Text)/bytesPerNode
-	clone := p.sqlNode(0, x.Kind, x.Text, p.repeatAll(x.Args)...)
-	args := clone.Args
-	*clone = *x
-	clone.Args = args
-	clone.Filter = p.repeat(x.Filter)
-	clone.Over = p.repeatWindow(x.Over)
-	return clone
-}
+func (p *parser) sqlExpr() *ast.SQLExpr { return p.nestedBinary(sqlLevelOr) }
 
-func (p *parser) repeatAll(list []*ast.SQLExpr) (clones []*ast.SQLExpr) {
-	for _, x := range list {
-		clones = append(clones, p.repeat(x))
-	}
-	return clones
+// nestedBinary is sqlBinary one level of nesting deeper. Only the operands of a binary operator, whose level
+// is higher than its own, may be parsed without that.
+func (p *parser) nestedBinary(least int) *ast.SQLExpr {
+	p.nest()
+	defer p.unnest()
+	return p.sqlBinary(least)
 }
-
-func (p *parser) sqlExpr() *ast.SQLExpr { return p.sqlBinary(sqlLevelOr) }
 
 // sqlBinary parses an expression whose operators have at least the given level.
 func (p *parser) sqlBinary(least int) *ast.SQLExpr {
-	p.nest()
-	defer p.unnest()
 	start := p.tok.Span.Offset
 	x := p.sqlUnary()
 	for {
 		for _, word := range sqlOperatorWords {
 			p.expected.add(word, groupOperator)
 		}
-		operator := p.keyword()
-		if p.tok.Kind == lex.Sign {
-			operator = p.tok.Text
-		}
+		operator := p.infixOperator()
 		switch level := sqlLevels[operator]; {
 		case level < least:
 			return x
 		case level == sqlLevelIs:
 			x = p.sqlIs(start, x)
-		case level == sqlLevelLike:
+		case level == sqlLevelLike && p.tok.Kind == lex.Word:
 			negated := p.skipWord("NOT")
 			x = p.negatedIf(negated, p.sqlPredicate(start, x))
 		default:
@@ -125,55 +113,56 @@ func (p *parser) sqlBinary(least int) *ast.SQLExpr {
 	}
 }
 
+// infixOperator returns the current token as a key of sqlLevels, or "" if it is known to be no operator.
+func (p *parser) infixOperator() string {
+	switch {
+	case p.atLimitPercent():
+		return ""
+	case p.is("GLOB"): // it can also be an alias
+		if next := p.peek(); next.Kind != lex.String && !next.IsSign("(") && !next.IsWord("NULL") && !isSQLName(next) {
+			return ""
+		}
+	case p.tok.IsSign(">") && p.peek().IsSign(">") && p.peek().Trivia.Length == 0:
+		return ">>"
+	case p.tok.Kind == lex.Sign:
+		return p.tok.Text
+	}
+	return p.keyword()
+}
+
 func (p *parser) sqlInfix(start int, left *ast.SQLExpr, operator string) *ast.SQLExpr {
 	if operator == "COLLATE" {
 		p.unsupported("COLLATE", "strings compare by their bytes; use lower(s) to ignore case")
 	}
 	p.advance()
-	if operator == "AT" {
+	level := sqlLevels[operator]
+	name := cmp.Or(sqlSynonyms[operator], strings.ToLower(operator))
+	switch {
+	case operator == ">>":
+		p.advance()
+	case operator == "AT":
 		p.expect("TIME ZONE")
+		return p.sqlNode(start, ast.SQLCall, "timezone", p.sqlBinary(level+1), left)
+	case level == sqlLevelCompare && p.skipCall("ANY", "SOME"):
+		return p.sqlAny(start, left, name, p.parenthesized(p.end))
+	case level == sqlLevelCompare && p.skipCall("ALL"):
+		return p.negatedIf(true, p.sqlAny(start, left, oppositeComparisons[name], p.parenthesized(p.end)))
 	}
-	if operator == "=" && p.skipCall("ANY") {
-		list := p.sqlExpr()
-		p.expectSign(")")
-		return p.sqlNode(start, ast.SQLCall, "list_contains", list, left)
-	}
-	right := p.sqlBinary(sqlLevels[operator] + 1)
-	switch operator {
-	case "=", "==":
-		return p.sqlEqual(start, left, right)
-	case "<>":
-		operator = "!="
-	case "AT":
-		operator = "at time zone"
-	case "!~":
-		return p.negatedIf(true, p.sqlNode(start, ast.SQLCall, sqlOperatorCalls["~"], left, right))
-	}
+	right := p.sqlBinary(level + 1)
 	if function := sqlOperatorCalls[operator]; function != "" {
 		return p.sqlNode(start, ast.SQLCall, function, left, right)
 	}
-	return p.sqlOperator(start, strings.ToLower(operator), left, right)
+	return p.sqlOperator(start, name, left, right)
 }
 
-// sqlEqual returns left = right. Two rows of one length are compared element by element.
-func (p *parser) sqlEqual(start int, left, right *ast.SQLExpr) *ast.SQLExpr {
-	lefts, rights := rowElements(left), rowElements(right)
-	if len(lefts) != len(rights) {
-		return p.sqlOperator(start, "=", left, right)
+// sqlAny returns `left comparison ANY (set)`, where set is a subquery or a list.
+func (p *parser) sqlAny(start int, left *ast.SQLExpr, comparison string, set *ast.SQLExpr) *ast.SQLExpr {
+	if !isScalarSubquery(set) {
+		return p.sqlNode(start, ast.SQLAny, comparison, left, set)
 	}
-	x := p.sqlOperator(start, "=", lefts[0], rights[0])
-	for i := 1; i < len(lefts); i++ {
-		x = p.sqlOperator(start, "and", x, p.sqlOperator(start, "=", lefts[i], rights[i]))
-	}
+	x := p.sqlNode(start, ast.SQLAny, comparison, left)
+	x.Query = set.Query
 	return x
-}
-
-// rowElements returns the elements of (a, b, ..), or else x alone.
-func rowElements(x *ast.SQLExpr) []*ast.SQLExpr {
-	if x.Kind == ast.SQLCall && x.Text == "row" && len(x.Args) > 0 {
-		return x.Args
-	}
-	return []*ast.SQLExpr{x}
 }
 
 func (p *parser) sqlIs(start int, x *ast.SQLExpr) *ast.SQLExpr {
@@ -188,6 +177,7 @@ func (p *parser) sqlIs(start int, x *ast.SQLExpr) *ast.SQLExpr {
 	case p.accept("NULL"), p.skipWord("UNKNOWN"):
 		return p.negatedIf(negated, p.sqlOperator(start, "is null", x))
 	case p.accept("TRUE"), p.accept("FALSE"):
+		x = p.castTo(start, x, types.Bool)
 		truth := p.sqlNode(value.Span.Offset, ast.SQLBool, strings.ToLower(value.Text))
 		return p.negatedIf(!negated, p.sqlOperator(start, "is distinct from", x, truth))
 	}
@@ -202,45 +192,32 @@ func (p *parser) sqlPredicate(start int, x *ast.SQLExpr) *ast.SQLExpr {
 	case p.skipWord("NULL"):
 		return p.sqlOperator(start, "is null", x)
 	case p.accept("BETWEEN"):
+		if !p.peek().IsWord("AND") && (p.peek().Kind != lex.Sign || p.peek().IsSign("(")) && p.skipWord("SYMMETRIC") {
+			word = "between symmetric"
+		}
 		low := p.sqlBinary(sqlLevelOther)
 		p.expect("AND")
 		return p.sqlOperator(start, word, x, low, p.sqlBinary(sqlLevelOther))
 	case p.accept("LIKE"), p.accept("ILIKE"):
 		pattern := p.sqlBinary(sqlLevelOther)
 		if p.skipWord("ESCAPE") {
-			return p.sqlNode(start, ast.SQLCall, word+"_escape", x, pattern, p.sqlBinary(sqlLevelOther))
+			return p.sqlOperator(start, word, x, pattern, p.sqlBinary(sqlLevelOther))
 		}
 		return p.sqlOperator(start, word, x, pattern)
 	case p.accept("SIMILAR TO"):
-		return p.sqlNode(start, ast.SQLCall, sqlOperatorCalls["~"], x, p.sqlBinary(sqlLevelOther))
+		return p.sqlOperator(start, "similar to", x, p.sqlBinary(sqlLevelOther))
+	case p.skipWord("GLOB"):
+		return p.sqlOperator(start, word, x, p.sqlBinary(sqlLevelOther))
 	}
 	p.expect("IN")
-	if p.acceptSign("(") {
-		return p.sqlIn(start, x, p.sqlExprs(")"))
+	if !p.acceptSign("(") {
+		return p.sqlNode(start, ast.SQLCall, "contains", p.sqlBinary(sqlLevelOther), x)
 	}
-	list := p.sqlBinary(sqlLevelOther)
-	return p.sqlNode(start, ast.SQLCall, "list_contains", list, x)
-}
-
-// sqlIn returns x IN (choices). A row is compared with each choice element by element, and as in
-// DuckDB its nulls equal nulls.
-func (p *parser) sqlIn(start int, x *ast.SQLExpr, choices []*ast.SQLExpr) *ast.SQLExpr {
-	if len(rowElements(x)) == 1 {
-		return p.sqlOperator(start, "in", slices.Insert(choices, 0, x)...)
+	choices := p.queryOrExprs()
+	if len(choices) == 1 && isScalarSubquery(choices[0]) {
+		return p.sqlAny(start, x, "=", choices[0])
 	}
-	// The balanced tree keeps a long list within MaxSQLHeight.
-	if middle := len(choices) / 2; middle > 0 {
-		return p.sqlOperator(start, "or", p.sqlIn(start, x, choices[:middle]), p.sqlIn(start, p.repeat(x), choices[middle:]))
-	}
-	lefts, rights := rowElements(x), rowElements(choices[0])
-	if len(lefts) != len(rights) {
-		p.unsupportedAt(choices[0].Span, "comparing rows of different lengths", "list as many values as there are before IN")
-	}
-	differs := p.sqlOperator(start, "is distinct from", lefts[0], rights[0])
-	for i := 1; i < len(lefts); i++ {
-		differs = p.sqlOperator(start, "or", differs, p.sqlOperator(start, "is distinct from", lefts[i], rights[i]))
-	}
-	return p.sqlOperator(start, "not", differs)
+	return p.sqlOperator(start, "in", slices.Insert(choices, 0, x)...)
 }
 
 // sqlExprs parses one or more expressions and the sign that closes their list.
@@ -251,7 +228,7 @@ func (p *parser) sqlExprs(closer string) (list []*ast.SQLExpr) {
 }
 
 func (p *parser) offerSQLExpr() {
-	for _, first := range []string{"expression", "CASE", "CAST", "FALSE", "INTERVAL", "NOT", "NULL", "TRUE"} {
+	for _, first := range []string{"expression", "CASE", "CAST", "EXISTS", "FALSE", "INTERVAL", "NOT", "NULL", "TRUE"} {
 		p.expected.add(first, groupExpression)
 	}
 }
@@ -261,11 +238,15 @@ func (p *parser) sqlUnary() *ast.SQLExpr {
 	start := p.tok.Span.Offset
 	switch {
 	case p.skipWord("NOT"):
-		return p.sqlOperator(start, "not", p.sqlBinary(sqlLevelNot))
+		return p.sqlOperator(start, "not", p.nestedBinary(sqlLevelNot))
 	case p.skipSign("-"):
-		return p.sqlOperator(start, "negate", p.sqlBinary(sqlLevelSign))
+		return p.sqlOperator(start, "negate", p.nestedBinary(sqlLevelSign))
+	case p.skipSign("~"):
+		return p.sqlOperator(start, "~", p.nestedBinary(sqlLevelSign))
+	case p.skipSign("@"):
+		return p.sqlOperator(start, "@", p.nestedBinary(sqlLevelSign))
 	case p.skipSign("+"):
-		return p.sqlBinary(sqlLevelSign)
+		return p.nestedBinary(sqlLevelSign)
 	}
 	for x := p.sqlPrimary(); ; {
 		switch {
@@ -273,8 +254,21 @@ func (p *parser) sqlUnary() *ast.SQLExpr {
 			x = p.sqlCast(start, "cast", x)
 		case p.skipSign("["):
 			x = p.sqlSubscript(start, x)
+		case p.skipSign("!"):
+			x = p.sqlOperator(start, "!", x)
 		case p.skipSign("."):
+			if p.skipSign("*") {
+				return p.star(start, x)
+			}
+			if p.atUserFunction(p.tok) {
+				x = p.sqlCall(start, p.userFunction(), x)
+				continue
+			}
 			name := p.anySQLName(ClassColumn)
+			if p.tok.IsSign("(") {
+				x = p.sqlCall(start, name, x)
+				continue
+			}
 			x = p.sqlOperator(start, "index", x, p.sqlNode(name.Span.Offset, ast.SQLString, name.Text))
 		default:
 			return x
@@ -282,20 +276,38 @@ func (p *parser) sqlUnary() *ast.SQLExpr {
 	}
 }
 
-// sqlSubscript parses what follows the [ of x[index] or x[from:to]. Either bound may be omitted.
+// sqlSubscript parses what follows the [ of x[index] or x[from:to:step]. Each part of a slice is optional.
 func (p *parser) sqlSubscript(start int, x *ast.SQLExpr) *ast.SQLExpr {
-	bound := func(next, omitted string) *ast.SQLExpr {
-		if p.tok.IsSign(next) {
-			return p.sqlNode(start, ast.SQLNumber, omitted)
+	var from, to, step *ast.SQLExpr
+	hasStep := p.skipSign("::")
+	if !hasStep {
+		if !p.tok.IsSign(":") {
+			from = p.sqlExpr()
 		}
-		return p.sqlExpr()
+		if !p.skipSign(":") {
+			p.expectSign("]")
+			return p.sqlOperator(start, "index", x, from)
+		}
+		if p.tok.IsSign("-") && p.peek().IsSign(":") { // x[from:-:step] omits the end
+			p.advance()
+		}
+		if !p.tok.IsSign(":") && !p.tok.IsSign("]") {
+			to = p.sqlExpr()
+		}
+		hasStep = p.skipSign(":")
 	}
-	from := bound(":", "1")
-	if !p.skipSign(":") {
-		p.expectSign("]")
-		return p.sqlOperator(start, "index", x, from)
+	if hasStep && !p.tok.IsSign("]") {
+		step = p.sqlExpr()
 	}
-	to := bound("]", "-1")
 	p.expectSign("]")
-	return p.sqlNode(start, ast.SQLCall, "array_slice", x, from, to)
+
+	if step == nil {
+		first := p.sqlNode(start, ast.SQLNumber, "1")
+		last := p.sqlOperator(start, "negate", p.sqlNode(start, ast.SQLNumber, "1"))
+		return p.sqlNode(start, ast.SQLCall, "list_slice", x, cmp.Or(from, first), cmp.Or(to, last))
+	}
+	// The sign of the step decides which end an omitted bound means. An empty list stands for it.
+	from = cmp.Or(from, p.sqlOperator(start, "list"))
+	to = cmp.Or(to, p.sqlOperator(start, "list"))
+	return p.sqlNode(start, ast.SQLCall, "list_slice", x, from, to, step)
 }

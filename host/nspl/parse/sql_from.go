@@ -3,6 +3,7 @@
 package parse
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,16 +17,18 @@ import (
 func (p *parser) fromClause() *ast.FromItem {
 	start := p.tok.Span.Offset
 	left := p.joins(p.fromOperand())
-	for p.acceptSign(",") {
+	for p.acceptSign(",") && !p.atTrailingComma() {
 		right := p.fromOperand()
 		// UNNEST reads the columns on its left, so it cannot begin a join of its own.
-		if right.Unnest == nil {
+		if !right.Call.IsCall("unnest") {
 			right = p.joins(right)
 		}
 		left = p.joins(&ast.FromItem{Node: p.from(start), Join: &ast.Join{Left: left, Right: right}})
 	}
 	return left
 }
+
+func (p *parser) atTrailingComma() bool { return p.tok.Kind != lex.EOF && p.atClauseEnd() }
 
 // joins parses the joins that follow left, if any.
 func (p *parser) joins(left *ast.FromItem) *ast.FromItem {
@@ -36,8 +39,11 @@ func (p *parser) joins(left *ast.FromItem) *ast.FromItem {
 			return left
 		}
 		join.Right = p.fromOperand()
+		if !cross && !join.Natural && p.tok.IsWord("JOIN", "INNER", "LEFT", "RIGHT", "FULL", "CROSS", "NATURAL") {
+			join.Right = p.joins(join.Right) // as in a JOIN b JOIN c ON .. ON ..
+		}
 		switch {
-		case cross:
+		case cross, join.Natural:
 		case p.accept("ON"):
 			join.On = p.sqlExpr()
 		default:
@@ -52,7 +58,8 @@ func (p *parser) joins(left *ast.FromItem) *ast.FromItem {
 func (p *parser) joinType(join *ast.Join) bool {
 	start := p.tok.Span.Offset
 	join.AsOf = p.accept("ASOF")
-	for t := ast.InnerJoin; t <= ast.FullJoin; t++ {
+	join.Natural = !join.AsOf && p.accept("NATURAL")
+	for t := ast.InnerJoin; t <= ast.AntiJoin; t++ {
 		if p.accept(t.String()) {
 			join.Type = t
 			break
@@ -61,13 +68,8 @@ func (p *parser) joinType(join *ast.Join) bool {
 	if join.Type != ast.InnerJoin {
 		p.skipWord("OUTER")
 	}
-	switch p.keyword() {
-	case "NATURAL", "POSITIONAL":
-		p.unsupported(p.keyword()+" JOIN", "name the columns: JOIN t USING (a, b)")
-	case "SEMI":
-		p.unsupported("SEMI JOIN", "write JOIN (SELECT DISTINCT k FROM t) USING (k)")
-	case "ANTI":
-		p.unsupported("ANTI JOIN", antiJoinRemedy)
+	if p.is("POSITIONAL") {
+		p.unsupported("POSITIONAL JOIN", "number the rows of each side with ROW_NUMBER, and join on that")
 	}
 	if p.tok.Span.Offset == start {
 		return p.accept("JOIN")
@@ -76,37 +78,49 @@ func (p *parser) joinType(join *ast.Join) bool {
 	return true
 }
 
-// fromOperand parses a table with its alias.
+// fromOperand parses a table with its alias, and the clauses that make another table of it.
 func (p *parser) fromOperand() *ast.FromItem {
+	start := p.tok.Span.Offset
+	prefix := p.prefixAlias()
 	item := p.fromTable()
-	p.rejectTableSuffix()
-	if alias := p.alias(); alias.Text != "" {
-		if item.Join != nil {
-			all := &ast.Select{Node: item.Node, Items: []ast.SelectItem{{Node: item.Node}}, From: item}
-			item = &ast.FromItem{Node: item.Node, Query: &ast.Query{Node: item.Node, Selects: []*ast.Select{all}}}
+	for {
+		p.systemTime(item)
+		if alias := cmp.Or(p.alias(), prefix); alias.Text != "" {
+			if item.Join != nil {
+				item = &ast.FromItem{Query: &ast.Query{Node: item.Node, Selects: []*ast.Select{selectAll(item)}}}
+			}
+			item.Alias = alias
+			if p.tok.IsSign("(") {
+				item.Columns = p.sqlNames()
+			}
 		}
-		item.Alias = alias
-		if p.tok.IsSign("(") {
-			item.Columns = p.sqlNames()
+		p.systemTime(item)
+		p.rejectSample()
+		item.Node = p.from(start)
+		switch {
+		case p.skipCall("PIVOT"):
+			item = &ast.FromItem{Pivot: p.pivotSuffix(item)}
+		case p.skipWord("UNPIVOT"):
+			item = &ast.FromItem{Unpivot: p.unpivotSuffix(item)}
+		case p.skipCall("MATCH_RECOGNIZE"):
+			item = &ast.FromItem{Match: p.matchRecognize(item)}
+		default:
+			return item
 		}
+		p.countOperand()
 	}
-	p.rejectTableSuffix()
-	item.Node = p.from(item.Span.Offset)
-	return item
 }
 
-func (p *parser) rejectTableSuffix() {
-	switch {
-	case p.is("FOR") && p.peek().IsWord("SYSTEM_TIME"):
-		p.unsupported("FOR SYSTEM_TIME", "write ASOF JOIN r ON l.k = r.k AND l.ts >= r.ts, or join a hash map")
-	case p.is("MATCH_RECOGNIZE"):
-		p.unsupported("MATCH_RECOGNIZE", "compare a row with earlier ones by LAG, or join the table with itself")
-	case p.tok.IsWord("PIVOT", "UNPIVOT"):
-		p.unsupported(p.keyword(), "make columns with SUM(x) FILTER (WHERE ..), and rows with UNION ALL")
-	case p.is("TABLESAMPLE"), p.is("USING") && p.peek().IsWord("SAMPLE"):
+func (p *parser) systemTime(item *ast.FromItem) {
+	if item.SystemTime == nil && p.skipWords("FOR", "SYSTEM_TIME") {
+		p.expect("AS OF")
+		item.SystemTime = p.sqlExpr()
+	}
+}
+
+func (p *parser) rejectSample() {
+	if p.is("TABLESAMPLE") || p.atWords("USING", "SAMPLE") {
 		p.unsupported("sampling", "filter by a key, as in WHERE id % 100 = 0")
-	case p.is("WITH") && p.peek().IsWord("ORDINALITY"):
-		p.unsupported("WITH ORDINALITY", "read an element by its position, as in items[1]")
 	}
 }
 
@@ -120,23 +134,22 @@ func (p *parser) fromTable() *ast.FromItem {
 	defer p.unnest()
 	p.countOperand()
 	p.expected.add(ClassTable, groupClass)
-	for _, function := range []string{"TUMBLE", "HOP", "SESSION", "UNNEST"} {
+	for _, function := range []string{"TUMBLE", "HOP", "CUMULATE", "SESSION", "UNNEST"} {
 		p.expected.add(function, groupNone)
 	}
+	p.skipWord("LATERAL") // any table can read the columns on its left
 	first := p.tok
 	item := &ast.FromItem{}
 	switch {
-	case p.is("LATERAL"):
-		p.unsupported("LATERAL", "write CROSS JOIN UNNEST(list) AS u(x), or join a subquery on an equality")
+	case p.atValues():
+		p.advance()
+		item.Values = p.valueRows()
 	case p.tok.Kind == lex.String:
 		item.Path = new(p.text())
 	case p.acceptSign("("), p.skipCall("TABLE"):
 		item = p.parenthesizedTable()
 		p.expectSign(")")
-	case p.skipCall("UNNEST"):
-		item.Unnest = p.sqlExpr()
-		p.expectSign(")")
-	case p.skipCall("TUMBLE", "HOP", "SESSION"):
+	case p.skipCall("TUMBLE", "HOP", "CUMULATE", "SESSION"):
 		item.Window = p.windowTable(strings.ToLower(first.Text))
 	case p.skipCall(fileFunctions...):
 		item.Path = new(p.text())
@@ -146,6 +159,12 @@ func (p *parser) fromTable() *ast.FromItem {
 		}
 		p.expectSign(")")
 		item.Path.Span = p.spanFrom(first.Span.Offset)
+	case p.atSQLName() && p.peek().IsSign("("):
+		name := p.anySQLName("function")
+		p.advance()
+		item.Call = p.plainCall(first.Span.Offset, strings.ToLower(name.Text), nil)
+		p.expectSign(")")
+		item.Ordinality = p.skipWords("WITH", "ORDINALITY")
 	default:
 		item.Name = p.tableName()
 	}
@@ -158,11 +177,7 @@ func (p *parser) tableName() ast.SQLName {
 	if longer := lex.AsName(p.src, p.tok); longer.Span.Length > p.tok.Span.Length {
 		p.tok = longer
 	}
-	name := p.sqlName(ClassTable)
-	if p.tok.IsSign("(") {
-		p.unsupportedAt(name.Span, "the table function "+strings.ToUpper(name.Text), "use TUMBLE, HOP, SESSION or UNNEST")
-	}
-	return name
+	return p.sqlName(ClassTable)
 }
 
 // parenthesizedTable parses the query or join that follows a parenthesis.
@@ -172,27 +187,22 @@ func (p *parser) parenthesizedTable() *ast.FromItem {
 		return &ast.FromItem{Query: p.query()}
 	}
 	item := p.fromOperand()
-	continues := p.tok.IsWord("UNION", "INTERSECT", "EXCEPT", "ORDER", "LIMIT", "FETCH", "OFFSET")
-	if item.Query == nil || item.Alias.Text != "" || !continues {
+	if item.Query == nil || item.Alias.Text != "" || !p.atQuerySuffix() {
 		return p.joins(item)
 	}
 	// Only now is it known that the subquery began a longer query.
-	outer := p.sql.windows
-	p.sql.windows = windowScope{}
-	q := &ast.Query{Selects: []*ast.Select{selectAll(item.Query)}}
-	p.finishQuery(q, item.Span.Offset)
-	p.sql.windows = outer
-	return &ast.FromItem{Query: q}
+	return &ast.FromItem{Query: p.finishQuery(item.Span.Offset, selectFromQuery(item.Query))}
 }
 
 // windowParameters has Flink's names for the parameters of each window function.
 var windowParameters = map[string][]string{
-	"tumble":  {"DATA", "TIMECOL", "SIZE"},
-	"hop":     {"DATA", "TIMECOL", "SLIDE", "SIZE"},
-	"session": {"DATA", "TIMECOL", "GAP"},
+	"tumble":   {"DATA", "TIMECOL", "SIZE"},
+	"hop":      {"DATA", "TIMECOL", "SLIDE", "SIZE"},
+	"cumulate": {"DATA", "TIMECOL", "STEP", "SIZE"},
+	"session":  {"DATA", "TIMECOL", "GAP"},
 }
 
-// windowTable parses the arguments of TUMBLE, HOP or SESSION, and the closing parenthesis.
+// windowTable parses the arguments of TUMBLE, HOP, CUMULATE or SESSION, and the closing parenthesis.
 func (p *parser) windowTable(function string) *ast.WindowTable {
 	parameters := windowParameters[function]
 	intervals := parameters[2:]
@@ -236,7 +246,7 @@ func (p *parser) windowInput(w *ast.WindowTable) {
 	if w.Function != "session" || !p.accept("PARTITION BY") {
 		return
 	}
-	w.PartitionBy = rowElements(p.sqlExpr())
+	w.PartitionBy = p.sqlExpr().RowElements()
 	// Without parentheses, the keys end where only the time and the gap are left.
 	for range p.remainingArguments() - 2 {
 		p.expectSign(",")

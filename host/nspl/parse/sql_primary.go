@@ -3,10 +3,11 @@
 package parse
 
 import (
-	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
 )
@@ -18,8 +19,13 @@ func (p *parser) sqlPrimary() *ast.SQLExpr {
 		p.advance()
 		return p.sqlNode(start, ast.SQLNumber, first.Text)
 	case first.Kind == lex.String:
-		p.advance()
-		return p.sqlNode(start, ast.SQLString, first.Text)
+		// A string on a later line continues this one.
+		var parts []string
+		for parts == nil || p.tok.Kind == lex.String && p.beginsLine() {
+			parts = append(parts, p.tok.Text)
+			p.advance()
+		}
+		return p.sqlNode(start, ast.SQLString, strings.Join(parts, ""))
 	case first.Kind == lex.Duration:
 		p.advance()
 		return p.intervalText(start, first.Text)
@@ -30,26 +36,63 @@ func (p *parser) sqlPrimary() *ast.SQLExpr {
 	case p.skipWord("CASE"):
 		return p.sqlCase(start)
 	case p.skipSign("("):
-		list := p.sqlExprs(")")
-		if len(list) == 1 {
-			return list[0]
-		}
-		return p.sqlNode(start, ast.SQLCall, "row", list...)
+		return p.parenthesized(start)
 	case p.skipSign("["):
-		if p.acceptSign("]") {
-			return p.sqlOperator(start, "list")
+		return p.sqlListLiteral(start)
+	case p.skipSign("{"):
+		return p.structLiteral(start)
+	case p.skipSign("#"):
+		return p.sqlNode(start, ast.SQLPosition, strconv.FormatUint(p.number().Value, 10))
+	case p.skipSign("*"):
+		if p.is("COLUMNS") {
+			return p.sqlNode(start, ast.SQLUnpack, "", p.sqlNamed())
 		}
-		return p.sqlOperator(start, "list", p.sqlExprs("]")...)
-	case first.IsSign("{"):
-		p.unsupported("a STRUCT or MAP literal", "select the values as separate columns")
-	case first.IsWord("SELECT", "WITH"), first.IsWord("EXISTS", "ALL") && p.peek().IsSign("("):
-		p.unsupported("a subquery in an expression", "move it to FROM and join it, by a constant column if it has one row; "+
-			"for NOT IN and NOT EXISTS, "+antiJoinRemedy)
+		return p.star(start, nil)
+	case first.IsSign("?"):
+		p.unsupported("a parameter", "write its value into the query")
+	case first.IsWord("SELECT"):
+		p.advising("a subquery needs parentheses of its own", p.fail)
 	case !p.atSQLName():
 		p.fail()
 	}
 	return p.sqlNamed()
 }
+
+// parenthesized parses the expression, row or subquery that follows a parenthesis.
+func (p *parser) parenthesized(start int) *ast.SQLExpr {
+	if p.skipSign(")") {
+		return p.sqlNode(start, ast.SQLCall, "row")
+	}
+	list := p.queryOrExprs()
+	if len(list) == 1 {
+		return list[0]
+	}
+	return p.sqlNode(start, ast.SQLCall, "row", list...)
+}
+
+// queryOrExprs parses a subquery or a list of expressions, and the closing parenthesis.
+func (p *parser) queryOrExprs() (list []*ast.SQLExpr) {
+	start := p.tok.Span.Offset
+	p.expected.add("SELECT", groupExpression)
+	if p.atQuery() {
+		list = append(list, p.subquery(start, "scalar", p.query()))
+	} else {
+		p.sqlList(func() { list = append(list, p.sqlExpr()) })
+		if len(list) == 1 && isScalarSubquery(list[0]) && p.atQuerySuffix() {
+			list[0] = p.subquery(start, "scalar", p.finishQuery(start, selectFromQuery(list[0].Query)))
+		}
+	}
+	p.expectSign(")")
+	return list
+}
+
+func (p *parser) subquery(start int, use string, q *ast.Query) *ast.SQLExpr {
+	x := p.sqlNode(start, ast.SQLSubquery, use)
+	x.Query = q
+	return x
+}
+
+func isScalarSubquery(x *ast.SQLExpr) bool { return x.Kind == ast.SQLSubquery && x.Text == "scalar" }
 
 // sqlNamed parses an expression that begins with a name.
 func (p *parser) sqlNamed() *ast.SQLExpr {
@@ -60,7 +103,24 @@ func (p *parser) sqlNamed() *ast.SQLExpr {
 	case p.is("ARRAY") && next.IsSign("["):
 		p.advance()
 		return p.sqlPrimary()
-	case p.atTypeName() && (next.Kind == lex.String || p.is("TIMESTAMP") && next.IsWord("WITH", "WITHOUT")):
+	case p.is("MAP") && next.IsSign("{"):
+		p.advance()
+		return p.mapLiteral(start)
+	case p.skipCall("EXISTS"):
+		q := p.query()
+		p.expectSign(")")
+		return p.subquery(start, "exists", q)
+	case p.skipCall("ARRAY"):
+		list := p.queryOrExprs()
+		if len(list) == 1 && isScalarSubquery(list[0]) {
+			return p.subquery(start, "array", list[0].Query)
+		}
+		return p.sqlNode(start, ast.SQLCall, "array", list...)
+	case next.Kind == lex.String && next.Trivia.Length == 0 && p.skipWord("X"):
+		return p.sqlNode(start, ast.SQLCall, "unhex", p.sqlPrimary())
+	case next.Kind == lex.String && next.Trivia.Length == 0 && p.skipWord("N"):
+		return p.castTo(start, p.sqlPrimary(), types.String)
+	case p.atTypeName() && (next.Kind == lex.String || p.tok.IsWord("TIMESTAMP", "TIME") && next.IsWord("WITH", "WITHOUT")):
 		value := p.sqlNode(start, ast.SQLString, "")
 		x := p.sqlCast(start, "cast", value)
 		text := p.text()
@@ -70,47 +130,69 @@ func (p *parser) sqlNamed() *ast.SQLExpr {
 	case p.tok.IsWord("CURRENT_TIMESTAMP", "LOCALTIMESTAMP", "CURRENT_DATE"):
 		return p.currentTime()
 	case p.is("UDF") && next.IsSign("::"):
-		p.advance()
-		p.advance()
-		return p.sqlCall(start, string(ast.UDFPrefix)+p.anySQLName(nameClass(ident.KindUDF)).Text)
+		return p.sqlCall(start, p.userFunction())
 	case next.IsSign("("):
-		return p.sqlCall(start, p.anySQLName("function").Text)
+		return p.sqlCall(start, p.anySQLName("function"))
 	}
-	names := []ast.SQLName{p.sqlName(ClassColumn)}
-	for p.skipSign(".") {
+	return p.sqlColumn()
+}
+
+// atUserFunction reports whether t begins `udf::name(`, and is not a column with a cast.
+func (p *parser) atUserFunction(t lex.Token) bool {
+	if !t.IsWord("UDF") {
+		return false
+	}
+	colons := lex.After(p.src, t)
+	name := lex.After(p.src, colons)
+	return colons.IsSign("::") && !name.IsWord("DECIMAL", "NUMERIC", "VARCHAR") && lex.After(p.src, name).IsSign("(")
+}
+
+// userFunction parses `udf::name`.
+func (p *parser) userFunction() ast.SQLName {
+	start := p.tok.Span.Offset
+	p.advance()
+	p.advance()
+	name := p.anySQLName(nameClass(ident.KindUDF))
+	return ast.SQLName{Text: string(ast.UDFPrefix) + name.Text, Span: p.spanFrom(start)}
+}
+
+// sqlColumn parses a dotted name. It stops before `.*` and `.function(`.
+func (p *parser) sqlColumn() *ast.SQLExpr {
+	names := []ast.SQLName{p.anySQLName(ClassColumn)}
+	for p.tok.IsSign(".") && !p.peek().IsSign("*") && !lex.After(p.src, p.peek()).IsSign("(") &&
+		!p.atUserFunction(p.peek()) {
+		p.advance()
 		names = append(names, p.anySQLName(ClassColumn))
 	}
-	x := p.sqlNode(start, ast.SQLColumn, "")
+	x := p.sqlNode(names[0].Span.Offset, ast.SQLColumn, "")
 	x.Names = names
 	return x
 }
 
 func (p *parser) currentTime() *ast.SQLExpr {
-	start, date := p.tok.Span.Offset, p.is("CURRENT_DATE")
+	start := p.tok.Span.Offset
+	function := strings.ToLower(p.tok.Text)
+	if function == "current_timestamp" {
+		function = "now"
+	}
 	p.advance()
 	if p.skipSign("(") {
 		p.expectSign(")")
 	}
-	now := p.sqlNode(start, ast.SQLCall, "now")
-	if date {
-		return p.sqlNode(start, ast.SQLCall, "date", now)
-	}
-	return now
+	return p.sqlNode(start, ast.SQLCall, function)
 }
 
-// sqlCase parses what follows CASE. A subject is compared with the value of each WHEN.
+// sqlCase parses what follows CASE.
 func (p *parser) sqlCase(start int) *ast.SQLExpr {
-	var subject *ast.SQLExpr
+	operator := "case"
+	var args []*ast.SQLExpr
 	if !p.accept("WHEN") {
-		subject = p.sqlExpr()
+		operator = "simple case"
+		args = append(args, p.sqlExpr())
 		p.expect("WHEN")
 	}
-	var args []*ast.SQLExpr
 	for more := true; more; more = p.accept("WHEN") {
 		condition := p.sqlExpr()
-		if subject != nil {
-			condition = p.sqlEqual(condition.Span.Offset, p.repeat(subject), condition)
-		}
 		p.expect("THEN")
 		args = append(args, condition, p.sqlExpr())
 	}
@@ -119,168 +201,21 @@ func (p *parser) sqlCase(start int) *ast.SQLExpr {
 	if otherwise == nil {
 		otherwise = p.sqlNode(start, ast.SQLNull, "")
 	}
-	return p.sqlOperator(start, "case", append(args, otherwise)...)
+	return p.sqlOperator(start, operator, append(args, otherwise)...)
 }
 
 // sqlCast parses a type and converts x to it. The function is "cast" or "try_cast".
 func (p *parser) sqlCast(start int, function string, x *ast.SQLExpr) *ast.SQLExpr {
-	if x.Kind == ast.SQLString && p.skipWord("INTERVAL") {
-		return p.asInterval(x)
-	}
-	if p.skipWord("JSON", "JSONB") { // JSON functions read text
-		return x
-	}
-	date := p.is("DATE")
-	withoutZone := p.atTimestampWithoutZone()
+	name := p.distinctTypeName()
 	target := p.sqlType()
 	x = p.sqlNode(start, ast.SQLCast, function, x)
 	x.Type = target
-	x.WithoutZone = withoutZone && target.IsScalar()
-	x.Date = date && target.IsScalar()
-	if x.Date {
-		return p.sqlNode(start, ast.SQLCall, "date", x)
-	}
+	x.TypeName = name
 	return x
 }
 
-// sqlCall parses what follows the name of a function.
-func (p *parser) sqlCall(start int, name string) *ast.SQLExpr {
-	name = strings.ToLower(name)
-	if window, _, _ := strings.Cut(name, "_"); windowParameters[window] != nil &&
-		slices.Contains([]string{"", "_start", "_end", "_rowtime", "_proctime"}, name[len(window):]) {
-		p.unsupportedAt(p.spanFrom(start), strings.ToUpper(name)+" outside FROM",
-			"write FROM "+strings.ToUpper(window)+"(table, time, ..), and group by window_start and window_end")
-	}
-	p.expectSign("(")
-	x := p.keywordCall(start, name)
-	if x == nil {
-		x = p.plainCall(start, name)
-	}
-	p.rejectCallModifier()
-	p.expectSign(")")
-	if x.Kind == ast.SQLCall {
-		p.rejectCallSuffix()
-		p.expected.add("FILTER", groupOperator)
-		if p.skipCall("FILTER") {
-			p.accept("WHERE")
-			x.Filter = p.sqlExpr()
-			p.expectSign(")")
-		}
-		p.expected.add("OVER", groupOperator)
-		if p.skipWord("OVER") {
-			x.Over = p.over()
-		}
-	}
-	x.Node = p.from(start)
+func (p *parser) castTo(start int, x *ast.SQLExpr, target types.Scalar) *ast.SQLExpr {
+	x = p.sqlNode(start, ast.SQLCast, "cast", x)
+	x.Type = types.Of(target)
 	return x
-}
-
-func (p *parser) rejectCallModifier() {
-	if p.is("ORDER") {
-		p.unsupported("ORDER BY in an aggregate", "for the first or last value, write arg_min(x, key) or arg_max(x, key)")
-	}
-	p.rejectCallSuffix()
-}
-
-func (p *parser) rejectCallSuffix() {
-	switch {
-	case p.is("IGNORE") && p.peek().IsWord("NULLS"):
-		p.unsupported("IGNORE NULLS", "remove the nulls first, with WHERE x IS NOT NULL")
-	case p.is("WITHIN") && p.peek().IsWord("GROUP"):
-		p.unsupported("WITHIN GROUP", "for a percentile, write approx_quantile(x, fraction)")
-	}
-}
-
-// plainCall parses arguments that are separated by commas, or by the keywords of SUBSTRING and FLOOR.
-func (p *parser) plainCall(start int, name string) *ast.SQLExpr {
-	if p.tok.IsSign(")") || name == "count" && p.acceptSign("*") {
-		return p.sqlNode(start, ast.SQLCall, name)
-	}
-	distinct := !p.skipWord("ALL") && p.accept("DISTINCT")
-	var args []*ast.SQLExpr
-	p.sqlList(func() { args = append(args, p.sqlExpr()) })
-	switch {
-	case len(args) > 1:
-	case name == "floor" && p.skipWord("TO"):
-		name, args = "date_trunc", []*ast.SQLExpr{p.datePart(), args[0]}
-	case (name == "substring" || name == "substr") && p.tok.IsWord("FROM", "FOR"):
-		from := p.conditionAfter("FROM")
-		if from == nil {
-			from = p.sqlNode(start, ast.SQLNumber, "1")
-		}
-		args = append(args, from)
-		if p.accept("FOR") {
-			args = append(args, p.sqlExpr())
-		}
-	}
-	if name == "time_bucket" {
-		args[0] = p.asInterval(args[0])
-	}
-	x := p.sqlNode(start, ast.SQLCall, name, args...)
-	x.Distinct = distinct
-	return x
-}
-
-// keywordCall parses the arguments of a function that has a syntax of its own. It returns nil for others.
-func (p *parser) keywordCall(start int, name string) *ast.SQLExpr {
-	switch name {
-	case "cast", "try_cast":
-		x := p.sqlExpr()
-		p.expect("AS")
-		return p.sqlCast(start, name, x)
-	case "extract":
-		part := p.datePart()
-		p.expect("FROM")
-		return p.sqlNode(start, ast.SQLCall, "date_part", part, p.sqlExpr())
-	case "position":
-		needle := p.sqlBinary(sqlLevelOther)
-		p.expect("IN")
-		return p.sqlNode(start, ast.SQLCall, "strpos", p.sqlExpr(), needle)
-	case "trim":
-		return p.trim(start)
-	case "timestampadd", "timestampdiff":
-		unit := p.intervalUnit()
-		p.expectSign(",")
-		first := p.sqlExpr()
-		p.expectSign(",")
-		second := p.sqlExpr()
-		if name == "timestampadd" {
-			return p.sqlOperator(start, "+", second, p.sqlNode(start, ast.SQLInterval, unit, first))
-		}
-		return p.sqlNode(start, ast.SQLCall, "date_sub", p.sqlNode(start, ast.SQLString, unit), first, second)
-	}
-	return nil
-}
-
-// datePart parses a word such as YEAR, and returns it as a string.
-func (p *parser) datePart() *ast.SQLExpr {
-	part := p.tok
-	p.expected.add("part of a date", groupClass)
-	if part.Kind != lex.Word && part.Kind != lex.String {
-		p.fail()
-	}
-	p.advance()
-	return p.sqlNode(part.Span.Offset, ast.SQLString, strings.ToLower(part.Text))
-}
-
-// trim parses `[BOTH | LEADING | TRAILING] [characters] FROM s` or `s [, characters]`.
-func (p *parser) trim(start int) *ast.SQLExpr {
-	name := "trim"
-	switch {
-	case p.skipWord("BOTH"):
-	case p.skipWord("LEADING"):
-		name = "ltrim"
-	case p.skipWord("TRAILING"):
-		name = "rtrim"
-	}
-	var args []*ast.SQLExpr
-	if !p.is("FROM") {
-		args = append(args, p.sqlExpr())
-	}
-	if p.accept("FROM") {
-		args = slices.Insert(args, 0, p.sqlExpr())
-	} else if p.acceptSign(",") {
-		args = append(args, p.sqlExpr())
-	}
-	return p.sqlNode(start, ast.SQLCall, name, args...)
 }

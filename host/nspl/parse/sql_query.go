@@ -3,6 +3,9 @@
 package parse
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
 )
@@ -33,69 +36,112 @@ func parseQuery(p *parser, start int) ast.Statement {
 
 func (p *parser) outermostQuery() *ast.Query {
 	q := p.query()
+	q.Final = p.accept("EMIT FINAL")
 	q.Text = p.sqlText(q.Span.Offset)
 	return q
 }
 
-func (p *parser) atQuery() bool { return p.tok.IsWord("SELECT", "WITH", "FROM", "VALUES") }
+// atQuery reports whether a query begins here, other than with a parenthesis.
+func (p *parser) atQuery() bool {
+	return p.tok.IsWord("SELECT", "WITH", "FROM") || p.atValues() || p.atPivotStatement()
+}
+
+func (p *parser) atValues() bool { return p.is("VALUES") && p.peek().IsSign("(") }
+
+// atQuerySuffix reports whether the subquery before the current token is only the start of a longer query.
+func (p *parser) atQuerySuffix() bool {
+	return p.tok.IsWord("UNION", "INTERSECT", "EXCEPT", "ORDER", "LIMIT", "FETCH", "OFFSET")
+}
 
 func (p *parser) query() *ast.Query {
-	p.nest()
-	defer p.unnest()
-	outer := p.sql.windows
 	start := p.tok.Span.Offset
-	q := &ast.Query{}
+	var with []ast.NamedQuery
+	recursive := false
 	if p.accept("WITH") {
-		if p.is("RECURSIVE") {
-			p.unsupported("WITH RECURSIVE", "write one join for each level")
-		}
-		p.list(func() { q.With = append(q.With, p.namedQuery()) })
+		recursive = p.skipWord("RECURSIVE")
+		p.list(func() { with = append(with, p.namedQuery()) })
 	}
-	q.Selects = []*ast.Select{p.unionOperand()}
-	p.finishQuery(q, start)
-	p.sql.windows = outer
+	for _, named := range with {
+		isSelf := func(item *ast.FromItem) bool { return strings.EqualFold(item.Name.Text, named.Name.Text) }
+		if recursive && slices.ContainsFunc(named.Query.Tables(), isSelf) {
+			p.unsupportedAt(named.Name.Span, "WITH RECURSIVE", "write one join for each level, or generate rows with range")
+		}
+	}
+	q := p.finishQuery(start, p.setOperand())
+	q.With = with
 	return q
 }
 
-// finishQuery parses what follows the first SELECT of q.
-func (p *parser) finishQuery(q *ast.Query, start int) {
-	for p.accept("UNION") {
-		all := p.accept("ALL")
-		if !all {
-			p.skipWord("DISTINCT")
+// parenthesizedQuery parses `(query)`.
+func (p *parser) parenthesizedQuery() *ast.Query {
+	p.nest()
+	defer p.unnest()
+	p.expectSign("(")
+	q := p.query()
+	p.expectSign(")")
+	return q
+}
+
+// finishQuery parses what follows the first operand of a query.
+func (p *parser) finishQuery(start int, first *ast.Select) *ast.Query {
+	q := &ast.Query{Selects: p.intersections(first)}
+	for {
+		keyword := "UNION"
+		if p.accept("EXCEPT") || p.skipWord("MINUS") {
+			keyword = "EXCEPT"
+		} else if !p.accept("UNION") {
+			break
 		}
-		if p.is("BY") {
-			p.unsupported("UNION BY NAME", "select the columns in the same order on both sides")
+		operator := p.setOperator(keyword)
+		operand := p.setOperand()
+		// INTERSECT binds more tightly, so its operands form a query of their own.
+		if selects := p.intersections(operand); len(selects) > 1 {
+			operand = selectFromQuery(&ast.Query{Node: p.from(operand.Span.Offset), Selects: selects})
 		}
-		q.Selects = append(q.Selects, p.unionOperand())
-		if !all {
-			distinct := selectAll(&ast.Query{Node: p.from(start), Selects: q.Selects})
-			distinct.Distinct = true
-			q.Selects = []*ast.Select{distinct}
-		}
-	}
-	switch p.keyword() {
-	case "INTERSECT":
-		p.unsupported("INTERSECT", "join the two queries on all columns, and write SELECT DISTINCT")
-	case "EXCEPT", "MINUS":
-		p.unsupported(p.keyword(), antiJoinRemedy)
+		operand.Operator = operator
+		q.Selects = append(q.Selects, operand)
 	}
 	if p.accept("ORDER BY") {
 		q.OrderBy = p.sortKeys(true)
-		p.resolveWindows()
 	}
-	q.Limit = p.limit()
-	if p.is("OFFSET") {
-		p.unsupported("OFFSET", "number the rows: QUALIFY ROW_NUMBER() OVER (ORDER BY x) BETWEEN 11 AND 20")
-	}
+	p.offset(q)
+	p.limit(q)
+	p.offset(q)
 	q.Node = p.from(start)
+	return q
 }
 
-const antiJoinRemedy = "write a LEFT JOIN, and keep the rows WHERE the key of the right side IS NULL"
+// intersections returns first and the operands that INTERSECT adds to it.
+func (p *parser) intersections(first *ast.Select) []*ast.Select {
+	selects := []*ast.Select{first}
+	for p.accept("INTERSECT") {
+		operator := p.setOperator("INTERSECT")
+		operand := p.setOperand()
+		operand.Operator = operator
+		selects = append(selects, operand)
+	}
+	return selects
+}
 
-// selectAll returns `SELECT * FROM (q)`.
-func selectAll(q *ast.Query) *ast.Select {
-	return &ast.Select{Node: q.Node, Items: []ast.SelectItem{{Node: q.Node}}, From: &ast.FromItem{Node: q.Node, Query: q}}
+// setOperator parses the words after the keyword of a set operation.
+func (p *parser) setOperator(keyword string) ast.SetOperator {
+	operator := ast.SetOperator{Keyword: keyword, All: p.accept("ALL")}
+	if !operator.All {
+		p.skipWord("DISTINCT")
+	}
+	operator.ByName = keyword == "UNION" && p.accept("BY NAME")
+	return operator
+}
+
+// selectFromQuery returns `SELECT * FROM (q)`.
+func selectFromQuery(q *ast.Query) *ast.Select {
+	return selectAll(&ast.FromItem{Node: q.Node, Query: q})
+}
+
+// selectAll returns `SELECT * FROM item`.
+func selectAll(item *ast.FromItem) *ast.Select {
+	star := &ast.SQLExpr{Node: item.Node, Kind: ast.SQLStar, Star: &ast.Star{}}
+	return &ast.Select{Node: item.Node, Items: []ast.SelectItem{{Node: item.Node, Expr: star}}, From: item}
 }
 
 func (p *parser) namedQuery() ast.NamedQuery {
@@ -103,38 +149,60 @@ func (p *parser) namedQuery() ast.NamedQuery {
 	if p.tok.IsSign("(") {
 		named.Columns = p.sqlNames()
 	}
+	if p.atWords("USING", "KEY") {
+		p.unsupported("WITH RECURSIVE", "write one join for each level")
+	}
 	p.expect("AS")
 	if p.skipWord("NOT") || p.is("MATERIALIZED") {
 		p.expect("MATERIALIZED")
 	}
-	p.expectSign("(")
-	named.Query = p.query()
-	p.expectSign(")")
+	named.Query = p.parenthesizedQuery()
 	return named
 }
 
-func (p *parser) limit() *ast.Uint {
+func (p *parser) limit(q *ast.Query) {
 	switch {
 	case p.accept("LIMIT"):
 		if p.skipWord("ALL") {
-			return nil
+			return
 		}
-		return new(p.number())
+		p.sql.inLimit = true
+		q.Limit = p.sqlExpr()
+		p.sql.inLimit = false
+		q.Percent = p.skipSign("%") || p.skipWord("PERCENT")
 	case p.skipWord("FETCH"):
-		n := ast.Uint{Value: 1, Span: p.tok.Span}
+		start := p.tok.Span.Offset
 		if !p.accept("NEXT") {
 			p.expect("FIRST")
 		}
-		if p.tok.Kind == lex.Int {
-			n = p.number()
+		q.Limit = p.sqlNode(start, ast.SQLNumber, "1")
+		if !p.tok.IsWord("ROW", "ROWS") {
+			q.Limit = p.sqlExpr()
 		}
 		if !p.accept("ROW") {
 			p.expect("ROWS")
 		}
-		p.expect("ONLY")
-		return &n
+		q.WithTies = p.accept("WITH TIES")
+		if !q.WithTies {
+			p.expect("ONLY")
+		}
 	}
-	return nil
+}
+
+// atLimitPercent reports whether the current token is the % of `LIMIT 10%`.
+func (p *parser) atLimitPercent() bool {
+	if !p.sql.inLimit || !p.tok.IsSign("%") {
+		return false
+	}
+	next := p.peek()
+	return next.Kind != lex.Int && !next.IsSign("(")
+}
+
+func (p *parser) offset(q *ast.Query) {
+	if q.Offset == nil && p.accept("OFFSET") {
+		q.Offset = p.sqlExpr()
+		p.skipWord("ROW", "ROWS")
+	}
 }
 
 func (p *parser) sortKeys(allowAll bool) (keys []ast.SortKey) {
@@ -155,18 +223,44 @@ func (p *parser) sortKey(x *ast.SQLExpr) ast.SortKey {
 	return key
 }
 
-// unionOperand parses a SELECT, which may begin with its FROM clause, or a query in parentheses.
-func (p *parser) unionOperand() *ast.Select {
+// setOperand parses a query without WITH, set operations, ORDER BY and LIMIT, or any query in parentheses.
+func (p *parser) setOperand() *ast.Select {
 	p.countOperand()
-	p.sql.windows = windowScope{}
-	if p.skipSign("(") {
-		q := p.query()
-		p.expectSign(")")
-		return selectAll(q)
+	start := p.tok.Span.Offset
+	item := &ast.FromItem{}
+	switch {
+	case p.tok.IsSign("("):
+		q := p.parenthesizedQuery()
+		if len(q.Selects) == 1 && q.With == nil && q.OrderBy == nil && !q.Limited() {
+			return q.Selects[0]
+		}
+		return selectFromQuery(q)
+	case p.skipWord("VALUES"):
+		item.Values = p.valueRows()
+	case p.skipWord("PIVOT"):
+		item.Pivot = p.pivotStatement()
+	case p.skipWord("UNPIVOT"):
+		item.Unpivot = p.unpivotStatement()
+	case p.skipWord("TABLE"):
+		item.Name = p.tableName()
+	default:
+		return p.selectClauses()
 	}
-	if p.is("VALUES") {
-		p.unsupported("VALUES", "put the rows in a file, and read it as a table or a hash map")
-	}
+	item.Node = p.from(start)
+	return selectAll(item)
+}
+
+// valueRows parses what follows VALUES.
+func (p *parser) valueRows() (rows [][]*ast.SQLExpr) {
+	p.clauseList(func() {
+		p.expectSign("(")
+		rows = append(rows, p.sqlExprs(")"))
+	})
+	return rows
+}
+
+// selectClauses parses a SELECT, which may begin with its FROM clause.
+func (p *parser) selectClauses() *ast.Select {
 	start := p.tok.Span.Offset
 	s := &ast.Select{}
 	if p.skipWord("FROM") {
@@ -176,7 +270,7 @@ func (p *parser) unionOperand() *ast.Select {
 	case p.accept("SELECT"):
 		p.selectList(s)
 	case s.From != nil:
-		s.Items = []ast.SelectItem{{Node: p.from(start)}}
+		s = selectAll(s.From)
 	default:
 		p.fail()
 	}
@@ -188,10 +282,10 @@ func (p *parser) unionOperand() *ast.Select {
 		p.groupBy(s)
 	}
 	s.Having = p.conditionAfter("HAVING")
-	p.windowClause()
+	p.windowClause(s)
 	s.Qualify = p.conditionAfter("QUALIFY")
-	p.windowClause()
-	p.resolveWindows()
+	p.windowClause(s)
+	p.rejectSample()
 	s.Node = p.from(start)
 	return s
 }
@@ -209,81 +303,55 @@ func (p *parser) selectList(s *ast.Select) {
 		p.expectSign("(")
 		s.Distinct, s.DistinctOn = false, p.sqlExprs(")")
 	}
-	p.clauseList(func() { s.Items = append(s.Items, p.selectItem()) })
+	s.Items = p.selectItems()
 }
 
-func (p *parser) selectItem() (item ast.SelectItem) {
+func (p *parser) selectItems() (items []ast.SelectItem) {
+	p.clauseList(func() { items = append(items, p.selectItem()) })
+	return items
+}
+
+func (p *parser) selectItem() ast.SelectItem {
 	start := p.tok.Span.Offset
-	p.countSQLNode()
-	next := p.peek()
-	if p.atSQLName() && next.IsSign(".") && lex.After(p.src, next).IsSign("*") {
-		item.Table = p.sqlName(ClassColumn)
-		p.advance()
-	}
-	switch {
-	case p.acceptSign("*"):
-		item.Exclude = p.excludedColumns()
-		item.Replace = p.replacedColumns()
-	case p.atSQLName() && next.IsSign(":"):
-		item.Alias = p.sqlName(classNewName)
-		p.advance()
-		item.Expr = p.sqlExpr()
-	default:
-		item.Expr = p.sqlExpr()
+	item := ast.SelectItem{Alias: p.prefixAlias()}
+	p.expected.add("*", groupNone)
+	item.Expr = p.sqlExpr()
+	if item.Alias.Text == "" && (item.Expr.Kind != ast.SQLStar || p.is("AS")) {
 		item.Alias = p.alias()
 	}
 	item.Node = p.from(start)
 	return item
 }
 
-func (p *parser) excludedColumns() (names []ast.SQLName) {
-	switch {
-	case !p.accept("EXCLUDE"):
-	case p.tok.IsSign("("):
-		names = p.sqlNames()
-	default:
-		names = append(names, p.sqlName(ClassColumn))
-	}
-	if p.tok.IsWord("RENAME", "EXCEPT") {
-		p.unsupported("* "+p.keyword(), "write * EXCLUDE (column), and then any new columns")
-	}
-	return names
+// namedItem parses `value AS name`.
+func (p *parser) namedItem(value func() *ast.SQLExpr, class string) ast.SelectItem {
+	start := p.tok.Span.Offset
+	item := ast.SelectItem{Expr: value()}
+	p.expect("AS")
+	item.Alias = p.anySQLName(class)
+	item.Node = p.from(start)
+	return item
 }
 
-// replacedColumns parses an optional `REPLACE (expression AS column, ..)`.
-func (p *parser) replacedColumns() (items []ast.SelectItem) {
-	if !p.skipWord("REPLACE") {
-		return nil
+// star parses what follows `*` or `of.*`.
+func (p *parser) star(start int, of *ast.SQLExpr) *ast.SQLExpr {
+	star := &ast.Star{Of: of}
+	if p.accept("EXCLUDE") || p.atExceptColumns() && p.skipWord("EXCEPT") {
+		p.oneOrList(func() { star.Exclude = append(star.Exclude, p.sqlColumn()) })
 	}
-	p.expectSign("(")
-	p.sqlList(func() {
-		start := p.tok.Span.Offset
-		value := p.sqlExpr()
-		p.expect("AS")
-		column := p.sqlName(ClassColumn)
-		items = append(items, ast.SelectItem{Node: p.from(start), Expr: value, Alias: column})
-	})
-	p.expectSign(")")
-	return items
+	if p.skipWord("REPLACE") {
+		p.oneOrList(func() { star.Replace = append(star.Replace, p.namedItem(p.sqlExpr, ClassColumn)) })
+	}
+	if p.skipWord("RENAME") {
+		p.oneOrList(func() { star.Rename = append(star.Rename, p.namedItem(p.sqlColumn, classNewName)) })
+	}
+	x := p.sqlNode(start, ast.SQLStar, "")
+	x.Star = star
+	return x
 }
 
-func (p *parser) groupBy(s *ast.Select) {
-	s.GroupByAll = p.accept("ALL")
-	if s.GroupByAll {
-		return
-	}
-	const remedy = "write one query for each grouping, and combine them with UNION ALL"
-	p.clauseList(func() {
-		switch {
-		case p.tok.IsWord("ROLLUP", "CUBE") && p.peek().IsSign("("):
-			p.unsupported(p.keyword(), remedy)
-		case p.is("GROUPING") && p.peek().IsWord("SETS"):
-			p.unsupported("GROUPING SETS", remedy)
-		}
-		s.GroupBy = append(s.GroupBy, rowElements(p.sqlExpr())...)
-	})
-	if p.is("WITH") && p.peek().IsWord("ROLLUP", "CUBE") {
-		p.advance()
-		p.unsupported(p.keyword(), remedy)
-	}
+// atExceptColumns distinguishes `* EXCEPT (column)` from the set operation.
+func (p *parser) atExceptColumns() bool {
+	first := lex.After(p.src, p.peek())
+	return p.is("EXCEPT") && p.peek().IsSign("(") && isSQLName(first) && !first.IsWord("VALUES")
 }

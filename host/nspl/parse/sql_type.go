@@ -17,17 +17,26 @@ var columnTypes = map[string]types.Scalar{
 	"FLOAT4": types.F32, "FLOAT8": types.F64,
 	"CHAR": types.String, "CHARACTER": types.String, "UUID": types.String,
 	"BLOB": types.Bytes, "BYTEA": types.Bytes, "BINARY": types.Bytes, "VARBINARY": types.Bytes,
-	"DATE": types.Datetime, "TIMESTAMP_LTZ": types.Datetime, "TIMESTAMP_NS": types.Datetime,
+	"TIMESTAMP_LTZ": types.Datetime, "TIMESTAMP_NS": types.Datetime, "TIMESTAMP_US": types.Datetime,
+	"TIMESTAMP_MS": types.Datetime, "TIMESTAMP_S": types.Datetime,
+	"DATE": types.Date, "TIME": types.Time, "INTERVAL": types.Interval,
+	"INT1": types.I8, "INT16": types.I16, "SHORT": types.I16, "INT32": types.I64, "INT64": types.I64, "SIGNED": types.I64,
+	"UINT8": types.U8, "UINT16": types.U16, "UINT32": types.U32, "UINT64": types.U64, "LOGICAL": types.Bool,
+	"BPCHAR": types.String, "NVARCHAR": types.String, "GUID": types.String, "JSON": types.String, "JSONB": types.String,
 }
+
+const (
+	wideIntegerRemedy = "use BIGINT or DECIMAL(38,0)"
+	zonedTimeRemedy   = "use TIME or TIMESTAMPTZ"
+)
 
 // missingTypes has a remedy for each type of other systems that has no equivalent.
 var missingTypes = map[string]string{
-	"TIME":     "use TIMESTAMP or VARCHAR",
-	"INTERVAL": "keep a number, and write INTERVAL (n) SECOND where it is added to a time",
-	"HUGEINT":  "use BIGINT or DECIMAL(38,0)",
-	"JSON":     "use VARCHAR",
-	"JSONB":    "use VARCHAR",
-	"ENUM":     "use VARCHAR",
+	"HUGEINT": wideIntegerRemedy, "UHUGEINT": wideIntegerRemedy, "INT128": wideIntegerRemedy,
+	"UINT128": wideIntegerRemedy, "BIGNUM": wideIntegerRemedy, "VARINT": wideIntegerRemedy,
+	"TIMETZ": zonedTimeRemedy, "TIME_NS": "use TIME",
+	"BIT": "use BLOB or an integer", "BITSTRING": "use BLOB or an integer",
+	"ENUM": "use VARCHAR", "GEOMETRY": "use VARCHAR or BLOB", "VARIANT": "use JSON", "UNION": "use a STRUCT",
 }
 
 var offeredTypes = strings.Fields("BIGINT BLOB BOOLEAN DATE DECIMAL DOUBLE INTEGER REAL SMALLINT TIMESTAMP VARCHAR")
@@ -41,18 +50,30 @@ func sqlScalar(word string) (types.Scalar, bool) {
 
 func (p *parser) atTypeName() bool {
 	_, ok := sqlScalar(p.keyword())
-	return ok || p.tok.IsWord("DECIMAL", "NUMERIC", "TIME")
+	return ok || p.tok.IsWord("DECIMAL", "NUMERIC") || missingTypes[p.keyword()] != ""
 }
 
-// atTimestampWithoutZone reports whether the type at the current token is one of wall-clock times.
-func (p *parser) atTimestampWithoutZone() bool {
+// distinctTypeName returns the ast.SQLExpr.TypeName of the type at the current token.
+func (p *parser) distinctTypeName() string {
 	next := p.peek()
 	if next.IsSign("(") {
 		for range 3 { // the precision and its parentheses
 			next = lex.After(p.src, next)
 		}
 	}
-	return p.tok.IsWord("TIMESTAMP", "TIMESTAMP_NS", "DATETIME") && !next.IsWord("WITH")
+	switch {
+	case p.tok.IsWord("JSON", "JSONB"):
+		return "JSON"
+	case p.tok.IsWord("UUID", "GUID"):
+		return "UUID"
+	case p.tok.IsWord("TIMESTAMP_S", "TIMESTAMP_MS"):
+		return p.keyword()
+	case p.tok.IsWord("TIMESTAMP", "TIMESTAMP_US", "TIMESTAMP_NS", "DATETIME") && !next.IsWord("WITH"):
+		return "TIMESTAMP"
+	case p.tok.IsWord("TIMESTAMP", "TIMESTAMPTZ"):
+		return "TIMESTAMPTZ"
+	}
+	return ""
 }
 
 // sqlType parses the type of a column or the target of a cast.
@@ -119,7 +140,10 @@ func (p *parser) sqlElementType() types.Type {
 	if !scalar.Numeric() {
 		p.skipPrecision()
 	}
-	if word == "TIMESTAMP" && p.skipWord("WITH", "WITHOUT") {
+	if word == "TIME" && p.atWords("WITH", "TIME") {
+		p.unsupported("the type TIME WITH TIME ZONE", zonedTimeRemedy)
+	}
+	if (word == "TIMESTAMP" || word == "TIME") && p.skipWord("WITH", "WITHOUT") {
 		p.skipWord("LOCAL")
 		p.expect("TIME ZONE")
 	}

@@ -93,12 +93,17 @@ func (b *Builder) conditions(values []*plan.Expr) []*plan.Expr {
 }
 
 func (b *Builder) compare(op plan.Op, x, y *plan.Expr) *plan.Expr {
+	operands := b.UnifyCompared(op, x, y)
+	return plan.Compare(op, operands[0], operands[1])
+}
+
+// UnifyCompared converts the operands of a comparison to their common type.
+func (b *Builder) UnifyCompared(op plan.Op, x, y *plan.Expr) []*plan.Expr {
 	combine := b.CommonType
 	if op == plan.OpEq || op == plan.OpNe || op == plan.OpNotDistinct {
 		combine = b.equalityType
 	}
-	operands := b.unify([]*plan.Expr{x, y}, combine)
-	return plan.Compare(op, operands[0], operands[1])
+	return b.unify([]*plan.Expr{x, y}, combine)
 }
 
 // between is two comparisons, which the planner can use as bounds. A value that is volatile or large is

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ast
+
+import (
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
+)
+
+// SQLExprKind determines which fields of an SQLExpr are set.
+type SQLExprKind uint8
+
+// The kinds of SQL expressions.
+const (
+	// SQLNull is NULL.
+	SQLNull SQLExprKind = iota
+	// SQLBool has "true" or "false" in Text.
+	SQLBool
+	// SQLNumber has its spelling in Text, without a sign or underscores.
+	SQLNumber
+	// SQLString has its content in Text.
+	SQLString
+	// SQLInterval is Args[0] times the unit in Text, which is singular, from "nanosecond" to "year". An
+	// interval of several units is a sum.
+	SQLInterval
+	// SQLColumn has the parts of a dotted name in Names.
+	SQLColumn
+	// SQLCast converts Args[0] to Type. Text is "cast" or "try_cast". A typed literal is a cast.
+	SQLCast
+	// SQLOperator applies the operator in Text to Args. It is a sign such as + or !=, or one of "negate",
+	// "and", "or", "not", "is null", "is distinct from", "like", "ilike", "similar to", "glob", "between",
+	// "between symmetric", "in", "index" for x[i] and (x).name, "list", "case" and "simple case". The Args
+	// of CASE are its subject if it has one, pairs for WHEN and THEN, and the value of ELSE.
+	SQLOperator
+	// SQLCall calls the function whose lower-case name is in Text. COUNT(*) has no Args. EXTRACT is
+	// date_part, and the other functions with keywords between their arguments are ordinary calls too.
+	// Names is nil, or has the name of each argument, which is empty for a positional one.
+	SQLCall
+	// SQLSubquery uses the rows of Query. Text is "scalar", "exists" or "array".
+	SQLSubquery
+	// SQLAny compares Args[0] with the rows of Query or, if that is nil, with the elements of the list
+	// Args[1]. Text is the comparison. IN and ALL are reduced to it.
+	SQLAny
+	// SQLLambda has its parameters in Names, and its body in Args[0].
+	SQLLambda
+	// SQLPosition is #n, with n in Text.
+	SQLPosition
+	// SQLStar stands for the columns that Star describes.
+	SQLStar
+	// SQLColumns is COLUMNS(Args[0]). The expression around it is repeated for each column.
+	SQLColumns
+	// SQLUnpack is *COLUMNS(..) or UNPACK(..): one argument for each repetition of Args[0].
+	SQLUnpack
+)
+
+// SQLExpr is an expression in a query.
+type SQLExpr struct {
+	Node
+	Kind  SQLExprKind
+	Text  string
+	Names []SQLName
+	Args  []*SQLExpr
+	Query *Query
+	Star  *Star
+	Type  types.Type
+	// TypeName distinguishes the targets of casts that share a Type. It is "JSON", "UUID", "TIMESTAMP" for
+	// one without a zone, "TIMESTAMPTZ", "TIMESTAMP_S", "TIMESTAMP_MS" or empty.
+	TypeName string
+
+	// Callee is the place of the function's name in a call. It is empty if the user wrote another form.
+	Callee fault.Span
+	// The other fields are the optional parts of a call. OrderBy also stands for WITHIN GROUP.
+	Distinct, IgnoreNulls bool
+	OrderBy               []SortKey
+	Filter                *SQLExpr
+	Over                  *Over
+}
+
+// IsCall reports whether e calls one of the given functions. e may be nil.
+func (e *SQLExpr) IsCall(names ...string) bool {
+	return e != nil && e.Kind == SQLCall && slices.Contains(names, e.Text)
+}
+
+// RowElements returns the elements of (a, b, ..), or else e alone.
+func (e *SQLExpr) RowElements() []*SQLExpr {
+	if e.IsCall("row") && len(e.Args) > 0 {
+		return e.Args
+	}
+	return []*SQLExpr{e}
+}
+
+// Star is `[Of.]* [EXCLUDE (Exclude)] [REPLACE (Replace)] [RENAME (Rename)]`.
+type Star struct {
+	// Of is a table or a struct, or nil.
+	Of *SQLExpr
+	// The expressions of Exclude and Rename are columns.
+	Exclude         []*SQLExpr
+	Replace, Rename []SelectItem
+}
+
+// Over is `OVER ([Base] [PARTITION BY ..] [ORDER BY ..] [Frame])` or `OVER Base`.
+type Over struct {
+	Node
+	Base        SQLName
+	PartitionBy []*SQLExpr
+	OrderBy     []SortKey
+	Frame       *SQLFrame
+}
+
+// NamedWindow is `Name AS (Over)` in a WINDOW clause.
+type NamedWindow struct {
+	Name SQLName
+	Over *Over
+}
+
+// SQLFrame is `Unit BETWEEN Start AND End [EXCLUDE Exclude]`.
+type SQLFrame struct {
+	Unit       FrameUnit
+	Start, End SQLFrameBound
+	Exclude    FrameExclusion
+}
+
+// SQLFrameBound is the first or last row of a frame. Offset is set for Preceding and Following.
+type SQLFrameBound struct {
+	Kind   BoundKind
+	Offset *SQLExpr
+}

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bind
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/host/sql/scalar"
+)
+
+// aggregateOwner returns the clause whose rows an aggregate combines: the innermost one that has one of its
+// columns. So in `SELECT (SELECT sum(t.a)) FROM t`, the sum belongs to the outer query.
+func (c *clause) aggregateOwner(e *ast.SQLExpr) *clause {
+	for owner := c; owner != nil && c.outer != nil; owner = owner.outer {
+		belongs := func(part *ast.SQLExpr) bool {
+			return isSubquery(part) || part.Kind == ast.SQLColumn && owner.knows(part.Names)
+		}
+		if findPart(e, belongs) != nil {
+			return owner
+		}
+	}
+	return c
+}
+
+func (c *clause) requireAggregates() {
+	if c.allowed&allowAggregates == 0 {
+		c.Fail(fault.SQLGrouping, "an aggregate is not allowed in "+c.name,
+			"filter aggregates with HAVING, or compute them in a subquery")
+	}
+}
+
+// aggregate binds a call of an aggregate without OVER.
+func (c *clause) aggregate(e *ast.SQLExpr) *plan.Expr {
+	c.requireAggregates()
+	call := c.in("another aggregate", 0).writtenCall(e)
+	if c.pivotFilter != nil && call.Filter != nil {
+		call.Filter = plan.And(c.pivotFilter, call.Filter)
+	}
+	call.Filter = cmp.Or(call.Filter, c.pivotFilter)
+	return c.addAggregate(call)
+}
+
+// addAggregate adds a call to the block, unless an equal one is there, and returns its value.
+func (c *clause) addAggregate(call plan.Call) *plan.Expr {
+	if call.Order == nil && !call.Distinct && call.Function != "any_value" && scalar.IsOrderSensitive(call.Function) {
+		call.Order = c.from.rowOrder()
+	}
+	return c.Aggregate(call, func(added *plan.Call) *plan.Expr {
+		for _, old := range c.calls {
+			if sameCall(old, added) {
+				return plan.Read(old.Result)
+			}
+		}
+		c.calls = append(c.calls, added)
+		c.aggregated = c.aggregated.With(added.Result)
+		return plan.Read(added.Result)
+	})
+}
+
+// writtenCall binds the parts of a call of an aggregate or window function, except its window.
+func (c *clause) writtenCall(e *ast.SQLExpr) plan.Call {
+	if e.Names != nil {
+		c.Fail(fault.SQLUnsupported, "named arguments of "+e.Text+" are not supported", "pass them by position")
+	}
+	call := plan.Call{Function: e.Text, Distinct: e.Distinct, IgnoreNulls: e.IgnoreNulls, SQL: sqlText(e), Span: c.Span()}
+	if e.Text != "count" || e.Distinct || len(e.Args) != 1 || e.Args[0].Kind != ast.SQLStar {
+		call.Args = c.expressions(e.Args)
+	}
+	call.Order = c.plainOrder(e.OrderBy)
+	if e.Filter != nil {
+		call.Filter = c.condition(e.Filter)
+	}
+	return call
+}
+
+// plainOrder binds an ORDER BY in which numbers and names have their ordinary meaning.
+func (c *clause) plainOrder(keys []ast.SortKey) []plan.SortKey {
+	return sortKeys(keys, func(e *ast.SQLExpr) []*plan.Expr { return []*plan.Expr{c.expression(e)} })
+}
+
+func sameValues(a, b []*plan.Expr) bool { return slices.EqualFunc(a, b, (*plan.Expr).Equal) }
+
+func sameOrder(a, b []plan.SortKey) bool {
+	return slices.EqualFunc(a, b, func(a, b plan.SortKey) bool {
+		return a.Value.Equal(b.Value) && a.Descending == b.Descending && a.NullsFirst == b.NullsFirst
+	})
+}
+
+func sameCall(a, b *plan.Call) bool {
+	sameBound := func(a, b plan.FrameBound) bool { return a.Kind == b.Kind && a.Offset.Equal(b.Offset) }
+	return a.Function == b.Function && a.Distinct == b.Distinct && a.IgnoreNulls == b.IgnoreNulls &&
+		sameValues(a.Args, b.Args) && sameValues(a.Parameters, b.Parameters) && a.Filter.Equal(b.Filter) &&
+		sameOrder(a.Order, b.Order) && a.Frame.Unit == b.Frame.Unit && a.Frame.Exclude == b.Frame.Exclude &&
+		sameBound(a.Frame.Start, b.Frame.Start) && sameBound(a.Frame.End, b.Frame.End)
+}

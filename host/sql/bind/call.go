@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bind
+
+import (
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/host/sql/scalar"
+)
+
+// call binds a call of any kind of function.
+func (c *clause) call(e *ast.SQLExpr) *plan.Expr {
+	switch {
+	case e.Over != nil:
+		return c.windowFunction(e)
+	case scalar.IsAggregate(e.Text):
+		return c.aggregateOwner(e).aggregate(e)
+	case scalar.IsWindowFunction(e.Text):
+		c.Fail(fault.SQLType, e.Text+" needs an OVER clause", "add OVER (PARTITION BY .. ORDER BY ..)")
+	case e.IsCall("grouping", "grouping_id"):
+		return c.aggregateOwner(e).groupingFunction(e)
+	case e.IsCall(unnestFunctions...):
+		return c.unnestValue(e)
+	case e.IsCall("try") && len(e.Args) == 1:
+		return c.Try(func() *plan.Expr { return c.expression(e.Args[0]) })
+	case e.IsCall("read_header", "read_headers"):
+		c.Fail(fault.SQLType, e.Text+" takes the name of a header, and can be called only in a column of a table",
+			"declare a column such as event VARCHAR AS read_header('x-event')")
+	}
+	value := c.scalarCall(e)
+	if e.Distinct || e.Filter != nil || e.OrderBy != nil || e.IgnoreNulls {
+		c.Fail(fault.SQLType, e.Text+" is not an aggregate, so it takes no DISTINCT, FILTER or ORDER BY", "remove the clause")
+	}
+	return value
+}
+
+func (c *clause) scalarCall(e *ast.SQLExpr) *plan.Expr {
+	// Lambdas are bound last, because the other arguments determine the types of their parameters.
+	var args []binding
+	var others []*plan.Expr
+	namesMembers := e.IsCall("struct_pack")
+	for i, arg := range e.Args {
+		var bound []binding
+		switch {
+		case arg.Kind == ast.SQLLambda:
+			args = append(args, binding{syntax: arg})
+			continue
+		case arg.Kind == ast.SQLUnpack:
+			bound = c.expand(ast.SelectItem{Expr: arg.Args[0]})
+		case i == 0 && c.isUnit(e.Text, arg):
+			bound = []binding{{value: c.String(arg.Names[0].Text)}}
+		default:
+			bound = []binding{c.named(arg)}
+		}
+		for _, one := range bound {
+			if e.Names != nil && e.Names[i].Text != "" {
+				one.name = e.Names[i].Text
+			} else if !namesMembers {
+				one.name = ""
+			}
+			args = append(args, one)
+			others = append(others, one.value)
+		}
+	}
+	for i, arg := range args {
+		if arg.value == nil {
+			args[i].value = c.lambda(e.Text, others, arg.syntax)
+		}
+	}
+	if e.Names != nil || namesMembers {
+		return c.namedCall(e.Text, args)
+	}
+	return c.Function(e.Text, boundValues(args)...)
+}
+
+// isUnit reports whether a first argument is a bare unit of time, as in date_diff(hour, a, b). A column of
+// text takes precedence, unless it has the name of a unit.
+func (c *clause) isUnit(function string, arg *ast.SQLExpr) bool {
+	if !isBareName(arg) || !scalar.TakesUnit(function) {
+		return false
+	}
+	name := arg.Names[0].Text
+	known := slices.ContainsFunc(c.parameters, func(parameter binding) bool { return parameter.name == name })
+	for level := c; level != nil && !known; level = level.outer {
+		known = level.knows(arg.Names)
+	}
+	return !known || parse.TimeUnit(name) == name || c.column(arg.Names).Type.Scalar.Numeric()
+}
+
+// namedCall calls a function with arguments whose names may be empty.
+func (b *Binder) namedCall(function string, args []binding) *plan.Expr {
+	names := make([]string, len(args))
+	for i, arg := range args {
+		names[i] = arg.name
+	}
+	return b.NamedFunction(function, names, boundValues(args))
+}
+
+// lambda binds an argument of a function, given its other arguments.
+func (c *clause) lambda(function string, others []*plan.Expr, e *ast.SQLExpr) *plan.Expr {
+	defer c.At(e.Span)()
+	return c.Lambda(function, others, len(e.Names), func(parameters []*plan.Expr) *plan.Expr {
+		body := c.in(c.name, c.allowed&^allowUnnest)
+		body.parameters = slices.Clone(c.parameters)
+		for i, name := range e.Names {
+			body.parameters = append(body.parameters, binding{name: name.Text, value: parameters[i]})
+		}
+		return body.expression(e.Args[0])
+	})
+}

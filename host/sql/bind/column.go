@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bind
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/plan"
+)
+
+// column resolves a dotted name: a column with or without its table, and then members.
+func (c *clause) column(names []ast.SQLName) *plan.Expr {
+	value, members := c.resolve(names)
+	for _, member := range members {
+		value = c.member(value, member.Text)
+	}
+	return value
+}
+
+func (b *Binder) member(value *plan.Expr, name string) *plan.Expr {
+	return b.Operator("index", value, b.String(name))
+}
+
+// resolve returns the value that the first one or two names stand for, and the remaining names.
+func (c *clause) resolve(names []ast.SQLName) (value *plan.Expr, members []ast.SQLName) {
+	first := names[0]
+	for _, parameter := range slices.Backward(c.parameters) {
+		if strings.EqualFold(parameter.name, first.Text) {
+			return parameter.value, names[1:]
+		}
+	}
+
+	// The innermost query that has the name wins. But t.x prefers an outer table t to an inner column t that
+	// cannot have members.
+	var visible []binding
+	var fallback *plan.Expr
+	for level := c; level != nil; level = level.outer {
+		if i := level.qualifiedIndex(names); i >= 0 {
+			return level.from.bindings[i].value, names[2:]
+		}
+		value = level.unqualified(first)
+		if value != nil && (len(names) == 1 || !value.Type.IsScalar()) {
+			return value, names[1:]
+		}
+		if columns := level.from.starColumns(first.Text); len(names) == 1 && len(columns) > 0 {
+			return c.namedCall("struct_pack", columns), nil
+		}
+		fallback = cmp.Or(fallback, value)
+		visible = append(visible, level.from.bindings...)
+	}
+	switch {
+	case fallback != nil:
+		return fallback, names[1:]
+	case len(names) == 1 && (first.Text == "current_time" || first.Text == "localtime"):
+		return c.Function("localtime"), nil
+	case len(names) == 1:
+		c.mustLookUp(visible, "", first)
+	}
+	c.requireTable(visible, first)
+	c.mustLookUp(visible, first.Text, names[1])
+	return nil, nil
+}
+
+// qualifiedIndex returns the column of FROM that the first two names stand for, or -1.
+func (c *clause) qualifiedIndex(names []ast.SQLName) int {
+	if len(names) < 2 {
+		return -1
+	}
+	return c.lookUp(c.from.bindings, names[0].Text, names[1])
+}
+
+// knows reports whether a dotted name belongs to the query of c, and not to an outer one.
+func (c *clause) knows(names []ast.SQLName) bool {
+	return c.qualifiedIndex(names) >= 0 || c.lookUp(c.from.bindings, "", names[0]) >= 0 ||
+		len(names) == 1 && (c.aliasIndex(names[0].Text) >= 0 || len(c.from.starColumns(names[0].Text)) > 0)
+}
+
+// unqualified returns the column of FROM or else of SELECT that has a name, or nil. After GROUP BY, a
+// selected column is preferred to one that is not grouped, as in `SUM(n) AS n .. HAVING n > 1`.
+func (c *clause) unqualified(name ast.SQLName) *plan.Expr {
+	alias := c.aliasIndex(name.Text)
+	afterGrouping := c.allowed&allowAggregates != 0 && c.keysBound
+	// From GROUP BY on, a selected name also settles which of several tables is meant.
+	if alias < 0 || !(afterGrouping || c.name == "GROUP BY") || !c.from.isAmbiguous(name.Text) {
+		if i := c.lookUp(c.from.bindings, "", name); i >= 0 {
+			input := c.from.bindings[i].value
+			if alias < 0 || !afterGrouping || !c.isGrouped() || c.keyIndex(input) >= 0 {
+				return input
+			}
+		}
+	}
+	switch {
+	case alias < 0:
+		return nil
+	case c.block == nil:
+		return c.selected[alias].value
+	}
+	value := c.alias(alias)
+	if c.allowed&allowAggregates == 0 && c.dependsOn(value, c.aggregated.Union(c.windowed)) {
+		c.Fail(fault.SQLGrouping, "`"+name.Text+"` is computed from several rows and cannot be used in "+c.name,
+			"filter aggregates with HAVING, and the results of OVER with QUALIFY")
+	}
+	if c.allowed&allowWindows == 0 && c.dependsOn(value, c.windowed) {
+		c.Fail(fault.SQLGrouping, "the result of OVER is not available here", "use QUALIFY or a subquery")
+	}
+	return value
+}
+
+// aliasIndex returns the last selected column with a name, or -1. It prefers the exact spelling.
+func (c *clause) aliasIndex(name string) int {
+	found := -1
+	for i, column := range slices.Backward(c.selected) {
+		if column.name == name {
+			return i
+		}
+		if found < 0 && strings.EqualFold(column.name, name) {
+			found = i
+		}
+	}
+	return found
+}
+
+// alias returns a further use of a selected column. The value gets a column of its own if it is random, or if
+// it is large and later items could double it again. now() stays visible, so that conditions can expire rows.
+func (c *clause) alias(i int) *plan.Expr {
+	column := &c.selected[i]
+	random := column.value.Contains(func(part *plan.Expr) bool { return part.Volatile && part.Op != plan.OpNow })
+	if random || c.name == "SELECT" && column.value.Exceeds(maxInlinedTerms) {
+		if c.keyIndex(column.value) < 0 {
+			column.value = c.deferValue(column.name, column.value)
+		}
+	}
+	return column.value
+}

@@ -1,0 +1,254 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bind
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/plan"
+)
+
+// A clause binds the expressions of one part of a query.
+type clause struct {
+	*Binder
+	enclosing
+	// block is nil in the columns of a table, whose expressions cannot extend a plan.
+	*block
+	// name names the clause in messages.
+	name    string
+	allowed constructs
+
+	from *scope
+	// selected has the columns so far, whose names can be used where FROM has no such column.
+	selected []binding
+	// parameters are those of the enclosing lambdas, innermost last.
+	parameters []binding
+	// intercept may be nil. It sees each expression first, and returns nil for an ordinary one.
+	intercept func(*ast.SQLExpr) *plan.Expr
+
+	// expanded is the column for which COLUMNS(..) currently stands, or nil.
+	expanded *binding
+	// pivotFilter is a further condition for each aggregate, or nil.
+	pivotFilter *plan.Expr
+	// unnestDepth counts the calls of UNNEST around the current expression.
+	unnestDepth int
+}
+
+// constructs is a set of the constructs that only some clauses allow.
+type constructs uint8
+
+const (
+	allowAggregates constructs = 1 << iota
+	allowWindows
+	allowUnnest
+)
+
+// newClause returns a clause with a block of its own. It allows subqueries, but no other construct.
+func (b *Binder) newClause(name string, from *scope, around enclosing) *clause {
+	block := &block{deferred: map[*plan.Column]*deferredStep{}, zips: map[int]*zip{}}
+	return &clause{Binder: b, enclosing: around, block: block, name: name, from: from}
+}
+
+// in returns another clause of the same block. It is evaluated outside any lambda.
+func (c *clause) in(name string, allowed constructs) *clause {
+	inner := *c
+	inner.name = name
+	inner.allowed = allowed
+	inner.parameters = nil
+	return &inner
+}
+
+func (c *clause) condition(e *ast.SQLExpr) *plan.Expr {
+	defer c.At(e.Span)()
+	return c.Condition(c.expression(e))
+}
+
+// conditions returns the conjuncts of a clause such as WHERE. e may be nil.
+func (c *clause) conditions(e *ast.SQLExpr) (conjuncts []*plan.Expr) {
+	if e == nil {
+		return nil
+	}
+	defer c.At(e.Span)()
+	parts := []*ast.SQLExpr{e}
+	if e.Kind == ast.SQLOperator && e.Text == "and" {
+		parts = appendChain(nil, e)
+	}
+	for _, part := range parts {
+		for _, value := range c.expandedValues(part) {
+			conjuncts = append(conjuncts, c.Condition(value).Conjuncts()...)
+		}
+	}
+	return conjuncts
+}
+
+// expressions binds a list, in which *COLUMNS(..) stands for several values.
+func (c *clause) expressions(list []*ast.SQLExpr) (values []*plan.Expr) {
+	for _, e := range list {
+		if e.Kind == ast.SQLUnpack {
+			values = append(values, c.expandedValues(e.Args[0])...)
+		} else {
+			values = append(values, c.expression(e))
+		}
+	}
+	return values
+}
+
+// expression binds an expression, and records its text and place.
+func (c *clause) expression(e *ast.SQLExpr) *plan.Expr {
+	defer c.At(e.Span)()
+	c.Spend()
+	var value *plan.Expr
+	if c.intercept != nil {
+		value = c.intercept(e)
+	}
+	if value == nil {
+		value = c.translate(e)
+	}
+	return value.With(func(value *plan.Expr) {
+		value.Span = c.Span()
+		// A name for a computed value keeps the text of the computation, which is what can fail.
+		if e.Kind != ast.SQLColumn || value.Op == plan.OpColumn || value.SQL == "" {
+			value.SQL = sqlText(e)
+		}
+		// Any part can turn out to be a key, which is null in a subtotal.
+		if len(value.Args) > 0 && c.seesSubtotals(value) {
+			value.Type.Optional = true
+		}
+	})
+}
+
+func (c *clause) seesSubtotals(value *plan.Expr) bool {
+	return c.allowed&allowAggregates != 0 && c.hasSets && c.Columns(c.from.node).ReadBy(value)
+}
+
+func (c *clause) translate(e *ast.SQLExpr) *plan.Expr {
+	switch e.Kind {
+	case ast.SQLNull:
+		return c.Null()
+	case ast.SQLBool:
+		return plan.Bool(e.Text == "true")
+	case ast.SQLNumber:
+		return c.Number(e.Text)
+	case ast.SQLString:
+		return c.String(e.Text)
+	case ast.SQLInterval:
+		return c.Interval(c.expression(e.Args[0]), e.Text)
+	case ast.SQLColumn:
+		return c.reuse(c.column(e.Names))
+	case ast.SQLPosition:
+		columns := c.from.starColumns("")
+		return columns[c.position(e, len(columns))].value
+	case ast.SQLCast:
+		return c.cast(e)
+	case ast.SQLOperator:
+		return c.operator(e)
+	case ast.SQLCall:
+		return c.call(e)
+	case ast.SQLSubquery:
+		return c.subqueryValue(e)
+	case ast.SQLAny:
+		return c.anyComparison(e)
+	case ast.SQLColumns:
+		if c.expanded != nil {
+			return c.reuse(c.expanded.value)
+		}
+	}
+	c.Fail(fault.SQLType, "`"+sqlText(e)+"` is not a single value",
+		"name a column; to repeat an expression in SELECT for each column, write f(COLUMNS(*))")
+	return nil
+}
+
+// reuse counts the parts of a value that is used once more, so that no expression grows exponentially.
+func (b *Binder) reuse(value *plan.Expr) *plan.Expr {
+	value.Contains(func(part *plan.Expr) bool {
+		b.spend(len(part.Args))
+		return false
+	})
+	return value
+}
+
+var logicalTypes = map[string]plan.Logical{
+	"JSON": plan.JSON, "UUID": plan.UUID, "TIMESTAMPTZ": plan.Instant,
+	"TIMESTAMP": plan.LocalTime, "TIMESTAMP_S": plan.LocalTime, "TIMESTAMP_MS": plan.LocalTime,
+}
+
+func castTarget(e *ast.SQLExpr) plan.Type {
+	return plan.Type{Type: e.Type, Logical: logicalTypes[e.TypeName]}
+}
+
+func (c *clause) cast(e *ast.SQLExpr) *plan.Expr {
+	convert := c.Cast
+	if e.Text == "try_cast" {
+		convert = c.TryCast
+	}
+	value := convert(c.expression(e.Args[0]), castTarget(e))
+	if strings.HasPrefix(e.TypeName, "TIMESTAMP_") && e.Type.IsScalar() {
+		return c.Function(strings.ToLower(e.TypeName), value) // it rounds to that precision
+	}
+	return value
+}
+
+func (c *clause) operator(e *ast.SQLExpr) *plan.Expr {
+	// A short chain of || keeps its shape, so that its beginning can be a key of GROUP BY.
+	const longChain = 8
+	operands := e.Args
+	switch e.Text {
+	case "and", "or", "||":
+		if chain := appendChain(nil, e); e.Text != "||" || len(chain) > longChain {
+			operands = chain
+		}
+	case "=", "in":
+		width := len(operands[0].RowElements())
+		if width > 1 && !slices.ContainsFunc(operands, func(x *ast.SQLExpr) bool { return len(x.RowElements()) != width }) {
+			return c.rowMembership(operands[0], operands[1:])
+		}
+	case "between symmetric":
+		x, low, high := c.expression(operands[0]), c.expression(operands[1]), c.expression(operands[2])
+		return plan.Or(c.Operator("between", x, low, high), c.reuse(c.Operator("between", x, high, low)))
+	}
+	if e.Text == "list" || e.Text == "in" && operands[0].Kind != ast.SQLUnpack {
+		return c.Operator(e.Text, c.expressions(operands)...)
+	}
+	values := make([]*plan.Expr, len(operands))
+	for i, operand := range operands {
+		values[i] = c.expression(operand)
+	}
+	return c.Operator(e.Text, values...)
+}
+
+// appendChain appends the operands of a chain of one associative operator.
+func appendChain(list []*ast.SQLExpr, e *ast.SQLExpr) []*ast.SQLExpr {
+	for _, arg := range e.Args {
+		if arg.Kind == ast.SQLOperator && arg.Text == e.Text {
+			list = appendChain(list, arg)
+		} else {
+			list = append(list, arg)
+		}
+	}
+	return list
+}
+
+// rowMembership compares a row with others of its length. It does so element by element, so that the
+// elements can be keys of a join. Inside a row, null equals null.
+func (c *clause) rowMembership(row *ast.SQLExpr, choices []*ast.SQLExpr) *plan.Expr {
+	var lefts, matches []*plan.Expr
+	for _, element := range row.Args {
+		lefts = append(lefts, c.expression(element))
+	}
+	for _, choice := range choices {
+		var equalities []*plan.Expr
+		for i, left := range lefts {
+			right := c.expression(choice.Args[i])
+			op := "="
+			if left.Type.Optional || right.Type.Optional {
+				op = "is not distinct from"
+			}
+			equalities = append(equalities, c.Operator(op, c.reuse(left), right))
+		}
+		matches = append(matches, plan.And(equalities...))
+	}
+	return plan.Or(matches...)
+}

@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bind
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/plan"
+)
+
+// grouping collects the keys and aggregates of a SELECT.
+type grouping struct {
+	keys  []plan.Definition
+	calls []*plan.Call
+	// keysBound is set once GROUP BY is bound.
+	keysBound bool
+	// hasSets means that there are several grouping sets. sets then gets their sorted indexes into keys.
+	hasSets       bool
+	sets          [][]int
+	groupingCalls []groupingCall
+}
+
+func (g *grouping) isGrouped() bool {
+	return len(g.keys) > 0 || len(g.calls) > 0 || len(g.groupingCalls) > 0
+}
+
+// keyIndex returns the key that has a value, or -1.
+func (g *grouping) keyIndex(value *plan.Expr) int {
+	return slices.IndexFunc(g.keys, func(key plan.Definition) bool { return key.Value.Equal(value) })
+}
+
+// addKey returns the index of a key, which it adds unless it is there.
+func (b *Binder) addKey(g *grouping, value *plan.Expr) int {
+	if i := g.keyIndex(value); i >= 0 {
+		return i
+	}
+	key := b.define(value.ColumnName(), value)
+	key.Column.Type.Optional = value.Type.Optional || g.hasSets
+	g.keys = append(g.keys, key)
+	return len(g.keys) - 1
+}
+
+// groupBy binds the keys of a SELECT.
+func (c *clause) groupBy(sel *ast.Select) {
+	computed := c.aggregated.Union(c.windowed)
+	indexes := make([][]int, len(sel.GroupBy))
+	for n, e := range sel.GroupBy {
+		var values []*plan.Expr
+		switch i := c.selectedIndex(e); {
+		case i < 0:
+			values = c.expandedValues(e)
+		case c.dependsOn(c.selected[i].value, computed):
+			c.FailAt(e.Span, fault.SQLGrouping, fmt.Sprintf("column %d is an aggregate and cannot be grouped by", i+1),
+				"remove it here")
+		default:
+			values = append(values, c.alias(i))
+		}
+		for _, value := range values {
+			indexes[n] = append(indexes[n], c.addKey(&c.grouping, value))
+		}
+	}
+	for _, column := range c.selected {
+		if sel.GroupByAll && c.dependsOn(column.value, c.Columns(c.from.node)) && !c.dependsOn(column.value, computed) {
+			c.addKey(&c.grouping, column.value)
+		}
+	}
+	if c.hasSets {
+		c.sets = keySets(sel.GroupingSets, indexes)
+	}
+	c.keysBound = true
+}
+
+// group aggregates the rows of s, and expresses its values and the window functions by the keys. It returns
+// the function that does so for other values.
+func (c *clause) group(s *scope) (regroup func(*plan.Expr) *plan.Expr) {
+	regroup = c.aggregateRows(s, &c.grouping, "is neither grouped nor aggregated", "")
+	c.defineGroupingCalls(s)
+	for i, w := range c.windowCalls {
+		c.windowCalls[i] = windowCall{
+			partition: replaceAll(w.partition, regroup),
+			order:     replaceSortValues(w.order, regroup),
+			call:      plan.Mapper{Expr: regroup}.Call(w.call),
+		}
+	}
+	return regroup
+}
+
+// distinct removes the repeated rows of s.
+func (c *clause) distinct(s *scope) {
+	var g grouping
+	for _, value := range s.values() {
+		c.addKey(&g, value)
+	}
+	c.aggregateRows(s, &g, "is used in ORDER BY, but SELECT DISTINCT omits it", "select it too")
+	c.complete(s)
+}
+
+// aggregateRows adds an Aggregate to s. problem and hint describe a column that is not part of a key.
+func (c *clause) aggregateRows(s *scope, g *grouping, problem, hint string) (regroup func(*plan.Expr) *plan.Expr) {
+	node := &plan.Aggregate{Place: c.step(), Keys: g.keys, Calls: g.calls, Sets: g.sets}
+	node.Input = c.attach(s.node, plan.Exprs(node)...)
+	if g.hasSets {
+		node.SetIndex = c.NewColumn("grouping_set", plan.TypeOf(types.I64))
+	}
+	s.node = node
+	s.key = []*plan.Expr{}
+	for _, key := range g.keys {
+		s.key = append(s.key, plan.Read(key.Column))
+	}
+	s.sequence = nil
+	if len(g.keys) == 0 && !g.hasSets {
+		s.sequence = []plan.SortKey{}
+	}
+	r := &regrouper{
+		clause: c, groups: g, input: c.Columns(node.Input), copies: map[*plan.Column]*plan.Column{},
+		problem: problem, hint: hint,
+	}
+	s.replaceValues(r.regroup)
+	return r.regroup
+}
+
+// A regrouper rewrites values over the input of an Aggregate to values over its result.
+type regrouper struct {
+	*clause
+	groups *grouping
+	input  plan.ColumnSet
+	// copies maps the columns of deferred steps to those of their rewritten copies.
+	copies        map[*plan.Column]*plan.Column
+	problem, hint string
+}
+
+func (r *regrouper) regroup(value *plan.Expr) *plan.Expr {
+	if i := r.groups.keyIndex(value); i >= 0 {
+		return plan.Read(r.groups.keys[i].Column).WrittenAs(value)
+	}
+	return r.regroupParts(value)
+}
+
+func (r *regrouper) regroupParts(value *plan.Expr) *plan.Expr {
+	result := value.Replace(r.replacement)
+	if !r.input.ReadBy(result) {
+		return result
+	}
+	// Report the name that the user wrote, which can stand for an expression in a subquery.
+	result.Contains(func(part *plan.Expr) bool {
+		name := cmp.Or(part.SQL, part.ColumnName())
+		if i := r.from.indexOf(part); i >= 0 && part.Op != plan.OpColumn && r.input.ReadBy(part) {
+			name = r.from.bindings[i].name
+		} else if !r.input.Has(part.Column) {
+			return false
+		}
+		r.FailAt(part.Span, fault.SQLGrouping, "the column `"+name+"` "+r.problem, r.hint)
+		return true
+	})
+	return nil
+}
+
+// replacement returns what stands for a part of a value above the Aggregate, or nil to look inside it.
+func (r *regrouper) replacement(part *plan.Expr) *plan.Expr {
+	// A constant inside an expression stays one, because some functions require that.
+	if i := r.groups.keyIndex(part); i >= 0 && (!part.ReadsNoColumn() || part.IsVolatile()) {
+		return plan.Read(r.groups.keys[i].Column).WrittenAs(part)
+	}
+	// A subquery is evaluated for each group, and must itself read only keys. An UNNEST that has repeated the
+	// input rows cannot be evaluated again.
+	step := r.deferred[part.Column]
+	if step != nil && r.copies[part.Column] == nil && (step.position == nil || !r.input.Has(part.Column)) {
+		r.copyStep(step, r.copies, r.regroupParts)
+	}
+	if column := r.copies[part.Column]; column != nil {
+		return part.With(func(e *plan.Expr) { e.Column = column })
+	}
+	return nil
+}

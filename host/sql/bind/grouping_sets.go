@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bind
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/plan"
+)
+
+// A groupingCall is GROUPING(args). Its result has one bit for each argument, which is set in the rows that
+// are not grouped by it.
+type groupingCall struct {
+	args   []*plan.Expr
+	result *plan.Column
+}
+
+// prepareGroupingSets gives each name in FROM an optional column of its own, if there are several sets.
+// Any key is null in a subtotal, even a constant, and independently of other names for the same value.
+func (c *clause) prepareGroupingSets(sel *ast.Select) {
+	c.hasSets = len(sel.GroupingSets) > 1
+	if c.hasSets {
+		c.makeOptional(c.from, func(*plan.Expr) bool { return true })
+	}
+}
+
+// keySets converts sets of expressions to sets of keys, given the keys for each expression.
+func keySets(written, keys [][]int) (sets [][]int) {
+	for _, expressions := range written {
+		var set []int
+		for _, i := range expressions {
+			set = append(set, keys[i]...)
+		}
+		slices.Sort(set)
+		sets = append(sets, slices.Compact(set))
+	}
+	return sets
+}
+
+// groupingFunction binds a call of GROUPING.
+func (c *clause) groupingFunction(e *ast.SQLExpr) *plan.Expr {
+	const maxArguments = 63
+	c.requireAggregates()
+	args := c.in("GROUPING", 0).expressions(e.Args)
+	if len(args) == 0 || len(args) > maxArguments {
+		c.Fail(fault.SQLType, fmt.Sprintf("GROUPING takes 1 to %d arguments", maxArguments), "pass keys of GROUP BY")
+	}
+	for _, call := range c.groupingCalls {
+		if sameValues(call.args, args) {
+			return plan.Read(call.result)
+		}
+	}
+	result := c.NewColumn("grouping", plan.TypeOf(types.I64))
+	c.groupingCalls = append(c.groupingCalls, groupingCall{args, result})
+	c.aggregated = c.aggregated.With(result)
+	return plan.Read(result)
+}
+
+// defineGroupingCalls computes the calls of GROUPING above the Aggregate of s, and corrects the key of s.
+//
+// The null of a subtotal looks like a null in the data. So the keys identify a row only together with
+// selected calls that cover all of them, and only if no set is repeated.
+func (c *clause) defineGroupingCalls(s *scope) {
+	setIndex := s.node.(*plan.Aggregate).SetIndex
+	var definitions []plan.Definition
+	covered := map[int]bool{}
+	for _, call := range c.groupingCalls {
+		isKey := c.hasSets && s.indexOf(plan.Read(call.result)) >= 0
+		if isKey {
+			s.key = append(s.key, plan.Read(call.result))
+		}
+		var keys []int
+		for _, arg := range call.args {
+			key := c.keyIndex(arg)
+			if key < 0 {
+				c.FailAt(arg.Span, fault.SQLGrouping, "`"+arg.SQL+"` in GROUPING is not a key", "add it to GROUP BY")
+			}
+			keys = append(keys, key)
+			if isKey {
+				covered[key] = true
+			}
+		}
+		definitions = append(definitions, plan.Definition{Column: call.result, Value: c.groupingBits(setIndex, keys)})
+	}
+	s.node = plan.Extend(s.node, definitions...)
+
+	distinctSets := slices.CompactFunc(slices.SortedFunc(slices.Values(c.sets), slices.Compare), slices.Equal)
+	if c.hasSets && len(covered) < len(c.keys) || len(distinctSets) < len(c.sets) {
+		s.key = nil
+	}
+}
+
+// groupingBits returns the value of GROUPING for some keys, as a CASE over the index of the set.
+func (c *clause) groupingBits(setIndex *plan.Column, keys []int) *plan.Expr {
+	var arms []*plan.Expr
+	for i, set := range c.sets {
+		var bits int64
+		for _, key := range keys {
+			bits <<= 1
+			if !slices.Contains(set, key) {
+				bits |= 1
+			}
+		}
+		if bits != 0 {
+			arms = append(arms, plan.Compare(plan.OpEq, plan.Read(setIndex), plan.Integer(int64(i))), plan.Integer(bits))
+		}
+	}
+	c.spend(len(arms))
+	return plan.Case(append(arms, plan.Integer(0))...)
+}

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bind
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/scalar"
+)
+
+// lookUp returns the index of a name among bindings, or -1. table may be empty. Case matters only
+// between names that differ in nothing else.
+func (b *Binder) lookUp(bindings []binding, table string, name ast.SQLName) int {
+	var matches, exact []int
+	for i, column := range bindings {
+		visible := column.visibleIn(table)
+		if visible && strings.EqualFold(column.name, name.Text) {
+			matches = append(matches, i)
+		}
+		if visible && column.name == name.Text {
+			exact = append(exact, i)
+		}
+	}
+	switch {
+	case len(matches) == 0:
+		return -1
+	case len(matches) == 1:
+		return matches[0]
+	}
+	first, last := bindings[matches[0]], bindings[matches[len(matches)-1]]
+	hint := "write " + first.table + "." + first.name + " or " + last.table + "." + last.name
+	if first.table == last.table && len(exact) == 1 {
+		return exact[0]
+	} else if first.table == last.table || first.table == "" || last.table == "" {
+		hint = "give the tables and their columns different names with AS"
+	}
+	b.FailAt(name.Span, fault.SQLName, "the column `"+name.Text+"` is ambiguous", hint)
+	return -1
+}
+
+// mustLookUp is lookUp for a name that must exist.
+func (b *Binder) mustLookUp(bindings []binding, table string, name ast.SQLName) int {
+	i := b.lookUp(bindings, table, name)
+	if i >= 0 {
+		return i
+	}
+	var names []string
+	for _, column := range bindings {
+		if table == "" || strings.EqualFold(column.table, table) {
+			names = append(names, column.name)
+		}
+	}
+	hint := scalar.Alternatives("columns", name.Text, names)
+	if name.Span.Length > len(name.Text) { // it is quoted
+		hint = "write a string in single quotes; " + hint
+	}
+	b.FailAt(name.Span, fault.SQLName, "there is no column `"+name.Text+"`", hint)
+	return -1
+}
+
+// requireTable rejects a qualifier that names no operand of FROM.
+func (b *Binder) requireTable(bindings []binding, table ast.SQLName) {
+	var tables []string
+	for _, column := range bindings {
+		if strings.EqualFold(column.table, table.Text) {
+			return
+		}
+		if column.table != "" {
+			tables = append(tables, column.table)
+		}
+	}
+	b.FailAt(table.Span, fault.SQLName, "there is no table or column `"+table.Text+"` in FROM",
+		scalar.Alternatives("tables", table.Text, slices.Compact(tables)))
+}
+
+// isAmbiguous reports whether several tables have a column with a name.
+func (s *scope) isAmbiguous(name string) bool {
+	tables := map[string]bool{}
+	for _, column := range s.bindings {
+		if !column.qualifiedOnly && strings.EqualFold(column.name, name) {
+			tables[column.table] = true
+		}
+	}
+	return len(tables) > 1
+}
+
+// starColumns returns the columns of `table.*`, or those of `*` if table is empty.
+func (s *scope) starColumns(table string) (columns []binding) {
+	for _, column := range s.bindings {
+		if column.visibleIn(table) && !column.notInStar {
+			columns = append(columns, column)
+		}
+	}
+	return columns
+}
+
+// visibleIn reports whether a column can be named with a qualifier, which may be empty.
+func (b binding) visibleIn(table string) bool {
+	if table == "" {
+		return !b.qualifiedOnly
+	}
+	return strings.EqualFold(b.table, table)
+}

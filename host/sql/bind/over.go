@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bind
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/host/sql/scalar"
+)
+
+// A windowCall is a call with its window.
+type windowCall struct {
+	partition []*plan.Expr
+	order     []plan.SortKey
+	call      *plan.Call
+}
+
+var (
+	defaultFrame   = plan.Frame{Unit: ast.FrameRange, End: plan.FrameBound{Kind: ast.CurrentRow}}
+	wholePartition = plan.Frame{Unit: ast.FrameRows, End: plan.FrameBound{Kind: ast.UnboundedFollowing}}
+)
+
+// declareWindows records the windows of a WINDOW clause. Each may extend an earlier one.
+func (c *clause) declareWindows(windows []ast.NamedWindow) {
+	c.namedWindows = map[string]*ast.Over{}
+	for _, w := range windows {
+		name := strings.ToLower(w.Name.Text)
+		if c.namedWindows[name] != nil {
+			c.FailAt(w.Name.Span, fault.SQLName, "the window `"+w.Name.Text+"` is defined twice", "rename one of them")
+		}
+		c.namedWindows[name] = c.fullWindow(w.Over)
+	}
+}
+
+// fullWindow returns a window together with the clauses of the one that it names.
+func (c *clause) fullWindow(w *ast.Over) *ast.Over {
+	if w.Base.Text == "" {
+		return w
+	}
+	base := c.namedWindows[strings.ToLower(w.Base.Text)]
+	if base == nil {
+		c.FailAt(w.Base.Span, fault.SQLName, "unknown window `"+w.Base.Text+"`",
+			"define it after HAVING: WINDOW w AS (PARTITION BY k ORDER BY ts)")
+	}
+	if w.PartitionBy != nil && base.PartitionBy != nil || w.OrderBy != nil && base.OrderBy != nil ||
+		w.Frame != nil && base.Frame != nil {
+		c.FailAt(w.Span, fault.SQLUnsupported, "overriding a clause of a named window is not supported",
+			"write this window out in full")
+	}
+	c.spend(len(base.PartitionBy) + len(base.OrderBy))
+	return &ast.Over{
+		PartitionBy: slices.Concat(w.PartitionBy, base.PartitionBy),
+		OrderBy:     slices.Concat(w.OrderBy, base.OrderBy),
+		Frame:       cmp.Or(w.Frame, base.Frame),
+	}
+}
+
+// windowFunction binds a call with OVER.
+func (c *clause) windowFunction(e *ast.SQLExpr) *plan.Expr {
+	if c.allowed&allowWindows == 0 {
+		c.Fail(fault.SQLGrouping, "OVER is not allowed in "+c.name, "filter its result with QUALIFY, or use a subquery")
+	}
+	over := c.fullWindow(e.Over)
+	inner := c.in("another OVER", c.allowed&allowAggregates)
+	partition := inner.expressions(over.PartitionBy)
+	order := inner.plainOrder(over.OrderBy)
+	call := inner.writtenCall(e)
+	call.Frame = inner.frame(over.Frame)
+	return c.Window(call, order, func(added *plan.Call) *plan.Expr {
+		for _, old := range c.windowCalls {
+			if sameCall(old.call, added) && sameValues(old.partition, partition) && sameOrder(old.order, order) {
+				return plan.Read(old.call.Result)
+			}
+		}
+		// A rank reveals something about the keys of its window.
+		if len(added.Args) == 0 && !scalar.IsAggregate(added.Function) && anySensitive(partition) {
+			added.Result.Type.Sensitive = true
+		}
+		c.windowCalls = append(c.windowCalls, windowCall{partition, order, added})
+		c.windowed = c.windowed.With(added.Result)
+		return plan.Read(added.Result)
+	})
+}
+
+func (c *clause) frame(f *ast.SQLFrame) plan.Frame {
+	if f == nil {
+		return defaultFrame
+	}
+	bound := func(written ast.SQLFrameBound) plan.FrameBound {
+		if written.Offset == nil {
+			return plan.FrameBound{Kind: written.Kind}
+		}
+		return plan.FrameBound{Kind: written.Kind, Offset: c.expression(written.Offset)}
+	}
+	return plan.Frame{Unit: f.Unit, Start: bound(f.Start), End: bound(f.End), Exclude: f.Exclude}
+}
+
+// orderWindows gives the order of the input to the calls that have none, but depend on one. Without ORDER BY
+// all rows are peers, so a call that asks for peers must stay as it is.
+func (c *clause) orderWindows(order []plan.SortKey) {
+	for i, w := range c.windowCalls {
+		function, frame := w.call.Function, &w.call.Frame
+		seesAll := frame.Start.Kind == ast.UnboundedPreceding && frame.End.Kind == ast.UnboundedFollowing ||
+			frame.Unit != ast.FrameRows && frame.Start.Kind <= ast.CurrentRow && frame.End.Kind >= ast.CurrentRow
+		switch {
+		case len(w.order) > 0, len(order) == 0, frame.Exclude > ast.ExcludeCurrentRow:
+		case slices.Contains([]string{"rank", "dense_rank", "percent_rank", "cume_dist"}, function):
+		case !scalar.ReadsFrame(w.call):
+			c.windowCalls[i].order = order
+		case seesAll && (scalar.IsWindowFunction(function) || scalar.IsOrderSensitive(function)):
+			*frame = plan.Frame{Unit: ast.FrameRows, End: wholePartition.End, Exclude: frame.Exclude}
+			c.windowCalls[i].order = order
+		case !seesAll && frame.Unit == ast.FrameRows:
+			c.windowCalls[i].order = order
+		}
+	}
+}
+
+// addWindows adds one Over to n for each distinct window.
+func (c *clause) addWindows(n plan.Node) plan.Node {
+	var nodes []*plan.Over
+	for _, w := range c.windowCalls {
+		i := slices.IndexFunc(nodes, func(over *plan.Over) bool {
+			return sameValues(over.Partition, w.partition) && sameOrder(over.Order, w.order)
+		})
+		if i < 0 {
+			restore := c.At(w.call.Span)
+			i = len(nodes)
+			nodes = append(nodes, &plan.Over{Place: c.step(), Partition: w.partition, Order: w.order, Final: c.final})
+			restore()
+		}
+		nodes[i].Calls = append(nodes[i].Calls, w.call)
+	}
+	for _, over := range nodes {
+		over.Input = c.attach(n, plan.Exprs(over)...)
+		n = over
+	}
+	return n
+}

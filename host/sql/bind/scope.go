@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bind
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/plan"
+)
+
+// A binding is a name that a query can use for a value.
+type binding struct {
+	table, name string
+	value       *plan.Expr
+	// qualifiedOnly marks a column that USING has merged with another. notInStar keeps it out of `*`.
+	qualifiedOnly, notInStar bool
+	// span is where a selected column is written. syntax is its expression, or nil if that has several columns.
+	span   fault.Span
+	syntax *ast.SQLExpr
+}
+
+// A scope is the result of binding a query or an operand of FROM: rows, and names for their values.
+type scope struct {
+	node     plan.Node
+	bindings []binding
+	// key is not nil if the rows are known to be unique by these values. It is empty for a single row.
+	key []*plan.Expr
+	// order is the ORDER BY of a query, or else that of its input if it only filters and computes columns.
+	order []plan.SortKey
+	// sequence is not nil if the query itself generates the rows, as VALUES does. It has their positions.
+	sequence []plan.SortKey
+}
+
+// oneRow returns the input of a SELECT without FROM.
+func (b *Binder) oneRow() *scope {
+	return &scope{node: b.placeholder(), key: []*plan.Expr{}, sequence: []plan.SortKey{}}
+}
+
+func (s *scope) values() []*plan.Expr { return boundValues(s.bindings) }
+
+func boundValues(bindings []binding) []*plan.Expr {
+	values := make([]*plan.Expr, len(bindings))
+	for i, b := range bindings {
+		values[i] = b.value
+	}
+	return values
+}
+
+func sortValues(order []plan.SortKey) []*plan.Expr {
+	values := make([]*plan.Expr, len(order))
+	for i, key := range order {
+		values[i] = key.Value
+	}
+	return values
+}
+
+// rowOrder returns the order in which DuckDB would produce the rows, as far as it is known. Rows reach an
+// operator in no fixed order, so whatever depends on that order must sort by these keys.
+func (s *scope) rowOrder() []plan.SortKey { return slices.Concat(s.order, s.sequence) }
+
+// repeatRows records that each row of s is now repeated, and that position numbers its repetitions.
+func (s *scope) repeatRows(position *plan.Column) {
+	s.key = nil
+	if s.sequence != nil || len(s.order) > 0 {
+		s.sequence = append(slices.Clip(s.sequence), plan.SortKey{Value: plan.Read(position)})
+	}
+}
+
+// indexOf returns the first column of s that equals value, or -1.
+func (s *scope) indexOf(value *plan.Expr) int {
+	return slices.IndexFunc(s.bindings, func(b binding) bool { return b.value.Equal(value) })
+}
+
+// keyIndexes returns the columns that identify a row, or nil if rows can repeat.
+func (s *scope) keyIndexes() []int {
+	indexes := []int{}
+	for _, part := range s.key {
+		indexes = append(indexes, s.indexOf(part))
+	}
+	if s.key == nil || slices.Contains(indexes, -1) {
+		return nil
+	}
+	return indexes
+}
+
+// replaceValues replaces the values of the columns and of the order.
+func (s *scope) replaceValues(replace func(*plan.Expr) *plan.Expr) {
+	s.bindings = slices.Clone(s.bindings)
+	for i := range s.bindings {
+		s.bindings[i].value = replace(s.bindings[i].value)
+	}
+	s.order = replaceSortValues(s.order, replace)
+	s.sequence = replaceSortValues(s.sequence, replace)
+}
+
+func replaceAll(values []*plan.Expr, replace func(*plan.Expr) *plan.Expr) []*plan.Expr {
+	values = slices.Clone(values)
+	for i, value := range values {
+		values[i] = replace(value)
+	}
+	return values
+}
+
+func replaceSortValues(order []plan.SortKey, replace func(*plan.Expr) *plan.Expr) []plan.SortKey {
+	order = slices.Clone(order)
+	for i := range order {
+		order[i].Value = replace(order[i].Value)
+	}
+	return order
+}
+
+// maxInlinedTerms is the size above which a named value is not repeated at each use.
+const maxInlinedTerms = 64
+
+// needsOwnStep reports whether a column of a subquery must be computed once instead of at each use.
+func needsOwnStep(value *plan.Expr) bool { return value.Exceeds(maxInlinedTerms) || value.IsVolatile() }
+
+// materialize replaces some values of s with new columns.
+func (b *Binder) materialize(s *scope, which func(*plan.Expr) bool) {
+	b.project(s, which, func(value *plan.Expr) plan.Type { return value.Type })
+}
+
+// makeOptional replaces some values of s with new columns that may be null.
+func (b *Binder) makeOptional(s *scope, which func(*plan.Expr) bool) {
+	b.project(s, which, func(value *plan.Expr) plan.Type { return value.Type.OrNull() })
+}
+
+func (b *Binder) project(s *scope, which func(*plan.Expr) bool, typeOf func(*plan.Expr) plan.Type) {
+	var definitions []plan.Definition
+	s.replaceValues(func(value *plan.Expr) *plan.Expr {
+		if !which(value) {
+			return value
+		}
+		if value.IsVolatile() {
+			b.volatileColumns++
+		}
+		value = typed(value)
+		column := b.NewColumn(value.ColumnName(), typeOf(value))
+		definitions = append(definitions, plan.Definition{Column: column, Value: value})
+		return plan.Read(column)
+	})
+	s.node = plan.Extend(s.node, definitions...)
+}
+
+// rename sets the table name of all columns, unless it is empty, and the names of the first ones.
+func (b *Binder) rename(s *scope, table string, columns []ast.SQLName) {
+	s.bindings = slices.Clone(s.bindings)
+	if table != "" {
+		s.bindings = slices.DeleteFunc(s.bindings, func(b binding) bool { return b.qualifiedOnly })
+	}
+	if len(columns) > len(s.bindings) {
+		b.FailAt(columns[len(s.bindings)].Span, fault.SQLName, "there are more names than columns", "remove this one")
+	}
+	for i := range s.bindings {
+		s.bindings[i].table = cmp.Or(table, s.bindings[i].table)
+	}
+	for i, name := range columns {
+		s.bindings[i].name = name.Text
+	}
+	if len(columns) > 0 {
+		s.numberRepeatedNames()
+	}
+}
+
+// numberRepeatedNames renames the columns a, a, a to a, a_1, a_2.
+func (s *scope) numberRepeatedNames() {
+	uses := map[string]int{}
+	for i, column := range s.bindings {
+		name := column.name
+		for uses[name] > 0 {
+			name = column.name + "_" + strconv.Itoa(uses[column.name])
+			uses[column.name]++
+		}
+		uses[name] = 1
+		s.bindings[i].name = name
+	}
+}
