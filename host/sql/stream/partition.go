@@ -75,11 +75,14 @@ func (g *generator) partitionBoth(sides [2]*record, keys [2][]*plan.Expr) (both 
 		if indexes == nil || !own.sensitive && slices.ContainsFunc(hashed, isSensitive) {
 			continue
 		}
-		both[stays], both[1-stays] = own, other.from.partitioning
-		if other.from.branch != own.branch || !slices.Equal(other.from.hashedAmong(keys[1-stays]), indexes) {
-			both[1-stays] = g.hashInto(own, other, hashed)
+		if other.from.branch != own.branch {
+			both[stays], both[1-stays] = own, g.hashInto(own, other, hashed)
+			return both
 		}
-		return both
+		// Rows cannot move within a branch, so sides that differ in their keys need a new one.
+		if slices.Equal(other.from.hashedAmong(keys[1-stays]), indexes) {
+			return [2]partitioning{sides[0].from.partitioning, sides[1].from.partitioning}
+		}
 	}
 	target := g.hashBranch(slices.Concat(keys[0], keys[1]))
 	return [2]partitioning{g.hashInto(target, sides[0], keys[0]), g.hashInto(target, sides[1], keys[1])}
