@@ -30,6 +30,7 @@ var nonFiniteResults = map[string]resultFunc{
 }
 
 // HasStructure reports whether a Set computes a valid call over the given columns without package sqlagg.
+// That decides what is stored, so the answer for a call must never change.
 func HasStructure(c sqlagg.Call, columns []types.Type) bool {
 	if _, listed := nonFiniteResults[c.Function]; !listed || c.Distinct || len(c.Filter) > 0 {
 		return false

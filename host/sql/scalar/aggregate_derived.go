@@ -20,6 +20,7 @@ func init() {
 		"weighted_avg": aggregation.weightedAverage, "wavg": aggregation.weightedAverage,
 		"json_group_array": aggregation.jsonArray, "json_group_object": aggregation.jsonObject,
 		"approx_quantile":             aggregation.approximateQuantile,
+		"approx_top_k":                aggregation.topK,
 		"percentile_linear_histogram": aggregation.approximateQuantile,
 	}
 }
@@ -61,6 +62,12 @@ func (a aggregation) jsonObject() *plan.Expr {
 	member := a.Function("concat", key, plan.String(":"), plan.Coalesce(text(args[1]), plan.String("null")))
 	opened := a.Operator("||", plan.String("{"), a.compute("string_agg", member))
 	return withLogical(a.Operator("||", opened, plan.String("}")), plan.JSON)
+}
+
+// topK is null without values, where the sketch gives an empty list.
+func (a aggregation) topK() *plan.Expr {
+	top := a.compute("approx_top_k", a.written.Args...)
+	return plan.OnlyIf(plan.Compare(plan.OpGt, a.Function("len", top), plan.Integer(0)), top)
 }
 
 // approximateQuantile ignores NaN and the infinities. The sketch estimates one fraction of numbers; lists of
