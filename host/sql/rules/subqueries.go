@@ -102,23 +102,41 @@ func (r *rewriter) equalsAny(n *plan.Apply) (plan.Node, *plan.Expr) {
 		return r.exists(n.Input, plan.Where(n.Subquery, matches...))
 	}
 	first, another := r.fork(n.Subquery)
-	second, renamed := another()
 	rows, matched := r.exists(n.Input, plan.Where(first, matches...))
 
 	// For a single value, one flag serves all outer rows.
 	if len(matches) == 1 {
+		subquery, renamed := another()
 		hasNull := r.hasNull(renamed.expr(n.Values[0]))
-		rows = r.lateral(rows, r.aggregate(second, nil, hasNull), ast.InnerJoin)
+		rows = r.lateral(rows, r.aggregate(subquery, nil, hasNull), ast.InnerJoin)
 		return rows, threeValued(matched, comparesNull(n.Operands[0], hasNull))
 	}
-	for i, match := range matches {
-		matches[i] = renamed.expr(match)
-		if isOptional(match) {
-			matches[i] = plan.Coalesce(matches[i], plan.Bool(true))
+
+	// Several values are compared without a key. So each side contributes only its rows that have a null.
+	var undecided []*plan.Expr
+	for _, side := range [][]*plan.Expr{n.Operands, n.Values} {
+		if !slices.ContainsFunc(side, isOptional) {
+			continue
 		}
+		subquery, renamed := another()
+		var found *plan.Expr
+		rows, found = r.exists(rows, plan.Where(subquery, renamed.expr(mightMatch(side, matches))))
+		undecided = append(undecided, found)
 	}
-	rows, undecided := r.exists(rows, plan.Where(second, matches...))
-	return rows, threeValued(matched, undecided)
+	return rows, threeValued(matched, plan.Or(undecided...))
+}
+
+// mightMatch returns whether one of the values is null, and none of their comparisons is false.
+func mightMatch(values, comparisons []*plan.Expr) *plan.Expr {
+	var nulls, conditions []*plan.Expr
+	for i, comparison := range comparisons {
+		if isOptional(comparison) {
+			comparison = plan.Coalesce(comparison, plan.Bool(true))
+		}
+		nulls = append(nulls, plan.IsNull(values[i]))
+		conditions = append(conditions, comparison)
+	}
+	return plan.And(plan.Or(nulls...), plan.And(conditions...))
 }
 
 // comparesWithAny computes ANY for an inequality, which holds for some value if it does for an extreme one.
