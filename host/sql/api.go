@@ -6,6 +6,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/rules"
+	"github.com/nervix-go/nervix/host/sql/scalar"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
 
@@ -33,3 +34,6 @@ func CompilerWith(list []rules.Rule) *sqlapi.Compiler {
 		},
 	}
 }
+
+// FunctionNames returns the names of the built-in functions that a query can call.
+func FunctionNames() []string { return scalar.FunctionNames() }
