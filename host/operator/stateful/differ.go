@@ -73,6 +73,7 @@ type changeQueue struct {
 	// burstEnd is the time to which rows have postponed the differences, and deadline ends any wait.
 	burstEnd, deadline vtime.Mono
 	emitting           bool // from the time that is due until the queue is empty
+	rework             rework
 	scratch            []byte
 }
 
@@ -92,6 +93,7 @@ func (q *changeQueue) postpone(now vtime.Mono, rows, units int, first bool) {
 	if first {
 		q.since = now
 	}
+	q.rework.postpone(now, int64(rows), units)
 	ahead := max(q.burstEnd.Sub(now), 0) + time.Duration(rows*units)*delayPerRow
 	limit := min(time.Duration(q.keys*int64(units))*delayPerKey, maxChangeDelay)
 	q.burstEnd = now.Add(min(ahead, maxBurstDelay))
@@ -156,6 +158,9 @@ func (u *unit) changeWait(now vtime.Mono) (left time.Duration, ok bool) {
 		return 0, false
 	}
 	q := u.changes
+	if left := q.rework.wait(now); left >= minTimerWait && !q.emitting && !u.progress.Final {
+		return left, true
+	}
 	// Entries that wait could be spilled, and would have to be read again.
 	if q.emitting || !q.started || u.progress.Final || u.read().spilled {
 		return 0, true
@@ -173,6 +178,9 @@ func (u *unit) emitChanges(l *lanes.Lane, now vtime.Logical) bool {
 		return false
 	}
 	q, machine := u.changes, u.machine.(Differ)
+	if !q.emitting {
+		q.rework = rework{}
+	}
 	u.run(l, now, func(s *Step) {
 		if q.started {
 			q.emit(s, machine)

@@ -181,6 +181,8 @@ type Step struct {
 	awaited     awaitedCause // kept from step to step
 	// oversizedSketch is set by AdmitSketch.
 	oversizedSketch bool
+	// oversizedRows is set by AdmitRows, and yielded by Yield.
+	oversizedRows, yielded bool
 	// routeGrowth is that of the Operator, and routedBytes what the routes make of the results that were cut.
 	routeGrowth, routedBytes int64
 }

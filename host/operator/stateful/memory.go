@@ -26,7 +26,12 @@ const (
 
 // ShouldYield reports whether the step has so many results or changes that the machine should leave the
 // remaining work to another one. It may be true from the start, so the machine must make some progress first.
-func (s *Step) ShouldYield() bool { return s.Full() || s.tables != nil && s.tables.CommitDue() }
+func (s *Step) ShouldYield() bool {
+	return s.yielded || s.Full() || s.tables != nil && s.tables.CommitDue()
+}
+
+// Yield makes ShouldYield true, for a step that has worked long but has few results and changes.
+func (s *Step) Yield() { s.yielded = true }
 
 // OutOfMemory reports whether work that cannot be divided among steps has outgrown the node. The machine
 // must then return soon. Nothing is committed, and the domain stops.
@@ -38,7 +43,29 @@ func (s *Step) OutOfMemory() bool {
 }
 
 // maxStepBytes is at least twice what a lane allocates before keyed.Tables.CommitDue.
-func maxStepBytes() int64 { return max(heap.Limit()/stepHeapShare, 64<<20) }
+func maxStepBytes() int64 { return max(heap.Limit()/stepHeapShare, minStepBytes) }
+
+const minStepBytes = 64 << 20
+
+// MaxRowBytes bounds the stored rows that a machine holds in memory to compute one result. It is too slow
+// to call for each row.
+func MaxRowBytes() int { return 2 * int(maxStepBytes()) }
+
+// AdmitRows reports whether the node can hold rows of the given size, and is not OutOfMemory. If not, the
+// machine must return soon. Nothing is committed, and the domain stops.
+func (s *Step) AdmitRows(bytes int) bool {
+	large := s.tables != nil && s.tables.Growth()+s.ResultBytes > minStepBytes
+	if bytes > minStepBytes && bytes > MaxRowBytes() || large && s.OutOfMemory() {
+		s.oversizedRows, s.yielded = true, true
+	}
+	return !s.oversizedRows
+}
+
+func (o *Operator) rowsTooLarge() error {
+	const text = "one frame of OVER, or the rows with one sort key, need more memory than this node allows; " +
+		"give the node more memory, bound the frame, or add columns to PARTITION BY"
+	return fault.New(fault.StateMemory, "stateful", o.built.Ref, text, nil)
+}
 
 func (o *Operator) stepTooLarge() error {
 	text := fmt.Sprintf("the windows of one branch need more than %d MiB at once, which is all that this node allows; "+

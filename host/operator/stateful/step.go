@@ -109,6 +109,9 @@ func (u *unit) guarded(l *lanes.Lane, f func(*Step)) error {
 	if u.step.oversizedSketch {
 		return u.op.sketchTooLarge()
 	}
+	if u.step.oversizedRows {
+		return u.op.rowsTooLarge()
+	}
 	if u.step.outOfMemory {
 		return u.op.stepTooLarge()
 	}
