@@ -18,7 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/print"
 )
 
-// MaxFrameRows is the greatest number of preceding rows that a call of a ranker can read.
+// MaxFrameRows is the greatest number of preceding rows that a FrameCall can read.
 const MaxFrameRows = 1000
 
 // Ranker is the plan of a RANKER. Its field indexes refer to Rows.Values. Result has those fields, one
@@ -28,16 +28,21 @@ type Ranker struct {
 	Rows      RowSchema
 	Partition []int
 	Order     []SortField
-	// CloseAt is the end of the partition's window, or NoField.
-	CloseAt int
+	// CloseAt is the end of the partition's window, or NoField. With InTimeOrder, it is the event time
+	// instead, and the first field of Order.
+	CloseAt     int
+	InTimeOrder bool
 
-	// Limit is the greatest rank in the result, or 0 if the ranker computes Frames.
+	// Limit is the greatest rank in the result, or 0 without LIMIT.
 	Limit   int64
 	Ranking Ranking
 	// ReadsRank reports whether a route reads the rank. Otherwise its value is unspecified.
 	ReadsRank bool
 
+	// Without LIMIT, exactly one of these is set.
 	Frames []FrameCall
+	Calls  []WindowCall
+	Match  *RowMatch
 }
 
 // SortField is a field of ORDER BY.
@@ -80,18 +85,33 @@ func (n *node) ranker() {
 	for _, key := range def.OrderBy {
 		plan.Order = append(plan.Order, SortField{n.operand(values, key.Field, "ORDER BY"), key.Descending, key.NullsFirst})
 	}
-	plan.CloseAt = n.closeAt(&plan.Relational, plan.Rows, def.CloseAt, def.Lateness, plan.Partition)
+	closable := plan.Partition
+	if def.Limit == nil && len(plan.Order) > 0 && !plan.Order[0].Descending {
+		closable = append(slices.Clone(closable), plan.Order[0].Field)
+	}
+	plan.CloseAt = n.closeAt(&plan.Relational, plan.Rows, def.CloseAt, def.Lateness, closable)
+	plan.InTimeOrder = plan.EventTime && !slices.Contains(plan.Partition, plan.CloseAt)
 	if n.r.failed {
 		return
 	}
 
 	fields := slices.Clone(values.Fields())
+	firstCall, _ := callParts(def.Compute[0])
 	switch {
+	case def.Pattern != nil || def.Define != nil || def.Within != nil || def.Overlapping:
+		fields = append(fields, n.rowMatch(plan, def)...)
 	case def.Limit != nil:
 		fields = append(fields, n.ranking(plan, def))
+	case firstCall == "over":
+		for i, x := range def.Compute {
+			call, result := n.windowCall(plan, x)
+			result.Name = computedName(i)
+			plan.Calls = append(plan.Calls, call)
+			fields = append(fields, result)
+		}
 	case def.CloseAt != nil:
-		n.r.at(fault.StageCheck, fault.ModelRange, def.CloseAt.Where(), "CLOSE AT needs LIMIT",
-			"the results of frames are always updating; leave the clause out")
+		n.r.at(fault.StageCheck, fault.ModelRange, def.CloseAt.Where(), "CLOSE AT needs LIMIT, PATTERN or calls of over()",
+			"the results of these calls are always updating; leave the clause out")
 	default:
 		for i, x := range def.Compute {
 			call, result := n.frameCall(values, x)

@@ -14,7 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
 
-// sorted is the only table of a ranker without LIMIT. It has the weight of each row as a word, and its fields.
+// sorted is the only table of frames. It has the weight of each row as a word, and its fields.
 const sorted keyed.Table = 0
 
 // A segment takes no further changes, and the segments so far are evaluated, at these bounds.

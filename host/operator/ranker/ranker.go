@@ -1,10 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ranker implements RANKER, which sorts the rows of each partition. With LIMIT it emits the
-// first rows with their ranks, and otherwise each row with functions of the rows before it.
+// Package ranker implements RANKER, which sorts the rows of each partition. Its clauses select a machine:
+//
+//   - topN emits the first rows with their ranks.
+//   - frames computes a few functions of a bounded number of preceding rows, without storing results.
+//   - updatingOver computes any window function, and corrects its results as rows change.
+//   - finalOver and runningOver emit each result once, when the watermark has made it final.
+//   - matcher finds the sequences of rows that match a pattern.
 //
 // The subkey of a row has three parts: its partition key, its sort key, and its remaining fields, which
-// break ties. With CLOSE AT, the partition key starts with the end of the window. A row whose summed weight
+// break ties. If the partition is a window, its key starts with the end of that. A row whose summed weight
 // is not positive counts as absent.
 package ranker
 
@@ -29,25 +34,39 @@ const maxSortKeyBytes = 16 << 10
 
 // Spec returns the description of a ranker for the driver.
 func Spec(plan *model.Ranker) stateful.Spec {
-	return stateful.RelationalSpec(&plan.Relational, func() stateful.Machine {
-		if plan.Limit == 0 {
+	spec := stateful.RelationalSpec(&plan.Relational, func() stateful.Machine {
+		switch {
+		case plan.Limit > 0:
+			return newTopN(plan)
+		case plan.Match != nil:
+			return newMatcher(plan)
+		case plan.Calls == nil:
 			return newFrames(plan)
+		case !plan.EventTime:
+			return newUpdatingOver(plan)
+		case isRunning(plan):
+			return newRunningOver(plan)
 		}
-		return newTopN(plan)
+		return newFinalOver(plan)
 	})
+	spec.LazyTimers = plan.InTimeOrder
+	return spec
 }
 
-// machine is what both forms share: it sorts an input into changes of partitions.
+// machine is what all forms share: it sorts an input into changes of partitions.
 type machine struct {
-	plan *model.Ranker
-	out  *stateful.ChangeOutput
+	plan   *model.Ranker
+	out    *stateful.ChangeOutput
+	result resultRow
 
 	// The current input, between begin and end.
 	columns           []arrow.Array
 	weights           stateful.Weights
-	windowEnds        []int64
+	closeTimes        []int64
 	partition, fields rowcodec.Encoder
 	order, ties       stateful.OrderEncoder
+	operands          operandSet
+	late              stateful.LateRows
 	refused           []runtime.Failure
 	changes           []change
 	subkeys           []byte // of changes
@@ -94,8 +113,9 @@ func (m *machine) begin(in *stateful.Input) {
 	m.fields.Reset(m.columns)
 	m.order.Reset(m.columns)
 	m.ties.Reset(m.columns)
+	m.operands.reset(m.columns)
 	if m.plan.EventTime {
-		m.windowEnds = stateful.Times(m.columns[m.plan.CloseAt])
+		m.closeTimes = stateful.Times(m.columns[m.plan.CloseAt])
 	}
 }
 
@@ -105,15 +125,16 @@ func (m *machine) end(s *stateful.Step) {
 	m.fields.Reset(nil)
 	m.order.Reset(nil)
 	m.ties.Reset(nil)
-	m.columns, m.weights, m.windowEnds, m.refused = nil, nil, nil, nil
+	m.operands.reset(nil)
+	m.columns, m.weights, m.closeTimes, m.refused = nil, nil, nil, nil
 	m.changes, m.subkeys = m.changes[:0], m.subkeys[:0]
 }
 
 // addChange appends a row to m.changes, or refuses it if its sort key is too long.
 func (m *machine) addChange(b keyed.Branch, row int) {
 	key, start := m.subkeys, len(m.subkeys)
-	if m.plan.EventTime {
-		key = stateful.AppendTimeKey(key, m.windowEnds[row])
+	if m.plan.EventTime && !m.plan.InTimeOrder {
+		key = stateful.AppendTimeKey(key, m.closeTimes[row])
 	}
 	key = stateful.ShortenKey(m.partition.AppendShortKey(key, row), len(key))
 	partitionEnd := len(key)

@@ -58,7 +58,6 @@ type topN struct {
 	machine
 	// single is set if a partition stores at most one row; see replaceFirst.
 	single bool
-	late   stateful.LateRows
 
 	// Scratch space.
 	pass                    pass
@@ -79,14 +78,7 @@ func (t *topN) Layouts() []keyed.Layout {
 func (t *topN) Rows(s *stateful.Step, in *stateful.Input) {
 	t.begin(in)
 	defer t.end(s)
-	t.late.Begin(s, in, t.plan.Lateness)
-	for row, b := range in.All() {
-		if t.plan.EventTime && t.windowEnds[row] <= t.late.Limit(row) {
-			t.refused = append(t.refused, t.late.Failure(row, in.Batch.Low[row], stateful.WindowClosed))
-		} else {
-			t.addChange(b, row)
-		}
-	}
+	t.addTimelyChanges(s, in)
 	if !t.single && !t.plan.Rows.Weighted() {
 		t.dropBeyondCutoffs(s)
 	}
@@ -96,7 +88,7 @@ func (t *topN) Rows(s *stateful.Step, in *stateful.Input) {
 		c := &changes[0]
 		t.pass.branch, t.pass.eventTime = c.branch, in.Batch.Low[c.row]
 		if t.plan.EventTime {
-			s.State.SetTimer(closeTimer(c.branch, t.windowEnds[c.row], t.pass.eventTime > horizon))
+			s.State.SetTimer(closeTimer(c.branch, t.closeTimes[c.row], t.pass.eventTime > horizon))
 		}
 		if t.single {
 			t.replaceFirst(s, c)
