@@ -37,9 +37,6 @@ var windowFunctions = map[string]windowFunction{
 }
 
 // IsWindowFunction reports whether name is that of a function, other than an aggregate, that takes OVER.
-func (b *Builder) IsWindowFunction(name string) bool { return IsWindowFunction(name) }
-
-// IsWindowFunction reports whether name is that of a function, other than an aggregate, that takes OVER.
 func IsWindowFunction(name string) bool {
 	_, ok := windowFunctions[name]
 	return ok || name == "rank_dense" || name == "fill"

@@ -94,7 +94,7 @@ func (b *Builder) RangeBound(order plan.SortKey, bound plan.FrameBound) []*plan.
 	// A month before both 30 March at 23:00 and 31 March at 01:00 is the last day of February, so their
 	// limits are out of order. The days of the limits are in order.
 	reach := limit
-	if key.Is(types.Datetime) && (strings.Contains(offset.Text, "mon") || strings.Contains(offset.Text, "year")) {
+	if interval, _ := ConstantInterval(offset); key.Is(types.Datetime) && interval.Months != 0 {
 		reach = b.Operator(sign, b.Function("date_trunc", b.String("day"), key), offset)
 		if sign == "+" {
 			reach = plan.Shift(reach, int64(24*time.Hour))

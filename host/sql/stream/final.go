@@ -33,9 +33,10 @@ func (g *generator) rejectRetractions(n plan.Node) {
 		what = "an outer JOIN, ASOF JOIN or subquery without event time"
 		remedy = "add constant bounds between the WATERMARK columns of both sides"
 	case *plan.TopN:
-		what, remedy = "LIMIT, DISTINCT ON or a limited rank", "partition it by a window"
+		what = "LIMIT, DISTINCT ON or a limited rank"
+		remedy = "partition it by a window, or order it first by the WATERMARK column, ascending"
 	case *plan.Over:
-		what, remedy = "OVER", "partition it by a window, or order it first by the WATERMARK column"
+		what, remedy = "OVER", "partition it by a window, or order it first by the WATERMARK column, ascending"
 	}
 	g.FailAt(n.Where(), fault.SQLUpdating, "EMIT FINAL needs append-only rows, but "+what+" can retract rows",
 		remedy+", or remove EMIT FINAL")

@@ -97,6 +97,8 @@ func (g *generator) lowerNode(n plan.Node, needed plan.ColumnSet) *stream {
 		return g.topN(n, needed)
 	case *plan.Over:
 		return g.over(n, needed)
+	case *plan.Match:
+		return g.match(n, needed)
 	}
 	g.Fail(fault.SQLUnsupported, fmt.Sprintf("no operator computes a %T", n), plan.SplitHint)
 	return nil
