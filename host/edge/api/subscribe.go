@@ -22,6 +22,7 @@ import (
 	"github.com/nervix-go/nervix/host/codec/rowjson"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
 	"github.com/nervix-go/nervix/host/nspl/parse"
