@@ -92,6 +92,14 @@ func formatOf(t arrow.DataType) string {
 		arrow.TIME64: "ttu", arrow.INTERVAL_MONTH_DAY_NANO: "tin"}[t.ID()]
 }
 
+// cellType returns the letter by which nx_batch_int and its relatives read a column. None reads an INTERVAL.
+func cellType(format string) C.uint8_t {
+	if format == "tin" {
+		return '+'
+	}
+	return C.uint8_t(format[0])
+}
+
 // partsOf returns the children of a type.
 func partsOf(t arrow.DataType) []arrow.Field {
 	if nested, ok := t.(arrow.NestedType); ok {
@@ -114,7 +122,7 @@ func newLayout(schema *arrow.Schema) *C.layout {
 	fields, child := carve[C.field](&a, len(all)), schema.NumFields()
 	for i, f := range all {
 		format := formatOf(f.Type)
-		fields[i] = C.field{name: a.text(f.Name), format: a.text(format), _type: C.uint8_t(format[0]),
+		fields[i] = C.field{name: a.text(f.Name), format: a.text(format), _type: cellType(format),
 			nullable: C.uint8_t(truth(f.Nullable)), withheld: C.uint8_t(truth(f.Metadata.FindKey(wire.WithheldKey) >= 0))}
 		if n := len(partsOf(f.Type)); n > 0 {
 			fields[i].child = C.int32_t(child)

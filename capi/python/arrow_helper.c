@@ -95,7 +95,7 @@ int schema_matches(const struct ArrowSchema *target, const struct ArrowSchema *s
   if (source->dictionary || source->n_children != target->n_children) return 0;
   /* A time zone does not change the values, and 128 bits is the default width of a decimal. */
   const char kind = target->format[0];
-  const size_t length = strlen(kind == 't' ? "tsn:" : target->format);
+  const size_t length = strlen(!strncmp(target->format, "tsn:", 4) ? "tsn:" : target->format);
   if (strncmp(target->format, source->format, length)) return 0;
   const char *rest = source->format + length;
   if (*rest && kind != 't' && strcmp(rest, ",128")) return 0;

@@ -28,8 +28,11 @@ func (s *snapshots) checkValues(l *tupleLayout, op int, tuple []pgoutput.Field) 
 		}
 		rounded := c.Scale != nil && exceedsScale(text, *c.Scale)
 		switch {
-		case c.Required && c.Form == bundled.FormTime && !c.List && text[0] != '"' && !isSupportedTime(text):
+		case c.Required && c.Form == bundled.FormTime && !c.List && text[0] != '"' && !isSupportedTime(text, c.AllYears):
 			problem = "a time outside the years 1678 to 2261"
+			if c.AllYears {
+				problem = "a date outside the years 1 to 9999"
+			}
 		case c.Required && c.Scale != nil && bytes.ContainsAny(text, "aI"):
 			problem = "NaN or an infinity"
 		case c.DateKey && !c.warned && hasTimeOfDay(text):
@@ -61,9 +64,9 @@ func (s *snapshots) warnOnce(l *tupleLayout, c *layoutColumn, reason string) {
 }
 
 // isSupportedTime reports whether a date or timestamp in ISO style fits a DATETIME.
-func isSupportedTime(text []byte) bool {
+func isSupportedTime(text []byte, allYears bool) bool {
 	year, _, _ := bytes.Cut(text, []byte("-"))
-	return len(year) == 4 && string(year) >= "1678" && string(year) <= "2261" && text[len(text)-1] != 'C'
+	return len(year) == 4 && (allYears || string(year) >= "1678" && string(year) <= "2261") && text[len(text)-1] != 'C'
 }
 
 // hasTimeOfDay reports whether a date or timestamp in ISO style and UTC is later than midnight.

@@ -50,6 +50,8 @@ type CapturedColumn struct {
 	List     bool      `json:"list,omitempty"`
 	Key      bool      `json:"key,omitempty"`
 	Required bool      `json:"required,omitempty"`
+	// AllYears marks a column of FormTime that holds the years 1 to 9999.
+	AllYears bool `json:"all_years,omitempty"`
 	// DateKey marks a DATE column of the key. The table drops its time of day.
 	DateKey bool `json:"date_key,omitempty"`
 	// Scale is the number of decimals of a DECIMAL, and otherwise nil.

@@ -15,6 +15,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/arrowipc"
+	"github.com/nervix-go/nervix/host/codec/jsoncodec"
 	"github.com/nervix-go/nervix/host/codec/rowjson"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -35,19 +36,35 @@ var boundaries = []struct {
 	// rejects selects the fields that the manual says the format cannot carry.
 	rejects func(types.Field) bool
 }{
-	{name: "JSON", roundTrip: wireFormat("JSON")},
-	{name: "CBOR", roundTrip: wireFormat("CBOR")},
-	{name: "Avro", roundTrip: wireFormat("AVRO")},
-	{"CSV", wireFormat("CSV"), func(f types.Field) bool { return f.Type.IsNested() }},
+	{name: "inline JSON", roundTrip: inlineJSON},
+	{"JSON", wireFormat("JSON"), hasDate},
+	{"CBOR", wireFormat("CBOR"), hasDate},
+	{"Avro", wireFormat("AVRO"), hasTemporal},
+	{"CSV", wireFormat("CSV"), func(f types.Field) bool { return f.Type.IsNested() || hasDate(f) }},
 	{"Protobuf", protobuf, func(f types.Field) bool { // see also TestCompositeProtobuf
-		return f.Type.Depth() > 1 || f.Type.IsList() && f.Optional || f.Type.IsComposite()
+		return f.Type.Depth() > 1 || f.Type.IsList() && f.Optional || f.Type.IsComposite() || hasTemporal(f)
 	}},
 	{name: "session rows", roundTrip: sessionRows},
-	{name: "session rows as JSON", roundTrip: sessionJSON},
+	{"session rows as JSON", sessionJSON, hasDate},
 	{name: "copies of batches", roundTrip: copies},
 	{name: "keyed state", roundTrip: keyedState},
-	{"WASM", guestInput, func(f types.Field) bool { return f.Type.Leaf() == types.Decimal || f.Type.IsComposite() }},
-	{name: "connector VALUES and Parquet", roundTrip: parquet},
+	{"WASM", guestInput, func(f types.Field) bool {
+		return f.Type.Leaf() == types.Decimal || f.Type.IsComposite() || hasTemporal(f)
+	}},
+	{"connector VALUES and Parquet", parquet, func(f types.Field) bool {
+		return hasDate(f) || f.Type.IsNested() && f.Type.Has(types.Interval)
+	}},
+}
+
+// hasDate selects the fields that reach named codecs and guests as a DATETIME.
+func hasDate(f types.Field) bool { return f.Type.Has(types.Date) }
+
+func hasTemporal(f types.Field) bool { return f.Type.Has(types.Date, types.Time, types.Interval) }
+
+func inlineJSON(t *testing.T, s *types.Schema, record arrow.RecordBatch) []arrow.Array {
+	plan, _ := jsoncodec.BindSchema(s)
+	c := &model.Codec{NewDecoder: plan.NewDecoder, NewEncoder: plan.NewEncoder}
+	return decode(t, c, encode(t, c, record))
 }
 
 var alloc = memory.DefaultAllocator

@@ -14,6 +14,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/temporal"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/test/kit/columns"
 	"github.com/nervix-go/nervix/test/kit/nodes"
@@ -45,6 +46,13 @@ var samples = map[types.Scalar]struct {
 	types.Datetime: {"STRING", "LONG", "google.protobuf.Timestamp", [rows]any{int64(-1000), int64(0), int64(1.7e18 + 1000)}},
 	types.Decimal: {"NUMBER", "BYTES", "string", [rows]any{
 		decimal128.GetMaxValue(38).Negate(), decimal128.FromI64(1250), decimal128.GetMaxValue(38),
+	}},
+	types.Date: {json: "STRING", values: [rows]any{int64(temporal.MinDate), int64(0), int64(temporal.MaxDate)}},
+	types.Time: {json: "STRING", values: [rows]any{int64(0), int64(1), int64(temporal.MicrosPerDay)}},
+	types.Interval: {json: "STRING", values: [rows]any{
+		arrow.MonthDayNanoInterval{Months: math.MinInt32, Days: math.MinInt32, Nanoseconds: math.MinInt64},
+		arrow.MonthDayNanoInterval{},
+		arrow.MonthDayNanoInterval{Months: 13, Days: -1, Nanoseconds: math.MaxInt64},
 	}},
 	types.Array:  {json: "ARRAY", avro: "ARRAY"},
 	types.List:   {json: "ARRAY", avro: "ARRAY"},
@@ -78,6 +86,10 @@ func everyField(t *testing.T) (fields []types.Field) {
 		types.Member{Name: "c", Type: types.MapOf(types.ListOf(types.Of(types.F64)))})
 	all = append(all, wide, deep, types.VecOf(wide), types.ArrayOf(wide, 2), types.MapOf(wide), types.ListOf(deep),
 		types.ListOf(types.Of(types.String)), types.ListOf(types.MapOf(types.DecimalOf(38, 2))))
+	for _, s := range []types.Scalar{types.Date, types.Time, types.Interval} {
+		t := types.Of(s)
+		all = append(all, t, types.VecOf(t), types.ListOf(t), types.MapOf(types.StructOf(types.Member{Name: "m", Type: t})))
+	}
 	for _, s := range types.All {
 		_, sampled := samples[s]
 		if !sampled || !slices.ContainsFunc(all, func(typ types.Type) bool { return typ.Scalar == s }) {

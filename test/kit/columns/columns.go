@@ -19,6 +19,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/kernel/temporal"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
@@ -69,6 +70,12 @@ func RandomValue(r *rand.Rand, t types.Type) any {
 		return "\xff\x00\xfe\xfb?>"[r.IntN(7):]
 	case s == types.Datetime:
 		return int64(bits)
+	case s == types.Date:
+		return int64(bits % uint64(temporal.MaxDate))
+	case s == types.Time:
+		return int64(bits % temporal.MicrosPerDay)
+	case s == types.Interval:
+		return arrow.MonthDayNanoInterval{Months: r.Int32N(3) - 1, Days: r.Int32N(61) - 30, Nanoseconds: int64(bits)}
 	case s == types.Decimal:
 		n := decimal128.New(int64(bits)>>r.IntN(64), bits).BigInt()
 		return decimal128.FromBigInt(n.Rem(n, decimal128.GetScaleMultiplier(int(t.Precision)).BigInt()))

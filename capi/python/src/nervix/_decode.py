@@ -13,7 +13,7 @@ from typing import Any
 
 from ._arrow import NUMBERS, TIME_UNITS, Array, Field
 from ._errors import invalid_batch
-from ._time import from_ns
+from ._time import from_ns, time_from_us
 
 
 def decode(field: Field, array: Array, start: int, count: int, *, for_send: bool = False) -> list[Any]:
@@ -35,6 +35,8 @@ def decode(field: Field, array: Array, start: int, count: int, *, for_send: bool
         return [None if value is None else value.decode(errors="surrogateescape") for value in values]
     if field.kind in TIME_UNITS and not for_send:
         return [None if value is None else from_ns(value) for value in values]
+    if field.kind == "ttu" and not for_send:
+        return [None if value is None else time_from_us(value) for value in values]
     return values
 
 
@@ -92,6 +94,12 @@ def _scalars(field: Field, array: Array, first: int, flags: str) -> list[Any]:
         case "vu" | "vz":
             views = _fixed_width(array, 16, first, count)
             return [_view(array, view) if flag == "1" else None for view, flag in zip(views, flags, strict=True)]
+        case "ttu":
+            return _numbers(array, "q", first, count)
+        case "ttn":
+            return [time_from_us(value // 1000) for value in _numbers(array, "q", first, count)]
+        case "tin":
+            return [struct.unpack("=iiq", value) for value in _fixed_width(array, 16, first, count)]
         case "w":
             return _fixed_width(array, int(field.parameters), first, count)
         case "d":

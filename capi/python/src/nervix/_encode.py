@@ -12,7 +12,7 @@ from typing import Any
 
 from ._arrow import NUMBERS, Array, Field, pack_bits
 from ._errors import invalid_batch
-from ._time import to_ns
+from ._time import interval_parts, time_to_us, to_ns
 
 _CONVERSION_ERRORS = (TypeError, ValueError, ArithmeticError, struct.error)
 
@@ -21,6 +21,8 @@ _EXPECTED = {
     "u": "a str of valid Unicode",
     "z": "bytes",
     "tsn": "a datetime with a time zone, RFC 3339 text or nanoseconds, from 1677 to 2262",
+    "ttu": "a time without a time zone, or microseconds since midnight",
+    "tin": "a timedelta, or a tuple of months, days and nanoseconds",
     "d": "a number that fits DECIMAL({}) without rounding",
     "+l": "a list",
     "+w": "a list of {} elements",
@@ -99,7 +101,7 @@ def _filler(field: Field) -> Any:
     """Returns the value that is stored in place of a null."""
     if field.kind == "+w":
         return [_filler(field.children[0])] * int(field.parameters)
-    return {"b": False, "u": "", "z": b"", "+l": [], "+m": {}, "+s": {}}.get(field.kind, 0)
+    return {"b": False, "u": "", "z": b"", "tin": (0, 0, 0), "+l": [], "+m": {}, "+s": {}}.get(field.kind, 0)
 
 
 def _convert_or_locate(field: Field, values: Sequence[Any]) -> Any:
@@ -139,6 +141,10 @@ def _convert(field: Field, values: Sequence[Any]) -> Any:
             return list(map(bytes, values))
         case "tsn":
             return struct.pack(f"={len(values)}q", *(values if types == {int} else map(to_ns, values)))
+        case "ttu":
+            return struct.pack(f"={len(values)}q", *map(time_to_us, values))
+        case "tin":
+            return b"".join(struct.pack("=iiq", *interval_parts(value)) for value in values)
         case "d":
             return _pack_decimals(field, values)
         case "+s":

@@ -3,7 +3,7 @@
 
 import operator
 import re
-from datetime import datetime, timedelta, timezone
+from datetime import datetime, time, timedelta, timezone
 from typing import Any, SupportsIndex
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
@@ -52,3 +52,24 @@ def to_ns(value: datetime | str | int) -> int:
     if not -(2**63) <= ns < 2**63:
         raise ValueError("the time is outside the years 1677 to 2262")
     return ns
+
+
+def time_from_us(microseconds: int) -> time:
+    """Converts a TIME. Python has no 24:00, which becomes 00:00."""
+    return (_EPOCH + _MICROSECOND * microseconds).time()
+
+
+def time_to_us(value: time | int) -> int:
+    """Converts a time without a zone, or microseconds since midnight. Raises TypeError or ValueError."""
+    if isinstance(value, time) and value.tzinfo is None:
+        return (value.hour * 3600 + value.minute * 60 + value.second) * 10**6 + value.microsecond
+    if not isinstance(value, int) or not 0 <= value <= 86_400 * 10**6:
+        raise ValueError("the value is not a time of day")
+    return value
+
+
+def interval_parts(value: timedelta | tuple[int, int, int]) -> tuple[int, int, int]:
+    """Returns the months, days and nanoseconds of an INTERVAL."""
+    if isinstance(value, timedelta):
+        return 0, value.days, value.seconds * 10**9 + value.microseconds * 1000
+    return value

@@ -11,7 +11,8 @@ import { cellValue, problem, table } from "./widgets.js";
 /**
  * The answer to a SELECT.
  * @typedef {{
- *   columns: {name: string, type: string, date?: boolean}[], rows: Record<string, unknown>[], omitted: Integer, incomplete?: Incomplete,
+ *   columns: {name: string, type: string, date?: boolean}[], rows: Record<string, unknown>[],
+ *   omitted: Integer, incomplete?: Incomplete,
  * }} ResultSet
  */
 
