@@ -5,7 +5,7 @@ import math
 import pickle
 import random
 from concurrent.futures import ThreadPoolExecutor
-from datetime import date, datetime, timedelta, timezone
+from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 
 import duckdb
@@ -65,6 +65,16 @@ def test_every_type(start, round_trip, rows):
         duckdb.sql("SELECT * FROM batch WHERE id BETWEEN 11 AND 50 ORDER BY id"),
     ):
         assert round_trip(table).to_pylist() == rows[11:51]
+
+
+def test_dates_times_and_intervals(start, round_trip):
+    start("d DATE, t TIME OPTIONAL, v INTERVAL OPTIONAL")
+    midnight = NOON.replace(hour=0)
+    rows = [{"d": midnight, "t": time(9, 30, 0, 1), "v": (14, -3, 5)}, {"d": midnight, "t": None, "v": None}]
+    batch = round_trip(rows)
+    assert batch.to_pylist() == read_with_pyarrow(batch) == rows
+    assert round_trip(pa.table(batch)).to_pylist() == rows
+    assert round_trip([{"d": midnight, "v": timedelta(days=1, seconds=2)}]).to_pylist()[0]["v"] == (0, 1, 2 * 10**9)
 
 
 def test_branches_are_slices_of_one_frame(connection, start, rows):

@@ -22,8 +22,8 @@ const (
 	SQLNumber
 	// SQLString has its content in Text.
 	SQLString
-	// SQLInterval is Args[0] times the unit in Text, which is singular, from "nanosecond" to "year". An
-	// interval of several units is a sum.
+	// SQLInterval is Args[0] times the unit in Text, which is singular, from "nanosecond" to "millennium".
+	// If Text is empty, Args[0] is the text of the whole interval.
 	SQLInterval
 	// SQLColumn has the parts of a dotted name in Names.
 	SQLColumn

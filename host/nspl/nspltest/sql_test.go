@@ -104,7 +104,6 @@ func TestSQLLimits(t *testing.T) {
 		"list":        "SELECT a IN (1" + repeat(", 1", n),
 		"joins":       "FROM t" + repeat(" JOIN t USING (k)", n),
 		"unions":      "SELECT 1" + repeat(" UNION SELECT 1", n),
-		"interval":    "SELECT INTERVAL '" + repeat("1 day ", n) + "'",
 		"subjects":    "SELECT " + repeat("CASE ", 40) + "a" + repeat(" WHEN 1 THEN 1 WHEN 2 THEN 2 END", 40),
 		"named window": "SELECT " + repeat("lag(a) OVER w, ", 1000) +
 			"FROM t WINDOW w AS (ORDER BY a" + repeat(", a", 1000) + ")",

@@ -68,7 +68,12 @@ func (t *tableBinder) decodedFields() []plan.Field {
 		if codec == nil {
 			t.FailAt(name.Span, fault.ObjectUnknown, "there is no CODEC "+string(name.Name), "create it before the table")
 		}
-		return plan.FieldsOf(t.schemaFields(codec))
+		// A named codec can deliver a DATE as a DATETIME. The cast to the column's type takes either.
+		fields := plan.FieldsOf(t.schemaFields(codec))
+		for i, f := range fields {
+			fields[i].Type.Type = f.Type.Replace(types.Date, types.Datetime)
+		}
+		return fields
 	}
 	var plain []plan.Output
 	for _, column := range def.Columns {
@@ -76,6 +81,9 @@ func (t *tableBinder) decodedFields() []plan.Field {
 			continue
 		}
 		decoded := plan.Type{Type: t.storedType(column, column.Type), Sensitive: column.Sensitive}
+		if def.Source.Form == ast.ClientRows {
+			decoded.Type = decoded.Replace(types.Date, types.Datetime)
+		}
 		decoded.Optional = !t.isRequired(column) && def.Decode.Format != ast.InlineText
 		plain = append(plain, t.output(column, decoded))
 	}

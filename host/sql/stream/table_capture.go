@@ -77,6 +77,7 @@ func capturedTable(t *plan.Table, prefix ident.Name) bundled.CapturedTable {
 			Member: string(prefix + t.Decoded[len(captured.Columns)].Name),
 			Form:   valueForm(column.Type), List: column.Type.IsList(), Scale: scaleOf(column.Type),
 			Key: isKey, Required: !t.Fields[i].Type.Optional, DateKey: isKey && column.Date,
+			AllYears: t.Fields[i].Type.Scalar == types.Date,
 		})
 	}
 	return captured
