@@ -25,7 +25,7 @@ import (
 var nonFiniteResults = map[string]resultFunc{
 	"sum": floatTotal(false), "avg": floatTotal(true), "corr": correlationOrNaN,
 	"var_pop": zeroForOneValue(spread(squaresX, 0, false)), "stddev_pop": zeroForOneValue(spread(squaresX, 0, true)),
-	"var_samp": nil, "stddev_samp": nil, "covar_pop": nil, "covar_samp": nil,
+	"var_samp": nil, "stddev_samp": nil, "covar_pop": covarianceOrNaN(0), "covar_samp": covarianceOrNaN(1),
 	"approx_count_distinct": nil, "approx_top_k": nil,
 }
 
@@ -125,6 +125,17 @@ func zeroForOneValue(variance resultFunc) resultFunc {
 			return finite(dst, 0)
 		}
 		return variance(dst, slot)
+	}
+}
+
+// covarianceOrNaN is NaN if any value was infinite, wherever it came among the rows.
+func covarianceOrNaN(freedom uint64) resultFunc {
+	covariance := spread(products, freedom, false)
+	return func(dst, slot []byte) ([]byte, outcome) {
+		if word(slot, 0) > freedom && math.IsNaN(float(slot, squaresX)+float(slot, squaresY)) {
+			return finite(dst, math.NaN())
+		}
+		return covariance(dst, slot)
 	}
 }
 

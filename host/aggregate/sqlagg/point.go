@@ -74,30 +74,30 @@ func (p point) compare(q point) int {
 }
 
 // interpolate returns the point at a share of the way between two values of type t. It rounds as DuckDB does:
-// times to microseconds, and decimals of up to 18 digits toward zero.
+// times to microseconds, narrow decimals toward zero, and wide ones toward low.
 func interpolate(t *types.Type, low, high point, share float64) point {
-	blend := func(x, y float64) float64 { return float64(x*(1-share)) + float64(y*share) }
+	const narrowDigits = 18
 	integer := func(v float64) decimal.Value {
 		n, _ := decimal.FromFloat(v, 64, decimal.MaxPrecision, 0)
 		return n
 	}
-	if share == 0 || low == high {
+	switch {
+	case share == 0 || low == high:
 		return low
+	case t.Scalar.Numeric():
+		return point{number: float64(low.number*(1-share)) + float64(high.number*share)}
 	}
-	if t.Scalar.Numeric() {
-		return point{number: blend(low.number, high.number)}
-	}
-	if t.Scalar == types.Decimal {
+	distance := high.units.Sub(low.units)
+	if t.Scalar == types.Decimal && (t.Precision <= narrowDigits || !distance.Fits(decimal.MaxPrecision)) {
 		x, y := low.units.Float64(0), high.units.Float64(0)
-		if t.Precision <= 18 {
-			return point{units: integer(math.Trunc(x + float64((y-x)*share)))}
-		}
-		return point{units: integer(math.Trunc(blend(x, y)))}
+		return point{units: integer(math.Trunc(x + float64((y-x)*share)))}
 	}
-	lowMicros, lowNanos := divide(low.units, nanosPerMicro)
-	highMicros, highNanos := divide(high.units, nanosPerMicro)
-	if lowNanos != 0 || highNanos != 0 {
-		return point{units: low.units.Add(integer(high.units.Sub(low.units).Float64(0) * share))}
+	var offset decimal.Value
+	switch micros, nanos := divide(distance, nanosPerMicro); {
+	case t.Scalar == types.Decimal || nanos != 0:
+		offset = integer(math.Trunc(distance.Float64(0) * share))
+	default:
+		offset = times(integer(micros.Float64(0)*share), nanosPerMicro)
 	}
-	return point{units: times(integer(blend(lowMicros.Float64(0), highMicros.Float64(0))), nanosPerMicro)}
+	return point{units: low.units.Add(offset)}
 }

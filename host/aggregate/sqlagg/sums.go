@@ -132,11 +132,8 @@ func divideInterval(months, days, nanos decimal.Value, n int64) (_, _, _ decimal
 	days, spareDays := divide(days, n)
 	micros, spareMicros := divide(micros, n)
 	monthDays, spareMonthDays := divide(decimal.Mul64(spareMonths, temporal.DaysPerMonth), n)
-	for _, spare := range [...]int64{spareMonthDays, spareDays} {
-		share, _ := divide(decimal.Mul64(spare, temporal.NanosPerDay/nanosPerMicro), n)
-		micros = micros.Add(share)
-	}
-	micros = micros.Add(decimal.FromInt64(spareMicros))
+	dayMicros, _ := divide(decimal.Mul64(spareMonthDays+spareDays, temporal.NanosPerDay/nanosPerMicro), n)
+	micros = micros.Add(dayMicros).Add(decimal.FromInt64(spareMicros))
 	return months, days.Add(monthDays), times(micros, nanosPerMicro).Add(decimal.FromInt64(spareNanos / n))
 }
 

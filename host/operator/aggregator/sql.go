@@ -78,7 +78,12 @@ func (a *sqlAccumulator) appendResult(dst []byte, g *group, _ []byte, _ *model.A
 type entryStore struct {
 	*group
 	tag uint64
+	// scanned counts the entries that scans have visited.
+	scanned uint64
 }
+
+// scannedPerStep is the number of visited entries after which a step leaves further groups to the next.
+const scannedPerStep = 1 << 18
 
 // subkeyOf returns the subkey of an entry. It is valid until the next call.
 func (s *entryStore) subkeyOf(key []byte) []byte {
@@ -103,6 +108,10 @@ func (s *entryStore) Scan(bound []byte, descending bool, yield func(key, value [
 		from, to = prefix, from
 	}
 	s.step.State.Scan(s.branch, details, from, to, descending, func(subkey, value []byte) bool {
+		s.scanned++
+		if s.scanned%scannedPerStep == 0 {
+			s.step.Yield()
+		}
 		return yield(subkey[len(prefix):], value)
 	})
 }

@@ -16,6 +16,8 @@ type Type struct {
 	Logical Logical
 	// memberTypes refines the members, if those innermost elements are structs. It may be nil.
 	memberTypes []Type
+	// IntegerKeys marks a map whose keys are the texts of integers, as in the result of histogram.
+	IntegerKeys bool
 	// Optional means that the value may be null.
 	Optional  bool
 	Sensitive bool

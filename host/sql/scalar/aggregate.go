@@ -83,7 +83,10 @@ func (a aggregation) compute(name string, args ...*plan.Expr) *plan.Expr {
 	c := a.written
 	c.Function, _ = canonicalAggregate(name)
 	c.Args = slices.Clone(args)
-	if len(args) > 0 {
+	if c.Function == "mode" && len(args) == 0 && len(c.Order) == 1 { // WITHIN GROUP
+		c.Args = []*plan.Expr{c.Order[0].Value}
+	}
+	if len(c.Args) > 0 {
 		a.convertArguments(&c)
 	}
 	if c.IgnoreNulls && len(c.Args) > 0 {
@@ -126,6 +129,9 @@ func aggregateType(c *plan.Call, bound *sqlagg.Aggregate) (t plan.Type) {
 	}
 	t.Type = bound.Type
 	t.Optional = bound.Optional
+	if c.Function == "histogram" {
+		t.IntegerKeys = !c.Order[0].Value.Is(types.String)
+	}
 	_, operands := AggregateCall(c)
 	t.Sensitive = slices.ContainsFunc(operands, func(x *plan.Expr) bool { return x.Type.Sensitive })
 	return t

@@ -50,7 +50,10 @@ func (a aggregation) convertArguments(c *plan.Call) {
 		c.Args = nil
 	case c.Function == "histogram" && len(c.Parameters) > 0:
 		a.Fail(fault.SQLUnsupported, "HISTOGRAM with a list of bins is not supported",
-			"compute the bin of each row, as in histogram((x // 10)::VARCHAR)")
+			"compute the bin of each row, as in histogram(x // 10)")
+	case c.Function == "histogram" && !x.Is(types.String) && !x.Type.Scalar.Integer():
+		a.Fail(fault.SQLUnsupported, "HISTOGRAM of "+TypeName(x.Type)+" is not supported, because the keys of a MAP are text",
+			"write histogram(x::VARCHAR)")
 	case c.Function == "histogram":
 		// The keys of a map are text, but their order is that of the values.
 		c.Args[0] = a.Cast(x, plan.TypeOf(types.String))

@@ -15,9 +15,9 @@ func init() {
 			"A map, also written `MAP {'key': x, ..}`. The keys are distinct strings.", "map(['a'], [4]) = MAP {'a': 4}"},
 		{"map_from_entries(entries LIST)", mapFromEntries,
 			"A map from pairs of a key and a value.", "map_from_entries([('a', 4)]) = MAP {'a': 4}"},
-		{"map_entries(m MAP)", ofMap(mapEntries),
+		{"map_entries(m MAP)", ofTextKeys(mapEntries),
 			"A struct for each entry.", "map_entries(MAP {'a': 4}) = [{'key': 'a', 'value': 4}]"},
-		{"map_keys(m MAP)", ofMap(kernel("map_keys")), "The keys, in order.", "map_keys(MAP {'a': 4}) = ['a']"},
+		{"map_keys(m MAP)", ofTextKeys(kernel("map_keys")), "The keys, in order.", "map_keys(MAP {'a': 4}) = ['a']"},
 		{"map_values(m MAP)", valueKernel("map_values"), "The values, in order.", "map_values(MAP {'a': 4}) = [4]"},
 		{"cardinality|length|len(m MAP)", ofMap(kernel("sql_cardinality")),
 			"The number of entries.", "cardinality(MAP {'a': 4}) = 1"},
@@ -46,6 +46,17 @@ func ofMap(build buildFunc) buildFunc {
 		}
 		return build(b, args)
 	}
+}
+
+// ofTextKeys is ofMap for a function that returns keys, which would be integers in DuckDB's histogram.
+func ofTextKeys(build buildFunc) buildFunc {
+	return ofMap(func(b *Builder, args []*plan.Expr) *plan.Expr {
+		if args[0].Type.IntegerKeys {
+			b.Fail(fault.SQLUnsupported, "reading the keys of a histogram of integers is not supported",
+				"the keys of a MAP are text, so write histogram(x::VARCHAR), or GROUP BY x")
+		}
+		return build(b, args)
+	})
 }
 
 // valueKernel builds a call whose result consists of the values of a map.
