@@ -205,7 +205,6 @@ func TestLimits(t *testing.T) {
 	for name, text := range map[string]string{
 		"unions":           chain(60, "SELECT k FROM ? UNION ALL SELECT k FROM ?"),
 		"joins":            chain(plan.MaxJoins+1, "SELECT k FROM ? JOIN e USING (k)"),
-		"aliases":          "SELECT k AS c0" + doublings + " FROM a",
 		"computed columns": "CREATE TABLE v (c0 BIGINT" + columns + ") FROM FILE 'v' DECODE JSON",
 		"name":             "CREATE VIEW " + strings.Repeat("n", ident.MaxNameBytes) + " AS SELECT k FROM a",
 	} {
@@ -213,8 +212,10 @@ func TestLimits(t *testing.T) {
 			t.Errorf("%s: %v", name, errs)
 		}
 	}
-	if errs := compile(base, chain(60, "SELECT k + k AS k FROM ?")).errs; len(errs) > 0 {
-		t.Errorf("the columns of subqueries are not computed once: %v", errs)
+	for _, text := range []string{chain(60, "SELECT k + k AS k FROM ?"), "SELECT k AS c0" + doublings + " FROM a"} {
+		if errs := compile(base, text).errs; len(errs) > 0 {
+			t.Errorf("%.60s: large columns are not computed once: %v", text, errs)
+		}
 	}
 }
 

@@ -137,9 +137,11 @@ func (o *Overload) takes(n int) bool {
 // parameter returns the parameter for argument i.
 func (o *Overload) parameter(i int) Parameter { return o.Parameters[min(i, len(o.Parameters)-1)] }
 
-// FunctionNames returns the sorted names of the built-in scalar functions, including those of NSPL.
+// FunctionNames returns the sorted names of the built-in functions and aggregates, including those of NSPL.
 func FunctionNames() []string {
 	names := slices.AppendSeq(expr.FunctionNames(), maps.Keys(overloadsByName))
+	names = slices.AppendSeq(names, maps.Keys(windowFunctions))
+	names = slices.Concat(names, AggregateNames(), []string{"unnest"})
 	slices.Sort(names)
 	return slices.Compact(names)
 }

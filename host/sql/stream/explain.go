@@ -16,7 +16,8 @@ func (g *generator) explain(q *plan.Query) string {
 	if result.updating {
 		result.details = slices.Concat([]string{g.describeKey()}, result.details)
 	}
-	first, rest, _ := strings.Cut(plan.Printer{Written: true, Note: g.describeNode}.Query(q), "\n")
+	printer := plan.Printer{Written: true, Name: plan.WrittenNames(q), Note: g.describeNode}
+	first, rest, _ := strings.Cut(printer.Query(q), "\n")
 	return first + "  [" + result.String() + "]\n" + rest
 }
 
