@@ -23,8 +23,10 @@ func TestInvalidJoinersRankersAndExpanders(t *testing.T) {
 		CREATE RELAY w SCHEMA weighted UNBRANCHED; CREATE RELAY odd SCHEMA odd UNBRANCHED;
 		CREATE RELAY ranked SCHEMA ranked UNBRANCHED; CREATE RELAY o SCHEMA n UNBRANCHED;`)
 	const (
-		join = "JOINER x LEFT FROM a RIGHT FROM a TYPE LEFT ON left.id = right.id "
-		rank = "RANKER x FROM a ORDER BY id COMPUTE "
+		join   = "JOINER x LEFT FROM a RIGHT FROM a TYPE LEFT ON left.id = right.id "
+		rank   = "RANKER x FROM a ORDER BY id COMPUTE "
+		match  = "RANKER x FROM a ORDER BY at COMPUTE measure(sql_aggregate('count'), 1) PATTERN "
+		within = " WITHIN 1s CLOSE AT at ALLOWED LATENESS 0s"
 	)
 	for _, c := range []struct{ definition, message string }{
 		{"JOINER x LEFT FROM a RIGHT FROM a TYPE SEMI KEY left.id < right.id ON TRUE", "KEY compares"},
@@ -52,6 +54,20 @@ func TestInvalidJoinersRankersAndExpanders(t *testing.T) {
 		{rank + "rank() LIMIT 1 CLOSE AT at", "need each other"},
 		{rank + "rank() LIMIT 1 CLOSE AT at ALLOWED LATENESS 0s", "part of the key"},
 		{"RANKER x FROM a PARTITION BY at COMPUTE count(1) CLOSE AT at ALLOWED LATENESS 0s", "needs LIMIT"},
+		{rank + "over(rank()), count(1)", "over(function"},
+		{rank + "over(lag(id))", "a window function"},
+		{rank + "over(lag(id, 1, text))", "of type I64"},
+		{rank + "over(first_value(id))", "with a frame"},
+		{rank + "over(rank(), ignore_nulls())", "without ignore_nulls"},
+		{rank + "over(last_value(id), rows(following(1), current_row()))", "starts before its end"},
+		{rank + "over(last_value(id), rows(preceding(-1), current_row()))", "not negative"},
+		{rank + "over(last_value(id), range(preceding(id, at), current_row()))", "of type I64"},
+		{rank + "over(lead(secret, 1)) TO o SET n = coalesce(input._1, 0)", "sensitive"},
+		{"RANKER x FROM a ORDER BY at DESC COMPUTE over(rank()) CLOSE AT at ALLOWED LATENESS 0s", "part of the key"},
+		{match + "1 DEFINE TRUE WITHIN 1s", "need each other"},
+		{match + "2 DEFINE TRUE" + within, "from 1 to 1"},
+		{match + "greedy(greedy(1, 20), 20) DEFINE TRUE" + within, "256 states"},
+		{match + "1 DEFINE match_first(at) < now()" + within, "time nor randomness"},
 		{"RANKER x FROM odd COMPUTE count(1)", "required I64"},
 		{"RANKER x FROM ranked COMPUTE count(1)", "two fields named _1"},
 		{"EXPANDER x FROM a UNNEST id", "needs a list"},

@@ -60,19 +60,21 @@ func (k ranking) encode(r row, weight int) statefultest.Row {
 	return statefultest.Row{Key: []string{strconv.Itoa(r.partition & 1)}, Values: values, Time: int64(r.end - 1)}
 }
 
+// sortPosition places a sort key on a line.
+func sortPosition(n int, descending, nullsFirst bool) int {
+	switch {
+	case n < 0 && nullsFirst:
+		return math.MinInt32
+	case n < 0:
+		return math.MaxInt32
+	case descending:
+		return -n
+	}
+	return n
+}
+
 // result sorts each partition of a table.
 func (k ranking) result(table []row) statefultest.Bag {
-	position := func(n int, descending, nullsFirst bool) int {
-		switch {
-		case n < 0 && nullsFirst:
-			return math.MinInt32
-		case n < 0:
-			return math.MaxInt32
-		case descending:
-			return -n
-		}
-		return n
-	}
 	partitions := map[[2]int][]row{}
 	for _, r := range table {
 		key := [2]int{r.partition, r.end}
@@ -81,8 +83,8 @@ func (k ranking) result(table []row) statefultest.Bag {
 	want := statefultest.Bag{}
 	for _, rows := range partitions {
 		slices.SortFunc(rows, func(a, b row) int {
-			return cmp.Or(position(a.order, k.descending, k.nullsFirst)-position(b.order, k.descending, k.nullsFirst),
-				position(a.value, false, false)-position(b.value, false, false))
+			return cmp.Or(sortPosition(a.order, k.descending, k.nullsFirst)-sortPosition(b.order, k.descending, k.nullsFirst),
+				sortPosition(a.value, false, false)-sortPosition(b.value, false, false))
 		})
 		for i, r := range rows {
 			if computed := k.at(rows, i); computed != "" {

@@ -53,7 +53,13 @@ func (b Bag) Require(t testing.TB, want Bag) {
 // after a restart.
 func Interrupted(spec stateful.Spec) stateful.Spec {
 	newMachine := spec.New
-	spec.New = func() stateful.Machine { return &interrupted{newMachine(), newMachine} }
+	spec.New = func() stateful.Machine {
+		m := &interrupted{newMachine(), newMachine}
+		if _, ok := m.Machine.(stateful.Differ); ok {
+			return interruptedDiffer{m}
+		}
+		return m
+	}
 	return spec
 }
 
@@ -83,6 +89,17 @@ func (m *interrupted) Oldest(state keyed.State) (low int64, ok bool) {
 		return holder.Oldest(state)
 	}
 	return 0, false
+}
+
+type interruptedDiffer struct{ *interrupted }
+
+func (m interruptedDiffer) Start(s *stateful.Step) (done bool) {
+	return m.Machine.(stateful.Differ).Start(s)
+}
+
+func (m interruptedDiffer) EmitChange(s *stateful.Step, b keyed.Branch, key []byte) {
+	s.CutEveryResult()
+	m.Machine.(stateful.Differ).EmitChange(s, b, key)
 }
 
 // Vary is New with the conditions that a seed selects: odd seeds are Interrupted, and every third spills.
