@@ -69,6 +69,8 @@ type Layout struct {
 	// Times has the fields that bound the event time. Lateness is the delay of the watermark in nanoseconds.
 	Times    map[ident.Name]EventTime `json:"times,omitempty"`
 	Lateness int64                    `json:"lateness,omitempty"`
+	// ProcessingTimes lists the fields that hold the time at which their row was read.
+	ProcessingTimes []ident.Name `json:"processing_times,omitempty"`
 	// Constant means that some rows come from the query itself, as with VALUES, and are emitted only once.
 	Constant bool `json:"constant,omitempty"`
 }

@@ -74,6 +74,7 @@ func (b *Binder) addRelay(name ident.Name, fields []plan.Field, layout *ast.Layo
 	for i, f := range fields {
 		fields[i].Type = plan.TypeIn(layout, f)
 		field := plan.SourceField{Field: f.Name, Stored: fields[i].Type}
+		field.ProcessingTime = slices.Contains(layout.ProcessingTimes, f.Name)
 		if t, ok := layout.Times[f.Name]; ok {
 			field.Time = new(plan.EventTime(t))
 		}

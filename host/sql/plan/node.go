@@ -81,6 +81,8 @@ type SourceField struct {
 	Stored Type
 	// Time is nil unless the field bounds the event time.
 	Time *EventTime
+	// ProcessingTime means that it holds the time at which its row was read.
+	ProcessingTime bool
 }
 
 // EventTime relates a DATETIME value to the event time of its row, which is never after value + Offset.

@@ -24,6 +24,11 @@ type Table struct {
 // Layout describes the relay of the table.
 func (t *Table) Layout() *ast.Layout {
 	layout := NewLayout(t.Fields)
+	for _, f := range t.Fields {
+		if withoutConversions(f.Value).Op == OpNow {
+			layout.ProcessingTimes = append(layout.ProcessingTimes, f.Name)
+		}
+	}
 	if t.TimeField >= 0 {
 		layout.Times[t.Fields[t.TimeField].Name] = ast.EventTime{Exact: true}
 		layout.Lateness = t.Lateness

@@ -23,6 +23,8 @@ type Rule struct {
 
 // List has the rules in the order in which they run. It must not be modified.
 var List = []Rule{
+	{Name: "arrival_order", rewrite: eachNode(breakTiesByArrival)},
+
 	// Filters move first, so that subqueries are computed only for the outer rows that need them.
 	{Name: "values", rewrite: eachNode(expandValues)},
 	{Name: "simplify_conditions", rewrite: eachNode(simplifyConditions)},

@@ -30,6 +30,11 @@ func View(ctx *plan.Context, env sqlapi.Environment, v *ast.CreateView, q *plan.
 		_, ok := n.(*plan.Values)
 		return ok
 	})
+	for _, f := range fields {
+		if plan.ProcessingTimeOrigin(q.Root, f.Value) != nil {
+			g.result.Layout.ProcessingTimes = append(g.result.Layout.ProcessingTimes, f.Name)
+		}
+	}
 	g.result.Explain = func() string { return g.explain(q) }
 	switch {
 	case q.Final && g.result.Updating:
