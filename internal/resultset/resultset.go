@@ -141,6 +141,11 @@ func (p *Printer) print() error {
 		return nil
 	}
 	p.printed++
+	for i, m := range p.row {
+		if t := &p.options.Columns[i].Type; m.value != nil && t.IsNested() && t.Contains(types.Type.IsTuple) {
+			p.row[i].value = appendWithTuples(nil, m.value, *t)
+		}
+	}
 	if p.table != nil {
 		return p.table.add(p.row)
 	}
