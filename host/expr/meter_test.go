@@ -81,6 +81,11 @@ var largeCalls = []string{
 	"max(l)", "slice(l, 0, 1)", "concat(l, l)", "coalesce(slice(l, 0, 1), l)", "member(m, s)", "map_keys(m)",
 	"map_values(m)", "CASE WHEN n % 2 = 0 THEN s ELSE u END", "IF n % 2 = 0 THEN list_of(s) ELSE list_of(u) END",
 	"(n AS F64 * pow(10, 300)) AS STRING", "concat(s, s) = u",
+	"sql_list(s, u)", "sql_range(0, n / 8, 1, TRUE)", "sql_list_repeat(l, 2)", "sql_list_sort(l, 'ASC', 'NULLS LAST')",
+	"sql_sort_key(m)", "sql_map_concat(m, m)", "sql_nested_to_text(m)", "sql_list_aggregate(l, 'max')",
+	"sql_json_pretty(doc)", "sql_json_extract_all(doc, '$..*')", "sql_cast_from_text(doc, list_of(''), FALSE)",
+	"sql_list_transform(l, sql_lambda(sql_parameter(1), concat(sql_parameter(1), u)))",
+	"sql_list_reduce([1, 2], '', sql_lambda(sql_parameter(1), sql_parameter(2), concat(sql_parameter(1), s)))",
 }
 
 // largeWorld has rows whose values have about the given sizes in bytes.
@@ -214,6 +219,8 @@ func TestLongCallsAreInterrupted(t *testing.T) {
 		"regexp_replace(s, '[ab]*c|a', '')", `regexp_replace(s, '\B[ab]*c|a', '')`,
 		"like(s, concat('%', repeat('ab', 2000), 'c'))", "ilike(s, concat('%', repeat('a_', 2000), 'c'))",
 		"contains_any(s, split(concat(repeat('c,', 100), 'c'), ','))", repeated("greatest", "s = s", 100),
+		"sql_json_contains(concat('[', replace(s, 'ab', '1,'), '2]'), concat('[', replace(s, 'ab', '2,'), ']'))",
+		"sql_list_reduce(sql_range(0, 50000, 1, TRUE), sql_lambda(sql_parameter(1), sql_parameter(2), 0))",
 	} {
 		w.metered(&testMeter{cancelAt: 4})
 		if got := w.run(t, src)[0]; got != expr.Unavailable || !w.env.Scratch.Interrupted() {

@@ -85,8 +85,9 @@ func newAggregation(bound *sqlagg.Aggregate, elements *Column, paired bool) *agg
 
 func (a *aggregation) compute(c *Call) {
 	list := c.Args[0]
+	c.allocate(4 * list.Size())
 	if !a.Bounded() {
-		c.allocate(2*entryBytes*list.Len() + 4*list.Size())
+		c.allocate(2 * entryBytes * list.Len())
 	}
 	a.accumulator.Reset()
 	for i, end := list.span(); i < end; i++ {
