@@ -80,7 +80,7 @@ type Options struct {
 	// LenientTime, if not nil, parses a time that is not RFC 3339 into nanoseconds since the Unix epoch.
 	// An empty string is then null.
 	LenientTime func(text []byte) (ns int64, ok bool)
-	// NonFinite lets a float be one of the strings "NaN", "Infinity" and "-Infinity" in JSON.
+	// NonFinite lets a float in JSON or CSV be NaN or infinite; see ParseNonFinite.
 	NonFinite bool
 	// NullInvalid marks, by index in the schema, the fields in which a value that the field
 	// cannot hold becomes null, and does not reject its payload. It may be nil.

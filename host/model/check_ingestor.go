@@ -19,7 +19,6 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // ingestor checks an ingestor. Its failures happen before a branch exists, so its expressions and error records have none.
@@ -48,7 +47,7 @@ func decodingOptions(plan *Ingestor) (o codec.Options) {
 	def := plan.Definition
 	if ast.IsGenerated(def) && def.Decode.Format != "" {
 		o.LenientTime = scan.LenientDatetime
-		o.NonFinite = def.Decode.Format == ast.InlineDebezium || def.Source.Options.Find(bundled.TablesOption) != nil
+		o.NonFinite = true
 	}
 	mentions := map[ident.Name]int{}
 	countMentions(mentions, def, plan.Routes)

@@ -185,3 +185,6 @@ func (e projectingEncoder) Encode(mem memory.Allocator, record arrow.RecordBatch
 	defer projected.Release()
 	return e.encoder.Encode(mem, projected, rows)
 }
+
+// AllowNonFinite serves codec.AllowNonFinite.
+func (e projectingEncoder) AllowNonFinite() { codec.AllowNonFinite(e.encoder) }

@@ -48,6 +48,14 @@ type debeziumEncoder struct {
 	previous *previousEncoder
 }
 
+// AllowNonFinite serves codec.AllowNonFinite.
+func (e debeziumEncoder) AllowNonFinite() {
+	codec.AllowNonFinite(e.rows)
+	if e.previous != nil {
+		codec.AllowNonFinite(e.previous.rows)
+	}
+}
+
 // previousEncoder writes the JSON of the rows that updates replace.
 type previousEncoder struct {
 	prefix  PreviousRows

@@ -75,11 +75,16 @@ func isNumber(value []byte) bool { return len(value) > 0 && (value[0] == '-' || 
 // The first byte of a value in a sort key.
 const (
 	tagEnd byte = iota // of a list
+	tagNegativeInfinity
 	tagNegative
 	tagZero
 	tagValue
+	tagInfinity
+	tagNaN
 	tagNull
 )
+
+var nonFiniteTags = map[string]byte{`"-Infinity"`: tagNegativeInfinity, `"Infinity"`: tagInfinity, `"NaN"`: tagNaN}
 
 // append adds a value, which is nil for null, to a key that sorts by its bytes.
 func (k SortKey) append(key, value []byte, t types.Type) []byte {
@@ -111,6 +116,8 @@ func appendValue(key, value []byte, t types.Type) []byte {
 		return append(key, tagNull)
 	case isNumber(value):
 		return appendNumber(key, value)
+	case t.Scalar.Float():
+		return append(key, nonFiniteTags[string(value)])
 	case t.Scalar == types.Interval:
 		v, _ := sqltime.ParseInterval(unquote(value), true) // the encoder has written it
 		days, nanos := v.Length()

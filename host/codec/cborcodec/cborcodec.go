@@ -192,6 +192,9 @@ func (e *encoder) Encode(mem memory.Allocator, record arrow.RecordBatch, rows []
 	return out, nil
 }
 
+// AllowNonFinite serves codec.AllowNonFinite.
+func (e *encoder) AllowNonFinite() { codec.AllowNonFinite(e.json) }
+
 // Pack implements codec.Packer.
 func (*encoder) Pack(dst []byte, members [][]byte) ([]byte, bool) {
 	dst = appendHead(dst, framing.CBORArray, uint64(len(members)))

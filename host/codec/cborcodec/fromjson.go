@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/host/codec/jsontext"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -66,6 +67,10 @@ func appendValue(dst, text []byte, f *numberTypes) (_, rest []byte) {
 		return appendContainer(dst, text, f)
 	case '"':
 		content, n := jsontext.String(text)
+		if f != nil && f.leaf.Scalar.Float() {
+			x, _ := codec.ParseNonFinite(content)
+			return binary.BigEndian.AppendUint32(append(dst, 0xfa), math.Float32bits(float32(x))), text[n:]
+		}
 		return appendText(dst, content), text[n:]
 	case 'f':
 		return append(dst, 0xf4), text[len("false"):]

@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/codec/column"
 	"github.com/nervix-go/nervix/host/codec/framing"
+	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -27,6 +28,8 @@ import (
 
 // encoder implements codec.Encoder.
 type encoder struct {
+	codec.NonFiniteOption
+
 	plan    *Plan
 	special *byteSet
 	sources []source
@@ -142,7 +145,13 @@ func (e *encoder) row(b []byte, r int) []byte {
 		case opInteger:
 			b = s.appendInteger(b, r)
 		case opFloat:
-			if b = s.appendFloat(b, r, e.plan.point); b == nil {
+			switch finite := s.appendFloat(b, r, e.plan.point); {
+			case finite != nil:
+				b = finite
+			case e.NonFinite:
+				e.scratch = batch.CodecStyle.AppendValue(e.scratch[:0], s.array, r)
+				b = append(b, bytes.Trim(e.scratch, `"`)...)
+			default:
 				return e.fail(s, "is NaN or infinite, which CSV cannot express")
 			}
 		case opDecimal:

@@ -163,7 +163,12 @@ func (d *decoder) float(f *field, to *column.Builder, text []byte) bool {
 		}
 	}
 	if !validFloat(text, d.plan.point) {
-		return d.failNumber("NUMBER", text)
+		x, size := codec.ParseNonFinite(text)
+		if !d.options.NonFinite || size == 0 || size < len(text) {
+			return d.failNumber("NUMBER", text)
+		}
+		to.AppendFloat(x)
+		return true
 	}
 	d.converted = append(d.converted[:0], text...)
 	if i := bytes.IndexByte(text, ','); i >= 0 {

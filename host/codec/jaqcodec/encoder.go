@@ -30,6 +30,9 @@ func (p *Plan) newEncoder() *encoder {
 	return &encoder{Plan: p, json: p.Rows.NewEncoder(), payloads: column.NewPayloads()}
 }
 
+// AllowNonFinite serves codec.AllowNonFinite.
+func (e *encoder) AllowNonFinite() { codec.AllowNonFinite(e.json) }
+
 // smallRowBytes is the growth of a row that is always allowed.
 const smallRowBytes = 4 << 10
 

@@ -25,6 +25,7 @@ const (
 
 // encoder implements codec.Encoder. All state but average belongs to one call.
 type encoder struct {
+	codec.NonFiniteOption
 	plan *Plan
 	cols []source
 	out  []byte

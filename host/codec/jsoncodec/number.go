@@ -3,6 +3,7 @@
 package jsoncodec
 
 import (
+	"bytes"
 	"math"
 	"math/bits"
 	"strconv"
@@ -247,7 +248,7 @@ func (d *decoder) decimal(i int) (mantissa uint64, points, next int, ok bool) {
 // float64 reads a number as the nearest float64 and returns its bits. A short decimal is one exact division: both sides are exact, so
 // the result is rounded once. Overflow is an error.
 func (d *decoder) float64(index, i int) (v uint64, next int) {
-	if d.buf[i] == '"' {
+	if d.atNonFinite(i) {
 		x, next := d.nonFinite(index, i)
 		return math.Float64bits(x), next
 	}
@@ -293,7 +294,7 @@ func (d *decoder) float64(index, i int) (v uint64, next int) {
 
 // float32 is rounded once, from the decimal; beyond the range it is an infinity.
 func (d *decoder) float32(index, i int) (v uint32, next int) {
-	if d.buf[i] == '"' {
+	if d.atNonFinite(i) {
 		x, next := d.nonFinite(index, i)
 		return math.Float32bits(float32(x)), next
 	}
@@ -320,14 +321,23 @@ func (d *decoder) float32(index, i int) (v uint32, next int) {
 	return math.Float32bits(float32(x)), n.end
 }
 
-var nonFiniteFloats = map[string]float64{`"NaN"`: math.NaN(), `"Infinity"`: math.Inf(1), `"-Infinity"`: math.Inf(-1)}
+// atNonFinite reports whether the value at i is a string, or begins like the NaN and infinities that Python
+// writes without quotes.
+func (d *decoder) atNonFinite(i int) bool {
+	c := d.buf[i]
+	return c == '"' || c-'0' > 9 && d.options.NonFinite && (c != '-' || i+1 < d.end && d.buf[i+1] == 'I')
+}
 
-// nonFinite reads a float from a string, which only codec.Options.NonFinite allows.
+// nonFinite reads NaN or an infinity, which only codec.Options.NonFinite allows.
 func (d *decoder) nonFinite(index, i int) (x float64, next int) {
-	for text, x := range nonFiniteFloats {
-		if d.options.NonFinite && d.word(i, text) {
-			return x, i + len(text)
-		}
+	text, quoted := bytes.CutPrefix(d.buf[i:max(i, d.end)], []byte{'"'})
+	x, size := codec.ParseNonFinite(text)
+	switch {
+	case size == 0, !d.options.NonFinite:
+	case !quoted:
+		return x, i + size
+	case d.word(i+1+size, `"`):
+		return x, i + size + 2
 	}
 	return 0, d.failType(i, index)
 }

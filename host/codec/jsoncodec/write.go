@@ -61,7 +61,7 @@ func (e *encoder) integer(v uint64, below, minus bool) {
 // one or two divisions. The rest goes to strconv.
 func (e *encoder) float64(x float64, index int) bool {
 	if x-x != 0 {
-		return e.fail(index, "is NaN or infinite, which JSON cannot express")
+		return e.nonFinite(x, index)
 	}
 	a := math.Abs(x)
 	if a >= 1e-3 && a < 1e15 {
@@ -85,7 +85,7 @@ func (e *encoder) float64(x float64, index int) bool {
 // float32 does the same with the 6 digits that every float32 keeps.
 func (e *encoder) float32(x float32, index int) bool {
 	if x-x != 0 {
-		return e.fail(index, "is NaN or infinite, which JSON cannot express")
+		return e.nonFinite(float64(x), index)
 	}
 	a := x
 	if x < 0 {
@@ -115,6 +115,21 @@ func (e *encoder) fixed(whole, fraction uint64, points int, minus bool) {
 	e.out[e.w] = '.'
 	putDigits(e.out, e.w+1, points, fraction)
 	e.w += 1 + points
+}
+
+// nonFinite writes NaN or an infinity as a string, if that is allowed.
+func (e *encoder) nonFinite(x float64, index int) bool {
+	text := `"NaN"`
+	switch {
+	case !e.NonFinite:
+		return e.fail(index, "is NaN or infinite, which JSON cannot express")
+	case x > 0:
+		text = `"Infinity"`
+	case x < 0:
+		text = `"-Infinity"`
+	}
+	e.w += copy(e.out[e.w:], text)
+	return true
 }
 
 // general writes any finite number; very small and very great ones with an exponent.

@@ -57,7 +57,7 @@ func newKeyEncoder(plan *model.Emitter) codec.Encoder {
 	if plan.Changes == nil || plan.Changes.NewKeyEncoder == nil {
 		return nil
 	}
-	return plan.Changes.NewKeyEncoder()
+	return withFloatsOf(plan, plan.Changes.NewKeyEncoder())
 }
 
 // recordKeys returns the encoded key of each row of an updating view.
@@ -82,7 +82,7 @@ func (v *evaluation) recordKeys(input *arrow.Schema, encoder codec.Encoder) arro
 		keys.Append("")
 		if v.isLive(row) {
 			v.fail(row, &model.Computed{Operation: runtime.OpEncode, Index: construct.NoIndex}, runtime.CodeValidation,
-				"key", "the key cannot be written as JSON: it is too large, or has a number that is not finite")
+				"key", "the key cannot be written as JSON: it is too large")
 		}
 	}
 	return keys.NewArray()

@@ -23,6 +23,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/storage/keyed"
@@ -134,9 +135,17 @@ func newEncoder(plan *model.Emitter) codec.Encoder {
 		return nil
 	}
 	if plan.Batch.MaxMessages > 0 && plan.Codec.NewPacker != nil {
-		return packer{plan.Codec.NewPacker()}
+		return packer{withFloatsOf(plan, plan.Codec.NewPacker())}
 	}
-	return plan.Codec.NewEncoder()
+	return withFloatsOf(plan, plan.Codec.NewEncoder())
+}
+
+// withFloatsOf lets a new encoder write NaN and infinities if the emitter reads a table or view of SQL.
+func withFloatsOf[E codec.Encoder](plan *model.Emitter, encoder E) E {
+	if slices.ContainsFunc(plan.Inputs, func(in model.Input) bool { return ast.IsGenerated(in.Relay.Definition) }) {
+		codec.AllowNonFinite(encoder)
+	}
+	return encoder
 }
 
 // growth estimates the text that the emitter makes of a row, as a multiple of the row's own.
