@@ -43,6 +43,15 @@ func (m FieldMapping) boundsOf(n node) bounds.Condition {
 			return bounds.Or(m.boundsOf(n.a), m.boundsOf(n.b))
 		}
 		return bounds.And(m.boundsOf(n.a), m.boundsOf(n.b))
+	case *lazyLogic:
+		parts := make([]bounds.Condition, len(n.args))
+		for i, arg := range n.args {
+			parts[i] = m.boundsOf(arg)
+		}
+		if n.or {
+			return bounds.Or(parts...)
+		}
+		return bounds.And(parts...)
 	case *compare:
 		return bounds.And(m.comparisonBounds(n.a, n.op, n.b), m.comparisonBounds(n.b, n.op.swapped(), n.a))
 	case *between:

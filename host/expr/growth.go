@@ -150,6 +150,9 @@ func (s *site) replacementFactor(replacement []byte) float64 {
 	shortestMatch, references := 0, 0
 	if s.pattern != nil {
 		shortestMatch, references = s.pattern.ShortestMatch(), bytes.Count(replacement, []byte("$"))
+		if s.sql {
+			references = bytes.Count(replacement, []byte(`\`)) - bytes.Count(replacement, []byte(`\\`))
+		}
 	} else if s.name == "replace" {
 		from, _ := constantText(s.args[1])
 		shortestMatch = len(from)

@@ -27,9 +27,6 @@ func init() {
 		{"sql_quotient(a FLOAT, b LIKE a) LIKE a", strict(floatQuotients)},
 
 		{"sql_ordinal(x FLOAT) I64", strict(floatOrdinals)},
-		{"sql_between(x ORDERED, low LIKE x, high LIKE x) BOOL", func(s site) node {
-			return &between{x: s.args[0], lo: s.args[1], hi: s.args[2]}
-		}},
 		{"sql_less(a SCALAR, b LIKE a) BOOL", func(s site) node { return &compare{a: s.args[0], b: s.args[1], op: opLT} }},
 		{"sql_in(x SCALAR, element LIKE x, ...) BOOL", func(s site) node { return &equalsAny{s.args[0], s.args[1:]} }},
 		{"sql_concat(s STRING, ...) STRING", strict(concatStrictly)},

@@ -66,7 +66,7 @@ type SQLExpr struct {
 	Star  *Star
 	Type  types.Type
 	// TypeName distinguishes the targets of casts that share a Type. It is "JSON", "UUID", "TIMESTAMP" for
-	// one without a zone, "TIMESTAMPTZ", "TIMESTAMP_S", "TIMESTAMP_MS" or empty.
+	// one without a zone, "TIMESTAMPTZ", "TIMESTAMP_S", "TIMESTAMP_MS", "INTEGER", "FLOAT" or empty.
 	TypeName string
 
 	// Callee is the place of the function's name in a call. It is empty if the user wrote another form.

@@ -64,6 +64,10 @@ func (p *parser) distinctTypeName() string {
 	switch {
 	case p.tok.IsWord("JSON", "JSONB"):
 		return "JSON"
+	case p.tok.IsWord("INTEGER", "INT", "INT4", "INT32", "SIGNED"):
+		return "INTEGER"
+	case p.tok.IsWord("FLOAT"):
+		return "FLOAT"
 	case p.tok.IsWord("UUID", "GUID"):
 		return "UUID"
 	case p.tok.IsWord("TIMESTAMP_S", "TIMESTAMP_MS"):

@@ -27,6 +27,8 @@ func (c *clause) call(e *ast.SQLExpr) *plan.Expr {
 		return c.unnestValue(e)
 	case e.IsCall("try") && len(e.Args) == 1:
 		return c.Try(func() *plan.Expr { return c.expression(e.Args[0]) })
+	case e.IsCall("typeof"):
+		return c.typeOf(e)
 	case e.IsCall("read_header", "read_headers"):
 		c.Fail(fault.SQLType, e.Text+" takes the name of a header, and can be called only in a column of a table",
 			"declare a column such as event VARCHAR AS read_header('x-event')")

@@ -169,3 +169,12 @@ func isStringLiteral(x *plan.Expr) bool {
 func isNumber(x *plan.Expr) bool { return isNumberType(x.Type) }
 
 func isNumberType(t plan.Type) bool { return t.Scalar.Numeric() || t.Scalar == types.Decimal }
+
+// spendCopy counts the terms of an operand that is used once more, so that nesting cannot make an
+// expression grow exponentially.
+func (b *Builder) spendCopy(x *plan.Expr) {
+	x.Contains(func(*plan.Expr) bool {
+		b.Spend()
+		return false
+	})
+}

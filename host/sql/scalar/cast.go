@@ -57,6 +57,8 @@ func (b *Builder) convert(x *plan.Expr, to plan.Type, try bool) *plan.Expr {
 	switch {
 	case sameType(from, to):
 		return x
+	case isNull(x) && x.Contains(isRaise): // it has no value, but must be evaluated
+		return plan.OnlyIf(plan.IsNull(x), plan.Null(to))
 	case isNull(x), x.Op == plan.OpNull:
 		return plan.Null(to)
 	}

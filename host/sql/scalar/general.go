@@ -2,7 +2,10 @@
 
 package scalar
 
-import "github.com/nervix-go/nervix/host/sql/plan"
+import (
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/sql/plan"
+)
 
 func init() {
 	register("Nulls and conditions", []function{
@@ -15,6 +18,9 @@ func init() {
 		{"least(x ANY...)", selecting("least"), "The smallest argument that is not null.", "least('rain', 'fog') = 'fog'"},
 		{"clamp(x ANY, low ANY, high ANY)", selecting("clamp"), "x limited to a range.", "clamp(120, 0, 100) = 100"},
 		{"try(x ANY)", selecting("sql_try"), "x, or null where computing it fails.", "try(1 // 0) IS NULL"},
+		{"error(message VARCHAR)", raise, "Fails the row. The message is reported only if it is a constant.",
+			"CASE WHEN 1 < 0 THEN error('negative') ELSE 'ok' END = 'ok'"},
+		{"cast_to_type(x ANY, example ANY)", castToType, "x cast to the type of another value.", "cast_to_type('7', 0) = 7"},
 	})
 }
 
@@ -41,6 +47,21 @@ func nullIf(b *Builder, args []*plan.Expr) *plan.Expr {
 			return b.Cast(withLogical(b.SafeCall("nullif", equal.Args...), compared.Type.Logical), x.Type)
 		}
 	}
-	b.spendCopy(x)
-	return plan.Case(equal, plan.Null(x.Type), x)
+	return b.withOperand(x, func(x *plan.Expr) *plan.Expr {
+		return plan.Case(b.Operator("=", x, args[1]), plan.Null(x.Type), x)
+	})
+}
+
+// raise is error(message), which like NULL takes any type.
+func raise(b *Builder, args []*plan.Expr) *plan.Expr {
+	return withLogical(b.Call("sql_error", args...), plan.Untyped)
+}
+
+func isRaise(e *plan.Expr) bool { return e.Op == plan.OpCall && e.Text == "sql_error" }
+
+func castToType(b *Builder, args []*plan.Expr) *plan.Expr {
+	if isNull(args[1]) {
+		b.Fail(fault.SQLType, "NULL has no type to cast to", "write NULL::BIGINT, for example")
+	}
+	return b.Cast(args[0], typedLiteral(args[1]).Type)
 }

@@ -106,46 +106,46 @@ func (b *Builder) UnifyCompared(op plan.Op, x, y *plan.Expr) []*plan.Expr {
 	return b.unify([]*plan.Expr{x, y}, combine)
 }
 
-// between is two comparisons, which the planner can use as bounds. A value that is volatile or large is
-// computed only once instead.
-func (b *Builder) between(args []*plan.Expr) *plan.Expr {
-	const largeTerms = 32
-	x := args[0]
-	if isPrimitive(x.Type) && (x.IsVolatile() || x.Exceeds(largeTerms)) {
-		args = b.Unify(args...)
-		return b.SafeCall("sql_between", ordinal(args[0]), ordinal(args[1]), ordinal(args[2]))
+// withOperand returns body(x) for an operation that reads x several times. A small x is copied, so that the
+// planner sees comparisons of it. One that is large or volatile is computed once.
+func (b *Builder) withOperand(x *plan.Expr, body func(x *plan.Expr) *plan.Expr) *plan.Expr {
+	const smallTerms = 32
+	if x.IsVolatile() && !isClock(x) || x.Exceeds(smallTerms) {
+		return b.let(x, body)
 	}
-	b.spendCopy(x)
-	return plan.And(b.Operator(">=", x, args[1]), b.Operator("<=", x, args[2]))
+	return body(x)
 }
 
-// spendCopy counts the terms of an operand that is used once more, so that nesting cannot make an
-// expression grow exponentially.
-func (b *Builder) spendCopy(x *plan.Expr) {
-	x.Contains(func(*plan.Expr) bool {
-		b.Spend()
-		return false
+// isClock reports whether x is now() plus a constant, which has one value for each row however often it is read.
+func isClock(x *plan.Expr) bool {
+	base, _ := x.Unshift()
+	return base.Op == plan.OpNow
+}
+
+func (b *Builder) between(args []*plan.Expr) *plan.Expr {
+	return b.withOperand(args[0], func(x *plan.Expr) *plan.Expr {
+		return plan.And(b.Operator(">=", x, args[1]), b.Operator("<=", x, args[2]))
 	})
 }
 
 // membership is `args[0] IN (args[1:])`. The literals form a set, and other elements are compared singly.
 func (b *Builder) membership(args []*plan.Expr) *plan.Expr {
 	args = b.unify(args, b.equalityType)
-	x := args[0]
-	set := []*plan.Expr{x}
-	var tests []*plan.Expr
-	for _, element := range args[1:] {
-		if element.Op == plan.OpLiteral {
-			set = append(set, element)
-			continue
+	return b.withOperand(args[0], func(x *plan.Expr) *plan.Expr {
+		set := []*plan.Expr{x}
+		var tests []*plan.Expr
+		for _, element := range args[1:] {
+			if element.Op == plan.OpLiteral {
+				set = append(set, element)
+			} else {
+				tests = append(tests, b.Operator("=", x, element))
+			}
 		}
-		b.spendCopy(x)
-		tests = append(tests, b.Operator("=", x, element))
-	}
-	if len(set) > 1 {
-		tests = append(tests, plan.Operation(plan.OpIn, plan.TypeOf(types.Bool), set...))
-	}
-	return plan.Or(tests...)
+		if len(set) > 1 {
+			tests = append(tests, plan.Operation(plan.OpIn, plan.TypeOf(types.Bool), set...))
+		}
+		return plan.Or(tests...)
+	})
 }
 
 // concatenate is ||, which unlike concat is null if an operand is.
@@ -178,10 +178,11 @@ func (b *Builder) searchedCase(args []*plan.Expr) *plan.Expr {
 
 // simpleCase is `CASE x WHEN ..`. args has pairs of a value and a result, and then the default.
 func (b *Builder) simpleCase(x *plan.Expr, args []*plan.Expr) *plan.Expr {
-	args = slices.Clone(args)
-	for i := 0; i+1 < len(args); i += 2 {
-		b.spendCopy(x)
-		args[i] = b.Operator("=", x, args[i])
-	}
-	return b.Operator("case", args...)
+	return b.withOperand(x, func(x *plan.Expr) *plan.Expr {
+		args := slices.Clone(args)
+		for i := 0; i+1 < len(args); i += 2 {
+			args[i] = b.Operator("=", x, args[i])
+		}
+		return b.Operator("case", args...)
+	})
 }

@@ -42,6 +42,10 @@ func init() {
 			"The first match. With the option `k`, it is s if there is none.", "regexp_extract('fog', 'x', 'k') = 'fog'"},
 		{"regexp_extract_all(s VARCHAR, pattern VARCHAR, [group BIGINT], [options VARCHAR])",
 			withDefault(2, 0, regexpExtractAll), "A group of each match.", `regexp_extract_all('1 + 23', '\d+') = ['1', '23']`},
+		{"regexp_extract(s VARCHAR, pattern VARCHAR, names LIST, [options VARCHAR])", regexpExtractStruct,
+			"The groups of the first match as a struct.", `regexp_extract('id=42', '(.*)=(.*)', ['k', 'v']).v = '42'`},
+		{"regexp_extract_all(s VARCHAR, pattern VARCHAR, names LIST, [options VARCHAR])", regexpExtractStructs,
+			"The groups of each match as a struct.", `regexp_extract_all('a1 b2', '(\w)\d', ['k'])[2].k = 'b'`},
 		{"regexp_replace(s VARCHAR, pattern VARCHAR, new VARCHAR, [options VARCHAR])", regexpReplace,
 			"s with the first match replaced, or all with the option `g`. `\\1` in new is a group.",
 			`regexp_replace('a1b2', '(\d)', '<\1>', 'g') = 'a<1>b<2>'`},
@@ -141,6 +145,34 @@ func regexpExtractMatch(b *Builder, args []*plan.Expr) *plan.Expr {
 func regexpExtractAll(b *Builder, args []*plan.Expr) *plan.Expr {
 	pattern, _ := b.regexpPattern(args, 3, "")
 	return b.Call("sql_regexp_extract_all", args[0], pattern, args[2])
+}
+
+// namedGroups returns the constant names in args[2], and the result of extract for as many groups of s.
+func (b *Builder) namedGroups(s *plan.Expr, args []*plan.Expr, extract buildFunc) (names []string, groups []*plan.Expr) {
+	pattern := plan.String(b.literalText(args[1]))
+	for i := range b.literalInteger(b.Function("len", args[2])) {
+		b.Spend()
+		number := plan.Integer(i + 1)
+		names = append(names, b.literalText(b.Operator("index", args[2], number)))
+		groups = append(groups, extract(b, append([]*plan.Expr{s, pattern, number}, args[3:]...)))
+		if len(names) > builtin.CompileConstant([]byte(pattern.Text)).Groups() {
+			b.Fail(fault.SQLType, "the pattern has fewer groups than there are names", "put each part in parentheses")
+		}
+	}
+	return names, groups
+}
+
+func regexpExtractStruct(b *Builder, args []*plan.Expr) *plan.Expr {
+	return b.unlessNull(args[0], func(s *plan.Expr) *plan.Expr { return b.structOf(b.namedGroups(s, args, regexpExtract)) })
+}
+
+func regexpExtractStructs(b *Builder, args []*plan.Expr) *plan.Expr {
+	return b.unlessNull(args[0], func(s *plan.Expr) *plan.Expr {
+		names, lists := b.namedGroups(s, args, regexpExtractAll)
+		return b.transform(b.Function("list_zip", lists...), func(match *plan.Expr) *plan.Expr {
+			return b.structOf(names, b.members(match))
+		})
+	})
 }
 
 func regexpReplace(b *Builder, args []*plan.Expr) *plan.Expr {

@@ -10,14 +10,16 @@ import (
 
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
-	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
 )
 
 // Function applies a scalar function of SQL, of NSPL or of the user, in that order of preference.
+// precedesUserFunction gives the exceptions.
 func (b *Builder) Function(name string, args ...*plan.Expr) *plan.Expr {
+	if def := b.findUserFunction(name); def != nil && b.function == "" && !precedesUserFunction(name) {
+		return b.userFunction(def, slices.Clone(args))
+	}
 	return b.callAs(cmp.Or(b.function, name), name, args)
 }
 
@@ -132,26 +134,12 @@ func (b *Builder) nsplArguments(f *expr.Function, args []*plan.Expr) []*plan.Exp
 	return args
 }
 
-// findUserFunction returns the definition of a user's function, or nil.
-func (b *Builder) findUserFunction(name string) *ast.CreateUDF {
-	if b.env.Catalog == nil {
-		return nil
-	}
-	ref := ident.Ref{Kind: ident.KindUDF, Name: ident.Name(strings.ToLower(strings.TrimPrefix(name, ast.UDFPrefix)))}
-	def, _ := b.env.Catalog.Find(ref).(*ast.CreateUDF)
-	return def
-}
-
-func (b *Builder) userFunction(def *ast.CreateUDF, args []*plan.Expr) *plan.Expr {
-	for i, p := range def.Args[:min(len(args), len(def.Args))] {
-		args[i] = b.Coerce(args[i], p.Type)
-	}
-	return b.Call(ast.UDFPrefix+string(def.DefName()), args...)
-}
-
 // rejectCall reports why no function matches a call.
 func (b *Builder) rejectCall(name string, args []*plan.Expr) {
 	candidates := overloadsByName[name]
+	if alternative, omitted := Omitted(name); omitted && len(candidates) == 0 {
+		b.Fail(fault.SQLUnsupported, b.function+" is not supported", alternative)
+	}
 	if len(candidates) == 0 {
 		b.Fail(fault.SQLName, "there is no function `"+name+"`",
 			cmp.Or(suggestion(name, FunctionNames()), "the manual's page on SQL functions lists them"))

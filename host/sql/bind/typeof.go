@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bind
+
+import (
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/host/sql/scalar"
+)
+
+// typeOf binds typeof(x). One of our types can stand for several of DuckDB, as BIGINT does for INTEGER and
+// HUGEINT. The call is therefore rejected unless the type, or the way in which x is written, tells which.
+func (c *clause) typeOf(call *ast.SQLExpr) *plan.Expr {
+	if len(call.Args) != 1 {
+		c.Fail(fault.SQLType, "typeof takes one argument", "write typeof(x)")
+	}
+	x := call.Args[0]
+	value := c.expression(x)
+	t := value.Type
+	isFlat := t.LeafType().IsScalar()
+	var name string // of the innermost elements, if it is not ours
+	switch {
+	case x.Kind == ast.SQLNull:
+		name = `"NULL"`
+	case x.Kind == ast.SQLNumber && value.IsInteger() && value.Int == int64(int32(value.Int)):
+		name = "INTEGER"
+	case x.Kind == ast.SQLNumber && value.Is(types.Decimal) && !strings.Contains(x.Text, "."):
+		name = "HUGEINT"
+	case t.Logical == plan.Instant && isFlat:
+		name = "TIMESTAMP WITH TIME ZONE"
+	case x.Kind == ast.SQLCast && isFlat:
+		name = x.TypeName
+	case x.Kind != ast.SQLNumber && x.Kind != ast.SQLColumn && t.Contains(standsForSeveral):
+		c.Fail(fault.SQLUnsupported, "typeof of a computed "+scalar.TypeName(t)+" is not supported",
+			"DESCRIBE VIEW name shows the types of columns")
+	}
+	if name == "" {
+		return plan.String(strings.ReplaceAll(scalar.TypeName(t), "REAL", "FLOAT"))
+	}
+	return plan.String(name + strings.Repeat("[]", t.Depth()))
+}
+
+func standsForSeveral(t types.Type) bool {
+	return t.Scalar.Integer() || t.Scalar == types.Decimal || t.Scalar == types.Datetime || t.IsTuple()
+}
