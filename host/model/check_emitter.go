@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"maps"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -24,6 +25,9 @@ func (n *node) emitter() {
 		return
 	}
 	plan.Inputs = n.inputs(def.Inputs)
+	plan.NonFinite = slices.ContainsFunc(plan.Inputs, func(in Input) bool {
+		return in.Relay != nil && ast.IsGenerated(n.b.c.now.Find(in.Relay.Ref))
+	})
 	if !n.changes(def, plan) {
 		return
 	}

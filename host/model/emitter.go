@@ -18,9 +18,11 @@ type Emitter struct {
 	Node
 	// Definition is that of Node, with its type.
 	Definition *ast.CreateEmitter
-	Client     *Client
-	Sink       Sink
-	Retry      Retry
+	// NonFinite is set if it reads a table or view of SQL; see codec.AllowNonFinite.
+	NonFinite bool
+	Client    *Client
+	Sink      Sink
+	Retry     Retry
 	// Codec encodes the rows that Construct builds. Both are nil if the sink takes no payload; Where
 	// is then the WHERE of the construction, if there is one.
 	Codec     *Codec

@@ -31,6 +31,9 @@ func AppendFloat(dst []byte, f float64, bits int) []byte {
 	smallest := 1e-4
 	if bits == 32 {
 		smallest = float64(float32(smallest))
+		if shortestIsTied(f) {
+			bits = 64
+		}
 	}
 	switch {
 	case math.IsNaN(f):
@@ -45,6 +48,15 @@ func AppendFloat(dst []byte, f float64, bits int) []byte {
 		dst = append(dst, ".0"...)
 	}
 	return dst
+}
+
+// shortestIsTied reports whether the shortest text of a float32 is halfway to its neighbor, or is one of two
+// that are equally close. DuckDB then writes the digits of a DOUBLE.
+func shortestIsTied(f float64) bool {
+	short, long := strconv.FormatFloat(f, 'e', -1, 32), strconv.FormatFloat(f, 'e', -1, 64)
+	written, _ := strconv.ParseFloat(short, 64)
+	mirrored := written + (written - f)
+	return written != f && float64(float32(mirrored)) == mirrored || len(long) == len(short)+1 && strings.Contains(long, "5e")
 }
 
 // AppendDecimal appends a decimal of type t. A type without whole digits has no zero before the point.
@@ -92,6 +104,9 @@ func bareNumber(s []byte) []byte {
 // ParseFloat reads a float of the given width in bits. A number beyond its range is infinite.
 func ParseFloat(s []byte, bits int) (f float64, ok bool) {
 	s = bareNumber(s)
+	if bytes.HasPrefix(s, []byte("+-")) { // DuckDB accepts this
+		s = s[1:]
+	}
 	f, ok = scan.Float(s, bits)
 	if ok && s[0] == '-' {
 		f = math.Copysign(f, -1) // of a NaN too

@@ -3,12 +3,15 @@
 package sqlfunc
 
 import (
+	"bytes"
 	"crypto/md5"
 	"crypto/sha1"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/hex"
+	"math/bits"
 	"strconv"
+	"unicode/utf8"
 
 	"github.com/nervix-go/nervix/host/expr/builtin"
 )
@@ -56,6 +59,41 @@ func FromBase64(r *builtin.Row, s []byte) {
 	r.Text, err = base64.StdEncoding.AppendDecode(r.Text, s)
 	if err != nil {
 		r.Defect = notBase64
+	}
+}
+
+var unknownDecodeMode = &builtin.Defect{Text: "the mode must be strict, replace or ignore"}
+
+// Decode reads UTF-8. mode says whether an invalid sequence fails, becomes a ? for each byte, or is dropped.
+func Decode(r *builtin.Row, blob, mode []byte) {
+	switch {
+	case utf8.Valid(blob), bytes.EqualFold(mode, []byte("strict")):
+		r.Write(builtin.ToUTF8(r, blob))
+	case bytes.EqualFold(mode, []byte("ignore")):
+		charge(r, len(blob))
+		r.Write(bytes.ToValidUTF8(blob, nil))
+	case bytes.EqualFold(mode, []byte("replace")):
+		replaceInvalid(r, blob)
+	default:
+		r.Defect = unknownDecodeMode
+	}
+}
+
+// replaceInvalid counts the byte that breaks a sequence as a part of it, as DuckDB does.
+func replaceInvalid(r *builtin.Row, blob []byte) {
+	for len(blob) > 0 {
+		c, size := utf8.DecodeRune(blob)
+		if c != utf8.RuneError || size > 1 {
+			r.Write(blob[:size])
+			blob = blob[size:]
+			continue
+		}
+		announced := bits.LeadingZeros8(^blob[0])
+		for size < announced && announced <= min(len(blob), utf8.UTFMax) && (size == 1 || !utf8.RuneStart(blob[size-1])) {
+			size++
+		}
+		r.Write([]byte("????")[:size])
+		blob = blob[size:]
 	}
 }
 

@@ -30,6 +30,12 @@ type template struct {
 	next int
 }
 
+// newTemplate starts a call. As in C, a zero byte ends the format.
+func newTemplate(r *builtin.Row, format []byte, args []any) template {
+	format, _, _ = bytes.Cut(format, []byte{0})
+	return template{row: r, rest: format, args: args}
+}
+
 // accept consumes and returns the next byte if it is in a set. Otherwise it returns 0.
 func (t *template) accept(set string) byte {
 	if len(t.rest) == 0 || strings.IndexByte(set, t.rest[0]) < 0 {
@@ -101,7 +107,7 @@ func (t *template) nextPlaceholder(special string) bool {
 
 // Printf writes arguments into placeholders of the form %[n$][flags][width][.precision]verb.
 func Printf(r *builtin.Row, format []byte, args []any) {
-	t := template{row: r, rest: format, args: args}
+	t := newTemplate(r, format, args)
 	for t.nextPlaceholder("%") {
 		start := t.rest
 		index := t.number() - 1
@@ -181,7 +187,7 @@ func (t *template) printfPlaceholder() placeholder {
 // Format writes arguments into placeholders of the form
 // {[n][:[[fill]align][sign][separator][#][0][width][.precision][verb]]}.
 func Format(r *builtin.Row, format []byte, args []any) {
-	t := template{row: r, rest: format, args: args}
+	t := newTemplate(r, format, args)
 	for t.nextPlaceholder("{}") {
 		value := t.argument(t.number())
 		p := placeholder{fill: ' ', precision: -1}

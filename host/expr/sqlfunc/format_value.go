@@ -117,15 +117,17 @@ func (p placeholder) writeFloat(r *builtin.Row, f float64) {
 		if p.align == 0 || p.align == '=' {
 			p.align = '<'
 		}
-	case verb == 0 && p.precision < 0:
+	case verb == 0 && p.precision <= 0:
 		digits = AppendFloat(nil, size, 64)
 	case verb == 'a':
 		digits = strconv.AppendFloat(nil, size, 'x', p.precision, 64)
 		if exponent := len(digits) - 2; digits[exponent] == '0' && !isDigit(digits[exponent-1]) {
 			digits = slices.Delete(digits, exponent, exponent+1)
 		}
-	case verb == 0, p.alternate:
-		digits = fmt.Appendf(nil, "%#.*"+string(cmp.Or(verb, 'g')), precision, size)
+	case verb == 0, verb == 'g' && p.alternate:
+		digits = withTrailingZeros(size, precision)
+	case verb == 'f' && p.alternate && size > 0.5:
+		digits = fmt.Appendf(nil, "%#.*f", precision, size)
 	default:
 		digits = strconv.AppendFloat(nil, size, verb, precision, 64)
 	}
@@ -133,6 +135,18 @@ func (p placeholder) writeFloat(r *builtin.Row, f float64) {
 		digits = bytes.ToUpper(digits)
 	}
 	p.pad(r, p.signOf(math.Signbit(f)), p.grouped(digits))
+}
+
+// withTrailingZeros is %g with all its digits, except for a fraction that is written without an exponent.
+func withTrailingZeros(f float64, precision int) []byte {
+	digits := fmt.Appendf(nil, "%#.*g", precision, f)
+	switch {
+	case digits[0] == '0' && f != 0:
+		return bytes.TrimRight(digits, "0")
+	case digits[len(digits)-1] == '.':
+		return append(digits, '0')
+	}
+	return bytes.Replace(digits, []byte(".e"), []byte("e"), 1)
 }
 
 func (p placeholder) signOf(negative bool) []byte {

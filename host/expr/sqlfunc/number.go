@@ -26,6 +26,9 @@ func LogGamma(x float64) float64 {
 	if math.IsInf(x, 0) {
 		return math.Inf(1)
 	}
+	if size := math.Abs(x); size < 0x1p-1022 { // see builtin.Ln
+		return -builtin.Ln(size)
+	}
 	result, _ := math.Lgamma(x)
 	return result
 }
@@ -44,7 +47,10 @@ func NextAfter(r *builtin.Row, x, y float64) float64 {
 // FloorRemainder is the remainder with the sign of the divisor.
 func FloorRemainder(x, y float64) float64 {
 	remainder := math.Mod(x, y)
-	if remainder != 0 && (remainder < 0) != (y < 0) {
+	switch {
+	case remainder == 0:
+		return 0
+	case (remainder < 0) != (y < 0):
 		return remainder + y
 	}
 	return remainder
@@ -59,7 +65,13 @@ func Round(r *builtin.Row, x float64, places int64) float64 {
 }
 
 // RoundEven is Round with halves to even.
-func RoundEven(x float64, places int64) float64 { return roundScaled(x, places, math.RoundToEven) }
+func RoundEven(x float64, places int64) float64 {
+	if places <= 0 || places > 308 || !isFinite(x) {
+		return roundScaled(x, places, math.RoundToEven)
+	}
+	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(x, 'f', int(places), 64), 64)
+	return rounded
+}
 
 // Truncate drops the digits after some decimal places.
 func Truncate(x float64, places int64) float64 { return roundScaled(x, places, math.Trunc) }

@@ -70,12 +70,16 @@ func RegexpExtractAll(r *builtin.Row, s, pattern []byte, group int64) {
 		if !matched {
 			r.Ends[len(r.Ends)-1] = builtin.NullItem
 		}
-		from = max(match[1], afterCharacter(s, from))
+		from = max(match[1], afterCharacter(s, match[0]))
 	}
 }
 
 // RegexpSplit adds the parts between matches as items.
 func RegexpSplit(r *builtin.Row, s, pattern []byte) {
+	if len(pattern) == 0 {
+		Split(r, s, nil)
+		return
+	}
 	search := r.NewSearch(s, pattern)
 	from := 0
 	for from < len(s) {

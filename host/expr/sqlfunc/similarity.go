@@ -4,12 +4,11 @@ package sqlfunc
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/expr/builtin"
 	"github.com/nervix-go/nervix/host/expr/loop"
 )
-
-// The functions in this file compare bytes and not characters, as DuckDB does.
 
 var (
 	unequalLengths = &builtin.Defect{Text: "the strings must have the same length"}
@@ -17,11 +16,19 @@ var (
 	tooManyPairs   = &builtin.Defect{Overflow: true, Text: "the product of the lengths exceeds 16,777,216; shorten a string"}
 )
 
-// maxPairs bounds the time and memory of the functions that compare each byte with each other.
+// maxPairs bounds the time and memory of the functions that compare each character with each other.
 const maxPairs = 1 << 24
 
-// admitPairs accounts for comparing all pairs of bytes, or fails the row if there are too many.
-func admitPairs(r *builtin.Row, a, b []byte) bool {
+// OnCharacters adapts a function of this file to two strings. The function may modify its arguments.
+func OnCharacters[R any](compare func(r *builtin.Row, a, b []rune) R) func(r *builtin.Row, a, b []byte) R {
+	return func(r *builtin.Row, a, b []byte) R {
+		charge(r, 4*(len(a)+len(b)))
+		return compare(r, bytes.Runes(a), bytes.Runes(b))
+	}
+}
+
+// admitPairs accounts for comparing all pairs of characters, or fails the row if there are too many.
+func admitPairs(r *builtin.Row, a, b []rune) bool {
 	if len(a)*len(b) > maxPairs {
 		r.Defect = tooManyPairs
 		return false
@@ -31,7 +38,7 @@ func admitPairs(r *builtin.Row, a, b []byte) bool {
 }
 
 // Hamming is the number of positions at which two strings differ.
-func Hamming(r *builtin.Row, a, b []byte) (n int64) {
+func Hamming(r *builtin.Row, a, b []rune) (n int64) {
 	if len(a) != len(b) {
 		r.Defect = unequalLengths
 		return 0
@@ -42,22 +49,25 @@ func Hamming(r *builtin.Row, a, b []byte) (n int64) {
 	return n
 }
 
-// Jaccard is the number of distinct bytes in both strings, divided by that in either.
-func Jaccard(r *builtin.Row, a, b []byte) float64 {
+// Jaccard is the number of distinct characters in both strings, divided by that in either.
+func Jaccard(r *builtin.Row, a, b []rune) float64 {
 	if len(a) == 0 || len(b) == 0 {
 		r.Defect = emptyString
 	}
-	var seen [256]byte // bit 0 stands for a, and bit 1 for b
-	for side, s := range [][]byte{a, b} {
-		for _, c := range s {
-			seen[c] |= 1 << side
+	slices.Sort(a)
+	slices.Sort(b)
+	a, b = slices.Compact(a), slices.Compact(b)
+	common := 0
+	for _, c := range a {
+		if _, found := slices.BinarySearch(b, c); found {
+			common++
 		}
 	}
-	return float64(bytes.Count(seen[:], []byte{3})) / float64(len(seen)-bytes.Count(seen[:], []byte{0}))
+	return float64(common) / float64(len(a)+len(b)-common)
 }
 
 // Levenshtein is the least number of insertions, deletions and substitutions that turn a into b.
-func Levenshtein(r *builtin.Row, a, b []byte) int64 {
+func Levenshtein(r *builtin.Row, a, b []rune) int64 {
 	if !admitPairs(r, a, b) {
 		return 0
 	}
@@ -82,7 +92,7 @@ func Levenshtein(r *builtin.Row, a, b []byte) int64 {
 }
 
 // DamerauLevenshtein is Levenshtein with the exchange of neighbors as a further edit.
-func DamerauLevenshtein(r *builtin.Row, a, b []byte) int64 {
+func DamerauLevenshtein(r *builtin.Row, a, b []rune) int64 {
 	if !admitPairs(r, a, b) {
 		return 0
 	}
@@ -94,7 +104,7 @@ func DamerauLevenshtein(r *builtin.Row, a, b []byte) int64 {
 		}
 		return int(table[(i-1)*len(b)+j-1])
 	}
-	var lastInA [256]int // the latest position of each byte, from 1
+	lastInA := map[rune]int{} // the latest position of each character, from 1
 	for i, x := range a {
 		lastInB := 0 // the latest position of x
 		for j, y := range b {
@@ -113,15 +123,15 @@ func DamerauLevenshtein(r *builtin.Row, a, b []byte) int64 {
 }
 
 // Jaro is the Jaro similarity, from 0 to 1.
-func Jaro(r *builtin.Row, a, b []byte) float64 {
+func Jaro(r *builtin.Row, a, b []rune) float64 {
 	if len(a)*len(b) == 0 || !admitPairs(r, a, b) {
 		return float64(loop.Bit(len(a)+len(b) == 0))
 	}
-	// Each byte of a matches the first free, equal byte of b within a window.
+	// Each character of a matches the first free, equal character of b within a window.
 	window := max(max(len(a), len(b))/2-1, 0)
 	charge(r, len(b))
 	taken := make([]bool, len(b))
-	var matched []byte
+	var matched []rune
 	for i, c := range a {
 		for j := max(i-window, 0); j <= min(i+window, len(b)-1); j++ {
 			if !taken[j] && b[j] == c {
@@ -145,8 +155,8 @@ func Jaro(r *builtin.Row, a, b []byte) float64 {
 	return (matches/float64(len(a)) + matches/float64(len(b)) + (matches-float64(misplaced/2))/matches) / 3
 }
 
-// JaroWinkler raises a Jaro similarity above 0.7 for a common prefix of up to four bytes.
-func JaroWinkler(r *builtin.Row, a, b []byte) float64 {
+// JaroWinkler raises a Jaro similarity above 0.7 for a common prefix of up to four characters.
+func JaroWinkler(r *builtin.Row, a, b []rune) float64 {
 	similarity := Jaro(r, a, b)
 	prefix := 0
 	for similarity > 0.7 && prefix < min(len(a), len(b), 4) && a[prefix] == b[prefix] {

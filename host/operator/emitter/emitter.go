@@ -23,7 +23,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
-	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/storage/keyed"
@@ -142,7 +141,7 @@ func newEncoder(plan *model.Emitter) codec.Encoder {
 
 // withFloatsOf lets a new encoder write NaN and infinities if the emitter reads a table or view of SQL.
 func withFloatsOf[E codec.Encoder](plan *model.Emitter, encoder E) E {
-	if slices.ContainsFunc(plan.Inputs, func(in model.Input) bool { return ast.IsGenerated(in.Relay.Definition) }) {
+	if plan.NonFinite {
 		codec.AllowNonFinite(encoder)
 	}
 	return encoder

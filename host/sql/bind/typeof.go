@@ -20,6 +20,9 @@ func (c *clause) typeOf(call *ast.SQLExpr) *plan.Expr {
 	}
 	x := call.Args[0]
 	value := c.expression(x)
+	for x.Kind == ast.SQLOperator && x.Text == "negate" {
+		x = x.Args[0]
+	}
 	t := value.Type
 	isFlat := t.LeafType().IsScalar()
 	var name string // of the innermost elements, if it is not ours

@@ -16,8 +16,11 @@ var omissions = []struct{ names, alternative string }{
 	{"assert_true", "write CASE WHEN condition THEN x ELSE error('message') END"},
 	{"binom", "use factorial or lgamma"},
 	{"decimal_division", "write CAST(a / b AS DECIMAL(18,2)), for example"},
-	{"equi_width_bins is_histogram_other_bin histogram_exact", "group by floor(x / width)"},
-	{"switch constant_or_null invoke", "use CASE"},
+	{"equi_width_bins is_histogram_other_bin", "group by floor(x / width)"},
+	{"constant_or_null invoke", "use CASE"},
+	{"remap_struct", "use struct_pack or a cast"},
+	{"json_copy_*", "use strftime"},
+	{"json_group_structure", "write json_structure(json_group_array(x))"},
 	{"collate_* icu_* create_sort_key index_key", "compare or sort by lower(strip_accents(s))"},
 	{"bit_position bitstring* get_bit set_bit", "there is no type BIT; use an integer with &, | and <<"},
 	{"enum_*", "there is no type ENUM; use VARCHAR"},
@@ -37,6 +40,9 @@ var omissions = []struct{ names, alternative string }{
 
 // Omitted reports whether a function is known not to be supported, and what to use instead.
 func Omitted(name string) (alternative string, ok bool) {
+	if alternative, ok = omittedAggregates[name]; ok {
+		return alternative, true
+	}
 	for _, o := range omissions {
 		for pattern := range strings.FieldsSeq(o.names) {
 			prefix, isPrefix := strings.CutSuffix(pattern, "*")

@@ -72,13 +72,13 @@ func init() {
 	})
 	register("Similarity", []function{
 		{"levenshtein|editdist3(a VARCHAR, b VARCHAR)", fallible("sql_levenshtein"),
-			"The number of bytes to insert, delete or replace.", "levenshtein('rain', 'brawn') = 2"},
+			"The number of characters to insert, delete or replace.", "levenshtein('rain', 'brawn') = 2"},
 		{"damerau_levenshtein(a VARCHAR, b VARCHAR)", fallible("sql_damerau_levenshtein"),
 			"`levenshtein`, with an exchange of neighbors as one edit.", "damerau_levenshtein('rain', 'rian') = 1"},
 		{"hamming|mismatches(a VARCHAR, b VARCHAR)", fallible("sql_hamming"),
-			"The number of bytes that differ in strings of one length.", "hamming('rain', 'ruin') = 1"},
+			"The number of characters that differ in strings of one length.", "hamming('rain', 'ruin') = 1"},
 		{"jaccard(a VARCHAR, b VARCHAR)", fallible("sql_jaccard"),
-			"The share of distinct bytes that occur in both.", "jaccard('abc', 'bcd') = 0.5"},
+			"The share of distinct characters that occur in both.", "jaccard('abc', 'bcd') = 0.5"},
 		{"jaro_similarity(a VARCHAR, b VARCHAR, [cutoff DOUBLE])", similarity("sql_jaro_similarity"),
 			"The Jaro similarity from 0 to 1, or 0 below the cutoff.", "jaro_similarity('rain', 'ruin') > 0.8"},
 		{"jaro_winkler_similarity(a VARCHAR, b VARCHAR, [cutoff DOUBLE])", similarity("sql_jaro_winkler_similarity"),

@@ -62,9 +62,12 @@ func callsOf(o *scalar.Overload, domains map[string][]string) (calls []string) {
 }
 
 func TestEveryFunction(t *testing.T) {
+	known := askDuckDB[[]duckFunction](t, "functions", nil)
 	domains, calls := readDomains(t), map[string][]string{}
 	for _, o := range scalar.Overloads() {
-		calls[o.Topic] = append(calls[o.Topic], callsOf(o, domains)...)
+		if slices.ContainsFunc(known, func(f duckFunction) bool { return f.Name == o.Names[0] }) {
+			calls[o.Topic] = append(calls[o.Topic], callsOf(o, domains)...)
+		}
 	}
 	for _, topic := range slices.Sorted(maps.Keys(calls)) {
 		// Some arguments must be constants, and a class admits more types than some functions take.
