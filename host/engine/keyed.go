@@ -51,6 +51,13 @@ func (i *instance) keyed() *keyedop.Operator {
 	return o
 }
 
+// expandsConstants reports whether the operator is an expander that has inputs, but no ingestor upstream.
+// Its series can be as long as a source, so drains and pauses interrupt it like one.
+func (i *instance) expandsConstants() bool {
+	feed := i.x.hub.Feed(i.ref)
+	return i.ref.Kind == ident.KindExpander && feed != nil && len(feed.Producers) > 0 && len(feed.ExpirySources) == 0
+}
+
 // stateFailed handles a failure to read or commit keyed state. The state in memory may be ahead of the
 // store then, so the execution cannot continue. Unless the stored state is damaged, a new execution
 // starts from it, which lets a domain outlast a full disk.

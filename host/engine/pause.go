@@ -217,6 +217,8 @@ func (p *pause) drainAll(ctx context.Context) error {
 	for _, c := range p.drained() {
 		if c.role == source {
 			p.undoLater(c.x, c.hold(reason))
+		} else if c.expandsConstants() {
+			p.undoLater(c.x, c.keyed().Throttle())
 		}
 	}
 	for _, stage := range p.whole.stages() {

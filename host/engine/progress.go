@@ -117,6 +117,9 @@ func (p *Progress) add(t *topology) {
 		if model.EmitsOneRow(c.plan.Definition) {
 			p.Constants++
 		}
+		if endless && c.expandsConstants() { // the drain would not complete its series
+			p.Busy = p.Busy || c.activity().Has(inFlight)
+		}
 		if o := c.keyed(); o != nil && p.Failing == "" {
 			if err := o.Observe().Blocked; err != nil {
 				p.Failing = c.ref.String() + ": its results are not acknowledged: " + err.Error()

@@ -74,6 +74,7 @@ type Operator struct {
 	// on which rows are late.
 	watermark atomic.Int64
 	paused    atomic.Int32 // counts the pauses in effect
+	throttled atomic.Int32 // counts the calls of Throttle in effect
 	retiring  atomic.Bool
 	closing   atomic.Bool
 	ticks     atomic.Int64 // the monotonic time of the last housekeeping
@@ -247,6 +248,16 @@ func (o *Operator) Pause(ctx context.Context) (resume func(), err error) {
 		return nil, err
 	}
 	return resume, nil
+}
+
+// Throttle lets a unit work only while input waits for it, until release is called. What the operator
+// would emit meanwhile stays in its state, and does not make it busy.
+func (o *Operator) Throttle() (release func()) {
+	o.throttled.Add(1)
+	return func() {
+		o.throttled.Add(-1)
+		o.Wake()
+	}
 }
 
 // await flushes the routes until done holds for every unit that has started.

@@ -177,6 +177,7 @@ func (o *Operator) Activity() runtime.Activity {
 	s := o.sum()
 	due := s.timed && (p.Final || s.nextEvent <= watermark && watermark != origin.NoTime) && o.paused.Load() == 0
 	due = due || (s.differing || o.floorReached(s.awaited, p.Final)) && o.paused.Load() == 0
+	due = due && o.throttled.Load() == 0
 
 	a |= runtime.Applying.If(s.applying)
 	// Input and timers may be waiting for room in the outbox, which only acknowledgements make.

@@ -267,7 +267,10 @@ func (u *unit) work(l *lanes.Lane, now vtime.Logical) (more bool) {
 	return u.step.Again
 }
 
-func (u *unit) stopped() bool { return u.op.paused.Load() > 0 || u.op.closing.Load() }
+func (u *unit) stopped() bool {
+	throttled := u.op.throttled.Load() > 0 && u.input.In == nil && u.outbox.retries == 0
+	return throttled || u.op.paused.Load() > 0 || u.op.closing.Load()
+}
 
 // full reports whether the unit must wait for a commit, a mark or acknowledgements.
 func (u *unit) full() bool {
