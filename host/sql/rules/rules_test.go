@@ -25,6 +25,8 @@ CREATE TABLE b (bk BIGINT, bn BIGINT) FROM STDIN DECODE JSON;
 CREATE TABLE c (ck BIGINT NOT NULL, cn BIGINT NOT NULL) FROM STDIN DECODE JSON;
 CREATE TABLE stock (id BIGINT PRIMARY KEY, price BIGINT) FROM STDIN DECODE JSON;
 CREATE TABLE events (k BIGINT, ts TIMESTAMP, WATERMARK FOR ts AS ts) FROM STDIN DECODE JSON;
+CREATE TABLE visits (page BIGINT, seen TIMESTAMP AS now()) FROM STDIN DECODE JSON;
+CREATE VIEW recent AS SELECT page, seen AS read_at FROM visits;
 `
 
 // Each rule has a file of queries, with their plans before and after it. Use -rewrite to update them.
