@@ -10,12 +10,12 @@ import (
 func TestSQLCandidates(t *testing.T) {
 	catalog := newShop(t, `CREATE TABLE sales ("Unit Price" DOUBLE, ts TIMESTAMP) FROM FILE 'a' DECODE CSV`)
 	for marked, want := range map[string]string{
-		"sel|":                          "SELECT",
-		"SELECT * FROM s|":              "sales SESSION",
-		"SELECT * FROM TUMBLE(or|":      `orders "orders-eu.v2"`,
-		"SELECT a| FROM orders":         "amount avg",
-		"SELECT 7 // 2, e| FROM orders": `"end"`,
-		`SELECT "unit p| FROM sales`:    `"Unit Price"`,
+		"sel|":                           "SELECT",
+		"SELECT * FROM s|":               "sales SESSION",
+		"SELECT * FROM TUMBLE(or|":       `orders "orders-eu.v2"`,
+		"SELECT a| FROM orders":          "amount avg",
+		"SELECT 7 // 2, en| FROM orders": `"end"`,
+		`SELECT "unit p| FROM sales`:     `"Unit Price"`,
 		"SELECT s.| FROM orders o JOIN sales AS s ON true":           `"Unit Price" ts`,
 		"SELECT id FROM orders o gr|":                                "GROUP BY",
 		"SELECT id AS key FROM orders ORDER BY k|":                   "key",

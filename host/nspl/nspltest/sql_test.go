@@ -44,6 +44,8 @@ func sqlTree(v reflect.Value) string {
 		return ""
 	case ast.SQLExpr:
 		return sqlExprTree(x)
+	case [][]int:
+		return fmt.Sprint(x)
 	case types.Type:
 		return x.String()
 	}
@@ -79,9 +81,14 @@ func sqlExprTree(x ast.SQLExpr) string {
 		return cmp.Or(x.Text, "null")
 	case ast.SQLColumn:
 		return strings.ReplaceAll(sqlTree(reflect.ValueOf(x.Names)), ", ", ".")
+	case ast.SQLStar:
+		return "*" + sqlTree(reflect.ValueOf(x.Star))
 	default:
-		text := x.Text + "(" + sqlTree(reflect.ValueOf(x.Args)) + ")"
-		for _, part := range []any{x.Type, x.Distinct, x.Filter, x.Over} {
+		kinds := map[ast.SQLExprKind]string{
+			ast.SQLAny: "any", ast.SQLLambda: "lambda", ast.SQLPosition: "#", ast.SQLColumns: "columns", ast.SQLUnpack: "unpack",
+		}
+		text := kinds[x.Kind] + x.Text + "(" + sqlTree(reflect.ValueOf(x.Args)) + ")"
+		for _, part := range []any{x.Names, x.Query, x.Type, x.TypeName, x.Distinct, x.IgnoreNulls, x.OrderBy, x.Filter, x.Over} {
 			if more := sqlTree(reflect.ValueOf(part)); more != "" {
 				text += "<" + more + ">"
 			}
@@ -94,24 +101,62 @@ func TestSQLLimits(t *testing.T) {
 	const n = 100_000
 	repeat := strings.Repeat
 	for name, text := range map[string]string{
-		"parentheses": "SELECT " + repeat("(", n),
-		"signs":       "SELECT " + repeat("NOT - ", n),
-		"subqueries":  repeat("SELECT * FROM (", n),
-		"windows":     "FROM " + repeat("TUMBLE(", n),
-		"types":       "SELECT a::" + repeat("ARRAY<", n),
-		"chain":       "SELECT a" + repeat(" + a", n),
-		"casts":       "SELECT a" + repeat("::INT", n),
-		"list":        "SELECT a IN (1" + repeat(", 1", n),
-		"joins":       "FROM t" + repeat(" JOIN t USING (k)", n),
-		"unions":      "SELECT 1" + repeat(" UNION SELECT 1", n),
-		"subjects":    "SELECT " + repeat("CASE ", 40) + "a" + repeat(" WHEN 1 THEN 1 WHEN 2 THEN 2 END", 40),
-		"named window": "SELECT " + repeat("lag(a) OVER w, ", 1000) +
-			"FROM t WINDOW w AS (ORDER BY a" + repeat(", a", 1000) + ")",
+		"parentheses":       "SELECT " + repeat("(", n),
+		"signs":             "SELECT " + repeat("NOT - ", n),
+		"subqueries":        repeat("SELECT * FROM (", n),
+		"windows":           "FROM " + repeat("TUMBLE(", n),
+		"types":             "SELECT a::" + repeat("ARRAY<", n),
+		"chain":             "SELECT a" + repeat(" + a", n),
+		"casts":             "SELECT a" + repeat("::INT", n),
+		"list":              "SELECT a IN (1" + repeat(", 1", n),
+		"joins":             "FROM t" + repeat(" JOIN t USING (k)", n),
+		"unions":            "SELECT 1" + repeat(" UNION SELECT 1", n),
+		"scalar subqueries": repeat("SELECT 1 = (", n),
+		"EXISTS":            repeat("FROM t WHERE EXISTS (", n),
+		"WITH":              repeat("WITH w AS (", n),
+		"operands":          repeat("(", n),
+		"structs":           "SELECT " + repeat("{a: ", n),
+		"lambdas":           "SELECT " + repeat("f(lambda x: ", n),
+		"methods":           "SELECT a" + repeat(".f()", n),
+		"position":          "SELECT " + repeat("position(", n),
+		"nested joins":      "FROM t" + repeat(" JOIN t", n),
+		"pivots":            "FROM t" + repeat(" UNPIVOT (v FOR n IN (a))", n),
+		"nested sets":       "FROM t GROUP BY " + repeat("GROUPING SETS (", n),
+		"cube":              "FROM t GROUP BY CUBE (a" + repeat(", a", 8) + ")",
+		"rollups":           "FROM t GROUP BY a" + repeat(", ROLLUP (a)", 9),
+		"pattern groups":    "FROM t MATCH_RECOGNIZE (ORDER BY ts PATTERN " + repeat("(", n),
+		"pattern states":    "FROM t MATCH_RECOGNIZE (ORDER BY ts PATTERN ((a{20}){20})",
 	} {
 		_, errs := parse.Text(text)
 		if len(errs) != 1 || errs[0].Code != fault.SQLLimit {
 			t.Errorf("%s: got %v, want one %s", name, errs, fault.SQLLimit)
 		}
+	}
+}
+
+func TestSubqueriesCountOneLevelEach(t *testing.T) {
+	for _, level := range []string{"SELECT * FROM (", "SELECT 1 = (", "SELECT 1 IN (", "SELECT EXISTS ("} {
+		for _, n := range []int{parse.MaxSQLNesting, parse.MaxSQLNesting + 1} {
+			_, errs := parse.Text(strings.Repeat(level, n) + "SELECT a FROM t" + strings.Repeat(")", n))
+			if (len(errs) > 0) != (n > parse.MaxSQLNesting) {
+				t.Errorf("%d times %s: %v", n, level, errs)
+			}
+		}
+	}
+}
+
+func TestTablesOfQuery(t *testing.T) {
+	q := Parse[*ast.QueryStatement](t, `
+WITH a AS (FROM a), w AS (FROM a)
+SELECT (FROM b), sum(1) FILTER (1 IN (FROM c)) OVER o, * REPLACE (ARRAY(FROM d) AS x)
+FROM (PIVOT e ON x IN (1)) JOIN w ON EXISTS (WITH g AS (FROM f) FROM g), range((FROM g)), (VALUES ((FROM h)))
+WINDOW o AS (ORDER BY (FROM i)) EXCEPT FROM j LIMIT (FROM k)`)[0].Query
+	var names string
+	for _, item := range q.Tables() {
+		names += item.Name.Text
+	}
+	if names != "abcdefghijk" {
+		t.Errorf("got the tables %s", names)
 	}
 }
 

@@ -255,6 +255,9 @@ func (p *parser) sqlHint() string {
 	if p.hides() {
 		return ""
 	}
+	if wantsName && word == "SELECT" && p.peek().Kind != lex.Sign && !p.peek().IsWord("FROM") {
+		return "a subquery needs parentheses of its own"
+	}
 	if wantsName && sqlReserved[word] {
 		return word + ` is a keyword; as a name it needs quotes: "` + p.tok.Text + `"`
 	}

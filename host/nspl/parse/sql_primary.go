@@ -50,8 +50,6 @@ func (p *parser) sqlPrimary() *ast.SQLExpr {
 		return p.star(start, nil)
 	case first.IsSign("?"):
 		p.unsupported("a parameter", "write its value into the query")
-	case first.IsWord("SELECT"):
-		p.advising("a subquery needs parentheses of its own", p.fail)
 	case !p.atSQLName():
 		p.fail()
 	}
