@@ -97,7 +97,7 @@ func (r Renaming) inputEdits(c catalog.Catalog, q *ast.Query) (edits []textEdit)
 func (r Renaming) callEdits(c catalog.Catalog, tree ast.Statement) (edits []textEdit) {
 	eachStruct(reflect.ValueOf(tree), func(node any) {
 		call, ok := node.(*ast.SQLExpr)
-		if !ok || call.Callee.Length == 0 {
+		if !ok || call.Callee.Text != call.Text {
 			return
 		}
 		old := ident.Name(strings.TrimPrefix(call.Text, ast.UDFPrefix))
@@ -105,7 +105,7 @@ func (r Renaming) callEdits(c catalog.Catalog, tree ast.Statement) (edits []text
 			return
 		}
 		if name := r(ident.KindUDF, old); name != old {
-			edits = append(edits, textEdit{call.Callee, ast.UDFPrefix + print.SQLName(string(name))})
+			edits = append(edits, textEdit{call.Callee.Span, ast.UDFPrefix + print.SQLName(string(name))})
 		}
 	})
 	return edits

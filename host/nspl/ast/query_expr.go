@@ -5,7 +5,6 @@ package ast
 import (
 	"slices"
 
-	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
@@ -65,12 +64,13 @@ type SQLExpr struct {
 	Query *Query
 	Star  *Star
 	Type  types.Type
-	// TypeName distinguishes the targets of casts that share a Type. It is "JSON", "UUID", "TIMESTAMP" for
-	// one without a zone, "TIMESTAMPTZ", "TIMESTAMP_S", "TIMESTAMP_MS", "INTEGER", "FLOAT" or empty.
-	TypeName string
+	// TypeNames distinguishes the SQL types that share a Type. It has an element for each scalar in Type, also
+	// for the keys of a map: "JSON", "UUID", "TIMESTAMP" for one without a zone, "TIMESTAMPTZ", "TIMESTAMP_S",
+	// "TIMESTAMP_MS", "INTEGER", "FLOAT" or "".
+	TypeNames []string
 
-	// Callee is the place of the function's name in a call. It is empty if the user wrote another form.
-	Callee fault.Span
+	// Callee is the function's name as written. It is empty if another form was reduced to a call.
+	Callee SQLName
 	// The other fields are the optional parts of a call. OrderBy also stands for WITHIN GROUP.
 	Distinct, IgnoreNulls bool
 	OrderBy               []SortKey

@@ -88,7 +88,7 @@ func sqlExprTree(x ast.SQLExpr) string {
 			ast.SQLAny: "any", ast.SQLLambda: "lambda", ast.SQLPosition: "#", ast.SQLColumns: "columns", ast.SQLUnpack: "unpack",
 		}
 		text := kinds[x.Kind] + x.Text + "(" + sqlTree(reflect.ValueOf(x.Args)) + ")"
-		for _, part := range []any{x.Names, x.Query, x.Type, x.TypeName, x.Distinct, x.IgnoreNulls, x.OrderBy, x.Filter, x.Over} {
+		for _, part := range []any{x.Names, x.Query, x.Type, x.TypeNames, x.Distinct, x.IgnoreNulls, x.OrderBy, x.Filter, x.Over} {
 			if more := sqlTree(reflect.ValueOf(part)); more != "" {
 				text += "<" + more + ">"
 			}

@@ -3,6 +3,7 @@
 package parse
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -112,7 +113,11 @@ func (p *parser) tableColumn(s *ast.CreateTable) ast.TableColumn {
 	c := ast.TableColumn{Name: p.anySQLName(classNewName)}
 	if !p.is("AS") {
 		c.Date = p.is("DATE")
+		p.sql.typeNames = nil
 		c.Type = p.sqlType()
+		if slices.Contains(p.sql.typeNames, "JSON") {
+			p.unsupportedAt(p.spanFrom(start), "a column of the type JSON", "use VARCHAR, which the JSON functions also read")
+		}
 		c.Date = c.Date && c.Type.IsScalar()
 	}
 	c.NotNull = p.accept("NOT NULL")

@@ -41,6 +41,8 @@ type sqlState struct {
 	heights  map[*ast.SQLExpr]int // absent for leaves
 	// inLimit is set in the count of LIMIT, where % can mean PERCENT.
 	inLimit bool
+	// typeNames collects the ast.SQLExpr.TypeNames of a type.
+	typeNames []string
 }
 
 var sqlReserved = wordSet(ast.SQLReservedWords)

@@ -25,7 +25,7 @@ func (p *parser) sqlCall(start int, callee ast.SQLName, receiver ...*ast.SQLExpr
 	}
 	if x == nil {
 		x = p.plainCall(start, name, receiver)
-		x.Callee = callee.Span
+		x.Callee = ast.SQLName{Text: name, Span: callee.Span}
 		p.nullTreatment(x)
 		if p.is("ORDER") {
 			p.callOrder(x)

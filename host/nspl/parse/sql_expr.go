@@ -34,10 +34,10 @@ var sqlLevels = map[string]int{
 	"<": sqlLevelCompare, "<=": sqlLevelCompare, ">": sqlLevelCompare, ">=": sqlLevelCompare,
 	"NOT": sqlLevelLike, "BETWEEN": sqlLevelLike, "IN": sqlLevelLike,
 	"LIKE": sqlLevelLike, "ILIKE": sqlLevelLike, "SIMILAR": sqlLevelLike, "GLOB": sqlLevelLike,
-	"||": sqlLevelOther, "~": sqlLevelOther, "!~": sqlLevelOther,
+	"||": sqlLevelOther, "~": sqlLevelLike, "!~": sqlLevelLike,
 	"->": sqlLevelOther, "->>": sqlLevelOther, "&": sqlLevelOther, "|": sqlLevelOther,
 	"<<": sqlLevelOther, ">>": sqlLevelOther, "^@": sqlLevelOther, "&&": sqlLevelOther, "@>": sqlLevelOther,
-	"<@": sqlLevelOther, "<->": sqlLevelOther, "<=>": sqlLevelOther, "~*": sqlLevelOther, "!~*": sqlLevelOther,
+	"<@": sqlLevelOther, "<->": sqlLevelOther, "<=>": sqlLevelOther, "~*": sqlLevelLike, "!~*": sqlLevelLike,
 	"~~": sqlLevelLike, "!~~": sqlLevelLike, "~~*": sqlLevelLike, "!~~*": sqlLevelLike, "~~~": sqlLevelLike,
 	"+": sqlLevelAdd, "-": sqlLevelAdd, "*": sqlLevelMul, "/": sqlLevelMul, "//": sqlLevelMul, "%": sqlLevelMul,
 	"^": sqlLevelPower, "**": sqlLevelPower, "AT": sqlLevelZone, "COLLATE": sqlLevelZone,
@@ -242,9 +242,9 @@ func (p *parser) sqlUnary() *ast.SQLExpr {
 	case p.skipSign("-"):
 		return p.sqlOperator(start, "negate", p.nestedBinary(sqlLevelSign))
 	case p.skipSign("~"):
-		return p.sqlOperator(start, "~", p.nestedBinary(sqlLevelSign))
+		return p.sqlOperator(start, "~", p.nestedBinary(sqlLevelAdd))
 	case p.skipSign("@"):
-		return p.sqlOperator(start, "@", p.nestedBinary(sqlLevelSign))
+		return p.sqlOperator(start, "@", p.nestedBinary(sqlLevelAdd))
 	case p.skipSign("+"):
 		return p.nestedBinary(sqlLevelSign)
 	}

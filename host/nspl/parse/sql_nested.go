@@ -35,9 +35,9 @@ func (p *parser) comprehension(start int, value *ast.SQLExpr) *ast.SQLExpr {
 	case len(parameters) == 1:
 		list = apply("list_filter", condition)
 	default:
-// Filtering first would change the indexes.
-filter := p.sqlLambda(start, parameters, condition)
-return p.sqlNode(start, ast.SQLCall, "list_comprehension", list, filter, p.sqlLambda(start, parameters, value))
+		// Filtering first would change the indexes.
+		filter := p.sqlLambda(start, parameters, condition)
+		return p.sqlNode(start, ast.SQLCall, "list_comprehension", list, filter, p.sqlLambda(start, parameters, value))
 	}
 	return apply("list_transform", value)
 }

@@ -62,7 +62,8 @@ func (p *parser) parenthesized(start int) *ast.SQLExpr {
 		return p.sqlNode(start, ast.SQLCall, "row")
 	}
 	list := p.queryOrExprs()
-	if len(list) == 1 {
+	trailingComma := strings.HasSuffix(p.src[:p.end], ",)")
+	if len(list) == 1 && !trailingComma {
 		return list[0]
 	}
 	return p.sqlNode(start, ast.SQLCall, "row", list...)
@@ -118,7 +119,7 @@ func (p *parser) sqlNamed() *ast.SQLExpr {
 		return p.sqlNode(start, ast.SQLCall, "unhex", p.sqlPrimary())
 	case next.Kind == lex.String && next.Trivia.Length == 0 && p.skipWord("N"):
 		return p.castTo(start, p.sqlPrimary(), types.String)
-	case p.atTypeName() && (next.Kind == lex.String || p.tok.IsWord("TIMESTAMP", "TIME") && next.IsWord("WITH", "WITHOUT")):
+	case p.atTypedLiteral():
 		value := p.sqlNode(start, ast.SQLString, "")
 		x := p.sqlCast(start, "cast", value)
 		text := p.text()
@@ -152,6 +153,25 @@ func (p *parser) userFunction() ast.SQLName {
 	p.advance()
 	name := p.anySQLName(nameClass(ident.KindUDF))
 	return ast.SQLName{Text: string(ast.UDFPrefix) + name.Text, Span: p.spanFrom(start)}
+}
+
+// atTypedLiteral reports whether a literal such as DATE '2026-03-01' or DECIMAL(4,1) '1.5' begins here.
+func (p *parser) atTypedLiteral() bool {
+	if !p.atTypeName() {
+		return false
+	}
+	next := p.peek()
+	if next.IsSign("(") {
+		next = lex.After(p.src, next)
+		for next.Kind == lex.Int || next.IsSign(",") {
+			next = lex.After(p.src, next)
+		}
+		if !next.IsSign(")") {
+			return false
+		}
+		next = lex.After(p.src, next)
+	}
+	return next.Kind == lex.String || next.IsWord("WITH", "WITHOUT") && lex.After(p.src, next).IsWord("TIME", "LOCAL")
 }
 
 // sqlColumn parses a dotted name. It stops before `.*` and `.function(`.
@@ -204,16 +224,17 @@ func (p *parser) sqlCase(start int) *ast.SQLExpr {
 
 // sqlCast parses a type and converts x to it. The function is "cast" or "try_cast".
 func (p *parser) sqlCast(start int, function string, x *ast.SQLExpr) *ast.SQLExpr {
-	name := p.distinctTypeName()
+	p.sql.typeNames = nil
 	target := p.sqlType()
 	x = p.sqlNode(start, ast.SQLCast, function, x)
 	x.Type = target
-	x.TypeName = name
+	x.TypeNames = p.sql.typeNames
 	return x
 }
 
 func (p *parser) castTo(start int, x *ast.SQLExpr, target types.Scalar) *ast.SQLExpr {
 	x = p.sqlNode(start, ast.SQLCast, "cast", x)
 	x.Type = types.Of(target)
+	x.TypeNames = []string{""}
 	return x
 }

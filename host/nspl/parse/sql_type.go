@@ -53,7 +53,7 @@ func (p *parser) atTypeName() bool {
 	return ok || p.tok.IsWord("DECIMAL", "NUMERIC") || missingTypes[p.keyword()] != ""
 }
 
-// distinctTypeName returns the ast.SQLExpr.TypeName of the type at the current token.
+// distinctTypeName returns the element of ast.SQLExpr.TypeNames for the type at the current token.
 func (p *parser) distinctTypeName() string {
 	next := p.peek()
 	if next.IsSign("(") {
@@ -126,6 +126,7 @@ func (p *parser) sqlElementType() types.Type {
 		}
 		return types.VecOf(item)
 	case p.skipWord("DECIMAL", "NUMERIC", "DEC"):
+		p.sql.typeNames = append(p.sql.typeNames, "")
 		if !p.tok.IsSign("(") {
 			return types.DecimalOf(18, 3) // as in DuckDB
 		}
@@ -135,7 +136,15 @@ func (p *parser) sqlElementType() types.Type {
 	if !ok {
 		p.advising("the common types are "+strings.Join(offeredTypes, ", "), p.fail)
 	}
+	p.sql.typeNames = append(p.sql.typeNames, p.distinctTypeName())
 	p.advance()
+	if word == "FLOAT" && p.skipSign("(") {
+		const realBits = 24
+		if p.number().Value <= realBits {
+			scalar = types.F32
+		}
+		p.expectSign(")")
+	}
 	if scalar == types.F64 {
 		p.skipWord("PRECISION")
 	} else if scalar == types.String {

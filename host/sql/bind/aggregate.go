@@ -46,8 +46,11 @@ func (c *clause) aggregate(e *ast.SQLExpr) *plan.Expr {
 
 // addAggregate adds a call to the block, unless an equal one is there, and returns its value.
 func (c *clause) addAggregate(call plan.Call) *plan.Expr {
-	if call.Order == nil && !call.Distinct && call.Function != "any_value" && scalar.IsOrderSensitive(call.Function) {
+	if call.Order == nil && !call.Distinct && scalar.IsOrderSensitive(call.Function) {
 		call.Order = c.from.rowOrder()
+		if len(call.Order) == 0 && slices.Contains([]string{"list", "array_agg", "string_agg"}, call.Function) {
+			call.Order = c.from.elementOrder
+		}
 	}
 	return c.Aggregate(call, func(added *plan.Call) *plan.Expr {
 		for _, old := range c.calls {
@@ -71,6 +74,9 @@ func (c *clause) writtenCall(e *ast.SQLExpr) plan.Call {
 		call.Args = c.expressions(e.Args)
 	}
 	call.Order = c.plainOrder(e.OrderBy)
+	if e.Text == "mode" && len(call.Args) == 0 { // WITHIN GROUP names its argument
+		call.Args = sortValues(call.Order)
+	}
 	if e.Filter != nil {
 		call.Filter = c.condition(e.Filter)
 	}

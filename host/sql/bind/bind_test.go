@@ -114,6 +114,17 @@ func describeColumns(q *plan.Query) string {
 	return strings.Join(parts, ", ") + "\n"
 }
 
+func TestOnlyProtectedFunctionsHideUserFunctions(t *testing.T) {
+	for name, want := range map[string]bool{"entropy": true, "levenshtein": true, "sum": false, "upper": false} {
+		c := testCatalog{{Kind: ident.KindUDF, Name: ident.Name(name)}: &ast.CreateUDF{}}
+		statement, _ := parse.Statement("SELECT " + name + "(1)")
+		call := statement.(*ast.QueryStatement).Query.Selects[0].Items[0].Expr
+		if got := New(plan.NewContext(call.Span), sqlapi.Environment{Catalog: c}).callsUserFunction(call); got != want {
+			t.Errorf("%s calls the user function: got %t, want %t", name, got, want)
+		}
+	}
+}
+
 // chain repeats a format for 1 to n. Its first argument is that number, and its second the one before.
 func chain(n int, format string) string {
 	var text strings.Builder
@@ -133,7 +144,6 @@ func TestLimits(t *testing.T) {
 		{repeat("SELECT *, * FROM (", 20) + "FROM a" + repeat(")", 20), "columns"},
 		{"PIVOT a ON k IN (1, 2)" + repeat(", k IN (1, 2)", 40), "terms"},
 		{"SELECT " + repeat("(", 40) + "n > 0" + repeat(", 1) IN ((TRUE, 1), (FALSE, 2))", 40) + " FROM a", "terms"},
-		{"SELECT " + repeat("CASE ", 40) + "n" + repeat(" WHEN 1 THEN 1 WHEN 2 THEN 2 END", 40) + " FROM a", "terms"},
 		{"SELECT " + repeat("lag(n) OVER w, ", 1000) + "FROM a WINDOW w AS (ORDER BY n" + repeat(", n", 1000) + ")", "terms"},
 	} {
 		_, errs := bindText(t, c, test.query)

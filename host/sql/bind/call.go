@@ -17,6 +17,10 @@ func (c *clause) call(e *ast.SQLExpr) *plan.Expr {
 	switch {
 	case e.Over != nil:
 		return c.windowFunction(e)
+	case c.callsUserFunction(e):
+		prefixed := *e
+		prefixed.Text = ast.UDFPrefix + e.Text
+		e = &prefixed
 	case scalar.IsAggregate(e.Text):
 		return c.aggregateOwner(e).aggregate(e)
 	case scalar.IsWindowFunction(e.Text):

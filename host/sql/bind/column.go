@@ -57,6 +57,8 @@ func (c *clause) resolve(names []ast.SQLName) (value *plan.Expr, members []ast.S
 		return fallback, names[1:]
 	case len(names) == 1 && (first.Text == "current_time" || first.Text == "localtime"):
 		return c.Function("localtime"), nil
+	case len(names) > 1 && first.Text == "alias" && c.aliasIndex(names[1].Text) >= 0:
+		return c.readAlias(names[1]), names[2:]
 	case len(names) == 1:
 		c.mustLookUp(visible, "", first)
 	}
@@ -93,10 +95,16 @@ func (c *clause) unqualified(name ast.SQLName) *plan.Expr {
 			}
 		}
 	}
-	switch {
-	case alias < 0:
+	if alias < 0 {
 		return nil
-	case c.block == nil:
+	}
+	return c.readAlias(name)
+}
+
+// readAlias returns the selected column with a name, if the clause is evaluated late enough to use it.
+func (c *clause) readAlias(name ast.SQLName) *plan.Expr {
+	alias := c.aliasIndex(name.Text)
+	if c.block == nil {
 		return c.selected[alias].value
 	}
 	value := c.alias(alias)

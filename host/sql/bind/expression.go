@@ -3,9 +3,6 @@
 package bind
 
 import (
-	"slices"
-	"strings"
-
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
@@ -168,87 +165,4 @@ func (b *Binder) reuse(value *plan.Expr) *plan.Expr {
 		return false
 	})
 	return value
-}
-
-var logicalTypes = map[string]plan.Logical{
-	"JSON": plan.JSON, "UUID": plan.UUID, "TIMESTAMPTZ": plan.Instant,
-	"TIMESTAMP": plan.LocalTime, "TIMESTAMP_S": plan.LocalTime, "TIMESTAMP_MS": plan.LocalTime,
-}
-
-func castTarget(e *ast.SQLExpr) plan.Type {
-	return plan.Type{Type: e.Type, Logical: logicalTypes[e.TypeName]}
-}
-
-func (c *clause) cast(e *ast.SQLExpr) *plan.Expr {
-	convert := c.Cast
-	if e.Text == "try_cast" {
-		convert = c.TryCast
-	}
-	value := convert(c.expression(e.Args[0]), castTarget(e))
-	if strings.HasPrefix(e.TypeName, "TIMESTAMP_") && e.Type.IsScalar() {
-		return c.Function(strings.ToLower(e.TypeName), value) // it rounds to that precision
-	}
-	return value
-}
-
-func (c *clause) operator(e *ast.SQLExpr) *plan.Expr {
-	// A short chain of || keeps its shape, so that its beginning can be a key of GROUP BY.
-	const longChain = 8
-	operands := e.Args
-	switch e.Text {
-	case "and", "or", "||":
-		if chain := appendChain(nil, e); e.Text != "||" || len(chain) > longChain {
-			operands = chain
-		}
-	case "=", "in":
-		width := len(operands[0].RowElements())
-		if width > 1 && !slices.ContainsFunc(operands, func(x *ast.SQLExpr) bool { return len(x.RowElements()) != width }) {
-			return c.rowMembership(operands[0], operands[1:])
-		}
-	case "between symmetric":
-		x, low, high := c.expression(operands[0]), c.expression(operands[1]), c.expression(operands[2])
-		return plan.Or(c.Operator("between", x, low, high), c.reuse(c.Operator("between", x, high, low)))
-	}
-	if e.Text == "list" || e.Text == "in" && operands[0].Kind != ast.SQLUnpack {
-		return c.Operator(e.Text, c.expressions(operands)...)
-	}
-	values := make([]*plan.Expr, len(operands))
-	for i, operand := range operands {
-		values[i] = c.expression(operand)
-	}
-	return c.Operator(e.Text, values...)
-}
-
-// appendChain appends the operands of a chain of one associative operator.
-func appendChain(list []*ast.SQLExpr, e *ast.SQLExpr) []*ast.SQLExpr {
-	for _, arg := range e.Args {
-		if arg.Kind == ast.SQLOperator && arg.Text == e.Text {
-			list = appendChain(list, arg)
-		} else {
-			list = append(list, arg)
-		}
-	}
-	return list
-}
-
-// rowMembership compares a row with others of its length. It does so element by element, so that the
-// elements can be keys of a join. Inside a row, null equals null.
-func (c *clause) rowMembership(row *ast.SQLExpr, choices []*ast.SQLExpr) *plan.Expr {
-	var lefts, matches []*plan.Expr
-	for _, element := range row.Args {
-		lefts = append(lefts, c.expression(element))
-	}
-	for _, choice := range choices {
-		var equalities []*plan.Expr
-		for i, left := range lefts {
-			right := c.expression(choice.Args[i])
-			op := "="
-			if left.Type.Optional || right.Type.Optional {
-				op = "is not distinct from"
-			}
-			equalities = append(equalities, c.Operator(op, c.reuse(left), right))
-		}
-		matches = append(matches, plan.And(equalities...))
-	}
-	return plan.Or(matches...)
 }

@@ -21,7 +21,8 @@ func (b *Binder) valueRows(written [][]*ast.SQLExpr, around enclosing) *scope {
 	width := len(written[0])
 	for _, row := range written {
 		if len(row) != width {
-			b.FailAt(row[0].Span, fault.SQLType, fmt.Sprintf("this row has %d values, and the first one has %d", len(row), width),
+			b.FailAt(row[0].Span, fault.SQLType,
+				fmt.Sprintf("this row has %d values, and the first one has %d", len(row), width),
 				"write NULL for those that are missing")
 		}
 	}

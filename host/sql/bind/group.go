@@ -19,6 +19,8 @@ type grouping struct {
 	calls []*plan.Call
 	// keysBound is set once GROUP BY is bound.
 	keysBound bool
+	// singleGroup means that the only key is constant, and is left out of the key of the result.
+	singleGroup bool
 	// hasSets means that there are several grouping sets. sets then gets their sorted indexes into keys.
 	hasSets       bool
 	sets          [][]int
@@ -64,10 +66,8 @@ func (c *clause) groupBy(sel *ast.Select) {
 			indexes[n] = append(indexes[n], c.addKey(&c.grouping, value))
 		}
 	}
-	for _, column := range c.selected {
-		if sel.GroupByAll && c.dependsOn(column.value, c.Columns(c.from.node)) && !c.dependsOn(column.value, computed) {
-			c.addKey(&c.grouping, column.value)
-		}
+	if sel.GroupByAll {
+		c.groupByAll(computed)
 	}
 	if c.hasSets {
 		c.sets = keySets(sel.GroupingSets, indexes)
@@ -75,11 +75,33 @@ func (c *clause) groupBy(sel *ast.Select) {
 	c.keysBound = true
 }
 
+// groupByAll groups by the selected values that read FROM, but none of the computed columns.
+func (c *clause) groupByAll(computed plan.ColumnSet) {
+	var constant *plan.Expr
+	for _, column := range c.selected {
+		switch {
+		case c.dependsOn(column.value, computed):
+		case c.dependsOn(column.value, c.Columns(c.from.node)):
+			c.addKey(&c.grouping, column.value)
+		case c.from.indexOf(column.value) >= 0 && (column.syntax == nil || column.syntax.Kind == ast.SQLColumn):
+			constant = column.value
+		}
+	}
+	// A constant column of FROM separates no rows, but with it an empty input has no group.
+	if len(c.keys) == 0 && constant != nil {
+		c.addKey(&c.grouping, constant)
+		c.singleGroup = true
+	}
+}
+
 // group aggregates the rows of s, and expresses its values and the window functions by the keys. It returns
 // the function that does so for other values.
 func (c *clause) group(s *scope) (regroup func(*plan.Expr) *plan.Expr) {
-	regroup = c.aggregateRows(s, &c.grouping, "is neither grouped nor aggregated", "")
+	regroup = c.aggregateRows(s, &c.grouping)
 	c.defineGroupingCalls(s)
+	if c.singleGroup {
+		s.key = s.key[:0]
+	}
 	for i, w := range c.windowCalls {
 		c.windowCalls[i] = windowCall{
 			partition: replaceAll(w.partition, regroup),
@@ -96,12 +118,24 @@ func (c *clause) distinct(s *scope) {
 	for _, value := range s.values() {
 		c.addKey(&g, value)
 	}
-	c.aggregateRows(s, &g, "is used in ORDER BY, but SELECT DISTINCT omits it", "select it too")
-	c.complete(s)
+	// If ORDER BY reads more than the selected values, the first of the equal rows determines their place.
+	withoutKeys := func(part *plan.Expr) *plan.Expr {
+		if g.keyIndex(part) < 0 {
+			return nil
+		}
+		return plan.Null(part.Type)
+	}
+	if slices.ContainsFunc(s.order, func(key plan.SortKey) bool { return !key.Value.Replace(withoutKeys).ReadsNoColumn() }) {
+		c.materialize(s, (*plan.Expr).IsVolatile)
+		s.key = s.values()
+		s.node = c.topRows(s.node, s.key, s.order, 1)
+		return
+	}
+	c.aggregateRows(s, &g)
 }
 
-// aggregateRows adds an Aggregate to s. problem and hint describe a column that is not part of a key.
-func (c *clause) aggregateRows(s *scope, g *grouping, problem, hint string) (regroup func(*plan.Expr) *plan.Expr) {
+// aggregateRows adds an Aggregate to s. Its result is as in group.
+func (c *clause) aggregateRows(s *scope, g *grouping) (regroup func(*plan.Expr) *plan.Expr) {
 	node := &plan.Aggregate{Place: c.step(), Keys: g.keys, Calls: g.calls, Sets: g.sets}
 	node.Input = c.attach(s.node, plan.Exprs(node)...)
 	if g.hasSets {
@@ -113,13 +147,11 @@ func (c *clause) aggregateRows(s *scope, g *grouping, problem, hint string) (reg
 		s.key = append(s.key, plan.Read(key.Column))
 	}
 	s.sequence = nil
+	s.elementOrder = nil
 	if len(g.keys) == 0 && !g.hasSets {
 		s.sequence = []plan.SortKey{}
 	}
-	r := &regrouper{
-		clause: c, groups: g, input: c.Columns(node.Input), copies: map[*plan.Column]*plan.Column{},
-		problem: problem, hint: hint,
-	}
+	r := &regrouper{clause: c, groups: g, input: c.Columns(node.Input), copies: map[*plan.Column]*plan.Column{}}
 	s.replaceValues(r.regroup)
 	return r.regroup
 }
@@ -130,8 +162,7 @@ type regrouper struct {
 	groups *grouping
 	input  plan.ColumnSet
 	// copies maps the columns of deferred steps to those of their rewritten copies.
-	copies        map[*plan.Column]*plan.Column
-	problem, hint string
+	copies map[*plan.Column]*plan.Column
 }
 
 func (r *regrouper) regroup(value *plan.Expr) *plan.Expr {
@@ -154,7 +185,7 @@ func (r *regrouper) regroupParts(value *plan.Expr) *plan.Expr {
 		} else if !r.input.Has(part.Column) {
 			return false
 		}
-		r.FailAt(part.Span, fault.SQLGrouping, "the column `"+name+"` "+r.problem, r.hint)
+		r.FailAt(part.Span, fault.SQLGrouping, "the column `"+name+"` is neither grouped nor aggregated", "")
 		return true
 	})
 	return nil

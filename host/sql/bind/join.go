@@ -141,7 +141,9 @@ func (j *joining) joinRows(lateral bool) plan.Node {
 		return &plan.Apply{Place: j.step(), Kind: plan.ApplyLateral, Input: left.node, Subquery: matches, Type: kind}
 	}
 	place := j.step()
-	var node plan.Node = &plan.Join{Place: place, Left: left.node, Right: right.node, Type: kind, On: on, AsOf: j.AsOf, Current: current}
+	var node plan.Node = &plan.Join{
+		Place: place, Left: left.node, Right: right.node, Type: kind, On: on, AsOf: j.AsOf, Current: current,
+	}
 	if lateral {
 		node = &plan.Apply{Place: place, Kind: plan.ApplyLateral, Input: left.node, Subquery: right.node, Type: kind, On: on}
 	}
@@ -173,6 +175,7 @@ func (b *Binder) padWithNulls(s *scope) {
 	own := b.Columns(s.node)
 	s.order = nil
 	s.sequence = nil
+	s.elementOrder = nil
 	b.makeOptional(s, func(value *plan.Expr) bool { return !own.Has(value.Column) || !value.Column.Type.Optional })
 }
 

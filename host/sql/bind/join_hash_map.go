@@ -33,7 +33,8 @@ func (j *joining) lookUpHashMap(hashMap *ast.CreateHashMap) *scope {
 	j.right = &scope{}
 	for _, field := range j.schemaFields(codec) {
 		column := j.NewColumn(string(field.Name.Name), plan.Type{Type: field.Type, Optional: true, Sensitive: field.Sensitive})
-		j.right.bindings = append(j.right.bindings, binding{name: cmp.Or(field.ExternalName, column.Name), value: plan.Read(column)})
+		name := cmp.Or(field.ExternalName, column.Name)
+		j.right.bindings = append(j.right.bindings, binding{name: name, value: plan.Read(column)})
 	}
 	j.rename(j.right, cmp.Or(j.Right.Alias.Text, j.Right.Name.Text), j.Right.Columns)
 	j.bindConditions()

@@ -118,7 +118,8 @@ func (m *matching) variableOf(e *ast.SQLExpr) (variable string) {
 	inspectParts(e, func(part *ast.SQLExpr) bool {
 		name := m.qualifier(part)
 		if name != "" && variable != "" && name != variable {
-			m.FailAt(part.Span, fault.SQLUnsupported, "`"+sqlText(e)+"` reads the rows of two variables", "write one call for each")
+			m.FailAt(part.Span, fault.SQLUnsupported, "`"+sqlText(e)+"` reads the rows of two variables",
+				"write one call for each")
 		}
 		variable = cmp.Or(name, variable)
 		return true

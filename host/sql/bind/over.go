@@ -101,15 +101,21 @@ func (c *clause) frame(f *ast.SQLFrame) plan.Frame {
 }
 
 // orderWindows gives the order of the input to the calls that have none, but depend on one. Without ORDER BY
-// all rows are peers, so a call that asks for peers must stay as it is.
-func (c *clause) orderWindows(order []plan.SortKey) {
+// all rows are peers, so a call that asks for peers must stay as it is. The positions of generated rows also
+// break the ties of an ORDER BY.
+func (c *clause) orderWindows() {
+	order := c.from.rowOrder()
 	for i, w := range c.windowCalls {
 		function, frame := w.call.Function, &w.call.Frame
 		seesAll := frame.Start.Kind == ast.UnboundedPreceding && frame.End.Kind == ast.UnboundedFollowing ||
 			frame.Unit != ast.FrameRows && frame.Start.Kind <= ast.CurrentRow && frame.End.Kind >= ast.CurrentRow
 		switch {
-		case len(w.order) > 0, len(order) == 0, frame.Exclude > ast.ExcludeCurrentRow:
+		case len(order) == 0, frame.Exclude > ast.ExcludeCurrentRow:
 		case slices.Contains([]string{"rank", "dense_rank", "percent_rank", "cume_dist"}, function):
+		case len(w.order) > 0:
+			if !scalar.ReadsFrame(w.call) || frame.Unit == ast.FrameRows {
+				c.windowCalls[i].order = slices.Concat(w.order, c.from.sequence)
+			}
 		case !scalar.ReadsFrame(w.call):
 			c.windowCalls[i].order = order
 		case seesAll && (scalar.IsWindowFunction(function) || scalar.IsOrderSensitive(function)):

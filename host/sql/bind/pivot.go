@@ -38,7 +38,7 @@ func (b *Binder) pivot(p *ast.Pivot, around enclosing) *scope {
 	}
 
 	using := p.Using
-	if using == nil {
+	if using == nil && (p.On != nil || p.GroupBy == nil) {
 		using = []ast.SelectItem{{Expr: &ast.SQLExpr{Kind: ast.SQLCall, Text: "count"}}}
 	}
 	for _, cell := range c.pivotCells(p.On) {
@@ -47,7 +47,8 @@ func (b *Binder) pivot(p *ast.Pivot, around enclosing) *scope {
 		for _, item := range using {
 			names := slices.Clip(cell.names)
 			if len(using) > 1 || item.Alias.Text != "" || names == nil {
-				names = append(names, cmp.Or(item.Alias.Text, strings.ReplaceAll(sqlText(item.Expr), "count(*)", "count_star()")))
+				text := strings.ReplaceAll(sqlText(item.Expr), "count(*)", "count_star()") // as DuckDB spells it
+				names = append(names, cmp.Or(item.Alias.Text, text))
 			}
 			b.reuse(inner.pivotFilter)
 			column := binding{name: strings.Join(names, "_"), value: inner.expression(item.Expr)}
@@ -72,7 +73,10 @@ func (c *clause) pivotCells(columns []ast.PivotColumn) []pivotCell {
 			for _, item := range column.Values {
 				c.spend(len(cell.conditions))
 				added := c.pivotValue(operands, item)
-				combined = append(combined, pivotCell{slices.Concat(cell.names, added.names), slices.Concat(cell.conditions, added.conditions)})
+				combined = append(combined, pivotCell{
+					names:      slices.Concat(cell.names, added.names),
+					conditions: slices.Concat(cell.conditions, added.conditions),
+				})
 			}
 		}
 		cells = combined

@@ -33,6 +33,9 @@ type scope struct {
 	order []plan.SortKey
 	// sequence is not nil if the query itself generates the rows, as VALUES does. It has their positions.
 	sequence []plan.SortKey
+	// elementOrder has the positions of rows that UNNEST has made of other rows, whose own order is unknown.
+	// A list that is collected again keeps its order by them.
+	elementOrder []plan.SortKey
 }
 
 // oneRow returns the input of a SELECT without FROM.
@@ -65,8 +68,10 @@ func (s *scope) rowOrder() []plan.SortKey { return slices.Concat(s.order, s.sequ
 // repeatRows records that each row of s is now repeated, and that position numbers its repetitions.
 func (s *scope) repeatRows(position *plan.Column) {
 	s.key = nil
+	key := plan.SortKey{Value: plan.Read(position)}
+	s.elementOrder = append(slices.Clip(s.elementOrder), key)
 	if s.sequence != nil || len(s.order) > 0 {
-		s.sequence = append(slices.Clip(s.sequence), plan.SortKey{Value: plan.Read(position)})
+		s.sequence = append(slices.Clip(s.sequence), key)
 	}
 }
 
@@ -94,6 +99,7 @@ func (s *scope) replaceValues(replace func(*plan.Expr) *plan.Expr) {
 		s.bindings[i].value = replace(s.bindings[i].value)
 	}
 	s.order = replaceSortValues(s.order, replace)
+	s.elementOrder = replaceSortValues(s.elementOrder, replace)
 	s.sequence = replaceSortValues(s.sequence, replace)
 }
 

@@ -60,7 +60,8 @@ func (b *Binder) selectFrom(sel *ast.Select, orderBy []ast.SortKey, around enclo
 		qualify = replaceAll(qualify, regroup)
 		distinctOn = replaceAll(distinctOn, regroup)
 	} else {
-		c.orderWindows(from.rowOrder())
+		c.orderWindows()
+		s.elementOrder = from.elementOrder
 		s.sequence = from.sequence
 		if len(orderBy) == 0 && !sel.Distinct {
 			s.order = from.order
@@ -114,8 +115,10 @@ func (c *clause) selectedIndex(e *ast.SQLExpr) int {
 	if e.Kind == ast.SQLNumber {
 		return c.position(e, len(c.selected))
 	}
-	// Binding these a second time would give a value that is not equal to the first.
-	if findPart(e, func(part *ast.SQLExpr) bool { return isSubquery(part) || part.Kind == ast.SQLLambda }) != nil {
+	// A repeated item is not bound again if that could give another value. Each subquery and lambda is unique,
+	// and in ORDER BY an alias can hide the column that the item reads.
+	isUnique := func(part *ast.SQLExpr) bool { return isSubquery(part) || part.Kind == ast.SQLLambda }
+	if c.keysBound || findPart(e, isUnique) != nil {
 		return slices.IndexFunc(c.selected, func(column binding) bool { return sameSyntax(column.syntax, e) })
 	}
 	return -1

@@ -28,7 +28,8 @@ func (b *Binder) setOperations(q *ast.Query, around enclosing) *scope {
 		op := sel.Operator
 		if want := len(operands[0].bindings); len(s.bindings) != want && !op.ByName {
 			b.FailAt(sel.Span, fault.SQLType,
-				fmt.Sprintf("this SELECT has %d columns, and the first one of the %s has %d", len(s.bindings), op.Keyword, want),
+				fmt.Sprintf("this SELECT has %d columns, and the first one of the %s has %d",
+					len(s.bindings), op.Keyword, want),
 				"select the same number, with NULL for those that are missing")
 		}
 		continues := op.Keyword == "UNION" && i+1 < len(q.Selects) && q.Selects[i+1].Operator == op

@@ -77,7 +77,8 @@ func (c *clause) findColumns(e *ast.SQLExpr) (found *ast.SQLExpr) {
 			return part.Kind != ast.SQLUnpack
 		}
 		if found != nil && !sameSyntax(found, part) {
-			c.FailAt(part.Span, fault.SQLUnsupported, "different COLUMNS in one expression are not supported", "name the columns")
+			c.FailAt(part.Span, fault.SQLUnsupported, "different COLUMNS in one expression are not supported",
+				"name the columns")
 		}
 		found = part
 		return false
@@ -131,13 +132,17 @@ func (c *clause) choosesName(e *ast.SQLExpr, name string) bool {
 	test := constant.expression(e)
 	switch {
 	case test.Type.IsList():
-		test = plan.Or(c.Function("list_contains", test, text), c.Function("list_contains", test, plan.String(strings.ToLower(name))))
+		lower := c.Lambda("list_transform", []*plan.Expr{test}, 1, func(element []*plan.Expr) *plan.Expr {
+			return c.Function("lower", element...)
+		})
+		test = c.Function("list_contains", c.Function("list_transform", test, lower), c.Function("lower", text))
 	case !test.Is(types.Bool):
 		test = c.Function("regexp_matches", text, test)
 	}
 	test = c.Fold(test)
 	if test.Op != plan.OpLiteral && test.Op != plan.OpNull {
-		c.Fail(fault.SQLType, "the argument of COLUMNS must be a constant", "write a star, a regular expression or a list of names")
+		c.Fail(fault.SQLType, "the argument of COLUMNS must be a constant",
+			"write a star, a regular expression or a list of names")
 	}
 	return test.IsBool(true)
 }

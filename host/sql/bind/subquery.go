@@ -65,19 +65,35 @@ func (c *clause) anyComparison(e *ast.SQLExpr) *plan.Expr {
 		return c.Operator("any "+e.Text, c.expression(e.Args[0]), c.expression(e.Args[1]))
 	}
 	s := c.nestedQuery(e.Query)
-	apply := &plan.Apply{Kind: plan.ApplyAny, Op: comparisons[e.Text], Subquery: s.node, Values: s.values()}
+	op := comparisons[e.Text]
+	if len(s.bindings) == 1 {
+		return c.compareWithRows(op, []*plan.Expr{c.expression(e.Args[0])}, s.node, s.values())
+	}
 
-	// Several columns are compared with the elements of a row: singly for equality, and otherwise as a whole.
-	operands := e.Args
-	if len(s.bindings) > 1 {
-		operands = e.Args[0].RowElements()
+	// Several columns are compared with the elements of a row.
+	operands := c.expressions(e.Args[0].RowElements())
+	c.requireColumns(s, len(operands))
+	switch op {
+	case plan.OpEq:
+		return c.compareWithRows(op, operands, s.node, s.values())
+	case plan.OpNe:
+		// Some row differs if some column has a value that differs. Each test needs its own plan.
+		var differences []*plan.Expr
+		for i := range operands {
+			if i > 0 {
+				s = c.nestedQuery(e.Query)
+			}
+			differences = append(differences, c.compareWithRows(op, operands[i:i+1], s.node, s.values()[i:i+1]))
+		}
+		return plan.Or(differences...)
 	}
-	apply.Operands = c.expressions(operands)
-	c.requireColumns(s, len(apply.Operands))
-	if len(s.bindings) > 1 && apply.Op != plan.OpEq {
-		apply.Operands = []*plan.Expr{c.Function("row", apply.Operands...)}
-		apply.Values = []*plan.Expr{c.Function("row", apply.Values...)}
-	}
+	row := func(values []*plan.Expr) []*plan.Expr { return []*plan.Expr{c.Function("row", values...)} }
+	return c.compareWithRows(op, row(operands), s.node, row(s.values()))
+}
+
+// compareWithRows returns `operands op ANY (SELECT values FROM rows)`. It takes ownership of both lists.
+func (c *clause) compareWithRows(op plan.Op, operands []*plan.Expr, rows plan.Node, values []*plan.Expr) *plan.Expr {
+	apply := &plan.Apply{Kind: plan.ApplyAny, Op: op, Operands: operands, Subquery: rows, Values: values}
 	for i, operand := range apply.Operands {
 		pair := c.UnifyCompared(apply.Op, operand, typed(apply.Values[i]))
 		if pair[0].IsVolatile() { // the rules may read an operand several times

@@ -36,7 +36,7 @@ func (c *clause) typeOf(call *ast.SQLExpr) *plan.Expr {
 	case t.Logical == plan.Instant && isFlat:
 		name = "TIMESTAMP WITH TIME ZONE"
 	case x.Kind == ast.SQLCast && isFlat:
-		name = x.TypeName
+		name = x.TypeNames[len(x.TypeNames)-1]
 	case x.Kind != ast.SQLNumber && x.Kind != ast.SQLColumn && t.Contains(standsForSeveral):
 		c.Fail(fault.SQLUnsupported, "typeof of a computed "+scalar.TypeName(t)+" is not supported",
 			"DESCRIBE VIEW name shows the types of columns")

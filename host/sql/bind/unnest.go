@@ -171,7 +171,8 @@ func (b *Binder) zipNode(z *zip) plan.Node {
 		value := b.Operator("index", plan.Read(row), plan.Integer(int64(i+1)))
 		items = append(items, plan.Definition{Column: item, Value: b.Cast(value, item.Type)})
 	}
-	return plan.Extend(&plan.Unnest{Place: z.place, Input: b.placeholder(), List: rows, Item: row, Ordinal: z.position}, items...)
+	unnest := &plan.Unnest{Place: z.place, Input: b.placeholder(), List: rows, Item: row, Ordinal: z.position}
+	return plan.Extend(unnest, items...)
 }
 
 func (b *Binder) positionColumn() *plan.Column {

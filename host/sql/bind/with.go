@@ -87,6 +87,7 @@ func (b *Binder) share(original *scope) *scope {
 	substitute := func(value *plan.Expr) *plan.Expr { return value.Substitute(copies) }
 	s := *original
 	s.node = node
+	s.elementOrder = nil
 	s.key = replaceAll(s.key, substitute)
 	s.replaceValues(substitute)
 	return &s

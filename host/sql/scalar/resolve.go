@@ -15,11 +15,7 @@ import (
 )
 
 // Function applies a scalar function of SQL, of NSPL or of the user, in that order of preference.
-// precedesUserFunction gives the exceptions.
 func (b *Builder) Function(name string, args ...*plan.Expr) *plan.Expr {
-	if def := b.findUserFunction(name); def != nil && b.function == "" && !precedesUserFunction(name) {
-		return b.userFunction(def, slices.Clone(args))
-	}
 	return b.callAs(cmp.Or(b.function, name), name, args)
 }
 

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bind
+
+import (
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/plan"
+)
+
+var logicalTypes = map[string]plan.Logical{
+	"JSON": plan.JSON, "UUID": plan.UUID, "TIMESTAMPTZ": plan.Instant,
+	"TIMESTAMP": plan.LocalTime, "TIMESTAMP_S": plan.LocalTime, "TIMESTAMP_MS": plan.LocalTime,
+}
+
+// castTarget returns the type of a cast, with the logical types of its parts.
+func castTarget(e *ast.SQLExpr) plan.Type {
+	names := e.TypeNames
+	var refine func(t types.Type) plan.Type
+	refine = func(t types.Type) (refined plan.Type) {
+		switch {
+		case t.Scalar == types.Map:
+			names = names[1:]
+			refined = refine(t.Item())
+		case t.IsList():
+			refined = refine(t.Item())
+		case t.Scalar == types.Struct:
+			members := make([]plan.Type, len(t.Members))
+			for i, member := range t.Members {
+				members[i] = refine(member.Type)
+			}
+			refined = plan.StructOf(make([]string, len(members)), members)
+		default:
+			refined.Logical = logicalTypes[names[0]]
+			names = names[1:]
+		}
+		refined.Type = t
+		return refined
+	}
+	return refine(e.Type)
+}
+
+func (c *clause) cast(e *ast.SQLExpr) *plan.Expr {
+	convert := c.Cast
+	if e.Text == "try_cast" {
+		convert = c.TryCast
+	}
+	value := convert(c.expression(e.Args[0]), castTarget(e))
+	if e.Type.Scalar == types.Datetime && strings.HasPrefix(e.TypeNames[0], "TIMESTAMP_") {
+		return c.Function(strings.ToLower(e.TypeNames[0]), value) // it rounds to that precision
+	}
+	return value
+}
