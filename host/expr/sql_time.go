@@ -76,12 +76,10 @@ func init() {
 		{"sql_round_time(unit STRING, t MOMENT) DATETIME", withTimeUnit(func(r *timeRow, unit sqltime.Part) error {
 			return r.setTime(sqltime.RoundAway(unit, r.time(1)), nil)
 		})},
-		{"sql_date_diff(unit STRING, a MOMENT, b MOMENT) I64", withTimeUnit(func(r *timeRow, unit sqltime.Part) error {
-			return r.setInteger(sqltime.Boundaries(unit, r.time(1), r.time(2)))
-		})},
-		{"sql_date_sub(unit STRING, a MOMENT, b MOMENT) I64", withTimeUnit(func(r *timeRow, unit sqltime.Part) error {
-			return r.setInteger(sqltime.WholeUnits(unit, r.time(1), r.time(2)))
-		})},
+		{"sql_date_diff(unit STRING, a MOMENT, b MOMENT) I64", countUnits(sqltime.Boundaries)},
+		{"sql_date_diff_tz(unit STRING, a MOMENT, b MOMENT) I64", countUnits(sqltime.InstantBoundaries)},
+		{"sql_date_sub(unit STRING, a MOMENT, b MOMENT) I64", countUnits(sqltime.WholeUnits)},
+		{"sql_date_sub_tz(unit STRING, a MOMENT, b MOMENT) I64", countUnits(sqltime.InstantWholeUnits)},
 		{"sql_last_day(t MOMENT) DATE", func(r *timeRow) error { return r.setTime(sqltime.LastDay(r.time(0)), nil) }},
 		{"sql_time_bucket(t MOMENT, width INTERVAL, offset INTERVAL) LIKE t", shiftedTimeBucket},
 		{"sql_time_bucket(t MOMENT, width INTERVAL, origin MOMENT) LIKE t", func(r *timeRow) error {
@@ -153,6 +151,10 @@ func withTimeUnit(fn func(*timeRow, sqltime.Part) error) timeFunc {
 		}
 		return fn(r, unit)
 	}
+}
+
+func countUnits(count func(unit sqltime.Part, a, b time.Time) (int64, error)) timeFunc {
+	return withTimeUnit(func(r *timeRow, unit sqltime.Part) error { return r.setInteger(count(unit, r.time(1), r.time(2))) })
 }
 
 // withTimeFormat limits the second argument, a format, and with it the memory for one result.

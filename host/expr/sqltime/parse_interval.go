@@ -62,7 +62,11 @@ func (p *intervalParser) term() (v temporal.Interval, err error) {
 	case isDigit(p.peek()):
 		return v, ErrRange
 	case digits > 0 && p.skip(':'):
+		clock := p.scanner
 		d, ok := p.minutesAndSeconds()
+		if !p.extended && bytes.Contains(clock[:len(clock)-len(p.scanner)], []byte(":")) {
+			p.scanner = nil // DuckDB ignores whatever follows the seconds
+		}
 		if !ok || !p.atEnd() {
 			return v, errNotInterval
 		}

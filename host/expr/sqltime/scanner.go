@@ -122,7 +122,7 @@ func (s *scanner) offset() (d time.Duration, ok bool) {
 	hours, digits := s.number(2)
 	colon := s.skip(':')
 	minutes, minuteDigits := s.number(2)
-	ok = digits == 2 && minuteDigits != 1
+	ok = digits == 2 && (minuteDigits == 2 || minuteDigits == 0 && !colon)
 	d = time.Duration(60*hours+minutes) * time.Minute
 	if colon && minuteDigits == 2 && s.skip(':') {
 		seconds, digits := s.number(2)

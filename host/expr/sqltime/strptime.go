@@ -167,7 +167,8 @@ func (p *formatParser) choose(system byte) bool {
 func (p *formatParser) resolveDay() (day time.Time, ok bool) {
 	switch p.system {
 	case 'j':
-		return date(p.year, 1, p.yearDay), true
+		day = date(p.year, 1, p.yearDay)
+		return day, day.Year() == p.year
 	case 'V':
 		if p.isoYear < 0 {
 			p.isoYear = p.year

@@ -114,19 +114,32 @@ func Boundaries(p Part, a, b time.Time) (int64, error) {
 // WholeUnits counts the complete units from a to b. A month from January 31 is complete on the last day
 // of February. p must have a Unit.
 func WholeUnits(p Part, a, b time.Time) (int64, error) {
-	unit := &parts[p.Unit()]
-	switch {
-	case unit.months == 0:
-		return Count(p.Unit(), Subtract(b, a))
-	case b.Before(a):
-		n, err := WholeUnits(p, b, a)
+	if b.Before(a) {
+		n, err := InstantWholeUnits(p, b, a)
 		return -n, err
 	}
-	months := monthNumber(b) - monthNumber(a)
-	if Add(a, temporal.Interval{Months: int32(months)}).After(b) {
-		months--
+	return InstantWholeUnits(p, a, b)
+}
+
+// InstantWholeUnits is WholeUnits for TIMESTAMPTZ, which counts months from a even if b is earlier.
+func InstantWholeUnits(p Part, a, b time.Time) (int64, error) {
+	unit := &parts[p.Unit()]
+	if unit.months == 0 {
+		return Count(p.Unit(), Subtract(b, a))
+	}
+	months, direction := monthNumber(b)-monthNumber(a), b.Compare(a)
+	if Add(a, temporal.Interval{Months: int32(months)}).Compare(b) == direction {
+		months -= int64(direction)
 	}
 	return months / unit.months, nil
+}
+
+// InstantBoundaries is Boundaries for TIMESTAMPTZ, where YearWeek counts Mondays.
+func InstantBoundaries(p Part, a, b time.Time) (int64, error) {
+	if p == YearWeek {
+		a, b = Trunc(Week, a), Trunc(Week, b)
+	}
+	return Boundaries(p, a, b)
 }
 
 // RoundAway rounds t to a unit of fixed length. Halves go away from 1970.

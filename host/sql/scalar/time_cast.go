@@ -30,7 +30,7 @@ func (b *Builder) castTime(x *plan.Expr, to plan.Type, try bool) *plan.Expr {
 	case x.Is(types.String) && x.Type.Logical != plan.UUID && timeHints[to.Scalar] != "":
 		return b.parseTime(x, to, try && !isOutOfRange(x, to.Scalar))
 	case x.Is(types.Datetime) && isVarchar(to):
-		return b.SafeCall("sql_timestamp_text", x, ifInstant(x, "+00"))
+		return b.SafeCall("sql_timestamp_text", x, plan.String(ifInstant(x, "+00")))
 	case x.Is(types.Date) && to.Scalar == types.Datetime:
 		return conversion(x, to, try && x.Op != plan.OpLiteral)
 	case isTemporal(x) && isVarchar(to), x.Is(types.Datetime) && (to.Scalar == types.Date || to.Scalar == types.Time):
@@ -39,12 +39,12 @@ func (b *Builder) castTime(x *plan.Expr, to plan.Type, try bool) *plan.Expr {
 	return nil
 }
 
-// ifInstant returns a string literal that is empty unless x is known to be a TIMESTAMPTZ.
-func ifInstant(x *plan.Expr, text string) *plan.Expr {
+// ifInstant returns text if x is known to be a TIMESTAMPTZ, and otherwise "".
+func ifInstant(x *plan.Expr, text string) string {
 	if x.Type.Logical != plan.Instant {
-		text = ""
+		return ""
 	}
-	return plan.String(text)
+	return text
 }
 
 // parseTime converts a text to one of the four types.

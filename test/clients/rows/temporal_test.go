@@ -21,7 +21,8 @@ func TestDatesTimesAndIntervals(t *testing.T) {
 			r.equal("the row", string(r.next(s).AppendJSON(nil, 0)), row)
 		},
 		"a date that no DATETIME holds": func(t *testing.T, n *nodes.Node) {
-			r := newRowSession(t, n, `CREATE SCHEMA s (d STRING); CREATE SCHEMA dated (d DATE);
+			r := newRowSession(t, n, `CREATE SCHEMA s (d STRING);
+				CREATE SCHEMA dated (d DATE);
 				CREATE RELAY r SCHEMA dated UNBRANCHED;
 				CREATE INGESTOR i FROM CLIENT SCHEMA s TO r SET d = CAST(input.d AS DATE);
 				`+toFile+"START;")

@@ -45,7 +45,7 @@ func callsOf(o *scalar.Overload, domains map[string][]string) (calls []string) {
 		var args []string
 		for i, p := range parameters {
 			switch values := parameterValues[p.Type]; {
-			case (p.Type == "VARCHAR" || p.Type == "ANY") && domains["$"+p.Name] != nil:
+			case (p.Type == "VARCHAR" || p.Type == "ANY" || p.Type == "INTERVAL") && domains["$"+p.Name] != nil:
 				args = append(args, "$"+p.Name)
 			case values != nil:
 				args = append(args, values[variant%len(values)])

@@ -103,7 +103,7 @@ time_bucket($width, $time)
 time_bucket($width, $time, $time)
 time_bucket($width, $time, $span)
 time_bucket($width, $moment::TIMESTAMPTZ, $zone)
-time_bucket(INTERVAL 7 HOUR, $moment::TIMESTAMP)
+time_bucket(INTERVAL '1 day 1 hour', $moment::TIMESTAMP)
 generate_series($date, DATE '2026-01-31', INTERVAL '400 months 1 day')
 range($date, DATE '1970-01-01', INTERVAL '-300 months')
 $moment::TIMESTAMP::TIMESTAMP_S
