@@ -12,7 +12,8 @@
 // live in a Scratch that belongs to one lane and is reused; only the result is taken from Env.Alloc. The column of a bare field
 // is the input column itself, retained.
 //
-// A builtin function is a row of the table in functions.go.
+// A builtin function is a row of the table in functions.go. The functions that only compiled SQL calls are
+// registered by topic in the files sql_*.go; see sql_table.go.
 //
 // Rules every node keeps, so that batch size, folding and vectorisation never show in a result:
 //

@@ -4,6 +4,7 @@ package expr
 
 import (
 	"math"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/expr/builtin"
 	"github.com/nervix-go/nervix/host/expr/loop"
@@ -97,6 +98,7 @@ func newSQLCast(a node, from, to types.Type, try bool) node {
 	switch {
 	case from.Scalar == types.String:
 		x.put = sqlParser(to, try)
+		x.text = strings.Replace(x.text, "finite number in the range of that type", "number", 1)
 	case from.Scalar == types.Decimal:
 		x.bound = decimal.MaxText
 		x.write = func(dst []byte, c *column, i int) []byte {

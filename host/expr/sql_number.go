@@ -15,8 +15,8 @@ import (
 // realFunctions are the functions of SQL from one float to another, without their prefix.
 var realFunctions = map[string]func(float64) float64{
 	"ceil": math.Ceil, "floor": builtin.Floor, "trunc": math.Trunc, "round": math.Round, "even": sqlfunc.Even,
-	"sqrt": math.Sqrt, "cbrt": math.Cbrt, "exp": builtin.Exp, "gamma": math.Gamma, "lgamma": sqlfunc.LogGamma,
-	"ln": builtin.Ln, "log2": builtin.Log2, "log10": builtin.Log10,
+	"sqrt": math.Sqrt, "cbrt": math.Cbrt, "exp": sqlfunc.Exp, "gamma": math.Gamma, "lgamma": sqlfunc.LogGamma,
+	"ln": sqlfunc.Ln, "log2": sqlfunc.Log2, "log10": sqlfunc.Log10,
 	"sin": math.Sin, "cos": math.Cos, "tan": math.Tan, "asin": builtin.Asin, "acos": builtin.Acos, "atan": math.Atan,
 	"sinh": math.Sinh, "cosh": math.Cosh, "tanh": math.Tanh, "asinh": math.Asinh, "acosh": math.Acosh, "atanh": math.Atanh,
 
@@ -30,10 +30,8 @@ func init() {
 		registerSQL([]sqlKernel{{SQLPrefix + name + "(x FLOAT) LIKE x", floats(fn)}})
 	}
 	registerSQL([]sqlKernel{
-		{"sql_pow(x F64, y F64) F64", map2(builtin.Pow)},
-		{"sql_log(base F64, x F64) F64", map2(func(base, x float64) float64 {
-			return builtin.Log10(x) / builtin.Log10(base)
-		})},
+		{"sql_pow(x F64, y F64) F64", map2(sqlfunc.Pow)},
+		{"sql_log(base F64, x F64) F64", map2(sqlfunc.Log)},
 		{"sql_atan2(y F64, x F64) F64", map2(builtin.Atan2)},
 		{"sql_fmod(x FLOAT, y LIKE x) LIKE x", map2(sqlfunc.FloorRemainder)},
 		{"sql_nextafter(x FLOAT, y LIKE x) LIKE x", try2(sqlfunc.NextAfter)},

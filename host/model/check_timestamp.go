@@ -318,6 +318,9 @@ func (f timeFields) condition(x ast.Expr) ast.Expr {
 			x = &ast.Binary{Node: not.Node, Op: ast.OpAnd, X: left, Y: right}
 		}
 	}
+	if call, ok := x.(*ast.Call); ok && call.Name.Name == "sql_and" {
+		return f.lazyCondition(call)
+	}
 	and, ok := x.(*ast.Binary)
 	if !ok || and.Op != ast.OpAnd {
 		if f.readBy(x) {
@@ -335,4 +338,21 @@ func (f timeFields) condition(x ast.Expr) ast.Expr {
 		return x
 	}
 	return &ast.Binary{Node: and.Node, Op: ast.OpAnd, X: left, Y: right}
+}
+
+// lazyCondition is condition for the AND of compiled SQL.
+func (f timeFields) lazyCondition(and *ast.Call) ast.Expr {
+	var parts []ast.Expr
+	for _, arg := range and.Args {
+		if part := f.condition(arg); part != nil {
+			parts = append(parts, part)
+		}
+	}
+	switch {
+	case parts == nil:
+		return nil
+	case slices.Equal(parts, and.Args):
+		return and
+	}
+	return &ast.Call{Node: and.Node, Name: and.Name, Args: parts}
 }

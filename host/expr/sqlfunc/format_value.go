@@ -126,7 +126,7 @@ func (p placeholder) writeFloat(r *builtin.Row, f float64) {
 		}
 	case verb == 0, verb == 'g' && p.alternate:
 		digits = withTrailingZeros(size, precision)
-	case verb == 'f' && p.alternate && size > 0.5:
+	case verb == 'f' && p.alternate:
 		digits = fmt.Appendf(nil, "%#.*f", precision, size)
 	default:
 		digits = strconv.AppendFloat(nil, size, verb, precision, 64)

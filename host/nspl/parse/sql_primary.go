@@ -17,6 +17,9 @@ func (p *parser) sqlPrimary() *ast.SQLExpr {
 	switch {
 	case first.Kind == lex.Int, first.Kind == lex.Float, first.Kind == lex.Exponent:
 		p.advance()
+		if p.src[start] == '.' { // its type has no whole digit, but the lexer has added one
+			first.Text = strings.TrimPrefix(first.Text, "0")
+		}
 		return p.sqlNode(start, ast.SQLNumber, first.Text)
 	case first.Kind == lex.String:
 		// A string on a later line continues this one.

@@ -63,9 +63,11 @@ func (w *Warnings) add(f *Faults, failures []Failure, src Source, monoNS int64) 
 // generatedOperands matches the arguments of an aggregate in a view's operator.
 var generatedOperands = regexp.MustCompile(`\(input\.[^)]*\)`)
 
-// sqlDivisions rewords failed divisions. SQL's / and // both compile to NSPL's /, and the first divides
-// even integers and decimals as floats.
-var sqlDivisions = strings.NewReplacer(
+// sqlWording rewords failed casts and divisions. SQL's // compiles to NSPL's /, and in older plans so does /.
+var sqlWording = strings.NewReplacer(
+	"to I64:", "to BIGINT:", "to I16:", "to SMALLINT:", "to I8:", "to TINYINT:",
+	"to U64:", "to UBIGINT:", "to U32:", "to UINTEGER:", "to U16:", "to USMALLINT:", "to U8:", "to UTINYINT:",
+	"to F64:", "to DOUBLE:", "to F32:", "to REAL:", "to BOOL:", "to BOOLEAN:",
 	"`/`: result is NaN or infinite", "division by zero, or a quotient that is NaN or infinite",
 	"`/`: result", "the quotient",
 	"`/`: division", "division",
@@ -78,7 +80,7 @@ func (f *Faults) inSQL(x Failure) Failure {
 	}
 	expressions := f.Definition.Head().Generated.Expressions
 	x.Fields = nil
-	x.Reason = sqlDivisions.Replace(x.Reason)
+	x.Reason = sqlWording.Replace(x.Reason)
 	before, rest, assigned := strings.Cut(x.Reason, "field `")
 	field, after, _ := strings.Cut(rest, "`")
 	switch {

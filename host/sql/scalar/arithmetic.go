@@ -27,6 +27,9 @@ func (b *Builder) arithmetic(op string, args []*plan.Expr) *plan.Expr {
 	if op == "negate" {
 		op = "-"
 	}
+	if len(args) == 2 {
+		args = []*plan.Expr{b.quotedNumber(args[0], args[1]), b.quotedNumber(args[1], args[0])}
+	}
 	for _, x := range args {
 		if !isNumber(x) {
 			b.Fail(fault.SQLType, "`"+op+"` needs numbers, not "+TypeName(x.Type), castHint+"; join text with ||")
@@ -38,10 +41,28 @@ func (b *Builder) arithmetic(op string, args []*plan.Expr) *plan.Expr {
 		return b.binaryArithmetic(op, x, b.widen(args[1]))
 	case op == "+":
 		return x
+	case isWideInteger(x) && x.Text[0] != '-': // the result may be the least BIGINT
+		return b.Number("-" + x.Text)
 	case x.Is(types.U64):
 		return b.binaryArithmetic(op, plan.Integer(0), x)
 	}
 	return plan.Operation(plan.OpNeg, x.Type, x)
+}
+
+// quotedNumber converts x to the type of the other operand if it is a string literal that spells such a
+// number. Beside a decimal, it becomes a DOUBLE. Otherwise x is returned unchanged.
+func (b *Builder) quotedNumber(x, other *plan.Expr) *plan.Expr {
+	if !isStringLiteral(x) || !isNumber(other) || other.Type.Scalar.Integer() && strings.ContainsAny(x.Text, ".eE") {
+		return x
+	}
+	to := plan.Type{Type: other.Type.Type}
+	if other.Is(types.Decimal) {
+		to.Type = doubleType
+	}
+	if number := b.TryCast(x, to); number.Op == plan.OpLiteral {
+		return number
+	}
+	return x
 }
 
 func (b *Builder) binaryArithmetic(op string, x, y *plan.Expr) *plan.Expr {

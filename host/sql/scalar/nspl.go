@@ -54,7 +54,7 @@ func (b *Builder) NSPL(e *plan.Expr, column func(*plan.Column) ast.Expr) ast.Exp
 // nsplOperation translates the operation of e, given the translations of its arguments.
 func nsplOperation(e *plan.Expr, args []ast.Expr) ast.Expr {
 	switch {
-	case lazyKernels[e.Op] != "" && slices.ContainsFunc(e.Args[1:], (*plan.Expr).CanFail):
+	case lazyKernels[e.Op] != "" && slices.ContainsFunc(e.Args[1:], needsGuard):
 		return nsplCall(lazyKernels[e.Op], args...)
 	case floatKernels[e.Op] != "" && e.Args[0].Type.Scalar.Float():
 		return nsplCall(floatKernels[e.Op], args...)
@@ -88,6 +88,13 @@ func nsplOperation(e *plan.Expr, args []ast.Expr) ast.Expr {
 		return lambdaNSPL(e, args)
 	}
 	return nsplComparison(e.Op, e.Args[0].Type.Type, args[0], args[1])
+}
+
+// needsGuard reports whether x can fail, even if only by an overflow.
+func needsGuard(x *plan.Expr) bool {
+	return x.Contains(func(e *plan.Expr) bool {
+		return e.Fallible || (e.Op == plan.OpAdd || e.Op == plan.OpSub || e.Op == plan.OpMul) && !e.Type.Scalar.Float()
+	})
 }
 
 func nsplCall(name string, args ...ast.Expr) ast.Expr {

@@ -30,6 +30,10 @@ func (b *Builder) callAs(written, name string, args []*plan.Expr) *plan.Expr {
 		for i, arg := range args {
 			if p := o.parameter(i); p.exact.IsScalar() {
 				args[i] = b.Coerce(arg, p.exact)
+			} else if p.Type == "INTEGER" && isStringLiteral(arg) {
+				args[i] = b.Coerce(arg, integerType)
+			} else if p.Type == "INTEGER" && isWideInteger(arg) {
+				args[i] = b.Cast(arg, plan.TypeOf(types.U64))
 			}
 		}
 		return b.Fold(o.build(b, args))
@@ -81,7 +85,7 @@ func (b *Builder) argumentCost(x *plan.Expr, p Parameter) int {
 		return costAny
 	case class != nil && class(x):
 		return costClass
-	case class != nil && isNull(x):
+	case class != nil && isNull(x), p.Type == "INTEGER" && (isStringLiteral(x) || isWideInteger(x)):
 		return costParsing
 	case class != nil, !b.coerces(x, p.exact):
 		return costImpossible

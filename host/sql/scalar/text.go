@@ -15,7 +15,7 @@ import (
 
 func init() {
 	register("Text", []function{
-		{"length|len|char_length|character_length(s VARCHAR)", kernel("length"),
+		{"length|len|char_length|character_length|array_length|cardinality(s VARCHAR)", kernel("length"),
 			"The number of characters.", "length('été') = 3"},
 		{"strlen|octet_length(s VARCHAR)", kernel("octet_length"), "The number of bytes in UTF-8.", "strlen('été') = 5"},
 		{"bit_length(s VARCHAR)", kernel("bit_length"), "The number of bits in UTF-8.", "bit_length('ab') = 16"},

@@ -59,6 +59,7 @@ func TestPagesRun(t *testing.T) {
 		"docs/reference/hash-maps.md",
 		"docs/reference/protobuf.md",
 		"docs/reference/sql.md",
+		"docs/reference/sql-functions.md",
 		"docs/reference/user-functions.md",
 		"docs/how-to/test-a-pipeline.md",
 		"docs/how-to/convert-a-file.md",

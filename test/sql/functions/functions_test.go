@@ -75,6 +75,27 @@ func TestEveryFunction(t *testing.T) {
 	}
 }
 
+// TestNullArguments passes the literal NULL, which has no type, in each place of each function.
+func TestNullArguments(t *testing.T) {
+	domains := readDomains(t)
+	var calls []string
+	for _, o := range scalar.Overloads() {
+		for _, template := range callsOf(o, domains) {
+			names := placeholder.FindAllString(template, -1)
+			for place := range len(names) + 1 { // the last stands for all
+				calls = append(calls, fill(template, func(i int) string {
+					if i == place || place == len(names) {
+						return "NULL"
+					}
+					return domains[names[i]][2]
+				}))
+			}
+		}
+	}
+	slices.Sort(calls)
+	compare(t, expand(t, slices.Compact(calls)), fault.SQLType, fault.SQLUnsupported)
+}
+
 func TestEveryCast(t *testing.T) {
 	const sources = "boolean tinyint bigint ubigint real double decimal wide_decimal varchar spelling blob " +
 		"date time timestamp interval"

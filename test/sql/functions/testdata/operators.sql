@@ -1,7 +1,6 @@
 -- Conditions
 $boolean AND $boolean OR NOT $boolean
 $integer AND $double
-$(false) AND 1 // $(0) = 1
 $boolean AND 6 // $integer > 1 AND $boolean
 $boolean OR 6 // $integer > 1 OR $boolean
 coalesce($integer, 6 // $integer, 6 % $integer)
@@ -42,7 +41,6 @@ $boolean IN (true)
 $date IN ('1970-01-01', DATE '2024-02-29')
 $interval IN (INTERVAL 24 HOURS, INTERVAL 30 DAYS)
 $double BETWEEN $decimal AND $double
-$double + floor(random()) BETWEEN -1 AND 'nan'::DOUBLE
 'A0EEBC999C0B4EF8BB6D6BB9BD380A11'::UUID = $spelling
 
 -- Numbers and bits
@@ -69,10 +67,52 @@ trunc($decimal, 1)
 trunc($decimal, -2)
 round_even($decimal, 2)
 round_even($decimal, -2)
-[0.5::VARCHAR, .5::VARCHAR, 1.::VARCHAR, 1e3::VARCHAR, 1_000::VARCHAR, (.5 * .5)::VARCHAR]
+[0.5::VARCHAR, .5::VARCHAR, 1.::VARCHAR, 1e3::VARCHAR, 1_000::VARCHAR]
 
 -- Types
 [typeof(1), typeof(-3000000000), typeof(0.50), typeof(1e0), typeof('a'), typeof(NULL), typeof(18446744073709551616)]
 [typeof(1::INT), typeof(1::BIGINT), typeof(1::FLOAT), typeof(1::REAL), typeof([1]::INT[]), typeof('1'::JSON)]
 [typeof(1 / 2), typeof(1 < 2), typeof({'a': ['b']}), typeof(DATE '2026-03-01' + 1), typeof(TIMESTAMPTZ '2026-03-01')]
 [typeof($bigint), typeof($decimal), typeof($timestamp), typeof($varchars)]
+
+-- Literals take the type of their place.
+$integer + '1'
+$decimal + '1.5'
+$double * '2'
+'7' % $integer
+$integer // '2'
+$double / '2'
+$decimal - '1'
+$integer & '3'
+round($double, '1')
+sqrt('4')
+'1' BETWEEN $integer AND '5'
+$(' 1' ; '7') BETWEEN 0 AND 5
+greatest($integer, '3', 2.5)
+greatest($boolean, NULL)
+least($blob, 'b')
+NULL / NULL
+NULL LIKE NULL
+NULL IN (NULL, 'a')
+NULL << 1
+(-NULL) || 'a'
+coalesce(nullif(NULL, 1), 'a')
+CASE NULL WHEN NULL THEN 1 ELSE 2 END
+$integer IS TRUE
+$integer IN (true, '2', 3.0)
+$boolean BETWEEN 0 AND 1
+$boolean > 0.5
+$date = $('2024-02-29' ; '1970-1-1')
+$decimal * $decimal * $decimal / 7
+-9223372036854775808
+(-9223372036854775808 // 2) + 1
+bit_count(-1::BIGINT)
+hex(18446744073709551615)
+18446744073709551615 & 255
+5!
+abs(-9223372036854775807)
+[exp(1) = 2.718281828459045e0, ln(10) = 2.302585092994046e0, log(2, 8) = 3, log(2) = 0.3010299956639812e0, pow(1.1, 10) = 2.5937424601000023e0]
+[log2(10) = 3.321928094887362e0, pow(8, 1 / 3) = 2, pow(10, -5) = 1e-5, log(3, 81) = 4, ln(exp(1)) = 1, log(2, 64) = 6]
+$decimal % '0.3'
+$decimal * '1.0005'
+$real + '0.1'

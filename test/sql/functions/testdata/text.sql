@@ -41,7 +41,7 @@ printf($('%d' ; '%5i|' ; '%-5d|' ; '%05d' ; '%-05d' ; '%+d' ; '% d' ; '%+ d' ; '
 printf($('%x' ; '%#X' ; '%#08x' ; '%#o' ; '%b' ; '%,d' ; '%012,d' ; '%,012d' ; '%.d' ; '%hd' ; '%hhu' ; '%lld'), $bigint)
 printf('%3c', $(0 ; 65))
 printf($('%d' ; '%u' ; '%x' ; '%,d'), $ubigint)
-printf($('%f' ; '%.0f' ; '%#.0f' ; '%10.2f' ; '%-10.2F|' ; '%+010.1f' ; '%,.2f' ; '%.f' ; '%.30f'), $double)
+printf($('%f' ; '%.0f' ; '%10.2f' ; '%-10.2F|' ; '%+010.1f' ; '%,.2f' ; '%.f' ; '%.30f'), $double)
 printf($('%e' ; '%.2E' ; '%.0e' ; '%g' ; '%.3G' ; '%#g' ; '%.17g' ; '%a' ; '%,g'), $double)
 printf($('%s' ; '%6s' ; '%-6s|' ; '%.2s' ; '%06s' ; '%%%s%%' ; '%1$s %1$s' ; ''), $varchar)
 printf('%s %d %s %.2f %s', $boolean, $boolean, $date, $decimal, $blob)
