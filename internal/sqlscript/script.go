@@ -255,7 +255,7 @@ func (p *Program) generate(f form) fault.Diagnostics {
 // copyStatement copies a statement with tables in place of its paths. A query becomes a view.
 func (p *Program) copyStatement(s parse.Parsed, f form) {
 	if q, ok := s.Stmt.(*ast.QueryStatement); ok {
-		s.Span = q.Query.Span
+		s.Span = q.Query.Text.Span
 		p.Insert("CREATE VIEW "+string(f.view)+" AS ", s.Span)
 	}
 	from := s.Span.Offset
