@@ -4,6 +4,7 @@ package rules
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -20,9 +21,20 @@ import (
 // becomes
 //
 //	Over row_number() ORDER BY seen DESC, arrival DESC
-//	└ Project arrival() AS arrival
+//	└ Project sql_arrival() AS arrival
 //	  └ Scan a
-func breakTiesByArrival(r *rewriter, n plan.Node) plan.Node {
+func breakTiesByArrival(r *rewriter, root plan.Node) plan.Node {
+	root = eachNode(nodeByArrival)(r, root)
+	q := r.query
+	if order := r.orderByArrival(&root, q.Order); len(order) > len(q.Order) {
+		arrival := plan.Output{Name: "_sort" + strconv.Itoa(len(order)), Column: order[len(q.Order)].Value.Column, Hidden: true}
+		q.Outputs = append(slices.Clip(q.Outputs), arrival)
+		q.Order = order
+	}
+	return root
+}
+
+func nodeByArrival(r *rewriter, n plan.Node) plan.Node {
 	switch n := n.(type) {
 	case *plan.Over:
 		over := plan.Copy(n)

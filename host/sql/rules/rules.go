@@ -23,7 +23,7 @@ type Rule struct {
 
 // List has the rules in the order in which they run. It must not be modified.
 var List = []Rule{
-	{Name: "arrival_order", rewrite: eachNode(breakTiesByArrival)},
+	{Name: "arrival_order", rewrite: breakTiesByArrival},
 
 	// Filters move first, so that subqueries are computed only for the outer rows that need them.
 	{Name: "values", rewrite: eachNode(expandValues)},
@@ -62,11 +62,11 @@ func Rewrite(c *plan.Context, q *plan.Query) *plan.Query {
 
 // Apply returns q with a rewritten plan. The rules before this one, unless optional, must have run.
 func (rule Rule) Apply(c *plan.Context, q *plan.Query) *plan.Query {
-	r := &rewriter{Context: c}
+	rewritten := *q
+	r := &rewriter{Context: c, query: &rewritten}
 	for _, output := range q.Outputs {
 		r.outputs = append(r.outputs, output.Column)
 	}
-	rewritten := *q
 	rewritten.Root = rule.rewrite(r, q.Root)
 	return &rewritten
 }
@@ -74,6 +74,8 @@ func (rule Rule) Apply(c *plan.Context, q *plan.Query) *plan.Query {
 // A rewriter is the state of one rule.
 type rewriter struct {
 	*plan.Context
+	// query is the result of the rule, apart from its root. Its slices are shared with the original.
+	query *plan.Query
 	// outputs are the columns of the query's result.
 	outputs []*plan.Column
 }
