@@ -3,7 +3,6 @@
 package stream
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -15,10 +14,6 @@ import (
 
 // match generates a ranker with a pattern.
 func (g *generator) match(n *plan.Match, needed plan.ColumnSet) *stream {
-	if n.Pattern.States() > ast.MaxPatternStates {
-		g.Fail(fault.SQLLimit, fmt.Sprintf("the PATTERN has more than %d states", ast.MaxPatternStates),
-			"each repetition of a variable is a state; write a+ and test COUNT in an outer WHERE")
-	}
 	s, order := g.matchInput(n)
 	r := g.newRecord(s, plan.Reads(plan.Exprs(n)...).Intersect(g.Columns(n.Input)))
 	keys := valuesOf(n.Partition)

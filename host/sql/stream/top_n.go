@@ -3,6 +3,8 @@
 package stream
 
 import (
+	"slices"
+
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
@@ -12,8 +14,12 @@ import (
 // under EMIT FINAL if it is ordered by event time.
 func (g *generator) topN(n *plan.TopN, needed plan.ColumnSet) *stream {
 	s := g.lower(n.Input, needed.WithReads(plan.Exprs(n)...))
-	if n.Final && !s.hasWindowAmong(n.Partition) && s.isInTimeOrder(n.Order) {
-		return g.firstRows(s, n, needed)
+	// The order of DISTINCT ON starts with its keys, which do not vary within a partition.
+	order := slices.DeleteFunc(slices.Clone(n.Order), func(key plan.SortKey) bool {
+		return slices.ContainsFunc(n.Partition, key.Value.Equal)
+	})
+	if n.Final && !s.hasWindowAmong(n.Partition) && s.isInTimeOrder(order) {
+		return g.firstRows(s, n, order, needed)
 	}
 	r := g.newRecord(s, needed.Intersect(g.Columns(n.Input)))
 	p := g.partitionBy(r, n.Partition)
@@ -47,9 +53,9 @@ func (g *generator) topN(n *plan.TopN, needed plan.ColumnSet) *stream {
 
 // firstRows keeps the earliest rows of each partition. Their ranks are final as soon as the watermark has
 // passed them, so it only has to count.
-func (g *generator) firstRows(s *stream, n *plan.TopN, needed plan.ColumnSet) *stream {
+func (g *generator) firstRows(s *stream, n *plan.TopN, order []plan.SortKey, needed plan.ColumnSet) *stream {
 	rank := &plan.Call{Function: n.Function, Result: n.Rank}
-	over := &plan.Over{Partition: n.Partition, Order: n.Order, Calls: []*plan.Call{rank}, Final: true}
+	over := &plan.Over{Partition: n.Partition, Order: order, Calls: []*plan.Call{rank}, Final: true}
 	out := g.windowCalls(s, over, needed.With(n.Rank))
 	g.where(out, plan.Compare(plan.OpLe, plan.Read(n.Rank), plan.Integer(n.Limit)))
 	return out
