@@ -149,16 +149,21 @@ func TestChangesTo5ac23bf(t *testing.T) {
 	nodes.NoError(t, os.WriteFile(path, []byte(program), 0o600))
 
 	// A view that replays a table has its own copy of the columns, and is the only one that starts again.
-	for line := range strings.Lines(nervix(t, n, "apply", "--plan", path)) {
-		if strings.Contains(line, "discarded") && !strings.Contains(line, "VIEW replayed") {
+	applied := nervix(t, n, "apply", path)
+	nodes.Contains(t, applied, "reset VIEW replayed")
+	for line := range strings.Lines(applied) {
+		if strings.Contains(line, ": reset ") && !strings.Contains(line, "VIEW replayed") {
 			t.Errorf("the plan has: %s", line)
 		}
 	}
-	nervix(t, n, "apply", path)
 	delete(a.Results["shop"], "replayed")
 	a.checkResumes(t, a.Single, n)
+	n.DialDomain("shop").Do("START KEEP STATE")
 	for _, name := range copied {
-		a.Results["shop"][name].check(t, name, nervix(t, n, "--domain", "shop", "-c", "SELECT * FROM new_"+name))
+		v := a.Results["shop"][name]
+		nodes.Eventually(t, "the copy of "+name+" has its rows", func() bool {
+			return slices.Equal(v.fold(t, nervix(t, n, "--domain", "shop", "-c", "SELECT * FROM new_"+name)), v.want())
+		})
 	}
 	n.Stop()
 }
