@@ -142,7 +142,9 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 	if finite && (p.query.Query.Limited() || p.hasOrderBy()) {
 		final.view = model.SortedView
 	}
-	definitions, errs = p.validate(final)
+	if len(p.Tables) > 0 || final.view != draft.view { // otherwise the draft is the final form
+		definitions, errs = p.validate(final)
+	}
 	if len(errs) > 0 {
 		return nil, errs
 	}
