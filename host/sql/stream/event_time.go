@@ -9,16 +9,13 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/host/sql/scalar"
 )
 
 // timeOf reports whether a value bounds the event time, and how.
 func (s *stream) timeOf(e *plan.Expr) (t plan.EventTime, ok bool) {
-	base, ns := e.Unshift()
-	if base.Op == plan.OpCast && base.Is(types.Datetime) { // a DATE stands for its midnight
-		t, ok = s.timeOf(base.Args[0])
-	} else {
-		t, ok = s.times[base.Column]
-	}
+	base, ns := scalar.SplitShift(e)
+	t, ok = s.times[base.Column]
 	t.Offset -= ns
 	return t, ok && !s.weighted && max(t.Offset, -t.Offset) <= int64(plan.MaxDuration)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/host/sql/scalar"
 )
 
 // joinTimes is the TIMES clause of a joiner. It is zero if there is none.
@@ -103,8 +104,8 @@ func (g *generator) intervalTimes(n *plan.Join, left, right *stream, residual []
 		if !leftOK || !rightOK {
 			continue
 		}
-		xBase, _ := g.resolve(left, x).Unshift()
-		yBase, _ := g.resolve(right, y).Unshift()
+		xBase, _ := scalar.SplitShift(g.resolve(left, x))
+		yBase, _ := scalar.SplitShift(g.resolve(right, y))
 		at := slices.IndexFunc(pairs, func(b *timeBounds) bool { return b.bases[0].Equal(xBase) && b.bases[1].Equal(yBase) })
 		if at < 0 {
 			at = len(pairs)
