@@ -88,7 +88,7 @@ func RunSQL(text string, o SQLOptions) error {
 		return err
 	}
 	o.FileRoot = program.FileRoot
-	o.Quiet = o.Quiet && program.Plan != nil
+	o.Quiet = o.Quiet && (program.Plan != nil || program.EndsWithExplain())
 	run := func(stdout *os.File) error {
 		o.stdout = stdout
 		return r.run(cmp.Or(o.File, "the script"), program.Statements, o.Options)
@@ -133,7 +133,6 @@ func (r *fileRun) printAnswer(ctx context.Context, s ast.Statement) error {
 	if out.Disposition != control.Completed {
 		return r.refuse(out.Diagnostics.Shift(at.Offset))
 	}
-	r.sql.answered = true
 	w := process.Stderr
 	if r.sql.Plan == nil {
 		w = plain.Writer{To: os.Stdout}

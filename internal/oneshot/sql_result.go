@@ -35,8 +35,6 @@ type sqlRun struct {
 	status         *process.StatusLine
 	csv            bool
 	escapeFormulas bool
-	// answered is set once a statement such as EXPLAIN has printed its answer.
-	answered bool
 	// printer is nil if the rows go directly to standard output. Otherwise satisfied is closed when it
 	// takes no more of them.
 	printer   *resultset.Printer

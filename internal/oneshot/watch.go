@@ -45,7 +45,7 @@ func (r *fileRun) checkRunning(path string) error {
 	}
 	switch {
 	case len(r.node.Engine().Failures()) > 0: // they end the run
-	case r.sql != nil && r.sql.answered && r.onlyIdleTables(): // the answer is all that the script asks for
+	case r.sql != nil && r.sql.EndsWithExplain() && r.onlyIdleTables(): // it asks only for a plan
 	case sources == 0 && r.node.Engine().Progress().Constants == 0:
 		return fmt.Errorf("%w after the last statement of %s\n  hint: a program needs an INGESTOR and ends with START;",
 			ErrIdle, path)

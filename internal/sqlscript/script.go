@@ -164,6 +164,12 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 	return p, p.generate(final)
 }
 
+// EndsWithExplain reports whether the last statement of the script is EXPLAIN.
+func (p *Program) EndsWithExplain() bool {
+	_, ok := p.script[len(p.script)-1].Stmt.(*ast.Explain)
+	return ok
+}
+
 // hasOrderBy reports whether the script has an ORDER BY. Even that of a subquery or view can sort the result.
 func (p *Program) hasOrderBy() bool {
 	for t := lex.First(p.Original, 0); t.Kind != lex.EOF; t = lex.After(p.Original, t) {
