@@ -85,6 +85,8 @@ func newColumn(name, source string, typ pgType) (c column, ok bool) {
 		c.native = is(oidBool)
 	case "DATETIME":
 		c.native, ok = is(oidTimestamp, oidTimestamptz), is(oidDate)
+	case "DATE":
+		ok = is(oidDate, oidTimestamp, oidTimestamptz)
 	case "DECIMAL":
 		c.native, ok = is(oidNumeric), typ.category == categoryNumber
 	case "F32":

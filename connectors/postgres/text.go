@@ -34,6 +34,8 @@ func textValue(a arrow.Array, nanoseconds bool) appender {
 		return func(dst []byte, row int) []byte { return appendFloat(dst, float64(a.Value(row)), 32) }
 	case *array.Float64:
 		return func(dst []byte, row int) []byte { return appendFloat(dst, a.Value(row), 64) }
+	case *array.Date32:
+		return func(dst []byte, row int) []byte { return a.Value(row).ToTime().AppendFormat(dst, time.RFC3339) }
 	case *array.Timestamp:
 		return func(dst []byte, row int) []byte {
 			t := time.Unix(0, int64(a.Value(row)))
@@ -85,7 +87,7 @@ func jsonValue(a arrow.Array) appender {
 		}
 	case *array.Binary:
 		return quoted(func(dst []byte, row int) []byte { return base64.StdEncoding.AppendEncode(dst, a.Value(row)) })
-	case *array.Timestamp:
+	case *array.Timestamp, *array.Date32:
 		return quoted(textValue(a, true))
 	case *array.Struct:
 		return structValue(a)

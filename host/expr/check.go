@@ -22,6 +22,8 @@ type Options struct {
 	// Want is the type of the field that receives the value, if any. A literal converts to
 	// it if it fits. The caller still compares the types.
 	Want types.Type
+	// KeepDates gives an expression that only reads a field the type of that field, despite Ref.Midnight.
+	KeepDates bool
 	// Warn, if not nil, receives findings that do not make the expression invalid.
 	Warn func(fault.Diagnostic)
 	// Window resolves the aggregates and window functions of a window route. It is nil elsewhere.
@@ -53,6 +55,9 @@ func Check(e ast.Expr, scope Scope, opts Options) (*Checked, fault.Diagnostics) 
 	v := c.expr(e)
 	c.assign(&v, opts.Want)
 	adaptDates(&v, opts.Want)
+	if converted, ok := v.node.(*dateConversion); ok && opts.KeepDates {
+		restoreDates(&v, converted.original.typ)
+	}
 	if v.null {
 		c.report(v.span, fault.ExprNull, "NULL has no type here", "")
 	} else if v.emptyVec {

@@ -60,7 +60,7 @@ func (n *node) sinkValues(def *ast.CreateEmitter, plan *Emitter, terms *descript
 		case n.r.failed:
 		case (t.Leaf() == types.Decimal || t.IsComposite()) && isPlugin(n.b.c.now.Client(def)):
 			field = n.valueAsText(&c, v.Expr, field, plan, "a plugin")
-		case t.Has(types.Date, types.Time, types.Interval):
+		case t.Has(types.Time, types.Interval), t.Has(types.Date) && !n.sinkTakesDates():
 			field = n.valueAsText(&c, v.Expr, field, plan, n.sinkName())
 		}
 		field.Name = ident.Name(key)
@@ -77,6 +77,12 @@ func (n *node) sinkValues(def *ast.CreateEmitter, plan *Emitter, terms *descript
 		n.r.at(fault.StageCheck, fault.ModelOption, at, n.sinkName()+" needs at least one column",
 			"write VALUES {'column' = expression}")
 	}
+}
+
+// sinkTakesDates reports whether the connector treats a DATE like the DATETIME of its midnight, in any year.
+func (n *node) sinkTakesDates() bool {
+	client := n.b.c.now.Client(n.e.def)
+	return !isPlugin(client) && (client.Type == ast.ClientPostgres || client.Type == ast.ClientIceberg)
 }
 
 func isPlugin(client *ast.CreateClient) bool {
@@ -168,7 +174,7 @@ func (n *node) sinkHeaders(def *ast.CreateEmitter, plan *Emitter, terms *descrip
 func (n *node) computed(c *Computed, e ast.Expr, want string, plan *Emitter) types.Field {
 	base, optional := descriptor.Column{Type: want}.Base()
 	scalar, isScalar := types.ParseScalar(base)
-	options := expr.Options{Warn: n.r.warn}
+	options := expr.Options{Warn: n.r.warn, KeepDates: want == "" && n.sinkTakesDates()}
 	if isScalar {
 		options.Want = types.Of(scalar)
 	}

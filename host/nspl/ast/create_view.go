@@ -51,8 +51,9 @@ type TableColumn struct {
 	Node
 	Name SQLName
 	Type types.Type
-	// Date reports that the type was written as DATE, which is a DATETIME at midnight UTC.
+	// Date and Zoned report that the type was written as DATE or as TIMESTAMPTZ.
 	Date      bool
+	Zoned     bool `shape:"omitzero"`
 	NotNull   bool
 	Sensitive bool
 	Computed  *SQLExpr

@@ -114,6 +114,7 @@ func (p *parser) tableColumn(s *ast.CreateTable) ast.TableColumn {
 	if !p.is("AS") {
 		c.Date = p.is("DATE")
 		p.sql.typeNames = nil
+		c.Zoned = p.distinctTypeName() == "TIMESTAMPTZ"
 		c.Type = p.sqlType()
 		if slices.Contains(p.sql.typeNames, "JSON") {
 			p.unsupportedAt(p.spanFrom(start), "a column of the type JSON", "use VARCHAR, which the JSON functions also read")

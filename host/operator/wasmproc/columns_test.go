@@ -194,3 +194,27 @@ func TestLargeInputs(t *testing.T) {
 		}
 	})
 }
+
+func TestGuestSeesADateAsADatetime(t *testing.T) {
+	const program = `CREATE SCHEMA dated (day DATE); CREATE SCHEMA both (day DATE, start DATETIME);
+		CREATE RELAY days SCHEMA dated BRANCHED BY by_bed; CREATE RELAY pairs SCHEMA both BRANCHED BY by_bed;
+		CREATE WASM PROCESSOR watch FROM days` + module + `TO pairs ON MESSAGE ERROR LOG` + logs
+	var seen string
+	s := script{batch: func(g *guest, in *given) int32 {
+		seen = in.text(0, 0)
+		o := envelope()
+		o.to("pairs", "in0", "in0").rows(in.tokens...)
+		g.emit(o.message())
+		return 0
+	}}
+	run(t, 1, program, s, func(b *bench) {
+		pairs := b.Reader("pairs")
+		b.Publish("days", bedA, nil, "2026-03-01")
+		b.pass(time.Millisecond)
+		wantRows(b.T, "the guest's value", []string{seen}, "2026-03-01T00:00:00Z")
+		wantRows(b.T, "the output", pairs.Rows(), "2026-03-01|2026-03-01T00:00:00Z")
+		b.Publish("days", bedA, nil, "9999-12-31")
+		b.pass(time.Millisecond)
+		b.wantErrors("...field day: a DATE outside the years 1678 to 2261...")
+	})
+}

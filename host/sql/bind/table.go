@@ -165,6 +165,9 @@ func (t *tableBinder) columnValue(column ast.TableColumn) (value *plan.Expr) {
 	if column.Type.Scalar != types.Invalid && !column.Type.Equal(value.Type.Type) {
 		value = t.Cast(value, plan.Type{Type: column.Type})
 	}
+	if column.Zoned {
+		value = t.Cast(value, plan.Type{Type: column.Type, Logical: plan.Instant})
+	}
 	// A table with a key checks for nulls when it applies a change.
 	if t.isRequired(column) && len(t.table.Definition.Key) == 0 {
 		value = plan.NotNull(value)

@@ -56,7 +56,7 @@ func (b *Builder) convert(x *plan.Expr, to plan.Type, try bool) *plan.Expr {
 	to.Optional, to.Sensitive = false, false
 	switch {
 	case sameType(from, to):
-		return x
+		return settleLocalTime(x)
 	case isNull(x) && x.Contains(isRaise): // it has no value, but must be evaluated
 		return plan.OnlyIf(plan.IsNull(x), plan.Null(to))
 	case isNull(x), x.Op == plan.OpNull:

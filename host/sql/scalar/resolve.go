@@ -116,7 +116,11 @@ func (b *Builder) nsplFunction(name string, args []*plan.Expr) *plan.Expr {
 	if _, errs := b.check(e.MapArgs(standIn)); len(errs) > 0 && overloadsByName[name] != nil {
 		return nil
 	}
-	return b.typed(e)
+	e = b.typed(e)
+	if i := slices.IndexFunc(args, hasDate); i >= 0 && e.Is(types.Datetime) {
+		return derivedTime(e, args[i])
+	}
+	return e
 }
 
 func (b *Builder) nsplArguments(f *expr.Function, args []*plan.Expr) []*plan.Expr {

@@ -122,15 +122,28 @@ func (b *Builder) timeZone(name *plan.Expr) *plan.Expr {
 // A column counts as an instant, because TIMESTAMP and TIMESTAMPTZ are stored alike.
 func atTimeZone(b *Builder, args []*plan.Expr) *plan.Expr {
 	zone, t := args[0], b.dated(args[1])
-	isConverted := t.Op == plan.OpCall && t.Text == "sql_to_local" && t.Type.Logical == plan.LocalTime
 	switch {
-	case isConverted && t.Args[0].Type.Logical == plan.Plain && !sameZone(t.Args[1], zone):
+	case isAmbiguousLocalTime(t) && !sameZone(t.Args[1], zone):
 		// `ts AT TIME ZONE a AT TIME ZONE b` is the idiom for a local time of a, as seen in b.
 		return b.toLocal(b.fromLocal(t.Args[0], t.Args[1]), zone)
 	case t.Is(types.Date), t.Type.Logical == plan.LocalTime:
 		return b.fromLocal(t, zone)
 	}
 	return b.toLocal(t, zone)
+}
+
+// isAmbiguousLocalTime reports whether x is `t AT TIME ZONE zone` for a t that may itself be a local time.
+func isAmbiguousLocalTime(x *plan.Expr) bool {
+	return x.Op == plan.OpCall && x.Text == "sql_to_local" &&
+		x.Type.Logical == plan.LocalTime && x.Args[0].Type.Logical == plan.Plain
+}
+
+// settleLocalTime is a cast of x to its own type, which confirms that such a t is an instant.
+func settleLocalTime(x *plan.Expr) *plan.Expr {
+	if !isAmbiguousLocalTime(x) {
+		return x
+	}
+	return x.With(func(e *plan.Expr) { e.Args = []*plan.Expr{withLogical(x.Args[0], plan.Instant), x.Args[1]} })
 }
 
 func sameZone(x, y *plan.Expr) bool {

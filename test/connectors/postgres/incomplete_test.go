@@ -12,7 +12,7 @@ import (
 func TestSnapshotClearsOnlyEarlierLosses(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, `CREATE TABLE a (k int PRIMARY KEY); INSERT INTO a VALUES (1);
-CREATE TABLE b (k int PRIMARY KEY, n int, day date); INSERT INTO b VALUES (1, 1, '9999-12-31'), (2, NULL, NULL)`, "a, b")
+CREATE TABLE b (k int PRIMARY KEY, n int, day date); INSERT INTO b VALUES (1, 1, 'infinity'), (2, NULL, NULL)`, "a, b")
 	r.apply(`CREATE TABLE a (k INT PRIMARY KEY) FROM $SLOT SNAPSHOT TABLE 'a';
 CREATE TABLE b (k INT PRIMARY KEY, n INT NOT NULL, day DATE) FROM $SLOT SNAPSHOT TABLE 'b';
 CREATE VIEW total AS SELECT SUM(n) AS n FROM b; START;`)

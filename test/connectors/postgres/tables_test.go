@@ -277,6 +277,19 @@ CREATE EMITTER copier FROM t $INTO 'copy'; START;`)
 	r.AwaitResponse("d", "DESCRIBE TABLE t", "incomplete: 21 nulled values")
 }
 
+func TestDatesTimesAndIntervalsAreCopied(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t, `CREATE TABLE t (d date PRIMARY KEY, c time, v interval); CREATE TABLE copy (LIKE t INCLUDING ALL);
+INSERT INTO t VALUES ('9999-12-31', '24:00', '-14 months 3 days -0.5 s'), ('2026-03-01', NULL, NULL)`, "t")
+	r.apply(`CREATE TABLE t (d DATE PRIMARY KEY, c TIME, v INTERVAL) FROM $SLOT SNAPSHOT TABLE 't';
+CREATE EMITTER copier FROM t $INTO 'copy'; START;`)
+	const copied = "SELECT string_agg(concat_ws(' ', d, c, v), ', ' ORDER BY d) FROM copy"
+	const last = "9999-12-31 24:00:00 -1 years -2 mons +3 days -00:00:00.5"
+	r.await(copied, "2026-03-01, "+last)
+	r.query("UPDATE t SET d = '0001-01-01', v = '100 hours' WHERE c IS NULL")
+	r.await(copied, "0001-01-01 100:00:00, "+last)
+}
+
 func TestPartitionedTables(t *testing.T) {
 	t.Parallel()
 	for _, viaRoot := range []string{"true", "false"} {
@@ -363,10 +376,10 @@ CREATE SCHEMA hidden; CREATE EXTENSION isn SCHEMA hidden; CREATE TABLE typed (k 
 func TestRenamedColumnDoesNotEraseTheCopy(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, `CREATE TABLE t (k int PRIMARY KEY, v date); CREATE TABLE copy (LIKE t INCLUDING ALL);
-INSERT INTO t VALUES (1, '2026-01-02'), (2, '9999-12-31')`, "t")
+INSERT INTO t VALUES (1, '2026-01-02'), (2, 'infinity')`, "t")
 	r.apply(`CREATE TABLE t (k INTEGER PRIMARY KEY, v DATE) FROM $SLOT SNAPSHOT TABLE 't';
 CREATE EMITTER copier FROM t $INTO 'copy'; START;`)
-	r.AwaitResponse("d", "DESCRIBE TABLE t", "1678 to 2261")
+	r.AwaitResponse("d", "DESCRIBE TABLE t", "1 to 9999")
 	r.awaitConfirmed()
 	r.query("ALTER TABLE t RENAME v TO w; UPDATE t SET w = '2027-01-01'")
 	r.AwaitResponse("d", "DESCRIBE TABLE t", "was renamed to")
