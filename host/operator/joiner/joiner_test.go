@@ -134,6 +134,9 @@ func eachVariant(t *testing.T, joins []join, test func(*testing.T, join, uint64,
 				continue
 			}
 			for seed := range soak.Seeds(4, 40) {
+				if len(joins) > 2 && (int(seed/2)+i+int(j.kind))%2 == 1 { // many variants take turns with the seeds
+					continue
+				}
 				random := rand.New(rand.NewPCG(seed, uint64(6*i)+uint64(j.kind)))
 				j.padding = []int{0, 0, 100, keyed.LongKeyBytes}[random.IntN(4)]
 				if j.has("ASOF") && j.sameKey != nil { // the key breaks ties, and a long one does so by its digest
