@@ -20,6 +20,10 @@ const (
 // Revisit records that Differ.EmitChange has read so many stored rows, whether they had changed or not.
 func (s *Step) Revisit(rows int) { s.changes.rework.revisited += int64(rows) }
 
+// CountInput adds to the rows that Machine.Rows has applied, for a machine that counts a large row as several
+// in Revisit.
+func (s *Step) CountInput(rows int) { s.changes.rework.extra += int64(rows) }
+
 // rework delays the differences of a machine in which one row can change the results of all others.
 //
 // While rows keep coming fast, they wait until the input has outgrown the work of the previous round. The
@@ -28,10 +32,14 @@ type rework struct {
 	// revisited counts the rows of the previous round, and applied the input since.
 	revisited, applied int64
 	until              vtime.Mono
+	// extra has the rows of Step.CountInput that postpone has not seen yet.
+	extra int64
 }
 
 // postpone accounts for rows that one of so many units has applied.
 func (r *rework) postpone(now vtime.Mono, rows int64, units int) {
+	rows += r.extra
+	r.extra = 0
 	ahead := r.wait(now) + time.Duration(rows*int64(units))*reworkDelayPerRow
 	r.applied += rows
 	r.until = now.Add(min(ahead, time.Duration(r.revisited)*revisitDelay, maxChangeDelay))

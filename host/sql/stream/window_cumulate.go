@@ -18,8 +18,11 @@ const MaxCumulateSteps = 100_000
 // limit windows with one start.
 func (g *generator) cumulate(w *plan.TimeWindow, needed plan.ColumnSet, limit int64) *stream {
 	if w.Size/w.Step > limit {
-		g.FailAt(w.Span, fault.SQLLimit, fmt.Sprintf("each row would be copied to more than %d windows", limit),
-			"use a longer step, or group by window_end directly, with COUNT, SUM, AVG, MIN and MAX")
+		hint := "use a longer step"
+		if limit < MaxCumulateSteps {
+			hint += ", or group by window_end directly, with COUNT, SUM, AVG, MIN and MAX"
+		}
+		g.FailAt(w.Span, fault.SQLLimit, fmt.Sprintf("each row would be copied to more than %d windows", limit), hint)
 	}
 	// The series has the start of the last step of each window, in nanoseconds.
 	nanosecond, start := plan.String("nanosecond"), g.windowStart(w.Time, w.Size)

@@ -7,7 +7,7 @@ SELECT k, median(n), median(d), median(s), median(t), median(t::DATE), median(t:
 FROM a GROUP BY k;
 -- updating
 SELECT p, string_agg(s, '|' ORDER BY n DESC NULLS FIRST, s), string_agg(DISTINCT n ORDER BY n), list(l ORDER BY l DESC),
-  array_agg(DISTINCT s ORDER BY s), list(12 // n ORDER BY n) FILTER (n <> 0), histogram(s), histogram(n)::VARCHAR,
+  array_agg(DISTINCT s ORDER BY s), list(12 * n ORDER BY n) FILTER (n <> 0), histogram(s), histogram(n)::VARCHAR,
   mode() WITHIN GROUP (ORDER BY n), entropy(s), count(DISTINCT (n, s)), count(DISTINCT l)
 FROM a GROUP BY p;
 -- updating
