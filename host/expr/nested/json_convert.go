@@ -36,9 +36,9 @@ const (
 	RejectMismatch Strictness = 1 << iota
 	// RejectUnknown fails it for a member that the struct lacks.
 	RejectUnknown
-	// ExactNumbers converts a string to a number only if it has no plus sign or leading zero, and
-	// needs no rounding to become an integer.
-	ExactNumbers
+	// StrictSpelling does not convert strings such as "+1" or "01" to a number, "1.5" to an integer,
+	// or "y" to a boolean.
+	StrictSpelling
 )
 
 var (
@@ -179,7 +179,7 @@ func scalarFromJSON(c *Call) {
 	x, isFloat := finiteFloat(doc)
 	switch {
 	case doc.IsNull():
-	case doc.IsString() && to.Numeric() && c.follows(ExactNumbers) && !isExactNumber(c.content(doc), to):
+	case doc.IsString() && c.follows(StrictSpelling) && !isStrictSpelling(c.content(doc), to):
 		c.violate(RejectMismatch, wrongKind)
 	case doc.IsString():
 		c.Out.appendBytes(c.content(doc))
@@ -187,7 +187,7 @@ func scalarFromJSON(c *Call) {
 		c.violate(RejectMismatch, wrongKind)
 	case string(doc) == "false", string(doc) == "0", string(doc) == "-0", to == types.Bool && isFloat && x == 0:
 		c.Out.appendBytes([]byte("0"))
-	case string(doc) == "true", to == types.Bool:
+	case string(doc) == "true", to == types.Bool && (isFloat || jsonType(doc) != "DOUBLE"):
 		c.Out.appendBytes([]byte("1"))
 	case isFloat && to.Integer():
 		c.Out.appendBytes(strconv.AppendFloat(nil, math.RoundToEven(x), 'f', 0, 64))
@@ -196,9 +196,21 @@ func scalarFromJSON(c *Call) {
 	}
 }
 
-func isExactNumber(text []byte, to types.Scalar) bool {
-	text = bytes.Trim(text, whitespace)
-	leadingZero := len(text) > 1 && text[0] == '0' && '0' <= text[1] && text[1] <= '9'
-	rounded := to.Integer() && bytes.ContainsAny(text, ".eE")
-	return !leadingZero && !rounded && !bytes.HasPrefix(text, []byte("+")) && !bytes.Contains(text, []byte("_"))
+// isStrictSpelling reports whether a string may be cast to a type under the rule StrictSpelling.
+func isStrictSpelling(text []byte, to types.Scalar) bool {
+	if to == types.Bool {
+		return len(text) != 1 || bytes.ContainsAny(text, "tTfF")
+	}
+	text = bytes.TrimLeft(text, whitespace)
+	switch {
+	case !to.Numeric(), len(text) < 2:
+		return true
+	case text[0] == '0' && bytes.ContainsAny(text[1:2], "xXbB"):
+		return true
+	case text[0] == '+', text[0] == '0' && isInteger(text[1:2]):
+		return false
+	case to.Float():
+		return !bytes.ContainsAny(text, "_"+whitespace)
+	}
+	return !bytes.ContainsAny(text, "_.eE")
 }

@@ -86,11 +86,12 @@ func (c *Call) writeWithoutNulls(v json) {
 	})
 }
 
-// combine returns a function of two documents. If the first is SQL's null, the result is the second.
+// combine returns a function of two documents. If the first is not an object, the result is the second,
+// with any members that are null.
 func combine(write func(c *Call, x, y json)) func(*Call) {
 	return func(c *Call) {
 		x, y := c.parse(c.Args[0]), c.parse(c.Args[1])
-		if x == nil {
+		if x == nil || !x.IsObject() && y.IsObject() {
 			c.writeJSON(y)
 		} else {
 			write(c, x, y)

@@ -71,11 +71,11 @@ func bounds(first, last Value, length int) (from, to int) {
 
 func slice(c *Call) {
 	list, step := c.Args[0], c.Args[3].int()
-	if step == 0 {
+	from, to := bounds(c.Args[1], c.Args[2], list.Len())
+	if step == 0 && from < to {
 		c.Defect = zeroStep
 		return
 	}
-	from, to := bounds(c.Args[1], c.Args[2], list.Len())
 	start := from
 	if step < 0 {
 		from, to = bounds(c.Args[2], c.Args[1], list.Len())

@@ -3,6 +3,7 @@
 package scalar
 
 import (
+	"github.com/nervix-go/nervix/host/expr/builtin"
 	"github.com/nervix-go/nervix/host/expr/nested"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -59,6 +60,12 @@ func init() {
 var jsonType = plan.Type{Type: stringType, Logical: plan.JSON}
 
 func isJSON(t plan.Type) bool { return t.Scalar == types.String && t.Logical == plan.JSON }
+
+// isNonJSONLiteral reports whether x is a string literal that does not spell JSON.
+func isNonJSONLiteral(x *plan.Expr) bool {
+	_, defect := builtin.ParseJSON([]byte(x.Text))
+	return isStringLiteral(x) && defect != nil
+}
 
 func asJSON(x *plan.Expr) *plan.Expr { return withLogical(x, plan.JSON) }
 

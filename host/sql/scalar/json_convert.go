@@ -25,7 +25,7 @@ func init() {
 			"The document as a value of the given structure. Parts that do not fit are null.",
 			`json_transform('{"a": "4"}', '{"a": "BIGINT"}') = {'a': 4}`},
 		{"json_transform_strict|from_json_strict(doc ANY, structure VARCHAR)",
-			jsonTransform(nested.RejectMismatch | nested.ExactNumbers),
+			jsonTransform(nested.RejectMismatch | nested.StrictSpelling),
 			"Like json_transform, but a part that does not fit is an error.", `json_transform_strict('[4]', '["BIGINT"]') = [4]`},
 	})
 }

@@ -26,13 +26,16 @@ func (b *Builder) castNested(x *plan.Expr, to plan.Type, try bool) *plan.Expr {
 	case isJSON(to):
 		return b.toJSON(x)
 	case isJSON(from) && !isVarchar(to) && try:
-		return b.fromJSON(x, to, nested.ExactNumbers)
+		return b.fromJSON(x, to, nested.StrictSpelling)
 	case isJSON(from) && !isVarchar(to):
-		return b.fromJSON(x, to, nested.ExactNumbers|nested.RejectMismatch|nested.RejectUnknown)
+		return b.fromJSON(x, to, nested.StrictSpelling|nested.RejectMismatch|nested.RejectUnknown)
 	case from.IsNested() && isVarchar(to):
 		return b.nestedText(x)
 	case isVarchar(from) && to.IsList() && isJSON(to.Element()):
-		return b.convert(b.convert(x, jsonType, try), to, try)
+		// Unlike in a cast from JSON, an element that is null remains a value.
+		return b.let(b.convert(x, jsonType, try), func(doc *plan.Expr) *plan.Expr {
+			return plan.OnlyIf(plan.IsNotNull(b.convert(doc, to, try)), b.index(doc, plan.String("$[*]")))
+		})
 	case isVarchar(from) && to.IsNested():
 		parts := b.Call("sql_cast_from_text", x, plan.Null(withStringParts(to)), plan.Bool(try))
 		return b.withListKind(b.mapParts(parts, convertPart), to, try)
@@ -162,14 +165,32 @@ func sameType(x, y plan.Type) bool {
 
 // commonNestedType is CommonType for two different types, if they are nested or one is JSON.
 func (b *Builder) commonNestedType(x, y plan.Type) (_ plan.Type, ok bool) {
-	if isJSON(x) || isJSON(y) {
-		return jsonType, true
+	switch {
+	case !isJSON(x) && !isJSON(y):
+		return combineParts(x, y, b.CommonType)
+	case isVarchar(x) || isVarchar(y): // DuckDB fails on text that is not JSON
+		return plan.TypeOf(types.String), true
 	}
-	return combineParts(x, y, b.CommonType)
+	return jsonType, true
+}
+
+// A combineFunc returns the type to which two others convert, if there is one.
+type combineFunc = func(x, y plan.Type) (_ plan.Type, ok bool)
+
+// comparingJSON adapts a rule for comparisons, in which JSON converts to a number or boolean on the other side.
+func comparingJSON(combine combineFunc) combineFunc {
+	return func(x, y plan.Type) (plan.Type, bool) {
+		for _, t := range []plan.Type{x, y} {
+			if (isJSON(x) || isJSON(y)) && !isNullType(t) && (isNumberType(t) || t.Scalar == types.Bool) {
+				return t, true
+			}
+		}
+		return combine(x, y)
+	}
 }
 
 // combineParts returns the type whose parts combine those of two nested types of one kind.
-func combineParts(x, y plan.Type, combine func(x, y plan.Type) (plan.Type, bool)) (_ plan.Type, ok bool) {
+func combineParts(x, y plan.Type, combine combineFunc) (_ plan.Type, ok bool) {
 	switch {
 	case x.IsList() && y.IsList():
 		element, ok := combine(x.Element(), y.Element())

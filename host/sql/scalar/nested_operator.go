@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/nervix-go/nervix/host/expr/builtin"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -35,10 +34,8 @@ func (b *Builder) nestedOperator(op string, args []*plan.Expr) *plan.Expr {
 		return b.keepingElements("concat", b.unifyLists(args)...)
 	case quantifier == "any" || quantifier == "all":
 		return b.quantified(comparison, quantifier == "all", args[0], args[1])
-	case comparisons[op] != 0 && isJSON(args[0].Type) && isStringLiteral(args[1]):
-		if _, defect := builtin.ParseJSON([]byte(args[1].Text)); defect != nil {
-			b.Fail(fault.SQLType, "-> returns JSON, in which strings have quotes", "compare the text that ->> returns")
-		}
+	case comparisons[op] != 0 && isJSON(args[0].Type) && isNonJSONLiteral(args[1]):
+		b.Fail(fault.SQLType, "-> returns JSON, in which strings have quotes", "compare the text that ->> returns")
 	}
 	return nil
 }

@@ -103,7 +103,7 @@ func (b *Builder) UnifyCompared(op plan.Op, x, y *plan.Expr) []*plan.Expr {
 	if op == plan.OpEq || op == plan.OpNe || op == plan.OpNotDistinct {
 		combine = b.equalityType
 	}
-	return b.unify([]*plan.Expr{x, y}, combine)
+	return b.unify([]*plan.Expr{x, y}, comparingJSON(combine))
 }
 
 // withOperand returns body(x) for an operation that reads x several times. A small x is copied, so that the
@@ -130,7 +130,7 @@ func (b *Builder) between(args []*plan.Expr) *plan.Expr {
 
 // membership is `args[0] IN (args[1:])`. The literals form a set, and other elements are compared singly.
 func (b *Builder) membership(args []*plan.Expr) *plan.Expr {
-	args = b.unify(args, b.equalityType)
+	args = b.unify(args, comparingJSON(b.equalityType))
 	return b.withOperand(args[0], func(x *plan.Expr) *plan.Expr {
 		set := []*plan.Expr{x}
 		var tests []*plan.Expr

@@ -103,6 +103,9 @@ func (b *Builder) unify(values []*plan.Expr, combine func(x, y plan.Type) (plan.
 	if isVarchar(common) || isNullType(common) && slices.ContainsFunc(values, isStringLiteral) {
 		common = plan.TypeOf(types.String)
 	}
+	if isJSON(common) && slices.ContainsFunc(values, isNonJSONLiteral) {
+		common = plan.TypeOf(types.String)
+	}
 	return b.castAll(values, common)
 }
 
