@@ -29,14 +29,14 @@ type Function struct {
 	Run func(*Call)
 	// Type computes the result _. It returns the zero type to reject the arguments.
 	Type func(args []types.Type) types.Type
-	// Expands means that an argument decides by how much the result exceeds the arguments in size.
+	// Expands means that the result can be many times larger than the arguments.
 	Expands bool
 }
 
 // Functions returns all functions.
 func Functions() []Function {
 	return slices.Concat(listFunctions, searchFunctions, vectorFunctions, mapFunctions, textFunctions,
-		jsonQueryFunctions(), jsonConversions, jsonEdits)
+		jsonQueryFunctions(), jsonConversions, jsonEdits, jsonTableFunctions)
 }
 
 // A Binding describes a call whose arguments have the right types.

@@ -4,6 +4,7 @@ package nested
 
 import (
 	"math"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -90,10 +91,26 @@ func distance[F float](c *Call, x, y []F) {
 }
 
 func cosineSimilarity[F float](c *Call, x, y []F) {
-	if len(x) > 0 {
-		norms := F(math.Sqrt(float64(dot(x, x) * dot(y, y))))
-		appendFloat(c.Out, max(-1, min(dot(x, y)/norms, 1)))
+	if len(x) == 0 {
+		return
 	}
+	squares := float64(dot(x, x) * dot(y, y))
+	if !(squares > 0 && squares <= math.MaxFloat64) { // they have overflowed or underflowed
+		c.allocate(c.Args[0].Size() + c.Args[1].Size())
+		x, y = rescaled(x), rescaled(y)
+		squares = float64(dot(x, x) * dot(y, y))
+	}
+	appendFloat(c.Out, max(-1, min(dot(x, y)/F(math.Sqrt(squares)), 1)))
+}
+
+// rescaled divides a vector by the greatest magnitude among its elements.
+func rescaled[F float](x []F) []F {
+	scale := max(slices.Max(x), -slices.Min(x))
+	x = slices.Clone(x)
+	for i := range x {
+		x[i] /= scale
+	}
+	return x
 }
 
 func crossProduct[F float](c *Call, x, y []F) {

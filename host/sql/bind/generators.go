@@ -74,6 +74,12 @@ func (b *Binder) tableFunction(item *ast.FromItem, around enclosing) *scope {
 		for _, list := range lists {
 			values = append(values, c.zipWith(0, b.requireList(list)))
 		}
+	case e.IsCall("json_each", "json_tree"):
+		row := c.zipWith(0, b.JSONRows(e.Text, c.expressions(e.Args)))
+		for _, member := range row.Type.Members {
+			value := b.Operator("index", row, plan.String(member.Name))
+			s.bindings = append(s.bindings, binding{name: member.Name, value: value})
+		}
 	default:
 		b.Fail(fault.SQLUnsupported, "the table function "+c.name+" is not supported",
 			"use UNNEST(list), range, generate_series, TUMBLE, HOP, CUMULATE or SESSION")
@@ -90,7 +96,7 @@ func (b *Binder) tableFunction(item *ast.FromItem, around enclosing) *scope {
 	}
 	s.numberRepeatedNames()
 	b.rename(s, table, item.Columns)
-	if item.Columns == nil && table != e.Text {
+	if item.Columns == nil && table != e.Text && values != nil {
 		s.bindings = append(s.bindings, binding{table: table, name: e.Text, value: values[0], notInStar: true})
 	}
 	return s

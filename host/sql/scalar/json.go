@@ -141,3 +141,19 @@ func jsonValue(b *Builder, args []*plan.Expr) *plan.Expr {
 	}
 	return b.Call("sql_json_value", b.document(args[0]), path)
 }
+
+// JSONRows returns the rows of the table function json_each or json_tree, as a list of structs.
+func (b *Builder) JSONRows(name string, args []*plan.Expr) *plan.Expr {
+	if len(args) == 1 {
+		args = []*plan.Expr{args[0], plan.String("$")}
+	}
+	if len(args) != 2 {
+		b.Fail(fault.SQLType, name+" cannot be called with "+typeList(args), "it takes a document, and optionally a path")
+	}
+	rows := b.Call("sql_"+name, b.document(args[0]), b.jsonPath(args[1]))
+	row := rows.Type.Element()
+	members := memberTypes(row)
+	members[row.MemberIndex("value")] = jsonType
+	members[row.MemberIndex("atom")] = jsonType
+	return refined(rows, plan.StructOf(memberNames(row), members))
+}

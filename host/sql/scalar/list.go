@@ -74,6 +74,7 @@ func (b *Builder) list(values ...*plan.Expr) *plan.Expr {
 		return b.keepingElements("sql_list_concat", b.asList(b.Null()))
 	}
 	values = b.Unify(values...)
+	b.requireWithinLimits(plan.ListOf(values[0].Type))
 	if slices.ContainsFunc(values, func(x *plan.Expr) bool { return x.Type.Optional || x.Type.IsNested() }) {
 		return b.keepingElements("sql_list", values...)
 	}

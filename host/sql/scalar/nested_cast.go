@@ -7,6 +7,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/expr/nested"
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/sql/plan"
@@ -181,7 +182,11 @@ type combineFunc = func(x, y plan.Type) (_ plan.Type, ok bool)
 func comparingJSON(combine combineFunc) combineFunc {
 	return func(x, y plan.Type) (plan.Type, bool) {
 		for _, t := range []plan.Type{x, y} {
-			if (isJSON(x) || isJSON(y)) && !isNullType(t) && (isNumberType(t) || t.Scalar == types.Bool) {
+			switch {
+			case !isJSON(x) && !isJSON(y), isNullType(t):
+			case t.Scalar == types.Decimal:
+				return plan.Type{Type: decimalType(decimal.MaxPrecision, int(t.Scale))}, true
+			case isNumberType(t), t.Scalar == types.Bool:
 				return t, true
 			}
 		}

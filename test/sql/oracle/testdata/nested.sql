@@ -36,3 +36,7 @@ SELECT l FROM a EXCEPT (SELECT [k] FROM b UNION ALL SELECT []);
 SELECT window_start, l[1:1] AS head, count(*) FROM TUMBLE(e, t, INTERVAL 10 SECOND) GROUP BY ALL;
 -- append-only
 SELECT k, pair[1] AS x, pair[2] AS i FROM e, UNNEST(list_zip(l, range(2))) AS u(pair);
+-- append-only
+SELECT k, j.key, j.value ->> '$' AS content, j.id FROM e, json_each(to_json({'s': s, 'l': l}), '$.l') AS j;
+-- append-only
+SELECT j.* FROM e, json_tree(json_object('a b', l, 'c', {'s': s})) AS j;
