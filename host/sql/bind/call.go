@@ -55,6 +55,9 @@ func (c *clause) scalarCall(e *ast.SQLExpr) *plan.Expr {
 		case arg.Kind == ast.SQLLambda:
 			args = append(args, binding{syntax: arg})
 			continue
+		case scalar.TakesLambda(e.Text, i):
+			c.FailAt(arg.Span, fault.SQLType, "this argument of "+e.Text+" must be a lambda",
+				"write lambda x: x + 1; the arrow -> only reads JSON")
 		case arg.Kind == ast.SQLUnpack:
 			bound = c.expand(ast.SelectItem{Expr: arg.Args[0]})
 		case i == 0 && c.isUnit(e.Text, arg):

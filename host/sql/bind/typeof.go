@@ -27,6 +27,8 @@ func (c *clause) typeOf(call *ast.SQLExpr) *plan.Expr {
 	isFlat := t.LeafType().IsScalar()
 	var name string // of the innermost elements, if it is not ours
 	switch {
+	case x.IsCall("array_value"), x.Type.Has(types.Array):
+		c.Fail(fault.SQLUnsupported, "typeof of an array is not supported", "arrays are computed as lists; use len(x)")
 	case x.Kind == ast.SQLNull:
 		name = `"NULL"`
 	case x.Kind == ast.SQLNumber && value.IsInteger() && value.Int == int64(int32(value.Int)):

@@ -19,6 +19,7 @@ func init() {
 		"geomean": aggregation.geometricMean, "geometric_mean": aggregation.geometricMean,
 		"weighted_avg": aggregation.weightedAverage, "wavg": aggregation.weightedAverage,
 		"json_group_array": aggregation.jsonArray, "json_group_object": aggregation.jsonObject,
+		"json_group_structure":        aggregation.jsonStructure,
 		"approx_quantile":             aggregation.approximateQuantile,
 		"approx_top_k":                aggregation.topK,
 		"percentile_linear_histogram": aggregation.approximateQuantile,
@@ -52,6 +53,10 @@ func (a aggregation) weightedAverage() *plan.Expr {
 func (a aggregation) jsonArray() *plan.Expr {
 	x := a.arguments("x")[0]
 	return a.Function("to_json", a.compute("list", x))
+}
+
+func (a aggregation) jsonStructure() *plan.Expr {
+	return a.index(a.Function("json_structure", a.jsonArray()), plan.Integer(0))
 }
 
 // jsonObject joins texts, because a map could not repeat a key. A row whose key is null fails.

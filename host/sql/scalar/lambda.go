@@ -28,17 +28,23 @@ func init() {
 	})
 }
 
+// TakesLambda reports whether an argument of a function, counting from 0, must be a lambda.
+func TakesLambda(function string, argument int) bool {
+	return slices.ContainsFunc(overloadsByName[function], func(o *Overload) bool {
+		return argument < len(o.Parameters) && o.Parameters[argument].Type == "LAMBDA"
+	})
+}
+
 // Lambda returns a lambda with the given number of parameters, as an argument for a function. others
 // are the arguments that are not lambdas, of which the first is the list. body may be called twice.
 func (b *Builder) Lambda(function string, others []*plan.Expr, parameters int, body func([]*plan.Expr) *plan.Expr) *plan.Expr {
-	candidates := overloadsByName[function]
-	if len(candidates) == 0 || len(others) == 0 || candidates[0].Topic != "Lambdas" {
+	if !TakesLambda(function, 1) || len(others) == 0 {
 		b.Fail(fault.SQLType, function+" takes no lambda here",
 			"write list_transform(list, lambda x: ..), or the same with list_filter or list_reduce")
 	}
 	element := b.asList(others[0]).Type.Element()
 	offered := []plan.Type{element, plan.TypeOf(types.I64)}
-	reduces := candidates[0].Names[0] == "list_reduce"
+	reduces := overloadsByName[function][0].Names[0] == "list_reduce"
 	if reduces {
 		offered = slices.Insert(offered, 0, element.OrNull())
 	}

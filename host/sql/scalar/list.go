@@ -18,7 +18,7 @@ func init() {
 			"The number of elements.", "len([4, NULL]) = 2"},
 		{"array_length(list LIST, dimension BIGINT)", listLength,
 			"The number of elements. The dimension must be 1.", "array_length([4, 5], 1) = 2"},
-		{"list_extract|list_element|array_extract|element_at(list ANY, position ANY)", asOperator("index"),
+		{"list_extract|list_element|array_extract|element_at(list ANY, position ANY)", listExtract,
 			"`list[position]`, counting from 1, or from the end if negative.", "list_extract([4, 5], -1) = 5"},
 		{"list_slice|array_slice(list ANY, first ANY, last ANY, [step BIGINT])", listSlice,
 			"`list[first:last:step]`, with both bounds. Without a step it also takes a string.",
@@ -129,6 +129,14 @@ func listLength(b *Builder, args []*plan.Expr) *plan.Expr {
 		b.FailAt(args[1].Span, fault.SQLUnsupported, "this dimension is not supported", "write len(list[1]) for the second")
 	}
 	return b.SafeCall("count", b.asList(args[0]))
+}
+
+// listExtract is the operator [], except that it treats JSON as text.
+func listExtract(b *Builder, args []*plan.Expr) *plan.Expr {
+	if isJSON(args[0].Type) {
+		args[0] = withLogical(args[0], plan.Plain)
+	}
+	return b.index(args[0], args[1])
 }
 
 // listSlice takes an empty list for a bound that is omitted.

@@ -69,3 +69,4 @@ coalesce($doc -> 'a', $varchar)
 coalesce($doc -> 'a', 0)
 $doc::JSON || 'x'
 len($doc::JSON)
+list_extract($doc::JSON, 1)

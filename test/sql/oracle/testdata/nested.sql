@@ -40,3 +40,5 @@ SELECT k, pair[1] AS x, pair[2] AS i FROM e, UNNEST(list_zip(l, range(2))) AS u(
 SELECT k, j.key, j.value ->> '$' AS content, j.id FROM e, json_each(to_json({'s': s, 'l': l}), '$.l') AS j;
 -- append-only
 SELECT j.* FROM e, json_tree(json_object('a b', l, 'c', {'s': s})) AS j;
+-- updating
+SELECT k, json_group_structure(to_json({'s': s, 'p': p})) AS shape FROM a GROUP BY k;
