@@ -59,6 +59,8 @@ func (c *clause) resolve(names []ast.SQLName) (value *plan.Expr, members []ast.S
 		return c.Function("localtime"), nil
 	case len(names) > 1 && first.Text == "alias" && c.aliasIndex(names[1].Text) >= 0:
 		return c.readAlias(names[1]), names[2:]
+	case names[len(names)-1].Text == "rowid":
+		c.Fail(fault.SQLUnsupported, "rowid is not supported", "number the rows with ROW_NUMBER() OVER (ORDER BY ..)")
 	case len(names) == 1:
 		c.mustLookUp(visible, "", first)
 	}

@@ -17,6 +17,8 @@ import (
 type grouping struct {
 	keys  []plan.Definition
 	calls []*plan.Call
+	// computedKeys has the expressions of GROUP BY that are more than a name or a number.
+	computedKeys []binding
 	// keysBound is set once GROUP BY is bound.
 	keysBound bool
 	// singleGroup means that the only key is constant, and is left out of the key of the result.
@@ -34,6 +36,17 @@ func (g *grouping) isGrouped() bool {
 // keyIndex returns the key that has a value, or -1.
 func (g *grouping) keyIndex(value *plan.Expr) int {
 	return slices.IndexFunc(g.keys, func(key plan.Definition) bool { return key.Value.Equal(value) })
+}
+
+// repeatedKey returns the key that e repeats, or nil. Its names then mean the same as in GROUP BY, even if
+// selected columns have them too.
+func (g *grouping) repeatedKey(e *ast.SQLExpr) *plan.Expr {
+	for _, key := range g.computedKeys {
+		if key.syntax.Text == e.Text && sameSyntax(key.syntax, e) {
+			return key.value
+		}
+	}
+	return nil
 }
 
 // addKey returns the index of a key, which it adds unless it is there.
@@ -61,6 +74,9 @@ func (c *clause) groupBy(sel *ast.Select) {
 				"remove it here")
 		default:
 			values = append(values, c.alias(i))
+		}
+		if len(values) == 1 && len(e.Args) > 0 {
+			c.computedKeys = append(c.computedKeys, binding{value: values[0], syntax: e})
 		}
 		for _, value := range values {
 			indexes[n] = append(indexes[n], c.addKey(&c.grouping, value))

@@ -18,6 +18,8 @@ type binding struct {
 	value       *plan.Expr
 	// qualifiedOnly marks a column that USING has merged with another. notInStar keeps it out of `*`.
 	qualifiedOnly, notInStar bool
+	// unnamed marks a selected column whose name is made of its position.
+	unnamed bool
 	// span is where a selected column is written. syntax is its expression, or nil if that has several columns.
 	span   fault.Span
 	syntax *ast.SQLExpr

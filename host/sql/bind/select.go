@@ -47,6 +47,7 @@ func (b *Binder) selectFrom(sel *ast.Select, orderBy []ast.SortKey, around enclo
 	having := c.in("HAVING", allowAggregates).conditions(sel.Having)
 	qualify := c.in("QUALIFY", allowAggregates|allowWindows).conditions(sel.Qualify)
 	sorting := c.in("ORDER BY", c.allowed)
+	sorting.intercept = c.repeatedKey
 	order := sorting.orderBy(orderBy)
 	var distinctOn []*plan.Expr
 	for _, e := range sel.DistinctOn {
@@ -82,9 +83,10 @@ func (b *Binder) selectFrom(sel *ast.Select, orderBy []ast.SortKey, around enclo
 func (c *clause) selectList(items []ast.SelectItem) {
 	for _, item := range items {
 		for _, column := range c.selectItem(item) {
-			column.name = cmp.Or(column.name, "col"+strconv.Itoa(len(c.selected)+1))
-			c.selected = c.appendColumn(c.selected,
-				binding{name: column.name, value: column.value, span: item.Span, syntax: column.syntax})
+			name := cmp.Or(column.name, "col"+strconv.Itoa(len(c.selected)+1))
+			c.selected = c.appendColumn(c.selected, binding{
+				name: name, unnamed: column.name == "", value: column.value, span: item.Span, syntax: column.syntax,
+			})
 		}
 	}
 	if len(c.selected) == 0 {

@@ -137,8 +137,11 @@ func (b *Binder) alignByName(operands []*scope) {
 	positions := map[string]int{}
 	for _, s := range operands {
 		for _, column := range s.bindings {
-			if _, seen := positions[strings.ToLower(column.name)]; !seen {
-				positions[strings.ToLower(column.name)] = len(all)
+			if _, seen := positions[matchedName(column)]; !seen {
+				positions[matchedName(column)] = len(all)
+				if column.unnamed {
+					column.name = "col" + strconv.Itoa(len(all)+1)
+				}
 				all = b.appendColumn(all, binding{name: column.name, value: b.Null(), span: column.span})
 			}
 		}
@@ -147,7 +150,7 @@ func (b *Binder) alignByName(operands []*scope) {
 		b.spend(len(all))
 		aligned := slices.Clone(all)
 		for _, column := range s.bindings {
-			i := positions[strings.ToLower(column.name)]
+			i := positions[matchedName(column)]
 			if aligned[i].value != all[i].value {
 				b.FailAt(column.span, fault.SQLName, "UNION BY NAME finds two columns named `"+column.name+"`", "rename one")
 			}
@@ -155,4 +158,13 @@ func (b *Binder) alignByName(operands []*scope) {
 		}
 		s.bindings = aligned
 	}
+}
+
+// matchedName returns the name by which UNION BY NAME matches a column. An expression without
+// a name goes by its text, because its position means nothing.
+func matchedName(column binding) string {
+	if column.unnamed && column.syntax != nil {
+		return strings.ToLower(sqlText(column.syntax))
+	}
+	return strings.ToLower(column.name)
 }

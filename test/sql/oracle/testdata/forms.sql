@@ -5,7 +5,7 @@ SELECT k, (SELECT sum(a.n) + count(*) FROM b WHERE b.k = a.k) AS total FROM a GR
 -- updating
 SELECT (SELECT max(n) FROM b WHERE b.k = a.k) AS top, count(*) FROM a GROUP BY top;
 -- updating
-SELECT k, (k, n) = ALL (SELECT k, n FROM b WHERE b.n = a.n AND b.s = a.s) FROM a;
+SELECT k, (k, n) = ALL (SELECT k, NULL::BIGINT FROM b WHERE k = 1) FROM a;
 -- updating
 SELECT a.n, b.s FROM a FULL JOIN b ON a.n = b.n AND a.k = b.k AND b.n IN (SELECT k FROM a);
 -- updating
