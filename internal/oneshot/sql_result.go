@@ -55,7 +55,8 @@ func (s *sqlRun) withholds() bool {
 // printResult calls run with the file to which the emitter of the query must write, and prints the rows.
 func (s *sqlRun) printResult(run func(stdout *os.File) error) error {
 	table := !s.csv && process.IsTerminal(os.Stdout)
-	if !table && !s.csv && !s.withholds() && s.Plan.Limit == nil {
+	options := sqlscript.ResultOptions(s.Program)
+	if !table && !s.csv && !s.withholds() && s.Plan.Limit == nil && !options.HasTuples() {
 		err := run(os.Stdout)
 		return errors.Join(err, s.unprinted.remove())
 	}
@@ -64,7 +65,6 @@ func (s *sqlRun) printResult(run func(stdout *os.File) error) error {
 		return err
 	}
 	defer rows.Close()
-	options := sqlscript.ResultOptions(s.Program)
 	options.Table = table
 	options.CSV = s.csv
 	options.EscapeFormulas = s.escapeFormulas

@@ -2,7 +2,16 @@
 
 package resultset
 
-import "github.com/nervix-go/nervix/host/kernel/types"
+import (
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/types"
+)
+
+// HasTuples reports whether a column contains tuples, which only a Printer writes as arrays.
+func (o Options) HasTuples() bool {
+	return slices.ContainsFunc(o.Columns, func(c Column) bool { return c.Type.Contains(types.Type.IsTuple) })
+}
 
 // appendWithTuples appends a value with its tuples as arrays. The encoder has written them like other
 // structs, as objects that omit nulls.
