@@ -152,7 +152,8 @@ func FuzzNestedText(f *testing.F) {
 			w.values(t, "sql_cast_from_json(s, CAST(NULL AS "+typ+"), 0)")
 		}
 		const text = "sql_nested_to_text([sql_quote_part(s), sql_quote_part(u)])"
-		if w.run(t, "sql_sort_key(sql_cast_from_text("+text+", list_of(''), FALSE)) = sql_sort_key(list_of(s, u))")[0] != true {
+		const parsed = "sql_cast_from_text(" + text + ", list_of(''), FALSE)"
+		if w.run(t, "sql_sort_key("+parsed+") = sql_sort_key(list_of(s, u))")[0] != true {
 			t.Error("the text of a list does not read back")
 		}
 	})

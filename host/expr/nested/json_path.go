@@ -123,6 +123,14 @@ func (p Path) HasWildcard() bool {
 	return slices.ContainsFunc(p, func(s step) bool { return s.wildcard || s.recursive })
 }
 
+// FirstKey returns the key of the first step, or "" if that selects no single member.
+func (p Path) FirstKey() string {
+	if len(p) == 0 {
+		return ""
+	}
+	return p[0].key
+}
+
 // parsePath parses an argument. It fails the row and returns an empty path if that is invalid.
 func (c *Call) parsePath(text []byte, allowWildcards bool) Path {
 	if string(text) != c.pathText {

@@ -3,6 +3,9 @@
 package scalar
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/nervix-go/nervix/host/expr/builtin"
 	"github.com/nervix-go/nervix/host/expr/nested"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -15,7 +18,8 @@ func init() {
 		{"json_extract|json_extract_path|json_query(doc ANY, path ANY)", atPath("sql_json_extract", plan.JSON),
 			"`doc -> path`: the JSON at a path.", `json_extract('{"a": [4, 5]}', '$.a[1]') = '5'`},
 		{"json_extract_string|json_extract_path_text(doc ANY, path ANY)", atPath("sql_json_extract_string", plan.Plain),
-			"`doc ->> path`: the text at a path, without the quotes of a string.", `json_extract_string('{"a": "b"}', 'a') = 'b'`},
+			"`doc ->> path`: the text at a path, without the quotes of a string.",
+			`json_extract_string('{"a": "b"}', 'a') = 'b'`},
 		{"json_value(doc ANY, path ANY)", jsonValue,
 			"As in Flink, the text of a scalar. It is null for an object, an array or a malformed document.",
 			`json_value('{"a": 4}', '$.a') = '4'`},
@@ -27,7 +31,8 @@ func init() {
 			"The keys of an object.", `json_keys('{"a": 4}') = ['a']`},
 		{"json_array_length(doc ANY, [path ANY])", atPath("sql_json_array_length", plan.Plain),
 			"The length of an array, and 0 for other values.", "json_array_length('[4, 5]') = 2"},
-		{"json_valid(doc ANY)", ofDocuments("sql_json_valid", plan.Plain), "Whether the text is JSON.", "NOT json_valid('[4')"},
+		{"json_valid(doc ANY)", ofDocuments("sql_json_valid", plan.Plain),
+			"Whether the text is JSON.", "NOT json_valid('[4')"},
 		{"json_contains(doc ANY, part ANY)", ofDocuments("sql_json_contains", plan.Plain),
 			"Whether a value at any depth has all members and elements of part.", `json_contains('{"a": [4, 5]}', '[5]')`},
 		{"json(doc ANY)", atPath("sql_json_extract", plan.JSON), "The document without spaces.", "json('[4, 5]') = '[4,5]'"},
@@ -100,19 +105,44 @@ func merging(name string) buildFunc {
 // for a list of paths, or for a constant path with wildcards.
 func atPath(name string, result plan.Logical) buildFunc {
 	return func(b *Builder, args []*plan.Expr) *plan.Expr {
-		form, path := name, plan.String("$")
+		form, doc, path := name, args[0], plan.String("$")
 		switch {
 		case len(args) == 1:
 		case isList(args[1]):
 			form, path = name+"_each", b.coerceElements(args[1], types.String)
 		default:
 			path = b.jsonPath(args[1])
-			if path.Op == plan.OpLiteral && b.parseJSONPath(path.Text, args[1].Span).HasWildcard() {
+			if path.Op != plan.OpLiteral {
+				break
+			}
+			if steps := b.parseJSONPath(path.Text, args[1].Span); steps.HasWildcard() {
 				form = name + "_all"
+			} else {
+				doc = b.prunedTo(doc, steps)
 			}
 		}
-		return withLogical(b.Call(form, b.document(args[0]), path), result)
+		return withLogical(b.Call(form, b.document(doc), path), result)
 	}
+}
+
+// prunedTo drops the members of x that a path without wildcards does not read, so that they need no
+// conversion to JSON. The others get the path's spelling, because a name that was declared without
+// quotes has become lower case.
+func (b *Builder) prunedTo(x *plan.Expr, path nested.Path) *plan.Expr {
+	if len(path) > 0 && x.Type.Elem != nil && x.Type.Item().IsNested() {
+		return b.mapParts(x, func(element *plan.Expr, _ int) *plan.Expr { return b.prunedTo(element, path[1:]) })
+	}
+	key, names := path.FirstKey(), memberNames(x.Type)
+	i := slices.Index(names, key)
+	if i < 0 {
+		i = slices.Index(names, strings.ToLower(key))
+	}
+	if i < 0 || x.Type.IsTuple() || key == types.TupleMemberName(0) {
+		return x
+	}
+	return b.unlessNull(x, func(x *plan.Expr) *plan.Expr {
+		return b.structOf([]string{key}, []*plan.Expr{b.prunedTo(b.member(x, i), path[1:])})
+	})
 }
 
 // jsonPath converts a path to text. An integer is an index from 0.
@@ -134,10 +164,12 @@ func (b *Builder) parseJSONPath(text string, span fault.Span) nested.Path {
 func jsonValue(b *Builder, args []*plan.Expr) *plan.Expr {
 	path := b.jsonPath(args[1])
 	if path.Op == plan.OpLiteral {
-		text := nested.TrimPathMode([]byte(path.Text))
-		if b.parseJSONPath(string(text), args[1].Span).HasWildcard() {
-			b.Fail(fault.SQLUnsupported, "a wildcard in json_value is not supported", "doc ->> path returns a list of all matches")
+		steps := b.parseJSONPath(string(nested.TrimPathMode([]byte(path.Text))), args[1].Span)
+		if steps.HasWildcard() {
+			b.Fail(fault.SQLUnsupported, "a wildcard in json_value is not supported",
+				"doc ->> path returns a list of all matches")
 		}
+		args[0] = b.prunedTo(args[0], steps)
 	}
 	return b.Call("sql_json_value", b.document(args[0]), path)
 }

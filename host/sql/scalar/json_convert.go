@@ -26,7 +26,8 @@ func init() {
 			`json_transform('{"a": "4"}', '{"a": "BIGINT"}') = {'a': 4}`},
 		{"json_transform_strict|from_json_strict(doc ANY, structure VARCHAR)",
 			jsonTransform(nested.RejectMismatch | nested.StrictSpelling),
-			"Like json_transform, but a part that does not fit is an error.", `json_transform_strict('[4]', '["BIGINT"]') = [4]`},
+			"Like json_transform, but a part that does not fit is an error.",
+			`json_transform_strict('[4]', '["BIGINT"]') = [4]`},
 	})
 }
 

@@ -37,7 +37,9 @@ func TakesLambda(function string, argument int) bool {
 
 // Lambda returns a lambda with the given number of parameters, as an argument for a function. others
 // are the arguments that are not lambdas, of which the first is the list. body may be called twice.
-func (b *Builder) Lambda(function string, others []*plan.Expr, parameters int, body func([]*plan.Expr) *plan.Expr) *plan.Expr {
+func (b *Builder) Lambda(
+	function string, others []*plan.Expr, parameters int, body func([]*plan.Expr) *plan.Expr,
+) *plan.Expr {
 	if !TakesLambda(function, 1) || len(others) == 0 {
 		b.Fail(fault.SQLType, function+" takes no lambda here",
 			"write list_transform(list, lambda x: ..), or the same with list_filter or list_reduce")
@@ -58,9 +60,16 @@ func (b *Builder) Lambda(function string, others []*plan.Expr, parameters int, b
 	return b.lambda(offered[:parameters], body)
 }
 
+// maxOuterParameters bounds the nesting of list_reduce, each level of which can bind its body twice.
+const maxOuterParameters = 16
+
 // reducer returns a lambda whose result has the type of its first parameter, the accumulator. That type
 // is widened once, to hold both the start value and the result of the first step.
 func (b *Builder) reducer(parameters []plan.Type, initial []*plan.Expr, body func([]*plan.Expr) *plan.Expr) *plan.Expr {
+	if b.parameters >= maxOuterParameters {
+		b.Fail(fault.SQLLimit, fmt.Sprintf("the lambdas around list_reduce have %d or more parameters", maxOuterParameters),
+			"compute the inner ones in a subquery")
+	}
 	if len(initial) > 0 && !isNull(initial[0]) {
 		parameters[0] = b.Unify(initial[0])[0].Type.OrNull()
 	}

@@ -32,7 +32,8 @@ func init() {
 		{"map_contains_entry(m MAP, key VARCHAR, x ANY)", mapContainsEntry,
 			"Whether a key has the value x.", "map_contains_entry(MAP {'a': 4}, 'a', 4)"},
 		{"map_concat(m MAP...)", ofMap(mapConcat),
-			"The entries of all maps. The last value of a key wins.", "map_concat(MAP {'a': 4}, MAP {'a': 5}) = MAP {'a': 5}"},
+			"The entries of all maps. The last value of a key wins.",
+			"map_concat(MAP {'a': 4}, MAP {'a': 5}) = MAP {'a': 5}"},
 		{"switch(key VARCHAR, cases MAP, [otherwise ANY])", mapSwitch,
 			"The value of a key, or a default.", "switch('b', MAP {'a': 4}, 0) = 0"},
 	})

@@ -69,9 +69,10 @@ func mapIndexed(parts []*plan.Expr, change partFunc) (changed []*plan.Expr) {
 	return changed
 }
 
-// mapParts changes each member, element or value of x. It changes the arguments of a constructor in
-// place, so that literals stay literals.
+// mapParts changes each member, element or value of x. It changes the arguments of a short
+// constructor in place, so that literals stay literals.
 func (b *Builder) mapParts(x *plan.Expr, change partFunc) *plan.Expr {
+	const shortList = 16
 	changeElement := func(element *plan.Expr) *plan.Expr { return change(element, 0) }
 	switch {
 	case x.Is(types.Struct):
@@ -83,7 +84,7 @@ func (b *Builder) mapParts(x *plan.Expr, change partFunc) *plan.Expr {
 			values := b.transform(b.keepingElements("map_values", x), changeElement)
 			return refined(b.SafeCall("sql_map_with_values", x, values), values.Type)
 		})
-	case isCall(x, "vec"), isCall(x, "sql_list"):
+	case (isCall(x, "vec") || isCall(x, "sql_list")) && len(x.Args) <= shortList:
 		element := x.Type.Element()
 		changed := x.MapArgs(func(arg *plan.Expr) *plan.Expr { return changeElement(refined(arg, element)) })
 		return b.keepingElements("sql_list", changed.Args...)

@@ -52,7 +52,9 @@ func (b *Builder) index(x, i *plan.Expr) *plan.Expr {
 	case isJSON(x.Type):
 		return b.Function("json_extract", x, i)
 	case x.Is(types.String) && i.Type.Scalar.Integer():
-		return b.let(b.Coerce(i, integerType), func(i *plan.Expr) *plan.Expr { return b.SafeCall("sql_string_slice", x, i, i) })
+		return b.let(b.Coerce(i, integerType), func(i *plan.Expr) *plan.Expr {
+			return b.SafeCall("sql_string_slice", x, i, i)
+		})
 	case !isList(x):
 		b.Fail(fault.SQLType, TypeName(x.Type)+" has no elements or members", "to read JSON text, write doc ->> 'name'")
 	case isStringLiteral(i) && x.Type.Item().IsNested():

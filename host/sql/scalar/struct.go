@@ -103,7 +103,8 @@ func (b *Builder) structOf(names []string, values []*plan.Expr) *plan.Expr {
 // requireWithinLimits rejects a computed type that could not be declared.
 func (b *Builder) requireWithinLimits(t plan.Type) {
 	if t.MemberCount() > types.MaxMembers || t.Depth() > types.MaxDepth {
-		b.Fail(fault.SQLLimit, fmt.Sprintf("the type has more than %d members or %d levels", types.MaxMembers, types.MaxDepth),
+		b.Fail(fault.SQLLimit,
+			fmt.Sprintf("the type has more than %d members or %d levels", types.MaxMembers, types.MaxDepth),
 			"keep a part of the value as JSON")
 	}
 }
@@ -146,7 +147,8 @@ func (b *Builder) memberIndex(t plan.Type, key *plan.Expr) int {
 func (b *Builder) memberPosition(t plan.Type, position *plan.Expr) int {
 	n := int(b.literalInteger(position))
 	if n < 1 || n > len(t.Members) {
-		b.Fail(fault.SQLName, fmt.Sprintf("there is no member %d", n), fmt.Sprintf("the positions are 1 to %d", len(t.Members)))
+		b.Fail(fault.SQLName, fmt.Sprintf("there is no member %d", n),
+			fmt.Sprintf("the positions are 1 to %d", len(t.Members)))
 	}
 	return n - 1
 }

@@ -14,6 +14,8 @@ json_exists($doc, ['a', '/0'])
 json_array_length($doc, '$[*]')
 ($doc::JSON).a.b[0]
 $struct -> 'ab'
+{'l': [$struct, NULL], 'm': 1} -> '$.l[0].a'
+row(1, 2)::STRUCT(itemCount BIGINT, b BIGINT) ->> 'itemCount'
 $lists ->> '$[2][0]'
 '{"a\"b": 2}' -> '$."a\"b"'
 '{"a": 1, "a": 2}' -> 'a'
