@@ -3,6 +3,7 @@
 package scalar
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/expr"
@@ -18,7 +19,7 @@ func init() {
 		{"date_add(t ANY, amount ANY)", asOperator("+"),
 			"`t + amount`.", "date_add(DATE '2026-01-31', INTERVAL 1 MONTH) = DATE '2026-02-28'"},
 		{"date_diff|datediff(unit VARCHAR, a TEMPORAL, b TEMPORAL)", unitsBetween("sql_date_diff"),
-			"How often a new unit begins from a to b.", "date_diff('year', DATE '2025-12-31', DATE '2026-01-01') = 1"},
+			"How often a new unit begins from a to b.", "date_diff('year', '2025-12-31', '2026-01-01') = 1"},
 		{"date_sub|datesub|timestampdiff(unit VARCHAR, a TEMPORAL, b TEMPORAL)", unitsBetween("sql_date_sub"),
 			"The number of complete units from a to b.", "date_sub('year', DATE '2025-12-31', DATE '2026-01-01') = 0"},
 		{"age(a TEMPORAL, [b TEMPORAL])", age,
@@ -49,7 +50,10 @@ func init() {
 func unitsBetween(kernel string) buildFunc {
 	return func(b *Builder, args []*plan.Expr) *plan.Expr {
 		// A string that is compared with a date is a date too.
-		times := b.Unify(args[1:]...)
+		times := args[1:]
+		if slices.ContainsFunc(times, isTemporal) {
+			times = b.Unify(times...)
+		}
 		if !times[0].Is(types.Time) {
 			times = []*plan.Expr{b.dated(times[0]), b.dated(times[1])}
 		}
