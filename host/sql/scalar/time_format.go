@@ -16,7 +16,7 @@ func init() {
 	register("Times as text", []function{
 		{"strftime(t TEMPORAL, format VARCHAR)", strftime,
 			"t in a [format](sql-time.md#formats).", "strftime(DATE '2026-03-01', '%-d %b %Y') = '1 Mar 2026'"},
-		{"strftime(format VARCHAR, t TEMPORAL)", strftime,
+		{"strftime(format VARCHAR, t TIMESTAMP)", strftime,
 			"The same.", "strftime('%Y', DATE '2026-03-01') = '2026'"},
 		{"strptime(s VARCHAR, format ANY)", strptime(""),
 			"s read in a format, or in the first of a list of formats that matches.",

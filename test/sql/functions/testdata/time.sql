@@ -149,3 +149,18 @@ try_strptime($time_text, ['%H:%M', '%Y-%m-%d', '%c.%f'])
 try_strptime($('2021 366' ; '2020 366' ; '2021 0' ; '2021 1'), '%Y %j')
 try_strptime($('2021 53 7' ; '2020 53 1' ; '2021 0 1' ; '2021 1 0'), '%G %V %u')
 try_strptime($('2021 53 6' ; '2023 0 0' ; '2024 0 1'), '%Y %W %w')
+strftime('%Y', $distant_date)
+
+-- Literals without a type
+strftime(NULL, '%Y')
+strftime($date, NULL)
+strptime(NULL, ['%Y'])
+date_part(NULL, $date)
+date_trunc(NULL, $date)
+date_diff('day', $date, NULL)
+date_diff('day', '2020-01-01', $date)
+age($timestamp, NULL)
+time_bucket(NULL, $date)
+$date + NULL
+$span * NULL
+INTERVAL '5'
