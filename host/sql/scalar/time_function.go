@@ -57,7 +57,11 @@ func unitsBetween(kernel string) buildFunc {
 		if !times[0].Is(types.Time) {
 			times = []*plan.Expr{b.dated(times[0]), b.dated(times[1])}
 		}
-		e := b.Call(kernel+ifInstant(times[0], "_tz"), args[0], times[0], times[1])
+		name := kernel
+		if times[0].Is(types.Datetime) && times[0].Type.Logical != plan.LocalTime {
+			name += "_tz"
+		}
+		e := b.Call(name, args[0], times[0], times[1])
 		e.Fallible = b.constantUnit(args[0], times[0]) == sqltime.NoPart
 		return e
 	}
