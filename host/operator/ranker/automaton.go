@@ -39,7 +39,7 @@ func newAutomaton(p *ast.Pattern) *automaton {
 	return a
 }
 
-// substitute returns list with accept replaced by next. Only the first occurrence of a state can matter.
+// substitute returns list with accept replaced by next.
 func substitute(list, next []state) []state {
 	at := slices.Index(list, accept)
 	if at < 0 {
@@ -48,6 +48,7 @@ func substitute(list, next []state) []state {
 	return union(list[:at], next, list[at+1:])
 }
 
+// union concatenates lists without repetitions, because only the first occurrence of a state can matter.
 func union(lists ...[]state) (result []state) {
 	var seen [ast.MaxPatternStates + 1]bool
 	for _, s := range slices.Concat(lists...) {

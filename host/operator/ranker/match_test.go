@@ -32,7 +32,8 @@ func satisfies(rows []event, row, variable int) bool {
 }
 
 func randomPattern(random *rand.Rand, depth int) *ast.Pattern {
-	bounds := choose(random, [][2]int{{1, 1}, {1, 1}, {1, 1}, {0, 1}, {0, -1}, {1, -1}, {1, -1}, {2, -1}, {2, 2}, {1, 3}, {0, 2}}...)
+	quantifiers := [][2]int{{1, 1}, {1, 1}, {1, 1}, {0, 1}, {0, -1}, {1, -1}, {1, -1}, {2, -1}, {2, 2}, {1, 3}, {0, 2}}
+	bounds := choose(random, quantifiers...)
 	p := &ast.Pattern{Min: bounds[0], Max: bounds[1], Reluctant: random.IntN(3) == 0}
 	if depth == 0 {
 		p.Variable = strconv.Itoa(random.IntN(testVariables))

@@ -322,7 +322,8 @@ func (w testWindow) label(e event) string { return fmt.Sprint(w.eventTime(e), " 
 
 func (w testWindow) encode(e event, weight int) statefultest.Row {
 	value := statefultest.Optional(e.value)
-	values := fmt.Sprintf("%d|%s|%s|%d|%s|%s", e.partition, statefultest.Datetime(e.windowEnd), value, e.offset, value, w.label(e))
+	values := fmt.Sprintf("%d|%s|%s|%d|%s|%s",
+		e.partition, statefultest.Datetime(e.windowEnd), value, e.offset, value, w.label(e))
 	for _, distance := range []int{0, -rangeOffset, rangeOffset, -e.offset, e.offset} {
 		switch {
 		case e.order == null:

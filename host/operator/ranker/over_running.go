@@ -145,11 +145,15 @@ func (m *runningOver) emitPartition(s *stateful.Step, rows []queuedRow) []queued
 func (m *runningOver) emitPeers(s *stateful.Step, peers []queuedRow) {
 	m.place.rank = m.place.rowNumber + 1
 	m.place.denseRank++
-	for _, row := range peers {
-		m.accumulate(row, true)
+	// A frame that includes peers needs them all before its first result.
+	alone := len(peers) == 1
+	if !alone {
+		for _, row := range peers {
+			m.accumulate(row, true, false)
+		}
 	}
 	for _, row := range peers {
-		fields := m.accumulate(row, false)
+		fields := m.accumulate(row, alone, true)
 		m.place.rowNumber++
 		m.result.reset(len(m.calls))
 		for i := range m.calls {
@@ -171,8 +175,9 @@ func (m *runningOver) emitPeers(s *stateful.Step, peers []queuedRow) {
 	s.CloseEarly(peers[0].time()+1, peers[0].time())
 }
 
-// accumulate adds a row to the aggregates whose frames do, or do not, include peers. It returns its fields.
-func (m *runningOver) accumulate(row queuedRow, includesPeers bool) (fields []byte) {
+// accumulate adds a row to the aggregates whose frames include peers, to the others, or to both. It returns
+// the fields of the row.
+func (m *runningOver) accumulate(row queuedRow, withPeers, others bool) (fields []byte) {
 	var item []byte
 	rest := row.payload()
 	for i := range m.calls {
@@ -181,7 +186,7 @@ func (m *runningOver) accumulate(row queuedRow, includesPeers bool) (fields []by
 			continue
 		}
 		item, rest = stateful.CutSized(rest)
-		if call.includesPeers == includesPeers {
+		if call.includesPeers && withPeers || !call.includesPeers && others {
 			call.accumulator.Add(item)
 		}
 	}

@@ -313,7 +313,8 @@ func TestPartitionOfSeveralPages(t *testing.T) {
 
 func TestFailedCallSkipsOnlyItsRow(t *testing.T) {
 	w := testWindow{calls: []testCall{{
-		function: "sum", unit: ast.FrameRows, kinds: [2]ast.BoundKind{ast.Preceding, ast.CurrentRow}, offsets: [2]testCount{perRow},
+		function: "sum", unit: ast.FrameRows, kinds: [2]ast.BoundKind{ast.Preceding, ast.CurrentRow},
+		offsets: [2]testCount{perRow},
 	}}}
 	huge, overflowing := event{order: 1, value: math.MaxInt64}, event{order: 2, value: 1, offset: 1}
 	negativeOffset, last := event{order: 3, value: 2, offset: -1}, event{order: 4, value: 4, offset: 2}
