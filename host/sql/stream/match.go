@@ -23,11 +23,16 @@ func (g *generator) match(n *plan.Match, needed plan.ColumnSet) *stream {
 		PartitionBy: r.operands(keys), OrderBy: orderKeys(r, order), Pattern: g.pattern(n, n.Pattern),
 		Within: duration(n.Within), Overlapping: n.Overlapping, CloseAt: closes.at, Lateness: closes.lateness,
 	}
+	op := step{kind: ident.KindRanker, definition: def, results: map[*plan.Column]ast.Expr{}}
 	for _, variable := range n.Variables {
-		def.Define = append(def.Define, g.matchCondition(r, n, variable.Condition))
+		condition := g.matchCondition(r, n, variable.Condition)
+		def.Define = append(def.Define, condition)
+		if _, isField := condition.(*ast.Path); !isField && variable.Condition.CanFail() {
+			op.conditions = append(op.conditions, variable.Condition)
+		}
 	}
 
-	op := step{kind: ident.KindRanker, definition: def, results: map[*plan.Column]ast.Expr{}}
+	// A result has the fields of the last row of its match, and the measures.
 	for _, key := range n.Partition {
 		op.results[key.Column] = path(ast.ScopeInput, r.field(key.Value))
 	}
