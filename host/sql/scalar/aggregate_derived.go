@@ -65,6 +65,7 @@ func (a aggregation) jsonObject() *plan.Expr {
 	text := func(x *plan.Expr) *plan.Expr { return withLogical(a.Function("to_json", x), plan.Plain) }
 	key := a.Call("not_null", text(a.Cast(args[0], plan.TypeOf(types.String))))
 	member := a.Function("concat", key, plan.String(":"), plan.Coalesce(text(args[1]), plan.String("null")))
+	member = member.WrittenAs(&plan.Expr{SQL: a.written.SQL, Span: a.written.Span})
 	opened := a.Operator("||", plan.String("{"), a.compute("string_agg", member))
 	return withLogical(a.Operator("||", opened, plan.String("}")), plan.JSON)
 }

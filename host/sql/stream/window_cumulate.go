@@ -52,7 +52,8 @@ func (g *generator) aggregatesSteps(w *groupedWindow, a *aggregation) bool {
 			return false
 		}
 	}
-	return all(w.conditions, ofBounds) && all(valuesOf(a.keys), func(e *plan.Expr) bool { return ofBounds(e) || input.Covers(e) })
+	return all(w.conditions, ofBounds) &&
+		all(valuesOf(a.keys), func(e *plan.Expr) bool { return ofBounds(e) || input.Covers(e) })
 }
 
 // cumulateSteps aggregates each step as a tumbling window, and copies those partial results instead of the rows.
