@@ -209,7 +209,7 @@ func (s *hubState) progress(task ident.Task, now int64, idle origin.Idleness) or
 		}
 		return p
 	} else if output := s.outputs[task]; output != nil {
-		return outputProgress(output, now, idle)
+		return output.Progress(now, idle)
 	} else if r := s.remotes[task]; r != nil {
 		idle.Memo = nil
 		return r.progressFor(task, idle)
@@ -217,31 +217,14 @@ func (s *hubState) progress(task ident.Task, now int64, idle origin.Idleness) or
 	return origin.Progress{HeldBy: string(task.Name)}
 }
 
-// progressMemo has the answers within one call of Progress. Each operator asks its own producers, so
-// without it, every fork that is joined again would double the work.
-type progressMemo struct {
-	answers map[progressQuestion]origin.Progress
-}
+// progressMemo has the answers within one call of Progress, by the feed of the asking operator. Each
+// subtask asks all subtasks of its producers, so without it, each level of the graph would multiply the work.
+type progressMemo map[*model.Feed][]progressAnswer
 
-type progressQuestion struct {
-	output origin.Output
-	idle   origin.Idleness
-}
-
-// memoOperators is the number of operators upstream above which a progressMemo is worth its allocations.
-const memoOperators = 32
-
-func outputProgress(output origin.Output, now int64, idle origin.Idleness) origin.Progress {
-	memo, ok := idle.Memo.(*progressMemo)
-	if !ok {
-		return output.Progress(now, idle)
-	}
-	p, known := memo.answers[progressQuestion{output, idle}]
-	if !known {
-		p = output.Progress(now, idle)
-		memo.answers[progressQuestion{output, idle}] = p
-	}
-	return p
+type progressAnswer struct {
+	input    int
+	idle     origin.Idleness // without its Memo
+	progress origin.Progress
 }
 
 // floor returns the floor of a stream if it is one of a producer's. loaded is false while that is unknown.
@@ -270,14 +253,33 @@ func (v *view) InputProgress(input int, now int64, idle origin.Idleness) origin.
 	if feed == nil || input >= len(feed.InputProducers) {
 		return origin.Progress{}
 	}
-	if idle.Memo == nil && len(feed.Above) > memoOperators {
-		idle.Memo = &progressMemo{make(map[progressQuestion]origin.Progress)}
+	memo, ok := idle.Memo.(progressMemo)
+	if !ok {
+		return v.combine(s, feed, input, now, idle)
+	}
+	question := idle
+	question.Memo = nil
+	for _, answer := range memo[feed] {
+		if answer.input == input && answer.idle == question {
+			return answer.progress
+		}
+	}
+	p := v.combine(s, feed, input, now, idle)
+	memo[feed] = append(memo[feed], progressAnswer{input, question, p})
+	return p
+}
+
+// combine merges the progress of the producers of an input.
+func (v *view) combine(s *hubState, feed *model.Feed, input int, now int64, idle origin.Idleness) origin.Progress {
+	producers := s.producers[v.operator.Ref]
+	if idle.Memo == nil && len(producers) > 1 {
+		idle.Memo = progressMemo{}
 	}
 	// The least time of the active producers counts. If none is active, the greatest time counts.
 	active, idlest := origin.Progress{Time: math.MaxInt64, Idle: true}, origin.Progress{Time: origin.NoTime, Idle: true}
 	final, ticking := v.hub.final.Load(), false
 	phase := origin.Exhausted
-	for _, task := range s.producers[v.operator.Ref] {
+	for _, task := range producers {
 		if input != allInputs && !slices.Contains(feed.InputProducers[input], task.Ref) {
 			continue
 		}

@@ -25,11 +25,18 @@ func (o countingOutput) Progress(now int64, idle origin.Idleness) origin.Progres
 
 func (countingOutput) Floor(origin.Stream) (uint64, bool) { return 0, false }
 
-// Each operator reads the two before it, so the number of paths is a Fibonacci number.
-func TestProgressAsksEachProducerOnce(t *testing.T) {
+// Each operator has three subtasks and reads the two before it, so there are thousands of paths.
+func TestProgressFollowsEachEdgeOnce(t *testing.T) {
+	const subtasks = 3
+	tasks := func(ref ident.Ref) (list []ident.Task) {
+		for i := range subtasks {
+			list = append(list, ident.Task{Ref: ref, Subtask: ident.NewSubtask(i, subtasks)})
+		}
+		return list
+	}
 	var refs []ident.Ref
 	feeds, above := map[ident.Ref]*model.Feed{}, map[ident.Ref]bool{}
-	for i := range memoOperators + 2 {
+	for i := range 8 {
 		ref := ident.Ref{Kind: ident.KindJoiner, Name: ident.Name(fmt.Sprint("j", i))}
 		feeds[ref] = &model.Feed{Producers: refs[max(i-2, 0):], Above: maps.Clone(above)}
 		above[ref] = true
@@ -38,16 +45,18 @@ func TestProgressAsksEachProducerOnce(t *testing.T) {
 	var hub Hub
 	hub.SetFeeds(Feeds{
 		ByOperator: feeds, Local: func(ident.Task) bool { return true },
-		Tasks: func(ref ident.Ref) []ident.Task { return []ident.Task{{Ref: ref}} },
+		Tasks: tasks,
 	})
 	var last origin.Upstream
 	calls := 0
 	for _, ref := range refs {
-		last = hub.Upstream(ident.Task{Ref: ref})
-		last.Publish(countingOutput{last, &calls})
+		for _, task := range tasks(ref) {
+			last = hub.Upstream(task)
+			last.Publish(countingOutput{last, &calls})
+		}
 	}
 	last.Progress(0, origin.Idleness{})
-	if calls != len(refs)-1 {
-		t.Errorf("%d producers were asked %d times", len(refs)-1, calls)
+	if edges := 2*len(refs) - 3; calls != edges*subtasks {
+		t.Errorf("%d edges took %d calls", edges, calls)
 	}
 }
