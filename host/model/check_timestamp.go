@@ -263,7 +263,9 @@ func (f timeFields) addSources(x ast.Expr) {
 }
 
 // valueKeepingFunctions return one of their arguments, or nearly so.
-var valueKeepingFunctions = []ident.Name{"coalesce", "nullif", "least", "greatest", "trim", "leak_sensitive"}
+var valueKeepingFunctions = []ident.Name{
+	"coalesce", "nullif", "least", "greatest", "trim", "leak_sensitive", "sql_cast", "sql_coalesce", "sql_try",
+}
 
 // addContainers adds the fields that an expression reads, as containing the time.
 func (f timeFields) addContainers(x ast.Expr) {

@@ -16,6 +16,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/fxamacker/cbor/v2"
 
+	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/codec/cborcodec"
 	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/internal/codectest"
@@ -96,6 +97,18 @@ func TestEncode(t *testing.T) {
 	long := fmt.Sprintf(`[%s{}]`, strings.Repeat(`"\u00fc\n",`, 300))
 	if got, _, _ := new(cborcodec.Reader).AppendJSON(nil, cborcodec.AppendCBOR(nil, []byte(long)), 0); string(got) != strings.ReplaceAll(long, `\u00fc`, "ü") {
 		t.Errorf("got %s", got)
+	}
+}
+
+func TestEncodeNonFinite(t *testing.T) {
+	c := *codectest.New(t, reading, "")
+	encoder := c.NewEncoder()
+	codec.AllowNonFinite(encoder)
+	c.NewEncoder = func() codec.Encoder { return encoder }
+	payloads, _ := codectest.Encode(t, &c, `[{"id":1,"moisture":"-Inf","at":"2026-01-02T03:04:05Z","levels":["NaN"]}]`)
+	const want = `{"id": 1, "soil": {"moisture": -Infinity}, "at": "2026-01-02T03:04:05+00:00", "levels": [NaN]}`
+	if got, err := cbor.Diagnose(payloads[0]); got != want {
+		t.Errorf("got %s, %v", got, err)
 	}
 }
 

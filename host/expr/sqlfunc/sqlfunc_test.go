@@ -36,8 +36,8 @@ func TestPowersAreCorrectlyRounded(t *testing.T) {
 // Each line of to_char.txt has a format, and what PostgreSQL returns for each of the numbers.
 func TestToChar(t *testing.T) {
 	data, err := os.ReadFile("testdata/to_char.txt")
-	if err != nil {
-		t.Fatal(err)
+	if len(data) == 0 {
+		t.Fatal("no cases:", err)
 	}
 	for line := range strings.Lines(string(data)) {
 		cells := strings.Split(line, "|")

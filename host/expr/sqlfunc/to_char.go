@@ -13,7 +13,8 @@ import (
 )
 
 var invalidPicture = &builtin.Defect{
-	Text: "the format must have up to 38 digits 9 or 0, and otherwise only FM, S, MI, G, D, spaces and punctuation",
+	Text: "the format must have up to 38 digits 9 or 0, at least one of them before the point, " +
+		"and otherwise only FM, S, MI, G, D, spaces and punctuation",
 }
 
 // A picture is a numeric format of PostgreSQL's to_char, such as FM9,990.00.
@@ -46,7 +47,7 @@ func parsePicture(format []byte) (p picture, ok bool) {
 			return p, false
 		}
 	}
-	return p, p.whole+p.scale > 0 && p.whole+p.scale <= decimal.MaxPrecision
+	return p, p.whole > 0 && p.whole+p.scale <= decimal.MaxPrecision
 }
 
 // ToChar writes a number, given as text, in a format of PostgreSQL. If it does not fit, its digits are #.
