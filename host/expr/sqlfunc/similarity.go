@@ -125,7 +125,7 @@ func DamerauLevenshtein(r *builtin.Row, a, b []rune) int64 {
 // Jaro is the Jaro similarity, from 0 to 1.
 func Jaro(r *builtin.Row, a, b []rune) float64 {
 	if len(a)*len(b) == 0 || !admitPairs(r, a, b) {
-		return float64(loop.Bit(len(a)+len(b) == 0))
+		return 0
 	}
 	// Each character of a matches the first free, equal character of b within a window.
 	window := max(max(len(a), len(b))/2-1, 0)

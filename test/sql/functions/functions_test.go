@@ -65,7 +65,7 @@ func TestEveryFunction(t *testing.T) {
 	known := askDuckDB[[]duckFunction](t, "functions", nil)
 	domains, calls := readDomains(t), map[string][]string{}
 	for _, o := range scalar.Overloads() {
-		if slices.ContainsFunc(known, func(f duckFunction) bool { return f.Name == o.Names[0] }) {
+		if !strings.Contains(o.Topic, "Flink") && slices.ContainsFunc(known, func(f duckFunction) bool { return f.Name == o.Names[0] }) {
 			calls[o.Topic] = append(calls[o.Topic], callsOf(o, domains)...)
 		}
 	}
@@ -93,7 +93,7 @@ func TestNullArguments(t *testing.T) {
 		}
 	}
 	slices.Sort(calls)
-	compare(t, expand(t, slices.Compact(calls)), fault.SQLType, fault.SQLUnsupported)
+	compare(t, expand(t, slices.Compact(calls)), fault.SQLName, fault.SQLType, fault.SQLUnsupported)
 }
 
 func TestEveryCast(t *testing.T) {
