@@ -161,12 +161,12 @@ func (c *candidate) followTables(parts []ast.Definition) {
 		}
 	}
 	for _, part := range parts {
-		if part.DefKind() != ident.KindReingestor {
+		processor := ast.ProcessorOf(part)
+		if processor == nil {
 			continue
 		}
-		reingestor := ast.ProcessorOf(part)
-		input, target := reingestor.Inputs.From[0].Relay.Name, reingestor.Routes[0].Branch
-		if len(target.Set) == 1 && target.Set[0].Field.Name == ast.LocalKeyField {
+		if target := processor.Routes[0].Branch; len(target.Set) == 1 && target.Set[0].Field.Name == ast.LocalKeyField {
+			input := processor.Inputs.From[0].Relay.Name
 			tables[target.Branch.Name] = cmp.Or(tables[input], input)
 		}
 	}

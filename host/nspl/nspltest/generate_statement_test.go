@@ -103,10 +103,12 @@ var forms = map[string]func(t *rapid.T) ast.Statement{
 		}
 		return s
 	},
-	"alter":                alter,
-	"rebind":               rebind,
-	"reset":                reset,
-	"explain":              func(t *rapid.T) ast.Statement { return &ast.Explain{Statement: alter(t), Format: format(t)} },
+	"alter":  alter,
+	"rebind": rebind,
+	"reset":  reset,
+	"explain": func(t *rapid.T) ast.Statement {
+		return &ast.Explain{Verbose: rapid.Bool().Draw(t, "verbose"), Statement: alter(t), Format: format(t)}
+	},
 	"describe transaction": describeTransaction,
 	"show transactions":    func(t *rapid.T) ast.Statement { return &ast.ShowTransactions{Format: format(t)} },
 	"drop":                 func(t *rapid.T) ast.Statement { return &ast.Drop{Kind: kind(t, ident.KindUser), Name: name(t)} },
