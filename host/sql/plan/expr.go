@@ -3,6 +3,7 @@
 package plan
 
 import (
+	"hash/maphash"
 	"math"
 	"slices"
 
@@ -146,8 +147,25 @@ func (e *Expr) Equal(other *Expr) bool {
 		return e == other
 	}
 	return e.Op == other.Op && e.Column == other.Column && e.Int == other.Int && e.Text == other.Text &&
-		e.Type.Equal(other.Type.Type) && slices.EqualFunc(e.Args, other.Args, (*Expr).Equal)
+		slices.EqualFunc(e.Args, other.Args, (*Expr).Equal) && e.Type.Equal(other.Type.Type)
 }
+
+// Hash returns a number that equal expressions share. It differs between processes.
+func (e *Expr) Hash() uint64 {
+	type operation struct {
+		op     Op
+		column *Column
+		number int64
+		text   string
+	}
+	hash := maphash.Comparable(hashSeed, operation{e.Op, e.Column, e.Int, e.Text})
+	for _, arg := range e.Args {
+		hash = hash*31 + arg.Hash()
+	}
+	return hash
+}
+
+var hashSeed = maphash.MakeSeed()
 
 // With returns a copy of e to which change has been applied. The copy shares Args with e.
 func (e *Expr) With(change func(*Expr)) *Expr {

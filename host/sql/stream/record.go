@@ -18,15 +18,14 @@ type record struct {
 	fields []plan.Field
 	// resolved has the value of each field over the relay of from.
 	resolved []*plan.Expr
-	// columns has the field of each column that is sent. copies has the fields that copy each field of the
-	// relay, and the computed ones under nil.
+	// columns has the field of each column that is sent. byHash finds fields by their resolved values.
 	columns map[*plan.Column]int
-	copies  map[*plan.Column][]int
+	byHash  map[uint64][]int
 }
 
 // newRecord returns a record with some columns of a stream.
 func (g *generator) newRecord(from *stream, carried plan.ColumnSet) *record {
-	r := &record{g: g, from: from, columns: map[*plan.Column]int{}, copies: map[*plan.Column][]int{}}
+	r := &record{g: g, from: from, columns: map[*plan.Column]int{}, byHash: map[uint64][]int{}}
 	for _, column := range g.List(carried) {
 		r.field(plan.Read(column))
 	}
@@ -56,7 +55,7 @@ func (r *record) field(value *plan.Expr) ident.Name {
 
 // find returns the index of the field with a value, or -1. Two columns that each call random() differ.
 func (r *record) find(value, resolved *plan.Expr) int {
-	for _, i := range r.copies[resolved.Column] {
+	for _, i := range r.byHash[resolved.Hash()] {
 		if r.resolved[i].Equal(resolved) && (!resolved.IsVolatile() || r.fields[i].Value.Equal(value)) {
 			return i
 		}
@@ -67,7 +66,8 @@ func (r *record) find(value, resolved *plan.Expr) int {
 // add appends a field, even if another has the same value.
 func (r *record) add(f plan.Field) {
 	resolved := r.g.resolve(r.from, f.Value)
-	r.copies[resolved.Column] = append(r.copies[resolved.Column], len(r.fields))
+	hash := resolved.Hash()
+	r.byHash[hash] = append(r.byHash[hash], len(r.fields))
 	r.resolved = append(r.resolved, resolved)
 	r.fields = append(r.fields, f)
 }
