@@ -48,7 +48,8 @@ func formerCompiler() *sqlapi.Compiler {
 	former.CompileCapture = func(tables []*ast.CreateTable, env sql.Environment) ([]ast.Definition, fault.Diagnostics) {
 		definitions, errs := sql.CompileCapture(tables, env)
 		schema := definitions[0].(*ast.CreateSchema)
-		schema.Fields = append(schema.Fields, ast.FieldDecl{Name: ast.Ident{Name: "former"}, Type: types.Of(types.I64), Optional: true})
+		marker := ast.FieldDecl{Name: ast.Ident{Name: "former"}, Type: types.Of(types.I64), Optional: true}
+		schema.Fields = append(schema.Fields, marker)
 		return definitions, errs
 	}
 	return former
@@ -149,7 +150,8 @@ func TestLayoutIsReadFromTheRecord(t *testing.T) {
 	}
 	layoutOf(base, "v").Lateness = 9
 	want := &ast.Layout{
-		Dialect: 1, Logical: map[string]string{"s.1": "json"}, Times: map[ident.Name]ast.EventTime{"ts": {Exact: true}}, Lateness: 9,
+		Dialect: 1, Logical: map[string]string{"s.1": "json"},
+		Times: map[ident.Name]ast.EventTime{"ts": {Exact: true}}, Lateness: 9,
 	}
 	after := mustChangeRunning(t, base, "CREATE VIEW w AS SELECT * FROM v").Catalog
 	if got := layoutOf(after, "w"); !reflect.DeepEqual(got, want) {

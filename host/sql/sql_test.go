@@ -219,6 +219,27 @@ func TestLimits(t *testing.T) {
 	}
 }
 
+// A column is sensitive exactly if it depends on a sensitive one, also behind an expander.
+func TestSensitiveColumns(t *testing.T) {
+	base := newDomain(t, `CREATE TABLE s (open BIGINT[], l BIGINT[] SENSITIVE, n BIGINT SENSITIVE, t TIMESTAMP SENSITIVE)
+		FROM FILE 's' DECODE JSON`)
+	for _, query := range []string{
+		"SELECT open, place FROM s, unnest(l) WITH ORDINALITY u(item, place)",
+		"SELECT open, place FROM s, range(n) WITH ORDINALITY u(item, place)",
+		"SELECT unnest(open), unnest(l) FROM s",
+		"SELECT open, window_end FROM CUMULATE(s, t, INTERVAL 1 HOUR, INTERVAL 2 HOUR)",
+	} {
+		c := compile(base, query)
+		if len(c.errs) > 0 {
+			t.Fatalf("%s: %v", query, c.errs)
+		}
+		fields := c.catalog.Find(ident.Ref{Kind: ident.KindSchema, Name: "v"}).(*ast.CreateSchema).Fields
+		if fields[0].Sensitive || !fields[1].Sensitive {
+			t.Errorf("%s: the fields are %+v", query, fields)
+		}
+	}
+}
+
 // Whatever the compiler accepts must pass the checks of package model, and be read back from its text.
 func FuzzCompile(f *testing.F) {
 	base := newDomain(f, domain)

@@ -132,6 +132,7 @@ func (c *clause) series(s *scope, args []*plan.Expr, inclusive bool) *plan.Expr 
 	item.Optional = false
 	node.Item = c.NewColumn("item", item)
 	node.Ordinal = c.positionColumn()
+	node.Ordinal.Type.Sensitive = item.Sensitive
 	s.node = node
 	s.repeatRows(node.Ordinal)
 	return plan.Read(node.Item)

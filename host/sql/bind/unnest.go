@@ -154,6 +154,7 @@ func (c *clause) zipWith(depth int, list *plan.Expr) *plan.Expr {
 	item := c.NewColumn("item", t)
 	z.lists = append(z.lists, list)
 	z.items = append(z.items, item)
+	z.position.Type.Sensitive = anySensitive(z.lists)
 	c.deferStep(c.zipNode(z), z.position)
 	return plan.Read(item)
 }
@@ -169,6 +170,9 @@ func (b *Binder) zipNode(z *zip) plan.Node {
 	var items []plan.Definition
 	for i, item := range z.items {
 		value := b.Operator("index", plan.Read(row), plan.Integer(int64(i+1)))
+		if value.Type.Sensitive && !item.Type.Sensitive { // only another of the lists is sensitive
+			value = b.SafeCall("leak_sensitive", value)
+		}
 		items = append(items, plan.Definition{Column: item, Value: b.Cast(value, item.Type)})
 	}
 	unnest := &plan.Unnest{Place: z.place, Input: b.placeholder(), List: rows, Item: row, Ordinal: z.position}

@@ -32,6 +32,7 @@ func (g *generator) cumulate(w *plan.TimeWindow, needed plan.ColumnSet, limit in
 		Stop:  g.scalar.Call("to_unix", nanosecond, plan.Shift(start, w.Size)),
 		Step:  plan.Integer(w.Step),
 	}
+	steps.Item.Type.Sensitive = w.Time.Type.Sensitive
 	s := g.lower(steps, needed.WithReads(w.Time).With(steps.Item))
 	g.define(s, w.Start, start)
 	g.define(s, w.End, plan.Shift(g.scalar.Call("from_unix", nanosecond, plan.Read(steps.Item)), w.Step))
