@@ -42,13 +42,12 @@ type outerValues struct {
 	outerRows func() (plan.Node, substitution)
 }
 
-// distinct returns each outer value once. Its columns are optional, because an outer join may pad them.
+// distinct returns each outer value once.
 func (d outerValues) distinct() (plan.Node, []*plan.Expr) {
 	rows, renamed := d.outerRows()
 	groups := d.aggregate(rows, nil)
 	for _, column := range d.columns {
-		key := d.NewColumn(column.Name, column.Type.OrNull())
-		groups.Keys = append(groups.Keys, plan.Definition{Column: key, Value: renamed[column]})
+		groups.Keys = append(groups.Keys, d.Define(column.Name, renamed[column]))
 	}
 	return groups, plan.ReadAll(plan.Defined(groups))
 }
@@ -105,16 +104,25 @@ func (d outerValues) computeJoin(n *plan.Join) (plan.Node, []*plan.Expr) {
 		return d.replaceOuter(right).node(join), right
 	}
 
-	// Otherwise only rows for the same outer value may meet. A padded row has it on one side.
+	// Otherwise only rows for the same outer value may meet.
 	join.Left, left = d.compute(n.Left)
 	join.Right, right = d.compute(n.Right)
 	join.On = append(sameValues(left, right), d.replaceOuter(left).exprs(n.On)...)
 	if !n.Type.KeepsRight() {
 		return join, left
 	}
+
+	// A padded row has the value on only one side.
+	var ofLeft, ofRight []*plan.Column
+	join.Left, ofLeft = d.Nullable(join.Left, left)
+	join.Right, ofRight = d.Nullable(join.Right, right)
 	var merged []*plan.Expr
-	for i := range left {
-		merged = append(merged, plan.Coalesce(left[i], right[i]))
+	for i, column := range d.columns {
+		value := plan.Coalesce(plan.Read(ofLeft[i]), plan.Read(ofRight[i]))
+		if !column.Type.Optional {
+			value = plan.NotNull(value)
+		}
+		merged = append(merged, value)
 	}
 	return join, merged
 }
@@ -127,7 +135,7 @@ func (d outerValues) computeUnion(n *plan.Union) (plan.Node, []*plan.Expr) {
 		union.Values[i] = append(d.replaceOuter(values).exprs(n.Values[i]), values...)
 	}
 	for _, column := range d.columns {
-		union.Columns = append(union.Columns, d.NewColumn(column.Name, column.Type.OrNull()))
+		union.Columns = append(union.Columns, d.NewColumn(column.Name, column.Type))
 	}
 	return union, plan.ReadAll(union.Columns[len(n.Columns):])
 }

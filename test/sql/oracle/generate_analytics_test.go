@@ -11,7 +11,13 @@ import (
 // view returns a whole query. Only that can have EMIT FINAL.
 func (g *generator) view() string {
 	if g.IntN(20) > 0 {
-		return g.query(g.IntN(3)).text
+		// Most queries are short, because a long one costs as much as ten, and its failure is hard to read.
+		for {
+			text := g.query(g.IntN(3)).text
+			if len(text) < 700 || g.IntN(10) == 0 {
+				return text
+			}
+		}
 	}
 	from, alias := g.table(pick(g, "e", "f"))
 	window := " OVER (" + pick(g, "", "PARTITION BY k") + " ORDER BY t"

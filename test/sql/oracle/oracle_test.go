@@ -20,7 +20,10 @@ import (
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/sql"
+	"github.com/nervix-go/nervix/host/sql/rules"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
 	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/nodes"
 	"github.com/nervix-go/nervix/test/kit/servers"
@@ -71,6 +74,31 @@ func TestRandomQueries(t *testing.T) {
 			}
 			batch.run([]int{1, 2, 2}[seed%3], seed%3 == 2)
 		})
+	}
+}
+
+// A server always applies all rules, so these views are compiled here, and run as NSPL.
+func TestWithoutOptionalRules(t *testing.T) {
+	required := slices.DeleteFunc(slices.Clone(rules.List), func(rule rules.Rule) bool { return rule.Optional })
+	for seed := range soak.Seeds(2, 40) {
+		batch := newQueryBatch(t, seed, 40, false)
+		batch.mayReject = 3
+		for range 50 {
+			batch.queries = append(batch.queries, batch.view())
+		}
+		plans := batch.plansBy(sql.CompilerWith(required))
+		program := "CREATE DOMAIN oracle;\nUSE oracle;\n" + batch.tables
+		for i, optimized := range batch.plans() {
+			if plans[i].Updating != optimized.Updating || !slices.Equal(plans[i].Key, optimized.Key) {
+				t.Errorf("an optional rule changes the form of the output: %s", batch.queries[i])
+			}
+			for _, def := range plans[i].Definitions {
+				program += strings.TrimSuffix(print.Statement(def), ";") + ";\n"
+			}
+			program += emitterOf(i)
+		}
+		nodes.RunProgram(t, batch.dir, program+"START;", "--strict").Must(t)
+		batch.check(plans, false)
 	}
 }
 
@@ -148,13 +176,19 @@ func (r *queryBatch) program(parallelism int) string {
 	}
 	for i, q := range r.queries {
 		text += fmt.Sprintf("CREATE VIEW v%d PARALLELISM %d AS %s;\n", i, parallelism, q)
-		text += fmt.Sprintf("CREATE EMITTER out%d FROM v%[1]d TO FILE 'out/%[1]d.ndjson' ENCODE JSON;\n", i)
+		text += emitterOf(i)
 	}
 	return text + "START;\n"
 }
 
+func emitterOf(view int) string {
+	return fmt.Sprintf("CREATE EMITTER out%d FROM v%[1]d TO FILE 'out/%[1]d.ndjson' ENCODE JSON;\n", view)
+}
+
 // plans compiles the views, for their columns and keys.
-func (r *queryBatch) plans() (plans []*sql.Plan) {
+func (r *queryBatch) plans() []*sql.Plan { return r.plansBy(sql.Compiler()) }
+
+func (r *queryBatch) plansBy(compiler *sqlapi.Compiler) (plans []*sql.Plan) {
 	text := r.program(1)
 	statements, errs := parse.Text(text)
 	if len(errs) > 0 {
@@ -163,7 +197,7 @@ func (r *queryBatch) plans() (plans []*sql.Plan) {
 	var definitions catalog.Catalog
 	for _, s := range statements {
 		if view, ok := s.Stmt.(*ast.CreateView); ok {
-			plan, _, errs := sql.CompileView(view, sql.Environment{
+			plan, _, errs := compiler.CompileView(view, sql.Environment{
 				Catalog: definitions, PreAggregates: func(*ast.CreateTable) bool { return r.files > 0 },
 			})
 			if len(errs) > 0 {
