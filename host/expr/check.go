@@ -22,7 +22,7 @@ type Options struct {
 	// Want is the type of the field that receives the value, if any. A literal converts to
 	// it if it fits. The caller still compares the types.
 	Want types.Type
-	// KeepDates gives an expression that only reads a field the type of that field, despite Ref.Midnight.
+	// KeepDates preserves the type of a field in an expression that only reads it, despite Ref.Midnight.
 	KeepDates bool
 	// Warn, if not nil, receives findings that do not make the expression invalid.
 	Warn func(fault.Diagnostic)

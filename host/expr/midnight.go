@@ -19,7 +19,7 @@ import (
 // Outside SQL, a DATE appears as the DATETIME of its midnight. This file converts between the two, also
 // inside nested values.
 
-// DateOutOfRange says why ConvertDates cannot make a DATETIME.
+// DateOutOfRange is the reason why ConvertDates cannot make a DATETIME.
 const DateOutOfRange = "a DATE outside the years 1678 to 2261 cannot be a DATETIME"
 
 var (
@@ -45,7 +45,7 @@ func restoreDates(x *operand, to types.Type) {
 	}
 }
 
-// adaptDates gives x another type, if they are SameButForDates.
+// adaptDates converts x to another type, if they are SameButForDates.
 func adaptDates(x *operand, to types.Type) {
 	restoreDates(x, to)
 	if x.bad || x.typ.Equal(to) || !SameButForDates(x.typ, to) {

@@ -138,6 +138,7 @@ func sqlParser(to types.Type, try bool) putFunc {
 			decimal.View(out.fixed)[i], ok = sqlfunc.ParseDecimal(s, to)
 			return ok
 		}
+	default: // an integer
 	}
 	putDigits := parser(to.Scalar)
 	return func(out *column, i int, s []byte) bool {

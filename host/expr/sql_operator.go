@@ -102,7 +102,8 @@ func (x *nullOnFailure) eval(r *run, sel []byte) column {
 		}
 	}
 	r.list = kept
-	switch arms := []arm{{value, succeeded}}; {
+	arms := []arm{{value, succeeded}}
+	switch {
 	case !anySet(succeeded, r.n):
 		return r.nulls(x.first)
 	case x.result.IsNested():

@@ -80,7 +80,9 @@ var temporalCasts = map[[2]types.Scalar]timeFunc{
 	{types.String, types.Time}:     func(r *timeRow) error { return r.setClock(sqltime.ParseTime(r.text(0))) },
 	{types.String, types.Interval}: func(r *timeRow) error { return r.setInterval(sqltime.ParseInterval(r.text(0), true)) },
 	{types.Date, types.String}:     func(r *timeRow) error { return r.setText(r.date(0).Append(r.buffer()), nil) },
-	{types.Time, types.String}:     func(r *timeRow) error { return r.setText(temporal.Time(r.integer(0)).Append(r.buffer()), nil) },
+	{types.Time, types.String}: func(r *timeRow) error {
+		return r.setText(temporal.Time(r.integer(0)).Append(r.buffer()), nil)
+	},
 	{types.Interval, types.String}: func(r *timeRow) error { return r.setText(r.interval(0).Append(r.buffer()), nil) },
 }
 

@@ -70,7 +70,7 @@ func (fn timeFunc) run(f *frame) {
 	}
 }
 
-// timeRow gives access to the arguments and the result of a call in one row.
+// timeRow holds the arguments and the result of a call in one row.
 type timeRow struct {
 	*frame
 	index   int

@@ -30,7 +30,7 @@ type RowMatch struct {
 	Overlapping bool
 }
 
-// MatchCondition says which rows a variable matches.
+// MatchCondition selects the rows that a variable matches.
 type MatchCondition struct {
 	// Field is a BOOL. If it is NoField, Program decides. It reads the row as expr.RecordInput, and the
 	// first row of the match as expr.RecordWindow.

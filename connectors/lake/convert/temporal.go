@@ -60,10 +60,13 @@ func toIntervals(c arrow.Array, _ arrow.DataType, fail Fail) arrow.Array {
 		}
 		var v temporal.Interval
 		var err error
-		if value, le := []byte(textAt(c, row)), binary.LittleEndian; c.DataType().ID() == arrow.STRING {
+		value := []byte(textAt(c, row))
+		if c.DataType().ID() == arrow.STRING {
 			v, err = sqltime.ParseInterval(value, true)
 		} else {
-			v.Months, v.Days, v.Nanoseconds = int32(le.Uint32(value)), int32(le.Uint32(value[4:])), int64(le.Uint32(value[8:]))*1e6
+			v.Months = int32(binary.LittleEndian.Uint32(value))
+			v.Days = int32(binary.LittleEndian.Uint32(value[4:]))
+			v.Nanoseconds = int64(binary.LittleEndian.Uint32(value[8:])) * 1e6
 		}
 		if err != nil {
 			fail(row, "is not an interval")

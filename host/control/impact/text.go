@@ -77,7 +77,8 @@ func (r *Report) Brief() *Report {
 		s.Planned = maps.Clone(s.Planned)
 		for category, effects := range s.Planned {
 			if category != StateResets && category != Recounts {
-				s.Planned[category] = slices.DeleteFunc(slices.Clone(effects), func(e Effect) bool { return s.generated[e.Object] })
+				generated := func(e Effect) bool { return s.generated[e.Object] }
+				s.Planned[category] = slices.DeleteFunc(slices.Clone(effects), generated)
 			}
 		}
 	}

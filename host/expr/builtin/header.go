@@ -18,7 +18,8 @@ var binaryHeader = &Defect{Unparsable: true, Text: "the value of the header is n
 func Header(r *Row, name, packed []byte) {
 	for key, value := range descriptor.EachHeader(packed) {
 		if bytes.Equal(key, name) {
-			if r.Write(value); !utf8.Valid(value) {
+			r.Write(value)
+			if !utf8.Valid(value) {
 				r.Defect = binaryHeader
 			}
 			return

@@ -116,7 +116,8 @@ func (p *intervalParser) unit() Part {
 // fractionOf returns less than one of a unit. Years are rounded to months, and quarters to days.
 func fractionOf(unit Part, fraction float64) temporal.Interval {
 	micros := func(x float64) int64 { return 1000 * int64(math.Round(x)) }
-	switch one := unit.Interval(); {
+	one := unit.Interval()
+	switch {
 	case unit >= Year:
 		return temporal.Interval{Months: int32(math.Round(fraction * float64(one.Months)))}
 	case unit == Quarter:

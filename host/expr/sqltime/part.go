@@ -171,7 +171,8 @@ func (p Part) ofDate(t time.Time) int {
 	case Era:
 		return 1
 	}
-	switch year, week := t.ISOWeek(); p {
+	year, week := t.ISOWeek()
+	switch p {
 	case ISOYear:
 		return year
 	case Week:

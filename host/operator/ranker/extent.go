@@ -58,7 +58,8 @@ func (e *extent) distance(row *storedRow) int {
 // before returns the index of the row before the first that row i reads. It is negative if the page
 // does not have that row.
 func (e *extent) before(g *page, i int) int {
-	switch row := &g.rows[i]; e.kind {
+	row := &g.rows[i]
+	switch e.kind {
 	case extentRows:
 		return i - e.distance(row) - 1
 	case extentGroups:
@@ -75,7 +76,8 @@ func (e *extent) before(g *page, i int) int {
 // last returns the index of the last row that row i reads, or of the one that shows where its frame ends.
 // It is at least len(g.rows) if the page does not have that row.
 func (e *extent) last(g *page, i int) int {
-	switch row := &g.rows[i]; e.kind {
+	row := &g.rows[i]
+	switch e.kind {
 	case extentRows:
 		return i + e.distance(row)
 	case extentGroups:

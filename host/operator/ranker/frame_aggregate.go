@@ -13,7 +13,7 @@ const treeFanout = 8
 // frameAggregate implements an aggregate over a frame. The summary is the state of an accumulator.
 //
 // From one row to the next, the accumulator of a regular frame gains and loses a few rows. Any other frame
-// is aggregated anew, from a segment tree if the state has a constant size.
+// is aggregated again, from a segment tree if the state has a constant size.
 type frameAggregate struct {
 	pageReader
 	aggregate *sqlagg.Aggregate

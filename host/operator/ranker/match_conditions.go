@@ -14,7 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
 
-// conditionSet tells which rows of a page satisfy the conditions of DEFINE in one attempt.
+// conditionSet records which rows of a page satisfy the conditions of DEFINE in one attempt.
 type conditionSet struct {
 	page       *page
 	conditions []condition

@@ -11,7 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 )
 
-// maxInsertions is the number of rows entering and leaving a sorted frame above which it is sorted anew.
+// maxInsertions is the number of rows entering and leaving a sorted frame above which it is sorted again.
 const maxInsertions = 256
 
 // sortedFrame implements a window function with an ORDER BY of its own. The function sees its frame, in

@@ -82,7 +82,8 @@ func (m *fieldMap) prepare(encoder *protocol.InputEncoder, record arrow.RecordBa
 		converted, failed := expr.ConvertDates(record.Column(m.input.Column(i)).Data(), f.Type, memory.DefaultAllocator)
 		defer converted.Release()
 		if len(failed) > 0 {
-			return fault.New(fault.WasmUnencodable, "wasmproc.prepare", ident.Ref{}, "field "+f.Name+": "+expr.DateOutOfRange, nil)
+			return fault.New(fault.WasmUnencodable, "wasmproc.prepare", ident.Ref{},
+				"field "+f.Name+": "+expr.DateOutOfRange, nil)
 		}
 		columns[i] = converted
 	}

@@ -40,7 +40,7 @@ func (b *Binder) Query(q *ast.Query) *plan.Query {
 	return result
 }
 
-// result gives each value of s a column. If sorted is set, the order of s becomes that of the result.
+// result defines a column for each value of s. If sorted is set, the order of s becomes that of the result.
 func (b *Binder) result(s *scope, sorted bool) *plan.Query {
 	q := &plan.Query{Key: s.keyIndexes()}
 	var computed []plan.Definition

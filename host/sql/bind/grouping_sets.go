@@ -19,7 +19,7 @@ type groupingCall struct {
 	result *plan.Column
 }
 
-// prepareGroupingSets gives each name in FROM an optional column of its own, if there are several sets.
+// prepareGroupingSets defines an optional column for each name in FROM, if there are several sets.
 // Any key is null in a subtotal, even a constant, and independently of other names for the same value.
 func (c *clause) prepareGroupingSets(sel *ast.Select) {
 	c.hasSets = len(sel.GroupingSets) > 1

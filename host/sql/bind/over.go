@@ -100,7 +100,7 @@ func (c *clause) frame(f *ast.SQLFrame) plan.Frame {
 	return plan.Frame{Unit: f.Unit, Start: bound(f.Start), End: bound(f.End), Exclude: f.Exclude}
 }
 
-// orderWindows gives the order of the input to the calls that have none, but depend on one. Without ORDER BY
+// orderWindows assigns the order of the input to the calls that have none, but depend on one. Without ORDER BY
 // all rows are peers, so a call that asks for peers must stay as it is. The positions of generated rows also
 // break the ties of an ORDER BY.
 func (c *clause) orderWindows() {

@@ -131,7 +131,7 @@ func (b *Binder) addColumn(
 	return b.NewColumn(name, derivedType(typed(values[0]).Type, values...))
 }
 
-// alignByName gives all operands the same columns. Those that an operand lacks are null.
+// alignByName extends all operands to the same columns. Those that an operand lacks are null.
 func (b *Binder) alignByName(operands []*scope) {
 	var all []binding
 	positions := map[string]int{}

@@ -28,7 +28,8 @@ func init() {
 
 // arguments returns the written arguments, of which there must be one for each name.
 func (a aggregation) arguments(names ...string) []*plan.Expr {
-	if function := a.written.Function; len(a.written.Args) != len(names) {
+	function := a.written.Function
+	if len(a.written.Args) != len(names) {
 		a.Fail(fault.SQLType, strings.ToUpper(function)+" has the wrong number of arguments",
 			"it is "+function+"("+strings.Join(names, ", ")+")")
 	}

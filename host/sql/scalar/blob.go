@@ -11,7 +11,8 @@ func init() {
 	register("Blobs, encodings and hashes", []function{
 		{"encode(s VARCHAR)", kernel("bytes_from_utf8"), "The UTF-8 of s.", `encode('é') = '\xC3\xA9'::BLOB`},
 		{"decode(b BLOB, [mode VARCHAR])", fallible("sql_decode"),
-			"The text whose UTF-8 is b. Invalid bytes fail, unless the mode is `replace` or `ignore`.", `decode('\xC3\xA9'::BLOB) = 'é'`},
+			"The text whose UTF-8 is b. Invalid bytes fail, unless the mode is `replace` or `ignore`.",
+			`decode('\xC3\xA9'::BLOB) = 'é'`},
 		{"octet_length(b BLOB)", kernel("octet_length"), "The number of bytes.", `octet_length('\xCA\xFE'::BLOB) = 2`},
 		{"repeat(b BLOB, n BIGINT)", fallible("sql_repeat_blob"), "b repeated n times.", "repeat('a'::BLOB, 2) = 'aa'"},
 		{"hex|to_hex(x BINARY)", onBytes("sql_hex"), "Two hexadecimal digits for each byte.", "hex('Ok') = '4F6B'"},

@@ -108,7 +108,7 @@ func anyElement(list *plan.Expr) *plan.Expr {
 	return plan.Read(&plan.Column{Type: list.Type.Element()})
 }
 
-// unifyLists gives the elements of some lists and further values one type. It returns both, in order.
+// unifyLists converts the elements of some lists and further values to one type. It returns both, in order.
 func (b *Builder) unifyLists(lists []*plan.Expr, values ...*plan.Expr) []*plan.Expr {
 	var elements []*plan.Expr
 	for _, list := range lists {

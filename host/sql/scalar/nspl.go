@@ -104,7 +104,8 @@ func nsplCall(name string, args ...ast.Expr) ast.Expr {
 func nsplString(s string) ast.Expr { return &ast.Literal{Kind: ast.LiteralString, Text: s} }
 
 func nsplInteger(n int64) ast.Expr {
-	switch digits := strconv.FormatInt(n, 10); {
+	digits := strconv.FormatInt(n, 10)
+	switch {
 	case n == math.MinInt64:
 		return ast.NewCast(nsplString(digits), integerType)
 	case n < 0:

@@ -16,7 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/sql/plan"
 )
 
-// timeHints says how to spell a value of each type.
+// timeHints has the expected spelling of each type.
 var timeHints = map[types.Scalar]string{
 	types.Datetime: "write a time from 1678 to 2261 as '2026-03-01', '2026-03-01 09:00:00' or '2026-03-01T10:00:00+01:00'",
 	types.Date:     "write a date of the years 1 to 9999 as '2026-03-01'",

@@ -129,7 +129,7 @@ func costOf(c *plan.Call, weighted bool) (stores, scans bool) {
 	return err == nil && bound.Grows(), err == nil && bound.Scans()
 }
 
-// describeCalls tells EXPLAIN which calls are costly. If warn is set, it also warns of values that stay for ever.
+// describeCalls records the costly calls for EXPLAIN. If warn is set, it also warns of values that stay for ever.
 func (g *generator) describeCalls(s *stream, calls []*plan.Call, warn bool) {
 	var storing, scanning []*plan.Expr
 	for _, c := range calls {
@@ -143,7 +143,8 @@ func (g *generator) describeCalls(s *stream, calls []*plan.Call, warn bool) {
 			scanning = append(scanning, named)
 		}
 	}
-	switch what := "the values of " + sqlList(storing); {
+	what := "the values of " + sqlList(storing)
+	switch {
 	case len(storing) == 0:
 	case warn:
 		g.keepsForever(s, what)

@@ -45,7 +45,8 @@ func (g *generator) trailingCall(r *record, c *plan.Call) ast.Expr {
 // overCall translates any call with OVER, whose window has the given order, and adds its operands to r.
 func (g *generator) overCall(r *record, c *plan.Call, order []plan.SortKey) ast.Expr {
 	var options []ast.Expr
-	if f := c.Frame; scalar.ReadsFrame(c) {
+	f := c.Frame
+	if scalar.ReadsFrame(c) {
 		start, end := g.frameBound(r, f.Unit, f.Start, order), g.frameBound(r, f.Unit, f.End, order)
 		options = append(options, call(f.Unit.Function(), start, end))
 		if f.Exclude != ast.ExcludeNoOthers {

@@ -208,6 +208,7 @@ var pureMay = map[string]string{
 	"host/flow/origin sync/atomic":      "blocks of origins are released on any lane",
 	"host/kernel/heap sync/atomic":      "the limit is set once and read on any lane",
 	"host/codec/timeformat sync/atomic": "a table is built on first use",
+	"host/expr sync/atomic":             "lanes share the counter of sql_arrival",
 	"host/expr/sqltime sync":            "a time zone is loaded on first use",
 	"host/codec/jaqcodec context":       "the interpreter counts its steps through a context",
 	"host/codec/jaqcodec sync":          "a pattern is compiled on first use",
