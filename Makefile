@@ -61,7 +61,7 @@ CACHED_TEST = RAPID_SEED=$(RAPID_SEED) NERVIX_PROGRAMS="$(abspath $(BIN))" $(GOT
        --hide-summary skipped --jsonfile $(BIN)/test-times/$@.json -- -vet=off -p $(TEST_JOBS)
 TEST = $(CACHED_TEST) -count=1
 # The longest packages start first, so that they do not run alone at the end.
-LONG_TESTS = ./test/state/week ./test/state/lifecycle
+LONG_TESTS = ./test/sql/oracle ./test/state/week ./test/state/lifecycle
 PROGRAM_TESTS = $(LONG_TESTS) $(filter-out $(LONG_TESTS),$(sort $(patsubst %/,%,$(dir $(wildcard ./test/*/*/*_test.go)))))
 
 # The quick suite needs Go and gcc. It leaves out the tests that skip under -short, and these packages, which
@@ -72,7 +72,8 @@ SLOW_PACKAGES = \
   $(addprefix ./test/connectors/, brokers commits follow kafka lake postgres s3 verify) \
   $(addprefix ./test/guards/, badinput limits memory) \
   $(addprefix ./test/state/, copies evolution lifecycle outages released renames week) \
-  ./test/extensions/guests ./test/formats/jsonfiles ./test/sql/oracle ./plugins/conformance ./wasm/verify
+  ./test/extensions/guests ./test/formats/jsonfiles ./test/sql/functions ./test/sql/oracle \
+  ./plugins/conformance ./wasm/verify
 PACKAGES ?= $$($(GO) list ./... | grep -vxF "$$($(GO) list $(SLOW_PACKAGES))")
 test: build ## run the quick tests; PACKAGES=./host/sql selects some
 	@$(MAKE) -k -j2 quick-programs quick-libraries
@@ -115,10 +116,11 @@ SEQUENTIAL = \
   $(addprefix ./host/, aggregate/... arrowipc clock clock/timekeeper/authority cluster/placement cluster/schedule/... \
     cluster/seeds codec/... control/planner/... engine/lifecycle nspl/... observe/describe observe/inspect/picture registry/... \
     storage/expiry storage/keyed/... wire/...) \
-  $(addprefix ./host/, expr expr/builtin expr/calendar expr/loop expr/scan model/... sql) \
+  $(addprefix ./host/, expr expr/builtin expr/calendar expr/loop expr/nested expr/scan expr/sqlfunc expr/sqltime \
+    model/... sql/...) \
   $(addprefix ./host/flow/, branch exactlyonce origin relay/remote/channel) \
   $(addprefix ./host/kernel/, archive backoff decimal fault ident lineage secret sorted types vtime) \
-  $(addprefix ./host/operator/, correlator joiner ranker reorderer resulttable wasmproc/outputs window) \
+  $(addprefix ./host/operator/, aggregator correlator joiner ranker/... reorderer resulttable wasmproc/outputs window) \
   $(addprefix ./internal/, casefile check/... desired refgen scaffold simd soak) \
   $(addprefix ./connectors/file/fileconn/, pack unpack) \
   ./bench/formats ./client/report ./plugins/descriptor/... ./plugins/fileroot ./plugins/textstream ./wasm/protocol/...

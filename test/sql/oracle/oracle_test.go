@@ -97,6 +97,9 @@ func TestWithoutOptionalRules(t *testing.T) {
 			}
 			program += emitterOf(i)
 		}
+		for name, rows := range batch.final {
+			nodes.AppendFile(t, filepath.Join(batch.dir, name+".ndjson"), rows)
+		}
 		nodes.RunProgram(t, batch.dir, program+"START;", "--strict").Must(t)
 		batch.check(plans, false)
 	}
