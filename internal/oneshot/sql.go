@@ -9,7 +9,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
+	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/flow/budget"
@@ -43,6 +45,7 @@ type SQLOptions struct {
 func RunSQL(text string, o SQLOptions) error {
 	budget.DelayFirstCollection()
 	status := process.NewStatusLine(o.LogFormat)
+	resumable := o.Data != ""
 	confined := o.FileRoot != ""
 	log, err := o.resolve(status.Share(os.Stderr))
 	if err != nil {
@@ -52,6 +55,9 @@ func RunSQL(text string, o SQLOptions) error {
 	expansion := sqlscript.Options{Directory: o.FileRoot, Confined: confined, Changes: o.Changes, CSV: o.Input, Dates: o.Dates}
 	if !o.SampleAll {
 		expansion.SampleBytes = sqlSampleBytes
+	}
+	if !resumable { // another constant would make it another query in each run
+		expansion.StartTime = time.Unix(0, osclock.UTC().NS())
 	}
 	expansion.Connectors = o.offlineConnectors()
 	r := &fileRun{log: log}
@@ -64,9 +70,7 @@ func RunSQL(text string, o SQLOptions) error {
 	}
 	if described != nil {
 		printInferenceNotes(described)
-		return sqlscript.PrintColumns(os.Stdout, described, resultset.Options{
-			Table: !o.CSV && process.IsTerminal(os.Stdout), CSV: o.CSV, EscapeFormulas: o.EscapeFormulas,
-		})
+		return o.printColumns(described.Columns())
 	}
 	program, errs := sqlscript.Expand(r.source, expansion)
 	if len(errs) == 0 {
@@ -81,6 +85,9 @@ func RunSQL(text string, o SQLOptions) error {
 	}
 	for _, t := range program.Tables {
 		printInferenceNotes(t)
+	}
+	if program.EndsWithDescribe() {
+		return o.printColumns(program.Columns())
 	}
 	r.source = program.Text
 	r.sql = &sqlRun{Program: program, status: status, csv: o.CSV, escapeFormulas: o.EscapeFormulas}
@@ -105,6 +112,12 @@ func RunSQL(text string, o SQLOptions) error {
 	o.piped.Store(true)
 	r.sql.findUnprinted(o.Data)
 	return r.sql.printResult(run)
+}
+
+func (o SQLOptions) printColumns(columns []scaffold.SQLColumn) error {
+	return sqlscript.PrintColumns(os.Stdout, columns, resultset.Options{
+		Table: !o.CSV && process.IsTerminal(os.Stdout), CSV: o.CSV, EscapeFormulas: o.EscapeFormulas,
+	})
 }
 
 func printInferenceNotes(t *sqlscript.Table) {

@@ -108,13 +108,15 @@ func (s *sqlRun) compareInputs(o SQLOptions) error {
 			if before.Script == t.now.Script {
 				t.now.Departed = before.Departed + found.Departed
 			}
-			if sqlscript.IsImplied(def) {
-				t.now.Flags = o.Input.Key()
+			for _, inferred := range s.Tables {
+				if sqlscript.IsImplied(def) && inferred.Name == string(def.DefName()) {
+					t.now.Flags = inferred.OptionsKey()
+				}
 			}
 			if found.Rewritten != "" {
 				t.changed = plain.Line(found.Rewritten) + " was rewritten"
 			} else if t.now.Flags != before.Flags {
-				t.changed = "--encoding or --header has changed"
+				t.changed = "an option of read_csv, --encoding or --header has changed"
 			}
 			l.tables = append(l.tables, t)
 		}

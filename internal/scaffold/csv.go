@@ -34,6 +34,8 @@ type csvPlan struct {
 	// charset is nil for UTF-8. guessedCharset reports that the user has not named it.
 	charset        *charset.Charset
 	guessedCharset bool
+	// namedDelimiter reports that the user has named the delimiter, so the codec must not detect it.
+	namedDelimiter bool
 	// ignoresUTF8 reports that the user has named another encoding for a file that is valid UTF-8.
 	ignoresUTF8 bool
 	// emptyRows counts the rows of only delimiters, and quotedEmptyRows those that also have "". Like
@@ -47,13 +49,13 @@ type csvPlan struct {
 // planCSV plans a program that copies the rows of a table.
 func (s *sample) planCSV(head []byte, r io.Reader, p *program) error {
 	dialect := p.dialect()
-	c := &csvPlan{forSQL: p.forSQL, charset: dialect.Charset()}
+	c := &csvPlan{forSQL: p.forSQL, charset: dialect.Charset(), namedDelimiter: p.Delimiter != ""}
 	var convert *charset.Charset
 	if c.charset != nil && !c.charset.Wide() && !bytes.HasPrefix(head, []byte("\ufeff")) {
 		convert = c.charset
 		head = convert.Decode(nil, head)
 	}
-	c.table = findTable(head, p.Header)
+	c.table = findTable(head, p.CSVOptions)
 	if c.width > maxFields {
 		return fmt.Errorf("the table has %d columns; init handles at most %d", c.width, maxFields)
 	}
@@ -291,7 +293,7 @@ func (c *csvPlan) options() string {
 	}
 	if c.delimiter == '\t' {
 		text += ` DELIMITER '\t'`
-	} else if c.delimiter != ',' || c.byPosition || c.decimalComma {
+	} else if c.delimiter != ',' || c.namedDelimiter || c.byPosition || c.decimalComma {
 		text += " DELIMITER " + quote(string(c.delimiter))
 	}
 	if skip > 0 {

@@ -64,7 +64,7 @@ func detectFormat(raw, head []byte, extension string) Format {
 			return JSON
 		}
 	}
-	if t := findTable(head, nil); extension != ".log" && t.convincing {
+	if t := findTable(head, CSVOptions{}); extension != ".log" && t.convincing {
 		return CSV
 	}
 	return Text

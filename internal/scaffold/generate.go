@@ -47,6 +47,8 @@ type CSVOptions struct {
 	Encoding string
 	// Header, unless nil, says whether the first row of the table names its columns.
 	Header *bool
+	// Delimiter is one ASCII character, or empty to detect it.
+	Delimiter string
 }
 
 // Validate returns an error if the encoding is unknown.
@@ -64,6 +66,9 @@ func (o CSVOptions) Key() (key string) {
 	}
 	if o.Header != nil {
 		key += fmt.Sprintf(" header=%t", *o.Header)
+	}
+	if o.Delimiter != "" {
+		key += " delimiter=" + o.Delimiter
 	}
 	return key
 }
@@ -120,7 +125,7 @@ func sniff(r io.Reader, o Options) (again io.Reader, head []byte, format Format)
 	head, _ = io.ReadAll(io.LimitReader(text, headBytes))
 	_, extension := SplitName(o.Input)
 	format = detectFormat(raw.Bytes(), head, extension)
-	if format == Text && o.Header != nil && extension != ".log" {
+	if format == Text && (o.Header != nil && extension != ".log" || o.Delimiter != "") {
 		format = CSV
 	}
 	return io.MultiReader(&raw, r), head, format

@@ -4,6 +4,7 @@ package scaffold
 
 import (
 	"bytes"
+	"cmp"
 	"regexp"
 	"slices"
 
@@ -59,15 +60,17 @@ func (c cells) names() bool {
 	return !slices.ContainsFunc(c, func(cell []byte) bool { return valueCell.Match(cell) && !yearCell.Match(cell) })
 }
 
-// findTable returns the structure of a file that starts with head. header is nil unless the user knows
-// whether it has one.
-func findTable(head []byte, header *bool) table {
-	t, rows := findDelimiter(head)
+// findTable returns the structure of a file that starts with head.
+func findTable(head []byte, o CSVOptions) table {
+	t, rows := findDelimiter(head, cmp.Or(o.Delimiter, ";\t|,"))
 	t.findBounds(rows)
+	if o.Delimiter != "" { // findBounds chooses its own for a single column
+		t.delimiter = o.Delimiter[0]
+	}
 	switch {
-	case header == nil:
+	case o.Header == nil:
 		t.reviewHeader(rows)
-	case *header:
+	case *o.Header:
 		t.header = true
 	case t.header:
 		t.header = false
@@ -80,13 +83,13 @@ func (t *table) fits(row cells) bool { return len(row) == t.width }
 
 // findDelimiter chooses the delimiter under which most rows have the same number of fields. The comma
 // loses a tie, because decimal commas make the rows of other files look regular too.
-func findDelimiter(head []byte) (best table, rows []cells) {
+func findDelimiter(head []byte, candidates string) (best table, rows []cells) {
 	regular := 0
-	for _, d := range []byte(";\t|,") {
+	for i, d := range []byte(candidates) {
 		t := table{delimiter: d}
 		found := t.splitRows(head)
 		t.alignTrailing(found)
-		if width, n := usualWidth(found); n > regular || rows == nil && d == ',' {
+		if width, n := usualWidth(found); n > regular || rows == nil && i == len(candidates)-1 {
 			t.width = width
 			best, rows, regular = t, found, n
 		}

@@ -34,7 +34,7 @@ func Describe(text string, o Options) (*Table, fault.Diagnostics) {
 			"run the other statements separately")
 	}
 	p := &Program{options: o, FileRoot: o.Directory}
-	inferred, errs := p.infer(&ast.Text{Value: path.Text, Span: path.Span})
+	inferred, errs := p.infer(&ast.Text{Value: path.Text, Span: path.Span}, readOptions{o.CSV, o.SampleBytes})
 	if len(errs) > 0 {
 		return nil, errs
 	}

@@ -9,7 +9,10 @@ import (
 	"io"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/host/sql/scalar"
 	"github.com/nervix-go/nervix/internal/resultset"
+	"github.com/nervix-go/nervix/internal/scaffold"
 )
 
 // ResultOptions returns the columns, order and limit of the last query. s.Plan must not be nil.
@@ -37,12 +40,36 @@ func ResultOptions(s *Program) resultset.Options {
 // sortBytes is the memory for ORDER BY. A larger result is sorted on disk.
 const sortBytes = 64 << 20
 
-// PrintColumns prints the columns of a table as the rows of a result. It replaces format.Columns.
-func PrintColumns(w io.Writer, t *Table, format resultset.Options) error {
+// resultColumns returns the selected columns of the last query.
+func (p *Program) resultColumns() (columns []plan.Field) {
+	fields := map[ident.Name]plan.Field{}
+	for _, f := range p.Schema.Fields {
+		field := plan.Field{Name: f.Name.Name, External: f.ExternalName, Type: plan.Type{Type: f.Type}}
+		field.Type = plan.TypeIn(p.Plan.Layout, field)
+		fields[field.Name] = field
+	}
+	for _, c := range p.Plan.Columns {
+		if !c.Hidden {
+			columns = append(columns, fields[c.Field])
+		}
+	}
+	return columns
+}
+
+// Columns returns the names and types of the columns of the last query.
+func (p *Program) Columns() (columns []scaffold.SQLColumn) {
+	for _, field := range p.resultColumns() {
+		columns = append(columns, scaffold.SQLColumn{Name: field.SQLName(), Type: scalar.TypeName(field.Type)})
+	}
+	return columns
+}
+
+// PrintColumns prints columns as the rows of a result. It replaces format.Columns.
+func PrintColumns(w io.Writer, columns []scaffold.SQLColumn, format resultset.Options) error {
 	var rows bytes.Buffer
 	encoder := json.NewEncoder(&rows)
 	encoder.SetEscapeHTML(false)
-	for _, column := range t.Columns() {
+	for _, column := range columns {
 		if err := encoder.Encode(column); err != nil {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -39,6 +40,8 @@ type Options struct {
 	SampleBytes int
 	// Dates adds WITH DATES to the emitter of the last query.
 	Dates bool
+	// StartTime is the value of now() in a query whose input ends. If it is zero, the clock runs.
+	StartTime time.Time
 	// CSV applies to all quoted paths.
 	CSV scaffold.CSVOptions
 	// Changes asks for the changes of the last query instead of its final rows.
@@ -72,6 +75,12 @@ type Program struct {
 	options Options
 	// usesWholeStructs reports that a result depends on all members of some struct.
 	usesWholeStructs bool
+	// tableAt has the table for each use of a quoted path.
+	tableAt map[*ast.FromItem]*Table
+	// verb is describeVerb or summarizeVerb if one precedes the last query.
+	verb string
+	// constantClock replaces now() with Options.StartTime.
+	constantClock bool
 }
 
 // IsImplied reports whether Expand generates objects like def: for a last query or a quoted path.
@@ -90,6 +99,7 @@ func IsHelper(name ident.Name) bool {
 
 // Expand infers the tables of a script and validates it. The errors refer to text.
 func Expand(text string, o Options) (*Program, fault.Diagnostics) {
+	text, verb := replaceShorthands(text)
 	script, errs := parse.Text(text)
 	if len(errs) > 0 {
 		return nil, errs
@@ -100,7 +110,7 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 		errs[0].Located = false
 		return nil, errs
 	}
-	p := &Program{Map: sourcemap.Map{Original: text}, script: script, options: o, FileRoot: o.Directory}
+	p := &Program{Map: sourcemap.Map{Original: text}, script: script, options: o, FileRoot: o.Directory, verb: verb}
 	if errs := p.findQuery(); len(errs) > 0 {
 		return nil, errs
 	}
@@ -109,8 +119,8 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 	}
 
 	// The first draft has all columns, so that an error can suggest them.
-	draft := form{view: model.QueryView, output: true, dates: o.Dates}
-	definitions, errs := p.fitColumns(draft)
+	draft := form{view: model.QueryView, output: !p.EndsWithDescribe(), dates: o.Dates}
+	definitions, errs := p.fitClock(draft)
 	if len(errs) > 0 {
 		return nil, errs
 	}
@@ -139,7 +149,18 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 		return p, p.generate(final)
 	}
 	finite := !o.Changes && !model.Endless(definitions, draft.view)
-	if finite && (p.query.Query.Limited() || p.hasOrderBy()) {
+	if verb == summarizeVerb {
+		if !finite {
+			return nil, reject(fault.SQLUnsupported, p.query.Span, "SUMMARIZE of changing rows is not supported",
+				"read sources that end, without --changes; or select min(COLUMNS(*)), max(COLUMNS(*))")
+		}
+		if errs := p.compileQuery(definitions, draft.view); len(errs) > 0 {
+			return nil, errs
+		}
+		final.prefix = p.summaryPrefix()
+		final.suffix = summarySuffix
+	}
+	if finite && (p.query.Query.Limited() || p.hasOrderBy() || verb == summarizeVerb) {
 		final.view = model.SortedView
 	}
 	if len(p.Tables) > 0 || final.view != draft.view { // otherwise the draft is the final form
@@ -148,21 +169,30 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 	if len(errs) > 0 {
 		return nil, errs
 	}
-	find := func(kind ident.Kind) ast.Definition {
-		return definitions.Find(ident.Ref{Domain: definitions.Domain, Kind: kind, Name: final.view})
+	if errs := p.compileQuery(definitions, final.view); len(errs) > 0 {
+		return nil, errs
 	}
-	p.Schema = find(ident.KindSchema).(*ast.CreateSchema)
-	p.Plan, errs = model.CompileView(sql.Compiler(), definitions, find(ident.KindView).(*ast.CreateView))
-	if len(errs) > 0 {
-		return nil, p.Locate(errs)
-	}
-	p.View = definitions.Ref(find(ident.KindView))
 	p.Repeatable = !model.Endless(definitions, final.view) && model.CoversHistory(definitions, p.Plan)
 	if finite && p.Plan.Updating {
 		p.CreateOutput, final.output = final.createOutput(), false
 	}
 	return p, p.generate(final)
 }
+
+// compileQuery sets Plan, Schema and View from the view that stands for the last query.
+func (p *Program) compileQuery(definitions catalog.Catalog, view ident.Name) (errs fault.Diagnostics) {
+	find := func(kind ident.Kind) ast.Definition {
+		return definitions.Find(ident.Ref{Domain: definitions.Domain, Kind: kind, Name: view})
+	}
+	p.Schema = find(ident.KindSchema).(*ast.CreateSchema)
+	p.View = definitions.Ref(find(ident.KindView))
+	p.Plan, errs = model.CompileView(sql.Compiler(), definitions, find(ident.KindView).(*ast.CreateView))
+	return p.Locate(errs)
+}
+
+// EndsWithDescribe reports whether the script asks only for the columns of its last query. The
+// caller then prints them with PrintColumns, and does not run the program.
+func (p *Program) EndsWithDescribe() bool { return p.verb == describeVerb }
 
 // EndsWithExplain reports whether the last statement of the script is EXPLAIN.
 func (p *Program) EndsWithExplain() bool {
@@ -190,6 +220,10 @@ func (p *Program) findQuery() fault.Diagnostics {
 		if _, starts := s.Stmt.(*ast.Start); starts {
 			continue
 		}
+		if p.query != nil && p.verb != "" {
+			return reject(fault.SQLUnsupported, s.Span, p.verb+" must be the last statement, and the only query",
+				"run the other statements separately")
+		}
 		if p.query != nil {
 			return reject(fault.SQLUnsupported, p.query.Span, "a query before the last statement is not supported",
 				"give it a name with CREATE VIEW, or move it to the end")
@@ -205,6 +239,8 @@ type form struct {
 	view   ident.Name
 	output bool
 	dates  bool // see Options.Dates
+	// prefix and suffix enclose the text of the last query.
+	prefix, suffix string
 	// needed selects the columns of inferred tables. It is nil for all.
 	needed func(column string) bool
 }
@@ -238,10 +274,10 @@ func (p *Program) generate(f form) fault.Diagnostics {
 			start = own
 			continue
 		}
-		for _, path := range pathsOf(s.Stmt) {
-			if t := p.tableOf(path.Value); !created[t] {
+		for _, item := range pathsOf(s.Stmt) {
+			if t := p.tableAt[item]; !created[t] {
 				created[t] = true
-				p.Insert(t.Statements(t.Name, impliedPrefix+"file_"+t.Name, f.needed), path.Span)
+				p.Insert(t.Statements(t.Name, impliedPrefix+"file_"+t.Name, f.needed), item.Path.Span)
 			}
 		}
 		p.copyStatement(s, f)
@@ -260,20 +296,33 @@ func (p *Program) generate(f form) fault.Diagnostics {
 	return p.Locate(errs)
 }
 
+// An edit replaces a part of the script.
+type edit struct {
+	span fault.Span
+	text string
+}
+
 // copyStatement copies a statement with tables in place of its paths. A query becomes a view.
 func (p *Program) copyStatement(s parse.Parsed, f form) {
+	end := ";\n"
 	if q, ok := s.Stmt.(*ast.QueryStatement); ok {
 		s.Span = q.Query.Text.Span
-		p.Insert("CREATE VIEW "+string(f.view)+" AS ", s.Span)
+		p.Insert("CREATE VIEW "+string(f.view)+" AS "+f.prefix, s.Span)
+		end = f.suffix + end
 	}
+	edits := p.clockEdits(s.Stmt)
+	for _, item := range pathsOf(s.Stmt) {
+		edits = append(edits, edit{item.Path.Span, "`" + p.tableAt[item].Name + "`"})
+	}
+	slices.SortFunc(edits, func(a, b edit) int { return a.span.Offset - b.span.Offset })
 	from := s.Span.Offset
-	for _, path := range pathsOf(s.Stmt) {
-		p.Copy(from, path.Span.Offset)
-		p.Insert("`"+p.tableOf(path.Value).Name+"`", path.Span)
-		from = path.Span.End()
+	for _, e := range slices.Compact(edits) { // a syntax tree can hold a node twice
+		p.Copy(from, e.span.Offset)
+		p.Insert(e.text, e.span)
+		from = e.span.End()
 	}
 	p.Copy(from, s.Span.End())
-	p.Insert(";\n", s.Span)
+	p.Insert(end, s.Span)
 }
 
 // validate generates a form and checks it offline. If there is a query, it returns the definitions of
@@ -323,6 +372,9 @@ func explainSensitive(d *fault.Diagnostic) {
 // checkOutput rejects other emitters that write to standard output.
 func checkOutput(c catalog.Catalog) fault.Diagnostics {
 	output := c.Find(ident.Ref{Domain: c.Domain, Kind: ident.KindEmitter, Name: model.QueryOutput})
+	if output == nil {
+		return nil
+	}
 	stdout := output.(*ast.CreateEmitter).Sink.Form
 	for def := range c.OfKind(ident.KindEmitter) {
 		if def != output && def.(*ast.CreateEmitter).Sink.Form == stdout {

@@ -27,8 +27,12 @@ type Table struct {
 	*scaffold.Table
 	Name string
 	// Path is spelled as in the script.
-	Path string
+	Path    string
+	options readOptions
 }
+
+// OptionsKey returns a text that differs between tables that read the same file differently.
+func (t *Table) OptionsKey() string { return t.options.csv.Key() }
 
 func queryOf(s ast.Statement) *ast.Query {
 	switch s := s.(type) {
@@ -42,22 +46,25 @@ func queryOf(s ast.Statement) *ast.Query {
 	return nil
 }
 
-// pathsOf returns the quoted paths of a statement in written order.
-func pathsOf(s ast.Statement) (paths []*ast.Text) {
+// pathsOf returns the operands of FROM that are quoted paths, in written order.
+func pathsOf(s ast.Statement) (paths []*ast.FromItem) {
 	if q := queryOf(s); q != nil {
 		for _, item := range q.Tables() {
 			if item.Path != nil {
-				paths = append(paths, item.Path)
+				paths = append(paths, item)
 			}
 		}
 	}
-	slices.SortFunc(paths, func(a, b *ast.Text) int { return a.Span.Offset - b.Span.Offset })
+	slices.SortFunc(paths, func(a, b *ast.FromItem) int { return a.Path.Span.Offset - b.Path.Span.Offset })
 	return paths
 }
 
-func (p *Program) tableOf(path string) *Table {
-	if i := slices.IndexFunc(p.Tables, func(t *Table) bool { return t.Path == path }); i >= 0 {
-		return p.Tables[i]
+// findTable returns the table that reads a path with the given options, or nil.
+func (p *Program) findTable(path string, o readOptions) *Table {
+	for _, t := range p.Tables {
+		if t.Path == path && t.OptionsKey() == o.csv.Key() && t.options.sampleBytes == o.sampleBytes {
+			return t
+		}
 	}
 	return nil
 }
@@ -65,6 +72,7 @@ func (p *Program) tableOf(path string) *Table {
 // inferTables sets Tables and FileRoot. As in DuckDB, a table has the name of its file, unless the script
 // uses that for something else.
 func (p *Program) inferTables() fault.Diagnostics {
+	p.tableAt = map[*ast.FromItem]*Table{}
 	taken := map[string]bool{}
 	for _, name := range parse.Names(p.Original) {
 		if name.Class != parse.ClassColumn {
@@ -72,26 +80,33 @@ func (p *Program) inferTables() fault.Diagnostics {
 		}
 	}
 	for _, s := range p.script {
-		for _, path := range pathsOf(s.Stmt) {
-			if p.tableOf(path.Value) != nil {
-				continue
-			}
-			inferred, errs := p.infer(path)
+		for _, item := range pathsOf(s.Stmt) {
+			path := item.Path
+			options, errs := p.readOptionsOf(item.Call)
 			if len(errs) > 0 {
 				return errs
 			}
-			t := &Table{Table: inferred, Name: scaffold.TableName(path.Value), Path: path.Value}
+			p.tableAt[item] = p.findTable(path.Value, options)
+			if p.tableAt[item] != nil {
+				continue
+			}
+			inferred, errs := p.infer(path, options)
+			if len(errs) > 0 {
+				return errs
+			}
+			t := &Table{Table: inferred, Name: scaffold.TableName(path.Value), Path: path.Value, options: options}
 			for base, n := t.Name, 2; taken[t.Name]; n++ {
 				t.Name = base + "_" + strconv.Itoa(n)
 			}
 			taken[t.Name] = true
+			p.tableAt[item] = t
 			p.Tables = append(p.Tables, t)
 		}
 	}
 	return nil
 }
 
-func (p *Program) infer(path *ast.Text) (*scaffold.Table, fault.Diagnostics) {
+func (p *Program) infer(path *ast.Text, o readOptions) (*scaffold.Table, fault.Diagnostics) {
 	if strings.Contains(path.Value, "://") || path.Value == "-" || path.Value == "/dev/stdin" {
 		return nil, reject(fault.SQLUnsupported, path.Span, "a quoted path that is not a local file is not supported",
 			"declare the source, as in CREATE TABLE t (id BIGINT) FROM STDIN DECODE JSON")
@@ -109,7 +124,7 @@ func (p *Program) infer(path *ast.Text) (*scaffold.Table, fault.Diagnostics) {
 		return nil, reject(fault.SQLName, path.Span, fmt.Sprintf("cannot read '%s': %v", path.Value, err),
 			"name a file, or a glob such as 'logs/**/*.json'; relative paths start at "+p.options.Directory)
 	}
-	t, err := scaffold.Infer(root, relative, files, p.options.SampleBytes, p.options.CSV)
+	t, err := scaffold.Infer(root, relative, files, o.sampleBytes, o.csv)
 	if err != nil {
 		return nil, reject(fault.SQLType, path.Span, "cannot infer the columns: "+err.Error(),
 			"declare them, as in CREATE TABLE t (id BIGINT) FROM FILE '..' DECODE JSON")
@@ -246,7 +261,7 @@ func readsUnnamed(q *ast.Query) (reads bool) {
 		case *ast.Join:
 			reads = reads || node.Natural
 		case *ast.FromItem:
-			if node.Call != nil || node.Values != nil {
+			if node.Call != nil && node.Path == nil || node.Values != nil {
 				break
 			}
 			reads = reads || node.Columns != nil

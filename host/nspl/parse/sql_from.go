@@ -152,10 +152,12 @@ func (p *parser) fromTable() *ast.FromItem {
 	case p.skipCall("TUMBLE", "HOP", "CUMULATE", "SESSION"):
 		item.Window = p.windowTable(strings.ToLower(first.Text))
 	case p.skipCall(fileFunctions...):
+		if p.tok.IsSign("[") {
+			p.unsupported("a list of paths", "write a glob such as 'logs/*.csv', or combine the files with UNION ALL BY NAME")
+		}
 		item.Path = new(p.text())
 		if p.tok.IsSign(",") {
-			p.unsupported("an option of "+first.Text,
-				"remove it, because the header, the delimiter and the types are detected; or declare them with CREATE TABLE")
+			item.Call = p.fileOptions(first)
 		}
 		p.expectSign(")")
 		item.Path.Span = p.spanFrom(first.Span.Offset)
@@ -172,6 +174,20 @@ func (p *parser) fromTable() *ast.FromItem {
 	return item
 }
 
+// fileOptions parses each `, name = value` after the path of a function such as read_csv. It returns
+// them as the named arguments of a call.
+func (p *parser) fileOptions(function lex.Token) *ast.SQLExpr {
+	call := p.sqlNode(function.Span.Offset, ast.SQLCall, strings.ToLower(function.Text))
+	for p.acceptSign(",") {
+		call.Names = append(call.Names, p.anySQLName("option"))
+		if !p.skipSign(":=") && !p.skipSign("=>") {
+			p.expectSign("=")
+		}
+		call.Args = append(call.Args, p.sqlExpr())
+	}
+	return call
+}
+
 // tableName parses the name of an object. As elsewhere in NSPL, it may contain - and . without quotes.
 func (p *parser) tableName() ast.SQLName {
 	if longer := lex.AsName(p.src, p.tok); longer.Span.Length > p.tok.Span.Length {
@@ -186,12 +202,25 @@ func (p *parser) parenthesizedTable() *ast.FromItem {
 	if p.atQuery() {
 		return &ast.FromItem{Query: p.query()}
 	}
+	if p.atReportStatement() {
+		p.unsupported(strings.ToUpper(p.tok.Text)+" as a subquery", "make it the last statement of `nervixd sql`")
+	}
 	item := p.fromOperand()
 	if item.Query == nil || item.Alias.Text != "" || !p.atQuerySuffix() {
 		return p.joins(item)
 	}
 	// Only now is it known that the subquery began a longer query.
 	return &ast.FromItem{Query: p.finishQuery(item.Span.Offset, selectFromQuery(item.Query))}
+}
+
+// atReportStatement reports whether DESCRIBE or SUMMARIZE begins here. A table may have such a name,
+// but in parentheses a join would follow it.
+func (p *parser) atReportStatement() bool {
+	if !p.tok.IsWord("DESCRIBE", "SUMMARIZE") {
+		return false
+	}
+	operand := p.peek()
+	return operand.IsWord("SELECT", "FROM", "WITH") || !operand.IsSign(")") && lex.After(p.src, operand).IsSign(")")
 }
 
 // windowParameters has Flink's names for the parameters of each window function.

@@ -13,13 +13,8 @@ import (
 // anyStatement parses a statement without its semicolon.
 func (p *parser) anyStatement() ast.Statement {
 	start := p.tok.Span.Offset
-	switch {
-	case p.is("INSERT"):
-		p.unsupported("INSERT", "a table gets its rows from its source; to write a result, use CREATE VIEW and CREATE EMITTER")
-	case p.is("COPY"):
-		p.unsupported("COPY",
-			"to write a result, use CREATE VIEW v AS .. and CREATE EMITTER e FROM v TO FILE 'out.csv' ENCODE CSV")
-	case p.tok.InSQL():
+	p.rejectForeignStatement()
+	if p.tok.InSQL() {
 		return parseQuery(p, start)
 	}
 	return choose(p, statements).parse(p, start)

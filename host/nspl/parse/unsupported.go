@@ -34,6 +34,36 @@ func (p *parser) rejectUnsupported(role string) {
 	}
 }
 
+// unsupportedStatements has the first words of SQL statements that other systems have.
+var unsupportedStatements = []struct {
+	phrases []string
+	remedy  string
+}{
+	{[]string{"INSERT"}, "a table gets its rows from its source; to write a result, use CREATE VIEW and CREATE EMITTER"},
+	{[]string{"UPDATE", "DELETE FROM"}, "a table gets its rows from its source; change or filter them in a view"},
+	{[]string{"COPY"}, "to write a result, use CREATE VIEW v AS .. and CREATE EMITTER e FROM v TO FILE 'out.csv' ENCODE CSV"},
+	{[]string{"CREATE MACRO"}, foreignStatements["FUNCTION"]},
+	{[]string{"CREATE INDEX"}, "remove it; joins and groups index their own rows"},
+	{[]string{"SET VARIABLE"}, "name the value in the query, as in WITH settings AS (SELECT 10 AS threshold)"},
+	{[]string{"SET TIMEZONE", "SET TIME"}, "the zone is always UTC; write ts AT TIME ZONE 'Europe/Berlin'"},
+	{[]string{"INSTALL", "LOAD", "PRAGMA"}, "remove it; a session has no extensions or settings"},
+	{[]string{"EXPLAIN ANALYZE"}, "EXPLAIN shows the plan, and DESCRIBE VIEW name shows a running view"},
+	{[]string{"SUMMARIZE", "DESCRIBE SELECT", "DESCRIBE FROM", "DESCRIBE WITH"},
+		"only `nervixd sql` has this statement; on a server, use DESCRIBE VIEW name"},
+}
+
+// rejectForeignStatement fails if one of the unsupportedStatements begins at the current token.
+func (p *parser) rejectForeignStatement() {
+	for _, statement := range unsupportedStatements {
+		for _, phrase := range statement.phrases {
+			first, second, _ := strings.Cut(phrase, " ")
+			if p.is(first) && (second == "" || p.peek().IsWord(second)) {
+				p.unsupported(phrase, statement.remedy)
+			}
+		}
+	}
+}
+
 // missingInSinks are clauses that the sinks of other systems have, or have in another place.
 var missingInSinks = notes{
 	"PARTITION PARTITIONED": "write PARTITION BY (field, ..) after the path or PREFIX of a FILE or S3 sink",
