@@ -3,9 +3,15 @@
 package rules
 
 import (
+	"slices"
+
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/sql/plan"
 )
+
+// maxListedValues bounds the length of one list of values. A list is built for each batch that reads it,
+// and large expressions get small batches, so a single long list would take cubic time.
+const maxListedValues = 128
 
 // expandValues computes the rows of VALUES from the one row that an operator can emit without input.
 //
@@ -35,8 +41,26 @@ func expandValues(r *rewriter, n *plan.Values) plan.Node {
 	return plan.Extend(input, columns...)
 }
 
-// element returns the value at an index from 0. A list finds it in constant time, unlike a CASE.
+// element returns the value at an index from 0. A CASE chooses the list that has it.
 func element(t plan.Type, values []*plan.Expr, index *plan.Expr) *plan.Expr {
+	if len(values) <= maxListedValues {
+		return listElement(t, values, index)
+	}
+	offset := plan.Operation(plan.OpMod, index.Type, index, plan.Integer(maxListedValues))
+	var arms []*plan.Expr
+	end := 0
+	for list := range slices.Chunk(values, maxListedValues) {
+		end += len(list)
+		if end < len(values) {
+			arms = append(arms, plan.Compare(plan.OpLt, index, plan.Integer(int64(end))))
+		}
+		arms = append(arms, listElement(t, list, offset))
+	}
+	return plan.Case(arms...)
+}
+
+// listElement is element for values that fit in one list.
+func listElement(t plan.Type, values []*plan.Expr, index *plan.Expr) *plan.Expr {
 	switch len(values) {
 	case 0:
 		return plan.Null(t)
