@@ -152,10 +152,11 @@ func (p *filterPusher) intoJoin(n *plan.Join, conditions []*plan.Expr) plan.Node
 	}
 
 	// A condition on the result can filter a side that is not padded with nulls. Filtering the right
-	// side of ASOF would select another row instead of none.
+	// side of ASOF would select another row instead of none. A lookup of current rows cannot
+	// retract its results, so its rows must expire after it.
 	for _, condition := range conditions {
 		switch {
-		case !movable(condition):
+		case !movable(condition), n.Current && condition.IsVolatile():
 			above = append(above, condition)
 		case !readsRight(condition) && !n.Type.KeepsRight():
 			left = append(left, condition)
