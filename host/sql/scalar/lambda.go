@@ -61,13 +61,13 @@ func (b *Builder) Lambda(
 }
 
 // maxOuterParameters bounds the nesting of list_reduce, each level of which can bind its body twice.
-const maxOuterParameters = 16
+const maxOuterParameters = 15
 
 // reducer returns a lambda whose result has the type of its first parameter, the accumulator. That type
 // is widened once, to hold both the start value and the result of the first step.
 func (b *Builder) reducer(parameters []plan.Type, initial []*plan.Expr, body func([]*plan.Expr) *plan.Expr) *plan.Expr {
-	if b.parameters >= maxOuterParameters {
-		b.Fail(fault.SQLLimit, fmt.Sprintf("the lambdas around list_reduce have %d or more parameters", maxOuterParameters),
+	if b.parameters > maxOuterParameters {
+		b.Fail(fault.SQLLimit, fmt.Sprintf("the lambdas around list_reduce have more than %d parameters", maxOuterParameters),
 			"compute the inner ones in a subquery")
 	}
 	if len(initial) > 0 && !isNull(initial[0]) {
