@@ -41,6 +41,7 @@ func (b *Binder) selectFrom(sel *ast.Select, orderBy []ast.SortKey, around enclo
 	c.declareWindows(sel.Windows)
 	c.prepareGroupingSets(sel)
 
+	// The list comes first, because the other clauses can use its aliases.
 	c.selectList(sel.Items)
 	where := c.in("WHERE", 0).conditions(sel.Where)
 	c.in("GROUP BY", allowUnnest).groupBy(sel)
@@ -54,6 +55,8 @@ func (b *Binder) selectFrom(sel *ast.Select, orderBy []ast.SortKey, around enclo
 		distinctOn = append(distinctOn, sorting.sortValues(e)...)
 	}
 
+	// Grouping replaces the columns of FROM, so whatever follows it is rewritten to read the keys.
+	// Without it, the rows keep the order of FROM.
 	s := &scope{node: c.filter(from.node, where...), bindings: c.selected, key: from.key, order: order}
 	if c.isGrouped() || sel.Having != nil || sel.GroupingSets != nil {
 		regroup := c.group(s)

@@ -12,9 +12,10 @@ import (
 
 // The limits of one view, including the named queries and updating views that it reads.
 const (
-	MaxJoins        = 128
-	MaxColumns      = 4096
-	MaxGroupingSets = 256
+	// MaxJoins also counts the subqueries in expressions.
+	MaxJoins = 128
+	// MaxColumns applies to each SELECT.
+	MaxColumns = 4096
 	// MaxSteps bounds the scans, joins, groupings and other nodes of a plan, except filters and projections.
 	MaxSteps = 1024
 	// MaxTerms bounds the operands, operators and columns.

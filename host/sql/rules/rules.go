@@ -52,15 +52,8 @@ var List = []Rule{
 	{Name: "single_row_joins", rewrite: filterBySingleRows, Optional: true},
 }
 
-// Rewrite applies all rules. It reports an exceeded limit by Context.Fail.
-func Rewrite(c *plan.Context, q *plan.Query) *plan.Query {
-	for _, rule := range List {
-		q = rule.Apply(c, q)
-	}
-	return q
-}
-
 // Apply returns q with a rewritten plan. The rules before this one, unless optional, must have run.
+// It reports an exceeded limit by Context.Fail.
 func (rule Rule) Apply(c *plan.Context, q *plan.Query) *plan.Query {
 	rewritten := *q
 	r := &rewriter{Context: c, query: &rewritten}

@@ -30,7 +30,7 @@ func (a *aggregation) reads() plan.ColumnSet {
 
 // aggregate chooses between an aggregator and a window processor, each in one stage or two.
 func (g *generator) aggregate(n *plan.Aggregate, needed plan.ColumnSet) *stream {
-	calls, _ := neededCalls(n.Calls, needed)
+	calls := neededCalls(n.Calls, needed)
 	a := &aggregation{keys: n.Keys, calls: calls, isResult: n == g.distinctResult}
 	w, windowed := g.windowBelow(n.Input, *a)
 	if w != nil && w.Kind == plan.Cumulate && g.aggregatesSteps(w, windowed) {

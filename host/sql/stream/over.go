@@ -18,7 +18,7 @@ import (
 // over generates a ranker for the window functions whose results are needed.
 func (g *generator) over(n *plan.Over, needed plan.ColumnSet) *stream {
 	n = plan.Copy(n)
-	n.Calls, _ = neededCalls(n.Calls, needed)
+	n.Calls = neededCalls(n.Calls, needed)
 	if len(n.Calls) == 0 {
 		return g.lower(n.Input, needed)
 	}
@@ -34,6 +34,8 @@ func (g *generator) windowCalls(s *stream, n *plan.Over, needed plan.ColumnSet) 
 	}
 	r := g.newRecord(s, carried)
 	p := g.partitionBy(r, n.Partition)
+
+	// The watermark makes results final for a whole window at once, or row by row in time order.
 	keys, order := n.Partition, n.Order
 	var closes closing
 	switch {
@@ -50,6 +52,8 @@ func (g *generator) windowCalls(s *stream, n *plan.Over, needed plan.ColumnSet) 
 	op := step{
 		kind: ident.KindRanker, definition: def, results: r.results(ast.ScopeInput), calls: n.Calls, weighted: closes.at == nil,
 	}
+
+	// A ranker that has only short trailing frames need not store its results.
 	trailing := op.weighted && !slices.ContainsFunc(n.Calls, func(c *plan.Call) bool { return trailingRows(c) == nil })
 	for i, c := range n.Calls {
 		if trailing {
@@ -63,6 +67,7 @@ func (g *generator) windowCalls(s *stream, n *plan.Over, needed plan.ColumnSet) 
 	def.Inputs = inputs(in)
 	out := g.generate(in, op, needed)
 
+	// The way in which results become final decides which columns still bound their event time.
 	switch {
 	case op.weighted:
 		out.keepWindowTimes(0)

@@ -112,15 +112,14 @@ func (g *generator) generate(in *stream, op step, needed plan.ColumnSet) *stream
 // computed returns the result of the call at index i of an operator's COMPUTE clause.
 func computed(i int) ast.Expr { return path(ast.ScopeInput, ident.Name("_"+strconv.Itoa(i+1))) }
 
-// neededCalls returns the calls whose results are needed, and the columns that they read.
-func neededCalls(all []*plan.Call, needed plan.ColumnSet) (calls []*plan.Call, reads plan.ColumnSet) {
+// neededCalls returns the calls whose results are needed.
+func neededCalls(all []*plan.Call, needed plan.ColumnSet) (calls []*plan.Call) {
 	for _, c := range all {
 		if needed.Has(c.Result) {
 			calls = append(calls, c)
-			reads = reads.WithReads(c.Exprs()...)
 		}
 	}
-	return calls, reads
+	return calls
 }
 
 // recordSQL records the SQL of an operator's output field, unless it is empty.
