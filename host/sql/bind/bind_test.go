@@ -194,3 +194,24 @@ func FuzzBind(f *testing.F) {
 		}
 	})
 }
+
+func TestSharedColumnsKeepTheirLogicalTypes(t *testing.T) {
+	c := newCatalog(t, domain)
+	for _, text := range []string{
+		"SELECT max(t), max(t::TIMESTAMPTZ) FROM e",
+		"SELECT list(t) OVER (), list(t::TIMESTAMPTZ) OVER () FROM e",
+		"SELECT lag(t) OVER (ORDER BY k), lag(t::TIMESTAMPTZ) OVER (ORDER BY k) FROM e",
+		"SELECT t, t::TIMESTAMPTZ FROM e GROUP BY t",
+		"SELECT DISTINCT t, t::TIMESTAMPTZ FROM e",
+		"SELECT unnest([t]), unnest([t::TIMESTAMPTZ]) FROM e",
+		"WITH w AS (SELECT t, t::TIMESTAMPTZ AS z, random() FROM e) SELECT x.t, y.z FROM w x, w y",
+	} {
+		q, errs := bindText(t, c, text)
+		if q == nil {
+			t.Fatalf("%s: %v", text, errs)
+		}
+		if q.Outputs[0].Column.Type.Logical == plan.Instant || q.Outputs[1].Column.Type.Logical != plan.Instant {
+			t.Errorf("%s: want only the second column to be a TIMESTAMPTZ", text)
+		}
+	}
+}

@@ -46,7 +46,7 @@ func (b *Binder) result(s *scope, sorted bool) *plan.Query {
 	var computed []plan.Definition
 	addOutput := func(output plan.Output, value *plan.Expr) {
 		output.Column = value.Column
-		if value.Op != plan.OpColumn || !sameType(value.Type, value.Column.Type) {
+		if !isPlainRead(value) {
 			definition := b.define(output.Name, value)
 			computed = append(computed, definition)
 			output.Column = definition.Column
@@ -71,8 +71,10 @@ func (b *Binder) result(s *scope, sorted bool) *plan.Query {
 	return q
 }
 
-func sameType(a, b plan.Type) bool {
-	return a.Equal(b.Type) && a.Logical == b.Logical && a.Sensitive == b.Sensitive
+// isPlainRead reports whether a value is a column, with the type that the column has.
+func isPlainRead(value *plan.Expr) bool {
+	return value.Op == plan.OpColumn && value.Type.Identical(value.Column.Type) &&
+		value.Type.Sensitive == value.Column.Type.Sensitive
 }
 
 // find returns a definition of the domain, or nil.

@@ -183,7 +183,7 @@ type regrouper struct {
 
 func (r *regrouper) regroup(value *plan.Expr) *plan.Expr {
 	if i := r.groups.keyIndex(value); i >= 0 {
-		return plan.Read(r.groups.keys[i].Column).WrittenAs(value)
+		return plan.Read(r.groups.keys[i].Column).TypedAs(value.Type).WrittenAs(value)
 	}
 	return r.regroupParts(value)
 }
@@ -211,7 +211,7 @@ func (r *regrouper) regroupParts(value *plan.Expr) *plan.Expr {
 func (r *regrouper) replacement(part *plan.Expr) *plan.Expr {
 	// A constant inside an expression stays one, because some functions require that.
 	if i := r.groups.keyIndex(part); i >= 0 && (!part.ReadsNoColumn() || part.IsVolatile()) {
-		return plan.Read(r.groups.keys[i].Column).WrittenAs(part)
+		return plan.Read(r.groups.keys[i].Column).TypedAs(part.Type).WrittenAs(part)
 	}
 	// A subquery is evaluated for each group, and must itself read only keys. An UNNEST that has repeated the
 	// input rows cannot be evaluated again.

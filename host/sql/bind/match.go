@@ -179,7 +179,7 @@ func (m *matching) navigation(e *ast.SQLExpr, back int64) *plan.Expr {
 	value := typed(m.row.expression(e))
 	for _, old := range m.node.Navigations {
 		if old.Back == back && old.Value.Equal(value) {
-			return plan.Read(old.Column)
+			return plan.Read(old.Column).TypedAs(value.Type)
 		}
 	}
 	definition := plan.Definition{Column: m.NewColumn(value.ColumnName(), value.Type.OrNull()), Value: value}

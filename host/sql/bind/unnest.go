@@ -147,7 +147,7 @@ func (c *clause) zipWith(depth int, list *plan.Expr) *plan.Expr {
 		c.zips[depth] = z
 	}
 	if i := slices.IndexFunc(z.lists, list.Equal); i >= 0 {
-		return plan.Read(z.items[i])
+		return plan.Read(z.items[i]).TypedAs(list.Type.Element())
 	}
 	t := list.Type.Element()
 	t.Optional = t.Optional || c.severalLists

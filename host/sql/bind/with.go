@@ -84,7 +84,7 @@ func (b *Binder) share(original *scope) *scope {
 		node.Columns = append(node.Columns, definition)
 		copies[column] = plan.Read(definition.Column)
 	}
-	substitute := func(value *plan.Expr) *plan.Expr { return value.Substitute(copies) }
+	substitute := func(value *plan.Expr) *plan.Expr { return value.Substitute(copies).TypedAs(value.Type) }
 	s := *original
 	s.node = node
 	s.elementOrder = nil

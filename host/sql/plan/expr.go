@@ -142,12 +142,24 @@ func (e *Expr) Exceeds(limit int) bool {
 }
 
 // Equal reports whether two expressions compute the same in the same way. Either may be nil.
+// It ignores logical types, so an expression that replaces an equal one needs TypedAs.
 func (e *Expr) Equal(other *Expr) bool {
 	if e == other || e == nil || other == nil {
 		return e == other
 	}
 	return e.Op == other.Op && e.Column == other.Column && e.Int == other.Int && e.Text == other.Text &&
-		slices.EqualFunc(e.Args, other.Args, (*Expr).Equal) && e.Type.Equal(other.Type.Type)
+		slices.EqualFunc(e.Args, other.Args, (*Expr).Equal) && (e.Op == OpColumn || e.Type.Equal(other.Type.Type))
+}
+
+// TypedAs returns e with the logical types of t, whose stored type must be that of e. For example,
+// ts and ts::TIMESTAMPTZ can share a column, although they are printed differently.
+func (e *Expr) TypedAs(t Type) *Expr {
+	if t.Logical == Untyped || e.Type.Identical(t) {
+		return e
+	}
+	t.Optional = e.Type.Optional
+	t.Sensitive = e.Type.Sensitive
+	return e.With(func(e *Expr) { e.Type = t })
 }
 
 // Hash returns a number that equal expressions share. It differs between processes.

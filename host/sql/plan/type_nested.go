@@ -47,3 +47,17 @@ func (t Type) Member(index int) (member Type) {
 	member.Sensitive = t.Sensitive
 	return member
 }
+
+// Identical reports whether two types and all their logical types are equal. It ignores Optional and
+// Sensitive.
+func (t Type) Identical(other Type) bool {
+	if !t.Equal(other.Type) || t.Logical != other.Logical {
+		return false
+	}
+	for i := range t.Members {
+		if !t.Member(i).Identical(other.Member(i)) {
+			return false
+		}
+	}
+	return t.Elem == nil || t.Element().Identical(other.Element())
+}

@@ -109,7 +109,7 @@ func (a aggregation) compute(name string, args ...*plan.Expr) *plan.Expr {
 	if !bound.Optional {
 		c.Empty = a.Coerce(plan.Integer(0), bound.Type)
 	}
-	result := a.add(&c)
+	result := a.add(&c).TypedAs(c.Result.Type)
 	if c.Function == "count" {
 		return a.MarkCount(result)
 	}

@@ -152,18 +152,7 @@ func (b *Builder) nestedText(x *plan.Expr) *plan.Expr {
 	}))
 }
 
-// sameType reports whether two types and all their logical types are equal.
-func sameType(x, y plan.Type) bool {
-	if !x.Equal(y.Type) || x.Logical != y.Logical {
-		return false
-	}
-	for i := range x.Members {
-		if !sameType(x.Member(i), y.Member(i)) {
-			return false
-		}
-	}
-	return x.Elem == nil || sameType(x.Element(), y.Element())
-}
+func sameType(x, y plan.Type) bool { return x.Identical(y) }
 
 // commonNestedType is CommonType for two different types, if they are nested or one is JSON.
 func (b *Builder) commonNestedType(x, y plan.Type) (_ plan.Type, ok bool) {

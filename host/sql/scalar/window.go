@@ -91,7 +91,7 @@ func (b *Builder) Window(c plan.Call, order []plan.SortKey, add func(*plan.Call)
 		slices.ContainsFunc(c.Args, func(arg *plan.Expr) bool { return arg.Type.Sensitive }) ||
 		slices.ContainsFunc(keys, func(key plan.SortKey) bool { return key.Value.Type.Sensitive })
 	c.Result = b.NewColumn(c.Function, result)
-	return add(&c)
+	return add(&c).TypedAs(result)
 }
 
 func (b *Builder) checkWindowCall(c *plan.Call, f windowFunction) {
