@@ -188,6 +188,8 @@ func TestResults(t *testing.T) {
 		{"product", Weighted, `[1e-200, 1e200, 1e-200, 1e200, 0.5]`, "0.49999999999999994"},
 		{"quantile_disc [0.25,0.26,0]", Growing, `[3, 1, 2, 4]`, "[1 2 1]"},
 		{"quantile_disc -0.25", Growing, `[3, 1, 2, 4]`, "4"},
+		{"quantile_disc 0.07", Growing, `[1, 1, 1, 1, 1, 1, 1` + strings.Repeat(", 2", 93) + `]`, "1"},
+		{"max 999999", Growing, `[1]`, "[1]"},
 		{"mad", Growing, `[1, 2, 3, "NaN"]`, "1"},
 		{"max 2", Growing, `[1, "NaN", "Inf"]`, "[NaN +Inf]"},
 		{"list", Growing, `[2, null, 1]`, "[2 (null) 1]"},
@@ -204,6 +206,20 @@ func TestResults(t *testing.T) {
 		if got := result(t, accumulate(a, itemsOf(a, parseColumn(t, typ, c.values)))); got != c.want {
 			t.Errorf("%s of %s in mode %d is %s, want %s", c.call, c.values, c.mode, got, c.want)
 		}
+	}
+}
+
+func TestOrderedResults(t *testing.T) {
+	typ := types.Of(types.I64)
+	values, keys := parseColumn(t, typ, `[7, 8, 9, 7]`), parseColumn(t, typ, `[2, null, 1, 3]`)
+	for want, c := range map[string]Call{
+		"8":       {Function: "last", Order: []SortKey{{Column: 1}}},
+		"7":       {Function: "last", Order: []SortKey{{Column: 1, NullsFirst: true}}},
+		"[9 7 8]": {Function: "list", Order: []SortKey{{Column: 1}}, Distinct: true},
+	} {
+		c.Args = []int{0}
+		a := bind(t, c, typ, Growing)
+		require.Equal(t, result(t, accumulate(a, itemsOf(a, values, keys))), want)
 	}
 }
 
@@ -273,6 +289,7 @@ func TestInvalidCalls(t *testing.T) {
 		"does not exist":       {Function: "sum", Args: []int{2}},
 		"FILTER needs":         {Function: "count", Filter: []int{0}},
 		"from 1 to 999999":     {Function: "max", Args: []int{0}, Parameters: []string{"0"}},
+		"a number of values":   {Function: "max", Args: []int{0}, Parameters: []string{"1000000"}},
 		"fractions from 0":     {Function: "quantile", Args: []int{0}, Parameters: []string{"[0.5, -0.5]"}},
 		"list of at most 1024": {Function: "quantile", Args: []int{0}, Parameters: []string{"[" + strings.Repeat("0,", 1025)}},
 	} {

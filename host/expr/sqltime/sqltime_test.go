@@ -42,6 +42,21 @@ func TestExtendedIntervals(t *testing.T) {
 	}
 }
 
+func TestMultiplyChecksEachPart(t *testing.T) {
+	for _, v := range []temporal.Interval{{Months: 1 << 30}, {Days: 1 << 30}, {Nanoseconds: 1 << 62}} {
+		if got, err := Multiply(v, 2); err == nil {
+			t.Errorf("twice %+v is %+v, want an overflow", v, got)
+		}
+	}
+}
+
+func TestTruncIntervalKeepsLargerParts(t *testing.T) {
+	got := TruncInterval(Week, temporal.Interval{Months: 14, Days: 10, Nanoseconds: 5})
+	if want := (temporal.Interval{Months: 14, Days: 7}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
 func TestSaturateKeepsTheOrder(t *testing.T) {
 	ascending := []time.Time{
 		date(-infiniteYear, 1, 1), date(1, 1, 1), date(1, 1, 1).Add(1), date(1677, 9, 21), date(1677, 9, 22),
