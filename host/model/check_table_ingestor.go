@@ -24,17 +24,26 @@ func readsRecords(table *ast.CreateTable) bool {
 	return table.Source.Form.HasSourceOption(bundled.UpsertsOption)
 }
 
-// ingestorCodec is like codec, but extends that of a table with a key to decode changes.
+// rowCodec is like codec, but also decodes the JSON columns of a table.
+func (n *node) rowCodec(def *ast.CreateIngestor, coding ast.Coding) *Codec {
+	rows := n.codec(coding)
+	if rows != nil && def.Generated != nil && len(def.Generated.JSONFields) > 0 {
+		decodeRawFields(rows, def.Generated.JSONFields)
+	}
+	return rows
+}
+
+// ingestorCodec is like rowCodec, but extends that of a table with a key to decode changes.
 func (n *node) ingestorCodec(def *ast.CreateIngestor) *Codec {
 	table := keyedOwner(n.b.c.now, def)
 	if table == nil || table.Captured() {
-		return n.codec(def.Decode)
+		return n.rowCodec(def, def.Decode)
 	}
 	coding, debezium := def.Decode, def.Decode.Format == ast.InlineDebezium
 	if debezium {
 		coding.Format = ast.InlineJSON
 	}
-	rows := n.codec(coding)
+	rows := n.rowCodec(def, coding)
 	if rows == nil || rows.NewDecoder == nil {
 		return rows
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/codec/binding"
 	"github.com/nervix-go/nervix/host/codec/jsoncodec"
 	"github.com/nervix-go/nervix/host/codec/jsonpath"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
@@ -94,4 +95,14 @@ func jsonCodec(plan *jsoncodec.Plan, mismatches []binding.Mismatch) (*Codec, []b
 		c.DecodeOnly = "a codec with EACH, or with [n] in a PATH, only decodes; give the emitter a codec without them"
 	}
 	return c, nil
+}
+
+// decodeRawFields makes the codec of DECODE JSON set some STRING fields to the text of any JSON value.
+func decodeRawFields(c *Codec, raw []ident.Name) {
+	c.NewDecoderFor = func(schema *types.Schema) codec.Decoder {
+		plan, _ := jsoncodec.BindSchema(schema, raw...) // the schema has been bound before
+		plan.Dates = true
+		return plan.NewDecoder()
+	}
+	c.NewDecoder = func() codec.Decoder { return c.NewDecoderFor(c.Schema) }
 }

@@ -85,8 +85,8 @@ func writeStruct(b *strings.Builder, v reflect.Value) {
 			continue
 		}
 		// Ingestors store the fingerprints of their codecs, so a field that is added to a released
-		// codec must leave no trace while it is unused.
-		if f.Tag.Get("shape") == "omitzero" && v.Field(i).IsZero() {
+		// codec must leave no trace while it is unused. The tag "-" marks a field that has no effect.
+		if tag := f.Tag.Get("shape"); tag == "-" || tag == "omitzero" && v.Field(i).IsZero() {
 			continue
 		}
 		b.WriteString(f.Name + ":")

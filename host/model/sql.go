@@ -189,6 +189,9 @@ func asParts(owner ast.Definition, definitions []ast.Definition) []ast.Definitio
 			Node: owner.Head().Node, Name: ast.Ident{Name: def.DefName(), Span: owner.Head().Name.Span},
 			Generated: &ast.Generated{Owner: ast.Object{Kind: owner.DefKind(), Name: owner.DefName()}},
 		}
+		if compiled := def.Head().Generated; compiled != nil {
+			part.Head().Generated.JSONFields = compiled.JSONFields
+		}
 		parts[i] = part
 	}
 	return parts

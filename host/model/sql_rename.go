@@ -16,11 +16,17 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/print"
 )
 
-func inputName(item *ast.FromItem) ident.Name { return ident.Name(strings.ToLower(item.Name.Text)) }
+// inputName returns the name of the object that an operand of FROM reads.
+func inputName(c catalog.Catalog, item *ast.FromItem) ident.Name {
+	if name := ident.Name(strings.ToLower(item.Name.Text)); inputKind(c, name) != ident.KindNone {
+		return name
+	}
+	return ident.Name(strings.ToLower(item.Name.Unqualified().Text))
+}
 
-func inputNames(view *ast.CreateView) (names []ident.Name) {
+func inputNames(c catalog.Catalog, view *ast.CreateView) (names []ident.Name) {
 	for _, item := range view.Query.Tables() {
-		names = append(names, inputName(item))
+		names = append(names, inputName(c, item))
 	}
 	return names
 }
@@ -75,10 +81,11 @@ func (r Renaming) inputEdits(c catalog.Catalog, q *ast.Query) (edits []textEdit)
 		// A name without a dot can also stand for a table, as in t.* or to_json(t).
 		if e, ok := node.(*ast.SQLExpr); ok && e.Kind == ast.SQLColumn {
 			qualifiers[strings.ToLower(e.Names[0].Text)] = true
+			qualifiers[strings.ToLower(ast.UnqualifiedColumn(e.Names)[0].Text)] = true
 		}
 	})
 	for _, item := range q.Tables() {
-		old := inputName(item)
+		old := inputName(c, item)
 		name := r(inputKind(c, old), old)
 		if name == old {
 			continue
@@ -130,7 +137,7 @@ func (c *candidate) checkRenamedQuery(i int, before catalog.Catalog, r Renaming,
 		return
 	}
 	follows := func(was, is ident.Name) bool { return r(inputKind(before, was), was) == is }
-	if !slices.EqualFunc(inputNames(view), inputNames(renamed.(*ast.CreateView)), follows) {
+	if !slices.EqualFunc(inputNames(before, view), inputNames(c.now, renamed.(*ast.CreateView)), follows) {
 		c.atChange(i, fault.At(fault.StageResolve, fault.SQLName, nameSpan(c.changes[i]),
 			"the new name would change the meaning of VIEW "+string(view.DefName()),
 			"choose another name, or replace the view in the same transaction"))

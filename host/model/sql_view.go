@@ -47,7 +47,7 @@ func (c *candidate) compileInputs(ref ident.Ref, view *ast.CreateView) (failure 
 	c.sql.path = append(c.sql.path, ref)
 	defer func() { c.sql.path = c.sql.path[:len(c.sql.path)-1] }()
 	for _, item := range view.Query.Tables() {
-		name := inputName(item)
+		name := inputName(c.now, item)
 		input := c.ref(inputKind(c.now, name), name)
 		if slices.Contains(c.sql.path, input) {
 			d := fault.At(fault.StageResolve, fault.SQLUnsupported, item.Name.Span, object(input)+" would read itself",
@@ -128,7 +128,7 @@ func (c *candidate) sameGeneration(ref ident.Ref, old, view *ast.CreateView) *sq
 	replayed := func(table ident.Ref) bool { return slices.Contains(compiled.Replayed, objectOf(table)) }
 	next := c.plan(c.now, view, compiled.Generation, replayed)
 	// The private ingestors of two tables can differ in nothing but their sources, so the names must agree.
-	if next.compiled == nil || !slices.Equal(inputNames(old), inputNames(view)) {
+	if next.compiled == nil || !slices.Equal(inputNames(c.base, old), inputNames(c.now, view)) {
 		return nil
 	}
 	computation := c.computation(next.parts)

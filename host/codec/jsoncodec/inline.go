@@ -3,20 +3,28 @@
 package jsoncodec
 
 import (
+	"slices"
+
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/codec/jsonpath"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
 // BindSchema returns the plan for a schema that has no wire schema, as in DECODE JSON. Each field
 // is a top-level key, matched ignoring ASCII case and written in lower case. Unknown keys are
-// ignored, and DATETIME is RFC 3339. An external name is matched and written exactly.
-func BindSchema(schema *types.Schema) (*Plan, []Mismatch) {
+// ignored, and DATETIME is RFC 3339. An external name is matched and written exactly. The STRING fields
+// in raw have the wire type JSON.
+func BindSchema(schema *types.Schema, raw ...ident.Name) (*Plan, []Mismatch) {
 	var wire []WireField
 	var times []Encoding
 	for _, f := range schema.Fields() {
 		key := &jsonpath.Path{Steps: []jsonpath.Step{{Key: f.External()}}}
-		wire = append(wire, WireField{Name: string(f.Name), Type: wireFor(f.Type.Scalar), Optional: f.Optional, Path: key})
+		field := WireField{Name: string(f.Name), Type: wireFor(f.Type.Scalar), Optional: f.Optional, Path: key}
+		if slices.Contains(raw, f.Name) {
+			field.Type = JSON
+		}
+		wire = append(wire, field)
 		if f.Type.Scalar == types.Datetime {
 			times = append(times, Encoding{Field: f.Name})
 		}

@@ -57,6 +57,10 @@ type TableColumn struct {
 	NotNull   bool
 	Sensitive bool
 	Computed  *SQLExpr
+	// JSON reports that the type is JSON, which is stored as a STRING.
+	JSON bool `shape:"omitzero"`
+	// TypeNames is as in SQLExpr. It has no effect on the values of the column.
+	TypeNames []string `shape:"-"`
 }
 
 // Watermark is `WATERMARK FOR Column AS Column [- Delay]`. Delay is nil if omitted.

@@ -29,6 +29,8 @@ type Generated struct {
 	Parallel bool `json:"parallel,omitempty"`
 	// Expressions has the SQL text of an operator's output fields. The empty name stands for its condition.
 	Expressions map[ident.Name]string `json:"expressions,omitempty"`
+	// JSONFields lists the STRING fields that an ingestor with DECODE JSON sets to the text of any JSON value.
+	JSONFields []ident.Name `json:"json_fields,omitempty"`
 }
 
 // Compiled records how a table or view was compiled.

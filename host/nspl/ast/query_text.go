@@ -83,3 +83,20 @@ func (q *Query) appendTables(items []*FromItem, named []SQLName) []*FromItem {
 	})
 	return items
 }
+
+// Unqualified returns the name of a table without DuckDB's default database and schema, as in memory.main.t.
+// The names of objects can contain dots, so it applies only if no object has the full name.
+func (n SQLName) Unqualified() SQLName {
+	n.Text = strings.TrimPrefix(strings.TrimPrefix(n.Text, "memory."), "main.")
+	return n
+}
+
+// UnqualifiedColumn is SQLName.Unqualified for the parts of a name such as main.t.a.
+func UnqualifiedColumn(names []SQLName) []SQLName {
+	for _, qualifier := range []string{"memory", "main"} {
+		if len(names) > 1 && names[0].Text == qualifier {
+			names = names[1:]
+		}
+	}
+	return names
+}

@@ -109,7 +109,7 @@ func (s state) advance(t Token) state {
 	case between && t.IsWord("EXPLAIN", "VERBOSE"):
 	case between && t.IsWord("CREATE"):
 		s.region = inCreate
-	case between && (t.IsWord("SELECT", "WITH", "FROM", "VALUES", "PIVOT", "UNPIVOT", "INSERT") || t.IsSign("(")):
+	case between && (t.IsWord("SELECT", "WITH", "FROM", "TABLE", "VALUES", "PIVOT", "UNPIVOT", "INSERT") || t.IsSign("(")):
 		s.region = inQuery
 	case s.region == inCreate && t.IsWord("IF", "NOT", "EXISTS", "OR", "REPLACE", "TEMPORARY", "MATERIALIZED"):
 	case s.region == inCreate && t.IsWord("VIEW"):

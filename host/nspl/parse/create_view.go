@@ -116,8 +116,11 @@ func (p *parser) tableColumn(s *ast.CreateTable) ast.TableColumn {
 		p.sql.typeNames = nil
 		c.Zoned = p.distinctTypeName() == "TIMESTAMPTZ"
 		c.Type = p.sqlType()
-		if slices.Contains(p.sql.typeNames, "JSON") {
-			p.unsupportedAt(p.spanFrom(start), "a column of the type JSON", "use VARCHAR, which the JSON functions also read")
+		c.TypeNames = p.sql.typeNames
+		c.JSON = slices.Contains(c.TypeNames, "JSON")
+		if c.JSON && !c.Type.IsScalar() {
+			p.unsupportedAt(p.spanFrom(start), "JSON inside the type of a column",
+				"declare the whole column as JSON, and cast it in the query")
 		}
 		c.Date = c.Date && c.Type.IsScalar()
 	}

@@ -213,6 +213,9 @@ func (p *parser) sqlPredicate(start int, x *ast.SQLExpr) *ast.SQLExpr {
 	if !p.acceptSign("(") {
 		return p.sqlNode(start, ast.SQLCall, "contains", p.sqlBinary(sqlLevelOther), x)
 	}
+	if p.skipSign(")") {
+		return p.sqlAny(start, x, "=", p.sqlOperator(start, "list"))
+	}
 	choices := p.queryOrExprs()
 	if len(choices) == 1 && isScalarSubquery(choices[0]) {
 		return p.sqlAny(start, x, "=", choices[0])

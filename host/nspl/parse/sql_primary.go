@@ -122,6 +122,8 @@ func (p *parser) sqlNamed() *ast.SQLExpr {
 		return p.sqlNode(start, ast.SQLCall, "unhex", p.sqlPrimary())
 	case next.Kind == lex.String && next.Trivia.Length == 0 && p.skipWord("N"):
 		return p.castTo(start, p.sqlPrimary(), types.String)
+	case next.Kind == lex.String && next.Trivia.Length == 0 && p.is("B"):
+		p.unsupported("a bit string", missingTypes["BIT"])
 	case p.atTypedLiteral():
 		value := p.sqlNode(start, ast.SQLString, "")
 		x := p.sqlCast(start, "cast", value)

@@ -38,8 +38,11 @@ func (p *parser) outermostQuery() *ast.Query {
 
 // atQuery reports whether a query begins here, other than with a parenthesis.
 func (p *parser) atQuery() bool {
-	return p.tok.IsWord("SELECT", "WITH", "FROM") || p.atValues() || p.atPivotStatement()
+	return p.tok.IsWord("SELECT", "WITH", "FROM") || p.atValues() || p.atPivotStatement() || p.atTableQuery()
 }
+
+// atTableQuery reports whether `TABLE name` begins here, and not Flink's TABLE(..).
+func (p *parser) atTableQuery() bool { return p.is("TABLE") && !p.peek().IsSign("(") }
 
 func (p *parser) atValues() bool { return p.is("VALUES") && p.peek().IsSign("(") }
 

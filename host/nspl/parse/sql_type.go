@@ -21,6 +21,7 @@ var columnTypes = map[string]types.Scalar{
 	"TIMESTAMP_MS": types.Datetime, "TIMESTAMP_S": types.Datetime,
 	"DATE": types.Date, "TIME": types.Time, "INTERVAL": types.Interval,
 	"INT1": types.I8, "INT16": types.I16, "SHORT": types.I16, "INT32": types.I64, "INT64": types.I64, "SIGNED": types.I64,
+	"OID":   types.I64,
 	"UINT8": types.U8, "UINT16": types.U16, "UINT32": types.U32, "UINT64": types.U64, "LOGICAL": types.Bool,
 	"BPCHAR": types.String, "NVARCHAR": types.String, "GUID": types.String, "JSON": types.String, "JSONB": types.String,
 }
@@ -103,6 +104,9 @@ func (p *parser) sqlType() types.Type {
 func (p *parser) sqlElementType() types.Type {
 	for _, name := range offeredTypes {
 		p.expected.add(name, groupType)
+	}
+	if p.tok.Kind == lex.Backquoted { // the name of a type means the same in quotes
+		p.tok.Kind = lex.Word
 	}
 	word := p.keyword()
 	switch {

@@ -30,6 +30,9 @@ func (p *parser) compositeType(inner func() types.Type) (t types.Type) {
 	case "MAP":
 		key := p.tok.Span
 		if inner().Scalar != types.String {
+			if p.tok.InSQL() {
+				p.unsupportedAt(key, "a MAP whose keys are not strings", "write MAP(VARCHAR, type), or use a list of structs")
+			}
 			p.refuse(fault.SyntaxUnexpected, key, "the keys of a MAP must be strings", "write MAP(STRING, type)")
 		}
 		p.expectSign(",")

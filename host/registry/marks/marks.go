@@ -214,7 +214,9 @@ func (r *Resolver) inputs(ref ident.Ref) (inputs []ident.Ref, replayed []ast.Obj
 	}
 	items := view.Query.Tables()
 	for _, used := range view.Compiled.Uses {
-		names := func(item *ast.FromItem) bool { return strings.EqualFold(item.Name.Text, string(used.Name)) }
+		names := func(item *ast.FromItem) bool {
+			return strings.EqualFold(item.Name.Text, string(used.Name)) || item.Name.Unqualified().Text == string(used.Name)
+		}
 		if slices.ContainsFunc(items, names) {
 			inputs = append(inputs, r.definitions.Declared(used.In(ref.Domain)))
 		}

@@ -49,7 +49,7 @@ func (c *clause) addAggregate(call plan.Call) *plan.Expr {
 	if call.Order == nil && !call.Distinct && scalar.IsOrderSensitive(call.Function) {
 		call.Order = c.from.rowOrder()
 		if len(call.Order) == 0 && slices.Contains([]string{"list", "array_agg", "string_agg"}, call.Function) {
-			call.Order = c.from.elementOrder
+			call.Order = c.elementPositions()
 		}
 	}
 	return c.Aggregate(call, func(added *plan.Call) *plan.Expr {
@@ -62,6 +62,17 @@ func (c *clause) addAggregate(call plan.Call) *plan.Expr {
 		c.aggregated = c.aggregated.With(added.Result)
 		return plan.Read(added.Result)
 	})
+}
+
+// elementPositions returns the order of the rows of FROM if UNNEST has made them, and otherwise nil.
+func (c *clause) elementPositions() []plan.SortKey {
+	if len(c.from.elementOrder) > 0 {
+		c.orderByInput(c.from)
+	}
+	if len(c.from.sequence) > 0 {
+		return c.from.sequence
+	}
+	return c.from.elementOrder
 }
 
 // writtenCall binds the parts of a call of an aggregate or window function, except its window.

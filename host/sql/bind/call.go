@@ -14,8 +14,12 @@ import (
 
 // call binds a call of any kind of function.
 func (c *clause) call(e *ast.SQLExpr) *plan.Expr {
+	e = c.withoutSchema(e)
 	switch {
 	case e.Over != nil:
+		if c.allowed&allowWindows != 0 && countsUnsortedRows(e.Text, c.fullWindow(e.Over)) {
+			c.orderByInput(c.from)
+		}
 		return c.windowFunction(e)
 	case c.callsUserFunction(e):
 		prefixed := *e
@@ -31,6 +35,10 @@ func (c *clause) call(e *ast.SQLExpr) *plan.Expr {
 		return c.unnestValue(e)
 	case e.IsCall("try") && len(e.Args) == 1:
 		return c.Try(func() *plan.Expr { return c.expression(e.Args[0]) })
+	case e.IsCall("+", "-", "*", "/", "//", "%", "||") && len(e.Args) == 2:
+		return c.Operator(e.Text, c.expression(e.Args[0]), c.expression(e.Args[1]))
+	case e.IsCall("struct_pack", "row") && len(e.Args) == 0:
+		c.Fail(fault.SQLUnsupported, "an empty struct is not supported", "add a member, or use MAP {}")
 	case e.IsCall("typeof"):
 		return c.typeOf(e)
 	case e.IsCall("read_header", "read_headers"):
@@ -42,6 +50,22 @@ func (c *clause) call(e *ast.SQLExpr) *plan.Expr {
 		c.Fail(fault.SQLType, e.Text+" is not an aggregate, so it takes no DISTINCT, FILTER or ORDER BY", "remove the clause")
 	}
 	return value
+}
+
+// withoutSchema removes the schema from a call such as main.abs(x), which parses as a method of a column.
+func (c *clause) withoutSchema(e *ast.SQLExpr) *ast.SQLExpr {
+	if len(e.Args) == 0 || !isBareName(e.Args[0]) || e.Callee.Span.Offset < e.Args[0].Span.Offset {
+		return e
+	}
+	if name := e.Args[0].Names[0]; name.Text != "main" && name.Text != "pg_catalog" || c.isVisible(name) {
+		return e
+	}
+	call := *e
+	call.Args = e.Args[1:]
+	if e.Names != nil {
+		call.Names = e.Names[1:]
+	}
+	return &call
 }
 
 func (c *clause) scalarCall(e *ast.SQLExpr) *plan.Expr {
@@ -83,7 +107,7 @@ func (c *clause) scalarCall(e *ast.SQLExpr) *plan.Expr {
 	if e.Names != nil || namesMembers {
 		return c.namedCall(e.Text, args)
 	}
-	return c.Function(e.Text, boundValues(args)...)
+	return c.Function(e.Text, c.ParseListLiterals(e.Text, boundValues(args))...)
 }
 
 // isUnit reports whether a first argument is a bare unit of time, as in date_diff(hour, a, b). A column of
@@ -93,11 +117,7 @@ func (c *clause) isUnit(function string, arg *ast.SQLExpr) bool {
 		return false
 	}
 	name := arg.Names[0].Text
-	known := slices.ContainsFunc(c.parameters, func(parameter binding) bool { return parameter.name == name })
-	for level := c; level != nil && !known; level = level.outer {
-		known = level.knows(arg.Names)
-	}
-	return !known || parse.TimeUnit(name) == name || c.column(arg.Names).Type.Scalar.Numeric()
+	return !c.isVisible(arg.Names[0]) || parse.TimeUnit(name) == name || c.column(arg.Names).Type.Scalar.Numeric()
 }
 
 // namedCall calls a function with arguments whose names may be empty.

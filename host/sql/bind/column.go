@@ -62,11 +62,47 @@ func (c *clause) resolve(names []ast.SQLName) (value *plan.Expr, members []ast.S
 	case names[len(names)-1].Text == "rowid":
 		c.Fail(fault.SQLUnsupported, "rowid is not supported", "number the rows with ROW_NUMBER() OVER (ORDER BY ..)")
 	case len(names) == 1:
-		c.mustLookUp(visible, "", first)
+		return c.unnamedColumn(visible, first), nil
+	case slices.ContainsFunc(visible, func(column binding) bool { return column.table == first.Text }):
+	case first.Text == "unnamed_subquery":
+		anonymous := slices.DeleteFunc(visible, func(column binding) bool { return column.table != "" })
+		return anonymous[c.mustLookUp(anonymous, "", names[1])].value, names[2:]
+	case len(ast.UnqualifiedColumn(names)) < len(names):
+		return c.resolve(ast.UnqualifiedColumn(names))
 	}
 	c.requireTable(visible, first)
 	c.mustLookUp(visible, first.Text, names[1])
 	return nil, nil
+}
+
+// sessionValues are the functions of DuckDB that need no parentheses and describe the session.
+var sessionValues = []string{"current_catalog", "current_role", "current_schema", "current_user", "session_user"}
+
+// unnamedColumn resolves a name that no column has. DuckDB names a column without an alias by its text, such
+// as "sum(n)" or "(n + 1)".
+func (c *clause) unnamedColumn(visible []binding, name ast.SQLName) *plan.Expr {
+	written := strings.ReplaceAll(name.Text, "count_star()", "count(*)")
+	for _, column := range visible {
+		if !column.unnamed || column.syntax == nil {
+			continue
+		}
+		if text := sqlText(column.syntax); strings.EqualFold(written, text) || strings.EqualFold(written, "("+text+")") {
+			return column.value
+		}
+	}
+	if slices.Contains(sessionValues, name.Text) {
+		return c.Function(name.Text)
+	}
+	return visible[c.mustLookUp(visible, "", name)].value
+}
+
+// isVisible reports whether a bare name is a parameter of a lambda, or belongs to this query or an outer one.
+func (c *clause) isVisible(name ast.SQLName) bool {
+	known := slices.ContainsFunc(c.parameters, func(parameter binding) bool { return parameter.name == name.Text })
+	for level := c; level != nil && !known; level = level.outer {
+		known = level.knows([]ast.SQLName{name})
+	}
+	return known
 }
 
 // qualifiedIndex returns the column of FROM that the first two names stand for, or -1.

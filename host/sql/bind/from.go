@@ -3,7 +3,6 @@
 package bind
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -55,17 +54,27 @@ func (b *Binder) operand(item *ast.FromItem, around enclosing) *scope {
 	default:
 		s = b.namedTable(item.Name, around.with)
 	}
-	b.rename(s, cmp.Or(item.Alias.Text, item.Name.Text), item.Columns)
+	b.rename(s, item.Alias.Text, item.Columns)
 	return s
 }
 
 // namedTable binds the name of a query, table, view or relay.
 func (b *Binder) namedTable(name ast.SQLName, with *namedQuery) *scope {
 	if named := with.find(name.Text); named != nil {
-		return b.readNamedQuery(named)
-	}
-	if s := b.stored(name); s != nil {
+		s := b.readNamedQuery(named)
+		b.rename(s, name.Text, nil)
 		return s
+	}
+	for _, candidate := range []ast.SQLName{name, name.Unqualified()} {
+		if s := b.stored(candidate); s != nil {
+			b.rename(s, candidate.Text, nil)
+			return s
+		}
+	}
+	for _, prefix := range []string{"information_schema.", "pg_catalog."} {
+		if strings.HasPrefix(name.Text, prefix) {
+			b.Fail(fault.SQLUnsupported, "reading the catalog is not supported in this query", "use SHOW or DESCRIBE")
+		}
 	}
 	if b.find(ident.KindHashMap, name.Text) != nil {
 		b.Fail(fault.SQLUnsupported, "a hash map can only be the right side of a join", lookupHint)

@@ -127,6 +127,9 @@ func (j *joining) joinRows(lateral bool) plan.Node {
 		j.attachToSides()
 	}
 	on, rest := j.splitConditions(j.Columns(left.node).Union(j.Columns(right.node)), j.on)
+	if node := j.closestMatch(on, rest); node != nil {
+		return node
+	}
 	kind := j.Type
 	if !filters && rest != nil {
 		// A subquery reads both sides. For each row of the preserved side, it filters the other.

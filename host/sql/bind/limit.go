@@ -81,6 +81,7 @@ func (b *Binder) limit(s *scope, q *ast.Query, around enclosing) {
 	if !q.Limited() {
 		return
 	}
+	b.orderByInput(s)
 	b.materialize(s, (*plan.Expr).IsVolatile)
 	c := b.newClause("LIMIT", &scope{}, around)
 	offset := c.rowCount(q.Offset, 0)

@@ -27,6 +27,10 @@ type storedObjects struct {
 	viewName ident.Name
 	// compileView is the argument of Binder.View. If it is nil, views without a layout are inlined.
 	compileView func(*ast.CreateView) *sqlapi.Plan
+	// inlinedViews counts the views whose queries are being bound inside that of the statement.
+	inlinedViews int
+	// typeNames has the ast.TableColumn.TypeNames of the scanned columns of tables.
+	typeNames map[*plan.Column][]string
 }
 
 // A storedRelay is a source with the name and the type that a query sees for each field.
@@ -82,6 +86,7 @@ func (b *Binder) addRelay(name ident.Name, fields []plan.Field, layout *ast.Layo
 	}
 	if b.relays == nil {
 		b.relays = map[ident.Name]*storedRelay{}
+		b.typeNames = map[*plan.Column][]string{}
 	}
 	b.relays[name] = relay
 	return relay
@@ -133,9 +138,12 @@ func (b *Binder) storedFields(def ast.Definition) []plan.Field {
 func (b *Binder) scanRelay(relay *storedRelay) *scope {
 	scan := &plan.Scan{Place: b.step(), Source: &relay.Source}
 	s := &scope{node: scan}
-	for _, f := range relay.columns {
+	for i, f := range relay.columns {
 		b.Spend()
 		column := b.NewColumn(f.SQLName(), f.Type)
+		if relay.Table != nil && i < len(relay.Table.Columns) {
+			b.typeNames[column] = relay.Table.Columns[i].TypeNames
+		}
 		scan.Columns = append(scan.Columns, column)
 		s.bindings = append(s.bindings, binding{name: f.SQLName(), value: plan.Read(column)})
 	}
@@ -205,7 +213,9 @@ func (b *Binder) readView(v *ast.CreateView) *scope {
 // inlineView binds the query of a view as a subquery.
 func (b *Binder) inlineView(v *ast.CreateView) *scope {
 	before := b.volatileColumns
+	b.inlinedViews++
 	s := b.subquery(v.Query, enclosing{})
+	b.inlinedViews--
 	if b.volatileColumns > before {
 		b.warnOfRecomputing(v.DefName())
 	}

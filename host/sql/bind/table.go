@@ -44,6 +44,7 @@ func (b *Binder) Table(def *ast.CreateTable, retained *ast.CreateSchema) *plan.T
 	}
 	for _, f := range t.decodedFields() {
 		column := b.NewColumn(f.SQLName(), f.Type)
+		column.Type.Logical = plan.Plain // the cast to JSON then tells the ingestor from that of a VARCHAR
 		column.Type.Optional = f.Type.Optional || len(def.Key) > 0
 		f.Value = plan.Read(column)
 		records.Columns = append(records.Columns, column)
@@ -83,6 +84,10 @@ func (t *tableBinder) decodedFields() []plan.Field {
 		decoded := plan.Type{Type: t.storedType(column, column.Type), Sensitive: column.Sensitive}
 		if def.Source.Form == ast.ClientRows {
 			decoded.Type = decoded.Replace(types.Date, types.Datetime)
+		}
+		// Other formats have a JSON column as text.
+		if column.JSON && def.Decode.Format == ast.InlineJSON && !def.Captured() {
+			decoded.Logical = plan.JSON
 		}
 		decoded.Optional = !t.isRequired(column) && def.Decode.Format != ast.InlineText
 		plain = append(plain, t.output(column, decoded))
@@ -161,6 +166,9 @@ func (t *tableBinder) columnValue(column ast.TableColumn) (value *plan.Expr) {
 		value = t.metadata(e, column.Type.Replace(types.Date, types.Datetime))
 	default:
 		value = t.rowExpression(e)
+	}
+	if column.JSON {
+		value = t.Cast(value, plan.Type{Type: column.Type, Logical: plan.JSON})
 	}
 	if column.Type.Scalar != types.Invalid && !column.Type.Equal(value.Type.Type) {
 		value = t.Cast(value, plan.Type{Type: column.Type})

@@ -3,6 +3,7 @@
 package bind
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -25,6 +26,10 @@ func (c *clause) typeOf(call *ast.SQLExpr) *plan.Expr {
 	}
 	t := value.Type
 	isFlat := t.LeafType().IsScalar()
+	written := x.TypeNames
+	if x.Kind == ast.SQLColumn {
+		written = c.typeNames[value.Column]
+	}
 	var name string // of the innermost elements, if it is not ours
 	switch {
 	case x.IsCall("array_value"), x.Type.Has(types.Array):
@@ -37,10 +42,12 @@ func (c *clause) typeOf(call *ast.SQLExpr) *plan.Expr {
 		name = "HUGEINT"
 	case t.Logical == plan.Instant && isFlat:
 		name = "TIMESTAMP WITH TIME ZONE"
-	case x.Kind == ast.SQLCast && isFlat:
-		name = x.TypeNames[len(x.TypeNames)-1]
-	case x.Kind != ast.SQLNumber && x.Kind != ast.SQLColumn && t.Contains(standsForSeveral):
-		c.Fail(fault.SQLUnsupported, "typeof of a computed "+scalar.TypeName(t)+" is not supported",
+	case len(written) > 0 && isFlat:
+		name = written[len(written)-1]
+	case len(written) > 0 && !slices.ContainsFunc(written, func(part string) bool { return part != "" }):
+	case x.IsCall("count", "count_star", "len", "length", "row_number", "rank", "dense_rank"):
+	case x.Kind != ast.SQLNumber && (len(written) > 0 || t.Contains(standsForSeveral)):
+		c.Fail(fault.SQLUnsupported, "typeof of this "+scalar.TypeName(t)+" is not supported",
 			"DESCRIBE VIEW name shows the types of columns")
 	}
 	if name == "" {

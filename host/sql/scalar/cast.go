@@ -31,6 +31,9 @@ func (b *Builder) Cast(x *plan.Expr, to plan.Type) *plan.Expr {
 	result, fails := b.fold(b.convert(x, to, false))
 	if fails && isStringLiteral(x) && b.tryDepth == 0 && !isDistantConstant(result) {
 		hint := cmp.Or(timeHints[to.Scalar], "check the spelling and the range of the value")
+		if timeHints[to.Scalar] != "" && isOutOfRange(x, to.Scalar) {
+			b.Fail(fault.SQLUnsupported, "the value is outside the supported range of "+TypeName(to), hint)
+		}
 		b.Fail(fault.SQLType, "the string is not a valid "+TypeName(to), hint)
 	}
 	return result

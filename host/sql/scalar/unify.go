@@ -60,15 +60,24 @@ func (b *Builder) UnifyColumns(values ...*plan.Expr) []*plan.Expr {
 			values[i] = withLogical(x, plan.Plain)
 		}
 	}
-	return b.unify(values, func(x, y plan.Type) (plan.Type, bool) {
-		if isVarchar(y) {
-			x, y = y, x
-		}
-		if isVarchar(x) && y.IsScalar() && y.Scalar != types.Bytes && y.Scalar != types.String {
-			return x, true
-		}
-		return b.equalityType(x, y)
-	})
+	return b.unify(values, b.columnType)
+}
+
+// columnType is CommonType for set operations, in which text prevails even inside lists and structs.
+func (b *Builder) columnType(x, y plan.Type) (_ plan.Type, ok bool) {
+	if t, ok := b.CommonType(x, y); ok && t.IsNested() {
+		return t, true
+	}
+	if x.IsNested() && y.IsNested() {
+		return combineParts(x, y, b.columnType)
+	}
+	if isVarchar(y) {
+		x, y = y, x
+	}
+	if isVarchar(x) && y.IsScalar() && y.Scalar != types.Bytes && y.Scalar != types.String {
+		return x, true
+	}
+	return b.equalityType(x, y)
 }
 
 func isVarchar(t plan.Type) bool {

@@ -66,6 +66,15 @@ func (g *generator) tableIngestor(name ident.Name, t *plan.Table, to ast.Route) 
 	}
 	def := g.ingestor(name, t.Definition.Source, decode, to)
 	def.Parallelism = t.Definition.Parallelism
+	var raw []ident.Name
+	for _, f := range t.Decoded {
+		if f.Type.Logical == plan.JSON {
+			raw = append(raw, f.Name)
+		}
+	}
+	if raw != nil {
+		def.Generated = &ast.Generated{JSONFields: raw}
+	}
 	return def
 }
 

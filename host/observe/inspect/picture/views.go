@@ -31,6 +31,9 @@ func (p *Picture) connectView(domain ident.Domain, view *ast.CreateView) {
 		}
 		ref := ident.Ref{Domain: domain, Kind: ident.KindRelay, Name: ident.Name(strings.ToLower(item.Name.Text))}
 		p.byRef[ref] = cmp.Or(p.byRef[ref], p.byRef[ident.Ref{Domain: domain, Kind: ident.KindHashMap, Name: ref.Name}])
+		if p.byRef[ref] == nil {
+			ref.Name = ident.Name(strings.ToLower(item.Name.Unqualified().Text))
+		}
 		p.connect(to, end{relay: ref.Name})
 	}
 }

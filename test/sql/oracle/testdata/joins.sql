@@ -43,3 +43,7 @@ SELECT k, i, position FROM a, generate_series(n, k, -2) WITH ORDINALITY s(i, pos
 SELECT k, i, position FROM a, unnest(l) WITH ORDINALITY s(i, position);
 -- append-only
 SELECT * FROM range(TIMESTAMP '2020-01-31', TIMESTAMP '2020-06-01', INTERVAL 1 MONTH) r(t);
+-- updating
+SELECT a.k, a.n, b.n AS closest FROM a ASOF JOIN b ON a.k = b.k AND a.n >= b.n AND a.s <> b.s;
+-- updating
+SELECT a.k, a.n, b.n AS closest FROM a ASOF LEFT JOIN b ON a.n < b.n AND a.n + b.n > 5;
