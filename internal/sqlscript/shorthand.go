@@ -21,6 +21,10 @@ const (
 // verb is describeVerb or summarizeVerb if that preceded a query, and otherwise empty.
 func replaceShorthands(text string) (replaced, verb string) {
 	for t := lex.First(text, 0); t.Kind != lex.EOF; t = lex.After(text, t) {
+		// The lexer skips a block comment only before a statement that it knows to be SQL.
+		for t.Kind == lex.Invalid && strings.HasPrefix(text[t.Span.Offset:], "/*") {
+			t = lex.First(text, t.Span.End())
+		}
 		switch {
 		case t.IsWord("CREATE"):
 			text = replaceCreate(text, t)
