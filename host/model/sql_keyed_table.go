@@ -198,6 +198,11 @@ func (c *candidate) compileCapture(slot replicationSlot) {
 	tables[0], tables[owner] = tables[owner], tables[0]
 	env, _ := c.environment(c.now)
 	definitions, errs := c.sqlCompiler().CompileCapture(tables, env)
+	for _, t := range tables {
+		if t.Compiled.Layout == nil {
+			c.keepFormerValues(t, definitions)
+		}
+	}
 	shared := asParts(tables[0], definitions)
 	if errs == nil {
 		errs = c.nameConflict(c.entry(c.now.Ref(tables[0])), shared)

@@ -27,6 +27,7 @@ const formerCapacity = 77
 func formerCompiler() *sqlapi.Compiler {
 	age := func(plan *sql.Plan) {
 		plan.Layout = nil
+		useFormerCasts(plan.Definitions)
 		for _, def := range plan.Definitions {
 			if relay, ok := def.(*ast.CreateRelay); ok {
 				relay.Capacity.Value = formerCapacity
@@ -47,6 +48,7 @@ func formerCompiler() *sqlapi.Compiler {
 	}
 	former.CompileCapture = func(tables []*ast.CreateTable, env sql.Environment) ([]ast.Definition, fault.Diagnostics) {
 		definitions, errs := sql.CompileCapture(tables, env)
+		useFormerCasts(definitions)
 		schema := definitions[0].(*ast.CreateSchema)
 		marker := ast.FieldDecl{Name: ast.Ident{Name: "former"}, Type: types.Of(types.I64), Optional: true}
 		schema.Fields = append(schema.Fields, marker)
@@ -156,5 +158,62 @@ func TestLayoutIsReadFromTheRecord(t *testing.T) {
 	after := mustChangeRunning(t, base, "CREATE VIEW w AS SELECT * FROM v").Catalog
 	if got := layoutOf(after, "w"); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestFormerTablesKeepTheirExpressions(t *testing.T) {
+	const (
+		columns  = "(k BIGINT, s VARCHAR, ts TIMESTAMP AS s::TIMESTAMP, "
+		slot     = " FROM POSTGRES db SLOT 's' PUBLICATION 'p' SNAPSHOT TABLE "
+		files    = "CREATE TABLE t " + columns + "WATERMARK FOR ts AS ts) FROM FILE 'in/a*' DECODE JSON;"
+		keyed    = "CREATE TABLE t " + columns + "PRIMARY KEY (ts)) FROM FILE 'in/a*' DECODE JSON;"
+		captured = "CREATE TABLE t " + columns + "PRIMARY KEY (k))" + slot + "'t';"
+		client   = "CREATE CLIENT db TYPE POSTGRES CONFIG {'addr' = 'postgres://localhost/shop?sslmode=disable'};"
+	)
+	edit := func(table, old, new string) string { return "DROP TABLE t;" + strings.Replace(table, old, new, 1) }
+	for _, tc := range []struct {
+		table, change, want string
+		count               int
+	}{
+		{files, edit(files, "a*", "*"), "to_datetime(input.s)", 2},
+		{files, edit(files, "k BIGINT,", ""), "to_datetime(input.s)", 2},
+		{files, "ALTER TABLE t SET PARALLELISM 2", "to_datetime(input.s)", 2},
+		{files, edit(files, "s::", "trim(s)::"), "to_datetime(", 0},
+		{keyed, edit(keyed, "a*", "*"), "to_datetime(input.s)", 1},
+		{captured, edit(captured, "(k", "(added BIGINT, k"), "to_datetime(input.s)", 1},
+		{captured, "CREATE TABLE u (k BIGINT PRIMARY KEY)" + slot + "'u'", "to_datetime(input.t1_t_s)", 1},
+		{captured, edit(captured, "s::", "trim(s)::"), "to_datetime(", 0},
+	} {
+		statements := nspltest.Parse[ast.Statement](t, client+tc.table)
+		base, errs := model.CheckChanges(catalog.Catalog{Domain: "d"}, statements, model.CompileSQL(formerCompiler()))
+		if len(errs) > 0 {
+			t.Fatal(errs)
+		}
+		got := partsText(mustChangeRunning(t, base.Catalog, tc.change).Catalog, ident.KindTable, "t")
+		if strings.Count(got, tc.want) != tc.count {
+			t.Errorf("%s: want %s %d times in\n%s", tc.change, tc.want, tc.count, got)
+		}
+	}
+}
+
+// useFormerCasts makes generated ingestors convert text to a timestamp with another function.
+func useFormerCasts(definitions []ast.Definition) {
+	replace := func(x ast.Expr) bool {
+		if call, ok := x.(*ast.Call); ok && call.Name.Name == "sql_timestamp" {
+			call.Name.Name = "to_datetime"
+		}
+		return true
+	}
+	for _, def := range definitions {
+		ingestor, ok := def.(*ast.CreateIngestor)
+		if !ok {
+			continue
+		}
+		for _, assignment := range ingestor.Routes[0].Construct.Set {
+			ast.Walk(assignment.Value, replace)
+		}
+		if clause := ingestor.Timestamp; clause != nil && clause.Expr != nil {
+			ast.Walk(clause.Expr, replace)
+		}
 	}
 }

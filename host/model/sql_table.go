@@ -28,6 +28,8 @@ func (c *candidate) tableParts(ref ident.Ref, old, table *ast.CreateTable) *sqlO
 	}
 	if env.Retained == nil {
 		compiled.Layout = plan.Layout
+	} else {
+		c.keepFormerValues(table, plan.Definitions)
 	}
 	return &sqlOutcome{compiled: &compiled, parts: asParts(table, plan.Definitions)}
 }
