@@ -48,7 +48,25 @@ func (n *node) codec(c ast.Coding) *Codec {
 		return nil
 	}
 	c.Dates = c.Dates || !n.emits()
+	if !c.Dates && n.assignsDate(n.b.g.Schema(c.Schema.Name)) {
+		return n.b.bindInline(n.r, c, n.b.externalSchema(c.Schema.Name))
+	}
 	return n.b.inlineCodec(n.r, c)
+}
+
+// assignsDate reports whether the node is an emitter whose SET writes a DATE field of schema, which may be nil.
+// To the emitter that field is a DATETIME, so the value need not be midnight.
+func (n *node) assignsDate(schema *types.Schema) bool {
+	def, ok := n.e.def.(*ast.CreateEmitter)
+	if !ok || schema == nil {
+		return false
+	}
+	for _, assignment := range def.Construct.Set {
+		if at, ok := schema.Index(assignment.Field.Name); ok && schema.Field(at).Type.Has(types.Date) {
+			return true
+		}
+	}
+	return false
 }
 
 // externalSchema returns a schema as named codecs and clients see it, with a DATETIME for each DATE. Routes
@@ -63,11 +81,15 @@ func (b *builder) externalSchema(name ident.Name) *types.Schema {
 
 // inlineCodec binds a format directly to a schema. It reports errors at the clause and then returns nil.
 func (b *builder) inlineCodec(r *report, c ast.Coding) *Codec {
-	name, schemaName, span := c.Format, c.Schema.Name, c.Span
-	schema := b.g.Schema(schemaName)
-	if name == ast.InlineParquet && !c.Dates { // text formats write the midnight of any DATE themselves
-		schema = b.externalSchema(schemaName)
+	if c.Format == ast.InlineParquet && !c.Dates { // text formats write the midnight of any DATE themselves
+		return b.bindInline(r, c, b.externalSchema(c.Schema.Name))
 	}
+	return b.bindInline(r, c, b.g.Schema(c.Schema.Name))
+}
+
+// bindInline is inlineCodec for a given form of the clause's schema, which is nil if that is invalid.
+func (b *builder) bindInline(r *report, c ast.Coding, schema *types.Schema) *Codec {
+	name, schemaName, span := c.Format, c.Schema.Name, c.Span
 	if schema == nil {
 		return nil
 	}

@@ -63,6 +63,8 @@ func (n *node) timestampField(def *ast.CreateIngestor, plan *Ingestor, fields ti
 		return
 	}
 	switch {
+	case decoded && n.input.Field(column).Type.Scalar == types.Date:
+		n.timestampExpr(&ast.Path{Scope: ast.ScopeInput, Field: at}, plan)
 	case n.timestampOfRoute(def, plan, fields):
 	case decoded:
 		n.r.at(fault.StageCheck, fault.ModelTimestamp, at.Span,
@@ -181,8 +183,11 @@ func (n *node) timestampExpr(x ast.Expr, plan *Ingestor) {
 	}
 	plan.Timestamp.Sensitive = checked.Sensitive
 	if _, isPath := x.(*ast.Path); isPath && checked.Reads()[0].Record == expr.RecordInput {
-		plan.Timestamp.At = checked.Reads()[0].Column
-		return
+		column := checked.Reads()[0].Column
+		if n.input.Field(column).Type.Equal(want) { // a DATE needs its conversion
+			plan.Timestamp.At = column
+			return
+		}
 	}
 	plan.Timestamp.Expr = expr.Compile(checked)
 }

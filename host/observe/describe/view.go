@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
@@ -88,8 +89,10 @@ func relationHead(graph *model.Graph, ref ident.Ref) section {
 	relay, definitions := graph.Relay(ref.Name), graph.Catalog()
 	var columns rows
 	for _, f := range relay.Schema.Fields() {
+		// Programs that read the JSON get a DATE as a DATETIME, as in the result of a query.
+		typ := spoken{f.Type.String(), f.Type.Replace(types.Date, types.Datetime).String()}
 		columns = append(columns, record{
-			{"name", f.External()}, {"type", f.Type.String()}, {"nullable", f.Optional}, {"sensitive", f.Sensitive},
+			{"name", f.External()}, {"type", typ}, {"nullable", f.Optional}, {"sensitive", f.Sensitive},
 		})
 	}
 	var readers words
