@@ -102,6 +102,8 @@ func (c *checker) castTemporal(x operand, to types.Type, span fault.Span, try bo
 			"DATE, TIME and INTERVAL convert from and to STRING, and a DATETIME to DATE or TIME")
 	case try:
 		convert = convert.orNull
+	case x.typ.Scalar == types.String && to.Scalar == types.Date: // a row is not lost over a time that is dropped
+		convert = func(r *timeRow) error { return r.setTime(sqltime.ParseLeadingDate(r.text(0))) }
 	}
 	v.node = convert.kernel(newSite("conversion to "+to.String(), to, []operand{x}))
 	return v

@@ -131,6 +131,12 @@ func (p Path) FirstKey() string {
 	return p[0].key
 }
 
+// FirstStep returns the kinds of container that a nonempty path starts in, and its index in an array. That
+// counts from 0, or from the end if it is negative.
+func (p Path) FirstStep() (inObject, inArray bool, index int) {
+	return p[0].inObject, p[0].inArray && p[0].index != afterLast, p[0].index
+}
+
 // parsePath parses an argument. It fails the row and returns an empty path if that is invalid.
 func (c *Call) parsePath(text []byte, allowWildcards bool) Path {
 	if string(text) != c.pathText {

@@ -126,6 +126,17 @@ func ParseDate(text []byte) (time.Time, error) {
 	return day, nil
 }
 
+// ParseLeadingDate is like ParseDate, but takes a time of day in any spelling that starts with a digit.
+func ParseLeadingDate(text []byte) (time.Time, error) {
+	s := scanner(text)
+	day, ok := s.date()
+	separated := ok && (s.skip(' ') || s.skip('T') || s.skip('t'))
+	if separated && len(s) > 0 && '0' <= s[0] && s[0] <= '9' {
+		return day, nil
+	}
+	return ParseDate(text)
+}
+
 // ParseTime reads a time of day. It ignores a date before it, and an offset after it.
 func ParseTime(text []byte) (temporal.Time, error) {
 	s := scanner(text)

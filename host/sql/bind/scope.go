@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
 )
@@ -86,7 +87,11 @@ func (s *scope) indexOf(value *plan.Expr) int {
 func (s *scope) keyIndexes() []int {
 	indexes := []int{}
 	for _, part := range s.key {
-		indexes = append(indexes, s.indexOf(part))
+		at := s.indexOf(part)
+		if at < 0 && part.Is(types.Date) { // its midnight identifies a date too
+			at = s.indexOf(plan.Operation(plan.OpCast, plan.TypeOf(types.Datetime), part))
+		}
+		indexes = append(indexes, at)
 	}
 	if s.key == nil || slices.Contains(indexes, -1) {
 		return nil

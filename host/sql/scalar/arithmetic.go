@@ -70,6 +70,9 @@ func (b *Builder) binaryArithmetic(op string, x, y *plan.Expr) *plan.Expr {
 	if divides && b.counts.ReadBy(y) {
 		y = b.Function("nullif", y, plan.Integer(0))
 	}
+	if op == "-" && x.IsInteger() && y.Is(types.U64) { // the difference can be negative
+		x = b.Cast(x, plan.Type{Type: exactDecimal(x)})
+	}
 	operands := b.Unify(x, y)
 	whole := (x.Type.Scalar.Integer() || isWideInteger(x)) && (y.Type.Scalar.Integer() || isWideInteger(y))
 	switch common := operands[0].Type.Scalar; {

@@ -15,7 +15,7 @@ import (
 
 func init() {
 	register("JSON", []function{
-		{"json_extract|json_extract_path|json_query(doc ANY, path ANY)", atPath("sql_json_extract", plan.JSON),
+		{"json_extract|json_extract_path|json_query(doc ANY, path ANY)", jsonExtract,
 			"`doc -> path`: the JSON at a path.", `json_extract('{"a": [4, 5]}', '$.a[1]') = '5'`},
 		{"json_extract_string|json_extract_path_text(doc ANY, path ANY)", atPath("sql_json_extract_string", plan.Plain),
 			"`doc ->> path`: the text at a path, without the quotes of a string.",
@@ -123,6 +123,41 @@ func atPath(name string, result plan.Logical) buildFunc {
 		}
 		return withLogical(b.Call(form, b.document(doc), path), result)
 	}
+}
+
+// jsonExtract builds ->. The objects in a JSON file become structs, and queries compute with their parts, as
+// in sum(item -> 'qty'). So a constant path into a nested column gives that part with its own type.
+func jsonExtract(b *Builder, args []*plan.Expr) *plan.Expr {
+	readsColumn := args[0].Contains(func(e *plan.Expr) bool { return e.Column != nil })
+	if readsColumn && args[0].Type.IsNested() && args[1].Op == plan.OpLiteral {
+		path := b.parseJSONPath(b.jsonPath(args[1]).Text, args[1].Span)
+		if part := b.typedPart(args[0], path); part != nil {
+			return part
+		}
+	}
+	return atPath("sql_json_extract", plan.JSON)(b, args)
+}
+
+// typedPart follows a path through structs, maps and lists. It returns nil if the type of x has no such
+// part, or if the path has wildcards.
+func (b *Builder) typedPart(x *plan.Expr, path nested.Path) *plan.Expr {
+	if path.HasWildcard() {
+		return nil
+	}
+	for ; len(path) > 0; path = path[1:] {
+		inObject, inArray, index := path.FirstStep()
+		switch key := path.FirstKey(); {
+		case inArray && isList(x) && index >= 0:
+			x = b.index(x, plan.Integer(int64(index)+1))
+		case inArray && isList(x):
+			x = b.index(x, plan.Integer(int64(index)))
+		case inObject && (x.Is(types.Map) || x.Is(types.Struct) && x.Type.MemberIndex(key) >= 0):
+			x = b.index(x, plan.String(key))
+		default:
+			return nil
+		}
+	}
+	return x
 }
 
 // prunedTo drops the members of x that a path without wildcards does not read, so that they need no

@@ -19,7 +19,7 @@ func init() {
 			"A struct for each entry.", "map_entries(MAP {'a': 4}) = [{'key': 'a', 'value': 4}]"},
 		{"map_keys(m MAP)", ofTextKeys(kernel("map_keys")), "The keys, in order.", "map_keys(MAP {'a': 4}) = ['a']"},
 		{"map_values(m MAP)", valueKernel("map_values"), "The values, in order.", "map_values(MAP {'a': 4}) = [4]"},
-		{"cardinality|length|len(m MAP)", ofMap(kernel("sql_cardinality")),
+		{"cardinality|length|len|char_length|character_length|array_length(m MAP)", ofMap(kernel("sql_cardinality")),
 			"The number of entries.", "cardinality(MAP {'a': 4}) = 1"},
 		{"map_extract_value(m MAP, key VARCHAR)", valueKernel("member"),
 			"`m[key]`: the value of a key, or null.", "map_extract_value(MAP {'a': 4}, 'a') = 4"},
