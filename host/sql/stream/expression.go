@@ -39,7 +39,9 @@ func sizeOf(e *plan.Expr, limit int) (bytes int) {
 func (g *generator) checkSize(e *plan.Expr) int {
 	bytes := sizeOf(e, MaxExpressionBytes)
 	if bytes > MaxExpressionBytes {
-		g.FailAt(e.Span, fault.SQLLimit, "the expression is too large", "compute parts of it in a subquery")
+		g.FailAt(e.Span, fault.SQLLimit,
+			fmt.Sprintf("the expression is too large: its plan exceeds %d KiB", MaxExpressionBytes>>10),
+			"compute parts of it in a subquery; read a long VALUES or IN list from a table")
 	}
 	return bytes
 }
