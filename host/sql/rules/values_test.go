@@ -3,8 +3,10 @@
 package rules
 
 import (
+	"slices"
 	"testing"
 
+	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/sql/plan"
@@ -27,6 +29,17 @@ func TestManyValuesFormShortLists(t *testing.T) {
 			if e.Contains(func(part *plan.Expr) bool { return len(part.Args) > maxListedValues }) {
 				t.Errorf("%d values form a long list", count)
 			}
+		}
+	}
+}
+
+func TestManyNestedValuesAreNotOptional(t *testing.T) {
+	b := scalar.New(plan.NewContext(fault.Span{}), sqlapi.Environment{})
+	for _, function := range []string{"vec", "list_of", "list_value", "row"} {
+		value := b.Function(function, plan.Integer(1))
+		e := element(value.Type, slices.Repeat([]*plan.Expr{value}, 2*maxListedValues), plan.Integer(0))
+		if checked, errs := expr.Check(b.NSPL(e, nil), nil, expr.Options{}); len(errs) > 0 || checked.Optional {
+			t.Errorf("values of %s are optional or invalid: %v", function, errs)
 		}
 	}
 }

@@ -73,7 +73,7 @@ func nsplOperation(e *plan.Expr, args []ast.Expr) ast.Expr {
 	case plan.OpIn:
 		return nsplIn(e.Args[0].Type.Type, args)
 	case plan.OpCase:
-		return nsplCase(e.Type.Type, args)
+		return nsplCase(e.Type, args)
 	case plan.OpCoalesce:
 		return nsplCall("coalesce", args...)
 	case plan.OpCast, plan.OpTryCast:
@@ -171,7 +171,7 @@ func nsplChain(op ast.Op, operands []ast.Expr) ast.Expr {
 	return &ast.Binary{Op: op, X: nsplChain(op, operands[:middle]), Y: nsplChain(op, operands[middle:])}
 }
 
-func nsplCase(t types.Type, args []ast.Expr) ast.Expr {
+func nsplCase(t plan.Type, args []ast.Expr) ast.Expr {
 	// The results of NSPL's CASE cannot be a VEC or an ARRAY, so those are wrapped in a LIST.
 	wrapped := t.IsList() && !t.IsComposite()
 	result := func(x ast.Expr) ast.Expr {
@@ -184,10 +184,13 @@ func nsplCase(t types.Type, args []ast.Expr) ast.Expr {
 	for i := 0; i+1 < len(args); i += 2 {
 		c.Whens = append(c.Whens, ast.When{Match: args[i], Then: result(args[i+1])})
 	}
-	if wrapped {
+	switch {
+	case !wrapped:
+		return c
+	case t.Optional:
 		return nsplCall("first", c)
 	}
-	return c
+	return nsplCall("not_null", nsplCall("first", c))
 }
 
 // needsOrdinals reports whether a comparison or IN would have another result in NSPL, where booleans have
