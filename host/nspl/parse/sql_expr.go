@@ -214,7 +214,7 @@ func (p *parser) sqlPredicate(start int, x *ast.SQLExpr) *ast.SQLExpr {
 		return p.sqlNode(start, ast.SQLCall, "contains", p.sqlBinary(sqlLevelOther), x)
 	}
 	if p.skipSign(")") {
-		return p.sqlAny(start, x, "=", p.sqlOperator(start, "list"))
+		return p.sqlNode(start, ast.SQLCall, "list_contains", p.sqlOperator(start, "list"), x)
 	}
 	choices := p.queryOrExprs()
 	if len(choices) == 1 && isScalarSubquery(choices[0]) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/sql/plan"
@@ -117,7 +118,11 @@ func (c *clause) isUnit(function string, arg *ast.SQLExpr) bool {
 		return false
 	}
 	name := arg.Names[0].Text
-	return !c.isVisible(arg.Names[0]) || parse.TimeUnit(name) == name || c.column(arg.Names).Type.Scalar.Numeric()
+	return !c.isVisible(arg.Names[0]) || parse.TimeUnit(name) == name || !isTextOrList(c.column(arg.Names))
+}
+
+func isTextOrList(x *plan.Expr) bool {
+	return x.Is(types.String) || x.Type.IsList() || x.Type.Logical == plan.Untyped
 }
 
 // namedCall calls a function with arguments whose names may be empty.

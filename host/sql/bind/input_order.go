@@ -21,25 +21,43 @@ func (b *Binder) orderByInput(s *scope) {
 	if scan == nil {
 		return
 	}
-	position := b.Define("position", &plan.Expr{
-		Op: plan.OpCall, Text: "sql_arrival", Type: plan.TypeOf(types.I64), Volatile: true,
-	})
+	numbered, position := b.numberRows(scan)
 	s.node = plan.Transform(s.node, func(n plan.Node) plan.Node {
 		if n == scan {
-			return plan.Extend(n, position)
+			return numbered
 		}
 		return n
 	})
-	s.sequence = append([]plan.SortKey{{Value: plan.Read(position.Column)}}, s.elementOrder...)
+	s.sequence = append([]plan.SortKey{{Value: plan.Read(position)}}, s.elementOrder...)
+}
+
+// numberRows returns a replacement for a scan that also has the position of each row. It is a Share, so that no
+// filter moves below it: a correlated or expiring one would have rows numbered that can be retracted.
+func (b *Binder) numberRows(scan *plan.Scan) (_ *plan.Share, position *plan.Column) {
+	share := &plan.Share{Place: scan.Place}
+	input := plan.Copy(scan)
+	for i, column := range scan.Columns {
+		input.Columns[i] = b.NewColumn(column.Name, column.Type)
+		share.Columns = append(share.Columns, plan.Definition{Column: column, Value: plan.Read(input.Columns[i])})
+	}
+	arrival := b.Define("arrival", &plan.Expr{
+		Op: plan.OpCall, Text: "sql_arrival", Type: plan.TypeOf(types.I64), Volatile: true,
+	})
+	copied := b.Define("position", plan.Read(arrival.Column))
+	share.Input = plan.Extend(input, arrival)
+	share.Columns = append(share.Columns, copied)
+	return share, copied.Column
 }
 
 // orderedScan returns the scan of the append-only table whose rows n only filters, extends or repeats, or nil.
 func orderedScan(n plan.Node) *plan.Scan {
 	switch n := n.(type) {
-	case *plan.Filter, *plan.Project, *plan.Unnest, *plan.Series, *plan.Apply:
+	case *plan.Filter, *plan.Project, *plan.Unnest, *plan.Series, *plan.Apply, *plan.Over:
 		return orderedScan(plan.Inputs(n)[0])
 	case *plan.Scan:
-		if n.Source.Table != nil && len(n.Source.Key) == 0 {
+		// A Share would hide a processing time from the rule that breaks its ties.
+		timed := slices.ContainsFunc(n.Source.Fields, func(f plan.SourceField) bool { return f.ProcessingTime })
+		if n.Source.Table != nil && len(n.Source.Key) == 0 && !timed {
 			return n
 		}
 	}

@@ -29,7 +29,7 @@ type storedObjects struct {
 	compileView func(*ast.CreateView) *sqlapi.Plan
 	// inlinedViews counts the views whose queries are being bound inside that of the statement.
 	inlinedViews int
-	// typeNames has the ast.TableColumn.TypeNames of the scanned columns of tables.
+	// typeNames has the ast.TableColumn.TypeNames of each scanned column, or nil if no table declares its type.
 	typeNames map[*plan.Column][]string
 }
 
@@ -141,6 +141,7 @@ func (b *Binder) scanRelay(relay *storedRelay) *scope {
 	for i, f := range relay.columns {
 		b.Spend()
 		column := b.NewColumn(f.SQLName(), f.Type)
+		b.typeNames[column] = nil
 		if relay.Table != nil && i < len(relay.Table.Columns) {
 			b.typeNames[column] = relay.Table.Columns[i].TypeNames
 		}

@@ -26,9 +26,9 @@ func (c *clause) typeOf(call *ast.SQLExpr) *plan.Expr {
 	}
 	t := value.Type
 	isFlat := t.LeafType().IsScalar()
-	written := x.TypeNames
+	written, isStored := x.TypeNames, false
 	if x.Kind == ast.SQLColumn {
-		written = c.typeNames[value.Column]
+		written, isStored = c.typeNames[value.Column]
 	}
 	var name string // of the innermost elements, if it is not ours
 	switch {
@@ -44,7 +44,7 @@ func (c *clause) typeOf(call *ast.SQLExpr) *plan.Expr {
 		name = "TIMESTAMP WITH TIME ZONE"
 	case len(written) > 0 && isFlat:
 		name = written[len(written)-1]
-	case len(written) > 0 && !slices.ContainsFunc(written, func(part string) bool { return part != "" }):
+	case (isStored || len(written) > 0) && !slices.ContainsFunc(written, func(part string) bool { return part != "" }):
 	case x.IsCall("count", "count_star", "len", "length", "row_number", "rank", "dense_rank"):
 	case x.Kind != ast.SQLNumber && (len(written) > 0 || t.Contains(standsForSeveral)):
 		c.Fail(fault.SQLUnsupported, "typeof of this "+scalar.TypeName(t)+" is not supported",

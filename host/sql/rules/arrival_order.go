@@ -100,9 +100,14 @@ func (r *rewriter) orderByArrival(input *plan.Node, order []plan.SortKey) []plan
 			Column: r.NewColumn("arrival", plan.TypeOf(types.I64).OrNull()),
 			Value:  &plan.Expr{Op: plan.OpCall, Text: "sql_arrival", Type: plan.TypeOf(types.I64), Volatile: true},
 		}
+		numbered := plan.Extend(origin, arrival)
+		if plan.OuterColumns(origin).Empty() && !plan.OuterColumns(*input).Empty() {
+			// A correlated filter becomes a join, which must not move below the numbering. A Share stops it.
+			numbered, _ = r.fork(numbered)
+		}
 		*input = plan.Transform(*input, func(n plan.Node) plan.Node {
 			if n == origin {
-				return plan.Extend(n, arrival)
+				return numbered
 			}
 			return n
 		})

@@ -54,7 +54,7 @@ func isDistantConstant(x *plan.Expr) bool {
 // rejectDistantConstant fails if such a constant remains in a finished expression.
 func (b *Builder) rejectDistantConstant(e *plan.Expr) {
 	if !b.checking && isDistantConstant(e) {
-		b.FailAt(e.Span, fault.SQLType, "the string is not a valid TIMESTAMP",
+		b.FailAt(e.Span, fault.SQLUnsupported, "the value is outside the supported range of TIMESTAMP",
 			"a time outside the years 1678 to 2261 can only be compared; a DATE holds the years 1 to 9999")
 	}
 }
