@@ -120,7 +120,7 @@ SEQUENTIAL = \
     model/... sql/...) \
   $(addprefix ./host/flow/, branch exactlyonce origin relay/remote/channel) \
   $(addprefix ./host/kernel/, archive backoff decimal fault ident lineage secret sorted types vtime) \
-  $(addprefix ./host/operator/, aggregator correlator joiner ranker/... reorderer resulttable wasmproc/outputs window) \
+  $(addprefix ./host/operator/, aggregator correlator joiner ranker reorderer resulttable wasmproc/outputs window) \
   $(addprefix ./internal/, casefile check/... desired refgen scaffold simd soak) \
   $(addprefix ./connectors/file/fileconn/, pack unpack) \
   ./bench/formats ./client/report ./plugins/descriptor/... ./plugins/fileroot ./plugins/textstream ./wasm/protocol/...
