@@ -10,6 +10,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/nodes"
 	"github.com/nervix-go/nervix/test/kit/servers"
 )
@@ -20,14 +21,25 @@ func TestTPCH(t *testing.T) {
 	batch.loadAndChange()
 }
 
+// All queries are compiled, and each seed runs a fifth of them.
 func TestTPCDS(t *testing.T) {
-	batch := newTPCBatch(t, "tpcds")
-	nodes.Equal(t, len(batch.queries), 99)
-	// Some queries repeat a column name, which a view cannot. A subquery numbers them.
-	for i, query := range batch.queries {
-		batch.queries[i] = "SELECT * FROM (" + query + "\n)"
+	const parts = 5
+	for seed := range soak.Seeds(1, parts) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			batch := newTPCBatch(t, "tpcds")
+			var chosen []string
+			for i, query := range batch.queries {
+				// Some queries repeat a column name, which a view cannot. A subquery numbers them.
+				batch.queries[i] = "SELECT * FROM (" + query + "\n)"
+				if uint64(i%parts) == seed%parts {
+					chosen = append(chosen, batch.queries[i])
+				}
+			}
+			nodes.Equal(t, len(batch.plans()), 99)
+			batch.queries = chosen
+			batch.loadAndChange()
+		})
 	}
-	batch.loadAndChange()
 }
 
 // newTPCBatch generates the data and queries of a suite. All its tables have a key.
