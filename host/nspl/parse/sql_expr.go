@@ -214,7 +214,8 @@ func (p *parser) sqlPredicate(start int, x *ast.SQLExpr) *ast.SQLExpr {
 		return p.sqlNode(start, ast.SQLCall, "contains", p.sqlBinary(sqlLevelOther), x)
 	}
 	if p.skipSign(")") {
-		return p.sqlNode(start, ast.SQLCall, "list_contains", p.sqlOperator(start, "list"), x)
+		// Nothing is in an empty list, but the result for null is still null.
+		return p.sqlOperator(start, "and", p.sqlOperator(start, "is null", x), p.sqlNode(start, ast.SQLNull, ""))
 	}
 	choices := p.queryOrExprs()
 	if len(choices) == 1 && isScalarSubquery(choices[0]) {

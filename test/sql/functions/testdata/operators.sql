@@ -116,3 +116,4 @@ abs(-9223372036854775807)
 $decimal % '0.3'
 $decimal * '1.0005'
 $real + '0.1'
+[$bigint IN (), NULL IN (), $bigint NOT IN ()]
