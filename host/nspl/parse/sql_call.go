@@ -54,7 +54,10 @@ func (p *parser) callSuffixes(x *ast.SQLExpr) {
 		x.Filter = p.sqlExpr()
 		p.expectSign(")")
 	}
-	p.nullTreatment(x)
+	// Without OVER, the words belong to an enclosing call, as in lag(abs(n) IGNORE NULLS).
+	if p.tok.IsWord("IGNORE", "RESPECT") && lex.After(p.src, p.peek()).IsWord("OVER") {
+		p.nullTreatment(x)
+	}
 	p.expected.add("OVER", groupOperator)
 	if p.skipWord("OVER") {
 		x.Over = p.over()

@@ -6,7 +6,7 @@ SELECT k, n, sum(d) OVER w AS total, rank() OVER w AS place, dense_rank() OVER w
 FROM a WINDOW w AS (PARTITION BY k ORDER BY n DESC NULLS FIRST);
 -- updating
 SELECT n, s, row_number() OVER w AS number, ntile(7) OVER w AS bucket, lead(s, 2, 'none') OVER w AS ahead,
-  lag(s IGNORE NULLS) OVER w AS behind, lag(s, n) OVER w AS varying
+  lag(upper(s) IGNORE NULLS) OVER w AS behind, lag(s, n) OVER w AS varying
 FROM a WINDOW w AS (ORDER BY n, s);
 -- updating
 SELECT k, d, l, first_value(l) OVER w AS head, last_value(l IGNORE NULLS) OVER w AS tail, nth_value(d, 3) OVER w AS third
