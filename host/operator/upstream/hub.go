@@ -92,9 +92,7 @@ func (h *Hub) edit(f func(*hubState)) {
 // change is edit, and notifies every operator.
 func (h *Hub) change(f func(*hubState)) {
 	h.edit(f)
-	for _, l := range h.current().listeners {
-		l.notify()
-	}
+	notifyAll(h.current().listeners)
 }
 
 // with returns a copy of m with one more entry.
@@ -159,12 +157,7 @@ func (h *Hub) Feed(operator ident.Ref) *model.Feed { return h.current().ByOperat
 
 // changed notifies the operators downstream of one.
 func (h *Hub) changed(ref ident.Ref) {
-	s := h.current()
-	for _, l := range s.listeners {
-		if feed := s.ByOperator[l.operator]; feed != nil && feed.Above[ref] {
-			l.notify()
-		}
-	}
+	notifyAll(h.current().listenersBelow(ref))
 }
 
 // Finish declares that finished sources will not be read again, so that all waits in time must end.
@@ -192,12 +185,13 @@ func (h *Hub) Finished(now int64) bool {
 }
 
 // Upstream returns the view of an operator.
-func (h *Hub) Upstream(operator ident.Task) origin.Upstream { return &view{h, operator} }
+func (h *Hub) Upstream(operator ident.Task) origin.Upstream { return &view{hub: h, operator: operator} }
 
 // view implements origin.Upstream.
 type view struct {
 	hub      *Hub
 	operator ident.Task
+	resolved atomic.Pointer[neighbors]
 }
 
 // progress returns the progress of one producer.
@@ -248,14 +242,14 @@ func (v *view) Progress(now int64, idle origin.Idleness) origin.Progress {
 }
 
 func (v *view) InputProgress(input int, now int64, idle origin.Idleness) origin.Progress {
-	s := v.hub.current()
-	feed := s.ByOperator[v.operator.Ref]
+	n := v.neighbors()
+	feed := n.feed
 	if feed == nil || input >= len(feed.InputProducers) {
 		return origin.Progress{}
 	}
 	memo, ok := idle.Memo.(progressMemo)
 	if !ok {
-		return v.combine(s, feed, input, now, idle)
+		return v.combine(n, input, now, idle)
 	}
 	question := idle
 	question.Memo = nil
@@ -264,26 +258,26 @@ func (v *view) InputProgress(input int, now int64, idle origin.Idleness) origin.
 			return answer.progress
 		}
 	}
-	p := v.combine(s, feed, input, now, idle)
+	p := v.combine(n, input, now, idle)
 	memo[feed] = append(memo[feed], progressAnswer{input, question, p})
 	return p
 }
 
 // combine merges the progress of the producers of an input.
-func (v *view) combine(s *hubState, feed *model.Feed, input int, now int64, idle origin.Idleness) origin.Progress {
-	producers := s.producers[v.operator.Ref]
-	if idle.Memo == nil && len(producers) > 1 {
+func (v *view) combine(n *neighbors, input int, now int64, idle origin.Idleness) origin.Progress {
+	feed := n.feed
+	if idle.Memo == nil && len(n.producers) > 1 {
 		idle.Memo = progressMemo{}
 	}
 	// The least time of the active producers counts. If none is active, the greatest time counts.
 	active, idlest := origin.Progress{Time: math.MaxInt64, Idle: true}, origin.Progress{Time: origin.NoTime, Idle: true}
 	final, ticking := v.hub.final.Load(), false
 	phase := origin.Exhausted
-	for _, task := range producers {
+	for i, task := range n.producers {
 		if input != allInputs && !slices.Contains(feed.InputProducers[input], task.Ref) {
 			continue
 		}
-		p := s.progress(task, now, idle)
+		p := n.progress(i, now, idle)
 		if idle.WithPhase && feed.Endless[task.Ref] {
 			p.Phase = origin.Streaming
 		}
@@ -368,5 +362,5 @@ func (v *view) Notify(f func()) (stop func()) {
 func (v *view) Publish(output origin.Output) (changed func()) {
 	v.hub.edit(func(s *hubState) { s.outputs = with(s.outputs, v.operator, output) })
 	v.hub.changed(v.operator.Ref)
-	return func() { v.hub.changed(v.operator.Ref) }
+	return func() { notifyAll(v.neighbors().downstream()) }
 }
