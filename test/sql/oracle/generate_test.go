@@ -107,7 +107,7 @@ var forms = map[kind][]string{
 		"#t::DATE::VARCHAR", "#t::TIME::VARCHAR", "(#t - #t)::VARCHAR", "[#n, NULL]::VARCHAR"},
 	'p': {"TRUE", "(#n < #n)", "(#d >= #n)", "(#x <> #n)", "(#s <= #s)", "(#p AND #p)", "(#p OR #p)", "(NOT #p)",
 		"(#n IS NULL)", "(#s LIKE 'a%')", "(#n IN (0, 1, 4))", "(#n NOT IN (2, #n))", "(#d BETWEEN 0 AND 20.5)",
-		"(#t <= #t)", "(#n IS DISTINCT FROM #n)", "([#n, 1] < [#n])", "(#n / #n > 1)"},
+		"(#t <= #t)", "(#n IS DISTINCT FROM #n)", "([#n, 1] < [#n])", "(#n / 0 > 1)"},
 	't': {"TIMESTAMP '2026-03-29 01:00:00'", "(#t + INTERVAL 3 SECOND)", "date_trunc('minute', #t)"},
 }
 

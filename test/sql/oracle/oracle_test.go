@@ -65,6 +65,11 @@ func TestWrittenQueries(t *testing.T) {
 
 func TestRandomQueries(t *testing.T) {
 	const queriesPerSeed = 25
+	// Of so many seeds, one is rescaled, and another is also killed. Those take several times as long.
+	cycle := uint64(3)
+	if soak.On() {
+		cycle = 9
+	}
 	for seed := range soak.Seeds(12, 800) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			batch := newQueryBatch(t, seed, 40, seed%2 == 0)
@@ -72,7 +77,12 @@ func TestRandomQueries(t *testing.T) {
 			for range queriesPerSeed {
 				batch.queries = append(batch.queries, batch.view())
 			}
-			batch.run([]int{1, 2, 2}[seed%3], seed%3 == 2)
+			switch seed % cycle {
+			case 1, 2:
+				batch.run(2, seed%cycle == 2)
+			default:
+				batch.run(1, false)
+			}
 		})
 	}
 }
