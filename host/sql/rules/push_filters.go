@@ -134,6 +134,9 @@ func movable(condition *plan.Expr) bool {
 	return !condition.IsVolatile() || condition.Deadline() != nil
 }
 
+// isRandom reports whether an operation must be evaluated anew for each pair of a join.
+func isRandom(e *plan.Expr) bool { return e.Volatile && e.Op == plan.OpCall && len(e.Args) == 0 }
+
 func (p *filterPusher) intoJoin(n *plan.Join, conditions []*plan.Expr) plan.Node {
 	readsLeft := p.Columns(n.Left).ReadBy
 	readsRight := p.Columns(n.Right).ReadBy
@@ -142,6 +145,8 @@ func (p *filterPusher) intoJoin(n *plan.Join, conditions []*plan.Expr) plan.Node
 	// A part of ON can filter its side, unless the rows of that side are kept without a match.
 	for _, condition := range n.On {
 		switch {
+		case isPlainJoin(n) && condition.Contains(isRandom):
+			above = append(above, condition)
 		case !readsRight(condition) && !n.Type.KeepsLeft() && n.Type != ast.AntiJoin:
 			left = append(left, condition)
 		case !readsLeft(condition) && !n.Type.KeepsRight():
