@@ -94,6 +94,7 @@ func RunSQL(text string, o SQLOptions) error {
 	if err := r.sql.compareInputs(o); err != nil {
 		return err
 	}
+	defer r.sql.inputs.firstSums.Wait()
 	o.FileRoot = program.FileRoot
 	o.Quiet = o.Quiet && (program.Plan != nil || program.EndsWithExplain())
 	run := func(stdout *os.File) error {

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/engine"
@@ -43,6 +44,8 @@ type inputLedger struct {
 	// records has an entry "domain.table" for each table, including those of earlier scripts.
 	records map[string]inputRecord
 	tables  []*inputTable
+	// firstSums computes now.Files of the tables that have no record, while the node opens.
+	firstSums sync.WaitGroup
 }
 
 // inputRecord describes the files from which the state of a table was computed.
@@ -62,6 +65,8 @@ type inputTable struct {
 	source filesums.Source
 	now    inputRecord
 	keyed  bool
+	// unread reports that nothing in the script reads the table.
+	unread bool
 	// verified reports that an earlier run has stored checksums.
 	verified bool
 	// missing reports that the table's only file is gone.
@@ -85,7 +90,8 @@ func (t *inputTable) storedIn(d *registry.Domain) bool {
 	return exists
 }
 
-// compareInputs sets s.inputs. It runs before the node opens, and changes nothing.
+// compareInputs sets s.inputs. It runs before the node opens, and changes nothing. The caller must
+// wait for s.inputs.firstSums.
 func (s *sqlRun) compareInputs(o SQLOptions) error {
 	if o.Data == "" {
 		return nil
@@ -101,8 +107,14 @@ func (s *sqlRun) compareInputs(o SQLOptions) error {
 				continue
 			}
 			before, known := l.records[t.key()]
+			if !known && t.unread {
+				continue
+			}
 			t.verified = known
-			found := t.source.Compare(before.Files, l.matches(t))
+			var found filesums.Result
+			if known {
+				found = t.source.Compare(before.Files, l.matches(t))
+			}
 			t.missing = found.Missing
 			t.now = inputRecord{Files: found.Files, Script: crc32.ChecksumIEEE([]byte(s.Original))}
 			if before.Script == t.now.Script {
@@ -121,6 +133,14 @@ func (s *sqlRun) compareInputs(o SQLOptions) error {
 			l.tables = append(l.tables, t)
 		}
 	}
+	// A first checksum decides nothing. It only has to be stored before the table is read.
+	l.firstSums.Go(func() {
+		for _, t := range l.tables {
+			if !t.verified {
+				t.now.Files = t.source.Compare(nil, l.matches(t)).Files
+			}
+		}
+	})
 	return nil
 }
 
@@ -164,6 +184,7 @@ func (s *sqlRun) newInputTable(definitions catalog.Catalog, table ast.Definition
 			t.replays = t.replays && (keyed || rewinds)
 		}
 	}
+	t.unread = !slices.ContainsFunc(below[1:], func(ref ident.Ref) bool { return ref.Kind != ident.KindRelay })
 	return t
 }
 
@@ -256,6 +277,7 @@ func (r *fileRun) resetRewritten(ctx context.Context) error {
 	if s == nil {
 		return nil
 	}
+	s.inputs.firstSums.Wait()
 	state := r.node.Control().State
 	s.resumed = len(s.inputs.tables) == 0 && len(state().Domains) > 0
 	for _, t := range s.inputs.tables {
