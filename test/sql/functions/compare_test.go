@@ -108,9 +108,9 @@ func expand(t testing.TB, templates []string) (probes []probe) {
 	return probes
 }
 
-// askDuckDB runs a command of testdata/duck.py.
+// askDuckDB runs a command of testdata/evaluate.py.
 func askDuckDB[Response any](t testing.TB, command string, request any) (response Response) {
-	output := nodes.Pipe(t, string(nodes.Must(json.Marshal(request))), servers.Python(t), "testdata/duck.py", command)
+	output := nodes.Pipe(t, string(nodes.Must(json.Marshal(request))), servers.Python(t), "testdata/evaluate.py", command)
 	if err := json.Unmarshal([]byte(output), &response); err != nil {
 		t.Fatal(err)
 	}
