@@ -40,6 +40,8 @@ type Builder struct {
 	counts plan.ColumnSet
 	// parameters counts the parameters of lambdas, to number them.
 	parameters int
+	// foldingCost is what the constants of the statement have cost so far.
+	foldingCost foldingCost
 }
 
 // New returns a Builder. It uses env only to find the user's functions and hash maps.

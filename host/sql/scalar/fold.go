@@ -44,10 +44,14 @@ func (b *Builder) evaluate(x *plan.Expr) (*plan.Expr, expr.Failure) {
 	if len(errs) > 0 { // it reads the parameter of an enclosing lambda
 		return x, expr.Failure{}
 	}
-	result := expr.Compile(checked).Eval(expr.ConstantEnv())
+	scratch := expr.NewMeteredScratch(&foldingMeter{statement: &b.foldingCost})
+	result := expr.Compile(checked).Eval(&expr.Env{Rows: 1, Scratch: scratch})
 	defer result.Array.Release()
 	if result.Failed.Len() > 0 {
 		return x, result.Failed.Rows[0]
+	}
+	if text, ok := result.Array.(array.BinaryLike); ok && text.ValueLen(0) > maxFoldedBytes {
+		return x, expr.Failure{}
 	}
 	literal := literalOf(result.Array, plan.Type{Type: x.Type.Type, Logical: x.Type.Logical})
 	if literal == nil || len(literal.Text) > maxFoldedBytes {
