@@ -13,7 +13,7 @@ import (
 
 // The limits on the generated NSPL, whose size is estimated.
 const (
-	MaxExpressionBytes = 256 << 10
+	MaxExpressionBytes = 1 << 20
 	MaxPlanBytes       = 4 << 20
 
 	// maxInlinedBytes is the size above which a computed column is not repeated at each use.
@@ -40,7 +40,7 @@ func (g *generator) checkSize(e *plan.Expr) int {
 	bytes := sizeOf(e, MaxExpressionBytes)
 	if bytes > MaxExpressionBytes {
 		g.FailAt(e.Span, fault.SQLLimit,
-			fmt.Sprintf("the expression is too large: its plan exceeds %d KiB", MaxExpressionBytes>>10),
+			fmt.Sprintf("the expression is too large: its plan exceeds %d MiB", MaxExpressionBytes>>20),
 			"compute parts of it in a subquery; read a long VALUES or IN list from a table")
 	}
 	return bytes
