@@ -53,10 +53,8 @@ func (c *clause) addAggregate(call plan.Call) *plan.Expr {
 		}
 	}
 	return c.Aggregate(call, func(added *plan.Call) *plan.Expr {
-		for _, old := range c.calls {
-			if sameCall(old, added) {
-				return plan.Read(old.Result)
-			}
+		if i := c.callIndex.find(c.calls, added, hashCall, sameCall); i >= 0 {
+			return plan.Read(c.calls[i].Result)
 		}
 		c.calls = append(c.calls, added)
 		c.aggregated = c.aggregated.With(added.Result)

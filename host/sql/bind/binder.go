@@ -57,8 +57,9 @@ func (b *Binder) result(s *scope, sorted bool) *plan.Query {
 		addOutput(plan.Output{Name: selected.name, Span: selected.span}, selected.value)
 	}
 	if sorted {
+		var byValue listIndex[binding]
 		for i, key := range s.order {
-			at := s.indexOf(key.Value)
+			at := findValue(&byValue, s.bindings, key.Value)
 			if at < 0 {
 				at = len(q.Outputs)
 				addOutput(plan.Output{Name: "_sort" + strconv.Itoa(i+1), Hidden: true, Span: b.Span()}, key.Value)

@@ -110,12 +110,12 @@ func (c *clause) qualifiedIndex(names []ast.SQLName) int {
 	if len(names) < 2 {
 		return -1
 	}
-	return c.lookUp(c.from.bindings, names[0].Text, names[1])
+	return c.lookUpInFrom(names[0].Text, names[1])
 }
 
 // knows reports whether a dotted name belongs to the query of c, and not to an outer one.
 func (c *clause) knows(names []ast.SQLName) bool {
-	return c.qualifiedIndex(names) >= 0 || c.lookUp(c.from.bindings, "", names[0]) >= 0 ||
+	return c.qualifiedIndex(names) >= 0 || c.lookUpInFrom("", names[0]) >= 0 ||
 		len(names) == 1 && (c.aliasIndex(names[0].Text) >= 0 || len(c.from.starColumns(names[0].Text)) > 0)
 }
 
@@ -125,8 +125,8 @@ func (c *clause) unqualified(name ast.SQLName) *plan.Expr {
 	alias := c.aliasIndex(name.Text)
 	afterGrouping := c.allowed&allowAggregates != 0 && c.keysBound
 	// From GROUP BY on, a selected name also settles which of several tables is meant.
-	if alias < 0 || !(afterGrouping || c.name == "GROUP BY") || !c.from.isAmbiguous(name.Text) {
-		if i := c.lookUp(c.from.bindings, "", name); i >= 0 {
+	if alias < 0 || !(afterGrouping || c.name == "GROUP BY") || !c.isAmbiguous(name.Text) {
+		if i := c.lookUpInFrom("", name); i >= 0 {
 			input := c.from.bindings[i].value
 			if alias < 0 || !afterGrouping || !c.isGrouped() || c.keyIndex(input) >= 0 {
 				return input
@@ -159,7 +159,8 @@ func (c *clause) readAlias(name ast.SQLName) *plan.Expr {
 // aliasIndex returns the last selected column with a name, or -1. It prefers the exact spelling.
 func (c *clause) aliasIndex(name string) int {
 	found := -1
-	for i, column := range slices.Backward(c.selected) {
+	for _, i := range slices.Backward(c.indexes.selectedByName.candidates(c.selected, binding{name: name}, hashName)) {
+		column := &c.selected[i]
 		if column.name == name {
 			return i
 		}

@@ -21,6 +21,7 @@ type clause struct {
 	from *scope
 	// selected has the columns so far, whose names can be used where FROM has no such column.
 	selected []binding
+	indexes  *columnIndexes
 	// parameters are those of the enclosing lambdas, innermost last.
 	parameters []binding
 	// intercept may be nil. It sees each expression first, and returns nil for an ordinary one.
@@ -34,6 +35,11 @@ type clause struct {
 	unnestDepth int
 }
 
+// columnIndexes index the columns of FROM and SELECT. The clauses of one block share them.
+type columnIndexes struct {
+	fromByName, selectedByName, selectedBySyntax listIndex[binding]
+}
+
 // constructs is a set of the constructs that only some clauses allow.
 type constructs uint8
 
@@ -45,8 +51,15 @@ const (
 
 // newClause returns a clause with a block of its own. It allows subqueries, but no other construct.
 func (b *Binder) newClause(name string, from *scope, around enclosing) *clause {
-	block := &block{deferred: map[*plan.Column]*deferredStep{}, zips: map[int]*zip{}}
-	return &clause{Binder: b, enclosing: around, block: block, name: name, from: from}
+	c := b.scalarClause(name, from)
+	c.enclosing = around
+	c.block = &block{deferred: map[*plan.Column]*deferredStep{}, zips: map[int]*zip{}}
+	return c
+}
+
+// scalarClause returns a clause without a block, whose expressions cannot extend a plan.
+func (b *Binder) scalarClause(name string, from *scope) *clause {
+	return &clause{Binder: b, name: name, from: from, indexes: &columnIndexes{}}
 }
 
 // in returns another clause of the same block. It is evaluated outside any lambda.

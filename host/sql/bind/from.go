@@ -108,7 +108,7 @@ var windowKinds = map[string]plan.WindowKind{
 // windowTable binds TUMBLE, HOP, CUMULATE or SESSION.
 func (b *Binder) windowTable(table *ast.WindowTable, around enclosing) *scope {
 	s := b.from(table.Input, around)
-	c := &clause{Binder: b, name: strings.ToUpper(table.Function), from: s}
+	c := b.scalarClause(strings.ToUpper(table.Function), s)
 	w := &plan.TimeWindow{Place: b.step(), Input: s.node, Kind: windowKinds[table.Function]}
 	w.Time = c.timestamp(table.Time)
 	w.Partition = c.expressions(table.PartitionBy)

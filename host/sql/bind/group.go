@@ -27,6 +27,11 @@ type grouping struct {
 	hasSets       bool
 	sets          [][]int
 	groupingCalls []groupingCall
+
+	// These index keys, computedKeys and calls.
+	keysByValue  listIndex[plan.Definition]
+	keysBySyntax listIndex[binding]
+	callIndex    listIndex[*plan.Call]
 }
 
 func (g *grouping) isGrouped() bool {
@@ -35,16 +40,16 @@ func (g *grouping) isGrouped() bool {
 
 // keyIndex returns the key that has a value, or -1.
 func (g *grouping) keyIndex(value *plan.Expr) int {
-	return slices.IndexFunc(g.keys, func(key plan.Definition) bool { return key.Value.Equal(value) })
+	hash := func(key plan.Definition) uint64 { return key.Value.Hash() }
+	equal := func(a, b plan.Definition) bool { return a.Value.Equal(b.Value) }
+	return g.keysByValue.find(g.keys, plan.Definition{Value: value}, hash, equal)
 }
 
 // repeatedKey returns the key that e repeats, or nil. Its names then mean the same as in GROUP BY, even if
 // selected columns have them too.
 func (g *grouping) repeatedKey(e *ast.SQLExpr) *plan.Expr {
-	for _, key := range g.computedKeys {
-		if key.syntax.Text == e.Text && sameSyntax(key.syntax, e) {
-			return key.value
-		}
+	if i := findSyntax(&g.keysBySyntax, g.computedKeys, e); i >= 0 {
+		return g.computedKeys[i].value
 	}
 	return nil
 }

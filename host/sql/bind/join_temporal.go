@@ -20,7 +20,7 @@ func (j *joining) bindSystemTime() (current bool) {
 	if j.AsOf || j.Type != ast.InnerJoin && j.Type != ast.LeftJoin {
 		j.Fail(fault.SQLUnsupported, "FOR SYSTEM_TIME is supported only in an inner or LEFT JOIN", temporalHint)
 	}
-	asOf := (&clause{Binder: j.Binder, name: "FOR SYSTEM_TIME", from: j.left}).timestamp(e)
+	asOf := j.scalarClause("FOR SYSTEM_TIME", j.left).timestamp(e)
 	if asOf.Op == plan.OpNow {
 		return true
 	}

@@ -41,6 +41,30 @@ func (b *Binder) lookUp(bindings []binding, table string, name ast.SQLName) int 
 	return -1
 }
 
+// lookUpInFrom is lookUp for the columns of FROM.
+func (c *clause) lookUpInFrom(table string, name ast.SQLName) int {
+	return c.lookUpIndexed(&c.indexes.fromByName, c.from.bindings, table, name)
+}
+
+// lookUpIndexed is lookUp with an index of the names of bindings.
+func (b *Binder) lookUpIndexed(index *listIndex[binding], bindings []binding, table string, name ast.SQLName) int {
+	columns, positions := nameCandidates(index, bindings, name.Text)
+	if i := b.lookUp(columns, table, name); i >= 0 {
+		return positions[i]
+	}
+	return -1
+}
+
+// nameCandidates returns the bindings that may have a name, and their positions.
+func nameCandidates(index *listIndex[binding], bindings []binding, name string) (columns []binding, positions []int) {
+	positions = index.candidates(bindings, binding{name: name}, hashName)
+	columns = make([]binding, len(positions))
+	for i, position := range positions {
+		columns[i] = bindings[position]
+	}
+	return columns, positions
+}
+
 // mustLookUp is lookUp for a name that must exist.
 func (b *Binder) mustLookUp(bindings []binding, table string, name ast.SQLName) int {
 	i := b.lookUp(bindings, table, name)
@@ -76,10 +100,11 @@ func (b *Binder) requireTable(bindings []binding, table ast.SQLName) {
 		scalar.Alternatives("tables", table.Text, slices.Compact(tables)))
 }
 
-// isAmbiguous reports whether several tables have a column with a name.
-func (s *scope) isAmbiguous(name string) bool {
+// isAmbiguous reports whether several tables of FROM have a column with a name.
+func (c *clause) isAmbiguous(name string) bool {
 	tables := map[string]bool{}
-	for _, column := range s.bindings {
+	columns, _ := nameCandidates(&c.indexes.fromByName, c.from.bindings, name)
+	for _, column := range columns {
 		if !column.qualifiedOnly && strings.EqualFold(column.name, name) {
 			tables[column.table] = true
 		}

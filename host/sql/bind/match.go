@@ -64,7 +64,9 @@ func (b *Binder) matchRecognize(written *ast.MatchRecognize, around enclosing) *
 }
 
 func (m *matching) clause(name string, intercept func(*ast.SQLExpr) *plan.Expr) *clause {
-	return &clause{Binder: m.Binder, name: name, from: m.input, intercept: intercept}
+	c := m.scalarClause(name, m.input)
+	c.intercept = intercept
+	return c
 }
 
 // declareVariables adds the variables of a pattern, each of which matches any row until it is defined.

@@ -20,6 +20,14 @@ type windowCall struct {
 	call      *plan.Call
 }
 
+func (w windowCall) hash() uint64 {
+	return hashCall(w.call)*hashFactor + hashValues(slices.Concat(w.partition, sortValues(w.order)))
+}
+
+func (w windowCall) equal(other windowCall) bool {
+	return sameCall(w.call, other.call) && sameValues(w.partition, other.partition) && sameOrder(w.order, other.order)
+}
+
 var (
 	defaultFrame   = plan.Frame{Unit: ast.FrameRange, End: plan.FrameBound{Kind: ast.CurrentRow}}
 	wholePartition = plan.Frame{Unit: ast.FrameRows, End: plan.FrameBound{Kind: ast.UnboundedFollowing}}
@@ -72,16 +80,15 @@ func (c *clause) windowFunction(e *ast.SQLExpr) *plan.Expr {
 	call := inner.writtenCall(e)
 	call.Frame = inner.frame(over.Frame)
 	return c.Window(call, order, func(added *plan.Call) *plan.Expr {
-		for _, old := range c.windowCalls {
-			if sameCall(old.call, added) && sameValues(old.partition, partition) && sameOrder(old.order, order) {
-				return plan.Read(old.call.Result)
-			}
+		w := windowCall{partition, order, added}
+		if i := c.windowIndex.find(c.windowCalls, w, windowCall.hash, windowCall.equal); i >= 0 {
+			return plan.Read(c.windowCalls[i].call.Result)
 		}
 		// A rank reveals something about the keys of its window.
 		if len(added.Args) == 0 && !scalar.IsAggregate(added.Function) && anySensitive(partition) {
 			added.Result.Type.Sensitive = true
 		}
-		c.windowCalls = append(c.windowCalls, windowCall{partition, order, added})
+		c.windowCalls = append(c.windowCalls, w)
 		c.windowed = c.windowed.With(added.Result)
 		return plan.Read(added.Result)
 	})

@@ -86,10 +86,11 @@ func (s *scope) indexOf(value *plan.Expr) int {
 // keyIndexes returns the columns that identify a row, or nil if rows can repeat.
 func (s *scope) keyIndexes() []int {
 	indexes := []int{}
+	var byValue listIndex[binding]
 	for _, part := range s.key {
-		at := s.indexOf(part)
+		at := findValue(&byValue, s.bindings, part)
 		if at < 0 && part.Is(types.Date) { // its midnight identifies a date too
-			at = s.indexOf(plan.Operation(plan.OpCast, plan.TypeOf(types.Datetime), part))
+			at = findValue(&byValue, s.bindings, plan.Operation(plan.OpCast, plan.TypeOf(types.Datetime), part))
 		}
 		indexes = append(indexes, at)
 	}

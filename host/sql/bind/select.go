@@ -5,7 +5,6 @@ package bind
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strconv"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -17,6 +16,7 @@ import (
 type block struct {
 	grouping
 	windowCalls  []windowCall
+	windowIndex  listIndex[windowCall]
 	namedWindows map[string]*ast.Over
 	// aggregated has the results of aggregates and GROUPING, and windowed those of window functions.
 	aggregated, windowed plan.ColumnSet
@@ -124,7 +124,7 @@ func (c *clause) selectedIndex(e *ast.SQLExpr) int {
 	// and in ORDER BY an alias can hide the column that the item reads.
 	isUnique := func(part *ast.SQLExpr) bool { return isSubquery(part) || part.Kind == ast.SQLLambda }
 	if c.keysBound || findPart(e, isUnique) != nil {
-		return slices.IndexFunc(c.selected, func(column binding) bool { return sameSyntax(column.syntax, e) })
+		return findSyntax(&c.indexes.selectedBySyntax, c.selected, e)
 	}
 	return -1
 }

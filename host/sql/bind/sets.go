@@ -41,8 +41,9 @@ func (b *Binder) setOperations(q *ast.Query, around enclosing) *scope {
 	c := b.newClause("ORDER BY", s, around)
 	c.selected = s.bindings
 	keys := slices.Clone(q.OrderBy)
+	bySyntax := make([]listIndex[binding], len(selected))
 	for i, key := range keys {
-		if position := setPosition(q, selected, key.Expr); position > 0 {
+		if position := setPosition(q, selected, bySyntax, key.Expr); position > 0 {
 			keys[i].Expr = &ast.SQLExpr{Node: key.Expr.Node, Kind: ast.SQLNumber, Text: strconv.Itoa(position)}
 		}
 	}
@@ -52,8 +53,8 @@ func (b *Binder) setOperations(q *ast.Query, around enclosing) *scope {
 }
 
 // setPosition returns the position, counted from 1, at which some operand selects a name or an expression.
-// It is 0 if none does. selected has the columns of each operand.
-func setPosition(q *ast.Query, selected [][]binding, e *ast.SQLExpr) int {
+// It is 0 if none does. selected has the columns of each operand, and bySyntax their indexes.
+func setPosition(q *ast.Query, selected [][]binding, bySyntax []listIndex[binding], e *ast.SQLExpr) int {
 	if e == nil || e.Kind == ast.SQLNumber {
 		return 0
 	}
@@ -62,12 +63,11 @@ func setPosition(q *ast.Query, selected [][]binding, e *ast.SQLExpr) int {
 			break
 		}
 		named := func(column binding) bool { return e.Kind == ast.SQLColumn && column.name == lastName(e).Text }
-		written := func(column binding) bool { return sameSyntax(column.syntax, e) }
 		byName := slices.IndexFunc(columns, named) + 1
 		if byName > 0 && len(e.Names) == 1 {
 			return byName
 		}
-		if position := cmp.Or(slices.IndexFunc(columns, written)+1, byName); position > 0 {
+		if position := cmp.Or(findSyntax(&bySyntax[n], columns, e)+1, byName); position > 0 {
 			return position
 		}
 	}

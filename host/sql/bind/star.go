@@ -111,7 +111,7 @@ func (c *clause) chooseColumns(e *ast.SQLExpr) []binding {
 // choosesName evaluates a lambda, a filtered star, a list of names or a regular expression for one name.
 func (c *clause) choosesName(e *ast.SQLExpr, name string) bool {
 	text := plan.String(name)
-	constant := &clause{Binder: c.Binder, name: "COLUMNS", from: &scope{}}
+	constant := c.scalarClause("COLUMNS", &scope{})
 	constant.intercept = func(part *ast.SQLExpr) *plan.Expr {
 		switch {
 		case part.Kind != ast.SQLStar:

@@ -33,7 +33,8 @@ func (b *Binder) Table(def *ast.CreateTable, retained *ast.CreateSchema) *plan.T
 		retained: map[string]types.Type{},
 	}
 	records := &plan.Values{}
-	t.clause = &clause{Binder: b, name: "a table", from: &scope{node: records}, intercept: t.readSource}
+	t.clause = b.scalarClause("a table", &scope{node: records})
+	t.intercept = t.readSource
 	if retained != nil {
 		for _, f := range plan.FieldsOf(retained.Fields) {
 			t.retained[f.SQLName()] = f.Type.Type
@@ -154,7 +155,11 @@ func (t *tableBinder) columnValue(column ast.TableColumn) (value *plan.Expr) {
 	defer t.At(column.Span)()
 	switch e := column.Computed; {
 	case e == nil:
-		value = t.selected[t.mustLookUp(t.selected, "", column.Name)].value
+		at := t.lookUpIndexed(&t.indexes.selectedByName, t.selected, "", column.Name)
+		if at < 0 {
+			at = t.mustLookUp(t.selected, "", column.Name)
+		}
+		value = t.selected[at].value
 		isTime := column.Type.Scalar == types.Datetime || column.Type.Scalar.Temporal()
 		if isTime && value.Is(types.String) && value.Type.Optional {
 			value = t.SafeCall("nullif", value, plan.String(""))

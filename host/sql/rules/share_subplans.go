@@ -91,7 +91,11 @@ func (r *rewriter) shapesOf(root plan.Node) map[plan.Node]shape {
 			columns = append(columns, shapes[input].columns...)
 		}
 		columns = append(columns, plan.Defined(n)...)
-		name := func(c *plan.Column) string { return fmt.Sprint(slices.Index(columns, c), c.Type.Optional) }
+		positions := make(map[*plan.Column]int, len(columns))
+		for i, column := range slices.Backward(columns) {
+			positions[column] = i + 1
+		}
+		name := func(c *plan.Column) string { return fmt.Sprint(positions[c], c.Type.Optional) }
 		text.WriteString(plan.Printer{Exact: true, Name: name}.Node(n))
 
 		// A volatile node equals no other.

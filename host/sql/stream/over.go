@@ -178,13 +178,13 @@ func needsAllEarlierRows(c *plan.Call) bool {
 
 // orderKeys adds the keys of an order to r. It omits repetitions.
 func orderKeys(r *record, order []plan.SortKey) (keys []ast.OrderKey) {
-	var seen []ident.Name
+	seen := map[ident.Name]bool{}
 	for _, key := range order {
 		name := r.field(key.Value)
-		if slices.Contains(seen, name) {
+		if seen[name] {
 			continue
 		}
-		seen = append(seen, name)
+		seen[name] = true
 		keys = append(keys, ast.OrderKey{
 			Field: path(ast.ScopeBare, name), Descending: key.Descending, NullsFirst: key.NullsFirst,
 		})
