@@ -31,6 +31,9 @@ func (r *fileRun) warnUnrebuildable() {
 
 // printWarnings prints the same warnings about the file's definitions as `nervix check`.
 func (r *fileRun) printWarnings(statements []parse.Parsed) {
+	if r.sql != nil && r.sql.NoWarnings {
+		return
+	}
 	script := planner.Script{Connectors: r.node.Connectors()}
 	for _, s := range statements {
 		script.Next(s.Stmt)

@@ -68,6 +68,8 @@ type Program struct {
 	// View stands for the last query. Repeatable means that its sources end and can be read again.
 	View       ident.Ref
 	Repeatable bool
+	// NoWarnings means that the program is known to cause no warning, so the caller need not compile it for them.
+	NoWarnings bool
 
 	sourcemap.Map
 	script  []parse.Parsed
@@ -119,8 +121,7 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 	}
 
 	// The first draft has all columns, so that an error can suggest them.
-	draft := form{view: model.QueryView, output: !p.EndsWithDescribe(), dates: o.Dates}
-	definitions, errs := p.fitClock(draft)
+	draft, definitions, errs := p.validateDraft()
 	if len(errs) > 0 {
 		return nil, errs
 	}
@@ -160,10 +161,11 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 		final.prefix = p.summaryPrefix()
 		final.suffix = summarySuffix
 	}
-	if finite && (p.query.Query.Limited() || p.hasOrderBy() || verb == summarizeVerb) {
+	if finite && (p.sortsOrLimits() || verb == summarizeVerb) {
 		final.view = model.SortedView
 	}
-	if len(p.Tables) > 0 || final.view != draft.view { // otherwise the draft is the final form
+	prunesColumns := len(p.Tables) > 0 && final.needed != nil
+	if prunesColumns || final.view != draft.view { // otherwise the draft is the final form
 		definitions, errs = p.validate(final)
 	}
 	if len(errs) > 0 {
@@ -178,6 +180,27 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 	}
 	return p, p.generate(final)
 }
+
+// validateDraft chooses and validates the first form of the script.
+func (p *Program) validateDraft() (form, catalog.Catalog, fault.Diagnostics) {
+	draft := form{view: model.QueryView, output: !p.EndsWithDescribe(), dates: p.options.Dates}
+
+	// Without inferred tables, only the name of the view can differ in the final form. The input of a
+	// sorted query usually ends, so trying that name first saves a compilation.
+	if len(p.Tables) == 0 && p.query != nil && p.verb == "" && !p.options.Changes && p.sortsOrLimits() {
+		sorted := draft
+		sorted.view = model.SortedView
+		definitions, errs := p.fitClock(sorted)
+		if len(errs) == 0 && !model.Endless(definitions, sorted.view) {
+			return sorted, definitions, nil
+		}
+	}
+	definitions, errs := p.fitClock(draft)
+	return draft, definitions, errs
+}
+
+// sortsOrLimits reports whether the caller may have to sort or limit the rows of the last query.
+func (p *Program) sortsOrLimits() bool { return p.query.Query.Limited() || p.hasOrderBy() }
 
 // compileQuery sets Plan, Schema and View from the view that stands for the last query.
 func (p *Program) compileQuery(definitions catalog.Catalog, view ident.Name) (errs fault.Diagnostics) {
@@ -345,6 +368,7 @@ func (p *Program) validate(f form) (definitions catalog.Catalog, errs fault.Diag
 		}
 		errs = append(errs, finding.Diagnostic)
 	}
+	p.NoWarnings = p.query != nil && len(script.Warnings()) == 0
 	p.Catalogs = script.Catalogs()
 	p.usesWholeStructs = slices.ContainsFunc(p.Catalogs, usesWholeStructs)
 	if len(errs) > 0 || p.query == nil {
