@@ -26,6 +26,8 @@ type Builder struct {
 	set   Set
 	input expr.Scope
 	opts  expr.Options
+	// These have the indexes of the calls, parts and arguments of set, by their texts.
+	callIndex, partIndex, argumentIndex map[string]int
 	// Uses lists the valid calls in the order they were checked.
 	Uses []Use
 	// StoredForm returns the form of an argument that names its part of the state, and so decides the
@@ -52,7 +54,10 @@ type Use struct {
 // NewBuilder returns a Builder whose arguments read input. It passes opts.Warn to their checks.
 func NewBuilder(input expr.Scope, opts expr.Options) *Builder {
 	unchanged := func(x ast.Expr) ast.Expr { return x }
-	return &Builder{input: input, opts: expr.Options{Warn: opts.Warn}, StoredForm: unchanged}
+	return &Builder{
+		input: input, opts: expr.Options{Warn: opts.Warn}, StoredForm: unchanged,
+		callIndex: map[string]int{}, partIndex: map[string]int{}, argumentIndex: map[string]int{},
+	}
 }
 
 // Finish returns the Set for an operator with the given number of routes. The Builder must not be used
@@ -199,9 +204,10 @@ func (c *binding) finish(e *ast.Call, route int, p *part, result resultFunc) (ex
 		written = written[1:] // the name of the function
 	}
 	text := f.name + "(" + strings.Join(texts, ", ") + ")"
-	at := slices.IndexFunc(b.set.calls, func(other *call) bool { return other.text == text })
-	if at < 0 {
+	at, known := b.callIndex[text]
+	if !known {
 		at = len(b.set.calls)
+		b.callIndex[text] = at
 		c.ref.Column = firstCallColumn + at
 		b.set.calls = append(b.set.calls, &call{
 			text: text, written: f.name + "(" + strings.Join(written, ", ") + ")",
@@ -227,10 +233,10 @@ func (c *binding) share(p *part) *part {
 		typed = append(typed, a.text+" "+a.typ.String())
 	}
 	p.name = p.Kind + p.name + "(" + strings.Join(append(typed, p.Settings...), ", ") + ")"
-	at := slices.IndexFunc(c.set.parts, func(other *part) bool { return other.name == p.name })
-	if at >= 0 {
+	if at, known := c.partIndex[p.name]; known {
 		p = c.set.parts[at]
 	} else {
+		c.partIndex[p.name] = len(c.set.parts)
 		c.set.parts = append(c.set.parts, p)
 	}
 	if !slices.Contains(p.Functions, c.f.name) {
@@ -266,9 +272,10 @@ func (c *binding) addArgument(x ast.Expr, checked *expr.Checked) {
 	c.ref.Optional = c.ref.Optional || checked.Optional
 	c.ref.Sensitive = c.ref.Sensitive || checked.Sensitive
 	text := canonical(c.StoredForm(x))
-	at := slices.IndexFunc(c.set.args, func(a *argument) bool { return a.text == text })
-	if at < 0 {
+	at, known := c.argumentIndex[text]
+	if !known {
 		at = len(c.set.args)
+		c.argumentIndex[text] = at
 		c.set.args = append(c.set.args, &argument{
 			index: at, text: text, written: canonical(x), typ: checked.Type,
 			program: expr.Compile(checked), function: c.f.name,
