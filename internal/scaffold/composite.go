@@ -68,6 +68,9 @@ func chooseNesting(columns []Column, forSQL bool) (chosen []Column) {
 		if c.Composite != "" && (forSQL || c.Type == "") {
 			c.Type = c.Composite
 		}
+		if !forSQL {
+			c.SQLType = ""
+		}
 		chosen = append(chosen, c)
 	}
 	return chosen

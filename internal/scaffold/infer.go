@@ -304,8 +304,8 @@ func (f *field) widen(other field) {
 		f.castTo = ""
 	}
 	if f.column != nil {
-		if f.column.Type == sqlDate && other.column.Type != sqlDate {
-			f.column.Type = "DATETIME"
+		if f.column.SQLType != other.column.SQLType {
+			f.column.SQLType = ""
 		}
 		f.column.Type = widerDecimal(f.column.Type, other.column.Type)
 		rank := slices.Index(widerTypes, f.column.Type)

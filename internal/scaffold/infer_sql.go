@@ -135,7 +135,7 @@ func isColumnName(key string) bool {
 // sqlTypes returns the JSON wire type of a field, and its type after decoding.
 func (f field) sqlTypes() (wire jsoncodec.WireType, decoded string) {
 	if f.column != nil {
-		return wire, f.column.Type
+		return wire, f.column.decodedType()
 	}
 	t, ok := f.shape.sqlType(maxNesting)
 	wire, _ = f.shape.fieldTypes()

@@ -4,6 +4,7 @@ package scaffold
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -32,12 +33,16 @@ type Column struct {
 	InComposite bool
 	// TimeType is DATE or TIMESTAMP, if that is the SQL type and Type does not say so.
 	TimeType string
+	// SQLType, if set, is decoded instead of Type, which has DATETIME for dates and BYTES for intervals.
+	SQLType string
 
 	wire string        // the Avro wire type
 	path jsonpath.Path // of an Avro field
 	// nullPartition marks the column of a directory that stands for null. Other files decide its type.
 	nullPartition bool
 }
+
+func (c *Column) decodedType() string { return cmp.Or(c.SQLType, c.Type) }
 
 // planParquet plans a program for a Parquet file and the key=value directories of its path.
 func (s *sample) planParquet(p *program) error {
@@ -49,11 +54,6 @@ func (s *sample) planParquet(p *program) error {
 		return fmt.Errorf("cannot read the Parquet schema: %w", err)
 	}
 	columns = chooseNesting(columns, p.forSQL)
-	for i, c := range columns {
-		if p.forSQL && c.TimeType == sqlDate { // a DATETIME would not hold all years
-			columns[i].Type = sqlDate
-		}
-	}
 	columns = append(columns, partitionColumns(p.Input, columns)...)
 	if err := s.declare(p, columns); err != nil {
 		return err
@@ -73,7 +73,7 @@ func (p *program) parquetClauses() (codec string) {
 		if !strings.EqualFold(f.name, f.column.Name) || f.name != f.column.Name && p.hasOtherCase(f.column.Name) {
 			paths = append(paths, fieldName(f.name)+" = "+quote(f.column.Name))
 		}
-		if timeType.MatchString(f.column.Type) { // for an emitter that uses the codec
+		if timeType.MatchString(f.column.decodedType()) { // for an emitter that uses the codec
 			times = append(times, fieldName(f.name)+" AS EPOCH MICROSECONDS")
 		}
 	}

@@ -283,6 +283,10 @@ func textAt(c arrow.Array, row int) string {
 		return c.Value(row).ToString(c.DataType().(arrow.DecimalType).GetScale())
 	case *array.FixedSizeBinary:
 		return string(c.Value(row))
+	case *array.Time32:
+		return timeText(c, row, int64(c.Value(row)))
+	case *array.Time64:
+		return timeText(c, row, int64(c.Value(row)))
 	}
 	return c.ValueStr(row)
 }

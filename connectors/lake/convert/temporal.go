@@ -75,3 +75,13 @@ func toIntervals(c arrow.Array, _ arrow.DataType, fail Fail) arrow.Array {
 	}
 	return b.NewArray()
 }
+
+// timeText returns the text of a time of day with the value ticks. The library would write 24:00 as 00:00.
+func timeText(c arrow.Array, row int, ticks int64) string {
+	text := c.ValueStr(row)
+	unit := c.DataType().(arrow.TemporalWithUnit).TimeUnit()
+	if ticks == int64(24*time.Hour/unit.Multiplier()) {
+		return "24" + text[len("00"):]
+	}
+	return text
+}

@@ -18,7 +18,8 @@ import (
 
 // Describe writes the columns of a file and the members of its structs as a JSON array. Type is the
 // NSPL type without STRUCT, MAP or LIST that keeps the values, if there is one. Composite is the type
-// of a whole nested column, and InComposite marks the members of a column that has one.
+// of a whole nested column, and InComposite marks the members of a column that has one. SQLType
+// replaces both types in a table if the column contains dates or intervals.
 func Describe(out io.Writer, file *os.File) (err error) {
 	defer catch(&err)
 	info, err := file.Stat()
@@ -35,6 +36,7 @@ func Describe(out io.Writer, file *os.File) (err error) {
 		Composite   string `json:",omitempty"`
 		InComposite bool   `json:",omitempty"`
 		TimeType    string `json:",omitempty"`
+		SQLType     string `json:",omitempty"`
 	}
 	var columns []description
 	inComposite := map[int]bool{}
@@ -42,7 +44,7 @@ func Describe(out io.Writer, file *os.File) (err error) {
 		f := &r.arrow.Manifest.Fields[c.index]
 		d := description{Name: c.name, Optional: f.Field.Nullable, InComposite: inComposite[firstLeaf(f).ColIndex]}
 		if len(f.Children) > 0 {
-			if t, ok := r.compositeType(f); ok && t.Depth() <= types.MaxDepth && t.MemberCount() <= types.MaxMembers {
+			if t, ok := r.compositeType(f, false); ok && t.Depth() <= types.MaxDepth && t.MemberCount() <= types.MaxMembers {
 				d.Composite = t.String()
 			}
 			for _, leaf := range leaves(f) {
@@ -56,6 +58,9 @@ func Describe(out io.Writer, file *os.File) (err error) {
 		}
 		if f.Field.Type.ID() == arrow.DATE32 {
 			d.TimeType = "DATE"
+		}
+		if t, ok := r.compositeType(f, true); ok && t.Has(types.Date, types.Interval) && (t.IsScalar() || d.Composite != "") {
+			d.SQLType = t.String()
 		}
 		columns = append(columns, d)
 	}
@@ -73,19 +78,28 @@ func (r *fileReader) plainType(f *pqarrow.SchemaField) string {
 }
 
 // compositeType returns the type that keeps all parts of a field and their nulls, if there is one.
-func (r *fileReader) compositeType(f *pqarrow.SchemaField) (t types.Type, ok bool) {
+// It uses DATE and INTERVAL only if forSQL is set.
+func (r *fileReader) compositeType(f *pqarrow.SchemaField, forSQL bool) (t types.Type, ok bool) {
 	switch f.Field.Type.ID() {
+	case arrow.DATE32:
+		if forSQL {
+			return types.Of(types.Date), true
+		}
+	case arrow.FIXED_SIZE_BINARY:
+		if forSQL && r.file.MetaData().Schema.Column(f.ColIndex).ConvertedType() == schema.ConvertedTypes.Interval {
+			return types.Of(types.Interval), true
+		}
 	case arrow.LIST:
-		t, ok = r.compositeType(&f.Children[0])
+		t, ok = r.compositeType(&f.Children[0], forSQL)
 		return types.ListOf(t), ok
 	case arrow.MAP:
 		entry := f.Children[0].Children
-		t, ok = r.compositeType(&entry[1])
+		t, ok = r.compositeType(&entry[1], forSQL)
 		return types.MapOf(t), ok && r.plainType(&entry[0]) == "STRING"
 	case arrow.STRUCT:
 		var members []types.Member
 		for _, child := range f.Children {
-			t, ok = r.compositeType(&child)
+			t, ok = r.compositeType(&child, forSQL)
 			if !ok || !types.ValidMemberName(child.Field.Name) {
 				return t, false
 			}
