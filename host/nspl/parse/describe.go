@@ -28,7 +28,11 @@ func parseDescribe(p *parser, start int) ast.Statement {
 		p.note(word, hint)
 	}
 	p.skipMaterialized()
+	if lex.Next(p.src, p.tok.Span.End()).Kind != lex.Word {
+		p.advice = "put the kind before the name, as in DESCRIBE VIEW v or DESCRIBE TABLE t"
+	}
 	s := &ast.Describe{Kind: choose(p, describable)}
+	p.advice = ""
 	s.Name = p.named(s.Kind)
 	if s.Kind == ident.KindRelay && p.accept("WHERE") {
 		p.expectSign("(")

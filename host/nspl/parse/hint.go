@@ -43,7 +43,7 @@ var (
 			integer = "integers are I8 to I64 and U8 to U64"
 			float   = "floats are F32 and F64"
 			exact   = "write DECIMAL(12, 2) for 12 digits, of which 2 follow the point"
-			nested  = "nested records are not supported in this version: flatten them, or keep JSON in a STRING for JSON_VALUE"
+			nested  = "a field can be a STRUCT(a I64) or MAP(STRING, I64), or keep JSON in a STRING for JSON_VALUE"
 			when    = "timestamps are DATETIME"
 		)
 		return map[string]string{
@@ -52,7 +52,7 @@ var (
 			"REAL": float, "NUMBER": "numbers are I8 to I64, U8 to U64, F32 and F64",
 			"TIMESTAMP": when, "DATE": when, "TIME": when,
 			"MAP": nested, "STRUCT": nested, "ROW": nested, "JSON": nested, "JSONB": nested,
-			"INTERVAL": "intervals are not supported in this version: use I64 with a unit of your choice",
+			"INTERVAL": "INTERVAL is a type of SQL tables and views; here, use I64 with a unit of your choice",
 			"UUID":     "there is no UUID type: use STRING",
 		}
 	}()

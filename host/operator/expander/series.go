@@ -76,6 +76,7 @@ func (m *machine) startSeries(
 		return append(refused, runtime.Failure{
 			Row: uint32(row), Code: runtime.CodeValidation, Operation: "series", Index: construct.NoIndex,
 			Reason: "the step of a series is zero, or is an interval whose parts have different signs",
+			Class:  runtime.CodeValidation,
 		})
 	}
 	m.emitSeries(s, b, in.Batch.Low[row])

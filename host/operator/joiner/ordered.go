@@ -84,6 +84,7 @@ func (j *orderedJoin) applyRows(
 			j.refused = append(j.refused, runtime.Failure{
 				Row: uint32(row), Code: runtime.CodeValidation, Operation: operation, Index: construct.NoIndex,
 				Reason: fmt.Sprintf("the compared value takes more than %d bytes; compare a prefix", maxOrderBytes),
+				Class:  runtime.CodeValidation,
 			})
 		case position != nil:
 			apply(s, b, row, in.Batch.Low[row], position)

@@ -122,6 +122,9 @@ func (c *clause) expression(e *ast.SQLExpr) *plan.Expr {
 		// A name for a computed value keeps the text of the computation, which is what can fail.
 		if e.Kind != ast.SQLColumn || value.Op == plan.OpColumn || value.SQL == "" {
 			value.SQL = sqlText(e)
+			value.Alias = ""
+		} else {
+			value.Alias = sqlText(e)
 		}
 		// Any part can turn out to be a key, which is null in a subtotal.
 		if len(value.Args) > 0 && c.seesSubtotals(value) {

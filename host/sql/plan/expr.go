@@ -29,6 +29,8 @@ type Expr struct {
 	// empty for what the compiler has added, and do not affect equality.
 	SQL  string
 	Span fault.Span
+	// Alias is the name by which the query refers to this computed value, if SQL is its definition.
+	Alias string
 }
 
 // Op is the operation of an expression.

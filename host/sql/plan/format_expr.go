@@ -4,6 +4,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -24,11 +25,32 @@ func (e *Expr) String() string { return Printer{}.Expr(e) }
 func (p Printer) Expr(e *Expr) string {
 	switch {
 	case p.Written && e.SQL != "" && e.Op != OpColumn:
-		return e.SQL
+		aliases := appendAliases(nil, e)
+		return e.SQL + when(len(aliases) > 0, " (where "+strings.Join(aliases, ", ")+")")
 	case p.Exact:
 		return fmt.Sprintf("(%s %d %q %s %d)", p.operation(e), e.Int, e.Text, e.Type.Type, e.Type.Logical)
 	}
 	return p.operation(e)
+}
+
+// maxAliases is the number of aliases that are explained for one expression.
+const maxAliases = 8
+
+// appendAliases appends a phrase such as "total is a + b" for each alias that was inlined in e. No node
+// need define such a name.
+func appendAliases(phrases []string, e *Expr) []string {
+	for _, arg := range e.Args {
+		// A name such as w.window_end has no other definition than itself.
+		if arg.Alias != "" && !strings.HasSuffix("."+arg.Alias, "."+arg.SQL) {
+			phrase := arg.Alias + " is " + arg.SQL
+			if len(phrases) == maxAliases || slices.Contains(phrases, phrase) {
+				continue
+			}
+			phrases = append(phrases, phrase)
+		}
+		phrases = appendAliases(phrases, arg)
+	}
+	return phrases
 }
 
 func (p Printer) operation(e *Expr) string {

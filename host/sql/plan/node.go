@@ -142,6 +142,8 @@ type Join struct {
 	// Updating marks an outer join that a rule has simplified. Its result must still count as updating,
 	// because that decides whether the view has the columns _op and _copy.
 	Updating bool
+	// ForOver marks a join that a rule has added to compute OVER. It affects only messages.
+	ForOver bool
 }
 
 // ApplyKind is the way in which an Apply uses the rows of its subquery.
@@ -186,6 +188,9 @@ type Aggregate struct {
 	Sets     [][]int
 	SetIndex *Column
 }
+
+// SetIndexName is the name of the column Aggregate.SetIndex.
+const SetIndexName = "grouping_set"
 
 // A Call is an aggregate or a window function.
 type Call struct {

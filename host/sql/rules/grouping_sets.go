@@ -38,7 +38,7 @@ func expandGroupingSets(r *rewriter, n *plan.Aggregate) plan.Node {
 	}
 	n = plan.Copy(n)
 	if n.SetIndex == nil {
-		n.SetIndex = r.NewColumn("set", plan.TypeOf(types.I64))
+		n.SetIndex = r.NewColumn(plan.SetIndexName, plan.TypeOf(types.I64))
 	}
 	if len(empty) == 0 {
 		return r.keyedSets(n, keyed)

@@ -28,7 +28,7 @@ import (
 func orderJoins(r *rewriter, root plan.Node) plan.Node {
 	var visit func(plan.Node) plan.Node
 	visit = once(func(n plan.Node) plan.Node {
-		g := &joinGraph{rewriter: r}
+		g := &joinGraph{rewriter: r, forOver: true}
 		g.collect(n)
 		if len(g.tables) < 3 {
 			return plan.MapInputs(n, visit)
@@ -52,6 +52,8 @@ type joinGraph struct {
 	*rewriter
 	tables     []plan.Node
 	conditions []*plan.Expr
+	// forOver means that all the joins have ForOver.
+	forOver bool
 }
 
 // collect adds the operands of n in written order. A tree in which all joins have keys is one operand.
@@ -61,6 +63,7 @@ func (g *joinGraph) collect(n plan.Node) {
 		return
 	}
 	join := n.(*plan.Join)
+	g.forOver = g.forOver && join.ForOver
 	g.collect(join.Left)
 	g.collect(join.Right)
 	g.conditions = append(g.conditions, join.On...)
@@ -105,6 +108,7 @@ func (g *joinGraph) joinWhile(criteria ...func(left, right plan.Node) bool) plan
 			return joined
 		}
 		join := g.join(joined, g.take(next), ast.InnerJoin)
+		join.ForOver = g.forOver
 		join.Span = join.Right.Where()
 		join.On, g.conditions = partition(g.conditions, g.Columns(join).Covers)
 		joined = join

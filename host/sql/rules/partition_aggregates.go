@@ -44,7 +44,9 @@ func groupWholePartitions(r *rewriter, n *plan.Over) plan.Node {
 		call.Frame = plan.Frame{}
 		groups.Calls = append(groups.Calls, call)
 	}
-	return r.join(rows, groups, ast.InnerJoin, on...)
+	join := r.join(rows, groups, ast.InnerJoin, on...)
+	join.ForOver = true
+	return join
 }
 
 // aggregatesPartition reports whether a call sees all rows of its partition, and ignores their order.

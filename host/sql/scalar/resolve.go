@@ -25,6 +25,7 @@ func (b *Builder) callAs(written, name string, args []*plan.Expr) *plan.Expr {
 	b.function = written
 	defer func() { b.function = outer }()
 
+	b.rejectUnitAfterTime(name, args)
 	args = slices.Clone(args)
 	if o := b.chooseOverload(name, args); o != nil {
 		for i, arg := range args {

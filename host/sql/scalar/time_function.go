@@ -74,6 +74,16 @@ func age(b *Builder, args []*plan.Expr) *plan.Expr {
 	return b.SafeCall("sql_age", b.dated(args[0]), b.dated(args[1]))
 }
 
+// rejectUnitAfterTime explains a call such as date_trunc(ts, 'day'), which other dialects accept.
+func (b *Builder) rejectUnitAfterTime(name string, args []*plan.Expr) {
+	switch name {
+	case "date_trunc", "datetrunc", "date_part", "datepart":
+		if len(args) == 2 && isStringLiteral(args[1]) && sqltime.FindPart([]byte(args[1].Text)).IsUnit() {
+			b.Fail(fault.SQLType, name+" takes the unit first, and then the time", "write "+name+"('day', ts)")
+		}
+	}
+}
+
 func dateTrunc(b *Builder, args []*plan.Expr) *plan.Expr {
 	t := args[1]
 	if !t.Is(types.Interval) {

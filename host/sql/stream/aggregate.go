@@ -28,6 +28,19 @@ func (a *aggregation) reads() plan.ColumnSet {
 	return reads
 }
 
+// writtenKeys returns the keys for a message, without the one that numbers grouping sets.
+func (a *aggregation) writtenKeys() (keys []*plan.Expr) {
+	for _, key := range a.keys {
+		switch {
+		case sqlOf(key.Value) != "":
+			keys = append(keys, key.Value)
+		case key.Column.Name != plan.SetIndexName:
+			keys = append(keys, plan.Read(key.Column))
+		}
+	}
+	return keys
+}
+
 // aggregate chooses between an aggregator and a window processor, each in one stage or two.
 func (g *generator) aggregate(n *plan.Aggregate, needed plan.ColumnSet) *stream {
 	calls := neededCalls(n.Calls, needed)
@@ -75,7 +88,7 @@ func (g *generator) aggregator(s *stream, a *aggregation, needed plan.ColumnSet)
 		g.keeps("each group until the watermark passes")
 	case a.local.branch != "":
 	case len(keys) > 0:
-		g.keepsForever(s, "a group for each "+sqlList(valuesOf(a.keys)))
+		g.keepsForever(s, "a group for each "+sqlList(a.writtenKeys()))
 	default:
 		g.keeps("one group")
 	}

@@ -156,6 +156,8 @@ func (g *generator) describeJoin(j *joinParts) {
 		g.keeps("the latest right row of each key, and other rows until the watermark passes")
 	case j.times.byWatermark:
 		g.keeps("each row until the watermark passes")
+	case j.ForOver:
+		g.keepsForever(growing, "every row, to update its result of OVER")
 	default:
 		g.keepsForever(growing, "every row of both sides of the join")
 	}
