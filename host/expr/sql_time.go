@@ -126,10 +126,10 @@ func init() {
 		{"sql_try_strptime(s STRING, format STRING, ...) DATETIME OPTIONAL", timeFunc(parseWithFormats).orNull},
 		{"sql_timestamp(s STRING) DATETIME", timestampParser(sqltime.ParseLocal, true)},
 		{"sql_timestamptz(s STRING) DATETIME", timestampParser(sqltime.ParseInstant, true)},
-		{"sql_interval(s STRING) INTERVAL", intervalParser(true)},
+		{"sql_interval(s STRING) INTERVAL", parseInterval},
 		{"sql_try_timestamp(s STRING) DATETIME OPTIONAL", timestampParser(sqltime.ParseLocal, false).orNull},
 		{"sql_try_timestamptz(s STRING) DATETIME OPTIONAL", timestampParser(sqltime.ParseInstant, false).orNull},
-		{"sql_try_interval(s STRING) INTERVAL OPTIONAL", intervalParser(false).orNull},
+		{"sql_try_interval(s STRING) INTERVAL OPTIONAL", tryInterval},
 	} {
 		registerSQL([]sqlKernel{{k.signature, k.fn.kernel}})
 	}
@@ -236,15 +236,13 @@ func timestampParser(parse func([]byte) (time.Time, error), lenient bool) timeFu
 	}
 }
 
-// intervalParser is like timestampParser.
-func intervalParser(lenient bool) timeFunc {
-	return func(r *timeRow) error {
-		v, err := sqltime.ParseInterval(r.text(0), false)
-		if err != nil && lenient {
-			v, err = sqltime.ParseInterval(r.text(0), true)
-		}
-		return r.setInterval(v, err)
+// parseInterval tries the strict spellings first, and then the lenient ones.
+func parseInterval(r *timeRow) error {
+	v, err := sqltime.ParseInterval(r.text(0), false)
+	if err != nil {
+		v, err = sqltime.ParseInterval(r.text(0), true)
 	}
+	return r.setInterval(v, err)
 }
 
 func newTimeRange(s site) node {

@@ -34,6 +34,15 @@ func (fn timeFunc) orNull(r *timeRow) error {
 	return nil
 }
 
+// tryInterval gives null for a malformed interval, but fails for a valid one that is out of range.
+func tryInterval(r *timeRow) error {
+	v, err := sqltime.ParseInterval(r.text(0), false)
+	if err != nil && !errors.Is(err, sqltime.ErrRange) {
+		return errNull
+	}
+	return r.setInterval(v, err)
+}
+
 // timestampCall is the node of a timeFunc that returns a DATETIME.
 type timestampCall struct{ call }
 

@@ -239,12 +239,10 @@ func SplitPart(s, delimiter []byte, n int64) []byte {
 	return builtin.SplitPart(s, delimiter, n)
 }
 
-var (
-	longEscape     = &builtin.Defect{Text: "ESCAPE needs a single character"}
-	trailingEscape = &builtin.Defect{Text: "the pattern ends with the escape character"}
-)
+var longEscape = &builtin.Defect{Text: "ESCAPE needs a single character"}
 
 // LikePattern converts a pattern with the given escape character, or with none, to one of builtin.Like.
+// An escape character at the end matches itself.
 func LikePattern(r *builtin.Row, pattern, escape []byte) {
 	if utf8.RuneCount(escape) > 1 {
 		r.Defect = longEscape
@@ -253,7 +251,8 @@ func LikePattern(r *builtin.Row, pattern, escape []byte) {
 	for len(pattern) > 0 {
 		rest := bytes.TrimPrefix(pattern, escape)
 		if len(rest) == 0 {
-			r.Defect = trailingEscape
+			r.Write([]byte{'\\'})
+			r.Write(escape)
 			return
 		}
 		if len(rest) < len(pattern) || rest[0] == '\\' {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
 	"github.com/nervix-go/nervix/host/sql/scalar"
@@ -41,7 +42,26 @@ func (c *clause) aggregate(e *ast.SQLExpr) *plan.Expr {
 		call.Filter = plan.And(c.pivotFilter, call.Filter)
 	}
 	call.Filter = cmp.Or(call.Filter, c.pivotFilter)
-	return c.addAggregate(call)
+	return c.addAggregate(c.requiredCount(call))
+}
+
+// requiredCount turns a count_if that cannot be null into a filtered count, whose result is a required
+// field. It returns other calls unchanged.
+func (c *clause) requiredCount(call plan.Call) plan.Call {
+	isCountIf := call.Function == "count_if" || call.Function == "countif"
+	if !isCountIf || len(call.Args) != 1 || call.Filter != nil || !c.groupsHaveRows() {
+		return call
+	}
+	condition := call.Args[0]
+	if !condition.Is(types.Bool) || condition.Type.Optional {
+		return call
+	}
+	call.Function = "count"
+	call.Filter = condition
+	if !call.Distinct {
+		call.Args = nil
+	}
+	return call
 }
 
 // addAggregate adds a call to the block, unless an equal one is there, and returns its value.

@@ -8,6 +8,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/host/sql/scalar"
 )
 
 var logicalTypes = map[string]plan.Logical{
@@ -47,7 +48,11 @@ func (c *clause) cast(e *ast.SQLExpr) *plan.Expr {
 	if e.Text == "try_cast" {
 		convert = c.TryCast
 	}
-	value := convert(c.expression(e.Args[0]), castTarget(e))
+	x := c.expression(e.Args[0])
+	if date := scalar.RecastDate(x); date != nil && e.Type.Equal(x.Type.Type) {
+		return date
+	}
+	value := convert(x, castTarget(e))
 	if e.Type.Scalar == types.Datetime && strings.HasPrefix(e.TypeNames[0], "TIMESTAMP_") {
 		return c.Function(strings.ToLower(e.TypeNames[0]), value) // it rounds to that precision
 	}

@@ -15,6 +15,9 @@ import (
 
 // grouping collects the keys and aggregates of a SELECT.
 type grouping struct {
+	// selectSyntax is nil outside a SELECT.
+	selectSyntax *ast.Select
+
 	keys  []plan.Definition
 	calls []*plan.Call
 	// computedKeys has the expressions of GROUP BY that are more than a name or a number.
@@ -96,6 +99,23 @@ func (c *clause) groupBy(sel *ast.Select) {
 	c.keysBound = true
 }
 
+// groupsHaveRows reports whether the block is known to have keys, so that no group is empty. It can be
+// called before GROUP BY is bound.
+func (c *clause) groupsHaveRows() bool {
+	sel := c.selectSyntax
+	if sel == nil || c.hasSets {
+		return false
+	}
+	if !sel.GroupByAll {
+		return len(sel.GroupBy) > 0
+	}
+	isKey := func(column binding) bool {
+		return !c.dependsOn(column.value, c.aggregated.Union(c.windowed)) &&
+			c.dependsOn(column.value, c.Columns(c.from.node))
+	}
+	return slices.ContainsFunc(c.selected, isKey)
+}
+
 // groupByAll groups by the selected values that read FROM, but none of the computed columns.
 func (c *clause) groupByAll(computed plan.ColumnSet) {
 	var constant *plan.Expr
@@ -160,7 +180,7 @@ func (c *clause) aggregateRows(s *scope, g *grouping) (regroup func(*plan.Expr) 
 	node := &plan.Aggregate{Place: c.step(), Keys: g.keys, Calls: g.calls, Sets: g.sets}
 	node.Input = c.attach(s.node, plan.Exprs(node)...)
 	if g.hasSets {
-		node.SetIndex = c.NewColumn("grouping_set", plan.TypeOf(types.I64))
+		node.SetIndex = c.NewColumn(plan.SetIndexName, plan.TypeOf(types.I64))
 	}
 	s.node = node
 	s.key = []*plan.Expr{}

@@ -195,6 +195,7 @@ func (j *joining) expandRows() *scope {
 		return nil
 	}
 	s := &scope{node: j.filter(replacePlaceholder(j.right.node, j.left.node), j.on...)}
+	s.elementOrder = slices.Concat(j.left.elementOrder, j.right.sequence)
 	if j.left.sequence != nil {
 		s.sequence = slices.Concat(j.left.rowOrder(), j.right.sequence)
 	}

@@ -38,6 +38,7 @@ func (b *Binder) selectFrom(sel *ast.Select, orderBy []ast.SortKey, around enclo
 	c := b.newClause("SELECT", from, around)
 	c.allowed = allowAggregates | allowWindows | allowUnnest
 	c.severalLists = hasSeveralLists(sel, orderBy)
+	c.selectSyntax = sel
 	c.declareWindows(sel.Windows)
 	c.prepareGroupingSets(sel)
 

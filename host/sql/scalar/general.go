@@ -39,6 +39,9 @@ func coalesce(b *Builder, args []*plan.Expr) *plan.Expr { return plan.Coalesce(b
 
 func nullIf(b *Builder, args []*plan.Expr) *plan.Expr {
 	x := b.Unify(args[0])[0]
+	if isJSON(x.Type) && isNonJSONLiteral(args[1]) { // only = rejects this; here the texts are compared
+		return asJSON(b.SafeCall("nullif", x, plan.String(args[1].Text)))
+	}
 	equal := b.Operator("=", args...)
 	// NSPL's nullif computes x once. It applies if NSPL's equality does, and converting x loses nothing.
 	if equal.Op == plan.OpEq && isPrimitive(x.Type) && !needsOrdinals(equal) {

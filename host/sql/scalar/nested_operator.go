@@ -34,7 +34,8 @@ func (b *Builder) nestedOperator(op string, args []*plan.Expr) *plan.Expr {
 		return b.keepingElements("concat", b.unifyLists(args)...)
 	case quantifier == "any" || quantifier == "all":
 		return b.quantified(comparison, quantifier == "all", args[0], args[1])
-	case comparisons[op] != 0 && isJSON(args[0].Type) && isNonJSONLiteral(args[1]):
+	case comparisons[op] != 0 && comparisons[op] != plan.OpNotDistinct &&
+		isJSON(args[0].Type) && isNonJSONLiteral(args[1]):
 		b.Fail(fault.SQLType, "-> returns JSON, in which strings have quotes", "compare the text that ->> returns")
 	}
 	return nil

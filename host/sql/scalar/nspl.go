@@ -77,6 +77,9 @@ func nsplOperation(e *plan.Expr, args []ast.Expr) ast.Expr {
 	case plan.OpCoalesce:
 		return nsplCall("coalesce", args...)
 	case plan.OpCast, plan.OpTryCast:
+		if e.Is(types.Date) && e.Args[0].Is(types.Date) { // see RecastDate
+			return args[0]
+		}
 		return nsplCast(args[0], e.Args[0].Type.Type, e.Type.Type, e.Op == plan.OpTryCast)
 	case plan.OpShift:
 		return nsplCall("date_add", nsplString("nanosecond"), nsplInteger(e.Int), args[0])

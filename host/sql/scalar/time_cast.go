@@ -32,11 +32,22 @@ func (b *Builder) castTime(x *plan.Expr, to plan.Type, try bool) *plan.Expr {
 	case x.Is(types.Datetime) && isVarchar(to):
 		return b.SafeCall("sql_timestamp_text", x, plan.String(ifInstant(x, "+00")))
 	case x.Is(types.Date) && to.Scalar == types.Datetime:
-		return conversion(x, to, try && x.Op != plan.OpLiteral)
+		// A valid date that exceeds TIMESTAMP is reported, unless it stems from a TRY_CAST itself.
+		return conversion(x, to, try && x.Op == plan.OpTryCast)
 	case isTemporal(x) && isVarchar(to), x.Is(types.Datetime) && (to.Scalar == types.Date || to.Scalar == types.Time):
 		return plan.Operation(plan.OpCast, to, x)
 	}
 	return nil
+}
+
+// RecastDate applies a written cast from DATE to DATE, and returns nil if x is constant or no date. The
+// result has the value of x, but is another expression. A view that groups by x and selects only the cast
+// therefore has the column _copy, on which the sinks of released programs depend.
+func RecastDate(x *plan.Expr) *plan.Expr {
+	if !x.Is(types.Date) || x.ReadsNoColumn() {
+		return nil
+	}
+	return plan.Operation(plan.OpCast, x.Type, x)
 }
 
 // ifInstant returns text if x is known to be a TIMESTAMPTZ, and otherwise "".
@@ -57,6 +68,9 @@ func (b *Builder) parseTime(x *plan.Expr, to plan.Type, try bool) *plan.Expr {
 		return conversion(x, to, try)
 	case to.Logical == plan.LocalTime:
 		name = "timestamp"
+	}
+	if try && to.Scalar == types.Interval { // it fails for a value that is out of range
+		return b.Call("sql_try_interval", x)
 	}
 	if try {
 		return withLogical(b.SafeCall("sql_try_"+name, x), to.Logical)

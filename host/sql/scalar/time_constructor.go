@@ -85,6 +85,9 @@ func ago(b *Builder, args []*plan.Expr) *plan.Expr {
 }
 
 func toDate(b *Builder, args []*plan.Expr) *plan.Expr {
+	if date := RecastDate(args[0]); date != nil {
+		return date
+	}
 	return b.Cast(args[0], plan.TypeOf(types.Date))
 }
 
