@@ -69,7 +69,7 @@ func TestRejections(t *testing.T) {
 		"regexp_matches('a', '(?=a)')":  "sql.type: invalid regular expression",
 		"regexp_matches('a', 'a', 'g')": "sql.type: unknown option of regexp_matches",
 		"sql_lower('a')":                "sql.name: there is no function `sql_lower`",
-		"typeof(c0 + 1)":                "sql.unsupported: typeof of a computed BIGINT",
+		"typeof(c0 + 1)":                "sql.unsupported: typeof of this BIGINT",
 	} {
 		o := overRows(t, expression)[0]
 		if got := fmt.Sprintf("%s: %s", o.rejection, o.Error); !strings.HasPrefix(got, want) {
