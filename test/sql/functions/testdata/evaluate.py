@@ -51,5 +51,7 @@ def functions() -> list[dict[str, Any]]:
 
 
 if __name__ == "__main__":
-    response = functions() if sys.argv[1] == "functions" else [evaluate(probe) for probe in json.load(sys.stdin)]
-    print(json.dumps(response))
+    if sys.argv[1] == "functions":
+        print(json.dumps(functions()))
+    else:
+        print(json.dumps([evaluate(probe) for probe in json.load(sys.stdin)]))
