@@ -11,7 +11,7 @@ import (
 
 // These conditions select the values that the declared columns cannot hold. NaN exceeds every number.
 const (
-	oddDate   = "ends NOT BETWEEN '1678-01-01' AND '2261-12-31'"
+	oddDate   = "ends NOT BETWEEN '0001-01-01' AND '9999-12-31'"
 	oddAmount = "abs(amount) >= 1e10"
 )
 
