@@ -69,6 +69,8 @@ type comparison struct {
 	// byInode and bySum have the matching files that are new, or have new content.
 	byInode, bySum map[uint64]File
 	listings       map[string][]string
+	// buffer is for reading. It is larger than that of io.Copy, which saves system calls.
+	buffer []byte
 }
 
 // Compare compares an earlier Result.Files with the files that now have the given names. An unreadable
@@ -82,6 +84,7 @@ func (s Source) Compare(before []File, names []string) (r Result) {
 	c := comparison{
 		Source: s, root: root, present: map[string]bool{}, intact: map[string]bool{},
 		byInode: map[uint64]File{}, bySum: map[uint64]File{}, listings: map[string][]string{},
+		buffer: make([]byte, 256<<10),
 	}
 
 	// Set aside the files that still start with their earlier content.
@@ -176,12 +179,12 @@ func (c *comparison) measure(name string, old File) (now File, extends bool, err
 
 	// One pass yields both checksums: that of the earlier length, and that of the whole file.
 	hash := xxh3.New()
-	shared, err := io.Copy(hash, io.LimitReader(f, old.Size))
+	shared, err := io.CopyBuffer(hash, io.LimitReader(f, old.Size), c.buffer)
 	if err != nil {
 		return now, false, err
 	}
 	extends = shared == old.Size && hash.Sum64() == old.Sum
-	added, err := io.Copy(hash, io.LimitReader(f, stat.Size-shared))
+	added, err := io.CopyBuffer(hash, io.LimitReader(f, stat.Size-shared), c.buffer)
 	now.Size = shared + added
 	now.Sum = hash.Sum64()
 	if extends && added > 0 && (c.Whole || c.Parquet || isCSV(name) && continuesLine(f, shared)) {
