@@ -95,13 +95,13 @@ func (g *generator) changes(rows string) (events []string, final string) {
 }
 
 // In a form, # and a kind stand for an expression. The first form of each kind is a constant.
-// Rounded decimals are narrowed, because DuckDB drops digits when it combines two of precision 38.
+// Rounded decimals get the scale 2, because DuckDB drops digits when it combines two of precision 38.
 var forms = map[kind][]string{
 	'n': {"3", "(#n + #n)", "(#n - 1)", "(#n * 2)", "(#n % 3)", "(#n // 2)", "abs(#n)", "length(#s)", "#d::BIGINT",
 		"#x::BIGINT", "second(#t)", "(- #n)", "(#t::DATE - DATE '2026-03-01')", "[#n, #n][2]",
 		"list_reduce(list_transform([1, 2], lambda v: v + 1), lambda u, w: u + w)", "{'m': #n}.m"},
-	'd': {"1.50", "(#d + #n)", "(#d - #d)", "(#d * 2)", "round(#d, 1)::DECIMAL(18,1)", "(#d * 0.5)::DECIMAL(18,2)",
-		"floor(#d)::DECIMAL(18,0)"},
+	'd': {"1.50", "(#d + #n)", "(#d - #d)", "(#d * 2)", "round(#d, 1)::DECIMAL(18,2)", "(#d * 0.5)::DECIMAL(18,2)",
+		"floor(#d)::DECIMAL(18,2)"},
 	'x': {"25e-2", "(#x + #x)", "(#x - #n)", "(#n / 4)", "round(#x)", "(#x * 1.5)"},
 	's': {"'ab'", "(#s || #s)", "upper(#s)", "substr(#s, 2, 2)", "concat(#s, #n)", "#n::VARCHAR", "left(#s, 1)",
 		"#t::DATE::VARCHAR", "#t::TIME::VARCHAR", "(#t - #t)::VARCHAR", "[#n, NULL]::VARCHAR"},
