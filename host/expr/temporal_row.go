@@ -34,7 +34,7 @@ func (fn timeFunc) orNull(r *timeRow) error {
 	return nil
 }
 
-// tryInterval gives null for a malformed interval, but fails for a valid one that is out of range.
+// tryInterval returns null for a malformed interval, but fails for a valid one that is out of range.
 func tryInterval(r *timeRow) error {
 	v, err := sqltime.ParseInterval(r.text(0), false)
 	if err != nil && !errors.Is(err, sqltime.ErrRange) {

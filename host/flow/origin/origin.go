@@ -67,7 +67,7 @@ type Progress struct {
 	Phase Phase `json:",omitempty"`
 }
 
-// Phase tells how much of the data upstream has reached an operator. The phase of several producers is
+// Phase is how much of the data upstream has reached an operator. The phase of several producers is
 // the least of theirs. The values are sent between nodes.
 type Phase uint8
 

@@ -11,7 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/sql/scalar"
 )
 
-// orderByInput gives rows without an order the one in which their table is read, as DuckDB does. It applies only
+// orderByInput sorts unordered rows by the order in which their table is read, as DuckDB does. It applies only
 // to a bare query: a view must get the same result when rows are redelivered in another order.
 func (b *Binder) orderByInput(s *scope) {
 	if !b.env.Bare || b.final || b.inlinedViews > 0 || len(s.rowOrder()) > 0 {

@@ -134,7 +134,7 @@ func movable(condition *plan.Expr) bool {
 	return !condition.IsVolatile() || condition.Deadline() != nil
 }
 
-// isRandom reports whether an operation must be evaluated anew for each pair of a join.
+// isRandom reports whether an operation must be evaluated separately for each pair of a join.
 func isRandom(e *plan.Expr) bool { return e.Volatile && e.Op == plan.OpCall && len(e.Args) == 0 }
 
 func (p *filterPusher) intoJoin(n *plan.Join, conditions []*plan.Expr) plan.Node {

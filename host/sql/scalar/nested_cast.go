@@ -95,7 +95,7 @@ func (b *Builder) mapParts(x *plan.Expr, change partFunc) *plan.Expr {
 func isCall(x *plan.Expr, name string) bool { return x.Op == plan.OpCall && x.Text == name }
 
 // withListKind completes a cast whose parts are converted. A cast to an array only checks the length,
-// and gives a LIST, because NSPL's arrays cannot hold nulls.
+// and returns a LIST, because NSPL's arrays cannot hold nulls.
 func (b *Builder) withListKind(x *plan.Expr, to plan.Type, try bool) *plan.Expr {
 	switch {
 	case to.Scalar == types.Array:
