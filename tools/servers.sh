@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Runs real servers for tests, on 127.0.0.1 and free ports. KIND is kafka, postgres, prometheus, s3
-# (SeaweedFS, with an Iceberg catalog), nats, mosquitto, redis or rabbitmq.
+# Runs real servers for tests, on 127.0.0.1 and free ports. KIND is kafka, postgres, mysql, mariadb,
+# prometheus, s3 (SeaweedFS, with an Iceberg catalog), nats, mosquitto, redis or rabbitmq.
 #
 #   servers.sh install          downloads the servers, except PostgreSQL, and the Python clients into the
 #                               cache; it installs no system package and starts no service
@@ -64,8 +64,33 @@ install_seaweedfs() {
   type -P weed >/dev/null || micromamba create -y -q --no-deps -p "$cache/seaweedfs" -c conda-forge seaweedfs=4.18 >&2
 }
 
+install_mysql() {
+  [[ ! -f $cache/mysql/ready ]] || return 0
+  rm -rf "$cache/mysql"
+  micromamba create -y -q -p "$cache/mysql" -c conda-forge mysql-server=8.4 >&2
+  touch "$cache/mysql/ready"
+}
+
+# Unpacks Debian packages into a directory. Installing them instead would start their services.
+unpack() {
+  local file
+  (cd "$1" && xargs -n 8 -P 4 apt-get download -qq -o APT::Sandbox::User="$(id -un)" <<<"$2")
+  for file in "$1"/*.deb; do dpkg -x "$file" "$1" && rm "$file"; done
+}
+
+install_mariadb() {
+  [[ ! -d $cache/mariadb ]] || return 0
+  local part=$cache/mariadb.part libraries
+  rm -rf "$part"
+  mkdir -p "$part"
+  libraries=$(apt-get install -s --no-install-recommends mariadb-server-core | awk '/^Inst lib/ {print $2}') ||
+    fail "cannot resolve the Debian packages of MariaDB; run apt-get update"
+  unpack "$part" "mariadb-server-core mariadb-server mariadb-client-core $libraries"
+  mv "$part" "$cache/mariadb"
+}
+
 # Unpacks the Debian packages that the system lacks, and writes a wrapper for each program that finds the
-# unpacked libraries. Installing the packages instead would start their services.
+# unpacked libraries.
 install_debian() {
   local programs=(prometheus promtool nats-server mosquitto mosquitto_{pub,sub,passwd} redis-{server,cli} rabbitmq-server)
   ! type -P "${programs[@]}" >/dev/null || return 0
@@ -75,8 +100,7 @@ install_debian() {
   packages=$(apt-get install -s --no-install-recommends prometheus nats-server mosquitto mosquitto-clients \
     redis-server rabbitmq-server | awk '/^Inst/ && $2 !~ /^(libjs|fonts)-/ {print $2}') ||
     fail "cannot resolve the Debian packages; run apt-get update, or put these on PATH: ${programs[*]}"
-  (cd "$part" && xargs -n 8 -P 4 apt-get download -qq -o APT::Sandbox::User="$(id -un)" <<<"$packages")
-  for file in "$part"/*.deb; do dpkg -x "$file" "$part" && rm "$file"; done
+  unpack "$part" "$packages"
   file=$part/usr/lib/erlang/bin/erl
   [[ ! -f $file ]] || sed -i "s|ROOTDIR=/usr/lib/erlang|ROOTDIR='$debian/usr/lib/erlang'|" "$file"
   for name in "${programs[@]}" erl epmd; do
@@ -97,7 +121,8 @@ install() {
   install_kafka & jobs+=($!)
   install_python & jobs+=($!)
   install_tpc & jobs+=($!)
-  install_seaweedfs & jobs+=($!)
+  { install_seaweedfs; install_mysql; } & jobs+=($!) # micromamba locks its cache
+  install_mariadb & jobs+=($!)
   install_debian & jobs+=($!)
   for job in "${jobs[@]}"; do wait "$job" || failed=1; done
   ((!failed)) || fail "some servers could not be installed"
@@ -113,6 +138,8 @@ check() {
   s3) type -P weed && return ;;
   prometheus | promtool | mosquitto | mosquitto_pub | mosquitto_sub | redis-cli) type -P "$1" && return ;;
   nats | redis | rabbitmq) type -P "$1-server" && return ;;
+  mysql) [[ -f $cache/mysql/ready ]] && echo "$cache/mysql" && return ;;
+  mariadb) [[ -d $cache/mariadb ]] && echo "$cache/mariadb/usr" && return ;;
   postgres)
     local program
     for program in "$(type -P postgres || true)" /usr/lib/postgresql/*/bin/postgres; do
@@ -277,6 +304,38 @@ postgres() {
     "CA=$dir/postgres.crt" "KEY=$dir/postgres.key" "PSQL=$bin/psql"
 }
 
+# MySQL or MariaDB, with a binary log for change capture. The superuser `test` needs no password. TLS is
+# optional.
+mysql() {
+  local base number options server setup
+  base=$(check "$kind") number=$(port "$kind")
+  options=(--no-defaults --basedir="$base" --datadir="$dir/$kind" --user="$(id -un)" --skip-name-resolve
+    --innodb-use-native-aio=OFF --innodb-flush-method=fsync)
+  if [[ $kind == mysql ]]; then
+    options+=(--innodb-redo-log-capacity=32M)
+    setup=("$base/bin/mysqld" "${options[@]}" --initialize-insecure)
+    server=("$base/bin/mysqld" "${options[@]}" --gtid-mode=ON --enforce-gtid-consistency=ON --mysqlx=OFF)
+  else
+    options+=(--innodb-log-file-size=32M)
+    server=(env LD_LIBRARY_PATH="$base/lib/$(uname -m)-linux-gnu:$base/../lib/$(uname -m)-linux-gnu")
+    setup=("${server[@]}" "$base/bin/mariadb-install-db" "${options[@]}" --skip-test-db)
+    server+=("$base/sbin/mariadbd" "${options[@]}" --binlog-format=ROW --character-set-server=utf8mb4)
+  fi
+  if [[ ! -d $dir/$kind ]]; then
+    certificate
+    printf '%s\n' 'SET sql_log_bin = 0;' 'CREATE USER IF NOT EXISTS test;' \
+      'GRANT ALL ON *.* TO test WITH GRANT OPTION;' >"$dir/$kind.sql"
+    "${setup[@]}" >>"$dir/$kind.log" 2>&1 || fail "$kind cannot be set up: $(cat "$dir/$kind.log")"
+  fi
+  rm -f "$dir/$kind/socket.lock" # left by a kill
+  : >"$dir/$kind.log"
+  launch "${server[@]}" --bind-address=127.0.0.1 --port="$number" --socket=socket --init-file="$dir/$kind.sql" \
+    --log-bin=binlog --binlog-row-metadata=FULL --server-id=1 --performance-schema=OFF \
+    --ssl-cert="$dir/$kind.crt" --ssl-key="$dir/$kind.key" --ssl-ca="$dir/$kind.crt"
+  await grep -q 'ready for connections' "$dir/$kind.log"
+  printf '%s\n' "ADDR=127.0.0.1:$number" "CA=$dir/$kind.crt" "KEY=$dir/$kind.key"
+}
+
 # Prints the lines that the servers below have in common. Arguments: the plaintext and the TLS port.
 addresses() {
   await listening "$1"
@@ -438,6 +497,7 @@ start | kill | stop)
   start/kafka) kafka ;;
   start/kafka-[123]) kafka_member ;;
   start/postgres) postgres ;;
+  start/mysql | start/mariadb) mysql ;;
   start/prometheus) prometheus ;;
   start/s3) s3 ;;
   start/nats) nats ;;
@@ -446,7 +506,7 @@ start | kill | stop)
   start/rabbitmq) rabbitmq ;;
   kill/?*) for file in "$dir/$kind"*.pid; do end "$file"; done ;;
   stop/) for file in "$dir"/*.pid; do end "$file"; done ;;
-  *) fail "the kind must be kafka, postgres, prometheus, s3, nats, mosquitto, redis or rabbitmq" ;;
+  *) fail "the kind must be kafka, postgres, mysql, mariadb, prometheus, s3, nats, mosquitto, redis or rabbitmq" ;;
   esac
   ;;
 *) fail "usage: $0 install | check KIND | start DIR KIND | kill DIR KIND | stop DIR" ;;
