@@ -29,10 +29,11 @@ type Owner interface {
 
 // Block is the acknowledgement state of one ingest batch. A new block has one hold.
 type Block struct {
-	whole   Part
-	parts   atomic.Int64 // that are held, the whole among them
-	failure atomic.Pointer[Failure]
-	owner   Owner
+	whole     Part
+	parts     atomic.Int64 // that are held, the whole among them
+	unapplied atomic.Int64 // those of them without Part.applied
+	failure   atomic.Pointer[Failure]
+	owner     Owner
 	// Deliveries gives the delivery of each member; the owner wrote it before the block was shared and only reads it afterwards.
 	Deliveries []uint64
 	origins    *origin.Table
@@ -45,6 +46,8 @@ type Block struct {
 type Failure struct {
 	Members lineage.Members
 	Reason  error
+	// Applied means that the holder was outside the epoch group, which does not need the redelivery.
+	Applied bool
 	next    *Failure
 }
 
@@ -95,7 +98,10 @@ func (b *Block) Divide(members lineage.Members) lineage.Run { return b.whole.div
 
 // Fail records failed members and tells the owner.
 func (b *Block) Fail(members lineage.Members, reason error) {
-	f := &Failure{Members: members, Reason: reason}
+	b.fail(&Failure{Members: members, Reason: reason})
+}
+
+func (b *Block) fail(f *Failure) {
 	for {
 		f.next = b.failure.Load()
 		if b.failure.CompareAndSwap(f.next, f) {

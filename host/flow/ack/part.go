@@ -20,6 +20,7 @@ type PartOwner interface {
 type Part struct {
 	block   *Block
 	members lineage.Members // numbered as in the block
+	applied bool            // see lineage.Applier
 	holds   atomic.Int64
 	touched atomic.Int64
 	child   atomic.Pointer[Part] // the newest part divided from this one
@@ -37,6 +38,9 @@ func (p *Part) begin(b *Block, members lineage.Members, monoNS int64) {
 	p.holds.Store(1)
 	p.touched.Store(monoNS)
 	b.parts.Add(1)
+	if !p.applied {
+		b.unapplied.Add(1)
+	}
 }
 
 // Divide implements lineage.Divisible.
@@ -48,7 +52,12 @@ func (p *Part) divide(self lineage.Block, members lineage.Members) lineage.Run {
 		p.Hold(1)
 		return lineage.Run{Block: self, Members: members}
 	}
-	c := &Part{}
+	return p.addChild(members, p.applied)
+}
+
+// addChild returns a new part below p, with one hold.
+func (p *Part) addChild(members lineage.Members, applied bool) lineage.Run {
+	c := &Part{applied: applied}
 	c.begin(p.block, members, p.touched.Load())
 	for {
 		if c.sibling = p.child.Load(); p.child.CompareAndSwap(c.sibling, c) {
@@ -71,6 +80,11 @@ func (p *Part) Release() {
 		return
 	}
 	b := p.block
+	if !p.applied && b.unapplied.Add(-1) == 0 {
+		if o, ok := b.owner.(ApplyOwner); ok {
+			o.BlockApplied(b)
+		}
+	}
 	if p != &b.whole || p.child.Load() != nil {
 		if o, ok := b.owner.(PartOwner); ok {
 			o.PartReleased(p)
@@ -82,7 +96,9 @@ func (p *Part) Release() {
 }
 
 // Fail records failed members in the block.
-func (p *Part) Fail(members lineage.Members, reason error) { p.block.Fail(members, reason) }
+func (p *Part) Fail(members lineage.Members, reason error) {
+	p.block.fail(&Failure{Members: members, Reason: reason, Applied: p.applied})
+}
 
 // Touch reports the members as alive, and no others. A late reading does not undo a newer one.
 func (p *Part) Touch(monoNS int64) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -36,6 +37,8 @@ type Setup struct {
 	Subtask ident.Subtask
 	// Losses is nil unless skipped rows can make a table, view or emitter incomplete.
 	Losses LossRecorder
+	// Epochs connects the operator to its epoch group. It may be nil in tests.
+	Epochs epoch.Port
 }
 
 // NewRoute returns a route to a relay, or nil if relay is nil.

@@ -21,6 +21,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/loss"
@@ -136,6 +137,10 @@ type Step struct {
 	Final bool
 	// Loaded reports that a wait for Spec.Awaits has ended since the operator was started.
 	Loaded bool
+	// Epoch is the state of the operator's epoch group, or nil if it is in none. Its phase is known.
+	Epoch *epoch.State
+	// Draining reports that all input of that epoch has been applied.
+	Draining bool
 	// Upgrading reports that a node of the previous release may get the state or the results.
 	Upgrading bool
 	// ResetAt is the greatest event time that the operator had applied when a change last reset its

@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package epoch keeps stored views consistent. Views that share a source form a group, which advances in
+// numbered epochs. Each epoch is the result of the queries over a prefix of every source partition.
+//
+// A Coordinator broadcasts a State, and every Member answers with a Report. Both are complete values that
+// replace the previous one, so they can be repeated, merged or skipped. An epoch has these phases:
+//
+//  1. Open: the gates in the ingestors admit rows, and operators apply them.
+//  2. Shut: each gate stops at the end of a record or transaction, and waits until its rows are applied.
+//     The phase is repeated until all gates that read the same partition have stopped at the same place.
+//  3. Drain: level by level, operators emit what they owe and wait until that is applied. A drained
+//     operator takes no input until it learns of the next epoch, so no row has to carry a number.
+//
+// The coordinator then stores the number, which publishes the epoch, and opens the next. Nothing is rolled
+// back after a crash: redelivered rows complete the epoch that was open.
+package epoch
+
+import (
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+// Number identifies an epoch. The numbers of a view increase, possibly with gaps. Rows that were stored
+// without epochs belong to epoch 0, which is never published.
+type Number uint64
+
+// Phase is what the members of a group have to do. The values are sent between nodes.
+type Phase uint8
+
+const (
+	// Unknown means that the coordinator has not been heard yet. Members admit and change nothing.
+	Unknown Phase = iota
+	// Open lets gates admit rows.
+	Open
+	// Shut makes gates stop at the first boundary at or after State.Cut.
+	Shut
+	// Drain makes the operators up to State.Level finish the epoch. Gates stay shut.
+	Drain
+)
+
+// Cut maps source partitions to positions that increase with their records. The gates choose both, such
+// that those which must stop at the same place use the same key. Keys must be valid UTF-8.
+type Cut map[string]uint64
+
+// State is what the coordinator tells the members of a group. It is immutable.
+type State struct {
+	// Round changes whenever the members have to do something else. Views can change within a round.
+	Round uint64
+	// Epoch is the unpublished epoch, to which all changes belong.
+	Epoch Number
+	Phase Phase
+	// Cut is nil in the first round of Shut. Afterwards it has the furthest position that any gate has
+	// reported for each key. Such a round follows only if some gate that reported a Cut lacks one of
+	// these positions.
+	Cut Cut `json:",omitempty"`
+	// Level and Time are set during Drain. Time is the epoch's domain time in nanoseconds.
+	Level int   `json:",omitempty"`
+	Time  int64 `json:",omitempty"`
+	// Loading has the operators downstream of the gates that were loading when they last shut. They
+	// are not drained.
+	Loading map[ident.Name]bool `json:",omitempty"`
+	// Views has an entry for each result table of the group, by the name of the operator.
+	Views map[ident.Name]View `json:",omitempty"`
+}
+
+// View is the progress of one result table.
+type View struct {
+	// Published is the newest epoch that readers may use, or 0 if there has been none. It is durable.
+	Published Number `json:",omitempty"`
+	// Pass is the epoch whose rows the emitters are to get, or 0 before the first. It is durable, and
+	// changes only after every unit of the table has reported it in Report.Passed.
+	Pass Number `json:",omitempty"`
+	// Pinned lists, in ascending order, the epochs that must stay readable: Published, Pass and those of
+	// running statements. It omits 0. An epoch before State.Epoch that is missing is never pinned again.
+	Pinned []Number `json:",omitempty"`
+	// Loading means that the table took no part in the group's last epoch.
+	Loading bool `json:",omitempty"`
+}
+
+// Report is what a member tells the coordinator.
+type Report struct {
+	// Round is that of the State to which the member has reacted. Pending, Urgent, Done, Cut and Loading
+	// count only during that round, so a member reports again in each round for which it is woken.
+	Round uint64
+	// Pending asks for the open epoch to be closed: a gate has admitted a row or has stopped loading, or
+	// an operator has changed. A group closes one epoch unasked after each start and change.
+	Pending bool `json:",omitempty"`
+	// Backlog means that a gate has more rows to admit at once. It keeps the epoch open for longer, so
+	// the gate must clear it promptly, also when its source is paused, blocked or at its end.
+	Backlog bool `json:",omitempty"`
+	// Urgent means that a client waits for the epoch.
+	Urgent bool `json:",omitempty"`
+	// Rows counts the rows that an operator has applied in the epoch, and Marked the keys that it has to
+	// visit when it is drained.
+	Rows   int64 `json:",omitempty"`
+	Marked int64 `json:",omitempty"`
+
+	// Done means that a gate is shut with all its rows applied, or that an operator is drained.
+	Done bool `json:",omitempty"`
+	// Cut is where a gate has stopped. It is nil unless another gate may read the same partitions.
+	// The receiver keeps it, so it must not be changed afterwards.
+	Cut Cut `json:",omitempty"`
+	// Loading, with Done, means that a gate is in a snapshot or too far behind State.Cut. The epoch then
+	// omits all that is downstream of the gate, which may go on admitting rows. It must then report Loading
+	// for the rest of the epoch. During Open, it means that the gate expects to report this.
+	Loading bool `json:",omitempty"`
+	// Waiting says why the member is not done, or is loading, such as "its source is down inside a
+	// transaction". The shard adds the member's name. It must not contain payload.
+	Waiting string `json:",omitempty"`
+	// Blocked means that Waiting is a fault rather than work in progress.
+	Blocked bool `json:",omitempty"`
+
+	// Passed is the last View.Pass whose changes a unit of a result table has all sent, and whose
+	// acknowledgements are durable.
+	Passed Number `json:",omitempty"`
+	// Newest is the greatest epoch in the stored state of such a unit. If the coordinator's record is
+	// older than the state, numbering continues from here.
+	Newest Number `json:",omitempty"`
+}
+
+// Port connects one subtask of an operator to whichever group it belongs to. That can change while it
+// runs. A Port is safe for concurrent use, and no method waits.
+type Port interface {
+	// State returns the newest state, or nil while the operator is in no group. That includes the time
+	// until all nodes are upgraded.
+	State() *State
+	// Join adds a member: the gate of an ingestor, or a unit of a stateful operator. It must be called
+	// while the operator is built. The member lasts as long as the operator, and must report even if that
+	// could not be started. wake is called after a change of State that concerns it, and must not block.
+	Join(wake func()) Member
+	// Role returns the operator's place in the group.
+	Role() Role
+	// Time returns the domain time for a step that runs at now. It stands still while an epoch closes.
+	Time(now int64) int64
+}
+
+// Member is the handle of one participant. It is safe for concurrent use.
+type Member interface {
+	// Report replaces the member's report. It does not wait, and is cheap enough to call for each batch.
+	Report(Report)
+}
+
+// Role is the place of an operator in its group.
+type Role struct {
+	// Level is 0 for a gate. That of a stateful operator is greater than all levels upstream.
+	Level int
+	// Feeds has the relays that lead to operators of the group. It must not be changed.
+	Feeds map[ident.Name]bool
+	// Aligned means that another ingestor of the group reads the same table or replication slot.
+	Aligned bool
+	// EventTime means that some operator of the group has a watermark.
+	EventTime bool
+}
+
+// Consistency is what the readers of a view get, as DESCRIBE shows it.
+type Consistency string
+
+// The values of Consistency.
+const (
+	Transactional Consistency = "transactional"
+	Loading       Consistency = "loading"
+	Eventual      Consistency = "eventual"
+)
+
+// Status describes the epochs of one view.
+type Status struct {
+	// Epoch is View.Published, and Pass is View.Pass.
+	Epoch, Pass Number
+	// Age is how long changes have been waiting for the next epoch. It is 0 in an idle group.
+	Age         time.Duration
+	Consistency Consistency
+	// Reason explains Eventual.
+	Reason string `json:",omitempty"`
+	// Detail names what holds the epoch open or keeps the view loading, or is empty.
+	Detail string `json:",omitempty"`
+	// Blocked means that Detail is a fault rather than work in progress.
+	Blocked bool `json:",omitempty"`
+}
+
+// MaxPin is how long a statement can keep an epoch readable.
+const MaxPin = 10 * time.Minute
+
+// Snapshot has the epoch at which a statement reads each result table. A table without an entry has no
+// consistent epoch and cannot get one at present, so its current rows are read.
+type Snapshot map[ident.Name]Number
