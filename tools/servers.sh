@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 # Runs real servers for tests, on 127.0.0.1 and free ports. KIND is kafka, postgres, mysql, mariadb,
-# prometheus, s3 (SeaweedFS, with an Iceberg catalog), nats, mosquitto, redis or rabbitmq.
+# clickhouse, prometheus, s3 (SeaweedFS, with an Iceberg catalog), nats, mosquitto, redis or rabbitmq.
 #
 #   servers.sh install          downloads the servers, except PostgreSQL, and the Python clients into the
 #                               cache; it installs no system package and starts no service
@@ -52,12 +52,21 @@ import confluent_kafka.schema_registry.protobuf, nats, pika, pyarrow.parquet, py
   cp "$requirements" "$cache/python/requirements.txt"
 }
 
-# The generators of TPC-H and TPC-DS need an older DuckDB than the one that tests compare with.
+# The extensions for TPC-H, TPC-DS and Iceberg need an older DuckDB than the one that tests compare with.
 install_tpc() {
-  [[ ! -f $cache/tpc/ready ]] || return 0
+  [[ ! -f $cache/tpc/ready || ! -f $cache/tpc/iceberg ]] || return 0
   python3 -m venv "$cache/tpc"
-  "$cache/tpc/bin/pip" install --quiet --disable-pip-version-check duckdb{,-extension-tpch,-extension-tpcds}==1.5.5
-  touch "$cache/tpc/ready"
+  "$cache/tpc/bin/pip" install --quiet --disable-pip-version-check duckdb==1.5.5 \
+    duckdb-extension-{tpch,tpcds,iceberg,avro,httpfs}==1.5.5
+  touch "$cache/tpc/"{ready,iceberg}
+}
+
+# The dependencies of chDB serve only its data frames.
+install_clickhouse() {
+  [[ ! -f $cache/clickhouse/ready ]] || return 0
+  python3 -m venv "$cache/clickhouse"
+  "$cache/clickhouse/bin/pip" install --quiet --disable-pip-version-check --no-deps chdb-core==26.9.0
+  touch "$cache/clickhouse/ready"
 }
 
 install_seaweedfs() {
@@ -119,6 +128,7 @@ install() {
   local jobs=() job failed=0
   mkdir -p "$cache"
   install_kafka & jobs+=($!)
+  install_clickhouse & jobs+=($!)
   install_python & jobs+=($!)
   install_tpc & jobs+=($!)
   { install_seaweedfs; install_mysql; } & jobs+=($!) # micromamba locks its cache
@@ -133,6 +143,7 @@ install() {
 check() {
   case $1 in
   kafka) [[ -d $jars ]] && echo "$jars" && return ;;
+  clickhouse) [[ -f $cache/clickhouse/ready ]] && echo "$cache/clickhouse/bin/python" && return ;;
   python) [[ -f $cache/python/requirements.txt ]] && echo "$cache/python/bin/python" && return ;;
   tpc) [[ -f $cache/tpc/ready ]] && echo "$cache/tpc/bin/python" && return ;;
   s3) type -P weed && return ;;
@@ -367,6 +378,16 @@ YAML
   addresses "$plain" "$secure"
 }
 
+# The engine of ClickHouse, behind a stand-in for its HTTP server. Both ports require USER and PASSWORD.
+clickhouse() {
+  local plain secure python
+  plain=$(port clickhouse) secure=$(port clickhouse-tls) python=$(check clickhouse)
+  certificate
+  launch "$python" "$(dirname "$0")/clickhouse_server.py" "$dir/clickhouse" "$plain" "$secure" \
+    "$dir/clickhouse.crt" "$dir/clickhouse.key"
+  addresses "$plain" "$secure"
+}
+
 # USER and PASSWORD are the access key and its secret. The Iceberg REST catalog has no TLS.
 s3() {
   local plain secure catalog master name ports=()
@@ -500,13 +521,15 @@ start | kill | stop)
   start/mysql | start/mariadb) mysql ;;
   start/prometheus) prometheus ;;
   start/s3) s3 ;;
+  start/clickhouse) clickhouse ;;
   start/nats) nats ;;
   start/mosquitto) mosquitto ;;
   start/redis) redis ;;
   start/rabbitmq) rabbitmq ;;
   kill/?*) for file in "$dir/$kind"*.pid; do end "$file"; done ;;
   stop/) for file in "$dir"/*.pid; do end "$file"; done ;;
-  *) fail "the kind must be kafka, postgres, mysql, mariadb, prometheus, s3, nats, mosquitto, redis or rabbitmq" ;;
+  *) fail "the kind must be kafka, postgres, mysql, mariadb, clickhouse, prometheus, s3," \
+    "nats, mosquitto, redis or rabbitmq" ;;
   esac
   ;;
 *) fail "usage: $0 install | check KIND | start DIR KIND | kill DIR KIND | stop DIR" ;;

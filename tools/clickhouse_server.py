@@ -1,0 +1,105 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Serves the ClickHouse engine of chDB through the parts of ClickHouse's HTTP interface that tests need.
+
+Usage: clickhouse_server.py DIRECTORY PORT TLS_PORT CERTIFICATE KEY
+"""
+
+import base64
+import re
+import ssl
+import sys
+import threading
+import urllib.parse
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+import chdb
+
+LOGIN = "app:app-password"
+INSERT = re.compile(rb"\s*(INSERT\s.*?)\sFORMAT\s+(\w+)[ \t]*\n", re.I | re.S)
+
+
+def quote(text: str, mark: str) -> str:
+    return mark + text.replace("\\", "\\\\").replace(mark, "\\" + mark) + mark
+
+
+def execute(request: bytes, parameters: dict[str, str]) -> bytes:
+    """Runs a statement, which its data may follow, in a new session with the parameters of a URL."""
+    output_format = parameters.pop("default_format", "TabSeparated")
+    with chdb.connect(sys.argv[1]) as session:
+        session.query("USE " + quote(parameters.pop("database", "default"), "`"))
+        settings = [name + "=" + quote(value, "'") for name, value in parameters.items()]
+        if settings:
+            session.query("SET " + ", ".join(settings))
+        insert = INSERT.match(request)
+        if not insert:
+            return bytes(session.query(request.decode(), output_format).bytes())
+        with session.send_insert(insert[1].decode(), insert[2].decode()) as inserter:
+            inserter.append(request[insert.end():])
+            inserter.finish()
+        return b""
+
+
+class Handler(BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+
+    def do_POST(self) -> None:
+        parameters = dict(urllib.parse.parse_qsl(urllib.parse.urlsplit(self.path).query))
+        request = self.read_body()
+        if "query" in parameters:
+            request = parameters.pop("query").encode() + b"\n" + request
+        for name in ("wait_end_of_query", "query_id"):
+            parameters.pop(name, None)
+        if not request:
+            self.respond(200, b"Ok.\n")
+        elif LOGIN not in self.logins(parameters):
+            self.respond(403, b"Code: 516. DB::Exception: Authentication failed. (AUTHENTICATION_FAILED)\n")
+        else:
+            try:
+                status, body = 200, execute(request, parameters)
+            except Exception as error:
+                status, body = 500, str(error).encode()
+            self.respond(status, body)
+
+    do_GET = do_POST
+
+    def logins(self, parameters: dict[str, str]) -> list[str]:
+        return [
+            base64.b64decode(self.headers.get("Authorization", "").removeprefix("Basic ")).decode(),
+            f"{self.headers['X-ClickHouse-User']}:{self.headers['X-ClickHouse-Key']}",
+            parameters.pop("user", "") + ":" + parameters.pop("password", ""),
+        ]
+
+    def read_body(self) -> bytes:
+        if self.headers["Transfer-Encoding"] != "chunked":
+            return self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        chunks: list[bytes] = []
+        while not chunks or chunks[-1]:
+            chunks.append(self.rfile.read(int(self.rfile.readline(), 16)))
+            self.rfile.readline()
+        return b"".join(chunks)
+
+    def respond(self, status: int, body: bytes) -> None:
+        self.send_response_only(status)
+        code = re.search(rb"Code: (\d+)", body) if status != 200 else None
+        if code:
+            self.send_header("X-ClickHouse-Exception-Code", code[1].decode())
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+
+def main() -> None:
+    directory, port, tls_port, certificate, key = sys.argv[1:]
+    ThreadingHTTPServer.request_queue_size = 128
+    with chdb.connect(directory):  # the engine stops with its last session
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(certificate, key)
+        secure = ThreadingHTTPServer(("127.0.0.1", int(tls_port)), Handler)
+        secure.socket = context.wrap_socket(secure.socket, server_side=True, do_handshake_on_connect=False)
+        threading.Thread(target=secure.serve_forever, daemon=True).start()
+        ThreadingHTTPServer(("127.0.0.1", int(port)), Handler).serve_forever()
+
+
+if __name__ == "__main__":
+    main()
