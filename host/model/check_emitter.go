@@ -13,7 +13,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // emitter checks an emitter. Its inputs may have different branches, which end here: only the
@@ -60,6 +59,7 @@ func (n *node) emitter() {
 	n.sinkBatch(def.Batch, plan)
 	plan.Policy = n.emitterPolicy(def, plan)
 	n.sinkCopies(def, plan)
+	n.sinkTarget(def, plan)
 	if plan.Client == nil || (def.OnError.Policy == ast.PolicySendTo && plan.Policy.Relay == nil) || !n.add(plan) {
 		return
 	}
@@ -145,7 +145,7 @@ func (n *node) sink(def *ast.CreateEmitter, plan *Emitter) *descriptor.Sink {
 		s.Options["qos"], s.Shown["qos"] = level, level
 	}
 	if def.Sink.Storage.Name != "" {
-		plan.Client = n.withStorage(client, def.Sink.Storage)
+		plan.Client = n.withStorage(client, def.Sink.Storage, def.Sink.Form.Traits().StorageKind)
 	}
 	switch s.Mode {
 	case descriptor.AckParallel:
@@ -185,24 +185,24 @@ func (n *node) encoder(def *ast.CreateEmitter, plan *Emitter) {
 	plan.Codec, plan.Sink.Format = codec, codec.Payloads
 }
 
-// withStorage returns a copy of a catalog's client that also has the CONFIG of the named S3 client,
-// under bundled.StoragePrefix. It returns nil if either client is invalid. No other object store will
-// do, because the catalog's connector interprets those keys, including the credentials.
-func (n *node) withStorage(catalog *Client, name ast.Ident) *Client {
+// withStorage returns a copy of a catalog's client that also has the CONFIG of the named client,
+// whose kind must be descriptor.Traits.StorageKind. It returns nil if either client is invalid.
+func (n *node) withStorage(catalog *Client, name ast.Ident, kind string) *Client {
 	storage := n.b.g.Client(name.Name)
 	if catalog == nil || storage == nil {
 		return nil
 	}
-	if storage.Kind != ast.ClientS3.Kind() {
+	if storage.Kind != kind {
 		ref := n.b.c.ref(ident.KindClient, name.Name)
 		n.r.check(fault.ModelClient, name.Span,
-			object(ref)+" is of type "+strings.ToUpper(storage.Kind)+"; a client of type S3 is needed here", ref)
+			object(ref)+" is of type "+strings.ToUpper(storage.Kind)+
+				"; a client of type "+strings.ToUpper(kind)+" is needed here", ref)
 		return nil
 	}
 	both := *catalog
 	both.Config = maps.Clone(catalog.Config)
 	for key, value := range storage.Config {
-		both.Config[bundled.StoragePrefix+key] = value
+		both.Config[kind+"."+key] = value
 	}
 	return &both
 }

@@ -82,7 +82,7 @@ func (n *node) sinkValues(def *ast.CreateEmitter, plan *Emitter, terms *descript
 // sinkTakesDates reports whether the connector treats a DATE like the DATETIME of its midnight, in any year.
 func (n *node) sinkTakesDates() bool {
 	client := n.b.c.now.Client(n.e.def)
-	return !isPlugin(client) && (client.Type == ast.ClientPostgres || client.Type == ast.ClientIceberg)
+	return !client.Plugin && client.Traits().Dates
 }
 
 func isPlugin(client *ast.CreateClient) bool {

@@ -100,6 +100,17 @@ func (x *expansion) sinkMode(s *ast.Sink) bool {
 	return true
 }
 
+// flush chooses IMMEDIATE unless the sink's connector asks for an interval.
+func (x *expansion) flush(f *ast.Flush) bool {
+	if f.Omitted && x.def.DefKind() == ident.KindEmitter {
+		if millis := x.catalog.Client(x.def).Traits().FlushMillis; millis > 0 {
+			each := durationLiteral(time.Duration(millis) * time.Millisecond)
+			return fill(f, true, ast.Flush{Each: each, MaxBatch: ast.Size{Bytes: 16 << 20, Text: "16MiB"}})
+		}
+	}
+	return fill(f, f.Omitted, ast.Flush{Immediate: true})
+}
+
 // quiesce never chooses a mode that can lose rows. If the connector has no other, validation fails
 // and lists its modes.
 func (x *expansion) quiesce(s *ast.Source) bool {

@@ -78,6 +78,8 @@ type Sink struct {
 	// Commit is the cadence of a sink that stages payloads.
 	Commit Commit
 	Traits descriptor.Traits
+	// Target is nil without CREATE IF MISSING.
+	Target *descriptor.TargetTable
 }
 
 // Commit describes when staged payloads are committed: after Each of domain time, or as soon as

@@ -21,7 +21,7 @@ func (n *node) records() construct.Records {
 		State: StateSchema(n.dependencies), UDFs: n.b.g.function, Midnight: !ast.IsGenerated(n.e.def),
 	}
 	if def, ok := n.e.def.(*ast.CreateIngestor); ok {
-		rec.LowerCaseHeaders = def.Source.Form == ast.ClientHTTP || def.Source.Form == ast.ClientEndpoint
+		rec.LowerCaseHeaders = n.b.c.now.Client(def).Traits().LowerCaseHeaders
 	}
 	if n.branch != nil {
 		rec.Branch = n.branch.Schema

@@ -35,7 +35,7 @@ func KeyedSinkOf(c catalog.Catalog, def ast.Definition) (KeyedSink, bool) {
 
 // sinkCopies sets bundled.CopiesOption. The fingerprint omits it, so that adding an emitter restarts no other.
 func (n *node) sinkCopies(def *ast.CreateEmitter, plan *Emitter) {
-	if plan.Changes == nil || plan.Policy.Kind != PolicyWarn || plan.Sink.Kind != "postgres" {
+	if plan.Changes == nil || plan.Policy.Kind != PolicyWarn || !plan.Sink.Traits.PendingCopies {
 		return
 	}
 	var tables []string

@@ -27,7 +27,8 @@ func (c *candidate) compileKeyedTable(ref ident.Ref, table *ast.CreateTable) *sq
 	}
 	if table.Captured() && table.Parallelism.Count() > 1 {
 		out.warnings = append(out.warnings, fault.At(fault.StagePlan, fault.SQLUnsupported, table.Parallelism.Span,
-			"PARALLELISM has no effect on a PostgreSQL table, whose changes are applied in order", "set it on the views"))
+			"PARALLELISM has no effect on a "+table.Source.Form.Traits().SystemName+
+				" table, whose changes are applied in order", "set it on the views"))
 	}
 	if old != nil {
 		out.reset = c.keyedResetReason(old, table)

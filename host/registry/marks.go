@@ -191,7 +191,8 @@ func (d *Domain) storesByKey(k Key) bool {
 		Traits struct{ Changes string }
 	}
 	_ = json.Unmarshal([]byte(d.Definitions.At(k).Descriptor), &terms) // an empty one is that of files
-	return terms.Kind == "postgres" || terms.Kind == "kafka" || terms.Traits.Changes != ""
+	keyedKinds := []string{"postgres", "kafka", "mysql", "clickhouse", "iceberg_rest"}
+	return slices.Contains(keyedKinds, terms.Kind) || terms.Traits.Changes != ""
 }
 
 // SurplusRows returns the update that marks an emitter whose sink may keep rows that its input lacks.

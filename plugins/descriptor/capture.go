@@ -7,6 +7,9 @@ type CaptureStatus struct {
 	// RetainedBytes is the size of the log that the server keeps for the source, or -1 if it is unknown.
 	RetainedBytes int64
 	Snapshots     []SnapshotProgress
+	// CatalogHash is a short text that changes whenever the Catalog of the source does. Mirrors are then
+	// refreshed. It is empty while it is unknown.
+	CatalogHash string `json:",omitempty"`
 }
 
 // SnapshotProgress reports how many of the existing rows of a table have been read.

@@ -134,8 +134,26 @@ type Traits struct {
 	// Changes is how the sink applies the changes of an updating view. If it is empty, the sink gets
 	// each change as an ordinary row with the field _op.
 	Changes ChangeMode `json:"changes,omitempty"`
-	// SystemName names the system in the error for ChangesRejected. The default is the client's type.
+	// SystemName names the system in errors. The default is the client's type.
 	SystemName string `json:"system_name,omitempty"`
+	// Describes means that the connector has sdk.Connector.Describe, which LIKE SOURCE needs.
+	Describes bool `json:"describes,omitempty"`
+	// Captures means that a table with a key follows a table of the source's database, and has no DECODE.
+	// Only bundled connectors can have it.
+	Captures bool `json:"captures,omitempty"`
+	// LowerCaseHeaders means that the source reports the names of headers in lower case, so read_header
+	// ignores case.
+	LowerCaseHeaders bool `json:"lower_case_headers,omitempty"`
+	// Dates means that the sink takes a DATE among its values. Other sinks get a DATETIME or text.
+	Dates bool `json:"dates,omitempty"`
+	// FlushMillis, if not 0, makes FLUSH EACH with that interval the default of emitters.
+	FlushMillis int `json:"flush_millis,omitempty"`
+	// PendingCopies means that a sink whose rejected changes are retried gets the option "copies": a JSON
+	// array of the tables to which the emitters of its client apply changes.
+	PendingCopies bool `json:"pending_copies,omitempty"`
+	// StorageKind is the kind of the second client of a sink, as in TO ICEBERG ON S3. The connector gets that
+	// client's CONFIG too, with the kind and a dot before each key.
+	StorageKind string `json:"storage_kind,omitempty"`
 }
 
 // ChangeMode is how a sink applies inserts, updates and deletes.

@@ -14,3 +14,7 @@ const (
 	// at least that long.
 	TimeoutMS = "timeout_ms"
 )
+
+// Nulled starts the reason of a rejection that is none: the sink has written the row, but with null for a value
+// that its column cannot hold. The rest of the reason names the column. The host marks the emitter as incomplete.
+const Nulled = "written with null: "

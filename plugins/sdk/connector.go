@@ -19,6 +19,9 @@ type Connector struct {
 	// the descriptor does not declare that side.
 	Source func() Source
 	Sink   func() Sink
+	// Describe lists the tables of a source for LIKE SOURCE and mirrors. It is nil unless the descriptor has
+	// the trait Describes. It may be called concurrently, and must not change the source.
+	Describe func(ctx context.Context, r DescribeRequest) (descriptor.Catalog, error)
 }
 
 // Environment holds the settings that the host passes to every source and sink.

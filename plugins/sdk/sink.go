@@ -32,6 +32,8 @@ type SinkRequest struct {
 	// ExactlyOnce means that the emitter has MODE EXACTLY ONCE. See [Committer]. Mode is then the
 	// default mode of the sink, and AckTimeout is always set.
 	ExactlyOnce bool
+	// Target is nil unless the emitter has CREATE IF MISSING.
+	Target *descriptor.TargetTable
 }
 
 // Pool limits the connections of a client. All sinks with the same Name may have at most Max

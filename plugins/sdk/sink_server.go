@@ -59,6 +59,7 @@ func sinkRequest(r *pluginv1.OpenSinkRequest, env Environment) SinkRequest {
 		Format: Format{Name: f.GetName(), Framing: f.GetFraming(), Layout: f.GetLayout(), Message: f.GetMessage()},
 		Mode:   descriptor.Mode(r.GetMode()), Window: r.GetWindow(), AckTimeout: time.Duration(r.GetAckTimeout()),
 		Pool: Pool{Name: r.GetPool(), Max: r.GetPoolMax()}, ExactlyOnce: r.GetExactlyOnce(),
+		Target: targetTable(r.GetTarget()),
 	}
 	for _, c := range r.GetValues() {
 		request.Values = append(request.Values, descriptor.Column{Name: c.GetName(), Type: c.GetType()})

@@ -24,7 +24,7 @@ func (h *Host) OpenSink(_ context.Context, plan connector.SinkPlan, events conne
 	}
 	// The descriptor lacks this option, so that users cannot set it.
 	copies := plan.Options[bundled.CopiesOption]
-	hasCopies := copies != "" && plan.Kind == "postgres"
+	hasCopies := copies != "" && d.Traits != nil && d.Traits.PendingCopies
 	if hasCopies {
 		plan.Options = maps.Clone(plan.Options)
 		delete(plan.Options, bundled.CopiesOption)

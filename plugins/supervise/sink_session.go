@@ -4,9 +4,11 @@ package supervise
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -270,6 +272,11 @@ func (s *sinkSession) request(channel uint32) *pluginv1.OpenSinkRequest {
 	if p.ExpectedToken != nil {
 		r.ExpectedToken = []byte(p.ExpectedToken())
 	}
+	if p.Target != nil {
+		target := *p.Target
+		target.MayCreate = p.Written == nil || !p.Written()
+		r.Target, _ = json.Marshal(target) // none of its types can fail
+	}
 	for _, v := range p.Values {
 		c := &pluginv1.Column{Name: string(v.Name), Type: v.Type.String()}
 		if v.Optional {
@@ -388,7 +395,9 @@ func (s *sinkSession) answered(f frame) (ended bool) {
 	answers := make([]connector.SinkAnswer, len(a.List))
 	for i, one := range a.List {
 		answers[i] = connector.SinkAnswer{FirstID: one.First, LastID: one.Last, Rejected: one.Rejected}
-		if one.Rejected != "" && one.Rejected != bundled.Deferred { // the emitter must recognize that constant
+		if reason, ok := strings.CutPrefix(one.Rejected, descriptor.Nulled); ok {
+			answers[i].Rejected, answers[i].Nulled = "", s.p.secrets.Redact(reason)
+		} else if one.Rejected != "" && one.Rejected != bundled.Deferred { // the emitter must recognize that constant
 			answers[i].Rejected = s.p.secrets.Redact(one.Rejected)
 		}
 	}

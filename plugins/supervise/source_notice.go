@@ -93,6 +93,7 @@ func parseCapture(sent *pluginv1.CaptureStatus, shown func(string) string) *desc
 		return nil
 	}
 	status := &descriptor.CaptureStatus{RetainedBytes: sent.GetRetainedBytes()}
+	status.CatalogHash = shown(sent.GetCatalogHash())
 	for _, s := range sent.Snapshots[:min(len(sent.Snapshots), descriptor.MaxSnapshots)] {
 		status.Snapshots = append(status.Snapshots, descriptor.SnapshotProgress{
 			Table: shown(s.GetTable()), State: shown(s.GetState()), Rows: s.GetRows(), EstimatedRows: s.GetEstimatedRows(),

@@ -12,6 +12,7 @@ const (
 	SQLUpdating    Code = "sql.updating"
 	SQLLimit       Code = "sql.limit"
 	SQLOwned       Code = "sql.owned"
+	SQLSource      Code = "sql.source"
 	SQLUnbounded   Code = "sql.unbounded"
 	SQLHistory     Code = "sql.history"
 )
@@ -28,6 +29,7 @@ func sqlCodes() []Entry {
 		{SQLUpdating, ClassUser, RetryNever, "This reader cannot apply the changes of an updating view.", ""},
 		{SQLLimit, ClassUser, RetryNever, "A query exceeds a limit on its size.", ""},
 		{SQLOwned, ClassUser, RetryNever, "The object belongs to a table or view.", "change or drop the table or view"},
+		{SQLSource, ClassUser, RetryNever, "The tables or columns of a source could not be inferred.", ""},
 		{SQLUnbounded, ClassUser, RetryNever, "A warning: the state of a view grows without bound.",
 			"group or join by a window, or keep recent rows with WHERE ts > now() - INTERVAL '1' DAY"},
 		{SQLHistory, ClassUser, RetryNever, "A warning: a view does not cover the earlier rows of a table.", ""},

@@ -47,6 +47,7 @@ const (
 	KindExpander     Kind = 37
 	KindExpirer      Kind = 38
 	KindResultTable  Kind = 39
+	KindMirror       Kind = 40
 )
 
 // role groups the kinds that code treats alike.
@@ -105,6 +106,7 @@ var kinds = [256]struct {
 	KindExpander:     {"EXPANDER", operator},
 	KindExpirer:      {"EXPIRER", operator},
 	KindResultTable:  {"RESULT TABLE", operator},
+	KindMirror:       {"MIRROR", declaration},
 }
 
 // String is the kind as NSPL writes it, for example `WIRE JSON SCHEMA`.

@@ -15,6 +15,10 @@ const (
 
 	InlineParquet  InlineFormat = "PARQUET"  // columns by name
 	InlineDebezium InlineFormat = "DEBEZIUM" // a change event; for ENCODE and tables with a key
+
+	// These take their schema from a registry, and so need a table with LIKE SOURCE.
+	InlineAvro     InlineFormat = "AVRO"
+	InlineProtobuf InlineFormat = "PROTOBUF"
 )
 
 // Coding follows DECODE or ENCODE. It is either `USING Codec` or `Format [SCHEMA Schema]`. Unused

@@ -70,10 +70,8 @@ func (c *CreateClient) Traits() descriptor.Traits {
 	if c == nil {
 		return descriptor.Traits{}
 	}
-	var traits, builtin descriptor.Traits
-	if d := c.Type.Short().Descriptor; d != nil && d.Traits != nil {
-		builtin = *d.Traits
-	}
+	var traits descriptor.Traits
+	builtin := c.Type.Traits()
 	if d := c.Terms(); d != nil {
 		traits = *cmp.Or(d.Traits, &builtin)
 	}

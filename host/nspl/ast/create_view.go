@@ -44,6 +44,14 @@ type CreateTable struct {
 	Text   SQLText
 	Source Source
 	Decode Coding
+	// Like is nil without LIKE SOURCE. Once Create.Inferred is set, Columns and Key include what is inferred.
+	Like *LikeSource `shape:"omitzero"`
+}
+
+// LikeSource is `LIKE SOURCE [EXCLUDE (Exclude)]`.
+type LikeSource struct {
+	Node
+	Exclude []SQLName
 }
 
 // TableColumn is `Name Type [NOT NULL] [SENSITIVE] [AS Computed]`. A computed column may omit its type.
@@ -104,8 +112,10 @@ func AsKeyedTable(def Definition) *CreateTable {
 	return nil
 }
 
-// Captured reports whether the table follows a table of PostgreSQL, and so has no DECODE.
-func (c *CreateTable) Captured() bool { return c.Source.Form == ClientPostgres && len(c.Key) > 0 }
+// Captured reports whether the table follows a table of a database, and so has no DECODE.
+func (c *CreateTable) Captured() bool {
+	return (len(c.Key) > 0 || c.Like != nil) && c.Source.Form.Traits().Captures
+}
 
 // DefKind returns KindView.
 func (*CreateView) DefKind() ident.Kind { return ident.KindView }

@@ -44,6 +44,8 @@ type ShortSide struct {
 	Payload Payload
 	// Hints explain misplaced keywords. A key may hold several, separated by spaces.
 	Hints map[string]string
+	// Mirror has the phrases of the side in CREATE MIRROR, or is nil if a mirror cannot have it.
+	Mirror *ShortSide
 }
 
 // Payload describes how a sink describes its payloads.
@@ -112,6 +114,8 @@ const (
 	ClientKafka      ClientType = "KAFKA"
 	ClientHTTP       ClientType = "HTTP"
 	ClientPostgres   ClientType = "POSTGRES"
+	ClientMySQL      ClientType = "MYSQL"
+	ClientClickHouse ClientType = "CLICKHOUSE"
 	ClientPrometheus ClientType = "PROMETHEUS"
 	ClientS3         ClientType = "S3"
 	ClientIceberg    ClientType = "ICEBERG_REST"
@@ -206,16 +210,15 @@ var ShortForms = []ShortForm{
 		Type: ClientPostgres,
 		Source: ShortSide{
 			Phrases: []Phrase{
-				external("SLOT", bundled.SlotOption), external("PUBLICATION", "publication"),
-				flag("SNAPSHOT", bundled.SnapshotOption),
+				slotPhrase, publicationPhrase, snapshotPhrase,
 				{Words: "TABLE", Operand: External, Key: bundled.TableOption, Optional: true},
 			},
-			Modes: bundled.Postgres().Source.Modes,
+			Modes:  bundled.Postgres().Source.Modes,
+			Mirror: &ShortSide{Phrases: []Phrase{slotPhrase, publicationPhrase}},
 		},
 		Sink: ShortSide{
 			Phrases: []Phrase{
-				{Words: "INSERT TO TABLE", Operand: External, Key: "table", Missing: "write INSERT TO TABLE 'name'"},
-				valuesPhrase,
+				insertPhrase, createPhrase, valuesPhrase,
 				{Words: "ON CONFLICT", Optional: true, Then: []Phrase{
 					{Operand: Columns, Key: "conflict_columns", Optional: true},
 					{Words: "DO", OneOf: []Phrase{
@@ -226,6 +229,7 @@ var ShortForms = []ShortForm{
 			},
 			Modes:   []descriptor.Mode{descriptor.Ack},
 			Payload: NoPayload,
+			Mirror:  &ShortSide{},
 			Hints: map[string]string{
 				"ENCODE":              "a table takes columns, not an encoding: write VALUES {'column' = input.field}",
 				"UPSERT MERGE UPDATE": "to upsert, write INSERT TO TABLE 'name' ON CONFLICT ('key') DO UPDATE",
@@ -234,7 +238,7 @@ var ShortForms = []ShortForm{
 		Descriptor: new(bundled.Postgres()),
 		Pooled:     true,
 	},
-	prometheusForm, s3Form, icebergForm, natsForm, mqttForm, redisForm, rabbitMQForm,
+	prometheusForm, s3Form, icebergForm, natsForm, mqttForm, redisForm, rabbitMQForm, mysqlForm, clickHouseForm,
 }
 
 // The phrases that several forms have.
@@ -286,6 +290,14 @@ var standardStreams = &CreateClient{Type: "PIPE", Descriptor: &descriptor.Descri
 func (t ClientType) HasSourceOption(name string) bool {
 	d := t.Short().Descriptor
 	return d != nil && d.Source != nil && descriptor.Find(d.Source.Options, name) != nil
+}
+
+// Traits returns the traits of the bundled connector of a type, or none.
+func (t ClientType) Traits() descriptor.Traits {
+	if d := t.Short().Descriptor; d != nil && d.Traits != nil {
+		return *d.Traits
+	}
+	return descriptor.Traits{}
 }
 
 // Short returns the short form of a type, or PluginForm if it has none.

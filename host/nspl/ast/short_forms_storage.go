@@ -66,6 +66,13 @@ var s3Form = ShortForm{
 	Descriptor: new(bundled.S3()),
 }
 
+var (
+	storagePhrase = Phrase{Words: "ON S3", Operand: StorageName}
+	catalogPhrase = Phrase{
+		Words: "CATALOG", Operand: ClientName, Missing: "name a client of TYPE ICEBERG_REST: CATALOG name",
+	}
+)
+
 // icebergForm has two clients. The catalog's is the Client of the connection, because its type
 // selects the connector.
 var icebergForm = ShortForm{
@@ -74,15 +81,20 @@ var icebergForm = ShortForm{
 		Keyword:    "ICEBERG",
 		LateClient: true,
 		Phrases: []Phrase{
-			{Words: "ON S3", Operand: StorageName},
+			storagePhrase,
 			external("TABLE", "table"),
+			createPhrase,
 			valuesPhrase,
-			{Words: "LOCATION", Operand: Quoted, Key: "location", Missing: "write LOCATION 's3://bucket/path' of the table"},
-			{Words: "CATALOG", Operand: ClientName, Missing: "name a client of TYPE ICEBERG_REST: CATALOG name"},
+			{Words: "LOCATION", Operand: Quoted, Key: "location", Optional: true},
+			catalogPhrase,
 			defaultCommit,
 		},
 		Modes:   []descriptor.Mode{descriptor.Ack},
 		Payload: NoPayload,
+		Mirror: &ShortSide{Keyword: "ICEBERG", LateClient: true, Phrases: []Phrase{
+			storagePhrase, external("NAMESPACE", NamespaceOption), catalogPhrase,
+			commitPhrase(&Literal{Kind: LiteralDuration, Int: uint64(time.Minute), Text: "1m"}, nil),
+		}},
 		Hints: map[string]string{
 			"ENCODE":         "a table takes columns, not an encoding: write VALUES {'column' = input.field}",
 			"GCS AZURE_BLOB": "GCS and AZURE_BLOB are not supported in this version; tables are stored ON S3",

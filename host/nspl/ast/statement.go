@@ -7,6 +7,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // Statement is one NSPL statement. All statements are pointers.
@@ -73,6 +74,11 @@ type Create struct {
 	// view. They are not part of the text.
 	Generated *Generated
 	Compiled  *Compiled
+	// MemberOf names the mirror that has created a table or emitter. Inferred describes the source of a table
+	// with LIKE SOURCE, and Mirror is set in a mirror. They are not part of the text.
+	MemberOf ident.Name
+	Inferred *descriptor.SourceTable
+	Mirror   *MirrorState
 }
 
 // StoredAs returns the storage name.

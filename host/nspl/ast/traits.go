@@ -30,6 +30,7 @@ var Rows = []Row{
 	row(ClassModel, write, (*Alter).traits),
 	row(ClassModel, write, data[Rebind]),
 	row[ResetIngestor](ClassModel, write),
+	row[RefreshMirror](ClassModel, write),
 	row(ClassCluster, write, func(_ *Acknowledge, t *Traits) { t.Unreleased = true }),
 	row(ClassModel, write, (*Drop).byKind),
 	row(ClassReset, write, data, func(s *ResetState, t *Traits) { t.Domain = s.Domain.Name }),

@@ -47,7 +47,14 @@ func (p *parser) encoding() ast.Coding {
 var decimalModes = []choice[string]{{"PRECISE", "PRECISE"}, {"STRING", "STRING"}, {"DOUBLE", "DOUBLE"}}
 
 // tableCoding parses what follows DECODE in a table, where DEBEZIUM takes [AVRO] [DECIMALS mode].
-func (p *parser) tableCoding() ast.Coding {
+// A table with LIKE SOURCE can also have AVRO or PROTOBUF.
+func (p *parser) tableCoding(likeSource bool) ast.Coding {
+	start := p.tok.Span.Offset
+	for _, format := range []ast.InlineFormat{ast.InlineAvro, ast.InlineProtobuf} {
+		if likeSource && p.accept(string(format)) {
+			return ast.Coding{Node: p.from(start), Format: format}
+		}
+	}
 	c := p.coding()
 	if c.Format != ast.InlineDebezium {
 		return c

@@ -53,7 +53,8 @@ func (p *parser) phraseBody(phrase ast.Phrase, start int, into settings) {
 	case ast.ClientName:
 		into.connection.Client = p.clientName(into.connection.Form)
 	case ast.StorageName:
-		into.connection.Storage = p.clientName(ast.ClientS3)
+		kind := into.connection.Form.Traits().StorageKind
+		into.connection.Storage = p.clientName(ast.ClientType(strings.ToUpper(kind)))
 	case ast.ValueMap:
 		*into.values = p.values(start)
 	case ast.Expression:

@@ -23,7 +23,7 @@ func parseCreateClient(p *parser, _ ast.Ident) created {
 		}
 		s.Plugin = s.Type != ast.ClientFile && s.Type.Short().Descriptor != nil
 	}
-	p.note("POOL", "only POSTGRES and REDIS clients have POOL SIZE, directly after the type")
+	p.note("POOL", "only POSTGRES, MYSQL and REDIS clients have POOL SIZE, directly after the type")
 	if start := p.tok.Span.Offset; s.Type.Short().Pooled && !s.Plugin && p.accept("POOL SIZE") {
 		s.Pool = p.pool(start)
 	}

@@ -64,22 +64,29 @@ func parseCreateTable(p *parser, _ ast.Ident) created {
 	}
 	p.advising(example, func() { p.expect("FROM") })
 	s.Source = p.source()
+	traits := s.Source.Form.Traits()
 	switch {
 	case s.Captured():
 		if p.is("DECODE") {
-			p.unsupported("DECODE on a PostgreSQL table with a key", "name its source instead: SNAPSHOT TABLE 'schema.table'")
+			p.unsupported("DECODE on a "+traits.SystemName+" table with a key",
+				"name its source instead: SNAPSHOT TABLE 'schema.table'")
 		}
-	case s.Source.Form == ast.ClientPostgres && s.Source.Options.Find(bundled.TableOption) != nil:
-		p.unsupportedAt(s.Source.Span, "following a PostgreSQL table without a PRIMARY KEY",
+	case traits.Captures && s.Source.Options.Find(bundled.TableOption) != nil:
+		p.unsupportedAt(s.Source.Span, "following a "+traits.SystemName+" table without a PRIMARY KEY",
 			"add PRIMARY KEY (column, ...) to the columns, as the source table has it")
 	case s.Source.Form != ast.ClientRows:
 		p.expect("DECODE")
-		s.Decode = p.tableCoding()
+		s.Decode = p.tableCoding(s.Like != nil)
 	}
 	return s
 }
 
 func (p *parser) tableElement(s *ast.CreateTable) {
+	p.expected.add("LIKE SOURCE", groupNone)
+	if p.is("LIKE") && p.peek().IsWord("SOURCE") {
+		p.likeSource(s)
+		return
+	}
 	p.expected.add("PRIMARY KEY", groupNone)
 	if p.acceptPrimaryKey(s) {
 		s.Key = p.sqlNames()
@@ -95,6 +102,19 @@ func (p *parser) tableElement(s *ast.CreateTable) {
 		p.unsupported("a second WATERMARK", "a table has one event time; remove one of the clauses")
 	}
 	s.Watermark = p.watermark()
+}
+
+func (p *parser) likeSource(s *ast.CreateTable) {
+	if s.Like != nil {
+		p.unsupported("a second LIKE SOURCE", "remove it")
+	}
+	start := p.tok.Span.Offset
+	p.expect("LIKE SOURCE")
+	s.Like = &ast.LikeSource{}
+	if p.accept("EXCLUDE") {
+		s.Like.Exclude = p.sqlNames()
+	}
+	s.Like.Node = p.from(start)
 }
 
 // acceptPrimaryKey consumes the keywords PRIMARY KEY if they follow.

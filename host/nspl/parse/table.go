@@ -19,6 +19,7 @@ var statements = withKeywordStatements(append(alterations(), []choice[statementF
 	{"ACKNOWLEDGE", statementForm{parseAcknowledge}},
 	{"ALTER CLUSTER", statementForm{parseAlterCluster}},
 	{"ALTER DOMAIN", statementForm{parseAlterDomain}},
+	{"ALTER MIRROR", statementForm{parseRefreshMirror}},
 	{"ALTER USER", statementForm{parseAlterUser}},
 	{"BACKUP", statementForm{parseBackup}},
 	{"CORDON NODE", statementForm{changeNode(ast.CordonNode)}},
@@ -72,6 +73,7 @@ var creations = append([]choice[creation]{
 	{"TABLE", creation{ident.KindTable, parseCreateTable}},
 	{"VIEW", creation{ident.KindView, parseCreateView}},
 	{"MATERIALIZED VIEW", creation{ident.KindView, parseCreateMaterializedView}},
+	{"MIRROR", creation{ident.KindMirror, parseCreateMirror}},
 	{"PLACEMENT", creation{ident.KindPlacement, parseCreatePlacement}},
 }, nodeCreations()...)
 
@@ -81,13 +83,13 @@ var definedKinds = append(withNodes(
 	ident.KindDomain, ident.KindResource, ident.KindSchema, ident.KindWireJSON, ident.KindWireCSV, ident.KindWireAvro,
 	ident.KindWireCBOR,
 	ident.KindCodec, ident.KindBranch, ident.KindRelay, ident.KindClient, ident.KindVhost, ident.KindEndpoint,
-	ident.KindHashMap, ident.KindUDF, ident.KindTable, ident.KindView,
+	ident.KindHashMap, ident.KindUDF, ident.KindMirror, ident.KindTable, ident.KindView,
 ), ident.KindPlacement)
 
 // describedKinds are the kinds that DESCRIBE knows.
 var describedKinds = withNodes(
 	ident.KindRelay, ident.KindResource, ident.KindEndpoint, ident.KindHashMap, ident.KindUDF, ident.KindPlacement,
-	ident.KindTable, ident.KindView,
+	ident.KindTable, ident.KindView, ident.KindMirror,
 )
 
 func kindTable(kinds ...ident.Kind) []choice[ident.Kind] {

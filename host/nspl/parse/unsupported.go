@@ -9,15 +9,16 @@ import (
 )
 
 // unsupportedKinds are the systems that NSPL has a keyword for and this version has no connector for.
-var unsupportedKinds = wordSet(`AZURE_BLOB CLICKHOUSE GCS MONGODB MYSQL OTEL PULSAR SENTRY SQS SYSLOG WEBSOCKETS ZEROMQ`)
+var unsupportedKinds = wordSet(`AZURE_BLOB GCS MONGODB OTEL PULSAR SENTRY SQS SYSLOG WEBSOCKETS ZEROMQ`)
 
 // wrongPlace explains forms that exist, but not in the place where they stand.
 var wrongPlace = map[[2]string]string{
-	{"a source", "ICEBERG"}:  "ICEBERG is a sink only; read Parquet files with FROM S3",
-	{"a client", "ICEBERG"}:  "TO ICEBERG takes two clients, of TYPE S3 and TYPE ICEBERG_REST",
-	{"a sink", "PROMETHEUS"}: "PROMETHEUS is a source only",
-	{"a sink", "ENDPOINT"}:   "an endpoint receives requests; send them with TO HTTP client",
-	{"a client", "ENDPOINT"}: "an endpoint needs no client: CREATE VHOST, CREATE ENDPOINT, then FROM ENDPOINT name",
+	{"a source", "ICEBERG"}:    "ICEBERG is a sink only; read Parquet files with FROM S3",
+	{"a client", "ICEBERG"}:    "TO ICEBERG takes two clients, of TYPE S3 and TYPE ICEBERG_REST",
+	{"a source", "CLICKHOUSE"}: "CLICKHOUSE is a sink only",
+	{"a sink", "PROMETHEUS"}:   "PROMETHEUS is a source only",
+	{"a sink", "ENDPOINT"}:     "an endpoint receives requests; send them with TO HTTP client",
+	{"a client", "ENDPOINT"}:   "an endpoint needs no client: CREATE VHOST, CREATE ENDPOINT, then FROM ENDPOINT name",
 }
 
 // rejectUnsupported fails if the current token names a system that cannot be used as role, which

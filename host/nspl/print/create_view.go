@@ -44,3 +44,23 @@ func (p *printer) createView(s *ast.CreateView) {
 	p.line(0, head+" AS")
 	p.line(2, s.Query.Text.Value)
 }
+
+func (p *printer) createMirror(s *ast.CreateMirror) {
+	p.line(0, "CREATE MIRROR "+name(s.Name))
+	p.connection("FROM ", s.Source, *s.Source.Form.Short().Source.Mirror, ast.Values{})
+	p.globs("TABLES", s.Tables)
+	p.globs("EXCEPT", s.Except)
+	if s.Target != nil {
+		p.connection("TO ", *s.Target, *s.Target.Form.Short().Sink.Mirror, ast.Values{})
+	}
+}
+
+func (p *printer) globs(keyword string, globs []ast.Text) {
+	var items []string
+	for _, glob := range globs {
+		items = append(items, text(glob.Value))
+	}
+	if len(items) > 0 {
+		p.line(2, keyword+" ("+strings.Join(items, ", ")+")")
+	}
+}

@@ -53,6 +53,8 @@ func write(stmt ast.Statement, p *printer) string {
 		p.createTable(s)
 	case *ast.CreateView:
 		p.createView(s)
+	case *ast.CreateMirror:
+		p.createMirror(s)
 	case *ast.QueryStatement:
 		p.line(0, s.Query.Text.Value+format(s.Format))
 	case ast.Definition:
@@ -84,6 +86,8 @@ func (p *printer) command(stmt ast.Statement) {
 		p.line(0, "ACKNOWLEDGE "+s.Kind.String()+" "+name(s.Name))
 	case *ast.ResetIngestor:
 		p.line(0, "RESET INGESTOR "+name(s.Name))
+	case *ast.RefreshMirror:
+		p.line(0, "ALTER MIRROR "+name(s.Name)+" REFRESH")
 	case *ast.AlterUser:
 		p.line(0, "ALTER USER "+name(s.Name))
 		p.password(s.Password)

@@ -61,6 +61,11 @@ type Notice struct {
 	Layouts []LayoutRun
 	// Progress lists the rows of the next batch that carry only a position, in ascending order.
 	Progress []uint32
+	// Continued has pairs (from, to) that delimit the rows of the next batch after which their transaction
+	// continues.
+	Continued []uint32
+	// Loading and Loaded have the numbers of the tables whose snapshot is running, or has ended.
+	Loading, Loaded []uint32
 	// Withdrawn lists rejected positions that will not be redelivered.
 	Withdrawn [][]byte
 	// CaughtUp lists the partitions that have no rows after those delivered so far, until their next row.

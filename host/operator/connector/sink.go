@@ -47,6 +47,10 @@ type SinkPlan struct {
 	// ExpectedToken, if set, returns the last token that is known to be committed. The session calls
 	// it on its own goroutine whenever it opens the sink.
 	ExpectedToken func() string
+	// Target is nil without CREATE IF MISSING. The session sets its MayCreate whenever it opens the sink: to
+	// false if Written, which may be nil, returns true. Written is called on the session's goroutine.
+	Target  *descriptor.TargetTable
+	Written func() bool
 }
 
 // Schema returns the schema of the batches of the sink: id, payload, the Values and, if they are
@@ -90,6 +94,8 @@ type SinkAnswer struct {
 	FirstID, LastID uint64
 	// Rejected is empty for delivered payloads; otherwise the record-specific reason.
 	Rejected string
+	// Nulled, if not empty, says which value of each delivered payload the sink has replaced with null.
+	Nulled string
 }
 
 // SinkEvents receives what a sink reports.

@@ -167,6 +167,7 @@ func (e *Emitter) sinkPlan() connector.SinkPlan {
 	plan := connector.SinkPlan{
 		Emitter: e.plan.Ref, Kind: s.Kind, Client: e.plan.Client.Config, Options: s.Options, Lease: e.config.Lease,
 		ID:     e.config.ID,
+		Target: s.Target,
 		Format: s.Format, Values: s.Values, Headers: s.Headers, Mode: s.Mode, Window: s.Window, AckTimeout: s.AckTimeout,
 	}
 	if c := e.plan.Client; c.PoolMax > 0 {

@@ -32,6 +32,17 @@ func addrOption(help string) descriptor.Option {
 // instancesOption is the number of instances of a parallel source.
 var instancesOption = descriptor.Option{Name: descriptor.Instances, Type: descriptor.TypeUint, Default: "1", Min: 1, Max: 64}
 
+// The options of sinks that write to a table. The host sets the first two for descriptor.ChangesUpserted.
+var (
+	upsertOption = descriptor.Option{Name: "on_conflict", Type: descriptor.TypeString, OneOf: "update"}
+	keyOption    = descriptor.Option{
+		Name: "conflict_columns", Type: descriptor.TypeString, Help: "JSON array of column names",
+	}
+	createOption = descriptor.Option{
+		Name: descriptor.CreateIfMissing, Type: descriptor.TypeBool, Help: "create the table, and add missing columns",
+	}
+)
+
 // commitOptions appends the options of COMMIT EACH .. MAX SIZE.
 func commitOptions(options ...descriptor.Option) []descriptor.Option {
 	return append(options,

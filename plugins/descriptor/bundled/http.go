@@ -11,7 +11,7 @@ func HTTP() descriptor.Descriptor {
 		Protocol: protocol,
 		Builtin:  true,
 		Rules:    httpRules(),
-		Traits:   &descriptor.Traits{Live: true, HTTPSink: true},
+		Traits:   &descriptor.Traits{Live: true, HTTPSink: true, LowerCaseHeaders: true},
 		Client: withTLS(
 			descriptor.Option{
 				Name: "endpoint", Type: descriptor.TypeString, Required: true,
@@ -53,7 +53,7 @@ func Endpoint() descriptor.Descriptor {
 		Kind:     "endpoint",
 		Protocol: protocol,
 		Builtin:  true,
-		Traits:   &descriptor.Traits{Live: true},
+		Traits:   &descriptor.Traits{Live: true, LowerCaseHeaders: true},
 		Client: []descriptor.Option{
 			{Name: "domain", Type: descriptor.TypeString, Required: true},
 			{Name: "endpoint", Type: descriptor.TypeString, Required: true},

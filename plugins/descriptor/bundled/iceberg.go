@@ -34,17 +34,20 @@ func Iceberg() descriptor.Descriptor {
 		client = append(client, o)
 	}
 	return descriptor.Descriptor{
-		Kind:        "iceberg_rest",
-		Protocol:    protocol,
-		Builtin:     true,
-		Rules:       icebergRules(),
-		Traits:      &descriptor.Traits{Changes: descriptor.ChangesRejected, SystemName: "Iceberg"},
+		Kind:     "iceberg_rest",
+		Protocol: protocol,
+		Builtin:  true,
+		Rules:    icebergRules(),
+		Traits: &descriptor.Traits{
+			Changes: descriptor.ChangesRejected, SystemName: "Iceberg", Dates: true, StorageKind: "s3",
+		},
 		Client:      client,
 		Environment: AWSEnvironment(),
 		Sink: &descriptor.Sink{
 			Options: commitOptions(
 				descriptor.Option{Name: "table", Type: text, Required: true, Help: "namespace.table"},
-				descriptor.Option{Name: "location", Type: text, Required: true, Help: "s3://bucket/path of the table"},
+				descriptor.Option{Name: "location", Type: text, Help: "s3://bucket/path of the table"},
+				upsertOption, keyOption, createOption,
 			),
 			AnyValues: true,
 			Tokens:    true,

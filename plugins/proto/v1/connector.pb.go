@@ -1345,7 +1345,12 @@ type Notice struct {
 	// If present, replaces the status of a source that captures the changes of a database.
 	Capture *CaptureStatus `protobuf:"bytes,25,opt,name=capture,proto3" json:"capture,omitempty"`
 	// The names in unread that leave out no complete record, and so make no table incomplete.
-	Harmless      []string `protobuf:"bytes,26,rep,name=harmless,proto3" json:"harmless,omitempty"`
+	Harmless []string `protobuf:"bytes,26,rep,name=harmless,proto3" json:"harmless,omitempty"`
+	// Pairs (from, to) that delimit the rows of the next batch after which their transaction continues.
+	Continued []uint32 `protobuf:"varint,27,rep,packed,name=continued,proto3" json:"continued,omitempty"`
+	// The numbers of the tables whose snapshot is running, and of those whose snapshot has ended.
+	Loading       []uint32 `protobuf:"varint,28,rep,packed,name=loading,proto3" json:"loading,omitempty"`
+	Loaded        []uint32 `protobuf:"varint,29,rep,packed,name=loaded,proto3" json:"loaded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1562,12 +1567,35 @@ func (x *Notice) GetHarmless() []string {
 	return nil
 }
 
+func (x *Notice) GetContinued() []uint32 {
+	if x != nil {
+		return x.Continued
+	}
+	return nil
+}
+
+func (x *Notice) GetLoading() []uint32 {
+	if x != nil {
+		return x.Loading
+	}
+	return nil
+}
+
+func (x *Notice) GetLoaded() []uint32 {
+	if x != nil {
+		return x.Loaded
+	}
+	return nil
+}
+
 // CaptureStatus describes a source that reads the log of a database.
 type CaptureStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The size of the log that the server keeps for the source, or -1 if it is unknown.
 	RetainedBytes int64               `protobuf:"varint,1,opt,name=retained_bytes,json=retainedBytes,proto3" json:"retained_bytes,omitempty"`
 	Snapshots     []*SnapshotProgress `protobuf:"bytes,2,rep,name=snapshots,proto3" json:"snapshots,omitempty"`
+	// Changes whenever the result of Describe does.
+	CatalogHash   string `protobuf:"bytes,3,opt,name=catalog_hash,json=catalogHash,proto3" json:"catalog_hash,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1614,6 +1642,13 @@ func (x *CaptureStatus) GetSnapshots() []*SnapshotProgress {
 		return x.Snapshots
 	}
 	return nil
+}
+
+func (x *CaptureStatus) GetCatalogHash() string {
+	if x != nil {
+		return x.CatalogHash
+	}
+	return ""
 }
 
 // SnapshotProgress says how many of the existing rows of a table have been read.
@@ -1771,6 +1806,8 @@ type OpenSinkRequest struct {
 	ExactlyOnce bool `protobuf:"varint,13,opt,name=exactly_once,json=exactlyOnce,proto3" json:"exactly_once,omitempty"`
 	// The last token that the host knows to be committed, if any.
 	ExpectedToken []byte `protobuf:"bytes,14,opt,name=expected_token,json=expectedToken,proto3" json:"expected_token,omitempty"`
+	// With the option create_if_missing: a descriptor.TargetTable as JSON.
+	Target []byte `protobuf:"bytes,15,opt,name=target,proto3" json:"target,omitempty"`
 	// The end of the lease, in ns of CLOCK_BOOTTIME; 0: there is no lease.
 	Lease         int64 `protobuf:"varint,20,opt,name=lease,proto3" json:"lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1901,6 +1938,13 @@ func (x *OpenSinkRequest) GetExactlyOnce() bool {
 func (x *OpenSinkRequest) GetExpectedToken() []byte {
 	if x != nil {
 		return x.ExpectedToken
+	}
+	return nil
+}
+
+func (x *OpenSinkRequest) GetTarget() []byte {
+	if x != nil {
+		return x.Target
 	}
 	return nil
 }
@@ -2290,6 +2334,120 @@ func (x *CloseReply) GetFailure() string {
 	return ""
 }
 
+type DescribeRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Client  map[string]string      `protobuf:"bytes,1,rep,name=client,proto3" json:"client,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Options map[string]string      `protobuf:"bytes,2,rep,name=options,proto3" json:"options,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The name of the format after DECODE, or empty.
+	Format        string `protobuf:"bytes,3,opt,name=format,proto3" json:"format,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeRequest) Reset() {
+	*x = DescribeRequest{}
+	mi := &file_connector_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeRequest) ProtoMessage() {}
+
+func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_connector_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeRequest.ProtoReflect.Descriptor instead.
+func (*DescribeRequest) Descriptor() ([]byte, []int) {
+	return file_connector_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *DescribeRequest) GetClient() map[string]string {
+	if x != nil {
+		return x.Client
+	}
+	return nil
+}
+
+func (x *DescribeRequest) GetOptions() map[string]string {
+	if x != nil {
+		return x.Options
+	}
+	return nil
+}
+
+func (x *DescribeRequest) GetFormat() string {
+	if x != nil {
+		return x.Format
+	}
+	return ""
+}
+
+type DescribeReply struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Refusal *Refusal               `protobuf:"bytes,1,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	// A descriptor.Catalog as JSON.
+	Catalog       []byte `protobuf:"bytes,2,opt,name=catalog,proto3" json:"catalog,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DescribeReply) Reset() {
+	*x = DescribeReply{}
+	mi := &file_connector_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DescribeReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DescribeReply) ProtoMessage() {}
+
+func (x *DescribeReply) ProtoReflect() protoreflect.Message {
+	mi := &file_connector_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DescribeReply.ProtoReflect.Descriptor instead.
+func (*DescribeReply) Descriptor() ([]byte, []int) {
+	return file_connector_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *DescribeReply) GetRefusal() *Refusal {
+	if x != nil {
+		return x.Refusal
+	}
+	return nil
+}
+
+func (x *DescribeReply) GetCatalog() []byte {
+	if x != nil {
+		return x.Catalog
+	}
+	return nil
+}
+
 type PingRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2298,7 +2456,7 @@ type PingRequest struct {
 
 func (x *PingRequest) Reset() {
 	*x = PingRequest{}
-	mi := &file_connector_proto_msgTypes[25]
+	mi := &file_connector_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2310,7 +2468,7 @@ func (x *PingRequest) String() string {
 func (*PingRequest) ProtoMessage() {}
 
 func (x *PingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[25]
+	mi := &file_connector_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2323,7 +2481,7 @@ func (x *PingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingRequest.ProtoReflect.Descriptor instead.
 func (*PingRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{25}
+	return file_connector_proto_rawDescGZIP(), []int{27}
 }
 
 type PingReply struct {
@@ -2334,7 +2492,7 @@ type PingReply struct {
 
 func (x *PingReply) Reset() {
 	*x = PingReply{}
-	mi := &file_connector_proto_msgTypes[26]
+	mi := &file_connector_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2346,7 +2504,7 @@ func (x *PingReply) String() string {
 func (*PingReply) ProtoMessage() {}
 
 func (x *PingReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[26]
+	mi := &file_connector_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2359,7 +2517,7 @@ func (x *PingReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingReply.ProtoReflect.Descriptor instead.
 func (*PingReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{26}
+	return file_connector_proto_rawDescGZIP(), []int{28}
 }
 
 type StopRequest struct {
@@ -2370,7 +2528,7 @@ type StopRequest struct {
 
 func (x *StopRequest) Reset() {
 	*x = StopRequest{}
-	mi := &file_connector_proto_msgTypes[27]
+	mi := &file_connector_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2382,7 +2540,7 @@ func (x *StopRequest) String() string {
 func (*StopRequest) ProtoMessage() {}
 
 func (x *StopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[27]
+	mi := &file_connector_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2395,7 +2553,7 @@ func (x *StopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopRequest.ProtoReflect.Descriptor instead.
 func (*StopRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{27}
+	return file_connector_proto_rawDescGZIP(), []int{29}
 }
 
 type StopReply struct {
@@ -2406,7 +2564,7 @@ type StopReply struct {
 
 func (x *StopReply) Reset() {
 	*x = StopReply{}
-	mi := &file_connector_proto_msgTypes[28]
+	mi := &file_connector_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2418,7 +2576,7 @@ func (x *StopReply) String() string {
 func (*StopReply) ProtoMessage() {}
 
 func (x *StopReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[28]
+	mi := &file_connector_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2431,7 +2589,7 @@ func (x *StopReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopReply.ProtoReflect.Descriptor instead.
 func (*StopReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{28}
+	return file_connector_proto_rawDescGZIP(), []int{30}
 }
 
 var File_connector_proto protoreflect.FileDescriptor
@@ -2574,7 +2732,7 @@ const file_connector_proto_rawDesc = "" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x1a\n" +
 	"\bidentity\x18\x03 \x01(\fR\bidentity\x12\x1a\n" +
-	"\bposition\x18\x04 \x01(\fR\bposition\"\xda\b\n" +
+	"\bposition\x18\x04 \x01(\fR\bposition\"\xaa\t\n" +
 	"\x06Notice\x12\x18\n" +
 	"\askipped\x18\x01 \x01(\x04R\askipped\x12\x1e\n" +
 	"\n" +
@@ -2609,7 +2767,10 @@ const file_connector_proto_rawDesc = "" +
 	"\x04gaps\x18\x17 \x03(\v2\x15.nervix.plugin.v1.GapR\x04gaps\x12\x1a\n" +
 	"\bidentity\x18\x18 \x01(\fR\bidentity\x129\n" +
 	"\acapture\x18\x19 \x01(\v2\x1f.nervix.plugin.v1.CaptureStatusR\acapture\x12\x1a\n" +
-	"\bharmless\x18\x1a \x03(\tR\bharmless\x1a9\n" +
+	"\bharmless\x18\x1a \x03(\tR\bharmless\x12\x1c\n" +
+	"\tcontinued\x18\x1b \x03(\rR\tcontinued\x12\x18\n" +
+	"\aloading\x18\x1c \x03(\rR\aloading\x12\x16\n" +
+	"\x06loaded\x18\x1d \x03(\rR\x06loaded\x1a9\n" +
 	"\vUnreadEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a6\n" +
@@ -2619,10 +2780,11 @@ const file_connector_proto_rawDesc = "" +
 	"\n" +
 	"_transientB\x13\n" +
 	"\x11_backlog_payloadsB\x10\n" +
-	"\x0e_backlog_bytes\"x\n" +
+	"\x0e_backlog_bytes\"\x9b\x01\n" +
 	"\rCaptureStatus\x12%\n" +
 	"\x0eretained_bytes\x18\x01 \x01(\x03R\rretainedBytes\x12@\n" +
-	"\tsnapshots\x18\x02 \x03(\v2\".nervix.plugin.v1.SnapshotProgressR\tsnapshots\"\x91\x01\n" +
+	"\tsnapshots\x18\x02 \x03(\v2\".nervix.plugin.v1.SnapshotProgressR\tsnapshots\x12!\n" +
+	"\fcatalog_hash\x18\x03 \x01(\tR\vcatalogHash\"\x91\x01\n" +
 	"\x10SnapshotProgress\x12\x14\n" +
 	"\x05table\x18\x01 \x01(\tR\x05table\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
@@ -2631,7 +2793,7 @@ const file_connector_proto_rawDesc = "" +
 	"\x06detail\x18\x05 \x01(\tR\x06detail\"7\n" +
 	"\x03Gap\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x18\n" +
-	"\arecords\x18\x02 \x01(\x04R\arecords\"\x9d\x05\n" +
+	"\arecords\x18\x02 \x01(\x04R\arecords\"\xb5\x05\n" +
 	"\x0fOpenSinkRequest\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\rR\achannel\x12E\n" +
 	"\x06client\x18\x02 \x03(\v2-.nervix.plugin.v1.OpenSinkRequest.ClientEntryR\x06client\x12H\n" +
@@ -2648,7 +2810,8 @@ const file_connector_proto_rawDesc = "" +
 	"\x04pool\x18\v \x01(\tR\x04pool\x12\x19\n" +
 	"\bpool_max\x18\f \x01(\x04R\apoolMax\x12!\n" +
 	"\fexactly_once\x18\r \x01(\bR\vexactlyOnce\x12%\n" +
-	"\x0eexpected_token\x18\x0e \x01(\fR\rexpectedToken\x12\x14\n" +
+	"\x0eexpected_token\x18\x0e \x01(\fR\rexpectedToken\x12\x16\n" +
+	"\x06target\x18\x0f \x01(\fR\x06target\x12\x14\n" +
 	"\x05lease\x18\x14 \x01(\x03R\x05lease\x1a9\n" +
 	"\vClientEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -2679,11 +2842,24 @@ const file_connector_proto_rawDesc = "" +
 	"after_last\x18\x02 \x01(\bR\tafterLast\"&\n" +
 	"\n" +
 	"CloseReply\x12\x18\n" +
-	"\afailure\x18\x01 \x01(\tR\afailure\"\r\n" +
+	"\afailure\x18\x01 \x01(\tR\afailure\"\xb1\x02\n" +
+	"\x0fDescribeRequest\x12E\n" +
+	"\x06client\x18\x01 \x03(\v2-.nervix.plugin.v1.DescribeRequest.ClientEntryR\x06client\x12H\n" +
+	"\aoptions\x18\x02 \x03(\v2..nervix.plugin.v1.DescribeRequest.OptionsEntryR\aoptions\x12\x16\n" +
+	"\x06format\x18\x03 \x01(\tR\x06format\x1a9\n" +
+	"\vClientEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
+	"\fOptionsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"^\n" +
+	"\rDescribeReply\x123\n" +
+	"\arefusal\x18\x01 \x01(\v2\x19.nervix.plugin.v1.RefusalR\arefusal\x12\x18\n" +
+	"\acatalog\x18\x02 \x01(\fR\acatalog\"\r\n" +
 	"\vPingRequest\"\v\n" +
 	"\tPingReply\"\r\n" +
 	"\vStopRequest\"\v\n" +
-	"\tStopReply2\x9d\x04\n" +
+	"\tStopReply2\xed\x04\n" +
 	"\tConnector\x12Q\n" +
 	"\tConfigure\x12\".nervix.plugin.v1.ConfigureRequest\x1a .nervix.plugin.v1.ConfigureReply\x12T\n" +
 	"\n" +
@@ -2692,7 +2868,8 @@ const file_connector_proto_rawDesc = "" +
 	"\x06Reject\x12\x1f.nervix.plugin.v1.RejectRequest\x1a\x1d.nervix.plugin.v1.RejectReply\x12E\n" +
 	"\x05Close\x12\x1e.nervix.plugin.v1.CloseRequest\x1a\x1c.nervix.plugin.v1.CloseReply\x12B\n" +
 	"\x04Ping\x12\x1d.nervix.plugin.v1.PingRequest\x1a\x1b.nervix.plugin.v1.PingReply\x12B\n" +
-	"\x04Stop\x12\x1d.nervix.plugin.v1.StopRequest\x1a\x1b.nervix.plugin.v1.StopReplyB7Z5github.com/nervix-go/nervix/plugins/proto/v1;pluginv1b\x06proto3"
+	"\x04Stop\x12\x1d.nervix.plugin.v1.StopRequest\x1a\x1b.nervix.plugin.v1.StopReply\x12N\n" +
+	"\bDescribe\x12!.nervix.plugin.v1.DescribeRequest\x1a\x1f.nervix.plugin.v1.DescribeReplyB7Z5github.com/nervix-go/nervix/plugins/proto/v1;pluginv1b\x06proto3"
 
 var (
 	file_connector_proto_rawDescOnce sync.Once
@@ -2707,7 +2884,7 @@ func file_connector_proto_rawDescGZIP() []byte {
 }
 
 var file_connector_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_connector_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_connector_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_connector_proto_goTypes = []any{
 	(Control_Intake)(0),       // 0: nervix.plugin.v1.Control.Intake
 	(*ConfigureRequest)(nil),  // 1: nervix.plugin.v1.ConfigureRequest
@@ -2735,21 +2912,25 @@ var file_connector_proto_goTypes = []any{
 	(*RejectReply)(nil),       // 23: nervix.plugin.v1.RejectReply
 	(*CloseRequest)(nil),      // 24: nervix.plugin.v1.CloseRequest
 	(*CloseReply)(nil),        // 25: nervix.plugin.v1.CloseReply
-	(*PingRequest)(nil),       // 26: nervix.plugin.v1.PingRequest
-	(*PingReply)(nil),         // 27: nervix.plugin.v1.PingReply
-	(*StopRequest)(nil),       // 28: nervix.plugin.v1.StopRequest
-	(*StopReply)(nil),         // 29: nervix.plugin.v1.StopReply
-	nil,                       // 30: nervix.plugin.v1.OpenSourceRequest.ClientEntry
-	nil,                       // 31: nervix.plugin.v1.OpenSourceRequest.OptionsEntry
-	nil,                       // 32: nervix.plugin.v1.OpenSourceReply.ConstantsEntry
-	nil,                       // 33: nervix.plugin.v1.Notice.UnreadEntry
-	nil,                       // 34: nervix.plugin.v1.Notice.LagEntry
-	nil,                       // 35: nervix.plugin.v1.OpenSinkRequest.ClientEntry
-	nil,                       // 36: nervix.plugin.v1.OpenSinkRequest.OptionsEntry
+	(*DescribeRequest)(nil),   // 26: nervix.plugin.v1.DescribeRequest
+	(*DescribeReply)(nil),     // 27: nervix.plugin.v1.DescribeReply
+	(*PingRequest)(nil),       // 28: nervix.plugin.v1.PingRequest
+	(*PingReply)(nil),         // 29: nervix.plugin.v1.PingReply
+	(*StopRequest)(nil),       // 30: nervix.plugin.v1.StopRequest
+	(*StopReply)(nil),         // 31: nervix.plugin.v1.StopReply
+	nil,                       // 32: nervix.plugin.v1.OpenSourceRequest.ClientEntry
+	nil,                       // 33: nervix.plugin.v1.OpenSourceRequest.OptionsEntry
+	nil,                       // 34: nervix.plugin.v1.OpenSourceReply.ConstantsEntry
+	nil,                       // 35: nervix.plugin.v1.Notice.UnreadEntry
+	nil,                       // 36: nervix.plugin.v1.Notice.LagEntry
+	nil,                       // 37: nervix.plugin.v1.OpenSinkRequest.ClientEntry
+	nil,                       // 38: nervix.plugin.v1.OpenSinkRequest.OptionsEntry
+	nil,                       // 39: nervix.plugin.v1.DescribeRequest.ClientEntry
+	nil,                       // 40: nervix.plugin.v1.DescribeRequest.OptionsEntry
 }
 var file_connector_proto_depIdxs = []int32{
-	30, // 0: nervix.plugin.v1.OpenSourceRequest.client:type_name -> nervix.plugin.v1.OpenSourceRequest.ClientEntry
-	31, // 1: nervix.plugin.v1.OpenSourceRequest.options:type_name -> nervix.plugin.v1.OpenSourceRequest.OptionsEntry
+	32, // 0: nervix.plugin.v1.OpenSourceRequest.client:type_name -> nervix.plugin.v1.OpenSourceRequest.ClientEntry
+	33, // 1: nervix.plugin.v1.OpenSourceRequest.options:type_name -> nervix.plugin.v1.OpenSourceRequest.OptionsEntry
 	13, // 2: nervix.plugin.v1.OpenSourceRequest.partitions:type_name -> nervix.plugin.v1.Partition
 	20, // 3: nervix.plugin.v1.OpenSourceRequest.format:type_name -> nervix.plugin.v1.Format
 	9,  // 4: nervix.plugin.v1.OpenSourceRequest.quiesce:type_name -> nervix.plugin.v1.Quiesce
@@ -2759,42 +2940,47 @@ var file_connector_proto_depIdxs = []int32{
 	13, // 8: nervix.plugin.v1.OpenSourceRequest.history:type_name -> nervix.plugin.v1.Partition
 	13, // 9: nervix.plugin.v1.Handover.partitions:type_name -> nervix.plugin.v1.Partition
 	3,  // 10: nervix.plugin.v1.OpenSourceReply.refusal:type_name -> nervix.plugin.v1.Refusal
-	32, // 11: nervix.plugin.v1.OpenSourceReply.constants:type_name -> nervix.plugin.v1.OpenSourceReply.ConstantsEntry
+	34, // 11: nervix.plugin.v1.OpenSourceReply.constants:type_name -> nervix.plugin.v1.OpenSourceReply.ConstantsEntry
 	13, // 12: nervix.plugin.v1.OpenSourceReply.partitions:type_name -> nervix.plugin.v1.Partition
 	0,  // 13: nervix.plugin.v1.Control.intake:type_name -> nervix.plugin.v1.Control.Intake
 	12, // 14: nervix.plugin.v1.Control.failures:type_name -> nervix.plugin.v1.Failure
 	8,  // 15: nervix.plugin.v1.Control.assignment:type_name -> nervix.plugin.v1.Assignment
 	13, // 16: nervix.plugin.v1.Notice.partitions:type_name -> nervix.plugin.v1.Partition
-	33, // 17: nervix.plugin.v1.Notice.unread:type_name -> nervix.plugin.v1.Notice.UnreadEntry
-	34, // 18: nervix.plugin.v1.Notice.lag:type_name -> nervix.plugin.v1.Notice.LagEntry
+	35, // 17: nervix.plugin.v1.Notice.unread:type_name -> nervix.plugin.v1.Notice.UnreadEntry
+	36, // 18: nervix.plugin.v1.Notice.lag:type_name -> nervix.plugin.v1.Notice.LagEntry
 	7,  // 19: nervix.plugin.v1.Notice.claims:type_name -> nervix.plugin.v1.Claims
 	17, // 20: nervix.plugin.v1.Notice.gaps:type_name -> nervix.plugin.v1.Gap
 	15, // 21: nervix.plugin.v1.Notice.capture:type_name -> nervix.plugin.v1.CaptureStatus
 	16, // 22: nervix.plugin.v1.CaptureStatus.snapshots:type_name -> nervix.plugin.v1.SnapshotProgress
-	35, // 23: nervix.plugin.v1.OpenSinkRequest.client:type_name -> nervix.plugin.v1.OpenSinkRequest.ClientEntry
-	36, // 24: nervix.plugin.v1.OpenSinkRequest.options:type_name -> nervix.plugin.v1.OpenSinkRequest.OptionsEntry
+	37, // 23: nervix.plugin.v1.OpenSinkRequest.client:type_name -> nervix.plugin.v1.OpenSinkRequest.ClientEntry
+	38, // 24: nervix.plugin.v1.OpenSinkRequest.options:type_name -> nervix.plugin.v1.OpenSinkRequest.OptionsEntry
 	20, // 25: nervix.plugin.v1.OpenSinkRequest.format:type_name -> nervix.plugin.v1.Format
 	21, // 26: nervix.plugin.v1.OpenSinkRequest.values:type_name -> nervix.plugin.v1.Column
 	3,  // 27: nervix.plugin.v1.OpenSinkReply.refusal:type_name -> nervix.plugin.v1.Refusal
-	1,  // 28: nervix.plugin.v1.Connector.Configure:input_type -> nervix.plugin.v1.ConfigureRequest
-	4,  // 29: nervix.plugin.v1.Connector.OpenSource:input_type -> nervix.plugin.v1.OpenSourceRequest
-	18, // 30: nervix.plugin.v1.Connector.OpenSink:input_type -> nervix.plugin.v1.OpenSinkRequest
-	22, // 31: nervix.plugin.v1.Connector.Reject:input_type -> nervix.plugin.v1.RejectRequest
-	24, // 32: nervix.plugin.v1.Connector.Close:input_type -> nervix.plugin.v1.CloseRequest
-	26, // 33: nervix.plugin.v1.Connector.Ping:input_type -> nervix.plugin.v1.PingRequest
-	28, // 34: nervix.plugin.v1.Connector.Stop:input_type -> nervix.plugin.v1.StopRequest
-	2,  // 35: nervix.plugin.v1.Connector.Configure:output_type -> nervix.plugin.v1.ConfigureReply
-	10, // 36: nervix.plugin.v1.Connector.OpenSource:output_type -> nervix.plugin.v1.OpenSourceReply
-	19, // 37: nervix.plugin.v1.Connector.OpenSink:output_type -> nervix.plugin.v1.OpenSinkReply
-	23, // 38: nervix.plugin.v1.Connector.Reject:output_type -> nervix.plugin.v1.RejectReply
-	25, // 39: nervix.plugin.v1.Connector.Close:output_type -> nervix.plugin.v1.CloseReply
-	27, // 40: nervix.plugin.v1.Connector.Ping:output_type -> nervix.plugin.v1.PingReply
-	29, // 41: nervix.plugin.v1.Connector.Stop:output_type -> nervix.plugin.v1.StopReply
-	35, // [35:42] is the sub-list for method output_type
-	28, // [28:35] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	39, // 28: nervix.plugin.v1.DescribeRequest.client:type_name -> nervix.plugin.v1.DescribeRequest.ClientEntry
+	40, // 29: nervix.plugin.v1.DescribeRequest.options:type_name -> nervix.plugin.v1.DescribeRequest.OptionsEntry
+	3,  // 30: nervix.plugin.v1.DescribeReply.refusal:type_name -> nervix.plugin.v1.Refusal
+	1,  // 31: nervix.plugin.v1.Connector.Configure:input_type -> nervix.plugin.v1.ConfigureRequest
+	4,  // 32: nervix.plugin.v1.Connector.OpenSource:input_type -> nervix.plugin.v1.OpenSourceRequest
+	18, // 33: nervix.plugin.v1.Connector.OpenSink:input_type -> nervix.plugin.v1.OpenSinkRequest
+	22, // 34: nervix.plugin.v1.Connector.Reject:input_type -> nervix.plugin.v1.RejectRequest
+	24, // 35: nervix.plugin.v1.Connector.Close:input_type -> nervix.plugin.v1.CloseRequest
+	28, // 36: nervix.plugin.v1.Connector.Ping:input_type -> nervix.plugin.v1.PingRequest
+	30, // 37: nervix.plugin.v1.Connector.Stop:input_type -> nervix.plugin.v1.StopRequest
+	26, // 38: nervix.plugin.v1.Connector.Describe:input_type -> nervix.plugin.v1.DescribeRequest
+	2,  // 39: nervix.plugin.v1.Connector.Configure:output_type -> nervix.plugin.v1.ConfigureReply
+	10, // 40: nervix.plugin.v1.Connector.OpenSource:output_type -> nervix.plugin.v1.OpenSourceReply
+	19, // 41: nervix.plugin.v1.Connector.OpenSink:output_type -> nervix.plugin.v1.OpenSinkReply
+	23, // 42: nervix.plugin.v1.Connector.Reject:output_type -> nervix.plugin.v1.RejectReply
+	25, // 43: nervix.plugin.v1.Connector.Close:output_type -> nervix.plugin.v1.CloseReply
+	29, // 44: nervix.plugin.v1.Connector.Ping:output_type -> nervix.plugin.v1.PingReply
+	31, // 45: nervix.plugin.v1.Connector.Stop:output_type -> nervix.plugin.v1.StopReply
+	27, // 46: nervix.plugin.v1.Connector.Describe:output_type -> nervix.plugin.v1.DescribeReply
+	39, // [39:47] is the sub-list for method output_type
+	31, // [31:39] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_connector_proto_init() }
@@ -2811,7 +2997,7 @@ func file_connector_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_connector_proto_rawDesc), len(file_connector_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   36,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

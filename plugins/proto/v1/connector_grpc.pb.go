@@ -31,6 +31,7 @@ const (
 	Connector_Close_FullMethodName      = "/nervix.plugin.v1.Connector/Close"
 	Connector_Ping_FullMethodName       = "/nervix.plugin.v1.Connector/Ping"
 	Connector_Stop_FullMethodName       = "/nervix.plugin.v1.Connector/Stop"
+	Connector_Describe_FullMethodName   = "/nervix.plugin.v1.Connector/Describe"
 )
 
 // ConnectorClient is the client API for Connector service.
@@ -51,6 +52,8 @@ type ConnectorClient interface {
 	Ping(ctx context.Context, in *PingRequest, opts ...grpc.CallOption) (*PingReply, error)
 	// Stop asks the process to close all channels and exit.
 	Stop(ctx context.Context, in *StopRequest, opts ...grpc.CallOption) (*StopReply, error)
+	// Describe lists the tables of a source. It is called only if the descriptor has the trait describes.
+	Describe(ctx context.Context, in *DescribeRequest, opts ...grpc.CallOption) (*DescribeReply, error)
 }
 
 type connectorClient struct {
@@ -131,6 +134,16 @@ func (c *connectorClient) Stop(ctx context.Context, in *StopRequest, opts ...grp
 	return out, nil
 }
 
+func (c *connectorClient) Describe(ctx context.Context, in *DescribeRequest, opts ...grpc.CallOption) (*DescribeReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DescribeReply)
+	err := c.cc.Invoke(ctx, Connector_Describe_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // ConnectorServer is the server API for Connector service.
 // All implementations must embed UnimplementedConnectorServer
 // for forward compatibility.
@@ -149,6 +162,8 @@ type ConnectorServer interface {
 	Ping(context.Context, *PingRequest) (*PingReply, error)
 	// Stop asks the process to close all channels and exit.
 	Stop(context.Context, *StopRequest) (*StopReply, error)
+	// Describe lists the tables of a source. It is called only if the descriptor has the trait describes.
+	Describe(context.Context, *DescribeRequest) (*DescribeReply, error)
 	mustEmbedUnimplementedConnectorServer()
 }
 
@@ -179,6 +194,9 @@ func (UnimplementedConnectorServer) Ping(context.Context, *PingRequest) (*PingRe
 }
 func (UnimplementedConnectorServer) Stop(context.Context, *StopRequest) (*StopReply, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method Stop not implemented")
+}
+func (UnimplementedConnectorServer) Describe(context.Context, *DescribeRequest) (*DescribeReply, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method Describe not implemented")
 }
 func (UnimplementedConnectorServer) mustEmbedUnimplementedConnectorServer() {}
 func (UnimplementedConnectorServer) testEmbeddedByValue()                   {}
@@ -327,6 +345,24 @@ func _Connector_Stop_Handler(srv interface{}, ctx context.Context, dec func(inte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Connector_Describe_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DescribeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ConnectorServer).Describe(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Connector_Describe_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ConnectorServer).Describe(ctx, req.(*DescribeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Connector_ServiceDesc is the grpc.ServiceDesc for Connector service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -361,6 +397,10 @@ var Connector_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Stop",
 			Handler:    _Connector_Stop_Handler,
+		},
+		{
+			MethodName: "Describe",
+			Handler:    _Connector_Describe_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

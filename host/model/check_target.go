@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+)
+
+// mirrorConnections is the number of connections that the emitters of mirrors share, unless their client has
+// a POOL SIZE.
+const mirrorConnections = 4
+
+// sinkTarget describes the table that a sink with CREATE IF MISSING creates or extends.
+func (n *node) sinkTarget(def *ast.CreateEmitter, plan *Emitter) {
+	if plan.Sink.Options[descriptor.CreateIfMissing] != "true" || plan.Client == nil || n.r.failed {
+		return
+	}
+	if def.MemberOf != "" {
+		pooled := *plan.Client
+		pooled.PoolMax = cmp.Or(pooled.PoolMax, mirrorConnections)
+		plan.Client = &pooled
+	}
+	var key []string
+	_ = json.Unmarshal([]byte(plan.Sink.Options["conflict_columns"]), &key) // it is absent without a key
+
+	kind, inferred := n.inferredInput(def)
+	target := &descriptor.TargetTable{SourceKind: kind}
+	for i, value := range def.Sink.Values.Entries {
+		field := plan.Sink.Values[i]
+		column := descriptor.TargetColumn{
+			Name: value.Key.Value, Type: sqlTypeName(field.Type), Nullable: field.Optional,
+			Key: slices.ContainsFunc(key, func(name string) bool { return strings.EqualFold(name, value.Key.Value) }),
+		}
+		if at := n.plainField(value.Expr); at != NoField {
+			// A column that is declared with another type does not have the values of the source's type.
+			source := inferred[n.input.Field(at).External()]
+			if source.Type == column.Type {
+				column.SourceType = source.SourceType
+			}
+		}
+		target.Columns = append(target.Columns, column)
+	}
+	plan.Sink.Target = target
+}
+
+// inferredInput returns the kind of source and its columns by name, if the only input of an emitter is a table
+// with LIKE SOURCE.
+func (n *node) inferredInput(def *ast.CreateEmitter) (kind string, columns map[string]descriptor.SourceColumn) {
+	c := n.b.c
+	table, ok := c.now.Find(c.ref(ident.KindTable, def.Inputs.From[0].Relay.Name)).(*ast.CreateTable)
+	if !ok || table.Inferred == nil || len(def.Inputs.From) > 1 {
+		return "", nil
+	}
+	columns = map[string]descriptor.SourceColumn{}
+	for _, column := range table.Inferred.Columns {
+		columns[column.Name] = column
+	}
+	for _, column := range table.Columns {
+		if column.Computed != nil {
+			delete(columns, column.Name.Text)
+		}
+	}
+	return table.Source.Form.Kind(), columns
+}
+
+// sqlScalarNames has the types whose names differ between NSPL and SQL.
+var sqlScalarNames = map[types.Scalar]string{
+	types.Bool: "BOOLEAN", types.String: "VARCHAR", types.Bytes: "BLOB", types.Datetime: "TIMESTAMP",
+	types.I8: "TINYINT", types.I16: "SMALLINT", types.I32: "INTEGER", types.I64: "BIGINT",
+	types.U8: "UTINYINT", types.U16: "USMALLINT", types.U32: "UINTEGER", types.U64: "UBIGINT",
+	types.F32: "REAL", types.F64: "DOUBLE",
+}
+
+// sqlTypeName spells a type as in descriptor.SourceColumn.
+func sqlTypeName(t types.Type) string {
+	switch {
+	case t.IsList():
+		return sqlTypeName(t.Item()) + "[]"
+	case t.Scalar == types.Map:
+		return "MAP(VARCHAR, " + sqlTypeName(t.Item()) + ")"
+	case t.Scalar == types.Struct:
+		var members []string
+		for _, m := range t.Members {
+			members = append(members, quotedSQL(m.Name)+" "+sqlTypeName(m.Type))
+		}
+		return "STRUCT(" + strings.Join(members, ", ") + ")"
+	case t.Scalar == types.Decimal:
+		return fmt.Sprintf("DECIMAL(%d,%d)", t.Precision, t.Scale)
+	}
+	return cmp.Or(sqlScalarNames[t.Scalar], t.Scalar.String())
+}
+
+func quotedSQL(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }

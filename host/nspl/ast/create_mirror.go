@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ast
+
+import (
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+)
+
+// NamespaceOption is the NAMESPACE of a mirror's target. It precedes the name of each table.
+const NamespaceOption = "namespace"
+
+// CreateMirror is `CREATE MIRROR name FROM Source [TABLES (globs)] [EXCEPT (globs)] [TO Target]`. Its members
+// are a table for each selected table of the source and, if there is a target, an emitter for each.
+type CreateMirror struct {
+	Create
+	Source         Connection
+	Tables, Except []Text
+	// Target is nil if TO is omitted.
+	Target *Connection
+	// Catalog is what the source reported when the statement was planned. It is nil in a stored mirror and
+	// without a node.
+	Catalog *descriptor.Catalog `shape:"-"`
+}
+
+// MirrorState is what a mirror has recorded. It is stored as JSON, and is immutable.
+type MirrorState struct {
+	// Creator is the user with whose privileges the mirror is refreshed automatically.
+	Creator ident.Name `json:"creator,omitempty"`
+	// Pending lists the changes of the source that wait for ALTER MIRROR .. REFRESH.
+	Pending []TableReason `json:"pending,omitempty"`
+	// Skipped lists the selected tables that are not followed.
+	Skipped []TableReason `json:"skipped,omitempty"`
+}
+
+// TableReason explains the state of a table of a mirror's source.
+type TableReason struct {
+	Table  string `json:"table"`
+	Reason string `json:"reason"`
+}
+
+// DefKind returns KindMirror.
+func (*CreateMirror) DefKind() ident.Kind { return ident.KindMirror }
+
+// References names the clients.
+func (c *CreateMirror) References() []Reference {
+	if c.Target == nil {
+		return c.Source.references()
+	}
+	return append(c.Source.references(), c.Target.references()...)
+}
+
+// RefreshMirror is `ALTER MIRROR name REFRESH`. Only Name is part of the text.
+type RefreshMirror struct {
+	Node
+	Name Ident
+	// Catalog is as in CreateMirror.
+	Catalog *descriptor.Catalog
+	// Automatic leaves pending the changes that would reset a table or view.
+	Automatic bool
+	// User runs the statement.
+	User ident.Name
+}
+
+func (*RefreshMirror) statement() {}

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ast
+
+import (
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+)
+
+var (
+	slotPhrase        = external("SLOT", bundled.SlotOption)
+	publicationPhrase = external("PUBLICATION", "publication")
+	snapshotPhrase    = flag("SNAPSHOT", bundled.SnapshotOption)
+	createPhrase      = flag("CREATE IF MISSING", descriptor.CreateIfMissing)
+	insertPhrase      = Phrase{
+		Words: "INSERT TO TABLE", Operand: External, Key: "table", Missing: "write INSERT TO TABLE 'name'",
+	}
+)
+
+var tableSink = ShortSide{
+	Phrases: []Phrase{insertPhrase, createPhrase, valuesPhrase},
+	Modes:   []descriptor.Mode{descriptor.Ack},
+	Payload: NoPayload,
+	Mirror:  &ShortSide{},
+	Hints: map[string]string{
+		"ENCODE":                "a table takes columns, not an encoding: write VALUES {'column' = input.field}",
+		"CONFLICT UPSERT MERGE": "to upsert, read a table or view that has a PRIMARY KEY",
+	},
+}
+
+var mysqlForm = ShortForm{
+	Type: ClientMySQL,
+	Source: ShortSide{
+		// TABLE is optional, because the ingestor that the tables share has none.
+		Phrases: []Phrase{snapshotPhrase, {Words: "TABLE", Operand: External, Key: bundled.TableOption, Optional: true}},
+		Modes:   bundled.MySQL().Source.Modes,
+		Mirror:  &ShortSide{},
+	},
+	Sink:       tableSink,
+	Descriptor: new(bundled.MySQL()),
+	Pooled:     true,
+}
+
+var clickHouseForm = ShortForm{Type: ClientClickHouse, Sink: tableSink, Descriptor: new(bundled.ClickHouse())}

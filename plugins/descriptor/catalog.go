@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package descriptor
+
+// Catalog lists the tables of a source, as sdk.Connector.Describe returns them.
+type Catalog struct {
+	Tables []SourceTable `json:"tables"`
+}
+
+// SourceTable describes a table of a database, or the records of a topic.
+type SourceTable struct {
+	// Schema and Name are spelled as in the source. Schema is empty for the default one, such as
+	// PostgreSQL's public.
+	Schema string `json:"schema,omitempty"`
+	Name   string `json:"name"`
+	// Source is the value of the option "table" that selects exactly this table.
+	Source  string         `json:"source,omitempty"`
+	Columns []SourceColumn `json:"columns,omitempty"`
+	// Key has the names of the columns of the primary key, in order. It is empty if there is none.
+	Key []string `json:"key,omitempty"`
+	// Skipped, if not empty, says why the source cannot follow the table and what to do about it.
+	Skipped string `json:"skipped,omitempty"`
+	// Layout replaces Columns for encoded records. It and Message are as in sdk.Format.
+	Layout  []byte `json:"layout,omitempty"`
+	Message string `json:"message,omitempty"`
+}
+
+// SourceColumn is a column of a SourceTable.
+type SourceColumn struct {
+	Name string `json:"name"`
+	// Type is the SQL type that holds its values, such as BIGINT, DECIMAL(20,0) or VARCHAR[].
+	Type string `json:"type"`
+	// SourceType is the type in the source's own dialect. Sinks receive it as TargetColumn.SourceType.
+	SourceType string `json:"source_type,omitempty"`
+	// ID identifies the column within its table across renames. It is empty if the source has no such id.
+	ID string `json:"id,omitempty"`
+}
+
+// CreateIfMissing, a sink option of TypeBool, is the clause CREATE IF MISSING. The sink then gets a
+// TargetTable.
+const CreateIfMissing = "create_if_missing"
+
+// TargetTable describes the table of a sink with CreateIfMissing. The sink adds missing columns, and never
+// alters or drops any.
+type TargetTable struct {
+	// MayCreate is true until the first acknowledged write after the emitter was created or reset. Later,
+	// a missing table is an error, because an empty one would hide that rows were lost.
+	MayCreate bool `json:"may_create,omitempty"`
+	// SourceKind is the kind of the connector that reported the source types, or empty.
+	SourceKind string `json:"source_kind,omitempty"`
+	// Columns has an element for each of the sink's values except DeletedValue, in the same order.
+	Columns []TargetColumn `json:"columns"`
+}
+
+// TargetColumn is a column of a TargetTable.
+type TargetColumn struct {
+	Name string `json:"name"`
+	// Type is the SQL type of the values that the sink receives, spelled as in SourceColumn.
+	Type string `json:"type"`
+	// SourceType is empty unless the values are those of an inferred column. It comes from another server,
+	// so a sink must validate it before it puts it into a statement.
+	SourceType string `json:"source_type,omitempty"`
+	Nullable   bool   `json:"nullable,omitempty"`
+	// Key marks the columns by which changes are applied. The option "conflict_columns" has their order.
+	Key bool `json:"key,omitempty"`
+}
