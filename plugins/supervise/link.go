@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"sync"
 	"sync/atomic"
 
@@ -118,9 +119,10 @@ func broken(err error) bool {
 	return c == codes.Unavailable || c == codes.Canceled
 }
 
-// whyNot is what a session tells of a call that failed.
+// whyNot returns the reason that a session reports for a failed call or write. If the connector has crashed,
+// either can fail before its exit is known.
 func whyNot(err error) string {
-	if broken(err) {
+	if broken(err) || errors.As(err, new(*net.OpError)) {
 		return "the connection to it ended during a call"
 	}
 	return err.Error()

@@ -253,7 +253,7 @@ func (s *sinkSession) open() (ended bool) {
 			err = l.conn.Write(wire.Header{Kind: wire.KindSchema, Channel: channel}, m)
 		}
 		if err != nil {
-			s.lose("connector " + s.plan.Kind + ": " + err.Error())
+			s.lose("connector " + s.plan.Kind + ": " + whyNot(err))
 			return false
 		}
 		s.tell(connector.Open, "")
@@ -313,7 +313,7 @@ func (s *sinkSession) begin(attempt uint64, commit bool) bool {
 
 func (s *sinkSession) sent(err error) {
 	if err != nil {
-		s.lose("connector " + s.plan.Kind + ": " + err.Error())
+		s.lose("connector " + s.plan.Kind + ": " + whyNot(err))
 	}
 }
 

@@ -138,7 +138,7 @@ func (s *sourceSession) handle(n note) (ended bool) {
 // written handles a failed write: the connection is gone, noteDown follows.
 func (s *sourceSession) written(err error) {
 	if err != nil {
-		s.lose("connector " + s.plan.Kind + ": " + err.Error())
+		s.lose("connector " + s.plan.Kind + ": " + whyNot(err))
 	}
 }
 
