@@ -181,6 +181,9 @@ func (c *clause) aggregateRows(s *scope, g *grouping) (regroup func(*plan.Expr) 
 	node.Input = c.attach(s.node, plan.Exprs(node)...)
 	if g.hasSets {
 		node.SetIndex = c.NewColumn(plan.SetIndexName, plan.TypeOf(types.I64))
+		if len(g.keys) == 0 && len(g.calls) == 0 { // DuckDB returns one row, however many empty sets there are
+			node.Sets = g.sets[:1]
+		}
 	}
 	s.node = node
 	s.key = []*plan.Expr{}

@@ -116,3 +116,6 @@ SELECT doc ->> 'a', doc -> 'a' -> 'b-c' ->> 1, doc ->> '/a/b-c/0', doc::JSON ->>
 FROM docs;
 -- updating
 SELECT a.k, top.n FROM a LEFT JOIN (SELECT k, n FROM b ORDER BY n DESC, k LIMIT 7) AS top ON a.k = top.k;
+
+-- updating
+SELECT 1 AS one FROM a GROUP BY GROUPING SETS ((), ());
