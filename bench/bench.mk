@@ -1,6 +1,6 @@
 # The benchmarks in docs/reference/benchmarks.md. bench/peers downloads Benthos. The last ones need
 # CMake, npm and Chromium.
-bench: build bench-out/python/ready bench-lake bench-jobs bench-nexmark ## run the benchmarks of the manual
+bench: build bench-out/python/ready bench-lake bench-jobs bench-nexmark bench-tpch ## run the benchmarks of the manual
 	$(GO) test ./bench/relayhop -run '^$$' -bench . -benchtime 300000x -count 5 -cpu 2
 	$(GO) run ./bench/keys -nervixd $(BIN)/nervixd $(KEYS_FLAGS)
 	$(GO) run ./bench/checkpoints
@@ -41,6 +41,17 @@ NDJSON = $(GO) run ./bench/ndjson -nervixd $(BIN)/nervixd -python bench-out/pyth
 .PHONY: bench-ndjson
 bench-ndjson: build bench-out/python/ready
 	$(NDJSON)
+
+# TPC-H and other queries from Parquet, computed once and kept as views. For example:
+# make bench-tpch TPCH_SCALE=0.1 TPCH_FLAGS='--only q1 q3'
+TPCH_SCALE = 1
+.PHONY: bench-tpch
+bench-tpch: build-core lake bench-out/python/ready bench-out/tpch/$(TPCH_SCALE)/q22.sql
+	bench-out/python/bin/python bench/tpch/tpch.py --nervixd $(BIN)/nervixd bench-out/tpch/$(TPCH_SCALE) $(TPCH_FLAGS)
+
+bench-out/tpch/%/q22.sql:
+	tools/servers.sh install
+	"$$(tools/servers.sh check tpc)" bench/tpch/tpch_data.py $* $(@D)
 
 # DuckDB and Polars, the baselines, in a Python virtual environment.
 bench-out/python/ready: bench/ndjson/requirements.txt

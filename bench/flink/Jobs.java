@@ -18,7 +18,8 @@ import org.apache.flink.table.functions.ScalarFunction;
 
 /**
  * Runs Flink SQL scripts one after another and prints the wall and CPU seconds of each, from the submission
- * of its job to the end. The arguments are the checkpoint directory and the scripts. Linux only.
+ * of its job to the end. The arguments are the checkpoint directory and the scripts. The property
+ * {@code parallelism} must be set. Linux only.
  */
 public final class Jobs {
   private Jobs() {}
@@ -43,7 +44,7 @@ public final class Jobs {
     Configuration settings =
         Configuration.fromMap(
             Map.of(
-                "parallelism.default", "1",
+                "parallelism.default", System.getProperty("parallelism"),
                 "execution.checkpointing.interval", "1s",
                 "execution.checkpointing.dir", checkpoints.toUri().toString(),
                 "state.backend.type", "hashmap",

@@ -42,7 +42,9 @@ def output(directory: Path, job: str) -> Path:
     return directory / "flink" / job / "**" / "part-*"
 
 
-def measure(home: Path, directory: Path, inputs: list[str], jobs: dict[str, str], warm_up: int) -> dict[str, Times]:
+def measure(
+    home: Path, directory: Path, inputs: list[str], jobs: dict[str, str], warm_up: int, parallelism: int = 1
+) -> dict[str, Times]:
     """Runs the jobs in one JVM, in directory, and returns the times of each.
 
     A job is a script whose statements end with a semicolon and a newline. In it, {input} stands for the
@@ -75,7 +77,7 @@ def measure(home: Path, directory: Path, inputs: list[str], jobs: dict[str, str]
         (work / f"{name}.sql").write_text(script)
 
     home, log = home.resolve(), work / "log"
-    command = [*JAVA, "-cp", f"{home}:{home}/lib/*", "Jobs", str(work / "checkpoints")]
+    command = [*JAVA, f"-Dparallelism={parallelism}", "-cp", f"{home}:{home}/lib/*", "Jobs", str(work / "checkpoints")]
     command += [str(work / f"{name}.sql") for name, _, _ in runs]
     print(f"Running {len(runs)} Flink jobs; see {log}", file=sys.stderr)
     with open(log, "wb") as errors:

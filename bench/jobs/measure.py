@@ -27,6 +27,7 @@ import jobs  # noqa: E402
 import served  # noqa: E402
 
 OUTPUT = Path("nervix.ndjson")
+STDOUT = Path("stdout.ndjson")
 PARQUET_OUTPUT = Path("nervix/*.parquet")
 
 
@@ -46,8 +47,8 @@ def run_nervix(nervixd: Path, command: list[str], program: str) -> Usage:
     OUTPUT.unlink(missing_ok=True)
     os.sync()
     start, peak = time.monotonic(), 0
-    with open("nervix.log", "wb") as log:
-        process = subprocess.Popen([nervixd, *command, "program", "--data", "data", "--final"], stdout=log, stderr=log)
+    with open(STDOUT, "wb") as out, open("nervix.log", "wb") as log:
+        process = subprocess.Popen([nervixd, *command, "program", "--data", "data", "--final"], stdout=out, stderr=log)
     # ru_maxrss would include the memory of this process at the fork.
     while found := re.search(r"VmHWM:\s+(\d+)", Path(f"/proc/{process.pid}/status").read_text()):
         peak = int(found[1])
@@ -134,7 +135,8 @@ def main() -> None:
     in_flink: dict[str, flink.Times] = {}
     if args.flink:
         scripts = {name: f"{jobs.FLINK_TABLES}{job.flink};\n" for name, job in chosen.items() if job.flink}
-        in_flink = flink.measure(args.flink, directory, ["bids.ndjson", "people.ndjson"], scripts, args.warm_up)
+        inputs = ["bids.ndjson", "people.ndjson"]
+        in_flink = flink.measure(args.flink, directory, inputs, scripts, args.warm_up, parallelism=2)
 
     print(f"Wall / CPU seconds for {args.rows:,} bids. A rate is the peer's time divided by that of Nervix.\n")
     print("| Job | Nervix | Cores | MiB | DuckDB | Rate | Flink | Rate |\n" + "| --- " * 8 + "|")
