@@ -286,21 +286,34 @@ func (r *queryBatch) runAndKill(program string) {
 	<-ended
 }
 
-// expected returns DuckDB's rows for each query, or nil if it has failed.
-func (r *queryBatch) expected() (results [][][]any) {
-	tables := map[string]any{}
-	for name, rows := range r.final {
-		path := filepath.Join(r.dir, name+".final")
-		nodes.WriteFile(r.t, path, []byte(rows))
-		tables[name] = map[string]string{"Path": path, "Columns": r.columns[name]}
+// An answer is DuckDB's result of a query.
+type answer struct {
+	Rows  [][]any
+	Error string
+}
+
+// askDuckDB returns the answers by state and query. A state has the rows of the tables that differ from the
+// previous one, as NDJSON.
+func (r *queryBatch) askDuckDB(states ...map[string]string) (answers [][]answer) {
+	var files []any
+	for i, state := range states {
+		tables := map[string]any{}
+		for name, rows := range state {
+			path := filepath.Join(r.dir, fmt.Sprint(name, ".state", i))
+			nodes.WriteFile(r.t, path, []byte(rows))
+			tables[name] = map[string]string{"Path": path, "Columns": r.columns[name]}
+		}
+		files = append(files, tables)
 	}
-	request := nodes.Must(json.Marshal(map[string]any{"tables": tables, "queries": r.queries}))
-	var answers []struct {
-		Rows  [][]any
-		Error string
-	}
+	request := nodes.Must(json.Marshal(map[string]any{"states": files, "queries": r.queries}))
 	response := nodes.Pipe(r.t, string(request), servers.Python(r.t), "testdata/duck.py")
 	nodes.NoError(r.t, json.Unmarshal([]byte(response), &answers))
+	return answers
+}
+
+// expected returns DuckDB's rows for each query, or nil if it has failed.
+func (r *queryBatch) expected() (results [][][]any) {
+	answers := r.askDuckDB(r.final)[0]
 	nodes.Equal(r.t, len(answers), len(r.queries))
 	rejected := 0
 	for i, answer := range answers {
@@ -316,32 +329,68 @@ func (r *queryBatch) expected() (results [][][]any) {
 	return results
 }
 
-// output counts the rows of a view. It folds the changes of an updating one by their key.
-func (r *queryBatch) output(view int, plan *sql.Plan) map[string]int {
-	current := map[string]string{}
-	for line, change := range nodes.ReadRows[map[string]any](r.t, filepath.Join(r.dir, "out", fmt.Sprint(view, ".ndjson"))) {
-		var row []any
-		key := []any{change[string(ast.CopyField)]}
+// A change is a line in the sink of a view.
+type change struct {
+	key     string
+	row     string // in canonical form
+	deletes bool
+}
+
+// sinkChanges returns the changes that a view has written. In an append-only view, each has its own key.
+func (r *queryBatch) sinkChanges(view int, plan *sql.Plan) (changes []change) {
+	for line, fields := range nodes.ReadRows[map[string]any](r.t, filepath.Join(r.dir, "out", fmt.Sprint(view, ".ndjson"))) {
+		key := []any{fields[string(ast.CopyField)]}
 		for _, col := range plan.Columns {
-			row = append(row, change[col.Name])
 			if slices.Contains(plan.Key, col.Field) {
-				key = append(key, change[col.Name])
+				key = append(key, fields[col.Name])
 			}
 		}
 		if !plan.Updating {
 			key = []any{line}
 		}
-		id := string(nodes.Must(json.Marshal(key)))
-		current[id] = canonical(row)
-		if change[string(ast.OpField)] == "delete" {
-			delete(current, id)
-		}
+		changes = append(changes, change{
+			key:     string(nodes.Must(json.Marshal(key))),
+			row:     canonicalColumns(plan, fields),
+			deletes: fields[string(ast.OpField)] == "delete",
+		})
 	}
+	return changes
+}
+
+// sinkRows maps keys to the rows that remain after some changes.
+type sinkRows map[string]string
+
+func (s sinkRows) apply(c change) {
+	s[c.key] = c.row
+	if c.deletes {
+		delete(s, c.key)
+	}
+}
+
+func (s sinkRows) counts() map[string]int {
 	counts := map[string]int{}
-	for _, row := range current {
+	for _, row := range s {
 		counts[row]++
 	}
 	return counts
+}
+
+// output counts the rows of a view. It folds the changes of an updating one by their key.
+func (r *queryBatch) output(view int, plan *sql.Plan) map[string]int {
+	current := sinkRows{}
+	for _, c := range r.sinkChanges(view, plan) {
+		current.apply(c)
+	}
+	return current.counts()
+}
+
+// canonicalColumns is canonical for the columns of a view in a JSON object.
+func canonicalColumns(plan *sql.Plan, fields map[string]any) string {
+	var row []any
+	for _, col := range plan.Columns {
+		row = append(row, fields[col.Name])
+	}
+	return canonical(row)
 }
 
 // canonical returns a text that is equal for equal rows, up to the eleventh digit of a fraction.

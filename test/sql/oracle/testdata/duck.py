@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads tables and queries as JSON, and prints DuckDB's rows for each query."""
+"""Reads queries and states of their tables as JSON, and prints DuckDB's rows for each state and query."""
 
 import datetime
 import decimal
@@ -57,7 +57,7 @@ def answer(db: duckdb.DuckDBPyConnection, name: str, query: str) -> dict[str, ob
     for pattern, replacement in WINDOWS.items():
         query = re.sub(pattern, replacement, query)
     try:
-        columns = db.execute(f"CREATE TABLE {name} AS {query}; FROM {name} LIMIT 0").description
+        columns = db.execute(f"CREATE OR REPLACE TABLE {name} AS {query}; FROM {name} LIMIT 0").description
         values = [f"#{i + 1}{CASTS.get(str(column[1]), '')}" for i, column in enumerate(columns)]
         return {"Rows": encode(db.execute(f"SELECT {', '.join(values)} FROM {name}").fetchall())}
     except duckdb.Error as error:
@@ -68,9 +68,13 @@ def main() -> None:
     request = json.load(sys.stdin)
     db = duckdb.connect(config={"threads": 1})
     db.execute("SET enable_progress_bar = false; SET TimeZone = 'UTC'")
-    for name, table in request["tables"].items():
-        db.execute(f"CREATE TABLE {name} ({table['Columns']}); COPY {name} FROM '{table['Path']}' (FORMAT JSON)")
-    json.dump([answer(db, f"v{number}", query) for number, query in enumerate(request["queries"])], sys.stdout)
+    answers = []
+    for tables in request["states"]:
+        for name, table in tables.items():
+            db.execute(f"CREATE OR REPLACE TABLE {name} ({table['Columns']})")
+            db.execute(f"COPY {name} FROM '{table['Path']}' (FORMAT JSON)")
+        answers.append([answer(db, f"v{number}", query) for number, query in enumerate(request["queries"])])
+    json.dump(answers, sys.stdout)
 
 
 main()
