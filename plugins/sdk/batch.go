@@ -21,6 +21,7 @@ type Batch struct {
 	notices           []*pluginv1.Notice // go out before the rows
 	progress          []uint32           // rows that carry only a position
 	layouts           layouts
+	marks             transactionMarks
 	status            sourceStatus
 	targetBytes       int
 	targetRows        int
@@ -68,6 +69,7 @@ func (b *Batch) reset() {
 	b.position.reset()
 	b.errors, b.bad, b.progress = b.errors[:0], false, b.progress[:0]
 	b.layouts.reset()
+	b.marks.continued = b.marks.continued[:0]
 	for i := range b.meta {
 		b.meta[i].reset()
 	}

@@ -381,6 +381,7 @@ func (c *sourceChannel) send(flags uint8) error {
 		if b.describeStatus(&after); b.Rows() > 0 {
 			b.describeRows(&before)
 		}
+		b.marks.describe(&before, &after)
 	}
 	if c.polling && (!c.fetched || c.intake == pluginv1.Control_PAUSE) {
 		c.polling, after.Polled = false, true

@@ -77,6 +77,10 @@ func parseNotice(body []byte, layouts *layoutTable, secrets *Secrets) (n connect
 	if !slices.IsSorted(n.Progress) {
 		return n, errors.New("progress rows that do not ascend")
 	}
+	n.Continued, n.Loading, n.Loaded = sent.GetContinued(), sent.GetLoading(), sent.GetLoaded()
+	if len(n.Continued)%2 != 0 || !slices.IsSorted(n.Continued) {
+		return n, errors.New("runs of continued rows that do not ascend")
+	}
 	if n.Layouts, err = layouts.update(&sent); err != nil {
 		return n, err
 	}

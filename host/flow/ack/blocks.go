@@ -14,6 +14,9 @@ func (w *Window) Begin(b *Block) { w.watch(&b.whole) }
 func (w *Window) watch(p *Part) {
 	p.slot = int32(len(w.live))
 	w.live = append(w.live, p)
+	if !p.applied {
+		w.unappliedParts++
+	}
 }
 
 // Failed takes up the failures a block reported since the last call.
@@ -21,10 +24,31 @@ func (w *Window) Failed(b *Block, now vtime.Mono) {
 	newest := b.Failures()
 	for f := newest; f != nil && f != b.seen; f = f.Next() {
 		for i := range f.Members.Len() {
-			w.Fail(b.Deliveries[f.Members.At(i)], f.Reason, true, now)
+			w.failMember(f.Applied, b.Deliveries[f.Members.At(i)], f.Reason, true, now)
 		}
 	}
 	b.seen = newest
+}
+
+// failMember is Fail. With applied, the epoch group does not need the redelivery.
+func (w *Window) failMember(applied bool, token uint64, reason error, rowError bool, now vtime.Mono) {
+	if applied {
+		w.failAttempt(token, reason, rowError, now)
+	} else {
+		w.Fail(token, reason, rowError, now)
+	}
+}
+
+// AllApplied reports whether the epoch group has applied the rows of all blocks. The owner of the
+// blocks must be a PartOwner.
+func (w *Window) AllApplied() bool { return w.unappliedParts == 0 && len(w.unapplied) == 0 }
+
+// UnappliedFailure returns the error of a delivery that the epoch group needs again, or nil.
+func (w *Window) UnappliedFailure() error {
+	for n := range w.unapplied {
+		return w.trouble[n].reason
+	}
+	return nil
 }
 
 // Settled ends a block: each member that was not failed counts for its delivery.
@@ -63,6 +87,9 @@ func (w *Window) forget(p *Part) bool {
 	w.live[p.slot].slot = p.slot
 	w.live[last] = nil
 	w.live = w.live[:last]
+	if !p.applied {
+		w.unappliedParts--
+	}
 	return true
 }
 
@@ -81,7 +108,7 @@ func (w *Window) Silent(now vtime.Mono, reason func(silence time.Duration) error
 		err := reason(silence)
 		w.forget(p)
 		for _, token := range p.tokens() {
-			w.Fail(token, err, false, now)
+			w.failMember(p.applied, token, err, false, now)
 		}
 	}
 	return expired

@@ -50,6 +50,11 @@ type Window struct {
 	ended    []uint64 // arrival numbers for Ended
 	live     []*Part
 	last     [MaxPositionBytes]byte
+
+	// unappliedParts counts the live parts that the epoch group holds. unapplied has the arrival
+	// numbers of the failed deliveries that the group needs again.
+	unappliedParts int
+	unapplied      map[uint64]bool
 }
 
 // trouble is what only a failed delivery needs.
@@ -68,6 +73,7 @@ func NewWindow(timeout, minBackoff, maxBackoff time.Duration) *Window {
 	return &Window{
 		timeout: timeout, retry: backoff.Policy{Min: minBackoff, Max: maxBackoff},
 		trouble: make(map[uint64]*trouble), rejected: make(map[string]uint64), invalid: make(map[uint64]error),
+		unapplied: make(map[uint64]bool),
 	}
 }
 
@@ -76,6 +82,7 @@ func (w *Window) Arrive(position []byte) (token uint64, again bool) {
 	if len(w.rejected) > 0 {
 		if n, ok := w.rejected[string(position)]; ok {
 			delete(w.rejected, string(position))
+			delete(w.unapplied, n)
 			d := w.ring.at(n)
 			d.attempt++
 			d.pending, d.state = 0, filling
@@ -114,11 +121,21 @@ func (w *Window) settle(d *delivery, n uint64) {
 	}
 	if len(w.trouble) > 0 {
 		delete(w.trouble, n)
+		delete(w.unapplied, n)
 	}
 }
 
 // Fail fails one attempt. rowError says that a row was at fault rather than a holder that was lost.
 func (w *Window) Fail(token uint64, reason error, rowError bool, now vtime.Mono) {
+	w.failAttempt(token, reason, rowError, now)
+	d := w.ring.find(token)
+	if d != nil && (d.state == failed || d.state == awaiting) {
+		w.unapplied[Arrival(token)] = true
+	}
+}
+
+// failAttempt is Fail for a holder outside the epoch group.
+func (w *Window) failAttempt(token uint64, reason error, rowError bool, now vtime.Mono) {
 	d := w.ring.find(token)
 	if d == nil || (d.state != filling && d.state != sealed) {
 		return
@@ -337,5 +354,6 @@ func (w *Window) Reset() {
 	clear(w.trouble)
 	clear(w.rejected)
 	clear(w.invalid)
-	w.live = nil
+	clear(w.unapplied)
+	w.live, w.unappliedParts = nil, 0
 }
