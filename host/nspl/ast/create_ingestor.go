@@ -33,12 +33,4 @@ func (t *Timestamp) IsNow() bool { return t != nil && t.At == nil && t.Expr == n
 func (*CreateIngestor) DefKind() ident.Kind { return ident.KindIngestor }
 
 // References names the client, the codec, and the relays and branches of the routes.
-func (c *CreateIngestor) References() []Reference {
-	list := nodeReferences(c)
-	if c.Generated != nil {
-		for _, schema := range c.Generated.RouteSchemas {
-			list = append(list, Reference{Kind: ident.KindSchema, Name: schema})
-		}
-	}
-	return list
-}
+func (c *CreateIngestor) References() []Reference { return nodeReferences(c) }

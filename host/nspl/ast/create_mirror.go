@@ -4,7 +4,6 @@ package ast
 
 import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // NamespaceOption is the NAMESPACE of a mirror's target. It precedes the name of each table.
@@ -18,9 +17,6 @@ type CreateMirror struct {
 	Tables, Except []Text
 	// Target is nil if TO is omitted.
 	Target *Connection
-	// Catalog is what the source reported when the statement was planned. It is nil in a stored mirror and
-	// without a node.
-	Catalog *descriptor.Catalog `shape:"-"`
 }
 
 // MirrorState is what a mirror has recorded. It is stored as JSON, and is immutable.
@@ -54,12 +50,10 @@ func (c *CreateMirror) References() []Reference {
 type RefreshMirror struct {
 	Node
 	Name Ident
-	// Catalog is as in CreateMirror.
-	Catalog *descriptor.Catalog
 	// Automatic leaves pending the changes that would reset a table or view.
 	Automatic bool
-	// User runs the statement.
-	User ident.Name
+	// Obstacle, if not empty, leaves all changes pending, and is recorded as the reason.
+	Obstacle string
 }
 
 func (*RefreshMirror) statement() {}

@@ -31,9 +31,9 @@ type Generated struct {
 	Expressions map[ident.Name]string `json:"expressions,omitempty"`
 	// JSONFields lists the STRING fields that an ingestor with DECODE JSON sets to the text of any JSON value.
 	JSONFields []ident.Name `json:"json_fields,omitempty"`
-	// RouteSchemas has the input schema of each route, if an ingestor feeds several tables. Without it, all
-	// routes read the schema after DECODE.
-	RouteSchemas []ident.Name `json:"route_schemas,omitempty"`
+	// Layout and Message are those of Create.Inferred, in an ingestor with DECODE AVRO or PROTOBUF.
+	Layout  []byte `json:"layout,omitempty"`
+	Message string `json:"message,omitempty"`
 }
 
 // Compiled records how a table or view was compiled.

@@ -25,6 +25,11 @@ func (p *parser) coding() (c ast.Coding) {
 			c.Format = ast.InlineDebezium
 			return
 		}
+		if p.tok.IsWord("AVRO", "PROTOBUF") && p.peek().IsWord("SCHEMA") { // the ingestor of a LIKE SOURCE table
+			c.Format = ast.InlineFormat(p.keyword())
+			p.advance()
+			return
+		}
 		c.Format = choose(p, inlineFormats)
 	})
 	if p.accept("SCHEMA") {

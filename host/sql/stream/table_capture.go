@@ -64,7 +64,7 @@ func capturedTable(t *plan.Table, prefix ident.Name) bundled.CapturedTable {
 	options := def.Source.Options.Texts()
 	captured := bundled.CapturedTable{
 		ID: fmt.Sprint(def.StoredAs(), "#", def.Compiled.Serial), Source: options[bundled.TableOption],
-		Snapshot: options[bundled.SnapshotOption] == "true",
+		Snapshot: options[bundled.SnapshotOption] == "true", Mirrored: def.MemberOf != "",
 	}
 	for i, column := range def.Columns {
 		if column.Computed != nil {

@@ -14,6 +14,7 @@ func Kafka() descriptor.Descriptor {
 		Builtin:  true,
 		Rules:    kafkaRules(),
 		Traits: &descriptor.Traits{
+			Describes:  true,
 			Replayable: true, Handover: true, Reads: "{topic}", BuffersRecords: true,
 			LingerKey: "linger.ms", BatchBytesKey: "batch.size", Changes: descriptor.ChangesKeyed,
 		},

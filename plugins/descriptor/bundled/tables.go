@@ -33,6 +33,9 @@ type CapturedTable struct {
 	// Source is "table" or "schema.table".
 	Source   string `json:"source"`
 	Snapshot bool   `json:"snapshot,omitempty"`
+	// Mirrored means that a mirror has declared the table. If it does not fit the source, or is missing there,
+	// it is suspended, and never keeps the source from opening.
+	Mirrored bool `json:"mirrored,omitempty"`
 	// WholeRows means that no change may omit a value, because columns are computed from them.
 	WholeRows bool             `json:"whole_rows,omitempty"`
 	Columns   []CapturedColumn `json:"columns"`
