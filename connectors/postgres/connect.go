@@ -4,8 +4,6 @@ package postgres
 
 import (
 	"cmp"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -16,8 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
-	"github.com/nervix-go/nervix/plugins/sdk"
+	"github.com/nervix-go/nervix/connectors/database"
 )
 
 // neutralSettings names every setting that pgconn would otherwise take from a PG* variable, a file in
@@ -78,45 +75,8 @@ func configure(client map[string]string) (*pgconn.Config, error) {
 				"it accepts sslmode, application_name, options and channel_binding=disable|prefer|require", name)
 		}
 	}
-	return config, configureTLS(config, parameters.Get("sslmode"), client)
-}
-
-// configureTLS applies an sslmode. As in libpq, require with a CA file is verify-ca. No mode falls
-// back to an unencrypted connection.
-func configureTLS(config *pgconn.Config, mode string, client map[string]string) (err error) {
-	ca, cert, key := client[bundled.TLSCAFile], client[bundled.TLSCertFile], client[bundled.TLSKeyFile]
-	switch {
-	case mode == "disable" && ca+cert+key != "":
-		return errors.New("TLS files are not used with sslmode=disable")
-	case mode == "disable":
-		return nil
-	case mode == "verify-ca" && ca == "":
-		return errors.New("sslmode=verify-ca needs tls_ca_file")
-	case mode != "verify-full" && mode != "verify-ca" && mode != "require":
-		return errors.New("addr needs sslmode=verify-full, verify-ca, require or disable")
-	}
-	config.TLSConfig, err = sdk.TLSConfig(ca, cert, key)
-	if err != nil {
-		return err
-	}
-	config.TLSConfig.ServerName = config.Host // hosted services route by this name
-	config.TLSConfig.InsecureSkipVerify = mode != "verify-full"
-	if mode != "verify-full" && ca != "" {
-		config.TLSConfig.VerifyConnection = chainVerifier(config.TLSConfig.RootCAs)
-	}
-	return nil
-}
-
-// chainVerifier accepts a certificate of any name that one of roots has signed.
-func chainVerifier(roots *x509.CertPool) func(tls.ConnectionState) error {
-	return func(state tls.ConnectionState) error {
-		options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
-		for _, c := range state.PeerCertificates[1:] {
-			options.Intermediates.AddCert(c)
-		}
-		_, err := state.PeerCertificates[0].Verify(options)
-		return err
-	}
+	config.TLSConfig, err = database.TLSConfig(config.Host, parameters.Get("sslmode"), client)
+	return config, err
 }
 
 func address(config *pgconn.Config) string {

@@ -3,9 +3,6 @@
 package postgres
 
 import (
-	"crypto/tls"
-	"crypto/x509"
-	"net/http/httptest"
 	"os"
 	"reflect"
 	"strings"
@@ -41,19 +38,6 @@ func TestConfigureVerifiesTheHostName(t *testing.T) {
 	}
 	if c.Password != "p@ss" || c.Database != "shop" || c.TLSConfig.ServerName != "db.invalid" || c.TLSConfig.InsecureSkipVerify || len(c.Fallbacks) > 0 {
 		t.Errorf("%+v", c)
-	}
-}
-
-func TestChainVerifierRejectsAnotherAuthority(t *testing.T) {
-	server := httptest.NewTLSServer(nil)
-	defer server.Close()
-	state, roots := tls.ConnectionState{PeerCertificates: []*x509.Certificate{server.Certificate()}}, x509.NewCertPool()
-	if chainVerifier(roots)(state) == nil {
-		t.Error("an unknown authority was accepted")
-	}
-	roots.AddCert(server.Certificate())
-	if err := chainVerifier(roots)(state); err != nil {
-		t.Error(err)
 	}
 }
 

@@ -5,6 +5,7 @@ package postgres
 import (
 	"github.com/zeebo/xxh3"
 
+	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
 )
 
@@ -102,12 +103,12 @@ func (l *tupleLayout) removesOtherRow(c *pgoutput.Change, digest uint64) bool {
 
 // digest hashes the declared columns of a tuple, or only the declared key if that is indirect. It returns 0
 // if the tuple lacks a value.
-func (l *tupleLayout) digest(tuple []pgoutput.Field) (digest uint64) {
+func (l *tupleLayout) digest(tuple []capture.Field) (digest uint64) {
 	for _, c := range l.columns {
-		f := tuple[c.index]
+		f := tuple[c.Index]
 		switch {
 		case l.table.plan.indirect && !c.Key:
-		case l.incomplete, f.Kind == pgoutput.Unchanged, f.Kind == pgoutput.Oversized:
+		case l.incomplete, f.Kind == capture.Unchanged, f.Kind == capture.Oversized:
 			return 0
 		default:
 			digest = xxh3.HashSeed(f.Text, digest+uint64(f.Kind))

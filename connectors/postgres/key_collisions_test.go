@@ -26,19 +26,20 @@ func streamDeferrable(t *testing.T, rows map[string]string, changes []pgoutput.C
 		definition.AddColumn(name, oidText)
 		table.Columns = append(table.Columns, bundled.CapturedColumn{Name: name, Member: name, Key: name == "k"})
 	}
-	in := &stream{maxPayload: 1000, last: position{lsn: 10, change: uint64(delivered)}}
+	in := &stream{maxPayload: 1000, last: position{LSN: 10, Change: uint64(delivered)}}
 	in.snapshots = &snapshots{stream: in, keyed: true, tables: []*trackedSource{table}, targets: map[uint32]*relationTargets{}}
 	in.Begin(pgoutput.Transaction{LSN: 10})
 	for _, c := range changes {
 		c.Table = definition
 		in.Change(&c)
 	}
-	for _, e := range in.chunk.entries {
+	for _, e := range in.chunk.Entries {
 		var change struct {
 			Op   int `json:"_change"`
 			K, V string
 		}
-		if err := json.Unmarshal(in.chunk.text[e.start:e.split], &change); err != nil {
+		text, _ := in.chunk.Content(&e)
+		if err := json.Unmarshal(text, &change); err != nil {
 			t.Fatal(err)
 		}
 		rows[change.K] = change.V

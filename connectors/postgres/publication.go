@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 )
 
@@ -39,17 +40,17 @@ func (s *stream) handleNotice(body []byte) error {
 // missPublication reports a gap of all tables, and schedules their snapshots.
 func (s *stream) missPublication(consequence string) {
 	reason := fmt.Sprintf("publication %q did not exist at some time after %s; %s",
-		s.readable(s.lookups.publication), formatLSN(s.last.lsn), consequence)
+		s.readable(s.lookups.publication), formatLSN(s.last.LSN), consequence)
 	tables := s.snapshots
 	switch {
 	case tables == nil:
-		s.chunk.gap = reason
+		s.chunk.Gap = reason
 	case tables.keyed:
 		for _, t := range tables.tables {
 			tables.missChanges(t, reason)
 		}
 	default:
-		s.chunk.gap = reason
+		s.chunk.Gap = reason
 		for _, t := range tables.tables {
 			tables.invalidate(t, "")
 		}
@@ -84,7 +85,7 @@ func (s *source) skipUnreadableLog(in *stream) error {
 		in.snapshots.cancelRereads(t)
 	}
 	in.held = false
-	in.add(entry{position: position{lsn: end, sequence: in.last.sequence}}, nil, nil)
+	in.add(capture.Entry{Position: position{LSN: end, Sequence: in.last.Sequence}}, nil, nil)
 	err = in.flush()
 
 	// A session that ended before the acknowledgement would be resumed at the old position.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/nervix-go/nervix/connectors/database"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -43,10 +44,11 @@ const (
 
 // Connector returns the PostgreSQL connector.
 func Connector() sdk.Connector {
-	all := &pools{shared: map[string]*pool{}}
+	all := &pools{Disconnect: disconnect}
 	stalls := new(sync.Map)
 	return sdk.Connector{
 		Descriptor: bundled.Postgres(),
+		Describe:   describeSource,
 		Source:     func() sdk.Source { return &source{stalls: stalls} },
 		Sink:       func() sdk.Sink { return &sink{pools: all, chunk: firstChunk} },
 	}
@@ -56,7 +58,7 @@ func Connector() sdk.Connector {
 // new sink, which reads the secrets and the table again.
 type sink struct {
 	pools   *pools
-	pool    *pool
+	pool    *database.Pool[*pgconn.PgConn]
 	config  *pgconn.Config
 	target  *target
 	lease   interface{ Check() error } // an *sdk.Lease
@@ -102,13 +104,13 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 	if r.ExactlyOnce {
 		s.tokens = newTokenTable(r)
 	}
-	s.pool = s.pools.join(r.Pool)
-	if !s.pool.tryReserve() {
+	s.pool = s.pools.Join(r.Pool)
+	if !s.pool.TryReserve() {
 		return nil // a full pool is not a failure; the first transaction checks the table
 	}
 	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
 	defer cancel()
-	err = s.pool.use(ctx, s.config, func(conn *pgconn.PgConn) error {
+	err = s.pool.Use(ctx, s.connect, func(conn *pgconn.PgConn) error {
 		_, err := s.target.columns(ctx, conn)
 		return err
 	})
@@ -127,10 +129,10 @@ func (s *sink) failure(err error) error {
 
 func (s *sink) Close() error {
 	if s.staging != nil {
-		s.pool.discard(s.staging)
+		s.pool.Discard(s.staging)
 	}
 	if s.pool != nil {
-		s.pool.leave()
+		s.pool.Leave()
 	}
 	return nil
 }
@@ -146,11 +148,11 @@ func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) erro
 	}
 	deadline := osclock.After(transactionTime)
 	for next, rejections := 0, 0; next < p.Len() && rejections < maxRejections; {
-		if err := s.pool.reserve(ctx); err != nil {
+		if err := s.pool.Reserve(ctx); err != nil {
 			return s.failure(err)
 		}
 		t := transaction{sink: s, payloads: p, end: next}
-		err := s.pool.use(ctx, s.config, func(conn *pgconn.PgConn) error {
+		err := s.pool.Use(ctx, s.connect, func(conn *pgconn.PgConn) error {
 			t.conn = conn
 			return t.run(ctx)
 		})

@@ -100,10 +100,10 @@ func requireAtomicCommits(ctx context.Context, conn *pgconn.PgConn, table string
 func (s *sink) Token(ctx context.Context, _ []byte) ([]byte, error) {
 	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
 	defer cancel()
-	if err := s.pool.reserve(ctx); err != nil {
+	if err := s.pool.Reserve(ctx); err != nil {
 		return nil, s.failure(err)
 	}
-	err := s.pool.use(ctx, s.config, func(conn *pgconn.PgConn) (err error) {
+	err := s.pool.Use(ctx, s.connect, func(conn *pgconn.PgConn) (err error) {
 		if err := requireAtomicCommits(ctx, conn, s.target.table); err != nil {
 			return err
 		}
@@ -121,15 +121,15 @@ func (s *sink) borrowStaging(ctx context.Context) (err error) {
 	if s.staging != nil {
 		return nil
 	}
-	if err := s.pool.reserve(ctx); err != nil {
+	if err := s.pool.Reserve(ctx); err != nil {
 		return err
 	}
-	s.staging, err = s.pool.borrow(ctx, s.config)
+	s.staging, err = s.pool.Borrow(ctx, s.connect)
 	return err
 }
 
 func (s *sink) releaseStaging() {
-	s.pool.release(s.staging)
+	s.pool.Release(s.staging)
 	s.staging, s.stagedRows = nil, 0
 }
 

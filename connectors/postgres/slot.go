@@ -4,9 +4,7 @@ package postgres
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"strconv"
@@ -14,37 +12,14 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
 // position is where reading resumes: with the transactions that commit at lsn or later, after the first
 // `change` changes of the one that commits exactly there. Everything that committed earlier has been
 // read, so lsn can be confirmed to the server. Positions ascend.
-type position struct {
-	lsn, change uint64
-	// sequence counts the changes since the ingestor first read the slot.
-	sequence uint64
-}
-
-const positionBytes = 24
-
-func (p position) put(b *[positionBytes]byte) []byte {
-	binary.LittleEndian.PutUint64(b[0:], p.lsn)
-	binary.LittleEndian.PutUint64(b[8:], p.change)
-	binary.LittleEndian.PutUint64(b[16:], p.sequence)
-	return b[:]
-}
-
-func parsePosition(b []byte) (p position, ok bool) {
-	if len(b) != positionBytes {
-		return p, false
-	}
-	return position{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:]), binary.LittleEndian.Uint64(b[16:])}, true
-}
-
-func (p position) compare(o position) int {
-	return cmp.Or(cmp.Compare(p.lsn, o.lsn), cmp.Compare(p.change, o.change))
-}
+type position = capture.Position
 
 func formatLSN(lsn uint64) string { return fmt.Sprintf("%X/%X", lsn>>32, uint32(lsn)) }
 
@@ -159,7 +134,7 @@ func (s slot) inherit(identity []byte, at position) (_ []byte, fork uint64) {
 		start, ok := bytes.CutPrefix(identity, []byte(history))
 		switch {
 		case !ok:
-		case at.compare(position{lsn: fork}) > 0:
+		case at.Compare(position{LSN: fork}) > 0:
 			return identity, fork
 		default:
 			return append([]byte(s.history), start...), fork
@@ -171,7 +146,7 @@ func (s slot) inherit(identity []byte, at position) (_ []byte, fork uint64) {
 // resume decides where to read. The stored position is preferred to the slot's, which has only whole
 // transactions and goes back when the server crashes. gap describes changes that can no longer be read.
 func (s slot) resume(r sdk.SourceRequest) (at position, opened sdk.SourceOpened, gap string) {
-	at, stored := parsePosition(r.Position)
+	at, stored := capture.ParsePosition(r.Position)
 	identity, fork := s.inherit(r.Identity, at)
 	current, restart := bytes.HasPrefix(identity, []byte(s.history)), s.confirmed
 	switch {
@@ -185,22 +160,22 @@ func (s slot) resume(r sdk.SourceRequest) (at position, opened sdk.SourceOpened,
 		}
 	case !current:
 		opened.Detail = "the server, its timeline, the slot or the publication has changed"
-	case at.lsn > s.end:
-		opened.Detail = "the server's log ends before the stored position " + formatLSN(at.lsn)
-	case at.lsn < s.confirmed:
-		gap = s.gapFrom(at.lsn)
+	case at.LSN > s.end:
+		opened.Detail = "the server's log ends before the stored position " + formatLSN(at.LSN)
+	case at.LSN < s.confirmed:
+		gap = s.gapFrom(at.LSN)
 		opened.Detail = gap
 	default:
 		opened.Identity = identity
 	}
 	if opened.Identity == nil {
 		// The identity includes where the sequence starts, so that its numbers always name the same changes.
-		at, opened.Identity, opened.Restarted = position{lsn: restart}, []byte(s.history+formatLSN(restart)), stored
+		at, opened.Identity, opened.Restarted = position{LSN: restart}, []byte(s.history+formatLSN(restart)), stored
 	}
 	for _, p := range r.Verify {
-		furthest, ok := parsePosition(p.Position)
+		furthest, ok := capture.ParsePosition(p.Position)
 		verified, _ := s.inherit(p.Identity, furthest)
-		if !ok || furthest.lsn > s.end || !bytes.Equal(verified, opened.Identity) {
+		if !ok || furthest.LSN > s.end || !bytes.Equal(verified, opened.Identity) {
 			opened.Changed = append(opened.Changed, p.Number)
 		}
 	}
@@ -220,9 +195,9 @@ func (s slot) withLoss(err error, stored []byte) error {
 	if !s.invalidated {
 		return err
 	}
-	at, _ := parsePosition(stored)
+	at, _ := capture.ParsePosition(stored)
 	return lostChanges{err, fmt.Sprintf("the server has invalidated slot %q; changes after %s cannot be read",
-		s.name, formatLSN(max(at.lsn, s.confirmed)))}
+		s.name, formatLSN(max(at.LSN, s.confirmed)))}
 }
 
 func (s slot) gapFrom(lsn uint64) string {

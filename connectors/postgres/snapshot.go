@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -18,15 +19,8 @@ import (
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
-// A snapshot reads a table in chunks, between the transactions of the stream. It needs no long transaction,
-// resumes after a crash, and lets the slot advance. Each row is current at its place in the stream:
-//
-//  1. The stream pauses, and a short transaction reads a chunk and the end of the log, its horizon.
-//  2. A commit reaches the log before queries see it. The chunk is therefore valid only if it sees every
-//     transaction that was streamed, and those that were running when the source was opened, which an
-//     earlier session may have streamed.
-//  3. The stream continues to the horizon, and applies to the chunk the changes that it did not see.
-//  4. The rows join the stream.
+// Package capture describes the steps of a snapshot. Here, a chunk must also see the transactions that were
+// running when the source was opened, which an earlier session may have streamed.
 //
 // Several chunks can wait in step 3, because the server may take a while to flush its log.
 //
@@ -62,7 +56,7 @@ type snapshots struct {
 
 	waiting []*snapshotChunk
 	// warnings wait for the end of the transaction.
-	warnings []*notice
+	warnings []*capture.Notice
 	// unseen has the transactions that the next chunk must see.
 	unseen []uint32
 	// due is set by a keepalive. Waiting for one gives the stream a turn after each chunk.
@@ -99,11 +93,9 @@ type trackedSource struct {
 
 	// state covers the chunks that have joined the stream, and ahead also the waiting ones.
 	state tableState
-	ahead scanCursor
+	ahead capture.Cursor
 	// caughtUp means that the stream has passed the barrier of the current snapshot.
 	caughtUp bool
-	// rowTextBytes is the mean size of the values of a row in the last chunk.
-	rowTextBytes int
 	// partition stores the state, and leftovers has the chunks that an earlier session has not finished.
 	partition uint32
 	leftovers []storedChunk
@@ -147,7 +139,11 @@ func (s *snapshots) planTables(ctx context.Context, tables ...*trackedSource) ([
 // start adds the entries with which a session begins.
 func (s *snapshots) start() {
 	if s.keyed {
-		s.addControl(0, bundled.OpResume, s.resumedAt)
+		event, n := capture.Control(0, bundled.OpResume, s.resumedAt)
+		for _, t := range s.tables {
+			n.Loading[t.index+1] = t.Snapshot && t.scanning()
+		}
+		s.stream.add(capture.Entry{Position: s.stream.last, Notice: n}, event, nil)
 	}
 	for _, t := range s.tables {
 		if plan := t.plan; plan != nil {
@@ -173,7 +169,7 @@ func (s *snapshots) step() error {
 		c := s.waiting[0]
 		s.waiting = slices.Delete(s.waiting, 0, 1)
 		s.emit(c)
-		spareSnapshotChunks.Put(c)
+		c.Release()
 	}
 	for _, n := range s.warnings {
 		s.addNotice(n)
@@ -261,7 +257,7 @@ func (s *snapshots) readNext() error {
 		}
 	}
 	for _, t := range s.tables {
-		if t.scanning() && !t.ahead.ended {
+		if t.scanning() && !t.ahead.Ended {
 			return s.read(t, nil)
 		}
 	}
@@ -272,7 +268,7 @@ func (s *snapshots) readNext() error {
 func (s *snapshots) read(t *trackedSource, keys []pgoutput.Key) error {
 	size := 0
 	for _, c := range s.waiting {
-		size += c.bytes
+		size += c.Bytes
 	}
 	if len(s.waiting) >= maxWaitingChunks || size >= maxWaitingBytes {
 		return nil
@@ -298,7 +294,7 @@ func (s *snapshots) read(t *trackedSource, keys []pgoutput.Key) error {
 			t.ahead = c.cursor
 		}
 	}
-	signal(s.stream.keepaliveWanted)
+	capture.Signal(s.stream.keepaliveWanted)
 	return nil
 }
 
@@ -308,26 +304,26 @@ func (s *snapshots) emit(c *snapshotChunk) {
 	if c.barrier {
 		t.ahead, t.caughtUp = t.state.Cursor, true
 		s.addControl(t.index+1, bundled.OpBeginSnapshot, 0)
-		signal(s.stream.keepaliveWanted)
+		capture.Signal(s.stream.keepaliveWanted)
 		return
 	}
-	c.rows = slices.DeleteFunc(c.rows, func(row []pgoutput.Field) bool { return row == nil })
+	c.Rows = slices.DeleteFunc(c.Rows, func(row []capture.Field) bool { return row == nil })
 	if c.rereads == 0 {
 		t.state.Cursor = c.cursor
 	}
 	if !s.keyed {
-		t.state.Done = c.cursor.ended
+		t.state.Done = c.cursor.Ended
 		s.emitPartition(c)
 		return
 	}
 	layout := s.layoutOf(t, c.definition)
-	for i, row := range c.rows {
+	for i, row := range c.Rows {
 		s.encodeChange(layout, bundled.OpRead, 0, row, "")
 		s.addRow(c, i, nil, s.checkValues(layout, bundled.OpRead, row))
 	}
 	t.finishRereads(c.rereads)
 	// A session that finds the snapshot done would not repeat the rereads for changed keys.
-	if !t.state.Done && t.state.Cursor.ended && (t.WholeRows || len(t.rereads) == 0) {
+	if !t.state.Done && t.state.Cursor.Ended && (t.WholeRows || len(t.rereads) == 0) {
 		t.state.Done = true
 		s.addControl(t.index+1, bundled.OpEndSnapshot, 0)
 	}
@@ -335,23 +331,23 @@ func (s *snapshots) emit(c *snapshotChunk) {
 }
 
 // addRow adds s.event, row i of a chunk. partition is nil for that of the stream.
-func (s *snapshots) addRow(c *snapshotChunk, i int, partition *chunkPartition, problem string) {
+func (s *snapshots) addRow(c *snapshotChunk, i int, partition *capture.PagePartition, problem string) {
 	in := s.stream
-	e := entry{
-		position: in.last, transaction: pgoutput.Transaction{LSN: in.ahead.lsn, Time: c.time}, number: uint64(i + 1),
-		readFrom: c.table, partition: partition,
+	e := capture.Entry{
+		Position: in.last, Transaction: pgoutput.Transaction{LSN: in.ahead.lsn, Time: c.time}, Number: uint64(i + 1),
+		ReadFrom: &c.table.CapturedTable, Partition: partition,
 	}
 	s.addEvent(c.table, e, problem)
-	if in.err == nil && len(in.chunk.text) >= chunkBytes {
+	if in.err == nil && len(in.chunk.Text) >= chunkBytes {
 		in.err = in.flush()
 	}
 }
 
 // addEvent adds s.event, or a failed row if there is a problem.
-func (s *snapshots) addEvent(t *trackedSource, e entry, problem string) {
+func (s *snapshots) addEvent(t *trackedSource, e capture.Entry, problem string) {
 	event, note := s.stream.validate(e, s.event, nil)
 	if problem != "" {
-		event, note = nil, e.failure(problem)
+		event, note = nil, failureNote(e, problem)
 	}
 	if event == nil && s.keyed && len(s.tables) > 1 {
 		note = fmt.Append(note, bundled.ErrorTable, t.index+1)
@@ -359,28 +355,24 @@ func (s *snapshots) addEvent(t *trackedSource, e entry, problem string) {
 	s.stream.add(e, event, note)
 }
 
-// addNotice adds an entry without a change.
-func (s *snapshots) addNotice(n *notice) {
-	s.stream.add(entry{position: s.stream.last, notice: n}, nil, nil)
+// addNotice adds an entry without a change. An ingestor is loading until the checkpoint of its last chunk.
+func (s *snapshots) addNotice(n *capture.Notice) {
+	if !s.keyed {
+		n.Loading = map[int]bool{0: s.scanning() || n.Checkpoint == nil && len(n.Announced) > 0}
+	}
+	s.stream.add(capture.Entry{Position: s.stream.last, Notice: n}, nil, nil)
 }
 
 // checkpoint stores the state of a table, and retires partitions, once the entries so far are acknowledged.
 func (s *snapshots) checkpoint(t *trackedSource, retired []uint32) {
-	c := &checkpoint{table: t.index, progress: t.progress(), state: t.storedState(), retired: retired}
-	s.addNotice(&notice{checkpoint: c})
+	c := &capture.Checkpoint{Table: t.index, Progress: t.progress(), State: t.storedState(), Retired: retired}
+	s.addNotice(&capture.Notice{Checkpoint: c})
 }
 
 func (t *trackedSource) progress() descriptor.SnapshotProgress {
-	rows := t.state.Cursor.Rows
-	switch {
-	case !t.Snapshot:
-		return descriptor.SnapshotProgress{}
-	case t.problem != "":
-		return descriptor.SnapshotProgress{Table: t.Source, State: descriptor.SnapshotWaiting, Detail: t.problem}
-	case t.state.Done:
-		return descriptor.SnapshotProgress{Table: t.Source, State: descriptor.SnapshotComplete, Rows: rows, EstimatedRows: rows}
+	var estimate uint64
+	if t.plan != nil {
+		estimate = uint64(t.plan.Estimate)
 	}
-	return descriptor.SnapshotProgress{
-		Table: t.Source, State: descriptor.SnapshotRunning, Rows: rows, EstimatedRows: uint64(t.plan.Estimate),
-	}
+	return t.state.Cursor.Progress(&t.CapturedTable, t.problem, t.state.Done, estimate)
 }

@@ -8,12 +8,12 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
@@ -220,17 +220,6 @@ func (l *lookups) publishedTables(ctx context.Context) (tables []*trackedSource,
 	return tables, err
 }
 
-// matchColumn returns the index of a name among others: the exact one, or else the only one that differs in
-// case, or else -1.
-func matchColumn(name string, among []string) int {
-	similar := func(other string) bool { return strings.EqualFold(name, other) }
-	first := slices.IndexFunc(among, similar)
-	if first >= 0 && slices.ContainsFunc(among[first+1:], similar) {
-		return slices.Index(among, name)
-	}
-	return first
-}
-
 // tablePlan describes how to read a table as it is currently defined.
 type tablePlan struct {
 	sourceTable
@@ -350,7 +339,7 @@ func (p *tablePlan) planColumns(t *trackedSource) (problem string) {
 	var key []int
 	for _, declared := range t.Columns {
 		label := "column " + declared.Name + " of " + t.Source
-		i := matchColumn(declared.Name, names)
+		i := capture.MatchColumn(declared.Name, names)
 		switch {
 		case i < 0 && declared.Required:
 			return fmt.Sprintf("has no column %s; its columns are %s",

@@ -4,25 +4,16 @@ package postgres
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
-	"sync"
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
-)
-
-const (
-	// A chunk aims at half of maxChunkBytes. The first has firstChunkRows, which tell the size of a row.
-	maxChunkRows, firstChunkRows = 10_000, 128
-	maxChunkBytes                = 16 << 20
-	// fieldOverhead is the size of a pgoutput.Field.
-	fieldOverhead = 32
 )
 
 // visibility records which transactions had ended when a query began.
@@ -61,7 +52,7 @@ type snapshotChunk struct {
 	key        []int
 	// rereads is the number of table.rereads that it serves. If that is 0, it advances the scan to cursor.
 	rereads int
-	cursor  scanCursor
+	cursor  capture.Cursor
 	// barrier marks the chunk that precedes a scan. It has no rows, and the scan waits for its horizon.
 	barrier bool
 
@@ -71,39 +62,7 @@ type snapshotChunk struct {
 	horizon uint64
 	time    int64
 
-	// rows has nil for a deleted row. byKey indexes it once a change has needed that.
-	rows  [][]pgoutput.Field
-	byKey map[pgoutput.Key]int
-	bytes int
-	// text and fields hold the rows as they were read. Earlier rows stay valid when they grow.
-	text   []byte
-	fields []pgoutput.Field
-}
-
-// spareSnapshotChunks has emitted chunks, whose memory the next ones reuse.
-var spareSnapshotChunks = sync.Pool{New: func() any { return new(snapshotChunk) }}
-
-// reserve makes room for so many rows. Growing step by step would take several times the memory, because
-// the rows keep each outgrown array alive.
-func (c *snapshotChunk) reserve(rows int) {
-	spare := spareSnapshotChunks.Get().(*snapshotChunk)
-	c.rows = slices.Grow(spare.rows[:0], rows)
-	c.fields = slices.Grow(spare.fields[:0], rows*len(c.definition.Columns))
-	c.text = slices.Grow(spare.text[:0], min(rows*(c.table.rowTextBytes+1)*9/8, maxChunkBytes))
-}
-
-// add copies a row, in which nil is NULL.
-func (c *snapshotChunk) add(values [][]byte) {
-	for _, text := range values {
-		c.text = append(c.text, text...)
-		f := pgoutput.Field{Kind: pgoutput.Text, Text: c.text[len(c.text)-len(text):]}
-		if text == nil {
-			f.Kind = pgoutput.Null
-		}
-		c.fields = append(c.fields, f)
-		c.bytes += len(text) + fieldOverhead
-	}
-	c.rows = append(c.rows, c.fields[len(c.fields)-len(values):])
+	*capture.Page
 }
 
 // apply keeps the rows current with a change that the query did not see. before and after are the keys of
@@ -118,19 +77,12 @@ func (c *snapshotChunk) apply(change *pgoutput.Change, before, after pgoutput.Ke
 	if before == "" { // as for TRUNCATE
 		return false
 	}
-	if c.byKey == nil {
-		c.byKey = make(map[pgoutput.Key]int, len(c.rows))
-		for i, row := range c.rows {
-			c.byKey[pgoutput.KeyOf(row, c.key)] = i
-		}
-	}
-	at, found := c.byKey[before]
+	at, found := c.Find(string(before), func(row []capture.Field) string { return string(pgoutput.KeyOf(row, c.key)) })
 	switch {
 	case !found:
 		return true
 	case after != before:
-		c.rows[at] = nil
-		delete(c.byKey, before)
+		c.Rows[at] = nil
 		return true
 	case c.table.Columns == nil && len(change.Row) != len(c.definition.Columns):
 		return false
@@ -141,19 +93,19 @@ func (c *snapshotChunk) apply(change *pgoutput.Change, before, after pgoutput.Ke
 		if from < 0 || !column.SameForm(&change.Table.Columns[from]) {
 			return false
 		}
-		if f := change.Row[from]; f.Kind != pgoutput.Unchanged {
-			c.bytes += len(f.Text) - len(c.rows[at][i].Text)
-			c.rows[at][i] = pgoutput.Field{Kind: f.Kind, Text: bytes.Clone(f.Text)}
+		if f := change.Row[from]; f.Kind != capture.Unchanged {
+			c.Bytes += len(f.Text) - len(c.Rows[at][i].Text)
+			c.Rows[at][i] = capture.Field{Kind: f.Kind, Text: bytes.Clone(f.Text)}
 		}
 	}
-	return c.bytes <= 2*maxChunkBytes || len(c.rows) == 1
+	return c.Bytes <= 2*capture.MaxPageBytes || len(c.Rows) == 1
 }
 
 // digest identifies the rows.
 func (c *snapshotChunk) digest() uint64 {
 	hash := xxh3.New()
 	var event []byte
-	for _, row := range c.rows {
+	for _, row := range c.Rows {
 		event = c.definition.AppendRead(event[:0], row)
 		_, _ = hash.Write(event) // it never fails
 	}
@@ -218,7 +170,8 @@ func (s *snapshots) readChunk(ctx context.Context, t *trackedSource, keys []pgou
 		return nil, nil
 	}
 	if s.keyed && c.rereads == 0 && !t.caughtUp {
-		c.barrier, c.cursor.ended = true, true
+		c.barrier, c.cursor.Ended = true, true
+		c.Page = new(capture.Page)
 		return c, nil
 	}
 	plan := t.plan
@@ -237,18 +190,18 @@ func (s *snapshots) readChunk(ctx context.Context, t *trackedSource, keys []pgou
 
 	operator, limit := "IN", len(keys)
 	if c.rereads == 0 {
-		operator, limit = ">", cmp.Or(t.ahead.Limit, firstChunkRows)
+		operator, limit = ">", t.ahead.PageRows()
 		if len(t.ahead.After) > 0 {
 			keys = []pgoutput.Key{pgoutput.Key(t.ahead.After)}
 		}
 	}
-	c.reserve(limit)
+	c.Page = capture.NewPage(limit, len(c.definition.Columns), t.ahead)
 	query, parameters := plan.selectRows(operator, keys, limit)
 	result := conn.ExecParams(ctx, query, asBytes(parameters), nil, nil, nil)
-	for c.bytes < maxChunkBytes && result.NextRow() {
-		c.add(result.Values())
+	for !c.Full() && result.NextRow() {
+		c.Add(result.Values())
 	}
-	cut := c.bytes >= maxChunkBytes && len(c.rows) < limit
+	cut := c.Truncated()
 	if cut {
 		_ = conn.Conn().Close() // the rest may be gigabytes
 	}
@@ -256,20 +209,16 @@ func (s *snapshots) readChunk(ctx context.Context, t *trackedSource, keys []pgou
 		return nil, err
 	}
 
-	t.rowTextBytes = len(c.text) / max(len(c.rows), 1)
-	nextLimit := max(1, min(8*limit, maxChunkRows, (len(c.rows)+1)*(maxChunkBytes/2)/(c.bytes+1)))
 	if c.rereads > 0 {
-		t.rereadLimit = nextLimit
+		t.rereadLimit = c.NextLimit()
 		if cut {
 			return nil, nil
 		}
 		return c, nil
 	}
-	c.cursor = scanCursor{
-		After: t.ahead.After, Limit: nextLimit, Rows: t.ahead.Rows + uint64(len(c.rows)), ended: !cut && len(c.rows) < limit,
-	}
-	if len(c.rows) > 0 {
-		c.cursor.After = []byte(pgoutput.KeyOf(c.rows[len(c.rows)-1], c.key))
+	c.cursor = c.Advance(t.ahead)
+	if len(c.Rows) > 0 {
+		c.cursor.After = []byte(pgoutput.KeyOf(c.Rows[len(c.Rows)-1], c.key))
 	}
 	return c, nil
 }

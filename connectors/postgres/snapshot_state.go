@@ -10,45 +10,41 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
-// A source with snapshots has partitions. streamPartition has the changes, and each table stores its
+// A source with snapshots has partitions. StreamPartition has the changes, and each table stores its
 // tableState in one without a name.
 //
 // For an ingestor, each chunk is a further partition, so that the sequence of changes is unaffected. After a
 // crash, a chunk with the same digest resumes exactly.
 //
-// For SQL tables, chunks and changes need one order, so both are in streamPartition. Their sequence is the
+// For SQL tables, chunks and changes need one order, so both are in StreamPartition. Their sequence is the
 // serial, which no session repeats; bundled.OpResume and bundled.ChangeNumber remove the duplicates instead.
-const streamPartition = 1
-
-// maxStoredKey is the longest key that fits into the identity of a partition.
-const maxStoredKey = 450
 
 // tableState is stored as JSON in the identity of a partition.
 type tableState struct {
 	// ID is a hash of bundled.CapturedTable.ID.
 	ID uint64 `json:"id"`
 	// Signature, Parts and Seek are those under which the snapshot began; see snapshots.adopt.
-	Signature uint64     `json:"signature,omitempty"`
-	Parts     uint64     `json:"parts,omitempty"`
-	LastPart  uint32     `json:"last_part,omitempty"`
-	Seek      uint64     `json:"seek,omitempty"`
-	Cursor    scanCursor `json:"cursor"`
-	Done      bool       `json:"done,omitempty"`
+	Signature uint64         `json:"signature,omitempty"`
+	Parts     uint64         `json:"parts,omitempty"`
+	LastPart  uint32         `json:"last_part,omitempty"`
+	Seek      uint64         `json:"seek,omitempty"`
+	Cursor    capture.Cursor `json:"cursor"`
+	Done      bool           `json:"done,omitempty"`
 	// Digest and ChunkRows are set in the partition of a chunk, where the other fields apply after it.
 	Digest    uint64 `json:"digest,omitempty"`
 	ChunkRows uint64 `json:"chunk_rows,omitempty"`
 
 	// The fields below are set only for a SQL table, which has no such partitions.
 	Columns columnUse `json:"columns,omitzero"`
-	// Key is keyPlan.keyVersion, and Declared is trackedSource.declaration. Release 0.4 stores neither.
+	// Key is keyPlan.keyVersion, and Declared is capture.Declaration. Release 0.4 stores neither.
 	Key      uint32 `json:"key,omitempty"`
 	Declared uint32 `json:"declared,omitempty"`
 	// Storage and Suspended are set only while Cursor is zero.
@@ -56,17 +52,8 @@ type tableState struct {
 	Suspended bool           `json:"suspended,omitempty"`
 }
 
-// scanCursor is how far a table has been read.
-type scanCursor struct {
-	// After is the pgoutput.Key of the last row, and Limit the number of rows to read next.
-	After []byte `json:"after,omitempty"`
-	Limit int    `json:"limit,omitempty"`
-	Rows  uint64 `json:"rows,omitempty"`
-	ended bool
-}
-
 func (st tableState) encode() []byte {
-	if st.Done || len(st.Cursor.After) > maxStoredKey {
+	if st.Done || len(st.Cursor.After) > capture.MaxStoredKey {
 		st.Cursor.After = nil
 	}
 	text, _ := json.Marshal(st) // none of its types can fail
@@ -77,12 +64,6 @@ func (t *trackedSource) storedState() sdk.Partition {
 	return sdk.Partition{Number: t.partition, Identity: t.state.encode()}
 }
 
-// chunkPartition is the partition of a chunk.
-type chunkPartition struct {
-	number uint32
-	digest uint64
-}
-
 // storedChunk is a chunk of an earlier session. In its position, lsn is the digest and sequence the row.
 type storedChunk struct {
 	sdk.Partition
@@ -91,22 +72,22 @@ type storedChunk struct {
 
 // acknowledged returns how many rows of a chunk with the given digest need not be sent again.
 func (c storedChunk) acknowledged(digest uint64) uint64 {
-	if at := parsePartitionPosition(c.Position); at.lsn == digest {
-		return at.sequence
+	if at := capture.ParsePartitionPosition(c.Position); at.LSN == digest {
+		return at.Sequence
 	}
 	return 0
 }
 
 // snapshotSettings apply to the connection that reads tables. Without statistics, the planner might sort
 // the rest of a table for each chunk.
-var snapshotSettings = map[string]string{"lock_timeout": "1s", "row_security": "off", "jit": "off", "enable_sort": "off"}
+var snapshotSettings = map[string]string{"lock_timeout": "1s", "row_security": "off", "enable_sort": "off"}
 
 // newSnapshots returns nil if a source has no partitions. That includes an ingestor which got SNAPSHOT when
 // it had a position already.
 func newSnapshots(r sdk.SourceRequest, in *stream) (*snapshots, error) {
 	s := &snapshots{
 		stream: in, lookups: in.lookups, seek: r.Start.Seek, upgrading: r.Upgrading,
-		targets: map[uint32]*relationTargets{}, lastPartition: streamPartition,
+		targets: map[uint32]*relationTargets{}, lastPartition: capture.StreamPartition,
 	}
 	s.lookups.config = in.lookups.config.Copy()
 	maps.Copy(s.lookups.config.RuntimeParams, snapshotSettings)
@@ -123,7 +104,7 @@ func newSnapshots(r sdk.SourceRequest, in *stream) (*snapshots, error) {
 	}
 	s.keyed = true
 	for _, t := range tables {
-		name := quoteAll(strings.SplitN(t.Source, ".", 2), ".")
+		name := quoteAll(sourcePath(t.Source), ".")
 		s.tables = append(s.tables, &trackedSource{CapturedTable: t, quotedName: name})
 	}
 	return s, nil
@@ -189,7 +170,7 @@ func (s *snapshots) restore(stored []sdk.Partition, previous map[uint64]tableSta
 	byTable := map[uint64][]storedChunk{}
 	for _, p := range stored {
 		c := storedChunk{Partition: p}
-		if p.Number != streamPartition && json.Unmarshal(p.Identity, &c.state) == nil {
+		if p.Number != capture.StreamPartition && json.Unmarshal(p.Identity, &c.state) == nil {
 			byTable[c.state.ID] = append(byTable[c.state.ID], c)
 		}
 	}
@@ -233,11 +214,11 @@ func (s *snapshots) restartLostScan(t *trackedSource) {
 	if t.state.Done || t.ahead.Rows == 0 || len(t.ahead.After) > 0 {
 		return
 	}
-	t.state.Cursor, t.ahead = scanCursor{}, scanCursor{}
+	t.state.Cursor, t.ahead = capture.Cursor{}, capture.Cursor{}
 	if !s.keyed {
-		s.addNotice(&notice{gap: fmt.Sprintf("the snapshot of %s repeats its rows, "+
+		s.addNotice(&capture.Notice{Gap: fmt.Sprintf("the snapshot of %s repeats its rows, "+
 			"because it cannot resume at a key of more than %d bytes",
-			t.Source, maxStoredKey)})
+			t.Source, capture.MaxStoredKey)})
 	}
 }
 
@@ -246,28 +227,28 @@ func (s *snapshots) restartLostScan(t *trackedSource) {
 // If their rows differ, the host must record that some may count twice. It does so if a partition goes back,
 // or is retired with rows in flight.
 func (s *snapshots) emitPartition(c *snapshotChunk) {
-	t, begin := c.table, new(notice)
+	t, begin := c.table, new(capture.Notice)
 	var finished []uint32
-	if len(c.rows) > 0 {
-		p, first := &chunkPartition{s.newPartition(), c.digest()}, 0
+	if len(c.Rows) > 0 {
+		p, first := &capture.PagePartition{Number: s.newPartition(), Digest: c.digest()}, 0
 		if len(t.leftovers) > 0 {
 			old := t.leftovers[0]
 			t.leftovers = t.leftovers[1:]
-			if old.state.Digest == p.digest || len(old.Position) > 0 {
-				p.number, first = old.Number, int(old.acknowledged(p.digest))
+			if old.state.Digest == p.Digest || len(old.Position) > 0 {
+				p.Number, first = old.Number, int(old.acknowledged(p.Digest))
 			} else {
-				begin.retired = []uint32{old.Number}
+				begin.Retired = []uint32{old.Number}
 			}
 		}
 		state := t.state
-		state.Digest, state.ChunkRows = p.digest, uint64(len(c.rows))
-		begin.announced = []sdk.Partition{{Number: p.number, Name: "the snapshot", Identity: state.encode()}}
+		state.Digest, state.ChunkRows = p.Digest, uint64(len(c.Rows))
+		begin.Announced = []sdk.Partition{{Number: p.Number, Name: "the snapshot", Identity: state.encode()}}
 		s.addNotice(begin)
-		for i := first; i < len(c.rows); i++ {
-			s.event = c.definition.AppendRead(s.event[:0], c.rows[i])
+		for i := first; i < len(c.Rows); i++ {
+			s.event = c.definition.AppendRead(s.event[:0], c.Rows[i])
 			s.addRow(c, i, p, "")
 		}
-		finished = append(finished, p.number)
+		finished = append(finished, p.Number)
 	}
 	for ; t.state.Done && len(t.leftovers) > 0; t.leftovers = t.leftovers[1:] {
 		finished = append(finished, t.leftovers[0].Number)

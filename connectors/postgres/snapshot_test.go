@@ -7,6 +7,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -22,11 +23,11 @@ func TestVisibilityAcrossWraparound(t *testing.T) {
 }
 
 // tuple returns fields from their texts, in which "-" is an unchanged value.
-func tuple(texts ...string) (fields []pgoutput.Field) {
+func tuple(texts ...string) (fields []capture.Field) {
 	for _, text := range texts {
-		fields = append(fields, pgoutput.Field{Kind: pgoutput.Text, Text: []byte(text)})
+		fields = append(fields, capture.Field{Kind: capture.Text, Text: []byte(text)})
 		if text == "-" {
-			fields[len(fields)-1].Kind = pgoutput.Unchanged
+			fields[len(fields)-1].Kind = capture.Unchanged
 		}
 	}
 	return fields
@@ -42,10 +43,11 @@ func TestChunkFollowsTheChangesThatItDidNotSee(t *testing.T) {
 	}
 	definition.Columns[0].Key = true
 	c := &snapshotChunk{table: table, definition: definition, key: []int{0}, visibility: visibility{next: 8}, horizon: 21}
+	c.Page = new(capture.Page)
 	for _, key := range []string{"1", "2", "3", "4"} {
-		c.add(asBytes([]string{key, "0", "99"}))
+		c.Add(asBytes([]string{key, "0", "99"}))
 	}
-	c.cursor.ended = true
+	c.cursor.Ended = true
 	in := &stream{maxPayload: 1000}
 	in.snapshots = &snapshots{
 		stream: in, keyed: true, tables: []*trackedSource{table}, targets: map[uint32]*relationTargets{}, waiting: []*snapshotChunk{c},
@@ -69,14 +71,14 @@ func TestChunkFollowsTheChangesThatItDidNotSee(t *testing.T) {
 
 	// The moved row is yet to be read, so the snapshot does not end, and the position stays before the move.
 	const want = `"k":4}{"_table":1,"_change":3,"k":1,"n":0,"big":99}{"_table":1,"_change":3,"k":2,"n":5,"big":99}`
-	if !bytes.HasSuffix(in.chunk.text, []byte(want)) || in.chunk.last().position != (position{20, 1, 3}) {
-		t.Errorf("got %s at %v", in.chunk.text, in.chunk.last().position)
+	if !bytes.HasSuffix(in.chunk.Text, []byte(want)) || in.chunk.Last().Position != positionAt(20, 1, 3) {
+		t.Errorf("got %s at %v", in.chunk.Text, in.chunk.Last().Position)
 	}
 }
 
 func TestLargestStateFitsAPartition(t *testing.T) {
 	const most = math.MaxUint64
-	cursor := scanCursor{After: make([]byte, maxStoredKey), Limit: maxChunkRows, Rows: most}
+	cursor := capture.Cursor{After: make([]byte, capture.MaxStoredKey), Limit: capture.MaxPageRows, Rows: most}
 	use := columnUse{[4]uint64{most, most, most, most}, 1600}
 	table := tableState{ID: most, Signature: most, Parts: most, LastPart: math.MaxUint32, Seek: most, Cursor: cursor}
 	chunk := table
@@ -101,7 +103,7 @@ func TestInexactValuesAreReported(t *testing.T) {
 		{bundled.CapturedColumn{Form: bundled.FormTime}, "9999-12-31", false, false},
 	} {
 		var s snapshots
-		layout := &tupleLayout{table: new(trackedSource), columns: []layoutColumn{{CapturedColumn: &c.column}}}
+		layout := &tupleLayout{table: new(trackedSource), columns: []capture.Column{{CapturedColumn: &c.column}}}
 		problem := s.checkValues(layout, bundled.OpRead, tuple(c.text))
 		if (problem != "") != c.fails || (s.warnings != nil) != c.warns {
 			t.Errorf("%s: got %q and %d warnings", c.text, problem, len(s.warnings))
@@ -124,7 +126,7 @@ func TestColumnsAreStoredBeforeTheFirstRow(t *testing.T) {
 	s.restore(nil, nil)
 	table.partition = 2
 	s.adopt(table, plan)
-	s.restore(in.chunk.entries[0].notice.announced, nil)
+	s.restore(in.chunk.Entries[0].Notice.Announced, nil)
 
 	renamed := &tablePlan{sourceTable: sourceTable{Columns: []sourceColumn{{Number: 2}}}, use: columnUse{Missing: 1}}
 	if renamed.checkRenames(table.state.Columns) == "" {

@@ -11,7 +11,6 @@ import (
 	"maps"
 	"net"
 	"slices"
-	"sort"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -41,27 +41,21 @@ const (
 	// silentTicks is how long the server may leave requests for a keepalive unanswered.
 	silentTicks = 60
 	// failingTicks is how long it may do so before the source counts as failing, which holds the watermark.
-	failingTicks = 3
+	failingTicks = int32(capture.FailingAfter / tick)
 	// releaseTime is how long Open waits for the previous session to release the slot.
 	releaseTime = 2 * time.Second
 	// probeInterval separates the logins that detect a shutdown of the server under backpressure.
 	probeInterval = 5 * time.Second
-	// maxRetained bounds the bytes of unacknowledged changes. Reading pauses beyond it.
-	maxRetained = 256 << 20
-	// maxRetainedReads replaces it during the snapshot of a table with a key. That table acknowledges rows
-	// as soon as it has stored them, so reading further ahead would only take memory.
-	maxRetainedReads = 16 << 20
 )
 
 // source reads the changes of a logical replication slot. The host stores its position, and the slot is
 // advanced to that position once it is durable. Beside the host's calls, one goroutine reads the
 // connection, one writes to it, one watches for a shutdown of the server, and one measures the retained log.
 type source struct {
+	capture.Queue
 	config *pgconn.Config
 	slot   slot
-	// gap and omitted are what Read has yet to report. unchanged has the columns that it has reported.
-	gap       string
-	omitted   map[string]string
+	// unchanged has the columns that were reported as such.
 	unchanged map[string]bool
 	paths     paths
 	// stalls holds a stall by ingestor id. All sources of the process share it.
@@ -70,23 +64,8 @@ type source struct {
 	conn      net.Conn
 	stop      context.CancelCauseFunc
 	workers   sync.WaitGroup
-	chunks    chan *chunk // closed after failure is set
-	failure   error
 	confirmed atomic.Uint64
 	confirm   chan struct{} // wakes the writer
-	silent    atomic.Bool   // the server has not responded for failingTicks
-	health    chan struct{} // wakes Read when silent has changed
-	// retainedLog is in bytes, or -1 if it is unknown. statusDue makes Read report it.
-	retainedLog atomic.Int64
-	statusDue   chan struct{}
-	// ledger is nil in a source without partitions.
-	ledger *ledger
-
-	// retained has the chunks with unacknowledged entries. unread is the part of the last one that Read has
-	// yet to deliver.
-	retained      []*chunk
-	retainedBytes int
-	unread        []entry
 }
 
 // stall records that the server was silent for limit ticks after the LSN confirmed. Before version 16
@@ -174,7 +153,7 @@ func (s *source) open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 		}
 	}()
 	in := &stream{
-		conn: conn, maxPayload: cmp.Or(r.Environment.MaxPayload, maxRetained), keepaliveWanted: make(chan struct{}, 1),
+		conn: conn, maxPayload: cmp.Or(r.Environment.MaxPayload, capture.MaxRetained), keepaliveWanted: make(chan struct{}, 1),
 		rereads: !slices.Contains(r.Metadata, "unchanged"), // such an ingestor handles omissions itself
 	}
 	defer func() {
@@ -193,16 +172,13 @@ func (s *source) open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 	}
 	at, side := in.last, in.lookups
 	life, stop := context.WithCancelCause(context.Background())
-	s.chunks, s.confirm = make(chan *chunk, 2), make(chan struct{}, 1)
-	if in.snapshots != nil { // the host reads these while the next chunk of a table is queried
-		s.chunks = make(chan *chunk, 8)
-	}
-	s.health, s.statusDue = make(chan struct{}, 1), make(chan struct{}, 1)
-	s.retainedLog.Store(-1)
-	in.ctx, in.out = life, s.chunks
+	s.confirm = make(chan struct{}, 1)
+	s.SetMetadata = s.setMetadata
+	s.Start()
+	in.ctx, in.out = life, s.Chunks
 	in.in, raw.stream = bufio.NewReaderSize(conn, chunkBytes), in
 	keep := context.AfterFunc(ctx, func() { _ = conn.Close() })
-	if err = in.start(s.slot.startCommand(at.lsn, side.publication)); !keep() {
+	if err = in.start(s.slot.startCommand(at.LSN, side.publication)); !keep() {
 		err = errors.New("the server did not start replication in time")
 	}
 	if err != nil {
@@ -210,21 +186,20 @@ func (s *source) open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 		return opened, err
 	}
 	s.conn, s.stop = conn, stop
-	s.confirmed.Store(at.lsn)
+	s.confirmed.Store(at.LSN)
 	s.workers.Go(func() {
 		err := in.run()
 		if isMissingPublication(err) && in.snapshots != nil && in.snapshots.keyed {
 			err = s.skipUnreadableLog(in)
 		}
-		s.failure = s.explain(cmp.Or(context.Cause(life), err))
-		close(s.chunks)
+		s.Fail(s.explain(cmp.Or(context.Cause(life), err)))
 	})
 	s.workers.Go(func() {
 		stop(s.sendStatus(life, in, r.ID, r.Environment.Lease))
 		_ = conn.Close()
 	})
 	s.workers.Go(func() { stop(s.awaitShutdown(life, in, r.Environment.Lease)) })
-	s.workers.Go(func() { s.watchRetainedLog(life, side, r.Environment.Lease) })
+	s.workers.Go(func() { s.watchStatus(life, side, in.decoder.TuplesOnly, r.Environment.Lease) })
 	return opened, nil
 }
 
@@ -232,6 +207,7 @@ func (s *source) open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 func (s *source) sideConfig(server net.Addr) *pgconn.Config {
 	config := s.config.Copy()
 	delete(config.RuntimeParams, "replication") // so that it takes none of max_wal_senders
+	config.RuntimeParams["jit"] = "off"         // compiling a catalog query takes longer than running it
 	config.DialFunc = func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return s.config.DialFunc(ctx, server.Network(), server.String()) // the address may name several servers
 	}
@@ -280,7 +256,7 @@ func (s *source) sendStatus(ctx context.Context, in *stream, id string, lease *s
 			} else if n > 0 {
 				in.silence.CompareAndSwap(n, n+1)
 			}
-			s.setSilent(in.silence.Load() > failingTicks+1) // it counts from 1
+			s.SetSilent(in.silence.Load() > failingTicks+1) // it counts from 1
 		case <-in.keepaliveWanted:
 			requestReply = true
 		case <-s.confirm:
@@ -299,167 +275,24 @@ func (s *source) sendStatus(ctx context.Context, in *stream, id string, lease *s
 	return nil
 }
 
-// setSilent records whether the server has stopped responding, and wakes Read if that is news.
-func (s *source) setSilent(silent bool) {
-	if s.silent.Swap(silent) != silent {
-		signal(s.health)
+// setMetadata is capture.Queue.SetMetadata. The note of an event has its unchanged columns.
+func (s *source) setMetadata(b *sdk.Batch, e *capture.Entry, note []byte, sequence uint64) {
+	if len(note) > 0 {
+		s.reportUnchanged(b, note)
+		b.SetBytes(columnUnchanged, note)
 	}
-}
-
-// Read implements sdk.Source.
-func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
-	if s.gap != "" || len(s.omitted) > 0 {
-		if s.gap != "" {
-			b.Gap(s.gap, 0)
-		}
-		for name, reason := range s.omitted {
-			b.Unread(name, reason)
-		}
-		s.gap, s.omitted = "", nil
-		return nil
-	}
-	if s.ledger.storeCheckpoints(b) {
-		return s.Report(b)
-	}
-	for !b.Full() {
-		if len(s.unread) == 0 {
-			if b.Rows() > 0 && (len(s.chunks) == 0 || s.retainsTooMuch()) {
-				return nil
-			}
-			chunks := s.chunks
-			if s.retainsTooMuch() {
-				chunks = nil // an acknowledgement ends ctx
-			}
-			select {
-			case <-ctx.Done():
-				return nil
-			case <-s.statusDue:
-				return s.Report(b)
-			case <-s.health:
-				b.Transient("")
-				if s.silent.Load() {
-					b.Transient(fmt.Sprintf("the server has not responded for %v", failingTicks*tick))
-				}
-				return nil
-			case c, ok := <-chunks:
-				if !ok {
-					return s.failure
-				}
-				if c.gap != "" {
-					b.Gap(c.gap, 0)
-				}
-				if len(c.entries) == 0 {
-					if c.caughtUp {
-						b.CaughtUp(s.ledger.partition())
-					}
-					return nil
-				}
-				s.ledger.number(c.entries)
-				s.retained, s.retainedBytes, s.unread = append(s.retained, c), s.retainedBytes+len(c.text), c.entries
-			}
-		}
-		c := s.retained[len(s.retained)-1]
-		for ; len(s.unread) > 0 && !b.Full(); s.unread = s.unread[1:] {
-			e := &s.unread[0]
-			if e.split < e.end && e.start < e.split {
-				s.reportUnchanged(b, c.text[e.split:e.end])
-			}
-			if e.notice != nil {
-				// Notices precede the rows of their batch. An earlier snapshot must not seem to repair a gap.
-				if e.notice.gap != "" && b.Rows() > 0 {
-					return nil
-				}
-				s.ledger.deliver(b, e)
-			}
-			s.append(b, c, e)
-		}
-		if len(s.unread) == 0 && c.caughtUp {
-			b.CaughtUp(s.ledger.partition())
-		}
-	}
-	return nil
-}
-
-// retainsTooMuch reports whether reading must wait for acknowledgements.
-func (s *source) retainsTooMuch() bool {
-	if s.retainedBytes <= maxRetainedReads {
-		return false
-	}
-	last := s.retained[len(s.retained)-1].last()
-	return s.retainedBytes > maxRetained || last.readFrom != nil && last.partition == nil
-}
-
-func (s *source) append(b *sdk.Batch, c *chunk, e *entry) {
-	var buffer [partitionPositionBytes]byte
-	at, sequence := s.ledger.place(e, &buffer)
-	switch note := c.text[e.split:e.end]; {
-	case e.start == e.end:
-		b.Progress(at)
-		return
-	case e.start == e.split:
-		b.AppendError(at, string(note))
-	default:
-		if b.Append(c.text[e.start:e.split], at); len(note) > 0 {
-			b.SetBytes(columnUnchanged, note)
-		}
-	}
-	b.SetInt64(columnLSN, int64(e.transaction.LSN))
-	b.SetInt64(columnXID, int64(e.transaction.XID))
-	b.SetInt64(columnCommitTime, e.transaction.Time)
+	b.SetInt64(columnLSN, int64(e.Transaction.LSN))
+	b.SetInt64(columnXID, int64(e.Transaction.XID))
+	b.SetInt64(columnCommitTime, e.Transaction.Time)
 	b.SetInt64(columnSequence, int64(sequence))
-}
-
-// find returns the entry at a position and the index of its chunk, or nil if it is not retained.
-func (s *source) find(encoded []byte) (*entry, int) {
-	order := s.ledger.order(encoded)
-	i := sort.Search(len(s.retained), func(i int) bool { return order(s.retained[i].last()) >= 0 })
-	if i == len(s.retained) {
-		return nil, 0
-	}
-	entries := s.retained[i].entries
-	n, found := sort.Find(len(entries), func(n int) int { return -order(&entries[n]) })
-	if !found {
-		return nil, 0
-	}
-	return &entries[n], i
-}
-
-func (c *chunk) last() *entry { return &c.entries[len(c.entries)-1] }
-
-// Reject implements sdk.Source.
-func (s *source) Reject(_ context.Context, encoded []byte, b *sdk.Batch) error {
-	e, i := s.find(encoded)
-	if e == nil {
-		return errors.New("the rejected change is no longer in memory")
-	}
-	s.append(b, s.retained[i], e)
-	return nil
 }
 
 // Acknowledge implements sdk.Acknowledger.
 func (s *source) Acknowledge(_ context.Context, encoded []byte) error {
-	e, n := s.find(encoded)
-	if e == nil {
-		return nil // not a position of this session
+	if at := s.Release(encoded); at.LSN > s.confirmed.Load() {
+		s.confirmed.Store(at.LSN)
+		capture.Signal(s.confirm)
 	}
-	if e == s.retained[n].last() {
-		n++
-	}
-	if s.ledger != nil {
-		s.ledger.acknowledged = e.index
-	}
-	if e.lsn > s.confirmed.Load() {
-		s.confirmed.Store(e.lsn)
-		signal(s.confirm)
-	}
-	for _, c := range s.retained[:n] {
-		s.retainedBytes -= len(c.text)
-		if isOfUsualSize(len(c.text)) {
-			spareChunks.Put(c)
-		}
-	}
-	clear(s.retained[:n])
-	s.retained = s.retained[n:]
 	return nil
 }
 

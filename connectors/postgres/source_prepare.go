@@ -47,13 +47,13 @@ func (s *source) prepare(
 	s.unchanged, s.paths = map[string]bool{}, r.Paths
 	in.openedAt, in.paths = s.slot.end, r.Paths
 	if in.snapshots == nil {
-		in.last, opened, s.gap = s.slot.resume(r)
+		in.last, opened, s.Gap = s.slot.resume(r)
 	} else {
 		in.decoder.TuplesOnly = in.snapshots.keyed
 		in.last, opened, err = s.resumePartitions(ctx, r, in.snapshots)
 	}
 	if err == nil && !in.decoder.TuplesOnly {
-		s.omitted, err = omittedColumns(ctx, session, publication, s.paths)
+		s.Omitted, err = omittedColumns(ctx, session, publication, s.paths)
 	}
 	if err == nil && switches {
 		_, err = in.transcoder.adopt(ctx, session, publication)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -36,6 +37,10 @@ func copyData(fields ...any) []byte {
 
 func wal(fields ...any) []byte { return copyData(append([]any{"w", [3]uint64{}}, fields...)...) }
 
+func positionAt(lsn, change, sequence uint64) position {
+	return position{LSN: lsn, Change: change, Sequence: sequence}
+}
+
 func begin(lsn uint64) []byte     { return wal("B", lsn, uint64(0), uint32(7)) }
 func commit(end uint64) []byte    { return wal("C\x00", uint64(0), end, uint64(0)) }
 func keepalive(lsn uint64) []byte { return copyData("k", lsn, uint64(0), "\x00") }
@@ -49,8 +54,8 @@ func relation(oid uint32) []byte {
 }
 
 // readStream returns the chunks that a stream makes of messages, with a flush after each.
-func readStream(from position, messages ...[]byte) (all []*chunk) {
-	out := make(chan *chunk, 1)
+func readStream(from position, messages ...[]byte) (all []*capture.Chunk) {
+	out := make(chan *capture.Chunk, 1)
 	s := &stream{ctx: context.Background(), out: out, maxPayload: 100, last: from}
 	s.in = bufio.NewReaderSize(bytes.NewReader(slices.Concat(messages...)), chunkBytes)
 	for {
@@ -73,19 +78,41 @@ func TestStreamPositions(t *testing.T) {
 	all := []string{
 		"{5 0 0} ", "{10 1 1} a", "{10 2 2} too long", "{10 3 3} too long", "{20 0 4} b", "{30 0 5} c", "{40 0 5} ", "{50 0 5} ",
 	}
-	for from, want := range map[position][]string{{}: all, {10, 2, 2}: all[3:], {20, 0, 4}: all[5:]} {
+	for from, want := range map[position][]string{{}: all, positionAt(10, 2, 2): all[3:], positionAt(20, 0, 4): all[5:]} {
 		var got []string
 		for _, c := range readStream(from, messages...) {
-			for _, e := range c.entries {
+			for _, e := range c.Entries {
 				var event struct{ Row struct{ A string } }
-				if _ = json.Unmarshal(c.text[e.start:e.split], &event); bytes.HasSuffix(c.text[e.split:e.end], []byte("limit is 100")) {
+				text, note := c.Content(&e)
+				_ = json.Unmarshal(text, &event)
+				if bytes.HasSuffix(note, []byte("limit is 100")) {
 					event.Row.A = "too long"
 				}
-				got = append(got, fmt.Sprint(e.position, " ", event.Row.A))
+				got = append(got, fmt.Sprint(e.Position, " ", event.Row.A))
 			}
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("from %v: got %q, want %q", from, got, want)
+		}
+	}
+}
+
+func TestTransactionEnds(t *testing.T) {
+	messages := slices.Concat(begin(10), relation(25), insert("a"), insert("b"), commit(20),
+		begin(20), insert("c"), commit(30), keepalive(40))
+	for replayUntil, want := range map[uint64][]bool{
+		0: {true, false, false}, 21: {true, true, false}, 40: {true, true, true, false},
+	} {
+		s := &stream{maxPayload: 100, openedAt: 40, replayUntil: replayUntil, in: bufio.NewReader(bytes.NewReader(messages))}
+		for err := error(nil); err == nil; {
+			_, err = s.receive()
+		}
+		var continued []bool
+		for _, e := range s.chunk.Entries {
+			continued = append(continued, e.Continued)
+		}
+		if !slices.Equal(continued, want) {
+			t.Errorf("replay until %d: got %v, want %v", replayUntil, continued, want)
 		}
 	}
 }
@@ -95,8 +122,8 @@ func TestSkippedPublicationIsAGap(t *testing.T) {
 	other, _ := (&pgproto3.NoticeResponse{Code: "55000", Routine: "other"}).Encode(nil)
 	var gaps []string
 	for _, c := range readStream(position{}, other, keepalive(5), skipped, skipped, begin(6), commit(7), skipped) {
-		if c.gap != "" {
-			gaps = append(gaps, c.gap)
+		if c.Gap != "" {
+			gaps = append(gaps, c.Gap)
 		}
 	}
 	if len(gaps) != 2 || !strings.Contains(gaps[0], "after 0/5") || !strings.Contains(gaps[1], "after 0/7") {
@@ -122,19 +149,19 @@ func TestRequestedReplyHasNoFlushPosition(t *testing.T) {
 }
 
 func TestResume(t *testing.T) {
-	s, fresh := slot{history: "h ", confirmed: 10, end: 50}, position{lsn: 10}
+	s, fresh := slot{history: "h ", confirmed: 10, end: 50}, position{LSN: 10}
 	for _, c := range []struct {
 		name, identity string
 		stored, want   position
 		gap            bool
 	}{
-		{"ahead of the slot", "h 0/1", position{20, 3, 9}, position{20, 3, 9}, false},
-		{"inside the slot's next transaction", "h 0/1", position{10, 3, 9}, position{10, 3, 9}, false},
-		{"another timeline", "other 0/1", position{20, 3, 9}, fresh, false},
-		{"the server was restored", "h 0/1", position{60, 0, 9}, fresh, false},
-		{"the slot was advanced", "h 0/1", position{9, 0, 9}, fresh, true},
+		{"ahead of the slot", "h 0/1", positionAt(20, 3, 9), positionAt(20, 3, 9), false},
+		{"inside the slot's next transaction", "h 0/1", positionAt(10, 3, 9), positionAt(10, 3, 9), false},
+		{"another timeline", "other 0/1", positionAt(20, 3, 9), fresh, false},
+		{"the server was restored", "h 0/1", positionAt(60, 0, 9), fresh, false},
+		{"the slot was advanced", "h 0/1", positionAt(9, 0, 9), fresh, true},
 	} {
-		identity, stored := []byte(c.identity), c.stored.put(new([positionBytes]byte))
+		identity, stored := []byte(c.identity), c.stored.Append(nil)
 		at, opened, gap := s.resume(sdk.SourceRequest{
 			Identity: identity, Position: stored, Verify: []sdk.Partition{{Identity: identity, Position: stored}},
 		})
@@ -148,12 +175,12 @@ func TestResume(t *testing.T) {
 func TestResumeAfterPromotion(t *testing.T) {
 	s := slot{history: "new ", confirmed: 10, end: 50, ancestors: map[string]uint64{"old ": 30}}
 	for stored, want := range map[position]position{
-		{20, 3, 9}: {20, 3, 9}, {30, 0, 9}: {30, 0, 9}, {30, 1, 9}: {lsn: 30}, {40, 0, 9}: {lsn: 30}, {5, 0, 9}: {lsn: 10},
+		positionAt(20, 3, 9): positionAt(20, 3, 9), positionAt(30, 0, 9): positionAt(30, 0, 9), positionAt(30, 1, 9): {LSN: 30}, positionAt(40, 0, 9): {LSN: 30}, positionAt(5, 0, 9): {LSN: 10},
 	} {
-		p := sdk.Partition{Identity: []byte("old 0/1"), Position: stored.put(new([positionBytes]byte))}
+		p := sdk.Partition{Identity: []byte("old 0/1"), Position: stored.Append(nil)}
 		at, opened, gap := s.resume(sdk.SourceRequest{Identity: p.Identity, Position: p.Position, Verify: []sdk.Partition{p}})
 		kept := want == stored
-		if at != want || opened.Restarted == kept || (len(opened.Changed) == 0) != kept || (gap != "") != (stored.lsn < 10) ||
+		if at != want || opened.Restarted == kept || (len(opened.Changed) == 0) != kept || (gap != "") != (stored.LSN < 10) ||
 			!bytes.HasPrefix(opened.Identity, []byte("new ")) {
 			t.Errorf("from %v: got %v, %+v, %q", stored, at, opened, gap)
 		}
@@ -162,9 +189,9 @@ func TestResumeAfterPromotion(t *testing.T) {
 
 func TestSlotBeyondThePromotionIsAGap(t *testing.T) {
 	s := slot{history: "new ", confirmed: 35, end: 50, ancestors: map[string]uint64{"old ": 30}}
-	stored := position{lsn: 40}.put(new([positionBytes]byte))
+	stored := position{LSN: 40}.Append(nil)
 	at, _, gap := s.resume(sdk.SourceRequest{Identity: []byte("old 0/1"), Position: stored})
-	if at.lsn != 35 || !strings.Contains(gap, "from 0/1E to 0/23") {
+	if at.LSN != 35 || !strings.Contains(gap, "from 0/1E to 0/23") {
 		t.Errorf("got %v, %q", at, gap)
 	}
 }
@@ -201,10 +228,8 @@ func FuzzStream(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, c := range readStream(position{}, data) {
-			for _, e := range c.entries {
-				if e.start > e.split || e.split > e.end || e.end > len(c.text) {
-					t.Fatalf("entry %+v of %d bytes", e, len(c.text))
-				}
+			for _, e := range c.Entries {
+				c.Content(&e) // it panics if the entry lies outside the text
 			}
 		}
 	})

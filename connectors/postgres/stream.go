@@ -11,20 +11,20 @@ import (
 	"io"
 	"net"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 )
 
 const (
 	// chunkBytes is the size of the read buffer, and about that of a full chunk.
-	chunkBytes = 256 << 10
+	chunkBytes = capture.ChunkBytes
 	// The server writes each change separately. After a short read, the next waits for readDelay, so that
 	// a busy stream takes one system call for many changes.
 	readDelay = 2 * time.Millisecond
@@ -32,54 +32,13 @@ const (
 	walHeader = 25
 )
 
-// chunk is consecutive entries of a stream. Its receiver owns it.
-type chunk struct {
-	entries []entry
-	text    []byte
-	// caughtUp means that the server had nothing more to send.
-	caughtUp bool
-	// gap describes changes that the server has left out among the entries, or is empty.
-	gap string
-}
-
-// spareChunks has acknowledged chunks of the usual size. Others would hold more memory than they count for.
-var spareChunks = sync.Pool{New: func() any { return new(chunk) }}
-
-func isOfUsualSize(textBytes int) bool { return chunkBytes/2 <= textBytes && textBytes <= 2*chunkBytes }
-
-// add appends an entry with its event and note.
-func (c *chunk) add(e entry, event, note []byte) {
-	e.start, e.split = len(c.text), len(c.text)+len(event)
-	c.text = append(append(c.text, event...), note...)
-	e.end = len(c.text)
-	c.entries = append(c.entries, e)
-}
-
-// entry is a change, or a position without one.
-type entry struct {
-	position
-	transaction pgoutput.Transaction
-	// text[start:split] is the event, and text[split:end] its unchanged columns. An entry without an event
-	// has the reason there instead, or nothing if it is only a position.
-	start, split, end int
-	// number counts the changes of the transaction, or the rows of a snapshot's chunk, from 1.
-	number uint64
-
-	// The fields below are set only in a source with partitions; see partitionPosition. readFrom is nil
-	// except in a row of a snapshot, and partition unless that is outside streamPartition.
-	serial, index uint64
-	readFrom      *trackedSource
-	partition     *chunkPartition
-	notice        *notice
-}
-
-// failure returns the note of a change that cannot be delivered.
-func (e *entry) failure(reason string) []byte {
-	if e.readFrom != nil {
-		return fmt.Appendf(nil, "a row in the snapshot of %s %s", e.readFrom.Source, reason)
+// failureNote returns the note of a change that cannot be delivered.
+func failureNote(e capture.Entry, reason string) []byte {
+	if e.ReadFrom != nil {
+		return fmt.Appendf(nil, "a row in the snapshot of %s %s", e.ReadFrom.Source, reason)
 	}
 	return fmt.Appendf(nil, "change %d of the transaction that committed at %s %s",
-		e.number, formatLSN(e.transaction.LSN), reason)
+		e.Number, formatLSN(e.Transaction.LSN), reason)
 }
 
 // stream reads a replication connection and cuts its changes into chunks. It reads the protocol itself,
@@ -89,7 +48,7 @@ type stream struct {
 	ctx        context.Context
 	conn       net.Conn
 	in         *bufio.Reader
-	out        chan<- *chunk
+	out        chan<- *capture.Chunk
 	maxPayload int
 	// openedAt is the end of the server's log when the stream started.
 	openedAt uint64
@@ -113,7 +72,7 @@ type stream struct {
 	requested atomic.Uint64
 
 	decoder     pgoutput.Decoder
-	chunk       chunk
+	chunk       capture.Chunk
 	last        position // of the last entry, or where the stream resumed
 	transaction pgoutput.Transaction
 	open        bool   // between Begin and Commit
@@ -121,6 +80,11 @@ type stream struct {
 	// held means that the last entry belongs to the open transaction. It is not sent yet because Commit
 	// may still move its position, which saves an entry for each transaction.
 	held bool
+	// continued means that the last entry ended no transaction.
+	continued bool
+	// replayUntil, unless it is 0, is the LSN before which tables may already have later changes from an
+	// earlier session. No entry ends a transaction until a commit with a change has reached it.
+	replayUntil uint64
 
 	// ahead has the entries after those of the chunk, while the first of them waits for a large value.
 	ahead lookahead
@@ -163,27 +127,13 @@ func (c *socket) Read(p []byte) (n int, err error) {
 
 // flush sends the entries so far, except a held one. It blocks under backpressure.
 func (s *stream) flush() error {
-	c, n := &s.chunk, len(s.chunk.entries)
-	end := len(c.text)
 	queued := len(s.ahead.queue) > 0 // the queue then has the held entry
-	held, caughtUp := s.held && !queued, c.caughtUp && !queued
-	if held {
-		n, end = n-1, c.entries[n-1].start
-	}
-	if n == 0 && !caughtUp && c.gap == "" {
+	caughtUp := s.chunk.CaughtUp
+	s.chunk.CaughtUp = caughtUp && !queued
+	sent := s.chunk.Cut(s.held && !queued)
+	s.chunk.CaughtUp = caughtUp && queued
+	if sent == nil {
 		return nil
-	}
-	sent := new(chunk)
-	if isOfUsualSize(end) {
-		sent = spareChunks.Get().(*chunk)
-	}
-	*sent = chunk{append(sent.entries[:0], c.entries[:n]...), append(sent.text[:0], c.text[:end]...), caughtUp, c.gap}
-	c.gap = ""
-	c.entries, c.text = append(c.entries[:0], c.entries[n:]...), append(c.text[:0], c.text[end:]...)
-	c.caughtUp = c.caughtUp && queued
-	if held {
-		e := &c.entries[0]
-		e.start, e.split, e.end = 0, e.split-end, e.end-end
 	}
 	s.blocked.Store(true)
 	defer s.blocked.Store(false)
@@ -226,7 +176,7 @@ func (s *stream) run() error {
 			return errors.New("the server closed the connection")
 		case err == nil && (s.drainDue && !s.open || s.ahead.queuedBytes > maxLookahead):
 			err = s.drain()
-		case err == nil && len(s.chunk.text) >= chunkBytes:
+		case err == nil && len(s.chunk.Text) >= chunkBytes:
 			err = s.flush()
 		}
 		if err != nil {
@@ -285,7 +235,7 @@ func (s *stream) receive() (kind byte, err error) {
 		if !s.open {
 			s.ahead.lsn = max(s.ahead.lsn, lsn)
 			s.progress(lsn)
-			s.chunk.caughtUp = lsn >= s.openedAt && !s.snapshots.scanning()
+			s.chunk.CaughtUp = lsn >= s.openedAt && !s.snapshots.scanning()
 		}
 		if s.snapshots != nil {
 			s.snapshots.due = true
@@ -298,7 +248,7 @@ func (s *stream) receive() (kind byte, err error) {
 
 // Begin implements pgoutput.Handler.
 func (s *stream) Begin(t pgoutput.Transaction) {
-	s.transaction, s.open, s.change, s.chunk.caughtUp = t, true, 0, false
+	s.transaction, s.open, s.change, s.chunk.CaughtUp = t, true, 0, false
 	s.skipping = false
 	if s.snapshots != nil {
 		s.snapshots.begin(t.XID)
@@ -314,7 +264,7 @@ func (s *stream) Change(c *pgoutput.Change) {
 		return
 	}
 	if s.snapshots != nil {
-		s.snapshots.observe(c, entry{position: before, transaction: e.transaction, number: e.number}, e.sequence)
+		s.snapshots.observe(c, capture.Entry{Position: before, Transaction: e.Transaction, Number: e.Number}, e.Sequence)
 		if s.snapshots.keyed {
 			return
 		}
@@ -325,7 +275,8 @@ func (s *stream) Change(c *pgoutput.Change) {
 		values = s.ahead.observe(c, s.transaction, func(column string) bool { return s.paths.reads(s.readable(column)) })
 	}
 	if slices.ContainsFunc(values, func(v *largeValue) bool { return v != nil }) {
-		s.ahead.push(queued{entry: e, event: c.Event, omissions: c.Unchanged, values: values})
+		s.place(&e, e.Position)
+		s.ahead.push(queued{Entry: e, event: c.Event, omissions: c.Unchanged, values: values})
 		return
 	}
 	event, note := s.validate(e, c.Event, c.Unchanged)
@@ -334,12 +285,12 @@ func (s *stream) Change(c *pgoutput.Change) {
 
 // validate returns an event in UTF-8 and the names of its missing columns, or nil and the reason why
 // it cannot be delivered.
-func (s *stream) validate(e entry, event []byte, missing []pgoutput.Omission) (_, note []byte) {
+func (s *stream) validate(e capture.Entry, event []byte, missing []pgoutput.Omission) (_, note []byte) {
 	event, ok := s.toUTF8(event)
 	// For a table, the host finds the columns with invalid text, and makes them null if it can.
 	forTable := s.snapshots != nil && s.snapshots.keyed && s.err == nil
 	if !ok && !forTable {
-		return nil, e.failure("has text that cannot be converted from " + s.transcoder.encoding + " to UTF-8")
+		return nil, failureNote(e, "has text that cannot be converted from "+s.transcoder.encoding+" to UTF-8")
 	}
 	for i, o := range missing {
 		if i > 0 {
@@ -353,8 +304,8 @@ func (s *stream) validate(e entry, event []byte, missing []pgoutput.Omission) (_
 	return event, note
 }
 
-func (s *stream) oversized(e entry, size int) []byte {
-	return e.failure(fmt.Sprintf("has %d bytes, the limit is %d", size, s.maxPayload))
+func (s *stream) oversized(e capture.Entry, size int) []byte {
+	return failureNote(e, fmt.Sprintf("has %d bytes, the limit is %d", size, s.maxPayload))
 }
 
 // receiveOversized handles a change of a SQL table without the values that exceed the payload limit.
@@ -385,24 +336,32 @@ func (s *stream) skipOversized(size int) {
 
 // nextEntry counts a change and returns its entry. ok is false for a change
 // that was read before: the server repeats a partly acknowledged transaction from its start.
-func (s *stream) nextEntry() (e entry, ok bool) {
+func (s *stream) nextEntry() (e capture.Entry, ok bool) {
 	s.change++
-	at := position{s.transaction.LSN, s.change, s.last.sequence + 1}
-	if at.compare(s.last) <= 0 {
+	at := position{LSN: s.transaction.LSN, Change: s.change, Sequence: s.last.Sequence + 1}
+	if at.Compare(s.last) <= 0 {
 		return e, false
 	}
 	s.last = at
-	return entry{position: at, transaction: s.transaction, number: s.change}, true
+	return capture.Entry{Position: at, Transaction: s.transaction, Number: s.change}, true
 }
 
 // add appends an entry that needs no large value.
-func (s *stream) add(e entry, event, note []byte) {
-	e.position = s.snapshots.resumable(e.position)
+func (s *stream) add(e capture.Entry, event, note []byte) {
+	s.place(&e, e.Position)
 	if len(s.ahead.queue) > 0 {
-		s.ahead.push(queued{entry: e, event: event, note: note})
+		s.ahead.push(queued{Entry: e, event: event, note: note})
 	} else {
-		s.chunk.add(e, event, note)
+		s.chunk.Add(e, event, note)
 	}
+}
+
+// place sets the position to store for the newest entry, and whether it ends a transaction.
+func (s *stream) place(e *capture.Entry, at position) {
+	e.Position = s.snapshots.resumable(at)
+	e.Lagging = e.Position != at || s.replayUntil != 0
+	e.Continued = s.open || s.replayUntil != 0
+	s.continued = e.Continued
 }
 
 // Commit implements pgoutput.Handler.
@@ -412,20 +371,29 @@ func (s *stream) Commit(end uint64) {
 		s.progress(end)
 		return
 	}
-	s.last.lsn, s.last.change, s.held = end, 0, false
+	s.last.LSN, s.last.Change, s.held = end, 0, false
+	if end >= s.replayUntil {
+		s.replayUntil = 0
+	}
 	if queue := s.ahead.queue; len(queue) > 0 {
-		queue[len(queue)-1].position = s.last
+		s.place(&queue[len(queue)-1].Entry, s.last)
 	} else {
-		s.chunk.entries[len(s.chunk.entries)-1].position = s.snapshots.resumable(s.last)
+		s.place(s.chunk.Last(), s.last)
 	}
 }
 
 // progress adds a position without a change, so that the server can remove its log while only
-// unpublished tables are written.
+// unpublished tables are written. It also adds one to end a transaction whose last entry could not.
 func (s *stream) progress(lsn uint64) {
-	if lsn > s.last.lsn && s.progressDue.Swap(false) {
-		s.last.lsn, s.last.change = lsn, 0
-		s.add(entry{position: s.last}, nil, nil)
+	if lsn >= s.openedAt {
+		s.replayUntil = 0
+	}
+	advances := lsn > s.last.LSN && s.progressDue.Swap(false)
+	if advances {
+		s.last.LSN, s.last.Change = lsn, 0
+	}
+	if advances || s.continued && s.replayUntil == 0 {
+		s.add(capture.Entry{Position: s.last}, nil, nil)
 	}
 }
 

@@ -7,9 +7,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
@@ -25,7 +25,7 @@ type relationTargets struct {
 type tupleLayout struct {
 	table   *trackedSource
 	key     []int
-	columns []layoutColumn
+	columns []capture.Column
 	enums   []enumColumn
 	// logsKey means that the replica identity covers key, so an update without an old tuple has not changed it.
 	logsKey bool
@@ -35,14 +35,6 @@ type tupleLayout struct {
 	gapReported bool
 }
 
-type layoutColumn struct {
-	*bundled.CapturedColumn
-	index   int
-	prefix  string // a comma, the member and a colon
-	convert func(dst, text []byte) []byte
-	warned  bool
-}
-
 func (s *snapshots) layoutOf(t *trackedSource, definition *pgoutput.Table) *tupleLayout {
 	layout := &tupleLayout{table: t, key: t.plan.keyIn(definition), enums: t.plan.enumsIn(definition)}
 	var names []string
@@ -50,9 +42,9 @@ func (s *snapshots) layoutOf(t *trackedSource, definition *pgoutput.Table) *tupl
 		names = append(names, s.stream.readable(c.Name))
 	}
 	for n, declared := range t.Columns {
-		if i := matchColumn(declared.Name, names); i >= 0 {
+		if i := capture.MatchColumn(declared.Name, names); i >= 0 {
 			convert, _ := definition.Columns[i].Converter(declared)
-			layout.columns = append(layout.columns, layoutColumn{&t.Columns[n], i, `,"` + declared.Member + `":`, convert, false})
+			layout.columns = append(layout.columns, capture.NewColumn(&t.Columns[n], i, convert))
 		}
 	}
 	layout.logsKey = !slices.ContainsFunc(layout.key, func(i int) bool { return i < 0 || !definition.Columns[i].Key })
@@ -114,7 +106,7 @@ func (s *snapshots) begin(xid uint32) {
 
 // observe applies a change to the waiting chunks, and adds its entries if the tables are keyed. e has the
 // position before the change, and sequence is that of the change itself.
-func (s *snapshots) observe(c *pgoutput.Change, e entry, sequence uint64) {
+func (s *snapshots) observe(c *pgoutput.Change, e capture.Entry, sequence uint64) {
 	if !s.keyed && len(s.waiting) == 0 {
 		return
 	}
@@ -123,7 +115,7 @@ func (s *snapshots) observe(c *pgoutput.Change, e entry, sequence uint64) {
 	for _, layout := range layouts {
 		before, after := layout.keys(c)
 		for _, chunk := range s.waiting {
-			if chunk.table == layout.table && !chunk.visibility.sees(e.transaction.XID) && !chunk.apply(c, before, after) {
+			if chunk.table == layout.table && !chunk.visibility.sees(e.Transaction.XID) && !chunk.apply(c, before, after) {
 				s.discard()
 				break
 			}
@@ -162,9 +154,9 @@ func (l *tupleLayout) keys(c *pgoutput.Change) (before, after pgoutput.Key) {
 // addChanges adds the table changes for one change of the log. Deleting an old key takes number, and
 // everything else the one after it. It reports false if the table may differ from its source afterwards.
 func (s *snapshots) addChanges(
-	layout *tupleLayout, c *pgoutput.Change, e entry, number uint64, before, after pgoutput.Key,
+	layout *tupleLayout, c *pgoutput.Change, e capture.Entry, number uint64, before, after pgoutput.Key,
 ) (exact bool) {
-	add := func(op int, number uint64, tuple []pgoutput.Field) {
+	add := func(op int, number uint64, tuple []capture.Field) {
 		s.encodeChange(layout, op, number, tuple, before)
 		s.addEvent(layout.table, e, s.checkValues(layout, op, tuple))
 		s.stream.held = true
@@ -183,12 +175,12 @@ func (s *snapshots) addChanges(
 	moves := before != after && before != ""
 
 	// Another row may have the old key too.
-	switch t.written.observe(layout, c, e.transaction.LSN, before, after) {
+	switch t.written.observe(layout, c, e.Transaction.LSN, before, after) {
 	case noCollision:
 	case keyTaken:
 		moves = false
 	case keyUncertain:
-		s.reread(t, before, e.position)
+		s.reread(t, before, e.Position)
 	case rowDisplaced:
 		exact = false
 	}
@@ -204,12 +196,12 @@ func (s *snapshots) addChanges(
 	// pass the publication's filter. Under a deferrable key, another row may have replaced the stored one.
 	op, omits := bundled.OpUpsert, layout.omitted(c.Row) != nil
 	_, awaited := t.lastReread[before]
-	unscanned := !t.state.Done && !t.state.Cursor.ended
+	unscanned := !t.state.Done && !t.state.Cursor.Ended
 	unusable := layout.incomplete || omits && (t.WholeRows || layout.omitsKey(c.Row))
 	rereads := unusable ||
 		omits && (!t.Snapshot || t.plan.deferrable || c.Op == "insert" || moves && (unscanned || awaited))
 	if rereads {
-		s.reread(t, after, e.position)
+		s.reread(t, after, e.Position)
 	}
 	if rereads || unscanned || awaited {
 		op = bundled.OpPatch
@@ -227,21 +219,21 @@ func (s *snapshots) addChanges(
 func (s *snapshots) reread(t *trackedSource, key pgoutput.Key, cause position) {
 	if t.problem == "" {
 		t.scheduleReread(key, cause)
-		signal(s.stream.keepaliveWanted)
+		capture.Signal(s.stream.keepaliveWanted)
 	}
 }
 
 // omitsKey reports whether a tuple lacks a value of the declared key.
-func (l *tupleLayout) omitsKey(tuple []pgoutput.Field) bool {
-	return slices.ContainsFunc(l.columns, func(c layoutColumn) bool {
-		return c.Key && tuple[c.index].Kind == pgoutput.Unchanged
+func (l *tupleLayout) omitsKey(tuple []capture.Field) bool {
+	return slices.ContainsFunc(l.columns, func(c capture.Column) bool {
+		return c.Key && tuple[c.Index].Kind == capture.Unchanged
 	})
 }
 
 // omitted lists the fields whose values a tuple lacks.
-func (l *tupleLayout) omitted(tuple []pgoutput.Field) (fields []string) {
+func (l *tupleLayout) omitted(tuple []capture.Field) (fields []string) {
 	for _, c := range l.columns {
-		if tuple[c.index].Kind == pgoutput.Unchanged {
+		if tuple[c.Index].Kind == capture.Unchanged {
 			fields = append(fields, c.Field)
 		}
 	}
@@ -250,44 +242,22 @@ func (l *tupleLayout) omitted(tuple []pgoutput.Field) (fields []string) {
 
 // encodeChange sets s.event to the result of appendChange. While that exceeds the payload limit, it drops the
 // largest value of a nullable column.
-func (s *snapshots) encodeChange(l *tupleLayout, op int, number uint64, tuple []pgoutput.Field, before pgoutput.Key) {
-	for {
+func (s *snapshots) encodeChange(l *tupleLayout, op int, number uint64, tuple []capture.Field, before pgoutput.Key) {
+	s.event = l.appendChange(s.event[:0], op, number, tuple, before)
+	for len(s.event) > s.stream.maxPayload {
+		tuple = capture.DropLargest(l.columns, tuple, l.key)
+		if tuple == nil {
+			return
+		}
 		s.event = l.appendChange(s.event[:0], op, number, tuple, before)
-		if len(s.event) <= s.stream.maxPayload || tuple == nil {
-			return
-		}
-		largest, size := -1, len(bundled.OversizedValue)
-		for _, c := range l.columns {
-			if !c.Required && len(tuple[c.index].Text) > size && !slices.Contains(l.key, c.index) {
-				largest, size = c.index, len(tuple[c.index].Text)
-			}
-		}
-		if largest < 0 {
-			return
-		}
-		tuple = slices.Clone(tuple) // other tables may read it too
-		tuple[largest] = pgoutput.Field{Kind: pgoutput.Oversized}
 	}
 }
 
 // appendChange appends the JSON of a table change. number is 0 and tuple nil if it has none. before is
 // the row key before the change, or empty for a row of a snapshot.
-func (l *tupleLayout) appendChange(dst []byte, op int, number uint64, tuple []pgoutput.Field, before pgoutput.Key) []byte {
-	dst = appendChangeHead(dst, l.table.index+1, op, number)
-	omits := false
-	for i := range l.columns {
-		c := &l.columns[i]
-		switch {
-		case tuple == nil, op > bundled.OpRead && !c.Key:
-		case tuple[c.index].Kind == pgoutput.Text:
-			dst = c.convert(append(dst, c.prefix...), tuple[c.index].Text)
-		case tuple[c.index].Kind == pgoutput.Oversized:
-			dst = append(append(dst, c.prefix...), bundled.OversizedValue...)
-		default:
-			dst = append(append(dst, c.prefix...), "null"...)
-			omits = omits || tuple[c.index].Kind == pgoutput.Unchanged
-		}
-	}
+func (l *tupleLayout) appendChange(dst []byte, op int, number uint64, tuple []capture.Field, before pgoutput.Key) []byte {
+	dst = capture.AppendChangeHead(dst, l.table.index+1, op, number)
+	dst, omits := capture.AppendValues(dst, l.columns, op, tuple)
 	if l.table.plan.indirect && tuple != nil {
 		after := pgoutput.KeyOf(tuple, l.key)
 		dst = append(dst, `,"`+bundled.ChangeOmitted+`":"`+bundled.RowIDs...)
@@ -301,18 +271,10 @@ func (l *tupleLayout) appendChange(dst []byte, op int, number uint64, tuple []pg
 	return append(dst, '}')
 }
 
-func appendChangeHead(dst []byte, table, op int, number uint64) []byte {
-	dst = strconv.AppendInt(append(dst, `{"`+bundled.ChangeTable+`":`...), int64(table), 10)
-	dst = strconv.AppendInt(append(dst, `,"`+bundled.ChangeOp+`":`...), int64(op), 10)
-	if number != 0 {
-		dst = strconv.AppendUint(append(dst, `,"`+bundled.ChangeNumber+`":`...), number, 10)
-	}
-	return dst
-}
-
 // addControl adds a table change without a row.
 func (s *snapshots) addControl(table, op int, number uint64) {
-	s.stream.add(entry{position: s.stream.last}, append(appendChangeHead(nil, table, op, number), '}'), nil)
+	event, n := capture.Control(table, op, number)
+	s.stream.add(capture.Entry{Position: s.stream.last, Notice: n}, event, nil)
 }
 
 // reread is a key whose row must be read because of the change that follows a position.
@@ -349,7 +311,7 @@ func (s *snapshots) resumable(at position) position {
 		return at
 	}
 	for _, t := range s.tables {
-		if len(t.rereads) > 0 && t.rereads[0].cause.compare(at) < 0 {
+		if len(t.rereads) > 0 && t.rereads[0].cause.Compare(at) < 0 {
 			at = t.rereads[0].cause
 		}
 	}

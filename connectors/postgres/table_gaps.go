@@ -3,11 +3,11 @@
 package postgres
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -38,17 +38,8 @@ func (p *tablePlan) rewrittenSince(old storageVersion) bool {
 	return old.File != 0 && old.File != p.File && old.Columns != p.storageVersion().Columns
 }
 
-// declaration returns a hash of the source and the columns of a SQL table.
-func (t *trackedSource) declaration() uint32 {
-	text := fmt.Appendln(nil, t.Source, t.Snapshot)
-	for _, c := range t.Columns {
-		text = fmt.Appendln(text, c.Name, c.Form, c.List, c.Required)
-	}
-	return shortHash(string(text))
-}
-
 func (t *trackedSource) redeclaredSince(old tableState) bool {
-	return old.Declared != 0 && old.Declared != t.declaration()
+	return old.Declared != 0 && old.Declared != capture.Declaration(&t.CapturedTable)
 }
 
 // takesChanges reports whether the changes in the log are applied to a table. A suspended one still takes
@@ -92,7 +83,7 @@ func (s *snapshots) notePartition(t *trackedSource, oid uint32) {
 	case attached: // the next check stores it, or finds it gone
 		t.newPartitions = append(t.newPartitions, oid)
 		s.checkDue = true
-		signal(s.stream.keepaliveWanted)
+		capture.Signal(s.stream.keepaliveWanted)
 	default:
 		s.missChanges(t, removedPartitionGap(t))
 	}
@@ -129,14 +120,14 @@ func (p *tablePlan) enumsIn(definition *pgoutput.Table) (enums []enumColumn) {
 
 // noteLabels has the next check of the catalog look for the unknown labels of a row. Like a partition, a
 // label can be added, used and renamed between two checks.
-func (s *snapshots) noteLabels(layout *tupleLayout, row []pgoutput.Field) {
+func (s *snapshots) noteLabels(layout *tupleLayout, row []capture.Field) {
 	t := layout.table
 	if len(row) == 0 || !t.state.Done && !t.caughtUp { // a scan that replaces the row has yet to start
 		return
 	}
 	for _, c := range layout.enums {
 		value := row[c.index]
-		if value.Kind != pgoutput.Text || c.labels[string(value.Text)] {
+		if value.Kind != capture.Text || c.labels[string(value.Text)] {
 			continue
 		}
 		label := columnLabel{c.number, string(value.Text)}
@@ -149,7 +140,7 @@ func (s *snapshots) noteLabels(layout *tupleLayout, row []pgoutput.Field) {
 		}
 		t.newLabels[label] = true
 		s.checkDue = true
-		signal(s.stream.keepaliveWanted)
+		capture.Signal(s.stream.keepaliveWanted)
 	}
 }
 
@@ -189,7 +180,7 @@ func (s *snapshots) adopt(t *trackedSource, plan *tablePlan) {
 	}
 	s.setProblem(t, "")
 	if t.plan == nil || !maps.Equal(t.plan.warnings, plan.warnings) {
-		s.addNotice(&notice{unread: plan.warnings})
+		s.addNotice(&capture.Notice{Unread: plan.warnings})
 	}
 	old := t.state
 	outdated, gap := s.compare(t, plan)
@@ -218,7 +209,7 @@ func (s *snapshots) adopt(t *trackedSource, plan *tablePlan) {
 	state.Parts = plan.partsHash(state.LastPart)
 	state.Key = plan.keyVersion
 	if s.keyed {
-		state.Declared = t.declaration()
+		state.Declared = capture.Declaration(&t.CapturedTable)
 	}
 	if !t.Snapshot {
 		state.Storage = plan.storageVersion()
@@ -239,9 +230,12 @@ func (s *snapshots) invalidate(t *trackedSource, gap string) {
 	t.state = tableState{
 		ID: t.state.ID, Seek: s.seek, Done: !t.Snapshot, Columns: t.state.Columns, Suspended: t.problem != "",
 	}
-	t.ahead = scanCursor{}
+	t.ahead = capture.Cursor{}
 	t.caughtUp = false
-	s.addNotice(&notice{announced: []sdk.Partition{t.storedState()}, gap: s.tableGap(t, gap)})
+	s.addNotice(&capture.Notice{
+		Announced: []sdk.Partition{t.storedState()}, Gap: s.tableGap(t, gap),
+		Loading: map[int]bool{t.index + 1: t.scanning()},
+	})
 }
 
 // cancelRereads drops the rereads of a table, which would keep the slot from advancing.
@@ -251,29 +245,9 @@ func (s *snapshots) cancelRereads(t *trackedSource) {
 	t.lastReread = nil
 }
 
-// maxGapBytes keeps the host from cutting off the end of a reason, which has the number of the table.
-const maxGapBytes = 2000
-
 // tableGap completes the reason of a gap that concerns one table. An empty reason stays empty.
 func (s *snapshots) tableGap(t *trackedSource, reason string) string {
-	if reason == "" {
-		return ""
-	}
-	if len(reason) > maxGapBytes {
-		reason = strings.ToValidUTF8(reason[:maxGapBytes], "") + "..."
-	}
-	if !t.Snapshot && t.problem == "" {
-		reason += "; add SNAPSHOT to read the rows again"
-	}
-	return s.numberedGap(t, reason)
-}
-
-// numberedGap appends what tells the host that a gap concerns only one table.
-func (s *snapshots) numberedGap(t *trackedSource, reason string) string {
-	if len(s.tables) > 1 {
-		reason += fmt.Sprint(bundled.ErrorTable, t.index+1)
-	}
-	return reason
+	return capture.TableGap(reason, t.index, len(s.tables), !t.Snapshot && t.problem == "")
 }
 
 // suspend stops reading a table until adopt gets a valid plan. Each session reports that as a gap.
@@ -291,7 +265,7 @@ func (s *snapshots) suspend(t *trackedSource, problem string) {
 func (s *snapshots) setProblem(t *trackedSource, problem string) {
 	if t.problem != problem {
 		t.problem = problem
-		s.addNotice(&notice{unread: map[string]string{"changes of " + t.Source: problem}})
+		s.addNotice(&capture.Notice{Unread: map[string]string{"changes of " + t.Source: problem}})
 	}
 }
 
@@ -300,7 +274,7 @@ func (s *snapshots) setProblem(t *trackedSource, problem string) {
 func (s *snapshots) missChanges(t *trackedSource, reason string) {
 	switch {
 	case !t.Snapshot:
-		s.addNotice(&notice{gap: s.tableGap(t, reason)})
+		s.addNotice(&capture.Notice{Gap: s.tableGap(t, reason)})
 	case t.state.Done || t.caughtUp: // otherwise a scan that covers the gap has yet to start
 		s.invalidate(t, reason)
 		s.checkDue = true

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
 )
 
@@ -65,7 +66,7 @@ func (v *largeValue) abandon(lsn uint64, reason string) {
 
 // queued is an entry that waits for a large value, or behind one that does.
 type queued struct {
-	entry
+	capture.Entry
 	event, note []byte
 	// values has an element for each omission, which is nil if the ingestor does not read the column.
 	omissions []pgoutput.Omission
@@ -246,7 +247,7 @@ func (s *stream) drain() error {
 		switch {
 		case a.fetched > 0 && (full || !a.queue[0].waits(a.lsn)):
 			s.complete(a.pop())
-			if s.err == nil && len(s.chunk.text) >= chunkBytes {
+			if s.err == nil && len(s.chunk.Text) >= chunkBytes {
 				s.err = s.flush()
 			}
 		case a.fetched == len(a.queue), a.fetched > 0 && a.fetchedBytes > maxFetched:
@@ -276,7 +277,7 @@ func (s *stream) fetch(batch []*largeValue) error {
 // to read one of the others, the change fails instead of passing a null for it.
 func (s *stream) complete(q queued) {
 	if len(q.omissions) == 0 {
-		s.chunk.add(q.entry, q.event, q.note)
+		s.chunk.Add(q.Entry, q.event, q.note)
 		return
 	}
 	var event []byte
@@ -293,12 +294,12 @@ func (s *stream) complete(q queued) {
 		case v != nil && s.paths.known():
 			reason := fmt.Sprintf("lacks the unchanged large value of column %s of %s, which cannot be read again: %s; "+
 				"set REPLICA IDENTITY FULL on the table", quote(o.Column.Name), quote(v.table.Name), v.lost)
-			s.chunk.add(q.entry, nil, q.failure(s.readable(reason)))
+			s.chunk.Add(q.Entry, nil, failureNote(q.Entry, s.readable(reason)))
 			return
 		default:
 			missing = append(missing, o)
 		}
 	}
-	event, note := s.validate(q.entry, append(event, q.event[from:]...), missing)
-	s.chunk.add(q.entry, event, note)
+	event, note := s.validate(q.Entry, append(event, q.event[from:]...), missing)
+	s.chunk.Add(q.Entry, event, note)
 }

@@ -2,7 +2,11 @@
 
 package pgoutput
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/nervix-go/nervix/connectors/database/capture"
+)
 
 // Table is the definition of a published table. A Decoder returns the same pointer until the
 // definition changes. Names are in the session's encoding.
@@ -44,7 +48,7 @@ type Change struct {
 	// Op is "insert", "update", "delete" or "truncate".
 	Op string
 	// Row and Old are empty if the message has no such tuple.
-	Row, Old []Field
+	Row, Old []capture.Field
 }
 
 // Omission is a value that is missing from the row of an event.
@@ -89,7 +93,7 @@ func (c *Change) Keys() (before, after Key) {
 	return c.key(c.Old), c.key(c.Row)
 }
 
-func (c *Change) key(tuple []Field) Key {
+func (c *Change) key(tuple []capture.Field) Key {
 	var key []byte
 	for i, f := range tuple {
 		if !c.Table.Columns[i].Key {

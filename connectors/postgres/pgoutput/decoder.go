@@ -9,19 +9,15 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"github.com/nervix-go/nervix/connectors/database/capture"
 )
 
 // Epoch is the zero of the protocol's timestamps, in Unix microseconds.
 const Epoch = 946_684_800_000_000
 
 // Transaction identifies the transaction whose changes follow.
-type Transaction struct {
-	// LSN is where its commit record starts.
-	LSN uint64
-	// Time is when it committed, in Unix nanoseconds.
-	Time int64
-	XID  uint32
-}
+type Transaction = capture.Transaction
 
 // Handler receives what a Decoder finds. The slices are valid during the call.
 type Handler interface {
@@ -44,21 +40,6 @@ type Decoder struct {
 	// defined is the Change.Defined of the next change.
 	defined uint32
 }
-
-// Field is one value of a tuple.
-type Field struct {
-	Kind byte
-	Text []byte
-}
-
-// The kinds of fields.
-const (
-	Text      = 't'
-	Null      = 'n'
-	Unchanged = 'u'
-	// Oversized is a value that was dropped for its size. The server never sends this kind.
-	Oversized = 'x'
-)
 
 // ErrMalformed is wrapped by all errors of a Decoder. The session cannot continue after one.
 var ErrMalformed = errors.New("the server sent a malformed replication message")
@@ -221,7 +202,7 @@ func (d *Decoder) truncate(r *reader, h Handler) {
 // appendTuple appends a tuple to the event as an object, and lists the omissions of the new tuple. In
 // a tuple of key columns, the other ones are null although the table had values there, so they are
 // left out.
-func (c *Change) appendTuple(tuple []Field, kind byte) {
+func (c *Change) appendTuple(tuple []capture.Field, kind byte) {
 	dst := append(c.Event, '{')
 	start := len(dst)
 	for i, f := range tuple {
@@ -276,13 +257,13 @@ func (r *reader) string() []byte {
 	return text
 }
 
-func (r *reader) tuple(dst []Field, columns int) []Field {
+func (r *reader) tuple(dst []capture.Field, columns int) []capture.Field {
 	r.failed = int(r.uint16()) != columns || r.failed
 	for len(dst) < columns && !r.failed {
-		f := Field{Kind: r.byte()}
+		f := capture.Field{Kind: r.byte()}
 		if f.Kind == 't' {
 			f.Text = r.take(int(r.uint32()))
-		} else if f.Kind != Null && f.Kind != Unchanged && (f.Kind != Oversized || !r.shortened) {
+		} else if f.Kind != capture.Null && f.Kind != capture.Unchanged && (f.Kind != capture.Oversized || !r.shortened) {
 			r.failed = true
 		}
 		dst = append(dst, f)

@@ -6,6 +6,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"io"
+
+	"github.com/nervix-go/nervix/connectors/database/capture"
 )
 
 // smallValueBytes is the size up to which ReadShortened keeps every value, so that keys survive.
@@ -43,7 +45,7 @@ func (s *shortener) copyTuple(room int) {
 	s.copy(1) // old or new
 	for range binary.BigEndian.Uint16(s.copy(2)) {
 		start := s.out.Len()
-		if s.copy(1)[0] != Text {
+		if s.copy(1)[0] != capture.Text {
 			continue
 		}
 		size := int(binary.BigEndian.Uint32(s.copy(4)))
@@ -53,7 +55,7 @@ func (s *shortener) copyTuple(room int) {
 			continue
 		}
 		s.out.Truncate(start)
-		s.out.WriteByte(Oversized)
+		s.out.WriteByte(capture.Oversized)
 		_, s.err = io.CopyN(io.Discard, &s.in, int64(size))
 	}
 }

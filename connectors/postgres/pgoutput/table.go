@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/host/codec/jsontext"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
@@ -34,7 +35,7 @@ func (t *Table) Index(name string) int {
 func (c *Column) SameForm(other *Column) bool { return c.columnType == other.columnType }
 
 // AppendRead appends the event for a row of a snapshot.
-func (t *Table) AppendRead(dst []byte, row []Field) []byte {
+func (t *Table) AppendRead(dst []byte, row []capture.Field) []byte {
 	dst = append(append(dst, `{"op":"read`...), t.names...)
 	c := Change{Table: t, Event: append(dst, `,"row":`...)}
 	c.appendTuple(row, 'N')
@@ -42,10 +43,10 @@ func (t *Table) AppendRead(dst []byte, row []Field) []byte {
 }
 
 // KeyOf returns the key that some columns of a tuple form. It is empty if one is -1 or has no text.
-func KeyOf(tuple []Field, columns []int) Key {
+func KeyOf(tuple []capture.Field, columns []int) Key {
 	var key []byte
 	for _, i := range columns {
-		if i < 0 || i >= len(tuple) || tuple[i].Kind != Text {
+		if i < 0 || i >= len(tuple) || tuple[i].Kind != capture.Text {
 			return ""
 		}
 		key = append(append(key, 0), tuple[i].Text...)

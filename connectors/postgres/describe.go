@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// catalogQuery returns a describedTable for each table of the publication $1, or for the table $2 if that
+// is not empty. Partitions are listed as their root if all of them are published.
+const catalogQuery = `
+WITH published AS MATERIALIZED (
+  SELECT c.oid, pg_catalog.pg_partition_root(c.oid)::oid AS root, row_to_json(p) AS terms
+  FROM pg_catalog.pg_publication_tables p JOIN pg_catalog.pg_namespace n ON nspname = schemaname
+    JOIN pg_catalog.pg_class c ON relnamespace = n.oid AND relname = tablename
+  WHERE pubname = $1),
+whole AS MATERIALIZED (
+  SELECT root FROM published GROUP BY root HAVING count(*) FILTER (WHERE terms->>'rowfilter' IS NULL) =
+    (SELECT count(*) FROM pg_catalog.pg_partition_tree(root) WHERE isleaf)),
+wanted AS (
+  SELECT coalesce(whole.root, oid) AS id FROM published LEFT JOIN whole ON whole.root = published.root WHERE $2 = ''
+  UNION SELECT to_regclass(nullif($2, ''))::oid)
+SELECT json_build_object('Schema', nspname, 'Name', relname, 'RowSecurity', row_security_active(c.oid),
+  'Key', (SELECT ARRAY(SELECT attname FROM unnest(indkey[0:indnkeyatts - 1]) WITH ORDINALITY k (number, place)
+      JOIN pg_catalog.pg_attribute ON attrelid = c.oid AND attnum = number ORDER BY place)
+    FROM pg_catalog.pg_index WHERE indrelid = c.oid AND (indisprimary OR indisreplident)
+    ORDER BY indisprimary DESC LIMIT 1),
+  'Columns', (SELECT json_agg(json_build_object('Name', attname, 'Number', attnum, 'BaseType', b.oid::int8,
+      'TypeModifier', base.modifier, 'Builtin', b.typnamespace = 'pg_catalog'::regnamespace,
+      'TypeName', b.typname, 'Array', b.typinput = 'pg_catalog.array_in'::regproc, 'Dimensions', attndims,
+      'Spelling', format_type(b.oid, base.modifier),
+      'Readable', has_schema_privilege(n.oid, 'USAGE') AND has_column_privilege(c.oid, attnum, 'SELECT')) ORDER BY attnum)
+    FROM pg_catalog.pg_attribute,
+      LATERAL (WITH RECURSIVE t (id, modifier, depth) AS (SELECT atttypid, atttypmod, 0 UNION ALL
+          SELECT typbasetype, typtypmod, depth + 1 FROM t JOIN pg_catalog.pg_type d ON d.oid = t.id AND typtype = 'd')
+        SELECT * FROM t ORDER BY depth DESC LIMIT 1) base,
+      LATERAL (SELECT * FROM pg_catalog.pg_type WHERE oid = base.id OFFSET 0) b
+    WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped
+      AND (terms->>'attnames' IS NULL OR attname IN (SELECT json_array_elements_text(terms->'attnames')))
+      AND (attgenerated = '' OR terms IS NOT NULL AND current_setting('server_version_num')::int >= 180000))
+  ) AS description
+FROM wanted JOIN pg_catalog.pg_class c ON c.oid = wanted.id JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
+  LEFT JOIN published ON published.oid = c.oid
+WHERE relkind IN ('r', 'p') ORDER BY nspname, relname`
+
+// catalogHashQuery has the parameters of catalogQuery, and returns a hash of its result.
+const catalogHashQuery = `SELECT encode(sha256(convert_to(coalesce(string_agg(description::text, ''), ''),
+  getdatabaseencoding())), 'hex') FROM (` + catalogQuery + `) tables`
+
+type describedTable struct {
+	Schema, Name string
+	RowSecurity  bool
+	Key          []string
+	Columns      []describedColumn
+}
+
+// describedColumn has the base type in place of a domain.
+type describedColumn struct {
+	Name, TypeName, Spelling         string
+	Number, TypeModifier, Dimensions int
+	BaseType                         uint32
+	Builtin, Array, Readable         bool
+}
+
+// sourcePath splits the name of a source table into at most a schema and a name.
+func sourcePath(source string) []string {
+	parts := bundled.SplitTableName(source)
+	if len(parts) > 2 {
+		return []string{parts[0], strings.Join(parts[1:], ".")}
+	}
+	return parts
+}
+
+// describeSource is sdk.Connector.Describe.
+func describeSource(ctx context.Context, r sdk.DescribeRequest) (descriptor.Catalog, error) {
+	config, err := configure(r.Client)
+	if err != nil {
+		return descriptor.Catalog{}, sdk.Definitive(err)
+	}
+	config.RuntimeParams["jit"] = "off"
+	side := lookups{config: config, publication: r.Options["publication"]}
+	defer side.close()
+	var catalog descriptor.Catalog
+	err = side.use(ctx, func(ctx context.Context) (err error) {
+		catalog.Tables, err = side.readCatalog(ctx, r.Options[bundled.TableOption])
+		return err
+	})
+	if err != nil {
+		return catalog, fmt.Errorf("PostgreSQL at %s: %s", address(config), cause(err))
+	}
+	return catalog, nil
+}
+
+// readCatalog describes one table or, if source is empty, all. It must be called within l.use.
+func (l *lookups) readCatalog(ctx context.Context, source string) (tables []descriptor.SourceTable, _ error) {
+	rows, err := l.query(ctx, "SELECT 1 FROM pg_catalog.pg_publication WHERE pubname = $1", l.publication)
+	if err != nil {
+		return nil, err
+	}
+	if len(rows) == 0 {
+		return nil, fmt.Errorf("there is no publication %s; run CREATE PUBLICATION %[1]s FOR ALL TABLES", quote(l.publication))
+	}
+	if source != "" {
+		source = quoteAll(sourcePath(source), ".")
+	}
+	rows, err = l.query(ctx, catalogQuery, l.publication, source)
+	if err == nil && source != "" && len(rows) == 0 {
+		return nil, fmt.Errorf("table %s does not exist; check its schema and the case of its name", source)
+	}
+	for _, row := range rows {
+		var d describedTable
+		if err := json.Unmarshal(row[0], &d); err != nil {
+			return nil, err
+		}
+		tables = append(tables, d.sourceTable(l.config.User, source == ""))
+	}
+	return tables, err
+}
+
+// sourceTable converts the description. whole means that the user must be able to read all columns.
+func (d *describedTable) sourceTable(user string, whole bool) descriptor.SourceTable {
+	t := descriptor.SourceTable{Name: d.Name, Source: bundled.JoinTableName(d.Schema, d.Name), Key: d.Key}
+	if d.Schema != "public" {
+		t.Schema = d.Schema
+	}
+	keyColumns := 0
+	for _, c := range d.Columns {
+		column := descriptor.SourceColumn{Name: c.Name, Type: c.sqlType(), ID: strconv.Itoa(c.Number)}
+		if c.Builtin { // a target may lack any other type
+			column.SourceType = c.Spelling
+		}
+		t.Columns = append(t.Columns, column)
+		if slices.Contains(d.Key, c.Name) {
+			keyColumns++
+		}
+		if whole && !c.Readable {
+			t.Skipped = fmt.Sprintf("it cannot be read; run GRANT USAGE ON SCHEMA %s TO %s and GRANT SELECT ON %[1]s.%[3]s TO %[2]s",
+				quote(d.Schema), quote(user), quote(d.Name))
+		}
+	}
+	switch {
+	case d.RowSecurity:
+		t.Skipped = "it has row security, which would hide rows; run ALTER ROLE " + quote(user) + " BYPASSRLS"
+	case keyColumns < len(d.Key):
+		t.Skipped = "a column of its key is generated, or is not in the publication's column list"
+	}
+	return t
+}
+
+var inferredTypes = map[string]string{
+	"int2": "BIGINT", "int4": "BIGINT", "int8": "BIGINT", "float4": "REAL", "float8": "DOUBLE", "bool": "BOOLEAN",
+	"date": "DATE", "timestamp": "TIMESTAMP", "timestamptz": "TIMESTAMP", "bytea": "BLOB",
+}
+
+// sqlType returns the type that holds the column's values.
+func (c describedColumn) sqlType() string {
+	element := "VARCHAR"
+	if c.Dimensions > 1 || c.TypeName == "_box" { // the elements of the latter are separated by semicolons
+		return element
+	}
+	if c.Builtin {
+		element = cmp.Or(inferredTypes[strings.TrimPrefix(c.TypeName, "_")], element)
+	}
+	precision, scale := sourceColumn{BaseType: c.BaseType, TypeModifier: c.TypeModifier}.numericLimits()
+	if digits := max(precision, scale, precision-scale); 0 < digits && digits <= 38 {
+		element = fmt.Sprintf("DECIMAL(%d,%d)", digits, max(scale, 0))
+	}
+	if c.Array {
+		return element + "[]"
+	}
+	return element
+}
