@@ -26,7 +26,9 @@ type Client struct {
 		// unanswered is the reference of the last command in the transaction that ended without a
 		// result.
 		unanswered string
-		closed     bool
+		// eventual is the last session with SET consistency = eventual, or nil under the default.
+		eventual *session
+		closed   bool
 		// streams are the open subscriptions, producers and consumers.
 		streams []*stream
 	}

@@ -84,6 +84,7 @@ func (x *execution) attempt(ctx context.Context) (out Outcome, failed *Error, ag
 	if failed != nil {
 		return x.noSession(failed)
 	}
+	x.client.restoreConsistency(ctx, s)
 	got := s.roundTrip(ctx, x.client.config.RequestTimeout, orderedLane, x.body)
 	x.doubt = x.doubt || got.doubt
 	switch reply := got.reply.(type) {
@@ -142,6 +143,7 @@ func (x *execution) outcome(s *session, reply wire.CommandOutcome) (Outcome, *Er
 	if lost := x.followTransaction(s, reply); lost != nil {
 		return Outcome{}, lost, false
 	}
+	x.client.followConsistency(s, reply)
 	out := outcomeOf(reply)
 	if slices.ContainsFunc(out.Diagnostics, func(d fault.Diagnostic) bool { return d.Code == fault.ControlUnavailable }) {
 		out, failed := x.leaderless(s, out)

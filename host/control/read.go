@@ -36,6 +36,8 @@ func (fe *Frontend) read(ctx context.Context, req Request, p parse.Parsed) respo
 			return reject(fault.StageResolve, fault.DomainUnknown, s.Name.Span, "there is no domain "+string(s.Name.Name))
 		}
 		return response{text: "domain " + string(s.Name.Name) + " selected", domain: s.Name.Name}
+	case *ast.SetConsistency: // the session keeps the setting
+		return response{text: "consistency is " + s.Level()}
 	case *ast.ListDomains:
 		if fe.cfg.ListDomains != nil {
 			got := fe.cfg.ListDomains(ctx, fe.State().SeenBy(h.user))

@@ -56,9 +56,8 @@ func (n *node) keyedTable(def *ast.CreateResultTable, plan *ResultTable) {
 		serials[compiledOf(definitions.Find(definitions.Declared(reader))).Serial] = true
 	}
 	plan.Changes.Views = slices.Sorted(maps.Keys(serials))
-	plan.Backfills = backfillsOf(definitions, public.Ref)
-	plan.PreviousRows = previousRowsFor(definitions, public.Ref, values)
-	plan.Fingerprint = plan.Fingerprint.with(plan.Backfills).with(plan.PreviousRows).with(*plan.Changes)
+	plan.adaptToEmitters(definitions, public.Ref, values)
+	plan.Fingerprint = plan.Fingerprint.with(*plan.Changes)
 }
 
 // keyedOwner returns the table with a key that def, which may be nil, is a part of, or nil.

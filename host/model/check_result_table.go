@@ -6,7 +6,9 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -26,6 +28,8 @@ type ResultTable struct {
 	Backfills []string
 	// PreviousRows is empty unless an emitter needs the row that each update replaces.
 	PreviousRows PreviousRows
+	// AtomicPasses means that an emitter of the view has MODE EXACTLY ONCE, and so commits whole passes.
+	AtomicPasses bool
 	// Changes is nil without APPLY CHANGES.
 	Changes *TableChanges
 }
@@ -81,9 +85,20 @@ func (n *node) resultTable() {
 	}
 	n.relationalState(&plan.Relational, "", n.input)
 	if n.add(plan) && updating {
-		plan.Backfills = backfillsOf(n.b.c.now, plan.Routes[0].Relay.Ref)
-		plan.PreviousRows = previousRowsFor(n.b.c.now, plan.Routes[0].Relay.Ref, values)
-		plan.Fingerprint = plan.Fingerprint.with(plan.Backfills).with(plan.PreviousRows)
+		plan.adaptToEmitters(n.b.c.now, plan.Routes[0].Relay.Ref, values)
+	}
+}
+
+// adaptToEmitters sets the fields that depend on the emitters of the table's relay.
+func (t *ResultTable) adaptToEmitters(c catalog.Catalog, relay ident.Ref, values *types.Schema) {
+	t.Backfills = backfillsOf(c, relay)
+	t.PreviousRows = previousRowsFor(c, relay, values)
+	for reader := range c.Downstream(relay) {
+		t.AtomicPasses = t.AtomicPasses || ast.IsExactlyOnce(c.Find(reader))
+	}
+	t.Fingerprint = t.Fingerprint.with(t.Backfills).with(t.PreviousRows)
+	if t.AtomicPasses {
+		t.Fingerprint = t.Fingerprint.with("atomic passes")
 	}
 }
 

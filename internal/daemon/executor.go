@@ -33,6 +33,7 @@ func (e executor) Execute(ctx context.Context, r commands.Request) commands.Outc
 	if r.JSON {
 		r.Text = askingData(r.Text)
 	}
+	ctx = control.WithEventualReads(ctx, r.Eventual)
 	out := e.n.control.Execute(ctx, control.Request{
 		Reference: r.Reference, User: userName(r.User), Domain: r.Domain, Text: r.Text, Transaction: transaction, Attach: r.Attach,
 		Preview: control.Preview(r.Preview),
@@ -40,7 +41,25 @@ func (e executor) Execute(ctx context.Context, r commands.Request) commands.Outc
 	if !r.Admit() && !r.Attach { // the session must learn of a transaction that was attached
 		return commands.Outcome{Cancelled: true}
 	}
-	return translate(out)
+	outcome := translate(out)
+	outcome.Eventual = r.Eventual
+	if set := consistencySetting(r.Text); set != nil && out.Disposition == control.Completed {
+		outcome.Eventual = set.Eventual
+	}
+	return outcome
+}
+
+// consistencySetting returns nil unless a text is one SET consistency.
+func consistencySetting(text string) *ast.SetConsistency {
+	if !strings.EqualFold(lex.First(text, 0).Text, "SET") {
+		return nil
+	}
+	statements, _ := parse.Text(text)
+	if len(statements) != 1 {
+		return nil
+	}
+	set, _ := statements[0].Stmt.(*ast.SetConsistency)
+	return set
 }
 
 // isQuery reports whether a text is one SELECT.

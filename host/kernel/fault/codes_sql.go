@@ -15,6 +15,7 @@ const (
 	SQLSource      Code = "sql.source"
 	SQLUnbounded   Code = "sql.unbounded"
 	SQLHistory     Code = "sql.history"
+	SQLSnapshotOld Code = "sql.snapshot_old"
 )
 
 func sqlCodes() []Entry {
@@ -28,6 +29,8 @@ func sqlCodes() []Entry {
 			"compute it in a subquery, before grouping, ranking or joining"},
 		{SQLUpdating, ClassUser, RetryNever, "This reader cannot apply the changes of an updating view.", ""},
 		{SQLLimit, ClassUser, RetryNever, "A query exceeds a limit on its size.", ""},
+		{SQLSnapshotOld, ClassUser, RetryNever, "The epoch that a query was reading is no longer kept.",
+			"run the query again; if it takes 10 minutes, simplify it or create a view for it"},
 		{SQLOwned, ClassUser, RetryNever, "The object belongs to a table or view.", "change or drop the table or view"},
 		{SQLSource, ClassUser, RetryNever, "The tables or columns of a source could not be inferred.", ""},
 		{SQLUnbounded, ClassUser, RetryNever, "A warning: the state of a view grows without bound.",

@@ -49,6 +49,7 @@ var Rows = []Row{
 	row[DetachDomainClock](ClassClock, login).words("DETACH DOMAIN CLOCK"),
 	row(ClassSession, read, func(s *Use, t *Traits) { t.Domain = s.Name.Name }),
 	row(ClassSession, login, global[ListDomains], data),
+	row(ClassSession, login, global[SetConsistency]),
 	row(ClassRead, read, (*ListObjects).byKind),
 	row(ClassRead, read, (*ShowCreate).byKind),
 	row(ClassRead, read, func(s *Describe, t *Traits) { t.Format = &s.Format }),

@@ -121,6 +121,7 @@ var forms = map[string]func(t *rapid.T) ast.Statement{
 	},
 	"describe":     describe,
 	"use":          func(t *rapid.T) ast.Statement { return &ast.Use{Name: name(t)} },
+	"set":          func(t *rapid.T) ast.Statement { return &ast.SetConsistency{Eventual: rapid.Bool().Draw(t, "eventual")} },
 	"start":        start,
 	"attach clock": func(*rapid.T) ast.Statement { return &ast.AttachDomainClock{} },
 	"detach clock": func(*rapid.T) ast.Statement { return &ast.DetachDomainClock{} },

@@ -41,6 +41,7 @@ var statements = withKeywordStatements(append(alterations(), []choice[statementF
 	{"RESTORE", statementForm{parseRestore}},
 	{"REVOKE", statementForm{grant("FROM")}},
 	{"SELECT", statementForm{parseQuery}},
+	{"SET CONSISTENCY", statementForm{parseSetConsistency}},
 	{"SHOW CREATE", statementForm{parseShowCreate}},
 	{"SHOW RELAY", statementForm{parseShowMaterialized}},
 	{"SHOW UDFS", statementForm{parseShowUDFs}},
@@ -113,5 +114,6 @@ func firstWords() map[string]bool {
 		word, _, _ := strings.Cut(s.phrase, " ")
 		set[word] = true
 	}
+	delete(set, "SET") // at the start of a line, it is far more often a misplaced clause
 	return set
 }

@@ -130,6 +130,8 @@ func (p *printer) command(stmt ast.Statement) {
 		p.line(0, "DELETE SUBSCRIPTION "+name(s.Name))
 	case *ast.Use:
 		p.line(0, "USE "+name(s.Name))
+	case *ast.SetConsistency:
+		p.line(0, "SET consistency = "+s.Level())
 	case *ast.ListDomains:
 		p.line(0, "LIST DOMAINS")
 	case *ast.Start:

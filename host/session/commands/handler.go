@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package commands serves the requests of one session through ports: commands through Executor, inspections through Node. It keeps what
-// belongs to the session and to nothing else: the user, the default domain, and the open transaction.
+// belongs to the session and to nothing else: the user, the default domain, the consistency and the open transaction.
 package commands
 
 import (
@@ -19,6 +19,7 @@ type Handler struct {
 	node     Node
 	user     string
 	domain   ident.Domain
+	eventual bool // see Request.Eventual
 	// bound is the transaction of the session and the domain it belongs to; the caller of Command owns both.
 	bound       Transaction
 	boundDomain ident.Domain
@@ -57,11 +58,13 @@ func (h *Handler) Reviewed(ctx context.Context, r wire.CommandRequest, preview P
 		bound = Transaction{State: wire.TransactionOpen, Reference: r.Attach}
 	}
 	out := h.executor.Execute(ctx, Request{Reference: reference, User: h.user, Domain: domain, Text: r.Text,
-		JSON: r.Format == wire.FormatJSON, Transaction: bound, Attach: bound != h.bound, Admit: admit, Preview: preview})
+		JSON: r.Format == wire.FormatJSON, Transaction: bound, Attach: bound != h.bound, Admit: admit, Preview: preview,
+		Eventual: h.eventual})
 	if out.Cancelled {
 		return wire.RequestCancelled{}
 	}
 	h.bound, h.boundDomain = out.Transaction, out.Domain
+	h.eventual = out.Eventual
 	h.publish()
 	return reply(r.Reference, out)
 }

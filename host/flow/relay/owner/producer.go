@@ -27,6 +27,14 @@ func (o *Owner) NewProducer() *Producer { return &Producer{owner: o} }
 // Publish is Owner.Publish, except that the publication also waits while the producer is paused.
 func (p *Producer) Publish(pub *batch.Publication) bool { return p.owner.publish(pub, p) }
 
+// Discards reports whether the relay drops its rows at present, because it has no consumer and no tap.
+func (p *Producer) Discards() bool {
+	o := p.owner
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.mu.subs) == 0 && o.discards.Load()
+}
+
 // Pause stops the admission of the producer's batches, including those that already wait for room.
 // Calls nest; each needs one Resume.
 func (p *Producer) Pause() {

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"context"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/wire"
+)
+
+// consistencyReply starts the node's reply to SET consistency, and is followed by the value.
+const consistencyReply = "consistency is "
+
+// followConsistency remembers the value that a command has set, for the sessions that replace s.
+func (c *Client) followConsistency(s *session, reply wire.CommandOutcome) {
+	level, ok := strings.CutPrefix(reply.Text, consistencyReply)
+	if !ok || reply.Disposition != wire.DispositionCompleted {
+		return
+	}
+	if level != "eventual" {
+		s = nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.eventual = s
+}
+
+// restoreConsistency repeats SET consistency = eventual on a new session. If that fails, queries get the
+// stronger default, and the next command tries again.
+func (c *Client) restoreConsistency(ctx context.Context, s *session) {
+	c.mu.Lock()
+	setOn := c.mu.eventual
+	c.mu.Unlock()
+	if setOn == nil || setOn == s {
+		return
+	}
+	set := wire.CommandRequest{Reference: NewReference(), Text: "SET consistency = eventual", Format: wire.FormatText}
+	got := s.roundTrip(ctx, c.config.RequestTimeout, orderedLane, set)
+	if reply, ok := got.reply.(wire.CommandOutcome); ok {
+		c.followConsistency(s, reply)
+	}
+}
