@@ -51,6 +51,7 @@ func buildIngestor(s site) (runner, error) {
 		Plan: &plan, Targets: setup.Targets, Sources: s.shareOf(&plan, positions), Lease: s.x.lease, Positions: positions,
 		Clock: s.x.clock, Lanes: setup.Lanes, Benches: setup.Benches, Alloc: setup.Alloc, Log: setup.Log,
 		ChangedAt: s.x.changedAt.Load, History: s.history(&plan), Losses: setup.Losses,
+		Epochs: setup.Epochs, Table: model.TableOf(s.graph.Catalog(), plan.Definition),
 	}), nil
 }
 

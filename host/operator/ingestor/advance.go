@@ -22,6 +22,8 @@ type commit struct {
 	count    int
 	writing  bool
 	failed   bool
+	// writingCount is the number of deliveries that the write in progress settles.
+	writingCount int
 	// begun is open while the part that was begun is not durable yet; nil when there is nothing to tell.
 	begun chan struct{}
 	// stored is the identity that the store has, or will have.
@@ -125,7 +127,7 @@ func (i *instance) save() {
 		w.position = i.position
 	}
 	w.marks = i.commit.begun != nil
-	i.commit.writing, i.commit.count = true, 0
+	i.commit.writing, i.commit.writingCount, i.commit.count = true, w.count, 0
 	if !i.external || w.marks {
 		i.commit.stored = i.identity
 	}
@@ -192,7 +194,7 @@ type write struct {
 
 // saved gives the source its places back: the position survives a crash now.
 func (i *instance) saved(l *lanes.Lane, w write, err error) {
-	i.commit.writing = false
+	i.commit.writing, i.commit.writingCount = false, 0
 	if i.closed {
 		return
 	}
@@ -240,6 +242,7 @@ func (i *instance) redeliver(l *lanes.Lane) {
 	for _, position := range i.window.Due(now) {
 		i.session.Reject(i.epoch, position)
 	}
+	i.updateGate()
 	if at, ok := i.window.NextDue(); ok {
 		l.Arm(&i.retry, max(0, at.Sub(now)), lanes.Func(i.redeliver))
 	}

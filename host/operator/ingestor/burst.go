@@ -32,7 +32,7 @@ type burst struct {
 // schedule posts a work task unless one is posted or there is nothing to do. Batches that arrive before
 // Start has the session wait for it, because their credit is returned through it.
 func (i *instance) schedule(l *lanes.Lane) {
-	if !i.working && i.parked == 0 && i.session != nil && len(i.queue) > 0 {
+	if !i.working && i.parked == 0 && i.session != nil && len(i.queue)+len(i.gate.held.spans) > 0 {
 		i.working = true
 		l.Post(lanes.Func(i.work))
 	}
@@ -41,7 +41,8 @@ func (i *instance) schedule(l *lanes.Lane) {
 // work routes one burst. No timer fires meanwhile, so even under FLUSH IMMEDIATE it forms one batch.
 func (i *instance) work(l *lanes.Lane) {
 	i.working = false
-	if i.awaitsBurst(l) {
+	i.followGroup(l.Now())
+	if !i.gate.closing() && i.awaitsBurst(l) {
 		return
 	}
 	limit := i.credit.burstRows()
@@ -108,8 +109,17 @@ func (i *instance) expectsBatch() bool {
 // takeGroup processes the next group of the queue and returns its number of rows. If there is none that can
 // be taken now, ok is false, and whatever it waits for calls schedule.
 func (i *instance) takeGroup(l *lanes.Lane) (rows int, ok bool) {
-	if i.intake != connector.Reading || i.parked > 0 || len(i.queue) == 0 || i.session == nil || i.closed {
+	if i.intake != connector.Reading || i.parked > 0 || i.session == nil || i.closed {
 		return 0, false
+	}
+	admits, _ := i.admission()
+	if admits == admitNone {
+		i.save() // the queued rows are then ready when the gate opens
+		return 0, false
+	}
+	rows = i.routeHeld(l, admits)
+	if rows > 0 || len(i.queue) == 0 {
+		return rows, rows > 0
 	}
 	in := &i.queue[0]
 	i.withhold(in)
@@ -124,16 +134,13 @@ func (i *instance) takeGroup(l *lanes.Lane) (rows int, ok bool) {
 		}
 		end := runtime.PortionEnd(in.batch, in.next, min(in.next+most, payloads), i.growth)
 		end = i.group.compoundEnd(in.batch, in.next, end)
-		i.group.run(l, in, in.next, end)
+		end = i.admitGroup(l, in, end, admits)
 		i.partitions.arrived(in, i.window.Volatile()-before)
 		rows = max(end-in.next, i.group.decodedRows)
 		if end < payloads {
 			rows = max(rows, groupRows) // its rows are large or slow
 		}
 		in.next = end
-		if i.tracking.Reader != nil {
-			i.tracking.Refresh(i.group.now.NS())
-		}
 	}
 	if in.next == payloads {
 		i.finishBatch(l)
@@ -153,11 +160,17 @@ func (i *instance) finishBatch(l *lanes.Lane) {
 		impaired: i.window.Failing() || runtime.Tight(i.config.Alloc),
 		staged:   i.stall.watched.Load(), buffered: i.plan.Source.Traits.BuffersRecords,
 	})
-	i.session.Grant(in.epoch, int(c.batches.renew(1)), c.bytes.renew(in.bytes), c.rows.renew(0))
+	usedBatches := int64(1)
+	if in.renewed {
+		usedBatches = 0
+	}
+	i.session.Grant(in.epoch, int(c.batches.renew(usedBatches)), c.bytes.renew(in.bytes), c.rows.renew(0))
 	in.ahead.discard()
 	in.batch.Release()
 	i.lag.rowsAt = l.Now()
 	i.reachedEnd(in.caughtUp, i.lag.rowsAt)
+	i.passNotice(in.caughtUp, in.loaded)
+	i.gate.quota = max(i.gate.quota-1, 0)
 	if len(i.queue) == 0 {
 		i.flushForSender(l)
 	}

@@ -10,4 +10,7 @@
 //
 // Payloads are processed in groups of at most 1,024. All rows of a group see one reading of the clock.
 // The batches of a backlog are decoded ahead on all lanes, and routed in bursts of several groups.
+//
+// If the ingestor feeds a stored view, each instance has a gate, which stops it between two records or
+// transactions while an epoch of the view closes.
 package ingestor

@@ -24,6 +24,7 @@ type events struct {
 func (e events) SourceBatch(epoch uint64, batch arrow.RecordBatch, bytes int64) {
 	e.i.lane.Post(lanes.Func(func(l *lanes.Lane) {
 		if e.life != e.i.next.life || epoch != e.i.epoch || e.i.closed || e.i.stopping {
+			e.i.gate.held.dropped = e.i.gate.held.dropped || e.i.stopping
 			batch.Release()
 			return
 		}
@@ -33,6 +34,7 @@ func (e events) SourceBatch(epoch uint64, batch arrow.RecordBatch, bytes int64) 
 			e.i.scan(&e.i.queue[len(e.i.queue)-1])
 		}
 		e.i.decodeAhead(&e.i.queue[len(e.i.queue)-1])
+		e.i.readAhead()
 		e.i.burst.lastArrival = l.Now()
 		e.i.schedule(l)
 	}))
@@ -69,6 +71,7 @@ func (i *instance) sourceState(l *lanes.Lane, s connector.SourceStatus) {
 		i.stats.opened(s)
 		i.copier.opened(s.StoresPositions && s.Partitioned && s.AcceptsHandover && i.config.Copies != nil)
 		i.notices.opened()
+		i.gate.sessionOpened()
 		i.losses.unread = unreadInput{}
 		i.markRestart(s)
 		i.partitions.opened(s)
@@ -124,6 +127,7 @@ func (i *instance) sourceState(l *lanes.Lane, s connector.SourceStatus) {
 // forget ends the epoch. Its deliveries neither fail nor succeed: the next epoch begins at the durable
 // position. A write in flight belongs to the old epoch, so it returns no credit.
 func (i *instance) forget() {
+	i.interruptGate()
 	i.window.Reset()
 	clear(i.losses.snapshotEnds)
 	i.commit.count, i.epoch = 0, 0
@@ -143,7 +147,8 @@ func (i *instance) blockedBy(oldest ack.Oldest) bool {
 // observe shows what the window says, and logs once that a delivery blocks the source.
 func (i *instance) observe() {
 	i.observeStall()
-	if i.stats.observe(i.window, len(i.queue) > 0, i.rowCredit(), i.blockedBy) {
+	i.updateGate()
+	if i.stats.observe(i.window, len(i.queue)+len(i.gate.held.spans) > 0, i.rowCredit(), i.blockedBy) {
 		oldest, _ := i.window.Oldest()
 		i.config.Log.Error("the source is blocked by its oldest delivery, which keeps failing and is being retried",
 			"ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain,

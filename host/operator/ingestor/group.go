@@ -86,19 +86,26 @@ func (g *group) newDecoder() {
 // reject counts rows that did not pass, once for each route that reports them.
 func (i *instance) reject(class string, rows int) { i.group.rejected[class] += uint64(rows) }
 
-// run takes up rows from..to of a source batch: decode, timestamp, filter, routes.
-func (g *group) run(l *lanes.Lane, in *queued, from, to int) {
-	g.batch, g.first, g.again, g.surplus = in.batch, from, 0, 0
-	g.laterGaps = in.laterGaps
-	clear(g.i.losses.snapshotBegins)
-	clear(g.i.losses.nextIDs)
+// enter makes rows from..to of a source batch the group, and gives them their places in the window.
+func (g *group) enter(in *queued, from, to int) {
+	g.batch, g.first = in.batch, from
 	g.arrive(from, to)
 	if t := &g.i.tracking; t.Reader != nil {
-		t.Reading()
 		t.Arrive(in.tracked, from, g.tokens)
 	}
 	g.findLayouts(in.layouts)
-	payloads := to - from - g.passProgress(in, to)
+}
+
+// run processes the group, which ends before row to: decode, timestamp, filter, routes.
+func (g *group) run(l *lanes.Lane, in *queued, to int) {
+	g.laterGaps, g.surplus = in.laterGaps, 0
+	clear(g.i.losses.snapshotBegins)
+	clear(g.i.losses.nextIDs)
+	if t := &g.i.tracking; t.Reader != nil {
+		t.Reading()
+	}
+	g.findPayloads(g.first, to)
+	payloads := to - g.first - g.passProgress(in, to)
 	snapshot, window, paced, err := g.i.config.Clock.Window()
 	if err != nil {
 		why := g.i.clockFailure(err)
@@ -159,12 +166,16 @@ func (g *group) unreadable(err, why error) {
 // arrive gives every row the token of its delivery.
 func (g *group) arrive(from, to int) {
 	positions := g.batch.Column(connector.SourcePosition).(*array.Binary)
-	faulty := g.batch.Column(connector.SourceError)
 	var values []byte
 	if b := positions.Data().Buffers()[2]; b != nil {
 		values = b.Bytes()
 	}
 	g.tokens, g.again = g.i.window.ArriveRun(g.tokens[:0], values, positions.ValueOffsets()[from:to+1])
+}
+
+// findPayloads sets g.good to the rows that the source could read.
+func (g *group) findPayloads(from, to int) {
+	faulty := g.batch.Column(connector.SourceError)
 	g.good = g.good[:0]
 	sound := faulty.NullN() == faulty.Len()
 	for row := from; row < to; row++ {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -61,6 +62,9 @@ type Config struct {
 	Losses runtime.LossRecorder
 	// History is as in connector.SourcePlan.
 	History func() []connector.Partition
+	// Epochs connects the gates to their group. It may be nil. Table names the table that is read.
+	Epochs epoch.Port
+	Table  ident.Name
 
 	Clock   Clock
 	Lanes   *lanes.Executor
@@ -83,6 +87,7 @@ func New(c Config) *Ingestor {
 	for number := range max(c.Plan.Source.Instances, 1) {
 		in.instances = append(in.instances, newInstance(c, number, &in.warnings, &in.failures))
 		in.instances[number].copier.pending = copies
+		in.instances[number].joinGroup()
 	}
 	return in
 }
@@ -222,5 +227,5 @@ func (in *Ingestor) Full() bool {
 
 func (i *instance) moving() bool {
 	return i.alive.Len() > 0 || i.parked > 0 || i.commit.writing || i.commit.count > 0 && !i.commit.failed ||
-		i.copier.busy() || i.losses.pending > 0
+		i.copier.busy() || i.losses.pending > 0 || i.gate.posted || i.gate.state != nil && i.working
 }

@@ -5,6 +5,7 @@ package ingestor
 import (
 	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -80,6 +81,7 @@ type instance struct {
 	copier   copier
 	tracking tracking
 	losses   losses
+	gate     gate
 	retry    lanes.Timer
 	check    lanes.Timer
 }
@@ -93,6 +95,10 @@ type queued struct {
 	batchNotes
 	// caughtUp lists the partitions that had no further rows after this batch.
 	caughtUp []uint32
+	// loaded lists the tables whose snapshot has ended with this batch.
+	loaded []uint32
+	// renewed means that the source has its batch credit back already.
+	renewed bool
 	// laterGaps lists the tables for which the source has reported a gap after this batch.
 	laterGaps []int
 	// tracked is nil while tracking is off.
@@ -129,13 +135,17 @@ func (i *instance) open(
 		i.identity, i.position, i.commit.stored = identity, position, identity
 		i.partitions.load(stored, i.owns)
 		i.armCheck(l)
+		i.beginLoading(len(position) > 0 || slices.ContainsFunc(stored, hasPosition))
 	})
 	session, err := i.config.Sources.OpenSource(ctx, plan, to)
 	if err != nil {
 		i.stats.setTransient(err.Error())
+		i.onLane(func(*lanes.Lane) { i.updateGate() })
 	}
 	return session, err
 }
+
+func hasPosition(p connector.Partition) bool { return len(p.Position) > 0 }
 
 // abandon closes a session that has not begun, because another instance could not be opened.
 func (i *instance) abandon(session connector.SourceSession) {
@@ -217,6 +227,8 @@ func (i *instance) setIntake(intake connector.Intake) {
 		if i.stopping || intake == i.intake {
 			return
 		}
+		i.releaseHeld(l)
+		i.updateGate()
 		if i.intake = intake; i.tracking.Reader != nil {
 			i.tracking.Pause(intake != connector.Reading)
 		}
@@ -235,7 +247,9 @@ func (i *instance) sendIntake(intake connector.Intake) {
 // stopIntake closes the session, unless the source has to be told about the rows in flight.
 func (i *instance) stopIntake(ctx context.Context) error {
 	keep := false
-	i.onLane(func(*lanes.Lane) {
+	i.onLane(func(l *lanes.Lane) {
+		i.releaseHeld(l)
+		i.updateGate()
 		keep = i.external && i.window.Volatile() > 0
 		if keep && !i.stopping && i.intake == connector.Reading {
 			i.sendIntake(connector.Held)
@@ -273,6 +287,7 @@ func (i *instance) close(l *lanes.Lane) {
 	i.closed = true
 	i.dropQueue()
 	l.Disarm(&i.retry)
+	l.Disarm(&i.gate.timer)
 	l.Disarm(&i.check)
 	l.Disarm(&i.burst.timer)
 	l.Disarm(&i.commit.timer)
@@ -291,6 +306,7 @@ func (i *instance) flush() {
 }
 
 func (i *instance) dropQueue() {
+	i.dropHeld()
 	for _, in := range i.queue {
 		in.ahead.discard()
 		in.batch.Release()
@@ -305,6 +321,7 @@ func (i *instance) Park() { i.parked++ }
 func (i *instance) Unpark(l *lanes.Lane) {
 	i.parked--
 	if i.parked == 0 {
+		i.updateGate()
 		i.schedule(l)
 	}
 }

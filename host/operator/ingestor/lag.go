@@ -106,7 +106,7 @@ func (i *instance) reachedEnd(partitions []uint32, now vtime.Mono) {
 // estimateLag publishes the lag of the source.
 func (i *instance) estimateLag(now vtime.Mono) {
 	e := &i.lag
-	if i.parked == 0 && !i.stall.stalled.Load() {
+	if i.parked == 0 && !i.stall.stalled.Load() && !i.gate.delaysRows(len(i.queue), now) {
 		e.unblockedAt = now
 	} else {
 		e.rowsAt = now

@@ -108,6 +108,10 @@ func (i *instance) markMissed(table int, reason string, records uint64) {
 		u.IDs = []uint64{xxh3.HashString(reason)}
 	}
 	i.recordLoss(table, u)
+	for n := range i.gate.held.spans {
+		in := &i.gate.held.spans[n].in
+		in.laterGaps = append(in.laterGaps, table)
+	}
 	for n := range i.queue {
 		i.queue[n].laterGaps = append(i.queue[n].laterGaps, table)
 	}

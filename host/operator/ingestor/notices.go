@@ -45,6 +45,7 @@ type batchNotes struct {
 	unfinished bool
 	layouts    layoutRuns
 	progress   []uint32 // the rows without a payload that are yet to be taken up
+	continued  []uint32 // see connector.Notice
 }
 
 // Unread returns the input that was neither delivered nor rejected, as reasons by name: a half-
@@ -161,6 +162,11 @@ func (i *instance) notice(l *lanes.Lane, n connector.Notice) {
 	if len(n.Progress) > 0 {
 		next.progress = slices.Compact(n.Progress)
 	}
+	if len(n.Continued) > 0 {
+		next.continued = n.Continued
+	}
+	i.gate.loading.beginSnapshots(n.Loading)
+	i.updateGate()
 	if n.Capture != nil {
 		i.notices.capture.Store(n.Capture)
 	}
@@ -185,9 +191,11 @@ func (i *instance) notice(l *lanes.Lane, n connector.Notice) {
 	if len(i.queue) > 0 { // it holds once the rows before it are taken up
 		last := &i.queue[len(i.queue)-1]
 		last.caughtUp = append(last.caughtUp, n.CaughtUp[:min(len(n.CaughtUp), connector.MaxPartitions-len(last.caughtUp))]...)
+		last.loaded = append(last.loaded, n.Loaded[:min(len(n.Loaded), connector.MaxPartitions-len(last.loaded))]...)
 		i.schedule(l)
 	} else {
 		i.reachedEnd(n.CaughtUp, l.Now())
+		i.passNotice(n.CaughtUp, n.Loaded)
 	}
 	if i.partitions.active {
 		i.save()

@@ -67,5 +67,5 @@ func (i *instance) observeStall() {
 	if i.plan.Codec.Columnar {
 		window = i.credit.maxRows
 	}
-	s.mayDefer.Store(backlog && i.credit.hasRoom(payloads+s.surplus, window))
+	s.mayDefer.Store(backlog && !i.gate.closing() && i.credit.hasRoom(payloads+s.surplus, window))
 }

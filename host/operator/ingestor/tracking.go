@@ -56,6 +56,7 @@ func TrackingConfig(p *model.Ingestor) upstream.Config {
 		Instances: p.Source.Instances, Finite: !p.Source.Endless, NoAck: !p.Mode.Ack,
 		Shared: p.Parallelism > 1, Claims: p.Parallelism > 1 && !p.Source.Parallel(),
 		Clocked: p.Timestamp.Now || !p.Timestamp.Declared && eventTimeColumn(p) < 0,
+		Rotates: p.Source.Traits.SharesFiles && p.Source.Endless && !p.Codec.Columnar,
 		Options: xxh3.HashString(fmt.Sprint(p.Source.Kind, p.Source.Options)),
 		Codec: xxh3.HashString(fmt.Sprint(p.Codec.Format, p.Codec.Content, p.Codec.RowSchema().Fingerprint(),
 			p.Client.Config["max_line_bytes"])),
@@ -82,6 +83,11 @@ func (i *instance) beginTracking(source *upstream.Source, records Records) {
 	t := &i.tracking
 	t.Reader, t.source, t.records = source.Reader(i.number), source, records
 	t.buffers, t.Untracked = make(map[*runtime.Route]*upstream.Buffer), i.window.Volatile() > 0
+	t.Retired = func(p upstream.Position) {
+		if i.aligned() {
+			i.gate.aligner.retire(p)
+		}
+	}
 	i.verifier.Store(t.Reader)
 	t.Pause(i.intake != connector.Reading)
 	if i.epoch == 0 {
@@ -95,6 +101,7 @@ func (i *instance) beginTracking(source *upstream.Source, records Records) {
 	caughtUp := slices.Collect(maps.Keys(i.partitions.shown.caughtUp))
 	i.partitions.shown.Unlock()
 	t.Notice(connector.Notice{CaughtUp: caughtUp}, i.domainTime())
+	i.reachNotice(caughtUp, nil)
 	for n := range i.queue {
 		i.scan(&i.queue[n])
 		t.Notice(connector.Notice{CaughtUp: i.queue[n].caughtUp}, i.domainTime())
@@ -173,7 +180,10 @@ func (i *instance) scan(in *queued) {
 		}
 		return column
 	}
-	in.tracked = &upstream.Batch{Offsets: numbers(i.tracking.status.Sequence), Positions: positions, Progress: in.progress}
+	in.tracked = &upstream.Batch{
+		Offsets: numbers(i.tracking.status.Sequence), Positions: positions, Progress: in.progress,
+		Continued: in.continued, Gated: i.gate.state != nil, Snapshot: len(i.gate.loading.snapshots) > 0,
+	}
 	if lines := numbers(i.plan.Source.Traits.LineColumn); lines != nil && lines.NullN() == 0 {
 		in.tracked.Lines = lines
 	}

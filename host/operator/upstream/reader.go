@@ -17,6 +17,8 @@ import (
 type Reader struct {
 	// Untracked must be set if the window holds deliveries from before the reader was used.
 	Untracked bool
+	// Retired, if not nil, gets the last position of each partition. It must not use the reader.
+	Retired func(Position)
 
 	source *Source
 	config Config
@@ -37,6 +39,7 @@ type Reader struct {
 	sequenced   bool // rows get origins
 	// pushed reports that the source has no log to catch up with, so a partition without rows is quiet.
 	pushed      bool
+	frozen      bool
 	ended       bool // the source has reported its end
 	assignments map[uint32]*assignment
 	epoch       uint64
@@ -68,11 +71,14 @@ type assignment struct {
 	p        *partition
 	epoch    uint64
 	identity []byte
+	key      string
 	// reading is nil until the first payload.
 	reading *reading
 	// pending counts the deliveries that were scanned and are not published yet.
 	pending  int
 	caughtUp bool
+	// routedAll means that the rows before the last report of the end are routed, and no later ones.
+	routedAll bool
 	// lagging means that the source has reported unread or unacknowledged records.
 	lagging bool
 }
@@ -167,6 +173,7 @@ func (r *Reader) Opened(
 			external := status.StoresPositions && p.External && r.partitioned == (number != 0)
 			mine := external || number == 0 || owns(connector.Partition{Number: number})
 			if mine && p.owner == nil && !external {
+				r.releaseKey(p)
 				changed += r.noteChanged(s.remove(p))
 				continue
 			}
@@ -222,6 +229,7 @@ func (r *Reader) announce(announced connector.Partition, now int64) {
 	}
 	a.identity, p.name = bytes.Clone(announced.Identity), announced.Name
 	s.setOwner(p, a)
+	r.assignKey(a)
 	if r.shared.external && r.partitioned { // reassigned: it resumes at the committed offset
 		a.reading, a.caughtUp = nil, false
 		s.setQuiet(p, false, now)
@@ -304,6 +312,7 @@ func (r *Reader) Notice(n connector.Notice, now int64) (changed int) {
 			r.shared.listed = r.shared.listed || number == 0
 			if a := r.assignments[number]; a != nil {
 				a.caughtUp = true
+				r.setUnfinished(a.p, false)
 				r.refresh(a, now)
 			}
 		}
@@ -322,6 +331,7 @@ func (r *Reader) retire(a *assignment, now int64) (changed int) {
 			r.fold(a.reading)
 		}
 		delete(r.dirty, p.number)
+		r.releaseKey(p)
 		return r.noteChanged(s.remove(p))
 	}
 	// The partition holds the watermark until another instance takes it, or until it counts as idle.

@@ -22,6 +22,8 @@ const (
 	Overall = math.MaxUint32
 
 	recordVersion = 1
+	// unfinishedFlag is recordHead.Unfinished in a stored record.
+	unfinishedFlag = 128
 )
 
 // cursor is the numbering of a partition after one of its payloads. Resuming at the same cursor
@@ -61,6 +63,9 @@ type recordHead struct {
 	External bool
 	// Fragile reports that another codec might number some rows differently.
 	Fragile bool
+	// Unfinished reports that Furthest is inside a transaction or snapshot. Release 0.4 rejects it, so
+	// only an ingestor with a gate sets it.
+	Unfinished bool
 }
 
 // abandonment is a stream whose rows from Floor on were not acknowledged and never will be.
@@ -82,6 +87,9 @@ func (r *record) encode() []byte {
 	if r.Fragile {
 		b[1] |= 2
 	}
+	if r.Unfinished {
+		b[1] |= unfinishedFlag
+	}
 	for _, n := range [...]uint64{
 		uint64(r.Stream), r.Floor, uint64(r.At.Offset), r.At.Sequence, r.At.Shift, uint64(r.At.Time),
 		uint64(r.Furthest), r.Options, r.Codec,
@@ -101,7 +109,7 @@ var errRecord = errors.New("its stored event times and origins are damaged, or w
 
 func decodeRecord(b []byte) (r record, err error) {
 	const head = 2 + 9*8 + 4 + 2 + 2
-	if len(b) < head || b[0] != recordVersion || Lapses(b[1]>>2) > allLapses {
+	if len(b) < head || b[0] != recordVersion || Lapses(b[1]&^unfinishedFlag>>2) > allLapses {
 		return r, errRecord
 	}
 	le := binary.LittleEndian
@@ -115,7 +123,7 @@ func decodeRecord(b []byte) (r record, err error) {
 	if len(rest) < position+identity || (len(rest)-position-identity)%16 != 0 {
 		return record{}, errRecord
 	}
-	r.lapses = Lapses(b[1] >> 2)
+	r.lapses, r.Unfinished = Lapses(b[1]&^unfinishedFlag>>2), b[1]&unfinishedFlag != 0
 	r.position, r.identity = bytes.Clone(rest[:position]), bytes.Clone(rest[position:position+identity])
 	for rest = rest[position+identity:]; len(rest) > 0; rest = rest[16:] {
 		r.abandoned = append(r.abandoned, abandonment{origin.Stream(le.Uint64(rest)), le.Uint64(rest[8:])})

@@ -23,6 +23,10 @@ type Batch struct {
 	// Progress lists the rows that carry only a position, and Again those that are redelivered. Both are
 	// in ascending order.
 	Progress, Again []uint32
+	// Continued is connector.Notice.Continued.
+	Continued []uint32
+	// Gated reports that the ingestor has a gate, and Snapshot that a snapshot is running.
+	Gated, Snapshot bool
 
 	plain   []int64 // the values of Offsets, if every row has one
 	scanned int
@@ -142,6 +146,9 @@ func (r *Reader) scanRun(b *Batch, a *assignment, end int) (changed int) {
 		r.dirty[p.number] = p
 		r.version++
 		b.needs = r.version
+	}
+	if rd != nil && rd.writer != nil && rd.writer == p.writer && rd.scanned >= p.Furthest {
+		r.setUnfinished(p, b.Gated && (b.Snapshot || b.Continues(end-1)))
 	}
 	if rd != nil {
 		a.pending += end - from
@@ -374,7 +381,12 @@ func (r *Reader) Undecoded(token uint64) {
 
 // Withdrawn reports that a failed delivery will not be redelivered to this instance.
 func (r *Reader) Withdrawn(arrival uint64) {
-	if e := r.ring.at(arrival); e != nil && r.shared.external {
-		e.withdrawn = true
+	e := r.ring.at(arrival)
+	if e == nil || !r.shared.external {
+		return
+	}
+	e.withdrawn = true
+	if e.reading != nil { // the partition's next owner has to deliver it
+		r.update(func(s *Source) { s.interrupt(e.reading.of.p, e.reading.of.p.routed) })
 	}
 }

@@ -45,6 +45,9 @@ type Config struct {
 	// Shared reports that other subtasks read the source too, so this one may never get a partition.
 	// With Claims, it learns its partitions after it has opened, and then reports partition 0 as caught up.
 	Shared, Claims bool
+	// Rotates reports that the partitions are files that can be renamed while they are read. Bytes 8 to
+	// 16 of their identities have the inode.
+	Rotates bool
 	// Options and Codec are hashes of what selects the payloads and of what divides them into rows.
 	Options, Codec uint64
 }
@@ -81,6 +84,11 @@ type Source struct {
 	// not verified, so its stream cannot continue.
 	single *record
 
+	// interrupted has the offset that each interrupted partition has to reach.
+	interrupted map[*partition]int64
+	byKey       map[string]*partition
+	frozen      frozenProgress
+
 	history history
 }
 
@@ -92,6 +100,9 @@ type partition struct {
 	writer *origin.Writer
 	// safe is the durable value of Furthest.
 	safe int64
+	// key is Position.Key, and routed the greatest offset that has been sent to the operators.
+	key    string
+	routed int64
 	// time is the published event time.
 	time int64
 	// lastAdvance is the partition's latest advance that has left Source.history.
@@ -111,6 +122,8 @@ func NewSource(c Config, changed func()) *Source {
 	s := &Source{
 		config: c, changed: changed, greatest: origin.NoTime, active: origin.NoTime,
 		partitions: make(map[uint32]*partition), streams: make(map[origin.Stream]*origin.Writer),
+		interrupted: make(map[*partition]int64), byKey: make(map[string]*partition),
+		frozen: frozenProgress{latest: origin.NoTime, answers: make(map[origin.Idleness]origin.Progress)},
 	}
 	s.abandoned.Store(new([]abandonment))
 	for range max(c.Instances, 1) {
@@ -159,13 +172,17 @@ func (s *Source) Load(stored map[uint32][]byte) error {
 
 // add adds a partition whose record is durable, or has no stream yet.
 func (s *Source) add(number uint32, r record) *partition {
-	p := &partition{number: number, record: r, safe: r.Furthest, time: r.At.Time}
+	p := &partition{number: number, record: r, safe: r.Furthest, routed: r.At.Offset, time: r.At.Time}
 	if r.Stream != 0 {
 		p.writer = &origin.Writer{Stream: r.Stream}
 		p.writer.Raise(r.Floor)
 		s.streams[r.Stream] = p.writer
 	}
 	s.partitions[number], p.element = p, s.busy.PushBack(p)
+	s.interrupt(p, r.Furthest)
+	if r.Unfinished {
+		s.interrupt(p, r.Furthest+1)
+	}
 	s.greatest = max(s.greatest, p.time)
 	s.reassigned.Store(true)
 	return p
@@ -179,7 +196,8 @@ func (s *Source) endStream(p *partition) (abandoned bool) {
 	}
 	delete(s.streams, p.Stream)
 	p.record = record{recordHead: recordHead{At: cursor{Offset: noOffset, Time: p.At.Time}, Furthest: noOffset}}
-	p.writer, p.safe = nil, noOffset
+	p.writer, p.safe, p.routed = nil, noOffset, noOffset
+	delete(s.interrupted, p)
 	return abandoned
 }
 
@@ -262,10 +280,8 @@ func (s *Source) Unsequenced() bool {
 	return slices.ContainsFunc(s.readers, func(r *Reader) bool { return r.shared.unsequenced })
 }
 
-// progress returns the source's progress. Final means that it has finished.
-func (s *Source) progress(now int64, idle origin.Idleness) origin.Progress {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+// currentProgress is progress for a source that is not frozen. The caller holds mu.
+func (s *Source) currentProgress(now int64, idle origin.Idleness) origin.Progress {
 	p := origin.Progress{Time: math.MaxInt64, Final: true, HeldBy: s.config.Name}
 	for _, r := range s.readers {
 		p.Final = p.Final && r.shared.finished
