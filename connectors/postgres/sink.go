@@ -105,12 +105,21 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 		s.tokens = newTokenTable(r)
 	}
 	s.pool = s.pools.Join(r.Pool)
-	if !s.pool.TryReserve() {
-		return nil // a full pool is not a failure; the first transaction checks the table
-	}
 	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
 	defer cancel()
+	if r.Target != nil { // the table must be created even if no row follows
+		if err := s.pool.Reserve(ctx); err != nil {
+			return s.failure(err)
+		}
+	} else if !s.pool.TryReserve() {
+		return nil // a full pool is not a failure; the first transaction checks the table
+	}
 	err = s.pool.Use(ctx, s.connect, func(conn *pgconn.PgConn) error {
+		if r.Target != nil {
+			if err := createMissing(ctx, conn, r); err != nil {
+				return err
+			}
+		}
 		_, err := s.target.columns(ctx, conn)
 		return err
 	})

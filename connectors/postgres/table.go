@@ -52,10 +52,10 @@ func quoteAll(names []string, separator string) string {
 
 func newTarget(r sdk.SinkRequest) (*target, error) {
 	t := &target{
-		table:  quoteAll(strings.Split(r.Options["table"], "."), "."),
+		table:  quoteAll(bundled.SplitTableName(r.Options["table"]), "."),
 		values: slices.Clone(r.Values), action: r.Options["on_conflict"],
 	}
-	path := strings.Split(r.Options["table"], ".")
+	path := bundled.SplitTableName(r.Options["table"])
 	path[len(path)-1] = "nervix_pending"
 	t.pendingTable = quoteAll(path, ".")
 	if at := r.ValueIndex(bundled.DeletedValue); at >= 0 {
@@ -66,7 +66,7 @@ func newTarget(r sdk.SinkRequest) (*target, error) {
 	}
 	_ = json.Unmarshal([]byte(r.Options[bundled.CopiesOption]), &t.copies) // it may be absent
 	for i, name := range t.copies {
-		t.copies[i] = quoteAll(strings.Split(name, "."), ".")
+		t.copies[i] = quoteAll(bundled.SplitTableName(name), ".")
 	}
 	t.buildClauses()
 	switch {
@@ -182,9 +182,6 @@ func (t *target) columns(ctx context.Context, conn *pgconn.PgConn) ([]column, er
 	result := conn.ExecParams(ctx, columnsQuery, [][]byte{[]byte(t.table)}, nil, nil, nil).Read()
 	if result.Err != nil {
 		return nil, result.Err
-	}
-	if len(result.Rows) == 0 && strings.HasPrefix(t.table, `"""`) {
-		return nil, fmt.Errorf("the table %s does not exist; write its name without double quotes", t.table)
 	}
 	if len(result.Rows) == 0 {
 		return nil, fmt.Errorf("the table %s does not exist; create it, or check its schema and the case of its name", t.table)

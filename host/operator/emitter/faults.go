@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"slices"
 	"sort"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/flow/lanes"
@@ -22,7 +23,13 @@ const RejectedBySink = "rejected by the sink"
 func (e *Emitter) applyAnswers(l *lanes.Lane, answers []connector.SinkAnswer) {
 	var counted []connector.SinkAnswer // toward Observation.Rejecting
 	retry := e.pending.inFlight()
+	var nulled []connector.SinkAnswer
+	var firstCause string
 	for _, a := range answers {
+		if cause, ok := strings.CutPrefix(a.Rejected, bundled.NulledPrefix); ok {
+			a.Rejected, firstCause = "", cmp.Or(firstCause, cause)
+			nulled = append(nulled, a)
+		}
 		deferred := a.Rejected == bundled.Deferred
 		if deferred && !e.pending.keepsFailures() {
 			a.Rejected = ""
@@ -34,6 +41,7 @@ func (e *Emitter) applyAnswers(l *lanes.Lane, answers []connector.SinkAnswer) {
 		}
 		e.apply(l, a)
 	}
+	e.markNulled(l, nulled, firstCause)
 	e.stats.answered(counted)
 }
 

@@ -12,7 +12,9 @@ const Program = "nervix-connectors"
 
 // Drivers returns the descriptors of the kinds that Program serves.
 func Drivers() []descriptor.Descriptor {
-	return []descriptor.Descriptor{Kafka(), HTTP(), Postgres(), Prometheus(), S3(), NATS(), MQTT(), Redis(), RabbitMQ()}
+	return []descriptor.Descriptor{
+		Kafka(), HTTP(), Postgres(), Prometheus(), S3(), NATS(), MQTT(), Redis(), RabbitMQ(), ClickHouse(),
+	}
 }
 
 var protocol = descriptor.Range{Min: 1, Max: 1}
@@ -64,3 +66,7 @@ func withTLS(options ...descriptor.Option) []descriptor.Option {
 
 // DeletedValue marks the deletes that the PostgreSQL and Kafka sinks apply.
 const DeletedValue = descriptor.DeletedValue
+
+// NulledPrefix starts the reason of an answer that is no rejection: the sink has written the rows, each
+// with null in place of a value. The rest of the reason is the cause, and the emitter becomes incomplete.
+const NulledPrefix = "\x00"

@@ -10,6 +10,7 @@ func ClickHouse() descriptor.Descriptor {
 		Kind:     "clickhouse",
 		Protocol: protocol,
 		Builtin:  true,
+		Rules:    clickHouseRules(),
 		Traits: &descriptor.Traits{
 			SystemName: "ClickHouse", Dates: true, Changes: descriptor.ChangesUpserted, FlushMillis: 1000,
 		},
@@ -27,5 +28,14 @@ func ClickHouse() descriptor.Descriptor {
 			},
 			AnyValues: true,
 		},
+	}
+}
+
+func clickHouseRules() *descriptor.Rules {
+	return &descriptor.Rules{
+		Client: withoutTLS(condition{Key: "addr", Part: descriptor.PartScheme, Pattern: "http"}, "http://", "https://",
+			valid("addr", condition{Pattern: `https?://[^?#]*`, Format: descriptor.FormatURL},
+				"'addr' is not the URL of ClickHouse's HTTP interface",
+				"write 'https://user:password@host:8443/database' without parameters; percent-encode the password")),
 	}
 }

@@ -8,7 +8,7 @@ import "github.com/nervix-go/nervix/plugins/descriptor"
 // CONFIG of the catalog's client.
 const StoragePrefix = "s3."
 
-// Iceberg describes the sink that appends to a table of an Iceberg REST catalog.
+// Iceberg describes the sink that writes to a table of an Iceberg REST catalog.
 func Iceberg() descriptor.Descriptor {
 	const text = descriptor.TypeString
 	client := withTLS(
@@ -39,7 +39,7 @@ func Iceberg() descriptor.Descriptor {
 		Builtin:  true,
 		Rules:    icebergRules(),
 		Traits: &descriptor.Traits{
-			Changes: descriptor.ChangesRejected, SystemName: "Iceberg", Dates: true, StorageKind: "s3",
+			Changes: descriptor.ChangesUpserted, SystemName: "Iceberg", Dates: true, StorageKind: "s3",
 		},
 		Client:      client,
 		Environment: AWSEnvironment(),

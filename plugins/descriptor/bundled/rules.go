@@ -225,7 +225,7 @@ func icebergRules() *descriptor.Rules {
 			},
 		)...),
 		Sink: []rule{
-			form("table", `[^.]+(\.[^.]+)+`, "this is not the name of an Iceberg table", "write 'namespace.table'"),
+			form("table", `([^.]+|".+")(\.([^.]+|".+"))+`, "this is not the name of an Iceberg table", "write 'namespace.table'"),
 			form("location", `s3://[^/].*`, "the LOCATION of a table ON S3 is an s3:// URL", "write 's3://bucket/path'"),
 		},
 	}

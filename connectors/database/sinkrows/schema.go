@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package sinkrows has what the sinks of tables share: the columns and key of their rows, and the rules
+// for a value that its column cannot hold.
+package sinkrows
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// Column is one of an emitter's VALUES.
+type Column struct {
+	Name string
+	// Type describes every kind of list as a LIST, with one level for each axis of an ARRAY.
+	Type     types.Type
+	Nullable bool
+	InKey    bool
+}
+
+// Schema describes the rows that a sink receives.
+type Schema struct {
+	// Columns are in the order of sdk.Payloads.Value, without descriptor.DeletedValue.
+	Columns []Column
+	// Key has the indexes of the conflict columns. It is empty for the changes of a view with one row.
+	Key []int
+	// Changes means that each row is an upsert or a delete of its key.
+	Changes bool
+}
+
+// SchemaOf returns the schema of a sink. Its errors are definitive.
+func SchemaOf(r sdk.SinkRequest) (*Schema, error) {
+	s := new(Schema)
+	for i, v := range r.Values {
+		if v.Name == descriptor.DeletedValue {
+			s.Changes = true
+			break
+		}
+		spelling, nullable := v.Base()
+		typ, ok := parseType(spelling)
+		if !ok {
+			return nil, sdk.Definitive(fmt.Errorf("the value %q has the unknown type %s", v.Name, spelling))
+		}
+		if r.Target != nil && i < len(r.Target.Columns) {
+			nullable = r.Target.Columns[i].Nullable
+		}
+		s.Columns = append(s.Columns, Column{Name: v.Name, Type: typ, Nullable: nullable})
+	}
+	if len(s.Columns) == 0 {
+		return nil, sdk.Definitive(errors.New("the emitter has no VALUES"))
+	}
+	var names []string
+	if text := r.Options["conflict_columns"]; text != "" && json.Unmarshal([]byte(text), &names) != nil {
+		return nil, sdk.Definitive(errors.New(`conflict_columns must be a JSON array of names, such as ["id"]`))
+	}
+	for _, name := range names {
+		at := s.Index(name)
+		if at < 0 {
+			at = slices.IndexFunc(s.Columns, func(c Column) bool { return strings.EqualFold(c.Name, name) })
+		}
+		if at < 0 {
+			return nil, sdk.Definitive(fmt.Errorf("the key column %q is not in VALUES; add it", name))
+		}
+		s.Key = append(s.Key, at)
+		s.Columns[at].InKey = true
+	}
+	return s, nil
+}
+
+// Keyed reports whether a row replaces the earlier one with its key.
+func (s *Schema) Keyed() bool { return s.Changes || len(s.Key) > 0 }
+
+// Index returns the index of the column with exactly this name, or -1.
+func (s *Schema) Index(name string) int {
+	return slices.IndexFunc(s.Columns, func(c Column) bool { return c.Name == name })
+}
+
+// Match returns the index in a table's column names of the one that takes a value, or -1. That is the
+// column with its name, or else the only one that differs in case and is not the name of another value.
+func (s *Schema) Match(value string, names []string) int {
+	match := slices.Index(names, value)
+	if match >= 0 {
+		return match
+	}
+	for i, name := range names {
+		if !strings.EqualFold(name, value) || s.Index(name) >= 0 {
+			continue
+		}
+		if match >= 0 {
+			return -1
+		}
+		match = i
+	}
+	return match
+}
+
+// Deleted reports whether a row of p is a delete.
+func (s *Schema) Deleted(p sdk.Payloads, row int) bool {
+	return s.Changes && p.Value(len(s.Columns)).(*array.Boolean).Value(row)
+}
+
+// parseType reads the result of types.Type.String.
+func parseType(text string) (_ types.Type, ok bool) {
+	open := strings.IndexAny(text, "(<")
+	if open < 0 || open == len(text)-1 {
+		scalar, ok := types.ParseScalar(text)
+		return types.Of(scalar), ok
+	}
+	arguments := splitArguments(text[open+1 : len(text)-1])
+	last := arguments[len(arguments)-1]
+	switch text[:open] {
+	case "DECIMAL":
+		precision, _ := strconv.Atoi(arguments[0])
+		scale, err := strconv.Atoi(last)
+		return types.DecimalOf(precision, scale), err == nil && precision > 0
+	case "MAP":
+		value, ok := parseType(last)
+		return types.MapOf(value), ok
+	case "STRUCT":
+		members := make([]types.Member, len(arguments))
+		for i, argument := range arguments {
+			name, spelling, _ := strings.Cut(argument, " ")
+			if strings.HasPrefix(argument, `"`) {
+				name, spelling, _ = strings.Cut(argument[1:], `" `)
+			}
+			members[i].Name = name
+			members[i].Type, ok = parseType(spelling)
+			if !ok {
+				break
+			}
+		}
+		return types.StructOf(members...), ok
+	}
+	list, ok := parseType(arguments[0])
+	for range max(len(arguments)-1, 1) {
+		list = types.ListOf(list)
+	}
+	return list, ok
+}
+
+// splitArguments splits text at the commas outside brackets and double quotes.
+func splitArguments(text string) (arguments []string) {
+	start, depth, quoted := 0, 0, false
+	for i, c := range text {
+		switch {
+		case c == '"':
+			quoted = !quoted
+		case quoted:
+		case c == '(' || c == '<':
+			depth++
+		case c == ')' || c == '>':
+			depth--
+		case c == ',' && depth == 0:
+			arguments = append(arguments, strings.TrimSpace(text[start:i]))
+			start = i + 1
+		}
+	}
+	return append(arguments, strings.TrimSpace(text[start:]))
+}
