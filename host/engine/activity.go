@@ -107,8 +107,9 @@ func (s *drainStatus) add(other drainStatus) {
 func (x *execution) flushAndProbe(withLinks bool) drainStatus {
 	t := x.current()
 	t.flush()
+	x.epochs.Flush()
 	before := t.admissions()
-	a := t.activity()
+	a := x.activity(t)
 	a |= runtime.Working.If(x.engine.losses.Flush(x.shard.Domain))
 	var links remote.Status
 	if withLinks {
@@ -118,7 +119,7 @@ func (x *execution) flushAndProbe(withLinks bool) drainStatus {
 	// the sources must be acknowledged first; in a split domain, stuckAfter leaves time for that.
 	shedding := x.streams.shedding.Load() > 0 && (withLinks || !anyBusy(t.withRole(source)))
 	return drainStatus{
-		Admissions: before,
+		Admissions: before + x.epochs.Activity().Updates,
 		Reading:    x.intake.ctx.Err() == nil && len(t.withRole(source)) > 0,
 		// A row that left a link before that was probed has been admitted by a relay.
 		Moving:     a.Has(runtime.Moving) || links.Moving() || t.admissions() != before,

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/flow/epoch/driver"
 	"github.com/nervix-go/nervix/host/flow/relay/owner"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
@@ -84,6 +85,7 @@ type instance struct {
 	role    role
 	created ident.Revision // of its definition
 	op      runner
+	epochs  *driver.Port
 	inputs  []*input
 	binders []*materialized.Binder // one for each input if the operator has dependencies
 	// earlier counts the work of the instances that this one replaced in the same execution.
@@ -125,6 +127,7 @@ func (x *execution) newInstance(plan *model.Node, task ident.Task, d *registry.D
 		x: x, ref: plan.Ref, task: task, role: roleOf(plan), created: d.Definitions.At(keyOf(plan.Ref)).Created,
 		tasks: x.newTaskGroup(x.tasks.ctx), opening: x.newTaskGroup(x.intake.ctx),
 		attempted: make(chan struct{}), holding: make(chan struct{}, 1), serial: sampleSerial.Add(1),
+		epochs: x.epochs.NewPort(plan.Ref.Name),
 	}
 	i.holds.Store(&holds{})
 	return i

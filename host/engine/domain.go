@@ -194,6 +194,8 @@ func serve[Q, A any](e *Engine, r peer.Request[Q, A], handle func(*Engine, conte
 func (e *Engine) servePeers() {
 	e.config.Network.Handle(channelOperation, e.serveChannel)
 	e.config.Network.Handle(tapOperation, e.serveTap)
+	e.config.Network.Handle(epochsOperation, e.serveEpochs)
+	serve(e, pinRequest, (*Engine).answerPin)
 	serve(e, arrivalRequest, (*Engine).arrive)
 	serve(e, activityRequest, (*Engine).answerActivity)
 	serve(e, progressRequest, (*Engine).answerProgress)

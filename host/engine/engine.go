@@ -93,7 +93,8 @@ type Config struct {
 
 // Engine runs the shards of one node. It is safe for concurrent use.
 type Engine struct {
-	readersFixed atomic.Bool // see FixReaders
+	readersFixed   atomic.Bool // see FixReaders
+	epochsDeferred atomic.Bool // see DeferEpochs
 
 	sqlCatalogs *sync.Map // see viewLog
 	dropped     droppedHistories

@@ -4,11 +4,39 @@ package engine
 
 import (
 	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
 
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/cluster/peer"
 	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/flow/epoch/driver"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
 )
+
+// pinWait is how long one request waits for a view that is loading.
+const pinWait = time.Second
+
+var pinRequest = peer.Request[pinQuery, pinAnswer]{
+	Operation: peer.Operation{Name: "engine.pin", Class: peer.Relay, Slots: 1024}, Timeout: 3 * pinWait,
+}
+
+// pinQuery pins the epochs of result tables. Without tables it releases the pin.
+type pinQuery struct {
+	Domain ident.Domain
+	// Model is the revision of the definitions that the reader has seen.
+	Model  ident.Revision
+	ID     driver.PinID
+	Tables []ident.Name `json:",omitempty"`
+}
+
+type pinAnswer struct {
+	Snapshot epoch.Snapshot `json:",omitempty"`
+	// Loading means that the reader must ask again.
+	Loading bool `json:",omitempty"`
+}
 
 // PinEpochs returns the published epochs of result tables, and keeps them readable until release is called
 // or epoch.MaxPin has passed. It waits while one of them is loading. It works on any node, and also for a
@@ -16,11 +44,89 @@ import (
 func (e *Engine) PinEpochs(
 	ctx context.Context, d *registry.Domain, tables ...ident.Name,
 ) (_ epoch.Snapshot, release func(), _ error) {
-	return nil, func() {}, nil
+	if e.upgrading.Load() || len(tables) == 0 {
+		return nil, func() {}, nil
+	}
+	q := pinQuery{Domain: d.Name, Model: d.Model, ID: driver.PinID(rand.Uint64()), Tables: tables}
+	node := d.Shard(0).Owner()
+	release = func() {
+		// The pin expires if this fails.
+		_, _ = callOwner(e.ctx, e, node, pinRequest, (*Engine).answerPin, pinQuery{Domain: q.Domain, ID: q.ID})
+	}
+	retry := osclock.Backoff{Min: time.Millisecond, Max: maxRedial}
+	for deadline := osclock.After(loadWait); ; {
+		answer, err := callOwner(ctx, e, node, pinRequest, (*Engine).answerPin, q)
+		switch {
+		case err == nil && !answer.Loading:
+			return answer.Snapshot, release, nil
+		case err == nil:
+			deadline = osclock.After(loadWait)
+			retry.Reset()
+		case deadline.Left() <= 0:
+			return nil, nil, errBusy(domainRef(d.Name),
+				"the view is not loaded yet; try again, or see in SHOW CLUSTER STATUS what its shards wait for")
+		}
+		if err := osclock.Wait(ctx, retry.Next()); err != nil {
+			release()
+			return nil, nil, err
+		}
+		if newest := e.committed(d.Name); newest != nil {
+			node = newest.Shard(0).Owner()
+		}
+	}
+}
+
+func (e *Engine) answerPin(ctx context.Context, q pinQuery) (pinAnswer, error) {
+	d := e.committed(q.Domain)
+	if d == nil || d.Model < q.Model || d.Shard(0).Owner() != e.config.Node {
+		return pinAnswer{}, errNotRunning(q.Domain)
+	}
+	x := e.coordinating(runOf(d))
+	if x == nil && d.Status != registry.Running {
+		snapshot, err := e.storedEpochs(d, q.Tables)
+		return pinAnswer{Snapshot: snapshot}, err
+	}
+	if x == nil || ident.Revision(x.epochs.model.Load()) < q.Model {
+		return pinAnswer{}, errNotRunning(q.Domain)
+	}
+	service := x.epochs.service.Load()
+	if service == nil {
+		return pinAnswer{}, nil
+	}
+	if len(q.Tables) == 0 {
+		service.Unpin(q.ID)
+		return pinAnswer{}, nil
+	}
+	ctx, cancel := osclock.WithTimeout(ctx, pinWait)
+	defer cancel()
+	snapshot, err := service.Pin(ctx, q.ID, q.Tables)
+	// Without the lease, a successor may have published later epochs.
+	if errors.Is(err, driver.ErrStopped) || x.lease.Lapsed() {
+		return pinAnswer{}, errNotRunning(q.Domain)
+	}
+	return pinAnswer{Snapshot: snapshot, Loading: err != nil}, nil
+}
+
+// storedEpochs returns the last epochs of a stopped domain whose shard 0 this node owns.
+func (e *Engine) storedEpochs(d *registry.Domain, tables []ident.Name) (epoch.Snapshot, error) {
+	records, _, err := e.loadEpochRecords(d)
+	snapshot := epoch.Snapshot{}
+	for _, table := range tables {
+		if r := records[recordName(d, table)]; r.Published != 0 && !r.Loading {
+			snapshot[table] = r.Published
+		}
+	}
+	return snapshot, err
 }
 
 // epochStatus describes the epochs of a result table of the execution's domain. It does not wait. ok is
 // false if the shard has no part in the table's group. x may be nil.
 func (x *execution) epochStatus(table ident.Name) (_ epoch.Status, ok bool) {
-	return epoch.Status{}, false
+	switch {
+	case x == nil:
+		return epoch.Status{}, false
+	case !x.epochs.enabled():
+		return epoch.Status{Consistency: epoch.Eventual, Reason: "not all nodes are upgraded"}, true
+	}
+	return x.epochs.Status(table)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/clock/timekeeper"
 	"github.com/nervix-go/nervix/host/flow/budget"
+	"github.com/nervix-go/nervix/host/flow/epoch/driver"
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -55,6 +56,7 @@ type execution struct {
 	tables   tables
 	hub      upstream.Hub
 	streams  streams
+	epochs   epochs
 
 	changedAt atomic.Int64                // when topology was last stored, in monotonic nanoseconds
 	repeating atomic.Pointer[[]ident.Ref] // see mayRepeat
@@ -62,6 +64,7 @@ type execution struct {
 	// changing is held while components stop or start outside of teardown.
 	changing  fifo.Mutex
 	polling   *taskGroup // asks other shards for their progress; guarded by changing
+	pollers   atomic.Pointer[[]*progressPoller]
 	lingering lingering
 	// releasedFor is the beginning of the last relocation that stopped components; guarded by changing.
 	releasedFor ident.Revision
@@ -110,6 +113,10 @@ func newExecution(e *Engine, shard ident.ShardID, d *registry.Domain) *execution
 	x.intake = x.newTaskGroup(x.tasks.ctx)
 	x.hub.Streams = e.streamsOf(d)
 	x.hub.Now = func() int64 { return osclock.UTC().NS() }
+	x.epochs.Shard = driver.NewShard(func() int64 {
+		now, _ := x.clock.Now() // operators do not run without a clock
+		return now.NS()
+	})
 	x.hub.Skew = d.Pacing.Skew
 	x.topology.Store(&topology{graph: &model.Graph{}, whole: &outline{}})
 	return x
@@ -204,6 +211,7 @@ func (x *execution) upkeep() {
 	now, t := osclock.Mono(), x.current()
 	x.sampleTraffic(now)
 	x.tickHub(t, now)
+	x.tickEpochs()
 	for _, r := range t.relays {
 		r.Touch(now.NS())
 		r.Scan()
@@ -293,6 +301,9 @@ func (x *execution) teardown(ctx context.Context) error {
 	x.clock.End()
 	if x.polling != nil {
 		x.polling.stop()
+	}
+	if x.epochs.following != nil {
+		x.epochs.following.stop()
 	}
 	x.tasks.stop()
 	x.guarded(x.storeFinalTraffic)

@@ -221,6 +221,7 @@ func (p *pause) drainAll(ctx context.Context) error {
 			p.undoLater(c.x, c.keyed().Throttle())
 		}
 	}
+	p.closeEpochs(ctx)
 	for _, stage := range p.whole.stages() {
 		if err := p.drain(ctx, stage); err != nil {
 			return err

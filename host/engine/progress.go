@@ -68,12 +68,13 @@ func (e *Engine) Violations() (all []Violation) {
 
 // Progress polls all running operators. It must not be called on a lane.
 func (e *Engine) Progress() (p Progress) {
-	e.eachHealthy(func(x *execution) { p.add(x.current()) })
+	e.eachHealthy(func(x *execution) { p.add(x) })
 	p.Failing = e.InUserTerms(p.Failing)
 	return p
 }
 
-func (p *Progress) add(t *topology) {
+func (p *Progress) add(x *execution) {
+	t := x.current()
 	endless := false
 	for c, i := range t.ingestors {
 		source := &t.graph.Ingestor(c.ref.Name).Source
@@ -129,7 +130,7 @@ func (p *Progress) add(t *topology) {
 	if endless {
 		return
 	}
-	a := t.activity()
+	a := x.activity(t)
 	if p.Failing == "" {
 		p.Failing = t.deadlock(a)
 	}
@@ -146,7 +147,8 @@ func (e *Engine) Flush() {
 		t := x.current()
 		t.endTicks()
 		t.flush()
-		if !t.activity().Has(runtime.Moving) {
+		x.epochs.Flush()
+		if !x.activity(t).Has(runtime.Moving) {
 			t.drainNextStateful()
 		}
 	})

@@ -8,8 +8,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
+	"github.com/nervix-go/nervix/host/clock/fifo"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/cluster/peer"
 	"github.com/nervix-go/nervix/host/flow/relay/remote"
@@ -56,11 +58,15 @@ func (x *execution) pollProgress(d *registry.Domain) {
 	for _, task := range x.hub.Remotes() {
 		byNode[d.OwnerOf(task)] = append(byNode[d.OwnerOf(task)], task)
 	}
+	var pollers []*progressPoller
+	defer x.pollers.Store(&pollers)
 	for node, tasks := range byNode {
+		poller := &progressPoller{node: node, tasks: tasks}
+		pollers = append(pollers, poller)
 		x.polling.spawn(func(ctx context.Context) {
 			poll := osclock.Backoff{Min: minProgressInterval, Max: maxProgressInterval}
 			for osclock.Wait(ctx, poll.Next()) == nil {
-				if x.askProgress(ctx, node, tasks) {
+				if x.askProgress(ctx, poller) {
 					poll.Reset()
 				}
 			}
@@ -68,8 +74,31 @@ func (x *execution) pollProgress(d *registry.Domain) {
 	}
 }
 
+// progressPoller has the producers on one node.
+type progressPoller struct {
+	node  ident.Node
+	tasks []ident.Task
+	// asking keeps the answers in order.
+	asking fifo.Mutex
+}
+
+// refreshProgress polls all producers in other shards now.
+func (x *execution) refreshProgress(ctx context.Context) {
+	var wg sync.WaitGroup
+	for _, poller := range *cmp.Or(x.pollers.Load(), new([]*progressPoller)) {
+		wg.Go(func() {
+			defer x.contain()
+			x.askProgress(ctx, poller)
+		})
+	}
+	wg.Wait()
+}
+
 // askProgress polls producers on one node, and reports whether any has advanced.
-func (x *execution) askProgress(ctx context.Context, node ident.Node, tasks []ident.Task) (advanced bool) {
+func (x *execution) askProgress(ctx context.Context, poller *progressPoller) (advanced bool) {
+	poller.asking.Lock()
+	defer poller.asking.Unlock()
+	node, tasks := poller.node, poller.tasks
 	q := progressQuery{Run: runOf(x.built)}
 	for _, task := range tasks {
 		q.Questions = append(q.Questions, x.hub.Ask(task))

@@ -65,6 +65,7 @@ func (e *Engine) Settle(ctx context.Context) (err error) {
 		for n := 0; err == nil && !x.ended() && !x.simulationIdle(); n++ {
 			t := x.current()
 			t.flush()
+			x.epochs.Flush()
 			t.wakeTimers()
 			goruntime.Gosched()
 			if n > settleSpins && osclock.Wait(ctx, time.Millisecond) != nil {
@@ -100,7 +101,7 @@ func (x *execution) simulationIdle() bool {
 			}
 		}
 	}
-	a := t.activity()
+	a := x.activity(t)
 	x.awaitLanes()
 	return !a.Has(runtime.Moving) && x.posts() == before
 }

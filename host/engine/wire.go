@@ -3,6 +3,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -166,7 +167,7 @@ func (x *execution) wire(change *diff, d *registry.Domain) error {
 		}
 		x.streams.feed.Connect(next.graph, owned)
 		x.publish(next, stored, updates)
-		unconnected = x.connectUpstream(next)
+		unconnected = cmp.Or(x.connectUpstream(next), x.configureEpochs(next))
 	}
 	if previous.domain == nil {
 		swap() // no lane has work yet
@@ -245,7 +246,7 @@ func (s site) setup() runtime.Setup {
 	x, plan := s.x, *s.plan
 	plan.Inputs, plan.Routes = slices.Clone(plan.Inputs), slices.Clone(plan.Routes)
 	out := runtime.Setup{
-		Plan: &plan, Subtask: s.task.Subtask, Losses: s.lossRecorder(),
+		Plan: &plan, Subtask: s.task.Subtask, Losses: s.lossRecorder(), Epochs: s.epochs,
 		Clock: x.clock, Lanes: x.exec, Benches: x.benches, Alloc: x.alloc, Log: x.engine.config.Log,
 	}
 	for _, r := range plan.Routes {

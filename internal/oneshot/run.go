@@ -256,6 +256,7 @@ func (r *fileRun) refuse(diagnostics fault.Diagnostics) error {
 // apply sends one request per statement, as `nervix -f` does, unless the data directory already has a
 // domain of the file.
 func (r *fileRun) apply(ctx context.Context, statements []parse.Parsed, again *rerun) error {
+	r.node.Engine().DeferEpochs()
 	if err := r.awaitRecovery(ctx); err != nil {
 		return err
 	}

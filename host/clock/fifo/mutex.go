@@ -20,6 +20,17 @@ func (m *Mutex) Lock() {
 	m.held <- struct{}{}
 }
 
+// TryLock takes the mutex if it is free, and reports whether it did.
+func (m *Mutex) TryLock() bool {
+	m.init.Do(func() { m.held = make(chan struct{}, 1) })
+	select {
+	case m.held <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
 // Unlock releases the mutex. It panics if the mutex is not locked.
 func (m *Mutex) Unlock() {
 	select {

@@ -35,3 +35,6 @@ func (b *Block) AllApplied() bool {
 
 // MayDefer implements lineage.Deferrer.
 func (p *Part) MayDefer() bool { return p.applied && p.block.MayDefer() }
+
+// Outlasts reports, during BlockApplied, whether the block has other holders. If not, it settles at once.
+func (b *Block) Outlasts() bool { return b.parts.Load() > 1 }

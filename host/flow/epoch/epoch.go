@@ -44,6 +44,13 @@ const (
 // that those which must stop at the same place use the same key. Keys must be valid UTF-8.
 type Cut map[string]uint64
 
+// Extend raises the positions of c, which must not be nil, to those of other.
+func (c Cut) Extend(other Cut) {
+	for key, position := range other {
+		c[key] = max(c[key], position)
+	}
+}
+
 // State is what the coordinator tells the members of a group. It is immutable.
 type State struct {
 	// Round changes whenever the members have to do something else. Views can change within a round.
@@ -52,8 +59,7 @@ type State struct {
 	Epoch Number
 	Phase Phase
 	// Cut is nil in the first round of Shut. Afterwards it has the furthest position that any gate has
-	// reported for each key. Such a round follows only if some gate that reported a Cut lacks one of
-	// these positions.
+	// reported for each key. Such rounds follow until that no longer changes.
 	Cut Cut `json:",omitempty"`
 	// Level and Time are set during Drain. Time is the epoch's domain time in nanoseconds.
 	Level int   `json:",omitempty"`
@@ -86,38 +92,40 @@ type Report struct {
 	Round uint64
 	// Pending asks for the open epoch to be closed: a gate has admitted a row or has stopped loading, or
 	// an operator has changed. A group closes one epoch unasked after each start and change.
-	Pending bool `json:",omitempty"`
+	Pending bool
 	// Backlog means that a gate has more rows to admit at once. It keeps the epoch open for longer, so
 	// the gate must clear it promptly, also when its source is paused, blocked or at its end.
-	Backlog bool `json:",omitempty"`
+	Backlog bool
 	// Urgent means that a client waits for the epoch.
-	Urgent bool `json:",omitempty"`
+	Urgent bool
 	// Rows counts the rows that an operator has applied in the epoch, and Marked the keys that it has to
 	// visit when it is drained.
-	Rows   int64 `json:",omitempty"`
-	Marked int64 `json:",omitempty"`
+	Rows   int64
+	Marked int64
 
 	// Done means that a gate is shut with all its rows applied, or that an operator is drained.
-	Done bool `json:",omitempty"`
+	Done bool
 	// Cut is where a gate has stopped. It is nil unless another gate may read the same partitions.
 	// The receiver keeps it, so it must not be changed afterwards.
-	Cut Cut `json:",omitempty"`
+	Cut Cut
 	// Loading, with Done, means that a gate is in a snapshot or too far behind State.Cut. The epoch then
 	// omits all that is downstream of the gate, which may go on admitting rows. It must then report Loading
 	// for the rest of the epoch. During Open, it means that the gate expects to report this.
-	Loading bool `json:",omitempty"`
+	Loading bool
+	// LoadingRelays is like Loading for some outputs of a gate that shuts normally. It must not be changed.
+	LoadingRelays []ident.Name
 	// Waiting says why the member is not done, or is loading, such as "its source is down inside a
 	// transaction". The shard adds the member's name. It must not contain payload.
-	Waiting string `json:",omitempty"`
+	Waiting string
 	// Blocked means that Waiting is a fault rather than work in progress.
-	Blocked bool `json:",omitempty"`
+	Blocked bool
 
 	// Passed is the last View.Pass whose changes a unit of a result table has all sent, and whose
 	// acknowledgements are durable.
-	Passed Number `json:",omitempty"`
+	Passed Number
 	// Newest is the greatest epoch in the stored state of such a unit. If the coordinator's record is
 	// older than the state, numbering continues from here.
-	Newest Number `json:",omitempty"`
+	Newest Number
 }
 
 // Port connects one subtask of an operator to whichever group it belongs to. That can change while it
@@ -146,12 +154,14 @@ type Member interface {
 type Role struct {
 	// Level is 0 for a gate. That of a stateful operator is greater than all levels upstream.
 	Level int
-	// Feeds has the relays that lead to operators of the group. It must not be changed.
+	// Feeds has those of its output relays that lead to operators of the group. It must not be changed.
 	Feeds map[ident.Name]bool
 	// Aligned means that another ingestor of the group reads the same table or replication slot.
 	Aligned bool
 	// EventTime means that some operator of the group has a watermark.
 	EventTime bool
+	// Ungated means that some of the operator's input has passed no gate, so that no gate reports its backlog.
+	Ungated bool
 }
 
 // Consistency is what the readers of a view get, as DESCRIBE shows it.

@@ -4,10 +4,8 @@ package aggregator
 
 import (
 	"bytes"
-	"errors"
 
 	"github.com/nervix-go/nervix/host/aggregate/sqlagg"
-	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 )
@@ -19,8 +17,6 @@ type sqlAccumulator struct {
 	in          *sqlagg.Input
 	accumulator *sqlagg.Accumulator
 	entries     entryStore
-	// scans is set if each result reads the whole group.
-	scans bool
 	// stored is the state as it was read.
 	stored []byte
 
@@ -28,7 +24,7 @@ type sqlAccumulator struct {
 }
 
 func newSQLAccumulator(bound *sqlagg.Aggregate, tag uint64) *sqlAccumulator {
-	a := &sqlAccumulator{tag: tag, in: bound.NewInput(), entries: entryStore{tag: tag + 1}, scans: bound.Scans()}
+	a := &sqlAccumulator{tag: tag, in: bound.NewInput(), entries: entryStore{tag: tag + 1}}
 	a.accumulator = bound.NewAccumulator(&a.entries)
 	return a
 }
@@ -67,34 +63,15 @@ func (a *sqlAccumulator) addDetails(g *group, rows []uint32, weights stateful.We
 	for _, row := range rows {
 		a.item = a.in.AppendItem(a.item[:0], int(row))
 		a.accumulator.Update(a.item, weights.At(int(row)))
-		if a.scans {
-			g.step.CountInput(len(a.item) / bytesPerEntry)
-		}
 	}
 	a.write(g)
 }
 
-// Scanning a growing group after each batch would take quadratic time, so the cost of a scan delays the next
-// one; see stateful.Step.Revisit. Sending bytesPerEntry of a result costs about as much as reading an entry, and
-// entriesPerRow entries as much as a row that is recomputed and sent.
-const (
-	bytesPerEntry = 16
-	entriesPerRow = 8
-)
-
 // appendResult writes the state too, because the cursors of quantiles move.
 func (a *sqlAccumulator) appendResult(dst []byte, g *group, _ []byte, _ *model.AggregatorCall) ([]byte, error) {
 	a.read(g)
-	before := a.entries.scanned
 	result, err := a.accumulator.AppendResult(dst)
 	a.write(g)
-	if a.scans {
-		size := len(result) - len(dst)
-		if errors.Is(err, sqlagg.ErrTooLarge) {
-			size = types.MaxPayload
-		}
-		g.step.Revisit((int(a.entries.scanned-before) + size/bytesPerEntry) / entriesPerRow)
-	}
 	return result, err
 }
 

@@ -122,9 +122,6 @@ func (m *updatingOver) recompute(s *stateful.Step) (complete bool) {
 			if !everyRow {
 				m.includeChanges(s)
 			}
-			if p.previousSize > 0 {
-				s.Revisit(len(g.rows))
-			}
 		}
 
 		for m.calls.ready(g.next) {

@@ -14,7 +14,8 @@ import (
 // AwaitedInput describes a machine that waits until an input has delivered what its sources had at some
 // domain time. The machine sets an EventTime timer for that time, which fires when the wait has ended.
 //
-// There are no barriers among the rows, so the end of a wait is derived from origin.Phase.
+// The drain of an epoch ends the waits of an assertion. A lookup waits for the end of a backlog, which can
+// take many epochs, and follows origin.Phase instead. So does an operator outside an epoch group.
 type AwaitedInput struct {
 	// Input is an index into the operator's inputs.
 	Input int
@@ -78,15 +79,20 @@ func (u *unit) endWaits(l *lanes.Lane, now vtime.Logical) bool {
 		u.wait.caughtUp = false // the phase is not observed until the next wait
 		return false
 	}
-	until, ok := u.wait.arrivedUntil(u.op.awaitedPhase(now.NS()), now.NS())
-	if u.progress.Final || u.wait.loaded && u.spec.Awaits.Lookup {
-		until, ok = never, true
+	until, ok := int64(never), true
+	switch lookup := u.spec.Awaits.Lookup; {
+	case u.progress.Final, lookup && u.wait.loaded:
+	case !lookup && u.epoch != nil:
+		ok = u.group.stage == draining
+	default:
+		until, ok = u.wait.arrivedUntil(u.op.awaitedPhase(now.NS()), now.NS())
 	}
 	if !ok || oldest > until {
 		return false
 	}
 
 	u.wait.loaded = true
+	u.group.changed = true
 	u.run(l, now, func(s *Step) {
 		for fired := 0; fired == 0 || fired < timersPerStep && !s.ShouldYield() && !s.Again; fired++ {
 			t, ok := s.State.PopTimer(keyed.EventTime, until)
@@ -112,6 +118,9 @@ func (o *Operator) awaitedPhase(now int64) origin.Phase {
 func (o *Operator) hasEndedWait(now int64) bool {
 	awaits := o.spec.Load().Awaits
 	if awaits == nil || o.paused.Load() > 0 || !o.sum().waiting {
+		return false
+	}
+	if !awaits.Lookup && o.Epochs != nil && o.Epochs.State() != nil {
 		return false
 	}
 	phase := o.awaitedPhase(now)

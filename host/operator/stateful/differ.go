@@ -4,17 +4,15 @@ package stateful
 
 import (
 	"encoding/binary"
-	"time"
 
 	"github.com/nervix-go/nervix/host/flow/lanes"
-	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
 // Differ is a Machine whose Rows only marks the keys that it has changed, with Step.MarkChanged. It emits
-// their differences later, so that one result can stand for many batches. The marks are durable, and the
-// operator is busy until none is left.
+// their differences when its epoch is drained, so that one result can stand for many batches. The marks
+// are durable.
 type Differ interface {
 	// Start emits the results that no input causes. It is called for each new machine until it is done,
 	// in steps of its own and before any call of EmitChange.
@@ -36,23 +34,6 @@ func (s *Step) MarkChanged(b keyed.Branch, key []byte) {
 	q.keys++
 }
 
-// Differences wait, and so merge, while a source is behind and rows keep coming. The wait is limited to
-// delayPerKey for each marked key, which is many times the cost of sending one, so that a view with few
-// keys stays fresh.
-const (
-	delayPerKey    = 100 * time.Microsecond
-	maxChangeDelay = 10 * time.Second
-	maxIdleDelay   = time.Second
-	lagPoll        = 20 * time.Millisecond
-)
-
-// A source takes a while to report a backlog. Meanwhile each row postpones the differences by delayPerRow,
-// up to maxBurstDelay ahead, which outruns the clock only at high rates.
-const (
-	delayPerRow   = 10 * time.Microsecond
-	maxBurstDelay = 100 * time.Millisecond
-)
-
 // warmMarks is how many marked entries are loaded into the CPU cache together.
 const warmMarks = 64
 
@@ -67,14 +48,8 @@ type changeQueue struct {
 	next    uint8
 	started bool // Differ.Start is done
 
-	// keys counts the marks since the queue was last empty, and since is the time of the first.
-	keys  int64
-	since vtime.Mono
-	// burstEnd is the time to which rows have postponed the differences, and deadline ends any wait.
-	burstEnd, deadline vtime.Mono
-	emitting           bool // from the time that is due until the queue is empty
-	rework             rework
-	scratch            []byte
+	keys    int64 // counts the marks since the queue was last empty
+	scratch []byte
 }
 
 // store moves the marks of a step to the state.
@@ -86,18 +61,6 @@ func (q *changeQueue) store(s *Step) {
 		q.marks[group], q.drained[group] = q.marks[group][:0], false
 	}
 	q.markedGroups, q.scratch = q.markedGroups[:0], key
-}
-
-// postpone accounts for rows that one of so many units has applied. first means that the queue was empty.
-func (q *changeQueue) postpone(now vtime.Mono, rows, units int, first bool) {
-	if first {
-		q.since = now
-	}
-	q.rework.postpone(now, int64(rows), units)
-	ahead := max(q.burstEnd.Sub(now), 0) + time.Duration(rows*units)*delayPerRow
-	limit := min(time.Duration(q.keys*int64(units))*delayPerKey, maxChangeDelay)
-	q.burstEnd = now.Add(min(ahead, maxBurstDelay))
-	q.deadline = now.Add(min(maxIdleDelay, limit-now.Sub(q.since)))
 }
 
 // emit passes marked keys to the machine until there are no more or the step should yield.
@@ -149,38 +112,26 @@ func (u *unit) hasChanges() bool {
 	return u.changes != nil && (!u.changes.started || u.state.Count(tableChanged) > 0)
 }
 
-// changeWait returns how long the differences still wait. ok is false if there are none, or if they wait
-// for the outbox.
-func (u *unit) changeWait(now vtime.Mono) (left time.Duration, ok bool) {
-	// Acknowledged parcels need no commit of their own. Their deletion is in the round that stores the
-	// next results, or in an earlier one, so a restart never finds both.
-	if !u.hasChanges() || u.spec.OrderedChanges && u.outbox.bytes > 0 {
-		return 0, false
+// defersChanges reports whether the marked keys wait until the epoch is drained.
+func (u *unit) defersChanges(spilled bool) bool {
+	if u.group.stage == sealed {
+		return true
 	}
-	q := u.changes
-	if left := q.rework.wait(now); left >= minTimerWait && !q.emitting && !u.progress.Final {
-		return left, true
+	if u.group.stage != collecting || !u.changes.started || u.spec.OrderedChanges {
+		return false
 	}
 	// Entries that wait could be spilled, and would have to be read again.
-	if q.emitting || !q.started || u.progress.Final || u.read().spilled {
-		return 0, true
-	}
-	left = q.deadline.Sub(now)
-	if left >= minTimerWait && u.op.config.Upstream.Lag() == origin.Behind {
-		return min(left, lagPoll), true
-	}
-	return min(left, q.burstEnd.Sub(now)), true
+	return !spilled
 }
 
 // emitChanges runs one step for the differences that are due, and reports whether there were any.
 func (u *unit) emitChanges(l *lanes.Lane, now vtime.Logical) bool {
-	if left, ok := u.changeWait(l.Now()); !ok || left >= minTimerWait {
+	// Acknowledged parcels need no commit of their own. Their deletion is in the round that stores the
+	// next results, or in an earlier one, so a restart never finds both.
+	if !u.hasChanges() || u.spec.OrderedChanges && u.outbox.bytes > 0 || u.defersChanges(u.read().spilled) {
 		return false
 	}
 	q, machine := u.changes, u.machine.(Differ)
-	if !q.emitting {
-		q.rework = rework{}
-	}
 	u.run(l, now, func(s *Step) {
 		if q.started {
 			q.emit(s, machine)
@@ -188,8 +139,7 @@ func (u *unit) emitChanges(l *lanes.Lane, now vtime.Logical) bool {
 			q.started = machine.Start(s)
 		}
 	})
-	q.emitting = u.hasChanges()
-	if !q.emitting {
+	if !u.hasChanges() {
 		q.keys = 0
 	}
 	return true

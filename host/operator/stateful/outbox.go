@@ -74,6 +74,7 @@ type parcel struct {
 	waiting   bool // for retryAt
 	retryAt   vtime.Mono
 	forgotten bool
+	applied   bool // by all operators of the epoch group
 }
 
 func (p *parcel) release() {

@@ -24,6 +24,8 @@ type status struct {
 	retrying                     bool // results have failed and wait for their backoff
 	flushed                      bool // set only by Operator.await
 	differing                    bool // a Differ has something to emit
+	deferring                    bool // that waits for the drain of the epoch
+	sealed                       bool // see epochStage
 	starting                     bool // Differ.Start is not done
 	waiting                      bool // for Spec.Awaits
 	// awaited is the result of Sequencer.Awaited.
@@ -95,6 +97,8 @@ func (u *unit) inspect(s *status) {
 		s.keys += u.state.Count(t)
 	}
 	s.differing = u.hasChanges()
+	s.deferring = s.differing && u.defersChanges(s.spilled)
+	s.sealed = u.group.stage == sealed
 	s.starting = u.changes != nil && !u.changes.started
 	_, s.waiting = u.oldestWait()
 	s.awaited = u.awaitedFloors()
@@ -138,6 +142,8 @@ func (o *Operator) sum() status {
 		all.holding, all.applying = all.holding || s.holding, all.applying || s.applying
 		all.retrying = all.retrying || s.retrying
 		all.differing = all.differing || s.differing
+		all.deferring = all.deferring || s.deferring
+		all.sealed = all.sealed || s.sealed
 		all.starting = all.starting || s.starting
 		all.waiting = all.waiting || s.waiting
 		all.full = all.full || s.full
@@ -176,8 +182,8 @@ func (o *Operator) Activity() runtime.Activity {
 	watermark := o.watermark.Load()
 	s := o.sum()
 	due := s.timed && (p.Final || s.nextEvent <= watermark && watermark != origin.NoTime) && o.paused.Load() == 0
-	due = due || (s.differing || o.floorReached(s.awaited, p.Final)) && o.paused.Load() == 0
-	due = due && o.throttled.Load() == 0
+	due = due || (s.differing && !s.deferring || o.floorReached(s.awaited, p.Final)) && o.paused.Load() == 0
+	due = due && o.throttled.Load() == 0 && !s.sealed // the group is busy with what waits for an epoch
 
 	a |= runtime.Applying.If(s.applying)
 	// Input and timers may be waiting for room in the outbox, which only acknowledgements make.

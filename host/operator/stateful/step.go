@@ -38,6 +38,7 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 		Upstream: u.op.config.Upstream, Latest: u.meta.latest, awaited: s.awaited,
 		Postponed: s.Postponed[:0], tables: u.state, routeGrowth: u.op.routeGrowth.Load(),
 		changes: u.changes, inView: ast.IsGenerated(u.op.Plan.Definition), Loaded: u.wait.loaded,
+		Epoch: u.epoch, Draining: u.group.stage == draining,
 	}
 	s.Upgrading = u.op.config.Upgrading != nil && u.op.config.Upgrading()
 	if u.spec.Retain > 0 {
@@ -147,7 +148,7 @@ func (u *unit) fireTimers(l *lanes.Lane, now vtime.Logical) bool {
 	})
 	// The watermark is read once, because the step that follows must not see a later one.
 	u.watermark = u.op.watermark.Load()
-	eventLimit := u.catchUp.limit(u.watermark, u.progress.Final || u.progress.Idle, l.Now())
+	eventLimit := u.catchUp.limit(u.watermark, u.progress.Final || u.progress.Idle || u.group.stage == draining, l.Now())
 	eventDue := hasEvent && event <= eventLimit && u.watermark != origin.NoTime
 	delay := int64(u.spec.TimerDelay)
 	clock, until, final := keyed.DomainTime, now.NS(), false
@@ -207,7 +208,6 @@ func (u *unit) apply(l *lanes.Lane, now vtime.Logical) {
 	in.Future = u.noteTimes(p.In.Low, now)
 	u.op.noteFirstRows(p.In.Low, u.meta.latest)
 	u.op.noteStamped(now.NS(), u.meta.latest)
-	hadChanges := u.hasChanges()
 	u.run(l, now, func(s *Step) {
 		if !u.op.Forwards() {
 			s.postponeLargeRows(&in)
@@ -216,9 +216,7 @@ func (u *unit) apply(l *lanes.Lane, now vtime.Logical) {
 		u.bench.Begin(p.In.Record, p.In.Groups, now)
 		u.machine.Rows(s, &in)
 	})
-	if u.changes != nil && !u.spec.OrderedChanges { // otherwise they merge while they wait for the outbox
-		u.changes.postpone(l.Now(), n-len(u.step.Postponed), len(u.op.units), !hadChanges)
-	}
+	u.group.rows += int64(n - len(u.step.Postponed))
 	p.Now = now
 	u.reject(l, &p, known)
 	if len(u.step.Postponed) > 0 {

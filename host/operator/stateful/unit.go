@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/batch"
@@ -57,6 +58,10 @@ type unit struct {
 	outbox                outbox
 	flights               []*flight
 
+	// epoch is the state of the group during the current Run, or nil outside a group.
+	epoch *epoch.State
+	group membership
+
 	progress     origin.Progress
 	watermark    int64 // of the current step
 	catchUp      catchUp
@@ -93,6 +98,9 @@ func newUnit(o *Operator, index int, b *runtime.Branch) *unit {
 		u.exits = append(u.exits, exit{runtime.NewOutlet(route, l, b, o.Node().Alive(l)), o.NewFaults(i, l, b)})
 	}
 	b.State, u.lastUse = u, origin.NoTime
+	if o.Epochs != nil {
+		u.group.member = o.Epochs.Join(u.wake)
+	}
 	u.park(l, true)
 	return u
 }
@@ -184,7 +192,12 @@ func (u *unit) Run(l *lanes.Lane) {
 	case u.reason != nil:
 		u.end(l)
 		return
-	case u.state == nil || u.broken || u.op.failed() != nil:
+	case u.broken || u.op.failed() != nil:
+		return
+	}
+	u.followEpoch()
+	if u.state == nil {
+		u.reportEpoch()
 		return
 	}
 	u.events.Lock()
@@ -200,16 +213,18 @@ func (u *unit) Run(l *lanes.Lane) {
 		if u.op.age(snapshot.Now.NS()) {
 			u.op.Wake()
 		}
-		more = u.work(l, snapshot.Now)
+		more = u.work(l, u.epochTime(snapshot.Now))
 	}
 	if u.broken || u.reason != nil {
 		return
 	}
 	// The status must cover a row before the row is acknowledged; see output.Progress.
 	changed := u.publish(more)
+	u.reportEpoch()
 	u.saveAging()
 	u.commit(l)
 	changed = u.publish(more) || changed
+	u.reportEpoch()
 	if u.progress.Ticking { // those downstream poll
 		before.Time = u.progress.Time
 	}
@@ -230,6 +245,8 @@ func (u *unit) work(l *lanes.Lane, now vtime.Logical) (more bool) {
 	u.resolveFlights(l, now)
 	u.logCause(l)
 	if u.stopped() {
+		s := u.read()
+		u.group.exhausted = !s.timed && !u.hasChanges() && !u.step.Again
 		return false
 	}
 	u.resend(l)
@@ -237,7 +254,7 @@ func (u *unit) work(l *lanes.Lane, now vtime.Logical) (more bool) {
 	if u.op.resetAt.Load() != u.stored.resetAt {
 		u.gathering.changed = true
 	}
-	if u.full() {
+	if u.full() || u.group.stage == sealed {
 		return false
 	}
 	if !u.op.Forwards() {
@@ -247,12 +264,13 @@ func (u *unit) work(l *lanes.Lane, now vtime.Logical) (more bool) {
 		return true
 	}
 	if u.spec.StartsBeforeRows && !u.changes.started { // Start waits for the outbox
+		u.group.exhausted = true
 		return false
 	}
 	if stepped, blocked := u.continueSequence(l, now); blocked {
 		return stepped
 	}
-	if u.input.In != nil {
+	if u.input.In != nil && u.group.stage != draining {
 		u.apply(l, now)
 		if !u.broken && u.emitChanges(l, now) { // they share the commit of their rows
 			return true
@@ -264,6 +282,7 @@ func (u *unit) work(l *lanes.Lane, now vtime.Logical) (more bool) {
 		u.housework, u.gathering.housekeeping = false, true
 		u.run(l, now, func(*Step) {})
 	}
+	u.group.exhausted = !u.step.Again
 	return u.step.Again
 }
 
@@ -287,7 +306,7 @@ func (u *unit) arm(l *lanes.Lane) {
 	if u.outbox.retries > 0 {
 		wait = u.outbox.nextRetry(l.Now())
 	}
-	if at := u.read().nextDomain; at != never && !u.full() {
+	if at := u.read().nextDomain; at != never && !u.full() && !u.timeStopped() {
 		if left, err := u.op.Clock.Until(vtime.LogicalFromNS(at)); err == nil {
 			wait = min(wait, max(left, minTimerWait))
 		}
@@ -295,8 +314,8 @@ func (u *unit) arm(l *lanes.Lane) {
 	if left, ok := u.catchUp.wait(l.Now()); ok {
 		wait = min(wait, max(left, minTimerWait))
 	}
-	if left, ok := u.changeWait(l.Now()); ok && !u.full() {
-		wait = min(wait, max(left, minTimerWait))
+	if u.epoch != nil && u.group.backlog {
+		wait = min(wait, lagPoll)
 	}
 	if u.gathering.holding() && !u.inFlight { // see roundDelay
 		wait = min(wait, maxInputGap/4)

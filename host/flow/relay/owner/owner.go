@@ -13,6 +13,7 @@
 package owner
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -71,7 +72,8 @@ type Owner struct {
 		waiting   []waiter // for room in the buffer, in order of arrival
 		paused    []waiter // for their producers to resume
 		subs      []*Subscription
-		taps      int // among subs
+		outside   []*Subscription // among subs; see Subscription.SetOutside
+		taps      int             // among subs
 		branches  *branch.Presence
 		evictions map[branch.Reason]uint64
 		depths    Depths
@@ -85,7 +87,10 @@ type Owner struct {
 }
 
 type entry struct {
-	batch   *batch.Batch
+	batch *batch.Batch
+	// applied is the batch for the subscriptions in outside, whose holds do not delay an epoch.
+	applied *batch.Batch
+	outside []*Subscription
 	pending int // consumers that have not started it
 }
 
@@ -121,4 +126,12 @@ func (o *Owner) errNoConsumer() error {
 // errClosed is the reason of publications that come after the relay ended.
 func (o *Owner) errClosed() error {
 	return fault.New(fault.RelayClosed, "relay.Publish", o.ref, "the relay has ended", nil)
+}
+
+// batchFor returns the batch with the lineage that was reserved for a subscription.
+func (e *entry) batchFor(s *Subscription) *batch.Batch {
+	if slices.Contains(e.outside, s) {
+		return e.applied
+	}
+	return e.batch
 }

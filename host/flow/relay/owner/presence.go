@@ -82,6 +82,9 @@ func (o *Owner) Touch(monoNS int64) {
 		if b := o.mu.buffer[i].batch; b != nil {
 			b.Lineage.Touch(monoNS)
 		}
+		if b := o.mu.buffer[i].applied; b != nil {
+			b.Lineage.Touch(monoNS)
+		}
 	}
 	for _, p := range o.mu.paused {
 		p.Batch.Lineage.Touch(monoNS)

@@ -42,7 +42,7 @@ type admission struct {
 	batch  *batch.Batch
 	subs   []*Subscription
 	refuse bool // nothing consumes the relay
-	settle bool // all consumers are detached, so the rows are acknowledged now
+	settle bool // no consumer takes over the lineage of the batch
 }
 
 // admitAndUnlock appends the batch to the buffer, reserves the consumers' shares from the snapshot
@@ -62,6 +62,13 @@ func (o *Owner) admitAndUnlock(b *batch.Batch) admission {
 			attached++
 		}
 	}
+	e := entry{batch: b, pending: len(o.mu.subs), outside: o.mu.outside}
+	if n := len(e.outside); n > 0 {
+		e.applied = new(*b)
+		e.applied.Lineage = b.Lineage.Applied()
+		e.applied.Lineage.Share(n - 1)
+		attached -= n
+	}
 	a := admission{batch: b, subs: o.mu.subs, settle: attached == 0}
 	if a.refuse = len(o.mu.subs) == o.mu.taps; a.refuse {
 		b.Record.Retain() // Fail releases one reference, and the taps own the others
@@ -72,7 +79,7 @@ func (o *Owner) admitAndUnlock(b *batch.Batch) admission {
 	for range len(o.mu.subs) - 1 {
 		b.Record.Retain()
 	}
-	o.mu.buffer = append(o.mu.buffer, entry{batch: b, pending: len(o.mu.subs)})
+	o.mu.buffer = append(o.mu.buffer, e)
 	o.mu.depth++
 	o.mu.depths.Observe(o.mu.depth)
 	return a

@@ -2,7 +2,11 @@
 
 package owner
 
-import "github.com/nervix-go/nervix/host/kernel/batch"
+import (
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/batch"
+)
 
 // Subscription is a consumer's cursor into the buffer of a relay.
 type Subscription struct {
@@ -43,6 +47,25 @@ func (o *Owner) add(s *Subscription) *Subscription {
 	return s
 }
 
+// SetOutside determines whether the consumer is outside the epoch group of the relay's producers. The rows
+// that are admitted from now on then count as applied without it; see lineage.Applier.
+func (s *Subscription) SetOutside(outside bool) {
+	s.owner.mu.Lock()
+	defer s.owner.mu.Unlock()
+	s.setOutsideLocked(outside && s.attached && !s.left)
+}
+
+// setOutsideLocked replaces the list, which the entries of the buffer share.
+func (s *Subscription) setOutsideLocked(outside bool) {
+	list := &s.owner.mu.outside
+	switch at := slices.Index(*list, s); {
+	case outside && at < 0:
+		*list = append(slices.Clip(*list), s)
+	case !outside && at >= 0:
+		*list = slices.Concat((*list)[:at], (*list)[at+1:])
+	}
+}
+
 // CaughtUp reports whether the consumer has taken every batch that the relay admitted.
 func (s *Subscription) CaughtUp() bool {
 	o := s.owner
@@ -74,7 +97,7 @@ func (o *Owner) startedLocked(seq uint64) {
 	if e.pending > 0 {
 		return
 	}
-	e.batch = nil
+	*e = entry{}
 	o.mu.depth--
 	n := 0
 	for n < len(o.mu.buffer) && o.mu.buffer[n].pending == 0 {
@@ -117,7 +140,7 @@ func (s *Subscription) pumpAndUnlock() {
 	s.pumping = true
 	for !s.left && !s.stalled && s.cursor < o.mu.base+uint64(len(o.mu.buffer)) {
 		seq := s.cursor
-		b := o.mu.buffer[seq-o.mu.base].batch
+		b := o.mu.buffer[seq-o.mu.base].batchFor(s)
 		s.cursor++
 		s.resumed = false
 		o.mu.Unlock()
@@ -161,7 +184,7 @@ func (s *Subscription) Leave(reason error) {
 	}
 	var dropped []*batch.Batch
 	for seq := s.cursor; seq < o.mu.base+uint64(len(o.mu.buffer)); seq++ {
-		dropped = append(dropped, o.mu.buffer[seq-o.mu.base].batch)
+		dropped = append(dropped, o.mu.buffer[seq-o.mu.base].batchFor(s))
 	}
 	for seq := s.cursor; len(dropped) > 0 && seq < s.cursor+uint64(len(dropped)); seq++ {
 		o.startedLocked(seq)
@@ -173,6 +196,7 @@ func (s *Subscription) Leave(reason error) {
 		}
 	}
 	o.mu.subs = kept
+	s.setOutsideLocked(false)
 	o.mu.Unlock()
 	for _, b := range dropped {
 		if s.attached {

@@ -311,7 +311,7 @@ func (r *receiver) readBatch(in *frameReader) (bundles []*batch.Batch, more bool
 	b, origins, err := r.decode(head, columns)
 	var lin lineage.Lineage
 	if d != nil {
-		whole := &part{receiver: r, delivery: d, origins: origins}
+		whole := &part{receiver: r, delivery: d, origins: origins, unapplied: new(1)}
 		whole.holds.Store(1)
 		lin = lineage.Of(whole, int(head.Rows))
 	}
@@ -379,6 +379,9 @@ type part struct {
 	// members is nil for the holder that the delivery began with.
 	members *lineage.Members
 	holds   atomic.Int64
+	// unapplied counts the holders of the delivery that delay an epoch, under receiver.mu. It is nil if
+	// this holder is not one of them.
+	unapplied *int
 }
 
 var _ lineage.Divisible = (*part)(nil)
@@ -392,22 +395,50 @@ func (p *part) Release() {
 	case left < 0:
 		panic("remote: a batch was released more often than held")
 	case left > 0:
-	case p.members == nil:
-		p.receiver.update(func(m *channel.Receiver) { m.ReleaseWhole(p.delivery) })
 	default:
-		p.receiver.update(func(m *channel.Receiver) { m.ReleasePart(p.delivery, *p.members) })
+		p.receiver.update(p.remove)
+	}
+}
+
+func (p *part) remove(m *channel.Receiver) {
+	if p.members == nil {
+		m.ReleaseWhole(p.delivery)
+	} else {
+		m.ReleasePart(p.delivery, *p.members)
+	}
+	if p.unapplied == nil {
+		return
+	}
+	*p.unapplied--
+	if *p.unapplied == 0 {
+		m.Apply(p.delivery)
 	}
 }
 
 func (p *part) Fail(members lineage.Members, reason error) {
-	p.receiver.update(func(m *channel.Receiver) { m.Fail(p.delivery, members, reason) })
+	p.receiver.update(func(m *channel.Receiver) {
+		if p.unapplied == nil {
+			m.FailApplied(p.delivery, members, reason)
+		} else {
+			m.Fail(p.delivery, members, reason)
+		}
+	})
 }
 
 func (p *part) Touch(int64) { p.receiver.update(func(m *channel.Receiver) { m.Touch(p.delivery) }) }
 
-func (p *part) Divide(members lineage.Members) lineage.Run {
-	c := &part{receiver: p.receiver, delivery: p.delivery, origins: p.origins, members: &members}
+func (p *part) Divide(members lineage.Members) lineage.Run { return p.divide(members, p.unapplied) }
+
+func (p *part) Applied(members lineage.Members) lineage.Run { return p.divide(members, nil) }
+
+func (p *part) divide(members lineage.Members, unapplied *int) lineage.Run {
+	c := &part{receiver: p.receiver, delivery: p.delivery, origins: p.origins, members: &members, unapplied: unapplied}
 	c.holds.Store(1)
-	p.receiver.update(func(m *channel.Receiver) { m.Divide(p.delivery, members) })
+	p.receiver.update(func(m *channel.Receiver) {
+		m.Divide(p.delivery, members)
+		if unapplied != nil {
+			*unapplied++
+		}
+	})
 	return lineage.Run{Block: c, Members: members}
 }

@@ -128,12 +128,29 @@ func (r *Receiver) resolve(d *Delivery, row uint32) {
 
 // Fail reports rows as failed. The caller must hold them.
 func (r *Receiver) Fail(d *Delivery, members lineage.Members, reason error) {
+	r.fail(Nack, d, members, reason)
+}
+
+// FailApplied is Fail for a holder outside the epoch group.
+func (r *Receiver) FailApplied(d *Delivery, members lineage.Members, reason error) {
+	r.fail(NackApplied, d, members, reason)
+}
+
+// Apply reports that the last holder in the epoch group has been removed. It does nothing if that has
+// resolved the delivery.
+func (r *Receiver) Apply(d *Delivery) {
+	if r.deliveries[d.seq] != nil {
+		r.reports = append(r.reports, Report{Kind: Applied, Seq: d.seq})
+	}
+}
+
+func (r *Receiver) fail(kind Kind, d *Delivery, members lineage.Members, reason error) {
 	rows := make([]uint32, members.Len())
 	for i := range rows {
 		rows[i] = members.At(i)
 	}
 	slices.Sort(rows)
-	report := Report{Kind: Nack, Seq: d.seq, Rows: rangesOf(rows)}
+	report := Report{Kind: kind, Seq: d.seq, Rows: rangesOf(rows)}
 	if reason != nil {
 		text := reason.Error()
 		report.Reason = strings.ToValidUTF8(text[:min(len(text), maxReason)], "")

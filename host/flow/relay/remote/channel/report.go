@@ -45,6 +45,10 @@ const (
 	Nack     Kind = 3 // Rows of delivery Seq have failed; an Ack still follows
 	Progress Kind = 4 // the receiver is alive, and so are the deliveries in Alive
 	Close    Kind = 5 // the receiver ends the channel with nothing unresolved
+	// Applied means that only holders outside the epoch group are left of delivery Seq, and NackApplied is
+	// a Nack from one of those; see lineage.Applier. They are sent only once all nodes are upgraded.
+	Applied     Kind = 6
+	NackApplied Kind = 7
 )
 
 // Range is the rows from From up to, but not including, To.
@@ -83,7 +87,7 @@ var errMalformed = errors.New("the peer sent a malformed report")
 
 // ParseReport decodes what Append wrote. The result does not refer to b.
 func ParseReport(b []byte) (r Report, err error) {
-	if len(b) == 0 || Kind(b[0]) < Admitted || Kind(b[0]) > Close {
+	if len(b) == 0 || Kind(b[0]) < Admitted || Kind(b[0]) > NackApplied {
 		return r, errMalformed
 	}
 	r.Kind, b = Kind(b[0]), b[1:]

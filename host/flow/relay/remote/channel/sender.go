@@ -87,7 +87,7 @@ func (s *Sender) Handle(r Report, now vtime.Mono) error {
 			return fmt.Errorf("the peer admitted batch %d, which is not in flight", r.Seq)
 		}
 		s.full = false
-	case Ack, Nack:
+	case Ack, Nack, Applied, NackApplied:
 		return s.resolve(r)
 	case Progress:
 		for _, seq := range r.Alive {
@@ -109,14 +109,25 @@ func (s *Sender) resolve(r Report) error {
 	if d == nil || len(r.Rows) > 0 && r.Rows[len(r.Rows)-1].To > d.rows {
 		return fmt.Errorf("the peer reported rows of batch %d that are not unresolved", r.Seq)
 	}
-	if r.Kind == Nack {
+	if r.Kind == Applied {
+		held := d.lineage
+		d.lineage = held.Applied()
+		held.Settle()
+		return nil
+	}
+	if r.Kind != Ack {
+		holder := d.lineage
+		if r.Kind == NackApplied {
+			holder = holder.Applied()
+			defer holder.Settle()
+		}
 		var rows []uint32
 		for _, failed := range r.Rows {
 			for row := failed.From; row < failed.To; row++ {
 				rows = append(rows, row)
 			}
 		}
-		d.lineage.FailRows(rows, failure{r.Reason, r.Code})
+		holder.FailRows(rows, failure{r.Reason, r.Code})
 		return nil
 	}
 	if r.Rows != nil && d.release(r.Rows) {

@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"cmp"
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"strconv"
+
+	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// grouping divides the operators behind the stored views of a topology into epoch groups.
+type grouping struct {
+	*topology
+	// parent is a union-find forest of all operators in groups, including the stateless ones.
+	parent map[*model.Node]*model.Node
+	// aligned has the ingestors that share their table with another.
+	aligned map[*model.Node]bool
+}
+
+// newGrouping walks upstream from each operator that merges changes, through the operators that SQL has
+// generated, up to the ingestors. A processor of the user ends the walk, since it may keep rows for any time.
+func newGrouping(t *topology) *grouping {
+	g := &grouping{topology: t, parent: make(map[*model.Node]*model.Node), aligned: make(map[*model.Node]bool)}
+	readerOfTable := make(map[ident.Name]*model.Node)
+	for _, plan := range slices.Backward(t.whole.upstreamFirst) {
+		kind, generated := plan.Ref.Kind, ast.IsGenerated(plan.Definition)
+		if !generated && kind != ident.KindIngestor {
+			continue
+		}
+		if kind == ident.KindResultTable || kind == ident.KindAggregator {
+			g.parent[plan] = plan
+		}
+		for _, relay := range t.whole.outputs[plan] {
+			for _, reader := range t.whole.readers[relay] {
+				if g.has(reader) {
+					g.merge(plan, reader)
+				}
+			}
+		}
+		if def, ok := plan.Definition.(*ast.CreateIngestor); ok && generated && g.has(plan) {
+			table := model.TableOf(t.graph.Catalog(), def)
+			if other := readerOfTable[table]; other != nil {
+				g.merge(plan, other)
+				g.aligned[plan], g.aligned[other] = true, true
+			}
+			readerOfTable[table] = plan
+		}
+	}
+	return g
+}
+
+func (g *grouping) has(plan *model.Node) bool { return g.parent[plan] != nil }
+
+func (g *grouping) root(plan *model.Node) *model.Node {
+	for g.has(plan) && g.parent[plan] != plan {
+		g.parent[plan] = g.parent[g.parent[plan]]
+		plan = g.parent[plan]
+	}
+	return plan
+}
+
+// merge adds plan, with any group that it has, to the group of member.
+func (g *grouping) merge(plan, member *model.Node) { g.parent[g.root(plan)] = g.root(member) }
+
+// reports reports whether an operator has members if it is in a group. The others only pass rows on, with
+// the acknowledgements that a member waits for.
+func reports(plan *model.Node) bool {
+	return plan.Ref.Kind == ident.KindIngestor || plan.Ref.Kind != ident.KindRelay && ast.StateOf(plan.Ref.Kind).Keyed()
+}
+
+// awaited reports whether some member waits until the rows of a relay are applied.
+func (g *grouping) awaited(relay ident.Name) bool {
+	return slices.ContainsFunc(g.whole.writers[relay], func(writer *model.Node) bool {
+		return g.has(writer) && (ast.StateOf(writer.Ref.Kind) != ast.StoresRows || g.feeds(relay))
+	})
+}
+
+func (g *grouping) feeds(relay ident.Name) bool {
+	return slices.ContainsFunc(g.whole.readers[relay], g.has)
+}
+
+// groups describes the groups. finalOnly means that the process ends with its finite sources.
+//
+// The levels follow the stages of the whole graph. So a drained operator, which takes no input, never
+// applies backpressure to one that a pause or another group waits for.
+func (g *grouping) groups(finalOnly bool) (all []*epoch.Group) {
+	members, levels := make(map[*model.Node][]*model.Node), make(map[*model.Node]int)
+	for stage, plans := range g.whole.stages() {
+		for _, plan := range plans {
+			if g.has(plan) {
+				members[g.root(plan)] = append(members[g.root(plan)], plan)
+			}
+			if plan.Ref.Kind != ident.KindIngestor {
+				levels[plan] = stage + 1
+			}
+		}
+	}
+	for _, plans := range members {
+		all = append(all, g.describe(plans, levels, finalOnly))
+	}
+	return all
+}
+
+// describe returns the group of some operators, which are listed upstream first.
+func (g *grouping) describe(plans []*model.Node, levels map[*model.Node]int, finalOnly bool) *epoch.Group {
+	group := &epoch.Group{Operators: make(map[ident.Name]epoch.Operator), Deferred: finalOnly}
+	eventTime := slices.ContainsFunc(plans, followsWatermark)
+	eventual, id := make(map[*model.Node]string), fnv.New64a()
+	for _, plan := range plans {
+		for _, relay := range inputsOf(plan) {
+			for _, writer := range g.whole.writers[relay] {
+				reason := eventual[writer]
+				if !g.has(writer) {
+					reason = "it reads a relay of " + g.title(writer)
+				}
+				eventual[plan] = cmp.Or(eventual[plan], reason)
+			}
+		}
+		group.Deferred = group.Deferred && eventual[plan] == "" && !g.needsEarlyResults(plan)
+		fmt.Fprintln(id, plan.Ref, plan.Fingerprint, g.domain.Definitions.At(keyOf(plan.Ref)).Created)
+		if !reports(plan) {
+			continue
+		}
+		op := epoch.Operator{Title: g.title(plan), Eventual: eventual[plan], Role: epoch.Role{
+			Level: levels[plan], Feeds: make(map[ident.Name]bool), Aligned: g.aligned[plan], EventTime: eventTime,
+			Ungated: eventual[plan] != "",
+		}}
+		op.Next = make(map[ident.Name][]ident.Name)
+		for _, relay := range g.whole.outputs[plan] {
+			if g.feeds(relay) {
+				op.Feeds[relay] = true
+				op.Next[relay] = g.next(relay)
+			}
+		}
+		for _, task := range tasksOf(plan) {
+			op.Shards = append(op.Shards, g.domain.ShardOfTask(task))
+		}
+		if plan.Ref.Kind == ident.KindResultTable {
+			op.Table = recordName(g.domain, plan.Ref.Name)
+		}
+		fmt.Fprintln(id, op)
+		slices.Sort(op.Shards)
+		op.Shards = slices.Compact(op.Shards)
+		group.Operators[plan.Ref.Name] = op
+	}
+	fmt.Fprintln(id, group.Deferred, g.domain.Shard(0).OwnerEpoch)
+	group.ID = epoch.GroupID(id.Sum64())
+	return group
+}
+
+// needsEarlyResults reports whether an operator has an endless source, or results that leave its group.
+func (g *grouping) needsEarlyResults(plan *model.Node) bool {
+	if plan.Ref.Kind == ident.KindIngestor {
+		return model.PlanOf[model.Ingestor](plan).Source.Endless
+	}
+	return slices.ContainsFunc(g.whole.outputs[plan], func(relay ident.Name) bool {
+		return slices.ContainsFunc(g.whole.readers[relay], func(reader *model.Node) bool { return !g.has(reader) })
+	})
+}
+
+// next returns the nearest operators behind a relay that report to the group.
+func (g *grouping) next(relay ident.Name) (names []ident.Name) {
+	passes := func(n *model.Node) []ident.Name {
+		if g.has(n) && !reports(n) {
+			return g.whole.outputs[n]
+		}
+		return nil
+	}
+	for _, n := range reachable(g.whole.readers[relay], g.whole.readers, passes) {
+		if g.has(n) && reports(n) {
+			names = append(names, n.Ref.Name)
+		}
+	}
+	return names
+}
+
+// title names the object that the user has declared.
+func (g *grouping) title(plan *model.Node) string {
+	return keyOf(g.graph.Catalog().Declared(plan.Ref)).In("").String()
+}
+
+func followsWatermark(plan *model.Node) bool {
+	switch plan.Ref.Kind {
+	case ident.KindJoiner:
+		return model.PlanOf[model.Joiner](plan).EventTime
+	case ident.KindRanker:
+		return model.PlanOf[model.Ranker](plan).EventTime
+	}
+	return plan.Ref.Kind == ident.KindWindow
+}
+
+// recordName returns the name of the epoch record of a result table, or "" if d has no such table. It
+// changes whenever the table's state is discarded.
+func recordName(d *registry.Domain, table ident.Name) string {
+	def := d.Definitions.At(registry.Key{Kind: ident.KindResultTable, Name: table})
+	if def == nil {
+		return ""
+	}
+	generation := max(uint64(def.Created), uint64(def.Cleared), d.PositionEpoch)
+	return string(def.StoredAs()) + "/" + strconv.FormatUint(generation, 10)
+}

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"encoding/binary"
+
+	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/storage/state"
+)
+
+// epochRecords stores the epoch records of a domain as the partitions of an ingestor that cannot exist.
+// They thus belong to shard 0, and are replicated and deleted with its positions. A record is
+// published:u64 pass:u64 loading:u8.
+type epochRecords struct {
+	key     state.PositionKey
+	numbers map[string]state.Instance // of the partitions, by name
+	last    state.Instance
+}
+
+const epochRecordBytes = 17
+
+// loadEpochRecords returns the records that this node has, and their writer.
+func (e *Engine) loadEpochRecords(d *registry.Domain) (map[string]epoch.Record, *epochRecords, error) {
+	w := &epochRecords{
+		key:     state.PositionKey{Domain: d.Name, Ingestor: "#epochs", Epoch: state.Epoch(d.Created)},
+		numbers: make(map[string]state.Instance),
+	}
+	stored, err := e.config.Store.GetPartitions(w.key)
+	records := make(map[string]epoch.Record)
+	for _, p := range stored {
+		if len(p.Bytes) < epochRecordBytes {
+			return nil, nil, fault.New(fault.StateUnreadable, "engine", domainRef(d.Name),
+				"the stored epoch of a view is malformed", nil)
+		}
+		w.numbers[p.Name], w.last = p.Instance, p.Instance
+		records[p.Name] = epoch.Record{
+			Published: epoch.Number(binary.LittleEndian.Uint64(p.Bytes)),
+			Pass:      epoch.Number(binary.LittleEndian.Uint64(p.Bytes[8:])),
+			Loading:   p.Bytes[16] != 0,
+		}
+	}
+	return records, w, err
+}
+
+// store implements driver.Store. Calls must not overlap.
+func (w *epochRecords) store(x *execution, records map[string]epoch.Record, durable func()) {
+	if x.failed() != nil {
+		return
+	}
+	var put []state.Partition
+	var deleted []state.Instance
+	var touched state.Selection
+	for name, r := range records {
+		if w.numbers[name] == 0 {
+			w.last++
+			w.numbers[name] = w.last
+		}
+		key := w.key
+		key.Instance = w.numbers[name]
+		touched.Positions = append(touched.Positions, key)
+		if r == (epoch.Record{}) {
+			deleted = append(deleted, key.Instance)
+			delete(w.numbers, name)
+			continue
+		}
+		value := make([]byte, epochRecordBytes)
+		binary.LittleEndian.PutUint64(value, uint64(r.Published))
+		binary.LittleEndian.PutUint64(value[8:], uint64(r.Pass))
+		if r.Loading {
+			value[16] = 1
+		}
+		put = append(put, state.Partition{Instance: key.Instance, Name: name, Bytes: value})
+	}
+	write := func() state.Ticket { return x.engine.config.Store.PutPartitions(w.key, put, deleted) }
+	x.save(touched, write, func(err error) {
+		if err == nil {
+			durable()
+		} else if !x.ended() {
+			x.stateFailed(err)
+		}
+	})
+}

@@ -1,0 +1,221 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"encoding/json"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/cluster/peer"
+	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/flow/epoch/driver"
+	"github.com/nervix-go/nervix/host/flow/relay/remote"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/operator/runtime"
+)
+
+// closeEpochWait is how long a change waits for the open epochs. They can also be closed after it.
+const closeEpochWait = 2 * time.Second
+
+// epochsOperation carries the session of one shard with the coordinators in shard 0.
+var epochsOperation = peer.Operation{Name: "engine.epochs", Class: peer.Relay, Slots: 8192}
+
+// epochsRequest opens such a session.
+type epochsRequest struct {
+	Run   run
+	Shard ident.Shard
+}
+
+// epochs is an execution's part in the epochs of its domain.
+type epochs struct {
+	*driver.Shard
+	// service is set in shard 0 once the domain has had a group.
+	service atomic.Pointer[driver.Service]
+	// model is the revision of the definitions whose groups are configured, or 0 until all nodes are upgraded.
+	model atomic.Uint64
+
+	// following runs the session with the owner that shard 0 got at the revision followed. Both are
+	// guarded by execution.changing.
+	following *taskGroup
+	followed  ident.Revision
+	upgrade   sync.Once
+}
+
+func (e *epochs) enabled() bool { return e.model.Load() != 0 }
+
+// DeferEpochs promises that Flush is called when the finite sources have ended. Views without readers
+// that start from now on compute no results before that.
+func (e *Engine) DeferEpochs() { e.epochsDeferred.Store(true) }
+
+// configureEpochs assigns the components of a topology to their groups. The caller holds x.changing, and
+// the lanes must not run meanwhile.
+func (x *execution) configureEpochs(t *topology) error {
+	if x.engine.upgrading.Load() && !x.epochs.enabled() {
+		return nil
+	}
+	grouping := newGrouping(t)
+	groups := grouping.groups(x.engine.epochsDeferred.Load())
+	var ports []*driver.Port
+	for _, c := range t.components {
+		plan := t.whole.byRef[c.ref]
+		if grouping.has(plan) && reports(plan) {
+			ports = append(ports, c.epochs)
+		}
+		for i, in := range c.inputs {
+			outside := !grouping.has(plan) && grouping.awaited(c.plan.Inputs[i].Relay.Ref.Name)
+			for _, s := range *in.subscriptions.Load() {
+				s.SetOutside(outside)
+			}
+		}
+	}
+	if err := x.coordinate(groups); err != nil {
+		return err
+	}
+	x.epochs.Configure(groups, ports)
+	x.epochs.model.Store(uint64(max(t.domain.Model, 1)))
+
+	previous, home := x.epochs.following, t.domain.Shard(0)
+	if len(ports) > 0 && (previous == nil || x.epochs.followed != home.OwnerEpoch) {
+		x.epochs.following, x.epochs.followed = x.newTaskGroup(x.tasks.ctx), home.OwnerEpoch
+		if previous != nil {
+			previous.stop()
+		}
+		x.epochs.following.spawn(func(ctx context.Context) { x.followEpochs(ctx, home.Owner()) })
+	}
+	return nil
+}
+
+// coordinate runs the coordinators of the groups, if this is shard 0.
+func (x *execution) coordinate(groups []*epoch.Group) error {
+	if service := x.epochs.service.Load(); service != nil {
+		service.Configure(groups)
+		return nil
+	}
+	if x.shard.Shard != 0 || len(groups) == 0 {
+		return nil
+	}
+	records, writer, err := x.engine.loadEpochRecords(x.built)
+	if err != nil {
+		return err
+	}
+	service := driver.NewService(records, func(records map[string]epoch.Record, durable func()) {
+		writer.store(x, records, durable)
+	})
+	service.Configure(groups)
+	x.tasks.spawn(service.Run)
+	x.epochs.service.Store(service)
+	return nil
+}
+
+// tickEpochs also starts the epochs of a running graph at the end of a rolling upgrade.
+func (x *execution) tickEpochs() {
+	x.epochs.Tick()
+	if x.epochs.enabled() || x.engine.upgrading.Load() {
+		return
+	}
+	x.epochs.upgrade.Do(func() {
+		x.tasks.spawn(func(ctx context.Context) {
+			// A teardown holds the lock while it waits for this goroutine.
+			if !poll(ctx, x.changing.TryLock) {
+				return
+			}
+			defer x.changing.Unlock()
+			var err error
+			_ = x.exec.Exclusive(ctx, func() { err = x.configureEpochs(x.current()) }) // fails only at the end
+			if err != nil {
+				x.stateFailed(err)
+			}
+		})
+	})
+}
+
+// followEpochs keeps the shard connected to the coordinators on a node until ctx ends.
+func (x *execution) followEpochs(ctx context.Context, node ident.Node) {
+	e, q := x.engine, epochsRequest{Run: runOf(x.built), Shard: x.shard.Shard}
+	request, _ := json.Marshal(q) // it has only plain values
+	refresh := func() { x.refreshProgress(ctx) }
+	if service := x.epochs.service.Load(); service != nil {
+		x.epochs.Follow(ctx, service.Connect(0), refresh)
+		return
+	}
+	retry := osclock.Backoff{Min: time.Millisecond, Max: maxRedial}
+	for osclock.Wait(ctx, retry.Next()) == nil {
+		if node == e.config.Node {
+			if session := e.connectEpochs(q, node); session != nil {
+				x.epochs.Follow(ctx, session, refresh)
+			}
+		} else if stream, err := remote.Open(ctx, e.config.Network, node, epochsOperation, request); err == nil {
+			x.epochs.FollowStream(ctx, stream, refresh)
+		}
+	}
+}
+
+// coordinating returns the execution of shard 0 in a run, or nil if this node has none.
+func (e *Engine) coordinating(r run) *execution {
+	for _, x := range e.executionsIn(r) {
+		if x.shard.Shard == 0 {
+			return x
+		}
+	}
+	return nil
+}
+
+// connectEpochs begins a session for the owner of a shard. It returns nil if that is not possible yet.
+func (e *Engine) connectEpochs(q epochsRequest, from ident.Node) *driver.Session {
+	x := e.coordinating(q.Run)
+	if x == nil || x.epochs.service.Load() == nil || !x.current().ownedBy(q.Shard, from) {
+		return nil
+	}
+	return x.epochs.service.Load().Connect(q.Shard)
+}
+
+func (e *Engine) serveEpochs(ctx context.Context, from peer.Caller, stream peer.Stream) {
+	var q epochsRequest
+	request, err := remote.ReadRequest(stream)
+	if err != nil || json.Unmarshal(request, &q) != nil {
+		return
+	}
+	session := e.connectEpochs(q, from.Node)
+	if session == nil {
+		remote.Reject(stream, errNotRunning(q.Run.Domain))
+		return
+	}
+	defer context.AfterFunc(ctx, func() { _ = stream.Close() })()
+	_ = remote.Accept(stream) // a broken stream ends the session
+	session.Serve(stream)
+}
+
+// activity is that of the topology, and of the epochs that must still publish its changes. An update that
+// arrives between the probes may have given work to an operator that was probed before.
+func (x *execution) activity(t *topology) runtime.Activity {
+	before := x.epochs.Activity()
+	a := t.activity()
+	after := x.epochs.Activity()
+	moving := before.Moving || after.Moving || before.Updates != after.Updates
+	return a | runtime.Moving.If(moving) | runtime.Busy.If(moving || before.Busy || after.Busy)
+}
+
+// closeEpochs publishes what the groups in scope have read, if they can, so that readers and sinks have it
+// before the change.
+func (p *pause) closeEpochs(ctx context.Context) {
+	var names []ident.Name
+	for ref := range p.scope {
+		names = append(names, ref.Name)
+	}
+	if len(names) == 0 {
+		return
+	}
+	wait := closeEpochWait
+	if deadline, ok := ctx.Deadline(); ok { // most of the time is for the drain
+		wait = min(wait, time.Duration(deadline.UnixNano()-osclock.UTC().NS())/4)
+	}
+	ctx, cancel := osclock.WithTimeout(ctx, wait)
+	defer cancel()
+	for _, change := range p.changes {
+		poll(ctx, change.x.epochs.Flush(names...))
+	}
+}

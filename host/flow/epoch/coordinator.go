@@ -1,0 +1,407 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package epoch
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+)
+
+// Coordinator decides when the epochs of one group open, close and are published. It is a pure state
+// machine, and not safe for concurrent use. Its driver calls Step after any other method that changes it.
+//
+// Until the record of an epoch is being written, the coordinator may return to Open with the same number,
+// because no reader can have seen that epoch. This is its only means of recovery.
+type Coordinator struct {
+	group  *Group
+	shards []ident.Shard
+	// levels has the shards that have operators of each level.
+	levels map[int][]ident.Shard
+
+	state     State
+	summaries map[ident.Shard]Summary // of the connected shards
+	loading   map[ident.Name]Delay    // is replaced, never modified
+	// changed is set when the shards need a new Update. active and delay are those of the last one.
+	changed, active bool
+	delay           Delay
+
+	// writing has the records that are being stored, and is nil otherwise. publishing is set if they
+	// publish the epoch.
+	writing    map[ident.Name]Record
+	publishing bool
+	pins       map[ident.Name][]Number
+
+	// reopen is set if the answers so far are void.
+	reopen bool
+	// pending is set from the time pendingAt, at which the epoch first had something to publish.
+	pending, urgent bool
+	pendingAt       vtime.Mono
+	// rows is the last sum of Summary.Rows, which changed at rowsAt.
+	rows                              int64
+	rowsAt, openedAt, shutAt, drainAt vtime.Mono
+	// disturbed is set if a fault has prolonged the close, which then says nothing about the next one.
+	disturbed bool
+	pace      pace
+}
+
+// Actions is what the driver has to do after a Step.
+type Actions struct {
+	// Broadcast asks for the result of Update to be sent to all shards of the group.
+	Broadcast bool
+	// Store, if not nil, must be written atomically. The driver calls Stored when that is durable.
+	Store map[ident.Name]Record
+	// Wait, if positive, is the time after which Step must be called even if nothing has happened.
+	Wait time.Duration
+}
+
+// NewCoordinator returns a coordinator that continues from durable records. Its rounds follow round, and
+// must differ from those of its predecessors.
+func NewCoordinator(g *Group, records map[ident.Name]Record, round uint64) *Coordinator {
+	c := &Coordinator{
+		group: g, levels: make(map[int][]ident.Shard), summaries: make(map[ident.Shard]Summary),
+		pins: make(map[ident.Name][]Number), reopen: true,
+		state: State{Round: round, Epoch: 1, Views: make(map[ident.Name]View)},
+	}
+	for name, op := range g.Operators {
+		c.shards = union(c.shards, op.Shards)
+		c.levels[op.Level] = union(c.levels[op.Level], op.Shards)
+		if op.Table != "" {
+			c.state.Views[name] = c.view(name, records[name])
+			c.state.Epoch = max(c.state.Epoch, records[name].Published+1)
+		}
+	}
+	return c
+}
+
+// union returns the distinct elements of two lists in ascending order.
+func union[E ident.Shard | Number](a, b []E) []E {
+	all := slices.Concat(a, b)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// Shards returns the shards that have members. The caller must not change the result.
+func (c *Coordinator) Shards() []ident.Shard { return c.shards }
+
+// Receive records the newest summary of a shard.
+func (c *Coordinator) Receive(shard ident.Shard, s Summary) {
+	if old, connected := c.summaries[shard]; !connected || old.Incarnation != s.Incarnation {
+		c.reopen = true
+	}
+	c.summaries[shard] = s
+}
+
+// Disconnect voids the summaries of a shard.
+func (c *Coordinator) Disconnect(shard ident.Shard) { delete(c.summaries, shard) }
+
+// Hurry notes that a client waits for the open epoch.
+func (c *Coordinator) Hurry() { c.urgent = true }
+
+// SetPins replaces the epochs at which statements read a table, and takes ownership of them. A new one
+// must be the published epoch. The shards keep that anyway, so they learn of pins with the next record.
+func (c *Coordinator) SetPins(table ident.Name, pins []Number) {
+	c.pins[table] = pins
+	if c.state.Phase == Unknown { // the state has not been shared yet
+		c.state.Views[table] = c.view(table, c.record(table))
+	}
+}
+
+func (c *Coordinator) record(table ident.Name) Record {
+	v := c.state.Views[table]
+	return Record{Published: v.Published, Pass: v.Pass, Loading: v.Loading}
+}
+
+func (c *Coordinator) view(table ident.Name, r Record) View {
+	pinned := union(c.pins[table], []Number{0, r.Pass, r.Published})[1:]
+	return View{Published: r.Published, Pass: r.Pass, Loading: r.Loading, Pinned: pinned}
+}
+
+// Update returns what the shards must know.
+func (c *Coordinator) Update(now vtime.Mono) Update {
+	u := Update{Group: c.group.ID, State: new(c.state), Active: c.active, Delay: c.delay, Loading: c.loading}
+	if c.pending {
+		u.Age = now.Sub(c.pendingAt)
+	}
+	return u
+}
+
+// Step advances as far as the summaries allow.
+func (c *Coordinator) Step(now vtime.Mono) (a Actions) {
+	if !c.publishing {
+		c.recover(now)
+		switch c.state.Phase {
+		case Open:
+			a.Wait = c.stepOpen(now)
+		case Shut:
+			c.stepShut(now)
+		case Drain:
+			c.stepDrain()
+		}
+	}
+	if c.writing == nil {
+		c.publishing = c.state.Phase == Drain && c.done() && c.nextLevel() == 0
+		c.writing = c.nextRecords()
+		a.Store = c.writing
+	}
+	if c.publishing && c.writing == nil { // all views are loading
+		c.Stored(now)
+	}
+
+	active, delay := c.pending || c.writing != nil, c.findDelay()
+	c.disturbed = c.disturbed || delay.Blocked
+	a.Broadcast = c.changed || active != c.active || delay != c.delay
+	c.changed, c.active, c.delay = false, active, delay
+	return a
+}
+
+// recover opens the epoch again if a member has restarted, or has state of a later epoch.
+func (c *Coordinator) recover(now vtime.Mono) {
+	for _, s := range c.summaries {
+		if s.Newest > c.state.Epoch {
+			c.state.Epoch = s.Newest
+			c.reopen = true
+		}
+	}
+	if c.reopen {
+		c.reopen = false
+		c.open(now)
+		c.setPending(now)
+	}
+}
+
+func (c *Coordinator) beginRound(phase Phase) {
+	c.state.Round++
+	c.state.Phase = phase
+	c.changed = true
+}
+
+func (c *Coordinator) open(now vtime.Mono) {
+	c.beginRound(Open)
+	c.state.Cut, c.state.Level, c.state.Time = nil, 0, 0
+	c.openedAt = now
+}
+
+func (c *Coordinator) setPending(now vtime.Mono) {
+	if !c.pending {
+		c.pending = true
+		c.pendingAt, c.rowsAt = now, now
+	}
+}
+
+// answers yields the summaries of the current round, in the order of their shards.
+func (c *Coordinator) answers(yield func(Summary) bool) {
+	for _, shard := range c.shards {
+		if s := c.summaries[shard]; s.Round == c.state.Round && !yield(s) {
+			return
+		}
+	}
+}
+
+// done reports whether all shards that the round concerns have finished it.
+func (c *Coordinator) done() bool {
+	shards := c.shards
+	if c.state.Phase == Drain {
+		shards = c.levels[c.state.Level]
+	}
+	return !slices.ContainsFunc(shards, func(shard ident.Shard) bool {
+		s := c.summaries[shard]
+		return s.Round != c.state.Round || !s.Done
+	})
+}
+
+// stepOpen shuts the gates if the epoch is due. Otherwise it returns the time until then, or 0 if that
+// depends on a summary.
+func (c *Coordinator) stepOpen(now vtime.Mono) (wait time.Duration) {
+	var all Summary
+	for s := range c.answers {
+		if s.Pending {
+			c.setPending(now)
+		}
+		c.urgent = c.urgent || s.Urgent
+		all.Backlog = all.Backlog || s.Backlog
+		all.Polling = all.Polling || s.Polling || c.loadingChanged(s)
+		all.Flush = all.Flush || s.Flush
+		all.Rows += s.Rows
+		all.Marked += s.Marked
+	}
+	if all.Rows != c.rows {
+		c.rows, c.rowsAt = all.Rows, now
+	}
+	switch {
+	case !c.done(): // every gate gets its turn, or a busy one could starve the others
+		return 0
+	case !c.pending && !all.Polling:
+		return 0
+	case all.Flush:
+	case c.group.Deferred && !c.urgent:
+		return 0
+	case !c.pending:
+		wait = loadingPoll - now.Sub(c.openedAt)
+	case all.Backlog && c.urgent:
+		wait = minOpen - now.Sub(c.pendingAt)
+	case all.Backlog:
+		wait = min(c.pace.openFor(all.Marked)-now.Sub(c.pendingAt), maxSilence-now.Sub(c.rowsAt))
+	}
+	if wait > 0 {
+		return wait
+	}
+	c.setPending(now)
+	c.beginRound(Shut)
+	c.shutAt, c.disturbed = now, false
+	return 0
+}
+
+// loadingChanged reports whether a gate has begun to load, or has failed while it loads.
+func (c *Coordinator) loadingChanged(s Summary) bool {
+	for name, cause := range s.Loading {
+		if old, ok := c.loading[name]; !ok || cause.Blocked && !old.Blocked {
+			return true
+		}
+	}
+	return false
+}
+
+// stepShut begins the drain once the gates have stopped at the same positions.
+func (c *Coordinator) stepShut(now vtime.Mono) {
+	if !c.done() {
+		return
+	}
+	// A gate that is done has reached the last cut, as far as that concerns it. It may have gone beyond,
+	// to the end of a transaction, and then the others must follow.
+	furthest := Cut{}
+	furthest.Extend(c.state.Cut)
+	for s := range c.answers {
+		furthest.Extend(s.Cut)
+	}
+	if !maps.Equal(furthest, c.state.Cut) {
+		c.state.Cut = furthest
+		c.beginRound(Shut)
+		return
+	}
+
+	c.state.Time = c.summaries[c.shards[0]].Time
+	for s := range c.answers {
+		c.state.Time = max(c.state.Time, s.Time)
+	}
+	c.loading, c.state.Loading = nil, nil
+	c.addLoading()
+	c.state.Level = c.nextLevel()
+	c.beginRound(Drain)
+	c.drainAt = now
+}
+
+func (c *Coordinator) stepDrain() {
+	if !c.done() {
+		return
+	}
+	c.addLoading()
+	if level := c.nextLevel(); level != 0 {
+		c.state.Level = level
+		c.beginRound(Drain)
+	}
+}
+
+// nextLevel returns the level to drain after the current one, or 0 if there is none.
+func (c *Coordinator) nextLevel() (next int) {
+	for level := range c.levels {
+		if level > c.state.Level && (next == 0 || level < next) {
+			next = level
+		}
+	}
+	return next
+}
+
+// addLoading omits from the epoch all that is downstream of the members that are loading.
+func (c *Coordinator) addLoading() {
+	for s := range c.answers {
+		if len(s.Loading) == 0 {
+			continue
+		}
+		causes, omitted := make(map[ident.Name]Delay), make(map[ident.Name]bool)
+		maps.Copy(causes, c.loading)
+		maps.Copy(omitted, c.state.Loading)
+		var spread func(ident.Name, Delay)
+		spread = func(name ident.Name, cause Delay) {
+			if omitted[name] && causes[name].Or(cause) == causes[name] {
+				return
+			}
+			omitted[name], causes[name] = true, cause
+			for _, readers := range c.group.Operators[name].Next {
+				for _, next := range readers {
+					spread(next, cause)
+				}
+			}
+		}
+		for _, name := range slices.Sorted(maps.Keys(s.Loading)) {
+			spread(name, s.Loading[name])
+		}
+		c.loading, c.state.Loading = causes, omitted
+	}
+}
+
+// nextRecords returns the records that must change, or nil.
+func (c *Coordinator) nextRecords() (changed map[ident.Name]Record) {
+	for table := range c.state.Views {
+		r := c.record(table)
+		if c.publishing {
+			r.Loading = c.state.Loading[table]
+		}
+		if c.publishing && !r.Loading {
+			r.Published = c.state.Epoch
+		}
+		if r.Pass != r.Published && c.passed(table, r.Pass) {
+			r.Pass = r.Published
+		}
+		if r != c.record(table) {
+			if changed == nil {
+				changed = make(map[ident.Name]Record)
+			}
+			changed[table] = r
+		}
+	}
+	return changed
+}
+
+// passed reports whether all units of a table have finished a pass.
+func (c *Coordinator) passed(table ident.Name, pass Number) bool {
+	return !slices.ContainsFunc(c.group.Operators[table].Shards, func(shard ident.Shard) bool {
+		return c.summaries[shard].Passed[table] < pass
+	})
+}
+
+// Stored reports that the last Actions.Store is durable.
+func (c *Coordinator) Stored(now vtime.Mono) {
+	c.state.Views = maps.Clone(c.state.Views)
+	for table, r := range c.writing {
+		c.state.Views[table] = c.view(table, r)
+	}
+	c.writing = nil
+	c.changed = true
+	if !c.publishing {
+		return
+	}
+	if !c.disturbed {
+		c.pace = pace{closing: now.Sub(c.shutAt), draining: now.Sub(c.drainAt)}
+	}
+	c.publishing, c.pending, c.urgent = false, false, false
+	c.state.Epoch++
+	c.open(now)
+}
+
+// findDelay returns what keeps the epoch from being published.
+func (c *Coordinator) findDelay() (d Delay) {
+	for _, shard := range c.shards {
+		if _, connected := c.summaries[shard]; !connected {
+			d = d.Or(Delay{Reason: "shard " + strconv.Itoa(int(shard)) + " is not connected"})
+		}
+	}
+	for s := range c.answers {
+		d = d.Or(s.Delay)
+	}
+	return d
+}

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package driver
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+// slowTicks is the number of calls of Shard.Tick after which a summary names the member that it waits for.
+const slowTicks = 3
+
+// member implements epoch.Member.
+type member struct {
+	port   *Port
+	wake   func()
+	report epoch.Report
+}
+
+// Report implements epoch.Member. Only what can change a decision of the coordinator is sent at once.
+func (m *member) Report(r epoch.Report) {
+	s := m.port.shard
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	g, old := m.port.group, m.report
+	if g == nil {
+		m.report = r
+		return
+	}
+	wasDone := g.unfinished == 0
+	if !m.finished() {
+		g.unfinished--
+	}
+	m.report = r
+	if !m.finished() {
+		g.unfinished++
+	}
+
+	send := wasDone != (g.unfinished == 0) || r.Passed != old.Passed || r.Newest > g.update.State.Epoch ||
+		r.Blocked != old.Blocked || r.Loading != old.Loading
+	if state := g.update.State; state.Phase == epoch.Open && r.Round == state.Round {
+		known := g.sent.Round == r.Round && (g.sent.Pending || g.sent.Polling && r.Loading)
+		send = send || r.Pending && !known || r.Backlog != old.Backlog || r.Urgent != old.Urgent ||
+			g.sent.Backlog && r.Marked > 2*g.sent.Marked
+	}
+	if send {
+		s.sendLocked(g)
+	}
+	g.stale = g.stale || r.Rows != old.Rows || r.Marked != old.Marked || r.Waiting != old.Waiting
+}
+
+// finished reports whether the round does not wait for the member.
+func (m *member) finished() bool {
+	state, level := m.port.group.update.State, m.port.Role().Level
+	current := m.report.Round == state.Round
+	switch state.Phase {
+	case epoch.Open:
+		return level != 0 || current
+	case epoch.Shut:
+		return level != 0 || current && m.report.Done
+	case epoch.Drain:
+		return level != state.Level || state.Loading[m.port.name] || current && m.report.Done
+	}
+	return true
+}
+
+func (m *member) delay(otherwise string) epoch.Delay {
+	reason := cmp.Or(m.report.Waiting, otherwise)
+	return epoch.Delay{Reason: m.port.operator.Load().Title + ": " + reason, Blocked: m.report.Blocked}
+}
+
+// summarize combines the reports of the members.
+func (g *localGroup) summarize() epoch.Summary {
+	state := g.update.State
+	s := epoch.Summary{
+		Group: g.ID, Incarnation: g.incarnation, Round: state.Round, Done: g.unfinished == 0, Time: g.time,
+		Flush: g.flush >= state.Epoch, Passed: make(map[ident.Name]epoch.Number),
+		Cut: epoch.Cut{}, Loading: make(map[ident.Name]epoch.Delay),
+	}
+	for m := range g.members {
+		r, name := &m.report, m.port.name
+		if m.port.operator.Load().Table != "" {
+			if least, ok := s.Passed[name]; !ok || r.Passed < least {
+				s.Passed[name] = r.Passed
+			}
+			s.Newest = max(s.Newest, r.Newest, r.Passed+1)
+		}
+		if !m.finished() && (r.Blocked && r.Round == state.Round || g.ticks >= slowTicks) {
+			s.Delay = s.Delay.Or(m.delay("it is busy"))
+		}
+		if r.Round == state.Round && !state.Loading[name] {
+			m.addTo(&s)
+		}
+	}
+	return s
+}
+
+// addTo adds a report of the current round to a summary.
+func (m *member) addTo(s *epoch.Summary) {
+	r := &m.report
+	s.Cut.Extend(r.Cut)
+	for relay, readers := range m.port.operator.Load().Next {
+		if r.Loading || slices.Contains(r.LoadingRelays, relay) {
+			for _, name := range readers {
+				s.Loading[name] = s.Loading[name].Or(m.delay("it is loading"))
+			}
+		}
+	}
+	if r.Loading {
+		s.Polling = s.Polling || r.Pending
+		return
+	}
+	s.Pending = s.Pending || r.Pending
+	s.Backlog = s.Backlog || r.Backlog
+	s.Urgent = s.Urgent || r.Urgent
+	s.Rows += r.Rows
+	s.Marked += r.Marked
+}

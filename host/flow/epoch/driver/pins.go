@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package driver
+
+import (
+	"context"
+	"errors"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+// ErrStopped means that the service has ended, or has replaced the session.
+var ErrStopped = errors.New("the coordinator of the epochs has stopped")
+
+// PinID identifies the pin of one statement. The reader chooses it at random, so that it can release a pin
+// whose answer was lost.
+type PinID uint64
+
+type pin struct {
+	snapshot epoch.Snapshot
+	expiry   osclock.Timer
+}
+
+// Pin returns the published epochs of some tables, and keeps them readable until Unpin or for epoch.MaxPin.
+// It waits while a table is loading and can finish. The caller must not change the result.
+func (s *Service) Pin(ctx context.Context, id PinID, tables []ident.Name) (epoch.Snapshot, error) {
+	for {
+		snapshot, changed, err := s.tryPin(id, tables)
+		if changed == nil {
+			return snapshot, err
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// tryPin returns a channel if the caller must wait for it and try again.
+func (s *Service) tryPin(id PinID, tables []ident.Name) (_ epoch.Snapshot, changed <-chan struct{}, _ error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stopped {
+		return nil, nil, ErrStopped
+	}
+	snapshot := epoch.Snapshot{}
+	for _, table := range tables {
+		g := s.byTable[table]
+		if g == nil && s.wanted != nil {
+			return nil, s.changed, nil
+		}
+		if g == nil {
+			continue
+		}
+		u := g.Update(osclock.Mono())
+		switch view := u.State.Views[table]; {
+		case readable(view):
+			snapshot[table] = view.Published
+		case delayOf(u, table).Blocked:
+		case view.Loading:
+			return nil, s.changed, nil
+		default:
+			g.Hurry()
+			s.stepLocked(g)
+			return nil, s.changed, nil
+		}
+	}
+	s.unpinLocked(id)
+	s.pins[id] = &pin{snapshot: snapshot, expiry: osclock.AfterFunc(epoch.MaxPin, func() { s.Unpin(id) })}
+	for _, table := range tables {
+		s.updatePinsLocked(table)
+	}
+	return snapshot, nil, nil
+}
+
+// Unpin releases a pin, if it exists.
+func (s *Service) Unpin(id PinID) {
+	s.locked(func() { s.unpinLocked(id) })
+}
+
+func (s *Service) unpinLocked(id PinID) {
+	p := s.pins[id]
+	if p == nil {
+		return
+	}
+	p.expiry.Stop()
+	delete(s.pins, id)
+	for table := range p.snapshot {
+		s.updatePinsLocked(table)
+	}
+}
+
+// updatePinsLocked tells the coordinator of a table which of its epochs are being read. A statement does
+// not survive the rename of its table.
+func (s *Service) updatePinsLocked(table ident.Name) {
+	g := s.byTable[table]
+	if g == nil {
+		return
+	}
+	var pinned []epoch.Number
+	for _, p := range s.pins {
+		if number, ok := p.snapshot[table]; ok {
+			pinned = append(pinned, number)
+		}
+	}
+	g.SetPins(table, pinned)
+}

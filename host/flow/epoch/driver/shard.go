@@ -1,0 +1,305 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package driver runs the protocol of package epoch. Each shard of a domain has a Shard, which connects its
+// operators to their groups. One of them also has the Service, which runs the coordinators of all groups
+// and stores their records. A Session joins the two, in one process or over a stream.
+//
+// Both sides keep only their newest message for each group, so a slow connection needs no queue, and an
+// idle group causes no work.
+package driver
+
+import (
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+)
+
+// Shard has the members of all groups in one execution. It is safe for concurrent use.
+type Shard struct {
+	now  func() int64  // the domain time
+	wake chan struct{} // there are summaries to send
+
+	// mu also guards the groups, ports and members. Members are woken without it.
+	mu           sync.Mutex
+	groups       map[epoch.GroupID]*localGroup
+	byOperator   map[ident.Name]*localGroup
+	unsent       map[*localGroup]bool
+	incarnations uint64
+	// updates counts those received. disconnected is set between two sessions.
+	updates      uint64
+	disconnected bool
+}
+
+// localGroup is the part of a group in one shard.
+type localGroup struct {
+	*epoch.Group
+	incarnation uint64
+	ports       []*Port
+
+	update   epoch.Update // its State is never nil
+	updateAt vtime.Mono
+	// time is the domain time of the epoch that is closing, or of the last one.
+	time int64
+	// unfinished counts the members that have yet to finish the round.
+	unfinished int
+	// flush is the last epoch that must close at once.
+	flush epoch.Number
+
+	sent epoch.Summary
+	// stale is set if a report has changed in a way that can wait for Tick. ticks counts those in the round.
+	stale bool
+	ticks int
+}
+
+// NewShard returns a shard without groups. now reads the domain time, and must not block.
+func NewShard(now func() int64) *Shard {
+	return &Shard{now: now, wake: make(chan struct{}, 1), unsent: make(map[*localGroup]bool)}
+}
+
+// Port implements epoch.Port.
+type Port struct {
+	shard *Shard
+	name  ident.Name
+	state atomic.Pointer[epoch.State]
+	// operator is never nil. It is zero outside a group.
+	operator atomic.Pointer[epoch.Operator]
+
+	group   *localGroup // nil outside a group
+	members []*member
+}
+
+// NewPort returns the port for a subtask of an operator. It is in no group until Configure.
+func (s *Shard) NewPort(operator ident.Name) *Port {
+	p := &Port{shard: s, name: operator}
+	p.operator.Store(&epoch.Operator{})
+	return p
+}
+
+// State implements epoch.Port.
+func (p *Port) State() *epoch.State { return p.state.Load() }
+
+// Role implements epoch.Port.
+func (p *Port) Role() epoch.Role { return p.operator.Load().Role }
+
+// Join implements epoch.Port.
+func (p *Port) Join(wake func()) epoch.Member {
+	p.shard.mu.Lock()
+	defer p.shard.mu.Unlock()
+	m := &member{port: p, wake: wake}
+	p.members = append(p.members, m)
+	return m
+}
+
+// Time implements epoch.Port. The time of an epoch is read under the same lock, so no step of the epoch
+// has seen a later one.
+func (p *Port) Time(now int64) int64 {
+	p.shard.mu.Lock()
+	defer p.shard.mu.Unlock()
+	switch g := p.group; {
+	case g == nil:
+		return now
+	case g.update.State.Phase >= epoch.Shut:
+		return g.time
+	default:
+		return max(now, g.time)
+	}
+}
+
+// Configure sets the groups and their local ports. A group continues undisturbed if it has the same ID
+// and ports as before. The members of the others wait for their coordinator.
+func (s *Shard) Configure(groups []*epoch.Group, ports []*Port) {
+	groupOf := make(map[ident.Name]*epoch.Group)
+	for _, g := range groups {
+		for name := range g.Operators {
+			groupOf[name] = g
+		}
+	}
+	portsOf := make(map[*epoch.Group][]*Port)
+	for _, p := range ports {
+		portsOf[groupOf[p.name]] = append(portsOf[groupOf[p.name]], p)
+	}
+
+	var woken []*member
+	defer func() { wakeAll(woken) }()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	previous := s.groups
+	s.groups, s.byOperator = make(map[epoch.GroupID]*localGroup), make(map[ident.Name]*localGroup)
+	for group, ports := range portsOf {
+		g := previous[group.ID]
+		if g == nil || !slices.Equal(g.ports, ports) {
+			g = s.newGroupLocked(group, ports)
+			woken = slices.AppendSeq(woken, g.members)
+		}
+		s.groups[g.ID] = g
+		for name := range g.Operators {
+			s.byOperator[name] = g
+		}
+	}
+	for id, g := range previous {
+		if s.groups[id] == g {
+			continue
+		}
+		delete(s.unsent, g)
+		for _, p := range g.ports {
+			if p.group == g { // it has joined no other
+				p.group = nil
+				p.state.Store(nil)
+				p.operator.Store(&epoch.Operator{})
+				woken = append(woken, p.members...)
+			}
+		}
+	}
+}
+
+func (s *Shard) newGroupLocked(group *epoch.Group, ports []*Port) *localGroup {
+	s.incarnations++
+	g := &localGroup{
+		Group: group, incarnation: s.incarnations, ports: ports, time: math.MinInt64,
+		update:   epoch.Update{State: &epoch.State{Views: make(map[ident.Name]epoch.View)}, Active: true},
+		updateAt: osclock.Mono(),
+	}
+	for _, p := range ports {
+		state := new(epoch.State)
+		if old := p.State(); old != nil { // running statements go on reading
+			state.Epoch, state.Views = old.Epoch, old.Views
+			g.update.State.Views[p.name] = old.Views[p.name]
+		}
+		p.group = g
+		p.operator.Store(new(group.Operators[p.name]))
+		p.state.Store(state)
+	}
+	s.sendLocked(g)
+	return g
+}
+
+func (g *localGroup) members(yield func(*member) bool) {
+	for _, p := range g.ports {
+		for _, m := range p.members {
+			if !yield(m) {
+				return
+			}
+		}
+	}
+}
+
+func wakeAll(members []*member) {
+	for _, m := range members {
+		m.wake()
+	}
+}
+
+func signal(wake chan<- struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
+}
+
+func (s *Shard) sendLocked(g *localGroup) {
+	s.unsent[g] = true
+	signal(s.wake)
+}
+
+// setConnected marks the start or end of a session. A new session knows no summary.
+func (s *Shard) setConnected(connected bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.disconnected = !connected
+	for _, g := range s.groups {
+		if !g.update.Active {
+			g.updateAt = osclock.Mono()
+		}
+		s.sendLocked(g)
+	}
+}
+
+// take returns the summaries that have changed.
+func (s *Shard) take() (all []epoch.Summary) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for g := range s.unsent {
+		g.sent, g.stale = g.summarize(), false
+		all = append(all, g.sent)
+	}
+	clear(s.unsent)
+	return all
+}
+
+// needsProgress reports whether an update begins a drain that may depend on watermarks.
+func (s *Shard) needsProgress(u epoch.Update) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	g := s.groups[u.Group]
+	if g == nil || u.State == nil || u.State.Phase != epoch.Drain || u.State.Round == g.update.State.Round {
+		return false
+	}
+	return slices.ContainsFunc(g.ports, func(p *Port) bool {
+		return p.Role().EventTime && p.Role().Level == u.State.Level
+	})
+}
+
+// receive adopts an update, and wakes the members that it concerns.
+func (s *Shard) receive(u epoch.Update) {
+	var woken []*member
+	defer func() { wakeAll(woken) }()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	g := s.groups[u.Group]
+	if g == nil || u.State == nil {
+		return
+	}
+	old, state := g.update.State, u.State
+	g.update, g.updateAt = u, osclock.Mono()
+	s.updates++
+	newRound := state.Round != old.Round
+	switch {
+	case state.Phase == epoch.Shut && newRound:
+		g.time = max(g.time, s.now())
+	case state.Phase == epoch.Drain:
+		g.time = max(g.time, state.Time)
+	}
+
+	g.unfinished = 0
+	for m := range g.members {
+		p := m.port
+		p.state.Store(state)
+		unfinished := !m.finished()
+		if unfinished {
+			g.unfinished++
+		}
+		// An operator with rows may be delaying their commit, which the gates now wait for.
+		holdsRows := state.Phase == epoch.Shut && m.report.Rows > 0
+		resumes := state.Phase == epoch.Open || old.Phase == epoch.Unknown
+		if newRound && (unfinished || holdsRows || resumes) || state.Views[p.name].Pass != old.Views[p.name].Pass {
+			woken = append(woken, m)
+		}
+	}
+	if newRound {
+		g.ticks = 0
+	}
+	if newRound && g.unfinished == 0 {
+		s.sendLocked(g)
+	}
+}
+
+// Tick must be called about every 100 ms. It sends the counters and delays that are not worth a message
+// of their own.
+func (s *Shard) Tick() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, g := range s.groups {
+		if g.unfinished > 0 {
+			g.ticks++
+		}
+		if g.stale || g.unfinished > 0 && g.ticks == slowTicks {
+			s.sendLocked(g)
+		}
+	}
+}

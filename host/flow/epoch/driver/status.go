@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package driver
+
+import (
+	"time"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+// slowEpoch is the age from which a status always says what the epoch waits for.
+const slowEpoch = time.Second
+
+// Status describes the epochs of a result table. ok is false if the shard has no part in its group.
+func (s *Shard) Status(table ident.Name) (status epoch.Status, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	g := s.byOperator[table]
+	if g == nil {
+		return status, false
+	}
+	u := g.update
+	view, delay := u.State.Views[table], delayOf(u, table)
+	status = epoch.Status{Epoch: view.Published, Pass: view.Pass, Consistency: epoch.Transactional}
+	if u.Active || s.disconnected {
+		status.Age = u.Age + osclock.Mono().Sub(g.updateAt)
+	}
+	switch {
+	case status.Age < slowEpoch:
+	case s.disconnected || u.State.Phase == epoch.Unknown:
+		delay = epoch.Delay{Reason: "shard 0, which coordinates the epochs, is not connected", Blocked: true}
+	case u.State.Phase == epoch.Open:
+		delay = delay.Or(epoch.Delay{Reason: "its sources have a backlog"})
+	default:
+		delay = delay.Or(epoch.Delay{Reason: "the epoch is being stored"})
+	}
+	status.Detail, status.Blocked = delay.Reason, delay.Blocked
+
+	switch reason := g.Operators[table].Eventual; {
+	case !readable(view) && !delay.Blocked:
+		status.Consistency = epoch.Loading
+	case !readable(view):
+		status.Consistency, status.Reason = epoch.Eventual, "it cannot finish loading"
+	case reason != "":
+		status.Consistency, status.Reason = epoch.Eventual, reason
+	}
+	return status, true
+}
+
+func readable(v epoch.View) bool { return v.Published != 0 && !v.Loading }
+
+// delayOf returns why a table does not get its next epoch.
+func delayOf(u epoch.Update, table ident.Name) epoch.Delay { return u.Loading[table].Or(u.Delay) }
+
+// Activity describes the epochs and passes that a shard still expects.
+type Activity struct {
+	// Moving means that some need no acknowledgement of a sink. Busy also covers the others. Both ignore
+	// an epoch that a fault keeps from closing.
+	Moving, Busy bool
+	// Updates increases whenever members may have been given work.
+	Updates uint64
+}
+
+// Activity returns the activity of all groups. A member reports a row before it acknowledges the row, so
+// a caller that has found no row in flight beforehand misses no change.
+func (s *Shard) Activity() (a Activity) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	a.Updates = s.updates
+	if s.disconnected {
+		return a
+	}
+	for _, g := range s.groups {
+		moving, passing := g.activity()
+		a.Moving = a.Moving || moving
+		a.Busy = a.Busy || moving || passing
+	}
+	return a
+}
+
+func (g *localGroup) activity() (moving, passing bool) {
+	state := g.update.State
+	moving = g.update.Active
+	for m := range g.members {
+		moving = moving || m.report.Round != state.Round || m.report.Pending && !state.Loading[m.port.name]
+	}
+	moving = moving && !g.update.Delay.Blocked
+	for table, passed := range g.summarize().Passed {
+		view := state.Views[table]
+		passing = passing || passed < view.Published
+		// The next pass starts at once, unless it waits for the units of another shard.
+		moving = moving || passed >= view.Pass && view.Pass < view.Published && len(g.Operators[table].Shards) == 1
+	}
+	return moving, passing
+}
+
+// Flush asks the groups of some operators, or all groups if there are none, to publish what they have
+// without regard to their pace. flushed reports whether they have done so, or cannot.
+func (s *Shard) Flush(operators ...ident.Name) (flushed func() bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	last := make(map[*localGroup]epoch.Number)
+	flush := func(g *localGroup) {
+		// The open epoch may already be closing without the newest rows.
+		last[g] = g.update.State.Epoch + 1
+		if g.flush != last[g] {
+			g.flush = last[g]
+			s.sendLocked(g)
+		}
+	}
+	for _, name := range operators {
+		if g := s.byOperator[name]; g != nil {
+			flush(g)
+		}
+	}
+	if len(operators) == 0 {
+		for _, g := range s.groups {
+			flush(g)
+		}
+	}
+	return func() bool {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for g, number := range last {
+			moving, _ := g.activity()
+			if moving && g.update.State.Epoch <= number && s.groups[g.ID] == g && !s.disconnected {
+				return false
+			}
+		}
+		return true
+	}
+}

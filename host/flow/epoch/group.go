@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package epoch
+
+import (
+	"time"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+// GroupID is a hash of a group's operators and their placement. Shards that have not installed the same
+// definitions disagree on it, and so ignore each other.
+type GroupID uint64
+
+// Group describes the operators that share epochs. It is immutable, and all shards derive the same one.
+type Group struct {
+	ID GroupID
+	// Operators has the gates and stateful operators.
+	Operators map[ident.Name]Operator
+	// Deferred means that nobody reads intermediate results, so that epochs close only on request.
+	Deferred bool
+}
+
+// Operator is a gate or a stateful operator of a group.
+type Operator struct {
+	Role
+	// Title names the operator to users.
+	Title string
+	// Shards lists those that run its subtasks.
+	Shards []ident.Shard
+	// Next lists the nearest stateful operators of the group behind each output relay.
+	Next map[ident.Name][]ident.Name
+	// Table identifies the state of a result table across renames, and is empty for other operators.
+	Table string
+	// Eventual is the reason why some input, here or upstream, has no gate. It is usually empty.
+	Eventual string
+}
+
+// Record is what is stored for a result table; see View.
+type Record struct {
+	Published, Pass Number
+	Loading         bool
+}
+
+// Delay says why something has not finished.
+type Delay struct {
+	Reason string `json:",omitempty"`
+	// Blocked means that Reason is a fault rather than work in progress.
+	Blocked bool `json:",omitempty"`
+}
+
+// Or returns the more telling of two delays.
+func (d Delay) Or(other Delay) Delay {
+	if d.Reason == "" || other.Blocked && !d.Blocked {
+		return other
+	}
+	return d
+}
+
+// Summary combines the reports of a group's members in one shard. It is sent between nodes.
+type Summary struct {
+	Group GroupID
+	// Incarnation changes when a member is replaced, which voids the earlier summaries.
+	Incarnation uint64
+	Round       uint64
+	// Done means that all members which the round concerns are done. During Open, those are the gates, and
+	// they are done once they have opened.
+	Done bool `json:",omitempty"`
+	// Pending and Backlog omit the gates that are loading. Polling means that one of those has new rows.
+	Pending, Backlog, Urgent, Polling bool `json:",omitempty"`
+	// Flush asks for pending changes to be published at once.
+	Flush        bool  `json:",omitempty"`
+	Rows, Marked int64 `json:",omitempty"`
+	// Time is the domain time at which the shard learned that the epoch closes.
+	Time int64 `json:",omitempty"`
+	// Cut has the furthest positions of the gates.
+	Cut Cut `json:",omitempty"`
+	// Loading has the nearest operators downstream of what is loading.
+	Loading map[ident.Name]Delay `json:",omitempty"`
+	// Delay explains why Done is false.
+	Delay Delay `json:",omitzero"`
+	// Passed has the least Report.Passed of each result table.
+	Passed map[ident.Name]Number `json:",omitempty"`
+	Newest Number                `json:",omitempty"`
+}
+
+// Update is what a coordinator sends to the shards of its group. It is sent between nodes.
+type Update struct {
+	Group GroupID
+	State *State
+	// Active means that the coordinator has changes to publish, or a pass to start.
+	Active bool `json:",omitempty"`
+	// Age is how long those changes had been waiting when the update was made, and Delay is why.
+	Age   time.Duration `json:",omitempty"`
+	Delay Delay         `json:",omitzero"`
+	// Loading has the cause for each operator in State.Loading.
+	Loading map[ident.Name]Delay `json:",omitempty"`
+}

@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stateful
+
+import (
+	"time"
+
+	"github.com/nervix-go/nervix/host/flow/ack"
+	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/flow/lanes"
+	"github.com/nervix-go/nervix/host/flow/origin"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+)
+
+// lagPoll is how often a unit checks whether the backlog of a source without a gate has ended.
+const lagPoll = 20 * time.Millisecond
+
+// epochStage is what the open epoch lets a unit do.
+type epochStage uint8
+
+const (
+	// ungrouped units emit their differences at once.
+	ungrouped epochStage = iota
+	// collecting units apply input and fire timers, and let their differences merge.
+	collecting
+	// draining units have all input of the epoch, and emit what they owe. Further input waits.
+	draining
+	// sealed units change nothing until they learn of an open epoch. That keeps a drained epoch immutable,
+	// and makes unit.epoch the epoch of every change.
+	sealed
+)
+
+// membership is a unit's part in the epochs of its group.
+type membership struct {
+	member epoch.Member // nil without runtime.Setup.Epochs
+	role   epoch.Role
+	stage  epochStage
+	// rows counts the input of the epoch, and changed is set if the unit has other news for it.
+	rows    int64
+	changed bool
+	// exhausted is set if the current Run has found no work.
+	exhausted bool
+	// drainedRound is the last round in which the unit was drained.
+	drainedRound uint64
+	backlog      bool // as last reported
+}
+
+// followEpoch reads the state of the group, which then stays the same for one Run.
+func (u *unit) followEpoch() {
+	g, port := &u.group, u.op.Epochs
+	if port == nil {
+		return
+	}
+	state := port.State()
+	if state == nil || u.epoch == nil || state.Epoch != u.epoch.Epoch {
+		g.rows, g.changed = 0, false
+	}
+	u.epoch = state
+	g.role, g.exhausted = port.Role(), false
+	switch {
+	case state == nil:
+		g.stage = ungrouped
+	case state.Phase == epoch.Unknown:
+		g.stage = sealed
+	case state.Phase != epoch.Drain || state.Level < g.role.Level || state.Loading[u.op.built.Ref.Name]:
+		g.stage = collecting
+	case state.Level == g.role.Level && state.Round != g.drainedRound:
+		g.stage = draining
+	default:
+		g.stage = sealed
+	}
+}
+
+// epochTime returns the domain time for the steps of a Run.
+func (u *unit) epochTime(now vtime.Logical) vtime.Logical {
+	if u.epoch == nil {
+		return now
+	}
+	return vtime.LogicalFromNS(u.op.Epochs.Time(now.NS()))
+}
+
+// timeStopped reports whether timers in domain time wait for the next epoch.
+func (u *unit) timeStopped() bool { return u.epoch != nil && u.epoch.Phase != epoch.Open }
+
+// reportEpoch tells the group how far the unit is. It must follow publish, and precede the acknowledgement of
+// the rows that it covers.
+func (u *unit) reportEpoch() {
+	g := &u.group
+	if u.epoch == nil {
+		return
+	}
+	s := u.read()
+	r := epoch.Report{Round: u.epoch.Round, Rows: g.rows, Pending: g.rows > 0 || g.changed || s.deferring}
+	if s.deferring {
+		r.Marked = u.changes.keys
+	}
+	r.Passed = u.epoch.Views[u.op.built.Ref.Name].Pass
+	g.backlog = g.role.Ungated && r.Pending && u.epoch.Phase == epoch.Open && u.op.config.Upstream.Lag() == origin.Behind
+	r.Backlog = g.backlog
+
+	if g.stage == draining {
+		r.Waiting, r.Blocked = u.undrained(s)
+		if r.Waiting == "" {
+			g.stage, g.drainedRound = sealed, r.Round
+		}
+	}
+	r.Done = g.stage == sealed && g.drainedRound == r.Round
+	if r.Done && s.waiting && u.spec.Awaits.Lookup {
+		r.Loading, r.Waiting = true, "its rows wait until the table of a lookup has loaded"
+	}
+	g.member.Report(r)
+}
+
+// undrained returns what keeps the unit from being drained, or "". blocked is set if that is a fault.
+func (u *unit) undrained(s status) (reason string, blocked bool) {
+	if !s.started {
+		return "its state is being restored", false
+	}
+	for _, p := range u.outbox.parcels {
+		if p.settled() || p.applied || !u.group.role.Feeds[p.target.relay(u.op.built).Ref.Name] {
+			continue
+		}
+		if p.attempts >= ack.BlockedAfter {
+			return "its results keep failing", true
+		}
+		reason = "its results are not applied yet"
+	}
+	switch {
+	case reason != "":
+		return reason, false
+	case !u.group.exhausted && u.stopped():
+		return "it is paused", u.op.throttled.Load() > 0
+	case !u.group.exhausted && s.full:
+		return "its results are not acknowledged", s.blocked != nil
+	case !u.group.exhausted || s.differing && len(u.group.role.Feeds) > 0:
+		return "it is emitting its results", false
+	case len(s.awaited) > 0:
+		return "it waits for earlier changes", false
+	case u.gathering.holding() || u.committing.holding() || u.pendingMarks > 0:
+		// Other steps need not be durable. They had no results for the group, and a restart repeats them.
+		return "its state is being stored", false
+	}
+	return "", false
+}
+
+// BlockApplied implements ack.ApplyOwner.
+func (p *parcel) BlockApplied(b *ack.Block) {
+	if b.Outlasts() && b.AllApplied() {
+		p.unit.post(func(*lanes.Lane) { p.applied = true })
+	}
+}
