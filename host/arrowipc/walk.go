@@ -124,6 +124,9 @@ func (c cover) isNull(i int) bool {
 
 // validDecimals reports whether each of n values fits the precision or is null. Arithmetic relies on that.
 func validDecimals(t *arrow.Decimal128Type, values []byte, n int, own, above cover) bool {
+	if decimal.AllFit(values[:n*decimal.Size], int(t.Precision)) {
+		return true
+	}
 	for i := range n {
 		if !decimal.Load(values[i*decimal.Size:]).Fits(int(t.Precision)) && !own.isNull(i) && !above.isNull(i) {
 			return false

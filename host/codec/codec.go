@@ -27,6 +27,10 @@ type Decoded struct {
 	Columns []arrow.Array
 	// Rows says which payload each message came from. It ascends as the given rows do; a payload that unfolds repeats.
 	Rows []int32
+	// Omitted counts the rows of a columnar payload that its source has filtered out. If there are any,
+	// Indexes has the index of each message among all rows of the payload.
+	Omitted int
+	Indexes []uint16
 	// Rejects are the payloads, and the elements of those that unfold, that gave no message because they do not fit, in the given order.
 	Rejects []Reject
 	// Nulled lists the values that became null under Options.NullInvalid, in the given order.

@@ -4,8 +4,12 @@ package expr
 
 import (
 	"bytes"
+	"math"
 	"slices"
 
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/nervix-go/nervix/host/expr/loop"
 	"github.com/nervix-go/nervix/host/kernel/bounds"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
@@ -25,6 +29,11 @@ func (p *Program) Reference() (_ Ref, ok bool) {
 		return r.ref, true
 	}
 	return Ref{}, false
+}
+
+// WidenedReference is like Reference, but the program may also convert the field to a wider type.
+func (p *Program) WidenedReference() (_ Ref, ok bool) {
+	return (&Program{root: unwidened(p.root)}).Reference()
 }
 
 // Bounds returns a condition that holds wherever the predicate p is true. It is made of the comparisons
@@ -66,16 +75,25 @@ func (m FieldMapping) boundsOf(n node) bounds.Condition {
 
 // comparisonBounds returns the range of `left op right` if that compares a field with a constant.
 func (m FieldMapping) comparisonBounds(left node, op cmpOp, right node) bounds.Condition {
-	operand, isField := left.(*reference)
+	source, isOrdinal := floatOfOrdinal(left)
+	operand, isField := unwidened(source).(*reference)
 	value, isConstant := right.(*constant)
-	if !isField || !isConstant || value.col.kind != operand.ref.Type.Scalar {
+	if !isField || !isConstant {
 		return bounds.Condition{}
 	}
 	field, ok := m(operand.ref)
 	if !ok {
 		return bounds.Condition{}
 	}
-	result := (&Program{root: value, typ: operand.ref.Type}).Eval(&Env{Rows: 1})
+	// The ordinal of a float has the key of the float, and a widened value keeps its key.
+	typ := operand.ref.Type
+	if value.col.kind != typ.Scalar {
+		if left == node(operand) {
+			return bounds.Condition{}
+		}
+		typ = types.Of(value.col.kind)
+	}
+	result := (&Program{root: value, typ: typ}).Eval(&Env{Rows: 1})
 	defer result.Array.Release()
 	key := bounds.KeyOf(result.Array, 0)
 	if key == nil {
@@ -96,7 +114,31 @@ func (m FieldMapping) comparisonBounds(left node, op cmpOp, right node) bounds.C
 	case opGE:
 		r.From = key
 	}
+	r.NaN = isOrdinal && (r.To == nil || loop.View[int64](value.col.fixed)[0] == math.MaxInt64)
 	return bounds.Condition{Range: &r}
+}
+
+// floatOfOrdinal returns the argument of sql_ordinal, or n itself if it is another node.
+func floatOfOrdinal(n node) (_ node, ok bool) {
+	if ordinal, ok := n.(*floatOrdinal); ok {
+		return ordinal.operand, true
+	}
+	return n, false
+}
+
+// unwidened removes the conversions that keep the bounds.Key of every value.
+func unwidened(n node) node {
+	switch n := n.(type) {
+	case *widenedDecimal:
+		return unwidened(n.a)
+	case *cast:
+		signed := arrow.IsSignedInteger
+		integers := n.from.Integer() && n.to.Integer() && signed(n.from.Arrow().ID()) && signed(n.to.Arrow().ID())
+		if (integers || n.from.Float() && n.to.Float()) && width(n.from) < width(n.to) {
+			return unwidened(n.a)
+		}
+	}
+	return n
 }
 
 // membership is a node for [NOT] IN.
@@ -106,10 +148,16 @@ type membership interface {
 }
 
 func (x *memberFixed[T]) elements() (_ node, list []column) {
-	if field, ok := x.a.(*reference); ok && !x.not {
-		for _, v := range x.list {
-			list = append(list, fixedConstant(field.ref.Type.Scalar, v))
-		}
+	field, ok := unwidened(x.a).(*reference)
+	if !ok || x.not {
+		return x.a, nil
+	}
+	kind := field.ref.Type.Scalar
+	if widened, ok := x.a.(*cast); ok {
+		kind = widened.to
+	}
+	for _, v := range x.list {
+		list = append(list, fixedConstant(kind, v))
 	}
 	return x.a, list
 }

@@ -47,6 +47,12 @@ func (x *cast) toDecimal(from, to types.Type) {
 		convertEach(x, decimal.View, decimal.View, func(v decimal.Value) (decimal.Value, bool) {
 			return v.Rescale(int(from.Scale), precision, scale)
 		})
+		if from.Scale == to.Scale {
+			x.fill = func(dst, src *column) (failed bool) {
+				copy(dst.fixed, src.fixed)
+				return !decimal.AllFit(src.fixed, precision)
+			}
+		}
 	case s == types.F32:
 		convertEach(x, loop.View[float32], decimal.View, func(f float32) (decimal.Value, bool) {
 			return decimal.FromFloat(float64(f), 32, precision, scale)

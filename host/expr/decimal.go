@@ -3,6 +3,8 @@
 package expr
 
 import (
+	"math/bits"
+
 	"github.com/nervix-go/nervix/host/expr/builtin"
 	"github.com/nervix-go/nervix/host/expr/loop"
 	"github.com/nervix-go/nervix/host/kernel/decimal"
@@ -33,11 +35,50 @@ func (f *frame) dividedByZero(row int) {
 	}
 }
 
+// The next three functions compute the leading rows that 64 bits suffice for, and return their number.
+// Their loops have no calls, so the operands stay in registers.
+
+//go:noinline
+func addSmall(out, a, b []decimal.Value, maskA, maskB int) int {
+	for i := range out {
+		v := a[i&maskA].Add(b[i&maskB])
+		if !v.IsInt64() {
+			return i
+		}
+		out[i] = v
+	}
+	return len(out)
+}
+
+//go:noinline
+func subtractSmall(out, a, b []decimal.Value, maskA, maskB int) int {
+	for i := range out {
+		v := a[i&maskA].Sub(b[i&maskB])
+		if !v.IsInt64() {
+			return i
+		}
+		out[i] = v
+	}
+	return len(out)
+}
+
+//go:noinline
+func multiplySmall(out, a, b []decimal.Value, maskA, maskB int) int {
+	for i := range out {
+		x, y := a[i&maskA], b[i&maskB]
+		if !x.IsInt64() || !y.IsInt64() {
+			return i
+		}
+		out[i] = decimal.Mul64(int64(x.Lo), int64(y.Lo))
+	}
+	return len(out)
+}
+
 func addDecimals(f *frame) {
 	a, maskA := decimalOperand(f.args[0].fixed)
 	b, maskB := decimalOperand(f.args[1].fixed)
 	out := decimal.View(f.out.fixed)
-	for i := range out {
+	for i := addSmall(out, a, b, maskA, maskB); i < len(out); i++ {
 		v := a[i&maskA].Add(b[i&maskB])
 		out[i] = v
 		if !v.IsInt64() && !v.Fits(decimal.MaxPrecision) {
@@ -50,7 +91,7 @@ func subtractDecimals(f *frame) {
 	a, maskA := decimalOperand(f.args[0].fixed)
 	b, maskB := decimalOperand(f.args[1].fixed)
 	out := decimal.View(f.out.fixed)
-	for i := range out {
+	for i := subtractSmall(out, a, b, maskA, maskB); i < len(out); i++ {
 		v := a[i&maskA].Sub(b[i&maskB])
 		out[i] = v
 		if !v.IsInt64() && !v.Fits(decimal.MaxPrecision) {
@@ -63,7 +104,7 @@ func multiplyDecimals(f *frame) {
 	a, maskA := decimalOperand(f.args[0].fixed)
 	b, maskB := decimalOperand(f.args[1].fixed)
 	out := decimal.View(f.out.fixed)
-	for i := range out {
+	for i := multiplySmall(out, a, b, maskA, maskB); i < len(out); i++ {
 		x, y := a[i&maskA], b[i&maskB]
 		if x.IsInt64() && y.IsInt64() {
 			out[i] = decimal.Mul64(int64(x.Lo), int64(y.Lo))
@@ -206,18 +247,29 @@ func sumDecimalLists(f *frame) {
 	}
 }
 
-// compareDecimals does not branch on the values.
+// compareDecimals does not branch on the values. Each order is the borrow of a subtraction, or its
+// complement: x <= y exactly if x - y - 1 borrows.
 func compareDecimals(dst []byte, op cmpOp, a, b []byte) {
-	// Bit 0 of holds is the result for equal values, bit 1 for a < b, and bit 2 for a > b.
-	holds := [...]byte{opEQ: 0b001, opNE: 0b110, opLT: 0b010, opLE: 0b011, opGT: 0b100, opGE: 0b101}[op]
+	left := decimal.View(a)
 	right, mask := decimalOperand(b)
-	clear(dst)
-	for i, x := range decimal.View(a) {
-		y := right[i&mask]
-		tied := loop.Bit(x.Hi == y.Hi)
-		less := loop.Bit(x.Hi < y.Hi) | tied&loop.Bit(x.Lo < y.Lo)
-		greater := loop.Bit(x.Hi > y.Hi) | tied&loop.Bit(x.Lo > y.Lo)
-		dst[i>>3] |= holds >> (less | greater<<1) & 1 << (i & 7)
+	orEqual, complement := loop.Bit(op == opLE || op == opGT), -loop.Bit(op == opNE || op == opGT || op == opGE)
+	for first := 0; first < len(left); first += 64 {
+		values, results := left[first:min(first+64, len(left))], uint64(0)
+		if op == opEQ || op == opNE {
+			for i, x := range values {
+				y := right[(first+i)&mask]
+				results |= loop.Bit((x.Lo^y.Lo)|uint64(x.Hi^y.Hi) == 0) << (i & 63)
+			}
+		} else {
+			for i, x := range values {
+				y := right[(first+i)&mask]
+				highX, highY := uint64(x.Hi)^1<<63, uint64(y.Hi)^1<<63
+				_, borrow := bits.Sub64(x.Lo, y.Lo, orEqual)
+				_, borrow = bits.Sub64(highX, highY, borrow)
+				results |= borrow << (i & 63)
+			}
+		}
+		putWord(dst, first/64, results^complement)
 	}
 }
 

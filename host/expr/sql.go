@@ -40,6 +40,10 @@ func (x *keyBucket) eval(r *run, sel []byte) column {
 		}
 		return out
 	}
+	if textual(value.kind) && !value.konst && value.valid == nil && seed.valid == nil {
+		textBuckets(buckets[:n], &value, seeds)
+		return out
+	}
 	var buf [8]byte
 	for row := range n {
 		var hash uint64
@@ -52,6 +56,14 @@ func (x *keyBucket) eval(r *run, sel []byte) column {
 		buckets[row] = hash % keyBuckets
 	}
 	return out
+}
+
+// textBuckets is key_bucket for text without nulls. seeds has one value, or one for each row.
+func textBuckets(buckets []uint64, value *column, seeds []uint64) {
+	mask, offsets, text := -int(loop.Bit(len(seeds) > 1)), value.offs[:len(buckets)+1], value.text
+	for row := range buckets {
+		buckets[row] = xxh3.HashSeed(text[offsets[row]:offsets[row+1]], seeds[row&mask]) % keyBuckets
+	}
 }
 
 // notNull is not_null.

@@ -26,7 +26,7 @@ func init() {
 		{"sql_remainder(a FLOAT, b LIKE a) LIKE a", map2(floatRemainder)},
 		{"sql_quotient(a FLOAT, b LIKE a) LIKE a", strict(floatQuotients)},
 
-		{"sql_ordinal(x FLOAT) I64", strict(floatOrdinals)},
+		{"sql_ordinal(x FLOAT) I64", func(s site) node { return &floatOrdinal{strict(floatOrdinals)(s), s.args[0]} }},
 		{"sql_less(a SCALAR, b LIKE a) BOOL", func(s site) node { return &compare{a: s.args[0], b: s.args[1], op: opLT} }},
 		{"sql_in(x SCALAR, element LIKE x, ...) BOOL", func(s site) node { return &equalsAny{s.args[0], s.args[1:]} }},
 		{"sql_concat(s STRING, ...) STRING", strict(concatStrictly)},
@@ -148,6 +148,12 @@ func floatQuotients(f *frame) {
 		}
 		f.store(&out)
 	}
+}
+
+// floatOrdinal is sql_ordinal. It has a type of its own, so that Bounds can find its operand.
+type floatOrdinal struct {
+	node
+	operand node
 }
 
 // floatOrdinals maps floats to integers in SQL's order: both zeros are equal, and so are all NaNs, which

@@ -19,6 +19,8 @@ func (i *Ingestor) Pushdown() (p arrowcodec.Pushdown) {
 	if !i.Codec.Columnar || slices.ContainsFunc(i.Routes, sendsErrors) {
 		return p
 	}
+	// A packed payload can exceed a written MAX, and would change the offset of most of its rows.
+	p.Packed = i.Mode.Auto && !i.Source.readsMetadata("offset")
 	for field, unread := range i.Decoding.Unread {
 		if unread {
 			p.Unread = append(p.Unread, field)
@@ -37,6 +39,15 @@ func (i *Ingestor) Pushdown() (p arrowcodec.Pushdown) {
 	}
 	p.Rows = bounds.And(i.Filter.Bounds(expr.InputFields), bounds.Or(routes...), i.ReaderBounds)
 	return p
+}
+
+func (s Source) readsMetadata(name ident.Name) bool {
+	for field, read := range s.MetadataRead {
+		if read && s.Metadata.Field(field).Name == name {
+			return true
+		}
+	}
+	return false
 }
 
 // ReaderBounds returns, for the ingestor of a table over finite input, a condition on its decoded rows

@@ -327,6 +327,9 @@ func toDecimals(c arrow.Array, to arrow.DataType, fail Fail) arrow.Array {
 	}
 	if from, ok := DecimalType(c.DataType()); ok {
 		values := decimal.Values(c.Data())
+		if int(from.Scale) == scale && decimal.AllFit(arrow.GetBytes(c.(*array.Decimal128).Values()), precision) {
+			return retype(c, to)
+		}
 		valueAt = func(row int) (decimal.Value, bool) { return values[row].Rescale(int(from.Scale), precision, scale) }
 	}
 	out, misfit := make([]decimal128.Num, c.Len()), "is not a number that fits "+t.String()

@@ -159,7 +159,7 @@ func (r *fileReader) bindTo(from candidate, want arrow.Field, stored arrowcodec.
 			from.name, rules.Name(field.Field.Type), convert.Name(want.Type), advice)
 	}
 	if !arrow.IsNested(field.Field.Type.ID()) {
-		c.scalars = newScalarReader(field.Field.Type, r.file.MetaData().Schema.Column(field.ColIndex).PhysicalType())
+		c.scalars = newScalarReader(field.Field.Type, r.file.MetaData().Schema.Column(field.ColIndex))
 	}
 	return c, nil
 }

@@ -29,7 +29,7 @@ import (
 
 const (
 	// A block is what is decoded at a time.
-	blockRows  = 8192
+	blockRows  = arrowcodec.MaxPackedRows
 	blockBytes = 4 << 20
 	// minColumnBuffer is the least that is read from a column at a time. Pages that exceed the buffer are
 	// read without it.
@@ -45,6 +45,10 @@ type fileReader struct {
 	arrow   *pqarrow.FileReader
 	columns []column         // by field of schema
 	wanted  bounds.Condition // row groups that cannot satisfy it are skipped
+	// reopening guards file while columns are decoded.
+	reopening sync.Mutex
+	// remote means that a read may wait for the network.
+	remote bool
 
 	group       int   // the row group that is being read, or -1
 	start, rows int64 // its first row in the file, and its length
@@ -63,7 +67,10 @@ type column struct {
 	verifiers []*chunkVerifier
 	// nullsInvalid makes a value that does not fit null, instead of failing its row.
 	nullsInvalid bool
-	// The current row group is read by scalars from chunk, or else by reader.
+	// unread means that the field may have any value.
+	unread bool
+	// The current row group is read by indexes, or by scalars from chunk, or else by reader.
+	indexes indexReader
 	scalars scalarReader
 	chunk   file.ColumnChunkReader
 	reader  *pqarrow.ColumnReader
@@ -72,10 +79,11 @@ type column struct {
 // block is consecutive rows of one row group. It is valid until the next one is read. A skipped
 // row group is one block without rows, at the number of its last row.
 type block struct {
-	record arrow.RecordBatch
-	faults map[int]string   // why rows of record are invalid
-	nulled map[int][]string // by row, why values of record have become null
-	first  int64            // the number of its first row in the file
+	columns []arrowcodec.Vector
+	rows    int
+	faults  map[int]string   // why rows are invalid
+	nulled  map[int][]string // by row, why values have become null
+	first   int64            // the number of its first row in the file
 }
 
 // catch turns a panic into an error, because the library panics on many corrupt files.
@@ -115,7 +123,8 @@ func openFile(content io.ReaderAt, o object, layout arrowcodec.Layout, readAhead
 	if err != nil {
 		return nil, err
 	}
-	r.schema, r.wanted = layout.Schema, layout.Pushdown.Rows
+	r.schema, r.wanted = layout.Schema, bounds.And(layout.Pushdown.Rows, layout.Pushdown.JoinKeys)
+	r.remote = readAhead > 0
 	if err := r.bind(o.name, layout); err != nil {
 		return nil, err
 	}
@@ -157,7 +166,30 @@ func (c *column) prepareChunk(r *fileReader, leaf int) error {
 	return nil
 }
 
-func (c *column) open(r *fileReader) (err error) {
+// open starts to read the current row group, as indexes if that seems possible.
+func (c *column) open(r *fileReader, f arrow.Field) (err error) {
+	c.indexes.close()
+	if c.scalars == nil || !r.usesDictionary(c) {
+		return c.openValues(r)
+	}
+	c.indexes.column, c.indexes.nullable = r.file.MetaData().Schema.Column(c.field.ColIndex), f.Nullable
+	c.indexes.pages, err = r.file.RowGroup(r.group).GetColumnPageReader(c.field.ColIndex)
+	return err
+}
+
+// abandonIndexes continues at the next block with the library's reader.
+func (c *column) abandonIndexes(r *fileReader) error {
+	c.indexes.close()
+	r.reopening.Lock()
+	err := c.openValues(r)
+	r.reopening.Unlock()
+	for row := r.start; row < r.next && err == nil; row += r.step {
+		_, err = c.read(r.step)
+	}
+	return err
+}
+
+func (c *column) openValues(r *fileReader) (err error) {
 	if c.scalars != nil {
 		if c.chunk != nil {
 			_ = c.chunk.Close() // frees its page buffers
@@ -206,8 +238,7 @@ func (r *fileReader) read(row int64) (b block, err error) {
 		}
 	}
 	if r.skipped {
-		empty := array.NewRecordBuilder(memory.DefaultAllocator, r.schema).NewRecordBatch()
-		return block{record: empty, first: r.start + r.rows - 1}, nil
+		return block{first: r.start + r.rows - 1}, nil
 	}
 	for r.next <= row {
 		if b, err = r.decode(); err != nil {
@@ -247,7 +278,7 @@ func (r *fileReader) openGroup(row int64) error {
 			if err := c.prepare(r); err != nil {
 				return err
 			}
-			if err := c.open(r); err != nil {
+			if err := c.open(r, r.schema.Field(i)); err != nil {
 				return fmt.Errorf("row group %d is corrupt: %w", r.group, err)
 			}
 		}
@@ -257,7 +288,7 @@ func (r *fileReader) openGroup(row int64) error {
 
 // decodedColumn is one column of a block.
 type decodedColumn struct {
-	values arrow.Array
+	arrowcodec.Vector
 	faults map[int]string // by row
 	err    error
 }
@@ -269,18 +300,18 @@ func (r *fileReader) decode() (block, error) {
 	var taken atomic.Int64
 	work := func() {
 		for i := int(taken.Add(1) - 1); i < len(decoded); i = int(taken.Add(1) - 1) {
-			decoded[i] = r.columns[i].decode(r.schema.Field(i), n)
+			decoded[i] = r.columns[i].decode(r, r.schema.Field(i), n)
 		}
 	}
 	var workers sync.WaitGroup
-	for range min(runtime.GOMAXPROCS(0), len(decoded)) - 1 {
+	for range min(runtime.GOMAXPROCS(0), r.slowColumns()) - 1 {
 		workers.Go(work)
 	}
 	work()
 	workers.Wait()
 
-	b := block{first: r.next, faults: map[int]string{}, nulled: map[int][]string{}}
-	columns := make([]arrow.Array, len(decoded))
+	b := block{first: r.next, rows: int(n), faults: map[int]string{}, nulled: map[int][]string{}}
+	b.columns = make([]arrowcodec.Vector, len(decoded))
 	for i, d := range decoded {
 		name := r.schema.Field(i).Name
 		if d.err != nil && slices.ContainsFunc(r.columns[i].verifiers, func(v *chunkVerifier) bool { return v.damaged }) {
@@ -289,7 +320,7 @@ func (r *fileReader) decode() (block, error) {
 		if d.err != nil {
 			return b, fmt.Errorf("column %q: %w", name, d.err)
 		}
-		columns[i] = d.values
+		b.columns[i] = d.Vector
 		for row, reason := range d.faults {
 			reason = fmt.Sprintf("field %q %s", name, reason)
 			if r.columns[i].nullsInvalid {
@@ -299,32 +330,76 @@ func (r *fileReader) decode() (block, error) {
 			}
 		}
 	}
-	b.record = array.NewRecordBatch(r.schema, columns, n)
 	r.next += n
 	return b, nil
 }
 
+// slowColumns counts the columns whose next block is likely to take longer than waking a goroutine: those that
+// may have to fetch a page, and those with text or nested values.
+func (r *fileReader) slowColumns() (n int) {
+	for i := range r.columns {
+		c := &r.columns[i]
+		_, text := c.scalars.(*stringReader)
+		if c.convert != nil && (r.remote || r.next == r.start || c.indexes.pages == nil && (text || c.scalars == nil)) {
+			n++
+		}
+	}
+	return n
+}
+
+// record returns the rows of a block with expanded dictionaries. The caller releases it.
+func (r *fileReader) record(b block) arrow.RecordBatch {
+	if b.rows == 0 {
+		return array.NewRecordBuilder(memory.DefaultAllocator, r.schema).NewRecordBatch()
+	}
+	columns := make([]arrow.Array, len(b.columns))
+	for i, v := range b.columns {
+		switch f := r.schema.Field(i); {
+		case v.Values == nil:
+			columns[i] = batch.Blank(f.Type, b.rows, f.Nullable)
+		case v.Indexes != nil:
+			columns[i] = batch.TakeColumn(v.Values, v.Indexes, wire.Allocator)
+			defer columns[i].Release()
+		default:
+			columns[i] = v.Values
+		}
+	}
+	return array.NewRecordBatch(r.schema, columns, int64(b.rows))
+}
+
 // decode returns the next n values of a field. Different columns may be decoded concurrently.
-func (c *column) decode(f arrow.Field, n int64) (d decodedColumn) {
+func (c *column) decode(r *fileReader, f arrow.Field, n int64) (d decodedColumn) {
 	defer catch(&d.err)
+	if (c.unread || c.absent != "") && !batch.IsNested(f.Type) {
+		return d
+	}
 	if c.convert == nil {
 		if c.constant == nil || int64(c.constant.Len()) < n {
 			c.constant = convert.Nulls(f.Type, int(n))
 		}
-		return decodedColumn{values: array.NewSlice(c.constant, 0, n)}
+		d.Values = array.NewSlice(c.constant, 0, n)
+		return d
+	}
+	if c.indexes.pages != nil {
+		if vector, ok := c.indexes.read(c, int(n)); ok {
+			return decodedColumn{Vector: vector}
+		}
+		if err := c.abandonIndexes(r); err != nil {
+			return decodedColumn{err: err}
+		}
 	}
 	values, err := c.read(n)
 	if err != nil {
 		return decodedColumn{err: err}
 	}
 	d.faults = map[int]string{}
-	d.values = c.convert(values, func(row int, reason string) {
+	d.Values = c.convert(values, func(row int, reason string) {
 		if d.faults[row] == "" {
 			d.faults[row] = reason
 		}
 	})
 	if c.nullsInvalid && len(d.faults) > 0 {
-		d.values = withNulls(d.values, d.faults)
+		d.Values = withNulls(d.Values, d.faults)
 	}
 	return d
 }

@@ -4,7 +4,7 @@
 // serves the FILE and S3 sources and sinks whose codec is FROM PARQUET.
 //
 // Rows cross the connector protocol as columns. A payload of the source is an Arrow message with up to
-// 1024 rows, and the sink receives the fields of the codec as VALUES.
+// 1024 rows, or a block that is filtered and packed. The sink receives the fields of the codec as VALUES.
 //
 // The library is arrow-go rather than parquet-go. On the file of the Parquet benchmark, both take
 // about the same CPU time to read, and to write plain pages. parquet-go writes dictionaries at least

@@ -10,6 +10,8 @@ import (
 	"io"
 	"sync"
 
+	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/nervix-go/nervix/connectors/s3/bucket"
 	"github.com/nervix-go/nervix/host/arrowipc"
 	"github.com/nervix-go/nervix/host/codec"
@@ -40,12 +42,13 @@ func parsePosition(b []byte) (p position, ok bool) {
 
 func (p position) end() int64 { return p.First + int64(p.Rows) }
 
-// piece is one delivery: consecutive valid rows as an Arrow message, or a single invalid row. An empty
-// message stands for the last row of a skipped row group, so that the position passes that group.
+// piece is one delivery: consecutive valid rows as an Arrow message or packed, or a single invalid row.
+// An empty message stands for the last row of a skipped row group, so that the position passes that group.
 type piece struct {
 	position
 	message *[]byte // from messages; nil for an invalid row
 	fault   string
+	weight  int // the rows that count toward the window
 }
 
 var messages = sync.Pool{New: func() any { return new([]byte) }}
@@ -62,6 +65,12 @@ type cutter struct {
 	limits  limits
 	encoder arrowipc.Encoder
 	block   block // the last one decoded
+	// expanded has the rows of block if it is not packed, once they are needed.
+	expanded arrow.RecordBatch
+
+	filter   *rowFilter // nil unless the host accepts packed payloads
+	packer   arrowcodec.Packer
+	selected []uint32
 }
 
 // limits bound a piece.
@@ -84,6 +93,9 @@ func newCutter(ctx context.Context, s store, f *partition, layout arrowcodec.Lay
 	if c.reader, err = openFile(c, f.object, layout, s.readAhead()); err != nil {
 		c.close()
 		return nil, c.cause(err)
+	}
+	if layout.Pushdown.Packed {
+		c.filter = newRowFilter(c.reader.wanted)
 	}
 	return c, nil
 }
@@ -124,16 +136,24 @@ func (c *cutter) cause(err error) error {
 // cut returns the pieces from a row to the end of its block, or io.EOF. If one is set, it
 // may stop after the first.
 func (c *cutter) cut(row int64, one bool) (pieces []piece, err error) {
-	if b := c.block; b.record == nil || row < b.first || row >= b.first+b.record.NumRows() {
+	if b := c.block; row < b.first || row >= b.first+int64(b.rows) {
+		if c.expanded != nil {
+			c.expanded.Release()
+			c.expanded = nil
+		}
 		if c.block, err = c.reader.read(row); err != nil || c.failure != nil {
 			c.block = block{}
 			return nil, c.cause(err)
 		}
 	}
-	rows, skip := int(c.block.record.NumRows()), int(row-c.block.first)
+	rows, skip := c.block.rows, int(row-c.block.first)
 	if rows == 0 {
 		parts, _, err := c.encode(0, 0)
 		return []piece{c.newPiece(0, 1, parts, "")}, err
+	}
+	if skip == 0 && c.canPack() {
+		p, err := c.pack()
+		return []piece{p}, err
 	}
 	for from, to := 0, 0; from < rows && err == nil && !(one && len(pieces) > 0); from = to {
 		to = min(from-from%c.limits.rows+c.limits.rows, rows)
@@ -179,6 +199,7 @@ func (c *cutter) appendPieces(pieces []piece, from, to, skip int) (_ []piece, er
 func (c *cutter) newPiece(from, to int, parts [][]byte, fault string) piece {
 	r, first := c.reader, c.block.first+int64(from)
 	p := piece{position: position{Group: int64(r.group), First: first, Rows: uint32(to - from), Number: c.number}, fault: fault}
+	p.weight = to - from
 	p.Row, p.Last = p.end()-r.start, p.end() == r.file.NumRows()
 	if fault == "" {
 		p.message = messages.Get().(*[]byte)
@@ -191,7 +212,12 @@ func (c *cutter) newPiece(from, to int, parts [][]byte, fault string) piece {
 }
 
 func (c *cutter) encode(from, to int) (parts [][]byte, size int, err error) {
-	parts, size, err = c.encoder.Encode(c.block.record.NewSlice(int64(from), int64(to)))
+	if c.expanded == nil {
+		c.expanded = c.reader.record(c.block)
+	}
+	rows := c.expanded.NewSlice(int64(from), int64(to))
+	defer rows.Release()
+	parts, size, err = c.encoder.Encode(rows)
 	if prefix := arrowcodec.NulledPrefix(c.block.nulled[from]); prefix != nil {
 		return append([][]byte{prefix}, parts...), size + len(prefix), err
 	}

@@ -4,6 +4,8 @@ package parquet
 
 import (
 	"bytes"
+	"math"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -21,8 +23,8 @@ func (r *fileReader) skipUnread(fields []int) {
 		if c.convert == nil || f.Type.ID() == arrow.FIXED_SIZE_LIST || !f.Nullable && r.mayHaveNulls(c) {
 			continue
 		}
-		*c = column{}
-		if !f.Nullable {
+		*c = column{unread: true}
+		if !f.Nullable && arrow.IsNested(f.Type.ID()) {
 			b := array.NewBuilder(memory.DefaultAllocator, f.Type)
 			b.AppendEmptyValues(int(min(r.file.NumRows(), blockRows)))
 			c.constant = b.NewArray()
@@ -69,9 +71,11 @@ func (r *fileReader) statistics(group int, c *column) chunkStatistics {
 func (r *fileReader) mayOverlap(wanted bounds.Range) bool {
 	c := &r.columns[wanted.Field]
 	switch {
+	case c.unread:
+		return true
 	case c.constant != nil:
 		key := bounds.KeyOf(c.constant, 0)
-		return key != nil && wanted.Overlaps(key, key)
+		return key == nil && wanted.NaN || key != nil && wanted.Overlaps(key, key)
 	case c.convert == nil: // all values are null
 		return false
 	case len(c.field.Children) > 0:
@@ -81,14 +85,39 @@ func (r *fileReader) mayOverlap(wanted bounds.Range) bool {
 	if s.nulls == r.rows && r.schema.Field(wanted.Field).Nullable {
 		return false
 	}
-	least, greatest := c.boundKey(s.least), c.boundKey(s.greatest)
-	return least == nil || greatest == nil || bytes.Compare(least, greatest) > 0 || wanted.Overlaps(least, greatest)
+	least, greatest := r.boundKey(c, s.least), r.boundKey(c, s.greatest)
+	if least == nil || greatest == nil || bytes.Compare(least, greatest) > 0 || wanted.Overlaps(least, greatest) {
+		return true
+	}
+	return wanted.NaN && arrow.IsFloating(c.field.Field.Type.ID()) && r.mayHaveNaN(c)
+}
+
+// mayHaveNaN reads one column of the current row group, because statistics leave NaN out.
+func (r *fileReader) mayHaveNaN(c *column) bool {
+	defer func() { r.content.chunks = nil }()
+	if c.prepare(r) != nil || c.openValues(r) != nil {
+		return true
+	}
+	for left := r.rows; left > 0; left -= r.step {
+		values, _ := c.read(min(left, r.step)) // reading the row group reports the error
+		found := true
+		switch values := values.(type) {
+		case *array.Float32:
+			found = slices.ContainsFunc(values.Values(), func(v float32) bool { return math.IsNaN(float64(v)) })
+		case *array.Float64:
+			found = slices.ContainsFunc(values.Values(), math.IsNaN)
+		}
+		if found {
+			return true
+		}
+	}
+	return false
 }
 
 // boundKey converts a bound of the statistics as it would a value, and returns its key or nil. It accepts
 // only types whose conversions keep the order.
-func (c *column) boundKey(plain []byte) bounds.Key {
-	t := c.field.Field.Type
+func (r *fileReader) boundKey(c *column, plain []byte) bounds.Key {
+	t, stored := c.field.Field.Type, r.file.MetaData().Schema.Column(c.field.ColIndex)
 	buffers := []*memory.Buffer{nil}
 	switch id := t.ID(); {
 	case plain == nil:
@@ -101,12 +130,15 @@ func (c *column) boundKey(plain []byte) bounds.Key {
 		aligned := arrow.GetBytes(make([]uint64, 1))
 		copy(aligned, plain)
 		buffers = append(buffers, memory.NewBufferBytes(aligned))
+	case id == arrow.DECIMAL128 && c.scalars != nil && len(plain) == storedWidth(stored):
+		buffers = decodePlain(plain, 1, stored, t).Data().Buffers()
 	default:
 		return nil
 	}
 	valid := true
 	converted := c.convert(array.MakeFromData(array.NewData(t, 1, buffers, nil, 0, 0)), func(int, string) { valid = false })
-	if !valid {
+	// Text has another order than the numbers that it spells.
+	if !valid || arrow.IsBaseBinary(t.ID()) != arrow.IsBaseBinary(converted.DataType().ID()) {
 		return nil
 	}
 	return bounds.KeyOf(converted, 0)

@@ -14,6 +14,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/apache/arrow-go/v18/parquet"
 	"github.com/apache/arrow-go/v18/parquet/file"
+	"github.com/apache/arrow-go/v18/parquet/schema"
 )
 
 // scalarReader reads a column that is not in a list. Unlike the library's Arrow reader, it reuses its
@@ -23,10 +24,17 @@ type scalarReader interface {
 	read(chunk file.ColumnChunkReader, t arrow.DataType, n int) (arrow.Array, error)
 }
 
+// maxExpandedBytes bounds the text of one column of a block.
+const maxExpandedBytes = math.MaxInt32 / 2
+
 var errTooFewValues = errors.New("it has too few values")
 
-// newScalarReader returns a reader for a type that is stored as physical, or nil if there is none.
-func newScalarReader(t arrow.DataType, physical parquet.Type) scalarReader {
+// newScalarReader returns a reader for a column of a type, or nil if there is none.
+func newScalarReader(t arrow.DataType, column *schema.Column) scalarReader {
+	physical := column.PhysicalType()
+	if t.ID() == arrow.DECIMAL128 {
+		return newDecimalReader(column)
+	}
 	if t.ID() == arrow.STRING || t.ID() == arrow.BINARY {
 		return new(stringReader)
 	}
@@ -120,7 +128,7 @@ func (r *stringReader) read(chunk file.ColumnChunkReader, t arrow.DataType, n in
 		for _, value := range r.values[:present] {
 			size += len(value)
 		}
-		if size > math.MaxInt32/2 {
+		if size > maxExpandedBytes {
 			return nil, errors.New("consecutive values exceed 1 GiB")
 		}
 		first := len(offsets)

@@ -21,6 +21,9 @@ const (
 	maxFiles = sdk.MaxPartitions / 2
 	// maxName leaves room for the version in the identity of a partition.
 	maxName = sdk.MaxPartitionBytes - 100
+	// These bound scanner.unsent.
+	maxUnsentEvents = 64
+	maxUnsentBytes  = 512 << 10
 )
 
 // partition is a version of a file whose position the host stores.
@@ -43,7 +46,10 @@ type scanner struct {
 	layout arrowcodec.Layout
 	limits limits
 	follow bool
-	events chan event
+	events chan []event
+	// unsent has the next events, whose messages have unsentBytes.
+	unsent      []event
+	unsentBytes int
 	// begin and retire run on the goroutine of the source, in order with the pieces.
 	begin  func(*partition)
 	retire func(uint32)
@@ -81,11 +87,27 @@ func (s *scanner) run(ctx context.Context) {
 	s.send(ctx, event{err: err})
 }
 
+// send passes an event to the source. Events wait until there are enough for a large batch, or until the end of
+// their file, because each batch costs the host an fsync.
 func (s *scanner) send(ctx context.Context, e event) {
+	s.unsent = append(s.unsent, e)
+	if e.piece.message != nil {
+		s.unsentBytes += len(*e.piece.message)
+	}
+	if e.err != nil || len(s.unsent) >= maxUnsentEvents || s.unsentBytes >= maxUnsentBytes {
+		s.flush(ctx)
+	}
+}
+
+func (s *scanner) flush(ctx context.Context) {
+	if len(s.unsent) == 0 {
+		return
+	}
 	select {
-	case s.events <- e:
+	case s.events <- s.unsent:
 	case <-ctx.Done():
 	}
+	s.unsent, s.unsentBytes = nil, 0
 }
 
 func (s *scanner) notify(ctx context.Context, notice func(*sdk.Batch)) {
@@ -110,6 +132,7 @@ func (s *scanner) report(ctx context.Context, name, problem string) {
 // scan reads what is new in one listing. It announces all new files first, so that those which are
 // yet to be read hold the watermark back.
 func (s *scanner) scan(ctx context.Context) error {
+	defer s.flush(ctx)
 	objects, err := s.store.list(ctx, s.hasPosition)
 	if err != nil {
 		return err
@@ -146,6 +169,7 @@ func (s *scanner) scan(ctx context.Context) error {
 		}
 	}
 	for _, f := range pending {
+		s.flush(ctx) // opening a file may take long
 		err := s.read(ctx, f)
 		if _, ok := errors.AsType[storeError](err); ok || ctx.Err() != nil {
 			return fmt.Errorf("%s: %w", f.name, errors.Join(err, ctx.Err()))

@@ -21,17 +21,17 @@ func TestForgettingAnUnfinishedFileIsAGap(t *testing.T) {
 		"read in part":   {progress: progress{next: 5}, gap: true},
 		"renamed midway": {progress: progress{next: 5}, renamed: true},
 	} {
-		s := &scanner{events: make(chan event, 2), versions: map[string]bool{"v": c.renamed}}
+		s := &scanner{versions: map[string]bool{"v": c.renamed}}
 		c.partition = &partition{object: object{name: "f", version: "v"}}
 		s.forget(t.Context(), &c.progress)
-		if gap := len(s.events) == 2; gap != c.gap { // the other event retires the partition
+		if gap := len(s.unsent) == 2; gap != c.gap { // the other event retires the partition
 			t.Fatalf("%s: gap is %t", name, gap)
 		}
 		if !c.gap {
 			continue
 		}
 		var got, want sdk.Batch
-		(<-s.events).notice(&got)
+		s.unsent[0].notice(&got)
 		want.Gap(fmt.Sprintf("f was removed or replaced before its end; %d of its rows were read", c.next), 0)
 		if !reflect.DeepEqual(&got, &want) {
 			t.Errorf("%s: the notice is not that gap", name)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/codec/arrowcodec"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -44,7 +45,7 @@ type source struct {
 	window   int64
 	inFlight []delivery // in order
 	rows     int64      // of inFlight
-	waiting  *event     // taken from the scanner, and not applied yet
+	waiting  []event    // taken from the scanner, and not applied yet
 	current  *partition
 	retired  []uint32 // partitions to retire once their rows are acknowledged
 	again    *cutter  // of the last redelivery
@@ -52,7 +53,8 @@ type source struct {
 
 type delivery struct {
 	position
-	file *partition
+	file   *partition
+	weight int
 }
 
 // Open implements sdk.Source.
@@ -70,7 +72,7 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 	s.window = cmp.Or(r.Window, unbounded)
 	s.scanner = &scanner{
 		store: s.store, layout: layout, limits: limitsOf(s.window, r.Environment.MaxPayload),
-		follow: r.Options[descriptor.Follow] == "true", events: make(chan event, 16),
+		follow: r.Options[descriptor.Follow] == "true", events: make(chan []event, 2),
 		begin: func(p *partition) { s.current = p }, retire: func(n uint32) { s.retired = append(s.retired, n) },
 		files: map[string]*progress{}, unread: map[string]string{}, absent: map[string]bool{}, history: r.History,
 	}
@@ -106,24 +108,24 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 	defer s.retire(b)
 	for applied := s.retire(b); !b.Full(); applied = true {
-		if s.waiting == nil {
+		if len(s.waiting) == 0 {
 			if applied && len(s.scanner.events) == 0 {
 				return nil
 			}
 			select {
-			case e := <-s.scanner.events:
-				s.waiting = &e
+			case s.waiting = <-s.scanner.events:
 			case <-ctx.Done():
 				return nil
 			}
 		}
-		switch e := s.waiting; {
+		switch e := &s.waiting[0]; {
 		case e.err != nil:
 			return e.err
 		case e.notice != nil:
 			e.notice(b)
-		case s.rows+int64(e.piece.Rows) <= s.window:
-			s.inFlight, s.rows = append(s.inFlight, delivery{e.piece.position, s.current}), s.rows+int64(e.piece.Rows)
+		case s.rows+int64(min(e.piece.weight, codec.GroupRows)) <= s.window: // a packed piece may exceed it
+			s.inFlight = append(s.inFlight, delivery{e.piece.position, s.current, e.piece.weight})
+			s.rows += int64(e.piece.weight)
 			s.append(b, e.piece, s.current)
 		case applied:
 			return nil
@@ -131,7 +133,7 @@ func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 			<-ctx.Done() // an acknowledgement ends it
 			return nil
 		}
-		s.waiting = nil
+		s.waiting = s.waiting[1:]
 	}
 	return nil
 }
@@ -171,7 +173,7 @@ func (s *source) find(encoded []byte) int {
 func (s *source) Acknowledge(_ context.Context, position []byte) error {
 	n := s.find(position) + 1
 	for _, d := range s.inFlight[:n] {
-		s.rows -= int64(d.Rows)
+		s.rows -= int64(d.weight)
 	}
 	s.inFlight = s.inFlight[n:]
 	return nil

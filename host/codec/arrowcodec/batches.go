@@ -16,14 +16,16 @@ import (
 type batchDecoder struct {
 	reader *arrowipc.Reader
 	err    error
-	rows   [codec.GroupRows]int32
+	packed unpacker
+	rows   [MaxPackedRows]int32
 }
 
 // NewBatchDecoder returns a decoder for the payloads of a connector that decodes a columnar format
 // itself. Each call of Decode copies and decodes one payload, and reports the others as left.
 func NewBatchDecoder(schema *arrow.Schema) codec.Decoder {
 	reader, err := arrowipc.NewReader(schema, arrowipc.Limits{MaxRows: codec.GroupRows})
-	return &batchDecoder{reader: reader, err: err}
+	packed := unpacker{schema: schema, readers: make([]*arrowipc.Reader, schema.NumFields())}
+	return &batchDecoder{reader: reader, err: err, packed: packed}
 }
 
 // Decode implements codec.Decoder.
@@ -35,28 +37,47 @@ func (d *batchDecoder) Decode(mem memory.Allocator, payloads *array.Binary, rows
 	if d.err != nil || count == 0 {
 		return out, d.err
 	}
-	if out.Left = count - 1; rows != nil {
+	out.Left = count - 1
+	if rows != nil {
 		row = rows[0]
 	}
 	payload, nulled := cutNulled(payloads.Value(int(row)), row)
-	message := memory.NewResizableBuffer(mem)
-	defer message.Release()
-	message.Resize(len(payload))
-	copy(message.Bytes(), payload)
-	record, err := d.reader.Decode(message)
+	n, err := d.decodeColumns(mem, payload, &out)
 	if err != nil {
-		out.Rejects = []codec.Reject{{Row: row, Reason: codec.Syntax, Text: "the connector sent invalid columns: " + err.Error()}}
-		return out, nil
+		out.Release()
+		reject := codec.Reject{Row: row, Reason: codec.Syntax, Text: "the connector sent invalid columns: " + err.Error()}
+		return codec.Decoded{Left: out.Left, Rejects: []codec.Reject{reject}}, nil
+	}
+	out.Rows = d.rows[:n]
+	fill(out.Rows, row)
+	out.Nulled = nulled
+	return out, nil
+}
+
+// decodeColumns adds the columns of a payload to out, and returns their length.
+func (d *batchDecoder) decodeColumns(mem memory.Allocator, payload []byte, out *codec.Decoded) (int, error) {
+	if isPacked(payload) {
+		return PackedRows(payload), d.packed.unpack(mem, payload, out)
+	}
+	record, err := decodeCopy(d.reader, mem, payload)
+	if err != nil {
+		return 0, err
 	}
 	defer record.Release()
 	for _, c := range record.Columns() {
 		c.Retain()
 		out.Columns = append(out.Columns, c)
 	}
-	out.Rows = d.rows[:record.NumRows()]
-	fill(out.Rows, row)
-	out.Nulled = nulled
-	return out, nil
+	return int(record.NumRows()), nil
+}
+
+// decodeCopy decodes a copy of an Arrow message, so that the columns do not keep a whole source batch alive.
+func decodeCopy(reader *arrowipc.Reader, mem memory.Allocator, message []byte) (arrow.RecordBatch, error) {
+	copied := memory.NewResizableBuffer(mem)
+	defer copied.Release()
+	copied.Resize(len(message))
+	copy(copied.Bytes(), message)
+	return reader.Decode(copied)
 }
 
 // nulledMark begins each entry of a NulledPrefix. An Arrow message begins with 0xff.

@@ -33,19 +33,30 @@ type Pushdown struct {
 	NullInvalid []int `json:"null_invalid,omitempty"`
 	// Rows holds for all rows that are needed.
 	Rows bounds.Condition `json:"rows,omitzero"`
+	// Packed allows payloads that a Packer has written. Only those can omit single rows.
+	Packed bool `json:"packed,omitempty"`
+	// JoinKeys holds for all rows that are needed, too. Its ranges have key sets, and are for one session.
+	JoinKeys bounds.Condition `json:"join_keys,omitzero"`
 }
 
-// maxPushdownBytes bounds the encoding of a Pushdown, and so its nesting.
-const maxPushdownBytes = 32 << 10
+// These bound the encodings of Pushdown.Rows and Pushdown.JoinKeys, and so their nesting.
+const (
+	maxRowsBytes     = 32 << 10
+	maxJoinKeysBytes = 16 << 20
+)
 
-// AppendTo returns a marshaled layout followed by a newline and p as JSON. It returns layout itself if
-// p is empty or too large, and never modifies it.
+// AppendTo returns a marshaled layout followed by a newline and p as JSON, without conditions that are too
+// large. It returns layout itself if that leaves nothing, and never modifies it.
 func (p Pushdown) AppendTo(layout []byte) []byte {
-	if len(p.Unread) == 0 && len(p.NullInvalid) == 0 && p.Rows.IsZero() {
-		return layout
+	if rows, err := json.Marshal(p.Rows); err != nil || len(rows) > maxRowsBytes {
+		p.Rows = bounds.Condition{}
 	}
 	encoded, err := json.Marshal(p)
-	if err != nil || len(encoded) > maxPushdownBytes {
+	if len(encoded) > maxJoinKeysBytes {
+		p.JoinKeys = bounds.Condition{}
+		encoded, err = json.Marshal(p)
+	}
+	if err != nil || string(encoded) == "{}" {
 		return layout
 	}
 	return slices.Concat(layout, []byte("\n"), encoded)

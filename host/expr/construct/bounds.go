@@ -11,17 +11,26 @@ import (
 
 // CopiedFrom returns the field of the input that a field of the target always equals, if there is one.
 func (p *Plan) CopiedFrom(field int) (input int, ok bool) {
+	ref, ok := p.source(field, (*expr.Program).Reference)
+	return ref.Column, ok && ref.Record == expr.RecordInput
+}
+
+// WidenedFrom is like CopiedFrom, but the field may be of any record and have a narrower type.
+func (p *Plan) WidenedFrom(field int) (expr.Ref, bool) {
+	return p.source(field, (*expr.Program).WidenedReference)
+}
+
+func (p *Plan) source(field int, reference func(*expr.Program) (expr.Ref, bool)) (expr.Ref, bool) {
 	for _, s := range slices.Backward(p.steps) {
 		switch {
 		case s.field != field:
 		case s.program == nil:
-			return s.input, s.inherit
+			return expr.Ref{Record: expr.RecordInput, Column: s.input}, s.inherit
 		default:
-			ref, ok := s.program.Reference()
-			return ref.Column, ok && ref.Record == expr.RecordInput
+			return reference(s.program)
 		}
 	}
-	return 0, false
+	return expr.Ref{}, false
 }
 
 // Bounds returns a condition on the input that holds for every row that passes WHERE.

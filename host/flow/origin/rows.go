@@ -28,13 +28,24 @@ type Compact struct {
 	First   uint64
 	Offsets []uint32
 	Earlier []int64
+	// Sequences is set if the rows come from columnar payloads instead. Member i then has the sequence
+	// Sequences[Offsets[i]/SequenceRows] and the index Offsets[i]%SequenceRows. Earlier is nil, and
+	// First is the least sequence.
+	Sequences []uint64
 }
+
+// SequenceRows is the number of rows of a columnar payload that share a sequence. The sequence of such a
+// source counts rows, so it advances by as much for the next ones.
+const SequenceRows = 1024
 
 // At returns member i.
 func (t *Table) At(i uint32) Member {
 	c := t.Compact
 	if c == nil {
 		return t.Members[i]
+	}
+	if offset := c.Offsets[i]; c.Sequences != nil {
+		return Member{c.Sequences[offset/SequenceRows], NoTime, offset % SequenceRows, c.Writer}
 	}
 	m := Member{Sequence: c.First + uint64(c.Offsets[i]), Earlier: NoTime, Writer: c.Writer}
 	if c.Earlier != nil {
@@ -149,8 +160,14 @@ func (r *Rows) gatherCompact(first int, t *Table, members lineage.Members, ident
 	for i := range earlier {
 		earlier[i] = int64(offsets[members.At(i)])
 	}
-	for i, offset := range earlier {
-		origins[i] = Origin{Stream: stream, Sequence: c.First + uint64(offset)}
+	if sequences := c.Sequences; sequences != nil {
+		for i, offset := range earlier {
+			origins[i] = Origin{stream, sequences[uint32(offset)/SequenceRows], uint32(offset) % SequenceRows}
+		}
+	} else {
+		for i, offset := range earlier {
+			origins[i] = Origin{Stream: stream, Sequence: c.First + uint64(offset)}
+		}
 	}
 	for i, offset := range earlier {
 		if times == nil {

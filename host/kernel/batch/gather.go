@@ -17,6 +17,9 @@ func gatherColumn(t arrow.DataType, c int, pieces []Piece, rows int, alloc memor
 	if IsNested(t) {
 		return gatherList(t, c, pieces, alloc)
 	}
+	if blank := gatherBlank(t, c, pieces, rows); blank != nil {
+		return blank
+	}
 	validity, nulls := gatherValidity(c, pieces, rows, alloc)
 	var buffers []*memory.Buffer
 	switch t.ID() {
@@ -53,9 +56,9 @@ func TakeColumn(column arrow.Array, rows []int32, alloc memory.Allocator) arrow.
 	schema := arrow.NewSchema([]arrow.Field{{Name: "c", Type: column.DataType(), Nullable: true}}, nil)
 	record := array.NewRecordBatch(schema, []arrow.Array{column}, int64(column.Len()))
 	defer record.Release()
-	chosen := make([]uint32, len(rows))
-	for i, r := range rows {
-		chosen[i] = uint32(r)
+	chosen := []uint32{}
+	if len(rows) > 0 {
+		chosen = arrow.GetData[uint32](arrow.GetBytes(rows))
 	}
 	return gatherColumn(column.DataType(), 0, []Piece{{Record: record, Rows: chosen}}, len(rows), alloc)
 }
@@ -172,10 +175,11 @@ func gatherBinary(c int, pieces []Piece, rows int, alloc memory.Allocator) (offs
 		if pieces[i].Rows == nil {
 			first := o[0]
 			copy(dst[n:], src[first:o[len(o)-1]])
-			for _, end := range o[1:] {
-				at++
-				out[at] = n + end - first
+			ends, shift := out[at+1:][:len(o)-1], n-first
+			for row, end := range o[1:] {
+				ends[row] = end + shift
 			}
+			at += len(ends)
 			n = out[at]
 			continue
 		}

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package bounds describes the ranges of values that can pass a filter, so that a source can skip data
-// by its minimum and maximum.
+// Package bounds describes the values that can pass a filter, so that a source can drop other rows, or
+// skip data by its minimum and maximum.
 package bounds
 
 import (
@@ -51,6 +51,8 @@ func KeyOf(values arrow.Array, row int) Key {
 		return floatKey(float64(v.Value(row)))
 	case *array.Float64:
 		return floatKey(v.Value(row))
+	case *array.Decimal128:
+		return binary.BigEndian.AppendUint64(signedKey(v.Value(row).HighBits()), v.Value(row).LowBits())
 	}
 	return nil
 }
@@ -63,21 +65,28 @@ func floatKey(f float64) Key {
 	if math.IsNaN(f) {
 		return nil
 	}
-	magnitude := int64(math.Float64bits(math.Abs(f))) // both zeros get one key
-	if f < 0 {
-		return signedKey(-magnitude)
-	}
-	return signedKey(magnitude)
+	return signedKey(floatOrdinal(f))
+}
+
+// floatOrdinal maps a number to an integer with the same order. Both zeros map to 0.
+func floatOrdinal(f float64) int64 {
+	raw := int64(math.Float64bits(f))
+	sign := raw >> 63
+	return (raw&math.MaxInt64 ^ sign) - sign
 }
 
 // Next returns the least key that is greater than k.
 func (k Key) Next() Key { return append(slices.Clip(k), 0) }
 
-// Range is the values of a field with From <= key < To. A nil bound is open. No range has null or NaN.
+// Range is the values of a field with From <= key < To. A nil bound is open. No range has null.
 type Range struct {
 	Field int `json:"field"`
 	From  Key `json:"from,omitempty"`
 	To    Key `json:"to,omitempty"`
+	// NaN adds that value to the range. In SQL it exceeds all numbers.
+	NaN bool `json:"nan,omitempty"`
+	// Among, unless empty, restricts the range to its members.
+	Among KeySet `json:"among,omitempty"`
 }
 
 // Overlaps reports whether r has a key from least to greatest, inclusive.

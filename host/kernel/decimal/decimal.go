@@ -78,6 +78,18 @@ func (v Value) below(w Value) bool {
 // Fits reports whether v has at most precision digits. It accepts any bits.
 func (v Value) Fits(precision int) bool { return v.Abs().below(powers[precision]) }
 
+// AllFit reports whether all values of a buffer, which need not be aligned, have at most precision digits.
+func AllFit(values []byte, precision int) bool {
+	limit := powers[min(precision, maxWordDigits-1)].Lo - 1
+	for ; len(values) >= Size; values = values[Size:] {
+		v := Load(values[:Size])
+		if (v.Lo+limit > 2*limit || !v.IsInt64()) && !v.Fits(precision) {
+			return false
+		}
+	}
+	return true
+}
+
 // Add returns v + w. The sum has overflowed exactly if it does not fit MaxPrecision: one that wraps
 // around has 39 digits too.
 func (v Value) Add(w Value) Value {

@@ -38,6 +38,9 @@ func (i *instance) leastRowBytes() int {
 
 // compoundEnd returns the end of the payloads in [from, to) that may form one group, which has at least one.
 func (g *group) compoundEnd(source arrow.RecordBatch, from, to int) int {
+	if g.i.plan.Codec.Columnar {
+		return packedEnd(source, from, to)
+	}
 	if g.compoundRowBytes == 0 {
 		return to
 	}

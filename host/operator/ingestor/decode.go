@@ -63,6 +63,8 @@ func (g *group) decode(l *lanes.Lane) (filtered int, err error) {
 		}
 		if g.i.plan.Codec.Columnar {
 			g.surplus += max(decoded.Len()-1, 0)
+			g.omitted += max(decoded.Omitted+min(decoded.Len()-1, 0), 0)
+			filtered += decoded.Omitted
 		}
 		g.decodedRows += decoded.Len()
 		to := end

@@ -164,9 +164,7 @@ func (g *group) send(l *lanes.Lane) {
 func (g *group) expect(sources []int32, rows []uint32) []uint64 {
 	tokens := g.expected[:0]
 	if rows == nil {
-		for _, source := range sources {
-			tokens = append(tokens, g.tokens[int(source)-g.first])
-		}
+		tokens = g.appendTokens(tokens, sources)
 	}
 	for _, row := range rows {
 		tokens = append(tokens, g.tokens[int(sources[row])-g.first])

@@ -62,6 +62,7 @@ type group struct {
 
 	decodedRows int
 	again       int
+	omitted     int // rows that a columnar source has filtered out, beyond one for each empty payload
 	surplus     int // rows of columnar payloads, beyond one for each
 	rejected    map[string]uint64
 }
@@ -118,7 +119,7 @@ func (g *group) run(l *lanes.Lane, in *queued, to int) {
 		g.i.stats.setTransient("")
 	}
 	g.now, g.window, g.paced = snapshot.Now, window, paced
-	g.ahead, g.decodedRows = in.ahead, 0
+	g.ahead, g.decodedRows, g.omitted = in.ahead, 0, 0
 	filtered, err := g.decode(l)
 	g.ahead = nil
 	if err != nil {
@@ -128,14 +129,14 @@ func (g *group) run(l *lanes.Lane, in *queued, to int) {
 	}
 	g.i.window.Seal(g.tokens...)
 	g.i.countSurplus(g)
-	g.i.stats.count(payloads+g.surplus, g.again, filtered, g.rejected)
+	g.i.stats.count(payloads+g.surplus+g.omitted, g.again, filtered, g.rejected)
 	clear(g.rejected)
 	g.batch = nil
 }
 
 // inGroups is messages for any number of rows. Those of a long list are copied out, so that no batch keeps the memory of all.
 func (g *group) inGroups(l *lanes.Lane, d codec.Decoded) (filtered int) {
-	if d.Len() > 0 && d.Len() <= groupRows {
+	if d.Len() > 0 && d.Len() <= g.messageRows() {
 		return g.messages(l, d)
 	}
 	defer d.Release()
@@ -145,6 +146,7 @@ func (g *group) inGroups(l *lanes.Lane, d codec.Decoded) (filtered int) {
 		for n := range picks {
 			picks[n] = int32(from + n)
 		}
+		part.Indexes = g.indexesOf(d, picks)
 		for _, column := range d.Columns {
 			part.Columns = append(part.Columns, batch.TakeColumn(column, picks, g.i.config.Alloc))
 		}
@@ -306,7 +308,7 @@ func (g *group) messages(l *lanes.Lane, d codec.Decoded) (filtered int) {
 	defer work.release()
 	if t := &g.i.tracking; t.Reader != nil {
 		// Rows are numbered before admit drops any, because what it drops depends on the clock.
-		work.stamps = t.Stamp(g.tokensOf(&work))
+		work.stamps = g.stamp(&work, d.Indexes)
 	}
 	filtered = g.admit(l, &work)
 	if g.again > 0 {

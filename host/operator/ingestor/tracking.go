@@ -54,7 +54,7 @@ func TrackingConfig(p *model.Ingestor) upstream.Config {
 	return upstream.Config{
 		Name: string(p.Ref.Name), Partition: p.Source.Options["path"],
 		Instances: p.Source.Instances, Finite: !p.Source.Endless, NoAck: !p.Mode.Ack,
-		Shared: p.Parallelism > 1, Claims: p.Parallelism > 1 && !p.Source.Parallel(),
+		Shared: p.Parallelism > 1, Claims: p.Parallelism > 1 && !p.Source.Parallel(), Columnar: p.Codec.Columnar,
 		Clocked: p.Timestamp.Now || !p.Timestamp.Declared && eventTimeColumn(p) < 0,
 		Rotates: p.Source.Traits.SharesFiles && p.Source.Endless && !p.Codec.Columnar,
 		Options: xxh3.HashString(fmt.Sprint(p.Source.Kind, p.Source.Options)),
@@ -286,10 +286,7 @@ func (i *instance) track(r *runtime.Route, deliveries []uint64) lineage.Lineage 
 // tokensOf returns the token of each row of a message. The slice is valid until the next call.
 func (g *group) tokensOf(m *message) []uint64 {
 	t := &g.i.tracking
-	t.tokens = t.tokens[:0]
-	for _, source := range m.rows {
-		t.tokens = append(t.tokens, g.tokens[int(source)-g.first])
-	}
+	t.tokens = g.appendTokens(t.tokens[:0], m.rows)
 	return t.tokens
 }
 

@@ -16,10 +16,12 @@ type Buffer struct {
 	reader *Reader
 	// The rows are in compact as long as all fit it, and otherwise in rows, by handle.
 	compact compactRows
-	rows    []buffered
-	writers []*origin.Writer // shared by the tables of one flush; the first is nil
-	waiting int              // rows that have not been flushed
-	hold    hold
+	// columnar replaces compact for a columnar source, and can be used beside rows.
+	columnar columnarRows
+	rows     []buffered
+	writers  []*origin.Writer // shared by the tables of one flush; the first is nil
+	waiting  int              // rows that have not been flushed
+	hold     hold
 }
 
 // buffered is half a cache line, because Flush reads rows in random order.
@@ -68,11 +70,19 @@ func (b *Buffer) Add(tokens []uint64, stamps []Stamp, rows []uint32, now int64) 
 		b.writers = make([]*origin.Writer, 1, 2)
 	}
 	if r := b.reader; r.config.NoAck || r.config.Clocked {
-		b.hold = b.hold.and(hold{ack.Arrival(slices.Min(tokens)), now})
+		oldest := tokens[0] // the stamped rows of a columnar source come one payload at a time
+		if !r.config.Columnar || stamps == nil {
+			oldest = slices.Min(tokens)
+		}
+		b.hold = b.hold.and(hold{ack.Arrival(oldest), now})
 		r.holds.rows[b] = b.hold
 	}
 	b.waiting += len(tokens)
-	if n := b.addCompact(tokens, stamps, rows); n < len(tokens) {
+	if b.reader.config.Columnar {
+		if !b.addColumnar(tokens, stamps, rows) {
+			b.addAfterColumnar(tokens, stamps, rows)
+		}
+	} else if n := b.addCompact(tokens, stamps, rows); n < len(tokens) {
 		if rows != nil {
 			rows = rows[n:]
 		} else if stamps != nil {
@@ -119,7 +129,9 @@ func (b *Buffer) addEach(tokens []uint64, stamps []Stamp, rows []uint32) {
 // table must be passed to Reader.Settled when its block has settled.
 func (b *Buffer) Flush(handles []uint64) *origin.Table {
 	t := &origin.Table{Writers: b.writers}
-	if rows := b.rows; len(rows) == 0 {
+	if b.reader.config.Columnar {
+		b.flushColumnar(handles, t)
+	} else if rows := b.rows; len(rows) == 0 {
 		t.Compact = b.compact.flush(handles)
 	} else {
 		t.Members = make([]origin.Member, len(handles))
@@ -136,6 +148,7 @@ func (b *Buffer) Flush(handles []uint64) *origin.Table {
 	if b.waiting == 0 {
 		b.rows, b.writers, b.hold = b.rows[:0], nil, noHold
 		b.compact = compactRows{lastHandles: b.compact.handles}
+		b.columnar = columnarRows{}
 		delete(holds, b)
 	}
 	return t

@@ -42,6 +42,8 @@ type Config struct {
 	NoAck bool
 	// Clocked reports that a row's event time is the domain time of its arrival.
 	Clocked bool
+	// Columnar means that a payload is many rows, and that its sequence is the number of the first.
+	Columnar bool
 	// Shared reports that other subtasks read the source too, so this one may never get a partition.
 	// With Claims, it learns its partitions after it has opened, and then reports partition 0 as caught up.
 	Shared, Claims bool

@@ -48,7 +48,7 @@ func (r *Reader) settle() {
 	if at.Sequence != e.sequence {
 		at.Sequence, at.Index = e.sequence, 0
 	}
-	at.Index, rd.floor = max(at.Index, e.end), e.sequence
+	at.Index, rd.floor = max(at.Index, e.end), e.sequence+uint64(r.carried(max(e.end, 1)-1))
 	// The next payload may continue a line.
 	if next := q.oldest(); !e.byLine || next.reading == rd && next.sequence > e.sequence {
 		rd.floor++

@@ -37,6 +37,8 @@ type Environment struct {
 	PreAggregates func(*ast.CreateTable) bool
 	// Endless reports whether the sources of a relay may never finish.
 	Endless func(relay ident.Name) bool
+	// TableBytes returns the size of a table's files, or 0 if that is unknown. It may be nil.
+	TableBytes func(table ident.Name) int64
 	// Sorted means that the caller sorts the final rows by Plan.Order, so that ORDER BY needs no LIMIT.
 	Sorted bool
 	// Bare means that the view stands for a query without a name, whose columns may share a name.
