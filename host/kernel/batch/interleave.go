@@ -3,6 +3,7 @@
 package batch
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -39,12 +40,21 @@ func Interleave(schema *arrow.Schema, pieces []Piece, picks []Pick, alloc memory
 }
 
 func pickMarks(pieces []Piece, picks []Pick, marks func(*Piece) []int64) []int64 {
-	src, dst := make([][]int64, len(pieces)), make([]int64, len(picks))
+	src := make([][]int64, len(pieces))
 	for i := range pieces {
 		src[i] = marks(&pieces[i])
 	}
+	if len(src) == 1 && len(picks) <= len(src[0]) && isConstant(src[0]) { // rows that arrived together
+		return src[0][:len(picks):len(picks)]
+	}
+	dst := make([]int64, len(picks))
 	pickValues(dst, src, picks)
 	return dst
+}
+
+func isConstant(values []int64) bool {
+	all := arrow.GetBytes(values)
+	return bytes.HasPrefix(all, all[arrow.Int64SizeBytes:])
 }
 
 // maxPrefetchValues keeps the values that pickValues prefetches within the second-level cache.
@@ -63,6 +73,13 @@ func pickValues[T any](dst []T, src [][]T, picks []Pick) {
 		}
 	}
 	dst = dst[:len(picks)]
+	if len(src) == 1 {
+		values := src[0]
+		for i, p := range picks {
+			dst[i] = values[p.Row]
+		}
+		return
+	}
 	for i, p := range picks {
 		dst[i] = src[p.Piece][p.Row]
 	}
@@ -143,14 +160,23 @@ func pickBinary(from []arrow.Array, picks []Pick, alloc memory.Allocator) (offse
 	offsets = newBuffer((len(picks)+1)*4, alloc)
 	out := arrow.Int32Traits.CastFromBytes(offsets.Bytes())
 	out[0] = 0
+	var end int32
 	for i, p := range picks {
 		o := starts[p.Piece]
-		out[i+1] = out[i] + o[p.Row+1] - o[p.Row]
+		end += o[p.Row+1] - o[p.Row]
+		out[i+1] = end
 	}
 	values = newBuffer(int(out[len(picks)]), alloc)
 	dst := values.Bytes()
 	for i, p := range picks {
-		copy(dst[out[i]:out[i+1]], texts[p.Piece][starts[p.Piece][p.Row]:])
+		// A short text is copied as one vector, whose excess bytes the next text overwrites.
+		const vector = 16
+		to, text := dst[out[i]:], texts[p.Piece][starts[p.Piece][p.Row]:]
+		if size := out[i+1] - out[i]; size > vector || len(to) < vector || len(text) < vector {
+			copy(to[:size], text)
+		} else {
+			*(*[vector]byte)(to) = [vector]byte(text)
+		}
 	}
 	return offsets, values
 }

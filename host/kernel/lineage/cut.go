@@ -61,24 +61,37 @@ func (c Cutter) Pick(rows []uint64) Lineage {
 	}
 	var out []Run
 	members, from := make([]uint32, len(rows)), 0
-	if len(c.runs) == 1 && len(rows) > 0 {
-		for n, row := range rows {
-			members[n] = c.runs[0].Members.At(int(row))
-		}
-		out, rows = []Run{{Block: c.runs[0].Block, Members: Members{List: members}}}, nil
-	}
-	for n, row := range rows {
-		i, _ := slices.BinarySearch(c.ends, uint32(row)+1)
+	for n := 0; n < len(rows); {
+		// Take all the following rows that lie in the same run.
+		i, _ := slices.BinarySearch(c.ends, uint32(rows[n])+1)
 		run := &c.runs[i]
-		members[n] = run.Members.At(int(row) - int(c.ends[i]) + run.Members.Len())
 		if n == 0 || out[len(out)-1].Block != run.Block {
 			out, from = append(out, Run{Block: run.Block}), n
 		}
-		out[len(out)-1].Members.List = members[from : n+1 : n+1]
+		n += run.Members.pick(members[n:], rows[n:], uint64(c.ends[i])-uint64(run.Members.Len()))
+		out[len(out)-1].Members.List = members[from:n:n]
 	}
 	picked := Lineage{runs: out}
 	picked.Share(1)
 	return picked
+}
+
+// pick sets dst to the members of the leading rows that m covers, and returns their number. base is the
+// row at which m starts.
+func (m *Members) pick(dst []uint32, rows []uint64, base uint64) int {
+	list, first, step, size := m.List, m.First, uint32(m.Step), uint64(m.Len())
+	dst = dst[:len(rows)]
+	for n, row := range rows {
+		switch at := row - base; {
+		case at >= size:
+			return n
+		case list != nil:
+			dst[n] = list[at]
+		default:
+			dst[n] = first + uint32(at)*step
+		}
+	}
+	return len(rows)
 }
 
 // Narrow gives a lineage of the same rows that holds back no other row, and ends l. It allocates nothing, and changed is false, if l was such a one.

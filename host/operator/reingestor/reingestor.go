@@ -5,6 +5,8 @@
 package reingestor
 
 import (
+	"github.com/apache/arrow-go/v18/arrow"
+
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/operator/runtime"
@@ -18,7 +20,7 @@ type exit struct {
 	outlet *runtime.Outlet
 	faults *runtime.Faults
 	// groupKeys is nil unless the computed keys are replaced.
-	groupKeys *groupKeys
+	groupKeys []arrow.Array
 }
 
 // New builds a reingestor without inputs attached.
@@ -35,7 +37,7 @@ func (r *Reingestor) Open(l *lanes.Lane, b *runtime.Branch) {
 		exits[i].faults = r.NewFaults(i, l, b)
 		if to := plan.Relay.Branch; plan.Key != nil {
 			exits[i].outlet = runtime.NewKeyedOutlet(r.Routes[i], to, r.Lanes, l, b, alive)
-			exits[i].groupKeys = r.newGroupKeys(to)
+			exits[i].groupKeys = r.groupKeys(to)
 		} else {
 			exits[i].outlet = runtime.NewOutlet(r.Routes[i], l, b, alive)
 		}
@@ -71,11 +73,12 @@ func (r *Reingestor) send(l *lanes.Lane, w *runtime.Workbench, work *runtime.Pas
 			work.Report(l, w, x.faults, failures)
 		}
 		piece, lin := work.Piece(w, r.Routes[route], keyed)
-		keys := w.Key.Columns
 		if x.groupKeys != nil && piece.Len() > 0 {
-			keys = x.groupKeys.replace(keys[0])
+			hashes := arrow.GetValues[int64](w.Key.Columns[0].Data(), 1)
+			x.outlet.AddHashed(l, piece, x.groupKeys, hashes, lin, work.Now)
+		} else {
+			x.outlet.AddRekeyed(l, piece, w.Key.Columns, lin, work.Now)
 		}
-		x.outlet.AddRekeyed(l, piece, keys, lin, work.Now)
 		return
 	}
 	piece, lin := work.Piece(w, r.Routes[route], rows)

@@ -23,12 +23,14 @@ type sorter struct {
 	keys    *batch.Keys
 	shareOf [batch.KeyGroups]uint16 // the bundle of each key group
 	numbers []uint32                // of the branch of each buffered row
+	byHash  [batch.KeyGroups]uint32 // for AddHashed: the number of each key plus one, or 0
 
 	// Working memory of a flush.
 	groups []batch.Group // by number; End is the number of rows
 	shares []share
 	next   []uint32 // by number: where the next row of the branch goes
 	picks  []batch.Pick
+	places []uint64 // in the buffer, of each pick
 }
 
 // share is what one bundle has of a flush.
@@ -64,14 +66,41 @@ func (o *Outlet) AddKeyed(l *lanes.Lane, p batch.Piece, keys []arrow.Array, deli
 	o.AddDeliveries(l, p, deliveries, now)
 }
 
-// AddRekeyed is AddKeyed for rows that have a lineage already. Their places in the buffer are sorted
-// in place of deliveries.
+// AddRekeyed is AddKeyed for rows that have a lineage already.
 func (o *Outlet) AddRekeyed(l *lanes.Lane, p batch.Piece, keys []arrow.Array, lin lineage.Lineage, now vtime.Logical) {
 	if p.Len() > 0 {
 		o.sorter.numbers = o.sorter.keys.Number(o.sorter.numbers, keys, p.Rows)
 	}
-	for i := range p.Len() {
-		o.deliveries = append(o.deliveries, uint64(o.rows+i))
+	o.Add(l, p, lin, now)
+}
+
+// AddHashed is AddRekeyed for a branch with batch.KeyGroups keys, which must be the same in every call.
+// The low byte of a row's hash selects its key. hashes is indexed by row of the piece's record.
+func (o *Outlet) AddHashed(
+	l *lanes.Lane, p batch.Piece, keys []arrow.Array, hashes []int64, lin lineage.Lineage, now vtime.Logical,
+) {
+	s, from := o.sorter, len(o.sorter.numbers)
+	s.numbers = slices.Grow(s.numbers, p.Len())[:from+p.Len()]
+	numbers := s.numbers[from:]
+	var counts [batch.KeyGroups]uint32
+	for i := range numbers {
+		row := i
+		if p.Rows != nil {
+			row = int(p.Rows[i])
+		}
+		key := uint8(hashes[row])
+		if s.byHash[key] == 0 { // its first row since the last flush, which Number counts
+			s.byHash[key] = 1 + s.keys.Number(numbers[i:i], keys, []uint32{uint32(key)})[0]
+			continue
+		}
+		numbers[i] = s.byHash[key] - 1
+		counts[key]++
+	}
+	round := s.keys.Round()
+	for key, count := range &counts {
+		if count > 0 {
+			round[s.byHash[key]-1].End += count
+		}
 	}
 	o.Add(l, p, lin, now)
 }
@@ -85,9 +114,14 @@ func (o *Outlet) publishSorted() {
 		s.groups = s.keys.Round()
 	}
 	shares := s.layOut()
-	deliveries := s.place(o.pieces, o.deliveries)
-	track := o.route.Track
-	if track == nil {
+	s.place(o.pieces)
+	deliveries, track := s.places, o.route.Track
+	if track != nil { // the blocks keep their deliveries
+		deliveries = make([]uint64, len(s.places))
+		for i, place := range s.places {
+			deliveries[i] = o.deliveries[place]
+		}
+	} else {
 		whole := o.lineage.Take()
 		defer whole.Settle()
 		track = whole.Cutter().Pick
@@ -145,24 +179,23 @@ func (s *sorter) layOut() []share {
 	return shares
 }
 
-// place fills picks, and returns the deliveries in the same order.
-func (s *sorter) place(pieces []batch.Piece, deliveries []uint64) []uint64 {
-	s.picks = slices.Grow(s.picks[:0], len(deliveries))[:len(deliveries)]
-	sorted := make([]uint64, len(deliveries))
-	numbers, next, picks := s.numbers, s.next, s.picks
+// place fills picks and places.
+func (s *sorter) place(pieces []batch.Piece) {
+	s.picks = slices.Grow(s.picks[:0], len(s.numbers))[:len(s.numbers)]
+	s.places = slices.Grow(s.places[:0], len(s.numbers))[:len(s.numbers)]
+	next, picks, places, first := s.next, s.picks, s.places, 0
 	for n, p := range pieces {
-		for i, number := range numbers[:p.Len()] {
+		for i, number := range s.numbers[first:][:p.Len()] {
 			row := uint32(i)
 			if p.Rows != nil {
 				row = p.Rows[i]
 			}
 			at := next[number]
 			next[number]++
-			picks[at], sorted[at] = batch.Pick{Piece: uint32(n), Row: row}, deliveries[i]
+			picks[at], places[at] = batch.Pick{Piece: uint32(n), Row: row}, uint64(first+i)
 		}
-		numbers, deliveries = numbers[p.Len():], deliveries[p.Len():]
+		first += p.Len()
 	}
-	return sorted
 }
 
 // maxBufferedKeyBytes bounds the key text of one flush. Computed keys are not part of their rows, so
@@ -181,5 +214,6 @@ func (s *sorter) full() bool {
 
 func (s *sorter) reset() {
 	s.numbers = s.numbers[:0]
+	clear(s.byHash[:])
 	s.keys.NextRound()
 }
