@@ -33,10 +33,11 @@ type chunk struct {
 	delta uint64
 	born  uint64 // orders chunks by age
 	// due is the earliest cutoff for which Expire needs to read the chunk.
-	due    int64
-	holes  bool // a record above sealed is dead
-	open   bool // records are still being appended
-	sparse bool // listed in arena.sparse
+	due     int64
+	holes   bool // a record above sealed is dead
+	pending bool // such a record has flagPending
+	open    bool // records are still being appended
+	sparse  bool // listed in arena.sparse
 }
 
 // tail selects one of the chunks that records are appended to.
@@ -111,7 +112,7 @@ func (a *arena) add(to tail, flags byte, key []byte, valueLen int) (ref, []byte)
 	c.data = appendHead(c.data, flags, key, valueLen)[:at+size]
 	switch {
 	case flags&flagDead != 0:
-		c.holes = true
+		c.holes, c.pending = true, true
 	case flags&flagDeleted != 0:
 		c.tombs++
 	default:
@@ -225,7 +226,8 @@ func (a *arena) seal(number uint64, encode bool) (delta []byte) {
 	}
 	for _, n := range a.dirty {
 		c := &a.chunks[n]
-		c.sealed, c.delta, c.holes = len(c.data), number, false
+		c.sealed, c.delta = len(c.data), number
+		c.holes, c.pending = false, false
 		a.noteIfSparse(n)
 	}
 	a.dirty = a.dirty[:0]
@@ -256,10 +258,10 @@ func (a *arena) sealRewritten(delta []byte, number uint64) []byte {
 // appendChanges appends the chunk's pending tombstones, or else its other uncommitted records.
 func (c *chunk) appendChanges(delta []byte, pending bool) []byte {
 	rest := c.data[c.sealed:]
+	if pending && !c.pending {
+		return delta
+	}
 	if !c.holes {
-		if pending {
-			return delta
-		}
 		return append(delta, rest...)
 	}
 	for len(rest) > 0 {

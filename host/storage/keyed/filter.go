@@ -3,7 +3,6 @@
 package keyed
 
 import (
-	"hash/maphash"
 	"math/bits"
 	"slices"
 
@@ -15,11 +14,6 @@ const filterBits = 14
 
 // filterBatch is the number of keys that are added or tested together.
 const filterBatch = 256
-
-// hashSeed is shared by indexes and filters, so that a lookup hashes its key once. No hash is stored.
-var hashSeed = maphash.MakeSeed()
-
-func hashKey(key []byte) uint64 { return maphash.Bytes(hashSeed, key) }
 
 // Filter is an immutable Bloom filter of entry keys. The bits of a key lie in one cache line.
 type Filter []filterBlock

@@ -26,20 +26,28 @@ func (s *Tables) resetGrowth() {
 }
 
 // UpdateCommitLimit adapts CommitDue to the memory that other lanes have taken or freed meanwhile.
-func (s *Tables) UpdateCommitLimit() {
-	room := int64(maxCommitBytes)
-	if s.config.Log != nil {
-		room = min(max(s.allowance()/allowanceShare, minCommitBytes), room)
+func (s *Tables) UpdateCommitLimit() { s.growth.limit = s.growth.start + s.commitBytes() }
+
+// commitBytes returns how much the lane may allocate between two commits.
+func (s *Tables) commitBytes() int64 {
+	if s.config.Log == nil {
+		return maxCommitBytes
 	}
-	s.growth.limit = s.growth.start + room
+	return min(max(s.allowance()/allowanceShare, minCommitBytes), maxCommitBytes)
 }
 
 // CommitDue reports whether the lane has allocated so much since the last commit that it should commit
-// before it continues. It is cheap.
+// before it continues. It is cheap. Records that were changed in place count half, because only their
+// copies in the delta are new.
 func (s *Tables) CommitDue() bool {
-	return s.arena.allocated+int64(s.arena.rewrittenBytes) >= s.growth.limit
+	return s.arena.allocated+int64(s.arena.rewrittenBytes/2) >= s.growth.limit
 }
 
 // Growth returns by how many bytes the records in memory have grown since the last commit. A record that
 // was changed in place counts too, because the commit copies it.
 func (s *Tables) Growth() int64 { return s.arena.bytes - s.growth.base + int64(s.arena.rewrittenBytes) }
+
+// HasRoom reports whether the lane could double its memory without spilling.
+func (s *Tables) HasRoom() bool {
+	return s.config.Log == nil || !s.spill.active && 2*s.memory() <= s.allowance()
+}

@@ -76,7 +76,8 @@ func (s *Tables) InsertAt(l *KeyList, i int, value []byte) (old []byte, created 
 	return nil, true
 }
 
-// UpdateAt returns the value of key i of a list for modification, or false if there is none.
+// UpdateAt returns the value of key i of a list for modification, or false if there is none. The value
+// stays valid until its entry is resized or deleted, or the Tables commit.
 func (s *Tables) UpdateAt(l *KeyList, i int) (value []byte, ok bool) {
 	if rec, value := s.guessed(l, i); rec != nil && s.editRecord(l.guesses[i], len(rec), l.table) {
 		return value, true
@@ -89,6 +90,15 @@ func (s *Tables) UpdateAt(l *KeyList, i int) (value []byte, ok bool) {
 	value = s.write(&p, l.table, len(p.value))
 	copy(value, p.value)
 	return value, true
+}
+
+// ResizeAt sets the size of the value of key i of a list, and returns the value for the caller to fill.
+// It creates the entry if there is none. The previous value stays readable until the next commit, unless it
+// has the same size.
+func (s *Tables) ResizeAt(l *KeyList, i, size int) []byte {
+	var p place
+	s.lookUpAt(&p, l, i)
+	return s.write(&p, l.table, size)
 }
 
 // guessed returns the current record of key i and its value, or nil if the index must be searched.

@@ -60,6 +60,7 @@ type Tables struct {
 	err    error
 	// evictions counts the calls of evict that have spilled something.
 	evictions uint64
+	postponed bool // see Postponed
 
 	key, subkey []byte // scratch
 	bounds      []byte // stack of the bounds of running scans
@@ -350,11 +351,17 @@ func (s *Tables) Commit(done func(error)) bool {
 	}
 	log, changed := s.config.Log, s.arena.changed()
 	var delta []byte
+	var withheld []uint32
+	if s.postponed { // more than the lane has added, so that the parts come to an end
+		withheld = s.arena.withhold(s.arena.allocated - s.growth.start + s.commitBytes())
+	}
 	if changed {
 		s.deltas++
 		delta = s.arena.seal(s.deltas, log != nil)
 		s.spill.unrequested += int64(len(delta))
 	}
+	s.arena.dirty = append(s.arena.dirty, withheld...)
+	s.postponed = len(withheld) > 0
 	s.reclaim()
 	if log != nil {
 		s.limitMemory()
@@ -374,7 +381,7 @@ func (s *Tables) Commit(done func(error)) bool {
 }
 
 // reclaim frees the sparse chunks by moving their live records. A chunk waits while the Log still has
-// entries that its tombstones hide.
+// entries that its tombstones hide, or while its commit is postponed.
 func (s *Tables) reclaim() {
 	a, merged := &s.arena, s.merged()
 	list := a.sparse
@@ -385,7 +392,7 @@ func (s *Tables) reclaim() {
 		if !c.isSparse() { // it was spilled, and its number may be in use again
 			continue
 		}
-		if c.tombs > 0 && s.spill.active && c.delta > merged {
+		if c.sealed < len(c.data) || c.tombs > 0 && s.spill.active && c.delta > merged {
 			a.noteIfSparse(n)
 			continue
 		}

@@ -232,6 +232,7 @@ func (l *keyedLog) ScanRanges(ranges []keyed.Range, yield func(i int, key, value
 func (l *keyedLog) Allowance(used int64) int64 {
 	total, limit := l.d.memory.Add(used-l.used), l.d.options.KeyedMemory
 	limit = max(limit-l.d.filterBytes.Load(), limit/4)
+	l.st.memory.Add(used - l.used)
 	l.used = used
 	if total <= limit {
 		return used + limit - total

@@ -71,10 +71,9 @@ func (d *keyedDB) takeRound() (round []*deltaRequest) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	open, rest, bytes := d.unavailableLocked() == nil, d.mu.queue[:0], 0
-	maxUnmerged := d.maxUnmerged()
 	for _, r := range d.mu.queue {
 		st := r.stream
-		if bytes >= keyedRoundBytes || open && !st.gone && st.err == nil && st.unmerged >= maxUnmerged {
+		if bytes >= keyedRoundBytes || open && !st.gone && st.err == nil && st.unmerged >= d.maxUnmerged(st) {
 			rest = append(rest, r)
 			d.wantMergeLocked(st, bytes < keyedRoundBytes)
 			continue
@@ -88,13 +87,27 @@ func (d *keyedDB) takeRound() (round []*deltaRequest) {
 
 // maxUnmerged returns the bytes of unmerged deltas at which the commits of a stream wait. Their entries
 // cannot be spilled, so it is small while the streams together are far above their memory limit.
-func (d *keyedDB) maxUnmerged() int {
+func (d *keyedDB) maxUnmerged(st *stream) int {
 	const scarce = 256 << 10
 	if limit := d.options.KeyedMemory; d.memory.Load()-limit > limit/2 {
 		return min(2*d.options.mergeBytes(), scarce)
 	}
-	return 2 * d.options.mergeBytes()
+	return d.mergeThreshold(st) + d.options.mergeBytes()
 }
+
+// mergeThreshold returns the bytes of unmerged deltas at which a stream is merged. While nothing needs to
+// spill, a merge pays only once it finds overwritten entries. So a growing state waits longer, which moves
+// the merge from a backlog to the time after it. A restart has to load as much anyway.
+func (d *keyedDB) mergeThreshold(st *stream) int {
+	least := d.options.mergeBytes()
+	if st.filtered.Load() || 2*d.memory.Load() > d.options.KeyedMemory {
+		return least
+	}
+	return min(max(2*int(st.memory.Load()), least), maxMergeBacklog*least)
+}
+
+// maxMergeBacklog bounds mergeThreshold, as a multiple of Options.mergeBytes.
+const maxMergeBacklog = 8
 
 // commit writes a round, and sets the outcome of each request.
 func (d *keyedDB) commit(round []*deltaRequest) {
@@ -146,7 +159,7 @@ func (d *keyedDB) commit(round []*deltaRequest) {
 	for st, at := range last {
 		if err == nil {
 			st.durable = at
-			d.wantMergeLocked(st, st.unmerged-st.mergingBytes >= d.options.mergeBytes())
+			d.wantMergeLocked(st, st.unmerged-st.mergingBytes >= d.mergeThreshold(st))
 		}
 	}
 }

@@ -82,6 +82,7 @@ type stream struct {
 	slot uint32
 	// writer changes whenever logs that are open must no longer read or write.
 	writer atomic.Uint64
+	memory atomic.Int64 // used by its open logs
 
 	// The deltas after kept are stored, those up to merged are merged, and durable is the last.
 	kept, merged, durable Stamp

@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 )
 
 // A block holds consecutive rows column by column, which is smaller and faster than one row after
@@ -21,7 +23,7 @@ const (
 	blockPlain
 	// blockRepeated: one short text, which all rows have.
 	blockRepeated
-	// blockPacked: the values of eight bytes, as written by AppendPacked.
+	// blockPacked: numbers of 4, 8 or 16 bytes that fit in an int64, as written by AppendPacked.
 	blockPacked
 	// blockOffsets: the end of each text and the start of the first, packed, and then their bytes.
 	blockOffsets
@@ -69,20 +71,86 @@ func Unpack(dst []int64, src []byte, n int) (_ []int64, rest []byte, err error) 
 	if width > 8 || n*width > len(src) {
 		return dst, nil, ErrMalformed
 	}
-	var word [8]byte
-	for range n {
-		src = src[copy(word[:width], src):]
-		dst = append(dst, low+int64(binary.LittleEndian.Uint64(word[:])))
+	dst = slices.Grow(dst, n)[:len(dst)+n]
+	values, mask := dst[len(dst)-n:], uint64(1)<<(8*width)-1
+	for i := range values {
+		var word [8]byte
+		if at := i * width; at+8 <= len(src) {
+			word = [8]byte(src[at : at+8])
+		} else {
+			copy(word[:], src[at:])
+		}
+		values[i] = low + int64(binary.LittleEndian.Uint64(word[:])&mask)
 	}
-	return dst, src, nil
+	return dst, src[n*width:], nil
 }
 
 // AppendBlock appends the rows in [from, to) as a block. There must be 1 to MaxBlockRows of them.
 func (e *Encoder) AppendBlock(dst []byte, from, to int) []byte {
 	for i := range e.columns {
-		dst = e.columns[i].appendBlock(dst, from, to)
+		s := &e.columns[i]
+		if words := e.packable(s, from, to); words != nil {
+			dst = AppendPacked(append(dst, blockPacked), words)
+		} else {
+			dst = s.appendBlock(dst, from, to)
+		}
 	}
 	return dst
+}
+
+// AppendBlockOf is AppendBlock for ascending rows. Its cost includes the gaps between them.
+func (e *Encoder) AppendBlockOf(dst []byte, rows []uint32) []byte {
+	from, to := int(rows[0]), int(rows[len(rows)-1])+1
+	if to-from == len(rows) {
+		return e.AppendBlock(dst, from, to)
+	}
+	for i := range e.columns {
+		s := &e.columns[i]
+		if words := e.packable(s, from, to); words != nil {
+			// words may be e.words, of which each is read before it is overwritten.
+			picked := slices.Grow(e.words[:0], len(rows))[:len(rows)]
+			for n, row := range rows {
+				picked[n] = words[int(row)-from]
+			}
+			e.words = picked
+			dst = AppendPacked(append(dst, blockPacked), picked)
+			continue
+		}
+		marked := *s
+		marked.marked = true
+		dst = append(dst, blockMarked)
+		for _, row := range rows {
+			dst = marked.appendParts(dst, int(row), int(row)+1)
+		}
+	}
+	return dst
+}
+
+// packable returns some values of a column as integers, or nil if blockPacked does not apply. They are
+// valid until the next call.
+func (e *Encoder) packable(s *source, from, to int) []int64 {
+	if s.validity != nil || s.class > float || s.width < 4 || s.width != 8 && !e.PackAll {
+		return nil
+	}
+	values := s.values[(s.offset+from)*s.width : (s.offset+to)*s.width]
+	if s.width == 8 {
+		return arrow.GetData[int64](values)
+	}
+	words := slices.Grow(e.words[:0], to-from)[:to-from]
+	e.words = words
+	if s.width == 4 {
+		for i, v := range arrow.GetData[int32](values) {
+			words[i] = int64(v)
+		}
+		return words
+	}
+	for i, v := range decimal.View(values) {
+		if v.Hi != int64(v.Lo)>>63 {
+			return nil
+		}
+		words[i] = int64(v.Lo)
+	}
+	return words
 }
 
 func (s *source) appendBlock(dst []byte, from, to int) []byte {
@@ -91,8 +159,6 @@ func (s *source) appendBlock(dst []byte, from, to int) []byte {
 		marked := *s
 		marked.marked = true
 		return marked.appendParts(append(dst, blockMarked), from, to)
-	case s.width == 8 && s.class <= float:
-		return AppendPacked(append(dst, blockPacked), arrow.GetData[int64](s.values)[s.offset+from:s.offset+to])
 	case s.class != text:
 		return s.appendValues(append(dst, blockPlain), from, to)
 	}
@@ -151,15 +217,31 @@ func (c *column) decodeBlock(src []byte, n int) (rest []byte, err error) {
 			rest, err = c.decode(src, 1)
 		}
 		return rest, err
-	case form == blockPacked && c.width == 8 && c.class <= float:
-		words, rest, err := Unpack(make([]int64, 0, n), src, n)
-		c.values = append(c.values, arrow.GetBytes(words)...)
-		c.length += len(words)
-		return rest, err
+	case form == blockPacked && c.width >= 4 && c.class <= float:
+		return c.decodePacked(src, n)
 	case form == blockOffsets && c.class == text:
 		return c.decodeTexts(src, n)
 	}
 	return nil, ErrMalformed
+}
+
+func (c *column) decodePacked(src []byte, n int) (rest []byte, err error) {
+	c.words, rest, err = Unpack(c.words[:0], src, n)
+	values := c.extend(len(c.words))
+	switch c.width {
+	case 8:
+		copy(values, arrow.GetBytes(c.words))
+	case 4:
+		for i, word := range c.words {
+			binary.LittleEndian.PutUint32(values[4*i:], uint32(word))
+		}
+	default:
+		for i, word := range c.words {
+			binary.LittleEndian.PutUint64(values[decimal.Size*i:], uint64(word))
+			binary.LittleEndian.PutUint64(values[decimal.Size*i+8:], uint64(word>>63))
+		}
+	}
+	return rest, err
 }
 
 func (c *column) decodeTexts(src []byte, n int) (rest []byte, err error) {

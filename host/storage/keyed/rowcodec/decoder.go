@@ -6,11 +6,14 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/nervix-go/nervix/host/kernel/decimal"
 )
 
 var (
@@ -42,6 +45,7 @@ type column struct {
 	members []column
 	marked  bool // as in source
 	scratch []byte
+	words   []int64 // scratch
 }
 
 // NewDecoder returns a decoder for rows of the given column types.
@@ -103,8 +107,11 @@ func (d *Decoder) Append(src []byte) (rest []byte, err error) {
 		case src[i/8]>>(i%8)&1 != 0:
 			c.appendNull()
 		case c.width == 8 && c.class <= float && len(rest) >= 8:
-			c.values, rest = binary.LittleEndian.AppendUint64(c.values, binary.LittleEndian.Uint64(rest)), rest[8:]
-			c.length++
+			*(*[8]byte)(c.extend(1)) = [8]byte(rest)
+			rest = rest[8:]
+		case c.width == 16 && c.class <= float && len(rest) >= 16:
+			*(*[16]byte)(c.extend(1)) = [16]byte(rest)
+			rest = rest[16:]
 		case c.class == text && len(rest) > 0 && int(rest[0]) < min(len(rest), 0x80) && len(c.values) < keepBytes:
 			end := 1 + int(rest[0])
 			c.values = append(c.values, rest[1:end]...)
@@ -121,6 +128,17 @@ func (d *Decoder) Append(src []byte) (rest []byte, err error) {
 	d.rows++
 	d.bytes += len(src) - len(rest)
 	return rest, nil
+}
+
+// extend appends n numbers, and returns their bytes for the caller to fill.
+func (c *column) extend(n int) []byte {
+	at, size := len(c.values), n*c.width
+	if cap(c.values)-at < size {
+		c.values = slices.Grow(c.values, size)
+	}
+	c.values = c.values[:at+size]
+	c.length += n
+	return c.values[at:]
 }
 
 // CopyRows appends rows of an encoder whose columns have the decoder's types. It is faster than
@@ -142,18 +160,29 @@ func (d *Decoder) CopyRows(e *Encoder, rows []uint32) error {
 
 // copyRows returns the encoded size of the copied values.
 func (c *column) copyRows(s *source, rows []uint32) (size int, err error) {
-	if c.width == 8 && c.class <= float && s.validity == nil {
-		words, values := arrow.GetData[uint64](s.values)[s.offset:], c.values
-		for _, row := range rows {
-			values = binary.LittleEndian.AppendUint64(values, words[row])
+	if c.class <= float && c.width >= 4 && s.validity == nil && len(rows) > 0 {
+		dst, src := c.extend(len(rows)), s.values[s.offset*s.width:]
+		switch c.width {
+		case 4:
+			gather(arrow.GetData[uint32](dst), arrow.GetData[uint32](src), rows)
+		case 8:
+			gather(arrow.GetData[uint64](dst), arrow.GetData[uint64](src), rows)
+		default:
+			gather(decimal.View(dst), decimal.View(src), rows)
 		}
-		c.values = values
-		c.length += len(rows)
-		return 8 * len(rows), nil
+		return len(dst), nil
 	}
 	for _, row := range rows {
 		if s.null(int(row)) {
 			c.appendNull()
+			continue
+		}
+		if c.class == text && len(c.values) < keepBytes {
+			from, to := s.span(s.offset + int(row))
+			c.values = append(c.values, s.values[from:to]...)
+			c.offsets = append(c.offsets, int32(len(c.values)))
+			c.length++
+			size += 1 + to - from
 			continue
 		}
 		c.scratch = s.appendValues(c.scratch[:0], int(row), int(row)+1)
@@ -163,6 +192,12 @@ func (c *column) copyRows(s *source, rows []uint32) (size int, err error) {
 		size += len(c.scratch)
 	}
 	return size, nil
+}
+
+func gather[T any](dst, src []T, rows []uint32) {
+	for i, row := range rows {
+		dst[i] = src[row]
+	}
 }
 
 // discardPartialRows undoes a call that has failed after it appended to some columns.

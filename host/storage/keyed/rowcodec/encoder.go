@@ -71,7 +71,13 @@ func classify(t arrow.DataType) (c class, width int) {
 }
 
 // An Encoder encodes rows of one set of columns at a time. The zero value is ready for Reset.
-type Encoder struct{ columns []source }
+type Encoder struct {
+	// PackAll lets blocks pack decimals and numbers of four bytes too, which release 0.4 cannot read.
+	PackAll bool
+
+	columns []source
+	words   []int64 // scratch
+}
 
 // source holds the buffers of a column for direct access.
 type source struct {
@@ -159,6 +165,33 @@ func (e *Encoder) HasNull(row int) bool {
 	return false
 }
 
+// Bytes estimates the encoded size of the rows in [from, to).
+func (e *Encoder) Bytes(from, to int) (size int) {
+	for i := range e.columns {
+		size += e.columns[i].size(from, to)
+	}
+	return size
+}
+
+func (s *source) size(from, to int) int {
+	if s.class <= boolean || from == to {
+		return (to - from) * s.width
+	}
+	size := to - from
+	if s.class == structure {
+		for m := range s.members {
+			size += s.members[m].size(s.offset+from, s.offset+to)
+		}
+		return size
+	}
+	first, _ := s.span(s.offset + from)
+	_, end := s.span(s.offset + to - 1)
+	if s.class == text {
+		return size + end - first
+	}
+	return size + s.items.size(first, end)
+}
+
 // AppendRow appends the encoding of a row, from which a Decoder restores it exactly.
 func (e *Encoder) AppendRow(dst []byte, row int) []byte {
 	bitmap := len(dst)
@@ -171,6 +204,8 @@ func (e *Encoder) AppendRow(dst []byte, row int) []byte {
 			dst[bitmap+i/8] |= 1 << (i % 8)
 		case s.width == 8 && s.class <= float:
 			dst = binary.LittleEndian.AppendUint64(dst, binary.LittleEndian.Uint64(s.values[8*(s.offset+row):]))
+		case s.width == decimal.Size && s.class <= float:
+			dst = decimal.Load(s.values[decimal.Size*(s.offset+row):]).AppendLittleEndian(dst)
 		default:
 			dst = s.appendValues(dst, row, row+1)
 		}
@@ -252,11 +287,33 @@ func (e *Encoder) AppendShortKey(dst []byte, row int) []byte {
 			n := (bits.Len64(v^sign) + 7) / 8
 			dst = binary.BigEndian.AppendUint64(append(dst, byte(0x80+n)^byte(sign)), v<<((64-8*n)&63))
 			dst = dst[:len(dst)-8+n]
+		case s.class == text:
+			dst = s.appendTextKey(dst, row)
 		default:
 			dst = s.appendKey(append(dst, 1), row)
 		}
 	}
 	return dst
+}
+
+// appendTextKey appends the byte 1 and the key of a text. It moves a short text as two words.
+func (s *source) appendTextKey(dst []byte, row int) []byte {
+	const width, ones = 16, 0x0101010101010101
+	from, to, at := int(s.offsets[s.offset+row]), int(s.offsets[s.offset+row+1]), len(dst)
+	size := uint(to - from)
+	if size > width || from+width > len(s.values) || at+width+3 > cap(dst) {
+		return s.appendKey(append(dst, 1), row)
+	}
+	value, out := s.values[from:from+width], dst[at:at+width+3]
+	low, high := binary.LittleEndian.Uint64(value), binary.LittleEndian.Uint64(value[8:])
+	lowMask, highMask := uint64(1)<<(8*size)-1, uint64(1)<<(8*(max(size, 8)-8))-1
+	if ((low-ones)&^low&lowMask|(high-ones)&^high&highMask)&(ones<<7) != 0 { // a zero byte must be escaped
+		return s.appendKey(append(dst, 1), row)
+	}
+	out[0], out[width+1], out[width+2] = 1, 0, 0
+	binary.LittleEndian.PutUint64(out[1:], low&lowMask)
+	binary.LittleEndian.PutUint64(out[9:], high&highMask)
+	return dst[:at+3+int(size)]
 }
 
 func (s *source) appendKey(dst []byte, row int) []byte {
