@@ -117,6 +117,8 @@ type Engine struct {
 	sinkUnclosed atomic.Bool
 	// upgrading is set while the members may run different releases.
 	upgrading atomic.Bool
+	// discarding is set by DiscardState.
+	discarding atomic.Bool
 
 	mu struct {
 		sync.Mutex

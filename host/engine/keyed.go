@@ -29,6 +29,7 @@ func keyedKind[P any](c Config, k ident.Kind, spec func(*P) stateful.Spec) kind 
 			config := stateful.Config{Setup: s.setup(), Spec: specOf(s), Upstream: s.upstream(), Fail: s.x.stateFailed}
 			config.Missed = s.missed()
 			config.Upgrading = s.x.engine.upgrading.Load
+			config.Discarded = s.x.engine.discarding.Load
 			return backend.New(config, s.env()), nil
 		},
 		compare: func(old, next *model.Graph, ref ident.Ref) action {
@@ -117,3 +118,7 @@ func (p *pause) awaitOutbox(ctx context.Context, c *component) error {
 	}
 	return nil
 }
+
+// DiscardState announces that the node is about to end. Operators then do not write what they have in
+// memory to a Transient store.
+func (e *Engine) DiscardState() { e.discarding.Store(true) }

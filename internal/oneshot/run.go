@@ -179,6 +179,7 @@ func (r *fileRun) finish(ctx context.Context, o Options, outcome error, temporar
 		dropped = r.dropFinalOutput(ctx, report)
 	}
 	violations := n.Engine().Violations()
+	n.Engine().DiscardState()
 	outcome = r.drain(outcome, o.DrainTimeout, temporary)
 	if outcome == nil {
 		outcome = r.acknowledge(ctx)

@@ -110,6 +110,8 @@ type Idleness struct {
 	AwaitTimers bool `json:",omitempty"`
 	// WithPhase asks for Progress.Phase in place of the other fields.
 	WithPhase bool `json:",omitempty"`
+	// Lasting makes the phase Exhausted only if no timer or backfill upstream can cause further rows.
+	Lasting bool `json:",omitempty"`
 	// Memo belongs to the Upstream that asks an Output, which passes it on when it asks its own Upstream.
 	Memo any `json:"-"`
 }

@@ -77,6 +77,15 @@ func (s *Set) open(first Origin) *page {
 	return p
 }
 
+// openRecent is open through the cache.
+func (s *Set) openRecent(first Origin) *page {
+	slot := s.slot(first)
+	if *slot == nil || (*slot).first != first {
+		*slot = s.open(first)
+	}
+	return *slot
+}
+
 func (s *Set) touch(p *page) {
 	if !p.dirty {
 		p.dirty = true
@@ -90,12 +99,7 @@ func (s *Set) Add(o Origin) bool {
 		return true
 	}
 	first, bit := locate(o)
-	slot := s.slot(first)
-	p := *slot
-	if p == nil || p.first != first {
-		p = s.open(first)
-		*slot = p
-	}
+	p := s.openRecent(first)
 	word, mask := &p.words[bit/64], uint64(1)<<(bit%64)
 	if *word&mask != 0 {
 		return false

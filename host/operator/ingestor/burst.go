@@ -153,7 +153,8 @@ func (i *instance) finishBatch(l *lanes.Lane) {
 	in, c := i.queue[0], &i.credit
 	i.queue[0] = queued{}
 	i.queue = i.queue[1:]
-	i.burst.behind = isLarge(in.batch.NumRows(), in.bytes) && len(in.caughtUp) == 0
+	// A few columnar payloads can stand for many rows.
+	i.burst.behind = (i.plan.Codec.Columnar || isLarge(in.batch.NumRows(), in.bytes)) && len(in.caughtUp) == 0
 	waiting, _ := i.queuedSize()
 	c.adapt(load{
 		batchRows: in.batch.NumRows(), batchBytes: in.bytes, inFlight: int64(i.window.Volatile()) + waiting,

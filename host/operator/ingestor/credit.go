@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
 // Every source may have creditBatches batches, of creditBytes in all, that its ingestor has not taken up.
@@ -27,6 +28,9 @@ const (
 	// maxBufferedWindowBytes replaces it if the connector keeps a copy of those payloads. A larger window
 	// would only lengthen the queues, unless a sink collects rows for a commit.
 	maxBufferedWindowBytes = 20 << 20
+	// maxColumnarWindow is in rows, each of which takes about columnarOriginBytes until it is acknowledged.
+	maxColumnarWindow   = 8_000_000
+	columnarOriginBytes = 16
 	// maxBurstRows fills one bundle.
 	maxBurstRows = 1 << 15
 )
@@ -78,6 +82,16 @@ func newCredit(mode model.SourceMode, alloc memory.Allocator) credit {
 	return c
 }
 
+// initialCredit returns newCredit for the instance. A columnar SQL table has a larger window, so that
+// a large state is written less often. Its rows in flight cost only their origins.
+func (i *instance) initialCredit() credit {
+	c := newCredit(i.plan.Mode, i.config.Alloc)
+	if c.maxRows > model.DefaultWindow && i.plan.Codec.Columnar && ast.IsGenerated(i.plan.Definition) {
+		c.maxRows = max(c.maxRows, min(c.budget/columnarOriginBytes, maxColumnarWindow))
+	}
+	return c
+}
+
 func (c *credit) adapts() bool { return c.maxRows > 0 }
 
 // acknowledged counts rows that the pipeline has completed.
@@ -101,8 +115,9 @@ func (c *credit) burstRows() int {
 }
 
 // hasRoom reports whether rows flow at a high rate, and the window could take many more than are in flight.
-func (c *credit) hasRoom(inFlight, window int64) bool {
-	return c.burstRows() == maxBurstRows && 3*inFlight < 2*window
+// flowing means that the rate is known to be high.
+func (c *credit) hasRoom(inFlight, window int64, flowing bool) bool {
+	return (flowing || c.burstRows() >= maxBurstRows/4) && 3*inFlight < 2*window
 }
 
 // load describes an instance that has taken up a batch.

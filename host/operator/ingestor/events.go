@@ -67,7 +67,7 @@ func (i *instance) sourceState(l *lanes.Lane, s connector.SourceStatus) {
 		i.epoch, i.external, i.window.Abandon = s.Epoch, s.StoresPositions, s.Fails
 		i.window.Invalid = i.reportsInvalid
 		i.identity = append([]byte(nil), s.Identity...)
-		i.credit = newCredit(i.plan.Mode, i.config.Alloc)
+		i.credit = i.initialCredit()
 		i.stats.opened(s)
 		i.copier.opened(s.StoresPositions && s.Partitioned && s.AcceptsHandover && i.config.Copies != nil)
 		i.notices.opened()

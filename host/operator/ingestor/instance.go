@@ -116,7 +116,7 @@ func newInstance(c Config, number int, warnings *runtime.Warnings, failures *fai
 		window: ack.NewWindow(max(mode.AckTimeout, leastSilence), mode.Retry.Backoff, mode.Retry.MaxBackoff),
 	}
 	i.window.NoAck = !mode.Ack
-	i.credit = newCredit(mode, c.Alloc)
+	i.credit = i.initialCredit()
 	i.stats.init()
 	i.openRoutes()
 	i.group.init(i)
@@ -190,7 +190,7 @@ func (i *instance) use(l *lanes.Lane, session connector.SourceSession) {
 
 func (i *instance) sourcePlan(identity, position []byte) connector.SourcePlan {
 	p := i.plan
-	format, initial := formatOf(p.Codec), newCredit(p.Mode, i.config.Alloc)
+	format, initial := formatOf(p.Codec), i.initialCredit()
 	format.Layout = p.Pushdown().AppendTo(format.Layout)
 	return connector.SourcePlan{
 		Ingestor: p.Ref, Kind: p.Source.Kind, Client: p.Client.Config, Options: p.Source.Options,

@@ -63,9 +63,10 @@ func (i *instance) observeStall() {
 	rowsFull := i.plan.Codec.Columnar && payloads+s.surplus+groupRows > max(i.rowCredit(), i.credit.maxRows)
 	s.stalled.Store(payloads >= i.rowCredit() || rowsFull)
 	backlog := i.burst.behind && (len(i.queue) > 0 || !i.tracking.ended)
-	window := i.credit.rows.target
+	// Deferred acknowledgements lower the pace, so it decides only when deferring starts.
+	window, flowing := i.credit.rows.target, s.mayDefer.Load()
 	if i.plan.Codec.Columnar {
-		window = i.credit.maxRows
+		window, flowing = i.credit.maxRows, true
 	}
-	s.mayDefer.Store(backlog && !i.gate.closing() && i.credit.hasRoom(payloads+s.surplus, window))
+	s.mayDefer.Store(backlog && !i.gate.closing() && i.credit.hasRoom(payloads+s.surplus, window, flowing))
 }

@@ -139,6 +139,8 @@ func (o *Operator) phase(now int64, ask origin.Idleness) origin.Phase {
 		return origin.Loading
 	case s.holding || s.unsettled || s.differing || len(s.awaited) > 0 || timersDue:
 		return min(upstream, origin.Streaming)
+	case ask.Lasting && (s.timed || s.nextDomain != never || s.waiting || !spec.DefersWrites || spec.OrderedChanges):
+		return min(upstream, origin.Streaming)
 	}
 	return upstream
 }

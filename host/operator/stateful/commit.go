@@ -4,7 +4,6 @@ package stateful
 
 import (
 	"slices"
-	"time"
 
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/flow/origin"
@@ -18,13 +17,6 @@ import (
 // maxRoundBytes limits the input that a unit applies while a commit is in flight.
 const maxRoundBytes = 32 << 20
 
-// While its sources read a backlog, a round waits for more rows, up to maxRoundDelay and as long as the next
-// batch follows within maxInputGap. An entry that several batches change is then written only once.
-const (
-	maxRoundDelay = 400 * time.Millisecond
-	maxInputGap   = 50 * time.Millisecond
-)
-
 // round is the work between two commits, and what waits for it to be durable. A unit has at most one
 // commit in flight and gathers the next round meanwhile, so rounds grow when the disk is slow.
 type round struct {
@@ -35,10 +27,15 @@ type round struct {
 	bytes          int64 // of input
 
 	// stepped is set if a machine has run, and changed if the unit itself has changed entries.
-	stepped, changed bool
-	housekeeping     bool
+	stepped, changed   bool
+	housekeeping, idle bool
 	// firstInput and lastInput are when batches were applied.
 	firstInput, lastInput vtime.Mono
+	// firstResult is when roundDelay first saw a result.
+	firstResult vtime.Mono
+	// asked is the number of acks that have allowed a delay since askedAt.
+	asked   int
+	askedAt vtime.Mono
 }
 
 // hold ends a batch except for its acknowledgement.
@@ -58,8 +55,6 @@ func (r *round) holding() bool { return len(r.acks) > 0 || len(r.forwards) > 0 }
 func (r *round) urgent() bool { return r.holding() || len(r.added) > 0 || len(r.removed) > 0 }
 
 func (r *round) empty() bool { return !r.urgent() && !r.stepped && !r.changed }
-
-func (r *round) full(tight bool) bool { return r.bytes >= maxRoundBytes || tight && r.bytes > 0 }
 
 func (r *round) touch(monoNS int64) {
 	for _, l := range r.acks {
@@ -84,9 +79,10 @@ func (r *round) fail(reason error) {
 func (u *unit) commit(l *lanes.Lane) {
 	// A closing operator stores its watermark even if nothing else has changed.
 	last := u.op.closing.Load() && u.currentMeta().watermark != u.stored.watermark && u.op.spec.Load().EventTime
-	if u.unwritten && u.stopped() && !u.inFlight { // a successor needs what defersWrite has kept in memory
+	if u.unwritten && !u.inFlight && u.mustWrite() {
 		u.gathering.changed = true
 	}
+	u.observeBacklog()
 	if u.inFlight || u.pendingMarks > 0 || u.gathering.empty() && !last {
 		return
 	}
@@ -107,6 +103,7 @@ func (u *unit) commit(l *lanes.Lane) {
 		// The origins go into the same delta as the changes that their rows made. After a crash both
 		// are stored or neither is, so a redelivered row is skipped exactly if it has been counted.
 		u.storeOrigins()
+		u.storeParcels()
 		// A watermark that follows the clock is not worth a write by itself.
 		if m := u.currentMeta(); m != u.stored && (last || u.committing.needs(m, u.stored, u.progress.Ticking)) {
 			u.state.Put(keyed.Shared(uint8(u.index)), tableMeta, nil, m.append(nil))
@@ -121,28 +118,11 @@ func (u *unit) commit(l *lanes.Lane) {
 	}
 }
 
-// roundDelay returns how long the gathered round may still wait for more rows. Results never wait.
-func (u *unit) roundDelay(now vtime.Mono) time.Duration {
-	r := &u.gathering
-	if len(r.acks) == 0 || len(r.added) > 0 || u.op.Forwards() || u.stopped() || u.unwritten {
-		return 0
-	}
-	for _, lin := range r.acks {
-		if !lin.MayDefer() {
-			return 0
-		}
-	}
-	if u.roundFull() {
-		return 0
-	}
-	return min(maxRoundDelay-now.Sub(r.firstInput), maxInputGap-now.Sub(r.lastInput))
-}
-
 // roundFull reports whether the gathered round must be committed before it takes more rows.
 func (u *unit) roundFull() bool {
 	var due bool
 	u.locked(func() { due = u.state.CommitDue() })
-	return due || u.gathering.full(runtime.Tight(u.op.Alloc))
+	return due || u.gathering.bytes > 0 && runtime.Tight(u.op.Alloc) || u.inFlight && u.gathering.bytes >= maxRoundBytes
 }
 
 // needs reports whether a round must include the unit's changed metadata. An idle operator writes
@@ -201,26 +181,38 @@ func (u *unit) committed(l *lanes.Lane, err error) {
 		u.fail(err)
 		return
 	}
-	u.setUnwritten(false)
+	if u.committing.idle {
+		u.idleAt = l.Now().Add(minTimerWait)
+	}
+	u.setUnwritten(u.state.Postponed())
 	u.release(l)
 }
 
 // defersWrite reports whether the round in flight can stay in memory. Its entries are then updated in place
 // by later rounds, instead of being copied, logged and merged for each.
 func (u *unit) defersWrite() bool {
-	if u.op.config.Unwritten == nil || !u.op.config.Spec.DefersWrites || u.stopped() {
+	if u.op.config.Unwritten == nil || !u.op.config.Spec.DefersWrites || u.mustWrite() {
 		return false
 	}
-	u.active = u.active || u.committing.urgent()
-	if u.committing.housekeeping {
-		if !u.active { // an idle unit must free the memory that others need
-			return false
+	deferred := true
+	u.locked(func() {
+		// Housekeeping lets an idle unit free the memory that others need.
+		if u.state.CommitDue() || u.committing.housekeeping {
+			u.storeOrigins() // which prunes them
+			deferred = u.state.Postpone()
 		}
-		u.active = false
+	})
+	return deferred
+}
+
+// mustWrite reports whether a successor may need what defersWrite has kept in memory, or whether much of it
+// is in the way of spilling.
+func (u *unit) mustWrite() (must bool) {
+	if u.op.config.Discarded != nil && u.op.config.Discarded() && u.stopped() {
+		return false
 	}
-	var due bool
-	u.locked(func() { due = u.state.CommitDue() })
-	return !due
+	u.locked(func() { must = u.state.Postponed() && !u.state.HasRoom() })
+	return must || u.stopped()
 }
 
 func (u *unit) setUnwritten(unwritten bool) {

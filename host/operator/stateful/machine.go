@@ -68,6 +68,8 @@ type Spec struct {
 	// OrderedChanges lets a Differ emit only while all its results are acknowledged. Each key then has at
 	// most one unacknowledged result, whose deletion is durable before the next is sent.
 	OrderedChanges bool
+	// IgnoresOrigins means that Input.Origins may be nil.
+	IgnoresOrigins bool
 	// MostlyCold is keyed.Config.MostlyCold.
 	MostlyCold bool
 	// StartsBeforeRows makes the input of a Differ wait until its Start is done.
@@ -159,6 +161,11 @@ type Step struct {
 	// Again is set by Finish to ask for another step soon. Otherwise an idle machine gets an empty step
 	// about once a second.
 	Again bool
+	// WantsIdle is set by Finish if the machine has optional work. It then gets an empty step with Idle
+	// when input pauses and no source is loading. Such a step should be short, and must have no results.
+	WantsIdle, Idle bool
+	// Temporary reports that the state is discarded with the process.
+	Temporary bool
 	// Unfinished is set by Evict if the branch holds more than one step should emit. The rest must remain
 	// valid state, because the process may stop or the eviction become unnecessary before the next call.
 	Unfinished bool

@@ -42,6 +42,8 @@ type Config struct {
 	// written only to free memory, and before a pause or the end. It counts the units that have acknowledged
 	// rows which the store lacks. The state must not be opened again unless it is zero.
 	Unwritten *atomic.Int32
+	// Discarded, if set, reports that the state will not be opened again, so that it can stay unwritten.
+	Discarded func() bool
 	// Fail is called when state can no longer be read or stored. Nothing is acknowledged afterwards.
 	Fail func(error)
 	// Failed, if set, returns an error once nothing may be stored any more.

@@ -75,6 +75,7 @@ type parcel struct {
 	retryAt   vtime.Mono
 	forgotten bool
 	applied   bool // by all operators of the epoch group
+	unstored  bool // it has no entries yet
 }
 
 func (p *parcel) release() {
@@ -107,15 +108,35 @@ func (u *unit) enqueue(to target, piece batch.Piece) {
 	for i := range p.numbers {
 		p.numbers[i] = p.first + uint64(i)
 	}
-	key := outboxKey(p.first, 0)
-	u.outbox.codec.blocks = ast.IsGenerated(o.Plan.Definition)
-	u.locked(func() {
-		u.outbox.codec.encode(to.relay(o.Plan), p.piece, func(group uint8, value []byte) {
-			p.groups = append(p.groups, group)
-			u.state.Put(keyed.Shared(group), tableOutbox, key, value)
-		})
-	})
+	p.unstored = true
+	if o.config.Unwritten == nil || !o.config.Spec.DefersWrites {
+		u.locked(func() { u.storeParcel(p) })
+	}
 	u.addParcel(p)
+}
+
+// storeParcels adds the parcels of a temporary store to the next delta. Most are acknowledged before
+// there is one. The caller holds stateMu.
+func (u *unit) storeParcels() {
+	for _, p := range u.outbox.parcels {
+		if !p.settled() {
+			u.storeParcel(p)
+		}
+	}
+}
+
+func (u *unit) storeParcel(p *parcel) {
+	if !p.unstored {
+		return
+	}
+	p.unstored = false
+	codec, key := &u.outbox.codec, outboxKey(p.first, 0)
+	codec.blocks = ast.IsGenerated(u.op.Plan.Definition)
+	codec.rows.PackAll = u.op.config.Upgrading == nil || !u.op.config.Upgrading()
+	codec.encode(p.target.relay(u.op.Plan), p.piece, func(group uint8, value []byte) {
+		p.groups = append(p.groups, group)
+		u.state.Put(keyed.Shared(group), tableOutbox, key, value)
+	})
 }
 
 // addParcel schedules a stored parcel to be sent once the current round is durable.
@@ -176,6 +197,7 @@ func (u *unit) settle(l *lanes.Lane, p *parcel, b *ack.Block) {
 		return
 	}
 	if len(failed) < len(p.numbers) {
+		u.locked(func() { u.storeParcel(p) }) // while its numbers have no gaps
 		numbers := make([]uint64, len(failed))
 		for i, row := range failed {
 			numbers[i] = p.numbers[row]

@@ -3,6 +3,7 @@
 package stateful
 
 import (
+	"errors"
 	"math"
 	"slices"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -41,6 +43,7 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 		Epoch: u.epoch, Draining: u.group.stage == draining,
 	}
 	s.Upgrading = u.op.config.Upgrading != nil && u.op.config.Upgrading()
+	s.Temporary = u.op.config.Unwritten != nil
 	if u.spec.Retain > 0 {
 		s.Expired = u.op.cutoff(now.NS(), int64(u.spec.Retain))
 	}
@@ -119,6 +122,9 @@ func (u *unit) guarded(l *lanes.Lane, f func(*Step)) error {
 	if err := u.state.Err(); err != nil || u.step.Err == nil {
 		return err
 	}
+	if errors.Is(u.step.Err, ErrInputResumed) {
+		return fault.New(fault.StateUnreadable, "stateful", u.op.built.Ref, u.step.Err.Error(), nil)
+	}
 	return u.op.unreadable(u.step.Err)
 }
 
@@ -187,11 +193,17 @@ func (u *unit) fireTimers(l *lanes.Lane, now vtime.Logical) bool {
 func (u *unit) apply(l *lanes.Lane, now vtime.Logical) {
 	p, index := u.input, u.inputIndex
 	up, n := u.op.config.Upstream, p.In.Rows()
-	u.origins.Read(p.In.Lineage, n, up.Identifies(index))
-	in := Input{Index: index, Batch: p.In, Rows: p.Rows, Origins: u.origins.Origins, Abandoned: up.Abandoned}
+	inBulk := u.spec.IgnoresOrigins && !u.spec.EventTime && p.Rows == nil && up.Identifies(index) &&
+		u.bulk.Add(&u.applied[index], p.In.Lineage, n)
+	in := Input{Index: index, Batch: p.In, Rows: p.Rows, Abandoned: up.Abandoned}
 	in.Tags = u.op.inputTags
+	u.idleAt = l.Now().Add(idleDelay)
 	var known []uint32
-	if !u.op.Forwards() {
+	if !inBulk {
+		u.origins.Read(p.In.Lineage, n, up.Identifies(index))
+		in.Origins = u.origins.Origins
+	}
+	if !inBulk && !u.op.Forwards() {
 		if in.Rows, known = u.origins.Apply(&u.applied[index], p.Rows); len(in.Rows) == n {
 			in.Rows = nil
 		}
@@ -217,6 +229,9 @@ func (u *unit) apply(l *lanes.Lane, now vtime.Logical) {
 		u.machine.Rows(s, &in)
 	})
 	u.group.rows += int64(n - len(u.step.Postponed))
+	if inBulk && len(u.step.Rejections)+len(u.step.Postponed) > 0 { // some origins must be removed again
+		u.origins.Read(p.In.Lineage, n, true)
+	}
 	p.Now = now
 	u.reject(l, &p, known)
 	if len(u.step.Postponed) > 0 {

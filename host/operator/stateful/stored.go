@@ -40,6 +40,42 @@ func (in *Input) All() iter.Seq2[int, keyed.Branch] {
 	}
 }
 
+// RowRange is the rows in [From, To) of an Input, which have one branch.
+type RowRange struct {
+	Branch   keyed.Branch
+	From, To int
+}
+
+// Ranges yields the rows of All in ranges of at most limit rows.
+func (in *Input) Ranges(limit int) iter.Seq[RowRange] {
+	return func(yield func(RowRange) bool) {
+		groups, group, rows := in.Batch.Groups, 0, in.Rows
+		for from, n := 0, in.Batch.Rows(); from < n && (rows == nil || len(rows) > 0); {
+			if rows != nil {
+				from = int(rows[0])
+			}
+			to := min(from+limit, n)
+			if groups != nil {
+				for from >= int(groups[group].End) {
+					group++
+				}
+				to = min(to, int(groups[group].End))
+			}
+			if rows != nil { // a gap ends the range
+				count := 1
+				for count < min(len(rows), to-from) && int(rows[count]) == from+count {
+					count++
+				}
+				rows, to = rows[count:], from+count
+			}
+			if !yield(RowRange{in.Branches[group], from, to}) {
+				return
+			}
+			from = to
+		}
+	}
+}
+
 // Keys holds the values of key expressions for the rows of one Input. The zero value is ready for Eval.
 type Keys struct {
 	rowcodec.Encoder

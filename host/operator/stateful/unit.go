@@ -41,6 +41,7 @@ type unit struct {
 	stored  meta         // as of the last commit
 	applied []origin.Set // one for each input
 	origins origin.Rows
+	bulk    origin.Bulk
 
 	// input is the batch that waits for its step. The branch is parked while there is one.
 	input      runtime.Passing
@@ -54,7 +55,8 @@ type unit struct {
 	inFlight              bool // a commit
 	pendingMarks          int  // see recordLoss
 	unwritten             bool // the unit is counted in Config.Unwritten
-	active                bool // it has had rows or results since the last housekeeping
+	backlog               backlog
+	idleAt                vtime.Mono // see runIdle
 	outbox                outbox
 	flights               []*flight
 
@@ -282,6 +284,9 @@ func (u *unit) work(l *lanes.Lane, now vtime.Logical) (more bool) {
 		u.housework, u.gathering.housekeeping = false, true
 		u.run(l, now, func(*Step) {})
 	}
+	if !u.step.Again && !u.broken {
+		u.runIdle(l, now)
+	}
 	u.group.exhausted = !u.step.Again
 	return u.step.Again
 }
@@ -316,6 +321,9 @@ func (u *unit) arm(l *lanes.Lane) {
 	}
 	if u.epoch != nil && u.group.backlog {
 		wait = min(wait, lagPoll)
+	}
+	if left, ok := u.idleWait(l.Now()); ok && !u.full() {
+		wait = min(wait, max(left, minTimerWait))
 	}
 	if u.gathering.holding() && !u.inFlight { // see roundDelay
 		wait = min(wait, maxInputGap/4)

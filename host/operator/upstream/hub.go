@@ -281,6 +281,9 @@ func (v *view) combine(n *neighbors, input int, now int64, idle origin.Idleness)
 		if idle.WithPhase && feed.Endless[task.Ref] {
 			p.Phase = origin.Streaming
 		}
+		if idle.Lasting && feed.Inexact != "" { // rows can be in flight after their acknowledgement
+			p.Phase = min(p.Phase, origin.Streaming)
+		}
 		phase = min(phase, p.Phase)
 		if !p.Known {
 			p.Time = origin.NoTime
