@@ -143,6 +143,28 @@ func (in *Input) AddInPlace(state []byte, rows []uint32) {
 	}
 }
 
+// AddRuns is AddInPlace for many states. State i starts at an offset of entries[i], and gets
+// rows[bounds[i]:bounds[i+1]].
+func (in *Input) AddRuns(entries [][]byte, offset int, rows, bounds []uint32) {
+	for n, entry := range entries {
+		addWord(entry[offset:], 0, uint64(bounds[n+1]-bounds[n]))
+	}
+	for i, p := range in.set.parts {
+		if p.fixed == nil {
+			continue
+		}
+		o := &in.operands[i]
+		from, to, nulls := offset+p.offset, offset+p.offset+p.size, o.a.nulls || o.b.nulls
+		for n, entry := range entries {
+			added := rows[bounds[n]:bounds[n+1]]
+			if nulls {
+				added = in.complete(o, added)
+			}
+			p.fixed.add(entry[from:to], o, added)
+		}
+	}
+}
+
 // Add appends to dst the state that has the rows of state and then the given ones. dst must not
 // overlap state. The result does not depend on how rows are divided among calls.
 func (in *Input) Add(dst, state []byte, rows []uint32) []byte {

@@ -58,6 +58,7 @@ const (
 // Spec returns the description of an aggregator for the driver.
 func Spec(plan *model.Aggregator) stateful.Spec {
 	spec := stateful.RelationalSpec(&plan.Relational, func() stateful.Machine { return newMachine(plan) })
+	spec.IgnoresOrigins = true
 	for _, a := range plan.Accumulators {
 		if a.Set != nil {
 			spec.EntryBytes += int64(a.Set.Size())
@@ -89,6 +90,10 @@ type machine struct {
 	keys       []byte
 	rows       []uint32
 	runs       []run
+	changes    []byte
+	// entries has the entry of each run of a block, and bounds the limits of those runs in rows.
+	entries [][]byte
+	bounds  []uint32
 
 	keyRow, entry, results []byte
 }
@@ -151,9 +156,7 @@ func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
 		for i := range block {
 			m.lookups.End(append(m.lookups.Begin(block[i].branch), m.keyOf(&block[i])...))
 		}
-		for i := range block {
-			m.apply(s, &block[i], i)
-		}
+		m.apply(s, block)
 	}
 }
 
@@ -177,6 +180,7 @@ func (m *machine) release() {
 		a.release()
 	}
 	clear(m.keyColumns)
+	clear(m.entries[:cap(m.entries)])
 	m.encoder.Reset(nil)
 	m.batch = operands{}
 }
@@ -192,34 +196,59 @@ func (m *machine) keyOf(r *run) []byte { return m.keys[r.keyFrom:r.keyTo] }
 
 // findRuns rejects the rows that are late or invalid, and divides the others into runs.
 func (m *machine) findRuns(s *stateful.Step, in *stateful.Input) {
-	keys, rows, runs := m.keys[:0], m.rows[:0], m.runs[:0]
+	n := in.Batch.Rows()
+	m.changes = m.encoder.Changes(m.changes, n)
+	keys, rows, runs := m.keys[:0], slices.Grow(m.rows[:0], n), m.runs[:0]
+	checked := m.batch.ends != nil || m.batch.failed != nil
 	var lastKey []byte
 	var lastBranch keyed.Branch
 	var refused []runtime.Failure
-	for row, b := range in.All() {
-		if m.batch.ends != nil && m.batch.ends[row] <= m.late.Limit(row) {
-			refused = append(refused, m.late.Failure(row, m.batch.times[row], stateful.WindowClosed))
-			continue
-		}
-		if m.batch.failed != nil {
-			if f, failed := m.batch.failed[row]; failed {
-				refused = append(refused, f)
+	for _, r := range slices.Collect(in.Ranges(n)) {
+		follows := false // the previous row is in the last run
+		for row := r.From; row < r.To; row++ {
+			if checked && m.refuse(&refused, row) {
+				follows = false
 				continue
 			}
+			rows = append(rows, uint32(row))
+			if follows && m.changes[row] == 0 {
+				continue
+			}
+			follows = true
+			from := len(keys)
+			keys = stateful.ShortenKey(m.encoder.AppendShortKey(keys, row), from)
+			if r.Branch == lastBranch && sameKey(lastKey, keys[from:]) {
+				keys = keys[:from]
+				continue
+			}
+			lastBranch, lastKey = r.Branch, keys[from:]
+			runs = append(runs, run{r.Branch, uint32(from), uint32(len(keys)), uint32(len(rows) - 1), 0})
 		}
-		from := len(keys)
-		keys = stateful.ShortenKey(m.encoder.AppendShortKey(keys, row), from)
-		rows = append(rows, uint32(row))
-		if b == lastBranch && sameKey(lastKey, keys[from:]) {
-			keys = keys[:from]
-			runs[len(runs)-1].end++
-			continue
-		}
-		lastBranch, lastKey = b, keys[from:]
-		runs = append(runs, run{b, uint32(from), uint32(len(keys)), uint32(len(rows) - 1), uint32(len(rows))})
+	}
+
+	// Each run ends where the next one starts.
+	end := uint32(len(rows))
+	for i := len(runs) - 1; i >= 0; i-- {
+		runs[i].end, end = end, runs[i].first
 	}
 	m.keys, m.rows, m.runs = keys, rows, runs
 	s.Refuse(refused)
+}
+
+// refuse reports whether a row is late or invalid, and then appends its failure.
+func (m *machine) refuse(refused *[]runtime.Failure, row int) bool {
+	if m.batch.ends != nil && m.batch.ends[row] <= m.late.Limit(row) {
+		*refused = append(*refused, m.late.Failure(row, m.batch.times[row], stateful.WindowClosed))
+		return true
+	}
+	if m.batch.failed == nil {
+		return false
+	}
+	f, failed := m.batch.failed[row]
+	if failed {
+		*refused = append(*refused, f)
+	}
+	return failed
 }
 
 // sameKey is bytes.Equal. The last byte tells most numbers apart without a call.
@@ -248,25 +277,49 @@ func (m *machine) mergeRuns() {
 	}
 }
 
-// apply adds a run to its group, whose key is at the given index of m.lookups. The details come first,
-// because adding an entry invalidates the group's.
-func (m *machine) apply(s *stateful.Step, r *run, lookup int) {
-	rows, weights := m.rows[r.first:r.end], m.batch.weights
+// apply adds runs to their groups, whose keys are in m.lookups. Each part of the work has a loop of its own
+// over all runs. An entry does not move meanwhile, because it keeps its size.
+func (m *machine) apply(s *stateful.Step, runs []run) {
 	for _, a := range m.detailed {
-		a.addDetails(m.groupOf(s, r), rows, weights)
+		for i := range runs {
+			a.addDetails(m.groupOf(s, &runs[i]), m.rows[runs[i].first:runs[i].end], m.batch.weights)
+		}
 	}
-	entry, existed := s.State.(*keyed.Tables).UpdateAt(&m.lookups, lookup)
-	if !existed {
-		m.keyRow = m.encoder.AppendRow(m.keyRow[:0], int(rows[0]))
-		entry, _ = m.open(m.groupOf(s, r), m.keyRow)
+
+	state := s.State.(*keyed.Tables)
+	m.entries, m.bounds = m.entries[:0], append(m.bounds[:0], runs[0].first)
+	for i := range runs {
+		r := &runs[i]
+		entry, existed := state.UpdateAt(&m.lookups, i)
+		if !existed {
+			m.keyRow = m.encoder.AppendRow(m.keyRow[:0], int(m.rows[r.first]))
+			empty := m.emptyEntry(m.keyRow)
+			entry = state.ResizeAt(&m.lookups, i, len(empty))
+			copy(entry, empty)
+		}
+		if len(entry) <= m.slotsEnd {
+			s.Err = rowcodec.ErrMalformed
+			return
+		}
+		m.count(s, r, entry, existed)
+		m.entries = append(m.entries, entry)
+		m.bounds = append(m.bounds, r.end)
 	}
-	if len(entry) <= m.slotsEnd {
-		s.Err = rowcodec.ErrMalformed
-		return
-	}
+
 	for i, a := range m.accumulators {
-		a.addSlot(m.slot(entry, i), rows, weights)
+		if plain, ok := a.(*appendOnly); ok && plain.set.Fixed() {
+			plain.in.AddRuns(m.entries, m.offsets[i], m.rows, m.bounds)
+			continue
+		}
+		for n, entry := range m.entries {
+			a.addSlot(m.slot(entry, i), m.rows[m.bounds[n]:m.bounds[n+1]], m.batch.weights)
+		}
 	}
+}
+
+// count adds the weight of a run to its entry, and schedules the result of the group.
+func (m *machine) count(s *stateful.Step, r *run, entry []byte, existed bool) {
+	rows, weights := m.rows[r.first:r.end], m.batch.weights
 	total := int64(len(rows))
 	if weights != nil {
 		total = 0
@@ -299,16 +352,11 @@ func (m *machine) selectGroup(s *stateful.Step, b keyed.Branch, key []byte) *gro
 	return &m.group
 }
 
-// open returns the entry of a group for modification, and creates it if necessary.
-func (m *machine) open(g *group, keyRow []byte) (entry []byte, created bool) {
-	var size [binary.MaxVarintLen64]byte
-	n := binary.PutUvarint(size[:], uint64(len(keyRow)))
-	entry, created = g.step.State.Update(g.branch, groups, g.key, m.slotsEnd+n+len(keyRow))
-	if created {
-		copy(entry[m.slotsEnd:], size[:n])
-		copy(entry[m.slotsEnd+n:], keyRow)
-	}
-	return entry, created
+// emptyEntry returns the entry of a group without rows, in m.entry.
+func (m *machine) emptyEntry(keyRow []byte) []byte {
+	m.entry = append(m.entry[:0], make([]byte, m.slotsEnd)...)
+	m.entry = append(binary.AppendUvarint(m.entry, uint64(len(keyRow))), keyRow...)
+	return m.entry
 }
 
 func (m *machine) slot(entry []byte, i int) []byte { return entry[m.offsets[i]:m.offsets[i+1]] }

@@ -18,7 +18,8 @@ import (
 func (m *machine) Start(s *stateful.Step) (done bool) {
 	if len(m.plan.GroupBy) == 0 {
 		g := m.selectGroup(s, s.State.Open(nil), nil)
-		if entry, created := m.open(g, nil); created {
+		entry, created := s.State.Update(g.branch, groups, nil, len(m.emptyEntry(nil))) // all its bytes are zero
+		if created {
 			mark(g, entry)
 		}
 	}
@@ -89,7 +90,7 @@ func (m *machine) EmitChange(s *stateful.Step, b keyed.Branch, key []byte) {
 		m.entry = append(m.entry, m.results...)
 	}
 	// Details delete themselves when their weights cancel, so only the slots must be empty.
-	if len(bytes.TrimLeft(m.entry[:m.slotsEnd], "\x00")) == 0 {
+	if !exists && len(bytes.TrimLeft(m.entry[:m.slotsEnd], "\x00")) == 0 {
 		s.State.Delete(b, groups, key)
 	} else {
 		s.State.Put(b, groups, key, m.entry)
