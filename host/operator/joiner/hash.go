@@ -33,6 +33,11 @@ type hashJoin struct {
 	residual *residual // nil if the index covers ON
 	visited  int       // pairs in this step
 	yielded  bool      // the rest of the input waits for another step
+	discards bool      // the rows of the input are not stored; see checkFinished
+	indexer  indexer
+	// filters has the keys of each side's rows, except those in blocks. hashes has those of the input.
+	filters [2]keyFilter
+	hashes  []uint32
 
 	// Scratch space. probes and candidates refer to the buffers after them.
 	probes          []probe
@@ -52,6 +57,8 @@ type probe struct {
 	key []byte
 	// cursor is the subkey of the next page to visit, or nil before the first.
 	cursor []byte
+	// unmatched means that the filter has ruled out any candidate.
+	unmatched bool
 }
 
 // candidate is a copy of a page whose rows a probe may match.
@@ -73,44 +80,66 @@ func newHashJoin(base machine) *hashJoin {
 // other returns the side that the current rows are joined with.
 func (j *hashJoin) other() keyed.Table { return right - j.side }
 
+// isSymmetric reports whether the rows of both sides stay until they are retracted.
+func (j *hashJoin) isSymmetric() bool { return !j.plan.EventTime && !j.plan.Current }
+
 // Rows implements stateful.Machine.
 func (j *hashJoin) Rows(s *stateful.Step, in *stateful.Input) {
 	j.begin(s, in)
 	defer j.end(s)
+	if !j.checkFinished(s, in) {
+		return
+	}
+	j.hashKeys(s, in.Batch.Rows())
 	j.beginRuns(in.Batch.Rows())
 	defer j.endRuns(s)
-	var r rowRange
 	j.yielded = false
-	for row, b := range in.All() {
-		if b != r.branch || row != r.to || r.to-r.from == maxBlockRows {
-			j.joinRange(s, r, in.Batch.Low)
-			if b != r.branch && !j.yielded {
-				j.yielded = j.indexRuns(s, b)
-			}
-			r = rowRange{b, row, row}
-		}
-		r.to++
+	for r := range in.Ranges(maxBlockRows) {
+		j.yielded = j.yielded || j.indexForInput(s, r.Branch)
+		j.joinRange(s, r, in.Batch.Low)
 	}
-	j.joinRange(s, r, in.Batch.Low)
 	j.joinProbes(s)
 }
 
-// joinRange joins rows or adds them to j.probes. Once the step has yielded, it postpones them.
-func (j *hashJoin) joinRange(s *stateful.Step, r rowRange, eventTimes []int64) {
-	if !j.yielded && r.to-r.from >= minBlockRows && j.joinsBlocks() {
-		j.yielded = j.joinProbes(s) // first, so that the rows of a key keep their order
-		if !j.yielded && j.joinBlock(s, r, eventTimes) {
-			j.yielded = s.ShouldYield()
-			return
+// hashKeys sets j.hashes, and starts the filter of a side that is empty. No probe is suspended while there
+// is input. A side that was restored with rows has no filter.
+func (j *hashJoin) hashKeys(s *stateful.Step, rows int) {
+	if !j.isSymmetric() {
+		return
+	}
+	j.hashes = j.keys.Hashes(j.hashes, rows)
+	state := s.State.(*keyed.Tables)
+	for side, runs := range unindexedTables {
+		if state.Count(keyed.Table(side))+state.Count(runs) == 0 {
+			j.filters[side].reset()
 		}
 	}
-	for row := r.from; row < r.to; row++ {
-		if j.yielded {
-			s.Postponed = append(s.Postponed, uint32(row))
-		} else if j.admit(row) {
-			j.addProbe(s, r.branch, row, eventTimes[row])
-			j.yielded = len(j.probes) == prefetchRows && j.joinProbes(s)
+}
+
+// joinRange joins rows or adds them to j.probes. Once the step has yielded, it postpones them.
+func (j *hashJoin) joinRange(s *stateful.Step, r stateful.RowRange, eventTimes []int64) {
+	asBlock := !j.yielded && j.suitsBlock(s, r)
+	if asBlock && len(j.probes) > 0 && (j.pairsDirectly() || j.emitsAlone(j.side, false)) {
+		j.yielded = j.joinProbes(s) // first, so that the rows of a key keep their order
+	}
+	if !asBlock || j.yielded {
+		for row := r.From; row < r.To; row++ {
+			j.joinRow(s, r.Branch, row, eventTimes[row])
 		}
+		return
+	}
+	for _, row := range j.joinBlock(s, r, eventTimes) {
+		j.joinRow(s, r.Branch, int(row), eventTimes[row])
+	}
+	j.yielded = j.yielded || s.ShouldYield()
+}
+
+func (j *hashJoin) joinRow(s *stateful.Step, b keyed.Branch, row int, eventTime int64) {
+	if j.yielded {
+		s.Postponed = append(s.Postponed, uint32(row))
+	} else if j.admit(row) {
+		j.addProbe(s, b, row, eventTime)
+		j.yielded = len(j.probes) == prefetchRows && j.joinProbes(s)
 	}
 }
 
@@ -130,7 +159,13 @@ func (j *hashJoin) addProbe(s *stateful.Step, b keyed.Branch, row int, eventTime
 			j.probeBytes = j.probeBytes[:start-len(p.fields)]
 			return
 		}
-		s.State.Hint(b, j.other(), p.key)
+		if j.isSymmetric() {
+			j.filters[j.side].add(j.hashes[row])
+			p.unmatched = !j.filters[j.other()].mayHave(j.hashes[row])
+		}
+		if !p.unmatched {
+			s.State.Hint(b, j.other(), p.key)
+		}
 		if !j.run.enabled {
 			s.State.Hint(b, j.side, p.key)
 		}
@@ -186,7 +221,7 @@ func (j *hashJoin) collect(s *stateful.Step, probes []probe) (complete int) {
 	j.pairs, j.size = 0, 0
 	for i := range probes {
 		p := &probes[i]
-		if j.roundFull() || p.key != nil && !j.isDecided(p) && !j.collectPages(s, p) {
+		if j.roundFull() || p.key != nil && !p.unmatched && !j.isDecided(p) && !j.collectPages(s, p) {
 			return i
 		}
 	}
@@ -320,7 +355,7 @@ func (j *hashJoin) store(s *stateful.Step, p *probe) {
 	if j.emitsAlone(j.side, matched) && (matched || p.key == nil || !j.plan.EventTime) {
 		j.emitAlone(s, p.branch, j.side, p.storedRow)
 	}
-	if p.key == nil || j.plan.Current && j.side == left || j.isDecided(p) && !j.tables[left].weight {
+	if p.key == nil || j.discards || j.plan.Current && j.side == left || j.isDecided(p) && !j.tables[left].weight {
 		return
 	}
 	s.Held += p.weight
@@ -389,6 +424,7 @@ func (j *hashJoin) Timer(s *stateful.Step, t keyed.Timer) {
 
 // Finish implements stateful.Machine.
 func (j *hashJoin) Finish(s *stateful.Step) {
-	j.visited = 0
+	j.visited, j.discards = 0, false
+	j.indexWhenIdle(s)
 	j.out.Flush(s)
 }

@@ -43,6 +43,9 @@ const (
 	thresholds
 	// waiting has the left rows of a CURRENT join whose right side has not loaded.
 	waiting
+	// leftFinished and rightFinished have an entry once rows of the other side have been discarded.
+	leftFinished
+	rightFinished
 )
 
 var unindexedTables = [...]keyed.Table{left: leftRuns, right: rightRuns}
@@ -67,6 +70,7 @@ func Spec(plan *model.Joiner) stateful.Spec {
 		}
 		return newHashJoin(base)
 	})
+	spec.IgnoresOrigins = true
 	spec.Programs = slices.Concat(plan.Sides[left].Keys, plan.Sides[right].Keys)
 	if plan.Current {
 		spec.Awaits = &stateful.AwaitedInput{Input: int(right), Lookup: true}
@@ -100,6 +104,7 @@ func (m *machine) Layouts() []keyed.Layout {
 		left: keyed.Ordered, right: keyed.Ordered, suspended: keyed.Hashed, retention: keyed.Hashed,
 		leftRuns: keyed.Ordered, rightRuns: keyed.Ordered,
 		rightCounts: keyed.Hashed, thresholds: keyed.Hashed, waiting: keyed.Ordered,
+		leftFinished: keyed.Hashed, rightFinished: keyed.Hashed,
 	}
 }
 
@@ -115,6 +120,7 @@ func (m *machine) begin(s *stateful.Step, in *stateful.Input) {
 	env.Columns[records[m.side]] = m.columns
 	m.keys.Eval(&env, side.Keys, operation)
 	m.fields.Reset(m.columns)
+	m.keys.PackAll, m.fields.PackAll = !s.Upgrading, !s.Upgrading
 	m.late.Begin(s, in, m.plan.Lateness)
 	if side.Time != model.NoField && side.TimeType().Scalar == types.Datetime {
 		m.times = stateful.Times(m.columns[side.Time])

@@ -135,17 +135,22 @@ func (t *pageTable) insert(state keyed.State, b keyed.Branch, key []byte, r *sto
 	if t.weight {
 		t.insertWeighted(state, b, key, r)
 	} else {
-		if !t.head.fits(r.fields) {
-			t.subkey = binary.BigEndian.AppendUint32(append(t.subkey[:0], key...), t.head.overflow())
-			state.Put(b, t.table, t.subkey, t.head)
-			t.head = t.head[:pageHeader]
-			t.head[0] = 0
-			t.head.addOverflow(1)
-		}
-		t.head = t.add(t.head, r)
+		t.appendRow(state, b, key, r)
 	}
 	t.save(state, b, key, t.head)
 	return existed
+}
+
+// appendRow adds an append-only row to t.head. A full head becomes an overflow page first.
+func (t *pageTable) appendRow(state keyed.State, b keyed.Branch, key []byte, r *storedRow) {
+	if !t.head.fits(r.fields) {
+		t.subkey = binary.BigEndian.AppendUint32(append(t.subkey[:0], key...), t.head.overflow())
+		state.Put(b, t.table, t.subkey, t.head)
+		t.head = t.head[:pageHeader]
+		t.head[0] = 0
+		t.head.addOverflow(1)
+	}
+	t.head = t.add(t.head, r)
 }
 
 // insertWeighted updates t.head and the overflow pages. A row stays in the page that it was first added to.

@@ -9,6 +9,7 @@ import "github.com/nervix-go/nervix/host/operator/stateful"
 // a key with many rows on both sides would take quadratic time.
 //
 // An entry has two words: the summed weight of the row, and that of its probes, which is 0 or 1.
+// The rows of a block had nothing to probe, and are counted when it is indexed.
 
 // countsCopies reports whether the rows of the current input pass through countCopies.
 func (j *hashJoin) countsCopies() bool {
