@@ -10,6 +10,7 @@ require (
 	github.com/nervix-go/nervix v0.0.0
 	github.com/twmb/avro v1.11.0
 	github.com/zeebo/xxh3 v1.1.0
+	golang.org/x/sync v0.23.0
 )
 
 require (
@@ -79,7 +80,6 @@ require (
 	golang.org/x/exp v0.0.0-20260603202125-055de637280b // indirect
 	golang.org/x/net v0.60.0 // indirect
 	golang.org/x/oauth2 v0.37.0
-	golang.org/x/sync v0.23.0 // indirect
 	golang.org/x/sys v0.50.0 // indirect
 	golang.org/x/text v0.42.0 // indirect
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20261110000943-09e21b237f2c // indirect

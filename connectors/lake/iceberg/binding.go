@@ -3,24 +3,24 @@
 package iceberg
 
 import (
+	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
-	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/apache/iceberg-go"
 	"github.com/apache/iceberg-go/table"
 
+	"github.com/nervix-go/nervix/connectors/database/sinkrows"
 	"github.com/nervix-go/nervix/connectors/lake/convert"
-	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
 // binding converts VALUES to the columns of a table.
 type binding struct {
+	values   *sinkrows.Schema
 	schema   *arrow.Schema // the written columns, in the order of VALUES
 	converts []convert.Func
 	// padded is set if the library needs columns that VALUES leaves out; see pad.
@@ -49,10 +49,10 @@ func findColumn(columns []iceberg.NestedField, name string) (int, error) {
 }
 
 // bind matches VALUES and columns by name.
-func bind(t *table.Table, values []descriptor.Column, p sdk.Payloads) (*binding, error) {
-	b, columns, fields := &binding{}, t.Schema().Fields(), []arrow.Field(nil)
+func bind(t *table.Table, values *sinkrows.Schema, p sdk.Payloads) (*binding, error) {
+	b, columns, fields := &binding{values: values}, t.Schema().Fields(), []arrow.Field(nil)
 	written := make([]bool, len(columns))
-	for i, v := range values {
+	for i, v := range values.Columns {
 		at, err := findColumn(columns, v.Name)
 		if err != nil {
 			return nil, err
@@ -67,9 +67,12 @@ func bind(t *table.Table, values []descriptor.Column, p sdk.Payloads) (*binding,
 		}
 		field := arrow.Field{Name: c.Name, Type: to, Nullable: !c.Required}
 		f := convert.To(p.Value(i).DataType(), field)
-		if base, _ := v.Base(); f == nil {
+		if f == nil {
 			return nil, fmt.Errorf("its column %q is %s and cannot take a value of type %s; convert the value in VALUES",
-				c.Name, c.Type, base)
+				c.Name, c.Type, v.Type)
+		}
+		if v.InKey {
+			f = exactly(f, p.Value(i).DataType(), to)
 		}
 		written[at], fields, b.converts = true, append(fields, field), append(b.converts, f)
 	}
@@ -85,49 +88,59 @@ func bind(t *table.Table, values []descriptor.Column, p sdk.Payloads) (*binding,
 	return b, nil
 }
 
-// stage returns a copy of the valid rows of p, or nil if there are none, and answers all rows.
-func (b *binding) stage(p sdk.Payloads, a *sdk.Answers) (arrow.RecordBatch, error) {
-	faults, columns := map[int]string{}, make([]arrow.Array, len(b.converts))
-	for i, f := range b.converts {
-		columns[i] = f(convert.Borrow(p.Value(i)), func(row int, reason string) {
-			if faults[row] == "" {
-				faults[row] = fmt.Sprintf("the value of column %q %s", b.schema.Field(i).Name, reason)
+// exactly makes the conversion of a key fail where it rounds, which could make two keys equal.
+func exactly(f convert.Func, from arrow.DataType, to arrow.DataType) convert.Func {
+	back := convert.To(to, arrow.Field{Type: from, Nullable: true})
+	if back == nil || arrow.TypeEqual(from, to) || arrow.IsBaseBinary(from.ID()) || arrow.IsNested(from.ID()) {
+		return f
+	}
+	return func(column arrow.Array, fail convert.Fail) arrow.Array {
+		result := f(column, fail)
+		given, stored := newKeyColumn(column), newKeyColumn(back(result, fail))
+		for row := range column.Len() {
+			if !given.equal(row, &stored, row) {
+				fail(row, sinkrows.Inexact)
 			}
-		})
-	}
-	all := array.NewRecordBatch(b.schema, columns, int64(p.Len()))
-	var runs []arrow.RecordBatch
-	var answers sdk.Answers
-	from := 0
-	for _, bad := range append(slices.Sorted(maps.Keys(faults)), p.Len()) {
-		if from < bad {
-			runs = append(runs, all.NewSlice(int64(from), int64(bad)))
-			answers.Delivered(p.ID(from), p.ID(bad-1))
 		}
-		if from = bad + 1; bad < p.Len() {
-			answers.Rejected(p.ID(bad), p.ID(bad), faults[bad])
-		}
+		return result
 	}
-	record, err := concatenate(runs)
-	if err == nil {
-		*a = answers
-	}
-	return record, err
 }
 
-// concatenate copies records into one. It returns nil if there are none.
-func concatenate(records []arrow.RecordBatch) (_ arrow.RecordBatch, err error) {
-	if len(records) == 0 {
-		return nil, nil
-	}
-	columns, parts := make([]arrow.Array, records[0].NumCols()), make([]arrow.Array, len(records))
-	for c := range columns {
-		for i, r := range records {
-			parts[i] = r.Column(c)
+// stage answers the rows of p, or a prefix if very many are invalid. It returns a copy of those to write,
+// or nil if there are none. For keyed rows, it also returns whether each is a delete.
+func (b *binding) stage(
+	ctx context.Context, p sdk.Payloads, a *sdk.Answers,
+) (record arrow.RecordBatch, deleted []bool, err error) {
+	outcomes, columns := b.values.NewOutcomes(p), make([]arrow.Array, len(b.converts))
+	for i, f := range b.converts {
+		var valid []bool
+		columns[i] = f(convert.Borrow(p.Value(i)), func(row int, reason string) {
+			if valid == nil {
+				valid = slices.Repeat([]bool{true}, p.Len())
+			}
+			valid[row] = false
+			outcomes.Invalid(row, i, b.schema.Field(i).Nullable, reason)
+		})
+		if valid != nil && b.values.Changes {
+			columns[i], err = spliceRuns(columns[i], valid, true)
 		}
-		if columns[c], err = array.Concatenate(parts, memory.DefaultAllocator); err != nil {
-			return nil, err
+		if err != nil {
+			return nil, nil, err
 		}
 	}
-	return array.NewRecordBatch(records[0].Schema(), columns, int64(columns[0].Len())), nil
+	end := outcomes.End()
+	written := tabulate(p.Len(), func(row int) bool { return row < end && !outcomes.Omitted(row) })
+	for row := 0; row < end && b.values.Keyed(); row++ {
+		if written[row] {
+			deleted = append(deleted, b.values.Deleted(p, row))
+		}
+	}
+	record, err = filterRows(ctx, array.NewRecordBatch(b.schema, columns, int64(p.Len())), written)
+	if record != nil {
+		record, err = concatenate([]arrow.RecordBatch{record})
+	}
+	if err == nil {
+		outcomes.Answer(0, end, a)
+	}
+	return record, deleted, err
 }

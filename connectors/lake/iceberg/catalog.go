@@ -117,12 +117,15 @@ func (c *restCatalog) explain(err error) error {
 	return fmt.Errorf("catalog at %s: %w", c.host, err)
 }
 
+// missingTable is the error for a table that does not exist.
+type missingTable struct{ error }
+
 // LoadTable implements table.CatalogIO.
 func (c *restCatalog) LoadTable(ctx context.Context, name table.Identifier) (*table.Table, error) {
 	t, err := c.rest.LoadTable(ctx, name)
 	if errors.Is(err, catalog.ErrNoSuchTable) {
-		return nil, fmt.Errorf("the catalog at %s has no table %s; create it, or check 'warehouse' and 'prefix'",
-			c.host, strings.Join(name, "."))
+		return nil, missingTable{fmt.Errorf("the catalog at %s has no table %s; create it, or check 'warehouse' and 'prefix'",
+			c.host, strings.Join(name, "."))}
 	} else if err != nil {
 		return nil, c.explain(err)
 	}

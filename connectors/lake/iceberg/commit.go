@@ -49,6 +49,7 @@ type commit struct {
 	Table uuid.UUID `json:"table"`
 	Spec  int       `json:"partition_spec"`
 	Rows  int64     `json:"rows"`
+	Keyed bool      `json:"keyed,omitempty"`
 	// Previous and Next are the tokens. Next is nil unless the emitter has MODE EXACTLY ONCE.
 	Previous []byte `json:"previous_token"`
 	Next     []byte `json:"next_token"`
@@ -60,7 +61,8 @@ type commit struct {
 	// RestoreBy is the end of the restorePeriod, in nanoseconds since the Unix epoch.
 	RestoreBy int64 `json:"restore_by"`
 
-	files []iceberg.DataFile // nil in a commit from the journal, until it is restored
+	files  []iceberg.DataFile // nil in a commit from the journal, until it is restored
+	upsert *upsert            // of a Keyed commit; dropped when it is confirmed
 }
 
 // findSnapshot reports whether t lists the commit's snapshot, and records it in c.
@@ -93,7 +95,10 @@ func (s *sink) Commit(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := s.writeFiles(ctx); err != nil || len(s.files) == 0 {
+	if len(s.records) == 0 && len(s.files) == 0 {
+		return nil
+	}
+	if err := s.writeFiles(ctx); err != nil {
 		return err
 	}
 	return s.commitFiles(ctx, nil, nil)
@@ -104,11 +109,12 @@ func (s *sink) commitFiles(ctx context.Context, previous, next []byte) error {
 	s.pending = &commit{
 		ID: uuid.NewString(), Table: s.table.Metadata().TableUUID(), Spec: s.table.Metadata().DefaultPartitionSpec(),
 		Previous: previous, Next: next, RestoreBy: osclock.UTC().NS() + int64(restorePeriod), files: s.files,
+		Keyed: s.schema.Keyed(), upsert: s.upsert,
 	}
 	for _, file := range s.files {
 		s.pending.Rows += file.Count()
 	}
-	s.files = nil
+	s.files, s.upsert = nil, nil
 	return s.commitMissing(ctx)
 }
 
@@ -141,20 +147,25 @@ func (s *sink) commitMissing(ctx context.Context) error {
 	}
 }
 
-// commitLocks has a channel of capacity 1 for each table UUID.
-var commitLocks sync.Map
+// semaphores has a channel for each key of acquire.
+var semaphores sync.Map
+
+// acquire waits until fewer than limit callers in this process hold a key. They get it in order of arrival.
+func acquire(ctx context.Context, key any, limit int) (release func(), err error) {
+	value, _ := semaphores.LoadOrStore(key, make(chan struct{}, limit))
+	slots := value.(chan struct{})
+	select {
+	case slots <- struct{}{}:
+		return func() { <-slots }, nil
+	case <-ctx.Done():
+		return nil, fmt.Errorf("waiting for a compaction or another emitter's commit: %w", ctx.Err())
+	}
+}
 
 // lockTable serializes this process's commits to the table. Of concurrent ones, all but one would have
 // to write their manifests again, and a faulty catalog may confirm several but keep only one.
 func (s *sink) lockTable(ctx context.Context) (unlock func(), err error) {
-	value, _ := commitLocks.LoadOrStore(s.table.Metadata().TableUUID(), make(chan struct{}, 1))
-	lock := value.(chan struct{})
-	select {
-	case lock <- struct{}{}:
-		return func() { <-lock }, nil
-	case <-ctx.Done():
-		return nil, fmt.Errorf("waiting for another emitter's commit: %w", ctx.Err())
-	}
+	return acquire(ctx, s.tableLock, 1)
 }
 
 // appendNext loads the table and appends the oldest commit that it lacks. done means that it lacks
@@ -180,7 +191,8 @@ func (s *sink) appendNext(ctx context.Context) (done bool, err error) {
 	case c.findSnapshot(t) || c.Sequence != 0 && !c.lostFrom(t):
 		s.recent = append(s.recent, c)
 		s.recent = slices.Delete(s.recent, 0, max(len(s.recent)-maxRecentCommits, 0))
-		s.pending = nil
+		s.pending, s.unconfirmed, c.upsert = nil, false, nil
+		s.requestMaintenance(t)
 		return true, nil
 	case !s.tokenMatches(t, c):
 		return false, sdk.ErrTokenMismatch
@@ -188,6 +200,7 @@ func (s *sink) appendNext(ctx context.Context) (done bool, err error) {
 		const text = "it was replaced, or has a new schema or partitioning; the rows will be written again"
 		return false, sdk.Reopen(errors.New(text))
 	}
+	s.unconfirmed = true
 	return false, s.appendSnapshot(ctx, t, c)
 }
 
@@ -200,7 +213,8 @@ func (s *sink) nextToRestore(t *table.Table) *commit {
 			return nil
 		}
 		c := s.recent[i]
-		if osclock.UTC().NS() < c.RestoreBy && s.tokenMatches(t, c) && !c.repartitioned(t) {
+		if osclock.UTC().NS() < c.RestoreBy && s.tokenMatches(t, c) && !c.repartitioned(t) &&
+			c.Keyed == s.schema.Keyed() {
 			return c
 		}
 		s.logFor(c).Error("the catalog has lost a confirmed commit, so the table lacks its rows; " +
@@ -210,7 +224,7 @@ func (s *sink) nextToRestore(t *table.Table) *commit {
 }
 
 func (s *sink) logFor(c *commit) *slog.Logger {
-	return s.log.With("table", strings.Join(s.table.Identifier(), "."), "rows", c.Rows)
+	return s.log.With("table", strings.Join(s.identifier, "."), "rows", c.Rows)
 }
 
 func (s *sink) tokenMatches(t *table.Table, c *commit) bool {
@@ -225,6 +239,9 @@ func (c *commit) repartitioned(t *table.Table) bool {
 func (s *sink) appendSnapshot(ctx context.Context, t *table.Table, c *commit) error {
 	if c.Sequence != 0 {
 		s.logFor(c).Warn("the catalog has lost a confirmed commit; appending it again")
+	}
+	if c.Keyed {
+		return s.commitUpsert(ctx, t, c)
 	}
 	ctx, cancel := osclock.WithTimeout(ctx, s.timeout)
 	defer cancel()

@@ -3,10 +3,15 @@
 package iceberg
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"iter"
 	"path"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/iceberg-go"
@@ -16,16 +21,16 @@ import (
 	"github.com/nervix-go/nervix/connectors/lake/convert"
 )
 
-// writeRecords writes the staged records as data files of t.
-func (s *sink) writeRecords(ctx context.Context, t *table.Table) (written []iceberg.DataFile, err error) {
-	locations, err := table.LoadLocationProvider(t.Location(), t.Properties())
-	if err != nil {
-		return nil, err
+// writeRecords writes records with the schema of the binding as data files of s.table.
+func (s *sink) writeRecords(ctx context.Context, staged []arrow.RecordBatch) ([]iceberg.DataFile, error) {
+	if len(staged) == 0 {
+		return nil, nil
 	}
-	dataDirectory := strings.TrimSuffix(locations.NewDataLocation("a/b"), "a/b")
-	t = table.New(t.Identifier(), t.Metadata(), t.MetadataLocation(), func(ctx context.Context) (iceio.IO, error) {
-		return dataFiles{files{ctx, s.storage}, dataDirectory}, nil
-	}, s.catalog)
+	t := s.table
+	var total int64
+	for _, r := range staged {
+		total += r.NumRows()
+	}
 
 	// One worker keeps the order of the rows within each partition.
 	option, batchRows := table.WithMaxWriteWorkers(1), int64(recordRows)
@@ -36,14 +41,14 @@ func (s *sink) writeRecords(ctx context.Context, t *table.Table) (written []iceb
 	}
 	schema := s.binding.schema
 	if s.binding.padded {
-		empty, err := pad(ctx, t, s.records[0].NewSlice(0, 0))
+		empty, err := pad(ctx, t, staged[0].NewSlice(0, 0))
 		if err != nil {
 			return nil, err
 		}
 		schema = empty.Schema()
 	}
 	records := func(yield func(arrow.RecordBatch, error) bool) {
-		for rest := s.records; len(rest) > 0; {
+		for rest := staged; len(rest) > 0; {
 			n, rows := 0, int64(0)
 			for ; n < len(rest) && rows < batchRows; n++ {
 				rows += rest[n].NumRows()
@@ -56,25 +61,75 @@ func (s *sink) writeRecords(ctx context.Context, t *table.Table) (written []iceb
 			if err == nil && s.binding.padded {
 				record, err = pad(ctx, t, record)
 			}
-			if err == nil {
-				convert.PrepareEmptyStrings(record.Columns()...)
-			}
 			rest = rest[n:]
 			if !yield(record, err) {
 				return
 			}
 		}
 	}
-	for file, err := range table.WriteRecords(convert.WithPreparedTake(ctx), t, schema, records, option) {
+	return s.writeDataFiles(ctx, t, schema, records, total, option)
+}
+
+// dataLocations returns the names of new data and delete files, which are below LOCATION.
+func (s *sink) dataLocations(t *table.Table) (table.LocationProvider, error) {
+	t, err := s.target(t)
+	if err != nil {
+		return nil, err
+	}
+	return table.LoadLocationProvider(t.Location(), t.Properties())
+}
+
+// writeDataFiles takes ownership of records, and fails unless it has stored the given number of rows.
+func (s *sink) writeDataFiles(
+	ctx context.Context, t *table.Table, schema *arrow.Schema, records iter.Seq2[arrow.RecordBatch, error],
+	rows int64, option table.WriteRecordOption,
+) (written []iceberg.DataFile, err error) {
+	if s.pool.Max > 0 { // the tables of a mirror commit at the same time, and each writer has large buffers
+		release, err := acquire(ctx, s.pool, int(s.pool.Max))
+		if err != nil {
+			return nil, err
+		}
+		defer release()
+	}
+	if t, err = s.target(t); err != nil {
+		return nil, err
+	}
+	locations, err := table.LoadLocationProvider(t.Location(), t.Properties())
+	if err != nil {
+		return nil, err
+	}
+	dataDirectory := strings.TrimSuffix(locations.NewDataLocation("a/b"), "a/b")
+	var uploadErr atomic.Pointer[error]
+	t = table.New(t.Identifier(), t.Metadata(), t.MetadataLocation(), func(ctx context.Context) (iceio.IO, error) {
+		return dataFiles{files{ctx, s.storage}, dataDirectory, &uploadErr}, nil
+	}, s.catalog)
+
+	prepared := func(yield func(arrow.RecordBatch, error) bool) {
+		for record, err := range records {
+			if err == nil {
+				convert.PrepareEmptyStrings(record.Columns()...)
+			}
+			if !yield(record, err) {
+				return
+			}
+		}
+	}
+	const queuedRecords = 4
+	queue := table.WithRecordBatchBufferSize(queuedRecords)
+	for file, err := range table.WriteRecords(convert.WithPreparedTake(ctx), t, schema, prepared, option, queue) {
 		if err == nil {
 			file, err = relocate(file, t.Spec(), storableName(file.FilePath(), dataDirectory))
 		}
 		if err != nil {
-			return nil, err
+			return nil, cmp.Or(valueOf(uploadErr.Load()), err)
 		}
 		written = append(written, file)
+		rows -= file.Count()
 	}
-	return written, nil
+	if rows != 0 { // a write that was cancelled must not pass for a complete one
+		err = errors.Join(fmt.Errorf("%d rows were not written", rows), ctx.Err())
+	}
+	return written, cmp.Or(valueOf(uploadErr.Load()), err)
 }
 
 // hasNullTextPartition reports whether a staged row is null in a text column that partitions the table.
@@ -106,11 +161,18 @@ func pad(ctx context.Context, t *table.Table, record arrow.RecordBatch) (arrow.R
 type dataFiles struct {
 	files
 	directory string
+	failure   *atomic.Pointer[error] // the first failed upload, whose error the library may drop
 }
 
 // Create implements iceio.WriteFileIO.
 func (f dataFiles) Create(name string) (iceio.FileWriter, error) {
-	return f.files.Create(storableName(name, f.directory))
+	return newUpload(func(data []byte) error {
+		err := f.put(f.ctx, storableName(name, f.directory), data)
+		if err != nil {
+			f.failure.CompareAndSwap(nil, &err)
+		}
+		return err
+	}), nil
 }
 
 // storableName drops the partition directories from the name of a data file if an object store might

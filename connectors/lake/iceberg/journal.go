@@ -98,6 +98,9 @@ func (s *sink) restore(ctx context.Context, t *table.Table, c *commit) (err erro
 	if c.files == nil && c.Rows > 0 {
 		c.files, err = c.readFiles(files{ctx, s.storage})
 	}
+	if err == nil && c.Keyed && c.upsert == nil {
+		c.upsert, err = s.recoverUpsert(ctx, t, c)
+	}
 	if errors.Is(err, bucket.ErrGone) {
 		c.RestoreBy = 0
 		return nil
@@ -114,7 +117,7 @@ func (c *commit) readFiles(from files) (added []iceberg.DataFile, err error) {
 		return nil, err
 	}
 	for _, manifest := range manifests {
-		if manifest.SnapshotID() != c.SnapshotID {
+		if manifest.SnapshotID() != c.SnapshotID || manifest.ManifestContent() != iceberg.ManifestContentData {
 			continue
 		}
 		for entry, err := range manifest.Entries(from, true) {

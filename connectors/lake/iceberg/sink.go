@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package iceberg is the sink that appends rows to a table of an Iceberg REST catalog.
+// Package iceberg is the sink that appends or upserts rows in a table of an Iceberg REST catalog.
 //
 // Publish converts rows to the table's types and stages them in memory. Commit writes them as Parquet
 // data files and adds those to the table in one snapshot. Only then does the node acknowledge them.
+// For rows with a key, that snapshot also deletes their old versions. Between commits, the sink compacts
+// the tables that it has created, and expires their snapshots.
 package iceberg
 
 import (
@@ -21,6 +23,7 @@ import (
 	"github.com/apache/iceberg-go"
 	"github.com/apache/iceberg-go/table"
 
+	"github.com/nervix-go/nervix/connectors/database/sinkrows"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
@@ -29,7 +32,7 @@ import (
 
 const (
 	// spillBytes of staged rows are written to data files before the commit. That bounds the memory of
-	// the sink and the duration of a call.
+	// the sink and the duration of a call. Keyed rows stay in memory, because a later one may replace them.
 	spillBytes = 64 << 20
 	// recordRows is the length to which short records are joined; the library has a high cost per record.
 	recordRows = 4096
@@ -41,17 +44,30 @@ func Connector() sdk.Connector {
 }
 
 type sink struct {
-	values   []descriptor.Column
-	location string
-	timeout  time.Duration
-	log      *slog.Logger
-	storage  *storage
-	catalog  *restCatalog
-	table    *table.Table // staged rows and files have its schema and partitioning
-	binding  *binding     // nil before the first rows
+	// These do not change after Open, so the maintainer may read them.
+	schema       *sinkrows.Schema
+	identifier   table.Identifier
+	tableLock    string // the key for acquire
+	createsTable bool   // CREATE IF MISSING
+	pool         sdk.Pool
+	location     string
+	timeout      time.Duration
+	log          *slog.Logger
+	storage      *storage
+	catalog      *restCatalog
+
+	// These need the table's lock. unconfirmed means that the catalog may have the pending commit.
+	contents    contents
+	unconfirmed bool
+
+	maintainer *maintainer  // nil unless the table has maintenanceProperty
+	table      *table.Table // staged rows and files have its schema and partitioning
+	binding    *binding     // nil before the first rows
 
 	records []arrow.RecordBatch
+	deleted []bool // for each keyed row of records
 	bytes   int64
+	upsert  *upsert            // belongs to files
 	files   []iceberg.DataFile // written, and not part of a commit yet
 	pending *commit            // has been attempted, and may have succeeded
 	recent  []*commit          // the last acknowledged commits, oldest first
@@ -65,7 +81,13 @@ type sink struct {
 
 // Open implements sdk.Sink.
 func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
-	s.values, s.location = r.Values, strings.TrimRight(r.Options["location"], "/")
+	if s.schema, err = sinkrows.SchemaOf(r); err != nil {
+		return err
+	}
+	s.identifier = bundled.SplitTableName(r.Options["table"])
+	s.tableLock = fmt.Sprintf("%q %q %q %q", r.Client["uri"], r.Client["warehouse"], r.Client["prefix"], s.identifier)
+	s.location = strings.TrimRight(r.Options["location"], "/")
+	s.createsTable, s.pool = r.Target != nil, r.Pool
 	s.tokenProperty = "nervix.token." + r.ID
 	s.log = cmp.Or(r.Environment.Log, slog.Default())
 	s.storage = newStorage(r.Client, r.Environment.Lease)
@@ -76,89 +98,91 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 	if s.catalog, err = openCatalog(ctx, r.Client, r.Environment.Lease, s.storage); err != nil {
 		return err
 	}
-	s.table, err = s.catalog.LoadTable(ctx, strings.Split(r.Options["table"], "."))
-	if err != nil {
+	if err := s.openTable(ctx, r.Target); err != nil {
 		return err
 	}
+	if _, err := s.keyFields(s.table); err != nil && s.schema.Keyed() {
+		return fmt.Errorf("%s: %w", s.name(), err)
+	}
 	s.journal = newJournal(strings.TrimRight(s.table.Location(), "/"), r.ID)
-	return s.recoverCommits(ctx)
+	if err := s.recoverCommits(ctx); err != nil {
+		return err
+	}
+	s.requestMaintenance(s.table)
+	return nil
 }
 
 // openTimeout is less than the node waits for Open, so that a silent catalog is named as the cause.
 const openTimeout = 7 * time.Second
 
-func (s *sink) name() string { return "table " + strings.Join(s.table.Identifier(), ".") }
+func (s *sink) name() string { return "table " + strings.Join(s.identifier, ".") }
 
 // Publish implements sdk.Sink.
 func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) (err error) {
 	if s.binding == nil {
-		if s.table, err = s.reload(ctx); err != nil { // it may have been altered since Open
+		t, err := s.reload(ctx) // it may have been altered since Open
+		if err != nil {
 			return err
 		}
-		if s.binding, err = bind(s.table, s.values, p); err != nil {
+		s.table = t
+		if s.createsTable && len(s.missingColumns()) > 0 {
+			return sdk.Reopen(fmt.Errorf("%s has lost a column", s.name()))
+		}
+		if s.binding, err = bind(t, s.schema, p); err != nil {
 			return fmt.Errorf("%s: %w", s.name(), err)
 		}
 	}
-	if s.bytes >= spillBytes {
+	if s.bytes >= spillBytes && !s.schema.Keyed() {
 		if err := s.writeFiles(ctx); err != nil {
 			return err
 		}
 	}
-	record, err := s.binding.stage(p, a)
+	record, deleted, err := s.binding.stage(ctx, p, a)
 	if record != nil {
-		s.records, s.bytes = append(s.records, record), s.bytes+util.TotalRecordSize(record)
+		s.records = append(s.records, record)
+		s.deleted = append(s.deleted, deleted...)
+		s.bytes += util.TotalRecordSize(record)
 	}
 	return err
 }
 
-// reload returns the current state of the table, or the known one with an error.
+// reload returns the current state of the table.
 func (s *sink) reload(ctx context.Context) (*table.Table, error) {
 	ctx, cancel := osclock.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	t, err := s.catalog.LoadTable(ctx, s.table.Identifier())
-	if err != nil {
-		return s.table, err
+	t, err := s.catalog.LoadTable(ctx, s.identifier)
+	if _, missing := errors.AsType[missingTable](err); missing && s.createsTable {
+		return nil, sdk.Reopen(err) // only Open learns whether it may be created again
 	}
-	return t, nil
+	return t, err
 }
 
 // writeFiles turns the staged records into data files. After an error they remain staged.
-func (s *sink) writeFiles(ctx context.Context) error {
-	if len(s.records) == 0 {
-		return nil
-	}
-	if s.catalog.vended { // the credentials may have expired since the last commit
+func (s *sink) writeFiles(ctx context.Context) (err error) {
+	if s.catalog.vended && len(s.records) > 0 { // the credentials may have expired since the last commit
 		if _, err := s.reload(ctx); err != nil {
 			return err
 		}
 	}
-	target, err := s.target()
+	records := s.records
+	if s.schema.Keyed() {
+		s.upsert, records, err = s.reduceChanges(ctx)
+	}
 	if err != nil {
 		return err
 	}
-	files, err := s.writeRecords(ctx, target)
-	if err = cmp.Or(s.storage.takeFailure(), err); err != nil {
+	files, err := s.writeRecords(ctx, records)
+	if err != nil {
 		return fmt.Errorf("%s: %w", s.name(), err)
 	}
-	// A write that was cancelled must not pass for a complete one.
-	var missing int64
-	for _, r := range s.records {
-		missing += r.NumRows()
-	}
-	for _, f := range files {
-		missing -= f.Count()
-	}
-	if missing != 0 {
-		return errors.Join(fmt.Errorf("%s: %d rows were not written", s.name(), missing), ctx.Err())
-	}
-	s.records, s.bytes, s.files = nil, 0, append(s.files, files...)
+	s.records, s.deleted, s.bytes = nil, nil, 0
+	s.files = append(s.files, files...)
 	return nil
 }
 
-// target returns the table with its data directory below LOCATION. It is used only to write files.
-func (s *sink) target() (*table.Table, error) {
-	t := s.table
-	if s.location == strings.TrimRight(t.Location(), "/") {
+// target returns t with its data directory below LOCATION. It is used only to write files.
+func (s *sink) target(t *table.Table) (*table.Table, error) {
+	if s.location == "" || s.location == strings.TrimRight(t.Location(), "/") {
 		return t, nil
 	}
 	return s.withProperty(t, table.WriteDataPathKey, s.location+"/data")
@@ -182,6 +206,7 @@ func (s *sink) withProperty(t *table.Table, key, value string) (*table.Table, er
 
 // Close implements sdk.Sink. It first restores lost commits, because no other sink may follow.
 func (s *sink) Close() error {
+	s.stopMaintainer()
 	if len(s.recent) > 0 {
 		ctx, cancel := osclock.WithTimeout(context.Background(), closeTimeout)
 		defer cancel()

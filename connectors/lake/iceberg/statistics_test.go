@@ -119,7 +119,7 @@ func TestLowerBoundsCoverEmptyStrings(t *testing.T) {
 						record := stagedRecord(t, columns, row(`"a"`, values[0]), row(layout.key, values[1]))
 						s.records = append(s.records, record)
 					}
-					written, err := s.writeRecords(t.Context(), s.table)
+					written, err := s.writeRecords(t.Context(), s.records)
 					require.NoError(t, err)
 					if len(written) == 0 {
 						t.Fatal("no file was written")

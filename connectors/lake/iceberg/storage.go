@@ -5,10 +5,8 @@ package iceberg
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"math"
 	"strings"
 	"sync"
@@ -27,7 +25,7 @@ type storage struct {
 
 	mu      sync.Mutex
 	buckets map[string]*bucket.Bucket
-	failure error // the first failed upload since takeFailure
+	failure error // the first failed upload of metadata since takeFailure
 }
 
 func newStorage(client map[string]string, lease *sdk.Lease) *storage {
@@ -69,6 +67,27 @@ func (s *storage) resolve(location string) (b *bucket.Bucket, key string, err er
 	return b, key, nil
 }
 
+func (s *storage) put(ctx context.Context, location string, data []byte) error {
+	b, key, err := s.resolve(location)
+	if err != nil {
+		return err
+	}
+	return b.Put(ctx, key, "", data)
+}
+
+func (s *storage) delete(ctx context.Context, locations []string) error {
+	for _, location := range locations {
+		b, key, err := s.resolve(location)
+		if err == nil {
+			err = b.Delete(ctx, key)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // recordFailure keeps the result of an upload for takeFailure, and returns it.
 func (s *storage) recordFailure(err error) error {
 	s.mu.Lock()
@@ -100,7 +119,7 @@ type files struct {
 	*storage
 }
 
-// Open implements iceio.IO. An append reads only manifests and their lists, which fit in memory.
+// Open implements iceio.IO. It downloads the whole file.
 func (f files) Open(name string) (iceio.File, error) {
 	b, key, err := f.resolve(name)
 	if err != nil {
@@ -112,11 +131,11 @@ func (f files) Open(name string) (iceio.File, error) {
 	}
 	defer body.Close()
 	data, err := io.ReadAll(body)
-	return download{bytes.NewReader(data)}, err
+	return rangedFile{io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data)))}, err
 }
 
-// Remove implements iceio.IO. It does nothing: removing unreferenced files is left to the table's
-// maintenance, and the sink needs no permission to delete.
+// Remove implements iceio.IO. It does nothing: only the table's maintenance deletes files, so
+// commits need no permission for that.
 func (files) Remove(string) error { return nil }
 
 // Create implements iceio.WriteFileIO.
@@ -126,20 +145,8 @@ func (f files) Create(name string) (iceio.FileWriter, error) {
 
 // WriteFile implements iceio.WriteFileIO.
 func (f files) WriteFile(name string, data []byte) error {
-	b, key, err := f.resolve(name)
-	if err == nil {
-		err = b.Put(f.ctx, key, "", data)
-	}
-	return f.recordFailure(err)
+	return f.recordFailure(f.put(f.ctx, name, data))
 }
-
-type download struct{ *bytes.Reader }
-
-// Stat implements fs.File.
-func (download) Stat() (fs.FileInfo, error) { return nil, errors.ErrUnsupported }
-
-// Close implements fs.File.
-func (download) Close() error { return nil }
 
 type upload struct {
 	bytes.Buffer

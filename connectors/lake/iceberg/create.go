@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package iceberg
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/apache/iceberg-go"
+	"github.com/apache/iceberg-go/catalog"
+	"github.com/apache/iceberg-go/table"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// openTable sets s.table. With a target, it first creates the table or adds the columns that it lacks.
+func (s *sink) openTable(ctx context.Context, target *descriptor.TargetTable) (err error) {
+	name := s.identifier
+	if target != nil { // subtasks do this concurrently, and some catalogs confirm two creations of one table
+		unlock, err := s.lockTable(ctx)
+		if err != nil {
+			return err
+		}
+		defer unlock()
+	}
+	for retry := 0; ; retry++ {
+		s.table, err = s.catalog.LoadTable(ctx, name)
+		_, missing := errors.AsType[missingTable](err)
+		switch {
+		case target == nil, err != nil && !missing:
+			return err
+		case missing && !target.MayCreate:
+			return sdk.MissingTarget(strings.Join(name, "."))
+		case !missing && len(s.missingColumns()) == 0:
+			return nil
+		case retry > conflictRetries:
+			return fmt.Errorf("table %s: the catalog does not keep its definition", strings.Join(name, "."))
+		case missing:
+			err = s.createTable(ctx, name)
+		default:
+			err = s.addColumns(ctx)
+		}
+		if errors.Is(err, errConflict) {
+			err = osclock.Wait(ctx, rand.N(10*time.Millisecond<<retry))
+		}
+		if err != nil {
+			return fmt.Errorf("CREATE IF MISSING of table %s: %w", strings.Join(name, "."), err)
+		}
+	}
+}
+
+func (s *sink) createTable(ctx context.Context, name table.Identifier) error {
+	var fields []iceberg.NestedField
+	var identifiers []int
+	ids := fieldIDs(len(s.schema.Columns))
+	for i, c := range s.schema.Columns {
+		required := c.InKey && !c.Nullable
+		fields = append(fields, iceberg.NestedField{ID: i + 1, Name: c.Name, Type: ids.createdType(c.Type), Required: required})
+		if required && c.Type.IsScalar() && c.Type.Scalar != types.F32 && c.Type.Scalar != types.F64 {
+			identifiers = append(identifiers, i+1)
+		}
+	}
+	if len(identifiers) < len(s.schema.Key) { // Iceberg cannot declare this key, and the sink does not need it to
+		identifiers = nil
+	}
+	properties := iceberg.Properties{
+		table.PropertyFormatVersion:               "2",
+		maintenanceProperty:                       "true",
+		table.MaxSnapshotAgeMsKey:                 fmt.Sprint(defaultSnapshotAge.Milliseconds()),
+		table.MetadataDeleteAfterCommitEnabledKey: "true",
+		// Text keys often share a prefix that is longer than the default of 16.
+		table.DefaultWriteMetricsModeKey: "truncate(64)",
+	}
+
+	// Not all catalogs report a missing namespace as such. If it cannot be created, it usually exists.
+	namespaceErr := s.catalog.rest.CreateNamespace(ctx, name[:len(name)-1], iceberg.Properties{})
+	_, err := s.catalog.rest.CreateTable(ctx, name, iceberg.NewSchemaWithIdentifiers(0, identifiers, fields...),
+		catalog.WithLocation(s.location), catalog.WithProperties(properties))
+	switch {
+	case err == nil, errors.Is(err, catalog.ErrTableAlreadyExists):
+		return nil
+	case errors.Is(err, catalog.ErrNoSuchNamespace) && namespaceErr != nil:
+		return s.catalog.explain(namespaceErr)
+	}
+	return s.catalog.explain(err)
+}
+
+// missingColumns returns an optional field for each value that the table lacks, except for the key.
+func (s *sink) missingColumns() (missing []iceberg.NestedField) {
+	var names []string
+	for _, f := range s.table.Schema().Fields() {
+		names = append(names, f.Name)
+	}
+	ids := fieldIDs(s.table.Metadata().LastColumnID())
+	for _, c := range s.schema.Columns {
+		if !c.InKey && s.schema.Match(c.Name, names) < 0 {
+			missing = append(missing, iceberg.NestedField{ID: ids.next(), Name: c.Name, Type: ids.createdType(c.Type)})
+		}
+	}
+	return missing
+}
+
+func (s *sink) addColumns(ctx context.Context) error {
+	m, current := s.table.Metadata(), s.table.Schema()
+	id := 0
+	for _, schema := range m.Schemas() {
+		id = max(id, schema.ID+1)
+	}
+	fields := slices.Concat(current.Fields(), s.missingColumns())
+	const lastAdded = -1
+	_, _, err := s.catalog.CommitTable(ctx, s.table.Identifier(), []table.Requirement{
+		table.AssertTableUUID(m.TableUUID()),
+		table.AssertCurrentSchemaID(current.ID),
+		table.AssertLastAssignedFieldID(m.LastColumnID()),
+	}, []table.Update{
+		table.NewAddSchemaUpdate(iceberg.NewSchemaWithIdentifiers(id, current.IdentifierFieldIDs, fields...)),
+		table.NewSetCurrentSchemaUpdate(lastAdded),
+	})
+	return err
+}
+
+// fieldIDs is the last field id that is in use.
+type fieldIDs int
+
+func (ids *fieldIDs) next() int {
+	*ids++
+	return int(*ids)
+}
+
+func (ids *fieldIDs) createdType(t types.Type) iceberg.Type {
+	switch t.Scalar {
+	case types.I8, types.I16, types.I32, types.U8, types.U16:
+		return iceberg.PrimitiveTypes.Int32
+	case types.I64, types.U32:
+		return iceberg.PrimitiveTypes.Int64
+	case types.U64:
+		return iceberg.DecimalTypeOf(20, 0)
+	case types.Decimal:
+		return iceberg.DecimalTypeOf(t.Digits())
+	case types.F32:
+		return iceberg.PrimitiveTypes.Float32
+	case types.F64:
+		return iceberg.PrimitiveTypes.Float64
+	case types.Bool:
+		return iceberg.PrimitiveTypes.Bool
+	case types.Bytes:
+		return iceberg.PrimitiveTypes.Binary
+	case types.Date:
+		return iceberg.PrimitiveTypes.Date
+	case types.Time:
+		return iceberg.PrimitiveTypes.Time
+	case types.Datetime:
+		return iceberg.PrimitiveTypes.TimestampTz
+	case types.List:
+		return &iceberg.ListType{ElementID: ids.next(), Element: ids.createdType(*t.Elem)}
+	case types.Map:
+		return &iceberg.MapType{
+			KeyID: ids.next(), KeyType: iceberg.PrimitiveTypes.String, ValueID: ids.next(), ValueType: ids.createdType(*t.Elem),
+		}
+	case types.Struct:
+		var members []iceberg.NestedField
+		for _, m := range t.Members {
+			members = append(members, iceberg.NestedField{ID: ids.next(), Name: m.Name, Type: ids.createdType(m.Type)})
+		}
+		return &iceberg.StructType{FieldList: members}
+	default:
+		return iceberg.PrimitiveTypes.String
+	}
+}

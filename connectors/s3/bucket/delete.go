@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bucket
+
+import (
+	"context"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// Delete removes an object. It succeeds if there is none.
+func (b *Bucket) Delete(ctx context.Context, key string) error {
+	if err := b.core.RemoveObject(ctx, b.name, key, minio.RemoveObjectOptions{}); err != nil {
+		return b.failure("delete from", err)
+	}
+	return nil
+}
