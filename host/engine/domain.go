@@ -198,6 +198,7 @@ func (e *Engine) servePeers() {
 	serve(e, pinRequest, (*Engine).answerPin)
 	serve(e, arrivalRequest, (*Engine).arrive)
 	serve(e, activityRequest, (*Engine).answerActivity)
+	serve(e, passRequest, (*Engine).answerPass)
 	serve(e, progressRequest, (*Engine).answerProgress)
 	serve(e, entriesRequest, (*Engine).answerEntries)
 	serve(e, positionsRequest, (*Engine).answerPositions)

@@ -20,7 +20,7 @@ func (e *Engine) Observe(ctx context.Context, d *registry.Domain, q describe.Que
 		return o, err
 	}
 	if q.Select != "" {
-		o.Entries, err = e.selectRows(ctx, d, graph, q.Select)
+		o.Entries, err = e.selectRows(ctx, d, graph, q)
 		return o, err
 	}
 	if q.Entries {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/engine/keyedop"
+	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -18,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/operator/resulttable"
+	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/sql"
 	"github.com/nervix-go/nervix/host/storage/keyed"
@@ -25,17 +27,17 @@ import (
 
 const (
 	// queryTimeout ends a query whose client keeps waiting.
-	queryTimeout = 10 * time.Minute
+	queryTimeout = epoch.MaxPin
 	// storedQueryTurn is how long a query of a stopped domain may delay the start of another view.
 	storedQueryTurn = 2 * time.Second
 )
 
 // selectRows answers a query from this node's part of a view: that of the running domain, or what its last
-// run left.
+// run left. The caller has pinned q.Epoch.
 func (e *Engine) selectRows(
-	ctx context.Context, d *registry.Domain, graph *model.Graph, text string,
+	ctx context.Context, d *registry.Domain, graph *model.Graph, q describe.Query,
 ) (out describe.Entries, err error) {
-	stmt, _ := parse.Statement(text)
+	stmt, _ := parse.Statement(q.Select)
 	parsed, ok := stmt.(*ast.QueryStatement)
 	if !ok {
 		return out, fault.New(fault.RequestUnsupported, "engine.Observe", domainRef(d.Name),
@@ -45,6 +47,7 @@ func (e *Engine) selectRows(
 	if len(faults) > 0 {
 		return out, faults
 	}
+	at := cmp.Or(epoch.Number(q.Epoch), stateful.Current)
 	limited, stop := osclock.WithTimeout(ctx, queryTimeout)
 	defer stop()
 	loading, cancel := osclock.WithTimeout(ctx, loadWait)
@@ -58,14 +61,17 @@ func (e *Engine) selectRows(
 		}
 		switch {
 		case len(running) == 0 && d.Status != registry.Running:
-			out, err = e.selectStored(limited, d, query)
+			out, err = e.selectStored(limited, d, query, at)
 			return true
 		case len(running) > 0 && len(running) == len(e.ownSubtasks(d, &query.Table.Node)):
-			out, ready, err = e.selectRunning(limited, running, query)
+			out, ready, err = e.selectRunning(limited, running, query, at)
 		}
 		return ready
 	})
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		if at != stateful.Current {
+			return out, errSnapshotOld(d.Name)
+		}
 		return out, fault.New(fault.RequestUnsupported, "engine.Observe", domainRef(d.Name),
 			"the query did not finish within 10 minutes; simplify it, or create a view for it", nil)
 	}
@@ -76,8 +82,13 @@ func (e *Engine) selectRows(
 	return out, err
 }
 
+func errSnapshotOld(domain ident.Domain) error {
+	return fault.New(fault.SQLSnapshotOld, "engine.Observe", domainRef(domain),
+		"the epoch of the query is no longer kept: the query has run for 10 minutes, or the domain has restarted", nil)
+}
+
 func (e *Engine) selectRunning(
-	ctx context.Context, subtasks []*component, query *model.ViewQuery,
+	ctx context.Context, subtasks []*component, query *model.ViewQuery, at epoch.Number,
 ) (out describe.Entries, ready bool, _ error) {
 	snapshot, err := subtasks[0].keyed().Clock.Snapshot()
 	if err != nil { // the domain is starting or stopping
@@ -85,13 +96,20 @@ func (e *Engine) selectRunning(
 	}
 	meter := e.budget.NewReaderMeter(ctx)
 	defer meter.Close()
-	reader := resulttable.NewReader(query, snapshot.Now, meter)
+	reader := resulttable.NewReader(query, at, snapshot.Now, meter)
 	for _, c := range subtasks {
 		if c.plan.State != query.Table.State || c.x.failed() != nil { // the execution is ahead or behind
 			return out, false, nil
 		}
 		for part := range c.keyed().Parts() {
-			loaded, err := reader.Read(ctx, func(f func(keyed.State)) bool { return c.keyed().View(part, f) })
+			var expired bool
+			loaded, err := reader.Read(ctx, func(f func(keyed.State)) (loaded bool) {
+				loaded, expired = c.keyed().ViewEpoch(part, at, f)
+				return loaded
+			})
+			if expired {
+				return out, true, errSnapshotOld(c.ref.Domain)
+			}
 			if !loaded || err != nil {
 				return out, loaded, err
 			}
@@ -100,14 +118,16 @@ func (e *Engine) selectRunning(
 	return reader.Result(), true, nil
 }
 
-func (e *Engine) selectStored(ctx context.Context, d *registry.Domain, query *model.ViewQuery) (describe.Entries, error) {
+func (e *Engine) selectStored(
+	ctx context.Context, d *registry.Domain, query *model.ViewQuery, at epoch.Number,
+) (describe.Entries, error) {
 	plan := &query.Table.Node
 	backend := e.kinds[plan.Ref.Kind].backend.(*keyedop.Backend)
 	ctx, stop := yieldToStarts(ctx, backend, d.Name)
 	defer stop()
 	meter := e.budget.NewReaderMeter(ctx)
 	defer meter.Close()
-	reader := resulttable.NewReader(query, vtime.LogicalFromNS(osclock.UTC().NS()), meter)
+	reader := resulttable.NewReader(query, at, vtime.LogicalFromNS(osclock.UTC().NS()), meter)
 	var readErr error
 	err := e.readStored(ctx, backend, d, plan, resulttable.Spec(query.Table), func(state keyed.State) {
 		_, err := reader.Read(ctx, func(f func(keyed.State)) bool {

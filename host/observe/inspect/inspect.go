@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
@@ -28,6 +29,9 @@ type Observer interface {
 type Engine interface {
 	Observer
 	Graph(*registry.Domain) (*model.Graph, error)
+	// PinEpochs keeps the published epochs of result tables readable until release is called. It waits while
+	// one of them is loading.
+	PinEpochs(ctx context.Context, d *registry.Domain, tables ...ident.Name) (_ epoch.Snapshot, release func(), _ error)
 }
 
 // Inspector implements control.Inspector.

@@ -15,7 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/sql"
 )
 
-// selectRows merges the rows that the owners of a view have selected.
+// selectRows merges the rows that the owners of a view have selected. All of them read the same epoch.
 func (i *Inspector) selectRows(
 	ctx context.Context, d *registry.Domain, graph *model.Graph, stmt *ast.QueryStatement,
 ) (out control.Inspection, _ error) {
@@ -24,7 +24,16 @@ func (i *Inspector) selectRows(
 		return out, faults
 	}
 	table := plan.Table.Ref
-	seen, err := i.gather(ctx, d, describe.Query{Kind: table.Kind, Name: table.Name, Select: print.Statement(stmt)})
+	q := describe.Query{Kind: table.Kind, Name: table.Name, Select: print.Statement(stmt)}
+	if !control.EventualReads(ctx) {
+		snapshot, release, err := i.local.PinEpochs(ctx, d, table.Name)
+		if err != nil {
+			return out, err
+		}
+		defer release()
+		q.Epoch = uint64(snapshot[table.Name])
+	}
+	seen, err := i.gather(ctx, d, q)
 	if err != nil {
 		return out, err
 	}

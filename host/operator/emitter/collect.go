@@ -82,6 +82,9 @@ func (e *Emitter) Handle(l *lanes.Lane, _ *runtime.Branch, input int, in *batch.
 	if e.once != nil && e.once.deferBatch(l, input, in) {
 		return
 	}
+	if e.passes.atomic() {
+		e.passes.receive(in)
+	}
 	if e.plan.Changes != nil {
 		in = e.ownChanges(e.Benches.At(l), in)
 		if in == nil {
@@ -415,7 +418,7 @@ func (c *collection) hold(input int, record arrow.RecordBatch, rows []int32) {
 	e.held.batches = append(e.held.batches, p)
 	e.bundled = e.bundled || len(in.Groups) > 1
 	e.held.bytes += batch.Piece{Record: record}.Bytes()
-	joinsFlush := e.due && e.once != nil
+	joinsFlush := e.due && e.once != nil || e.passes.atomic() && e.passes.waiting
 	if joinsFlush || e.batchFull() || runtime.Tight(e.config.Alloc) || e.once.overlapFull() {
 		e.flush(c.l)
 	}

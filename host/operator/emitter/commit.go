@@ -123,6 +123,7 @@ func (e *Emitter) commitEnded(l *lanes.Lane, failure error) {
 	e.commit.due, e.sink.failures, e.sink.reported = false, 0, ""
 	e.commit.forced = e.commit.forced && len(e.held.batches) > 0
 	e.stats.completed(e.commit.staged.end(nil))
+	e.pending.committed(l)
 	if e.due {
 		e.publish(l)
 	} else {

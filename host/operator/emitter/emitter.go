@@ -49,6 +49,8 @@ type Config struct {
 	Once *OnceConfig
 	// Pending is nil unless the emitter reads an updating view and retries the changes that fail.
 	Pending *PendingConfig
+	// Passes is nil unless the emitter reads an updating view.
+	Passes *PassConfig
 	// OpenState returns count logs of the emitter's state, which the emitter closes. Their deltas
 	// become durable in the order of the appends. Once and Pending need it.
 	OpenState func(ctx context.Context, count int) ([]keyed.Log, error)
@@ -86,6 +88,7 @@ type Emitter struct {
 	clients   *clients       // nil unless the emitter is TO CLIENT; the pointer never changes
 	once      *onceDriver    // nil without Config.Once; the pointer never changes
 	pending   *pendingDriver // likewise for Config.Pending
+	passes    *passDriver    // and for Config.Passes
 	closed    bool
 
 	keyEncoder codec.Encoder // nil unless the sink gets the keys of an updating view
@@ -122,6 +125,9 @@ func New(c Config) *Emitter {
 	}
 	if c.Pending != nil {
 		e.pending = newPendingDriver(e, *c.Pending)
+	}
+	if c.Passes != nil {
+		e.passes = &passDriver{e: e, config: *c.Passes}
 	}
 	if c.Plan.ToClient() {
 		e.clients = newClients(e)
@@ -223,6 +229,9 @@ func (e *Emitter) Touch(monoNS int64) {
 		if e.pending != nil {
 			e.pending.upkeep(monoNS)
 		}
+		if e.passes.atomic() {
+			e.passes.tracker.Prune(e.once.config.Floor)
+		}
 		if e.clients != nil {
 			e.clients.upkeep(l, monoNS)
 		}
@@ -281,6 +290,9 @@ func (e *Emitter) close(ctx context.Context, reason error) error {
 		}
 		if e.pending != nil {
 			e.pending.close(l, failure)
+		}
+		if e.passes != nil {
+			l.Disarm(&e.passes.retry)
 		}
 		if e.clients != nil {
 			e.clients.close(l, failure)

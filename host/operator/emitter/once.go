@@ -192,6 +192,9 @@ func (d *onceDriver) overlapFull() bool {
 
 // commitStaged begins the commit of the staged rows.
 func (d *onceDriver) commitStaged(l *lanes.Lane) {
+	if d.e.passes.atomic() && d.e.passes.holdsCommit(l) {
+		return
+	}
 	for _, o := range d.e.commit.staged.offers {
 		if len(o.rejected) < len(o.ids) || d.sinkDeferred {
 			d.sinkDeferred = false

@@ -30,6 +30,9 @@ import (
 //  2. A change that arrives deletes or replaces the entry of its key, and nothing is published
 //     until that is durable. So no restart finds an entry that is older than a row in the sink.
 //  3. A change that arrives during the retry of its key waits for the outcome of that retry.
+//
+// An emitter that commits whole passes of its view retries only between them. Otherwise rule 3 could hold
+// back the rest of a pass, for which the commit of the retry waits.
 
 // pendingLogInterval separates the warnings about pending changes.
 const pendingLogInterval = time.Minute
@@ -173,7 +176,7 @@ func (d *pendingDriver) keyOf(row int) []byte {
 // supersede deletes the pending changes that a batch replaces. It takes ownership of the batch,
 // and returns the rows to publish now, or nil.
 func (d *pendingDriver) supersede(l *lanes.Lane, input int, in *batch.Batch) *batch.Batch {
-	mustWait := d.tables == nil || len(d.deferred) > 0
+	mustWait := d.tables == nil || len(d.deferred) > 0 || d.retries.current != nil && d.e.passes.atomic()
 	if !mustWait && d.count() == 0 {
 		return in
 	}
@@ -255,6 +258,7 @@ func (d *pendingDriver) add(l *lanes.Lane, f failedChanges) {
 		d.e.Reject(failure.Class, 1)
 		d.reason = failure.Reason
 	}
+	d.e.passes.countRejection()
 	d.commitAndRetry(l, f.lineage)
 }
 

@@ -66,8 +66,9 @@ type retrySchedule struct {
 	idlePasses int    // consecutive passes that wrote none
 	requested  int    // passes that have to end before Emitter.RetryPending is satisfied
 
-	quietUntil vtime.Mono
-	graceEnd   osclock.Deadline
+	afterCommit bool // a batch is due, and waits for the commit of other rows
+	quietUntil  vtime.Mono
+	graceEnd    osclock.Deadline
 }
 
 // retryBatch is the pending changes that are in flight. Its slices have one element for each row.
@@ -126,6 +127,14 @@ func (d *pendingDriver) schedule(l *lanes.Lane, pause time.Duration) {
 	}))
 }
 
+// committed starts the batch that has waited for a commit, if there is one. d may be nil.
+func (d *pendingDriver) committed(l *lanes.Lane) {
+	if d != nil && d.retries.afterCommit {
+		d.retries.afterCommit = false
+		d.schedule(l, 0)
+	}
+}
+
 // retry hands the next batch to the emitter.
 func (d *pendingDriver) retry(l *lanes.Lane) {
 	e, s := d.e, &d.retries
@@ -136,6 +145,11 @@ func (d *pendingDriver) retry(l *lanes.Lane) {
 		d.schedule(l, retryBackoff.Min)
 		return
 	}
+	alone := len(e.held.batches) == 0 && len(e.commit.staged.batches) == 0
+	if !alone && e.passes.atomic() {
+		s.afterCommit = true
+		return
+	}
 	r, record, err := d.readBatch()
 	if err != nil {
 		d.fail(e.unreadableState(err))
@@ -143,7 +157,6 @@ func (d *pendingDriver) retry(l *lanes.Lane) {
 	}
 	s.current, s.graceEnd = r, osclock.After(drainGrace)
 	d.updateStatus()
-	alone := len(e.held.batches) == 0 && len(e.commit.staged.batches) == 0
 	if record != nil {
 		times := slices.Repeat([]int64{snapshot.Now.NS()}, len(r.keys))
 		e.evaluate(l, 0, batch.NewBundle(record, nil, lineage.Lineage{}, times, times), snapshot.Now, r)

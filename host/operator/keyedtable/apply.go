@@ -32,7 +32,7 @@ func (m *machine) apply(s *stateful.Step, st *stream, c *change) {
 		// that stream must not repeat rows, even if the log has had no change.
 		m.header.resends = m.header.resends || st.number == 0 && m.header.rows > 0
 		st.number = max(st.number, beforeFirstChange)
-		m.header.beginEpoch()
+		m.header.beginSnapshot()
 	case bundled.OpEndSnapshot:
 		m.header.resends = false
 		m.header.beginSweep()
@@ -61,7 +61,7 @@ func (m *machine) entry(s *stateful.Step, key []byte) (e entry) {
 
 // freshRow returns the row of an entry unless it is stale, and so may have missed changes.
 func (m *machine) freshRow(e entry) []byte {
-	if e.epoch != m.header.epoch {
+	if e.snapshot != m.header.snapshot {
 		return nil
 	}
 	return e.row
@@ -170,30 +170,26 @@ func (m *machine) write(s *stateful.Step, e entry, c *change) {
 	added := bit(has) - bit(had) // wraps around for a deletion
 	s.Held += int64(added)
 	m.header.rows += added
-	m.header.staleRows -= bit(had && e.epoch != m.header.epoch)
+	m.header.staleRows -= bit(had && e.snapshot != m.header.snapshot)
 	m.indexRecordKey(s, e.recordKey, c)
-	if c.op == bundled.OpRead {
-		m.readsAhead++
+	e.resend = e.resend || had && m.header.resends && e.snapshot != m.header.snapshot
+	m.check(e.loadHistory(&m.versions))
+	if e.resend || !bytes.Equal(e.row, c.row) {
+		m.announce(s, &e, c)
 	}
-	e.resend = e.resend || had && m.header.resends && e.epoch != m.header.epoch
-	switch {
-	case e.marked || bytes.Equal(e.row, c.row) && !e.resend:
-	case c.op == bundled.OpRead && !had && m.started && !m.lastDeleted[string(c.key)]:
-		// No change of this key is in flight, so the row need not wait for the outbox. A snapshot
-		// then keeps the sink busy, is slowed down by it, and reads no entry back.
-		m.emitDifference(s, nil, c.row)
-	default:
-		e.marked, e.sent = true, e.row
-		s.MarkChanged(m.branch, c.key)
-	}
-	e.epoch, e.recordKey, e.row = m.header.epoch, c.recordKey, c.row
+	e.snapshot, e.recordKey, e.row = m.header.snapshot, c.recordKey, c.row
 	e.provenance = c.provenance
-	if !has && !e.marked && len(e.provenance) == 0 { // a withheld row, which no reader has
-		s.State.Delete(m.branch, entries, c.key)
+	m.store(s, c.key, &e)
+}
+
+// store writes an entry whose history is m.versions, or deletes it if nothing is left.
+func (m *machine) store(s *stateful.Step, key []byte, e *entry) {
+	if len(e.row) == 0 && !e.marked && len(e.provenance) == 0 && !m.versions.Needed() {
+		s.State.Delete(m.branch, entries, key)
 		return
 	}
-	m.encoded = e.append(m.encoded[:0])
-	s.State.Put(m.branch, entries, c.key, m.encoded)
+	m.encoded = e.append(m.encoded[:0], &m.versions)
+	s.State.Put(m.branch, entries, key, m.encoded)
 }
 
 // indexRecordKey updates recordKeys for a row whose record key was old.
@@ -213,9 +209,9 @@ func (m *machine) indexRecordKey(s *stateful.Step, old []byte, c *change) {
 	}
 }
 
-// beginEpoch makes all rows stale.
-func (h *header) beginEpoch() {
-	h.epoch++
+// beginSnapshot makes all rows stale.
+func (h *header) beginSnapshot() {
+	h.snapshot++
 	h.staleRows = h.rows
 }
 
@@ -223,7 +219,7 @@ func (h *header) beginEpoch() {
 // rows that they write are not stale.
 func (h *header) beginSweep() {
 	if h.staleRows > 0 {
-		h.sweepBefore, h.sweepFrom = h.epoch, ""
+		h.sweepBefore, h.sweepFrom = h.snapshot, ""
 	}
 }
 
@@ -240,7 +236,7 @@ func (m *machine) sweep(s *stateful.Step) {
 		var e entry
 		m.loadedEntry = append(m.loadedEntry[:0], value...)
 		m.check(e.decode(m.loadedEntry))
-		if e.epoch < m.header.sweepBefore {
+		if e.snapshot < m.header.sweepBefore {
 			m.sweepEntry(s, bytes.Clone(key), e)
 		}
 		return m.header.staleRows > 0

@@ -140,7 +140,7 @@ func (m *machine) loadRow(s *stateful.Step, key []byte, r *versionedRow) {
 	*r = versionedRow{entry: m.entry(s, key)}
 	e := &r.entry
 	withheld := len(e.row) == 0 && len(e.provenance) > 0 // a sweep may end without visiting it
-	if len(e.row) > 0 && e.epoch < m.header.sweepBefore || withheld && e.epoch != m.header.epoch {
+	if len(e.row) > 0 && e.snapshot < m.header.sweepBefore || withheld && e.snapshot != m.header.snapshot {
 		m.sweepEntry(s, key, *e)
 		*e = m.entry(s, key)
 	}
@@ -296,12 +296,12 @@ func (m *machine) truncate(v version) {
 		return
 	}
 	m.header.truncation = v
-	m.header.beginEpoch()
+	m.header.beginSnapshot()
 	m.header.beginSweep()
 }
 
 // sweepEntry deletes a stale row. If it was read before the truncation but happened later, it joins the
-// current epoch instead.
+// current snapshot instead.
 func (m *machine) sweepEntry(s *stateful.Step, key []byte, e entry) {
 	var p provenance
 	m.check(p.decode(e.provenance))

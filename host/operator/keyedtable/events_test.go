@@ -46,6 +46,7 @@ type topicTable struct {
 type sequencer interface {
 	stateful.Machine
 	stateful.Sequencer
+	stateful.VersionedTable
 }
 
 type lossRecorder struct {

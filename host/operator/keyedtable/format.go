@@ -6,8 +6,10 @@ import (
 	"cmp"
 	"encoding/binary"
 
+	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
@@ -43,35 +45,87 @@ func originKey(o origin.Origin) []byte {
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(streamKey(o.Stream), o.Sequence), o.Index)
 }
 
+// The bits of an entry's flags that do not belong to its history.
+const (
+	flagMarked = 1 << 0
+	flagResend = 1 << 1
+	// flagEmitted means that entry.emitted is stored, after entry.sent. The versions of the history follow.
+	flagEmitted = 1 << 5
+)
+
 // entry is the state of one primary key. Rows are those of rowcodec, and empty if there is none.
 type entry struct {
-	// marked means that the readers have sent instead of row. resend makes emitters get row even if both are equal.
+	// marked means that the views have sent instead of row. resend makes emitters get row even if they have it.
 	marked, resend bool
-	// epoch is header.epoch as of the last write.
-	epoch                uint64
+	// snapshot is header.snapshot as of the last write.
+	snapshot             uint64
 	recordKey, row, sent []byte
+	// emitted is what the emitters have while the key is queued. Otherwise they have the same as the views.
+	emitted []byte
+	// flags and versions are as they were read, for loadHistory.
+	flags    byte
+	versions []byte
 	// provenance is empty or an encoded provenance. It takes the rest of the value, without a length.
 	provenance []byte
 }
 
-func (e *entry) append(dst []byte) []byte {
-	dst = appendBytes(appendNumbers(dst, bit(e.marked)|bit(e.resend)<<1, e.epoch), e.recordKey, e.row, e.sent)
-	return append(dst, e.provenance...)
+func (e *entry) append(dst []byte, h *stateful.History) []byte {
+	flags := uint64(h.Flags()) | bit(e.marked)*flagMarked | bit(e.resend)*flagResend | bit(len(e.emitted) > 0)*flagEmitted
+	dst = appendBytes(appendNumbers(dst, flags, e.snapshot), e.recordKey, e.row, e.sent)
+	if len(e.emitted) > 0 {
+		dst = appendBytes(dst, e.emitted)
+	}
+	return append(h.Append(dst, e.emitted), e.provenance...)
 }
 
 // decode makes e refer to value.
-func (e *entry) decode(value []byte) error {
+func (e *entry) decode(value []byte) (err error) {
 	r := reader{rest: value}
-	flags := r.number()
-	*e = entry{flags&1 != 0, flags&2 != 0, r.number(), r.bytes(), r.bytes(), r.bytes(), nil}
-	e.provenance = r.rest
-	return r.err
+	flags := byte(r.number())
+	*e = entry{
+		flags: flags, marked: flags&flagMarked != 0, resend: flags&flagResend != 0,
+		snapshot: r.number(), recordKey: r.bytes(), row: r.bytes(), sent: r.bytes(),
+	}
+	if flags&flagEmitted != 0 {
+		e.emitted = r.bytes()
+	}
+	if r.err != nil {
+		return r.err
+	}
+	e.versions, e.provenance, err = stateful.CutVersions(flags, r.rest)
+	return err
 }
 
-// CurrentRow returns the row in a value of the first table. It is empty if the key has been deleted.
-func CurrentRow(value []byte) ([]byte, error) {
+// loadHistory makes h refer to the history of an entry that has not been changed since it was read.
+func (e *entry) loadHistory(h *stateful.History) error {
+	return h.Decode(e.flags, e.versions, e.emitted)
+}
+
+// viewsRow returns the row that the views have.
+func (e *entry) viewsRow() []byte {
+	if e.marked {
+		return e.sent
+	}
+	return e.row
+}
+
+// emittersRow returns the row that the emitters have. h is the entry's history.
+func (e *entry) emittersRow(h *stateful.History) []byte {
+	if h.Queued() {
+		return e.emitted
+	}
+	return e.viewsRow()
+}
+
+// RowAt returns the row that a value of the first table has in a pinned epoch, or in stateful.Current. It is
+// empty if the key had none. h is working memory.
+func RowAt(value []byte, n epoch.Number, h *stateful.History) ([]byte, error) {
 	var e entry
 	err := e.decode(value)
+	err = cmp.Or(err, e.loadHistory(h))
+	if v, ok := h.At(n); ok {
+		return v.Row, err
+	}
 	return e.row, err
 }
 
@@ -96,9 +150,9 @@ func (c *change) decode(value []byte) error {
 
 // header describes the whole table.
 type header struct {
-	// epoch counts snapshots and truncations. A row of an earlier epoch is stale.
-	epoch, rows, staleRows uint64
-	// sweepBefore is 0 unless the rows before that epoch are being deleted. sweepFrom is the next key.
+	// snapshot counts snapshots and truncations. A row that was written before the last is stale.
+	snapshot, rows, staleRows uint64
+	// sweepBefore is 0 unless the rows before that snapshot are being deleted. sweepFrom is the next key.
 	sweepBefore uint64
 	sweepFrom   string
 	// resends is set during a snapshot whose rows all go to the emitters.
@@ -113,7 +167,7 @@ type header struct {
 }
 
 func (h *header) append(dst []byte) []byte {
-	dst = appendBytes(appendNumbers(dst, h.epoch, h.rows, h.staleRows, h.sweepBefore), []byte(h.sweepFrom))
+	dst = appendBytes(appendNumbers(dst, h.snapshot, h.rows, h.staleRows, h.sweepBefore), []byte(h.sweepFrom))
 	dst = appendNumbers(dst, bit(h.resends))
 	if h.keyReported || h.decimalsChecked || h.truncation != (version{}) {
 		dst = h.truncation.append(appendNumbers(dst, bit(h.keyReported)|bit(h.decimalsChecked)<<1))
@@ -124,7 +178,7 @@ func (h *header) append(dst []byte) []byte {
 func (h *header) decode(value []byte) error {
 	r := reader{rest: value}
 	*h = header{
-		epoch: r.number(), rows: r.number(), staleRows: r.number(), sweepBefore: r.number(),
+		snapshot: r.number(), rows: r.number(), staleRows: r.number(), sweepBefore: r.number(),
 		sweepFrom: string(r.bytes()), resends: r.number() != 0,
 	}
 	if len(r.rest) > 0 {
@@ -167,13 +221,16 @@ func convert(dst []byte, conversion *model.StateConversion, t keyed.Table, value
 	switch t {
 	case entries:
 		var e entry
+		var h stateful.History
 		err = e.decode(value)
-		e.row, e.sent = convertRow(e.row), convertRow(e.sent)
+		err = cmp.Or(err, e.loadHistory(&h))
+		e.row, e.sent, e.emitted = convertRow(e.row), convertRow(e.sent), convertRow(e.emitted)
+		h.ConvertRows(convertRow)
 		var p provenance
 		err = cmp.Or(err, p.decode(e.provenance))
 		p.withheld = convertRow(p.withheld)
 		e.provenance = p.append(nil)
-		dst = e.append(dst)
+		dst = e.append(dst, &h)
 	case history:
 		var o memo
 		err = o.decode(value)

@@ -5,8 +5,8 @@
 //
 // Deletes, truncation and omitted values depend on order, but the engine delivers rows in any. The table
 // therefore restores the order of their origins first. Only the partitions of a topic, which have no common
-// order, need a version in each row. Like any result table, it then marks the changed keys, and emits their
-// differences while its outbox is empty.
+// order, need a version in each row. Emitters get the changes in passes, as from any result table. Views get
+// them as weighted rows within the open epoch, and so never wait for a sink.
 package keyedtable
 
 import (
@@ -27,8 +27,7 @@ import (
 
 // Spec returns the description of a table for the driver. plan.Changes must be set.
 func Spec(plan *model.ResultTable) stateful.Spec {
-	spec := stateful.RelationalSpec(&plan.Relational, func() stateful.Machine { return newMachine(plan) })
-	spec.OrderedChanges = true
+	spec := stateful.TableSpec(plan, func() stateful.Machine { return newMachine(plan) })
 	spec.MostlyCold = true
 	spec.Convert = convert
 	return spec
@@ -55,13 +54,17 @@ type machine struct {
 
 	// The fields below are working memory.
 	keyFields, allFields         rowcodec.Encoder
+	versions                     stateful.History // of the entry that is being changed
 	incoming                     change
 	loadedEntry, encoded, merged []byte
 	encodedProvenance            []byte
 	normalizer                   changecodec.KeyNormalizer
 }
 
-var _ stateful.Sequencer = (*machine)(nil)
+var (
+	_ stateful.Sequencer      = (*machine)(nil)
+	_ stateful.VersionedTable = (*machine)(nil)
+)
 
 func newMachine(plan *model.ResultTable) *machine {
 	m := &machine{plan: plan, output: newOutput(plan)}

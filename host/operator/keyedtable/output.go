@@ -5,7 +5,6 @@ package keyedtable
 import (
 	"bytes"
 	"encoding/binary"
-	"maps"
 	"slices"
 	"strconv"
 
@@ -15,10 +14,8 @@ import (
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
-
-// maxReadsAhead is how many rows of a snapshot may overtake the marked keys.
-const maxReadsAhead = 1 << 16
 
 var opInsert, opUpdate, opDelete = encodeOp(model.OpInsert), encodeOp(model.OpUpdate), encodeOp(model.OpDelete)
 
@@ -36,14 +33,9 @@ type output struct {
 	changes, weighted routeOutput
 	// allViews is the encoded ast.ReadersField for the current views, or nil if there is none.
 	allViews []byte
-	// started means that every reader has its backfill, and that the outbox has been empty since the restart.
-	started bool
-	// lastDeleted has the keys whose delete may be in flight: those of lastStep, which last emitted marked
-	// keys. readsAhead counts the rows of snapshots since then.
-	lastDeleted map[string]bool
-	lastStep    uint64
-	readsAhead  int
-	encodedOp   []byte
+	// started means that every view has its backfill.
+	started   bool
+	encodedOp []byte
 }
 
 func newOutput(plan *model.ResultTable) output {
@@ -54,9 +46,8 @@ func newOutput(plan *model.ResultTable) output {
 		{Record: expr.RecordInput, Fields: fields[end : end+1]},
 	}
 	o := output{
-		changes:     routeOutput{stateful.NewChangeOutput(&plan.Node, parts...), []int{0}},
-		weighted:    routeOutput{stateful.NewChangeOutput(&plan.Node, parts...), []int{1}},
-		lastDeleted: make(map[string]bool),
+		changes:  routeOutput{stateful.NewChangeOutput(&plan.Node, parts...), []int{0}},
+		weighted: routeOutput{stateful.NewChangeOutput(&plan.Node, parts...), []int{1}},
 	}
 	if len(plan.Changes.Views) > 0 {
 		o.allViews = encodeReaders(slices.Max(plan.Changes.Views))
@@ -97,52 +88,126 @@ func (m *machine) reject(s *stateful.Step, reason string) {
 	m.changes.add(s, m.branch, 1, opInsert, nil, nil)
 }
 
-// Backlogged implements stateful.Sequencer.
-func (m *machine) Backlogged() bool { return m.readsAhead > maxReadsAhead }
+// announce sends or schedules the replacement of e.row with c.row. m.versions is the history of e.
+func (m *machine) announce(s *stateful.Step, e *entry, c *change) {
+	h := &m.versions
+	if h.WantsVersion(s) {
+		h.AddVersion(s, m.branch, stateful.Version{Row: e.row, Copies: int64(min(len(e.row), 1))})
+	}
+
+	// Weighted rows commute, so the views can get the first change of a key at once, which saves reading the
+	// entry back. Further changes merge until the epoch closes.
+	first := m.started && !e.marked && !h.Queued()
+	inserted := first && len(e.row) == 0
+	switch {
+	case s.Unread():
+		first = inserted
+	case inserted && c.op == bundled.OpRead && s.SendImmediately(): // a snapshot keeps the sink busy
+		m.sendToEmitters(s, e, nil, c.row)
+	case s.Epoch != nil:
+		m.queue(s, c.key, e)
+	default: // without epochs, the mark stands for the emitters too
+		m.mark(s, c.key, e)
+		return
+	}
+	if first || m.allViews == nil {
+		m.sendToViews(s, e.row, c.row)
+	} else {
+		m.mark(s, c.key, e)
+	}
+}
+
+// mark schedules EmitChange for an entry whose row is about to change.
+func (m *machine) mark(s *stateful.Step, key []byte, e *entry) {
+	if !e.marked {
+		e.marked, e.sent = true, e.row
+		s.MarkChanged(m.branch, key)
+	}
+}
+
+// queue schedules SendChange. It must be called before the views get another row.
+func (m *machine) queue(s *stateful.Step, key []byte, e *entry) {
+	e.emitted = e.emittersRow(&m.versions)
+	m.versions.Queue(s, m.branch, key)
+}
+
+// versionedEntry is like entry, and also loads m.versions.
+func (m *machine) versionedEntry(s *stateful.Step, key []byte) entry {
+	m.load(s.State)
+	e := m.entry(s, key)
+	m.check(e.loadHistory(&m.versions))
+	return e
+}
 
 // EmitChange implements stateful.Differ.
 func (m *machine) EmitChange(s *stateful.Step, _ keyed.Branch, key []byte) {
-	m.load(s.State)
-	if s.Number != m.lastStep {
-		m.lastStep, m.readsAhead, m.lastDeleted = s.Number, 0, make(map[string]bool)
-	}
-	e := m.entry(s, key)
-	if !e.marked {
+	e := m.versionedEntry(s, key)
+	switch {
+	case !e.marked:
 		return
+	case m.versions.Queued() || s.Unread():
+	case s.Epoch != nil: // the key was marked before epochs began
+		m.queue(s, key, &e)
+	default:
+		m.sendToEmitters(s, &e, e.sent, e.row)
 	}
-	m.emitDifference(s, e.sent, e.row)
-	if len(e.row) == 0 {
-		m.lastDeleted[string(key)] = true
-		e.resend = false
-		if len(e.provenance) == 0 { // else the row is withheld
-			s.State.Delete(m.branch, entries, key)
-			return
-		}
-	}
-	if e.resend && bytes.Equal(e.sent, e.row) {
-		m.changes.add(s, m.branch, 1, m.updateOp(s, e.row), e.row, nil)
-	}
-	e.marked, e.resend, e.sent = false, false, nil
-	m.encoded = e.append(m.encoded[:0])
-	s.State.Put(m.branch, entries, key, m.encoded)
+	m.sendToViews(s, e.sent, e.row)
+	e.marked, e.sent = false, nil
+	m.store(s, key, &e)
 }
 
-// emitDifference reports to all readers that row replaces old. Either may be empty.
-func (m *machine) emitDifference(s *stateful.Step, old, row []byte) {
-	switch {
-	case bytes.Equal(old, row):
+// SendChange implements stateful.VersionedTable.
+func (m *machine) SendChange(s *stateful.Step, _ keyed.Branch, key []byte) {
+	e, h := m.versionedEntry(s, key), &m.versions
+	if !h.Queued() {
 		return
+	}
+
+	// A key that leaves the queue must have the row of the views. It can still be marked if the table has left
+	// its group, and EmitChange then sends the rest.
+	row := e.viewsRow()
+	if v, ok := h.At(s.Pass()); ok {
+		row = v.Row
+	}
+	m.sendToEmitters(s, &e, e.emitted, row)
+	h.Sent(s, m.branch, key)
+	e.emitted = nil
+	if h.Queued() {
+		e.emitted = row
+	}
+	m.store(s, key, &e)
+}
+
+// ExpireVersions implements stateful.VersionedTable.
+func (m *machine) ExpireVersions(s *stateful.Step, _ keyed.Branch, key []byte) {
+	e := m.versionedEntry(s, key)
+	m.versions.Expire(s, m.branch, key)
+	m.store(s, key, &e)
+}
+
+// sendToEmitters emits the change by which row replaces old, and clears e.resend. Either row may be empty.
+func (m *machine) sendToEmitters(s *stateful.Step, e *entry, old, row []byte) {
+	switch {
+	case len(old) == 0 && len(row) == 0:
 	case len(old) == 0:
 		m.changes.add(s, m.branch, 1, opInsert, row, nil)
 	case len(row) == 0:
 		m.changes.add(s, m.branch, 1, opDelete, old, nil)
-	default:
+	case e.resend || !bytes.Equal(old, row):
 		m.changes.add(s, m.branch, 1, m.updateOp(s, old), row, nil)
 	}
-	if m.allViews != nil && len(row) > 0 {
+	e.resend = false
+}
+
+// sendToViews emits the weighted rows by which row replaces old. Either may be empty.
+func (m *machine) sendToViews(s *stateful.Step, old, row []byte) {
+	if m.allViews == nil || bytes.Equal(old, row) {
+		return
+	}
+	if len(row) > 0 {
 		m.weighted.add(s, m.branch, 1, opInsert, row, m.allViews)
 	}
-	if m.allViews != nil && len(old) > 0 {
+	if len(old) > 0 {
 		m.weighted.add(s, m.branch, -1, opDelete, old, m.allViews)
 	}
 }
@@ -156,27 +221,19 @@ func (m *machine) updateOp(s *stateful.Step, old []byte) []byte {
 	return m.encodedOp
 }
 
-// Start implements stateful.Differ. It sends each new reader the rows that the others have. No change is
-// emitted meanwhile, so the changes that follow apply to exactly those rows.
+// Start implements stateful.Differ. It sends each new view the rows that the others have. Views get no change
+// meanwhile, so the changes that follow apply to exactly those rows.
 func (m *machine) Start(s *stateful.Step) (done bool) {
-	m.load(s.State)
-	readers := make(map[string]func(row []byte))
-	for _, name := range m.plan.Backfills {
-		op := encodeOp(name)
-		readers[name] = func(row []byte) { m.changes.add(s, m.branch, 1, op, row, nil) }
-	}
+	m.forgetReaders(s)
 	for _, serial := range m.plan.Changes.Views {
 		only := encodeReaders(-serial)
-		readers[strconv.Itoa(serial)] = func(row []byte) { m.weighted.add(s, m.branch, 1, opInsert, row, only) }
-	}
-	s.State.ScanKeys(m.branch, backfills, nil, func(name, _ []byte) bool {
-		if readers[string(name)] == nil { // it is gone, and misses changes from now on
-			s.State.Delete(m.branch, backfills, name)
+		send := func(e *entry) bool {
+			if row := e.viewsRow(); len(row) > 0 {
+				m.weighted.add(s, m.branch, 1, opInsert, row, only)
+			}
+			return true
 		}
-		return true
-	})
-	for _, name := range slices.Sorted(maps.Keys(readers)) {
-		if !m.backfill(s, []byte(name), readers[name]) {
+		if !m.backfill(s, strconv.Itoa(serial), send) {
 			return false
 		}
 	}
@@ -184,31 +241,58 @@ func (m *machine) Start(s *stateful.Step) (done bool) {
 	return true
 }
 
-// backfill continues to send the rows to one reader, and reports whether it has them all. The step that
-// sends the last ones reports false, so that they are acknowledged before anything else is emitted.
-func (m *machine) backfill(s *stateful.Step, name []byte, send func(row []byte)) (done bool) {
-	from, begun := s.State.Get(m.branch, backfills, name)
+// Backfill implements stateful.VersionedTable.
+func (m *machine) Backfill(s *stateful.Step) (done bool) {
+	m.forgetReaders(s)
+	for _, name := range m.plan.Backfills {
+		op := encodeOp(name)
+		send := func(e *entry) bool {
+			m.check(e.loadHistory(&m.versions))
+			row := e.emittersRow(&m.versions)
+			if len(row) > 0 && s.MayBackfill() {
+				m.changes.add(s, m.branch, 1, op, row, nil)
+			}
+			return len(row) == 0 || s.MayBackfill()
+		}
+		if !m.backfill(s, name, send) {
+			return false
+		}
+	}
+	return true
+}
+
+// forgetReaders deletes the backfills of the emitters and views that are gone, and miss changes from now on.
+func (m *machine) forgetReaders(s *stateful.Step) {
+	m.load(s.State)
+	s.State.ScanKeys(m.branch, backfills, nil, func(name, _ []byte) bool {
+		serial, err := strconv.Atoi(string(name))
+		isView := err == nil && slices.Contains(m.plan.Changes.Views, serial)
+		if !isView && !slices.Contains(m.plan.Backfills, string(name)) {
+			s.State.Delete(m.branch, backfills, name)
+		}
+		return true
+	})
+}
+
+// backfill continues to send the entries to one reader, and reports whether it has them all. send reports
+// false to leave an entry for a later step.
+func (m *machine) backfill(s *stateful.Step, reader string, send func(*entry) bool) (done bool) {
+	from, begun := s.State.Get(m.branch, backfills, []byte(reader))
 	if begun && len(from) == 0 {
 		return true
 	}
 	var next []byte
-	done = true
+	var e entry
+	visited := 0
 	s.State.Scan(m.branch, entries, bytes.Clone(from), nil, false, func(key, value []byte) bool {
-		if !done && s.ShouldYield() {
+		m.check(e.decode(value))
+		if visited > 0 && s.ShouldYield() || !send(&e) {
 			next = bytes.Clone(key)
 			return false
 		}
-		var e entry
-		m.check(e.decode(value))
-		if e.marked {
-			e.row = e.sent
-		}
-		if len(e.row) > 0 {
-			send(e.row)
-			done = false
-		}
+		visited++
 		return true
 	})
-	s.State.Put(m.branch, backfills, name, next)
-	return done
+	s.State.Put(m.branch, backfills, []byte(reader), next)
+	return next == nil
 }

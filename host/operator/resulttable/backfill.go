@@ -12,9 +12,8 @@ import (
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
-// Start implements stateful.Differ. It sends each new emitter the rows that the other readers have. No
-// change is emitted meanwhile, so the changes that follow apply to exactly those rows.
-func (m *machine) Start(s *stateful.Step) (done bool) {
+// Backfill implements stateful.VersionedTable.
+func (m *machine) Backfill(s *stateful.Step) (done bool) {
 	if m.unvisited == nil {
 		m.unvisited = slices.AppendSeq([]keyed.Branch{}, s.State.Branches)
 	}
@@ -54,10 +53,12 @@ func (m *machine) backfill(s *stateful.Step, b keyed.Branch, op string) (done bo
 	encodedOp := encodeOp(op)
 	s.State.Scan(b, entries, from, nil, false, func(key, value []byte) bool {
 		e.decode(s.State, b, key, value)
-		for c := e.lastSent(); c != nil && copies < c.sent; {
-			copies++
-			m.emit(s, encodedOp, c.row, copies)
-			if s.ShouldYield() || s.Err != nil {
+		for sent := e.sent(); copies < sent.Copies; {
+			if s.MayBackfill() {
+				copies++
+				m.emit(s, encodedOp, sent.Row, copies)
+			}
+			if !s.MayBackfill() || s.ShouldYield() || s.Err != nil {
 				progress = append(binary.AppendVarint(nil, copies), key...)
 				return false
 			}

@@ -7,48 +7,59 @@ import (
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
-// insertDistinct applies the rows of a model.ResultTable.Distinct table. A key changes only once, so its
-// insert need not wait for the outbox, and its entry is written once, as already sent.
-func (m *machine) insertDistinct(s *stateful.Step, in *stateful.Input) {
-	m.lookups.Reset(entries)
-	for row, b := range in.All() {
-		prefix := m.lookups.Begin(b)
-		m.lookups.End(stateful.ShortenKey(m.keyFields.AppendShortKey(prefix, row), len(prefix)))
-		m.pending = append(m.pending, keyedRow{row: row, branch: b})
-		if m.lookups.Full() {
-			m.insertPending(s)
-		}
-	}
-	m.insertPending(s)
-}
-
-func (m *machine) insertPending(s *stateful.Step) {
-	state := s.State.(*keyed.Tables)
-	for i := 0; i < len(m.pending); {
-		b := m.pending[i].branch
-		m.skipBackfills(s, b)
+// insertDistinct applies m.rows to a model.ResultTable.Distinct table. A key changes only once, so its insert
+// is final and usually need not wait for a pass. Its entry is then written once, as already sent.
+func (m *machine) insertDistinct(s *stateful.Step) {
+	state, e := s.State.(*keyed.Tables), &m.entry
+	immediate := s.SendImmediately()
+	var value []byte
+	for i := 0; i < len(m.rows); {
+		b, _ := m.lookups.At(i)
 		m.inserted = m.inserted[:0]
-		for ; i < len(m.pending) && m.pending[i].branch == b; i++ {
-			if _, created := state.InsertAt(&m.lookups, i, m.distinctValue(i)); created {
+		for ; i < len(m.rows); i++ {
+			branch, key := m.lookups.At(i)
+			if branch != b {
+				break
+			}
+			if !immediate { // only a new key may be scheduled
+				if _, exists := state.GetAt(&m.lookups, i); exists {
+					continue
+				}
+			}
+			// All sent entries whose key has the row are equal.
+			if i == 0 || !immediate || !e.implied || stateful.IsShortened(key) {
+				m.newDistinctEntry(s, b, key, m.rows[i], immediate)
+				value = e.encode()
+			}
+			if _, created := state.InsertAt(&m.lookups, i, value); created {
 				m.inserted = append(m.inserted,
-					stateful.InputRow{Row: uint32(m.pending[i].row), EventTime: s.Now.NS(), Weight: 1, Other: opInsert})
+					stateful.InputRow{Row: uint32(m.rows[i]), EventTime: s.Now.NS(), Weight: 1, Other: opInsert})
 			}
 		}
 		s.Held += int64(len(m.inserted))
-		m.out.AddInput(s, b, 1, &m.allFields, m.inserted)
+		if immediate && !s.Unread() {
+			m.skipBackfills(s, b)
+			m.out.AddInput(s, b, 1, &m.allFields, m.inserted)
+		}
 	}
-	m.lookups.Reset(entries)
-	m.pending = m.pending[:0]
 }
 
-// distinctValue returns the entry of m.pending[i]. It is empty if the row can be restored from its key.
-func (m *machine) distinctValue(i int) []byte {
+// newDistinctEntry sets m.entry to that of a new row. Unless the caller sends the row, it is scheduled.
+func (m *machine) newDistinctEntry(s *stateful.Step, b keyed.Branch, key []byte, row int, sent bool) {
 	e := &m.entry
-	if _, key := m.lookups.At(i); e.keyRows != nil && !stateful.IsShortened(key) {
-		return nil
+	e.reset(s.State, b, key)
+	if e.history.WantsVersion(s) {
+		e.history.AddVersion(s, b, stateful.Version{})
 	}
-	m.row = m.allFields.AppendRow(m.row[:0], m.pending[i].row)
-	c := candidate{weight: 1, sent: 1, row: m.row}
-	e.encoded = c.append(append(e.encoded[:0], 0, 0, 0)) // not marked, none overflowed, none negative
-	return e.encoded
+	e.inline = append(e.inline, candidate{weight: 1})
+	if sent {
+		e.inline[0].sent = 1
+	} else {
+		m.schedule(s)
+	}
+	e.implied = e.keyRows != nil && !stateful.IsShortened(key) && !e.marked
+	if !e.implied {
+		m.row = m.allFields.AppendRow(m.row[:0], row)
+		e.inline[0].row = m.row
+	}
 }

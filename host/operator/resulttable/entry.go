@@ -4,9 +4,10 @@ package resulttable
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
-	"slices"
 
+	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
@@ -15,15 +16,19 @@ import (
 
 // The tables. Integers are varints, and bytes are preceded by their length.
 const (
-	// entries has, by key: marked:u8 overflowed negative candidate*, where a candidate is
-	// weight sent order:bytes row:bytes. In a Distinct table, an empty value stands for the row that
-	// the key encodes, sent once.
+	// entries has, by key: flags:u8 versions overflowed negative candidate*, where versions belongs to a
+	// stateful.History and a candidate is weight sent order:bytes row:bytes. In a Distinct table, the value
+	// may be empty or end after versions. It then stands for the row that the key encodes, which has been
+	// sent unless the key is queued.
 	entries keyed.Table = iota
 	// overflow has the candidates that do not fit in their entry, by key and order. None of them is sent.
 	overflow
 	// backfills has the progress of each of model.ResultTable.Backfills in a branch; see machine.backfill.
 	backfills
 )
+
+// flagMarked is the only bit of an entry's flags that does not belong to its history.
+const flagMarked = 1
 
 // maxInline is the number of unsent candidates in an entry. There are more only if rows conflict or are
 // reordered, so an update usually costs one lookup.
@@ -34,7 +39,8 @@ type candidate struct {
 	weight int64
 	// sent is the number of its copies that the view's readers have. It is at most 1 except in a multiset.
 	sent int64
-	// order is the sort key of the fields outside the key, and identifies the candidate.
+	// order is the sort key of the fields outside the key, and identifies the candidate. It is empty for a
+	// row that had been retracted when a pass sent it.
 	order []byte
 	row   []byte
 }
@@ -48,14 +54,19 @@ func (c *candidate) append(dst []byte) []byte {
 // entry is the state of one key while it is being used. Its buffers are reused for the next.
 type entry struct {
 	// keyRows is nil unless values can be empty.
-	keyRows *rowcodec.KeyDecoder
+	keyRows  *rowcodec.KeyDecoder
+	multiset bool
 
 	state  keyed.State
 	branch keyed.Branch
 	key    []byte
 
+	// marked means that the key has changed without epochs, and waits for EmitChange.
 	marked bool
-	inline []candidate
+	// implied means that the only candidate is not stored, because the key encodes it.
+	implied bool
+	history stateful.History
+	inline  []candidate
 	// overflowed counts the candidates in the table overflow, and negative those of all with a negative weight.
 	overflowed, negative int64
 	// err is set for good if a stored value is malformed.
@@ -67,7 +78,7 @@ type entry struct {
 
 func newEntry(plan *model.ResultTable) entry {
 	if !plan.Distinct {
-		return entry{}
+		return entry{multiset: plan.Multiset}
 	}
 	return entry{keyRows: rowcodec.NewKeyDecoder(plan.Rows.Values.Arrow())}
 }
@@ -75,28 +86,83 @@ func newEntry(plan *model.ResultTable) entry {
 // load reads the entry of a key, which is empty if there is none. key must stay valid until store.
 func (e *entry) load(state keyed.State, b keyed.Branch, key []byte) (exists bool) {
 	value, exists := state.Get(b, entries, key)
-	e.decode(state, b, key, value)
+	if exists {
+		e.decode(state, b, key, value)
+	} else {
+		e.reset(state, b, key)
+	}
 	return exists
 }
 
-func (e *entry) decode(state keyed.State, b keyed.Branch, key, value []byte) {
+// reset makes e the empty entry of a key.
+func (e *entry) reset(state keyed.State, b keyed.Branch, key []byte) {
 	e.state, e.branch, e.key = state, b, key
-	e.marked, e.overflowed, e.negative = false, 0, 0
+	e.marked, e.implied = false, false
+	e.overflowed, e.negative = 0, 0
 	e.inline, e.arena = e.inline[:0], e.arena[:0]
-	if len(value) == 0 {
-		if e.keyRows != nil && e.err == nil { // such a table is only scanned, so the entry exists
-			e.arena, e.err = e.keyRows.AppendRow(e.arena, key)
-			e.inline = append(e.inline, candidate{weight: 1, sent: 1, row: e.arena})
-		}
+	e.history.Reset()
+}
+
+// decode makes e a copy of a stored entry.
+func (e *entry) decode(state keyed.State, b keyed.Branch, key, value []byte) {
+	e.reset(state, b, key)
+	var flags byte
+	if len(value) > 0 {
+		flags, value = value[0], value[1:]
+	}
+	e.marked = flags&flagMarked != 0
+	versions, rest, err := stateful.CutVersions(flags, e.keep(value))
+	if err != nil {
+		e.err = err
 		return
 	}
-	e.marked = value[0] != 0
-	rest := e.keep(value[1:])
-	e.overflowed = e.cutInt(&rest)
-	e.negative = e.cutInt(&rest)
-	for len(rest) > 0 && e.err == nil {
-		e.inline = append(e.inline, e.cutCandidate(&rest))
+
+	e.implied = len(rest) == 0 && e.keyRows != nil
+	if e.implied {
+		from := len(e.arena)
+		e.arena, err = e.keyRows.AppendRow(e.arena, key)
+		e.inline = append(e.inline, candidate{weight: 1, sent: 1, row: e.arena[min(from, len(e.arena)):]})
+	} else {
+		e.overflowed = e.cutInt(&rest)
+		e.negative = e.cutInt(&rest)
+		for len(rest) > 0 && e.err == nil {
+			e.inline = append(e.inline, e.cutCandidate(&rest))
+		}
 	}
+	if flags > flagMarked || err != nil {
+		e.err = cmp.Or(e.err, err, e.history.Decode(flags, versions, e.sharedRow()))
+	}
+	if e.implied && e.history.Queued() {
+		e.inline[0].sent = 0
+	}
+}
+
+// sharedRow returns the row that a version most likely equals. The oldest candidate is usually the one sent.
+func (e *entry) sharedRow() []byte {
+	if len(e.inline) == 0 {
+		return nil
+	}
+	return e.inline[0].row
+}
+
+// current returns what the key holds. While a retraction waits for its insertion, that is what was last sent.
+func (e *entry) current() stateful.Version {
+	if e.negative > 0 {
+		return e.sent()
+	}
+	c := e.greatest()
+	if !e.multiset {
+		c.weight = min(c.weight, 1)
+	}
+	return stateful.Version{Row: c.row, Copies: c.weight}
+}
+
+// at returns what the key held in a pinned epoch, or in stateful.Current.
+func (e *entry) at(n epoch.Number) stateful.Version {
+	if v, ok := e.history.At(n); ok {
+		return v
+	}
+	return e.current()
 }
 
 // keep returns a copy of b that is valid until the next entry is loaded.
@@ -187,43 +253,82 @@ func (e *entry) lastOverflowed() (last candidate) {
 	return last
 }
 
-// lastSent returns the candidate that the readers have, or nil.
-func (e *entry) lastSent() *candidate {
+// sent returns what the emitters have.
+func (e *entry) sent() stateful.Version {
 	for i := range e.inline {
-		if e.inline[i].sent > 0 {
-			return &e.inline[i]
+		if c := &e.inline[i]; c.sent > 0 {
+			return stateful.Version{Row: c.row, Copies: c.sent}
 		}
 	}
-	return nil
+	return stateful.Version{}
+}
+
+// setSent records what the emitters have. v must stay valid until store.
+func (e *entry) setSent(v stateful.Version) {
+	missing := v.Copies > 0
+	for i := range e.inline {
+		c := &e.inline[i]
+		c.sent = 0
+		if missing && (e.multiset || bytes.Equal(c.row, v.Row)) {
+			c.sent, missing = v.Copies, false
+		}
+	}
+	if missing {
+		e.inline = append(e.inline, candidate{sent: v.Copies, row: v.Row})
+	}
 }
 
 // store writes the entry back, or deletes it if nothing is left.
 func (e *entry) store() {
-	unsent := 0
-	e.inline = slices.DeleteFunc(e.inline, func(c candidate) bool {
-		if c.sent > 0 || c.weight == 0 {
-			return c.sent == 0
-		}
-		unsent++
-		if unsent > maxInline {
+	if e.compact() {
+		e.state.Put(e.branch, entries, e.key, e.encode())
+	} else {
+		e.state.Delete(e.branch, entries, e.key)
+	}
+}
+
+// compact drops the candidates that are neither present nor sent, and moves those beyond maxInline to the table
+// overflow. It reports whether the entry is still needed.
+func (e *entry) compact() (needed bool) {
+	kept, unsent := 0, 0
+	for i := range e.inline {
+		switch c := &e.inline[i]; {
+		case c.sent > 0:
+		case c.weight == 0:
+			continue
+		case unsent < maxInline:
+			unsent++
+		default:
 			e.encoded = c.append(e.encoded[:0])
 			e.state.Put(e.branch, overflow, e.overflowKey(c.order), e.encoded)
 			e.overflowed++
+			continue
 		}
-		return unsent > maxInline
-	})
-	if len(e.inline) == 0 && e.overflowed == 0 && !e.marked {
-		e.state.Delete(e.branch, entries, e.key)
-		return
+		if kept < i {
+			e.inline[kept] = e.inline[i]
+		}
+		kept++
 	}
-	value := append(e.encoded[:0], 0)
+	e.inline = e.inline[:kept]
+	return kept > 0 || e.overflowed > 0 || e.marked || e.history.Needed()
+}
+
+// encode returns the stored form, which is valid until the next call.
+func (e *entry) encode() []byte {
+	flags := e.history.Flags()
 	if e.marked {
-		value[0] = 1
+		flags |= flagMarked
 	}
-	value = binary.AppendVarint(binary.AppendVarint(value, e.overflowed), e.negative)
-	for i := range e.inline {
-		value = e.inline[i].append(value)
+	if e.implied && flags == 0 {
+		return nil
+	}
+	value := e.history.Append(append(e.encoded[:0], flags), e.sharedRow())
+	if !e.implied {
+		value = binary.AppendVarint(binary.AppendVarint(value, e.overflowed), e.negative)
+		for i := range e.inline {
+			value = e.inline[i].append(value)
+		}
 	}
 	e.encoded = value
-	e.state.Put(e.branch, entries, e.key, value)
+	return value
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -51,9 +52,10 @@ type Meter interface {
 }
 
 // A Reader answers one query from the parts of a result table, in memory that does not depend on their
-// size. The table keeps running, so the rows need not be from one instant. It is not safe for concurrent use.
+// size. The table keeps running meanwhile. It is not safe for concurrent use.
 type Reader struct {
 	query *model.ViewQuery
+	epoch epoch.Number
 	now   vtime.Logical
 
 	meter   Meter
@@ -74,11 +76,12 @@ type Reader struct {
 	matches   uint64
 }
 
-// NewReader returns a reader that has read nothing. now is the result of now().
-func NewReader(query *model.ViewQuery, now vtime.Logical, meter Meter) *Reader {
+// NewReader returns a reader that has read nothing. It reads the epoch n, which must stay pinned, or
+// stateful.Current. now is the result of now().
+func NewReader(query *model.ViewQuery, n epoch.Number, now vtime.Logical, meter Meter) *Reader {
 	page := rowcodec.NewSchemaDecoder(query.Table.Rows.Values.Arrow())
 	r := &Reader{
-		query: query, now: now, meter: meter, scratch: expr.NewMeteredScratch(meter),
+		query: query, epoch: n, now: now, meter: meter, scratch: expr.NewMeteredScratch(meter),
 		entry: newEntry(query.Table), page: page,
 	}
 	for _, p := range query.Values {
@@ -122,7 +125,7 @@ func (r *Reader) readPage(state keyed.State, b keyed.Branch, from []byte) (next 
 			return false
 		}
 		keys++
-		if row, copies := r.current(state, b, key, value); copies > 0 {
+		if row, copies := r.rowOf(state, b, key, value); copies > 0 {
 			_, err = r.page.Append(row)
 			r.copies = append(r.copies, copies)
 		}
@@ -131,23 +134,16 @@ func (r *Reader) readPage(state keyed.State, b keyed.Branch, from []byte) (next 
 	return next, cmp.Or(err, r.entry.err, state.Err())
 }
 
-// current returns the row of an entry, even if a slow sink has not received it yet.
-func (r *Reader) current(state keyed.State, b keyed.Branch, key, value []byte) (row []byte, copies int64) {
+// rowOf returns the row of an entry in the reader's epoch, even if a slow sink has not received it yet.
+func (r *Reader) rowOf(state keyed.State, b keyed.Branch, key, value []byte) (row []byte, copies int64) {
 	if r.query.Table.Changes != nil {
-		row, err := keyedtable.CurrentRow(value)
+		row, err := keyedtable.RowAt(value, r.epoch, &r.entry.history)
 		r.entry.err = cmp.Or(r.entry.err, err)
 		return row, int64(min(len(row), 1))
 	}
 	r.entry.decode(state, b, key, value)
-	if r.entry.negative > 0 {
-		c := cmp.Or(r.entry.lastSent(), &candidate{})
-		return c.row, c.sent
-	}
-	c := r.entry.greatest()
-	if r.query.Table.Multiset {
-		return c.row, c.weight
-	}
-	return c.row, min(c.weight, 1)
+	v := r.entry.at(r.epoch)
+	return v.Row, v.Copies
 }
 
 // selectPage evaluates the query over the page. Its arrays are left to the garbage collector.

@@ -3,9 +3,10 @@
 // Package resulttable implements the RESULT TABLE, which stores the rows of a view. It turns weighted rows,
 // which arrive in any order, into an ordered sequence of inserts, updates and deletes for each key.
 //
-// Rows only change weights and mark their key. While the outbox is empty, the table emits for each marked
-// key the difference from the row that it sent last. A key with a negative weight waits for the insertion
-// that is still in flight. If several rows have one key, the greatest wins.
+// Rows only change weights, keep the previous row for the pinned epochs, and queue their key. A pass emits for
+// each queued key the difference from the row that was sent last; see stateful.VersionedTable. A key with a
+// negative weight waits for the insertion that is still in flight. If several rows have one key, the greatest
+// wins.
 package resulttable
 
 import (
@@ -24,9 +25,6 @@ import (
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
 
-// warmRows is how many rows have their entries loaded into the CPU cache together.
-const warmRows = 64
-
 var opInsert, opUpdate, opDelete = encodeOp(model.OpInsert), encodeOp(model.OpUpdate), encodeOp(model.OpDelete)
 
 // encodeOp returns a row of rowcodec with one string.
@@ -39,9 +37,8 @@ func Spec(plan *model.ResultTable) stateful.Spec {
 	if plan.Changes != nil {
 		return keyedtable.Spec(plan)
 	}
-	spec := stateful.RelationalSpec(&plan.Relational, func() stateful.Machine { return newMachine(plan) })
-	spec.OrderedChanges = plan.Updating()
-	spec.StartsBeforeRows = plan.Distinct
+	spec := stateful.TableSpec(plan, func() stateful.Machine { return newMachine(plan) })
+	spec.IgnoresOrigins = true
 	spec.MostlyCold = plan.Distinct
 	spec.UniqueKeys = !plan.Multiset && len(plan.Key) < plan.Rows.Values.Len()
 	return spec
@@ -50,7 +47,7 @@ func Spec(plan *model.ResultTable) stateful.Spec {
 type machine struct {
 	plan *model.ResultTable
 	out  *stateful.ChangeOutput
-	// unvisited has the branches that Start has yet to backfill. It is nil before the first call.
+	// unvisited has the branches that Backfill has yet to backfill. It is nil before the first call.
 	unvisited []keyed.Branch
 	// backfilled has the branches that are known to record every backfill as complete.
 	backfilled map[keyed.Branch]bool
@@ -59,16 +56,12 @@ type machine struct {
 	entry                             entry
 	keyFields, otherFields, allFields rowcodec.Encoder
 	lookups                           keyed.KeyList
-	pending                           []keyedRow
+	rows                              []int // of the input, one for each of lookups
 	inserted                          []stateful.InputRow
-	keys, order, row, copyNumber, op  []byte
+	order, row, copyNumber, op        []byte
 }
 
-type keyedRow struct {
-	row    int
-	branch keyed.Branch
-	key    []byte
-}
+var _ stateful.VersionedTable = (*machine)(nil)
 
 func newMachine(plan *model.ResultTable) *machine {
 	fields, first := plan.Result.Fields(), 0
@@ -108,112 +101,169 @@ func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
 	columns, weights := in.Split(m.plan.Rows)
 	m.bind(columns)
 	defer m.bind(nil)
-	if m.plan.Distinct {
-		m.insertDistinct(s, in)
-		return
+	apply := func() {
+		if m.plan.Distinct {
+			m.insertDistinct(s)
+		} else {
+			m.applyRows(s, in, weights)
+		}
+		m.lookups.Reset(entries)
+		m.rows = m.rows[:0]
 	}
 	for row, b := range in.All() {
-		from := len(m.keys)
-		m.keys = stateful.ShortenKey(m.keyFields.AppendShortKey(m.keys, row), from)
-		m.pending = append(m.pending, keyedRow{row, b, m.keys[from:]})
-		s.State.Hint(b, entries, m.keys[from:])
-		if len(m.pending) == warmRows {
-			m.applyPending(s, in, weights)
+		prefix := m.lookups.Begin(b)
+		m.lookups.End(stateful.ShortenKey(m.keyFields.AppendShortKey(prefix, row), len(prefix)))
+		m.rows = append(m.rows, row)
+		if m.lookups.Full() {
+			apply()
 		}
 	}
-	m.applyPending(s, in, weights)
+	apply()
 }
 
-// applyPending applies m.pending. Consecutive rows of a key, such as both halves of an update, share one
-// read and one write.
-func (m *machine) applyPending(s *stateful.Step, in *stateful.Input, weights stateful.Weights) {
-	s.State.Warm()
-	e := &m.entry
-	for rows := m.pending; len(rows) > 0; {
-		e.load(s.State, rows[0].branch, rows[0].key)
-		for ; len(rows) > 0 && rows[0].branch == e.branch && bytes.Equal(rows[0].key, e.key); rows = rows[1:] {
-			row := rows[0].row
+// applyRows applies m.rows. Consecutive rows of a key, such as both halves of an update, share one read and
+// one write.
+func (m *machine) applyRows(s *stateful.Step, in *stateful.Input, weights stateful.Weights) {
+	e, state := &m.entry, s.State.(*keyed.Tables)
+	for i := 0; i < len(m.rows); {
+		first := i
+		m.loadAt(state, i)
+		if e.history.WantsVersion(s) {
+			e.history.AddVersion(s, e.branch, e.current())
+		}
+		for ; i == first || i < len(m.rows) && m.isLoaded(i); i++ {
+			row := m.rows[i]
 			m.order = m.otherFields.AppendShortKey(m.order[:0], row)
 			m.row = m.allFields.AppendRow(m.row[:0], row)
 			e.add(e.find(m.order, m.row), weights.At(row))
 			s.Held += weights.At(row)
-			if weights == nil {
+			if weights == nil { // an append-only row is final
 				m.out.Add(s, e.branch, in.Batch.Low[row], 1, nil, m.row, nil)
 			}
 		}
 		if weights != nil {
-			m.mark(s)
+			m.schedule(s)
 		}
-		e.store()
+		if e.compact() {
+			value := e.encode()
+			copy(state.ResizeAt(&m.lookups, first, len(value)), value)
+		} else {
+			state.Delete(e.branch, entries, e.key)
+		}
 	}
-	m.pending, m.keys = m.pending[:0], m.keys[:0]
 }
 
-func (m *machine) mark(s *stateful.Step) {
-	if e := &m.entry; !e.marked {
+// loadAt loads the entry of key i of m.lookups.
+func (m *machine) loadAt(state *keyed.Tables, i int) {
+	b, key := m.lookups.At(i)
+	value, exists := state.GetAt(&m.lookups, i)
+	if exists {
+		m.entry.decode(state, b, key, value)
+	} else {
+		m.entry.reset(state, b, key)
+	}
+}
+
+func (m *machine) isLoaded(i int) bool {
+	b, key := m.lookups.At(i)
+	return b == m.entry.branch && bytes.Equal(key, m.entry.key)
+}
+
+// schedule makes sure that the emitters get the current row of the loaded entry.
+func (m *machine) schedule(s *stateful.Step) {
+	switch e := &m.entry; {
+	case e.history.Queued():
+	case s.Unread():
+		e.setSent(e.current())
+	case s.Epoch != nil:
+		e.history.Queue(s, e.branch, e.key)
+	case !e.marked:
 		e.marked = true
 		s.MarkChanged(e.branch, e.key)
 	}
 }
 
-// EmitChange implements stateful.Differ.
+// Start implements stateful.Differ. All results are caused by input or by new emitters.
+func (m *machine) Start(*stateful.Step) (done bool) { return true }
+
+// EmitChange implements stateful.Differ. Once epochs have begun, it leaves the key to a pass.
 func (m *machine) EmitChange(s *stateful.Step, b keyed.Branch, key []byte) {
 	e := &m.entry
 	if !e.load(s.State, b, key) {
 		return
 	}
 	e.marked = false
-	switch {
-	case e.negative > 0: // the missing insertion marks the key again
-	case !m.plan.Multiset:
-		m.emitWinner(s)
-	case len(e.inline) > 0:
-		m.emitCopies(s, &e.inline[0])
+	if s.Epoch != nil || !m.send(s, e.current()) {
+		m.schedule(s)
 	}
 	e.store()
 }
 
-func (m *machine) emitWinner(s *stateful.Step) {
+// SendChange implements stateful.VersionedTable.
+func (m *machine) SendChange(s *stateful.Step, b keyed.Branch, key []byte) {
 	e := &m.entry
-	winner, old := e.greatest(), e.lastSent()
-	switch {
-	case winner.sent > 0 || winner.weight == 0 && old == nil:
+	if !e.load(s.State, b, key) || !e.history.Queued() {
 		return
-	case old == nil:
-		m.skipBackfills(s, e.branch)
-		m.emit(s, opInsert, winner.row, 1)
-	case winner.weight == 0:
-		m.emit(s, opDelete, old.row, 1)
-	case m.plan.PreviousRows != "" && !s.Upgrading:
-		m.op = m.plan.PreviousRows.AppendOp(m.op[:0], old.row)
-		m.emit(s, m.op, winner.row, 1)
-	default:
-		m.emit(s, opUpdate, winner.row, 1)
 	}
-	if old != nil {
-		old.sent = 0
+	if m.send(s, e.at(s.Pass())) {
+		e.history.Sent(s, b, key)
+	} else {
+		e.history.Postpone(s, b, key)
 	}
-	if winner.weight > 0 {
-		e.find(winner.order, winner.row).sent = 1
+	e.store()
+}
+
+// ExpireVersions implements stateful.VersionedTable.
+func (m *machine) ExpireVersions(s *stateful.Step, b keyed.Branch, key []byte) {
+	if e := &m.entry; e.load(s.State, b, key) {
+		e.history.Expire(s, b, key)
+		e.store()
 	}
 }
 
-// emitCopies inserts or deletes the copies with the highest numbers, as many as the step has room for.
-func (m *machine) emitCopies(s *stateful.Step, c *candidate) {
-	m.skipBackfills(s, m.entry.branch)
-	for c.sent != c.weight && s.Err == nil {
-		switch {
-		case s.Full():
-			m.mark(s)
-			return
-		case c.sent < c.weight:
-			c.sent++
-			m.emit(s, opInsert, c.row, c.sent)
-		default:
-			m.emit(s, opDelete, c.row, c.sent)
-			c.sent--
+// send emits the changes after which the emitters have v for the loaded key. It reports false if the step has
+// had no room for all of them.
+func (m *machine) send(s *stateful.Step, v stateful.Version) (done bool) {
+	e := &m.entry
+	old := e.sent()
+	if old.Copies == 0 {
+		m.skipBackfills(s, e.branch)
+	}
+	switch {
+	case m.plan.Multiset:
+		return m.sendCopies(s, old, v)
+	case old.Copies == 0 && v.Copies == 0:
+	case old.Copies == 0:
+		m.emit(s, opInsert, v.Row, 1)
+	case v.Copies == 0:
+		m.emit(s, opDelete, old.Row, 1)
+	case bytes.Equal(old.Row, v.Row):
+	case m.plan.PreviousRows != "" && !s.Upgrading:
+		m.op = m.plan.PreviousRows.AppendOp(m.op[:0], old.Row)
+		m.emit(s, m.op, v.Row, 1)
+	default:
+		m.emit(s, opUpdate, v.Row, 1)
+	}
+	e.setSent(v)
+	return true
+}
+
+// sendCopies inserts or deletes the copies with the highest numbers.
+func (m *machine) sendCopies(s *stateful.Step, sent, v stateful.Version) (done bool) {
+	if sent.Copies == 0 {
+		sent.Row = v.Row
+	}
+	for sent.Copies != v.Copies && s.Err == nil && !s.Full() {
+		if sent.Copies < v.Copies {
+			sent.Copies++
+			m.emit(s, opInsert, sent.Row, sent.Copies)
+		} else {
+			m.emit(s, opDelete, sent.Row, sent.Copies)
+			sent.Copies--
 		}
 	}
+	m.entry.setSent(sent)
+	return sent.Copies == v.Copies
 }
 
 // emit adds a change of the loaded entry to the results. number is ignored without NUMBER COPIES.

@@ -29,6 +29,8 @@ type round struct {
 	// stepped is set if a machine has run, and changed if the unit itself has changed entries.
 	stepped, changed   bool
 	housekeeping, idle bool
+	// sequenced is set if a Sequencer has applied stored rows, which readers of the epoch may see.
+	sequenced bool
 	// firstInput and lastInput are when batches were applied.
 	firstInput, lastInput vtime.Mono
 	// firstResult is when roundDelay first saw a result.

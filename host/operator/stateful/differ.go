@@ -29,9 +29,13 @@ func (s *Step) MarkChanged(b keyed.Branch, key []byte) {
 	if len(q.marks[group]) == 0 {
 		q.markedGroups = append(q.markedGroups, group)
 	}
-	marks := binary.LittleEndian.AppendUint64(q.marks[group], uint64(b))
-	q.marks[group] = append(binary.AppendUvarint(marks, uint64(len(key))), key...)
+	q.marks[group] = appendMark(q.marks[group], b, key)
 	q.keys++
+}
+
+func appendMark(marks []byte, b keyed.Branch, key []byte) []byte {
+	marks = binary.LittleEndian.AppendUint64(marks, uint64(b))
+	return append(binary.AppendUvarint(marks, uint64(len(key))), key...)
 }
 
 // warmMarks is how many marked entries are loaded into the CPU cache together.
@@ -68,7 +72,7 @@ func (q *changeQueue) emit(s *Step, machine Differ) {
 	yielded := false
 	visit := func(subkey, value []byte) bool {
 		q.scratch = append(q.scratch[:0], value...)
-		if rest := emitMarks(s, machine, q.scratch); len(rest) > 0 {
+		if rest := visitMarks(s, q.scratch, machine.EmitChange); len(rest) > 0 {
 			s.State.Put(keyed.Shared(q.next), tableChanged, subkey, rest)
 		} else {
 			s.State.Delete(keyed.Shared(q.next), tableChanged, subkey)
@@ -85,8 +89,8 @@ func (q *changeQueue) emit(s *Step, machine Differ) {
 	}
 }
 
-// emitMarks handles at least one of the marks of an entry, and returns the rest.
-func emitMarks(s *Step, machine Differ, marks []byte) []byte {
+// visitMarks visits at least one of the marks of an entry, and returns the rest.
+func visitMarks(s *Step, marks []byte, visit func(*Step, keyed.Branch, []byte)) []byte {
 	r := reader{rest: marks}
 	for n := 0; len(r.rest) > 0 && (n == 0 || !s.ShouldYield()); n++ {
 		if n%warmMarks == 0 {
@@ -101,7 +105,7 @@ func emitMarks(s *Step, machine Differ, marks []byte) []byte {
 			s.Err = errMalformed
 			return nil
 		}
-		machine.EmitChange(s, b, key)
+		visit(s, b, key)
 	}
 	return r.rest
 }
@@ -117,7 +121,7 @@ func (u *unit) defersChanges(spilled bool) bool {
 	if u.group.stage == sealed {
 		return true
 	}
-	if u.group.stage != collecting || !u.changes.started || u.spec.OrderedChanges {
+	if u.group.stage != collecting || !u.changes.started {
 		return false
 	}
 	// Entries that wait could be spilled, and would have to be read again.
@@ -126,9 +130,7 @@ func (u *unit) defersChanges(spilled bool) bool {
 
 // emitChanges runs one step for the differences that are due, and reports whether there were any.
 func (u *unit) emitChanges(l *lanes.Lane, now vtime.Logical) bool {
-	// Acknowledged parcels need no commit of their own. Their deletion is in the round that stores the
-	// next results, or in an earlier one, so a restart never finds both.
-	if !u.hasChanges() || u.spec.OrderedChanges && u.outbox.bytes > 0 || u.defersChanges(u.read().spilled) {
+	if !u.hasChanges() || u.changesInFlight() || u.defersChanges(u.read().spilled) {
 		return false
 	}
 	q, machine := u.changes, u.machine.(Differ)

@@ -94,7 +94,7 @@ func (u *unit) reportEpoch() {
 	if s.deferring {
 		r.Marked = u.changes.keys
 	}
-	r.Passed = u.epoch.Views[u.op.built.Ref.Name].Pass
+	u.reportPass(&r)
 	g.backlog = g.role.Ungated && r.Pending && u.epoch.Phase == epoch.Open && u.op.config.Upstream.Lag() == origin.Behind
 	r.Backlog = g.backlog
 
@@ -136,7 +136,8 @@ func (u *unit) undrained(s status) (reason string, blocked bool) {
 		return "it is emitting its results", false
 	case len(s.awaited) > 0:
 		return "it waits for earlier changes", false
-	case u.gathering.holding() || u.committing.holding() || u.pendingMarks > 0:
+	case u.gathering.holding() || u.committing.holding() || u.pendingMarks > 0,
+		u.gathering.sequenced || u.committing.sequenced:
 		// Other steps need not be durable. They had no results for the group, and a restart repeats them.
 		return "its state is being stored", false
 	}

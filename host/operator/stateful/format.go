@@ -30,6 +30,8 @@ const (
 	tableConversion
 	// tableChanged has the keys that a Differ has marked, by domain time and step; see changeQueue.
 	tableChanged
+	// tablePasses has the keys that a VersionedTable has yet to visit; see passRecord.
+	tablePasses
 
 	tableCount
 )

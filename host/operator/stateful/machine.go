@@ -65,15 +65,17 @@ type Spec struct {
 	// DefersWrites lets the operator acknowledge rows without writing them to a temporary store; see
 	// Config.Unwritten.
 	DefersWrites bool
-	// OrderedChanges lets a Differ emit only while all its results are acknowledged. Each key then has at
-	// most one unacknowledged result, whose deletion is durable before the next is sent.
-	OrderedChanges bool
 	// IgnoresOrigins means that Input.Origins may be nil.
 	IgnoresOrigins bool
+	// Versioned is set if the machine is a VersionedTable, and OrderedChanges if its first route carries
+	// passes. Neither may change live.
+	Versioned, OrderedChanges bool
+	// InsertsOnly means that a key of such a table never changes after its insert.
+	InsertsOnly bool
+	// HasEmitters means that emitters read its changes, and AtomicPasses that one commits whole passes.
+	HasEmitters, AtomicPasses bool
 	// MostlyCold is keyed.Config.MostlyCold.
 	MostlyCold bool
-	// StartsBeforeRows makes the input of a Differ wait until its Start is done.
-	StartsBeforeRows bool
 	// UniqueKeys means that each entry of the first table should stand for one row. The other rows are
 	// Observation.Conflicts.
 	UniqueKeys bool
@@ -188,6 +190,7 @@ type Step struct {
 
 	tables      *keyed.Tables // State, or nil in tests
 	changes     *changeQueue  // nil unless the machine is a Differ
+	pass        stepPass      // zero unless it is a VersionedTable
 	outOfMemory bool
 	inView      bool         // the operator was generated from SQL
 	awaited     awaitedCause // kept from step to step

@@ -200,6 +200,7 @@ func (o *Operator) Reconfigure(next *model.Node, spec Spec) {
 	o.mu.Lock()
 	for _, u := range o.units {
 		u.status.differing = u.status.started && u.changes != nil
+		u.status.backfilling = u.status.started && u.pass != nil
 	}
 	o.mu.Unlock()
 	o.Wake()

@@ -58,6 +58,7 @@ func (t target) relay(plan *model.Node) *model.Relay {
 type parcel struct {
 	unit   *unit
 	target target
+	class  parcelClass
 	// first is the number of the first row that the parcel was created with, and the key of its entries.
 	first  uint64
 	groups []uint8
@@ -143,6 +144,10 @@ func (u *unit) storeParcel(p *parcel) {
 func (u *unit) addParcel(p *parcel) {
 	p.unit, p.oldest = u, slices.Min(p.piece.Low)
 	p.bytes = p.piece.Bytes() + 24*int64(len(p.numbers)) + parcelOverhead
+	u.trackChanges(p)
+	if p.class != unordered { // no operator reads them, so they must not hold back a watermark
+		p.oldest = never
+	}
 	box := &u.outbox
 	if box.bytes == 0 {
 		box.oldest = never
@@ -151,17 +156,21 @@ func (u *unit) addParcel(p *parcel) {
 	u.gathering.added = append(u.gathering.added, p)
 }
 
+// writerOf returns the writer of a parcel's origins.
+func (u *unit) writerOf(p *parcel) *origin.Writer {
+	if p.inherited != 0 {
+		return u.op.inherited[p.inherited]
+	}
+	return u.op.writer
+}
+
 // send passes a durable parcel to its route.
 func (u *unit) send(l *lanes.Lane, p *parcel) {
 	if u.op.closing.Load() {
 		return
 	}
-	writer := u.op.writer
-	if p.inherited != 0 {
-		writer = u.op.inherited[p.inherited]
-	}
 	block := ack.NewBlock(p, p.numbers, l.Now().NS())
-	block.SetOrigins(origin.Numbered(writer, p.numbers))
+	block.SetOrigins(origin.Numbered(u.writerOf(p), p.numbers))
 	outlet := u.exits[p.target.route].outlet
 	if p.target.errors {
 		outlet = u.exits[p.target.route].faults.Outlet
@@ -170,6 +179,9 @@ func (u *unit) send(l *lanes.Lane, p *parcel) {
 	p.piece.Record.Retain()
 	outlet.Add(l, p.piece, lineage.Of(block, len(p.numbers)), snapshot.Now)
 }
+
+// Stalled implements lineage.Staller.
+func (p *parcel) Stalled() bool { return p.unit.stalled.Load() }
 
 // BlockFailed implements ack.Owner.
 func (p *parcel) BlockFailed(*ack.Block) {}
@@ -186,6 +198,7 @@ func (u *unit) settle(l *lanes.Lane, p *parcel, b *ack.Block) {
 	failed, reason := failedRows(b)
 	if len(failed) == 0 {
 		p.release()
+		u.pass.acknowledged(p, l.Now())
 		p.failure, box.bytes, box.stale = nil, box.bytes-p.bytes, true
 		key := outboxKey(p.first, p.inherited)
 		u.locked(func() {
@@ -239,6 +252,7 @@ func (box *outbox) nextRetry(now vtime.Mono) time.Duration {
 func (u *unit) forget(removed []*parcel) {
 	for _, p := range removed {
 		p.forgotten = true
+		u.pass.deleted(p)
 	}
 	if len(removed) > 0 {
 		u.outbox.parcels = slices.DeleteFunc(u.outbox.parcels, func(p *parcel) bool { return p.forgotten })

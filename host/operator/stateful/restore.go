@@ -24,6 +24,7 @@ const classUndeliverable = "undeliverable"
 
 // restored is the state of one unit before it starts.
 type restored struct {
+	pass    *passDriver
 	state   *keyed.Tables
 	tables  keyed.Table
 	groups  []uint8 // the unit's key groups; the first has its own entries
@@ -47,6 +48,7 @@ func (o *Operator) restore(ctx context.Context) (all []*restored, err error) {
 	layouts := make([]keyed.Layout, tableCount)
 	copy(layouts, machine)
 	layouts[tableApplied], layouts[tableOutbox] = keyed.Ordered, keyed.Ordered
+	layouts[tablePasses] = keyed.Ordered
 	for i := 0; i < len(logs) && err == nil; i++ {
 		r := &restored{tables: keyed.Table(len(machine))}
 		for g := i; g < batch.KeyGroups; g += len(logs) {
@@ -104,7 +106,7 @@ func (o *Operator) merge(ctx context.Context, all []*restored) error {
 	}
 	o.inherited = make(map[origin.Stream]*origin.Writer)
 	for _, r := range all {
-		if err := cmp.Or(o.loadOutbox(r), r.state.Err()); err != nil {
+		if err := cmp.Or(o.loadOutbox(r), o.loadPasses(r), r.state.Err()); err != nil {
 			return o.unreadable(err)
 		}
 	}

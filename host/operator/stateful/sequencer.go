@@ -20,9 +20,6 @@ type Sequencer interface {
 	Awaited(state keyed.State) []origin.Origin
 	// Continue is called before further input once such a floor is reached, or with Step.Final.
 	Continue(s *Step)
-	// Backlogged reports whether input must wait for the marked keys. It keeps a machine that also emits
-	// from Rows from starving them under Spec.OrderedChanges.
-	Backlogged() bool
 }
 
 // floorReached reports whether a Sequencer can continue.
@@ -40,23 +37,21 @@ func (u *unit) awaitedFloors() []origin.Origin {
 	return nil
 }
 
-// continueSequence runs one step of a Sequencer if it can continue. blocked means that input must wait.
-func (u *unit) continueSequence(l *lanes.Lane, now vtime.Logical) (stepped, blocked bool) {
+// continueSequence runs one step of a Sequencer if it can continue, and reports whether it did.
+func (u *unit) continueSequence(l *lanes.Lane, now vtime.Logical) bool {
 	machine, ok := u.currentMachine().(Sequencer)
 	if !ok {
-		return false, false
-	}
-	if machine.Backlogged() && u.hasChanges() {
-		return false, true
+		return false
 	}
 	var awaited []origin.Origin
 	u.locked(func() { awaited = u.awaitedFloors() })
 	if !u.op.floorReached(awaited, u.progress.Final) {
-		return false, false
+		return false
 	}
 	u.run(l, now, func(s *Step) {
 		s.Final = u.progress.Final
 		machine.Continue(s)
 	})
-	return true, true
+	u.gathering.sequenced = true
+	return true
 }

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math"
 
+	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/storage/keyed"
@@ -28,6 +29,12 @@ type status struct {
 	sealed                       bool // see epochStage
 	starting                     bool // Differ.Start is not done
 	waiting                      bool // for Spec.Awaits
+	// feeding is like unsettled, but omits the changes of a result table, which no operator reads.
+	feeding bool
+	// backfilling and firstUnsent are what such a table owes its emitters: a backfill, and the changes from
+	// that epoch on, unless it is Current.
+	backfilling bool
+	firstUnsent epoch.Number
 	// awaited is the result of Sequencer.Awaited.
 	awaited []origin.Origin
 
@@ -50,7 +57,9 @@ func (c *counters) add(o counters) {
 	c.late, c.partial, c.duplicates = c.late+o.late, c.partial+o.partial, c.duplicates+o.duplicates
 }
 
-func initialStatus() status { return status{nextEvent: never, nextDomain: never, oldest: never} }
+func initialStatus() status {
+	return status{nextEvent: never, nextDomain: never, oldest: never, firstUnsent: Current}
+}
 
 func (u *unit) read() status {
 	u.op.mu.Lock()
@@ -65,7 +74,8 @@ func (u *unit) publish(more bool) (changed bool) {
 	s.committing = !u.broken && (u.inFlight || !u.gathering.empty())
 	s.applying = u.input.In != nil || u.gathering.holding() || u.committing.holding()
 	s.holding = s.applying || len(u.flights) > 0
-	s.unsettled, s.full = len(u.outbox.parcels) > 0, u.outbox.bytes >= maxOutboxBytes
+	s.unsettled, s.full = len(u.outbox.parcels) > 0, u.blockingBytes() >= maxOutboxBytes
+	u.stalled.Store(s.full || u.pass.full())
 	s.moving, s.retrying = more || s.committing, u.outbox.retries > 0
 	s.oldest, s.blocked = u.outbox.summarize()
 	s.floor = math.MaxUint64
@@ -73,6 +83,7 @@ func (u *unit) publish(more bool) (changed bool) {
 		s.floor = u.outbox.parcels[0].first
 	}
 	u.locked(func() { u.inspect(&s) })
+	u.inspectPass(&s)
 
 	o := u.op
 	o.mu.Lock()
@@ -126,7 +137,7 @@ func (u *unit) inspect(s *status) {
 
 // done reports whether the unit produces nothing more unless it gets input.
 func (s status) done() bool {
-	return s.started && !s.timed && !s.unsettled && !s.holding && !s.differing && !s.waiting && len(s.awaited) == 0
+	return s.started && !s.timed && !s.feeding && !s.holding && !s.differing && !s.waiting && len(s.awaited) == 0
 }
 
 // sum merges the status of all units.
@@ -146,6 +157,9 @@ func (o *Operator) sum() status {
 		all.sealed = all.sealed || s.sealed
 		all.starting = all.starting || s.starting
 		all.waiting = all.waiting || s.waiting
+		all.feeding = all.feeding || s.feeding
+		all.backfilling = all.backfilling || s.backfilling
+		all.firstUnsent = min(all.firstUnsent, s.firstUnsent)
 		all.full = all.full || s.full
 		all.nextDomain = min(all.nextDomain, s.nextDomain)
 		all.awaited = append(all.awaited, s.awaited...)
@@ -184,6 +198,7 @@ func (o *Operator) Activity() runtime.Activity {
 	due := s.timed && (p.Final || s.nextEvent <= watermark && watermark != origin.NoTime) && o.paused.Load() == 0
 	due = due || (s.differing && !s.deferring || o.floorReached(s.awaited, p.Final)) && o.paused.Load() == 0
 	due = due && o.throttled.Load() == 0 && !s.sealed // the group is busy with what waits for an epoch
+	due = due || o.hasUnsent(s) && o.paused.Load() == 0
 
 	a |= runtime.Applying.If(s.applying)
 	// Input and timers may be waiting for room in the outbox, which only acknowledgements make.

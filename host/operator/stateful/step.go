@@ -42,6 +42,7 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 		changes: u.changes, inView: ast.IsGenerated(u.op.Plan.Definition), Loaded: u.wait.loaded,
 		Epoch: u.epoch, Draining: u.group.stage == draining,
 	}
+	s.pass = u.newStepPass()
 	s.Upgrading = u.op.config.Upgrading != nil && u.op.config.Upgrading()
 	s.Temporary = u.op.config.Unwritten != nil
 	if u.spec.Retain > 0 {
@@ -84,6 +85,9 @@ func (u *unit) currentMachine() Machine {
 		if _, ok := u.machine.(Differ); ok {
 			u.changes = new(changeQueue)
 		}
+		if u.pass != nil {
+			u.pass.backfillProgress = backfillProgress{}
+		}
 	}
 	return u.machine
 }
@@ -109,6 +113,9 @@ func (u *unit) guarded(l *lanes.Lane, f func(*Step)) error {
 	u.machine.Finish(&u.step)
 	if u.changes != nil {
 		u.changes.store(&u.step)
+	}
+	if u.pass != nil {
+		u.pass.queue.store(&u.step)
 	}
 	if u.step.oversizedSketch {
 		return u.op.sketchTooLarge()

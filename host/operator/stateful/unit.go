@@ -37,6 +37,7 @@ type unit struct {
 	machine Machine
 	step    Step
 	changes *changeQueue // nil unless the machine is a Differ
+	pass    *passDriver  // nil unless it is a VersionedTable
 	meta    meta
 	stored  meta         // as of the last commit
 	applied []origin.Set // one for each input
@@ -78,8 +79,9 @@ type unit struct {
 	timer       lanes.Timer
 	counters    counters
 
-	woken  atomic.Bool
-	events struct {
+	stalled atomic.Bool // the outbox is full
+	woken   atomic.Bool
+	events  struct {
 		sync.Mutex
 		list []func(*lanes.Lane)
 	}
@@ -97,7 +99,11 @@ func newUnit(o *Operator, index int, b *runtime.Branch) *unit {
 	l := b.Lane()
 	u := &unit{op: o, index: index, lane: l, branch: b, bench: o.Benches.At(l).Clone(), status: initialStatus()}
 	for i, route := range o.Routes {
-		u.exits = append(u.exits, exit{runtime.NewOutlet(route, l, b, o.Node().Alive(l)), o.NewFaults(i, l, b)})
+		var holder runtime.Holder = b
+		if i == 0 && o.config.Spec.OrderedChanges {
+			holder = neverParked{}
+		}
+		u.exits = append(u.exits, exit{runtime.NewOutlet(route, l, holder, o.Node().Alive(l)), o.NewFaults(i, l, b)})
 	}
 	b.State, u.lastUse = u, origin.NoTime
 	if o.Epochs != nil {
@@ -113,6 +119,7 @@ func (u *unit) start(l *lanes.Lane, r *restored) {
 	u.state = r.state
 	u.stateMu.Unlock()
 	u.tables, u.meta, u.applied = r.tables, r.meta, r.applied
+	u.pass = r.pass
 	u.step.Number, u.watermark = u.op.random(), r.meta.watermark
 	u.stored, u.gathering.changed = r.meta, true
 	_, u.step.Again = r.state.NextTimer(keyed.DomainTime) // the machine may have deferred work
@@ -215,7 +222,11 @@ func (u *unit) Run(l *lanes.Lane) {
 		if u.op.age(snapshot.Now.NS()) {
 			u.op.Wake()
 		}
-		more = u.work(l, u.epochTime(snapshot.Now))
+		now := u.epochTime(snapshot.Now)
+		more = u.runPass(l, now) // passes and input take turns
+		if !u.broken && u.work(l, now) {
+			more = true
+		}
 	}
 	if u.broken || u.reason != nil {
 		return
@@ -265,12 +276,8 @@ func (u *unit) work(l *lanes.Lane, now vtime.Logical) (more bool) {
 	if u.fireTimers(l, now) || u.endWaits(l, now) || u.evict(l, now) || u.emitChanges(l, now) {
 		return true
 	}
-	if u.spec.StartsBeforeRows && !u.changes.started { // Start waits for the outbox
-		u.group.exhausted = true
-		return false
-	}
-	if stepped, blocked := u.continueSequence(l, now); blocked {
-		return stepped
+	if u.continueSequence(l, now) {
+		return true
 	}
 	if u.input.In != nil && u.group.stage != draining {
 		u.apply(l, now)
@@ -298,7 +305,7 @@ func (u *unit) stopped() bool {
 
 // full reports whether the unit must wait for a commit, a mark or acknowledgements.
 func (u *unit) full() bool {
-	if u.outbox.bytes >= maxOutboxBytes {
+	if u.blockingBytes() >= maxOutboxBytes {
 		u.op.Flush() // the results may be waiting for FLUSH EACH
 		return true
 	}

@@ -1,0 +1,230 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stateful
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/storage/keyed"
+)
+
+// Current is an epoch after all others. Reading it returns the current rows.
+const Current epoch.Number = math.MaxUint64
+
+// Version is what a key of a result table holds at some time. The zero value stands for no row.
+type Version struct {
+	// Row is a row of rowcodec. It is meaningless if Copies is 0.
+	Row    []byte
+	Copies int64
+}
+
+// pastVersion is what a key held until an epoch changed it.
+type pastVersion struct {
+	Version
+	changedIn epoch.Number
+}
+
+// The bits that a History has in the flags of its entry. The others belong to the table.
+const (
+	flagQueued = 1 << (2 + iota)
+	flagExpiring
+	flagVersions
+)
+
+// History is the part of a result table's entry that makes earlier epochs readable. The first change of a
+// key in an epoch adds the previous row, which stays for as long as a pinned epoch needs it. The zero value
+// belongs to a key that is the same in all pinned epochs, and takes no space.
+//
+// A History borrows its rows, and reuses its memory for the next entry that it decodes.
+type History struct {
+	// queued means that the key waits for a pass, and expiring that it waits for readers to finish.
+	queued, expiring bool
+	// versions is ordered by changedIn.
+	versions []pastVersion
+}
+
+// Queued reports whether the emitters may have another row than the current one.
+func (h *History) Queued() bool { return h.queued }
+
+// Needed reports whether the entry must be kept even if it has no current row.
+func (h *History) Needed() bool { return h.queued || h.expiring || h.hasRows() }
+
+func (h *History) hasRows() bool {
+	for i := range h.versions {
+		if h.versions[i].Copies > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// At returns what the key held in a pinned epoch. ok is false if that is the current row.
+func (h *History) At(n epoch.Number) (v Version, ok bool) {
+	for i := range h.versions {
+		if h.versions[i].changedIn > n {
+			return h.versions[i].Version, true
+		}
+	}
+	return Version{}, false
+}
+
+// WantsVersion reports whether a change of the key must be preceded by AddVersion.
+func (h *History) WantsVersion(s *Step) bool {
+	pinned := s.pass.pinned
+	if len(pinned) == 0 {
+		return false
+	}
+	return len(h.versions) == 0 || h.versions[len(h.versions)-1].changedIn <= pinned[len(pinned)-1]
+}
+
+// AddVersion records what a key of branch b held before the open epoch.
+func (h *History) AddVersion(s *Step, b keyed.Branch, before Version) {
+	h.prune(s.pass.pinned)
+	h.versions = append(h.versions, pastVersion{before, s.pass.queue.stamp(s, b)})
+}
+
+// prune drops the versions that no pinned epoch reads.
+func (h *History) prune(pinned []epoch.Number) {
+	kept := h.versions[:0]
+	for _, v := range h.versions {
+		readers, _ := slices.BinarySearch(pinned, v.changedIn)
+		if readers > 0 {
+			kept = append(kept, v)
+		}
+		pinned = pinned[readers:]
+	}
+	h.versions = kept
+}
+
+// Queue schedules VersionedTable.SendChange for the first pass that includes the open epoch, unless the key
+// is queued already. Step.Epoch must be set.
+func (h *History) Queue(s *Step, b keyed.Branch, key []byte) {
+	if !h.queued {
+		h.queued = true
+		q := s.pass.queue
+		q.changed.add(q.stamp(s, b), b, key)
+	}
+}
+
+// Postpone ends a call of VersionedTable.SendChange that has more to send, and schedules another.
+func (h *History) Postpone(s *Step, b keyed.Branch, key []byte) {
+	s.pass.queue.postponed.add(0, b, key)
+}
+
+// Sent ends a call of VersionedTable.SendChange. The key stays queued if it has changed since the epoch of
+// the pass.
+func (h *History) Sent(s *Step, b keyed.Branch, key []byte) {
+	_, h.queued = h.At(s.pass.target)
+	if h.queued {
+		s.pass.queue.changed.add(s.pass.target+1, b, key)
+	}
+	h.release(s, b, key)
+}
+
+// Expire does the work of VersionedTable.ExpireVersions.
+func (h *History) Expire(s *Step, b keyed.Branch, key []byte) {
+	h.expiring = false
+	h.release(s, b, key)
+}
+
+// release drops the rows that are no longer pinned, and makes sure that the others are visited again.
+// A version without a row is left for the next change: it takes a few bytes, and an entry that keeps its
+// size is rewritten in place.
+func (h *History) release(s *Step, b keyed.Branch, key []byte) {
+	if !h.hasRows() {
+		return
+	}
+	h.prune(s.pass.pinned)
+	if !h.queued && !h.expiring && h.hasRows() {
+		h.expiring = true
+		s.pass.queue.expiring.add(h.versions[len(h.versions)-1].changedIn, b, key)
+	}
+}
+
+// Flags returns bits 2 to 4 of the entry's flags.
+func (h *History) Flags() (flags byte) {
+	if h.queued {
+		flags |= flagQueued
+	}
+	if h.expiring {
+		flags |= flagExpiring
+	}
+	if len(h.versions) > 0 {
+		flags |= flagVersions
+	}
+	return flags
+}
+
+// Append appends the versions, if there are any: their total size, and for each its epoch, its copies and,
+// unless those are 0, its row. A row that equals shared, which the entry stores anyway, is left empty.
+func (h *History) Append(dst, shared []byte) []byte {
+	if len(h.versions) == 0 {
+		return dst
+	}
+	start := len(dst)
+	for _, v := range h.versions {
+		dst = binary.AppendUvarint(dst, uint64(v.changedIn))
+		dst = binary.AppendUvarint(dst, uint64(v.Copies))
+		switch {
+		case v.Copies == 0:
+		case bytes.Equal(v.Row, shared):
+			dst = append(dst, 0)
+		default:
+			dst = append(binary.AppendUvarint(dst, uint64(len(v.Row))), v.Row...)
+		}
+	}
+	var size [binary.MaxVarintLen64]byte
+	return slices.Insert(dst, start, binary.AppendUvarint(size[:0], uint64(len(dst)-start))...)
+}
+
+// CutVersions splits a value after what History.Append has written to an entry with these flags.
+func CutVersions(flags byte, value []byte) (versions, rest []byte, err error) {
+	if flags&flagVersions == 0 {
+		return nil, value, nil
+	}
+	r := reader{rest: value}
+	versions = r.bytes()
+	if r.failed {
+		return nil, nil, errMalformed
+	}
+	return versions, r.rest, nil
+}
+
+// Reset makes h the history of a key without an entry.
+func (h *History) Reset() {
+	h.queued, h.expiring = false, false
+	h.versions = h.versions[:0]
+}
+
+// Decode makes h refer to the result of CutVersions. shared must be the row that Append was given.
+func (h *History) Decode(flags byte, versions, shared []byte) error {
+	h.queued = flags&flagQueued != 0
+	h.expiring = flags&flagExpiring != 0
+	h.versions = h.versions[:0]
+	for r := (reader{rest: versions}); len(r.rest) > 0; {
+		v := pastVersion{changedIn: epoch.Number(r.uvarint())}
+		v.Copies = int64(r.uvarint())
+		if v.Copies > 0 {
+			v.Row = r.bytes()
+			if len(v.Row) == 0 {
+				v.Row = shared
+			}
+		}
+		if r.failed || v.Copies < 0 {
+			return errMalformed
+		}
+		h.versions = append(h.versions, v)
+	}
+	return nil
+}
+
+// ConvertRows replaces each row with its form after a change of the table's columns.
+func (h *History) ConvertRows(convert func(row []byte) []byte) {
+	for i := range h.versions {
+		h.versions[i].Row = convert(h.versions[i].Row)
+	}
+}

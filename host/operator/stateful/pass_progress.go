@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stateful
+
+import (
+	"slices"
+
+	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/flow/exactlyonce"
+	"github.com/nervix-go/nervix/host/flow/lanes"
+	"github.com/nervix-go/nervix/host/storage/keyed"
+)
+
+// epochState returns the newest state of the operator's group, or nil if it is in none.
+func (o *Operator) epochState() *epoch.State {
+	if o.config.Epochs == nil {
+		return nil
+	}
+	return o.config.Epochs.State()
+}
+
+// ViewEpoch is View for reading a result table at a published epoch, or at Current. loaded is also false while
+// the table has not heard of that epoch, and if it has expired because it is no longer pinned.
+func (o *Operator) ViewEpoch(part int, n epoch.Number, f func(keyed.State)) (loaded, expired bool) {
+	o.View(part, func(tables keyed.State) {
+		// No step runs meanwhile, and the earlier ones have kept at least what the newest state pins.
+		state := o.epochState()
+		switch {
+		case n == Current:
+			loaded = true
+		case state != nil && state.Phase != epoch.Unknown && n <= state.Epoch:
+			loaded = n == state.Epoch || slices.Contains(state.Views[o.built.Ref.Name].Pinned, n)
+			expired = !loaded
+		}
+		if loaded {
+			f(tables)
+		}
+	})
+	return loaded, expired
+}
+
+// inspectPass sets the fields of a status that depend on passes.
+func (u *unit) inspectPass(s *status) {
+	parcels := len(u.outbox.parcels)
+	if d := u.pass; d != nil {
+		s.backfilling, s.firstUnsent = !d.backfilled, d.queue.earliest[unsentKeys]
+		parcels -= d.undeleted[inPass] + d.undeleted[beforePass] + d.undeleted[immediate]
+	}
+	s.feeding = parcels > 0
+}
+
+// hasUnsent reports whether a result table has a backfill or published changes to send.
+func (o *Operator) hasUnsent(s status) bool {
+	if s.backfilling || s.firstUnsent == Current {
+		return s.backfilling
+	}
+	state := o.epochState()
+	return state == nil || s.firstUnsent <= state.Views[o.built.Ref.Name].Published
+}
+
+// PassProgress returns how far each unit of a result table is with its pass. It must not be called on a lane.
+func (o *Operator) PassProgress() []exactlyonce.PassProgress {
+	all := make([]exactlyonce.PassProgress, len(o.units))
+	for i, u := range o.units {
+		all[i].Sending = true
+		u.lane.Call(func(*lanes.Lane) {
+			if u.state != nil && !u.stepping && !u.broken && !o.closing.Load() {
+				all[i] = u.passProgress()
+			}
+		})
+	}
+	return all
+}
+
+func (u *unit) passProgress() (p exactlyonce.PassProgress) {
+	state, d := u.op.epochState(), u.pass
+	if state == nil || state.Phase == epoch.Unknown {
+		p.Sending = state != nil
+		return p
+	}
+	u.currentMachine() // a new one may have a backfill
+	pass := state.Views[u.op.built.Ref.Name].Pass
+	p.Pass, p.InFlight = uint64(pass), d.unacknowledged[inPass] > 0
+	if !d.backfilled || d.queue.due(unsentKeys, pass) {
+		p.Paused = u.awaitsSink() || u.stopped()
+		p.Sending = !p.Paused
+	}
+	for _, parcel := range u.outbox.parcels {
+		if parcel.class == inPass || parcel.class == beforePass {
+			p.AddRows(u.writerOf(parcel).Stream, parcel.numbers)
+		}
+	}
+	return p
+}

@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stateful
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/storage/keyed"
+)
+
+// passRecord is the first byte of a key in tablePasses. An epoch follows, big-endian. Each record is in the
+// key group that it concerns, so it follows its keys to other lanes and subtasks.
+type passRecord byte
+
+const (
+	// unsentKeys lists keys for the first pass that includes the epoch, and expiringKeys those with versions
+	// that only earlier epochs read. The number of a step ends the key, and the value is as in tableChanged.
+	unsentKeys passRecord = iota
+	expiringKeys
+	// newestEpoch records the greatest epoch in a unit's state. It has no value.
+	newestEpoch
+	// passParcels exists, with epoch 0, if the group's changes in the outbox belong to the current pass.
+	passParcels
+)
+
+// passKeyBytes is the length of a passRecord and an epoch.
+const passKeyBytes = 9
+
+func (r passRecord) key(dst []byte, n epoch.Number) []byte {
+	return binary.BigEndian.AppendUint64(append(dst, byte(r)), uint64(n))
+}
+
+// passQueue is a unit's part of tablePasses.
+type passQueue struct {
+	// changed, postponed and expiring have the keys that the current step has listed.
+	changed, postponed, expiring markBuffer
+	// first has, for unsentKeys and expiringKeys, the least epoch in each key group, and earliest that of
+	// all groups. Both are Current if there is no record.
+	first    [2][keyed.Groups]epoch.Number
+	earliest [2]epoch.Number
+	// newest is the greatest epoch of newestRecords, of which a restore can find several.
+	newest        epoch.Number
+	newestRecords []epochRecord
+	// ofPass is set for the groups that have passParcels.
+	ofPass  [keyed.Groups]bool
+	scratch []byte
+}
+
+type epochRecord struct {
+	group  uint8
+	number epoch.Number
+}
+
+// markBuffer collects keys by group, to be stored under the greatest of their epochs.
+type markBuffer struct {
+	number epoch.Number
+	marks  [keyed.Groups][]byte
+	groups []uint8
+}
+
+func (m *markBuffer) add(n epoch.Number, b keyed.Branch, key []byte) {
+	group := b.Group()
+	if len(m.marks[group]) == 0 {
+		m.groups = append(m.groups, group)
+	}
+	m.marks[group] = appendMark(m.marks[group], b, key)
+	m.number = max(m.number, n)
+}
+
+// load reads the records of some key groups.
+func (q *passQueue) load(state keyed.State, groups []uint8) (err error) {
+	for kind := range q.first {
+		q.earliest[kind] = Current
+		for group := range q.first[kind] {
+			q.first[kind][group] = Current
+		}
+	}
+	for _, group := range groups {
+		state.ScanKeys(keyed.Shared(group), tablePasses, nil, func(key, _ []byte) bool {
+			if len(key) < passKeyBytes || passRecord(key[0]) > passParcels {
+				err = errMalformed
+				return false
+			}
+			kind, n := passRecord(key[0]), epoch.Number(binary.BigEndian.Uint64(key[1:]))
+			switch kind {
+			case unsentKeys, expiringKeys:
+				q.noteKeys(kind, group, n)
+			case newestEpoch:
+				q.newest = max(q.newest, n)
+				q.newestRecords = append(q.newestRecords, epochRecord{group, n})
+			case passParcels:
+				q.ofPass[group] = true
+			}
+			return true
+		})
+	}
+	return cmp.Or(err, state.Err())
+}
+
+func (q *passQueue) noteKeys(kind passRecord, group uint8, n epoch.Number) {
+	q.first[kind][group] = min(q.first[kind][group], n)
+	q.earliest[kind] = min(q.earliest[kind], n)
+}
+
+// due reports whether keys are listed under an epoch up to n.
+func (q *passQueue) due(kind passRecord, n epoch.Number) bool {
+	return n > 0 && q.earliest[kind] <= n && q.earliest[kind] != Current
+}
+
+// stamp returns the open epoch, which is about to be stored in branch b.
+func (q *passQueue) stamp(s *Step, b keyed.Branch) epoch.Number {
+	if s.Epoch.Epoch > q.newest {
+		q.newest = s.Epoch.Epoch
+		q.newestRecords = append(q.newestRecords, epochRecord{b.Group(), q.newest})
+		s.pass.stamped = true
+	}
+	return q.newest
+}
+
+// store moves what a step has listed to the state.
+func (q *passQueue) store(s *Step) {
+	q.storeMarks(s, unsentKeys, &q.changed)
+	q.storeMarks(s, unsentKeys, &q.postponed)
+	q.storeMarks(s, expiringKeys, &q.expiring)
+	if !s.pass.stamped {
+		return
+	}
+	last := len(q.newestRecords) - 1
+	for i, r := range q.newestRecords {
+		q.scratch = newestEpoch.key(q.scratch[:0], r.number)
+		if i == last {
+			s.State.Put(keyed.Shared(r.group), tablePasses, q.scratch, nil)
+		} else {
+			s.State.Delete(keyed.Shared(r.group), tablePasses, q.scratch)
+		}
+	}
+	q.newestRecords = slices.Delete(q.newestRecords, 0, last)
+}
+
+func (q *passQueue) storeMarks(s *Step, kind passRecord, m *markBuffer) {
+	q.scratch = binary.BigEndian.AppendUint64(kind.key(q.scratch[:0], m.number), s.Number)
+	for _, group := range m.groups {
+		s.State.Put(keyed.Shared(group), tablePasses, q.scratch, m.marks[group])
+		m.marks[group] = m.marks[group][:0]
+		q.noteKeys(kind, group, m.number)
+	}
+	m.groups, m.number = m.groups[:0], 0
+}
+
+// take removes the keys that are listed under an epoch up to n and visits them, until the step should yield.
+func (q *passQueue) take(s *Step, kind passRecord, n epoch.Number, visit func(*Step, keyed.Branch, []byte)) {
+	from, to := []byte{byte(kind)}, []byte{byte(kind + 1)}
+	yielded := false
+	for group := 0; group < keyed.Groups && !yielded; group++ {
+		first, shared := &q.first[kind][group], keyed.Shared(uint8(group))
+		if *first > n || *first == Current {
+			continue
+		}
+
+		// The scan stops at the first record that remains, which is the group's new minimum.
+		*first = Current
+		s.State.Scan(shared, tablePasses, from, to, false, func(key, value []byte) bool {
+			listed := epoch.Number(binary.BigEndian.Uint64(key[1:]))
+			if listed > n || yielded {
+				*first = listed
+				return false
+			}
+			q.scratch = append(q.scratch[:0], value...)
+			rest := visitMarks(s, q.scratch, visit)
+			yielded = s.ShouldYield() || s.Err != nil
+			if len(rest) > 0 {
+				s.State.Put(shared, tablePasses, key, rest)
+				*first = listed
+				return false
+			}
+			s.State.Delete(shared, tablePasses, key)
+			return true
+		})
+	}
+	q.earliest[kind] = slices.Min(q.first[kind][:])
+}
+
+// setOfPass stores whether the changes of some groups in the outbox belong to the current pass.
+func (q *passQueue) setOfPass(state keyed.State, groups []uint8, ofPass bool) {
+	for _, group := range groups {
+		if q.ofPass[group] == ofPass {
+			continue
+		}
+		q.ofPass[group] = ofPass
+		if ofPass {
+			state.Put(keyed.Shared(group), tablePasses, passParcels.key(nil, 0), nil)
+		} else {
+			state.Delete(keyed.Shared(group), tablePasses, passParcels.key(nil, 0))
+		}
+	}
+}
