@@ -17,6 +17,7 @@ import (
 func Connector() sdk.Connector {
 	return sdk.Connector{
 		Descriptor: bundled.Kafka(),
+		Describe:   describeTopic,
 		Source:     func() sdk.Source { return new(source) },
 		Sink:       func() sdk.Sink { return new(transactionalSink) },
 	}

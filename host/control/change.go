@@ -37,7 +37,7 @@ func (ld *Leader) change(h call) response {
 		if !ok {
 			return a
 		}
-		plan, bad := ld.preflight.Change(d, h.stmt)
+		plan, bad := ld.preflight.Change(d, h.user, h.stmt)
 		if len(bad) > 0 {
 			return response{diagnostics: bad}
 		}
@@ -259,6 +259,10 @@ func replyTo(p planner.Step) response {
 		a.text = subject(p.Statements[0]) + " already has this definition; nothing changed" + levelSuffix(p.Level)
 	}
 	switch s := p.Statements[0].(type) {
+	case *ast.RefreshMirror:
+		if isNoOp(p) {
+			a.text = subject(s) + " refreshed; nothing changed" + levelSuffix(p.Level) + viewLines(p)
+		}
 	case *ast.Rebind:
 		return rebindReply(p, s)
 	case *ast.Alter:
@@ -303,7 +307,7 @@ func viewLines(p planner.Step) string {
 	for _, w := range p.SQLWarnings() {
 		lines = append(lines, fmt.Sprintf("warning[%s]: %s", w.Code, w.Message))
 	}
-	for _, warning := range p.Change.AbandonedSlots() {
+	for _, warning := range append(p.Change.AbandonedSlots(), p.Change.MirrorWarnings...) {
 		lines = append(lines, "warning: "+warning)
 	}
 	for _, r := range p.Change.Restarts {
@@ -363,6 +367,8 @@ func subject(s ast.Statement) string {
 		return "REBIND of " + object(ident.KindResource, one.Resource.Name)
 	case *ast.ResetState:
 		return "RESET of " + object(one.Target().Kind, one.Name.Name) // without the key, which may be sensitive
+	case *ast.RefreshMirror:
+		return object(ident.KindMirror, one.Name.Name)
 	case *ast.ResetIngestor:
 		return object(ident.KindIngestor, one.Name.Name)
 	case *ast.Drop:
@@ -384,6 +390,8 @@ func changedText(s ast.Statement) string {
 			return subject(s) + " renamed to " + string(one.NewName().Name)
 		}
 		return subject(s) + " altered"
+	case *ast.RefreshMirror:
+		return subject(s) + " refreshed"
 	case *ast.ResetIngestor:
 		return subject(s) + " reset; it reads its source from the beginning"
 	default:

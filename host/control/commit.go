@@ -55,7 +55,8 @@ func (ld *Leader) commit(h call) response {
 		Body: &registry.SetTransactionState{
 			Transaction: t.ID, To: registry.TransactionCommitting, Frozen: frozen, Report: ld.reportToStore(d, steps, nil),
 		},
-		Pending: true, Text: committedText(t.Count, frozen) + levelSuffix(level), Data: committedData(level),
+		Pending: true, Text: committedText(t.Count, frozen) + levelSuffix(level) + mirrorWarnings(steps),
+		Data: committedData(level),
 	})
 	if failed != nil {
 		return *failed
@@ -303,7 +304,7 @@ func (ld *Leader) stepBody(
 	var bad planner.Findings
 	fresh := s.After.Stored != nil
 	if !fresh {
-		at, unreadable := ld.preflight.Read(d)
+		at, unreadable := ld.preflight.ReadAs(d, t.Owner)
 		if bad = planner.At(s.First, unreadable); len(bad) == 0 {
 			s, bad = at.Plan(s, t.Frozen)
 		}

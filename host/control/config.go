@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // Config holds the dependencies of the control plane. Fields without a stated default are required.
@@ -44,6 +45,8 @@ type Config struct {
 	Placer Placer
 	// Connectors returns the connectors available to a domain. Nil means only those with a short form.
 	Connectors func(ident.Domain) planner.Connectors
+	// Sources asks a connector for the tables of its source. Nil rejects LIKE SOURCE and mirrors.
+	Sources func(context.Context, model.SourceQuery) (descriptor.Catalog, error)
 	// Protobuf compiles the sources of PROTOBUF codecs. Nil rejects them.
 	Protobuf planner.ProtobufCompiler
 	// HashMaps validates the files of hash maps. It may be nil.

@@ -153,6 +153,7 @@ func newCore(ctx context.Context, cfg Config) *core {
 		Protobuf: cfg.Protobuf, HashMaps: cfg.HashMaps, Functions: cfg.Functions, ModuleChecksum: cfg.ModuleChecksum,
 	}}
 	c.ctx, c.cancel = context.WithCancelCause(ctx)
+	c.preflight.Sources = c.describeSource
 	c.unwatch = cfg.Log.Watch(c.states.set)
 	return c
 }

@@ -46,7 +46,7 @@ func (ld *Leader) explain(h call, s *ast.Explain) response {
 	if !ok {
 		return a
 	}
-	step, incomplete, bad := ld.preflight.Explain(d, t, h.stmt)
+	step, incomplete, bad := ld.preflight.Explain(d, t, h.user, h.stmt)
 	if len(bad) == 0 {
 		bad = h.locate(ld.checkModules(d, step).In(step.Last()))
 	}

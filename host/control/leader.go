@@ -29,6 +29,8 @@ type Leader struct {
 		sync.Mutex
 		running map[ident.Reference]*execution
 		busy    map[ident.Domain]bool
+		// refreshing has the busy domains that an automatic refresh has locked. Its end closes the channel.
+		refreshing map[ident.Domain]chan struct{}
 	}
 }
 
@@ -45,8 +47,10 @@ func newLeader(c *core, members Members, agent *Agent) *Leader {
 	ld := &Leader{core: c, members: members, agent: agent, candidates: make(chan struct{}, 1)}
 	ld.mu.running = map[ident.Reference]*execution{}
 	ld.mu.busy = map[ident.Domain]bool{}
+	ld.mu.refreshing = map[ident.Domain]chan struct{}{}
 	ld.spawn(ld.reconcile)
 	ld.spawn(ld.expireIdle)
+	ld.spawn(ld.watchMirrors)
 	return ld
 }
 
@@ -253,10 +257,16 @@ func (ld *Leader) followClock() {
 	}
 }
 
-// lock tries to take the exclusive lock that every change to a domain holds.
+// lock tries to take the exclusive lock that every change to a domain holds. It waits for an automatic
+// refresh of a mirror, which users cannot foresee.
 func (ld *Leader) lock(d ident.Domain) bool {
 	ld.mu.Lock()
 	defer ld.mu.Unlock()
+	for done := ld.mu.refreshing[d]; done != nil; done = ld.mu.refreshing[d] {
+		ld.mu.Unlock()
+		<-done
+		ld.mu.Lock()
+	}
 	if ld.mu.busy[d] {
 		return false
 	}
@@ -268,6 +278,10 @@ func (ld *Leader) unlock(d ident.Domain) {
 	ld.mu.Lock()
 	defer ld.mu.Unlock()
 	delete(ld.mu.busy, d)
+	if done := ld.mu.refreshing[d]; done != nil {
+		close(done)
+		delete(ld.mu.refreshing, d)
+	}
 }
 
 // lockSelected locks the statement's domain, or returns the response that rejects the statement.

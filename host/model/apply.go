@@ -27,12 +27,15 @@ func (c *candidate) apply(changes []ast.Statement) (existed []bool, notices []st
 			c.rebind(i, one)
 		case *ast.ResetIngestor:
 			c.resetIngestor(i, one)
+		case *ast.RefreshMirror:
+			c.requestRefresh(i, one)
 		case *ast.Drop:
 			c.drop(i, one)
 		default:
 			c.atChange(i, fault.At(fault.StageCheck, fault.RequestUnsupported, s.Where(), "this statement does not change the model of a domain", ""))
 		}
 	}
+	c.refreshMirrors()
 	c.compileSQL()
 	c.fillDefaults()
 	return existed, notices
@@ -54,7 +57,7 @@ func (c *candidate) create(i int, def ast.Definition) (existed bool, notice stri
 			c.atChange(i, d)
 			return false, ""
 		}
-		if shape(Expand(c.now, old.def)) != shape(expandOver(c.now, def, old.def)) {
+		if shape(Expand(c.now, old.def)) != shape(expandOver(c.now, InferredLike(def, old.def), old.def)) {
 			notice = object(ref) + " already exists with a different definition and was not changed"
 		}
 		return true, notice
@@ -63,6 +66,9 @@ func (c *candidate) create(i int, def ast.Definition) (existed bool, notice stri
 		c.sql.restored[ref] = true
 		def = cloneWithSpans(def)
 		def.Head().Compiled.FirstRead = min(head.Compiled.FirstRead, 1) // the starts may be counted again
+	}
+	if ref.Kind == ident.KindMirror && head.Mirror == nil { // a restored one has its members
+		c.sql.refreshes[ref] = refreshRequest{change: i}
 	}
 	c.put(i, c.withFieldNames(c.withStorageName(def)), i)
 	return false, ""
@@ -87,6 +93,13 @@ func (c *candidate) drop(i int, s *ast.Drop) {
 	if c.rejectsOwned(i, ref, "dropped") {
 		return
 	}
+	if s.Kind == ident.KindMirror {
+		c.dropMembers(i, ref.Name)
+	}
+	c.removeWithParts(i, ref)
+}
+
+func (c *candidate) removeWithParts(i int, ref ident.Ref) {
 	for part := range c.now.Parts(ref) {
 		c.remove(i, part)
 	}

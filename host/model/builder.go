@@ -19,6 +19,8 @@ type builder struct {
 	prints fingerprints
 	// broken holds definitions that name something that does not exist.
 	broken map[ident.Ref]bool
+	// copies caches bundled.CopiesOption by client.
+	copies map[ident.Name]string
 }
 
 // build checks some objects of the candidate and makes the graph of their scope. Errors are in
@@ -29,6 +31,7 @@ func build(c *candidate, objects []ident.Ref) *Graph {
 	b := &builder{
 		c: c, g: &Graph{Domain: c.domain, catalog: c.now},
 		prints: fingerprints{c: c, made: make(map[*entry]Fingerprint)}, broken: make(map[ident.Ref]bool),
+		copies: map[ident.Name]string{},
 	}
 	b.resolve()
 	for _, e := range c.scope {
@@ -45,6 +48,7 @@ func build(c *candidate, objects []ident.Ref) *Graph {
 	b.each(ident.KindRelay, b.relay)
 	b.each(ident.KindResource, b.resource)
 	b.each(ident.KindClient, b.client)
+	b.each(ident.KindMirror, b.mirror)
 	b.each(ident.KindVhost, b.vhost)
 	b.each(ident.KindEndpoint, b.endpoint)
 	b.hashMaps()
@@ -65,7 +69,7 @@ func build(c *candidate, objects []ident.Ref) *Graph {
 func knownKind(kind ident.Kind) bool {
 	switch kind {
 	case ident.KindSchema, ident.KindCodec, ident.KindBranch, ident.KindRelay, ident.KindResource, ident.KindClient,
-		ident.KindVhost, ident.KindEndpoint, ident.KindHashMap, ident.KindUDF, ident.KindPlacement:
+		ident.KindVhost, ident.KindEndpoint, ident.KindHashMap, ident.KindUDF, ident.KindPlacement, ident.KindMirror:
 		return true
 	default:
 		return ast.KindOf(kind) != nil || ast.IsSQL(kind) || slices.Contains(ast.WireKinds, kind)
@@ -95,6 +99,10 @@ func (b *builder) resolve() {
 				continue
 			}
 			b.broken[e.ref] = true
+			if _, dropped := b.c.drops[target]; !dropped && isRelayOrSchema(target) && b.c.isUnresolved(target.Name) {
+				r.warn(uncheckedWarning(e.ref, target.Name, reference.Span))
+				continue
+			}
 			if !ast.IsSQL(e.ref.Kind) && b.c.isPartOfFailed(target) {
 				continue
 			}

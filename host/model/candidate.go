@@ -86,6 +86,11 @@ type candidate struct {
 	// functionHosts is set by HostFunctions.
 	functionHosts FunctionHosts
 	sql           sqlState
+	// describe is set by DescribeSources, and user by ActingUser.
+	describe SourceDescriber
+	user     ident.Name
+	// options are those that the candidate was made with.
+	options []Option
 }
 
 // Option reports a check what it needs to know of the domain beside its definitions.
@@ -120,7 +125,7 @@ const maxHints = 32
 
 func newCandidate(base catalog.Catalog, options []Option) *candidate {
 	c := &candidate{
-		domain: base.Domain, committed: base, base: base, now: base, hints: maxHints, sql: newSQLState(),
+		domain: base.Domain, committed: base, base: base, now: base, hints: maxHints, sql: newSQLState(), options: options,
 		entries: make(map[ident.Ref]*entry), drops: make(map[ident.Ref]drop), touched: make(map[ident.Ref]int),
 	}
 	for _, option := range options {
@@ -275,6 +280,8 @@ func nameSpan(s ast.Statement) fault.Span {
 	case *ast.Alter:
 		return one.Name.Span
 	case *ast.Drop:
+		return one.Name.Span
+	case *ast.RefreshMirror:
 		return one.Name.Span
 	case *ast.ResetIngestor:
 		return one.Name.Span

@@ -26,6 +26,11 @@ const maxFormerSources = 64
 const anySource = "*:**"
 
 func (c *candidate) resetIngestor(i int, s *ast.ResetIngestor) {
+	members := MirroredTables(c.now, s.Name.Name)
+	if len(members) > 0 && c.now.Find(c.ref(ident.KindIngestor, s.Name.Name)) == nil {
+		// The name of a mirror stands for the ingestor of its tables.
+		s = &ast.ResetIngestor{Name: ast.Ident{Name: members[0].DefName(), Span: s.Name.Span}}
+	}
 	ref := c.ref(ident.KindIngestor, s.Name.Name)
 	named := c.now.Find(c.now.Declared(ref))
 	if table := ast.AsKeyedTable(c.now.Find(c.ref(ident.KindTable, s.Name.Name))); table != nil && named == nil {

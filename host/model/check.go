@@ -75,6 +75,8 @@ type Candidate struct {
 	At []int
 	// Warnings are likely mistakes in the changes. Their spans point into the submitted text.
 	Warnings fault.Diagnostics
+	// MirrorWarnings names the tables and changes that a new or refreshed mirror does not follow.
+	MirrorWarnings []string
 
 	base        catalog.Catalog // before the changes, but with their renames
 	baseDrops   []ident.Ref     // Drops, with their names in base
@@ -135,6 +137,7 @@ func (c *candidate) check(changes []ast.Statement, objects func() []ident.Ref) (
 	result := &Candidate{}
 	result.Existed, result.Notices = c.apply(changes)
 	c.retractFieldRenames()
+	c.countTargetResets()
 	var graph *Graph
 	if c.chargeMemory() {
 		graph = build(c, objects())
@@ -195,7 +198,7 @@ func (c *candidate) editEffect(ref ident.Ref) Effect {
 		return Rebuilt
 	case ref.Kind == ident.KindSchema && old.Head().StorageInfo != next.Head().StorageInfo:
 		return Rebuilt
-	case !sameRecords(old, next):
+	case !sameRecords(old, next), targetResets(old) != targetResets(next):
 		return Rebuilt
 	case shape(old) == shape(next):
 		if c.respell && print.Statement(old) != print.Statement(next) {

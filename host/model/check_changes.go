@@ -201,7 +201,7 @@ func (n *node) upsertKey(def *ast.CreateEmitter, plan *Emitter) {
 	}
 	var key []ast.Expr
 	for _, column := range columns {
-		at := slices.IndexFunc(values.Entries, func(v ast.Value) bool { return strings.EqualFold(v.Key.Value, column) })
+		at := findValue(values, column)
 		if at < 0 {
 			n.rejectChanges(def.Sink.Span, "must write the key column '"+column+"'",
 				"add it to VALUES, with leak_sensitive(...) if it is SENSITIVE")

@@ -63,6 +63,9 @@ func (n *node) emitter() {
 	if plan.Client == nil || (def.OnError.Policy == ast.PolicySendTo && plan.Policy.Relay == nil) || !n.add(plan) {
 		return
 	}
+	if plan.Sink.Target != nil {
+		plan.Fingerprint = plan.Fingerprint.with(plan.Sink.TargetID)
+	}
 	if plan.Changes != nil {
 		plan.Fingerprint = plan.Fingerprint.with(plan.Changes.Key).with(plan.Changes.Table)
 	}

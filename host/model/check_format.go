@@ -42,6 +42,9 @@ func (n *node) codec(c ast.Coding) *Codec {
 	if c.Format == "" {
 		return n.b.g.Codec(c.Codec.Name)
 	}
+	if usesRegistry(c.Format) {
+		return n.registryCodec(c)
+	}
 	if c.Format == ast.InlineDebezium && !n.emits() {
 		n.r.at(fault.StageCheck, fault.SQLUnsupported, c.Span, "DECODE DEBEZIUM needs a table with a PRIMARY KEY",
 			"declare the key of the source table, or decode the change events as JSON")

@@ -42,12 +42,14 @@ func (n *node) ingestor() {
 	}
 }
 
+// sqlDecoding is how a table reads an inline format.
+var sqlDecoding = codec.Options{LenientTime: scan.LenientDatetime, NonFinite: true}
+
 // decodingOptions returns how a valid ingestor uses its codec.
 func decodingOptions(plan *Ingestor) (o codec.Options) {
 	def := plan.Definition
 	if ast.IsGenerated(def) && def.Decode.Format != "" {
-		o.LenientTime = scan.LenientDatetime
-		o.NonFinite = true
+		o = sqlDecoding
 	}
 	mentions := map[ident.Name]int{}
 	countMentions(mentions, def, plan.Routes)

@@ -133,6 +133,9 @@ func debeziumColumns(table *ast.CreateTable, decoded *types.Schema) (columns []c
 // source know of a change. The compiler does not write those assignments, so that stored plans get them too.
 func (n *node) ingestorRoutes(def *ast.CreateIngestor, plan *Ingestor) (complete bool) {
 	table := keyedOwner(n.b.c.now, def)
+	if table != nil && len(def.Routes) > 1 && n.input != nil {
+		return n.tableRoutes(def, plan)
+	}
 	if table == nil || table.Captured() || plan.Codec == nil || len(def.Routes) != 1 {
 		return n.routes(&plan.Node, def.Filter, def.Routes)
 	}

@@ -38,7 +38,6 @@ func (n *node) sinkTarget(def *ast.CreateEmitter, plan *Emitter) {
 		field := plan.Sink.Values[i]
 		column := descriptor.TargetColumn{
 			Name: value.Key.Value, Type: sqlTypeName(field.Type), Nullable: field.Optional,
-			Key: slices.ContainsFunc(key, func(name string) bool { return strings.EqualFold(name, value.Key.Value) }),
 		}
 		if at := n.plainField(value.Expr); at != NoField {
 			// A column that is declared with another type does not have the values of the source's type.
@@ -49,7 +48,63 @@ func (n *node) sinkTarget(def *ast.CreateEmitter, plan *Emitter) {
 		}
 		target.Columns = append(target.Columns, column)
 	}
+	for _, name := range key {
+		if at := findValue(def.Sink.Values, name); at >= 0 {
+			target.Columns[at].Key = true
+		}
+	}
 	plan.Sink.Target = target
+	plan.Sink.TargetID = fmt.Sprintf("%q %d", destinationOf(n.b.c.now, def), targetResets(def))
+}
+
+// findValue returns the index of the entry that sets a column, or -1.
+func findValue(values ast.Values, column string) int {
+	return findName(values.Entries, column, func(v ast.Value) string { return v.Key.Value })
+}
+
+// targetResets returns storageInfo.TargetResets. def may be nil.
+func targetResets(def ast.Definition) int {
+	if def == nil || def.DefKind() != ident.KindEmitter {
+		return 0
+	}
+	return storageInfoOf(def).TargetResets
+}
+
+// countTargetResets counts a reset in each emitter with CREATE IF MISSING that lies downstream of one. The
+// emitter may then create its table again, and gets all rows of an updating input, which may have kept them.
+// An emitter that is only replaced keeps its count.
+func (c *candidate) countTargetResets() {
+	counts := map[ident.Ref]int{}
+	roots := slices.Clone(c.resets)
+	for ref := range c.touched {
+		if resets := targetResets(c.base.Find(ref)); resets > 0 {
+			counts[ref] = resets
+		}
+		if c.startsAgain(ref) {
+			roots = append(roots, c.ref(ident.KindRelay, ref.Name))
+		}
+	}
+	for _, root := range roots {
+		for _, ref := range allDownstream(c.now, root) {
+			old, existed := c.base.Find(ref).(*ast.CreateEmitter)
+			if existed && old.Sink.Options.Find(descriptor.CreateIfMissing) != nil {
+				counts[ref] = targetResets(old) + 1
+			}
+		}
+	}
+	for ref, resets := range counts {
+		e := c.entry(ref)
+		if e == nil {
+			continue
+		}
+		info := storageInfoOf(e.def)
+		info.TargetResets = resets
+		e.def = withStorageInfo(e.def, info.encode())
+		c.now = c.now.With(e.def)
+		if _, touched := c.touched[ref]; !touched {
+			c.touch(len(c.changes)-1, ref)
+		}
+	}
 }
 
 // inferredInput returns the kind of source and its columns by name, if the only input of an emitter is a table

@@ -80,6 +80,8 @@ type Sink struct {
 	Traits descriptor.Traits
 	// Target is nil without CREATE IF MISSING.
 	Target *descriptor.TargetTable
+	// TargetID changes whenever the sink may create its table again. Emitters store it.
+	TargetID string
 }
 
 // Commit describes when staged payloads are committed: after Each of domain time, or as soon as

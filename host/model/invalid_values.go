@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -17,41 +18,49 @@ import (
 
 // nullInvalidValues applies that rule to the decoder and the routes of a valid ingestor.
 func (n *node) nullInvalidValues(plan *Ingestor) {
-	definitions, decoded := n.b.c.now, plan.Codec.Schema
-	if keyedOwner(definitions, plan.Definition) == nil {
+	if keyedOwner(n.b.c.now, plan.Definition) == nil {
 		return
 	}
-	o := &plan.Decoding
+	for i := range plan.Tables {
+		n.nullInvalidOfRoute(&plan.Routes[i], plan.Tables[i].Schema, &plan.Tables[i].Decoding)
+	}
+	if plan.Tables != nil {
+		return
+	}
+	nullable := n.nullInvalidOfRoute(&plan.Routes[0], plan.Codec.Schema, &plan.Decoding)
+	if plan.UpgradeConstruct != nil {
+		plan.UpgradeConstruct = plan.UpgradeConstruct.NullOnFailure(nullable)
+	}
+}
+
+// nullInvalidOfRoute applies it to the route of one table and the options of its decoder, and returns which
+// fields of the route become null. Those fields are the columns, and then those that describe the change.
+func (n *node) nullInvalidOfRoute(route *Route, decoded *types.Schema, o *codec.Options) []bool {
 	o.NullInvalid = make([]bool, decoded.Len())
 	for i, f := range decoded.Fields() {
 		o.NullInvalid[i] = f.Optional
 	}
 	o.Unreported = slices.Clone(o.NullInvalid)
-	// Each route feeds one table. Its fields are the columns, and then those that describe the change.
-	for i := range plan.Routes {
-		route := &plan.Routes[i]
-		table := keyedOwner(definitions, definitions.Find(route.Relay.Ref))
-		nullable := make([]bool, route.Relay.Schema.Len())
-		for field, paths := range route.Construct.ReadsOf() {
-			nullOperands := false
-			if table != nil && field < len(table.Columns) && !isKeyColumn(table, field) {
-				column := table.Columns[field]
-				nullable[field] = !column.NotNull
-				// A computed column may have a value although an operand is null. A key would be another row's.
-				nullOperands = !column.NotNull || column.Computed != nil
-			}
-			for _, path := range paths {
-				if operand, ok := decoded.Index(ident.Name(strings.TrimPrefix(path, "input."))); ok {
-					o.NullInvalid[operand] = o.NullInvalid[operand] && nullOperands
-					o.Unreported[operand] = false
-				}
-			}
+	definitions := n.b.c.now
+	table := keyedOwner(definitions, definitions.Find(route.Relay.Ref))
+	nullable := make([]bool, route.Relay.Schema.Len())
+	for field, paths := range route.Construct.ReadsOf() {
+		nullOperands := false
+		if table != nil && field < len(table.Columns) && !isKeyColumn(table, field) {
+			column := table.Columns[field]
+			nullable[field] = !column.NotNull
+			// A computed column may have a value although an operand is null. A key would be another row's.
+			nullOperands = !column.NotNull || column.Computed != nil
 		}
-		route.Construct = route.Construct.NullOnFailure(nullable)
-		if plan.UpgradeConstruct != nil {
-			plan.UpgradeConstruct = plan.UpgradeConstruct.NullOnFailure(nullable)
+		for _, path := range paths {
+			if operand, ok := decoded.Index(ident.Name(strings.TrimPrefix(path, "input."))); ok {
+				o.NullInvalid[operand] = o.NullInvalid[operand] && nullOperands
+				o.Unreported[operand] = false
+			}
 		}
 	}
+	route.Construct = route.Construct.NullOnFailure(nullable)
+	return nullable
 }
 
 func isKeyColumn(table *ast.CreateTable, column int) bool {

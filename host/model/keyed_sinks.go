@@ -38,9 +38,16 @@ func (n *node) sinkCopies(def *ast.CreateEmitter, plan *Emitter) {
 	if plan.Changes == nil || plan.Policy.Kind != PolicyWarn || !plan.Sink.Traits.PendingCopies {
 		return
 	}
+	client := n.b.c.ref(ident.KindClient, def.Sink.Client.Name)
+	if n.b.copies[client.Name] == "" {
+		n.b.copies[client.Name] = keyedTablesOf(n.b.c.now, client)
+	}
+	plan.Sink.Options[bundled.CopiesOption] = n.b.copies[client.Name]
+}
+
+// keyedTablesOf returns the tables to which the emitters of a client apply changes, as a JSON array.
+func keyedTablesOf(definitions catalog.Catalog, client ident.Ref) string {
 	var tables []string
-	definitions := n.b.c.now
-	client := ident.Ref{Domain: definitions.Domain, Kind: ident.KindClient, Name: def.Sink.Client.Name}
 	for reader := range definitions.Referrers(client) {
 		other := definitions.Find(reader)
 		if _, keyed := KeyedSinkOf(definitions, other); keyed {
@@ -49,7 +56,7 @@ func (n *node) sinkCopies(def *ast.CreateEmitter, plan *Emitter) {
 	}
 	slices.Sort(tables)
 	text, _ := json.Marshal(tables) // strings cannot fail
-	plan.Sink.Options[bundled.CopiesOption] = string(text)
+	return string(text)
 }
 
 // destinationOf returns the names that say where an emitter writes. They are part of backfillOp.

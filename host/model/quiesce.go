@@ -26,7 +26,8 @@ func (c *candidate) level(ref ident.Ref, effect Effect) Level {
 	if old == nil && c.needsBackfill(next) {
 		return LevelEntityPause
 	}
-	if old == nil || ref.Kind == ident.KindPlacement || ast.IsSQL(ref.Kind) || effect != Paused && effect != Rebuilt {
+	runsNothing := ref.Kind == ident.KindPlacement || ref.Kind == ident.KindMirror || ast.IsSQL(ref.Kind)
+	if old == nil || runsNothing || effect != Paused && effect != Rebuilt {
 		return LevelDynamic
 	}
 	kind := ast.KindOf(next.DefKind())
@@ -43,7 +44,8 @@ func (c *candidate) level(ref ident.Ref, effect Effect) Level {
 		return LevelDomainPause
 	}
 	level := kind.Least
-	if changesState(old, next) || slices.Contains(c.resets, ref) || c.committedRef(ref) != ref {
+	if changesState(old, next) || slices.Contains(c.resets, ref) || c.committedRef(ref) != ref ||
+		targetResets(old) != targetResets(next) {
 		level = max(level, LevelEntityPause)
 	}
 	if shape(ast.AttachmentOf(old)) != shape(ast.AttachmentOf(next)) {

@@ -28,7 +28,9 @@ func FindRenames(before, after catalog.Catalog) []Rename {
 	}
 	var list []Rename
 	for _, from := range slices.SortedFunc(maps.Keys(renames), compareRefs) {
-		list = append(list, Rename{from, renames[from]})
+		if from.Kind != ident.KindMirror { // its name is part of those of its tables
+			list = append(list, Rename{from, renames[from]})
+		}
 	}
 	return list
 }

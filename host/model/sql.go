@@ -3,6 +3,7 @@
 package model
 
 import (
+	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -32,6 +33,12 @@ type sqlState struct {
 	// pending has those that are yet to be compiled, and path those that wait for their inputs.
 	pending map[ident.Ref]bool
 	path    []ident.Ref
+	// refreshes has the mirrors that are yet to be refreshed.
+	refreshes map[ident.Ref]refreshRequest
+	// sourceResets has the reason for each table that a refresh resets.
+	sourceResets map[ident.Ref]string
+	// mirrorWarnings becomes Candidate.MirrorWarnings.
+	mirrorWarnings []string
 }
 
 // sqlOutcome is the result of compiling a table or view.
@@ -50,6 +57,7 @@ func newSQLState() sqlState {
 	return sqlState{
 		outcomes: map[ident.Ref]*sqlOutcome{}, failed: map[ident.Ref]bool{}, restored: map[ident.Ref]bool{},
 		restarted: map[ident.Ref]ident.Ref{}, pending: map[ident.Ref]bool{},
+		refreshes: map[ident.Ref]refreshRequest{}, sourceResets: map[ident.Ref]string{},
 	}
 }
 
@@ -97,17 +105,7 @@ func (c *candidate) compile(ref ident.Ref) {
 		change, _ = c.cause(ref)
 	}
 
-	var out *sqlOutcome
-	switch def := e.def.(type) {
-	case *ast.CreateTable:
-		if len(def.Key) > 0 {
-			out = c.compileKeyedTable(ref, def)
-		} else {
-			out = c.compileTable(ref, def)
-		}
-	case *ast.CreateView:
-		out = c.compileView(ref, def)
-	}
+	out := c.compileEntry(e)
 	if conflict := c.nameConflict(e, out.parts); conflict != nil {
 		out = &sqlOutcome{errs: conflict}
 	}
@@ -119,6 +117,20 @@ func (c *candidate) compile(ref ident.Ref) {
 		c.setCompiled(e, out.compiled)
 	}
 	c.touch(change, ref)
+}
+
+func (c *candidate) compileEntry(e *entry) *sqlOutcome {
+	if view, ok := e.def.(*ast.CreateView); ok {
+		return c.compileView(e.ref, view)
+	}
+	if failure := c.inferColumns(e); failure != nil {
+		return failure
+	}
+	table := e.def.(*ast.CreateTable)
+	if len(table.Key) > 0 {
+		return c.compileKeyedTable(e.ref, table)
+	}
+	return c.compileTable(e.ref, table)
 }
 
 // nameConflict returns an error if another object has the name of a part.
@@ -167,9 +179,11 @@ func compiledOf(def ast.Definition) ast.Compiled {
 	return *def.Head().Compiled
 }
 
-// sameRecords reports whether two definitions agree in ast.Generated and ast.Compiled.
+// sameRecords reports whether two definitions agree in what is stored beside their SQL.
 func sameRecords(a, b ast.Definition) bool {
-	return reflect.DeepEqual(a.Head().Generated, b.Head().Generated) && shape(a.Head().Compiled) == shape(b.Head().Compiled)
+	x, y := a.Head(), b.Head()
+	return reflect.DeepEqual(x.Generated, y.Generated) && shape(x.Compiled) == shape(y.Compiled) &&
+		x.MemberOf == y.MemberOf && reflect.DeepEqual(x.Inferred, y.Inferred) && reflect.DeepEqual(x.Mirror, y.Mirror)
 }
 
 func objectOf(ref ident.Ref) ast.Object { return ast.Object{Kind: ref.Kind, Name: ref.Name} }
@@ -191,6 +205,7 @@ func asParts(owner ast.Definition, definitions []ast.Definition) []ast.Definitio
 		}
 		if compiled := def.Head().Generated; compiled != nil {
 			part.Head().Generated.JSONFields = compiled.JSONFields
+			part.Head().Generated.Layout, part.Head().Generated.Message = compiled.Layout, compiled.Message
 		}
 		parts[i] = part
 	}
@@ -239,11 +254,16 @@ func (c *candidate) startsAgain(ref ident.Ref) bool {
 
 // listSQLEffects completes a result whose Puts are known.
 func (c *candidate) listSQLEffects(result *Candidate) {
+	result.MirrorWarnings = c.sql.mirrorWarnings
+	if more := len(result.MirrorWarnings) - maxNamed; more > 0 {
+		result.MirrorWarnings = append(result.MirrorWarnings[:maxNamed], fmt.Sprintf("DESCRIBE MIRROR lists %d more", more))
+	}
 	for i, put := range result.Puts {
 		old := c.base.Find(put.Ref)
 		owner, restarted := c.sql.restarted[put.Ref]
-		unchanged := (restarted || ast.IsSQL(put.Ref.Kind)) && old != nil && Equivalent(old, put.Definition)
-		result.Puts[i].Derived = unchanged || ast.IsGenerated(put.Definition)
+		refilled := targetResets(old) != targetResets(put.Definition)
+		unchanged := (restarted || refilled || ast.IsSQL(put.Ref.Kind)) && old != nil && Equivalent(old, put.Definition)
+		result.Puts[i].Derived = unchanged || ast.IsGenerated(put.Definition) || put.Definition.Head().MemberOf != ""
 		if out := c.sql.outcomes[put.Ref]; out != nil {
 			result.Puts[i].Explain = out.explain
 		}

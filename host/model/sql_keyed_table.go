@@ -56,6 +56,8 @@ func (c *candidate) keyedResetReason(old, next *ast.CreateTable) string {
 	added := addedColumns(old, next)
 	sourceTable := func(t *ast.CreateTable) string { return t.Source.Options.Texts()[bundled.TableOption] }
 	switch {
+	case c.sql.sourceResets[c.now.Ref(next)] != "":
+		return c.sql.sourceResets[c.now.Ref(next)]
 	case shape(old.Key) != shape(next.Key):
 		return "its key changes"
 	case changesValues(old, next), c.changesFunction(partsOf(c.base, c.base.Ref(old))):
@@ -115,7 +117,7 @@ func (c *candidate) recordSerial() {
 	}
 	for table := range c.now.OfKind(ident.KindTable) {
 		ref, compiled := c.now.Ref(table), compiledOf(table)
-		if ast.AsKeyedTable(table) == nil || compiled.LastSerial >= last {
+		if ast.AsKeyedTable(table) == nil || table.Head().Compiled == nil || compiled.LastSerial >= last {
 			continue
 		}
 		compiled.LastSerial = last
@@ -183,7 +185,9 @@ func (c *candidate) compileCaptures(changed []ident.Ref) {
 // compileCapture assigns to one table of a slot the ingestor that feeds them all. The table that had it keeps it,
 // and with it the position. Otherwise the new ingestor takes a snapshot of each table.
 func (c *candidate) compileCapture(slot replicationSlot) {
-	tables := slices.DeleteFunc(tablesOf(c.now, slot), func(t *ast.CreateTable) bool { return c.sql.failed[c.now.Ref(t)] })
+	tables := slices.DeleteFunc(tablesOf(c.now, slot), func(t *ast.CreateTable) bool {
+		return c.sql.failed[c.now.Ref(t)] || t.Compiled == nil
+	})
 	change := -1
 	for _, t := range slices.Concat(tables, tablesOf(c.base, slot)) {
 		if i, touched := c.touched[c.now.Ref(t)]; touched {

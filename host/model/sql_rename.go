@@ -71,6 +71,10 @@ func (r Renaming) sql(c catalog.Catalog, def ast.Definition) {
 	case *ast.CreateTable:
 		table := def.(*ast.CreateTable)
 		table.Columns, table.Text = edited.Columns, edited.Text
+		if table.Inferred != nil {
+			merged, _ := WithInferred(table, table.Inferred) // its columns have the same names as before
+			table.Columns = merged.Columns
+		}
 	}
 }
 

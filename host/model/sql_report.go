@@ -30,9 +30,14 @@ func ownedError(part ast.Definition, span fault.Span, verb string) fault.Diagnos
 		fmt.Sprintf("%s %s belongs to %s and cannot be %s", part.DefKind(), part.DefName(), owner, verb), hint)
 }
 
-// rejectsOwned reports an error and returns true if change i acts on a generated definition.
+// rejectsOwned reports an error and returns true if change i acts on a generated definition, or on a member
+// of a mirror.
 func (c *candidate) rejectsOwned(i int, ref ident.Ref, verb string) bool {
 	def := c.now.Find(ref)
+	if def != nil && def.Head().MemberOf != "" {
+		c.atChange(i, memberError(def, nameSpan(c.changes[i]), verb))
+		return true
+	}
 	if ast.IsGenerated(def) {
 		c.atChange(i, ownedError(def, nameSpan(c.changes[i]), verb))
 	}
@@ -53,7 +58,11 @@ func (r *report) checkAccess(reference ast.Reference, target ast.Definition) {
 // isPartOfFailed reports whether a missing object is the relay or schema of an invalid table or view.
 func (c *candidate) isPartOfFailed(ref ident.Ref) bool {
 	owner := c.ref(inputKind(c.now, ref.Name), ref.Name)
-	return c.sql.failed[owner] && (ref.Kind == ident.KindRelay || ref.Kind == ident.KindSchema)
+	return c.sql.failed[owner] && isRelayOrSchema(ref)
+}
+
+func isRelayOrSchema(ref ident.Ref) bool {
+	return ref.Kind == ident.KindRelay || ref.Kind == ident.KindSchema
 }
 
 // reportCompiled reports what the compiler has found in a table or view.

@@ -59,6 +59,9 @@ func (c *candidate) compileInputs(ref ident.Ref, view *ast.CreateView) (failure 
 			return &sqlOutcome{errs: fault.Diagnostics{ownedError(def, item.Name.Span, "read")}}
 		}
 		c.compile(input)
+		if c.isUnresolved(name) {
+			return &sqlOutcome{warnings: fault.Diagnostics{uncheckedWarning(ref, name, item.Name.Span)}}
+		}
 		if c.sql.failed[input] {
 			return &sqlOutcome{}
 		}

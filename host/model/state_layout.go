@@ -76,6 +76,8 @@ type storageInfo struct {
 	Guest guestFields `json:"guest,omitzero"`
 	// OriginalGroup is set for some ingestors; see the function of that name.
 	OriginalGroup string `json:"original_group,omitzero"`
+	// TargetResets is set for some emitters; see countTargetResets.
+	TargetResets int `json:"target_resets,omitzero"`
 }
 
 // storageInfoOf returns what is stored with a definition. Malformed text counts as none, so that the
@@ -89,7 +91,8 @@ func storageInfoOf(def ast.Definition) (info storageInfo) {
 }
 
 func (info storageInfo) encode() string {
-	if len(info.Fields) == 0 && len(info.Conversions) == 0 && len(info.Guest.Input) == 0 && info.OriginalGroup == "" {
+	if len(info.Fields) == 0 && len(info.Conversions) == 0 && len(info.Guest.Input) == 0 && info.OriginalGroup == "" &&
+		info.TargetResets == 0 {
 		return ""
 	}
 	text, _ := json.Marshal(info) // none of its types can fail

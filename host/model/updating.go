@@ -69,6 +69,9 @@ func backfillOp(c catalog.Catalog, def *ast.CreateEmitter) string {
 	}
 	slices.Sort(columns)
 	identity = append(identity, columns...)
+	if resets := targetResets(def); resets > 0 {
+		identity = append(identity, fmt.Sprint("\x00", resets))
+	}
 	return fmt.Sprintf("%s:%.8x", OpInsert, sha256.Sum256(fmt.Appendf(nil, "%q", identity)))
 }
 

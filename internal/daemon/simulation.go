@@ -71,7 +71,7 @@ func (s *Simulation) engine(c engine.Config) engine.Config {
 
 func (s *Simulation) control(c control.Config) control.Config {
 	if s != nil {
-		c.UTC, c.Checker = s.UTC, acceptAll{}
+		c.UTC, c.Checker, c.Sources = s.UTC, acceptAll{}, nil
 		s.Opening(c.Runtime.(*engine.Engine))
 	}
 	return c

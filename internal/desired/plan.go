@@ -147,6 +147,8 @@ func (d *Domain) Plan(have Actual, prune bool) (Plan, fault.Diagnostics) {
 	}
 	p.change(candidate, changes)
 	p.Warnings = slices.Concat(candidate.Warnings, p.stalls(candidate))
+	// The node checks the readers of inferred columns.
+	p.Warnings = slices.DeleteFunc(p.Warnings, func(d fault.Diagnostic) bool { return d.Code == fault.SQLSource })
 	return p.Plan, nil
 }
 
@@ -259,7 +261,7 @@ func (p *planning) differing() (changes []ast.Statement) {
 		switch old := p.stored[keyOf(def)]; {
 		case old == nil:
 			changes = append(changes, def)
-		case !model.Equivalent(old, def):
+		case !model.Equivalent(old, model.InferredLike(def, old)):
 			changes = append(changes, dropping(keyOf(def), def.Head().Name.Span), def)
 		}
 	}
@@ -333,7 +335,7 @@ func (p *planning) transaction(c *model.Candidate) {
 	}
 	before := catalog.New(p.want.Name, p.all)
 	for _, ref := range slices.Backward(c.Drops) {
-		if ast.IsGenerated(before.Find(ref)) {
+		if isOwned(before.Find(ref)) {
 			continue
 		}
 		for part := range before.Parts(ref) {
@@ -349,7 +351,7 @@ func (p *planning) transaction(c *model.Candidate) {
 	for _, put := range slices.Backward(c.Puts) {
 		switch k := keyOf(put.Definition); {
 		case p.stored[k] == nil:
-		case ast.IsGenerated(put.Definition): // a table or view takes the name
+		case isOwned(put.Definition): // a table or view takes the name
 			p.do(Step{Action: Drop, Kind: k.kind, Name: k.name}, dropping(k, fault.Span{}))
 		case !put.CapacityOnly && !put.Pauses && !put.NamesOnly && !put.Derived:
 			p.Transaction = append(p.Transaction, Operation{dropping(k, fault.Span{}), p.written[k]})

@@ -4,6 +4,7 @@ package desired
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -41,9 +42,25 @@ func (p *planning) findRenames() renames {
 	written := p.bound()
 	all := catalog.New(p.want.Name, slices.Concat(p.all, written, generatedFrom(p.want.Name, written)))
 	for _, def := range written {
+		def = model.InferredLike(def, p.inferredBefore(def))
 		after = after.With(p.withOldestVersion(p.withFirstModule(model.WithFixedWindow(model.Expand(all, def)))))
 	}
 	return newRenames(model.FindRenames(before, after))
+}
+
+// inferredBefore returns the stored table with LIKE SOURCE that def repeats, under any name, or nil.
+func (p *planning) inferredBefore(def ast.Definition) ast.Definition {
+	table, ok := def.(*ast.CreateTable)
+	if !ok || table.Like == nil {
+		return nil
+	}
+	for _, old := range append([]ast.Definition{p.stored[keyOf(def)]}, p.have.Definitions...) {
+		stored, ok := old.(*ast.CreateTable)
+		if ok && stored.Like != nil && maps.Equal(stored.Source.Options.Texts(), table.Source.Options.Texts()) {
+			return stored
+		}
+	}
+	return nil
 }
 
 // branchRenames returns the offered renames that need no prune: those of branches that only objects of

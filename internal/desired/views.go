@@ -14,7 +14,12 @@ import (
 
 // declared returns the definitions that users have written.
 func declared(definitions []ast.Definition) []ast.Definition {
-	return slices.DeleteFunc(slices.Clone(definitions), ast.IsGenerated)
+	return slices.DeleteFunc(slices.Clone(definitions), isOwned)
+}
+
+// isOwned reports whether def, which may be nil, belongs to a table, a view or a mirror.
+func isOwned(def ast.Definition) bool {
+	return ast.IsGenerated(def) || def != nil && def.Head().MemberOf != ""
 }
 
 // generatedFrom returns the parts of the valid tables and views of a file.
@@ -40,6 +45,9 @@ func dependenciesFirst(c catalog.Catalog, definitions []ast.Definition) (ordered
 	waiting := byKey(definitions)
 	var visit func(ident.Ref)
 	visit = func(ref ident.Ref) {
+		if member := c.Find(ref); member != nil && member.Head().MemberOf != "" {
+			ref.Kind, ref.Name = ident.KindMirror, member.Head().MemberOf
+		}
 		def := waiting[key{ref.Kind, ref.Name}]
 		if def == nil {
 			return

@@ -60,6 +60,7 @@ func RunSQL(text string, o SQLOptions) error {
 		expansion.StartTime = time.Unix(0, osclock.UTC().NS())
 	}
 	expansion.Connectors = o.offlineConnectors()
+	expansion.Sources = o.sourceDescriber(log)
 	r := &fileRun{log: log}
 	if errs := r.setProgram(text); len(errs) > 0 {
 		return r.refuse(errs)

@@ -43,7 +43,7 @@ func (r *fileRun) printWarnings(statements []parse.Parsed) {
 	}
 	source, suspicious := r.inUserText(script.Suspicious)
 	for _, w := range suspicious {
-		if w.Code != fault.UDFTest { // the node runs the tests that an offline check skips
+		if w.Code != fault.UDFTest && w.Code != fault.SQLSource { // the node does what an offline check skips
 			fmt.Fprint(process.Stderr, source.Warning(w))
 		}
 	}

@@ -47,6 +47,8 @@ type Options struct {
 	// Changes asks for the changes of the last query instead of its final rows.
 	Changes    bool
 	Connectors planner.Connectors
+	// Sources resolves LIKE SOURCE and mirrors.
+	Sources model.SourceDescriber
 }
 
 // A Program is the expansion of a script.
@@ -354,7 +356,7 @@ func (p *Program) validate(f form) (definitions catalog.Catalog, errs fault.Diag
 	if errs := p.generate(f); len(errs) > 0 {
 		return definitions, errs
 	}
-	script := planner.Script{Connectors: p.options.Connectors}
+	script := planner.Script{Connectors: p.options.Connectors, Sources: p.options.Sources}
 	for _, s := range p.Statements {
 		script.Next(s.Stmt)
 	}

@@ -202,3 +202,9 @@ func (c control) Ping(ctx context.Context, in *pluginv1.PingRequest, _ ...grpc.C
 func (c control) Stop(ctx context.Context, in *pluginv1.StopRequest, _ ...grpc.CallOption) (*pluginv1.StopReply, error) {
 	return c.s.Stop(ctx, in)
 }
+
+func (c control) Describe(
+	ctx context.Context, in *pluginv1.DescribeRequest, _ ...grpc.CallOption,
+) (*pluginv1.DescribeReply, error) {
+	return bounded(ctx, c.s.Describe, in)
+}

@@ -201,6 +201,19 @@ func (c secretControl) OpenSink(
 	return reply, err
 }
 
+func (c secretControl) Describe(
+	ctx context.Context, r *pluginv1.DescribeRequest, opts ...grpc.CallOption,
+) (*pluginv1.DescribeReply, error) {
+	client, refusal := c.expand(r.Client)
+	if refusal != nil {
+		return &pluginv1.DescribeReply{Refusal: refusal}, nil
+	}
+	r.Client = client
+	reply, err := c.Control.Describe(ctx, r, opts...)
+	c.redact(reply.GetRefusal())
+	return reply, err
+}
+
 func (c secretControl) Close(
 	ctx context.Context, r *pluginv1.CloseRequest, opts ...grpc.CallOption,
 ) (*pluginv1.CloseReply, error) {

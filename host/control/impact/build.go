@@ -282,6 +282,7 @@ func (b *builder) views() {
 		b.out.Warnings = append(b.out.Warnings, w.Message+" ["+string(w.Code)+"]")
 	}
 	b.out.Warnings = append(b.out.Warnings, b.Change.AbandonedSlots()...)
+	b.out.Warnings = append(b.out.Warnings, b.Change.MirrorWarnings...)
 	for _, r := range b.Change.Restarts {
 		b.add(StateResets, r.Ref, b.Change.ExplainRestart(r))
 	}

@@ -40,6 +40,11 @@ type Domain struct {
 	ModuleChecksum ModuleChecksum
 	// Functions is nil if WASM functions cannot run.
 	Functions model.FunctionHosts
+	// Sources is nil if the plan may not connect to sources. Its steps must then not be stored, unless
+	// they restore definitions.
+	Sources model.SourceDescriber
+	// User runs the statements.
+	User ident.Name
 	// StoredBytes is the estimated memory of the definitions of Stored.
 	StoredBytes int64
 	// MemoryRoom returns the estimated bytes by which they may grow. It is nil if there is no limit.
@@ -104,7 +109,7 @@ func SetDescriptor(def ast.Definition, terms string) (err error) {
 	} else if w, ok := def.(*ast.CreateWASM); ok {
 		err = restoreGuestNames(w, terms)
 	} else if strings.HasPrefix(terms, sqlPrefix) {
-		err = restoreSQL(def.Head(), terms)
+		err = restoreSQLDefinition(def, terms)
 	} else {
 		def.Head().StorageInfo = terms
 	}
@@ -139,7 +144,8 @@ func (d Domain) check(stmts []ast.Statement) (*model.Candidate, fault.Diagnostic
 		model.CompileProtobuf(d.compileProtobuf),
 		model.ValidateHashMaps(d.validateHashMap), model.HostFunctions(d.Functions), model.StoreSpelling(!d.Running),
 		model.Started(d.Stored.Starts(), d.Running), model.FailedStarts(d.Stored.FailedStarts),
-		model.CompareModules(d.sameModule), model.CompileSQL(sql.Compiler()))
+		model.CompareModules(d.sameModule), model.CompileSQL(sql.Compiler()),
+		model.DescribeSources(d.Sources), model.ActingUser(d.User))
 }
 
 // expand returns a copy of stmts in which the definitions have their defaults.

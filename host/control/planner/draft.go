@@ -156,6 +156,8 @@ func (t *Draft) options() []model.Option {
 		model.CompileProtobuf(func(c *ast.ProtobufCodec) ([]byte, error) { return t.at.compileProtobuf(c) }),
 		model.ValidateHashMaps(func(m *model.HashMap) error { return t.at.validateHashMap(m) }),
 		model.HostFunctions(t.at.Functions),
+		model.DescribeSources(t.at.Sources),
+		model.ActingUser(t.at.User),
 	}
 }
 

@@ -32,7 +32,7 @@ type storedProtobuf struct {
 
 // storedDescriptor returns what is stored beside the text of a definition, as JSON, or "".
 func storedDescriptor(def ast.Definition) string {
-	if head := def.Head(); head.Generated != nil || head.Compiled != nil {
+	if head := def.Head(); head.Generated != nil || head.Compiled != nil || head.MemberOf != "" || head.Mirror != nil {
 		return sqlDescriptor(head)
 	}
 	if client, ok := def.(*ast.CreateClient); ok {

@@ -29,6 +29,8 @@ type Script struct {
 	Protobuf func(directory string, c *ast.ProtobufCodec) ([]byte, error)
 	// HashMap validates the file of a hash map in the directory of an upload. It may be nil.
 	HashMap func(directory string, m *model.HashMap) error
+	// Sources resolves LIKE SOURCE and mirrors. If it is nil, their readers are not validated.
+	Sources model.SourceDescriber
 	// Known returns a domain as a server has it. It is nil offline.
 	Known func(ident.Domain) (Domain, bool)
 	// Selected is the current domain. It may be set before the first statement.
@@ -235,6 +237,7 @@ func (t *Script) plan(name ident.Domain) {
 	if !d.known {
 		d.Connectors = func() Connectors { return t.Connectors }
 		d.Protobuf, d.HashMaps = t.compiler(d), t.hashMapValidator(d)
+		d.Sources = t.Sources
 	}
 	steps, bad := d.Batch(stmts)
 	if d.abandoned = len(bad) > 0; d.abandoned {

@@ -15,13 +15,17 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// storedSQL is the descriptor of a table, a view or a generated definition.
+// storedSQL is the descriptor of a table, a view, a mirror, or a definition that one of them owns.
 type storedSQL struct {
 	SQL struct {
-		Generated *ast.Generated `json:"generated,omitempty"`
-		Compiled  *ast.Compiled  `json:"compiled,omitempty"`
+		Generated *ast.Generated          `json:"generated,omitempty"`
+		Compiled  *ast.Compiled           `json:"compiled,omitempty"`
+		MemberOf  ident.Name              `json:"member_of,omitempty"`
+		Inferred  *descriptor.SourceTable `json:"inferred,omitempty"`
+		Mirror    *ast.MirrorState        `json:"mirror,omitempty"`
 	} `json:"sql"`
 	// Info is ast.Create.StorageInfo.
 	Info json.RawMessage `json:"info,omitempty"`
@@ -33,6 +37,7 @@ const sqlPrefix = `{"sql":`
 func sqlDescriptor(head *ast.Create) string {
 	stored := storedSQL{Info: json.RawMessage(head.StorageInfo)}
 	stored.SQL.Generated, stored.SQL.Compiled = head.Generated, head.Compiled
+	stored.SQL.MemberOf, stored.SQL.Inferred, stored.SQL.Mirror = head.MemberOf, head.Inferred, head.Mirror
 	text, _ := json.Marshal(stored) // Info is valid JSON
 	return string(text)
 }
@@ -41,7 +46,23 @@ func restoreSQL(head *ast.Create, descriptor string) error {
 	var stored storedSQL
 	err := json.Unmarshal([]byte(descriptor), &stored)
 	head.Generated, head.Compiled, head.StorageInfo = stored.SQL.Generated, stored.SQL.Compiled, string(stored.Info)
+	head.MemberOf, head.Inferred, head.Mirror = stored.SQL.MemberOf, stored.SQL.Inferred, stored.SQL.Mirror
 	return err
+}
+
+// restoreSQLDefinition is restoreSQL, and also gives a table its inferred columns.
+func restoreSQLDefinition(def ast.Definition, stored string) error {
+	err := restoreSQL(def.Head(), stored)
+	table, ok := def.(*ast.CreateTable)
+	if err != nil || !ok || table.Like == nil || table.Inferred == nil {
+		return err
+	}
+	merged, errs := model.WithInferred(table, table.Inferred)
+	if errs != nil {
+		return errs
+	}
+	*table = *merged
+	return nil
 }
 
 // StoredOwner returns the table or view that owns a committed definition, or the zero value. private

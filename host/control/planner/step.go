@@ -224,6 +224,8 @@ func (s Step) Targets(stmt ast.Statement) []ident.Ref {
 		return []ident.Ref{{Kind: one.Kind, Name: one.Name.Name}}
 	case *ast.ResetState:
 		return []ident.Ref{one.Target()}
+	case *ast.RefreshMirror:
+		return []ident.Ref{{Kind: ident.KindMirror, Name: one.Name.Name}}
 	case *ast.ResetIngestor:
 		return []ident.Ref{{Kind: ident.KindIngestor, Name: one.Name.Name}}
 	case *ast.Rebind:

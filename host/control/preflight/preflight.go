@@ -54,6 +54,8 @@ type Validator struct {
 	ModuleChecksum planner.ModuleChecksum
 	// Functions runs WASM functions.
 	Functions model.FunctionHosts
+	// Sources describes the sources of mirrors and of tables with LIKE SOURCE.
+	Sources model.SourceDescriber
 	// Feeds is nil to use the local file system.
 	Feeds FeedsFunc
 	// FileRoot is the base of relative client roots on this node.
@@ -87,9 +89,17 @@ func (v *Validator) Read(d *registry.Domain) (planner.Domain, fault.Diagnostics)
 	return now, bad
 }
 
+// ReadAs is Read for planning the statements of a user. That connects to their sources, so the caller must
+// have checked the user's privileges.
+func (v *Validator) ReadAs(d *registry.Domain, user ident.Name) (planner.Domain, fault.Diagnostics) {
+	at, bad := v.Read(d)
+	at.Sources, at.User = v.Sources, user
+	return at, bad
+}
+
 // Change plans and checks one statement outside a transaction.
-func (v *Validator) Change(d *registry.Domain, stmt ast.Statement) (planner.Step, fault.Diagnostics) {
-	at, unreadable := v.Read(d)
+func (v *Validator) Change(d *registry.Domain, user ident.Name, stmt ast.Statement) (planner.Step, fault.Diagnostics) {
+	at, unreadable := v.ReadAs(d, user)
 	if len(unreadable) > 0 {
 		return planner.Step{}, unreadable
 	}
@@ -124,7 +134,7 @@ func (v *Validator) Commit(d *registry.Domain, t *registry.Transaction) ([]plann
 func (v *Validator) transaction(
 	d *registry.Domain, t *registry.Transaction,
 ) (planner.Domain, []ast.Statement, fault.Diagnostics) {
-	at, unreadable := v.Read(d)
+	at, unreadable := v.ReadAs(d, t.Owner)
 	id := t.ID
 	at.MemoryRoom = func() int64 { return v.memoryRoom(id) }
 	stmts, bad := planner.Operations(t)
@@ -196,10 +206,10 @@ func (v *Validator) Preview(
 // rejected is why the statement would fail, and incomplete is what later statements of t would have
 // to fix.
 func (v *Validator) Explain(
-	d *registry.Domain, t *registry.Transaction, stmt ast.Statement,
+	d *registry.Domain, t *registry.Transaction, user ident.Name, stmt ast.Statement,
 ) (s planner.Step, incomplete planner.Findings, rejected fault.Diagnostics) {
 	if t == nil {
-		s, rejected = v.Change(d, stmt)
+		s, rejected = v.Change(d, user, stmt)
 		return s, nil, rejected
 	}
 	if _, _, rejected = v.Queue(d, t, []ast.Statement{stmt}); len(rejected) > 0 {

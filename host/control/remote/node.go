@@ -72,6 +72,9 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	n.ctx, n.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	own := cfg.Control
 	own.Others = n
+	if own.Sources != nil {
+		own.Sources = n.sources
+	}
 	if own.Connectors != nil {
 		own.Connectors = n.connectors
 	}
@@ -85,7 +88,7 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	for _, q := range []interface{ serveOn(*Node) }{
 		executeRPC, boundRPC, installedRPC, readyRPC, inspectRPC, checkRPC, connectorsRPC, feedsRPC, moduleRPC,
-		engageRPC, persistRPC, releaseRPC, wantedRPC, stopErrorRPC, activatedRPC,
+		engageRPC, persistRPC, releaseRPC, wantedRPC, stopErrorRPC, activatedRPC, sourcesRPC,
 	} {
 		q.serveOn(n)
 	}

@@ -4,6 +4,7 @@ package remote
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
@@ -12,8 +13,10 @@ import (
 	"github.com/nervix-go/nervix/host/control/preflight"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // Checks of files, connectors and modules run on the domain's owner. If it is unreachable they run
@@ -24,8 +27,9 @@ var (
 		func(n *Node, _ context.Context, d ident.Domain) (planner.Connectors, error) {
 			return n.cfg.Control.Connectors(d), nil
 		}}
-	feedsRPC  = rpc[feedsRequest, [][]int]{"feeds", (*Node).feeds}
-	moduleRPC = rpc[moduleRequest, nothing]{"module", func(n *Node, ctx context.Context, m moduleRequest) (nothing, error) {
+	sourcesRPC = rpc[model.SourceQuery, sourcesReply]{"sources", (*Node).describeSource}
+	feedsRPC   = rpc[feedsRequest, [][]int]{"feeds", (*Node).feeds}
+	moduleRPC  = rpc[moduleRequest, nothing]{"module", func(n *Node, ctx context.Context, m moduleRequest) (nothing, error) {
 		if err := n.control.Agent.Applied(ctx, m.Revision); err != nil {
 			return nothing{}, err
 		}
@@ -64,6 +68,32 @@ func (n *Node) connectors(domain ident.Domain) planner.Connectors {
 		}
 	}
 	return all
+}
+
+// sourcesReply has the error of the source as text, to tell it from that of the call.
+type sourcesReply struct {
+	Catalog descriptor.Catalog
+	Error   string
+}
+
+// sources describes a source from the domain's owner, which has the secrets and the network to read it.
+func (n *Node) sources(ctx context.Context, q model.SourceQuery) (descriptor.Catalog, error) {
+	reply, err := sourcesRPC.callOwner(ctx, n, q.Domain, always(q))
+	if err != nil {
+		return n.cfg.Control.Sources(ctx, q)
+	}
+	if reply.Error != "" {
+		return descriptor.Catalog{}, errors.New(reply.Error)
+	}
+	return reply.Catalog, nil
+}
+
+func (n *Node) describeSource(ctx context.Context, q model.SourceQuery) (sourcesReply, error) {
+	found, err := n.cfg.Control.Sources(ctx, q)
+	if err != nil {
+		return sourcesReply{Error: err.Error()}, nil
+	}
+	return sourcesReply{Catalog: found}, nil
 }
 
 type feedsRequest struct {

@@ -21,6 +21,9 @@ func captureLines(status *descriptor.CaptureStatus) (lines section) {
 	if status.RetainedBytes >= 0 {
 		lines = append(lines, pair{"retained log bytes", uint64(status.RetainedBytes)})
 	}
+	if status.CatalogHash != "" { // the leader watches it for mirrors
+		lines = append(lines, pair{"catalog hash", status.CatalogHash})
+	}
 	if len(status.Snapshots) == 0 {
 		return lines
 	}

@@ -81,6 +81,9 @@ func (i *Inspector) Inspect(
 		if def := graph.Catalog().Find(ident.Ref{Kind: stmt.Kind, Name: stmt.Name.Name}); def != nil && ast.IsSQL(stmt.Kind) {
 			return i.describeSQL(ctx, d, graph, def, stmt.Format)
 		}
+		if mirror, ok := graph.Catalog().Find(ident.Ref{Kind: stmt.Kind, Name: stmt.Name.Name}).(*ast.CreateMirror); ok {
+			return i.describeMirror(ctx, d, graph, mirror, stmt.Format)
+		}
 		if stmt.Kind == ident.KindHashMap {
 			return i.describeHashMap(d, graph, stmt)
 		}

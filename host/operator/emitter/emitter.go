@@ -85,6 +85,7 @@ type Emitter struct {
 	lingering lanes.Timer // follows deadline under FLUSH IMMEDIATE
 	sink      sinkState
 	commit    commitState
+	target    targetState
 	clients   *clients       // nil unless the emitter is TO CLIENT; the pointer never changes
 	once      *onceDriver    // nil without Config.Once; the pointer never changes
 	pending   *pendingDriver // likewise for Config.Pending
@@ -173,7 +174,7 @@ func (e *Emitter) sinkPlan() connector.SinkPlan {
 	plan := connector.SinkPlan{
 		Emitter: e.plan.Ref, Kind: s.Kind, Client: e.plan.Client.Config, Options: s.Options, Lease: e.config.Lease,
 		ID:     e.config.ID,
-		Target: s.Target,
+		Target: s.Target, Written: e.target.written.Load,
 		Format: s.Format, Values: s.Values, Headers: s.Headers, Mode: s.Mode, Window: s.Window, AckTimeout: s.AckTimeout,
 	}
 	if c := e.plan.Client; c.PoolMax > 0 {
@@ -281,6 +282,7 @@ func (e *Emitter) close(ctx context.Context, reason error) error {
 		l.Disarm(&e.lingering)
 		l.Disarm(&e.sink.retry)
 		e.commit.stopTimers(l)
+		e.target.close()
 		unanswered, failure := e.held.unanswered(), cmp.Or(reason, errEnded)
 		staged := e.commit.staged.end(failure)
 		e.held.end(failure)

@@ -39,6 +39,9 @@ func (e *Emitter) applyAnswers(l *lanes.Lane, answers []connector.SinkAnswer) {
 		if a.Rejected == "" || !deferred && (retry == nil || !retry.has(a.FirstID)) {
 			counted = append(counted, a)
 		}
+		if a.Rejected == "" {
+			e.noteWritten(l, a)
+		}
 		e.apply(l, a)
 	}
 	e.markNulled(l, nulled, firstCause)

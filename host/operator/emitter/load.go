@@ -11,13 +11,16 @@ import (
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
-// loadState restores the state of MODE EXACTLY ONCE and the pending changes, unless an earlier call
-// has. It must not be called on a lane.
+// loadState restores the state of MODE EXACTLY ONCE, of CREATE IF MISSING and of pending changes, unless an
+// earlier call has. It must not be called on a lane.
 func (e *Emitter) loadState(ctx context.Context) error {
-	// Each driver needs a log. Both are loaded together, so count is 0 or the number of drivers.
+	// Each driver needs a log. All are loaded together, so count is 0 or the number of drivers.
 	count := 0
 	e.Node().Home().Call(func(*lanes.Lane) {
 		if e.once != nil && e.once.machine == nil {
+			count++
+		}
+		if e.plan.Sink.Target != nil && e.target.log == nil {
 			count++
 		}
 		if e.pending != nil && e.pending.tables == nil {
@@ -31,10 +34,16 @@ func (e *Emitter) loadState(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	onceLog, pendingLog := logs[0], logs[count-1] // the same log if there is only one driver
+	var targetLog keyed.Log
+	if e.plan.Sink.Target != nil {
+		count--
+		targetLog = logs[count]
+		err = e.target.load(targetLog, e.plan.Sink.TargetID)
+	}
+	onceLog, pendingLog := logs[0], logs[max(count-1, 0)] // the same log if there is only one driver
 	var machine *exactlyonce.Machine
 	var tables *keyed.Tables
-	if e.once != nil {
+	if e.once != nil && err == nil {
 		machine, err = exactlyonce.Load(onceLog, e.once.machineConfig())
 	}
 	if e.pending != nil && err == nil {
@@ -47,6 +56,7 @@ func (e *Emitter) loadState(ctx context.Context) error {
 		return e.unreadableState(err)
 	}
 	e.Node().Home().Call(func(l *lanes.Lane) {
+		e.target.log = targetLog
 		if e.once != nil {
 			e.once.machine, e.once.log = machine, onceLog
 			e.once.inherited = !machine.CanAdmit()

@@ -3,7 +3,6 @@
 package ingestor
 
 import (
-	"bytes"
 	"fmt"
 	"strconv"
 	"strings"
@@ -18,9 +17,7 @@ import (
 // The SQL tables of one replication slot share an ingestor, which is named after the first. Each has
 // one route, in the order of bundled.TablesOption, and failures are reported under that table's name.
 
-func (i *instance) sharedByTables() bool {
-	return len(i.plan.Routes) > 1 && i.plan.Source.Options[bundled.TablesOption] != ""
-}
+func (i *instance) sharedByTables() bool { return i.plan.Tables != nil }
 
 // routeOwner returns the object that the failures of a route name.
 func (i *instance) routeOwner(route int) ident.Ref {
@@ -42,7 +39,7 @@ func (g *group) reportToTables(l *lanes.Lane, failures []runtime.Failure, src ru
 		if number >= 1 && number <= len(g.i.routes) {
 			only = g.i.routes[number-1]
 			table := string(only.faults.Node.Name)
-			columnPrefix := fmt.Sprintf("t%d_%.40s_", number, table) // in the ingestor's schema
+			columnPrefix := fmt.Sprintf("t%d_%.40s_", number, table) // in a plan of release 0.4
 			f.Reason = "table " + table + ": " + strings.Replace(f.Reason, columnPrefix, "", 1)
 		}
 		g.report(l, []runtime.Failure{f}, src, only, nil)
@@ -57,7 +54,7 @@ func failedTable(f *runtime.Failure) (number int) {
 		f.Reason = reason
 		number, _ = strconv.Atoi(suffix)
 	} else {
-		_, _ = fmt.Fscanf(bytes.NewReader(f.Payload), `{"`+bundled.ChangeTable+`":%d`, &number)
+		number = tableNumber(f.Payload)
 	}
 	return number
 }

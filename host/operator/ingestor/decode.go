@@ -45,6 +45,9 @@ func (g *group) payloads() *array.Binary {
 // group holds. It returns the number of rows that the filter dropped.
 func (g *group) decode(l *lanes.Lane) (filtered int, err error) {
 	g.locator = locator{}
+	if g.i.sharedByTables() {
+		return 0, g.decodeTables(l)
+	}
 	in := decodeInput{payloads: g.payloads(), rows: g.good}
 	for from, end := g.first, g.first+len(g.tokens); from < end; {
 		round := in.rows[:min(len(in.rows), groupRows)]

@@ -36,7 +36,7 @@ type decoderPool struct {
 // newDecoderPool returns nil if decoding ahead would not help, or if it depends on time.
 func (i *instance) newDecoderPool() *decoderPool {
 	c, count := i.plan.Codec, i.config.Lanes.Len()
-	if _, paced := i.group.decoder.(codec.Paced); paced || c.Volatile || c.Columnar || count == 1 {
+	if _, paced := i.group.decoder.(codec.Paced); paced || c.Volatile || c.Columnar || count == 1 || i.sharedByTables() {
 		return nil
 	}
 	return &decoderPool{

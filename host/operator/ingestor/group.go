@@ -33,6 +33,7 @@ type group struct {
 	relaxed map[string]codec.Decoder
 	// compoundRowBytes is the least memory of a row if a payload can hold several, and otherwise 0.
 	compoundRowBytes int
+	tables           tableSplit
 
 	batch arrow.RecordBatch
 	ahead *decodeJob // of batch, during decode; it may be nil
@@ -79,7 +80,8 @@ func (g *group) newDecoder() {
 	g.relaxed = nil
 	g.decoder, g.compoundRowBytes = codec.Configure(g.i.plan.Codec.NewDecoder(), g.i.plan.Decoding), 0
 	g.i.decoders = g.i.newDecoderPool()
-	if framingOf(g.decoder).IsJSON() {
+	g.tables = tableSplit{shares: make([]tableShare, len(g.i.plan.Tables))}
+	if framingOf(g.decoder).IsJSON() && !g.i.sharedByTables() {
 		g.compoundRowBytes = g.i.leastRowBytes()
 	}
 }
@@ -310,19 +312,24 @@ func (g *group) messages(l *lanes.Lane, d codec.Decoded) (filtered int) {
 		// Rows are numbered before admit drops any, because what it drops depends on the clock.
 		work.stamps = g.stamp(&work, d.Indexes)
 	}
-	filtered = g.admit(l, &work)
+	return g.dispatch(l, &work, g.i.routes)
+}
+
+// dispatch admits and filters a numbered message, and sends it along some routes. Its result is that of messages.
+func (g *group) dispatch(l *lanes.Lane, work *message, routes []*route) (filtered int) {
+	filtered = g.admit(l, work)
 	if g.again > 0 {
-		g.dropRepeats(&work)
+		g.dropRepeats(work)
 	}
 	if work.record.NumRows() == 0 {
 		return filtered
 	}
-	g.beginTiming(&work)
-	filtered += g.filter(l, &work)
+	g.beginTiming(work)
+	filtered += g.filter(l, work)
 	if work.record.NumRows() > 0 {
 		w := g.i.config.Benches.At(l)
-		for _, r := range g.i.routes {
-			g.route(l, w, r, &work)
+		for _, r := range routes {
+			g.route(l, w, r, work)
 			w.End()
 		}
 	}

@@ -176,7 +176,7 @@ func (g *group) markNulled(nulled []codec.Reject) {
 	for _, r := range nulled {
 		table := 0
 		if g.i.sharedByTables() {
-			table = g.i.tableNumbered(failedTable(&runtime.Failure{Payload: g.payloads().Value(int(r.Row))}))
+			table = g.i.tableNumbered(tableNumber(g.payloads().Value(int(r.Row))))
 		}
 		byTable[table] = append(byTable[table], r)
 	}

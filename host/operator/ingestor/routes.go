@@ -29,6 +29,9 @@ func (i *instance) openRoutes() {
 			Warnings: i.warnings, NoAck: !i.plan.Mode.Ack,
 			Input: i.plan.Codec.Schema, Metadata: i.plan.Source.Metadata, Output: p.Relay.Schema,
 		}
+		if i.sharedByTables() {
+			r.faults.Input = i.plan.Tables[n].Schema
+		}
 		if p.Policy.Relay != nil {
 			r.errors = i.sharedRoute(p.Policy.Relay, i.config.Targets[n].Error, p.Flush)
 			r.faults.Outlet = runtime.NewOutlet(r.errors, i.lane, i, &i.alive)

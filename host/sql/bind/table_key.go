@@ -29,7 +29,7 @@ func (b *Binder) checkKeyedClauses(t *ast.CreateTable) {
 			"NO_ACK is not supported on a table with a key, which must not lose a change", "remove MODE")
 	case t.Captured() && t.Source.Options.Find(bundled.TableOption) == nil:
 		b.FailAt(t.Source.Span, fault.SQLName, "the table does not name its source table",
-			"add SNAPSHOT TABLE 'schema.table' after the publication")
+			"end the source with SNAPSHOT TABLE 'schema.table'")
 	}
 }
 

@@ -31,7 +31,7 @@ func Table(ctx *plan.Context, env sqlapi.Environment, t *plan.Table) *sqlapi.Pla
 func (g *generator) ingest(name ident.Name, t *plan.Table) {
 	g.schema(name, t.Fields, false)
 	g.relay(name, name, "").Parallelism = t.Definition.Parallelism
-	columns := decodedColumns(t, "")
+	columns := decodedColumns(t)
 	var set []ast.Assignment
 	for _, f := range t.Fields {
 		set = append(set, assign(f.Name, g.translateOver(f.Value, columns)))
@@ -46,13 +46,12 @@ func (g *generator) ingest(name ident.Name, t *plan.Table) {
 	}
 }
 
-// decodedColumns returns the expressions by which an ingestor reads the columns that the values of a table
-// use. prefix precedes the names of the decoded fields.
-func decodedColumns(t *plan.Table, prefix ident.Name) map[*plan.Column]ast.Expr {
+// decodedColumns returns the expressions by which an ingestor reads the columns that the values of a table use.
+func decodedColumns(t *plan.Table) map[*plan.Column]ast.Expr {
 	columns := map[*plan.Column]ast.Expr{}
 	maps.Copy(columns, t.Metadata)
 	for _, f := range t.Decoded {
-		columns[f.Value.Column] = path(ast.ScopeInput, prefix+f.Name)
+		columns[f.Value.Column] = path(ast.ScopeInput, f.Name)
 	}
 	return columns
 }
@@ -74,6 +73,9 @@ func (g *generator) tableIngestor(name ident.Name, t *plan.Table, to ast.Route) 
 	}
 	if raw != nil {
 		def.Generated = &ast.Generated{JSONFields: raw}
+	}
+	if source := t.Definition.Inferred; source != nil && decode.Format == ast.InlineProtobuf {
+		def.Generated = &ast.Generated{Layout: source.Layout, Message: source.Message}
 	}
 	return def
 }

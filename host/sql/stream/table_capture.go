@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
@@ -19,7 +18,8 @@ import (
 // Capture generates the ingestor that the tables of one replication slot share, and its schema. Both are
 // named after the first table. The definition of each table must have its ast.Compiled.
 //
-// The schema has the columns of all tables. A change sets only those of its own, and takes that one's route.
+// The schema has the columns of a single table. With several, it has only the fields of a change, and each route
+// reads the columns that the option bundled.TablesOption lists for its table; see model.TableCodec.
 func Capture(ctx *plan.Context, env sqlapi.Environment, tables []*plan.Table) []ast.Definition {
 	g := newGenerator(ctx, env, tables[0].Definition.DefName())
 	decoded := append(slices.Clone(changeFields), plan.Field{Name: bundled.ChangeTable, Type: plan.TypeOf(types.I64)})
@@ -27,18 +27,16 @@ func Capture(ctx *plan.Context, env sqlapi.Environment, tables []*plan.Table) []
 	var routes []ast.Route
 	for i, t := range tables {
 		name := t.Definition.DefName()
-		var prefix ident.Name
-		if len(tables) > 1 {
-			prefix = ident.Name(fmt.Sprintf("t%d_%.40s_", i+1, plan.FieldName(string(name))))
-		}
 		for _, f := range t.Decoded {
-			decoded = append(decoded, plan.Field{Name: prefix + f.Name, Type: f.Type.OrNull()})
+			if len(tables) == 1 {
+				decoded = append(decoded, plan.Field{Name: f.Name, Type: f.Type.OrNull()})
+			}
 		}
-		captured = append(captured, capturedTable(t, prefix))
+		captured = append(captured, capturedTable(t))
 
 		// The tables are numbered from 1, and a change with the number 0 is for all of them.
 		isOwn := g.compareInput(bundled.ChangeTable, ast.OpEq, i+1)
-		set := g.changeAssignments(t, prefix, and(isOwn, g.writesRow()))
+		set := g.changeAssignments(t, and(isOwn, g.writesRow()))
 		for _, f := range changeFields {
 			set = append(set, copyInput(f.Name))
 		}
@@ -59,7 +57,7 @@ func Capture(ctx *plan.Context, env sqlapi.Environment, tables []*plan.Table) []
 }
 
 // capturedTable describes a table to the connector.
-func capturedTable(t *plan.Table, prefix ident.Name) bundled.CapturedTable {
+func capturedTable(t *plan.Table) bundled.CapturedTable {
 	def := t.Definition
 	options := def.Source.Options.Texts()
 	captured := bundled.CapturedTable{
@@ -74,7 +72,7 @@ func capturedTable(t *plan.Table, prefix ident.Name) bundled.CapturedTable {
 		isKey := slices.Contains(t.Key, i)
 		captured.Columns = append(captured.Columns, bundled.CapturedColumn{
 			Name: column.Name.Text, Field: string(t.Fields[i].Name),
-			Member: string(prefix + t.Decoded[len(captured.Columns)].Name),
+			Member: string(t.Decoded[len(captured.Columns)].Name),
 			Form:   valueForm(column.Type), List: column.Type.IsList(), Scale: scaleOf(column.Type),
 			Key: isKey, Required: !t.Fields[i].Type.Optional, DateKey: isKey && column.Date,
 			AllYears: t.Fields[i].Type.Scalar == types.Date,

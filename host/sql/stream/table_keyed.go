@@ -54,10 +54,10 @@ func (g *generator) ingestChanges(t *plan.Table) {
 	var set []ast.Assignment
 	op := g.constant(plan.Integer(bundled.OpUpsert))
 	if sqlapi.DecodesChanges(t.Definition) {
-		set = append(g.changeAssignments(t, "", g.writesRow()), copyInput(bundled.ChangeOmitted))
+		set = append(g.changeAssignments(t, g.writesRow()), copyInput(bundled.ChangeOmitted))
 		op = path(ast.ScopeInput, bundled.ChangeOp)
 	} else {
-		set = g.changeAssignments(t, "", nil)
+		set = g.changeAssignments(t, nil)
 	}
 	source := t.Definition.Source
 	upserts := source.Form.HasSourceOption(bundled.UpsertsOption)
@@ -77,10 +77,10 @@ func (g *generator) ingestChanges(t *plan.Table) {
 	def.Timestamp = &ast.Timestamp{}
 }
 
-// changeAssignments returns the assignments of the columns. prefix is as in decodedColumns. hasRow, unless
-// nil, is the condition under which computed columns have their operands.
-func (g *generator) changeAssignments(t *plan.Table, prefix ident.Name, hasRow ast.Expr) (set []ast.Assignment) {
-	columns := decodedColumns(t, prefix)
+// changeAssignments returns the assignments of the columns. hasRow, unless nil, is the condition under which
+// computed columns have their operands.
+func (g *generator) changeAssignments(t *plan.Table, hasRow ast.Expr) (set []ast.Assignment) {
+	columns := decodedColumns(t)
 	for i, f := range t.Fields {
 		value := g.translateOver(f.Value, columns)
 		if t.Definition.Columns[i].Computed != nil && hasRow != nil {

@@ -1,0 +1,242 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package control
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"time"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/control/planner"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+)
+
+const (
+	// describeTimeout bounds the wait for the catalog of a source.
+	describeTimeout = 30 * time.Second
+	// hashInterval is how often the Leader looks at the catalog hash that the ingestor of a mirror reports.
+	hashInterval = time.Second
+	// catalogInterval is how often it reads the catalog itself while there is no hash, as without any table.
+	catalogInterval = 5 * time.Second
+	// maxRefreshBackoff bounds the delay after a failed refresh, which may have paused the source in vain.
+	maxRefreshBackoff = 2 * time.Minute
+)
+
+// describeSource is a model.SourceDescriber.
+func (c *core) describeSource(q model.SourceQuery) (descriptor.Catalog, error) {
+	if c.cfg.Sources == nil {
+		return descriptor.Catalog{}, errors.New("a simulation connects to no source")
+	}
+	ctx, cancel := osclock.WithTimeout(c.ctx, describeTimeout)
+	defer cancel()
+	return c.cfg.Sources(ctx, q)
+}
+
+// mirrorWarnings returns the warnings of a transaction about mirrors. Each line starts with "\n".
+func mirrorWarnings(steps []planner.Step) (text string) {
+	for _, s := range steps {
+		for _, warning := range s.Change.MirrorWarnings {
+			text += "\nwarning: " + warning
+		}
+	}
+	return text
+}
+
+// runningMirrors returns the set of the mirrors of running domains.
+func runningMirrors(s *registry.State) map[ident.Ref]bool {
+	mirrors := map[ident.Ref]bool{}
+	for name, d := range s.Domains {
+		for key := range d.OfKind(ident.KindMirror) {
+			if d.Status == registry.Running {
+				mirrors[key.In(name)] = true
+			}
+		}
+	}
+	return mirrors
+}
+
+// watchMirrors runs followSource for each running mirror until shutdown. Each has a goroutine, so that a source
+// that does not respond delays no other.
+func (ld *Leader) watchMirrors() {
+	stops := map[ident.Ref]context.CancelFunc{}
+	var watched map[ident.Ref]bool
+	differs := func(s *registry.State) bool { return !maps.Equal(runningMirrors(s), watched) }
+	for ld.states.wait(ld.ctx, differs) == nil {
+		watched = runningMirrors(ld.states.get())
+		for ref, stop := range stops {
+			if !watched[ref] {
+				stop()
+				delete(stops, ref)
+			}
+		}
+		for ref := range watched {
+			if stops[ref] == nil {
+				ctx, stop := context.WithCancel(ld.ctx)
+				stops[ref] = stop
+				ld.spawn(func() { ld.followSource(ctx, ref) })
+			}
+		}
+	}
+}
+
+// refreshInputs is all that the outcome of an automatic refresh depends on.
+type refreshInputs struct {
+	catalogHash string
+	definitions ident.Revision
+	creator     ident.Name
+	// denial says why the creator may not change the domain, or is empty.
+	denial string
+}
+
+// followSource refreshes a mirror whenever its refreshInputs change, until ctx ends. They are read before the
+// catalog, so a change during a refresh causes another.
+func (ld *Leader) followSource(ctx context.Context, mirror ident.Ref) {
+	var refreshed refreshInputs
+	var logged string
+	backoff := osclock.Backoff{Min: hashInterval, Max: maxRefreshBackoff}
+	for delay := hashInterval; osclock.Wait(ctx, delay) == nil; {
+		delay = hashInterval
+		inputs, ok := ld.refreshInputs(ctx, mirror)
+		if !ok || inputs == refreshed && inputs.catalogHash != "" || ld.cfg.CheckUpgraded(ctx) != nil {
+			continue
+		}
+		done, errs := ld.refreshMirror(mirror, inputs)
+		switch {
+		case len(errs) > 0 && errs[0].Code == fault.SQLSource: // nothing was paused
+			delay = catalogInterval
+		case len(errs) > 0:
+			delay = backoff.Next()
+		case done:
+			if inputs == refreshed {
+				delay = catalogInterval
+			}
+			refreshed, logged, backoff.Delay = inputs, "", 0
+		}
+		if len(errs) > 0 && errs[0].Message != logged && ctx.Err() == nil {
+			logged = errs[0].Message
+			ld.cfg.Logger.Warn("the mirror cannot be refreshed; retrying", "domain", mirror.Domain, "mirror", mirror.Name,
+				"error", logged)
+		}
+	}
+}
+
+// refreshInputs returns false if the mirror is gone.
+func (ld *Leader) refreshInputs(ctx context.Context, mirror ident.Ref) (inputs refreshInputs, ok bool) {
+	s := ld.State()
+	d := s.Domains[mirror.Domain]
+	if d == nil {
+		return inputs, false
+	}
+	at, _ := ld.preflight.Read(d) // an unreadable domain has no mirror
+	def := at.Catalog.Find(mirror)
+	if def == nil || def.Head().Mirror == nil {
+		return inputs, false
+	}
+	inputs = refreshInputs{definitions: d.Model, creator: def.Head().Mirror.Creator}
+	inputs.denial = denial(s, inputs.creator, ast.TraitsOf(def).Right, d.Name)
+	if ingestor, ok := model.MirrorIngestor(at.Catalog, mirror.Name); ok {
+		inputs.catalogHash = ld.catalogHash(ctx, s, ingestor)
+	}
+	return inputs, true
+}
+
+// catalogHash asks the owner of an ingestor for the hash that its source has reported. It returns "" if that fails.
+func (ld *Leader) catalogHash(ctx context.Context, s *registry.State, ingestor ident.Ref) string {
+	ctx, cancel := osclock.WithTimeout(ctx, catalogInterval)
+	defer cancel()
+	stmt := &ast.Describe{Kind: ingestor.Kind, Name: ast.Ident{Name: ingestor.Name}, Format: ast.FormatJSON}
+	var seen Inspection
+	if ld.cfg.Others != nil {
+		seen, _ = ld.cfg.Others.Inspect(ctx, ingestor.Domain, print.Statement(stmt))
+	} else {
+		seen, _ = ld.cfg.Inspector.Inspect(ctx, s, ingestor.Domain, stmt)
+	}
+	var status struct {
+		CatalogHash string `json:"catalog_hash"`
+	}
+	_ = json.Unmarshal(seen.JSON, &status)
+	return status.CatalogHash
+}
+
+// refreshMirror applies the changes of the source as the mirror's creator. If that is denied or fails, it records
+// them as pending. done is false without errors if another change of the domain came between.
+func (ld *Leader) refreshMirror(mirror ident.Ref, inputs refreshInputs) (done bool, errs fault.Diagnostics) {
+	stmt := &ast.RefreshMirror{Name: ast.Ident{Name: mirror.Name}, Automatic: true}
+	h := call{reference: newReference(), user: inputs.creator, domain: mirror.Domain, stmt: stmt}
+	if inputs.denial != "" {
+		stmt.Obstacle = "the creator of the mirror may not change it: " + inputs.denial
+		return ld.planRefresh(h, ld.commitPending)
+	}
+	done, errs = ld.planRefresh(h, ld.commitRefresh)
+	if len(errs) > 0 && errs[0].Code != fault.SQLSource {
+		stmt.Obstacle = "the refresh has failed and is retried: " + errs[0].Message
+		_, _ = ld.planRefresh(h, ld.commitPending) // the caller logs the first error
+	}
+	return done, errs
+}
+
+// planRefresh plans without the domain's lock, because most refreshes change nothing. Otherwise it calls commit
+// under the lock.
+func (ld *Leader) planRefresh(
+	h call, commit func(call, *registry.Domain, planner.Step) (bool, fault.Diagnostics),
+) (done bool, errs fault.Diagnostics) {
+	d := ld.State().Domains[h.domain]
+	if d == nil {
+		return false, nil
+	}
+	plan, errs := ld.preflight.Change(d, h.user, h.stmt)
+	if len(errs) > 0 || isNoOp(plan) {
+		return len(errs) == 0, errs
+	}
+	if !ld.lockForRefresh(h.domain) {
+		return false, nil
+	}
+	defer ld.unlock(h.domain)
+	now := ld.State().Domains[h.domain]
+	if now == nil || now.Model != d.Model || now.Generation != d.Generation || now.Status != registry.Running {
+		return false, nil
+	}
+	return commit(h, now, plan)
+}
+
+// lockForRefresh is lock, but does not wait, and makes others wait.
+func (ld *Leader) lockForRefresh(d ident.Domain) bool {
+	ld.mu.Lock()
+	defer ld.mu.Unlock()
+	if ld.mu.busy[d] {
+		return false
+	}
+	ld.mu.busy[d] = true
+	ld.mu.refreshing[d] = make(chan struct{})
+	return true
+}
+
+func (ld *Leader) commitRefresh(h call, d *registry.Domain, plan planner.Step) (done bool, _ fault.Diagnostics) {
+	if _, denied := ld.denied(h); denied { // the privilege was revoked while the source was read
+		return false, nil
+	}
+	a, stale := ld.prepareAndMutate(h, d, plan)
+	ld.arrange(plan)
+	done = !stale && a.disposition() == Completed
+	if done {
+		ld.cfg.Logger.Info("the source of a mirror has changed", "domain", d.Name, "result", a.text)
+	}
+	return done, a.diagnostics
+}
+
+// commitPending stores a plan that changes no operator, and so needs neither a privilege nor a pause.
+func (ld *Leader) commitPending(_ call, d *registry.Domain, plan planner.Step) (done bool, _ fault.Diagnostics) {
+	ctx, cancel := ld.proposeContext()
+	defer cancel()
+	res, err := ld.propose(ctx, &registry.Command{Domain: d.Name, Body: plan.Mutation(d, GrammarVersion)})
+	return err == nil && res.Verdict != registry.Stale && !res.Outcome.Failed(), nil
+}

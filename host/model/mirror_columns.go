@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/plugins/descriptor"
+)
+
+// droppedID is the ID of an inferred column that its source no longer has. It is stored.
+const droppedID = "dropped"
+
+// evolve returns what a mirrored table has inferred after its source has changed from old to now. It keeps the
+// order of the columns, including the dropped ones, and appends the new ones. If the stored rows cannot follow,
+// it returns now and says why.
+func evolve(old, now descriptor.SourceTable) (next descriptor.SourceTable, conflict string) {
+	if !slices.Equal(old.Key, now.Key) {
+		return now, fmt.Sprintf("its key changes from (%s) to (%s)", strings.Join(old.Key, ", "), strings.Join(now.Key, ", "))
+	}
+	current := map[string]descriptor.SourceColumn{}
+	for _, column := range now.Columns {
+		current[column.Name] = column
+	}
+	known := map[string]bool{}
+	for _, column := range old.Columns {
+		known[column.Name] = true
+	}
+	added := slices.DeleteFunc(slices.Clone(now.Columns), func(c descriptor.SourceColumn) bool { return known[c.Name] })
+
+	next = now
+	next.Columns = nil
+	for _, was := range old.Columns {
+		is, exists := current[was.Name]
+		if exists && is.Type != was.Type {
+			return now, fmt.Sprintf("the type of its column %s changes from %s to %s", was.Name, was.Type, is.Type)
+		}
+		if !exists {
+			at := slices.IndexFunc(added, func(c descriptor.SourceColumn) bool { return isRenamed(was, c) })
+			if at >= 0 {
+				return now, fmt.Sprintf("its column %s is renamed to %s", was.Name, added[at].Name)
+			}
+			is = was
+			is.ID = droppedID
+		}
+		next.Columns = append(next.Columns, is)
+	}
+	next.Columns = append(next.Columns, added...)
+	return next, ""
+}
+
+// isRenamed reports whether a new column takes the place of one that has disappeared. A source without IDs
+// cannot tell, so a column of the same type that appears at the same time counts. Sources and targets may ignore
+// case, so such a name is never a further column.
+func isRenamed(gone, added descriptor.SourceColumn) bool {
+	return gone.ID == added.ID && (gone.ID != "" || gone.SourceType == added.SourceType) ||
+		strings.EqualFold(gone.Name, added.Name)
+}

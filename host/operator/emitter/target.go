@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package emitter
+
+import (
+	"sort"
+	"sync/atomic"
+
+	"github.com/nervix-go/nervix/host/flow/lanes"
+	"github.com/nervix-go/nervix/host/kernel/loss"
+	"github.com/nervix-go/nervix/host/operator/connector"
+	"github.com/nervix-go/nervix/host/storage/keyed"
+)
+
+// writtenKey is the entry with the model.Sink.TargetID under which the emitter has last written a row. Its key
+// group is used by nothing else.
+var writtenKey = keyed.EntryKey(keyed.Shared(pendingGroup+1), 0, nil)
+
+// targetState records whether an emitter with CREATE IF MISSING has written to its table. From then on its
+// sink must not create that table, which would hide that rows were lost.
+type targetState struct {
+	// log is nil until the state is loaded. Only the lane uses it.
+	log     keyed.Log
+	written atomic.Bool
+}
+
+// load reads the stored entry. It blocks on the disk.
+func (t *targetState) load(log keyed.Log, id string) error {
+	stored, _, err := log.Get(nil, writtenKey)
+	t.written.Store(string(stored) == id)
+	return err
+}
+
+func (t *targetState) close() {
+	if t.log != nil {
+		t.log.Close()
+	}
+}
+
+// noteWritten handles an answer for payloads that the sink has taken, before they are acknowledged.
+func (e *Emitter) noteWritten(l *lanes.Lane, a connector.SinkAnswer) {
+	if t := &e.target; t.log != nil && !e.closed && !t.written.Swap(true) {
+		// A store that fails stops the node.
+		t.log.Append(keyed.AppendEntry(nil, writtenKey, []byte(e.plan.Sink.TargetID)), func(error) {})
+	}
+	if a.Nulled == "" || e.config.Losses == nil {
+		return
+	}
+	// The first of the rows stays unacknowledged until the mark is durable.
+	release := lanes.Func(func(*lanes.Lane) {})
+	batches := e.held.batches
+	if after := sort.Search(len(batches), func(i int) bool { return batches[i].firstID > a.FirstID }); after > 0 {
+		held := batches[after-1].lineage
+		held.Share(1)
+		release = func(*lanes.Lane) { held.Settle() }
+	}
+	event := loss.Event{Kind: loss.NulledValue, Count: a.LastID - a.FirstID + 1, Cause: a.Nulled}
+	wait := e.config.Losses.Record(e.plan.Ref, loss.Update{Op: loss.Add, Event: event}, func() { l.Post(release) })
+	if !wait {
+		release(l)
+	}
+}

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/storage/datadir"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/supervise"
+)
+
+func (n *Node) describeSource(ctx context.Context, q model.SourceQuery) (descriptor.Catalog, error) {
+	return n.plugins.Describe(ctx, q.Kind, q.Client, q.Options, q.Format)
+}
+
+// DescribeSource answers a query as a node with these options would, without opening one. The connector runs only
+// during the call. o.Data may be empty.
+func DescribeSource(ctx context.Context, o Options, q model.SourceQuery) (descriptor.Catalog, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return descriptor.Catalog{}, err
+	}
+	var secrets *supervise.Secrets
+	if o.Secrets != "" || o.Data != "" {
+		secrets = supervise.NewSecrets(cmp.Or(o.Secrets, filepath.Join(o.Data, datadir.SecretsName)))
+	}
+	folder, log := cmp.Or(o.Connectors, filepath.Join(filepath.Dir(self), "connectors")), secrets.Logger(o.Log)
+	installed, _ := supervise.Discover(folder) // the node reports the problems
+	plugins := supervise.New(supervise.Options{
+		Connectors: o.BuiltIn.Beside(installed, folder, log), FileRoot: o.FileRoot, Secrets: secrets, Log: log,
+	})
+	defer plugins.Close(ctx)
+	return plugins.Describe(ctx, q.Kind, q.Client, q.Options, q.Format)
+}

@@ -1,0 +1,263 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
+)
+
+// mirrored is a source database that publishes all its tables, an empty target database, and a workspace.
+type mirrored struct {
+	*nodes.Workspace
+	t      testing.TB
+	source *capture
+	target *database
+}
+
+// ownDatabase is like newDatabase, but its tables are in the schema public of a database of its own.
+func ownDatabase(t testing.TB) *database {
+	db := newDatabase(t, "")
+	db.query("CREATE DATABASE " + db.schema)
+	address := nodes.Must(url.Parse(db.URL))
+	address.Path = db.schema
+	db.url = address.String()
+	return db
+}
+
+func newMirrored(t testing.TB, setup string) *mirrored {
+	m := &mirrored{Workspace: nodes.NewWorkspace(t), t: t, source: &capture{database: ownDatabase(t)}, target: ownDatabase(t)}
+	m.source.query(setup + "; CREATE PUBLICATION p FOR ALL TABLES")
+	t.Cleanup(m.source.dropSlot)
+	return m
+}
+
+const createMirror = "CREATE MIRROR shop FROM $SOURCE TO POSTGRES copy;"
+
+func (m *mirrored) expand(statements string) string {
+	return strings.ReplaceAll(statements, "$SOURCE", "POSTGRES db SLOT "+m.source.schema+" PUBLICATION p")
+}
+
+func (m *mirrored) program(statements string) string {
+	return fmt.Sprintf("CREATE DOMAIN d; USE d; CREATE CLIENT db TYPE POSTGRES CONFIG {%s};\n"+
+		"CREATE CLIENT copy TYPE POSTGRES CONFIG {%s};\n%s", addr(m.source.url), addr(m.target.url), m.expand(statements))
+}
+
+// awaitCopy waits until a table of the target has the rows of a query of the source.
+func (m *mirrored) awaitCopy(table, query string) {
+	m.t.Helper()
+	const rows = "SELECT x::text FROM (%s) x ORDER BY 1"
+	var got, want string
+	defer func() {
+		if got != want {
+			m.t.Logf("got\n%s\nwant\n%s", got, want)
+			if m.Node != nil {
+				m.t.Log(m.Exec("d", "DESCRIBE MIRROR shop"))
+			}
+		}
+	}()
+	want = m.source.query(fmt.Sprintf(rows, query))
+	nodes.Eventually(m.t, table+" equals "+query, func() bool {
+		time.Sleep(200 * time.Millisecond)
+		done := nodes.RunCommand(m.t, ".", m.target.psql("-c", fmt.Sprintf(rows, "TABLE "+table)))
+		got = strings.TrimSpace(done.Stdout + done.Stderr)
+		return got == want
+	})
+}
+
+type mirrorEntry struct {
+	Table, Name, Reason string
+	Incomplete          bool
+}
+
+// awaitListed waits until a list of DESCRIBE MIRROR has a table whose reason contains a text.
+func awaitListed(t testing.TB, s *nodes.Session, list, table, reason string) {
+	t.Helper()
+	nodes.Eventually(t, list+" has "+table+": "+reason, func() bool {
+		time.Sleep(100 * time.Millisecond)
+		var seen struct{ Tables, Pending, Skipped []mirrorEntry }
+		s.Describe("MIRROR shop", &seen)
+		entries := map[string][]mirrorEntry{"tables": seen.Tables, "pending": seen.Pending, "skipped": seen.Skipped}
+		return slices.ContainsFunc(entries[list], func(e mirrorEntry) bool {
+			return e.Table == table && strings.Contains(e.Reason, reason)
+		})
+	})
+}
+
+func TestMirrorFollowsItsSource(t *testing.T) {
+	t.Parallel()
+	tables := []string{"added", "dropped", "gone", "longer", "retyped", "rekeyed", "renamed"}
+	setup := "CREATE TABLE keyless (a int)"
+	for _, name := range tables {
+		setup += fmt.Sprintf("; CREATE TABLE %s (id int PRIMARY KEY, a int NOT NULL); INSERT INTO %[1]s VALUES (1, 2)", name)
+	}
+	m := newMirrored(t, setup)
+	s := m.Serve().DialDomain("d")
+	applied := m.Apply(m.program(createMirror + "CREATE VIEW total AS SELECT sum(a) AS a FROM shop_added; START;"))
+	nodes.Contains(t, applied, "create MIRROR shop", `skips "keyless"`)
+	awaitListed(t, s, "skipped", "keyless", "primary key")
+	for _, name := range tables {
+		m.awaitCopy(name, "TABLE "+name)
+	}
+
+	m.source.query(`CREATE SCHEMA sales; CREATE TABLE sales.orders (id int PRIMARY KEY); INSERT INTO sales.orders VALUES (7);
+ALTER TABLE keyless ADD PRIMARY KEY (a); INSERT INTO keyless VALUES (1);
+ALTER TABLE added ADD b text DEFAULT 'x'; INSERT INTO added VALUES (2, 40, 'y');
+ALTER TABLE dropped DROP a; INSERT INTO dropped VALUES (2);
+DROP TABLE gone;
+ALTER TABLE longer ALTER a TYPE bigint; INSERT INTO longer VALUES (2, 3);
+ALTER TABLE retyped ALTER a TYPE text; INSERT INTO retyped VALUES (2, 'x');
+ALTER TABLE rekeyed DROP CONSTRAINT rekeyed_pkey, ADD PRIMARY KEY (id, a); INSERT INTO rekeyed VALUES (1, 3);
+ALTER TABLE renamed RENAME a TO b; INSERT INTO renamed VALUES (2, 3)`)
+	m.awaitCopy("sales_orders", "TABLE sales.orders")
+	m.awaitCopy("keyless", "TABLE keyless")
+	m.awaitCopy("added", "TABLE added")
+	m.awaitCopy("dropped", "SELECT id, NULL FROM dropped")
+	m.awaitCopy("longer", "TABLE longer")
+	m.AwaitResponse("d", "SELECT * FROM total", "42")
+	awaitListed(t, s, "skipped", "gone", "its copy stays")
+	awaitListed(t, s, "pending", "retyped", "from BIGINT to VARCHAR")
+	awaitListed(t, s, "pending", "rekeyed", "its key changes")
+	awaitListed(t, s, "pending", "renamed", "renamed to b")
+
+	// Neither the dropped table nor the pending ones keep the source from opening.
+	m.Node.Kill()
+	m.Serve()
+	m.source.query("DELETE FROM added WHERE id = 1")
+	m.awaitCopy("added", "TABLE added")
+
+	m.target.query("DROP TABLE retyped, rekeyed, renamed")
+	nodes.Contains(t, m.Exec("d", "ALTER MIRROR shop REFRESH"), "TABLE shop_renamed is reset")
+	for _, name := range tables[4:] {
+		m.awaitCopy(name, "TABLE "+name)
+	}
+	nodes.Contains(t, m.Exec("d", "DESCRIBE MIRROR shop"), "pending: -")
+	m.awaitCopy("gone", "SELECT 1, 2")
+}
+
+func TestDroppedTargetFailsUntilReset(t *testing.T) {
+	t.Parallel()
+	m := newMirrored(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
+	m.Serve()
+	m.Apply(m.program(createMirror + "START;"))
+	m.awaitCopy("t", "TABLE t")
+	m.Node.Stop()
+
+	m.target.query("DROP TABLE t")
+	m.source.query("INSERT INTO t VALUES (2)")
+	s := m.Serve().DialDomain("d")
+	awaitListed(t, s, "tables", "t", "RESET INGESTOR")
+	m.target.want("SELECT to_regclass('t') IS NULL", "t")
+	s.Do("RESET INGESTOR shop")
+	m.awaitCopy("t", "TABLE t")
+
+	m.target.query("DROP TABLE t")
+	m.source.query("INSERT INTO t VALUES (3)")
+	awaitListed(t, s, "tables", "t", "RESET INGESTOR")
+	s.Do("RESET INGESTOR shop_t")
+	m.awaitCopy("t", "TABLE t")
+}
+
+func TestMirrorKeepsNamesAndRows(t *testing.T) {
+	t.Parallel()
+	names := []string{`"Order Items"`, `order_items`, `"a.b"`, `"x""; DROP TABLE y; --"`, `"it's \ $$"`, `"заказы"`, `"select"`}
+	setup := `CREATE TABLE odd (id int PRIMARY KEY, at timestamp, n numeric(5,2), tags text[]);
+INSERT INTO odd VALUES (1, '9999-01-01', 'NaN', '{a,NULL}')`
+	for i, name := range names {
+		setup += fmt.Sprintf(`; CREATE TABLE %s (id text, "ID" int PRIMARY KEY, "a ""b"", c" text, "from" date, "имя" text);
+INSERT INTO %[1]s VALUES ('a', %d, 'b', '2020-01-02', 'c')`, name, i)
+	}
+	m := newMirrored(t, setup)
+	m.Serve()
+	m.Apply(m.program(createMirror + "START;"))
+	for _, name := range names {
+		m.awaitCopy(name, "TABLE "+name)
+	}
+	m.awaitCopy("odd", "SELECT id, NULL, NULL, tags FROM odd")
+	m.AwaitResponse("d", "DESCRIBE TABLE shop_odd FORMAT JSON", `"nulled_values":2`)
+	m.AwaitResponse("d", `SELECT "ID" FROM shop_order_items`, "1")
+}
+
+func TestMirrorRefreshesWithThePrivilegesOfItsCreator(t *testing.T) {
+	t.Parallel()
+	m := newMirrored(t, "")
+	node := m.Serve()
+	m.Apply(m.program("START;"))
+	admin := node.DialDomain("d")
+	admin.Do("CREATE USER ann WITH PASSWORD 'long enough' RESTRICTED", "GRANT WRITE ON DOMAIN d TO ann")
+	config := node.Config()
+	config.User, config.Password = "ann", "long enough"
+	ann := node.DialWith(t, config)
+	ann.Use("d")
+	ann.Do(m.expand(createMirror))
+
+	admin.Do("REVOKE WRITE ON DOMAIN d FROM ann")
+	m.source.query("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
+	awaitListed(t, admin, "pending", "t", "user ann lacks the privilege")
+	admin.Refused("DESCRIBE TABLE shop_t")
+	admin.Do("GRANT WRITE ON DOMAIN d TO ann")
+	m.awaitCopy("t", "TABLE t")
+}
+
+func TestMirrorUnderCommands(t *testing.T) {
+	t.Parallel()
+	m := newMirrored(t, `CREATE TABLE a (id int PRIMARY KEY, n int, secret text); INSERT INTO a VALUES (1, 5, 's');
+CREATE TABLE b (id int PRIMARY KEY); CREATE TABLE c (id int PRIMARY KEY)`)
+	const readers = `CREATE TABLE own (LIKE SOURCE EXCLUDE (secret), n VARCHAR) FROM $SOURCE SNAPSHOT TABLE a;
+CREATE VIEW total AS SELECT sum(n) AS n FROM shop_a;
+CREATE EMITTER e FROM total TO POSTGRES copy INSERT TO TABLE total CREATE IF MISSING;
+CREATE EMITTER f FROM own TO POSTGRES copy INSERT TO TABLE own CREATE IF MISSING;`
+	program := m.program(createMirror + readers + "START;")
+	m.Write("p.nspl", program)
+	nodes.Contains(t, m.Nervix("check", "p.nspl").Must(t), "VIEW total is not checked offline")
+	columns := nodes.Run(t, m.Dir, "sql", m.program(createMirror+"DESCRIBE SELECT * FROM shop_a")).Must(t)
+	nodes.Contains(t, columns, "secret", "BIGINT")
+
+	m.Serve()
+	m.Apply(program)
+	m.awaitCopy("own", "SELECT id, n FROM a")
+	m.awaitCopy("total", "SELECT 5")
+	exported := m.Nervix("export").Must(t)
+	if strings.Contains(exported, "shop_b") {
+		t.Errorf("the export has the members of the mirror:\n%s", exported)
+	}
+	for _, text := range []string{program, exported} {
+		nodes.Contains(t, m.Apply(text, "--prune"), "no changes")
+	}
+
+	narrower := strings.Replace(program, " TO POSTGRES copy;", " EXCEPT ('b') TO POSTGRES copy;", 1)
+	if plan := m.Apply(narrower); !strings.Contains(plan, "replace MIRROR shop") || strings.Contains(plan, "reset") {
+		t.Errorf("the plan is\n%s", plan)
+	}
+	m.Node.DialDomain("d").Refused("DESCRIBE TABLE shop_b")
+
+	m.Nervix("backup", "domain", "d", "--output", "d.backup").Must(t)
+	m.Exec("d", "STOP; DROP DOMAIN d")
+	m.Nervix("restore", "domain", "d", "--input", "d.backup", "--resume").Must(t)
+	m.source.query("CREATE TABLE late (id int PRIMARY KEY); INSERT INTO late VALUES (1); UPDATE a SET n = 6")
+	m.awaitCopy("late", "TABLE late")
+	m.awaitCopy("total", "SELECT 6")
+	nodes.Contains(t, m.Apply(m.program(""), "--prune"), "drop MIRROR shop")
+	nodes.Equal(t, strings.Contains(m.Exec("d", "LIST TABLES"), "shop"), false)
+}
+
+func TestMirrorRefreshesUnderANewLeader(t *testing.T) {
+	t.Parallel()
+	m := newMirrored(t, "CREATE TABLE a (id int PRIMARY KEY); INSERT INTO a VALUES (1)")
+	cluster := nodes.StartCluster(t, 3, nodes.Options{})
+	s := cluster.Leader().Dial()
+	s.CreateDomain("d")
+	s.Script(strings.TrimPrefix(m.program(createMirror+"START;"), "CREATE DOMAIN d; USE d;"))
+	m.awaitCopy("a", "TABLE a")
+	cluster.AwaitReplicas()
+	cluster.Leader().Kill()
+	m.source.query("ALTER TABLE a ADD n int DEFAULT 3; CREATE TABLE b (id int PRIMARY KEY); INSERT INTO b VALUES (1)")
+	m.awaitCopy("a", "TABLE a")
+	m.awaitCopy("b", "TABLE b")
+}
