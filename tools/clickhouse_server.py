@@ -15,7 +15,6 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import chdb
 
 LOGIN = "app:app-password"
-INSERT = re.compile(rb"\s*(INSERT\s.*?)\sFORMAT\s+(\w+)[ \t]*\n", re.I | re.S)
 
 
 def quote(text: str, mark: str) -> str:
@@ -30,13 +29,8 @@ def execute(request: bytes, parameters: dict[str, str]) -> bytes:
         settings = [name + "=" + quote(value, "'") for name, value in parameters.items()]
         if settings:
             session.query("SET " + ", ".join(settings))
-        insert = INSERT.match(request)
-        if not insert:
-            return bytes(session.query(request.decode(), output_format).bytes())
-        with session.send_insert(insert[1].decode(), insert[2].decode()) as inserter:
-            inserter.append(request[insert.end():])
-            inserter.finish()
-        return b""
+        # send_insert would report success for an insert that violates a constraint.
+        return bytes(session.query(request, output_format).bytes())
 
 
 class Handler(BaseHTTPRequestHandler):
