@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -70,9 +71,12 @@ func (g *grouping) root(plan *model.Node) *model.Node {
 // merge adds plan, with any group that it has, to the group of member.
 func (g *grouping) merge(plan, member *model.Node) { g.parent[g.root(plan)] = g.root(member) }
 
-// reports reports whether an operator has members if it is in a group. The others only pass rows on, with
-// the acknowledgements that a member waits for.
-func reports(plan *model.Node) bool {
+// joinsGroup reports whether an operator has members if it is in a group.
+func joinsGroup(plan *model.Node) bool { return holdsRows(plan) || runtime.HasTentativeFailures(plan) }
+
+// holdsRows reports whether an operator must be shut or drained. The others only pass rows on, with the
+// acknowledgements that a member waits for.
+func holdsRows(plan *model.Node) bool {
 	return plan.Ref.Kind == ident.KindIngestor || plan.Ref.Kind != ident.KindRelay && ast.StateOf(plan.Ref.Kind).Keyed()
 }
 
@@ -126,13 +130,16 @@ func (g *grouping) describe(plans []*model.Node, levels map[*model.Node]int, fin
 		}
 		group.Deferred = group.Deferred && eventual[plan] == "" && !g.needsEarlyResults(plan)
 		fmt.Fprintln(id, plan.Ref, plan.Fingerprint, g.domain.Definitions.At(keyOf(plan.Ref)).Created)
-		if !reports(plan) {
+		if !joinsGroup(plan) {
 			continue
 		}
 		op := epoch.Operator{Title: g.title(plan), Eventual: eventual[plan], Role: epoch.Role{
 			Level: levels[plan], Feeds: make(map[ident.Name]bool), Aligned: g.aligned[plan], EventTime: eventTime,
 			Ungated: eventual[plan] != "",
 		}}
+		if !holdsRows(plan) { // it shares the last round, which saves one
+			op.Level = levels[plans[len(plans)-1]]
+		}
 		op.Next = make(map[ident.Name][]ident.Name)
 		for _, relay := range g.whole.outputs[plan] {
 			if g.feeds(relay) {
@@ -166,16 +173,16 @@ func (g *grouping) needsEarlyResults(plan *model.Node) bool {
 	})
 }
 
-// next returns the nearest operators behind a relay that report to the group.
+// next returns the nearest operators behind a relay that the group drains.
 func (g *grouping) next(relay ident.Name) (names []ident.Name) {
 	passes := func(n *model.Node) []ident.Name {
-		if g.has(n) && !reports(n) {
+		if g.has(n) && !holdsRows(n) {
 			return g.whole.outputs[n]
 		}
 		return nil
 	}
 	for _, n := range reachable(g.whole.readers[relay], g.whole.readers, passes) {
-		if g.has(n) && reports(n) {
+		if g.has(n) && holdsRows(n) {
 			names = append(names, n.Ref.Name)
 		}
 	}

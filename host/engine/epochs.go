@@ -62,7 +62,7 @@ func (x *execution) configureEpochs(t *topology) error {
 	var ports []*driver.Port
 	for _, c := range t.components {
 		plan := t.whole.byRef[c.ref]
-		if grouping.has(plan) && reports(plan) {
+		if grouping.has(plan) && joinsGroup(plan) {
 			ports = append(ports, c.epochs)
 		}
 		for i, in := range c.inputs {

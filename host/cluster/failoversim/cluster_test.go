@@ -30,6 +30,7 @@ type cluster struct {
 	voters  []ident.Node // the first of ids; the others are workers
 	mesh    *peertest.Mesh
 	checker *checker
+	bank    *bank // nil unless the domain has the views instead of the pipeline
 	work    sync.WaitGroup
 
 	mu        sync.Mutex
@@ -64,8 +65,20 @@ const (
 	delayKinds
 )
 
+// definer returns the definitions of an empty domain.
+type definer func(*testing.T, *registry.Domain) *registry.MutateModels
+
+func definePipeline(t *testing.T, domain *registry.Domain) *registry.MutateModels {
+	define := &registry.MutateModels{Domain: domain.Name, Base: domain.Model}
+	for _, d := range nodetest.Definitions(t, pipeline) {
+		key := registry.Key{Kind: d.DefKind(), Name: d.DefName()}
+		define.Puts = append(define.Puts, registry.Put{Key: key, Text: print.Statement(d), Grammar: 1})
+	}
+	return define
+}
+
 // newCluster returns a cluster with a stopped domain and no processes.
-func newCluster(t *testing.T, seed uint64, voters, workers int) *cluster {
+func newCluster(t *testing.T, seed uint64, voters, workers int, define definer) *cluster {
 	c := &cluster{
 		t: t, mesh: peertest.New(t), checker: newChecker(), changed: make(chan struct{}),
 		jitter: rand.New(rand.NewPCG(seed, 1)), committed: registry.NewState(), leader: 1,
@@ -96,12 +109,7 @@ func newCluster(t *testing.T, seed uint64, voters, workers int) *cluster {
 		Name: shardID.Domain, Text: "D", Grammar: 1, Pace: registry.Unpaced, Placement: registry.PlacementNeutral,
 		Owner: owner,
 	})
-	define := &registry.MutateModels{Domain: shardID.Domain, Base: c.shard().Domain.Model}
-	for _, d := range nodetest.Definitions(t, pipeline) {
-		key := registry.Key{Kind: d.DefKind(), Name: d.DefName()}
-		define.Puts = append(define.Puts, registry.Put{Key: key, Text: print.Statement(d), Grammar: 1})
-	}
-	must(define)
+	must(define(t, c.shard().Domain))
 	c.work.Go(func() { osclock.Every(t.Context(), 300*time.Millisecond, c.elect) })
 	t.Cleanup(c.work.Wait)
 	return c

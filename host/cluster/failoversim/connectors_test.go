@@ -68,6 +68,9 @@ type source struct {
 func (p *process) OpenSource(
 	ctx context.Context, plan connector.SourcePlan, events connector.SourceEvents,
 ) (connector.SourceSession, error) {
+	if p.c.bank != nil {
+		return p.c.bank.openSource(ctx, p, plan, events)
+	}
 	row := nodetest.LineAt(plan.Position)
 	p.position.Store(int64(row))
 	if p.alive() && !plan.Lease.Lapsed() {
@@ -125,6 +128,9 @@ type sink struct {
 func (p *process) OpenSink(
 	_ context.Context, plan connector.SinkPlan, events connector.SinkEvents,
 ) (connector.SinkSession, error) {
+	if p.c.bank != nil {
+		return p.c.bank.openSink(p, plan, events)
+	}
 	s := &sink{p: p, emitter: plan.Emitter.Name, events: events}
 	s.lease.Store(plan.Lease)
 	p.c.checker.using(s)

@@ -16,6 +16,9 @@
 // too, on an in-memory file system that loses unsynced writes in a crash. Half of the seeds split the
 // domain into two shards.
 //
+// The tests of views run SQL instead, with its operators scattered over the nodes. Every row that a reader
+// or sink gets must be the result over a prefix of the input, and reads must never go back.
+//
 // The rest is modelled:
 //
 //   - Raft is one committed state, which is available while a leader reaches a majority. Nodes apply

@@ -45,6 +45,7 @@ type process struct {
 	owners      *owners.Controller
 	// position is the row at which its source last resumed or was last acknowledged.
 	position atomic.Int64
+	commits  atomic.Int64 // increases with each commit of its store
 }
 
 func (p *process) alive() bool { return p.ctx.Err() == nil }
@@ -90,6 +91,7 @@ func (p *process) crash(keepPercent int, seed uint64) {
 
 // delayCommit waits for half an fsync. A crash can thus lose a write, or keep one that was never confirmed.
 func (p *process) delayCommit() {
+	p.commits.Add(1)
 	_ = osclock.Wait(p.ctx, p.c.delay(p.id, fsyncDelay)/2)
 }
 

@@ -126,7 +126,7 @@ func simulate(t *testing.T, seed uint64, inject func(*injector)) (r report) {
 	synctest.Test(t, func(t *testing.T) {
 		voters := 3 + 2*int(seed%2)
 		workers := 4 * int(seed/4%2)
-		c := newCluster(t, seed, voters, workers)
+		c := newCluster(t, seed, voters, workers, definePipeline)
 		in := &injector{cluster: c, rng: rand.New(rand.NewPCG(seed, 0)), mixedTimeouts: seed%4 >= 2}
 		in.checkProgress()
 		if seed%4 == 1 || seed%4 == 2 {

@@ -60,11 +60,12 @@ type Base struct {
 	// policy is SEND TO.
 	Routes, ErrorRoutes []*Route
 
-	node     *Node
-	received []Traffic // one per input
-	filtered atomic.Uint64
-	mu       sync.Mutex
-	rejected map[string]uint64
+	node      *Node
+	tentative *tentativeFailures // may be nil
+	received  []Traffic          // one per input
+	filtered  atomic.Uint64
+	mu        sync.Mutex
+	rejected  map[string]uint64
 }
 
 // NewBase returns an operator with no inputs attached. c says how its work is divided; the fields that
@@ -75,6 +76,7 @@ func NewBase(s Setup, c Config, handler Handler) *Base {
 	c.Ordered = readsOrdered(s.Plan)
 	b := &Base{Setup: s, node: NewNode(c, handler), received: make([]Traffic, c.Inputs), rejected: make(map[string]uint64)}
 	b.node.setup = &b.Setup
+	b.tentative = newTentativeFailures(b)
 	for i, r := range s.Plan.Routes {
 		b.Routes = append(b.Routes, s.NewRoute(r.Relay, s.Targets[i].Relay, r.Flush))
 		b.ErrorRoutes = append(b.ErrorRoutes, s.NewRoute(r.Policy.Relay, s.Targets[i].Error, r.Flush))
@@ -89,7 +91,10 @@ func (b *Base) Node() *Node { return b.node }
 func (b *Base) Start(context.Context) error { return nil }
 
 // Touch is Node.Touch.
-func (b *Base) Touch(monoNS int64) { b.node.Touch(monoNS) }
+func (b *Base) Touch(monoNS int64) {
+	b.node.Touch(monoNS)
+	b.tentative.tick(monoNS)
+}
 
 // Flush is Node.ForceFlush.
 func (b *Base) Flush() { b.node.ForceFlush() }
@@ -97,8 +102,11 @@ func (b *Base) Flush() { b.node.ForceFlush() }
 // Activity is Working while the node is busy. An operator that keeps rows elsewhere must override it.
 func (b *Base) Activity() Activity { return Working.If(b.node.Busy()) }
 
-// End does nothing, because Node.Abandon has released everything.
-func (b *Base) End(context.Context, error) error { return nil }
+// End fails the rows that Node.Abandon has not released.
+func (b *Base) End(_ context.Context, reason error) error {
+	b.tentative.abandon(reason)
+	return nil
+}
 
 // Quiet implements Handler for units of work that stay as long as the node.
 func (b *Base) Quiet(*Branch) bool { return false }
@@ -120,6 +128,7 @@ func (b *Base) NewFaults(route int, l *lanes.Lane, holder Holder) *Faults {
 	f := &Faults{
 		Node: b.Plan.Ref, Route: route, Policy: &r.Policy, Log: b.Log, Input: b.Plan.InputSchema, Output: r.Relay.Schema,
 		Count: b.Reject, Warnings: b.Warnings(), Definition: b.Plan.Definition, Losses: b.Losses,
+		tentative: b.tentative,
 	}
 	if !ast.IsGenerated(b.Plan.Definition) {
 		f.Relay = r.Relay.Ref

@@ -41,6 +41,8 @@ type Faults struct {
 	Relay ident.Ref
 	// NoAck is true if the rows come from a source that never redelivers.
 	NoAck bool
+
+	tentative *tentativeFailures // may be nil
 }
 
 // Source is where failed rows came from.
@@ -85,6 +87,9 @@ func (f *Faults) Report(l *lanes.Lane, w *Workbench, failures []Failure, src Sou
 	}
 	if w != nil && w.Interrupted() { // the engine has logged why
 		f.refuse(failures, answers, true)
+		return
+	}
+	if f.tentative.hold(l, f, failures, src, answers) {
 		return
 	}
 	if f.Count != nil && !src.Reported {

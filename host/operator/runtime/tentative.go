@@ -1,0 +1,233 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package runtime
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/zeebo/xxh3"
+
+	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/flow/lanes"
+	"github.com/nervix-go/nervix/host/flow/origin"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/lineage"
+	"github.com/nervix-go/nervix/host/kernel/loss"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
+)
+
+// Tentative failures keep their batches in an outbox upstream, which applies backpressure when it is full.
+// They are reported before the end of the epoch once those batches have maxTentativeRows, or once the
+// operator has had no input for maxTentativeSilence.
+const (
+	maxTentativeRows    = 1 << 15
+	maxTentativeSilence = 2 * time.Second
+)
+
+// HasTentativeFailures reports whether an operator computes expressions over the weighted rows of a view,
+// and so takes part in the last drain of each epoch.
+func HasTentativeFailures(plan *model.Node) bool {
+	stateless := plan.Ref.Kind == ident.KindJunction || plan.Ref.Kind == ident.KindReingestor
+	return stateless && ast.IsGenerated(plan.Definition) && weightOf(plan) >= 0
+}
+
+func weightOf(plan *model.Node) int {
+	for i, f := range plan.InputSchema.Fields() {
+		if f.Name == model.WeightField {
+			return i
+		}
+	}
+	return -1
+}
+
+// tentativeFailures holds the failures of weighted rows until their epoch ends. A join can pair the new
+// row of one side with the old row of the other. Such a pair is retracted within the epoch, so it is no
+// error if an expression fails for it.
+//
+// The rows count as applied, but stay unacknowledged. A crash therefore loses no failure.
+type tentativeFailures struct {
+	op     *Base
+	member epoch.Member
+	weight int // the index of the input's column
+
+	mu      sync.Mutex
+	batches []tentativeBatch
+	rows    int // of the batches
+	// weights sums the weights of equal failed rows. counted has their origins, to ignore redeliveries.
+	weights map[xxh3.Uint128]int64
+	counted map[origin.Origin]bool
+	// reported has the batches that wait until so many marks are durable.
+	reported []lineage.Lineage
+	marks    int
+	// received is the operator's count of input rows, which last changed at the monotonic time receivedAt.
+	received   uint64
+	receivedAt int64
+}
+
+type tentativeBatch struct {
+	LineageAnswers
+	faults  Faults
+	digests []xxh3.Uint128 // of each failure
+}
+
+// newTentativeFailures returns nil if the operator reports its failures at once.
+func newTentativeFailures(op *Base) *tentativeFailures {
+	if op.Epochs == nil || !HasTentativeFailures(op.Plan) {
+		return nil
+	}
+	t := &tentativeFailures{op: op, weight: weightOf(op.Plan)}
+	t.member = op.Epochs.Join(t.update)
+	return t
+}
+
+// hold takes over failures that would be skipped with a warning, and reports whether it did. t may be nil.
+func (t *tentativeFailures) hold(l *lanes.Lane, f *Faults, failures []Failure, src Source, answers Answers) bool {
+	in, ok := answers.(LineageAnswers)
+	if t == nil || !ok || src.Reported || !f.Skips(failures) || t.op.Epochs.State() == nil {
+		return false
+	}
+	weights := src.Input[t.weight].(*array.Int64)
+	var values rowcodec.Encoder
+	values.Reset(slices.Concat(src.Input[:t.weight], src.Input[t.weight+1:]))
+	var rows origin.Rows
+	rows.Read(in.Lineage, weights.Len(), true)
+	held := tentativeBatch{LineageAnswers: LineageAnswers{Lineage: in.Lineage.Applied()}, faults: *f}
+
+	t.mu.Lock()
+	if t.batches == nil {
+		t.weights, t.counted = make(map[xxh3.Uint128]int64), make(map[origin.Origin]bool)
+	}
+	var encoded []byte
+	for _, failure := range failures {
+		o := rows.Origins[failure.Row]
+		if t.counted[o] && o.Stream != 0 {
+			continue
+		}
+		t.counted[o] = true
+		encoded = values.AppendRow(encoded[:0], int(failure.Row))
+		digest, weight := xxh3.Hash128(encoded), weights.Value(int(failure.Row))
+		t.weights[digest] += weight
+		if weight > 0 {
+			held.Failures = append(held.Failures, failure)
+			held.digests = append(held.digests, digest)
+		}
+	}
+	t.batches = append(t.batches, held)
+	t.rows += weights.Len()
+	full := t.rows >= maxTentativeRows
+	t.mu.Unlock()
+
+	if full {
+		t.resolve(l)
+	}
+	t.update()
+	return true
+}
+
+// update reports to the group, and has the failures resolved if their epoch ends.
+func (t *tentativeFailures) update() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	state, holding := t.op.Epochs.State(), t.batches != nil
+	if state == nil {
+		return
+	}
+	if holding && state.Phase == epoch.Drain && state.Level == t.op.Epochs.Role().Level {
+		t.op.node.PostHome(t.resolve)
+	}
+	t.member.Report(epoch.Report{Round: state.Round, Pending: holding, Done: !holding && t.marks == 0})
+}
+
+// resolve reports the failures of the rows that were not retracted.
+func (t *tentativeFailures) resolve(l *lanes.Lane) {
+	t.mu.Lock()
+	batches, weights := t.batches, t.weights
+	t.batches, t.weights, t.counted, t.rows = nil, nil, nil, 0
+	for _, b := range batches {
+		t.reported = append(t.reported, b.Lineage)
+	}
+	t.marks++
+	t.mu.Unlock()
+	defer t.marked()
+
+	for _, b := range batches {
+		var remaining []Failure
+		for i, digest := range b.digests {
+			if weights[digest] > 0 {
+				weights[digest]--
+				remaining = append(remaining, b.Failures[i])
+			}
+		}
+		b.Failures, b.faults.tentative = remaining, nil
+		if b.faults.Losses != nil {
+			b.faults.Losses = t
+		}
+		b.faults.Report(l, nil, remaining, Source{}, b.LineageAnswers)
+	}
+}
+
+// Record implements LossRecorder. It never makes the caller wait, because marked releases the rows.
+func (t *tentativeFailures) Record(ref ident.Ref, u loss.Update, _ func()) (wait bool) {
+	t.mu.Lock()
+	t.marks++
+	t.mu.Unlock()
+	durable := func() { t.op.node.PostHome(func(*lanes.Lane) { t.marked() }) }
+	if !t.op.Losses.Record(ref, u, durable) {
+		t.marked()
+	}
+	return false
+}
+
+// marked acknowledges the reported batches together, when the last mark is durable. A part of them could
+// have other sums after a crash.
+func (t *tentativeFailures) marked() {
+	var done []lineage.Lineage
+	t.mu.Lock()
+	t.marks--
+	if t.marks == 0 {
+		done, t.reported = t.reported, nil
+	}
+	t.mu.Unlock()
+	for _, held := range done {
+		held.Settle()
+	}
+	t.update()
+}
+
+// tick enforces maxTentativeSilence. t may be nil.
+func (t *tentativeFailures) tick(monoNS int64) {
+	if t == nil {
+		return
+	}
+	var received uint64
+	for i := range t.op.received {
+		received += t.op.received[i].Passed().Rows
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if received != t.received {
+		t.received, t.receivedAt = received, monoNS
+	}
+	if t.batches != nil && monoNS-t.receivedAt >= int64(maxTentativeSilence) {
+		t.op.node.PostHome(t.resolve)
+	}
+}
+
+// abandon has the rows redelivered whose failures are not reported yet. t may be nil.
+func (t *tentativeFailures) abandon(reason error) {
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	batches := t.batches
+	t.batches = nil
+	t.mu.Unlock()
+	for _, b := range batches {
+		b.Lineage.Fail(reason)
+	}
+}
