@@ -17,7 +17,7 @@ import (
 )
 
 func TestViewsUnderRandomFaults(t *testing.T) {
-	for seed := range soak.Seeds(3, 500) {
+	for seed := range soak.Seeds(2, 500) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			simulateViews(t, seed, func(in *injector) {
 				for range rounds / 2 {

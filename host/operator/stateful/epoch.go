@@ -42,7 +42,9 @@ type membership struct {
 	exhausted bool
 	// drainedRound is the last round in which the unit was drained.
 	drainedRound uint64
-	backlog      bool // as last reported
+	// deferredAt is when the oldest marked key began to wait.
+	deferredAt vtime.Mono
+	backlog    bool // as last reported
 }
 
 // followEpoch reads the state of the group, which then stays the same for one Run.

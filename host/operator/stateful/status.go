@@ -26,6 +26,7 @@ type status struct {
 	flushed                      bool // set only by Operator.await
 	differing                    bool // a Differ has something to emit
 	deferring                    bool // that waits for the drain of the epoch
+	overdue                      bool // it has done so for more than maxPhaseAge
 	sealed                       bool // see epochStage
 	starting                     bool // Differ.Start is not done
 	waiting                      bool // for Spec.Awaits
@@ -109,6 +110,10 @@ func (u *unit) inspect(s *status) {
 	}
 	s.differing = u.hasChanges()
 	s.deferring = s.differing && u.defersChanges(s.spilled)
+	if !s.deferring || !u.read().deferring {
+		u.group.deferredAt = u.lane.Now()
+	}
+	s.overdue = int64(u.lane.Now().Sub(u.group.deferredAt)) > maxPhaseAge
 	s.sealed = u.group.stage == sealed
 	s.starting = u.changes != nil && !u.changes.started
 	_, s.waiting = u.oldestWait()
@@ -154,6 +159,7 @@ func (o *Operator) sum() status {
 		all.retrying = all.retrying || s.retrying
 		all.differing = all.differing || s.differing
 		all.deferring = all.deferring || s.deferring
+		all.overdue = all.overdue || s.overdue
 		all.sealed = all.sealed || s.sealed
 		all.starting = all.starting || s.starting
 		all.waiting = all.waiting || s.waiting

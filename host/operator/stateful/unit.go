@@ -259,7 +259,7 @@ func (u *unit) work(l *lanes.Lane, now vtime.Logical) (more bool) {
 	u.logCause(l)
 	if u.stopped() {
 		s := u.read()
-		u.group.exhausted = !s.timed && !u.hasChanges() && !u.step.Again
+		u.group.exhausted = s.nextEvent == never && s.nextDomain > now.NS() && !u.hasChanges() && !u.step.Again
 		return false
 	}
 	u.resend(l)
