@@ -209,13 +209,17 @@ func (p *pause) closeEpochs(ctx context.Context) {
 	if len(names) == 0 {
 		return
 	}
-	wait := closeEpochWait
-	if deadline, ok := ctx.Deadline(); ok { // most of the time is for the drain
-		wait = min(wait, time.Duration(deadline.UnixNano()-osclock.UTC().NS())/4)
-	}
-	ctx, cancel := osclock.WithTimeout(ctx, wait)
+	ctx, cancel := beforeDrain(ctx, closeEpochWait)
 	defer cancel()
 	for _, change := range p.changes {
 		poll(ctx, change.x.epochs.Flush(names...))
 	}
+}
+
+// beforeDrain returns the context of a step that a pause can do without.
+func beforeDrain(ctx context.Context, wait time.Duration) (context.Context, context.CancelFunc) {
+	if deadline, ok := ctx.Deadline(); ok { // most of the time is for the drain
+		wait = min(wait, time.Duration(deadline.UnixNano()-osclock.UTC().NS())/4)
+	}
+	return osclock.WithTimeout(ctx, wait)
 }

@@ -49,6 +49,8 @@ type pause struct {
 	gated   map[ident.Name]bool // relays whose routes are paused
 	stopped map[*component]bool // operators that have been drained
 	undo    []func()
+	// upgraded means that no node runs the previous release. All nodes agree on it.
+	upgraded bool
 }
 
 // shardChange is a change as one execution sees it.
@@ -172,7 +174,11 @@ func (p *pause) findScope(ctx context.Context) error {
 			}
 		}
 	}
+	if !change.x.engine.upgrading.Load() {
+		facts = append(facts, upgradedFact)
+	}
 	facts, err := p.barrier.pass(ctx, func() {}, facts...)
+	p.upgraded = slices.Contains(facts, upgradedFact)
 	for _, fact := range facts {
 		if name, ok := strings.CutPrefix(fact, abandonFact); ok {
 			delete(p.scope, ident.Ref{Domain: change.x.shard.Domain, Kind: ident.KindEmitter, Name: ident.Name(name)})
@@ -222,6 +228,9 @@ func (p *pause) drainAll(ctx context.Context) error {
 		}
 	}
 	p.closeEpochs(ctx)
+	if err := p.finishPasses(ctx); err != nil {
+		return err
+	}
 	for _, stage := range p.whole.stages() {
 		if err := p.drain(ctx, stage); err != nil {
 			return err

@@ -4,12 +4,17 @@ package engine
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/nervix-go/nervix/host/cluster/peer"
+	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/flow/exactlyonce"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/emitter"
+	"github.com/nervix-go/nervix/host/operator/stateful"
 )
 
 var passRequest = peer.Request[passQuery, []exactlyonce.PassProgress]{
@@ -48,11 +53,15 @@ func (x *execution) askPass(ctx context.Context, reader ident.Ref) (units []exac
 	}
 	byNode := make(map[ident.Node][]ident.Task)
 	for _, table := range t.whole.writers[plan.Inputs[0].Relay.Ref.Name] {
+		if table.Ref.Kind != ident.KindResultTable {
+			continue
+		}
 		for _, task := range t.graph.Tasks(table.Ref) {
-			if table.Ref.Kind == ident.KindResultTable {
-				node := t.domain.OwnerOf(task)
-				byNode[node] = append(byNode[node], task)
+			node := x.engine.config.Node
+			if !t.holds(task) {
+				node = t.domain.OwnerOf(task)
 			}
+			byNode[node] = append(byNode[node], task)
 		}
 	}
 	for node, tasks := range byNode {
@@ -77,4 +86,62 @@ func (e *Engine) answerPass(_ context.Context, q passQuery) (units []exactlyonce
 		units = append(units, answer...)
 	}
 	return units, nil
+}
+
+// finishPassWait is how long a change waits for passes to reach their relays.
+const finishPassWait = 10 * time.Second
+
+// Facts that the nodes of a pause exchange.
+const (
+	// upgradedFact means that all nodes take part in finishPasses.
+	upgradedFact = "upgraded"
+	// passFact has a pass that may have begun, and the name of its result table.
+	passFact = "pass %d of %s"
+)
+
+// finishPasses lets the atomic passes in scope reach their relays, and holds back later ones until the pause
+// ends. An emitter cannot drain while it has only part of a pass, except by splitting it.
+func (p *pause) finishPasses(ctx context.Context) error {
+	inScope := func(plan *model.Node) bool { return p.scope[plan.Ref] != notDrained }
+	var tables []*model.Node
+	for _, plan := range p.whole.plans {
+		atomic := plan.Ref.Kind == ident.KindResultTable && model.PlanOf[model.ResultTable](plan).AtomicPasses
+		if atomic && (inScope(plan) || slices.ContainsFunc(p.whole.readers[plan.Routes[0].Relay.Ref.Name], inScope)) {
+			tables = append(tables, plan)
+		}
+	}
+	if len(tables) == 0 || !p.upgraded {
+		return nil
+	}
+
+	// Shards learn of a pass at different times. If one may have begun it, all must send it.
+	subtasks := p.running(tables)
+	var facts []string
+	for _, c := range subtasks {
+		facts = append(facts, fmt.Sprintf(passFact, c.keyed().HoldPasses(), c.ref.Name))
+		p.undoLater(c.x, func() { c.keyed().AllowPasses(stateful.Current) })
+	}
+	facts, err := p.barrier.pass(ctx, p.flush, facts...)
+	if err != nil {
+		return err
+	}
+	last := make(map[ident.Name]epoch.Number)
+	for _, fact := range facts {
+		var pass epoch.Number
+		var table ident.Name
+		if _, err := fmt.Sscanf(fact, passFact, &pass, &table); err == nil {
+			last[table] = max(last[table], pass)
+		}
+	}
+	for _, c := range subtasks {
+		c.keyed().AllowPasses(last[c.ref.Name])
+	}
+
+	// Another sink may be blocking the relay. The pass is then split.
+	ctx, cancel := beforeDrain(ctx, finishPassWait)
+	defer cancel()
+	for _, c := range subtasks {
+		poll(ctx, c.keyed().PassesSent)
+	}
+	return nil
 }

@@ -81,6 +81,9 @@ type Operator struct {
 	closing   atomic.Bool
 	ticks     atomic.Int64 // the monotonic time of the last housekeeping
 
+	// lastPass is the epoch.Number of the last pass that a result table may send; see HoldPasses.
+	lastPass atomic.Uint64
+
 	resetAt atomic.Int64 // see Step.ResetAt
 	joining joining
 	aging   aging
@@ -115,6 +118,7 @@ func New(c Config) *Operator {
 	}
 	o.Base = runtime.NewBase(c.Setup, config, o)
 	o.spec.Store(&c.Spec)
+	o.lastPass.Store(uint64(Current))
 	o.setRouteGrowth(c.Plan)
 	o.watermark.Store(origin.NoTime)
 	o.branching.Store(c.Plan.Branch)

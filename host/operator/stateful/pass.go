@@ -242,6 +242,7 @@ func (u *unit) runPass(l *lanes.Lane, now vtime.Logical) bool {
 	if len(d.view.Pinned) > 0 {
 		oldestPin = d.view.Pinned[0]
 	}
+	held := uint64(d.view.Pass) > u.op.lastPass.Load()
 	switch {
 	case !d.backfilled && !u.awaitsSink():
 		d.backfilling = d.backfilling || d.bytes == 0
@@ -250,7 +251,7 @@ func (u *unit) runPass(l *lanes.Lane, now vtime.Logical) bool {
 			s.pass.mayBackfill = d.backfilling
 			d.backfilled = table.Backfill(s)
 		})
-	case d.backfilled && d.queue.due(unsentKeys, u.passTarget()) && !u.awaitsSink():
+	case d.backfilled && !held && d.queue.due(unsentKeys, u.passTarget()) && !u.awaitsSink():
 		u.run(l, now, func(s *Step) {
 			if s.Epoch != nil {
 				s.pass.class = inPass

@@ -8,6 +8,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/flow/exactlyonce"
 	"github.com/nervix-go/nervix/host/flow/lanes"
+	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
@@ -55,7 +56,7 @@ func (o *Operator) hasUnsent(s status) bool {
 		return s.backfilling
 	}
 	state := o.epochState()
-	return state == nil || s.firstUnsent <= state.Views[o.built.Ref.Name].Published
+	return state == nil || s.firstUnsent <= min(state.Views[o.built.Ref.Name].Published, epoch.Number(o.lastPass.Load()))
 }
 
 // PassProgress returns how far each unit of a result table is with its pass. It must not be called on a lane.
@@ -85,10 +86,65 @@ func (u *unit) passProgress() (p exactlyonce.PassProgress) {
 		p.Paused = u.awaitsSink() || u.stopped()
 		p.Sending = !p.Paused
 	}
+
+	// A change that could not wait for the pass has paused the route, and now waits for the emitter.
+	if isPaused(u.op.Routes[0].Target) && (p.Sending || u.holdsChanges()) {
+		p.Sending, p.Paused = false, true
+		return p
+	}
 	for _, parcel := range u.outbox.parcels {
 		if parcel.class == inPass || parcel.class == beforePass {
 			p.AddRows(u.writerOf(parcel).Stream, parcel.numbers)
 		}
 	}
 	return p
+}
+
+// isPaused reports whether a change has paused the route into a relay.
+func isPaused(target runtime.Target) bool {
+	if subtasks, ok := target.(runtime.Scatter); ok {
+		return slices.ContainsFunc(subtasks, isPaused)
+	}
+	route, ok := target.(interface{ Paused() bool })
+	return ok && route.Paused()
+}
+
+// holdsChanges reports whether the outbox has changes that their relay has not admitted.
+func (u *unit) holdsChanges() bool {
+	ordered := func(p *parcel) bool { return p.class != unordered }
+	return !u.exits[0].outlet.Empty() || u.outbox.retries > 0 ||
+		slices.ContainsFunc(u.gathering.added, ordered) || slices.ContainsFunc(u.committing.added, ordered)
+}
+
+// HoldPasses stops the passes of a result table until AllowPasses, and returns the last that may have begun.
+func (o *Operator) HoldPasses() epoch.Number {
+	o.lastPass.Store(0) // units read the state first, so none can miss both
+	if state := o.epochState(); state != nil {
+		return state.Views[o.built.Ref.Name].Pass
+	}
+	return 0
+}
+
+// AllowPasses lets a result table send the passes up to last. Current allows all.
+func (o *Operator) AllowPasses(last epoch.Number) {
+	o.lastPass.Store(uint64(last))
+	o.Wake()
+}
+
+// PassesSent reports whether the relay of a result table has the backfill and the allowed passes, as far as they
+// can be sent without acknowledgements. It must not be called on a lane.
+func (o *Operator) PassesSent() bool {
+	sent := true
+	for _, u := range o.units {
+		u.lane.Call(func(*lanes.Lane) {
+			switch d := u.pass; {
+			case u.stepping:
+				sent = false
+			case u.state != nil:
+				more := !d.backfilled || d.queue.due(unsentKeys, epoch.Number(o.lastPass.Load()))
+				sent = sent && (more && u.awaitsSink() || !more && !u.holdsChanges())
+			}
+		})
+	}
+	return sent
 }

@@ -9,6 +9,8 @@ import (
 	"maps"
 	"math/rand/v2"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -116,10 +118,27 @@ func TestPassesAreAtomic(t *testing.T) {
 	l.traffic()
 	l.awaitTable(-1)
 
-	// The backfill of a new emitter is one transaction too.
+	// Changes split no pass, and the backfill of a new emitter is one transaction too.
+	var changed atomic.Bool
+	var writer sync.WaitGroup
+	stopWriter := func() {
+		changed.Store(true)
+		writer.Wait()
+	}
+	defer stopWriter()
+	writer.Go(func() {
+		for !changed.Load() {
+			l.traffic()
+		}
+	})
 	l.Exec("d", l.expand("CREATE EMITTER sent FROM balances TO KAFKA broker TOPIC '$NAME' MODE EXACTLY ONCE ENCODE JSON"))
-	l.traffic()
+	for range 3 {
+		l.Exec("d", "CREATE EMITTER extra FROM balances TO FILE 'extra' ENCODE JSON; DROP EMITTER extra")
+	}
 	l.Exec("d", "ALTER VIEW balances SET PARALLELISM 2")
+	l.Exec("d", "STOP; START")
+	stopWriter()
+
 	cluster.AwaitReplicas()
 	owner := cluster.Owner(l.Node.DialDomain("d"), "stored")
 	l.traffic()

@@ -46,6 +46,13 @@ func (p *Producer) Pause() {
 	}
 }
 
+// Paused reports whether a Pause is in effect.
+func (p *Producer) Paused() bool {
+	p.owner.mu.Lock()
+	defer p.owner.mu.Unlock()
+	return p.pauses > 0
+}
+
 // Resume undoes one Pause. The waiting batches are admitted in their original order.
 func (p *Producer) Resume() {
 	o := p.owner
