@@ -36,7 +36,7 @@ func (fe *Frontend) read(ctx context.Context, req Request, p parse.Parsed) respo
 			return reject(fault.StageResolve, fault.DomainUnknown, s.Name.Span, "there is no domain "+string(s.Name.Name))
 		}
 		return response{text: "domain " + string(s.Name.Name) + " selected", domain: s.Name.Name}
-	case *ast.SetConsistency: // the session keeps the setting
+	case *ast.SetConsistency: // the session keeps the setting, and clients read it from this text
 		return response{text: "consistency is " + s.Level()}
 	case *ast.ListDomains:
 		if fe.cfg.ListDomains != nil {

@@ -109,7 +109,8 @@ func TestQueriesWaitForALoadingView(t *testing.T) {
 	w.AwaitResponse("d", "DESCRIBE TABLE t", "consistency: loading")
 
 	waiting, result := w.Node.DialDomain("d"), make(chan string, 1)
-	waiting.Do("SET consistency = eventual", "SET consistency TO DEFAULT")
+	nodes.Equal(t, waiting.Do("SET consistency = eventual").Text, "consistency is eventual") // clients rely on it
+	waiting.Do("SET consistency TO DEFAULT")
 	go func() {
 		out, err := waiting.Try("SELECT * FROM t")
 		result <- fmt.Sprint(out.Text, out.Diagnostics, err)
