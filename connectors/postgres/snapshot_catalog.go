@@ -346,7 +346,9 @@ func (p *tablePlan) planColumns(t *trackedSource) (problem string) {
 				quote(declared.Name), quoteAll(names[:min(len(names), 40)], ", "))
 		case i < 0:
 			p.use.Missing++
-			p.warnings[label] = "the source table lacks it, so it is null until it is added there; check its spelling"
+			if !t.Mirrored {
+				p.warnings[label] = "the source table lacks it, so it is null until it is added there; check its spelling"
+			}
 			continue
 		case !p.Columns[i].Sent:
 			return fmt.Sprintf("does not publish its column %s; add it to the publication's column list or, "+

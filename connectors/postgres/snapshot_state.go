@@ -157,7 +157,7 @@ func (s *snapshots) open(ctx context.Context, r sdk.SourceRequest, stored []sdk.
 	}
 	for _, t := range s.activeTables() {
 		old, known := previous[t.state.ID]
-		if t.plan.problem != "" && (!known || t.redeclaredSince(old)) {
+		if t.plan.problem != "" && !t.Mirrored && (!known || t.redeclaredSince(old)) {
 			return nil, sdk.Definitive(errors.New(t.plan.problem))
 		}
 	}

@@ -13,7 +13,7 @@ const Program = "nervix-connectors"
 // Drivers returns the descriptors of the kinds that Program serves.
 func Drivers() []descriptor.Descriptor {
 	return []descriptor.Descriptor{
-		Kafka(), HTTP(), Postgres(), Prometheus(), S3(), NATS(), MQTT(), Redis(), RabbitMQ(), ClickHouse(),
+		Kafka(), HTTP(), Postgres(), MySQL(), Prometheus(), S3(), NATS(), MQTT(), Redis(), RabbitMQ(), ClickHouse(),
 	}
 }
 

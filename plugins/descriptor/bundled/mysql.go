@@ -10,8 +10,10 @@ func MySQL() descriptor.Descriptor {
 		Kind:     "mysql",
 		Protocol: protocol,
 		Builtin:  true,
+		Rules:    mysqlRules(),
 		Traits: &descriptor.Traits{
 			SystemName: "MySQL", Describes: true, Captures: true, Dates: true, Changes: descriptor.ChangesUpserted,
+			PendingCopies: true,
 		},
 		Client: withTLS(addrOption("mysql://user:password@host:port/database?sslmode=verify-full")),
 		Source: &descriptor.Source{
@@ -24,7 +26,7 @@ func MySQL() descriptor.Descriptor {
 				{Name: "commit_time", Type: descriptor.ColumnDatetime},
 				{Name: "sequence", Type: descriptor.ColumnI64},
 			},
-			Position:  []string{"sequence"},
+			Position:  []string{"transaction"},
 			Modes:     []descriptor.Mode{descriptor.AckParallel, descriptor.AckSequential},
 			EventTime: "commit_time",
 			Sequence:  "sequence",
@@ -36,5 +38,23 @@ func MySQL() descriptor.Descriptor {
 			},
 			AnyValues: true,
 		},
+	}
+}
+
+func mysqlRules() *descriptor.Rules {
+	return &descriptor.Rules{
+		Client: sslmodeRules(
+			valid("addr", condition{Pattern: `(mysql|mariadb)://.*`, Format: descriptor.FormatURL}, "'addr' is not a MySQL URL",
+				"write 'mysql://user:password@host:3306/database'; percent-encode the password"),
+		),
+		Source: []rule{{
+			Key: TableOption, When: all(set(TableOption)), Message: "TABLE needs a SQL table with a PRIMARY KEY",
+			Hint: "write CREATE TABLE name (LIKE SOURCE) FROM MYSQL ...",
+		}},
+		Sink: []rule{{
+			Key: "on_conflict", When: all(set("on_conflict"), unset("conflict_columns")),
+			Message: "DO UPDATE needs the columns that identify a row",
+			Hint:    "name the columns of the unique index: ON CONFLICT ('id') DO UPDATE",
+		}},
 	}
 }

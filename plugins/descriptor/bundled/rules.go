@@ -143,29 +143,39 @@ func prometheusRules() *descriptor.Rules {
 	}
 }
 
+func sslmode(pattern string) condition {
+	return condition{Key: "addr", Part: "?sslmode", Pattern: pattern}
+}
+
+// sslmodeRules appends the rules for an address with the parameter sslmode.
+func sslmodeRules(rules ...rule) []rule {
+	rules = append(rules,
+		rule{
+			Key: "addr", When: all(sslmode("verify-ca"), unset(TLSCAFile)),
+			Message: "sslmode=verify-ca needs 'tls_ca_file'", Hint: "name the file of the server's authority",
+		},
+		rule{
+			Key: "addr", When: all(sslmode("require"), unset(TLSCAFile)), Warning: true,
+			Message: "sslmode=require encrypts the connection but accepts any server's certificate",
+			Hint:    "use sslmode=verify-full, or name the server's authority in 'tls_ca_file'",
+		},
+		rule{
+			Key: "addr", When: all(sslmode("require"), set(TLSCAFile)), Warning: true,
+			Message: "sslmode=require checks the certificate against 'tls_ca_file', but not the server's name",
+			Hint:    "use sslmode=verify-full, or verify-ca if the certificate names no host",
+		},
+	)
+	return withoutTLS(sslmode("disable"), "sslmode=disable", "sslmode=verify-full", rules...)
+}
+
 func postgresRules() *descriptor.Rules {
-	sslmode := func(pattern string) condition { return condition{Key: "addr", Part: "?sslmode", Pattern: pattern} }
 	return &descriptor.Rules{
-		Client: withoutTLS(sslmode("disable"), "sslmode=disable", "sslmode=verify-full",
+		Client: sslmodeRules(
 			valid("addr", condition{Pattern: `postgres(ql)?://.*`, Format: descriptor.FormatURL},
 				"'addr' is not a PostgreSQL URL",
 				"write 'postgres://user:password@host:5432/database?sslmode=verify-full'; percent-encode the password"),
 			valid("addr", sslmode("verify-full|verify-ca|require|disable"), "'addr' needs sslmode=verify-full or sslmode=disable",
 				"append ?sslmode=verify-full, or ?sslmode=disable for no encryption; verify-ca and require work too"),
-			rule{
-				Key: "addr", When: all(sslmode("verify-ca"), unset(TLSCAFile)),
-				Message: "sslmode=verify-ca needs 'tls_ca_file'", Hint: "name the file of the server's authority",
-			},
-			rule{
-				Key: "addr", When: all(sslmode("require"), unset(TLSCAFile)), Warning: true,
-				Message: "sslmode=require encrypts the connection but accepts any server's certificate",
-				Hint:    "use sslmode=verify-full, or name the server's authority in 'tls_ca_file'",
-			},
-			rule{
-				Key: "addr", When: all(sslmode("require"), set(TLSCAFile)), Warning: true,
-				Message: "sslmode=require checks the certificate against 'tls_ca_file', but not the server's name",
-				Hint:    "use sslmode=verify-full, or verify-ca if the certificate names no host",
-			},
 		),
 		Source: []rule{
 			form("slot", `[a-z0-9_]{1,63}`, "this is not the name of a replication slot",

@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mysql
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/connectors/database/capture"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// catalog has tables by their folded name.
+type catalog map[tableName]*catalogTable
+
+type catalogTable struct {
+	tableName
+	kind, engine  string
+	estimatedRows uint64
+	columns       []catalogColumn
+	// keys has the unique indexes, starting with the primary key.
+	keys []uniqueKey
+}
+
+type catalogColumn struct {
+	// dataType is a word such as "int", and fullType has its length and attributes.
+	name, dataType, fullType string
+	charset, collation       string
+	// scale counts the decimals of a number, or of the seconds of a time.
+	precision, scale                  int
+	nullable, readable, autoIncrement bool
+}
+
+type uniqueKey struct {
+	name string
+	// columns has an empty name for an expression.
+	columns    []string
+	descending []bool
+	// prefixed means that the index covers only the start of some column.
+	prefixed bool
+}
+
+// readCatalog adds a table to c or, if its name is empty, all tables of its database.
+func (s *session) readCatalog(c catalog, of tableName) error {
+	condition, arguments := " WHERE table_schema = ?", []any{of.schema}
+	if of.name != "" {
+		condition, arguments = condition+" AND table_name = ?", append(arguments, of.name)
+	}
+	tables, err := s.query(4, "SELECT table_name, table_type, engine, table_rows FROM information_schema.tables"+
+		condition, arguments...)
+	if err != nil {
+		return err
+	}
+	columns, err := s.query(11, `SELECT table_name, column_name, data_type, column_type, character_set_name,
+  collation_name, numeric_precision, coalesce(numeric_scale, datetime_precision), is_nullable, privileges, extra
+FROM information_schema.columns`+condition+" ORDER BY ordinal_position", arguments...)
+	if err != nil {
+		return err
+	}
+	indexes, err := s.query(5, "SELECT table_name, index_name, column_name, collation, sub_part "+
+		"FROM information_schema.statistics"+condition+
+		" AND non_unique = 0 ORDER BY index_name <> 'PRIMARY', index_name, seq_in_index", arguments...)
+
+	// Tables can be created or dropped between the queries.
+	found := make(map[string]*catalogTable)
+	for _, row := range tables {
+		found[row[0]] = &catalogTable{
+			tableName: tableName{of.schema, row[0]}, kind: row[1], engine: row[2], estimatedRows: parseUint(row[3]),
+		}
+	}
+	for _, row := range columns {
+		if t := found[row[0]]; t != nil {
+			c[s.fold(t.tableName)] = t
+			t.columns = append(t.columns, catalogColumn{
+				name: row[1], dataType: row[2], fullType: row[3], charset: row[4], collation: row[5],
+				precision: int(parseUint(row[6])), scale: int(parseUint(row[7])), nullable: row[8] == "YES",
+				readable: strings.Contains(row[9], "select"), autoIncrement: strings.Contains(row[10], "auto_increment"),
+			})
+		}
+	}
+	for _, row := range indexes {
+		t := found[row[0]]
+		if t == nil {
+			continue
+		}
+		if len(t.keys) == 0 || t.keys[len(t.keys)-1].name != row[1] {
+			t.keys = append(t.keys, uniqueKey{name: row[1]})
+		}
+		k := &t.keys[len(t.keys)-1]
+		k.columns = append(k.columns, row[2])
+		k.descending = append(k.descending, row[3] == "D")
+		k.prefixed = k.prefixed || row[4] != ""
+	}
+	return err
+}
+
+// readTable returns nil if a table does not exist, or the user has no privilege on it.
+func (s *session) readTable(name tableName) (*catalogTable, error) {
+	c := catalog{}
+	err := s.readCatalog(c, name)
+	return c[s.fold(name)], err
+}
+
+// column returns nil if there is no such column. The names of columns always ignore case.
+func (t *catalogTable) column(name string) *catalogColumn {
+	for i := range t.columns {
+		if strings.EqualFold(t.columns[i].name, name) {
+			return &t.columns[i]
+		}
+	}
+	return nil
+}
+
+// rowKeys returns the keys that identify every row.
+func (t *catalogTable) rowKeys() []uniqueKey {
+	return slices.DeleteFunc(slices.Clone(t.keys), func(k uniqueKey) bool {
+		return slices.ContainsFunc(k.columns, func(name string) bool { return t.column(name) == nil || t.column(name).nullable })
+	})
+}
+
+func containsAll(set, subset []string) bool {
+	return !slices.ContainsFunc(subset, func(name string) bool { return capture.MatchColumn(name, set) < 0 })
+}
+
+// unsupported says why the changes of a table cannot be followed, or is empty. t may be nil.
+func (t *catalogTable) unsupported() string {
+	switch {
+	case t == nil:
+		return "does not exist, or the user has no privilege on it; check its database and the case of its name"
+	case t.kind != "BASE TABLE":
+		return "is of the type " + t.kind + ", and only ordinary tables can be followed"
+	case t.engine != "InnoDB":
+		return fmt.Sprintf("uses the engine %s; run ALTER TABLE %s ENGINE = InnoDB", t.engine, t.tableName)
+	}
+	return ""
+}
+
+// describe is sdk.Connector.Describe.
+func describe(ctx context.Context, r sdk.DescribeRequest) (descriptor.Catalog, error) {
+	c, err := configure(r.Client)
+	if err != nil {
+		return descriptor.Catalog{}, sdk.Definitive(err)
+	}
+	s, err := c.connect(ctx, readerSettings)
+	if err != nil {
+		return descriptor.Catalog{}, c.explain(err)
+	}
+	defer s.close()
+	wanted, tables := c.resolve(r.Options[bundled.TableOption]), catalog{}
+	err = s.within(ctx, func() error { return s.readCatalog(tables, wanted) })
+	if problem := tables[s.fold(wanted)].unsupported(); problem != "" && wanted.name != "" && err == nil {
+		err = sdk.Definitive(fmt.Errorf("table %s %s", wanted, problem))
+	}
+	if err != nil {
+		return descriptor.Catalog{}, c.explain(err)
+	}
+	return tables.describe(c.schema), nil
+}
+
+// describe lists the tables in order of name.
+func (c catalog) describe(defaultSchema string) (all descriptor.Catalog) {
+	for _, t := range c {
+		if t.kind == "VIEW" || t.kind == "SEQUENCE" {
+			continue
+		}
+		d := descriptor.SourceTable{Name: t.name}
+		if t.schema != defaultSchema {
+			d.Schema = t.schema
+		}
+		d.Source = bundled.JoinTableName(d.Schema, d.Name)
+		if keys := t.rowKeys(); len(keys) > 0 {
+			d.Key = keys[0].columns
+		}
+		if problem := t.unsupported(); problem != "" {
+			d.Skipped = "it " + problem
+		}
+		for _, column := range t.columns {
+			sourceType := column.fullType
+			if column.collation != "" {
+				sourceType += " COLLATE " + column.collation
+			}
+			d.Columns = append(d.Columns, descriptor.SourceColumn{Name: column.name, Type: column.sqlType(), SourceType: sourceType})
+		}
+		all.Tables = append(all.Tables, d)
+	}
+	slices.SortFunc(all.Tables, func(a, b descriptor.SourceTable) int { return strings.Compare(a.Source, b.Source) })
+	return all
+}
+
+// cascade is a foreign key by which a change of the parent changes the child.
+type cascade struct {
+	child, parent          tableName
+	columns, parentColumns []string
+	onDelete, onUpdate     bool
+}
+
+// readCascades returns those of a child table. It reads them from the table's definition, because
+// MariaDB's catalog hides them from a user who may only select.
+func (s *session) readCascades(child tableName) (all []cascade, _ error) {
+	row, err := s.queryRow(2, "SHOW CREATE TABLE "+child.String())
+	if errorCode(err) != 0 { // the table is missing or denied
+		return nil, nil
+	}
+	for words := tokenize(row[1]); words.skipPast("FOREIGN"); {
+		c := cascade{child: child, columns: words.nameList()}
+		words.accept("REFERENCES")
+		c.parent = s.fold(words.table(child.schema))
+		c.parentColumns = words.nameList()
+		for words.accept("ON") {
+			acts := &c.onUpdate
+			if words.next().is("DELETE") {
+				acts = &c.onDelete
+			}
+			*acts = words.next().is("CASCADE", "SET")
+			words.accept("NULL", "DEFAULT", "ACTION")
+		}
+		if c.onDelete || c.onUpdate {
+			all = append(all, c)
+		}
+	}
+	return all, err
+}

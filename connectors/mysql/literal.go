@@ -1,0 +1,211 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mysql
+
+import (
+	"bytes"
+	"encoding/hex"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+
+	"github.com/nervix-go/nervix/host/codec/jsontext"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+)
+
+// appendRow adds a payload to the next statements, or rejects it. It reports whether the row is deleted and
+// inserted, because no index would find it: its key is empty or has a null.
+func (w *writer) appendRow(row int) (replaces bool) {
+	t := &w.target
+	deleted := t.updating && w.payloads.Value(len(t.columns)).(*array.Boolean).Value(row)
+	replaces = t.updating && len(t.keyColumns) == 0
+	for _, i := range t.keyColumns {
+		values := w.payloads.Value(i)
+		if values.IsNull(row) {
+			replaces = true
+		} else if problem := t.columns[i].checkKey(values, row); problem != "" {
+			if !deleted { // the table cannot have such a key
+				w.reasons[row] = "column " + t.columns[i].name + " of the key " + problem
+			}
+			return false
+		}
+	}
+	if !deleted && !w.appendValues(row) {
+		return false
+	}
+	if deleted || replaces {
+		w.deletes = append(w.deletes, " OR TRUE"...)
+		for _, i := range t.keyColumns {
+			w.deletes = append(w.deletes, " AND "+quote(t.columns[i].name)+" <=> "...)
+			w.deletes = t.columns[i].appendLiteral(w.deletes, w.payloads.Value(i), row)
+		}
+	}
+	return replaces
+}
+
+// appendValues adds a row to the insert, and reports false if it is rejected instead.
+func (w *writer) appendValues(row int) bool {
+	list := append(w.inserts, ",("...)
+	for i, c := range w.target.columns {
+		values := w.payloads.Value(i)
+		switch {
+		case values.IsNull(row) && !c.nullable && !c.autoIncrement: // a TIMESTAMP might become the current time
+			w.reasons[row] = "column " + c.name + " cannot be null"
+			return false
+		case values.IsNull(row) || isFinite(values, row):
+			list = c.appendLiteral(list, values, row)
+		case c.nullable:
+			w.reasons[row] = descriptor.Nulled + "column " + c.name + " " + notFinite
+			list = append(list, "NULL"...)
+		default:
+			w.reasons[row] = "column " + c.name + " " + notFinite
+			return false
+		}
+		list = append(list, ',')
+	}
+	list[len(list)-1] = ')'
+	w.inserts = list
+	return true
+}
+
+const notFinite = "cannot hold NaN or an infinity"
+
+func isFinite(values arrow.Array, row int) bool {
+	switch a := values.(type) {
+	case *array.Float32:
+		return math.Abs(float64(a.Value(row))) <= math.MaxFloat32
+	case *array.Float64:
+		return math.Abs(a.Value(row)) <= math.MaxFloat64
+	}
+	return true
+}
+
+// checkKey says why the column would take a value for another one, even in strict mode, or returns "".
+func (c *catalogColumn) checkKey(values arrow.Array, row int) (problem string) {
+	rounds := false
+	switch a := values.(type) {
+	case *array.String:
+		keepsSpaces := strings.Contains(c.collation, "_nopad_") || strings.Contains(c.collation, "_0900_") || c.collation == ""
+		if strings.HasSuffix(a.Value(row), " ") && (!keepsSpaces || c.dataType == "char") {
+			return "ignores trailing spaces; use VARCHAR with a NO PAD collation"
+		}
+	case *array.Timestamp:
+		unit := int64(math.Pow10(9 - c.scale))
+		if c.dataType == "date" {
+			unit = int64(24 * time.Hour)
+		}
+		rounds = c.form() == bundled.FormTime && int64(a.Value(row))%unit != 0
+	case *array.Decimal128, *array.Float32, *array.Float64:
+		if !isFinite(values, row) {
+			return notFinite
+		}
+		text, _ := scalarText(values, row)
+		_, decimals, _ := strings.Cut(text, ".")
+		if c.dataType == "float" {
+			x, _ := strconv.ParseFloat(text, 64)
+			rounds = float64(float32(x)) != x
+		} else if c.form() == bundled.FormNumber && c.dataType != "double" {
+			rounds = len(strings.TrimRight(decimals, "0")) > c.scale || strings.Contains(text, "e-")
+		}
+	}
+	if rounds {
+		return "would round its value"
+	}
+	return ""
+}
+
+// appendLiteral appends a value as SQL. A number is quoted for a column of text, which would otherwise be
+// compared as a number.
+func (c *catalogColumn) appendLiteral(dst []byte, values arrow.Array, row int) []byte {
+	if values.IsNull(row) {
+		return append(dst, "NULL"...)
+	}
+	if a, ok := values.(*array.Binary); ok {
+		return append(hex.AppendEncode(append(dst, "X'"...), a.Value(row)), '\'')
+	}
+	text, isNumber := scalarText(values, row)
+	if c.dataType == "decimal" && !isNumber { // a string might be compared as a DOUBLE
+		n, _ := jsontext.Number([]byte(text))
+		isNumber = n > 0 && n == len(text)
+	}
+	if isNumber && c.form() == bundled.FormNumber {
+		return append(dst, text...)
+	}
+	dst = append(dst, '\'')
+	for i := range len(text) {
+		if text[i] == '\'' || text[i] == '\\' {
+			dst = append(dst, text[i])
+		}
+		dst = append(dst, text[i])
+	}
+	return append(dst, '\'')
+}
+
+// scalarText returns the text of a value that is not null. That of a nested value is JSON.
+func scalarText(values arrow.Array, row int) (text string, isNumber bool) {
+	switch a := values.(type) {
+	case *array.Boolean:
+		if a.Value(row) {
+			return "1", true
+		}
+		return "0", true
+	case *array.Float32:
+		return strconv.FormatFloat(float64(a.Value(row)), 'g', -1, 64), true
+	case *array.Decimal128:
+		return decimalText(a.Value(row).BigInt().String(), int(a.DataType().(*arrow.Decimal128Type).Scale)), true
+	case *array.Timestamp:
+		return time.Unix(0, int64(a.Value(row))).UTC().Format("2006-01-02 15:04:05.999999"), false
+	case array.ListLike, *array.Struct:
+		return string(appendJSON(nil, values, row)), false
+	}
+	id := values.DataType().ID()
+	return values.ValueStr(row), arrow.IsInteger(id) || arrow.IsFloating(id)
+}
+
+func decimalText(unscaled string, scale int) string {
+	digits := strings.TrimPrefix(unscaled, "-")
+	text := unscaled[:len(unscaled)-len(digits)] + strings.Repeat("0", max(scale+1-len(digits), 0)) + digits
+	return strings.TrimSuffix(text[:len(text)-scale]+"."+text[len(text)-scale:], ".")
+}
+
+// appendJSON appends a value of any type. What JSON lacks becomes a string.
+func appendJSON(dst []byte, values arrow.Array, row int) []byte {
+	if values.IsNull(row) {
+		return append(dst, "null"...)
+	}
+	end := byte('}')
+	switch a := values.(type) {
+	case *array.Boolean:
+		return strconv.AppendBool(dst, a.Value(row))
+	case *array.Struct:
+		dst = append(dst, '{')
+		for i, field := range a.DataType().(*arrow.StructType).Fields() {
+			dst = append(jsontext.AppendString(dst, field.Name), ':')
+			dst = append(appendJSON(dst, a.Field(i), row), ',')
+		}
+	case *array.Map:
+		dst = append(dst, '{')
+		for i, last := a.ValueOffsets(row); i < last; i++ {
+			key, _ := scalarText(a.Keys(), int(i))
+			dst = append(jsontext.AppendString(dst, key), ':')
+			dst = append(appendJSON(dst, a.Items(), int(i)), ',')
+		}
+	case array.ListLike:
+		dst, end = append(dst, '['), ']'
+		for i, last := a.ValueOffsets(row); i < last; i++ {
+			dst = append(appendJSON(dst, a.ListValues(), int(i)), ',')
+		}
+	default:
+		text, isNumber := scalarText(values, row)
+		if isNumber && isFinite(values, row) {
+			return append(dst, text...)
+		}
+		return jsontext.AppendString(dst, text)
+	}
+	return append(bytes.TrimSuffix(dst, []byte(",")), end)
+}

@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mysql
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	protocol "github.com/go-mysql-org/go-mysql/mysql"
+	"github.com/zeebo/xxh3"
+
+	"github.com/nervix-go/nervix/connectors/database"
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+const (
+	// writerSettings make the server reject what it would otherwise truncate, and store a key of 0 as it is.
+	// Literals rely on NO_BACKSLASH_ESCAPES being off.
+	writerSettings = "sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO,NO_ENGINE_SUBSTITUTION', sql_auto_is_null = 0, " +
+		"lock_wait_timeout = 20"
+	// planLifetime bounds how long a new index or type goes unnoticed.
+	planLifetime = 10 * time.Second
+	// A transaction starts no further statement after transactionTime, so that a slow table makes progress
+	// before its attempt times out.
+	transactionTime = time.Second
+	// maxRejections ends an attempt early, so that its answer fits into a frame.
+	maxRejections = 1 << 13
+	// A statement takes no further row after maxStatementRows or statementBytes.
+	maxStatementRows, statementBytes = 1 << 12, 1 << 20
+)
+
+// sink writes the rows of one emitter. After any failure that is not a row's, it has the host open a new
+// sink, which reads the secrets and the table again.
+type sink struct {
+	pools  *database.Pools[*session]
+	pool   *database.Pool[*session]
+	config config
+	lease  *sdk.Lease
+	// lock is the literal that names the emitter's lock.
+	lock   string
+	target target
+	// expires is when the target must be inspected again.
+	expires osclock.Deadline
+	// statementRows doubles with each success and halves with each failure, which isolates a bad row.
+	statementRows int
+}
+
+// Open implements sdk.Sink.
+func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
+	s.config, err = configure(r.Client)
+	if err == nil {
+		s.target, err = newTarget(s.config, r)
+	}
+	if err != nil {
+		return sdk.Definitive(err)
+	}
+	s.lease, s.statementRows = r.Environment.Lease, 64
+	s.lock = fmt.Sprintf("'nervix %x'", xxh3.HashString128(r.ID).Bytes())
+	s.pool = s.pools.Join(r.Pool)
+	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	return s.use(ctx, s.inspect)
+}
+
+// Close implements sdk.Sink.
+func (s *sink) Close() error {
+	if s.pool != nil {
+		s.pool.Leave()
+	}
+	return nil
+}
+
+// use calls f with a connection of the pool. An error closes that, which rolls back its transaction.
+func (s *sink) use(ctx context.Context, f func(*session) error) error {
+	connect := func(ctx context.Context) (*session, error) { return s.config.connect(ctx, writerSettings) }
+	err := s.pool.Reserve(ctx)
+	if err == nil {
+		err = s.pool.Use(ctx, connect, func(c *session) error {
+			return c.within(ctx, func() error { return f(c) })
+		})
+	}
+	if err != nil {
+		return errors.New(s.config.explain(err).Error()) // never definitive: rows wait for the target
+	}
+	return nil
+}
+
+func (s *sink) inspect(c *session) error {
+	if s.expires.Left() > 0 {
+		return nil
+	}
+	s.expires = osclock.After(planLifetime)
+	return s.target.inspect(c)
+}
+
+// Publish implements sdk.Sink. It commits a prefix of the payloads in one transaction.
+func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) error {
+	w := writer{sink: s, payloads: p, reasons: map[int]string{}}
+	if err := s.use(ctx, w.run); err != nil {
+		return sdk.Reopen(err)
+	}
+	for first := 0; first < w.end; {
+		last := first
+		for last+1 < w.end && w.reasons[last+1] == w.reasons[first] {
+			last++
+		}
+		if reason := w.reasons[first]; reason != "" {
+			a.Rejected(p.ID(first), p.ID(last), reason)
+		} else {
+			a.Delivered(p.ID(first), p.ID(last))
+		}
+		first = last + 1
+	}
+	if len(w.reasons) > 0 { // the user may alter the table before the retry
+		s.expires = osclock.After(min(s.expires.Left(), time.Second))
+	}
+	return nil
+}
+
+// writer runs one transaction.
+type writer struct {
+	*sink
+	conn     *session
+	payloads sdk.Payloads
+	// end is the first payload that is neither written nor rejected.
+	end int
+	// reasons has the payloads that are rejected, or written with a null.
+	reasons map[int]string
+	// deletes and inserts are the lists of the next statements.
+	deletes, inserts []byte
+}
+
+// run writes and commits.
+//
+// A former owner of the emitter cannot overwrite the rows of its successor, because each transaction holds
+// the emitter's lock, and checks the lease just before COMMIT. The server disconnects a holder that has
+// been silent for wait_timeout, so a frozen node blocks nobody.
+func (w *writer) run(c *session) error {
+	w.conn = c
+	if err := w.inspect(c); err != nil {
+		return err
+	}
+	if err := c.exec("SET wait_timeout = 5, net_read_timeout = 5, autocommit = 0"); err != nil {
+		return err
+	}
+	locked, err := c.queryRow(1, "SELECT GET_LOCK("+w.lock+", 10)")
+	if locked[0] != "1" {
+		return cmp.Or(err, fmt.Errorf("another session holds this emitter's lock; see IS_USED_LOCK(%s)", w.lock))
+	}
+	deadline := osclock.After(transactionTime)
+	for w.end < w.payloads.Len() && len(w.reasons) < maxRejections && (w.end == 0 || deadline.Left() > 0) {
+		if err := w.writeNext(); err != nil {
+			return err
+		}
+	}
+	if err := w.lease.Check(); err != nil {
+		return err
+	}
+	if err := c.exec("COMMIT"); err != nil {
+		return err
+	}
+	return c.exec("SET wait_timeout = 86400, autocommit = 1, @released = RELEASE_LOCK(" + w.lock + ")")
+}
+
+// writeNext tries the next rows. If they fail because of their data, it rejects a single row, and otherwise
+// makes the next call try fewer.
+func (w *writer) writeNext() error {
+	w.deletes, w.inserts = w.deletes[:0], w.inserts[:0]
+	n := 0
+	for n < min(w.statementRows, w.payloads.Len()-w.end) && len(w.deletes)+len(w.inserts) < statementBytes {
+		replaces := w.appendRow(w.end + n)
+		n++
+		if replaces { // a later row may have the same key
+			break
+		}
+	}
+	reason, err := w.execute()
+	switch {
+	case err != nil:
+		return err
+	case reason == "":
+		w.end += n
+		w.statementRows = min(max(w.statementRows, 2*n), maxStatementRows)
+	case n == 1:
+		w.reasons[w.end] = reason
+		w.end++
+	default:
+		w.statementRows = n / 2
+	}
+	return nil
+}
+
+// execute runs the statements, and returns the reason if their rows are at fault. The host has at most one
+// change of a key in flight, so deletes can go first. A failure leaves the rest of the transaction intact.
+func (w *writer) execute() (reason string, err error) {
+	t := &w.target
+	if len(t.insertHead)+len(t.insertTail)+max(len(w.inserts), len(w.deletes))+1024 > w.conn.maxPacket {
+		return "the row exceeds the server's max_allowed_packet", nil
+	}
+	if len(w.deletes) > 0 {
+		err = w.conn.exec("SAVEPOINT changes")
+		if err == nil {
+			reason, err = w.deleteRows(string(w.deletes[len(" OR "):]))
+		}
+	}
+	if len(w.inserts) > 0 && reason == "" && err == nil {
+		err = w.conn.exec(t.insertHead + string(w.inserts[len(","):]) + t.insertTail)
+	}
+	e, ok := errors.AsType[*protocol.MyError](err)
+	switch {
+	case !ok:
+		return reason, err
+	case !isRowError(e):
+		return "", errors.New(redact(e))
+	case len(w.deletes) > 0:
+		return redact(e), w.conn.exec("ROLLBACK TO changes")
+	}
+	return redact(e), nil
+}
+
+// deleteRows deletes the rows that meet a condition, unless that would change another emitter's copy.
+func (w *writer) deleteRows(condition string) (reason string, _ error) {
+	from := " FROM " + w.target.name.String() + " WHERE " + condition
+	for _, c := range w.target.cascades {
+		rows, err := w.conn.query(0, fmt.Sprintf("SELECT 1 FROM %s WHERE (%s) IN (SELECT %s%s FOR UPDATE) "+
+			"LIMIT 1 LOCK IN SHARE MODE", c.child, quoteAll(c.columns), quoteAll(c.parentColumns), from))
+		if err != nil || len(rows) > 0 {
+			return "the delete would cascade to a row of " + c.child.String(), err
+		}
+	}
+	result, err := w.conn.Execute("DELETE" + from)
+	if err == nil && len(w.target.keyNames) == 0 && result.AffectedRows > 1 {
+		return "", fmt.Errorf("the view has one row, but the table %s has several; use an empty table", w.target.name)
+	}
+	return "", err
+}

@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mysql
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/connectors/database/capture"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/sdk"
+)
+
+// target is the table of a sink.
+type target struct {
+	name            tableName
+	names, keyNames []string
+	// updating means that the rows are changes. bundled.DeletedValue then follows the values.
+	updating bool
+	// wanted is nil without CREATE IF MISSING.
+	wanted *descriptor.TargetTable
+	// copies has the tables of bundled.CopiesOption.
+	copies []tableName
+
+	// inspect sets the fields below. columns has an element for each name, and keyColumns indexes it.
+	columns                []*catalogColumn
+	keyColumns             []int
+	insertHead, insertTail string
+	// cascades has the foreign keys by which a delete would change one of the copies.
+	cascades []cascade
+}
+
+func newTarget(c config, r sdk.SinkRequest) (target, error) {
+	t := target{name: c.resolve(r.Options["table"]), wanted: r.Target}
+	for _, v := range r.Values {
+		if v.Name == bundled.DeletedValue {
+			t.updating = true
+			break
+		}
+		t.names = append(t.names, v.Name)
+	}
+	var copies []string
+	_ = json.Unmarshal([]byte(r.Options[bundled.CopiesOption]), &copies) // it may be absent
+	for _, name := range copies {
+		t.copies = append(t.copies, c.resolve(name))
+	}
+	switch {
+	case json.Unmarshal([]byte(cmp.Or(r.Options["conflict_columns"], "[]")), &t.keyNames) != nil:
+		return t, errors.New(`conflict_columns must be a JSON array of names, such as ["id"]`)
+	case len(t.names) == 0:
+		return t, errors.New("the emitter has no VALUES")
+	case !containsAll(t.names, t.keyNames):
+		return t, errors.New("the columns of ON CONFLICT must be among the VALUES")
+	}
+	return t, nil
+}
+
+// inspect validates the table and prepares the statements. Only its first call creates anything: a column
+// or table that vanishes later makes the sink fail.
+func (t *target) inspect(c *session) error {
+	found, err := c.readTable(t.name)
+	if err == nil && t.wanted != nil && t.columns == nil {
+		found, err = t.createMissing(c, found)
+	}
+	switch {
+	case err != nil:
+		return err
+	case found == nil:
+		return fmt.Errorf("the table %s does not exist, or the user has no privilege on it; "+
+			"create it, or add CREATE IF MISSING", t.name)
+	case found.engine != "InnoDB":
+		return fmt.Errorf("%s is not an InnoDB table, so a failed statement could not be rolled back", t.name)
+	}
+	t.columns, t.keyColumns = nil, nil
+	var assignments []string
+	for i, name := range t.names {
+		column := found.column(name)
+		if column == nil {
+			return fmt.Errorf("the table %s has no column %s; add it, or leave it out of VALUES", t.name, quote(name))
+		}
+		t.columns = append(t.columns, column)
+		if capture.MatchColumn(name, t.keyNames) >= 0 {
+			t.keyColumns = append(t.keyColumns, i)
+		}
+		assignments = append(assignments, fmt.Sprintf("%s = VALUES(%[1]s)", quote(name)))
+	}
+	t.insertHead = fmt.Sprintf("INSERT INTO %s (%s) VALUES ", t.name, quoteAll(t.names))
+	if len(t.keyNames) == 0 {
+		return nil
+	}
+	t.insertTail = " ON DUPLICATE KEY UPDATE " + strings.Join(assignments, ", ")
+	if err := t.checkKeys(found); err != nil {
+		return err
+	}
+	return t.findCascades(c)
+}
+
+// checkKeys ensures that ON DUPLICATE KEY matches a row exactly if it has the same key.
+func (t *target) checkKeys(found *catalogTable) error {
+	matched := false
+	for _, k := range found.keys {
+		first := found.column(k.columns[0])
+		switch {
+		case containsAll(k.columns, t.keyNames) && !k.prefixed:
+			matched = matched || len(k.columns) == len(t.keyNames)
+		case first != nil && first.autoIncrement && !containsAll(t.names, k.columns[:1]): // it never matches
+		default:
+			return fmt.Errorf("the table %s has the unique index %s beside the key (%s), so an upsert could overwrite "+
+				"another row; make that index non-unique", t.name, quote(k.name), quoteAll(t.keyNames))
+		}
+	}
+	if !matched {
+		return fmt.Errorf("the table has no unique index on the key; run ALTER TABLE %s ADD UNIQUE (%s)",
+			t.name, quoteAll(t.keyNames))
+	}
+	for _, i := range t.keyColumns {
+		if c := t.columns[i]; c.collation != "" && c.collation != "binary" && !strings.HasSuffix(c.collation, "_bin") {
+			return fmt.Errorf("the collation %s of the key column %s of %s treats different keys as equal; "+
+				"use a binary collation, such as utf8mb4_bin", c.collation, quote(c.name), t.name)
+		}
+	}
+	return nil
+}
+
+func (t *target) findCascades(c *session) error {
+	t.cascades = nil
+	if len(t.copies) == 0 {
+		return nil
+	}
+	children, err := c.query(1, "SELECT DISTINCT table_name FROM information_schema.key_column_usage "+
+		"WHERE table_schema = ? AND referenced_table_name = ?", t.name.schema, t.name.name)
+	for _, row := range children {
+		child := c.fold(tableName{t.name.schema, row[0]})
+		if !slices.ContainsFunc(t.copies, func(n tableName) bool { return c.fold(n) == child }) {
+			continue
+		}
+		all, err := c.readCascades(child)
+		if err != nil {
+			return err
+		}
+		harmless := func(k cascade) bool { return !k.onDelete || k.parent != c.fold(t.name) }
+		t.cascades = append(t.cascades, slices.DeleteFunc(all, harmless)...)
+	}
+	return err
+}
