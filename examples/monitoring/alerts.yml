@@ -73,6 +73,13 @@ groups:
         annotations:
           summary: "{{ $labels.kind }} {{ $labels.name }} in domain {{ $labels.domain }} is failing"
           description: DESCRIBE shows the reason.
+      - alert: NervixViewStalled
+        expr: max by (job, domain, kind, name) (nervix_epoch_stalled) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.kind }} {{ $labels.name }} in domain {{ $labels.domain }} is not being updated"
+          description: Its readers see old rows. DESCRIBE names what holds its next epoch back.
       - alert: NervixBackpressure
         expr: nervix_relay_buffer_len >= nervix_relay_capacity
         for: 15m

@@ -40,6 +40,8 @@ tests:
         values: '0+1000x60'
       - series: 'nervix_checkpoint_failures_total{job="nervix",domain="shop",kind="WASM PROCESSOR",name="trend",node="n1",stage="persistence"}'
         values: '0x25 1x35'
+      - series: 'nervix_epoch_stalled{job="nervix",domain="shop",kind="VIEW",name="totals",node="n1"}'
+        values: '0x28 1 1'
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 30m, exp_samples: []}
   - name: every alert fires
@@ -81,6 +83,8 @@ tests:
         values: '0+1000x60'
       - series: 'nervix_checkpoint_failures_total{job="nervix",domain="shop",kind="WASM PROCESSOR",name="trend",node="n1",stage="persistence"}'
         values: '0+1x60'
+      - series: 'nervix_epoch_stalled{job="nervix",domain="shop",kind="VIEW",name="totals",node="n1"}'
+        values: '1x60'
     alert_rule_test:
       - alertname: NervixNodeDown
         eval_time: 30m
@@ -145,6 +149,13 @@ tests:
             exp_annotations:
               summary: 'EMITTER writer in domain shop is failing'
               description: DESCRIBE shows the reason.
+      - alertname: NervixViewStalled
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: nervix, domain: shop, kind: VIEW, name: totals, severity: critical}
+            exp_annotations:
+              summary: 'VIEW totals in domain shop is not being updated'
+              description: Its readers see old rows. DESCRIBE names what holds its next epoch back.
       - alertname: NervixBackpressure
         eval_time: 30m
         exp_alerts:

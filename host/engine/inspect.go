@@ -44,6 +44,9 @@ func (e *Engine) Observe(ctx context.Context, d *registry.Domain, q describe.Que
 		}
 		o.Merge(one)
 	}
+	if q.Kind == ident.KindResultTable && d.Status != registry.Running {
+		o.Epoch = e.stoppedEpoch(ctx, d, graph, q.Name)
+	}
 	return o, nil
 }
 
@@ -109,6 +112,7 @@ func (in inspection) observe(q describe.Query) (o describe.Observation) {
 		if s := c.stateful(); s != nil {
 			s.Inspect(in.d, &o)
 		}
+		c.observeEpoch(&o)
 	}
 	return o
 }

@@ -108,6 +108,7 @@ func (r *readings) addExecution(x *execution) {
 		r.put(observe.SkippedTotal, c.ref, counts.Warned)
 		r.addEdges(c.ref, "in", counts.Received, c.received)
 		r.addEdges(c.ref, "out", counts.Sent, c.sent)
+		r.addEpoch(c)
 		if o := c.keyed(); o != nil {
 			r.putBool(observe.OperatorFailing, c.ref, o.Observe().Blocked != nil)
 		}

@@ -232,6 +232,7 @@ func (c *component) blockedReason(t *topology) string {
 	if s := c.stateful(); s != nil {
 		s.Inspect(t.domain, &seen)
 	}
+	c.observeEpoch(&seen)
 	if seen.State == nil {
 		return ""
 	}

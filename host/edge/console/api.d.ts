@@ -31,7 +31,7 @@ interface Flow { rate: number; total: Integer }
 interface NodeTraffic {
   kind: string; name: string; status: string; owner: string; in: Flow; out: Flow; written?: Flow; part_of?: string;
   buffered?: number; capacity?: number; lag?: Integer; partitions?: { partition: string; lag: Integer | null }[];
-  pending_changes?: { count: Integer; reason: string };
+  pending_changes?: { count: Integer; reason: string }; consistency?: string;
   watermark?: { time: string | null; held_by: string | null }; rejected: Integer; errors: string[]; reason?: string;
 }
 interface Blocker { node: string; cause: string; reason: string; waiting: string[] }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
@@ -40,8 +41,9 @@ type Observation struct {
 	WASM      *WASMObservation
 	State     *StateObservation
 	Counting  *Counting
-	Delivery  *Delivery  `json:",omitempty"`
-	SinkDrift *SinkDrift `json:",omitempty"`
+	Delivery  *Delivery     `json:",omitempty"`
+	SinkDrift *SinkDrift    `json:",omitempty"`
+	Epoch     *epoch.Status `json:",omitempty"`
 	Ingestors map[ident.Name]IngestorEntry
 
 	// Dependencies has an element for each USING MATERIALIZED STATE of a running operator.
@@ -68,6 +70,7 @@ func (o *Observation) Merge(other Observation) {
 	o.State = mergeOptional(o.State, other.State, mergeState)
 	o.Entries = mergeEntries(o.Entries, other.Entries)
 	o.SinkDrift = mergeOptional(o.SinkDrift, other.SinkDrift, mergeSinkDrift)
+	o.Epoch = mergeOptional(o.Epoch, other.Epoch, mergeEpochs)
 	o.Delivery = mergeOptional(o.Delivery, other.Delivery, mergeDelivery)
 	o.Counting = mergeOptional(o.Counting, other.Counting, mergeCounting)
 	if o.Ingestors == nil {

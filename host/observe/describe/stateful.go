@@ -87,6 +87,9 @@ func (i Inspection) WithState(seen Observation) Inspection {
 	if s != nil && s.Blocked != "" {
 		lines = append(lines, pair{"blocked", s.Blocked})
 	}
+	if seen.Epoch != nil {
+		lines = append(lines, pair{"consistency", consistencyText(seen)})
+	}
 	if s != nil && s.ExpiryPaused != "" {
 		lines = append(lines, pair{"expiry paused", s.ExpiryPaused})
 	}

@@ -28,9 +28,15 @@ func Table(graph *model.Graph, ref ident.Ref, ingestor Part) Inspection {
 	return inUserTerms(graph, append(relationHead(graph, ref), lines...))
 }
 
-// View describes a view, with the counters of its operators added up. downstream is why its rows are
-// not written, or "".
-func View(graph *model.Graph, view *ast.CreateView, parts []Part, downstream string) Inspection {
+// Sinks sums up the emitters of a table or view.
+type Sinks struct {
+	// Blocked is why its rows are not written, or "".
+	Blocked     string
+	SplitPasses uint64
+}
+
+// View describes a view, with the counters of its operators added up.
+func View(graph *model.Graph, view *ast.CreateView, parts []Part, sinks Sinks) Inspection {
 	var all Observation
 	var owners, blocked words
 	var emitted uint64
@@ -70,8 +76,9 @@ func View(graph *model.Graph, view *ast.CreateView, parts []Part, downstream str
 		pair{"state", record{{"keys", state.Keys}, {"bytes", state.Bytes}}},
 		pair{"late", state.Late},
 		pair{"conflicts", uint64(max(state.Conflicts, 0))},
-		pair{"detail", optional(cmp.Or(append(blocked, state.Blocked, downstream)...))},
+		pair{"detail", optional(cmp.Or(append(blocked, state.Blocked, sinks.Blocked, epochDetail(all.Epoch))...))},
 	)
+	lines = append(lines, epochLines(all, sinks.SplitPasses)...)
 	if state.Violations > 0 {
 		lines = append(lines, pair{"skipping", record{{"rows", uint64(state.Violations)}, {"reason", state.Violation}}})
 	}

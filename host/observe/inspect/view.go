@@ -41,14 +41,15 @@ func (i *Inspector) describeSQL(
 	}
 	incomplete := marks.New(d, graph.Catalog()).Report(ref)
 	if view, ok := def.(*ast.CreateView); ok {
-		blocked := i.failingEmitter(ctx, d, graph, view)
-		if blocked == "" {
-			blocked = i.failingSibling(ctx, d, graph, view)
+		sinks := i.observeSinks(ctx, d, graph, ref.Name)
+		if sinks.Blocked == "" {
+			sinks.Blocked = i.failingSibling(ctx, d, graph, view)
 		}
-		return Render(describe.View(graph, view, parts, blocked).WithIncomplete(incomplete), format), nil
+		return Render(describe.View(graph, view, parts, sinks).WithIncomplete(incomplete), format), nil
 	}
 	if table != nil {
-		return Render(describe.KeyedTable(graph, table, parts[0], parts[1]).WithIncomplete(incomplete), format), nil
+		lines := describe.KeyedTable(graph, table, parts[0], parts[1], i.observeSinks(ctx, d, graph, ref.Name))
+		return Render(lines.WithIncomplete(incomplete), format), nil
 	}
 	return Render(describe.Table(graph, ref, parts[0]).WithIncomplete(incomplete), format), nil
 }
@@ -62,11 +63,11 @@ func (i *Inspector) observeOperator(
 	return i.gather(ctx, d, describe.Query{Kind: plan.Ref.Kind, Name: plan.Ref.Name})
 }
 
-// failingEmitter names an emitter of a view that cannot write, and why. It returns "" if none is known.
-func (i *Inspector) failingEmitter(
-	ctx context.Context, d *registry.Domain, graph *model.Graph, view *ast.CreateView,
-) string {
-	for ref := range graph.Catalog().Downstream(ident.Ref{Domain: d.Name, Kind: ident.KindRelay, Name: view.DefName()}) {
+// observeSinks sums up the emitters of a relay. It omits those whose owners do not respond.
+func (i *Inspector) observeSinks(
+	ctx context.Context, d *registry.Domain, graph *model.Graph, relay ident.Name,
+) (sinks describe.Sinks) {
+	for ref := range graph.Catalog().Downstream(ident.Ref{Domain: d.Name, Kind: ident.KindRelay, Name: relay}) {
 		plan := graph.Node(ref.Kind, ref.Name)
 		if ref.Kind != ident.KindEmitter || plan == nil {
 			continue
@@ -76,10 +77,13 @@ func (i *Inspector) failingEmitter(
 			continue
 		}
 		if why := cmp.Or(seen.Emitter.TransientError, seen.Emitter.Detail); why != "" {
-			return "EMITTER " + string(ref.Name) + " cannot write: " + why
+			sinks.Blocked = cmp.Or(sinks.Blocked, "EMITTER "+string(ref.Name)+" cannot write: "+why)
+		}
+		if seen.SinkDrift != nil {
+			sinks.SplitPasses += seen.SinkDrift.SplitPasses
 		}
 	}
-	return ""
+	return sinks
 }
 
 // maxSiblings bounds the operators that failingSibling observes, because `nervix status` describes every view.

@@ -34,11 +34,24 @@ type Blocked struct {
 // FindBlocked inspects the given domain, or all that the user may read. The node forwards DESCRIBE
 // to each owner, so this covers the whole cluster.
 func FindBlocked(ctx context.Context, c remote.Catalog, only ident.Domain) ([]Blocked, error) {
-	blocked, _, err := inspectDomains(ctx, c, only)
+	found, _, err := inspectDomains(ctx, c, only)
+	blocked, _ := splitWaiting(found)
 	return blocked, err
 }
 
-// inspectDomains is FindBlocked that also returns the emitters with pending changes.
+// splitWaiting separates the views that are loading or have a backlog from the blocked operators.
+func splitWaiting(found []Blocked) (blocked, waiting []Blocked) {
+	for _, b := range found {
+		if remote.IsWaiting(b.Reason) {
+			waiting = append(waiting, b)
+		} else {
+			blocked = append(blocked, b)
+		}
+	}
+	return blocked, waiting
+}
+
+// inspectDomains is FindBlocked that also returns waiting views, and the emitters with pending changes.
 func inspectDomains(ctx context.Context, c remote.Catalog, only ident.Domain) ([]Blocked, []pendingChanges, error) {
 	var domains []remote.Entry
 	if err := c.AskBriefly(ctx, "", &ast.ListDomains{}, &domains); err != nil {
@@ -103,7 +116,11 @@ func blockedIn(
 					"it is starting or moving, or there is no quorum (see SHOW CLUSTER STATUS)"
 				return append(found, Blocked{d.Name, "domain", d.Name, h.Owner, reason}), pending, nil
 			}
-			if reason := h.Reason(); reason != "" {
+			reason := h.Reason()
+			if reason == "" && remote.IsWaiting(h.Detail) {
+				reason = h.Detail
+			}
+			if reason != "" {
 				found = append(found, Blocked{d.Name, strings.ToLower(kind.String()), op.Name, h.Owner, reason})
 			}
 		}
@@ -115,12 +132,13 @@ func blockedTable(w io.Writer, r statusReport) {
 	if r.BlockedError != "" {
 		fmt.Fprintf(w, "\nnot all pipelines were checked: %s\n", plain.Line(r.BlockedError))
 	}
-	if len(r.Blocked) > 0 {
+	if len(r.Blocked)+len(r.Waiting) > 0 {
 		fmt.Fprint(w, "\nDOMAIN\tOWNER\tOPERATOR\tSTATE\n")
 	}
-	for _, b := range r.Blocked {
+	for _, b := range slices.Concat(r.Blocked, r.Waiting) {
 		state := plain.Line(b.Reason)
-		if !strings.HasPrefix(state, "failing: ") { // a sink that rejects every row blocks nothing
+		// A sink that rejects every row blocks nothing.
+		if !strings.HasPrefix(state, "failing: ") && !remote.IsWaiting(state) {
 			state = "blocked: " + state
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s %s\t%s\n", b.Domain, cmp.Or(b.Owner, "-"), b.Kind, b.Name, state)

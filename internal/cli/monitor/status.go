@@ -26,6 +26,7 @@ type statusReport struct {
 	Connectors  []connectorReport `json:"connectors"`
 	Pending     []pendingChanges  `json:"pending_changes,omitempty"`
 	Blocked     []Blocked         `json:"blocked,omitempty"`
+	Waiting     []Blocked         `json:"waiting,omitempty"`
 	// BlockedError is the reason why the pipelines could not be checked.
 	BlockedError string       `json:"blocked_error,omitempty"`
 	Incomplete   []incomplete `json:"incomplete,omitempty"`
@@ -58,6 +59,7 @@ func Status(ctx context.Context, t cli.Terminal, o cli.Options) error {
 	if r.Blocked, r.Pending, err = inspectDomains(ctx, remote.Catalog{Session: c}, o.SelectedDomain()); err != nil {
 		r.BlockedError = err.Error()
 	}
+	r.Blocked, r.Waiting = splitWaiting(r.Blocked)
 	r.Incomplete, err = findIncomplete(ctx, remote.Catalog{Session: c}, o.SelectedDomain())
 	if err != nil && r.BlockedError == "" {
 		r.BlockedError = err.Error()

@@ -44,12 +44,17 @@ type OperatorHealth struct {
 	}
 }
 
+// IsWaiting reports whether the detail of a table or view describes work in progress, and no fault.
+func IsWaiting(detail string) bool { return strings.HasPrefix(detail, "waiting: ") }
+
 // Reason returns why the operator is blocked, or "" if it is not.
 func (h OperatorHealth) Reason() string {
 	b := h.Blocked
 	switch {
 	case h.Consumers > 0 && !strings.EqualFold(h.Status, "error"):
 		return "" // the detail only reports deliveries in flight
+	case b == nil && IsWaiting(h.Detail):
+		return h.TransientError
 	case b == nil:
 		return cmp.Or(h.Detail, h.TransientError)
 	case b.Line == 0 || strings.Contains(b.Reason, fmt.Sprintf("line %d", b.Line)) && strings.Contains(b.Reason, b.Path):

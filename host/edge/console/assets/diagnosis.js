@@ -122,6 +122,15 @@ export const pendingNotices = (domain, traffic) =>
       ]),
   );
 
+/** @type {(domain: string, traffic: Traffic) => Child} */
+const loadingNotices = (domain, traffic) =>
+  Object.entries(traffic.nodes).map(
+    ([id, { consistency }]) =>
+      isTableOrView(id) &&
+      consistency === "loading" &&
+      notice("info", [h("strong", {}, nodeLink(domain, id), " is loading."), " Its queries wait meanwhile."]),
+  );
+
 /** @param {NodeTraffic} node */
 export const errorList = (node) => node.errors.map((text) => h("pre", "row-error", text));
 
@@ -145,6 +154,7 @@ export function diagnosis(domain, traffic) {
     traffic.blockers.map((blocker) => blockerNotice(domain, blocker)),
     healthNotice(domain),
     marks,
+    loadingNotices(domain, traffic),
     traffic.blockers.length === 0 &&
       !healthNotice(domain) &&
       notice("good", [

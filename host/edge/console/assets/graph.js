@@ -397,7 +397,7 @@ function nodeTable(domain, ids, traffic, trends) {
       return [
         nodeLink(domain, id),
         h("span", "muted", words(n.kind)),
-        [badge(n.status), markOf(traffic, id) && badge("incomplete")],
+        [badge(n.status), n.consistency === "loading" && badge("loading"), markOf(traffic, id) && badge("incomplete")],
         n.owner,
         amount(n.in.rate),
         amount((n.written ?? n.out).rate),
@@ -453,6 +453,7 @@ function details(domain, id, seen, node, history) {
       Branch: node?.branch,
       Queue: seen.capacity !== undefined && `${seen.buffered ?? 0} of ${count(seen.capacity, "batch", "batches")}`,
       Lag: seen.lag !== undefined && count(seen.lag, "record"),
+      Consistency: seen.consistency,
       Watermark: seen.watermark && (seen.watermark.time ?? "none yet"),
       "Held by": seen.watermark?.held_by,
       Rejected: seen.rejected > 0 && count(seen.rejected, "row"),

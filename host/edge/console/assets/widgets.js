@@ -68,6 +68,7 @@ const tones = {
   restart: "info",
   leader: "info",
   finished: "info",
+  loading: "info",
   staged: "info",
   backpressured: "warn",
   quiesced: "warn",

@@ -71,6 +71,8 @@ type NodeTraffic struct {
 	Rejected   uint64      `json:"rejected"`
 	Errors     []string    `json:"errors"`
 	Reason     string      `json:"reason,omitempty"`
+	// Consistency is set for a table or view that stores its rows.
+	Consistency string `json:"consistency,omitempty"`
 	// Pending is nil unless an emitter has pending changes.
 	Pending *PendingChanges `json:"pending_changes,omitempty"`
 	// PartOf is the ID of the table or view whose figures include these.
@@ -119,7 +121,7 @@ const (
 type described struct {
 	Owner, Status, Detail, Mode string
 	Window                      any // a number for an ingestor
-	Starved                     string
+	Starved, Consistency        string
 	Written                     *Flow
 	TransientError              string `json:"transient_error"`
 	// Blocked is an object for a source, and a string for an operator with keyed state.
@@ -170,7 +172,7 @@ func newNodeTraffic(n Node, d *described, running bool) *NodeTraffic {
 	t := &NodeTraffic{
 		Kind: n.Kind, Name: n.Name, Status: "running", Owner: d.Owner, Lag: d.Lag, Watermark: d.Watermark,
 		Rejected: max(d.Rejected, d.Warned), Errors: []string{}, Reason: d.obstacle(), kind: n.Ref.Kind,
-		Written: d.Written, PartOf: n.PartOf, Pending: d.PendingChanges,
+		Written: d.Written, PartOf: n.PartOf, Pending: d.PendingChanges, Consistency: d.Consistency,
 	}
 	switch {
 	case t.Reason != "":

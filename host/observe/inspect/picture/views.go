@@ -148,6 +148,7 @@ func (t *NodeTraffic) addPart(part *NodeTraffic) {
 		}
 		return
 	}
+	t.Consistency = cmp.Or(t.Consistency, part.Consistency)
 	if part.kind == ident.KindIngestor {
 		t.In.add(part.Out)
 		t.Lag, t.Partitions = part.Lag, part.Partitions
