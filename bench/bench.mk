@@ -29,12 +29,18 @@ bench: build bench-out/python/ready bench-lake bench-jobs bench-nexmark bench-tp
 	$(GO) test ./test/connectors/kafka -run '^$$' -bench 'KafkaToKafka/rows=1000000$$' -benchtime 5x
 	$(GO) test ./test/connectors/postgres -run '^$$' -bench . -benchtime 1x -timeout 1h
 	$(GO) test ./test/connectors/commits -run '^$$' -bench . -benchtime 1x -count 3
+	$(MAKE) bench-freshness
 	$(GO) test ./test/connectors/s3 -run '^$$' -bench . -benchtime 1x
 	$(GO) test ./test/connectors/brokers -run '^$$' -bench . -benchtime 1x
 	$(NDJSON) -csv -parts way -lines 2000000
 	cd bench/peers && $(GO) build -o ../../bench-out/peers .
 	$(NDJSON) -peers bench-out/peers
 	$(MAKE) bench-onnx bench-capi bench-console
+
+# The delay from a record to the sink of its view, beside that of the previous release.
+.PHONY: bench-freshness
+bench-freshness: build previous
+	$(WITH_PREVIOUS) NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test ./bench/freshness -run '^$$' -bench . -benchtime 10x
 
 # Only the file-to-file benchmark, without Benthos. For example: make bench-ndjson NDJSON_FLAGS='-contenders run,duckdb -parts way'
 NDJSON = $(GO) run ./bench/ndjson -nervixd $(BIN)/nervixd -python bench-out/python/bin/python $(NDJSON_FLAGS)

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/observe"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/registry"
@@ -53,8 +54,12 @@ func (e *Engine) stoppedEpoch(
 	}
 	release()
 	status := &epoch.Status{Epoch: snapshot[table], Consistency: epoch.Transactional}
-	for _, group := range epochGroups(d, graph) {
-		status.Reason = cmp.Or(status.Reason, group.Operators[table].Eventual)
+	feed := cmp.Or(graph.Feeds()[ident.Ref{Domain: d.Name, Kind: ident.KindResultTable, Name: table}], new(model.Feed))
+	for _, plan := range graph.Nodes {
+		kind := plan.Ref.Kind
+		if feed.Above[plan.Ref] && !ast.IsGenerated(plan.Definition) && kind != ident.KindIngestor && kind != ident.KindRelay {
+			status.Reason = "it reads a relay of " + kind.String() + " " + string(plan.Ref.Name)
+		}
 	}
 	if status.Epoch == 0 {
 		status.Reason = "it has not finished loading, and its domain is stopped"

@@ -158,7 +158,7 @@ func (i *instance) save() {
 // few they are. So a write waits briefly when more rows are about to join it.
 func (i *instance) postponeSave() bool {
 	c := &i.commit
-	if c.overdue || c.begun != nil || i.stopping {
+	if c.overdue || c.begun != nil || i.stopping || c.count > 0 && i.gate.closing() && i.window.AllApplied() {
 		return false
 	}
 	var delay time.Duration

@@ -82,8 +82,9 @@ var gateScripts = map[string]string{
 		parallel; aligned; open; shut; cut 300; report behind; wait 100ms; report done; retries 1`,
 	"a replay loads until it has caught up": `
 		replay; aligned; open; send 100; routed 100; shut; report done loading; drain; send 101; routed 101; apply
-		end 1 2; report done loading; open; report pending; shut; cut 103; report behind; wait 2s; report done loading
-		open; send 102; routed 102; report loading; send 103; routed 103; apply; report pending; shut; at 103`,
+		end 1 2; report done loading; open; report pending; shut; cut 103; send 102; routed 102; report behind
+		wait 2s; report done loading; open; report loading; send 103; routed 103; apply
+		report pending; shut; at 103`,
 	"a snapshot ends after its last row": `
 		snapshot; send 100; open; routed 100; report loading; shut; report done loading; open
 		pause; send 101; loaded; report loading; resume; routed 101; report pending; shut; apply; report done`,
