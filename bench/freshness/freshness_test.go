@@ -48,7 +48,7 @@ func BenchmarkKafkaToPostgres(b *testing.B) { compare(b, startKafkaToPostgres) }
 func compare(b *testing.B, start func(b *testing.B, nervixd string) pipeline) {
 	for _, rate := range []int{100, 10_000} {
 		b.Run(fmt.Sprintf("rate=%d/current", rate), func(b *testing.B) {
-			measure(b, start(b, nodes.Built().Nervixd), rate)
+			measure(b, start(b, nodes.Built().Daemon), rate)
 		})
 		b.Run(fmt.Sprintf("rate=%d/previous", rate), func(b *testing.B) {
 			var previous nodes.Options

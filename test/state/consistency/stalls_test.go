@@ -64,7 +64,7 @@ const stalledMetric = `nervix_epoch_stalled{domain="d",kind="VIEW",name="ticked"
 // awaitStall waits until each means of monitoring shows why ticked is held back.
 func (c *counts) awaitStall(reason string) {
 	c.t.Helper()
-	detail := "its next epoch is held back: TABLE transfers: " + reason
+	detail := "its next epoch is held back: " + reason
 	nodes.Contains(c.t, c.AwaitDescribed("VIEW ticked", detail), "consistency: transactional")
 	nodes.Poll(c.t, "the status", func() bool { return strings.Contains(c.Nervix("status").Stdout, "blocked: "+detail) })
 	nodes.Poll(c.t, "the health", func() bool { return strings.Contains(c.Do("LIST DOMAINS").Data, detail) })
@@ -131,10 +131,10 @@ func TestSourceIsDown(t *testing.T) {
 	// Inside one, the whole group stays at its last epoch, also after a restart.
 	budget.Store(60_000)
 	nodes.NoError(t, db.exec("INSERT INTO transfers SELECT generate_series(3, 2000)"))
-	c.awaitStall("it is inside a transaction, and its source is down")
+	c.awaitStall("TABLE transfers: it is inside a transaction, and its source is down")
 	c.Append("ticks", "{}")
 	c.restart()
-	c.awaitStall("it has rows to redeliver, and its source is down")
+	c.awaitStall("TABLE transfers: it has rows to redeliver, and its source is down")
 	nodes.Equal(t, c.count("summed"), 4)
 	budget.Store(math.MaxInt64)
 	c.await("summed", 2003)
@@ -143,7 +143,7 @@ func TestSourceIsDown(t *testing.T) {
 	// Dropping the table also ends the stall.
 	budget.Store(60_000)
 	nodes.NoError(t, db.exec("DELETE FROM transfers"))
-	c.awaitStall("it is inside a transaction")
+	c.awaitStall("TABLE transfers: it is inside a transaction")
 	c.Append("ticks", "{}")
 	c.Exec("d", "BEGIN; DROP VIEW summed; DROP VIEW counted; DROP TABLE transfers; COMMIT;")
 	c.await("ticked", 4)
@@ -173,13 +173,14 @@ func TestRowKeepsFailing(t *testing.T) {
 	t.Parallel()
 	w := nodes.NewWorkspace(t)
 	w.Append("in", "{}")
-	c := startCounts(t, w, transfersFile+" ON MESSAGE ERROR LOG")
+	const feed = "CREATE INGESTOR feed FROM FILE 'in' FOLLOW DECODE JSON TO transfers ON MESSAGE ERROR "
+	c := startCounts(t, w, "CREATE SCHEMA s (id I64 OPTIONAL); CREATE RELAY transfers SCHEMA s UNBRANCHED;"+feed+"LOG")
 	c.await("summed", 2)
 	w.Append("in", `{"id":"x"}`, "{}")
-	c.awaitStall("a row has failed")
+	c.awaitStall("INGESTOR feed: a row has failed")
 	nodes.Equal(t, c.count("counted"), 1) // the row after it is applied, but is not part of a prefix
 
-	c.Exec("d", "BEGIN; DROP TABLE transfers;"+transfersFile+" ON MESSAGE ERROR WARN; COMMIT;")
+	c.Exec("d", "BEGIN; DROP INGESTOR feed;"+feed+"WARN; COMMIT;")
 	c.await("summed", 3)
 }
 
@@ -205,7 +206,8 @@ func TestReplayStaysAlignedAcrossRotations(t *testing.T) {
 	c := startCounts(t, w, transfersFile)
 	c.await("counted", 1)
 	c.Exec("d", `BEGIN;
-		CREATE VIEW audit AS SELECT a.n - b.n AS balance, a.n FROM (SELECT COUNT(*) AS n FROM transfers) a CROSS JOIN counted b;
+		CREATE VIEW audit AS SELECT a.n - b.n AS balance, a.n
+		  FROM (SELECT COUNT(*) AS n FROM transfers) a CROSS JOIN counted b;
 		CREATE EMITTER audit_out FROM audit TO FILE 'audit' ENCODE JSON;
 		COMMIT;`)
 	nodes.Equal(t, c.count("audit"), 1) // the query waits for the replay
