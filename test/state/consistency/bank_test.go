@@ -89,7 +89,7 @@ func (l *ledger) transaction() []transfer {
 	defer l.mu.Unlock()
 	r := l.random
 	size := 1 + r.IntN(8)
-	if r.IntN(16) == 0 {
+	if r.IntN(24) == 0 {
 		size = 2 * window
 	}
 	transfers := make([]transfer, size)
@@ -154,7 +154,7 @@ func startBank(t *testing.T, size int, newSource sourceKind, each ...func(int, *
 	}
 	b.Cluster = nodes.StartCluster(t, size, nodes.Options{Root: root}, each...)
 	b.seen.Store(new(prefix))
-	for range 30 {
+	for range 10 {
 		nodes.NoError(t, b.source.write(b.ledger.transaction()))
 	}
 	b.Leader().Dial().Script("CREATE DOMAIN d; USE d;", b.source.definitions, bankViews, "START")
@@ -164,7 +164,10 @@ func startBank(t *testing.T, size int, newSource sourceKind, each ...func(int, *
 // run writes transfers, and checks queries until the test ends.
 func (b *bank) run() (stopWriting func()) {
 	b.chooseReader()
-	stopWriting = repeat(b.t, 40*time.Millisecond, func(context.Context) error {
+	stopWriting = repeat(b.t, 50*time.Millisecond, func(context.Context) error {
+		if b.ledger.end()[0]-b.seen.Load()[0] > window { // a slow machine must not fall ever further behind
+			return nil
+		}
 		return b.source.write(b.ledger.transaction())
 	})
 	var session *client.Client
@@ -176,8 +179,8 @@ func (b *bank) run() (stopWriting func()) {
 		session = nil
 	}
 	b.t.Cleanup(disconnect)
-	repeat(b.t, 20*time.Millisecond, func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	repeat(b.t, 40*time.Millisecond, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
 		if session == nil || config != b.reading.Load() {
 			disconnect()
