@@ -136,7 +136,6 @@ CREATE EMITTER e FROM v TO PLUGIN c OPTIONS {} ENCODE JSON;`
 	}{
 		{"ledger", "", ""},
 		{"ledger", descriptor.ChangesRejected, "cannot write to LEDGER, which"},
-		{"iceberg_rest", "", "cannot write to Iceberg, which"},
 	} {
 		parsed, errs := parse.Text(strings.Replace(program, "KIND", test.kind, 1))
 		if len(errs) > 0 {

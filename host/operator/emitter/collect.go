@@ -407,6 +407,9 @@ func (c *collection) hold(input int, record arrow.RecordBatch, rows []int32) {
 	}
 	if len(e.held.batches) == 0 {
 		e.deadline.Arm(c.l, e.plan.Flush, e.Clock, c.now)
+		if e.hasConnectorFlush() {
+			e.flushOnStall(c.l, 0)
+		}
 	}
 	if e.plan.Policy.Kind != model.PolicySendTo && p.layout == nil {
 		p.source = nil

@@ -82,7 +82,7 @@ type Emitter struct {
 	nextID    uint64
 	due       bool // the held payloads are to be published
 	deadline  runtime.Deadline
-	lingering lanes.Timer // follows deadline under FLUSH IMMEDIATE
+	lingering lanes.Timer // follows deadline under FLUSH IMMEDIATE; otherwise see flushOnStall
 	sink      sinkState
 	commit    commitState
 	target    targetState

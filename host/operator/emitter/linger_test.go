@@ -106,3 +106,15 @@ func TestBacklogExtendsAParquetFile(t *testing.T) {
 		first.Want(b.T, true)
 	})
 }
+
+func TestStalledSourceEndsTheConnectorsFlushInterval(t *testing.T) {
+	const client = "CREATE CLIENT ch TYPE CLICKHOUSE CONFIG {'addr' = 'http://localhost'};\n"
+	new(fake).run(t, base+client+"CREATE EMITTER sink FROM readings TO CLICKHOUSE ch INSERT TO TABLE 't';", func(b *bench) {
+		many := b.put(slices.Repeat(rows("a"), 1000)...)
+		b.pass(500 * time.Millisecond)
+		many.Want(b.T, false)
+		many.Stall()
+		b.pass(50 * time.Millisecond)
+		many.Want(b.T, true)
+	})
+}
