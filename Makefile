@@ -69,7 +69,7 @@ PROGRAM_TESTS = $(LONG_TESTS) $(filter-out $(LONG_TESTS),$(sort $(patsubst %/,%,
 SLOW_PACKAGES = \
   $(addprefix ./test/clients/, capi console) \
   $(addprefix ./test/cluster/, commands endtoend links membership repair seeded upgrade) \
-  $(addprefix ./test/connectors/, brokers commits follow kafka lake mysql postgres s3 verify) \
+  $(addprefix ./test/connectors/, brokers clickhouse commits follow kafka lake mysql postgres s3 verify) \
   $(addprefix ./test/guards/, badinput limits memory) \
   $(addprefix ./test/state/, consistency copies evolution lifecycle outages released renames week) \
   ./test/extensions/guests ./test/formats/jsonfiles ./test/sql/functions ./test/sql/oracle \

@@ -128,8 +128,9 @@ func (s *sink) commitFiles(ctx context.Context, previous, next []byte) error {
 func (s *sink) commitMissing(ctx context.Context) error {
 	for retry := 0; ; retry++ {
 		began := osclock.Mono()
+		s.searchTime = 0
 		done, err := s.appendNext(ctx)
-		wait := min(osclock.Mono().Sub(began), maxReadBackDelay)
+		wait := min(osclock.Mono().Sub(began)-s.searchTime, maxReadBackDelay)
 		switch {
 		case done:
 			s.writeJournal(ctx)

@@ -47,7 +47,7 @@ type sink struct {
 	// These do not change after Open, so the maintainer may read them.
 	schema       *sinkrows.Schema
 	identifier   table.Identifier
-	tableLock    string // the key for acquire
+	tableLock    string // the key for acquire: the table's UUID, or its name until that is known
 	createsTable bool   // CREATE IF MISSING
 	pool         sdk.Pool
 	location     string
@@ -73,7 +73,8 @@ type sink struct {
 	recent  []*commit          // the last acknowledged commits, oldest first
 	journal journal
 
-	unmergedCommits int // left until manifests are merged again
+	searchTime      time.Duration // spent on old rows in the current attempt to commit
+	unmergedCommits int           // left until manifests are merged again
 
 	// tokenProperty names the table property that holds the emitter's token, in hexadecimal.
 	tokenProperty string
@@ -101,6 +102,7 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 	if err := s.openTable(ctx, r.Target); err != nil {
 		return err
 	}
+	s.tableLock = s.table.Metadata().TableUUID().String()
 	if _, err := s.keyFields(s.table); err != nil && s.schema.Keyed() {
 		return fmt.Errorf("%s: %w", s.name(), err)
 	}
@@ -142,6 +144,8 @@ func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) (err
 		s.records = append(s.records, record)
 		s.deleted = append(s.deleted, deleted...)
 		s.bytes += util.TotalRecordSize(record)
+	} else if len(s.records) == 0 && len(s.files) == 0 && s.pending == nil {
+		s.binding = nil // no commit follows that would notice a column widened for these rows
 	}
 	return err
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/apache/iceberg-go"
 	"github.com/apache/iceberg-go/table"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
 )
 
 // A commit of keyed rows deletes every live row with one of its keys by position, and adds the new rows, in
@@ -82,6 +84,7 @@ func (s *sink) reduceChanges(ctx context.Context) (u *upsert, rows []arrow.Recor
 
 // commitUpsert commits c on top of t. It returns errConflict if t is no longer current.
 func (s *sink) commitUpsert(ctx context.Context, t *table.Table, c *commit) error {
+	began := osclock.Mono()
 	key, err := s.keyFields(t)
 	if err != nil {
 		return err
@@ -108,6 +111,7 @@ func (s *sink) commitUpsert(ctx context.Context, t *table.Table, c *commit) erro
 	if c.Next != nil {
 		change.properties = iceberg.Properties{s.tokenProperty: hex.EncodeToString(c.Next)}
 	}
+	s.searchTime = osclock.Mono().Sub(began)
 	t, err = s.commitChange(ctx, t, change)
 	if err == nil {
 		c.findSnapshot(t)
