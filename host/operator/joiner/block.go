@@ -77,14 +77,20 @@ func (j *hashJoin) joinBlock(s *stateful.Step, r stateful.RowRange, eventTimes [
 
 // findCandidates sets the candidates and lookups of j.block. Rows with a null key are among them.
 func (j *hashJoin) findCandidates(r stateful.RowRange) {
-	block, filter, dense := &j.block, &j.filters[j.other()], j.keys.Dense()
-	block.lookups.Reset(j.other())
-	block.candidates = block.candidates[:0]
-	for i, hash := range j.hashes[r.From:r.To] {
-		if row := r.From + i; filter.mayHave(hash) || !dense && j.hasNullKey(row) {
-			block.candidates = append(block.candidates, uint32(row))
-			block.lookups.End(j.appendKey(block.lookups.Begin(r.Branch), row))
+	block := &j.block
+	block.candidates = j.filters[j.other()].selectRows(block.candidates, j.hashes, r.From, r.To)
+	if !j.keys.Dense() {
+		for row := r.From; row < r.To; row++ {
+			if j.hasNullKey(row) {
+				block.candidates = append(block.candidates, uint32(row))
+			}
 		}
+		slices.Sort(block.candidates)
+		block.candidates = slices.Compact(block.candidates)
+	}
+	block.lookups.Reset(j.other())
+	for _, row := range block.candidates {
+		block.lookups.End(j.appendKey(block.lookups.Begin(r.Branch), int(row)))
 	}
 }
 

@@ -37,6 +37,23 @@ func (f *keyFilter) mayHave(hash uint32) bool {
 	return *word&mask == mask
 }
 
+// selectRows returns the rows in [from, to) whose hashes the set may have, in the memory of dst. It does not
+// branch on the words, so that their cache misses overlap.
+func (f *keyFilter) selectRows(dst, hashes []uint32, from, to int) []uint32 {
+	dst = slices.Grow(dst[:0], to-from)[:to-from]
+	var count uint64
+	for i, hash := range hashes[from:to] {
+		var missing uint64
+		if f.known() {
+			word, mask := f.locate(hash)
+			missing = mask &^ *word
+		}
+		dst[count] = uint32(from + i)
+		count += 1 - (missing|-missing)>>63
+	}
+	return dst[:count]
+}
+
 // add adds a hash. The set becomes unknown if it is too large.
 func (f *keyFilter) add(hash uint32) {
 	from := len(f.hashes)

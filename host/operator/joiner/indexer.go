@@ -70,8 +70,10 @@ func (c *blockColumns) load(s *stateful.Step, value []byte, rows int) (rest []by
 	if err != nil {
 		s.Err = err
 	}
-	c.arrays = c.decoder.Finish(s.Bench.Alloc())
-	c.Reset(c.arrays)
+	if !c.decoder.Lend(&c.Encoder) {
+		c.arrays = c.decoder.Finish(s.Bench.Alloc())
+		c.Reset(c.arrays)
+	}
 	return rest
 }
 
@@ -81,6 +83,7 @@ func (c *blockColumns) release() {
 	}
 	c.arrays = nil
 	c.Reset(nil)
+	c.decoder.Reset()
 }
 
 // indexForInput indexes the runs of a branch that the current input may match. If it reports that the step
@@ -204,9 +207,11 @@ func (j *hashJoin) indexBlock(s *stateful.Step, b keyed.Branch, side keyed.Table
 func (j *hashJoin) insertBlock(s *stateful.Step, b keyed.Branch, side keyed.Table) {
 	x, table, state := &j.indexer, &j.tables[side], s.State.(*keyed.Tables)
 	x.lookups.Reset(side)
-	for row, hash := range x.hashes {
+	for row := range x.hashes {
 		prefix := x.lookups.Begin(b)
 		x.lookups.End(stateful.ShortenKey(x.keys[side].AppendShortKey(prefix, row), len(prefix)))
+	}
+	for _, hash := range x.hashes {
 		j.filters[side].add(hash)
 	}
 	keyOf := func(row int) []byte {

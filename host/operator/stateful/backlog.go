@@ -3,6 +3,7 @@
 package stateful
 
 import (
+	"cmp"
 	"sync/atomic"
 	"time"
 
@@ -16,11 +17,16 @@ import (
 const (
 	maxInputGap = 50 * time.Millisecond
 	// A round waits up to baseRoundDelay. In a view, each changed byte adds delayPerByte, which is many times
-	// the cost of writing it, up to maxRoundDelay. The gap may then grow to 1/gapsPerRound of the whole.
+	// the cost of writing it, up to maxRoundDelay. The gap grows in proportion.
 	baseRoundDelay = 400 * time.Millisecond
 	maxRoundDelay  = 30 * time.Second
+	maxLongGap     = 500 * time.Millisecond
 	delayPerByte   = time.Microsecond
-	gapsPerRound   = 32
+	gapsPerRound   = baseRoundDelay / maxInputGap
+	// When the backlog ends, batches are still on their way. The round waits for them for about the time
+	// that one more commit would take, and tailGaps times that in all.
+	commitTimePerByte = 4 * time.Nanosecond
+	tailGaps          = 16
 	// maxResultDelay limits the wait of results. Only those of views without event time wait at all.
 	maxResultDelay = 100 * time.Millisecond
 )
@@ -60,32 +66,45 @@ func (u *unit) observeBacklog() {
 func (u *unit) roundDelay(now vtime.Mono) time.Duration {
 	r := &u.gathering
 	inMemory := u.op.config.Unwritten != nil && u.op.config.Spec.DefersWrites
-	if len(r.acks) == 0 || u.op.Forwards() || u.stopped() || u.timeStopped() || inMemory || u.roundFull() {
+	if len(r.acks) == 0 || u.op.Forwards() || u.stopped() || inMemory || u.roundFull() {
 		return 0
 	}
-	limit := baseRoundDelay
+	var changed time.Duration // in bytes
 	if u.op.config.Spec.DefersWrites && !u.op.config.Spec.EventTime {
-		u.locked(func() { limit = min(limit+time.Duration(max(u.state.Growth(), 0))*delayPerByte, maxRoundDelay) })
+		u.locked(func() { changed = time.Duration(max(u.state.Growth(), 0)) })
 	}
-	left := min(limit-now.Sub(r.firstInput), max(maxInputGap, limit/gapsPerRound)-now.Sub(r.lastInput))
+	limit := min(baseRoundDelay+changed*delayPerByte, maxRoundDelay)
+	left, maxGap := limit-now.Sub(r.firstInput), min(limit/gapsPerRound, maxLongGap)
 	if len(r.added) > 0 {
 		if !u.backlog.continues() {
 			return 0
 		}
-		if r.firstResult == (vtime.Mono{}) {
-			r.firstResult = now
-		}
+		r.firstResult = cmp.Or(r.firstResult, now)
 		left = min(left, maxResultDelay-now.Sub(r.firstResult))
 	}
-	// A long round has many batches. Each is asked when it arrives, and all are from time to time.
+	if r.mayDefer(now) {
+		r.deferredAt = now
+	} else {
+		if r.deferredAt == (vtime.Mono{}) {
+			return 0
+		}
+		maxGap = changed * commitTimePerByte
+		left = min(left, tailGaps*maxGap-now.Sub(r.deferredAt))
+	}
+	return min(left, maxGap-now.Sub(r.lastInput))
+}
+
+// mayDefer reports whether all batches of the round allow a later acknowledgement. A long round has many, so
+// each is asked when it arrives, and all are from time to time.
+func (r *round) mayDefer(now vtime.Mono) bool {
 	if now.Sub(r.askedAt) >= maxInputGap/4 {
 		r.asked, r.askedAt = 0, now
 	}
 	for _, lin := range r.acks[min(r.asked, len(r.acks)-1):] {
 		if !lin.MayDefer() {
-			return 0
+			return false
 		}
 	}
 	r.asked = len(r.acks)
-	return left
+	return true
 }

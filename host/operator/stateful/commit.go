@@ -33,8 +33,8 @@ type round struct {
 	sequenced bool
 	// firstInput and lastInput are when batches were applied.
 	firstInput, lastInput vtime.Mono
-	// firstResult is when roundDelay first saw a result.
-	firstResult vtime.Mono
+	// firstResult is when roundDelay first saw a result, and deferredAt when it last saw a backlog.
+	firstResult, deferredAt vtime.Mono
 	// asked is the number of acks that have allowed a delay since askedAt.
 	asked   int
 	askedAt vtime.Mono

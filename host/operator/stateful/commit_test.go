@@ -3,6 +3,7 @@
 package stateful_test
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -83,5 +84,43 @@ func TestBacklogDoesNotDelayForwardedRows(t *testing.T) {
 		m.wait(time.Millisecond)
 		m.take("1 1|10").Settle()
 		m.wantFate(m.feedBacklog(item(1, 1, 11, 0)), false)
+	})
+}
+
+var withoutTTL = strings.Replace(declarations, "TTL 1000d", "TTL NONE", 1)
+
+// The filter of the route drops all results.
+func TestViewDelaysALargeCommitLonger(t *testing.T) {
+	const text = "CREATE AGGREGATOR o0 FROM r0 GROUP BY id TO r1 SET id = input.id, n = 0 WHERE input.id < 0;"
+	withManual(t, withoutTTL+text, func(m *manual) {
+		var rows []statefultest.Row
+		for id := range 20_000 {
+			rows = append(rows, item(1, id, 1, 100))
+		}
+		first := m.feedBacklog(rows...)
+		for range 10 {
+			time.Sleep(70 * time.Millisecond)
+			m.feedBacklog(item(1, 1, 1, 100))
+		}
+		require.Equal(m.t, len(first), 0)
+		m.feed(item(1, 1, 1, 100))
+		m.wait(20 * time.Millisecond)
+		require.Equal(m.t, len(first), 1)
+	})
+}
+
+func TestResultsOfAViewPassABacklogOn(t *testing.T) {
+	const text = "CREATE AGGREGATOR o0 FROM r0 GROUP BY id TO r1 SET id = input.id, n = 0;"
+	withManual(t, withoutTTL+text, func(m *manual) {
+		for range 3 {
+			m.feedBacklog(item(1, 1, 1, 100))
+			require.Equal(m.t, len(m.out), 0)
+			time.Sleep(40 * time.Millisecond)
+		}
+		result := m.take("1 1|0")
+		defer result.Settle()
+		require.Equal(m.t, result.Lineage.MayDefer(), true)
+		m.feed(item(1, 1, 1, 100))
+		require.Equal(m.t, result.Lineage.MayDefer(), false)
 	})
 }

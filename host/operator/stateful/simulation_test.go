@@ -22,6 +22,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator/aggregator"
 	"github.com/nervix-go/nervix/host/operator/deduplicator"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
 	"github.com/nervix-go/nervix/host/operator/reorderer"
@@ -86,6 +87,9 @@ func chainText(kinds ...string) string {
 func operatorOf(g *model.Graph, name ident.Name) (*model.Node, stateful.Spec) {
 	if p := g.Node(ident.KindDeduplicator, name); p != nil {
 		return p, deduplicator.Spec(p)
+	}
+	if p := g.Node(ident.KindAggregator, name); p != nil {
+		return p, aggregator.Spec(model.PlanOf[model.Aggregator](p))
 	}
 	if p := g.Node(ident.KindReorderer, name); p != nil {
 		return p, reorderer.Spec(p)

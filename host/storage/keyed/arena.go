@@ -46,6 +46,7 @@ type tail int
 const (
 	tailChanged   tail = iota // records of the next delta
 	tailTransient             // those that will probably be deleted soon; see tailFor
+	tailPending               // pending tombstones of postponed commits, whose chunks cannot be withheld
 	tailMoved                 // committed records that were moved out of sparse chunks
 	tailMerged                // records that the Log can return, and that can be spilled at any time
 	tails

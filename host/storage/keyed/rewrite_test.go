@@ -49,7 +49,7 @@ func TestRewrittenBytesCountTowardTheCommitLimit(t *testing.T) {
 	m.Limit = allowanceShare * minCommitBytes
 	s := load(t, m.Open(1)[0])
 	for round := range 2 { // the first creates the entries
-		for i := range minCommitBytes / valueBytes {
+		for i := range 2 * minCommitBytes / valueBytes { // rewritten bytes count half
 			s.Update(Shared(0), hashed, fmt.Append(nil, i), valueBytes)
 		}
 		if !s.CommitDue() || s.Growth() < minCommitBytes {

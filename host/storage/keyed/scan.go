@@ -72,9 +72,14 @@ func (s *Tables) sortKeys(t Table) {
 // scanSorted alternates between loading a part of the range and visiting that part in memory.
 func (s *Tables) scanSorted(b Branch, lo, hi []byte, descending, values bool, yield func(subkey, value []byte) bool) {
 	prefix, set := prefixLen(lo), s.setOf(lo)
+	visited := 0
 	visit := func(key []byte) ([]byte, bool) {
 		if !values { // a set never overwrites the bytes of its keys
 			return key, yield(key[prefix:], nil)
+		}
+		visited++
+		if visited%scanAhead == 0 && !descending && s.index.used > cachedEntries {
+			s.warmRange(set, key, hi)
 		}
 		_, r := s.index.find(&s.arena, hashKey(key), key)
 		key, value, _ := splitRecord(s.arena.record(r))

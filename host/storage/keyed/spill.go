@@ -226,7 +226,7 @@ func (s *Tables) minGarbageBytes() int64 {
 // overwritten entries. Those are cheapest to merge while the store still has them in memory.
 func (s *Tables) requestMerge() {
 	sp := &s.spill
-	garbage := sp.unrequested > 2*s.bytes && sp.unrequested > s.minGarbageBytes()
+	garbage := sp.unrequested > 4*s.bytes && sp.unrequested > s.minGarbageBytes()
 	if (sp.short || garbage) && sp.requested < s.deltas {
 		sp.requested, sp.unrequested = s.deltas, 0
 		s.config.Log.Compact()

@@ -252,7 +252,11 @@ func (s *Tables) remove(p *place, t Table) {
 		return
 	}
 	if s.index.remove(p.slot); fresh == 0 {
-		s.arena.add(tailChanged, flagDeleted|flagDead|flagPending, p.key, 0)
+		to := tailChanged
+		if s.postponed {
+			to = tailPending
+		}
+		s.arena.add(to, flagDeleted|flagDead|flagPending, p.key, 0)
 	}
 }
 

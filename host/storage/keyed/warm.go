@@ -51,3 +51,18 @@ func (s *Tables) warmKeys(groups []batch.Group) {
 	}
 	s.sink = sum
 }
+
+// A long scan of more than cachedEntries loads the next scanAhead of them together.
+const (
+	scanAhead     = 64
+	cachedEntries = 1 << 15
+)
+
+// warmRange loads the first entries of a range.
+func (s *Tables) warmRange(set *keySet, from, to []byte) {
+	set.walk(from, to, false, func(key []byte) ([]byte, bool) {
+		s.hints = append(s.hints, hashKey(key))
+		return key, len(s.hints) < scanAhead
+	})
+	s.Warm()
+}

@@ -103,7 +103,7 @@ func (d *keyedDB) mergeThreshold(st *stream) int {
 	if st.filtered.Load() || 2*d.memory.Load() > d.options.KeyedMemory {
 		return least
 	}
-	return min(max(2*int(st.memory.Load()), least), maxMergeBacklog*least)
+	return min(max(3*int(st.memory.Load()), least), maxMergeBacklog*least)
 }
 
 // maxMergeBacklog bounds mergeThreshold, as a multiple of Options.mergeBytes.

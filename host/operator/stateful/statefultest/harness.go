@@ -105,12 +105,25 @@ func Bundles(
 			}
 			table.Writers, table.Members = append(table.Writers, rows[i].Writer), append(table.Members, m)
 		}
+		table = compacted(table)
 		block := ack.NewBlock(owner(part), make([]uint64, len(part)), 0)
 		block.SetOrigins(table)
 		record := w.Record(relay.Schema.Arrow(), values)
 		all = append(all, batch.NewBundle(record, groups, lineage.Of(block, len(part)), times, times))
 	}
 	return all
+}
+
+// compacted returns the origin.Compact form of a table if it has one, and otherwise the table.
+func compacted(table *origin.Table) *origin.Table {
+	var sequences []uint64
+	for _, m := range table.Members {
+		if table.Writers[m.Writer] != table.Writers[0] || m.Earlier != origin.NoTime || m.Sequence >= 1<<32 {
+			return table
+		}
+		sequences = append(sequences, m.Sequence)
+	}
+	return origin.Numbered(table.Writers[0], sequences)
 }
 
 type subscription struct{}

@@ -28,7 +28,8 @@ func sampleColumns(t testing.TB) []arrow.Array {
 		parse(t, types.Of(types.String), `"ab", "ab", "a", "bab", "", "", "x", "y"`),
 		parse(t, types.Of(types.String), `"more than sixteen bytes", "more than sixteen bytes"`),
 		parse(t, types.Of(types.String), `"", "`+strings.Repeat("x", 128)+`"`), // its length takes two bytes
-		parse(t, types.DecimalOf(20, 2), `"-1.50", "2.25"`),
+		parse(t, types.DecimalOf(20, 2), `"-1.50", "2.25", "92233720368547758.08", "0"`),
+		parse(t, types.Of(types.String), `"sixteen bytes...", "12345678\u0000", "\u0001", "12345678", "is seventeen long"`),
 	}
 	for _, c := range ascending {
 		columns = append(columns, parse(t, c.typ, c.values))
@@ -41,7 +42,7 @@ func sampleColumns(t testing.TB) []arrow.Array {
 
 func TestBlocksAndCopiesEqualRows(t *testing.T) {
 	for _, column := range sampleColumns(t) {
-		var e Encoder
+		e := Encoder{PackAll: true}
 		e.Reset([]arrow.Array{column, column})
 		kinds := []arrow.DataType{column.DataType(), column.DataType()}
 		byRow, byBlock, byCopy := NewDecoder(kinds), NewDecoder(kinds), NewDecoder(kinds)

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"math/bits"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -182,7 +183,7 @@ func (c *column) copyRows(s *source, rows []uint32) (size int, err error) {
 			c.values = append(c.values, s.values[from:to]...)
 			c.offsets = append(c.offsets, int32(len(c.values)))
 			c.length++
-			size += 1 + to - from
+			size += (bits.Len(uint(to-from)|1)+6)/7 + to - from
 			continue
 		}
 		c.scratch = s.appendValues(c.scratch[:0], int(row), int(row)+1)
@@ -339,6 +340,23 @@ func (d *Decoder) Finish(alloc memory.Allocator) []arrow.Array {
 	}
 	d.Reset()
 	return out
+}
+
+// Lend resets an encoder to the appended rows without copying them. They stay valid until the next call of
+// another method. It returns false if a column has a null, or is neither a number nor a text.
+func (d *Decoder) Lend(e *Encoder) bool {
+	e.Reset(nil)
+	for i := range d.columns {
+		c := &d.columns[i]
+		if c.class > float && c.class != text || len(c.nulls) > 0 {
+			return false
+		}
+		e.columns = append(e.columns, source{
+			class: c.class, width: c.width, values: c.values, offsets: c.offsets,
+			interval: c.typ.ID() == arrow.INTERVAL_MONTH_DAY_NANO,
+		})
+	}
+	return true
 }
 
 // Reset discards the appended rows.
