@@ -8,6 +8,7 @@ import base64
 import re
 import ssl
 import sys
+import tempfile
 import threading
 import urllib.parse
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -15,6 +16,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import chdb
 
 LOGIN = "app:app-password"
+INSERT = re.compile(rb"\s*(INSERT\s.*?)\sFORMAT\s+(\w+)[ \t]*\n", re.I | re.S)
 
 
 def quote(text: str, mark: str) -> str:
@@ -29,8 +31,17 @@ def execute(request: bytes, parameters: dict[str, str]) -> bytes:
         settings = [name + "=" + quote(value, "'") for name, value in parameters.items()]
         if settings:
             session.query("SET " + ", ".join(settings))
-        # send_insert would report success for an insert that violates a constraint.
-        return bytes(session.query(request, output_format).bytes())
+        insert = INSERT.match(request)
+        if not insert:
+            return bytes(session.query(request, output_format).bytes())
+        # chDB ends inline data at an empty line, and its send_insert hides a violated constraint.
+        with tempfile.NamedTemporaryFile(dir=sys.argv[1]) as data:
+            data.write(memoryview(request)[insert.end():])
+            data.flush()
+            head, *tail = re.split(rb"(?= SETTINGS )", insert[1])
+            source = b" FROM INFILE " + quote(data.name, "'").encode()
+            session.query(b"".join([head, source, *tail, b" FORMAT ", insert[2]]))
+        return b""
 
 
 class Handler(BaseHTTPRequestHandler):
