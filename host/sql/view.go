@@ -36,6 +36,7 @@ func (c *viewCompiler) compile(ctx *plan.Context, v *ast.CreateView, env Environ
 	c.plans[v.DefName()] = nil
 	bound := bind.New(ctx, env).View(v, func(input *ast.CreateView) *Plan { return c.compileInput(ctx, input, env) })
 	query := bound.Query
+	ctx.TableBytes = env.TableBytes
 	for _, rule := range c.rules {
 		query = rule.Apply(ctx, query)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
 // The limits of one view, including the named queries and updating views that it reads.
@@ -33,6 +34,8 @@ const SplitHint = "simplify the query, or move an append-only part into a view o
 // The first error unwinds the compilation by a panic, which Recover turns into a result.
 type Context struct {
 	Warnings fault.Diagnostics
+	// TableBytes returns the size of a table, or 0 if that is unknown. It may be nil.
+	TableBytes func(table ident.Name) int64
 
 	// span is the SQL in work. While pinned is set, it stays at the name of a table or view whose
 	// definition is being read, because the spans of that definition belong to another text.

@@ -2,7 +2,7 @@
 
 // Package rules rewrites the plan of a query into one that package stream can run.
 //
-// The rules run in the fixed order of List. There is no cost model, because a new stream has no
+// The rules run in the fixed order of List. Only join_by_size estimates costs, because a new stream has no
 // statistics. Each rule has a file of its name, whose comment shows a plan before and after, and a file
 // of golden tests in testdata.
 //
@@ -42,7 +42,9 @@ var List = []Rule{
 	{Name: "push_filters", rewrite: pushFilters},
 	{Name: "order_joins", rewrite: orderJoins},
 	{Name: "constant_joins", rewrite: eachNode(inlineConstantSide)},
+	{Name: "implied_filters", rewrite: eachNode(addImpliedFilters), Optional: true},
 	{Name: "push_filters", rewrite: pushFilters},
+	{Name: "join_by_size", rewrite: joinBySize, Optional: true},
 
 	// Plans are shared before their columns are pruned, which would make equal ones differ.
 	{Name: "top_n", rewrite: eachNode(findTopN)},

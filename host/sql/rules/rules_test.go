@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
@@ -28,6 +29,8 @@ CREATE TABLE events (k BIGINT, ts TIMESTAMP, WATERMARK FOR ts AS ts) FROM STDIN 
 CREATE TABLE visits (page BIGINT, seen TIMESTAMP AS now()) FROM STDIN DECODE JSON;
 CREATE VIEW recent AS SELECT page, seen AS read_at FROM visits;
 `
+
+var tableBytes = map[ident.Name]int64{"a": 1 << 30, "b": 1 << 20, "c": 1 << 10, "events": 1 << 30}
 
 // Each rule has a file of queries, with their plans before and after it. Use -rewrite to update them.
 func TestRules(t *testing.T) {
@@ -65,6 +68,9 @@ func firstChange(t *testing.T, name, query string) (change string, errs fault.Di
 		definitions = definitions.With(s.Stmt.(ast.Definition))
 	}
 	ctx := plan.NewContext(fault.Span{})
+	if name == "join_by_size" {
+		ctx.TableBytes = func(table ident.Name) int64 { return tableBytes[table] }
+	}
 	q := bind.New(ctx, sqlapi.Environment{Catalog: definitions}).View(statements[last].Stmt.(*ast.CreateView), nil).Query
 
 	for _, rule := range rules.List {
