@@ -27,6 +27,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/operator/connector"
+	"github.com/nervix-go/nervix/host/operator/joinfilter"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/storage/state"
 )
@@ -93,7 +94,9 @@ type Config struct {
 
 // Engine runs the shards of one node. It is safe for concurrent use.
 type Engine struct {
-	readersFixed   atomic.Bool // see FixReaders
+	readersFixed atomic.Bool // see FixReaders
+	// orderedTables is the argument of OrderTables, until an execution takes it.
+	orderedTables  atomic.Pointer[map[ident.Name]joinfilter.Input]
 	epochsDeferred atomic.Bool // see DeferEpochs
 
 	sqlCatalogs *sync.Map // see viewLog

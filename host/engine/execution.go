@@ -49,6 +49,7 @@ type execution struct {
 	failure atomic.Pointer[fault.Error]
 
 	evaluations evaluations
+	tableOrder  tableOrder // used by the reconciler
 
 	topology atomic.Pointer[topology] // stored by the reconciler, with traffic.mu held
 	quiesced atomic.Pointer[diff]     // the change that Quiesce has drained for, until it resumes

@@ -27,12 +27,12 @@ func ingestorKind() kind {
 }
 
 // FixReaders promises that no relay gets another reader or a subscription once its domain runs. The tables
-// that start from now on build only the columns that their readers use.
+// that start from now on build only the rows and columns that their readers use.
 func (e *Engine) FixReaders() { e.readersFixed.Store(true) }
 
 func buildIngestor(s site) (runner, error) {
 	setup, plan := s.setup(), *s.graph.Ingestor(s.ref.Name)
-	if s.x.engine.config.Transient {
+	if s.x.engine.config.Transient || s.x.engine.readersFixed.Load() {
 		plan.ReaderBounds = s.graph.ReaderBounds(&plan)
 	}
 	if s.x.engine.readersFixed.Load() {
@@ -49,6 +49,7 @@ func buildIngestor(s site) (runner, error) {
 		ID: s.connectorID(), Start: startOf(s.domain, s.created), Subtask: s.task.Subtask, HasRead: s.hasRead(&plan),
 		Handover: s.handover(&plan, positions.key), Copies: positions, Upgrading: s.x.engine.upgrading.Load,
 		Plan: &plan, Targets: setup.Targets, Sources: s.shareOf(&plan, positions), Lease: s.x.lease, Positions: positions,
+		Delay: s.delayedStart(),
 		Clock: s.x.clock, Lanes: setup.Lanes, Benches: setup.Benches, Alloc: setup.Alloc, Log: setup.Log,
 		ChangedAt: s.x.changedAt.Load, History: s.history(&plan), Losses: setup.Losses,
 		Epochs: setup.Epochs, Table: model.TableOf(s.graph.Catalog(), plan.Definition),

@@ -20,7 +20,6 @@ import (
 	"github.com/nervix-go/nervix/host/operator/joiner"
 	"github.com/nervix-go/nervix/host/operator/junction"
 	"github.com/nervix-go/nervix/host/operator/ranker"
-	"github.com/nervix-go/nervix/host/operator/reingestor"
 	"github.com/nervix-go/nervix/host/operator/reorderer"
 	"github.com/nervix-go/nervix/host/operator/resulttable"
 	"github.com/nervix-go/nervix/host/operator/runtime"
@@ -54,7 +53,7 @@ func newKinds(c Config) map[ident.Kind]kind {
 	return map[ident.Kind]kind{
 		ident.KindIngestor:   ingestorKind(),
 		ident.KindJunction:   statelessKind(junction.New),
-		ident.KindReingestor: statelessKind(reingestor.New),
+		ident.KindReingestor: reingestorKind(),
 		ident.KindWASM:       wasmKind(c),
 		ident.KindInferencer: inferencerKind(c),
 		ident.KindEmitter:    emitterKind(c),

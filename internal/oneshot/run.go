@@ -126,7 +126,8 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o Options) (err er
 		Log:         o.nodeLog(r.log), LogFailed: process.ExitOnLogFailure,
 		Outdated: func(d *registry.Domain, checksum planner.ModuleChecksum) bool {
 			// A domain that resumes prints rows at once. recoverUnprinted reports the error.
-			if r.onlyAcknowledges || r.sql.markUnprinted() != nil || r.sql.repeatsIn(d.Name) || r.sql.resetsIn(d) {
+			if r.onlyAcknowledges || r.sql.markUnprinted() != nil || r.sql.repeatsIn(d.Name) || r.sql.resetsIn(d) ||
+				r.sql.lacksRowsIn(d.Name) {
 				again.halted[d.Name] = true
 				return true
 			}
@@ -264,6 +265,9 @@ func (r *fileRun) apply(ctx context.Context, statements []parse.Parsed, again *r
 	if err := r.recoverUnprinted(ctx); err != nil {
 		return err
 	}
+	if err := r.prepareJoins(ctx); err != nil {
+		return err
+	}
 	if err := r.resetRewritten(ctx); err != nil {
 		return err
 	}
@@ -273,6 +277,9 @@ func (r *fileRun) apply(ctx context.Context, statements []parse.Parsed, again *r
 	for i, s := range statements {
 		if _, starts := s.Stmt.(*ast.Start); starts && i == len(statements)-1 && !r.anyRunning() {
 			r.node.Engine().FixReaders()
+			if r.sql != nil && r.sql.order != nil {
+				r.node.Engine().OrderTables(r.sql.order)
+			}
 		}
 		if err := r.written(ctx, s.Stmt); err != nil {
 			return err

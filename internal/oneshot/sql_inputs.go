@@ -208,7 +208,7 @@ func (l *inputLedger) load(data string) (err error) {
 }
 
 func (l *inputLedger) store() error {
-	if len(l.tables) == 0 {
+	if len(l.records) == 0 {
 		return nil
 	}
 	text, _ := json.Marshal(l.records) // these types always encode

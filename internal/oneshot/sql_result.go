@@ -16,8 +16,10 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/engine"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/operator/joinfilter"
 	"github.com/nervix-go/nervix/host/session/script"
 	"github.com/nervix-go/nervix/internal/process"
 	"github.com/nervix-go/nervix/internal/resultset"
@@ -43,6 +45,8 @@ type sqlRun struct {
 	complete  bool
 	unprinted unprintedMarker
 	inputs    inputLedger
+	// order is the argument of OrderTables, or nil.
+	order map[ident.Name]joinfilter.Input
 	// resumed reports that the result includes what earlier runs have read.
 	resumed bool
 }

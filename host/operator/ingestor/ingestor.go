@@ -56,6 +56,8 @@ type Config struct {
 	Upgrading func() bool
 	// ChangedAt, if not nil, returns when the running graph last changed, in monotonic nanoseconds.
 	ChangedAt func() int64
+	// Delay is nil unless the source waits for other tables.
+	Delay *DelayedStart
 	// HasRead means that the ingestor has delivered rows in an earlier run.
 	HasRead bool
 	// Losses is nil unless the ingestor belongs to a table or view.
@@ -114,6 +116,14 @@ func (in *Ingestor) each(f func(*instance) error) error {
 // definitive refusal, such as a missing file, is the error; no session exists then, and Start may be
 // called again.
 func (in *Ingestor) Start(ctx context.Context) error {
+	if in.config.Delay != nil {
+		in.startLater(in.config.Delay)
+		return nil
+	}
+	return in.open(ctx)
+}
+
+func (in *Ingestor) open(ctx context.Context) error {
 	identity, position, err := in.config.Positions.Load()
 	if err != nil {
 		return err

@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/flow/ack"
 	"github.com/nervix-go/nervix/host/flow/lanes"
+	"github.com/nervix-go/nervix/host/kernel/bounds"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/connector"
@@ -61,6 +62,7 @@ type instance struct {
 	credit   credit
 	burst    burst
 	decoders *decoderPool
+	joinKeys bounds.Condition
 	epoch    uint64
 	identity []byte
 	part     uint64 // of the source; incremented whenever reading restarts
@@ -191,7 +193,11 @@ func (i *instance) use(l *lanes.Lane, session connector.SourceSession) {
 func (i *instance) sourcePlan(identity, position []byte) connector.SourcePlan {
 	p := i.plan
 	format, initial := formatOf(p.Codec), i.initialCredit()
-	format.Layout = p.Pushdown().AppendTo(format.Layout)
+	pushdown := p.Pushdown()
+	if pushdown.Packed {
+		pushdown.JoinKeys = i.joinKeys
+	}
+	format.Layout = pushdown.AppendTo(format.Layout)
 	return connector.SourcePlan{
 		Ingestor: p.Ref, Kind: p.Source.Kind, Client: p.Client.Config, Options: p.Source.Options,
 		Identity: identity, Position: position, Partitions: i.resumeAt, Verify: i.verify, Metadata: metadataColumns(p),

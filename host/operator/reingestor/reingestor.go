@@ -9,11 +9,16 @@ import (
 
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/operator/joinfilter"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 )
 
 // Reingestor is a running reingestor.
-type Reingestor struct{ *runtime.Base }
+type Reingestor struct {
+	*runtime.Base
+	// JoinFilter is nil unless rows are dropped by their join keys. It must be set before any row arrives.
+	JoinFilter *joinfilter.Scan
+}
 
 // exit is what a partition of incoming keys has for one route.
 type exit struct {
@@ -52,6 +57,10 @@ func (r *Reingestor) Handle(l *lanes.Lane, b *runtime.Branch, input int, in *bat
 	r.AllowSections(l)
 	exits := b.State.([]exit)
 	work, ok := r.Sift(l, input, in, func(route int) *runtime.Faults { return exits[route].faults })
+	if ok && r.JoinFilter != nil {
+		work.Rows = r.JoinFilter.Select(work.In.Record, work.Rows)
+		ok = work.Rows == nil || runtime.Dense(work.In.Record, work.Rows) || work.CopyOut(w) != nil
+	}
 	if !ok {
 		return
 	}

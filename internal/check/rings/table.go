@@ -135,6 +135,7 @@ var edges = []edge{
 	{"host/operator/resulttable", "host/observe/describe", "the rows that a query selects are an observation"},
 	{"host/operator/resulttable", "host/operator/keyedtable", "it runs the result tables that apply changes"},
 	{"host/operator/inferencer", "host/operator/inference", "the results of its model"},
+	{"host/operator/reingestor", "host/operator/joinfilter", "the reader of a table applies and collects join keys"},
 	{"host/operator/generator", "host/operator/junction", "its routes are those of a junction"},
 	{"host/operator/ingestor", "host/operator/upstream", "it publishes the event times of its partitions"},
 	{"host", "host/flow/rowstream", "the types that row streams and operators share"},

@@ -81,3 +81,30 @@ func TestQuerySkipsWhatNoReaderNeeds(t *testing.T) {
 	nodes.Contains(t, done.Stdout, "read=28 ")
 	nodes.Contains(t, done.Stdout, "emitted=3 ")
 }
+
+// In SQL, NaN exceeds all numbers, but statistics leave it out. The first row group has one.
+func TestQuerySkipsRowGroupsWithoutNaN(t *testing.T) {
+	t.Parallel()
+	count, summary := querySingleValue(t, writeSorted(t), "SELECT count(*) FROM 'in/*/*' WHERE f > 24",
+		"--data", "data", "--format", "text", "--verbose")
+	nodes.Equal(t, count, "3")
+	nodes.Contains(t, summary, "read=28 ")
+}
+
+// A nested column makes the lake connectors describe a file. Without it, nervixd reads the footer itself.
+func TestFlatSchemasAreDescribedAlike(t *testing.T) {
+	t.Parallel()
+	dir := inputDir(t)
+	python(t, `import duckdb, os
+os.chdir("%s")
+types = "BOOL INT BIGINT REAL DOUBLE TEXT DATE TIMESTAMP TIMESTAMPTZ TIMESTAMP_NS TIMESTAMP_MS DEC(4,4) DEC(15,2) DEC(38)"
+columns = ", ".join(f'NULL::{t} AS "c {i}"' for i, t in enumerate(types.split()))
+for name, extra in ("flat", ""), ("nested", ", [1] AS list"):
+    duckdb.sql(f"COPY (SELECT {columns}{extra}) TO 'duckdb-{name}.parquet'")
+    pq.write_table(pq.read_table(f"duckdb-{name}.parquet"), f"arrow-{name}.parquet")`, dir)
+	for _, writer := range []string{"duckdb", "arrow"} {
+		flat, _ := querySingleValue(t, dir, "DESCRIBE '"+writer+"-flat.parquet'")
+		nested, _ := querySingleValue(t, dir, "DESCRIBE '"+writer+"-nested.parquet'")
+		nodes.Equal(t, flat+"\nlist,INTEGER[]", nested)
+	}
+}
