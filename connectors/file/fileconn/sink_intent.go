@@ -37,7 +37,12 @@ type attribute struct{ f *os.File }
 
 func (a attribute) set(note []byte) { _ = unix.Fsetxattr(int(a.f.Fd()), intentAttribute, note, 0) }
 
-func (a attribute) clear() { _ = unix.Fremovexattr(int(a.f.Fd()), intentAttribute) }
+// clear looks first, because even the removal of a missing attribute starts a transaction of the file system.
+func (a attribute) clear() {
+	if _, err := unix.Fgetxattr(int(a.f.Fd()), intentAttribute, nil); err == nil {
+		_ = unix.Fremovexattr(int(a.f.Fd()), intentAttribute)
+	}
+}
 
 func (a attribute) get() []byte {
 	note := make([]byte, maxNote)

@@ -122,7 +122,7 @@ func (s *partitionedSink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.An
 	if err := s.refreshRoot(); err != nil {
 		return errors.New(err.Error()) // not definitive, as in writeAll
 	}
-	written := make(map[uint64]bool, p.Len())
+	written := idSet{}
 	deadline := osclock.After(attemptTime)
 	var writes []partitionWrite
 	for directory, part := range p.ByPartition() {
@@ -139,7 +139,7 @@ func (s *partitionedSink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.An
 	err = cmp.Or(err, s.writeAll(ctx, writes, written))
 	first := 0
 	for i := 0; i <= p.Len(); i++ {
-		answered := i < p.Len() && written[p.ID(i)]
+		answered := i < p.Len() && written.has(p.ID(i))
 		if answered && s.framer.Fits(p.Payload(i)) {
 			continue
 		}
@@ -154,6 +154,12 @@ func (s *partitionedSink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.An
 	return err
 }
 
+// idSet is a set of payload IDs. Those of an attempt are nearly consecutive, so each entry has the bits of 64.
+type idSet map[uint64]uint64
+
+func (s idSet) add(id uint64)      { s[id/64] |= 1 << (id % 64) }
+func (s idSet) has(id uint64) bool { return s[id/64]>>(id%64)&1 != 0 }
+
 // partitionWrite is the work on one file within an attempt.
 type partitionWrite struct {
 	file *partitionFile
@@ -163,7 +169,7 @@ type partitionWrite struct {
 
 // writeAll writes to different files at once, so that their fsyncs overlap. It adds the IDs of the
 // durable payloads to written, and returns the first error.
-func (s *partitionedSink) writeAll(ctx context.Context, writes []partitionWrite, written map[uint64]bool) (err error) {
+func (s *partitionedSink) writeAll(ctx context.Context, writes []partitionWrite, written idSet) (err error) {
 	var group sync.WaitGroup
 	for i := range writes {
 		w := &writes[i]
@@ -180,7 +186,7 @@ func (s *partitionedSink) writeAll(ctx context.Context, writes []partitionWrite,
 			continue
 		}
 		for i := range w.part.Len() {
-			written[w.part.ID(i)] = true
+			written.add(w.part.ID(i))
 		}
 	}
 	return err

@@ -142,3 +142,17 @@ func appendEscaped(dst []byte, text string) []byte {
 	}
 	return dst
 }
+
+// flushScale returns the factor by which flushes and attempts may exceed their usual size. Each attempt opens and
+// fsyncs a file for every partition, so a slow flush is a sign that larger ones would cost hardly more.
+func (e *Emitter) flushScale() int {
+	const (
+		slowFlush = 500 * time.Millisecond
+		maxScale  = 3 // with the identities of maxAttemptRows, such an attempt just fits into a frame
+	)
+	appends := e.plan.Partitioning != nil && e.plan.Sink.Traits.LocalSink && !e.commit.stages
+	if !appends || e.sink.lastFlush < slowFlush || runtime.Tight(e.config.Alloc) {
+		return 1
+	}
+	return maxScale
+}

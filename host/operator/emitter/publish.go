@@ -112,7 +112,7 @@ func (e *Emitter) linger(l *lanes.Lane, waited time.Duration) {
 // batchFull reports whether the held rows have reached the size that ends their wait.
 func (e *Emitter) batchFull() bool {
 	if e.plan.Flush.Immediate {
-		return e.plan.Linger.Max > 0 && e.held.bytes >= e.plan.Linger.MaxBytes
+		return e.plan.Linger.Max > 0 && e.held.bytes >= e.plan.Linger.MaxBytes*int64(e.flushScale())
 	}
 	return e.held.bytes >= e.plan.Flush.MaxBytes
 }
@@ -214,7 +214,7 @@ func (e *Emitter) queue() {
 
 // portion returns references to the oldest unanswered payloads that fit into one attempt.
 func (e *Emitter) portion() []arrow.RecordBatch {
-	r := room{rows: maxAttemptRows, bytes: connector.MaxAttemptBytes}
+	r := room{rows: maxAttemptRows, bytes: connector.MaxAttemptBytes * e.flushScale()}
 	if e.once != nil && e.plan.Sink.Commit.Each == 0 {
 		r.bytes = maxStageBytes
 	}
