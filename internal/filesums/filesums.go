@@ -179,12 +179,12 @@ func (c *comparison) measure(name string, old File) (now File, extends bool, err
 
 	// One pass yields both checksums: that of the earlier length, and that of the whole file.
 	hash := xxh3.New()
-	shared, err := io.CopyBuffer(hash, io.LimitReader(f, old.Size), c.buffer)
+	shared, err := c.hashRange(hash, f, 0, min(old.Size, stat.Size))
 	if err != nil {
 		return now, false, err
 	}
 	extends = shared == old.Size && hash.Sum64() == old.Sum
-	added, err := io.CopyBuffer(hash, io.LimitReader(f, stat.Size-shared), c.buffer)
+	added, err := c.hashRange(hash, f, shared, stat.Size)
 	now.Size = shared + added
 	now.Sum = hash.Sum64()
 	if extends && added > 0 && (c.Whole || c.Parquet || isCSV(name) && continuesLine(f, shared)) {
