@@ -98,19 +98,24 @@ func (n *Node) keepRevision() (*revisionKeeper, error) {
 		default:
 		}
 	})
+	pauses, endPauses := context.WithCancel(context.Background())
 	k.stop = sync.OnceFunc(func() {
 		unwatch()
+		endPauses()
 		close(k.wake)
 		k.done.Wait()
 	})
-	k.done.Go(k.run)
+	k.done.Go(func() { k.run(pauses) })
 	return k, nil
 }
 
 // keepPause leaves the disk to the log, on whose syncs the leases of a cluster depend, while commands pour in.
 const keepPause = 50 * time.Millisecond
 
-func (k *revisionKeeper) run() {
+// scriptPause lets a node without sessions apply its whole script before the next write.
+const scriptPause = 500 * time.Millisecond
+
+func (k *revisionKeeper) run(pauses context.Context) {
 	written := uint64(0)
 	for range k.wake {
 		now := k.latest.Load()
@@ -123,7 +128,9 @@ func (k *revisionKeeper) run() {
 		}
 		written = now
 		if k.n.network != nil {
-			_ = osclock.Wait(context.Background(), keepPause)
+			_ = osclock.Wait(pauses, keepPause)
+		} else if k.n.options.Session == "" {
+			_ = osclock.Wait(pauses, scriptPause)
 		}
 	}
 }

@@ -76,6 +76,8 @@ type Options struct {
 	Log        *slog.Logger
 	// Outdated is as in engine.Config. It is called during Open, so it gets access to the modules.
 	Outdated func(*registry.Domain, planner.ModuleChecksum) bool
+	// FinalDomain, if it resumes without being outdated, promises what engine.Engine.FixReaders does.
+	FinalDomain ident.Domain
 
 	// Simulation, if set, replaces the clock, the connectors and the disk. It requires Temporary.
 	Simulation *Simulation

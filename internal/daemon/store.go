@@ -58,7 +58,7 @@ func (n *Node) openVerifiedStore(ctx context.Context) error {
 	}
 	verify := !o.Temporary && !o.SkipVerification
 	store, err := state.Open(path, state.Options{
-		Node: identity.Node, Folder: identity.Cluster, Logger: o.Log, FS: o.Simulation.disk(), Scrub: verify,
+		Node: identity.Node, Folder: identity.Cluster, Logger: o.Log, FS: o.storeDisk(), Scrub: verify,
 		KeyedMemory: cmp.Or(o.StateMemory, min(state.DefaultKeyedMemory, budget.KeyLimit())),
 	})
 	if err != nil {

@@ -327,5 +327,9 @@ func (n *Node) ModuleChecksum(d *registry.Domain, m model.Module) string {
 
 // outdated calls Options.Outdated, if it is set.
 func (n *Node) outdated(d *registry.Domain) bool {
-	return n.options.Outdated != nil && n.options.Outdated(d, n.ModuleChecksum)
+	outdated := n.options.Outdated != nil && n.options.Outdated(d, n.ModuleChecksum)
+	if !outdated && d.Name == n.options.FinalDomain {
+		n.engine.FixReaders()
+	}
+	return outdated
 }

@@ -65,6 +65,14 @@ func (a *rerun) due(s *registry.State) bool {
 	return false
 }
 
+// onlyDomain returns the domain that the file defines, or "" unless there is exactly one.
+func (a *rerun) onlyDomain() ident.Domain {
+	if len(a.program.Domains) != 1 || !a.program.Domains[0].Creates() {
+		return ""
+	}
+	return a.program.Domains[0].Name
+}
+
 // outdated reports whether the file changes a running domain. It is called while the node opens.
 func (a *rerun) outdated(ctx context.Context, stored *registry.Domain, checksum planner.ModuleChecksum) bool {
 	a.moduleChecksum = checksum

@@ -12,6 +12,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"runtime"
 	"runtime/pprof"
 	"slices"
 	"sync/atomic"
@@ -67,6 +68,9 @@ type Options struct {
 // resolve completes the options, makes the file root absolute, and returns a logger that writes to w.
 func (o *Options) resolve(w io.Writer) (*slog.Logger, error) {
 	o.piped = new(atomic.Bool)
+	if o.Admin == "" { // nothing can ask for a profile of the heap
+		runtime.MemProfileRate = 0
+	}
 	log, err := observe.NewLogger(w, o.LogFormat, o.LogLevel)
 	if err != nil {
 		return nil, process.Usage(err.Error())
@@ -133,9 +137,11 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o Options) (err er
 			}
 			return again.outdated(ctx, d, checksum)
 		},
+		FinalDomain:  again.onlyDomain(),
 		DrainTimeout: o.DrainTimeout, HTTP: o.HTTP, HTTPS: o.HTTPS, Admin: o.Admin, Secrets: o.Secrets,
 		BuiltIn: builtin.Set{
 			Processes: true, Streams: o.piped, Stdout: o.stdout, AllowExec: o.AllowExec, FileInside: o.Connectors == "",
+			PipeInside: o.Connectors == "" && r.sql != nil,
 		},
 	})
 	if err != nil {

@@ -4,7 +4,6 @@ package scaffold
 
 import (
 	"bytes"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -42,7 +41,7 @@ type column struct {
 const probedValues = 100
 
 // quantity matches a number with any sign, separators and currency, but without a leading zero.
-var quantity = regexp.MustCompile(`^[\s(\-\x{2212}\p{Sc}]*(?:0|[1-9][0-9]*)(?:[.,' \x{a0}\x{202f}][0-9]{3})*(?:[.,][0-9]+)?[\s\x{a0})%\-\p{Sc}]*$`)
+var quantity = lazyRegexp(`^[\s(\-\x{2212}\p{Sc}]*(?:0|[1-9][0-9]*)(?:[.,' \x{a0}\x{202f}][0-9]{3})*(?:[.,][0-9]+)?[\s\x{a0})%\-\p{Sc}]*$`)
 
 type dateFormat struct {
 	text   string
@@ -64,7 +63,7 @@ func (c *column) add(value []byte) {
 	}
 	c.notBool = c.notBool || !bytes.EqualFold(value, []byte("true")) && !bytes.EqualFold(value, []byte("false"))
 	c.notNumber = c.notNumber || !c.addNumber(value)
-	if c.values <= probedValues && quantity.Match(value) {
+	if c.values <= probedValues && quantity().Match(value) {
 		c.numberLike++
 	}
 	if !c.notRFC3339 {

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"unicode/utf8"
 
@@ -35,8 +34,8 @@ const headBytes = 1 << 20
 
 var (
 	// A log line may start with a bracket too, as in "[12:00] ready".
-	jsonStart = regexp.MustCompile(`^(?:\x{feff}|[\s\x00\x1e])*(?:\{|\[\s*(?:[\[\]{"]|(?:-?[0-9.eE+-]+|true|false|null)\s*(?:,\s*[^0-9]|(?:,[\s0-9.eE+-]+)*\]\s*(?:\n|$)))|$)`)
-	xmlStart  = regexp.MustCompile(`^(?:\x{feff}|\s)*<[?!A-Za-z]`)
+	jsonStart = lazyRegexp(`^(?:\x{feff}|[\s\x00\x1e])*(?:\{|\[\s*(?:[\[\]{"]|(?:-?[0-9.eE+-]+|true|false|null)\s*(?:,\s*[^0-9]|(?:,[\s0-9.eE+-]+)*\]\s*(?:\n|$)))|$)`)
+	xmlStart  = lazyRegexp(`^(?:\x{feff}|\s)*<[?!A-Za-z]`)
 )
 
 // detectFormat chooses by the magic number in the raw bytes, then by the extension of the file, and
@@ -56,7 +55,7 @@ func detectFormat(raw, head []byte, extension string) Format {
 	case ".json", ".ndjson", ".jsonl":
 		return JSON
 	}
-	if jsonStart.Match(head) || xmlStart.Match(head) { // reading XML as JSON explains what is wrong
+	if jsonStart().Match(head) || xmlStart().Match(head) { // reading XML as JSON explains what is wrong
 		return JSON
 	}
 	for line := range bytes.Lines(head) {

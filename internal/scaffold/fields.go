@@ -4,7 +4,6 @@ package scaffold
 
 import (
 	"cmp"
-	"regexp"
 	"strconv"
 	"strings"
 
@@ -129,14 +128,14 @@ func assignNames(fields []field) {
 }
 
 var (
-	accents   = regexp.MustCompile(`\p{Mn}`)
-	nameParts = regexp.MustCompile(`\w+`)
+	accents   = lazyRegexp(`\p{Mn}`)
+	nameParts = lazyRegexp(`\w+`)
 )
 
 // identifier turns any text into a lower-case NSPL name. It uses fallback if nothing is left.
 func identifier(text, fallback string) string {
-	text = accents.ReplaceAllString(norm.NFD.String(text), "")
-	name := cmp.Or(strings.ToLower(strings.Join(nameParts.FindAllString(text, -1), "_")), fallback)
+	text = accents().ReplaceAllString(norm.NFD.String(text), "")
+	name := cmp.Or(strings.ToLower(strings.Join(nameParts().FindAllString(text, -1), "_")), fallback)
 	if name[0] <= '9' {
 		name = fallback + "_" + name
 	}

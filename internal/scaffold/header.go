@@ -4,7 +4,6 @@ package scaffold
 
 import (
 	"bytes"
-	"regexp"
 	"slices"
 )
 
@@ -20,12 +19,12 @@ const (
 )
 
 var (
-	periodCell = regexp.MustCompile(`^(?:[0-9]{1,4}(?:[-/:]|\.[0-9]{1,2}\.)[0-9.:/ TZ+-]*|(?:0[1-9]|1[0-2])\.20[0-9]{2})$`)
+	periodCell = lazyRegexp(`^(?:[0-9]{1,4}(?:[-/:]|\.[0-9]{1,2}\.)[0-9.:/ TZ+-]*|(?:0[1-9]|1[0-2])\.20[0-9]{2})$`)
 	// compactDate matches 202601 and 20260131.
-	compactDate = regexp.MustCompile(`^20[0-9]{2}(?:0[1-9]|1[0-2])(?:[0-3][0-9])?$`)
+	compactDate = lazyRegexp(`^20[0-9]{2}(?:0[1-9]|1[0-2])(?:[0-3][0-9])?$`)
 	// commonName matches usual column names. The second group cannot follow a space, because values such
 	// as "Mexico City" end in those words.
-	commonName = regexp.MustCompile(`(?i)(?:(?:^|[ _])(?:id|key|\w*name|title|type|code|e-?mail|status|category|` +
+	commonName = lazyRegexp(`(?i)(?:(?:^|[ _])(?:id|key|\w*name|title|type|code|e-?mail|status|category|` +
 		`description|text|value|label|user|product|amount|quantity|date)|` +
 		`(?:^|_)(?:city|country|region|state|store|department|item|customer|account|price|month|year))$`)
 )
@@ -35,9 +34,9 @@ func kindOf(cell []byte) cellKind {
 	switch {
 	case len(cell) == 0, slices.Contains(nullMarkers, string(cell)):
 		return emptyCell
-	case periodCell.Match(cell), compactDate.Match(cell), datePattern.Match(cell):
+	case periodCell().Match(cell), compactDate().Match(cell), datePattern().Match(cell):
 		return dateCell
-	case valueCell.Match(cell), quantity.Match(cell), amountPattern.Match(cell):
+	case valueCell().Match(cell), quantity().Match(cell), amountPattern().Match(cell):
 		return numberCell
 	}
 	return textCell
@@ -84,7 +83,7 @@ func (t *table) compare(rows []cells, at int) comparison {
 }
 
 func (t *table) compareColumns(rows []cells, at int) (c comparison) {
-	c.named = slices.ContainsFunc(rows[at], commonName.Match)
+	c.named = slices.ContainsFunc(rows[at], commonName().Match)
 	for i, cell := range rows[at] {
 		var below [cellKinds]int
 		years := 0
@@ -93,7 +92,7 @@ func (t *table) compareColumns(rows []cells, at int) (c comparison) {
 				continue
 			}
 			below[kindOf(row[i])]++
-			if yearCell.Match(row[i]) {
+			if yearCell().Match(row[i]) {
 				years++
 			}
 		}
@@ -112,7 +111,7 @@ func (t *table) compareColumns(rows []cells, at int) (c comparison) {
 			if kind == dateCell {
 				c.dates++
 			}
-			if yearCell.Match(cell) && years == values {
+			if yearCell().Match(cell) && years == values {
 				c.years++
 			}
 		}

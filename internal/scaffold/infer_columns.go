@@ -5,7 +5,6 @@ package scaffold
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -24,7 +23,7 @@ const (
 
 var (
 	// typeWord matches a word of a type, or the quoted name of a member.
-	typeWord     = regexp.MustCompile(`"[^"]*"|\w+`)
+	typeWord     = lazyRegexp(`"[^"]*"|\w+`)
 	sqlTypeNames = map[string]string{
 		"STRING": "VARCHAR", "BYTES": "BLOB", "BOOL": "BOOLEAN", "DATETIME": sqlTimestamp, "F32": "REAL", "F64": "DOUBLE",
 		"I8": "TINYINT", "I16": "SMALLINT", "I32": "INTEGER", "I64": "BIGINT",
@@ -44,7 +43,7 @@ func (t *Table) Columns() (columns []SQLColumn) {
 	}
 	sqlName := func(word string) string { return cmp.Or(sqlTypeNames[word], word) }
 	for _, f := range t.program.fields {
-		columns = append(columns, SQLColumn{f.columnName(), typeWord.ReplaceAllStringFunc(f.columnType(), sqlName)})
+		columns = append(columns, SQLColumn{f.columnName(), typeWord().ReplaceAllStringFunc(f.columnType(), sqlName)})
 	}
 	return columns
 }

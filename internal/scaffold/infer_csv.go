@@ -6,16 +6,15 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 )
 
 // looseFraction matches the numbers .5, 5. and +1.5, which the codec reads but does not write.
-var looseFraction = regexp.MustCompile(
+var looseFraction = lazyRegexp(
 	`^(?:[-+]?\.[0-9]+|[-+]?(?:0|[1-9][0-9]*)\.|\+(?:0|[1-9][0-9]*)\.[0-9]+)(?:[eE][-+]?[0-9]+)?$`)
 
-var dateName = regexp.MustCompile(`(?i)(?:^|[ _])(?:date|day|datum|fecha)$`)
+var dateName = lazyRegexp(`(?i)(?:^|[ _])(?:date|day|datum|fecha)$`)
 
 // addForSQL adds a value of row as the option TRIM reads it. Unlike a copy, a query needs the type of a
 // value more than its spelling.
@@ -29,7 +28,7 @@ func (c *column) addForSQL(value, row []byte) {
 		c.isoTimes++
 	}
 	formats, point, certain := len(c.dates), c.point, c.certain
-	if !c.notNumber && bytes.IndexByte(value, '.') >= 0 && looseFraction.Match(value) {
+	if !c.notNumber && bytes.IndexByte(value, '.') >= 0 && looseFraction().Match(value) {
 		c.add([]byte("0.5")) // any fraction gives the same type
 	} else {
 		c.add(value)
@@ -52,7 +51,7 @@ func (c *csvPlan) refineForSQL(f *field, values *column) {
 	isText := values.values > 0 && f.shape.notTime && !f.shape.holdsLocalTimes()
 	f.spellings = values.spellings
 	f.spellings.padded = f.spellings.padded || values.padded > 0
-	f.serialDates = !values.notSerial && dateName.MatchString(f.key())
+	f.serialDates = !values.notSerial && dateName().MatchString(f.key())
 	f.padded = isText && values.padded >= values.values
 	c.trim = c.trim || !isText && values.padded > 0
 }

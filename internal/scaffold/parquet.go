@@ -14,14 +14,20 @@ import (
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
-// ParquetColumns asks the lake connectors, which are installed beside this program, for the columns of
-// a Parquet file.
+// ParquetColumns returns the columns of a Parquet file. Unless all have common scalar types, it asks the lake
+// connectors, which are installed beside this program.
 func ParquetColumns(file *os.File) (columns []Column, err error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
-	command := exec.Command(filepath.Join(filepath.Dir(self), bundled.LakeProgram), "--parquet-columns")
+	program := filepath.Join(filepath.Dir(self), bundled.LakeProgram)
+	if _, err := os.Stat(program); err == nil { // otherwise the advice below is the first that the user needs
+		if columns := flatColumns(readFooter(file)); columns != nil {
+			return columns, nil
+		}
+	}
+	command := exec.Command(program, "--parquet-columns")
 	command.Stdin = file
 	out, err := command.Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && len(exit.Stderr) > 0 {

@@ -85,7 +85,7 @@ func (s *spellings) addExample(text []byte, count int) bool {
 		known.count += count
 		return true
 	}
-	if !amountPattern.Match(text) && !datePattern.Match(text) {
+	if !amountPattern().Match(text) && !datePattern().Match(text) {
 		return false
 	}
 	if s.byPattern == nil {

@@ -4,7 +4,6 @@ package scaffold
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -20,7 +19,7 @@ const (
 var (
 	// datePattern captures a weekday, three parts with the two separators between them, what ends the
 	// date, and a time of day.
-	datePattern = regexp.MustCompile(`^(?:((?:Mon|Tue|Wed|Thu|Fri|Sat|Sun)[a-z]*), )?` +
+	datePattern = lazyRegexp(`^(?:((?:Mon|Tue|Wed|Thu|Fri|Sat|Sun)[a-z]*), )?` +
 		datePart + dateSeparator + datePart + dateSeparator + `([0-9]{1,2}|[0-9]{4})([.日일]?(?:,? |[T:]|$))([0-9]{1,2}:.*)?$`)
 
 	// dateOrders has the orders of day, month and year.
@@ -89,7 +88,7 @@ func parseExpression(column string, formats []string, strict bool) string {
 // dateFormatOf returns the format of strptime that reads text, or "". order applies unless the
 // spelling implies one.
 func dateFormatOf(text, order string) string {
-	m := datePattern.FindStringSubmatch(text)
+	m := datePattern().FindStringSubmatch(text)
 	if m == nil {
 		return ""
 	}

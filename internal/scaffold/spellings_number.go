@@ -19,12 +19,12 @@ const (
 
 var (
 	// amountPattern matches digits and separators, and captures them and the symbols on each side.
-	amountPattern = regexp.MustCompile(
+	amountPattern = lazyRegexp(
 		`^(` + decoration + `)([.,]?[0-9][0-9.,` + groupMarks + `]*?)(?:[eE][-+]?[0-9]+)?(` + decoration + `)$`)
 	// removable matches what a conversion deletes, besides points and commas.
-	removable = regexp.MustCompile(unit + `|[)` + groupMarks + `]`)
+	removable = lazyRegexp(unit + `|[)` + groupMarks + `]`)
 
-	unitPattern = regexp.MustCompile(unit)
+	unitPattern = lazyRegexp(unit)
 
 	pointNotation = newNotation(".", ",")
 	commaNotation = newNotation(",", ".")
@@ -73,7 +73,7 @@ func (s *spellings) asNumbers(column string, n notation) (c conversion) {
 	conflict, trailingMinus := false, false
 	longest := 0
 	for _, one := range s.examples() {
-		parts := amountPattern.FindStringSubmatch(one.example)
+		parts := amountPattern().FindStringSubmatch(one.example)
 		if parts == nil {
 			continue
 		}
@@ -83,7 +83,7 @@ func (s *spellings) asNumbers(column string, n notation) (c conversion) {
 		}
 		c.covered += one.count
 		seen.WriteString(one.example)
-		removed = append(removed, removable.FindAllString(one.example, -1)...)
+		removed = append(removed, removable().FindAllString(one.example, -1)...)
 		trailingMinus = trailingMinus || strings.ContainsAny(parts[3], "-−")
 		longest = max(longest, len(parts[2]))
 	}
@@ -122,7 +122,7 @@ func (s *spellings) asNumbers(column string, n notation) (c conversion) {
 	if text == column {
 		c.reason = "not all of its values are plain, finite numbers"
 	}
-	units := unitPattern.FindAllString(seen.String(), -1)
+	units := unitPattern().FindAllString(seen.String(), -1)
 	slices.Sort(units)
 	if len(slices.Compact(units)) > 1 {
 		c.reason = "its numbers have several units or currencies, which a conversion drops"

@@ -5,7 +5,6 @@ package scaffold
 import (
 	"bytes"
 	"cmp"
-	"regexp"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/codec/csvcodec"
@@ -49,15 +48,15 @@ func (c cells) filled() (n int) {
 }
 
 var (
-	valueCell = regexp.MustCompile(`(?i)^\s*(?:[-+]?[0-9][0-9.,:/ TZ+-]*|true|false)\s*$`)
-	yearCell  = regexp.MustCompile(`^(?:19|20)[0-9][0-9]$`)
-	logCell   = regexp.MustCompile(`[0-9]:[0-9]|=|^.{65}`)
-	commaCell = regexp.MustCompile(`^-?[0-9]+,[0-9]+$`)
+	valueCell = lazyRegexp(`(?i)^\s*(?:[-+]?[0-9][0-9.,:/ TZ+-]*|true|false)\s*$`)
+	yearCell  = lazyRegexp(`^(?:19|20)[0-9][0-9]$`)
+	logCell   = lazyRegexp(`[0-9]:[0-9]|=|^.{65}`)
+	commaCell = lazyRegexp(`^-?[0-9]+,[0-9]+$`)
 )
 
 // names reports whether the cells could be column names. Years are common as such.
 func (c cells) names() bool {
-	return !slices.ContainsFunc(c, func(cell []byte) bool { return valueCell.Match(cell) && !yearCell.Match(cell) })
+	return !slices.ContainsFunc(c, func(cell []byte) bool { return valueCell().Match(cell) && !yearCell().Match(cell) })
 }
 
 // findTable returns the structure of a file that starts with head.
@@ -107,7 +106,7 @@ func (t *table) findBounds(rows []cells) {
 	}
 	numbers := len(content[0]) == 1 && t.width == 2 && t.delimiter == ',' &&
 		!slices.ContainsFunc(content[1:], func(c cells) bool {
-			return len(c) != 1 && !commaCell.Match(bytes.Join(c, []byte{','}))
+			return len(c) != 1 && !commaCell().Match(bytes.Join(c, []byte{','}))
 		})
 	if numbers {
 		*t = table{delimiter: ';', width: 1, header: content[0].names()}
@@ -122,7 +121,7 @@ func (t *table) findBounds(rows []cells) {
 		return
 	}
 	t.convincing = t.header && regular > 1 && 10*(regular+t.titles) >= 9*len(content) &&
-		!slices.ContainsFunc(rows[t.titles+t.blanks], logCell.Match)
+		!slices.ContainsFunc(rows[t.titles+t.blanks], logCell().Match)
 }
 
 // split returns the fields of a row, reusing the memory of fields.

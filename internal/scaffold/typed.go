@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -64,7 +63,7 @@ func (s *sample) planParquet(p *program) error {
 }
 
 // timeType matches the text of a type that has DATETIME outside the quoted names of members.
-var timeType = regexp.MustCompile(`^([^"]|"[^"]*")*DATETIME`)
+var timeType = lazyRegexp(`^([^"]|"[^"]*")*DATETIME`)
 
 // parquetClauses returns what follows the schema in a Parquet codec.
 func (p *program) parquetClauses() (codec string) {
@@ -73,7 +72,7 @@ func (p *program) parquetClauses() (codec string) {
 		if !strings.EqualFold(f.name, f.column.Name) || f.name != f.column.Name && p.hasOtherCase(f.column.Name) {
 			paths = append(paths, fieldName(f.name)+" = "+quote(f.column.Name))
 		}
-		if timeType.MatchString(f.column.decodedType()) { // for an emitter that uses the codec
+		if timeType().MatchString(f.column.decodedType()) { // for an emitter that uses the codec
 			times = append(times, fieldName(f.name)+" AS EPOCH MICROSECONDS")
 		}
 	}

@@ -122,7 +122,6 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 		return nil, errs
 	}
 
-	// The first draft has all columns, so that an error can suggest them.
 	draft, definitions, errs := p.validateDraft()
 	if len(errs) > 0 {
 		return nil, errs
@@ -166,7 +165,7 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 	if finite && (p.sortsOrLimits() || verb == summarizeVerb) {
 		final.view = model.SortedView
 	}
-	prunesColumns := len(p.Tables) > 0 && final.needed != nil
+	prunesColumns := len(p.Tables) > 0 && (final.needed != nil) != (draft.needed != nil)
 	if prunesColumns || final.view != draft.view { // otherwise the draft is the final form
 		definitions, errs = p.validate(final)
 	}
@@ -187,16 +186,22 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 func (p *Program) validateDraft() (form, catalog.Catalog, fault.Diagnostics) {
 	draft := form{view: model.QueryView, output: !p.EndsWithDescribe(), dates: p.options.Dates}
 
-	// Without inferred tables, only the name of the view can differ in the final form. The input of a
-	// sorted query usually ends, so trying that name first saves a compilation.
-	if len(p.Tables) == 0 && p.query != nil && p.verb == "" && !p.options.Changes && p.sortsOrLimits() {
-		sorted := draft
-		sorted.view = model.SortedView
-		definitions, errs := p.fitClock(sorted)
-		if len(errs) == 0 && !model.Endless(definitions, sorted.view) {
-			return sorted, definitions, nil
+	// Most scripts are valid, and the input of a sorted query usually ends. Trying the final form of such a
+	// script first saves a compilation.
+	if p.query != nil && p.verb == "" {
+		likely := draft
+		likely.needed = p.neededColumns()
+		if !p.options.Changes && p.sortsOrLimits() {
+			likely.view = model.SortedView
+		}
+		p.constantClock = p.mayFixClock() && p.hasOnlyQueries()
+		definitions, errs := p.validate(likely)
+		if len(errs) == 0 && (likely.view == draft.view || !model.Endless(definitions, likely.view)) {
+			return likely, definitions, nil
 		}
 	}
+
+	// This draft has all columns, so that an error can suggest them.
 	definitions, errs := p.fitClock(draft)
 	return draft, definitions, errs
 }

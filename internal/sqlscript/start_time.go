@@ -31,7 +31,7 @@ var clockOperations = map[string]string{"age": "age(%s::DATE, ", "ago": "subtrac
 // It is in a script that only queries quoted paths. Rows of a declared table may arrive over time,
 // so there the clock keeps running, unless the query is valid only with a constant.
 func (p *Program) fitClock(f form) (catalog.Catalog, fault.Diagnostics) {
-	allowed := !p.options.StartTime.IsZero() && !p.options.Changes
+	allowed := p.mayFixClock()
 	p.constantClock = allowed && p.hasOnlyQueries()
 	definitions, errs := p.fitColumns(f)
 	if !allowed || p.query == nil || len(errs) == 0 || errs[0].Code != fault.SQLVolatile {
@@ -44,6 +44,8 @@ func (p *Program) fitClock(f form) (catalog.Catalog, fault.Diagnostics) {
 	}
 	return definitions, remaining
 }
+
+func (p *Program) mayFixClock() bool { return !p.options.StartTime.IsZero() && !p.options.Changes }
 
 // hasOnlyQueries reports whether each statement is a query, a view, or EXPLAIN of one.
 func (p *Program) hasOnlyQueries() bool {

@@ -4,6 +4,7 @@
 package builtin
 
 import (
+	"cmp"
 	"debug/buildinfo"
 	"errors"
 	"io/fs"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/nervix-go/nervix/connectors/file/fileconn"
 	"github.com/nervix-go/nervix/connectors/pipe"
+	"github.com/nervix-go/nervix/connectors/pipe/pipeconn"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/inproc"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -48,6 +50,8 @@ type Set struct {
 	Processes bool
 	// FileInside serves FILE in this process, also in place of a build of it in the directory.
 	FileInside bool
+	// PipeInside does the same for standard input and output. It has no effect with AllowExec.
+	PipeInside bool
 	// AllowExec lets clients of pipe name a command.
 	AllowExec bool
 	// Streams, unless nil, lends standard input and output to pipe. It is set once a client wants them.
@@ -73,6 +77,11 @@ func (s *Set) Beside(installed map[string]supervise.Installed, folder string, lo
 	maps.Copy(all, installed)
 	if c, ok := all[pipe.Kind]; ok {
 		all[pipe.Kind] = s.equip(c)
+	}
+	if s.PipeInside && !s.AllowExec && !replaced(folder, pipe.Kind) {
+		streams := pipeconn.Connector(pipeconn.Streams{In: os.Stdin, Out: cmp.Or(s.Stdout, os.Stdout)})
+		launcher, _ := inproc.New(log, streams)
+		all[pipe.Kind] = supervise.Installed{Descriptor: streams.Descriptor, Launcher: launcher, Admit: s.admit}
 	}
 	if s.FileInside && !replaced(folder, fileconn.Kind) {
 		signal.Ignore(syscall.SIGXFSZ)
