@@ -46,7 +46,7 @@ func checkWriter(t *testing.T, record arrow.RecordBatch, step int64) (dictionari
 	for row := int64(0); row < record.NumRows(); row = r.next {
 		b, err := r.read(row)
 		require.NoError(t, err)
-		if !array.RecordEqual(b.record, record.NewSlice(row, r.next)) {
+		if !array.RecordEqual(r.record(b), record.NewSlice(row, r.next)) {
 			t.Fatalf("the block at row %d differs", row)
 		}
 	}

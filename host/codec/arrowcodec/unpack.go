@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/arrowipc"
@@ -100,11 +101,46 @@ func (u *unpacker) readColumn(mem memory.Allocator, field, rows int) (arrow.Arra
 		values.Retain()
 		return values, nil
 	}
-	u.textRoom -= rows * LongestValue(values)
+	longest := LongestValue(values)
+	u.textRoom -= rows * longest
 	if u.textRoom < 0 || !u.readEntries(rows, int(encoding[0]), values.Len()) {
 		return nil, errMalformed
 	}
+	text, isText := values.(*array.String)
+	if isText && text.NullN() == 0 && text.Len() <= 1<<8 && longest <= shortText {
+		return expandShortText(mem, text, u.entries, longest), nil
+	}
 	return batch.TakeColumn(values, u.entries, mem), nil
+}
+
+// shortText is the length of the longest value that one instruction copies.
+const shortText = 16
+
+// expandShortText is batch.TakeColumn for up to 256 short strings without nulls.
+func expandShortText(mem memory.Allocator, dictionary *array.String, entries []int32, longest int) arrow.Array {
+	var padded [1 << 8][shortText]byte
+	var lengths [1 << 8]uint8
+	for i := range dictionary.Len() {
+		lengths[i] = uint8(copy(padded[i][:], dictionary.Value(i)))
+	}
+	offsets, text := memory.NewResizableBuffer(mem), memory.NewResizableBuffer(mem)
+	defer offsets.Release()
+	defer text.Release()
+	offsets.Resize(arrow.Int32SizeBytes * (len(entries) + 1))
+	text.Resize(longest*len(entries) + shortText)
+
+	// Each value overwrites the padding of the one before it.
+	starts, out, end := arrow.GetData[int32](offsets.Bytes()), text.Bytes(), 0
+	for row, entry := range entries {
+		starts[row] = int32(end)
+		*(*[shortText]byte)(out[end : end+shortText]) = padded[uint8(entry)]
+		end += int(lengths[uint8(entry)])
+	}
+	starts[len(entries)] = int32(end)
+	text.ResizeNoShrink(end)
+	data := array.NewData(dictionary.DataType(), len(entries), []*memory.Buffer{nil, offsets, text}, nil, 0, 0)
+	defer data.Release()
+	return array.NewStringData(data)
 }
 
 func (u *unpacker) readMessage(mem memory.Allocator, field int) (_ arrow.RecordBatch, err error) {

@@ -27,7 +27,7 @@ for name, columns, rows in [
     duckdb.sql(f"COPY (SELECT {columns} FROM range({rows}) t(i)) TO '{name}.parquet'")
 assert os.path.getsize("large.parquet") > 2**20
 for query in %q.split(";"):
-    print(duckdb.sql(query).fetchone()[0])`, dir, strings.Join(queries, ";")))
+    print(duckdb.sql(query).fetchall()[0][0])`, dir, strings.Join(queries, ";")))
 }
 
 var joinedTables = strings.NewReplacer("$l", "'large.parquet' l", "$m", "'medium.parquet' m", "$s", "'small.parquet' s")
@@ -92,7 +92,7 @@ func TestDroppedRowsReturnWhenTheOtherTableChanges(t *testing.T) {
 	rename := func(from, to string) {
 		nodes.Equal(t, os.Rename(filepath.Join(dir, from), filepath.Join(dir, to)), nil)
 	}
-	t.Log(check("widened", "small.parquet", answers[0]))
+	nodes.Contains(t, check("widened", "small.parquet", answers[0]), `"filtered":13320,`) // a third of the rows
 	check("widened", "small.parquet", answers[0])
 	check("widened", "small*.parquet", answers[1])
 

@@ -105,6 +105,6 @@ for name, extra in ("flat", ""), ("nested", ", [1] AS list"):
 	for _, writer := range []string{"duckdb", "arrow"} {
 		flat, _ := querySingleValue(t, dir, "DESCRIBE '"+writer+"-flat.parquet'")
 		nested, _ := querySingleValue(t, dir, "DESCRIBE '"+writer+"-nested.parquet'")
-		nodes.Equal(t, flat+"\nlist,INTEGER[]", nested)
+		nodes.Equal(t, flat+"\nlist,LIST<INTEGER>", nested)
 	}
 }
