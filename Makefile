@@ -71,7 +71,7 @@ SLOW_PACKAGES = \
   $(addprefix ./test/cluster/, commands endtoend links membership repair seeded upgrade) \
   $(addprefix ./test/connectors/, brokers clickhouse commits follow kafka lake mysql postgres s3 verify) \
   $(addprefix ./test/guards/, badinput limits memory) \
-  $(addprefix ./test/state/, consistency copies evolution lifecycle outages released renames week) \
+  $(addprefix ./test/state/, consistency copies evolution lifecycle outages released renames replication week) \
   ./test/extensions/guests ./test/formats/jsonfiles ./test/sql/functions ./test/sql/oracle \
   ./plugins/conformance ./wasm/verify
 PACKAGES ?= $$($(GO) list ./... | grep -vxF "$$($(GO) list $(SLOW_PACKAGES))")

@@ -321,16 +321,16 @@ mysql() {
   local base number options server setup
   base=$(check "$kind") number=$(port "$kind")
   options=(--no-defaults --basedir="$base" --datadir="$dir/$kind" --user="$(id -un)" --skip-name-resolve
-    --innodb-use-native-aio=OFF --innodb-flush-method=fsync)
+    --innodb-use-native-aio=OFF --innodb-flush-method=fsync --character-set-server=utf8mb4)
   if [[ $kind == mysql ]]; then
-    options+=(--innodb-redo-log-capacity=32M)
+    options+=(--innodb-redo-log-capacity=32M --collation-server=utf8mb4_0900_ai_ci)
     setup=("$base/bin/mysqld" "${options[@]}" --initialize-insecure)
     server=("$base/bin/mysqld" "${options[@]}" --gtid-mode=ON --enforce-gtid-consistency=ON --mysqlx=OFF)
   else
     options+=(--innodb-log-file-size=32M)
     server=(env LD_LIBRARY_PATH="$base/lib/$(uname -m)-linux-gnu:$base/../lib/$(uname -m)-linux-gnu")
     setup=("${server[@]}" "$base/bin/mariadb-install-db" "${options[@]}" --skip-test-db)
-    server+=("$base/sbin/mariadbd" "${options[@]}" --binlog-format=ROW --character-set-server=utf8mb4)
+    server+=("$base/sbin/mariadbd" "${options[@]}" --binlog-format=ROW)
   fi
   if [[ ! -d $dir/$kind ]]; then
     certificate

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/hex"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -13,67 +14,59 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/nervix-go/nervix/connectors/database/sinkrows"
 	"github.com/nervix-go/nervix/host/codec/jsontext"
-	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
-// appendRow adds a payload to the next statements, or rejects it. It reports whether the row is deleted and
-// inserted, because no index would find it: its key is empty or has a null.
-func (w *writer) appendRow(row int) (replaces bool) {
-	t := &w.target
-	deleted := t.updating && w.payloads.Value(len(t.columns)).(*array.Boolean).Value(row)
-	replaces = t.updating && len(t.keyColumns) == 0
-	for _, i := range t.keyColumns {
+// validate records the values that cannot be sent, or that the server would change without an error.
+func (w *writer) validate() {
+	for i, c := range w.target.columns {
 		values := w.payloads.Value(i)
-		if values.IsNull(row) {
-			replaces = true
-		} else if problem := t.columns[i].checkKey(values, row); problem != "" {
-			if !deleted { // the table cannot have such a key
-				w.reasons[row] = "column " + t.columns[i].name + " of the key " + problem
+		for row := range values.Len() {
+			var problem string
+			switch {
+			case values.IsNull(row) && !c.nullable && !c.autoIncrement: // a TIMESTAMP might become the current time
+				problem = "is null, and the column is NOT NULL"
+			case values.IsNull(row):
+			case !isFinite(values, row):
+				problem = "is NaN or an infinity"
+			case w.target.Columns[i].InKey:
+				problem = c.checkKey(values, row)
 			}
-			return false
+			if problem != "" {
+				w.outcomes.Invalid(row, i, c.nullable, problem)
+			}
 		}
 	}
-	if !deleted && !w.appendValues(row) {
+}
+
+// appendRow adds a payload to the next statements. It reports whether the row is deleted and inserted,
+// because no index would find it: its key is empty or has a null.
+func (w *writer) appendRow(row int) (replaces bool) {
+	if w.outcomes.Omitted(row) {
 		return false
 	}
+	t := &w.target
+	isNull := func(i int) bool { return w.payloads.Value(i).IsNull(row) }
+	replaces = t.Changes && len(t.Key) == 0 || slices.ContainsFunc(t.Key, isNull)
+	deleted := t.Deleted(w.payloads, row)
 	if deleted || replaces {
 		w.deletes = append(w.deletes, " OR TRUE"...)
-		for _, i := range t.keyColumns {
+		for _, i := range t.Key {
 			w.deletes = append(w.deletes, " AND "+quote(t.columns[i].name)+" <=> "...)
 			w.deletes = t.columns[i].appendLiteral(w.deletes, w.payloads.Value(i), row)
 		}
 	}
+	if !deleted {
+		w.inserts = append(w.inserts, ",("...)
+		for i, c := range t.columns {
+			w.inserts = append(c.appendLiteral(w.inserts, w.payloads.Value(i), row), ',')
+		}
+		w.inserts[len(w.inserts)-1] = ')'
+	}
 	return replaces
 }
-
-// appendValues adds a row to the insert, and reports false if it is rejected instead.
-func (w *writer) appendValues(row int) bool {
-	list := append(w.inserts, ",("...)
-	for i, c := range w.target.columns {
-		values := w.payloads.Value(i)
-		switch {
-		case values.IsNull(row) && !c.nullable && !c.autoIncrement: // a TIMESTAMP might become the current time
-			w.reasons[row] = "column " + c.name + " cannot be null"
-			return false
-		case values.IsNull(row) || isFinite(values, row):
-			list = c.appendLiteral(list, values, row)
-		case c.nullable:
-			w.reasons[row] = descriptor.Nulled + "column " + c.name + " " + notFinite
-			list = append(list, "NULL"...)
-		default:
-			w.reasons[row] = "column " + c.name + " " + notFinite
-			return false
-		}
-		list = append(list, ',')
-	}
-	list[len(list)-1] = ')'
-	w.inserts = list
-	return true
-}
-
-const notFinite = "cannot hold NaN or an infinity"
 
 func isFinite(values arrow.Array, row int) bool {
 	switch a := values.(type) {
@@ -92,7 +85,7 @@ func (c *catalogColumn) checkKey(values arrow.Array, row int) (problem string) {
 	case *array.String:
 		keepsSpaces := strings.Contains(c.collation, "_nopad_") || strings.Contains(c.collation, "_0900_") || c.collation == ""
 		if strings.HasSuffix(a.Value(row), " ") && (!keepsSpaces || c.dataType == "char") {
-			return "ignores trailing spaces; use VARCHAR with a NO PAD collation"
+			return "ends with a space, which the key would ignore; use VARCHAR with a NO PAD collation"
 		}
 	case *array.Timestamp:
 		unit := int64(math.Pow10(9 - c.scale))
@@ -101,9 +94,6 @@ func (c *catalogColumn) checkKey(values arrow.Array, row int) (problem string) {
 		}
 		rounds = c.form() == bundled.FormTime && int64(a.Value(row))%unit != 0
 	case *array.Decimal128, *array.Float32, *array.Float64:
-		if !isFinite(values, row) {
-			return notFinite
-		}
 		text, _ := scalarText(values, row)
 		_, decimals, _ := strings.Cut(text, ".")
 		if c.dataType == "float" {
@@ -114,7 +104,7 @@ func (c *catalogColumn) checkKey(values arrow.Array, row int) (problem string) {
 		}
 	}
 	if rounds {
-		return "would round its value"
+		return sinkrows.Inexact
 	}
 	return ""
 }
@@ -122,7 +112,7 @@ func (c *catalogColumn) checkKey(values arrow.Array, row int) (problem string) {
 // appendLiteral appends a value as SQL. A number is quoted for a column of text, which would otherwise be
 // compared as a number.
 func (c *catalogColumn) appendLiteral(dst []byte, values arrow.Array, row int) []byte {
-	if values.IsNull(row) {
+	if values.IsNull(row) || !isFinite(values, row) {
 		return append(dst, "NULL"...)
 	}
 	if a, ok := values.(*array.Binary); ok {

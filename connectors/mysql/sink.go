@@ -13,6 +13,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/nervix-go/nervix/connectors/database"
+	"github.com/nervix-go/nervix/connectors/database/sinkrows"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
@@ -28,7 +29,7 @@ const (
 	// before its attempt times out.
 	transactionTime = time.Second
 	// maxRejections ends an attempt early, so that its answer fits into a frame.
-	maxRejections = 1 << 13
+	maxRejections = 1 << 10
 	// A statement takes no further row after maxStatementRows or statementBytes.
 	maxStatementRows, statementBytes = 1 << 12, 1 << 20
 )
@@ -99,23 +100,12 @@ func (s *sink) inspect(c *session) error {
 
 // Publish implements sdk.Sink. It commits a prefix of the payloads in one transaction.
 func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) error {
-	w := writer{sink: s, payloads: p, reasons: map[int]string{}}
+	w := writer{sink: s, payloads: p, outcomes: s.target.NewOutcomes(p)}
 	if err := s.use(ctx, w.run); err != nil {
 		return sdk.Reopen(err)
 	}
-	for first := 0; first < w.end; {
-		last := first
-		for last+1 < w.end && w.reasons[last+1] == w.reasons[first] {
-			last++
-		}
-		if reason := w.reasons[first]; reason != "" {
-			a.Rejected(p.ID(first), p.ID(last), reason)
-		} else {
-			a.Delivered(p.ID(first), p.ID(last))
-		}
-		first = last + 1
-	}
-	if len(w.reasons) > 0 { // the user may alter the table before the retry
+	w.outcomes.Answer(0, w.end, a)
+	if !w.outcomes.AllValid() { // the user may alter the table before the retry
 		s.expires = osclock.After(min(s.expires.Left(), time.Second))
 	}
 	return nil
@@ -127,9 +117,9 @@ type writer struct {
 	conn     *session
 	payloads sdk.Payloads
 	// end is the first payload that is neither written nor rejected.
-	end int
-	// reasons has the payloads that are rejected, or written with a null.
-	reasons map[int]string
+	end        int
+	rejections int // by the server
+	outcomes   *sinkrows.Outcomes
 	// deletes and inserts are the lists of the next statements.
 	deletes, inserts []byte
 }
@@ -151,9 +141,11 @@ func (w *writer) run(c *session) error {
 	if locked[0] != "1" {
 		return cmp.Or(err, fmt.Errorf("another session holds this emitter's lock; see IS_USED_LOCK(%s)", w.lock))
 	}
+	w.validate()
 	deadline := osclock.After(transactionTime)
-	for w.end < w.payloads.Len() && len(w.reasons) < maxRejections && (w.end == 0 || deadline.Left() > 0) {
-		if err := w.writeNext(); err != nil {
+	limit := w.outcomes.End()
+	for w.end < limit && w.rejections < maxRejections && (w.end == 0 || deadline.Left() > 0) {
+		if err := w.writeNext(limit); err != nil {
 			return err
 		}
 	}
@@ -166,12 +158,12 @@ func (w *writer) run(c *session) error {
 	return c.exec("SET wait_timeout = 86400, autocommit = 1, @released = RELEASE_LOCK(" + w.lock + ")")
 }
 
-// writeNext tries the next rows. If they fail because of their data, it rejects a single row, and otherwise
-// makes the next call try fewer.
-func (w *writer) writeNext() error {
+// writeNext tries the next rows before limit. If they fail because of their data, it rejects a single row,
+// and otherwise makes the next call try fewer.
+func (w *writer) writeNext(limit int) error {
 	w.deletes, w.inserts = w.deletes[:0], w.inserts[:0]
 	n := 0
-	for n < min(w.statementRows, w.payloads.Len()-w.end) && len(w.deletes)+len(w.inserts) < statementBytes {
+	for n < min(w.statementRows, limit-w.end) && len(w.deletes)+len(w.inserts) < statementBytes {
 		replaces := w.appendRow(w.end + n)
 		n++
 		if replaces { // a later row may have the same key
@@ -186,7 +178,8 @@ func (w *writer) writeNext() error {
 		w.end += n
 		w.statementRows = min(max(w.statementRows, 2*n), maxStatementRows)
 	case n == 1:
-		w.reasons[w.end] = reason
+		w.outcomes.Reject(w.end, reason)
+		w.rejections++
 		w.end++
 	default:
 		w.statementRows = n / 2

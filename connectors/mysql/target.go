@@ -3,14 +3,12 @@
 package mysql
 
 import (
-	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/nervix-go/nervix/connectors/database/capture"
+	"github.com/nervix-go/nervix/connectors/database/sinkrows"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -18,44 +16,37 @@ import (
 
 // target is the table of a sink.
 type target struct {
+	*sinkrows.Schema
 	name            tableName
 	names, keyNames []string
-	// updating means that the rows are changes. bundled.DeletedValue then follows the values.
-	updating bool
 	// wanted is nil without CREATE IF MISSING.
 	wanted *descriptor.TargetTable
 	// copies has the tables of bundled.CopiesOption.
 	copies []tableName
 
-	// inspect sets the fields below. columns has an element for each name, and keyColumns indexes it.
+	// inspect sets the fields below. columns has an element for each name.
 	columns                []*catalogColumn
-	keyColumns             []int
 	insertHead, insertTail string
 	// cascades has the foreign keys by which a delete would change one of the copies.
 	cascades []cascade
 }
 
 func newTarget(c config, r sdk.SinkRequest) (target, error) {
-	t := target{name: c.resolve(r.Options["table"]), wanted: r.Target}
-	for _, v := range r.Values {
-		if v.Name == bundled.DeletedValue {
-			t.updating = true
-			break
-		}
-		t.names = append(t.names, v.Name)
+	schema, err := sinkrows.SchemaOf(r)
+	if err != nil {
+		return target{}, err
+	}
+	t := target{Schema: schema, name: c.resolve(r.Options["table"]), wanted: r.Target}
+	for _, column := range t.Columns {
+		t.names = append(t.names, column.Name)
+	}
+	for _, i := range t.Key {
+		t.keyNames = append(t.keyNames, t.names[i])
 	}
 	var copies []string
 	_ = json.Unmarshal([]byte(r.Options[bundled.CopiesOption]), &copies) // it may be absent
 	for _, name := range copies {
 		t.copies = append(t.copies, c.resolve(name))
-	}
-	switch {
-	case json.Unmarshal([]byte(cmp.Or(r.Options["conflict_columns"], "[]")), &t.keyNames) != nil:
-		return t, errors.New(`conflict_columns must be a JSON array of names, such as ["id"]`)
-	case len(t.names) == 0:
-		return t, errors.New("the emitter has no VALUES")
-	case !containsAll(t.names, t.keyNames):
-		return t, errors.New("the columns of ON CONFLICT must be among the VALUES")
 	}
 	return t, nil
 }
@@ -76,17 +67,14 @@ func (t *target) inspect(c *session) error {
 	case found.engine != "InnoDB":
 		return fmt.Errorf("%s is not an InnoDB table, so a failed statement could not be rolled back", t.name)
 	}
-	t.columns, t.keyColumns = nil, nil
+	t.columns = nil
 	var assignments []string
-	for i, name := range t.names {
+	for _, name := range t.names {
 		column := found.column(name)
 		if column == nil {
 			return fmt.Errorf("the table %s has no column %s; add it, or leave it out of VALUES", t.name, quote(name))
 		}
 		t.columns = append(t.columns, column)
-		if capture.MatchColumn(name, t.keyNames) >= 0 {
-			t.keyColumns = append(t.keyColumns, i)
-		}
 		assignments = append(assignments, fmt.Sprintf("%s = VALUES(%[1]s)", quote(name)))
 	}
 	t.insertHead = fmt.Sprintf("INSERT INTO %s (%s) VALUES ", t.name, quoteAll(t.names))
@@ -118,7 +106,7 @@ func (t *target) checkKeys(found *catalogTable) error {
 		return fmt.Errorf("the table has no unique index on the key; run ALTER TABLE %s ADD UNIQUE (%s)",
 			t.name, quoteAll(t.keyNames))
 	}
-	for _, i := range t.keyColumns {
+	for _, i := range t.Key {
 		if c := t.columns[i]; c.collation != "" && c.collation != "binary" && !strings.HasSuffix(c.collation, "_bin") {
 			return fmt.Errorf("the collation %s of the key column %s of %s treats different keys as equal; "+
 				"use a binary collation, such as utf8mb4_bin", c.collation, quote(c.name), t.name)
