@@ -59,7 +59,7 @@ func (s *stream) mapTable(e binlog.Event) (err error) {
 	}
 	s.mapped[id] = r
 	if s.transaction.xa != nil {
-		s.retain(e, 0)
+		s.retain(e, len(e.Body))
 	}
 	return nil
 }

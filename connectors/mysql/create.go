@@ -36,7 +36,7 @@ func (t *target) createMissing(c *session, found *catalogTable) (*catalogTable, 
 	constraint := "PRIMARY KEY"
 	for _, column := range missing {
 		definition := quote(column.Name) + " " + t.columnType(column, collations, c.mariaDB)
-		if found == nil && !column.Nullable {
+		if found == nil && column.Key && !column.Nullable {
 			definition += " NOT"
 		} else if column.Key {
 			constraint = "UNIQUE"

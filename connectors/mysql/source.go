@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -58,7 +59,9 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 		in.close()
 		return opened, c.explain(err)
 	}
-	for _, t := range in.tables {
+	s.Warnings = make(map[string]string)
+	for i, t := range in.tables {
+		maps.Copy(s.Warnings, in.firstPlans[i].cascadeWarning(t))
 		s.Ledger.Progress = append(s.Ledger.Progress, t.progress())
 	}
 	in.ctx, s.stop = context.WithCancel(context.Background())

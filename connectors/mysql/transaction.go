@@ -47,6 +47,8 @@ type preparedTransaction struct {
 	events []binlog.Event
 	bytes  int
 	misses []miss
+	// overflowed means that events lacks the later ones.
+	overflowed bool
 }
 
 // handle processes an event.
@@ -251,11 +253,12 @@ func (s *stream) applyEffect(e effect, temporary, otherCharset bool) {
 
 // retain keeps an event until its XA transaction is committed. size is its length without compression.
 func (s *stream) retain(e binlog.Event, size int) {
-	if s.preparedBytes+size > maxPreparedBytes {
+	xa := s.transaction.xa
+	xa.overflowed = xa.overflowed || s.preparedBytes+size > maxPreparedBytes
+	if xa.overflowed {
 		s.missAll(s.tables, "prepared XA transactions had more than 64 MiB of rows")
 		return
 	}
-	xa := s.transaction.xa
 	e.Body = bytes.Clone(e.Body)
 	xa.events = append(xa.events, e)
 	xa.bytes += size

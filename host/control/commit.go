@@ -154,6 +154,9 @@ func (ld *Leader) apply(id, ref ident.Reference, steps ...planner.Step) {
 			warning, bad := ld.drainErrors(t.Domain)
 			warnings, late = warnings+warning, append(late, bad...)
 		}
+		if _, start := s.Statements[0].(*ast.Start); start {
+			warnings += ld.captureWarnings(t.Domain)
+		}
 		late = append(late, ld.activationErrors(s)...)
 		warnings += recountSuffix(s) + ld.arrange(s) + viewLines(s)
 	}

@@ -146,6 +146,8 @@ func (ld *Leader) concludeStart(ref ident.Reference, name ident.Domain, g ident.
 		end.Outcome = startFailure(name, err)
 		end.Outcome.Diagnostics[0].Message += erased
 		body = &registry.Stop{Domain: name, Generation: g, Unready: true}
+	} else {
+		end.Outcome.Text += ld.captureWarnings(name)
 	}
 	ld.proposeWithRetry(&registry.Command{Body: body, Concludes: end}, "the outcome of a START could not be stored", name)
 }

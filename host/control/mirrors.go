@@ -4,7 +4,6 @@ package control
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"maps"
 	"time"
@@ -15,7 +14,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
@@ -144,27 +142,9 @@ func (ld *Leader) refreshInputs(ctx context.Context, mirror ident.Ref) (inputs r
 	inputs = refreshInputs{definitions: d.Model, creator: def.Head().Mirror.Creator}
 	inputs.denial = denial(s, inputs.creator, ast.TraitsOf(def).Right, d.Name)
 	if ingestor, ok := model.MirrorIngestor(at.Catalog, mirror.Name); ok {
-		inputs.catalogHash = ld.catalogHash(ctx, s, ingestor)
+		inputs.catalogHash = ld.captureStatus(ctx, s, ingestor).CatalogHash
 	}
 	return inputs, true
-}
-
-// catalogHash asks the owner of an ingestor for the hash that its source has reported. It returns "" if that fails.
-func (ld *Leader) catalogHash(ctx context.Context, s *registry.State, ingestor ident.Ref) string {
-	ctx, cancel := osclock.WithTimeout(ctx, catalogInterval)
-	defer cancel()
-	stmt := &ast.Describe{Kind: ingestor.Kind, Name: ast.Ident{Name: ingestor.Name}, Format: ast.FormatJSON}
-	var seen Inspection
-	if ld.cfg.Others != nil {
-		seen, _ = ld.cfg.Others.Inspect(ctx, ingestor.Domain, print.Statement(stmt))
-	} else {
-		seen, _ = ld.cfg.Inspector.Inspect(ctx, s, ingestor.Domain, stmt)
-	}
-	var status struct {
-		CatalogHash string `json:"catalog_hash"`
-	}
-	_ = json.Unmarshal(seen.JSON, &status)
-	return status.CatalogHash
 }
 
 // refreshMirror applies the changes of the source as the mirror's creator. If that is denied or fails, it records

@@ -20,6 +20,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 const (
@@ -67,10 +68,13 @@ func (s *source) checks() []check {
 }
 
 func (s *source) checkRead(ctx context.Context) error {
+	s.acked, s.partitions = map[int]bool{}, map[uint32]connector.Partition{}
+	if err := s.takePosition(ctx); err != nil {
+		return err
+	}
 	if err := s.feed(ctx, fedRecords); err != nil {
 		return err
 	}
-	s.acked, s.partitions = map[int]bool{}, map[uint32]connector.Partition{}
 	if err := s.reopen(ctx, wideWindow); err != nil {
 		return err
 	}
@@ -86,6 +90,18 @@ func (s *source) checkRead(ctx context.Context) error {
 		positions[string(d.position)] = true
 	}
 	return nil
+}
+
+// takePosition opens a source that follows tables, because it may start at the end of their log.
+func (s *source) takePosition(ctx context.Context) error {
+	if s.Source[bundled.TablesOption] == "" {
+		return nil
+	}
+	err := s.reopen(ctx, wideWindow)
+	for err == nil && s.status.Epoch == 0 {
+		err = s.receive(ctx)
+	}
+	return err
 }
 
 func (s *source) checkReject(ctx context.Context) error {

@@ -36,6 +36,8 @@ type Queue struct {
 	// Gap and Omitted are reported before the first row. Omitted has the arguments of sdk.Batch.Unread.
 	Gap     string
 	Omitted map[string]string
+	// Warnings are reported with the first status, so that START shows them. See Notice.Warnings.
+	Warnings map[string]string
 	// SetMetadata sets the metadata columns of the row that was just added to b.
 	SetMetadata func(b *sdk.Batch, e *Entry, note []byte, sequence uint64)
 
@@ -94,7 +96,7 @@ func (q *Queue) Read(ctx context.Context, b *sdk.Batch) error {
 		q.Gap, q.Omitted = "", nil
 		return nil
 	}
-	if q.Ledger.storeCheckpoints(b) {
+	if q.Ledger.storeCheckpoints(b) || q.Warnings != nil {
 		return q.Report(b)
 	}
 	for !b.Full() {
@@ -234,6 +236,10 @@ func (q *Queue) Release(encoded []byte) Position {
 // Report implements sdk.Reporter.
 func (q *Queue) Report(b *sdk.Batch) error {
 	q.Ledger.storeCheckpoints(b)
+	for name, reason := range q.Warnings {
+		b.UnreadHarmless(name, reason)
+	}
+	q.Warnings = nil
 	status := *q.status.Load()
 	for i := 0; q.Ledger != nil && i < len(q.Ledger.Progress); i++ {
 		p := q.Ledger.Progress[i]

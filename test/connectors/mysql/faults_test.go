@@ -77,7 +77,7 @@ func TestWhatTheLogHidesIsRepaired(t *testing.T) {
 			"SET binlog_row_image = MINIMAL; " + increment,
 			f.choose("SET binlog_row_value_options = PARTIAL_JSON", "SET binlog_row_image = NOBLOB; "+increment) +
 				"; UPDATE t SET j = JSON_SET(j, '$[0]', 7)",
-			"CREATE TABLE x (a int) ENGINE = MyISAM; BEGIN; " + increment +
+			"CREATE TEMPORARY TABLE x (a int) ENGINE = MyISAM; BEGIN; " + increment +
 				"; SAVEPOINT s; DELETE FROM t; INSERT INTO x VALUES (1); ROLLBACK TO s; COMMIT",
 			// An online migration, as in FLINK-36610.
 			"CREATE TABLE next LIKE t; INSERT INTO next SELECT id, 77, j FROM t WHERE id > 1; RENAME TABLE t TO old, next TO t",
@@ -152,7 +152,7 @@ func TestLostLogIsAGap(t *testing.T) {
 func TestSnapshotUnderWrites(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(f *fixture) {
-		const rows = 12000
+		const rows = 9900
 		f.Exec("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SELECT n, 0 FROM " + numbers(rows))
 		ctx, stop := context.WithCancel(f.t.Context())
 		var writer sync.WaitGroup

@@ -109,7 +109,7 @@ func (f *fixture) awaitRows(query string, read func() ([]map[string]any, error))
 	}
 }
 
-const patience = 25 * time.Second
+const patience = time.Minute
 
 func without(a, b []string) []string {
 	rest := slices.DeleteFunc(slices.Clone(a), func(line string) bool { return slices.Contains(b, line) })

@@ -34,7 +34,7 @@ func TestConnectorVerify(t *testing.T) {
 	nodes.VerifyConnector(t, t.TempDir(), nodes.Built().Drivers, object{
 		"kind": "mysql", "client": object{"addr": db.URL()},
 		"sink": object{"table": "t"}, "read": curl, "reject": "bad text", "feed": curl + " --data-binary @-",
-		"source": object{"tables": `[{"id": "1", "source": "fed", "snapshot": true, "columns": [
+		"source": object{"tables": `[{"id": "1", "source": "fed", "columns": [
 			{"name": "n", "member": "n", "form": "number", "key": true}, {"name": "payload", "member": "p", "form": "JSON"}]}]`},
 	}, 11)
 }

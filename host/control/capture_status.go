@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package control
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+)
+
+// captureStatus is part of the description of an ingestor that follows the tables of a database.
+type captureStatus struct {
+	// CatalogHash is empty until the source has reported its status.
+	CatalogHash string `json:"catalog_hash"`
+	Unread      []struct{ Path, Reason string }
+}
+
+// captureStatus asks the owner of an ingestor. It returns zero if that fails.
+func (ld *Leader) captureStatus(ctx context.Context, s *registry.State, ingestor ident.Ref) (status captureStatus) {
+	ctx, cancel := osclock.WithTimeout(ctx, catalogInterval)
+	defer cancel()
+	stmt := &ast.Describe{Kind: ingestor.Kind, Name: ast.Ident{Name: ingestor.Name}, Format: ast.FormatJSON}
+	var seen Inspection
+	if ld.cfg.Others != nil {
+		seen, _ = ld.cfg.Others.Inspect(ctx, ingestor.Domain, print.Statement(stmt))
+	} else {
+		seen, _ = ld.cfg.Inspector.Inspect(ctx, s, ingestor.Domain, stmt)
+	}
+	_ = json.Unmarshal(seen.JSON, &status)
+	return status
+}
+
+// firstStatusTimeout bounds how long START waits for the first status of its sources.
+const firstStatusTimeout = 5 * time.Second
+
+// captureWarnings returns what the databases of a domain that has just started do not deliver. Each line
+// starts with "\n". The source of a slot is left out, because it reports that only within its stream.
+func (ld *Leader) captureWarnings(name ident.Domain) (text string) {
+	s := ld.State()
+	d := s.Domains[name]
+	if d == nil {
+		return ""
+	}
+	ctx, cancel := osclock.WithTimeout(ld.ctx, firstStatusTimeout)
+	defer cancel()
+	at, _ := ld.preflight.Read(d) // an unreadable domain has not started
+	for def := range at.Catalog.OfKind(ident.KindIngestor) {
+		options := def.(*ast.CreateIngestor).Source.Options.Texts()
+		if !ast.IsGenerated(def) || ld.cfg.Sources == nil || options[bundled.TablesOption] == "" ||
+			options[bundled.SlotOption] != "" {
+			continue
+		}
+		var status captureStatus
+		for status.CatalogHash == "" && osclock.Wait(ctx, 10*time.Millisecond) == nil {
+			status = ld.captureStatus(ctx, s, at.Catalog.Ref(def))
+		}
+		for _, unread := range status.Unread {
+			text += "\nwarning: " + unread.Path + ": " + unread.Reason
+		}
+	}
+	return text
+}
