@@ -42,7 +42,8 @@ func BenchmarkToClickHouse(b *testing.B) {
 	s.CreateDomain("shop")
 	s.Do(fmt.Sprintf(`CREATE CLIENT db TYPE MYSQL CONFIG {'addr' = '%s'};
 		CREATE CLIENT ch TYPE CLICKHOUSE CONFIG {'addr' = 'http://%s:%s@%s/%s'};
-		CREATE MIRROR m FROM MYSQL db TO CLICKHOUSE ch; START;`, db.URL(), ch.User, ch.Password, ch.Addr, db.Name))
+		CREATE MIRROR m FROM MYSQL db TO CLICKHOUSE ch;
+START;`, db.URL(), ch.User, ch.Password, ch.Addr, db.Name))
 	await(1)
 	s.Do("STOP")
 	start := db.Value("@@global.gtid_executed")

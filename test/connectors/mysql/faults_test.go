@@ -88,7 +88,9 @@ func TestWhatTheLogHidesIsRepaired(t *testing.T) {
 			f.t.Log(script)
 			before := f.gaps()
 			f.Session().Exec(script)
-			nodes.Within(f.t, patience, "a gap", func() bool { return f.gaps() > before })
+			if f.mariaDB || !strings.Contains(script, "ROLLBACK") { // MySQL does not log these rows
+				nodes.Within(f.t, patience, "a gap", func() bool { return f.gaps() > before })
+			}
 			f.awaitRepaired("t")
 		}
 

@@ -75,7 +75,7 @@ func startMirror(t *testing.T, seed uint64, from, to string) *mirror {
 	}
 	m.node = nodes.StartSession(t, nodes.Options{})
 	m.node.CreateDomain("shop")
-	m.node.Do(m.source.clients, m.target.clients, "CREATE MIRROR m FROM "+m.source.clause+" TO "+m.target.clause+"; START;")
+	m.node.Do(m.source.clients, m.target.clients, "CREATE MIRROR m FROM "+m.source.clause+" TO "+m.target.clause+";", "START;")
 	return m
 }
 
