@@ -126,7 +126,7 @@ func containsAll(set, subset []string) bool {
 	return !slices.ContainsFunc(subset, func(name string) bool { return capture.MatchColumn(name, set) < 0 })
 }
 
-// unsupported says why the changes of a table cannot be followed, or is empty. t may be nil.
+// unsupported returns why the changes of a table cannot be followed, or is empty. t may be nil.
 func (t *catalogTable) unsupported() string {
 	switch {
 	case t == nil:
@@ -183,7 +183,9 @@ func (c catalog) describe(defaultSchema string) (all descriptor.Catalog) {
 			if column.collation != "" {
 				sourceType += " COLLATE " + column.collation
 			}
-			d.Columns = append(d.Columns, descriptor.SourceColumn{Name: column.name, Type: column.sqlType(), SourceType: sourceType})
+			d.Columns = append(d.Columns, descriptor.SourceColumn{
+				Name: column.name, Type: column.sqlType(), SourceType: sourceType,
+			})
 		}
 		all.Tables = append(all.Tables, d)
 	}

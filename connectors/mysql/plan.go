@@ -32,7 +32,7 @@ type tablePlan struct {
 	unread map[string]string
 }
 
-// columnUse tells a renamed column from a dropped one: only a rename raises both numbers.
+// columnUse distinguishes a renamed column from a dropped one: only a rename raises both numbers.
 type columnUse struct {
 	// Missing counts the declared columns that the source lacks, and Undeclared its other columns.
 	Missing    int `json:"missing,omitempty"`

@@ -144,7 +144,8 @@ func (d *describedTable) sourceTable(user string, whole bool) descriptor.SourceT
 			keyColumns++
 		}
 		if whole && !c.Readable {
-			t.Skipped = fmt.Sprintf("it cannot be read; run GRANT USAGE ON SCHEMA %s TO %s and GRANT SELECT ON %[1]s.%[3]s TO %[2]s",
+			t.Skipped = fmt.Sprintf("it cannot be read; run GRANT USAGE ON SCHEMA %s TO %s "+
+				"and GRANT SELECT ON %[1]s.%[3]s TO %[2]s",
 				quote(d.Schema), quote(user), quote(d.Name))
 		}
 	}
