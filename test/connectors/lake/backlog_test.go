@@ -19,7 +19,8 @@ func TestViewOverABacklogSurvivesKills(t *testing.T) {
 	p := startNode(t)
 	python(t, `pq.write_table(numbers(1, %d), "%s/facts", row_group_size=70001)
 pq.write_table(numbers(1, %d), "%[2]s/keys")`, rows, p.Node.Root, keys)
-	p.Do(fmt.Sprintf(`CREATE DOMAIN d; USE d;
+	p.Do(fmt.Sprintf(`CREATE DOMAIN d;
+		USE d;
 		CREATE TABLE facts (n BIGINT) FROM FILE 'facts' DECODE PARQUET;
 		CREATE TABLE names (n BIGINT) FROM FILE 'keys' DECODE PARQUET;
 		CREATE VIEW totals AS SELECT count(*) AS found, min(c) AS fewest, max(c) AS most, sum(s) AS total FROM (
