@@ -45,6 +45,9 @@ func (i *Inspector) describeSQL(
 		if sinks.Blocked == "" {
 			sinks.Blocked = i.failingSibling(ctx, d, graph, view)
 		}
+		if d.Status == registry.Running && slices.ContainsFunc(parts, isAbsentResultTable) {
+			sinks.Blocked = cmp.Or(sinks.Blocked, "it is not running on its owner; see SHOW CLUSTER STATUS")
+		}
 		return Render(describe.View(graph, view, parts, sinks).WithIncomplete(incomplete), format), nil
 	}
 	if table != nil {
@@ -52,6 +55,10 @@ func (i *Inspector) describeSQL(
 		return Render(lines.WithIncomplete(incomplete), format), nil
 	}
 	return Render(describe.Table(graph, ref, parts[0]).WithIncomplete(incomplete), format), nil
+}
+
+func isAbsentResultTable(p describe.Part) bool {
+	return p.Plan.Ref.Kind == ident.KindResultTable && p.Seen.Epoch == nil && p.Seen.State == nil
 }
 
 func (i *Inspector) observeOperator(

@@ -24,6 +24,7 @@ func TestMain(m *testing.M) { servers.Main(m) }
 
 // bankViews reads the table transfers. Each row of statement names the prefix that it claims to cover,
 // by the number of transfers from each office. Its parts take paths of different lengths.
+// Release 0.4 has no CROSS JOIN.
 const bankViews = `
 CREATE VIEW credits AS SELECT payee AS account, SUM(amount) AS amount FROM transfers GROUP BY payee;
 CREATE VIEW debits AS SELECT payer AS account, SUM(amount) AS amount FROM transfers GROUP BY payer;
@@ -33,7 +34,7 @@ CREATE VIEW balances AS
 CREATE VIEW total AS SELECT SUM(balance) AS balance FROM balances;
 CREATE VIEW progress AS SELECT COUNT(*) FILTER (WHERE office = 0) AS n0, COUNT(*) FILTER (WHERE office = 1) AS n1,
   COUNT(*) FILTER (WHERE office = 2) AS n2 FROM transfers;
-CREATE VIEW statement AS SELECT account, balance, n0, n1, n2 FROM balances CROSS JOIN progress;
+CREATE VIEW statement AS SELECT account, balance, n0, n1, n2 FROM balances JOIN progress ON account * 0 = n0 * 0;
 CREATE EMITTER total_out FROM total TO FILE 'total' ENCODE JSON;
 CREATE EMITTER statement_out FROM statement TO FILE 'statement' ENCODE JSON;
 `
@@ -152,7 +153,7 @@ func startBank(t *testing.T, size int, newSource sourceKind, each ...func(int, *
 		t: t, source: newSource(t, root), ledger: newLedger(),
 		random: rand.New(rand.NewPCG(soak.Seed(1), 1)), parallelism: 1,
 	}
-	b.Cluster = nodes.StartCluster(t, size, nodes.Options{Root: root}, each...)
+	b.Cluster = nodes.StartCluster(t, size, nodes.Options{Root: root, Flags: []string{"--failure-timeout=4s"}}, each...)
 	b.seen.Store(new(prefix))
 	for range 10 {
 		nodes.NoError(t, b.source.write(b.ledger.transaction()))

@@ -113,6 +113,34 @@ func TestBank(t *testing.T) {
 	}
 }
 
+// These sources cannot be replayed, and a fault may make that of a broker count rows twice.
+func TestBankWithoutReplay(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name        string
+		source      sourceKind
+		fault       func(*bank)
+		consistency string
+	}{
+		{"group", consumerGroup, (*bank).killNode, "transactional"},
+		{"redis", redis, (*bank).awaitProgress, "eventual (its counting is not exact"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			b := startBank(t, 1, c.source)
+			stopWriting := b.run()
+			for range soak.Count(1, 10) {
+				b.awaitProgress()
+				c.fault(b)
+				b.awaitProgress()
+			}
+			stopWriting()
+			b.checkSinks(nil)
+			b.Leader().DialDomain("d").AwaitDescribed("VIEW statement", "consistency: "+c.consistency)
+		})
+	}
+}
+
 // The node is killed while it works, so its views are inconsistent when the new release starts.
 func TestViewsOfThePreviousReleaseBecomeConsistent(t *testing.T) {
 	t.Parallel()

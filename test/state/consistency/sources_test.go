@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -87,6 +88,32 @@ func kafka(t *testing.T, _ string) *source {
 				records = append(records, &kgo.Record{Partition: int32(one.Office), Value: []byte(one.json())})
 			}
 			return producer.ProduceSync(context.Background(), records...).FirstErr()
+		},
+	}
+}
+
+// consumerGroup is kafka with two instances that leave their offsets to the broker.
+func consumerGroup(t *testing.T, root string) *source {
+	s := kafka(t, root)
+	s.definitions = strings.Replace(s.definitions, "BY DOMAIN", "BY CONSUMER GROUP '"+uniqueName()+"' INSTANCES 2", 1)
+	s.definitions = strings.Replace(s.definitions, "CONFIG {", "CONFIG {'session.timeout.ms' = '6000', ", 1)
+	return s
+}
+
+// redis writes to a stream, whose records have no numbers.
+func redis(t *testing.T, _ string) *source {
+	address, key := servers.Redis(t).Addr, uniqueName()
+	conn := nodes.Must(net.Dial("tcp", address))
+	t.Cleanup(func() { _ = conn.Close() })
+	fmt.Fprintf(conn, "CLIENT REPLY OFF\r\nXGROUP CREATE %s bank 0 MKSTREAM\r\n", key)
+	return &source{
+		definitions: fmt.Sprintf(`CREATE CLIENT r TYPE REDIS CONFIG {'addr' = 'redis://%s'};
+			CREATE TABLE transfers (%s) FROM REDIS STREAM r KEY '%s' GROUP 'bank' DECODE JSON;`, address, columns, key),
+		write: func(transfers []transfer) (err error) {
+			for _, one := range transfers {
+				_, err = fmt.Fprintf(conn, "XADD %s * payload '%s'\r\n", key, one.json())
+			}
+			return err
 		},
 	}
 }

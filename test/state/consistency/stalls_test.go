@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"math"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -205,11 +206,7 @@ func TestReplayStaysAlignedAcrossRotations(t *testing.T) {
 	w.Append("in", "{}")
 	c := startCounts(t, w, transfersFile)
 	c.await("counted", 1)
-	c.Exec("d", `BEGIN;
-		CREATE VIEW audit AS SELECT a.n - b.n AS balance, a.n
-		  FROM (SELECT COUNT(*) AS n FROM transfers) a CROSS JOIN counted b;
-		CREATE EMITTER audit_out FROM audit TO FILE 'audit' ENCODE JSON;
-		COMMIT;`)
+	c.createAudit("")
 	nodes.Equal(t, c.count("audit"), 1) // the query waits for the replay
 	for n := 1; n <= 3; n++ {
 		w.Append("in", "{}")
@@ -217,11 +214,68 @@ func TestReplayStaysAlignedAcrossRotations(t *testing.T) {
 		w.Append("in", fmt.Sprintf(`{"id":%d}`, n))
 		c.await("audit", 1+2*n)
 	}
+	c.checkAudit()
+}
+
+// The ingestors read different columns, so their payloads may differ.
+func TestReplayOfParquetStaysAligned(t *testing.T) {
+	t.Parallel()
+	nodes.Lake(t)
+	const rows = 20_000
+	w := nodes.NewWorkspace(t)
+	w.Write("numbers", nodes.Numbered(1, rows))
+	w.Run(`CREATE DOMAIN d; USE d; CREATE TABLE t (n BIGINT) FROM FILE 'numbers' DECODE JSON;
+		CREATE EMITTER e FROM t TO FILE 'out' ENCODE PARQUET; START;`).Must(t)
+	file := string(nodes.ReadFile(t, nodes.Must(filepath.Glob(w.Path("out/*.parquet")))[0]))
+	w.Write("in1.parquet", file)
+	c := startCounts(t, w, "CREATE TABLE transfers (n BIGINT) FROM FILE 'in*.parquet' FOLLOW DECODE PARQUET")
+	c.await("counted", rows)
+	c.createAudit("WHERE n > 0")
+	for n := 2; n <= 3; n++ {
+		w.Write("next", file)
+		nodes.NoError(t, os.Rename(w.Path("next"), w.Path(fmt.Sprint("in", n, ".parquet"))))
+		c.await("audit", n*rows)
+	}
+	c.checkAudit()
+}
+
+// createAudit creates a view that replays transfers, and compares their number with counted.
+func (c *counts) createAudit(where string) {
+	c.Exec("d", `BEGIN;
+		CREATE VIEW audit AS SELECT a.n - b.n AS balance, a.n
+		  FROM (SELECT COUNT(*) AS n FROM transfers `+where+`) a CROSS JOIN counted b;
+		CREATE EMITTER audit_out FROM audit TO FILE 'audit' ENCODE JSON;
+		COMMIT;`)
+}
+
+func (c *counts) checkAudit() {
 	c.Do("STOP")
 	c.AwaitDescribed("VIEW audit", "consistency: transactional")
-	for _, r := range nodes.ReadRows[row](t, w.Path("audit")) {
-		nodes.Equal(t, r.Balance, 0)
+	for _, r := range nodes.ReadRows[row](c.t, c.Path("audit")) {
+		nodes.Equal(c.t, r.Balance, 0)
 	}
+}
+
+func TestRequestsPassTheGate(t *testing.T) {
+	t.Parallel()
+	c := startCounts(t, nodes.NewWorkspace(t), `CREATE VHOST local localhost;
+		CREATE ENDPOINT hook ON local PATH '/in' TYPE HTTP;
+		CREATE TABLE transfers (id BIGINT) FROM ENDPOINT hook DECODE JSON`)
+	const senders, requests = 4, 10
+	var wg sync.WaitGroup
+	for range senders {
+		wg.Go(func() {
+			for range requests {
+				request := nodes.Must(http.NewRequest("POST", "http://"+c.Node.HTTP+"/in", strings.NewReader("{}")))
+				request.Host = "localhost"
+				response := nodes.Must(http.DefaultClient.Do(request))
+				_ = response.Body.Close()
+				nodes.Equal(t, response.StatusCode/100, 2)
+			}
+		})
+	}
+	wg.Wait()
+	c.await("counted", senders*requests)
 }
 
 func TestIdleGroupWritesNothing(t *testing.T) {
