@@ -226,14 +226,18 @@ func TestReplayOfParquetStaysAligned(t *testing.T) {
 	w.Write("numbers", nodes.Numbered(1, rows))
 	w.Run(`CREATE DOMAIN d; USE d; CREATE TABLE t (n BIGINT) FROM FILE 'numbers' DECODE JSON;
 		CREATE EMITTER e FROM t TO FILE 'out' ENCODE PARQUET; START;`).Must(t)
-	file := string(nodes.ReadFile(t, nodes.Must(filepath.Glob(w.Path("out/*.parquet")))[0]))
-	w.Write("in1.parquet", file)
+	addCopy := func(number int) {
+		for n, path := range nodes.Must(filepath.Glob(w.Path("out/*.parquet"))) {
+			w.Write("next", string(nodes.ReadFile(t, path)))
+			nodes.NoError(t, os.Rename(w.Path("next"), w.Path(fmt.Sprintf("in%d-%d.parquet", number, n))))
+		}
+	}
+	addCopy(1)
 	c := startCounts(t, w, "CREATE TABLE transfers (n BIGINT) FROM FILE 'in*.parquet' FOLLOW DECODE PARQUET")
 	c.await("counted", rows)
 	c.createAudit("WHERE n > 0")
 	for n := 2; n <= 3; n++ {
-		w.Write("next", file)
-		nodes.NoError(t, os.Rename(w.Path("next"), w.Path(fmt.Sprint("in", n, ".parquet"))))
+		addCopy(n)
 		c.await("audit", n*rows)
 	}
 	c.checkAudit()
