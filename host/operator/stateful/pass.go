@@ -194,6 +194,15 @@ func (d *passDriver) loading() bool { return d.view.Loading || d.view.Published 
 // full reports whether no more changes fit in the outbox. d may be nil.
 func (d *passDriver) full() bool { return d != nil && d.bytes >= maxOutboxBytes }
 
+// backlogKeys is about the number of small changes that fill an outbox.
+const backlogKeys = 1 << 17
+
+// backlogged reports whether so many changes wait that a sink should not hold those that it has until its
+// next commit, even if they are few. d may be nil.
+func (d *passDriver) backlogged() bool {
+	return d != nil && (d.full() || d.queue.unsent >= backlogKeys)
+}
+
 // blockingBytes returns the size of the unacknowledged results that apply backpressure to the input. Changes
 // do so only while a table loads into a working sink, which then gets rows that need not be read back.
 func (u *unit) blockingBytes() int64 {
@@ -256,7 +265,10 @@ func (u *unit) runPass(l *lanes.Lane, now vtime.Logical) bool {
 			if s.Epoch != nil {
 				s.pass.class = inPass
 			}
-			d.queue.take(s, unsentKeys, s.Pass(), table.SendChange)
+			d.queue.take(s, unsentKeys, s.Pass(), func(s *Step, b keyed.Branch, key []byte) {
+				d.queue.unsent = max(d.queue.unsent-1, 0)
+				table.SendChange(s, b, key)
+			})
 		})
 	case d.queue.due(expiringKeys, oldestPin):
 		u.run(l, now, func(s *Step) { d.queue.take(s, expiringKeys, oldestPin, table.ExpireVersions) })

@@ -41,6 +41,8 @@ type passQueue struct {
 	// all groups. Both are Current if there is no record.
 	first    [2][keyed.Groups]epoch.Number
 	earliest [2]epoch.Number
+	// unsent counts the unsentKeys, without those from before a restart.
+	unsent int
 	// newest is the greatest epoch of newestRecords, of which a restore can find several.
 	newest        epoch.Number
 	newestRecords []epochRecord
@@ -59,6 +61,7 @@ type markBuffer struct {
 	number epoch.Number
 	marks  [keyed.Groups][]byte
 	groups []uint8
+	keys   int
 }
 
 func (m *markBuffer) add(n epoch.Number, b keyed.Branch, key []byte) {
@@ -68,6 +71,7 @@ func (m *markBuffer) add(n epoch.Number, b keyed.Branch, key []byte) {
 	}
 	m.marks[group] = appendMark(m.marks[group], b, key)
 	m.number = max(m.number, n)
+	m.keys++
 }
 
 // load reads the records of some key groups.
@@ -122,6 +126,7 @@ func (q *passQueue) stamp(s *Step, b keyed.Branch) epoch.Number {
 
 // store moves what a step has listed to the state.
 func (q *passQueue) store(s *Step) {
+	q.unsent += q.changed.keys + q.postponed.keys
 	q.storeMarks(s, unsentKeys, &q.changed)
 	q.storeMarks(s, unsentKeys, &q.postponed)
 	q.storeMarks(s, expiringKeys, &q.expiring)
@@ -147,7 +152,7 @@ func (q *passQueue) storeMarks(s *Step, kind passRecord, m *markBuffer) {
 		m.marks[group] = m.marks[group][:0]
 		q.noteKeys(kind, group, m.number)
 	}
-	m.groups, m.number = m.groups[:0], 0
+	m.groups, m.number, m.keys = m.groups[:0], 0, 0
 }
 
 // take removes the keys that are listed under an epoch up to n and visits them, until the step should yield.

@@ -76,7 +76,7 @@ func (u *unit) publish(more bool) (changed bool) {
 	s.applying = u.input.In != nil || u.gathering.holding() || u.committing.holding()
 	s.holding = s.applying || len(u.flights) > 0
 	s.unsettled, s.full = len(u.outbox.parcels) > 0, u.blockingBytes() >= maxOutboxBytes
-	u.stalled.Store(s.full || u.pass.full())
+	u.stalled.Store(s.full || u.pass.backlogged())
 	s.moving, s.retrying = more || s.committing, u.outbox.retries > 0
 	s.oldest, s.blocked = u.outbox.summarize()
 	s.floor = math.MaxUint64
