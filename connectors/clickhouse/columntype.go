@@ -117,7 +117,7 @@ func createdType(t types.Type, nullable bool) string {
 		return "Tuple(" + strings.Join(members, ", ") + ")"
 	case types.Decimal:
 		name = fmt.Sprintf("Decimal(%d, %d)", t.Precision, t.Scale)
-	default:
+	default: // in createdScalars
 	}
 	if nullable {
 		return "Nullable(" + name + ")"

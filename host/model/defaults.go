@@ -48,7 +48,7 @@ var Defaults = []Default{
 	defaultOf("`ON QUIESCE`", "`SUSPEND`; for an endpoint, `REJECT RETRY AFTER 1s`", (*expansion).quiesce),
 	{"`INSTANCES`, `METHOD`, `PATH` of an HTTP sink", "`1`, `'POST'`, `'/'`", (*expansion).phraseDefaults},
 	defaultOf("`VALUES` of a table", "`'f' = input.f` for each input field that is not `SENSITIVE`", (*expansion).columnValues),
-	defaultOf("`FLUSH`", "`IMMEDIATE`; for ClickHouse, `EACH 1s MAX BATCH SIZE 16MiB`", (*expansion).flush),
+	defaultOf("`FLUSH`", "`IMMEDIATE`; for ClickHouse, `EACH 1s MAX BATCH SIZE 4MiB`", (*expansion).flush),
 	defaultOf("`ON MESSAGE ERROR`", "`WARN`", func(_ *expansion, p *ast.MessagePolicy) bool {
 		return fill(p, p.Omitted, ast.MessagePolicy{Policy: ast.PolicyWarn})
 	}),

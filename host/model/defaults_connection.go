@@ -105,7 +105,7 @@ func (x *expansion) flush(f *ast.Flush) bool {
 	if f.Omitted && x.def.DefKind() == ident.KindEmitter {
 		if millis := x.catalog.Client(x.def).Traits().FlushMillis; millis > 0 {
 			each := durationLiteral(time.Duration(millis) * time.Millisecond)
-			return fill(f, true, ast.Flush{Each: each, MaxBatch: ast.Size{Bytes: 16 << 20, Text: "16MiB"}})
+			return fill(f, true, ast.Flush{Each: each, MaxBatch: ast.Size{Bytes: 4 << 20, Text: "4MiB"}})
 		}
 	}
 	return fill(f, f.Omitted, ast.Flush{Immediate: true})

@@ -118,7 +118,8 @@ func (c *contents) indexFiles() {
 	for _, entries := range c.entries {
 		for _, entry := range entries {
 			file, sequence := entry.DataFile(), entry.SequenceNum()
-			switch path := file.FilePath(); file.ContentType() {
+			path := file.FilePath()
+			switch file.ContentType() {
 			case iceberg.EntryContentData:
 				c.data[path] = oldData[path]
 				if old := oldData[path]; old == nil || old.sequence != sequence {

@@ -171,7 +171,7 @@ func (ids *fieldIDs) createdType(t types.Type) iceberg.Type {
 			members = append(members, iceberg.NestedField{ID: ids.next(), Name: m.Name, Type: ids.createdType(m.Type)})
 		}
 		return &iceberg.StructType{FieldList: members}
-	default:
+	default: // text and intervals
 		return iceberg.PrimitiveTypes.String
 	}
 }

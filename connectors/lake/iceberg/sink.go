@@ -86,6 +86,10 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 		return err
 	}
 	s.identifier = bundled.SplitTableName(r.Options["table"])
+	// The library puts the name into a URL as it is, where an escape could select another table.
+	if name := s.identifier[len(s.identifier)-1]; strings.ContainsAny(name, "%/") {
+		return sdk.Definitive(fmt.Errorf("the table name %q has %% or /, which a catalog's URL cannot take; use another", name))
+	}
 	s.tableLock = fmt.Sprintf("%q %q %q %q", r.Client["uri"], r.Client["warehouse"], r.Client["prefix"], s.identifier)
 	s.location = strings.TrimRight(r.Options["location"], "/")
 	s.createsTable, s.pool = r.Target != nil, r.Pool

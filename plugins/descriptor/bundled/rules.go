@@ -189,7 +189,8 @@ func postgresRules() *descriptor.Rules {
 			},
 		},
 		Sink: []rule{
-			form("table", `[^.]+(\.[^.]+)?`, "this is not the name of a table", "write 'table' or 'schema.table'"),
+			form("table", `([^.]+|".+")(\.([^.]+|".+"))?`, "this is not the name of a table",
+				"write 'table' or 'schema.table'"),
 			{
 				Key: "on_conflict", When: all(matches("on_conflict", "update"), unset("conflict_columns")),
 				Message: "DO UPDATE needs the columns that identify a row",

@@ -148,5 +148,6 @@ func TestManyPartitions(t *testing.T) {
 	f := newFixture(t, "CREATE TABLE $db.t (n Int64) ENGINE MergeTree PARTITION BY n ORDER BY n")
 	f.start("n BIGINT", toExisting)
 	f.send(strings.TrimSpace(nodes.Numbered(1, 110)))
-	f.await("SELECT count() FROM $db.t", "110")
+	f.send(`{"n":2570}`) // encoded as an empty line
+	f.await("SELECT count() FROM $db.t", "111")
 }

@@ -19,7 +19,7 @@ const orderColumns = `n BIGINT NOT NULL, customer VARCHAR, product VARCHAR, quan
 // BenchmarkUpserts writes a file of rows in random order with default settings: as appends, then by key to an
 // empty table, and then again, which replaces every row. Run it with -benchtime 1x.
 func BenchmarkUpserts(b *testing.B) {
-	const rows = 2_000_000
+	const rows = 1_000_000
 	c, dir := newCopied(b), b.TempDir()
 	writeOrders(b, dir+"/sorted.parquet", rows)
 	python(b, `duckdb.execute("COPY (FROM '%s/sorted.parquet' ORDER BY hash(n)) TO '%[1]s/in.json'")`, dir)
@@ -28,7 +28,10 @@ func BenchmarkUpserts(b *testing.B) {
 			catalogClient(c.server.Catalog)+"; CREATE TABLE items ("+orderColumns+key+") FROM FILE 'in.json' DECODE JSON;"+
 			"CREATE EMITTER writer FROM items TO ICEBERG ON S3 s TABLE '"+table+"' CREATE IF MISSING CATALOG c; START;"))
 		run, began := exec.Command(nodes.Built().Daemon, "run", "p.nspl", "--data", b.TempDir()), time.Now()
-		nodes.RunCommand(b, dir, run).Must(b)
+		run.Dir = dir
+		if output, err := run.CombinedOutput(); err != nil {
+			b.Fatalf("%v: %s", err, output)
+		}
 		seconds = time.Since(began).Seconds()
 		b.Logf("%s: %.1f s, CPU %v, %s snapshots", table, seconds, run.ProcessState.UserTime()+run.ProcessState.SystemTime(),
 			python(b, "print(len(catalog().load_table(%q).snapshots()))", table))

@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -312,10 +313,10 @@ print(int(s["total-records"]) - int(s["total-position-deletes"]), int(s["total-d
 func TestFullOutboxCommitsEarly(t *testing.T) {
 	t.Parallel()
 	c := newCopied(t)
-	c.start(keyed, strings.Replace(c.emitter("items", "CREATE IF MISSING", "ACK"), "5ms", "1h MAX SIZE 1GiB", 1))
-	var rows []string
-	for id := range 2000 {
-		rows = append(rows, fmt.Sprintf(`{"id":%d,"v":"%s"}`, id, strings.Repeat("x", 32<<10)))
-	}
-	c.commit(rows...)
+	c.start("ids BIGINT[], v VARCHAR",
+		"CREATE VIEW w AS SELECT id, repeat(max(v), 4096) AS wide FROM items, unnest(ids) AS u(id) GROUP BY id",
+		strings.Replace(c.emitter("w", "CREATE IF MISSING", "ACK"), "5ms", "1h MAX SIZE 1GiB", 1))
+	// One record is one epoch, so all rows are in one pass. Each lane has an outbox of 16 MiB.
+	ids := rand.Perm(5000 * runtime.GOMAXPROCS(0))
+	c.commit(fmt.Sprintf(`{"v":"x","ids":%s}`, nodes.Must(json.Marshal(ids))))
 }
