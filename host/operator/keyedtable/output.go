@@ -188,6 +188,7 @@ func (m *machine) ExpireVersions(s *stateful.Step, _ keyed.Branch, key []byte) {
 // sendToEmitters emits the change by which row replaces old, and clears e.resend. Either row may be empty.
 func (m *machine) sendToEmitters(s *stateful.Step, e *entry, old, row []byte) {
 	switch {
+	case s.Discarded() && m.allViews != nil: // the weighted rows account for the table's traffic
 	case len(old) == 0 && len(row) == 0:
 	case len(old) == 0:
 		m.changes.add(s, m.branch, 1, opInsert, row, nil)

@@ -85,8 +85,9 @@ type stepPass struct {
 	pinned []epoch.Number
 	target epoch.Number
 	// class is that of the step's changes.
-	class                                   parcelClass
-	unread, maySendImmediately, mayBackfill bool
+	class                           parcelClass
+	discarded, unread               bool
+	maySendImmediately, mayBackfill bool
 	// stamped means that the step has raised passQueue.newest.
 	stamped bool
 }
@@ -94,8 +95,11 @@ type stepPass struct {
 // Pass returns the epoch whose rows the emitters are to get. It is Current without epochs.
 func (s *Step) Pass() epoch.Number { return s.pass.target }
 
+// Discarded reports whether the changes of a VersionedTable have no emitter or subscription at present.
+func (s *Step) Discarded() bool { return s.pass.discarded }
+
 // Unread reports whether a VersionedTable may count its current rows as sent without sending them. That
-// holds in a temporary run while the table has no emitter or subscription.
+// holds in a temporary run while its changes are discarded.
 func (s *Step) Unread() bool { return s.pass.unread }
 
 // MayBackfill reports whether VersionedTable.Backfill may send rows. If not, it is called again later.
@@ -171,8 +175,9 @@ func (u *unit) newStepPass() stepPass {
 	}
 	u.followView()
 	p := stepPass{queue: &d.queue, pinned: d.view.Pinned, target: u.passTarget(), class: beforePass}
-	if relay, ok := u.op.Routes[0].Target.(interface{ Discards() bool }); ok && u.op.config.Unwritten != nil {
-		p.unread = !u.spec.HasEmitters && relay.Discards()
+	if relay, ok := u.op.Routes[0].Target.(interface{ Discards() bool }); ok && !u.spec.HasEmitters {
+		p.discarded = relay.Discards()
+		p.unread = p.discarded && u.op.config.Unwritten != nil
 	}
 
 	// An immediate insert must not overtake the delete of its key, nor keep other changes waiting forever.
