@@ -169,6 +169,10 @@ func (s *passSimulation) run() {
 	}
 	s.state.Epoch = 1
 	s.announce(epoch.Open)
+	if s.IntN(2) == 0 { // the first pass must include the keys that were marked without epochs
+		s.closeEpoch()
+		s.crash()
+	}
 	for range 200 {
 		switch choice := s.IntN(40); {
 		case choice < 8:

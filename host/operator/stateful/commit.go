@@ -29,8 +29,9 @@ type round struct {
 	// stepped is set if a machine has run, and changed if the unit itself has changed entries.
 	stepped, changed   bool
 	housekeeping, idle bool
-	// sequenced is set if a Sequencer has applied stored rows, which readers of the epoch may see.
-	sequenced bool
+	// versioned is set if a result table has added stored rows or marks to the open epoch. After a restart, they
+	// would belong to a later one.
+	versioned bool
 	// firstInput and lastInput are when batches were applied.
 	firstInput, lastInput vtime.Mono
 	// firstResult is when roundDelay first saw a result, and deferredAt when it last saw a backlog.

@@ -141,6 +141,7 @@ func (u *unit) emitChanges(l *lanes.Lane, now vtime.Logical) bool {
 			q.started = machine.Start(s)
 		}
 	})
+	u.gathering.versioned = u.spec.Versioned
 	if !u.hasChanges() {
 		q.keys = 0
 	}

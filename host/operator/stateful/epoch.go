@@ -139,7 +139,7 @@ func (u *unit) undrained(s status) (reason string, blocked bool) {
 	case len(s.awaited) > 0:
 		return "it waits for earlier changes", false
 	case u.gathering.holding() || u.committing.holding() || u.pendingMarks > 0,
-		u.gathering.sequenced || u.committing.sequenced:
+		u.gathering.versioned || u.committing.versioned:
 		// Other steps need not be durable. They had no results for the group, and a restart repeats them.
 		return "its state is being stored", false
 	}

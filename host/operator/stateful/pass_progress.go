@@ -137,7 +137,8 @@ func (o *Operator) PassesSent() bool {
 	sent := true
 	for _, u := range o.units {
 		u.lane.Call(func(*lanes.Lane) {
-			switch d := u.pass; {
+			d := u.pass
+			switch {
 			case u.stepping:
 				sent = false
 			case u.state != nil:
