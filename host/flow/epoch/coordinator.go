@@ -90,6 +90,10 @@ func (c *Coordinator) Shards() []ident.Shard { return c.shards }
 
 // Receive records the newest summary of a shard.
 func (c *Coordinator) Receive(shard ident.Shard, s Summary) {
+	if s.Incarnation == 0 {
+		c.Disconnect(shard)
+		return
+	}
 	if old, connected := c.summaries[shard]; !connected || old.Incarnation != s.Incarnation {
 		c.reopen = true
 	}

@@ -40,6 +40,7 @@ func newScript(t *testing.T, records map[ident.Name]Record) *script {
 func (s *script) answer(summaries ...Summary) {
 	for shard, summary := range []Summary{summaries[0], summaries[len(summaries)-1]} {
 		summary.Round, summary.Done = s.state.Round, true
+		summary.Incarnation++
 		s.Receive(ident.Shard(shard), summary)
 	}
 	s.last = s.Step(s.now)

@@ -60,7 +60,8 @@ func (d Delay) Or(other Delay) Delay {
 // Summary combines the reports of a group's members in one shard. It is sent between nodes.
 type Summary struct {
 	Group GroupID
-	// Incarnation changes when a member is replaced, which voids the earlier summaries.
+	// Incarnation changes when a member is replaced, which voids the earlier summaries. It is 0 in the
+	// summary with which a shard leaves the group.
 	Incarnation uint64
 	Round       uint64
 	// Done means that all members which the round concerns are done. During Open, those are the gates, and

@@ -143,7 +143,6 @@ func (s *Service) retireLocked(g *coordinated) {
 		delete(s.byTable, name)
 	}
 	for _, session := range s.sessions {
-		delete(session.summaries, g.group.ID)
 		delete(session.unsent, g)
 	}
 }

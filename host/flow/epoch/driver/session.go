@@ -25,7 +25,7 @@ type Session struct {
 	wake    chan struct{} // there are updates to send
 	closed  chan struct{}
 
-	// Guarded by service.mu. summaries includes the groups that the service does not know yet.
+	// Guarded by service.mu. summaries includes the groups that the service does not have at present.
 	summaries map[epoch.GroupID]epoch.Summary
 	unsent    map[*coordinated]bool
 }
@@ -71,6 +71,9 @@ func (c *Session) receive(summaries []epoch.Summary) {
 	}
 	for _, summary := range summaries {
 		c.summaries[summary.Group] = summary
+		if summary.Incarnation == 0 {
+			delete(c.summaries, summary.Group)
+		}
 		if g := s.groups[summary.Group]; g != nil {
 			g.Receive(c.shard, summary)
 			s.stepLocked(g)

@@ -29,7 +29,7 @@ type Shard struct {
 	mu           sync.Mutex
 	groups       map[epoch.GroupID]*localGroup
 	byOperator   map[ident.Name]*localGroup
-	unsent       map[*localGroup]bool
+	unsent       map[epoch.GroupID]bool
 	incarnations uint64
 	// updates counts those received. disconnected is set between two sessions.
 	updates      uint64
@@ -59,7 +59,7 @@ type localGroup struct {
 
 // NewShard returns a shard without groups. now reads the domain time, and must not block.
 func NewShard(now func() int64) *Shard {
-	return &Shard{now: now, wake: make(chan struct{}, 1), unsent: make(map[*localGroup]bool)}
+	return &Shard{now: now, wake: make(chan struct{}, 1), unsent: make(map[epoch.GroupID]bool)}
 }
 
 // Port implements epoch.Port.
@@ -146,7 +146,7 @@ func (s *Shard) Configure(groups []*epoch.Group, ports []*Port) {
 		if s.groups[id] == g {
 			continue
 		}
-		delete(s.unsent, g)
+		s.sendLocked(g)
 		for _, p := range g.ports {
 			if p.group == g { // it has joined no other
 				p.group = nil
@@ -203,7 +203,7 @@ func signal(wake chan<- struct{}) {
 }
 
 func (s *Shard) sendLocked(g *localGroup) {
-	s.unsent[g] = true
+	s.unsent[g.ID] = true
 	signal(s.wake)
 }
 
@@ -224,7 +224,12 @@ func (s *Shard) setConnected(connected bool) {
 func (s *Shard) take() (all []epoch.Summary) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for g := range s.unsent {
+	for id := range s.unsent {
+		g := s.groups[id]
+		if g == nil {
+			all = append(all, epoch.Summary{Group: id})
+			continue
+		}
 		g.sent, g.stale = g.summarize(), false
 		all = append(all, g.sent)
 	}

@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package driver
+
+import (
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+const writeTime = 10 * time.Millisecond
+
+// world is a service and a shard, which a stream connects. Its operators are result tables.
+type world struct {
+	t       *testing.T
+	service *Service
+	shard   *Shard
+	tables  map[ident.Name]*table
+	clock   atomic.Int64
+	work    sync.WaitGroup
+}
+
+// table finishes each round at once, unless it is blocked.
+type table struct {
+	*Port
+	member  epoch.Member
+	blocked atomic.Bool
+}
+
+func (m *table) report(pending bool) {
+	if state, blocked := m.State(), m.blocked.Load(); state != nil {
+		m.member.Report(epoch.Report{
+			Round: state.Round, Pending: pending, Done: !blocked, Blocked: blocked, Passed: state.Views[m.name].Pass,
+		})
+	}
+}
+
+func inWorld(t *testing.T, records map[string]epoch.Record, use func(*world)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{t: t, tables: make(map[ident.Name]*table)}
+		t.Cleanup(w.work.Wait)
+		w.service = NewService(records, func(_ map[string]epoch.Record, durable func()) {
+			time.AfterFunc(writeTime, durable)
+		})
+		w.shard = NewShard(w.clock.Load)
+		for _, name := range []ident.Name{"a", "b"} {
+			m := &table{Port: w.shard.NewPort(name)}
+			m.member = m.Join(func() { m.report(false) })
+			w.tables[name] = m
+		}
+		near, far := net.Pipe()
+		w.work.Go(func() { w.service.Run(t.Context()) })
+		w.work.Go(func() { w.service.Connect(1).Serve(near) })
+		w.work.Go(func() { w.shard.FollowStream(t.Context(), far, func() {}) })
+		use(w)
+	})
+}
+
+func groupOf(id epoch.GroupID, tables ...ident.Name) *epoch.Group {
+	g := &epoch.Group{ID: id, Operators: make(map[ident.Name]epoch.Operator)}
+	for _, name := range tables {
+		g.Operators[name] = epoch.Operator{Role: epoch.Role{Level: 1}, Table: string(name), Shards: []ident.Shard{1}}
+	}
+	return g
+}
+
+func (w *world) configure(groups ...*epoch.Group) {
+	w.service.Configure(groups)
+	w.shard.Configure(groups, []*Port{w.tables["a"].Port, w.tables["b"].Port})
+	time.Sleep(time.Second)
+}
+
+func (w *world) change(table ident.Name, wait time.Duration) {
+	w.tables[table].report(true)
+	time.Sleep(wait)
+}
+
+func (w *world) wantPin(id PinID, want epoch.Snapshot) {
+	w.t.Helper()
+	got, err := w.service.Pin(w.t.Context(), id, []ident.Name{"a", "b"})
+	if err != nil || !maps.Equal(got, want) {
+		w.t.Fatalf("pinned %v (%v), want %v", got, err, want)
+	}
+}
+
+func TestGroupsMergeDuringAWrite(t *testing.T) {
+	inWorld(t, map[string]epoch.Record{"b": {Published: 40, Pass: 40}}, func(w *world) {
+		w.configure(groupOf(1, "a"), groupOf(2, "b"))
+		w.change("b", writeTime/2)
+		w.wantPin(1, epoch.Snapshot{"a": 1, "b": 41})
+		w.configure(groupOf(3, "a", "b"))
+		w.wantPin(2, epoch.Snapshot{"a": 43, "b": 43})
+
+		wantPinned := func(want ...epoch.Number) {
+			w.change("a", time.Second)
+			if got := w.tables["a"].State().Views["a"].Pinned; !slices.Equal(got, want) {
+				w.t.Fatalf("the pinned epochs are %v, want %v", got, want)
+			}
+		}
+		wantPinned(1, 43, 44)
+		w.service.Unpin(2)
+		wantPinned(1, 45)
+		time.Sleep(epoch.MaxPin)
+		wantPinned(46)
+	})
+}
+
+func TestShardSkipsARevision(t *testing.T) {
+	inWorld(t, map[string]epoch.Record{}, func(w *world) {
+		w.configure(groupOf(1, "a"), groupOf(2, "b"))
+		w.service.Configure([]*epoch.Group{groupOf(3, "a"), groupOf(2, "b")})
+		w.configure(groupOf(1, "a"), groupOf(2, "b"))
+		w.wantPin(1, epoch.Snapshot{"a": 2, "b": 1})
+	})
+}
+
+func TestBlockedGroup(t *testing.T) {
+	inWorld(t, map[string]epoch.Record{"b": {Published: 7, Pass: 7}}, func(w *world) {
+		a := w.tables["a"]
+		a.blocked.Store(true)
+		w.clock.Store(100)
+		w.configure(groupOf(1, "a", "b"))
+		w.wantPin(1, epoch.Snapshot{"b": 7})
+		for name, want := range map[ident.Name]epoch.Consistency{"a": epoch.Eventual, "b": epoch.Transactional} {
+			if s, _ := w.shard.Status(name); s.Consistency != want || !s.Blocked || s.Age == 0 || s.Detail == "" {
+				w.t.Errorf("the status of %s is %+v", name, s)
+			}
+		}
+		if w.shard.Activity().Busy || !w.shard.Flush()() {
+			w.t.Error("STOP would wait for an epoch that cannot close")
+		}
+		if now := a.Time(200); now != 100 {
+			w.t.Errorf("the time of a closing epoch has moved to %d", now)
+		}
+
+		a.blocked.Store(false)
+		w.change("a", time.Second)
+		w.wantPin(2, epoch.Snapshot{"a": 8, "b": 8})
+		if s, _ := w.shard.Status("a"); s.Blocked || s.Age != 0 || a.Time(200) != 200 {
+			w.t.Errorf("after the fault, the status is %+v and the time %d", s, a.Time(200))
+		}
+	})
+}

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package consistency
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
+)
+
+func TestGroupsMergeSplitAndAreRestored(t *testing.T) {
+	t.Parallel()
+	w := nodes.NewWorkspace(t)
+	w.Append("in", "{}")
+	c := startCounts(t, w, transfersFile)
+	rows := 1
+	advance := func(views ...string) {
+		rows++
+		w.Append("in", "{}")
+		w.Append("other", "{}")
+		for _, view := range views {
+			c.await(view, rows)
+			c.AwaitDescribed("VIEW "+view, "consistency: transactional")
+		}
+	}
+	w.Append("other", "{}")
+	advance("counted")
+	c.Exec("d", `BEGIN; CREATE TABLE other (id BIGINT) FROM FILE 'other' FOLLOW DECODE JSON;
+		CREATE VIEW others AS SELECT COUNT(*) AS n FROM other;
+		CREATE EMITTER others_out FROM others TO FILE 'others' ENCODE JSON; COMMIT;`)
+	advance("counted", "others")
+	c.Do("CREATE VIEW merged AS SELECT LEAST(a.n, b.n) AS n FROM counted a CROSS JOIN others b")
+	nodes.Equal(t, c.count("others"), rows)
+	advance("counted", "others", "merged")
+	c.Do("DROP VIEW merged")
+	advance("counted", "others")
+
+	dir := t.TempDir()
+	nodes.Nervix(t, c.Node, dir, "backup", "domain", "d", "--output", "backup").Must(t)
+	c.Do("STOP")
+	nodes.Equal(t, c.count("others"), rows)
+	c.Do("DROP DOMAIN d")
+	nodes.Nervix(t, c.Node, dir, "restore", "domain", "d", "--input", "backup", "--resume").Must(t)
+	nodes.Equal(t, c.count("others"), rows)
+	advance("counted", "others")
+	c.Do("STOP")
+	changes := nodes.ReadRows[row](t, w.Path("others"))
+	nodes.Equal(t, changes[len(changes)-1].N, rows)
+}
+
+func TestOnlyRowsOfAnEpochFail(t *testing.T) {
+	t.Parallel()
+	w := nodes.NewWorkspace(t)
+	w.Append("in", `{"id":1}`)
+	c := startCounts(t, w, transfersFile+`;
+		CREATE VIEW checked AS SELECT a.n // CASE WHEN a.n = b.n THEN 1 ELSE 0 END AS n
+		FROM (SELECT COUNT(*) AS n FROM transfers) a CROSS JOIN (SELECT COUNT(id) AS n FROM transfers) b`)
+	for n := 2; n < 6; n++ {
+		w.Append("in", `{"id":1}`)
+		c.await("checked", n)
+	}
+	if text := c.AwaitDescribed("VIEW checked", "consistency: transactional"); strings.Contains(text, "skipped") {
+		t.Fatalf("a pair of an old and a new count was reported:\n%s", text)
+	}
+	w.Append("in", "{}")
+	c.AwaitDescribed("VIEW checked", "skipped")
+}
+
+func TestFiltersOnTheClockAgree(t *testing.T) {
+	t.Parallel()
+	w := nodes.NewWorkspace(t)
+	w.Append("in", "{}")
+	w.Write("visits", "")
+	c := startCounts(t, w, transfersFile+`;
+		CREATE TABLE visits (a TIMESTAMP, b TIMESTAMP) FROM FILE 'visits' FOLLOW DECODE JSON;
+		CREATE VIEW expired AS SELECT x.n - y.n AS balance, z.n - x.n AS n
+		FROM (SELECT COUNT(*) AS n FROM visits WHERE a > now()) x, (SELECT COUNT(*) AS n FROM visits WHERE b > now()) y,
+		  (SELECT COUNT(*) AS n FROM visits) z;
+		CREATE EMITTER expired_out FROM expired TO FILE 'expired' ENCODE JSON`)
+	visits := make([]string, 2000)
+	for i := range visits {
+		at := time.Now().Add(time.Duration(i) * time.Millisecond / 2).UTC().Format(time.RFC3339Nano)
+		visits[i] = fmt.Sprintf(`{"a":%[1]q,"b":%[1]q}`, at)
+	}
+	w.Append("visits", visits...)
+	c.await("expired", len(visits))
+	c.Do("STOP")
+	for _, r := range nodes.ReadRows[row](t, w.Path("expired")) {
+		nodes.Equal(t, r.Balance, 0)
+	}
+}
