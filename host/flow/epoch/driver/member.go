@@ -40,7 +40,7 @@ func (m *member) Report(r epoch.Report) {
 	}
 
 	send := wasDone != (g.unfinished == 0) || r.Passed != old.Passed || r.Newest > g.update.State.Epoch ||
-		r.Blocked != old.Blocked || r.Loading != old.Loading
+		r.Blocked != (old.Blocked && old.Round == r.Round) || r.Loading != old.Loading
 	if state := g.update.State; state.Phase == epoch.Open && r.Round == state.Round {
 		known := g.sent.Round == r.Round && (g.sent.Pending || g.sent.Polling && r.Loading)
 		send = send || r.Pending && !known || r.Backlog != old.Backlog || r.Urgent != old.Urgent ||
