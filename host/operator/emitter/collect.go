@@ -240,6 +240,7 @@ func (c *collection) compute(keep []byte) (columns []arrow.Array, live []byte) {
 	w.Env.Columns[expr.RecordOutput] = w.Out.Columns
 	columns = v.columns(c.plan, c.keyEncoder)
 	c.markEmptyPartitions(v)
+	c.countPartitions(columns)
 	c.fail(v.failures, func() (partial []arrow.Array, err error) {
 		picks := make([]expr.Pick, len(v.failures))
 		for i, f := range c.plan.Output().Fields() {

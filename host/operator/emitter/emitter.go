@@ -71,26 +71,28 @@ type Emitter struct {
 	closeErr  error
 
 	// Lane only.
-	branch    *runtime.Branch // nil until the first batch arrives
-	encoder   codec.Encoder   // nil if the sink takes no payload
-	faults    *runtime.Faults
-	errors    *runtime.Route    // of error records, nil unless the policy is SEND TO
-	outlets   []*runtime.Outlet // of error records, by partition of keys
-	held      backlog           // collected and not completely answered
-	ahead     backlog           // collected during the flush of held
-	bundled   bool              // something held had several branches
-	nextID    uint64
-	due       bool // the held payloads are to be published
-	deadline  runtime.Deadline
-	lingering lanes.Timer // follows deadline under FLUSH IMMEDIATE; otherwise see flushOnStall
-	sink      sinkState
-	commit    commitState
-	target    targetState
-	clients   *clients       // nil unless the emitter is TO CLIENT; the pointer never changes
-	once      *onceDriver    // nil without Config.Once; the pointer never changes
-	pending   *pendingDriver // likewise for Config.Pending
-	passes    *passDriver    // and for Config.Passes
-	closed    bool
+	branch  *runtime.Branch // nil until the first batch arrives
+	encoder codec.Encoder   // nil if the sink takes no payload
+	faults  *runtime.Faults
+	errors  *runtime.Route    // of error records, nil unless the policy is SEND TO
+	outlets []*runtime.Outlet // of error records, by partition of keys
+	// partitions counts those of the held rows under PARTITION BY.
+	partitions partitionCounter
+	held       backlog // collected and not completely answered
+	ahead      backlog // collected during the flush of held
+	bundled    bool    // something held had several branches
+	nextID     uint64
+	due        bool // the held payloads are to be published
+	deadline   runtime.Deadline
+	lingering  lanes.Timer // follows deadline under FLUSH IMMEDIATE; otherwise see flushOnStall
+	sink       sinkState
+	commit     commitState
+	target     targetState
+	clients    *clients       // nil unless the emitter is TO CLIENT; the pointer never changes
+	once       *onceDriver    // nil without Config.Once; the pointer never changes
+	pending    *pendingDriver // likewise for Config.Pending
+	passes     *passDriver    // and for Config.Passes
+	closed     bool
 
 	keyEncoder codec.Encoder // nil unless the sink gets the keys of an updating view
 }

@@ -4,6 +4,7 @@ package emitter
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +13,8 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/bitutil"
+	"github.com/zeebo/xxh3"
 
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/model"
@@ -143,16 +146,57 @@ func appendEscaped(dst []byte, text string) []byte {
 	return dst
 }
 
-// flushScale returns the factor by which flushes and attempts may exceed their usual size. Each attempt opens and
-// fsyncs a file for every partition, so a slow flush is a sign that larger ones would cost hardly more.
+// A local sink opens and fsyncs a file for each partition of an attempt, however few rows it has. The more
+// partitions the held rows have, the longer they therefore wait for others.
+const (
+	// timePerPartition is about what one such file takes.
+	timePerPartition = 500 * time.Microsecond
+	// From manyPartitions on, a flush may be larger by maxFlushScale. With the identities of maxAttemptRows,
+	// its attempt then just fits into a frame.
+	manyPartitions = 1000
+	maxFlushScale  = 3
+)
+
+// partitionCounter gives a lower bound of the number of distinct directories, by one bit for each hash.
+type partitionCounter struct {
+	seen  []byte
+	count int
+}
+
+func (c *partitionCounter) add(directories *array.String) {
+	if c.seen == nil {
+		c.seen = make([]byte, (math.MaxUint16+1)/8)
+	}
+	for row := range directories.Len() {
+		if bit := int(uint16(xxh3.HashString(directories.Value(row)))); bitutil.BitIsNotSet(c.seen, bit) {
+			bitutil.SetBit(c.seen, bit)
+			c.count++
+		}
+	}
+}
+
+func (c *partitionCounter) reset() {
+	clear(c.seen)
+	c.count = 0
+}
+
+// countPartitions notes the directories among the computed columns of a batch, if the sink appends to local files.
+func (e *Emitter) countPartitions(columns []arrow.Array) {
+	if e.plan.Partitioning != nil && e.plan.Sink.Traits.LocalSink && !e.commit.stages {
+		last := len(columns) - 1 - min(len(e.plan.Headers), 1) // only the headers follow them
+		e.partitions.add(columns[last].(*array.String))
+	}
+}
+
+// expectedFlush returns how long the sink will probably take for the held rows.
+func (e *Emitter) expectedFlush() time.Duration {
+	return max(e.sink.lastFlush, time.Duration(e.partitions.count)*timePerPartition)
+}
+
+// flushScale returns the factor by which the current flush and its attempts may exceed their usual size.
 func (e *Emitter) flushScale() int {
-	const (
-		slowFlush = 500 * time.Millisecond
-		maxScale  = 3 // with the identities of maxAttemptRows, such an attempt just fits into a frame
-	)
-	appends := e.plan.Partitioning != nil && e.plan.Sink.Traits.LocalSink && !e.commit.stages
-	if !appends || e.sink.lastFlush < slowFlush || runtime.Tight(e.config.Alloc) {
+	if e.partitions.count < manyPartitions || runtime.Tight(e.config.Alloc) {
 		return 1
 	}
-	return maxScale
+	return maxFlushScale
 }

@@ -101,7 +101,7 @@ func (b *backlog) oldest() uint64 {
 
 // linger flushes unless the plan's Linger grants the held rows more time than they have waited.
 func (e *Emitter) linger(l *lanes.Lane, waited time.Duration) {
-	wait := e.plan.Linger.Wait(e.held.unanswered(), e.sink.lastFlush)
+	wait := e.plan.Linger.Wait(e.held.unanswered(), e.expectedFlush())
 	if !e.plan.Flush.Immediate || wait <= waited {
 		e.flush(l)
 		return
@@ -312,6 +312,7 @@ func (e *Emitter) complete(l *lanes.Lane) {
 	defer e.flushAhead(l)
 	e.bundled, e.due, e.sink.slow = false, false, false
 	e.sink.lastFlush, e.sink.thisFlush = e.sink.thisFlush, 0
+	e.partitions.reset()
 	// Staging the rows of a failing commit again is no success, so the backoff keeps growing.
 	if c := &e.commit; !c.due && !(c.stages && c.forced) {
 		e.sink.failures, e.sink.reported = 0, ""
