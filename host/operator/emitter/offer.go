@@ -7,6 +7,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/operator/connector"
@@ -51,7 +52,7 @@ type room struct {
 	exact bool
 }
 
-// take appends to pieces a reference to each run of the oldest unanswered payloads that fit into r. It
+// take appends to pieces records with the oldest unanswered payloads that fit into r. It
 // reports whether it took all of them. If pieces is empty, the first is taken whatever its size.
 func (o *offer) take(pieces []arrow.RecordBatch, r *room) (_ []arrow.RecordBatch, all bool) {
 	rows := len(o.ids)
@@ -60,26 +61,42 @@ func (o *offer) take(pieces []arrow.RecordBatch, r *room) (_ []arrow.RecordBatch
 		o.record.Retain()
 		return append(pieces, o.record), true
 	}
-	from, row := o.first, o.first
-	endRun := func() {
-		if from < row {
-			pieces = append(pieces, o.record.NewSlice(int64(from), int64(row)))
-		}
-		from = row + 1
-	}
+	var taken []uint32
+	row := o.first
 	for ; row < rows; row++ {
 		if o.answered != nil && o.answered[row] {
-			endRun()
 			continue
 		}
 		size := o.size(row)
-		if r.rows == 0 || size > r.bytes && (len(pieces) > 0 || from < row) {
+		if r.rows == 0 || size > r.bytes && len(pieces)+len(taken) > 0 {
 			break
 		}
 		r.rows, r.bytes = r.rows-1, r.bytes-size
+		taken = append(taken, uint32(row))
 	}
-	endRun()
-	return pieces, row == rows
+	return o.appendRows(pieces, taken), row == rows
+}
+
+// appendRows appends records with some ascending rows of the offer. They are slices, unless the answers are as
+// scattered as those for some of many partitions. A slice costs as much as copying hundreds of rows.
+func (o *offer) appendRows(pieces []arrow.RecordBatch, rows []uint32) []arrow.RecordBatch {
+	const maxSlices = 16
+	for made := 0; len(rows) > 0; made++ {
+		if made == maxSlices {
+			picks, columns := arrow.GetData[int32](arrow.GetBytes(rows)), slices.Clone(o.record.Columns())
+			for i, column := range columns {
+				columns[i] = batch.TakeColumn(column, picks, memory.DefaultAllocator)
+			}
+			return append(pieces, array.NewRecordBatch(o.record.Schema(), columns, int64(len(rows))))
+		}
+		run := 1
+		for run < len(rows) && rows[run] == rows[0]+uint32(run) {
+			run++
+		}
+		pieces = append(pieces, o.record.NewSlice(int64(rows[0]), int64(rows[0])+int64(run)))
+		rows = rows[run:]
+	}
+	return pieces
 }
 
 // answer applies a to the payloads that it names and that have no answer yet. If a is a rejection,
