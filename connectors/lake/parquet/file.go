@@ -354,7 +354,8 @@ func (r *fileReader) record(b block) arrow.RecordBatch {
 	}
 	columns := make([]arrow.Array, len(b.columns))
 	for i, v := range b.columns {
-		switch f := r.schema.Field(i); {
+		f := r.schema.Field(i)
+		switch {
 		case v.Values == nil:
 			columns[i] = batch.Blank(f.Type, b.rows, f.Nullable)
 		case v.Indexes != nil:

@@ -44,7 +44,8 @@ func (t *Table) At(i uint32) Member {
 	if c == nil {
 		return t.Members[i]
 	}
-	if offset := c.Offsets[i]; c.Sequences != nil {
+	if c.Sequences != nil {
+		offset := c.Offsets[i]
 		return Member{c.Sequences[offset/SequenceRows], NoTime, offset % SequenceRows, c.Writer}
 	}
 	m := Member{Sequence: c.First + uint64(c.Offsets[i]), Earlier: NoTime, Writer: c.Writer}

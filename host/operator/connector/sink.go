@@ -145,7 +145,8 @@ type SinkCommitter interface {
 type SinkSession interface {
 	// Publish offers the rows of the batches, in order, under an attempt number. The session keeps the slice, to read it, and retains the batches as
 	// long as it needs them. One attempt at a time. It must be called in State Open only; otherwise the attempt is answered with a failure.
-	// The batches hold MaxAttemptBytes of payloads at most, or one payload.
+	// The batches hold MaxAttemptBytes of payloads at most, or one payload. For many local partitions they
+	// may hold three times as much.
 	Publish(attempt uint64, batches ...arrow.RecordBatch)
 	// Close flushes and ends the session, bounded by ctx.
 	Close(ctx context.Context) error
