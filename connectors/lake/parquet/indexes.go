@@ -131,7 +131,8 @@ func (r *indexReader) read(c *column, n int) (v arrowcodec.Vector, ok bool) {
 	}
 	var err error
 	if r.withNull == nil {
-		r.withNull, err = array.Concatenate([]arrow.Array{r.entries, convert.Nulls(r.entries.DataType(), 1)}, memory.DefaultAllocator)
+		null := convert.Nulls(r.entries.DataType(), 1)
+		r.withNull, err = array.Concatenate([]arrow.Array{r.entries, null}, memory.DefaultAllocator)
 	}
 	return arrowcodec.Vector{Values: r.withNull, Indexes: r.result}, r.nullable && err == nil
 }
