@@ -200,8 +200,9 @@ func followsWatermark(plan *model.Node) bool {
 		return model.PlanOf[model.Joiner](plan).EventTime
 	case ident.KindRanker:
 		return model.PlanOf[model.Ranker](plan).EventTime
+	default: // the other kinds do not depend on their plan
+		return plan.Ref.Kind == ident.KindWindow
 	}
-	return plan.Ref.Kind == ident.KindWindow
 }
 
 // recordName returns the name of the epoch record of a result table, or "" if d has no such table. It

@@ -20,6 +20,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/joiner"
 	"github.com/nervix-go/nervix/host/operator/junction"
 	"github.com/nervix-go/nervix/host/operator/ranker"
+	"github.com/nervix-go/nervix/host/operator/reingestor"
 	"github.com/nervix-go/nervix/host/operator/reorderer"
 	"github.com/nervix-go/nervix/host/operator/resulttable"
 	"github.com/nervix-go/nervix/host/operator/runtime"
@@ -134,3 +135,13 @@ func compareWiring(old, next *model.Graph, ref ident.Ref) action {
 }
 
 func reconfigureBase(s site) { s.op.(interface{ Reconfigure(*model.Node) }).Reconfigure(s.plan) }
+
+func reingestorKind() kind {
+	k := statelessKind(reingestor.New)
+	k.build = func(s site) (runner, error) {
+		r := reingestor.New(s.setup())
+		r.JoinFilter = s.schedule().Scan(s.ref)
+		return r, nil
+	}
+	return k
+}

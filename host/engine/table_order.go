@@ -10,7 +10,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/operator/ingestor"
 	"github.com/nervix-go/nervix/host/operator/joinfilter"
-	"github.com/nervix-go/nervix/host/operator/reingestor"
 )
 
 // tableOrder is the schedule of the first graph of an execution.
@@ -35,16 +34,6 @@ func (s site) schedule() *joinfilter.Schedule {
 		return nil
 	}
 	return order.schedule
-}
-
-func reingestorKind() kind {
-	k := statelessKind(reingestor.New)
-	k.build = func(s site) (runner, error) {
-		r := reingestor.New(s.setup())
-		r.JoinFilter = s.schedule().Scan(s.ref)
-		return r, nil
-	}
-	return k
 }
 
 // delayedStart returns nil unless an ingestor has to wait for its turn.

@@ -155,7 +155,8 @@ func (t *tracer) waitsForSink(relay ident.Name, seen map[ident.Name]bool) bool {
 			return true
 		case ident.KindJoiner, ident.KindAggregator, ident.KindRanker, ident.KindResultTable:
 			return false
+		default: // it may pass the acknowledgements on
+			return slices.ContainsFunc(n.Routes, func(r model.Route) bool { return t.waitsForSink(r.Relay.Ref.Name, seen) })
 		}
-		return slices.ContainsFunc(n.Routes, func(r model.Route) bool { return t.waitsForSink(r.Relay.Ref.Name, seen) })
 	})
 }

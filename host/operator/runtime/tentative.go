@@ -32,7 +32,7 @@ const (
 // HasTentativeFailures reports whether an operator computes expressions over the weighted rows of a view,
 // and so takes part in the last drain of each epoch.
 func HasTentativeFailures(plan *model.Node) bool {
-	stateless := plan.Ref.Kind == ident.KindJunction || plan.Ref.Kind == ident.KindReingestor
+	stateless := len(plan.Inputs) > 0 && len(plan.Routes) > 0 && !ast.StateOf(plan.Ref.Kind).Keyed()
 	return stateless && ast.IsGenerated(plan.Definition) && weightOf(plan) >= 0
 }
 
