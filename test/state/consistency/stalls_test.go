@@ -129,11 +129,12 @@ func TestSourceIsDown(t *testing.T) {
 	nodes.NoError(t, db.exec("INSERT INTO transfers VALUES (2)"))
 	c.await("summed", 4)
 
-	// Inside one, the whole group stays at its last epoch, also after a restart.
+	// Inside one, the whole group stays at its last epoch, also after a rescale and a restart.
 	budget.Store(60_000)
 	nodes.NoError(t, db.exec("INSERT INTO transfers SELECT generate_series(3, 2000)"))
 	c.awaitStall("TABLE transfers: it is inside a transaction, and its source is down")
 	c.Append("ticks", "{}")
+	c.Do("ALTER VIEW summed SET PARALLELISM 2")
 	c.restart()
 	c.awaitStall("TABLE transfers: it has rows to redeliver, and its source is down")
 	nodes.Equal(t, c.count("summed"), 4)
