@@ -3,6 +3,7 @@
 package postgres
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -24,6 +25,8 @@ type database struct {
 	schema string
 	// url has the schema as its search path and its application name.
 	url string
+	// psqlURL, if set, is that of a database of its own.
+	psqlURL string
 }
 
 var schemas atomic.Int64
@@ -50,7 +53,7 @@ const rolePassword = "p%40ss%2Fw0rd"
 
 func (db *database) psql(arguments ...string) *exec.Cmd {
 	url := db.URL + "&options=-csearch_path%3D" + db.schema + "%20-cTimeZone%3DUTC"
-	c := exec.Command(db.Psql, append([]string{"-XqAt", "-P", "null=NULL", url}, arguments...)...)
+	c := exec.Command(db.Psql, append([]string{"-XqAt", "-P", "null=NULL", cmp.Or(db.psqlURL, url)}, arguments...)...)
 	c.Env = append(os.Environ(), "PGCLIENTENCODING=UTF8")
 	return c
 }

@@ -28,6 +28,7 @@ func ownDatabase(t testing.TB) *database {
 	address := nodes.Must(url.Parse(db.URL))
 	address.Path = db.schema
 	db.url = address.String()
+	db.psqlURL = db.url
 	return db
 }
 
@@ -228,7 +229,7 @@ CREATE EMITTER f FROM own TO POSTGRES copy INSERT TO TABLE own CREATE IF MISSING
 		t.Errorf("the export has the members of the mirror:\n%s", exported)
 	}
 	for _, text := range []string{program, exported} {
-		nodes.Contains(t, m.Apply(text, "--prune"), "no changes")
+		nodes.Contains(t, m.Apply(text, "--prune"), "nothing to do")
 	}
 
 	narrower := strings.Replace(program, " TO POSTGRES copy;", " EXCEPT ('b') TO POSTGRES copy;", 1)
