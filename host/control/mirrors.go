@@ -22,7 +22,7 @@ const (
 	// describeTimeout bounds the wait for the catalog of a source.
 	describeTimeout = 30 * time.Second
 	// hashInterval is how often the Leader looks at the catalog hash that the ingestor of a mirror reports.
-	hashInterval = time.Second
+	hashInterval = 2 * time.Second
 	// catalogInterval is how often it reads the catalog itself while there is no hash, as without any table.
 	catalogInterval = 5 * time.Second
 	// maxRefreshBackoff bounds the delay after a failed refresh, which may have paused the source in vain.

@@ -22,6 +22,8 @@ type TableChanges struct {
 	Partitioned bool
 	// Debezium means that they are change events, whose record keys name the key of the source table.
 	Debezium bool
+	// Captured means that they come from a database. A record key is then a count; see TableCodec.
+	Captured bool
 }
 
 func (n *node) keyedTable(def *ast.CreateResultTable, plan *ResultTable) {
@@ -49,6 +51,7 @@ func (n *node) keyedTable(def *ast.CreateResultTable, plan *ResultTable) {
 	definitions := n.b.c.now
 	if table := keyedOwner(definitions, def); table != nil {
 		plan.Changes.Partitioned = readsRecords(table)
+		plan.Changes.Captured = table.Captured()
 		plan.Changes.Debezium = table.Decode.Format == ast.InlineDebezium
 	}
 	serials := map[int]bool{}

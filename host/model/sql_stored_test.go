@@ -181,7 +181,7 @@ func TestFormerTablesKeepTheirExpressions(t *testing.T) {
 		{files, edit(files, "s::", "trim(s)::"), "to_datetime(", 0},
 		{keyed, edit(keyed, "a*", "*"), "to_datetime(input.s)", 1},
 		{captured, edit(captured, "(k", "(added BIGINT, k"), "to_datetime(input.s)", 1},
-		{captured, "CREATE TABLE u (k BIGINT PRIMARY KEY)" + slot + "'u'", "to_datetime(input.t1_t_s)", 1},
+		{captured, "CREATE TABLE u (k BIGINT PRIMARY KEY)" + slot + "'u'", "to_datetime(input.s)", 1},
 		{captured, edit(captured, "s::", "trim(s)::"), "to_datetime(", 0},
 	} {
 		statements := nspltest.Parse[ast.Statement](t, client+tc.table)

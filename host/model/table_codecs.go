@@ -15,6 +15,9 @@ import (
 
 // TableCodec decodes the changes of one of several tables that share an ingestor, so that the cost of a row does
 // not grow with the columns of the others. Its schema is the input of that table's route.
+//
+// The last field is bundled.ChangeRecordKey, which a database does not use. The ingestor sets it to the number of rows
+// directly before the change that are not for its table. It is no field of its own, because stored relays would lack it.
 type TableCodec struct {
 	*Codec
 	Decoding codec.Options
@@ -35,6 +38,7 @@ func (n *node) tableRoutes(def *ast.CreateIngestor, plan *Ingestor) (complete bo
 		coding := def.Decode
 		coding.Dates = true
 		table := TableCodec{Codec: n.b.bindInline(n.r, coding, n.input), Decoding: sqlDecoding}
+		route.Construct = withAssignment(route.Construct, bundled.ChangeRecordKey, "input."+bundled.ChangeRecordKey)
 		made, ok := n.route(i, route)
 		if !ok || table.Codec == nil {
 			return false
@@ -59,5 +63,6 @@ func changeSchema(shared, relay *types.Schema, table bundled.CapturedTable) *typ
 		stored := relay.Field(at)
 		fields = append(fields, types.Field{Name: member, Type: stored.Type, Optional: true, Sensitive: stored.Sensitive})
 	}
+	fields = append(fields, types.Field{Name: bundled.ChangeRecordKey, Type: types.Of(types.String), Optional: true})
 	return types.NewSchema(shared.Name(), fields)
 }

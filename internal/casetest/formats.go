@@ -168,6 +168,7 @@ func (f *inputFormat) inline(rows []casefile.Row) (inputs []input, err error) {
 		isPlain := f.table.isPlain(row)
 		if !isPlain {
 			f.table.checkPayload(row)
+			in.payload = f.table.withoutPrefixes(in.payload)
 		}
 		switch {
 		case isPlain:

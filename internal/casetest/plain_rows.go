@@ -3,6 +3,7 @@
 package casetest
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -108,6 +109,22 @@ func (t *tableFeed) checkPayload(row casefile.Row) {
 	if t != nil && t.isKeyed() && isDelete(parseObject(row)) {
 		t.warn("the format of %s ignores %s; to delete a row, write `delete %[1]s`", t.step.Name, ast.OpField)
 	}
+}
+
+// withoutPrefixes converts a change as release 0.4 has spelled it, which put the number and the name of its table
+// before each column if several tables shared a slot. t may be nil.
+func (t *tableFeed) withoutPrefixes(payload []byte) []byte {
+	if t == nil || t.plan.Tables == nil {
+		return payload
+	}
+	for i, route := range t.plan.Routes {
+		table := strings.TrimSuffix(string(route.Relay.Ref.Name), ast.ChangesSuffix)
+		for _, f := range t.plan.Tables[i].Schema.Fields() {
+			former := fmt.Appendf(nil, `"t%d_%.40s_%s"`, i+1, table, f.Name)
+			payload = bytes.ReplaceAll(payload, former, []byte(quote(string(f.Name))))
+		}
+	}
+	return payload
 }
 
 func (t *tableFeed) warn(format string, args ...any) {

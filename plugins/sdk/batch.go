@@ -25,6 +25,7 @@ type Batch struct {
 	status            sourceStatus
 	targetBytes       int
 	targetRows        int
+	scale             int // by which Scale has multiplied the targets
 	rowLimit          int // of this batch: targetRows or what is left of the credit
 
 	block wire.Block // where the payloads are collected, once batches are long
@@ -51,7 +52,7 @@ func (c *bytesColumn) add(v []byte) {
 
 // newBatch returns a batch without the metadata columns for which omitted returns true.
 func newBatch(metadata []descriptor.Column, omitted func(name string) bool, targetBytes, targetRows int) *Batch {
-	b := &Batch{targetBytes: targetBytes, targetRows: targetRows, rowLimit: targetRows}
+	b := &Batch{targetBytes: targetBytes, targetRows: targetRows, rowLimit: targetRows, scale: 1}
 	for _, c := range metadata {
 		if omitted(c.Name) {
 			b.index = append(b.index, -1)
@@ -133,6 +134,13 @@ func (b *Batch) Rows() int { return len(b.payload.offsets) - 1 }
 // Full reports whether the batch has reached the size that the host wants.
 func (b *Batch) Full() bool {
 	return b.Rows() >= b.rowLimit || len(b.payload.values) >= b.targetBytes || b.layouts.full()
+}
+
+// Scale makes the following batches up to 8 times as large as the host has asked for. It suits a source whose rows
+// the host divides among many tables. Flow control still applies.
+func (b *Batch) Scale(factor int) {
+	factor = min(max(factor, 1), 8)
+	b.targetBytes, b.targetRows, b.scale = b.targetBytes/b.scale*factor, b.targetRows/b.scale*factor, factor
 }
 
 // Room returns the number of payload bytes that can be added before the batch is full.

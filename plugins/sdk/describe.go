@@ -5,6 +5,7 @@ package sdk
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -53,8 +54,9 @@ func targetTable(encoded []byte) (target *descriptor.TargetTable) {
 	return target
 }
 
-// MissingTarget returns the error for a sink whose table does not exist, and may no longer be created.
-func MissingTarget(table string) error {
-	return fmt.Errorf("the table %s was dropped after rows were written to it; "+
-		"restore it, or run RESET INGESTOR to create and fill it again", table)
-}
+// MissingTarget returns the error of Sink.Open for a table that does not exist, and may no longer be created. Another
+// error may quote it. The host then keeps the changes of an updating view pending, so that they block no other sink.
+func MissingTarget(table string) error { return errors.New("the table " + table + missingTargetText) }
+
+const missingTargetText = " was dropped after rows were written to it; " +
+	"restore it, or run RESET INGESTOR to create and fill it again"

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"strings"
 	"sync"
 
 	"github.com/apache/arrow-go/v18/arrow/memory"
@@ -178,7 +179,8 @@ func (s *Server) take(id uint32) channel {
 
 func refusal(err error) *pluginv1.Refusal {
 	lost, _ := errors.AsType[gapError](err)
-	return &pluginv1.Refusal{Message: err.Error(), Definitive: IsDefinitive(err), Gap: lost.reason}
+	missing := strings.Contains(err.Error(), missingTargetText)
+	return &pluginv1.Refusal{Message: err.Error(), Definitive: IsDefinitive(err), Gap: lost.reason, MissingTarget: missing}
 }
 
 // Reject implements the control service.

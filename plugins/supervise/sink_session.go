@@ -61,6 +61,7 @@ type sinkSession struct {
 	first     uint64
 	last      uint64
 	closing   bool
+	missing   bool // as connector.SinkStatus.MissingTarget
 }
 
 func newSinkSession(p *process, plan connector.SinkPlan, events connector.SinkEvents) *sinkSession {
@@ -132,6 +133,7 @@ func (s *sinkSession) cancel() bool {
 func (s *sinkSession) tell(state connector.State, detail string) {
 	detail = s.p.secrets.Redact(detail)
 	now := connector.SinkStatus{State: state, Epoch: s.epoch, Detail: detail, Stages: state == connector.Open && s.stages}
+	now.MissingTarget = s.missing
 	if state == connector.Open {
 		now.Token = s.token
 	}
@@ -225,6 +227,7 @@ func (s *sinkSession) open() (ended bool) {
 	channel := l.open(&inbound{deliver: s.deliver})
 	reply, err := l.control.OpenSink(ctx, s.request(channel))
 	s.renewal.repeat()
+	s.missing = reply.GetRefusal().GetMissingTarget()
 	switch {
 	case s.life.Err() != nil:
 		s.channel = channel

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
@@ -25,6 +26,11 @@ const (
 	// FailingAfter is how long a server may be silent before the source counts as failing, which holds
 	// the watermark.
 	FailingAfter = 3 * time.Second
+	// tablesPerBatch is the number of tables for which batches of the usual size suffice. The host has a cost for
+	// each table in a batch.
+	tablesPerBatch = 16
+	// maxLinger is how long a batch for more tables waits for the rest of a backlog.
+	maxLinger = 20 * time.Millisecond
 )
 
 // Queue delivers chunks to the host, and retains them until they are acknowledged. A source embeds it,
@@ -99,10 +105,21 @@ func (q *Queue) Read(ctx context.Context, b *sdk.Batch) error {
 	if q.Ledger.storeCheckpoints(b) || q.Warnings != nil {
 		return q.Report(b)
 	}
+	scale := 1
+	if q.Ledger != nil && q.Ledger.keyed {
+		scale += len(q.Ledger.Progress) / tablesPerBatch
+	}
+	b.Scale(scale)
+	var lingered <-chan time.Time
 	for !b.Full() {
 		if len(q.unread) == 0 {
-			if b.Rows() > 0 && (len(q.Chunks) == 0 || q.retainsTooMuch()) {
+			if b.Rows() > 0 && (q.retainsTooMuch() || len(q.Chunks) == 0 && (scale == 1 || !q.hasBacklog())) {
 				return nil
+			}
+			if b.Rows() > 0 && scale > 1 && lingered == nil {
+				alarm := osclock.NewAlarm(maxLinger)
+				defer alarm.Stop()
+				lingered = alarm.C()
 			}
 			chunks := q.Chunks
 			if q.retainsTooMuch() {
@@ -110,6 +127,8 @@ func (q *Queue) Read(ctx context.Context, b *sdk.Batch) error {
 			}
 			select {
 			case <-ctx.Done():
+				return nil
+			case <-lingered:
 				return nil
 			case <-q.statusDue:
 				return q.Report(b)
@@ -157,6 +176,9 @@ func (q *Queue) Read(ctx context.Context, b *sdk.Batch) error {
 	}
 	return nil
 }
+
+// hasBacklog reports whether more changes are likely to follow the last chunk at once.
+func (q *Queue) hasBacklog() bool { return !q.retained[len(q.retained)-1].CaughtUp }
 
 // retainsTooMuch reports whether reading must wait for acknowledgements.
 func (q *Queue) retainsTooMuch() bool {

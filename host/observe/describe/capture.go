@@ -57,6 +57,9 @@ func KeyedTable(graph *model.Graph, table *ast.CreateTable, ingestor, stored Par
 		seen.Capture = &own
 		ingestor.Seen.Ingestor = &seen
 	}
+	ingestor.Seen.Traffic.Sent = slices.DeleteFunc(slices.Clone(ingestor.Seen.Traffic.Sent), func(e EdgeObservation) bool {
+		return e.Relay != string(table.DefName()+ast.ChangesSuffix)
+	})
 	ingestor.Seen.Warned += stored.Seen.Warned
 	ingestor.Seen.LastWarning = cmp.Or(stored.Seen.LastWarning, ingestor.Seen.LastWarning)
 	var key words

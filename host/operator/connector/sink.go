@@ -114,6 +114,8 @@ type SinkStatus struct {
 	Detail string
 	// Backoff is the pause before the session opens the sink again, if it waits for one.
 	Backoff time.Duration
+	// MissingTarget means that the last attempt to open the sink has found its table dropped.
+	MissingTarget bool
 	// Stages, in State Open, means that answers only stage payloads. The session is then a SinkCommitter.
 	// Staged payloads are lost when the epoch ends.
 	Stages bool

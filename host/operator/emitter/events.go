@@ -25,6 +25,7 @@ func (e *Emitter) sinkState(l *lanes.Lane, s connector.SinkStatus) {
 		return
 	}
 	e.stats.setRefused(s.State == connector.Failed)
+	e.target.status = s
 	switch s.State {
 	case connector.Open:
 		e.sink.open, e.commit.stages = true, s.Stages
@@ -50,5 +51,8 @@ func (e *Emitter) sinkState(l *lanes.Lane, s connector.SinkStatus) {
 				"domain", e.plan.Ref.Domain, "reason", s.Detail)
 		}
 		e.sink.reported = s.Detail
+		if s.MissingTarget {
+			e.publish(l)
+		}
 	}
 }

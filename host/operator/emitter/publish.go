@@ -145,6 +145,9 @@ func (e *Emitter) publish(l *lanes.Lane) {
 		e.queue()
 	}
 	e.park(l, !e.mayEncodeAhead())
+	if e.target.status.MissingTarget && e.rejectWithoutTarget(l) {
+		return
+	}
 	if e.sink.under || e.sink.waiting || !e.sink.open || e.session == nil || e.pending.blocksSink() {
 		return
 	}

@@ -22,6 +22,8 @@ type targetState struct {
 	// log is nil until the state is loaded. Only the lane uses it.
 	log     keyed.Log
 	written atomic.Bool
+	// status is the last one of the sink. Only the lane uses it.
+	status connector.SinkStatus
 }
 
 // load reads the stored entry. It blocks on the disk.
@@ -59,4 +61,24 @@ func (e *Emitter) noteWritten(l *lanes.Lane, a connector.SinkAnswer) {
 	if !wait {
 		release(l)
 	}
+}
+
+// rejectWithoutTarget makes the due changes pending while the table is dropped, and reports whether it could.
+// Holding them would stall the other readers of the source, and the drain that precedes RESET INGESTOR.
+func (e *Emitter) rejectWithoutTarget(l *lanes.Lane) bool {
+	if !e.due || e.once != nil || !e.pending.keepsFailures() || e.pending.blocksSink() {
+		return false
+	}
+	status := e.target.status
+	e.apply(l, connector.SinkAnswer{LastID: e.nextID, Rejected: status.Detail})
+	for _, c := range e.held.batches {
+		e.reportRefused(l, c)
+	}
+	e.commit.stages, e.commit.due, e.commit.forced = false, false, false // nothing is staged in a closed sink
+	e.complete(l)
+
+	// The flush is complete, but the sink still fails.
+	e.sink.reported = status.Detail
+	e.stats.lost(status.Detail, status.Backoff)
+	return true
 }

@@ -50,6 +50,9 @@ func (i *instance) work(l *lanes.Lane) {
 		limit = max(limit, trackedBurstRows)
 	}
 	deadline, routed := osclock.Mono().Add(maxBurstTime), 0
+	if i.credit.leastBurst > groupRows { // a short burst would leave each table only a few rows
+		deadline = deadline.Add(4 * maxBurstTime)
+	}
 	for routed+groupRows <= limit && (routed == 0 || osclock.Mono().Before(deadline)) {
 		rows, ok := i.takeGroup(l)
 		if !ok {
@@ -131,6 +134,9 @@ func (i *instance) takeGroup(l *lanes.Lane) (rows int, ok bool) {
 		most, before := groupRows, i.window.Volatile()
 		if d, ok := i.group.decoder.(codec.Paced); ok {
 			most = d.Pace()
+		}
+		if i.sharedByTables() {
+			most = i.group.tablesEnd(in.batch, in.next) - in.next
 		}
 		end := runtime.PortionEnd(in.batch, in.next, min(in.next+most, payloads), i.growth)
 		end = i.group.compoundEnd(in.batch, in.next, end)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
@@ -57,4 +58,15 @@ func failedTable(f *runtime.Failure) (number int) {
 		number = tableNumber(f.Payload)
 	}
 	return number
+}
+
+// growthOf is runtime.Growth, but knows that a change takes only the route of its table.
+func growthOf(plan *model.Ingestor) (growth float64) {
+	if plan.Tables == nil {
+		return runtime.Growth(&plan.Node)
+	}
+	for _, r := range plan.Routes {
+		growth = max(growth, runtime.RouteGrowth(r.Construct))
+	}
+	return growth
 }

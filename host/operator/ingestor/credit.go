@@ -33,6 +33,8 @@ const (
 	columnarOriginBytes = 16
 	// maxBurstRows fills one bundle.
 	maxBurstRows = 1 << 15
+	// tableBurstRows is the share of a burst for each of the tables of one ingestor.
+	tableBurstRows = 256
 )
 
 // paceHalfLife is the time after which past rows count half as much toward the size of a burst.
@@ -58,6 +60,9 @@ type credit struct {
 	rows, batches, bytes allowance
 	// maxRows is the greatest window. It is 0 unless the credit adapts.
 	maxRows int64
+	// leastBurst is the size of a burst at any pace, if it exceeds groupRows. It is set if the rows are divided
+	// among many tables, for which small bursts would themselves keep the pace low.
+	leastBurst int
 	// budget is the node's memory for rows, in bytes.
 	budget int64
 	// pace is a decaying count of recent rows, as of pacedAt.
@@ -86,6 +91,7 @@ func newCredit(mode model.SourceMode, alloc memory.Allocator) credit {
 // a large state is written less often. Its rows in flight cost only their origins.
 func (i *instance) initialCredit() credit {
 	c := newCredit(i.plan.Mode, i.config.Alloc)
+	c.leastBurst = min(len(i.plan.Tables)*tableBurstRows, maxBurstRows)
 	if c.maxRows > model.DefaultWindow && i.plan.Codec.Columnar && ast.IsGenerated(i.plan.Definition) {
 		c.maxRows = max(c.maxRows, min(c.budget/columnarOriginBytes, maxColumnarWindow))
 	}
@@ -111,7 +117,7 @@ func (c *credit) burstRows() int {
 	if !c.adapts() {
 		return groupRows
 	}
-	return int(min(max(c.pace, groupRows), maxBurstRows))
+	return int(min(max(c.pace, groupRows, float64(c.leastBurst)), maxBurstRows))
 }
 
 // hasRoom reports whether rows flow at a high rate, and the window could take many more than are in flight.
@@ -143,7 +149,7 @@ func (c *credit) adapt(l load) {
 	if l.impaired {
 		window, ahead = 0, 0
 	} else if 2*l.inFlight >= window {
-		window *= 2
+		window = max(2*window, 4*int64(c.leastBurst))
 	}
 	windowBytes := min(maxWindowBytes, c.budget/2)
 	if l.buffered && !l.staged {

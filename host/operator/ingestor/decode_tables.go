@@ -6,11 +6,15 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
+	"strconv"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/nervix-go/nervix/host/codec"
+	"github.com/nervix-go/nervix/host/flow/ack"
 	"github.com/nervix-go/nervix/host/flow/lanes"
+	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/upstream"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
@@ -20,6 +24,8 @@ type tableShare struct {
 	decoder codec.Decoder // nil until the table has a change
 	rows    []int32       // of the source batch
 	decoded codec.Decoded
+	// last is the sequence of the table's latest change, or 0 if a later one may have gone unnoticed.
+	last int64
 }
 
 // tableSplit is the working memory of decodeTables.
@@ -29,6 +35,12 @@ type tableSplit struct {
 	active []int
 	// stamps is by row of the group.
 	stamps []upstream.Stamp
+	// foreign has, by row of the group, how many rows directly before it are not for its table, or 0.
+	foreign []int64
+	// nextArrival is that of the first delivery after those that split has seen.
+	nextArrival uint64
+	// counts is the scratch space of tablesEnd.
+	counts []int
 }
 
 // tableNumber returns bundled.ChangeTable of a change, or 0. Sources write it first.
@@ -48,12 +60,13 @@ func tableNumber(change []byte) (number int) {
 }
 
 // assign adds a row to the share of a table.
-func (s *tableSplit) assign(table int, row int32) {
+func (s *tableSplit) assign(table int, row int32, sequence int64) {
 	share := &s.shares[table]
 	if len(share.rows) == 0 {
 		s.active = append(s.active, table)
 	}
 	share.rows = append(share.rows, row)
+	share.last = sequence
 }
 
 func (s *tableSplit) reset() {
@@ -65,20 +78,84 @@ func (s *tableSplit) reset() {
 	s.active = s.active[:0]
 }
 
+// tablesEnd returns the end of the longest group from a row on in which no table has more than groupRows changes.
+func (g *group) tablesEnd(source arrow.RecordBatch, from int) int {
+	payloads, split := source.Column(connector.SourcePayload).(*array.Binary), &g.tables
+	split.counts = append(split.counts[:0], make([]int, len(split.shares))...)
+	most, common := 0, 0
+	for row := from; row < payloads.Len(); row++ {
+		if table := g.i.tableNumbered(tableNumber(payloads.Value(row))); table != allTables {
+			split.counts[table]++
+			most = max(most, split.counts[table])
+		} else if payloads.ValueLen(row) > 0 {
+			common++
+		}
+		if most+common > groupRows {
+			return row
+		}
+	}
+	return payloads.Len()
+}
+
+// split assigns the changes of the group to their tables, and sets tableSplit.foreign.
+//
+// A table stores a change that follows a gap in the sequence, until it knows that no missing row is its own. The
+// count of foreign rows tells it so at once. That count is certain only among first deliveries that have all passed
+// through here with a payload, so any other row makes all tables start again.
+func (g *group) split() {
+	split, payloads := &g.tables, g.payloads()
+	split.foreign = append(split.foreign[:0], make([]int64, len(g.tokens))...)
+	faulty := g.batch.Column(connector.SourceError)
+	certain := g.again == 0 && ack.Arrival(g.tokens[0]) == split.nextArrival && faulty.NullN() == faulty.Len() &&
+		(g.i.config.Upgrading == nil || !g.i.config.Upgrading()) // release 0.4 would take a count for a record key
+	split.nextArrival = ack.Arrival(g.tokens[len(g.tokens)-1]) + 1
+	sequenceOf := func(int) int64 { return 0 }
+	if certain && g.sequences != nil {
+		sequenceOf = g.sequences.Value
+	} else {
+		for table := range split.shares {
+			split.shares[table].last = 0
+		}
+	}
+
+	for _, row := range g.good {
+		table, sequence := g.i.tableNumbered(tableNumber(payloads.Value(int(row)))), sequenceOf(int(row))
+		if table == allTables { // it begins a session, so the rows before it may never have arrived
+			for table := range split.shares {
+				split.assign(table, row, sequence)
+			}
+			continue
+		}
+		if last := split.shares[table].last; last > 0 && sequence > last {
+			split.foreign[int(row)-g.first] = sequence - last - 1
+		}
+		split.assign(table, row, sequence)
+	}
+}
+
+// foreignColumn returns tableSplit.foreign of some rows as decimal text, which is null for 0.
+func (g *group) foreignColumn(rows []int32) arrow.Array {
+	counts := array.NewStringBuilder(g.i.config.Alloc)
+	defer counts.Release()
+	counts.Reserve(len(rows))
+	counts.ReserveData(4 * len(rows))
+	var digits [20]byte
+	for _, row := range rows {
+		if count := g.tables.foreign[int(row)-g.first]; count > 0 {
+			counts.BinaryBuilder.Append(strconv.AppendInt(digits[:0], count, 10))
+		} else {
+			counts.AppendNull()
+		}
+	}
+	return counts.NewArray()
+}
+
 // decodeTables is decode for an ingestor with model.Ingestor.Tables. Each change is decoded by the codec of its
 // table, and takes only that table's route. So the changes keep their order within each table.
 func (g *group) decodeTables(l *lanes.Lane) error {
 	split, payloads := &g.tables, g.payloads()
 	defer split.reset()
-	for _, row := range g.good {
-		if table := g.i.tableNumbered(tableNumber(payloads.Value(int(row)))); table != allTables {
-			split.assign(table, row)
-			continue
-		}
-		for table := range split.shares {
-			split.assign(table, row)
-		}
-	}
+	g.split()
 
 	// Nothing is routed before all is decoded, because rows are numbered in the order of the source.
 	var rejects []codec.Reject
@@ -148,6 +225,9 @@ func (g *group) routeTable(l *lanes.Lane, table int) {
 	if d.Len() == 0 {
 		return
 	}
+	last := len(d.Columns) - 1
+	d.Columns[last].Release()
+	d.Columns[last] = g.foreignColumn(d.Rows)
 	record := array.NewRecordBatch(g.i.plan.Tables[table].Schema.Arrow(), d.Columns, int64(d.Len()))
 	work := message{record: record, rows: d.Rows, metadata: g.pickMetadata(d.Rows)}
 	defer work.release()

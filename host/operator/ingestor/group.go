@@ -34,6 +34,8 @@ type group struct {
 	// compoundRowBytes is the least memory of a row if a payload can hold several, and otherwise 0.
 	compoundRowBytes int
 	tables           tableSplit
+	// sequences is the sequence column of batch. It may be nil.
+	sequences *array.Int64
 
 	batch arrow.RecordBatch
 	ahead *decodeJob // of batch, during decode; it may be nil
@@ -102,6 +104,10 @@ func (g *group) enter(in *queued, from, to int) {
 // run processes the group, which ends before row to: decode, timestamp, filter, routes.
 func (g *group) run(l *lanes.Lane, in *queued, to int) {
 	g.laterGaps, g.surplus = in.laterGaps, 0
+	g.sequences = nil
+	if in.tracked != nil {
+		g.sequences = in.tracked.Offsets
+	}
 	clear(g.i.losses.snapshotBegins)
 	clear(g.i.losses.nextIDs)
 	if t := &g.i.tracking; t.Reader != nil {

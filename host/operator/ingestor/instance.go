@@ -113,7 +113,7 @@ func newInstance(c Config, number int, warnings *runtime.Warnings, failures *fai
 	mode, first := c.Plan.Mode, c.Lanes.For(xxh3.HashString(c.Plan.Ref.String()))
 	i := &instance{
 		number: number, plan: c.Plan, config: c, warnings: warnings, failures: failures,
-		growth: runtime.Growth(&c.Plan.Node),
+		growth: growthOf(c.Plan),
 		lane:   c.Lanes.At((first.Index() + number) % c.Lanes.Len()),
 		window: ack.NewWindow(max(mode.AckTimeout, leastSilence), mode.Retry.Backoff, mode.Retry.MaxBackoff),
 	}

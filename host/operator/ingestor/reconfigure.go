@@ -9,7 +9,6 @@ import (
 
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/model"
-	"github.com/nervix-go/nervix/host/operator/runtime"
 )
 
 // SameSession reports whether a source session that was opened for one plan can serve the other.
@@ -49,7 +48,7 @@ func (in *Ingestor) Reconfigure(next *model.Ingestor, targets []Target) {
 }
 
 func (i *instance) reconfigure(next *model.Ingestor, targets []Target) {
-	i.config.Targets, i.growth = targets, runtime.Growth(&next.Node)
+	i.config.Targets, i.growth = targets, growthOf(next)
 	i.group.newDecoder()
 
 	if t := &i.tracking; t.Reader != nil {

@@ -135,16 +135,26 @@ type change struct {
 	omitted, recordKey, key, row []byte
 	// provenance is for the entry that write stores. Input has none.
 	provenance []byte
+	// foreign counts the rows directly before it in its stream that are known to be for other tables. It is stored
+	// last, and only if it is not 0.
+	foreign uint64
 }
 
 func (c *change) append(dst []byte) []byte {
-	return appendBytes(appendNumbers(dst, c.op, c.number), c.omitted, c.recordKey, c.key, c.row)
+	dst = appendBytes(appendNumbers(dst, c.op, c.number), c.omitted, c.recordKey, c.key, c.row)
+	if c.foreign > 0 {
+		dst = appendNumbers(dst, c.foreign)
+	}
+	return dst
 }
 
 // decode makes c refer to value.
 func (c *change) decode(value []byte) error {
 	r := reader{rest: value}
-	*c = change{r.number(), r.number(), r.bytes(), r.bytes(), r.bytes(), r.bytes(), nil}
+	*c = change{r.number(), r.number(), r.bytes(), r.bytes(), r.bytes(), r.bytes(), nil, 0}
+	if len(r.rest) > 0 {
+		c.foreign = r.number()
+	}
 	return r.err
 }
 

@@ -12,6 +12,7 @@ package keyedtable
 import (
 	"cmp"
 	"slices"
+	"strconv"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -155,7 +156,10 @@ func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
 		if omitted.IsValid(row) {
 			c.omitted = append(c.omitted, omitted.Value(row)...)
 		}
-		if sourceKeys.IsValid(row) {
+		c.foreign = 0
+		if sourceKeys.IsValid(row) && m.plan.Changes.Captured {
+			c.foreign, _ = strconv.ParseUint(sourceKeys.Value(row), 10, 64)
+		} else if sourceKeys.IsValid(row) {
 			m.setRecordKey(s, c, sourceKeys.Value(row))
 			if checksKey && c.number != 0 && c.op == bundled.OpUpsert {
 				checksKey = false

@@ -144,7 +144,11 @@ func (s *simulation) deliver(percent int) {
 		}
 		if s.sent[i].op != 0 && s.IntN(100) < chance {
 			s.sent[i].settled = true
-			rows = append(rows, s.sent[i].row(&s.writer, i))
+			row := s.sent[i].row(&s.writer, i)
+			if i > 1 && s.sent[i-1].op == 0 && s.IntN(4) > 0 { // the ingestor has counted the row of another table
+				row.Values = strings.TrimSuffix(row.Values, nodetest.Null) + "1"
+			}
+			rows = append(rows, row)
 		}
 	}
 	s.Shuffle(len(rows), func(i, j int) { rows[i], rows[j] = rows[j], rows[i] })
@@ -238,6 +242,7 @@ func simulate(t *testing.T, seed uint64) {
 	}
 	w.Graph = compiled.Graph
 	plan := model.Find[model.ResultTable](w.Graph, "t"+ast.RowsSuffix)
+	plan.Changes.Captured = true
 	s := &simulation{
 		database: database{Rand: rand.New(rand.NewPCG(seed, 1)), rows: map[int]event{}}, t: t, plan: *plan,
 		h: statefultest.Vary(t, w, &plan.Node, keyedtable.Spec(plan), 2*seed), sent: []delivery{{}},

@@ -15,7 +15,8 @@ import (
 // A change is applied at once if it directly follows the last one of its stream. After a gap it is stored
 // and acknowledged. The missing rows may be late, or may never come: they were compacted away, rejected, or
 // belong to another table. The stream's floor decides. Every row below it is acknowledged, and so is either
-// stored here or not meant for this table.
+// stored here or not meant for this table. Usually the ingestor tells how many of the missing rows are for other
+// tables, and a gap of only those is none.
 
 // rowsPerStep bounds the held changes or stored rows that one step visits.
 const rowsPerStep = 8192
@@ -41,11 +42,11 @@ type stream struct {
 // sequenceRange excludes both its bounds.
 type sequenceRange struct{ after, before uint64 }
 
-// dueAt returns the floor from which nothing before o can be missing.
-func (st *stream) dueAt(o origin.Origin) uint64 {
+// dueAt returns the floor from which nothing before o can be missing. foreign is that of its change.
+func (st *stream) dueAt(o origin.Origin, foreign uint64) uint64 {
 	pairOpen := st.rekeyed && st.number == 0 // without numbers, both halves of a rekey share one payload
 	switch {
-	case o.Index == 0 && o.Sequence == st.nextSequence && !pairOpen:
+	case o.Index == 0 && o.Sequence == st.nextSequence+foreign && !pairOpen:
 		return 0
 	case o.Index == 0:
 		return o.Sequence
@@ -98,7 +99,7 @@ func (m *machine) receive(s *stateful.Step, st *stream, o origin.Origin, c *chan
 		// This cannot wait for its turn: acknowledging it lets the floor pass the cancelled rows.
 		st.cancelled = append(st.cancelled, sequenceRange{c.number, o.Sequence})
 	}
-	due := st.dueAt(o)
+	due := st.dueAt(o, c.foreign)
 	if st.held == 0 && due <= st.floor {
 		m.advance(s, st, o, c)
 		return
@@ -170,14 +171,14 @@ func (m *machine) release(s *stateful.Step, st *stream) {
 	prefix := streamKey(st.id)
 	s.State.Scan(m.branch, heldChanges, prefix, stateful.PrefixEnd(streamKey(st.id)), false, func(key, value []byte) bool {
 		o := origin.Origin{Stream: st.id, Sequence: binary.BigEndian.Uint64(key[8:]), Index: binary.BigEndian.Uint32(key[16:])}
-		st.awaited = st.dueAt(o)
+		stored = append(stored[:0], value...)
+		m.check(c.decode(stored))
+		st.awaited = st.dueAt(o, c.foreign)
 		if st.awaited > st.floor && !s.Final || mustYield(s, visited) {
 			exhausted = false
 			return false
 		}
 		visited++
-		stored = append(stored[:0], value...)
-		m.check(c.decode(stored))
 		s.State.Delete(m.branch, heldChanges, key)
 		st.held--
 		if st.floor != origin.Ended || !s.Upstream.Abandoned(o) {

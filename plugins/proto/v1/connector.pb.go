@@ -254,7 +254,9 @@ type Refusal struct {
 	// A retry with the same input cannot help.
 	Definitive bool `protobuf:"varint,2,opt,name=definitive,proto3" json:"definitive,omitempty"`
 	// Input that the source can no longer read because of this failure.
-	Gap           string `protobuf:"bytes,3,opt,name=gap,proto3" json:"gap,omitempty"`
+	Gap string `protobuf:"bytes,3,opt,name=gap,proto3" json:"gap,omitempty"`
+	// The table of a sink with CREATE IF MISSING is gone, and may not be created again.
+	MissingTarget bool `protobuf:"varint,4,opt,name=missing_target,json=missingTarget,proto3" json:"missing_target,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -308,6 +310,13 @@ func (x *Refusal) GetGap() string {
 		return x.Gap
 	}
 	return ""
+}
+
+func (x *Refusal) GetMissingTarget() bool {
+	if x != nil {
+		return x.MissingTarget
+	}
+	return false
 }
 
 type OpenSourceRequest struct {
@@ -2613,13 +2622,14 @@ const file_connector_proto_rawDesc = "" +
 	"\x04sink\x18\x03 \x01(\bR\x04sink\x12\x16\n" +
 	"\x06leases\x18\n" +
 	" \x01(\bR\x06leases\x12!\n" +
-	"\fsink_control\x18\v \x01(\bR\vsinkControl\"U\n" +
+	"\fsink_control\x18\v \x01(\bR\vsinkControl\"|\n" +
 	"\aRefusal\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x12\x1e\n" +
 	"\n" +
 	"definitive\x18\x02 \x01(\bR\n" +
 	"definitive\x12\x10\n" +
-	"\x03gap\x18\x03 \x01(\tR\x03gap\"\x96\t\n" +
+	"\x03gap\x18\x03 \x01(\tR\x03gap\x12%\n" +
+	"\x0emissing_target\x18\x04 \x01(\bR\rmissingTarget\"\x96\t\n" +
 	"\x11OpenSourceRequest\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\rR\achannel\x12G\n" +
 	"\x06client\x18\x02 \x03(\v2/.nervix.plugin.v1.OpenSourceRequest.ClientEntryR\x06client\x12J\n" +

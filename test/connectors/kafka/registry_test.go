@@ -68,7 +68,7 @@ func newRegistry(t *testing.T) *registry {
 	handle("GET /schemas/ids/{id}", 40403, func(q *http.Request, _ registered, _ []registered) any { return nth(r.schemas, q.PathValue("id")) })
 	handle("POST /subjects/{subject}", 40403, lookup)
 	handle("GET /subjects/{subject}/versions/{version}", 40402, func(q *http.Request, _ registered, versions []registered) any {
-		return nth(versions, q.PathValue("version"))
+		return nth(versions, strings.Replace(q.PathValue("version"), "latest", fmt.Sprint(len(versions)), 1))
 	})
 	handle("GET /subjects/{subject}/versions", 40401, func(_ *http.Request, _ registered, versions []registered) any {
 		numbers := []int{}
@@ -213,4 +213,37 @@ CREATE CODEC c FROM PROTOBUF USING RESOURCE protos VERSION 1 CONFIG {} MESSAGE '
 [2, 1] shop.Events.Order {"id": "2", "name": "ann"}
 `)
 	w.expectFailures("another message")
+}
+
+func TestColumnsFromTheRegistry(t *testing.T) {
+	t.Parallel()
+	w, r := start(t, 1), newRegistry(t)
+	w.confluent(r, "write_wide_avro", w.in)
+	w.confluent(r, "write_wide_protobuf", w.out)
+	w.Node.SetSecret("registry", registryPassword)
+	w.CreateDomain("d")
+	w.do("CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER, " + r.config(false) + "}")
+	avro, protobuf := " FROM KAFKA k TOPIC '"+w.in+"' OFFSET BY DOMAIN", " FROM KAFKA k TOPIC '"+w.out+"' OFFSET BY DOMAIN"
+	w.expectRefused("CREATE TABLE a (LIKE SOURCE)"+avro+" DECODE PROTOBUF", "is of type AVRO")
+	w.expectRefused("CREATE TABLE a (LIKE SOURCE)"+avro+" DECODE AVRO", "no SQL type", "`next`")
+	w.do("CREATE TABLE a (LIKE SOURCE EXCLUDE (next), PRIMARY KEY (id))" + avro + " DECODE AVRO")
+	w.do("CREATE TABLE p (LIKE SOURCE)" + protobuf + " DECODE PROTOBUF")
+	w.do("CREATE MATERIALIZED VIEW v AS SELECT * FROM p")
+	w.do("START")
+	expect := func(query, want string) {
+		t.Helper()
+		var got string
+		nodes.Poll(t, query+" has a row", func() bool {
+			got = w.Do(query).Text
+			return strings.Contains(got, "ann")
+		})
+		nodes.Contains(t, got, want)
+	}
+	expect("SELECT * FROM a", `AVRO`)
+	const row = `PROTO`
+	expect("SELECT * FROM v", row)
+
+	// A later view replays the topic with an ingestor of its own, which needs the message too.
+	w.do("CREATE MATERIALIZED VIEW late AS SELECT * FROM p")
+	expect("SELECT * FROM late", row)
 }

@@ -32,3 +32,16 @@ func runPage(t *testing.T, name string) {
 		t.Fatalf("the page prints\n%s\nwant:\n%s", got, want)
 	}
 }
+
+func TestMirrorHowTo(t *testing.T) {
+	t.Parallel()
+	shop, reports := ownDatabase(t), ownDatabase(t)
+	t.Cleanup((&capture{database: shop}).dropSlot)
+	page := strings.NewReplacer(
+		"postgres://app@localhost/shop?sslmode=disable", shop.url, "postgres://app@localhost/reports?sslmode=disable", reports.url,
+		"nervix_shop", shop.schema,
+	).Replace(string(nodes.ReadFile(t, "../../../docs/how-to/mirror-a-database.md")))
+	if got, want := nodes.RunPage(t, page, filepath.Dir(shop.Psql)); !strings.HasSuffix(got, want) {
+		t.Fatalf("the page prints\n%s\nwant:\n%s", got, want)
+	}
+}

@@ -144,7 +144,7 @@ ALTER TABLE renamed RENAME a TO b; INSERT INTO renamed VALUES (2, 3)`)
 
 func TestDroppedTargetFailsUntilReset(t *testing.T) {
 	t.Parallel()
-	m := newMirrored(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
+	m := newMirrored(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); CREATE TABLE u (LIKE t INCLUDING ALL)")
 	m.Serve()
 	m.Apply(m.program(createMirror + "START;"))
 	m.awaitCopy("t", "TABLE t")
@@ -155,6 +155,8 @@ func TestDroppedTargetFailsUntilReset(t *testing.T) {
 	s := m.Serve().DialDomain("d")
 	awaitListed(t, s, "tables", "t", "RESET INGESTOR")
 	m.target.want("SELECT to_regclass('t') IS NULL", "t")
+	m.source.query("INSERT INTO u VALUES (1)")
+	m.awaitCopy("u", "TABLE u")
 	s.Do("RESET INGESTOR shop")
 	m.awaitCopy("t", "TABLE t")
 
@@ -181,7 +183,9 @@ INSERT INTO %[1]s VALUES ('a', %d, 'b', '2020-01-02', 'c')`, name, i)
 		m.awaitCopy(name, "TABLE "+name)
 	}
 	m.awaitCopy("odd", "SELECT id, NULL, NULL, tags FROM odd")
-	m.AwaitResponse("d", "DESCRIBE TABLE shop_odd FORMAT JSON", `"nulled_values":2`)
+	nodes.Eventually(t, "both values are counted", func() bool {
+		return strings.Contains(m.Exec("d", "DESCRIBE TABLE shop_odd FORMAT JSON"), `"nulled_values": 2`)
+	})
 	m.AwaitResponse("d", `SELECT "ID" FROM shop_order_items`, "1")
 }
 
@@ -191,7 +195,8 @@ func TestMirrorRefreshesWithThePrivilegesOfItsCreator(t *testing.T) {
 	node := m.Serve()
 	m.Apply(m.program("START;"))
 	admin := node.DialDomain("d")
-	admin.Do("CREATE USER ann WITH PASSWORD 'long enough' RESTRICTED", "GRANT WRITE ON DOMAIN d TO ann")
+	admin.Do("CREATE USER ann WITH PASSWORD 'long enough' RESTRICTED")
+	admin.Do("GRANT WRITE ON DOMAIN d TO ann")
 	config := node.Config()
 	config.User, config.Password = "ann", "long enough"
 	ann := node.DialWith(t, config)

@@ -87,6 +87,34 @@ def write_avro():
     ])
 
 
+def write_wide_avro() -> None:
+    columns = {
+        "id": ("int", 1),
+        "buyerName": (["null", "string"], "ann"),
+        "price": ({"type": "bytes", "logicalType": "decimal", "precision": 8, "scale": 2}, Decimal("1.25")),
+        "day": ({"type": "int", "logicalType": "date"}, 1),
+        "at": ({"type": "long", "logicalType": "timestamp-millis"}, 1000),
+        "state": ({"type": "enum", "name": "State", "symbols": ["OPEN"]}, "OPEN"),
+        "lines": ({"type": "array", "items": {"type": "record", "name": "Line", "fields": [ID]}}, [{"id": 2}]),
+        "labels": ({"type": "map", "values": "double"}, {"k": 0.5}),
+        "next": (["null", "Order"], None),
+    }
+    schema = avro_schema(*({"name": name, "type": kind} for name, (kind, _) in columns.items()))
+    produce([AvroSerializer(registry, schema)({name: value for name, (_, value) in columns.items()}, context)])
+
+
+def write_wide_protobuf() -> None:
+    """Registers source text with a reference, as the serializers for Java do."""
+    head = 'syntax = "proto3"; package shop;'
+    registry.register_schema("money.proto", Schema(head + "message Money { int64 unitCents = 1; }", "PROTOBUF"))
+    text = head + """import "money.proto"; import "google/protobuf/timestamp.proto";
+        message Order { uint32 id = 1; string buyerName = 2; repeated Money prices = 3;
+          google.protobuf.Timestamp at = 4; map<string, bool> flags = 5; }"""
+    schema = Schema(text, "PROTOBUF", [SchemaReference("money.proto", "money.proto", 1)])
+    prefix = b"\0" + registry.register_schema(topic + "-value", schema).to_bytes(4, "big") + b"\0"
+    produce([prefix + bytes.fromhex("0801 1203616e6e 1a020807 22020801 2a050a016b1001")])
+
+
 def register_avro():
     registry.register_schema(topic + "-value", avro_schema(NAME, ID))
     registry.register_schema(topic + "-value", avro_schema(ID, NAME))
