@@ -3,6 +3,7 @@
 package ast
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
@@ -10,11 +11,12 @@ import (
 
 // These options change how the host treats a source, so no connector may declare one by accident.
 func TestHasSourceOption(t *testing.T) {
-	for option, owner := range map[string]ClientType{
-		bundled.SlotOption: ClientPostgres, bundled.SnapshotOption: ClientPostgres, bundled.UpsertsOption: ClientKafka,
+	for option, owners := range map[string][]ClientType{
+		bundled.SlotOption: {ClientPostgres}, bundled.SnapshotOption: {ClientPostgres, ClientMySQL},
+		bundled.UpsertsOption: {ClientKafka},
 	} {
 		for _, form := range append([]ShortForm{PluginForm, clientRowsForm}, ShortForms...) {
-			if got := form.Type.HasSourceOption(option); got != (form.Type == owner) {
+			if got := form.Type.HasSourceOption(option); got != slices.Contains(owners, form.Type) {
 				t.Errorf("%q.HasSourceOption(%q) = %v", form.Type, option, got)
 			}
 		}
