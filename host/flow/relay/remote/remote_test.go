@@ -88,7 +88,7 @@ func (c *consumer) Offer(b *batch.Batch, seq uint64) bool {
 
 // hop is a link from node 1 to node 2.
 type hop struct {
-	from     *owner.Owner
+	from, to *owner.Owner
 	inlet    *Inlet
 	sender   *Sender
 	streams  [2]upstream.Streams
@@ -104,7 +104,7 @@ func newHop(t testing.TB, near, far peer.Network, sent, received Format, take fu
 	c := &consumer{take: take}
 	c.source = to.Attach(c, true)
 	h := &hop{
-		from: owner.New(owner.Config{Capacity: 8, Now: never}), broken: make(chan error, 1),
+		from: owner.New(owner.Config{Capacity: 8, Now: never}), to: to, broken: make(chan error, 1),
 		settled: make(outcomes, 1024), admitted: make(chan struct{}, 1),
 	}
 	h.inlet = NewInlet(InletConfig{

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package driver
+
+import (
+	"testing"
+
+	"github.com/nervix-go/nervix/host/flow/epoch"
+)
+
+func TestSummaryCoversAllMembers(t *testing.T) {
+	group := groupOf(1, "table")
+	group.Operators["source"] = epoch.Operator{}
+	shard := NewShard(func() int64 { return 0 })
+	source, table := shard.NewPort("source"), shard.NewPort("table")
+	wakes := 0
+	gates := []epoch.Member{source.Join(func() {}), source.Join(func() {})}
+	units := []epoch.Member{table.Join(func() { wakes++ }), table.Join(func() {})}
+	shard.Configure([]*epoch.Group{group}, []*Port{source, table})
+	var last epoch.Summary
+	sent := func() epoch.Summary {
+		for _, s := range shard.take() {
+			last = s
+		}
+		return last
+	}
+
+	for _, c := range []struct {
+		state   epoch.State
+		members []epoch.Member
+	}{
+		{epoch.State{Round: 2, Epoch: 9, Phase: epoch.Shut}, gates},
+		{epoch.State{Round: 3, Epoch: 9, Phase: epoch.Drain, Level: 1}, units},
+	} {
+		round := c.state.Round
+		shard.receive(epoch.Update{Group: 1, State: &c.state})
+		c.members[0].Report(epoch.Report{Round: round, Done: true})
+		for _, r := range []epoch.Report{{Round: round - 1, Done: true}, {Round: round}, {Round: round, Done: true}} {
+			c.members[1].Report(r)
+			if s := sent(); (s.Round == round && s.Done) != (r.Round == round && r.Done) {
+				t.Fatalf("after %+v in round %d, the summary is %+v", r, round, s)
+			}
+		}
+	}
+
+	// The slowest unit ends a pass.
+	units[0].Report(epoch.Report{Round: 3, Done: true, Passed: 8})
+	units[1].Report(epoch.Report{Round: 3, Done: true, Passed: 7})
+	if passed := sent().Passed["table"]; passed != 7 {
+		t.Errorf("the table has passed epoch %d, want 7", passed)
+	}
+
+	wakes = 0
+	shard.receive(epoch.Update{Group: 1, State: &epoch.State{Round: 4, Epoch: 10, Phase: epoch.Open}})
+	if wakes == 0 {
+		t.Error("a drained unit is not woken for the next epoch")
+	}
+}
