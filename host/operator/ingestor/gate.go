@@ -22,6 +22,8 @@ const (
 	// assignmentTimeout is how long a gate waits for a consumer group to assign an interrupted
 	// partition. It exceeds Kafka's session timeout, so a consumer outside the cluster then has it.
 	assignmentTimeout = time.Minute
+	// pausedObstacle is the only obstacle that is no fault. Changes and memory pressure cause it.
+	pausedObstacle = "it is paused"
 )
 
 // gate admits the rows of an instance to the epochs of its group; see package epoch. These are not
@@ -211,7 +213,7 @@ func (i *instance) obstacle() string {
 	case failure != "":
 		return "its source is down: " + failure
 	case i.intake != connector.Reading:
-		return "it is paused"
+		return pausedObstacle
 	case i.commit.failed:
 		return "its position cannot be stored"
 	}
@@ -255,7 +257,7 @@ func (i *instance) reportGate(l *lanes.Lane) {
 	switch {
 	case g.state.Phase == epoch.Open:
 		g.report = i.loadingReport(now)
-		changed := g.report.Loading != g.lastDone.Loading ||
+		changed := g.report.Loading != g.lastDone.Loading || g.report.Blocked != g.lastDone.Blocked ||
 			!slices.Equal(g.report.LoadingRelays, g.lastDone.LoadingRelays)
 		g.report.Pending = changed || g.admitted && !g.report.Loading
 		g.report.Backlog = i.expectsBacklog(now)
@@ -286,6 +288,9 @@ func (i *instance) shut(l *lanes.Lane, now vtime.Mono) epoch.Report {
 	report := i.loadingReport(now)
 	if report.Loading || g.omitted {
 		g.omitted, report.Loading, report.Done = true, true, true
+		if i.aligned() && g.aligner.divided {
+			report.Cut = epoch.Cut{g.aligner.omittedKey(): 1}
+		}
 		return report
 	}
 

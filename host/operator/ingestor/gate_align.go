@@ -100,6 +100,10 @@ func (a *aligner) beginEpoch(keepTargets bool) {
 	}
 }
 
+// omittedKey returns the entry of a Cut that says that a gate of this ingestor is loading. The epoch then
+// omits its view, so the other gates need no targets. They could not tell which partitions that gate has.
+func (a *aligner) omittedKey() string { return "omitted\x00" + a.ingestor }
+
 // setCut derives the targets from the positions of all gates.
 func (a *aligner) setCut(cut epoch.Cut, now vtime.Mono) {
 	if !a.hasCut {
@@ -108,6 +112,9 @@ func (a *aligner) setCut(cut epoch.Cut, now vtime.Mono) {
 	a.roundAt, a.retries = now, cut[retryKey]
 	clear(a.targets)
 	clear(a.claimed)
+	if cut[a.omittedKey()] > 0 {
+		return
+	}
 	for key, position := range cut {
 		table, rest, _ := strings.Cut(key, "\x00")
 		ingestor, partition, ok := strings.Cut(rest, "\x00")

@@ -114,7 +114,8 @@ func (i *instance) loadingReport(now vtime.Mono) (r epoch.Report) {
 		obstacle = "a row has failed: " + failure.Error()
 	}
 	if obstacle != "" {
-		r.Waiting, r.Blocked = r.Waiting+", and "+obstacle, true
+		// Blocked gives readers the rows so far. A pause ends by itself, so they keep waiting.
+		r.Waiting, r.Blocked = r.Waiting+", and "+obstacle, obstacle != pausedObstacle
 	}
 	return r
 }

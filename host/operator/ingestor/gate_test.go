@@ -85,6 +85,14 @@ var gateScripts = map[string]string{
 		end 1 2; report done loading; open; report pending; shut; cut 103; send 102; routed 102; report behind
 		wait 2s; report done loading; open; report loading; send 103; routed 103; apply
 		report pending; shut; at 103`,
+	"a subtask does not wait for the partitions of one that is loading": `
+		parallel; replay; aligned; open; shut; report done loading; keepcut; end 1 2
+		open; shut; cut 300; report done; retries 0`,
+	"a snapshot that continues after a fault asks for an epoch": `
+		snapshot; send 100; open; routed 100; apply; down; shut; flags blocked; open; flags blocked
+		up; flags pending; shut; open; flags`,
+	"a pause is no fault of a snapshot": `
+		snapshot; send 100; open; routed 100; pause; shut; report done loading; flags`,
 	"a snapshot ends after its last row": `
 		snapshot; send 100; open; routed 100; report loading; shut; report done loading; open
 		pause; send 101; loaded; report loading; resume; routed 101; report pending; shut; apply; report done`,
@@ -152,6 +160,8 @@ type gateBench struct {
 	wake   func()
 	mu     sync.Mutex
 	report epoch.Report
+	// keptCut is an earlier report of the gate, which stands for that of another subtask.
+	keptCut epoch.Cut
 }
 
 func newGateBench(t *testing.T, store *recordStore, script string) *gateBench {
@@ -279,8 +289,13 @@ func (b *gateBench) step(command, argument string) string {
 		b.announce(epoch.Shut, nil)
 	case "drain":
 		b.announce(epoch.Drain, nil)
+	case "keepcut":
+		b.mu.Lock()
+		b.keptCut = b.report.Cut
+		b.mu.Unlock()
 	case "cut":
 		cut := epoch.Cut{}
+		cut.Extend(b.keptCut)
 		for _, n := range numbersOf(argument) {
 			cut[fmt.Sprint("t\x00other\x00", n/100)] = uint64(n%100 + 1)
 		}
@@ -356,6 +371,9 @@ func (b *gateBench) observe(command, want string) string {
 			routed := r.Cut[fmt.Sprint("t\x00probes\x00", partition)]
 			add(routed > 0, 100*partition+routed-1)
 		}
+	case "flags":
+		add(r.Pending, "pending")
+		add(r.Blocked, "blocked")
 	case "retries":
 		add(true, r.Cut["retry"])
 	case "time":
