@@ -28,17 +28,19 @@ type world struct {
 	work    sync.WaitGroup
 }
 
-// table finishes each round at once, unless it is blocked.
+// table finishes each round at once, unless it is blocked or busy.
 type table struct {
 	*Port
 	member  epoch.Member
 	blocked atomic.Bool
+	busy    atomic.Bool
 }
 
 func (m *table) report(pending bool) {
 	if state, blocked := m.State(), m.blocked.Load(); state != nil {
 		m.member.Report(epoch.Report{
-			Round: state.Round, Pending: pending, Done: !blocked, Blocked: blocked, Passed: state.Views[m.name].Pass,
+			Round: state.Round, Pending: pending, Done: !blocked && !m.busy.Load(), Blocked: blocked,
+			Passed: state.Views[m.name].Pass,
 		})
 	}
 }
@@ -146,6 +148,22 @@ func TestBlockedGroup(t *testing.T) {
 		w.wantPin(2, epoch.Snapshot{"a": 8, "b": 8})
 		if s, _ := w.shard.Status("a"); s.Blocked || s.Age != 0 || a.Time(200) != 200 {
 			w.t.Errorf("after the fault, the status is %+v and the time %d", s, a.Time(200))
+		}
+	})
+}
+
+func TestNewViewOfAStalledGroupIsBlocked(t *testing.T) {
+	inWorld(t, map[string]epoch.Record{}, func(w *world) {
+		w.tables["a"].busy.Store(true)
+		w.configure(groupOf(1, "a", "b"))
+		for range slowTicks {
+			w.shard.Tick()
+		}
+		for _, blocked := range []bool{false, true} {
+			time.Sleep(stalledEpoch / 2)
+			if s, _ := w.shard.Status("b"); s.Consistency != epoch.Loading || s.Blocked != blocked {
+				w.t.Errorf("the status is %+v, want it loading with Blocked %v", s, blocked)
+			}
 		}
 	})
 }

@@ -13,6 +13,9 @@ import (
 // slowEpoch is the age from which a status always says what the epoch waits for.
 const slowEpoch = time.Second
 
+// stalledEpoch is the age from which an epoch that waits for a member counts as blocked.
+const stalledEpoch = time.Minute
+
 // Status describes the epochs of a result table. ok is false if the shard has no part in its group.
 func (s *Shard) Status(table ident.Name) (status epoch.Status, ok bool) {
 	s.mu.Lock()
@@ -37,6 +40,10 @@ func (s *Shard) Status(table ident.Name) (status epoch.Status, ok bool) {
 		delay = delay.Or(epoch.Delay{Reason: "the epoch is being stored"})
 	}
 	status.Detail, status.Blocked = delay.Reason, delay.Blocked
+	if !delay.Blocked && u.Delay.Reason != "" && status.Age >= stalledEpoch {
+		// This also keeps a view from ever finishing to load. Its readers go on waiting.
+		status.Detail, status.Blocked = u.Delay.Reason, true
+	}
 
 	switch reason := g.Operators[table].Eventual; {
 	case !readable(view) && !delay.Blocked:
