@@ -80,6 +80,13 @@ groups:
         annotations:
           summary: "{{ $labels.kind }} {{ $labels.name }} in domain {{ $labels.domain }} is not being updated"
           description: Its readers see old rows. DESCRIBE names what holds its next epoch back.
+      - alert: NervixViewLoading
+        expr: max by (job, domain, kind, name) (nervix_epoch_loading) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.kind }} {{ $labels.name }} in domain {{ $labels.domain }} is still loading"
+          description: Its queries wait. DESCRIBE shows whether its snapshot or replay makes progress.
       - alert: NervixBackpressure
         expr: nervix_relay_buffer_len >= nervix_relay_capacity
         for: 15m

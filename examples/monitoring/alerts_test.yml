@@ -85,6 +85,8 @@ tests:
         values: '0+1x60'
       - series: 'nervix_epoch_stalled{job="nervix",domain="shop",kind="VIEW",name="totals",node="n1"}'
         values: '1x60'
+      - series: 'nervix_epoch_loading{job="nervix",domain="shop",kind="VIEW",name="totals",node="n1"}'
+        values: '1x60'
     alert_rule_test:
       - alertname: NervixNodeDown
         eval_time: 30m
@@ -156,6 +158,13 @@ tests:
             exp_annotations:
               summary: 'VIEW totals in domain shop is not being updated'
               description: Its readers see old rows. DESCRIBE names what holds its next epoch back.
+      - alertname: NervixViewLoading
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: nervix, domain: shop, kind: VIEW, name: totals, severity: warning}
+            exp_annotations:
+              summary: 'VIEW totals in domain shop is still loading'
+              description: Its queries wait. DESCRIBE shows whether its snapshot or replay makes progress.
       - alertname: NervixBackpressure
         eval_time: 30m
         exp_alerts:
