@@ -15,6 +15,10 @@ import (
 // lagPoll is how often a unit checks whether the backlog of a source without a gate has ended.
 const lagPoll = 20 * time.Millisecond
 
+// maxLookupOutage is how long the readers of a view wait for a lookup whose sources are unreachable.
+// Sources also count as unreachable while they are opened.
+const maxLookupOutage = 10 * time.Second
+
 // epochStage is what the open epoch lets a unit do.
 type epochStage uint8
 
@@ -45,6 +49,10 @@ type membership struct {
 	// deferredAt is when the oldest marked key began to wait.
 	deferredAt vtime.Mono
 	backlog    bool // as last reported
+	// outage is set from outageAt on, while the rows of a lookup wait and a source is unreachable.
+	// lookupBlocked means that this had lasted for maxLookupOutage at the last drain.
+	outage, lookupBlocked bool
+	outageAt              vtime.Mono
 }
 
 // followEpoch reads the state of the group, which then stays the same for one Run.
@@ -100,17 +108,35 @@ func (u *unit) reportEpoch() {
 	g.backlog = g.role.Ungated && r.Pending && u.epoch.Phase == epoch.Open && u.op.config.Upstream.Lag() == origin.Behind
 	r.Backlog = g.backlog
 
+	// The coordinator learns what is loading only from a drain, so a change needs an epoch.
+	lookupWaits := s.waiting && u.spec.Awaits.Lookup
+	lookupBlocked := g.trackOutage(lookupWaits && u.op.config.Upstream.Lag() == origin.Unreachable, u.lane.Now())
+	r.Pending = r.Pending || lookupBlocked != g.lookupBlocked
+
 	if g.stage == draining {
+		g.lookupBlocked = lookupBlocked
 		r.Waiting, r.Blocked = u.undrained(s)
 		if r.Waiting == "" {
 			g.stage, g.drainedRound = sealed, r.Round
 		}
 	}
 	r.Done = g.stage == sealed && g.drainedRound == r.Round
-	if r.Done && s.waiting && u.spec.Awaits.Lookup {
+	if r.Done && lookupWaits {
 		r.Loading, r.Waiting = true, "its rows wait until the table of a lookup has loaded"
+		if g.lookupBlocked {
+			r.Waiting, r.Blocked = r.Waiting+", and a source is down", true
+		}
 	}
 	g.member.Report(r)
+}
+
+// trackOutage records whether there is an outage, and reports whether it has lasted for maxLookupOutage.
+func (g *membership) trackOutage(outage bool, now vtime.Mono) bool {
+	if !g.outage {
+		g.outageAt = now
+	}
+	g.outage = outage
+	return outage && now.Sub(g.outageAt) >= maxLookupOutage
 }
 
 // undrained returns what keeps the unit from being drained, or "". blocked is set if that is a fault.

@@ -186,6 +186,26 @@ func TestRowKeepsFailing(t *testing.T) {
 	c.await("summed", 3)
 }
 
+func TestSourceOfALookupIsDown(t *testing.T) {
+	t.Parallel()
+	w := nodes.NewWorkspace(t)
+	w.Write("in", "")
+	c := startCounts(t, w, transfersFile)
+	c.Do(`CREATE VIEW enriched AS SELECT COUNT(*) AS n
+		FROM ticks t LEFT JOIN counted FOR SYSTEM_TIME AS OF now() c ON c.n = t.id`)
+	c.await("enriched", 1)
+
+	c.Node.Kill()
+	nodes.NoError(t, os.Rename(w.Path("in"), w.Path("moved")))
+	w.Append("ticks", "{}")
+	c.restart()
+	c.AwaitDescribed("VIEW enriched", "the table of a lookup has loaded, and a source is down")
+	nodes.Equal(t, c.count("enriched"), 1)
+	nodes.NoError(t, os.Rename(w.Path("moved"), w.Path("in")))
+	c.await("enriched", 2)
+	c.AwaitDescribed("VIEW enriched", "consistency: transactional")
+}
+
 func TestSourceHasLostRecords(t *testing.T) {
 	t.Parallel()
 	w := nodes.NewWorkspace(t)
