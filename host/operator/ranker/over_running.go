@@ -63,6 +63,7 @@ func isRunning(plan *model.Ranker) bool {
 
 func newRunningOver(plan *model.Ranker) *runningOver {
 	m := &runningOver{machine: newMachine(plan)}
+	m.order = stateful.NewOrderEncoder(plan.Order[1:]) // a queuedRow starts with the first key, its event time
 	tiesMatter := false
 	for i, written := range plan.Calls {
 		call := runningCall{arguments: arguments{function: written.Function}}
@@ -109,7 +110,7 @@ func (m *runningOver) Rows(s *stateful.Step, in *stateful.Input) {
 func (m *runningOver) Timer(s *stateful.Step, t keyed.Timer) {
 	m.step, m.branch = s, t.Branch
 	rows := m.queue.take(s, t.Branch, m.watermarkFor(s, t))
-	slices.SortFunc(rows, func(a, b queuedRow) int { return bytes.Compare(a.subkey(), b.subkey()) })
+	slices.SortFunc(rows, compareQueuedRows)
 	for i := range min(len(rows), prefetchRows) {
 		s.State.Hint(t.Branch, totals, rows[i].partition())
 	}
@@ -130,7 +131,7 @@ func (m *runningOver) emitPartition(s *stateful.Step, rows []queuedRow) []queued
 	m.loadTotals(s)
 	for {
 		peers := 1
-		for peers < len(rows) && bytes.Equal(rows[peers].peerKey(), rows[0].peerKey()) {
+		for peers < len(rows) && rows[peers].isPeer(rows[0]) {
 			peers++
 		}
 		m.emitPeers(s, rows[:peers])

@@ -3,6 +3,7 @@
 package ranker
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"slices"
@@ -15,7 +16,7 @@ import (
 const blockBytes = 4 << 10
 
 // A queuedRow is a row in a timeQueue: its event time as a word, the offsets after its partition key, sort
-// key and subkey as little-endian uint16, its subkey, and a payload.
+// key and subkey as little-endian uint16, its subkey, and a payload. The sort key omits the event time.
 type queuedRow []byte
 
 const queuedHeader = stateful.WordSize + 3*2
@@ -35,6 +36,18 @@ func (r queuedRow) partition() []byte   { return r[queuedHeader:r.offset(0)] }
 func (r queuedRow) peerKey() []byte     { return r[queuedHeader:r.offset(1)] }
 func (r queuedRow) subkey() []byte      { return r[queuedHeader:r.offset(2)] }
 func (r queuedRow) payload() []byte     { return r[r.offset(2):] }
+
+func (r queuedRow) isPeer(other queuedRow) bool {
+	return r.time() == other.time() && bytes.Equal(r.peerKey(), other.peerKey())
+}
+
+// compareQueuedRows orders rows by partition, event time and the rest of their subkeys.
+func compareQueuedRows(a, b queuedRow) int {
+	if order := cmp.Or(bytes.Compare(a.partition(), b.partition()), cmp.Compare(a.time(), b.time())); order != 0 {
+		return order
+	}
+	return bytes.Compare(a.subkey(), b.subkey())
+}
 
 // A timeQueue holds the rows of each branch until the watermark passes them.
 //
