@@ -95,13 +95,15 @@ func (m *runningOver) Rows(s *stateful.Step, in *stateful.Input) {
 	m.begin(in)
 	defer m.end(s)
 	m.addTimelyChanges(s, in)
+	value := m.value // a local variable needs no write barrier
 	for i := range m.changes {
 		c := &m.changes[i]
 		row := int(c.row)
-		m.value = appendQueuedRow(m.value[:0], m.eventTime(row), c)
-		m.value = m.fields.AppendRow(m.operands.appendRow(m.value, row), row)
-		m.queue.add(s, c.branch, m.value)
+		value = appendQueuedRow(value[:0], m.eventTime(row), c)
+		value = m.fields.AppendRow(m.operands.appendRow(value, row), row)
+		m.queue.add(s, c.branch, value)
 	}
+	m.value = value
 	m.queue.flush(s)
 	s.Held += int64(len(m.changes))
 }

@@ -15,6 +15,9 @@ import (
 // blockBytes is the size at which a block ends. It bounds what is rewritten if only some of its rows are due.
 const blockBytes = 4 << 10
 
+// retainedBytes is the largest buffer that a timeQueue keeps between steps.
+const retainedBytes = 1 << 20
+
 // A queuedRow is a row in a timeQueue: its event time as a word, the offsets after its partition key, sort
 // key and subkey as little-endian uint16, its subkey, and a payload. The sort key omits the event time.
 type queuedRow []byte
@@ -63,7 +66,7 @@ type timeQueue struct {
 	// rows has the contents of the blocks that take has removed. Those from dueRows on were not due.
 	rows    []queuedRow
 	dueRows int
-	arena   arena
+	taken   []byte // a copy of those blocks
 	subkey  []byte
 }
 
@@ -120,13 +123,14 @@ func (q *timeQueue) take(s *stateful.Step, b keyed.Branch, watermark int64) []qu
 	first, next := int64(never), int64(never)
 	s.Scan(b, queueBlocks, nil, nil, false, func(subkey, block []byte) bool {
 		least := stateful.TimeOfKey(subkey)
-		enough := len(q.rows) >= pageRows || q.arena.size >= pageBytes
-		if least >= watermark || enough && (least > first || !s.AdmitRows(q.arena.size)) {
+		enough := len(q.rows) >= pageRows || len(q.taken) >= pageBytes
+		if least >= watermark || enough && (least > first || !s.AdmitRows(len(q.taken))) {
 			next = least
 			return false
 		}
 		first = min(first, least)
-		for block = q.arena.copy(block); len(block) > 0; {
+		q.taken = append(q.taken, block...)
+		for block = q.taken[len(q.taken)-len(block):]; len(block) > 0; {
 			var row []byte
 			row, block = stateful.CutSized(block)
 			q.rows = append(q.rows, row)
@@ -162,5 +166,8 @@ func (q *timeQueue) putBack(s *stateful.Step, b keyed.Branch, unused []queuedRow
 	if cap(q.rows) > 4*pageRows {
 		q.rows = nil
 	}
-	q.arena.reset()
+	q.taken = q.taken[:0]
+	if cap(q.taken) > retainedBytes {
+		q.taken = nil
+	}
 }
