@@ -242,6 +242,10 @@ func (c *candidate) plan(
 		}
 		return table.Parallelism.Count() > 1
 	}
+	if compiledOf(c.base.Find(c.now.Ref(view))).Generation == generation {
+		// This plan decides whether the state stays valid, which must not depend on the sizes of files.
+		env.TableBytes = func(ident.Name) int64 { return 0 }
+	}
 	plan, warnings, errs := c.sqlCompiler().CompileView(view, env)
 	if len(errs) > 0 {
 		return &sqlOutcome{errs: lookups.relate(errs)}

@@ -25,13 +25,16 @@ type (
 func Compiler() *sqlapi.Compiler { return CompilerWith(rules.List) }
 
 // CompilerWithSizes returns a compiler that orders joins by the sizes of tables over files that end. fileBytes
-// returns 0 if it does not know a size, and may be nil.
+// returns 0 if it does not know a size, and may be nil. Environment.TableBytes takes precedence if it is set.
 func CompilerWithSizes(fileBytes func(root, path string) int64) *sqlapi.Compiler {
 	type fileCatalog interface {
 		File(ast.Definition) (root, path string)
 	}
 	c := Compiler()
 	c.CompileView = func(v *ast.CreateView, env Environment) (*Plan, fault.Diagnostics, fault.Diagnostics) {
+		if env.TableBytes != nil {
+			return CompileView(v, env)
+		}
 		env.TableBytes = func(table ident.Name) int64 {
 			files, ok := env.Catalog.(fileCatalog)
 			ingestor := env.Catalog.Find(ident.Ref{Kind: ident.KindIngestor, Name: table})
