@@ -23,12 +23,18 @@ func (h runHandler) Handle(ctx context.Context, r slog.Record) error {
 		return nil
 	}
 	for a := range r.Attrs {
-		// The error comes from another process as text.
-		if a.Key == "error" && strings.Contains(a.Value.String(), "write standard output: broken pipe") {
+		if a.Key == "error" && reportsClosedOutput(a.Value.String()) {
 			return nil
 		}
 	}
 	return h.Handler.Handle(ctx, r)
+}
+
+// reportsClosedOutput reports whether the text of a connector's error says that standard output has no
+// reader. The name of the file depends on whether the connector runs in this process.
+func reportsClosedOutput(text string) bool {
+	return strings.Contains(text, "write standard output: broken pipe") ||
+		strings.Contains(text, "write /dev/stdout: broken pipe")
 }
 
 // WithAttrs implements slog.Handler.
