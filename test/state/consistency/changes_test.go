@@ -56,7 +56,7 @@ func TestOnlyRowsOfAnEpochFail(t *testing.T) {
 	w := nodes.NewWorkspace(t)
 	w.Append("in", `{"id":1}`)
 	c := startCounts(t, w, transfersFile+`;
-		CREATE VIEW checked AS SELECT a.n // CASE WHEN a.n = b.n THEN 1 ELSE 0 END AS n
+		CREATE VIEW checked AS SELECT a.n + CAST(1000 * (a.n - b.n) AS TINYINT) AS n
 		FROM (SELECT COUNT(*) AS n FROM transfers) a CROSS JOIN (SELECT COUNT(id) AS n FROM transfers) b`)
 	for n := 2; n < 6; n++ {
 		w.Append("in", `{"id":1}`)
