@@ -26,7 +26,8 @@ func TestOnlyTheGroupKeepsRowsUnapplied(t *testing.T) {
 		w.Seal(token)
 		block := NewBlock(windowOwner{w}, []uint64{token}, 0)
 		w.Begin(block)
-		view = lineage.Of(block, 1)
+		defer block.Release()
+		view = lineage.Of(block.whole.addChild(block.whole.members, false).Block, 1)
 		return view, view.Applied()
 	}
 	want := func(when string, applied bool, failure error) {

@@ -167,3 +167,14 @@ func TestNewViewOfAStalledGroupIsBlocked(t *testing.T) {
 		}
 	})
 }
+
+// The last write of the previous owner may have missed the replicas.
+func TestLoadedRecordsAreStoredBeforeUse(t *testing.T) {
+	records := map[string]epoch.Record{"table": {Published: 7, Pass: 7}}
+	service := NewService(records, func(map[string]epoch.Record, func()) {})
+	service.Configure([]*epoch.Group{groupOf(1, "table")})
+	snapshot, changed, _ := service.tryPin(1, []ident.Name{"table"})
+	if changed == nil {
+		t.Errorf("a reader gets %v, which a failover could take back", snapshot)
+	}
+}
