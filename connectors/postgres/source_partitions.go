@@ -53,14 +53,7 @@ func (s *source) resumePartitions(
 	for _, t := range tables.tables {
 		s.Ledger.Progress = append(s.Ledger.Progress, t.progress())
 	}
-	switch {
-	case furthest.Lagging:
-		tables.stream.replayUntil = s.slot.end
-	case furthest.Continued: // its transaction commits later
-		tables.stream.replayUntil = furthest.LSN + 1
-	case furthest.LSN > at.LSN:
-		tables.stream.replayUntil = furthest.LSN
-	}
+	tables.stream.replayUntil = replayEnd(at, furthest, s.slot.end)
 	start := capture.PartitionPosition{
 		Position: at, Serial: tables.resumedAt, Partition: capture.StreamPartition, Lagging: tables.stream.replayUntil != 0,
 	}
@@ -70,4 +63,18 @@ func (s *source) resumePartitions(
 	}
 	opened.Partitioned, opened.Identity, opened.Partitions = true, nil, append([]sdk.Partition{changes}, kept...)
 	return at, opened, nil
+}
+
+// replayEnd returns stream.replayUntil for a session that resumes at a position. furthest is the last
+// position that an earlier session delivered, and logEnd is the end of the server's log.
+func replayEnd(at position, furthest capture.PartitionPosition, logEnd uint64) uint64 {
+	switch {
+	case furthest.Lagging:
+		return logEnd
+	case furthest.Continued || furthest.Change > 0: // release 0.4 never sets Continued
+		return furthest.LSN + 1 // its transaction commits later
+	case furthest.LSN > at.LSN:
+		return furthest.LSN
+	}
+	return 0
 }
