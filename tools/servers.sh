@@ -320,8 +320,9 @@ postgres() {
 mysql() {
   local base number options server setup
   base=$(check "$kind") number=$(port "$kind")
+  mkdir -p "$dir/$kind.tmp" # a starting server deletes all temporary tables in its tmpdir, even those of others
   options=(--no-defaults --basedir="$base" --datadir="$dir/$kind" --user="$(id -un)" --skip-name-resolve
-    --innodb-use-native-aio=OFF --innodb-flush-method=fsync --character-set-server=utf8mb4)
+    --innodb-use-native-aio=OFF --innodb-flush-method=fsync --character-set-server=utf8mb4 --tmpdir="$dir/$kind.tmp")
   if [[ $kind == mysql ]]; then
     options+=(--innodb-redo-log-capacity=32M --collation-server=utf8mb4_0900_ai_ci)
     setup=("$base/bin/mysqld" "${options[@]}" --initialize-insecure)
