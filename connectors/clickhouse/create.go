@@ -6,8 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
+	"strconv"
 	"strings"
 
+	"github.com/nervix-go/nervix/connectors/database/sinkrows"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -20,7 +23,12 @@ func (s *sink) createMissing(ctx context.Context, columns []tableColumn, mayCrea
 	var additions []string
 	names := namesOf(columns)
 	for _, c := range s.schema.Columns {
-		if !c.InKey && s.schema.Match(c.Name, names) < 0 {
+		at := s.schema.Match(c.Name, names)
+		if at >= 0 {
+			if err := s.checkScale(c, columns[at].Type); err != nil {
+				return nil, sdk.Reopen(err)
+			}
+		} else if !c.InKey {
 			additions = append(additions, "ADD COLUMN IF NOT EXISTS "+quoteName(c.Name)+" "+createdType(c.Type, true))
 		}
 	}
@@ -35,10 +43,24 @@ func (s *sink) createMissing(ctx context.Context, columns []tableColumn, mayCrea
 	default:
 		return columns, nil
 	}
+	if isException(err, "ACCESS_DENIED", "ILLEGAL_COLUMN", "DUPLICATE_COLUMN", "BAD_ARGUMENTS") {
+		return nil, sdk.Reopen(sdk.UnusableTarget(s.quotedTable(), strings.TrimPrefix(err.Error(), definePrefix)))
+	}
 	if err != nil {
 		return nil, err
 	}
 	return s.readColumns(ctx)
+}
+
+var decimalScale = regexp.MustCompile(`Decimal\(\d+, (\d+)\)`)
+
+func (s *sink) checkScale(c sinkrows.Column, storedType string) error {
+	match := decimalScale.FindStringSubmatch(storedType)
+	if match == nil {
+		return nil
+	}
+	scale, _ := strconv.Atoi(match[1])
+	return c.CheckScale(s.quotedTable(), scale)
 }
 
 func (s *sink) createTable(ctx context.Context) error {
@@ -89,11 +111,13 @@ func (s *sink) createStatement() string {
 		s.quotedTable(), strings.Join(columns, ", "), engine)
 }
 
+const definePrefix = "CREATE IF MISSING: "
+
 // define runs a DDL statement. It has no values, so its error includes the server's message.
 func (s *sink) define(ctx context.Context, statement string) error {
 	err := s.client.execute(ctx, []byte(statement), nil)
 	if e, ok := errors.AsType[*exception](err); ok {
-		return fmt.Errorf("CREATE IF MISSING: %.400s %w", e.message, err)
+		return fmt.Errorf(definePrefix+"%.400s %w", e.message, err)
 	}
 	return err
 }

@@ -4,10 +4,13 @@ package mysql
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+
+	protocol "github.com/go-mysql-org/go-mysql/mysql"
 
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -53,7 +56,12 @@ func (t *target) createMissing(c *session, found *catalogTable) (*catalogTable, 
 		err = c.exec(fmt.Sprintf("CREATE TABLE IF NOT EXISTS %s (%s) ENGINE = InnoDB CHARACTER SET utf8mb4",
 			t.name, strings.Join(definitions, ", ")))
 	}
-	if err != nil && errorCode(err) != codeDuplicateColumn { // another subtask has added it
+	e, refused := errors.AsType[*protocol.MyError](err)
+	switch {
+	case found != nil && errorCode(err) == codeDuplicateColumn: // another subtask has added it
+	case refused && strings.HasPrefix(e.State, "42"): // the definition is invalid or denied
+		return nil, sdk.UnusableTarget(t.name.String(), fmt.Sprintf("%s (error %d)", e.Message, e.Code))
+	case err != nil:
 		return nil, err
 	}
 	return c.readTable(t.name)

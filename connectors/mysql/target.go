@@ -69,10 +69,15 @@ func (t *target) inspect(c *session) error {
 	}
 	t.columns = nil
 	var assignments []string
-	for _, name := range t.names {
+	for i, name := range t.names {
 		column := found.column(name)
 		if column == nil {
 			return fmt.Errorf("the table %s has no column %s; add it, or leave it out of VALUES", t.name, quote(name))
+		}
+		if column.dataType == "decimal" || strings.HasSuffix(column.dataType, "int") {
+			if err := t.Columns[i].CheckScale(t.name.String(), column.scale); err != nil {
+				return err
+			}
 		}
 		t.columns = append(t.columns, column)
 		assignments = append(assignments, fmt.Sprintf("%s = VALUES(%[1]s)", quote(name)))

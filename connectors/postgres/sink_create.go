@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -36,6 +37,10 @@ WHERE attrelid = pg_catalog.to_regclass($1) AND attnum > 0 AND NOT attisdropped`
 		return sdk.MissingTarget(table)
 	}
 
+	if err := checkScales(ctx, conn, table, schema); err != nil {
+		return err
+	}
+
 	// An added column is nullable, because the rows that exist have no value for it.
 	var definitions []string
 	names := path
@@ -53,12 +58,15 @@ WHERE attrelid = pg_catalog.to_regclass($1) AND attnum > 0 AND NOT attisdropped`
 		definitions = append(definitions, quote(c.Name)+" "+typ)
 		names = append(names, c.Name)
 	}
-	if err := checkNameLengths(names); err != nil || len(definitions) == 0 {
-		return err
+	if err := checkNameLengths(names); err != nil {
+		return sdk.UnusableTarget(table, err.Error())
+	}
+	if len(definitions) == 0 {
+		return nil
 	}
 	if !creates {
 		const add = " ADD COLUMN IF NOT EXISTS "
-		return conn.Exec(ctx, "ALTER TABLE "+table+add+strings.Join(definitions, ","+add)).Close()
+		return defineTable(ctx, conn, table, "ALTER TABLE "+table+add+strings.Join(definitions, ","+add))
 	}
 
 	// IF NOT EXISTS can fail beside a concurrent creation, so the statements share a transaction with a lock.
@@ -74,7 +82,37 @@ WHERE attrelid = pg_catalog.to_regclass($1) AND attnum > 0 AND NOT attisdropped`
 		}
 	}
 	sql += "CREATE TABLE IF NOT EXISTS " + table + " (" + strings.Join(definitions, ", ") + keyConstraint(schema) + ")"
-	return conn.Exec(ctx, sql).Close()
+	return defineTable(ctx, conn, table, sql)
+}
+
+// defineTable runs DDL. That has no values, so a refusal includes the server's message.
+func defineTable(ctx context.Context, conn *pgconn.PgConn, table, sql string) error {
+	const invalidSchema, invalidOrDenied, limitExceeded = "3F", "42", "54"
+	err := conn.Exec(ctx, sql).Close()
+	e, ok := errors.AsType[*pgconn.PgError](err)
+	if ok && hasCode(e, []string{invalidSchema, invalidOrDenied, limitExceeded}) {
+		return sdk.UnusableTarget(table, e.Message+" (SQLSTATE "+e.Code+")")
+	}
+	return err
+}
+
+// checkScales applies sinkrows.Column.CheckScale to the columns that exist.
+func checkScales(ctx context.Context, conn *pgconn.PgConn, table string, schema *sinkrows.Schema) error {
+	const query = `SELECT attname, atttypmod FROM pg_catalog.pg_attribute
+WHERE attrelid = pg_catalog.to_regclass($1) AND atttypid = 'numeric'::regtype AND atttypmod >= 0`
+	result := conn.ExecParams(ctx, query, [][]byte{[]byte(table)}, nil, nil, nil).Read()
+	for _, row := range result.Rows {
+		at := schema.Index(string(row[0]))
+		if at < 0 {
+			continue
+		}
+		modifier, _ := strconv.Atoi(string(row[1]))
+		_, scale := sourceColumn{BaseType: oidNumeric, TypeModifier: modifier}.numericLimits()
+		if err := schema.Columns[at].CheckScale(table, max(scale, 0)); err != nil { // as in sqlType
+			return err
+		}
+	}
+	return result.Err
 }
 
 // checkNameLengths rejects the names that the server would truncate, which could merge two tables.

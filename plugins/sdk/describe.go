@@ -60,3 +60,11 @@ func MissingTarget(table string) error { return errors.New("the table " + table 
 
 const missingTargetText = " was dropped after rows were written to it; " +
 	"restore it, or run RESET INGESTOR to create and fill it again"
+
+// UnusableTarget is like MissingTarget, for a table that the server refuses to create or extend, or whose
+// columns would change the values. reason must not quote a row.
+func UnusableTarget(table, reason string) error {
+	return errors.New(unusableTargetText + table + ": " + reason)
+}
+
+const unusableTargetText = "CREATE IF MISSING cannot provide the table "

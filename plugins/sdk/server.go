@@ -179,7 +179,7 @@ func (s *Server) take(id uint32) channel {
 
 func refusal(err error) *pluginv1.Refusal {
 	lost, _ := errors.AsType[gapError](err)
-	missing := strings.Contains(err.Error(), missingTargetText)
+	missing := strings.Contains(err.Error(), missingTargetText) || strings.Contains(err.Error(), unusableTargetText)
 	return &pluginv1.Refusal{Message: err.Error(), Definitive: IsDefinitive(err), Gap: lost.reason, MissingTarget: missing}
 }
 

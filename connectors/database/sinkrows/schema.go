@@ -26,6 +26,18 @@ type Column struct {
 	Type     types.Type
 	Nullable bool
 	InKey    bool
+	// Inferred means that the sink has CREATE IF MISSING, and the column has its type from a source table.
+	Inferred bool
+}
+
+// CheckScale returns an error if a decimal column with the given scale would round an inferred one. That
+// happens when a copy outlives a change of its source's type.
+func (c Column) CheckScale(table string, scale int) error {
+	if !c.Inferred || c.Type.Scalar != types.Decimal || scale >= int(c.Type.Scale) {
+		return nil
+	}
+	return sdk.UnusableTarget(table, fmt.Sprintf("its column %q would round the source's %s; "+
+		"widen the column, or drop the table", c.Name, c.Type))
 }
 
 // Schema describes the rows that a sink receives.
@@ -51,10 +63,12 @@ func SchemaOf(r sdk.SinkRequest) (*Schema, error) {
 		if !ok {
 			return nil, sdk.Definitive(fmt.Errorf("the value %q has the unknown type %s", v.Name, spelling))
 		}
+		column := Column{Name: v.Name, Type: typ, Nullable: nullable}
 		if r.Target != nil && i < len(r.Target.Columns) {
-			nullable = r.Target.Columns[i].Nullable
+			column.Nullable = r.Target.Columns[i].Nullable
+			column.Inferred = r.Target.Columns[i].SourceType != ""
 		}
-		s.Columns = append(s.Columns, Column{Name: v.Name, Type: typ, Nullable: nullable})
+		s.Columns = append(s.Columns, column)
 	}
 	if len(s.Columns) == 0 {
 		return nil, sdk.Definitive(errors.New("the emitter has no VALUES"))

@@ -40,7 +40,7 @@ func (s *sink) openTable(ctx context.Context, target *descriptor.TargetTable) (e
 		case missing && !target.MayCreate:
 			return sdk.MissingTarget(strings.Join(name, "."))
 		case !missing && len(s.missingColumns()) == 0:
-			return nil
+			return s.checkScales()
 		case retry > conflictRetries:
 			return fmt.Errorf("table %s: the catalog does not keep its definition", strings.Join(name, "."))
 		case missing:
@@ -55,6 +55,21 @@ func (s *sink) openTable(ctx context.Context, target *descriptor.TargetTable) (e
 			return fmt.Errorf("CREATE IF MISSING of table %s: %w", strings.Join(name, "."), err)
 		}
 	}
+}
+
+// checkScales applies sinkrows.Column.CheckScale to s.table.
+func (s *sink) checkScales() error {
+	for _, f := range s.table.Schema().Fields() {
+		stored, isDecimal := f.Type.(iceberg.DecimalType)
+		at := s.schema.Index(f.Name)
+		if !isDecimal || at < 0 {
+			continue
+		}
+		if err := s.schema.Columns[at].CheckScale(strings.Join(s.identifier, "."), stored.Scale()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s *sink) createTable(ctx context.Context, name table.Identifier) error {

@@ -167,6 +167,23 @@ func TestDroppedTargetFailsUntilReset(t *testing.T) {
 	m.awaitCopy("t", "TABLE t")
 }
 
+func TestUnusableTargetStopsOnlyItsTable(t *testing.T) {
+	t.Parallel()
+	m := newMirrored(t, `CREATE TABLE rounded (id int PRIMARY KEY, n numeric(9,3)); INSERT INTO rounded VALUES (1, 1.234);
+CREATE TABLE refused (id int PRIMARY KEY); INSERT INTO refused VALUES (1)`)
+	m.target.query("CREATE TABLE rounded (id int PRIMARY KEY, n numeric(5,1)); CREATE TYPE refused AS ENUM ()")
+	s := m.Serve().DialDomain("d")
+	m.Apply(m.program(createMirror + "START;"))
+	awaitListed(t, s, "tables", "rounded", "would round")
+	awaitListed(t, s, "tables", "refused", "already exists")
+	m.source.query("CREATE TABLE late (id int PRIMARY KEY); INSERT INTO late VALUES (1)")
+	m.awaitCopy("late", "TABLE late")
+
+	m.target.query("DROP TABLE rounded; DROP TYPE refused")
+	m.awaitCopy("rounded", "TABLE rounded")
+	m.awaitCopy("refused", "TABLE refused")
+}
+
 func TestMirrorKeepsNamesAndRows(t *testing.T) {
 	t.Parallel()
 	names := []string{`"Order Items"`, `order_items`, `"a.b"`, `"x""; DROP TABLE y; --"`, `"it's \ $$"`, `"заказы"`, `"select"`}
