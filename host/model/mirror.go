@@ -87,7 +87,7 @@ type refresh struct {
 	c      *candidate
 	mirror *ast.CreateMirror
 	state  ast.MirrorState
-	// targets has the names of the tables that the members write to.
+	// targets has the names of the tables that the members, or those of other mirrors, write to.
 	targets map[string]bool
 	// tables and bytes count the members and the estimated size of their ingestor.
 	tables, bytes int
@@ -108,6 +108,7 @@ func SourceTableName(t descriptor.SourceTable) string {
 
 func (r *refresh) run() {
 	c := r.c
+	r.reserveForeignTargets()
 	members := r.adoptMembers()
 	if c.describe == nil {
 		return
@@ -120,7 +121,7 @@ func (r *refresh) run() {
 	}
 	selected := map[tableIdentity]descriptor.SourceTable{}
 	for _, t := range found.Tables {
-		if r.selects(t) {
+		if selects(r.mirror, t) {
 			selected[identityOf(t)] = t
 		}
 	}
@@ -138,21 +139,41 @@ func (r *refresh) run() {
 	for _, source := range slices.SortedFunc(maps.Values(selected), plainNamesFirst) {
 		r.addMember(source)
 	}
+	r.warnOfUnmatched("TABLES", r.mirror.Tables, found.Tables)
+	r.warnOfUnmatched("EXCEPT", r.mirror.Except, found.Tables)
 	r.record()
 }
 
 func (r *refresh) span() fault.Span { return nameSpan(r.c.changes[r.change]) }
 
-// selects applies TABLES and EXCEPT. A table of the default schema also matches with that schema.
-func (r *refresh) selects(t descriptor.SourceTable) bool {
-	matches := func(glob ast.Text) bool {
-		return slices.ContainsFunc(spellingsOf(t), func(name string) bool {
-			matched, _ := path.Match(withoutSlashes(glob.Value), withoutSlashes(name)) // the parser has checked it
-			return matched
-		})
+func (r *refresh) warn(message string) {
+	r.c.sql.mirrorWarnings = append(r.c.sql.mirrorWarnings, object(r.c.now.Ref(r.mirror))+message)
+}
+
+// warnOfUnmatched reports the globs of a new mirror that may be misspelled.
+func (r *refresh) warnOfUnmatched(clause string, globs []ast.Text, tables []descriptor.SourceTable) {
+	for _, glob := range globs {
+		matches := func(t descriptor.SourceTable) bool { return matchesGlob(t, glob) }
+		if r.mirror.Mirror == nil && !slices.ContainsFunc(tables, matches) {
+			r.warn(fmt.Sprintf(" finds no table for %q in %s; names are case-sensitive, and the wildcard is *",
+				glob.Value, clause))
+		}
 	}
-	included := len(r.mirror.Tables) == 0 || slices.ContainsFunc(r.mirror.Tables, matches)
-	return included && !slices.ContainsFunc(r.mirror.Except, matches)
+}
+
+// matchesGlob accepts a table of the default schema both with and without that schema.
+func matchesGlob(t descriptor.SourceTable, glob ast.Text) bool {
+	return slices.ContainsFunc(spellingsOf(t), func(name string) bool {
+		matched, _ := path.Match(withoutSlashes(glob.Value), withoutSlashes(name)) // the parser has checked it
+		return matched
+	})
+}
+
+// selects applies TABLES and EXCEPT.
+func selects(mirror *ast.CreateMirror, t descriptor.SourceTable) bool {
+	matches := func(glob ast.Text) bool { return matchesGlob(t, glob) }
+	included := len(mirror.Tables) == 0 || slices.ContainsFunc(mirror.Tables, matches)
+	return included && !slices.ContainsFunc(mirror.Except, matches)
 }
 
 // adoptMembers returns the tables of the mirror. If it has just replaced another of its name, it first creates
@@ -161,7 +182,7 @@ func (r *refresh) adoptMembers() []*ast.CreateTable {
 	c, name := r.c, r.mirror.DefName()
 	if r.mirror.Mirror == nil {
 		for _, old := range MirroredTables(c.base, name) {
-			if old.Source.Form == r.mirror.Source.Form && r.selects(*old.Inferred) && !r.isTaken(old.DefName()) {
+			if old.Source.Form == r.mirror.Source.Form && selects(r.mirror, *old.Inferred) && !r.isTaken(old.DefName()) {
 				table, _ := r.memberTable(old.DefName(), *old.Inferred) // it was valid
 				r.putMember(table, cmp.Or(TargetTableName(c.base, old), r.newTargetName(*old.Inferred)))
 			}
@@ -194,7 +215,8 @@ func (r *refresh) addMember(source descriptor.SourceTable) {
 }
 
 func (r *refresh) updateMember(old *ast.CreateTable, source descriptor.SourceTable) {
-	next, conflict := evolve(*old.Inferred, source)
+	copiesTypes := r.mirror.Target != nil && r.mirror.Target.Form == r.mirror.Source.Form
+	next, conflict := evolve(*old.Inferred, source, copiesTypes)
 	if reflect.DeepEqual(next, *old.Inferred) {
 		return
 	}
@@ -276,14 +298,13 @@ func (r *refresh) record() {
 	next.Mirror = &r.state
 	c.put(r.change, &next, c.entry(ref).origin)
 
-	warn := func(message string) { c.sql.mirrorWarnings = append(c.sql.mirrorWarnings, object(ref)+message) }
 	for _, t := range r.state.Pending {
-		warn(fmt.Sprintf(" has a pending change of %q: %s", t.Table, t.Reason))
+		r.warn(fmt.Sprintf(" has a pending change of %q: %s", t.Table, t.Reason))
 	}
 	for _, t := range r.state.Skipped {
-		warn(fmt.Sprintf(" skips %q: %s", t.Table, t.Reason))
+		r.warn(fmt.Sprintf(" skips %q: %s", t.Table, t.Reason))
 	}
 	if r.tables == 0 {
-		warn(" has no table yet; it adds those that appear in its source")
+		r.warn(" has no table yet; it adds those that appear in its source")
 	}
 }

@@ -3,7 +3,9 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -13,10 +15,14 @@ import (
 // droppedID is the ID of an inferred column that its source no longer has. It is stored.
 const droppedID = "dropped"
 
+// roundingType matches the SQL types that silently round a value with too many decimals. Integers and text
+// reject a value that is too long, which keeps its change pending.
+var roundingType = regexp.MustCompile(`^(time|datetime|interval|numeric|decimal|float|double)`)
+
 // evolve returns what a mirrored table has inferred after its source has changed from old to now. It keeps the
 // order of the columns, including the dropped ones, and appends the new ones. If the stored rows cannot follow,
-// it returns now and says why.
-func evolve(old, now descriptor.SourceTable) (next descriptor.SourceTable, conflict string) {
+// it returns now and says why. copiesTypes means that the target was created with the source's own types.
+func evolve(old, now descriptor.SourceTable, copiesTypes bool) (next descriptor.SourceTable, conflict string) {
 	if !slices.Equal(old.Key, now.Key) {
 		return now, fmt.Sprintf("its key changes from (%s) to (%s)", strings.Join(old.Key, ", "), strings.Join(now.Key, ", "))
 	}
@@ -36,6 +42,10 @@ func evolve(old, now descriptor.SourceTable) (next descriptor.SourceTable, confl
 		is, exists := current[was.Name]
 		if exists && is.Type != was.Type {
 			return now, fmt.Sprintf("the type of its column %s changes from %s to %s", was.Name, was.Type, is.Type)
+		}
+		if exists && copiesTypes && is.SourceType != was.SourceType && roundingType.MatchString(was.SourceType) {
+			return now, fmt.Sprintf("the type of its column %s changes from %s to %s, so its copy may round values",
+				was.Name, was.SourceType, cmp.Or(is.SourceType, is.Type))
 		}
 		if !exists {
 			at := slices.IndexFunc(added, func(c descriptor.SourceColumn) bool { return isRenamed(was, c) })

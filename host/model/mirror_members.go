@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -151,8 +152,51 @@ func (r *refresh) newMemberName(t descriptor.SourceTable) ident.Name {
 	return freeName(ident.Name(name), r.isTaken)
 }
 
+// targetNamespace returns the NAMESPACE of a mirror's target, or "".
+func targetNamespace(mirror *ast.CreateMirror) string {
+	if mirror.Target == nil {
+		return ""
+	}
+	return mirror.Target.Options.Texts()[ast.NamespaceOption]
+}
+
+// reserveForeignTargets records the tables that the other mirrors of the domain write in the same database or
+// namespace. Two sources that shared a table would overwrite and delete each other's rows.
+func (r *refresh) reserveForeignTargets() {
+	c := r.c
+	settings := func(mirror *ast.CreateMirror) map[string]string {
+		client, exists := c.now.Find(c.ref(ident.KindClient, mirror.Target.Client.Name)).(*ast.CreateClient)
+		if !exists {
+			return nil
+		}
+		return client.Config.Texts()
+	}
+	for def := range c.now.OfKind(ident.KindMirror) {
+		other := def.(*ast.CreateMirror)
+		if other.DefName() == r.mirror.DefName() || other.Target == nil || r.mirror.Target == nil ||
+			targetNamespace(other) != targetNamespace(r.mirror) || !maps.Equal(settings(other), settings(r.mirror)) {
+			continue
+		}
+		definitions := c.now
+		if other.Mirror == nil { // it has yet to adopt its former members
+			definitions = c.base
+		}
+		for _, member := range MirroredTables(definitions, other.DefName()) {
+			if other.Mirror != nil || selects(other, *member.Inferred) {
+				r.targets[TargetTableName(definitions, member)] = true
+			}
+		}
+	}
+}
+
+// catalogName matches the table names that even the strict catalogs of data lakes accept.
+var catalogName = regexp.MustCompile(`^[a-z0-9][a-z0-9_]*$`)
+
 func (r *refresh) newTargetName(t descriptor.SourceTable) string {
 	name := flatName(t)
+	if targetNamespace(r.mirror) != "" && !catalogName.MatchString(name) {
+		name = cmp.Or(memberWord(t), withHash("table", maxTargetNameBytes, t))
+	}
 	for r.targets[name] || len(name) > maxTargetNameBytes {
 		name = withHash(name, maxTargetNameBytes, t)
 		t.Name = name // another hash, should that be taken too
@@ -208,7 +252,7 @@ func (r *refresh) putMember(table *ast.CreateTable, targetName string) {
 		return
 	}
 	r.targets[targetName] = true
-	namespace := bundled.SplitTableName(target.Options.Texts()[ast.NamespaceOption])
+	namespace := bundled.SplitTableName(targetNamespace(r.mirror))
 	sink := r.withTable(*target, bundled.JoinTableName(append(namespace, targetName)...), descriptor.CreateIfMissing)
 	optionDefaults(&sink.Options, target.Form.Short().Sink.Mirror.Phrases, false)
 	c.put(r.change, c.withStorageName(&ast.CreateEmitter{

@@ -5,6 +5,7 @@ package model_test
 import (
 	"errors"
 	"fmt"
+	"path"
 	"strings"
 	"testing"
 
@@ -136,6 +137,41 @@ func TestMirrorRefresh(t *testing.T) {
 	}
 }
 
+func TestMirrorWaitsIfItsCopyWouldRound(t *testing.T) {
+	const client = "CREATE CLIENT copy TYPE MYSQL CONFIG {'addr' = 'mysql://app@db.invalid/copy?sslmode=disable'};"
+	for _, c := range []struct {
+		target, before, after string
+		pending               int
+	}{
+		{"MYSQL copy", "time", "time(6)", 1},
+		{"MYSQL copy", "decimal(50,2)", "decimal(50,4)", 1},
+		{"MYSQL copy", "varchar(2)", "varchar(4)", 0},
+		{"CLICKHOUSE ch", "time", "time(6)", 0},
+	} {
+		table := func(sourceType string) descriptor.SourceTable {
+			source := sourceTable("", "t", "id BIGINT", "a VARCHAR")
+			source.Columns[1].SourceType = sourceType
+			return source
+		}
+		d := newMirrorDomain(t, client+"CREATE MIRROR shop FROM MYSQL db TO "+c.target, table(c.before))
+		d.tables[0] = table(c.after)
+		d.refreshAutomatically()
+		pending := d.state().Pending
+		restarts := d.do("ALTER MIRROR shop REFRESH").Restarts
+		if len(pending) != c.pending || len(restarts) != c.pending {
+			t.Errorf("%v: pending %v, restarts %v", c, pending, restarts)
+		}
+	}
+}
+
+func TestMirrorWarnsOfUnmatchedGlobs(t *testing.T) {
+	d := newMirrorDomain(t, "", sourceTable("", "orders", "id BIGINT"))
+	got := d.do("CREATE MIRROR shop FROM MYSQL db TABLES ('ord*', 'ordrs') EXCEPT ('ord%')").MirrorWarnings
+	if len(got) != 2 || !strings.Contains(got[0], `"ordrs" in TABLES`) || !strings.Contains(got[1], `"ord%" in EXCEPT`) {
+		t.Errorf("the warnings are %q", got)
+	}
+}
+
 func TestMirrorNames(t *testing.T) {
 	long := strings.Repeat("x", 62)
 	var tables []descriptor.SourceTable
@@ -167,6 +203,23 @@ func TestMirrorNames(t *testing.T) {
 	d.do("DROP MIRROR shop; CREATE MIRROR shop FROM MYSQL db TABLES ('*orders') EXCEPT ('sales*')")
 	if left := model.MirroredTables(d.Catalog, "shop"); len(left) != 1 || model.TargetTableName(d.Catalog, left[0]) != "" {
 		t.Errorf("%d tables are left, want one without a target", len(left))
+	}
+}
+
+func TestMirrorTargetNames(t *testing.T) {
+	d := newMirrorDomain(t, shopMirror, sourceTable("", "Order Items", "id BIGINT"))
+	d.do("DROP MIRROR shop;" + shopMirror + `CREATE MIRROR rival FROM MYSQL db TO CLICKHOUSE ch;
+CREATE CLIENT store TYPE S3 CONFIG {'endpoint' = 'https://s3.invalid'};
+CREATE CLIENT rest TYPE ICEBERG_REST CONFIG {'uri' = 'https://catalog.invalid'};
+CREATE MIRROR lake FROM MYSQL db TO ICEBERG ON S3 store NAMESPACE 'a' CATALOG rest;
+CREATE MIRROR lake2 FROM MYSQL db TO ICEBERG ON S3 store NAMESPACE 'b' CATALOG rest`)
+	for mirror, want := range map[ident.Name]string{
+		"shop": "Order Items", "rival": "Order Items_????????", "lake": "order_items", "lake2": "order_items",
+	} {
+		got := model.TargetTableName(d.Catalog, model.MirroredTables(d.Catalog, mirror)[0])
+		if matched, _ := path.Match(want, got); !matched {
+			t.Errorf("%s writes to %q, want %q", mirror, got, want)
+		}
 	}
 }
 

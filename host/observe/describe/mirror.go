@@ -3,6 +3,8 @@
 package describe
 
 import (
+	"cmp"
+
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -13,8 +15,8 @@ type MirroredTable struct {
 	Table *ast.CreateTable
 	// Target is empty if the mirror has none.
 	Target string
-	// Incomplete means that the table or its emitter has a mark.
-	Incomplete bool
+	// Incomplete is the text of the mark of the table or its emitter, or is empty.
+	Incomplete string
 	// Problem says why the emitter cannot write some or all rows, or is empty.
 	Problem string
 }
@@ -29,13 +31,10 @@ func Mirror(mirror *ast.CreateMirror, source *IngestorObservation, tables []Mirr
 	listed := rows{}
 	for _, t := range tables {
 		snapshot := snapshots[t.Table.Inferred.Source]
-		if t.Problem == "" {
-			t.Problem = snapshot.Detail
-		}
 		listed = append(listed, record{
 			{"table", model.SourceTableName(*t.Table.Inferred)}, {"name", string(t.Table.DefName())},
-			{"target", optional(t.Target)}, {"snapshot", optional(snapshot.State)}, {"incomplete", t.Incomplete},
-			{"reason", optional(t.Problem)},
+			{"target", optional(t.Target)}, {"snapshot", optional(snapshot.State)}, {"incomplete", t.Incomplete != ""},
+			{"reason", optional(cmp.Or(t.Problem, snapshot.Detail, t.Incomplete))},
 		})
 	}
 	lines := section{

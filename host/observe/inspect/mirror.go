@@ -46,7 +46,9 @@ func (i *Inspector) describeMirror(
 				t.Problem = fmt.Sprintf("the target rejects %d changes: %s", drift.Pending, drift.Reason)
 			}
 		}
-		t.Incomplete = losses.Report(last) != nil
+		if report := losses.Report(last); report != nil {
+			t.Incomplete = report.Text()
+		}
 		tables = append(tables, t)
 	}
 	return Render(describe.Mirror(mirror, source.Ingestor, tables), format), nil
