@@ -24,17 +24,38 @@ type captureStatus struct {
 
 // captureStatus asks the owner of an ingestor. It returns zero if that fails.
 func (ld *Leader) captureStatus(ctx context.Context, s *registry.State, ingestor ident.Ref) (status captureStatus) {
+	ld.describeInto(ctx, s, ingestor, &status)
+	return status
+}
+
+// hasFailingSink reports whether some emitter of a domain is known to be retrying after an error.
+func (ld *Leader) hasFailingSink(d *registry.Domain) bool {
+	ctx, cancel := osclock.WithTimeout(ld.ctx, catalogInterval)
+	defer cancel()
+	for key := range d.OfKind(ident.KindEmitter) {
+		var status struct {
+			Error string `json:"transient_error"`
+		}
+		ld.describeInto(ctx, ld.State(), key.In(d.Name), &status)
+		if status.Error != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// describeInto decodes the JSON description of an operator into status, which a failure leaves unchanged.
+func (ld *Leader) describeInto(ctx context.Context, s *registry.State, ref ident.Ref, status any) {
 	ctx, cancel := osclock.WithTimeout(ctx, catalogInterval)
 	defer cancel()
-	stmt := &ast.Describe{Kind: ingestor.Kind, Name: ast.Ident{Name: ingestor.Name}, Format: ast.FormatJSON}
+	stmt := &ast.Describe{Kind: ref.Kind, Name: ast.Ident{Name: ref.Name}, Format: ast.FormatJSON}
 	var seen Inspection
 	if ld.cfg.Others != nil {
-		seen, _ = ld.cfg.Others.Inspect(ctx, ingestor.Domain, print.Statement(stmt))
+		seen, _ = ld.cfg.Others.Inspect(ctx, ref.Domain, print.Statement(stmt))
 	} else {
-		seen, _ = ld.cfg.Inspector.Inspect(ctx, s, ingestor.Domain, stmt)
+		seen, _ = ld.cfg.Inspector.Inspect(ctx, s, ref.Domain, stmt)
 	}
-	_ = json.Unmarshal(seen.JSON, &status)
-	return status
+	_ = json.Unmarshal(seen.JSON, status)
 }
 
 // firstStatusTimeout bounds how long START waits for the first status of its sources.

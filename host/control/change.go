@@ -199,6 +199,7 @@ func (ld *Leader) pauseFor(d *registry.Domain, s planner.Step, requireSinks bool
 	}
 	change := operator.Change{Domain: d.Name, Level: s.Level, Objects: s.Replaced(), Modules: s.Modules()}
 	change.RequireSinks = requireSinks
+	change.Timeout = s.DrainTimeout
 	change.Puts = s.Mutation(d, GrammarVersion).Puts
 	for _, key := range change.Objects {
 		if err := unfinishedReset(d, key.In(d.Name)); err != nil {

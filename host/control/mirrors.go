@@ -27,6 +27,9 @@ const (
 	catalogInterval = 5 * time.Second
 	// maxRefreshBackoff bounds the delay after a failed refresh, which may have paused the source in vain.
 	maxRefreshBackoff = 2 * time.Minute
+	// failingDrainTimeout replaces DrainTimeout for an automatic refresh beside a failing sink. Such a pause is
+	// usually in vain, and it delays the views and any statement that would repair the sink.
+	failingDrainTimeout = 10 * time.Second
 )
 
 // describeSource is a model.SourceDescriber.
@@ -203,6 +206,9 @@ func (ld *Leader) lockForRefresh(d ident.Domain) bool {
 func (ld *Leader) commitRefresh(h call, d *registry.Domain, plan planner.Step) (done bool, _ fault.Diagnostics) {
 	if _, denied := ld.denied(h); denied { // the privilege was revoked while the source was read
 		return false, nil
+	}
+	if plan.NeedsDrain() && ld.hasFailingSink(d) {
+		plan.DrainTimeout = failingDrainTimeout
 	}
 	a, stale := ld.prepareAndMutate(h, d, plan)
 	ld.arrange(plan)

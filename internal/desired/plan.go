@@ -410,13 +410,16 @@ func (p *planning) repairedEmitters(c *model.Candidate) (names []ident.Name) {
 	for _, r := range c.Renames {
 		drains[key{r.From.Kind, r.From.Name}] = true
 	}
-	for _, def := range p.have.Definitions {
+	for _, def := range p.all {
 		e, ok := def.(*ast.CreateEmitter)
-		if !ok {
+		if !ok || ast.IsGenerated(e) {
 			continue
 		}
-		client, codec := key{ident.KindClient, e.Sink.Client.Name}, key{ident.KindCodec, e.Sink.Encode.Codec.Name}
-		if (drains[keyOf(e)] || drains[client] || drains[codec]) && p.have.SinkFails(e.DefName()) {
+		affected := drains[keyOf(e)] || drains[key{ident.KindCodec, e.Sink.Encode.Codec.Name}]
+		for _, r := range e.References() { // an Iceberg sink has two clients
+			affected = affected || r.Kind == ident.KindClient && drains[key{r.Kind, r.Name}]
+		}
+		if affected && p.have.SinkFails(e.DefName()) {
 			names = append(names, e.DefName())
 		}
 	}

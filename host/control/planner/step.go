@@ -4,6 +4,7 @@ package planner
 
 import (
 	"slices"
+	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -26,6 +27,8 @@ type Step struct {
 	Change model.Candidate
 	Versions
 	Level model.Level
+	// DrainTimeout limits the pause of the step. Planning leaves it zero, which means the default.
+	DrainTimeout time.Duration
 }
 
 // Last is the operation number of the last statement.

@@ -184,6 +184,17 @@ CREATE TABLE refused (id int PRIMARY KEY); INSERT INTO refused VALUES (1)`)
 	m.awaitCopy("refused", "TABLE refused")
 }
 
+func TestApplyRepairsTheTargetOfAMirror(t *testing.T) {
+	t.Parallel()
+	m := newMirrored(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
+	s := m.Serve().DialDomain("d")
+	program := m.program(createMirror + "START;")
+	m.Apply(strings.Replace(program, "/"+m.target.schema+"?", "/misspelled?", 1))
+	awaitListed(t, s, "tables", "t", "misspelled")
+	nodes.Contains(t, m.Apply(program), "EMITTER shop_t cannot drain")
+	m.awaitCopy("t", "TABLE t")
+}
+
 func TestMirrorKeepsNamesAndRows(t *testing.T) {
 	t.Parallel()
 	names := []string{`"Order Items"`, `order_items`, `"a.b"`, `"x""; DROP TABLE y; --"`, `"it's \ $$"`, `"заказы"`, `"select"`}
