@@ -97,6 +97,15 @@ func (c config) explain(err error) error {
 	if errors.Is(err, protocol.ErrBadConn) {
 		text = "the connection has failed: " + text
 	}
+	// The library does not wrap the errors of a handshake. MySQL's generated certificate names no host.
+	switch {
+	case strings.Contains(text, "failed to verify certificate"):
+		text += "; set tls_ca_file to the server's ca.pem, and use sslmode=verify-ca if the server has generated it"
+	case strings.Contains(text, "does not support TLS"):
+		text += "; enable it there, or add ?sslmode=disable to addr"
+	case errorCode(err) == codePrivilegeDenied:
+		text += "; a source needs GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.*"
+	}
 	explained := fmt.Errorf("MySQL at %s: %s", c.address, strings.ToValidUTF8(text, "\uFFFD"))
 	refusals := []uint16{codeDatabaseDenied, codeLoginDenied, codeUnknownDatabase, codePrivilegeDenied}
 	if sdk.IsDefinitive(err) || slices.Contains(refusals, errorCode(err)) {

@@ -31,6 +31,8 @@ func (w *writer) validate() {
 			case values.IsNull(row):
 			case !isFinite(values, row):
 				problem = "is NaN or an infinity"
+			case c.isEnumError(values, row):
+				problem = "is empty, which is not a label of the enum"
 			case w.target.Columns[i].InKey:
 				problem = c.checkKey(values, row)
 			}
@@ -78,6 +80,14 @@ func isFinite(values arrow.Array, row int) bool {
 	return true
 }
 
+// isEnumError reports whether a value is the empty text that a server without strict mode stores for an
+// unknown label. A source can have it, but strict mode cannot write it.
+func (c *catalogColumn) isEnumError(values arrow.Array, row int) bool {
+	texts, ok := values.(*array.String)
+	return ok && c.dataType == "enum" && texts.Value(row) == "" &&
+		!strings.Contains(c.fullType, "(''") && !strings.Contains(c.fullType, ",''")
+}
+
 // checkKey says why the column would take a value for another one, even in strict mode, or returns "".
 func (c *catalogColumn) checkKey(values arrow.Array, row int) (problem string) {
 	rounds := false
@@ -112,7 +122,7 @@ func (c *catalogColumn) checkKey(values arrow.Array, row int) (problem string) {
 // appendLiteral appends a value as SQL. A number is quoted for a column of text, which would otherwise be
 // compared as a number.
 func (c *catalogColumn) appendLiteral(dst []byte, values arrow.Array, row int) []byte {
-	if values.IsNull(row) || !isFinite(values, row) {
+	if values.IsNull(row) || !isFinite(values, row) || c.isEnumError(values, row) {
 		return append(dst, "NULL"...)
 	}
 	if a, ok := values.(*array.Binary); ok {

@@ -35,6 +35,21 @@ func TestRejectedChangesStayPending(t *testing.T) {
 	})
 }
 
+func TestCopyOfInferredColumns(t *testing.T) {
+	t.Parallel()
+	onBoth(t, func(f *fixture) {
+		f.Exec(`CREATE TABLE t (id int PRIMARY KEY, d decimal(9,3), e enum('a'), blank enum('a', ''));
+			INSERT IGNORE INTO t VALUES (1, 1.234, 'unknown', '');
+			CREATE TABLE copy (id int PRIMARY KEY, d decimal(5,1))`)
+		f.follow("t", "LIKE SOURCE")
+		f.do("CREATE EMITTER e FROM t TO MYSQL db INSERT TO TABLE 'copy' CREATE IF MISSING", "START")
+		f.node.AwaitDescribed("EMITTER e", "would round")
+		f.Exec("ALTER TABLE copy MODIFY d decimal(9,3)")
+		f.awaitCopy("SELECT id, d, NULL e, blank FROM t", "copy")
+		f.node.AwaitDescribed("EMITTER e", "not a label")
+	})
+}
+
 func TestViewsAreCreatedAndKeptCurrent(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(f *fixture) {
