@@ -114,7 +114,8 @@ func (x *execution) coordinate(groups []*epoch.Group) error {
 // tickEpochs also starts the epochs of a running graph at the end of a rolling upgrade.
 func (x *execution) tickEpochs() {
 	x.epochs.Tick()
-	if x.epochs.enabled() || x.engine.upgrading.Load() {
+	wired := x.current().domain != nil
+	if !wired || x.epochs.enabled() || x.engine.upgrading.Load() {
 		return
 	}
 	x.epochs.upgrade.Do(func() {
