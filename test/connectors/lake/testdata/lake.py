@@ -10,6 +10,7 @@ import contextlib
 import functools
 import io
 import json
+import os
 import sys
 import traceback
 from typing import Any
@@ -89,7 +90,9 @@ def census(table: pa.Table) -> None:
 
 
 def main() -> None:
+    home = os.getcwd()
     for line in sys.stdin:
+        os.chdir(home)  # the previous script may have left for a directory that is gone
         out, error = io.StringIO(), ""
         try:
             with contextlib.redirect_stdout(out):
