@@ -67,6 +67,7 @@ var generalAdvice = map[fault.Code]string{
 	"sql.history":            "use a [source that can be replayed](sql-views.md#history), or send the rows again",
 	"sql.limit":              "simplify the query to fit the [limits](sql.md#limits)",
 	"sql.name":               "check the spelling, qualify the column with its table, or give it an alias",
+	"sql.source":             "check the client and the name of the table, or declare the columns",
 	"sql.type":               "convert the value to an accepted [type](types.md)",
 	"sql.unsupported":        "rewrite the query with the [supported forms](sql.md#queries)",
 	"sql.updating":           "use a [sink that applies changes](sql-output.md#sinks), or an append-only view",

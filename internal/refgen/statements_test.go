@@ -47,7 +47,7 @@ func TestEveryStatementIsDocumented(t *testing.T) {
 		documented = append(documented, strings.Split(h[1], ", ")...)
 	}
 	for _, name := range documented {
-		if !strings.Contains("\n"+program, "\n"+name) {
+		if !strings.Contains("\n"+strings.ToUpper(program), "\n"+name) {
 			t.Errorf("%s has no example", name)
 		}
 	}
