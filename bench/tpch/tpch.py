@@ -14,13 +14,12 @@ import time
 from pathlib import Path
 
 import duckdb
+from duckdb import DuckDBPyConnection as Database
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "jobs"))
 sys.dont_write_bytecode = True
 import served  # noqa: E402
 from measure import STDOUT, Usage, compare, run_duckdb, run_nervix  # noqa: E402
-
-Database = duckdb.DuckDBPyConnection
 
 TPCH_TABLES = ["lineitem", "orders", "partsupp", "part", "customer", "supplier", "nation", "region"]  # largest first
 EVENTS = """SELECT 'key-' || hash(i) % ({rows} // 10) AS k, (hash(i + 1) % 100000)::BIGINT AS person, i % 1000 AS v
