@@ -119,7 +119,7 @@ type session struct {
 	*client.Conn
 	socket  *socket
 	mariaDB bool
-	// server tells apart the servers behind one address.
+	// server distinguishes the servers behind one address.
 	server string
 	// foldsCase means that the names of databases and tables ignore case.
 	foldsCase bool

@@ -132,7 +132,7 @@ func (t *target) variableKeyBytes() int {
 	return room / max(shares, 1)
 }
 
-// binaryCollation prefers one that tells trailing spaces apart. It is empty for an unknown character set.
+// binaryCollation prefers one that distinguishes trailing spaces. It is empty for an unknown character set.
 func binaryCollation(charset string, collations map[string]string) string {
 	for _, suffix := range []string{"_nopad_bin", "_0900_bin", "_bin"} {
 		if collations[charset+suffix] != "" {

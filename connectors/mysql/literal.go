@@ -88,7 +88,7 @@ func (c *catalogColumn) isEnumError(values arrow.Array, row int) bool {
 		!strings.Contains(c.fullType, "(''") && !strings.Contains(c.fullType, ",''")
 }
 
-// checkKey says why the column would take a value for another one, even in strict mode, or returns "".
+// checkKey explains why the column would take a value for another one, even in strict mode, or returns "".
 func (c *catalogColumn) checkKey(values arrow.Array, row int) (problem string) {
 	rounds := false
 	switch a := values.(type) {

@@ -6,7 +6,7 @@ import "context"
 
 type eventualReadsKey struct{}
 
-// WithEventualReads returns a context that tells an Inspector whether its queries come from a session with
+// WithEventualReads returns a context that shows an Inspector whether its queries come from a session with
 // SET consistency = eventual.
 func WithEventualReads(ctx context.Context, eventual bool) context.Context {
 	return context.WithValue(ctx, eventualReadsKey{}, eventual)

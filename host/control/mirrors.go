@@ -94,7 +94,7 @@ type refreshInputs struct {
 	catalogHash string
 	definitions ident.Revision
 	creator     ident.Name
-	// denial says why the creator may not change the domain, or is empty.
+	// denial explains why the creator may not change the domain, or is empty.
 	denial string
 }
 

@@ -30,7 +30,7 @@ func (h runHandler) Handle(ctx context.Context, r slog.Record) error {
 	return h.Handler.Handle(ctx, r)
 }
 
-// reportsClosedOutput reports whether the text of a connector's error says that standard output has no
+// reportsClosedOutput reports whether the text of a connector's error means that standard output has no
 // reader. The name of the file depends on whether the connector runs in this process.
 func reportsClosedOutput(text string) bool {
 	return strings.Contains(text, "write standard output: broken pipe") ||

@@ -50,7 +50,7 @@ func restoreSQL(head *ast.Create, descriptor string) error {
 	return err
 }
 
-// restoreSQLDefinition is restoreSQL, and also gives a table its inferred columns.
+// restoreSQLDefinition is restoreSQL, and also restores the inferred columns of a table.
 func restoreSQLDefinition(def ast.Definition, stored string) error {
 	err := restoreSQL(def.Head(), stored)
 	table, ok := def.(*ast.CreateTable)

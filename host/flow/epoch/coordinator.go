@@ -44,7 +44,7 @@ type Coordinator struct {
 	// rows is the last sum of Summary.Rows, which changed at rowsAt.
 	rows                              int64
 	rowsAt, openedAt, shutAt, drainAt vtime.Mono
-	// disturbed is set if a fault has prolonged the close, which then says nothing about the next one.
+	// disturbed is set if a fault has prolonged the close, which then predicts nothing about the next one.
 	disturbed bool
 	pace      pace
 }

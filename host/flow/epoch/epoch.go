@@ -51,7 +51,7 @@ func (c Cut) Extend(other Cut) {
 	}
 }
 
-// State is what the coordinator tells the members of a group. It is immutable.
+// State is what the coordinator sends to the members of a group. It is immutable.
 type State struct {
 	// Round changes whenever the members have to do something else. Views can change within a round.
 	Round uint64
@@ -85,7 +85,7 @@ type View struct {
 	Loading bool `json:",omitempty"`
 }
 
-// Report is what a member tells the coordinator.
+// Report is what a member sends to the coordinator.
 type Report struct {
 	// Round is that of the State to which the member has reacted. Pending, Urgent, Done, Cut and Loading
 	// count only during that round, so a member reports again in each round for which it is woken.
@@ -109,12 +109,12 @@ type Report struct {
 	// The receiver keeps it, so it must not be changed afterwards.
 	Cut Cut
 	// Loading, with Done, means that a gate is in a snapshot or too far behind State.Cut. The epoch then
-	// omits all that is downstream of the gate, which may go on admitting rows. It must then report Loading
+	// omits all that is downstream of the gate, which may keep admitting rows. It must then report Loading
 	// for the rest of the epoch. During Open, it means that the gate expects to report this.
 	Loading bool
 	// LoadingRelays is like Loading for some outputs of a gate that shuts normally. It must not be changed.
 	LoadingRelays []ident.Name
-	// Waiting says why the member is not done, or is loading, such as "its source is down inside a
+	// Waiting explains why the member is not done, or is loading, such as "its source is down inside a
 	// transaction". The shard adds the member's name. It must not contain payload.
 	Waiting string
 	// Blocked means that Waiting is a fault rather than work in progress.
@@ -140,7 +140,7 @@ type Port interface {
 	Join(wake func()) Member
 	// Role returns the operator's place in the group.
 	Role() Role
-	// Time returns the domain time for a step that runs at now. It stands still while an epoch closes.
+	// Time returns the domain time for a step that runs at now. It is constant while an epoch closes.
 	Time(now int64) int64
 }
 

@@ -42,7 +42,7 @@ type Record struct {
 	Loading         bool
 }
 
-// Delay says why something has not finished.
+// Delay is the reason why something has not finished.
 type Delay struct {
 	Reason string `json:",omitempty"`
 	// Blocked means that Reason is a fault rather than work in progress.

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// slowEpoch is the age from which DESCRIBE says what an epoch waits for.
+	// slowEpoch is the age from which DESCRIBE names what an epoch waits for.
 	slowEpoch = time.Second
 	// stalledEpoch is the age from which a view counts as blocked although nothing has reported a fault.
 	stalledEpoch = time.Minute
@@ -24,7 +24,7 @@ func StallReason(s epoch.Status) string {
 	return ""
 }
 
-// epochDetail returns the detail of a view without a fault, or "". Its prefix tells clients that the
+// epochDetail returns the detail of a view without a fault, or "". Its prefix shows clients that the
 // view is not blocked.
 func epochDetail(s *epoch.Status) string {
 	if s == nil || s.Detail == "" || s.Age < slowEpoch && s.Consistency != epoch.Loading {

@@ -17,7 +17,7 @@ type MirroredTable struct {
 	Target string
 	// Incomplete is the text of the mark of the table or its emitter, or is empty.
 	Incomplete string
-	// Problem says why the emitter cannot write some or all rows, or is empty.
+	// Problem explains why the emitter cannot write some or all rows, or is empty.
 	Problem string
 }
 

@@ -157,7 +157,7 @@ const (
 	maxFlushScale  = 3
 )
 
-// partitionCounter gives a lower bound of the number of distinct directories, by one bit for each hash.
+// partitionCounter computes a lower bound of the number of distinct directories, by one bit for each hash.
 type partitionCounter struct {
 	seen  []byte
 	count int

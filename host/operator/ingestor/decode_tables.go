@@ -100,7 +100,7 @@ func (g *group) tablesEnd(source arrow.RecordBatch, from int) int {
 // split assigns the changes of the group to their tables, and sets tableSplit.foreign.
 //
 // A table stores a change that follows a gap in the sequence, until it knows that no missing row is its own. The
-// count of foreign rows tells it so at once. That count is certain only among first deliveries that have all passed
+// count of foreign rows shows that at once. That count is certain only among first deliveries that have all passed
 // through here with a payload, so any other row makes all tables start again.
 func (g *group) split() {
 	split, payloads := &g.tables, g.payloads()

@@ -164,7 +164,7 @@ const (
 	admitAll
 )
 
-// admission returns which rows may be routed now. If the gate needs some to shut, reason says why.
+// admission returns which rows may be routed now. If the gate needs some to shut, reason explains why.
 func (i *instance) admission() (_ admission, reason string) {
 	g := &i.gate
 	switch {
@@ -244,7 +244,7 @@ func (i *instance) allApplied() bool {
 	return i.alive.Len() == 0 && i.window.AllApplied()
 }
 
-// reportGate tells the coordinator where the gate stands, and resumes routing if that is allowed.
+// reportGate sends the state of the gate to the coordinator, and resumes routing if that is allowed.
 func (i *instance) reportGate(l *lanes.Lane) {
 	g, now := &i.gate, l.Now()
 	i.followGroup(now)

@@ -100,7 +100,7 @@ func (a *aligner) beginEpoch(keepTargets bool) {
 	}
 }
 
-// omittedKey returns the entry of a Cut that says that a gate of this ingestor is loading. The epoch then
+// omittedKey returns the entry of a Cut which means that a gate of this ingestor is loading. The epoch then
 // omits its view, so the other gates need no targets. They could not tell which partitions that gate has.
 func (a *aligner) omittedKey() string { return "omitted\x00" + a.ingestor }
 

@@ -114,7 +114,7 @@ func (i *instance) loadingReport(now vtime.Mono) (r epoch.Report) {
 		obstacle = "a row has failed: " + failure.Error()
 	}
 	if obstacle != "" {
-		// Blocked gives readers the rows so far. A pause ends by itself, so they keep waiting.
+		// With Blocked, readers get the rows so far. A pause ends by itself, so they keep waiting.
 		r.Waiting, r.Blocked = r.Waiting+", and "+obstacle, obstacle != pausedObstacle
 	}
 	return r
@@ -133,7 +133,7 @@ func (i *instance) replayed(now vtime.Mono) bool {
 	return i.lag.silent || !i.hasBacklog(now)
 }
 
-// backlogDetector tells within a batch whether a source has more rows at hand, whereas lagEstimator
+// backlogDetector detects within a batch whether a source has more rows at hand, whereas lagEstimator
 // takes a second. The sign is a large batch after which its partition has not reported its end.
 type backlogDetector struct {
 	partitions map[uint32]bool

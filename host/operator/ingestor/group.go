@@ -91,7 +91,7 @@ func (g *group) newDecoder() {
 // reject counts rows that did not pass, once for each route that reports them.
 func (i *instance) reject(class string, rows int) { i.group.rejected[class] += uint64(rows) }
 
-// enter makes rows from..to of a source batch the group, and gives them their places in the window.
+// enter makes rows from..to of a source batch the group, and assigns their places in the window.
 func (g *group) enter(in *queued, from, to int) {
 	g.batch, g.first = in.batch, from
 	g.arrive(from, to)

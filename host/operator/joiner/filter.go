@@ -5,7 +5,7 @@ package joiner
 import "slices"
 
 const (
-	// A keyFilter has a word for at most keysPerWord keys, which gives about 1 % false positives.
+	// A keyFilter has a word for at most keysPerWord keys, which causes about 1 % false positives.
 	keysPerWord = 4
 	// maxFilterKeys bounds a filter to 3 MiB. A larger one would miss the CPU cache like the lookup that it saves.
 	maxFilterKeys = 1 << 19

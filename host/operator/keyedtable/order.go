@@ -15,7 +15,7 @@ import (
 // A change is applied at once if it directly follows the last one of its stream. After a gap it is stored
 // and acknowledged. The missing rows may be late, or may never come: they were compacted away, rejected, or
 // belong to another table. The stream's floor decides. Every row below it is acknowledged, and so is either
-// stored here or not meant for this table. Usually the ingestor tells how many of the missing rows are for other
+// stored here or not meant for this table. Usually the ingestor reports how many of the missing rows are for other
 // tables, and a gap of only those is none.
 
 // rowsPerStep bounds the held changes or stored rows that one step visits.

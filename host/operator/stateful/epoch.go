@@ -92,7 +92,7 @@ func (u *unit) epochTime(now vtime.Logical) vtime.Logical {
 // timeStopped reports whether timers in domain time wait for the next epoch.
 func (u *unit) timeStopped() bool { return u.epoch != nil && u.epoch.Phase != epoch.Open }
 
-// reportEpoch tells the group how far the unit is. It must follow publish, and precede the acknowledgement of
+// reportEpoch reports to the group how far the unit is. It must follow publish, and precede the acknowledgement of
 // the rows that it covers.
 func (u *unit) reportEpoch() {
 	g := &u.group

@@ -93,7 +93,7 @@ func (s *Service) unpinLocked(id PinID) {
 	}
 }
 
-// updatePinsLocked tells the coordinator of a table which of its epochs are being read. A statement does
+// updatePinsLocked reports to the coordinator of a table which of its epochs are being read. A statement does
 // not survive the rename of its table.
 func (s *Service) updatePinsLocked(table ident.Name) {
 	g := s.byTable[table]

@@ -21,7 +21,7 @@ type Store func(records map[string]epoch.Record, durable func())
 // Service runs the coordinators of a domain. It is safe for concurrent use.
 type Service struct {
 	store Store
-	// wake tells Run that events has work. eventsMu is taken last.
+	// wake notifies Run that events has work. eventsMu is taken last.
 	wake     chan struct{}
 	eventsMu sync.Mutex
 	events   []func()

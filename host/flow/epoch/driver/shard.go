@@ -167,7 +167,7 @@ func (s *Shard) newGroupLocked(group *epoch.Group, ports []*Port) *localGroup {
 	}
 	for _, p := range ports {
 		state := new(epoch.State)
-		if old := p.State(); old != nil { // running statements go on reading
+		if old := p.State(); old != nil { // running statements keep reading
 			state.Epoch, state.Views = old.Epoch, old.Views
 			g.update.State.Views[p.name] = old.Views[p.name]
 		}

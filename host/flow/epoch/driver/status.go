@@ -10,7 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// slowEpoch is the age from which a status always says what the epoch waits for.
+// slowEpoch is the age from which a status always names what the epoch waits for.
 const slowEpoch = time.Second
 
 // stalledEpoch is the age from which an epoch that waits for a member counts as blocked.
@@ -41,7 +41,7 @@ func (s *Shard) Status(table ident.Name) (status epoch.Status, ok bool) {
 	}
 	status.Detail, status.Blocked = delay.Reason, delay.Blocked
 	if !delay.Blocked && u.Delay.Reason != "" && status.Age >= stalledEpoch {
-		// This also keeps a view from ever finishing to load. Its readers go on waiting.
+		// This also keeps a view from ever finishing to load. Its readers keep waiting.
 		status.Detail, status.Blocked = u.Delay.Reason, true
 	}
 
