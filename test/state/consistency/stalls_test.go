@@ -189,21 +189,25 @@ func TestRowKeepsFailing(t *testing.T) {
 func TestSourceOfALookupIsDown(t *testing.T) {
 	t.Parallel()
 	w := nodes.NewWorkspace(t)
-	w.Write("in", "")
-	c := startCounts(t, w, transfersFile)
-	c.Do(`CREATE VIEW enriched AS SELECT COUNT(*) AS n
-		FROM ticks t LEFT JOIN counted FOR SYSTEM_TIME AS OF now() c ON c.n = t.id`)
+	w.Append("in", "{}")
+	c := startCounts(t, w, transfersFile+`;
+		CREATE TABLE orders (id BIGINT) FROM FILE 'ticks' FOLLOW DECODE JSON;
+		CREATE VIEW enriched AS SELECT COUNT(*) AS n
+		FROM orders o LEFT JOIN transfers FOR SYSTEM_TIME AS OF now() t ON t.id = o.id`)
+	c.await("counted", 1)
 	c.await("enriched", 1)
+	c.Do("STOP") // stores the positions, so that no row has to be redelivered
+	c.Do("START")
 
 	c.Node.Kill()
-	nodes.NoError(t, os.Rename(w.Path("in"), w.Path("moved")))
-	w.Append("ticks", "{}")
+	nodes.NoError(t, os.Remove(w.Path("in")))
+	w.Append("ticks", `{"id":1}`) // a row without a key would not wait
 	c.restart()
 	c.AwaitDescribed("VIEW enriched", "the table of a lookup has loaded, and a source is down")
 	nodes.Equal(t, c.count("enriched"), 1)
-	nodes.NoError(t, os.Rename(w.Path("moved"), w.Path("in")))
+	w.Append("in", "{}")
 	c.await("enriched", 2)
-	c.AwaitDescribed("VIEW enriched", "consistency: transactional")
+	c.AwaitDescribed("VIEW enriched", "detail: -")
 }
 
 func TestSourceHasLostRecords(t *testing.T) {
