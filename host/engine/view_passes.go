@@ -26,6 +26,8 @@ var passRequest = peer.Request[passQuery, []exactlyonce.PassProgress]{
 type passQuery struct {
 	Run   run
 	Tasks []ident.Task
+	// Model is the revision of the emitter's definitions. A shard with an older one may yet begin a backfill.
+	Model ident.Revision
 }
 
 // passConfig returns nil unless the emitter reads an updating view.
@@ -65,7 +67,8 @@ func (x *execution) askPass(ctx context.Context, reader ident.Ref) (units []exac
 		}
 	}
 	for node, tasks := range byNode {
-		answer, err := callOwner(ctx, x.engine, node, passRequest, (*Engine).answerPass, passQuery{runOf(x.built), tasks})
+		q := passQuery{Run: runOf(x.built), Tasks: tasks, Model: t.domain.Model}
+		answer, err := callOwner(ctx, x.engine, node, passRequest, (*Engine).answerPass, q)
 		if err != nil {
 			return nil
 		}
@@ -79,7 +82,8 @@ func (e *Engine) answerPass(_ context.Context, q passQuery) (units []exactlyonce
 	for _, task := range q.Tasks {
 		answer := []exactlyonce.PassProgress{{Sending: true}} // it has yet to start
 		for _, x := range executions {
-			if c := x.current().find(task); c != nil && task.Ref.Kind == ident.KindResultTable {
+			t := x.current()
+			if c := t.find(task); c != nil && task.Ref.Kind == ident.KindResultTable && t.domain.Model >= q.Model {
 				x.guarded(func() { answer = c.keyed().PassProgress() })
 			}
 		}
@@ -137,11 +141,18 @@ func (p *pause) finishPasses(ctx context.Context) error {
 		c.keyed().AllowPasses(last[c.ref.Name])
 	}
 
-	// Another sink may be blocking the relay. The pass is then split.
+	// A pass can be waiting until the sinks have acknowledged a backfill. If one of them fails or blocks the
+	// relay, the pass is split.
 	ctx, cancel := beforeDrain(ctx, finishPassWait)
 	defer cancel()
 	for _, c := range subtasks {
-		poll(ctx, c.keyed().PassesSent)
+		poll(ctx, func() bool {
+			sent := c.keyed().PassesSent()
+			if !sent {
+				p.flush()
+			}
+			return sent
+		})
 	}
 	return nil
 }

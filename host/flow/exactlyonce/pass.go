@@ -7,15 +7,20 @@ import "github.com/nervix-go/nervix/host/flow/origin"
 // MaxAtomicPassBytes is the size of encoded changes beyond which an emitter commits a part of a pass.
 const MaxAtomicPassBytes = 8 << 20
 
+// maxDelayedAnswers is how often the units may report a delay before an emitter splits their pass, in case
+// they wait for its commit after all. That takes about five seconds.
+const maxDelayedAnswers = 55
+
 // PassProgress is how far one unit of a result table is with its pass, which is the difference between two
 // epochs. It is sent between nodes.
 type PassProgress struct {
 	// Pass is the epoch that the pass leads to, or 0 if there has been none.
 	Pass uint64 `json:",omitempty"`
 	// Sending means that the unit is about to send more. Paused means that it has more, but waits for
-	// acknowledgements or for the end of a change.
-	Sending bool `json:",omitempty"`
-	Paused  bool `json:",omitempty"`
+	// acknowledgements, and Suspended that it waits for the end of a change.
+	Sending   bool `json:",omitempty"`
+	Paused    bool `json:",omitempty"`
+	Suspended bool `json:",omitempty"`
 	// Rows lists the unacknowledged changes. InFlight is set if some belong to the pass, and not to a backfill.
 	Rows     []RowRange `json:",omitempty"`
 	InFlight bool       `json:",omitempty"`
@@ -48,6 +53,8 @@ type PassTracker struct {
 	received origin.Set
 	// units has the answers since the last commit, without the rows that are known to be received.
 	units []PassProgress
+	// delayedAnswers counts those of the answers since the last commit that had a delayed unit.
+	delayedAnswers int
 	// splits counts the passes up to lastSplit that were not atomic.
 	splits, lastSplit uint64
 }
@@ -66,7 +73,26 @@ func (t *PassTracker) Prune(floor func(origin.Stream) uint64) {
 }
 
 // Learn takes ownership of the answers of all units. They must have been asked since the last commit.
-func (t *PassTracker) Learn(units []PassProgress) { t.units = units }
+func (t *PassTracker) Learn(units []PassProgress) {
+	t.units = units
+	if t.delayed() {
+		t.delayedAnswers++
+	}
+}
+
+// delayed reports whether a waiting unit will probably continue without a commit. Nodes end a change at
+// different times, and each unit begins the pass as soon as its own backfill is acknowledged.
+func (t *PassTracker) delayed() bool {
+	var begun, behind bool
+	for _, u := range t.units {
+		if u.Suspended {
+			return true
+		}
+		begun = begun || u.InFlight && u.Pass != t.lastSplit
+		behind = behind || u.Paused && !u.InFlight
+	}
+	return begun && behind
+}
 
 // MayCommit reports whether the emitter should commit all that it has received, which has the given size.
 // lowMemory means that it cannot hold more. A true result uses up the answers.
@@ -74,12 +100,13 @@ func (t *PassTracker) MayCommit(bytes int64, lowMemory bool) bool {
 	if len(t.units) == 0 {
 		return false
 	}
-	var incomplete, paused bool
+	incomplete := t.delayed() && t.delayedAnswers <= maxDelayedAnswers
+	var paused bool
 	var pass uint64 // 0 for a backfill
 	for i := range t.units {
 		u := &t.units[i]
 		incomplete = incomplete || u.Sending || u.Pass != t.units[0].Pass || !t.hasAll(u)
-		paused = paused || u.Paused
+		paused = paused || u.Paused || u.Suspended
 		if u.InFlight {
 			pass = u.Pass
 		}
@@ -90,7 +117,7 @@ func (t *PassTracker) MayCommit(bytes int64, lowMemory bool) bool {
 	if incomplete || paused {
 		t.CountSplit(pass)
 	}
-	t.units = nil
+	t.units, t.delayedAnswers = nil, 0
 	return true
 }
 

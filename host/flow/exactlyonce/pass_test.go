@@ -15,6 +15,7 @@ func TestPassTracker(t *testing.T) {
 		return p
 	}
 	const large = MaxAtomicPassBytes + 1
+	full := PassProgress{Pass: 7, InFlight: true, Paused: true}
 	for _, c := range []struct {
 		name               string
 		units              []PassProgress
@@ -30,7 +31,7 @@ func TestPassTracker(t *testing.T) {
 		{name: "a unit has not heard of the pass", units: []PassProgress{sent(1), {Pass: 6}}},
 		{name: "too large", units: []PassProgress{sent(3)}, bytes: large, commits: true, splits: 1},
 		{name: "low memory", units: []PassProgress{sent(3)}, lowMemory: true, commits: true, splits: 1},
-		{name: "a unit is paused", units: []PassProgress{sent(1), {Pass: 7, Paused: true}}, commits: true, splits: 1},
+		{name: "a unit is paused", units: []PassProgress{sent(1), full}, commits: true, splits: 1},
 		{name: "a backfill precedes the pass", units: []PassProgress{{Pass: 7, Paused: true}}, commits: true},
 	} {
 		var tracker PassTracker
@@ -42,6 +43,29 @@ func TestPassTracker(t *testing.T) {
 			}
 			if tracker.MayCommit(c.bytes, c.lowMemory) {
 				t.Errorf("%s: an answer was used for two commits", c.name)
+			}
+		}
+	}
+}
+
+func TestCommitWaitsForDelayedUnits(t *testing.T) {
+	begun := PassProgress{Pass: 3, InFlight: true}
+	paused, suspended := PassProgress{Pass: 3, Paused: true}, PassProgress{Pass: 3, Suspended: true}
+	for _, c := range []struct {
+		name  string
+		units []PassProgress
+		waits int
+	}{
+		{"a node resumes late", []PassProgress{begun, suspended}, maxDelayedAnswers},
+		{"a backfill begins late", []PassProgress{paused, suspended}, maxDelayedAnswers},
+		{"a backfill is acknowledged late", []PassProgress{begun, paused}, maxDelayedAnswers},
+		{"a backfill is complete", []PassProgress{paused, paused}, 0},
+	} {
+		var tracker PassTracker
+		for answers := range c.waits + 1 {
+			tracker.Learn(c.units)
+			if got := tracker.MayCommit(0, false); got != (answers == c.waits) {
+				t.Fatalf("%s: MayCommit is %v after %d earlier answers", c.name, got, answers)
 			}
 		}
 	}

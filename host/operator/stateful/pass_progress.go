@@ -83,13 +83,14 @@ func (u *unit) passProgress() (p exactlyonce.PassProgress) {
 	pass := state.Views[u.op.built.Ref.Name].Pass
 	p.Pass, p.InFlight = uint64(pass), d.unacknowledged[inPass] > 0
 	if !d.backfilled || d.queue.due(unsentKeys, pass) {
-		p.Paused = u.awaitsSink() || u.stopped()
-		p.Sending = !p.Paused
+		p.Paused = u.awaitsSink()
+		p.Suspended = !p.Paused && u.stopped()
+		p.Sending = !p.Paused && !p.Suspended
 	}
 
-	// A change that could not wait for the pass has paused the route, and now waits for the emitter.
+	// A change has paused the route. Either it is about to end, or it could not wait for the pass.
 	if isPaused(u.op.Routes[0].Target) && (p.Sending || u.holdsChanges()) {
-		p.Sending, p.Paused = false, true
+		p.Sending, p.Suspended = false, true
 		return p
 	}
 	for _, parcel := range u.outbox.parcels {
@@ -132,7 +133,7 @@ func (o *Operator) AllowPasses(last epoch.Number) {
 }
 
 // PassesSent reports whether the relay of a result table has the backfill and the allowed passes, as far as they
-// can be sent without acknowledgements. It must not be called on a lane.
+// fit in the outbox. It must not be called on a lane.
 func (o *Operator) PassesSent() bool {
 	sent := true
 	for _, u := range o.units {
@@ -143,7 +144,7 @@ func (o *Operator) PassesSent() bool {
 				sent = false
 			case u.state != nil:
 				more := !d.backfilled || d.queue.due(unsentKeys, epoch.Number(o.lastPass.Load()))
-				sent = sent && (more && u.awaitsSink() || !more && !u.holdsChanges())
+				sent = sent && (more && d.full() || !more && !u.holdsChanges())
 			}
 		})
 	}
