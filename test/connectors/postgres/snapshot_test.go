@@ -78,7 +78,9 @@ CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE SQLST
 CREATE TRIGGER closed BEFORE INSERT ON gate FOR EACH ROW WHEN (NEW.text LIKE '%"k":600,%') EXECUTE FUNCTION refuse();`, "t, u")
 			r.apply(snapshotIngestor("MODE ACK PARALLEL MAX 100") + `CREATE EMITTER gate FROM events $INTO 'gate';
 CREATE VIEW total AS SELECT COUNT(*) AS n FROM events; CREATE EMITTER e FROM total $INTO 'total'; START;`)
-			r.await("SELECT n >= 600 FROM total", "t")
+			// A loading view sends no results. But at most 100 rows are unacknowledged, so the view has stored
+			// part of the chunk once row 600 reaches the gate.
+			r.AwaitResponse("d", "DESCRIBE EMITTER gate", "53000")
 			r.AwaitResponse("d", "DESCRIBE INGESTOR feed", "snapshot: running\nsnapshot rows: 128\n")
 			r.Node.Kill()
 			r.query("DROP TRIGGER closed ON gate;" + change)
