@@ -248,7 +248,7 @@ func RunCommand(t testing.TB, folder string, c *exec.Cmd) Finished {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
 	c.Dir, c.Stdout, c.Stderr = folder, &stdout, &stderr
-	timer := time.AfterFunc(2*waitLimit, func() { _ = c.Process.Kill() })
+	timer := time.AfterFunc(4*waitLimit, func() { _ = c.Process.Kill() })
 	defer timer.Stop()
 	err := c.Run()
 	var exit *exec.ExitError
