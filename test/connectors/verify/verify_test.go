@@ -142,7 +142,7 @@ func TestExitCodes(t *testing.T) {
 	}{
 		{nodes.Built().File, `{"kind":"file","client":{"root":"."},"source":{"path":"absent"},"feed":"cat"}`, "FAIL  source.read", 1},
 		{nodes.Built().File, `{"kind":"kafka","sink":{},"read":"true"}`, `it is the connector "file"`, 2},
-		{nodes.Built().Drivers, `{"kind":"pulsar","sink":{},"read":"true"}`, "Kinds: http, kafka, ", 2},
+		{nodes.Built().Drivers, `{"kind":"pulsar","sink":{},"read":"true"}`, "Kinds: clickhouse, http, kafka, ", 2},
 		{nodes.Built().File, `{"kind":`, "expected a JSON object", 2},
 	} {
 		nodes.WriteFile(t, filepath.Join(dir, "c.json"), []byte(c.config))
