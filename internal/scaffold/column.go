@@ -41,7 +41,8 @@ type column struct {
 const probedValues = 100
 
 // quantity matches a number with any sign, separators and currency, but without a leading zero.
-var quantity = lazyRegexp(`^[\s(\-\x{2212}\p{Sc}]*(?:0|[1-9][0-9]*)(?:[.,' \x{a0}\x{202f}][0-9]{3})*(?:[.,][0-9]+)?[\s\x{a0})%\-\p{Sc}]*$`)
+var quantity = lazyRegexp(`^[\s(\-\x{2212}\p{Sc}]*(?:0|[1-9][0-9]*)(?:[.,' \x{a0}\x{202f}][0-9]{3})*` +
+	`(?:[.,][0-9]+)?[\s\x{a0})%\-\p{Sc}]*$`)
 
 type dateFormat struct {
 	text   string

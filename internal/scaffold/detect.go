@@ -34,8 +34,9 @@ const headBytes = 1 << 20
 
 var (
 	// A log line may start with a bracket too, as in "[12:00] ready".
-	jsonStart = lazyRegexp(`^(?:\x{feff}|[\s\x00\x1e])*(?:\{|\[\s*(?:[\[\]{"]|(?:-?[0-9.eE+-]+|true|false|null)\s*(?:,\s*[^0-9]|(?:,[\s0-9.eE+-]+)*\]\s*(?:\n|$)))|$)`)
-	xmlStart  = lazyRegexp(`^(?:\x{feff}|\s)*<[?!A-Za-z]`)
+	jsonStart = lazyRegexp(`^(?:\x{feff}|[\s\x00\x1e])*` +
+		`(?:\{|\[\s*(?:[\[\]{"]|(?:-?[0-9.eE+-]+|true|false|null)\s*(?:,\s*[^0-9]|(?:,[\s0-9.eE+-]+)*\]\s*(?:\n|$)))|$)`)
+	xmlStart = lazyRegexp(`^(?:\x{feff}|\s)*<[?!A-Za-z]`)
 )
 
 // detectFormat chooses by the magic number in the raw bytes, then by the extension of the file, and
