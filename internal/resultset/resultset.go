@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/storage/extsort"
 )
 
 // A Column is a key of the rows.
@@ -56,7 +57,7 @@ type Printer struct {
 	mu      sync.Mutex
 	out     *bufio.Writer
 	table   *table // nil unless Options.Table is set
-	sorter  sorter
+	sorter  extsort.Sorter
 	printed uint64
 	row     []member
 	key     []byte
@@ -65,7 +66,7 @@ type Printer struct {
 // NewPrinter returns a printer that writes to w. The caller must close it.
 func NewPrinter(w io.Writer, o Options) *Printer {
 	p := &Printer{options: o, out: bufio.NewWriterSize(w, bufferBytes), row: make([]member, len(o.Columns))}
-	p.sorter.limit = o.SortBytes
+	p.sorter.Limit = o.SortBytes
 	if o.Table {
 		p.table = newTable(p.out, o.Columns)
 	}
@@ -103,7 +104,7 @@ func (p *Printer) add(line []byte) (more bool, err error) {
 	for _, k := range p.options.Order {
 		p.key = k.append(p.key, p.row[k.Column].value, p.options.Columns[k.Column].Type)
 	}
-	return true, p.sorter.add(p.key, line)
+	return true, p.sorter.Add(p.key, line)
 }
 
 // split sets p.row to the members of a line. A null has none.
@@ -183,12 +184,7 @@ func (p *Printer) Flush() error {
 func (p *Printer) Finish() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	err := p.sorter.each(func(line []byte) error {
-		if err := p.split(line); err != nil {
-			return err
-		}
-		return p.print()
-	})
+	err := p.printSorted()
 	if err == nil && p.table != nil {
 		err = p.table.finish(p.printed)
 	}
@@ -198,9 +194,27 @@ func (p *Printer) Finish() error {
 	return cmp.Or(err, p.out.Flush())
 }
 
+func (p *Printer) printSorted() error {
+	for {
+		line, err := p.sorter.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if err := p.split(line); err != nil {
+			return err
+		}
+		if err := p.print(); err != nil {
+			return err
+		}
+	}
+}
+
 // Close frees the temporary files.
 func (p *Printer) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.sorter.close()
+	p.sorter.Reset()
 }

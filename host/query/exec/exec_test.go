@@ -448,6 +448,8 @@ func TestOrderOfSensitiveKey(t *testing.T) {
 	s.Rows["secrets"], s.PageRows = s.Rows["large"], 1000
 	s.executor.MemoryLimit = 1 << 20
 	s.expect("SELECT count(s), sum(k) FROM secrets", "50000,2475000")
+	// The rows exceed the memory limit, and those with equal values are still adjacent.
+	s.expect("SELECT count(DISTINCT k) FROM (SELECT k FROM secrets LIMIT 500)", "1")
 }
 
 func TestColumnNames(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/query"
+	"github.com/nervix-go/nervix/host/query/rowsort"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
 
@@ -44,10 +45,11 @@ type run struct {
 	ctx context.Context
 
 	// root is nil before the first call of Next. err is the result of all further calls, or nil.
-	root   cursor
-	err    error
-	scans  []*scanCursor
-	spools map[*sqlapi.Stage]*spool
+	root    cursor
+	err     error
+	scans   []*scanCursor
+	sorters []*rowsort.Sorter
+	spools  map[*sqlapi.Stage]*spool
 
 	// held is what the query keeps, in bytes, and queued the part of that which does not count toward its own limit.
 	held, queued int64
@@ -148,6 +150,9 @@ func (r *run) Close() {
 	for _, scan := range r.scans {
 		scan.close()
 	}
+	for _, sorter := range r.sorters {
+		sorter.Reset()
+	}
 	if r.err == nil {
 		r.recycleEvaluator()
 	}
@@ -190,7 +195,7 @@ func (r *run) newCursor(stage *sqlapi.Stage) cursor {
 		scan := &scanCursor{run: r, plan: stage.Scan}
 		r.scans = append(r.scans, scan)
 		if len(stage.Scan.Fields) > 0 && hasSensitiveOrder(stage.Scan.Relation) {
-			return r.hideOrder(scan, stage.Schema.Arrow())
+			return r.hideOrder(scan)
 		}
 		return scan
 	case sqlapi.StageOneRow:

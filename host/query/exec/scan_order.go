@@ -8,11 +8,11 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/nervix-go/nervix/host/query"
+	"github.com/nervix-go/nervix/host/query/rowsort"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
-	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
 
-// maxReorderedBytes bounds the rows that hideOrder sorts together.
+// maxReorderedBytes bounds the rows that hideOrder keeps in memory.
 const maxReorderedBytes = 16 << 20
 
 // hasSensitiveOrder reports whether the order in which a relation is read can depend on a sensitive field.
@@ -23,42 +23,33 @@ func hasSensitiveOrder(r *sqlapi.Relation) bool {
 	return hasSensitive(r.Key) || slices.ContainsFunc(r.Indexes, hasSensitive)
 }
 
-// hideOrder sorts large parts of a scan by their encoded rows, so that it does not tell which of two rows has
-// the greater sensitive value. Sorting all rows would make a large relation unreadable.
-func (r *run) hideOrder(scan cursor, schema *arrow.Schema) cursor {
-	var part cursor
-	ended := false
+// hideOrder sorts a scan by the fields that it reads, so that it does not tell which of two rows has
+// the greater sensitive value.
+func (r *run) hideOrder(scan cursor) cursor {
+	sorter := rowsort.New(int(min(maxReorderedBytes, r.memoryLimit()/8)))
+	r.sorters = append(r.sorters, sorter)
 	return cursorFunc(func() (arrow.RecordBatch, error) {
-		if part != nil {
-			rows, err := part.next()
-			if rows != nil || err != nil || ended {
-				return rows, err
-			}
-		}
-		var collected multiset
-		var encoder rowcodec.Encoder
-		var row []byte
-		for size := int64(0); size <= min(maxReorderedBytes, r.memoryLimit()/8); {
+		for scan != nil {
 			rows, err := r.pull(scan)
 			if err != nil {
 				return nil, err
 			}
 			if rows == nil {
-				ended = true
+				scan = nil
 				break
 			}
-			encoder.Reset(rows.Columns())
-			before := size
-			for i := range int(rows.NumRows()) {
-				row = encoder.AppendRow(row[:0], i)
-				size += collected.add(row, 1)
+			before := sorter.Size()
+			if err := sorter.Add(rows, nil); err != nil {
+				return nil, err
 			}
-			if err := r.reserve(size - before); err != nil {
+			if err := r.reserve(sorter.Size() - before); err != nil {
 				return nil, err
 			}
 		}
-		part, _ = collected.drain(r, schema) // no count is negative
-		return part.next()
+		before := sorter.Size()
+		rows, err := sorter.Next()
+		r.release(before - sorter.Size())
+		return rows, err
 	})
 }
 

@@ -39,6 +39,14 @@ type page struct {
 	last bool
 }
 
+// op returns the operation of a row.
+func (p page) op(row int) byte {
+	if p.ops == nil {
+		return opInsert
+	}
+	return p.ops[row]
+}
+
 // source returns the pages of one owner. It is not safe for concurrent use, and is unusable after an error.
 type source interface {
 	next(ctx context.Context) (page, error)

@@ -32,6 +32,8 @@ type relation struct {
 	newDecoder func() stateful.EntryDecoder
 	// hiddenKey means that clients do not see the whole key, because it is generated or sensitive.
 	hiddenKey bool
+	// sensitiveKey and sensitiveIndex mean that the key or some index has a sensitive field.
+	sensitiveKey, sensitiveIndex bool
 
 	// bucket computes a hash of the fields of Key, whose low byte is the key group. It is nil if that is not known.
 	bucket *expr.Program
@@ -50,13 +52,15 @@ func newRelation(graph *model.Graph, stored *model.StoredRelation) *relation {
 		bucket: graph.BucketOfKey(stored), projections: make(map[string]*projection),
 	}
 	table := ast.AsWritableTable(graph.Catalog().Find(ident.Ref{Kind: ident.KindTable, Name: name}))
-	r.hiddenKey = table.HasHiddenKey() ||
-		slices.ContainsFunc(stored.Key, func(i int) bool { return stored.Schema.Field(i).Sensitive })
+	isSensitive := func(field int) bool { return stored.Schema.Field(field).Sensitive }
+	r.sensitiveKey = slices.ContainsFunc(stored.Key, isSensitive)
+	r.hiddenKey = table.HasHiddenKey() || r.sensitiveKey
 	if stored.Table.Changes == nil {
 		r.keyFields = slices.Sorted(slices.Values(stored.Key))
 	}
 	for _, index := range stored.Indexes {
 		r.indexes = append(r.indexes, stateful.NewIndex(index.Fields))
+		r.sensitiveIndex = r.sensitiveIndex || slices.ContainsFunc(index.Fields, isSensitive)
 	}
 	r.branchKeys = sync.OnceValue(func() []batch.Group { return groupBranches(stored.Table.Branch) })
 	return r

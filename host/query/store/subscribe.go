@@ -167,14 +167,16 @@ func (f *follower) sendSnapshot(ctx context.Context) (empty bool, _ error) {
 		return false, err
 	}
 	defer rows.Close()
+	out := f.newEpochSender(f.relation.sensitiveKey || f.relation.sensitiveIndex)
+	defer out.close()
 	n := f.snapshot.Epoch(f.relation.name)
 	for empty = true; ; empty = false {
 		record, err := rows.Next(ctx)
 		if errors.Is(err, io.EOF) {
-			return empty, f.out.send(ctx, page{epoch: n, last: true})
+			return empty, out.commit(ctx, n)
 		}
 		if err == nil {
-			err = f.out.send(ctx, page{rows: record, epoch: n})
+			err = out.send(ctx, page{rows: record, epoch: n})
 		}
 		if err != nil {
 			return false, err
@@ -185,6 +187,8 @@ func (f *follower) sendSnapshot(ctx context.Context) (empty bool, _ error) {
 // sendEpoch sends the changes of all owners in the next epoch after start, and a commit row if there are any.
 // Every owner reports every published epoch, so they advance in step.
 func (f *follower) sendEpoch(ctx context.Context, start epoch.Number) error {
+	out := f.newEpochSender(f.relation.sensitiveKey)
+	defer out.close()
 	var n epoch.Number
 	changed := false
 	for _, owner := range f.changes {
@@ -203,7 +207,7 @@ func (f *follower) sendEpoch(ctx context.Context, start epoch.Number) error {
 				continue
 			}
 			changed = true
-			if err := f.out.send(ctx, page{rows: p.rows, ops: p.ops, epoch: n}); err != nil {
+			if err := out.send(ctx, page{rows: p.rows, ops: p.ops, epoch: n}); err != nil {
 				return err
 			}
 		}
@@ -211,5 +215,5 @@ func (f *follower) sendEpoch(ctx context.Context, start epoch.Number) error {
 	if !changed {
 		return nil
 	}
-	return f.out.send(ctx, page{epoch: n, last: true})
+	return out.commit(ctx, n)
 }

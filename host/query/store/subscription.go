@@ -138,12 +138,8 @@ func (s *subscription) join(pages []page) arrow.RecordBatch {
 	for _, p := range pages {
 		if p.rows != nil {
 			for row := range int(p.rows.NumRows()) {
-				op := opInsert
-				if p.ops != nil {
-					op = p.ops[row]
-				}
 				epochs.Append(int64(p.epoch))
-				ops.Append(opNames[op])
+				ops.Append(opNames[p.op(row)])
 			}
 			spans = batch.AppendSpan(spans, len(records), 0, int(p.rows.NumRows()))
 			records = append(records, p.rows)

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package rowsort puts rows into an order that depends only on their values.
+//
+// Relations are stored by their keys. If a key is sensitive, the order of a scan would tell which of
+// two rows has the greater one, even though the key itself is masked.
+package rowsort
+
+import (
+	"errors"
+	"io"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/nervix-go/nervix/host/storage/extsort"
+	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
+)
+
+// A batch of Sorter.Next ends at either limit.
+const (
+	batchRows  = 2048
+	batchBytes = 1 << 20
+)
+
+// A Sorter collects rows of one schema, which must have a field. It is not safe for concurrent use.
+type Sorter struct {
+	rows    extsort.Sorter
+	schema  *arrow.Schema // nil before the first Add
+	decoder *rowcodec.Decoder
+}
+
+// New returns a Sorter that uses temporary files for more than limit bytes.
+func New(limit int) *Sorter { return &Sorter{rows: extsort.Sorter{Limit: limit}} }
+
+// Size returns the bytes of the rows in memory.
+func (s *Sorter) Size() int64 { return int64(s.rows.Size()) }
+
+// Add copies the selected rows of a batch, or all if selected is nil. After Next, it requires Reset.
+func (s *Sorter) Add(rows arrow.RecordBatch, selected func(row int) bool) error {
+	if s.schema == nil {
+		s.schema = rows.Schema()
+		s.decoder = rowcodec.NewSchemaDecoder(s.schema)
+	}
+	var encoder rowcodec.Encoder
+	encoder.Reset(rows.Columns())
+	var encoded []byte
+	for i := range int(rows.NumRows()) {
+		if selected != nil && !selected(i) {
+			continue
+		}
+		encoded = encoder.AppendRow(encoded[:0], i)
+		if err := s.rows.Add(nil, encoded); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Next returns the next rows, or nil after the last.
+func (s *Sorter) Next() (arrow.RecordBatch, error) {
+	if s.schema == nil {
+		return nil, nil
+	}
+	for s.decoder.Len() < batchRows && s.decoder.Bytes() < batchBytes {
+		row, err := s.rows.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		if _, err := s.decoder.Append(row); err != nil {
+			return nil, err
+		}
+	}
+	count := int64(s.decoder.Len())
+	if count == 0 {
+		return nil, nil
+	}
+	return array.NewRecordBatch(s.schema, s.decoder.Finish(memory.DefaultAllocator), count), nil
+}
+
+// Reset discards the rows and their files. It must follow the last use.
+func (s *Sorter) Reset() { s.rows.Reset() }
