@@ -102,3 +102,17 @@ type Result struct {
 	// skip up to Affected rows of its portal with that name.
 	MovePortal string
 }
+
+// Revocable is implemented by Rows that a client can lose the right to read. A caller that has read
+// ahead calls CheckAccess before it serves another request from those rows.
+type Revocable interface {
+	CheckAccess() error
+}
+
+// CheckAccess calls that method if rows is Revocable. rows may be nil.
+func CheckAccess(rows Rows) error {
+	if r, ok := rows.(Revocable); ok {
+		return r.CheckAccess()
+	}
+	return nil
+}

@@ -199,6 +199,8 @@ func (c *conn) execute(body *fields) error {
 		return query.NewError(fault.TransactionAborted, "the transaction has failed", "")
 	case !p.returnsRows():
 		return query.NewError(fault.CursorState, "the portal has already run", "bind the statement again")
+	default:
+		err = query.CheckAccess(p.result.Rows)
 	}
 	var count int64
 	if err == nil {

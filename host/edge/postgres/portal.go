@@ -149,7 +149,9 @@ func (c *conn) movePortal(name string, limit int64) (count int64, err error) {
 	if p == nil || !p.returnsRows() {
 		return 0, unknownPortal(name)
 	}
-	if !p.started {
+	if p.started {
+		err = query.CheckAccess(p.result.Rows)
+	} else {
 		err = c.start(p, false)
 	}
 	for err == nil && count < limit && p.result.Rows != nil {

@@ -118,12 +118,7 @@ func (s *session) cursorToRead(name string) (*cursor, error) {
 		return nil, err
 	}
 	// The rows that the cursor has read ahead need the privilege too.
-	if stored, ok := source.rows.(interface{ checkPrivilege() error }); ok {
-		if err := stored.checkPrivilege(); err != nil {
-			return nil, err
-		}
-	}
-	return source, nil
+	return source, query.CheckAccess(source.rows)
 }
 
 func (s *session) fetch(c *command, described []query.Column) (query.Rows, error) {
@@ -188,6 +183,9 @@ func (r *fetchedRows) Next(ctx context.Context) (arrow.RecordBatch, error) {
 	r.atCommit = c.endless && record.Column(opColumn).ValueStr(int(record.NumRows())-1) == "commit"
 	return record, nil
 }
+
+// CheckAccess implements query.Revocable.
+func (r *fetchedRows) CheckAccess() error { return query.CheckAccess(r.cursor.rows) }
 
 func (r *fetchedRows) Close() {}
 

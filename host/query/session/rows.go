@@ -52,9 +52,27 @@ type statementRows struct {
 	query.Rows
 	session *session
 	limit   timeLimit
+	// rolledBack means that ROLLBACK TO has undone the statement, and closed Rows.
+	rolledBack bool
+}
+
+// CheckAccess implements query.Revocable.
+func (r *statementRows) CheckAccess() error {
+	if r.rolledBack {
+		return query.NewError(fault.CursorUnknown, "ROLLBACK TO has closed this result", "run the statement again")
+	}
+	return query.CheckAccess(r.Rows)
+}
+
+func (r *statementRows) Close() {
+	delete(r.session.txn.results, r)
+	r.Rows.Close()
 }
 
 func (r *statementRows) Next(ctx context.Context) (arrow.RecordBatch, error) {
+	if r.rolledBack {
+		return nil, r.CheckAccess()
+	}
 	ctx, stop := r.limit.start(ctx)
 	defer stop()
 	record, err := r.Rows.Next(ctx)
@@ -77,7 +95,7 @@ type storedRows struct {
 func (r *storedRows) Next(ctx context.Context) (arrow.RecordBatch, error) {
 	record, err := r.rows.Next(ctx)
 	if err == nil {
-		err = r.checkPrivilege()
+		err = r.CheckAccess()
 	}
 	if err != nil {
 		return nil, err
@@ -85,7 +103,8 @@ func (r *storedRows) Next(ctx context.Context) (arrow.RecordBatch, error) {
 	return record, nil
 }
 
-func (r *storedRows) checkPrivilege() error {
+// CheckAccess implements query.Revocable.
+func (r *storedRows) CheckAccess() error {
 	if !r.session.holds(r.session.config.Control.State(), ident.RightRows, r.domain) {
 		return r.errRevoked()
 	}
@@ -105,6 +124,9 @@ func (r *storedRows) Close() {
 
 // committedRows is the result of a query whose transaction has already committed its writes.
 type committedRows struct{ query.Rows }
+
+// CheckAccess implements query.Revocable.
+func (r committedRows) CheckAccess() error { return query.CheckAccess(r.Rows) }
 
 func (r committedRows) Next(ctx context.Context) (arrow.RecordBatch, error) {
 	record, err := r.Rows.Next(ctx)

@@ -83,7 +83,7 @@ type session struct {
 	settings *settings
 	txn      transaction
 	cursors  map[string]*cursor
-	// declared counts the cursors that were ever declared.
+	// declared counts the cursors that were ever declared, and the results in transaction.results.
 	declared int
 }
 

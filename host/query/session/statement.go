@@ -155,6 +155,7 @@ func (st *statement) Execute(ctx context.Context, call query.Call) (query.Result
 	}
 	if result.Rows != nil {
 		rows.Rows, result.Rows = result.Rows, rows
+		s.trackResult(rows)
 	}
 	return result, nil
 }

@@ -39,6 +39,8 @@ type transaction struct {
 	definitions ident.Reference
 	queued      []string
 	savepoints  []savepoint
+	// results has the open results that began after a savepoint. They are numbered like cursors.
+	results map[*statementRows]int
 	// original is the graph before the first early commit of definitions, or nil.
 	original *model.Graph
 	// hasQueried is set once a query has read stored rows. outdatedReads is the graph of a snapshot that was
@@ -187,6 +189,19 @@ func (s *session) addSavepoint(name string) error {
 	return nil
 }
 
+// trackResult lets ROLLBACK TO close a result, which may show writes that are undone.
+func (s *session) trackResult(rows *statementRows) {
+	t := &s.txn
+	if len(t.savepoints) == 0 {
+		return
+	}
+	if t.results == nil {
+		t.results = map[*statementRows]int{}
+	}
+	t.results[rows] = s.declared
+	s.declared++
+}
+
 // findSavepoint returns the index of the newest savepoint with a name.
 func (t *transaction) findSavepoint(name string) (int, error) {
 	if !t.explicit {
@@ -219,6 +234,12 @@ func (s *session) rollbackTo(ctx context.Context, name string) error {
 	t.writes = p.writes
 	s.useSettings(p.settings)
 	s.closeCursors(p.declared)
+	for rows, number := range t.results {
+		if number >= p.declared {
+			rows.rolledBack = true
+			rows.Close()
+		}
+	}
 	if err := s.requeue(ctx, p.queued); err != nil {
 		t.savepoints = nil // their definitions are lost
 		return err

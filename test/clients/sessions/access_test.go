@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sessions
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
+	"github.com/nervix-go/nervix/test/kit/pgclient"
+)
+
+// fetchPortal reads one row of a portal, which it first creates if text is set. It returns the row or the SQLSTATE.
+func fetchPortal(t *testing.T, c *pgclient.Conn, name, text string) (result string) {
+	frontend := c.PgConn().Frontend()
+	if text != "" {
+		frontend.Send(&pgproto3.Parse{Query: text})
+		frontend.Send(&pgproto3.Bind{DestinationPortal: name})
+	}
+	frontend.Send(&pgproto3.Execute{Portal: name, MaxRows: 1})
+	frontend.Send(&pgproto3.Sync{})
+	nodes.NoError(t, frontend.Flush())
+	for {
+		switch m := nodes.Must(c.PgConn().ReceiveMessage(t.Context())).(type) {
+		case *pgproto3.DataRow:
+			result += string(m.Values[0])
+		case *pgproto3.ErrorResponse:
+			result += m.Code
+		case *pgproto3.ReadyForQuery:
+			return result
+		}
+	}
+}
+
+func TestSuspendedPortals(t *testing.T) {
+	t.Parallel()
+	n := nodes.NewWorkspace(t).Serve()
+	admin := pgclient.CreateDatabase(t, n, "d")
+	admin.Run("CREATE TABLE t (id BIGINT PRIMARY KEY); INSERT INTO t VALUES (1), (2), (3)")
+	admin.Run("CREATE USER sue WITH PASSWORD '" + password + "' RESTRICTED; GRANT ROWS ON DOMAIN d TO sue")
+	user := pgclient.Connect(t, pgclient.UserURL(n, "d", "sue", password))
+	const query = "SELECT id FROM t ORDER BY id"
+
+	user.Run("BEGIN; SAVEPOINT earlier; DECLARE c CURSOR FOR " + query)
+	for name, text := range map[string]string{"read": query, "moved": query, "fetched": "FETCH ALL FROM c"} {
+		nodes.Equal(t, fetchPortal(t, user, name, text), "1")
+	}
+	user.Run("SAVEPOINT s")
+	nodes.Equal(t, fetchPortal(t, user, "undone", query), "1")
+	user.Run("ROLLBACK TO s")
+	nodes.Equal(t, fetchPortal(t, user, "read", ""), "2")
+	nodes.Equal(t, fetchPortal(t, user, "undone", ""), "34000")
+
+	admin.Run("REVOKE ROWS ON DOMAIN d FROM sue")
+	for _, name := range []string{"read", "fetched"} {
+		user.Run("ROLLBACK TO s")
+		nodes.Equal(t, fetchPortal(t, user, name, ""), "42501")
+	}
+	user.Run("ROLLBACK TO s")
+	user.ExpectError("MOVE 1 IN moved", "42501")
+}
+
+// Two tables differ only in their sensitive keys, so their subscribers must get the same.
+func TestSubscriptionsHideTheOrderOfKeys(t *testing.T) {
+	t.Parallel()
+	n := nodes.NewWorkspace(t).Serve()
+	writer := pgclient.CreateDatabase(t, n, "d")
+	follow := func(table, key string) (changes []string) {
+		writer.Run("CREATE TABLE " + table + " (pin BIGINT SENSITIVE, n BIGINT, PRIMARY KEY (pin))")
+		writer.Run("INSERT INTO " + table + " SELECT " + key + ", i FROM generate_series(1, 50) g(i)")
+		reader := pgclient.Connect(t, pgclient.URL(n, "d")).PgConn()
+		rows := reader.ExecParams(t.Context(), "SUBSCRIBE "+table, nil, nil, nil, nil)
+		readEpoch := func() {
+			for rows.NextRow() && string(rows.Values()[1]) != "commit" {
+				changes = append(changes, fmt.Sprintf("%s", rows.Values()[1:]))
+			}
+		}
+		readEpoch()
+		writer.Run("UPDATE " + table + " SET n = n + 1")
+		readEpoch()
+		return changes
+	}
+	changes := follow("rising", "i")
+	nodes.Equal(t, len(changes), 150)
+	nodes.Contains(t, changes[99], "delete")
+	nodes.Contains(t, changes[100], "insert")
+	nodes.Equal(t, fmt.Sprint(follow("falling", "-i")), fmt.Sprint(changes))
+}
