@@ -69,6 +69,11 @@ func (b *builder) applyErrorPolicies() {
 			case ast.PolicyIgnore:
 				n.Routes[i].Policy = Policy{Kind: PolicyIgnore}
 				n.Fingerprint = n.Fingerprint.with("ignore").with(i)
+			case ast.PolicyLog:
+				if n.Ref.Kind == ident.KindIngestor { // the others may have acknowledged the row already
+					n.Routes[i].Policy = Policy{Kind: PolicyLog}
+					n.Fingerprint = n.Fingerprint.with("log").with(i)
+				}
 			case ast.PolicySendTo:
 				b.connectSender(n, i, to)
 			}

@@ -27,7 +27,7 @@ func (p *parser) view(materialized bool) *ast.CreateView {
 		p.checkPrintable(start)
 		p.accept("NOT ENFORCED")
 	}
-	s.OnError = p.sqlMessagePolicy()
+	s.OnError = p.sqlMessagePolicy(false)
 	s.AcceptLoss = p.accept("ACCEPT LOSS")
 	p.expect("AS")
 	s.Query = p.outermostQuery()
@@ -92,7 +92,7 @@ func parseCreateTable(p *parser, _ ast.Ident) created {
 		p.expect("DECODE")
 		s.Decode = p.tableCoding(s.Like != nil)
 	}
-	s.OnError = p.sqlMessagePolicy()
+	s.OnError = p.sqlMessagePolicy(s.Source.Form == ast.ClientEndpoint)
 	return s
 }
 

@@ -12,12 +12,17 @@ var sqlMessagePolicies = []choice[ast.Policy]{
 }
 
 // sqlMessagePolicy parses [ON MESSAGE ERROR (WARN | IGNORE | SEND TO letters)] in a table or view.
-func (p *parser) sqlMessagePolicy() *ast.MessagePolicy {
+// It also takes LOG if the source has a sender to which it can return a row.
+func (p *parser) sqlMessagePolicy(hasSender bool) *ast.MessagePolicy {
 	start := p.tok.Span.Offset
 	if !p.accept("ON MESSAGE ERROR") {
 		return nil
 	}
-	m := &ast.MessagePolicy{Policy: choose(p, sqlMessagePolicies)}
+	policies := sqlMessagePolicies
+	if hasSender {
+		policies = messagePolicies
+	}
+	m := &ast.MessagePolicy{Policy: choose(p, policies)}
 	if m.Policy == ast.PolicySendTo {
 		m.To = p.sqlObject(ident.KindTable)
 	}

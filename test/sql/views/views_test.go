@@ -296,6 +296,26 @@ CREATE TABLE unread (amount BIGINT) FROM ENDPOINT hook DECODE JSON;`)
 	shows(t, w.Exec("d", "DESCRIBE VIEW totals"), "only later rows of TABLE orders")
 }
 
+func TestEndpointTableRejectsInvalidRows(t *testing.T) {
+	t.Parallel()
+	w := nodes.NewWorkspace(t)
+	w.Serve()
+	program := edit(shop, "FILE 'in' FOLLOW DECODE JSON", "ENDPOINT hook DECODE JSON", "USE d;",
+		"USE d; CREATE VHOST local '127.0.0.1'; CREATE ENDPOINT hook ON local PATH '/orders' TYPE HTTP;")
+	post := func(body string) int {
+		response := nodes.Must(http.Post("http://"+w.Node.HTTP+"/orders", "application/x-ndjson", strings.NewReader(body)))
+		nodes.NoError(t, response.Body.Close())
+		return response.StatusCode
+	}
+	mixed := "{\"amount\":\"five\"}\n" + order("ann", 5)
+	w.Apply(program)
+	nodes.Equal(t, post(mixed), http.StatusOK)
+	w.Apply(edit(program, "hook DECODE JSON", "hook DECODE JSON ON MESSAGE ERROR LOG"))
+	nodes.Equal(t, post(mixed), http.StatusBadRequest)
+	nodes.Equal(t, post(order("ann", 1)), http.StatusOK)
+	awaitTotals(t, w.Path("out"), map[string]int{"ann": 11})
+}
+
 func TestDescribeNamesEmitterThatStallsSource(t *testing.T) {
 	t.Parallel()
 	w := nodes.NewWorkspace(t)
