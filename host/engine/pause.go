@@ -44,11 +44,12 @@ type pause struct {
 	// requireSinks is as in operator.Change.
 	requireSinks bool
 
-	scope   scope
-	retire  bool                // operators whose keyed state is reset emit it first
-	gated   map[ident.Name]bool // relays whose routes are paused
-	stopped map[*component]bool // operators that have been drained
-	undo    []func()
+	scope     scope
+	abandoned map[ident.Ref]bool  // result tables that are dropped with an abandoned emitter
+	retire    bool                // operators whose keyed state is reset emit it first
+	gated     map[ident.Name]bool // relays whose routes are paused
+	stopped   map[*component]bool // operators that have been drained
+	undo      []func()
 	// upgraded means that no node runs the previous release. All nodes agree on it.
 	upgraded bool
 }
@@ -169,7 +170,7 @@ func (p *pause) findScope(ctx context.Context) error {
 		for _, c := range change.components(action.stops) {
 			if change.abandons(c) {
 				facts = append(facts, abandonFact+string(c.ref.Name))
-				c.x.engine.config.Log.Warn("a detached emitter is dropped while its sink fails; its rows are not written",
+				c.x.engine.config.Log.Warn("an emitter is dropped while its sink fails; its rows are not written",
 					"domain", c.ref.Domain, "emitter", c.ref.Name)
 			}
 		}
@@ -179,9 +180,17 @@ func (p *pause) findScope(ctx context.Context) error {
 	}
 	facts, err := p.barrier.pass(ctx, func() {}, facts...)
 	p.upgraded = slices.Contains(facts, upgradedFact)
+	p.abandoned = make(map[ident.Ref]bool)
 	for _, fact := range facts {
-		if name, ok := strings.CutPrefix(fact, abandonFact); ok {
-			delete(p.scope, ident.Ref{Domain: change.x.shard.Domain, Kind: ident.KindEmitter, Name: ident.Name(name)})
+		name, ok := strings.CutPrefix(fact, abandonFact)
+		if !ok {
+			continue
+		}
+		delete(p.scope, ident.Ref{Domain: change.x.shard.Domain, Kind: ident.KindEmitter, Name: ident.Name(name)})
+		// Its table cannot drain either. It runs until the change, and acknowledges the rows from upstream.
+		if table := change.droppedTableOf(ident.Name(name)); table != nil {
+			delete(p.scope, table.Ref)
+			p.abandoned[table.Ref] = true
 		}
 	}
 	return err
@@ -334,7 +343,8 @@ func (p *pause) drain(ctx context.Context, all []*model.Node) error {
 func (p *pause) pauseStateful(ctx context.Context, c *component) error {
 	change := p.changes[0]
 	s, a := c.stateful(), change.actions[c.ref]
-	if needed := a == reconfigurePaused || a.drains() || p.scope[c.ref] == drainRetained; s == nil || !needed {
+	needed := a == reconfigurePaused || a.drains() || p.scope[c.ref] == drainRetained
+	if s == nil || !needed || p.abandoned[c.ref] {
 		return nil
 	}
 	if p.retire && change.retires(c) {

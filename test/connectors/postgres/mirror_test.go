@@ -195,6 +195,16 @@ func TestApplyRepairsTheTargetOfAMirror(t *testing.T) {
 	m.awaitCopy("t", "TABLE t")
 }
 
+func TestDropMirrorWhoseTargetFails(t *testing.T) {
+	t.Parallel()
+	m := newMirrored(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 5000)")
+	s := m.Serve().DialDomain("d")
+	m.Apply(strings.Replace(m.program(createMirror+"START;"), "/"+m.target.schema+"?", "/misspelled?", 1))
+	awaitListed(t, s, "tables", "t", "misspelled")
+	nodes.Contains(t, s.Do("DROP MIRROR shop").Text, "MIRROR shop dropped")
+	nodes.Equal(t, strings.Contains(s.Do("SHOW TABLES").Text, "shop_t"), false)
+}
+
 func TestMirrorKeepsNamesAndRows(t *testing.T) {
 	t.Parallel()
 	names := []string{`"Order Items"`, `order_items`, `"a.b"`, `"x""; DROP TABLE y; --"`, `"it's \ $$"`, `"заказы"`, `"select"`}
