@@ -209,6 +209,7 @@ func (ld *Leader) pauseFor(d *registry.Domain, s planner.Step, requireSinks bool
 	}
 	change := operator.Change{Domain: d.Name, Level: s.Level, Objects: s.Replaced(), Modules: s.Modules()}
 	change.RequireSinks = requireSinks
+	change.CorrectsSinks = model.CorrectsSinks(s.Before.Catalog, s.After.Catalog)
 	change.Timeout = s.DrainTimeout
 	change.Puts = s.Mutation(d, GrammarVersion).Puts
 	for _, key := range change.Objects {

@@ -91,6 +91,9 @@ type Config struct {
 	// is called once per ownership epoch and process, even for a stopped domain, and again after an
 	// error. ctx ends with the epoch.
 	Prepare func(ctx context.Context, d *registry.Domain, shard ident.Shard) error
+	// AnnounceRestart, if set, returns a state that has the outcome of every change with CorrectsSinks for
+	// which an earlier execution of the domain was paused. It is called again after an error.
+	AnnounceRestart func(ctx context.Context, domain ident.Domain) (*registry.State, error)
 }
 
 // Engine runs the shards of one node. It is safe for concurrent use.

@@ -112,7 +112,10 @@ func (r *reconciler) run() {
 		case lifecycle.Prepare:
 			r.startPrepare(action.Epoch)
 		case lifecycle.Build:
-			if err := r.build(action); err != nil {
+			if action.Resume && !e.mayRestart(action.Domain) {
+				r.event((*lifecycle.Machine).BuildFailed)
+				retry.Reset(announceRetry)
+			} else if err := r.build(action); err != nil {
 				e.config.Log.Error("cannot build the domain; retrying", "domain", r.shard.Domain, "error", err)
 				retry.Reset(backoff.Next())
 			} else {

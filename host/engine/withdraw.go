@@ -4,7 +4,9 @@ package engine
 
 import (
 	"context"
+	"time"
 
+	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -27,11 +29,34 @@ func (e *Engine) needsExecution(d *registry.Domain, c operator.Change) bool {
 		return false
 	}
 	after, err := e.planGraph(d, c)
-	if err != nil {
-		return false
+	return err == nil && model.CorrectsSinks(before.Catalog(), after.Catalog())
+}
+
+const (
+	// announceTimeout bounds one call of Config.AnnounceRestart, during which its shard installs nothing.
+	announceTimeout = 5 * time.Second
+	announceRetry   = 20 * time.Millisecond
+)
+
+// mayRestart reports whether a domain that has run before may start again with the definitions of d.
+// If not, the caller installs any newer revision and asks again.
+//
+// The previous execution may have been paused for a change that is still being committed. One with the
+// old definitions would then send the rows again that the pause has deleted from their sinks.
+func (e *Engine) mayRestart(d *registry.Domain) bool {
+	// No definition changes during an upgrade, and the leader may not know the request.
+	if e.config.AnnounceRestart == nil || e.upgrading.Load() || !emitsUpdatingView(d) {
+		return true
 	}
-	for def := range before.Catalog().OfKind(ident.KindEmitter) {
-		if model.IsCorrected(before.Catalog(), after.Catalog(), def.(*ast.CreateEmitter)) {
+	ctx, cancel := osclock.WithTimeout(e.ctx, announceTimeout)
+	defer cancel()
+	s, err := e.config.AnnounceRestart(ctx, d.Name)
+	return err == nil && s.Domains[d.Name] != nil && s.Domains[d.Name].Model == d.Model
+}
+
+func emitsUpdatingView(d *registry.Domain) bool {
+	for key := range d.OfKind(ident.KindEmitter) {
+		if input, ok := d.UpdatingInput(key); ok && input.Kind == ident.KindView {
 			return true
 		}
 	}

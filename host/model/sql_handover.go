@@ -297,6 +297,19 @@ func IsCorrected(before, after catalog.Catalog, emitter *ast.CreateEmitter) bool
 	return compiledOf(next).Withdrawn || handoverOf(resultTableOf(after, next.DefName())) != nil
 }
 
+// CorrectsSinks reports whether IsCorrected holds for some emitter.
+func CorrectsSinks(before, after catalog.Catalog) bool {
+	if !before.HasSQL() {
+		return false
+	}
+	for def := range before.OfKind(ident.KindEmitter) {
+		if IsCorrected(before, after, def.(*ast.CreateEmitter)) {
+			return true
+		}
+	}
+	return false
+}
+
 // isImporting reports whether a result table still has the previous one as an input.
 func isImporting(definitions catalog.Catalog, table ast.Definition) bool {
 	return handoverOf(table) != nil && writerOf(definitions, ast.ProcessorOf(table).Inputs.From[1].Relay.Name) != nil

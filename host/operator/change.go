@@ -37,6 +37,9 @@ type Change struct {
 	// Freeze asks for the pause of a backup. Nothing changes: every operator is drained, and the timers
 	// of the stateful ones wait. Level must be model.LevelDomainPause.
 	Freeze bool `json:",omitempty"`
+	// CorrectsSinks means that the change relies on what the sinks of a view have at the end of the pause.
+	// The domain must then not restart before the change is committed or abandoned.
+	CorrectsSinks bool `json:"-"`
 	// Timeout bounds the drain instead of the control plane's default, unless it is 0.
 	Timeout time.Duration `json:",omitempty"`
 }

@@ -74,6 +74,7 @@ func (n *Node) openControl(ctx context.Context, cfg control.Config) (err error) 
 	cfg.CheckUpgraded = n.member.CheckUpgraded
 	if n.remote, err = remote.Open(ctx, remote.Config{Log: n.raft.(*dragon.Log), Network: n.network, Liveness: n.liveness, Control: cfg}); err == nil {
 		n.control = n.remote.Control()
+		n.remoteOpen.Store(true)
 	}
 	return err
 }

@@ -171,6 +171,7 @@ type Node struct {
 	control     *control.Control
 	sql         *session.Service
 	remote      *remote.Node // nil without a link
+	remoteOpen  atomic.Bool  // the engine may read remote
 	monitor     *history.Monitor
 	keeper      *revisionKeeper
 	opened      atomic.Bool

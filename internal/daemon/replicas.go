@@ -4,6 +4,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
@@ -34,12 +35,21 @@ func (n *Node) withReplicas(c engine.Config) engine.Config {
 	})
 	c.Standby, c.Network = n.standby, n.network
 	c.Propose, c.Prepare = ports.Propose, ports.Prepare
+	c.AnnounceRestart = ports.AnnounceRestart
 	return c
 }
 
 // failoverPorts implements replica.Proposer, standby.Catalog and standby.Clocks. It looks up the
 // engine, the log and the lease at each call, because they open after replication.
 type failoverPorts struct{ node *Node }
+
+// AnnounceRestart implements engine.Config.AnnounceRestart.
+func (p failoverPorts) AnnounceRestart(ctx context.Context, domain ident.Domain) (*registry.State, error) {
+	if !p.node.remoteOpen.Load() {
+		return nil, errors.New("the control plane is not open yet")
+	}
+	return p.node.remote.AnnounceRestart(ctx, domain)
+}
 
 func (p failoverPorts) Propose(ctx context.Context, b registry.Body) error {
 	_, err := p.node.raft.Propose(ctx, stored.EncodeCommand(&registry.Command{UTC: osclock.UTC(), Body: b}))

@@ -91,10 +91,14 @@ const responseGrace = 10 * time.Second
 func (t *term) Quiesce(ctx context.Context, c operator.Change) (resume func(), err error) {
 	ctx, cancel := osclock.WithTimeout(ctx, cmp.Or(c.Timeout, control.DrainTimeout)+responseGrace)
 	defer cancel()
-	held, err := t.hold(ctx, (*registry.Domain).Owners, holdRequest{
+	request := holdRequest{
 		domainAt: domainAt{Domain: c.Domain}, Level: c.Level, Objects: c.Objects, Puts: c.Puts, Modules: c.Modules,
 		Freeze: c.Freeze, Timeout: c.Timeout,
-	})
+	}
+	if c.CorrectsSinks {
+		return t.holdAcrossRestarts(ctx, request)
+	}
+	held, err := t.hold(ctx, (*registry.Domain).Owners, request)
 	return held.Resume, err
 }
 

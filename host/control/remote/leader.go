@@ -151,6 +151,8 @@ type term struct {
 	progress sync.Map      // ident.Node to *progress
 	holds    atomic.Uint64 // the number of the last hold
 	wanted   sync.Map      // the set of holdIDs that are not released
+
+	corrections sync.Map // ident.Domain to *sinkCorrection
 }
 
 // lead runs a control.Leader for each term of this node, until the node closes.
