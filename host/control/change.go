@@ -185,6 +185,11 @@ func (ld *Leader) awaitActivation(domain ident.Domain, objects []registry.Key) f
 
 // quiesce is pauseFor for a step that is rejected if its operators do not drain. Its error says so.
 func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (resume func(), err error) {
+	// Clients wait for their writes during the pause, so it must not wait long for a sink that is down.
+	takesWrites := d.Definitions.Has(registry.Key{Kind: ident.KindExpander, Name: ast.WriteLogName})
+	if takesWrites && s.NeedsDrain() && s.DrainTimeout == 0 && ld.hasFailingSink(d) {
+		s.DrainTimeout = failingDrainTimeout
+	}
 	resume, err = ld.pauseFor(d, s, false)
 	if errors.As(err, new(drainError)) {
 		bad := fromError(fault.StageApply, fault.DomainBusy, err)

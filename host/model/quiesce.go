@@ -37,7 +37,7 @@ func (c *candidate) level(ref ident.Ref, effect Effect) Level {
 	if level, ok := c.viewPartLevel(old, next); ok {
 		return level
 	}
-	if c.widensSchema(next) {
+	if c.widensSchema(next) || c.describesWritableTable(next) {
 		return LevelEntityPause
 	}
 	kind := ast.KindOf(next.DefKind())

@@ -73,6 +73,13 @@ func (c *candidate) checkKeepsRows(old, next *ast.CreateTable, parts []ast.Defin
 	return nil
 }
 
+// describesWritableTable reports whether a changed definition is a relay, schema or branch that concerns
+// only a writable table and the operators downstream of it.
+func (c *candidate) describesWritableTable(def ast.Definition) bool {
+	ref, owner := c.now.Ref(def), ast.OwnerOf(def).In(c.domain)
+	return ast.AsWritableTable(c.now.Find(owner)) != nil && !ref.Kind.Operator() && !c.isSharedSchema(ref)
+}
+
 // connectWriteLog routes the write log to each writable table. It creates the log with the
 // first table, and drops it with the last.
 func (c *candidate) connectWriteLog() {

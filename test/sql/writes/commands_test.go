@@ -3,8 +3,6 @@
 package writes
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -55,20 +53,27 @@ func TestApplyAndRestoreKeepRows(t *testing.T) {
 	}
 }
 
-func TestFailingSinkDoesNotBlockDropOfOtherTable(t *testing.T) {
+func TestFailingSinkDoesNotBlockChangesOfOtherTable(t *testing.T) {
 	w := nodes.NewWorkspace(t)
 	c := pgclient.CreateDatabase(t, w.Serve(), "shop")
 	w.Write("file", "")
 	c.Run(`CREATE TABLE other (n BIGINT); CREATE TABLE sent (n BIGINT);
 		CREATE EMITTER failing FROM sent TO FILE 'file/out' ENCODE JSON`)
 	c.Run("INSERT INTO sent VALUES (1)")
-	for _, change := range []string{"DROP TABLE other", "CREATE TABLE other (s TEXT)", "DROP TABLE other"} {
+	for _, change := range []string{
+		"DROP TABLE other", "CREATE TABLE other (s TEXT PRIMARY KEY)", "CREATE VIEW counted AS SELECT count(*) FROM other",
+		"INSERT INTO other VALUES ('a')", "ALTER TABLE other ADD COLUMN n BIGINT", "INSERT INTO other VALUES ('b', 1)",
+		"ALTER TABLE other RENAME TO renamed", "INSERT INTO renamed VALUES ('c', 2)",
+	} {
 		c.Run(change)
 		c.Run("UPDATE sent SET n = n + 1")
 	}
-	c.Expect("SELECT n FROM sent", "4")
+	c.Expect("SELECT * FROM sent, counted, (SELECT sum(n) FROM renamed)", "9|3|3")
 	nodes.Contains(t, c.Run("DESCRIBE EMITTER failing"), "published: 0")
-	nodes.NoError(t, os.Remove(filepath.Join(w.Dir, "file"))) // lets the node drain
+
+	c.Run("DROP TABLE sent CASCADE")
+	c.Run("DELETE FROM renamed WHERE s = 'a'")
+	c.Expect("SELECT * FROM counted", "2")
 }
 
 func TestCasesFeedWritableTables(t *testing.T) {
