@@ -106,6 +106,14 @@ func (b *Balancer) Observe(s *registry.State, observe func(ident.Node) Condition
 		sh, exists := s.Shard(id)
 		return !exists || sh.OwnerEpoch != r.epoch
 	})
+
+	// A move cannot end before the lease of a failed owner has expired. One that began earlier would block
+	// changes of its domain until then, or time out.
+	for sh := range s.Shards() {
+		if _, known := b.retries[sh.ID]; sh.Forced && !known {
+			b.retries[sh.ID] = retry{epoch: sh.OwnerEpoch, at: TimingOf(s).WritableAt(sh.Ownership, now)}
+		}
+	}
 }
 
 // Next returns a move that is due.

@@ -129,4 +129,12 @@ func TestFailbackNeedsCapacityAndAnUninterruptedDelay(t *testing.T) {
 	if due(0) || !due(w.state.Failback) {
 		t.Error("a restart of the node does not restart the delay")
 	}
+
+	// The lease of the failed owner can outlast the delay.
+	restarted.FailureTimeout = 10 * w.state.Failback
+	w.state.Nodes[1] = restarted
+	b = schedule.NewBalancer()
+	if due(0) || due(w.state.Failback) || !due(schedule.TimingOf(w.state).Fence) {
+		t.Error("a failback does not wait for the lease")
+	}
 }
