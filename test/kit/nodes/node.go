@@ -22,7 +22,13 @@ import (
 )
 
 // waitLimit is how long a test waits for something that must happen, even on a loaded machine.
-const waitLimit = 60 * time.Second
+// The race detector makes a node several times slower.
+var waitLimit = func() time.Duration {
+	if Race() {
+		return 3 * time.Minute
+	}
+	return time.Minute
+}()
 
 // Node is one running `nervixd dev`.
 type Node struct {
