@@ -151,16 +151,28 @@ func (s *session) send(ctx context.Context, text string) (control.Outcome, error
 		if out.Disposition == control.Completed {
 			return out, nil
 		}
-		// Retry only if an equally long attempt would end in time. That excludes a drain that has timed
-		// out, which would pause the operators for another minute.
+		// Retry only if an equally long attempt would end in time.
 		took := leftBefore - deadline.Left()
-		if out.Code() != fault.DomainBusy || out.Transaction != request.Transaction || deadline.Left() <= took {
+		if !isRetryable(out, took) || out.Transaction != request.Transaction || deadline.Left() <= took {
 			return out, &query.Error{Diagnostics: out.Diagnostics}
 		}
 		if osclock.Wait(ctx, delay.Next()) != nil {
 			return out, context.Cause(ctx)
 		}
 	}
+}
+
+// maxRepeatedPause is how long a failed change may have paused its operators and still be retried. It
+// is below the shortest drain timeout.
+const maxRepeatedPause = 5 * time.Second
+
+// isRetryable reports whether an attempt found its domain busy. That excludes a drain that has timed
+// out, because each repetition would block the writes of the domain for as long again.
+func isRetryable(out control.Outcome, took time.Duration) bool {
+	if out.Code() != fault.DomainBusy {
+		return false
+	}
+	return out.Diagnostics[0].Stage != fault.StageApply || took < maxRepeatedPause
 }
 
 // queue adds a definition to the transaction.
