@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
 
 // In a table with a key, skipping a change would leave the previous row in place. So a value that its
@@ -18,7 +19,14 @@ import (
 
 // nullInvalidValues applies that rule to the decoder and the routes of a valid ingestor.
 func (n *node) nullInvalidValues(plan *Ingestor) {
-	if keyedOwner(n.b.c.now, plan.Definition) == nil {
+	table := keyedOwner(n.b.c.now, plan.Definition)
+	if table == nil {
+		return
+	}
+	// Under LOG the sender learns of an invalid row instead. Only the ingestor can tell it, so that also
+	// checks for nulls. Change events are exempt, because a valid one may lack columns.
+	if ast.ErrorPolicyOf(table).Policy == ast.PolicyLog && plan.Mode.Ack && !sqlapi.DecodesChanges(table) {
+		plan.Routes[0].Construct = plan.Routes[0].Construct.FailOnNull(requiredColumns(table))
 		return
 	}
 	for i := range plan.Tables {
@@ -61,6 +69,16 @@ func (n *node) nullInvalidOfRoute(route *Route, decoded *types.Schema, o *codec.
 	}
 	route.Construct = route.Construct.NullOnFailure(nullable)
 	return nullable
+}
+
+// requiredColumns returns the indexes of the columns that cannot be null.
+func requiredColumns(table *ast.CreateTable) (required []int) {
+	for i, column := range table.Columns {
+		if column.NotNull || isKeyColumn(table, i) {
+			required = append(required, i)
+		}
+	}
+	return required
 }
 
 func isKeyColumn(table *ast.CreateTable, column int) bool {

@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 
 	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
 // NullOnFailure returns a copy of the plan in which a failing assignment to one of the marked fields gives
@@ -19,6 +20,18 @@ func (p *Plan) NullOnFailure(fields []bool) *Plan {
 		tolerant.steps[i].nullable = fields[s.field]
 	}
 	return &tolerant
+}
+
+// FailOnNull returns a copy of the plan in which a row fails if it is null in one of the listed fields of
+// the target.
+func (p *Plan) FailOnNull(required []int) *Plan {
+	fields := slices.Clone(p.target.Fields())
+	for _, field := range required {
+		fields[field].Optional = false
+	}
+	strict := *p
+	strict.target = types.NewSchema(p.target.Name(), fields)
+	return &strict
 }
 
 // ReadsOf returns the paths, such as "input.id", that the assignments to each field of the target read.

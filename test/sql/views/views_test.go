@@ -316,6 +316,38 @@ func TestEndpointTableRejectsInvalidRows(t *testing.T) {
 	awaitTotals(t, w.Path("out"), map[string]int{"ann": 11})
 }
 
+func TestEndpointTableWithKeyRejectsInvalidRows(t *testing.T) {
+	t.Parallel()
+	w := nodes.NewWorkspace(t)
+	w.Serve()
+	const program = `CREATE DOMAIN d; USE d;
+CREATE VHOST local '127.0.0.1';
+CREATE ENDPOINT hook ON local PATH '/orders' TYPE HTTP;
+CREATE TABLE orders (customer TEXT PRIMARY KEY, amount BIGINT, code TEXT, parsed BIGINT AS CAST(code AS BIGINT),
+  positive BIGINT NOT NULL AS nullif(coalesce(amount, 1), 0)) FROM ENDPOINT hook DECODE JSON;
+CREATE VIEW totals AS SELECT customer, sum(amount) AS total FROM orders GROUP BY customer;
+CREATE EMITTER out FROM totals TO FILE 'out' ENCODE JSON;
+START;`
+	post := func(body string) int {
+		response := nodes.Must(http.Post("http://"+w.Node.HTTP+"/orders", "application/x-ndjson", strings.NewReader(body)))
+		nodes.NoError(t, response.Body.Close())
+		return response.StatusCode
+	}
+	w.Apply(program)
+	nodes.Equal(t, post(order("ann", 5)), http.StatusOK)
+	w.Apply(edit(program, "hook DECODE JSON", "hook DECODE JSON ON MESSAGE ERROR LOG"))
+	for i, invalid := range []string{
+		`{"amount":1}`, `{"customer":null}`, `{"customer":"ann","amount":"five"}`,
+		`{"customer":"ann","code":"x"}`, `{"customer":"ann","amount":0}`,
+	} {
+		nodes.Equal(t, post(invalid+"\n"+order("bob", i+1)), http.StatusBadRequest)
+		awaitTotals(t, w.Path("out"), map[string]int{"ann": 5, "bob": i + 1})
+	}
+	w.Apply(program)
+	nodes.Equal(t, post(`{"customer":"ann","amount":7,"code":"x"}`), http.StatusOK)
+	awaitTotals(t, w.Path("out"), map[string]int{"ann": 7, "bob": 5})
+}
+
 func TestDescribeNamesEmitterThatStallsSource(t *testing.T) {
 	t.Parallel()
 	w := nodes.NewWorkspace(t)
