@@ -42,6 +42,9 @@ type Session interface {
 	// Fail marks the transaction as failed, after an error that the transport found.
 	Fail()
 	Status() TransactionStatus
+	// LastSavepoint returns the number of the savepoint that was created last, or 0. The numbers of a
+	// session only grow.
+	LastSavepoint() int
 	// Close rolls back the transaction and closes the cursors.
 	Close()
 }
@@ -101,6 +104,11 @@ type Result struct {
 	// MovePortal is set on the PostgreSQL port if MOVE names no cursor of the session. The transport must
 	// skip up to Affected rows of its portal with that name.
 	MovePortal string
+	// WriteSavepoint is Session.LastSavepoint at the last write of the transaction, which Rows may show.
+	WriteSavepoint int
+	// RestoredSavepoint is the number of the target of ROLLBACK TO, or 0. The transport must close the
+	// portals that were bound after that savepoint, and those that may show a write after it.
+	RestoredSavepoint int
 }
 
 // Revocable is implemented by Rows that a client can lose the right to read. A caller that has read

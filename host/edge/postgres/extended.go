@@ -100,7 +100,7 @@ func (c *conn) bind(body *fields) error {
 	for i := range values {
 		values[i] = body.value()
 	}
-	p := &portal{formats: readFormatCodes(body)}
+	p := &portal{formats: readFormatCodes(body), savepoint: c.session.LastSavepoint()}
 
 	s, err := c.statements[statementName], body.end()
 	switch {

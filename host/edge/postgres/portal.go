@@ -21,6 +21,8 @@ type portal struct {
 	formats   formatCodes
 	layout    *copydata.Layout // nil unless the statement is COPY
 	size      int              // its part of conn.retainedBytes
+	// savepoint is the number of the newest savepoint whose rollback closes the portal, or 0.
+	savepoint int
 
 	started bool
 	// result.Rows is nil once all rows have been sent.
@@ -64,8 +66,15 @@ func (c *conn) start(p *portal, last bool) (err error) {
 		return err
 	}
 	p.result = result
+	p.savepoint = max(p.savepoint, result.WriteSavepoint)
 
 	switch {
+	case result.RestoredSavepoint != 0:
+		for name, open := range c.portals {
+			if open.savepoint >= result.RestoredSavepoint {
+				c.closePortal(name)
+			}
+		}
 	case result.MovePortal != "":
 		p.result.Affected, err = c.movePortal(result.MovePortal, result.Affected)
 		return err

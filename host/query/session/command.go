@@ -52,7 +52,7 @@ func (s *session) executeCommand(ctx context.Context, c *command, columns []quer
 	case verbRelease:
 		err = s.txn.releaseSavepoint(c.name)
 	case verbRollbackTo:
-		err = s.rollbackTo(ctx, c.name)
+		result.RestoredSavepoint, err = s.rollbackTo(ctx, c.name)
 	case verbSet:
 		err = s.assign(c.assignments...)
 	case verbResetAll:

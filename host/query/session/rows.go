@@ -52,27 +52,12 @@ type statementRows struct {
 	query.Rows
 	session *session
 	limit   timeLimit
-	// rolledBack means that ROLLBACK TO has undone the statement, and closed Rows.
-	rolledBack bool
 }
 
 // CheckAccess implements query.Revocable.
-func (r *statementRows) CheckAccess() error {
-	if r.rolledBack {
-		return query.NewError(fault.CursorUnknown, "ROLLBACK TO has closed this result", "run the statement again")
-	}
-	return query.CheckAccess(r.Rows)
-}
-
-func (r *statementRows) Close() {
-	delete(r.session.txn.results, r)
-	r.Rows.Close()
-}
+func (r *statementRows) CheckAccess() error { return query.CheckAccess(r.Rows) }
 
 func (r *statementRows) Next(ctx context.Context) (arrow.RecordBatch, error) {
-	if r.rolledBack {
-		return nil, r.CheckAccess()
-	}
 	ctx, stop := r.limit.start(ctx)
 	defer stop()
 	record, err := r.Rows.Next(ctx)

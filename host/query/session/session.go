@@ -83,8 +83,10 @@ type session struct {
 	settings *settings
 	txn      transaction
 	cursors  map[string]*cursor
-	// declared counts the cursors that were ever declared, and the results in transaction.results.
+	// declared counts the cursors that were ever declared.
 	declared int
+	// lastSavepoint counts the savepoints that were ever created.
+	lastSavepoint int
 }
 
 // A revision is a domain with the graph of its definitions. Both are nil without a domain.

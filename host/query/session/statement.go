@@ -27,6 +27,8 @@ type statement struct {
 	recovers bool
 	// selects is set for a query or subscription, and endless for the latter.
 	selects, endless bool
+	// writes is set for a statement that changes rows.
+	writes bool
 }
 
 func (st *statement) Parameters() []query.Column { return st.parameters }
@@ -81,7 +83,7 @@ func (s *session) prepareText(ctx context.Context, text string, declared []query
 	if err != nil {
 		return nil, err
 	}
-	st := &statement{parameters: p.parameters, columns: p.columns, run: p.execute}
+	st := &statement{parameters: p.parameters, columns: p.columns, run: p.execute, writes: p.write != nil}
 	if c, ok := stmt.(*ast.Copy); ok {
 		st.copy = &query.Copy{FromClient: c.Source == nil, Options: c.Options}
 	} else {
@@ -155,8 +157,11 @@ func (st *statement) Execute(ctx context.Context, call query.Call) (query.Result
 	}
 	if result.Rows != nil {
 		rows.Rows, result.Rows = result.Rows, rows
-		s.trackResult(rows)
 	}
+	if st.writes {
+		s.txn.writeSavepoint = s.lastSavepoint
+	}
+	result.WriteSavepoint = s.txn.writeSavepoint
 	return result, nil
 }
 

@@ -39,8 +39,8 @@ type transaction struct {
 	definitions ident.Reference
 	queued      []string
 	savepoints  []savepoint
-	// results has the open results that began after a savepoint. They are numbered like cursors.
-	results map[*statementRows]int
+	// writeSavepoint is session.lastSavepoint at the last write that has not been undone.
+	writeSavepoint int
 	// original is the graph before the first early commit of definitions, or nil.
 	original *model.Graph
 	// hasQueried is set once a query has read stored rows. outdatedReads is the graph of a snapshot that was
@@ -55,6 +55,8 @@ type savepoint struct {
 	settings         *settings
 	writes           write.Transaction
 	queued, declared int
+	number           int
+	writeSavepoint   int
 }
 
 func (t *transaction) hasWrites() bool { return !t.writes.Empty() }
@@ -183,24 +185,16 @@ func (s *session) addSavepoint(name string) error {
 		return query.NewError(fault.QueryLimit, fmt.Sprintf("the transaction has %d savepoints", MaxSavepoints),
 			"RELEASE those that are no longer needed")
 	}
+	s.lastSavepoint++
 	t.savepoints = append(t.savepoints, savepoint{
 		name: name, settings: s.settings, writes: t.writes, queued: len(t.queued), declared: s.declared,
+		number: s.lastSavepoint, writeSavepoint: t.writeSavepoint,
 	})
 	return nil
 }
 
-// trackResult lets ROLLBACK TO close a result, which may show writes that are undone.
-func (s *session) trackResult(rows *statementRows) {
-	t := &s.txn
-	if len(t.savepoints) == 0 {
-		return
-	}
-	if t.results == nil {
-		t.results = map[*statementRows]int{}
-	}
-	t.results[rows] = s.declared
-	s.declared++
-}
+// LastSavepoint implements query.Session.
+func (s *session) LastSavepoint() int { return s.lastSavepoint }
 
 // findSavepoint returns the index of the newest savepoint with a name.
 func (t *transaction) findSavepoint(name string) (int, error) {
@@ -223,27 +217,23 @@ func (t *transaction) releaseSavepoint(name string) error {
 	return err
 }
 
-func (s *session) rollbackTo(ctx context.Context, name string) error {
+// rollbackTo restores a savepoint, and returns its number.
+func (s *session) rollbackTo(ctx context.Context, name string) (int, error) {
 	t := &s.txn
 	i, err := t.findSavepoint(name)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	p := t.savepoints[i]
 	t.savepoints = t.savepoints[:i+1]
 	t.writes = p.writes
+	t.writeSavepoint = p.writeSavepoint
 	s.useSettings(p.settings)
 	s.closeCursors(p.declared)
-	for rows, number := range t.results {
-		if number >= p.declared {
-			rows.rolledBack = true
-			rows.Close()
-		}
-	}
 	if err := s.requeue(ctx, p.queued); err != nil {
 		t.savepoints = nil // their definitions are lost
-		return err
+		return 0, err
 	}
 	t.failed = false
-	return nil
+	return p.number, nil
 }

@@ -62,6 +62,35 @@ func TestSuspendedPortals(t *testing.T) {
 	user.ExpectError("MOVE 1 IN moved", "42501")
 }
 
+// asyncpg binds the portal of a cursor at once, and executes it at the first fetch.
+func TestPortalBelongsToSavepointOfBind(t *testing.T) {
+	t.Parallel()
+	c := pgclient.CreateDatabase(t, nodes.NewWorkspace(t).Serve(), "d")
+	c.Run("CREATE TABLE t (id BIGINT PRIMARY KEY); INSERT INTO t VALUES (1), (2), (3)")
+	bind := func(name, text string) { // the next request sends it
+		c.PgConn().Frontend().Send(&pgproto3.Parse{Query: text})
+		c.PgConn().Frontend().Send(&pgproto3.Bind{DestinationPortal: name})
+	}
+	c.Run("BEGIN")
+	for _, name := range []string{"before write", "after write", "after rollback"} {
+		bind(name, "SELECT id FROM t ORDER BY id")
+	}
+	c.Run("SAVEPOINT s")
+	bind("unstarted", "DELETE FROM t RETURNING id")
+	nodes.Equal(t, fetchPortal(t, c, "before write", ""), "1")
+	c.Run("INSERT INTO t VALUES (4)")
+	nodes.Equal(t, fetchPortal(t, c, "after write", ""), "1")
+	c.Run("ROLLBACK TO s")
+	nodes.Equal(t, fetchPortal(t, c, "after rollback", ""), "1")
+
+	for name, want := range map[string]string{
+		"before write": "2", "after rollback": "2", "after write": "34000", "unstarted": "34000",
+	} {
+		c.Run("ROLLBACK TO s")
+		nodes.Equal(t, name+": "+fetchPortal(t, c, name, ""), name+": "+want)
+	}
+}
+
 // Two tables differ only in their sensitive keys, so their subscribers must get the same.
 func TestSubscriptionsHideTheOrderOfKeys(t *testing.T) {
 	t.Parallel()
