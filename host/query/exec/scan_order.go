@@ -23,10 +23,27 @@ func hasSensitiveOrder(r *sqlapi.Relation) bool {
 	return hasSensitive(r.Key) || slices.ContainsFunc(r.Indexes, hasSensitive)
 }
 
+// leadingFields returns the fields of a scan that are not sensitive, or nil if that is all of them. The
+// scan of a write also has sensitive ones, and its order shows in RETURNING and in the written changes.
+func leadingFields(scan *scanCursor) (fields []int) {
+	schema := scan.plan.Relation.Schema
+	for i, name := range scan.plan.Fields {
+		field, ok := schema.Index(name)
+		if ok && !schema.Field(field).Sensitive {
+			fields = append(fields, i)
+		}
+	}
+	if len(fields) == len(scan.plan.Fields) {
+		return nil
+	}
+	return fields
+}
+
 // hideOrder sorts a scan by the fields that it reads, so that it does not tell which of two rows has
 // the greater sensitive value.
-func (r *run) hideOrder(scan cursor) cursor {
+func (r *run) hideOrder(scan *scanCursor) cursor {
 	sorter := rowsort.New(int(min(maxReorderedBytes, r.memoryLimit()/8)))
+	sorter.Leading = leadingFields(scan)
 	r.sorters = append(r.sorters, sorter)
 	return cursorFunc(func() (arrow.RecordBatch, error) {
 		for scan != nil {

@@ -26,6 +26,9 @@ const (
 
 // A Sorter collects rows of one schema, which must have a field. It is not safe for concurrent use.
 type Sorter struct {
+	// Leading lists the fields that decide the order first. The others then only break ties.
+	Leading []int
+
 	rows    extsort.Sorter
 	schema  *arrow.Schema // nil before the first Add
 	decoder *rowcodec.Decoder
@@ -43,15 +46,21 @@ func (s *Sorter) Add(rows arrow.RecordBatch, selected func(row int) bool) error 
 		s.schema = rows.Schema()
 		s.decoder = rowcodec.NewSchemaDecoder(s.schema)
 	}
-	var encoder rowcodec.Encoder
+	var leading []arrow.Array
+	for _, field := range s.Leading {
+		leading = append(leading, rows.Column(field))
+	}
+	var keyEncoder, encoder rowcodec.Encoder
+	keyEncoder.Reset(leading)
 	encoder.Reset(rows.Columns())
-	var encoded []byte
+	var key, encoded []byte
 	for i := range int(rows.NumRows()) {
 		if selected != nil && !selected(i) {
 			continue
 		}
+		key = keyEncoder.AppendRow(key[:0], i)
 		encoded = encoder.AppendRow(encoded[:0], i)
-		if err := s.rows.Add(nil, encoded); err != nil {
+		if err := s.rows.Add(key, encoded); err != nil {
 			return err
 		}
 	}
