@@ -171,7 +171,11 @@ type updatedRows struct {
 }
 
 func (x *execution) newUpdatedRows(columns []arrow.Array) (*updatedRows, error) {
-	old, updated := columns[:len(x.table.key)], columns[len(x.table.key):]
+	old := columns[:len(x.table.key)]
+	updated, err := convertArrays(columns[len(old):], x.table.fields)
+	if err != nil {
+		return nil, err
+	}
 	return &updatedRows{
 		oldKeyColumns: old, oldKeys: newEncoder(old),
 		newKeys: newEncoder(pick(updated, x.table.key)), rows: newEncoder(updated),

@@ -22,7 +22,10 @@ func (x *execution) insert(supplied []arrow.Array, n int) (err error) {
 		return err
 	}
 	t, op := x.table, writelog.Put
-	columns := x.widen(supplied, x.columns, n)
+	columns, err := convertArrays(x.widen(supplied, x.columns, n), t.fields)
+	if err != nil {
+		return err
+	}
 	if t.HiddenKey {
 		op = writelog.PutNew
 		columns[t.key[0]] = x.provisionalIDs(n)
@@ -136,11 +139,14 @@ func (x *execution) evaluateUpsert(pairs []arrow.Array, found lookup) error {
 	size := 0
 	return x.query(x.upsert, input, func(columns []arrow.Array, n int) error {
 		u, err := x.newUpdatedRows(columns)
+		if err != nil {
+			return err
+		}
 		for i := range n {
 			match := found[string(u.oldKeys.key(i))]
 			match.update, match.updateRow = u, i
 			size += len(u.rows.row(i))
 		}
-		return cmp.Or(err, checkSize(size))
+		return checkSize(size)
 	})
 }

@@ -196,7 +196,11 @@ func (x *execution) insertValues() error {
 	}
 	rows := rowList{fields: pick(x.table.fields, x.columns)}
 	for row := range slices.Chunk(values, len(x.columns)) {
-		if err := rows.addAll(row, 1); err != nil {
+		converted, err := convertArrays(row, rows.fields)
+		if err != nil {
+			return err
+		}
+		if err := rows.addAll(converted, 1); err != nil {
 			return err
 		}
 	}
