@@ -19,7 +19,9 @@ import (
 
 	"github.com/nervix-go/nervix/host/codec/changecodec"
 	"github.com/nervix-go/nervix/host/flow/origin"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
@@ -33,7 +35,27 @@ func Spec(plan *model.ResultTable) stateful.Spec {
 	spec.DefersCleanup = plan.Changes.WriteTag != ""
 	spec.Convert = convert
 	spec.NewEntryDecoder = newEntryDecoder
+	spec.EarlierSchemas = func(route int) []*types.Schema {
+		return earlierSchemas(plan.Rows.Values, plan.Routes[route].Relay.Schema)
+	}
 	return spec
+}
+
+// earlierSchemas returns the schemas of an output before each of the table's last nullable columns was
+// added. A domain can stop with changes in the outbox, which sinks and views need even after ADD COLUMN.
+func earlierSchemas(columns, output *types.Schema) (earlier []*types.Schema) {
+	fields := slices.Clone(output.Fields())
+	for _, column := range slices.Backward(columns.Fields()) {
+		if column.Name == ast.RowIDField { // a hidden key stays last
+			continue
+		}
+		if !column.Optional {
+			break
+		}
+		fields = slices.DeleteFunc(fields, func(f types.Field) bool { return f.Name == column.Name })
+		earlier = append(earlier, types.NewSchema(output.Name(), fields))
+	}
+	return earlier
 }
 
 type machine struct {

@@ -3,6 +3,7 @@
 package writes
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -89,6 +90,30 @@ func TestChangeBlockedByFailingSinkIsNotRetried(t *testing.T) {
 	c.Run("UPDATE sent SET n = 2")
 	c.Expect("SELECT * FROM sent", "2")
 	c.Run("DROP TABLE sent CASCADE")
+}
+
+func TestUndeliveredChangesSurviveNewColumns(t *testing.T) {
+	t.Parallel()
+	w := nodes.NewWorkspace(t)
+	c := pgclient.CreateDatabase(t, w.Serve("--drain-timeout", "1s"), "shop")
+	w.Write("file", "")
+	tables := map[string]string{"keyed": "n BIGINT PRIMARY KEY", "plain": "n BIGINT"}
+	for name, column := range tables {
+		c.Run("CREATE TABLE " + name + " (" + column + ")")
+		c.Run("CREATE EMITTER from_" + name + " FROM " + name + " TO FILE 'file/" + name + "' ENCODE JSON")
+		c.Run("INSERT INTO " + name + " VALUES (7)")
+		w.AwaitResponse("shop", "DESCRIBE EMITTER from_"+name, "not a directory")
+	}
+	c.Run("STOP")
+	for name := range tables {
+		c.Run("ALTER TABLE " + name + " ADD COLUMN a TEXT, ADD COLUMN b BIGINT[]")
+	}
+	nodes.NoError(t, os.Remove(w.Path("file")))
+	c.Run("START")
+	for name := range tables {
+		w.AwaitRows("file/"+name, 1)
+		nodes.Contains(t, string(nodes.Must(os.ReadFile(w.Path("file/"+name)))), `"_op":"insert","n":7`)
+	}
 }
 
 func TestCasesFeedWritableTables(t *testing.T) {
