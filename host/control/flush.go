@@ -66,7 +66,7 @@ func (ld *Leader) flushStopped(s planner.Step) (warning string, _ error) {
 	if updates := marks.UncorrectedSinks(d, s.Before.Catalog, s.After.Catalog); len(updates) > 0 {
 		mark := &registry.UpdateMarks{Domain: d.Name, Updates: updates}
 		ld.proposeWithRetry(&registry.Command{Body: mark}, "an incomplete emitter could not be marked", d.Name)
-		warning += "\nwarning: the sinks of the changed views may differ from them: " + reason
+		warning += "\nwarning: the sinks of the changed tables and views may differ from them: " + reason
 	}
 	var operators []string
 	for _, loss := range s.Change.StateLosses() {

@@ -33,6 +33,22 @@ func KeyedSinkOf(c catalog.Catalog, def ast.Definition) (KeyedSink, bool) {
 	return sink, updatingTable(c, relay.Name) != nil
 }
 
+// LosesStoredChanges reports whether an emitter continues to write a table with a key, but cannot get the
+// changes that are in the table's outbox. Those survive only new columns at the end.
+func LosesStoredChanges(before, after catalog.Catalog, emitter *ast.CreateEmitter) bool {
+	name := emitter.Inputs.From[0].Relay.Name
+	old := before.Find(ident.Ref{Kind: ident.KindTable, Name: name})
+	if old == nil || ast.AsWritableTable(old) != nil || updatingTable(before, name) == nil {
+		return false
+	}
+	next := after.FindStored(ident.KindTable, old.Head().StoredAs())
+	if next == nil || sinksOf(after, next.DefName())[sinkID(before, emitter)] == nil {
+		return false
+	}
+	stored, current := relayFields(before, name), relayFields(after, next.DefName())
+	return shape(stored) != shape(current[:min(len(stored), len(current))])
+}
+
 // sinkCopies sets bundled.CopiesOption. The fingerprint omits it, so that adding an emitter restarts no other.
 func (n *node) sinkCopies(def *ast.CreateEmitter, plan *Emitter) {
 	if plan.Changes == nil || plan.Policy.Kind != PolicyWarn || !plan.Sink.Traits.PendingCopies {

@@ -33,13 +33,16 @@ func AbandonedRows(d *registry.Domain, before, after catalog.Catalog) (updates [
 }
 
 // UncorrectedSinks returns an update for each emitter that a change would have corrected, had the sink taken the
-// last changes of the old generation.
+// last changes of the old generation. It includes those that miss the last changes of a table.
 func UncorrectedSinks(d *registry.Domain, before, after catalog.Catalog) (updates []registry.MarkUpdate) {
 	old := New(d, before)
 	for def := range before.OfKind(ident.KindEmitter) {
 		if model.IsCorrected(before, after, def.(*ast.CreateEmitter)) {
 			emitter := old.own(before.Ref(def)).object
 			updates = append(updates, registry.SurplusRows(emitter, "from before its view was changed, or lack some"))
+		} else if model.LosesStoredChanges(before, after, def.(*ast.CreateEmitter)) {
+			emitter := old.own(before.Ref(def)).object
+			updates = append(updates, registry.SurplusRows(emitter, "from before its table was changed, or lack some"))
 		}
 	}
 	return updates

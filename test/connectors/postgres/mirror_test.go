@@ -205,6 +205,23 @@ func TestDropMirrorWhoseTargetFails(t *testing.T) {
 	nodes.Equal(t, strings.Contains(s.Do("SHOW TABLES").Text, "shop_t"), false)
 }
 
+func TestUnsentChangesOfAChangedTableMarkItsEmitter(t *testing.T) {
+	t.Parallel()
+	m := newMirrored(t, "CREATE TABLE t (id int PRIMARY KEY, a text, b text, c text); INSERT INTO t VALUES (1)")
+	m.Serve("--drain-timeout", "1s")
+	m.Write("file", "")
+	apply := func(columns string) (marked bool) {
+		m.Apply(m.program("CREATE TABLE t (id INTEGER PRIMARY KEY, "+columns+") FROM $SOURCE SNAPSHOT TABLE 'public.t';"+
+			"CREATE EMITTER failing FROM t TO FILE 'file/out' ENCODE JSON; START;"), "--restart")
+		m.AwaitResponse("d", "SELECT id + 4710 AS n FROM t", "4711")
+		m.AwaitResponse("d", "DESCRIBE EMITTER failing", "not a directory")
+		return strings.Contains(m.Exec("d", "DESCRIBE EMITTER failing"), "its table was changed")
+	}
+	apply("b TEXT")
+	nodes.Equal(t, apply("b TEXT, c TEXT"), false)
+	nodes.Equal(t, apply("a TEXT, b TEXT, c TEXT"), true)
+}
+
 func TestMirrorKeepsNamesAndRows(t *testing.T) {
 	t.Parallel()
 	names := []string{`"Order Items"`, `order_items`, `"a.b"`, `"x""; DROP TABLE y; --"`, `"it's \ $$"`, `"заказы"`, `"select"`}
