@@ -25,6 +25,8 @@ const (
 	maxPlanAttempts = 8
 	// DrainTimeout bounds the wait for operators to drain. After it the change is rejected.
 	DrainTimeout = 60 * time.Second
+	// writeDrainTimeout replaces it while clients wait for their commits, which fail after 30 s.
+	writeDrainTimeout = 25 * time.Second
 )
 
 // change executes CREATE, ALTER, REBIND or DROP outside a transaction.
@@ -185,10 +187,11 @@ func (ld *Leader) awaitActivation(domain ident.Domain, objects []registry.Key) f
 
 // quiesce is pauseFor for a step that is rejected if its operators do not drain. Its error says so.
 func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (resume func(), err error) {
-	// Clients wait for their writes during the pause, so it must not wait long for a sink that is down.
-	takesWrites := d.Definitions.Has(registry.Key{Kind: ident.KindExpander, Name: ast.WriteLogName})
-	if takesWrites && s.NeedsDrain() && s.DrainTimeout == 0 && ld.hasFailingSink(d) {
-		s.DrainTimeout = failingDrainTimeout
+	if s.NeedsDrain() && s.DrainTimeout == 0 && blocksWrites(d, s) {
+		s.DrainTimeout = writeDrainTimeout
+		if ld.hasFailingSink(d) {
+			s.DrainTimeout = failingDrainTimeout
+		}
 	}
 	resume, err = ld.pauseFor(d, s, false)
 	if errors.As(err, new(drainError)) {
@@ -198,6 +201,17 @@ func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (resume func(), er
 		return nil, bad
 	}
 	return resume, err
+}
+
+// blocksWrites reports whether the pause of a step may delay commits to writable tables. Those wait for the
+// epochs of all views that read the tables.
+func blocksWrites(d *registry.Domain, s planner.Step) bool {
+	writeLog := registry.Key{Kind: ident.KindExpander, Name: ast.WriteLogName}
+	if !d.Definitions.Has(writeLog) {
+		return false
+	}
+	isSQL := func(k registry.Key) bool { return ast.IsSQL(k.Kind) || k == writeLog }
+	return s.Level == model.LevelDomainPause || slices.ContainsFunc(s.Replaced(), isSQL)
 }
 
 // drainError is the error of operators that did not drain.
