@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"runtime/debug"
 	"strconv"
 	"strings"
@@ -450,6 +452,20 @@ func TestOrderOfSensitiveKey(t *testing.T) {
 	s.expect("SELECT count(s), sum(k) FROM secrets", "50000,2475000")
 	// The rows exceed the memory limit, and those with equal values are still adjacent.
 	s.expect("SELECT count(DISTINCT k) FROM (SELECT k FROM secrets LIMIT 500)", "1")
+}
+
+func TestFilesOfASensitiveScan(t *testing.T) {
+	s := newShop(t)
+	s.Rows["secrets"], s.PageRows = s.Rows["large"], 1000
+	s.executor.MemoryLimit = 1 << 20
+	directory := t.TempDir()
+	t.Setenv("TMPDIR", directory)
+	s.expect("SELECT count(k) FROM (SELECT k FROM secrets LIMIT 1)", "1")
+	descriptors, _ := filepath.Glob("/proc/self/fd/*")
+	for _, descriptor := range descriptors {
+		target, _ := os.Readlink(descriptor)
+		require.Equal(t, strings.HasPrefix(target, directory), false)
+	}
 }
 
 func TestColumnNames(t *testing.T) {

@@ -14,6 +14,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/storage/extsort"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
@@ -61,7 +63,7 @@ func (s *Sorter) Add(rows arrow.RecordBatch, selected func(row int) bool) error 
 		key = keyEncoder.AppendRow(key[:0], i)
 		encoded = encoder.AppendRow(encoded[:0], i)
 		if err := s.rows.Add(key, encoded); err != nil {
-			return err
+			return fileError(err)
 		}
 	}
 	return nil
@@ -78,7 +80,7 @@ func (s *Sorter) Next() (arrow.RecordBatch, error) {
 			break
 		}
 		if err != nil {
-			return nil, err
+			return nil, fileError(err)
 		}
 		if _, err := s.decoder.Append(row); err != nil {
 			return nil, err
@@ -93,3 +95,8 @@ func (s *Sorter) Next() (arrow.RecordBatch, error) {
 
 // Reset discards the rows and their files. It must follow the last use.
 func (s *Sorter) Reset() { s.rows.Reset() }
+
+func fileError(err error) error {
+	return query.NewError(fault.QueryMemory, err.Error(),
+		"select fewer rows, or give the node a writable TMPDIR with enough space")
+}

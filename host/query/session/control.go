@@ -274,6 +274,11 @@ func (s *session) commitDefinitions(ctx context.Context) error {
 	if out.Code() == fault.TransactionIncomplete && len(out.Diagnostics) > 1 { // the first only announces the others
 		err = &query.Error{Diagnostics: out.Diagnostics[1:]}
 	}
+	// Keep the message, which tells what was applied. Clients decide by the code of the cause whether to retry.
+	if out.Code() == fault.TransactionFailed && len(out.Diagnostics) > 1 && s.options.Postgres {
+		cause := out.Diagnostics[1]
+		err = query.NewError(cause.Code, out.Diagnostics[0].Message, cause.Hint)
+	}
 	if err != nil {
 		return unlocated(err)
 	}

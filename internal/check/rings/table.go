@@ -134,6 +134,7 @@ var edges = []edge{
 	{"host/operator", "host/operator/materialized", "any kind may depend on materialized relays"},
 	{"host/query/exec", "host/query/rowsort", "scans hide the order of sensitive keys"},
 	{"host/query/store", "host/query/rowsort", "subscriptions hide the order of sensitive keys"},
+	{"host/query/rowsort", "host/query", "its errors are those of queries"},
 	{"host/query/rowsort", "host/storage/extsort", "the rows need not fit in memory"},
 	{"host/query/write", "host/query", "writes are evaluated as queries"},
 	{"host/query/write", "host/sql/sqlapi", "it reads values in the types that the compiler checks"},

@@ -117,3 +117,22 @@ func TestSubscriptionsHideTheOrderOfKeys(t *testing.T) {
 	nodes.Contains(t, changes[100], "insert")
 	nodes.Equal(t, fmt.Sprint(follow("falling", "-i")), fmt.Sprint(changes))
 }
+
+func TestSubscriptionsHideTheOrderOfIndexes(t *testing.T) {
+	t.Parallel()
+	c := pgclient.CreateDatabase(t, nodes.NewWorkspace(t).Serve(), "d")
+	snapshot := func(table, pin string) (ids []string) {
+		c.Run("CREATE TABLE " + table + " (id BIGINT PRIMARY KEY, city BIGINT, pin BIGINT SENSITIVE)")
+		c.Run("CREATE INDEX by_" + table + " ON " + table + " (city, pin)")
+		c.Run("INSERT INTO " + table + " SELECT i, 1, " + pin + " FROM generate_series(1, 600) g(i)")
+		c.Run("BEGIN; DECLARE c CURSOR FOR SUBSCRIBE " + table + " WHERE city = 1")
+		for _, row := range c.PgConn().ExecParams(t.Context(), "FETCH 600 FROM c", nil, nil, nil, nil).Read().Rows {
+			ids = append(ids, string(row[2]))
+		}
+		c.Run("COMMIT")
+		return ids
+	}
+	ids := snapshot("rising", "i")
+	nodes.Equal(t, len(ids), 600)
+	nodes.Equal(t, fmt.Sprint(snapshot("falling", "-i")), fmt.Sprint(ids))
+}

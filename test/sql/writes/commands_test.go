@@ -87,6 +87,7 @@ func TestChangeBlockedByFailingSinkIsNotRetried(t *testing.T) {
 	w.AwaitResponse("shop", "DESCRIBE EMITTER failing", "not a directory")
 	c.Run("SET statement_timeout = '45s'") // less than a drain may take while no sink fails
 	c.ExpectError("ALTER TABLE sent ADD COLUMN s TEXT", "55006")
+	c.ExpectError("BEGIN; ALTER TABLE sent RENAME TO other; COMMIT", "55006")
 	c.Run("UPDATE sent SET n = 2")
 	c.Expect("SELECT * FROM sent", "2")
 	c.Run("DROP TABLE sent CASCADE")
