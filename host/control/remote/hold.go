@@ -78,6 +78,8 @@ type hold struct {
 	err      error
 	// Each step closes its channel; prepared and err are set before the first.
 	paused, persisted, ended chan struct{}
+	// predecessors are closed when the holds for earlier changes of the domain have ended.
+	predecessors []<-chan struct{}
 	// These contexts are canceled to pass on the leader's messages.
 	published, released context.Context
 	publish, release    context.CancelFunc
@@ -157,6 +159,11 @@ func (n *Node) engage(ctx context.Context, e holdRequest) (holdResponse, error) 
 		h = &hold{holdRequest: e, paused: make(chan struct{}), persisted: make(chan struct{}), ended: make(chan struct{})}
 		h.released, h.release = context.WithCancel(n.ctx)
 		h.published, h.publish = context.WithCancel(h.released)
+		for _, other := range n.mu.holds {
+			if other.Domain == e.Domain && other.Reset == "" {
+				h.predecessors = append(h.predecessors, other.ended)
+			}
+		}
 		n.mu.holds[e.ID] = h
 		n.group.Go(func() { n.runHold(h) })
 		n.group.Go(func() { n.watchLeader(h) })
@@ -215,6 +222,14 @@ func (n *Node) pause(h *hold) (err error) {
 	if h.Reset == "" {
 		ctx, cancel := osclock.WithTimeout(h.released, cmp.Or(h.Timeout, control.DrainTimeout))
 		defer cancel()
+		// The owner may get this request before it notices that an earlier hold is abandoned. The two must
+		// not overlap: resuming the earlier one would cancel the deletes that this one sends to the sinks.
+		for _, ended := range h.predecessors {
+			if err := await(ctx, ended); err != nil {
+				return fault.New(fault.DomainBusy, "remote.engage", ident.Ref{Kind: ident.KindDomain, Name: h.Domain},
+					"it is still paused for an earlier change", err)
+			}
+		}
 		h.prepared.Resume, err = n.cfg.Control.Runtime.Quiesce(ctx, h.change())
 		return err
 	}

@@ -148,6 +148,32 @@ func TestAPauseEndsOnlyWhenItsFateIsCertain(t *testing.T) {
 	})
 }
 
+func TestAPauseWaitsForAnAbandonedOne(t *testing.T) {
+	for name, next := range map[string]ident.Node{"same leader": leader, "next leader": asked} {
+		t.Run(name, func(t *testing.T) {
+			in(t, func(t *testing.T, w *world) {
+				w.taken()
+				request := holdRequest{domainAt: domainAt{Domain: "d"}, ID: holdID{1, 9}}
+				_, err := engageRPC.callLocal(t.Context(), w.nodes[owner], request)
+				w.check(err)
+				if next != leader {
+					w.elect(next)
+					w.pass(holdCheckInterval / 2)
+				}
+
+				var before string
+				w.on("n2 drain", func(context.Context) { before = w.taken() })
+				resume, err := w.nodes[next].term.Load().Quiesce(t.Context(), operator.Change{Domain: "d"})
+				w.check(err)
+				resume()
+				if before != "n2 pause, n2 resume" {
+					t.Errorf("the second drain began after %q", before)
+				}
+			})
+		})
+	}
+}
+
 // req: N-072
 func TestAPauseWhoseAnswerIsLost(t *testing.T) {
 	in(t, func(t *testing.T, w *world) {

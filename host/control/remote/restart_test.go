@@ -51,3 +51,29 @@ func TestRestartRepeatsUnfinishedPause(t *testing.T) {
 		w.saw("n2 pause, n2 resume, n2 pause")
 	})
 }
+
+func TestWaitingRestartIsAdmittedBeforeTheOwnerResumes(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		resume := w.pauseForCorrection()
+		admitted := make(chan bool, 1)
+		go func() { admitted <- w.mayRestart() }()
+		w.pass(100 * time.Millisecond)
+		w.on("n2 resume", func(context.Context) { w.pass(2 * time.Second) })
+		resume()
+		if !<-admitted {
+			t.Error("the restart still waits after the change")
+		}
+	})
+}
+
+func TestOnlyTheCurrentLeaderAdmitsARestart(t *testing.T) {
+	in(t, func(t *testing.T, w *world) {
+		w.elect(asked)
+		for _, node := range []*Node{w.nodes[leader], w.nodes[asked]} {
+			_, err := node.admitRestart(t.Context(), restartRequest{Domain: "d", Term: 1})
+			if err == nil {
+				t.Errorf("%s admits a restart in a term that has ended", node.self)
+			}
+		}
+	})
+}
