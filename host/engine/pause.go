@@ -60,11 +60,16 @@ type shardChange struct {
 	*diff
 }
 
-// The facts that nodes exchange at barriers. One of abandonFact is followed by the name of an emitter.
+// The facts that nodes exchange at barriers.
 const (
-	retireFact  = "retire"
-	abandonFact = "abandon "
+	retireFact       = "retire"
+	abandonFact      = "abandon "       // followed by the name of an emitter
+	abandonTableFact = "abandon-table " // followed by the name of a result table
 )
+
+// abandonGrace is how long a drain waits for a dropped emitter whose sink begins to fail during the pause.
+// It leaves time to replace a broken connection.
+const abandonGrace = 3 * time.Second
 
 // engage drains the operators. After an error they are all running again.
 func (p *pause) engage(ctx context.Context) (err error) {
@@ -170,8 +175,7 @@ func (p *pause) findScope(ctx context.Context) error {
 		for _, c := range change.components(action.stops) {
 			if change.abandons(c) {
 				facts = append(facts, abandonFact+string(c.ref.Name))
-				c.x.engine.config.Log.Warn("an emitter is dropped while its sink fails; its rows are not written",
-					"domain", c.ref.Domain, "emitter", c.ref.Name)
+				c.warnAbandoned()
 			}
 		}
 	}
@@ -191,6 +195,46 @@ func (p *pause) findScope(ctx context.Context) error {
 		if table := change.droppedTableOf(ident.Name(name)); table != nil {
 			delete(p.scope, table.Ref)
 			p.abandoned[table.Ref] = true
+		}
+	}
+	return err
+}
+
+func (c *component) warnAbandoned() {
+	c.x.engine.config.Log.Warn("an emitter is dropped while its sink fails; its rows are not written",
+		"domain", c.ref.Domain, "emitter", c.ref.Name)
+}
+
+// abandonLate gives up on a dropped emitter whose sink was not yet failing in findScope, and reports whether
+// it did. An idle emitter notices an outage only with its next write, which the drain itself may cause.
+// The scope stays as it is, because the nodes derive their barriers from it.
+func (p *pause) abandonLate(c *component) bool {
+	change := p.changes[0]
+	if !change.abandons(c) || c.emitter().Observe().Waiting > 0 { // a slow sink has not failed
+		return false
+	}
+	c.warnAbandoned()
+	if table := change.droppedTableOf(c.ref.Name); table != nil {
+		p.abandoned[table.Ref] = true
+	}
+	return true
+}
+
+// shareAbandoned exchanges the abandoned tables, which may run on other nodes than their emitters.
+func (p *pause) shareAbandoned(ctx context.Context) error {
+	change := p.changes[0]
+	if !change.has(func(a action) bool { return a == remove }) {
+		return nil
+	}
+	var facts []string
+	for table := range p.abandoned {
+		facts = append(facts, abandonTableFact+string(table.Name))
+	}
+	facts, err := p.barrier.pass(ctx, p.flush, facts...)
+	for _, fact := range facts {
+		if name, ok := strings.CutPrefix(fact, abandonTableFact); ok {
+			table := ident.Ref{Domain: change.x.shard.Domain, Kind: ident.KindResultTable, Name: ident.Name(name)}
+			p.abandoned[table] = true
 		}
 	}
 	return err
@@ -252,6 +296,9 @@ func (p *pause) drainAll(ctx context.Context) error {
 		return p.awaitMoved(ctx)
 	}
 	if err := p.gate(ctx, p.resultRelays()); err != nil {
+		return err
+	}
+	if err := p.shareAbandoned(ctx); err != nil {
 		return err
 	}
 	return p.awaitStopped(ctx)
@@ -323,8 +370,12 @@ func (p *pause) drain(ctx context.Context, all []*model.Node) error {
 		return err
 	}
 	busy := slices.Clone(components)
+	grace := osclock.After(abandonGrace)
 	allFlushed := func() bool {
 		busy = slices.DeleteFunc(busy, func(c *component) bool { return c.flushed() || p.keepsPass(c) })
+		if grace.Left() <= 0 {
+			busy = slices.DeleteFunc(busy, p.abandonLate)
+		}
 		return len(busy) == 0
 	}
 	if !poll(ctx, allFlushed) {

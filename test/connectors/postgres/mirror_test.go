@@ -222,6 +222,41 @@ func TestUnsentChangesOfAChangedTableMarkItsEmitter(t *testing.T) {
 	nodes.Equal(t, apply("a TEXT, b TEXT, c TEXT"), true)
 }
 
+// The sink still looks healthy when the drain begins, because its write takes two seconds to fail.
+func TestDropMirrorWhoseTargetFailsDuringTheDrain(t *testing.T) {
+	t.Parallel()
+	m := newMirrored(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
+	s := m.Serve().DialDomain("d")
+	m.Apply(m.program(createMirror + "START;"))
+	m.awaitCopy("t", "TABLE t")
+	m.target.query(`CREATE FUNCTION disconnect() RETURNS trigger LANGUAGE plpgsql AS
+		'BEGIN PERFORM pg_sleep(2); PERFORM pg_terminate_backend(pg_backend_pid()); RETURN NEW; END';
+		CREATE TRIGGER disconnect BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION disconnect()`)
+	m.source.query("INSERT INTO t VALUES (2)")
+	m.awaitSleepingWrite()
+	nodes.Contains(t, s.Do("DROP MIRROR shop").Text, "MIRROR shop dropped")
+}
+
+func TestDropMirrorWaitsForASlowTarget(t *testing.T) {
+	t.Parallel()
+	m := newMirrored(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
+	s := m.Serve().DialDomain("d")
+	m.Apply(m.program(createMirror + "START;"))
+	m.awaitCopy("t", "TABLE t")
+	m.target.query(`CREATE FUNCTION delay() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(9); RETURN NEW; END';
+		CREATE TRIGGER delay BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION delay()`)
+	m.source.query("INSERT INTO t VALUES (2)")
+	m.awaitSleepingWrite()
+	s.Do("DROP MIRROR shop")
+	nodes.Equal(t, m.target.query("SELECT count(*) FROM t"), "2")
+}
+
+// awaitSleepingWrite waits until a trigger of the target is in pg_sleep.
+func (m *mirrored) awaitSleepingWrite() {
+	const sleeping = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'PgSleep'"
+	nodes.Eventually(m.t, "the write has begun", func() bool { return m.target.query(sleeping) != "0" })
+}
+
 func TestMirrorKeepsNamesAndRows(t *testing.T) {
 	t.Parallel()
 	names := []string{`"Order Items"`, `order_items`, `"a.b"`, `"x""; DROP TABLE y; --"`, `"it's \ $$"`, `"заказы"`, `"select"`}
