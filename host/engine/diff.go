@@ -178,31 +178,6 @@ func (d *diff) scope(level model.Level) scope {
 	return s
 }
 
-// abandons reports whether the change drops an emitter whose sink is failing, and for whose rows no source
-// waits. A drain could only stall the other readers of its relays until it times out.
-func (d *diff) abandons(c *component) bool {
-	e := c.emitter()
-	if e == nil || d.actions[c.ref] != remove || c.plan.Attached && d.droppedTableOf(c.ref.Name) == nil {
-		return false
-	}
-	return e.Observe().Status == "ERROR" || c.openError() != nil
-}
-
-// droppedTableOf returns the result table whose changes an emitter writes, if the change drops that table
-// and all that reads it. Otherwise it returns nil.
-func (d *diff) droppedTableOf(emitter ident.Name) *model.Node {
-	o, plan := d.from.whole, d.from.graph.Emitter(emitter)
-	writers := o.writers[plan.Inputs[0].Relay.Ref.Name]
-	if plan.Changes == nil || len(writers) != 1 || writers[0].Ref.Kind != ident.KindResultTable {
-		return nil
-	}
-	stays := func(plan *model.Node) bool { return d.actions[plan.Ref] != remove }
-	if slices.ContainsFunc(o.downstream(writers), stays) {
-		return nil
-	}
-	return writers[0]
-}
-
 // switchedRelays returns the relays that gain or lose a reader, if the change moves reading between
 // relays, and nil otherwise.
 func (d *diff) switchedRelays() []ident.Name {

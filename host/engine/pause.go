@@ -67,10 +67,6 @@ const (
 	abandonTableFact = "abandon-table " // followed by the name of a result table
 )
 
-// abandonGrace is how long a drain waits for a dropped emitter whose sink begins to fail during the pause.
-// It leaves time to replace a broken connection.
-const abandonGrace = 3 * time.Second
-
 // engage drains the operators. After an error they are all running again.
 func (p *pause) engage(ctx context.Context) (err error) {
 	ctx, stop := p.barrier.watch(ctx)
@@ -186,55 +182,8 @@ func (p *pause) findScope(ctx context.Context) error {
 	p.upgraded = slices.Contains(facts, upgradedFact)
 	p.abandoned = make(map[ident.Ref]bool)
 	for _, fact := range facts {
-		name, ok := strings.CutPrefix(fact, abandonFact)
-		if !ok {
-			continue
-		}
-		delete(p.scope, ident.Ref{Domain: change.x.shard.Domain, Kind: ident.KindEmitter, Name: ident.Name(name)})
-		// Its table cannot drain either. It runs until the change, and acknowledges the rows from upstream.
-		if table := change.droppedTableOf(ident.Name(name)); table != nil {
-			delete(p.scope, table.Ref)
-			p.abandoned[table.Ref] = true
-		}
-	}
-	return err
-}
-
-func (c *component) warnAbandoned() {
-	c.x.engine.config.Log.Warn("an emitter is dropped while its sink fails; its rows are not written",
-		"domain", c.ref.Domain, "emitter", c.ref.Name)
-}
-
-// abandonLate gives up on a dropped emitter whose sink was not yet failing in findScope, and reports whether
-// it did. An idle emitter notices an outage only with its next write, which the drain itself may cause.
-// The scope stays as it is, because the nodes derive their barriers from it.
-func (p *pause) abandonLate(c *component) bool {
-	change := p.changes[0]
-	if !change.abandons(c) || c.emitter().Observe().Waiting > 0 { // a slow sink has not failed
-		return false
-	}
-	c.warnAbandoned()
-	if table := change.droppedTableOf(c.ref.Name); table != nil {
-		p.abandoned[table.Ref] = true
-	}
-	return true
-}
-
-// shareAbandoned exchanges the abandoned tables, which may run on other nodes than their emitters.
-func (p *pause) shareAbandoned(ctx context.Context) error {
-	change := p.changes[0]
-	if !change.has(func(a action) bool { return a == remove }) {
-		return nil
-	}
-	var facts []string
-	for table := range p.abandoned {
-		facts = append(facts, abandonTableFact+string(table.Name))
-	}
-	facts, err := p.barrier.pass(ctx, p.flush, facts...)
-	for _, fact := range facts {
-		if name, ok := strings.CutPrefix(fact, abandonTableFact); ok {
-			table := ident.Ref{Domain: change.x.shard.Domain, Kind: ident.KindResultTable, Name: ident.Name(name)}
-			p.abandoned[table] = true
+		if name, ok := strings.CutPrefix(fact, abandonFact); ok {
+			p.abandon(ident.Name(name))
 		}
 	}
 	return err

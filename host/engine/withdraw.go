@@ -51,7 +51,11 @@ func (e *Engine) mayRestart(d *registry.Domain) bool {
 	ctx, cancel := osclock.WithTimeout(e.ctx, announceTimeout)
 	defer cancel()
 	s, err := e.config.AnnounceRestart(ctx, d.Name)
-	return err == nil && s.Domains[d.Name] != nil && s.Domains[d.Name].Model == d.Model
+	if err != nil {
+		e.config.Log.Debug("the domain restarts once the leader has answered", "domain", d.Name, "error", err)
+		return false
+	}
+	return s.Domains[d.Name] != nil && s.Domains[d.Name].Model == d.Model
 }
 
 func emitsUpdatingView(d *registry.Domain) bool {
