@@ -33,15 +33,19 @@ func (ld *Leader) hasFailingSink(d *registry.Domain) bool {
 	ctx, cancel := osclock.WithTimeout(ld.ctx, catalogInterval)
 	defer cancel()
 	for key := range d.OfKind(ident.KindEmitter) {
-		var status struct {
-			Error string `json:"transient_error"`
-		}
-		ld.describeInto(ctx, ld.State(), key.In(d.Name), &status)
-		if status.Error != "" {
+		if ld.sinkFails(ctx, key.In(d.Name)) {
 			return true
 		}
 	}
 	return false
+}
+
+func (ld *Leader) sinkFails(ctx context.Context, emitter ident.Ref) bool {
+	var status struct {
+		Error string `json:"transient_error"`
+	}
+	ld.describeInto(ctx, ld.State(), emitter, &status)
+	return status.Error != ""
 }
 
 // describeInto decodes the JSON description of an operator into status, which a failure leaves unchanged.

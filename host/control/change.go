@@ -110,7 +110,7 @@ func (ld *Leader) prepareAndMutate(h call, d *registry.Domain, plan planner.Step
 	if head, ok := strings.CutSuffix(reply.text, levelSuffix(shown.Level)); ok && !plan.InvolvesParallelism() {
 		reply.text = head + movedSuffix(moved) + levelSuffix(shown.Level)
 	}
-	reply.text += unflushed + viewLines(plan)
+	reply.text += unflushed + ld.droppedSinkWarning(d, plan) + viewLines(plan)
 	return ld.mutate(h, d, plan, reply)
 }
 
@@ -141,8 +141,7 @@ const activationTimeout = 30 * time.Second
 // activationErrors waits for the sources and sinks that an installed step opens, and returns their
 // errors. Unlike a failed START, this does not stop the domain: its other operators are healthy.
 func (ld *Leader) activationErrors(s planner.Step) fault.Diagnostics {
-	stages := slices.ContainsFunc(s.Change.Puts, func(p model.Put) bool { return ast.IsPending(p.Definition) })
-	if !s.Live() || stages { // awaitSwitch reports the outcome of a pending change
+	if !s.Live() || stagesView(s) { // awaitSwitch reports the outcome of a pending change
 		return nil
 	}
 	var objects []registry.Key
@@ -187,11 +186,8 @@ func (ld *Leader) awaitActivation(domain ident.Domain, objects []registry.Key) f
 
 // quiesce is pauseFor for a step that is rejected if its operators do not drain. Its error says so.
 func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (resume func(), err error) {
-	if s.NeedsDrain() && s.DrainTimeout == 0 && blocksWrites(d, s) {
-		s.DrainTimeout = writeDrainTimeout
-		if ld.hasFailingSink(d) {
-			s.DrainTimeout = failingDrainTimeout
-		}
+	if s.NeedsDrain() && s.DrainTimeout == 0 {
+		s.DrainTimeout = ld.shortDrainTimeout(d, s)
 	}
 	resume, err = ld.pauseFor(d, s, false)
 	if errors.As(err, new(drainError)) {
@@ -201,6 +197,24 @@ func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (resume func(), er
 		return nil, bad
 	}
 	return resume, err
+}
+
+// shortDrainTimeout returns the limit for a pause that delays more than the step changes, or else 0. In a
+// split domain, a pending view pauses the other readers of its inputs.
+func (ld *Leader) shortDrainTimeout(d *registry.Domain, s planner.Step) time.Duration {
+	writes := blocksWrites(d, s)
+	switch {
+	case (writes || d.Split() && stagesView(s)) && ld.hasFailingSink(d):
+		return failingDrainTimeout
+	case writes:
+		return writeDrainTimeout
+	}
+	return 0
+}
+
+// stagesView reports whether a step adds a pending generation.
+func stagesView(s planner.Step) bool {
+	return slices.ContainsFunc(s.Change.Puts, func(p model.Put) bool { return ast.IsPending(p.Definition) })
 }
 
 // blocksWrites reports whether the pause of a step may delay commits to writable tables. Those wait for the

@@ -212,6 +212,7 @@ func (ld *Leader) applyStep(t *registry.Transaction, ref ident.Reference, s plan
 			ld.fail(t, ref, s.First, fromError(fault.StageApply, fault.NodeFailed, err))
 			return false
 		}
+		unflushed += ld.droppedSinkWarning(d, planned)
 		var resume func()
 		_, err = ld.prepare(planned)
 		if err == nil {

@@ -86,6 +86,24 @@ func (ld *Leader) flushStopped(s planner.Step) (warning string, _ error) {
 	return warning + "\nwarning: any rows held by " + names + " were not emitted and may be lost: " + reason, nil
 }
 
+// droppedSinkWarning returns a line to append to the response if a live step drops a failing emitter of
+// changes. The pause does not wait for such an emitter.
+func (ld *Leader) droppedSinkWarning(d *registry.Domain, s planner.Step) string {
+	if !s.Live() {
+		return ""
+	}
+	ctx, cancel := osclock.WithTimeout(ld.ctx, catalogInterval)
+	defer cancel()
+	for _, ref := range s.Change.Drops {
+		_, writesChanges := d.UpdatingInput(registry.Key{Kind: ref.Kind, Name: ref.Name})
+		if writesChanges && ld.sinkFails(ctx, ref) {
+			return "\nwarning: the dropped emitters may not have written their last changes, because the sink of " +
+				object(ref.Kind, ref.Name) + " was failing"
+		}
+	}
+	return ""
+}
+
 // flush runs a stopped domain with its current definitions but without its sources, pauses it as the
 // step would pause a running domain, which emits the state, and stops it again. No row enters in the
 // meantime, so the state is still empty when the step is committed. requireSinks is as in operator.Change.

@@ -201,7 +201,7 @@ func TestDropMirrorWhoseTargetFails(t *testing.T) {
 	s := m.Serve().DialDomain("d")
 	m.Apply(strings.Replace(m.program(createMirror+"START;"), "/"+m.target.schema+"?", "/misspelled?", 1))
 	awaitListed(t, s, "tables", "t", "misspelled")
-	nodes.Contains(t, s.Do("DROP MIRROR shop").Text, "MIRROR shop dropped")
+	nodes.Contains(t, s.Do("DROP MIRROR shop").Text, "MIRROR shop dropped", "EMITTER shop_t was failing")
 	nodes.Equal(t, strings.Contains(s.Do("SHOW TABLES").Text, "shop_t"), false)
 }
 
@@ -249,6 +249,7 @@ func TestDropMirrorWaitsForASlowTarget(t *testing.T) {
 	m.awaitSleepingWrite()
 	s.Do("DROP MIRROR shop")
 	nodes.Equal(t, m.target.query("SELECT count(*) FROM t"), "2")
+	nodes.Equal(t, strings.Contains(m.Node.Log(), "dropped while its sink fails"), false)
 }
 
 // awaitSleepingWrite waits until a trigger of the target is in pg_sleep.
