@@ -74,7 +74,7 @@ func (p *pause) abandon(emitter ident.Name) {
 	}
 }
 
-// abandonLate gives up on a dropped emitter whose sink was not yet failing in findScope, and reports whether
+// abandonLate abandons a dropped emitter whose sink was not yet failing in findScope, and reports whether
 // it did. An idle emitter notices an outage only with its next write, which the drain itself may cause.
 // The scope stays as it is, because the nodes derive their barriers from it.
 func (p *pause) abandonLate(c *component) bool {
