@@ -3,6 +3,7 @@
 package control
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/control/planner"
@@ -72,7 +73,8 @@ func (r Restored) marks(definitions catalog.Catalog) (list []loss.Mark) {
 			owner := definitions.Find(definitions.Declared(relay))
 			if compiled := owner.Head().Compiled; compiled != nil {
 				origin := loss.Object{
-					Kind: owner.DefKind(), Name: owner.Head().StoredAs(), Generation: uint64(compiled.Generation),
+					Kind: owner.DefKind(), Name: owner.Head().StoredAs(),
+					Generation: uint64(cmp.Or(compiled.FirstGeneration, compiled.Generation)),
 				}
 				list = registry.MarkUpdate{Origin: origin, Update: update}.ApplyTo(list, 0)
 			}

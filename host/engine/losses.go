@@ -106,6 +106,10 @@ func (r *lossRecorder) objectsOf(ref ident.Ref) []loss.Object {
 	if known {
 		return objects
 	}
+	if aggregator, ok := model.AddedAggregatorOf(t.graph.Catalog(), ref); ok {
+		r.objects[ref] = []loss.Object{t.domain.PartMarkObject(keyOf(aggregator))}
+		return r.objects[ref]
+	}
 	for _, target := range model.LossTargets(t.graph.Catalog(), ref) {
 		if object := t.domain.MarkObject(keyOf(target)); object != (loss.Object{}) {
 			objects = append(objects, object)

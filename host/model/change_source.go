@@ -249,12 +249,17 @@ func sharesGroup(ingestor *ast.CreateIngestor) bool {
 
 // IngestorsAbove returns the ingestors whose rows can reach an operator.
 func IngestorsAbove(definitions catalog.Catalog, ref ident.Ref) []ident.Ref {
-	above := closure([]ident.Ref{ref}, func(ref ident.Ref, add func(ident.Ref)) {
+	above := withUpstream(definitions, ref)
+	return slices.DeleteFunc(above, func(ref ident.Ref) bool { return ref.Kind != ident.KindIngestor })
+}
+
+// withUpstream returns an operator or relay, and all those whose rows can reach it.
+func withUpstream(definitions catalog.Catalog, ref ident.Ref) []ident.Ref {
+	return closure([]ident.Ref{ref}, func(ref ident.Ref, add func(ident.Ref)) {
 		for next := range definitions.Upstream(ref) {
 			add(next)
 		}
 	})
-	return slices.DeleteFunc(above, func(ref ident.Ref) bool { return ref.Kind != ident.KindIngestor })
 }
 
 // sourcesAbove returns the source of each ingestor upstream of an operator. It omits those behind a stored view,

@@ -85,9 +85,11 @@ func (c *candidate) retainable(
 ) []ast.Retained {
 	compiled := compiledOf(old)
 	list := slices.Clone(inherited)
-	joinsAdded := slices.ContainsFunc(list, func(r ast.Retained) bool { return r.AddedCalls != nil })
+	joinsAdded := slices.ContainsFunc(list, func(r ast.Retained) bool { return isAdded(r) && r.Statement != "" })
 	if joinsAdded && !compiled.Updating { // a closed window may be waiting in that join, which must therefore stay
-		list = nil
+		for i := range list {
+			list[i].Statement = ""
+		}
 	}
 	record := ast.Retained{
 		Statement: print.Statement(old), Layout: c.layoutOf(c.base, ref), Missed: compiled.Missed, Partial: compiled.Partial,
@@ -192,8 +194,12 @@ func (c *candidate) inheritRecords(
 		})
 	}
 	for _, i := range out.kept.Read {
-		compiled.Missed = unionOf(compiled.Missed, offered[i].Missed)
-		compiled.Lost = cmp.Or(compiled.Lost, offered[i].Lost)
+		read := offered[i]
+		if len(read.Partial) > 0 && len(out.kept.Partial) == 0 { // only the aggregates of the oldest remain
+			read = offered[0]
+		}
+		compiled.Missed = unionOf(compiled.Missed, read.Missed)
+		compiled.Lost = cmp.Or(compiled.Lost, read.Lost)
 	}
 	compiled.Uses = unionOf(before.Uses, compiled.Uses)
 	compiled.Replayed = unionOf(before.Replayed, compiled.Replayed)

@@ -3,6 +3,8 @@
 package model
 
 import (
+	"slices"
+
 	"maps"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -94,5 +96,5 @@ func (g *Graph) replayTime(ingestor *ast.CreateIngestor, table *ast.CreateTable)
 		compiled = compiled.Pending.Compiled
 	}
 	reached, known := compiled.Reached[table.StoredAs()]
-	return ReplayTime{Reached: reached, Known: known, MayBeEmpty: len(compiled.Partial) > 0}
+	return ReplayTime{Reached: reached, Known: known, MayBeEmpty: slices.ContainsFunc(compiled.Retained, isAdded)}
 }

@@ -195,3 +195,12 @@ func LossTargets(definitions catalog.Catalog, from ident.Ref) (targets []ident.R
 	})
 	return targets
 }
+
+// EmittersBelow returns the emitters that the rows of a view can reach, also through other views.
+func EmittersBelow(definitions catalog.Catalog, view ident.Ref) []ident.Ref {
+	return sortedEmitters(closure(slices.Collect(definitions.Parts(view)), func(ref ident.Ref, add func(ident.Ref)) {
+		for next := range definitions.Downstream(ref) {
+			add(next)
+		}
+	}))
+}

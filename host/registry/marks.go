@@ -71,6 +71,9 @@ func (u MarkUpdate) ApplyTo(marks []loss.Mark, nowNS int64) []loss.Mark {
 func (d *Domain) CurrentMarks() (marks []loss.Mark) {
 	current := func(o loss.Object) bool {
 		def := d.FindStored(o.Kind, o.Name)
+		if def != nil && !ast.IsSQL(o.Kind) {
+			return d.PartMarkObject(def.Key) == o // for an emitter, this equals MarkObject
+		}
 		return def != nil && (d.MarkObject(def.Key) == o || d.PendingMarkObject(def.Key) == o)
 	}
 	for _, m := range d.Marks {
@@ -117,14 +120,25 @@ func (d *Domain) MarkObject(k Key) loss.Object {
 	return loss.Object{}
 }
 
-// PendingMarkObject returns what MarkObject will return for an existing view once it has switched to its pending
-// generation, or the zero value if it has none.
-func (d *Domain) PendingMarkObject(view Key) loss.Object {
+// compiledOf returns the zero value unless def is a table or view.
+func compiledOf(def *Definition) ast.Compiled {
 	var descriptor struct {
 		SQL struct{ Compiled ast.Compiled }
 	}
-	_ = json.Unmarshal([]byte(d.Definitions.At(view).Descriptor), &descriptor) // as in MarkObject
-	pending := descriptor.SQL.Compiled.Pending
+	_ = json.Unmarshal([]byte(def.Descriptor), &descriptor) // as in MarkObject
+	return descriptor.SQL.Compiled
+}
+
+// PartMarkObject returns the object for an existing part of a view that has a mark of its own, as an
+// added aggregator does. Such a name is not used twice in a view.
+func (d *Domain) PartMarkObject(part Key) loss.Object {
+	return loss.Object{Kind: part.Kind, Name: d.Definitions.At(part).StoredAs(), Epoch: d.MarkObject(part).Epoch}
+}
+
+// PendingMarkObject returns what MarkObject will return for an existing view once it has switched to its pending
+// generation, or the zero value if it has none.
+func (d *Domain) PendingMarkObject(view Key) loss.Object {
+	pending := compiledOf(d.Definitions.At(view)).Pending
 	if pending == nil {
 		return loss.Object{}
 	}
@@ -144,11 +158,7 @@ func (d *Domain) UpdatingInput(k Key) (input loss.Object, ok bool) {
 		if !ast.IsSQL(input.Kind) {
 			continue
 		}
-		var descriptor struct {
-			SQL struct{ Compiled ast.Compiled }
-		}
-		_ = json.Unmarshal([]byte(d.FindStored(input.Kind, input.Name).Descriptor), &descriptor) // as in MarkObject
-		compiled := descriptor.SQL.Compiled
+		compiled := compiledOf(d.FindStored(input.Kind, input.Name))
 		keyedTable := input.Kind == ident.KindTable && compiled.Serial > 0
 		if compiled.Updating || keyedTable {
 			return input, true

@@ -12,7 +12,8 @@ import (
 // The results of stored commands depend on it.
 const ExactCount = 1000
 
-// Object identifies a table, view or emitter from one reset to the next.
+// Object identifies a table, a view, an emitter, or an aggregator that was added to a view, from one
+// reset to the next.
 type Object struct {
 	Kind ident.Kind `json:"kind"`
 	// Name is the storage name, which a rename keeps.

@@ -111,7 +111,7 @@ type Feed struct {
 type Retained struct {
 	Operator Object `json:"operator"`
 	// Statement is the CREATE VIEW that the operator was compiled from. Layout, Missed, Lost and Partial are
-	// what was recorded for that. Statement is empty once a change of its inputs has altered its meaning.
+	// what was recorded for that. Statement is empty once no new query may be computed from the operator.
 	Statement string   `json:"statement"`
 	Layout    *Layout  `json:"layout,omitempty"`
 	Missed    []Object `json:"missed,omitempty"`

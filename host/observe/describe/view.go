@@ -45,8 +45,6 @@ type Sinks struct {
 // View describes a view, with the counters of its operators added up.
 func View(graph *model.Graph, view *ast.CreateView, parts []Part, sinks Sinks) Inspection {
 	var all, used Observation
-	// The replay for a removed aggregate continues, but its gaps are not part of the view's history.
-	sources := model.IngestorsAbove(graph.Catalog(), graph.Relay(view.DefName()).Ref)
 	var owners, blocked words
 	var emitted uint64
 	var earliest *StateObservation // of the operators that use event time
@@ -62,7 +60,7 @@ func View(graph *model.Graph, view *ast.CreateView, parts []Part, sinks Sinks) I
 			seen := orZero(p.Seen.Ingestor)
 			replays = append(replays, replay(model.TableOf(graph.Catalog(), ingestor.Definition), seen, p.Seen.Traffic))
 			blocked = append(blocked, orZero(seen.Blocked).Reason, seen.TransientError)
-			if slices.Contains(sources, p.Plan.Ref) {
+			if !model.FeedsRemovedAggregates(graph.Catalog(), p.Plan.Ref) {
 				used.Merge(p.Seen)
 			}
 		}

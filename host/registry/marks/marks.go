@@ -84,11 +84,7 @@ func (r *Resolver) Report(ref ident.Ref) *loss.Report {
 	if len(shares) == 0 {
 		return nil
 	}
-	var total loss.Tally
-	for _, s := range shares {
-		total = total.Plus(s.Tally)
-	}
-	first := shares[0]
+	total, first := totalOf(shares), shares[0]
 	report := &loss.Report{
 		Kind: ref.Kind.String(), Name: ref.Name, Count: total.Count(),
 		SkippedRows: total.SkippedRows, NulledValues: total.NulledValues, MissedChanges: total.MissedChanges,
@@ -101,6 +97,25 @@ func (r *Resolver) Report(ref ident.Ref) *loss.Report {
 	return report
 }
 
+// totalOf adds up some shares. An added aggregator reads the same records as the rest of its view, so a
+// bad one must not count for both.
+func totalOf(shares []share) (total loss.Tally) {
+	var skipped, nulled uint64
+	for _, s := range shares {
+		if s.ofAddedAggregator() {
+			skipped = max(skipped, s.SkippedRows)
+			nulled = max(nulled, s.NulledValues)
+			s.SkippedRows, s.NulledValues = 0, 0
+		}
+		total = total.Plus(s.Tally)
+	}
+	total.SkippedRows = max(total.SkippedRows, skipped)
+	total.NulledValues = max(total.NulledValues, nulled)
+	return total
+}
+
+func (s share) ofAddedAggregator() bool { return s.object.Kind != s.origin.Kind }
+
 // Acknowledge returns the command that clears an object and what its readers inherit through it. Its
 // inputs stay incomplete.
 func (r *Resolver) Acknowledge(ref ident.Ref) *registry.UpdateMarks {
@@ -112,7 +127,9 @@ func (r *Resolver) Acknowledge(ref ident.Ref) *registry.UpdateMarks {
 	self, shares := r.own(ref).object, r.shares(ref)
 	add(self, loss.Object{})
 	for _, s := range shares {
-		if s.object != self {
+		if s.origin == ref && s.ofAddedAggregator() {
+			add(s.object, loss.Object{})
+		} else if s.object != self {
 			add(s.object, self)
 		}
 	}
@@ -150,6 +167,9 @@ func (r *Resolver) shares(ref ident.Ref) []share {
 	}
 	if !slices.ContainsFunc(list, own.repeats) {
 		list = include(list, own)
+	}
+	for _, added := range model.AddedAggregators(r.definitions, ref) {
+		list = include(list, r.addedShare(ref, added))
 	}
 	slices.SortStableFunc(list, func(a, b share) int { return cmp.Compare(a.SinceNS, b.SinceNS) })
 	r.resolved[ref] = list
@@ -190,20 +210,47 @@ func (r *Resolver) own(ref ident.Ref) share {
 	compiled := cmp.Or(def.Head().Compiled, new(ast.Compiled))
 	own.object = r.domain.MarkObject(committed.Key)
 	own.object.Generation = uint64(cmp.Or(compiled.FirstGeneration, compiled.Generation))
-	mark := r.stored[markKey{origin: own.object}]
 
-	// Missing history is part of a view's plan. It no longer matters once START AT NOW has erased all state.
-	if !mark.Acknowledged && uint64(committed.Changed) >= r.domain.PositionEpoch {
-		if compiled.Lost != "" && mark.Total().MissedChanges == 0 { // no source reports compaction
-			own.Tally = loss.Tally{MissedChanges: 1, Cause: compiled.Lost}
-		}
-		for _, input := range compiled.Missed {
-			cause := "it sees only later rows of " + input.String() + ", whose earlier rows cannot be read again"
-			own.Tally = own.Plus(loss.Tally{MissedChanges: 1, Cause: cause})
+	// The plan of a view also lists what its added aggregators lack.
+	lost, missed := compiled.Lost, slices.Clone(compiled.Missed)
+	for _, added := range model.AddedAggregators(r.definitions, ref) {
+		missed = slices.DeleteFunc(missed, func(input ast.Object) bool { return slices.Contains(added.Missed, input) })
+		if lost == added.Lost {
+			lost = ""
 		}
 	}
-	own.Tally = own.Plus(mark.Total())
+	own.Tally = r.tally(own.object, committed, lost, missed)
 	return own
+}
+
+// addedShare returns the losses of an aggregator that was added to a view.
+func (r *Resolver) addedShare(view ident.Ref, added ast.Retained) share {
+	s, def := share{origin: view}, r.definitions.Find(added.Operator.In(view.Domain))
+	if committed := r.domain.FindStored(def.DefKind(), def.Head().StoredAs()); committed != nil {
+		s.object = r.domain.PartMarkObject(committed.Key)
+		s.Tally = r.tally(s.object, committed, added.Lost, added.Missed)
+	}
+	return s
+}
+
+// tally returns the losses in the mark of an object, and the history that its plan lacks. lost and missed
+// are as in ast.Compiled.
+func (r *Resolver) tally(object loss.Object, committed *registry.Definition, lost string, missed []ast.Object) loss.Tally {
+	mark := r.stored[markKey{origin: object}]
+
+	// Missing history no longer matters once START AT NOW has erased all state.
+	if mark.Acknowledged || uint64(committed.Changed) < r.domain.PositionEpoch {
+		return mark.Total()
+	}
+	var planned loss.Tally
+	if lost != "" && mark.Total().MissedChanges == 0 { // no source reports compaction
+		planned = loss.Tally{MissedChanges: 1, Cause: lost}
+	}
+	for _, input := range missed {
+		cause := "it sees only later rows of " + input.String() + ", whose earlier rows cannot be read again"
+		planned = planned.Plus(loss.Tally{MissedChanges: 1, Cause: cause})
+	}
+	return planned.Plus(mark.Total())
 }
 
 // inputs returns what an object reads directly, and the tables that it replays.
@@ -224,5 +271,5 @@ func (r *Resolver) inputs(ref ident.Ref) (inputs []ident.Ref, replayed []ast.Obj
 			inputs = append(inputs, r.definitions.Declared(used.In(ref.Domain)))
 		}
 	}
-	return inputs, view.Compiled.Replayed
+	return inputs, model.ReplayedTables(r.definitions, ref)
 }

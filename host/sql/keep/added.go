@@ -103,3 +103,36 @@ func (s *substitution) join(a *plan.Aggregate, right plan.Node, values map[id]*p
 		}
 	}
 }
+
+// remainingCalls returns those aggregates of an earlier query that the new one has too, in its own
+// spelling. They are given by their SQL. One that cannot be identified remains.
+func (r *rewriter) remainingCalls(old *spine, calls []string) (remaining []string) {
+	for _, text := range calls {
+		var values []id
+		r.eachCall(old, func(call *plan.Call, value id) {
+			if call.SQL == text {
+				values = append(values, value)
+			}
+		})
+		if len(values) == 0 {
+			remaining = append(remaining, text)
+		}
+		r.eachCall(r.next, func(call *plan.Call, value id) {
+			if slices.Contains(values, value) && !slices.Contains(remaining, call.SQL) {
+				remaining = append(remaining, call.SQL)
+			}
+		})
+	}
+	return remaining
+}
+
+// eachCall visits the aggregates of a spine with their value numbers.
+func (r *rewriter) eachCall(s *spine, visit func(*plan.Call, id)) {
+	for _, node := range s.nodes {
+		if a, ok := node.(*plan.Aggregate); ok {
+			for _, call := range a.Calls {
+				visit(call, r.formOf(a).values[call.Result])
+			}
+		}
+	}
+}

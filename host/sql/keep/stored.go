@@ -56,6 +56,7 @@ func (r *rewriter) describe(index int) *storedRows {
 	if !ok {
 		return nil
 	}
+	rows.Partial = r.remainingCalls(old, rows.Partial)
 	return rows
 }
 

@@ -4,6 +4,7 @@ package changes
 
 import (
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/nervix-go/nervix/test/kit/nodes"
@@ -51,4 +52,11 @@ func TestStoredWindowsGainAnAggregateWithoutRecords(t *testing.T) {
 	nodes.Equal(t, f.view("totals"), "c=0 n=5")
 	f.Append("in2", `{"v":1,"ts":"2026-01-01T02:00:00Z"}`, `{"v":1,"ts":"2026-01-01T03:00:00Z"}`)
 	f.awaitEqual(func() []string { return []string{"c=0 n=5, c=1 n=7", f.view("totals")} })
+
+	// The view is incomplete for as long as its query has that aggregate.
+	f.Do("CREATE OR REPLACE MATERIALIZED VIEW totals" + hourly("SUM(v) AS n, 1 + COUNT(*) AS c"))
+	f.expectLosses("1 missed change", "VIEW totals")
+	f.Do("CREATE OR REPLACE MATERIALIZED VIEW totals" + hourly("SUM(v) AS n"))
+	f.awaitEqual(func() []string { return []string{"n=5, n=7", f.view("totals")} })
+	nodes.Equal(t, strings.Contains(f.describe(), "incomplete"), false)
 }

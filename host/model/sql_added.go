@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// Aggregates that are added to a view without its history get an aggregator and a replay of their own.
+// Both keep running if those aggregates are removed again. Their losses therefore mark the aggregator,
+// and count for the view only while its query uses that.
+
+func isAdded(r ast.Retained) bool { return r.AddedCalls != nil }
+
+// AddedAggregators returns the records of the added aggregators that the query of a view uses.
+func AddedAggregators(definitions catalog.Catalog, view ident.Ref) (used []ast.Retained) {
+	compiled := compiledOf(definitions.Find(view))
+	if len(compiled.Partial) == 0 {
+		return nil
+	}
+	above := withUpstream(definitions, ident.Ref{Domain: view.Domain, Kind: ident.KindRelay, Name: view.Name})
+	for _, r := range compiled.Retained {
+		if isAdded(r) && slices.Contains(above, r.Operator.In(view.Domain)) {
+			used = append(used, r)
+		}
+	}
+	return used
+}
+
+// AddedAggregatorOf returns the added aggregator that a part of a view feeds, or that it is.
+func AddedAggregatorOf(definitions catalog.Catalog, part ident.Ref) (_ ident.Ref, ok bool) {
+	compiled := compiledOf(definitions.Find(definitions.Declared(part)))
+	if compiled.Pending != nil && ast.IsPending(definitions.Find(part)) {
+		compiled = compiled.Pending.Compiled
+	}
+	for _, r := range compiled.Retained {
+		aggregator := r.Operator.In(part.Domain)
+		if isAdded(r) && slices.Contains(withUpstream(definitions, aggregator), part) {
+			return aggregator, true
+		}
+	}
+	return ident.Ref{}, false
+}
+
+// FeedsRemovedAggregates reports whether a part of a view serves only added aggregates that its query
+// no longer has.
+func FeedsRemovedAggregates(definitions catalog.Catalog, part ident.Ref) bool {
+	aggregator, ok := AddedAggregatorOf(definitions, part)
+	isUsed := func(r ast.Retained) bool { return r.Operator == objectOf(aggregator) }
+	return ok && !slices.ContainsFunc(AddedAggregators(definitions, definitions.Declared(part)), isUsed)
+}
+
+// ReplayedTables returns the tables that a view reads with ingestors of its own, apart from those of its
+// added aggregators.
+func ReplayedTables(definitions catalog.Catalog, view ident.Ref) (tables []ast.Object) {
+	compiled := compiledOf(definitions.Find(view))
+	if !slices.ContainsFunc(compiled.Retained, isAdded) {
+		return compiled.Replayed
+	}
+	for part := range definitions.Parts(view) {
+		ingestor, ok := definitions.Find(part).(*ast.CreateIngestor)
+		if !ok || ast.IsPending(ingestor) {
+			continue
+		}
+		if _, added := AddedAggregatorOf(definitions, part); !added {
+			tables = append(tables, ast.Object{Kind: ident.KindTable, Name: TableOf(definitions, ingestor)})
+		}
+	}
+	return tables
+}
