@@ -96,6 +96,7 @@ func (b *MutateModels) apply(s *State, c *Command) (*State, Result) {
 	if res, ok := next.change(b, s.Revision); !ok {
 		return s, res
 	}
+	next.placeCreated(b.Assign, s.Revision)
 	next.unplace(b.Drops, s.Revision)
 	if !next.layoutFits() {
 		return s, Result{Verdict: Stale}

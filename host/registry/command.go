@@ -97,6 +97,8 @@ type Assignment struct {
 	Node ident.Node
 	// Replicas hold copies of its state; none in a cluster of one.
 	Replicas []ident.Node
+	// SubtaskShards, if set, is the entry in the layout with which MutateModels creates it.
+	SubtaskShards []ident.Shard `json:",omitempty"`
 	// Shard and its preferred owner are set by Domain.Assignment. Commands do not store them.
 	Shard     ident.Shard
 	Preferred ident.Node

@@ -135,6 +135,23 @@ func (d *Domain) place(m Member) {
 	}
 }
 
+// placeCreated adds the entries of members that a revision creates. They have no state yet, so their
+// shards need no new ownership epoch. If one of those has ended since the command was planned, the member
+// stays in shard 0. d is private to the caller.
+func (d *Domain) placeCreated(list []Assignment, at ident.Revision) {
+	ended := func(s ident.Shard) bool { return d.Shard(s) == nil }
+	for _, a := range list {
+		def := d.Definitions.At(a.Key)
+		if len(a.SubtaskShards) == 0 || def == nil || def.Created != at || slices.ContainsFunc(a.SubtaskShards, ended) {
+			continue
+		}
+		if len(a.SubtaskShards) == d.Parallelism(a.Key) {
+			d.place(Member{Key: a.Key, Shards: a.SubtaskShards})
+			d.LayoutChanged = at
+		}
+	}
+}
+
 // unplace removes the entries of dropped definitions. One that was created again keeps its place. d is
 // private to the caller.
 func (d *Domain) unplace(dropped []Key, at ident.Revision) {

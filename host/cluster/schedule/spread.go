@@ -53,6 +53,15 @@ func (l *draft) spread(rules *placement.Rules, nodes []ident.Node, needs Needs) 
 	return changed
 }
 
+// UsualShards returns the shard in which Arrange would put each subtask of a new member, for as many
+// subtasks as the domain has spread so far.
+func UsualShards(d *registry.Domain) (shards []ident.Shard) {
+	for _, shard := range new(Plan).newDraft(d).usualShards() {
+		shards = append(shards, ident.Shard(shard))
+	}
+	return shards
+}
+
 // usualShards returns, for each subtask number, the shard in which most members have that subtask.
 func (l *draft) usualShards() (usual []int) {
 	votes := map[[2]int]int{}

@@ -6,8 +6,11 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/cluster/placement"
+	"github.com/nervix-go/nervix/host/cluster/schedule"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/registry"
 )
 
 // InvolvesParallelism reports whether a planned step defines something that is parallel or refers to
@@ -23,6 +26,39 @@ func (s Step) InvolvesParallelism() bool {
 		return placement.Parallelism(c, p.Definition) > 1 ||
 			placement.Parallelism(s.Before.Catalog, s.Former(p.Ref)) > 1
 	})
+}
+
+// spreadViewParts assigns the new parallel parts of views to the existing shards of a running domain.
+// Moving them there later would drain and restart everything else in those shards.
+func (s Step) spreadViewParts(d *registry.Domain, created []registry.Assignment) {
+	if !d.Split() || !s.Live() || len(created) == 0 {
+		return
+	}
+	definitions, usual := s.Change.Catalog, schedule.UsualShards(d)
+	for i, a := range created {
+		def, shards := definitions.Find(a.Key.In(d.Name)), usual
+		if ast.OwnerOf(def).Kind != ident.KindView {
+			continue
+		}
+		if replay, ok := def.(*ast.CreateIngestor); ok { // only these nodes are known to have its source
+			shards = d.ShardsOf(registry.Key{Kind: ident.KindIngestor, Name: model.TableOf(definitions, replay)})
+		}
+		if n := placement.Parallelism(definitions, def); n > 1 && n <= len(shards) {
+			created[i].SubtaskShards = shards[:n]
+		}
+	}
+}
+
+// Gathers reports whether a planned step changes the parallelism of something that d has spread. Its
+// subtasks must then move into one shard first.
+func (s Step) Gathers(d *registry.Domain) bool {
+	for key, shards := range d.Layout.All() {
+		def := s.After.Catalog.Find(key.In(d.Name))
+		if def != nil && len(shards) > 1 && len(shards) != placement.Parallelism(s.After.Catalog, def) {
+			return true
+		}
+	}
+	return false
 }
 
 // checkPlacement rejects a step after which the placement rules cannot hold. It looks at the whole domain,

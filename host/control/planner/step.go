@@ -29,6 +29,8 @@ type Step struct {
 	Level model.Level
 	// DrainTimeout limits the pause of the step. Zero means the default.
 	DrainTimeout time.Duration
+	// Deferrable and ReportUnwritten are as in operator.Change.
+	Deferrable, ReportUnwritten bool
 
 	// written has the statements without their defaults.
 	written []ast.Statement
@@ -214,6 +216,7 @@ func (s Step) Mutation(d *registry.Domain, grammar uint32) *registry.MutateModel
 			m.Assign = append(m.Assign, registry.Assignment{Key: key, Node: d.Owner()})
 		}
 	}
+	s.spreadViewParts(d, m.Assign)
 	return m
 }
 

@@ -62,7 +62,10 @@ func (r *reader) key(k *fb.KeyT) registry.Key {
 func (r *reader) keys(list []*fb.KeyT) []registry.Key { return each(list, r.key) }
 
 func (r *reader) assignment(a *fb.AssignmentT) registry.Assignment {
-	return registry.Assignment{Key: r.key(a.Key), Node: ident.Node(a.Node), Replicas: each(a.Replicas, func(n uint64) ident.Node { return ident.Node(n) })}
+	return registry.Assignment{
+		Key: r.key(a.Key), Node: ident.Node(a.Node), SubtaskShards: shards(a.SubtaskShards),
+		Replicas: each(a.Replicas, func(n uint64) ident.Node { return ident.Node(n) }),
+	}
 }
 
 func (r *reader) outcome(o *fb.OutcomeT) registry.Outcome {
@@ -112,7 +115,7 @@ func packKey(k registry.Key) *fb.KeyT {
 
 func packAssignment(a registry.Assignment) *fb.AssignmentT {
 	return &fb.AssignmentT{
-		Key: packKey(a.Key), Node: uint64(a.Node),
+		Key: packKey(a.Key), Node: uint64(a.Node), SubtaskShards: packShards(a.SubtaskShards),
 		Replicas: each(a.Replicas, func(n ident.Node) uint64 { return uint64(n) }),
 	}
 }

@@ -110,6 +110,7 @@ var edges = []edge{
 	{"host/cluster/placement", "host/registry", "it names members by their keys, and reports their owners"},
 	{"host/cluster/schedule", "host/cluster/placement", "it places what the rules relate"},
 	{"host/control/planner", "host/cluster/placement", "a change must leave rules that can hold"},
+	{"host/control/planner", "host/cluster/schedule", "new parts of views start in the shards that it would move them to"},
 	{"host/registry", "host/registry", "its parts"},
 	{"host/clock/timekeeper/authority", "host/clock", "producers and progress are arithmetic of the clock"},
 	// Ring 3.

@@ -9,9 +9,10 @@ import (
 )
 
 type AssignmentT struct {
-	Key      *KeyT    `json:"key"`
-	Node     uint64   `json:"node"`
-	Replicas []uint64 `json:"replicas"`
+	Key           *KeyT    `json:"key"`
+	Node          uint64   `json:"node"`
+	Replicas      []uint64 `json:"replicas"`
+	SubtaskShards []byte   `json:"subtask_shards"`
 }
 
 func (t *AssignmentT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -28,10 +29,15 @@ func (t *AssignmentT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 		}
 		replicasOffset = builder.EndVector(replicasLength)
 	}
+	subtaskShardsOffset := flatbuffers.UOffsetT(0)
+	if t.SubtaskShards != nil {
+		subtaskShardsOffset = builder.CreateByteString(t.SubtaskShards)
+	}
 	AssignmentStart(builder)
 	AssignmentAddKey(builder, keyOffset)
 	AssignmentAddNode(builder, t.Node)
 	AssignmentAddReplicas(builder, replicasOffset)
+	AssignmentAddSubtaskShards(builder, subtaskShardsOffset)
 	return AssignmentEnd(builder)
 }
 
@@ -43,6 +49,7 @@ func (rcv *Assignment) UnPackTo(t *AssignmentT) {
 	for j := 0; j < replicasLength; j++ {
 		t.Replicas[j] = rcv.Replicas(j)
 	}
+	t.SubtaskShards = rcv.SubtaskShardsBytes()
 }
 
 func (rcv *Assignment) UnPack() *AssignmentT {
@@ -140,8 +147,42 @@ func (rcv *Assignment) MutateReplicas(j int, n uint64) bool {
 	return false
 }
 
+func (rcv *Assignment) SubtaskShards(j int) byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(10))
+	if o != 0 {
+		a := rcv._tab.Vector(o)
+		return rcv._tab.GetByte(a + flatbuffers.UOffsetT(j*1))
+	}
+	return 0
+}
+
+func (rcv *Assignment) SubtaskShardsLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(10))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
+func (rcv *Assignment) SubtaskShardsBytes() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(10))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
+func (rcv *Assignment) MutateSubtaskShards(j int, n byte) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(10))
+	if o != 0 {
+		a := rcv._tab.Vector(o)
+		return rcv._tab.MutateByte(a+flatbuffers.UOffsetT(j*1), n)
+	}
+	return false
+}
+
 func AssignmentStart(builder *flatbuffers.Builder) {
-	builder.StartObject(3)
+	builder.StartObject(4)
 }
 func AssignmentAddKey(builder *flatbuffers.Builder, key flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(key), 0)
@@ -154,6 +195,12 @@ func AssignmentAddReplicas(builder *flatbuffers.Builder, replicas flatbuffers.UO
 }
 func AssignmentStartReplicasVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(8, numElems, 8)
+}
+func AssignmentAddSubtaskShards(builder *flatbuffers.Builder, subtaskShards flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(3, flatbuffers.UOffsetT(subtaskShards), 0)
+}
+func AssignmentStartSubtaskShardsVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(1, numElems, 1)
 }
 func AssignmentEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

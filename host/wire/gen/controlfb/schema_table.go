@@ -54,10 +54,11 @@ var Schema = verify.Schema{
 			{Name: "instances", Slot: 4, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "partitions", Slot: 5, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 4, Align: 4},
 		}},
-		5: {Name: "Assignment", Slots: 3, Cost: 88, Fields: []verify.Field{
+		5: {Name: "Assignment", Slots: 4, Cost: 112, Fields: []verify.Field{
 			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 34, Rules: verify.Required},
 			{Name: "node", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "replicas", Slot: 2, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 8, Align: 8},
+			{Name: "subtask_shards", Slot: 3, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 		}},
 		6: {Name: "BeginRelocation", Slots: 5, Cost: 128, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
