@@ -23,6 +23,8 @@ import (
 const (
 	// maxPlanAttempts bounds how often a statement is planned while its inputs keep changing.
 	maxPlanAttempts = 8
+	// maxPauseAttempts bounds how often a pause begins while the sinks that it drops fail one after another.
+	maxPauseAttempts = 8
 	// DrainTimeout bounds the wait for operators to drain. After it the change is rejected.
 	DrainTimeout = 60 * time.Second
 	// writeDrainTimeout replaces it while clients wait for their commits, which fail after 30 s.
@@ -110,7 +112,7 @@ func (ld *Leader) prepareAndMutate(h call, d *registry.Domain, plan planner.Step
 	if head, ok := strings.CutSuffix(reply.text, levelSuffix(shown.Level)); ok && !plan.InvolvesParallelism() {
 		reply.text = head + movedSuffix(moved) + levelSuffix(shown.Level)
 	}
-	reply.text += unflushed + ld.droppedSinkWarning(d, plan) + viewLines(plan)
+	reply.text += unflushed + viewLines(plan)
 	return ld.mutate(h, d, plan, reply)
 }
 
@@ -120,10 +122,11 @@ func (ld *Leader) mutate(h call, d *registry.Domain, plan planner.Step, reply re
 	if !plan.NeedsDrain() {
 		return ld.commitCommand(h, cmd)
 	}
-	resume, err := ld.quiesce(d, plan)
+	resume, warning, err := ld.quiesce(d, plan)
 	if err != nil {
 		return h.failure(err), false
 	}
+	cmd.Text += warning
 	res, err := ld.proposeUntilCertain(h.sign(cmd))
 	resume()
 	switch {
@@ -185,31 +188,41 @@ func (ld *Leader) awaitActivation(domain ident.Domain, objects []registry.Key) f
 }
 
 // quiesce is pauseFor for a step that is rejected if its operators do not drain. Its error says so.
-func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (resume func(), err error) {
+// warning is a line to append to the response, or "".
+func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (resume func(), warning string, err error) {
 	if s.NeedsDrain() && s.DrainTimeout == 0 {
 		s.DrainTimeout = ld.shortDrainTimeout(d, s)
 	}
+	s.ReportUnwritten = !s.Deferrable
 	resume, err = ld.pauseFor(d, s, false)
+	for attempt := 1; isSinkFailing(err) && !s.Deferrable && attempt < maxPauseAttempts; attempt++ {
+		warning = unwrittenWarning(err)
+		s.ReportUnwritten = false
+		resume, err = ld.pauseFor(d, s, false)
+	}
 	if errors.As(err, new(drainError)) {
 		bad := fromError(fault.StageApply, fault.DomainBusy, err)
 		bad[0].Message += "; nothing was changed"
 		bad[0].Hint = "fix what blocks the operator, or STOP the domain to change it (nervix apply --restart)"
-		return nil, bad
+		return nil, "", bad
 	}
-	return resume, err
+	return resume, warning, err
 }
 
-// shortDrainTimeout returns the limit for a pause that delays more than the step changes, or else 0. In a
-// split domain, a pending view pauses the other readers of its inputs.
+// isSinkFailing reports whether a pause has failed with operator.SinkFailing. err may be nil.
+func isSinkFailing(err error) bool {
+	return err != nil && strings.Contains(err.Error(), operator.SinkFailing)
+}
+
+// shortDrainTimeout returns the limit for a pause that delays commits to writable tables, or else 0.
 func (ld *Leader) shortDrainTimeout(d *registry.Domain, s planner.Step) time.Duration {
-	writes := blocksWrites(d, s)
 	switch {
-	case (writes || d.Split() && stagesView(s)) && ld.hasFailingSink(d):
+	case !blocksWrites(d, s):
+		return 0
+	case ld.hasFailingSink(d):
 		return failingDrainTimeout
-	case writes:
-		return writeDrainTimeout
 	}
-	return 0
+	return writeDrainTimeout
 }
 
 // stagesView reports whether a step adds a pending generation.
@@ -244,6 +257,7 @@ func (ld *Leader) pauseFor(d *registry.Domain, s planner.Step, requireSinks bool
 	change.RequireSinks = requireSinks
 	change.CorrectsSinks = model.CorrectsSinks(s.Before.Catalog, s.After.Catalog)
 	change.Timeout = s.DrainTimeout
+	change.Deferrable, change.ReportUnwritten = s.Deferrable, s.ReportUnwritten
 	change.Puts = s.Mutation(d, GrammarVersion).Puts
 	for _, key := range change.Objects {
 		if err := unfinishedReset(d, key.In(d.Name)); err != nil {

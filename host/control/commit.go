@@ -212,11 +212,11 @@ func (ld *Leader) applyStep(t *registry.Transaction, ref ident.Reference, s plan
 			ld.fail(t, ref, s.First, fromError(fault.StageApply, fault.NodeFailed, err))
 			return false
 		}
-		unflushed += ld.droppedSinkWarning(d, planned)
+		var unwritten string
 		var resume func()
 		_, err = ld.prepare(planned)
 		if err == nil {
-			resume, err = ld.quiesce(d, planned)
+			resume, unwritten, err = ld.quiesce(d, planned)
 		}
 		if err != nil {
 			ld.arrange(planned) // spreads again what was gathered for it
@@ -239,7 +239,7 @@ func (ld *Leader) applyStep(t *registry.Transaction, ref ident.Reference, s plan
 				res.Outcome.Text)}, pause...)
 			return false
 		}
-		*warnings += erased + unflushed
+		*warnings += erased + unflushed + unwritten
 		ld.logErased(t.Domain, erased)
 		if ld.members.Installed(ld.ctx, t.Domain, res.Revision) != nil {
 			return false

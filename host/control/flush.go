@@ -86,22 +86,15 @@ func (ld *Leader) flushStopped(s planner.Step) (warning string, _ error) {
 	return warning + "\nwarning: any rows held by " + names + " were not emitted and may be lost: " + reason, nil
 }
 
-// droppedSinkWarning returns a line to append to the response if a live step drops a failing emitter of
-// changes. The pause does not wait for such an emitter.
-func (ld *Leader) droppedSinkWarning(d *registry.Domain, s planner.Step) string {
-	if !s.Live() {
-		return ""
+// unwrittenWarning returns a line to append to the response of a step that drops a failing emitter. err
+// is that of the pause which has found it.
+func unwrittenWarning(err error) string {
+	emitter := "one of them"
+	if f, ok := errors.AsType[*fault.Error](err); ok && f.Subject.Kind == ident.KindEmitter {
+		emitter = object(f.Subject.Kind, f.Subject.Name)
 	}
-	ctx, cancel := osclock.WithTimeout(ld.ctx, catalogInterval)
-	defer cancel()
-	for _, ref := range s.Change.Drops {
-		_, writesChanges := d.UpdatingInput(registry.Key{Kind: ref.Kind, Name: ref.Name})
-		if writesChanges && ld.sinkFails(ctx, ref) {
-			return "\nwarning: the dropped emitters may not have written their last changes, because the sink of " +
-				object(ref.Kind, ref.Name) + " was failing"
-		}
-	}
-	return ""
+	return "\nwarning: the dropped emitters may not have written their last changes, because the sink of " +
+		emitter + " was failing"
 }
 
 // flush runs a stopped domain with its current definitions but without its sources, pauses it as the

@@ -132,9 +132,6 @@ func (ld *Leader) dropRetired(ctx context.Context, d *registry.Domain) (none boo
 	if len(views) == 0 {
 		return true
 	}
-	if ld.hasFailingSink(d) { // the drain could only time out
-		return false
-	}
 	step, bad := at.EditViews(views[0].Name, model.DropRetired(views))
 	var err error = bad.In(0)
 	if len(bad) == 0 {
@@ -148,7 +145,7 @@ func (ld *Leader) dropRetired(ctx context.Context, d *registry.Domain) (none boo
 }
 
 // commitUnasked commits a step that was planned for d outside any request. done is false without an error if another
-// change came between.
+// change came between, or if the step must wait for a failing sink.
 func (ld *Leader) commitUnasked(d *registry.Domain, step planner.Step) (done bool, _ error) {
 	if !ld.lockForRefresh(d.Name) {
 		return false, nil
@@ -163,14 +160,26 @@ func (ld *Leader) commitUnasked(d *registry.Domain, step planner.Step) (done boo
 		return false, taken.In(0)
 	}
 	defer release()
-	defer ld.arrange(step)
-	if _, err := ld.prepare(step); err != nil {
-		return false, err
-	}
 	if ld.hasFailingSink(now) {
+		if step.Gathers(now) { // that move drains whole shards
+			return false, nil
+		}
 		step.DrainTimeout = failingDrainTimeout
 	}
-	resume, err := ld.quiesce(now, step)
+	moved, err := ld.prepare(step)
+	if err != nil {
+		return false, err
+	}
+	defer func() {
+		if done || moved > 0 {
+			ld.arrange(step)
+		}
+	}()
+	step.Deferrable = true
+	resume, _, err := ld.quiesce(now, step) // the owners log the warning
+	if isSinkFailing(err) {
+		return false, nil
+	}
 	if err != nil {
 		return false, err
 	}

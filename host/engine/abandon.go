@@ -3,35 +3,22 @@
 package engine
 
 import (
-	"context"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 )
 
-// abandonGrace is how long a drain waits for a dropped emitter whose sink begins to fail during the pause.
-// It leaves time to replace a broken connection.
-const abandonGrace = 3 * time.Second
-
-// abandons reports whether the change drops an emitter whose sink is failing, and for whose rows no source
-// waits. A drain could only stall the other readers of its relays until it times out.
-func (d *diff) abandons(c *component) bool {
-	e := c.emitter()
-	if e == nil || d.actions[c.ref] != remove || c.plan.Attached && d.droppedTableOf(c.ref.Name) == nil {
-		return false
-	}
-	if c.plan.Attached && c.isOnlySlow() {
-		return false
-	}
-	return e.Observe().Status == "ERROR" || c.openError() != nil
+// mayAbandon reports whether the change drops an emitter for whose rows no source waits.
+func (d *diff) mayAbandon(c *component) bool {
+	return c.emitter() != nil && d.actions[c.ref] == remove && (!c.plan.Attached || d.droppedTableOf(c.ref.Name) != nil)
 }
 
-// isOnlySlow reports whether an emitter has no error. Its status is ERROR even then, if it has waited for long.
-func (c *component) isOnlySlow() bool {
-	return c.openError() == nil && !c.emitter().Observe().Failing()
+// abandons reports whether such an emitter is dropped without a drain, because its sink is failing.
+// A drain could only stall the other readers of its relays until it times out. A detached emitter is
+// also abandoned if its sink has accepted nothing for long.
+func (d *diff) abandons(c *component) bool {
+	return d.mayAbandon(c) && (c.sinkFails() || !c.plan.Attached && c.emitter().Observe().Status == "ERROR")
 }
 
 // droppedTableOf returns the result table whose changes an emitter writes, if the change drops that table
@@ -72,39 +59,4 @@ func (p *pause) abandon(emitter ident.Name) {
 			delete(p.scope, reader.Ref)
 		}
 	}
-}
-
-// abandonLate abandons a dropped emitter whose sink was not yet failing in findScope, and reports whether
-// it did. An idle emitter notices an outage only with its next write, which the drain itself may cause.
-// The scope stays as it is, because the nodes derive their barriers from it.
-func (p *pause) abandonLate(c *component) bool {
-	change := p.changes[0]
-	if !change.abandons(c) || c.isOnlySlow() {
-		return false
-	}
-	c.warnAbandoned()
-	if table := change.droppedTableOf(c.ref.Name); table != nil {
-		p.abandoned[table.Ref] = true
-	}
-	return true
-}
-
-// shareAbandoned exchanges the abandoned tables, which may run on other nodes than their emitters.
-func (p *pause) shareAbandoned(ctx context.Context) error {
-	change := p.changes[0]
-	if !change.has(func(a action) bool { return a == remove }) {
-		return nil
-	}
-	var facts []string
-	for table := range p.abandoned {
-		facts = append(facts, abandonTableFact+string(table.Name))
-	}
-	facts, err := p.barrier.pass(ctx, p.flush, facts...)
-	for _, fact := range facts {
-		if name, ok := strings.CutPrefix(fact, abandonTableFact); ok {
-			table := ident.Ref{Domain: change.x.shard.Domain, Kind: ident.KindResultTable, Name: ident.Name(name)}
-			p.abandoned[table] = true
-		}
-	}
-	return err
 }

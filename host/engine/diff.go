@@ -3,11 +3,14 @@
 package engine
 
 import (
+	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -150,12 +153,7 @@ func (d *diff) scope(level model.Level) scope {
 		return s
 	}
 	changed := d.plans(func(a action) bool { return a.drains() || a == reconfigure && level > model.LevelDynamic })
-	if !d.from.domain.Split() {
-		// Within one shard, a result table or write log learns of a new reader at the same instant as its relay.
-		changed = slices.DeleteFunc(changed, func(plan *model.Node) bool {
-			return (sendsStoredRows(plan) || keyOf(plan.Ref) == writeLogKey) && d.actions[plan.Ref] == reconfigure
-		})
-	}
+	changed = slices.DeleteFunc(changed, d.onlyGainsReaders)
 	changed = slices.DeleteFunc(changed, d.endsExport)
 	if i := slices.IndexFunc(changed, d.reroutesWriteLog); i >= 0 {
 		d.includeWriteLog(s, changed[i])
@@ -170,20 +168,41 @@ func (d *diff) scope(level model.Level) scope {
 
 	// If reading moves from one relay to another, both must be cut at the same source row. Otherwise a
 	// row that reaches them at different times would be read twice or not at all.
-	var writers []*model.Node
-	for _, relay := range d.switchedRelays() {
-		writers = append(writers, o.writers[relay]...)
-	}
-	s.include(o.upstream(writers), drainRetained)
+	s.include(d.upstreamOfSwitch(), drainRetained)
 	return s
 }
 
-// switchedRelays returns the relays that gain or lose a reader, if the change moves reading between
-// relays, and nil otherwise.
-func (d *diff) switchedRelays() []ident.Name {
+// upstreamOfSwitch returns the operators above the relays that gain or lose a reader, if the change moves
+// reading between relays.
+func (d *diff) upstreamOfSwitch() []*model.Node {
 	var inputs model.InputChanges
+	onlyViews := true
 	for ref := range d.actions {
-		inputs.Add(inputsOf(d.from.graph.Node(ref.Kind, ref.Name)), inputsOf(d.to.Node(ref.Kind, ref.Name)))
+		before, after := d.from.graph.Node(ref.Kind, ref.Name), d.to.Node(ref.Kind, ref.Name)
+		if slices.Equal(inputsOf(before), inputsOf(after)) {
+			continue
+		}
+		def := cmp.Or(after, before).Definition
+		if ast.IsPending(def) { // it continues no other reader, and none continues it if it is cancelled
+			continue
+		}
+		inputs.Add(inputsOf(before), inputsOf(after))
+		onlyViews = onlyViews && ast.OwnerOf(def).Kind == ident.KindView
 	}
-	return inputs.Switched()
+
+	// A view starts from the stored rows of its inputs, so it needs no cut above an unchanged result table.
+	o := d.from.whole
+	needsNoCut := func(relay ident.Name) bool {
+		return onlyViews && slices.ContainsFunc(o.writers[relay], func(plan *model.Node) bool {
+			isFeed := plan.Ref.Kind == ident.KindResultTable && strings.HasSuffix(string(relay), ast.WeightedSuffix)
+			return isFeed && !d.actions[plan.Ref].drains()
+		})
+	}
+	var writers []*model.Node
+	for _, relay := range slices.DeleteFunc(inputs.Switched(), needsNoCut) {
+		writers = append(writers, o.writers[relay]...)
+	}
+	return reachable(writers, o.writers, func(plan *model.Node) []ident.Name {
+		return slices.DeleteFunc(inputsOf(plan), needsNoCut)
+	})
 }

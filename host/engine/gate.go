@@ -26,6 +26,46 @@ func (p *pause) gate(ctx context.Context, names []ident.Name) error {
 		return nil
 	}
 
+	p.pauseWriters(relays)
+	if !p.changes[0].from.domain.Split() {
+		return nil
+	}
+	if err := p.drainLinks(ctx, func(l link) bool { return relays[l.Relay] && l.Side == outbox }); err != nil {
+		return err
+	}
+	return p.drainLinks(ctx, func(l link) bool { return relays[l.Relay] && l.Side != outbox && p.feedsScope(l) })
+}
+
+// gateStoredRows pauses the relays around the result tables that change, in a split domain.
+//
+// Shards install a change at different times. The stored rows for a new reader could thus reach a
+// shard that does not know that reader yet, and would be lost. So each node admits nothing to those
+// relays until it has installed the change. Rows that are already on their way may stay there, so a
+// failing sink delays nothing.
+func (p *pause) gateStoredRows(ctx context.Context) error {
+	change := p.changes[0]
+	relays := make(map[ident.Name]bool)
+	for _, plan := range change.plans(action.inPlace) {
+		if sendsStoredRows(plan) {
+			for _, name := range slices.Concat(inputsOf(plan), p.whole.outputs[plan]) {
+				relays[name] = true
+			}
+		}
+	}
+	if len(relays) == 0 || !change.from.domain.Split() {
+		return nil
+	}
+	// Another node may still need these relays for its drain.
+	if _, err := p.barrier.pass(ctx, p.flush); err != nil {
+		return err
+	}
+	p.pauseWriters(relays)
+	p.pauseInlets(func(l link) bool { return relays[l.Relay] })
+	return nil
+}
+
+// pauseWriters pauses the routes from the operators of this node into some relays.
+func (p *pause) pauseWriters(relays map[ident.Name]bool) {
 	for name := range relays {
 		for _, c := range p.running(p.whole.writers[name]) {
 			for r, producer := range c.outputs {
@@ -35,13 +75,6 @@ func (p *pause) gate(ctx context.Context, names []ident.Name) error {
 			}
 		}
 	}
-	if !p.changes[0].from.domain.Split() {
-		return nil
-	}
-	if err := p.drainLinks(ctx, func(l link) bool { return relays[l.Relay] && l.Side == outbox }); err != nil {
-		return err
-	}
-	return p.drainLinks(ctx, func(l link) bool { return relays[l.Relay] && l.Side != outbox && p.feedsScope(l) })
 }
 
 // feedsScope reports whether a link from a relay leads to an operator that the pause drains.
@@ -65,6 +98,12 @@ func (p *pause) drainLinks(ctx context.Context, chosen func(link) bool) error {
 	if _, err := p.barrier.pass(ctx, p.flush); err != nil {
 		return err
 	}
+	p.pauseInlets(chosen)
+	return nil
+}
+
+// pauseInlets pauses the receiving ends of some links on this node.
+func (p *pause) pauseInlets(chosen func(link) bool) {
 	for _, change := range p.changes {
 		for l, in := range change.from.inlets {
 			if chosen(l) {
@@ -72,7 +111,6 @@ func (p *pause) drainLinks(ctx context.Context, chosen func(link) bool) error {
 			}
 		}
 	}
-	return nil
 }
 
 // linkTimeout returns the error for a link that did not drain.

@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/peer"
 	"github.com/nervix-go/nervix/host/flow/relay/remote"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/registry"
@@ -93,10 +94,10 @@ func (x *execution) retireLinks(previous, next *topology) {
 }
 
 // checkRetired returns an error if a link that is not among links has rows to send. Failing them would
-// let later rows overtake them on the new route.
-func (t *topology) checkRetired(links map[link]bool) error {
+// let later rows overtake them on the new route, unless next lacks their relay.
+func (t *topology) checkRetired(next *model.Graph, links map[link]bool) error {
 	for l, out := range t.outlets {
-		if !links[l] && l.Side != detachedInbox && out.Status().Moving() {
+		if !links[l] && l.Side != detachedInbox && next.Relay(l.Relay) != nil && out.Status().Moving() {
 			return fmt.Errorf("the route of RELAY %s changes while rows are on it", l.Relay)
 		}
 	}
@@ -121,13 +122,25 @@ func (x *execution) newOutlet(t *topology, l link) (out remote.Outlet) {
 	}
 	return remote.NewSender(remote.SenderConfig{
 		Relay: from.Owner, Encoder: from.encoder, Attached: attached, Streams: x.hub.Streams, Guard: x.guarded,
-		Dial: func(ctx context.Context) (peer.Stream, error) { return x.dial(ctx, node, l, wanted) },
+		Dial:    func(ctx context.Context) (peer.Stream, error) { return x.dial(ctx, node, l, wanted) },
+		Dropped: func(ctx context.Context) bool { return x.relayDropped(ctx, l.Relay) },
 		Broken: func(err error) {
 			if attached || wanted() {
 				x.restart(fmt.Sprintf("the channel of RELAY %s to node %s broke: %v", l.Relay, node, err))
 			}
 		},
 	})
+}
+
+// relayDropped reports whether a relay no longer exists. The receiver of a link may install that change
+// first, and break the channel with the rows of an abandoned emitter. So if the execution is paused for
+// such a change, relayDropped waits for its outcome.
+func (x *execution) relayDropped(ctx context.Context, relay ident.Name) bool {
+	poll(ctx, func() bool {
+		change := x.quiesced.Load()
+		return change == nil || change.to.Relay(relay) != nil
+	})
+	return x.current().graph.Relay(relay) == nil
 }
 
 // dial opens the stream of a link. Until then the rows wait in their relay, so a receiver that is

@@ -41,8 +41,8 @@ type pause struct {
 	modules map[ident.Name]model.Module
 	// relocation shows the relocation that the pause is for. It is nil for a change of definitions.
 	relocation *registry.Domain
-	// requireSinks is as in operator.Change.
-	requireSinks bool
+	// These are as in operator.Change.
+	requireSinks, deferrable, reportUnwritten bool
 
 	scope     scope
 	abandoned map[ident.Ref]bool  // result tables that are dropped with an abandoned emitter
@@ -62,9 +62,8 @@ type shardChange struct {
 
 // The facts that nodes exchange at barriers.
 const (
-	retireFact       = "retire"
-	abandonFact      = "abandon "       // followed by the name of an emitter
-	abandonTableFact = "abandon-table " // followed by the name of a result table
+	retireFact  = "retire"
+	abandonFact = "abandon " // followed by the name of an emitter
 )
 
 // engage drains the operators. After an error they are all running again.
@@ -169,10 +168,15 @@ func (p *pause) findScope(ctx context.Context) error {
 	var facts []string
 	for _, change := range p.changes {
 		for _, c := range change.components(action.stops) {
-			if change.abandons(c) {
-				facts = append(facts, abandonFact+string(c.ref.Name))
-				c.warnAbandoned()
+			if !change.abandons(c) {
+				continue
 			}
+			if p.reportUnwritten && c.plan.Attached {
+				c.stalledFlush.Store(c.emitter().Observe().Flushes + 1)
+				return c.errSinkFailing()
+			}
+			facts = append(facts, abandonFact+string(c.ref.Name))
+			c.warnAbandoned()
 		}
 	}
 	if !change.x.engine.upgrading.Load() {
@@ -189,7 +193,7 @@ func (p *pause) findScope(ctx context.Context) error {
 	return err
 }
 
-// drainAll pauses and drains the operators in scope, stage by stage.
+// drainAll finds the scope and drains it.
 func (p *pause) drainAll(ctx context.Context) error {
 	// Components must not come or go while the execution opens them. This also keeps a new sink from
 	// opening while a former owner may still write.
@@ -204,6 +208,14 @@ func (p *pause) drainAll(ctx context.Context) error {
 	if err := p.findScope(ctx); err != nil {
 		return err
 	}
+	if err := p.checkDeferred(ctx); err != nil {
+		return err
+	}
+	return p.whileSinksWork(ctx, p.drainScope)
+}
+
+// drainScope pauses and drains the operators in scope, stage by stage.
+func (p *pause) drainScope(ctx context.Context) error {
 	if err := p.withdrawRows(ctx); err != nil {
 		return err
 	}
@@ -247,17 +259,16 @@ func (p *pause) drainAll(ctx context.Context) error {
 	if err := p.gate(ctx, p.resultRelays()); err != nil {
 		return err
 	}
-	if err := p.shareAbandoned(ctx); err != nil {
+	if err := p.awaitStopped(ctx); err != nil {
 		return err
 	}
-	return p.awaitStopped(ctx)
+	return p.gateStoredRows(ctx)
 }
 
-// resultRelays returns the outputs of the result tables in scope. They are paused even if they have no
-// reader yet. Shards install a change at different times, so the current rows for a first emitter could
-// otherwise reach a relay whose shard does not know that emitter.
+// resultRelays returns the outputs of the result tables in scope that may lose routes. Their links
+// must be empty even if they have no reader.
 func (p *pause) resultRelays() (relays []ident.Name) {
-	for _, plan := range p.whole.plans {
+	for _, plan := range p.changes[0].plans(action.drains) {
 		if sendsStoredRows(plan) && p.scope[plan.Ref] != notDrained {
 			relays = append(relays, p.whole.outputs[plan]...)
 		}
@@ -319,12 +330,8 @@ func (p *pause) drain(ctx context.Context, all []*model.Node) error {
 		return err
 	}
 	busy := slices.Clone(components)
-	grace := osclock.After(abandonGrace)
 	allFlushed := func() bool {
 		busy = slices.DeleteFunc(busy, func(c *component) bool { return c.flushed() || p.keepsPass(c) })
-		if grace.Left() <= 0 {
-			busy = slices.DeleteFunc(busy, p.abandonLate)
-		}
 		return len(busy) == 0
 	}
 	if !poll(ctx, allFlushed) {

@@ -98,6 +98,7 @@ func (e *Engine) relocate(ds *domainState, d *registry.Domain, r *relocation) {
 	p, err := e.newPause(ctx, d, b, func(x *execution) (*diff, error) { return x.relocationDiff(d), nil })
 	if err == nil {
 		p.relocation = d
+		p.deferrable = d.Relocation.Reason == registry.PlacementReason
 		err = p.engage(ctx)
 	} else {
 		err = b.end(err)

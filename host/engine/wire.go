@@ -140,7 +140,7 @@ func (x *execution) wire(change *diff, d *registry.Domain) error {
 		next.whole = newOutline(next.graph, d)
 	}
 	links := next.links()
-	if err := previous.checkRetired(links); err != nil {
+	if err := previous.checkRetired(next.graph, links); err != nil {
 		return err
 	}
 	x.wireRelays(previous, next, links)

@@ -34,6 +34,12 @@ type Change struct {
 	// RequireSinks makes the pause fail before an operator emits its state, if a sink that the change closes
 	// cannot be opened and another one would receive that state too.
 	RequireSinks bool `json:",omitempty"`
+	// Deferrable means that the caller can try again later. The pause then fails with SinkFailing instead
+	// of waiting for a failing sink.
+	Deferrable bool `json:",omitempty"`
+	// ReportUnwritten makes the pause fail with SinkFailing instead of leaving the changes of a dropped
+	// emitter unwritten. The caller can then warn its user, and pause again without this field.
+	ReportUnwritten bool `json:",omitempty"`
 	// Freeze asks for the pause of a backup. Nothing changes: every operator is drained, and the timers
 	// of the stateful ones wait. Level must be model.LevelDomainPause.
 	Freeze bool `json:",omitempty"`
@@ -43,6 +49,10 @@ type Change struct {
 	// Timeout bounds the drain instead of the control plane's default, unless it is 0.
 	Timeout time.Duration `json:",omitempty"`
 }
+
+// SinkFailing is in the text of the error of a pause that has given up early because of a sink. Unless
+// the change is Deferrable, it drops that emitter, and the next pause does not wait for it.
+const SinkFailing = "it cannot drain while its sink fails"
 
 // Runtime is the control plane's view of the graphs that run on a domain's owner.
 //

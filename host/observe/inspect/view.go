@@ -46,6 +46,9 @@ func (i *Inspector) describeSQL(
 			return ast.IsPending(p.Plan.Definition) || ast.IsRetired(p.Plan.Definition)
 		})
 		sinks := i.observeSinks(ctx, d, graph, ref.Name)
+		if sinks.Blocked == "" && (pending != nil || handover != "") {
+			sinks.Blocked = i.failingBelow(ctx, d, graph, ref)
+		}
 		if sinks.Blocked == "" {
 			sinks.Blocked = i.failingSibling(ctx, d, graph, view)
 		}
@@ -96,6 +99,25 @@ func (i *Inspector) observeSinks(
 		}
 	}
 	return sinks
+}
+
+// failingBelow names an emitter downstream of a changing view that cannot write, or returns "". In a
+// split domain it also names any other, which delays a change of parallelism.
+func (i *Inspector) failingBelow(ctx context.Context, d *registry.Domain, graph *model.Graph, view ident.Ref) string {
+	emitters := model.EmittersBelow(graph.Catalog(), view)
+	for key := range d.OfKind(ident.KindEmitter) {
+		if d.Split() && len(emitters) < maxSiblings && !slices.Contains(emitters, key.In(d.Name)) {
+			emitters = append(emitters, key.In(d.Name))
+		}
+	}
+	for _, ref := range emitters {
+		seen, err := i.gather(ctx, d, describe.Query{Kind: ref.Kind, Name: ref.Name})
+		if err == nil && seen.Emitter != nil && seen.Emitter.TransientError != "" {
+			return "its change may wait for EMITTER " + string(ref.Name) + ", which cannot write: " +
+				seen.Emitter.TransientError
+		}
+	}
+	return ""
 }
 
 // maxSiblings bounds the operators that failingSibling observes, because `nervix status` describes every view.

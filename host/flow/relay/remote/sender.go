@@ -76,6 +76,9 @@ type SenderConfig struct {
 	// Broken is called at most once, from Run, when rows may have been lost. The sender then applies
 	// backpressure until it ends.
 	Broken func(error)
+	// Dropped, if set, is called before Broken. It reports whether the relay has been dropped, and may wait
+	// for that to be decided. Run then fails the remaining rows and returns instead.
+	Dropped func(context.Context) bool
 	// Guard calls a function and handles its panic.
 	Guard func(func())
 }
@@ -182,6 +185,9 @@ func (s *Sender) Run(ctx context.Context) {
 			err = s.session(ctx, stream)
 		}
 		if cancel(); err != nil && ctx.Err() == nil && stream != nil {
+			if s.config.Dropped != nil && s.config.Dropped(ctx) {
+				return
+			}
 			s.config.Broken(err)
 			<-ctx.Done()
 		}
