@@ -58,6 +58,12 @@ func TestLostStateMarksItsView(t *testing.T) {
 	require.Equal(t, domain().Marks[1].Origin, domain().MarkObject(emitter))
 	require.Equal(t, domain().Marks[0].Total().MissedChanges, 2)
 
+	// An added aggregator has a mark of its own.
+	w.ends(registry.Applied, &registry.UpdateMarks{Domain: "r", Updates: []registry.MarkUpdate{
+		{Origin: domain().PartMarkObject(part), Update: unread},
+	}})
+	require.Equal(t, len(domain().CurrentMarks()), 3)
+
 	decoded, err := stored.DecodeSnapshot(stored.EncodeSnapshot(w.state))
 	require.NoError(t, err)
 	if got := decoded.Domains["r"].Marks; !reflect.DeepEqual(got, domain().Marks) {
