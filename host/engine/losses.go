@@ -106,8 +106,8 @@ func (r *lossRecorder) objectsOf(ref ident.Ref) []loss.Object {
 	if known {
 		return objects
 	}
-	if aggregator, ok := model.AddedAggregatorOf(t.graph.Catalog(), ref); ok {
-		r.objects[ref] = []loss.Object{t.domain.PartMarkObject(keyOf(aggregator))}
+	if part, ok := model.MarkedPart(t.graph.Catalog(), ref); ok {
+		r.objects[ref] = []loss.Object{t.domain.PartMarkObject(keyOf(part))}
 		return r.objects[ref]
 	}
 	for _, target := range model.LossTargets(t.graph.Catalog(), ref) {

@@ -11,8 +11,8 @@ import (
 )
 
 // Aggregates that are added to a view without its history get an aggregator and a replay of their own.
-// Both keep running if those aggregates are removed again. Their losses therefore mark the aggregator,
-// and count for the view only while its query uses that.
+// Both keep running if those aggregates are removed again. Their losses therefore have marks of their
+// own, and count for the view only while its query uses that aggregator.
 
 func isAdded(r ast.Retained) bool { return r.AddedCalls != nil }
 
@@ -23,16 +23,26 @@ func AddedAggregators(definitions catalog.Catalog, view ident.Ref) (used []ast.R
 		return nil
 	}
 	above := withUpstream(definitions, ident.Ref{Domain: view.Domain, Kind: ident.KindRelay, Name: view.Name})
+
+	// In a view of windows, even a removed aggregate is upstream. An aggregate with a new spelling may be in
+	// any aggregator.
+	respelled := slices.ContainsFunc(compiled.Partial, func(call string) bool {
+		return !slices.ContainsFunc(compiled.Retained, func(r ast.Retained) bool {
+			return isAdded(r) && slices.Contains(r.Partial, call) && slices.Contains(above, r.Operator.In(view.Domain))
+		})
+	})
+	inQuery := func(call string) bool { return slices.Contains(compiled.Partial, call) }
 	for _, r := range compiled.Retained {
-		if isAdded(r) && slices.Contains(above, r.Operator.In(view.Domain)) {
+		mayBeUsed := compiled.Updating || respelled || slices.ContainsFunc(r.Partial, inQuery)
+		if isAdded(r) && mayBeUsed && slices.Contains(above, r.Operator.In(view.Domain)) {
 			used = append(used, r)
 		}
 	}
 	return used
 }
 
-// AddedAggregatorOf returns the added aggregator that a part of a view feeds, or that it is.
-func AddedAggregatorOf(definitions catalog.Catalog, part ident.Ref) (_ ident.Ref, ok bool) {
+// addedAggregatorOf returns the added aggregator that a part of a view feeds, or that it is.
+func addedAggregatorOf(definitions catalog.Catalog, part ident.Ref) (_ ident.Ref, ok bool) {
 	compiled := compiledOf(definitions.Find(definitions.Declared(part)))
 	if compiled.Pending != nil && ast.IsPending(definitions.Find(part)) {
 		compiled = compiled.Pending.Compiled
@@ -46,10 +56,20 @@ func AddedAggregatorOf(definitions catalog.Catalog, part ident.Ref) (_ ident.Ref
 	return ident.Ref{}, false
 }
 
+// MarkedPart returns the part whose mark gets the losses of another, if that serves added aggregates. It is
+// their aggregator, except that an ingestor has its own mark.
+func MarkedPart(definitions catalog.Catalog, part ident.Ref) (_ ident.Ref, ok bool) {
+	aggregator, ok := addedAggregatorOf(definitions, part)
+	if part.Kind == ident.KindIngestor {
+		return part, ok
+	}
+	return aggregator, ok
+}
+
 // FeedsRemovedAggregates reports whether a part of a view serves only added aggregates that its query
 // no longer has.
 func FeedsRemovedAggregates(definitions catalog.Catalog, part ident.Ref) bool {
-	aggregator, ok := AddedAggregatorOf(definitions, part)
+	aggregator, ok := addedAggregatorOf(definitions, part)
 	isUsed := func(r ast.Retained) bool { return r.Operator == objectOf(aggregator) }
 	return ok && !slices.ContainsFunc(AddedAggregators(definitions, definitions.Declared(part)), isUsed)
 }
@@ -66,7 +86,7 @@ func ReplayedTables(definitions catalog.Catalog, view ident.Ref) (tables []ast.O
 		if !ok || ast.IsPending(ingestor) {
 			continue
 		}
-		if _, added := AddedAggregatorOf(definitions, part); !added {
+		if _, added := addedAggregatorOf(definitions, part); !added {
 			tables = append(tables, ast.Object{Kind: ident.KindTable, Name: TableOf(definitions, ingestor)})
 		}
 	}

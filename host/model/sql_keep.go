@@ -190,7 +190,7 @@ func (c *candidate) inheritRecords(
 	if len(out.kept.AddedCalls) > 0 {
 		compiled.Retained = append(compiled.Retained, ast.Retained{
 			Operator: out.kept.Added, Statement: print.Statement(view), Missed: compiled.Missed, AddedCalls: out.kept.AddedCalls,
-			Lost: c.sql.switching.lost[view.DefName()],
+			Lost: c.sql.switching.lost[view.DefName()], Partial: out.kept.AddedSQL,
 		})
 	}
 	for _, i := range out.kept.Read {

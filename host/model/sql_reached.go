@@ -3,9 +3,8 @@
 package model
 
 import (
-	"slices"
-
 	"maps"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"

@@ -12,7 +12,7 @@ import (
 // The results of stored commands depend on it.
 const ExactCount = 1000
 
-// Object identifies a table, a view, an emitter, or an aggregator that was added to a view, from one
+// Object identifies a table, a view, an emitter, or a part for the added aggregates of a view, from one
 // reset to the next.
 type Object struct {
 	Kind ident.Kind `json:"kind"`

@@ -118,7 +118,7 @@ type Retained struct {
 	Lost      string   `json:"lost,omitempty"`
 	Partial   []string `json:"partial,omitempty"`
 	// AddedCalls is set if the operator computes only the aggregates that the statement has added. It has
-	// their positions among those of the last aggregation.
+	// their positions among those of the last aggregation, and Partial has only them.
 	AddedCalls []int `json:"added_calls,omitempty"`
 }
 

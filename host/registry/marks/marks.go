@@ -45,8 +45,9 @@ type share struct {
 	origin ident.Ref
 	object loss.Object
 	loss.Tally
-	// throughView is set if the object has inherited the losses from a view.
-	throughView bool
+	// throughView is set if the object has inherited the losses from a view, and throughReader if that
+	// view is not their origin.
+	throughView, throughReader bool
 }
 
 // New returns the resolver of a domain and its parsed definitions.
@@ -97,12 +98,12 @@ func (r *Resolver) Report(ref ident.Ref) *loss.Report {
 	return report
 }
 
-// totalOf adds up some shares. An added aggregator reads the same records as the rest of its view, so a
-// bad one must not count for both.
+// totalOf adds up some shares. The replay for added aggregates decodes the same records as the rest of
+// its view, so a bad one must not count for both.
 func totalOf(shares []share) (total loss.Tally) {
 	var skipped, nulled uint64
 	for _, s := range shares {
-		if s.ofAddedAggregator() {
+		if s.object.Kind == ident.KindIngestor {
 			skipped = max(skipped, s.SkippedRows)
 			nulled = max(nulled, s.NulledValues)
 			s.SkippedRows, s.NulledValues = 0, 0
@@ -162,6 +163,7 @@ func (r *Resolver) shares(ref ident.Ref) []share {
 				s.Tally = later.Total()
 			}
 			s.throughView = s.throughView || input.Kind == ident.KindView
+			s.throughReader = s.throughReader || input.Kind == ident.KindView && input != s.origin
 			list = include(list, s)
 		}
 	}
@@ -169,7 +171,9 @@ func (r *Resolver) shares(ref ident.Ref) []share {
 		list = include(list, own)
 	}
 	for _, added := range model.AddedAggregators(r.definitions, ref) {
-		list = include(list, r.addedShare(ref, added))
+		for _, s := range r.addedShares(ref, added) {
+			list = include(list, s)
+		}
 	}
 	slices.SortStableFunc(list, func(a, b share) int { return cmp.Compare(a.SinceNS, b.SinceNS) })
 	r.resolved[ref] = list
@@ -219,27 +223,38 @@ func (r *Resolver) own(ref ident.Ref) share {
 			lost = ""
 		}
 	}
-	own.Tally = r.tally(own.object, committed, lost, missed)
+	own.Tally = r.tally(own.object, committed.Changed, lost, missed)
 	return own
 }
 
-// addedShare returns the losses of an aggregator that was added to a view.
-func (r *Resolver) addedShare(view ident.Ref, added ast.Retained) share {
-	s, def := share{origin: view}, r.definitions.Find(added.Operator.In(view.Domain))
-	if committed := r.domain.FindStored(def.DefKind(), def.Head().StoredAs()); committed != nil {
-		s.object = r.domain.PartMarkObject(committed.Key)
-		s.Tally = r.tally(s.object, committed, added.Lost, added.Missed)
+// addedShares returns the losses of an aggregator that was added to a view, and those of its replays.
+func (r *Resolver) addedShares(view ident.Ref, added ast.Retained) (shares []share) {
+	aggregator := added.Operator.In(view.Domain)
+	for _, part := range append(model.IngestorsAbove(r.definitions, aggregator), aggregator) {
+		committed := r.domain.FindStored(part.Kind, r.definitions.Find(part).Head().StoredAs())
+		if committed == nil || r.definitions.Declared(part) != view {
+			continue
+		}
+		s := share{origin: view, object: r.domain.PartMarkObject(committed.Key)}
+		mark := r.stored[markKey{origin: s.object}]
+		s.Tally = mark.Total()
+		if part == aggregator {
+			s.Tally = r.tally(s.object, committed.Created, added.Lost, added.Missed)
+		} else if s.MissedChanges > 0 || mark.Acknowledged { // the replay has reported what the plan lacks
+			added.Lost = ""
+		}
+		shares = append(shares, s)
 	}
-	return s
+	return shares
 }
 
-// tally returns the losses in the mark of an object, and the history that its plan lacks. lost and missed
-// are as in ast.Compiled.
-func (r *Resolver) tally(object loss.Object, committed *registry.Definition, lost string, missed []ast.Object) loss.Tally {
+// tally returns the losses in the mark of an object, and the history that its plan has lacked since a
+// revision. lost and missed are as in ast.Compiled.
+func (r *Resolver) tally(object loss.Object, since ident.Revision, lost string, missed []ast.Object) loss.Tally {
 	mark := r.stored[markKey{origin: object}]
 
 	// Missing history no longer matters once START AT NOW has erased all state.
-	if mark.Acknowledged || uint64(committed.Changed) < r.domain.PositionEpoch {
+	if mark.Acknowledged || uint64(since) < r.domain.PositionEpoch {
 		return mark.Total()
 	}
 	var planned loss.Tally

@@ -9,14 +9,18 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/loss"
 )
 
-// An expression may fail only in an added aggregate.
-func TestTotalHasTheLossesOfAnAddedAggregator(t *testing.T) {
-	added := share{
-		origin: ident.Ref{Kind: ident.KindView},
-		object: loss.Object{Kind: ident.KindAggregator},
-		Tally:  loss.Tally{SkippedRows: 2, NulledValues: 3, MissedChanges: 1},
+// A table and its replay skip the same records, but an expression may fail only in an added aggregate.
+func TestTotalCountsADecodingErrorOnce(t *testing.T) {
+	skipped := func(kind ident.Kind, n uint64) share {
+		return share{object: loss.Object{Kind: kind}, Tally: loss.Tally{SkippedRows: n}}
 	}
-	if got := totalOf([]share{added}); got != added.Tally {
-		t.Errorf("got %+v, want %+v", got, added.Tally)
+	for want, shares := range map[uint64][]share{
+		1: {skipped(ident.KindIngestor, 1)},
+		2: {skipped(ident.KindTable, 2), skipped(ident.KindIngestor, 1)},
+		5: {skipped(ident.KindView, 2), skipped(ident.KindAggregator, 3)},
+	} {
+		if got := totalOf(shares).SkippedRows; got != want {
+			t.Errorf("got %d skipped rows, want %d", got, want)
+		}
 	}
 }

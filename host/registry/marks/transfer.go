@@ -17,7 +17,7 @@ import (
 // a table, reset it or disconnect it, while a view keeps its state or a sink its rows. The losses that such
 // a reader has inherited then become its own.
 func Transfer(d *registry.Domain, before catalog.Catalog, change *model.Candidate) (updates []registry.MarkUpdate) {
-	if len(d.Marks) == 0 {
+	if !Possible(d) {
 		return nil
 	}
 	old, next := New(d, before), New(d, change.Catalog)
@@ -40,7 +40,11 @@ func Transfer(d *registry.Domain, before catalog.Catalog, change *model.Candidat
 				kept := slices.ContainsFunc(next.shares(to), func(later share) bool { return later.object == s.object })
 				// A view in between takes the losses over itself, unless it is reset with its readers.
 				replaced := slices.ContainsFunc(change.ViewChanges, func(v model.ViewChange) bool { return v.Ref == s.origin })
-				if !kept && !replaced && !s.throughView && s.object != reader {
+				orphaned := !replaced && !s.throughView && s.object != reader
+				// A view that only appends cannot correct the rows in which a removed aggregate was incomplete.
+				uncorrected := s.ofAddedAggregator() && s.origin != from && !s.throughReader &&
+					!before.Find(s.origin).Head().Compiled.Updating
+				if !kept && (orphaned || uncorrected) {
 					updates = append(updates, s.addTo(reader)...)
 				}
 			}

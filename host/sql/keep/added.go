@@ -58,6 +58,7 @@ func (s *substitution) joinAggregates() {
 		if isMissing(call) {
 			added.Calls = append(added.Calls, call)
 			s.kept.AddedCalls = append(s.kept.AddedCalls, i)
+			s.kept.AddedSQL = append(s.kept.AddedSQL, call.SQL)
 		}
 	}
 	s.join(a, plan.Mapper{Column: rename}.Map(added), values, isMissing)

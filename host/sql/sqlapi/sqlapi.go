@@ -121,6 +121,8 @@ type Kept struct {
 	// Added is the new aggregator, if AddedCalls is not empty; see ast.Retained.
 	Added      ast.Object
 	AddedCalls []int
+	// AddedSQL has the text of those calls.
+	AddedSQL []string
 	// Partial is ast.Compiled.Partial.
 	Partial []string
 	// MayLack describes to users the rows that the old operators skip, but a rebuild would not. It is usually empty.

@@ -47,3 +47,28 @@ func TestMarkFollowsAnAddedAggregate(t *testing.T) {
 	f.Do("ACKNOWLEDGE VIEW totals")
 	f.expectLosses("", all...)
 }
+
+func TestSinkOfWindowsStaysMarked(t *testing.T) {
+	t.Parallel()
+	f := &fixture{Workspace: nodes.NewWorkspace(t), t: t}
+	f.serve()
+	f.Apply(`CREATE DOMAIN d; USE d; CREATE VHOST h 'localhost'; CREATE ENDPOINT e ON h PATH '/t' TYPE HTTP;
+		CREATE TABLE t (v BIGINT, ts TIMESTAMP, WATERMARK FOR ts AS ts) FROM ENDPOINT e DECODE JSON;
+		CREATE VIEW totals` + hourly("SUM(v) AS n") + ";" + emitter + "START;")
+	f.Do("CREATE OR REPLACE VIEW totals ACCEPT LOSS" + hourly("SUM(v) AS n, COUNT(*) AS c"))
+	f.expectLosses("1 missed change", "VIEW totals", "EMITTER saver")
+	f.Do("CREATE OR REPLACE VIEW totals" + hourly("SUM(v) AS n"))
+	f.expectLosses("", "VIEW totals")
+	f.expectLosses("1 missed change", "EMITTER saver")
+}
+
+func TestRestoreWithoutPositionsMarksAKeptView(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	f.Do("DROP EMITTER saver")
+	f.replace(withMax) // it now has an ingestor of its own
+	nodes.Contains(t, f.replace(sums), "keep")
+	f.Nervix("backup", "domain", "d", "--output", "d.tar").Must(t)
+	f.Nervix("restore", "domain", "d", "--as", "copy", "-i", "d.tar", "--without-source-offsets").Must(t)
+	nodes.Contains(t, f.Exec("copy", "DESCRIBE VIEW totals"), "restored without the positions")
+}
