@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
@@ -33,19 +34,21 @@ func (ld *Leader) hasFailingSink(d *registry.Domain) bool {
 	ctx, cancel := osclock.WithTimeout(ld.ctx, catalogInterval)
 	defer cancel()
 	for key := range d.OfKind(ident.KindEmitter) {
-		if ld.sinkFails(ctx, key.In(d.Name)) {
+		if fails, _ := ld.sinkStatus(ctx, key.In(d.Name)); fails {
 			return true
 		}
 	}
 	return false
 }
 
-func (ld *Leader) sinkFails(ctx context.Context, emitter ident.Ref) bool {
+// sinkStatus reports whether an emitter is retrying, or waits for the answer to a long write.
+func (ld *Leader) sinkStatus(ctx context.Context, emitter ident.Ref) (fails, silent bool) {
 	var status struct {
-		Error string `json:"transient_error"`
+		Error  string `json:"transient_error"`
+		Detail string
 	}
 	ld.describeInto(ctx, ld.State(), emitter, &status)
-	return status.Error != ""
+	return status.Error != "", status.Detail == operator.SinkSilent
 }
 
 // describeInto decodes the JSON description of an operator into status, which a failure leaves unchanged.

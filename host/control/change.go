@@ -3,9 +3,7 @@
 package control
 
 import (
-	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -16,20 +14,11 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
-	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-const (
-	// maxPlanAttempts bounds how often a statement is planned while its inputs keep changing.
-	maxPlanAttempts = 8
-	// maxPauseAttempts bounds how often a pause begins while the sinks that it drops fail one after another.
-	maxPauseAttempts = 8
-	// DrainTimeout bounds the wait for operators to drain. After it the change is rejected.
-	DrainTimeout = 60 * time.Second
-	// writeDrainTimeout replaces it while clients wait for their commits, which fail after 30 s.
-	writeDrainTimeout = 25 * time.Second
-)
+// maxPlanAttempts bounds how often a statement is planned while its inputs keep changing.
+const maxPlanAttempts = 8
 
 // change executes CREATE, ALTER, REBIND or DROP outside a transaction.
 func (ld *Leader) change(h call) response {
@@ -185,97 +174,6 @@ func (ld *Leader) awaitActivation(domain ident.Domain, objects []registry.Key) f
 		Message: "the change is committed, but a source or sink is not ready",
 		Hint:    "the domain is running and keeps retrying; fix the cause, or change the definition again",
 	}}, fromError(fault.StageActivate, fault.NodeFailed, err)...)
-}
-
-// quiesce is pauseFor for a step that is rejected if its operators do not drain. Its error says so.
-// warning is a line to append to the response, or "".
-func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (resume func(), warning string, err error) {
-	if s.NeedsDrain() && s.DrainTimeout == 0 {
-		s.DrainTimeout = ld.shortDrainTimeout(d, s)
-	}
-	s.ReportUnwritten = !s.Deferrable
-	resume, err = ld.pauseFor(d, s, false)
-	for attempt := 1; isSinkFailing(err) && !s.Deferrable && attempt < maxPauseAttempts; attempt++ {
-		warning = unwrittenWarning(err)
-		s.ReportUnwritten = false
-		resume, err = ld.pauseFor(d, s, false)
-	}
-	if errors.As(err, new(drainError)) {
-		bad := fromError(fault.StageApply, fault.DomainBusy, err)
-		bad[0].Message += "; nothing was changed"
-		bad[0].Hint = "fix what blocks the operator, or STOP the domain to change it (nervix apply --restart)"
-		return nil, "", bad
-	}
-	return resume, warning, err
-}
-
-// isSinkFailing reports whether a pause has failed with operator.SinkFailing. err may be nil.
-func isSinkFailing(err error) bool {
-	return err != nil && strings.Contains(err.Error(), operator.SinkFailing)
-}
-
-// shortDrainTimeout returns the limit for a pause that delays commits to writable tables, or else 0.
-func (ld *Leader) shortDrainTimeout(d *registry.Domain, s planner.Step) time.Duration {
-	switch {
-	case !blocksWrites(d, s):
-		return 0
-	case ld.hasFailingSink(d):
-		return failingDrainTimeout
-	}
-	return writeDrainTimeout
-}
-
-// stagesView reports whether a step adds a pending generation.
-func stagesView(s planner.Step) bool {
-	return slices.ContainsFunc(s.Change.Puts, func(p model.Put) bool { return ast.IsPending(p.Definition) })
-}
-
-// blocksWrites reports whether the pause of a step may delay commits to writable tables. Those wait for the
-// epochs of all views that read the tables.
-func blocksWrites(d *registry.Domain, s planner.Step) bool {
-	writeLog := registry.Key{Kind: ident.KindExpander, Name: ast.WriteLogName}
-	if !d.Definitions.Has(writeLog) {
-		return false
-	}
-	isSQL := func(k registry.Key) bool { return ast.IsSQL(k.Kind) || k == writeLog }
-	return s.Level == model.LevelDomainPause || slices.ContainsFunc(s.Replaced(), isSQL)
-}
-
-// drainError is the error of operators that did not drain.
-type drainError struct{ error }
-
-func (e drainError) Unwrap() error { return e.error }
-
-// pauseFor pauses and drains what a step affects. The caller must call resume once it is certain
-// whether the step was committed. On shutdown resume does nothing, because the outcome is then
-// unknown. requireSinks is as in operator.Change.
-func (ld *Leader) pauseFor(d *registry.Domain, s planner.Step, requireSinks bool) (resume func(), err error) {
-	if !s.NeedsDrain() {
-		return func() {}, nil
-	}
-	change := operator.Change{Domain: d.Name, Level: s.Level, Objects: s.Replaced(), Modules: s.Modules()}
-	change.RequireSinks = requireSinks
-	change.CorrectsSinks = model.CorrectsSinks(s.Before.Catalog, s.After.Catalog)
-	change.Timeout = s.DrainTimeout
-	change.Deferrable, change.ReportUnwritten = s.Deferrable, s.ReportUnwritten
-	change.Puts = s.Mutation(d, GrammarVersion).Puts
-	for _, key := range change.Objects {
-		if err := unfinishedReset(d, key.In(d.Name)); err != nil {
-			return nil, err
-		}
-	}
-	release, err := ld.members.Quiesce(ld.ctx, change)
-	if fault.Has(err, fault.DomainBusy) {
-		return nil, drainError{err}
-	}
-	if err != nil {
-		return nil, err
-	}
-	return func() {
-		if ld.ctx.Err() == nil {
-			release()
-		}
-	}, nil
 }
 
 // checkModules runs checkModule for every definition that a step stores.

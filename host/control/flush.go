@@ -86,17 +86,6 @@ func (ld *Leader) flushStopped(s planner.Step) (warning string, _ error) {
 	return warning + "\nwarning: any rows held by " + names + " were not emitted and may be lost: " + reason, nil
 }
 
-// unwrittenWarning returns a line to append to the response of a step that drops a failing emitter. err
-// is that of the pause which has found it.
-func unwrittenWarning(err error) string {
-	emitter := "one of them"
-	if f, ok := errors.AsType[*fault.Error](err); ok && f.Subject.Kind == ident.KindEmitter {
-		emitter = object(f.Subject.Kind, f.Subject.Name)
-	}
-	return "\nwarning: the dropped emitters may not have written their last changes, because the sink of " +
-		emitter + " was failing"
-}
-
 // flush runs a stopped domain with its current definitions but without its sources, pauses it as the
 // step would pause a running domain, which emits the state, and stops it again. No row enters in the
 // meantime, so the state is still empty when the step is committed. requireSinks is as in operator.Change.

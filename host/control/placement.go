@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/cluster/placement"
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -15,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -49,12 +51,33 @@ func (ld *Leader) prepare(s planner.Step) (moved int, _ error) {
 	if ld.relocator() == nil || d == nil || !d.Split() || isNoOp(s) {
 		return 0, nil
 	}
+	if len(s.Change.ViewChanges) > 0 && s.Gathers(d) && s.Live() {
+		if err := ld.checkSinksAnswer(d); err != nil {
+			return 0, err
+		}
+	}
 	rules, bad := placement.New(s.AfterUnderFormerNames(), placement.Default(d))
 	if len(bad) > 0 {
 		return 0, bad
 	}
 	change, err := ld.relocator().Prepare(ld.ctx, d.Name, rules)
 	return change.Moved(), err
+}
+
+// checkSinksAnswer returns an error with operator.SinkFailing if a sink of a domain fails or is silent.
+// A change of parallelism drains whole shards, so it would pause the other views until it timed out.
+func (ld *Leader) checkSinksAnswer(d *registry.Domain) error {
+	ctx, cancel := osclock.WithTimeout(ld.ctx, catalogInterval)
+	defer cancel()
+	for key := range d.OfKind(ident.KindEmitter) {
+		if fails, silent := ld.sinkStatus(ctx, key.In(d.Name)); fails || silent {
+			bad := diagnostic(fault.StageApply, fault.DomainBusy, "the change of PARALLELISM must drain "+
+				object(key.Kind, key.Name)+", but "+operator.SinkFailing+"; nothing was changed")
+			bad.Hint = "repair that sink first, keep the PARALLELISM, or STOP the domain to change it"
+			return fault.Diagnostics{bad}
+		}
+	}
+	return nil
 }
 
 // arrange places what a step has added. It returns a line to append to the response if that fails, since
@@ -94,7 +117,8 @@ func (ld *Leader) arrangeDomain(d *registry.Domain, tidy bool, fresh func(regist
 	if err == nil || ld.ctx.Err() != nil {
 		return ""
 	}
-	why := fromError(fault.StageApply, fault.ClusterMove, err)[0].Message
+	at, _ := ld.preflight.Read(d) // without definitions, the names stay as they are
+	why := model.InUserTerms(at.Catalog, fromError(fault.StageApply, fault.ClusterMove, err)[0].Message)
 	ld.cfg.Logger.Warn("the domain keeps its placement", "domain", string(d.Name), "reason", why)
 	return "\nwarning: the placement is unchanged until the next change, START or REBALANCE: " + why
 }

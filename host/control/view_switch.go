@@ -20,6 +20,7 @@ import (
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -161,12 +162,12 @@ func (ld *Leader) commitUnasked(d *registry.Domain, step planner.Step) (done boo
 	}
 	defer release()
 	if ld.hasFailingSink(now) {
-		if step.Gathers(now) { // that move drains whole shards
-			return false, nil
-		}
 		step.DrainTimeout = failingDrainTimeout
 	}
 	moved, err := ld.prepare(step)
+	if gaveUp(err, operator.SinkFailing) {
+		return false, nil
+	}
 	if err != nil {
 		return false, err
 	}
@@ -177,7 +178,7 @@ func (ld *Leader) commitUnasked(d *registry.Domain, step planner.Step) (done boo
 	}()
 	step.Deferrable = true
 	resume, _, err := ld.quiesce(now, step) // the owners log the warning
-	if isSinkFailing(err) {
+	if gaveUp(err, operator.SinkFailing) {
 		return false, nil
 	}
 	if err != nil {

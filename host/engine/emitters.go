@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/observe/describe"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/operator/emitter"
 )
 
@@ -132,6 +133,9 @@ func (in inspection) observeEmitter(ref ident.Ref, into *describe.Observation) {
 	}
 	if o.Rejecting != "" && seen.Status == describe.EmitterOK {
 		seen.Status, seen.Detail = describe.EmitterError, o.Rejecting
+	}
+	if seen.Detail == "" && o.Silence() >= sinkGrace {
+		seen.Detail = operator.SinkSilent
 	}
 	if in.graph.Emitter(ref.Name).ToClient() {
 		seen.Consumers = new(describe.Consumers(o.Clients))

@@ -4,7 +4,9 @@ package engine
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/flow/relay/owner"
@@ -90,7 +92,7 @@ func (p *pause) feedsScope(l link) bool {
 func (p *pause) drainLinks(ctx context.Context, chosen func(link) bool) error {
 	for _, change := range p.changes {
 		for l, out := range change.from.outlets {
-			if chosen(l) && !poll(ctx, func() bool { return !out.Status().Moving() }) {
+			if chosen(l) && !p.staysBlocked(l) && !poll(ctx, func() bool { return !out.Status().Moving() }) {
 				return p.linkTimeout(change, l)
 			}
 		}
@@ -100,6 +102,37 @@ func (p *pause) drainLinks(ctx context.Context, chosen func(link) bool) error {
 	}
 	p.pauseInlets(chosen)
 	return nil
+}
+
+// blockedFact has the name of a relay. The number of a shard follows it.
+const blockedFact = "blocked %s in "
+
+// blockedInboxes returns a blockedFact for each failing emitter of changes that the pause does not drain.
+func (p *pause) blockedInboxes() (facts []string) {
+	for _, change := range p.changes {
+		for c := range change.from.emitters {
+			writesChanges := c.plan.Attached && change.from.graph.Emitter(c.ref.Name).Changes != nil
+			if writesChanges && p.scope[c.ref] == notDrained && c.blocksDrain() {
+				facts = append(facts, fmt.Sprintf(blockedFact+"%d", inputsOf(c.plan)[0], change.from.shard))
+			}
+		}
+	}
+	return facts
+}
+
+// staysBlocked reports whether a link leads to such an emitter, and would drain only for readers that are
+// dropped. They do without its rows, as they do without those that wait in the result table.
+func (p *pause) staysBlocked(l link) bool {
+	prefix := fmt.Sprintf(blockedFact, l.Relay)
+	isBlocked := func(fact string) bool {
+		shard, ok := strings.CutPrefix(fact, prefix)
+		return ok && (l.Side == outbox || shard == strconv.Itoa(int(l.To)))
+	}
+	needsRows := func(plan *model.Node) bool {
+		return p.scope[plan.Ref] != notDrained && p.changes[0].actions[plan.Ref] != remove
+	}
+	return p.relocation == nil && slices.ContainsFunc(p.scopeFacts, isBlocked) &&
+		!slices.ContainsFunc(p.whole.readers[l.Relay], needsRows)
 }
 
 // pauseInlets pauses the receiving ends of some links on this node.

@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/observe/describe"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -50,6 +51,8 @@ type pause struct {
 	gated     map[ident.Name]bool // relays whose routes are paused
 	stopped   map[*component]bool // operators that have been drained
 	undo      []func()
+	// scopeFacts are those that the nodes have exchanged in findScope.
+	scopeFacts []string
 	// upgraded means that no node runs the previous release. All nodes agree on it.
 	upgraded bool
 }
@@ -165,15 +168,15 @@ func (p *pause) findScope(ctx context.Context) error {
 		}
 		p.scope.include(change.from.whole.downstream(moved), drainRetained)
 	}
-	var facts []string
+	facts := p.blockedInboxes()
 	for _, change := range p.changes {
 		for _, c := range change.components(action.stops) {
 			if !change.abandons(c) {
 				continue
 			}
 			if p.reportUnwritten && c.plan.Attached {
-				c.stalledFlush.Store(c.emitter().Observe().Flushes + 1)
-				return c.errSinkFailing()
+				c.stalledFlush.Store(c.emitter().Observe().Flushes + 1) // it may reconnect before the next pause
+				return errBusy(c.ref, operator.SinkUnwritten)
 			}
 			facts = append(facts, abandonFact+string(c.ref.Name))
 			c.warnAbandoned()
@@ -184,6 +187,7 @@ func (p *pause) findScope(ctx context.Context) error {
 	}
 	facts, err := p.barrier.pass(ctx, func() {}, facts...)
 	p.upgraded = slices.Contains(facts, upgradedFact)
+	p.scopeFacts = facts
 	p.abandoned = make(map[ident.Ref]bool)
 	for _, fact := range facts {
 		if name, ok := strings.CutPrefix(fact, abandonFact); ok {
@@ -208,7 +212,7 @@ func (p *pause) drainAll(ctx context.Context) error {
 	if err := p.findScope(ctx); err != nil {
 		return err
 	}
-	if err := p.checkDeferred(ctx); err != nil {
+	if err := p.awaitSinks(ctx); err != nil {
 		return err
 	}
 	return p.whileSinksWork(ctx, p.drainScope)
@@ -266,10 +270,11 @@ func (p *pause) drainScope(ctx context.Context) error {
 }
 
 // resultRelays returns the outputs of the result tables in scope that may lose routes. Their links
-// must be empty even if they have no reader.
+// must be empty even if they have no reader. The previous release has a barrier for the others too.
 func (p *pause) resultRelays() (relays []ident.Name) {
-	for _, plan := range p.changes[0].plans(action.drains) {
-		if sendsStoredRows(plan) && p.scope[plan.Ref] != notDrained {
+	for _, plan := range p.whole.plans {
+		inScope := sendsStoredRows(plan) && p.scope[plan.Ref] != notDrained
+		if inScope && (p.changes[0].actions[plan.Ref].drains() || !p.upgraded) {
 			relays = append(relays, p.whole.outputs[plan]...)
 		}
 	}

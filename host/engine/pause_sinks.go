@@ -17,10 +17,10 @@ import (
 const sinkGrace = 3 * time.Second
 
 // sinkFails reports whether an emitter has an error, as opposed to a slow sink. Reconnecting clears
-// that error, so an emitter that has made a pause give up must complete a flush first.
+// that error, so it also counts if the emitter is repeating a flush at which a pause has given up.
 func (c *component) sinkFails() bool {
 	o := c.emitter().Observe()
-	return c.openError() != nil || o.Failing() || c.stalledFlush.Load() == o.Flushes+1 && o.Held > 0
+	return c.openError() != nil || o.Failing() || c.stalledFlush.Load() == o.Flushes+1 && o.Attempting > 0
 }
 
 func (c *component) errSinkFailing() error {
@@ -30,15 +30,36 @@ func (c *component) errSinkFailing() error {
 // blocksDrain reports whether c is an emitter with rows for a failing sink.
 func (c *component) blocksDrain() bool { return c.emitter() != nil && c.sinkFails() && c.holdsRows() }
 
-// checkDeferred fails a deferrable pause that would wait for a failing sink, before any node has
-// paused an operator. A relocation is not repeated soon, so its sinks get sinkGrace instead.
-func (p *pause) checkDeferred(ctx context.Context) error {
-	if !p.deferrable || p.relocation != nil {
+// sinkSilentFor reports whether an emitter that sources or tables wait for has had no answer for some time.
+func (c *component) sinkSilentFor(limit time.Duration) bool {
+	return c.plan.Attached && c.emitter().Observe().Silence() >= limit && !c.sinkFails()
+}
+
+// watchedEmitters returns the emitters in scope whose sinks must not keep other operators paused.
+func (p *pause) watchedEmitters() []*component {
+	if p.retire { // the state that has been emitted cannot be taken back
 		return nil
 	}
-	for _, c := range p.drained() {
-		if c.blocksDrain() {
+	return slices.DeleteFunc(p.drained(), func(c *component) bool {
+		return c.emitter() == nil || !p.deferrable && !p.changes[0].mayAbandon(c)
+	})
+}
+
+// awaitSinks runs before any node has paused an operator. A change that is tried again soon fails if one
+// of the watched sinks fails or is silent. Any other pause waits for the silent ones, which may only be slow.
+func (p *pause) awaitSinks(ctx context.Context) error {
+	drops := p.changes[0].has(func(a action) bool { return a == remove })
+	if !p.deferrable && !drops || !p.upgraded {
+		return nil
+	}
+	retriedSoon := p.deferrable && p.relocation == nil
+	for _, c := range p.watchedEmitters() {
+		hadGrace := c.stalledFlush.Load() == c.emitter().Observe().Flushes+1
+		if c.blocksDrain() && (retriedSoon || hadGrace) || retriedSoon && c.sinkSilentFor(sinkGrace) {
 			return c.errSinkFailing()
+		}
+		if !poll(ctx, func() bool { return !c.sinkSilentFor(sinkGrace) }) {
+			return errBusy(c.ref, "its sink did not answer in time")
 		}
 	}
 	_, err := p.barrier.pass(ctx, func() {})
@@ -52,10 +73,7 @@ func (p *pause) checkDeferred(ctx context.Context) error {
 // The pause cannot just continue without that emitter: its backpressure may block any step on any
 // node, and the nodes derive their barriers from the scope.
 func (p *pause) whileSinksWork(ctx context.Context, drain func(context.Context) error) (err error) {
-	change := p.changes[0]
-	watched := slices.DeleteFunc(p.drained(), func(c *component) bool {
-		return c.emitter() == nil || !p.deferrable && !change.mayAbandon(c)
-	})
+	watched := p.watchedEmitters()
 	if len(watched) == 0 {
 		return drain(ctx)
 	}
@@ -65,21 +83,21 @@ func (p *pause) whileSinksWork(ctx context.Context, drain func(context.Context) 
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		defer cancel()
-		change.x.guarded(func() { failed = awaitSinkFailure(ctx, watched) })
+		p.changes[0].x.guarded(func() { failed = p.awaitSinkFailure(ctx, watched) })
 	})
 	defer func() {
 		cancel()
 		watcher.Wait()
-		if failed != nil {
+		if failed != nil && err != nil {
 			err = failed.errSinkFailing()
 		}
 	}()
 	return drain(ctx)
 }
 
-// awaitSinkFailure returns an emitter that still fails in the same flush after sinkGrace, or nil when
-// ctx ends. It records the flush of each emitter that has failed, for sinkFails.
-func awaitSinkFailure(ctx context.Context, emitters []*component) (failed *component) {
+// awaitSinkFailure returns an emitter that still fails in the same flush after sinkGrace, or whose sink
+// is silent. It returns nil when ctx ends. It records the flush of each emitter that has failed, for sinkFails.
+func (p *pause) awaitSinkFailure(ctx context.Context, emitters []*component) (failed *component) {
 	type failure struct {
 		flush uint64
 		grace osclock.Deadline
@@ -88,7 +106,12 @@ func awaitSinkFailure(ctx context.Context, emitters []*component) (failed *compo
 	found := poll(ctx, func() bool {
 		for _, c := range emitters {
 			flush := c.emitter().Observe().Flushes + 1
+			limit := sinkGrace + time.Duration(c.toleratedSilence.Load())
 			switch {
+			case p.relocation == nil && !c.x.built.Flushing && c.sinkSilentFor(limit):
+				// The limit doubles, so that a sink which is only slow cannot prevent the change.
+				c.toleratedSilence.Add(int64(limit))
+				failed = c
 			case !c.blocksDrain():
 			case failures[c].flush != flush:
 				failures[c] = failure{flush, osclock.After(sinkGrace)}

@@ -37,7 +37,7 @@ type Change struct {
 	// Deferrable means that the caller can try again later. The pause then fails with SinkFailing instead
 	// of waiting for a failing sink.
 	Deferrable bool `json:",omitempty"`
-	// ReportUnwritten makes the pause fail with SinkFailing instead of leaving the changes of a dropped
+	// ReportUnwritten makes the pause fail with SinkUnwritten instead of leaving the changes of a dropped
 	// emitter unwritten. The caller can then warn its user, and pause again without this field.
 	ReportUnwritten bool `json:",omitempty"`
 	// Freeze asks for the pause of a backup. Nothing changes: every operator is drained, and the timers
@@ -50,9 +50,16 @@ type Change struct {
 	Timeout time.Duration `json:",omitempty"`
 }
 
-// SinkFailing is in the text of the error of a pause that has given up early because of a sink. Unless
-// the change is Deferrable, it drops that emitter, and the next pause does not wait for it.
-const SinkFailing = "it cannot drain while its sink fails"
+// The error of a pause that has given up early because of a sink has one of these texts.
+const (
+	// SinkFailing means that another pause would not delay other operators for that sink.
+	SinkFailing = "it cannot drain while its sink fails or does not answer"
+	// SinkUnwritten is the result of Change.ReportUnwritten.
+	SinkUnwritten = "its failing sink would not get its last changes"
+)
+
+// SinkSilent is the detail in the description of an emitter whose write takes long.
+const SinkSilent = "waiting for the sink to answer"
 
 // Runtime is the control plane's view of the graphs that run on a domain's owner.
 //

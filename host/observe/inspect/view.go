@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/observe/describe"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/marks"
 )
@@ -94,7 +95,7 @@ func (i *Inspector) observeSinks(
 		if err != nil || seen.Emitter == nil {
 			continue
 		}
-		if why := cmp.Or(seen.Emitter.TransientError, seen.Emitter.Detail); why != "" {
+		if why := cmp.Or(seen.Emitter.TransientError, seen.Emitter.Detail); why != "" && why != operator.SinkSilent {
 			sinks.Blocked = cmp.Or(sinks.Blocked, "EMITTER "+string(ref.Name)+" cannot write: "+why)
 		}
 	}
@@ -112,9 +113,8 @@ func (i *Inspector) failingBelow(ctx context.Context, d *registry.Domain, graph 
 	}
 	for _, ref := range emitters {
 		seen, err := i.gather(ctx, d, describe.Query{Kind: ref.Kind, Name: ref.Name})
-		if err == nil && seen.Emitter != nil && seen.Emitter.TransientError != "" {
-			return "its change may wait for EMITTER " + string(ref.Name) + ", which cannot write: " +
-				seen.Emitter.TransientError
+		if err == nil && seen.Emitter != nil && seen.Emitter.Detail != "" {
+			return "its change may wait for EMITTER " + string(ref.Name) + ", which cannot write: " + seen.Emitter.Detail
 		}
 	}
 	return ""

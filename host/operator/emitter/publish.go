@@ -180,7 +180,7 @@ func (e *Emitter) publish(l *lanes.Lane) {
 func (e *Emitter) beginAttempt(commit bool) {
 	e.sink.attempt++
 	e.sink.under, e.sink.started, e.commit.under = true, osclock.Mono(), commit
-	e.stats.publishing()
+	e.stats.publishing(e.sink.started)
 }
 
 func (e *Emitter) park(l *lanes.Lane, parked bool) {
@@ -248,6 +248,7 @@ func (e *Emitter) attemptEnded(l *lanes.Lane, attempt uint64, answers []connecto
 		return
 	}
 	e.sink.under = false
+	e.stats.attemptEnded()
 	if e.commit.under && e.once != nil {
 		e.once.commitEnded(l, failure)
 		return

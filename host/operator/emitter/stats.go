@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 )
@@ -29,6 +30,8 @@ type Observation struct {
 	Backoff, Wait time.Duration
 	// Waiting is how long a sink that reports no error has accepted nothing, as of its last response.
 	Waiting time.Duration
+	// Attempting is the age of the attempt in progress, or 0.
+	Attempting time.Duration
 	// Emitted counts confirmed payloads, Flushes completed flushes, Attempts publish calls, Held payloads without an answer.
 	Emitted, Flushes, Attempts, Held uint64
 	Filtered                         uint64
@@ -53,6 +56,9 @@ type stats struct {
 	// active expires shortly after the last completed flush. It bridges the moment in which the
 	// next rows have not reached the emitter yet.
 	active osclock.Deadline
+	// attemptBegan is valid while attempting is set.
+	attemptBegan vtime.Mono
+	attempting   bool
 	// retry is the end of o.Backoff.
 	retry osclock.Deadline
 
@@ -76,6 +82,9 @@ func (e *Emitter) Observe() Observation {
 	pending := e.pending.read()
 	o.Pending, o.Retrying = pending.PendingChanges, pending.requested
 	o.Wait = min(o.Backoff, max(e.stats.retry.Left(), 0))
+	if e.stats.attempting {
+		o.Attempting = max(osclock.Mono().Sub(e.stats.attemptBegan), 1)
+	}
 	return o
 }
 
@@ -117,9 +126,16 @@ func (s *stats) collected(filtered, kept int) {
 	s.mu.Unlock()
 }
 
-func (s *stats) publishing() {
+func (s *stats) publishing(now vtime.Mono) {
 	s.mu.Lock()
 	s.o.Attempts++
+	s.attemptBegan, s.attempting = now, true
+	s.mu.Unlock()
+}
+
+func (s *stats) attemptEnded() {
+	s.mu.Lock()
+	s.attempting = false
 	s.mu.Unlock()
 }
 
@@ -169,6 +185,14 @@ const unanswered = "waiting for the destination to accept rows"
 
 // Failing reports whether the sink has an error, as opposed to waiting for a slow destination.
 func (o Observation) Failing() bool { return o.Status != "OK" && o.Detail != unanswered }
+
+// Silence returns for how long the sink has neither accepted rows nor failed, although it has some.
+func (o Observation) Silence() time.Duration {
+	if o.Held == 0 {
+		return 0
+	}
+	return o.Waiting + o.Attempting
+}
 
 // Delivering reports whether the emitter is writing rows to a sink that may be slow but has no
 // error, so that a drain gains from waiting longer.

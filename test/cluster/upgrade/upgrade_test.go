@@ -25,6 +25,7 @@ func TestRollingUpgrade(t *testing.T) {
 	c.upgrade("n1")
 	c.electLeader(previous)
 	c.checkMixed("n1", "not upgraded: n2, n3")
+	nodes.Nervix(t, c.Node("n1"), c.w.Dir, "backup", "domain", "split", "--output", "split.tar").Must(t)
 	c.gatherOn("n1")
 	c.crash("n1")
 	c.gatherOn("n1")

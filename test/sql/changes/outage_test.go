@@ -146,6 +146,8 @@ func TestReadersChangeWhileTheSinkOfTheirInputFails(t *testing.T) {
 	o.expect(o.rows(2))
 	o.awaitEqual(func() []string { return []string{o.rows(3), o.view("added")} })
 	o.Do("DROP VIEW added")
+	nodes.Contains(t, o.Refused("CREATE OR REPLACE VIEW other PARALLELISM 2 AS SELECT k, -MIN(n) AS n FROM base GROUP BY k"),
+		"PARALLELISM must drain EMITTER failing")
 
 	o.down.Store(false)
 	o.awaitEqual(func() []string { return []string{o.rows(1), o.sink("second")} })
@@ -159,12 +161,32 @@ func TestDropWhileASinkBeginsToFail(t *testing.T) {
 	answer := sync.OnceFunc(o.stalled.Unlock)
 	defer answer()
 	o.write(12) // fills the relay and its links
+	o.AwaitDescribed("EMITTER failing", "waiting for")
 	dropped := o.background("DROP VIEW totals CASCADE")
-	time.Sleep(2 * time.Second) // nothing shows that the drain has begun
+	time.Sleep(time.Second) // nothing shows that the statement has begun
+	o.write(2)
 	o.down.Store(true)
 	answer()
 
 	nodes.Contains(t, dropped(), "VIEW totals dropped", "EMITTER failing was failing")
 	o.write(1)
+	o.expectUndisturbed()
+}
+
+func TestChangeWaitsForASilentSink(t *testing.T) {
+	t.Parallel()
+	o := startOutage(t, 1, "totals")
+	o.stalled.Lock()
+	answer := sync.OnceFunc(o.stalled.Unlock)
+	defer answer()
+	o.write(1)
+	replaced := o.background(o.define("totals", "SELECT k, SUM(2 * n) AS n FROM base GROUP BY k"))
+	o.AwaitDescribed("VIEW totals", "EMITTER failing")
+	o.write(3)
+	nodes.Contains(t, o.describe(), "pending:", "waiting for the") // no write has timed out
+
+	answer()
+	nodes.Contains(t, replaced(), "VIEW totals replaced")
+	o.expect(o.rows(2))
 	o.expectUndisturbed()
 }
