@@ -125,8 +125,11 @@ func (i *Inspector) checkReplay(
 		key := registry.Key{Kind: view.Kind, Name: view.Name}
 		gap := cmp.Or(c.replayed.Gap, missedChanges(d, d.PendingMarkObject(key))) // the mark comes later, but is durable
 		c.gap = strings.TrimSuffix(gap, historyCode)
-		c.hadGap = ast.IsPrivate(definitions.Find(old)) && len(definitions.Find(view).Head().Compiled.Partial) == 0 &&
-			strings.HasSuffix(missedChanges(d, d.MarkObject(key)), historyCode)
+		marked := d.MarkObject(key)
+		if _, own := model.MarkedPart(definitions, old); own {
+			marked = d.PartMarkObject(registry.Key{Kind: old.Kind, Name: old.Name})
+		}
+		c.hadGap = ast.IsPrivate(definitions.Find(old)) && strings.HasSuffix(missedChanges(d, marked), historyCode)
 		if !c.before.Unknown && !c.replayed.Unknown && !c.after.Unknown {
 			c.addTo(change)
 		}
