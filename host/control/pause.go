@@ -126,10 +126,9 @@ func (ld *Leader) pauseFor(d *registry.Domain, s planner.Step, requireSinks bool
 // unwrittenWarning returns a line to append to the response of a step that drops a failing emitter. err
 // is that of the pause which has found it.
 func unwrittenWarning(err error) string {
-	emitter := "one of them"
+	reason := "a sink was failing or too slow"
 	if f, ok := errors.AsType[*fault.Error](err); ok && f.Subject.Kind == ident.KindEmitter {
-		emitter = object(f.Subject.Kind, f.Subject.Name)
+		reason = "the sink of " + object(f.Subject.Kind, f.Subject.Name) + " was failing"
 	}
-	return "\nwarning: the dropped emitters may not have written their last changes, because the sink of " +
-		emitter + " was failing"
+	return "\nwarning: the dropped emitters may not have written their last changes, because " + reason
 }

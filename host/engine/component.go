@@ -107,8 +107,6 @@ type instance struct {
 
 	// stalledFlush is the number of an emitter's flush, counted from 1, at which a pause has given up.
 	stalledFlush atomic.Uint64
-	// toleratedSilence is how much longer than sinkGrace a pause waits for its sink, in nanoseconds.
-	toleratedSilence atomic.Int64
 
 	warnedUnclosed atomic.Bool
 	// released is set once a relocation has stopped the operator.

@@ -134,7 +134,7 @@ func (in inspection) observeEmitter(ref ident.Ref, into *describe.Observation) {
 	if o.Rejecting != "" && seen.Status == describe.EmitterOK {
 		seen.Status, seen.Detail = describe.EmitterError, o.Rejecting
 	}
-	if seen.Detail == "" && o.Silence() >= sinkGrace {
+	if seen.Detail == "" && o.Hanging {
 		seen.Detail = operator.SinkSilent
 	}
 	if in.graph.Emitter(ref.Name).ToClient() {

@@ -107,17 +107,23 @@ func (p *pause) drainLinks(ctx context.Context, chosen func(link) bool) error {
 // blockedFact has the name of a relay. The number of a shard follows it.
 const blockedFact = "blocked %s in "
 
-// blockedInboxes returns a blockedFact for each failing emitter of changes that the pause does not drain.
+// blockedInboxes returns a blockedFact for each emitter of changes outside the scope whose sink fails or hangs.
 func (p *pause) blockedInboxes() (facts []string) {
 	for _, change := range p.changes {
 		for c := range change.from.emitters {
 			writesChanges := c.plan.Attached && change.from.graph.Emitter(c.ref.Name).Changes != nil
-			if writesChanges && p.scope[c.ref] == notDrained && c.blocksDrain() {
+			if writesChanges && p.scope[c.ref] == notDrained && (c.blocksDrain() || c.sinkHangs()) {
 				facts = append(facts, fmt.Sprintf(blockedFact+"%d", inputsOf(c.plan)[0], change.from.shard))
 			}
 		}
 	}
 	return facts
+}
+
+// hasBlockedEmitter reports whether such an emitter reads a result table.
+func (p *pause) hasBlockedEmitter(table *model.Node) bool {
+	prefix := fmt.Sprintf(blockedFact, table.Routes[0].Relay.Ref.Name)
+	return slices.ContainsFunc(p.scopeFacts, func(fact string) bool { return strings.HasPrefix(fact, prefix) })
 }
 
 // staysBlocked reports whether a link leads to such an emitter, and would drain only for readers that are

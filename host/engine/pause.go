@@ -97,7 +97,7 @@ func (p *pause) engage(ctx context.Context) (err error) {
 		facts, err = p.barrier.pass(ctx, p.flush, facts...)
 		if err == nil && slices.Contains(facts, retireFact) {
 			p.resume()
-			p.retire = true
+			p.retire, p.reportUnwritten = true, false
 			err = p.drainAll(ctx)
 		}
 	})
@@ -220,6 +220,9 @@ func (p *pause) drainAll(ctx context.Context) error {
 
 // drainScope pauses and drains the operators in scope, stage by stage.
 func (p *pause) drainScope(ctx context.Context) error {
+	if err := p.awaitLastChanges(ctx); err != nil {
+		return err
+	}
 	if err := p.withdrawRows(ctx); err != nil {
 		return err
 	}

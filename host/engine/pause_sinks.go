@@ -20,7 +20,7 @@ const sinkGrace = 3 * time.Second
 // that error, so it also counts if the emitter is repeating a flush at which a pause has given up.
 func (c *component) sinkFails() bool {
 	o := c.emitter().Observe()
-	return c.openError() != nil || o.Failing() || c.stalledFlush.Load() == o.Flushes+1 && o.Attempting > 0
+	return c.openError() != nil || o.Failing() || c.stalledFlush.Load() == o.Flushes+1 && o.Attempting
 }
 
 func (c *component) errSinkFailing() error {
@@ -30,9 +30,9 @@ func (c *component) errSinkFailing() error {
 // blocksDrain reports whether c is an emitter with rows for a failing sink.
 func (c *component) blocksDrain() bool { return c.emitter() != nil && c.sinkFails() && c.holdsRows() }
 
-// sinkSilentFor reports whether an emitter that sources or tables wait for has had no answer for some time.
-func (c *component) sinkSilentFor(limit time.Duration) bool {
-	return c.plan.Attached && c.emitter().Observe().Silence() >= limit && !c.sinkFails()
+// sinkHangs reports whether an attached emitter has no error, but has had no answer for unusually long.
+func (c *component) sinkHangs() bool {
+	return c.plan.Attached && c.emitter().Observe().Hanging && !c.sinkFails()
 }
 
 // watchedEmitters returns the emitters in scope whose sinks must not keep other operators paused.
@@ -46,7 +46,7 @@ func (p *pause) watchedEmitters() []*component {
 }
 
 // awaitSinks runs before any node has paused an operator. A change that is tried again soon fails if one
-// of the watched sinks fails or is silent. Any other pause waits for the silent ones, which may only be slow.
+// of the watched sinks fails or hangs. Any other pause waits for those that hang.
 func (p *pause) awaitSinks(ctx context.Context) error {
 	drops := p.changes[0].has(func(a action) bool { return a == remove })
 	if !p.deferrable && !drops || !p.upgraded {
@@ -55,10 +55,10 @@ func (p *pause) awaitSinks(ctx context.Context) error {
 	retriedSoon := p.deferrable && p.relocation == nil
 	for _, c := range p.watchedEmitters() {
 		hadGrace := c.stalledFlush.Load() == c.emitter().Observe().Flushes+1
-		if c.blocksDrain() && (retriedSoon || hadGrace) || retriedSoon && c.sinkSilentFor(sinkGrace) {
+		if c.blocksDrain() && (retriedSoon || hadGrace) || retriedSoon && c.sinkHangs() {
 			return c.errSinkFailing()
 		}
-		if !poll(ctx, func() bool { return !c.sinkSilentFor(sinkGrace) }) {
+		if !poll(ctx, func() bool { return !c.sinkHangs() }) {
 			return errBusy(c.ref, "its sink did not answer in time")
 		}
 	}
@@ -96,7 +96,7 @@ func (p *pause) whileSinksWork(ctx context.Context, drain func(context.Context) 
 }
 
 // awaitSinkFailure returns an emitter that still fails in the same flush after sinkGrace, or whose sink
-// is silent. It returns nil when ctx ends. It records the flush of each emitter that has failed, for sinkFails.
+// hangs. It returns nil when ctx ends. It records the flush of each emitter that has failed, for sinkFails.
 func (p *pause) awaitSinkFailure(ctx context.Context, emitters []*component) (failed *component) {
 	type failure struct {
 		flush uint64
@@ -106,11 +106,8 @@ func (p *pause) awaitSinkFailure(ctx context.Context, emitters []*component) (fa
 	found := poll(ctx, func() bool {
 		for _, c := range emitters {
 			flush := c.emitter().Observe().Flushes + 1
-			limit := sinkGrace + time.Duration(c.toleratedSilence.Load())
 			switch {
-			case p.relocation == nil && !c.x.built.Flushing && c.sinkSilentFor(limit):
-				// The limit doubles, so that a sink which is only slow cannot prevent the change.
-				c.toleratedSilence.Add(int64(limit))
+			case p.relocation == nil && !c.x.built.Flushing && c.sinkHangs():
 				failed = c
 			case !c.blocksDrain():
 			case failures[c].flush != flush:

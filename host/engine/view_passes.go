@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/exactlyonce"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/operator/emitter"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 )
@@ -169,10 +170,64 @@ func (p *pause) finishPasses(ctx context.Context) error {
 			if !sent {
 				p.flush()
 			}
-			return sent
+			return sent || p.hasBlockedEmitter(c.plan)
 		})
 	}
 	return nil
+}
+
+// lastChangesWait is how long a drop waits until its sinks have what their views have shown.
+const lastChangesWait = 15 * time.Second
+
+// awaitLastChanges lets the emitters that are dropped write the changes that queries have seen. Those wait
+// in the result table until the previous pass is acknowledged, so a drain would miss them. Nothing is
+// paused yet. If a sink is too slow, it fails with operator.SinkUnwritten, and the next pause does not wait.
+func (p *pause) awaitLastChanges(ctx context.Context) error {
+	change := p.changes[0]
+	isDropped := func(plan *model.Node) bool {
+		e := model.PlanOf[model.Emitter](plan)
+		return e != nil && plan.Attached && keepsPending(e) && change.actions[plan.Ref] == remove
+	}
+	var tables, readers []*model.Node
+	for _, plan := range p.whole.plans {
+		if plan.Ref.Kind != ident.KindResultTable {
+			continue
+		}
+		if all := p.whole.readers[plan.Routes[0].Relay.Ref.Name]; slices.ContainsFunc(all, isDropped) {
+			tables = append(tables, plan)
+			readers = append(readers, all...)
+		}
+	}
+	if len(tables) == 0 || !p.reportUnwritten {
+		return nil
+	}
+	flush := func() {
+		for _, c := range p.running(readers) {
+			c.op.Flush()
+		}
+	}
+
+	published := make(map[*component]epoch.Number)
+	for _, c := range p.running(tables) {
+		published[c] = c.keyed().Published()
+	}
+	brief, cancel := beforeDrain(ctx, lastChangesWait)
+	defer cancel()
+	for c, last := range published {
+		var delivered bool
+		poll(brief, func() bool {
+			delivered = c.keyed().Delivered(last)
+			if !delivered {
+				flush()
+			}
+			return delivered || p.hasBlockedEmitter(c.plan)
+		})
+		if !delivered {
+			return errBusy(c.ref, operator.SinkUnwritten)
+		}
+	}
+	_, err := p.barrier.pass(ctx, flush)
+	return err
 }
 
 // keepsPass reports whether an emitter need not drain, because it holds part of a pass whose rest waits for the

@@ -55,11 +55,12 @@ const (
 	// SinkFailing means that another pause would not delay other operators for that sink.
 	SinkFailing = "it cannot drain while its sink fails or does not answer"
 	// SinkUnwritten is the result of Change.ReportUnwritten.
-	SinkUnwritten = "its failing sink would not get its last changes"
+	SinkUnwritten = "a sink would not get its last changes"
 )
 
-// SinkSilent is the detail in the description of an emitter whose write takes long.
-const SinkSilent = "waiting for the sink to answer"
+// SinkSilent is the detail in the description of an emitter whose sink hangs. Clients do not
+// count a detail that begins with "waiting: " as a fault.
+const SinkSilent = "waiting: the sink has not answered"
 
 // Runtime is the control plane's view of the graphs that run on a domain's owner.
 //

@@ -113,7 +113,10 @@ func (i *Inspector) failingBelow(ctx context.Context, d *registry.Domain, graph 
 	}
 	for _, ref := range emitters {
 		seen, err := i.gather(ctx, d, describe.Query{Kind: ref.Kind, Name: ref.Name})
-		if err == nil && seen.Emitter != nil && seen.Emitter.Detail != "" {
+		if err != nil || seen.Emitter == nil {
+			continue
+		}
+		if seen.Emitter.TransientError != "" || seen.Emitter.Detail == operator.SinkSilent {
 			return "its change may wait for EMITTER " + string(ref.Name) + ", which cannot write: " + seen.Emitter.Detail
 		}
 	}

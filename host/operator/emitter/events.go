@@ -43,7 +43,7 @@ func (e *Emitter) sinkState(l *lanes.Lane, s connector.SinkStatus) {
 	case connector.Lost, connector.Failed:
 		// The payloads of an attempt in flight are offered again in the next epoch.
 		e.sink.open, e.sink.under = false, false
-		e.stats.attemptEnded()
+		e.stats.attemptEnded(attemptFailed)
 		e.stats.lost(s.Detail, s.Backoff)
 		if e.once != nil {
 			e.once.sinkLost()

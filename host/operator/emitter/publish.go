@@ -248,7 +248,14 @@ func (e *Emitter) attemptEnded(l *lanes.Lane, attempt uint64, answers []connecto
 		return
 	}
 	e.sink.under = false
-	e.stats.attemptEnded()
+	switch {
+	case failure != nil:
+		e.stats.attemptEnded(attemptFailed)
+	case e.commit.under || len(answers) > 0:
+		e.stats.attemptEnded(attemptAnswered)
+	default:
+		e.stats.attemptEnded(attemptUnanswered)
+	}
 	if e.commit.under && e.once != nil {
 		e.once.commitEnded(l, failure)
 		return

@@ -30,8 +30,9 @@ type Observation struct {
 	Backoff, Wait time.Duration
 	// Waiting is how long a sink that reports no error has accepted nothing, as of its last response.
 	Waiting time.Duration
-	// Attempting is the age of the attempt in progress, or 0.
-	Attempting time.Duration
+	// Attempting is set during an attempt. Hanging means that the sink has been silent for much longer
+	// than any of its recent writes took.
+	Attempting, Hanging bool
 	// Emitted counts confirmed payloads, Flushes completed flushes, Attempts publish calls, Held payloads without an answer.
 	Emitted, Flushes, Attempts, Held uint64
 	Filtered                         uint64
@@ -55,10 +56,8 @@ type stats struct {
 	o  Observation
 	// active expires shortly after the last completed flush. It bridges the moment in which the
 	// next rows have not reached the emitter yet.
-	active osclock.Deadline
-	// attemptBegan is valid while attempting is set.
-	attemptBegan vtime.Mono
-	attempting   bool
+	active  osclock.Deadline
+	silence silence
 	// retry is the end of o.Backoff.
 	retry osclock.Deadline
 
@@ -82,9 +81,8 @@ func (e *Emitter) Observe() Observation {
 	pending := e.pending.read()
 	o.Pending, o.Retrying = pending.PendingChanges, pending.requested
 	o.Wait = min(o.Backoff, max(e.stats.retry.Left(), 0))
-	if e.stats.attempting {
-		o.Attempting = max(osclock.Mono().Sub(e.stats.attemptBegan), 1)
-	}
+	o.Attempting = e.stats.silence.attempting
+	o.Hanging = o.Held > 0 && e.stats.silence.hanging(osclock.Mono())
 	return o
 }
 
@@ -129,13 +127,13 @@ func (s *stats) collected(filtered, kept int) {
 func (s *stats) publishing(now vtime.Mono) {
 	s.mu.Lock()
 	s.o.Attempts++
-	s.attemptBegan, s.attempting = now, true
+	s.silence.begin(now)
 	s.mu.Unlock()
 }
 
-func (s *stats) attemptEnded() {
+func (s *stats) attemptEnded(outcome attemptOutcome) {
 	s.mu.Lock()
-	s.attempting = false
+	s.silence.end(osclock.Mono(), outcome)
 	s.mu.Unlock()
 }
 
@@ -185,14 +183,6 @@ const unanswered = "waiting for the destination to accept rows"
 
 // Failing reports whether the sink has an error, as opposed to waiting for a slow destination.
 func (o Observation) Failing() bool { return o.Status != "OK" && o.Detail != unanswered }
-
-// Silence returns for how long the sink has neither accepted rows nor failed, although it has some.
-func (o Observation) Silence() time.Duration {
-	if o.Held == 0 {
-		return 0
-	}
-	return o.Waiting + o.Attempting
-}
 
 // Delivering reports whether the emitter is writing rows to a sink that may be slow but has no
 // error, so that a drain gains from waiting longer.

@@ -168,3 +168,27 @@ func (o *Operator) PassesSent() bool {
 	}
 	return sent
 }
+
+// Published returns the last published epoch of a result table, or 0.
+func (o *Operator) Published() epoch.Number {
+	if state := o.epochState(); state != nil {
+		return state.Views[o.built.Ref.Name].Published
+	}
+	return 0
+}
+
+// Delivered reports whether the emitters of a result table have acknowledged its rows up to a published
+// epoch. It must not be called on a lane.
+func (o *Operator) Delivered(last epoch.Number) bool {
+	delivered := true
+	for _, u := range o.units {
+		u.lane.Call(func(*lanes.Lane) {
+			if u.state != nil && last > 0 {
+				d := u.pass
+				idle := !u.stepping && d.bytes == 0 && !d.queue.due(unsentKeys, last)
+				delivered = delivered && d.backfilled && (d.passed >= last || idle)
+			}
+		})
+	}
+	return delivered
+}

@@ -121,7 +121,7 @@ func TestChangeWaitsForAFailingSink(t *testing.T) {
 			replaced := o.background(o.define("totals", "SELECT k, SUM(2 * n) AS n FROM base GROUP BY k"))
 			nodes.Contains(t, cancelled(), "a newer change")
 			o.write(6)
-			nodes.Contains(t, o.describe(), "pending:", "EMITTER failing")
+			nodes.Contains(t, o.describe(), "pending:", "cannot write: EMITTER failing")
 			nodes.Equal(t, o.view("totals"), o.rows(1))
 
 			o.down.Store(false)
@@ -161,7 +161,7 @@ func TestDropWhileASinkBeginsToFail(t *testing.T) {
 	answer := sync.OnceFunc(o.stalled.Unlock)
 	defer answer()
 	o.write(12) // fills the relay and its links
-	o.AwaitDescribed("EMITTER failing", "waiting for")
+	o.AwaitDescribed("EMITTER failing", "waiting")
 	dropped := o.background("DROP VIEW totals CASCADE")
 	time.Sleep(time.Second) // nothing shows that the statement has begun
 	o.write(2)
@@ -181,12 +181,26 @@ func TestChangeWaitsForASilentSink(t *testing.T) {
 	defer answer()
 	o.write(1)
 	replaced := o.background(o.define("totals", "SELECT k, SUM(2 * n) AS n FROM base GROUP BY k"))
-	o.AwaitDescribed("VIEW totals", "EMITTER failing")
+	o.AwaitDescribed("VIEW totals", "cannot write")
 	o.write(3)
-	nodes.Contains(t, o.describe(), "pending:", "waiting for the") // no write has timed out
+	nodes.Contains(t, o.describe(), "pending:", "cannot write: waiting") // no write has timed out
 
 	answer()
 	nodes.Contains(t, replaced(), "VIEW totals replaced")
 	o.expect(o.rows(2))
 	o.expectUndisturbed()
+}
+
+func TestDropWritesWhatTheViewHasShown(t *testing.T) {
+	t.Parallel()
+	o := startOutage(t, 1, "totals")
+	o.stalled.Lock()
+	answer := sync.OnceFunc(o.stalled.Unlock)
+	defer answer()
+	o.write(3) // the later changes wait in the view, also for its working sink
+	dropped := o.background("DROP VIEW totals CASCADE")
+	time.Sleep(time.Second) // nothing shows that the statement has begun
+	answer()
+	nodes.Contains(t, dropped(), "VIEW totals dropped")
+	nodes.Equal(t, o.sink("out"), o.rows(1))
 }
