@@ -190,6 +190,73 @@ func TestParametersEqualLiterals(t *testing.T) {
 	}
 }
 
+// A parameter of a wider type is rejected wherever a REAL cannot hold it. Literals and stored values
+// are rounded to zero.
+func TestParametersOutsideTheRangeOfReal(t *testing.T) {
+	t.Parallel()
+	db := pgclient.CreateDatabase(t, nodes.Start(t, nodes.Options{}), matrixDomain)
+	db.Run("CREATE TABLE t (id BIGINT PRIMARY KEY, r REAL, rs REAL[], point STRUCT(x REAL), d DOUBLE)")
+	db.Run("INSERT INTO t (id, d) VALUES (1, 1e-70)")
+	run := func(statement string, oid uint32, value string) (string, error) {
+		if oid == pgtype.Float8ArrayOID {
+			value = "{1," + value + "}"
+		}
+		m := matrix{t: t, postgres: db.PgConn()}
+		return m.runPostgres(statement, oid, 0, []byte(value))
+	}
+	check := func(statement string, oid uint32) {
+		t.Helper()
+		for _, value := range []string{"0", "-0.0e-5", "0.1", "1e-45", "3e38"} {
+			if _, err := run(statement, oid, value); err != nil {
+				t.Errorf("%s rejects %s of OID %d: %v", statement, value, oid, err)
+			}
+		}
+		for _, value := range []string{"1e-60", "-7e-46", "1e60"} {
+			_, err := run(statement, oid, value)
+			refusal, _ := errors.AsType[*pgconn.PgError](err)
+			if refusal == nil || !strings.HasPrefix(refusal.Code, "22") {
+				t.Errorf("%s with %s of OID %d: %v, want a data exception", statement, value, oid, err)
+			}
+		}
+	}
+	const keepNewRow = upsert + "r = excluded.r"
+	for _, statement := range []string{
+		"SELECT $1::REAL",
+		"SELECT (SELECT max($1))::REAL",
+		"SELECT x::REAL FROM unnest([$1]) u(x)",
+		"SELECT id FROM t WHERE id = $1::REAL",
+		"INSERT INTO t (id, r) VALUES (1, $1)" + keepNewRow,
+		"INSERT INTO t (id, r) VALUES (1, $1::DOUBLE)" + keepNewRow,
+		"INSERT INTO t (id, r) SELECT 1, $1" + keepNewRow,
+		"INSERT INTO t (id, r) SELECT * FROM (VALUES (1, $1), (2, NULL))" + keepNewRow,
+		"INSERT INTO t (id, d) VALUES (1, $1)" + upsert + "r = excluded.d",
+		"UPDATE t SET r = $1",
+		"UPDATE t SET r = COALESCE($1, NULL)",
+		"UPDATE t SET rs = [$1]",
+		"UPDATE t SET point = {'x': $1}",
+		"WITH w AS (SELECT $1 AS x) UPDATE t SET r = x FROM w",
+	} {
+		for _, oid := range []uint32{pgtype.Float8OID, pgtype.TextOID, pgtype.NumericOID, 0} {
+			check(statement, oid)
+		}
+	}
+	check("UPDATE t SET rs = $1", pgtype.Float8ArrayOID)
+	check("INSERT INTO t (id, rs) VALUES (1, $1)"+keepNewRow, pgtype.Float8ArrayOID)
+	check("SELECT unnest($1)::REAL", pgtype.Float8ArrayOID)
+
+	for statement, want := range map[string]string{
+		"SELECT TRY_CAST($1 AS REAL)":                            "null",
+		"SELECT 1e-60::REAL, $1":                                 "0",
+		"SELECT x::REAL FROM (VALUES (1e-80, $1)) v(x, y)":       "0",
+		"UPDATE t SET r = d WHERE id = 1 AND d < $1 RETURNING r": "0",
+	} {
+		got, err := run(statement, pgtype.Float8OID, "1e-60")
+		if got != want || err != nil {
+			t.Errorf("%s returns %q, %v; want %q", statement, got, err, want)
+		}
+	}
+}
+
 const matrixDomain = "matrix"
 
 // A matrix has the tables that the positions use, and a connection of each kind.
