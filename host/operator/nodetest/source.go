@@ -36,6 +36,8 @@ type Source struct {
 	Identity  string
 	Restarted bool
 	Detail    string
+	// Sequence is SourceStatus.Sequence. Exact counting needs "offset".
+	Sequence string
 
 	mu       sync.Mutex
 	lines    []string
@@ -44,6 +46,8 @@ type Source struct {
 	epoch    uint64
 	open     bool
 	finished bool
+	end      int // 1 + the number of lines at which it reports that it has caught up
+	toldEnd  int // the last end that this epoch has reported
 	next     int // index of the next line
 	base     int // where the next epoch begins
 	batches  int
@@ -129,7 +133,7 @@ func (s *Source) Open() {
 	defer s.mu.Unlock()
 	plan := s.Plans[len(s.Plans)-1]
 	s.epoch++
-	s.open, s.finished, s.again = true, false, nil
+	s.open, s.finished, s.again, s.toldEnd = true, false, nil, 0
 	s.batches, s.bytes, s.rows = plan.CreditBatches, plan.CreditBytes, plan.CreditRows
 	s.next = s.base
 	if s.Identity == "" {
@@ -138,7 +142,10 @@ func (s *Source) Open() {
 	if s.Restarted {
 		s.base, s.next = 0, 0
 	}
-	s.events.SourceState(connector.SourceStatus{State: connector.Open, Epoch: s.epoch, Identity: []byte(s.Identity), Restarted: s.Restarted, Detail: s.Detail})
+	s.events.SourceState(connector.SourceStatus{
+		State: connector.Open, Epoch: s.epoch, Identity: []byte(s.Identity), Restarted: s.Restarted, Detail: s.Detail,
+		Sequence: s.Sequence,
+	})
 	s.Restarted, s.Detail = false, ""
 	s.pump()
 }
@@ -156,6 +163,14 @@ func (s *Source) Add(lines ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lines = append(s.lines, lines...)
+	s.pump()
+}
+
+// CatchUp makes the source report that it has no further rows, once it has sent its present lines.
+func (s *Source) CatchUp() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.end = 1 + len(s.lines)
 	s.pump()
 }
 
@@ -191,6 +206,10 @@ func (s *Source) pump() {
 			s.most = plan.CreditRows - s.rows
 		}
 		s.events.SourceBatch(s.epoch, s.batch(send), int64(len(send)))
+	}
+	if s.open && s.end == 1+s.next && s.toldEnd != s.end {
+		s.toldEnd = s.end
+		s.events.(connector.NoticeEvents).SourceNotice(s.epoch, connector.Notice{CaughtUp: []uint32{0}})
 	}
 	if s.open && s.End && !s.finished && s.next == len(s.lines) && len(s.again) == 0 {
 		s.finished = true

@@ -197,6 +197,7 @@ var kits = map[string]string{
 	"host/query/querytest":                "a snapshot in memory",
 	"host/operator/nodetest":              "a relay graph for tests of node kinds",
 	"host/operator/stateful/statefultest": "runs the machines of stateful operators",
+	"host/cluster/clustertest":            "Raft, the network and the disks of a simulated cluster",
 	"host/cluster/link/linktest":          "a simulated packet network under the real link",
 	"host/cluster/peer/peertest":          "nodes joined in memory",
 	"host/nspl/nspltest":                  "the language's own test language",
