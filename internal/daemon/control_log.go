@@ -31,6 +31,9 @@ const soloElection = 30 * time.Millisecond
 // again, so it is kept in memory and needs no election
 // (docs/internals/adr/0010-built-in-file.md).
 func (n *Node) openLog() (controlLog, error) {
+	if e := n.options.Environment; e != nil {
+		return e.Log, nil
+	}
 	if s := n.options.Simulation; s != nil {
 		return temporaryLog{s.controlLog()}, nil
 	}
@@ -71,8 +74,10 @@ func (n *Node) openControl(ctx context.Context, cfg control.Config) (err error) 
 		n.control, err = control.Open(ctx, n.options.Simulation.control(cfg))
 		return err
 	}
-	cfg.CheckUpgraded = n.member.CheckUpgraded
-	if n.remote, err = remote.Open(ctx, remote.Config{Log: n.raft.(*dragon.Log), Network: n.network, Liveness: n.liveness, Control: cfg}); err == nil {
+	if n.member != nil {
+		cfg.CheckUpgraded = n.member.CheckUpgraded
+	}
+	if n.remote, err = remote.Open(ctx, remote.Config{Log: n.raft.(ClusterLog), Network: n.network, Liveness: n.liveness, Control: cfg}); err == nil {
 		n.control = n.remote.Control()
 		n.remoteOpen.Store(true)
 	}

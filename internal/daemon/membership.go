@@ -25,6 +25,10 @@ import (
 // openFolder takes the data folder, after a join if it has no node yet, and binds the sockets.
 func (n *Node) openFolder(ctx context.Context) (err error) {
 	o := n.options
+	if e := o.Environment; e != nil {
+		n.dir, err = datadir.OpenAs(o.Data, e.Identity, e.Incarnation)
+		return err
+	}
 	if !datadir.HasNode(o.Data) {
 		if err := n.enterCluster(ctx); err != nil {
 			return err
@@ -152,6 +156,10 @@ func (n *Node) linked() bool { return n.sockets != nil && n.sockets.Link != nil 
 
 // openLink lets the node meet the others, unless its log ends before reached: they would fill the gap, and hide that it has forgotten votes.
 func (n *Node) openLink(reached ident.Revision) error {
+	if e := n.options.Environment; e != nil {
+		n.network = e.Network
+		return nil
+	}
 	raft, durable := n.raft.(*dragon.Log)
 	if !durable || !n.linked() {
 		return nil

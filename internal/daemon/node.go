@@ -84,6 +84,8 @@ type Options struct {
 
 	// Simulation, if set, replaces the clock, the connectors and the disk. It requires Temporary.
 	Simulation *Simulation
+	// Environment, if set, replaces Raft, the link, the connectors and the disk. It excludes Simulation.
+	Environment *Environment
 
 	// StateMemory is the value of --state-memory in bytes; 0 selects the default.
 	StateMemory int64
@@ -237,7 +239,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	}
 	n.openClocks(clock.Authority{Node: identity.Node, Incarnation: n.dir.Incarnation()})
 	n.hashMaps.Open, n.hashMaps.Budget = n.openHashMapFile, heap.Limit()/2
-	n.engine = engine.New(o.Simulation.engine(n.withReplicas(engine.Config{
+	n.engine = engine.New(o.Simulation.engine(o.Environment.engine(n.withReplicas(engine.Config{
 		Node: identity.Node, Sources: n.plugins, Sinks: n.plugins, Store: n.store, Log: o.Log, Clocks: n.clocks,
 		Kinds: engine.KindConfig{
 			WASM: wasmop.Config{Modules: n.modules, Interrupt: n.guests.Stop}, Functions: udf.Hosts(n.modules), Models: n.models,
@@ -245,7 +247,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 		PositionFields: n.positionFields, Transient: o.Temporary, Leased: n.network != nil, RowBudget: rowBudget,
 		Outdated: n.outdated, DrainTimeout: o.DrainTimeout, Sequenced: n.sequenced, LoadHashMaps: n.hashMaps.LoadAll,
 		CommitMarks: n.commitMarks,
-	})))
+	}))))
 	n.engine.Budget().LimitKeys(budget.KeyLimit(), o.Log)
 
 	// 4. The control plane: the committed revision is installed when Open returns, and running domains have resumed.
@@ -440,6 +442,12 @@ func (n *Node) Control() *control.Control { return n.control }
 
 // Engine returns what runs its domains.
 func (n *Node) Engine() *engine.Engine { return n.engine }
+
+// Sessions returns the service that opens SQL sessions.
+func (n *Node) Sessions() *session.Service { return n.sql }
+
+// Backups returns the service behind BACKUP and RESTORE. It is nil on a temporary node.
+func (n *Node) Backups() *backup.Service { return n.backups }
 
 // Connectors are those that this node has.
 func (n *Node) Connectors() planner.Connectors { return n.plugins.Descriptors() }

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/nervix-go/nervix/dragon"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/cluster/lease"
 	"github.com/nervix-go/nervix/host/cluster/owners"
@@ -28,7 +27,7 @@ const diskPollInterval = 500 * time.Millisecond
 
 // openOwners starts the lease and the placement of shards. A node without a link has neither.
 func (n *Node) openOwners() {
-	log, replicated := n.raft.(*dragon.Log)
+	log, replicated := n.raft.(ClusterLog)
 	if n.network == nil || !replicated {
 		return
 	}

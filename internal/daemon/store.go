@@ -57,11 +57,15 @@ func (n *Node) openVerifiedStore(ctx context.Context) error {
 		return err
 	}
 	verify := !o.Temporary && !o.SkipVerification
-	store, err := state.Open(path, state.Options{
+	options := state.Options{
 		Node: identity.Node, Folder: identity.Cluster, Logger: o.Log, FS: o.storeDisk(), Scrub: verify,
 		KeyedMemory: cmp.Or(o.StateMemory, min(state.DefaultKeyedMemory, budget.KeyLimit())),
 		Temporary:   o.Temporary && o.Simulation == nil,
-	})
+	}
+	if e := o.Environment; e != nil { // each start has another data directory, but the same disk
+		path, options.FS, options.CommitDelay = "state", e.Disk, e.CommitDelay
+	}
+	store, err := state.Open(path, options)
 	if err != nil {
 		return err
 	}

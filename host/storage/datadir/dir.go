@@ -46,6 +46,16 @@ func Open(path string, now vtime.UTC) (*Dir, error) { return openDir(path, now, 
 // OpenTemporary is Open for a directory that no process will open again, and so needs no fsyncs.
 func OpenTemporary(path string, now vtime.UTC) (*Dir, error) { return openDir(path, now, true) }
 
+// OpenAs is OpenTemporary for a simulated node, whose identity and incarnation are not stored.
+func OpenAs(path string, identity Identity, incarnation ident.Incarnation) (*Dir, error) {
+	d, err := take(path)
+	if err != nil {
+		return nil, err
+	}
+	d.temporary, d.identity, d.incarnation = true, identity, incarnation
+	return d, nil
+}
+
 func openDir(path string, now vtime.UTC, temporary bool) (*Dir, error) {
 	d, err := take(path)
 	if err != nil {

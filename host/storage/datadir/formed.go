@@ -42,7 +42,7 @@ func (d *Dir) Formed() (revision ident.Revision, formed bool, err error) {
 
 // SetFormed records a revision that was applied. It is durable when it returns.
 func (d *Dir) SetFormed(revision ident.Revision) error {
-	return replace(d.join(formedName), seal(fmt.Sprintf("revision %d\n", revision)), privateFile)
+	return d.replace(d.join(formedName), seal(fmt.Sprintf("revision %d\n", revision)), privateFile)
 }
 
 // Lost returns the required names that are missing from a formed directory. Without this check a lost

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package daemon
+
+import (
+	"context"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/nervix-go/nervix/dragon"
+	"github.com/nervix-go/nervix/host/cluster/peer"
+	"github.com/nervix-go/nervix/host/control/remote"
+	"github.com/nervix-go/nervix/host/engine"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/operator/connector"
+	"github.com/nervix-go/nervix/host/storage/datadir"
+)
+
+// Environment replaces the parts of a node that use sockets, processes or the disk, so that it can run
+// in virtual time. Unlike Simulation, it changes no behavior of the engine or the control plane.
+//
+// Options.Data must be an empty directory. All that outlives the node is in Log and Disk.
+type Environment struct {
+	Identity    datadir.Identity
+	Incarnation ident.Incarnation
+	// Log must already have the members and the users.
+	Log ClusterLog
+	// Network is nil for a node that is alone.
+	Network peer.Network
+	// Disk and CommitDelay are state.Options.FS and state.Options.CommitDelay.
+	Disk        vfs.FS
+	CommitDelay func()
+	Sources     connector.Sources
+	Sinks       connector.Sinks
+	// Lanes is engine.Config.Lanes.
+	Lanes int
+}
+
+// ClusterLog is the log of a node that can have peers. dragon.Log implements it.
+type ClusterLog interface {
+	controlLog
+	remote.Log
+	Resign(ctx context.Context, to ident.Node) error
+}
+
+var _ ClusterLog = (*dragon.Log)(nil)
+
+// engine applies the environment to c. A nil receiver stands for a real node.
+func (e *Environment) engine(c engine.Config) engine.Config {
+	if e != nil {
+		c.Sources, c.Sinks, c.Lanes = e.Sources, e.Sinks, e.Lanes
+	}
+	return c
+}
