@@ -138,7 +138,7 @@ SEQUENTIAL = \
   $(addprefix ./connectors/, database/sinkrows mysql/binlog postgres/pgoutput) \
   ./bench/formats ./client/report ./plugins/descriptor/... ./plugins/fileroot ./plugins/textstream ./wasm/protocol/...
 # These simulate whole clusters. Only the soak runs them with the race detector.
-SIMULATIONS = ./host/cluster/failoversim
+SIMULATIONS = ./host/cluster/failoversim ./internal/daemon/systemsim
 # `go test` would also compile the packages without tests, and all that they import.
 RACE_TESTS = $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | \
   grep -v /nervix/test/ | grep -vxF "$$($(GO) list $(SEQUENTIAL) $(SIMULATIONS))")

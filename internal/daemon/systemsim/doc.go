@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package systemsim simulates one node or three in the virtual time of testing/synctest, while clients
+// change definitions, write and read, and while nodes, sources and sinks fail. It contains only tests.
+// The invariants are:
+//
+//   - No loss: a read shows every commit that returned before it began. An acknowledged row of the
+//     source is in the sinks of its table, and a dropped emitter writes what its view has shown.
+//   - Consistency: a read equals its query over some version of the inputs, and none goes back.
+//   - Convergence: a healthy sink comes to equal its view. With MODE EXACTLY ONCE, it gets no row twice.
+//   - Progress: statements, commits, reads and sinks do not wait for a fault that they do not depend on.
+//
+// A node is opened by daemon.Open, so its control plane, engine, store, replication, backups and SQL
+// sessions are real. Package clustertest models Raft, the network and the disk. The source and the
+// sinks are Go values that stand in for FILE.
+//
+// The files are:
+//
+//	simulation_test.go  a run, and the rounds that a seed draws
+//	scenarios_test.go   scripted runs
+//	statements_test.go  the statements, and how they are drawn
+//	faults_test.go      the faults, and how they are drawn
+//	traffic_test.go     the clients that write and read
+//	progress_test.go    the checks of progress and convergence, with the known limits
+//	model_test.go       what each table and view must contain
+//	node_test.go, source_test.go, sink_test.go
+//
+// A seed fixes the statements and faults, but not the order of goroutines that wake at the same
+// instant. It can therefore take several runs of a seed to repeat a failure.
+package systemsim

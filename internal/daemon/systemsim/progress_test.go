@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package systemsim
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/nervix-go/nervix/host/cluster/clustertest"
+)
+
+// The known limits of the product. Each excuses something from making progress beside a fault.
+const (
+	// sinksDelayChanges: a faulty sink can delay or fail statements; the drop of its own view only if it
+	// hangs. It stalls the other emitters of its input, and the source of an append-only one. A dropped
+	// emitter may lose its last changes if the statement warns.
+	sinksDelayChanges = true
+	// sourcesDelayGroups: a faulty source can stall all views that share an input with its views, and
+	// the statements that close their epoch.
+	sourcesDelayGroups = true
+)
+
+// The bounds of progress, in virtual time.
+const (
+	// statementTimeout applies beside faulty sinks. It is below attemptTimeout and the timeout of a
+	// drain, so a statement that waits for either of them fails the run.
+	statementTimeout = 45 * time.Second
+	// recoveryTimeout allows for failovers, and for the backoff of everything that has failed.
+	recoveryTimeout = 3 * time.Minute
+)
+
+// await fails the run unless pending returns "" within the timeout. pending is called with s.mu held,
+// and says what is missing.
+func (s *simulation) await(timeout time.Duration, pending func() string) {
+	ctx, cancel := context.WithTimeout(s.t.Context(), timeout)
+	defer cancel()
+	var missing string
+	err := s.mu.Await(ctx, func() bool {
+		missing = pending()
+		return missing == "" || s.Violation() != ""
+	})
+	if err != nil {
+		s.failProgress(timeout, missing)
+	}
+	s.stopIfFailed()
+}
+
+// failProgress adds what the nodes say about the views and emitters to the trace, and fails the run.
+func (s *simulation) failProgress(timeout time.Duration, missing string) {
+	reports := []string{"SHOW CLUSTER STATUS", "DESCRIBE TABLE events", "DESCRIBE TABLE orders"}
+	for _, r := range s.storedRelations() {
+		if r != s.orders {
+			reports = append(reports, "DESCRIBE VIEW "+r.name)
+		}
+	}
+	for _, k := range s.attachedSinks() {
+		reports = append(reports, "DESCRIBE EMITTER "+k.name)
+	}
+	for _, statement := range reports {
+		ctx, cancel := context.WithTimeout(s.t.Context(), time.Second)
+		err := s.connect(ctx, s.Leader(), func(c *client) error {
+			text, err := c.report(statement)
+			s.Logf("%s\n%s", statement, text)
+			return err
+		})
+		cancel()
+		if err != nil {
+			s.Logf("%s fails: %v", statement, err)
+		}
+	}
+	s.Failf("no progress for %v: %s", timeout, missing)
+	s.stopIfFailed()
+}
+
+func (s *simulation) awaitStatement(timeout time.Duration) {
+	s.await(timeout, func() string {
+		if s.running != nil {
+			return "the statement has not succeeded: " + s.running.text
+		}
+		return ""
+	})
+}
+
+// awaitCommits waits until the traffic has ended, and its transactions are acknowledged.
+func (s *simulation) awaitCommits() {
+	s.await(recoveryTimeout, func() string {
+		if s.producers > 0 || s.acknowledged < s.requested {
+			return fmt.Sprintf("transaction %d is not acknowledged", s.acknowledged+1)
+		}
+		return ""
+	})
+}
+
+// awaitSinks waits until each of the sinks has converged.
+func (s *simulation) awaitSinks(sinks ...*sink) {
+	for _, k := range sinks {
+		s.await(recoveryTimeout, func() string { return s.divergenceLocked(k) })
+	}
+}
+
+// divergenceLocked says how a sink differs from what it must converge to, or returns "".
+func (s *simulation) divergenceLocked(k *sink) string {
+	rows := sortedValues(k.rows)
+	switch {
+	case k.dropped != nil && (k.dropped.excused || k.input == s.events):
+	case k.dropped != nil:
+		if _, ok := s.match(k.input, rows, k.dropped.shown, time.Time{}); !ok {
+			return fmt.Sprintf("the dropped %s has %v, but %s has shown %+v", k.name, rows, k.input.name, k.dropped.shown)
+		}
+	case k.input == s.events:
+		if id := k.firstMissing(); id <= s.produced {
+			return fmt.Sprintf("%s lacks row %d", k.name, id)
+		}
+	default:
+		if want := s.final(k.input); !slices.Equal(rows, want) {
+			return fmt.Sprintf("%s has %v, want %v", k.name, rows, want)
+		}
+	}
+	return ""
+}
+
+// awaitRelation waits until a query returns the final rows of a relation. No rows may be on their way.
+func (s *simulation) awaitRelation(r *relation) {
+	node := s.anyNode()
+	want := clustertest.Locked(&s.mu, func() []row { return s.final(r) })
+	deadline := time.Now().Add(recoveryTimeout)
+	for delay := 100 * time.Millisecond; ; delay = min(2*delay, 10*time.Second) {
+		rows, err := s.read(node, r)
+		s.stopIfFailed()
+		if err == nil && slices.Equal(rows, want) {
+			return
+		}
+		if time.Now().After(deadline) {
+			s.failProgress(recoveryTimeout, fmt.Sprintf("%s has %v, want %v (error: %v)", r.name, rows, want, err))
+		}
+		time.Sleep(delay)
+	}
+}
+
+// checkProgress waits for all that does not depend on the faulty source and sinks: the statement, the
+// transactions, the views and the other sinks. The nodes must be healthy.
+func (s *simulation) checkProgress() {
+	sourceFaulty := s.sourceFault.kind != healthy
+	faulty := slices.DeleteFunc(slices.Clone(s.sinks), func(k *sink) bool { return k.fault.kind == healthy })
+	if st := s.runningStatement(); st != nil {
+		delays := func(k *sink) bool {
+			return st.dropsView == nil || !slices.Contains(st.dropsSinks, k) || k.fault.kind == hanging
+		}
+		if sourceFaulty && sourcesDelayGroups || sinksDelayChanges && slices.ContainsFunc(faulty, delays) {
+			// It may have paused anything. Let it run into the faults for a while.
+			ctx, cancel := context.WithTimeout(s.t.Context(), pick(s.rng, []time.Duration{time.Second, 5 * time.Second}))
+			defer cancel()
+			_ = s.mu.Await(ctx, func() bool { return s.running == nil })
+			return
+		}
+		s.awaitStatement(statementTimeout)
+	}
+
+	hasFaultySink := func(r *relation) bool {
+		return sinksDelayChanges && slices.ContainsFunc(faulty, func(k *sink) bool { return k.input == r })
+	}
+	eventsStalled := sourceFaulty || hasFaultySink(s.events)
+	readsBoth := func(v *relation) bool { return v.dependsOn(s.events) && v.dependsOn(s.orders) }
+	if eventsStalled && sourcesDelayGroups && slices.ContainsFunc(s.views, readsBoth) {
+		return
+	}
+	isStalled := func(r *relation) bool { return eventsStalled && r.dependsOn(s.events) }
+	s.awaitCommits()
+	for _, k := range s.attachedSinks() {
+		if k.fault.kind == healthy && !isStalled(k.input) && !hasFaultySink(k.input) {
+			s.awaitSinks(k)
+		}
+	}
+	for _, r := range s.storedRelations() {
+		if !isStalled(r) {
+			s.awaitRelation(r)
+		}
+	}
+}
+
+// converge ends all faults, and waits until the statement has succeeded and all views and sinks are
+// complete.
+func (s *simulation) converge() {
+	s.repairNodes()
+	s.repairConnectors()
+	s.awaitStatement(recoveryTimeout)
+	s.awaitCommits()
+	s.produce() // what was stalled without a backlog shows only with a new row
+	s.awaitCommits()
+	s.awaitSinks(s.sinks...)
+	for _, r := range s.storedRelations() {
+		s.awaitRelation(r)
+	}
+	s.awaitNodes()
+	if marks := s.processes[1].Load().node.Load().Incomplete(s.State().Domains[domain]); len(marks) > 0 {
+		s.Failf("nothing was lost, but there are marks: %+v", marks)
+	}
+
+	// From now on, no read and no sink may show a former query.
+	s.await(recoveryTimeout, func() string {
+		if s.readers > 0 {
+			return "a query ignores its timeout"
+		}
+		for _, v := range s.views {
+			v.definitions = v.definitions[len(v.definitions)-1:]
+		}
+		for _, k := range s.sinks {
+			if k.dropped != nil {
+				k.dropped.excused = true // its input moves on without it
+			}
+		}
+		return ""
+	})
+}
+
+// awaitNodes waits until all nodes have started, and each shard is at rest and fully replicated.
+func (s *simulation) awaitNodes() {
+	pending := func() string {
+		for _, n := range s.Nodes {
+			if s.processes[n].Load().node.Load() == nil {
+				return n.String() + " has not started"
+			}
+		}
+		state := s.State()
+		for shard := range state.Shards() {
+			if shard.Domain.Relocation != nil || shard.Recovering || len(shard.Holders()) < 1+state.ReplicasWanted() {
+				return fmt.Sprintf("shard %v is %+v", shard.ID, *shard.Ownership)
+			}
+		}
+		return ""
+	}
+	for deadline := time.Now().Add(recoveryTimeout); pending() != ""; time.Sleep(50 * time.Millisecond) {
+		s.stopIfFailed()
+		if time.Now().After(deadline) {
+			s.failProgress(recoveryTimeout, pending())
+		}
+	}
+}

@@ -1,0 +1,333 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package systemsim
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/cluster/clustertest"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/storage/datadir"
+	"github.com/nervix-go/nervix/host/wire/backupfmt"
+)
+
+// A statement is a change, a move or a backup. Its client repeats it until it succeeds, so the model
+// does not depend on which attempts fail. The function that returns it tells the model that it may take
+// effect, so it must be submitted at once.
+type statement struct {
+	text string
+	// run makes one attempt. The default executes text.
+	run func(*client) error
+	// applied, if not nil, recognizes the effect of an earlier attempt that makes later ones fail.
+	applied func(*registry.Domain) bool
+	// succeeded, if not nil, updates the model. It is called with simulation.mu held.
+	succeeded func()
+	// dropsView is the view that it drops with all its readers, or nil. dropsSinks has the sinks of the
+	// emitters that it drops.
+	dropsView  *relation
+	dropsSinks []*sink
+}
+
+// statementDraws lists what a round can do. A draw returns nil if the schema has nothing to apply it to.
+var statementDraws = []struct {
+	name   string
+	weight int
+	draw   func(*simulation) *statement
+}{
+	{"create", 2, func(s *simulation) *statement { return s.createView(s.newName("v"), s.drawQuery()) }},
+	{"replace", 2, onView(func(s *simulation, v *relation) *statement { return s.replaceFactor(v) })},
+	{"replace the key", 3, onView(func(s *simulation, v *relation) *statement { return s.replaceKey(v) })},
+	{"drop", 3, onView((*simulation).dropView)},
+	{"refresh", 1, onView((*simulation).refreshView)},
+	{"rescale", 2, onView(func(s *simulation, v *relation) *statement {
+		return s.rescale(v, 1+(v.parallelism+s.rng.IntN(2))%3)
+	})},
+	{"move a view", 2, onView(func(s *simulation, v *relation) *statement { return s.moveView(v, s.anyNode()) })},
+	{"move an emitter", 1, onSink(func(s *simulation, k *sink) *statement { return s.moveEmitter(k, s.anyNode()) })},
+	{"drain a node", 1, func(s *simulation) *statement { return s.drainNode(s.anyNode()) }},
+	{"add a column", 1, (*simulation).addColumn},
+	{"add an emitter", 2, (*simulation).drawEmitter},
+	{"alter an emitter", 1, onSink((*simulation).alterEmitter)},
+	{"drop an emitter", 1, onSink((*simulation).dropEmitter)},
+	{"backup", 2, (*simulation).backup},
+}
+
+func onView(f func(*simulation, *relation) *statement) func(*simulation) *statement {
+	return func(s *simulation) *statement {
+		if len(s.views) == 0 {
+			return nil
+		}
+		return f(s, pick(s.rng, s.views))
+	}
+}
+
+func onSink(f func(*simulation, *sink) *statement) func(*simulation) *statement {
+	return func(s *simulation) *statement {
+		if sinks := s.attachedSinks(); len(sinks) > 0 {
+			return f(s, pick(s.rng, sinks))
+		}
+		return nil
+	}
+}
+
+func (s *simulation) drawStatement() *statement {
+	var weighted []int
+	for i, d := range statementDraws {
+		weighted = append(weighted, slices.Repeat([]int{i}, d.weight)...)
+	}
+	for {
+		if st := statementDraws[pick(s.rng, weighted)].draw(s); st != nil {
+			return st
+		}
+	}
+}
+
+func (s *simulation) drawQuery() query {
+	q := query{inputs: []*relation{pick(s.rng, append(s.storedRelations(), s.events))}, factor: 1}
+	switch s.rng.IntN(6) {
+	case 0:
+		q.inputs = append(q.inputs, pick(s.rng, []*relation{s.events, s.orders}))
+	case 1:
+		q.inputs, q.join = append(q.inputs, s.orders), true
+	case 2:
+		q.constants = true
+	}
+	return q
+}
+
+func (s *simulation) drawEmitter() *statement {
+	input := pick(s.rng, slices.Concat(s.views, s.views, []*relation{s.events, s.orders}))
+	return s.createEmitter(s.newName("e"), input, s.rng.IntN(2) == 0)
+}
+
+func (s *simulation) newName(prefix string) string {
+	s.names++
+	return fmt.Sprint(prefix, s.names)
+}
+
+func viewText(v *relation, q query) string {
+	return fmt.Sprintf("CREATE OR REPLACE VIEW %s PARALLELISM %d AS %s", v.name, v.parallelism, q.sql())
+}
+
+func (s *simulation) createView(name string, q query) *statement {
+	v := &relation{name: name, definitions: []*definition{{query: q}}, parallelism: 1}
+	return &statement{text: viewText(v, q), succeeded: func() { s.views = append(s.views, v) }}
+}
+
+func (s *simulation) replaceView(v *relation, q query) *statement {
+	old := v.definitions[len(v.definitions)-1]
+	s.mu.Update(func() { v.definitions = append(v.definitions, &definition{query: q}) })
+	return &statement{text: viewText(v, q), succeeded: func() { old.replaced = time.Now() }}
+}
+
+// replaceFactor changes the rows of a view, and keeps its columns and key.
+func (s *simulation) replaceFactor(v *relation) *statement {
+	q := v.query()
+	q.factor++
+	return s.replaceView(v, q)
+}
+
+// replaceKey adds a column to the key of a view, or removes it.
+func (s *simulation) replaceKey(v *relation) *statement {
+	q := v.query()
+	q.bySide = !q.bySide
+	return s.replaceView(v, q)
+}
+
+func (s *simulation) refreshView(v *relation) *statement {
+	return &statement{text: "REFRESH MATERIALIZED VIEW " + v.name}
+}
+
+func (s *simulation) rescale(v *relation, parallelism int) *statement {
+	return &statement{
+		text:      fmt.Sprintf("ALTER VIEW %s SET PARALLELISM %d", v.name, parallelism),
+		succeeded: func() { v.parallelism = parallelism },
+	}
+}
+
+// dropView drops a view with the views and emitters that depend on it.
+func (s *simulation) dropView(v *relation) *statement {
+	st := &statement{text: "DROP VIEW IF EXISTS " + v.name + " CASCADE", dropsView: v}
+	for _, k := range s.attachedSinks() {
+		if k.input.dependsOn(v) {
+			s.markDropped(st, k)
+		}
+	}
+	st.succeeded = func() {
+		s.views = slices.DeleteFunc(slices.Clone(s.views), func(other *relation) bool { return other.dependsOn(v) })
+	}
+	return st
+}
+
+func (s *simulation) markDropped(st *statement, k *sink) {
+	st.dropsSinks = append(st.dropsSinks, k)
+	s.mu.Update(func() {
+		// An emitter that has written nothing may not have begun its backfill.
+		k.dropped = &droppedSink{shown: s.oldestReadable(k.input), excused: len(k.rows) == 0}
+	})
+}
+
+func (s *simulation) createEmitter(name string, input *relation, exactlyOnce bool) *statement {
+	k := &sink{
+		name: name, input: input, exactlyOnce: exactlyOnce, rows: map[row]row{}, tokens: map[string]string{},
+		firstEvent: 1 << 30,
+	}
+	s.mu.Update(func() { s.sinks = append(s.sinks, k) })
+	text := fmt.Sprintf("CREATE IF NOT EXISTS EMITTER %s FROM %s TO FILE '%[1]s'", name, input.name)
+	if exactlyOnce {
+		text += " MODE EXACTLY ONCE"
+	}
+	return &statement{text: text + " ENCODE JSON", succeeded: func() { k.firstEvent = s.produced + 1 }}
+}
+
+// alterEmitter changes a setting that has no effect on the rows.
+func (s *simulation) alterEmitter(k *sink) *statement {
+	s.names++
+	return &statement{text: fmt.Sprintf("ALTER EMITTER %s SET FLUSH EACH %dms MAX BATCH SIZE 1MiB", k.name, 10+s.names)}
+}
+
+func (s *simulation) dropEmitter(k *sink) *statement {
+	key := registry.Key{Kind: ident.KindEmitter, Name: ident.Name(k.name)}
+	st := &statement{
+		text:    "DROP EMITTER " + k.name,
+		applied: func(d *registry.Domain) bool { return d.Definitions.At(key) == nil },
+	}
+	s.markDropped(st, k)
+	return st
+}
+
+func (s *simulation) addColumn() *statement {
+	column := s.newName("extra")
+	return &statement{
+		text: "ALTER TABLE orders ADD COLUMN " + column + " BIGINT",
+		applied: func(d *registry.Domain) bool {
+			return strings.Contains(d.Definitions.At(registry.Key{Kind: ident.KindTable, Name: "orders"}).Text, column)
+		},
+	}
+}
+
+func (s *simulation) moveView(v *relation, to ident.Node) *statement {
+	member := "VIEW " + v.name
+	if v.parallelism > 1 {
+		member += fmt.Sprint(" SUBTASK ", s.rng.IntN(v.parallelism))
+	}
+	return s.relocate(member, to)
+}
+
+func (s *simulation) moveEmitter(k *sink, to ident.Node) *statement {
+	return s.relocate("EMITTER "+k.name, to)
+}
+
+// relocate returns nil on a single node.
+func (s *simulation) relocate(member string, to ident.Node) *statement {
+	if len(s.Nodes) == 1 {
+		return nil
+	}
+	return &statement{text: fmt.Sprintf("RELOCATE %s ONTO NODE %v IGNORE PREFERENCES", member, to)}
+}
+
+// drainNode moves all shards off a node, and lets it take new ones. It returns nil on a single node.
+func (s *simulation) drainNode(n ident.Node) *statement {
+	if len(s.Nodes) == 1 {
+		return nil
+	}
+	drain := "DRAIN NODE " + n.String()
+	return &statement{text: drain, run: func(c *client) error { return c.exec(drain, "UNCORDON NODE "+n.String()) }}
+}
+
+func (s *simulation) backup() *statement { return &statement{text: "BACKUP", run: (*client).backup} }
+
+// backup downloads an archive of the domain, and discards it.
+func (c *client) backup() error {
+	near, far := net.Pipe()
+	defer near.Close()
+	c.p.s.Work.Go(func() { c.p.node.Load().Backups().Serve(c.ctx, datadir.AdminUser, pipeStream{far}) })
+	request := backupfmt.Request{Reference: c.p.s.newReference().String(), Backup: &backupfmt.Backup{Domain: domain}}
+	err := backupfmt.WriteFrame(near, request)
+	var reply backupfmt.Reply
+	for err == nil && reply.Result == nil {
+		err = backupfmt.ReadFrame(near, backupfmt.MaxReplyBytes, &reply)
+	}
+	if err != nil {
+		return err
+	}
+	if len(reply.Result.Diagnostics) > 0 {
+		return reply.Result.Diagnostics
+	}
+	_, err = io.CopyN(io.Discard, near, int64(reply.Result.Report.Bytes))
+	return err
+}
+
+type pipeStream struct{ net.Conn }
+
+func (pipeStream) CloseWrite() error { return nil }
+
+// submit starts a statement in the background. The previous one must have succeeded.
+func (s *simulation) submit(st *statement) {
+	s.Logf("STATEMENT %s", st.text)
+	s.mu.Update(func() { s.running = st })
+	first := s.rng.IntN(len(s.Nodes))
+	s.Work.Go(func() {
+		ctx := s.t.Context()
+		for i := first; !s.attempt(ctx, s.Nodes[i%len(s.Nodes)], st); i++ {
+			if osclock.Wait(ctx, retryDelay) != nil {
+				return
+			}
+		}
+		s.mu.Update(func() {
+			if st.succeeded != nil {
+				st.succeeded()
+			}
+			s.running = nil
+		})
+	})
+}
+
+// attempt sends a statement to a node, and reports whether it has taken effect.
+func (s *simulation) attempt(ctx context.Context, node ident.Node, st *statement) bool {
+	var notices []string
+	err := s.connect(ctx, node, func(c *client) error {
+		defer func() { notices = c.notices }()
+		if st.run != nil {
+			return st.run(c)
+		}
+		return c.exec(st.text)
+	})
+	if err == nil {
+		s.Logf("STATEMENT succeeds on %v %q", node, notices)
+	} else {
+		s.Logf("STATEMENT fails on %v: %v", node, err)
+	}
+
+	// A client that got no response may have missed the warning.
+	warned := slices.ContainsFunc(notices, func(notice string) bool { return strings.Contains(notice, "warning") })
+	if sinksDelayChanges && (warned || err != nil) {
+		s.mu.Update(func() {
+			for _, k := range st.dropsSinks {
+				k.dropped.excused = true
+			}
+		})
+	}
+	return err == nil || st.applied != nil && st.applied(s.State().Domains[domain])
+}
+
+// execute submits a statement and waits until it has succeeded. It does nothing if st is nil.
+func (s *simulation) execute(st *statement) {
+	if st != nil {
+		s.submit(st)
+		s.awaitStatement(statementTimeout)
+	}
+}
+
+// runningStatement returns the statement that has not succeeded yet, or nil.
+func (s *simulation) runningStatement() *statement {
+	return clustertest.Locked(&s.mu, func() *statement { return s.running })
+}
