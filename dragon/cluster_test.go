@@ -297,7 +297,7 @@ func TestAnIsolatedVoterDoesNotRaiseItsTerm(t *testing.T) {
 	c.stop(1)
 	c.stop(2)
 	before := term()
-	time.Sleep(80 * tick) // two of the longest election timeouts
+	time.Sleep(40 * tick) // two of the longest election timeouts
 	if after := term(); after != before {
 		t.Errorf("term %d became %d", before, after)
 	}

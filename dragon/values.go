@@ -23,11 +23,23 @@ const (
 	maxReadTimeout = 5 * time.Second
 	// pause separates attempts that were refused at once: no leader yet, or a full queue.
 	pause = 20 * time.Millisecond
-	// tick is the unit of Raft's timers.
-	tick = 10 * time.Millisecond
+	// tick is the unit of Raft's timers, and the interval of its heartbeats. Each tick wakes the process,
+	// which is most of what an idle node costs.
+	tick = 20 * time.Millisecond
+	// minElectionTicks is the least number of ticks in an election timeout. A shorter timeout gets a
+	// finer unit, because the random part of a timeout is a whole number of units.
+	minElectionTicks = 10
 	// workerTick replaces it on a worker, where it only times requests out. It saves idle CPU time.
 	workerTick = 100 * time.Millisecond
 )
+
+// timerUnit returns the unit of a voter's timers.
+func timerUnit(c Config) time.Duration {
+	if c.ElectionTimeout < minElectionTicks*tick {
+		return tick / 2
+	}
+	return tick
+}
 
 // hostConfig holds sizes for one small shard: few workers, and buffers of a few MiB. Shard counts are fixed for ever by the first start.
 func (l *Log) hostConfig(c Config) config.NodeHostConfig {
@@ -41,7 +53,7 @@ func (l *Log) hostConfig(c Config) config.NodeHostConfig {
 	log.KVMaxBytesForLevelBase = 16 << 20
 	log.KVTargetFileSizeBase = 2 << 20
 	log.MaxSaveBufferSize = 8 << 20
-	unit := tick
+	unit := timerUnit(c)
 	if c.Worker {
 		unit = workerTick
 	}
@@ -62,10 +74,12 @@ func (l *Log) hostConfig(c Config) config.NodeHostConfig {
 }
 
 func shardConfig(c Config) config.Config {
+	unit := timerUnit(c)
+	election := uint64(c.ElectionTimeout / unit)
 	return config.Config{
 		ReplicaID: uint64(c.Node), IsNonVoting: c.Node != founder, ShardID: shardID, CheckQuorum: true, PreVote: true,
 		// Heartbeats do not slow down with the election timeout: a follower may have a shorter one.
-		ElectionRTT: uint64(c.ElectionTimeout / tick), HeartbeatRTT: min(2, uint64(c.ElectionTimeout/tick)/3),
+		ElectionRTT: election, HeartbeatRTT: min(uint64(tick/unit), election/3),
 		SnapshotEntries: c.SnapshotEntries, CompactionOverhead: c.SnapshotEntries / 5, OrderedConfigChange: true, MaxInMemLogSize: 64 << 20,
 	}
 }
