@@ -10,7 +10,10 @@ import (
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
-func TestMain(m *testing.M) { nodes.Main(m) }
+func TestMain(m *testing.M) {
+	nodes.InstallFileConnector()
+	nodes.Main(m)
+}
 
 const (
 	head = `CREATE DOMAIN d; USE d; CREATE SCHEMA s (n I64); CREATE WIRE JSON SCHEMA w MODE STRICT (n INTEGER);

@@ -18,7 +18,10 @@ import (
 	"github.com/nervix-go/nervix/test/kit/servers"
 )
 
-func TestMain(m *testing.M) { servers.Main(m) }
+func TestMain(m *testing.M) {
+	nodes.InstallFileConnector()
+	servers.Main(m)
+}
 
 type object = map[string]any
 

@@ -15,7 +15,10 @@ import (
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
-func TestMain(m *testing.M) { nodes.Main(m) }
+func TestMain(m *testing.M) {
+	nodes.InstallFileConnector()
+	nodes.Main(m)
+}
 
 const examples = "../../../examples/"
 

@@ -11,7 +11,10 @@ import (
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
-func TestMain(m *testing.M) { nodes.Main(m) }
+func TestMain(m *testing.M) {
+	nodes.InstallFileConnector()
+	nodes.Main(m)
+}
 
 // program is a pipeline from in.ndjson to out.ndjson with a relay and a file for damaged lines.
 type program struct {

@@ -7,20 +7,34 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
+
+	"github.com/nervix-go/nervix/internal/soak"
 )
 
 // Programs are the binaries under test.
 type Programs struct {
-	// Daemon is nervixd; File is the file connector in the connectors directory beside it.
-	Daemon, File string
+	// Daemon is nervixd.
+	Daemon string
+	// File is the file connector in the connectors directory beside Daemon. It is empty unless
+	// InstallFileConnector was called, or the tests take their long form.
+	File string
 	// Drivers is nervix-connectors, beside Daemon.
 	Drivers string
 }
 
 // built is set by Main.
 var built Programs
+
+// installsFile is set by InstallFileConnector.
+var installsFile bool
+
+// InstallFileConnector makes Main install the file connector as a program of its own, as a release
+// archive does. Otherwise nodes start the one inside nervixd, which has the same code. That is much
+// cheaper, because a node computes the checksum of an installed program before each start.
+func InstallFileConnector() { installsFile = true }
 
 // Race reports whether nervixd has the race detector, which NERVIX_RACE=1 selects. It then takes
 // several times the usual memory.
@@ -32,7 +46,7 @@ func Main(m *testing.M) { os.Exit(Test(m)) }
 
 // Test is like Main, but returns the exit code.
 func Test(m *testing.M) int {
-	folder, err := os.MkdirTemp("", "nervix-e2e-")
+	folder, err := newProgramDir()
 	code := 1
 	if err == nil {
 		if built, err = build(folder); err == nil {
@@ -44,6 +58,23 @@ func Test(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, "building the programs under test:", err)
 	}
 	return code
+}
+
+// newProgramDir creates the directory for one package's programs, and returns its path without links.
+// It prefers NERVIX_PROGRAMS, where they can be hard links.
+func newProgramDir() (string, error) {
+	const pattern = "_nervix-e2e-" // the underscore hides it from the pattern ./...
+	dir, err := os.MkdirTemp(os.Getenv("NERVIX_PROGRAMS"), pattern)
+	if err != nil {
+		dir, err = os.MkdirTemp("", pattern)
+	}
+	if err == nil {
+		dir, err = filepath.Abs(dir)
+	}
+	if err != nil {
+		return "", err
+	}
+	return filepath.EvalSymlinks(dir)
 }
 
 // Built returns the programs that Main built.
@@ -59,11 +90,16 @@ var CLI = sync.OnceValues(func() (string, error) {
 })
 
 func build(folder string) (Programs, error) {
-	p := Programs{Daemon: filepath.Join(folder, "nervixd"), File: filepath.Join(folder, "connectors", "file")}
-	p.Drivers = filepath.Join(folder, "nervix-connectors")
+	p := Programs{Daemon: filepath.Join(folder, "nervixd"), Drivers: filepath.Join(folder, "nervix-connectors")}
+	if installsFile || soak.On() {
+		p.File = filepath.Join(folder, "connectors", "file")
+	}
+	if err := os.Mkdir(filepath.Join(folder, "connectors"), 0o755); err != nil {
+		return p, err
+	}
 	const module = "github.com/nervix-go/nervix/"
 	if ready := os.Getenv("NERVIX_PROGRAMS"); ready != "" {
-		return p, copyPrograms(ready, folder)
+		return p, linkPrograms(ready, folder, p.File != "")
 	}
 	daemon := []string{"build", "-o", p.Daemon}
 	if Race() {
@@ -75,6 +111,9 @@ func build(folder string) (Programs, error) {
 	if err := compile("build", "-o", p.Drivers, module+"cmd/nervix-connectors"); err != nil {
 		return p, err
 	}
+	if p.File == "" {
+		return p, nil
+	}
 	if err := compile("build", "-o", p.File, module+"connectors/file"); err != nil {
 		return p, err
 	}
@@ -85,18 +124,41 @@ func build(folder string) (Programs, error) {
 	return p, os.WriteFile(p.File+".json", text, 0o644)
 }
 
-// copyPrograms makes copies for one package, because tests recognize their processes by the path.
-func copyPrograms(from, to string) error {
-	for _, name := range []string{"nervixd", "nervix-connectors"} {
-		program, err := os.ReadFile(filepath.Join(from, name))
-		if err != nil {
-			return err
+// linkPrograms gives the programs new paths for one package, because tests recognize their processes by
+// the path.
+func linkPrograms(from, to string, withFile bool) error {
+	connectors, err := os.ReadDir(filepath.Join(from, "connectors"))
+	if err != nil {
+		return err
+	}
+	names := []string{"nervixd", "nervix-connectors"}
+	for _, entry := range connectors {
+		if withFile || strings.TrimSuffix(entry.Name(), ".json") != "file" {
+			names = append(names, filepath.Join("connectors", entry.Name()))
 		}
-		if err := os.WriteFile(filepath.Join(to, name), program, 0o755); err != nil {
+	}
+	for _, name := range names {
+		if err := linkOrCopy(filepath.Join(from, name), filepath.Join(to, name)); err != nil {
 			return err
 		}
 	}
-	return os.CopyFS(filepath.Join(to, "connectors"), os.DirFS(filepath.Join(from, "connectors")))
+	return nil
+}
+
+// linkOrCopy creates a hard link to a program, or a copy where the file system refuses that.
+func linkOrCopy(from, to string) error {
+	from, err := filepath.EvalSymlinks(from)
+	if err != nil {
+		return err
+	}
+	if os.Link(from, to) == nil {
+		return nil
+	}
+	program, err := os.ReadFile(from)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(to, program, 0o755)
 }
 
 func compile(arguments ...string) error {

@@ -3,12 +3,12 @@
 package nodes
 
 import (
-	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/nervix-go/nervix/host/storage/datadir"
@@ -30,7 +30,7 @@ func ReservePort(t testing.TB) int {
 			continue
 		}
 		t.Cleanup(func() { lock.Close() })
-		if portIsFree(t, port) {
+		if portIsFree(port) {
 			return port
 		}
 	}
@@ -38,12 +38,23 @@ func ReservePort(t testing.TB) int {
 	return 0
 }
 
-// portIsFree reports whether the kernel lists no socket with the port. Binding it as a probe would
-// race with other tests: a child that they fork keeps the probe open until its exec.
-func portIsFree(t testing.TB, port int) bool {
-	return !slices.ContainsFunc([]string{"tcp", "tcp6", "udp", "udp6"}, func(table string) bool {
-		return bytes.Contains(ReadFile(t, "/proc/net/"+table), fmt.Appendf(nil, ":%04X ", port))
-	})
+// portIsFree reports whether a port can be bound for TCP and for UDP.
+func portIsFree(port int) bool {
+	// A child that another test forked now would keep the probe open until its exec.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	for _, kind := range []int{syscall.SOCK_STREAM, syscall.SOCK_DGRAM} {
+		probe, err := syscall.Socket(syscall.AF_INET, kind, 0)
+		if err != nil {
+			return false
+		}
+		err = syscall.Bind(probe, &syscall.SockaddrInet4{Port: port})
+		_ = syscall.Close(probe)
+		if err != nil {
+			return false
+		}
+	}
+	return true
 }
 
 // reserveListeners returns flags that assign reserved ports to the listeners that ask for any port.

@@ -11,9 +11,17 @@ import (
 	"syscall"
 )
 
-// Connectors lists the live processes of the file connector that this test binary built, whoever is their parent. A process that has ended and
-// waits for its parent is not live.
-func Connectors() []int { return running(built.File) }
+// Connectors lists the live file connectors of this test binary's programs, whoever is their parent. A
+// process that has ended and waits for its parent is not live.
+func Connectors() []int {
+	if built.File != "" {
+		return running(built.File)
+	}
+	return slices.DeleteFunc(running(built.Daemon), func(pid int) bool {
+		arguments, _ := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "cmdline"))
+		return !strings.HasSuffix(string(arguments), "\x00connector\x00file\x00")
+	})
+}
 
 func running(program string) []int {
 	entries, _ := os.ReadDir("/proc")
