@@ -115,7 +115,7 @@ test-changed: ## test the packages edited since SINCE=HEAD, and those that impor
 # Every test. Code that runs inside a test binary gets the race detector, and a tag that overwrites released
 # buffers to expose use after release. The tests below test/ drive separate programs, and mostly wait for them,
 # so they run beside the others.
-SUITES ?= test-programs test-race test-sequential test-untagged
+SUITES ?= test-programs test-race test-large test-sequential test-untagged
 test-all: build lake capi ## run every test, with the race detector and real servers
 	tools/servers.sh install
 	NERVIX_SERVERS=required $(MAKE) -k -j2 -Otarget $(SUITES)
@@ -134,7 +134,7 @@ SEQUENTIAL = \
   $(addprefix ./connectors/file/fileconn/, pack unpack) \
   $(addprefix ./host/, clock/sim edge/postgres/copydata kernel/bounds kernel/loss kernel/temporal observe/inspect \
     query/pgcatalog query/pgtypes query/write) \
-  $(addprefix ./host/operator/, expander expirer keyedtable letters pacer) \
+  $(addprefix ./host/operator/, expander expirer keyedtable letters pacer upstream) \
   $(addprefix ./connectors/, database/sinkrows mysql/binlog postgres/pgoutput) \
   ./bench/formats ./client/report ./plugins/descriptor/... ./plugins/fileroot ./plugins/textstream ./wasm/protocol/...
 # These simulate whole clusters. Only the soak runs them with the race detector.
@@ -142,16 +142,31 @@ SIMULATIONS = ./host/cluster/failoversim ./internal/daemon/systemsim
 # `go test` would also compile the packages without tests, and all that they import.
 RACE_TESTS = $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | \
   grep -v /nervix/test/ | grep -vxF "$$($(GO) list $(SEQUENTIAL) $(SIMULATIONS))")
+# These tests are about the size of their input. The race detector makes them ten times slower, and the other
+# tests of their packages cover the same goroutines. Only the soak runs them with it.
+LARGE_TESTS = \
+  ALargeRequestTakesFewEntriesAndIsRepeatable ConversionSurvivesCrashes IdleStatesDoNotPinPacks \
+  LargeEntriesAreBoundInPortions LargeMergeSurvivesPowerLossAndCompaction ListIsOrderedMaskedAndBounded \
+  LongFlushIsOfferedInPortions OverflowPassesAStalledConsumer OversizedChanges PayloadLongerThanAPortionGoesAlone \
+  PowerLossWhileCreating ScrubFindsDamageInEveryKindOfFile Statuses ViewDelaysALargeCommitLonger \
+  WaitingRowsAreBounded WorkDoesNotGrowWithTheDomain
+LARGE_PATTERN = Test($(shell echo $(LARGE_TESTS) | tr ' ' '|'))
+LARGE_PACKAGES = $$($(GO) list -f '{{.Dir}}' $(RACE_TESTS) | while read -r dir; do \
+  ! grep -qE '^func $(LARGE_PATTERN)\(' "$$dir"/*_test.go || $(GO) list "$$dir"; done)
+RACE_SKIP = ^$(LARGE_PATTERN)$$
 
 # A package of library tests keeps a core busy, and one of program tests up to half a core.
-.PHONY: test-race test-programs test-sequential test-untagged
-test-race test-sequential: TEST_JOBS = $(shell nproc)
+.PHONY: test-race test-large test-programs test-sequential test-untagged
+test-race test-large test-sequential: TEST_JOBS = $(shell nproc)
 # Property tests try a fifth of their cases with the race detector, and all of them in the soak.
 test-race: export RAPID_CHECKS ?= 20
 test-race:
 	@$(RESET_TIMES)
-	GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) -race -tags poison -timeout 30m \
+	GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) -race -tags poison -timeout 30m -skip '$(RACE_SKIP)' \
 	  -exec '$(RECORD_TIMES) "$(CURDIR)/tools/race-exec.sh"' -parallel $(TEST_JOBS) $(RACE_TESTS)
+test-large:
+	@$(RESET_TIMES)
+	$(TEST) -tags poison -timeout 30m -exec '$(RECORD_TIMES)' -run '^$(LARGE_PATTERN)$$' $(LARGE_PACKAGES)
 test-sequential:
 	@$(RESET_TIMES)
 	$(TEST) -tags poison -timeout 30m -exec '$(RECORD_TIMES)' $(SIMULATIONS) $(SEQUENTIAL)
@@ -263,7 +278,7 @@ manual: build
 SOAK ?= 30m
 soak: build lake dist-capi previous $(if $(HAS_PREVIOUS),$(RELEASE_04)/ready) onnx onnx-models ## fuzz and run the long tests, for SOAK=30m
 	tools/servers.sh install
-	$(MAKE) test-race RACE_TESTS='$(SIMULATIONS)'
+	$(MAKE) test-race RACE_SKIP= RACE_TESTS="$(SIMULATIONS) $$(echo $(LARGE_PACKAGES))"
 	rm -rf $(BIN)/race && mkdir $(BIN)/race
 	cp -r $(BIN)/nervix $(BIN)/nervix-connector* $(BIN)/connectors $(BIN)/race
 	ln -s ../capi ../onnx $(BIN)/race
