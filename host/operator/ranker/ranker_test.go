@@ -157,7 +157,7 @@ func frameRanking(n int) ranking {
 
 func eachVariant(t *testing.T, all []ranking, test func(*testing.T, ranking, uint64, *rand.Rand)) {
 	for i, k := range all {
-		for seed := range soak.Seeds(4, 60) {
+		for seed := range soak.Seeds(2, 80) {
 			random := rand.New(rand.NewPCG(seed, uint64(i)))
 			k.descending, k.nullsFirst = random.IntN(2) == 0, random.IntN(2) == 0
 			k.padding = random.IntN(4) / 3 * keyed.LongKeyBytes

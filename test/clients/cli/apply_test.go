@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
@@ -92,7 +93,7 @@ func TestApplyRandomPairs(t *testing.T) {
 	nodes.WriteFile(t, filepath.Join(d.Root, "in.ndjson"), []byte(`{"n":1}`+"\n"))
 	var before []int
 	var lines [3]int
-	for round := range 51 {
+	for round := range soak.Count(12, 1020) {
 		text, pipelines := program(r, d.Root)
 		lifecycle := []string{"START;", "START AT NOW;", "", "STOP;"}[r.IntN(min(round+1, 4))]
 		do(t, d, text+lifecycle, "apply", "--prune", "-")

@@ -140,14 +140,16 @@ func TestExamplesOfTheSDKs(t *testing.T) {
 				_, bad := check("CREATE RESOURCE r;"+wasmFunction("luhn", signature, ""), option)
 				nodes.Contains(t, fmt.Sprint(bad), want)
 			}
+			if language == "go" { // here, because compiling its module again would take longer than the check
+				t.Run("garbage collection", func(t *testing.T) { checkGarbageCollection(t, option) })
+			}
 		})
 	}
 }
 
-// Go's garbage collector reads the wall clock, which a function that is not VOLATILE must not do.
-func TestGoFunctionSurvivesGarbageCollection(t *testing.T) {
-	t.Parallel()
-	option, _ := host(t, example(t, "go", "luhn"))
+// checkGarbageCollection makes the luhn function of the Go SDK collect garbage. Go's collector reads the
+// wall clock, which a function that is not VOLATILE must not do.
+func checkGarbageCollection(t *testing.T, option model.Option) {
 	plan := compile(t, "CREATE RESOURCE r;"+wasmFunction("luhn", "(card STRING) RETURNS BOOL", ""), "BOOL",
 		"udf::luhn(repeat('x', 1024 + n))", option)
 	// The guest copies each argument, which adds up to twice its MAX MEMORY.

@@ -80,7 +80,7 @@ func readDomains(t testing.TB) map[string][]string {
 // expand returns the probes of some templates: one over columns, and several over constants.
 func expand(t testing.TB, templates []string) (probes []probe) {
 	domains := readDomains(t)
-	maxRows, constants := soak.Count(150, 3000), soak.Count(3, 30)
+	maxRows, constants := soak.Count(150, 3000), soak.Count(1, 60)
 	for _, template := range templates {
 		random := rand.New(rand.NewPCG(soak.Seed(1), uint64(len(template))))
 		p := probe{Expression: fill(template, columnName), Rows: [][]int{{}}, template: template}

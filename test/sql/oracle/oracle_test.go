@@ -31,7 +31,8 @@ import (
 
 func TestMain(m *testing.M) { servers.Main(m) }
 
-// Each file of queries runs over append-only tables, and again while rows are updated and deleted.
+// Each file of queries runs over append-only tables, and again while rows are updated and deleted. The
+// second run is rescaled halfway, and in the long form both are.
 func TestWrittenQueries(t *testing.T) {
 	for _, path := range nodes.Must(filepath.Glob("testdata/*.sql")) {
 		written := regexp.MustCompile(`(?s)\n-- (\S+)\n(.*?);`).FindAllStringSubmatch(string(nodes.ReadFile(t, path)), -1)
@@ -48,7 +49,11 @@ func TestWrittenQueries(t *testing.T) {
 					t.Errorf("not %s: %s", written[i][1], queries[i])
 				}
 			}
-			batch.run(2, false)
+			parts := 1
+			if soak.On() {
+				parts = 2
+			}
+			batch.run(parts, false)
 		})
 		t.Run(name+"/changed", func(t *testing.T) {
 			batch := newQueryBatch(t, soak.Seed(1), 120, true)
@@ -90,10 +95,14 @@ func TestRandomQueries(t *testing.T) {
 // A server always applies all rules, so these views are compiled here, and run as NSPL.
 func TestWithoutOptionalRules(t *testing.T) {
 	required := slices.DeleteFunc(slices.Clone(rules.List), func(rule rules.Rule) bool { return rule.Optional })
+	queries := 20
+	if soak.On() {
+		queries = 50
+	}
 	for seed := range soak.Seeds(1, 40) {
 		batch := newQueryBatch(t, seed, 40, false)
 		batch.mayReject = 3
-		for range 50 {
+		for range queries {
 			batch.queries = append(batch.queries, batch.view())
 		}
 		plans := batch.plansBy(sql.CompilerWith(required))

@@ -21,9 +21,12 @@ func TestTPCH(t *testing.T) {
 	batch.loadAndChange()
 }
 
-// All queries are compiled, and each seed runs a fifth of them.
+// All queries are compiled, and each seed runs a tenth of them, or a fifth in the long form.
 func TestTPCDS(t *testing.T) {
-	const parts = 5
+	parts := 10
+	if soak.On() {
+		parts = 5
+	}
 	for seed := range soak.Seeds(1, parts) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			batch := newTPCBatch(t, "tpcds")
@@ -31,7 +34,7 @@ func TestTPCDS(t *testing.T) {
 			for i, query := range batch.queries {
 				// Some queries repeat a column name, which a view cannot. A subquery numbers them.
 				batch.queries[i] = "SELECT * FROM (" + query + "\n)"
-				if uint64(i%parts) == seed%parts {
+				if uint64(i%parts) == seed%uint64(parts) {
 					chosen = append(chosen, batch.queries[i])
 				}
 			}

@@ -75,11 +75,14 @@ func TestRandomChangesUnderLoad(t *testing.T) {
 			random, p := rand.New(rand.NewPCG(seed, 0)), startLiveDomain(t, size, 5000, "--failure-timeout=5s")
 			uses := make([]int, len(changes))
 			var promised []row // each row from ID on must have at least this U and V
-			for n, alters := 1, 0; alters < 200; n++ {
-				i := random.IntN(len(changes))
+			for n := 1; n <= soak.Count(3*len(changes), 5000); n++ {
+				// Two rounds in order reach every request. The rest are random.
+				i := n % len(changes)
+				if n > 2*len(changes) {
+					i = random.IntN(len(changes))
+				}
 				text := request(i, uses[i], n)
 				uses[i]++
-				alters += min(1, strings.Count(text, "ALTER"))
 				t.Logf("at row %d: %s", p.issued.Load(), text)
 				p.change(text, changes[i].level)
 				if next := int(p.issued.Load()); strings.Contains(text, "SET u") {

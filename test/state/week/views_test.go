@@ -30,7 +30,7 @@ var viewSetups = []setup{
 // may lack only the records whose loss was accepted, and late ones. DESCRIBE must then say so.
 func TestWeekOfViews(t *testing.T) {
 	t.Parallel()
-	first, last := seeds(t, 4)
+	first, last := seeds(t, 3)
 	for seed := first; seed <= last; seed++ {
 		s := viewSetups[seed%len(viewSetups)]
 		t.Run(fmt.Sprintf("%d-%s-%d", seed, s.source, s.nodes), func(t *testing.T) {
