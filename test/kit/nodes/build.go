@@ -124,8 +124,8 @@ func build(folder string) (Programs, error) {
 	return p, os.WriteFile(p.File+".json", text, 0o644)
 }
 
-// linkPrograms gives the programs new paths for one package, because tests recognize their processes by
-// the path.
+// linkPrograms links the programs into the directory of one package, because tests recognize their
+// processes by the path.
 func linkPrograms(from, to string, withFile bool) error {
 	connectors, err := os.ReadDir(filepath.Join(from, "connectors"))
 	if err != nil {
