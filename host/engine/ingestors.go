@@ -125,8 +125,9 @@ func (in inspection) observeIngestor(ref ident.Ref, into *describe.Observation) 
 		Unresolved: uint64(o.Unresolved), Rejected: describe.SumCounts(c.earlier.rejected, o.Rejected), Skipped: o.Skipped,
 		TransientError: o.Transient, Unread: i.Unread(), Holds: h.total, Future: o.Future,
 		Buffered: o.Buffered, Dropped: o.Dropped, Refused: o.Refused, Producers: in.producers(ref),
-		ReconnectBackoff: max(o.Backoff, time.Duration(c.backoff.Load())), Gaps: describe.Gaps(o.Gaps),
-		Capture: i.Capture(),
+		ReconnectBackoff: max(o.Backoff, time.Duration(c.backoff.Load())),
+		Gaps:             describe.Gaps{Count: o.Gaps.Count, Records: o.Gaps.Records, Last: o.Gaps.Last},
+		Capture:          i.Capture(),
 	}
 	if lag, ok := i.Lag(); ok {
 		seen.Lag = &lag

@@ -23,6 +23,7 @@ import (
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/ingestor"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/session/script"
@@ -368,7 +369,7 @@ func (r *fileRun) repeatAfterGaps(ctx context.Context, o Options) error {
 	ingestors := r.node.Engine().Report().Ingestors
 	for _, t := range s.inputs.tables {
 		reread := func(i engine.IngestorReport) bool {
-			return i.Domain == t.ref.Domain && i.Table == t.ref.Name && strings.HasSuffix(i.Gaps.Last, fileroot.RewrittenGap)
+			return i.Domain == t.ref.Domain && i.Table == t.ref.Name && i.Gaps.LastCause == connector.GapRewritten
 		}
 		if t.verified || t.keyed || !s.canReset(t, nil) || !slices.ContainsFunc(ingestors, reread) {
 			continue

@@ -63,8 +63,10 @@ func parseNotice(body []byte, layouts *layoutTable, secrets *Secrets) (n connect
 	for _, name := range sent.GetHarmless() {
 		n.Harmless = append(n.Harmless, shown(name))
 	}
-	for _, gap := range sent.GetGaps() {
-		n.Gaps = append(n.Gaps, connector.Gap{Reason: shown(gap.GetReason()), Records: gap.GetRecords()})
+	for _, reported := range sent.GetGaps() {
+		gap := parseGap(reported.GetReason(), reported.GetRecords())
+		gap.Reason = shown(gap.Reason)
+		n.Gaps = append(n.Gaps, gap)
 	}
 	if sent.Transient != nil {
 		reason := shown(sent.GetTransient())

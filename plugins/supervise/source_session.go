@@ -200,7 +200,8 @@ func (s *sourceSession) reportGap(reason string) {
 	if !ok || reason == "" {
 		return
 	}
-	gap := connector.Gap{Reason: s.p.secrets.Redact(reason)}
+	gap := parseGap(reason, 0)
+	gap.Reason = s.p.secrets.Redact(gap.Reason)
 	s.emit(func() { events.SourceGap(gap) })
 }
 

@@ -93,7 +93,24 @@ type Gap struct {
 	Reason string
 	// Records is the number of missing records, or 0 if it is unknown.
 	Records uint64
+	Cause   GapCause
+	// Table is the number of the captured table that has lost input, from 1. It is 0 if the gap
+	// concerns the whole source.
+	Table int
 }
+
+// GapCause is why a source has a gap.
+type GapCause uint8
+
+// The causes of a gap.
+const (
+	// GapLost means that records were removed before they were read.
+	GapLost GapCause = iota
+	// GapRewritten means that a file or object has changed after it was read.
+	GapRewritten
+	// GapBeforeReplay means that records were already gone when the replay for a view began.
+	GapBeforeReplay
+)
 
 // GapEvents is implemented by SourceEvents that take the gaps found by failed attempts to open the
 // source. Each attempt repeats its gap.

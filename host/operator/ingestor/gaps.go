@@ -3,28 +3,27 @@
 package ingestor
 
 import (
-	"cmp"
-	"strings"
-
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/connector"
-	"github.com/nervix-go/nervix/plugins/fileroot"
 )
 
 // Gaps sums up the input that a source has reported as lost.
 type Gaps struct {
 	// Count is the number of reports. Records adds up those that gave a number of missing records.
 	Count, Records uint64
-	// Last is the reason of the latest report.
-	Last string
+	// Last is the reason of the latest report, and LastCause its cause.
+	Last      string
+	LastCause connector.GapCause
 }
 
 func (g *Gaps) add(later Gaps) {
 	g.Count += later.Count
 	g.Records += later.Records
-	g.Last = cmp.Or(later.Last, g.Last)
+	if later.Last != "" {
+		g.Last, g.LastCause = later.Last, later.LastCause
+	}
 }
 
 // SourceGap implements connector.GapEvents.
@@ -37,7 +36,8 @@ func (e events) SourceGap(gap connector.Gap) {
 	}))
 }
 
-// historyCode ends the reason of a gap that precedes a replay.
+// historyCode ends the reason of a connector.GapBeforeReplay. Stored marks have only that reason, so it
+// must not change.
 const historyCode = " [" + string(fault.SQLHistory) + "]"
 
 // reportGaps logs and counts lost input. That ends exact counting downstream, unless a snapshot will repair it
@@ -46,8 +46,8 @@ func (i *instance) reportGaps(gaps []connector.Gap) {
 	var permanent, rewritten bool
 	for _, gap := range gaps {
 		i.logGap(gap)
-		permanent = permanent || !i.snapshotRepairs(gap) && !strings.HasSuffix(gap.Reason, historyCode)
-		rewritten = rewritten || strings.HasSuffix(gap.Reason, fileroot.RewrittenGap)
+		permanent = permanent || gap.Cause != connector.GapBeforeReplay && !i.snapshotRepairs(gap)
+		rewritten = rewritten || gap.Cause == connector.GapRewritten
 	}
 	if permanent && i.tracking.Reader != nil {
 		i.tracking.NoteGap()
@@ -62,14 +62,13 @@ func (i *instance) reportGaps(gaps []connector.Gap) {
 // older records are missing.
 func (i *instance) checkHistory(s connector.SourceStatus) {
 	if !s.Restarted && s.Detail != "" && ast.IsPrivate(i.plan.Node.Definition) {
-		i.reportGaps([]connector.Gap{{Reason: s.Detail + historyCode}})
+		i.reportGaps([]connector.Gap{{Reason: s.Detail + historyCode, Cause: connector.GapBeforeReplay}})
 	}
 }
 
 // logGap logs and counts one gap, and marks the tables that it concerns.
 func (i *instance) logGap(gap connector.Gap) {
-	table := i.cutTable(&gap)
-	i.markMissed(table, gap.Reason, gap.Records)
+	i.markMissed(gap)
 	attributes := []any{"ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "reason", gap.Reason}
 	if gap.Records > 0 {
 		attributes = append(attributes, "records", gap.Records)
@@ -77,6 +76,6 @@ func (i *instance) logGap(gap connector.Gap) {
 	i.config.Log.Warn("there is a gap in the input", attributes...)
 
 	i.stats.mu.Lock()
-	i.stats.o.Gaps.add(Gaps{Count: 1, Records: gap.Records, Last: gap.Reason})
+	i.stats.o.Gaps.add(Gaps{Count: 1, Records: gap.Records, Last: gap.Reason, LastCause: gap.Cause})
 	i.stats.mu.Unlock()
 }

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -21,7 +20,6 @@ import (
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
-	"github.com/nervix-go/nervix/plugins/fileroot"
 )
 
 // allTables stands for every table of a slot, where a function takes the index of a table's route.
@@ -82,31 +80,26 @@ func (i *instance) tableNumbered(number int) int {
 	return number - 1
 }
 
-// cutTable removes bundled.ErrorTable from the reason of a gap, and returns the table that it names.
-func (i *instance) cutTable(gap *connector.Gap) int {
-	at := strings.LastIndex(gap.Reason, bundled.ErrorTable)
-	if at < 0 {
+// tableOf returns the table that a gap concerns, which may be allTables.
+func (i *instance) tableOf(gap connector.Gap) int {
+	if gap.Table == 0 {
 		return allTables
 	}
-	number, err := strconv.Atoi(gap.Reason[at+len(bundled.ErrorTable):])
-	if err != nil {
-		return allTables
-	}
-	gap.Reason = gap.Reason[:at]
-	return i.tableNumbered(number)
+	return i.tableNumbered(gap.Table)
 }
 
-// markMissed records input that was never read, or was read twice. records is 0 if their number is unknown.
-func (i *instance) markMissed(table int, reason string, records uint64) {
+// markMissed records input that was never read, or was read twice.
+func (i *instance) markMissed(gap connector.Gap) {
 	if i.config.Losses == nil {
 		return
 	}
-	u := loss.Update{Op: loss.Add, Event: loss.Event{Kind: loss.MissedChange, Count: max(records, 1), Cause: reason}}
-	if strings.HasSuffix(reason, fileroot.RewrittenGap) {
-		u = SourceChange(reason)
-	} else if records == 0 { // a source may repeat it whenever it is opened
-		u.IDs = []uint64{xxh3.HashString(reason)}
+	u := loss.Update{Op: loss.Add, Event: loss.Event{Kind: loss.MissedChange, Count: max(gap.Records, 1), Cause: gap.Reason}}
+	if gap.Cause == connector.GapRewritten {
+		u = SourceChange(gap.Reason)
+	} else if gap.Records == 0 { // a source may repeat it whenever it is opened
+		u.IDs = []uint64{xxh3.HashString(gap.Reason)}
 	}
+	table := i.tableOf(gap)
 	i.recordLoss(table, u)
 	for n := range i.gate.held.spans {
 		in := &i.gate.held.spans[n].in

@@ -178,7 +178,7 @@ func (i *instance) notice(l *lanes.Lane, n connector.Notice) {
 	}
 	i.markUnread(n)
 	if n.Dropped > 0 {
-		i.markMissed(allTables, "the source dropped records while it was paused", n.Dropped)
+		i.markMissed(connector.Gap{Reason: "the source dropped records while it was paused", Records: n.Dropped})
 	}
 	if i.partitions.notice(n); i.tracking.Reader != nil {
 		i.warnChanged(i.tracking.Notice(n, i.domainTime()))

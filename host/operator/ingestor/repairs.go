@@ -27,7 +27,7 @@ func (i *instance) snapshotRepairs(gap connector.Gap) bool {
 	if json.Unmarshal([]byte(i.plan.Source.Options[bundled.TablesOption]), &tables) != nil {
 		return false
 	}
-	if table := i.cutTable(&gap); table != allTables && table < len(tables) {
+	if table := i.tableOf(gap); table != allTables && table < len(tables) {
 		return tables[table].Snapshot
 	}
 	return !slices.ContainsFunc(tables, func(t bundled.CapturedTable) bool { return !t.Snapshot })

@@ -153,7 +153,7 @@ func (i *instance) trackOpened(s connector.SourceStatus) {
 
 func (i *instance) warnChanged(partitions int) {
 	if partitions > 0 {
-		i.markMissed(allTables, sourceChanged, 0)
+		i.markMissed(connector.Gap{Reason: sourceChanged})
 		i.config.Log.Warn("the source has changed or was rewound; stateful operators may count some of its rows twice, "+
 			"or miss some",
 			"ingestor", i.plan.Ref.Name, "domain", i.plan.Ref.Domain, "partitions", partitions,

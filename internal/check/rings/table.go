@@ -114,7 +114,6 @@ var edges = []edge{
 	{"host/registry", "host/registry", "its parts"},
 	{"host/clock/timekeeper/authority", "host/clock", "producers and progress are arithmetic of the clock"},
 	// Ring 3.
-	{"host/operator/ingestor", "plugins/fileroot", "it recognizes the gap of a rewritten file"},
 	{"host/control/preflight", "plugins/fileroot", "links and patterns are read as the FILE connector reads them"},
 	{"host", "host/clock/osclock", "the only reader of the clock serves every driver"},
 	{"host", "host/clock/fifo", "any driver may hold a lock while it waits"},
