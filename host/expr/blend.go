@@ -131,7 +131,7 @@ func (r *run) blendText(kind types.Scalar, arms []arm, sel, valid []byte, root b
 			} else {
 				clearBit(valid, row)
 				if sel == nil || bitAt(sel, row) {
-					r.fail(row, Overflow, builtin.NoRoom.Text)
+					r.fail(row, noRoom, builtin.NoRoom.Text)
 				}
 			}
 		}

@@ -276,7 +276,9 @@ func (f *frame) reject(row int, d *builtin.Defect) {
 		return
 	}
 	kind := InvalidArgument
-	if d.Overflow {
+	if d == builtin.NoRoom {
+		kind = noRoom
+	} else if d.Overflow {
 		kind = Overflow
 	} else if d.Unparsable {
 		kind = CastFailed

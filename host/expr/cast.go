@@ -128,7 +128,7 @@ func (x *cast) print(r *run, sel []byte, a *column) column {
 			r.growText(&out, at+bound)
 			end := len(write(out.text[:at], a, i))
 			if end > limit {
-				r.reject(&out, sel, i, Overflow, builtin.NoRoom.Text)
+				r.reject(&out, sel, i, noRoom, builtin.NoRoom.Text)
 			} else {
 				at = end
 			}

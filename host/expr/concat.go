@@ -55,7 +55,7 @@ func (x *concat) eval(r *run, sel []byte) column {
 		case size > types.MaxPayload:
 			r.reject(&out, sel, i, Overflow, x.name+": "+builtin.TooLong.Text)
 		case at+int(size) > len(out.text):
-			r.reject(&out, sel, i, Overflow, x.name+": "+builtin.NoRoom.Text)
+			r.reject(&out, sel, i, noRoom, x.name+": "+builtin.NoRoom.Text)
 		case x.separated && !validAt(cols[0].valid, cols[0].at(i)):
 			r.blank(&out, i)
 		case x.separated:

@@ -5,12 +5,9 @@ package expr
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-
-	"github.com/nervix-go/nervix/host/expr/builtin"
 )
 
 // Kind is the kind of a row's failure. All of them have error.code `evaluation`.
@@ -30,6 +27,8 @@ const (
 	// BatchFull means that the results of all rows together exceed Limits.Batch. It is the only failure that
 	// depends on the other rows. Users see it as an overflow.
 	BatchFull Kind = 7
+	// noRoom is the kind of builtin.NoRoom within an evaluation. run.fail reports it as Overflow.
+	noRoom Kind = 8
 )
 
 // String returns the name of the kind, as error messages show it.
@@ -37,7 +36,7 @@ func (k Kind) String() string {
 	switch k {
 	case DivisionByZero:
 		return "division_by_zero"
-	case Overflow, BatchFull:
+	case Overflow, BatchFull, noRoom:
 		return "overflow"
 	case CastFailed:
 		return "cast_failed"
@@ -152,8 +151,11 @@ func (r *run) fail(row int, kind Kind, text string) {
 	if bitAt(r.failed, row) {
 		return
 	}
-	if kind == Overflow && r.env.TextLimit == 0 && strings.HasSuffix(text, builtin.NoRoom.Text) {
-		panic(tooMuchWork) // other rows may have taken the room
+	if kind == noRoom {
+		if r.env.TextLimit == 0 {
+			panic(tooMuchWork) // other rows may have taken the room
+		}
+		kind = Overflow
 	}
 	setBit(r.failed, row)
 	r.list = append(r.list, Failure{row, kind, text})

@@ -179,7 +179,7 @@ func (x *lookup) eval(r *run, sel []byte) column {
 		if row := int(rows[i]); sized && row >= 0 {
 			size := batch.ValueBytes(values.Data(), row, row+1)
 			if size > room {
-				r.fail(i, Overflow, x.name+": "+builtin.NoRoom.Text)
+				r.fail(i, noRoom, x.name+": "+builtin.NoRoom.Text)
 				rows[i], size = -1, 0
 			}
 			room, r.made = room-size, r.made+size

@@ -113,7 +113,7 @@ func (r *run) chooseNested(t types.Type, sel []byte, columns []column, choose fu
 		from[i] = columns[i].src.Data()
 		size := batch.ValueBytes(from[i], at, at+1)
 		if size > room {
-			r.fail(row, Overflow, builtin.NoRoom.Text)
+			r.fail(row, noRoom, builtin.NoRoom.Text)
 			i, size = batch.NullColumn, 0
 		}
 		room -= size

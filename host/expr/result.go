@@ -148,7 +148,7 @@ func (r *run) spreadRoot(c *column) column {
 			out.offs[i+1] = int32(min(i+1, fit) * len(one))
 		}
 		for i := fit; i < n; i++ {
-			r.reject(&out, nil, i, Overflow, builtin.NoRoom.Text)
+			r.reject(&out, nil, i, noRoom, builtin.NoRoom.Text)
 		}
 	default:
 		out = r.newFixed(c.kind, n, false, true)

@@ -105,7 +105,7 @@ func (x *guestCall) admit(r *run, result *GuestResult) {
 	}
 	size := batch.ValueBytes(result.Values.Data(), 0, result.Values.Len())
 	if size > r.textLimit() {
-		*result = GuestResult{Failed: Failure{Kind: Overflow, Text: builtin.NoRoom.Text}}
+		*result = GuestResult{Failed: Failure{Kind: noRoom, Text: builtin.NoRoom.Text}}
 		return
 	}
 	r.made += size

@@ -57,7 +57,7 @@ func (x *uuid) eval(r *run, sel []byte) column {
 	}
 	for i := range r.n {
 		if i >= n {
-			r.reject(&out, sel, i, Overflow, x.name+": "+builtin.NoRoom.Text)
+			r.reject(&out, sel, i, noRoom, x.name+": "+builtin.NoRoom.Text)
 			out.offs[i+1] = out.offs[i]
 			continue
 		}

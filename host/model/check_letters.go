@@ -4,7 +4,6 @@ package model
 
 import (
 	"cmp"
-	"strings"
 
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/expr/construct"
@@ -155,8 +154,7 @@ func (g *Graph) LetterChange(compiler *sqlapi.Compiler, statement ast.Statement)
 		return nil, fault.Diagnostics{fault.At(fault.StageCheck, fault.SQLUnsupported, d.Span,
 			"deleting dead letters with WITH, USING, RETURNING or an alias is not supported", "use only WHERE")}
 	}
-	if obstacle := replayObstacle(g.catalog, owner); obstacle != "" && !plan.Delete {
-		reason, hint, _ := strings.Cut(obstacle, "; ")
+	if reason, hint := replayObstacle(g.catalog, owner); reason != "" && !plan.Delete {
 		return nil, fault.Diagnostics{fault.At(fault.StageCheck, fault.SQLUnsupported, s.Letters.Span,
 			"the letters of "+object(g.catalog.Ref(owner))+" cannot be replayed, because "+reason, hint)}
 	}

@@ -308,7 +308,7 @@ func (c *candidate) connectSenders(change int, store, owner ast.Definition, send
 			record.LastNumber++
 			sender.Number = record.LastNumber
 		}
-		if ingestor, ok := def.(*ast.CreateIngestor); ok && replayObstacle(c.now, owner) == "" {
+		if ingestor, ok := def.(*ast.CreateIngestor); ok && lettersReplayable(c.now, owner) {
 			sender.Route = len(next.Routes)
 			next.Routes = append(next.Routes, c.copyingRoute(ingestor.Routes[0].To.Name))
 		}
@@ -351,19 +351,25 @@ func (c *candidate) copyingRoute(relay ident.Name) ast.Route {
 	return route
 }
 
-// replayObstacle returns why the letters of a table or view cannot be replayed and what to do instead, or "".
-func replayObstacle(definitions catalog.Catalog, owner ast.Definition) string {
+// replayObstacle returns why the letters of a table or view cannot be replayed and what to do instead.
+// Both are empty if they can.
+func replayObstacle(definitions catalog.Catalog, owner ast.Definition) (reason, hint string) {
 	table, ok := owner.(*ast.CreateTable)
 	switch {
 	case !ok:
-		return "they hold rows from inside a query; correct the view with CREATE OR REPLACE VIEW"
+		return "they hold rows from inside a query", "correct the view with CREATE OR REPLACE VIEW"
 	case len(table.Key) > 0:
-		return "they could overwrite newer rows of their keys; write the corrected record to the source"
+		return "they could overwrite newer rows of their keys", "write the corrected record to the source"
 	case table.Source.Form == ast.ClientRows,
 		definitions.UsesParquet(&ast.CreateIngestor{Source: table.Source, Decode: table.Decode}):
-		return "its source delivers columns instead of records; correct the table or its input"
+		return "its source delivers columns instead of records", "correct the table or its input"
 	}
-	return ""
+	return "", ""
+}
+
+func lettersReplayable(definitions catalog.Catalog, owner ast.Definition) bool {
+	reason, _ := replayObstacle(definitions, owner)
+	return reason == ""
 }
 
 // handlesSensitive reports whether an operator reads, decodes or writes a sensitive field.

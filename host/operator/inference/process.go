@@ -66,14 +66,15 @@ type process struct {
 	writing sync.Mutex
 	last    chan struct{} // closed when the response to the last request has been read; guarded by writing
 
-	mu       sync.Mutex
-	timeout  time.Duration // of the oldest request
-	pending  int
-	since    vtime.Mono // when the oldest pending request became the oldest
-	answered int
-	reason   string        // why the process ended; the first one counts
-	exceeded bool          // the reason is a limit, and no request has been blamed for it yet
-	busy     chan struct{} // wakes the watcher
+	mu          sync.Mutex
+	timeout     time.Duration // of the oldest request
+	pending     int
+	since       vtime.Mono // when the oldest pending request became the oldest
+	answered    int
+	reason      string        // why the process ended; the first one counts
+	exceeded    bool          // the reason is a limit, and no request has been blamed for it yet
+	outOfMemory bool          // the reason is MAX MEMORY
+	busy        chan struct{} // wakes the watcher
 }
 
 // limitError is the error of the request that was running when the process exceeded a limit.
@@ -100,7 +101,7 @@ func (r *Runtime) launch(ctx context.Context, h hello, limits ast.ModelLimits) (
 	// The library is loaded in a step of its own, so that even a crash is attributed correctly.
 	greeting, _ := json.Marshal(h) // it has only strings and numbers
 	var signature Signature
-	if why := p.step(greeting, &signature); strings.Contains(why, "MAX MEMORY") {
+	if why := p.step(greeting, &signature); why != "" && p.exceededMemory() {
 		err = failure(fault.ONNXModel, "%s cannot be loaded: %s", h.File, why)
 	} else if why != "" {
 		err = failure(fault.ONNXRuntime, "ONNX Runtime cannot be loaded from %s: %s. "+
@@ -244,8 +245,18 @@ func (p *process) checkMemory(limit ast.Size) {
 	number, _, _ := bytes.Cut(rest, []byte("kB"))
 	kib, _ := strconv.ParseUint(string(bytes.TrimSpace(number)), 10, 64)
 	if limit.Bytes > 0 && kib<<10 > limit.Bytes {
+		p.mu.Lock()
+		p.outOfMemory = p.outOfMemory || p.reason == ""
+		p.mu.Unlock()
 		p.killForLimit(fmt.Sprintf("the process exceeded MAX MEMORY %s with %d MiB", limit.Text, kib>>10))
 	}
+}
+
+// exceededMemory reports whether checkMemory has ended the process.
+func (p *process) exceededMemory() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.outOfMemory
 }
 
 // kill ends the process without waiting for it.
