@@ -43,7 +43,7 @@ func (ld *Leader) change(h call) response {
 			return response{text: text, alreadyExisted: true}
 		}
 		if isNoOp(plan) {
-			return replyTo(plan)
+			return replyTo(plan, 0)
 		}
 		if bad := ld.checkModules(d, plan).In(1); len(bad) > 0 {
 			if _, creates := h.stmt.(ast.Definition); !creates {
@@ -57,8 +57,9 @@ func (ld *Leader) change(h call) response {
 		}
 		var stale bool
 		if staged, ok := plan.Staged(h.reference); ok {
-			reply := replyTo(plan)
-			reply.text += viewLines(plan) + pendingNote
+			reply := replyTo(plan, 0)
+			reply.note(viewNotices(plan)...)
+			reply.note(pendingNotice)
 			plan = staged
 			a, stale = ld.mutate(h, d, plan, reply)
 		} else {
@@ -73,9 +74,9 @@ func (ld *Leader) change(h call) response {
 			return a
 		}
 		bad = ld.activationErrors(plan)
-		a.text += ld.arrange(plan)
+		a.note(ld.arrange(plan)...)
 		if len(bad) > 0 {
-			a.text, a.diagnostics = "", h.locate(bad)
+			a.fail(h.locate(bad))
 		}
 		return a
 	}
@@ -97,25 +98,28 @@ func (ld *Leader) prepareAndMutate(h call, d *registry.Domain, plan planner.Step
 	if moved > 0 && plan.Before.Running {
 		shown.Level = max(plan.Level, model.LevelEntityPause)
 	}
-	reply := replyTo(shown)
-	if head, ok := strings.CutSuffix(reply.text, levelSuffix(shown.Level)); ok && !plan.InvolvesParallelism() {
-		reply.text = head + movedSuffix(moved) + levelSuffix(shown.Level)
+	if plan.InvolvesParallelism() {
+		moved = 0 // not reported
 	}
-	reply.text += unflushed + viewLines(plan)
+	reply := replyTo(shown, moved)
+	reply.note(unflushed...)
+	reply.note(viewNotices(plan)...)
 	return ld.mutate(h, d, plan, reply)
 }
 
 // mutate commits a planned statement, pausing the operators that it affects.
 func (ld *Leader) mutate(h call, d *registry.Domain, plan planner.Step, reply response) (a response, stale bool) {
-	cmd := &registry.Command{Body: plan.Mutation(d, GrammarVersion), Text: reply.text, Data: string(reply.json)}
+	cmd := &registry.Command{
+		Body: plan.Mutation(d, GrammarVersion), Text: reply.text, Notices: reply.notices, Data: string(reply.json),
+	}
 	if !plan.NeedsDrain() {
 		return ld.commitCommand(h, cmd)
 	}
-	resume, warning, err := ld.quiesce(d, plan)
+	resume, warnings, err := ld.quiesce(d, plan)
 	if err != nil {
 		return h.failure(err), false
 	}
-	cmd.Text += warning
+	cmd.Notices = append(cmd.Notices, warnings...)
 	res, err := ld.proposeUntilCertain(h.sign(cmd))
 	resume()
 	switch {
@@ -148,7 +152,7 @@ func (ld *Leader) activationErrors(s planner.Step) fault.Diagnostics {
 func (ld *Leader) recallChange(h call, res registry.Result) response {
 	a := ld.awaitOutcome(h, res)
 	s := ld.State()
-	if a.disposition() != Completed || strings.Contains(a.text, pendingNote) {
+	if a.disposition() != Completed || a.pending() {
 		return a
 	}
 	e, known := s.Execution(h.reference)
@@ -157,7 +161,7 @@ func (ld *Leader) recallChange(h call, res registry.Result) response {
 		return a
 	}
 	if bad := ld.awaitActivation(h.domain, nil); len(bad) > 0 {
-		a.text, a.diagnostics = "", h.locate(bad)
+		a.fail(h.locate(bad))
 	}
 	return a
 }
@@ -209,20 +213,22 @@ func (c *core) checkModule(d *registry.Domain, s ast.Statement) fault.Diagnostic
 	return list
 }
 
-// replyTo returns the response to a planned statement.
-func replyTo(p planner.Step) response {
-	a := response{text: changedText(p.Statements[0]) + versionSuffix(p.Resolved) + recountSuffix(p) + levelSuffix(p.Level)}
+// replyTo returns the response to a planned statement for which some subtasks have moved.
+func replyTo(p planner.Step, moved int) response {
+	effects := versionSuffix(p.Resolved) + recountSuffix(p) + movedSuffix(moved) + levelSuffix(p.Level)
+	a := response{text: changedText(p.Statements[0]) + effects}
 	if isNoOp(p) {
 		a.text = subject(p.Statements[0]) + unchangedNote(p) + levelSuffix(p.Level)
 	}
 	switch s := p.Statements[0].(type) {
 	case *ast.CreateView:
 		if s.OrReplace && !isNoOp(p) && p.Before.Catalog.Find(p.Before.Catalog.Ref(s)) != nil {
-			a.text = subject(s) + " replaced" + strings.TrimPrefix(a.text, changedText(s))
+			a.text = subject(s) + " replaced" + effects
 		}
 	case *ast.RefreshMirror:
 		if isNoOp(p) {
-			a.text = subject(s) + " refreshed; nothing changed" + levelSuffix(p.Level) + viewLines(p)
+			a.text = subject(s) + " refreshed; nothing changed" + levelSuffix(p.Level)
+			a.note(viewNotices(p)...)
 		}
 	case *ast.Rebind:
 		return rebindReply(p, s)
@@ -277,38 +283,6 @@ func recountSuffix(p planner.Step) (text string) {
 		text += fmt.Sprintf("; so may %d more operators", more)
 	}
 	return text
-}
-
-// viewLines lists the warnings about views, and what a step resets with them. Each line starts with "\n".
-func viewLines(p planner.Step) string {
-	const maxLines = 32
-	lines := []string{""}
-	for _, w := range p.SQLWarnings() {
-		line := fmt.Sprintf("warning[%s]: %s", w.Code, w.Message)
-		if w.Hint != "" && w.Code != fault.SQLHistoryLost { // it is too late to refuse that loss
-			line += hintSeparator + w.Hint
-		}
-		lines = append(lines, line)
-	}
-	for _, warning := range append(p.Change.AbandonedSlots(), p.Change.MirrorWarnings...) {
-		lines = append(lines, "warning: "+warning)
-	}
-	for _, ref := range p.Change.Cascaded {
-		lines = append(lines, "drop cascades to "+object(ref.Kind, ref.Name))
-	}
-	for _, v := range p.Change.ViewChanges {
-		lines = append(lines, fmt.Sprintf("%s: %s (%s)", object(v.Ref.Kind, v.Ref.Name), v.Plan, v.Text))
-	}
-	for _, r := range p.Change.Restarts {
-		lines = append(lines, object(r.Ref.Kind, r.Ref.Name)+" is reset, because "+r.Reason)
-	}
-	for _, r := range p.Change.Repeats {
-		lines = append(lines, object(r.Emitter.Kind, r.Emitter.Name)+": "+r.Text)
-	}
-	if more := len(lines) - maxLines; more > 0 {
-		lines = append(lines[:maxLines], fmt.Sprintf("and %d more", more))
-	}
-	return strings.Join(lines, "\n")
 }
 
 // versionSuffix lists the versions that LATEST resolved to, each once.

@@ -55,8 +55,9 @@ func (ld *Leader) dropCluster(h call, s *ast.Drop) response {
 			"another change of domain "+string(s.Name.Name)+" is in progress")
 	}
 	defer ld.unlock(s.Name.Name)
-	text := subject(s) + " dropped" + ld.abandonedSlots(s.Name.Name)
-	a, _ := ld.commitBody(h, &registry.DropDomain{Name: s.Name.Name}, text)
+	a, _ := ld.commitCommand(h, &registry.Command{
+		Body: &registry.DropDomain{Name: s.Name.Name}, Text: subject(s) + " dropped", Notices: ld.abandonedSlots(s.Name.Name),
+	})
 	if a.disposition() == Completed {
 		ld.preflight.Sweep()
 	}
@@ -118,7 +119,7 @@ func (ld *Leader) changeNode(h call, s *ast.ChangeNode) response {
 			continue
 		}
 		if change.Secret != "" && a.disposition() == Completed && !a.recovered {
-			a.text, a.json = change.Secret, marshal(change.SecretData)
+			a.text, a.notices, a.json = change.Secret, nil, marshal(change.SecretData)
 		}
 		return a
 	}

@@ -4,6 +4,7 @@ package control
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/control/impact"
 	"github.com/nervix-go/nervix/host/control/planner"
@@ -55,8 +56,8 @@ func (ld *Leader) commit(h call) response {
 		Body: &registry.SetTransactionState{
 			Transaction: t.ID, To: registry.TransactionCommitting, Frozen: frozen, Report: ld.reportToStore(d, steps, nil),
 		},
-		Pending: true, Text: committedText(t.Count, frozen) + levelSuffix(level) + mirrorWarnings(steps),
-		Data: committedData(level),
+		Pending: true, Text: committedText(t.Count, frozen) + levelSuffix(level),
+		Notices: mirrorWarnings(steps), Data: committedData(level),
 	})
 	if failed != nil {
 		return *failed
@@ -139,7 +140,11 @@ func (ld *Leader) apply(id, ref ident.Reference, steps ...planner.Step) {
 	// Errors of sources and sinks come after their step is committed. They do not stop the
 	// transaction, whose later steps may restart the domain, but COMMIT reports them as its failure.
 	var late fault.Diagnostics
-	var warnings string
+	var reply response
+	end := ld.asAdmitted(ref)
+	if end != nil {
+		reply = storedResponse(end.Outcome)
+	}
 	for _, s := range steps {
 		if s.Last() <= int(t.Progress) {
 			if _, start := s.Statements[0].(*ast.Start); start && s.Last() == int(t.Progress) && !ld.started(t, ref, s) {
@@ -147,31 +152,33 @@ func (ld *Leader) apply(id, ref ident.Reference, steps ...planner.Step) {
 			}
 			continue
 		}
-		if !ld.applyStep(t, ref, s, &warnings) {
+		if !ld.applyStep(t, ref, s, &reply) {
 			return
 		}
-		lines := viewLines(s)
+		aboutViews := viewNotices(s)
 		if staged, ok := s.Staged(ref); ok {
 			s = staged
 		}
 		if _, stop := s.Statements[0].(*ast.Stop); stop {
 			warning, bad := ld.drainErrors(t.Domain)
-			warnings, late = warnings+warning, append(late, bad...)
+			reply.note(stopNotices(warning)...)
+			late = append(late, bad...)
 		}
 		if _, start := s.Statements[0].(*ast.Start); start {
-			warnings += ld.captureWarnings(t.Domain)
+			reply.note(ld.captureWarnings(t.Domain)...)
 		}
 		late = append(late, ld.activationErrors(s)...)
-		warnings += recountSuffix(s) + ld.arrange(s) + lines
+		reply.extendLastLine(recountSuffix(s))
+		reply.note(ld.arrange(s)...)
+		reply.note(aboutViews...)
 	}
 	if len(ld.pendingViews(ld.State().Domains[t.Domain])[ref.String()]) > 0 {
-		warnings += pendingNote
+		reply.note(pendingNotice)
 	}
-	end := ld.asAdmitted(ref)
 	if end != nil && len(late) > 0 {
 		end.Outcome = registry.Outcome{Code: fault.NodeFailed, Text: late[0].Message, Transaction: id, Diagnostics: late}
 	} else if end != nil {
-		end.Outcome.Text += warnings
+		end.Outcome.Text, end.Outcome.Notices = reply.text, reply.notices
 	}
 	ld.proposeWithRetry(&registry.Command{
 		User: t.Owner, Domain: t.Domain, Body: &registry.SetTransactionState{Transaction: id,
@@ -184,8 +191,8 @@ func (ld *Leader) apply(id, ref ident.Reference, steps ...planner.Step) {
 }
 
 // applyStep applies one step. It returns false if the transaction failed or the Leader is shutting
-// down. It appends to warnings what the step erases or could not emit.
-func (ld *Leader) applyStep(t *registry.Transaction, ref ident.Reference, s planner.Step, warnings *string) bool {
+// down. It notes in reply what the step erases or could not emit.
+func (ld *Leader) applyStep(t *registry.Transaction, ref ident.Reference, s planner.Step, reply *response) bool {
 	if one, resets := s.Statements[0].(*ast.ResetState); resets {
 		return ld.resetStep(t, ref, s.First, one)
 	}
@@ -203,7 +210,7 @@ func (ld *Leader) applyStep(t *registry.Transaction, ref ident.Reference, s plan
 		if staged, ok := planned.Staged(ref); ok {
 			body, planned = staged.Mutation(d, GrammarVersion), staged
 		}
-		var erased string
+		var erased []registry.Notice
 		if start, ok := s.Statements[0].(*ast.Start); ok {
 			erased = ld.erasedBy(d, start)
 		}
@@ -212,7 +219,7 @@ func (ld *Leader) applyStep(t *registry.Transaction, ref ident.Reference, s plan
 			ld.fail(t, ref, s.First, fromError(fault.StageApply, fault.NodeFailed, err))
 			return false
 		}
-		var unwritten string
+		var unwritten []registry.Notice
 		var resume func()
 		_, err = ld.prepare(planned)
 		if err == nil {
@@ -239,7 +246,7 @@ func (ld *Leader) applyStep(t *registry.Transaction, ref ident.Reference, s plan
 				res.Outcome.Text)}, pause...)
 			return false
 		}
-		*warnings += erased + unflushed + unwritten
+		reply.note(slices.Concat(erased, unflushed, unwritten)...)
 		ld.logErased(t.Domain, erased)
 		if ld.members.Installed(ld.ctx, t.Domain, res.Revision) != nil {
 			return false

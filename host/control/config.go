@@ -47,8 +47,9 @@ type Config struct {
 	Connectors func(ident.Domain) planner.Connectors
 	// Sources asks a connector for the tables of its source. Nil rejects LIKE SOURCE and mirrors.
 	Sources func(context.Context, model.SourceQuery) (descriptor.Catalog, error)
-	// Letters executes a REPLAY or DELETE, and returns the text of the response. It may be nil.
-	Letters func(context.Context, *registry.Domain, ast.Statement, model.SourceDescriber) (string, error)
+	// Letters executes a REPLAY or DELETE, and returns the text of the response and the number of letters
+	// that it has changed. It may be nil.
+	Letters func(context.Context, *registry.Domain, ast.Statement, model.SourceDescriber) (string, int, error)
 	// Protobuf compiles the sources of PROTOBUF codecs. Nil rejects them.
 	Protobuf planner.ProtobufCompiler
 	// HashMaps validates the files of hash maps. It may be nil.
@@ -61,7 +62,8 @@ type Config struct {
 	Modules Modules
 	// Runtime pauses and resets running operators. Nil means that this node runs none.
 	Runtime operator.Runtime
-	// StopError returns why the drain of a stopped generation was incomplete, or nil. It may be nil.
+	// StopError returns why the drain of a stopped generation was incomplete, or nil. Unless that is an
+	// operator.StopWarning, the STOP fails. It may be nil.
 	StopError func(ident.Domain, ident.Generation) error
 	// Activated waits for the first attempt to open the sources and sinks that a live change to the
 	// given objects restarted, and returns its error. It may be nil.
@@ -206,6 +208,8 @@ type Cluster interface {
 	Execute(ctx context.Context, req Request) (Outcome, error)
 	// CatchUp waits until this node has applied everything committed. Without a quorum it gives up soon.
 	CatchUp(ctx context.Context)
+	// ConfirmedState is CatchUp, but returns the state, or an error if it gives up.
+	ConfirmedState(ctx context.Context) (*registry.State, error)
 	// Inspect sends a SHOW or DESCRIBE statement to the domain's owner.
 	Inspect(ctx context.Context, domain ident.Domain, text string) (Inspection, error)
 }

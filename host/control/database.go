@@ -20,7 +20,7 @@ func (ld *Leader) createDatabase(h call, s *ast.CreateDomain) response {
 	}
 	started := ld.dispatch(h.implied(s.Name.Name, &ast.Start{Node: s.Node}))
 	if started.disposition() == Completed {
-		started.text = created.text + " and started"
+		started.text, started.notices = created.text+" and started", nil
 	}
 	return started
 }

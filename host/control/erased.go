@@ -4,9 +4,7 @@ package control
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
@@ -14,23 +12,21 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
 // countTimeout bounds how long a START waits for the number of entries that it erases.
 const countTimeout = 5 * time.Second
 
-// erasedBy returns the lines that tell what a START is about to erase, each beginning with a newline.
-// It must be called before the START is committed. Relays that are known to be empty are left out.
-func (ld *Leader) erasedBy(d *registry.Domain, s *ast.Start) string {
+// erasedBy returns the warnings about what a START is about to erase. It must be called before the
+// START is committed. Relays that are known to be empty are left out.
+func (ld *Leader) erasedBy(d *registry.Domain, s *ast.Start) (warnings []registry.Notice) {
 	at, bad := ld.preflight.Read(d)
 	if len(bad) > 0 || d.Status == registry.Running {
-		return "" // the START is rejected
+		return nil // the START is rejected
 	}
 	ctx, cancel := osclock.WithTimeout(ld.ctx, countTimeout)
 	defer cancel()
-	var lines strings.Builder
 	named := map[ident.Ref]bool{}
 	for _, ref := range at.ErasedBy(s) {
 		ref = at.Catalog.Declared(ref) // a view stands for all its operators
@@ -52,65 +48,54 @@ func (ld *Leader) erasedBy(d *registry.Domain, s *ast.Start) string {
 				what = fmt.Sprintf("%d entries", entries)
 			}
 		}
-		lines.WriteString("\nwarning: START erased " + what + " of " + object(ref.Kind, ref.Name))
+		text := "START erased " + what + " of " + object(ref.Kind, ref.Name)
 		if !s.AtNow {
-			lines.WriteString("; " + at.RefillHint(ref))
+			text += "; " + at.RefillHint(ref)
 		}
+		warnings = append(warnings, warningNotice(text))
 	}
 	if s.AtNow && len(named) > 0 {
-		for _, warning := range model.StaleSinkWarnings(at.Catalog) {
-			lines.WriteString("\nwarning: " + warning)
-		}
+		warnings = append(warnings, warningNotices(model.StaleSinkWarnings(at.Catalog)...)...)
 	}
 	if s.AtNow && d.Generation > 0 {
 		for emitter := range at.Catalog.ExactlyOnceEmitters() {
-			lines.WriteString("\nwarning: START erased the record of what " + object(emitter.Kind, emitter.Name) +
-				" has written; it repeats the rows that are read again")
+			text := "START erased the record of what " + object(emitter.Kind, emitter.Name) +
+				" has written; it repeats the rows that are read again"
+			warnings = append(warnings, warningNotice(text))
 		}
 	}
-	return lines.String()
+	return warnings
 }
 
 // countEntries asks the owners of a materialized relay how many entries it has.
 func (ld *Leader) countEntries(ctx context.Context, relay ident.Ref) (n uint64, known bool) {
 	show := &ast.ShowMaterialized{Name: ast.Ident{Name: relay.Name}, Format: ast.FormatJSON}
-	var got Inspection
-	var err error
-	if ld.cfg.Others != nil {
-		got, err = ld.cfg.Others.Inspect(ctx, relay.Domain, print.Statement(show))
-	} else {
-		got, err = ld.cfg.Inspector.Inspect(ctx, ld.State(), relay.Domain, show)
-	}
 	var listing struct {
 		Entries []struct{}
 		Omitted uint64
 	}
-	if err != nil || json.Unmarshal(got.JSON, &listing) != nil {
+	if err := ld.askOwner(ctx, relay.Domain, show, &listing); err != nil {
 		return 0, false
 	}
 	return uint64(len(listing.Entries)) + listing.Omitted, true
 }
 
 // logErased copies the result of erasedBy to the log, for clients that do not show responses.
-func (ld *Leader) logErased(domain ident.Domain, lines string) {
-	for _, line := range strings.Split(lines, "\nwarning: ")[1:] {
-		ld.cfg.Logger.Info("stored state was erased", "domain", string(domain), "detail", line)
+func (ld *Leader) logErased(domain ident.Domain, warnings []registry.Notice) {
+	for _, w := range warnings {
+		ld.cfg.Logger.Info("stored state was erased", "domain", string(domain), "detail", w.Text)
 	}
 }
 
-// abandonedSlots returns a line for each replication slot that dropping a domain leaves behind, each
-// beginning with a newline.
-func (ld *Leader) abandonedSlots(domain ident.Domain) (lines string) {
+// abandonedSlots returns a warning for each replication slot that dropping a domain leaves behind.
+func (ld *Leader) abandonedSlots(domain ident.Domain) []registry.Notice {
 	d := ld.State().Domains[domain]
 	if d == nil {
-		return ""
+		return nil
 	}
 	at, bad := ld.preflight.Read(d)
 	if len(bad) > 0 {
-		return ""
+		return nil
 	}
-	for _, warning := range model.AbandonedSlots(at.Catalog, catalog.New(domain, nil)) {
-		lines += "\nwarning: " + warning
-	}
-	return lines
+	return warningNotices(model.AbandonedSlots(at.Catalog, catalog.New(domain, nil))...)
 }

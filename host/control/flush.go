@@ -12,7 +12,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/marks"
 )
@@ -21,15 +20,15 @@ import (
 // leaves without a route. The caller holds the domain lock.
 //
 // If that fails and the step's own changes to sinks could be committed first, it returns an error, since the
-// new sinks may take the rows. Otherwise it returns lines to append to the response: stopping a domain is
+// new sinks may take the rows. Otherwise it returns warnings for the response: stopping a domain is
 // the way to change one whose sinks are broken.
-func (ld *Leader) flushStopped(s planner.Step) (warning string, _ error) {
+func (ld *Leader) flushStopped(s planner.Step) (warnings []registry.Notice, _ error) {
 	if !s.Change.EmitsHeldRows() {
-		return "", nil
+		return nil, nil
 	}
 	d := ld.State().Domains[s.Before.Catalog.Domain]
 	if d == nil || d.Status == registry.Running || !d.HasRun() {
-		return "", nil
+		return nil, nil
 	}
 
 	reason := "the domain has not run since it was restored"
@@ -37,36 +36,35 @@ func (ld *Leader) flushStopped(s planner.Step) (warning string, _ error) {
 		// Each flush resends the unacknowledged results to all their sinks, so skip one that is likely to fail.
 		canRepair := s.CanRepairFirst()
 		lastStop, _ := ld.drainErrors(d.Name)
-		failed := func(emitter ident.Ref) bool {
-			return strings.Contains(lastStop, operator.UnwrittenWarning(emitter.Name))
-		}
+		failed := func(emitter ident.Ref) bool { return slices.Contains(lastStop.Unwritten, emitter.Name) }
 		if canRepair && slices.ContainsFunc(s.Change.SharedFlushTargets(), failed) {
-			return "", planner.RepairFirstError("a sink was failing when the domain stopped" + lastStop)
+			return nil, planner.RepairFirstError(render("a sink was failing when the domain stopped", stopNotices(lastStop)))
 		}
 
 		err := ld.flush(d, s, canRepair)
 		if ld.ctx.Err() != nil {
-			return "", nil
+			return nil, nil
 		}
-		warning, _ = ld.drainErrors(d.Name)
+		lastStop, _ = ld.drainErrors(d.Name)
+		warnings = stopNotices(lastStop)
 		if err == nil {
-			return warning, nil
+			return warnings, nil
 		}
 		reason = fromError(fault.StageApply, fault.NodeFailed, err)[0].Message
 		if s.Change.WithdrawsRows() && fault.Has(err, fault.DomainStopped) { // no sink is at fault
 			interrupted := diagnostic(fault.StageApply, fault.DomainBusy,
 				"the old rows could not be deleted from the sinks: "+reason+"; nothing was changed")
 			interrupted.Hint = "run the statement again"
-			return "", fault.Diagnostics{interrupted}
+			return nil, fault.Diagnostics{interrupted}
 		}
 		if canRepair {
-			return "", planner.RepairFirstError(reason + warning)
+			return nil, planner.RepairFirstError(render(reason, warnings))
 		}
 	}
 	if updates := marks.UncorrectedSinks(d, s.Before.Catalog, s.After.Catalog); len(updates) > 0 {
 		mark := &registry.UpdateMarks{Domain: d.Name, Updates: updates}
 		ld.proposeWithRetry(&registry.Command{Body: mark}, "an incomplete emitter could not be marked", d.Name)
-		warning += "\nwarning: the sinks of the changed tables and views may differ from them: " + reason
+		warnings = append(warnings, warningNotice("the sinks of the changed tables and views may differ from them: "+reason))
 	}
 	var operators []string
 	for _, loss := range s.Change.StateLosses() {
@@ -78,12 +76,12 @@ func (ld *Leader) flushStopped(s planner.Step) (warning string, _ error) {
 		}
 	}
 	if len(operators) == 0 { // the state is kept, and an operator reports the results that it cannot send
-		return warning, nil
+		return warnings, nil
 	}
 	names := strings.Join(operators, ", ")
 	ld.cfg.Logger.Warn("a change resets state that was not emitted", "domain", string(d.Name), "operators", names,
 		"reason", reason)
-	return warning + "\nwarning: any rows held by " + names + " were not emitted and may be lost: " + reason, nil
+	return append(warnings, warningNotice("any rows held by "+names+" were not emitted and may be lost: "+reason)), nil
 }
 
 // flush runs a stopped domain with its current definitions but without its sources, pauses it as the

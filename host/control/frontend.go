@@ -110,6 +110,15 @@ func (fe *Frontend) attach(ctx context.Context, req Request) (_ response, ok boo
 	return response{}, true
 }
 
+// ConfirmedState returns a state that includes everything committed before the call. Unlike State, it
+// fails if a quorum does not confirm that soon.
+func (fe *Frontend) ConfirmedState(ctx context.Context) (*registry.State, error) {
+	if fe.cfg.Others == nil {
+		return fe.State(), nil
+	}
+	return fe.cfg.Others.ConfirmedState(ctx)
+}
+
 // Bound reports whether a live session of this node holds the transaction, which keeps it from
 // expiring.
 func (fe *Frontend) Bound(id ident.Reference) bool {

@@ -26,6 +26,8 @@ func (fe *Frontend) changeLetters(ctx context.Context, req Request, p parse.Pars
 	if fe.cfg.Letters == nil {
 		return reject(fault.StageAdmit, fault.RequestUnsupported, h.span, "this statement cannot be executed here")
 	}
-	text, err := fe.cfg.Letters(ctx, d, p.Stmt, fe.describeSource)
-	return inspected(Inspection{Text: text}, err)
+	text, changed, err := fe.cfg.Letters(ctx, d, p.Stmt, fe.describeSource)
+	a = inspected(Inspection{Text: text}, err)
+	a.affected = int64(changed)
+	return a
 }

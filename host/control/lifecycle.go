@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/control/planner"
@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -37,7 +38,7 @@ func (ld *Leader) commitStart(h call, s *ast.Start) (registry.Result, ident.Gene
 	defer ld.unlock(h.domain)
 	ld.place(h.domain)
 	var seen *clockSample // once, however often the START is planned
-	var erased string
+	var erased []registry.Notice
 	for range maxPlanAttempts {
 		d, a, ok := ld.selected(h)
 		if !ok {
@@ -56,7 +57,7 @@ func (ld *Leader) commitStart(h call, s *ast.Start) (registry.Result, ident.Gene
 			return registry.Result{}, 0, response{diagnostics: bad}, false
 		}
 		res, failed := ld.submit(h, &registry.Command{Body: ld.startBody(d, opening), Pending: true,
-			Text: startedText(h.domain) + erased})
+			Text: startedText(h.domain), Notices: erased})
 		if failed != nil {
 			return res, 0, *failed, false
 		}
@@ -136,18 +137,18 @@ func (ld *Leader) concludeStart(ref ident.Reference, name ident.Domain, g ident.
 	if ld.ctx.Err() != nil {
 		return // continued by the next Leader
 	}
-	var erased string // see erasedBy
+	var erased []registry.Notice // see erasedBy
 	if e, known := ld.State().Execution(ref); known {
-		erased = strings.TrimPrefix(e.Outcome.Text, startedText(name))
+		erased = storedResponse(e.Outcome).notices
 	}
-	end := &registry.Conclusion{Reference: ref, Outcome: registry.Outcome{Text: startedText(name) + erased}}
+	end := &registry.Conclusion{Reference: ref, Outcome: registry.Outcome{Text: startedText(name)}}
 	var body registry.Body = &registry.Conclude{}
 	if err != nil {
 		end.Outcome = startFailure(name, err)
-		end.Outcome.Diagnostics[0].Message += erased
+		end.Outcome.Diagnostics[0].Message += render("", erased)
 		body = &registry.Stop{Domain: name, Generation: g, Unready: true}
 	} else {
-		end.Outcome.Text += ld.captureWarnings(name)
+		end.Outcome.Notices = slices.Concat(erased, ld.captureWarnings(name))
 	}
 	ld.proposeWithRetry(&registry.Command{Body: body, Concludes: end}, "the outcome of a START could not be stored", name)
 }
@@ -216,35 +217,34 @@ func (ld *Leader) withDrainError(h call, a response) response {
 		return a
 	}
 	warning, bad := ld.drainErrors(h.domain)
-	a.text += warning
+	a.note(stopNotices(warning)...)
 	if len(bad) > 0 {
-		a.text, a.diagnostics = "", h.locate(bad)
+		a.fail(h.locate(bad))
 	}
 	return a
 }
 
-// StopWarning is a result of Config.StopError that STOP reports without failing. Stopping a domain
-// is how a broken sink gets repaired, and the rows that it refused are still unacknowledged.
-type StopWarning string
+// stopNotices returns the notice that reports a warning, unless that is zero.
+func stopNotices(w operator.StopWarning) []registry.Notice {
+	if w.Text == "" {
+		return nil
+	}
+	return warningNotices(w.Text + "; unacknowledged rows are redelivered after START")
+}
 
-// Error implements error.
-func (w StopWarning) Error() string { return string(w) }
-
-// drainErrors returns why the drain of a stopped domain was incomplete, if it was: either a line to
-// append to the response, or a failure.
-func (ld *Leader) drainErrors(name ident.Domain) (warning string, _ fault.Diagnostics) {
+// drainErrors returns why the drain of a stopped domain was incomplete, if it was: either a warning
+// or a failure.
+func (ld *Leader) drainErrors(name ident.Domain) (warning operator.StopWarning, _ fault.Diagnostics) {
 	d := ld.State().Domains[name]
 	if d == nil || d.Status != registry.Stopped {
-		return "", nil
+		return warning, nil
 	}
 	err := ld.members.StopError(name, d.Generation)
-	if err == nil {
-		return "", nil
+	warning, isWarning := errors.AsType[operator.StopWarning](err)
+	if err == nil || isWarning {
+		return warning, nil
 	}
-	if w, ok := errors.AsType[StopWarning](err); ok {
-		return "\nwarning: " + string(w) + "; unacknowledged rows are redelivered after START", nil
-	}
-	return "", fault.Diagnostics{{
+	return warning, fault.Diagnostics{{
 		Stage: fault.StageActivate, Code: fault.NodeFailed,
 		Message: "domain " + string(name) + " stopped, but its drain is incomplete: " + err.Error(),
 		Hint:    "unacknowledged rows are redelivered after START; raise --drain-timeout to give sinks more time",

@@ -27,9 +27,6 @@ const (
 	catalogInterval = 5 * time.Second
 	// maxRefreshBackoff bounds the delay after a failed refresh, which may have paused the source in vain.
 	maxRefreshBackoff = 2 * time.Minute
-	// failingDrainTimeout replaces DrainTimeout for an automatic refresh beside a failing sink. Such a pause is
-	// usually in vain, and it delays the views and any statement that would repair the sink.
-	failingDrainTimeout = 10 * time.Second
 )
 
 // describeSource is a model.SourceDescriber.
@@ -42,14 +39,12 @@ func (c *core) describeSource(q model.SourceQuery) (descriptor.Catalog, error) {
 	return c.cfg.Sources(ctx, q)
 }
 
-// mirrorWarnings returns the warnings of a transaction about mirrors. Each line starts with "\n".
-func mirrorWarnings(steps []planner.Step) (text string) {
+// mirrorWarnings returns the warnings of a transaction about mirrors.
+func mirrorWarnings(steps []planner.Step) (warnings []registry.Notice) {
 	for _, s := range steps {
-		for _, warning := range s.Change.MirrorWarnings {
-			text += "\nwarning: " + warning
-		}
+		warnings = append(warnings, warningNotices(s.Change.MirrorWarnings...)...)
 	}
-	return text
+	return warnings
 }
 
 // runningMirrors returns the set of the mirrors of running domains.
@@ -148,7 +143,10 @@ func (ld *Leader) refreshInputs(ctx context.Context, mirror ident.Ref) (inputs r
 	inputs = refreshInputs{definitions: d.Model, creator: def.Head().Mirror.Creator}
 	inputs.denial = denial(s, inputs.creator, ast.TraitsOf(def).Right, d.Name)
 	if ingestor, ok := model.MirrorIngestor(at.Catalog, mirror.Name); ok {
-		inputs.catalogHash = ld.captureStatus(ctx, s, ingestor).CatalogHash
+		// Without a status there is no hash, and followSource reads the catalog itself.
+		if status, err := statusOf[captureStatus](ctx, ld.core, ingestor); err == nil {
+			inputs.catalogHash = status.CatalogHash
+		}
 	}
 	return inputs, true
 }
@@ -210,14 +208,14 @@ func (ld *Leader) commitRefresh(h call, d *registry.Domain, plan planner.Step) (
 	if _, denied := ld.denied(h); denied { // the privilege was revoked while the source was read
 		return false, nil
 	}
-	if plan.NeedsDrain() && ld.hasFailingSink(d) {
+	if plan.NeedsDrain() && ld.mayHaveFailingSink(d) {
 		plan.DrainTimeout = failingDrainTimeout
 	}
 	a, stale := ld.prepareAndMutate(h, d, plan)
 	ld.arrange(plan)
 	done = !stale && a.disposition() == Completed
 	if done {
-		ld.cfg.Logger.Info("the source of a mirror has changed", "domain", d.Name, "result", a.text)
+		ld.cfg.Logger.Info("the source of a mirror has changed", "domain", d.Name, "result", render(a.text, a.notices))
 	}
 	return done, a.diagnostics
 }

@@ -5,7 +5,6 @@ package control
 import (
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/nervix-go/nervix/host/control/planner"
@@ -18,8 +17,6 @@ import (
 )
 
 const (
-	// maxPauseAttempts bounds how often a pause begins while the sinks that it drops fail one after another.
-	maxPauseAttempts = 8
 	// DrainTimeout bounds the wait for operators to drain. After it the change is rejected.
 	DrainTimeout = 60 * time.Second
 	// writeDrainTimeout replaces it while clients wait for their commits, which fail after 30 s.
@@ -27,36 +24,18 @@ const (
 )
 
 // quiesce is pauseFor for a step that is rejected if its operators do not drain. Its error says so.
-// warning is a line to append to the response, or "".
-func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (resume func(), warning string, err error) {
+func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (resume func(), warnings []registry.Notice, err error) {
 	if s.NeedsDrain() && s.DrainTimeout == 0 {
 		s.DrainTimeout = ld.shortDrainTimeout(d, s)
 	}
-	// A pause gives up early instead of delaying other operators for an emitter that the step drops. The
-	// next one does without that emitter, or waits for it before it pauses anything.
-	s.ReportUnwritten = !s.Deferrable
-	for range maxPauseAttempts {
-		resume, err = ld.pauseFor(d, s, false)
-		if gaveUp(err, operator.SinkUnwritten) {
-			warning = unwrittenWarning(err)
-			s.ReportUnwritten = false
-		} else if s.Deferrable || !gaveUp(err, operator.SinkFailing) {
-			break
-		}
-	}
+	resume, warnings, err = ld.pauseBesideFailingSinks(d, s)
 	if errors.As(err, new(drainError)) {
 		bad := fromError(fault.StageApply, fault.DomainBusy, err)
 		bad[0].Message += "; nothing was changed"
 		bad[0].Hint = "fix what blocks the operator, or STOP the domain to change it (nervix apply --restart)"
-		return nil, "", bad
+		return nil, nil, bad
 	}
-	return resume, warning, err
-}
-
-// gaveUp reports whether a pause has failed for a reason such as operator.SinkFailing. All have the code
-// fault.DomainBusy. err may be nil.
-func gaveUp(err error, reason string) bool {
-	return err != nil && strings.Contains(err.Error(), reason)
+	return resume, warnings, err
 }
 
 // shortDrainTimeout returns the limit for a pause that delays commits to writable tables, or else 0.
@@ -64,7 +43,7 @@ func (ld *Leader) shortDrainTimeout(d *registry.Domain, s planner.Step) time.Dur
 	switch {
 	case !blocksWrites(d, s):
 		return 0
-	case ld.hasFailingSink(d):
+	case ld.mayHaveFailingSink(d):
 		return failingDrainTimeout
 	}
 	return writeDrainTimeout
@@ -111,7 +90,7 @@ func (ld *Leader) pauseFor(d *registry.Domain, s planner.Step, requireSinks bool
 	}
 	release, err := ld.members.Quiesce(ld.ctx, change)
 	if fault.Has(err, fault.DomainBusy) {
-		return nil, drainError{err}
+		return nil, drainError{ld.withReleasedCause(err)}
 	}
 	if err != nil {
 		return nil, err
@@ -121,14 +100,4 @@ func (ld *Leader) pauseFor(d *registry.Domain, s planner.Step, requireSinks bool
 			release()
 		}
 	}, nil
-}
-
-// unwrittenWarning returns a line to append to the response of a step that drops a failing emitter. err
-// is that of the pause which has found it.
-func unwrittenWarning(err error) string {
-	reason := "a sink was failing or too slow"
-	if f, ok := errors.AsType[*fault.Error](err); ok && f.Subject.Kind == ident.KindEmitter {
-		reason = "the sink of " + object(f.Subject.Kind, f.Subject.Name) + " was failing"
-	}
-	return "\nwarning: the dropped emitters may not have written their last changes, because " + reason
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/cluster/placement"
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -16,7 +15,6 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
-	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -61,36 +59,20 @@ func (ld *Leader) prepare(s planner.Step) (moved int, _ error) {
 		return 0, bad
 	}
 	change, err := ld.relocator().Prepare(ld.ctx, d.Name, rules)
-	return change.Moved(), err
+	return change.Moved(), ld.withReleasedCause(err)
 }
 
-// checkSinksAnswer returns an error with operator.SinkFailing if a sink of a domain fails or is silent.
-// A change of parallelism drains whole shards, so it would pause the other views until it timed out.
-func (ld *Leader) checkSinksAnswer(d *registry.Domain) error {
-	ctx, cancel := osclock.WithTimeout(ld.ctx, catalogInterval)
-	defer cancel()
-	for key := range d.OfKind(ident.KindEmitter) {
-		if fails, silent := ld.sinkStatus(ctx, key.In(d.Name)); fails || silent {
-			bad := diagnostic(fault.StageApply, fault.DomainBusy, "the change of PARALLELISM must drain "+
-				object(key.Kind, key.Name)+", but "+operator.SinkFailing+"; nothing was changed")
-			bad.Hint = "repair that sink first, keep the PARALLELISM, or STOP the domain to change it"
-			return fault.Diagnostics{bad}
-		}
-	}
-	return nil
-}
-
-// arrange places what a step has added. It returns a line to append to the response if that fails, since
+// arrange places what a step has added. It returns a warning for the response if that fails, since
 // the step itself has taken effect. The members that are new in a domain that never ran are placed by
 // its first START, when all rules are known.
-func (ld *Leader) arrange(s planner.Step) (warning string) {
+func (ld *Leader) arrange(s planner.Step) []registry.Notice {
 	d := ld.State().Domains[s.After.Catalog.Domain]
 	if ld.relocator() == nil || d == nil || isNoOp(s) {
-		return ""
+		return nil
 	}
 	prefers := d.Generation > 0 && (placement.HasRules(s.After.Catalog) || d.Placement == registry.PlacementSuggestSeparation)
 	if !d.Split() && !prefers && !s.InvolvesParallelism() {
-		return ""
+		return nil
 	}
 	return ld.arrangeDomain(d, false, func(k registry.Key) bool {
 		return d.Generation > 0 && s.Former(k.In(d.Name)) == nil
@@ -105,7 +87,7 @@ func (ld *Leader) arrangeForStart(name ident.Domain) {
 	}
 }
 
-func (ld *Leader) arrangeDomain(d *registry.Domain, tidy bool, fresh func(registry.Key) bool) (warning string) {
+func (ld *Leader) arrangeDomain(d *registry.Domain, tidy bool, fresh func(registry.Key) bool) []registry.Notice {
 	rules, bad := ld.rules(d)
 	err := error(bad)
 	if len(bad) == 0 {
@@ -115,12 +97,12 @@ func (ld *Leader) arrangeDomain(d *registry.Domain, tidy bool, fresh func(regist
 		}
 	}
 	if err == nil || ld.ctx.Err() != nil {
-		return ""
+		return nil
 	}
 	at, _ := ld.preflight.Read(d) // without definitions, the names stay as they are
 	why := model.InUserTerms(at.Catalog, fromError(fault.StageApply, fault.ClusterMove, err)[0].Message)
 	ld.cfg.Logger.Warn("the domain keeps its placement", "domain", string(d.Name), "reason", why)
-	return "\nwarning: the placement is unchanged until the next change, START or REBALANCE: " + why
+	return warningNotices("the placement is unchanged until the next change, START or REBALANCE: " + why)
 }
 
 // awaitChange waits until the owners have installed a relocation.

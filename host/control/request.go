@@ -67,9 +67,11 @@ type StatementOutcome struct {
 	Diagnostics fault.Diagnostics
 }
 
-// Outcome is the result of a request. Text, JSON, AlreadyExisted and Diagnostics are those of the
-// last statement that was attempted. Statements lists the first 1,023 attempted statements and the
-// last.
+// Outcome is the result of a request. Text, Notices, Pending, Affected, JSON, AlreadyExisted and
+// Diagnostics are those of the last statement that was attempted. Statements lists the first 1,023
+// attempted statements and the last.
+//
+// Text is for people. Decide by the other fields.
 type Outcome struct {
 	Disposition    Disposition
 	Reference      ident.Reference
@@ -87,6 +89,13 @@ type Outcome struct {
 	Recovered bool
 	// Warnings concern the tables and views that a query or write has read.
 	Warnings []fault.Warning
+	// Notices are also rendered as the last lines of Text.
+	Notices []registry.Notice `json:",omitempty"`
+	// Pending means that the change is committed, but takes effect only once the domain has run and
+	// its views have caught up.
+	Pending bool `json:",omitempty"`
+	// Affected is the number of dead letters that a REPLAY or DELETE has changed.
+	Affected int64 `json:",omitempty"`
 }
 
 // maxListed bounds the lists in an Outcome so that it fits in a frame.
@@ -100,17 +109,22 @@ func (o Outcome) Code() fault.Code {
 	return o.Diagnostics[0].Code
 }
 
-// outcome combines the responses to the request's statements.
+// Cause returns the cause of the first diagnostic, or "".
+func (o Outcome) Cause() fault.Cause { return fault.CauseOf(o.Diagnostics.Err()) }
+
+// outcome combines the responses to the request's statements, and renders their text.
 func (req Request) outcome(responses ...response) Outcome {
 	out := Outcome{Reference: req.Reference, Domain: req.Domain, Transaction: req.Transaction, Recovered: len(responses) > 0}
 	for i, a := range responses {
+		text := render(a.text, a.notices)
 		out.Statements = out.Statements[:min(i, maxListed-1)]
 		out.Statements = append(out.Statements, StatementOutcome{
-			Number: i + 1, Disposition: a.disposition(), Text: a.text, JSON: a.json, AlreadyExisted: a.alreadyExisted,
+			Number: i + 1, Disposition: a.disposition(), Text: text, JSON: a.json, AlreadyExisted: a.alreadyExisted,
 			Operation:   a.operation,
 			Diagnostics: a.diagnostics,
 		})
-		out.Disposition, out.Text, out.JSON = a.disposition(), a.text, a.json
+		out.Disposition, out.Text, out.JSON = a.disposition(), text, a.json
+		out.Notices, out.Pending, out.Affected = a.notices, a.pending(), a.affected
 		out.AlreadyExisted, out.Diagnostics, out.Commit = a.alreadyExisted, a.diagnostics, a.commit
 		out.Recovered = out.Recovered && a.recovered
 		if a.domain != "" {
@@ -123,6 +137,8 @@ func (req Request) outcome(responses ...response) Outcome {
 // response is the result of one statement.
 type response struct {
 	text           string
+	notices        []registry.Notice // follow the text
+	affected       int64
 	json           []byte
 	alreadyExisted bool
 	operation      uint32
@@ -174,7 +190,8 @@ func fromError(stage fault.Stage, fallback fault.Code, err error) fault.Diagnost
 	if code == "" {
 		code = fallback
 	}
-	return fault.Diagnostics{diagnostic(stage, code, strings.TrimSuffix(err.Error(), " ["+string(code)+"]"))}
+	message := strings.TrimSuffix(err.Error(), " ["+string(code)+"]")
+	return fault.Diagnostics{diagnostic(stage, code, message).WithCause(fault.CauseOf(err))}
 }
 
 // call is one statement together with the identity under which it is committed.
@@ -205,13 +222,13 @@ func (h call) drafts() bool {
 // response converts a stored outcome. The first response is built this way too, so a retry gets the
 // same one.
 func (h call) response(o registry.Outcome) response {
-	a := response{text: o.Text, alreadyExisted: o.AlreadyExisted, operation: o.Position}
+	a := storedResponse(o)
+	a.alreadyExisted, a.operation = o.AlreadyExisted, o.Position
 	if o.Data != "" {
 		a.json = []byte(o.Data)
 	}
 	if o.Failed() {
-		a.text = ""
-		a.diagnostics = o.Diagnostics
+		a.fail(o.Diagnostics)
 		if len(a.diagnostics) == 0 {
 			a.diagnostics = fault.Diagnostics{diagnosticAt(fault.StageApply, o.Code, h.span, o.Text)}
 		}

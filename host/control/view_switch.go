@@ -124,9 +124,8 @@ func (ld *Leader) dropRetired(ctx context.Context, d *registry.Domain) (none boo
 	at, _ := ld.preflight.Read(d) // as in pendingViews
 	views := retiringViews(at.Catalog)
 	for _, view := range views {
-		var progress viewProgress
-		ld.describeInto(ctx, ld.State(), view, &progress)
-		if progress.Handover != HandoverDone {
+		progress, err := statusOf[viewProgress](ctx, ld.core, view)
+		if err != nil || progress.Handover != HandoverDone {
 			return false
 		}
 	}
@@ -161,11 +160,11 @@ func (ld *Leader) commitUnasked(d *registry.Domain, step planner.Step) (done boo
 		return false, taken.In(0)
 	}
 	defer release()
-	if ld.hasFailingSink(now) {
+	if ld.mayHaveFailingSink(now) {
 		step.DrainTimeout = failingDrainTimeout
 	}
 	moved, err := ld.prepare(step)
-	if gaveUp(err, operator.SinkFailing) {
+	if fault.CauseOf(err) == operator.SinkFailing {
 		return false, nil
 	}
 	if err != nil {
@@ -178,7 +177,7 @@ func (ld *Leader) commitUnasked(d *registry.Domain, step planner.Step) (done boo
 	}()
 	step.Deferrable = true
 	resume, _, err := ld.quiesce(now, step) // the owners log the warning
-	if gaveUp(err, operator.SinkFailing) {
+	if fault.CauseOf(err) == operator.SinkFailing {
 		return false, nil
 	}
 	if err != nil {
@@ -254,10 +253,9 @@ func (s *viewSwitch) observe(ctx context.Context, d *registry.Domain, views []as
 	for _, view := range views {
 		name, pending := view.DefName(), model.PendingOf(view)
 		s.lost[name] = cmp.Or(s.lost[name], pending.Lost)
-		var progress viewProgress
-		s.ld.describeInto(ctx, s.ld.State(), ident.Ref{Domain: d.Name, Kind: ident.KindView, Name: name}, &progress)
+		progress, err := statusOf[viewProgress](ctx, s.ld.core, ident.Ref{Domain: d.Name, Kind: ident.KindView, Name: name})
 		seen := progress.Pending
-		if seen == nil || seen.Generation != pending.Compiled.Generation {
+		if err != nil || seen == nil || seen.Generation != pending.Compiled.Generation {
 			ready = false
 			continue
 		}

@@ -6,48 +6,38 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-const (
-	// pendingNote is in the stored response to a change whose views are built before it takes effect.
-	pendingNote = "\nwarning: the change takes effect once the domain has run and its views have caught up; " +
-		"DESCRIBE VIEW shows the progress"
-	// hintSeparator precedes the hint in ast.EndedGeneration.Reason.
-	hintSeparator = "; hint: "
-	// handoverWait is how long a statement waits after the switch for sinks and readers to be corrected.
-	handoverWait = 5 * time.Second
-)
+// handoverWait is how long a statement waits after the switch for sinks and readers to be corrected.
+const handoverWait = 5 * time.Second
 
-// withOutcome corrects a response that announces the rebuild of a view, if the replay has found a loss since.
-func withOutcome(text string, view ident.Name, ended *ast.EndedGeneration) string {
+// withOutcome corrects the notices that announce the rebuild of a view, if the replay has found a loss since.
+func withOutcome(notices []registry.Notice, view ident.Name, ended *ast.EndedGeneration) []registry.Notice {
 	if ended.Reason == "" && ended.Kept == "" {
-		return text
+		return notices
 	}
-	name := object(ident.KindView, view)
-	lines := slices.DeleteFunc(strings.Split(text, "\n"), func(line string) bool {
-		return strings.HasPrefix(line, fmt.Sprintf("%s: %s (", name, ast.PlanRebuild)) ||
-			!ended.Repeats && strings.HasSuffix(line, model.RepeatText(ident.Ref{Kind: ident.KindView, Name: view}))
+	notices = slices.DeleteFunc(slices.Clone(notices), func(n registry.Notice) bool {
+		withdrawn := n.Kind == registry.NoticeRebuild || n.Kind == registry.NoticeRepeat && !ended.Repeats
+		return withdrawn && n.View == view
 	})
-	outcome := fmt.Sprintf("warning: %s: %s [%s]", name, ended.Reason, fault.SQLHistoryLost)
+	name := object(ident.KindView, view)
 	if ended.Kept != "" {
-		outcome = fmt.Sprintf("%s: %s (%s)", name, ast.PlanKeep, ended.Kept)
+		return append(notices, registry.Notice{Text: fmt.Sprintf("%s: %s (%s)", name, ast.PlanKeep, ended.Kept)})
 	}
-	return strings.Join(append(lines, outcome), "\n")
+	return append(notices, warningNotice(fmt.Sprintf("%s: %s [%s]", name, ended.Reason, fault.SQLHistoryLost)))
 }
 
 // awaitSwitch completes the response to a statement whose change is pending. It waits, without any lock, until
 // the change has ended or the domain is stopped. A retry of the statement waits in the same way.
 func (ld *Leader) awaitSwitch(h call, a response) response {
-	if a.disposition() != Completed || !strings.Contains(a.text, pendingNote) {
+	if !a.pending() {
 		return a
 	}
 	if t, known := ld.State().Transaction(h.transaction); known {
@@ -68,7 +58,7 @@ func (ld *Leader) awaitSwitch(h call, a response) response {
 		return a
 	}
 
-	a.text = strings.Replace(a.text, pendingNote, "", 1)
+	a.notices = slices.DeleteFunc(slices.Clone(a.notices), isPendingNotice)
 	failure := diagnostic(fault.StageApply, fault.DomainSuperseded, "a newer change has cancelled it")
 	var switched *registry.Definition
 	at, _ := ld.preflight.Read(cmp.Or(d, &registry.Domain{Name: h.domain})) // as in pendingViews
@@ -78,10 +68,10 @@ func (ld *Leader) awaitSwitch(h call, a response) response {
 		case ended == nil || ended.Change != change:
 		case ended.Code != "":
 			failure.Code = ended.Code
-			failure.Message, failure.Hint, _ = strings.Cut(ended.Reason, hintSeparator)
+			failure.Message, failure.Hint = splitHint(ended.Reason)
 		default:
 			switched = d.Definitions.At(registry.Key{Kind: ident.KindView, Name: view.DefName()})
-			a.text = withOutcome(a.text, view.DefName(), ended)
+			a.notices = withOutcome(a.notices, view.DefName(), ended)
 		}
 	}
 	if switched == nil {
@@ -91,7 +81,7 @@ func (ld *Leader) awaitSwitch(h call, a response) response {
 		return response{diagnostics: h.locate(fault.Diagnostics{failure}), ended: a.ended}
 	}
 	if bad := ld.awaitHandover(d, switched.Changed); len(bad) > 0 {
-		a.text, a.diagnostics = "", h.locate(bad)
+		a.fail(h.locate(bad))
 	}
 	return a
 }

@@ -54,13 +54,18 @@ type arrival struct {
 type pauseFailure struct {
 	Subject ident.Ref
 	Text    string
+	Cause   fault.Cause `json:",omitempty"`
 	// Rank is 0 unless the time is up. It is then greater for a subject further downstream, which is the
 	// more likely cause.
 	Rank int
 }
 
 func (f *pauseFailure) err() error {
-	return fault.New(fault.DomainBusy, "engine.Quiesce", f.Subject, f.Text, nil)
+	err := fault.WithCause(errBusy(f.Subject, f.Text), f.Cause)
+	if f.Rank > 0 {
+		return fault.WithCause(err, fault.DrainTimedOut)
+	}
+	return err
 }
 
 // arrivals has the latest arrival of each node in one pause. Engine.mu guards it.
@@ -199,6 +204,9 @@ func (b *barrier) end(err error) error { return b.finish(err, false, 0) }
 // errors and all report the most telling one. rank is 0 if this node cannot say where it is stuck.
 func (b *barrier) finish(err error, timedOut bool, rank int) error {
 	e := b.engine
+	if timedOut {
+		err = fault.WithCause(err, fault.DrainTimedOut)
+	}
 	if len(b.peers) == 0 {
 		return err
 	}
@@ -221,6 +229,7 @@ func (b *barrier) finish(err error, timedOut bool, rank int) error {
 	if f, ok := err.(*fault.Error); ok && f.Code == fault.DomainBusy {
 		own.Subject, own.Text = f.Subject, f.Detail
 	}
+	own.Cause = fault.CauseOf(err)
 	if timedOut || len(theirs) > 0 {
 		own.Rank = 1 + rank
 	}

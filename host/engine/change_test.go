@@ -249,7 +249,7 @@ func TestDrainTimeoutNamesTheOperatorAndResumes(t *testing.T) {
 				pass(time.Millisecond)
 			}
 			err := n.change(level, replace(n.t, short, "CREATE JUNCTION", "CREATE DETACHED JUNCTION"))
-			if !fault.Has(err, fault.DomainBusy) {
+			if !fault.Has(err, fault.DomainBusy) || fault.CauseOf(err) != fault.DrainTimedOut {
 				n.t.Fatalf("got %v", err)
 			}
 			expect(n.t, err.Error(), "sink still holds rows")

@@ -83,21 +83,21 @@ func (t *topology) delivering() bool {
 }
 
 // unwritten describes the emitters that hold rows because their sink fails, and those that may write
-// rows again after the next start. It returns "" if there are none.
-func (x *execution) unwritten() string {
+// rows again after the next start.
+func (x *execution) unwritten() (all operator.StopWarning) {
 	if x.ended() {
-		return ""
+		return all
 	}
-	var all []string
 	for c, e := range x.current().emitters {
 		if o := e.Observe(); o.Failing() && e.Activity().Has(runtime.Busy) {
-			all = append(all, operator.UnwrittenWarning(c.ref.Name)+" ("+o.Detail+")")
+			text := "emitter " + string(c.ref.Name) + " could not write its remaining rows (" + o.Detail + ")"
+			all.Add(operator.StopWarning{Text: text, Unwritten: []ident.Name{c.ref.Name}})
 		}
 	}
 	for _, ref := range x.mayRepeat() {
-		all = append(all, "emitter "+string(ref.Name)+" may repeat rows that it has written")
+		all.Add(operator.StopWarning{Text: "emitter " + string(ref.Name) + " may repeat rows that it has written"})
 	}
-	return strings.Join(all, "; ")
+	return all
 }
 
 // settle flushes the whole graph until no row is in flight, and reports whether it got there. It

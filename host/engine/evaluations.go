@@ -116,7 +116,8 @@ func (x *execution) whyEnded() error {
 	case x.failed() != nil:
 		return x.failed()
 	case x.evaluations.interrupted.Load():
-		return errBusy(domainRef(x.shard.Domain), "an expression is too slow for it to drain; STOP it, and try again")
+		err := errBusy(domainRef(x.shard.Domain), "an expression is too slow for it to drain; STOP it, and try again")
+		return fault.WithCause(err, fault.DrainTimedOut)
 	}
 	return errNotRunning(x.shard.Domain)
 }

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/nervix-go/nervix/host/clock"
 	"github.com/nervix-go/nervix/host/clock/osclock"
@@ -15,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -258,17 +258,16 @@ func (e *Engine) StopError(domain ident.Domain, generation ident.Generation) err
 }
 
 // Unwritten describes the rows that failing sinks had not accepted when a generation was last stopped
-// on this node, or returns "".
-func (e *Engine) Unwritten(domain ident.Domain, generation ident.Generation) string {
+// on this node.
+func (e *Engine) Unwritten(domain ident.Domain, generation ident.Generation) (all operator.StopWarning) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	var all []string
 	for _, r := range e.reconcilersLocked(domain) {
-		if r.stopped == generation && r.unwritten != "" {
-			all = append(all, r.unwritten)
+		if r.stopped == generation {
+			all.Add(r.unwritten)
 		}
 	}
-	return strings.Join(all, "; ")
+	return all
 }
 
 // Clocks returns the clock of every domain in s, ordered by name.

@@ -61,7 +61,7 @@ func TestOldGraphResumesAfterADrainTimeout(t *testing.T) {
 		src.Add(item("a", 2))
 		pass(time.Second)
 		err := n.change(model.LevelEntityPause, strings.ReplaceAll(windowed, "5m DURATION", "1m DURATION"))
-		if !fault.Has(err, fault.DomainBusy) || !strings.Contains(err.Error(), "sink") {
+		if fault.CauseOf(err) != fault.DrainTimedOut || !strings.Contains(err.Error(), "sink") {
 			t.Fatalf("a change with a blocked sink returned %v", err)
 		}
 		n.sink.Do(func() { n.sink.Respond = nil })

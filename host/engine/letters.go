@@ -145,22 +145,22 @@ func (e *Engine) answerKnownLetters(_ context.Context, q knownLettersQuery) (pag
 	return page, err
 }
 
-// ChangeLetters executes a REPLAY or DELETE, and returns the text of the response. It works on any node. Each
-// page of letters commits by itself, so after an error the statement should be repeated. describe looks up the
-// schemas of a registry.
+// ChangeLetters executes a REPLAY or DELETE, and returns the text of the response and the number of
+// letters that it has changed. It works on any node. Each page of letters commits by itself, so after an
+// error the statement should be repeated. describe looks up the schemas of a registry.
 func (e *Engine) ChangeLetters(
 	ctx context.Context, d *registry.Domain, statement ast.Statement, describe model.SourceDescriber,
-) (string, error) {
+) (text string, changed int, _ error) {
 	graph, err := e.Graph(d)
 	if err != nil {
-		return "", err
+		return "", 0, err
 	}
 	plan, faults := graph.LetterChange(sql.Compiler(), statement)
 	if len(faults) > 0 {
-		return "", faults
+		return "", 0, faults
 	}
 	if d.Status != registry.Running {
-		return "", fault.New(fault.DomainStopped, "engine.ChangeLetters", domainRef(d.Name),
+		return "", 0, fault.New(fault.DomainStopped, "engine.ChangeLetters", domainRef(d.Name),
 			"dead letters change only while their domain runs; START it first", nil)
 	}
 	e.awaitLetters(ctx, d, plan, 0) // a table that is still loading has not found all its letters
@@ -170,7 +170,7 @@ func (e *Engine) ChangeLetters(
 	for {
 		step, err := callStore(ctx, e, q.Store, changeLettersRequest, (*Engine).answerChangeLetters, q)
 		if err != nil {
-			return "", fault.New(fault.DomainBusy, "engine.ChangeLetters", domainRef(d.Name), fmt.Sprintf(
+			return "", 0, fault.New(fault.DomainBusy, "engine.ChangeLetters", domainRef(d.Name), fmt.Sprintf(
 				"the statement was interrupted after %s; see in DESCRIBE VIEW what holds them up, and repeat it",
 				countLetters(total.Changed)), err)
 		}
@@ -181,7 +181,7 @@ func (e *Engine) ChangeLetters(
 		total.Reason = cmp.Or(total.Reason, step.Reason)
 		if step.Next == nil {
 			visible := total.Changed+total.Failed == 0 || e.awaitLetters(ctx, d, plan, step.Epoch)
-			return letterResponse(plan, total, visible), nil
+			return letterResponse(plan, total, visible), total.Changed, nil
 		}
 		q.From = step.Next
 		if step.Needs != "" {
@@ -190,7 +190,7 @@ func (e *Engine) ChangeLetters(
 			}
 			q.Schemas[step.Needs], err = lookUpSchema(plan.Store.Letters, step.Needs, describe)
 			if err != nil {
-				return "", fault.New(fault.SQLSource, "engine.ChangeLetters", domainRef(d.Name),
+				return "", 0, fault.New(fault.SQLSource, "engine.ChangeLetters", domainRef(d.Name),
 					"the schema registry has not answered; repeat the statement", err)
 			}
 		}

@@ -14,7 +14,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/observe/describe"
-	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -174,7 +173,7 @@ func (p *pause) findScope(ctx context.Context) error {
 			}
 			if p.reportUnwritten && c.plan.Attached {
 				c.stalledFlush.Store(c.emitter().Observe().Flushes + 1) // it may reconnect before the next pause
-				return errBusy(c.ref, operator.SinkUnwritten)
+				return c.errSinkUnwritten()
 			}
 			facts = append(facts, abandonFact+string(c.ref.Name))
 			c.warnAbandoned()
@@ -428,7 +427,7 @@ func (p *pause) explain(err error) error {
 			text, named = text+"; "+name+" still holds rows"+c.stallReason(), named+1
 		}
 	}
-	return errBusy(f.Subject, text)
+	return fault.WithCause(errBusy(f.Subject, text), f.Cause)
 }
 
 // holdsRows reports whether an operator has rows.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/operator"
 )
 
@@ -24,7 +25,11 @@ func (c *component) sinkFails() bool {
 }
 
 func (c *component) errSinkFailing() error {
-	return errBusy(c.ref, operator.SinkFailing+c.stallReason())
+	return fault.WithCause(errBusy(c.ref, operator.SinkFailingText+c.stallReason()), operator.SinkFailing)
+}
+
+func (c *component) errSinkUnwritten() error {
+	return fault.WithCause(errBusy(c.ref, operator.SinkUnwrittenText), operator.SinkUnwritten)
 }
 
 // blocksDrain reports whether c is an emitter with rows for a failing sink.

@@ -4,12 +4,12 @@ package engine
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
@@ -26,7 +26,7 @@ func (n *node) loseSink(src *nodetest.Source) {
 
 func (n *node) wantSinkFailing(err error) {
 	n.t.Helper()
-	if !strings.Contains(fmt.Sprint(err), operator.SinkFailing) {
+	if fault.CauseOf(err) != operator.SinkFailing {
 		n.t.Fatalf("got %v, want %q", err, operator.SinkFailing)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/schedule"
 	"github.com/nervix-go/nervix/host/engine/lifecycle"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -41,10 +42,10 @@ type reconciler struct {
 	preparing     lifecycle.Epoch
 	cancelPrepare context.CancelFunc
 
-	buildErr  error            // of the last build
-	stopErr   error            // of the last stop
-	unwritten string           // describes the rows that emitters held at the last stop
-	stopped   ident.Generation // that stopErr and unwritten belong to
+	buildErr  error                // of the last build
+	stopErr   error                // of the last stop
+	unwritten operator.StopWarning // describes the rows that emitters held at the last stop
+	stopped   ident.Generation     // that stopErr and unwritten belong to
 }
 
 func (e *Engine) startReconcilerLocked(shard ident.ShardID, ds *domainState) {

@@ -168,8 +168,9 @@ func (x *execution) awaitResolved(ctx context.Context) error {
 	if poll(ctx, func() bool { return !x.linkStatus().Busy() }) {
 		return nil
 	}
-	return errBusy(domainRef(x.shard.Domain),
+	err := errBusy(domainRef(x.shard.Domain),
 		"rows that passed through node "+x.engine.NodeName()+" were not acknowledged in time")
+	return fault.WithCause(err, fault.DrainTimedOut)
 }
 
 // awaitMoved finishes the drain of a relocation: everything that the moving subtasks have sent is

@@ -14,7 +14,6 @@ import (
 	"github.com/nervix-go/nervix/host/flow/exactlyonce"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
-	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/operator/emitter"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 )
@@ -221,7 +220,7 @@ func (p *pause) awaitLastChanges(ctx context.Context) error {
 			return delivered || p.hasBlockedEmitter(c.plan)
 		})
 		if !delivered {
-			return errBusy(c.ref, operator.SinkUnwritten)
+			return c.errSinkUnwritten()
 		}
 	}
 	_, err := p.barrier.pass(ctx, flush)

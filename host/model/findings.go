@@ -64,6 +64,16 @@ func (r *report) at(stage fault.Stage, code fault.Code, span fault.Span, message
 	r.add(d)
 }
 
+// nameAt is at with the code fault.SQLName and one of its causes.
+func (r *report) nameAt(stage fault.Stage, cause fault.Cause, span fault.Span, message, hint string, related ...ident.Ref) {
+	if hint == "" {
+		hint = fault.Lookup(fault.SQLName).Hint
+	}
+	d := fault.At(stage, fault.SQLName, span, message, hint).WithCause(cause)
+	d.Related = related
+	r.add(d)
+}
+
 // check is at for the stage check.
 func (r *report) check(code fault.Code, span fault.Span, message string, related ...ident.Ref) {
 	r.at(fault.StageCheck, code, span, message, "", related...)

@@ -63,7 +63,7 @@ func (b *builder) index(r *report, e *entry) {
 	}
 	relation := b.c.now.Relation(name)
 	if relation == nil && !b.c.isUnresolved(name) {
-		r.at(fault.StageResolve, fault.SQLName, def.Relation.Span, "there is no table or view `"+string(name)+"`",
+		r.nameAt(fault.StageResolve, fault.UnknownTable, def.Relation.Span, "there is no table or view `"+string(name)+"`",
 			b.c.nearest(b.c.ref(ident.KindTable, name)), b.c.ref(ident.KindTable, name))
 	}
 	if relation == nil || b.g.Relay(name) == nil { // it is invalid, or its columns are not known yet
@@ -84,7 +84,8 @@ func (b *builder) index(r *report, e *entry) {
 		field := fieldOfColumn(b.c.now, name, column.Text)
 		switch {
 		case field == nil:
-			r.at(fault.StageResolve, fault.SQLName, column.Span, "there is no column `"+column.Text+"` in "+object(ref), hint)
+			r.nameAt(fault.StageResolve, fault.UnknownColumn, column.Span,
+				"there is no column `"+column.Text+"` in "+object(ref), hint)
 		case !field.Type.IsScalar():
 			r.at(fault.StageCheck, fault.SQLUnsupported, column.Span,
 				"an index on `"+column.Text+"` is not supported, because it is a list, map or struct", hint)

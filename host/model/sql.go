@@ -322,16 +322,15 @@ func (c *Candidate) ExplainRestart(r StateLoss) string {
 type Repeat struct {
 	Emitter ident.Ref
 	Text    string
-}
-
-// RepeatText returns Repeat.Text for a table or view that emits its earlier rows again.
-func RepeatText(owner ident.Ref) string {
-	return "it repeats the rows of " + object(owner) + "; its sink keeps the old rows"
+	// Repeated is the table or view whose earlier rows it writes again. It is zero if it writes only later ones.
+	Repeated ident.Ref
 }
 
 func (c *candidate) repeatingEmitters(owner Put) (list []Repeat) {
-	text := RepeatText(owner.Ref)
+	repeated := owner.Ref
+	text := "it repeats the rows of " + object(owner.Ref) + "; its sink keeps the old rows"
 	if compiled := compiledOf(owner.Definition); len(compiled.Missed) > 0 && len(compiled.Replayed) == 0 {
+		repeated = ident.Ref{}
 		text = "it writes the results of " + object(owner.Ref) + " over later rows only; its sink keeps the old rows"
 	}
 	readers := closure([]ident.Ref{c.ref(ident.KindRelay, owner.Ref.Name)}, func(ref ident.Ref, add func(ident.Ref)) {
@@ -343,7 +342,7 @@ func (c *candidate) repeatingEmitters(owner Put) (list []Repeat) {
 	})
 	for _, ref := range readers {
 		if emitter, ok := c.base.Find(ref).(*ast.CreateEmitter); ok && !IsCorrected(c.base, c.now, emitter) {
-			list = append(list, Repeat{ref, text})
+			list = append(list, Repeat{ref, text, repeated})
 		}
 	}
 	return list

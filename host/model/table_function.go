@@ -22,7 +22,7 @@ func (b *builder) tableFunction(r *report, e *entry) {
 	for _, column := range def.Columns {
 		name := column.Name.Text
 		if seen[name] {
-			r.at(fault.StageCheck, fault.SQLName, column.Span, "there are two columns named `"+name+"`", "rename one")
+			r.nameAt(fault.StageCheck, fault.DuplicateColumn, column.Span, "there are two columns named `"+name+"`", "rename one")
 		}
 		seen[name] = true
 		checkGuestType(r, "column "+name, column.Type.Replace(types.Date, types.Datetime), column.Span)

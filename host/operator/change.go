@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/registry"
@@ -50,12 +51,14 @@ type Change struct {
 	Timeout time.Duration `json:",omitempty"`
 }
 
-// The error of a pause that has given up early because of a sink has one of these texts.
+// The causes of a pause that has given up early because of a sink, and their messages.
 const (
 	// SinkFailing means that another pause would not delay other operators for that sink.
-	SinkFailing = "it cannot drain while its sink fails or does not answer"
+	SinkFailing     fault.Cause = "sink_failing"
+	SinkFailingText             = "it cannot drain while its sink fails or does not answer"
 	// SinkUnwritten is the result of Change.ReportUnwritten.
-	SinkUnwritten = "a sink would not get its last changes"
+	SinkUnwritten     fault.Cause = "sink_unwritten"
+	SinkUnwrittenText             = "a sink would not get its last changes"
 )
 
 // SinkSilent is the detail in the description of an emitter whose sink hangs. Clients do not
@@ -70,8 +73,9 @@ const SinkSilent = "waiting: the sink has not answered"
 // first step at the same time.
 type Runtime interface {
 	// Quiesce stops the input of the operators that c affects and drains them. If ctx ends first, the
-	// error names an operator that still holds rows. After an error the old graph is running again.
-	// Otherwise the caller must call resume once, whether or not the change was committed.
+	// error names an operator that still holds rows, and has the cause fault.DrainTimedOut. After an
+	// error the old graph is running again. Otherwise the caller must call resume once, whether or not
+	// the change was committed.
 	Quiesce(ctx context.Context, c Change) (resume func(), err error)
 	// PrepareReset pauses the branches in scope and creates empty state for them. key is set only with
 	// registry.ScopeBranch. After an error the branches continue with their old state.
@@ -120,8 +124,23 @@ type Halt struct {
 	OwnerEpoch ident.Revision `json:"Tenure"`
 }
 
-// UnwrittenWarning returns the words with which a stop reports an emitter that held rows for a failing
-// sink. The leader looks for them in the reports of other nodes, so they must not change.
-func UnwrittenWarning(emitter ident.Name) string {
-	return "emitter " + string(emitter) + " could not write its remaining rows"
+// StopWarning describes the rows that sinks had not accepted when a domain stopped. STOP reports it
+// without failing: stopping is how a broken sink gets repaired, and those rows are still
+// unacknowledged. The zero value stands for none.
+type StopWarning struct {
+	Text string
+	// Unwritten lists the emitters that held rows for a failing sink.
+	Unwritten []ident.Name
+}
+
+// Error implements error.
+func (w StopWarning) Error() string { return w.Text }
+
+// Add appends the warning of another emitter, shard or node.
+func (w *StopWarning) Add(other StopWarning) {
+	if w.Text != "" && other.Text != "" {
+		w.Text += "; "
+	}
+	w.Text += other.Text
+	w.Unwritten = append(w.Unwritten, other.Unwritten...)
 }

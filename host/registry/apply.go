@@ -73,7 +73,7 @@ func (s *State) applyStep(c *Command) (*State, Result) {
 func (s *State) record(c *Command, res *Result) *State {
 	if res.Verdict == Applied || res.Verdict == Kept {
 		if res.Outcome.Text == "" {
-			res.Outcome.Text, res.Outcome.Data = c.Text, c.Data
+			res.Outcome.Text, res.Outcome.Notices, res.Outcome.Data = c.Text, c.Notices, c.Data
 		}
 		res.Pending = c.Pending && !res.Outcome.Failed()
 	}

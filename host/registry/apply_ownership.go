@@ -175,7 +175,7 @@ func (o *Ownership) cancelMove(why MoveFailure) {
 }
 
 func successorUnavailable(n ident.Node) MoveFailure {
-	return MoveFailure{fault.ClusterMove, "node " + n.String() + " can no longer take the domain"}
+	return MoveFailure{Code: fault.ClusterMove, Text: "node " + n.String() + " can no longer take the domain"}
 }
 
 // cancelMoves cancels the moves from and to a node that restarted and so lost what it had prepared.
@@ -183,7 +183,7 @@ func (s *State) cancelMoves(n ident.Node) *State {
 	return s.updateShards(func(o *Ownership) bool {
 		affected := o.Successor == n || o.Successor != 0 && o.Node == n
 		if affected {
-			o.cancelMove(MoveFailure{fault.ClusterMove, "node " + n.String() + " started again during the move"})
+			o.cancelMove(MoveFailure{Code: fault.ClusterMove, Text: "node " + n.String() + " started again during the move"})
 		}
 		return affected
 	})

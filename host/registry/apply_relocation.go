@@ -143,7 +143,8 @@ func (s *State) relocated(d *Domain, r *Relocation, result RelocationResult) *St
 // cancelRelocation ends the relocation in progress, if there is one. d is private to the caller.
 func (d *Domain) cancelRelocation(why string) {
 	if r := d.Relocation; r != nil {
-		d.Relocation, d.Relocated = nil, RelocationResult{Began: r.Began, Failure: MoveFailure{fault.ClusterMove, why}}
+		failure := MoveFailure{Code: fault.ClusterMove, Text: why}
+		d.Relocation, d.Relocated = nil, RelocationResult{Began: r.Began, Failure: failure}
 	}
 }
 

@@ -16,9 +16,10 @@ type Command struct {
 	User      ident.Name
 	Domain    ident.Domain // the selected domain, part of the command's identity
 	Digest    Digest
-	Text      string // what the client is told when the command applies
-	Data      string // the same as JSON; mostly empty
-	Pending   bool   // the outcome is not final: a Conclusion follows when the effect is usable
+	Text      string   // what the client is told when the command applies
+	Notices   []Notice // as in Outcome
+	Data      string   // the same as JSON; mostly empty
+	Pending   bool     // the outcome is not final: a Conclusion follows when the effect is usable
 	Step      *Step
 	Concludes *Conclusion // settled together with the effect
 	Body      Body

@@ -21,7 +21,39 @@ type Outcome struct {
 	Transaction    ident.Reference // the transaction a BEGIN opened or an append belongs to
 	Position       uint32          // operation number of an appended statement
 	Diagnostics    fault.Diagnostics
+	// Notices follow Text. Until State.Upgraded they are stored as further lines of Text instead.
+	Notices []Notice
 }
+
+// A Notice is a line of a response that tells more than that the statement has succeeded.
+type Notice struct {
+	Kind NoticeKind
+	// Text lacks the prefix with which a warning is shown.
+	Text string
+	// Code is set for some warnings.
+	Code fault.Code `json:",omitempty"`
+	// View is set for NoticeRebuild and NoticeRepeat.
+	View ident.Name `json:",omitempty"`
+}
+
+// NoticeKind classifies a Notice. Its numbers are stored.
+type NoticeKind uint8
+
+// The kinds of notice.
+const (
+	// NoticeDetail describes an expected effect.
+	NoticeDetail NoticeKind = 0
+	// NoticeWarning reports something that the user may have to act on.
+	NoticeWarning NoticeKind = 1
+	// NoticeCascade names a further object that a DROP has removed.
+	NoticeCascade NoticeKind = 2
+	// NoticePending warns that the change takes effect only once its views have caught up.
+	NoticePending NoticeKind = 3
+	// NoticeRebuild announces that a view is built again from its history.
+	NoticeRebuild NoticeKind = 4
+	// NoticeRepeat announces that an emitter writes the earlier rows of a view again.
+	NoticeRepeat NoticeKind = 5
+)
 
 // Failed says whether the outcome is a refusal or a failure.
 func (o Outcome) Failed() bool { return o.Code != "" }

@@ -63,6 +63,8 @@ type Ownership struct {
 type MoveFailure struct {
 	Code fault.Code
 	Text string
+	// Cause is stored only in a RelocationResult, and not before State.Upgraded.
+	Cause fault.Cause
 }
 
 // Recovered is the outcome of a failover for the state of one operator.

@@ -3,7 +3,6 @@
 package daemon
 
 import (
-	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/engine"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
@@ -12,8 +11,8 @@ import (
 func stopError(e *engine.Engine) func(ident.Domain, ident.Generation) error {
 	return func(domain ident.Domain, g ident.Generation) error {
 		err := e.StopError(domain, g)
-		if text := e.Unwritten(domain, g); err == nil && text != "" {
-			return control.StopWarning(text)
+		if warning := e.Unwritten(domain, g); err == nil && warning.Text != "" {
+			return warning
 		}
 		return err
 	}

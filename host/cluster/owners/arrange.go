@@ -59,7 +59,7 @@ func (c *Controller) relocate(ctx context.Context, name ident.Domain, persistent
 			return placement.Change{Before: d, After: now, Hold: now.Relocated.Hold}, nil
 		}
 		if !persistent || !c.interrupted(d, now, b) {
-			return placement.Change{}, failed(f.Code, f.Text)
+			return placement.Change{}, fault.WithCause(failed(f.Code, f.Text), f.Cause)
 		}
 	}
 }

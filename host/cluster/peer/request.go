@@ -119,12 +119,13 @@ func (r Request[Q, A]) decode(s Stream, into any) error {
 
 // failure is a chain of errors on the wire. A link without Code is no fault.Error and has its whole text in Detail.
 type failure struct {
-	Code    fault.Code `json:"code,omitempty"`
-	Op      string     `json:"op,omitempty"`
-	Subject ident.Ref  `json:"subject,omitzero"`
-	Detail  string     `json:"detail,omitempty"`
-	Remote  bool       `json:"remote,omitempty"`
-	Cause   *failure   `json:"cause,omitempty"`
+	Code    fault.Code  `json:"code,omitempty"`
+	Op      string      `json:"op,omitempty"`
+	Subject ident.Ref   `json:"subject,omitzero"`
+	Detail  string      `json:"detail,omitempty"`
+	Remote  bool        `json:"remote,omitempty"`
+	Wrapped *failure    `json:"cause,omitempty"` // the key that released nodes exchange
+	Cause   fault.Cause `json:"subcode,omitempty"`
 }
 
 func failureOf(err error) *failure {
@@ -132,11 +133,11 @@ func failureOf(err error) *failure {
 		return nil
 	}
 	if f, ok := err.(*fault.Error); ok {
-		return &failure{f.Code, f.Op, f.Subject, f.Detail, f.Remote, failureOf(f.Err)}
+		return &failure{f.Code, f.Op, f.Subject, f.Detail, f.Remote, failureOf(f.Err), f.Cause}
 	}
 	plain := &failure{Detail: err.Error()}
 	if inner, ok := errors.AsType[*fault.Error](err); ok {
-		plain.Cause = failureOf(inner)
+		plain.Wrapped = failureOf(inner)
 	}
 	return plain
 }
@@ -146,9 +147,12 @@ func (f *failure) err() error {
 	case f == nil:
 		return nil
 	case f.Code == "":
-		return plainError{f.Detail, f.Cause.err()}
+		return plainError{f.Detail, f.Wrapped.err()}
 	}
-	return &fault.Error{Code: f.Code, Op: f.Op, Subject: f.Subject, Detail: f.Detail, Remote: f.Remote, Err: f.Cause.err()}
+	return &fault.Error{
+		Code: f.Code, Op: f.Op, Subject: f.Subject, Detail: f.Detail, Remote: f.Remote, Err: f.Wrapped.err(),
+		Cause: f.Cause,
+	}
 }
 
 type plainError struct {

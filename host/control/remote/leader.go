@@ -34,6 +34,8 @@ type executeResponse struct {
 	Outcome  *control.Outcome
 	Begun    bool           // it may have proposed something
 	Revision ident.Revision // has every effect of the Outcome
+	// Typed means that the Outcome has its notices and causes. Release 0.5 sends only their text.
+	Typed bool `json:",omitempty"`
 }
 
 // Execute implements control.Cluster.
@@ -58,6 +60,9 @@ func (n *Node) Execute(ctx context.Context, req control.Request) (control.Outcom
 			own, cancel := osclock.WithTimeout(ctx, leaderTimeout)
 			_ = n.control.Agent.Applied(own, got.Revision) // the outcome is true even if this node is cut off now
 			cancel()
+			if !got.Typed {
+				return control.FromReleasedLeader(*got.Outcome), nil
+			}
 			return *got.Outcome, nil
 		}
 		uncertain = uncertain || got.Begun || err != nil && !undelivered(err)
@@ -101,7 +106,7 @@ func (n *Node) execute(ctx context.Context, req control.Request) (executeRespons
 			return executeResponse{Begun: true}, nil
 		}
 	}
-	return executeResponse{Outcome: &out, Revision: n.cfg.Log.State().Revision}, nil
+	return executeResponse{Outcome: &out, Revision: n.cfg.Log.State().Revision, Typed: true}, nil
 }
 
 // scaled lengthens a timeout in proportion to a failure timeout above the default.
@@ -110,10 +115,13 @@ func (n *Node) scaled(d time.Duration) time.Duration {
 }
 
 // CatchUp implements control.Cluster.
-func (n *Node) CatchUp(ctx context.Context) {
+func (n *Node) CatchUp(ctx context.Context) { _, _ = n.ConfirmedState(ctx) }
+
+// ConfirmedState implements control.Cluster.
+func (n *Node) ConfirmedState(ctx context.Context) (*registry.State, error) {
 	ctx, cancel := osclock.WithTimeout(ctx, n.scaled(quorumTimeout))
 	defer cancel()
-	_, _ = n.cfg.Log.Read(ctx)
+	return n.cfg.Log.Read(ctx)
 }
 
 // referenceSet remembers at least the last referenceSetSize references. A client that retries an

@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -205,34 +206,39 @@ func (t *term) StopError(domain ident.Domain, g ident.Generation) error {
 	if d := t.State().Domains[domain]; d != nil {
 		owners = d.Owners()
 	}
-	var texts []string
+	var all operator.StopWarning
 	failed := false
 	for _, owner := range owners {
 		up := func() bool { return owner == t.n.self || t.n.cfg.Liveness.Health(owner).Up }
-		if result, _ := stopErrorRPC.call(t.ctx, t.n, owner, generationAt{domainAt{Domain: domain}, g}, up); result.Text != "" {
-			texts, failed = append(texts, result.Text), failed || !result.Warning
+		result, _ := stopErrorRPC.call(t.ctx, t.n, owner, generationAt{domainAt{Domain: domain}, g}, up)
+		if result.Unwritten == nil && !t.State().Upgraded() {
+			result.Unwritten = releasedUnwritten(result.Text)
 		}
+		all.Add(operator.StopWarning{Text: result.Text, Unwritten: result.Unwritten})
+		failed = failed || result.Text != "" && !result.Warning
 	}
-	switch text := strings.Join(texts, "; "); {
+	switch {
 	case failed:
-		return errors.New(text)
-	case text != "":
-		return control.StopWarning(text)
+		return errors.New(all.Text)
+	case all.Text != "":
+		return all
 	}
 	return nil
 }
 
 // stopResult is the error of Config.StopError; the zero value stands for nil.
 type stopResult struct {
-	Text    string
-	Warning bool
+	Text string
+	// Warning is set for an operator.StopWarning.
+	Warning   bool
+	Unwritten []ident.Name `json:",omitempty"`
 }
 
 func (n *Node) stopError(_ context.Context, at generationAt) (stopResult, error) {
 	if f := n.cfg.Control.StopError; f != nil {
 		if err := f(at.Domain, at.Generation); err != nil {
-			_, warning := errors.AsType[control.StopWarning](err)
-			return stopResult{err.Error(), warning}, nil
+			warning, isWarning := errors.AsType[operator.StopWarning](err)
+			return stopResult{err.Error(), isWarning, warning.Unwritten}, nil
 		}
 	}
 	return stopResult{}, nil

@@ -282,7 +282,8 @@ func (m machine) Prepare(ctx context.Context, _ control.ModuleBinding) error {
 func (m machine) Quiesce(ctx context.Context, c operator.Change) (func(), error) {
 	m.hook(ctx, "drain")
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return nil, fault.New(fault.DomainBusy, "test", c.Objects[0].In(c.Domain), "it still holds rows", nil)
+		err := fault.New(fault.DomainBusy, "test", c.Objects[0].In(c.Domain), "it still holds rows", nil)
+		return nil, fault.WithCause(err, fault.DrainTimedOut)
 	}
 	if m.w.unbuilt.Swap(false) {
 		return nil, fault.New(fault.DomainStopped, "test", ident.Ref{}, "", nil)

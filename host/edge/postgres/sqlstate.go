@@ -4,7 +4,6 @@ package postgres
 
 import (
 	"cmp"
-	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 )
@@ -124,27 +123,15 @@ var classStates = [...]string{
 	fault.ClassUser: "42000", fault.ClassCapacity: "53000", fault.ClassExternal: "58000", fault.ClassInternal: "XX000",
 }
 
-// nameStates divides the code sql.name by the start of its message. That code is released, and nothing
-// else in a diagnostic from the leader tells a table from a column.
-var nameStates = []struct{ prefix, state string }{
-	{"there is no table", "42P01"},
-	{"there is no column", "42703"},
-	{"there is no member", "42703"},
-	{"there is no function", "42883"},
-	{"there is no aggregate", "42883"},
-	{"there are two columns", "42701"},
-	{"the column", "42702"}, // is ambiguous
+// causeStates has the SQLSTATEs of the causes for which PostgreSQL is more precise than our codes.
+var causeStates = map[fault.Cause]string{
+	fault.UnknownTable:    "42P01",
+	fault.UnknownColumn:   "42703",
+	fault.UnknownFunction: "42883",
+	fault.DuplicateColumn: "42701",
+	fault.AmbiguousColumn: "42702",
 }
 
 func sqlState(d fault.Diagnostic) string {
-	message := d.Message
-	if strings.HasPrefix(message, "operation ") { // COMMIT numbers the definitions of its transaction
-		_, message, _ = strings.Cut(message, ": ")
-	}
-	for _, name := range nameStates {
-		if d.Code == fault.SQLName && strings.HasPrefix(message, name.prefix) {
-			return name.state
-		}
-	}
-	return cmp.Or(sqlStates[d.Code], classStates[fault.Lookup(d.Code).Class])
+	return cmp.Or(causeStates[d.Cause], sqlStates[d.Code], classStates[fault.Lookup(d.Code).Class])
 }

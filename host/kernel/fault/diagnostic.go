@@ -56,6 +56,8 @@ type Diagnostic struct {
 	// Expected lists what the parser could have read at the span; completion uses the same list.
 	Expected []string
 	Related  []ident.Ref
+	// Cause is usually empty. Nodes do not send it to clients.
+	Cause Cause `json:",omitempty"`
 }
 
 // At builds a located diagnostic.

@@ -59,15 +59,16 @@ type Error struct {
 	Subject ident.Ref // the object concerned, or zero
 	Detail  string    // what is wrong, in one clause
 	Remote  bool      // reported by a connector or a peer
-	Err     error     // the cause
+	Err     error     // the wrapped error
+	Cause   Cause     // usually empty
 }
 
-// New builds an Error. cause may be nil.
-func New(code Code, op string, subject ident.Ref, detail string, cause error) *Error {
-	return &Error{Code: code, Op: op, Subject: subject, Detail: detail, Err: cause}
+// New builds an Error. wrapped may be nil.
+func New(code Code, op string, subject ident.Ref, detail string, wrapped error) *Error {
+	return &Error{Code: code, Op: op, Subject: subject, Detail: detail, Err: wrapped}
 }
 
-// Error prints subject, detail, the whole chain of causes and the code.
+// Error prints subject, detail, the wrapped errors and the code.
 func (e *Error) Error() string {
 	var b strings.Builder
 	if s := e.Subject.String(); s != "" {
@@ -90,7 +91,7 @@ func (e *Error) Error() string {
 	return b.String()
 }
 
-// Unwrap gives the cause.
+// Unwrap returns the wrapped error.
 func (e *Error) Unwrap() error { return e.Err }
 
 // Is compares codes, so that errors.Is(err, &fault.Error{Code: c}) works.

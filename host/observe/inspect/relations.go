@@ -99,7 +99,8 @@ func describeColumns(definitions catalog.Catalog, stmt *ast.DescribeColumns) (co
 	relay, ok := definitions.Find(ident.Ref{Kind: ident.KindRelay, Name: stmt.Name.Name}).(*ast.CreateRelay)
 	if !ok || ast.IsPrivate(relay) {
 		hint := "SHOW TABLES and SHOW VIEWS list them; for another object, put its kind before the name"
-		return control.Inspection{}, unknownRelation("table or view", stmt.Name, hint)
+		unknown := unknownRelation("table or view", stmt.Name, hint)
+		return control.Inspection{}, fault.Diagnostics{unknown.WithCause(fault.UnknownTable)}
 	}
 	ref := definitions.Declared(definitions.Ref(relay))
 	def := definitions.Find(ref)
@@ -147,7 +148,7 @@ func describeColumns(definitions catalog.Catalog, stmt *ast.DescribeColumns) (co
 func explainView(definitions catalog.Catalog, stmt *ast.ExplainView) (out control.Inspection, err error) {
 	view, ok := definitions.Find(ident.Ref{Kind: ident.KindView, Name: stmt.Name.Name}).(*ast.CreateView)
 	if !ok {
-		return out, unknownRelation("view", stmt.Name, "SHOW VIEWS lists them")
+		return out, fault.Diagnostics{unknownRelation("view", stmt.Name, "SHOW VIEWS lists them")}
 	}
 	if owner := model.OwnerOfLetters(definitions, view.DefName()); owner != nil {
 		out.Text = "Dead letters of " + string(owner.DefName()) + "\n"
@@ -165,7 +166,7 @@ func explainView(definitions catalog.Catalog, stmt *ast.ExplainView) (out contro
 	return out, err
 }
 
-func unknownRelation(what string, name ast.Ident, hint string) fault.Diagnostics {
+func unknownRelation(what string, name ast.Ident, hint string) fault.Diagnostic {
 	message := "there is no " + what + " `" + string(name.Name) + "`"
-	return fault.Diagnostics{fault.At(fault.StageResolve, fault.SQLName, name.Span, message, hint)}
+	return fault.At(fault.StageResolve, fault.SQLName, name.Span, message, hint)
 }

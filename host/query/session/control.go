@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
 	"github.com/nervix-go/nervix/host/query"
+	"github.com/nervix-go/nervix/host/registry"
 )
 
 const (
@@ -53,7 +53,7 @@ func (s *session) prepareControl(stmt ast.Statement, text string) (*statement, e
 		case st.columns != nil:
 			result.Rows = lineRows(out.Text)
 		case ast.ChangesLetters(stmt):
-			result.Affected = firstNumber(out.Text)
+			result.Affected = out.Affected
 			s.notice("", out.Text)
 		default:
 			s.noteWarnings(out)
@@ -84,26 +84,18 @@ func commandTag(text string) string {
 	return strings.ToUpper(tag)
 }
 
-func firstNumber(text string) int64 {
-	for word := range strings.FieldsSeq(text) {
-		if n, err := strconv.ParseInt(word, 10, 64); err == nil {
-			return n
-		}
-	}
-	return 0
-}
-
 // noteWarnings passes on the parts of a response that its command tag does not convey.
 func (s *session) noteWarnings(out control.Outcome) {
-	for line := range strings.SplitSeq(out.Text, "\n") {
-		rest, hasCode := strings.CutPrefix(line, "warning[")
+	if out.AlreadyExisted {
+		s.notice("", out.Text)
+		return
+	}
+	for _, n := range out.Notices {
 		switch {
-		case hasCode:
-			code, message, _ := strings.Cut(rest, "]: ")
-			s.notice(fault.Code(code), message)
-		case line != "" && out.AlreadyExisted, strings.Contains(line, "warning: "),
-			strings.HasPrefix(line, "drop cascades to "):
-			s.notice("", line)
+		case n.Code != "":
+			s.notice(n.Code, n.Text)
+		case n.Kind == registry.NoticeWarning, n.Kind == registry.NoticePending, n.Kind == registry.NoticeCascade:
+			s.notice("", control.NoticeLine(n))
 		}
 	}
 }
@@ -155,7 +147,7 @@ func (s *session) send(ctx context.Context, text string) (control.Outcome, error
 		}
 		// Retry only if an equally long attempt would end in time.
 		took := leftBefore - deadline.Left()
-		if !isRetryable(out, took) || out.Transaction != request.Transaction || deadline.Left() <= took {
+		if !isRetryable(out) || out.Transaction != request.Transaction || deadline.Left() <= took {
 			return out, &query.Error{Diagnostics: out.Diagnostics}
 		}
 		if osclock.Wait(ctx, delay.Next()) != nil {
@@ -164,17 +156,10 @@ func (s *session) send(ctx context.Context, text string) (control.Outcome, error
 	}
 }
 
-// maxRepeatedPause is how long a failed change may have paused its operators and still be retried. It
-// is below the shortest drain timeout.
-const maxRepeatedPause = 5 * time.Second
-
 // isRetryable reports whether an attempt found its domain busy. That excludes a drain that has timed
 // out, because each repetition would block the writes of the domain for as long again.
-func isRetryable(out control.Outcome, took time.Duration) bool {
-	if out.Code() != fault.DomainBusy {
-		return false
-	}
-	return out.Diagnostics[0].Stage != fault.StageApply || took < maxRepeatedPause
+func isRetryable(out control.Outcome) bool {
+	return out.Code() == fault.DomainBusy && out.Cause() != fault.DrainTimedOut
 }
 
 // queue adds a definition to the transaction.
@@ -286,8 +271,9 @@ func (s *session) commitDefinitions(ctx context.Context) error {
 	}
 	// Keep the message, which tells what was applied. Clients decide by the code of the cause whether to retry.
 	if out.Code() == fault.TransactionFailed && len(out.Diagnostics) > 1 && s.options.Postgres {
-		cause := out.Diagnostics[1]
-		err = query.NewError(cause.Code, out.Diagnostics[0].Message, cause.Hint)
+		reason := out.Diagnostics[1]
+		reason.Message = out.Diagnostics[0].Message
+		err = &query.Error{Diagnostics: fault.Diagnostics{reason}}
 	}
 	if err != nil {
 		return unlocated(err)

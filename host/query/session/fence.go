@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
-	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
@@ -101,8 +100,11 @@ func (s *session) awaitFence(ctx context.Context, fenced writelog.Outcome, table
 		ended := known && holder.State.Finished()
 		switch {
 		case !known:
-			ended = s.isForgotten(ctx, fenced.Fence)
-			state = s.config.Control.State()
+			// Either this node is behind, or the holder has ended long ago or in the cluster of a backup.
+			if confirmed, err := s.config.Control.ConfirmedState(ctx); err == nil {
+				_, known = confirmed.Transaction(fenced.Fence)
+				state, ended = confirmed, !known
+			}
 		case holder.State == registry.TransactionOpen && abandoned.Left() <= 0:
 			// The control plane orders this and the COMMIT. The next state shows which was first.
 			_ = s.config.Control.EndSession(ctx, holder.Owner, holder.ID, true)
@@ -117,19 +119,6 @@ func (s *session) awaitFence(ctx context.Context, fenced writelog.Outcome, table
 	return nil, query.NewError(fault.WriteConflict,
 		"another transaction is still dropping or renaming TABLE "+string(table)+", so nothing was committed",
 		"see SHOW TRANSACTIONS, and run the transaction again")
-}
-
-// isForgotten reports whether a transaction that this node does not know has ended long ago, or in the
-// cluster of a backup. The alternative is that this node is behind.
-func (s *session) isForgotten(ctx context.Context, id ident.Reference) bool {
-	plane := s.config.Control
-	_ = plane.Permit(ctx, s.options.User, ident.RightLogin, "") // it catches up with the leader if it can
-	if _, known := plane.State().Transaction(id); known {
-		return false
-	}
-	// Only the leader's answer is certain.
-	out := plane.Execute(ctx, control.Request{User: s.options.User, Domain: s.domain, Text: "REVERT", Transaction: id})
-	return out.Code() == fault.TransactionUnknown
 }
 
 // replacementPending reports whether a committed change will drop or rename a table once its views are built.

@@ -35,6 +35,7 @@ import (
 // Control is the control plane. See control.Frontend for the methods.
 type Control interface {
 	State() *registry.State
+	ConfirmedState(context.Context) (*registry.State, error)
 	Execute(context.Context, control.Request) control.Outcome
 	Permit(ctx context.Context, user ident.Name, right ident.Right, domain ident.Domain) error
 	EndSession(ctx context.Context, user ident.Name, transaction ident.Reference, clean bool) error

@@ -20,7 +20,7 @@ func EncodeCommand(c *registry.Command) []byte {
 	w := &fb.CommandT{
 		Format: cmp.Or(c.OlderFormat, registry.CommandFormat),
 		UtcNs:  c.UTC.NS(), Reference: packReference(c.Reference), User: string(c.User), Domain: string(c.Domain),
-		Text: c.Text, Data: c.Data, Pending: c.Pending, Body: packBody(c.Body),
+		Text: c.Text, Data: c.Data, Pending: c.Pending, Body: packBody(c.Body), Notices: each(c.Notices, packNotice),
 	}
 	if c.Digest != (registry.Digest{}) {
 		w.Digest = packDigest(c.Digest)
@@ -47,6 +47,7 @@ func DecodeCommand(entry []byte) (*registry.Command, error) {
 	c := &registry.Command{
 		UTC: vtime.UTCFromNS(w.UtcNs), Reference: r.reference(w.Reference), User: ident.Name(w.User), Domain: ident.Name(w.Domain),
 		Digest: r.digest(w.Digest), Text: w.Text, Data: w.Data, Pending: w.Pending, Body: r.body(w.Body),
+		Notices: each(w.Notices, notice),
 	}
 	if w.Format != registry.CommandFormat {
 		c.OlderFormat = w.Format

@@ -47,6 +47,7 @@ func target(w *fb.ShardTargetT) registry.Target {
 func packRelocationResult(x registry.RelocationResult) *fb.RelocationResultT {
 	return &fb.RelocationResultT{
 		Code: string(x.Failure.Code), Text: x.Failure.Text, Began: uint64(x.Began), HoldNs: int64(x.Hold),
+		Cause: string(x.Failure.Cause),
 	}
 }
 
@@ -56,7 +57,7 @@ func relocationResult(w *fb.RelocationResultT) registry.RelocationResult {
 	}
 	return registry.RelocationResult{
 		Began: ident.Revision(w.Began), Hold: time.Duration(w.HoldNs),
-		Failure: registry.MoveFailure{Code: fault.Code(w.Code), Text: w.Text},
+		Failure: registry.MoveFailure{Code: fault.Code(w.Code), Text: w.Text, Cause: fault.Cause(w.Cause)},
 	}
 }
 

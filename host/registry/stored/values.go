@@ -74,14 +74,18 @@ func (r *reader) outcome(o *fb.OutcomeT) registry.Outcome {
 	}
 	return registry.Outcome{
 		Code: fault.Code(o.Code), Text: o.Text, AlreadyExisted: o.AlreadyExisted, Transaction: r.reference(o.Transaction), Position: o.Position,
-		Diagnostics: each(o.Diagnostics, r.diagnostic), Data: o.Data,
+		Diagnostics: each(o.Diagnostics, r.diagnostic), Data: o.Data, Notices: each(o.Notices, notice),
 	}
+}
+
+func notice(n *fb.NoticeT) registry.Notice {
+	return registry.Notice{Kind: registry.NoticeKind(n.Kind), Text: n.Text, Code: fault.Code(n.Code), View: ident.Name(n.View)}
 }
 
 func (r *reader) diagnostic(d *fb.DiagnosticT) fault.Diagnostic {
 	return fault.Diagnostic{
 		Stage: fault.Stage(d.Stage), Code: fault.Code(d.Code), Message: d.Message, Hint: d.Hint, Located: d.Located,
-		Span: fault.Span{Offset: int(d.Offset), Length: int(d.Length)},
+		Span: fault.Span{Offset: int(d.Offset), Length: int(d.Length)}, Cause: fault.Cause(d.Cause),
 		Related: each(d.Related, func(x *fb.RelatedT) ident.Ref {
 			return ident.Ref{Domain: ident.Name(x.Domain), Kind: ident.Kind(x.Kind), Name: ident.Name(x.Name)}
 		}),
@@ -123,14 +127,18 @@ func packAssignment(a registry.Assignment) *fb.AssignmentT {
 func packOutcome(o registry.Outcome) *fb.OutcomeT {
 	return &fb.OutcomeT{
 		Code: string(o.Code), Text: o.Text, AlreadyExisted: o.AlreadyExisted, Transaction: packReference(o.Transaction), Position: o.Position,
-		Diagnostics: each(o.Diagnostics, packDiagnostic), Data: o.Data,
+		Diagnostics: each(o.Diagnostics, packDiagnostic), Data: o.Data, Notices: each(o.Notices, packNotice),
 	}
+}
+
+func packNotice(n registry.Notice) *fb.NoticeT {
+	return &fb.NoticeT{Kind: byte(n.Kind), Text: n.Text, Code: string(n.Code), View: string(n.View)}
 }
 
 func packDiagnostic(d fault.Diagnostic) *fb.DiagnosticT {
 	return &fb.DiagnosticT{
 		Stage: string(d.Stage), Code: string(d.Code), Message: d.Message, Hint: d.Hint, Located: d.Located,
-		Offset: int64(d.Span.Offset), Length: int64(d.Span.Length),
+		Offset: int64(d.Span.Offset), Length: int64(d.Span.Length), Cause: string(d.Cause),
 		Related: each(d.Related, func(x ident.Ref) *fb.RelatedT {
 			return &fb.RelatedT{Domain: string(x.Domain), Kind: byte(x.Kind), Name: string(x.Name)}
 		}),

@@ -86,7 +86,7 @@ func (b *Binder) namedTable(name ast.SQLName, with *namedQuery) *scope {
 	if !strings.ContainsAny(name.Text, "./") {
 		hint = scalar.Alternatives("tables", name.Text, b.tableNames(with))
 	}
-	b.FailAt(name.Span, fault.SQLName, "there is no table or view `"+name.Text+"`", hint)
+	b.FailNameAt(name.Span, fault.UnknownTable, "there is no table or view `"+name.Text+"`", hint)
 	return nil
 }
 

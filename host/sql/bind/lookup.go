@@ -37,7 +37,7 @@ func (b *Binder) lookUp(bindings []binding, table string, name ast.SQLName) int 
 	} else if first.table == last.table || first.table == "" || last.table == "" {
 		hint = "give the tables and their columns different names with AS"
 	}
-	b.FailAt(name.Span, fault.SQLName, "the column `"+name.Text+"` is ambiguous", hint)
+	b.FailNameAt(name.Span, fault.AmbiguousColumn, "the column `"+name.Text+"` is ambiguous", hint)
 	return -1
 }
 
@@ -81,7 +81,7 @@ func (b *Binder) mustLookUp(bindings []binding, table string, name ast.SQLName) 
 	if name.Span.Length > len(name.Text) { // it is quoted
 		hint = "write a string in single quotes; " + hint
 	}
-	b.FailAt(name.Span, fault.SQLName, "there is no column `"+name.Text+"`", hint)
+	b.FailNameAt(name.Span, fault.UnknownColumn, "there is no column `"+name.Text+"`", hint)
 	return -1
 }
 
@@ -96,7 +96,7 @@ func (b *Binder) requireTable(bindings []binding, table ast.SQLName) {
 			tables = append(tables, column.table)
 		}
 	}
-	b.FailAt(table.Span, fault.SQLName, "there is no table or column `"+table.Text+"` in FROM",
+	b.FailNameAt(table.Span, fault.UnknownTable, "there is no table or column `"+table.Text+"` in FROM",
 		scalar.Alternatives("tables", table.Text, slices.Compact(tables)))
 }
 

@@ -134,7 +134,7 @@ func (c *clause) selectedIndex(e *ast.SQLExpr) int {
 func (b *Binder) position(e *ast.SQLExpr, columns int) int {
 	n, _ := strconv.Atoi(e.Text)
 	if n < 1 || n > columns {
-		b.FailAt(e.Span, fault.SQLName, "there is no column "+e.Text, fmt.Sprintf("they count from 1 to %d", columns))
+		b.FailNameAt(e.Span, fault.UnknownColumn, "there is no column "+e.Text, fmt.Sprintf("they count from 1 to %d", columns))
 	}
 	return n - 1
 }

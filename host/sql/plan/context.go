@@ -99,6 +99,17 @@ func (c *Context) FailAt(span fault.Span, code fault.Code, message, hint string)
 	c.Fail(code, message, hint)
 }
 
+// FailName is Fail with the code fault.SQLName and one of its causes.
+func (c *Context) FailName(cause fault.Cause, message, hint string) {
+	panic(failure{c.diagnostic(fault.SQLName, message, hint).WithCause(cause)})
+}
+
+// FailNameAt is FailName at another place.
+func (c *Context) FailNameAt(span fault.Span, cause fault.Cause, message, hint string) {
+	c.At(span)
+	c.FailName(cause, message, hint)
+}
+
 func (c *Context) diagnostic(code fault.Code, message, hint string) fault.Diagnostic {
 	return fault.At(fault.StageCheck, code, c.span, message, cmp.Or(hint, fault.Lookup(code).Hint))
 }

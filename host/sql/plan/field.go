@@ -52,7 +52,7 @@ func (c *Context) PublicFields(outputs []Output) []Field {
 	names := map[string]bool{}
 	for _, output := range outputs {
 		if names[output.Name] {
-			c.FailAt(output.Span, fault.SQLName, "there are two columns named `"+output.Name+"`",
+			c.FailNameAt(output.Span, fault.DuplicateColumn, "there are two columns named `"+output.Name+"`",
 				"rename one with AS, or leave it out")
 		}
 		names[output.Name] = true

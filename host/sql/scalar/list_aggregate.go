@@ -53,7 +53,7 @@ func init() {
 // the aggregate computes from that column then becomes a lambda.
 func (b *Builder) listAggregate(name string, list *plan.Expr, constants []*plan.Expr) *plan.Expr {
 	if !IsAggregate(name) {
-		b.Fail(fault.SQLName, "there is no aggregate `"+name+"`", Alternatives("aggregates", name, AggregateNames()))
+		b.FailName(fault.UnknownFunction, "there is no aggregate `"+name+"`", Alternatives("aggregates", name, AggregateNames()))
 	}
 	counts := b.counts
 	defer func() { b.counts = counts }() // Aggregate takes the columns that list_count reads for counts

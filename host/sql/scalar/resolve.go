@@ -167,7 +167,7 @@ func (b *Builder) rejectCall(name string, args []*plan.Expr) {
 		b.Fail(fault.SQLUnsupported, b.function+" is not supported", alternative)
 	}
 	if len(candidates) == 0 {
-		b.Fail(fault.SQLName, "there is no function `"+name+"`",
+		b.FailName(fault.UnknownFunction, "there is no function `"+name+"`",
 			cmp.Or(suggestion(name, FunctionNames()), "the manual's page on SQL functions lists them"))
 	}
 	problem := fmt.Sprintf("%d arguments", len(args))

@@ -139,7 +139,7 @@ func (b *Builder) memberIndex(t plan.Type, key *plan.Expr) int {
 	name := b.literalText(key)
 	i := t.MemberIndex(name)
 	if i < 0 {
-		b.Fail(fault.SQLName, "there is no member `"+name+"`", Alternatives("members", name, memberNames(t)))
+		b.FailName(fault.UnknownColumn, "there is no member `"+name+"`", Alternatives("members", name, memberNames(t)))
 	}
 	return i
 }
@@ -147,7 +147,7 @@ func (b *Builder) memberIndex(t plan.Type, key *plan.Expr) int {
 func (b *Builder) memberPosition(t plan.Type, position *plan.Expr) int {
 	n := int(b.literalInteger(position))
 	if n < 1 || n > len(t.Members) {
-		b.Fail(fault.SQLName, fmt.Sprintf("there is no member %d", n),
+		b.FailName(fault.UnknownColumn, fmt.Sprintf("there is no member %d", n),
 			fmt.Sprintf("the positions are 1 to %d", len(t.Members)))
 	}
 	return n - 1

@@ -21,6 +21,7 @@ type CommandT struct {
 	Concludes *ConclusionT `json:"concludes"`
 	Body      *BodyT       `json:"body"`
 	Data      string       `json:"data"`
+	Notices   []*NoticeT   `json:"notices"`
 }
 
 func (t *CommandT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -52,6 +53,19 @@ func (t *CommandT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	if t.Data != "" {
 		dataOffset = builder.CreateString(t.Data)
 	}
+	noticesOffset := flatbuffers.UOffsetT(0)
+	if t.Notices != nil {
+		noticesLength := len(t.Notices)
+		noticesOffsets := make([]flatbuffers.UOffsetT, noticesLength)
+		for j := 0; j < noticesLength; j++ {
+			noticesOffsets[j] = t.Notices[j].Pack(builder)
+		}
+		CommandStartNoticesVector(builder, noticesLength)
+		for j := noticesLength - 1; j >= 0; j-- {
+			builder.PrependUOffsetT(noticesOffsets[j])
+		}
+		noticesOffset = builder.EndVector(noticesLength)
+	}
 	CommandStart(builder)
 	CommandAddUser(builder, userOffset)
 	CommandAddFormat(builder, t.Format)
@@ -68,6 +82,7 @@ func (t *CommandT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	}
 	CommandAddBody(builder, bodyOffset)
 	CommandAddData(builder, dataOffset)
+	CommandAddNotices(builder, noticesOffset)
 	return CommandEnd(builder)
 }
 
@@ -87,6 +102,13 @@ func (rcv *Command) UnPackTo(t *CommandT) {
 		t.Body = rcv.BodyType().UnPack(bodyTable)
 	}
 	t.Data = string(rcv.Data())
+	noticesLength := rcv.NoticesLength()
+	t.Notices = make([]*NoticeT, noticesLength)
+	for j := 0; j < noticesLength; j++ {
+		x := Notice{}
+		rcv.Notices(&x, j)
+		t.Notices[j] = x.UnPack()
+	}
 }
 
 func (rcv *Command) UnPack() *CommandT {
@@ -316,8 +338,31 @@ func (rcv *Command) Data() []byte {
 	return nil
 }
 
+func (rcv *Command) Notices(obj *Notice, j int) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(30))
+	if o != 0 {
+		x := rcv._tab.Vector(o)
+		x += flatbuffers.UOffsetT(j) * 4
+		x = rcv._tab.Indirect(x)
+		if obj == nil {
+			obj = new(Notice)
+		}
+		obj.Init(rcv._tab.Bytes, x)
+		return true
+	}
+	return false
+}
+
+func (rcv *Command) NoticesLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(30))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
 func CommandStart(builder *flatbuffers.Builder) {
-	builder.StartObject(13)
+	builder.StartObject(14)
 }
 func CommandAddUser(builder *flatbuffers.Builder, user flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(user), 0)
@@ -363,6 +408,12 @@ func CommandAddBody(builder *flatbuffers.Builder, body flatbuffers.UOffsetT) {
 }
 func CommandAddData(builder *flatbuffers.Builder, data flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(12, flatbuffers.UOffsetT(data), 0)
+}
+func CommandAddNotices(builder *flatbuffers.Builder, notices flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(13, flatbuffers.UOffsetT(notices), 0)
+}
+func CommandStartNoticesVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(4, numElems, 4)
 }
 func CommandEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

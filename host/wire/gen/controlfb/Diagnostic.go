@@ -17,6 +17,7 @@ type DiagnosticT struct {
 	Offset  int64       `json:"offset"`
 	Length  int64       `json:"length"`
 	Related []*RelatedT `json:"related"`
+	Cause   string      `json:"cause"`
 }
 
 func (t *DiagnosticT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -49,6 +50,10 @@ func (t *DiagnosticT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 		}
 		relatedOffset = builder.EndVector(relatedLength)
 	}
+	causeOffset := flatbuffers.UOffsetT(0)
+	if t.Cause != "" {
+		causeOffset = builder.CreateString(t.Cause)
+	}
 	DiagnosticStart(builder)
 	DiagnosticAddCode(builder, codeOffset)
 	DiagnosticAddStage(builder, stageOffset)
@@ -58,6 +63,7 @@ func (t *DiagnosticT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	DiagnosticAddOffset(builder, t.Offset)
 	DiagnosticAddLength(builder, t.Length)
 	DiagnosticAddRelated(builder, relatedOffset)
+	DiagnosticAddCause(builder, causeOffset)
 	return DiagnosticEnd(builder)
 }
 
@@ -76,6 +82,7 @@ func (rcv *Diagnostic) UnPackTo(t *DiagnosticT) {
 		rcv.Related(&x, j)
 		t.Related[j] = x.UnPack()
 	}
+	t.Cause = string(rcv.Cause())
 }
 
 func (rcv *Diagnostic) UnPack() *DiagnosticT {
@@ -213,8 +220,16 @@ func (rcv *Diagnostic) RelatedLength() int {
 	return 0
 }
 
+func (rcv *Diagnostic) Cause() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(20))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
 func DiagnosticStart(builder *flatbuffers.Builder) {
-	builder.StartObject(8)
+	builder.StartObject(9)
 }
 func DiagnosticAddCode(builder *flatbuffers.Builder, code flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(code), 0)
@@ -242,6 +257,9 @@ func DiagnosticAddRelated(builder *flatbuffers.Builder, related flatbuffers.UOff
 }
 func DiagnosticStartRelatedVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(4, numElems, 4)
+}
+func DiagnosticAddCause(builder *flatbuffers.Builder, cause flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(8, flatbuffers.UOffsetT(cause), 0)
 }
 func DiagnosticEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -16,6 +16,7 @@ type OutcomeT struct {
 	Position       uint32         `json:"position"`
 	Diagnostics    []*DiagnosticT `json:"diagnostics"`
 	Data           string         `json:"data"`
+	Notices        []*NoticeT     `json:"notices"`
 }
 
 func (t *OutcomeT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -48,6 +49,19 @@ func (t *OutcomeT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	if t.Data != "" {
 		dataOffset = builder.CreateString(t.Data)
 	}
+	noticesOffset := flatbuffers.UOffsetT(0)
+	if t.Notices != nil {
+		noticesLength := len(t.Notices)
+		noticesOffsets := make([]flatbuffers.UOffsetT, noticesLength)
+		for j := 0; j < noticesLength; j++ {
+			noticesOffsets[j] = t.Notices[j].Pack(builder)
+		}
+		OutcomeStartNoticesVector(builder, noticesLength)
+		for j := noticesLength - 1; j >= 0; j-- {
+			builder.PrependUOffsetT(noticesOffsets[j])
+		}
+		noticesOffset = builder.EndVector(noticesLength)
+	}
 	OutcomeStart(builder)
 	OutcomeAddCode(builder, codeOffset)
 	OutcomeAddText(builder, textOffset)
@@ -56,6 +70,7 @@ func (t *OutcomeT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	OutcomeAddPosition(builder, t.Position)
 	OutcomeAddDiagnostics(builder, diagnosticsOffset)
 	OutcomeAddData(builder, dataOffset)
+	OutcomeAddNotices(builder, noticesOffset)
 	return OutcomeEnd(builder)
 }
 
@@ -73,6 +88,13 @@ func (rcv *Outcome) UnPackTo(t *OutcomeT) {
 		t.Diagnostics[j] = x.UnPack()
 	}
 	t.Data = string(rcv.Data())
+	noticesLength := rcv.NoticesLength()
+	t.Notices = make([]*NoticeT, noticesLength)
+	for j := 0; j < noticesLength; j++ {
+		x := Notice{}
+		rcv.Notices(&x, j)
+		t.Notices[j] = x.UnPack()
+	}
 }
 
 func (rcv *Outcome) UnPack() *OutcomeT {
@@ -224,8 +246,31 @@ func (rcv *Outcome) Data() []byte {
 	return nil
 }
 
+func (rcv *Outcome) Notices(obj *Notice, j int) bool {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(18))
+	if o != 0 {
+		x := rcv._tab.Vector(o)
+		x += flatbuffers.UOffsetT(j) * 4
+		x = rcv._tab.Indirect(x)
+		if obj == nil {
+			obj = new(Notice)
+		}
+		obj.Init(rcv._tab.Bytes, x)
+		return true
+	}
+	return false
+}
+
+func (rcv *Outcome) NoticesLength() int {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(18))
+	if o != 0 {
+		return rcv._tab.VectorLen(o)
+	}
+	return 0
+}
+
 func OutcomeStart(builder *flatbuffers.Builder) {
-	builder.StartObject(7)
+	builder.StartObject(8)
 }
 func OutcomeAddCode(builder *flatbuffers.Builder, code flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(code), 0)
@@ -253,6 +298,12 @@ func OutcomeStartDiagnosticsVector(builder *flatbuffers.Builder, numElems int) f
 }
 func OutcomeAddData(builder *flatbuffers.Builder, data flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(6, flatbuffers.UOffsetT(data), 0)
+}
+func OutcomeAddNotices(builder *flatbuffers.Builder, notices flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(7, flatbuffers.UOffsetT(notices), 0)
+}
+func OutcomeStartNoticesVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
+	return builder.StartVector(4, numElems, 4)
 }
 func OutcomeEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

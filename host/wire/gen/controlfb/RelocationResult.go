@@ -13,6 +13,7 @@ type RelocationResultT struct {
 	Text   string `json:"text"`
 	Began  uint64 `json:"began"`
 	HoldNs int64  `json:"hold_ns"`
+	Cause  string `json:"cause"`
 }
 
 func (t *RelocationResultT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -24,11 +25,16 @@ func (t *RelocationResultT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffs
 	if t.Text != "" {
 		textOffset = builder.CreateString(t.Text)
 	}
+	causeOffset := flatbuffers.UOffsetT(0)
+	if t.Cause != "" {
+		causeOffset = builder.CreateString(t.Cause)
+	}
 	RelocationResultStart(builder)
 	RelocationResultAddCode(builder, codeOffset)
 	RelocationResultAddText(builder, textOffset)
 	RelocationResultAddBegan(builder, t.Began)
 	RelocationResultAddHoldNs(builder, t.HoldNs)
+	RelocationResultAddCause(builder, causeOffset)
 	return RelocationResultEnd(builder)
 }
 
@@ -37,6 +43,7 @@ func (rcv *RelocationResult) UnPackTo(t *RelocationResultT) {
 	t.Text = string(rcv.Text())
 	t.Began = rcv.Began()
 	t.HoldNs = rcv.HoldNs()
+	t.Cause = string(rcv.Cause())
 }
 
 func (rcv *RelocationResult) UnPack() *RelocationResultT {
@@ -123,8 +130,16 @@ func (rcv *RelocationResult) MutateHoldNs(n int64) bool {
 	return rcv._tab.MutateInt64Slot(10, n)
 }
 
+func (rcv *RelocationResult) Cause() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(12))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
 func RelocationResultStart(builder *flatbuffers.Builder) {
-	builder.StartObject(4)
+	builder.StartObject(5)
 }
 func RelocationResultAddCode(builder *flatbuffers.Builder, code flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(code), 0)
@@ -137,6 +152,9 @@ func RelocationResultAddBegan(builder *flatbuffers.Builder, began uint64) {
 }
 func RelocationResultAddHoldNs(builder *flatbuffers.Builder, holdNs int64) {
 	builder.PrependInt64Slot(3, holdNs, 0)
+}
+func RelocationResultAddCause(builder *flatbuffers.Builder, cause flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(4, flatbuffers.UOffsetT(cause), 0)
 }
 func RelocationResultEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -10,9 +10,9 @@ import "github.com/nervix-go/nervix/host/wire/verify"
 const (
 	RootCommand          = 11
 	IdentifierOfCommand  = "NXCC"
-	RootResult           = 65
+	RootResult           = 66
 	IdentifierOfResult   = "NXCR"
-	RootSnapshot         = 73
+	RootSnapshot         = 74
 	IdentifierOfSnapshot = "NXCS"
 )
 
@@ -64,8 +64,8 @@ var Schema = verify.Schema{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "base", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "reason", Slot: 2, Kind: verify.KindString},
-			{Name: "members", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 71},
-			{Name: "targets", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 72},
+			{Name: "members", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 72},
+			{Name: "targets", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 73},
 		}},
 		7: {Name: "BeginTransaction", Slots: 0, Cost: 32, Fields: []verify.Field{}},
 		8: {Name: "Binding", Slots: 3, Cost: 80, Fields: []verify.Field{
@@ -76,7 +76,7 @@ var Schema = verify.Schema{
 		9: {Name: "Bootstrap", Slots: 3, Cost: 88, Fields: []verify.Field{
 			{Name: "cluster", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 64},
 			{Name: "limits", Slot: 1, Kind: verify.KindTable, Ref: 35, Rules: verify.Required},
-			{Name: "users", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 98},
+			{Name: "users", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 99},
 		}},
 		10: {Name: "ClaimPartitions", Slots: 9, Cost: 184, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
@@ -89,7 +89,7 @@ var Schema = verify.Schema{
 			{Name: "last", Slot: 7, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "keys", Slot: 8, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 8, Align: 8},
 		}},
-		11: {Name: "Command", Identifier: IdentifierOfCommand, Slots: 13, Cost: 240, Fields: []verify.Field{
+		11: {Name: "Command", Identifier: IdentifierOfCommand, Slots: 14, Cost: 264, Fields: []verify.Field{
 			{Name: "user", Slot: 0, Kind: verify.KindString, Rules: verify.Required, MaxBytes: 255},
 			{Name: "format", Slot: 1, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "utc_ns", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
@@ -98,10 +98,11 @@ var Schema = verify.Schema{
 			{Name: "digest", Slot: 5, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 			{Name: "text", Slot: 6, Kind: verify.KindString},
 			{Name: "pending", Slot: 7, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
-			{Name: "step", Slot: 8, Kind: verify.KindTable, Ref: 76},
+			{Name: "step", Slot: 8, Kind: verify.KindTable, Ref: 77},
 			{Name: "concludes", Slot: 9, Kind: verify.KindTable, Ref: 16},
 			{Name: "body", Slot: 11, Kind: verify.KindUnion, Rules: verify.Required},
 			{Name: "data", Slot: 12, Kind: verify.KindString},
+			{Name: "notices", Slot: 13, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 47},
 		}},
 		12: {Name: "CompleteReplica", Slots: 5, Cost: 112, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
@@ -128,7 +129,7 @@ var Schema = verify.Schema{
 		15: {Name: "Conclude", Slots: 0, Cost: 32, Fields: []verify.Field{}},
 		16: {Name: "Conclusion", Slots: 2, Cost: 72, Fields: []verify.Field{
 			{Name: "reference", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
-			{Name: "outcome", Slot: 1, Kind: verify.KindTable, Ref: 48, Rules: verify.Required},
+			{Name: "outcome", Slot: 1, Kind: verify.KindTable, Ref: 49, Rules: verify.Required},
 		}},
 		17: {Name: "Cordon", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "node", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
@@ -145,7 +146,7 @@ var Schema = verify.Schema{
 			{Name: "skew_ns", Slot: 7, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "owner", Slot: 8, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		19: {Name: "Diagnostic", Slots: 8, Cost: 168, Fields: []verify.Field{
+		19: {Name: "Diagnostic", Slots: 9, Cost: 184, Fields: []verify.Field{
 			{Name: "code", Slot: 0, Kind: verify.KindString, Rules: verify.Required},
 			{Name: "stage", Slot: 1, Kind: verify.KindString},
 			{Name: "message", Slot: 2, Kind: verify.KindString},
@@ -153,7 +154,8 @@ var Schema = verify.Schema{
 			{Name: "located", Slot: 4, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "offset", Slot: 5, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "length", Slot: 6, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "related", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 60},
+			{Name: "related", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 61},
+			{Name: "cause", Slot: 8, Kind: verify.KindString},
 		}},
 		20: {Name: "DiscardCopies", Slots: 3, Cost: 88, Fields: []verify.Field{
 			{Name: "verified", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Required},
@@ -180,12 +182,12 @@ var Schema = verify.Schema{
 		25: {Name: "EndRecovery", Slots: 4, Cost: 104, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "tenure", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "recovered", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 58},
+			{Name: "recovered", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 59},
 			{Name: "shard", Slot: 3, Kind: verify.KindScalar, Size: 1, Align: 1, ZeroDefault: true},
 		}},
 		26: {Name: "EndRelocation", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
-			{Name: "result", Slot: 1, Kind: verify.KindTable, Ref: 61, Rules: verify.Required},
+			{Name: "result", Slot: 1, Kind: verify.KindTable, Ref: 62, Rules: verify.Required},
 		}},
 		27: {Name: "ExpireOldTimeout", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "node", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
@@ -201,7 +203,7 @@ var Schema = verify.Schema{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "attempt", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "written", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "start", Slot: 3, Kind: verify.KindTable, Ref: 74},
+			{Name: "start", Slot: 3, Kind: verify.KindTable, Ref: 75},
 		}},
 		30: {Name: "Frozen", Slots: 13, Cost: 240, Fields: []verify.Field{
 			{Name: "operation", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
@@ -321,10 +323,10 @@ var Schema = verify.Schema{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "base", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "drops", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 34},
-			{Name: "puts", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 51},
+			{Name: "puts", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 52},
 			{Name: "assign", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 5},
 			{Name: "binds", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 8},
-			{Name: "renew", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 62},
+			{Name: "renew", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 63},
 			{Name: "earlier", Slot: 7, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "partial", Slot: 8, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "live", Slot: 9, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
@@ -339,8 +341,14 @@ var Schema = verify.Schema{
 			{Name: "session", Slot: 3, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "link", Slot: 4, Kind: verify.KindString, MaxBytes: 255},
 		}},
-		47: {Name: "ObserveClock", Slots: 0, Cost: 32, Fields: []verify.Field{}},
-		48: {Name: "Outcome", Slots: 7, Cost: 160, Fields: []verify.Field{
+		47: {Name: "Notice", Slots: 4, Cost: 96, Fields: []verify.Field{
+			{Name: "text", Slot: 0, Kind: verify.KindString, Rules: verify.Required},
+			{Name: "kind", Slot: 1, Kind: verify.KindScalar, Size: 1, Align: 1, ZeroDefault: true},
+			{Name: "code", Slot: 2, Kind: verify.KindString},
+			{Name: "view", Slot: 3, Kind: verify.KindString, MaxBytes: 255},
+		}},
+		48: {Name: "ObserveClock", Slots: 0, Cost: 32, Fields: []verify.Field{}},
+		49: {Name: "Outcome", Slots: 8, Cost: 184, Fields: []verify.Field{
 			{Name: "code", Slot: 0, Kind: verify.KindString, Rules: verify.Required},
 			{Name: "text", Slot: 1, Kind: verify.KindString},
 			{Name: "already_existed", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
@@ -348,17 +356,18 @@ var Schema = verify.Schema{
 			{Name: "position", Slot: 4, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "diagnostics", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 19},
 			{Name: "data", Slot: 6, Kind: verify.KindString},
+			{Name: "notices", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 47},
 		}},
-		49: {Name: "PromoteNode", Slots: 1, Cost: 48, Fields: []verify.Field{
+		50: {Name: "PromoteNode", Slots: 1, Cost: 48, Fields: []verify.Field{
 			{Name: "node", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		50: {Name: "PublishReset", Slots: 4, Cost: 96, Fields: []verify.Field{
+		51: {Name: "PublishReset", Slots: 4, Cost: 96, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "processor", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "epoch", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "reset", Slot: 3, Kind: verify.KindTable, Ref: 75, Rules: verify.Required},
+			{Name: "reset", Slot: 3, Kind: verify.KindTable, Ref: 76, Rules: verify.Required},
 		}},
-		51: {Name: "Put", Slots: 9, Cost: 184, Fields: []verify.Field{
+		52: {Name: "Put", Slots: 9, Cost: 184, Fields: []verify.Field{
 			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 34, Rules: verify.Required},
 			{Name: "text", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
@@ -369,22 +378,22 @@ var Schema = verify.Schema{
 			{Name: "reset", Slot: 7, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "storage_name", Slot: 8, Kind: verify.KindString, MaxBytes: 255},
 		}},
-		52: {Name: "PutUser", Slots: 4, Cost: 96, Fields: []verify.Field{
-			{Name: "user", Slot: 0, Kind: verify.KindTable, Ref: 98, Rules: verify.Required},
+		53: {Name: "PutUser", Slots: 4, Cost: 96, Fields: []verify.Field{
+			{Name: "user", Slot: 0, Kind: verify.KindTable, Ref: 99, Rules: verify.Required},
 			{Name: "alter", Slot: 1, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "if_not_exists", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "add_verifier", Slot: 3, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		53: {Name: "RaiseAttempt", Slots: 4, Cost: 96, Fields: []verify.Field{
+		54: {Name: "RaiseAttempt", Slots: 4, Cost: 96, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "generation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "attempt", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "reason", Slot: 3, Kind: verify.KindString},
 		}},
-		54: {Name: "RaiseVersion", Slots: 1, Cost: 48, Fields: []verify.Field{
+		55: {Name: "RaiseVersion", Slots: 1, Cost: 48, Fields: []verify.Field{
 			{Name: "version", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		55: {Name: "Reassign", Slots: 10, Cost: 200, Fields: []verify.Field{
+		56: {Name: "Reassign", Slots: 10, Cost: 200, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "base", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "generation", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
@@ -396,7 +405,7 @@ var Schema = verify.Schema{
 			{Name: "permanent", Slot: 8, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "reason", Slot: 9, Kind: verify.KindString},
 		}},
-		56: {Name: "ReconcileAuthority", Slots: 7, Cost: 144, Fields: []verify.Field{
+		57: {Name: "ReconcileAuthority", Slots: 7, Cost: 144, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "generation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "expected_revision", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
@@ -405,119 +414,120 @@ var Schema = verify.Schema{
 			{Name: "authority_node", Slot: 5, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "authority_incarnation", Slot: 6, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		57: {Name: "RecordRecovery", Slots: 4, Cost: 96, Fields: []verify.Field{
+		58: {Name: "RecordRecovery", Slots: 4, Cost: 96, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "processor", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "epoch", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "recovery", Slot: 3, Kind: verify.KindTable, Ref: 59, Rules: verify.Required},
+			{Name: "recovery", Slot: 3, Kind: verify.KindTable, Ref: 60, Rules: verify.Required},
 		}},
-		58: {Name: "Recovered", Slots: 3, Cost: 88, Fields: []verify.Field{
+		59: {Name: "Recovered", Slots: 3, Cost: 88, Fields: []verify.Field{
 			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 34, Rules: verify.Required},
 			{Name: "resets", Slot: 1, Kind: verify.KindVector, Elem: verify.KindString},
 			{Name: "all", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		59: {Name: "Recovery", Slots: 4, Cost: 96, Fields: []verify.Field{
+		60: {Name: "Recovery", Slots: 4, Cost: 96, Fields: []verify.Field{
 			{Name: "branch", Slot: 0, Kind: verify.KindString, Rules: verify.Required, MaxBytes: 64},
 			{Name: "generation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "rejection", Slot: 2, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 5},
 			{Name: "outcome", Slot: 3, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 4},
 		}},
-		60: {Name: "Related", Slots: 3, Cost: 80, Fields: []verify.Field{
+		61: {Name: "Related", Slots: 3, Cost: 80, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required, MaxBytes: 255},
 			{Name: "kind", Slot: 1, Kind: verify.KindScalar, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "domain", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
 		}},
-		61: {Name: "RelocationResult", Slots: 4, Cost: 96, Fields: []verify.Field{
+		62: {Name: "RelocationResult", Slots: 5, Cost: 112, Fields: []verify.Field{
 			{Name: "code", Slot: 0, Kind: verify.KindString, Rules: verify.Required},
 			{Name: "text", Slot: 1, Kind: verify.KindString},
 			{Name: "began", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "hold_ns", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
+			{Name: "cause", Slot: 4, Kind: verify.KindString},
 		}},
-		62: {Name: "Renewal", Slots: 2, Cost: 64, Fields: []verify.Field{
+		63: {Name: "Renewal", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "processor", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "rebound", Slot: 1, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		63: {Name: "RestoreDomain", Slots: 9, Cost: 232, Fields: []verify.Field{
+		64: {Name: "RestoreDomain", Slots: 9, Cost: 232, Fields: []verify.Field{
 			{Name: "create", Slot: 0, Kind: verify.KindTable, Ref: 18, Rules: verify.Required},
 			{Name: "reference", Slot: 1, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "digest", Slot: 2, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "generation", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "puts", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 51},
-			{Name: "resources", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 90},
-			{Name: "lifetimes", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 84},
+			{Name: "puts", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 52},
+			{Name: "resources", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 91},
+			{Name: "lifetimes", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 85},
 			{Name: "histories", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 32},
 			{Name: "marks", Slot: 8, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 38},
 		}},
-		64: {Name: "RestoreUsers", Slots: 3, Cost: 88, Fields: []verify.Field{
-			{Name: "users", Slot: 0, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 98, Rules: verify.Required},
+		65: {Name: "RestoreUsers", Slots: 3, Cost: 88, Fields: []verify.Field{
+			{Name: "users", Slot: 0, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 99, Rules: verify.Required},
 			{Name: "skip", Slot: 1, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "replace", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		65: {Name: "Result", Identifier: IdentifierOfResult, Slots: 4, Cost: 96, Fields: []verify.Field{
-			{Name: "outcome", Slot: 0, Kind: verify.KindTable, Ref: 48, Rules: verify.Required},
+		66: {Name: "Result", Identifier: IdentifierOfResult, Slots: 4, Cost: 96, Fields: []verify.Field{
+			{Name: "outcome", Slot: 0, Kind: verify.KindTable, Ref: 49, Rules: verify.Required},
 			{Name: "verdict", Slot: 1, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 10},
 			{Name: "revision", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "pending", Slot: 3, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		66: {Name: "SetFailback", Slots: 2, Cost: 64, Fields: []verify.Field{
+		67: {Name: "SetFailback", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "mode", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "delay_ns", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		67: {Name: "SetFailureTimeout", Slots: 3, Cost: 80, Fields: []verify.Field{
+		68: {Name: "SetFailureTimeout", Slots: 3, Cost: 80, Fields: []verify.Field{
 			{Name: "node", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "incarnation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "timeout_ns", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		68: {Name: "SetLinkKey", Slots: 2, Cost: 72, Fields: []verify.Field{
+		69: {Name: "SetLinkKey", Slots: 2, Cost: 72, Fields: []verify.Field{
 			{Name: "key", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "node", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		69: {Name: "SetRight", Slots: 4, Cost: 96, Fields: []verify.Field{
+		70: {Name: "SetRight", Slots: 4, Cost: 96, Fields: []verify.Field{
 			{Name: "user", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "domain", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "right", Slot: 2, Kind: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "revoke", Slot: 3, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		70: {Name: "SetTransactionState", Slots: 6, Cost: 152, Fields: []verify.Field{
+		71: {Name: "SetTransactionState", Slots: 6, Cost: 152, Fields: []verify.Field{
 			{Name: "transaction", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "to", Slot: 1, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 9},
 			{Name: "failed_operation", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
-			{Name: "failure", Slot: 3, Kind: verify.KindTable, Ref: 48},
+			{Name: "failure", Slot: 3, Kind: verify.KindTable, Ref: 49},
 			{Name: "frozen", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 30},
 			{Name: "report", Slot: 5, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 		}},
-		71: {Name: "ShardMember", Slots: 2, Cost: 72, Fields: []verify.Field{
+		72: {Name: "ShardMember", Slots: 2, Cost: 72, Fields: []verify.Field{
 			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 34, Rules: verify.Required},
 			{Name: "shards", Slot: 1, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 		}},
-		72: {Name: "ShardTarget", Slots: 5, Cost: 128, Fields: []verify.Field{
+		73: {Name: "ShardTarget", Slots: 5, Cost: 128, Fields: []verify.Field{
 			{Name: "owner", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "shard", Slot: 1, Kind: verify.KindScalar, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "preferred", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "replicas", Slot: 3, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 8, Align: 8},
 			{Name: "sources", Slot: 4, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 		}},
-		73: {Name: "Snapshot", Identifier: IdentifierOfSnapshot, Slots: 18, Cost: 376, Fields: []verify.Field{
+		74: {Name: "Snapshot", Identifier: IdentifierOfSnapshot, Slots: 18, Cost: 376, Fields: []verify.Field{
 			{Name: "limits", Slot: 0, Kind: verify.KindTable, Ref: 35, Rules: verify.Required},
 			{Name: "cluster", Slot: 1, Kind: verify.KindString, MaxBytes: 64},
 			{Name: "revision", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "now_ns", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "fence_ms", Slot: 4, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "swept_minute", Slot: 5, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "nodes", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 85},
-			{Name: "domains", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 81},
-			{Name: "users", Slot: 8, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 98},
-			{Name: "executions", Slot: 9, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 82},
-			{Name: "transactions", Slot: 10, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 94},
+			{Name: "nodes", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 86},
+			{Name: "domains", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 82},
+			{Name: "users", Slot: 8, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 99},
+			{Name: "executions", Slot: 9, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 83},
+			{Name: "transactions", Slot: 10, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 95},
 			{Name: "forgotten_ms", Slot: 11, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 8, Align: 8},
 			{Name: "last_node", Slot: 12, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "invites", Slot: 13, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 83},
+			{Name: "invites", Slot: 13, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 84},
 			{Name: "version", Slot: 14, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "failback_ns", Slot: 15, Kind: verify.KindScalar, Size: 8, Align: 8},
 			{Name: "old_timeout_ns", Slot: 16, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "old_timeout_until", Slot: 17, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		74: {Name: "Start", Slots: 14, Cost: 264, Fields: []verify.Field{
+		75: {Name: "Start", Slots: 14, Cost: 264, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "base", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "restart_positions", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
@@ -533,29 +543,29 @@ var Schema = verify.Schema{
 			{Name: "flush", Slot: 12, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "mark_sinks", Slot: 13, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		75: {Name: "StateReset", Slots: 5, Cost: 112, Fields: []verify.Field{
+		76: {Name: "StateReset", Slots: 5, Cost: 112, Fields: []verify.Field{
 			{Name: "reference", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "scope", Slot: 1, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 7},
 			{Name: "branch", Slot: 2, Kind: verify.KindString, MaxBytes: 64},
 			{Name: "reason", Slot: 3, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 6},
 			{Name: "generation", Slot: 4, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		76: {Name: "Step", Slots: 2, Cost: 72, Fields: []verify.Field{
+		77: {Name: "Step", Slots: 2, Cost: 72, Fields: []verify.Field{
 			{Name: "transaction", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "through", Slot: 1, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		77: {Name: "Stop", Slots: 4, Cost: 96, Fields: []verify.Field{
+		78: {Name: "Stop", Slots: 4, Cost: 96, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "generation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "unready", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "owned_before", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		78: {Name: "StoredBranch", Slots: 3, Cost: 80, Fields: []verify.Field{
+		79: {Name: "StoredBranch", Slots: 3, Cost: 80, Fields: []verify.Field{
 			{Name: "branch", Slot: 0, Kind: verify.KindString, Rules: verify.Required, MaxBytes: 64},
 			{Name: "generation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "spent_epoch", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		79: {Name: "StoredClaims", Slots: 7, Cost: 168, Fields: []verify.Field{
+		80: {Name: "StoredClaims", Slots: 7, Cost: 168, Fields: []verify.Field{
 			{Name: "ingestor", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "epoch", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "round", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
@@ -564,7 +574,7 @@ var Schema = verify.Schema{
 			{Name: "keys", Slot: 5, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 8, Align: 8},
 			{Name: "subtasks", Slot: 6, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 		}},
-		80: {Name: "StoredDefinition", Slots: 10, Cost: 200, Fields: []verify.Field{
+		81: {Name: "StoredDefinition", Slots: 10, Cost: 200, Fields: []verify.Field{
 			{Name: "key", Slot: 0, Kind: verify.KindTable, Ref: 34, Rules: verify.Required},
 			{Name: "text", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
@@ -576,7 +586,7 @@ var Schema = verify.Schema{
 			{Name: "history", Slot: 8, Kind: verify.KindTable, Ref: 32},
 			{Name: "storage_name", Slot: 9, Kind: verify.KindString, MaxBytes: 255},
 		}},
-		81: {Name: "StoredDomain", Slots: 41, Cost: 768, Fields: []verify.Field{
+		82: {Name: "StoredDomain", Slots: 41, Cost: 768, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "text", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
@@ -588,7 +598,7 @@ var Schema = verify.Schema{
 			{Name: "model", Slot: 8, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "created", Slot: 9, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "committing", Slot: 10, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
-			{Name: "definitions", Slot: 11, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 80},
+			{Name: "definitions", Slot: 11, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 81},
 			{Name: "schedule", Slot: 12, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 5},
 			{Name: "period_ns", Slot: 13, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "skew_ns", Slot: 14, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
@@ -598,55 +608,55 @@ var Schema = verify.Schema{
 			{Name: "fence", Slot: 18, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "authority_node", Slot: 19, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "authority_incarnation", Slot: 20, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "resources", Slot: 21, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 90},
-			{Name: "lifetimes", Slot: 22, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 84},
-			{Name: "ownership", Slot: 23, Kind: verify.KindTable, Ref: 86},
+			{Name: "resources", Slot: 21, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 91},
+			{Name: "lifetimes", Slot: 22, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 85},
+			{Name: "ownership", Slot: 23, Kind: verify.KindTable, Ref: 87},
 			{Name: "failed_starts", Slot: 24, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "seek_revision", Slot: 25, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "seek_ns", Slot: 26, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "partitions", Slot: 27, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 87},
-			{Name: "shards", Slot: 28, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 92},
-			{Name: "layout", Slot: 29, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 71},
+			{Name: "partitions", Slot: 27, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 88},
+			{Name: "shards", Slot: 28, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 93},
+			{Name: "layout", Slot: 29, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 72},
 			{Name: "layout_changed", Slot: 30, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "attempt", Slot: 31, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "attempt_reason", Slot: 32, Kind: verify.KindString},
-			{Name: "relocation", Slot: 33, Kind: verify.KindTable, Ref: 88},
-			{Name: "relocated", Slot: 34, Kind: verify.KindTable, Ref: 61},
-			{Name: "claims", Slot: 35, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 79},
-			{Name: "restore", Slot: 36, Kind: verify.KindTable, Ref: 91},
+			{Name: "relocation", Slot: 33, Kind: verify.KindTable, Ref: 89},
+			{Name: "relocated", Slot: 34, Kind: verify.KindTable, Ref: 62},
+			{Name: "claims", Slot: 35, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 80},
+			{Name: "restore", Slot: 36, Kind: verify.KindTable, Ref: 92},
 			{Name: "kept_starts", Slot: 37, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "flushing", Slot: 38, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "imported", Slot: 39, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "marks", Slot: 40, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 38},
 		}},
-		82: {Name: "StoredExecution", Slots: 7, Cost: 160, Fields: []verify.Field{
+		83: {Name: "StoredExecution", Slots: 7, Cost: 160, Fields: []verify.Field{
 			{Name: "reference", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "owner", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "domain", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "digest", Slot: 3, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "revision", Slot: 4, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "pending", Slot: 5, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
-			{Name: "outcome", Slot: 6, Kind: verify.KindTable, Ref: 48, Rules: verify.Required},
+			{Name: "outcome", Slot: 6, Kind: verify.KindTable, Ref: 49, Rules: verify.Required},
 		}},
-		83: {Name: "StoredInvite", Slots: 4, Cost: 112, Fields: []verify.Field{
+		84: {Name: "StoredInvite", Slots: 4, Cost: 112, Fields: []verify.Field{
 			{Name: "hash", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "expires_ns", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "node", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "claim", Slot: 3, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 		}},
-		84: {Name: "StoredLifetimes", Slots: 10, Cost: 208, Fields: []verify.Field{
+		85: {Name: "StoredLifetimes", Slots: 10, Cost: 208, Fields: []verify.Field{
 			{Name: "processor", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "epoch", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "default_generation", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "highest_generation", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
-			{Name: "branches", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 78},
-			{Name: "reset", Slot: 5, Kind: verify.KindTable, Ref: 75},
+			{Name: "branches", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 79},
+			{Name: "reset", Slot: 5, Kind: verify.KindTable, Ref: 76},
 			{Name: "publishing", Slot: 6, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
-			{Name: "recoveries", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 59},
+			{Name: "recoveries", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 60},
 			{Name: "attempts", Slot: 8, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "carried_generation", Slot: 9, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		85: {Name: "StoredNode", Slots: 11, Cost: 216, Fields: []verify.Field{
+		86: {Name: "StoredNode", Slots: 11, Cost: 216, Fields: []verify.Field{
 			{Name: "logical", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "node", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "incarnation", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
@@ -659,7 +669,7 @@ var Schema = verify.Schema{
 			{Name: "link_key", Slot: 9, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 			{Name: "worker", Slot: 10, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		86: {Name: "StoredOwnership", Slots: 19, Cost: 368, Fields: []verify.Field{
+		87: {Name: "StoredOwnership", Slots: 19, Cost: 368, Fields: []verify.Field{
 			{Name: "waiting", Slot: 0, Kind: verify.KindString, Rules: verify.Required},
 			{Name: "node", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "tenure", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
@@ -668,8 +678,8 @@ var Schema = verify.Schema{
 			{Name: "forced", Slot: 5, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "sources", Slot: 6, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 8, Align: 8},
 			{Name: "recovering", Slot: 7, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
-			{Name: "recovered", Slot: 8, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 58},
-			{Name: "replicas", Slot: 9, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 89},
+			{Name: "recovered", Slot: 8, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 59},
+			{Name: "replicas", Slot: 9, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 90},
 			{Name: "successor", Slot: 10, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "move", Slot: 11, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "failure_code", Slot: 12, Kind: verify.KindString},
@@ -680,55 +690,55 @@ var Schema = verify.Schema{
 			{Name: "keepers", Slot: 17, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 8, Align: 8},
 			{Name: "keeper_copies", Slot: 18, Kind: verify.KindScalar, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		87: {Name: "StoredPartitions", Slots: 4, Cost: 104, Fields: []verify.Field{
+		88: {Name: "StoredPartitions", Slots: 4, Cost: 104, Fields: []verify.Field{
 			{Name: "ingestor", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "revision", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "instances", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "assigned", Slot: 3, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 4, Align: 4},
 		}},
-		88: {Name: "StoredRelocation", Slots: 4, Cost: 112, Fields: []verify.Field{
+		89: {Name: "StoredRelocation", Slots: 4, Cost: 112, Fields: []verify.Field{
 			{Name: "reason", Slot: 0, Kind: verify.KindString, Rules: verify.Required},
 			{Name: "began", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "members", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 71},
-			{Name: "targets", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 72},
+			{Name: "members", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 72},
+			{Name: "targets", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 73},
 		}},
-		89: {Name: "StoredReplica", Slots: 3, Cost: 80, Fields: []verify.Field{
+		90: {Name: "StoredReplica", Slots: 3, Cost: 80, Fields: []verify.Field{
 			{Name: "node", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "since", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "complete", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		90: {Name: "StoredResource", Slots: 4, Cost: 104, Fields: []verify.Field{
+		91: {Name: "StoredResource", Slots: 4, Cost: 104, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "created", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "last", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
-			{Name: "versions", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 95},
+			{Name: "versions", Slot: 3, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 96},
 		}},
-		91: {Name: "StoredRestore", Slots: 3, Cost: 96, Fields: []verify.Field{
+		92: {Name: "StoredRestore", Slots: 3, Cost: 96, Fields: []verify.Field{
 			{Name: "reference", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "digest", Slot: 1, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "attempt", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		92: {Name: "StoredShard", Slots: 2, Cost: 64, Fields: []verify.Field{
-			{Name: "ownership", Slot: 0, Kind: verify.KindTable, Ref: 86, Rules: verify.Required},
+		93: {Name: "StoredShard", Slots: 2, Cost: 64, Fields: []verify.Field{
+			{Name: "ownership", Slot: 0, Kind: verify.KindTable, Ref: 87, Rules: verify.Required},
 			{Name: "shard", Slot: 1, Kind: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		93: {Name: "StoredStatement", Slots: 2, Cost: 64, Fields: []verify.Field{
+		94: {Name: "StoredStatement", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "text", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
 			{Name: "grammar", Slot: 1, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		94: {Name: "StoredTransaction", Slots: 18, Cost: 368, Fields: []verify.Field{
+		95: {Name: "StoredTransaction", Slots: 18, Cost: 368, Fields: []verify.Field{
 			{Name: "id", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "owner", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "domain", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "domain_created", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "state", Slot: 4, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 9},
-			{Name: "statements", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 93},
+			{Name: "statements", Slot: 5, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 94},
 			{Name: "count", Slot: 6, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "source_bytes", Slot: 7, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "progress", Slot: 8, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "commit", Slot: 9, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 			{Name: "failed_operation", Slot: 10, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
-			{Name: "failure", Slot: 11, Kind: verify.KindTable, Ref: 48},
+			{Name: "failure", Slot: 11, Kind: verify.KindTable, Ref: 49},
 			{Name: "began_ns", Slot: 12, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "active_ns", Slot: 13, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "finished_ns", Slot: 14, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
@@ -736,7 +746,7 @@ var Schema = verify.Schema{
 			{Name: "staged", Slot: 16, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 45},
 			{Name: "report", Slot: 17, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 		}},
-		95: {Name: "StoredVersion", Slots: 11, Cost: 224, Fields: []verify.Field{
+		96: {Name: "StoredVersion", Slots: 11, Cost: 224, Fields: []verify.Field{
 			{Name: "upload", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required},
 			{Name: "owner", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "number", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
@@ -749,15 +759,15 @@ var Schema = verify.Schema{
 			{Name: "admitted_ns", Slot: 9, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "completed_ns", Slot: 10, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		96: {Name: "Terminate", Slots: 2, Cost: 64, Fields: []verify.Field{
+		97: {Name: "Terminate", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "node", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "incarnation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		97: {Name: "UpdateMarks", Slots: 2, Cost: 72, Fields: []verify.Field{
+		98: {Name: "UpdateMarks", Slots: 2, Cost: 72, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "updates", Slot: 1, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 44},
 		}},
-		98: {Name: "User", Slots: 6, Cost: 136, Fields: []verify.Field{
+		99: {Name: "User", Slots: 6, Cost: 136, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "phc", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 512},
 			{Name: "restricted", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
@@ -781,6 +791,6 @@ var Schema = verify.Schema{
 		11: {Name: "VersionState", Flags: false, Values: []uint64{0x1, 0x2, 0x3}},
 	},
 	Unions: []verify.Union{
-		0: {Name: "Body", Tables: []verify.UnionCase{{Type: 1, Table: 9}, {Type: 2, Table: 46}, {Type: 3, Table: 18}, {Type: 4, Table: 21}, {Type: 5, Table: 45}, {Type: 6, Table: 74}, {Type: 7, Table: 77}, {Type: 8, Table: 52}, {Type: 9, Table: 23}, {Type: 10, Table: 7}, {Type: 11, Table: 3}, {Type: 12, Table: 70}, {Type: 13, Table: 15}, {Type: 14, Table: 1}, {Type: 15, Table: 14}, {Type: 16, Table: 28}, {Type: 17, Table: 56}, {Type: 18, Table: 47}, {Type: 19, Table: 50}, {Type: 20, Table: 13}, {Type: 21, Table: 57}, {Type: 22, Table: 33}, {Type: 23, Table: 0}, {Type: 24, Table: 49}, {Type: 25, Table: 22}, {Type: 26, Table: 55}, {Type: 27, Table: 12}, {Type: 28, Table: 25}, {Type: 29, Table: 24}, {Type: 30, Table: 17}, {Type: 31, Table: 96}, {Type: 32, Table: 69}, {Type: 33, Table: 54}, {Type: 34, Table: 66}, {Type: 35, Table: 67}, {Type: 36, Table: 27}, {Type: 37, Table: 68}, {Type: 38, Table: 4}, {Type: 39, Table: 6}, {Type: 40, Table: 26}, {Type: 41, Table: 53}, {Type: 42, Table: 2}, {Type: 43, Table: 10}, {Type: 44, Table: 63}, {Type: 45, Table: 29}, {Type: 46, Table: 64}, {Type: 47, Table: 97}, {Type: 48, Table: 20}}},
+		0: {Name: "Body", Tables: []verify.UnionCase{{Type: 1, Table: 9}, {Type: 2, Table: 46}, {Type: 3, Table: 18}, {Type: 4, Table: 21}, {Type: 5, Table: 45}, {Type: 6, Table: 75}, {Type: 7, Table: 78}, {Type: 8, Table: 53}, {Type: 9, Table: 23}, {Type: 10, Table: 7}, {Type: 11, Table: 3}, {Type: 12, Table: 71}, {Type: 13, Table: 15}, {Type: 14, Table: 1}, {Type: 15, Table: 14}, {Type: 16, Table: 28}, {Type: 17, Table: 57}, {Type: 18, Table: 48}, {Type: 19, Table: 51}, {Type: 20, Table: 13}, {Type: 21, Table: 58}, {Type: 22, Table: 33}, {Type: 23, Table: 0}, {Type: 24, Table: 50}, {Type: 25, Table: 22}, {Type: 26, Table: 56}, {Type: 27, Table: 12}, {Type: 28, Table: 25}, {Type: 29, Table: 24}, {Type: 30, Table: 17}, {Type: 31, Table: 97}, {Type: 32, Table: 70}, {Type: 33, Table: 55}, {Type: 34, Table: 67}, {Type: 35, Table: 68}, {Type: 36, Table: 27}, {Type: 37, Table: 69}, {Type: 38, Table: 4}, {Type: 39, Table: 6}, {Type: 40, Table: 26}, {Type: 41, Table: 54}, {Type: 42, Table: 2}, {Type: 43, Table: 10}, {Type: 44, Table: 64}, {Type: 45, Table: 29}, {Type: 46, Table: 65}, {Type: 47, Table: 98}, {Type: 48, Table: 20}}},
 	},
 }
