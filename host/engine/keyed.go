@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/materialized"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 )
 
 // keyedKind returns a kind whose operators package stateful runs. P is the type of their plans.
@@ -33,7 +34,7 @@ func keyedKind[P any](c Config, k ident.Kind, spec func(*P) stateful.Spec) kind 
 			config.Discarded = s.x.engine.discarding.Load
 			op := backend.New(config, s.env())
 			if k == ident.KindResultTable && s.domain.Flushing {
-				op.HoldPasses() // see allowFlushedPasses
+				versioned.TableOf(op).HoldPasses() // see allowFlushedPasses
 			}
 			return op, nil
 		},
@@ -72,6 +73,9 @@ func (i *instance) keyed() *keyedop.Operator {
 	o, _ := i.op.(*keyedop.Operator)
 	return o
 }
+
+// table returns the passes and readers of the operator, which must be a result table.
+func (i *instance) table() versioned.Table { return versioned.TableOf(i.keyed()) }
 
 // expandsConstants reports whether the operator is an expander that has inputs, but no table upstream.
 // Its series can be as long as a source, so drains and pauses interrupt it like one.

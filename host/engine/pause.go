@@ -363,7 +363,7 @@ func (p *pause) pauseStateful(ctx context.Context, c *component) error {
 	var resume func()
 	var err error
 	if p.skipsSinks(c) {
-		resume, err = c.keyed().PauseExport(ctx)
+		resume, err = c.keyed().PauseUntracked(ctx)
 	} else {
 		resume, err = s.Pause(ctx, p.modules[c.ref.Name])
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/resulttable"
 	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/query/store"
 	"github.com/nervix-go/nervix/host/registry"
@@ -96,7 +97,7 @@ type runningTable struct{ c *component }
 
 func (t runningTable) Parts() int { return t.c.keyed().Parts() }
 
-func (t runningTable) Watch(w *stateful.Watcher) (epoch.Number, bool) { return t.c.keyed().Watch(w) }
+func (t runningTable) Watch(w *versioned.Watcher) (epoch.Number, bool) { return t.c.table().Watch(w) }
 
 func (t runningTable) Close() {}
 
@@ -106,7 +107,7 @@ func (t runningTable) ended() bool { return t.c.tasks.ctx.Err() != nil || t.c.x.
 func (t runningTable) View(ctx context.Context, part int, n epoch.Number, f func(keyed.State)) error {
 	var loaded, expired bool
 	view := func() bool {
-		loaded, expired = t.c.keyed().ViewEpoch(part, n, f)
+		loaded, expired = t.c.table().ViewEpoch(part, n, f)
 		return loaded || expired || t.ended()
 	}
 	if !view() {
@@ -125,7 +126,7 @@ type stoppedTable struct{ *keyedop.StoppedState }
 
 func (stoppedTable) Parts() int { return 1 }
 
-func (stoppedTable) Watch(*stateful.Watcher) (epoch.Number, bool) { return 0, false }
+func (stoppedTable) Watch(*versioned.Watcher) (epoch.Number, bool) { return 0, false }
 
 func (t stoppedTable) View(_ context.Context, _ int, _ epoch.Number, f func(keyed.State)) error {
 	return t.StoppedState.View(f)

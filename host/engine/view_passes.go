@@ -15,7 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/emitter"
-	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 )
 
 var passRequest = peer.Request[passQuery, []exactlyonce.PassProgress]{
@@ -100,9 +100,9 @@ func (e *Engine) answerPass(_ context.Context, q passQuery) (units []exactlyonce
 			switch c := t.find(task); {
 			case c == nil || task.Ref.Kind != ident.KindResultTable:
 			case q.Split:
-				x.guarded(c.keyed().SplitPass)
+				x.guarded(c.table().SplitPass)
 			case t.domain.Model >= q.Model:
-				x.guarded(func() { answer = c.keyed().PassProgress() })
+				x.guarded(func() { answer = c.table().PassProgress() })
 			}
 		}
 		units = append(units, answer...)
@@ -138,8 +138,8 @@ func (p *pause) finishPasses(ctx context.Context) error {
 	subtasks := p.running(tables)
 	var facts []string
 	for _, c := range subtasks {
-		facts = append(facts, fmt.Sprintf(passFact, c.keyed().HoldPasses(), c.ref.Name))
-		p.undoLater(c.x, func() { c.keyed().AllowPasses(stateful.Current) })
+		facts = append(facts, fmt.Sprintf(passFact, c.table().HoldPasses(), c.ref.Name))
+		p.undoLater(c.x, func() { c.table().AllowPasses(versioned.Current) })
 	}
 	facts, err := p.barrier.pass(ctx, p.flush, facts...)
 	if err != nil {
@@ -154,7 +154,7 @@ func (p *pause) finishPasses(ctx context.Context) error {
 		}
 	}
 	for _, c := range subtasks {
-		c.keyed().AllowPasses(last[c.ref.Name])
+		c.table().AllowPasses(last[c.ref.Name])
 	}
 
 	// A pass can be waiting until the sinks have acknowledged a backfill. If one of them fails or blocks the
@@ -163,7 +163,7 @@ func (p *pause) finishPasses(ctx context.Context) error {
 	defer cancel()
 	for _, c := range subtasks {
 		poll(ctx, func() bool {
-			sent := c.keyed().PassesSent()
+			sent := c.table().PassesSent()
 			if !sent {
 				p.flush()
 			}
@@ -206,14 +206,14 @@ func (p *pause) awaitLastChanges(ctx context.Context) error {
 
 	published := make(map[*component]epoch.Number)
 	for _, c := range p.running(tables) {
-		published[c] = c.keyed().Published()
+		published[c] = c.table().Published()
 	}
 	brief, cancel := beforeDrain(ctx, lastChangesWait)
 	defer cancel()
 	for c, last := range published {
 		var delivered bool
 		poll(brief, func() bool {
-			delivered = c.keyed().Delivered(last)
+			delivered = c.table().Delivered(last)
 			if !delivered {
 				flush()
 			}

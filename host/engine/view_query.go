@@ -19,7 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/operator/resulttable"
-	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/sql"
 	"github.com/nervix-go/nervix/host/storage/keyed"
@@ -47,7 +47,7 @@ func (e *Engine) selectRows(
 	if len(faults) > 0 {
 		return out, faults
 	}
-	at := cmp.Or(epoch.Number(q.Epoch), stateful.Current)
+	at := cmp.Or(epoch.Number(q.Epoch), versioned.Current)
 	limited, stop := osclock.WithTimeout(ctx, queryTimeout)
 	defer stop()
 	loading, cancel := osclock.WithTimeout(ctx, loadWait)
@@ -72,7 +72,7 @@ func (e *Engine) selectRows(
 		return ready
 	})
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
-		if at != stateful.Current {
+		if at != versioned.Current {
 			return out, errSnapshotOld(d.Name)
 		}
 		return out, fault.New(fault.RequestUnsupported, "engine.Observe", domainRef(d.Name),
@@ -113,7 +113,7 @@ func (e *Engine) selectRunning(
 		for part := range c.keyed().Parts() {
 			var expired bool
 			loaded, err := reader.Read(ctx, func(f func(keyed.State)) (loaded bool) {
-				loaded, expired = c.keyed().ViewEpoch(part, at, f)
+				loaded, expired = c.table().ViewEpoch(part, at, f)
 				return loaded
 			})
 			if expired {

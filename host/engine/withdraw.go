@@ -11,7 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator"
-	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -71,7 +71,7 @@ func emitsUpdatingView(d *registry.Domain) bool {
 func (p *pause) allowFlushedPasses() {
 	for _, c := range p.running(p.whole.plans) {
 		if c.x.built.Flushing && c.ref.Kind == ident.KindResultTable {
-			c.keyed().AllowPasses(stateful.Current)
+			c.table().AllowPasses(versioned.Current)
 		}
 	}
 }
@@ -92,7 +92,7 @@ func (p *pause) withdrawRows(ctx context.Context) error {
 		}
 		tables = append(tables, plan)
 		for _, c := range p.running([]*model.Node{plan}) {
-			resume := c.keyed().Withdraw(except)
+			resume := c.table().Withdraw(except)
 			if !c.x.built.Flushing { // a flush resumes before its change is committed
 				p.undoLater(c.x, resume)
 			}
@@ -110,7 +110,7 @@ func (p *pause) withdrawRows(ctx context.Context) error {
 	for _, c := range p.running(tables) {
 		withdrawn := poll(ctx, func() bool {
 			flush()
-			return c.keyed().Withdrawn()
+			return c.table().Withdrawn()
 		})
 		if !withdrawn {
 			return p.timeout(c)
@@ -129,7 +129,7 @@ func (p *pause) awaitExports(ctx context.Context, table *model.Node) error {
 			continue
 		}
 		for _, c := range p.running([]*model.Node{plan}) {
-			if !poll(ctx, c.keyed().Exported) {
+			if !poll(ctx, c.table().Exported) {
 				return p.timeout(c)
 			}
 		}

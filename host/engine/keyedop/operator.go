@@ -105,7 +105,7 @@ func (o *Operator) Inspect(_ *registry.Domain, into *describe.Observation) {
 		Branches: uint64(live.Branches), Keys: uint64(live.Keys), Rows: uint64(max(live.Rows, 0)), Bytes: uint64(live.Bytes),
 		Late: live.Late, Partial: live.Partial, Duplicates: live.Duplicates, Conflicts: live.Conflicts,
 		EventTime: live.EventTime, HeldBy: live.HeldBy, Owed: uint64(max(-live.Rows, 0)),
-		ExpiryPaused: live.ExpiryPaused, TimeHeld: live.TimeHeld, HandingOver: live.HandingOver,
+		ExpiryPaused: live.ExpiryPaused, TimeHeld: live.TimeHeld, HandingOver: live.Transitioning,
 	}
 	if live.Violation != "" {
 		into.State.Violation, into.State.Violations = live.Violation, live.Rows

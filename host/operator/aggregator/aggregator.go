@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator/feed"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
@@ -61,6 +62,7 @@ const (
 func Spec(plan *model.Aggregator) stateful.Spec {
 	spec := stateful.RelationalSpec(&plan.Relational, func() stateful.Machine { return newMachine(plan) })
 	spec.IgnoresOrigins = true
+	spec.Extension = feed.NewSpec(&plan.Relational)
 	for _, a := range plan.Accumulators {
 		if a.Set != nil {
 			spec.EntryBytes += int64(a.Set.Size())
@@ -81,7 +83,7 @@ type machine struct {
 	// sorts is set if a group is so costly to update that all its rows in a batch should form one run.
 	sorts bool
 	out   *stateful.ChangeOutput
-	feed  *stateful.Feed
+	feed  *feed.Feed
 
 	// The fields below are working memory.
 	batch      operands
@@ -125,7 +127,7 @@ func newMachine(plan *model.Aggregator) *machine {
 		m.sorts = m.sorts || a.Set != nil && !a.Set.Fixed()
 	}
 	fields, keys := plan.Result.Fields(), len(plan.GroupBy)
-	m.feed = stateful.NewFeed(&plan.Relational, keys)
+	m.feed = feed.New(&plan.Relational, keys)
 	m.out = stateful.NewChangeOutput(&plan.Node,
 		stateful.ChangePart{Record: expr.RecordInput, Fields: fields[:keys]},
 		stateful.ChangePart{Record: expr.RecordInput, Fields: fields[keys : keys+len(plan.Calls)]})

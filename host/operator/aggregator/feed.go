@@ -3,6 +3,7 @@
 package aggregator
 
 import (
+	"github.com/nervix-go/nervix/host/operator/feed"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
@@ -10,18 +11,18 @@ import (
 // An aggregator has a feed once the query of its view has changed. The new operators start from the results that
 // were sent last.
 
-var _ stateful.FeedSource = (*machine)(nil)
+var _ feed.Source = (*machine)(nil)
 
-// Feed implements stateful.FeedSource.
-func (m *machine) Feed() *stateful.Feed { return m.feed }
+// Feed implements feed.Source.
+func (m *machine) Feed() *feed.Feed { return m.feed }
 
-// FeedRow implements stateful.FeedSource.
-func (m *machine) FeedRow(s *stateful.Step, b keyed.Branch, key, _ []byte) stateful.FeedRow {
+// FeedRow implements feed.Source.
+func (m *machine) FeedRow(s *stateful.Step, b keyed.Branch, key, _ []byte) feed.Row {
 	keyRow, sent, ok := m.read(m.selectGroup(s, b, key))
 	if !ok || m.entry[0]&flagSent == 0 {
-		return stateful.FeedRow{}
+		return feed.Row{}
 	}
-	return stateful.FeedRow{Head: keyRow, Tail: sent, Copies: 1}
+	return feed.Row{Head: keyRow, Tail: sent, Copies: 1}
 }
 
 // send emits or retracts a result of a group.
@@ -30,5 +31,5 @@ func (m *machine) send(g *group, weight int64, keyRow, results []byte) {
 	if m.plan.Feed == nil || !m.plan.Feed.Exclusive {
 		m.out.Add(s, g.branch, now, weight, keyRow, results)
 	}
-	m.feed.Add(s, g.branch, g.key, now, stateful.FeedRow{Head: keyRow, Tail: results, Copies: weight})
+	m.feed.Add(s, g.branch, g.key, now, feed.Row{Head: keyRow, Tail: results, Copies: weight})
 }

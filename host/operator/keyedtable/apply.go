@@ -198,8 +198,8 @@ func (m *machine) rewrite(s *stateful.Step, e *entry, c *change) {
 
 // store writes an entry whose history is m.versions, or deletes it if nothing is left.
 func (m *machine) store(s *stateful.Step, key []byte, e *entry) {
-	s.BeforeWrite(m.branch, key)
-	defer s.AfterWrite(m.branch, key)
+	m.table.BeforeWrite(m.branch, key)
+	defer m.table.AfterWrite(m.branch, key)
 	if len(e.row) == 0 && !e.marked && len(e.provenance) == 0 && !m.versions.Needed() {
 		s.State.Delete(m.branch, entries, key)
 		return

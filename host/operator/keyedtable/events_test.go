@@ -21,6 +21,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/nodetest"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/operator/stateful/statefultest"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/sql"
 	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
@@ -44,9 +45,8 @@ type topicTable struct {
 }
 
 type sequencer interface {
-	stateful.Machine
 	stateful.Sequencer
-	stateful.VersionedTable
+	versioned.Machine
 }
 
 type lossRecorder struct {

@@ -9,7 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/model"
-	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
@@ -76,7 +76,7 @@ type entry struct {
 	provenance []byte
 }
 
-func (e *entry) append(dst []byte, h *stateful.History) []byte {
+func (e *entry) append(dst []byte, h *versioned.History) []byte {
 	flags := bit(e.marked)*flagMarked | bit(e.resend)*flagResend | bit(len(e.emitted) > 0)*flagEmitted |
 		bit(e.place != 0)*flagBatched
 	dst = append(dst, byte(flags)|h.Flags())
@@ -110,12 +110,12 @@ func (e *entry) decode(value []byte) (err error) {
 	if r.err != nil {
 		return r.err
 	}
-	e.versions, e.provenance, err = stateful.CutVersions(flags, r.rest)
+	e.versions, e.provenance, err = versioned.CutVersions(flags, r.rest)
 	return err
 }
 
 // loadHistory makes h refer to the history of an entry that has not been changed since it was read.
-func (e *entry) loadHistory(h *stateful.History) error {
+func (e *entry) loadHistory(h *versioned.History) error {
 	return h.Decode(e.flags, e.versions, e.emitted)
 }
 
@@ -128,16 +128,16 @@ func (e *entry) viewsRow() []byte {
 }
 
 // emittersRow returns the row that the emitters have. h is the entry's history.
-func (e *entry) emittersRow(h *stateful.History) []byte {
+func (e *entry) emittersRow(h *versioned.History) []byte {
 	if h.Queued() {
 		return e.emitted
 	}
 	return e.viewsRow()
 }
 
-// RowAt returns the row that a value of the first table has in a pinned epoch, or in stateful.Current. It is
+// RowAt returns the row that a value of the first table has in a pinned epoch, or in versioned.Current. It is
 // empty if the key had none. h is working memory.
-func RowAt(value []byte, n epoch.Number, h *stateful.History) ([]byte, error) {
+func RowAt(value []byte, n epoch.Number, h *versioned.History) ([]byte, error) {
 	var e entry
 	err := e.decode(value)
 	err = cmp.Or(err, e.loadHistory(h))
@@ -147,22 +147,23 @@ func RowAt(value []byte, n epoch.Number, h *stateful.History) ([]byte, error) {
 	return e.row, err
 }
 
-func newEntryDecoder() stateful.EntryDecoder {
-	var h stateful.History
-	return func(_ keyed.State, _ keyed.Branch, _, value []byte) (stateful.Version, *stateful.History, error) {
+// NewEntryDecoder returns a decoder for the entries of a table.
+func NewEntryDecoder() versioned.EntryDecoder {
+	var h versioned.History
+	return func(_ keyed.State, _ keyed.Branch, _, value []byte) (versioned.Version, *versioned.History, error) {
 		if row, rest, ok := cutSettledRow(value); ok {
-			versions, _, err := stateful.CutVersions(value[0], rest)
+			versions, _, err := versioned.CutVersions(value[0], rest)
 			if err == nil {
 				err = h.Decode(value[0], versions, nil)
 			}
-			return stateful.Version{Row: row, Copies: int64(min(len(row), 1))}, &h, err
+			return versioned.Version{Row: row, Copies: int64(min(len(row), 1))}, &h, err
 		}
 		var e entry
 		err := e.decode(value)
 		if err == nil {
 			err = e.loadHistory(&h)
 		}
-		return stateful.Version{Row: e.row, Copies: int64(min(len(e.row), 1))}, &h, err
+		return versioned.Version{Row: e.row, Copies: int64(min(len(e.row), 1))}, &h, err
 	}
 }
 
@@ -301,7 +302,7 @@ func convert(dst []byte, conversion *model.StateConversion, t keyed.Table, value
 	switch t {
 	case entries:
 		var e entry
-		var h stateful.History
+		var h versioned.History
 		err = e.decode(value)
 		err = cmp.Or(err, e.loadHistory(&h))
 		e.row, e.sent, e.emitted = convertRow(e.row), convertRow(e.sent), convertRow(e.emitted)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 	"github.com/nervix-go/nervix/test/kit/require"
 )
@@ -22,7 +23,7 @@ func TestConversionKeepsUnsentInserts(t *testing.T) {
 	require.Equal(t, string(got), string(appendBytes(nil, key, after, key, after)))
 
 	e := entry{row: before, place: batchRows + 1}
-	got, err = convert(nil, addColumn, entries, e.append(nil, new(stateful.History)))
+	got, err = convert(nil, addColumn, entries, e.append(nil, new(versioned.History)))
 	require.NoError(t, err)
 	require.NoError(t, e.decode(got))
 	require.Equal(t, e.place, batchRows+1)

@@ -68,7 +68,7 @@ func (m *machine) storeBatch(s *stateful.Step) {
 	name := m.batchName(m.header.lastBatch)
 	s.State.Put(m.branch, insertBatches, name, b.inserts)
 	s.State.Put(m.branch, batchChanges, name, b.changed[:(b.rows+7)/8])
-	s.QueueBatch(m.branch, name, b.rows)
+	m.table.QueueBatch(m.branch, name, b.rows)
 	*b = insertBatch{inserts: b.inserts[:0]}
 }
 
@@ -131,11 +131,11 @@ func (m *machine) sendBatch(s *stateful.Step, b keyed.Branch, name []byte) {
 		switch {
 		case changed[rows/8]>>(rows%8)&1 != 0:
 			// Its row may be much larger now, so it waits for a step that can yield after it.
-			m.versions.Postpone(s, b, key)
-		case !m.discardsChanges(s):
+			m.versions.Postpone(m.table, b, key)
+		case !m.discardsChanges():
 			m.emit(s, opInsert, row)
 		}
 	}
 	m.check(r.err)
-	s.BatchSent(rows)
+	m.table.BatchSent(rows)
 }

@@ -22,7 +22,9 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/operator/feed"
 	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
@@ -30,11 +32,10 @@ import (
 
 // Spec returns the description of a table for the driver. plan.Changes must be set.
 func Spec(plan *model.ResultTable) stateful.Spec {
-	spec := stateful.TableSpec(plan, func() stateful.Machine { return newMachine(plan) })
+	spec := versioned.Spec(plan, func() versioned.Machine { return newMachine(plan) }, NewEntryDecoder)
 	spec.MostlyCold = true
 	spec.DefersCleanup = plan.Changes.WriteTag != ""
 	spec.Convert = convert
-	spec.NewEntryDecoder = newEntryDecoder
 	spec.EarlierSchemas = func(route int) []*types.Schema {
 		return earlierSchemas(plan.Rows.Values, plan.Routes[route].Relay.Schema)
 	}
@@ -60,6 +61,7 @@ func earlierSchemas(columns, output *types.Schema) (earlier []*types.Schema) {
 
 type machine struct {
 	plan      *model.ResultTable
+	table     *versioned.Step
 	encodings []rowcodec.Encoding
 	// required lists the columns that must not be null.
 	required []int
@@ -79,7 +81,7 @@ type machine struct {
 
 	// The fields below are working memory.
 	keyFields, allFields         rowcodec.Encoder
-	versions                     stateful.History // of the entry that is being changed
+	versions                     versioned.History // of the entry that is being changed
 	incoming                     change
 	loadedEntry, encoded, merged []byte
 	encodedProvenance            []byte
@@ -89,9 +91,9 @@ type machine struct {
 }
 
 var (
-	_ stateful.FeedSource     = (*machine)(nil)
-	_ stateful.Sequencer      = (*machine)(nil)
-	_ stateful.VersionedTable = (*machine)(nil)
+	_ feed.Source        = (*machine)(nil)
+	_ stateful.Sequencer = (*machine)(nil)
+	_ versioned.Machine  = (*machine)(nil)
 )
 
 func newMachine(plan *model.ResultTable) *machine {
@@ -108,6 +110,9 @@ func newMachine(plan *model.ResultTable) *machine {
 	}
 	return m
 }
+
+// Attach implements versioned.Machine.
+func (m *machine) Attach(step *versioned.Step) { m.table = step }
 
 // Layouts implements stateful.Machine.
 func (m *machine) Layouts() []keyed.Layout {

@@ -10,8 +10,10 @@ import (
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator/feed"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
@@ -25,7 +27,7 @@ func encodeOp(op string) []byte { return appendBytes([]byte{0}, []byte(op)) }
 type output struct {
 	// changes goes to emitters and subscriptions, and feed to views. feed is nil if there is none.
 	changes   *stateful.ChangeOutput
-	feed      *stateful.Feed
+	feed      *feed.Feed
 	encodedOp []byte
 	// snapshotRows lists the rows of the current input that go to the emitters at once.
 	snapshotRows []uint32
@@ -37,7 +39,7 @@ func newOutput(plan *model.ResultTable) output {
 		changes: stateful.NewChangeOutput(&plan.Node,
 			stateful.ChangePart{Record: expr.RecordInput, Fields: fields[:1]},
 			stateful.ChangePart{Record: expr.RecordInput, Fields: fields[1:end]}),
-		feed: stateful.NewFeed(&plan.Relational, plan.Rows.Values.Len()),
+		feed: feed.New(&plan.Relational, plan.Rows.Values.Len()),
 	}
 	if o.feed != nil {
 		o.feed.Cursors = backfills
@@ -62,8 +64,8 @@ func (m *machine) reject(s *stateful.Step, reason string) {
 // announce sends or schedules the replacement of e.row with c.row. m.versions is the history of e.
 func (m *machine) announce(s *stateful.Step, e *entry, c *change) {
 	h := &m.versions
-	if h.WantsVersion(s) {
-		h.AddVersion(s, m.branch, stateful.Version{Row: e.row, Copies: int64(min(len(e.row), 1))})
+	if h.WantsVersion(m.table) {
+		h.AddVersion(m.table, m.branch, versioned.Version{Row: e.row, Copies: int64(min(len(e.row), 1))})
 	}
 
 	// Weighted rows commute, so the views can get the first change of a key at once, which saves reading the
@@ -71,9 +73,9 @@ func (m *machine) announce(s *stateful.Step, e *entry, c *change) {
 	first := !e.marked && !h.Queued()
 	inserted := first && len(e.row) == 0
 	switch {
-	case s.Unread():
+	case m.table.Unread():
 		first = inserted
-	case inserted && c.op == bundled.OpRead && s.SendImmediately(): // a snapshot keeps the sink busy
+	case inserted && c.op == bundled.OpRead && m.table.SendImmediately(): // a snapshot keeps the sink busy
 		if c.inputRow > 0 && len(c.omitted) == 0 && !e.resend {
 			m.snapshotRows = append(m.snapshotRows, c.inputRow-1)
 		} else {
@@ -82,7 +84,7 @@ func (m *machine) announce(s *stateful.Step, e *entry, c *change) {
 	case inserted && s.Epoch != nil && !e.resend && !h.Needed() && len(c.row) <= maxBatchedRowBytes:
 		e.place = m.queueInsert(s, c)
 	case s.Epoch != nil:
-		m.queue(s, c.key, e)
+		m.queue(c.key, e)
 	default: // without epochs, the mark stands for the emitters too
 		m.mark(s, c.key, e)
 		return
@@ -96,7 +98,7 @@ func (m *machine) announce(s *stateful.Step, e *entry, c *change) {
 
 // sendSnapshotRows emits m.snapshotRows as inserts, by copying their columns from the input.
 func (m *machine) sendSnapshotRows(s *stateful.Step) {
-	if !m.discardsChanges(s) {
+	if !m.discardsChanges() {
 		const valuesPart = 1
 		m.changes.AddSelected(s, m.branch, s.Now.NS(), valuesPart, &m.allFields, m.snapshotRows, opInsert, nil)
 	}
@@ -104,7 +106,7 @@ func (m *machine) sendSnapshotRows(s *stateful.Step) {
 }
 
 // discardsChanges reports whether nobody reads the changes, and the weighted rows account for the table's traffic.
-func (m *machine) discardsChanges(s *stateful.Step) bool { return s.Discarded() && m.feed != nil }
+func (m *machine) discardsChanges() bool { return m.table.Discarded() && m.feed != nil }
 
 // mark schedules EmitChange for an entry whose row is about to change.
 func (m *machine) mark(s *stateful.Step, key []byte, e *entry) {
@@ -115,9 +117,9 @@ func (m *machine) mark(s *stateful.Step, key []byte, e *entry) {
 }
 
 // queue schedules SendChange. It must be called before the views get another row.
-func (m *machine) queue(s *stateful.Step, key []byte, e *entry) {
+func (m *machine) queue(key []byte, e *entry) {
 	e.emitted = e.emittersRow(&m.versions)
-	m.versions.Queue(s, m.branch, key)
+	m.versions.Queue(m.table, m.branch, key)
 }
 
 // versionedEntry is like entry, and also loads m.versions.
@@ -134,9 +136,9 @@ func (m *machine) EmitChange(s *stateful.Step, _ keyed.Branch, key []byte) {
 	switch {
 	case !e.marked:
 		return
-	case m.versions.Queued() || s.Unread():
+	case m.versions.Queued() || m.table.Unread():
 	case s.Epoch != nil: // the key was marked before epochs began
-		m.queue(s, key, &e)
+		m.queue(key, &e)
 	default:
 		m.sendToEmitters(s, &e, e.sent, e.row)
 	}
@@ -145,7 +147,7 @@ func (m *machine) EmitChange(s *stateful.Step, _ keyed.Branch, key []byte) {
 	m.store(s, key, &e)
 }
 
-// SendChange implements stateful.VersionedTable.
+// SendChange implements versioned.Machine.
 func (m *machine) SendChange(s *stateful.Step, b keyed.Branch, key []byte) {
 	if len(key) > 0 && key[0] == batchMark {
 		m.sendBatch(s, b, key)
@@ -159,11 +161,11 @@ func (m *machine) SendChange(s *stateful.Step, b keyed.Branch, key []byte) {
 	// A key that leaves the queue must have the row of the views. It can still be marked if the table has left
 	// its group, and EmitChange then sends the rest.
 	row := e.viewsRow()
-	if v, ok := h.At(s.Pass()); ok {
+	if v, ok := h.At(m.table.Pass()); ok {
 		row = v.Row
 	}
 	m.sendToEmitters(s, &e, e.emitted, row)
-	h.Sent(s, m.branch, key)
+	h.Sent(m.table, m.branch, key)
 	e.emitted = nil
 	if h.Queued() {
 		e.emitted = row
@@ -171,24 +173,24 @@ func (m *machine) SendChange(s *stateful.Step, b keyed.Branch, key []byte) {
 	m.store(s, key, &e)
 }
 
-// ExpireVersions implements stateful.VersionedTable.
+// ExpireVersions implements versioned.Machine.
 func (m *machine) ExpireVersions(s *stateful.Step, _ keyed.Branch, key []byte) {
 	e := m.versionedEntry(s, key)
-	m.versions.Expire(s, m.branch, key)
+	m.versions.Expire(m.table, m.branch, key)
 	m.store(s, key, &e)
 }
 
 // sendToEmitters emits the change by which row replaces old, and clears e.resend. Either row may be empty.
 func (m *machine) sendToEmitters(s *stateful.Step, e *entry, old, row []byte) {
 	switch {
-	case m.discardsChanges(s):
+	case m.discardsChanges():
 	case len(old) == 0 && len(row) == 0:
 	case len(old) == 0:
 		m.emit(s, opInsert, row)
 	case len(row) == 0:
 		m.emit(s, opDelete, old)
 	case e.resend || !bytes.Equal(old, row):
-		m.emit(s, m.updateOp(s, old), row)
+		m.emit(s, m.updateOp(old), row)
 	}
 	e.resend = false
 }
@@ -198,22 +200,22 @@ func (m *machine) sendToViews(s *stateful.Step, key, old, row []byte) {
 	m.feed.Replace(s, m.branch, key, feedRow(old), feedRow(row))
 }
 
-func feedRow(row []byte) stateful.FeedRow {
-	return stateful.FeedRow{Head: row, Copies: int64(min(len(row), 1))}
+func feedRow(row []byte) feed.Row {
+	return feed.Row{Head: row, Copies: int64(min(len(row), 1))}
 }
 
-// Feed implements stateful.FeedSource.
-func (m *machine) Feed() *stateful.Feed { return m.feed }
+// Feed implements feed.Source.
+func (m *machine) Feed() *feed.Feed { return m.feed }
 
-// FeedRow implements stateful.FeedSource.
-func (m *machine) FeedRow(_ *stateful.Step, _ keyed.Branch, _, value []byte) stateful.FeedRow {
+// FeedRow implements feed.Source.
+func (m *machine) FeedRow(_ *stateful.Step, _ keyed.Branch, _, value []byte) feed.Row {
 	var e entry
 	m.check(e.decode(value))
 	return feedRow(e.viewsRow())
 }
 
 // updateOp returns the operation of an update that replaces old. It is valid until the next call.
-func (m *machine) updateOp(s *stateful.Step, old []byte) []byte {
+func (m *machine) updateOp(old []byte) []byte {
 	if m.plan.PreviousRows == "" {
 		return opUpdate
 	}
@@ -227,7 +229,7 @@ func (m *machine) Start(s *stateful.Step) (done bool) {
 	return true
 }
 
-// Backfill implements stateful.VersionedTable.
+// Backfill implements versioned.Machine.
 func (m *machine) Backfill(s *stateful.Step) (done bool) {
 	m.forgetReaders(s)
 	for _, name := range m.plan.Backfills {
@@ -238,10 +240,10 @@ func (m *machine) Backfill(s *stateful.Step) (done bool) {
 			}
 			m.check(e.loadHistory(&m.versions))
 			row := e.emittersRow(&m.versions)
-			if len(row) > 0 && s.MayBackfill() {
+			if len(row) > 0 && m.table.MayBackfill() {
 				m.emit(s, op, row)
 			}
-			return len(row) == 0 || s.MayBackfill()
+			return len(row) == 0 || m.table.MayBackfill()
 		}
 		if !m.backfill(s, name, send) {
 			return false

@@ -12,9 +12,9 @@ import (
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
-// Backfill implements stateful.VersionedTable.
+// Backfill implements versioned.Machine.
 func (m *machine) Backfill(s *stateful.Step) (done bool) {
-	if m.plan.Handover.Retired() || s.Subtracts() {
+	if m.plan.Handover.Retired() || m.table.Subtracts() {
 		return true
 	}
 	if !m.sendDifferences(s) {
@@ -68,11 +68,11 @@ func (m *machine) backfill(s *stateful.Step, b keyed.Branch, op string) (done bo
 	s.State.Scan(b, entries, from, nil, false, func(key, value []byte) bool {
 		e.decode(s.State, b, key, value)
 		for sent := e.sent(); copies < sent.Copies; {
-			if s.MayBackfill() {
+			if m.table.MayBackfill() {
 				copies++
 				m.emit(s, encodedOp, sent.Row, copies)
 			}
-			if !s.MayBackfill() || s.ShouldYield() || s.Err != nil {
+			if !m.table.MayBackfill() || s.ShouldYield() || s.Err != nil {
 				progress = append(binary.AppendVarint(nil, copies), key...)
 				return false
 			}

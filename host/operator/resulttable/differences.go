@@ -11,6 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
@@ -25,7 +26,7 @@ var (
 )
 
 // differ keeps the differences between the sinks of a changed view and its new table; see
-// stateful.HandoverTable.
+// versioned.HandoverMachine.
 type differ struct {
 	// entry has the differences of one key, as its inline candidates.
 	entry entry
@@ -81,8 +82,8 @@ func (m *machine) addDifferences(s *stateful.Step, b keyed.Branch, key []byte, t
 	d.store()
 }
 
-// Preload implements stateful.HandoverTable.
-func (m *machine) Preload(s *stateful.Step, keys []stateful.QueuedKey) {
+// Preload implements versioned.HandoverMachine.
+func (m *machine) Preload(s *stateful.Step, keys []versioned.QueuedKey) {
 	state := s.State.(*keyed.Tables)
 	subkeys := make([][]byte, 0, len(keys))
 	for i, key := range keys {
@@ -95,7 +96,7 @@ func (m *machine) Preload(s *stateful.Step, keys []stateful.QueuedKey) {
 	}
 }
 
-// PrepareSwitch implements stateful.HandoverTable. Most differences have cancelled out, and only the first scan of
+// PrepareSwitch implements versioned.HandoverMachine. Most differences have cancelled out, and only the first scan of
 // a branch has to skip their deletions on disk.
 func (m *machine) PrepareSwitch(s *stateful.Step) (done bool) {
 	d := &m.differ
@@ -154,14 +155,14 @@ func (m *machine) sendDifferences(s *stateful.Step) (done bool) {
 		d.unvisited = slices.AppendSeq([]keyed.Branch{}, s.State.Branches)
 	}
 	for ; len(d.unvisited) > 0; d.unvisited = d.unvisited[1:] {
-		if !s.MayBackfill() || !m.correctBranch(s, d.unvisited[0], nil) {
+		if !m.table.MayBackfill() || !m.correctBranch(s, d.unvisited[0], nil) {
 			return false
 		}
 	}
 	return true
 }
 
-// SendDifferences implements stateful.HandoverTable.
+// SendDifferences implements versioned.HandoverMachine.
 func (m *machine) SendDifferences(s *stateful.Step, first bool, except []string) (done bool) {
 	x := &m.exporter
 	if first {
@@ -239,7 +240,7 @@ func (m *machine) sendDifference(s *stateful.Step, ops changeOps) (done bool) {
 }
 
 // sendCopyDifference is sendDifference for equal rows, which are numbered.
-func (m *machine) sendCopyDifference(s *stateful.Step, ops changeOps, sent stateful.Version, terms []candidate) (done bool) {
+func (m *machine) sendCopyDifference(s *stateful.Step, ops changeOps, sent versioned.Version, terms []candidate) (done bool) {
 	for i := range terms {
 		c := &terms[i]
 		missing := bytes.Equal(c.order, missingMark)

@@ -4,6 +4,7 @@ package resulttable
 
 import (
 	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
@@ -11,7 +12,7 @@ import (
 // is final and usually need not wait for a pass. Its entry is then written once, as already sent.
 func (m *machine) insertDistinct(s *stateful.Step) {
 	state, e := s.State.(*keyed.Tables), &m.entry
-	immediate := s.SendImmediately()
+	immediate := m.table.SendImmediately()
 	var value []byte
 	for i := 0; i < len(m.rows); {
 		b, _ := m.lookups.At(i)
@@ -32,14 +33,14 @@ func (m *machine) insertDistinct(s *stateful.Step) {
 				value = e.encode()
 			}
 			if _, created := state.InsertAt(&m.lookups, i, value); created {
-				s.AfterWrite(b, key)
+				m.table.AfterWrite(b, key)
 				m.feedDistinct(s, b, key, value)
 				m.inserted = append(m.inserted,
 					stateful.InputRow{Row: uint32(m.rows[i]), EventTime: s.Now.NS(), Weight: 1, Other: opInsert})
 			}
 		}
 		s.Held += int64(len(m.inserted))
-		if immediate && !s.Unread() {
+		if immediate && !m.table.Unread() {
 			m.skipBackfills(s, b)
 			m.out.AddInput(s, b, 1, &m.allFields, m.inserted)
 		}
@@ -50,8 +51,8 @@ func (m *machine) insertDistinct(s *stateful.Step) {
 func (m *machine) newDistinctEntry(s *stateful.Step, b keyed.Branch, key []byte, row int, sent bool) {
 	e := &m.entry
 	e.reset(s.State, b, key)
-	if e.history.WantsVersion(s) {
-		e.history.AddVersion(s, b, stateful.Version{})
+	if e.history.WantsVersion(m.table) {
+		e.history.AddVersion(m.table, b, versioned.Version{})
 	}
 	e.inline = append(e.inline, candidate{weight: 1})
 	if sent {

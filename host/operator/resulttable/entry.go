@@ -9,7 +9,9 @@ import (
 
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator/keyedtable"
 	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
@@ -17,7 +19,7 @@ import (
 // The tables. Integers are varints, and bytes are preceded by their length.
 const (
 	// entries has, by key: flags:u8 versions overflowed negative candidate*, where versions belongs to a
-	// stateful.History and a candidate is weight sent order:bytes row:bytes. In a Distinct table, the value
+	// versioned.History and a candidate is weight sent order:bytes row:bytes. In a Distinct table, the value
 	// may be empty or end after versions. It then stands for the row that the key encodes, which has been
 	// sent unless the key is queued.
 	entries keyed.Table = iota
@@ -70,7 +72,7 @@ type entry struct {
 	marked bool
 	// implied means that the only candidate is not stored, because the key encodes it.
 	implied bool
-	history stateful.History
+	history versioned.History
 	inline  []candidate
 	// overflowed counts the candidates in the table overflow, and negative those of all with a negative weight.
 	overflowed, negative int64
@@ -88,9 +90,13 @@ func newEntry(plan *model.ResultTable) entry {
 	return entry{keyRows: rowcodec.NewKeyDecoder(plan.Rows.Values.Arrow())}
 }
 
-func newEntryDecoder(plan *model.ResultTable) stateful.EntryDecoder {
+// NewEntryDecoder returns a decoder for the entries of any result table.
+func NewEntryDecoder(plan *model.ResultTable) versioned.EntryDecoder {
+	if plan.Changes != nil {
+		return keyedtable.NewEntryDecoder()
+	}
 	e := newEntry(plan)
-	return func(state keyed.State, b keyed.Branch, key, value []byte) (stateful.Version, *stateful.History, error) {
+	return func(state keyed.State, b keyed.Branch, key, value []byte) (versioned.Version, *versioned.History, error) {
 		e.err = nil
 		e.decode(state, b, key, value)
 		current := e.current()
@@ -127,7 +133,7 @@ func (e *entry) decode(state keyed.State, b keyed.Branch, key, value []byte) {
 		flags, value = value[0], value[1:]
 	}
 	e.marked = flags&flagMarked != 0
-	versions, rest, err := stateful.CutVersions(flags, e.keep(value))
+	versions, rest, err := versioned.CutVersions(flags, e.keep(value))
 	if err != nil {
 		e.err = err
 		return
@@ -162,7 +168,7 @@ func (e *entry) sharedRow() []byte {
 }
 
 // current returns what the key holds. While a retraction waits for its insertion, that is what was last sent.
-func (e *entry) current() stateful.Version {
+func (e *entry) current() versioned.Version {
 	if e.negative > 0 {
 		return e.sent()
 	}
@@ -170,11 +176,11 @@ func (e *entry) current() stateful.Version {
 	if !e.multiset {
 		c.weight = min(c.weight, 1)
 	}
-	return stateful.Version{Row: c.row, Copies: c.weight}
+	return versioned.Version{Row: c.row, Copies: c.weight}
 }
 
-// at returns what the key held in a pinned epoch, or in stateful.Current.
-func (e *entry) at(n epoch.Number) stateful.Version {
+// at returns what the key held in a pinned epoch, or in versioned.Current.
+func (e *entry) at(n epoch.Number) versioned.Version {
 	if v, ok := e.history.At(n); ok {
 		return v
 	}
@@ -272,17 +278,17 @@ func (e *entry) lastOverflowed() (last candidate) {
 }
 
 // sent returns what the emitters have.
-func (e *entry) sent() stateful.Version {
+func (e *entry) sent() versioned.Version {
 	for i := range e.inline {
 		if c := &e.inline[i]; c.sent > 0 {
-			return stateful.Version{Row: c.row, Copies: c.sent}
+			return versioned.Version{Row: c.row, Copies: c.sent}
 		}
 	}
-	return stateful.Version{}
+	return versioned.Version{}
 }
 
 // setSent records what the emitters have. v must stay valid until store.
-func (e *entry) setSent(v stateful.Version) {
+func (e *entry) setSent(v versioned.Version) {
 	missing := v.Copies > 0
 	for i := range e.inline {
 		c := &e.inline[i]
@@ -297,7 +303,7 @@ func (e *entry) setSent(v stateful.Version) {
 }
 
 // store writes the entry back, or deletes it if nothing is left.
-func (e *entry) store(s *stateful.Step) {
+func (e *entry) store(s *versioned.Step) {
 	s.BeforeWrite(e.branch, e.key)
 	defer s.AfterWrite(e.branch, e.key)
 	if e.compact() {

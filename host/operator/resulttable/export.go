@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
@@ -103,9 +104,9 @@ func (m *machine) export(s *stateful.Step, b keyed.Branch, op, row []byte, weigh
 }
 
 // handOver applies the change of the loaded key from old to v without sending it, unless the sinks must get it.
-func (m *machine) handOver(s *stateful.Step, old, v stateful.Version) (handled bool) {
+func (m *machine) handOver(s *stateful.Step, old, v versioned.Version) (handled bool) {
 	e, retired := &m.entry, m.plan.Handover.Retired()
-	if !retired && !s.Subtracts() {
+	if !retired && !m.table.Subtracts() {
 		return false
 	}
 	if !retired {
@@ -119,13 +120,13 @@ func (m *machine) handOver(s *stateful.Step, old, v stateful.Version) (handled b
 
 func (m *machine) countVisit(s *stateful.Step) {
 	m.exporter.visits++
-	if m.exporter.visits%stateful.HandoverStepKeys == 0 {
+	if m.exporter.visits%versioned.HandoverStepKeys == 0 {
 		s.Yield()
 	}
 }
 
 // exportChange must follow each change of what the loaded key counts as sent.
-func (m *machine) exportChange(s *stateful.Step, old stateful.Version) {
+func (m *machine) exportChange(s *stateful.Step, old versioned.Version) {
 	x, e, retired := m.loadExporter(s), &m.entry, m.plan.Handover.Retired()
 	cursor, known := x.cursors[e.branch]
 	if !known { // the branch is new, so it has nothing to scan
@@ -144,14 +145,14 @@ func (m *machine) exportChange(s *stateful.Step, old stateful.Version) {
 	m.export(s, e.branch, opInsert, v.Row, v.Copies)
 }
 
-// Exported implements stateful.HandoverTable.
+// Exported implements versioned.HandoverMachine.
 func (m *machine) Exported(state keyed.State) bool {
 	x := &m.exporter
 	forwards := m.plan.Handover.Retired() && hasDifferences(state)
 	return x.cursors != nil && len(x.unscanned)+len(x.unchecked) == 0 && !forwards
 }
 
-// Export implements stateful.HandoverTable.
+// Export implements versioned.HandoverMachine.
 func (m *machine) Export(s *stateful.Step) {
 	if !prepareScans(s, entries, exports) {
 		return
@@ -225,7 +226,7 @@ func (m *machine) forwardDifferences(s *stateful.Step) {
 	}
 }
 
-// Withdraw implements stateful.HandoverTable.
+// Withdraw implements versioned.HandoverMachine.
 func (m *machine) Withdraw(s *stateful.Step, first bool, except []string) (done bool) {
 	x, e, op := &m.exporter, &m.entry, correctionOps(except).delete
 	if first {
@@ -240,8 +241,8 @@ func (m *machine) Withdraw(s *stateful.Step, first bool, except []string) (done 
 			m.emit(s, op, sent.Row, sent.Copies)
 		}
 		e.setSent(sent)
-		e.history.Resend(s, e.branch, e.key)
-		e.store(s)
+		e.history.Resend(m.table, e.branch, e.key)
+		e.store(m.table)
 		return sent.Copies == 0
 	}
 	for ; len(x.unwithdrawn) > 0; x.unwithdrawn = x.unwithdrawn[1:] {

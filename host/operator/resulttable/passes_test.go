@@ -30,6 +30,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/operator/stateful/statefultest"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/sql"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/internal/soak"
@@ -519,7 +520,7 @@ func (s *passSimulation) deliver() {
 	if s.plan.AtomicPasses {
 		var units []exactlyonce.PassProgress
 		for _, op := range s.subtasks {
-			units = append(units, op.PassProgress()...)
+			units = append(units, versioned.TableOf(op).PassProgress()...)
 		}
 		s.tracker.Learn(units)
 		if s.tracker.Decide(0, false, s.holds) == exactlyonce.AwaitPass {
@@ -583,11 +584,11 @@ func (s *passSimulation) read(n epoch.Number) statefultest.Bag {
 	got := statefultest.Bag{}
 	for _, op := range s.subtasks {
 		for part := range op.Parts() {
-			op.ViewEpoch(part, n, func(state keyed.State) {
+			versioned.TableOf(op).ViewEpoch(part, n, func(state keyed.State) {
 				require.NoError(s.t, resulttable.ReadEpoch(&s.plan, state, n, got.Add))
 			})
 		}
-		_, expired := op.ViewEpoch(0, n-1, func(keyed.State) {})
+		_, expired := versioned.TableOf(op).ViewEpoch(0, n-1, func(keyed.State) {})
 		require.Equal(s.t, expired, !slices.Contains(s.view.Pinned, n-1))
 	}
 	return got

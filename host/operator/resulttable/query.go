@@ -77,7 +77,7 @@ type Reader struct {
 }
 
 // NewReader returns a reader that has read nothing. It reads the epoch n, which must stay pinned, or
-// stateful.Current. now is the result of now().
+// versioned.Current. now is the result of now().
 func NewReader(query *model.ViewQuery, n epoch.Number, now vtime.Logical, meter Meter) *Reader {
 	page := rowcodec.NewSchemaDecoder(query.Table.Rows.Values.Arrow())
 	r := &Reader{

@@ -12,15 +12,15 @@ import (
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/resulttable"
-	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/operator/stateful/statefultest"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // addVersion adds or subtracts the copies of a stored row of two integers.
-func addVersion(bag statefultest.Bag, v stateful.Version, sign int) {
+func addVersion(bag statefultest.Bag, v versioned.Version, sign int) {
 	if v.Copies > 0 {
 		text := fmt.Sprintf("%d|%d", binary.LittleEndian.Uint64(v.Row[1:]), binary.LittleEndian.Uint64(v.Row[9:]))
 		bag.Add(text, sign*int(v.Copies))
@@ -45,26 +45,26 @@ func (s *passSimulation) changeIndexes() {
 
 // readByIndex reads an epoch through the index on v, in all branches in which that claims to be complete.
 func (s *passSimulation) readByIndex(n epoch.Number) statefultest.Bag {
-	bag, index := statefultest.Bag{}, stateful.NewIndex([]int{1})
-	decode, fields := resulttable.Spec(&s.plan).NewEntryDecoder(), rowcodec.NewFields(s.plan.Rows.Values.Arrow())
+	bag, index := statefultest.Bag{}, versioned.NewIndex([]int{1})
+	decode, fields := resulttable.NewEntryDecoder(&s.plan), rowcodec.NewFields(s.plan.Rows.Values.Arrow())
 	s.eachPart(func(state keyed.State) {
 		for _, b := range slices.Collect(state.Branches) {
-			rowOf := func(key []byte) stateful.Version {
-				value, exists := state.Get(b, stateful.RowsTable, key)
+			rowOf := func(key []byte) versioned.Version {
+				value, exists := state.Get(b, versioned.RowsTable, key)
 				require.Equal(s.t, exists, true)
 				v, err := decode.RowAt(n, state, b, key, value)
 				require.NoError(s.t, err)
 				return v
 			}
 			if !index.Complete(state, b) {
-				state.ScanKeys(b, stateful.RowsTable, nil, func(key, _ []byte) bool {
+				state.ScanKeys(b, versioned.RowsTable, nil, func(key, _ []byte) bool {
 					addVersion(bag, rowOf(key), 1)
 					return true
 				})
 				continue
 			}
 			from, to := index.Span(nil, []byte{0xff})
-			state.Scan(b, stateful.IndexTable, from, to, false, func(key, value []byte) bool {
+			state.Scan(b, versioned.IndexTable, from, to, false, func(key, value []byte) bool {
 				rowKey, err := index.RowKey(key, value)
 				require.NoError(s.t, err)
 				v := rowOf(rowKey)
@@ -83,7 +83,7 @@ func (s *passSimulation) indexesBuilt() bool {
 	s.eachPart(func(state keyed.State) {
 		for _, b := range slices.Collect(state.Branches) {
 			for _, index := range s.plan.Indexes {
-				built = built && stateful.NewIndex(index.Fields).Complete(state, b)
+				built = built && versioned.NewIndex(index.Fields).Complete(state, b)
 			}
 		}
 	})
@@ -92,7 +92,7 @@ func (s *passSimulation) indexesBuilt() bool {
 
 func indexEntries(state keyed.State) (count int64) {
 	for _, b := range slices.Collect(state.Branches) {
-		state.ScanKeys(b, stateful.IndexTable, []byte{0}, func(_, _ []byte) bool {
+		state.ScanKeys(b, versioned.IndexTable, []byte{0}, func(_, _ []byte) bool {
 			count++
 			return true
 		})
@@ -102,7 +102,7 @@ func indexEntries(state keyed.State) (count int64) {
 
 // subscriber applies the changes of a watcher to a snapshot.
 type subscriber struct {
-	*stateful.Watcher
+	*versioned.Watcher
 	// rows is nil until an epoch of at least least is published. epoch is that of rows.
 	rows         statefultest.Bag
 	least, epoch epoch.Number
@@ -112,9 +112,9 @@ func (s *passSimulation) subscribe() {
 	if s.subscriber != nil {
 		s.subscriber.Close()
 	}
-	s.subscriber = &subscriber{Watcher: stateful.NewWatcher(), least: 1}
+	s.subscriber = &subscriber{Watcher: versioned.NewWatcher(), least: 1}
 	for _, op := range s.subtasks {
-		newest, ok := op.Watch(s.subscriber.Watcher)
+		newest, ok := versioned.TableOf(op).Watch(s.subscriber.Watcher)
 		require.Equal(s.t, ok, true)
 		s.subscriber.least = max(s.subscriber.least, newest)
 	}

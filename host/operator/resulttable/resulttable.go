@@ -4,7 +4,7 @@
 // which arrive in any order, into an ordered sequence of inserts, updates and deletes for each key.
 //
 // Rows only change weights, keep the previous row for the pinned epochs, and queue their key. A pass emits for
-// each queued key the difference from the row that was sent last; see stateful.VersionedTable. A key with a
+// each queued key the difference from the row that was sent last; see versioned.Machine. A key with a
 // negative weight waits for the insertion that is still in flight. If several rows have one key, the greatest
 // wins.
 package resulttable
@@ -19,8 +19,10 @@ import (
 
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator/feed"
 	"github.com/nervix-go/nervix/host/operator/keyedtable"
 	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
@@ -37,8 +39,9 @@ func Spec(plan *model.ResultTable) stateful.Spec {
 	if plan.Changes != nil {
 		return keyedtable.Spec(plan)
 	}
-	spec := stateful.TableSpec(plan, func() stateful.Machine { return newMachine(plan) })
-	spec.NewEntryDecoder = func() stateful.EntryDecoder { return newEntryDecoder(plan) }
+	spec := versioned.Spec(plan,
+		func() versioned.Machine { return newMachine(plan) },
+		func() versioned.EntryDecoder { return NewEntryDecoder(plan) })
 	spec.IgnoresOrigins = true
 	spec.MostlyCold = plan.Distinct
 	spec.UniqueKeys = !plan.Multiset && len(plan.Key) < plan.Rows.Values.Len()
@@ -46,9 +49,10 @@ func Spec(plan *model.ResultTable) stateful.Spec {
 }
 
 type machine struct {
-	plan *model.ResultTable
-	out  *stateful.ChangeOutput
-	feed *stateful.Feed
+	plan  *model.ResultTable
+	table *versioned.Step
+	out   *stateful.ChangeOutput
+	feed  *feed.Feed
 	// unvisited has the branches that Backfill has yet to backfill. It is nil before the first call.
 	unvisited []keyed.Branch
 	// backfilled has the branches that are known to record every backfill as complete.
@@ -66,7 +70,7 @@ type machine struct {
 	order, row, copyNumber, op        []byte
 }
 
-var _ stateful.HandoverTable = (*machine)(nil)
+var _ versioned.HandoverMachine = (*machine)(nil)
 
 // resultParts divides the results of a table into the operation, the row and the number of its copy.
 func resultParts(plan *model.ResultTable) []stateful.ChangePart {
@@ -86,9 +90,12 @@ func newMachine(plan *model.ResultTable) *machine {
 	out := stateful.NewChangeOutput(&plan.Node, resultParts(plan)...)
 	return &machine{
 		plan: plan, out: out, entry: newEntry(plan), backfilled: make(map[keyed.Branch]bool),
-		feed: stateful.NewFeed(&plan.Relational, plan.Rows.Values.Len()), fed: newEntry(plan),
+		feed: feed.New(&plan.Relational, plan.Rows.Values.Len()), fed: newEntry(plan),
 	}
 }
+
+// Attach implements versioned.Machine.
+func (m *machine) Attach(step *versioned.Step) { m.table = step }
 
 // Layouts implements stateful.Machine.
 func (m *machine) Layouts() []keyed.Layout {
@@ -150,9 +157,9 @@ func (m *machine) applyRows(s *stateful.Step, in *stateful.Input, weights statef
 	for i := 0; i < len(m.rows); {
 		first := i
 		m.loadAt(state, i)
-		s.BeforeWrite(e.branch, e.key)
-		if e.history.WantsVersion(s) {
-			e.history.AddVersion(s, e.branch, e.current())
+		m.table.BeforeWrite(e.branch, e.key)
+		if e.history.WantsVersion(m.table) {
+			e.history.AddVersion(m.table, e.branch, e.current())
 		}
 		before := m.viewsRow()
 		for ; i == first || i < len(m.rows) && m.isLoaded(i); i++ {
@@ -163,7 +170,7 @@ func (m *machine) applyRows(s *stateful.Step, in *stateful.Input, weights statef
 			s.Held += weights.At(row)
 			if weights == nil { // an append-only row is final
 				m.out.Add(s, e.branch, in.Batch.Low[row], 1, nil, m.row, nil)
-				m.feed.Add(s, e.branch, e.key, in.Batch.Low[row], stateful.FeedRow{Head: m.row, Copies: 1})
+				m.feed.Add(s, e.branch, e.key, in.Batch.Low[row], feed.Row{Head: m.row, Copies: 1})
 			}
 		}
 		if weights != nil {
@@ -176,7 +183,7 @@ func (m *machine) applyRows(s *stateful.Step, in *stateful.Input, weights statef
 		} else {
 			state.Delete(e.branch, entries, e.key)
 		}
-		s.AfterWrite(e.branch, e.key)
+		m.table.AfterWrite(e.branch, e.key)
 	}
 }
 
@@ -200,10 +207,10 @@ func (m *machine) isLoaded(i int) bool {
 func (m *machine) schedule(s *stateful.Step) {
 	switch e := &m.entry; {
 	case e.history.Queued():
-	case s.Unread():
+	case m.table.Unread():
 		e.setSent(e.current())
 	case s.Epoch != nil:
-		e.history.Queue(s, e.branch, e.key)
+		e.history.Queue(m.table, e.branch, e.key)
 	case !e.marked:
 		e.marked = true
 		s.MarkChanged(e.branch, e.key)
@@ -223,34 +230,34 @@ func (m *machine) EmitChange(s *stateful.Step, b keyed.Branch, key []byte) {
 	if s.Epoch != nil || !m.send(s, e.current()) {
 		m.schedule(s)
 	}
-	e.store(s)
+	e.store(m.table)
 }
 
-// SendChange implements stateful.VersionedTable.
+// SendChange implements versioned.Machine.
 func (m *machine) SendChange(s *stateful.Step, b keyed.Branch, key []byte) {
 	e := &m.entry
 	if !e.load(s.State, b, key) || !e.history.Queued() {
 		return
 	}
-	if m.send(s, e.at(s.Pass())) {
-		e.history.Sent(s, b, key)
+	if m.send(s, e.at(m.table.Pass())) {
+		e.history.Sent(m.table, b, key)
 	} else {
-		e.history.Postpone(s, b, key)
+		e.history.Postpone(m.table, b, key)
 	}
-	e.store(s)
+	e.store(m.table)
 }
 
-// ExpireVersions implements stateful.VersionedTable.
+// ExpireVersions implements versioned.Machine.
 func (m *machine) ExpireVersions(s *stateful.Step, b keyed.Branch, key []byte) {
 	if e := &m.entry; e.load(s.State, b, key) {
-		e.history.Expire(s, b, key)
-		e.store(s)
+		e.history.Expire(m.table, b, key)
+		e.store(m.table)
 	}
 }
 
 // send emits the changes after which the emitters have v for the loaded key. It reports false if the step has
 // had no room for all of them.
-func (m *machine) send(s *stateful.Step, v stateful.Version) (done bool) {
+func (m *machine) send(s *stateful.Step, v versioned.Version) (done bool) {
 	e := &m.entry
 	old := e.sent()
 	if m.plan.Handover.Export != nil {
@@ -282,7 +289,7 @@ func (m *machine) send(s *stateful.Step, v stateful.Version) (done bool) {
 }
 
 // sendCopies inserts or deletes the copies with the highest numbers.
-func (m *machine) sendCopies(s *stateful.Step, sent, v stateful.Version) (done bool) {
+func (m *machine) sendCopies(s *stateful.Step, sent, v versioned.Version) (done bool) {
 	if sent.Copies == 0 {
 		sent.Row = v.Row
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/operator/stateful/statefultest"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/require"
@@ -197,7 +198,7 @@ func TestDistinctRowsAreInsertedOnce(t *testing.T) {
 // countRows returns the number of rows that a query of the table finds.
 func countRows(t *testing.T, op *stateful.Operator, plan *model.ResultTable) int {
 	query := &model.ViewQuery{Table: plan, Output: types.NewSchema("empty", nil), Limit: math.MaxUint64}
-	r := resulttable.NewReader(query, stateful.Current, vtime.LogicalFromNS(0), budget.New(0, nil).NewReaderMeter(t.Context()))
+	r := resulttable.NewReader(query, versioned.Current, vtime.LogicalFromNS(0), budget.New(0, nil).NewReaderMeter(t.Context()))
 	for part := range op.Parts() {
 		_, err := r.Read(t.Context(), func(read func(keyed.State)) bool { return op.View(part, read) })
 		require.NoError(t, err)

@@ -133,13 +133,14 @@ func (o *Operator) phase(now int64, ask origin.Idleness) origin.Phase {
 	spec := o.spec.Load()
 	final := spec.EventTime && o.readProgress(now, origin.Idleness{Memo: ask.Memo}).Final // also raises the watermark
 	s := o.sum()
+	tracked := o.units[0].tracker != nil
 	timersDue := final && s.timed || s.nextEvent <= o.watermark.Load() || s.nextDomain != never && !spec.KeepsTimers
 	switch {
-	case !s.started || s.starting || s.feedLoading || s.full || s.overdue || s.waiting && spec.Awaits.Lookup:
+	case !s.started || s.starting || s.extension.Loading || s.full || s.overdue || s.waiting && spec.Awaits.Lookup:
 		return origin.Loading
 	case s.holding || s.feeding || s.differing || len(s.awaited) > 0 || timersDue || s.delayed:
 		return min(upstream, origin.Streaming)
-	case ask.Lasting && (s.timed || s.nextDomain != never || s.waiting || !spec.DefersWrites || spec.OrderedChanges):
+	case ask.Lasting && (s.timed || s.nextDomain != never || s.waiting || !spec.DefersWrites || tracked):
 		return min(upstream, origin.Streaming)
 	case spec.Paces && s.nextDomain <= now:
 		return min(upstream, origin.Streaming)

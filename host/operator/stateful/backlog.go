@@ -50,10 +50,10 @@ func (b *backlog) continues() bool {
 // observeBacklog updates u.backlog before a commit.
 func (u *unit) observeBacklog() {
 	spec := &u.op.config.Spec
-	if !spec.DefersWrites || spec.EventTime || spec.OrderedChanges {
+	if !spec.DefersWrites || spec.EventTime || u.tracker != nil {
 		return
 	}
-	u.backlog.room.Store(u.outbox.bytes < maxOutboxBytes/2 && u.outbox.retries == 0 && !u.stopped())
+	u.backlog.room.Store(u.outbox.bytes < MaxOutboxBytes/2 && u.outbox.retries == 0 && !u.stopped())
 	switch acks := u.gathering.acks; {
 	case len(acks) > 0 && acks[len(acks)-1].MayDefer():
 		u.backlog.source.Store(new(acks[len(acks)-1].Runs()[0].Block.(lineage.Deferrer)))

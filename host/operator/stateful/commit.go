@@ -32,11 +32,11 @@ type round struct {
 	// stepped is set if a machine has run, and changed if the unit itself has changed entries.
 	stepped, changed   bool
 	housekeeping, idle bool
-	// indexed is set by runIndexer. Such a round is committed even if it is empty otherwise.
-	indexed bool
-	// versioned is set if a result table has added stored rows or marks to the open epoch. After a restart, they
+	// optional is set by a task of the turn Optional. Such a round is committed even if it is empty otherwise.
+	optional bool
+	// epochBound is set if the machine has added stored rows or marks to the open epoch. After a restart, they
 	// would belong to a later one.
-	versioned bool
+	epochBound bool
 	// firstInput and lastInput are when batches were applied.
 	firstInput, lastInput vtime.Mono
 	// firstResult is when roundDelay first saw a result, and deferredAt when it last saw a backlog.
@@ -95,7 +95,7 @@ func (u *unit) commit(l *lanes.Lane) {
 		u.gathering.changed = true
 	}
 	u.observeBacklog()
-	if u.inFlight || u.pendingMarks > 0 || u.gathering.empty() && !u.gathering.indexed && !last {
+	if u.inFlight || u.pendingMarks > 0 || u.gathering.empty() && !u.gathering.optional && !last {
 		return
 	}
 	if u.op.config.Upstream.LapsePending() { // a notification or the next tick tries again
@@ -128,6 +128,11 @@ func (u *unit) commit(l *lanes.Lane) {
 	if !u.inFlight { // nothing had to be written
 		u.committed(l, nil)
 	}
+}
+
+// storesOnlyOptional reports whether all that is not durable is the work of Optional tasks.
+func (u *unit) storesOnlyOptional() bool {
+	return u.committing.optional && u.committing.empty() && u.gathering.empty() && !u.stopped()
 }
 
 // roundFull reports whether the gathered round must be committed before it takes more rows.
@@ -261,12 +266,13 @@ func (u *unit) release(l *lanes.Lane) {
 	}
 }
 
-// flushAwaited flushes the parcels that a closing epoch or a pass waits for. No further round is likely to
-// end within runtime.ImmediateWindow, and in an idle process that timer takes about a millisecond.
+// flushAwaited flushes the parcels that a closing epoch or a Tracker waits for. No further round is likely
+// to end within runtime.ImmediateWindow, and in an idle process that timer takes about a millisecond.
 func (u *unit) flushAwaited(l *lanes.Lane, sent []*parcel) {
 	closing := u.epoch != nil && u.epoch.Phase >= epoch.Shut
 	for _, p := range sent {
-		if (closing || p.class == inPass) && u.op.Routes[p.target.route].Flush.Immediate {
+		awaited := closing || p.tracked() && p.receipt.Urgent()
+		if awaited && u.op.Routes[p.target.route].Flush.Immediate {
 			u.exits[p.target.route].outlet.Flush(l)
 		}
 	}

@@ -40,16 +40,16 @@ func (m conversionMark) encode() []byte {
 }
 
 func decodeMark(b []byte) (conversionMark, error) {
-	r := reader{rest: b}
+	r := ValueReader{Rest: b}
 	m := conversionMark{
-		shape: model.StateShape(r.fixed()), target: model.StateShape(r.fixed()), branch: keyed.Branch(r.fixed()),
-		table: keyed.Table(r.uvarint()), subkey: bytes.Clone(r.bytes()),
+		shape: model.StateShape(r.Fixed()), target: model.StateShape(r.Fixed()), branch: keyed.Branch(r.Fixed()),
+		table: keyed.Table(r.Uvarint()), subkey: bytes.Clone(r.Bytes()),
 	}
 	if len(m.subkey) == 0 {
 		m.subkey = nil
 	}
-	if r.failed || len(r.rest) > 0 {
-		return conversionMark{}, errMalformed
+	if r.Failed || len(r.Rest) > 0 {
+		return conversionMark{}, ErrMalformed
 	}
 	return m, nil
 }
@@ -102,7 +102,7 @@ func (o *Operator) convert(ctx context.Context, all []*restored, shape model.Sta
 		if err := commitAll(shape); err != nil {
 			return false, err
 		}
-		if err := c.run(work); errors.Is(err, errMalformed) {
+		if err := c.run(work); errors.Is(err, ErrMalformed) {
 			return false, o.unreadable(err)
 		} else if err != nil {
 			return false, err
@@ -191,7 +191,7 @@ func (c *converter) pending(all []*restored, shape model.StateShape) (work []*gr
 	return work, true, err
 }
 
-// run converts the groups. Its last changes are not committed. The error wraps errMalformed if a value does
+// run converts the groups. Its last changes are not committed. The error wraps ErrMalformed if a value does
 // not have the shape that its mark says.
 func (c *converter) run(work []*groupConversion) error {
 	if c.spec.Convert != nil {
@@ -221,8 +221,10 @@ func (c *converter) convertGroup(g *groupConversion, step *model.StateConversion
 		if b > m.branch {
 			m.branch, m.table, m.subkey = b, 0, nil
 		}
-		if err := invalidateIndexes(g.unit.state, b); err != nil {
-			return err
+		if c.spec.Extension != nil {
+			if err := c.spec.Extension.BeforeConversion(g.unit.state, b); err != nil {
+				return err
+			}
 		}
 		for int(m.table) < len(c.layouts) {
 			if err := c.convertChunk(g, step); err != nil {
@@ -263,7 +265,7 @@ func (c *converter) convertChunk(g *groupConversion, step *model.StateConversion
 		visit(nil, value)
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %w", errMalformed, err)
+		return fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
 
 	for _, e := range chunk {

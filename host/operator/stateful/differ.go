@@ -29,11 +29,12 @@ func (s *Step) MarkChanged(b keyed.Branch, key []byte) {
 	if len(q.marks[group]) == 0 {
 		q.markedGroups = append(q.markedGroups, group)
 	}
-	q.marks[group] = appendMark(q.marks[group], b, key)
+	q.marks[group] = AppendMark(q.marks[group], b, key)
 	q.keys++
 }
 
-func appendMark(marks []byte, b keyed.Branch, key []byte) []byte {
+// AppendMark appends a key to a list of marks, which is stored as (branch:u64 key:bytes)*.
+func AppendMark(marks []byte, b keyed.Branch, key []byte) []byte {
 	marks = binary.LittleEndian.AppendUint64(marks, uint64(b))
 	return append(binary.AppendUvarint(marks, uint64(len(key))), key...)
 }
@@ -72,7 +73,7 @@ func (q *changeQueue) emit(s *Step, machine Differ) {
 	yielded := false
 	visit := func(subkey, value []byte) bool {
 		q.scratch = append(q.scratch[:0], value...)
-		if rest := visitMarks(s, q.scratch, machine.EmitChange); len(rest) > 0 {
+		if rest := VisitMarks(s, q.scratch, machine.EmitChange); len(rest) > 0 {
 			s.State.Put(keyed.Shared(q.next), tableChanged, subkey, rest)
 		} else {
 			s.State.Delete(keyed.Shared(q.next), tableChanged, subkey)
@@ -89,25 +90,26 @@ func (q *changeQueue) emit(s *Step, machine Differ) {
 	}
 }
 
-// visitMarks visits at least one of the marks of an entry, and returns the rest.
-func visitMarks(s *Step, marks []byte, visit func(*Step, keyed.Branch, []byte)) []byte {
-	r := reader{rest: marks}
-	for n := 0; len(r.rest) > 0 && (n == 0 || !s.ShouldYield()); n++ {
+// VisitMarks visits a list of marks until the step should yield, but at least one, and returns the rest.
+// The keys are those of the machine's first table. It sets s.Err if the list is malformed.
+func VisitMarks(s *Step, marks []byte, visit func(*Step, keyed.Branch, []byte)) []byte {
+	r := ValueReader{Rest: marks}
+	for n := 0; len(r.Rest) > 0 && (n == 0 || !s.ShouldYield()); n++ {
 		if n%warmMarks == 0 {
 			ahead := r
-			for i := 0; i < warmMarks && len(ahead.rest) > 0 && !ahead.failed; i++ {
-				s.State.Hint(keyed.Branch(ahead.fixed()), 0, ahead.bytes())
+			for i := 0; i < warmMarks && len(ahead.Rest) > 0 && !ahead.Failed; i++ {
+				s.State.Hint(keyed.Branch(ahead.Fixed()), 0, ahead.Bytes())
 			}
 			s.State.Warm()
 		}
-		b, key := keyed.Branch(r.fixed()), r.bytes()
-		if r.failed {
-			s.Err = errMalformed
+		b, key := keyed.Branch(r.Fixed()), r.Bytes()
+		if r.Failed {
+			s.Err = ErrMalformed
 			return nil
 		}
 		visit(s, b, key)
 	}
-	return r.rest
+	return r.Rest
 }
 
 // hasChanges reports whether the machine is a Differ that has something to emit.
@@ -130,7 +132,10 @@ func (u *unit) defersChanges(spilled bool) bool {
 
 // emitChanges runs one step for the differences that are due, and reports whether there were any.
 func (u *unit) emitChanges(l *lanes.Lane, now vtime.Logical) bool {
-	if !u.hasChanges() || u.changesInFlight() || u.defersChanges(u.read().spilled) {
+	if !u.hasChanges() || u.defersChanges(u.read().spilled) {
+		return false
+	}
+	if u.tracker != nil && u.changes.started && u.tracker.BlocksMarks(u.conditions()) {
 		return false
 	}
 	q, machine := u.changes, u.machine.(Differ)
@@ -141,7 +146,7 @@ func (u *unit) emitChanges(l *lanes.Lane, now vtime.Logical) bool {
 			q.started = machine.Start(s)
 		}
 	})
-	u.gathering.versioned = u.spec.Versioned
+	u.gathering.epochBound = u.spec.StoresEpochs
 	if !u.hasChanges() {
 		q.keys = 0
 	}

@@ -91,6 +91,15 @@ func (u *unit) epochTime(now vtime.Logical) vtime.Logical {
 	return vtime.LogicalFromNS(u.op.Epochs.Time(now.NS()))
 }
 
+// epochIsOpen reports whether the operator's group, if it has one, is not closing an epoch.
+func (o *Operator) epochIsOpen() bool {
+	if o.config.Epochs == nil {
+		return true
+	}
+	state := o.config.Epochs.State()
+	return state == nil || state.Phase == epoch.Open
+}
+
 // timeStopped reports whether timers in domain time wait for the next epoch.
 func (u *unit) timeStopped() bool { return u.epoch != nil && u.epoch.Phase != epoch.Open }
 
@@ -111,8 +120,6 @@ func (u *unit) reportEpoch() {
 	if s.deferring && !rebuilding {
 		r.Marked = u.changes.keys
 	}
-	u.reportPass(&r)
-	r.Flush = u.capture.wantsFlush()
 	r.Congestion = u.updateCongestion()
 	g.backlog = g.role.Ungated && r.Pending && u.epoch.Phase == epoch.Open && u.op.config.Upstream.Lag() == origin.Behind
 	r.Backlog = g.backlog
@@ -130,9 +137,6 @@ func (u *unit) reportEpoch() {
 		}
 	}
 	r.Done = g.stage == sealed && g.drainedRound == r.Round
-	if r.Done {
-		r.LoadingReaders = u.feed().loadingSerials()
-	}
 	if r.Done && loading != "" {
 		r.Loading, r.Waiting = true, loading
 		u.caughtUp.reportedLoading = true
@@ -140,7 +144,9 @@ func (u *unit) reportEpoch() {
 			r.Waiting, r.Blocked = r.Waiting+", and a source is down", true
 		}
 	}
-	u.reportHandover(&r)
+	if u.extension != nil && u.state != nil {
+		r = u.extension.Report(r, u.conditions())
+	}
 	g.member.Report(r)
 }
 
@@ -190,7 +196,7 @@ func (u *unit) undrained(s status) (reason string, blocked bool) {
 	case len(s.awaited) > 0:
 		return "it waits for earlier changes", false
 	case u.gathering.holding() || u.committing.holding() || u.pendingMarks > 0,
-		u.gathering.versioned || u.committing.versioned || u.state.Count(tableTentative) > 0:
+		u.gathering.epochBound || u.committing.epochBound || u.state.Count(tableTentative) > 0:
 		// Other steps need not be durable. They had no results for the group, and a restart repeats them.
 		return "its state is being stored", false
 	}

@@ -31,12 +31,12 @@ const (
 	tableConversion
 	// tableChanged has the keys that a Differ has marked, by domain time and step; see changeQueue.
 	tableChanged
-	// tablePasses has the keys that a VersionedTable has yet to visit; see passRecord.
-	tablePasses
+	// SharedExtensionTable belongs to the Extension.
+	SharedExtensionTable
 	// tableTentative has the failed results that the mark of their view lacks; see holdFailures.
 	tableTentative
-	// IndexTable has the indexes of a result table, in the branches of its rows; see Index.
-	IndexTable
+	// BranchExtensionTable belongs to the Extension too, but is in the branches of the machine.
+	BranchExtensionTable
 
 	tableCount
 )
@@ -66,7 +66,7 @@ func parseOutboxKey(key []byte) (first uint64, inherited origin.Stream, aside bo
 	case len(key) == 17 && key[8] == inheritedTag:
 		inherited = origin.Stream(binary.BigEndian.Uint64(key[9:]))
 	case len(key) != 8:
-		return 0, 0, false, errMalformed
+		return 0, 0, false, ErrMalformed
 	}
 	return binary.BigEndian.Uint64(key), inherited, aside, nil
 }
@@ -75,7 +75,8 @@ func parseOutboxKey(key []byte) (first uint64, inherited origin.Stream, aside bo
 const formatVersion = 1
 
 var (
-	errMalformed = errors.New("an entry is malformed")
+	// ErrMalformed means that a stored value cannot be decoded.
+	ErrMalformed = errors.New("an entry is malformed")
 	errNewer     = errors.New("it was written by a newer version of Nervix")
 )
 
@@ -104,14 +105,14 @@ func decodeMeta(b []byte) (meta, error) {
 	if len(b) > 0 && b[0] > formatVersion {
 		return meta{}, errNewer
 	}
-	r := reader{rest: b}
-	version := r.uvarint()
+	r := ValueReader{Rest: b}
+	version := r.Uvarint()
 	m := meta{
-		stream: origin.Stream(r.fixed()), next: r.fixed(), watermark: int64(r.fixed()), latest: int64(r.fixed()),
-		resetAt: int64(r.fixed()), held: int64(r.fixed()), shape: r.fixed(),
+		stream: origin.Stream(r.Fixed()), next: r.Fixed(), watermark: int64(r.Fixed()), latest: int64(r.Fixed()),
+		resetAt: int64(r.Fixed()), held: int64(r.Fixed()), shape: r.Fixed(),
 	}
-	if r.failed || len(r.rest) > 0 || version != formatVersion || m.stream == 0 {
-		return meta{}, errMalformed
+	if r.Failed || len(r.Rest) > 0 || version != formatVersion || m.stream == 0 {
+		return meta{}, ErrMalformed
 	}
 	return m, nil
 }
@@ -224,17 +225,17 @@ type parcelDecoder struct {
 }
 
 // decode appends the runs of an entry whose header has been read. form is nil for unbranched rows.
-func (d *parcelDecoder) decode(r *reader, form *batch.KeyForm) error {
-	for more := true; more; more = len(r.rest) > 0 {
-		offset, count := r.uvarint(), r.uvarint()
+func (d *parcelDecoder) decode(r *ValueReader, form *batch.KeyForm) error {
+	for more := true; more; more = len(r.Rest) > 0 {
+		offset, count := r.Uvarint(), r.Uvarint()
 		decode := d.decodeRows
 		if count == 0 {
-			count = r.uvarint()
+			count = r.Uvarint()
 			decode = d.decodeBlock
 		}
-		text, fields := r.bytes(), r.bytes()
-		if r.failed || int(count) <= 0 || decode(r, int(count)) != nil {
-			return errMalformed
+		text, fields := r.Bytes(), r.Bytes()
+		if r.Failed || int(count) <= 0 || decode(r, int(count)) != nil {
+			return ErrMalformed
 		}
 		for i := range count {
 			d.numbers = append(d.numbers, d.first+offset+i)
@@ -242,7 +243,7 @@ func (d *parcelDecoder) decode(r *reader, form *batch.KeyForm) error {
 		if form != nil {
 			key := form.Unpack(string(text), fields)
 			if key == nil {
-				return errMalformed
+				return ErrMalformed
 			}
 			d.piece.Groups = append(d.piece.Groups, batch.OneGroup(key, len(d.numbers))...)
 		}
@@ -250,12 +251,12 @@ func (d *parcelDecoder) decode(r *reader, form *batch.KeyForm) error {
 	return nil
 }
 
-func (d *parcelDecoder) decodeRows(r *reader, count int) (err error) {
+func (d *parcelDecoder) decodeRows(r *ValueReader, count int) (err error) {
 	for range count {
-		low, span := int64(r.fixed()), int64(r.uvarint())
-		r.rest, err = d.rows.Append(r.rest)
-		if r.failed || err != nil {
-			return errMalformed
+		low, span := int64(r.Fixed()), int64(r.Uvarint())
+		r.Rest, err = d.rows.Append(r.Rest)
+		if r.Failed || err != nil {
+			return ErrMalformed
 		}
 		d.piece.Low = append(d.piece.Low, low)
 		d.piece.High = append(d.piece.High, low+span)
@@ -263,46 +264,13 @@ func (d *parcelDecoder) decodeRows(r *reader, count int) (err error) {
 	return nil
 }
 
-func (d *parcelDecoder) decodeBlock(r *reader, count int) (err error) {
+func (d *parcelDecoder) decodeBlock(r *ValueReader, count int) (err error) {
 	for _, marks := range []*[]int64{&d.piece.Low, &d.piece.High} {
-		*marks, r.rest, err = rowcodec.Unpack(*marks, r.rest, count)
+		*marks, r.Rest, err = rowcodec.Unpack(*marks, r.Rest, count)
 		if err != nil {
 			return err
 		}
 	}
-	r.rest, err = d.rows.AppendBlock(r.rest, count)
+	r.Rest, err = d.rows.AppendBlock(r.Rest, count)
 	return err
 }
-
-// reader consumes a stored value. After a failure it returns zeros.
-type reader struct {
-	rest   []byte
-	failed bool
-}
-
-func (r *reader) take(n uint64) []byte {
-	if r.failed = r.failed || n > uint64(len(r.rest)); r.failed {
-		return nil
-	}
-	b := r.rest[:n]
-	r.rest = r.rest[n:]
-	return b
-}
-
-func (r *reader) fixed() uint64 {
-	if b := r.take(8); b != nil {
-		return binary.LittleEndian.Uint64(b)
-	}
-	return 0
-}
-
-func (r *reader) uvarint() uint64 {
-	v, n := binary.Uvarint(r.rest)
-	if r.failed = r.failed || n <= 0; r.failed {
-		return 0
-	}
-	r.rest = r.rest[n:]
-	return v
-}
-
-func (r *reader) bytes() []byte { return r.take(r.uvarint()) }

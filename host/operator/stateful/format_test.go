@@ -92,7 +92,7 @@ CREATE RELAY r SCHEMA s BRANCHED BY b;`, 1)
 }
 
 func decodeEntry(relay *model.Relay, form *batch.KeyForm, value []byte) (*parcelDecoder, error) {
-	r, d := &reader{rest: value}, &parcelDecoder{rows: rowcodec.NewSchemaDecoder(relay.Schema.Arrow())}
-	_, _, _ = r.fixed(), r.bytes(), r.fixed()
+	r, d := &ValueReader{Rest: value}, &parcelDecoder{rows: rowcodec.NewSchemaDecoder(relay.Schema.Arrow())}
+	_, _, _ = r.Fixed(), r.Bytes(), r.Fixed()
 	return d, d.decode(r, form)
 }

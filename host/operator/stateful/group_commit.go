@@ -68,8 +68,8 @@ func (u *unit) cleanupDelay(now vtime.Mono) time.Duration {
 	if !u.op.config.Spec.DefersCleanup || r.empty() || r.holding() || len(r.added) > 0 {
 		return 0
 	}
-	endsPass := slices.ContainsFunc(r.removed, func(p *parcel) bool { return p.class != unordered })
-	if endsPass || r.versioned || r.indexed || r.changed || r.housekeeping || u.stopped() || u.roundFull() {
+	trackerWaits := slices.ContainsFunc(r.removed, (*parcel).tracked) // for Receipt.Deleted
+	if trackerWaits || r.epochBound || r.optional || r.changed || r.housekeeping || u.stopped() || u.roundFull() {
 		return 0
 	}
 	r.cleanupAt = cmp.Or(r.cleanupAt, now)

@@ -44,13 +44,13 @@ func (l inputList) encode() []byte {
 }
 
 func decodeInputs(b []byte) (inputList, error) {
-	r := reader{rest: b}
-	l := inputList{version: r.uvarint()}
-	for len(r.rest) > 0 && !r.failed {
-		l.inputs = append(l.inputs, storedInput{string(r.bytes()), string(r.bytes()), byte(r.uvarint())})
+	r := ValueReader{Rest: b}
+	l := inputList{version: r.Uvarint()}
+	for len(r.Rest) > 0 && !r.Failed {
+		l.inputs = append(l.inputs, storedInput{string(r.Bytes()), string(r.Bytes()), byte(r.Uvarint())})
 	}
-	if r.failed {
-		return inputList{}, errMalformed
+	if r.Failed {
+		return inputList{}, ErrMalformed
 	}
 	return l, nil
 }

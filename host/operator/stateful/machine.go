@@ -13,6 +13,8 @@
 //     acknowledgement of a row that it skipped, whose first delivery may not be committed yet.
 //   - Results are numbered, and stay in the outbox until they are acknowledged. Their numbers are the
 //     origins by which operators downstream skip repeats.
+//
+// An Extension adds steps that no input causes. Packages versioned and feed implement one.
 package stateful
 
 import (
@@ -70,21 +72,11 @@ type Spec struct {
 	DefersWrites bool
 	// IgnoresOrigins means that Input.Origins may be nil.
 	IgnoresOrigins bool
-	// Versioned is set if the machine is a VersionedTable, and OrderedChanges if its first route carries
-	// passes. Neither may change live.
-	Versioned, OrderedChanges bool
-	// NewEntryDecoder, RowSchema and Indexes describe the rows of such a table.
-	NewEntryDecoder func() EntryDecoder
-	RowSchema       *arrow.Schema
-	Indexes         []model.StoredIndex
-	// InsertsOnly means that a key of such a table never changes after its insert.
-	InsertsOnly bool
-	// HasEmitters means that emitters read its changes, and AtomicPasses that one commits whole passes.
-	HasEmitters, AtomicPasses bool
-	// HasFeed means that the machine is a FeedSource with readers.
-	HasFeed bool
-	// Handover is the part that a HandoverTable has in a change of its view.
-	Handover model.TableHandover
+	// Extension, if set, gives each partition an Extension. It cannot be added or removed live.
+	Extension ExtensionSpec
+	// StoresEpochs means that the state records the epoch of each change. An epoch is then drained only
+	// when the steps of Differ.EmitChange are durable, since a restart would give them a later one.
+	StoresEpochs bool
 	// MostlyCold is keyed.Config.MostlyCold.
 	MostlyCold bool
 	// UniqueKeys means that each entry of the first table should stand for one row. The other rows are
@@ -188,6 +180,8 @@ type Step struct {
 	// Again is set by Finish to ask for another step soon. Otherwise an idle machine gets an empty step
 	// about once a second.
 	Again bool
+	// WantsEpoch is set to have the open epoch closed even if it has no input.
+	WantsEpoch bool
 	// WantsIdle is set by Finish if the machine has optional work. It then gets an empty step with Idle
 	// when input pauses and no source is loading. Such a step should be short, and must have no results.
 	WantsIdle, Idle bool
@@ -215,8 +209,6 @@ type Step struct {
 
 	tables      *keyed.Tables // State, or nil in tests
 	changes     *changeQueue  // nil unless the machine is a Differ
-	pass        stepPass      // zero unless it is a VersionedTable
-	writes      *entryWrites  // nil unless that has indexes or watchers
 	endedInputs []bool        // nil unless the driver is a Transient
 	outOfMemory bool
 	inView      bool         // the operator was generated from SQL

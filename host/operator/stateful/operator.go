@@ -81,11 +81,6 @@ type Operator struct {
 	closing   atomic.Bool
 	ticks     atomic.Int64 // the monotonic time of the last housekeeping
 
-	// lastPass is the epoch.Number of the last pass that a result table may send; see HoldPasses.
-	lastPass atomic.Uint64
-	// withdrawal is set from Withdraw until its resume.
-	withdrawal atomic.Pointer[withdrawal]
-
 	silenceLogged atomic.Bool // see logSilence
 
 	resetAt atomic.Int64 // see Step.ResetAt
@@ -122,15 +117,15 @@ func New(c Config) *Operator {
 	}
 	o.Base = runtime.NewBase(c.Setup, config, o)
 	o.spec.Store(&c.Spec)
-	o.lastPass.Store(uint64(Current))
 	o.setRouteGrowth(c.Plan)
 	o.watermark.Store(origin.NoTime)
 	o.branching.Store(c.Plan.Branch)
 	if b := c.Plan.Branch; b != nil {
 		o.form = batch.NewKeyForm(b.StorageName(), b.Schema)
 	}
-	for i, b := range o.Node().Units(o.form != nil) {
-		o.units = append(o.units, newUnit(o, i, b))
+	branches := o.Node().Units(o.form != nil)
+	for i, b := range branches {
+		o.units = append(o.units, newUnit(o, i, len(branches), b))
 	}
 	return o
 }
@@ -204,13 +199,14 @@ func (o *Operator) Reconfigure(next *model.Node, spec Spec) {
 	o.setRouteGrowth(next)
 	o.branching.Store(next.Branch)
 	o.spec.Store(&spec)
-	// A new Differ may have rows to send. The operator must be busy even before its lanes run again.
+	// A new Differ or extension may have rows to send. The operator must be busy even before its lanes
+	// run again.
 	o.mu.Lock()
 	for _, u := range o.units {
 		u.status.differing = u.status.started && u.changes != nil
-		u.status.feedLoading = u.status.started && spec.HasFeed
-		u.status.backfilling = u.status.started && u.pass != nil
-		u.status.handingOver = spec.Handover.Active() || spec.HasFeed
+		if u.status.started && u.extension != nil {
+			u.status.extension = spec.Extension.Reconfigured(u.status.extension)
+		}
 	}
 	o.mu.Unlock()
 	o.Wake()
@@ -254,9 +250,9 @@ func (o *Operator) Pause(ctx context.Context) (resume func(), err error) {
 	return o.pauseUntil(ctx, func(s status) bool { return !s.moving && s.flushed })
 }
 
-// PauseExport is Pause for a result table that keeps its emitters. It ignores their changes, and waits until
-// all other results are acknowledged.
-func (o *Operator) PauseExport(ctx context.Context) (resume func(), err error) {
+// PauseUntracked is like Pause, but ignores the results that a Tracker follows. It waits until all
+// others are acknowledged.
+func (o *Operator) PauseUntracked(ctx context.Context) (resume func(), err error) {
 	return o.pauseUntil(ctx, func(s status) bool { return !s.moving && !s.feeding })
 }
 

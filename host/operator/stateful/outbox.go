@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// maxOutboxBytes is the size of unacknowledged results at which a unit stops taking input and firing
+	// MaxOutboxBytes is the size of unacknowledged results at which a unit stops taking input and firing
 	// timers. Each parcel counts parcelOverhead in addition to its rows.
-	maxOutboxBytes = 16 << 20
+	MaxOutboxBytes = 16 << 20
 	parcelOverhead = 512
 )
 
@@ -33,12 +33,17 @@ type outbox struct {
 	parcels []*parcel // ordered by number
 	bytes   int64     // of the parcels that are not acknowledged
 	retries int       // parcels that wait for their backoff
+	// tracked counts the parcels that have a receipt, and trackedBytes is their part of bytes.
+	tracked      int
+	trackedBytes int64
 	// oldest and blocked are the results of summarize, unless stale is set.
 	oldest  int64
 	blocked error
 	stale   bool
 	codec   parcelEncoder
 }
+
+func (box *outbox) hasUntracked() bool { return len(box.parcels) > box.tracked }
 
 // target is where a parcel goes: a route's relay, or the relay of its error records.
 type target struct {
@@ -58,7 +63,8 @@ func (t target) relay(plan *model.Node) *model.Relay {
 type parcel struct {
 	unit   *unit
 	target target
-	class  parcelClass
+	// receipt is nil unless a Tracker follows the parcel.
+	receipt Receipt
 	// first is the number of the first row that the parcel was created with, and the key of its entries.
 	first  uint64
 	groups []uint8
@@ -87,6 +93,17 @@ func (p *parcel) release() {
 }
 
 func (p *parcel) settled() bool { return p.piece.Record == nil }
+
+func (p *parcel) tracked() bool { return p.receipt != nil }
+
+// Size implements Parcel.
+func (p *parcel) Size() int64 { return p.bytes }
+
+// KeyGroups implements Parcel.
+func (p *parcel) KeyGroups() []uint8 { return p.groups }
+
+// Origins implements Parcel.
+func (p *parcel) Origins() (origin.Stream, []uint64) { return p.writer().Stream, p.numbers }
 
 // compact takes ownership of a piece and returns one that has only the chosen rows.
 func (o *Operator) compact(p batch.Piece) batch.Piece {
@@ -144,11 +161,13 @@ func (u *unit) storeParcel(p *parcel) {
 func (u *unit) addParcel(p *parcel) {
 	p.unit, p.oldest = u, slices.Min(p.piece.Low)
 	p.bytes = p.piece.Bytes() + 24*int64(len(p.numbers)) + parcelOverhead
-	u.trackChanges(p)
-	if p.class != unordered { // no operator reads them, so they must not hold back a watermark
-		p.oldest = never
-	}
 	box := &u.outbox
+	if u.tracker != nil && p.target == (target{route: 0}) {
+		p.receipt = u.tracker.Track(p, u.lane.Now())
+		p.oldest = never // no operator reads the rows, so they must not hold back a watermark
+		box.tracked++
+		box.trackedBytes += p.bytes
+	}
 	if box.bytes == 0 {
 		box.oldest = never
 	}
@@ -156,12 +175,12 @@ func (u *unit) addParcel(p *parcel) {
 	u.gathering.added = append(u.gathering.added, p)
 }
 
-// writerOf returns the writer of a parcel's origins.
-func (u *unit) writerOf(p *parcel) *origin.Writer {
+// writer returns the writer of the parcel's origins.
+func (p *parcel) writer() *origin.Writer {
 	if p.inherited != 0 {
-		return u.op.inherited[p.inherited]
+		return p.unit.op.inherited[p.inherited]
 	}
-	return u.op.writer
+	return p.unit.op.writer
 }
 
 // send passes a durable parcel to its route.
@@ -170,7 +189,7 @@ func (u *unit) send(l *lanes.Lane, p *parcel) {
 		return
 	}
 	block := ack.NewBlock(p, p.numbers, l.Now().NS())
-	block.SetOrigins(origin.Numbered(u.writerOf(p), p.numbers))
+	block.SetOrigins(origin.Numbered(p.writer(), p.numbers))
 	outlet := u.exits[p.target.route].outlet
 	if p.target.errors {
 		outlet = u.exits[p.target.route].faults.Outlet
@@ -198,7 +217,10 @@ func (u *unit) settle(l *lanes.Lane, p *parcel, b *ack.Block) {
 	failed, reason := failedRows(b)
 	if len(failed) == 0 {
 		p.release()
-		u.pass.acknowledged(p, l.Now())
+		if p.tracked() {
+			box.trackedBytes -= p.bytes
+			p.receipt.Acknowledged(l.Now())
+		}
 		p.failure, box.bytes, box.stale = nil, box.bytes-p.bytes, true
 		key := outboxKey(p.first, p.inherited)
 		u.locked(func() {
@@ -252,7 +274,10 @@ func (box *outbox) nextRetry(now vtime.Mono) time.Duration {
 func (u *unit) forget(removed []*parcel) {
 	for _, p := range removed {
 		p.forgotten = true
-		u.pass.deleted(p)
+		if p.tracked() {
+			u.outbox.tracked--
+			p.receipt.Deleted()
+		}
 	}
 	if len(removed) > 0 {
 		u.outbox.parcels = slices.DeleteFunc(u.outbox.parcels, func(p *parcel) bool { return p.forgotten })

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 )
@@ -35,11 +36,18 @@ func (o *Operator) Reroute(next runtime.Setup) {
 func (u *unit) newExit(route int) exit {
 	o, l := u.op, u.lane
 	var holder runtime.Holder = u.branch
-	if route == 0 && o.config.Spec.OrderedChanges {
+	if route == 0 && u.tracker != nil {
 		holder = neverParked{}
 	}
 	return exit{runtime.NewOutlet(o.Routes[route], l, holder, o.Node().Alive(l)), o.NewFaults(route, l, u.branch)}
 }
+
+// neverParked is the runtime.Holder of a route with a Tracker. A full relay must not stop the input, and
+// the tracker bounds what waits for it.
+type neverParked struct{}
+
+func (neverParked) Park()              {}
+func (neverParked) Unpark(*lanes.Lane) {}
 
 // retarget moves parcels from the routes of an earlier plan to the current ones with the same relays. If one has
 // none, the unit fails, and its next start sets those results aside.

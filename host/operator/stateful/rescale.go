@@ -160,7 +160,7 @@ func (r *rescaler) tagResults() error {
 				return nil
 			}
 			if stream == 0 {
-				return errMalformed
+				return ErrMalformed
 			}
 			// Both changes are in one delta, so a later scan sees exactly one of the two keys.
 			r.deltas[i] = keyed.AppendDeletion(r.deltas[i], key)
@@ -252,7 +252,7 @@ func (all *records) add(subtask int, key, value []byte) error {
 	switch {
 	case err != nil:
 	case table == tableApplied && len(subkey) < origin.KeyBytes:
-		err = errMalformed
+		err = ErrMalformed
 	case table == tableApplied:
 		end := len(subkey) - origin.KeyBytes
 		prefix := string(subkey[:end])

@@ -28,7 +28,6 @@ const classUndeliverable = "undeliverable"
 
 // restored is the state of one unit before it starts.
 type restored struct {
-	pass    *passDriver
 	state   *keyed.Tables
 	tables  keyed.Table
 	groups  []uint8 // the unit's key groups; the first has its own entries
@@ -52,7 +51,7 @@ func (o *Operator) restore(ctx context.Context) (all []*restored, err error) {
 	layouts := make([]keyed.Layout, tableCount)
 	copy(layouts, machine)
 	layouts[tableApplied], layouts[tableOutbox] = keyed.Ordered, keyed.Ordered
-	layouts[tablePasses] = keyed.Ordered
+	layouts[SharedExtensionTable] = keyed.Ordered
 	for i := 0; i < len(logs) && err == nil; i++ {
 		r := &restored{tables: keyed.Table(len(machine))}
 		for g := i; g < batch.KeyGroups; g += len(logs) {
@@ -109,8 +108,12 @@ func (o *Operator) merge(ctx context.Context, all []*restored) error {
 		return o.unreadable(err)
 	}
 	o.inherited = make(map[origin.Stream]*origin.Writer)
-	for _, r := range all {
-		if err := cmp.Or(o.loadOutbox(r), o.loadPasses(r), r.state.Err()); err != nil {
+	for i, r := range all {
+		err := o.loadOutbox(r)
+		if extension := o.units[i].extension; extension != nil && err == nil {
+			err = extension.Restore(r.state, r.groups)
+		}
+		if err := cmp.Or(err, r.state.Err()); err != nil {
 			return o.unreadable(err)
 		}
 	}
@@ -366,11 +369,11 @@ func (o *Operator) loadOutbox(r *restored) (err error) {
 		var doomed []string
 		aside := make(map[string][]byte)
 		r.state.Scan(keyed.Shared(g), tableOutbox, nil, nil, false, func(key, value []byte) bool {
-			in := &reader{rest: value}
-			id, relay, rows := in.fixed(), in.bytes(), in.fixed()
+			in := &ValueReader{Rest: value}
+			id, relay, rows := in.Fixed(), in.Bytes(), in.Fixed()
 			first, inherited, isAside, invalid := parseOutboxKey(key)
-			if in.failed || invalid != nil {
-				err = errMalformed
+			if in.Failed || invalid != nil {
+				err = ErrMalformed
 				return false
 			}
 			to, ok := targets()[id]

@@ -52,6 +52,6 @@ func (u *unit) continueSequence(l *lanes.Lane, now vtime.Logical) bool {
 		s.Final = u.progress.Final
 		machine.Continue(s)
 	})
-	u.gathering.versioned = true
+	u.gathering.epochBound = true
 	return true
 }

@@ -5,8 +5,8 @@ package stateful
 import (
 	"log/slog"
 	"math"
+	"slices"
 
-	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/storage/keyed"
@@ -33,18 +33,10 @@ type status struct {
 	// delayed is set if the clock has passed a timer of Spec.CaughtUpTime, and lagging if the sources have
 	// not been caught up since then.
 	delayed, lagging bool
-	// feeding is like unsettled, but omits the changes of a result table, which no operator reads.
+	// feeding is like unsettled, but omits the tracked results, which no operator reads.
 	feeding bool
-	// backfilling and firstUnsent are what such a table owes its emitters: a backfill, and the changes from
-	// that epoch on, unless it is Current.
-	backfilling bool
-	firstUnsent epoch.Number
-	// feedLoading is the result of unit.feedsStoredRows.
-	feedLoading bool
-	// handingOver is Observation.HandingOver, and exporting the result of unit.exporting.
-	handingOver, exporting bool
-	// withdrawn is the last withdrawal that has sent all its deletes.
-	withdrawn *withdrawal
+	// extension is zero without an Extension. A sum has only its Loading and Transitioning.
+	extension ExtensionStatus
 	// awaited is the result of Sequencer.Awaited.
 	awaited []origin.Origin
 
@@ -68,7 +60,7 @@ func (c *counters) add(o counters) {
 }
 
 func initialStatus() status {
-	return status{nextEvent: never, nextDomain: never, oldest: never, firstUnsent: Current}
+	return status{nextEvent: never, nextDomain: never, oldest: never}
 }
 
 func (u *unit) read() status {
@@ -81,11 +73,15 @@ func (u *unit) read() status {
 func (u *unit) publish(more bool) (changed bool) {
 	s := initialStatus()
 	s.started, s.ticking, s.held, s.counters = true, u.progress.Ticking && u.op.spec.Load().EventTime, u.meta.held, u.counters
-	s.committing = !u.broken && (u.inFlight || !u.gathering.empty()) && !u.storesOnlyIndexes()
+	s.committing = !u.broken && (u.inFlight || !u.gathering.empty()) && !u.storesOnlyOptional()
 	s.applying = u.input.In != nil || u.gathering.holding() || u.committing.holding()
 	s.holding = s.applying || len(u.flights) > 0
 	s.unsettled, s.full = len(u.outbox.parcels) > 0, u.outboxFull()
-	u.stalled.Store(u.blockingBytes() >= maxOutboxBytes || u.feedsStoredRows() || u.pass.backlogged())
+	s.feeding = u.outbox.hasUntracked()
+	if u.extension != nil {
+		s.extension = u.extension.Status(u.conditions())
+	}
+	u.stalled.Store(u.blockingBytes() >= MaxOutboxBytes || s.extension.Loading || s.extension.Congested)
 	s.moving, s.retrying = more || s.committing, u.outbox.retries > 0
 	s.oldest, s.blocked = u.outbox.summarize()
 	s.floor = math.MaxUint64
@@ -93,7 +89,6 @@ func (u *unit) publish(more bool) (changed bool) {
 		s.floor = u.outbox.parcels[0].first
 	}
 	u.locked(func() { u.inspect(&s) })
-	u.inspectPass(&s)
 
 	o := u.op
 	o.mu.Lock()
@@ -107,7 +102,7 @@ func (u *unit) publish(more bool) (changed bool) {
 		}
 		o.writer.Raise(floor)
 	}
-	return s.feedLoading != old.feedLoading ||
+	return s.extension.Loading != old.extension.Loading ||
 		s.oldest != old.oldest || s.nextEvent != old.nextEvent || u.progress.Final && s.done() != old.done()
 }
 
@@ -119,7 +114,6 @@ func (u *unit) inspect(s *status) {
 		s.keys += u.state.Count(t)
 	}
 	s.differing = u.hasChanges()
-	s.feedLoading = u.feedsStoredRows()
 	s.deferring = s.differing && u.defersChanges(s.spilled)
 	if !s.deferring || !u.read().deferring {
 		u.group.deferredAt = u.lane.Now()
@@ -160,10 +154,27 @@ func (s status) done() bool {
 
 // sum merges the status of all units.
 func (o *Operator) sum() status {
-	all := initialStatus()
-	all.started = true
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	return o.sumLocked()
+}
+
+// sumWithWork is sum that also returns the pending work of the extensions. Both are of the same moment,
+// so work that turns into results is in one of them.
+func (o *Operator) sumWithWork() (_ status, work []PendingWork) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, u := range o.units {
+		if w := u.status.extension.Work; w != nil {
+			work = append(work, w)
+		}
+	}
+	return o.sumLocked(), work
+}
+
+func (o *Operator) sumLocked() status {
+	all := initialStatus()
+	all.started = true
 	for _, u := range o.units {
 		s := &u.status
 		all.started, all.timed = all.started && s.started, all.timed || s.timed
@@ -179,10 +190,8 @@ func (o *Operator) sum() status {
 		all.delayed = all.delayed || s.delayed
 		all.lagging = all.lagging || s.lagging
 		all.feeding = all.feeding || s.feeding
-		all.backfilling = all.backfilling || s.backfilling
-		all.firstUnsent = min(all.firstUnsent, s.firstUnsent)
-		all.feedLoading = all.feedLoading || s.feedLoading
-		all.handingOver = all.handingOver || s.handingOver
+		all.extension.Loading = all.extension.Loading || s.extension.Loading
+		all.extension.Transitioning = all.extension.Transitioning || s.extension.Transitioning
 		all.full = all.full || s.full
 		all.nextDomain = min(all.nextDomain, s.nextDomain)
 		all.awaited = append(all.awaited, s.awaited...)
@@ -219,11 +228,12 @@ func (o *Operator) Activity() runtime.Activity {
 		}
 	}
 	watermark := o.watermark.Load()
-	s := o.sum()
+	s, work := o.sumWithWork()
 	due := s.timed && (p.Final || s.nextEvent <= watermark && watermark != origin.NoTime) && o.paused.Load() == 0
 	due = due || (s.differing && !s.deferring || o.floorReached(s.awaited, p.Final)) && o.paused.Load() == 0
 	due = due && o.throttled.Load() == 0 && !s.sealed // the group is busy with what waits for an epoch
-	due = due || (o.hasUnsent(s) || s.feedLoading && o.epochIsOpen()) && o.paused.Load() == 0
+	extensionDue := slices.ContainsFunc(work, PendingWork.Due) || s.extension.Loading && o.epochIsOpen()
+	due = due || extensionDue && o.paused.Load() == 0
 
 	a |= runtime.Applying.If(s.applying)
 	// Input and timers may be waiting for room in the outbox, which only acknowledgements make.
@@ -251,7 +261,7 @@ func (o output) Progress(now int64, idle origin.Idleness) origin.Progress {
 		p.Known = p.Time != origin.NoTime
 	}
 	s := o.sum()
-	if !s.started || s.feedLoading { // stored rows can have any event time
+	if !s.started || s.extension.Loading { // stored rows can have any event time
 		return origin.Progress{HeldBy: o.name()}
 	}
 	p.Final = p.Final && s.done()
@@ -280,8 +290,8 @@ func (o *Operator) logger() *slog.Logger {
 type Observation struct {
 	// Restored is false before Start has succeeded and after End. EventTime is Spec.EventTime.
 	Restored, EventTime bool
-	// HandingOver means that a result table has yet to export its rows, or to compare or send the differences.
-	HandingOver bool
+	// Transitioning is ExtensionStatus.Transitioning of any partition.
+	Transitioning bool
 	// Keys counts the entries of the machine's tables, and Rows the input rows that they stand for.
 	Branches, Keys, Rows, Bytes int64
 	// Conflicts counts the rows that share a key with a greater one. Only the sum over all subtasks is
@@ -318,7 +328,7 @@ func (o *Operator) Observe() Observation {
 		watermark = origin.NoTime // it is no event time
 	}
 	return Observation{
-		Restored: s.started, EventTime: o.spec.Load().EventTime, HandingOver: s.handingOver,
+		Restored: s.started, EventTime: o.spec.Load().EventTime, Transitioning: s.extension.Transitioning,
 		Branches: s.branches, Keys: s.keys, Rows: s.held, Bytes: s.bytes, Late: s.late, Partial: s.partial,
 		Duplicates: s.duplicates, Watermark: watermark, HeldBy: p.HeldBy, Blocked: s.blocked,
 		ExpiryPaused: o.expiryPaused(), Conflicts: s.conflicts, Violation: violation, TimeHeld: o.timeHeld(p, s),

@@ -42,7 +42,6 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 		changes: u.changes, inView: ast.IsGenerated(u.op.Plan.Definition), Loaded: u.wait.loaded,
 		Epoch: u.epoch,
 	}
-	s.pass = u.newStepPass()
 	s.Upgrading = u.op.config.Upgrading != nil && u.op.config.Upgrading()
 	s.Temporary = u.op.config.Unwritten != nil
 	if u.spec.Retain > 0 {
@@ -56,6 +55,9 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 	u.meta.held += s.Held
 	u.counters.add(counters{s.Late, s.Partial, s.Duplicates})
 	u.gathering.stepped = true
+	if s.WantsEpoch {
+		u.group.changed = true
+	}
 	for _, event := range s.Losses {
 		u.recordLoss(u.op.Plan.Ref, loss.Update{Op: loss.Add, Event: event})
 	}
@@ -80,14 +82,12 @@ func (u *unit) currentMachine() Machine {
 		if next, ok := u.machine.(Successor); ok && previous != nil {
 			next.Succeed(previous)
 		}
-		u.writes = u.newEntryWrites()
 		if _, ok := u.machine.(Differ); ok {
 			u.changes = new(changeQueue)
 		}
 		u.wait = inputWait{} // the table of a lookup may be loading again
-		if u.pass != nil {
-			u.pass.backfillProgress = backfillProgress{}
-			u.pass.handover = handoverProgress{}
+		if u.extension != nil {
+			u.extension.Attach(spec.Extension, u.machine)
 		}
 	}
 	return u.machine
@@ -96,6 +96,11 @@ func (u *unit) currentMachine() Machine {
 // guarded runs the machine. If entries may have to be read from the disk, it does so in a section, so
 // that the lane can run other operators meanwhile.
 func (u *unit) guarded(l *lanes.Lane, f func(*Step)) error {
+	// The conditions are read first, because a live change can happen once the step has left the lane.
+	var conditions Conditions
+	if u.extension != nil {
+		conditions = u.conditions()
+	}
 	if u.read().spilled {
 		u.stepping = true
 		section := l.Enter(nil)
@@ -110,16 +115,17 @@ func (u *unit) guarded(l *lanes.Lane, f func(*Step)) error {
 	u.stateMu.Lock()
 	defer u.stateMu.Unlock()
 	u.state.UpdateCommitLimit()
-	u.feed().load(&u.step)
-	u.observeWrites()
+	if u.extension != nil {
+		u.extension.BeginStep(&u.step, conditions)
+	}
 	f(&u.step)
 	u.machine.Finish(&u.step)
 	u.holdViolations()
 	if u.changes != nil {
 		u.changes.store(&u.step)
 	}
-	if u.pass != nil {
-		u.pass.queue.store(&u.step)
+	if u.extension != nil {
+		u.extension.EndStep(&u.step)
 	}
 	if u.step.oversizedSketch {
 		return u.op.sketchTooLarge()

@@ -140,7 +140,7 @@ func (r Stored) Fields() []byte { return r[StoredHeader:] }
 // ConvertRow is Spec.Convert for a value that is a row after header bytes. index selects the mapping.
 func ConvertRow(dst []byte, c *model.StateConversion, index, header int, value []byte) ([]byte, error) {
 	if index >= len(c.Rows) || len(value) < header {
-		return nil, errMalformed
+		return nil, ErrMalformed
 	}
 	return c.Rows[index].Append(append(dst, value[:header]...), value[header:])
 }

@@ -110,8 +110,8 @@ func (u *unit) holdFailures(r *Result, route int, failures []runtime.Failure) bo
 func (u *unit) addTentative(group uint8, digest uint64, weight int64, route int, f runtime.Failure) {
 	key := AppendWords(nil, int64(digest), int64(route))
 	stored, _ := u.state.Get(keyed.Shared(group), tableTentative, key)
-	earlier := reader{rest: stored}
-	weight += int64(earlier.fixed())
+	earlier := ValueReader{Rest: stored}
+	weight += int64(earlier.Fixed())
 	if weight == 0 {
 		u.state.Delete(keyed.Shared(group), tableTentative, key)
 	} else {
@@ -136,16 +136,16 @@ func appendTentative(b []byte, weight int64, route int, f runtime.Failure) []byt
 }
 
 func decodeTentative(value []byte) (weight int64, route uint64, f runtime.Failure, _ error) {
-	r := reader{rest: value}
-	weight, route, f.Index = int64(r.fixed()), r.uvarint(), int(r.fixed())
+	r := ValueReader{Rest: value}
+	weight, route, f.Index = int64(r.Fixed()), r.Uvarint(), int(r.Fixed())
 	for _, text := range []*string{&f.Code, &f.Operation, &f.Reason, &f.Class} {
-		*text = string(r.bytes())
+		*text = string(r.Bytes())
 	}
-	for len(r.rest) > 0 && !r.failed {
-		f.Fields = append(f.Fields, string(r.bytes()))
+	for len(r.Rest) > 0 && !r.Failed {
+		f.Fields = append(f.Fields, string(r.Bytes()))
 	}
-	if r.failed {
-		return 0, 0, f, errMalformed
+	if r.Failed {
+		return 0, 0, f, ErrMalformed
 	}
 	return weight, route, f, nil
 }
@@ -200,7 +200,7 @@ func (u *unit) takeTentative(s *Step, yield func(group uint8, route int, row los
 		s.State.Scan(shared, tableTentative, nil, nil, false, func(key, value []byte) bool {
 			weight, route, failure, err := decodeTentative(value)
 			if err != nil || len(key) != 2*WordSize {
-				s.Err = errMalformed
+				s.Err = ErrMalformed
 				return false
 			}
 			row := loss.FailedRow{Digest: uint64(Word(key, 0)), Weight: weight}
@@ -267,18 +267,18 @@ func (r *failureReport) number(stream, first uint64) {
 }
 
 func decodeReport(group uint8, value []byte) (*failureReport, error) {
-	report, r := &failureReport{group: group}, reader{rest: value}
-	stream, first := r.fixed(), r.fixed()
-	for len(r.rest) > 0 && !r.failed {
-		failed := reportedRows{violates: r.uvarint() != 0}
-		failed.Cause = string(r.bytes())
-		for rows := r.uvarint(); rows > 0 && !r.failed; rows-- {
-			failed.Rows = append(failed.Rows, loss.FailedRow{Digest: r.fixed(), Weight: int64(r.fixed())})
+	report, r := &failureReport{group: group}, ValueReader{Rest: value}
+	stream, first := r.Fixed(), r.Fixed()
+	for len(r.Rest) > 0 && !r.Failed {
+		failed := reportedRows{violates: r.Uvarint() != 0}
+		failed.Cause = string(r.Bytes())
+		for rows := r.Uvarint(); rows > 0 && !r.Failed; rows-- {
+			failed.Rows = append(failed.Rows, loss.FailedRow{Digest: r.Fixed(), Weight: int64(r.Fixed())})
 		}
 		report.failed = append(report.failed, failed)
 	}
-	if r.failed {
-		return nil, errMalformed
+	if r.Failed {
+		return nil, ErrMalformed
 	}
 	report.number(stream, first)
 	return report, nil

@@ -37,14 +37,15 @@ type unit struct {
 	machine Machine
 	step    Step
 	changes *changeQueue // nil unless the machine is a Differ
-	pass    *passDriver  // nil unless it is a VersionedTable
-	writes  *entryWrites // likewise
-	capture changeCapture
 	meta    meta
 	stored  meta         // as of the last commit
 	applied []origin.Set // one for each input
 	origins origin.Rows
 	bulk    origin.Bulk
+
+	// extension and tracker are nil unless Spec.Extension has made them. They never change.
+	extension Extension
+	tracker   Tracker
 
 	// input is the batch that waits for its step. The branch is parked while there is one.
 	input      runtime.Passing
@@ -101,9 +102,14 @@ type exit struct {
 	faults *runtime.Faults
 }
 
-func newUnit(o *Operator, index int, b *runtime.Branch) *unit {
+func newUnit(o *Operator, index, partitions int, b *runtime.Branch) *unit {
 	l := b.Lane()
 	u := &unit{op: o, index: index, lane: l, branch: b, bench: o.Benches.At(l).Clone(), status: initialStatus()}
+	if spec := o.config.Spec.Extension; spec != nil {
+		u.extension, u.tracker = spec.New(ExtensionConfig{
+			Driver: extensionDriver{u}, Name: o.built.Ref.Name, Partitions: partitions, Epochs: o.Epochs,
+		})
+	}
 	for i := range o.Routes {
 		u.exits = append(u.exits, u.newExit(i))
 	}
@@ -119,7 +125,7 @@ func newUnit(o *Operator, index int, b *runtime.Branch) *unit {
 // start takes over the restored state.
 func (u *unit) start(l *lanes.Lane, r *restored) {
 	u.stateMu.Lock()
-	u.state, u.pass = r.state, r.pass
+	u.state = r.state
 	u.stateMu.Unlock()
 	u.tables, u.meta, u.applied = r.tables, r.meta, r.applied
 	u.step.Number, u.watermark = u.op.random(), r.meta.watermark
@@ -223,7 +229,9 @@ func (u *unit) Run(l *lanes.Lane) {
 		u.reportEpoch()
 		return
 	}
-	u.publishChanges()
+	if u.extension != nil {
+		u.extension.FollowEpoch(u.epoch)
+	}
 	u.events.Lock()
 	events := u.events.list
 	u.events.list = nil
@@ -239,14 +247,14 @@ func (u *unit) Run(l *lanes.Lane) {
 		}
 		now := u.epochTime(snapshot.Now)
 		u.caughtUp.now = now.NS()
-		more = u.runPass(l, now) // passes and input take turns
+		more = u.runTask(l, now, BeforeInput)
 		if !u.broken && u.work(l, now) {
 			more = true
 		}
-		if u.runFeed(l, now) {
+		if u.runTask(l, now, AfterInput) {
 			more = true
 		}
-		u.runIndexer(l, now)
+		u.runTask(l, now, Optional)
 	}
 	if u.broken || u.reason != nil {
 		return
@@ -334,8 +342,11 @@ func (u *unit) full() bool {
 		u.op.Flush() // the results may be waiting for FLUSH EACH
 		return true
 	}
-	return u.pendingMarks > 0 || u.inFlight && u.roundFull()
+	return u.awaitsCommit()
 }
+
+// awaitsCommit reports whether no step may run before a commit or a mark is durable.
+func (u *unit) awaitsCommit() bool { return u.pendingMarks > 0 || u.inFlight && u.roundFull() }
 
 // arm sets the lane timer to the next deadline that no event announces.
 func (u *unit) arm(l *lanes.Lane) {
@@ -411,7 +422,9 @@ func (u *unit) end(l *lanes.Lane) {
 	u.flights, u.outbox, u.applied, u.machine, u.step = nil, outbox{}, nil, nil, Step{}
 	u.stateMu.Lock()
 	u.state = nil
-	u.capture.fail(ErrUnavailable)
+	if u.extension != nil {
+		u.extension.Close()
+	}
 	u.stateMu.Unlock()
 	u.op.mu.Lock()
 	last := u.status

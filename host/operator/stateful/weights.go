@@ -22,8 +22,7 @@ import (
 func RelationalSpec(plan *model.Relational, newMachine func() Machine) Spec {
 	return Spec{
 		New: newMachine, EventTime: plan.EventTime, Lateness: plan.Lateness, DefersWrites: true,
-		HasFeed: plan.Feed != nil && len(plan.Feed.Readers) > 0,
-		Idle:    origin.Idleness{Timeout: model.DefaultIdleTimeout, AwaitTimers: true},
+		Idle: origin.Idleness{Timeout: model.DefaultIdleTimeout, AwaitTimers: true},
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -33,7 +34,7 @@ func (s *Store) subscribeToRelay(
 
 	out := newSubscription(p)
 	defer context.AfterFunc(ctx, func() { out.fail(context.Cause(ctx)) })()
-	plan := &model.Subscription{Relay: relay, Dropping: true, QueueBytes: stateful.MaxBehindBytes}
+	plan := &model.Subscription{Relay: relay, Dropping: true, QueueBytes: versioned.MaxBehindBytes}
 	queue := s.engine.Tap(plan)
 	broken, stop, err := s.engine.TapRemote(out.ctx, d, plan, queue)
 	if err != nil {
@@ -69,7 +70,7 @@ func (s *Store) subscribeToRelay(
 func pushBatch(out *subscription, p *projection, input filterInput, item tap.Item) (err error) {
 	defer query.RecoverPanic(&err)
 	if item.Record == nil {
-		return stateful.ErrBehind
+		return versioned.ErrBehind
 	}
 	defer item.Record.Release()
 	columns, rows := make([]arrow.Array, len(p.read)), int(item.Record.NumRows())

@@ -5,22 +5,22 @@ package store
 import (
 	"context"
 
-	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 )
 
 // changeReader is the source of a subscription. Its first page is empty, and has the least epoch at which the
 // snapshot may be taken. At least one page follows for each published epoch.
 type changeReader struct {
 	localRead
-	watcher *stateful.Watcher
+	watcher *versioned.Watcher
 	// unread is the rest of the epoch, unless betweenEpochs is set.
-	unread        [][]stateful.Change
+	unread        [][]versioned.Change
 	betweenEpochs bool
 }
 
 // newChangeReader takes ownership of l.
 func newChangeReader(l localRead) (source, error) {
-	r := &changeReader{localRead: l, watcher: stateful.NewWatcher()}
+	r := &changeReader{localRead: l, watcher: versioned.NewWatcher()}
 	for _, subtask := range l.subtasks {
 		if subtask == nil {
 			continue
@@ -57,7 +57,7 @@ func (r *changeReader) next(ctx context.Context) (page, error) {
 }
 
 // addChange adds the operations for one key. A key has several copies only if it is the whole row.
-func (r *changeReader) addChange(c stateful.Change) {
+func (r *changeReader) addChange(c versioned.Change) {
 	if !r.matches(c.Old) {
 		c.Old.Copies = 0
 	}
@@ -66,9 +66,9 @@ func (r *changeReader) addChange(c stateful.Change) {
 	}
 	switch added := c.New.Copies - c.Old.Copies; {
 	case added > 0:
-		r.add(opInsert, stateful.Version{Row: c.New.Row, Copies: added})
+		r.add(opInsert, versioned.Version{Row: c.New.Row, Copies: added})
 	case added < 0:
-		r.add(opDelete, stateful.Version{Row: c.Old.Row, Copies: -added})
+		r.add(opDelete, versioned.Version{Row: c.Old.Row, Copies: -added})
 	case c.Old.Equal(c.New) || r.relation.Table.Multiset:
 	case r.relation.hiddenKey: // the client could not tell which row an update replaces
 		r.add(opDelete, c.Old)

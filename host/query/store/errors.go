@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 )
 
 func newError(code fault.Code, detail string) error {
@@ -42,7 +43,7 @@ func explain(relation ident.Name, err error) error {
 		return nil
 	case errors.Is(err, stateful.ErrUnavailable), fault.Has(err, fault.StateNotOwner):
 		return errInterrupted(relation, reasonLost)
-	case errors.Is(err, stateful.ErrBehind), errors.Is(err, stateful.ErrLargeEpoch):
+	case errors.Is(err, versioned.ErrBehind), errors.Is(err, versioned.ErrLargeEpoch):
 		return newError(fault.QueryBehind,
 			"the subscription to `"+string(relation)+"` has ended: "+err.Error()+"; subscribe again")
 	}

@@ -21,7 +21,7 @@ type request struct {
 	Relation ident.Name
 	Version  tableVersion
 	Subtasks []ident.Subtask
-	// Epoch is pinned, or is stateful.Current. Watch asks for changes instead.
+	// Epoch is pinned, or is versioned.Current. Watch asks for changes instead.
 	Epoch epoch.Number
 	Watch bool `json:",omitempty"`
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
 
@@ -57,7 +58,7 @@ type source interface {
 type pageBuilder struct {
 	relation   *relation
 	projection *projection
-	decode     stateful.EntryDecoder
+	decode     versioned.EntryDecoder
 	fields     *rowcodec.Fields
 	columns    *rowcodec.Decoder
 	scratch    []byte
@@ -74,7 +75,7 @@ type pageState struct {
 	changes bool
 	ops     []byte
 	// rest has the copies of the last row for which the page had no room.
-	rest   stateful.Version
+	rest   versioned.Version
 	restOp byte
 	err    error
 }
@@ -110,7 +111,7 @@ func (b *pageBuilder) full() bool {
 }
 
 // matches reports whether v has a row that satisfies the keys and bounds.
-func (b *pageBuilder) matches(v stateful.Version) bool {
+func (b *pageBuilder) matches(v versioned.Version) bool {
 	if v.Copies <= 0 || b.keys == nil && len(b.bounds) == 0 {
 		return v.Copies > 0
 	}
@@ -132,7 +133,7 @@ func (b *pageBuilder) matches(v stateful.Version) bool {
 }
 
 // add appends at least one copy of a row. The next page gets those that do not fit.
-func (b *pageBuilder) add(op byte, v stateful.Version) {
+func (b *pageBuilder) add(op byte, v versioned.Version) {
 	read := b.projection.read
 	whole := len(read) == b.relation.Schema.Len()
 	if !whole && len(read) > 0 && !b.check(b.fields.Split(v.Row)) {
@@ -151,7 +152,7 @@ func (b *pageBuilder) add(op byte, v stateful.Version) {
 		}
 	}
 	if v.Copies > 0 {
-		b.rest, b.restOp = stateful.Version{Row: bytes.Clone(v.Row), Copies: v.Copies}, op
+		b.rest, b.restOp = versioned.Version{Row: bytes.Clone(v.Row), Copies: v.Copies}, op
 	}
 }
 
@@ -177,7 +178,7 @@ func (b *pageBuilder) finish(ctx context.Context, ended bool) (page, error) {
 	}
 	b.ops = nil
 	if rest := b.rest; rest.Copies > 0 {
-		b.rest = stateful.Version{}
+		b.rest = versioned.Version{}
 		b.add(b.restOp, rest)
 	}
 	return out, nil

@@ -13,7 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/reingestor"
 	"github.com/nervix-go/nervix/host/operator/resulttable"
-	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -28,8 +28,8 @@ type relation struct {
 	contract string
 	// keyFields is Key in the order in which it is stored.
 	keyFields  []int
-	indexes    []stateful.Index
-	newDecoder func() stateful.EntryDecoder
+	indexes    []versioned.Index
+	newDecoder func() versioned.EntryDecoder
 	// hiddenKey means that clients do not see the whole key, because it is generated or sensitive.
 	hiddenKey bool
 	// sensitiveKey and sensitiveIndex mean that the key or some index has a sensitive field.
@@ -48,8 +48,9 @@ func newRelation(graph *model.Graph, stored *model.StoredRelation) *relation {
 	name := stored.Schema.Name()
 	r := &relation{
 		StoredRelation: stored, name: name, graph: graph, contract: graph.Relay(name).Contract(),
-		keyFields: stored.Key, newDecoder: resulttable.Spec(stored.Table).NewEntryDecoder,
-		bucket: graph.BucketOfKey(stored), projections: make(map[string]*projection),
+		keyFields:  stored.Key,
+		newDecoder: func() versioned.EntryDecoder { return resulttable.NewEntryDecoder(stored.Table) },
+		bucket:     graph.BucketOfKey(stored), projections: make(map[string]*projection),
 	}
 	table := ast.AsWritableTable(graph.Catalog().Find(ident.Ref{Kind: ident.KindTable, Name: name}))
 	isSensitive := func(field int) bool { return stored.Schema.Field(field).Sensitive }
@@ -59,7 +60,7 @@ func newRelation(graph *model.Graph, stored *model.StoredRelation) *relation {
 		r.keyFields = slices.Sorted(slices.Values(stored.Key))
 	}
 	for _, index := range stored.Indexes {
-		r.indexes = append(r.indexes, stateful.NewIndex(index.Fields))
+		r.indexes = append(r.indexes, versioned.NewIndex(index.Fields))
 		r.sensitiveIndex = r.sensitiveIndex || slices.ContainsFunc(index.Fields, isSensitive)
 	}
 	r.branchKeys = sync.OnceValue(func() []batch.Group { return groupBranches(stored.Table.Branch) })

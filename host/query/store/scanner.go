@@ -9,23 +9,24 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
 // rowAt returns the row of an entry in the epoch that is read.
-func (l *localRead) rowAt(state keyed.State, b keyed.Branch, key, value []byte) stateful.Version {
+func (l *localRead) rowAt(state keyed.State, b keyed.Branch, key, value []byte) versioned.Version {
 	v, err := l.decode.RowAt(l.epoch, state, b, key, value)
 	if !l.check(err) {
-		return stateful.Version{}
+		return versioned.Version{}
 	}
 	return v
 }
 
 // get is rowAt for a key that may have no entry.
-func (l *localRead) get(state keyed.State, b keyed.Branch, key []byte) stateful.Version {
-	value, exists := state.Get(b, stateful.RowsTable, key)
+func (l *localRead) get(state keyed.State, b keyed.Branch, key []byte) versioned.Version {
+	value, exists := state.Get(b, versioned.RowsTable, key)
 	if !exists {
-		return stateful.Version{}
+		return versioned.Version{}
 	}
 	return l.rowAt(state, b, key, value)
 }
@@ -123,9 +124,9 @@ func (s *scanner) readPart(state keyed.State) {
 
 // readSpan adds the rows of a span to the page. If that ends first, it advances the span and returns false.
 func (s *scanner) readSpan(state keyed.State, b keyed.Branch, keys *span) (done bool) {
-	table, first := stateful.RowsTable, s.path.rowsFirst
+	table, first := versioned.RowsTable, s.path.rowsFirst
 	if s.indexed {
-		table, first = stateful.IndexTable, s.path.indexFirst
+		table, first = versioned.IndexTable, s.path.indexFirst
 	} else if stateful.IsShortened(keys.From) {
 		first = nil
 	}
@@ -147,7 +148,7 @@ func (s *scanner) readSpan(state keyed.State, b keyed.Branch, keys *span) (done 
 			return false
 		}
 		s.visited++
-		var v stateful.Version
+		var v versioned.Version
 		if s.indexed {
 			v = s.indexedRow(state, b, key, value)
 		} else {
@@ -171,7 +172,7 @@ func (s *scanner) readSpan(state keyed.State, b keyed.Branch, keys *span) (done 
 }
 
 // indexedRow returns the row of an index entry, or none if the entry is for another epoch.
-func (s *scanner) indexedRow(state keyed.State, b keyed.Branch, key, value []byte) (none stateful.Version) {
+func (s *scanner) indexedRow(state keyed.State, b keyed.Branch, key, value []byte) (none versioned.Version) {
 	rowKey, err := s.path.index.RowKey(key, value)
 	if !s.check(err) {
 		return none

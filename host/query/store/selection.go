@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
@@ -185,10 +186,10 @@ func (s *selection) spanOf(fields []int) (keys span, rank int) {
 
 // accessPath lists the entries that a scan visits in each branch.
 type accessPath struct {
-	// rows has spans of stateful.RowsTable.
+	// rows has spans of versioned.RowsTable.
 	rows []span
 	// index, if not nil, is used instead in the branches in which it is complete.
-	index     *stateful.Index
+	index     *versioned.Index
 	indexSpan span
 	// rowsFirst and indexFirst are selection.First if those entries are in its order, and otherwise nil.
 	rowsFirst, indexFirst *firstRows

@@ -19,7 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/print"
-	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -117,7 +117,7 @@ func (n *snapshot) Scan(ctx context.Context, scan query.Scan) (query.Rows, error
 	if ok && pinned == 0 {
 		return nil, n.failLoading(ctx, r)
 	}
-	q.Epoch = cmp.Or(pinned, stateful.Current)
+	q.Epoch = cmp.Or(pinned, versioned.Current)
 	sources, err := n.store.open(ctx, &q)
 	if err != nil {
 		return nil, err

@@ -6,7 +6,7 @@
 // owner reads its entries in short pages, between the steps of the table, and filters and projects them.
 // The client's node asks for each page, so a stalled client holds only a few.
 //
-// A subscription first attaches a stateful.Watcher on each owner. It then scans an epoch, and continues
+// A subscription first attaches a versioned.Watcher on each owner. It then scans an epoch, and continues
 // with the changes of the later ones.
 package store
 
@@ -22,7 +22,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
-	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/storage/keyed"
@@ -59,8 +59,8 @@ type Subtask interface {
 	// View calls f with a part in which an epoch is readable, unless nothing is stored. The table waits
 	// meanwhile. It fails with stateful.ErrUnavailable if the subtask has ended or lost the epoch.
 	View(ctx context.Context, part int, n epoch.Number, f func(keyed.State)) error
-	// Watch is stateful.Operator.Watch.
-	Watch(*stateful.Watcher) (newest epoch.Number, ok bool)
+	// Watch is versioned.Table.Watch.
+	Watch(*versioned.Watcher) (newest epoch.Number, ok bool)
 	Close()
 }
 

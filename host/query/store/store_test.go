@@ -22,7 +22,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
-	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/sql"
 	"github.com/nervix-go/nervix/test/kit/require"
@@ -127,10 +127,10 @@ func TestSubscriptionQueue(t *testing.T) {
 	require.Equal(t, fmt.Sprint(rows.Columns()[1:]), `[["insert" "insert" "commit"] [1 2 (null)]]`)
 
 	large := pageOf(make([]int64, pageBytes/8)...)
-	for range stateful.MaxBehindBytes / pageBytes {
+	for range versioned.MaxBehindBytes / pageBytes {
 		require.NoError(t, s.push(large))
 	}
-	require.Equal(t, s.push(large), stateful.ErrBehind)
+	require.Equal(t, s.push(large), versioned.ErrBehind)
 	require.Equal(t, len(s.queue), 0)
 }
 

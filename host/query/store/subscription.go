@@ -12,7 +12,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/model"
-	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/operator/versioned"
 )
 
 // pageOverhead is the least that a queued page counts for.
@@ -66,9 +66,9 @@ func (p page) bytes() int64 {
 func (s *subscription) push(p page) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.bytes > stateful.MaxBehindBytes {
+	if s.bytes > versioned.MaxBehindBytes {
 		s.queue, s.complete = nil, 0
-		return stateful.ErrBehind
+		return versioned.ErrBehind
 	}
 	s.queue = append(s.queue, p)
 	s.bytes += p.bytes()

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package stateful
+package versioned
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
@@ -74,7 +75,7 @@ func (h *History) At(n epoch.Number) (v Version, ok bool) {
 
 // WantsVersion reports whether a change of the key must be preceded by AddVersion.
 func (h *History) WantsVersion(s *Step) bool {
-	pinned := s.pass.pinned
+	pinned := s.pinned
 	if len(pinned) == 0 {
 		return false
 	}
@@ -83,8 +84,8 @@ func (h *History) WantsVersion(s *Step) bool {
 
 // AddVersion records what a key of branch b held before the open epoch.
 func (h *History) AddVersion(s *Step, b keyed.Branch, before Version) {
-	h.prune(s.pass.pinned)
-	h.versions = append(h.versions, pastVersion{before, s.pass.queue.stamp(s, b)})
+	h.prune(s.pinned)
+	h.versions = append(h.versions, pastVersion{before, s.stamp(b)})
 }
 
 // prune drops the versions that no pinned epoch reads.
@@ -100,49 +101,42 @@ func (h *History) prune(pinned []epoch.Number) {
 	h.versions = kept
 }
 
-// Queue schedules VersionedTable.SendChange for the first pass that includes the open epoch, unless the key
-// is queued already. Step.Epoch must be set.
+// Queue schedules Machine.SendChange for the first pass that includes the open epoch, unless the key
+// is queued already. The table must be in an epoch group.
 func (h *History) Queue(s *Step, b keyed.Branch, key []byte) {
 	if !h.queued {
 		h.queued = true
-		q := s.pass.queue
-		q.changed.add(q.stamp(s, b), b, key)
+		s.queue.changed.add(s.stamp(b), b, key)
 	}
-}
-
-// QueueBatch schedules one call of VersionedTable.SendChange for many keys, which the table has stored
-// under name. It is otherwise like History.Queue. That call must end with BatchSent.
-func (s *Step) QueueBatch(b keyed.Branch, name []byte, keys int) {
-	q := s.pass.queue
-	q.changed.add(q.stamp(s, b), b, name)
-	q.unsent += keys - 1
-}
-
-// BatchSent ends the call that QueueBatch has scheduled.
-func (s *Step) BatchSent(keys int) {
-	q := s.pass.queue
-	q.unsent = max(q.unsent-(keys-1), 0)
 }
 
 // SetQueued records that the key is in a batch that has not been sent.
 func (h *History) SetQueued() { h.queued = true }
 
-// Postpone ends a call of VersionedTable.SendChange that has more to send, and schedules another.
+// Postpone ends a call of Machine.SendChange that has more to send, and schedules another.
 func (h *History) Postpone(s *Step, b keyed.Branch, key []byte) {
-	s.pass.queue.postponed.add(0, b, key)
+	s.queue.postponed.add(0, b, key)
 }
 
-// Sent ends a call of VersionedTable.SendChange. The key stays queued if it has changed since the epoch of
+// Resend schedules Machine.SendChange for the current pass, unless the key is queued already.
+func (h *History) Resend(s *Step, b keyed.Branch, key []byte) {
+	if !h.queued {
+		h.queued = true
+		h.Postpone(s, b, key)
+	}
+}
+
+// Sent ends a call of Machine.SendChange. The key stays queued if it has changed since the epoch of
 // the pass.
 func (h *History) Sent(s *Step, b keyed.Branch, key []byte) {
-	_, h.queued = h.At(s.pass.target)
+	_, h.queued = h.At(s.target)
 	if h.queued {
-		s.pass.queue.changed.add(s.pass.target+1, b, key)
+		s.queue.changed.add(s.target+1, b, key)
 	}
 	h.release(s, b, key)
 }
 
-// Expire does the work of VersionedTable.ExpireVersions.
+// Expire does the work of Machine.ExpireVersions.
 func (h *History) Expire(s *Step, b keyed.Branch, key []byte) {
 	h.expiring = false
 	h.release(s, b, key)
@@ -155,10 +149,10 @@ func (h *History) release(s *Step, b keyed.Branch, key []byte) {
 	if !h.hasRows() {
 		return
 	}
-	h.prune(s.pass.pinned)
+	h.prune(s.pinned)
 	if !h.queued && !h.expiring && h.hasRows() {
 		h.expiring = true
-		s.pass.queue.expiring.add(h.versions[len(h.versions)-1].changedIn, b, key)
+		s.queue.expiring.add(h.versions[len(h.versions)-1].changedIn, b, key)
 	}
 }
 
@@ -209,12 +203,12 @@ func CutVersions(flags byte, value []byte) (versions, rest []byte, err error) {
 	if flags&flagVersions == 0 {
 		return nil, value, nil
 	}
-	r := reader{rest: value}
-	versions = r.bytes()
-	if r.failed {
-		return nil, nil, errMalformed
+	r := stateful.ValueReader{Rest: value}
+	versions = r.Bytes()
+	if r.Failed {
+		return nil, nil, stateful.ErrMalformed
 	}
-	return versions, r.rest, nil
+	return versions, r.Rest, nil
 }
 
 // Reset makes h the history of a key without an entry.
@@ -228,17 +222,17 @@ func (h *History) Decode(flags byte, versions, shared []byte) error {
 	h.queued = flags&flagQueued != 0
 	h.expiring = flags&flagExpiring != 0
 	h.versions = h.versions[:0]
-	for r := (reader{rest: versions}); len(r.rest) > 0; {
-		v := pastVersion{changedIn: epoch.Number(r.uvarint())}
-		v.Copies = int64(r.uvarint())
+	for r := (stateful.ValueReader{Rest: versions}); len(r.Rest) > 0; {
+		v := pastVersion{changedIn: epoch.Number(r.Uvarint())}
+		v.Copies = int64(r.Uvarint())
 		if v.Copies > 0 {
-			v.Row = r.bytes()
+			v.Row = r.Bytes()
 			if len(v.Row) == 0 {
 				v.Row = shared
 			}
 		}
-		if r.failed || v.Copies < 0 {
-			return errMalformed
+		if r.Failed || v.Copies < 0 {
+			return stateful.ErrMalformed
 		}
 		h.versions = append(h.versions, v)
 	}

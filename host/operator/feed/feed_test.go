@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package stateful
+package feed
 
 import (
 	"encoding/binary"
@@ -14,27 +14,28 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
+	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/require"
 )
 
-// byteRows is a FeedSource whose values are a number and its copies, one byte each.
+// byteRows is a Source whose values are a number and its copies, one byte each.
 type byteRows struct{}
 
 func (byteRows) Feed() *Feed { return nil }
 
-func (byteRows) FeedRow(_ *Step, _ keyed.Branch, key, value []byte) FeedRow {
+func (byteRows) FeedRow(_ *stateful.Step, _ keyed.Branch, key, value []byte) Row {
 	if value == nil {
-		return FeedRow{}
+		return Row{}
 	}
 	number := uint64(key[0])<<8 | uint64(value[0])
-	return FeedRow{Head: binary.LittleEndian.AppendUint64([]byte{0}, number), Copies: int64(value[1])}
+	return Row{Head: binary.LittleEndian.AppendUint64([]byte{0}, number), Copies: int64(value[1])}
 }
 
 // feedSimulation interleaves changes, restarts, new readers and retired ones with steps of one row.
 type feedSimulation struct {
-	step    Step
+	step    stateful.Step
 	plan    model.Relational
 	feed    *Feed
 	cursors keyed.Table
@@ -51,7 +52,7 @@ func addCopies(rows map[int64]int64, row, copies int64) {
 }
 
 func (s *feedSimulation) restart() {
-	s.feed = NewFeed(&s.plan, 1)
+	s.feed = New(&s.plan, 1)
 	if s.feed != nil {
 		s.feed.Cursors = s.cursors
 	}
@@ -105,13 +106,14 @@ func TestFeedReadersGetStoredRows(t *testing.T) {
 	w := nodetest.New(t, "CREATE SCHEMA s (n I64)", 1)
 	defer w.Close()
 	for seed := range soak.Seeds(12, 4000) {
-		state, err := keyed.Load(keyed.Config{Layouts: make([]keyed.Layout, tableCount)})
+		state, err := keyed.Load(keyed.Config{Layouts: make([]keyed.Layout, tableFeed+1)})
 		require.NoError(t, err)
 		plan := &model.ViewFeed{Columns: []types.Field{{Type: types.Of(types.I64)}}, Weighted: seed%4 > 0}
 		s := &feedSimulation{
-			step: Step{State: state, Bench: w.Benches[0], yielded: true}, plan: model.Relational{Feed: plan},
+			step: stateful.Step{State: state, Bench: w.Benches[0]}, plan: model.Relational{Feed: plan},
 			stored: map[int64]int64{}, received: map[int64]map[int64]int64{},
 		}
+		s.step.Yield()
 		s.cursors = keyed.Table(seed % 2)
 		r := rand.New(rand.NewPCG(seed, 0))
 		for i := 0; i < 200 || len(s.feed.loadingSerials()) > 0; i++ {

@@ -1,14 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package stateful
+package versioned
 
 import (
 	"bytes"
 	"encoding/binary"
 
+	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
+
+// IndexTable has the indexes of a table, in the branches of its rows.
+const IndexTable = stateful.BranchExtensionTable
 
 // An Index orders the rows of a result table by some fields. It has an entry in IndexTable for each row that
 // any epoch can read, in the branch of that row:
@@ -47,7 +51,7 @@ func (x Index) AppendKey(dst []byte, row *rowcodec.Fields, rowKey []byte) []byte
 func (x Index) Span(from, to []byte) (first, end []byte) {
 	first = append(x.prefix, from[:min(len(from), maxIndexedBytes)]...)
 	if len(to) > maxIndexedBytes {
-		return first, PrefixEnd(append(x.prefix, to[:maxIndexedBytes]...))
+		return first, stateful.PrefixEnd(append(x.prefix, to[:maxIndexedBytes]...))
 	}
 	return first, append(x.prefix, to...)
 }
@@ -56,7 +60,7 @@ func (x Index) Span(from, to []byte) (first, end []byte) {
 func (Index) RowKey(key, value []byte) ([]byte, error) {
 	length, n := binary.Uvarint(value)
 	if n <= 0 || length > uint64(len(key)) {
-		return nil, errMalformed
+		return nil, stateful.ErrMalformed
 	}
 	return key[len(key)-int(length):], nil
 }
@@ -64,7 +68,7 @@ func (Index) RowKey(key, value []byte) ([]byte, error) {
 // Complete reports whether the index has all rows of a branch.
 func (x Index) Complete(state keyed.State, b keyed.Branch) bool {
 	value, _ := state.Get(b, IndexTable, nil)
-	for r := (reader{rest: value}); len(r.rest) > 0 && !r.failed; {
+	for r := (stateful.ValueReader{Rest: value}); len(r.Rest) > 0 && !r.Failed; {
 		if p := readIndexProgress(&r); bytes.Equal(p.prefix, x.prefix) {
 			return p.phase == indexComplete
 		}
@@ -92,16 +96,16 @@ type indexProgress struct {
 	next   []byte
 }
 
-func readIndexProgress(r *reader) indexProgress {
-	return indexProgress{prefix: r.bytes(), phase: indexPhase(r.uvarint()), next: r.bytes()}
+func readIndexProgress(r *stateful.ValueReader) indexProgress {
+	return indexProgress{prefix: r.Bytes(), phase: indexPhase(r.Uvarint()), next: r.Bytes()}
 }
 
 func loadIndexProgress(state keyed.State, b keyed.Branch) (all []indexProgress, _ error) {
 	value, _ := state.Get(b, IndexTable, nil)
-	for r := (reader{rest: bytes.Clone(value)}); len(r.rest) > 0; {
+	for r := (stateful.ValueReader{Rest: bytes.Clone(value)}); len(r.Rest) > 0; {
 		all = append(all, readIndexProgress(&r))
-		if r.failed {
-			return nil, errMalformed
+		if r.Failed {
+			return nil, stateful.ErrMalformed
 		}
 	}
 	return all, nil
@@ -114,9 +118,9 @@ func storeIndexProgress(state keyed.State, b keyed.Branch, all []indexProgress) 
 	}
 	var value []byte
 	for _, p := range all {
-		value = appendText(value, string(p.prefix))
+		value = stateful.AppendSized(value, p.prefix)
 		value = binary.AppendUvarint(value, uint64(p.phase))
-		value = appendText(value, string(p.next))
+		value = stateful.AppendSized(value, p.next)
 	}
 	state.Put(b, IndexTable, nil, value)
 }

@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package stateful
+package versioned
 
 import (
 	"cmp"
 
 	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
-// RowsTable is the table in which a VersionedTable has an entry for each key.
+// RowsTable is the table in which a Machine has an entry for each key.
 const RowsTable keyed.Table = 0
 
 // An EntryDecoder returns the current row and the history in a value of RowsTable. They are valid until
@@ -35,11 +36,11 @@ type entryWrites struct {
 	before Version
 }
 
-// BeforeWrite must be called before a VersionedTable changes an entry of RowsTable. It may be omitted if
+// BeforeWrite must be called before a Machine changes an entry of RowsTable. It may be omitted if
 // the entry does not exist.
 func (s *Step) BeforeWrite(b keyed.Branch, key []byte) {
 	if w := s.writes; w != nil {
-		row := w.read(s, b, key, &w.indexes.before)
+		row := w.read(s.base, b, key, &w.indexes.before)
 		w.before = Version{Row: append(w.before.Row[:0], row.Row...), Copies: row.Copies}
 	}
 }
@@ -47,14 +48,14 @@ func (s *Step) BeforeWrite(b keyed.Branch, key []byte) {
 // AfterWrite must be called when the entry has been stored or deleted. It may write to other tables.
 func (s *Step) AfterWrite(b keyed.Branch, key []byte) {
 	if w := s.writes; w != nil {
-		w.capture.add(b, key, w.before, w.read(s, b, key, &w.indexes.after))
-		w.indexes.update(s, b, key)
+		w.capture.add(b, key, w.before, w.read(s.base, b, key, &w.indexes.after))
+		w.indexes.update(s.base, b, key)
 		w.before.Copies = 0
 	}
 }
 
 // read returns the current row of a key, and adds the index keys of all its versions to indexKeys.
-func (w *entryWrites) read(s *Step, b keyed.Branch, key []byte, indexKeys *keyBuffer) Version {
+func (w *entryWrites) read(s *stateful.Step, b keyed.Branch, key []byte, indexKeys *keyBuffer) Version {
 	value, exists := s.State.Get(b, RowsTable, key)
 	if !exists {
 		return Version{}
@@ -62,23 +63,4 @@ func (w *entryWrites) read(s *Step, b keyed.Branch, key []byte, indexKeys *keyBu
 	current, history, err := w.decode(s.State, b, key, value)
 	s.Err = cmp.Or(s.Err, err, w.indexes.addKeys(indexKeys, w.indexes.wanted, key, current, history))
 	return current
-}
-
-// observeWrites prepares the step that begins for BeforeWrite and AfterWrite. stateMu must be held.
-func (u *unit) observeWrites() {
-	if u.writes == nil {
-		return
-	}
-	u.writes.indexes.load(&u.step)
-	if len(u.spec.Indexes) > 0 || len(u.capture.watchers) > 0 {
-		u.step.writes = u.writes
-	}
-}
-
-// newEntryWrites returns nil unless u.spec is that of a result table.
-func (u *unit) newEntryWrites() *entryWrites {
-	if u.spec.NewEntryDecoder == nil {
-		return nil
-	}
-	return &entryWrites{decode: u.spec.NewEntryDecoder(), indexes: newIndexer(u.spec), capture: &u.capture}
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package stateful
+package versioned
 
 import (
 	"bytes"
@@ -9,8 +9,12 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
+
+// tablePasses has the keys that a table has yet to visit, in the shared branches of the key groups.
+const tablePasses = stateful.SharedExtensionTable
 
 // passRecord is the first byte of a key in tablePasses. An epoch follows, big-endian. Each record is in the
 // key group that it concerns, so it follows its keys to other lanes and subtasks.
@@ -18,10 +22,10 @@ type passRecord byte
 
 const (
 	// unsentKeys lists keys for the first pass that includes the epoch, and expiringKeys those with versions
-	// that only earlier epochs read. The number of a step ends the key, and the value is as in tableChanged.
+	// that only earlier epochs read. The number of a step ends the key, and the value is a list of marks.
 	unsentKeys passRecord = iota
 	expiringKeys
-	// newestEpoch records the greatest epoch in a unit's state. It has no value.
+	// newestEpoch records the greatest epoch in a partition's state. It has no value.
 	newestEpoch
 	// passParcels exists, with epoch 0, if the group's changes in the outbox belong to the current pass.
 	passParcels
@@ -34,7 +38,7 @@ func (r passRecord) key(dst []byte, n epoch.Number) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, byte(r)), uint64(n))
 }
 
-// passQueue is a unit's part of tablePasses.
+// passQueue is a partition's part of tablePasses.
 type passQueue struct {
 	// changed, postponed and expiring have the keys that the current step has listed.
 	changed, postponed, expiring markBuffer
@@ -47,6 +51,8 @@ type passQueue struct {
 	// newest is the greatest epoch of newestRecords, of which a restore can find several.
 	newest        epoch.Number
 	newestRecords []epochRecord
+	// stamped means that the current step has raised newest.
+	stamped bool
 	// ofPass is set for the groups that have passParcels.
 	ofPass  [keyed.Groups]bool
 	scratch []byte
@@ -70,7 +76,7 @@ func (m *markBuffer) add(n epoch.Number, b keyed.Branch, key []byte) {
 	if len(m.marks[group]) == 0 {
 		m.groups = append(m.groups, group)
 	}
-	m.marks[group] = appendMark(m.marks[group], b, key)
+	m.marks[group] = stateful.AppendMark(m.marks[group], b, key)
 	m.number = max(m.number, n)
 	m.keys++
 }
@@ -86,7 +92,7 @@ func (q *passQueue) load(state keyed.State, groups []uint8) (err error) {
 	for _, group := range groups {
 		state.ScanKeys(keyed.Shared(group), tablePasses, nil, func(key, _ []byte) bool {
 			if len(key) < passKeyBytes || passRecord(key[0]) > passParcels {
-				err = errMalformed
+				err = stateful.ErrMalformed
 				return false
 			}
 			kind, n := passRecord(key[0]), epoch.Number(binary.BigEndian.Uint64(key[1:]))
@@ -115,25 +121,28 @@ func (q *passQueue) due(kind passRecord, n epoch.Number) bool {
 	return n > 0 && q.earliest[kind] <= n && q.earliest[kind] != Current
 }
 
-// stamp returns the open epoch, which is about to be stored in branch b.
-func (q *passQueue) stamp(s *Step, b keyed.Branch) epoch.Number {
-	if s.Epoch.Epoch > q.newest {
-		q.newest = s.Epoch.Epoch
+// stamp records that the open epoch is about to be stored in branch b, and returns the number to store.
+func (q *passQueue) stamp(open epoch.Number, b keyed.Branch) epoch.Number {
+	if open > q.newest {
+		q.newest = open
 		q.newestRecords = append(q.newestRecords, epochRecord{b.Group(), q.newest})
-		s.pass.stamped = true
+		q.stamped = true
 	}
 	return q.newest
 }
 
 // store moves what a step has listed to the state.
-func (q *passQueue) store(s *Step) {
+func (q *passQueue) store(s *stateful.Step) {
 	q.unsent += q.changed.keys + q.postponed.keys
 	q.storeMarks(s, unsentKeys, &q.changed)
 	q.storeMarks(s, unsentKeys, &q.postponed)
 	q.storeMarks(s, expiringKeys, &q.expiring)
-	if !s.pass.stamped {
+	if !q.stamped {
 		return
 	}
+
+	// Only the record of the greatest epoch is kept.
+	q.stamped = false
 	last := len(q.newestRecords) - 1
 	for i, r := range q.newestRecords {
 		q.scratch = newestEpoch.key(q.scratch[:0], r.number)
@@ -146,7 +155,7 @@ func (q *passQueue) store(s *Step) {
 	q.newestRecords = slices.Delete(q.newestRecords, 0, last)
 }
 
-func (q *passQueue) storeMarks(s *Step, kind passRecord, m *markBuffer) {
+func (q *passQueue) storeMarks(s *stateful.Step, kind passRecord, m *markBuffer) {
 	q.scratch = binary.BigEndian.AppendUint64(kind.key(q.scratch[:0], m.number), s.Number)
 	for _, group := range m.groups {
 		s.State.Put(keyed.Shared(group), tablePasses, q.scratch, m.marks[group])
@@ -157,7 +166,9 @@ func (q *passQueue) storeMarks(s *Step, kind passRecord, m *markBuffer) {
 }
 
 // take removes the keys that are listed under an epoch up to n and visits them, until the step should yield.
-func (q *passQueue) take(s *Step, kind passRecord, n epoch.Number, visit func(*Step, keyed.Branch, []byte)) {
+func (q *passQueue) take(
+	s *stateful.Step, kind passRecord, n epoch.Number, visit func(*stateful.Step, keyed.Branch, []byte),
+) {
 	from, to := []byte{byte(kind)}, []byte{byte(kind + 1)}
 	yielded := false
 	for group := 0; group < keyed.Groups && !yielded; group++ {
@@ -175,7 +186,7 @@ func (q *passQueue) take(s *Step, kind passRecord, n epoch.Number, visit func(*S
 				return false
 			}
 			q.scratch = append(q.scratch[:0], value...)
-			rest := visitMarks(s, q.scratch, visit)
+			rest := stateful.VisitMarks(s, q.scratch, visit)
 			yielded = s.ShouldYield() || s.Err != nil
 			if len(rest) > 0 {
 				s.State.Put(shared, tablePasses, key, rest)
@@ -199,15 +210,15 @@ type QueuedKey struct {
 const HandoverStepKeys = 4096
 
 // peek returns, sorted, the first HandoverStepKeys of the unsentKeys that take would visit.
-func (q *passQueue) peek(s *Step, n epoch.Number) (keys []QueuedKey) {
+func (q *passQueue) peek(s *stateful.Step, n epoch.Number) (keys []QueuedKey) {
 	from, to := []byte{byte(unsentKeys)}, []byte{byte(unsentKeys + 1)}
 	collect := func(key, value []byte) bool {
 		if epoch.Number(binary.BigEndian.Uint64(key[1:])) > n {
 			return false
 		}
-		r := reader{rest: bytes.Clone(value)}
-		for len(r.rest) > 0 && !r.failed && len(keys) < HandoverStepKeys {
-			keys = append(keys, QueuedKey{keyed.Branch(r.fixed()), r.bytes()})
+		r := stateful.ValueReader{Rest: bytes.Clone(value)}
+		for len(r.Rest) > 0 && !r.Failed && len(keys) < HandoverStepKeys {
+			keys = append(keys, QueuedKey{keyed.Branch(r.Fixed()), r.Bytes()})
 		}
 		return len(keys) < HandoverStepKeys
 	}

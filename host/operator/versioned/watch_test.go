@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package stateful
+package versioned
 
 import (
 	"testing"
@@ -27,7 +27,7 @@ func TestOnlyAStalledWatcherFallsBehind(t *testing.T) {
 func TestCaptureBoundsAnEpoch(t *testing.T) {
 	const rowBytes = 1 << 10
 	w := NewWatcher()
-	c := changeCapture{watchers: []*Watcher{w}, units: captureFlushBytes / (2 * rowBytes)}
+	c := changeCapture{watchers: []*Watcher{w}, partitions: captureFlushBytes / (2 * rowBytes)}
 	row := Version{Row: make([]byte, rowBytes-changeOverhead), Copies: 1}
 	for key := range 2*maxCaptureBytes/captureFlushBytes + 1 {
 		require.Equal(t, c.wantsFlush(), key >= 2)

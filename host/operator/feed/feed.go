@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package stateful
+// Package feed sends the stored rows of an operator to the views that read it, and then their changes.
+// Result tables and aggregators have feeds. The machine reports each change to its Feed, and an Extension
+// sends the stored rows between batches of input.
+package feed
 
 import (
 	"bytes"
@@ -16,19 +19,20 @@ import (
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
-// FeedSource is a Differ whose first table has rows that views read through a Feed.
-type FeedSource interface {
+// Source is a machine whose first table has rows that views read through a Feed.
+type Source interface {
 	// Feed returns nil if the operator has none.
 	Feed() *Feed
 	// FeedRow returns what the views have for an entry. It is valid until the next call.
-	FeedRow(s *Step, b keyed.Branch, key, value []byte) FeedRow
+	FeedRow(s *stateful.Step, b keyed.Branch, key, value []byte) Row
 }
 
-// FeedRow is some copies of a row, whose columns are those of up to two rows of rowcodec.
-type FeedRow struct {
+// Row is some copies of a row, whose columns are those of up to two rows of rowcodec.
+type Row struct {
 	Head, Tail []byte
 	Copies     int64
 }
@@ -47,7 +51,7 @@ type Feed struct {
 
 	plan *model.ViewFeed
 	// changes have the event times that the machine gives them, and stored rows those of their columns.
-	changes, stored *ChangeOutput
+	changes, stored *stateful.ChangeOutput
 	// addresses has the encoded ast.ReadersField for each reader alone, and everyone that for all of them.
 	addresses [][]byte
 	everyone  []byte
@@ -91,20 +95,25 @@ const (
 	feedStepBytes = 1 << 20
 )
 
-// NewFeed returns the feed of an operator, or nil if that has no reader. FeedRow.Head has the first head columns.
-func NewFeed(plan *model.Relational, head int) *Feed {
-	feed := plan.Feed
-	if feed == nil || len(feed.Readers) == 0 {
+func hasReaders(plan *model.Relational) bool { return plan.Feed != nil && len(plan.Feed.Readers) > 0 }
+
+// New returns the feed of an operator, or nil if that has no reader. Row.Head has the first head columns.
+func New(plan *model.Relational, head int) *Feed {
+	if !hasReaders(plan) {
 		return nil
 	}
-	parts := []ChangePart{
+	feed := plan.Feed
+	parts := []stateful.ChangePart{
 		{Record: expr.RecordInput, Fields: feed.Columns[:head]},
 		{Record: expr.RecordInput, Fields: feed.Columns[head:]},
 		{Record: expr.RecordInput, Fields: []types.Field{{Type: types.Of(types.I64)}}},
 	}
 	f := &Feed{
-		plan: feed, changes: NewChangeOutput(&plan.Node, parts...), stored: NewChangeOutput(&plan.Node, parts...),
-		branches: make(map[keyed.Branch]*feedBranch), unfinished: make([][]keyed.Branch, len(feed.Readers)),
+		plan:       feed,
+		changes:    stateful.NewChangeOutput(&plan.Node, parts...),
+		stored:     stateful.NewChangeOutput(&plan.Node, parts...),
+		branches:   make(map[keyed.Branch]*feedBranch),
+		unfinished: make([][]keyed.Branch, len(feed.Readers)),
 	}
 	f.changes.Routes = []int{feed.Route}
 	f.stored.Routes = f.changes.Routes
@@ -117,7 +126,7 @@ func NewFeed(plan *model.Relational, head int) *Feed {
 }
 
 // load reads the ranges. It must precede all other work of a machine, so that any later branch is known to be new.
-func (f *Feed) load(s *Step) {
+func (f *Feed) load(s *stateful.Step) {
 	if f == nil || f.loaded {
 		return
 	}
@@ -134,7 +143,7 @@ func (f *Feed) load(s *Step) {
 	}
 }
 
-func (f *Feed) loadRanges(s *Step, b keyed.Branch, branch *feedBranch) {
+func (f *Feed) loadRanges(s *stateful.Step, b keyed.Branch, branch *feedBranch) {
 	if f.Cursors != 0 {
 		for i, r := range f.plan.Readers {
 			end, begun := s.State.Get(b, f.Cursors, []byte(strconv.Itoa(r.Serial)))
@@ -143,11 +152,11 @@ func (f *Feed) loadRanges(s *Step, b keyed.Branch, branch *feedBranch) {
 		return
 	}
 	value, _ := s.State.Get(b, tableFeed, nil)
-	for in := (reader{rest: bytes.Clone(value)}); len(in.rest) > 0; {
-		serial := int(in.uvarint())
-		stored := keyRange{open: in.uvarint() != 0, copies: int64(in.uvarint()), from: in.bytes(), to: in.bytes()}
-		if in.failed {
-			s.Err = errMalformed
+	for in := (stateful.ValueReader{Rest: bytes.Clone(value)}); len(in.Rest) > 0; {
+		serial := int(in.Uvarint())
+		stored := keyRange{open: in.Uvarint() != 0, copies: int64(in.Uvarint()), from: in.Bytes(), to: in.Bytes()}
+		if in.Failed {
+			s.Err = stateful.ErrMalformed
 			return
 		}
 		i := slices.IndexFunc(f.plan.Readers, func(r model.FeedReader) bool { return r.Serial == serial })
@@ -167,7 +176,7 @@ func (b *feedBranch) summarize() {
 }
 
 // store writes the ranges of a branch. Those of readers that are gone are dropped, since no serial is used again.
-func (f *Feed) store(s *Step, b keyed.Branch) {
+func (f *Feed) store(s *stateful.Step, b keyed.Branch) {
 	branch := f.branches[b]
 	branch.summarize()
 	if f.Cursors != 0 {
@@ -188,7 +197,7 @@ func (f *Feed) store(s *Step, b keyed.Branch) {
 	s.State.Put(b, tableFeed, nil, value)
 }
 
-func (f *Feed) storeCursors(s *Step, b keyed.Branch) {
+func (f *Feed) storeCursors(s *stateful.Step, b keyed.Branch) {
 	for i, r := range f.branches[b].ranges {
 		if !r.empty() {
 			s.State.Put(b, f.Cursors, []byte(strconv.Itoa(f.plan.Readers[i].Serial)), r.to)
@@ -198,7 +207,7 @@ func (f *Feed) storeCursors(s *Step, b keyed.Branch) {
 
 // Replace sends the change of an entry from old to next. The insertion precedes the retraction, so that the key
 // does not vanish downstream in between. It may write to the state.
-func (f *Feed) Replace(s *Step, b keyed.Branch, key []byte, old, next FeedRow) {
+func (f *Feed) Replace(s *stateful.Step, b keyed.Branch, key []byte, old, next Row) {
 	if f == nil {
 		return
 	}
@@ -212,7 +221,7 @@ func (f *Feed) Replace(s *Step, b keyed.Branch, key []byte, old, next FeedRow) {
 }
 
 // Add sends further copies of the row of an entry, or retracts some. It may write to the state.
-func (f *Feed) Add(s *Step, b keyed.Branch, key []byte, eventTime int64, row FeedRow) {
+func (f *Feed) Add(s *stateful.Step, b keyed.Branch, key []byte, eventTime int64, row Row) {
 	if f == nil || row.Copies == 0 {
 		return
 	}
@@ -235,11 +244,16 @@ func (f *Feed) Add(s *Step, b keyed.Branch, key []byte, eventTime int64, row Fee
 	}
 }
 
-// Flush must be called by Machine.Finish.
-func (f *Feed) Flush(s *Step) {
+// Flush must be called by stateful.Machine.Finish.
+func (f *Feed) Flush(s *stateful.Step) {
 	if f != nil {
 		f.changes.Flush(s)
 	}
+}
+
+// hasUnfinished reports whether some backfill or retraction has not ended.
+func (f *Feed) hasUnfinished() bool {
+	return f != nil && slices.ContainsFunc(f.unfinished, func(branches []keyed.Branch) bool { return len(branches) > 0 })
 }
 
 // loadingSerials returns those of the readers whose backfill or retraction has not ended.
@@ -259,8 +273,8 @@ func (f *Feed) loadingSerials() (serials []int) {
 type feedBudget struct{ rows, bytes int }
 
 // advance continues the backfills and retractions for one step, which must do nothing else.
-func (f *Feed) advance(s *Step, source FeedSource) {
-	if s.tables != nil && !s.tables.PrepareScan(0) {
+func (f *Feed) advance(s *stateful.Step, source Source) {
+	if !s.State.(*keyed.Tables).PrepareScan(0) {
 		return
 	}
 	budget := feedBudget{feedStepRows, feedStepBytes}
@@ -280,7 +294,7 @@ func (f *Feed) advance(s *Step, source FeedSource) {
 }
 
 // moveRange sends reader i further rows of a branch, or their retractions, and reports whether none are left.
-func (f *Feed) moveRange(s *Step, source FeedSource, b keyed.Branch, i int, budget *feedBudget) (done bool) {
+func (f *Feed) moveRange(s *stateful.Step, source Source, b keyed.Branch, i int, budget *feedBudget) (done bool) {
 	r, retired := &f.branches[b].ranges[i], f.plan.Readers[i].Retired
 	cursor, sign := &r.to, int64(1)
 	var end []byte
@@ -320,7 +334,7 @@ func (f *Feed) moveRange(s *Step, source FeedSource, b keyed.Branch, i int, budg
 }
 
 // restoreEventTimes stamps stored rows with the latest event time that their columns allow.
-func (f *Feed) restoreEventTimes(r *Result) {
+func (f *Feed) restoreEventTimes(r *stateful.Result) {
 	for row := 0; row < r.Rows && len(f.plan.Times) > 0; row++ {
 		least := int64(math.MaxInt64)
 		for at, offset := range f.plan.Times {
@@ -338,5 +352,5 @@ func nanosecondsAt(column arrow.Array, row int) int64 {
 	if dates, ok := column.(*array.Date32); ok {
 		return dates.Value(row).ToTime().UnixNano()
 	}
-	return Times(column)[row]
+	return stateful.Times(column)[row]
 }

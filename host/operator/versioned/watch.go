@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package stateful
+package versioned
 
 import (
 	"bytes"
@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
@@ -26,7 +27,7 @@ const (
 	changeOverhead = 64
 )
 
-// The reasons why a Watcher ends, beside ErrUnavailable.
+// The reasons why a Watcher ends, beside stateful.ErrUnavailable.
 var (
 	ErrBehind     = errors.New("the subscriber is more than 64 MiB behind")
 	ErrLargeEpoch = errors.New("one epoch has more changes than a subscription can hold")
@@ -35,7 +36,7 @@ var (
 // A Change is the difference of one key between two consecutive epochs. Its versions can be equal.
 type Change struct{ Old, New Version }
 
-// EpochChanges has the changes that lead to a published epoch, in a list for each unit that has any.
+// EpochChanges has the changes that lead to a published epoch, in a list for each partition that has any.
 // All watchers share the lists, which must not be changed.
 type EpochChanges struct {
 	Epoch epoch.Number
@@ -49,37 +50,19 @@ type Watcher struct {
 	ready chan struct{}
 
 	mu sync.Mutex
-	// reached has the last epoch of each unit.
+	// reached has the last epoch of each partition.
 	reached map[*changeCapture]epoch.Number
 	queue   []EpochChanges // by epoch
 	bytes   int64
 	err     error
 }
 
-// NewWatcher returns a watcher for Operator.Watch. The caller must close it.
+// NewWatcher returns a watcher for Table.Watch. The caller must close it.
 func NewWatcher() *Watcher {
 	return &Watcher{ready: make(chan struct{}, 1), reached: make(map[*changeCapture]epoch.Number)}
 }
 
-// Watch adds the units of a result table to w. If the caller then pins an epoch that is at least newest,
-// w has all changes after that. ok is false unless the state of all units is loaded.
-func (o *Operator) Watch(w *Watcher) (newest epoch.Number, ok bool) {
-	for i, u := range o.units {
-		loaded := o.View(i, func(keyed.State) {
-			u.capture.watchers = append(slices.DeleteFunc(u.capture.watchers, (*Watcher).ended), w)
-			newest = max(newest, u.pass.queue.newest)
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			w.reached[&u.capture] = 0
-		})
-		if !loaded {
-			return 0, false
-		}
-	}
-	return newest, true
-}
-
-// Next waits until all units have published another epoch. It must not be called before the last Watch.
+// Next waits until all partitions have published another epoch. It must not be called before the last Watch.
 func (w *Watcher) Next(ctx context.Context) (EpochChanges, error) {
 	for {
 		if changes, err := w.take(); changes.Epoch != 0 || err != nil {
@@ -111,8 +94,8 @@ func (w *Watcher) take() (EpochChanges, error) {
 	return first, nil
 }
 
-// Close discards the waiting changes. The units forget the watcher with their next epoch.
-func (w *Watcher) Close() { w.fail(ErrUnavailable) }
+// Close discards the waiting changes. The partitions forget the watcher with their next epoch.
+func (w *Watcher) Close() { w.fail(stateful.ErrUnavailable) }
 
 func (w *Watcher) ended() bool {
 	w.mu.Lock()
@@ -134,7 +117,7 @@ func (w *Watcher) notify() {
 	}
 }
 
-// add queues the changes of one unit, which lead to c.published.
+// add queues the changes of one partition, which lead to c.published.
 func (w *Watcher) add(c *changeCapture) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -160,13 +143,13 @@ func (w *Watcher) add(c *changeCapture) {
 	w.notify()
 }
 
-// changeCapture collects the changes of a unit since the last published epoch, while it has watchers.
-// unit.stateMu guards watchers. Only the lane accesses the other fields.
+// changeCapture collects the changes of a partition since the last published epoch, while it has watchers.
+// The lock of the state guards watchers. Only the lane accesses the other fields.
 type changeCapture struct {
 	watchers  []*Watcher
 	published epoch.Number
-	// units is the number of units that share the limits of the operator.
-	units int64
+	// partitions is the number of partitions that share the limits of the operator.
+	partitions int64
 
 	changes []Change
 	// positions has an index into changes by branch and key.
@@ -194,7 +177,7 @@ func (c *changeCapture) add(b keyed.Branch, key []byte, old, next Version) {
 	next = next.clone()
 	c.bytes += int64(len(next.Row) - len(c.changes[at].New.Row))
 	c.changes[at].New = next
-	if c.bytes*c.units > maxCaptureBytes {
+	if c.bytes*c.partitions > maxCaptureBytes {
 		c.fail(ErrLargeEpoch)
 	}
 }
@@ -211,31 +194,32 @@ func (v Version) clone() Version {
 	return Version{Row: bytes.Clone(v.Row), Copies: v.Copies}
 }
 
-func (c *changeCapture) wantsFlush() bool { return c.bytes*c.units >= captureFlushBytes }
+func (c *changeCapture) wantsFlush() bool { return c.bytes*c.partitions >= captureFlushBytes }
 
 func (c *changeCapture) fail(err error) {
 	for _, w := range c.watchers {
 		w.fail(err)
 	}
-	*c = changeCapture{published: c.published, units: c.units}
+	*c = changeCapture{published: c.published, partitions: c.partitions}
 }
 
-// publishChanges hands the captured changes to the watchers if u.epoch has published them.
+// watch adds a watcher. The caller holds the lock of the state.
+func (c *changeCapture) watch(w *Watcher) {
+	c.watchers = append(slices.DeleteFunc(c.watchers, (*Watcher).ended), w)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.reached[c] = 0
+}
+
+// publish hands the captured changes to the watchers, as those of a published epoch. The caller holds the
+// lock of the state.
 //
-// A drained unit changes nothing until it learns of the next epoch, and no epoch is published before the unit
-// is drained. So it sees every published epoch, and does so between the last change of one and the first of
-// the next.
-func (u *unit) publishChanges() {
-	if u.pass == nil || u.epoch == nil {
-		return
-	}
-	c, published := &u.capture, u.epoch.Views[u.op.built.Ref.Name].Published
-	if published <= c.published {
-		return
-	}
-	u.stateMu.Lock()
-	defer u.stateMu.Unlock()
-	c.published, c.units = published, int64(len(u.op.units))
+// A drained partition changes nothing until it learns of the next epoch, and no epoch is published before
+// the partition is drained. So it sees every published epoch, and does so between the last change of one
+// and the first of the next.
+func (c *changeCapture) publish(published epoch.Number, partitions int) {
+	c.published = published
+	c.partitions = int64(partitions)
 	for _, w := range c.watchers {
 		w.add(c)
 	}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package stateful
+package versioned
 
 import (
 	"bytes"
@@ -8,9 +8,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/nervix-go/nervix/host/flow/epoch"
-	"github.com/nervix-go/nervix/host/flow/lanes"
-	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
@@ -18,7 +16,7 @@ import (
 // indexStepKeys is the number of entries that one step adds to a new index, or deletes from a dropped one.
 const indexStepKeys = 512
 
-// indexer builds, maintains and deletes the indexes of one unit. It is replaced with the machine.
+// indexer builds, maintains and deletes the indexes of one partition. It is replaced with the machine.
 type indexer struct {
 	wanted []Index
 	decode EntryDecoder
@@ -46,9 +44,9 @@ func (k *keyBuffer) has(key []byte) bool {
 
 func (k *keyBuffer) reset() { k.keys, k.data = k.keys[:0], k.data[:0] }
 
-func newIndexer(spec *Spec) *indexer {
-	x := &indexer{decode: spec.NewEntryDecoder(), fields: rowcodec.NewFields(spec.RowSchema)}
-	for _, plan := range spec.Indexes {
+func newIndexer(spec *tableSpec) *indexer {
+	x := &indexer{decode: spec.newDecoder(), fields: rowcodec.NewFields(spec.rowSchema)}
+	for _, plan := range spec.indexes {
 		if index := NewIndex(plan.Fields); x.find(index.prefix) < 0 {
 			x.wanted = append(x.wanted, index)
 		}
@@ -63,12 +61,12 @@ func (x *indexer) find(prefix []byte) int {
 
 // load compares the stored indexes with the wanted ones, in the first step. So a dropped index is marked
 // as obsolete no later than it misses a write, and cannot pass for complete if it is created again.
-func (x *indexer) load(s *Step) {
+func (x *indexer) load(s *stateful.Step) {
 	if x.known != nil {
 		return
 	}
 	x.known = make(map[keyed.Branch]bool)
-	if len(x.wanted) == 0 && s.tables.Count(IndexTable) == 0 {
+	if len(x.wanted) == 0 && s.State.(*keyed.Tables).Count(IndexTable) == 0 {
 		return
 	}
 	for _, b := range slices.Collect(s.State.Branches) {
@@ -77,7 +75,7 @@ func (x *indexer) load(s *Step) {
 }
 
 // addBranch updates the progress in a branch. The indexes that it lacks begin in the given phase.
-func (x *indexer) addBranch(s *Step, b keyed.Branch, phase indexPhase) {
+func (x *indexer) addBranch(s *stateful.Step, b keyed.Branch, phase indexPhase) {
 	all, err := loadIndexProgress(s.State, b)
 	s.Err = cmp.Or(s.Err, err)
 	stored := make([]bool, len(x.wanted))
@@ -129,7 +127,7 @@ func (x *indexer) addKeys(dst *keyBuffer, indexes []Index, rowKey []byte, curren
 }
 
 // update replaces the entries x.before with x.after, and resets both.
-func (x *indexer) update(s *Step, b keyed.Branch, rowKey []byte) {
+func (x *indexer) update(s *stateful.Step, b keyed.Branch, rowKey []byte) {
 	if len(x.wanted) > 0 && !x.known[b] { // this is the first row of a new branch
 		x.addBranch(s, b, indexComplete)
 	}
@@ -149,8 +147,9 @@ func (x *indexer) update(s *Step, b keyed.Branch, rowKey []byte) {
 }
 
 // advance continues to build and delete indexes for one step.
-func (x *indexer) advance(s *Step) {
-	if len(x.unfinished) == 0 || !s.tables.PrepareScan(RowsTable) || !s.tables.PrepareScan(IndexTable) {
+func (x *indexer) advance(s *stateful.Step) {
+	state := s.State.(*keyed.Tables)
+	if !state.PrepareScan(RowsTable) || !state.PrepareScan(IndexTable) {
 		return
 	}
 	budget := indexStepKeys
@@ -161,6 +160,9 @@ func (x *indexer) advance(s *Step) {
 		}
 		return budget >= 0 && s.Err == nil
 	}
+
+	// Each iteration advances the first unfinished index of one branch. An obsolete index is deleted
+	// before it is built again or forgotten.
 	for len(x.unfinished) > 0 && budget > 0 && s.Err == nil {
 		b := x.unfinished[0]
 		all, err := loadIndexProgress(s.State, b)
@@ -182,7 +184,7 @@ func (x *indexer) advance(s *Step) {
 }
 
 // build adds further rows of a branch to an index, for as long as proceed allows.
-func (x *indexer) build(s *Step, b keyed.Branch, p *indexProgress, proceed func() bool) {
+func (x *indexer) build(s *stateful.Step, b keyed.Branch, p *indexProgress, proceed func() bool) {
 	index, from := x.wanted[x.find(p.prefix):][:1], p.next
 	p.phase, p.next = indexComplete, nil
 	s.State.Scan(b, RowsTable, from, nil, false, func(key, value []byte) bool {
@@ -198,9 +200,9 @@ func (x *indexer) build(s *Step, b keyed.Branch, p *indexProgress, proceed func(
 }
 
 // deleteIndex deletes entries of an index for as long as proceed allows, and reports whether none is left.
-func deleteIndex(s *Step, b keyed.Branch, prefix []byte, proceed func() bool) (done bool) {
+func deleteIndex(s *stateful.Step, b keyed.Branch, prefix []byte, proceed func() bool) (done bool) {
 	done = true
-	s.State.Scan(b, IndexTable, prefix, PrefixEnd(bytes.Clone(prefix)), false, func(key, _ []byte) bool {
+	s.State.Scan(b, IndexTable, prefix, stateful.PrefixEnd(bytes.Clone(prefix)), false, func(key, _ []byte) bool {
 		done = proceed()
 		if done {
 			s.State.Delete(b, IndexTable, key)
@@ -208,24 +210,4 @@ func deleteIndex(s *Step, b keyed.Branch, prefix []byte, proceed func() bool) (d
 		return done
 	})
 	return done
-}
-
-// runIndexer runs one step for the unfinished indexes, if there are any. It changes no row, so neither an
-// epoch nor a drain waits for it.
-func (u *unit) runIndexer(l *lanes.Lane, now vtime.Logical) {
-	switch {
-	case u.writes == nil || len(u.writes.indexes.unfinished) == 0:
-	case u.broken || u.stopped() || u.epoch != nil && u.epoch.Phase == epoch.Unknown:
-	case u.pendingMarks > 0 || u.inFlight && u.roundFull():
-	default:
-		stepped := u.gathering.stepped
-		u.run(l, now, func(s *Step) { u.writes.indexes.advance(s) })
-		u.gathering.stepped, u.gathering.indexed = stepped, true
-		u.wake()
-	}
-}
-
-// storesOnlyIndexes reports whether all that is not durable is the work of runIndexer.
-func (u *unit) storesOnlyIndexes() bool {
-	return u.committing.indexed && u.committing.empty() && u.gathering.empty() && !u.stopped()
 }

@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package versioned
+
+import (
+	"sync/atomic"
+
+	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/operator/feed"
+	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/storage/keyed"
+)
+
+// partition is the stateful.Extension of a result table. Unless noted, only its driver accesses it.
+type partition struct {
+	stateful.ExtensionConfig
+	feed *feed.Extension
+
+	// These fields are replaced with the machine.
+	spec     *tableSpec
+	machine  Machine
+	writes   *entryWrites
+	backfill backfillProgress
+	handover handoverProgress
+
+	step    Step
+	queue   passQueue
+	sent    sentChanges
+	capture changeCapture
+	// view is from the last known state of the group, if viewKnown is set. It is zero without epochs.
+	view      epoch.View
+	viewKnown bool
+	// passed is the last pass that has ended, and split the last that an emitter did not write as a whole.
+	passed, split epoch.Number
+	// work is the last result of Status, or nil.
+	work *pendingWork
+
+	// Table sets these fields from any goroutine. lastPass is the epoch.Number of the last pass that may
+	// be sent, and withdrawal is nil except between Table.Withdraw and its resume.
+	lastPass   atomic.Uint64
+	withdrawal atomic.Pointer[withdrawal]
+}
+
+// Restore implements stateful.Extension.
+func (p *partition) Restore(state keyed.State, groups []uint8) error {
+	p.queue = passQueue{}
+	return p.queue.load(state, groups)
+}
+
+// Attach implements stateful.Extension.
+func (p *partition) Attach(spec stateful.ExtensionSpec, m stateful.Machine) {
+	p.spec = spec.(*tableSpec)
+	p.machine = m.(Machine)
+	p.machine.Attach(&p.step)
+	p.feed.Attach(p.spec.feed, m)
+	p.writes = &entryWrites{decode: p.spec.newDecoder(), indexes: newIndexer(p.spec), capture: &p.capture}
+	p.backfill = backfillProgress{}
+	p.handover = handoverProgress{}
+}
+
+// FollowEpoch implements stateful.Extension.
+func (p *partition) FollowEpoch(state *epoch.State) {
+	var view epoch.View
+	if state != nil {
+		if state.Phase == epoch.Unknown {
+			return
+		}
+		view = state.Views[p.Name]
+	}
+	if published := view.Published; published > p.capture.published {
+		p.Driver.View(func(keyed.State) { p.capture.publish(published, p.Partitions) })
+	}
+
+	// A pass is abandoned only if the table leaves its group, or the coordinator has lost its record.
+	passReplaced := view.Pass == 0 || p.viewKnown && view.Pass != p.view.Pass
+	if passReplaced && p.sent.undeleted[inPass] > 0 {
+		p.abandonPass()
+	}
+	p.view = view
+	p.viewKnown = true
+}
+
+// NextTask implements stateful.Extension.
+func (p *partition) NextTask(turn stateful.Turn, c stateful.Conditions) stateful.Task {
+	switch {
+	case turn == stateful.BeforeInput:
+		return p.nextSend(c)
+	case turn == stateful.Optional && len(p.writes.indexes.unfinished) > 0:
+		return stateful.Task{Run: p.writes.indexes.advance}
+	default:
+		return p.feed.NextTask(turn, c)
+	}
+}
+
+// BeginStep implements stateful.Extension. It decides what the machine may do in the step.
+func (p *partition) BeginStep(s *stateful.Step, c stateful.Conditions) {
+	p.step = Step{
+		base:               s,
+		queue:              &p.queue,
+		pinned:             p.view.Pinned,
+		target:             p.passTarget(c),
+		class:              beforePass,
+		maySendImmediately: p.maySendImmediately(c),
+		subtracts:          p.subtracts(),
+	}
+	if relay, ok := c.FirstTarget.(interface{ Discards() bool }); ok && !p.spec.hasEmitters {
+		p.step.discarded = relay.Discards()
+		p.step.unread = p.step.discarded && s.Temporary
+	}
+
+	// A new machine must find its stored ranges and indexes before it writes a row.
+	p.feed.BeginStep(s, c)
+	p.writes.indexes.load(s)
+	if len(p.spec.indexes) > 0 || len(p.capture.watchers) > 0 {
+		p.step.writes = p.writes
+	}
+}
+
+// EndStep implements stateful.Extension.
+func (p *partition) EndStep(s *stateful.Step) { p.queue.store(s) }
+
+// Status implements stateful.Extension.
+func (p *partition) Status(c stateful.Conditions) stateful.ExtensionStatus {
+	exporting := p.exporting()
+	work := pendingWork{
+		partition:   p,
+		backfill:    !p.backfill.done,
+		firstUnsent: p.queue.earliest[unsentKeys],
+		export:      exporting || c.HasUntracked,
+		withdrawn:   p.handover.deletes.done,
+	}
+	if p.work == nil || *p.work != work { // other goroutines read the old value
+		p.work = new(work)
+	}
+
+	status := p.feed.Status(c)
+	status.Work = p.work
+	status.Congested = p.congested()
+	feeding := p.trackFeed(c.Epoch, status.Loading)
+	status.Transitioning = exporting || feeding || p.importing()
+	return status
+}
+
+// Report implements stateful.Extension.
+func (p *partition) Report(r epoch.Report, c stateful.Conditions) epoch.Report {
+	p.endPass()
+	r.Passed = p.passed
+	r.Split = p.split
+	r.Newest = p.queue.newest
+	r.Flush = p.capture.wantsFlush()
+	p.reportExport(&r)
+	return p.feed.Report(r, c)
+}
+
+// Close implements stateful.Extension. It drops all that refers to the state or the outbox.
+func (p *partition) Close() {
+	p.capture.fail(stateful.ErrUnavailable)
+	p.feed.Close()
+	p.machine, p.writes = nil, nil
+	p.sent.parcels = nil
+}
+
+// latestEpoch returns the newest state of the table's group, or nil if it is in none. It may be called from
+// any goroutine.
+func (p *partition) latestEpoch() *epoch.State {
+	if p.Epochs == nil {
+		return nil
+	}
+	return p.Epochs.State()
+}
+
+// pendingWork is the stateful.PendingWork of a partition.
+type pendingWork struct {
+	partition *partition
+	// The emitters are owed a backfill, and the changes from firstUnsent on, unless that is Current.
+	backfill    bool
+	firstUnsent epoch.Number
+	// export means that the next table may lack some of the rows that this one has to export.
+	export bool
+	// withdrawn is the last withdrawal that has sent all its deletes.
+	withdrawn *withdrawal
+}
+
+// Due reports whether the partition has a backfill or published changes to send.
+func (w *pendingWork) Due() bool {
+	p := w.partition
+	switch {
+	case p.withdrawing():
+		return false
+	case w.backfill:
+		return true
+	case w.firstUnsent == Current:
+		return false
+	}
+	state := p.latestEpoch()
+	return state == nil || w.firstUnsent <= min(state.Views[p.Name].Published, p.allowedPass())
+}
+
+// publishedWork returns the work in the driver's status, which is nil before the start and after the end. It
+// may be called from any goroutine.
+func (p *partition) publishedWork() *pendingWork {
+	work, _ := p.Driver.Status().Work.(*pendingWork)
+	return work
+}
