@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/infer"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
@@ -46,10 +47,10 @@ type Config struct {
 	// Connectors returns the connectors available to a domain. Nil means only those with a short form.
 	Connectors func(ident.Domain) planner.Connectors
 	// Sources asks a connector for the tables of its source. Nil rejects LIKE SOURCE and mirrors.
-	Sources func(context.Context, model.SourceQuery) (descriptor.Catalog, error)
+	Sources func(context.Context, infer.Query) (descriptor.Catalog, error)
 	// Letters executes a REPLAY or DELETE, and returns the text of the response and the number of letters
 	// that it has changed. It may be nil.
-	Letters func(context.Context, *registry.Domain, ast.Statement, model.SourceDescriber) (string, int, error)
+	Letters func(context.Context, *registry.Domain, ast.Statement, infer.Describer) (string, int, error)
 	// Protobuf compiles the sources of PROTOBUF codecs. Nil rejects them.
 	Protobuf planner.ProtobufCompiler
 	// HashMaps validates the files of hash maps. It may be nil.

@@ -11,7 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -31,7 +31,7 @@ func (ld *Leader) explain(h call, s *ast.Explain) response {
 	h.stmt = s.Statement
 	query, isQuery := s.Statement.(*ast.QueryStatement)
 	if isQuery {
-		name := ast.Ident{Name: model.SortedView, Span: query.Span}
+		name := ast.Ident{Name: sqlparts.SortedView, Span: query.Span}
 		h.stmt = &ast.CreateView{Create: ast.Create{Node: query.Node, Name: name}, Query: query.Query}
 	}
 	if a, denied := ld.denied(h); denied {

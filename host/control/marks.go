@@ -11,8 +11,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/kernel/plain"
-	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/marks"
@@ -70,7 +70,7 @@ func (r Restored) marks(definitions catalog.Catalog) (list []loss.Mark) {
 		}
 		const cause = "it was restored without the positions of its source, so rows may be missing or count twice"
 		update := loss.Update{Op: loss.Add, Event: loss.Event{Kind: loss.MissedChange, Count: 1, Cause: cause}}
-		if _, ok := model.MarkedPart(definitions, ref); ok {
+		if _, ok := generations.MarkedPart(definitions, ref); ok {
 			origin := loss.Object{Kind: ref.Kind, Name: def.Head().StoredAs()}
 			list = registry.MarkUpdate{Origin: origin, Update: update}.ApplyTo(list, 0)
 			continue

@@ -12,7 +12,8 @@ import (
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/infer"
+	"github.com/nervix-go/nervix/host/model/mirrors"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -29,8 +30,8 @@ const (
 	maxRefreshBackoff = 2 * time.Minute
 )
 
-// describeSource is a model.SourceDescriber.
-func (c *core) describeSource(q model.SourceQuery) (descriptor.Catalog, error) {
+// describeSource is an infer.Describer.
+func (c *core) describeSource(q infer.Query) (descriptor.Catalog, error) {
 	if c.cfg.Sources == nil {
 		return descriptor.Catalog{}, errors.New("a simulation connects to no source")
 	}
@@ -142,7 +143,7 @@ func (ld *Leader) refreshInputs(ctx context.Context, mirror ident.Ref) (inputs r
 	}
 	inputs = refreshInputs{definitions: d.Model, creator: def.Head().Mirror.Creator}
 	inputs.denial = denial(s, inputs.creator, ast.TraitsOf(def).Right, d.Name)
-	if ingestor, ok := model.MirrorIngestor(at.Catalog, mirror.Name); ok {
+	if ingestor, ok := mirrors.Ingestor(at.Catalog, mirror.Name); ok {
 		// Without a status there is no hash, and followSource reads the catalog itself.
 		if status, err := statusOf[captureStatus](ctx, ld.core, ingestor); err == nil {
 			inputs.catalogHash = status.CatalogHash

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
@@ -79,7 +80,7 @@ func (ld *Leader) pauseFor(d *registry.Domain, s planner.Step, requireSinks bool
 	}
 	change := operator.Change{Domain: d.Name, Level: s.Level, Objects: s.Replaced(), Modules: s.Modules()}
 	change.RequireSinks = requireSinks
-	change.CorrectsSinks = model.CorrectsSinks(s.Before.Catalog, s.After.Catalog)
+	change.CorrectsSinks = generations.CorrectsSinks(s.Before.Catalog, s.After.Catalog)
 	change.Timeout = s.DrainTimeout
 	change.Deferrable, change.ReportUnwritten = s.Deferrable, s.ReportUnwritten
 	change.Puts = s.Mutation(d, GrammarVersion).Puts

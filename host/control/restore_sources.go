@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
@@ -35,7 +36,7 @@ type RestoredSources struct {
 // a consumer group that it has left without a handover do not count.
 func (s RestoredSources) hasPosition(def *ast.CreateIngestor) bool {
 	tags := s.GroupTags[def.DefName()]
-	group, original := model.ConsumerGroup(def), model.OriginalGroup(def)
+	group, original := astutil.ConsumerGroup(def), model.OriginalGroup(def)
 	if original == "" {
 		return len(tags) > 0
 	}
@@ -134,7 +135,7 @@ func (r Restored) resumption(
 	if terms == nil { // rows are pushed to it
 		return resumption{}
 	}
-	name, group := def.DefName(), model.ConsumerGroup(def)
+	name, group := def.DefName(), astutil.ConsumerGroup(def)
 	positioned := r.Sources.hasPosition(def)
 	missing := "ingestor " + string(name) + " was restored without its positions"
 	switch traits := client.Traits(); {
@@ -176,7 +177,7 @@ type groupMembership struct{ servers, group, topic string }
 func groupMemberships(definitions catalog.Catalog) map[groupMembership]ident.Name {
 	all := make(map[groupMembership]ident.Name)
 	for def := range definitions.OfKind(ident.KindIngestor) {
-		group, client := model.ConsumerGroup(def), definitions.Client(def)
+		group, client := astutil.ConsumerGroup(def), definitions.Client(def)
 		if group != "" && client != nil {
 			topic := def.(*ast.CreateIngestor).Source.Options.Texts()["topic"]
 			all[groupMembership{client.Config.Texts()["bootstrap.servers"], group, topic}] = def.DefName()

@@ -49,7 +49,7 @@ func (c *core) askOwner(ctx context.Context, domain ident.Domain, stmt ast.State
 	return nil
 }
 
-// watermarkOf implements model.WatermarkReader.
+// watermarkOf implements generations.WatermarkReader.
 func (c *core) watermarkOf(operator ident.Ref) (ns int64, ok bool) {
 	type watermarkStatus struct{ Watermark struct{ Time time.Time } }
 	status, err := statusOf[watermarkStatus](c.ctx, c, operator)

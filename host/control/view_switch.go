@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/operator"
@@ -68,7 +69,7 @@ func (ld *Leader) pendingViews(d *registry.Domain) map[string][]ast.Definition {
 	changes := map[string][]ast.Definition{}
 	at, _ := ld.preflight.Read(d) // an unreadable domain has no view
 	for view := range at.Catalog.OfKind(ident.KindView) {
-		if pending := model.PendingOf(view); pending != nil {
+		if pending := generations.PendingOf(view); pending != nil {
 			changes[pending.Change] = append(changes[pending.Change], view)
 		}
 	}
@@ -251,7 +252,7 @@ func (s *viewSwitch) observe(ctx context.Context, d *registry.Domain, views []as
 	}
 	ready = true
 	for _, view := range views {
-		name, pending := view.DefName(), model.PendingOf(view)
+		name, pending := view.DefName(), generations.PendingOf(view)
 		s.lost[name] = cmp.Or(s.lost[name], pending.Lost)
 		progress, err := statusOf[viewProgress](ctx, s.ld.core, ident.Ref{Domain: d.Name, Kind: ident.KindView, Name: name})
 		seen := progress.Pending
@@ -332,7 +333,7 @@ func (s *viewSwitch) plan(d *registry.Domain, views []ast.Definition, end model.
 	h := call{domain: d.Name}
 	step := planner.Step{First: 1}
 	for _, view := range views {
-		pending := model.PendingOf(view)
+		pending := generations.PendingOf(view)
 		for _, text := range pending.Statements {
 			stmt, bad := parse.Statement(text)
 			if len(bad) > 0 {

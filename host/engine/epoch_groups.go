@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/registry"
@@ -53,7 +54,7 @@ func newGrouping(t *topology) *grouping {
 			}
 		}
 		if def, ok := plan.Definition.(*ast.CreateIngestor); ok && generated && g.has(plan) {
-			table := model.TableOf(t.graph.Catalog(), def)
+			table := sqlparts.TableOf(t.graph.Catalog(), def)
 			if other := readerOfTable[table]; other != nil {
 				g.merge(plan, other)
 				g.aligned[plan], g.aligned[other] = true, true
@@ -252,7 +253,7 @@ func (g *grouping) feedReaders(plan *model.Node) map[int][]ident.Name {
 	readers := make(map[int][]ident.Name)
 	for _, relay := range g.whole.outputs[plan] {
 		for _, reader := range g.whole.readers[relay] {
-			if serial := model.ReaderSerial(reader.Definition); serial != 0 {
+			if serial := sqlparts.ReaderSerial(reader.Definition); serial != 0 {
 				readers[serial] = append(readers[serial], g.next(reader.Routes[0].Relay.Ref.Name)...)
 			}
 		}

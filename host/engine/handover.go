@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/peer"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/storage/state"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
@@ -127,7 +128,7 @@ func groupTag(plan *model.Ingestor) string {
 	if model.OriginalGroup(plan.Definition) == "" {
 		return ""
 	}
-	return model.GroupTag(model.ConsumerGroup(plan.Definition))
+	return model.GroupTag(astutil.ConsumerGroup(plan.Definition))
 }
 
 // SaveCopies implements ingestor.Copies.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/ingestor"
@@ -57,7 +58,7 @@ func buildIngestor(s site) (runner, error) {
 		Delay: s.delayedStart(), Letters: s.knownLetters(),
 		Clock: s.x.clock, Lanes: setup.Lanes, Benches: setup.Benches, Alloc: setup.Alloc, Log: setup.Log,
 		ChangedAt: s.x.changedAt.Load, History: s.history(&plan), Losses: setup.Losses,
-		Epochs: setup.Epochs, Table: model.TableOf(s.graph.Catalog(), plan.Definition),
+		Epochs: setup.Epochs, Table: sqlparts.TableOf(s.graph.Catalog(), plan.Definition),
 	}), nil
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/plain"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/infer"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
@@ -149,7 +150,7 @@ func (e *Engine) answerKnownLetters(_ context.Context, q knownLettersQuery) (pag
 // letters that it has changed. It works on any node. Each page of letters commits by itself, so after an
 // error the statement should be repeated. describe looks up the schemas of a registry.
 func (e *Engine) ChangeLetters(
-	ctx context.Context, d *registry.Domain, statement ast.Statement, describe model.SourceDescriber,
+	ctx context.Context, d *registry.Domain, statement ast.Statement, describe infer.Describer,
 ) (text string, changed int, _ error) {
 	graph, err := e.Graph(d)
 	if err != nil {
@@ -224,9 +225,9 @@ func (e *Engine) answerChangeLetters(ctx context.Context, q changeLettersQuery) 
 }
 
 // lookUpSchema asks the source of a table how it would read a record with a prefix, given in hexadecimal.
-func lookUpSchema(store *model.LetterStore, prefix string, describe model.SourceDescriber) (letters.Schema, error) {
+func lookUpSchema(store *model.LetterStore, prefix string, describe infer.Describer) (letters.Schema, error) {
 	table := store.Ingestors[store.Table]
-	found, err := describe(model.SourceQuery{
+	found, err := describe(infer.Query{
 		Domain: table.Ref.Domain, Kind: table.Source.Kind, Client: table.Client.Config, Options: table.Source.Options,
 		Format: table.Codec.Payloads.Name + ":" + prefix + ":" + table.Codec.Payloads.Message,
 	})

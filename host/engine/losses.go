@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/registry"
@@ -106,7 +107,7 @@ func (r *lossRecorder) objectsOf(ref ident.Ref) []loss.Object {
 	if known {
 		return objects
 	}
-	if part, ok := model.MarkedPart(t.graph.Catalog(), ref); ok {
+	if part, ok := generations.MarkedPart(t.graph.Catalog(), ref); ok {
 		r.objects[ref] = []loss.Object{t.domain.PartMarkObject(keyOf(part))}
 		return r.objects[ref]
 	}

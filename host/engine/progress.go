@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/operator/ingestor"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 )
@@ -120,7 +121,7 @@ func (p *Progress) add(x *execution) {
 		}
 	}
 	for _, c := range t.components {
-		if model.EmitsOneRow(c.plan.Definition) {
+		if astutil.EmitsOneRow(c.plan.Definition) {
 			p.Constants++
 		}
 		if o := c.keyed(); o != nil && c.ref.Kind == ident.KindPacer && !endless && o.HasEarlyRows() {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/operator/emitter"
@@ -185,7 +186,7 @@ func (x *execution) addTo(r *Report) {
 func (i *IngestorReport) setOwners(graph *model.Graph) {
 	def := graph.Ingestor(i.Name).Definition
 	if ast.IsGenerated(def) {
-		i.Table = model.TableOf(graph.Catalog(), def)
+		i.Table = sqlparts.TableOf(graph.Catalog(), def)
 	}
 	if ast.IsPrivate(def) {
 		i.View, i.Routes = ast.OwnerOf(def).Name, []RouteReport{}

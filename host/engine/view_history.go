@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/operator/connector"
@@ -59,7 +60,7 @@ func (s site) history(plan *model.Ingestor) func() []connector.Partition {
 	if slices.IndexFunc(s.graph.Tasks(s.ref), local) != int(s.task.Subtask.Index) {
 		return nil
 	}
-	own, table := positionKeyOf(d, s.task), model.TableOf(definitions, plan.Definition)
+	own, table := positionKeyOf(d, s.task), sqlparts.TableOf(definitions, plan.Definition)
 	return func() []connector.Partition {
 		if len(e.subtaskHistory(own)) > 0 { // the replay has begun
 			return nil
@@ -68,7 +69,7 @@ func (s site) history(plan *model.Ingestor) func() []connector.Partition {
 		all := slices.Clone(e.dropped.byTable[positionKey(d, table)])
 		e.dropped.mu.Unlock()
 		for def := range definitions.OfKind(ident.KindIngestor) {
-			if model.TableOf(definitions, def.(*ast.CreateIngestor)) == table {
+			if sqlparts.TableOf(definitions, def.(*ast.CreateIngestor)) == table {
 				all = e.appendHistory(all, positionKey(d, def.DefName()))
 			}
 		}
@@ -87,7 +88,7 @@ func (e *Engine) keepHistory(d *registry.Domain, ingestor *registry.Definition) 
 	if !ok {
 		return
 	}
-	table := positionKey(d, model.TableOf(read.Catalog, def))
+	table := positionKey(d, sqlparts.TableOf(read.Catalog, def))
 	e.dropped.mu.Lock()
 	defer e.dropped.mu.Unlock()
 	if e.dropped.byTable == nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/operator/versioned"
@@ -29,7 +30,7 @@ func (e *Engine) needsExecution(d *registry.Domain, c operator.Change) bool {
 		return false
 	}
 	after, err := e.planGraph(d, c)
-	return err == nil && model.CorrectsSinks(before.Catalog(), after.Catalog())
+	return err == nil && generations.CorrectsSinks(before.Catalog(), after.Catalog())
 }
 
 const (
@@ -83,7 +84,7 @@ func (p *pause) withdrawRows(ctx context.Context) error {
 	change := p.changes[0]
 	var tables []*model.Node
 	for _, plan := range p.whole.plans {
-		except, withdraws := model.Withdraws(change.from.graph.Catalog(), change.to.Catalog(), plan.Definition)
+		except, withdraws := generations.Withdraws(change.from.graph.Catalog(), change.to.Catalog(), plan.Definition)
 		if !withdraws {
 			continue
 		}

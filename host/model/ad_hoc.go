@@ -9,6 +9,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/defaults"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
@@ -31,15 +33,15 @@ func (g *Graph) QueryEnvironment(useHashMap func()) sqlapi.Environment {
 // QueryOperators returns the graph of sqlapi.AdHocPlan.Definitions, of which it takes ownership.
 func (g *Graph) QueryOperators(definitions []ast.Definition) (*Graph, fault.Diagnostics) {
 	for _, def := range definitions {
-		def.Head().Generated = &ast.Generated{Owner: ast.Object{Kind: ident.KindView, Name: QueryView}}
+		def.Head().Generated = &ast.Generated{Owner: ast.Object{Kind: ident.KindView, Name: sqlparts.QueryView}}
 	}
 	c := newCandidate(catalog.New(g.Domain, definitions), nil)
 	for _, def := range definitions {
 		e := c.entry(c.now.Ref(def))
-		e.def = Expand(c.now, def)
+		e.def = defaults.Expand(c.now, def)
 		c.scope = append(c.scope, e)
 	}
-	slices.SortFunc(c.scope, func(a, b *entry) int { return compareRefs(a.ref, b.ref) })
+	slices.SortFunc(c.scope, func(a, b *entry) int { return catalog.CompareRefs(a.ref, b.ref) })
 
 	b := &builder{c: c, g: &Graph{Domain: g.Domain, UDFs: g.UDFs, HashMaps: g.HashMaps}, prints: fingerprints{c: c}}
 	b.each(ident.KindSchema, b.schema)

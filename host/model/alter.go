@@ -12,6 +12,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/astutil"
+	"github.com/nervix-go/nervix/host/model/defaults"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
@@ -21,7 +23,7 @@ import (
 func (c *candidate) alter(i int, s *ast.Alter) {
 	ref := c.ref(s.Kind, s.Name.Name)
 	old := c.entry(ref)
-	a := alteration{ref: ref, def: cloneWithoutSpans(cmp.Or(old.written, old.def))}
+	a := alteration{ref: ref, def: astutil.CloneWithoutSpans(cmp.Or(old.written, old.def))}
 	for n := 0; n < len(s.Ops) && a.err == nil; n++ {
 		a.op = s.Ops[n]
 		if !c.alterColumns(&a) {
@@ -408,4 +410,17 @@ func prefixFits(prefixes []ast.ModePrefix, m ast.SinkMode) bool {
 		return slices.Contains(prefixes, m.Prefix)
 	}
 	return len(prefixes) == 0 || m.Mode == descriptor.NoAck && !slices.Contains(prefixes, ast.QOS0)
+}
+
+// keepNullOutputs runs after an ALTER of old; see defaults.KeepNullOutputs.
+func (c *candidate) keepNullOutputs(old *entry) {
+	e := c.entries[old.ref]
+	if e == old {
+		return
+	}
+	before := old.def
+	if old.written != nil {
+		before = defaults.Expand(c.now, old.written)
+	}
+	e.written = defaults.KeepNullOutputs(c.now, before, e.written) // fillDefaults derives e.def from it
 }

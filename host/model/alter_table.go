@@ -3,12 +3,13 @@
 package model
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
+	"github.com/nervix-go/nervix/host/model/infer"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
@@ -26,14 +27,14 @@ func (c *candidate) alterColumns(a *alteration) bool {
 	default:
 		return false
 	}
-	c.sql.switching.strict[c.now.Ref(table)] = true
+	c.views.NoteStatement(c.now.Ref(table), true)
 	return true
 }
 
 func (a *alteration) addColumn(table *ast.CreateTable, added ast.AddedColumn) {
 	name := added.Column.Name.Text
 	switch {
-	case findName(table.Columns, name, func(c ast.TableColumn) string { return c.Name.Text }) >= 0:
+	case astutil.FindName(table.Columns, name, func(c ast.TableColumn) string { return c.Name.Text }) >= 0:
 		a.fail(fault.SQLName, "already has the column `"+name+"`",
 			"to change a column, DROP and CREATE the table in one transaction, or use nervix apply")
 	case added.Column.NotNull:
@@ -61,10 +62,10 @@ func withColumnText(list, column string) string {
 func (a *alteration) redeclare(table *ast.CreateTable, source *descriptor.SourceTable) {
 	tree, errs := parse.Statement(print.Statement(table))
 	if len(errs) == 0 {
-		declared := cloneWithoutSpans(tree.(ast.Definition)).(*ast.CreateTable)
+		declared := astutil.CloneWithoutSpans(tree.(ast.Definition)).(*ast.CreateTable)
 		table.Columns, table.Key, table.Text = declared.Columns, declared.Key, declared.Text
 		if source != nil {
-			table, errs = WithInferred(table, source)
+			table, errs = infer.WithInferred(table, source)
 		}
 	}
 	if len(errs) > 0 {
@@ -84,7 +85,7 @@ func (c *candidate) refreshColumns(a *alteration, table *ast.CreateTable) {
 	if newest, ok := a.op.Value.(ast.ModuleRef); ok && table.Decode.Protobuf != nil {
 		table.Decode.Protobuf.Version.Number = newest.Version.Number
 	}
-	if table.Inferred == nil || !c.hasDependencies(table) { // inferColumns will ask the source
+	if table.Inferred == nil || !c.now.HasDependencies(table) { // inferColumns will ask the source
 		return
 	}
 	newest, errs := c.describeTable(table)
@@ -97,25 +98,11 @@ func (c *candidate) refreshColumns(a *alteration, table *ast.CreateTable) {
 	merged := *newest
 	merged.Columns, merged.Key = slices.Clone(table.Inferred.Columns), table.Inferred.Key
 	for _, column := range newest.Columns {
-		if findSourceColumn(table.Inferred.Columns, column.Name) < 0 {
+		if infer.FindColumn(table.Inferred.Columns, column.Name) < 0 {
 			merged.Columns = append(merged.Columns, column)
 		}
 	}
 	a.redeclare(table, &merged)
-}
-
-// onlyGainsColumns reports whether a table has new nullable columns, and otherwise reads its records as before.
-func (c *candidate) onlyGainsColumns(ref ident.Ref) bool {
-	old, _ := c.base.Find(ref).(*ast.CreateTable)
-	next, _ := c.now.Find(ref).(*ast.CreateTable)
-	if old == nil || next == nil {
-		return false
-	}
-	added := addedColumns(old, next)
-	return len(added) > 0 && len(addedColumns(next, old)) == 0 && !changesValues(old, next) &&
-		!slices.ContainsFunc(added, func(column ast.TableColumn) bool { return column.NotNull }) &&
-		shape(old.Watermark) == shape(next.Watermark) &&
-		old.Decode.Format == next.Decode.Format && old.Decode.Codec.Name == next.Decode.Codec.Name
 }
 
 // widensSchema reports whether a changed definition is a schema of a table that only gains columns, and concerns
@@ -124,20 +111,5 @@ func (c *candidate) widensSchema(def ast.Definition) bool {
 	ref, owner := c.now.Ref(def), ast.OwnerOf(def).In(c.domain)
 	table, ok := c.now.Find(owner).(*ast.CreateTable)
 	return ok && len(table.Key) == 0 && ref.Kind == ident.KindSchema && !c.rewritten(ref) &&
-		c.onlyGainsColumns(owner) && !c.isSharedSchema(ref)
-}
-
-// ignoresAddedColumns reports whether the plans of a view before and after the changes differ only because
-// its own ingestors would decode further columns. The stored ones can then stay as they are.
-func (c *candidate) ignoresAddedColumns(old, view *ast.CreateView) bool {
-	compiled := compiledOf(old)
-	if !slices.ContainsFunc(compiled.Replayed, func(t ast.Object) bool { return c.onlyGainsColumns(t.In(c.domain)) }) {
-		return false
-	}
-	replayed := func(table ident.Ref) bool {
-		return slices.Contains(compiled.Replayed, objectOf(table)) && !c.onlyGainsColumns(table)
-	}
-	before := c.plan(c.base, old, compiled.Generation, replayed)
-	after := c.plan(c.now, view, compiled.Generation, replayed)
-	return after.compiled != nil && maps.Equal(c.computation(before.parts), c.computation(after.parts))
+		c.sqlDomain().OnlyGainsColumns(owner) && !c.isSharedSchema(ref)
 }

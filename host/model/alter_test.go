@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/nspltest"
@@ -172,7 +173,7 @@ func TestSpellingIsNotAChange(t *testing.T) {
 		{"1.5 > 1.0", "1.6 > 1.0", false},
 		{"(id I64, key STRING)", "(key STRING, id I64)", false},
 	} {
-		same := maps.EqualFunc(base.defs, newDomain(t, strings.Replace(alterBase, c.old, c.new, 1)).defs, model.Equivalent)
+		same := maps.EqualFunc(base.defs, newDomain(t, strings.Replace(alterBase, c.old, c.new, 1)).defs, astutil.Equivalent)
 		if same != c.same {
 			t.Errorf("%s for %s: equivalent is %v", c.new, c.old, same)
 		}

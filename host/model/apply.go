@@ -7,6 +7,10 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
+	"github.com/nervix-go/nervix/host/model/defaults"
+	"github.com/nervix-go/nervix/host/model/infer"
+	"github.com/nervix-go/nervix/host/model/mirrors"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -20,7 +24,7 @@ func (c *candidate) apply(changes []ast.Statement) (existed []bool, notices []st
 		i := first + n
 		switch one := s.(type) {
 		case ast.Definition:
-			existed[n], notices[n] = c.create(i, c.replaceView(i, one))
+			existed[n], notices[n] = c.create(i, replaceView(c, i, one))
 		case *ast.Alter:
 			c.alterAndRename(i, one)
 		case *ast.Rebind:
@@ -28,20 +32,22 @@ func (c *candidate) apply(changes []ast.Statement) (existed []bool, notices []st
 		case *ast.ResetIngestor:
 			c.resetIngestor(i, one)
 		case *ast.RefreshMirror:
-			c.requestRefresh(i, one)
+			c.refreshes.addStatement(c, i, one)
 		case *ast.Drop:
 			c.drop(i, one)
 		default:
 			c.atChange(i, fault.At(fault.StageCheck, fault.RequestUnsupported, s.Where(), "this statement does not change the model of a domain", ""))
 		}
 	}
-	c.refreshMirrors()
+
+	// Derive the definitions that follow from the statements.
+	c.refreshes.run(c)
 	c.declareLetters()
 	c.dropOrphanedIndexes()
-	c.endPending()
+	endPendingViews(c)
 	c.compileSQL()
-	if edit := c.sql.switching.edit; edit != nil {
-		edit(len(c.changes) - 1)
+	if c.finalEdit != nil {
+		c.finalEdit(len(c.changes) - 1)
 	}
 	c.connectWriteLog()
 	c.connectSnapshots()
@@ -69,18 +75,19 @@ func (c *candidate) create(i int, def ast.Definition) (existed bool, notice stri
 			c.atChange(i, d)
 			return false, ""
 		}
-		if shape(Expand(c.now, old.def)) != shape(expandOver(c.now, InferredLike(def, old.def), old.def)) {
+		written := defaults.ExpandOver(c.now, infer.InferredLike(def, old.def), old.def)
+		if !astutil.Equivalent(defaults.Expand(c.now, old.def), written) {
 			notice = object(ref) + " already exists with a different definition and was not changed"
 		}
 		return true, notice
 	}
 	if head.Compiled != nil { // only a restore creates compiled definitions
 		c.sql.restored[ref] = true
-		def = cloneWithSpans(def)
+		def = astutil.Clone(def)
 		def.Head().Compiled.FirstRead = min(head.Compiled.FirstRead, 1) // the starts may be counted again
 	}
 	if ref.Kind == ident.KindMirror && head.Mirror == nil { // a restored one has its members
-		c.sql.refreshes[ref] = refreshRequest{change: i}
+		c.refreshes.add(i, ref, mirrors.Request{Span: nameSpan(c.changes[i])})
 	}
 	c.put(i, c.withFieldNames(c.withStorageName(def)), i)
 	return false, ""
@@ -137,3 +144,16 @@ func modelKind(kind ident.Kind) bool {
 }
 
 var capacityRange = "the capacity of a relay is 1.." + strconv.FormatUint(1<<64-1, 10) + " batches"
+
+// fillDefaults expands the submitted definitions that the last changes affect. Each is expanded from
+// its written form every time, because a later statement of a transaction may create or replace the
+// relay that a default comes from.
+func (c *candidate) fillDefaults() {
+	for _, ref := range c.affected() {
+		if e := c.entries[ref]; e != nil && e.written != nil {
+			if def := defaults.ExpandOver(c.now, e.written, c.base.Find(ref)); def != e.def {
+				e.def, c.now = def, c.now.With(def)
+			}
+		}
+	}
+}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -103,7 +105,7 @@ func (b *builder) resolve() {
 				continue
 			}
 			b.broken[e.ref] = true
-			if _, dropped := b.c.drops[target]; !dropped && isRelayOrSchema(target) && b.c.isUnresolved(target.Name) {
+			if _, dropped := b.c.drops[target]; !dropped && astutil.IsRelayOrSchema(target) && b.c.isUnresolved(target.Name) {
 				r.warn(uncheckedWarning(e.ref, target.Name, reference.Span))
 				continue
 			}
@@ -119,7 +121,7 @@ func (b *builder) resolve() {
 	}
 	for target, by := range referrers {
 		at := b.c.drops[target]
-		slices.SortFunc(by, compareRefs)
+		slices.SortFunc(by, catalog.CompareRefs)
 		by = slices.Compact(by)
 		var names []string
 		for _, ref := range by {

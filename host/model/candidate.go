@@ -3,13 +3,14 @@
 package model
 
 import (
-	"cmp"
 	"iter"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/generations"
+	"github.com/nervix-go/nervix/host/model/infer"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -88,9 +89,13 @@ type candidate struct {
 	// functionHosts is set by HostFunctions.
 	functionHosts FunctionHosts
 	sql           sqlState
-	// describe is set by DescribeSources, and user by ActingUser.
-	describe SourceDescriber
-	user     ident.Name
+	// describe is set by DescribeSources.
+	describe infer.Describer
+	// views decides what becomes of the state of views, and refreshes queues the statements about mirrors.
+	views     *generations.Planner
+	refreshes refreshQueue
+	// finalEdit, if set, changes definitions on behalf of the last change, once SQL is compiled.
+	finalEdit func(change int)
 	// options are those that the candidate was made with.
 	options []Option
 }
@@ -129,6 +134,7 @@ func newCandidate(base catalog.Catalog, options []Option) *candidate {
 	c := &candidate{
 		domain: base.Domain, committed: base, base: base, now: base, hints: maxHints, sql: newSQLState(), options: options,
 		entries: make(map[ident.Ref]*entry), drops: make(map[ident.Ref]drop), touched: make(map[ident.Ref]int),
+		views: generations.NewPlanner(),
 	}
 	for _, option := range options {
 		option(c)
@@ -166,26 +172,9 @@ func (c *candidate) touch(change int, ref ident.Ref) {
 	c.recent = append(c.recent, ref)
 }
 
-// closure lists the given objects and all that next leads to from them, each once.
-func closure(from []ident.Ref, next func(ref ident.Ref, add func(ident.Ref))) (all []ident.Ref) {
-	seen := make(map[ident.Ref]bool, len(from))
-	add := func(ref ident.Ref) {
-		if !seen[ref] {
-			seen[ref], all = true, append(all, ref)
-		}
-	}
-	for _, ref := range from {
-		add(ref)
-	}
-	for i := 0; i < len(all); i++ {
-		next(all[i], add)
-	}
-	return all
-}
-
 // affected lists what the last apply touched and all that depends on it. Nothing else can have become wrong.
 func (c *candidate) affected() []ident.Ref {
-	return closure(append(c.rulesNaming(c.recent), c.recent...), func(ref ident.Ref, add func(ident.Ref)) {
+	return catalog.Closure(append(c.rulesNaming(c.recent), c.recent...), func(ref ident.Ref, add func(ident.Ref)) {
 		for by := range c.now.Referrers(ref) {
 			add(by)
 		}
@@ -207,7 +196,7 @@ func (c *candidate) affected() []ident.Ref {
 func (c *candidate) focus(on []ident.Ref) {
 	c.scope = nil
 	files := map[string]bool{"": true}
-	closure(on, func(ref ident.Ref, add func(ident.Ref)) {
+	catalog.Closure(on, func(ref ident.Ref, add func(ident.Ref)) {
 		e := c.entry(ref)
 		if e == nil {
 			return
@@ -219,7 +208,7 @@ func (c *candidate) focus(on []ident.Ref) {
 		for part := range c.now.Parts(ref) {
 			add(part)
 		}
-		for _, relation := range c.indexedBy(e.def) {
+		for _, relation := range c.now.IndexedBy(e.def) {
 			add(relation)
 		}
 		if file := c.now.Target(e.def); !files[file] {
@@ -229,7 +218,7 @@ func (c *candidate) focus(on []ident.Ref) {
 			}
 		}
 	})
-	slices.SortFunc(c.scope, func(a, b *entry) int { return compareRefs(a.ref, b.ref) })
+	slices.SortFunc(c.scope, func(a, b *entry) int { return catalog.CompareRefs(a.ref, b.ref) })
 }
 
 // maxNamed bounds the objects that one message lists.
@@ -256,7 +245,7 @@ func (c *candidate) cause(of ident.Ref) (change int, ok bool) {
 		if e == nil {
 			continue
 		}
-		for _, ref := range slices.Concat(c.dependencies(e.def), c.members(e.def), c.indexedBy(e.def)) {
+		for _, ref := range slices.Concat(c.now.Dependencies(e.def), c.members(e.def), c.now.IndexedBy(e.def)) {
 			if !seen[ref] {
 				seen[ref] = true
 				queue = append(queue, ref)
@@ -264,20 +253,6 @@ func (c *candidate) cause(of ident.Ref) (change int, ok bool) {
 		}
 	}
 	return change, ok
-}
-
-// dependencies lists what a definition names, each once, sorted.
-func (c *candidate) dependencies(def ast.Definition) []ident.Ref {
-	var refs []ident.Ref
-	for _, r := range def.References() {
-		refs = append(refs, c.ref(r.Kind, r.Name))
-	}
-	slices.SortFunc(refs, compareRefs)
-	return slices.Compact(refs)
-}
-
-func compareRefs(a, b ident.Ref) int {
-	return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
 }
 
 // object is an object as messages name it, without the domain: `RELAY readings`.

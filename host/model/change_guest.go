@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
@@ -74,7 +75,7 @@ func alterable(old, next ast.Definition) bool {
 	undone := *next.(*ast.CreateWASM)
 	undone.Resource, undone.Version, undone.File = before.Resource, before.Version, before.File
 	undone.MaxFuel, undone.MaxMemory, undone.OnRejected, undone.OnGlobal = before.MaxFuel, before.MaxMemory, before.OnRejected, before.OnGlobal
-	return shape(&undone) == shape(before)
+	return astutil.Shape(&undone) == astutil.Shape(before)
 }
 
 // Schemas identifies what the saved state of a processor was made for: its input, outputs and branch as the
@@ -193,7 +194,7 @@ func (c *Candidate) FlushedGuests(stops bool) (list []ident.Ref) {
 		switched = append(switched, ident.Ref{Domain: c.base.Domain, Kind: ident.KindRelay, Name: name})
 	}
 	reach := func(from []ident.Ref, neighbors func(ident.Ref) iter.Seq[ident.Ref]) {
-		closure(from, func(ref ident.Ref, add func(ident.Ref)) {
+		catalog.Closure(from, func(ref ident.Ref, add func(ident.Ref)) {
 			if c.base.Find(ref) == nil {
 				return
 			}
@@ -217,7 +218,7 @@ func (c *Candidate) FlushedGuests(stops bool) (list []ident.Ref) {
 
 // reopensSource reports whether an edit of an ingestor concerns more than what it does with decoded rows.
 func reopensSource(old, next *ast.CreateIngestor) bool {
-	return shape(old.Source) != shape(next.Source) || shape(old.Decode) != shape(next.Decode) ||
+	return astutil.Shape(old.Source) != astutil.Shape(next.Source) || astutil.Shape(old.Decode) != astutil.Shape(next.Decode) ||
 		old.Parallelism.Count() != next.Parallelism.Count()
 }
 

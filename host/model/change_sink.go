@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -16,7 +17,7 @@ import (
 // withinProducers returns the objects that are reachable from the given ones without passing through
 // another operator that stores rows.
 func withinProducers(from []ident.Ref, neighbors func(ident.Ref) iter.Seq[ident.Ref]) []ident.Ref {
-	return closure(from, func(ref ident.Ref, add func(ident.Ref)) {
+	return catalog.Closure(from, func(ref ident.Ref, add func(ident.Ref)) {
 		if storesRows(ref.Kind) && !slices.Contains(from, ref) {
 			return
 		}
@@ -29,7 +30,7 @@ func withinProducers(from []ident.Ref, neighbors func(ident.Ref) iter.Seq[ident.
 // sortedEmitters reduces refs to its distinct emitters, in place.
 func sortedEmitters(refs []ident.Ref) []ident.Ref {
 	refs = slices.DeleteFunc(refs, func(ref ident.Ref) bool { return ref.Kind != ident.KindEmitter })
-	slices.SortFunc(refs, compareRefs)
+	slices.SortFunc(refs, catalog.CompareRefs)
 	return slices.Compact(refs)
 }
 

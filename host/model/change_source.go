@@ -14,7 +14,10 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/mirrors"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
@@ -26,7 +29,7 @@ const maxFormerSources = 64
 const anySource = "*:**"
 
 func (c *candidate) resetIngestor(i int, s *ast.ResetIngestor) {
-	members := MirroredTables(c.now, s.Name.Name)
+	members := mirrors.Tables(c.now, s.Name.Name)
 	if len(members) > 0 && c.now.Find(c.ref(ident.KindIngestor, s.Name.Name)) == nil {
 		// The name of a mirror stands for the ingestor of its tables.
 		s = &ast.ResetIngestor{Name: ast.Ident{Name: members[0].DefName(), Span: s.Name.Span}}
@@ -54,7 +57,7 @@ func (c *candidate) resetIngestor(i int, s *ast.ResetIngestor) {
 		c.atChange(i, ownedError(e.def, s.Name.Span, "reset"))
 		return
 	}
-	if !canRewind(c.now, e.def) && !takesSnapshot(named) {
+	if !sqlparts.CanRewind(c.now, e.def) && !takesSnapshot(named) {
 		c.atChange(i, fault.At(fault.StageCheck, fault.RequestUnsupported, s.Name.Span,
 			"INGESTOR "+string(s.Name.Name)+" cannot be reset, because its source does not keep the records that were read",
 			"only files, S3, Kafka and a SNAPSHOT can be read again; send the records to the source again instead"))
@@ -65,34 +68,21 @@ func (c *candidate) resetIngestor(i int, s *ast.ResetIngestor) {
 	c.resets = append(c.resets, ref)
 }
 
-// canRewind reports whether an ingestor's source starts at its oldest record if it gets no position.
-func canRewind(definitions catalog.Catalog, ingestor ast.Definition) bool {
-	return definitions.Client(ingestor).Traits().Replayable
-}
-
-// ConsumerGroup returns the consumer group of an ingestor, or "" if it has none or def is no ingestor.
-func ConsumerGroup(def ast.Definition) string {
-	if ingestor, ok := def.(*ast.CreateIngestor); ok {
-		return ingestor.Source.Options.Texts()[descriptor.Group]
-	}
-	return ""
-}
-
 // FormerGroup returns the consumer group of an ingestor before the change, or "".
-func (c *Candidate) FormerGroup(p Put) string { return ConsumerGroup(c.base.Find(p.Ref)) }
+func (c *Candidate) FormerGroup(p Put) string { return astutil.ConsumerGroup(c.base.Find(p.Ref)) }
 
 // MovesOffsets reports whether the change gives an existing ingestor other offsets, which must be set to
 // where it has stopped. A new group name alone is the usual way to read a topic again, so that group keeps
 // its own offsets, unless an operator would then count rows twice.
 func (c *Candidate) MovesOffsets(p Put) bool {
-	old, group := c.base.Find(p.Ref), ConsumerGroup(p.Definition)
-	if old == nil || group == ConsumerGroup(old) {
+	old, group := c.base.Find(p.Ref), astutil.ConsumerGroup(p.Definition)
+	if old == nil || group == astutil.ConsumerGroup(old) {
 		return false
 	}
-	if group == "" || ConsumerGroup(old) == "" {
+	if group == "" || astutil.ConsumerGroup(old) == "" {
 		return true
 	}
-	below := closure([]ident.Ref{p.Ref}, func(ref ident.Ref, add func(ident.Ref)) {
+	below := catalog.Closure([]ident.Ref{p.Ref}, func(ref ident.Ref, add func(ident.Ref)) {
 		for next := range c.Catalog.Downstream(ref) {
 			add(next)
 		}
@@ -116,8 +106,8 @@ func (c *candidate) recordOriginalGroups(result *Candidate) {
 		switch {
 		case result.MovesOffsets(p):
 			group = ""
-		case ConsumerGroup(old) != ConsumerGroup(p.Definition) && c.allStarts() > 0:
-			group = cmp.Or(group, ConsumerGroup(old))
+		case astutil.ConsumerGroup(old) != astutil.ConsumerGroup(p.Definition) && c.allStarts() > 0:
+			group = cmp.Or(group, astutil.ConsumerGroup(old))
 		}
 		if group != OriginalGroup(p.Definition) {
 			c.putStorageInfo(p.Ref, storageInfo{OriginalGroup: group}, p.Note, result)
@@ -164,7 +154,7 @@ func (c *Candidate) survivingState() []ident.Ref {
 			changed = slices.AppendSeq(changed, c.Catalog.Referrers(p.Ref))
 		}
 	}
-	refs := closure(changed, func(ref ident.Ref, add func(ident.Ref)) {
+	refs := catalog.Closure(changed, func(ref ident.Ref, add func(ident.Ref)) {
 		for _, definitions := range []catalog.Catalog{c.base, c.Catalog} {
 			if ref.Kind.Runtime() && definitions.Find(ref) != nil {
 				for next := range definitions.Downstream(ref) {
@@ -177,7 +167,7 @@ func (c *Candidate) survivingState() []ident.Ref {
 		restarts := slices.ContainsFunc(c.Restarts, func(l StateLoss) bool { return l.Ref == ref })
 		return restarts || !c.keepsCounting(ref)
 	})
-	slices.SortFunc(refs, compareRefs)
+	slices.SortFunc(refs, catalog.CompareRefs)
 	return refs
 }
 
@@ -194,7 +184,7 @@ func CountsRows(kind ident.Kind) bool { return ast.StateOf(kind) != ast.Stateles
 func (c *Candidate) sourceChange(ref ident.Ref, former []string) SourceChange {
 	change := SourceChange{Ref: ref, FormerSources: slices.Clone(former)}
 	before, after := sourcesAbove(c.base, ref), sourcesAbove(c.Catalog, ref)
-	for _, ingestor := range slices.SortedFunc(maps.Keys(after), compareRefs) {
+	for _, ingestor := range slices.SortedFunc(maps.Keys(after), catalog.CompareRefs) {
 		change.Recount = cmp.Or(change.Recount, c.recount(ingestor, before, after[ingestor], former))
 	}
 	if slices.ContainsFunc(c.Repeats, func(r Repeat) bool { return r.Emitter == ref }) {
@@ -244,29 +234,20 @@ func (c *Candidate) recount(ingestor ident.Ref, before map[ident.Ref]string, sou
 // sharesGroup reports whether several subtasks of an ingestor are members of one consumer group. Each
 // recognizes only its own rows, so those of a partition that the group moves can count twice.
 func sharesGroup(ingestor *ast.CreateIngestor) bool {
-	return ingestor.Parallelism.Count() > 1 && ConsumerGroup(ingestor) != ""
+	return ingestor.Parallelism.Count() > 1 && astutil.ConsumerGroup(ingestor) != ""
 }
 
 // IngestorsAbove returns the ingestors whose rows can reach an operator.
 func IngestorsAbove(definitions catalog.Catalog, ref ident.Ref) []ident.Ref {
-	above := withUpstream(definitions, ref)
+	above := definitions.AllUpstream(ref)
 	return slices.DeleteFunc(above, func(ref ident.Ref) bool { return ref.Kind != ident.KindIngestor })
-}
-
-// withUpstream returns an operator or relay, and all those whose rows can reach it.
-func withUpstream(definitions catalog.Catalog, ref ident.Ref) []ident.Ref {
-	return closure([]ident.Ref{ref}, func(ref ident.Ref, add func(ident.Ref)) {
-		for next := range definitions.Upstream(ref) {
-			add(next)
-		}
-	})
 }
 
 // sourcesAbove returns the source of each ingestor upstream of an operator. It omits those behind a stored view,
 // whose readers never get a row twice when it is computed again.
 func sourcesAbove(definitions catalog.Catalog, ref ident.Ref) map[ident.Ref]string {
 	sources := make(map[ident.Ref]string)
-	closure([]ident.Ref{ref}, func(above ident.Ref, add func(ident.Ref)) {
+	catalog.Closure([]ident.Ref{ref}, func(above ident.Ref, add func(ident.Ref)) {
 		def := definitions.Find(above)
 		if ingestor, ok := def.(*ast.CreateIngestor); ok {
 			sources[above] = sourceName(definitions, ingestor)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -121,11 +122,13 @@ func (c *candidate) putStorageInfo(ref ident.Ref, with storageInfo, note string,
 	if def := withStorageInfo(e.def, info); def != e.def {
 		e.def, c.now = def, c.now.With(def)
 	}
-	at, isPut := slices.BinarySearchFunc(result.Puts, ref, func(p Put, ref ident.Ref) int { return compareRefs(p.Ref, ref) })
+	at, isPut := slices.BinarySearchFunc(result.Puts, ref, func(p Put, ref ident.Ref) int {
+		return catalog.CompareRefs(p.Ref, ref)
+	})
 	if isPut {
 		result.Puts[at].Definition, result.Puts[at].Note = e.def, note
 	} else if info != c.base.Find(ref).Head().StorageInfo {
-		put := Put{Ref: ref, Definition: e.def, Dependencies: c.dependencies(e.def), Note: note}
+		put := Put{Ref: ref, Definition: e.def, Dependencies: c.now.Dependencies(e.def), Note: note}
 		result.StoragePuts = append(result.StoragePuts, put)
 	}
 }

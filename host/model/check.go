@@ -8,7 +8,9 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
 )
@@ -65,9 +67,9 @@ type Candidate struct {
 	// because a route is gone or its relay has other fields or another branch.
 	Rerouted []ident.Ref
 	// ViewChanges lists the views that get a new generation in a domain that has run, unless a table resets them.
-	ViewChanges []ViewChange
+	ViewChanges []generations.ViewChange
 	// Staging is nil unless some of those should be built before the changes take effect.
-	Staging *Staging
+	Staging *generations.Staging
 	// Switches is set by the option Adopt. Adopted is false if the changes do not arrive at its generations.
 	Switches, Adopted bool
 	// Restarts lists the other tables and views that start a new generation, and the operators that are reset
@@ -144,7 +146,8 @@ func CheckChanges(base catalog.Catalog, changes []ast.Statement, options ...Opti
 func (c *candidate) check(changes []ast.Statement, objects func() []ident.Ref) (*Candidate, fault.Diagnostics) {
 	result := &Candidate{}
 	result.Existed, result.Notices = c.apply(changes)
-	result.Switches, result.Adopted = len(c.sql.switching.adopted) > 0, c.revealPending()
+	result.Switches = c.views.Switches()
+	c.base, result.Adopted = c.views.RevealPending(c.sqlDomain())
 	c.retractFieldRenames()
 	c.countTargetResets()
 	var graph *Graph
@@ -164,13 +167,14 @@ func (c *candidate) check(changes []ast.Statement, objects func() []ident.Ref) (
 	c.recordSerial()
 	c.difference(result)
 	c.listSQLEffects(result)
+	result.MirrorWarnings = c.refreshes.report()
 	c.compareState(graph, result)
 	c.compareGuests(graph, result)
 	result.base, result.Catalog, result.MemoryGrowth = c.base, c.now, c.memory.total
 	c.recordOriginalGroups(result)
 	c.listRenames(result)
 	result.Cascaded = c.cascaded
-	result.Staging = c.planStaging(result)
+	result.Staging = stagingOf(c, result)
 	return result, nil
 }
 
@@ -209,14 +213,14 @@ func (c *candidate) editEffect(ref ident.Ref) Effect {
 		return Rebuilt
 	case ref.Kind == ident.KindSchema && old.Head().StorageInfo != next.Head().StorageInfo:
 		return Rebuilt
-	case !sameRecords(old, next), changesTarget(old, next):
+	case !astutil.SameRecords(old, next), changesTarget(old, next):
 		return Rebuilt
-	case shape(old) == shape(next):
+	case astutil.Shape(old) == astutil.Shape(next):
 		if c.respell && print.Statement(old) != print.Statement(next) {
 			return Rebuilt
 		}
 		return Unchanged
-	case fixedShape(old) == fixedShape(next):
+	case astutil.FixedShape(old) == astutil.FixedShape(next):
 		return Resized
 	case alterable(old, next):
 		return Paused
@@ -226,7 +230,7 @@ func (c *candidate) editEffect(ref ident.Ref) Effect {
 
 // difference compares the candidate with its base.
 func (c *candidate) difference(result *Candidate) {
-	for _, ref := range slices.SortedFunc(maps.Keys(c.touched), compareRefs) {
+	for _, ref := range slices.SortedFunc(maps.Keys(c.touched), catalog.CompareRefs) {
 		effect := c.effect(ref)
 		switch effect {
 		case Unchanged:
@@ -237,7 +241,8 @@ func (c *candidate) difference(result *Candidate) {
 			level := c.level(ref, effect)
 			result.level = max(result.level, level)
 			result.Puts = append(result.Puts, Put{
-				Ref: ref, Definition: def, Dependencies: c.dependencies(def), CapacityOnly: effect == Resized, Pauses: effect == Paused,
+				Ref: ref, Definition: def, Dependencies: c.now.Dependencies(def),
+				CapacityOnly: effect == Resized, Pauses: effect == Paused,
 				NamesOnly: c.rewritten(ref) && c.editEffect(ref) == Unchanged,
 				Level:     level, Reset: slices.Contains(c.resets, ref),
 			})

@@ -14,6 +14,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/generations"
+	"github.com/nervix-go/nervix/host/model/sinkid"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
@@ -39,11 +41,11 @@ func (n *node) changes(def *ast.CreateEmitter, plan *Emitter) (valid bool) {
 		return true
 	}
 	from := def.Inputs.From[0]
-	table := updatingTable(n.b.c.now, from.Relay.Name)
+	table := n.b.c.now.UpdatingTable(from.Relay.Name)
 	if table == nil {
 		return true
 	}
-	plan.Changes = &Changes{Table: sendingTable(table), Backfill: backfillOp(n.b.c.now, def)}
+	plan.Changes = &Changes{Table: generations.SendingTable(table), Backfill: sinkid.BackfillOp(n.b.c.now, def)}
 	for _, x := range table.Key {
 		if at := n.plainField(x); at != NoField {
 			plan.Changes.Key = append(plan.Changes.Key, at)

@@ -31,7 +31,7 @@ func (b *builder) checkCycles() {
 		limit = earlyEdges * len(between)
 	}
 	region := b.c.now.Around(between, limit)
-	slices.SortFunc(region, compareRefs)
+	slices.SortFunc(region, catalog.CompareRefs)
 	next := b.flows(region)
 	const (
 		unseen = iota

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -28,7 +29,7 @@ func (n *node) resolveDependencies(list ast.Dependencies) bool {
 		default:
 			plan := Dependency{Relay: relay, Absent: Absence(d.OnAbsent.Absence)}
 			if plan.Absent == AbsentDefault {
-				plan.Default, plan.written = n.defaultEntry(d.OnAbsent, relay.Schema), shape(d.OnAbsent.Default)
+				plan.Default, plan.written = n.defaultEntry(d.OnAbsent, relay.Schema), astutil.Shape(d.OnAbsent.Default)
 			}
 			n.dependencies = append(n.dependencies, plan)
 		}

@@ -5,6 +5,7 @@ package model
 import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -34,7 +35,7 @@ func (b *builder) checkDetached() {
 	}
 	for _, kind := range []ident.Kind{ident.KindWindow, ident.KindAggregator, ident.KindJoiner, ident.KindRanker} {
 		for def := range b.c.now.OfKind(kind) {
-			if usesWatermark(def) {
+			if astutil.UsesWatermark(def) {
 				visit(b.c.now.Ref(def))
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -40,12 +41,6 @@ type Expander struct {
 	Logged []LoggedTable
 }
 
-// EmitsOneRow reports whether def is an expander without inputs, other than the write log.
-func EmitsOneRow(def ast.Definition) bool {
-	expander, ok := def.(*ast.CreateExpander)
-	return ok && len(expander.Inputs.From) == 0 && !ast.IsWriteLog(def)
-}
-
 func (n *node) expander() {
 	def := n.e.def.(*ast.CreateExpander)
 	plan := &Expander{List: NoField, Condition: NoField, Inclusive: def.Inclusive}
@@ -56,11 +51,11 @@ func (n *node) expander() {
 	case ast.IsWriteLog(def):
 		n.writeLog(def, plan)
 		return
-	case EmitsOneRow(def) && def.Branch.Branch != nil:
+	case astutil.EmitsOneRow(def) && def.Branch.Branch != nil:
 		n.r.at(fault.StageCheck, fault.ModelBranch, def.Branch.Span, "an expander without inputs has no key for a branch",
 			"add FROM, or make it UNBRANCHED")
 		return
-	case EmitsOneRow(def):
+	case astutil.EmitsOneRow(def):
 		n.input = types.NewSchema("empty", nil)
 	case !n.relationalInputs(&plan.Relational):
 		return

@@ -9,6 +9,8 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/generations"
+	"github.com/nervix-go/nervix/host/model/sinkid"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
@@ -69,15 +71,10 @@ func CorrectsSink(op, backfill string) bool {
 // ownInputs returns the inputs of an operator, without that for the rows of a previous result table.
 func ownInputs(def ast.Definition) ast.Inputs {
 	inputs := ast.ProcessorOf(def).Inputs
-	if handoverOf(def) != nil {
+	if generations.HandoverOf(def) != nil {
 		inputs.From = inputs.From[:1]
 	}
 	return inputs
-}
-
-func isExportRoute(operator ast.Definition, route ast.Route) bool {
-	owner := ast.OwnerOf(operator)
-	return owner.Kind == ident.KindView && route.To.Name != owner.Name && strings.HasSuffix(string(route.To.Name), sentSuffix)
 }
 
 // planHandover sets plan.Handover for an updating table that has been added to the graph.
@@ -85,19 +82,19 @@ func (n *node) planHandover(def *ast.CreateResultTable, plan *ResultTable) {
 	definitions, h := n.b.c.now, &plan.Handover
 	h.Public = def.Routes[0].To.Name == ast.OwnerOf(def).Name
 	for i, route := range def.Routes {
-		if !isExportRoute(def, route) {
+		if !generations.IsExportRoute(def, route) {
 			continue
 		}
 		plan.Routes[i].Addressed = true
 		h.Export = &TableExport{Route: i, Relay: route.To.Name, Name: string(plan.Routes[i].Relay.StorageName())}
-		next := n.b.c.ref(ident.KindResultTable, route.To.Name[:len(route.To.Name)-len(sentSuffix)])
-		if handover := handoverOf(definitions.Find(next)); handover != nil {
+		next := n.b.c.ref(ident.KindResultTable, generations.Importer(route))
+		if handover := generations.HandoverOf(definitions.Find(next)); handover != nil {
 			h.Export.Backfills = slices.Collect(maps.Values(handover.Sinks))
 			h.Export.ResendsCopies = plan.Multiset && handover.Table == ""
 		}
 	}
 
-	handover := handoverOf(def)
+	handover := generations.HandoverOf(def)
 	if handover == nil {
 		return
 	}
@@ -106,14 +103,14 @@ func (n *node) planHandover(def *ast.CreateResultTable, plan *ResultTable) {
 		return
 	}
 	plan.Inputs = append(plan.Inputs, Input{Relay: input})
-	h.Imports, h.ResendsAll = isImporting(definitions, def), handover.Table == ""
+	h.Imports, h.ResendsAll = generations.IsImporting(definitions, def), handover.Table == ""
 	h.Mapping = importMapping(input.Schema, plan.Rows.Values)
-	for id, emitter := range sinksOf(definitions, def.Routes[0].To.Name) {
+	for id, emitter := range sinkid.Emitters(definitions, def.Routes[0].To.Name) {
 		before, inherited := handover.Sinks[id]
 		if !inherited || !h.Imports {
 			continue
 		}
-		op := backfillOp(definitions, emitter)
+		op := sinkid.BackfillOp(definitions, emitter)
 		h.Corrected = append(h.Corrected, op)
 		if op == before || h.ResendsAll {
 			h.Completed = append(h.Completed, op)

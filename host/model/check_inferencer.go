@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/expr/construct"
@@ -29,13 +28,6 @@ type Inferencer struct {
 	Values []*expr.Program
 	// Outputs has a field for each tensor of Definition.TensorOutputs.
 	Outputs *types.Schema
-}
-
-// defaultModelLimits fills in the limits that an inferencer omits.
-func defaultModelLimits(_ *expansion, l *ast.ModelLimits) bool {
-	memory := fill(&l.MaxMemory, l.MaxMemory.Text == "", ast.Size{Bytes: 1 << 30, Text: "1GiB"})
-	timeout := fill(&l.Timeout, l.Timeout.Text == "", durationLiteral(10*time.Second))
-	return fill(&l.Threads, l.Threads.Value == 0, ast.Uint{Value: 1}) || memory || timeout
 }
 
 // TensorField returns the name by which routes read an output tensor: its name in lower case, with an

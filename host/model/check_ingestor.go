@@ -16,6 +16,9 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/astutil"
+	"github.com/nervix-go/nervix/host/model/defaults"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -62,7 +65,7 @@ func decodingOptions(plan *Ingestor) (o codec.Options) {
 // countMentions counts the places at which an operator may read an input field of each name. An expression
 // reads a field by its name, and INHERIT by that of a field of its target.
 func countMentions(mentions map[ident.Name]int, def ast.Definition, routes []Route) {
-	for part := range strings.SplitSeq(shape(def), `Ident{Name:"`) {
+	for part := range strings.SplitSeq(astutil.Shape(def), `Ident{Name:"`) {
 		name, _, _ := strings.Cut(part, `"`)
 		mentions[ident.Name(name)]++
 	}
@@ -77,7 +80,7 @@ func countMentions(mentions map[ident.Name]int, def ast.Definition, routes []Rou
 
 // readsMetadata reports whether an expression of the ingestor reads metadata or headers.
 func readsMetadata(def *ast.CreateIngestor) bool {
-	text := shape(def)
+	text := astutil.Shape(def)
 	return strings.Contains(text, "Scope:"+strconv.Quote(string(ast.ScopeMetadata))) ||
 		strings.Contains(text, `Call{Name:Ident{Name:"read_header`)
 }
@@ -98,9 +101,9 @@ func (n *node) source(def *ast.CreateIngestor, plan *Ingestor) {
 	case s.Mode == descriptor.NoAckParallel, s.Mode == descriptor.NoAckSequential: // deliveries keep their order in both
 		plan.Mode = SourceMode{Parallel: s.Mode == descriptor.NoAckParallel, Max: unacknowledged, AckTimeout: time.Minute}
 	case s.AutoWindow:
-		plan.Mode.Auto, plan.Mode.Max = true, DefaultWindow
-		if hasGrowingWindow(n.b.c.now.Client(def)) {
-			plan.Mode.Max = maxAutoWindow
+		plan.Mode.Auto, plan.Mode.Max = true, defaults.Window
+		if defaults.HasGrowingWindow(n.b.c.now.Client(def)) {
+			plan.Mode.Max = defaults.MaxAutoWindow
 		}
 	case s.MaxParallel.Value == 0:
 		n.r.check(fault.ModelRange, s.MaxParallel.Span, "PARALLEL MAX must be at least 1")
@@ -127,7 +130,7 @@ func (n *node) source(def *ast.CreateIngestor, plan *Ingestor) {
 		Traits: n.b.c.now.Client(def).Traits(),
 	}
 	option := func(name string) string { return descriptor.Value(terms.Options, plan.Source.Options, name) }
-	plan.Source.Endless = endlessSource(terms, plan.Source.Options)
+	plan.Source.Endless = sqlparts.EndlessSource(terms, plan.Source.Options)
 	if instances, err := strconv.Atoi(option(descriptor.Instances)); terms.Parallel && err == nil {
 		plan.Source.Instances = max(1, instances)
 	}
@@ -136,10 +139,6 @@ func (n *node) source(def *ast.CreateIngestor, plan *Ingestor) {
 			n.r.check(fault.ModelOption, s.Span, "a polled source needs the option '"+descriptor.Every+"', such as '30s'")
 		}
 	}
-}
-
-func endlessSource(terms *descriptor.Source, options map[string]string) bool {
-	return !terms.Finite || descriptor.Value(terms.Options, options, descriptor.Follow) == "true"
 }
 
 // metadataTypes maps the type names of a descriptor's metadata columns.

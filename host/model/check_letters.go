@@ -188,7 +188,7 @@ func (g *Graph) LetterChange(compiler *sqlapi.Compiler, statement ast.Statement)
 
 // notLetters returns the error for a name that does not stand for dead letters.
 func (g *Graph) notLetters(name ast.Ident) fault.Diagnostic {
-	ref := ident.Ref{Domain: g.Domain, Kind: inputKind(g.catalog, name.Name), Name: name.Name}
+	ref := ident.Ref{Domain: g.Domain, Kind: g.catalog.InputKind(name.Name), Name: name.Name}
 	if ref.Kind == ident.KindNone {
 		return fault.At(fault.StageResolve, fault.ResolveUnknown, name.Span,
 			"there are no dead letters `"+string(name.Name)+"` in domain "+string(g.Domain),

@@ -62,7 +62,7 @@ func (n *node) inputs(from ast.Inputs) []Input {
 		}
 		n.checkUpdatingInput(in, len(from.From))
 		switch {
-		case updatingTable(n.b.c.now, in.Relay.Name) != nil: // its branch is private
+		case n.b.c.now.UpdatingTable(in.Relay.Name) != nil: // its branch is private
 		case n.kind.Inputs == ast.OwnBranch:
 			n.sameBranch(relay, n.branch, in.Relay.Span, "")
 		case n.kind.Inputs == ast.OneBranch:

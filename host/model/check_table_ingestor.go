@@ -4,7 +4,6 @@ package model
 
 import (
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/codec/framing"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
@@ -109,7 +109,7 @@ func columnUse(table *ast.CreateTable, f types.Field) (declared *ast.TableColumn
 		if matches(column.Name) {
 			declared = &table.Columns[i]
 		}
-		eachStruct(reflect.ValueOf(column.Computed), func(node any) {
+		astutil.EachStruct(column.Computed, func(node any) {
 			x, ok := node.(*ast.SQLExpr)
 			operand = operand || ok && slices.ContainsFunc(x.Names, matches)
 		})

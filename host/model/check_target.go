@@ -11,6 +11,8 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/astutil"
+	"github.com/nervix-go/nervix/host/model/sinkid"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
@@ -57,7 +59,7 @@ func (n *node) sinkTarget(def *ast.CreateEmitter, plan *Emitter) {
 		}
 	}
 	plan.Sink.Target = target
-	plan.Sink.TargetID = fmt.Sprintf("%q %d", destinationOf(n.b.c.now, def), targetResets(def))
+	plan.Sink.TargetID = fmt.Sprintf("%q %d", sinkid.Destination(n.b.c.now, def), sinkid.TargetResets(def))
 }
 
 // SameDestination reports whether an earlier TargetID is that of the same client and table.
@@ -78,15 +80,7 @@ func changesTarget(old, next ast.Definition) bool {
 
 // findValue returns the index of the entry that sets a column, or -1.
 func findValue(values ast.Values, column string) int {
-	return findName(values.Entries, column, func(v ast.Value) string { return v.Key.Value })
-}
-
-// targetResets returns storageInfo.TargetResets. def may be nil.
-func targetResets(def ast.Definition) int {
-	if def == nil || def.DefKind() != ident.KindEmitter {
-		return 0
-	}
-	return storageInfoOf(def).TargetResets
+	return astutil.FindName(values.Entries, column, func(v ast.Value) string { return v.Key.Value })
 }
 
 // countTargetResets counts a reset in each emitter with CREATE IF MISSING that lies downstream of one. The
@@ -96,7 +90,7 @@ func (c *candidate) countTargetResets() {
 	counts := map[ident.Ref]int{}
 	roots := slices.Clone(c.resets)
 	for ref := range c.touched {
-		if resets := targetResets(c.base.Find(ref)); resets > 0 {
+		if resets := sinkid.TargetResets(c.base.Find(ref)); resets > 0 {
 			counts[ref] = resets
 		}
 		if c.startsAgain(ref) {
@@ -104,10 +98,10 @@ func (c *candidate) countTargetResets() {
 		}
 	}
 	for _, root := range roots {
-		for _, ref := range allDownstream(c.now, root) {
+		for _, ref := range c.now.AllDownstream(root) {
 			old, existed := c.base.Find(ref).(*ast.CreateEmitter)
 			if existed && old.Sink.Options.Find(descriptor.CreateIfMissing) != nil {
-				counts[ref] = targetResets(old) + 1
+				counts[ref] = sinkid.TargetResets(old) + 1
 			}
 		}
 	}

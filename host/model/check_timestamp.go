@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -130,13 +131,13 @@ func (n *node) timestampOfRoute(def *ast.CreateIngestor, plan *Ingestor, fields 
 			continue
 		}
 		needed := neededAssignments(set, at.Name)
-		if found && shape(needed) != definition {
+		if found && astutil.Shape(needed) != definition {
 			n.r.at(fault.StageCheck, fault.ModelTimestamp, set[last].Span,
 				"the routes set `"+string(at.Name)+"` differently, but a row has only one event time",
 				"write the expression of the event time after TIMESTAMP AT")
 		}
 		if !found {
-			found, definition = true, shape(needed)
+			found, definition = true, astutil.Shape(needed)
 			plan.Timestamp.Set, plan.Timestamp.SetField = checked.Only(column), column
 			for _, a := range slices.Backward(needed) {
 				if fields[fieldKey{name: a.Field.Name}] == isTime {

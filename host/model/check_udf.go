@@ -373,7 +373,7 @@ func (n *node) storedFunctions() (text string) {
 	if w, ok := def.(*ast.CreateWindow); ok {
 		stored.WriteString(strings.Join(aggregatesOf(w), " "))
 	}
-	for _, ref := range n.b.c.dependencies(def) {
+	for _, ref := range n.b.c.now.Dependencies(def) {
 		call := print.Expr(&ast.Call{Name: ast.Ident{Name: ast.UDFPrefix + ref.Name}})
 		if ref.Kind == ident.KindUDF && strings.Contains(stored.String(), strings.TrimSuffix(call, ")")) {
 			if udf := n.b.c.now.FindStored(ref.Kind, ref.Name); udf != nil {

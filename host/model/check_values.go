@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/defaults"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/descriptor/httpcheck"
@@ -228,4 +229,21 @@ func sortedSet(a, b []string) []string {
 	all := slices.Concat(a, b)
 	slices.Sort(all)
 	return slices.Compact(all)
+}
+
+// warnOfNewColumns reports an unchanged emitter that wrote all columns of its input, and no longer does.
+func (n *node) warnOfNewColumns() {
+	def, c := n.e.def, n.b.c
+	if c.early || n.e.written != nil || defaults.WithoutValues(c.base, def) == def || defaults.WithoutValues(c.now, def) != def {
+		return
+	}
+	input := c.now.Declared(c.ref(ident.KindRelay, def.(*ast.CreateEmitter).Inputs.From[0].Relay.Name))
+	change, touched := c.touched[input]
+	if !touched {
+		return
+	}
+	warning := fault.At(fault.StageCheck, fault.SQLName, nameSpan(c.changes[change]),
+		object(n.e.ref)+" keeps its VALUES, and so does not write the new columns of "+object(input),
+		"drop the emitter, and create it again without VALUES")
+	c.warnings = append(c.warnings, finding{change, input, warning})
 }

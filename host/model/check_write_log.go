@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -30,7 +31,7 @@ func LoggedTableOf(t *ast.CreateTable) LoggedTable {
 }
 
 // writeTag returns TableChanges.WriteTag.
-func writeTag(t *ast.CreateTable) string { return strconv.Itoa(compiledOf(t).Serial) }
+func writeTag(t *ast.CreateTable) string { return strconv.Itoa(astutil.CompiledOf(t).Serial) }
 
 // Tag returns the TableChanges.WriteTag of the table.
 func (t LoggedTable) Tag() string { return t.ID[strings.LastIndexByte(t.ID, '#')+1:] }

@@ -125,7 +125,7 @@ func (g *Graph) Subscription(s *ast.CreateSubscription) (*Subscription, fault.Di
 	if def := g.catalog.Find(plan.Relay.Ref); ast.IsPrivate(def) {
 		return nil, fault.Diagnostics{ownedError(def, s.Relay.Span, "read")}
 	}
-	plan.Updating = updatingTable(g.catalog, s.Relay.Name) != nil
+	plan.Updating = g.catalog.UpdatingTable(s.Relay.Name) != nil
 	if s.Rate != nil {
 		plan.Rate = s.Rate.Value
 	}

@@ -19,5 +19,20 @@
 // fingerprint in the next revision keeps what runs. The capacity of a relay is left out of every
 // fingerprint, because it is applied to the live buffer.
 //
-// One file a concept: the plan types have the names of the kinds, or are Node; what checks and builds them is in the check_*.go files.
+// The plan types have the names of the kinds, or are Node. The other files are grouped by prefix: apply
+// stores what statements bring, sql compiles tables and views, check and format build plans, and change
+// finds what a change means for existing state.
+//
+// The packages below take catalogs and return definitions. None imports this one, and each imports only
+// those that follow it here:
+//
+//	generations  what becomes of the state of a view that changes
+//	mirrors      the tables and emitters of a mirror
+//	sqlparts     the environment of the SQL compiler, and the parts that it generates
+//	rename       a definition under other names
+//	infer        the columns of LIKE SOURCE
+//	sinkid       the stored identity of the place that an emitter writes to
+//	defaults     the clauses that a definition omits
+//	catalog      the definitions of a domain, with their indexes
+//	astutil      comparing, copying and inspecting one definition
 package model

@@ -7,6 +7,8 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/mirrors"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -58,7 +60,9 @@ func (c *candidate) canDrop(i int, ref ident.Ref, span fault.Span, mayBeMissing 
 
 func (c *candidate) dropObject(i int, ref ident.Ref, s *ast.Drop) {
 	if ref.Kind == ident.KindMirror {
-		c.dropMembers(i, ref.Name)
+		for _, member := range mirrors.Members(c.now, ref.Name) {
+			c.removeWithParts(i, member)
+		}
 	}
 	if !s.KeepIndexes {
 		c.dropIndexes(i, ref)
@@ -70,7 +74,7 @@ func (c *candidate) dropObject(i int, ref ident.Ref, s *ast.Drop) {
 // not. It returns no parts.
 func (c *candidate) withDependents(refs []ident.Ref) []ident.Ref {
 	uncompiled := c.uncompiledReaders()
-	return closure(refs, func(ref ident.Ref, add func(ident.Ref)) {
+	return catalog.Closure(refs, func(ref ident.Ref, add func(ident.Ref)) {
 		used := slices.AppendSeq([]ident.Ref{ref}, c.now.Parts(ref))
 		if ast.IsSQL(ref.Kind) || ref.Kind == ident.KindRelay {
 			used = append(used, c.ref(ident.KindRelay, ref.Name))
@@ -102,7 +106,7 @@ func (c *candidate) uncompiledReaders() map[ident.Name][]ident.Ref {
 			continue
 		}
 		if view, ok := c.now.Find(ref).(*ast.CreateView); ok && view.Compiled == nil {
-			for _, input := range inputNames(c.now, view) {
+			for _, input := range c.now.InputNames(view) {
 				readers[input] = append(readers[input], ref)
 			}
 		}

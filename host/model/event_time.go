@@ -9,28 +9,12 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/generations"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
-
-// usesWatermark reports whether a definition is of an operator that follows the watermark.
-func usesWatermark(def ast.Definition) bool { return latenessOf(def) != nil }
-
-// latenessOf returns the ALLOWED LATENESS of an operator that follows the watermark, and otherwise nil.
-func latenessOf(def ast.Definition) *ast.Duration {
-	switch def := def.(type) {
-	case *ast.CreateWindow:
-		if def.Shape.EventTime() {
-			return &def.Timing.Lateness
-		}
-	case *ast.CreateAggregator:
-		return def.Lateness
-	case *ast.CreateJoiner:
-		return def.Lateness
-	case *ast.CreateRanker:
-		return def.Lateness
-	}
-	return nil
-}
 
 // WindowedRelays returns the names of the relays whose rows can reach an operator with a watermark.
 func (g *Graph) WindowedRelays() map[ident.Name]bool {
@@ -50,7 +34,7 @@ func (g *Graph) WindowedRelays() map[ident.Name]bool {
 		}
 	}
 	for _, n := range g.Nodes {
-		if usesWatermark(n.Definition) {
+		if astutil.UsesWatermark(n.Definition) {
 			addInputs(n)
 		}
 	}
@@ -63,7 +47,7 @@ func (g *Graph) setEventTime(feed *Feed) {
 	for ref := range feed.Above {
 		n := g.Node(ref.Kind, ref.Name)
 		tableLead = max(tableLead, g.timedTable(n).Lead)
-		if lateness := latenessOf(n.Definition); lateness != nil {
+		if lateness := astutil.LatenessOf(n.Definition); lateness != nil {
 			feed.UpstreamLateness = max(feed.UpstreamLateness, lateness.Value())
 		}
 		if i := PlanOf[Ingestor](n); i != nil && i.Timestamp.Sensitive {
@@ -83,7 +67,7 @@ type TimedTable struct {
 	// Endless means that its source never finishes.
 	Endless bool
 	ast.TableTiming
-	Replay ReplayTime
+	Replay generations.ReplayTime
 }
 
 // TimedTables returns the tables with a WATERMARK, by the names of the ingestors that read or replay them.
@@ -103,18 +87,19 @@ func (g *Graph) timedTable(n *Node) TimedTable {
 	if !ok || !ast.IsGenerated(def) {
 		return TimedTable{}
 	}
-	ref := ident.Ref{Domain: n.Ref.Domain, Kind: ident.KindTable, Name: TableOf(g.Catalog(), def)}
+	ref := ident.Ref{Domain: n.Ref.Domain, Kind: ident.KindTable, Name: sqlparts.TableOf(g.Catalog(), def)}
 	table, ok := g.Catalog().Find(ref).(*ast.CreateTable)
 	if !ok || table.Watermark == nil {
 		return TimedTable{}
 	}
-	return TimedTable{ref.Name, PlanOf[Ingestor](n).Source.Endless, compiledOf(table).Timing, g.replayTime(def, table)}
+	replay := generations.ReplayTimeOf(g.Catalog(), def, table)
+	return TimedTable{ref.Name, PlanOf[Ingestor](n).Source.Endless, astutil.CompiledOf(table).Timing, replay}
 }
 
 // setPeers sets Feed.Peers. A join of windows waits for the open windows of each side, so those of an idle
 // side must close by the time of the other side, as a window over the union of both would.
 func (g *Graph) setPeers(stateful []*Node, feeds map[ident.Ref]*Feed) {
-	isTimed := func(n *Node) bool { return ast.IsGenerated(n.Definition) && usesWatermark(n.Definition) }
+	isTimed := func(n *Node) bool { return ast.IsGenerated(n.Definition) && astutil.UsesWatermark(n.Definition) }
 	for _, consumer := range stateful {
 		// Finite sources are not quiet but finished, and the next run may continue their windows.
 		if !isTimed(consumer) || feeds[consumer.Ref].Finite {
@@ -140,7 +125,7 @@ func (g *Graph) setPeers(stateful []*Node, feeds map[ident.Ref]*Feed) {
 // timeProducers returns, in order, all direct and indirect producers that an operator's watermark follows.
 func (g *Graph) timeProducers(operator ident.Ref, feeds map[ident.Ref]*Feed) []ident.Ref {
 	found := make(map[ident.Ref]bool)
-	closure([]ident.Ref{operator}, func(ref ident.Ref, add func(ident.Ref)) {
+	catalog.Closure([]ident.Ref{operator}, func(ref ident.Ref, add func(ident.Ref)) {
 		feed := feeds[ref]
 		if feed == nil || ref.Kind == ident.KindPacer { // its ingestor is ahead of the clock
 			return
@@ -154,7 +139,7 @@ func (g *Graph) timeProducers(operator ident.Ref, feeds map[ident.Ref]*Feed) []i
 			add(producer)
 		}
 	})
-	return slices.SortedFunc(maps.Keys(found), compareRefs)
+	return slices.SortedFunc(maps.Keys(found), catalog.CompareRefs)
 }
 
 // awaitWholeViews makes each expirer with SINCE wait for all sources of its view. An overdue order must

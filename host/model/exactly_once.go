@@ -11,6 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -103,7 +104,7 @@ func (c *candidate) exactlyOncePaths(changed []ident.Ref) (paths [][]ident.Ref) 
 		isChanged[ref] = true
 	}
 	for emitter := range c.now.ExactlyOnceEmitters() {
-		path := closure([]ident.Ref{emitter}, func(ref ident.Ref, add func(ident.Ref)) {
+		path := catalog.Closure([]ident.Ref{emitter}, func(ref ident.Ref, add func(ident.Ref)) {
 			if c.now.Find(ref) == nil {
 				return
 			}

@@ -4,12 +4,12 @@ package model
 
 import (
 	"cmp"
-	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -94,7 +94,7 @@ func withFieldOrigins(old, next *ast.CreateSchema, origins fieldOrigins) ast.Def
 		origin, continues := origins[f.Name.Name]
 		stored := cmp.Or(before[origin], origin)
 		if !continues {
-			stored = freeName(f.Name.Name, func(name ident.Name) bool { return taken[name] })
+			stored = astutil.FreeName(f.Name.Name, func(name ident.Name) bool { return taken[name] })
 			taken[stored] = true
 		}
 		if stored != f.Name.Name {
@@ -150,8 +150,8 @@ func (n *node) storedExpr(x ast.Expr) ast.Expr {
 	if !n.readsRenamedFields() {
 		return x
 	}
-	detach(reflect.ValueOf(&x).Elem(), true)
-	eachStruct(reflect.ValueOf(x), n.useStorageName)
+	x = astutil.Clone(x)
+	astutil.EachStruct(x, n.useStorageName)
 	return x
 }
 
@@ -160,8 +160,8 @@ func (n *node) storedExpr(x ast.Expr) ast.Expr {
 func (n *node) storedWindow() *ast.CreateWindow {
 	def := n.b.c.storedForm(n.e.def)
 	if n.readsRenamedFields() {
-		def = cloneWithSpans(def)
-		eachStruct(reflect.ValueOf(def), n.useStorageName)
+		def = astutil.Clone(def)
+		astutil.EachStruct(def, n.useStorageName)
 	}
 	return def.(*ast.CreateWindow)
 }

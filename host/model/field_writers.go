@@ -3,10 +3,10 @@
 package model
 
 import (
-	"reflect"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
@@ -111,9 +111,8 @@ type writtenSchema struct {
 
 // writtenSchemas lists what the routes of an operator construct.
 func writtenSchemas(definitions catalog.Catalog, def ast.Definition) (list []writtenSchema) {
-	x := expansion{catalog: definitions}
 	schemasOf := func(kind ident.Kind, name ident.Name) (names []ident.Name) {
-		if schema := x.schemaOf(kind, name); schema != nil {
+		if schema := definitions.SchemaOf(kind, name); schema != nil {
 			names = append(names, schema.DefName())
 		}
 		return names
@@ -124,7 +123,7 @@ func writtenSchemas(definitions catalog.Catalog, def ast.Definition) (list []wri
 			read = append(read, schemasOf(r.Kind, r.Name)...)
 		}
 	}
-	eachStruct(reflect.ValueOf(def), func(part any) {
+	astutil.EachStruct(def, func(part any) {
 		route, ok := part.(*ast.Route)
 		if !ok {
 			return
@@ -186,12 +185,12 @@ func (c *candidate) renamesField(schemas []ident.Name, from, to ident.Name) (ren
 
 // withoutFields returns the shape of an expression without the fields that it reads, and those fields in order.
 func withoutFields(x ast.Expr) (outline string, fields []ident.Name) {
-	detach(reflect.ValueOf(&x).Elem(), false)
-	eachStruct(reflect.ValueOf(x), func(part any) {
+	x = astutil.CloneWithoutSpans(x)
+	astutil.EachStruct(x, func(part any) {
 		if path, ok := part.(*ast.Path); ok {
 			fields = append(fields, path.Field.Name)
 			*path = ast.Path{}
 		}
 	})
-	return shape(x), fields
+	return astutil.Shape(x), fields
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/astutil"
 )
 
 // A module is built for certain fields, and the guest ABI tells a guest to reject state that was saved
@@ -171,7 +172,7 @@ func appendFields(fields []guestField, added []types.Field) []guestField {
 		taken[f.knownName()] = true
 	}
 	for _, f := range added {
-		knownAs := freeName(f.Name, func(name ident.Name) bool { return taken[name] })
+		knownAs := astutil.FreeName(f.Name, func(name ident.Name) bool { return taken[name] })
 		taken[knownAs] = true
 		fields = append(fields, newGuestField(f.Name, knownAs))
 	}

@@ -96,14 +96,6 @@ func (b *builder) index(r *report, e *entry) {
 	}
 }
 
-// indexedBy returns the table or view of def if that is an index, and otherwise nothing.
-func (c *candidate) indexedBy(def ast.Definition) []ident.Ref {
-	if index, ok := def.(*ast.CreateIndex); ok {
-		return []ident.Ref{c.ref(inputKind(c.now, index.Relation.Name), index.Relation.Name)}
-	}
-	return nil
-}
-
 // indexRefs returns the indexes of an object of any kind.
 func indexRefs(c catalog.Catalog, ref ident.Ref) []ident.Ref {
 	if !ast.IsSQL(ref.Kind) {

@@ -70,7 +70,7 @@ type SourceMode struct {
 	Parallel bool
 	// Max bounds the deliveries read beyond the durable position.
 	Max uint64
-	// Auto means that the window adapts to the load, between DefaultWindow and Max.
+	// Auto means that the window adapts to the load, between defaults.Window and Max.
 	Auto bool
 	// AckTimeout is the longest physical time a delivery may rest without progress.
 	AckTimeout time.Duration

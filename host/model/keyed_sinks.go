@@ -8,7 +8,9 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/sinkid"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
@@ -29,8 +31,8 @@ func KeyedSinkOf(c catalog.Catalog, def ast.Definition) (KeyedSink, bool) {
 		return KeyedSink{}, false
 	}
 	relay := ident.Ref{Domain: c.Domain, Kind: ident.KindRelay, Name: emitter.Inputs.From[0].Relay.Name}
-	sink := KeyedSink{Input: c.Declared(relay), Destination: fmt.Sprintf("%q", destinationOf(c, emitter))}
-	return sink, updatingTable(c, relay.Name) != nil
+	sink := KeyedSink{Input: c.Declared(relay), Destination: fmt.Sprintf("%q", sinkid.Destination(c, emitter))}
+	return sink, c.UpdatingTable(relay.Name) != nil
 }
 
 // LosesStoredChanges reports whether an emitter continues to write a table with a key, but cannot get the
@@ -38,15 +40,15 @@ func KeyedSinkOf(c catalog.Catalog, def ast.Definition) (KeyedSink, bool) {
 func LosesStoredChanges(before, after catalog.Catalog, emitter *ast.CreateEmitter) bool {
 	name := emitter.Inputs.From[0].Relay.Name
 	old := before.Find(ident.Ref{Kind: ident.KindTable, Name: name})
-	if old == nil || ast.AsWritableTable(old) != nil || updatingTable(before, name) == nil {
+	if old == nil || ast.AsWritableTable(old) != nil || before.UpdatingTable(name) == nil {
 		return false
 	}
 	next := after.FindStored(ident.KindTable, old.Head().StoredAs())
-	if next == nil || sinksOf(after, next.DefName())[sinkID(before, emitter)] == nil {
+	if next == nil || sinkid.Emitters(after, next.DefName())[sinkid.Of(before, emitter)] == nil {
 		return false
 	}
-	stored, current := relayFields(before, name), relayFields(after, next.DefName())
-	return shape(stored) != shape(current[:min(len(stored), len(current))])
+	stored, current := before.RelayFields(name), after.RelayFields(next.DefName())
+	return astutil.Shape(stored) != astutil.Shape(current[:min(len(stored), len(current))])
 }
 
 // sinkCopies sets bundled.CopiesOption. The fingerprint omits it, so that adding an emitter restarts no other.
@@ -73,16 +75,4 @@ func keyedTablesOf(definitions catalog.Catalog, client ident.Ref) string {
 	slices.Sort(tables)
 	text, _ := json.Marshal(tables) // strings cannot fail
 	return string(text)
-}
-
-// destinationOf returns the names that say where an emitter writes. They are part of backfillOp.
-func destinationOf(c catalog.Catalog, def *ast.CreateEmitter) (names []string) {
-	if client := c.Find(ident.Ref{Kind: ident.KindClient, Name: def.Sink.Client.Name}); client != nil {
-		names = append(names, string(client.Head().StoredAs()))
-	}
-	options := def.Sink.Options.Texts()
-	for _, key := range []string{"path", "table", "topic", "subject", "queue", "bucket", "prefix"} {
-		names = append(names, options[key])
-	}
-	return names
 }

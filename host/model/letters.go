@@ -5,13 +5,14 @@ package model
 import (
 	"cmp"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 )
@@ -89,7 +90,7 @@ func letterStoreRef(domain ident.Domain, name ident.Name) ident.Ref {
 // changes name. It precedes compileSQL, so that queries can read them.
 func (c *candidate) declareLetters() {
 	c.dropUnusedLetters()
-	for _, ref := range closure(c.recent, func(ident.Ref, func(ident.Ref)) {}) {
+	for _, ref := range catalog.Closure(c.recent, func(ident.Ref, func(ident.Ref)) {}) {
 		owner := c.now.Find(ref)
 		name := ast.ErrorPolicyOf(owner).To
 		if name.Name != "" && !c.sql.restored[ref] && OwnerOfLetters(c.now, name.Name) != owner {
@@ -134,11 +135,11 @@ func (c *candidate) createLetters(change int, owner ast.Definition, name ast.Ide
 	definitions := lettersDefinitions(name.Name, storedObject(owner))
 	former := OwnerOfLetters(c.base, name.Name)
 	if former != nil { // dropped earlier in the same transaction
-		definitions = append(partsOf(c.base, view), c.base.Find(view))
+		definitions = append(c.base.PartDefinitions(view), c.base.Find(view))
 	}
 	for _, def := range definitions {
 		taken := c.now.Ref(def)
-		if kind := inputKind(c.now, name.Name); kind != ident.KindNone {
+		if kind := c.now.InputKind(name.Name); kind != ident.KindNone {
 			taken = c.ref(kind, name.Name)
 		}
 		if c.now.Find(taken) != nil {
@@ -163,8 +164,8 @@ func lettersDefinitions(name ident.Name, of ast.Object) (definitions []ast.Defin
 	const placeholder = "letters"
 	statements, _ := parse.Text(strings.ReplaceAll(lettersText, "@", placeholder))
 	for _, s := range statements {
-		def := cloneWithoutSpans(s.Stmt.(ast.Definition))
-		eachStruct(reflect.ValueOf(def), func(node any) {
+		def := astutil.CloneWithoutSpans(s.Stmt.(ast.Definition))
+		astutil.EachStruct(def, func(node any) {
 			if id, ok := node.(*ast.Ident); ok && strings.HasPrefix(string(id.Name), placeholder) {
 				id.Name = name + id.Name[len(placeholder):]
 			}
@@ -179,7 +180,7 @@ func lettersDefinitions(name ident.Name, of ast.Object) (definitions []ast.Defin
 	store := &ast.CreateExpander{}
 	store.Kind, store.Name.Name = ident.KindExpander, name+ast.LetterStoreSuffix
 	definitions[0] = store
-	definitions = asParts(view, definitions)
+	definitions = sqlparts.OwnedBy(view, definitions)
 	definitions[0].Head().Generated.Letters = &ast.LetterStore{Of: of}
 	return append(definitions, view)
 }
@@ -195,7 +196,7 @@ func withLetterStore(store ast.Definition, record *ast.LetterStore) *ast.CreateE
 func (c *candidate) connectLetters() {
 	for again := len(letterStores(c.now)) > 0; again; {
 		again = false
-		c.fillDefaults() // TableOf compares sources
+		c.fillDefaults() // sqlparts.TableOf compares sources
 		c.dropUnusedLetters()
 		for _, store := range letterStores(c.now) {
 			view, owner := ast.OwnerOf(store).In(c.domain), ownerOfLetters(c.now, store)
@@ -224,7 +225,7 @@ func (c *candidate) connectLetters() {
 }
 
 func (c *candidate) readsOwnLetters(owner ast.Definition, view ident.Ref) bool {
-	reached := closure([]ident.Ref{view}, func(ref ident.Ref, add func(ident.Ref)) {
+	reached := catalog.Closure([]ident.Ref{view}, func(ref ident.Ref, add func(ident.Ref)) {
 		for part := range c.now.Parts(ref) {
 			add(part)
 		}
@@ -246,7 +247,7 @@ func policyOwner(definitions catalog.Catalog, def ast.Definition, route int) ast
 	ingestor, reads := def.(*ast.CreateIngestor)
 	switch {
 	case reads && owner.Kind == ident.KindView:
-		owner = ast.Object{Kind: ident.KindTable, Name: TableOf(definitions, ingestor)}
+		owner = ast.Object{Kind: ident.KindTable, Name: sqlparts.TableOf(definitions, ingestor)}
 	case reads:
 		owner = ast.OwnerOf(definitions.Find(ident.Ref{Kind: ident.KindRelay, Name: ingestor.Routes[route].To.Name}))
 	case owner.Kind == ident.KindView && def.DefKind() == ident.KindResultTable, def.DefKind() == ident.KindPacer:
@@ -279,7 +280,7 @@ func letterSenders(definitions catalog.Catalog, owner ast.Definition, name ident
 			visit(def, route)
 		}
 	}
-	for _, part := range partsOf(definitions, definitions.Ref(owner)) {
+	for _, part := range definitions.PartDefinitions(definitions.Ref(owner)) {
 		if ast.ProcessorOf(part) != nil {
 			visit(part, 0)
 		}
@@ -293,7 +294,7 @@ func (c *candidate) connectSenders(change int, store, owner ast.Definition, send
 	committed := cmp.Or(ast.LetterStoreOf(c.base.Find(c.now.Ref(store))), &ast.LetterStore{})
 	record := &ast.LetterStore{
 		Of: storedObject(owner), LastNumber: committed.LastNumber,
-		KeepsFormer: owner.DefKind() == ident.KindTable || len(compiledOf(owner).Missed) > 0,
+		KeepsFormer: owner.DefKind() == ident.KindTable || len(astutil.CompiledOf(owner).Missed) > 0,
 	}
 	next := withLetterStore(store, record)
 	next.Inputs.From = nil
@@ -316,13 +317,13 @@ func (c *candidate) connectSenders(change int, store, owner ast.Definition, send
 		relay := ast.Ident{Name: ident.Name(fmt.Sprintf("%s__from_%d", name, sender.Number))}
 		next.Inputs.From = append(next.Inputs.From, ast.Input{Relay: relay})
 	}
-	if sameRecords(store, next) && shape(store) == shape(next) {
+	if astutil.SameRecords(store, next) && astutil.Shape(store) == astutil.Shape(next) {
 		return
 	}
 
 	view := c.entry(ast.OwnerOf(store).In(c.domain))
 	formerInputs, _ := catalog.RelaysOf(store)
-	parts := slices.DeleteFunc(partsOf(c.now, view.ref), func(part ast.Definition) bool {
+	parts := slices.DeleteFunc(c.now.PartDefinitions(view.ref), func(part ast.Definition) bool {
 		return part == store || slices.Contains(formerInputs, part.DefName())
 	})
 	for _, input := range next.Inputs.From {
@@ -343,7 +344,7 @@ func (c *candidate) copyingRoute(relay ident.Name) ast.Route {
 	route := ast.Route{
 		To: ast.Ident{Name: relay}, Flush: ast.Flush{Immediate: true}, OnError: ast.MessagePolicy{Policy: ast.PolicyWarn},
 	}
-	for _, f := range relayFields(c.now, relay) {
+	for _, f := range c.now.RelayFields(relay) {
 		field := ast.Ident{Name: f.Name.Name}
 		value := &ast.Path{Scope: ast.ScopeInput, Field: field}
 		route.Construct.Set = append(route.Construct.Set, ast.Assignment{Field: field, Value: value})
@@ -374,12 +375,12 @@ func lettersReplayable(definitions catalog.Catalog, owner ast.Definition) bool {
 
 // handlesSensitive reports whether an operator reads, decodes or writes a sensitive field.
 func (c *candidate) handlesSensitive(def ast.Definition) (sensitive bool) {
-	closure(c.dependencies(def), func(ref ident.Ref, add func(ident.Ref)) {
+	catalog.Closure(c.now.Dependencies(def), func(ref ident.Ref, add func(ident.Ref)) {
 		switch def := c.now.Find(ref).(type) {
 		case *ast.CreateSchema:
 			sensitive = sensitive || slices.ContainsFunc(def.Fields, func(f ast.FieldDecl) bool { return f.Sensitive })
 		case *ast.CreateRelay, *ast.CreateCodec:
-			for _, next := range c.dependencies(def) {
+			for _, next := range c.now.Dependencies(def) {
 				add(next)
 			}
 		}
@@ -392,11 +393,11 @@ func (c *candidate) handlesSensitive(def ast.Definition) (sensitive bool) {
 func (c *candidate) concealLetters(change int, name ident.Name) (changed bool) {
 	exposed := func(f ast.FieldDecl) bool { return f.Name.Name == "payload" && !f.Sensitive }
 	for _, relay := range []ident.Name{name, name + ast.RowsSuffix + ast.WeightedSuffix} {
-		at := slices.IndexFunc(relayFields(c.now, relay), exposed)
+		at := slices.IndexFunc(c.now.RelayFields(relay), exposed)
 		if at < 0 {
 			continue
 		}
-		schema := cloneWithoutSpans(c.now.Find(c.ref(ident.KindSchema, relay))).(*ast.CreateSchema)
+		schema := astutil.CloneWithoutSpans(c.now.Find(c.ref(ident.KindSchema, relay))).(*ast.CreateSchema)
 		schema.Fields[at].Sensitive = true
 		c.put(change, schema, stored)
 		changed = true

@@ -4,11 +4,11 @@ package model
 
 import (
 	"fmt"
-	"reflect"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
@@ -79,7 +79,7 @@ func MemoryGrowth(before, after catalog.Catalog, changed []ident.Ref) (total int
 
 // memoryGrowth returns the growth of the changed definitions and of those that depend on them.
 func memoryGrowth(before, after catalog.Catalog, changed []ident.Ref) map[ident.Ref]int64 {
-	affected := closure(changed, func(ref ident.Ref, add func(ident.Ref)) {
+	affected := catalog.Closure(changed, func(ref ident.Ref, add func(ident.Ref)) {
 		for user := range after.Referrers(ref) {
 			add(user)
 		}
@@ -105,7 +105,7 @@ func ownBytes(def ast.Definition) (total int64) {
 	if def.DefKind() == ident.KindCodec {
 		factor = programFactor
 	}
-	eachStruct(reflect.ValueOf(def), func(part any) {
+	astutil.EachStruct(def, func(part any) {
 		switch part := part.(type) {
 		case *ast.Node:
 			total += termBytes

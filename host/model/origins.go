@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -117,7 +118,7 @@ func (f *flow) producers(paths int) (refs []ident.Ref) {
 			refs = append(refs, from.producer)
 		}
 	}
-	slices.SortFunc(refs, compareRefs)
+	slices.SortFunc(refs, catalog.CompareRefs)
 	return slices.Compact(refs)
 }
 

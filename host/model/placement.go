@@ -8,6 +8,8 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -77,7 +79,7 @@ func (r *report) members(names []ast.Ident) (refs []ident.Ref) {
 			if ast.IsGenerated(def) && kind == ident.KindIngestor && !ast.IsPrivate(def) {
 				continue // the relay stands for the table
 			}
-			if listens(def) {
+			if astutil.Listens(def) {
 				listeners = append(listeners, ref)
 			} else if def != nil {
 				found = append(found, ref)
@@ -100,14 +102,8 @@ func (r *report) members(names []ast.Ident) (refs []ident.Ref) {
 			r.missingMember(m)
 		}
 	}
-	slices.SortFunc(refs, compareRefs)
+	slices.SortFunc(refs, catalog.CompareRefs)
 	return slices.Compact(refs)
-}
-
-// listens reports whether def, which may be nil, is an ingestor that reads an endpoint.
-func listens(def ast.Definition) bool {
-	in, ok := def.(*ast.CreateIngestor)
-	return ok && in.Source.Form == ast.ClientEndpoint
 }
 
 func (r *report) missingMember(m ast.Ident) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -26,7 +27,7 @@ func (c *candidate) level(ref ident.Ref, effect Effect) Level {
 	if old == nil && c.needsBackfill(next) {
 		return LevelEntityPause
 	}
-	if old != nil && next != nil && shape(ast.ErrorPolicyOf(old)) != shape(ast.ErrorPolicyOf(next)) {
+	if old != nil && next != nil && astutil.Shape(ast.ErrorPolicyOf(old)) != astutil.Shape(ast.ErrorPolicyOf(next)) {
 		return LevelEntityPause
 	}
 	runsNothing := ref.Kind == ident.KindPlacement || ref.Kind == ident.KindMirror || ref.Kind == ident.KindFunction ||
@@ -42,12 +43,13 @@ func (c *candidate) level(ref ident.Ref, effect Effect) Level {
 	}
 	kind := ast.KindOf(next.DefKind())
 	if kind == nil {
-		if next.DefKind() == ident.KindVhost && shape(withoutBundleVersion(old)) == shape(withoutBundleVersion(next)) {
+		if next.DefKind() == ident.KindVhost && astutil.Equivalent(withoutBundleVersion(old), withoutBundleVersion(next)) {
 			return LevelDynamic
 		}
 		if relay, ok := next.(*ast.CreateRelay); ok {
 			undone := *relay
-			if undone.Materialized = !undone.Materialized; fixedShape(&undone) == fixedShape(old) {
+			undone.Materialized = !undone.Materialized
+			if astutil.FixedShape(&undone) == astutil.FixedShape(old) {
 				return LevelEntityPause
 			}
 		}
@@ -58,14 +60,14 @@ func (c *candidate) level(ref ident.Ref, effect Effect) Level {
 		changesTarget(old, next) {
 		level = max(level, LevelEntityPause)
 	}
-	if shape(ast.AttachmentOf(old)) != shape(ast.AttachmentOf(next)) {
+	if astutil.Shape(ast.AttachmentOf(old)) != astutil.Shape(ast.AttachmentOf(next)) {
 		level = max(level, LevelEntityPause)
 	}
 	for _, c := range kind.Clauses {
-		if shape(c.In(old)) != shape(c.In(next)) {
+		if astutil.Shape(c.In(old)) != astutil.Shape(c.In(next)) {
 			level = max(level, c.Level)
 		}
-		if shape(c.References(nil, old)) != shape(c.References(nil, next)) {
+		if astutil.Shape(c.References(nil, old)) != astutil.Shape(c.References(nil, next)) {
 			level = max(level, c.Rewired)
 		}
 	}
@@ -76,10 +78,36 @@ func (c *candidate) level(ref ident.Ref, effect Effect) Level {
 // layout of its keyed state depends. The operator must then restart, to convert or reset that state.
 func changesState(old, next ast.Definition) bool {
 	for _, c := range ast.KindOf(next.DefKind()).Clauses {
-		if c.Resets && shape(c.In(old)) != shape(c.In(next)) {
+		if c.Resets && astutil.Shape(c.In(old)) != astutil.Shape(c.In(next)) {
 			return true
 		}
 	}
 	w, ok := next.(*ast.CreateWindow)
 	return ok && !slices.Equal(aggregatesOf(w), aggregatesOf(old.(*ast.CreateWindow)))
+}
+
+// viewPartLevel returns the pause for a changed part of a view, if that is less than its kind needs. The relay
+// and schema of a new generation concern only the operators that use them, unless those are the user's.
+func (c *candidate) viewPartLevel(old, next ast.Definition) (_ Level, ok bool) {
+	ref, owner := c.now.Ref(next), ast.OwnerOf(next).In(c.domain)
+	switch {
+	case owner.Kind != ident.KindView || c.rewritten(ref) || slices.Contains(c.resets, ref):
+		return 0, false
+	case astutil.Shape(old) == astutil.Shape(next) && (ast.IsPending(old) || !ref.Kind.Operator()):
+		return LevelDynamic, true
+	case !astutil.IsRelayOrSchema(ref) ||
+		astutil.CompiledOf(c.base.Find(owner)).Generation == astutil.CompiledOf(c.now.Find(owner)).Generation:
+		return 0, false
+	}
+	return LevelEntityPause, !c.isSharedSchema(ref)
+}
+
+// isSharedSchema reports whether ref is a schema that a user's definition, other than an emitter, names.
+func (c *candidate) isSharedSchema(ref ident.Ref) bool {
+	for user := range c.now.Referrers(ref) {
+		if ref.Kind == ident.KindSchema && user.Kind != ident.KindEmitter && !ast.IsGenerated(c.now.Find(user)) {
+			return true
+		}
+	}
+	return false
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
 )
@@ -204,7 +205,7 @@ func (n *node) resultRoutes(plan *Relational, fields []types.Field) bool {
 		records.Input = plan.Result
 		if isFeedRoute(n.e.def, route) {
 			records.Input = n.feedResult(plan.Result)
-		} else if isExportRoute(n.e.def, route) {
+		} else if generations.IsExportRoute(n.e.def, route) {
 			records.Input = types.NewSchema("result", append(slices.Clone(fields), weightField()))
 		}
 		made, faults := construct.CheckSet(construct.Route{

@@ -4,12 +4,13 @@ package model
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/rename"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -37,7 +38,7 @@ func (c *candidate) alterAndRename(i int, s *ast.Alter) {
 		return
 	}
 	if s.Refresh {
-		c.refreshView(i, ref, s.Name.Span)
+		refreshView(c, i, ref, s.Name.Span)
 		return
 	}
 	edits := *s
@@ -94,7 +95,7 @@ func (c *candidate) rename(i int, from ident.Ref, name ast.Ident) {
 func (c *candidate) renameInBase(i int, from, to ident.Ref) {
 	if c.base.Find(to) != nil { // an earlier change has dropped it
 		aside := to
-		aside.Name = freeName(to.Name, func(name ident.Name) bool {
+		aside.Name = astutil.FreeName(to.Name, func(name ident.Name) bool {
 			return c.base.Find(c.ref(to.Kind, name)) != nil || c.now.Find(c.ref(to.Kind, name)) != nil
 		})
 		c.base = renamedCatalog(c.base, to, aside)
@@ -118,7 +119,7 @@ func renamedCatalog(c catalog.Catalog, from, to ident.Ref) catalog.Catalog {
 	return next
 }
 
-func renamingOf(from, to ident.Ref) Renaming {
+func renamingOf(from, to ident.Ref) rename.Mapping {
 	return func(kind ident.Kind, name ident.Name) ident.Name {
 		if kind == from.Kind && name == from.Name {
 			return to.Name
@@ -135,18 +136,18 @@ func withReferrers(c catalog.Catalog, ref ident.Ref, more ...ident.Ref) []ident.
 	}
 	refs = slices.AppendSeq(refs, c.Parts(ref))
 	refs = append(refs, indexRefs(c, ref)...)
-	isRetained := func(r ast.Retained) bool { return r.Operator == objectOf(ref) }
-	if view := c.Declared(ref); slices.ContainsFunc(compiledOf(c.Find(view)).Retained, isRetained) {
+	isRetained := func(r ast.Retained) bool { return r.Operator == astutil.ObjectOf(ref) }
+	if view := c.Declared(ref); slices.ContainsFunc(astutil.CompiledOf(c.Find(view)).Retained, isRetained) {
 		refs = append(refs, view)
 	}
-	isMember := func(m ast.Ident) bool { return m.Name == ref.Name && memberKind(c, m.Name) == ref.Kind }
+	isMember := func(m ast.Ident) bool { return m.Name == ref.Name && rename.MemberKind(c, m.Name) == ref.Kind }
 	for def := range c.OfKind(ident.KindPlacement) {
 		rule := def.(*ast.CreatePlacement)
 		if slices.ContainsFunc(rule.From, isMember) || slices.ContainsFunc(rule.To, isMember) {
 			refs = append(refs, c.Ref(def))
 		}
 	}
-	slices.SortFunc(refs, compareRefs)
+	slices.SortFunc(refs, catalog.CompareRefs)
 	return slices.Compact(refs)
 }
 
@@ -158,40 +159,24 @@ func (c *candidate) withStorageName(def ast.Definition) ast.Definition {
 	if old := cmp.Or(c.base.Find(c.now.Ref(def)), c.now.Find(c.now.Ref(def))); old != nil {
 		name = old.Head().StoredAs()
 	} else {
-		name = freeName(c.preferredStorageName(def), func(name ident.Name) bool {
+		name = astutil.FreeName(c.preferredStorageName(def), func(name ident.Name) bool {
 			return c.base.FindStored(def.DefKind(), name) != nil || c.now.FindStored(def.DefKind(), name) != nil
 		})
 	}
 	if name != def.Head().StoredAs() {
-		def = cloneWithSpans(def)
+		def = astutil.Clone(def)
 		def.Head().SetNames(def.DefName(), name)
 	}
 	return def
 }
 
-// freeName returns name unless it is taken, and otherwise the first free one of name~2, name~3 and so on.
-func freeName(name ident.Name, taken func(ident.Name) bool) ident.Name {
-	const suffixBytes = 12
-	stem := name[:min(len(name), ident.MaxNameBytes-suffixBytes)]
-	for n := 2; taken(name); n++ {
-		name = ident.Name(fmt.Sprintf("%s~%d", stem, n))
-	}
-	return name
-}
-
 // committedRef returns the name that an object of the base had before any rename.
 func (c *candidate) committedRef(ref ident.Ref) ident.Ref {
-	if def := c.base.Find(ref); def != nil {
-		return c.committed.Ref(c.committed.FindStored(ref.Kind, def.Head().StoredAs()))
-	}
-	return ref
+	return rename.Original(c.committed, c.base, ref)
 }
 
 // rewritten reports whether renames have changed the text of an object of the base.
-func (c *candidate) rewritten(ref ident.Ref) bool {
-	old, now := c.committed.Find(ref), c.base.Find(ref)
-	return now != nil && old != now && (c.committedRef(ref) != ref || shape(old) != shape(now) || !sameRecords(old, now))
-}
+func (c *candidate) rewritten(ref ident.Ref) bool { return rename.Rewritten(c.committed, c.base, ref) }
 
 // listRenames fills in result.Renames, and gives dropped objects the names that they were committed under.
 func (c *candidate) listRenames(result *Candidate) {
@@ -209,16 +194,16 @@ func (c *candidate) listRenames(result *Candidate) {
 	for i, ref := range result.Drops {
 		result.Drops[i] = c.committedRef(ref)
 	}
-	slices.SortFunc(result.Drops, compareRefs)
+	slices.SortFunc(result.Drops, catalog.CompareRefs)
 }
 
 // Dropped reports whether ref is in Drops. Its name may still be in Catalog, as that of a renamed object.
 func (c *Candidate) Dropped(ref ident.Ref) bool {
-	_, found := slices.BinarySearchFunc(c.Drops, ref, compareRefs)
+	_, found := slices.BinarySearchFunc(c.Drops, ref, catalog.CompareRefs)
 	return found
 }
 
-// storageName is the Renaming from current names to storage names.
+// storageName is the rename.Mapping from current names to storage names.
 func (c *candidate) storageName(kind ident.Kind, name ident.Name) ident.Name {
 	if def := c.now.Find(c.ref(kind, name)); def != nil {
 		return def.Head().StoredAs()
@@ -232,7 +217,7 @@ func (c *candidate) storedForm(def ast.Definition) ast.Definition {
 	if !c.now.HasRenamed() {
 		return def
 	}
-	return Renaming(c.storageName).Apply(c.now, def)
+	return rename.Mapping(c.storageName).Apply(c.now, def)
 }
 
 // storedExpr is storedForm for an expression.
@@ -240,7 +225,7 @@ func (c *candidate) storedExpr(x ast.Expr) ast.Expr {
 	if !c.now.HasRenamed() {
 		return x
 	}
-	return Renaming(c.storageName).expr(x)
+	return rename.Mapping(c.storageName).Expr(x)
 }
 
 // StorageName returns the name that the operator's state is stored under; see ast.Create.

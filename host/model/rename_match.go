@@ -9,7 +9,9 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/rename"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -27,7 +29,7 @@ func FindRenames(before, after catalog.Catalog) []Rename {
 		renames = reused
 	}
 	var list []Rename
-	for _, from := range slices.SortedFunc(maps.Keys(renames), compareRefs) {
+	for _, from := range slices.SortedFunc(maps.Keys(renames), catalog.CompareRefs) {
 		// The name of a mirror is part of those of its tables, and a guest knows that of its function.
 		if from.Kind != ident.KindMirror && from.Kind != ident.KindFunction {
 			list = append(list, Rename{from, renames[from]})
@@ -58,15 +60,15 @@ func newOutlines(c catalog.Catalog) outlines {
 			continue
 		}
 		if def.Head().Compiled != nil {
-			def = cloneWithSpans(def)
+			def = astutil.Clone(def)
 			def.Head().Compiled = nil
 		}
 		o, self := &outline{}, c.Ref(def)
-		anonymize := Renaming(func(kind ident.Kind, name ident.Name) ident.Name {
+		anonymize := rename.Mapping(func(kind ident.Kind, name ident.Name) ident.Name {
 			if kind == ident.KindResource || kind == ident.KindNone {
 				return name
 			}
-			if owner := inputKind(c, name); ast.IsSQL(owner) && (kind == ident.KindRelay || kind == ident.KindSchema) {
+			if owner := c.InputKind(name); ast.IsSQL(owner) && (kind == ident.KindRelay || kind == ident.KindSchema) {
 				kind = owner
 			}
 			if ref := (ident.Ref{Domain: c.Domain, Kind: kind, Name: name}); ref != self {
@@ -74,7 +76,7 @@ func newOutlines(c catalog.Catalog) outlines {
 			}
 			return "x"
 		})
-		o.text = self.Kind.String() + shape(anonymize.Apply(c, def))
+		o.text = self.Kind.String() + astutil.Shape(anonymize.Apply(c, def))
 		all[self] = o
 	}
 	for by, o := range all {
@@ -148,21 +150,21 @@ func (m matcher) match(keepsName func(ident.Ref) bool) refMap {
 // belongs to a new pipeline on the same source, whose sinks need the records from the beginning.
 func (m matcher) samePipeline(from, to ident.Ref, successor func(ident.Ref) ident.Ref) bool {
 	fed, destinations := map[ident.Ref]bool{}, map[string]bool{}
-	for _, ref := range allDownstream(m.now, to) {
+	for _, ref := range m.now.AllDownstream(to) {
 		fed[ref] = true
 		if e, ok := m.now.Find(ref).(*ast.CreateEmitter); ok {
-			destinations[shape(e.Sink.Options)] = true
+			destinations[astutil.Shape(e.Sink.Options)] = true
 		}
 	}
 	hasResults := false
-	for _, ref := range allDownstream(m.old, from) {
+	for _, ref := range m.old.AllDownstream(from) {
 		keepsResults := CountsRows(ref.Kind)
 		switch def := m.old.Find(ref).(type) {
 		case *ast.CreateRelay:
 			keepsResults = def.Materialized
 		case *ast.CreateEmitter:
 			keepsResults = true
-			if destinations[shape(def.Sink.Options)] {
+			if destinations[astutil.Shape(def.Sink.Options)] {
 				return true
 			}
 		}
@@ -172,17 +174,6 @@ func (m matcher) samePipeline(from, to ident.Ref, successor func(ident.Ref) iden
 		hasResults = hasResults || keepsResults
 	}
 	return !hasResults
-}
-
-// allDownstream returns an operator and all that its rows can reach.
-func allDownstream(c catalog.Catalog, ref ident.Ref) []ident.Ref {
-	return closure([]ident.Ref{ref}, func(ref ident.Ref, add func(ident.Ref)) {
-		if c.Find(ref) != nil {
-			for next := range c.Downstream(ref) {
-				add(next)
-			}
-		}
-	})
 }
 
 // byFeature groups the objects that are not paired yet by features that a rename keeps. One feature is the

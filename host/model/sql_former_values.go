@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
@@ -91,7 +92,7 @@ func (c *candidate) codecFields(definitions catalog.Catalog, table *ast.CreateTa
 			continue
 		}
 		for _, field := range schema.Fields {
-			shapes = append(shapes, shape(field))
+			shapes = append(shapes, astutil.Shape(field))
 		}
 	}
 	return shapes

@@ -8,47 +8,50 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/generations"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // compileKeyedTable compiles a table with a key unless it is unchanged. compileCaptures adds the ingestor of
 // a PostgreSQL table later.
-func (c *candidate) compileKeyedTable(ref ident.Ref, table *ast.CreateTable) *sqlOutcome {
+func (c *candidate) compileKeyedTable(ref ident.Ref, table *ast.CreateTable) *generations.Outcome {
 	old, _ := c.base.Find(ref).(*ast.CreateTable)
 	if errs := c.checkSharedSlot(table); errs != nil {
-		return &sqlOutcome{errs: errs}
+		return &generations.Outcome{Errors: errs}
 	}
 	out := c.tableParts(ref, old, table)
-	compiled := out.compiled
+	compiled := out.Compiled
 	if compiled == nil {
 		return out
 	}
 	if table.Captured() && table.Parallelism.Count() > 1 {
-		out.warnings = append(out.warnings, fault.At(fault.StagePlan, fault.SQLUnsupported, table.Parallelism.Span,
+		out.Warnings = append(out.Warnings, fault.At(fault.StagePlan, fault.SQLUnsupported, table.Parallelism.Span,
 			"PARALLELISM has no effect on a "+table.Source.Form.Traits().SystemName+
 				" table, whose changes are applied in order", "set it on the views"))
 	}
 	if old != nil {
-		out.reset = c.keyedResetReason(old, table)
+		out.Reset = c.keyedResetReason(old, table)
 	}
-	if old != nil && len(addedColumns(old, table)) > 0 { // makes the source take another snapshot
-		compiled.Serial = c.nextSerial()
-		if out.reset == "" && !takesSnapshot(table) && canRewind(c.now, table) && c.allStarts() > 0 {
-			out.warnings = append(out.warnings, fault.At(fault.StagePlan, fault.SQLHistory, table.Name.Span,
+	if old != nil && len(generations.AddedColumns(old, table)) > 0 { // makes the source take another snapshot
+		compiled.Serial = c.sqlDomain().NextSerial()
+		if out.Reset == "" && !takesSnapshot(table) && sqlparts.CanRewind(c.now, table) && c.allStarts() > 0 {
+			out.Warnings = append(out.Warnings, fault.At(fault.StagePlan, fault.SQLHistory, table.Name.Span,
 				"the stored rows of "+object(ref)+" are null in the new columns until they next change",
 				"if earlier records have these fields, RESET INGESTOR "+string(ref.Name)+" reads them again"))
 		}
 	}
-	if old == nil || out.reset != "" {
-		*compiled = ast.Compiled{Generation: compiled.Generation + 1, Layout: compiled.Layout, Serial: c.nextSerial()}
+	if old == nil || out.Reset != "" {
+		*compiled = ast.Compiled{Generation: compiled.Generation + 1, Layout: compiled.Layout, Serial: c.sqlDomain().NextSerial()}
 		ingestor := c.ref(ident.KindIngestor, ref.Name)
-		if c.base.Find(ingestor) != nil && canRewind(c.now, table) {
+		if c.base.Find(ingestor) != nil && sqlparts.CanRewind(c.now, table) {
 			c.resets = append(c.resets, ingestor)
 		}
 	}
-	if out.reset != "" {
+	if out.Reset != "" {
 		c.resets = append(c.resets, c.ref(ident.KindResultTable, ref.Name+ast.RowsSuffix))
 	}
 	return out
@@ -58,16 +61,16 @@ func (c *candidate) compileKeyedTable(ref ident.Ref, table *ast.CreateTable) *sq
 // it can: its source then reads the table again, and readers get only the differences.
 func (c *candidate) keyedResetReason(old, next *ast.CreateTable) string {
 	ingestor := c.ref(ident.KindIngestor, next.DefName())
-	added := addedColumns(old, next)
+	added := generations.AddedColumns(old, next)
 	sourceTable := func(t *ast.CreateTable) string { return t.Source.Options.Texts()[bundled.TableOption] }
 	switch {
 	case old.Writable:
 		return recreatedReason
 	case c.sql.sourceResets[c.now.Ref(next)] != "":
 		return c.sql.sourceResets[c.now.Ref(next)]
-	case shape(old.Key) != shape(next.Key):
+	case astutil.Shape(old.Key) != astutil.Shape(next.Key):
 		return "its key changes"
-	case changesValues(old, next), c.changesFunction(partsOf(c.base, c.base.Ref(old))):
+	case generations.ChangesValues(old, next), c.sqlDomain().ChangesFunction(c.base.PartDefinitions(c.base.Ref(old))):
 		return "a column changes"
 	case slices.ContainsFunc(added, func(column ast.TableColumn) bool { return column.NotNull || column.Computed != nil }):
 		return "its rows lack a new column"
@@ -75,20 +78,14 @@ func (c *candidate) keyedResetReason(old, next *ast.CreateTable) string {
 		return ""
 	case c.replacesSource(old, next), sourceTable(old) != sourceTable(next):
 		return "its source is replaced"
-	case canRewind(c.now, next) &&
+	case sqlparts.CanRewind(c.now, next) &&
 		(len(added) > 0 && !c.entry(c.now.Ref(next)).altered || old.Decode.Format != next.Decode.Format),
-		canRewind(c.now, next) && old.Decode.Debezium != next.Decode.Debezium:
+		sqlparts.CanRewind(c.now, next) && old.Decode.Debezium != next.Decode.Debezium:
 		return "its records must be decoded again"
 	case slices.Contains(c.resets, ingestor) && !next.Captured(): // another table of the slot is read again
 		return "its ingestor is reset"
 	}
 	return ""
-}
-
-func addedColumns(old, next *ast.CreateTable) []ast.TableColumn {
-	return slices.DeleteFunc(slices.Clone(next.Columns), func(column ast.TableColumn) bool {
-		return slices.ContainsFunc(old.Columns, func(o ast.TableColumn) bool { return o.Name.Text == column.Name.Text })
-	})
 }
 
 // takesSnapshot reports whether an ingestor or table has SNAPSHOT.
@@ -98,38 +95,14 @@ func takesSnapshot(def ast.Definition) bool {
 		source.Form.HasSourceOption(bundled.SnapshotOption)
 }
 
-// nextSerial returns the ast.Compiled.Serial of the generations that the changes begin.
-func (c *candidate) nextSerial() (serial int) {
-	if pending := c.sql.switching.compiling; pending != nil {
-		return pending.Serial
-	}
-	for table := range c.base.OfKind(ident.KindTable) {
-		serial = max(serial, compiledOf(table).LastSerial)
-	}
-	for _, kind := range feedKinds {
-		for operator := range c.committed.OfKind(kind) {
-			serial = max(serial, feedOf(operator).LastSerial)
-		}
-	}
-	return serial + 1
-}
-
-// serialOf returns the ast.Compiled.Serial that a generation of a view has if it reads stored rows.
-func (c *candidate) serialOf(view *ast.CreateView, generation int) int {
-	if old := compiledOf(c.base.Find(c.base.Ref(view))); old.Generation == generation {
-		return old.Serial
-	}
-	return c.nextSerial()
-}
-
 // recordSerial raises ast.Compiled.LastSerial if the changes have used a new serial.
 func (c *candidate) recordSerial() {
 	last := 0
 	for ref := range c.sql.outcomes {
-		last = max(last, compiledOf(c.now.Find(ref)).Serial)
+		last = max(last, astutil.CompiledOf(c.now.Find(ref)).Serial)
 	}
 	for ref := range c.touched {
-		if pending := PendingOf(c.now.Find(ref)); pending != nil {
+		if pending := generations.PendingOf(c.now.Find(ref)); pending != nil {
 			last = max(last, pending.Compiled.Serial)
 		}
 	}
@@ -137,7 +110,7 @@ func (c *candidate) recordSerial() {
 		return
 	}
 	for table := range c.now.OfKind(ident.KindTable) {
-		ref, compiled := c.now.Ref(table), compiledOf(table)
+		ref, compiled := c.now.Ref(table), astutil.CompiledOf(table)
 		if ast.AsKeyedTable(table) == nil || table.Head().Compiled == nil || compiled.LastSerial >= last {
 			continue
 		}
@@ -222,14 +195,14 @@ func (c *candidate) compileCapture(slot replicationSlot) {
 		return c.base.Find(c.ref(ident.KindIngestor, t.DefName())) != nil
 	}))
 	tables[0], tables[owner] = tables[owner], tables[0]
-	env, _ := c.environment(c.now)
-	definitions, errs := c.sqlCompiler().CompileCapture(tables, env)
+	env, _ := c.sqlCompiler().Environment(c.now)
+	definitions, errs := c.sqlCompiler().API().CompileCapture(tables, env)
 	for _, t := range tables {
 		if t.Compiled.Layout == nil {
 			c.keepFormerValues(t, definitions)
 		}
 	}
-	shared := asParts(tables[0], definitions)
+	shared := sqlparts.OwnedBy(tables[0], definitions)
 	if errs == nil {
 		errs = c.nameConflict(c.entry(c.now.Ref(tables[0])), shared)
 	}
@@ -240,7 +213,7 @@ func (c *candidate) compileCapture(slot replicationSlot) {
 	}
 	for _, t := range tables {
 		ref := c.now.Ref(t)
-		parts := slices.DeleteFunc(partsOf(c.now, ref), func(part ast.Definition) bool {
+		parts := slices.DeleteFunc(c.now.PartDefinitions(ref), func(part ast.Definition) bool {
 			return part.DefKind() == ident.KindIngestor || part.DefName() == ref.Name+"__source"
 		})
 		c.setParts(change, c.entry(ref), append(parts, shared...))
@@ -254,8 +227,8 @@ func (c *candidate) keepsCapture(slot replicationSlot, tables []*ast.CreateTable
 	return slices.EqualFunc(tablesOf(c.base, slot), tables, func(old, next *ast.CreateTable) bool {
 		ingestor := c.ref(ident.KindIngestor, next.DefName())
 		before, after := c.base.Find(ingestor), c.now.Find(ingestor)
-		return Equivalent(old, next) && compiledOf(old).Serial == compiledOf(next).Serial &&
-			shape(&before) == shape(&after) && c.unchanged(c.dependencies(next))
+		return astutil.Equivalent(old, next) && astutil.CompiledOf(old).Serial == astutil.CompiledOf(next).Serial &&
+			astutil.Shape(&before) == astutil.Shape(&after) && c.sqlDomain().Unchanged(c.now.Dependencies(next))
 	})
 }
 

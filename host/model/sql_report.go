@@ -10,7 +10,9 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -57,12 +59,8 @@ func (r *report) checkAccess(reference ast.Reference, target ast.Definition) {
 
 // isPartOfFailed reports whether a missing object is the relay or schema of an invalid table or view.
 func (c *candidate) isPartOfFailed(ref ident.Ref) bool {
-	owner := c.ref(inputKind(c.now, ref.Name), ref.Name)
-	return c.sql.failed[owner] && isRelayOrSchema(ref)
-}
-
-func isRelayOrSchema(ref ident.Ref) bool {
-	return ref.Kind == ident.KindRelay || ref.Kind == ident.KindSchema
+	owner := c.ref(c.now.InputKind(ref.Name), ref.Name)
+	return c.sql.failed[owner] && astutil.IsRelayOrSchema(ref)
 }
 
 // reportCompiled reports what the compiler has found in a table or view.
@@ -71,16 +69,16 @@ func (b *builder) reportCompiled(r *report, e *entry) {
 	if out == nil {
 		return
 	}
-	for _, d := range out.errs {
-		d.Span = spanWithin(e.def, d.Span)
+	for _, d := range out.Errors {
+		d.Span = sqlparts.SpanWithin(e.def, d.Span)
 		r.add(d)
 	}
 	if b.c.early {
 		return
 	}
-	for _, d := range out.warnings {
+	for _, d := range out.Warnings {
 		change := e.origin
-		d.Span = spanWithin(e.def, d.Span)
+		d.Span = sqlparts.SpanWithin(e.def, d.Span)
 		if change == stored { // another change rebuilds the view
 			change = b.c.touched[e.ref]
 			d.Span = nameSpan(b.c.changes[change])
@@ -95,13 +93,13 @@ func (b *builder) warnOfDiscardedRows(r *report, e *entry) {
 	for _, input := range e.def.(*ast.CreateEmitter).Inputs.From {
 		ref := b.c.ref(ident.KindView, input.Relay.Name)
 		view := b.c.base.Find(ref)
-		hasRun := b.c.running || slices.ContainsFunc(compiledOf(view).Uses, func(used ast.Object) bool {
-			return b.c.hasBeenRead(used.In(b.c.domain))
+		hasRun := b.c.running || slices.ContainsFunc(astutil.CompiledOf(view).Uses, func(used ast.Object) bool {
+			return b.c.sqlDomain().HasBeenRead(used.In(b.c.domain))
 		})
 		if input.Snapshot {
 			continue
 		}
-		if !hasRun || view == nil || compiledOf(view).Updating || b.c.base.HasReader(ref.Name) || b.c.startsAgain(ref) {
+		if !hasRun || view == nil || astutil.CompiledOf(view).Updating || b.c.base.HasReader(ref.Name) || b.c.startsAgain(ref) {
 			continue
 		}
 		hint := "for all rows, drop both, and then create them in one transaction or with nervix apply"
@@ -120,7 +118,7 @@ func (r *report) forOwner(d fault.Diagnostic) (*report, fault.Diagnostic) {
 	if owner == nil {
 		return nil, d
 	}
-	d.Span = spanWithin(owner.def, d.Span)
+	d.Span = sqlparts.SpanWithin(owner.def, d.Span)
 	d.Message, d.Hint = InUserTerms(r.c.now, d.Message), InUserTerms(r.c.now, d.Hint)
 	d.Related = slices.Clone(d.Related)
 	for i, ref := range d.Related {
@@ -151,7 +149,7 @@ func InUserTerms(definitions catalog.Catalog, message string) string {
 		owner := ast.OwnerOf(def)
 		isTable := owner.Kind == ident.KindTable && strings.EqualFold(kind, ident.KindIngestor.String())
 		switch {
-		case owner.Name == QueryView || owner.Name == SortedView || name == QueryOutput:
+		case owner.Name == sqlparts.QueryView || owner.Name == sqlparts.SortedView || name == QueryOutput:
 			return "the query"
 		case !ast.IsPrivate(def) && !isTable:
 			return mention
@@ -166,7 +164,7 @@ func InUserTerms(definitions catalog.Catalog, message string) string {
 
 // ReadsSQL reports whether the rows of a table or view can reach an operator.
 func ReadsSQL(definitions catalog.Catalog, operator ident.Ref) bool {
-	above := closure([]ident.Ref{operator}, func(ref ident.Ref, add func(ident.Ref)) {
+	above := catalog.Closure([]ident.Ref{operator}, func(ref ident.Ref, add func(ident.Ref)) {
 		for next := range definitions.Upstream(ref) {
 			add(next)
 		}
@@ -184,7 +182,7 @@ func LossTargets(definitions catalog.Catalog, from ident.Ref) (targets []ident.R
 	if ast.IsPending(definitions.Find(from)) { // its generation has a mark of its own
 		return []ident.Ref{from}
 	}
-	closure([]ident.Ref{definitions.Declared(from)}, func(ref ident.Ref, add func(ident.Ref)) {
+	catalog.Closure([]ident.Ref{definitions.Declared(from)}, func(ref ident.Ref, add func(ident.Ref)) {
 		if ast.IsSQL(ref.Kind) || ref.Kind == ident.KindEmitter && ReadsSQL(definitions, ref) {
 			targets = append(targets, ref)
 			return
@@ -198,9 +196,22 @@ func LossTargets(definitions catalog.Catalog, from ident.Ref) (targets []ident.R
 
 // EmittersBelow returns the emitters that the rows of a view can reach, also through other views.
 func EmittersBelow(definitions catalog.Catalog, view ident.Ref) []ident.Ref {
-	return sortedEmitters(closure(slices.Collect(definitions.Parts(view)), func(ref ident.Ref, add func(ident.Ref)) {
+	return sortedEmitters(catalog.Closure(slices.Collect(definitions.Parts(view)), func(ref ident.Ref, add func(ident.Ref)) {
 		for next := range definitions.Downstream(ref) {
 			add(next)
 		}
 	}))
+}
+
+// memberError rejects a statement about a member of a mirror. verb is as in ownedError.
+func memberError(member ast.Definition, span fault.Span, verb string) fault.Diagnostic {
+	if ast.IsLetters(member) {
+		return fault.At(fault.StageResolve, fault.SQLOwned, span,
+			fmt.Sprintf("VIEW %s holds dead letters and cannot be %s", member.DefName(), verb),
+			"change the ON MESSAGE ERROR of the table or view that sends them; DELETE FROM removes letters")
+	}
+	message := fmt.Sprintf("%s %s belongs to MIRROR %s and cannot be %s",
+		member.DefKind(), member.DefName(), member.Head().MemberOf, verb)
+	return fault.At(fault.StageResolve, fault.SQLOwned, span, message,
+		"replace the mirror with one that lists the table after EXCEPT; you can then declare it yourself")
 }

@@ -5,6 +5,7 @@ package model
 import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -22,7 +23,7 @@ func SourceDown(definitions catalog.Catalog, relation ident.Name, failures map[i
 		}
 		subject := ref
 		if ingestor, ok := definitions.Find(ref).(*ast.CreateIngestor); ok && ast.IsGenerated(ingestor) {
-			subject = ident.Ref{Kind: ident.KindTable, Name: TableOf(definitions, ingestor)}
+			subject = ident.Ref{Kind: ident.KindTable, Name: sqlparts.TableOf(definitions, ingestor)}
 		}
 		return "the source of " + object(subject) + " is down: " + InUserTerms(definitions, reason)
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
+	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
@@ -24,29 +26,29 @@ import (
 const recreatedReason = "it is dropped and created again"
 
 // compileWritableTable compiles a table without a source unless it is unchanged.
-func (c *candidate) compileWritableTable(ref ident.Ref, table *ast.CreateTable) *sqlOutcome {
+func (c *candidate) compileWritableTable(ref ident.Ref, table *ast.CreateTable) *generations.Outcome {
 	old, _ := c.base.Find(ref).(*ast.CreateTable)
 	continues := old != nil && !c.sql.droppedTables[old.StoredAs()]
 	if !continues {
 		old = nil
 	}
 	out := c.tableParts(ref, old, table)
-	if out.compiled == nil {
+	if out.Compiled == nil {
 		return out
 	}
-	out.parts = slices.DeleteFunc(out.parts, ast.IsWriteLog) // connectWriteLog adds it
+	out.Parts = slices.DeleteFunc(out.Parts, ast.IsWriteLog) // connectWriteLog adds it
 	if continues {
-		errs := c.checkKeepsRows(old, table, out.parts)
+		errs := c.checkKeepsRows(old, table, out.Parts)
 		if errs != nil {
-			return &sqlOutcome{errs: errs}
+			return &generations.Outcome{Errors: errs}
 		}
 		return out
 	}
-	*out.compiled = ast.Compiled{
-		Generation: out.compiled.Generation + 1, Layout: out.compiled.Layout, Serial: c.nextSerial(),
+	*out.Compiled = ast.Compiled{
+		Generation: out.Compiled.Generation + 1, Layout: out.Compiled.Layout, Serial: c.sqlDomain().NextSerial(),
 	}
 	if c.base.Find(ref) != nil {
-		out.reset = recreatedReason
+		out.Reset = recreatedReason
 		c.resets = append(c.resets, c.ref(ident.KindResultTable, ref.Name+ast.RowsSuffix))
 	}
 	return out
@@ -59,12 +61,12 @@ func (c *candidate) checkKeepsRows(old, next *ast.CreateTable, parts []ast.Defin
 	for _, part := range parts {
 		if schema, ok := part.(*ast.CreateSchema); ok && schema.DefName() == next.DefName() {
 			for _, f := range schema.Fields {
-				kept[shape(f)] = true
+				kept[astutil.Shape(f)] = true
 			}
 		}
 	}
-	for _, f := range relayFields(c.base, old.DefName()) {
-		if !kept[shape(f)] {
+	for _, f := range c.base.RelayFields(old.DefName()) {
+		if !kept[astutil.Shape(f)] {
 			return fault.Diagnostics{fault.At(fault.StagePlan, fault.SQLHistoryLost, next.Name.Span,
 				"the change would lose the values that TABLE "+string(next.DefName())+" stores as `"+string(f.Name.Name)+"`",
 				"give a new column another name, or copy the rows to a new table with INSERT ... SELECT")}

@@ -11,6 +11,8 @@ import (
 	"github.com/nervix-go/nervix/host/aggregate"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/astutil"
+	"github.com/nervix-go/nervix/host/model/sinkid"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
@@ -76,10 +78,8 @@ type storageInfo struct {
 	Guest guestFields `json:"guest,omitzero"`
 	// OriginalGroup is set for some ingestors; see the function of that name.
 	OriginalGroup string `json:"original_group,omitzero"`
-	// TargetResets is set for some emitters; see countTargetResets.
-	TargetResets int `json:"target_resets,omitzero"`
-	// ChangedTypes is set for some emitters of mirrors; see changedTypes.
-	ChangedTypes string `json:"changed_types,omitzero"`
+	// Target is set for some emitters; see countTargetResets.
+	sinkid.Target
 }
 
 // storageInfoOf returns what is stored with a definition. Malformed text counts as none, so that the
@@ -94,7 +94,7 @@ func storageInfoOf(def ast.Definition) (info storageInfo) {
 
 func (info storageInfo) encode() string {
 	if len(info.Fields) == 0 && len(info.Conversions) == 0 && len(info.Guest.Input) == 0 && info.OriginalGroup == "" &&
-		info.TargetResets == 0 && info.ChangedTypes == "" {
+		info.Target == (sinkid.Target{}) {
 		return ""
 	}
 	text, _ := json.Marshal(info) // none of its types can fail
@@ -104,7 +104,7 @@ func (info storageInfo) encode() string {
 // withStorageInfo returns def, or a copy of it if its StorageInfo is not text.
 func withStorageInfo(def ast.Definition, text string) ast.Definition {
 	if def.Head().StorageInfo != text {
-		def = cloneWithSpans(def)
+		def = astutil.Clone(def)
 		def.Head().StorageInfo = text
 	}
 	return def

@@ -10,6 +10,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/astutil"
+	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -75,7 +77,7 @@ func (g *Graph) ScanFilter(input *types.Schema, condition ast.Expr) (*expr.Progr
 // BucketOfKey returns a program that computes ast.GroupKeyField from the fields of r.Key. It returns
 // nil if the rows are not partitioned by their key, or if an earlier release has not recorded how.
 func (g *Graph) BucketOfKey(r *StoredRelation) *expr.Program {
-	hashed := compiledOf(g.catalog.Find(ast.OwnerOf(r.Table.Definition).In(g.Domain))).Hashed
+	hashed := astutil.CompiledOf(g.catalog.Find(ast.OwnerOf(r.Table.Definition).In(g.Domain))).Hashed
 	if len(hashed) == 0 || r.Table.Branch == nil {
 		return nil
 	}
@@ -84,7 +86,8 @@ func (g *Graph) BucketOfKey(r *StoredRelation) *expr.Program {
 		key = append(key, r.Schema.Field(i))
 	}
 	scope := construct.EmitterFilterScope(construct.Records{Input: types.NewSchema(r.Schema.Name(), key)})
-	checked, faults := expr.Check(groupKeyOf(hashed, relayFields(g.catalog, r.Schema.Name()))[0].Value, scope, expr.Options{})
+	groupKey := generations.GroupKeyOf(hashed, g.catalog.RelayFields(r.Schema.Name()))
+	checked, faults := expr.Check(groupKey[0].Value, scope, expr.Options{})
 	if len(faults) > 0 {
 		return nil
 	}

@@ -4,7 +4,6 @@ package model
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -29,18 +28,9 @@ func (b *builder) tableFunction(r *report, e *entry) {
 	}
 }
 
-// changesGuest reports whether a table function that a view calls gets another module or other columns.
-func (c *candidate) changesGuest(view *ast.CreateView) bool {
-	return slices.ContainsFunc(c.dependencies(view), func(ref ident.Ref) bool {
-		old, existed := c.base.Find(ref).(*ast.CreateFunction)
-		next, exists := c.now.Find(ref).(*ast.CreateFunction)
-		return existed && exists && (ModuleOf(old) != ModuleOf(next) || shape(old.Columns) != shape(next.Columns))
-	})
-}
-
 // FunctionAbove returns a table function whose results can reach a relay, or "".
 func FunctionAbove(definitions catalog.Catalog, relay ident.Ref) (function ident.Name) {
-	closure([]ident.Ref{relay}, func(ref ident.Ref, add func(ident.Ref)) {
+	catalog.Closure([]ident.Ref{relay}, func(ref ident.Ref, add func(ident.Ref)) {
 		function = cmp.Or(function, ast.FunctionOf(definitions.Find(ref)))
 		for next := range definitions.Upstream(ref) {
 			add(next)

@@ -5,11 +5,11 @@ package model
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
@@ -36,78 +36,11 @@ type FeedReader struct {
 	Retired bool
 }
 
-// feedKinds lists the kinds of operators that can have a feed.
-var feedKinds = []ident.Kind{ident.KindResultTable, ident.KindAggregator}
-
-// feedOf returns what is recorded about the feed of an operator, or the zero value. def may be nil.
-func feedOf(def ast.Definition) ast.Feed {
-	if !ast.IsGenerated(def) || def.Head().Generated.Feed == nil {
-		return ast.Feed{}
-	}
-	return *def.Head().Generated.Feed
-}
-
-// feedOperator returns the operator of a view whose feed has, or would have, the given relay, or nil.
-func feedOperator(definitions catalog.Catalog, relay ident.Name) ast.Definition {
-	name, ok := strings.CutSuffix(string(relay), ast.WeightedSuffix)
-	if !ok {
-		return nil
-	}
-	for _, kind := range feedKinds {
-		def := definitions.Find(ident.Ref{Kind: kind, Name: ident.Name(name)})
-		if ast.OwnerOf(def).Kind == ident.KindView {
-			return def
-		}
-	}
-	return nil
-}
-
 func isFeedRoute(operator ast.Definition, route ast.Route) bool {
 	if table, ok := operator.(*ast.CreateResultTable); ok && table.ApplyChanges {
 		return route.To.Name == table.Routes[1].To.Name
 	}
 	return ast.IsGenerated(operator) && route.To.Name == operator.DefName()+ast.WeightedSuffix
-}
-
-// serialTest returns the condition `_readers >= serial OR _readers = -serial` of an operator that reads stored
-// rows, or nil. It is the first that the operator tests.
-func serialTest(reader ast.Definition) (test *ast.Binary) {
-	def, ok := reader.(*ast.CreateProcessor)
-	if !ok || def.Filter == nil {
-		return nil
-	}
-	ast.Walk(def.Filter, func(x ast.Expr) bool {
-		or, ok := x.(*ast.Binary)
-		if test == nil && ok && or.Op == ast.OpOr && comparesReaders(or.X) && comparesReaders(or.Y) {
-			test = or
-		}
-		return test == nil
-	})
-	return test
-}
-
-func comparesReaders(x ast.Expr) bool {
-	comparison, ok := x.(*ast.Binary)
-	if !ok {
-		return false
-	}
-	path, ok := comparison.X.(*ast.Path)
-	return ok && strings.HasPrefix(string(path.Field.Name), string(ast.ReadersField))
-}
-
-// ReaderSerial returns the serial with which a generated operator reads a feed or a table with a key, or 0.
-func ReaderSerial(reader ast.Definition) (serial int) {
-	test := serialTest(reader)
-	if test == nil {
-		return 0
-	}
-	ast.Walk(test.X, func(x ast.Expr) bool {
-		if literal, ok := x.(*ast.Literal); ok {
-			serial = int(literal.Int)
-		}
-		return true
-	})
-	return serial
 }
 
 // feedReaders returns the readers of a relay with ast.ReadersField. emitters is ast.Feed.Emitters.
@@ -118,7 +51,7 @@ func feedReaders(definitions catalog.Catalog, relay ident.Ref, emitters map[iden
 	}
 	for ref := range definitions.Downstream(relay) {
 		if def := definitions.Find(ref); ast.IsGenerated(def) {
-			serial := ReaderSerial(def)
+			serial := sqlparts.ReaderSerial(def)
 			retired[serial] = retired[serial] || def.Head().Generated.Retired
 		}
 	}
@@ -153,12 +86,12 @@ func (n *node) planFeed(plan *Relational) {
 	}
 	feed := &ViewFeed{
 		Route: route, Columns: n.feedColumns(plan.Result), Times: map[int]int64{},
-		Readers:   feedReaders(definitions, plan.Routes[route].Relay.Ref, feedOf(def).Emitters),
+		Readers:   feedReaders(definitions, plan.Routes[route].Relay.Ref, sqlparts.FeedOf(def).Emitters),
 		Weighted:  sqlapi.FeedOf(definitions, def).Weighted,
 		Exclusive: def.DefKind() == ident.KindAggregator && !definitions.HasReader(plan.Routes[0].Relay.Ref.Name),
 	}
 	for i, f := range feed.Columns {
-		if t, ok := feedOf(def).Times[f.Name]; ok {
+		if t, ok := sqlparts.FeedOf(def).Times[f.Name]; ok {
 			feed.Times[i] = t.Offset
 		}
 	}
@@ -174,8 +107,8 @@ func (n *node) followLookupFeeds(plan *Joiner) {
 		return
 	}
 	definitions := n.b.c.now
-	closure([]ident.Ref{n.e.ref}, func(ref ident.Ref, add func(ident.Ref)) {
-		if ref.Kind == ident.KindRelay && feedOperator(definitions, ref.Name) != nil {
+	catalog.Closure([]ident.Ref{n.e.ref}, func(ref ident.Ref, add func(ident.Ref)) {
+		if ref.Kind == ident.KindRelay && sqlparts.FeedOperator(definitions, ref.Name) != nil {
 			plan.Fingerprint = plan.Fingerprint.with(ref.Name)
 		}
 		for next := range definitions.Upstream(ref) {

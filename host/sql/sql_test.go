@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
@@ -105,7 +106,7 @@ func (c *compilation) checkInvariants(t *testing.T) {
 	for _, def := range c.plan.Definitions {
 		text := print.Statement(def)
 		parsed, errs := parse.Statement(text)
-		if len(errs) > 0 || !model.Equivalent(def, parsed.(ast.Definition)) {
+		if len(errs) > 0 || !astutil.Equivalent(def, parsed.(ast.Definition)) {
 			t.Fatalf("another definition is read back from\n%s\n%v", text, errs)
 		}
 	}

@@ -26,6 +26,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/internal/casefile"
 	"github.com/nervix-go/nervix/internal/daemon"
@@ -264,7 +265,7 @@ func (r *run) perform(ctx context.Context, s step) error {
 		}
 		g := r.graph(s.object)
 		for _, plan := range model.Plans[model.Ingestor](g) {
-			replays := ast.IsPrivate(plan.Definition) && model.TableOf(g.Catalog(), plan.Definition) == s.object.Name
+			replays := ast.IsPrivate(plan.Definition) && sqlparts.TableOf(g.Catalog(), plan.Definition) == s.object.Name
 			if plan.Ref == s.object || replays {
 				r.source(plan.Ref).enqueue(s.inputs)
 			}

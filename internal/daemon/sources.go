@@ -8,19 +8,19 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/infer"
 	"github.com/nervix-go/nervix/host/storage/datadir"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/supervise"
 )
 
-func (n *Node) describeSource(ctx context.Context, q model.SourceQuery) (descriptor.Catalog, error) {
+func (n *Node) describeSource(ctx context.Context, q infer.Query) (descriptor.Catalog, error) {
 	return n.plugins.Describe(ctx, q.Kind, q.Client, q.Options, q.Format)
 }
 
 // DescribeSource answers a query as a node with these options would, without opening one. The connector runs only
 // during the call. o.Data may be empty.
-func DescribeSource(ctx context.Context, o Options, q model.SourceQuery) (descriptor.Catalog, error) {
+func DescribeSource(ctx context.Context, o Options, q infer.Query) (descriptor.Catalog, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return descriptor.Catalog{}, err

@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/defaults"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
@@ -73,7 +74,7 @@ func (a Actual) Export() string {
 			}
 			def = ast.WithVersion(def, ast.Version{Latest: true})
 		}
-		statements = append(statements, model.WithoutDefaultValues(all, def))
+		statements = append(statements, defaults.WithoutValues(all, def))
 	}
 	var text strings.Builder
 	for _, s := range statements {

@@ -5,6 +5,7 @@ package desired
 import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -45,5 +46,5 @@ func (p *planning) repairedEmitters(c *model.Candidate) (names []ident.Name) {
 // keepsSink reports whether def is an emitter that the file leaves as it is.
 func (p *planning) keepsSink(def ast.Definition) bool {
 	old := p.stored[keyOf(def)]
-	return def.DefKind() == ident.KindEmitter && old != nil && model.Equivalent(old, def)
+	return def.DefKind() == ident.KindEmitter && old != nil && astutil.Equivalent(old, def)
 }

@@ -12,7 +12,10 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/generations"
+	"github.com/nervix-go/nervix/host/model/infer"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql"
 )
@@ -273,12 +276,12 @@ func (p *planning) differing() (changes []ast.Statement) {
 		switch old := p.stored[keyOf(def)]; {
 		case old == nil:
 			changes = append(changes, def)
-		case ast.AsWritableTable(old) != nil && p.have.Started && !model.Equivalent(old, def):
+		case ast.AsWritableTable(old) != nil && p.have.Started && !astutil.Equivalent(old, def):
 			alter := p.alterWritable(ast.AsWritableTable(old), def.(*ast.CreateTable))
 			if len(alter.Ops) > 0 {
 				changes = append(changes, alter)
 			}
-		case !model.Equivalent(old, model.InferredLike(def, old)), model.PendingOf(old) != nil:
+		case !astutil.Equivalent(old, infer.InferredLike(def, old)), generations.PendingOf(old) != nil:
 			changes = append(changes, dropping(keyOf(def), def.Head().Name.Span), def)
 		}
 	}
@@ -293,7 +296,7 @@ func (p *planning) equalButHidden(client *ast.CreateClient) bool {
 	}
 	seen := *client
 	seen.Config = client.Config.WithoutSecrets(client.DefName(), old.Terms().Client)
-	return model.Equivalent(&seen, old)
+	return astutil.Equivalent(&seen, old)
 }
 
 // describe sets a client's descriptor to the one that the node would assign.
@@ -301,7 +304,7 @@ func (p *planning) describe(client *ast.CreateClient) {
 	bound, unknown := p.have.Connectors.Describe(client)
 	client.Descriptor = bound.Descriptor
 	switch old, _ := p.stored[keyOf(client)].(*ast.CreateClient); {
-	case old == nil || !model.Equivalent(old, client):
+	case old == nil || !astutil.Equivalent(old, client):
 		p.defects = append(p.defects, unknown...)
 	case unknown == nil && old.Terms().Stored() != client.Terms().Stored():
 		p.outdated = append(p.outdated, dropping(keyOf(client), client.Name.Span), client)

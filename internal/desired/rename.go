@@ -10,6 +10,9 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/defaults"
+	"github.com/nervix-go/nervix/host/model/infer"
+	"github.com/nervix-go/nervix/host/model/rename"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -37,13 +40,13 @@ func (p *planning) findRenames() renames {
 	}
 	before, after := catalog.Catalog{Domain: p.want.Name}, catalog.Catalog{Domain: p.want.Name}
 	for _, def := range p.have.Definitions {
-		before = before.With(p.withOldestVersion(p.withFirstModule(model.WithFixedWindow(def))))
+		before = before.With(p.withOldestVersion(p.withFirstModule(defaults.WithFixedWindow(def))))
 	}
 	written := p.bound()
 	all := catalog.New(p.want.Name, slices.Concat(p.all, written, generatedFrom(p.want.Name, written)))
 	for _, def := range written {
-		def = model.InferredLike(def, p.inferredBefore(def))
-		after = after.With(p.withOldestVersion(p.withFirstModule(model.WithFixedWindow(model.Expand(all, def)))))
+		def = infer.InferredLike(def, p.inferredBefore(def))
+		after = after.With(p.withOldestVersion(p.withFirstModule(defaults.WithFixedWindow(defaults.Expand(all, def)))))
 	}
 	return newRenames(model.FindRenames(before, after))
 }
@@ -131,7 +134,7 @@ func (p *planning) rename() (statements []ast.Statement) {
 	if len(r.list) == 0 {
 		return nil
 	}
-	renaming := model.Renaming(func(kind ident.Kind, name ident.Name) ident.Name {
+	renaming := rename.Mapping(func(kind ident.Kind, name ident.Name) ident.Name {
 		if to, ok := r.newName[key{kind, name}]; ok {
 			return to
 		}

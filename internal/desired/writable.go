@@ -7,7 +7,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -38,7 +38,7 @@ func (p *planning) alterWritable(old, want *ast.CreateTable) *ast.Alter {
 			reduced.Columns[i].NotNull = column.NotNull
 		}
 	}
-	if !possible || !model.Equivalent(old, &reduced) {
+	if !possible || !astutil.Equivalent(old, &reduced) {
 		p.refuse(fault.SQLHistoryLost, want.Name.Span,
 			"TABLE "+string(want.DefName())+" has the only copy of its rows, and can only gain nullable columns at its end",
 			"copy the rows to a new table with INSERT ... SELECT, or DROP the table first to delete them")

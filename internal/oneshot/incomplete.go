@@ -10,7 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/engine"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/plain"
-	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/internal/process"
@@ -71,7 +71,7 @@ func (r *fileRun) noteIncomplete(temporary bool) {
 			switch {
 			case temporary && report.NulledValues == 0 && (report.MissedChanges == 0 || sourceMissed):
 				continue
-			case report.Name == model.QueryView || report.Name == model.SortedView:
+			case report.Name == sqlparts.QueryView || report.Name == sqlparts.SortedView:
 				subject = "the result"
 			case hasQuery, report.Kind == ident.KindEmitter.String() && report.Origin != subject:
 				continue

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/engine"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/operator/emitter"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -72,7 +73,7 @@ func checkSkipped(r engine.Report, drops func(ident.Ref) bool, strict bool) erro
 func checkViolations(violations []engine.Violation, strict bool) error {
 	for _, v := range violations {
 		switch {
-		case v.Owner.Name == model.QueryView || v.Owner.Name == model.SortedView:
+		case v.Owner.Name == sqlparts.QueryView || v.Owner.Name == sqlparts.SortedView:
 			return fmt.Errorf("the query has failed: %s", v.Message)
 		case strict:
 			return fmt.Errorf("%s %s skips rows, and --strict allows none: %s", v.Owner.Kind, v.Owner.Name, v.Message)

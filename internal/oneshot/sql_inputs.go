@@ -20,7 +20,9 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/plain"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/operator/connector"
@@ -153,7 +155,7 @@ func (s *sqlRun) newInputTable(definitions catalog.Catalog, table ast.Definition
 		return nil
 	}
 	root, pattern := definitions.File(ingestor)
-	if pattern == "" || model.Endless(definitions, ref.Name) {
+	if pattern == "" || sqlparts.Endless(definitions, ref.Name) {
 		return nil
 	}
 	root = fileroot.Folder(root, s.FileRoot)
@@ -181,7 +183,7 @@ func (s *sqlRun) newInputTable(definitions catalog.Catalog, table ast.Definition
 			t.rebuilds = append(t.rebuilds, other)
 			def := definitions.Find(other)
 			keyed := ast.AsKeyedTable(definitions.Find(definitions.Declared(other))) != nil
-			rewinds := ast.IsGenerated(def) && definitions.Client(def).Traits().Replayable && model.ConsumerGroup(def) == ""
+			rewinds := ast.IsGenerated(def) && definitions.Client(def).Traits().Replayable && astutil.ConsumerGroup(def) == ""
 			t.replays = t.replays && (keyed || rewinds)
 		}
 	}
@@ -324,7 +326,7 @@ func (r *fileRun) markRewritten(ctx context.Context, t *inputTable, d *registry.
 	}
 	domain, _ := planner.Read(d, planner.Domain{})
 	for def := range domain.Catalog.OfKind(ident.KindIngestor) {
-		if !ast.IsGenerated(def) || model.TableOf(domain.Catalog, def.(*ast.CreateIngestor)) != t.ref.Name {
+		if !ast.IsGenerated(def) || sqlparts.TableOf(domain.Catalog, def.(*ast.CreateIngestor)) != t.ref.Name {
 			continue
 		}
 		key := registry.Key{Kind: ident.KindIngestor, Name: def.DefName()}

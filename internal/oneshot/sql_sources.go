@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
-	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/infer"
 	"github.com/nervix-go/nervix/internal/daemon"
 	"github.com/nervix-go/nervix/internal/daemon/builtin"
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -17,7 +17,7 @@ import (
 
 // sourceDescriber returns the means by which a script learns the columns of LIKE SOURCE and of mirrors before its
 // node is open. It asks each source once, because a script is compiled several times.
-func (o Options) sourceDescriber(log *slog.Logger) model.SourceDescriber {
+func (o Options) sourceDescriber(log *slog.Logger) infer.Describer {
 	type answer struct {
 		catalog descriptor.Catalog
 		err     error
@@ -27,7 +27,7 @@ func (o Options) sourceDescriber(log *slog.Logger) model.SourceDescriber {
 		Data: o.Data, Secrets: o.Secrets, Connectors: o.Connectors, FileRoot: o.FileRoot, Log: o.nodeLog(log),
 		BuiltIn: builtin.Set{Processes: true, Streams: o.piped},
 	}
-	return func(q model.SourceQuery) (descriptor.Catalog, error) {
+	return func(q infer.Query) (descriptor.Catalog, error) {
 		key := fmt.Sprintf("%q", q)
 		a, known := answers[key]
 		if !known {

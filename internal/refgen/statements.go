@@ -12,7 +12,7 @@ import (
 	"text/template"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/defaults"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 )
@@ -25,7 +25,7 @@ var statementsTemplate string
 
 func writeStatements(w io.Writer) {
 	page := template.New("statements").Funcs(template.FuncMap{
-		"defaults":        func() []model.Default { return model.Defaults },
+		"defaults":        func() []defaults.Default { return defaults.All },
 		"defaultCapacity": func() int { return ast.DefaultCapacity },
 		"after":           func(words string) string { return alternatives(keywordsAfter(words)) },
 		"alter":           alterSyntax,

@@ -15,6 +15,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/infer"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
 	"github.com/nervix-go/nervix/host/nspl/parse"
@@ -49,7 +51,7 @@ type Options struct {
 	Changes    bool
 	Connectors planner.Connectors
 	// Sources resolves LIKE SOURCE and mirrors.
-	Sources model.SourceDescriber
+	Sources infer.Describer
 }
 
 // A Program is the expansion of a script.
@@ -99,7 +101,7 @@ func IsImplied(def ast.Definition) bool {
 
 // IsHelper reports whether an implied object is of no interest to the user, unlike the query and its tables.
 func IsHelper(name ident.Name) bool {
-	return strings.HasPrefix(string(name), impliedPrefix) && name != model.QueryView && name != model.SortedView
+	return strings.HasPrefix(string(name), impliedPrefix) && name != sqlparts.QueryView && name != sqlparts.SortedView
 }
 
 // Expand infers the tables of a script and validates it. The errors refer to text.
@@ -157,7 +159,7 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 	if p.query == nil {
 		return p, p.generate(final)
 	}
-	finite := !o.Changes && !model.Endless(definitions, draft.view)
+	finite := !o.Changes && !sqlparts.Endless(definitions, draft.view)
 	if verb == summarizeVerb {
 		if !finite {
 			return nil, reject(fault.SQLUnsupported, p.query.Span, "SUMMARIZE of changing rows is not supported",
@@ -170,7 +172,7 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 		final.suffix = summarySuffix
 	}
 	if finite && (p.sortsOrLimits() || verb == summarizeVerb) {
-		final.view = model.SortedView
+		final.view = sqlparts.SortedView
 	}
 	prunesColumns := len(p.Tables) > 0 && (final.needed != nil) != (draft.needed != nil)
 	if prunesColumns || final.view != draft.view { // otherwise the draft is the final form
@@ -182,7 +184,7 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 	if errs := p.compileQuery(definitions, final.view); len(errs) > 0 {
 		return nil, errs
 	}
-	p.Repeatable = !model.Endless(definitions, final.view) && model.CoversHistory(definitions, p.Plan)
+	p.Repeatable = !sqlparts.Endless(definitions, final.view) && model.CoversHistory(definitions, p.Plan)
 	if finite && p.Plan.Updating {
 		p.CreateOutput, final.output = final.createOutput(), false
 	}
@@ -191,7 +193,7 @@ func Expand(text string, o Options) (*Program, fault.Diagnostics) {
 
 // validateDraft chooses and validates the first form of the script.
 func (p *Program) validateDraft() (form, catalog.Catalog, fault.Diagnostics) {
-	draft := form{view: model.QueryView, output: !p.EndsWithDescribe(), dates: p.options.Dates}
+	draft := form{view: sqlparts.QueryView, output: !p.EndsWithDescribe(), dates: p.options.Dates}
 
 	// Most scripts are valid, and the input of a sorted query usually ends. Trying the final form of such a
 	// script first saves a compilation.
@@ -199,11 +201,11 @@ func (p *Program) validateDraft() (form, catalog.Catalog, fault.Diagnostics) {
 		likely := draft
 		likely.needed = p.neededColumns()
 		if !p.options.Changes && p.sortsOrLimits() {
-			likely.view = model.SortedView
+			likely.view = sqlparts.SortedView
 		}
 		p.constantClock = p.mayFixClock() && p.hasOnlyQueries()
 		definitions, errs := p.validate(likely)
-		if len(errs) == 0 && (likely.view == draft.view || !model.Endless(definitions, likely.view)) {
+		if len(errs) == 0 && (likely.view == draft.view || !sqlparts.Endless(definitions, likely.view)) {
 			return likely, definitions, nil
 		}
 	}
@@ -428,8 +430,8 @@ func checkOutput(c catalog.Catalog) fault.Diagnostics {
 
 // DisplayName returns the name of an object for a summary.
 func DisplayName(name ident.Name) ident.Name {
-	if name == model.SortedView {
-		name = model.QueryView
+	if name == sqlparts.SortedView {
+		name = sqlparts.QueryView
 	}
 	return ident.Name(strings.TrimPrefix(string(name), impliedPrefix))
 }

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
 	"github.com/nervix-go/nervix/host/nspl/parse"
@@ -39,7 +39,7 @@ func (p *Program) fitClock(f form) (catalog.Catalog, fault.Diagnostics) {
 	}
 	p.constantClock = true
 	definitions, remaining := p.fitColumns(f)
-	if len(remaining) == 0 && model.Endless(definitions, f.view) {
+	if len(remaining) == 0 && sqlparts.Endless(definitions, f.view) {
 		return definitions, errs
 	}
 	return definitions, remaining

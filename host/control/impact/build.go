@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/registry"
@@ -242,7 +243,7 @@ func (b *builder) definitions() {
 	}
 	for _, loss := range b.Change.StateLosses() {
 		owner := b.Before.Catalog.Declared(loss.Ref)
-		if !slices.ContainsFunc(b.Change.ViewChanges, func(v model.ViewChange) bool { return v.Ref == owner }) {
+		if !slices.ContainsFunc(b.Change.ViewChanges, func(v generations.ViewChange) bool { return v.Ref == owner }) {
 			b.add(StateResets, loss.Ref, loss.Explain(b.Before.EmitsResetState()))
 		}
 	}

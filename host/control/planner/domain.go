@@ -18,6 +18,9 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/sorted"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/defaults"
+	"github.com/nervix-go/nervix/host/model/generations"
+	"github.com/nervix-go/nervix/host/model/infer"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/registry"
@@ -46,9 +49,9 @@ type Domain struct {
 	Functions model.FunctionHosts
 	// Sources is nil if the plan may not connect to sources. Its steps must then not be stored, unless
 	// they restore definitions.
-	Sources model.SourceDescriber
+	Sources infer.Describer
 	// Watermarks is nil if the operators cannot be observed.
-	Watermarks model.WatermarkReader
+	Watermarks generations.WatermarkReader
 	// User runs the statements.
 	User ident.Name
 	// Options are added to those of each check.
@@ -146,7 +149,7 @@ func (d Domain) memoryRoom() model.Option {
 	return model.MemoryRoom(func() int64 { return d.MemoryRoom() - d.plannedBytes })
 }
 
-func (d Domain) repair(view ident.Ref) model.Repair {
+func (d Domain) repair(view ident.Ref) generations.Repair {
 	return marks.New(d.Stored, d.Catalog).Repair(view)
 }
 
@@ -167,7 +170,7 @@ func (d Domain) expand(stmts []ast.Statement) []ast.Statement {
 	expanded := make([]ast.Statement, len(stmts))
 	for i, stmt := range stmts {
 		if def, ok := stmt.(ast.Definition); ok {
-			stmt = model.Expand(d.Catalog, def)
+			stmt = defaults.Expand(d.Catalog, def)
 		}
 		expanded[i] = stmt
 	}

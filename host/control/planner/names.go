@@ -8,8 +8,8 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/rename"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -154,7 +154,7 @@ func (r *resolver) references(stmt ast.Statement) ast.Statement {
 		}
 		return stmt
 	}
-	resolve := model.Renaming(func(kind ident.Kind, name ident.Name) ident.Name {
+	resolve := rename.Mapping(func(kind ident.Kind, name ident.Name) ident.Name {
 		if kind != ident.KindRelay && kind != ident.KindSchema || !isQualified(name) || r.exists(name) {
 			return name
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/schedule"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -41,7 +42,7 @@ func (s Step) spreadViewParts(d *registry.Domain, created []registry.Assignment)
 			continue
 		}
 		if replay, ok := def.(*ast.CreateIngestor); ok { // only these nodes are known to have its source
-			shards = d.ShardsOf(registry.Key{Kind: ident.KindIngestor, Name: model.TableOf(definitions, replay)})
+			shards = d.ShardsOf(registry.Key{Kind: ident.KindIngestor, Name: sqlparts.TableOf(definitions, replay)})
 		}
 		if n := placement.Parallelism(definitions, def); n > 1 && n <= len(shards) {
 			created[i].SubtaskShards = shards[:n]

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/rename"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -38,7 +38,7 @@ func (s Step) AfterUnderFormerNames() catalog.Catalog {
 	if len(s.Change.Renames) == 0 {
 		return after
 	}
-	undo := model.Renaming(func(kind ident.Kind, name ident.Name) ident.Name {
+	undo := rename.Mapping(func(kind ident.Kind, name ident.Name) ident.Name {
 		ref := ident.Ref{Kind: kind, Name: name}
 		if former := s.Former(ref); former != nil {
 			return former.DefName()

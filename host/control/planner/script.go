@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/infer"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 )
@@ -30,7 +31,7 @@ type Script struct {
 	// HashMap validates the file of a hash map in the directory of an upload. It may be nil.
 	HashMap func(directory string, m *model.HashMap) error
 	// Sources resolves LIKE SOURCE and mirrors. If it is nil, their readers are not validated.
-	Sources model.SourceDescriber
+	Sources infer.Describer
 	// Known returns a domain as a server has it. It is nil offline.
 	Known func(ident.Domain) (Domain, bool)
 	// Selected is the current domain. It may be set before the first statement.

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/infer"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
@@ -57,7 +58,7 @@ func restoreSQLDefinition(def ast.Definition, stored string) error {
 	if err != nil || !ok || table.Like == nil || table.Inferred == nil {
 		return err
 	}
-	merged, errs := model.WithInferred(table, table.Inferred)
+	merged, errs := infer.WithInferred(table, table.Inferred)
 	if errs != nil {
 		return errs
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
 )
@@ -53,7 +54,7 @@ func (s Step) Staged(change ident.Reference) (_ Step, ok bool) {
 	}
 	d := s.Before
 	d.MemoryRoom = nil // the step has been admitted, and the old definitions are temporary
-	staged, bad := d.EditViews(staging.Views[0].Name, staging.Option(pending), early...)
+	staged, bad := d.EditViews(staging.Views[0].Name, model.Stage(staging, pending), early...)
 	return staged, len(bad) == 0
 }
 
@@ -61,7 +62,7 @@ func (s Step) Staged(change ident.Reference) (_ Step, ok bool) {
 // be compared with their state. unplanned is the step before it was planned.
 func (s Step) checkStaging(unplanned Step) (Step, Findings) {
 	view, mustVerify := s.Change.MustVerify()
-	hasFallback := slices.ContainsFunc(s.Change.ViewChanges, func(v model.ViewChange) bool { return v.HasFallback })
+	hasFallback := slices.ContainsFunc(s.Change.ViewChanges, func(v generations.ViewChange) bool { return v.HasFallback })
 	if !mustVerify && !hasFallback || s.Change.Switches {
 		return s, nil
 	}

@@ -17,6 +17,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/generations"
+	"github.com/nervix-go/nervix/host/model/infer"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -55,9 +57,9 @@ type Validator struct {
 	// Functions runs WASM functions.
 	Functions model.FunctionHosts
 	// Sources describes the sources of mirrors and of tables with LIKE SOURCE.
-	Sources model.SourceDescriber
+	Sources infer.Describer
 	// Watermarks observes the operators of the views that are changed.
-	Watermarks model.WatermarkReader
+	Watermarks generations.WatermarkReader
 	// Feeds is nil to use the local file system.
 	Feeds FeedsFunc
 	// FileRoot is the base of relative client roots on this node.

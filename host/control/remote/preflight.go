@@ -13,7 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/control/preflight"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/infer"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -27,7 +27,7 @@ var (
 		func(n *Node, _ context.Context, d ident.Domain) (planner.Connectors, error) {
 			return n.cfg.Control.Connectors(d), nil
 		}}
-	sourcesRPC = rpc[model.SourceQuery, sourcesReply]{"sources", (*Node).describeSource}
+	sourcesRPC = rpc[infer.Query, sourcesReply]{"sources", (*Node).describeSource}
 	feedsRPC   = rpc[feedsRequest, [][]int]{"feeds", (*Node).feeds}
 	moduleRPC  = rpc[moduleRequest, nothing]{"module", func(n *Node, ctx context.Context, m moduleRequest) (nothing, error) {
 		if err := n.control.Agent.Applied(ctx, m.Revision); err != nil {
@@ -77,7 +77,7 @@ type sourcesReply struct {
 }
 
 // sources describes a source from the domain's owner, which has the secrets and the network to read it.
-func (n *Node) sources(ctx context.Context, q model.SourceQuery) (descriptor.Catalog, error) {
+func (n *Node) sources(ctx context.Context, q infer.Query) (descriptor.Catalog, error) {
 	reply, err := sourcesRPC.callOwner(ctx, n, q.Domain, always(q))
 	if err != nil {
 		return n.cfg.Control.Sources(ctx, q)
@@ -88,7 +88,7 @@ func (n *Node) sources(ctx context.Context, q model.SourceQuery) (descriptor.Cat
 	return reply.Catalog, nil
 }
 
-func (n *Node) describeSource(ctx context.Context, q model.SourceQuery) (sourcesReply, error) {
+func (n *Node) describeSource(ctx context.Context, q infer.Query) (sourcesReply, error) {
 	found, err := n.cfg.Control.Sources(ctx, q)
 	if err != nil {
 		return sourcesReply{Error: err.Error()}, nil

@@ -80,3 +80,34 @@ func RelaysOf(def ast.Definition) (in, out []ident.Name) {
 	}
 	return in, out
 }
+
+// OnlyWriter returns the operator that writes to a relay, or nil unless there is exactly one.
+func (c Catalog) OnlyWriter(relay ident.Name) (writer ast.Definition) {
+	for ref := range c.users(key{ident.KindRelay, relay}, writes, writes) {
+		if writer != nil {
+			return nil
+		}
+		writer = c.Find(ref)
+	}
+	return writer
+}
+
+// AllDownstream returns an operator or relay, and all that its rows can reach.
+func (c Catalog) AllDownstream(ref ident.Ref) []ident.Ref {
+	return Closure([]ident.Ref{ref}, func(ref ident.Ref, add func(ident.Ref)) {
+		if c.Find(ref) != nil {
+			for next := range c.Downstream(ref) {
+				add(next)
+			}
+		}
+	})
+}
+
+// AllUpstream returns an operator or relay, and all those whose rows can reach it.
+func (c Catalog) AllUpstream(ref ident.Ref) []ident.Ref {
+	return Closure([]ident.Ref{ref}, func(ref ident.Ref, add func(ident.Ref)) {
+		for next := range c.Upstream(ref) {
+			add(next)
+		}
+	})
+}

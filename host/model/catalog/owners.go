@@ -65,3 +65,11 @@ func (c Catalog) NeedsRows(table ident.Name) bool {
 	}
 	return false
 }
+
+// PartDefinitions returns the definitions of Parts in a new slice.
+func (c Catalog) PartDefinitions(owner ident.Ref) (parts []ast.Definition) {
+	for ref := range c.Parts(owner) {
+		parts = append(parts, c.Find(ref))
+	}
+	return parts
+}

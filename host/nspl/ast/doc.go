@@ -14,5 +14,5 @@
 // and one in print.
 //
 // A clause that was left out is zero or has Omitted set. The printer leaves it out too, and
-// model.Expand fills in its default. Stored definitions omit nothing.
+// defaults.Expand fills in its default. Stored definitions omit nothing.
 package ast

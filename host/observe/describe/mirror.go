@@ -5,7 +5,7 @@ package describe
 import (
 	"cmp"
 
-	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/mirrors"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
@@ -32,7 +32,7 @@ func Mirror(mirror *ast.CreateMirror, source *IngestorObservation, tables []Mirr
 	for _, t := range tables {
 		snapshot := snapshots[t.Table.Inferred.Source]
 		listed = append(listed, record{
-			{"table", model.SourceTableName(*t.Table.Inferred)}, {"name", string(t.Table.DefName())},
+			{"table", mirrors.SourceTableName(*t.Table.Inferred)}, {"name", string(t.Table.DefName())},
 			{"target", optional(t.Target)}, {"snapshot", optional(snapshot.State)}, {"incomplete", t.Incomplete != ""},
 			{"reason", optional(cmp.Or(t.Problem, snapshot.Detail, t.Incomplete))},
 		})

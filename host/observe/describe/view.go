@@ -11,6 +11,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/generations"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -68,9 +70,9 @@ func View(graph *model.Graph, view *ast.CreateView, parts []Part, around Surroun
 		}
 		if ingestor := model.PlanOf[model.Ingestor](p.Plan); ingestor != nil {
 			seen := orZero(p.Seen.Ingestor)
-			replays = append(replays, replay(model.TableOf(graph.Catalog(), ingestor.Definition), seen, p.Seen.Traffic))
+			replays = append(replays, replay(sqlparts.TableOf(graph.Catalog(), ingestor.Definition), seen, p.Seen.Traffic))
 			blocked = append(blocked, orZero(seen.Blocked).Reason, seen.TransientError)
-			if !model.FeedsRemovedAggregates(graph.Catalog(), p.Plan.Ref) {
+			if !generations.FeedsRemovedAggregates(graph.Catalog(), p.Plan.Ref) {
 				used.Merge(p.Seen)
 			}
 		}

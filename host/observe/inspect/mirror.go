@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/mirrors"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/registry"
@@ -22,7 +23,7 @@ func (i *Inspector) describeMirror(
 ) (_ control.Inspection, err error) {
 	definitions := graph.Catalog()
 	var source describe.Observation
-	if ingestor, ok := model.MirrorIngestor(definitions, mirror.DefName()); ok {
+	if ingestor, ok := mirrors.Ingestor(definitions, mirror.DefName()); ok {
 		source, err = i.gather(ctx, d, describe.Query{Kind: ingestor.Kind, Name: ingestor.Name})
 		if err != nil {
 			return control.Inspection{}, err
@@ -30,8 +31,8 @@ func (i *Inspector) describeMirror(
 	}
 	losses := marks.New(d, definitions)
 	var tables []describe.MirroredTable
-	for _, table := range model.MirroredTables(definitions, mirror.DefName()) {
-		t := describe.MirroredTable{Table: table, Target: model.TargetTableName(definitions, table)}
+	for _, table := range mirrors.Tables(definitions, mirror.DefName()) {
+		t := describe.MirroredTable{Table: table, Target: mirrors.TargetTableName(definitions, table)}
 		last := definitions.Ref(table)
 		if t.Target != "" {
 			last.Kind = ident.KindEmitter // it inherits the mark of the table

@@ -15,6 +15,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/generations"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/registry"
@@ -49,7 +51,7 @@ func handoverStatus(parts []describe.Part) string {
 func (i *Inspector) pendingChange(
 	ctx context.Context, d *registry.Domain, graph *model.Graph, view *ast.CreateView, parts []describe.Part,
 ) *describe.PendingChange {
-	pending := model.PendingOf(view)
+	pending := generations.PendingOf(view)
 	if pending == nil {
 		return nil
 	}
@@ -80,7 +82,7 @@ func (i *Inspector) pendingChange(
 	for _, replay := range replays {
 		seen, _ := i.gather(ctx, d, describe.Query{Kind: ident.KindIngestor, Name: replay.Ref.Name, Coverage: true})
 		if missing := seen.Coverage.Missing; missing != "" { // there is nothing to wait for
-			table := model.TableOf(graph.Catalog(), replay.Definition)
+			table := sqlparts.TableOf(graph.Catalog(), replay.Definition)
 			return &describe.PendingChange{Lost: "TABLE " + string(table) + " cannot be read again: " + missing}
 		}
 		if !isOpen(seen) { // a gap is reported just after that, so it takes a later observation
@@ -103,7 +105,7 @@ func (i *Inspector) checkReplay(
 	ctx context.Context, d *registry.Domain, graph *model.Graph, replay *model.Ingestor, change *describe.PendingChange,
 ) {
 	definitions := graph.Catalog()
-	view, table := definitions.Declared(replay.Ref), model.TableOf(definitions, replay.Definition)
+	view, table := definitions.Declared(replay.Ref), sqlparts.TableOf(definitions, replay.Definition)
 	observe := func(name ident.Name) (_ describe.Coverage, finished bool) {
 		seen, err := i.gather(ctx, d, describe.Query{Kind: ident.KindIngestor, Name: name, Coverage: true})
 		if err != nil || !isOpen(seen) {
@@ -115,7 +117,7 @@ func (i *Inspector) checkReplay(
 	}
 	// Kept aggregates can have several readers of one table.
 	for _, old := range model.IngestorsAbove(definitions, ident.Ref{Domain: d.Name, Kind: ident.KindRelay, Name: view.Name}) {
-		if model.TableOf(definitions, definitions.Find(old).(*ast.CreateIngestor)) != table {
+		if sqlparts.TableOf(definitions, definitions.Find(old).(*ast.CreateIngestor)) != table {
 			continue
 		}
 		c := replayComparison{table: table, columnar: replay.Codec.Columnar, log: replay.Source.Traits.Handover}
@@ -126,7 +128,7 @@ func (i *Inspector) checkReplay(
 		gap := cmp.Or(c.replayed.Gap, missedChanges(d, d.PendingMarkObject(key))) // the mark comes later, but is durable
 		c.gap = strings.TrimSuffix(gap, historyCode)
 		marked := d.MarkObject(key)
-		if _, own := model.MarkedPart(definitions, old); own {
+		if _, own := generations.MarkedPart(definitions, old); own {
 			marked = d.PartMarkObject(registry.Key{Kind: old.Kind, Name: old.Name})
 		}
 		c.hadGap = ast.IsPrivate(definitions.Find(old)) && strings.HasSuffix(missedChanges(d, marked), historyCode)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/defaults"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -78,7 +79,7 @@ func newCredit(mode model.SourceMode, alloc memory.Allocator) credit {
 		budget: math.MaxInt64,
 	}
 	if mode.Auto {
-		c.maxRows, rows = rows, model.DefaultWindow
+		c.maxRows, rows = rows, defaults.Window
 	}
 	if account, ok := alloc.(interface{ Limit() int64 }); ok {
 		c.budget = account.Limit()
@@ -92,7 +93,7 @@ func newCredit(mode model.SourceMode, alloc memory.Allocator) credit {
 func (i *instance) initialCredit() credit {
 	c := newCredit(i.plan.Mode, i.config.Alloc)
 	c.leastBurst = min(len(i.plan.Tables)*tableBurstRows, maxBurstRows)
-	if c.maxRows > model.DefaultWindow && i.plan.Codec.Columnar && ast.IsGenerated(i.plan.Definition) {
+	if c.maxRows > defaults.Window && i.plan.Codec.Columnar && ast.IsGenerated(i.plan.Definition) {
 		c.maxRows = max(c.maxRows, min(c.budget/columnarOriginBytes, maxColumnarWindow))
 	}
 	return c
@@ -156,7 +157,7 @@ func (c *credit) adapt(l load) {
 		windowBytes = min(windowBytes, maxBufferedWindowBytes)
 	}
 	fitting := windowBytes * l.batchRows / max(l.batchBytes, 1)
-	c.rows.target = max(min(window, fitting, c.maxRows), model.DefaultWindow)
+	c.rows.target = max(min(window, fitting, c.maxRows), defaults.Window)
 	if !isLarge(l.batchRows, l.batchBytes) || c.burstRows() == groupRows {
 		ahead = 0 // a source that has to wait for credit forms larger batches
 	}

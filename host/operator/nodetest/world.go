@@ -24,6 +24,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/defaults"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/nspltest"
 	"github.com/nervix-go/nervix/host/operator/runtime"
@@ -48,7 +49,7 @@ func Definitions(t testing.TB, text string) []ast.Definition {
 	out := nspltest.Parse[ast.Definition](t, text)
 	all := catalog.New(Domain, out)
 	for i, def := range out {
-		out[i] = model.Expand(all, def)
+		out[i] = defaults.Expand(all, def)
 	}
 	return out
 }

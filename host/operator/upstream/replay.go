@@ -4,13 +4,13 @@ package upstream
 
 import (
 	"github.com/nervix-go/nervix/host/flow/origin"
-	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/generations"
 )
 
 // replayProgress is guarded by Source.mu.
 type replayProgress struct {
 	// ReplayTime is as it was when the source was opened. A later one may depend on records that it has yet to read.
-	model.ReplayTime
+	generations.ReplayTime
 	// complete is set once all records that existed when the source was opened are acknowledged. active is
 	// Source.active at that time.
 	complete bool

@@ -9,7 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/writelog"
 	"github.com/nervix-go/nervix/host/query"
@@ -132,7 +132,7 @@ func (s *session) replacementPending(state *registry.State, table ident.Name) bo
 		return true
 	}
 	for view := range graph.Catalog().OfKind(ident.KindView) {
-		pending := model.PendingOf(view)
+		pending := generations.PendingOf(view)
 		if pending != nil && changesOf(graph, parseQueued(pending.Statements)).replaced[table] != "" {
 			return true
 		}

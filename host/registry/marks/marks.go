@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -181,7 +182,7 @@ func (r *Resolver) resolve(ref ident.Ref) []share {
 	if !slices.ContainsFunc(list, own.repeats) {
 		list = include(list, own)
 	}
-	for _, added := range model.AddedAggregators(r.definitions, ref) {
+	for _, added := range generations.AddedAggregators(r.definitions, ref) {
 		for _, s := range r.addedShares(ref, added) {
 			list = include(list, s)
 		}
@@ -234,7 +235,7 @@ func (r *Resolver) own(ref ident.Ref) share {
 
 	// The plan of a view also lists what its added aggregators lack.
 	lost, missed := compiled.Lost, slices.Clone(compiled.Missed)
-	for _, added := range model.AddedAggregators(r.definitions, ref) {
+	for _, added := range generations.AddedAggregators(r.definitions, ref) {
 		missed = slices.DeleteFunc(missed, func(input ast.Object) bool { return slices.Contains(added.Missed, input) })
 		if lost == added.Lost {
 			lost = ""
@@ -305,5 +306,5 @@ func (r *Resolver) inputs(ref ident.Ref) (inputs []ident.Ref, replayed []ast.Obj
 			inputs = append(inputs, r.definitions.Declared(used.In(ref.Domain)))
 		}
 	}
-	return inputs, model.ReplayedTables(r.definitions, ref)
+	return inputs, generations.ReplayedTables(r.definitions, ref)
 }

@@ -4,17 +4,17 @@ package marks
 
 import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/generations"
 )
 
 // Repair returns how much a view needs a rebuild. Losses that were acknowledged are still missing from
 // its rows, but the user has accepted that.
-func (r *Resolver) Repair(view ident.Ref) model.Repair {
+func (r *Resolver) Repair(view ident.Ref) generations.Repair {
 	switch {
 	case r.Report(view) != nil:
-		return model.RepairRequired
+		return generations.RepairRequired
 	case r.stored[markKey{origin: r.own(view).object}].Acknowledged:
-		return model.RepairIfPossible
+		return generations.RepairIfPossible
 	}
-	return model.RepairNone
+	return generations.RepairNone
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -20,7 +21,7 @@ func AbandonedRows(d *registry.Domain, before, after catalog.Catalog) (updates [
 	old, next := New(d, before), New(d, after)
 	for def := range before.OfKind(ident.KindEmitter) {
 		from, wasKeyed := model.KeyedSinkOf(before, def)
-		if !wasKeyed || model.IsCorrected(before, after, def.(*ast.CreateEmitter)) {
+		if !wasKeyed || generations.IsCorrected(before, after, def.(*ast.CreateEmitter)) {
 			continue
 		}
 		to, isKeyed := model.KeyedSinkOf(after, after.FindStored(ident.KindEmitter, def.Head().StoredAs()))
@@ -37,7 +38,7 @@ func AbandonedRows(d *registry.Domain, before, after catalog.Catalog) (updates [
 func UncorrectedSinks(d *registry.Domain, before, after catalog.Catalog) (updates []registry.MarkUpdate) {
 	old := New(d, before)
 	for def := range before.OfKind(ident.KindEmitter) {
-		if model.IsCorrected(before, after, def.(*ast.CreateEmitter)) {
+		if generations.IsCorrected(before, after, def.(*ast.CreateEmitter)) {
 			emitter := old.own(before.Ref(def)).object
 			updates = append(updates, registry.SurplusRows(emitter, "from before its view was changed, or lack some"))
 		} else if model.LosesStoredChanges(before, after, def.(*ast.CreateEmitter)) {

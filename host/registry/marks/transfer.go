@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -31,7 +32,7 @@ func Transfer(d *registry.Domain, before catalog.Catalog, change *model.Candidat
 			reader := old.own(from).object
 			resent := slices.ContainsFunc(change.Repeats, func(r model.Repeat) bool { return r.Emitter == to })
 			if emitter, ok := def.(*ast.CreateEmitter); ok {
-				resent = resent || model.IsCorrected(before, change.Catalog, emitter)
+				resent = resent || generations.IsCorrected(before, change.Catalog, emitter)
 			}
 			if resent || next.own(to).object != reader {
 				continue
@@ -39,7 +40,9 @@ func Transfer(d *registry.Domain, before catalog.Catalog, change *model.Candidat
 			for _, s := range old.shares(from) {
 				kept := slices.ContainsFunc(next.shares(to), func(later share) bool { return later.object == s.object })
 				// A view in between takes the losses over itself, unless it is reset with its readers.
-				replaced := slices.ContainsFunc(change.ViewChanges, func(v model.ViewChange) bool { return v.Ref == s.origin })
+				replaced := slices.ContainsFunc(change.ViewChanges, func(v generations.ViewChange) bool {
+					return v.Ref == s.origin
+				})
 				orphaned := !replaced && !s.throughView && s.object != reader
 				// A view that only appends cannot correct the rows in which a removed aggregate was incomplete.
 				uncorrected := s.ofAddedAggregator() && s.origin != from && !s.throughReader &&

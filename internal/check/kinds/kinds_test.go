@@ -34,7 +34,7 @@ var beyond = map[ident.Kind][]string{
 	ident.KindWASM:    append([]string{"host/storage/state/", "host/cluster/", "host/storage/checkpoints/", "wasm/", "host/engine/wasmop/", "host/operator/recovery.go"}, commandPath...),
 
 	ident.KindJunction:     {"host/operator/generator/"},
-	ident.KindReingestor:   {"host/model/pushdown.go", "host/model/sql_handover.go", "host/query/store/"}, // the keys of views
+	ident.KindReingestor:   {"host/model/pushdown.go", "host/model/generations/handover.go", "host/query/store/"}, // the keys of views
 	ident.KindDeduplicator: statefulPath,
 	ident.KindReorderer:    statefulPath,
 	ident.KindWindow:       statefulPath,

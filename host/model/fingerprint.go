@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// fingerprints computes the fingerprint of each definition from its own shape and those of its dependencies.
+type fingerprints struct {
+	c    *candidate
+	made map[*entry]Fingerprint
+}
+
+func (f *fingerprints) of(e *entry) Fingerprint {
+	if done, ok := f.made[e]; ok || !f.c.whole { // nobody sees the plans of a part
+		return done
+	}
+	h := sha256.New()
+	def := withoutBundleVersion(e.def)
+	if relay, ok := def.(*ast.CreateRelay); ok { // its readers and writers work alike with and without state
+		plain := *relay
+		plain.Materialized, def = false, &plain
+	}
+	h.Write([]byte(astutil.FixedShape(def) + string(def.Head().StorageName))) // which tells swapped names apart
+	if def.DefKind() == ident.KindSchema {
+		h.Write([]byte(def.Head().StorageInfo))
+	}
+	for _, ref := range f.c.now.Dependencies(e.def) {
+		if on := f.c.entries[ref]; on != nil {
+			below := f.of(on)
+			h.Write([]byte("\n" + object(ref) + " "))
+			h.Write(below[:])
+		}
+	}
+	var sum Fingerprint
+	h.Sum(sum[:0])
+	f.made[e] = sum
+	return sum
+}
+
+// content returns what the fingerprint of a codec would be if nothing had been renamed. The definitions
+// that it depends on have different kinds, so their order does not depend on their names.
+func (f *fingerprints) content(e *entry) Fingerprint {
+	if !f.c.now.HasRenamed() || !f.c.whole {
+		return f.of(e)
+	}
+	text := astutil.Shape(f.c.storedForm(e.def))
+	for _, ref := range f.c.now.Dependencies(e.def) {
+		if on := f.c.entries[ref]; on != nil {
+			below := f.content(on)
+			ref.Name = on.def.Head().StoredAs()
+			text += "\n" + object(ref) + " " + string(below[:])
+		}
+	}
+	return sha256.Sum256([]byte(text))
+}
+
+// Fingerprint identifies a plan by its complete inputs: its definition and all definitions that it
+// depends on, without relay capacities and materialization. Equal fingerprints of one reference mean
+// equal plans. Only those of codecs are stored; another release may compute the others differently.
+type Fingerprint [32]byte
+
+// String is the lower-case hexadecimal form.
+func (f Fingerprint) String() string { return hex.EncodeToString(f[:]) }

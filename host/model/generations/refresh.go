@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package generations
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// REFRESH MATERIALIZED VIEW gives a view a new generation with the same query, computed from its inputs.
+// Tools such as dbt send it on every run, so it does nothing to a view that is known to be right.
+
+// A Repair is how much a view needs to be computed again.
+type Repair uint8
+
+const (
+	// RepairNone leaves the view as it is.
+	RepairNone Repair = iota
+	// RepairIfPossible rebuilds the view if its inputs are stored, and no sink would get a row twice.
+	RepairIfPossible
+	// RepairRequired rebuilds the view, or fails.
+	RepairRequired
+)
+
+// Refresh handles REFRESH MATERIALIZED VIEW, and reports whether the view needs a rebuild. The caller
+// must then pass it to Compile. It fails if a required repair would lose or repeat rows.
+func (p *Planner) Refresh(d Domain, ref ident.Ref, span fault.Span) (rebuild bool, errs fault.Diagnostics) {
+	old, ok := d.Before.Find(ref).(*ast.CreateView)
+	if !ok || old.Compiled == nil || d.Starts == 0 {
+		return false, nil // it has no rows yet
+	}
+	repair := p.repairOf(ref, old)
+	replays := len(old.Compiled.Replayed) > 0 // a replay can wait for its source, or fail
+	if repair == RepairNone || repair == RepairIfPossible && replays {
+		return false, nil
+	}
+	if obstacle := d.refreshObstacle(ref, old); obstacle != "" {
+		if repair == RepairRequired {
+			errs = fault.Diagnostics{refreshError(ref, span, obstacle)}
+		}
+		return false, errs
+	}
+	p.refreshed[ref] = true
+	p.strict[ref] = true
+	return true, nil
+}
+
+func (p *Planner) repairOf(ref ident.Ref, view *ast.CreateView) (repair Repair) {
+	if pending := PendingOf(view); pending != nil && pending.Plan == ast.PlanRebuild {
+		// The statement is checked again for the switch, by when the mark may be gone.
+		if _, switches := p.ending[pending.Change]; switches {
+			return RepairRequired
+		}
+	}
+	if p.Repairs != nil {
+		repair = p.Repairs(ref)
+	}
+	// Earlier releases could drop a retraction in a WASM function without leaving a mark.
+	if slices.ContainsFunc(view.Compiled.Uses, func(o ast.Object) bool { return o.Kind == ident.KindUDF }) {
+		repair = max(repair, RepairIfPossible)
+	}
+	return repair
+}
+
+// refreshObstacle returns why a rebuild of a view would lose or repeat rows, or "".
+func (d Domain) refreshObstacle(ref ident.Ref, view *ast.CreateView) string {
+	compiled := view.Compiled
+	if compiled.Lost != "" {
+		return compiled.Lost
+	}
+	for _, input := range compiled.Uses {
+		source := input.In(d.After.Domain)
+		if d.HasBeenRead(source) && !sqlparts.CanReplay(d.After, source) {
+			return "the earlier rows of " + input.String() + " cannot be read again"
+		}
+	}
+	if compiled.Updating {
+		return ""
+	}
+	for _, reader := range d.After.AllDownstream(d.ref(ident.KindRelay, ref.Name)) {
+		if reader.Kind.Operator() && !ast.IsGenerated(d.After.Find(reader)) {
+			return "it only appends, so " + object(reader) + " would get all rows a second time"
+		}
+	}
+	return ""
+}
+
+// rebuildPlan is choosePlan for a view that is refreshed. Its old state is what is wrong, so no plan keeps any.
+func (c *compilation) rebuildPlan(ref ident.Ref, view *ast.CreateView, rebuilt *Outcome) *Outcome {
+	lack := c.planner.Lost[ref.Name]
+	for _, missed := range rebuilt.Compiled.Missed {
+		lack = cmp.Or(lack, "the earlier rows of "+missed.String()+" cannot be read again")
+	}
+	if lack != "" {
+		return &Outcome{Errors: fault.Diagnostics{refreshError(ref, view.Name.Span, lack)}}
+	}
+	rebuilt.Change = ViewChange{
+		Ref: ref, Plan: ast.PlanRebuild, Strict: true, Text: "it is computed again, because " + rebuilt.Reset,
+		Replays: len(rebuilt.Compiled.Replayed) > 0 && hasState(rebuilt.Parts),
+	}
+	for _, table := range rebuilt.Compiled.Replayed {
+		rebuilt.Change.Text += "; it reads " + table.String() + " again"
+	}
+	return rebuilt
+}
+
+func refreshError(view ident.Ref, span fault.Span, obstacle string) fault.Diagnostic {
+	return fault.At(fault.StagePlan, fault.SQLHistoryLost, span, object(view)+" cannot be refreshed: "+obstacle,
+		"to keep its rows and clear the mark, run ACKNOWLEDGE "+object(view)+
+			"; to start from the rows that can still be read, drop the view and create it again")
+}

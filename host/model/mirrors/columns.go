@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mirrors
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/plugins/descriptor"
+)
+
+// droppedID is the ID of an inferred column that its source no longer has. It is stored.
+const droppedID = "dropped"
+
+// roundingType matches the SQL types that silently round a value with too many decimals. Integers and text
+// reject a value that is too long, which keeps its change pending until the sink has altered the column.
+var roundingType = regexp.MustCompile(`^(time|datetime|interval|numeric|decimal|float|double)`)
+
+// evolve returns what a mirrored table has inferred after its source has changed from old to now. It keeps the
+// order of the columns, including the dropped ones, and appends the new ones. If the stored rows cannot follow,
+// it returns now and says why. copiesTypes means that the target was created with the source's own types.
+func evolve(old, now descriptor.SourceTable, copiesTypes bool) (next descriptor.SourceTable, conflict string) {
+	if !slices.Equal(old.Key, now.Key) {
+		return now, fmt.Sprintf("its key changes from (%s) to (%s)", strings.Join(old.Key, ", "), strings.Join(now.Key, ", "))
+	}
+	current := map[string]descriptor.SourceColumn{}
+	for _, column := range now.Columns {
+		current[column.Name] = column
+	}
+	known := map[string]bool{}
+	for _, column := range old.Columns {
+		known[column.Name] = true
+	}
+	added := slices.DeleteFunc(slices.Clone(now.Columns), func(c descriptor.SourceColumn) bool { return known[c.Name] })
+
+	next = now
+	next.Columns = nil
+	for _, was := range old.Columns {
+		is, exists := current[was.Name]
+		if exists && was.Type == "VARCHAR" && is.SourceType == was.SourceType && slices.Contains(now.Key, is.Name) {
+			is.Type = was.Type // the key became text for a value that the source has not found this time
+		}
+		if exists && is.Type != was.Type {
+			return now, fmt.Sprintf("the type of its column %s changes from %s to %s", was.Name, was.Type, is.Type)
+		}
+		if exists && copiesTypes && is.SourceType != was.SourceType && roundingType.MatchString(was.SourceType) {
+			return now, fmt.Sprintf("the type of its column %s changes from %s to %s, so its copy may round values",
+				was.Name, was.SourceType, cmp.Or(is.SourceType, is.Type))
+		}
+		if exists && copiesTypes {
+			is.FormerTypes = formerTypes(was, is.SourceType)
+		}
+		if !exists {
+			at := slices.IndexFunc(added, func(c descriptor.SourceColumn) bool { return isRenamed(was, c) })
+			if at >= 0 {
+				return now, fmt.Sprintf("its column %s is renamed to %s", was.Name, added[at].Name)
+			}
+			is = was
+			is.ID = droppedID
+		}
+		next.Columns = append(next.Columns, is)
+	}
+	next.Columns = append(next.Columns, added...)
+	return next, ""
+}
+
+// maxFormerTypes bounds the history of a column. A copy that is further behind is not altered.
+const maxFormerTypes = 8
+
+// formerTypes returns the FormerTypes of a column whose source type is now current, oldest first.
+func formerTypes(was descriptor.SourceColumn, current string) []string {
+	if was.SourceType == current || was.SourceType == "" {
+		return was.FormerTypes
+	}
+	all := append(slices.Clone(was.FormerTypes), was.SourceType)
+	return all[max(0, len(all)-maxFormerTypes):]
+}
+
+// changedTypes returns a hash of the columns that have FormerTypes, or "" if there are none.
+func changedTypes(t descriptor.SourceTable) string {
+	var text []byte
+	for _, c := range t.Columns {
+		if len(c.FormerTypes) > 0 {
+			text = fmt.Appendf(text, "%q %q", c.Name, c.SourceType)
+		}
+	}
+	if text == nil {
+		return ""
+	}
+	return fmt.Sprintf("%.8x", sha256.Sum256(text))
+}
+
+// isRenamed reports whether a new column takes the place of one that has disappeared. A source without IDs
+// cannot tell, so a column of the same type that appears at the same time counts. Sources and targets may ignore
+// case, so such a name is never a further column.
+func isRenamed(gone, added descriptor.SourceColumn) bool {
+	return gone.ID == added.ID && (gone.ID != "" || gone.SourceType == added.SourceType) ||
+		strings.EqualFold(gone.Name, added.Name)
+}

@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mirrors
+
+import (
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/defaults"
+	"github.com/nervix-go/nervix/host/model/infer"
+	"github.com/nervix-go/nervix/host/model/sinkid"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+)
+
+const (
+	// MaxTables is the number of tables that one mirror follows.
+	MaxTables = descriptor.MaxSnapshots
+	// maxIngestorBytes keeps the ingestor of a mirror below the size limit of a definition, with room for
+	// columns that are added later.
+	maxIngestorBytes = 1_900_000
+	// maxMemberNameBytes leaves room for the suffixes of a table's parts.
+	maxMemberNameBytes = ident.MaxNameBytes - 32
+	// maxTargetNameBytes is the least limit among the targets. PostgreSQL silently truncates longer names.
+	maxTargetNameBytes = 63
+)
+
+// Tables returns the tables of a mirror, by name.
+func Tables(definitions catalog.Catalog, mirror ident.Name) (tables []*ast.CreateTable) {
+	for def := range definitions.OfKind(ident.KindTable) {
+		if def.Head().MemberOf == mirror {
+			tables = append(tables, def.(*ast.CreateTable))
+		}
+	}
+	return tables
+}
+
+// Ingestor returns the ingestor that the tables of a mirror share, or false if it has none.
+func Ingestor(definitions catalog.Catalog, mirror ident.Name) (ident.Ref, bool) {
+	for _, table := range Tables(definitions, mirror) {
+		changes := ident.Ref{Domain: definitions.Domain, Kind: ident.KindRelay, Name: table.DefName() + ast.ChangesSuffix}
+		for ingestor := range definitions.Upstream(changes) {
+			return ingestor, true
+		}
+	}
+	return ident.Ref{}, false
+}
+
+// TargetTableName returns the name of the table to which a mirror copies one of its own, without a namespace.
+// It is empty if the mirror has no target.
+func TargetTableName(definitions catalog.Catalog, member *ast.CreateTable) string {
+	emitter, ok := definitions.Find(ident.Ref{Kind: ident.KindEmitter, Name: member.DefName()}).(*ast.CreateEmitter)
+	if !ok || emitter.MemberOf != member.MemberOf {
+		return ""
+	}
+	parts := bundled.SplitTableName(emitter.Sink.Options.Texts()[bundled.TableOption])
+	return parts[len(parts)-1]
+}
+
+// Members returns the emitters and tables of a mirror. Each emitter precedes the table that it reads.
+func Members(definitions catalog.Catalog, mirror ident.Name) (members []ident.Ref) {
+	for _, table := range Tables(definitions, mirror) {
+		if TargetTableName(definitions, table) != "" {
+			members = append(members, ident.Ref{Domain: definitions.Domain, Kind: ident.KindEmitter, Name: table.DefName()})
+		}
+		members = append(members, definitions.Ref(table))
+	}
+	return members
+}
+
+// ingestorBytes estimates what a table adds to the stored text of the ingestor, which repeats its names.
+func ingestorBytes(table *ast.CreateTable) int {
+	bytes := 500 + 4*len(table.DefName()) + 2*len(table.Inferred.Source)
+	for _, column := range table.Columns {
+		bytes += 95 + 5*len(column.Name.Text)
+	}
+	return bytes
+}
+
+// memberHead returns the head of a member. Errors in it are reported at the name of the mirror.
+func (r *refresh) memberHead(name ident.Name) ast.Create {
+	return ast.Create{Node: ast.Node{Span: r.Span}, Name: ast.Ident{Name: name, Span: r.Span}, MemberOf: r.mirror.DefName()}
+}
+
+// withTable returns a connection of the mirror for one table, with a further option that is TRUE.
+func (r *refresh) withTable(connection ast.Connection, table, flag string) ast.Connection {
+	connection.Span = r.Span
+	connection.Client.Span = r.Span
+	entries := slices.DeleteFunc(slices.Clone(connection.Options.Entries), func(e ast.MapEntry) bool {
+		return e.Key.Value == ast.NamespaceOption
+	})
+	connection.Options.Entries = append(entries,
+		ast.MapEntry{Key: ast.Text{Value: bundled.TableOption}, Value: &ast.Literal{Kind: ast.LiteralString, Text: table}},
+		ast.MapEntry{Key: ast.Text{Value: flag}, Value: &ast.Literal{Kind: ast.LiteralBool, Bool: true}})
+	return connection
+}
+
+func (r *refresh) memberTable(name ident.Name, source descriptor.SourceTable) (*ast.CreateTable, fault.Diagnostics) {
+	return infer.WithInferred(&ast.CreateTable{
+		Create: r.memberHead(name), Like: &ast.LikeSource{}, Text: ast.SQLText{Value: "(LIKE SOURCE)"},
+		Source: ast.Source{Connection: r.withTable(r.mirror.Source, source.Source, bundled.SnapshotOption)},
+	}, &source)
+}
+
+// checkedTable is memberTable, or the reason why it would not compile. One such table must not fail the others.
+func (r *refresh) checkedTable(name ident.Name, source descriptor.SourceTable) (_ *ast.CreateTable, problem string) {
+	if problem := infer.UnfitReason(source); problem != "" {
+		return nil, problem
+	}
+	table, errs := r.memberTable(name, source)
+	if len(errs) == 0 {
+		errs = r.validator.Compile(r.After, table)
+	}
+	if len(errs) > 0 {
+		return nil, errs[0].Message + "; declare the table yourself, with LIKE SOURCE EXCLUDE"
+	}
+	return table, ""
+}
+
+// putMember adds a table to the result and, if the mirror has a target, its emitter.
+func (r *refresh) putMember(table *ast.CreateTable, targetName string) {
+	r.put(table)
+	target := r.mirror.Target
+	if target == nil {
+		return
+	}
+	r.targets[targetName] = true
+	namespace := bundled.SplitTableName(targetNamespace(r.mirror))
+	sink := r.withTable(*target, bundled.JoinTableName(append(namespace, targetName)...), descriptor.CreateIfMissing)
+	defaults.FillOptions(&sink.Options, target.Form.Short().Sink.Mirror.Phrases, false)
+	emitter := &ast.CreateEmitter{
+		Create: r.memberHead(table.DefName()), Attachment: ast.Attached,
+		Inputs: ast.Inputs{From: []ast.Input{{Relay: table.Name}}}, Sink: ast.Sink{Connection: sink},
+		Flush: ast.Flush{Omitted: true}, OnError: ast.MessagePolicy{Omitted: true}, OnGeneral: ast.GeneralPolicy{Omitted: true},
+	}
+	emitter.StorageInfo = sinkid.Target{ChangedTypes: changedTypes(*table.Inferred)}.Encode()
+	r.put(emitter)
+}
+
+func (r *refresh) put(member ast.Definition) {
+	r.After = r.After.With(member)
+	r.result.Members = append(r.result.Members, member)
+}

@@ -1,0 +1,290 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mirrors_test
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+	"testing"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/astutil"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/infer"
+	"github.com/nervix-go/nervix/host/model/mirrors"
+	"github.com/nervix-go/nervix/host/model/modeltest"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
+	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+)
+
+const mirrorClients = `
+CREATE CLIENT db TYPE MYSQL CONFIG {'addr' = 'mysql://app@db.invalid/shop?sslmode=disable'};
+CREATE CLIENT ch TYPE CLICKHOUSE CONFIG {'addr' = 'https://app@ch.invalid/shop'};`
+
+const shopMirror = "CREATE MIRROR shop FROM MYSQL db TO CLICKHOUSE ch;"
+
+// sourceTable returns a table whose first column is its key. Each column is "name type [id]".
+func sourceTable(schema, name string, columns ...string) descriptor.SourceTable {
+	t := descriptor.SourceTable{Schema: schema, Name: name, Source: bundled.JoinTableName(schema, name)}
+	for _, column := range columns {
+		words := append(strings.Fields(column), "")
+		t.Columns = append(t.Columns, descriptor.SourceColumn{Name: words[0], Type: words[1], SourceType: words[1], ID: words[2]})
+	}
+	t.Key = []string{t.Columns[0].Name}
+	return t
+}
+
+// mirrorDomain is a running domain with a source that has the given tables.
+type mirrorDomain struct {
+	t *testing.T
+	catalog.Catalog
+	tables []descriptor.SourceTable
+}
+
+func newMirrorDomain(t *testing.T, text string, tables ...descriptor.SourceTable) *mirrorDomain {
+	d := &mirrorDomain{t, catalog.Catalog{Domain: "d"}, tables}
+	d.do(mirrorClients + text)
+	return d
+}
+
+func (d *mirrorDomain) describe(q infer.Query) (found descriptor.Catalog, _ error) {
+	for _, table := range d.tables {
+		if name := q.Options["table"]; name == "" || name == table.Source {
+			found.Tables = append(found.Tables, table)
+		}
+	}
+	if len(found.Tables) == 0 {
+		return found, errors.New("no such table")
+	}
+	return found, nil
+}
+
+func (d *mirrorDomain) try(changes ...ast.Statement) (*model.Candidate, fault.Diagnostics) {
+	return model.CheckChanges(d.Catalog, changes, model.Started(1, true), modeltest.WithSQL, model.DescribeSources(d.describe))
+}
+
+func (d *mirrorDomain) apply(changes ...ast.Statement) *model.Candidate {
+	d.t.Helper()
+	c, errs := d.try(changes...)
+	if len(errs) > 0 {
+		d.t.Fatal(errs)
+	}
+	d.Catalog = c.Catalog
+	return c
+}
+
+func (d *mirrorDomain) do(text string) *model.Candidate {
+	d.t.Helper()
+	return d.apply(nspltest.Parse[ast.Statement](d.t, text)...)
+}
+
+func (d *mirrorDomain) refreshAutomatically() *model.Candidate {
+	return d.apply(&ast.RefreshMirror{Name: ast.Ident{Name: "shop"}, Automatic: true})
+}
+
+func (d *mirrorDomain) state() *ast.MirrorState {
+	return d.Find(ident.Ref{Kind: ident.KindMirror, Name: "shop"}).Head().Mirror
+}
+
+func (d *mirrorDomain) columns(table ident.Name) string {
+	var names []string
+	for _, column := range d.Find(ident.Ref{Kind: ident.KindTable, Name: table}).(*ast.CreateTable).Columns {
+		names = append(names, column.Name.Text)
+	}
+	return strings.Join(names, " ")
+}
+
+func TestMirrorRefresh(t *testing.T) {
+	const all = "CREATE VIEW v AS SELECT * FROM shop_t"
+	for _, c := range []struct{ name, reader, before, after, columns, pending string }{
+		{"added", "", "a BIGINT", "b DATE,a BIGINT", "id a b", ""},
+		{"added beside a view", "CREATE VIEW v AS SELECT sum(a) FROM shop_t", "a BIGINT", "a BIGINT,b DATE", "id a b", ""},
+		{"added to a view", all, "a BIGINT", "a BIGINT,b DATE", "id a", "resets VIEW v"},
+		{"dropped", all, "a BIGINT,b DATE", "b DATE", "id a b", ""},
+		{"dropped and added", "", "a BIGINT 2", "b BIGINT 3", "id a b", ""},
+		{"renamed", "", "a BIGINT 2", "b BIGINT 2", "id a", "renamed to b"},
+		{"renamed without ids", "", "a BIGINT", "b BIGINT", "id a", "renamed to b"},
+		{"replaced without ids", "", "a BIGINT", "b DATE", "id a b", ""},
+		{"retyped", "", "a BIGINT", "a VARCHAR", "id a", "from BIGINT to VARCHAR"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			table := func(columns string) descriptor.SourceTable {
+				return sourceTable("", "t", strings.Split("id BIGINT,"+columns, ",")...)
+			}
+			d := newMirrorDomain(t, shopMirror+c.reader, table(c.before), sourceTable("", "u", "id BIGINT"))
+			d.tables[0] = table(c.after)
+			restarts := modeltest.Restarted(d.refreshAutomatically())
+			pending := d.state().Pending
+			if d.columns("shop_t") != c.columns || len(restarts) > 0 ||
+				!strings.Contains(fmt.Sprint(pending), c.pending) || (len(pending) > 0) != (c.pending != "") {
+				t.Fatalf("columns %s, restarts %v, pending %v", d.columns("shop_t"), restarts, pending)
+			}
+			if again := d.refreshAutomatically(); len(again.Puts) > 0 {
+				t.Errorf("a second refresh stores %v", again.Puts[0].Ref)
+			}
+			if replaced := d.do("DROP MIRROR shop;" + shopMirror); len(replaced.Puts)+len(replaced.Drops) > 0 {
+				t.Errorf("an equal mirror stores %v and drops %v", replaced.Puts, replaced.Drops)
+			}
+			restarts = modeltest.Restarted(d.do("ALTER MIRROR shop REFRESH"))
+			if len(d.state().Pending) > 0 || (len(restarts) == 1) != (c.pending != "") {
+				t.Errorf("after REFRESH: restarts %v, pending %v", restarts, d.state().Pending)
+			}
+		})
+	}
+}
+
+func TestMirrorWaitsIfItsCopyWouldRound(t *testing.T) {
+	const client = "CREATE CLIENT copy TYPE MYSQL CONFIG {'addr' = 'mysql://app@db.invalid/copy?sslmode=disable'};"
+	for _, c := range []struct {
+		target, before, after string
+		pending               int
+	}{
+		{"MYSQL copy", "time", "time(6)", 1},
+		{"MYSQL copy", "decimal(50,2)", "decimal(50,4)", 1},
+		{"MYSQL copy", "varchar(2)", "varchar(4)", 0},
+		{"CLICKHOUSE ch", "time", "time(6)", 0},
+	} {
+		table := func(sourceType string) descriptor.SourceTable {
+			source := sourceTable("", "t", "id BIGINT", "a VARCHAR")
+			source.Columns[1].SourceType = sourceType
+			return source
+		}
+		d := newMirrorDomain(t, client+"CREATE MIRROR shop FROM MYSQL db TO "+c.target, table(c.before))
+		d.tables[0] = table(c.after)
+		d.refreshAutomatically()
+		pending := d.state().Pending
+		restarts := modeltest.Restarted(d.do("ALTER MIRROR shop REFRESH"))
+		if len(pending) != c.pending || len(restarts) != c.pending {
+			t.Errorf("%v: pending %v, restarts %v", c, pending, restarts)
+		}
+	}
+}
+
+func TestMirrorWarnsOfUnmatchedGlobs(t *testing.T) {
+	d := newMirrorDomain(t, "", sourceTable("", "orders", "id BIGINT"))
+	got := d.do("CREATE MIRROR shop FROM MYSQL db TABLES ('ord*', 'ordrs') EXCEPT ('ord%')").MirrorWarnings
+	if len(got) != 2 || !strings.Contains(got[0], `"ordrs" in TABLES`) || !strings.Contains(got[1], `"ord%" in EXCEPT`) {
+		t.Errorf("the warnings are %q", got)
+	}
+}
+
+func TestMirrorNames(t *testing.T) {
+	long := strings.Repeat("x", 62)
+	var tables []descriptor.SourceTable
+	for _, name := range [][2]string{
+		{"", "Orders"}, {"", "orders"}, {"", "orders__changes"}, {"sales", "orders"}, {"", "sales_orders"},
+		{"", "sales.orders"}, {"", "заказы"}, {"", "клиенты"}, {"", "a'\"`\\\n$$; --"}, {"", "taken"},
+		{"", "{{ secret.db }}"}, {long, "a"}, {long, "b"},
+	} {
+		tables = append(tables, sourceTable(name[0], name[1], "id BIGINT"))
+	}
+	d := newMirrorDomain(t, "CREATE SCHEMA shop_taken (a I64);"+shopMirror,
+		append(tables, sourceTable("", "reserved", "id BIGINT", "_op VARCHAR"))...)
+	targets := map[string]ident.Name{}
+	for _, table := range mirrors.Tables(d.Catalog, "shop") {
+		target := mirrors.TargetTableName(d.Catalog, table)
+		targets[target[:min(len(target), 63)]] = table.DefName()
+		stored, errs := parse.Statement(print.Statement(table))
+		if len(errs) > 0 || !astutil.Equivalent(infer.InferredLike(stored.(ast.Definition), table), table) {
+			t.Errorf("%s is not read back: %v", print.Statement(table), errs)
+		}
+	}
+	if len(targets) != len(tables) || targets["orders"] != "shop_orders" || targets["sales_orders"] != "shop_sales_orders" {
+		t.Errorf("the targets are %q", targets)
+	}
+	if skipped := d.state().Skipped; len(skipped) != 1 || !strings.Contains(skipped[0].Reason, "_op") {
+		t.Errorf("skipped %v", skipped)
+	}
+
+	d.do("DROP MIRROR shop; CREATE MIRROR shop FROM MYSQL db TABLES ('*orders') EXCEPT ('sales*')")
+	if left := mirrors.Tables(d.Catalog, "shop"); len(left) != 1 || mirrors.TargetTableName(d.Catalog, left[0]) != "" {
+		t.Errorf("%d tables are left, want one without a target", len(left))
+	}
+}
+
+func TestMirrorTargetNames(t *testing.T) {
+	d := newMirrorDomain(t, shopMirror, sourceTable("", "Order Items", "id BIGINT"))
+	d.do("DROP MIRROR shop;" + shopMirror + `CREATE MIRROR rival FROM MYSQL db TO CLICKHOUSE ch;
+CREATE CLIENT store TYPE S3 CONFIG {'endpoint' = 'https://s3.invalid'};
+CREATE CLIENT rest TYPE ICEBERG_REST CONFIG {'uri' = 'https://catalog.invalid'};
+CREATE MIRROR lake FROM MYSQL db TO ICEBERG ON S3 store NAMESPACE 'a' CATALOG rest;
+CREATE MIRROR lake2 FROM MYSQL db TO ICEBERG ON S3 store NAMESPACE 'b' CATALOG rest`)
+	for mirror, want := range map[ident.Name]string{
+		"shop": "Order Items", "rival": "Order Items_????????", "lake": "order_items", "lake2": "order_items",
+	} {
+		got := mirrors.TargetTableName(d.Catalog, mirrors.Tables(d.Catalog, mirror)[0])
+		if matched, _ := path.Match(want, got); !matched {
+			t.Errorf("%s writes to %q, want %q", mirror, got, want)
+		}
+	}
+}
+
+func TestMirrorRejections(t *testing.T) {
+	keyless := sourceTable("", "keyless", "a BIGINT")
+	keyless.Key = nil
+	d := newMirrorDomain(t, shopMirror+"CREATE VIEW v AS SELECT * FROM shop_t", sourceTable("", "t", "id BIGINT"), keyless)
+	for text, want := range map[string]string{
+		"DROP TABLE shop_t":                           "belongs to MIRROR shop",
+		"ALTER EMITTER shop_t RENAME TO e":            "belongs to MIRROR shop",
+		"DROP MIRROR shop":                            "VIEW v",
+		"DROP CLIENT ch":                              "MIRROR shop",
+		"ALTER MIRROR m REFRESH":                      "there is no MIRROR m",
+		"CREATE MIRROR m FROM MYSQL nowhere":          "there is no CLIENT nowhere",
+		"CREATE MIRROR m FROM MYSQL ch":               "a client of type MYSQL",
+		"CREATE MIRROR m FROM MYSQL db TO MYSQL db":   "the tables that it reads",
+		"CREATE VIEW w AS SELECT * FROM shop_keyless": "shop_keyless",
+
+		"CREATE TABLE x (LIKE SOURCE) FROM MYSQL db":                      "does not name its source table",
+		"CREATE TABLE x (LIKE SOURCE) FROM MYSQL db TABLE y":              "no such table",
+		"CREATE TABLE x (LIKE SOURCE) FROM MYSQL db TABLE keyless":        "no primary key",
+		"CREATE TABLE x (LIKE SOURCE EXCLUDE (id)) FROM MYSQL db TABLE t": "part of the key",
+		"CREATE TABLE x (LIKE SOURCE EXCLUDE (z)) FROM MYSQL db TABLE t":  "no column `z`",
+		"CREATE TABLE x (LIKE SOURCE) FROM FILE 'in' DECODE JSON":         "only Avro and Parquet",
+		"CREATE EMITTER x FROM v TO STDOUT ENCODE AVRO SCHEMA v":          "needs a codec",
+	} {
+		_, errs := d.try(nspltest.Parse[ast.Statement](t, text)...)
+		if len(errs) == 0 || !strings.Contains(errs.Error(), want) {
+			t.Errorf("%s: got %v, want %q", text, errs, want)
+		}
+	}
+}
+
+func TestLikeSource(t *testing.T) {
+	const table = "TABLE x (LIKE SOURCE EXCLUDE (b), twice AS id * 2, a VARCHAR) FROM MYSQL db SNAPSHOT TABLE t"
+	d := newMirrorDomain(t, "CREATE "+table, sourceTable("", "t", "id BIGINT", "A DATE", "b BLOB", "c REAL[]"))
+	d.tables = nil // nothing below asks the source again
+	if notice := d.do("CREATE IF NOT EXISTS " + table).Notices[0]; notice != "" {
+		t.Error(notice)
+	}
+	d.do("ALTER CLIENT db RENAME TO other; ALTER TABLE x RENAME TO y; CREATE VIEW v AS SELECT upper(a) FROM y")
+	if got := d.columns("y"); got != "id A c twice" {
+		t.Errorf("the columns are %s", got)
+	}
+}
+
+func TestOfflineCheckSkipsReadersOfInferredColumns(t *testing.T) {
+	base := modeltest.MustChangeRunning(t, catalog.Catalog{Domain: "d"},
+		mirrorClients+shopMirror+"CREATE TABLE x (LIKE SOURCE, PRIMARY KEY (a)) FROM MYSQL db TABLE t").Catalog
+	base = modeltest.MustChangeRunning(t, base, "CREATE TABLE declared (a INT PRIMARY KEY) FROM MYSQL db TABLE u").Catalog
+	for _, text := range []string{
+		"CREATE VIEW v AS SELECT a FROM x", "CREATE VIEW w AS SELECT b FROM v", "CREATE VIEW s AS SELECT c FROM shop_orders",
+		"CREATE EMITTER e FROM s TO STDOUT ENCODE JSON", "CREATE EMITTER f FROM shop_items TO STDOUT ENCODE JSON",
+	} {
+		c := modeltest.MustChangeRunning(t, base, text)
+		base = c.Catalog
+		if len(c.Warnings) != 1 || c.Warnings[0].Code != fault.SQLSource {
+			t.Errorf("%s: the warnings are %v", text, c.Warnings)
+		}
+	}
+	if _, errs := modeltest.ChangeRunning(t, base, "CREATE VIEW z AS SELECT * FROM orders"); len(errs) == 0 {
+		t.Error("a view of an unknown table is accepted")
+	}
+}

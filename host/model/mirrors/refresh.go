@@ -1,0 +1,271 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mirrors
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/infer"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+)
+
+// A Domain is the domain of a mirror, while a change is applied to it.
+type Domain struct {
+	// Before has the definitions without the change. After has them with the statements so far.
+	Before, After catalog.Catalog
+	// Describe asks a source for its tables. It is nil in a check without a node.
+	Describe infer.Describer
+}
+
+// A Request is a CREATE or REFRESH of a mirror.
+type Request struct {
+	// Span is where errors in the members are reported.
+	Span fault.Span
+	// User becomes the creator of a new mirror.
+	User ident.Name
+	// MayReset allows the changes that reset a table or view.
+	MayReset bool
+	// Obstacle is that of ast.RefreshMirror.
+	Obstacle string
+}
+
+// A Validator tells a refresh whether a table could be stored.
+type Validator interface {
+	// Compile returns the errors of a table by itself.
+	Compile(definitions catalog.Catalog, table *ast.CreateTable) fault.Diagnostics
+	// TryReplace checks Domain.Before with a table in place of the one of its name. It returns the
+	// errors, and the tables and views that would be reset, sorted.
+	TryReplace(table *ast.CreateTable) (reset []ident.Ref, errs fault.Diagnostics)
+}
+
+// A Result has the definitions that a refresh wants stored.
+type Result struct {
+	// Members has the new and changed tables and emitters, in the order in which to store them. They
+	// have no storage names yet.
+	Members []ast.Definition
+	// Mirror is the mirror with its new ast.MirrorState. It is nil if the source was not read.
+	Mirror *ast.CreateMirror
+	// Resets has the reason for each table that must lose its rows.
+	Resets map[ident.Ref]string
+	// Warnings names the tables and changes that the mirror does not follow.
+	Warnings []string
+}
+
+// refresh is one call of Refresh. Its After includes the members that it has derived so far.
+type refresh struct {
+	Domain
+	Request
+	validator Validator
+	mirror    *ast.CreateMirror
+	state     ast.MirrorState
+	result    Result
+	// targets has the names of the tables that the members, or those of other mirrors, write to.
+	targets map[string]bool
+	// tables and bytes count the members and the estimated size of their ingestor.
+	tables, bytes int
+}
+
+// Refresh derives the members of a mirror, for which CanRefresh must hold. It fails only if the source
+// cannot be read. The result then has just the members that a new mirror takes over from the one that it
+// replaces, as it does without Domain.Describe.
+func Refresh(d Domain, mirror *ast.CreateMirror, request Request, validator Validator) (Result, fault.Diagnostics) {
+	r := &refresh{
+		Domain: d, Request: request, validator: validator, mirror: mirror,
+		result: Result{Resets: map[ident.Ref]string{}}, targets: map[string]bool{},
+	}
+	r.reserveForeignTargets()
+	members := r.adoptMembers()
+	if d.Describe == nil {
+		return r.result, nil
+	}
+	query, _ := infer.QueryFor(d.After, mirror.Source) // CanRefresh has accepted it
+	found, err := d.Describe(query)
+	if err != nil {
+		return r.result, infer.SourceError(request.Span, "the tables of the source cannot be read: "+err.Error(), "")
+	}
+	r.follow(members, found)
+	r.record()
+	return r.result, nil
+}
+
+// follow updates the existing members from the catalog of the source, and adds its new tables.
+func (r *refresh) follow(members []*ast.CreateTable, found descriptor.Catalog) {
+	selected := map[tableIdentity]descriptor.SourceTable{}
+	for _, t := range found.Tables {
+		if selects(r.mirror, t) {
+			selected[identityOf(t)] = t
+		}
+	}
+
+	// The members come first, so that no new table takes their names or their share of the limits.
+	for _, member := range members {
+		source, exists := selected[identityOf(*member.Inferred)]
+		delete(selected, identityOf(*member.Inferred))
+		if exists {
+			r.updateMember(member, source)
+		} else {
+			r.skip(*member.Inferred, "it was dropped, or the source no longer offers it; its copy stays")
+		}
+	}
+	r.skipOwnCopies(found.Database, selected)
+	for _, source := range slices.SortedFunc(maps.Values(selected), plainNamesFirst) {
+		r.addMember(source)
+	}
+	r.warnOfUnmatched("TABLES", r.mirror.Tables, found.Tables)
+	r.warnOfUnmatched("EXCEPT", r.mirror.Except, found.Tables)
+}
+
+func (r *refresh) warn(message string) {
+	r.result.Warnings = append(r.result.Warnings, "MIRROR "+string(r.mirror.DefName())+message)
+}
+
+// warnOfUnmatched reports the globs of a new mirror that may be misspelled.
+func (r *refresh) warnOfUnmatched(clause string, globs []ast.Text, tables []descriptor.SourceTable) {
+	for _, glob := range globs {
+		matches := func(t descriptor.SourceTable) bool { return matchesGlob(t, glob) }
+		if r.mirror.Mirror == nil && !slices.ContainsFunc(tables, matches) {
+			r.warn(fmt.Sprintf(" finds no table for %q in %s; names are case-sensitive, and the wildcard is *",
+				glob.Value, clause))
+		}
+	}
+}
+
+// adoptMembers returns the tables of the mirror. If it has just replaced another of its name, it first creates
+// those of the former members that it still selects.
+func (r *refresh) adoptMembers() []*ast.CreateTable {
+	name := r.mirror.DefName()
+	if r.mirror.Mirror == nil {
+		for _, old := range Tables(r.Before, name) {
+			if old.Source.Form == r.mirror.Source.Form && selects(r.mirror, *old.Inferred) && !r.isTaken(old.DefName()) {
+				table, _ := r.memberTable(old.DefName(), *old.Inferred) // it was valid
+				r.putMember(table, cmp.Or(TargetTableName(r.Before, old), r.newTargetName(*old.Inferred)))
+			}
+		}
+	}
+	members := Tables(r.After, name)
+	for _, member := range members {
+		r.targets[TargetTableName(r.After, member)] = true
+		r.tables++
+		r.bytes += ingestorBytes(member)
+	}
+	return members
+}
+
+// addMember derives a member for a table that the mirror does not have yet, or records why it cannot.
+func (r *refresh) addMember(source descriptor.SourceTable) {
+	table, problem := r.checkedTable(r.newMemberName(source), source)
+	switch {
+	case problem != "":
+		r.skip(source, problem)
+	case r.tables == MaxTables || r.bytes+ingestorBytes(table) > maxIngestorBytes:
+		r.skip(source, "the mirror has reached its limit of tables or columns; "+
+			"create another one with a slot or client of its own")
+	case r.Obstacle != "":
+		r.postpone(source, "the table is new, but "+r.Obstacle)
+	default:
+		r.tables++
+		r.bytes += ingestorBytes(table)
+		r.putMember(table, r.newTargetName(source))
+	}
+}
+
+// updateMember makes a member follow its source table, or records why that must wait.
+func (r *refresh) updateMember(old *ast.CreateTable, source descriptor.SourceTable) {
+	copiesTypes := r.mirror.Target != nil && r.mirror.Target.Form == r.mirror.Source.Form
+	next, conflict := evolve(*old.Inferred, source, copiesTypes)
+	if reflect.DeepEqual(next, *old.Inferred) {
+		return
+	}
+	table, problem := r.checkedTable(old.DefName(), next)
+
+	// The first case that applies decides. One that sets no problem lets the change through.
+	remedy := "; ALTER MIRROR " + string(r.mirror.DefName()) + " REFRESH resets "
+	switch {
+	case problem != "":
+	case conflict != "" && !r.MayReset:
+		problem = conflict + remedy + "the table"
+		if r.mirror.Target != nil {
+			problem += "; drop its target first"
+		}
+	case r.Obstacle != "" && changedTypes(next) != changedTypes(*old.Inferred):
+		problem = "the type of a column has changed, but " + r.Obstacle
+	case astutil.Equivalent(old, table): // only what is recorded about the source differs
+	case r.Obstacle != "":
+		problem = "it has new columns, but " + r.Obstacle
+	case !r.MayReset:
+		problem = r.harmToReaders(table, remedy)
+	}
+	if problem != "" {
+		r.postpone(source, problem)
+		return
+	}
+	if conflict != "" {
+		r.result.Resets[r.After.Ref(table)] = conflict
+	}
+	r.putMember(table, TargetTableName(r.After, old))
+}
+
+// harmToReaders tries a table with new columns in place of the stored one. It returns "" unless that would reset
+// or break one of its readers.
+func (r *refresh) harmToReaders(table *ast.CreateTable, remedy string) string {
+	name := table.DefName()
+	hasReaders := r.Before.HasReader(name + ast.WeightedSuffix)
+	for _, kind := range []ident.Kind{ident.KindRelay, ident.KindSchema} {
+		for user := range r.Before.Referrers(ident.Ref{Domain: r.Before.Domain, Kind: kind, Name: name}) {
+			hasReaders = hasReaders || r.Before.Find(r.Before.Declared(user)).Head().MemberOf == ""
+		}
+	}
+	if !hasReaders {
+		return ""
+	}
+	reset, errs := r.validator.TryReplace(table)
+	switch {
+	case len(errs) > 0:
+		return "it has new columns, which a reader cannot take: " + errs[0].Message
+	case len(reset) > 0:
+		return "it has new columns" + remedy + astutil.ObjectOf(reset[0]).String()
+	}
+	return ""
+}
+
+func (r *refresh) skip(source descriptor.SourceTable, reason string) {
+	r.state.Skipped = append(r.state.Skipped, ast.TableReason{Table: SourceTableName(source), Reason: reason})
+}
+
+func (r *refresh) postpone(source descriptor.SourceTable, reason string) {
+	r.state.Pending = append(r.state.Pending, ast.TableReason{Table: SourceTableName(source), Reason: reason})
+}
+
+// record adds the mirror with its new state to the result, and warns of what it does not follow.
+func (r *refresh) record() {
+	r.state.Creator = r.User
+	if r.mirror.Mirror != nil {
+		r.state.Creator = r.mirror.Mirror.Creator
+	}
+	if more := len(r.state.Skipped) - MaxTables; more > 0 {
+		summary := ast.TableReason{Table: "*", Reason: fmt.Sprintf("%d more tables are skipped", more)}
+		r.state.Skipped = append(r.state.Skipped[:MaxTables], summary)
+	}
+	next := *r.mirror
+	next.Mirror = &r.state
+	r.result.Mirror = &next
+
+	for _, t := range r.state.Pending {
+		r.warn(fmt.Sprintf(" has a pending change of %q: %s", t.Table, t.Reason))
+	}
+	for _, t := range r.state.Skipped {
+		r.warn(fmt.Sprintf(" skips %q: %s", t.Table, t.Reason))
+	}
+	if r.tables == 0 {
+		r.warn(" has no table yet; it adds those that appear in its source")
+	}
+}

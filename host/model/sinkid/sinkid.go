@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package sinkid identifies where emitters write. Its results are stored in definitions and in state,
+// so they must be the same in every release.
+package sinkid
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/defaults"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// Of identifies where an emitter writes. It is stored.
+func Of(definitions catalog.Catalog, emitter *ast.CreateEmitter) string {
+	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%s %q", emitter.StoredAs(), Destination(definitions, emitter))))
+}
+
+// Emitters returns the emitters of a view by their Of.
+func Emitters(definitions catalog.Catalog, view ident.Name) map[string]*ast.CreateEmitter {
+	sinks := map[string]*ast.CreateEmitter{}
+	for reader := range definitions.Downstream(ident.Ref{Domain: definitions.Domain, Kind: ident.KindRelay, Name: view}) {
+		if emitter, ok := definitions.Find(reader).(*ast.CreateEmitter); ok {
+			sinks[Of(definitions, defaults.Expand(definitions, emitter).(*ast.CreateEmitter))] = emitter
+		}
+	}
+	return sinks
+}
+
+// Destination returns the names that say where an emitter writes. They are part of BackfillOp.
+func Destination(c catalog.Catalog, def *ast.CreateEmitter) (names []string) {
+	if client := c.Find(ident.Ref{Kind: ident.KindClient, Name: def.Sink.Client.Name}); client != nil {
+		names = append(names, string(client.Head().StoredAs()))
+	}
+	options := def.Sink.Options.Texts()
+	for _, key := range []string{"path", "table", "topic", "subject", "queue", "bucket", "prefix"} {
+		names = append(names, options[key])
+	}
+	return names
+}
+
+// backfillPrefix is the operation of a backfill, which consists of inserts.
+const backfillPrefix = "insert"
+
+// BackfillOp returns the value of ast.OpField with which a result table sends its current rows to one
+// emitter. The relay passes them to all readers, and the others skip them. The value depends on where the
+// emitter writes, so that a new destination gets the rows too. It is stored, and must not change.
+func BackfillOp(c catalog.Catalog, def *ast.CreateEmitter) string {
+	identity := append([]string{string(def.StoredAs())}, Destination(c, def)...)
+	var columns []string // the existing rows need the values of a new one too
+	for _, v := range def.Sink.Values.Entries {
+		columns = append(columns, v.Key.Value)
+	}
+	slices.Sort(columns)
+	identity = append(identity, columns...)
+	if resets := TargetResets(def); resets > 0 {
+		identity = append(identity, fmt.Sprint("\x00", resets))
+	}
+	return fmt.Sprintf("%s:%.8x", backfillPrefix, sha256.Sum256(fmt.Appendf(nil, "%q", identity)))
+}
+
+// Target is the part of an emitter's ast.Create.StorageInfo that describes the table it creates.
+type Target struct {
+	// TargetResets counts the resets upstream of an emitter with CREATE IF MISSING. After each, it may
+	// create its table again.
+	TargetResets int `json:"target_resets,omitzero"`
+	// ChangedTypes is a hash of the columns whose types the emitter of a mirror must alter.
+	ChangedTypes string `json:"changed_types,omitzero"`
+}
+
+// Encode returns the StorageInfo of an emitter that has no other.
+func (t Target) Encode() string {
+	if t == (Target{}) {
+		return ""
+	}
+	text, _ := json.Marshal(t) // none of its types can fail
+	return string(text)
+}
+
+// TargetResets returns Target.TargetResets, or 0 if def is nil, is no emitter or has a malformed record.
+func TargetResets(def ast.Definition) int {
+	if def == nil || def.DefKind() != ident.KindEmitter || def.Head().StorageInfo == "" {
+		return 0
+	}
+	var t Target
+	if err := json.Unmarshal([]byte(def.Head().StorageInfo), &t); err != nil {
+		return 0
+	}
+	return t.TargetResets
+}
