@@ -7,7 +7,8 @@
 //   - No loss: a read shows every commit that returned before it began. An acknowledged row of the
 //     source is in the sinks of its table, and a dropped emitter writes what its view has shown.
 //   - Consistency: a read equals its query over some version of the inputs, and none goes back.
-//   - Convergence: a healthy sink comes to equal its view. With MODE EXACTLY ONCE, it gets no row twice.
+//   - Convergence: a healthy sink comes to equal its view. With MODE EXACTLY ONCE, it gets no row twice,
+//     and one subtask commits only whole versions.
 //   - Progress: statements, commits, reads and sinks do not wait for a fault that they do not depend on.
 //
 // A node is opened by daemon.Open, so its control plane, engine, store, replication, backups and SQL
@@ -16,7 +17,8 @@
 //
 // The files are:
 //
-//	simulation_test.go  a run, and the rounds that a seed draws
+//	simulation_test.go  the state of a run
+//	random_test.go      the rounds that a seed draws
 //	scenarios_test.go   scripted runs
 //	statements_test.go  the statements, and how they are drawn
 //	faults_test.go      the faults, and how they are drawn

@@ -61,13 +61,13 @@ func (s *simulation) repairConnectors() {
 
 func (s *simulation) drawConnectorFault() {
 	delay := pick(s.rng, []time.Duration{0, 300 * time.Millisecond, 2 * time.Second, 4 * time.Second})
-	sinks := s.attachedSinks()
-	if len(sinks) == 0 || s.rng.IntN(5) == 0 {
+	k := s.drawSink()
+	if k == nil || s.rng.IntN(5) == 0 {
 		s.breakSource(connectorFault{pick(s.rng, []faultKind{unreachable, hanging, slow}), delay / 4})
 		return
 	}
 	kind := pick(s.rng, []faultKind{failing, unreachable, hanging, slow, slow, losingReplies})
-	s.breakSink(pick(s.rng, sinks), connectorFault{kind, delay})
+	s.breakSink(k, connectorFault{kind, delay})
 }
 
 // nodeFaults lists what can happen to a node. Those that need peers are not drawn on a single one.
@@ -95,7 +95,6 @@ var nodeFaults = []struct {
 	{"isolate", true, func(s *simulation, n ident.Node) { s.Cut(n, s.Nodes...) }},
 	{"cut one link", true, func(s *simulation, n ident.Node) { s.Cut(n, s.anyNode()) }},
 	{"new leader", true, (*simulation).changeLeader},
-	{"new leader", true, (*simulation).changeLeader}, // it is cheap, and matters only at a few moments
 }
 
 func slowDown(kind clustertest.DelayKind, limit time.Duration) func(*simulation, ident.Node) {
@@ -144,17 +143,16 @@ func (s *simulation) repairNodes() {
 }
 
 // awaitMoment waits for a random moment of the running statement. Its steps are short, so a plain delay
-// would seldom end in one. It therefore counts from an entry of the log, or from a delete in a sink.
+// would seldom end in one. It therefore counts from an entry of the log.
 func (s *simulation) awaitMoment() {
+	s.awaitIncrease(&s.logEntries, s.rng.IntN(4))
+	time.Sleep(upTo(s.rng, pick(s.rng, []time.Duration{time.Millisecond, 20 * time.Millisecond, 300 * time.Millisecond})))
+}
+
+// awaitIncrease waits for a few seconds until a counter has grown by n, or the statement has succeeded.
+func (s *simulation) awaitIncrease(counter *int, n int) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), 5*time.Second)
 	defer cancel()
-	entries := s.rng.IntN(4)
-	if s.rng.IntN(3) == 0 {
-		before := clustertest.Locked(&s.mu, func() int { return s.deletes })
-		_ = s.mu.Await(ctx, func() bool { return s.deletes > before || s.running == nil })
-	} else {
-		goal := clustertest.Locked(&s.mu, func() int { return s.logEntries + entries })
-		_ = s.mu.Await(ctx, func() bool { return s.logEntries >= goal || s.running == nil })
-	}
-	time.Sleep(upTo(s.rng, pick(s.rng, []time.Duration{time.Millisecond, 20 * time.Millisecond, 300 * time.Millisecond})))
+	goal := clustertest.Locked(&s.mu, func() int { return *counter + n })
+	_ = s.mu.Await(ctx, func() bool { return *counter >= goal || s.running == nil })
 }

@@ -53,6 +53,8 @@ type relation struct {
 	// the former ones until its readers and sinks have converged.
 	definitions []*definition
 	parallelism int
+	// fixed has the rows of a view of constants, which has no definitions in the model.
+	fixed []row
 	// shown is the newest version that a read has returned.
 	shown version
 }
@@ -79,7 +81,10 @@ type query struct {
 // query returns the newest query of a view.
 func (r *relation) query() query { return r.definitions[len(r.definitions)-1].query }
 
-func (r *relation) isView() bool { return len(r.definitions) > 0 }
+// isChanging reports whether r or a view upstream has been replaced since everything last converged.
+func (r *relation) isChanging() bool {
+	return len(r.definitions) > 1 || len(r.definitions) == 1 && slices.ContainsFunc(r.query().inputs, (*relation).isChanging)
+}
 
 // dependsOn reports whether other is r, or is upstream of it.
 func (r *relation) dependsOn(other *relation) bool {
@@ -165,10 +170,12 @@ func (m *model) newest() version { return version{m.produced, len(m.snapshots) -
 // results returns what a relation can hold at a version, given all definitions of its inputs, and those
 // of its own that were not replaced before since. The last result is that of the newest definitions.
 func (m *model) results(r *relation, v version, since time.Time) (results [][]row) {
-	switch r {
-	case m.orders:
+	switch {
+	case r.fixed != nil:
+		return [][]row{r.fixed}
+	case r == m.orders:
 		return [][]row{m.snapshots[v.commits]}
-	case m.events:
+	case r == m.events:
 		rows := make([]row, v.events)
 		for i := range rows {
 			rows[i] = event(i + 1)

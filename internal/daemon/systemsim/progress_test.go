@@ -74,13 +74,29 @@ func (s *simulation) failProgress(timeout time.Duration, missing string) {
 	s.stopIfFailed()
 }
 
-func (s *simulation) awaitStatement(timeout time.Duration) {
-	s.await(timeout, func() string {
+// awaitStatement waits until some attempt of the statement that was submitted last has succeeded.
+func (s *simulation) awaitStatement() {
+	s.submitted = nil
+	s.await(recoveryTimeout, func() string {
 		if s.running != nil {
 			return "the statement has not succeeded: " + s.running.text
 		}
 		return ""
 	})
+}
+
+// requireSuccess waits for the statement that was submitted last, whose first attempt must succeed.
+func (s *simulation) requireSuccess(st *statement) {
+	s.await(statementTimeout, func() string {
+		if st.failure != nil {
+			s.Failf("%s fails on healthy nodes: %v", st.text, st.failure)
+		}
+		if s.running != nil {
+			return "the statement has not returned: " + st.text
+		}
+		return ""
+	})
+	s.submitted = nil
 }
 
 // awaitCommits waits until the traffic has ended, and its transactions are acknowledged.
@@ -144,7 +160,7 @@ func (s *simulation) awaitRelation(r *relation) {
 func (s *simulation) checkProgress() {
 	sourceFaulty := s.sourceFault.kind != healthy
 	faulty := slices.DeleteFunc(slices.Clone(s.sinks), func(k *sink) bool { return k.fault.kind == healthy })
-	if st := s.runningStatement(); st != nil {
+	if st := s.submitted; st != nil {
 		delays := func(k *sink) bool {
 			return st.dropsView == nil || !slices.Contains(st.dropsSinks, k) || k.fault.kind == hanging
 		}
@@ -155,7 +171,7 @@ func (s *simulation) checkProgress() {
 			_ = s.mu.Await(ctx, func() bool { return s.running == nil })
 			return
 		}
-		s.awaitStatement(statementTimeout)
+		s.requireSuccess(st)
 	}
 
 	hasFaultySink := func(r *relation) bool {
@@ -185,7 +201,7 @@ func (s *simulation) checkProgress() {
 func (s *simulation) converge() {
 	s.repairNodes()
 	s.repairConnectors()
-	s.awaitStatement(recoveryTimeout)
+	s.awaitStatement()
 	s.awaitCommits()
 	s.produce() // what was stalled without a backlog shows only with a new row
 	s.awaitCommits()

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/nervix-go/nervix/host/cluster/clustertest"
 )
 
 // onEachSize runs a script on one node and on three.
@@ -20,8 +22,8 @@ func onEachSize(t *testing.T, script func(*simulation)) {
 func (s *simulation) createTotals(table *relation) (totals *relation, target *sink) {
 	s.execute(s.createView("totals", query{inputs: []*relation{table}, factor: 1}))
 	totals = s.view("totals")
-	s.execute(s.createEmitter("target", totals, true))
-	s.execute(s.createEmitter("sibling", totals, false))
+	s.execute(s.createEmitter(&sink{name: "target", input: totals, exactlyOnce: true}))
+	s.execute(s.createEmitter(&sink{name: "sibling", input: totals}))
 	s.produce()
 	s.converge()
 	return totals, s.sink("target")
@@ -58,4 +60,48 @@ func TestChangesBesideAFaultySink(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestRescaleAfterFailover rescales a view that replays its table and a view of constants, just after its
+// owner has failed and returned. A row arrives after each step, and the nodes are as slow as under load.
+func TestRescaleAfterFailover(t *testing.T) {
+	eachSeed(t, 1, 500, func(t *testing.T, seed uint64) {
+		simulate(t, 3, seed, func(s *simulation) {
+			credits := &relation{name: "credits", fixed: []row{{K: 1, Amount: 100}, {K: 1, Amount: 101}}}
+			s.execute(&statement{text: "CREATE VIEW credits AS SELECT 1 AS k, 100 + i AS amount FROM range(2) r(i)"})
+			time.Sleep(100 * time.Millisecond)
+			s.execute(s.createView("totals", query{inputs: []*relation{s.events, credits}, factor: 1}))
+			totals := s.view("totals")
+			s.execute(s.createEmitter(&sink{name: "target", input: totals}))
+			addRow := func() {
+				s.mu.Update(func() { s.produced++ })
+				s.awaitSinks(s.sink("target"))
+			}
+			addRow()
+			s.execute(s.moveView(totals, 3))
+			addRow()
+			s.crash(3)
+			addRow()
+
+			s.start(3)
+			for s.processes[3].Load().node.Load() == nil && s.Violation() == "" {
+				time.Sleep(10 * time.Millisecond)
+			}
+			for range s.rng.IntN(4) {
+				slowDown(clustertest.FsyncDelay, 400*time.Millisecond)(s, s.anyNode())
+				slowDown(clustertest.NetworkDelay, 40*time.Millisecond)(s, s.anyNode())
+			}
+			s.submit(s.rescale(totals, 2))
+			if s.rng.IntN(2) == 0 {
+				s.awaitMoment()
+				n := s.anyNode()
+				s.Logf("FAULT %v stalls", n)
+				s.Inject(n, func(f *clustertest.Faults) { f.Frozen = true })
+				time.Sleep(upTo(s.rng, 2*time.Second))
+				s.Inject(n, func(f *clustertest.Faults) { f.Frozen = false })
+			}
+			s.awaitStatement()
+			addRow()
+		})
+	})
 }

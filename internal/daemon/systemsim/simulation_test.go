@@ -32,7 +32,6 @@ var (
 )
 
 const (
-	rounds = 3
 	// hangTimeout is the real time after which a run is taken to hang. Virtual time stops while a goroutine
 	// spins or waits for a mutex, so no bound of progress can expire then.
 	hangTimeout = 5 * time.Minute
@@ -60,8 +59,12 @@ type simulation struct {
 	identity ident.Reference
 	lanes    int
 	// rng draws all that the seed fixes. The number of draws must not depend on what the nodes do.
-	rng       *rand.Rand
-	names     int // counts generated names
+	rng   *rand.Rand
+	names int // counts generated names
+	// focus is the sink that this round prefers, or nil.
+	focus *sink
+	// submitted is the statement whose outcome no check has awaited yet, or nil.
+	submitted *statement
 	processes [clustertest.MaxNodes + 1]atomic.Pointer[process]
 
 	// The remaining fields are guarded by mu. It may be locked under the mutex of the Cluster, so its
@@ -194,60 +197,4 @@ func pick[T any](rng *rand.Rand, list []T) T { return list[rng.IntN(len(list))] 
 
 func upTo(rng *rand.Rand, limit time.Duration) time.Duration {
 	return time.Duration(rng.Int64N(int64(limit)))
-}
-
-// TestRandom runs even seeds on one node, and odd ones on three.
-func TestRandom(t *testing.T) {
-	count := *seedCount
-	if count == 0 {
-		count = soak.Count(6, 5000)
-	}
-	for seed := *firstSeed; seed < *firstSeed+uint64(count); seed++ {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			simulate(t, 1+2*int(seed%2), seed, func(s *simulation) {
-				s.drawSchema()
-				for range rounds {
-					s.converge()
-					s.round()
-				}
-			})
-		})
-	}
-}
-
-func (s *simulation) drawSchema() {
-	for range 1 + s.rng.IntN(2) {
-		name := s.newName("v")
-		s.execute(s.createView(name, s.drawQuery()))
-		s.execute(s.createEmitter(s.newName("e"), s.view(name), s.rng.IntN(2) == 0))
-	}
-	s.execute(s.drawEmitter())
-	s.traffic(2, time.Millisecond)
-}
-
-// round runs one statement under traffic. Connectors can fail before or during it, and nodes during it.
-func (s *simulation) round() {
-	connectorsFail, nodesFail := s.rng.IntN(3) > 0, s.rng.IntN(2) == 0
-	failEarly := s.rng.IntN(3) > 0
-	if connectorsFail && failEarly {
-		s.drawConnectorFault()
-	}
-	interval := pick(s.rng, []time.Duration{30 * time.Millisecond, 150 * time.Millisecond, 700 * time.Millisecond})
-	s.traffic(4, interval)
-	time.Sleep(upTo(s.rng, 4*interval))
-	s.submit(s.drawStatement())
-	if connectorsFail && !failEarly {
-		s.awaitMoment()
-		s.drawConnectorFault()
-	}
-	if !nodesFail {
-		s.checkProgress()
-		return
-	}
-	for range 1 + s.rng.IntN(2) {
-		s.awaitMoment()
-		s.drawNodeFault()
-	}
-	s.traffic(2, time.Second)
-	time.Sleep(upTo(s.rng, 4*time.Second))
 }

@@ -31,7 +31,12 @@ type sink struct {
 	name        string
 	input       *relation
 	exactlyOnce bool
-	fault       connectorFault
+	// parallel means that its emitter has as many subtasks as its input.
+	parallel bool
+	// atomic means that it must equal a version of its input after each commit. written is the last one.
+	atomic  bool
+	written version
+	fault   connectorFault
 
 	rows map[row]row // by key
 	// tokens has the commit token of each subtask, by its path.
@@ -65,7 +70,8 @@ func (k *sink) firstMissing() int {
 	return id
 }
 
-// applyLocked writes changes to a sink, and checks that an exactly-once emitter repeats none.
+// applyLocked writes changes to a sink, and checks that an exactly-once emitter repeats none and splits
+// no pass.
 func (s *simulation) applyLocked(k *sink, changes []change) {
 	for _, c := range changes {
 		_, exists := k.rows[c.key()]
@@ -80,6 +86,15 @@ func (s *simulation) applyLocked(k *sink, changes []change) {
 			k.rows[c.key()] = c.row
 		}
 	}
+	if !k.atomic || len(changes) == 0 || k.input.isChanging() || k.dropped != nil {
+		return
+	}
+	rows := sortedValues(k.rows)
+	v, ok := s.match(k.input, rows, k.written, time.Time{})
+	if !ok {
+		s.Failf("not atomic: %s has %v, which matches no version from %+v on", k.name, rows, k.written)
+	}
+	k.written = v
 }
 
 // sinkSession is one open sink. It reports states and outcomes in the order of plugins/supervise.

@@ -3,16 +3,17 @@
 package systemsim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
-	"github.com/nervix-go/nervix/host/cluster/clustertest"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/storage/datadir"
@@ -34,6 +35,8 @@ type statement struct {
 	// emitters that it drops.
 	dropsView  *relation
 	dropsSinks []*sink
+	// failure is the error of its first attempt. It is guarded by simulation.mu.
+	failure error
 }
 
 // statementDraws lists what a round can do. A draw returns nil if the schema has nothing to apply it to.
@@ -62,6 +65,9 @@ var statementDraws = []struct {
 
 func onView(f func(*simulation, *relation) *statement) func(*simulation) *statement {
 	return func(s *simulation) *statement {
+		if k := s.drawSink(); k != nil && slices.Contains(s.views, k.input) && s.rng.IntN(4) > 0 {
+			return f(s, k.input)
+		}
 		if len(s.views) == 0 {
 			return nil
 		}
@@ -71,11 +77,24 @@ func onView(f func(*simulation, *relation) *statement) func(*simulation) *statem
 
 func onSink(f func(*simulation, *sink) *statement) func(*simulation) *statement {
 	return func(s *simulation) *statement {
-		if sinks := s.attachedSinks(); len(sinks) > 0 {
-			return f(s, pick(s.rng, sinks))
+		if k := s.drawSink(); k != nil {
+			return f(s, k)
 		}
 		return nil
 	}
+}
+
+// drawSink returns the sink of an emitter, or nil. It prefers the focus of the round, so that statements
+// and faults meet.
+func (s *simulation) drawSink() *sink {
+	sinks := s.attachedSinks()
+	switch {
+	case s.focus != nil && s.rng.IntN(4) > 0:
+		return s.focus
+	case len(sinks) == 0:
+		return nil
+	}
+	return pick(s.rng, sinks)
 }
 
 func (s *simulation) drawStatement() *statement {
@@ -105,7 +124,14 @@ func (s *simulation) drawQuery() query {
 
 func (s *simulation) drawEmitter() *statement {
 	input := pick(s.rng, slices.Concat(s.views, s.views, []*relation{s.events, s.orders}))
-	return s.createEmitter(s.newName("e"), input, s.rng.IntN(2) == 0)
+	return s.drawEmitterOn(input)
+}
+
+func (s *simulation) drawEmitterOn(input *relation) *statement {
+	return s.createEmitter(&sink{
+		name: s.newName("e"), input: input, exactlyOnce: s.rng.IntN(2) == 0,
+		parallel: slices.Contains(s.views, input) && s.rng.IntN(3) == 0,
+	})
 }
 
 func (s *simulation) newName(prefix string) string {
@@ -146,9 +172,20 @@ func (s *simulation) refreshView(v *relation) *statement {
 	return &statement{text: "REFRESH MATERIALIZED VIEW " + v.name}
 }
 
+// rescale changes the parallelism of a view and of its parallel emitters.
 func (s *simulation) rescale(v *relation, parallelism int) *statement {
+	texts := []string{fmt.Sprintf("ALTER VIEW %s SET PARALLELISM %d", v.name, parallelism)}
+	for _, k := range s.attachedSinks() {
+		if k.input == v && k.parallel {
+			texts = append(texts, fmt.Sprintf("ALTER EMITTER %s SET PARALLELISM %d", k.name, parallelism))
+		}
+	}
+	if len(texts) > 1 {
+		texts = slices.Concat([]string{"BEGIN"}, texts, []string{"COMMIT"})
+	}
 	return &statement{
-		text:      fmt.Sprintf("ALTER VIEW %s SET PARALLELISM %d", v.name, parallelism),
+		text:      strings.Join(texts, "; "),
+		run:       func(c *client) error { return c.exec(texts...) },
 		succeeded: func() { v.parallelism = parallelism },
 	}
 }
@@ -175,14 +212,19 @@ func (s *simulation) markDropped(st *statement, k *sink) {
 	})
 }
 
-func (s *simulation) createEmitter(name string, input *relation, exactlyOnce bool) *statement {
-	k := &sink{
-		name: name, input: input, exactlyOnce: exactlyOnce, rows: map[row]row{}, tokens: map[string]string{},
-		firstEvent: 1 << 30,
-	}
+// createEmitter adds an emitter for a new sink, of which the caller has set name, input, exactlyOnce and
+// parallel.
+func (s *simulation) createEmitter(k *sink) *statement {
+	k.rows, k.tokens, k.firstEvent = map[row]row{}, map[string]string{}, math.MaxInt
+	// The backfill from a parallel view can take several commits.
+	k.atomic = k.exactlyOnce && !k.parallel && k.input != s.events && k.input.parallelism <= 1
 	s.mu.Update(func() { s.sinks = append(s.sinks, k) })
-	text := fmt.Sprintf("CREATE IF NOT EXISTS EMITTER %s FROM %s TO FILE '%[1]s'", name, input.name)
-	if exactlyOnce {
+	text := fmt.Sprintf("CREATE IF NOT EXISTS EMITTER %s FROM %s TO FILE '%[1]s'", k.name, k.input.name)
+	if k.parallel {
+		text = fmt.Sprintf("CREATE IF NOT EXISTS EMITTER %s PARALLELISM %d FROM %s TO FILE '%[1]s-{{subtask}}'",
+			k.name, k.input.parallelism, k.input.name)
+	}
+	if k.exactlyOnce {
 		text += " MODE EXACTLY ONCE"
 	}
 	return &statement{text: text + " ENCODE JSON", succeeded: func() { k.firstEvent = s.produced + 1 }}
@@ -223,7 +265,11 @@ func (s *simulation) moveView(v *relation, to ident.Node) *statement {
 }
 
 func (s *simulation) moveEmitter(k *sink, to ident.Node) *statement {
-	return s.relocate("EMITTER "+k.name, to)
+	member := "EMITTER " + k.name
+	if k.parallel && k.input.parallelism > 1 {
+		member += fmt.Sprint(" SUBTASK ", s.rng.IntN(k.input.parallelism))
+	}
+	return s.relocate(member, to)
 }
 
 // relocate returns nil on a single node.
@@ -273,6 +319,7 @@ func (pipeStream) CloseWrite() error { return nil }
 // submit starts a statement in the background. The previous one must have succeeded.
 func (s *simulation) submit(st *statement) {
 	s.Logf("STATEMENT %s", st.text)
+	s.submitted = st
 	s.mu.Update(func() { s.running = st })
 	first := s.rng.IntN(len(s.Nodes))
 	s.Work.Go(func() {
@@ -305,6 +352,7 @@ func (s *simulation) attempt(ctx context.Context, node ident.Node, st *statement
 		s.Logf("STATEMENT succeeds on %v %q", node, notices)
 	} else {
 		s.Logf("STATEMENT fails on %v: %v", node, err)
+		s.mu.Update(func() { st.failure = cmp.Or(st.failure, err) })
 	}
 
 	// A client that got no response may have missed the warning.
@@ -319,15 +367,10 @@ func (s *simulation) attempt(ctx context.Context, node ident.Node, st *statement
 	return err == nil || st.applied != nil && st.applied(s.State().Domains[domain])
 }
 
-// execute submits a statement and waits until it has succeeded. It does nothing if st is nil.
+// execute submits a statement and requires that it succeeds. It does nothing if st is nil.
 func (s *simulation) execute(st *statement) {
 	if st != nil {
 		s.submit(st)
-		s.awaitStatement(statementTimeout)
+		s.requireSuccess(st)
 	}
-}
-
-// runningStatement returns the statement that has not succeeded yet, or nil.
-func (s *simulation) runningStatement() *statement {
-	return clustertest.Locked(&s.mu, func() *statement { return s.running })
 }

@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package systemsim
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/nervix-go/nervix/internal/soak"
+)
+
+const roundsPerSeed = 3
+
+// rounds lists what can happen between two converged states. The special ones reach orders of events that
+// independent draws would need many more seeds for.
+var rounds = []func(*simulation){
+	(*simulation).anyStatement, (*simulation).anyStatement, (*simulation).anyStatement,
+	(*simulation).anyStatement, (*simulation).anyStatement, (*simulation).anyStatement,
+	(*simulation).interruptKeyChange, (*simulation).dropUnderLoad,
+}
+
+// eachSeed runs a subtest for each seed. usual and long are as for soak.Count.
+func eachSeed(t *testing.T, usual, long int, run func(t *testing.T, seed uint64)) {
+	count := *seedCount
+	if count == 0 {
+		count = soak.Count(usual, long)
+	}
+	for i := range uint64(count) {
+		t.Run(fmt.Sprint("seed=", *firstSeed+i), func(t *testing.T) { run(t, *firstSeed+i) })
+	}
+}
+
+// TestRandom runs even seeds on one node, and odd ones on three.
+func TestRandom(t *testing.T) {
+	eachSeed(t, 6, 5000, func(t *testing.T, seed uint64) {
+		simulate(t, 1+2*int(seed%2), seed, func(s *simulation) {
+			s.drawSchema()
+			for range roundsPerSeed {
+				s.converge()
+				s.focus = nil
+				s.focus = s.drawSink()
+				pick(s.rng, rounds)(s)
+			}
+		})
+	})
+}
+
+func (s *simulation) drawSchema() {
+	for range 1 + s.rng.IntN(2) {
+		name := s.newName("v")
+		s.execute(s.createView(name, s.drawQuery()))
+		s.execute(s.drawEmitterOn(s.view(name)))
+	}
+	s.execute(s.drawEmitter())
+	s.traffic(1, time.Millisecond)
+}
+
+// beginTraffic returns at a random moment of a few transactions.
+func (s *simulation) beginTraffic() {
+	interval := pick(s.rng, []time.Duration{10 * time.Millisecond, 150 * time.Millisecond, 700 * time.Millisecond})
+	s.traffic(4, interval)
+	time.Sleep(upTo(s.rng, 4*interval))
+}
+
+// outlastNodeFaults lets the faults of the nodes take effect under traffic.
+func (s *simulation) outlastNodeFaults() {
+	s.traffic(2, time.Second)
+	time.Sleep(upTo(s.rng, 4*time.Second))
+}
+
+// anyStatement runs a statement under traffic. Connectors can fail before or during it, and nodes during it.
+func (s *simulation) anyStatement() {
+	connectorsFail, nodesFail := s.rng.IntN(3) > 0, s.rng.IntN(2) == 0
+	failEarly := s.rng.IntN(3) > 0
+	if connectorsFail && failEarly {
+		s.drawConnectorFault()
+	}
+	s.beginTraffic()
+	s.submit(s.drawStatement())
+	if connectorsFail && !failEarly {
+		s.awaitMoment()
+		s.drawConnectorFault()
+	}
+	if !nodesFail {
+		s.checkProgress()
+		return
+	}
+	for range 1 + s.rng.IntN(2) {
+		s.awaitMoment()
+		s.drawNodeFault()
+	}
+	s.outlastNodeFaults()
+}
+
+// focusHasView reports whether the emitter in focus reads a view.
+func (s *simulation) focusHasView() bool {
+	return s.focus != nil && slices.Contains(s.views, s.focus.input)
+}
+
+// interruptKeyChange fails a node or replaces the leader while the rows of a view's old key are deleted.
+func (s *simulation) interruptKeyChange() {
+	if !s.focusHasView() {
+		s.anyStatement()
+		return
+	}
+	s.breakSink(s.focus, connectorFault{slow, upTo(s.rng, time.Second)})
+	s.submit(s.replaceKey(s.focus.input))
+	s.awaitIncrease(&s.deletes, 1)
+	time.Sleep(upTo(s.rng, 2*time.Millisecond))
+	if len(s.Nodes) > 1 && s.rng.IntN(2) == 0 {
+		s.Logf("FAULT new leader")
+		s.changeLeader(s.anyNode())
+	} else {
+		s.drawNodeFault()
+	}
+	s.outlastNodeFaults()
+}
+
+// dropUnderLoad drops a view with changes in flight, just as its sink becomes slow or begins to fail.
+func (s *simulation) dropUnderLoad() {
+	if !s.focusHasView() {
+		s.anyStatement()
+		return
+	}
+	fault := connectorFault{pick(s.rng, []faultKind{slow, failing, unreachable}), upTo(s.rng, 2*time.Second)}
+	s.breakSink(s.focus, fault)
+	s.traffic(4, 5*time.Millisecond)
+	time.Sleep(upTo(s.rng, pick(s.rng, []time.Duration{10 * time.Millisecond, 200 * time.Millisecond})))
+	s.submit(s.dropView(s.focus.input))
+	s.checkProgress()
+}
