@@ -21,8 +21,11 @@ func parseGap(reason string, records uint64) connector.Gap {
 			gap.Reason, gap.Table = reason[:at], table
 		}
 	}
-	if strings.HasSuffix(gap.Reason, fileroot.RewrittenGap) {
+	switch {
+	case strings.HasSuffix(gap.Reason, fileroot.RewrittenGap):
 		gap.Cause = connector.GapRewritten
+	case strings.HasSuffix(gap.Reason, " [sql.history]"):
+		gap.Cause = connector.GapBeforeReplay
 	}
 	return gap
 }

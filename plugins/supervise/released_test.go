@@ -11,6 +11,7 @@ import (
 func TestParseGap(t *testing.T) {
 	const rewritten = "a.csv was replaced; the rows of its earlier content still count"
 	for reason, want := range map[string]connector.Gap{
+		"a is gone [sql.history]":    {Reason: "a is gone [sql.history]", Cause: connector.GapBeforeReplay},
 		"offsets were deleted":       {Reason: "offsets were deleted"},
 		rewritten:                    {Reason: rewritten, Cause: connector.GapRewritten},
 		"it was truncated; _table=2": {Reason: "it was truncated", Table: 2},
