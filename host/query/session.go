@@ -84,6 +84,8 @@ type Call struct {
 	// Reserve, if not nil, is called with the size in bytes of a transaction as it grows. Its error fails
 	// the statement. The session sets it.
 	Reserve func(bytes int) error
+	// MaxReturnedBytes, if not zero, lowers the size at which the rows of RETURNING fail the statement.
+	MaxReturnedBytes int
 }
 
 // Copy describes a COPY statement, whose data the transport encodes or decodes.

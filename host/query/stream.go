@@ -18,9 +18,20 @@ import (
 type Streamer interface {
 	// Stream starts a statement. The fields of its result have distinct names. The caller closes the rows.
 	Stream(ctx context.Context, request StreamRequest) ([]types.Field, Rows, error)
+	// PrepareAppend checks that a user may insert into a table.
+	PrepareAppend(ctx context.Context, user ident.Name, domain ident.Domain, table ident.Name) (Append, error)
 	// WatchWarnings returns a function that returns the current warnings about a table or view. That does
 	// no I/O, and is not safe for concurrent use. The caller checks privileges.
 	WatchWarnings(domain ident.Domain, relation ident.Name) (current func() []fault.Warning)
+}
+
+// An Append inserts rows into a table in a transaction of its own.
+type Append struct {
+	// Fields describes the rows.
+	Fields []types.Field
+	// Run reads all rows and then commits them. After an error other than fault.WriteUncertain, nothing is
+	// committed. It may be called once.
+	Run func(ctx context.Context, input Rows) error
 }
 
 // WarningInterval is how often an idle subscription checks its warnings.

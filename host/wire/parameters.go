@@ -16,7 +16,8 @@ const FeatureParameterTypes = "parameter_types"
 type Parameters struct {
 	Values []json.RawMessage `json:"values"`
 	// Types is nil, or says for each value what the JSON strings in it stand for: STRING, BYTES, F64,
-	// DATETIME, DATE, TIME or INTERVAL. An empty name leaves that to the statement.
+	// DATETIME, DATE, TIME or INTERVAL. F64 and DECIMAL also give a type to numbers that are not written
+	// as integers. An empty name leaves the type to the statement.
 	Types []string `json:"types"`
 }
 

@@ -17,6 +17,8 @@ func rowsClientFrames() []wire.RowsClientBody {
 	return []wire.RowsClientBody{
 		wire.RowsOpen{Kind: wire.RowsSubscription, Domain: "d", Text: "CREATE SUBSCRIPTION s TO r", Credit: 1 << 20},
 		wire.RowsOpen{Kind: wire.RowsProducer, Domain: "d", Text: "i"},
+		wire.RowsOpen{Kind: wire.RowsAppender, Domain: "d", Text: "t"},
+		wire.RowsCommit{},
 		wire.RowsOpen{Kind: wire.RowsQuery, Domain: "d", Text: "SELECT $1", Parameters: "[1]", Transaction: "t", Eventual: true},
 		wire.RowsGrant{Bytes: 1},
 		wire.RowsBatch{MessageBytes: wire.MaxRowsMessage, ID: 1 << 40},
@@ -82,7 +84,7 @@ func TestInvalidRowsFrames(t *testing.T) {
 		wire.RowsBatch{MessageBytes: wire.MaxRowsMessage + 1, ID: 1},
 		wire.RowsAnswer{Verb: wire.VerbReject, First: 1, Count: 1, Attempt: 1},
 		wire.RowsAnswer{Verb: wire.VerbAck, First: 1, Count: wire.MaxBatchRows + 1, Attempt: 1},
-		wire.RowsOpen{Kind: 5, Domain: "d", Text: "i"},
+		wire.RowsOpen{Kind: 6, Domain: "d", Text: "i"},
 	} {
 		if _, err := wire.EncodeRowsClient(body); err == nil {
 			t.Errorf("%+v was accepted", body)

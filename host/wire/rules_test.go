@@ -188,7 +188,7 @@ func TestOneFrameForEachRule(t *testing.T) {
 		{"required string", verify.RuleRequired, true, rawFrame("NXCM", typeCommand, commandWith(member{0, "r"}, member{3, byte(1)}))},
 		{"required optional scalar", verify.RuleRequired, true, rawFrame("NXCM", typeCommand, commandWith(full[:2]...))},
 		{"empty string", verify.RuleEmpty, true, rawFrame("NXCM", typeCommand, commandWith(member{0, ""}, full[1], full[2]))},
-		{"enum value", verify.RuleEnum, true, rawFrame("NXCM", typeCommand, commandWith(full[0], full[1], member{3, byte(3)}))},
+		{"enum value", verify.RuleEnum, true, rawFrame("NXCM", typeCommand, commandWith(full[0], full[1], member{3, byte(4)}))},
 		{"enum value zero", verify.RuleEnum, true, rawFrame("NXCM", typeCommand, commandWith(full[0], full[1], member{3, byte(0)}))},
 		{"string too long", verify.RuleLength, true, rawFrame("NXCM", typeCommand, commandWith(member{0, strings.Repeat("r", 129)}, full[1], full[2]))},
 		{"forbidden zero", verify.RuleZero, true, rawFrame("NXCM", typeCancel, commandWith(member{0, uint64(0)}))},

@@ -41,10 +41,12 @@ type Hello struct {
 // Format is the wanted form of inspections.
 type Format uint8
 
-// The formats. FormatJSON asks for Data in outcomes.
+// The formats. FormatJSON asks for Data in outcomes. FormatArrow is like it, but asks for the rows of
+// RETURNING in CommandOutcome.Returned. It needs FeatureTypedSQL.
 const (
-	FormatText Format = 1
-	FormatJSON Format = 2
+	FormatText  Format = 1
+	FormatJSON  Format = 2
+	FormatArrow Format = 3
 )
 
 // CommandRequest carries one command. Reference, domain and text stay the same over every repetition.
@@ -205,6 +207,8 @@ type CommandOutcome struct {
 	Commit *CommitReport
 	// Warnings concern the tables and views that a query or write has read.
 	Warnings []fault.Warning
+	// Returned is nil unless a write with RETURNING has completed under FormatArrow.
+	Returned *ReturnedRows
 }
 
 // DomainPace says whether a domain has a paced clock.

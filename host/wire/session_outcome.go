@@ -26,6 +26,9 @@ func outcomeSize(o *CommandOutcome) int {
 		size += len(o.Statements[i].Text) + len(o.Statements[i].Data)
 	}
 	size += diagnosticsSize(o.Diagnostics)
+	if o.Returned != nil {
+		size += len(o.Returned.Message)
+	}
 	if o.Commit != nil {
 		for i := range o.Commit.Operations {
 			size += len(o.Commit.Operations[i].Text) + diagnosticsSize(o.Commit.Operations[i].Diagnostics)
@@ -46,6 +49,7 @@ func outcomeT(o *CommandOutcome) *sessionfb.CommandOutcomeT {
 		Recovered: o.Recovered, Text: clean(o.Text), Data: o.Data, Domain: o.Domain, UnknownCause: sessionfb.UnknownCause(o.UnknownCause),
 		Statements: packed(o.Statements, statementT), Diagnostics: packed(o.Diagnostics, diagnosticT)}
 	t.Warnings = packWarnings(o.Warnings)
+	t.Returned = packReturned(o.Returned)
 	if c := o.Commit; c != nil {
 		t.Commit = &sessionfb.CommitReportT{Applied: c.Applied, Failed: c.Failed, Operations: packed(c.Operations, operationT)}
 	}
@@ -90,6 +94,7 @@ func outcome(x *sessionfb.CommandOutcome) (CommandOutcome, error) {
 		Recovered: x.Recovered(), Text: string(x.Text()), Data: string(x.Data()), Domain: string(x.Domain()), UnknownCause: UnknownCause(x.UnknownCause()),
 		Statements: listed(x.StatementsLength(), x.Statements, statement), Diagnostics: listed(x.DiagnosticsLength(), x.Diagnostics, r.diagnostic)}
 	o.Warnings = listed(x.WarningsLength(), x.Warnings, readWarning)
+	o.Returned = r.returned(x.Returned(nil))
 	if c := x.Commit(nil); c != nil {
 		o.Commit = &CommitReport{Applied: c.Applied(), Failed: c.Failed(), Operations: listed(c.OperationsLength(), c.Operations, r.operation)}
 	}

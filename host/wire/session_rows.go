@@ -28,7 +28,8 @@ const FeatureTypes = "types"
 // have parameters or write to tables.
 const FeatureSQL = "sql"
 
-// RowsComplete is the code of the RowsEnded that follows the last row of a query.
+// RowsComplete is the code of the RowsEnded that follows the last row of a query, or the commit of an
+// appender.
 const RowsComplete = "complete"
 
 // Limits of row streams.
@@ -62,21 +63,25 @@ const (
 	RowsProducer     RowsKind = 2
 	RowsConsumer     RowsKind = 3
 	RowsQuery        RowsKind = 4
+	RowsAppender     RowsKind = 5
 )
 
 func (k RowsKind) String() string {
-	return word(int(k), "", "subscription", "producer", "consumer", "query")
+	return word(int(k), "", "subscription", "producer", "consumer", "query", "appender")
 }
 
 // Plural returns the name of several streams of this kind.
 func (k RowsKind) Plural() string {
-	return word(int(k), "", "subscriptions", "producers", "consumers", "queries")
+	return word(int(k), "", "subscriptions", "producers", "consumers", "queries", "appenders")
 }
+
+// SendsRows reports whether rows flow from the client to the node. Such a stream needs no credit.
+func (k RowsKind) SendsRows() bool { return k == RowsProducer || k == RowsAppender }
 
 // Withholds reports whether streams of this kind withhold the values of sensitive fields.
 func (k RowsKind) Withholds() bool { return k == RowsSubscription || k == RowsQuery }
 
-// RowsClientBody is one of RowsOpen, RowsGrant, RowsBatch and RowsAnswer.
+// RowsClientBody is one of RowsOpen, RowsGrant, RowsBatch, RowsAnswer and RowsCommit.
 type RowsClientBody interface{ rowsClientBody() }
 
 // RowsServerBody is one of RowsOpened, RowsData, RowsOutcome, RowsDelivery, RowsAnswered, RowsWarnings
@@ -87,7 +92,7 @@ type RowsServerBody interface{ rowsServerBody() }
 type RowsOpen struct {
 	Kind   RowsKind
 	Domain string
-	// Text is a CREATE SUBSCRIPTION statement, a query, or the name of an ingestor or emitter.
+	// Text is a CREATE SUBSCRIPTION statement, a query, or the name of an ingestor, emitter or table.
 	Text string
 	// Credit is the initial credit of a subscription, query or consumer; see RowsCost.
 	Credit uint32
@@ -108,7 +113,7 @@ type RowsOpen struct {
 // RowsGrant returns the credit of frames that the application has read.
 type RowsGrant struct{ Bytes uint32 }
 
-// RowsBatch precedes the Arrow message of a producer's batch. IDs increase, possibly with gaps.
+// RowsBatch precedes the Arrow message of a producer or appender. IDs increase, possibly with gaps.
 type RowsBatch struct {
 	MessageBytes uint32
 	ID           uint64
@@ -143,7 +148,7 @@ type RowsOpened struct {
 	// Generation identifies the START that a producer or consumer belongs to.
 	Generation uint64
 	// Window and Credit limit the number and the RowsCost of a producer's batches that have no
-	// outcome yet. Both are positive for a producer.
+	// outcome yet. Both are positive for a producer. For an appender, Credit limits the RowsCost of all batches.
 	Window, Credit uint32
 	// Warnings concern the tables and views that a query or subscription reads.
 	Warnings []fault.Warning

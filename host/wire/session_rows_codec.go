@@ -35,6 +35,8 @@ func EncodeRowsClient(body RowsClientBody) ([]byte, error) {
 		t.Type = sessionfb.RowsClientBodyRowsAnswer
 		t.Value = &sessionfb.RowsAnswerT{Verb: new(sessionfb.RowsVerb(b.Verb)), First: b.First, Count: b.Count,
 			Attempt: b.Attempt, Reason: b.Reason}
+	case RowsCommit:
+		t.Type, t.Value = sessionfb.RowsClientBodyRowsCommit, &sessionfb.RowsCommitT{}
 	default:
 		return nil, unencodable("row stream frame without body", nil)
 	}
@@ -57,6 +59,8 @@ func DecodeRowsClient(frame []byte) (body RowsClientBody, err error) {
 		body = RowsBatch{MessageBytes: t.MessageBytes, ID: t.Id}
 	case *sessionfb.RowsAnswerT:
 		body = RowsAnswer{Verb: RowsVerb(*t.Verb), First: t.First, Count: t.Count, Attempt: t.Attempt, Reason: t.Reason}
+	case *sessionfb.RowsCommitT:
+		body = RowsCommit{}
 	}
 	if err := checkRows(body); err != nil {
 		return nil, err

@@ -36,18 +36,23 @@ func (e executor) Execute(ctx context.Context, r commands.Request) commands.Outc
 		return commands.Outcome{Cancelled: true}
 	}
 	transaction, _ := ident.ParseReference(r.Transaction.Reference)
-	out := e.n.sql.Command(ctx, session.Request{
+	request := session.Request{
 		Request: control.Request{
 			Reference: r.Reference, User: userName(r.User), Domain: r.Domain, Text: r.Text,
 			Transaction: transaction, Attach: r.Attach, Preview: control.Preview(r.Preview),
 		},
 		Statement: stmt, Parameters: r.Parameters, FirstAttempt: r.FirstAttempt, JSON: r.JSON, Eventual: r.Eventual,
-	})
+	}
+	var returned *wire.ReturnedRows
+	if r.Arrow {
+		request.Returned = func(rows wire.ReturnedRows) { returned = &rows }
+	}
+	out := e.n.sql.Command(ctx, request)
 	if !r.Admit() && !r.Attach { // the session must learn of a transaction that was attached
 		return commands.Outcome{Cancelled: true}
 	}
 	outcome := translate(out)
-	outcome.Eventual = r.Eventual
+	outcome.Eventual, outcome.Returned = r.Eventual, returned
 	if set, ok := stmt.(*ast.SetConsistency); ok && out.Disposition == control.Completed {
 		outcome.Eventual = set.Eventual
 	}

@@ -122,12 +122,13 @@ func (n *Node) listen() (l *listeners, err error) {
 			return commands.New(executor{n}, queries{about{n, userName(s.User)}, l}, s.User, ident.Domain(s.Domain))
 		},
 		Endpoints: endpoints,
-		Queries:   append(n.serveConsole(l), wire.FeatureSQL, wire.FeatureWarnings, wire.FeatureParameterTypes),
-		Clocks:    sessionClocks{n.clocks},
-		Rows:      func(s transport.Opened) transport.Rows { return l.rows.NewSession(userName(s.User)) },
-		Backups:   n.backupStreams(),
-		Uploads:   streamedUploads{n.uploads},
-		Log:       n.options.Log,
+		Queries: append(n.serveConsole(l),
+			wire.FeatureSQL, wire.FeatureWarnings, wire.FeatureParameterTypes, wire.FeatureTypedSQL),
+		Clocks:  sessionClocks{n.clocks},
+		Rows:    func(s transport.Opened) transport.Rows { return l.rows.NewSession(userName(s.User)) },
+		Backups: n.backupStreams(),
+		Uploads: streamedUploads{n.uploads},
+		Log:     n.options.Log,
 	})
 	if err = l.sessions.ListenOn(n.sockets.Session, &certificates.ResetKey); err != nil {
 		return l, fmt.Errorf("--session-listen: %w", err)

@@ -8,12 +8,13 @@ import (
 	"unicode/utf8"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/sqlstate"
 	"github.com/nervix-go/nervix/host/query"
 )
 
 func (c *conn) writeError(severity string, err error) {
 	list := query.Diagnose(err)
-	first, state := list[0], sqlState(list[0])
+	first, state := list[0], sqlstate.Of(list[0])
 	first.Hint = cmp.Or(first.Hint, fault.Lookup(first.Code).Hint)
 	c.server.mu.Lock()
 	c.server.errors[state]++
@@ -24,7 +25,7 @@ func (c *conn) writeError(severity string, err error) {
 func (c *conn) writeNotice(d fault.Diagnostic) {
 	severity, state := "NOTICE", "00000"
 	if d.Code != "" {
-		severity, state = "WARNING", cmp.Or(sqlStates[d.Code], "01000")
+		severity, state = "WARNING", sqlstate.OfWarning(d.Code)
 	}
 	d.Located = false // it may refer to a definition that was queued earlier
 	c.writeDiagnostic(msgNoticeResponse, severity, state, d, "")

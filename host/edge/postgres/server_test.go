@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/sqlstate"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/query/pgtypes"
 	"github.com/nervix-go/nervix/test/kit/require"
@@ -163,7 +164,7 @@ func TestSQLStates(t *testing.T) {
 	for code, want := range map[fault.Code]string{
 		fault.QueryInterrupted: "40001", fault.WriteUncertain: "40003", fault.QueryBehind: "53200", "new.code": "XX000",
 	} {
-		require.Equal(t, sqlState(query.Diagnose(fmt.Errorf("wrapped: %w", &fault.Error{Code: code}))[0]), want)
+		require.Equal(t, sqlstate.Of(query.Diagnose(fmt.Errorf("wrapped: %w", &fault.Error{Code: code}))[0]), want)
 	}
 }
 

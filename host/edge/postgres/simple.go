@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/sqlstate"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/query"
 )
@@ -59,7 +60,7 @@ func (c *conn) checkSyntax(text string, spans []fault.Span) error {
 	}
 	for _, span := range spans {
 		err := c.session.CheckSyntax(c.ctx, text[span.Offset:span.End()])
-		if err != nil && sqlState(query.Diagnose(err)[0]) == syntaxError {
+		if err != nil && sqlstate.Of(query.Diagnose(err)[0]) == syntaxError {
 			c.sourceOffset = span.Offset
 			return err
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/wire"
 )
 
 // A Request is a command of the native protocol or the HTTP API.
@@ -29,6 +30,8 @@ type Request struct {
 	FirstAttempt bool
 	// JSON asks for the result of a write as data. Eventual is set after SET consistency = eventual.
 	JSON, Eventual bool
+	// Returned, if not nil, receives all rows of RETURNING, which the outcome then lacks.
+	Returned func(wire.ReturnedRows)
 
 	// warn receives the warnings of a query or write. Command sets it.
 	warn func([]fault.Warning)
@@ -98,6 +101,9 @@ func (v *Service) DiscardWrites(user ident.Name, transaction ident.Reference) {
 
 // Command executes any command of a native session, and passes those without stored rows to the control plane.
 func (v *Service) Command(ctx context.Context, r Request) control.Outcome {
+	if modes := transactionModes(r); modes != nil {
+		return v.beginWithModes(ctx, r, modes)
+	}
 	s, done := v.nativeSession(r.User, r.Domain, r.Transaction, r.Eventual)
 	defer done()
 	wasWriter := s.txn.explicit
@@ -153,7 +159,8 @@ func (s *session) executeNative(ctx context.Context, r Request, usesRows bool) (
 	}
 	switch r.Statement.(type) {
 	case *ast.Copy:
-		return out, query.NewError(fault.SQLUnsupported, "COPY works only on the PostgreSQL port", `use \copy in psql`)
+		return out, query.NewError(fault.SQLUnsupported, "COPY works only on the PostgreSQL port",
+			`use \copy in psql, or the appender of a client library`)
 	case *ast.Subscribe:
 		return out, query.NewError(fault.RequestClient, "a subscription is a stream of rows, not a command",
 			"use `nervix subscribe --snapshot NAME`, or open a stream with a client library")
@@ -303,6 +310,9 @@ func (s *session) controlInWriter(ctx context.Context, r Request) (out control.O
 
 // Stream implements query.Streamer.
 func (v *Service) Stream(ctx context.Context, r query.StreamRequest) (_ []types.Field, _ query.Rows, err error) {
+	if namesSystemSchema(r.Text) {
+		return v.streamCatalog(ctx, r)
+	}
 	stmt, faults := parse.Statement(r.Text)
 	if len(faults) > 0 {
 		return nil, nil, faults

@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/query"
+	"github.com/nervix-go/nervix/host/wire"
 )
 
 // maxBothForms is the size of the JSON beyond which the text omits the rows, so that both fit in one reply.
@@ -84,11 +85,22 @@ func (s *session) replyToWrite(ctx context.Context, r Request) (out control.Outc
 		return out, err
 	}
 	p.warningsChanged = r.warn
-	result, err := p.execute(ctx, query.Call{Arguments: arguments, Last: true})
+	call := query.Call{Arguments: arguments, Last: true}
+	if r.Returned != nil {
+		call.MaxReturnedBytes = wire.MaxReturnedBytes
+	}
+	result, err := p.execute(ctx, call)
 	if err != nil {
 		return out, err
 	}
-	if result.Rows == nil {
+	if result.Rows != nil && r.Returned != nil {
+		returned, err := encodeReturned(ctx, fieldsOf(p.columns), result.Rows)
+		if err != nil {
+			return out, afterCommit(err)
+		}
+		r.Returned(returned)
+	}
+	if result.Rows == nil || r.Returned != nil {
 		out.Text = result.Command
 		if _, truncates := r.Statement.(*ast.Truncate); !truncates {
 			out.Text += " " + strconv.FormatInt(result.Affected, 10)

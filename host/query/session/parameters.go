@@ -33,9 +33,9 @@ const (
 	maxListDepth = 8
 )
 
-// stringTypes lists the types that a client can state for the strings of a parameter.
-var stringTypes = []types.Scalar{
-	types.String, types.Bytes, types.F64, types.Datetime, types.Date, types.Time, types.Interval,
+// statedTypes lists the types that a client can state for a parameter.
+var statedTypes = []types.Scalar{
+	types.String, types.Bytes, types.F64, types.Decimal, types.Datetime, types.Date, types.Time, types.Interval,
 }
 
 // numberTypes lists the types of JSON numbers. A list with several has the last of them.
@@ -44,7 +44,7 @@ var numberTypes = []types.Scalar{types.I64, types.Decimal, types.F64}
 // A jsonArgument is the value of a parameter, as the native protocol and the HTTP API send it.
 type jsonArgument struct {
 	value json.RawMessage
-	// stated is what the strings in value stand for. It is Invalid if the client does not say.
+	// stated is what the strings and fractions in value stand for. It is Invalid if the client does not say.
 	stated types.Scalar
 }
 
@@ -112,10 +112,12 @@ func parseArguments(text string) ([]jsonArgument, error) {
 		arguments[i].value = value
 	}
 	for i, name := range parameters.Types {
-		arguments[i].stated, _ = types.ParseScalar(name)
-		if name != "" && !slices.Contains(stringTypes, arguments[i].stated) {
+		at := slices.IndexFunc(statedTypes, func(t types.Scalar) bool { return t.String() == name })
+		if at >= 0 {
+			arguments[i].stated = statedTypes[at]
+		} else if name != "" {
 			return nil, query.ParameterError(i+1, query.NewError(fault.QueryParameter,
-				"its type is unknown", fmt.Sprintf("state one of %v, or an empty string", stringTypes)))
+				"its type is unknown", fmt.Sprintf("state one of %v, or an empty string", statedTypes)))
 		}
 	}
 	return arguments, nil
@@ -245,7 +247,7 @@ func (a jsonArgument) widen(parameter query.Column) (types.Type, error) {
 	case parameter.MayBeText && a.value[0] == '"' && pgtypes.LosesSpelling(parameter.Type, a.value[1:len(a.value)-1]):
 		return types.Of(types.String), nil
 	}
-	return pgtypes.Widen(parameter.Type, pgtypes.JSONOID, pgtypes.Text, a.value)
+	return pgtypes.Widen(a.preferStated(parameter.Type), pgtypes.JSONOID, pgtypes.Text, a.value)
 }
 
 // decode returns an array with one value, which has the form that JSON replies use for its type.

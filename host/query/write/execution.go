@@ -49,6 +49,8 @@ type execution struct {
 	// returned has the affected rows if there is RETURNING.
 	returned rowList
 	affected int64
+	// returnedLimit is the greatest size in bytes of the result of RETURNING.
+	returnedLimit int
 	// padding is by how much the recorded rows fall short of table.leastRowBytes.
 	padding int
 }
@@ -242,7 +244,8 @@ func (x *execution) delete(columns []arrow.Array, n int) error {
 			x.count(rows.row(i))
 		}
 	}
-	return cmp.Or(checkTypes(widened, x.table.fields), reserveSize(x.reserve, x.size()), checkReturned(len(x.returned.data)))
+	return cmp.Or(checkTypes(widened, x.table.fields), reserveSize(x.reserve, x.size()),
+		checkReturned(len(x.returned.data), maxReturnedBytes))
 }
 
 // evaluateReturning computes the whole result, because an error in it must fail the statement.
@@ -253,15 +256,15 @@ func (x *execution) evaluateReturning() (query.Rows, error) {
 		record := newRecord(columns, n)
 		records = append(records, record)
 		size += int(batch.Piece{Record: record}.Bytes())
-		return checkReturned(size)
+		return checkReturned(size, x.returnedLimit)
 	})
 	return rowsOf(records...), err
 }
 
-func checkReturned(size int) error {
-	if size <= maxReturnedBytes {
+func checkReturned(size, limit int) error {
+	if size <= limit {
 		return nil
 	}
-	return query.NewError(fault.QueryLimit, fmt.Sprintf("the rows of RETURNING exceed %d MiB", maxReturnedBytes>>20),
+	return query.NewError(fault.QueryLimit, fmt.Sprintf("the rows of RETURNING exceed %d MiB", limit>>20),
 		"change fewer rows in one statement")
 }

@@ -122,6 +122,7 @@ func (tx *Transaction) execute(
 		Statement: s, ctx: ctx, snapshot: overlaid, arguments: call.Arguments, reserve: call.Reserve, table: t,
 		epoch: snapshot.Epoch(t.name()), earlier: tx.bufferOf(t), earlierBytes: tx.bytes, newRows: tx.newRows,
 		removed: new(layer), written: new(layer), moved: rowList{fields: t.fields}, returned: rowList{fields: t.fields},
+		returnedLimit: cmp.Or(call.MaxReturnedBytes, maxReturnedBytes),
 	}
 	result, err := x.run(input)
 	if err == nil && result.Affected > 0 {

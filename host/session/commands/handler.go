@@ -57,8 +57,10 @@ func (h *Handler) Reviewed(ctx context.Context, r wire.CommandRequest, preview P
 		}
 		bound = Transaction{State: wire.TransactionOpen, Reference: r.Attach}
 	}
+	arrow := r.Format == wire.FormatArrow
 	out := h.executor.Execute(ctx, Request{Reference: reference, User: h.user, Domain: domain, Text: r.Text,
-		JSON: r.Format == wire.FormatJSON, Transaction: bound, Attach: bound != h.bound, Admit: admit, Preview: preview,
+		JSON: r.Format == wire.FormatJSON || arrow, Arrow: arrow,
+		Transaction: bound, Attach: bound != h.bound, Admit: admit, Preview: preview,
 		Eventual: h.eventual, Parameters: r.Parameters, FirstAttempt: r.FirstAttempt})
 	if out.Cancelled {
 		return wire.RequestCancelled{}
@@ -79,7 +81,7 @@ func reply(reference string, out Outcome) wire.CommandOutcome {
 	return wire.CommandOutcome{Disposition: out.Disposition, Reference: reference, AlreadyExisted: out.AlreadyExisted,
 		Recovered: out.Recovered, Text: out.Text, Data: out.Data, Statements: out.Statements, Diagnostics: out.Diagnostics,
 		Domain: string(out.Domain), Transaction: wire.Transaction(out.Transaction), UnknownCause: out.UnknownCause,
-		Commit: out.Commit, Warnings: out.Warnings}
+		Commit: out.Commit, Warnings: out.Warnings, Returned: out.Returned}
 }
 
 // ListDomains answers ListDomainsRequest.

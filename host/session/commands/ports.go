@@ -34,6 +34,8 @@ type Request struct {
 	FirstAttempt bool
 	// JSON asks for Outcome.Data where the statement has data.
 	JSON bool
+	// Arrow asks for Outcome.Returned.
+	Arrow bool
 	// Transaction is the open transaction this session is bound to, or the zero value.
 	Transaction Transaction
 	// Attach says that the client has only just named Transaction; nobody has checked that it is the user's and open.
@@ -88,6 +90,8 @@ type Outcome struct {
 	Diagnostics fault.Diagnostics
 	// Warnings concern the tables and views that the command has read.
 	Warnings []fault.Warning
+	// Returned has the rows of RETURNING, or is nil.
+	Returned *wire.ReturnedRows
 	// Domain is the domain the command ran in.
 	Domain ident.Domain
 	// Transaction is the session's binding from now on.

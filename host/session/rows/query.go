@@ -93,13 +93,7 @@ func newResultSender(st *stream) *resultSender {
 		rowstream.Signal(s.granted)
 		return nil
 	})
-	st.work.Go(func() {
-		select {
-		case <-st.server.closing:
-			st.cancel(shuttingDown())
-		case <-st.ctx.Done():
-		}
-	})
+	st.cancelOnShutdown()
 	return s
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package rows serves the streams of queries, subscriptions, producers and consumers.
+// Package rows serves the streams of queries, subscriptions, producers, consumers and appenders.
 //
 // The node of the session checks the user's privilege for as long as a stream lasts. The owner of the
 // relay or operator does everything else, so another node only relays the frames to it.
@@ -68,7 +68,7 @@ type Config struct {
 	Node   ident.Node
 	Engine Engine
 	States States
-	// Queries runs queries, and subscriptions that start with a snapshot, on the node of the session.
+	// Queries runs queries, appenders, and subscriptions that start with a snapshot, on the node of the session.
 	Queries query.Streamer
 	// Permit checks a privilege in a state that includes everything committed before the call.
 	Permit func(ctx context.Context, user ident.Name, right ident.Right, domain ident.Domain) error
@@ -127,7 +127,7 @@ type Session struct {
 // NewSession returns the streams of a user's session. It needs no cleanup.
 func (s *Server) NewSession(user ident.Name) *Session {
 	slots := make(map[wire.RowsKind]chan struct{})
-	for _, kind := range []wire.RowsKind{wire.RowsSubscription, wire.RowsProducer, wire.RowsConsumer, wire.RowsQuery} {
+	for kind := wire.RowsSubscription; kind <= wire.RowsAppender; kind++ {
 		slots[kind] = make(chan struct{}, wire.MaxRowStreams)
 	}
 	return &Session{server: s, user: user, slots: slots}
@@ -148,6 +148,9 @@ func (n *Session) Serve(ctx context.Context, conn peer.Stream) {
 		}
 		if st.open.Kind == wire.RowsQuery || st.subscription != nil && st.subscription.Snapshot {
 			return st.sendResult(n.user)
+		}
+		if st.open.Kind == wire.RowsAppender {
+			return st.appendRows(n.user)
 		}
 		right := ident.RightWrite
 		if st.subscription != nil && st.subscription.Dropping {

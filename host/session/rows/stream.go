@@ -177,7 +177,7 @@ func (st *stream) readOpen() *ending {
 	if st.domain = ident.Domain(strings.ToLower(st.open.Domain)); st.domain == "" {
 		return final(fault.ArgumentInvalid, "no domain is named or selected")
 	}
-	if st.open.Kind != wire.RowsProducer && st.open.Credit == 0 {
+	if !st.open.Kind.SendsRows() && st.open.Credit == 0 {
 		return final(fault.ArgumentInvalid, "a "+st.open.Kind.String()+" needs credit")
 	}
 	if st.open.Kind == wire.RowsSubscription {
@@ -230,6 +230,17 @@ func (st *stream) cause() *ending {
 		return e
 	}
 	return left
+}
+
+// cancelOnShutdown ends the stream when the node begins to shut down.
+func (st *stream) cancelOnShutdown() {
+	st.work.Go(func() {
+		select {
+		case <-st.server.closing:
+			st.cancel(shuttingDown())
+		case <-st.ctx.Done():
+		}
+	})
 }
 
 // watch returns a channel that receives a value now and after each change of the committed state.

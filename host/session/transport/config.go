@@ -73,7 +73,7 @@ type Rows interface {
 
 // rowStreams is the number of row streams that a connection admits. It exceeds what Rows accepts, so
 // that a client with too many is told so instead of waiting.
-const rowStreams = 4*wire.MaxRowStreams + 4
+const rowStreams = 5*wire.MaxRowStreams + 4
 
 // Config of a Server. Zero values mean the defaults named at the fields; nothing can be changed later.
 type Config struct {

@@ -47,6 +47,7 @@ var edges = []edge{
 	{"host/kernel/fault", "host/kernel/ident", "a fault names its subject"},
 	{"host/kernel/fault", "host/kernel/plain", "a diagnostic quotes foreign text"},
 	{"host/kernel/loss", "host/kernel/ident", "a mark names its table or view"},
+	{"host/kernel/sqlstate", "host/kernel/fault", "a SQLSTATE follows from a diagnostic"},
 	{"host/kernel/types", "host/kernel/ident", "fields and schemas have names"},
 	{"host/kernel/vtime", "host/kernel/ident", "an execution snapshot names domain and generation"},
 	{"host/kernel/batch", "host/kernel/lineage", "a batch carries the lineage of its rows"},

@@ -22,6 +22,7 @@ type CommandOutcomeT struct {
 	UnknownCause   UnknownCause        `json:"unknown_cause"`
 	Commit         *CommitReportT      `json:"commit"`
 	Warnings       []*WarningT         `json:"warnings"`
+	Returned       *ReturnedRowsT      `json:"returned"`
 }
 
 func (t *CommandOutcomeT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -82,6 +83,7 @@ func (t *CommandOutcomeT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffset
 		}
 		warningsOffset = builder.EndVector(warningsLength)
 	}
+	returnedOffset := t.Returned.Pack(builder)
 	CommandOutcomeStart(builder)
 	if t.Disposition != nil {
 		CommandOutcomeAddDisposition(builder, *t.Disposition)
@@ -98,6 +100,7 @@ func (t *CommandOutcomeT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffset
 	CommandOutcomeAddUnknownCause(builder, t.UnknownCause)
 	CommandOutcomeAddCommit(builder, commitOffset)
 	CommandOutcomeAddWarnings(builder, warningsOffset)
+	CommandOutcomeAddReturned(builder, returnedOffset)
 	return CommandOutcomeEnd(builder)
 }
 
@@ -133,6 +136,7 @@ func (rcv *CommandOutcome) UnPackTo(t *CommandOutcomeT) {
 		rcv.Warnings(&x, j)
 		t.Warnings[j] = x.UnPack()
 	}
+	t.Returned = rcv.Returned(nil).UnPack()
 }
 
 func (rcv *CommandOutcome) UnPack() *CommandOutcomeT {
@@ -355,8 +359,21 @@ func (rcv *CommandOutcome) WarningsLength() int {
 	return 0
 }
 
+func (rcv *CommandOutcome) Returned(obj *ReturnedRows) *ReturnedRows {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(30))
+	if o != 0 {
+		x := rcv._tab.Indirect(o + rcv._tab.Pos)
+		if obj == nil {
+			obj = new(ReturnedRows)
+		}
+		obj.Init(rcv._tab.Bytes, x)
+		return obj
+	}
+	return nil
+}
+
 func CommandOutcomeStart(builder *flatbuffers.Builder) {
-	builder.StartObject(13)
+	builder.StartObject(14)
 }
 func CommandOutcomeAddDisposition(builder *flatbuffers.Builder, disposition Disposition) {
 	builder.PrependByte(byte(disposition))
@@ -406,6 +423,9 @@ func CommandOutcomeAddWarnings(builder *flatbuffers.Builder, warnings flatbuffer
 }
 func CommandOutcomeStartWarningsVector(builder *flatbuffers.Builder, numElems int) flatbuffers.UOffsetT {
 	return builder.StartVector(4, numElems, 4)
+}
+func CommandOutcomeAddReturned(builder *flatbuffers.Builder, returned flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(13, flatbuffers.UOffsetT(returned), 0)
 }
 func CommandOutcomeEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -9,18 +9,21 @@ import "strconv"
 type Format byte
 
 const (
-	FormatText Format = 1
-	FormatJson Format = 2
+	FormatText  Format = 1
+	FormatJson  Format = 2
+	FormatArrow Format = 3
 )
 
 var EnumNamesFormat = map[Format]string{
-	FormatText: "Text",
-	FormatJson: "Json",
+	FormatText:  "Text",
+	FormatJson:  "Json",
+	FormatArrow: "Arrow",
 }
 
 var EnumValuesFormat = map[string]Format{
-	"Text": FormatText,
-	"Json": FormatJson,
+	"Text":  FormatText,
+	"Json":  FormatJson,
+	"Arrow": FormatArrow,
 }
 
 func (v Format) String() string {

@@ -17,6 +17,7 @@ const (
 	RowsClientBodyRowsGrant  RowsClientBody = 2
 	RowsClientBodyRowsBatch  RowsClientBody = 3
 	RowsClientBodyRowsAnswer RowsClientBody = 4
+	RowsClientBodyRowsCommit RowsClientBody = 5
 )
 
 var EnumNamesRowsClientBody = map[RowsClientBody]string{
@@ -25,6 +26,7 @@ var EnumNamesRowsClientBody = map[RowsClientBody]string{
 	RowsClientBodyRowsGrant:  "RowsGrant",
 	RowsClientBodyRowsBatch:  "RowsBatch",
 	RowsClientBodyRowsAnswer: "RowsAnswer",
+	RowsClientBodyRowsCommit: "RowsCommit",
 }
 
 var EnumValuesRowsClientBody = map[string]RowsClientBody{
@@ -33,6 +35,7 @@ var EnumValuesRowsClientBody = map[string]RowsClientBody{
 	"RowsGrant":  RowsClientBodyRowsGrant,
 	"RowsBatch":  RowsClientBodyRowsBatch,
 	"RowsAnswer": RowsClientBodyRowsAnswer,
+	"RowsCommit": RowsClientBodyRowsCommit,
 }
 
 func (v RowsClientBody) String() string {
@@ -60,6 +63,8 @@ func (t *RowsClientBodyT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffset
 		return t.Value.(*RowsBatchT).Pack(builder)
 	case RowsClientBodyRowsAnswer:
 		return t.Value.(*RowsAnswerT).Pack(builder)
+	case RowsClientBodyRowsCommit:
+		return t.Value.(*RowsCommitT).Pack(builder)
 	}
 	return 0
 }
@@ -82,6 +87,10 @@ func (rcv RowsClientBody) UnPack(table flatbuffers.Table) *RowsClientBodyT {
 		var x RowsAnswer
 		x.Init(table.Bytes, table.Pos)
 		return &RowsClientBodyT{Type: RowsClientBodyRowsAnswer, Value: x.UnPack()}
+	case RowsClientBodyRowsCommit:
+		var x RowsCommit
+		x.Init(table.Bytes, table.Pos)
+		return &RowsClientBodyT{Type: RowsClientBodyRowsCommit, Value: x.UnPack()}
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ const (
 	RowsKindProducer     RowsKind = 2
 	RowsKindConsumer     RowsKind = 3
 	RowsKindQuery        RowsKind = 4
+	RowsKindAppender     RowsKind = 5
 )
 
 var EnumNamesRowsKind = map[RowsKind]string{
@@ -20,6 +21,7 @@ var EnumNamesRowsKind = map[RowsKind]string{
 	RowsKindProducer:     "Producer",
 	RowsKindConsumer:     "Consumer",
 	RowsKindQuery:        "Query",
+	RowsKindAppender:     "Appender",
 }
 
 var EnumValuesRowsKind = map[string]RowsKind{
@@ -27,6 +29,7 @@ var EnumValuesRowsKind = map[string]RowsKind{
 	"Producer":     RowsKindProducer,
 	"Consumer":     RowsKindConsumer,
 	"Query":        RowsKindQuery,
+	"Appender":     RowsKindAppender,
 }
 
 func (v RowsKind) String() string {

@@ -10,15 +10,15 @@ import "github.com/nervix-go/nervix/host/wire/verify"
 const (
 	RootClientFrame               = 3
 	IdentifierOfClientFrame       = "NXCM"
-	RootRowsClientFrame           = 31
+	RootRowsClientFrame           = 32
 	IdentifierOfRowsClientFrame   = "NXRM"
-	RootRowsServerFrame           = 40
+	RootRowsServerFrame           = 42
 	IdentifierOfRowsServerFrame   = "NXRR"
-	RootServerFrame               = 42
+	RootServerFrame               = 44
 	IdentifierOfServerFrame       = "NXSM"
-	RootUploadClientFrame         = 50
+	RootUploadClientFrame         = 52
 	IdentifierOfUploadClientFrame = "NXUM"
-	RootUploadServerFrame         = 54
+	RootUploadServerFrame         = 56
 	IdentifierOfUploadServerFrame = "NXUR"
 )
 
@@ -39,20 +39,21 @@ var Schema = verify.Schema{
 			{Name: "body", Slot: 1, Kind: verify.KindUnion, Rules: verify.Required},
 			{Name: "request_id", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		4: {Name: "CommandOutcome", Slots: 13, Cost: 264, Fields: []verify.Field{
+		4: {Name: "CommandOutcome", Slots: 14, Cost: 280, Fields: []verify.Field{
 			{Name: "disposition", Slot: 0, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 5, Rules: verify.Present, ZeroDefault: true},
 			{Name: "reference", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 128},
 			{Name: "already_existed", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "recovered", Slot: 3, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "text", Slot: 4, Kind: verify.KindString},
 			{Name: "data", Slot: 5, Kind: verify.KindString},
-			{Name: "statements", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 44},
+			{Name: "statements", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 46},
 			{Name: "diagnostics", Slot: 7, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 9},
 			{Name: "domain", Slot: 8, Kind: verify.KindString, MaxBytes: 255},
-			{Name: "transaction", Slot: 9, Kind: verify.KindTable, Ref: 47},
+			{Name: "transaction", Slot: 9, Kind: verify.KindTable, Ref: 49},
 			{Name: "unknown_cause", Slot: 10, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 16, ZeroDefault: true},
 			{Name: "commit", Slot: 11, Kind: verify.KindTable, Ref: 6},
-			{Name: "warnings", Slot: 12, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 55},
+			{Name: "warnings", Slot: 12, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 57},
+			{Name: "returned", Slot: 13, Kind: verify.KindTable, Ref: 28},
 		}},
 		5: {Name: "CommandRequest", Slots: 8, Cost: 160, Fields: []verify.Field{
 			{Name: "reference", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 128},
@@ -184,33 +185,38 @@ var Schema = verify.Schema{
 			{Name: "field", Slot: 1, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "text", Slot: 2, Kind: verify.KindString},
 		}},
-		28: {Name: "RowsAnswer", Slots: 5, Cost: 112, Fields: []verify.Field{
+		28: {Name: "ReturnedRows", Slots: 2, Cost: 80, Fields: []verify.Field{
+			{Name: "fields", Slot: 0, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 37, Rules: verify.Required | verify.Nonempty},
+			{Name: "message", Slot: 1, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
+		}},
+		29: {Name: "RowsAnswer", Slots: 5, Cost: 112, Fields: []verify.Field{
 			{Name: "verb", Slot: 0, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 13, Rules: verify.Present, ZeroDefault: true},
 			{Name: "first", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "count", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "attempt", Slot: 3, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "reason", Slot: 4, Kind: verify.KindString, MaxBytes: 1024},
 		}},
-		29: {Name: "RowsAnswered", Slots: 4, Cost: 96, Fields: []verify.Field{
+		30: {Name: "RowsAnswered", Slots: 4, Cost: 96, Fields: []verify.Field{
 			{Name: "count", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "first", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "attempt", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "stale", Slot: 3, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		30: {Name: "RowsBatch", Slots: 2, Cost: 64, Fields: []verify.Field{
+		31: {Name: "RowsBatch", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "message_bytes", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "id", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		31: {Name: "RowsClientFrame", Identifier: IdentifierOfRowsClientFrame, Slots: 2, Cost: 48, Fields: []verify.Field{
+		32: {Name: "RowsClientFrame", Identifier: IdentifierOfRowsClientFrame, Slots: 2, Cost: 48, Fields: []verify.Field{
 			{Name: "body", Slot: 1, Kind: verify.KindUnion, Ref: 1, Rules: verify.Required},
 		}},
-		32: {Name: "RowsData", Slots: 4, Cost: 104, Fields: []verify.Field{
+		33: {Name: "RowsCommit", Slots: 0, Cost: 32, Fields: []verify.Field{}},
+		34: {Name: "RowsData", Slots: 4, Cost: 104, Fields: []verify.Field{
 			{Name: "message_bytes", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Present, ZeroDefault: true},
 			{Name: "groups", Slot: 1, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1},
 			{Name: "why", Slot: 2, Kind: verify.KindString},
 			{Name: "lost", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		33: {Name: "RowsDelivery", Slots: 8, Cost: 168, Fields: []verify.Field{
+		35: {Name: "RowsDelivery", Slots: 8, Cost: 168, Fields: []verify.Field{
 			{Name: "message_bytes", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "first", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "attempt", Slot: 2, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
@@ -220,23 +226,23 @@ var Schema = verify.Schema{
 			{Name: "time_ns", Slot: 6, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "left_ns", Slot: 7, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		34: {Name: "RowsEnded", Slots: 4, Cost: 96, Fields: []verify.Field{
+		36: {Name: "RowsEnded", Slots: 4, Cost: 96, Fields: []verify.Field{
 			{Name: "code", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "text", Slot: 1, Kind: verify.KindString},
 			{Name: "hint", Slot: 2, Kind: verify.KindString},
 			{Name: "retry", Slot: 3, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		35: {Name: "RowsField", Slots: 5, Cost: 120, Fields: []verify.Field{
+		37: {Name: "RowsField", Slots: 5, Cost: 120, Fields: []verify.Field{
 			{Name: "name", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "shape", Slot: 1, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required | verify.Nonempty},
 			{Name: "is_optional", Slot: 2, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "is_sensitive", Slot: 3, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "external_name", Slot: 4, Kind: verify.KindString},
 		}},
-		36: {Name: "RowsGrant", Slots: 1, Cost: 48, Fields: []verify.Field{
+		38: {Name: "RowsGrant", Slots: 1, Cost: 48, Fields: []verify.Field{
 			{Name: "bytes", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		37: {Name: "RowsOpen", Slots: 9, Cost: 176, Fields: []verify.Field{
+		39: {Name: "RowsOpen", Slots: 9, Cost: 176, Fields: []verify.Field{
 			{Name: "kind", Slot: 0, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 11, Rules: verify.Present, ZeroDefault: true},
 			{Name: "domain", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "text", Slot: 2, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
@@ -247,84 +253,84 @@ var Schema = verify.Schema{
 			{Name: "eventual", Slot: 7, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "accepts_warnings", Slot: 8, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 		}},
-		38: {Name: "RowsOpened", Slots: 7, Cost: 168, Fields: []verify.Field{
-			{Name: "fields", Slot: 0, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 35, Rules: verify.Required | verify.Nonempty},
-			{Name: "key_fields", Slot: 1, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 35},
+		40: {Name: "RowsOpened", Slots: 7, Cost: 168, Fields: []verify.Field{
+			{Name: "fields", Slot: 0, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 37, Rules: verify.Required | verify.Nonempty},
+			{Name: "key_fields", Slot: 1, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 37},
 			{Name: "relay", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "generation", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "window", Slot: 4, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "credit", Slot: 5, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
-			{Name: "warnings", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 55},
+			{Name: "warnings", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 57},
 		}},
-		39: {Name: "RowsOutcome", Slots: 4, Cost: 96, Fields: []verify.Field{
+		41: {Name: "RowsOutcome", Slots: 4, Cost: 96, Fields: []verify.Field{
 			{Name: "result", Slot: 0, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 12, Rules: verify.Present, ZeroDefault: true},
 			{Name: "id", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "code", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "text", Slot: 3, Kind: verify.KindString},
 		}},
-		40: {Name: "RowsServerFrame", Identifier: IdentifierOfRowsServerFrame, Slots: 2, Cost: 48, Fields: []verify.Field{
+		42: {Name: "RowsServerFrame", Identifier: IdentifierOfRowsServerFrame, Slots: 2, Cost: 48, Fields: []verify.Field{
 			{Name: "body", Slot: 1, Kind: verify.KindUnion, Ref: 2, Rules: verify.Required},
 		}},
-		41: {Name: "RowsWarnings", Slots: 1, Cost: 56, Fields: []verify.Field{
-			{Name: "warnings", Slot: 0, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 55},
+		43: {Name: "RowsWarnings", Slots: 1, Cost: 56, Fields: []verify.Field{
+			{Name: "warnings", Slot: 0, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 57},
 		}},
-		42: {Name: "ServerFrame", Identifier: IdentifierOfServerFrame, Slots: 3, Cost: 64, Fields: []verify.Field{
+		44: {Name: "ServerFrame", Identifier: IdentifierOfServerFrame, Slots: 3, Cost: 64, Fields: []verify.Field{
 			{Name: "body", Slot: 1, Kind: verify.KindUnion, Ref: 3, Rules: verify.Required},
 			{Name: "request_id", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		43: {Name: "SessionEnding", Slots: 3, Cost: 80, Fields: []verify.Field{
+		45: {Name: "SessionEnding", Slots: 3, Cost: 80, Fields: []verify.Field{
 			{Name: "reason", Slot: 0, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 6, Rules: verify.Present, ZeroDefault: true},
 			{Name: "text", Slot: 1, Kind: verify.KindString},
 			{Name: "time_left_ms", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		44: {Name: "StatementResult", Slots: 5, Cost: 112, Fields: []verify.Field{
+		46: {Name: "StatementResult", Slots: 5, Cost: 112, Fields: []verify.Field{
 			{Name: "index", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "disposition", Slot: 1, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 5, Rules: verify.Present, ZeroDefault: true},
 			{Name: "text", Slot: 2, Kind: verify.KindString},
 			{Name: "already_existed", Slot: 3, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
 			{Name: "data", Slot: 4, Kind: verify.KindString},
 		}},
-		45: {Name: "StatusReport", Slots: 5, Cost: 120, Fields: []verify.Field{
+		47: {Name: "StatusReport", Slots: 5, Cost: 120, Fields: []verify.Field{
 			{Name: "node", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "incarnation", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "revision", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "role", Slot: 3, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "connectors", Slot: 4, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 7},
 		}},
-		46: {Name: "StatusRequest", Slots: 0, Cost: 32, Fields: []verify.Field{}},
-		47: {Name: "Transaction", Slots: 2, Cost: 64, Fields: []verify.Field{
+		48: {Name: "StatusRequest", Slots: 0, Cost: 32, Fields: []verify.Field{}},
+		49: {Name: "Transaction", Slots: 2, Cost: 64, Fields: []verify.Field{
 			{Name: "state", Slot: 0, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 15, ZeroDefault: true},
 			{Name: "reference", Slot: 1, Kind: verify.KindString, MaxBytes: 128},
 		}},
-		48: {Name: "UploadAccepted", Slots: 1, Cost: 48, Fields: []verify.Field{
+		50: {Name: "UploadAccepted", Slots: 1, Cost: 48, Fields: []verify.Field{
 			{Name: "version", Slot: 0, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		49: {Name: "UploadChunk", Slots: 1, Cost: 56, Fields: []verify.Field{
+		51: {Name: "UploadChunk", Slots: 1, Cost: 56, Fields: []verify.Field{
 			{Name: "bytes", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required | verify.Nonempty},
 		}},
-		50: {Name: "UploadClientFrame", Identifier: IdentifierOfUploadClientFrame, Slots: 2, Cost: 48, Fields: []verify.Field{
+		52: {Name: "UploadClientFrame", Identifier: IdentifierOfUploadClientFrame, Slots: 2, Cost: 48, Fields: []verify.Field{
 			{Name: "body", Slot: 1, Kind: verify.KindUnion, Ref: 4, Rules: verify.Required},
 		}},
-		51: {Name: "UploadEnd", Slots: 2, Cost: 72, Fields: []verify.Field{
+		53: {Name: "UploadEnd", Slots: 2, Cost: 72, Fields: []verify.Field{
 			{Name: "digest", Slot: 0, Kind: verify.KindVector, Elem: verify.KindScalar, Size: 1, Align: 1, Rules: verify.Required | verify.Nonempty},
 			{Name: "archive_bytes", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, Rules: verify.Nonzero, ZeroDefault: true},
 		}},
-		52: {Name: "UploadOpen", Slots: 3, Cost: 80, Fields: []verify.Field{
+		54: {Name: "UploadOpen", Slots: 3, Cost: 80, Fields: []verify.Field{
 			{Name: "reference", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 128},
 			{Name: "domain", Slot: 1, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "resource", Slot: 2, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 		}},
-		53: {Name: "UploadResult", Slots: 5, Cost: 112, Fields: []verify.Field{
+		55: {Name: "UploadResult", Slots: 5, Cost: 112, Fields: []verify.Field{
 			{Name: "disposition", Slot: 0, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 5, Rules: verify.Present, ZeroDefault: true},
 			{Name: "version", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "code", Slot: 2, Kind: verify.KindString, MaxBytes: 255},
 			{Name: "text", Slot: 3, Kind: verify.KindString},
 			{Name: "hint", Slot: 4, Kind: verify.KindString},
 		}},
-		54: {Name: "UploadServerFrame", Identifier: IdentifierOfUploadServerFrame, Slots: 2, Cost: 48, Fields: []verify.Field{
+		56: {Name: "UploadServerFrame", Identifier: IdentifierOfUploadServerFrame, Slots: 2, Cost: 48, Fields: []verify.Field{
 			{Name: "body", Slot: 1, Kind: verify.KindUnion, Ref: 5, Rules: verify.Required},
 		}},
-		55: {Name: "Warning", Slots: 3, Cost: 80, Fields: []verify.Field{
+		57: {Name: "Warning", Slots: 3, Cost: 80, Fields: []verify.Field{
 			{Name: "code", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "relation", Slot: 1, Kind: verify.KindString, Rules: verify.Required},
 			{Name: "message", Slot: 2, Kind: verify.KindString, Rules: verify.Required},
@@ -339,10 +345,10 @@ var Schema = verify.Schema{
 		5:  {Name: "Disposition", Flags: false, Values: []uint64{0x1, 0x2, 0x3}},
 		6:  {Name: "EndingReason", Flags: false, Values: []uint64{0x1, 0x2, 0x3, 0x4, 0x5, 0x6, 0x7, 0x8, 0x9}},
 		7:  {Name: "Fate", Flags: false, Values: []uint64{0x1, 0x2, 0x3}},
-		8:  {Name: "Format", Flags: false, Values: []uint64{0x1, 0x2}},
+		8:  {Name: "Format", Flags: false, Values: []uint64{0x1, 0x2, 0x3}},
 		9:  {Name: "Pace", Flags: false, Values: []uint64{0x0, 0x1, 0x2}},
 		10: {Name: "RejectKind", Flags: false, Values: []uint64{0x1, 0x2, 0x3, 0x4, 0x5, 0x6, 0x7}},
-		11: {Name: "RowsKind", Flags: false, Values: []uint64{0x1, 0x2, 0x3, 0x4}},
+		11: {Name: "RowsKind", Flags: false, Values: []uint64{0x1, 0x2, 0x3, 0x4, 0x5}},
 		12: {Name: "RowsResult", Flags: false, Values: []uint64{0x1, 0x2, 0x3, 0x4}},
 		13: {Name: "RowsVerb", Flags: false, Values: []uint64{0x1, 0x2, 0x3}},
 		14: {Name: "Stage", Flags: false, Values: []uint64{0x1, 0x2, 0x3, 0x4, 0x5, 0x6, 0x7, 0x8}},
@@ -350,11 +356,11 @@ var Schema = verify.Schema{
 		16: {Name: "UnknownCause", Flags: false, Values: []uint64{0x0, 0x1, 0x2, 0x3, 0x4}},
 	},
 	Unions: []verify.Union{
-		0: {Name: "ClientBody", Tables: []verify.UnionCase{{Type: 1, Table: 17}, {Type: 2, Table: 5}, {Type: 3, Table: 20}, {Type: 4, Table: 46}, {Type: 5, Table: 2}, {Type: 6, Table: 19}, {Type: 7, Table: 0}, {Type: 8, Table: 8}, {Type: 9, Table: 23}}},
-		1: {Name: "RowsClientBody", Tables: []verify.UnionCase{{Type: 1, Table: 37}, {Type: 2, Table: 36}, {Type: 3, Table: 30}, {Type: 4, Table: 28}}},
-		2: {Name: "RowsServerBody", Tables: []verify.UnionCase{{Type: 1, Table: 38}, {Type: 2, Table: 32}, {Type: 3, Table: 39}, {Type: 4, Table: 33}, {Type: 5, Table: 29}, {Type: 6, Table: 34}, {Type: 7, Table: 41}}},
-		3: {Name: "ServerBody", Tables: []verify.UnionCase{{Type: 1, Table: 18}, {Type: 2, Table: 4}, {Type: 3, Table: 16}, {Type: 4, Table: 45}, {Type: 5, Table: 1}, {Type: 6, Table: 27}, {Type: 7, Table: 26}, {Type: 8, Table: 43}, {Type: 9, Table: 19}, {Type: 10, Table: 10}, {Type: 11, Table: 12}, {Type: 12, Table: 13}, {Type: 13, Table: 14}, {Type: 14, Table: 11}, {Type: 15, Table: 24}}},
-		4: {Name: "UploadClientBody", Tables: []verify.UnionCase{{Type: 1, Table: 52}, {Type: 2, Table: 49}, {Type: 3, Table: 51}}},
-		5: {Name: "UploadServerBody", Tables: []verify.UnionCase{{Type: 1, Table: 48}, {Type: 2, Table: 53}}},
+		0: {Name: "ClientBody", Tables: []verify.UnionCase{{Type: 1, Table: 17}, {Type: 2, Table: 5}, {Type: 3, Table: 20}, {Type: 4, Table: 48}, {Type: 5, Table: 2}, {Type: 6, Table: 19}, {Type: 7, Table: 0}, {Type: 8, Table: 8}, {Type: 9, Table: 23}}},
+		1: {Name: "RowsClientBody", Tables: []verify.UnionCase{{Type: 1, Table: 39}, {Type: 2, Table: 38}, {Type: 3, Table: 31}, {Type: 4, Table: 29}, {Type: 5, Table: 33}}},
+		2: {Name: "RowsServerBody", Tables: []verify.UnionCase{{Type: 1, Table: 40}, {Type: 2, Table: 34}, {Type: 3, Table: 41}, {Type: 4, Table: 35}, {Type: 5, Table: 30}, {Type: 6, Table: 36}, {Type: 7, Table: 43}}},
+		3: {Name: "ServerBody", Tables: []verify.UnionCase{{Type: 1, Table: 18}, {Type: 2, Table: 4}, {Type: 3, Table: 16}, {Type: 4, Table: 47}, {Type: 5, Table: 1}, {Type: 6, Table: 27}, {Type: 7, Table: 26}, {Type: 8, Table: 45}, {Type: 9, Table: 19}, {Type: 10, Table: 10}, {Type: 11, Table: 12}, {Type: 12, Table: 13}, {Type: 13, Table: 14}, {Type: 14, Table: 11}, {Type: 15, Table: 24}}},
+		4: {Name: "UploadClientBody", Tables: []verify.UnionCase{{Type: 1, Table: 54}, {Type: 2, Table: 51}, {Type: 3, Table: 53}}},
+		5: {Name: "UploadServerBody", Tables: []verify.UnionCase{{Type: 1, Table: 50}, {Type: 2, Table: 55}}},
 	},
 }

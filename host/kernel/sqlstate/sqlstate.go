@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package postgres
+// Package sqlstate maps error codes to the SQLSTATEs of PostgreSQL.
+package sqlstate
 
 import (
 	"cmp"
@@ -132,6 +133,10 @@ var causeStates = map[fault.Cause]string{
 	fault.AmbiguousColumn: "42702",
 }
 
-func sqlState(d fault.Diagnostic) string {
+// OfWarning returns the SQLSTATE of a warning.
+func OfWarning(code fault.Code) string { return cmp.Or(sqlStates[code], "01000") }
+
+// Of returns the SQLSTATE of an error.
+func Of(d fault.Diagnostic) string {
 	return cmp.Or(causeStates[d.Cause], sqlStates[d.Code], classStates[fault.Lookup(d.Code).Class])
 }

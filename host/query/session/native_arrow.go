@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package session
+
+import (
+	"context"
+	"io"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/nervix-go/nervix/host/arrowipc"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/temporal"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/query"
+	"github.com/nervix-go/nervix/host/wire"
+)
+
+// encodeReturned encodes the rows of RETURNING, which are in memory, and closes them.
+func encodeReturned(ctx context.Context, fields []types.Field, rows query.Rows) (wire.ReturnedRows, error) {
+	defer rows.Close()
+	returned := wire.ReturnedRows{Fields: fields}
+	pieces := make([][]arrow.Array, len(fields))
+	for {
+		record, err := rows.Next(context.WithoutCancel(ctx))
+		if err == io.EOF {
+			break
+		} else if err != nil {
+			return returned, err
+		}
+		for i, column := range record.Columns() {
+			pieces[i] = append(pieces[i], column)
+		}
+	}
+	if pieces[0] == nil {
+		return returned, nil
+	}
+
+	// A reply has a single batch.
+	columns := make([]arrow.Array, len(fields))
+	for i := range columns {
+		var err error
+		columns[i], err = array.Concatenate(pieces[i], memory.DefaultAllocator)
+		if err != nil {
+			return returned, err
+		}
+	}
+	record := array.NewRecordBatch(wire.RowsSchema(wire.RowsQuery, fields), columns, int64(columns[0].Len()))
+	parts, _, err := new(arrowipc.Encoder).Encode(record)
+	returned.Message = slices.Concat(parts...)
+	return returned, err
+}
+
+// PrepareAppend implements query.Streamer. An append is a COPY FROM that is alone in its transaction.
+func (v *Service) PrepareAppend(
+	ctx context.Context, user ident.Name, domain ident.Domain, table ident.Name,
+) (_ query.Append, err error) {
+	s, done := v.nativeSession(user, domain, ident.Reference{}, false)
+	defer done()
+	defer s.recoverPanic(&err)
+	if err := s.enterNative(ctx, domain, ident.Reference{}); err != nil {
+		return query.Append{}, err
+	}
+	p, err := s.newPlanned(ctx, &ast.Copy{Table: ast.Target{Name: table}}, "", nil)
+	if err != nil {
+		return query.Append{}, err
+	}
+	run := func(ctx context.Context, input query.Rows) (err error) {
+		defer s.recoverPanic(&err)
+		_, err = p.execute(ctx, query.Call{Input: appendedRows{input, s}, Last: true})
+		return err
+	}
+	return query.Append{Fields: fieldsOf(p.columns), Run: run}, nil
+}
+
+// appendedRows checks the input of an append.
+type appendedRows struct {
+	query.Rows
+	session *session
+}
+
+func (r appendedRows) Next(ctx context.Context) (arrow.RecordBatch, error) {
+	record, err := r.Rows.Next(ctx)
+	if err == io.EOF {
+		// The client may have taken long enough to lose its privilege.
+		if denied := r.session.authorize(ctx, ident.RightWrite); denied != nil {
+			return nil, denied
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	for i, column := range record.Columns() {
+		if !timesInRange(column.Data()) {
+			return nil, query.NewError(fault.ValueRange,
+				"the column `"+record.ColumnName(i)+"` has a date or time that is out of range",
+				"a DATE is from 0001-01-01 to 9999-12-31, and a TIME from 00:00 to 24:00")
+		}
+	}
+	return record, nil
+}
+
+// timesInRange reports whether every DATE and TIME in a column is valid. Arrow's types hold more.
+func timesInRange(data arrow.ArrayData) bool {
+	switch data.DataType().ID() {
+	case arrow.DATE32:
+		dates := array.NewDate32Data(data)
+		return allBetween(dates, dates.Date32Values(), arrow.Date32(temporal.MinDate), arrow.Date32(temporal.MaxDate))
+	case arrow.TIME64:
+		times := array.NewTime64Data(data)
+		return allBetween(times, times.Time64Values(), 0, temporal.MicrosPerDay)
+	}
+	return !slices.ContainsFunc(data.Children(), func(child arrow.ArrayData) bool { return !timesInRange(child) })
+}
+
+// allBetween reports whether those values of a column that are not null are within inclusive bounds.
+func allBetween[T ~int32 | ~int64](column arrow.Array, values []T, least, greatest T) bool {
+	for i, value := range values {
+		if (value < least || value > greatest) && column.IsValid(i) {
+			return false
+		}
+	}
+	return true
+}
