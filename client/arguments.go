@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"reflect"
 	"slices"
 	"time"
@@ -50,6 +51,9 @@ func encodeArgument(argument any) (value json.RawMessage, typeName string, err e
 			argument = instant.UTC()
 		}
 	}
+	if f, ok := argument.(float64); ok && (math.IsNaN(f) || math.IsInf(f, 0)) {
+		argument = Double(f)
+	}
 	value, err = json.Marshal(argument)
 	if err != nil {
 		return nil, "", err
@@ -59,7 +63,7 @@ func encodeArgument(argument any) (value json.RawMessage, typeName string, err e
 	if bytes.Contains(escapes, []byte(`\ufffd`)) && !hasOwnJSON(argument) {
 		return nil, "", errors.New("it is not UTF-8; pass []byte")
 	}
-	return value, stringType(reflect.ValueOf(argument)), nil
+	return value, statedType(reflect.ValueOf(argument)), nil
 }
 
 // hasOwnJSON reports whether json.Marshal leaves the form of a value to its type.
@@ -71,9 +75,9 @@ func hasOwnJSON(value any) bool {
 	return false
 }
 
-// stringType returns the name of the type that the JSON strings of a scalar or list stand for. It is
-// empty if there are none, or if they differ. The value must have no cycle.
-func stringType(v reflect.Value) string {
+// statedType returns the name of the type that the JSON strings and fractions of a scalar or list stand
+// for. It is empty if there are none, or if they differ. The value must have no cycle.
+func statedType(v reflect.Value) string {
 	for v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface {
 		v = v.Elem()
 	}
@@ -82,8 +86,12 @@ func stringType(v reflect.Value) string {
 		return ""
 	case v.Type() == reflect.TypeFor[time.Time]():
 		return types.Datetime.String()
+	case v.Type().Implements(reflect.TypeFor[typedValue]()):
+		return v.Interface().(typedValue).sqlType().String()
 	case hasOwnJSON(v.Interface()), v.CanAddr() && hasOwnJSON(v.Addr().Interface()):
 		return ""
+	case v.CanFloat():
+		return types.F64.String()
 	case v.Kind() == reflect.String:
 		return types.String.String()
 	case v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8:
@@ -93,7 +101,7 @@ func stringType(v reflect.Value) string {
 	}
 	common := ""
 	for i := range v.Len() {
-		switch name := stringType(v.Index(i)); {
+		switch name := statedType(v.Index(i)); {
 		case common == "":
 			common = name
 		case name != "" && name != common:

@@ -31,6 +31,8 @@ type Client struct {
 		closed   bool
 		// streams are the open subscriptions, producers and consumers.
 		streams []*stream
+		// connections are those of transactions. idleConnections lists the ones that have none.
+		connections, idleConnections []*Client
 	}
 	// life is cancelled by Close.
 	life context.Context
@@ -69,7 +71,7 @@ func (c *Client) Node() string {
 	return c.mu.current.node.Node
 }
 
-// Close closes the session and its subscriptions, producers and consumers, and waits for the
+// Close closes the session and its streams and transactions, and waits for the
 // client's goroutines. The node reverts an open transaction. Calls in progress fail with
 // [ErrClosed] or [ErrUncertain]. Close may be called more than once.
 func (c *Client) Close() error {
@@ -77,6 +79,7 @@ func (c *Client) Close() error {
 	c.mu.closed = true
 	c.mu.Unlock()
 	c.closeStreams()
+	c.closeConnections()
 	c.end()
 	c.dialing <- struct{}{} // wait for a reconnect in progress
 	defer func() { <-c.dialing }()

@@ -3,10 +3,12 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/sqlstate"
 )
 
 var codeOfKind = map[error]fault.Code{
@@ -69,3 +71,25 @@ func Code(err error) string {
 // Retryable reports whether a call that failed with the given code may succeed if it is repeated
 // unchanged. A command must be repeated with the same reference.
 func Retryable(code string) bool { return fault.Lookup(fault.Code(code)).Retry != fault.RetryNever }
+
+// clientStates has the SQLSTATEs of the codes that mean something else, or nothing, on the PostgreSQL port.
+var clientStates = map[fault.Code]string{
+	fault.CLIUnreachable: "08001", fault.SessionAddress: "08001", fault.SessionTLS: "08001", fault.SessionClosed: "08003",
+	fault.SessionLost: "08006", fault.CLITransactionLost: "08006", fault.SessionRowsUnsupported: "0A000",
+	fault.BatchInvalid: "22000", fault.ArgumentInvalid: "22023", fault.TransactionState: "25000",
+	fault.CLIReplyTooLarge: "40003", fault.BatchTooLarge: "54000", fault.CLICancelled: "57014",
+}
+
+// SQLState returns the SQLSTATE of any error from this package or of Outcome.Diagnostics, such as "23505"
+// for a duplicate key. It is that of the PostgreSQL port, except that an unknown name in a query has the
+// general one, 42000. It returns "" for errors without a code.
+func SQLState(err error) string {
+	d := fault.Diagnostic{Code: fault.Code(Code(err))}
+	if list, ok := err.(fault.Diagnostics); ok && len(list) > 0 {
+		d = list[0]
+	}
+	if d.Code == "" {
+		return ""
+	}
+	return cmp.Or(clientStates[d.Code], sqlstate.Of(d))
+}

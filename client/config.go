@@ -68,6 +68,9 @@ type Config struct {
 	// Credit is the number of bytes of unread rows that each subscription and consumer may hold. The
 	// default is 8 MiB and the maximum 1 GiB. A node may grant less.
 	Credit int
+	// NativeDates makes queries and subscriptions return a DATE as a date32. By default it is the timestamp
+	// of its midnight, which exists only from 1678 to 2261.
+	NativeDates bool
 	// Allocator provides the memory of received rows. The default is the Go heap.
 	Allocator memory.Allocator
 	// flushWait bounds the time that Close waits for a producer's queued batches to be written.

@@ -12,6 +12,14 @@
 //	count, err := c.Exec(ctx, "shop", "INSERT INTO orders VALUES ($1, $2)", 1, "ann")
 //	result, err := c.Query(ctx, "shop", "SELECT * FROM orders WHERE customer = $1", "ann")
 //
+// [Client.Begin] starts a transaction on a connection of its own, and [Client.Append] loads Arrow rows into
+// a table.
+//
+//	tx, err := c.Begin(ctx, "shop", client.RepeatableRead)
+//	defer tx.Close()
+//	_, err = tx.Run(ctx, client.Statement{Text: "UPDATE orders SET total = $1", Arguments: []any{client.Decimal("9.50")}})
+//	err = tx.Commit(ctx)
+//
 // # Retries and errors
 //
 // Every command has a reference, which is its idempotency key. If the session is lost, or the node

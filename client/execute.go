@@ -33,7 +33,11 @@ func NewReference() string { return uuid.Must(uuid.NewV7()).String() }
 // When ctx ends, Execute asks the node to cancel the command. If it then returns [ErrCancelled],
 // the command never takes effect.
 func (c *Client) Execute(ctx context.Context, command Command) (Outcome, error) {
-	x := execution{client: c, reference: command.Reference, repeats: command.Reference != ""}
+	return c.newExecution(command).execute(ctx)
+}
+
+func (c *Client) newExecution(command Command) *execution {
+	x := &execution{client: c, reference: command.Reference, repeats: command.Reference != ""}
 	if x.reference == "" {
 		x.reference = NewReference()
 	}
@@ -43,7 +47,20 @@ func (c *Client) Execute(ctx context.Context, command Command) (Outcome, error) 
 	if command.JSON {
 		x.body.Format = wire.FormatJSON
 	}
-	ctx, stop := context.WithTimeout(ctx, c.config.CallTimeout)
+	return x
+}
+
+// complete is execute for callers that treat every outcome but a completed one as an error.
+func (x *execution) complete(ctx context.Context) (Outcome, error) {
+	out, err := x.execute(ctx)
+	if err == nil && out.Disposition != Completed {
+		return out, out.failure()
+	}
+	return out, err
+}
+
+func (x *execution) execute(ctx context.Context) (Outcome, error) {
+	ctx, stop := context.WithTimeout(ctx, x.client.config.CallTimeout)
 	defer stop()
 	out, failed := x.run(ctx)
 	if failed != nil {
@@ -58,6 +75,7 @@ type execution struct {
 	client    *Client
 	reference string
 	body      wire.CommandRequest
+	needs     requirement
 	// inside is the transaction that the command belongs to.
 	inside transaction
 	// repeats is set if the caller chose the reference, and so may have sent the command before.
@@ -66,6 +84,8 @@ type execution struct {
 	doubt bool
 	// unknown is the last outcome with the disposition Unknown.
 	unknown *Outcome
+	// returned has the rows of the last reply, or is nil.
+	returned *wire.ReturnedRows
 }
 
 func (x *execution) run(ctx context.Context) (Outcome, *Error) {
@@ -89,6 +109,10 @@ func (x *execution) attempt(ctx context.Context) (out Outcome, failed *Error, ag
 	}
 	if failed != nil {
 		return x.noSession(failed)
+	}
+	if tooOld := x.needs.check(s); tooOld != nil {
+		out, failed = x.undecided(tooOld)
+		return out, failed, false
 	}
 	hasSQL := slices.Contains(s.node.Features, wire.FeatureSQL)
 	if x.body.Parameters != "" && !hasSQL {
@@ -159,6 +183,7 @@ func (x *execution) outcome(s *session, reply wire.CommandOutcome) (Outcome, *Er
 		return Outcome{}, lost, false
 	}
 	x.client.followConsistency(s, reply)
+	x.returned = reply.Returned
 	out := outcomeOf(reply)
 	has := func(code fault.Code) bool {
 		return slices.ContainsFunc(out.Diagnostics, func(d fault.Diagnostic) bool { return d.Code == code })

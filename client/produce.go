@@ -153,7 +153,7 @@ func (p *Producer) encodeRecord(rows arrow.RecordBatch) (message *[]byte, failed
 	if message, failed = p.encode(rows); failed != nil {
 		return nil, failed
 	}
-	return message, p.validate(*message)
+	return message, validateMessage(p.encoding.checker, *message)
 }
 
 // SendJSON is like [Producer.Send] for JSON objects, one per line. Blank lines are skipped. An
@@ -205,9 +205,9 @@ func (p *Producer) encode(rows arrow.RecordBatch) (*[]byte, *Error) {
 	return message, nil
 }
 
-// validate runs the node's checks on a message, so that the caller learns of invalid rows at once.
-func (p *Producer) validate(message []byte) *Error {
-	record, err := p.encoding.checker.Decode(memory.NewBufferBytes(message))
+// validateMessage runs the node's checks on a message, so that the caller learns of invalid rows at once.
+func validateMessage(checker *arrowipc.Reader, message []byte) *Error {
+	record, err := checker.Decode(memory.NewBufferBytes(message))
 	if f, ok := err.(*fault.Error); ok {
 		return failure(ErrSchema, f.Detail, nil)
 	} else if err != nil {

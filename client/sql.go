@@ -4,7 +4,6 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"io"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -16,6 +15,7 @@ import (
 // Exec runs an INSERT, UPDATE, DELETE or any other statement, and returns the number of rows that it has
 // written. An empty domain means Config.Domain. The arguments are the values of $1, $2 and so on, in any
 // type that [json.Marshal] accepts, or of a type such as sql.NullString. Bytes must be a []byte.
+// See also [Decimal], [Double], [Date], [TimeOfDay] and [Interval].
 //
 // A write takes effect at most once. After [ErrUncertain], read the rows to learn whether it did. If the
 // statement fails, the error is [ErrRefused] with the node's [Code]. [Client.Execute] also returns the
@@ -25,16 +25,11 @@ func (c *Client) Exec(ctx context.Context, domain, statement string, arguments .
 	if failed != nil {
 		return 0, failed
 	}
-	out, err := c.Execute(ctx, Command{Domain: domain, Text: statement, Parameters: parameters, JSON: true})
+	out, err := c.newExecution(Command{Domain: domain, Text: statement, Parameters: parameters, JSON: true}).complete(ctx)
 	if err != nil {
 		return 0, err
 	}
-	if out.Disposition != Completed {
-		return 0, out.failure()
-	}
-	var result struct{ Affected int64 }
-	_ = json.Unmarshal([]byte(out.Data), &result) // other statements have other data, or none
-	return result.Affected, nil
+	return out.Affected(), nil
 }
 
 // failure converts an outcome that is not Completed.
@@ -71,21 +66,25 @@ func (q *resultQueue) discard() {
 //
 // ctx bounds only this call. The errors are those of [Client.Subscribe] and [ErrTransactionLost].
 func (c *Client) Query(ctx context.Context, domain, statement string, arguments ...any) (*Result, error) {
-	parameters, failed := encodeArguments(arguments)
+	return c.openResult(ctx, &Result{}, Statement{Domain: domain, Text: statement, Arguments: arguments})
+}
+
+// openResult starts a query within the transaction of the client, if it has one. It returns r.
+func (c *Client) openResult(ctx context.Context, r *Result, st Statement) (*Result, error) {
+	parameters, failed := encodeArguments(st.Arguments)
 	if failed != nil {
 		return nil, failed
 	}
 	t := c.transaction()
 	if t.open() && t.holder.lostAlready() { // only a command can resume it on a new session
-		if _, err := c.Execute(ctx, Command{Domain: domain, Text: "SHOW GRANTS"}); err != nil {
+		if _, err := c.Execute(ctx, Command{Domain: st.Domain, Text: "SHOW GRANTS"}); err != nil {
 			return nil, err
 		}
 	}
-	r := &Result{}
 	c.mu.Lock()
 	r.queue.request = wire.RowsOpen{Parameters: parameters, Transaction: t.reference, Eventual: c.mu.eventual != nil}
 	c.mu.Unlock()
-	if failed := r.queue.open(ctx, c, &r.queue, wire.RowsQuery, domain, statement); failed != nil {
+	if failed := r.queue.open(ctx, c, &r.queue, wire.RowsQuery, st.Domain, st.Text); failed != nil {
 		return nil, failed
 	}
 	return r, nil

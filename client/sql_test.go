@@ -35,3 +35,22 @@ func TestAWriteRunsOnce(t *testing.T) {
 	require.Equal(t, Code(err), string(fault.WriteUncertain))
 	require.Equal(t, applied.Load(), 1)
 }
+
+// TestOldNodes checks that nothing is sent which a node without the feature would misread or not understand.
+func TestOldNodes(t *testing.T) {
+	n := fakeWith(t, wire.SessionProtocol, func(s *fakeSession) {
+		if f, ok := s.next(); ok {
+			t.Errorf("the node has received %+v", f.Body)
+		}
+	})
+	c, ctx := n.dial(t, nil), t.Context()
+	typed := Statement{Domain: "d", Text: "SELECT $1", Arguments: []any{1e-19}}
+	_, run := c.Run(ctx, typed)
+	_, stream := c.Stream(ctx, typed)
+	_, returning := c.Stream(ctx, Statement{Domain: "d", Text: "DELETE FROM t RETURNING id"})
+	_, begin := c.Begin(ctx, "d", RepeatableRead)
+	_, appender := c.Append(ctx, "d", "t")
+	for _, err := range []error{run, stream, returning, begin, appender} {
+		require.Equal(t, Code(err), string(fault.SessionRowsUnsupported))
+	}
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/arrowipc"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/codec/rowjson"
+	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/wire"
@@ -30,6 +31,9 @@ type stream struct {
 	client  *Client
 	role    role
 	request wire.RowsOpen
+	needs   requirement
+	// nativeDates is Config.NativeDates for this stream.
+	nativeDates bool
 	// opened is the reply to the first open. Later links must agree with it.
 	opened wire.RowsOpened
 	schema *arrow.Schema
@@ -77,7 +81,8 @@ type role interface {
 func (s *stream) open(ctx context.Context, c *Client, r role, kind wire.RowsKind, domain, text string) *Error {
 	s.client, s.role, s.done = c, r, make(chan struct{})
 	s.request.Kind, s.request.Domain, s.request.Text = kind, cmp.Or(domain, c.config.Domain), text
-	if kind != wire.RowsProducer {
+	s.nativeDates = s.nativeDates || c.config.NativeDates
+	if !kind.SendsRows() {
 		s.request.Credit = uint32(c.config.Credit)
 	}
 	switch {
@@ -96,14 +101,23 @@ func (s *stream) open(ctx context.Context, c *Client, r role, kind wire.RowsKind
 		s.finish()
 		return failed
 	}
-	s.opened, s.schema = l.opened, l.reader.Schema()
-	s.json = rowjson.NewWriter(l.opened.Fields, kind.Withholds())
+	s.describe(l.opened)
 	s.mu.Lock()
 	s.link = l
 	s.setWarningsLocked(l.opened.Warnings)
 	s.mu.Unlock()
 	go c.config.Guard.run(func() { s.run(l) })
 	return nil
+}
+
+// describe sets what follows from the reply to the first open.
+func (s *stream) describe(opened wire.RowsOpened) {
+	kind := s.request.Kind
+	s.opened, s.schema = opened, wire.RowsSchema(kind, opened.Fields)
+	s.json = rowjson.NewWriter(opened.Fields, kind.Withholds())
+	if s.nativeDates {
+		s.json.Style = batch.DateStyle
+	}
 }
 
 func (s *stream) firstLink(caller context.Context) (*link, *Error) {
@@ -139,7 +153,8 @@ func (s *stream) run(l *link) {
 		if s.closing || s.life.Err() != nil {
 			why = s.closedError()
 		}
-		if s.request.Kind == wire.RowsQuery { // another link would repeat rows
+		// Another link would repeat the rows of a query, and lack those of an appender.
+		if s.request.Kind == wire.RowsQuery || s.request.Kind == wire.RowsAppender {
 			why.temporary = false
 		}
 		s.link = nil
@@ -371,7 +386,7 @@ func (c *Client) addStream(s *stream) *Error {
 	case c.mu.closed:
 		return failure(ErrClosed, "", nil)
 	case c.mu.transaction.open() && s.request.Kind != wire.RowsQuery:
-		return failure(ErrRefused, "a "+s.request.Kind.String()+" cannot be opened in a transaction", nil).
+		return failure(ErrRefused, s.request.Kind.Plural()+" cannot be opened in a transaction", nil).
 			coded(fault.SessionInTransaction)
 	case count == wire.MaxRowStreams:
 		return failure(ErrRefused, fmt.Sprintf("the session already has %d %s", count, s.request.Kind.Plural()), nil).

@@ -70,9 +70,15 @@ func (s *stream) dial(ctx context.Context) (*link, *Error) {
 	if s.request.Kind == wire.RowsQuery && !slices.Contains(session.node.Features, wire.FeatureSQL) {
 		return nil, tooOldForSQL(session)
 	}
+	if tooOld := s.needs.check(session); tooOld != nil {
+		return nil, tooOld
+	}
 	if slices.Contains(session.node.Features, wire.FeatureTypes) {
 		request := s.request
 		request.NewestType = types.Interval
+		if s.nativeDates {
+			request.NewestType = wire.StoredTypes
+		}
 		request.AcceptsWarnings = slices.Contains(session.node.Features, wire.FeatureWarnings)
 		request.Parameters = parametersFor(session, request.Parameters)
 		open, _ = wire.EncodeRowsClient(request) // its texts were validated above
@@ -253,8 +259,8 @@ func (l *link) wakeWriter() {
 // flush writes the queued responses, credit and batches.
 func (l *link) flush() error {
 	s := l.owner
-	if p, ok := s.role.(*Producer); ok {
-		return p.flush(l)
+	if sender, ok := s.role.(interface{ flush(*link) error }); ok {
+		return sender.flush(l)
 	}
 	s.mu.Lock()
 	answers, grant := l.answers, l.grant

@@ -213,8 +213,10 @@ func TestLostNode(t *testing.T) {
 
 	subscription := nodes.Must(s.Subscribe(t.Context(), "bank", "SUBSCRIBE t"))
 	before, _ := nextEpoch(t, subscription)
+	checkLost := startLosingWrites(t, s)
 	s.Do("BEGIN;", "INSERT INTO t VALUES (2);")
 	lost.Stop()
+	checkLost()
 
 	again, reported := nextEpoch(t, subscription)
 	nodes.Equal(t, again, before)

@@ -35,6 +35,8 @@ func TestSessions(t *testing.T) {
 	for name, test := range map[string]func(*testing.T, *nodes.Node){
 		"prepared": testPrepared, "concurrent": testConcurrent, "parameters": testParameters,
 		"large": testLargeResults, "subscriptions": testSubscriptions, "revoked": testRevokedResults,
+		"typed arguments": testTypedArguments, "whole results": testWholeResults,
+		"transaction objects": testTransactionObjects, "appender": testAppender,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, n) })
 	}
