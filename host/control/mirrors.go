@@ -209,9 +209,6 @@ func (ld *Leader) commitRefresh(h call, d *registry.Domain, plan planner.Step) (
 	if _, denied := ld.denied(h); denied { // the privilege was revoked while the source was read
 		return false, nil
 	}
-	if plan.NeedsDrain() && ld.mayHaveFailingSink(d) {
-		plan.DrainTimeout = failingDrainTimeout
-	}
 	a, stale := ld.prepareAndMutate(h, d, plan)
 	ld.arrange(plan)
 	done = !stale && a.disposition() == Completed

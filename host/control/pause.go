@@ -26,10 +26,13 @@ const (
 
 // quiesce is pauseFor for a step that is rejected if its operators do not drain. Its error says so.
 func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (resume func(), warnings []registry.Notice, err error) {
-	if s.NeedsDrain() && s.DrainTimeout == 0 {
-		s.DrainTimeout = ld.shortDrainTimeout(d, s)
+	if s.NeedsDrain() && s.DrainTimeout == 0 && blocksWrites(d, s) {
+		s.DrainTimeout = writeDrainTimeout
 	}
-	resume, warnings, err = ld.pauseBesideFailingSinks(d, s)
+	resume, err = ld.pauseFor(d, s, false)
+	if err == nil && s.NeedsDrain() {
+		warnings = ld.unwrittenWarnings(d, s)
+	}
 	if errors.As(err, new(drainError)) {
 		bad := fromError(fault.StageApply, fault.DomainBusy, err)
 		bad[0].Message += "; nothing was changed"
@@ -39,15 +42,30 @@ func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (resume func(), wa
 	return resume, warnings, err
 }
 
-// shortDrainTimeout returns the limit for a pause that delays commits to writable tables, or else 0.
-func (ld *Leader) shortDrainTimeout(d *registry.Domain, s planner.Step) time.Duration {
-	switch {
-	case !blocksWrites(d, s):
-		return 0
-	case ld.mayHaveFailingSink(d):
-		return failingDrainTimeout
+// emitterStatus is part of the description of an emitter.
+type emitterStatus struct {
+	QueuedRows uint64 `json:"queued_rows"`
+}
+
+// unwrittenWarnings returns a warning if a step drops an emitter that its pause has left with rows.
+func (ld *Leader) unwrittenWarnings(d *registry.Domain, s planner.Step) []registry.Notice {
+	if d.Status != registry.Running {
+		return nil
 	}
-	return writeDrainTimeout
+	for def := range s.Before.Catalog.OfKind(ident.KindEmitter) {
+		if s.After.Catalog.FindStored(ident.KindEmitter, def.Head().StoredAs()) != nil {
+			continue
+		}
+		status, err := statusOf[emitterStatus](ld.ctx, ld.core, s.Before.Catalog.Ref(def))
+		if err == nil && status.QueuedRows == 0 || fault.CodeOf(err) == fault.ResolveUnknown {
+			continue
+		}
+		ld.cfg.Logger.Warn("an emitter is dropped before its sink has all rows", "domain", d.Name,
+			"emitter", def.DefName(), "rows", status.QueuedRows)
+		return warningNotices("the dropped emitters may not have written their last changes, because the sink of " +
+			object(ident.KindEmitter, def.DefName()) + " was failing or too slow")
+	}
+	return nil
 }
 
 // stagesView reports whether a step adds a pending generation.
@@ -82,7 +100,6 @@ func (ld *Leader) pauseFor(d *registry.Domain, s planner.Step, requireSinks bool
 	change.RequireSinks = requireSinks
 	change.CorrectsSinks = generations.CorrectsSinks(s.Before.Catalog, s.After.Catalog)
 	change.Timeout = s.DrainTimeout
-	change.Deferrable, change.ReportUnwritten = s.Deferrable, s.ReportUnwritten
 	change.Puts = s.Mutation(d, GrammarVersion).Puts
 	for _, key := range change.Objects {
 		if err := unfinishedReset(d, key.In(d.Name)); err != nil {

@@ -49,11 +49,6 @@ func (ld *Leader) prepare(s planner.Step) (moved int, _ error) {
 	if ld.relocator() == nil || d == nil || !d.Split() || isNoOp(s) {
 		return 0, nil
 	}
-	if len(s.Change.ViewChanges) > 0 && s.Gathers(d) && s.Live() {
-		if err := ld.checkSinksAnswer(d); err != nil {
-			return 0, err
-		}
-	}
 	rules, bad := placement.New(s.AfterUnderFormerNames(), placement.Default(d))
 	if len(bad) > 0 {
 		return 0, bad

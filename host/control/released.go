@@ -82,7 +82,6 @@ var releasedCauses = []struct {
 	cause fault.Cause
 }{
 	{fault.DomainBusy, "it cannot drain while its sink fails or does not answer", operator.SinkFailing},
-	{fault.DomainBusy, "a sink would not get its last changes", operator.SinkUnwritten},
 	{fault.DomainBusy, " in time", fault.DrainTimedOut},
 	{fault.SQLName, "there is no table", fault.UnknownTable},
 	{fault.SQLName, "there is no column", fault.UnknownColumn},

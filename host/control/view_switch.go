@@ -31,6 +31,8 @@ const (
 	// shortTimeout is how long a replay may seem to have reached the end too early before its history counts as
 	// lost. It exceeds the interval at which sources look for new files and objects.
 	shortTimeout = 15 * time.Second
+	// dropRetiredRetry separates the attempts to drop retired parts.
+	dropRetiredRetry = 10 * time.Second
 	// HandoverDone is what DESCRIBE VIEW shows once the retired parts of a view can be dropped.
 	HandoverDone = "done"
 )
@@ -140,7 +142,7 @@ func (ld *Leader) dropRetired(ctx context.Context, d *registry.Domain) (none boo
 	}
 	if err != nil && ctx.Err() == nil {
 		ld.cfg.Logger.Warn("the previous generation of a view cannot be dropped; retrying", "domain", d.Name, "error", err)
-		_ = osclock.Wait(ctx, failingDrainTimeout)
+		_ = osclock.Wait(ctx, dropRetiredRetry)
 	}
 	return false
 }
@@ -161,13 +163,7 @@ func (ld *Leader) commitUnasked(d *registry.Domain, step planner.Step) (done boo
 		return false, taken.In(0)
 	}
 	defer release()
-	if ld.mayHaveFailingSink(now) {
-		step.DrainTimeout = failingDrainTimeout
-	}
 	moved, err := ld.prepare(step)
-	if fault.CauseOf(err) == operator.SinkFailing {
-		return false, nil
-	}
 	if err != nil {
 		return false, err
 	}
@@ -176,9 +172,8 @@ func (ld *Leader) commitUnasked(d *registry.Domain, step planner.Step) (done boo
 			ld.arrange(step)
 		}
 	}()
-	step.Deferrable = true
-	resume, _, err := ld.quiesce(now, step) // the owners log the warning
-	if fault.CauseOf(err) == operator.SinkFailing {
+	resume, _, err := ld.quiesce(now, step) // it logs the warnings
+	if fault.CauseOf(err) == operator.SinkFailing && moved == 0 {
 		return false, nil
 	}
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -42,8 +43,10 @@ type arrival struct {
 	Pause  pauseID
 	Node   ident.Node
 	Wiring wiring
-	// Step counts the barriers that the node has reached.
-	Step int
+	// Step counts the barriers that the node has reached. After describes the step before the last of them. Nodes of
+	// release 0.5 leave it empty.
+	Step  int
+	After string `json:",omitempty"`
 	// Facts are what the others must know about the node's operators.
 	Facts []string `json:",omitempty"`
 	// Failure is set if the node has given up.
@@ -132,6 +135,9 @@ func (b *barrier) checkLocked() (missing ident.Node, err error) {
 			return 0, a.Failure.err()
 		case ok && a.Wiring != b.last.Wiring:
 			return 0, errBusy(domainRef(b.last.Pause.Domain), "its owners have just changed")
+		case a.Step == b.last.Step && a.After != "" && b.last.After != "" && a.After != b.last.After:
+			text := "node " + node.String() + " has planned another pause: it is past " + strconv.Quote(a.After)
+			return 0, errBusy(domainRef(b.last.Pause.Domain), text)
 		case a.Step < b.last.Step:
 			missing = node
 		}
@@ -159,13 +165,13 @@ func (b *barrier) watch(ctx context.Context) (_ context.Context, stop func()) {
 }
 
 // pass waits until all peers have reached the next barrier, and calls waiting now and then meanwhile.
-// It returns the facts of this call and all that the peers have sent.
-func (b *barrier) pass(ctx context.Context, waiting func(), facts ...string) (all []string, err error) {
+// after describes the step that precedes it. It returns the facts of this call and all that the peers have sent.
+func (b *barrier) pass(ctx context.Context, after string, waiting func(), facts []string) (all []string, err error) {
 	if len(b.peers) == 0 {
 		return facts, nil
 	}
 	e := b.engine
-	b.last.Step, b.last.Facts = b.last.Step+1, facts
+	b.last.Step, b.last.After, b.last.Facts = b.last.Step+1, after, facts
 	b.tell(ctx)
 	var missing ident.Node
 	passed := func() bool {

@@ -248,6 +248,7 @@ func TestDrainTimeoutNamesTheOperatorAndResumes(t *testing.T) {
 				src.Add(want[i])
 				pass(time.Millisecond)
 			}
+			n.waitForSinks()
 			err := n.change(level, replace(n.t, short, "CREATE JUNCTION", "CREATE DETACHED JUNCTION"))
 			if !fault.Has(err, fault.DomainBusy) || fault.CauseOf(err) != fault.DrainTimedOut {
 				n.t.Fatalf("got %v", err)
@@ -327,6 +328,10 @@ func TestCommittedChangeThatCannotDrainRestartsTheDomain(t *testing.T) {
 		others := n.otherSinks()
 		others.Shut = true
 		n.run(short+tapOn("tap", "outs"), item("a", 1))
+		mixed := *n.state // its pauses wait for sinks
+		mixed.Version = registry.CurrentVersion - 1
+		mixed.Nodes = map[ident.Node]registry.Node{self: mixed.Nodes[self], 2: {ID: 2}}
+		n.state = &mixed
 		n.must(n.change(model.LevelDynamic, short))
 		n.wantOpen(time.Second, 1)
 		n.wantEmitted(item("a", 1), item("a", 1))
@@ -381,6 +386,7 @@ func TestIndependentSinksDrainConcurrently(t *testing.T) {
 			tapOn("audit", "outs")
 		n.run(text, item("a", 1))
 		n.wantEmitted()
+		n.waitForSinks()
 		err := n.change(model.LevelDomainPause, replace(n.t, text, "TTL 1m", "TTL 2m"))
 		expect(n.t, fmt.Sprint(err), "audit")
 		n.wantEmitted(item("a", 1)) // flushed although "audit", which sorts first, never finished

@@ -105,9 +105,6 @@ type instance struct {
 	holds    atomic.Pointer[holds]
 	pressure pressure
 
-	// stalledFlush is the number of an emitter's flush, counted from 1, at which a pause has given up.
-	stalledFlush atomic.Uint64
-
 	warnedUnclosed atomic.Bool
 	// released is set once a relocation has stopped the operator.
 	released atomic.Bool

@@ -154,7 +154,6 @@ func (d *diff) scope(level model.Level) scope {
 	}
 	changed := d.plans(func(a action) bool { return a.drains() || a == reconfigure && level > model.LevelDynamic })
 	changed = slices.DeleteFunc(changed, d.onlyGainsReaders)
-	changed = slices.DeleteFunc(changed, d.endsExport)
 	if i := slices.IndexFunc(changed, d.reroutesWriteLog); i >= 0 {
 		d.includeWriteLog(s, changed[i])
 		changed = slices.Delete(changed, i, i+1)

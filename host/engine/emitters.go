@@ -40,7 +40,7 @@ func buildEmitter(s site) (runner, error) {
 		Losses: setup.Losses,
 		Plan:   &plan, Error: s.target(plan.Policy.Relay), Sinks: s.x.engine.config.Sinks, Lease: s.x.lease, ID: id,
 		Clock: setup.Clock, Lanes: setup.Lanes, Benches: setup.Benches, Alloc: setup.Alloc, Log: setup.Log,
-		Once: s.onceConfig(), Pending: s.pendingConfig(), Passes: s.passConfig(),
+		Once: s.onceConfig(), Pending: s.pendingConfig(), Passes: s.passConfig(), Queue: s.queueConfig(),
 		OpenState: s.x.engine.emitterBackend().Opener(s.ref, s.env(), plan.Sink.ExactlyOnce),
 	}), nil
 }

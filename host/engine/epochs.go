@@ -190,7 +190,7 @@ func (x *execution) activity(t *topology) runtime.Activity {
 // before the change.
 func (p *pause) closeEpochs(ctx context.Context) {
 	var names []ident.Name
-	for ref := range p.scope {
+	for ref := range p.scope.drained {
 		names = append(names, ref.Name)
 	}
 	if len(names) == 0 {
@@ -205,8 +205,13 @@ func (p *pause) closeEpochs(ctx context.Context) {
 
 // beforeDrain returns the context of a step that a pause can do without.
 func beforeDrain(ctx context.Context, wait time.Duration) (context.Context, context.CancelFunc) {
-	if deadline, ok := ctx.Deadline(); ok { // most of the time is for the drain
-		wait = min(wait, time.Duration(deadline.UnixNano()-osclock.UTC().NS())/4)
+	return osclock.WithTimeout(ctx, partOf(ctx, wait))
+}
+
+// partOf shortens a wait so that most of the time of a pause is left for the drain.
+func partOf(ctx context.Context, wait time.Duration) time.Duration {
+	if deadline, ok := ctx.Deadline(); ok {
+		return min(wait, time.Duration(deadline.UnixNano()-osclock.UTC().NS())/4)
 	}
-	return osclock.WithTimeout(ctx, wait)
+	return wait
 }

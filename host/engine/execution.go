@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock/fifo"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/clock/timekeeper"
+	"github.com/nervix-go/nervix/host/engine/pauseplan"
 	"github.com/nervix-go/nervix/host/flow/budget"
 	"github.com/nervix-go/nervix/host/flow/epoch/driver"
 	"github.com/nervix-go/nervix/host/flow/lanes"
@@ -52,12 +53,14 @@ type execution struct {
 	tableOrder  tableOrder // used by the reconciler
 
 	topology atomic.Pointer[topology] // stored by the reconciler, with traffic.mu held
-	quiesced atomic.Pointer[diff]     // the change that Quiesce has drained for, until it resumes
-	traffic  traffic
-	tables   tables
-	hub      upstream.Hub
-	streams  streams
-	epochs   epochs
+	// pauseStep is the step that a pause is executing, or nil.
+	pauseStep atomic.Pointer[pauseplan.Step]
+	quiesced  atomic.Pointer[diff] // the change that Quiesce has drained for, until it resumes
+	traffic   traffic
+	tables    tables
+	hub       upstream.Hub
+	streams   streams
+	epochs    epochs
 
 	changedAt atomic.Int64                // when topology was last stored, in monotonic nanoseconds
 	repeating atomic.Pointer[[]ident.Ref] // see mayRepeat

@@ -275,3 +275,7 @@ func install(e *Engine, prev, next *registry.State) error {
 	}
 	return err
 }
+
+// waitForSinks makes the next pause wait for every sink, as one during a rolling upgrade does. A stalled sink can
+// then keep it from draining.
+func (n *node) waitForSinks() { n.e.upgrading.Store(true) }

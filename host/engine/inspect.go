@@ -6,6 +6,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/nervix-go/nervix/host/engine/pauseplan"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/observe/describe"
@@ -93,6 +94,11 @@ func (in inspection) observe(q describe.Query) (o describe.Observation) {
 	switch plan := in.graph.Node(q.Kind, q.Name); {
 	case q.Kind == ident.KindIngestor && q.Name == "":
 		o.Ingestors = in.listIngestors()
+	case q.Kind == ident.KindDomain && in.x != nil:
+		// A node that only waits for the others does not know what holds the pause up.
+		if step := in.x.pauseStep.Load(); step != nil && step.Kind != pauseplan.Meet {
+			o.PauseStep = model.InUserTerms(in.graph.Catalog(), step.String())
+		}
 	case q.Kind == ident.KindRelay:
 		o.Buffers = in.buffers(q)
 	case plan != nil:

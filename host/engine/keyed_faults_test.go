@@ -60,6 +60,7 @@ func TestOldGraphResumesAfterADrainTimeout(t *testing.T) {
 		pass(sumWidth)
 		src.Add(item("a", 2))
 		pass(time.Second)
+		n.waitForSinks()
 		err := n.change(model.LevelEntityPause, strings.ReplaceAll(windowed, "5m DURATION", "1m DURATION"))
 		if fault.CauseOf(err) != fault.DrainTimedOut || !strings.Contains(err.Error(), "sink") {
 			t.Fatalf("a change with a blocked sink returned %v", err)

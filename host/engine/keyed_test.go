@@ -86,6 +86,7 @@ func TestRejectedChangeLeavesKeyedStateAlone(t *testing.T) {
 		pass(sumWidth)
 		src.Add(item("a", 2))
 		pass(time.Second)
+		n.waitForSinks()
 		if err := n.change(model.LevelEntityPause, strings.ReplaceAll(windowed, "5m DURATION", "1m DURATION")); err == nil {
 			t.Fatal("the change was applied although the sink does not confirm")
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -22,6 +23,8 @@ type outline struct {
 	outputs          map[*model.Node][]ident.Name // the relays that get its rows or error records
 	readers, writers map[ident.Name][]*model.Node // by relay
 	upstreamFirst    []*model.Node                // every operator follows those that feed it
+	// sourceWaits has the operators whose acknowledgements reach a source.
+	sourceWaits map[ident.Ref]bool
 }
 
 // newOutline returns the outline of a graph. d supplies the revision that created each operator.
@@ -45,7 +48,37 @@ func newOutline(graph *model.Graph, d *registry.Domain) *outline {
 		}
 	}
 	o.upstreamFirst = o.upstream(o.plans)
+
+	// A stored outbox or a detached reader ends the path of an acknowledgement.
+	o.sourceWaits = make(map[ident.Ref]bool)
+	waited := make(map[ident.Name]bool)
+	for _, plan := range o.upstreamFirst {
+		detached := !plan.Attached && ast.AttachmentOf(plan.Definition) != nil
+		reached := !detached && slices.ContainsFunc(inputsOf(plan), func(relay ident.Name) bool { return waited[relay] })
+		o.sourceWaits[plan.Ref] = reached
+		if roleOf(plan) == source || reached && ast.StateOf(plan.Ref.Kind) != ast.StoresRows {
+			for _, relay := range o.outputs[plan] {
+				waited[relay] = true
+			}
+		}
+	}
 	return o
+}
+
+// awaitsSink reports whether a source takes the acknowledgement of an emitter to mean that the sink has the row.
+func (o *outline) awaitsSink(emitter ident.Ref) bool { return o.sourceWaits[emitter] }
+
+// sharesView reports whether an emitter reads a table or view of SQL that has other readers. The relays of NSPL
+// apply the backpressure of each reader to all.
+func (o *outline) sharesView(emitter ident.Ref) bool {
+	plan := o.byRef[emitter]
+	if plan == nil || !plan.Attached {
+		return false
+	}
+	relay := plan.Inputs[0].Relay.Ref.Name
+	return len(o.readers[relay]) > 1 && slices.ContainsFunc(o.writers[relay], func(writer *model.Node) bool {
+		return ast.IsGenerated(writer.Definition)
+	})
 }
 
 // stages groups the operators so that each is fed only by those of earlier groups.

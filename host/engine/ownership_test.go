@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"strings"
 	"sync/atomic"
@@ -229,7 +230,8 @@ func TestDomainRunsOnAfterAFailedRelease(t *testing.T) {
 		n.renew(time.Hour)
 		pass(time.Second)
 		n.beginMove()
-		expect(n.t, n.release().Error(), "did not drain in time")
+		n.waitForSinks()
+		expect(n.t, fmt.Sprint(n.release()), "did not drain in time")
 		n.cancelMove()
 		mended.Store(true)
 		n.wantOpen(time.Minute, 1)

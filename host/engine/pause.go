@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/engine/pauseplan"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
@@ -18,21 +19,11 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// pause drains the part of a graph that a change affects and keeps it empty until resume.
+// pause drains the part of a graph that a change affects and keeps it empty until resume. It executes the steps
+// that package pauseplan chooses.
 //
-// It visits the stages of the topology in order. For each operator of a stage, it pauses every route
-// into the operator's input relays and waits until the operator has passed on all that those relays
-// had admitted. Two properties follow from that order:
-//
-//   - A visited operator stays empty, because nothing can reach it. No consistent snapshot of the
-//     graph is needed, and traffic from outside the scope cannot prolong the drain.
-//   - The drain cannot deadlock. The operators being drained wait only for those of later
-//     stages, and no route of theirs is paused yet.
-//
-// Operators outside the scope keep running. One that writes to a paused route sees a full relay.
-//
-// Each owner of a split domain has its own pause, and a barrier separates the steps. A node may resume
-// before the others, because each has also paused the links into its own drained relays.
+// Each owner of a split domain has its own pause. A node may resume before the others, because each has also
+// closed the links into its own drained relays.
 type pause struct {
 	changes []shardChange // one for each execution on this node; they have the same actions
 	whole   *outline
@@ -41,17 +32,19 @@ type pause struct {
 	modules map[ident.Name]model.Module
 	// relocation shows the relocation that the pause is for. It is nil for a change of definitions.
 	relocation *registry.Domain
-	// These are as in operator.Change.
-	requireSinks, deferrable, reportUnwritten bool
+	// requireSinks is as in operator.Change.
+	requireSinks bool
 
-	scope     scope
-	abandoned map[ident.Ref]bool  // result tables that are dropped with an abandoned emitter
-	retire    bool                // operators whose keyed state is reset emit it first
-	gated     map[ident.Name]bool // relays whose routes are paused
-	stopped   map[*component]bool // operators that have been drained
-	undo      []func()
-	// scopeFacts are those that the nodes have exchanged in findScope.
-	scopeFacts []string
+	scope   *pauseScope
+	request pauseplan.Request
+	retire  bool                // operators whose keyed state is reset emit it first
+	stopped map[*component]bool // operators that have been drained
+	// told has the facts for the next barrier, and learned those of all nodes at the last.
+	told, learned []string
+	// dropDeadline ends the wait for the sinks of dropped emitters. It is nil until that begins.
+	dropDeadline *osclock.Deadline
+	// endSteps is called after the last step, and undo when the graph resumes.
+	endSteps, undo []func()
 }
 
 // shardChange is a change as one execution sees it.
@@ -60,11 +53,8 @@ type shardChange struct {
 	*diff
 }
 
-// The facts that nodes exchange at barriers.
-const (
-	retireFact  = "retire"
-	abandonFact = "abandon " // followed by the name of an emitter
-)
+// retireFact means that a node has keyed state that the change resets.
+const retireFact = "retire"
 
 // engage drains the operators. After an error they are all running again.
 func (p *pause) engage(ctx context.Context) (err error) {
@@ -77,25 +67,14 @@ func (p *pause) engage(ctx context.Context) (err error) {
 		defer change.x.evaluations.interruptAfter(ctx)()
 	}
 	p.changes[0].x.guarded(func() {
-		if err = p.drainAll(ctx); err != nil {
-			return
-		}
-		if err = p.checkSinks(ctx); err != nil {
-			return
-		}
-		// Emitting keyed state early cannot be undone, so it waits until the graph has drained once.
-		var facts []string
-		for _, change := range p.changes {
-			if slices.ContainsFunc(change.from.components, change.retires) {
-				facts = []string{retireFact}
-			}
-		}
-		// All nodes drain again if any has such state, because the emitted rows may cross to the others.
-		facts, err = p.barrier.pass(ctx, p.flush, facts...)
-		if err == nil && slices.Contains(facts, retireFact) {
+		err = p.runSteps(ctx)
+
+		// Emitting keyed state early cannot be undone, so it waits until the graph has drained once. All nodes
+		// drain again if any has such state, because the emitted rows may cross to the others.
+		if err == nil && slices.Contains(p.learned, retireFact) {
 			p.resume()
-			p.retire, p.reportUnwritten = true, false
-			err = p.drainAll(ctx)
+			p.retire = true
+			err = p.runSteps(ctx)
 		}
 	})
 	for _, change := range p.changes {
@@ -141,7 +120,10 @@ func (p *pause) running(plans []*model.Node) (components []*component) {
 
 // drained returns the components in scope, upstream first.
 func (p *pause) drained() []*component {
-	return slices.DeleteFunc(p.running(p.whole.upstreamFirst), func(c *component) bool { return p.scope[c.ref] == notDrained })
+	if p.scope == nil {
+		return nil
+	}
+	return slices.DeleteFunc(p.running(p.whole.upstreamFirst), func(c *component) bool { return !p.scope.drains(c.plan) })
 }
 
 // flush flushes the operators that the pause has yet to drain.
@@ -153,45 +135,8 @@ func (p *pause) flush() {
 	}
 }
 
-// findScope sets the scope, which all nodes must agree on.
-func (p *pause) findScope(ctx context.Context) error {
-	change := p.changes[0]
-	p.scope = change.scope(p.level)
-	if p.relocation != nil {
-		// Acknowledgements cannot follow a move, so no row that has passed what moves may be retained.
-		moved := change.plans(action.stops)
-		for _, relay := range movedRelays(p.relocation, change.to) {
-			moved = append(moved, change.from.whole.readers[relay]...)
-		}
-		p.scope.include(change.from.whole.downstream(moved), drainRetained)
-	}
-	facts := p.blockedInboxes()
-	for _, change := range p.changes {
-		for _, c := range change.components(action.stops) {
-			if !change.abandons(c) {
-				continue
-			}
-			if p.reportUnwritten && c.plan.Attached {
-				c.stalledFlush.Store(c.emitter().Observe().Flushes + 1) // it may reconnect before the next pause
-				return c.errSinkUnwritten()
-			}
-			facts = append(facts, abandonFact+string(c.ref.Name))
-			c.warnAbandoned()
-		}
-	}
-	facts, err := p.barrier.pass(ctx, func() {}, facts...)
-	p.scopeFacts = facts
-	p.abandoned = make(map[ident.Ref]bool)
-	for _, fact := range facts {
-		if name, ok := strings.CutPrefix(fact, abandonFact); ok {
-			p.abandon(ident.Name(name))
-		}
-	}
-	return err
-}
-
-// drainAll finds the scope and drains it.
-func (p *pause) drainAll(ctx context.Context) error {
+// runSteps plans the pause and executes its steps.
+func (p *pause) runSteps(ctx context.Context) error {
 	// Components must not come or go while the execution opens them. This also keeps a new sink from
 	// opening while a former owner may still write.
 	for _, change := range p.changes {
@@ -202,32 +147,112 @@ func (p *pause) drainAll(ctx context.Context) error {
 			}
 		}
 	}
-	if err := p.findScope(ctx); err != nil {
-		return err
+	p.scope = newPauseScope(p.changes[0].diff, p.level, p.relocation)
+	p.request = p.scope.request(p.barrier.engine.upgrading.Load())
+	p.stopped = make(map[*component]bool)
+	p.allowFlushedPasses()
+	defer func() {
+		for _, end := range p.endSteps {
+			end()
+		}
+		p.endSteps = nil
+		p.showStep(nil)
+	}()
+
+	var previous pauseplan.Step
+	for _, step := range pauseplan.Steps(p.request) {
+		p.showStep(&step)
+		if err := p.runStep(ctx, step, previous); err != nil {
+			return err
+		}
+		previous = step
 	}
-	if err := p.awaitSinks(ctx); err != nil {
-		return err
+	if !p.request.Split {
+		p.learned, p.told = p.told, nil
 	}
-	return p.whileSinksWork(ctx, p.drainScope)
+	return nil
 }
 
-// drainScope pauses and drains the operators in scope, stage by stage.
-func (p *pause) drainScope(ctx context.Context) error {
-	if err := p.awaitLastChanges(ctx); err != nil {
-		return err
+// showStep records the step that DESCRIBE DOMAIN shows. step is nil after the last.
+func (p *pause) showStep(step *pauseplan.Step) {
+	for _, change := range p.changes {
+		change.x.pauseStep.Store(step)
 	}
-	if err := p.withdrawRows(ctx); err != nil {
-		return err
+}
+
+// runStep executes one step. previous is the step before it, which gives a barrier its name.
+func (p *pause) runStep(ctx context.Context, step, previous pauseplan.Step) (err error) {
+	relays := make(map[ident.Name]bool, len(step.Relays))
+	for _, name := range step.Relays {
+		relays[name] = true
 	}
-	p.gated = make(map[ident.Name]bool)
-	p.stopped = make(map[*component]bool)
+	producerLink := func(l link) bool { return relays[l.Relay] && l.Side == outbox }
+	consumerLink := func(l link) bool { return relays[l.Relay] && l.Side != outbox && p.feedsScope(l) }
+
+	switch step.Kind {
+	case pauseplan.Meet:
+		waiting := p.flush
+		if previous.Kind == "" { // another node may yet reject the pause
+			waiting = func() {}
+		}
+		p.learned, err = p.barrier.pass(ctx, previous.String(), waiting, p.told)
+		p.told = nil
+	case pauseplan.ReleaseSinks:
+		p.releaseSinks(step.Operators)
+	case pauseplan.SendPublished:
+		p.sendPublished(ctx, step.Operators)
+	case pauseplan.ShortenQueues, pauseplan.EmptyQueues:
+		err = p.awaitQueues(ctx, step.Operators, step.Kind == pauseplan.EmptyQueues)
+	case pauseplan.AwaitExport:
+		err = p.awaitExport(ctx, step.Operators)
+	case pauseplan.Withdraw:
+		err = p.withdrawRows(ctx, step.Operators)
+	case pauseplan.HoldSources:
+		p.holdSources(ctx)
+	case pauseplan.CloseEpochs:
+		p.closeEpochs(ctx)
+	case pauseplan.HoldPasses:
+		p.holdPasses(step.Operators)
+	case pauseplan.FinishPasses:
+		p.finishPasses(ctx, step.Operators)
+	case pauseplan.PauseBinders:
+		p.pauseBinders(step.Operators)
+	case pauseplan.CloseRoutes:
+		p.pauseWriters(relays)
+	case pauseplan.DrainProducerLinks:
+		err = p.drainLinks(ctx, producerLink)
+	case pauseplan.CloseProducerLinks:
+		p.pauseInlets(producerLink)
+	case pauseplan.DrainConsumerLinks:
+		err = p.drainLinks(ctx, consumerLink)
+	case pauseplan.CloseConsumerLinks:
+		p.pauseInlets(consumerLink)
+	case pauseplan.Drain:
+		err = p.drain(ctx, step.Operators)
+	case pauseplan.PauseState:
+		err = p.pauseStateful(ctx, step.Operators)
+	case pauseplan.AwaitMoved:
+		err = p.awaitMoved(ctx)
+	case pauseplan.AwaitStopped:
+		err = p.awaitStopped(ctx)
+	case pauseplan.CloseStoredRelays:
+		p.pauseWriters(relays)
+		p.pauseInlets(func(l link) bool { return relays[l.Relay] })
+	case pauseplan.Finish:
+		err = p.finish(ctx)
+	}
+	return err
+}
+
+// holdSources suspends the sources in scope, and the operators that make rows of their own.
+func (p *pause) holdSources(ctx context.Context) {
 	for _, change := range p.changes {
 		shed := change.components(func(a action) bool { return a == remove })
 		if p.relocation != nil {
 			shed = slices.DeleteFunc(p.drained(), func(c *component) bool { return c.x != change.x })
 		}
 		p.undoLater(change.x, change.x.streams.feed.Drain())
-		defer change.x.shedLater(shed)()
+		p.endSteps = append(p.endSteps, change.x.shedLater(shed))
 		p.awaitUntracked(ctx, change)
 	}
 	reason := describe.QuiesceEntity
@@ -236,7 +261,6 @@ func (p *pause) drainScope(ctx context.Context) error {
 	} else if p.level == model.LevelDomainPause {
 		reason = describe.QuiesceDomain
 	}
-	// The sources stop first and the stages follow in order, so no row reaches a drained operator.
 	for _, c := range p.drained() {
 		if c.role == source {
 			p.undoLater(c.x, c.hold(reason))
@@ -244,37 +268,22 @@ func (p *pause) drainScope(ctx context.Context) error {
 			p.undoLater(c.x, c.keyed().Throttle())
 		}
 	}
-	p.closeEpochs(ctx)
-	if err := p.finishPasses(ctx); err != nil {
-		return err
-	}
-	for _, stage := range p.whole.stages() {
-		if err := p.drain(ctx, stage); err != nil {
-			return err
-		}
-	}
-	if p.relocation != nil {
-		return p.awaitMoved(ctx)
-	}
-	if err := p.gate(ctx, p.resultRelays()); err != nil {
-		return err
-	}
-	if err := p.awaitStopped(ctx); err != nil {
-		return err
-	}
-	return p.gateStoredRows(ctx)
 }
 
-// resultRelays returns the outputs of the result tables in scope that may lose routes. Their links
-// must be empty even if they have no reader.
-func (p *pause) resultRelays() (relays []ident.Name) {
-	for _, plan := range p.whole.plans {
-		inScope := sendsStoredRows(plan) && p.scope[plan.Ref] != notDrained
-		if inScope && p.changes[0].actions[plan.Ref].drains() {
-			relays = append(relays, p.whole.outputs[plan]...)
+// finish checks the drained graph, and notes whether it has keyed state to emit.
+func (p *pause) finish(ctx context.Context) error {
+	if p.retire {
+		return nil
+	}
+	for _, change := range p.changes {
+		if slices.ContainsFunc(change.from.components, change.retires) {
+			p.told = []string{retireFact}
 		}
 	}
-	return relays
+	if err := p.checkCommits(ctx); err != nil {
+		return err
+	}
+	return p.checkSinks(ctx)
 }
 
 // awaitStopped waits until the rows of the operators that a change stops are acknowledged.
@@ -286,11 +295,13 @@ func (p *pause) awaitStopped(ctx context.Context) error {
 	}
 	for _, change := range p.changes {
 		// A source that stops must first store the position of the rows that have just drained. Rows
-		// in REQUIRED WAIT did not, so its successor reads them again.
+		// in REQUIRED WAIT did not, nor did those that have failed, so its successor reads them again.
 		t := change.from
 		for _, c := range change.components(action.stops) {
 			acknowledged := func() bool {
-				return !c.op.Activity().Has(runtime.Busy) || t.abandonWaiting(t.whole.byRef[c.ref])
+				a := c.op.Activity()
+				onlyFailed := a.Has(runtime.Retrying) && !a.Has(runtime.Moving)
+				return !a.Has(runtime.Busy) || onlyFailed || t.abandonWaiting(t.whole.byRef[c.ref])
 			}
 			if c.role == source && !poll(ctx, acknowledged) {
 				return p.timeout(c)
@@ -312,25 +323,18 @@ func (p *pause) awaitStopped(ctx context.Context) error {
 	return nil
 }
 
-// drain empties the operators of one stage that are in scope. They flush concurrently, so that the
-// fsyncs of several sinks overlap. An operator that changes in place is paused even outside the scope.
-func (p *pause) drain(ctx context.Context, all []*model.Node) error {
-	stage := slices.DeleteFunc(slices.Clone(all), func(plan *model.Node) bool { return p.scope[plan.Ref] == notDrained })
-	var relays []ident.Name
-	for _, plan := range stage {
-		relays = append(relays, inputsOf(plan)...)
-	}
-	components := p.running(stage)
-	for _, c := range components {
+func (p *pause) pauseBinders(plans []*model.Node) {
+	for _, c := range p.running(plans) {
 		for _, b := range c.binders {
 			p.undoLater(c.x, b.Pause())
 		}
 	}
-	// Close the inputs before waiting. An operator that is found empty afterwards stays empty.
-	if err := p.gate(ctx, relays); err != nil {
-		return err
-	}
-	busy := slices.Clone(components)
+}
+
+// drain empties some operators whose inputs are closed. They flush concurrently, so that the fsyncs of several
+// sinks overlap.
+func (p *pause) drain(ctx context.Context, plans []*model.Node) error {
+	busy := p.running(plans)
 	allFlushed := func() bool {
 		busy = slices.DeleteFunc(busy, func(c *component) bool { return c.flushed() || p.keepsPass(c) })
 		return len(busy) == 0
@@ -338,44 +342,31 @@ func (p *pause) drain(ctx context.Context, all []*model.Node) error {
 	if !poll(ctx, allFlushed) {
 		return p.timeout(busy[0])
 	}
-	for _, c := range p.running(all) {
-		if err := p.pauseStateful(ctx, c); err != nil {
-			return err
-		}
-		p.stopped[c] = p.scope[c.ref] != notDrained
+	for _, c := range p.running(plans) {
+		p.stopped[c] = true
 	}
 	return nil
 }
 
-// pauseStateful pauses a stateful operator that is about to change or must emit the rows it retains.
-func (p *pause) pauseStateful(ctx context.Context, c *component) error {
-	change := p.changes[0]
-	s, a := c.stateful(), change.actions[c.ref]
-	needed := a == reconfigurePaused || a.drains() || p.scope[c.ref] == drainRetained
-	if s == nil || !needed || p.abandoned[c.ref] {
-		return nil
-	}
-	if p.retire && change.retires(c) {
-		if err := c.keyed().Retire(ctx, p.flush); err != nil {
-			return p.timeout(c)
+// pauseStateful pauses the stateful operators among some that are about to change or must emit the rows they retain.
+func (p *pause) pauseStateful(ctx context.Context, plans []*model.Node) error {
+	for _, c := range p.running(plans) {
+		s := c.stateful()
+		if s == nil {
+			continue
 		}
-	}
-	var resume func()
-	var err error
-	if p.skipsSinks(c) {
-		resume, err = c.keyed().PauseUntracked(ctx)
-	} else {
-		resume, err = s.Pause(ctx, p.modules[c.ref.Name])
-	}
-	if err == nil {
+		if p.retire && p.changes[0].retires(c) {
+			if err := c.keyed().Retire(ctx, p.flush); err != nil {
+				return p.timeout(c)
+			}
+		}
+		resume, err := s.Pause(ctx, p.modules[c.ref.Name])
+		if err != nil {
+			return err
+		}
 		p.undoLater(c.x, resume)
 	}
-	return err
-}
-
-// skipsSinks reports whether a result table is paused without waiting for its emitters.
-func (p *pause) skipsSinks(c *component) bool {
-	return p.scope[c.ref] == notDrained && p.changes[0].endsExport(p.whole.byRef[c.ref])
+	return nil
 }
 
 // flushed reports whether the operator has passed on all its input, and otherwise flushes it. It

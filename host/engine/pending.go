@@ -29,19 +29,36 @@ func (s site) pendingConfig() *emitter.PendingConfig {
 	return &emitter.PendingConfig{Fail: s.x.stateFailed}
 }
 
-// observePending describes how the sink of one subtask may differ from its view. c is nil if the
+// queueConfig returns nil unless the emitter can queue rows, or has done so. A temporary store would lose them.
+func (s site) queueConfig() *emitter.QueueConfig {
+	x, ref, plan := s.x, s.ref, s.graph.Emitter(s.ref.Name)
+	config := x.engine.config
+	if config.Simulation != nil || config.Transient || config.Store == nil || plan.ToClient() || len(plan.Inputs) != 1 {
+		return nil
+	}
+	if ref.Name == model.QueryOutput || s.whole.awaitsSink(ref) && x.engine.emitterBackend().StoredQueue(s.domain, s.task) == 0 {
+		return nil
+	}
+	return &emitter.QueueConfig{
+		Allowed: func() bool { return !x.engine.upgrading.Load() && !x.current().whole.awaitsSink(ref) },
+		Shared:  func() bool { return x.current().whole.sharesView(ref) },
+		Floor:   s.upstream().Floor, Fail: x.stateFailed, Failed: x.failed,
+	}
+}
+
+// observePending describes how the sink of one subtask may differ from its input. c is nil if the
 // subtask does not run.
 func (in inspection) observePending(ref ident.Ref, c *component, into *describe.Observation) {
-	if !keepsPending(in.graph.Emitter(ref.Name)) {
-		return
-	}
-	var pending emitter.PendingChanges
+	var o emitter.Observation
 	if c != nil {
-		pending = c.emitter().Observe().Pending
-	} else {
-		pending = in.e.emitterBackend().StoredPending(in.d, in.task)
+		o = c.emitter().Observe()
+	} else if in.e.config.Store != nil {
+		backend := in.e.emitterBackend()
+		o.Pending, o.Unwritten = backend.StoredPending(in.d, in.task), backend.StoredQueue(in.d, in.task)
 	}
-	into.SinkDrift = &describe.SinkDrift{Pending: pending.Count, Reason: pending.Reason}
+	if keepsPending(in.graph.Emitter(ref.Name)) || o.Unwritten > 0 {
+		into.SinkDrift = &describe.SinkDrift{Pending: o.Pending.Count, Reason: o.Pending.Reason, Queued: o.Unwritten}
+	}
 }
 
 // RetryPending retries the pending changes of all emitters until that writes no more of them. It is

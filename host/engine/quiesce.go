@@ -73,7 +73,6 @@ func (e *Engine) Quiesce(ctx context.Context, c operator.Change) (resume func(),
 		defer cancel()
 	}
 	p.level, p.modules, p.requireSinks = c.Level, c.Modules, c.RequireSinks
-	p.deferrable, p.reportUnwritten = c.Deferrable, c.ReportUnwritten
 	if err := p.engageFor(ctx, c); err != nil {
 		return nil, err
 	}

@@ -98,7 +98,6 @@ func (e *Engine) relocate(ds *domainState, d *registry.Domain, r *relocation) {
 	p, err := e.newPause(ctx, d, b, func(x *execution) (*diff, error) { return x.relocationDiff(d), nil })
 	if err == nil {
 		p.relocation = d
-		p.deferrable = d.Relocation.Reason == registry.PlacementReason
 		err = p.engage(ctx)
 	} else {
 		err = b.end(err)
@@ -177,9 +176,6 @@ func (x *execution) awaitResolved(ctx context.Context) error {
 // acknowledged, so that their successors repeat nothing.
 func (p *pause) awaitMoved(ctx context.Context) error {
 	d := p.relocation
-	if err := p.gate(ctx, movedRelays(d, p.whole.graph)); err != nil {
-		return err
-	}
 	// Rows in REQUIRED WAIT might never be acknowledged, so their sources redeliver them.
 	for _, c := range p.drained() {
 		for _, b := range c.binders {

@@ -39,15 +39,3 @@ func compareRoutes(old, next *model.Node) action {
 func (d *diff) onlyGainsReaders(plan *model.Node) bool {
 	return (sendsStoredRows(plan) || keyOf(plan.Ref) == writeLogKey) && d.actions[plan.Ref] == reconfigure
 }
-
-// endsExport reports whether a result table has to pause only because its pending successor is cancelled. Its
-// emitters need not drain then, so a failing sink cannot prevent that.
-func (d *diff) endsExport(plan *model.Node) bool {
-	if plan.Ref.Kind != ident.KindResultTable || d.actions[plan.Ref] != reconfigureDrained {
-		return false
-	}
-	before := model.PlanOf[model.ResultTable](plan).Handover
-	after := model.PlanOf[model.ResultTable](d.successor(plan)).Handover
-	sameRelay := plan.Routes[0].SameRelays(d.successor(plan).Routes[0])
-	return before.Export != nil && before.Public && after.Public && sameRelay
-}

@@ -196,10 +196,18 @@ func (c *trio) relocation(to places) *registry.Relocation {
 
 // drainFor begins a relocation and has the owners drain for it.
 func (c *trio) drainFor(r *registry.Relocation) error {
+	c.beginMove(r)
+	return c.relocate()
+}
+
+func (c *trio) beginMove(r *registry.Relocation) {
 	c.set(func(d registry.Domain, at ident.Revision) *registry.Domain {
 		r.Began, d.Relocation = at, r
 		return &d
 	})
+}
+
+func (c *trio) relocate() error {
 	d := c.domain()
 	return c.each(d.Owners(), func(e *Engine) error { return e.Relocate(context.Background(), d) })
 }

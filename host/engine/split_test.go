@@ -186,13 +186,19 @@ func TestMoveKeepsOtherSessions(t *testing.T) {
 	})
 }
 
-func TestStalledSinkFailsAMoveOnAllNodes(t *testing.T) {
+func TestDrainTimeoutFailsAMoveOnAllNodes(t *testing.T) {
 	onThreeNodes(t, func(c *trio) {
 		c.sink.Shut = true
 		c.source("probes", bedRows(100, 100)...)
 		c.spread(short, apart)
 		pass(time.Second)
-		err := c.drainFor(c.relocation(places{"watch": {1}}))
+		move := c.relocation(places{"watch": {1}})
+		c.beginMove(move)
+		c.installed()
+		for _, node := range c.domain().Owners() {
+			c.engines[node].upgrading.Store(true) // so that the pause waits for the sink
+		}
+		err := c.relocate()
 		if err == nil || strings.Count(err.Error(), "EMITTER sink") != 3 {
 			t.Fatal(err)
 		}

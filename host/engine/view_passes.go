@@ -113,52 +113,35 @@ func (e *Engine) answerPass(_ context.Context, q passQuery) (units []exactlyonce
 // finishPassWait is how long a change waits for passes to reach their relays.
 const finishPassWait = 10 * time.Second
 
-// Facts that the nodes of a pause exchange.
-const (
-	// passFact has a pass that may have begun, and the name of its result table.
-	passFact = "pass %d of %s"
-)
+// passFact has a pass that may have begun, and the name of its result table. Nodes exchange it at a barrier.
+const passFact = "pass %d of %s"
 
-// finishPasses lets the atomic passes in scope reach their relays, and holds back later ones until the pause
-// ends. An emitter cannot drain while it has only part of a pass.
-func (p *pause) finishPasses(ctx context.Context) error {
-	inScope := func(plan *model.Node) bool { return p.scope[plan.Ref] != notDrained }
-	var tables []*model.Node
-	for _, plan := range p.whole.plans {
-		atomic := plan.Ref.Kind == ident.KindResultTable && model.PlanOf[model.ResultTable](plan).AtomicPasses
-		if atomic && (inScope(plan) || slices.ContainsFunc(p.whole.readers[plan.Routes[0].Relay.Ref.Name], inScope)) {
-			tables = append(tables, plan)
-		}
-	}
-	if len(tables) == 0 {
-		return nil
-	}
-
-	// Shards learn of a pass at different times. If one may have begun it, all must send it.
-	subtasks := p.running(tables)
-	var facts []string
-	for _, c := range subtasks {
-		facts = append(facts, fmt.Sprintf(passFact, c.table().HoldPasses(), c.ref.Name))
+// holdPasses holds back the next passes of some result tables until the pause ends. An emitter cannot drain while
+// it has only part of a pass.
+func (p *pause) holdPasses(tables []*model.Node) {
+	for _, c := range p.running(tables) {
+		p.told = append(p.told, fmt.Sprintf(passFact, c.table().HoldPasses(), c.ref.Name))
 		p.undoLater(c.x, func() { c.table().AllowPasses(versioned.Current) })
 	}
-	facts, err := p.barrier.pass(ctx, p.flush, facts...)
-	if err != nil {
-		return err
-	}
+}
+
+// finishPasses lets the passes that holdPasses has found reach their relays. If one takes too long, its emitters keep
+// their part of it; see keepsPass.
+func (p *pause) finishPasses(ctx context.Context, tables []*model.Node) {
+	// Shards learn of a pass at different times. If one may have begun it, all must send it.
 	last := make(map[ident.Name]epoch.Number)
-	for _, fact := range facts {
+	for _, fact := range slices.Concat(p.learned, p.told) {
 		var pass epoch.Number
 		var table ident.Name
 		if _, err := fmt.Sscanf(fact, passFact, &pass, &table); err == nil {
 			last[table] = max(last[table], pass)
 		}
 	}
+	subtasks := p.running(tables)
 	for _, c := range subtasks {
 		c.table().AllowPasses(last[c.ref.Name])
 	}
 
-	// A pass can be waiting until the sinks have acknowledged a backfill. If one of them fails or blocks the
-	// relay, the other emitters keep their part of the pass; see keepsPass.
 	ctx, cancel := beforeDrain(ctx, finishPassWait)
 	defer cancel()
 	for _, c := range subtasks {
@@ -167,64 +150,9 @@ func (p *pause) finishPasses(ctx context.Context) error {
 			if !sent {
 				p.flush()
 			}
-			return sent || p.hasBlockedEmitter(c.plan)
+			return sent
 		})
 	}
-	return nil
-}
-
-// lastChangesWait is how long a drop waits until its sinks have what their views have shown.
-const lastChangesWait = 15 * time.Second
-
-// awaitLastChanges lets the emitters that are dropped write the changes that queries have seen. Those wait
-// in the result table until the previous pass is acknowledged, so a drain would miss them. Nothing is
-// paused yet. If a sink is too slow, it fails with operator.SinkUnwritten, and the next pause does not wait.
-func (p *pause) awaitLastChanges(ctx context.Context) error {
-	change := p.changes[0]
-	isDropped := func(plan *model.Node) bool {
-		e := model.PlanOf[model.Emitter](plan)
-		return e != nil && plan.Attached && keepsPending(e) && change.actions[plan.Ref] == remove
-	}
-	var tables, readers []*model.Node
-	for _, plan := range p.whole.plans {
-		if plan.Ref.Kind != ident.KindResultTable {
-			continue
-		}
-		if all := p.whole.readers[plan.Routes[0].Relay.Ref.Name]; slices.ContainsFunc(all, isDropped) {
-			tables = append(tables, plan)
-			readers = append(readers, all...)
-		}
-	}
-	if len(tables) == 0 || !p.reportUnwritten {
-		return nil
-	}
-	flush := func() {
-		for _, c := range p.running(readers) {
-			c.op.Flush()
-		}
-	}
-
-	published := make(map[*component]epoch.Number)
-	for _, c := range p.running(tables) {
-		published[c] = c.table().Published()
-	}
-	brief, cancel := beforeDrain(ctx, lastChangesWait)
-	defer cancel()
-	for c, last := range published {
-		var delivered bool
-		poll(brief, func() bool {
-			delivered = c.table().Delivered(last)
-			if !delivered {
-				flush()
-			}
-			return delivered || p.hasBlockedEmitter(c.plan)
-		})
-		if !delivered {
-			return c.errSinkUnwritten()
-		}
-	}
-	_, err := p.barrier.pass(ctx, flush)
-	return err
 }
 
 // keepsPass reports whether an emitter need not drain, because it holds part of a pass whose rest waits for the

@@ -85,6 +85,11 @@ func (x *execution) install(d *registry.Domain, stopped func()) (err error) {
 		defer p.resume()
 	}
 	stopping := slices.DeleteFunc(change.components(action.stops), func(c *component) bool { return c.released.Load() })
+	for _, c := range stopping {
+		if e := c.emitter(); e != nil && change.actions[c.ref] == remove {
+			e.Discard()
+		}
+	}
 	_ = x.stopDrained(stopping) // logged; the change is committed and must proceed
 	stopped()
 	for _, s := range surviving {

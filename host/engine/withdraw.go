@@ -10,7 +10,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/generations"
-	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/registry"
@@ -77,65 +76,33 @@ func (p *pause) allowFlushedPasses() {
 	}
 }
 
-// withdrawRows deletes from their sinks the rows of the views that get another key. Only the old emitters can
-// write those deletes. It precedes the drain, so sources and other views keep running meanwhile.
-func (p *pause) withdrawRows(ctx context.Context) error {
-	p.allowFlushedPasses()
-	change := p.changes[0]
-	var tables []*model.Node
-	for _, plan := range p.whole.plans {
-		except, withdraws := generations.Withdraws(change.from.graph.Catalog(), change.to.Catalog(), plan.Definition)
-		if !withdraws {
-			continue
+// withdrawRows makes the tables of views that get another key delete their rows from their sinks. It returns when
+// all deletes are in their outboxes.
+func (p *pause) withdrawRows(ctx context.Context, tables []*model.Node) error {
+	for _, c := range p.running(tables) {
+		resume := c.table().Withdraw(p.scope.withdrawing[p.whole.byRef[c.ref]])
+		if !c.x.built.Flushing { // a flush resumes before its change is committed
+			p.undoLater(c.x, resume)
 		}
-		if err := p.awaitExports(ctx, plan); err != nil {
-			return err
-		}
-		tables = append(tables, plan)
-		for _, c := range p.running([]*model.Node{plan}) {
-			resume := c.table().Withdraw(except)
-			if !c.x.built.Flushing { // a flush resumes before its change is committed
-				p.undoLater(c.x, resume)
-			}
-		}
-	}
-	if len(tables) == 0 {
-		return nil
 	}
 	readers := p.running(p.whole.downstream(tables))
-	flush := func() {
-		for _, c := range readers {
-			c.op.Flush()
-		}
-	}
 	for _, c := range p.running(tables) {
 		withdrawn := poll(ctx, func() bool {
-			flush()
+			flushAll(readers)
 			return c.table().Withdrawn()
 		})
 		if !withdrawn {
 			return p.timeout(c)
 		}
 	}
-	_, err := p.barrier.pass(ctx, flush)
-	return err
+	return nil
 }
 
-// awaitExports waits until a result table knows the rows that its sinks have from earlier generations. Those
-// rows pass from one retired table to the next, so the oldest comes first.
-func (p *pause) awaitExports(ctx context.Context, table *model.Node) error {
-	for _, plan := range p.whole.upstreamFirst {
-		sameView := plan.Ref.Kind == ident.KindResultTable && ast.OwnerOf(plan.Definition) == ast.OwnerOf(table.Definition)
-		if !sameView || !model.PlanOf[model.ResultTable](plan).Handover.Retired() {
-			continue
-		}
-		for _, c := range p.running([]*model.Node{plan}) {
-			if !poll(ctx, c.table().Exported) {
-				return p.timeout(c)
-			}
-		}
-		if _, err := p.barrier.pass(ctx, p.flush); err != nil {
-			return err
+// awaitExport waits until the successor of a retired table knows the rows that the sinks have from it.
+func (p *pause) awaitExport(ctx context.Context, retired []*model.Node) error {
+	for _, c := range p.running(retired) {
+		if !poll(ctx, c.table().Exported) {
+			return p.timeout(c)
 		}
 	}
 	return nil

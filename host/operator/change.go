@@ -35,12 +35,6 @@ type Change struct {
 	// RequireSinks makes the pause fail before an operator emits its state, if a sink that the change closes
 	// cannot be opened and another one would receive that state too.
 	RequireSinks bool `json:",omitempty"`
-	// Deferrable means that the caller can try again later. The pause then fails with SinkFailing instead
-	// of waiting for a failing sink.
-	Deferrable bool `json:",omitempty"`
-	// ReportUnwritten makes the pause fail with SinkUnwritten instead of leaving the changes of a dropped
-	// emitter unwritten. The caller can then warn its user, and pause again without this field.
-	ReportUnwritten bool `json:",omitempty"`
 	// Freeze asks for the pause of a backup. Nothing changes: every operator is drained, and the timers
 	// of the stateful ones wait. Level must be model.LevelDomainPause.
 	Freeze bool `json:",omitempty"`
@@ -51,15 +45,9 @@ type Change struct {
 	Timeout time.Duration `json:",omitempty"`
 }
 
-// The causes of a pause that has given up early because of a sink, and their messages.
-const (
-	// SinkFailing means that another pause would not delay other operators for that sink.
-	SinkFailing     fault.Cause = "sink_failing"
-	SinkFailingText             = "it cannot drain while its sink fails or does not answer"
-	// SinkUnwritten is the result of Change.ReportUnwritten.
-	SinkUnwritten     fault.Cause = "sink_unwritten"
-	SinkUnwrittenText             = "a sink would not get its last changes"
-)
+// SinkFailing is the cause of a pause that has given up early, because the change needs a sink that is down. It has
+// delayed no other operator for long, so it may be tried again soon.
+const SinkFailing fault.Cause = "sink_failing"
 
 // SinkSilent is the detail in the description of an emitter whose sink hangs. Clients do not
 // count a detail that begins with "waiting: " as a fault.

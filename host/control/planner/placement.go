@@ -50,18 +50,6 @@ func (s Step) spreadViewParts(d *registry.Domain, created []registry.Assignment)
 	}
 }
 
-// Gathers reports whether a planned step changes the parallelism of something that d has spread. Its
-// subtasks must then move into one shard first.
-func (s Step) Gathers(d *registry.Domain) bool {
-	for key, shards := range d.Layout.All() {
-		def := s.After.Catalog.Find(key.In(d.Name))
-		if def != nil && len(shards) > 1 && len(shards) != placement.Parallelism(s.After.Catalog, def) {
-			return true
-		}
-	}
-	return false
-}
-
 // checkPlacement rejects a step after which the placement rules cannot hold. It looks at the whole domain,
 // but only if that has rules, or if its default could join different parallelisms.
 func (s Step) checkPlacement() Findings {

@@ -29,8 +29,6 @@ type Step struct {
 	Level model.Level
 	// DrainTimeout limits the pause of the step. Zero means the default.
 	DrainTimeout time.Duration
-	// Deferrable and ReportUnwritten are as in operator.Change.
-	Deferrable, ReportUnwritten bool
 
 	// written has the statements without their defaults.
 	written []ast.Statement

@@ -54,15 +54,12 @@ type holdRequest struct {
 	Freeze  bool           `json:",omitempty"`
 	Timeout time.Duration  `json:",omitempty"`
 	Layout  ident.Revision `json:",omitempty"`
-
-	Deferrable, ReportUnwritten bool `json:",omitempty"`
 }
 
 // change returns the change to quiesce for.
 func (e holdRequest) change() operator.Change {
 	c := operator.Change{Domain: e.Domain, Level: e.Level, Objects: e.Objects, Puts: e.Puts, Modules: e.Modules}
 	c.Freeze, c.Timeout = e.Freeze, e.Timeout
-	c.Deferrable, c.ReportUnwritten = e.Deferrable, e.ReportUnwritten
 	c.ID, c.Layout = fmt.Sprintf("hold %d.%d", e.ID.Term, e.ID.Number), e.Layout
 	return c
 }
@@ -98,7 +95,7 @@ func (t *term) Quiesce(ctx context.Context, c operator.Change) (resume func(), e
 	defer cancel()
 	request := holdRequest{
 		domainAt: domainAt{Domain: c.Domain}, Level: c.Level, Objects: c.Objects, Puts: c.Puts, Modules: c.Modules,
-		Freeze: c.Freeze, Timeout: c.Timeout, Deferrable: c.Deferrable, ReportUnwritten: c.ReportUnwritten,
+		Freeze: c.Freeze, Timeout: c.Timeout,
 	}
 	if c.CorrectsSinks {
 		return t.holdAcrossRestarts(ctx, request)

@@ -16,7 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
-// EmitterBackend stores the pending changes of emitters, and the state of MODE EXACTLY ONCE. An emitter
+// EmitterBackend stores the pending changes and queues of emitters, and the state of MODE EXACTLY ONCE. An emitter
 // that leaves the mode keeps that state, and finds it again if it returns.
 type EmitterBackend struct{ *Backend }
 
@@ -79,6 +79,12 @@ func (b EmitterBackend) StoredPending(d *registry.Domain, task ident.Task) emitt
 	return emitter.DecodePendingSummary(value)
 }
 
+// StoredQueue returns the number of rows that a subtask has queued on this node, or 0 if that cannot be read.
+func (b EmitterBackend) StoredQueue(d *registry.Domain, task ident.Task) uint64 {
+	value, _ := b.Store.GetKeyed(b.id(d, task.Ref, task.Subtask.Index), emitter.QueueSummaryKey())
+	return emitter.DecodePendingSummary(value).Count
+}
+
 // rescaleEmitter is stateful.Rescale for the state of an emitter.
 func rescaleEmitter(ctx context.Context, logs []keyed.Log, parallelism int) error {
 	deltas, err := exactlyonce.Rescale(logs, parallelism)
@@ -96,7 +102,7 @@ func rescaleEmitter(ctx context.Context, logs []keyed.Log, parallelism int) erro
 		}
 	}
 	store := func(log keyed.Log, delta []byte) error { return storeDelta(ctx, log, delta) }
-	if err := emitter.RescalePending(logs, parallelism, store); err != nil {
+	if err := emitter.Rescale(logs, parallelism, store); err != nil {
 		return err
 	}
 	return storeParallelism(ctx, logs[0], parallelism)

@@ -51,6 +51,9 @@ type Config struct {
 	// reused even if both the state and the token are gone.
 	MinGeneration uint64
 	Random        func() uint32
+	// Queued, if set, returns nil unless the rows reach the machine through a queue that recognizes redeliveries.
+	// Otherwise it returns the origins that the producers may still redeliver to that queue.
+	Queued func() *origin.Set
 }
 
 // Action is what the driver of a Machine has to do next.

@@ -30,6 +30,9 @@ func (m *Machine) SetRouting(r Routing) {
 	}
 	hasRows := func(s *origin.Set) bool { return !s.Empty() }
 	redeliverable := m.intent != "" || slices.ContainsFunc(slices.Concat(m.applied, m.staged, m.collected), hasRows)
+	if queued := m.queued(); queued != nil {
+		redeliverable = hasRows(queued)
+	}
 	kept := containsAll(r.Producers, m.routing.Producers) && containsAll(r.Keys, m.routing.Keys)
 	if redeliverable && !kept {
 		m.NoteLapse(LapseRouting)
@@ -40,13 +43,25 @@ func (m *Machine) SetRouting(r Routing) {
 // Drained records that the emitter stops while its producers have no unacknowledged rows. Unless
 // they have yet to redeliver rows of an earlier run, a successor then accepts any routing.
 func (m *Machine) Drained(floor func(origin.Stream) uint64) {
+	sets, inDoubt := m.applied, m.intent != ""
+	if queued := m.queued(); queued != nil {
+		sets, inDoubt = []*origin.Set{queued}, false
+	}
 	var unsettled origin.Set
-	for _, set := range m.applied {
+	for _, set := range sets {
 		unsettled.Union(set)
 	}
 	// The floor of a file stays at its last line, which may continue.
 	unsettled.Prune(func(s origin.Stream) uint64 { return min(floor(s), origin.Ended-1) + 1 })
-	if unsettled.Empty() && m.intent == "" {
+	if unsettled.Empty() && !inDoubt {
 		m.routing, m.changed = Routing{}, true
 	}
+}
+
+// queued returns the result of Config.Queued, or nil.
+func (m *Machine) queued() *origin.Set {
+	if m.config.Queued == nil {
+		return nil
+	}
+	return m.config.Queued()
 }

@@ -69,6 +69,14 @@ func (m *Machine) Pending(input int, o origin.Origin) bool {
 // Applied reports whether a row is published and not pruned yet.
 func (m *Machine) Applied(input int, o origin.Origin) bool { return m.applied[input].Has(o) }
 
+// AppliedOrigins returns the rows for which Applied holds. The caller must not modify the set.
+func (m *Machine) AppliedOrigins(input int) *origin.Set { return m.applied[input] }
+
+// Intended reports whether a row is part of a commit whose outcome is unknown.
+func (m *Machine) Intended(input int, o origin.Origin) bool {
+	return m.intent != "" && m.intended[input].Has(o)
+}
+
 // Prune forgets the origins that cannot be redelivered. floor is origin.Upstream.Floor.
 func (m *Machine) Prune(floor func(origin.Stream) uint64) {
 	for _, set := range m.applied {

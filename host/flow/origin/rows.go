@@ -83,6 +83,24 @@ func Numbered(w *Writer, sequences []uint64) *Table {
 	return &Table{Writers: []*Writer{w}, Compact: c}
 }
 
+// Detached returns the table of rows with the given origins. Their floors stay at 0, so none is ever settled.
+func Detached(origins []Origin) *Table {
+	t := &Table{Members: make([]Member, len(origins))}
+	writers := make(map[Stream]uint32)
+	var writer uint32
+	for i, o := range origins {
+		if i == 0 || o.Stream != origins[i-1].Stream {
+			if _, known := writers[o.Stream]; !known {
+				writers[o.Stream] = uint32(len(t.Writers))
+				t.Writers = append(t.Writers, &Writer{Stream: o.Stream})
+			}
+			writer = writers[o.Stream]
+		}
+		t.Members[i] = Member{Sequence: o.Sequence, Earlier: NoTime, Index: o.Index, Writer: writer}
+	}
+	return t
+}
+
 // Carrier is a lineage.Block that may have origins.
 type Carrier interface {
 	// Origins returns nil if the members have none.
@@ -226,3 +244,6 @@ func (r *Rows) Settled(row uint32) bool {
 	_, found := slices.BinarySearch(r.settled, row)
 	return found
 }
+
+// AnySettled reports whether Settled holds for some row.
+func (r *Rows) AnySettled() bool { return len(r.settled) > 0 }

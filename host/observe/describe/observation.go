@@ -57,6 +57,8 @@ type Observation struct {
 	// Starting means that some subtask of a result table does not run its current definition yet.
 	Starting bool     `json:",omitempty"`
 	Coverage Coverage `json:",omitzero"`
+	// PauseStep is the step at which a pause of the whole domain stands, if there is one.
+	PauseStep string `json:",omitempty"`
 }
 
 // maxBranches is the number of branches that an observation lists.
@@ -76,6 +78,7 @@ func (o *Observation) Merge(other Observation) {
 	o.WASM = mergeOptional(o.WASM, other.WASM, mergeWASM)
 	o.State = mergeOptional(o.State, other.State, mergeState)
 	o.Starting = o.Starting || other.Starting
+	o.PauseStep = cmp.Or(o.PauseStep, other.PauseStep)
 	o.Coverage.merge(other.Coverage)
 	o.Entries = mergeEntries(o.Entries, other.Entries)
 	o.SinkDrift = mergeOptional(o.SinkDrift, other.SinkDrift, mergeSinkDrift)

@@ -4,11 +4,13 @@ package describe
 
 import "fmt"
 
-// SinkDrift describes how the sink of an updating view may differ from that view.
+// SinkDrift describes what the sink of an emitter lacks.
 type SinkDrift struct {
 	// Pending counts the changes that could not be written, and Reason explains the latest failure.
 	Pending uint64
 	Reason  string
+	// Queued counts the rows that wait for a sink which does not keep up.
+	Queued uint64 `json:",omitempty"`
 }
 
 func mergeSinkDrift(a, b SinkDrift) SinkDrift {
@@ -16,6 +18,7 @@ func mergeSinkDrift(a, b SinkDrift) SinkDrift {
 		a.Reason = b.Reason
 	}
 	a.Pending += b.Pending
+	a.Queued += b.Queued
 	return a
 }
 
@@ -23,6 +26,9 @@ func (d SinkDrift) lines() (lines section) {
 	if d.Pending > 0 {
 		text := fmt.Sprintf("%d (%s)", d.Pending, d.Reason)
 		lines = append(lines, pair{"pending changes", spoken{text, record{{"count", d.Pending}, {"reason", d.Reason}}}})
+	}
+	if d.Queued > 0 {
+		lines = append(lines, pair{"queued rows", d.Queued})
 	}
 	return lines
 }

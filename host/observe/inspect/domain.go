@@ -34,6 +34,13 @@ func (i *Inspector) describeDomain(
 	if err := describePlacement(d, &out); err != nil {
 		return control.Inspection{}, err
 	}
+	pause, err := i.gather(ctx, d, describe.Query{Kind: ident.KindDomain})
+	if err != nil {
+		return control.Inspection{}, err
+	}
+	if pause.PauseStep != "" && out.Waiting == "" {
+		out.Waiting = "a pause is at the step: " + pause.PauseStep
+	}
 	for _, operator := range graph.Nodes {
 		seen, err := i.gather(ctx, d, describe.Query{Kind: operator.Ref.Kind, Name: operator.Ref.Name})
 		if err != nil {

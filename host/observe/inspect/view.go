@@ -105,15 +105,10 @@ func (i *Inspector) observeSinks(
 	return around
 }
 
-// failingBelow names an emitter downstream of a changing view that cannot write, or returns "". In a
-// split domain it also names any other, which delays a change of parallelism.
+// failingBelow names an emitter downstream of a changing view that cannot write, or returns "". A change of the
+// view's key waits for it.
 func (i *Inspector) failingBelow(ctx context.Context, d *registry.Domain, graph *model.Graph, view ident.Ref) string {
 	emitters := model.EmittersBelow(graph.Catalog(), view)
-	for key := range d.OfKind(ident.KindEmitter) {
-		if d.Split() && len(emitters) < maxSiblings && !slices.Contains(emitters, key.In(d.Name)) {
-			emitters = append(emitters, key.In(d.Name))
-		}
-	}
 	for _, ref := range emitters {
 		seen, err := i.gather(ctx, d, describe.Query{Kind: ref.Kind, Name: ref.Name})
 		if err != nil || seen.Emitter == nil {

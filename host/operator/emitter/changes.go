@@ -3,6 +3,7 @@
 package emitter
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 
@@ -21,9 +22,6 @@ import (
 // emitters, and turns those for this one into inserts. Updates keep their previous rows only if it encodes
 // them. It returns nil if no row is left.
 func (e *Emitter) ownChanges(w *runtime.Workbench, in *batch.Batch) *batch.Batch {
-	if e.pending != nil && e.encodesPrevious() {
-		e.pending.noteRepeats(in)
-	}
 	work := runtime.Passing{In: in, Rows: runtime.OwnChanges(in.Record, e.plan.Changes.Backfill)}
 	if work.Rows == nil {
 		return in
@@ -49,9 +47,22 @@ func (e *Emitter) ownChanges(w *runtime.Workbench, in *batch.Batch) *batch.Batch
 	return batch.NewBundle(record, in.Groups, in.Lineage, in.Low, in.High)
 }
 
-func (e *Emitter) encodesPrevious() bool {
-	return e.plan.Changes != nil && e.plan.Changes.PreviousRows != ""
+// hasBackfill reports whether a batch of an updating view may have rows of the backfill with the given operation.
+func hasBackfill(in *batch.Batch, op string) bool {
+	ops := in.Record.Column(0).(*array.String)
+	plain := len(ops.ValueBytes()) == len(model.OpInsert)*ops.Len()
+	return !plain && bytes.Contains(ops.ValueBytes(), []byte(op))
 }
+
+// previousRows returns the form of the previous rows that the emitter encodes, or "".
+func (e *Emitter) previousRows() model.PreviousRows {
+	if e.plan.Changes == nil {
+		return ""
+	}
+	return e.plan.Changes.PreviousRows
+}
+
+func (e *Emitter) encodesPrevious() bool { return e.previousRows() != "" }
 
 func newKeyEncoder(plan *model.Emitter) codec.Encoder {
 	if plan.Changes == nil || plan.Changes.NewKeyEncoder == nil {

@@ -53,6 +53,15 @@ type collected struct {
 // has reports whether one of the rows has the given number.
 func (c *collected) has(id uint64) bool { return id >= c.firstID && id-c.firstID < uint64(c.rows) }
 
+// readOrigins sets rowOrigins, unless they are known.
+func (c *collected) readOrigins() {
+	if c.rowOrigins == nil {
+		var rows origin.Rows
+		rows.Read(c.lineage, c.rows, true)
+		c.rowOrigins = rows.Origins
+	}
+}
+
 // sourceRow returns the index in the input batch of one of the rows.
 func (c *collected) sourceRow(row uint32) uint32 {
 	if c.origin == nil {
@@ -70,45 +79,6 @@ type collection struct {
 	now vtime.Logical
 	// retried is nil unless the batch has pending changes.
 	retried *retryBatch
-}
-
-// Handle implements runtime.Handler. It evaluates and encodes a batch under the batch's snapshot of
-// domain time; only the publishing waits for the flush.
-func (e *Emitter) Handle(l *lanes.Lane, _ *runtime.Branch, input int, in *batch.Batch) {
-	if e.closed {
-		in.Fail(errEnded)
-		return
-	}
-	if e.once != nil && e.once.deferBatch(l, input, in) {
-		return
-	}
-	if e.passes.atomic() {
-		e.passes.receive(in)
-	}
-	if e.plan.Snapshot != nil {
-		in = e.ownFeedRows(e.Benches.At(l), in)
-		if in == nil {
-			return
-		}
-	}
-	if e.plan.Changes != nil {
-		in = e.ownChanges(e.Benches.At(l), in)
-		if in == nil {
-			return
-		}
-	}
-	if e.pending != nil {
-		in = e.pending.supersede(l, input, in)
-		if in == nil {
-			return
-		}
-	}
-	now, ok := e.Receive(input, in)
-	if !ok {
-		return
-	}
-	e.stats.arrived(in, now)
-	e.evaluate(l, input, in, now, nil)
 }
 
 // evaluate filters, constructs and encodes the rows of a batch, and holds them for the next flush. It
@@ -428,7 +398,7 @@ func (c *collection) hold(input int, record arrow.RecordBatch, rows []int32) {
 	e.held.batches = append(e.held.batches, p)
 	e.bundled = e.bundled || len(in.Groups) > 1
 	e.held.bytes += batch.Piece{Record: record}.Bytes()
-	joinsFlush := e.due && e.once != nil || e.passes.atomic() && e.passes.waiting
+	joinsFlush := e.due && e.once != nil
 	if joinsFlush || e.batchFull() || runtime.Tight(e.config.Alloc) || e.once.overlapFull() {
 		e.flush(c.l)
 	}

@@ -13,8 +13,11 @@
 // decides which rows are written and when a commit may be sent.
 //
 // A change of an updating view that cannot be written is stored, and retried until it is written or a
-// later change of its key supersedes it. See pending.go. Under MODE EXACTLY ONCE, a commit waits until the
-// emitter has a whole pass of the view. See passes.go.
+// later change of its key supersedes it. See pending.go. Under MODE EXACTLY ONCE, the emitter gathers a
+// whole pass of the view for each commit. See passes.go.
+//
+// If no source waits for its acknowledgements, an emitter whose sink does not keep up stores its rows in a
+// durable queue. See queue.go. No pause of the graph has to wait for a sink that is down. See diversion.go.
 //
 // An emitter TO CLIENT has no sink. A flush turns its rows into deliveries, which are sent to competing
 // consumers and acknowledged one by one.

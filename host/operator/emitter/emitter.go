@@ -51,8 +51,10 @@ type Config struct {
 	Pending *PendingConfig
 	// Passes is nil unless the emitter reads an updating view.
 	Passes *PassConfig
+	// Queue is nil if the emitter never queues rows.
+	Queue *QueueConfig
 	// OpenState returns count logs of the emitter's state, which the emitter closes. Their deltas
-	// become durable in the order of the appends. Once and Pending need it.
+	// become durable in the order of the appends. Once, Pending and Queue need it.
 	OpenState func(ctx context.Context, count int) ([]keyed.Log, error)
 }
 
@@ -92,6 +94,9 @@ type Emitter struct {
 	once       *onceDriver    // nil without Config.Once; the pointer never changes
 	pending    *pendingDriver // likewise for Config.Pending
 	passes     *passDriver    // and for Config.Passes
+	queue      *queueDriver   // and for Config.Queue
+	intake     intakeState
+	diversion  diversionState
 	closed     bool
 
 	keyEncoder codec.Encoder // nil unless the sink gets the keys of an updating view
@@ -100,7 +105,7 @@ type Emitter struct {
 // sinkState is where the sink and the attempt on it stand.
 type sinkState struct {
 	open     bool
-	parked   bool // the relays are held back
+	parked   bool // the writer wants no more batches
 	attempt  uint64
 	last     uint64     // the newest payload of the attempt
 	under    bool       // an attempt is in progress
@@ -131,6 +136,9 @@ func New(c Config) *Emitter {
 	}
 	if c.Passes != nil {
 		e.passes = &passDriver{e: e, config: *c.Passes}
+	}
+	if c.Queue != nil {
+		e.queue = newQueueDriver(e, *c.Queue)
 	}
 	if c.Plan.ToClient() {
 		e.clients = newClients(e)
@@ -213,10 +221,12 @@ func (e *Emitter) Start(ctx context.Context) error {
 // Open implements runtime.Handler.
 func (e *Emitter) Open(_ *lanes.Lane, b *runtime.Branch) {
 	e.branch = b
-	if e.sink.parked { // by a retry of pending changes
+	if e.intake.parked { // by a retry of pending changes, or by the queue
 		b.Park()
 	}
-	e.faults = e.newFaults()
+	if e.faults == nil {
+		e.faults = e.newFaults()
+	}
 }
 
 // Touch reports everything held as alive.
@@ -231,6 +241,8 @@ func (e *Emitter) Touch(monoNS int64) {
 		if e.pending != nil {
 			e.pending.upkeep(monoNS)
 		}
+		e.queue.upkeep(l, monoNS)
+		e.watchSink(l)
 		e.passes.touch(monoNS)
 		if e.passes.atomic() {
 			e.passes.tracker.Prune(e.once.config.Floor)
@@ -248,17 +260,17 @@ func (e *Emitter) Flush() {
 		if e.pending != nil {
 			e.pending.retries.quietUntil = osclock.Mono().Add(drainQuiet)
 		}
+		e.queue.prune()
 		e.drain(l)
 	})
 	e.Node().ForceFlush()
 }
 
-// Activity is Working while rows are held, processed or published. It checks in the order in which
-// rows move, so that none is missed between two checks: from the node to the held payloads, and from
-// there, as error records, back to the node's outlets.
+// Activity is Working while rows are held, queued, processed or published; BeginPause makes an exception. It
+// checks in the order in which rows move, so that none is missed between two checks: from the node to the
+// writer, and from there, as error records, back to the node's outlets.
 func (e *Emitter) Activity() runtime.Activity {
-	elsewhere := func() bool { return e.Node().Busy() || e.once.read().working || e.pending.read().working() }
-	return runtime.Working.If(elsewhere() || e.stats.holding() > 0 || elsewhere())
+	return runtime.Working.If(e.Node().Busy() || e.passes.working() || e.writerWorking() || e.Node().Busy())
 }
 
 // Close fails the rows still held, which stay unacknowledged at their source, and waits until the
@@ -270,43 +282,22 @@ func (e *Emitter) Close(ctx context.Context, reason error) error {
 }
 
 func (e *Emitter) close(ctx context.Context, reason error) error {
-	remaining := 0
 	drained := e.once != nil && e.once.config.Drained()
 	var session connector.SinkSession
+	var remaining int
+	var abandoned bool
 	e.Node().Home().Call(func(l *lanes.Lane) {
-		if e.once != nil {
-			e.once.storeLast(drained)
-		}
-		e.closed = true
-		slow := e.sink.under && e.Delivering() && (e.sink.slow || osclock.Mono().Sub(e.sink.started) >= slowAttempt/2)
-		session, e.session = e.session, nil
-		e.deadline.Disarm(l)
-		l.Disarm(&e.lingering)
-		l.Disarm(&e.sink.retry)
-		e.commit.stopTimers(l)
-		e.target.close()
-		unanswered, failure := e.held.unanswered(), cmp.Or(reason, errEnded)
-		staged := e.commit.staged.end(failure)
-		e.held.end(failure)
-		unanswered += e.ahead.end(failure)
-		if e.once != nil {
-			e.once.close(failure)
-		}
-		if e.pending != nil {
-			e.pending.close(l, failure)
-		}
-		if e.passes != nil {
-			e.passes.close(l)
-		}
-		if e.clients != nil {
-			e.clients.close(l, failure)
-		}
-		if slow {
-			remaining = min(unanswered+staged, int(e.stats.holding())) // retries do not count
-		}
-		e.stats.hold(0)
+		session = e.session
+		abandoned = e.diversion.diverted && e.diversion.down
+		remaining = e.endRows(l, cmp.Or(reason, errEnded), drained)
 	})
 	if session == nil {
+		return nil
+	}
+	if abandoned { // its rows are queued or will be redelivered, so a write in flight is cancelled
+		brief, cancel := osclock.WithTimeout(ctx, stalledCloseTimeout)
+		defer cancel()
+		_ = session.Close(brief)
 		return nil
 	}
 	err := session.Close(ctx)
@@ -320,6 +311,57 @@ func (e *Emitter) close(ctx context.Context, reason error) error {
 		return fmt.Errorf("%s: the sink had not accepted %d rows when the drain ended", e.plan.Ref, remaining)
 	}
 	return nil
+}
+
+// endRows stops the emitter's work on its lane, and fails its rows with reason. It returns how many of them a sink
+// has not accepted that is slow but working. drained is the result of OnceConfig.Drained.
+func (e *Emitter) endRows(l *lanes.Lane, reason error, drained bool) (remaining int) {
+	e.queue.prune()
+	if e.once != nil {
+		e.once.storeLast(drained)
+	}
+	e.closed, e.session = true, nil
+	e.deadline.Disarm(l)
+	l.Disarm(&e.lingering)
+	l.Disarm(&e.sink.retry)
+	l.Disarm(&e.diversion.tick)
+	e.commit.stopTimers(l)
+	e.target.close()
+
+	// End the stages from the sink back to the relay, because each learns the outcome of its rows from the next.
+	slow := e.sink.under && e.Delivering() && (e.sink.slow || osclock.Mono().Sub(e.sink.started) >= slowAttempt/2)
+	unanswered, heldReason := e.held.unanswered(), reason
+	if e.diversion.discarding {
+		heldReason = nil
+	}
+	unanswered += e.commit.staged.end(heldReason)
+	if e.queue.isDiverted() && !e.commit.stages && e.once == nil {
+		e.held.endUnanswered(reason)
+	}
+	e.held.end(heldReason)
+	unanswered += e.ahead.end(heldReason)
+	e.failDeferred(reason)
+	if e.once != nil {
+		e.once.close(reason)
+	}
+	if e.pending != nil {
+		e.pending.close(l, reason)
+	}
+	if e.queue != nil {
+		e.queue.close(l, reason)
+	}
+	if e.passes != nil {
+		e.passes.close(l, reason)
+	}
+	if e.clients != nil {
+		e.clients.close(l, reason)
+	}
+	if slow && !e.diversion.diverted {
+		remaining = min(unanswered, int(e.stats.holding())) // retries do not count
+	}
+	e.stats.hold(0)
+	e.diversion.status.Store(nil)
+	return remaining
 }
 
 // End is Close, as the engine calls it of every kind.

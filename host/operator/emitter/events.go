@@ -40,6 +40,7 @@ func (e *Emitter) sinkState(l *lanes.Lane, s connector.SinkStatus) {
 			e.once.sinkOpened(l, s)
 		}
 		e.publish(l)
+		e.queue.wake()
 	case connector.Lost, connector.Failed:
 		// The payloads of an attempt in flight are offered again in the next epoch.
 		e.sink.open, e.sink.under = false, false

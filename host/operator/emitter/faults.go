@@ -126,7 +126,7 @@ func (e *Emitter) report(l *lanes.Lane, w *runtime.Workbench, failures []runtime
 
 func (e *Emitter) errorOutlet(l *lanes.Lane, partition int) *runtime.Outlet {
 	if e.outlets[partition] == nil {
-		e.outlets[partition] = runtime.NewOutlet(e.errors, l, e.branch, e.Node().Alive(l))
+		e.outlets[partition] = runtime.NewOutlet(e.errors, l, outletHolder{e}, e.Node().Alive(l))
 	}
 	return e.outlets[partition]
 }

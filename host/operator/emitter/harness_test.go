@@ -63,6 +63,7 @@ type bench struct {
 	lease   *connector.Lease       // open may set it
 	once    *emitter.OnceConfig    // likewise
 	pending *emitter.PendingConfig // likewise
+	queue   *emitter.QueueConfig   // likewise
 	losses  runtime.LossRecorder   // likewise
 	logs    []keyed.Log            // of once and pending
 }
@@ -87,7 +88,8 @@ func runWith(t *testing.T, text string, open func(b *bench) connector.Sinks, use
 		b.e = emitter.New(emitter.Config{
 			Plan: plan, Error: w.Target(plan.Policy.Relay), Sinks: sinks, Lease: b.lease, ID: "c/d/sink", Once: b.once,
 			Clock: w.Clock, Lanes: w.Exec, Benches: w.Benches, Alloc: w.Heap, Log: w.Log, Losses: b.losses,
-			Pending: b.pending, OpenState: func(context.Context, int) ([]keyed.Log, error) { return b.logs, nil },
+			Pending: b.pending, Queue: b.queue,
+			OpenState: func(context.Context, int) ([]keyed.Log, error) { return b.logs, nil },
 		})
 		w.Connect(&plan.Node, b.e.Node())
 		stop := w.Upkeep(b.e.Touch)

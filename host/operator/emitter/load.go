@@ -7,12 +7,13 @@ import (
 
 	"github.com/nervix-go/nervix/host/flow/exactlyonce"
 	"github.com/nervix-go/nervix/host/flow/lanes"
+	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
-// loadState restores the state of MODE EXACTLY ONCE, of CREATE IF MISSING and of pending changes, unless an
-// earlier call has. It must not be called on a lane.
+// loadState restores the state of MODE EXACTLY ONCE, of CREATE IF MISSING, of pending changes and of the queue,
+// unless an earlier call has. It must not be called on a lane.
 func (e *Emitter) loadState(ctx context.Context) error {
 	// Each driver needs a log. All are loaded together, so count is 0 or the number of drivers.
 	count := 0
@@ -26,6 +27,9 @@ func (e *Emitter) loadState(ctx context.Context) error {
 		if e.pending != nil && e.pending.tables == nil {
 			count++
 		}
+		if e.queue != nil && e.queue.store == nil {
+			count++
+		}
 	})
 	if count == 0 {
 		return nil
@@ -34,8 +38,13 @@ func (e *Emitter) loadState(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	var queue *queueStore
+	if e.queue != nil {
+		count--
+		queue, err = loadQueue(logs[count])
+	}
 	var targetLog keyed.Log
-	if e.plan.Sink.Target != nil {
+	if e.plan.Sink.Target != nil && err == nil {
 		count--
 		targetLog = logs[count]
 		err = e.target.load(targetLog, e.plan.Sink.TargetID)
@@ -44,7 +53,16 @@ func (e *Emitter) loadState(ctx context.Context) error {
 	var machine *exactlyonce.Machine
 	var tables *keyed.Tables
 	if e.once != nil && err == nil {
-		machine, err = exactlyonce.Load(onceLog, e.once.machineConfig())
+		config := e.once.machineConfig()
+		if queue != nil {
+			config.Queued = func() *origin.Set {
+				if queue.count() == 0 && !e.queue.diverted {
+					return nil
+				}
+				return &queue.received
+			}
+		}
+		machine, err = exactlyonce.Load(onceLog, config)
 	}
 	if e.pending != nil && err == nil {
 		tables, err = loadPendingTables(pendingLog)
@@ -64,6 +82,12 @@ func (e *Emitter) loadState(ctx context.Context) error {
 		}
 		if e.pending != nil {
 			e.pending.loaded(l, pendingLog, tables)
+		}
+		if e.queue != nil {
+			if e.faults == nil { // queued rows can fail before a batch arrives
+				e.faults = e.newFaults()
+			}
+			e.queue.loaded(l, queue)
 		}
 	})
 	return nil

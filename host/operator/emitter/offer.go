@@ -135,6 +135,23 @@ func (o *offer) after(row int) uint64 {
 	return o.end
 }
 
+// appendUnanswered appends the rows of c that are in payloads of the offer without an answer.
+func (o *offer) appendUnanswered(rows []uint32, c *collected) []uint32 {
+	end := c.firstID + uint64(c.rows)
+	if o.open == 0 || o.end <= c.firstID || o.ids[0] >= end {
+		return rows
+	}
+	for payload := o.first; payload < len(o.ids); payload++ {
+		if o.answered != nil && o.answered[payload] {
+			continue
+		}
+		for id := max(o.ids[payload], c.firstID); id < min(o.after(payload), end); id++ {
+			rows = append(rows, uint32(id-c.firstID))
+		}
+	}
+	return rows
+}
+
 func (o *offer) advance() {
 	for o.first < len(o.answered) && o.answered[o.first] {
 		o.first++

@@ -64,8 +64,9 @@ type onceDriver struct {
 	// sinkDeferred means that the sink has staged a row which counts as rejected; see bundled.Deferred.
 	sinkDeferred bool
 
-	origins  origin.Rows // of the batch that is being collected
-	deferred []deferredBatch
+	origins origin.Rows // of the batch that is being collected
+	// deferred has input that arrived before the emitter knew which rows it has written.
+	deferred []arrival
 	copies   []rowCopies
 }
 
@@ -77,6 +78,7 @@ type onceStatus struct {
 	// working is set while a drain has to wait: rows are deferred, or the outcome of a commit is
 	// not stored. Without that outcome, a rescale or a change of the sink would be a lapse.
 	working bool
+	inDoubt bool
 }
 
 func newOnceDriver(e *Emitter, c OnceConfig) *onceDriver {
@@ -96,7 +98,7 @@ func (d *onceDriver) read() onceStatus {
 func (d *onceDriver) updateStatus() {
 	old, s := d.read(), onceStatus{working: len(d.deferred) > 0}
 	if m := d.machine; m != nil && !d.e.closed {
-		s = onceStatus{m.Token(), m.Verified(), m.Lapse(), s.working || m.InDoubt()}
+		s = onceStatus{m.Token(), m.Verified(), m.Lapse(), s.working || m.InDoubt(), m.InDoubt()}
 	}
 	s.lapse = cmp.Or(s.lapse, old.lapse)
 	if s.lapse != old.lapse {
@@ -172,8 +174,8 @@ func (d *onceDriver) resume(l *lanes.Lane) {
 		d.restage = false
 		e.unstage(l)
 	}
-	for _, b := range deferred {
-		e.Handle(l, e.branch, b.input, b.batch)
+	for _, a := range deferred {
+		e.write(l, a)
 	}
 	e.stats.hold(e.stats.holding() - uint64(len(deferred)))
 	e.publish(l)
@@ -190,9 +192,6 @@ func (d *onceDriver) overlapFull() bool {
 
 // commitStaged begins the commit of the staged rows.
 func (d *onceDriver) commitStaged(l *lanes.Lane) {
-	if d.e.passes.atomic() && d.e.passes.holdsCommit(l) {
-		return
-	}
 	for _, o := range d.e.commit.staged.offers {
 		if len(o.rejected) < len(o.ids) || d.sinkDeferred {
 			d.sinkDeferred = false
@@ -223,13 +222,20 @@ func (d *onceDriver) floor(stream origin.Stream) uint64 {
 	return floor
 }
 
+// prune forgets the origins below their floors, unless queued rows may be delivered again under them.
+func (d *onceDriver) prune(floor func(origin.Stream) uint64) {
+	if !d.e.queue.delivering() {
+		d.machine.Prune(floor)
+	}
+}
+
 // store writes the changes of the state, unless a write is in flight.
 func (d *onceDriver) store() {
 	e := d.e
 	if d.machine == nil || e.closed {
 		return
 	}
-	d.machine.Prune(d.floor)
+	d.prune(d.floor)
 	delta := d.machine.BeginStore()
 	if delta == nil {
 		return
@@ -252,9 +258,7 @@ func (d *onceDriver) store() {
 // upkeep reports the waiting rows as alive. Once commits have paused, it stores the outcome of the
 // last one, which otherwise goes with the next intent.
 func (d *onceDriver) upkeep(monoNS int64) {
-	for _, b := range d.deferred {
-		b.batch.Lineage.Touch(monoNS)
-	}
+	touchAll(d.deferred, monoNS)
 	if d.machine == nil || d.e.closed {
 		return
 	}
@@ -326,10 +330,10 @@ func (d *onceDriver) storeLast(drained bool) {
 		return
 	}
 	if drained {
-		d.machine.Prune(d.config.Floor)
+		d.prune(d.config.Floor)
 		d.machine.Drained(d.config.Floor)
 	} else {
-		d.machine.Prune(d.floor)
+		d.prune(d.floor)
 	}
 	if delta := d.machine.LastDelta(); delta != nil {
 		d.log.Append(delta, func(error) {})
@@ -338,13 +342,7 @@ func (d *onceDriver) storeLast(drained bool) {
 
 // close fails the waiting rows and releases the state.
 func (d *onceDriver) close(reason error) {
-	for _, b := range d.deferred {
-		b.batch.Fail(reason)
-	}
-	for _, c := range d.copies {
-		c.lineage.Fail(reason)
-	}
-	d.deferred, d.copies = nil, nil
+	d.failCopies(reason)
 	if d.log != nil {
 		d.log.Close()
 	}

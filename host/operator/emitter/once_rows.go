@@ -15,12 +15,6 @@ import (
 
 var errFirstDelivery = errors.New("an earlier delivery of the row was not written")
 
-// deferredBatch is input that arrived before the emitter knew which rows it has written.
-type deferredBatch struct {
-	input int
-	batch *batch.Batch
-}
-
 // rowCopies are further deliveries of rows that are not committed yet.
 type rowCopies struct {
 	input   int
@@ -29,11 +23,11 @@ type rowCopies struct {
 }
 
 // deferBatch takes ownership of a batch if it cannot be collected yet, and reports whether it did.
-func (d *onceDriver) deferBatch(l *lanes.Lane, input int, in *batch.Batch) bool {
+func (d *onceDriver) deferBatch(l *lanes.Lane, a arrival) bool {
 	if d.machine != nil && d.machine.CanAdmit() && len(d.deferred) == 0 {
 		return false
 	}
-	d.deferred = append(d.deferred, deferredBatch{input, in})
+	d.deferred = append(d.deferred, a)
 	d.e.park(l, true)
 	d.updateStatus()
 	return true
@@ -99,6 +93,13 @@ func (d *onceDriver) resolveCopies() {
 	})
 }
 
+func (d *onceDriver) failCopies(reason error) {
+	for _, c := range d.copies {
+		c.lineage.Fail(reason)
+	}
+	d.copies = nil
+}
+
 // withdraw rejects the rows of the current batch that were admitted but could not be encoded.
 // admitted is the result of admit, and held has the ascending rows that remain.
 func (d *onceDriver) withdraw(input int, admitted, held []int32) {
@@ -117,10 +118,6 @@ func (d *onceDriver) reject(c *collected, row uint32) {
 		d.machine.Reject(c.input, c.retry.origins[c.sourceRow(row)])
 		return
 	}
-	if c.rowOrigins == nil {
-		var rows origin.Rows
-		rows.Read(c.lineage, c.rows, true)
-		c.rowOrigins = rows.Origins
-	}
+	c.readOrigins()
 	d.machine.Reject(c.input, c.rowOrigins[row])
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/nodetest"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/internal/soak"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/inproc"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -43,6 +44,7 @@ type destination struct {
 	// rejectOneIn is the inverse of the chance that a row is rejected. The default is 8.
 	rejectOneIn int
 	delayed     []func() error // commits whose sender has given up
+	down        bool           // every write fails
 }
 
 func (d *destination) Append(delta []byte, done func(error)) {
@@ -84,6 +86,9 @@ func (s *unreliableSink) Token(context.Context, []byte) ([]byte, error) {
 func (s *unreliableSink) Publish(_ context.Context, p sdk.Payloads, a *sdk.Answers) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.down {
+		return errNetwork
+	}
 	for i := range p.Len() {
 		if s.random.IntN(cmp.Or(s.rejectOneIn, 8)) == 0 {
 			a.Rejected(p.ID(i), p.ID(i), "not now")
@@ -142,8 +147,12 @@ func (d *destination) run(t *testing.T, cadence model.Commit, use func(*bench)) 
 
 // connect gives the emitter MODE EXACTLY ONCE, and returns the sinks of the destination.
 func (d *destination) connect(b *bench, cadence model.Commit) connector.Sinks {
+	described := bundled.Kafka()
+	if model.Plans[model.Emitter](b.Graph)[0].Sink.Kind != described.Kind {
+		described = descriptor.File()
+	}
 	launcher, installed := inproc.New(nil, sdk.Connector{
-		Descriptor: bundled.Kafka(), Sink: func() sdk.Sink { return &unreliableSink{destination: d} },
+		Descriptor: described, Sink: func() sdk.Sink { return &unreliableSink{destination: d} },
 	})
 	host := supervise.New(supervise.Options{Connectors: installed, Launcher: launcher})
 	b.T.Cleanup(func() { host.Close(context.Background()) })

@@ -4,6 +4,7 @@ package emitter
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/nervix-go/nervix/host/flow/exactlyonce"
@@ -29,17 +30,22 @@ type PassConfig struct {
 	Split func(done func())
 }
 
-// passDriver does the I/O of an exactlyonce.PassTracker. Only the emitter's lane may use it.
+// passDriver gathers the batches of a pass until an exactlyonce.PassTracker finds it complete, and then passes
+// them on together. The writer stages all that it holds before it commits, and the queue stores a group in one
+// delta, so neither has to know about passes. Only the emitter's lane may use it, except for gathering.
 type passDriver struct {
 	e       *Emitter
 	config  PassConfig
 	tracker exactlyonce.PassTracker
 	origins origin.Rows
 
-	// commits identifies the rows that a question is about. waiting is set while their commit is postponed.
-	commits uint64
-	waiting bool
-	// questions counts those since the last commit. At most one is in flight.
+	// gathered has the batches of the current group, and bytes their size. gathering is set while there are any.
+	gathered  []arrival
+	bytes     int64
+	gathering atomic.Bool
+	// groups counts those that were passed on. It identifies the group that a question is about.
+	groups uint64
+	// questions counts those about the current group. At most one is in flight.
 	questions int
 	retry     lanes.Timer
 	// reporting has the rows that wait for PassConfig.Split, or is nil.
@@ -49,67 +55,67 @@ type passDriver struct {
 // atomic reports whether commits wait for whole passes. d may be nil.
 func (d *passDriver) atomic() bool { return d != nil && d.config.Atomic }
 
+// working reports whether a part of a pass waits for the rest. Any goroutine may call it, and d may be nil.
+func (d *passDriver) working() bool { return d != nil && d.gathering.Load() }
+
 // receive records the rows of a batch, which it borrows.
 func (d *passDriver) receive(in *batch.Batch) {
 	d.origins.Read(in.Lineage, in.Rows(), true)
 	d.tracker.Receive(d.origins.Origins)
 }
 
-// holdsCommit is called when the staged rows are due. It reports whether they must wait for the rest of their
-// pass, and if so makes them due again later.
-func (d *passDriver) holdsCommit(l *lanes.Lane) bool {
-	e := d.e
-	if len(e.held.batches) > 0 { // they count as received
-		e.flush(l)
-		return true
-	}
-
-	// Retries of pending changes belong to no pass.
-	staged := &e.commit.staged
-	first := slices.IndexFunc(staged.batches, func(c *collected) bool { return c.retry == nil })
-	decision := exactlyonce.CommitWhole
-	if first >= 0 {
-		decision = d.tracker.Decide(staged.bytes, runtime.Tight(e.config.Alloc), d.holds)
-	}
-	if decision == exactlyonce.CommitPart {
-		d.reportSplit(staged.batches[first].lineage)
-	}
-	d.waiting = decision == exactlyonce.AwaitPass
-	if !d.waiting {
-		d.commits++
-		d.questions = 0
-		l.Disarm(&d.retry)
-		return false
-	}
-
-	if d.questions == 0 {
-		d.ask(l)
-	}
-	e.commit.due = false
-	e.park(l, false)
-	return true
+// gather takes ownership of a batch.
+func (d *passDriver) gather(a arrival) {
+	d.gathered = append(d.gathered, a)
+	d.bytes += batch.Piece{Record: a.batch.Record}.Bytes()
+	d.gathering.Store(true)
 }
 
-// ask fetches the progress of the table, and repeats that until the staged rows are committed.
+// decide passes the gathered batches on, unless they must wait for the rest of their pass.
+func (d *passDriver) decide(l *lanes.Lane) {
+	if len(d.gathered) == 0 {
+		return
+	}
+	switch d.tracker.Decide(d.bytes, runtime.Tight(d.e.config.Alloc), d.holds) {
+	case exactlyonce.AwaitPass:
+		if d.questions == 0 {
+			d.ask(l)
+		}
+		return
+	case exactlyonce.CommitPart:
+		d.reportSplit(d.gathered[0].batch.Lineage)
+	case exactlyonce.CommitWhole:
+	}
+
+	group := d.gathered
+	d.gathered, d.bytes = nil, 0
+	d.groups++
+	d.questions = 0
+	l.Disarm(&d.retry)
+	d.e.accept(l, group...)
+	d.gathering.Store(false) // only now, so that a drain cannot miss the rows
+}
+
+// ask fetches the progress of the table, and repeats that until the current group is passed on.
 func (d *passDriver) ask(*lanes.Lane) {
-	e, commit := d.e, d.commits
+	e, group := d.e, d.groups
 	d.questions++
 	d.config.Ask(func(units []exactlyonce.PassProgress) {
 		e.Node().PostHome(func(l *lanes.Lane) {
-			if e.closed || commit != d.commits {
+			if e.closed || group != d.groups {
 				return
 			}
 			d.tracker.Learn(units)
 			l.Arm(&d.retry, askBackoff.Delay(d.questions), lanes.Func(d.ask))
-			e.commitNow(l)
+			d.decide(l)
 		})
 	})
 }
 
-// holds reports whether a staged row is among some changes.
+// holds reports whether a gathered row is among some changes.
 func (d *passDriver) holds(ranges []exactlyonce.RowRange) bool {
-	for _, c := range d.e.commit.staged.batches {
-		d.origins.Read(c.lineage, c.rows, true)
+	for _, a := range d.gathered {
+		d.origins.Read(a.batch.Lineage, a.batch.Rows(), true)
 		for _, o := range d.origins.Origins {
 			if slices.ContainsFunc(ranges, func(r exactlyonce.RowRange) bool { return r.Has(o) }) {
 				return true
@@ -119,11 +125,11 @@ func (d *passDriver) holds(ranges []exactlyonce.RowRange) bool {
 	return false
 }
 
-// AwaitsSuspendedPass reports whether the emitter holds part of a pass that a change keeps its table from
-// completing. It must not be called on a lane.
+// AwaitsSuspendedPass reports whether all that the emitter has to do is wait for the rest of a pass, which a
+// change keeps its table from sending. It must not be called on a lane.
 func (e *Emitter) AwaitsSuspendedPass() (awaits bool) {
-	if e.passes.atomic() {
-		e.Node().Home().Call(func(*lanes.Lane) { awaits = e.passes.waiting && e.passes.tracker.Suspended() })
+	if e.passes.working() {
+		e.Node().Home().Call(func(*lanes.Lane) { awaits = e.passes.tracker.Suspended() && !e.writerWorking() })
 	}
 	return awaits
 }
@@ -146,14 +152,21 @@ func (d *passDriver) endReport(*lanes.Lane) {
 	}
 }
 
-// touch reports the rows that wait for reportSplit as alive. d may be nil.
+// touch reports the waiting rows as alive. d may be nil.
 func (d *passDriver) touch(monoNS int64) {
-	if d != nil && d.reporting != nil {
+	if d == nil {
+		return
+	}
+	touchAll(d.gathered, monoNS)
+	if d.reporting != nil {
 		d.reporting.Touch(monoNS)
 	}
 }
 
-func (d *passDriver) close(l *lanes.Lane) {
+func (d *passDriver) close(l *lanes.Lane, reason error) {
 	l.Disarm(&d.retry)
+	failAll(d.gathered, reason)
+	d.gathered = nil
+	d.gathering.Store(false)
 	d.endReport(l)
 }

@@ -62,7 +62,7 @@ type pendingDriver struct {
 	failed  bool
 	// unstored holds back the acknowledgement of failed rows until writes is 0.
 	unstored []lineage.Lineage
-	deferred []deferredBatch
+	deferred []arrival
 	retries  retrySchedule
 	// mayRepeat means that the sink may have a row for the key of a pending insert.
 	mayRepeat bool
@@ -158,11 +158,7 @@ func (d *pendingDriver) blocksSink() bool { return d != nil && (d.writes > 0 || 
 func (d *pendingDriver) blocksInput() bool { return d != nil && len(d.deferred) > 0 }
 
 func (d *pendingDriver) bindKey(columns []arrow.Array, layout *changeLayout) {
-	var key []arrow.Array
-	for _, i := range layout.Key {
-		key = append(key, columns[i])
-	}
-	d.keyFields.Reset(key)
+	d.keyFields.Reset(layout.keyColumns(columns))
 }
 
 // keyOf returns the key of a row of the bound columns. It is valid until the next call.
@@ -173,7 +169,9 @@ func (d *pendingDriver) keyOf(row int) []byte {
 
 // supersede deletes the pending changes that a batch replaces. It takes ownership of the batch,
 // and returns the rows to publish now, or nil.
-func (d *pendingDriver) supersede(l *lanes.Lane, input int, in *batch.Batch) *batch.Batch {
+func (d *pendingDriver) supersede(l *lanes.Lane, a arrival) *batch.Batch {
+	in := a.batch
+	d.noteRepeats(a.backfill)
 	mustWait := d.tables == nil || len(d.deferred) > 0 || d.retries.current != nil && d.e.passes.atomic()
 	if !mustWait && d.count() == 0 {
 		return in
@@ -184,7 +182,7 @@ func (d *pendingDriver) supersede(l *lanes.Lane, input int, in *batch.Batch) *ba
 		mustWait = d.retries.current.has(d.keyOf(row))
 	}
 	if mustWait {
-		d.deferred = append(d.deferred, deferredBatch{input, in})
+		d.deferred = append(d.deferred, a)
 		d.updateStatus()
 		d.e.park(l, true)
 		d.e.drain(l) // the retry must not wait for a flush or commit interval
@@ -214,8 +212,8 @@ func (d *pendingDriver) resume(l *lanes.Lane) {
 	e.stats.collected(0, len(deferred))
 	d.deferred = nil
 	e.park(l, false)
-	for _, b := range deferred {
-		e.Handle(l, e.branch, b.input, b.batch)
+	for _, a := range deferred {
+		e.write(l, a)
 	}
 	e.stats.hold(e.stats.holding() - uint64(len(deferred)))
 	e.publish(l)
@@ -234,7 +232,7 @@ type failedChanges struct {
 
 // add makes at least one change pending. It borrows the record and the lineage.
 func (d *pendingDriver) add(l *lanes.Lane, f failedChanges) {
-	id := d.storeLayout(f.layout)
+	id := storeLayout(d.tables, pendingBranch, f.layout)
 	d.bindKey(f.record.Columns(), f.layout)
 	defer d.keyFields.Reset(nil)
 	d.allFields.Reset(f.record.Columns())
@@ -258,14 +256,6 @@ func (d *pendingDriver) add(l *lanes.Lane, f failedChanges) {
 	}
 	d.e.passes.reportSplit(f.lineage)
 	d.commitAndRetry(l, f.lineage)
-}
-
-func (d *pendingDriver) storeLayout(layout *changeLayout) layoutID {
-	id, encoded := layout.encode()
-	if _, known := d.tables.Get(pendingBranch, tableLayouts, id[:]); !known {
-		d.tables.Put(pendingBranch, tableLayouts, id[:], encoded)
-	}
-	return id
 }
 
 // commitAndRetry stores new entries, and holds back the acknowledgement of their rows meanwhile.
@@ -340,9 +330,7 @@ func (d *pendingDriver) logProgress() {
 
 // upkeep reports the waiting rows as alive, and lets the tables release memory.
 func (d *pendingDriver) upkeep(monoNS int64) {
-	for _, b := range d.deferred {
-		b.batch.Lineage.Touch(monoNS)
-	}
+	touchAll(d.deferred, monoNS)
 	for _, rows := range d.unstored {
 		rows.Touch(monoNS)
 	}
@@ -354,13 +342,10 @@ func (d *pendingDriver) upkeep(monoNS int64) {
 // close fails the waiting rows and releases the state.
 func (d *pendingDriver) close(l *lanes.Lane, reason error) {
 	l.Disarm(&d.retries.timer)
-	for _, b := range d.deferred {
-		b.batch.Fail(reason)
-	}
 	for _, rows := range d.unstored {
 		rows.Fail(reason)
 	}
-	d.deferred, d.unstored = nil, nil
+	d.unstored = nil
 	if d.log != nil {
 		d.log.Close()
 	}

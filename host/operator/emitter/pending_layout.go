@@ -5,6 +5,7 @@ package emitter
 import (
 	"crypto/sha256"
 	"encoding/json"
+	"reflect"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -13,16 +14,17 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/runtime"
+	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
 
 // layoutID is the start of the SHA-256 of an encoded changeLayout.
 type layoutID [8]byte
 
-// changeLayout describes the plan under which a change became pending, so that the change can be
-// retried after the emitter or its view was edited. It is stored.
+// changeLayout describes the plan under which a row became pending or was queued, so that it can be
+// written after the emitter or its view was edited. It is stored.
 type changeLayout struct {
-	// Table, Backfill and Key are those of model.Changes, and Sink is model.Emitter.SinkHash.
+	// Table, Backfill and Key are those of model.Changes, or zero without them. Sink is model.Emitter.SinkHash.
 	Table    ident.Name     `json:"table"`
 	Backfill string         `json:"backfill"`
 	Key      []int          `json:"key"`
@@ -41,8 +43,10 @@ type layoutColumn struct {
 
 // layoutOf returns the layout and the schema of the batches that an emitter receives.
 func layoutOf(plan *model.Emitter) (*changeLayout, *arrow.Schema) {
-	changes := plan.Changes
-	layout := &changeLayout{Table: changes.Table, Backfill: changes.Backfill, Key: changes.Key, Sink: plan.SinkHash()}
+	layout := &changeLayout{Sink: plan.SinkHash()}
+	if changes := plan.Changes; changes != nil {
+		layout.Table, layout.Backfill, layout.Key = changes.Table, changes.Backfill, changes.Key
+	}
 	add := func(relay ident.Name, schema *types.Schema) {
 		for _, f := range schema.Fields() {
 			layout.Columns = append(layout.Columns, layoutColumn{
@@ -69,6 +73,51 @@ func (l changeLayout) encode() (layoutID, []byte) {
 	return layoutID(sum[:]), text
 }
 
+func (l changeLayout) id() layoutID {
+	id, _ := l.encode()
+	return id
+}
+
+// updating reports whether the rows are changes of an updating view.
+func (l changeLayout) updating() bool { return l.Table != "" }
+
+// keyColumns returns those columns of a batch that identify a row of the view.
+func (l changeLayout) keyColumns(columns []arrow.Array) (key []arrow.Array) {
+	for _, i := range l.Key {
+		key = append(key, columns[i])
+	}
+	return key
+}
+
+// storeLayout adds a layout to tableLayouts, unless it is there.
+func storeLayout(tables *keyed.Tables, branch keyed.Branch, layout *changeLayout) layoutID {
+	id, encoded := layout.encode()
+	if _, known := tables.Get(branch, tableLayouts, id[:]); !known {
+		tables.Put(branch, tableLayouts, id[:], encoded)
+	}
+	return id
+}
+
+// readConversions adds to known the conversions from the stored layouts to the current one.
+func readConversions(
+	tables *keyed.Tables, branch keyed.Branch, known map[layoutID]*layoutConversion, current *changeLayout, parallel bool,
+) (err error) {
+	if int64(len(known)) == tables.Count(tableLayouts) {
+		return nil
+	}
+	tables.Scan(branch, tableLayouts, nil, nil, false, func(key, value []byte) bool {
+		var id layoutID
+		copy(id[:], key)
+		var layout changeLayout
+		layout, err = decodeLayout(value)
+		if err == nil {
+			known[id] = layout.conversionTo(current, parallel)
+		}
+		return err == nil
+	})
+	return err
+}
+
 func decodeLayout(text []byte) (l changeLayout, err error) {
 	outside := func(column int) bool { return column < 0 || column >= len(l.Columns) }
 	if json.Unmarshal(text, &l) != nil || slices.ContainsFunc(l.Key, outside) {
@@ -84,13 +133,20 @@ type layoutConversion struct {
 	keepsUpserts, keepsDeletes bool
 	// lacksValues means that the plan reads a column for which null cannot stand in.
 	lacksValues bool
+	// retypes means that a column has another type, so that its values become null.
+	retypes bool
+	// identical means that the rows need no mapping, and fromUpdating that they are changes.
+	identical, fromUpdating bool
 }
+
+// losesValues reports whether a converted row would not be what the plan has to write.
+func (c *layoutConversion) losesValues() bool { return c.lacksValues || c.retypes }
 
 // conversionTo compares l with the current layout. parallel means that the emitter has subtasks.
 func (l changeLayout) conversionTo(current *changeLayout, parallel bool) *layoutConversion {
-	c := new(layoutConversion)
+	c := &layoutConversion{fromUpdating: l.updating(), identical: reflect.DeepEqual(l.Columns, current.Columns)}
 	sameType := func(from, to int) bool { return l.Columns[from].Type == current.Columns[to].Type }
-	if !slices.EqualFunc(l.Key, current.Key, sameType) {
+	if l.updating() != current.updating() || !slices.EqualFunc(l.Key, current.Key, sameType) {
 		return c
 	}
 	// A new result table or backfill sends all current rows, but no deletes. A new table can also
@@ -109,9 +165,12 @@ func (l changeLayout) conversionTo(current *changeLayout, parallel bool) *layout
 		if at := slices.Index(current.Key, i); at >= 0 && source < 0 {
 			source = l.Key[at]
 		} else if at >= 0 && source != l.Key[at] { // the view has another key, of the same types
-			return new(layoutConversion)
+			return &layoutConversion{fromUpdating: true}
 		}
 		c.lacksValues = c.lacksValues || source < 0 && (column.Relay != "" || !column.Optional)
+		c.retypes = c.retypes || source < 0 && slices.ContainsFunc(l.Columns, func(old layoutColumn) bool {
+			return old.Relay == column.Relay && old.Name == column.Name
+		})
 		c.mapping.Sources = append(c.mapping.Sources, source)
 	}
 	return c

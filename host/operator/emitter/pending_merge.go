@@ -3,12 +3,9 @@
 package emitter
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"slices"
-
-	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/kernel/batch"
@@ -23,12 +20,11 @@ import (
 
 // noteRepeats updates mayRepeat before a batch is handled. The sink may already have the keys of a
 // backfill, and those of restored entries, whose last retry may have succeeded.
-func (d *pendingDriver) noteRepeats(in *batch.Batch) {
+func (d *pendingDriver) noteRepeats(backfill bool) {
 	if d.mayRepeat && d.count() == 0 && len(d.deferred) == 0 && d.e.stats.holding() == 0 {
 		d.mayRepeat = false
 	}
-	ops := in.Record.Column(0).(*array.String).ValueBytes()
-	d.mayRepeat = d.mayRepeat || bytes.Contains(ops, []byte(d.layout.Backfill))
+	d.mayRepeat = d.mayRepeat || backfill
 }
 
 // mergeBatch merges the rows of a batch into the entries of their keys. It takes ownership of the batch,
@@ -36,8 +32,9 @@ func (d *pendingDriver) noteRepeats(in *batch.Batch) {
 func (d *pendingDriver) mergeBatch(l *lanes.Lane, in *batch.Batch) *batch.Batch {
 	d.allFields.Reset(in.Record.Columns())
 	defer d.allFields.Reset(nil)
-	id := d.storeLayout(d.layout)
-	merger := newChangeMerger(d.layout, d.e.plan, d.mayRepeat)
+	id := storeLayout(d.tables, pendingBranch, d.layout)
+	merger := newChangeMerger(d.layout, d.e.previousRows())
+	merger.mayRepeat = d.mayRepeat
 	others := make([]uint32, 0, in.Rows())
 	err := d.readLayouts()
 	for row := 0; row < in.Rows() && err == nil; row++ {
@@ -111,16 +108,16 @@ func (d *pendingDriver) mergeRow(merger *changeMerger, id layoutID, row int) (me
 // columns follow.
 type changeMerger struct {
 	columns   []rowcodec.Encoding
-	view, key []int // indexes of columns
-	previous  model.PreviousRows
-	mayRepeat bool  // as in pendingDriver
-	err       error // the first one
+	view, key []int              // indexes of columns
+	previous  model.PreviousRows // empty if updates have no previous rows
+	mayRepeat bool               // as in pendingDriver
+	err       error              // the first one
 }
 
 var opColumn = []int{0}
 
-func newChangeMerger(layout *changeLayout, plan *model.Emitter, mayRepeat bool) *changeMerger {
-	m := &changeMerger{key: layout.Key, previous: plan.Changes.PreviousRows, mayRepeat: mayRepeat}
+func newChangeMerger(layout *changeLayout, previous model.PreviousRows) *changeMerger {
+	m := &changeMerger{key: layout.Key, previous: previous}
 	for i, column := range layout.Columns {
 		m.columns = append(m.columns, column.Encoding)
 		if i > 0 && column.Relay == "" {
@@ -133,6 +130,10 @@ func newChangeMerger(layout *changeLayout, plan *model.Emitter, mayRepeat bool) 
 // merge adds the effect of a later change to c. It sets c.row to nil if the two cancel out. Merging the
 // same change again leaves c as it is, so it may be redelivered.
 func (m *changeMerger) merge(c *storedChange, later []byte) {
+	if m.previous == "" {
+		m.mergePlain(c, later)
+		return
+	}
 	earlierOp := m.op(c.row)
 	delivered, known := m.previous.AppendRow(nil, earlierOp) // the row that the consumer has
 	if c.deleted && !c.keyOnly {
@@ -159,6 +160,25 @@ func (m *changeMerger) merge(c *storedChange, later []byte) {
 		c.row = m.replace(later, m.view, m.extract(later, sources))
 	}
 }
+
+// mergePlain is merge for changes without previous rows. The result has the values of the later one.
+func (m *changeMerger) mergePlain(c *storedChange, later []byte) {
+	earlier := c.row
+	inserted, wasDeleted := m.op(earlier) == model.OpInsert, c.deleted
+	c.row, c.deleted = later, m.op(later) == model.OpDelete
+	switch {
+	case inserted && c.deleted && !m.mayRepeat:
+		c.row = nil
+	case c.deleted:
+	case inserted:
+		c.row = m.replace(later, opColumn, m.extract(earlier, opColumn))
+	case wasDeleted:
+		c.row = m.replace(later, opColumn, updateOp)
+	}
+}
+
+// updateOp is a row of rowcodec with model.OpUpdate.
+var updateOp = append([]byte{0, byte(len(model.OpUpdate))}, model.OpUpdate...)
 
 // op returns the operation of a change.
 func (m *changeMerger) op(change []byte) string {

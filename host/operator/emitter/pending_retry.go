@@ -10,6 +10,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/flow/lanes"
@@ -140,7 +141,7 @@ func (d *pendingDriver) retry(l *lanes.Lane) {
 	e, s := d.e, &d.retries
 	snapshot, err := e.Clock.Snapshot()
 	sinkReady := e.sink.open && !e.sink.waiting && (e.once == nil || e.once.machine.CanAdmit())
-	draining := s.requested == 0 && osclock.Mono().Before(s.quietUntil)
+	draining := s.requested == 0 && osclock.Mono().Before(s.quietUntil) || e.diversion.suspends()
 	if err != nil || !sinkReady || draining || d.failed || d.blocksInput() {
 		d.schedule(l, retryBackoff.Min)
 		return
@@ -199,32 +200,25 @@ func (d *pendingDriver) readBatch() (r *retryBatch, record arrow.RecordBatch, er
 		return r, nil, err
 	}
 	r.reasons = make([]string, len(r.keys))
-	columns := decoder.Finish(d.e.config.Alloc)
+	return r, finishRecord(decoder, d.schema, d.e.config.Alloc), nil
+}
+
+// finishRecord returns the rows of a decoder. The caller releases them.
+func finishRecord(decoder *rowcodec.Decoder, schema *arrow.Schema, alloc memory.Allocator) arrow.RecordBatch {
+	rows := decoder.Len()
+	columns := decoder.Finish(alloc)
 	defer releaseColumns(columns)
 	for i, column := range columns {
-		if column.NullN() > 0 && !d.schema.Field(i).Nullable { // a delete that is older than the column
+		if column.NullN() > 0 && !schema.Field(i).Nullable { // a delete that is older than the column
 			columns[i] = zeroNulls(column)
 		}
 	}
-	return r, array.NewRecordBatch(d.schema, columns, int64(len(r.keys))), nil
+	return array.NewRecordBatch(schema, columns, int64(rows))
 }
 
 // readLayouts adds the conversions that d.conversions lacks.
-func (d *pendingDriver) readLayouts() (err error) {
-	if int64(len(d.conversions)) == d.tables.Count(tableLayouts) {
-		return nil
-	}
-	d.tables.Scan(pendingBranch, tableLayouts, nil, nil, false, func(key, value []byte) bool {
-		var id layoutID
-		copy(id[:], key)
-		var layout changeLayout
-		layout, err = decodeLayout(value)
-		if err == nil {
-			d.conversions[id] = layout.conversionTo(d.layout, d.e.plan.Parallelism > 1)
-		}
-		return err == nil
-	})
-	return err
+func (d *pendingDriver) readLayouts() error {
+	return readConversions(d.tables, pendingBranch, d.conversions, d.layout, d.e.plan.Parallelism > 1)
 }
 
 // readChange adds an entry to a batch if it can be retried. It takes ownership of key.

@@ -60,6 +60,7 @@ type storedChange struct {
 	group   uint8 // the key group of the row's branch, which decides its subtask
 	deleted bool  // flag 1
 	keyOnly bool  // flag 2: the delete lacks the other values of its row
+	unseen  bool  // flag 4, only in the queue: the sink has not got this change, or any that it has absorbed
 	layout  layoutID
 	origin  origin.Origin
 	row     []byte // in the format of rowcodec
@@ -75,6 +76,9 @@ func (c storedChange) append(dst []byte) []byte {
 	if c.keyOnly {
 		flags |= 2
 	}
+	if c.unseen {
+		flags |= 4
+	}
 	dst = append(dst, c.group, flags)
 	dst = append(dst, c.layout[:]...)
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(c.origin.Stream))
@@ -89,7 +93,7 @@ func decodeChange(value []byte) (storedChange, error) {
 		return storedChange{}, rowcodec.ErrMalformed
 	}
 	return storedChange{
-		group: value[0], deleted: value[1]&1 != 0, keyOnly: value[1]&2 != 0,
+		group: value[0], deleted: value[1]&1 != 0, keyOnly: value[1]&2 != 0, unseen: value[1]&4 != 0,
 		layout: layoutID(value[2:10]), row: value[changeHeaderBytes:],
 		origin: origin.Origin{
 			Stream:   origin.Stream(binary.LittleEndian.Uint64(value[10:])),
@@ -107,30 +111,42 @@ func loadPendingTables(log keyed.Log) (*keyed.Tables, error) {
 	})
 }
 
-// rescalePageBytes bounds the entries that RescalePending reads at a time.
+// rescalePageBytes bounds the entries that Rescale reads at a time.
 const rescalePageBytes = 4 << 20
 
-// RescalePending moves each pending change to the subtask that receives its key at the given
+// Rescale moves each pending change and queued row to the subtask that receives its key at the given
 // parallelism. logs has a freshly opened log for each subtask that exists or has stored state, and
 // store makes a delta durable. After a failure it can be called again, also with another parallelism.
-func RescalePending(logs []keyed.Log, parallelism int, store func(keyed.Log, []byte) error) error {
-	r := pendingRescale{logs: logs, parallelism: parallelism, store: store, counts: make([]uint64, len(logs))}
+func Rescale(logs []keyed.Log, parallelism int, store func(keyed.Log, []byte) error) error {
+	for _, branch := range []keyed.Branch{pendingBranch, queueBranch} {
+		r := changeRescale{branch: branch, logs: logs, parallelism: parallelism, store: store}
+		if err := r.run(); err != nil {
+			return err
+		}
+	}
+	return rescaleReceived(logs, parallelism, store)
+}
+
+func (r *changeRescale) run() error {
+	logs, store := r.logs, r.store
+	r.counts = make([]uint64, len(logs))
+
 	// Count before anything moves, because a later scan may or may not see the moved entries.
 	for _, log := range logs {
 		if err := r.count(log); err != nil {
 			return err
 		}
 	}
-	if r.reason == "" { // no change has ever been pending
+	if !r.used {
 		return nil
 	}
-	for _, removed := range logs[parallelism:] {
+	for _, removed := range logs[r.parallelism:] {
 		if err := r.moveUpgradeFlag(removed); err != nil {
 			return err
 		}
 	}
 	for i := range logs {
-		for from := keyed.EntryKey(pendingBranch, tableLayouts, nil); from != nil; {
+		for from := keyed.EntryKey(r.branch, tableLayouts, nil); from != nil; {
 			var err error
 			from, err = r.movePage(i, from)
 			if err != nil {
@@ -140,35 +156,42 @@ func RescalePending(logs []keyed.Log, parallelism int, store func(keyed.Log, []b
 	}
 	for i, log := range logs {
 		summary := PendingChanges{Count: r.counts[i], Reason: r.reason}
-		if err := store(log, keyed.AppendEntry(nil, PendingSummaryKey(), summary.encode())); err != nil {
+		if err := store(log, keyed.AppendEntry(nil, r.summaryKey(), summary.encode())); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-type pendingRescale struct {
+// changeRescale moves the entries of pendingBranch or queueBranch.
+type changeRescale struct {
+	branch      keyed.Branch
 	logs        []keyed.Log
 	parallelism int
 	store       func(keyed.Log, []byte) error
 
 	counts []uint64 // of the changes that each subtask will have
 	reason string
+	used   bool // some subtask has had an entry
 }
 
-func (r *pendingRescale) subtaskOf(value []byte) int {
+func (r *changeRescale) summaryKey() []byte { return keyed.EntryKey(r.branch, tableSummary, nil) }
+
+func (r *changeRescale) subtaskOf(value []byte) int {
 	change, _ := decodeChange(value) // subtask 0 reports a malformed one
 	return int(ident.SubtaskOf(change.group, r.parallelism).Index)
 }
 
-func (r *pendingRescale) count(log keyed.Log) error {
-	summary, _, err := log.Get(nil, PendingSummaryKey())
+func (r *changeRescale) count(log keyed.Log) error {
+	summary, found, err := log.Get(nil, r.summaryKey())
 	if err != nil {
 		return err
 	}
+	r.used = r.used || found
 	r.reason = cmp.Or(r.reason, DecodePendingSummary(summary).Reason)
-	first := keyed.EntryKey(pendingBranch, tableChanges, nil)
-	return log.Scan(first, PendingSummaryKey(), false, func(_, value []byte) bool {
+	first := keyed.EntryKey(r.branch, tableChanges, nil)
+	return log.Scan(first, r.summaryKey(), false, func(_, value []byte) bool {
+		r.used = true
 		r.counts[r.subtaskOf(value)]++
 		return true
 	})
@@ -176,8 +199,8 @@ func (r *pendingRescale) count(log keyed.Log) error {
 
 // moveUpgradeFlag passes the upgradeFlagKey of a removed subtask to subtask 0, which then marks the
 // emitter in its place. The copy is durable before the original is deleted.
-func (r *pendingRescale) moveUpgradeFlag(removed keyed.Log) error {
-	key := keyed.EntryKey(pendingBranch, tableSummary, upgradeFlagKey)
+func (r *changeRescale) moveUpgradeFlag(removed keyed.Log) error {
+	key := keyed.EntryKey(r.branch, tableSummary, upgradeFlagKey)
 	value, flagged, err := removed.Get(nil, key)
 	if err != nil || !flagged {
 		return err
@@ -190,11 +213,11 @@ func (r *pendingRescale) moveUpgradeFlag(removed keyed.Log) error {
 
 // movePage copies layouts to all subtasks and moves changes to theirs, starting at an entry of one
 // log. It returns the key at which to continue, or nil at the end.
-func (r *pendingRescale) movePage(source int, from []byte) (next []byte, err error) {
+func (r *changeRescale) movePage(source int, from []byte) (next []byte, err error) {
 	copies := make([][]byte, r.parallelism)
 	var deletions []byte
 	size := 0
-	err = r.logs[source].Scan(from, PendingSummaryKey(), false, func(key, value []byte) bool {
+	err = r.logs[source].Scan(from, r.summaryKey(), false, func(key, value []byte) bool {
 		if size >= rescalePageBytes {
 			next = bytes.Clone(key)
 			return false

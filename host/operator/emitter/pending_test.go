@@ -424,7 +424,7 @@ func TestRescaleKeepsTheDoubtOfARemovedSubtask(t *testing.T) {
 		log.Append(delta, func(outcome error) { err = outcome })
 		return err
 	}
-	require.NoError(t, emitter.RescalePending(logs, 1, store))
+	require.NoError(t, emitter.Rescale(logs, 1, store))
 
 	kept.run(t, updatingView(toFile), acceptAll, func(b *bench) {
 		b.pass(5 * time.Second)

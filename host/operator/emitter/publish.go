@@ -13,6 +13,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/flow/lanes"
+	"github.com/nervix-go/nervix/host/kernel/lineage"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/connector"
 )
@@ -76,6 +77,20 @@ func (b *backlog) end(reason error) (rows int) {
 	}
 	b.reset()
 	return rows
+}
+
+// endUnanswered is end for a sink that does not stage. It fails only the rows without an answer.
+func (b *backlog) endUnanswered(reason error) {
+	for _, c := range b.batches[:b.offered] {
+		var rows []uint32
+		for _, o := range b.offers {
+			rows = o.appendUnanswered(rows, c)
+		}
+		c.lineage.FailRows(rows, reason)
+		c.lineage.Settle()
+		c.lineage = lineage.Lineage{}
+	}
+	b.end(reason)
 }
 
 // unanswered counts the payloads without an answer.
@@ -142,13 +157,16 @@ func (e *Emitter) publish(l *lanes.Lane) {
 	if e.due {
 		e.deadline.Disarm(l)
 		l.Disarm(&e.lingering)
-		e.queue()
+		e.makeOffers()
 	}
 	e.park(l, !e.mayEncodeAhead())
 	if e.target.status.MissingTarget && e.rejectWithoutTarget(l) {
 		return
 	}
 	if e.sink.under || e.sink.waiting || !e.sink.open || e.session == nil || e.pending.blocksSink() {
+		return
+	}
+	if e.diversion.suspends() {
 		return
 	}
 	if e.due && e.held.unanswered() == 0 { // a sink was lost that had rejected all it was offered
@@ -183,23 +201,8 @@ func (e *Emitter) beginAttempt(commit bool) {
 	e.stats.publishing(e.sink.started)
 }
 
-func (e *Emitter) park(l *lanes.Lane, parked bool) {
-	parked = parked || e.pending.blocksInput()
-	if e.sink.parked == parked {
-		return
-	}
-	e.sink.parked = parked
-	switch {
-	case e.branch == nil: // Open parks it
-	case parked:
-		e.branch.Park()
-	default:
-		e.branch.Unpark(l)
-	}
-}
-
-// queue turns the held batches that have no offer yet into offers.
-func (e *Emitter) queue() {
+// makeOffers turns the held batches that have no offer yet into offers.
+func (e *Emitter) makeOffers() {
 	h := &e.held
 	for h.offered < len(h.batches) {
 		rest, packed := h.batches[h.offered:], 0

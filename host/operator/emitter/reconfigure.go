@@ -22,6 +22,9 @@ func (e *Emitter) Reconfigure(next *model.Emitter) {
 	if e.pending != nil {
 		e.pending.followPlan()
 	}
+	if e.queue != nil && e.queue.followPlan() {
+		e.failDeferred(errRedeliver) // they are queued, and are read again with the new columns
+	}
 	if e.faults != nil {
 		e.faults.Output = next.Output()
 	}

@@ -27,8 +27,8 @@ const (
 // silence distinguishes a sink that hangs from one that is only slow.
 type silence struct {
 	// writing is set from began until the sink answers or fails. That can take several attempts.
-	writing, attempting bool
-	began               vtime.Mono
+	writing bool
+	began   vtime.Mono
 	// slowest is the duration of the longest recent write, and counts until expires.
 	slowest time.Duration
 	expires vtime.Mono
@@ -41,7 +41,7 @@ func (s *silence) begin(now vtime.Mono) {
 			s.slowest = 0
 		}
 	}
-	s.writing, s.attempting = true, true
+	s.writing = true
 }
 
 func (s *silence) end(now vtime.Mono, outcome attemptOutcome) {
@@ -50,7 +50,7 @@ func (s *silence) end(now vtime.Mono, outcome attemptOutcome) {
 		s.slowest = took
 		s.expires = now.Add(slowWriteMemory * took)
 	}
-	s.writing, s.attempting = outcome == attemptUnanswered, false
+	s.writing = outcome == attemptUnanswered
 }
 
 func (s *silence) hanging(now vtime.Mono) bool {

@@ -30,9 +30,8 @@ type Observation struct {
 	Backoff, Wait time.Duration
 	// Waiting is how long a sink that reports no error has accepted nothing, as of its last response.
 	Waiting time.Duration
-	// Attempting is set during an attempt. Hanging means that the sink has been silent for much longer
-	// than any of its recent writes took.
-	Attempting, Hanging bool
+	// Hanging means that the sink has been silent for much longer than any of its recent writes took.
+	Hanging bool
 	// Emitted counts confirmed payloads, Flushes completed flushes, Attempts publish calls, Held payloads without an answer.
 	Emitted, Flushes, Attempts, Held uint64
 	Filtered                         uint64
@@ -49,6 +48,12 @@ type Observation struct {
 	// Pending is zero unless changes are pending. Retrying is set while RetryPending is at work.
 	Pending  PendingChanges
 	Retrying bool
+	// Queued counts the rows in the queue. Unwritten adds those that only a pause has left with the emitter.
+	Queued, Unwritten uint64
+	// Stalled means that rows have waited for seconds for a sink that fails or hangs.
+	Stalled bool
+	// InDoubt means that a successor would need the sink to learn the outcome of a commit.
+	InDoubt bool
 }
 
 type stats struct {
@@ -81,7 +86,12 @@ func (e *Emitter) Observe() Observation {
 	pending := e.pending.read()
 	o.Pending, o.Retrying = pending.PendingChanges, pending.requested
 	o.Wait = min(o.Backoff, max(e.stats.retry.Left(), 0))
-	o.Attempting = e.stats.silence.attempting
+	diversion := e.diversion.read()
+	o.Queued, o.Stalled, o.InDoubt = e.queue.read().rows, diversion.stalled, once.inDoubt
+	o.Unwritten = o.Queued
+	if diversion.holding {
+		o.Unwritten = o.Held
+	}
 	o.Hanging = o.Held > 0 && e.stats.silence.hanging(osclock.Mono())
 	return o
 }
@@ -109,6 +119,19 @@ func (s *stats) holding() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.o.Held
+}
+
+func (s *stats) flushes() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.o.Flushes
+}
+
+// health reports whether the sink has an error, and whether it has been silent for unusually long.
+func (s *stats) health() (failing, hanging bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.o.Failing(), s.silence.hanging(osclock.Mono())
 }
 
 func (s *stats) hold(n uint64) {

@@ -247,22 +247,12 @@ func (o *Operator) awaitFlushing(ctx context.Context, flush func(), done func(st
 // Pause stops input and timers, and returns when the state is durable and all results have reached
 // their relays. After an error the operator is running. Otherwise the caller must call resume once.
 func (o *Operator) Pause(ctx context.Context) (resume func(), err error) {
-	return o.pauseUntil(ctx, func(s status) bool { return !s.moving && s.flushed })
-}
-
-// PauseUntracked is like Pause, but ignores the results that a Tracker follows. It waits until all
-// others are acknowledged.
-func (o *Operator) PauseUntracked(ctx context.Context) (resume func(), err error) {
-	return o.pauseUntil(ctx, func(s status) bool { return !s.moving && !s.feeding })
-}
-
-func (o *Operator) pauseUntil(ctx context.Context, done func(status) bool) (resume func(), err error) {
 	o.paused.Add(1)
 	resume = func() {
 		o.paused.Add(-1)
 		o.Wake()
 	}
-	if err := o.await(ctx, done); err != nil {
+	if err := o.await(ctx, func(s status) bool { return !s.moving && s.flushed }); err != nil {
 		resume()
 		return nil, err
 	}

@@ -25,6 +25,7 @@ var ring = map[string]int{
 	"host/clock/timekeeper/authority": 2,
 	// The shard lifecycle is pure for the same reason.
 	"host/engine/lifecycle": 2,
+	"host/engine/pauseplan": 2,
 	// So is the protocol of the channels between nodes.
 	"host/flow/relay/remote/channel": 2, "host/flow/epoch": 2, "host/flow/epoch/driver": 3,
 	// Tracking the inputs of a guest and assembling its outputs is pure.

@@ -13,10 +13,10 @@ import (
 
 // The known limits of the product. Each excuses something from making progress beside a fault.
 const (
-	// sinksDelayChanges: a faulty sink can delay or fail statements; the drop of its own view only if it
-	// hangs. It stalls the other emitters of its input, and the source of an append-only one. A dropped
-	// emitter may lose its last changes if the statement warns.
-	sinksDelayChanges = true
+	// sinksDelayNewKeys: a view gets another key only when its sinks have taken the deletes for the old one.
+	sinksDelayNewKeys = true
+	// dropsDiscardQueues: a dropped emitter may lose its last changes, if the statement warns.
+	dropsDiscardQueues = true
 	// sourcesDelayGroups: a faulty source can stall all views that share an input with its views, and
 	// the statements that close their epoch.
 	sourcesDelayGroups = true
@@ -161,10 +161,8 @@ func (s *simulation) checkProgress() {
 	sourceFaulty := s.sourceFault.kind != healthy
 	faulty := slices.DeleteFunc(slices.Clone(s.sinks), func(k *sink) bool { return k.fault.kind == healthy })
 	if st := s.submitted; st != nil {
-		delays := func(k *sink) bool {
-			return st.dropsView == nil || !slices.Contains(st.dropsSinks, k) || k.fault.kind == hanging
-		}
-		if sourceFaulty && sourcesDelayGroups || sinksDelayChanges && slices.ContainsFunc(faulty, delays) {
+		delays := func(k *sink) bool { return k.input == st.changesKey }
+		if sourceFaulty && sourcesDelayGroups || sinksDelayNewKeys && slices.ContainsFunc(faulty, delays) {
 			// It may have paused anything. Let it run into the faults for a while.
 			ctx, cancel := context.WithTimeout(s.t.Context(), pick(s.rng, []time.Duration{time.Second, 5 * time.Second}))
 			defer cancel()
@@ -174,10 +172,8 @@ func (s *simulation) checkProgress() {
 		s.requireSuccess(st)
 	}
 
-	hasFaultySink := func(r *relation) bool {
-		return sinksDelayChanges && slices.ContainsFunc(faulty, func(k *sink) bool { return k.input == r })
-	}
-	eventsStalled := sourceFaulty || hasFaultySink(s.events)
+	// The source waits for the acknowledgements of all sinks that read its rows directly.
+	eventsStalled := sourceFaulty || slices.ContainsFunc(faulty, func(k *sink) bool { return k.input == s.events })
 	readsBoth := func(v *relation) bool { return v.dependsOn(s.events) && v.dependsOn(s.orders) }
 	if eventsStalled && sourcesDelayGroups && slices.ContainsFunc(s.views, readsBoth) {
 		return
@@ -185,7 +181,7 @@ func (s *simulation) checkProgress() {
 	isStalled := func(r *relation) bool { return eventsStalled && r.dependsOn(s.events) }
 	s.awaitCommits()
 	for _, k := range s.attachedSinks() {
-		if k.fault.kind == healthy && !isStalled(k.input) && !hasFaultySink(k.input) {
+		if k.fault.kind == healthy && !isStalled(k.input) {
 			s.awaitSinks(k)
 		}
 	}

@@ -53,7 +53,7 @@ func TestChangesBesideAFaultySink(t *testing.T) {
 						s.submit(st)
 					}
 					s.checkProgress()
-					if sinksDelayChanges {
+					if st := s.submitted; st != nil && st.changesKey != nil && sinksDelayNewKeys {
 						s.converge()
 					}
 				}

@@ -35,6 +35,8 @@ type statement struct {
 	// emitters that it drops.
 	dropsView  *relation
 	dropsSinks []*sink
+	// changesKey is the view that gets another key, or nil.
+	changesKey *relation
 	// failure is the error of its first attempt. It is guarded by simulation.mu.
 	failure error
 }
@@ -151,7 +153,11 @@ func (s *simulation) createView(name string, q query) *statement {
 func (s *simulation) replaceView(v *relation, q query) *statement {
 	old := v.definitions[len(v.definitions)-1]
 	s.mu.Update(func() { v.definitions = append(v.definitions, &definition{query: q}) })
-	return &statement{text: viewText(v, q), succeeded: func() { old.replaced = time.Now() }}
+	st := &statement{text: viewText(v, q), succeeded: func() { old.replaced = time.Now() }}
+	if q.bySide != old.query.bySide {
+		st.changesKey = v
+	}
+	return st
 }
 
 // replaceFactor changes the rows of a view, and keeps its columns and key.
@@ -357,7 +363,7 @@ func (s *simulation) attempt(ctx context.Context, node ident.Node, st *statement
 
 	// A client that got no response may have missed the warning.
 	warned := slices.ContainsFunc(notices, func(notice string) bool { return strings.Contains(notice, "warning") })
-	if sinksDelayChanges && (warned || err != nil) {
+	if dropsDiscardQueues && (warned || err != nil) {
 		s.mu.Update(func() {
 			for _, k := range st.dropsSinks {
 				k.dropped.excused = true

@@ -267,7 +267,7 @@ func TestDropMirrorWaitsForASlowTarget(t *testing.T) {
 	m.awaitSleepingWrite()
 	s.Do("DROP MIRROR shop")
 	nodes.Equal(t, m.target.query("SELECT count(*) FROM t"), "2")
-	nodes.Equal(t, strings.Contains(m.Node.Log(), "dropped while its sink fails"), false)
+	nodes.Equal(t, strings.Contains(m.Node.Log(), "dropped before its sink has all rows"), false)
 }
 
 // awaitSleepingWrite waits until a trigger of the target is in pg_sleep.

@@ -167,22 +167,19 @@ func TestBackupAfterAFailedUpload(t *testing.T) {
 	nodes.Equal(t, interrupted.Load(), true)
 }
 
-func TestBackupScheduleWithAFailingSink(t *testing.T) {
+func TestBackupScheduleOfADomainThatCannotDrain(t *testing.T) {
 	b := newBackupBucket(t)
 	t.Parallel()
-	sink := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(http.StatusServiceUnavailable)
-	}))
-	t.Cleanup(sink.Close)
 	w := nodes.NewWorkspace(t)
 	w.Write("in", rows(1, 1))
 	n := w.Serve()
-	defer n.Kill() // a shutdown would wait for the sink
+	defer n.Kill() // a shutdown would wait for a consumer
 	w.Apply(`CREATE DOMAIN d; USE d;
-		CREATE CLIENT api TYPE HTTP CONFIG {'endpoint' = '` + sink.URL + `'};
-		CREATE TABLE items (n BIGINT) FROM FILE 'in' FOLLOW DECODE JSON;
-		CREATE EMITTER sender FROM items TO HTTP api PATH '/' ENCODE JSON; START;`)
-	w.AwaitResponse("d", "LIST DOMAINS", "blocked")
+		CREATE SCHEMA item (n I64); CREATE RELAY items SCHEMA item UNBRANCHED;
+		CREATE INGESTOR feed FROM FILE 'in' FOLLOW DECODE JSON TO items ON MESSAGE ERROR LOG;
+		CREATE EMITTER copier FROM items TO FILE 'out' ENCODE JSON;
+		CREATE EMITTER unread FROM items TO CLIENT SCHEMA item; START;`)
+	w.AwaitResponse("d", "DESCRIBE EMITTER copier", "published: 1")
 
 	output, stop := b.schedule(n, "1d", "--timeout", "200ms")
 	b.await(output, "the next backup is due", 1)

@@ -3,6 +3,7 @@
 package changes
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -13,11 +14,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
-// outage runs the stacked views base, totals and grand on all nodes. The emitter failing reads one of
-// them, and writes to a server that the test controls.
+// outage runs the stacked views base, totals and grand on all nodes. The emitter failing reads
+// totals, and writes to a server that the test controls.
 type outage struct {
 	*fixture
 	cluster *nodes.Cluster
@@ -25,17 +27,24 @@ type outage struct {
 	down    atomic.Bool
 	stalled sync.RWMutex
 	rounds  int
+	// received has the last value of each key that the server has accepted.
+	received sync.Map
 }
 
 const outageKeys = 30
 
-func startOutage(t *testing.T, size int, input string) *outage {
+func startOutage(t *testing.T, size int) *outage {
 	o := &outage{fixture: &fixture{Workspace: nodes.NewWorkspace(t), t: t}}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		o.stalled.RLock()
 		defer o.stalled.RUnlock()
 		if o.down.Load() {
 			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		var change struct{ K, N json.Number }
+		if json.NewDecoder(r.Body).Decode(&change) == nil {
+			o.received.Store(string(change.K), change.N)
 		}
 	}))
 	t.Cleanup(server.Close)
@@ -47,7 +56,7 @@ func startOutage(t *testing.T, size int, input string) *outage {
 		o.define("other", "SELECT k, MIN(n) AS n FROM base GROUP BY k"),
 		emitter, "CREATE EMITTER healthy FROM other TO FILE 'healthy' ENCODE JSON",
 		"CREATE CLIENT api TYPE HTTP CONFIG {'endpoint' = '"+server.URL+"'}",
-		"CREATE EMITTER failing FROM "+input+" TO HTTP api ENCODE JSON", "START")
+		"CREATE EMITTER failing FROM totals TO HTTP api ENCODE JSON", "START")
 	o.Session = o.cluster.Leader().DialDomain("d")
 	o.write(1)
 	return o
@@ -80,6 +89,16 @@ func (o *outage) rows(factor int) string {
 	return strings.Join(rows, ", ")
 }
 
+// receivedRows is like rows for what the server has.
+func (o *outage) receivedRows() string {
+	var rows []string
+	for k := range outageKeys {
+		n, _ := o.received.Load(fmt.Sprint(10 + k))
+		rows = append(rows, fmt.Sprintf("k=%d n=%v", 10+k, n))
+	}
+	return strings.Join(rows, ", ")
+}
+
 func (o *outage) fail() {
 	o.down.Store(true)
 	o.write(6)
@@ -108,55 +127,29 @@ func (o *outage) expectUndisturbed() {
 	}
 }
 
-func TestChangeWaitsForAFailingSink(t *testing.T) {
+// Package systemsim tries many more statements and faults, in virtual time.
+func TestChangesWhileASinkFails(t *testing.T) {
 	t.Parallel()
-	for _, input := range []string{"totals", "grand"} {
-		t.Run(input, func(t *testing.T) {
-			t.Parallel()
-			o := startOutage(t, 3, input)
-			o.fail()
-			cancelled := o.background(o.define("totals", "SELECT k, 3 * SUM(n) AS n FROM base GROUP BY k"))
-			o.AwaitDescribed("VIEW totals", "pending:")
-			o.write(3)
-			replaced := o.background(o.define("totals", "SELECT k, SUM(2 * n) AS n FROM base GROUP BY k"))
-			nodes.Contains(t, cancelled(), "a newer change")
-			o.write(6)
-			nodes.Contains(t, o.describe(), "pending:", "cannot write: EMITTER failing")
-			nodes.Equal(t, o.view("totals"), o.rows(1))
-
-			o.down.Store(false)
-			nodes.Contains(t, replaced(), "VIEW totals replaced")
-			o.expect(o.rows(2))
-			o.awaitEqual(func() []string { return []string{o.rows(2), o.view("grand")} })
-			o.awaitSettled()
-			o.expectUndisturbed()
-		})
-	}
-}
-
-func TestReadersChangeWhileTheSinkOfTheirInputFails(t *testing.T) {
-	t.Parallel()
-	o := startOutage(t, 3, "base")
+	o := startOutage(t, 3)
 	o.fail()
-	o.Do(o.define("totals", "SELECT k, SUM(2 * n) AS n FROM base GROUP BY k"))
-	o.awaitSettled()
-	o.Do(o.define("added", "SELECT k, SUM(3 * n) AS n FROM base GROUP BY k"))
-	o.Do("CREATE EMITTER second FROM base TO FILE 'second' ENCODE JSON")
+	nodes.Contains(t, o.Do(o.define("totals", "SELECT k, SUM(2 * n) AS n FROM base GROUP BY k")).Text, "VIEW totals replaced")
+	o.Do("CREATE EMITTER second FROM totals TO FILE 'second' ENCODE JSON")
+	o.write(1)
+	o.Do("ALTER VIEW totals SET PARALLELISM 2")
 	o.write(1)
 	o.expect(o.rows(2))
-	o.awaitEqual(func() []string { return []string{o.rows(3), o.view("added")} })
-	o.Do("DROP VIEW added")
-	nodes.Contains(t, o.Refused("CREATE OR REPLACE VIEW other PARALLELISM 2 AS SELECT k, -MIN(n) AS n FROM base GROUP BY k"),
-		"PARALLELISM must drain EMITTER failing")
+	o.awaitEqual(func() []string { return []string{o.rows(2), o.sink("second")} })
+	o.AwaitDescribed("EMITTER failing", "queued rows: ")
 
 	o.down.Store(false)
-	o.awaitEqual(func() []string { return []string{o.rows(1), o.sink("second")} })
+	o.awaitEqual(func() []string { return []string{o.rows(2), o.receivedRows()} })
 	o.expectUndisturbed()
 }
 
 func TestDropWhileASinkBeginsToFail(t *testing.T) {
+	soak.Only(t, "three nodes, for a case that the simulation draws")
 	t.Parallel()
-	o := startOutage(t, 3, "totals")
+	o := startOutage(t, 3)
 	o.stalled.Lock()
 	answer := sync.OnceFunc(o.stalled.Unlock)
 	defer answer()
@@ -173,27 +166,9 @@ func TestDropWhileASinkBeginsToFail(t *testing.T) {
 	o.expectUndisturbed()
 }
 
-func TestChangeWaitsForASilentSink(t *testing.T) {
-	t.Parallel()
-	o := startOutage(t, 1, "totals")
-	o.stalled.Lock()
-	answer := sync.OnceFunc(o.stalled.Unlock)
-	defer answer()
-	o.write(1)
-	replaced := o.background(o.define("totals", "SELECT k, SUM(2 * n) AS n FROM base GROUP BY k"))
-	o.AwaitDescribed("VIEW totals", "cannot write")
-	o.write(3)
-	nodes.Contains(t, o.describe(), "pending:", "cannot write: waiting") // no write has timed out
-
-	answer()
-	nodes.Contains(t, replaced(), "VIEW totals replaced")
-	o.expect(o.rows(2))
-	o.expectUndisturbed()
-}
-
 func TestDropWritesWhatTheViewHasShown(t *testing.T) {
 	t.Parallel()
-	o := startOutage(t, 1, "totals")
+	o := startOutage(t, 1)
 	o.stalled.Lock()
 	answer := sync.OnceFunc(o.stalled.Unlock)
 	defer answer()

@@ -5,6 +5,8 @@ package output
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -176,10 +178,7 @@ func TestReadersThatCannotApplyChanges(t *testing.T) {
 	}
 }
 
-func TestBlockedViewIsExplainedInTheUsersTerms(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for a drain to time out")
-	}
+func TestViewIsRescaledWhileItsSinkFails(t *testing.T) {
 	t.Parallel()
 	const program = `CREATE DOMAIN d; USE d;
 CREATE TABLE t (k BIGINT, n BIGINT) FROM FILE 'in' FOLLOW DECODE JSON;
@@ -193,9 +192,14 @@ START;`
 	w.Apply(program)
 	w.AwaitResponse("d", "DESCRIBE VIEW v", "detail: EMITTER e cannot write")
 	w.Write("rescaled.sql", strings.Replace(program, "VIEW v", "VIEW v PARALLELISM 2", 1))
-	out := fmt.Sprint(w.Nervix("apply", w.Path("rescaled.sql")))
-	nodes.Contains(t, out, "did not drain", "VIEW v")
-	if strings.Contains(out, "v__") {
-		t.Errorf("a generated name appears in: %s", out)
+	w.Nervix("apply", w.Path("rescaled.sql")).Must(t)
+	w.AwaitResponse("d", "DESCRIBE EMITTER e", "queued rows: ")
+
+	if err := os.Remove(w.Path("out/k=1")); err != nil {
+		t.Fatal(err)
 	}
+	nodes.Eventually(t, "the queue is written", func() bool {
+		written, _ := filepath.Glob(w.Path("out/k=1/*"))
+		return len(written) > 0 && !strings.Contains(w.Exec("d", "DESCRIBE EMITTER e"), "queued rows")
+	})
 }

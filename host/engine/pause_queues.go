@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"time"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator"
+	"github.com/nervix-go/nervix/host/operator/emitter"
+	"github.com/nervix-go/nervix/host/operator/runtime"
+)
+
+const (
+	// lastChangesWait is how long a drop waits for a slow sink.
+	lastChangesWait = 15 * time.Second
+	// shortQueueRows is the size of a queue that may be written while the sources are held.
+	shortQueueRows = 4096
+	// doubtWait is how long a rescale waits for an emitter to store the outcome of a commit that it knows.
+	doubtWait = time.Second
+)
+
+// releaseSinks keeps the sinks of some emitters from delaying the pause. The pause of a flush waits for them,
+// because its only purpose is that they get the rows. So does any during a rolling upgrade.
+func (p *pause) releaseSinks(emitters []*model.Node) {
+	for _, c := range p.running(emitters) {
+		if c.x.built.Flushing || c.x.engine.upgrading.Load() {
+			continue
+		}
+		plan := p.whole.byRef[c.ref]
+		end := c.emitter().BeginPause(emitter.Pause{
+			Stops:      p.scope.actions[c.ref].stops() && p.scope.fateOf(plan) == queueKept,
+			Redelivers: p.relocation != nil || p.scope.redelivering[plan],
+		})
+		p.undoLater(c.x, end)
+	}
+}
+
+// sendPublished waits until the emitters of some result tables have the changes that queries have seen. Those wait
+// in a table until its previous pass is acknowledged, so a drain would miss them.
+func (p *pause) sendPublished(ctx context.Context, tables []*model.Node) {
+	published := make(map[*component]epoch.Number)
+	for _, c := range p.running(tables) {
+		published[c] = c.table().Published()
+	}
+	ctx, cancel := beforeDrain(ctx, lastChangesWait)
+	defer cancel()
+	for c, last := range published {
+		readers := p.running(p.whole.readers[c.plan.Routes[0].Relay.Ref.Name])
+		poll(ctx, func() bool {
+			delivered := c.table().Delivered(last)
+			if !delivered {
+				flushAll(readers)
+			}
+			return delivered
+		})
+	}
+}
+
+// awaitQueues waits until some emitters have written their queues, or only until that will not take long.
+func (p *pause) awaitQueues(ctx context.Context, emitters []*model.Node, completely bool) error {
+	if p.dropDeadline == nil {
+		p.dropDeadline = new(osclock.After(partOf(ctx, lastChangesWait)))
+	}
+	for _, c := range p.running(emitters) {
+		fate := p.scope.fateOf(p.whole.byRef[c.ref])
+		o := c.emitter().Observe()
+		flushes := o.Flushes
+		finished := poll(ctx, func() bool {
+			busy := completely && !c.flushed()
+			o = c.emitter().Observe()
+			nearlyEmpty := !completely && o.Unwritten <= shortQueueRows && o.Flushes > flushes
+			return !busy && (o.Unwritten == 0 || nearlyEmpty) || p.givesUpOn(c, fate, o)
+		})
+		if !finished {
+			return p.timeout(c)
+		}
+
+		// Rows that a source waits for are not stranded, because it delivers them to the successor.
+		changes := model.PlanOf[model.Emitter](p.whole.byRef[c.ref]).Changes != nil
+		if fate == queueStranded && o.Stalled && (o.Queued > 0 || changes && c.activity().Has(runtime.Applying)) {
+			return c.errSinkFailing("only its present definition can write the rows that it has queued")
+		}
+	}
+	return nil
+}
+
+// givesUpOn reports whether the pause stops waiting for a sink. One that hangs may only be slow, so it gets more time
+// if it would otherwise never have the rows.
+func (p *pause) givesUpOn(c *component, fate queueFate, o emitter.Observation) bool {
+	overdue := p.dropDeadline.Left() <= 0
+	if !o.Stalled {
+		return fate == queueDropped && overdue
+	}
+	return fate == queueStranded || o.Failing() || c.openError() != nil || overdue
+}
+
+// checkCommits fails if a change of parallelism would make an exactly-once emitter forget a commit whose outcome
+// only its sink knows.
+func (p *pause) checkCommits(ctx context.Context) error {
+	ctx, cancel := osclock.WithTimeout(ctx, doubtWait)
+	defer cancel()
+	for _, c := range p.running(p.request.Emitters) {
+		successor := p.scope.successor(p.whole.byRef[c.ref])
+		if successor == nil || successor.Parallelism == c.plan.Parallelism {
+			continue
+		}
+		if !poll(ctx, func() bool { return !c.emitter().Observe().InDoubt }) {
+			return c.errSinkFailing("its PARALLELISM cannot change until the outcome of its last commit is known")
+		}
+	}
+	return nil
+}
+
+func (c *component) errSinkFailing(why string) error {
+	text := why + ", and its sink fails or does not answer" + c.stallReason()
+	return fault.WithCause(errBusy(c.ref, text), operator.SinkFailing)
+}
+
+func flushAll(components []*component) {
+	for _, c := range components {
+		c.op.Flush()
+	}
+}

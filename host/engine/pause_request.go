@@ -1,0 +1,202 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"slices"
+
+	"github.com/nervix-go/nervix/host/engine/pauseplan"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/generations"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/operator/emitter"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// pauseScope is what a pause affects. It follows from the two graphs and the layout, so it is the same on all nodes.
+type pauseScope struct {
+	*diff
+	drained scope
+	// relocation shows the relocation that the pause is for. It is nil for a change of definitions or a backup.
+	relocation *registry.Domain
+	// withdrawing has the result tables that delete their rows from their sinks, with the backfills of the emitters
+	// that keep them.
+	withdrawing map[*model.Node][]string
+	// redelivering has the operators downstream of a source that stops.
+	redelivering map[*model.Node]bool
+}
+
+func newPauseScope(change *diff, level model.Level, relocation *registry.Domain) *pauseScope {
+	s := &pauseScope{
+		diff: change, drained: change.scope(level), relocation: relocation,
+		withdrawing: make(map[*model.Node][]string), redelivering: make(map[*model.Node]bool),
+	}
+	whole := change.from.whole
+	if relocation != nil {
+		// Acknowledgements cannot follow a move, so no row that has passed what moves may be retained.
+		moved := change.plans(action.stops)
+		for _, relay := range movedRelays(relocation, change.to) {
+			moved = append(moved, whole.readers[relay]...)
+		}
+		s.drained.include(whole.downstream(moved), drainRetained)
+	}
+	for _, plan := range whole.downstream(change.stoppingSources()) {
+		s.redelivering[plan] = true
+	}
+	for _, plan := range whole.plans {
+		except, withdraws := generations.Withdraws(change.from.graph.Catalog(), change.to.Catalog(), plan.Definition)
+		if withdraws {
+			s.withdrawing[plan] = except
+		}
+	}
+	return s
+}
+
+func (s *pauseScope) drains(plan *model.Node) bool { return s.drained[plan.Ref] != notDrained }
+
+// pausesState reports whether a stateful operator must stand still, because it changes or has to emit the rows that
+// it retains. It need not be drained.
+func (s *pauseScope) pausesState(plan *model.Node) bool {
+	a := s.actions[plan.Ref]
+	return a == reconfigurePaused || a.drains() || s.drained[plan.Ref] == drainRetained
+}
+
+// queueFate is what a change means for the rows that an emitter has queued.
+type queueFate uint8
+
+const (
+	// queueKept means that the emitter or its successor writes them to the same sink.
+	queueKept queueFate = iota
+	// queueRedirected means that the successor has another sink, and queueDropped that there is none. The old sink
+	// gets the rows first, unless it is down.
+	queueRedirected
+	queueDropped
+	// queueStranded means that only the old emitter can write them, so the change needs its sink.
+	queueStranded
+)
+
+// fateOf returns the queueFate of an emitter.
+func (s *pauseScope) fateOf(plan *model.Node) queueFate {
+	if s.relocation != nil || s.actions[plan.Ref] == keep {
+		return queueKept
+	}
+	successor := s.successor(plan)
+	if successor == nil {
+		return queueDropped
+	}
+	old, next := model.PlanOf[model.Emitter](plan), model.PlanOf[model.Emitter](successor)
+	sameSink, writable := old.SinkHash() == next.SinkHash(), emitter.CanWriteQueued(old, next)
+	switch {
+	case s.writesWithdrawal(plan):
+		return queueStranded
+	case sameSink && writable:
+		return queueKept
+	case !sameSink && (writable || old.Changes != nil): // a view sends its rows to a new sink anyway
+		return queueRedirected
+	}
+	return queueStranded
+}
+
+// writesWithdrawal reports whether an emitter gets the deletes of a withdrawing table.
+func (s *pauseScope) writesWithdrawal(plan *model.Node) bool {
+	changes := model.PlanOf[model.Emitter](plan).Changes
+	return changes != nil && slices.ContainsFunc(s.from.whole.tablesOf(plan), func(table *model.Node) bool {
+		except, withdraws := s.withdrawing[table]
+		return withdraws && !slices.Contains(except, changes.Backfill)
+	})
+}
+
+// request describes the pause to the planner. upgrading means that some nodes may be of the previous release.
+func (s *pauseScope) request(upgrading bool) pauseplan.Request {
+	whole := s.from.whole
+	r := pauseplan.Request{Split: s.from.domain.Split(), Moves: s.relocation != nil}
+	r.ExtraMeeting = upgrading && r.Moves && s.relocation.Relocation.Reason == registry.PlacementReason
+	for _, stage := range whole.stages() {
+		stateless := func(plan *model.Node) bool { return roleOf(plan) != processor || !s.pausesState(plan) }
+		r.Stages = append(r.Stages, pauseplan.Stage{
+			Drained: slices.DeleteFunc(slices.Clone(stage), func(plan *model.Node) bool { return !s.drains(plan) }),
+			Paused:  slices.DeleteFunc(stage, stateless),
+		})
+	}
+	if r.Moves {
+		r.LastRelays = movedRelays(s.relocation, s.to)
+	}
+
+	for _, plan := range whole.plans {
+		if plan.Ref.Kind == ident.KindEmitter {
+			s.requestEmitter(&r, plan)
+		}
+		if _, withdraws := s.withdrawing[plan]; withdraws {
+			r.Withdrawals = append(r.Withdrawals, pauseplan.Withdrawal{Table: plan, Retired: whole.retiredTables(plan)})
+		}
+		atomic := plan.Ref.Kind == ident.KindResultTable && model.PlanOf[model.ResultTable](plan).AtomicPasses
+		if atomic && s.touchesPasses(plan) {
+			r.AtomicTables = append(r.AtomicTables, plan)
+		}
+
+		// The links of a table that may lose routes must be empty even if they have no reader. One that gains readers
+		// must not send them its stored rows before their shards have installed the change.
+		switch a := s.actions[plan.Ref]; {
+		case r.Moves || !sendsStoredRows(plan):
+			continue
+		case a.drains() && s.drains(plan):
+			r.LastRelays = append(r.LastRelays, whole.outputs[plan]...)
+		}
+		if s.actions[plan.Ref].inPlace() {
+			r.StoredRelays = slices.Concat(r.StoredRelays, inputsOf(plan), whole.outputs[plan])
+		}
+	}
+	return r
+}
+
+// touchesPasses reports whether the pause drains a result table or one of its emitters.
+func (s *pauseScope) touchesPasses(table *model.Node) bool {
+	return s.drains(table) || slices.ContainsFunc(s.from.whole.readers[table.Routes[0].Relay.Ref.Name], s.drains)
+}
+
+// requestEmitter adds an emitter to the lists of a request in which it belongs. One outside the scope can delay the
+// pause too, since the emitters of a view share its passes and links.
+func (s *pauseScope) requestEmitter(r *pauseplan.Request, plan *model.Node) {
+	tables := s.from.whole.tablesOf(plan)
+	if !s.drains(plan) && !slices.ContainsFunc(tables, s.touchesPasses) {
+		return
+	}
+	r.Emitters = append(r.Emitters, plan)
+	if !s.actions[plan.Ref].stops() && s.fateOf(plan) != queueStranded || s.fateOf(plan) == queueKept {
+		return
+	}
+	r.Delivering = append(r.Delivering, plan)
+	for _, table := range tables {
+		if plan.Attached && !slices.Contains(r.DeliveringTables, table) {
+			r.DeliveringTables = append(r.DeliveringTables, table)
+		}
+	}
+	if s.writesWithdrawal(plan) {
+		r.WithdrawingEmitters = append(r.WithdrawingEmitters, plan)
+	}
+}
+
+// tablesOf returns the result tables whose passes an emitter writes.
+func (o *outline) tablesOf(emitter *model.Node) (tables []*model.Node) {
+	if model.PlanOf[model.Emitter](emitter).Changes == nil {
+		return nil
+	}
+	for _, writer := range o.writers[emitter.Inputs[0].Relay.Ref.Name] {
+		if writer.Ref.Kind == ident.KindResultTable {
+			tables = append(tables, writer)
+		}
+	}
+	return tables
+}
+
+// retiredTables returns the earlier generations of a result table that are still handing over its sinks, oldest first.
+func (o *outline) retiredTables(table *model.Node) (retired []*model.Node) {
+	for _, plan := range o.upstreamFirst {
+		sameView := plan.Ref.Kind == ident.KindResultTable && ast.OwnerOf(plan.Definition) == ast.OwnerOf(table.Definition)
+		if sameView && model.PlanOf[model.ResultTable](plan).Handover.Retired() {
+			retired = append(retired, plan)
+		}
+	}
+	return retired
+}

@@ -1,0 +1,212 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package emitter
+
+import (
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/flow/lanes"
+	"github.com/nervix-go/nervix/host/kernel/lineage"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+)
+
+const (
+	// pauseGrace is how long a pause waits for a sink that works, before the emitter queues its rows.
+	pauseGrace = time.Second
+	// pauseTick separates the looks at the sink during a pause.
+	pauseTick = 5 * time.Millisecond
+	// stalledCloseTimeout is how long a sink that is down has to close, if no row depends on it.
+	stalledCloseTimeout = 50 * time.Millisecond
+)
+
+var errRedeliver = errors.New("its sink is down, and a change cannot wait for it")
+
+// Pause describes what a pause of the graph needs from an emitter.
+type Pause struct {
+	// Stops means that a successor may take over at the end of the pause. A diverted emitter then begins no
+	// further write, which that successor would repeat.
+	Stops bool
+	// Redelivers means that acknowledgements cannot outlast the pause. Rows that cannot be queued then fail, so
+	// that their source delivers them again.
+	Redelivers bool
+}
+
+// diversionState keeps a sink from delaying a pause. Only the lane uses it, except for status.
+//
+// An emitter with a queue becomes diverted. Any other has a source that waits for the sink's confirmation, and
+// that keeps the rows until then. If its sink is stalled, it just holds the rows in flight in memory.
+type diversionState struct {
+	pauses []*Pause
+	began  vtime.Mono // of the first of them
+	tick   lanes.Timer
+	// holding is set while an emitter without a queue takes all input. discarding is set by Emitter.Discard.
+	holding, discarding bool
+	// down is the last result of Emitter.sinkDown, and diverted whether the pauses ignore the writer.
+	down, diverted bool
+
+	// dueSince is when the writer was first seen to wait for the sink, if due is set. flushes is
+	// Observation.Flushes at that time.
+	due      bool
+	dueSince vtime.Mono
+	flushes  uint64
+
+	status atomic.Pointer[diversionStatus]
+}
+
+// diversionStatus is what other goroutines know about a diversionState.
+type diversionStatus struct {
+	// paused is set during a pause. holding is as in diversionState.
+	paused, holding bool
+	// finishing means that a write is in flight whose outcome a successor needs.
+	finishing bool
+	stalled   bool
+}
+
+func (d *diversionState) read() diversionStatus {
+	if s := d.status.Load(); s != nil {
+		return *s
+	}
+	return diversionStatus{}
+}
+
+func (d *diversionState) paused() bool { return len(d.pauses) > 0 }
+
+// overdue reports whether the current pause has waited long enough for the sink.
+func (d *diversionState) overdue() bool {
+	return d.due && (d.down || osclock.Mono().Sub(d.began) >= pauseGrace)
+}
+
+// stops reports whether Pause.Stops is set in any of the pauses.
+func (d *diversionState) stops() bool {
+	return slices.ContainsFunc(d.pauses, func(p *Pause) bool { return p.Stops })
+}
+
+// suspends reports whether no write may begin.
+func (d *diversionState) suspends() bool { return d.diverted && d.stops() }
+
+// flushAge returns how long the writer has been waiting for the sink to complete a flush or commit.
+func (d *diversionState) flushAge() time.Duration {
+	if !d.due {
+		return 0
+	}
+	return osclock.Mono().Sub(d.dueSince)
+}
+
+// BeginPause keeps the sink from delaying a pause, until end is called. Activity then ignores the rows that are
+// safe without the sink; Observation.Unwritten counts them. Neither function may be called on a lane.
+func (e *Emitter) BeginPause(p Pause) (end func()) {
+	if e.clients != nil {
+		return func() {}
+	}
+	d := &e.diversion
+	e.Node().Home().Call(func(l *lanes.Lane) {
+		if !d.paused() {
+			d.began = osclock.Mono()
+		}
+		d.pauses = append(d.pauses, &p)
+		e.watchSink(l)
+	})
+	return func() {
+		e.Node().Home().Call(func(l *lanes.Lane) {
+			d.pauses = slices.DeleteFunc(d.pauses, func(other *Pause) bool { return other == &p })
+			d.holding = d.holding && d.paused()
+			e.watchSink(l)
+		})
+	}
+}
+
+// Discard makes Close acknowledge the rows that a pause has left with the emitter. It is for an emitter that has
+// been dropped. Redelivering them would only repeat them in other sinks. It must not be called on a lane.
+func (e *Emitter) Discard() {
+	e.Node().Home().Call(func(*lanes.Lane) { e.diversion.discarding = e.diversion.holding })
+}
+
+// sinkDown reports whether the sink is closed, fails or hangs, as opposed to being slow.
+func (e *Emitter) sinkDown() bool {
+	failing, hanging := e.stats.health()
+	return failing || hanging || !e.sink.open && e.diversion.flushAge() >= queueAfter
+}
+
+// watchSink measures how long the writer has waited, and acts on that. It runs with each upkeep, and more often
+// during a pause.
+func (e *Emitter) watchSink(l *lanes.Lane) {
+	d := &e.diversion
+	if e.closed || e.clients != nil {
+		return
+	}
+	deferred := e.once != nil && len(e.once.deferred) > 0
+	unopened := !e.sink.open && e.queue.delivering()
+	due, flushes := e.due || e.commit.due || deferred || unopened, e.stats.flushes()
+	if due && (!d.due || flushes != d.flushes) {
+		d.dueSince, d.flushes = osclock.Mono(), flushes
+	}
+	d.due = due
+	d.down = e.sinkDown()
+
+	// A sink that is down for a moment, as to replace a connection, is not worth a redelivery.
+	stalled := d.down && d.flushAge() >= minHang
+	e.queue.review(l)
+	if d.paused() && stalled && e.queue == nil && e.plan.Changes == nil {
+		d.holding = true
+	}
+	if d.holding && slices.ContainsFunc(d.pauses, func(p *Pause) bool { return p.Redelivers }) {
+		e.failHeld(l)
+	}
+	e.updateIntake(l)
+
+	wasSuspended := d.suspends()
+	d.diverted = d.paused() && (d.holding || e.queue.isDiverted())
+	if !d.suspends() && (wasSuspended || !d.paused() && d.read().paused) {
+		e.publish(l)
+	}
+	e.queue.wake()
+
+	s := diversionStatus{paused: d.paused(), holding: d.holding, stalled: stalled}
+	s.finishing = d.stops() && !d.down && (e.sink.under || e.once.read().inDoubt)
+	if s != d.read() {
+		d.status.Store(new(s))
+	}
+	if d.paused() {
+		l.Arm(&d.tick, pauseTick, lanes.Func(e.watchSink))
+	}
+}
+
+// failHeld fails all rows toward their sources. The writer keeps those that it has encoded, because the sink may
+// have some of them.
+func (e *Emitter) failHeld(l *lanes.Lane) {
+	for _, c := range slices.Concat(e.commit.staged.batches, e.held.batches, e.ahead.batches) {
+		if !c.lineage.Tracked() {
+			continue
+		}
+		if e.once != nil {
+			c.readOrigins()
+		}
+		c.lineage.Fail(errRedeliver)
+		c.lineage = lineage.Lineage{}
+	}
+	e.failDeferred(errRedeliver)
+	if e.once != nil {
+		e.once.failCopies(errRedeliver)
+		e.publish(l)
+	}
+}
+
+// writerWorking reports whether a drain has to wait for the queue or the writer. Any goroutine may call it. It
+// checks in the order in which rows move.
+func (e *Emitter) writerWorking() bool {
+	queue, diversion := e.queue.read(), e.diversion.read()
+	switch {
+	case queue.storing:
+		return true
+	case diversion.paused && (queue.diverted || diversion.holding):
+		return diversion.finishing
+	case queue.rows > 0:
+		return true
+	}
+	waiting := func() bool { return e.once.read().working || e.pending.read().working() }
+	return waiting() || e.stats.holding() > 0 || waiting() || e.queue.read().rows > 0
+}
