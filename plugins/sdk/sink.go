@@ -34,6 +34,8 @@ type SinkRequest struct {
 	ExactlyOnce bool
 	// Target is nil unless the emitter has CREATE IF MISSING.
 	Target *descriptor.TargetTable
+	// Warnings reports problems that do not stop the sink. It may be used from Open until Close.
+	Warnings *Warnings
 }
 
 // Pool limits the connections of a client. All sinks with the same Name may have at most Max

@@ -36,7 +36,9 @@ type sinkChannel struct {
 	id   uint32
 	sink Sink
 
-	exactlyOnce bool // set before run
+	// These are set before run. warnings is nil unless the host takes notices.
+	exactlyOnce bool
+	warnings    *Warnings
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -116,6 +118,9 @@ func (c *sinkChannel) end(ctx context.Context) error {
 func (c *sinkChannel) run() {
 	defer close(c.done)
 	defer c.cancel()
+	if c.warnings != nil {
+		c.warnings.attach(c.conn, c.id)
+	}
 	reader, err := arrowipc.NewReader(wire.SinkSchema, arrowipc.Limits{})
 	for err == nil {
 		var o offer
@@ -134,6 +139,9 @@ func (c *sinkChannel) run() {
 		o.release()
 	}
 	c.discardOffers()
+	if c.warnings != nil {
+		c.warnings.detach()
+	}
 	c.failed = errors.Join(drainSink(c.ctx, c.sink), c.sink.Close())
 	_ = c.conn.Write(wire.Header{Kind: wire.KindClosed, Channel: c.id})
 }

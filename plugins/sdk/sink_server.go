@@ -31,6 +31,7 @@ func (s *Server) OpenSink(ctx context.Context, r *pluginv1.OpenSinkRequest) (*pl
 		sink = leasedSink{s.lease(r.GetChannel(), r.GetLease(), sink.Close), sink}
 	}
 	request := sinkRequest(r, env)
+	request.Warnings = newWarnings(env.Log)
 	err = sink.Open(ctx, request)
 	reply := &pluginv1.OpenSinkReply{Stages: stages || r.GetExactlyOnce(), ExactlyOnce: r.GetExactlyOnce()}
 	if err == nil && r.GetExactlyOnce() {
@@ -48,6 +49,9 @@ func (s *Server) OpenSink(ctx context.Context, r *pluginv1.OpenSinkRequest) (*pl
 	}
 	c := newSinkChannel(s.ctx, s.conn, r.GetChannel(), sink)
 	c.exactlyOnce = r.GetExactlyOnce()
+	if r.GetNotices() {
+		c.warnings = request.Warnings
+	}
 	if !s.add(r.GetChannel(), c) {
 		_ = sink.Close()
 		return nil, status.Error(codes.FailedPrecondition, "the channel is in use, or the process is stopping")

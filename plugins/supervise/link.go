@@ -214,7 +214,7 @@ func (l *link) accept(h wire.Header) error {
 			return fmt.Errorf("%w: a batch of %d rows and %d bytes on channel %d without credit", wire.ErrViolation, h.Arg, h.Length, h.Channel)
 		}
 	case h.Kind == wire.KindSchema && in.source, h.Kind == wire.KindFinished && in.source, h.Kind == wire.KindAnswer && !in.source,
-		h.Kind == wire.KindNotice && in.source, h.Kind == wire.KindFailed, h.Kind == wire.KindClosed:
+		h.Kind == wire.KindNotice, h.Kind == wire.KindFailed, h.Kind == wire.KindClosed:
 		limit := uint32(maxNote)
 		if h.Kind == wire.KindAnswer || h.Kind == wire.KindNotice {
 			limit = maxAnswer

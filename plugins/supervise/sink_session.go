@@ -61,8 +61,9 @@ type sinkSession struct {
 	first     uint64
 	last      uint64
 	closing   bool
-	missing   bool // as connector.SinkStatus.MissingTarget
-	hasRows   bool // as connector.SinkStatus.TargetHasRows
+	missing   bool     // as connector.SinkStatus.MissingTarget
+	hasRows   bool     // as connector.SinkStatus.TargetHasRows
+	warnings  []string // as last reported to events
 }
 
 func newSinkSession(p *process, plan connector.SinkPlan, events connector.SinkEvents) *sinkSession {
@@ -251,6 +252,7 @@ func (s *sinkSession) open() (ended bool) {
 		s.tell(connector.Failed, "connector "+s.plan.Kind+" does not support MODE EXACTLY ONCE; upgrade it")
 	default:
 		s.established(channel)
+		s.setWarnings(nil)
 		s.stages, s.token = reply.GetStages(), string(reply.GetToken())
 		s.hasRows = reply.GetTargetHasRows()
 		s.epoch++
@@ -273,7 +275,7 @@ func (s *sinkSession) request(channel uint32) *pluginv1.OpenSinkRequest {
 		Channel: channel, Client: p.Client, Options: p.Options, Lease: s.leaseFor(channel), Id: p.ID, Headers: p.Headers,
 		Format: &pluginv1.Format{Name: f.Name, Framing: string(f.Framing), Layout: f.Layout, Message: f.Message},
 		Mode:   string(p.Mode), Window: p.Window, AckTimeout: int64(p.AckTimeout), Pool: p.Pool, PoolMax: p.PoolMax,
-		ExactlyOnce: p.ExactlyOnce,
+		ExactlyOnce: p.ExactlyOnce, Notices: true,
 	}
 	if p.ExpectedToken != nil {
 		r.ExpectedToken = []byte(p.ExpectedToken())
@@ -364,6 +366,8 @@ func (s *sinkSession) receive(f frame) (ended bool) {
 	switch f.h.Kind {
 	case wire.KindAnswer:
 		return s.answered(f)
+	case wire.KindNotice:
+		s.receiveNotice(f)
 	case wire.KindFailed:
 		s.giveUp(bodyText(f))
 		return s.closing

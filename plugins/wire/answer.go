@@ -28,6 +28,12 @@ const (
 	maxFailure = 4096
 )
 
+// The host keeps MaxWarnings warnings of a sink's notice, and MaxWarningBytes of each.
+const (
+	MaxWarnings     = 32
+	MaxWarningBytes = 2048
+)
+
 // Append encodes a.
 func (a Answers) Append(b []byte) []byte {
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(a.List)))

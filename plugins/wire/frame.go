@@ -17,7 +17,7 @@ const (
 	KindFinished Kind = 6  // source to host: everything was delivered; Arg = payloads skipped in this epoch
 	KindFailed   Kind = 7  // connector to host: body = reason, Flags bit 0 = definitive
 	KindClosed   Kind = 8  // connector to host: the last frame of a channel
-	KindNotice   Kind = 9  // source to a host that asked for them: body = Notice of connector.proto
+	KindNotice   Kind = 9  // connector to a host that asked for them: body = Notice or SinkNotice of connector.proto
 	KindLease    Kind = 10 // host to a connector that asked for them: Arg = the end of the lease, in ns of CLOCK_BOOTTIME
 	KindCancel   Kind = 11 // host to a sink that takes it: Arg = the attempt to abandon
 	KindCommit   Kind = 12 // host to a staging sink: Arg = attempt, body = none, or the next and previous token

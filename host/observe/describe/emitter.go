@@ -38,6 +38,8 @@ type EmitterObservation struct {
 	// Written is Published without the rows that the sink rejected. WriteRate is its growth per second.
 	Written   uint64
 	WriteRate float64
+	// SinkWarnings has the sink's problems that do not stop its writes.
+	SinkWarnings []string `json:",omitempty"`
 	// Consumers is nil unless the emitter is TO CLIENT and running.
 	Consumers *Consumers `json:",omitempty"`
 
@@ -102,6 +104,13 @@ func Emitter(plan *model.Emitter, at Placement, seen EmitterObservation) Inspect
 		pair{"published", seen.Published},
 		pair{"written", record{{"total", seen.Written}, {"rate", seen.WriteRate}}},
 	)
+	if len(seen.SinkWarnings) > 0 {
+		var list rows
+		for _, warning := range seen.SinkWarnings {
+			list = append(list, record{{"reason", warning}})
+		}
+		lines = append(lines, pair{"sink warnings", list})
+	}
 	lines = append(lines, seen.drift.lines()...)
 	if plan.ToClient() {
 		lines = append(lines, seen.Consumers.lines()...)

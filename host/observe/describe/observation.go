@@ -153,6 +153,9 @@ func mergeEmitters(a, b EmitterObservation) EmitterObservation {
 	a.Published += b.Published
 	a.Written += b.Written
 	a.WriteRate += b.WriteRate
+	a.SinkWarnings = slices.Concat(a.SinkWarnings, b.SinkWarnings)
+	slices.Sort(a.SinkWarnings)
+	a.SinkWarnings = slices.Compact(a.SinkWarnings)
 	return a
 }
 

@@ -107,6 +107,12 @@ type SinkEvents interface {
 	SinkState(s SinkStatus)
 }
 
+// SinkWarningEvents is a SinkEvents that also receives the problems which do not stop a sink's writes.
+type SinkWarningEvents interface {
+	// SinkWarnings replaces the earlier warnings. The slice must not be modified.
+	SinkWarnings(warnings []string)
+}
+
 // SinkStatus is one observation of a sink.
 type SinkStatus struct {
 	State  State

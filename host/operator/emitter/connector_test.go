@@ -176,6 +176,7 @@ func TestSinkRequest(t *testing.T) {
 		f := &fake{}
 		f.run(t, emit("readings TO "+clauses), func(b *bench) {
 			want.ID, want.Format.Framing = "c/d/sink", f.request.Format.Framing
+			want.Warnings = f.request.Warnings
 			if !reflect.DeepEqual(f.request, want) {
 				b.T.Errorf("%s:\n%+v\nwant\n%+v", clauses, f.request, want)
 			}

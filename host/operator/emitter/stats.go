@@ -26,6 +26,8 @@ type Observation struct {
 	// Rejecting is set while the sink rejects every row, and has the last reason. Rows keep moving, so
 	// it is independent of Status.
 	Rejecting string
+	// SinkWarnings has the sink's problems that do not stop its writes. It must not be modified.
+	SinkWarnings []string
 	// Backoff is the pause before the next attempt and Wait what is left of it. Both are 0 without one.
 	Backoff, Wait time.Duration
 	// Waiting is how long a sink that reports no error has accepted nothing, as of its last response.

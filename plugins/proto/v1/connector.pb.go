@@ -1817,6 +1817,8 @@ type OpenSinkRequest struct {
 	ExpectedToken []byte `protobuf:"bytes,14,opt,name=expected_token,json=expectedToken,proto3" json:"expected_token,omitempty"`
 	// With the option create_if_missing: a descriptor.TargetTable as JSON.
 	Target []byte `protobuf:"bytes,15,opt,name=target,proto3" json:"target,omitempty"`
+	// The host takes notice frames from this sink.
+	Notices bool `protobuf:"varint,16,opt,name=notices,proto3" json:"notices,omitempty"`
 	// The end of the lease, in ns of CLOCK_BOOTTIME; 0: there is no lease.
 	Lease         int64 `protobuf:"varint,20,opt,name=lease,proto3" json:"lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1958,6 +1960,13 @@ func (x *OpenSinkRequest) GetTarget() []byte {
 	return nil
 }
 
+func (x *OpenSinkRequest) GetNotices() bool {
+	if x != nil {
+		return x.Notices
+	}
+	return false
+}
+
 func (x *OpenSinkRequest) GetLease() int64 {
 	if x != nil {
 		return x.Lease
@@ -2044,6 +2053,52 @@ func (x *OpenSinkReply) GetTargetHasRows() bool {
 	return false
 }
 
+// SinkNotice is the body of a sink's notice frame.
+type SinkNotice struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// All current problems that do not stop the sink's writes. They replace those of the previous notice.
+	Warnings      []string `protobuf:"bytes,1,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SinkNotice) Reset() {
+	*x = SinkNotice{}
+	mi := &file_connector_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SinkNotice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SinkNotice) ProtoMessage() {}
+
+func (x *SinkNotice) ProtoReflect() protoreflect.Message {
+	mi := &file_connector_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SinkNotice.ProtoReflect.Descriptor instead.
+func (*SinkNotice) Descriptor() ([]byte, []int) {
+	return file_connector_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *SinkNotice) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 // Format describes the payloads of a codec.
 type Format struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2057,7 +2112,7 @@ type Format struct {
 
 func (x *Format) Reset() {
 	*x = Format{}
-	mi := &file_connector_proto_msgTypes[19]
+	mi := &file_connector_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2069,7 +2124,7 @@ func (x *Format) String() string {
 func (*Format) ProtoMessage() {}
 
 func (x *Format) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[19]
+	mi := &file_connector_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2082,7 +2137,7 @@ func (x *Format) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Format.ProtoReflect.Descriptor instead.
 func (*Format) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{19}
+	return file_connector_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Format) GetName() string {
@@ -2124,7 +2179,7 @@ type Column struct {
 
 func (x *Column) Reset() {
 	*x = Column{}
-	mi := &file_connector_proto_msgTypes[20]
+	mi := &file_connector_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2136,7 +2191,7 @@ func (x *Column) String() string {
 func (*Column) ProtoMessage() {}
 
 func (x *Column) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[20]
+	mi := &file_connector_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2149,7 +2204,7 @@ func (x *Column) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Column.ProtoReflect.Descriptor instead.
 func (*Column) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{20}
+	return file_connector_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Column) GetName() string {
@@ -2176,7 +2231,7 @@ type RejectRequest struct {
 
 func (x *RejectRequest) Reset() {
 	*x = RejectRequest{}
-	mi := &file_connector_proto_msgTypes[21]
+	mi := &file_connector_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2188,7 +2243,7 @@ func (x *RejectRequest) String() string {
 func (*RejectRequest) ProtoMessage() {}
 
 func (x *RejectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[21]
+	mi := &file_connector_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2201,7 +2256,7 @@ func (x *RejectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectRequest.ProtoReflect.Descriptor instead.
 func (*RejectRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{21}
+	return file_connector_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RejectRequest) GetChannel() uint32 {
@@ -2226,7 +2281,7 @@ type RejectReply struct {
 
 func (x *RejectReply) Reset() {
 	*x = RejectReply{}
-	mi := &file_connector_proto_msgTypes[22]
+	mi := &file_connector_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2238,7 +2293,7 @@ func (x *RejectReply) String() string {
 func (*RejectReply) ProtoMessage() {}
 
 func (x *RejectReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[22]
+	mi := &file_connector_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2251,7 +2306,7 @@ func (x *RejectReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectReply.ProtoReflect.Descriptor instead.
 func (*RejectReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{22}
+	return file_connector_proto_rawDescGZIP(), []int{23}
 }
 
 type CloseRequest struct {
@@ -2265,7 +2320,7 @@ type CloseRequest struct {
 
 func (x *CloseRequest) Reset() {
 	*x = CloseRequest{}
-	mi := &file_connector_proto_msgTypes[23]
+	mi := &file_connector_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2277,7 +2332,7 @@ func (x *CloseRequest) String() string {
 func (*CloseRequest) ProtoMessage() {}
 
 func (x *CloseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[23]
+	mi := &file_connector_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2290,7 +2345,7 @@ func (x *CloseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRequest.ProtoReflect.Descriptor instead.
 func (*CloseRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{23}
+	return file_connector_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CloseRequest) GetChannel() uint32 {
@@ -2317,7 +2372,7 @@ type CloseReply struct {
 
 func (x *CloseReply) Reset() {
 	*x = CloseReply{}
-	mi := &file_connector_proto_msgTypes[24]
+	mi := &file_connector_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2329,7 +2384,7 @@ func (x *CloseReply) String() string {
 func (*CloseReply) ProtoMessage() {}
 
 func (x *CloseReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[24]
+	mi := &file_connector_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2342,7 +2397,7 @@ func (x *CloseReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseReply.ProtoReflect.Descriptor instead.
 func (*CloseReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{24}
+	return file_connector_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CloseReply) GetFailure() string {
@@ -2364,7 +2419,7 @@ type DescribeRequest struct {
 
 func (x *DescribeRequest) Reset() {
 	*x = DescribeRequest{}
-	mi := &file_connector_proto_msgTypes[25]
+	mi := &file_connector_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2376,7 +2431,7 @@ func (x *DescribeRequest) String() string {
 func (*DescribeRequest) ProtoMessage() {}
 
 func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[25]
+	mi := &file_connector_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2389,7 +2444,7 @@ func (x *DescribeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeRequest.ProtoReflect.Descriptor instead.
 func (*DescribeRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{25}
+	return file_connector_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DescribeRequest) GetClient() map[string]string {
@@ -2424,7 +2479,7 @@ type DescribeReply struct {
 
 func (x *DescribeReply) Reset() {
 	*x = DescribeReply{}
-	mi := &file_connector_proto_msgTypes[26]
+	mi := &file_connector_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2436,7 +2491,7 @@ func (x *DescribeReply) String() string {
 func (*DescribeReply) ProtoMessage() {}
 
 func (x *DescribeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[26]
+	mi := &file_connector_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2449,7 +2504,7 @@ func (x *DescribeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeReply.ProtoReflect.Descriptor instead.
 func (*DescribeReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{26}
+	return file_connector_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DescribeReply) GetRefusal() *Refusal {
@@ -2474,7 +2529,7 @@ type PingRequest struct {
 
 func (x *PingRequest) Reset() {
 	*x = PingRequest{}
-	mi := &file_connector_proto_msgTypes[27]
+	mi := &file_connector_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2486,7 +2541,7 @@ func (x *PingRequest) String() string {
 func (*PingRequest) ProtoMessage() {}
 
 func (x *PingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[27]
+	mi := &file_connector_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2499,7 +2554,7 @@ func (x *PingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingRequest.ProtoReflect.Descriptor instead.
 func (*PingRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{27}
+	return file_connector_proto_rawDescGZIP(), []int{28}
 }
 
 type PingReply struct {
@@ -2510,7 +2565,7 @@ type PingReply struct {
 
 func (x *PingReply) Reset() {
 	*x = PingReply{}
-	mi := &file_connector_proto_msgTypes[28]
+	mi := &file_connector_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2522,7 +2577,7 @@ func (x *PingReply) String() string {
 func (*PingReply) ProtoMessage() {}
 
 func (x *PingReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[28]
+	mi := &file_connector_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2535,7 +2590,7 @@ func (x *PingReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PingReply.ProtoReflect.Descriptor instead.
 func (*PingReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{28}
+	return file_connector_proto_rawDescGZIP(), []int{29}
 }
 
 type StopRequest struct {
@@ -2546,7 +2601,7 @@ type StopRequest struct {
 
 func (x *StopRequest) Reset() {
 	*x = StopRequest{}
-	mi := &file_connector_proto_msgTypes[29]
+	mi := &file_connector_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2558,7 +2613,7 @@ func (x *StopRequest) String() string {
 func (*StopRequest) ProtoMessage() {}
 
 func (x *StopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[29]
+	mi := &file_connector_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2571,7 +2626,7 @@ func (x *StopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopRequest.ProtoReflect.Descriptor instead.
 func (*StopRequest) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{29}
+	return file_connector_proto_rawDescGZIP(), []int{30}
 }
 
 type StopReply struct {
@@ -2582,7 +2637,7 @@ type StopReply struct {
 
 func (x *StopReply) Reset() {
 	*x = StopReply{}
-	mi := &file_connector_proto_msgTypes[30]
+	mi := &file_connector_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2594,7 +2649,7 @@ func (x *StopReply) String() string {
 func (*StopReply) ProtoMessage() {}
 
 func (x *StopReply) ProtoReflect() protoreflect.Message {
-	mi := &file_connector_proto_msgTypes[30]
+	mi := &file_connector_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2607,7 +2662,7 @@ func (x *StopReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopReply.ProtoReflect.Descriptor instead.
 func (*StopReply) Descriptor() ([]byte, []int) {
-	return file_connector_proto_rawDescGZIP(), []int{30}
+	return file_connector_proto_rawDescGZIP(), []int{31}
 }
 
 var File_connector_proto protoreflect.FileDescriptor
@@ -2812,7 +2867,7 @@ const file_connector_proto_rawDesc = "" +
 	"\x06detail\x18\x05 \x01(\tR\x06detail\"7\n" +
 	"\x03Gap\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x18\n" +
-	"\arecords\x18\x02 \x01(\x04R\arecords\"\xb5\x05\n" +
+	"\arecords\x18\x02 \x01(\x04R\arecords\"\xcf\x05\n" +
 	"\x0fOpenSinkRequest\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\rR\achannel\x12E\n" +
 	"\x06client\x18\x02 \x03(\v2-.nervix.plugin.v1.OpenSinkRequest.ClientEntryR\x06client\x12H\n" +
@@ -2830,7 +2885,8 @@ const file_connector_proto_rawDesc = "" +
 	"\bpool_max\x18\f \x01(\x04R\apoolMax\x12!\n" +
 	"\fexactly_once\x18\r \x01(\bR\vexactlyOnce\x12%\n" +
 	"\x0eexpected_token\x18\x0e \x01(\fR\rexpectedToken\x12\x16\n" +
-	"\x06target\x18\x0f \x01(\fR\x06target\x12\x14\n" +
+	"\x06target\x18\x0f \x01(\fR\x06target\x12\x18\n" +
+	"\anotices\x18\x10 \x01(\bR\anotices\x12\x14\n" +
 	"\x05lease\x18\x14 \x01(\x03R\x05lease\x1a9\n" +
 	"\vClientEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -2843,7 +2899,10 @@ const file_connector_proto_rawDesc = "" +
 	"\x06stages\x18\x02 \x01(\bR\x06stages\x12!\n" +
 	"\fexactly_once\x18\x03 \x01(\bR\vexactlyOnce\x12\x14\n" +
 	"\x05token\x18\x04 \x01(\fR\x05token\x12&\n" +
-	"\x0ftarget_has_rows\x18\x05 \x01(\bR\rtargetHasRows\"h\n" +
+	"\x0ftarget_has_rows\x18\x05 \x01(\bR\rtargetHasRows\"(\n" +
+	"\n" +
+	"SinkNotice\x12\x1a\n" +
+	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"h\n" +
 	"\x06Format\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aframing\x18\x02 \x01(\tR\aframing\x12\x16\n" +
@@ -2904,7 +2963,7 @@ func file_connector_proto_rawDescGZIP() []byte {
 }
 
 var file_connector_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_connector_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_connector_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_connector_proto_goTypes = []any{
 	(Control_Intake)(0),       // 0: nervix.plugin.v1.Control.Intake
 	(*ConfigureRequest)(nil),  // 1: nervix.plugin.v1.ConfigureRequest
@@ -2926,33 +2985,34 @@ var file_connector_proto_goTypes = []any{
 	(*Gap)(nil),               // 17: nervix.plugin.v1.Gap
 	(*OpenSinkRequest)(nil),   // 18: nervix.plugin.v1.OpenSinkRequest
 	(*OpenSinkReply)(nil),     // 19: nervix.plugin.v1.OpenSinkReply
-	(*Format)(nil),            // 20: nervix.plugin.v1.Format
-	(*Column)(nil),            // 21: nervix.plugin.v1.Column
-	(*RejectRequest)(nil),     // 22: nervix.plugin.v1.RejectRequest
-	(*RejectReply)(nil),       // 23: nervix.plugin.v1.RejectReply
-	(*CloseRequest)(nil),      // 24: nervix.plugin.v1.CloseRequest
-	(*CloseReply)(nil),        // 25: nervix.plugin.v1.CloseReply
-	(*DescribeRequest)(nil),   // 26: nervix.plugin.v1.DescribeRequest
-	(*DescribeReply)(nil),     // 27: nervix.plugin.v1.DescribeReply
-	(*PingRequest)(nil),       // 28: nervix.plugin.v1.PingRequest
-	(*PingReply)(nil),         // 29: nervix.plugin.v1.PingReply
-	(*StopRequest)(nil),       // 30: nervix.plugin.v1.StopRequest
-	(*StopReply)(nil),         // 31: nervix.plugin.v1.StopReply
-	nil,                       // 32: nervix.plugin.v1.OpenSourceRequest.ClientEntry
-	nil,                       // 33: nervix.plugin.v1.OpenSourceRequest.OptionsEntry
-	nil,                       // 34: nervix.plugin.v1.OpenSourceReply.ConstantsEntry
-	nil,                       // 35: nervix.plugin.v1.Notice.UnreadEntry
-	nil,                       // 36: nervix.plugin.v1.Notice.LagEntry
-	nil,                       // 37: nervix.plugin.v1.OpenSinkRequest.ClientEntry
-	nil,                       // 38: nervix.plugin.v1.OpenSinkRequest.OptionsEntry
-	nil,                       // 39: nervix.plugin.v1.DescribeRequest.ClientEntry
-	nil,                       // 40: nervix.plugin.v1.DescribeRequest.OptionsEntry
+	(*SinkNotice)(nil),        // 20: nervix.plugin.v1.SinkNotice
+	(*Format)(nil),            // 21: nervix.plugin.v1.Format
+	(*Column)(nil),            // 22: nervix.plugin.v1.Column
+	(*RejectRequest)(nil),     // 23: nervix.plugin.v1.RejectRequest
+	(*RejectReply)(nil),       // 24: nervix.plugin.v1.RejectReply
+	(*CloseRequest)(nil),      // 25: nervix.plugin.v1.CloseRequest
+	(*CloseReply)(nil),        // 26: nervix.plugin.v1.CloseReply
+	(*DescribeRequest)(nil),   // 27: nervix.plugin.v1.DescribeRequest
+	(*DescribeReply)(nil),     // 28: nervix.plugin.v1.DescribeReply
+	(*PingRequest)(nil),       // 29: nervix.plugin.v1.PingRequest
+	(*PingReply)(nil),         // 30: nervix.plugin.v1.PingReply
+	(*StopRequest)(nil),       // 31: nervix.plugin.v1.StopRequest
+	(*StopReply)(nil),         // 32: nervix.plugin.v1.StopReply
+	nil,                       // 33: nervix.plugin.v1.OpenSourceRequest.ClientEntry
+	nil,                       // 34: nervix.plugin.v1.OpenSourceRequest.OptionsEntry
+	nil,                       // 35: nervix.plugin.v1.OpenSourceReply.ConstantsEntry
+	nil,                       // 36: nervix.plugin.v1.Notice.UnreadEntry
+	nil,                       // 37: nervix.plugin.v1.Notice.LagEntry
+	nil,                       // 38: nervix.plugin.v1.OpenSinkRequest.ClientEntry
+	nil,                       // 39: nervix.plugin.v1.OpenSinkRequest.OptionsEntry
+	nil,                       // 40: nervix.plugin.v1.DescribeRequest.ClientEntry
+	nil,                       // 41: nervix.plugin.v1.DescribeRequest.OptionsEntry
 }
 var file_connector_proto_depIdxs = []int32{
-	32, // 0: nervix.plugin.v1.OpenSourceRequest.client:type_name -> nervix.plugin.v1.OpenSourceRequest.ClientEntry
-	33, // 1: nervix.plugin.v1.OpenSourceRequest.options:type_name -> nervix.plugin.v1.OpenSourceRequest.OptionsEntry
+	33, // 0: nervix.plugin.v1.OpenSourceRequest.client:type_name -> nervix.plugin.v1.OpenSourceRequest.ClientEntry
+	34, // 1: nervix.plugin.v1.OpenSourceRequest.options:type_name -> nervix.plugin.v1.OpenSourceRequest.OptionsEntry
 	13, // 2: nervix.plugin.v1.OpenSourceRequest.partitions:type_name -> nervix.plugin.v1.Partition
-	20, // 3: nervix.plugin.v1.OpenSourceRequest.format:type_name -> nervix.plugin.v1.Format
+	21, // 3: nervix.plugin.v1.OpenSourceRequest.format:type_name -> nervix.plugin.v1.Format
 	9,  // 4: nervix.plugin.v1.OpenSourceRequest.quiesce:type_name -> nervix.plugin.v1.Quiesce
 	13, // 5: nervix.plugin.v1.OpenSourceRequest.verify:type_name -> nervix.plugin.v1.Partition
 	6,  // 6: nervix.plugin.v1.OpenSourceRequest.share:type_name -> nervix.plugin.v1.Share
@@ -2960,42 +3020,42 @@ var file_connector_proto_depIdxs = []int32{
 	13, // 8: nervix.plugin.v1.OpenSourceRequest.history:type_name -> nervix.plugin.v1.Partition
 	13, // 9: nervix.plugin.v1.Handover.partitions:type_name -> nervix.plugin.v1.Partition
 	3,  // 10: nervix.plugin.v1.OpenSourceReply.refusal:type_name -> nervix.plugin.v1.Refusal
-	34, // 11: nervix.plugin.v1.OpenSourceReply.constants:type_name -> nervix.plugin.v1.OpenSourceReply.ConstantsEntry
+	35, // 11: nervix.plugin.v1.OpenSourceReply.constants:type_name -> nervix.plugin.v1.OpenSourceReply.ConstantsEntry
 	13, // 12: nervix.plugin.v1.OpenSourceReply.partitions:type_name -> nervix.plugin.v1.Partition
 	0,  // 13: nervix.plugin.v1.Control.intake:type_name -> nervix.plugin.v1.Control.Intake
 	12, // 14: nervix.plugin.v1.Control.failures:type_name -> nervix.plugin.v1.Failure
 	8,  // 15: nervix.plugin.v1.Control.assignment:type_name -> nervix.plugin.v1.Assignment
 	13, // 16: nervix.plugin.v1.Notice.partitions:type_name -> nervix.plugin.v1.Partition
-	35, // 17: nervix.plugin.v1.Notice.unread:type_name -> nervix.plugin.v1.Notice.UnreadEntry
-	36, // 18: nervix.plugin.v1.Notice.lag:type_name -> nervix.plugin.v1.Notice.LagEntry
+	36, // 17: nervix.plugin.v1.Notice.unread:type_name -> nervix.plugin.v1.Notice.UnreadEntry
+	37, // 18: nervix.plugin.v1.Notice.lag:type_name -> nervix.plugin.v1.Notice.LagEntry
 	7,  // 19: nervix.plugin.v1.Notice.claims:type_name -> nervix.plugin.v1.Claims
 	17, // 20: nervix.plugin.v1.Notice.gaps:type_name -> nervix.plugin.v1.Gap
 	15, // 21: nervix.plugin.v1.Notice.capture:type_name -> nervix.plugin.v1.CaptureStatus
 	16, // 22: nervix.plugin.v1.CaptureStatus.snapshots:type_name -> nervix.plugin.v1.SnapshotProgress
-	37, // 23: nervix.plugin.v1.OpenSinkRequest.client:type_name -> nervix.plugin.v1.OpenSinkRequest.ClientEntry
-	38, // 24: nervix.plugin.v1.OpenSinkRequest.options:type_name -> nervix.plugin.v1.OpenSinkRequest.OptionsEntry
-	20, // 25: nervix.plugin.v1.OpenSinkRequest.format:type_name -> nervix.plugin.v1.Format
-	21, // 26: nervix.plugin.v1.OpenSinkRequest.values:type_name -> nervix.plugin.v1.Column
+	38, // 23: nervix.plugin.v1.OpenSinkRequest.client:type_name -> nervix.plugin.v1.OpenSinkRequest.ClientEntry
+	39, // 24: nervix.plugin.v1.OpenSinkRequest.options:type_name -> nervix.plugin.v1.OpenSinkRequest.OptionsEntry
+	21, // 25: nervix.plugin.v1.OpenSinkRequest.format:type_name -> nervix.plugin.v1.Format
+	22, // 26: nervix.plugin.v1.OpenSinkRequest.values:type_name -> nervix.plugin.v1.Column
 	3,  // 27: nervix.plugin.v1.OpenSinkReply.refusal:type_name -> nervix.plugin.v1.Refusal
-	39, // 28: nervix.plugin.v1.DescribeRequest.client:type_name -> nervix.plugin.v1.DescribeRequest.ClientEntry
-	40, // 29: nervix.plugin.v1.DescribeRequest.options:type_name -> nervix.plugin.v1.DescribeRequest.OptionsEntry
+	40, // 28: nervix.plugin.v1.DescribeRequest.client:type_name -> nervix.plugin.v1.DescribeRequest.ClientEntry
+	41, // 29: nervix.plugin.v1.DescribeRequest.options:type_name -> nervix.plugin.v1.DescribeRequest.OptionsEntry
 	3,  // 30: nervix.plugin.v1.DescribeReply.refusal:type_name -> nervix.plugin.v1.Refusal
 	1,  // 31: nervix.plugin.v1.Connector.Configure:input_type -> nervix.plugin.v1.ConfigureRequest
 	4,  // 32: nervix.plugin.v1.Connector.OpenSource:input_type -> nervix.plugin.v1.OpenSourceRequest
 	18, // 33: nervix.plugin.v1.Connector.OpenSink:input_type -> nervix.plugin.v1.OpenSinkRequest
-	22, // 34: nervix.plugin.v1.Connector.Reject:input_type -> nervix.plugin.v1.RejectRequest
-	24, // 35: nervix.plugin.v1.Connector.Close:input_type -> nervix.plugin.v1.CloseRequest
-	28, // 36: nervix.plugin.v1.Connector.Ping:input_type -> nervix.plugin.v1.PingRequest
-	30, // 37: nervix.plugin.v1.Connector.Stop:input_type -> nervix.plugin.v1.StopRequest
-	26, // 38: nervix.plugin.v1.Connector.Describe:input_type -> nervix.plugin.v1.DescribeRequest
+	23, // 34: nervix.plugin.v1.Connector.Reject:input_type -> nervix.plugin.v1.RejectRequest
+	25, // 35: nervix.plugin.v1.Connector.Close:input_type -> nervix.plugin.v1.CloseRequest
+	29, // 36: nervix.plugin.v1.Connector.Ping:input_type -> nervix.plugin.v1.PingRequest
+	31, // 37: nervix.plugin.v1.Connector.Stop:input_type -> nervix.plugin.v1.StopRequest
+	27, // 38: nervix.plugin.v1.Connector.Describe:input_type -> nervix.plugin.v1.DescribeRequest
 	2,  // 39: nervix.plugin.v1.Connector.Configure:output_type -> nervix.plugin.v1.ConfigureReply
 	10, // 40: nervix.plugin.v1.Connector.OpenSource:output_type -> nervix.plugin.v1.OpenSourceReply
 	19, // 41: nervix.plugin.v1.Connector.OpenSink:output_type -> nervix.plugin.v1.OpenSinkReply
-	23, // 42: nervix.plugin.v1.Connector.Reject:output_type -> nervix.plugin.v1.RejectReply
-	25, // 43: nervix.plugin.v1.Connector.Close:output_type -> nervix.plugin.v1.CloseReply
-	29, // 44: nervix.plugin.v1.Connector.Ping:output_type -> nervix.plugin.v1.PingReply
-	31, // 45: nervix.plugin.v1.Connector.Stop:output_type -> nervix.plugin.v1.StopReply
-	27, // 46: nervix.plugin.v1.Connector.Describe:output_type -> nervix.plugin.v1.DescribeReply
+	24, // 42: nervix.plugin.v1.Connector.Reject:output_type -> nervix.plugin.v1.RejectReply
+	26, // 43: nervix.plugin.v1.Connector.Close:output_type -> nervix.plugin.v1.CloseReply
+	30, // 44: nervix.plugin.v1.Connector.Ping:output_type -> nervix.plugin.v1.PingReply
+	32, // 45: nervix.plugin.v1.Connector.Stop:output_type -> nervix.plugin.v1.StopReply
+	28, // 46: nervix.plugin.v1.Connector.Describe:output_type -> nervix.plugin.v1.DescribeReply
 	39, // [39:47] is the sub-list for method output_type
 	31, // [31:39] is the sub-list for method input_type
 	31, // [31:31] is the sub-list for extension type_name
@@ -3017,7 +3077,7 @@ func file_connector_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_connector_proto_rawDesc), len(file_connector_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   40,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
