@@ -206,7 +206,7 @@ func (s *sink) appendNext(ctx context.Context) (done bool, err error) {
 	return false, s.appendSnapshot(ctx, t, c)
 }
 
-// nextToRestore returns the oldest acknowledged commit that t has lost, or nil. It logs and forgets
+// nextToRestore returns the oldest acknowledged commit that t has lost, or nil. It reports and forgets
 // those that cannot be appended again.
 func (s *sink) nextToRestore(t *table.Table) *commit {
 	for {
@@ -219,8 +219,8 @@ func (s *sink) nextToRestore(t *table.Table) *commit {
 			c.Keyed == s.schema.Keyed() {
 			return c
 		}
-		s.logFor(c).Error("the catalog has lost a confirmed commit, so the table lacks its rows; " +
-			"upgrade the catalog, or give the table a single writer")
+		s.logFor(c).Error(string(commitLost))
+		s.report(commitLost, fmt.Errorf("snapshot %d had %d rows", c.SnapshotID, c.Rows))
 		s.recent = slices.Delete(s.recent, i, i+1)
 	}
 }
@@ -289,14 +289,16 @@ func (s *sink) newTransaction(ctx context.Context, t *table.Table, c *commit) (*
 	merge = merge && !hasDroppedSource(t.Metadata()) // the library would lose those partition values
 	s.unmergedCommits = max(s.unmergedCommits-1, 0)
 	tx, mergeErr := s.addFiles(ctx, t, c, merge)
+	if mergeErr == nil && merge {
+		s.report(mergeFails, nil)
+	}
 	if mergeErr == nil || !merge {
 		return tx, mergeErr
 	}
 	tx, err := s.addFiles(ctx, t, c, false)
 	if err == nil {
 		s.unmergedCommits = mergeRetryCommits
-		s.log.Warn("cannot merge the manifests; appending without that, so compact them in the table's maintenance",
-			"table", strings.Join(t.Identifier(), "."), "error", mergeErr)
+		s.report(mergeFails, mergeErr)
 	}
 	return tx, err
 }

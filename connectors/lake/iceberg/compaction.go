@@ -25,6 +25,7 @@ func (s *sink) compact(ctx context.Context, t *table.Table) (again bool, err err
 	if err := s.contents.load(ctx, s.storage, t.CurrentSnapshot()); err != nil {
 		return false, err
 	}
+	s.report(filesLeftAlone, s.contents.whyLeftAlone())
 	plan := planCompaction(&s.contents, t.Metadata().DefaultPartitionSpec(), osclock.UTC().NS())
 	if len(plan.removed) == 0 {
 		return false, nil
@@ -61,6 +62,7 @@ func (s *sink) postponeRewrite(files []*dataFile, cause error) {
 		wait := maintenanceBackoff << min(f.failedRewrites, maxRewriteBackoffDoublings)
 		f.rewriteAfter = osclock.UTC().NS() + int64(wait)
 		f.failedRewrites++
+		f.rewriteError = cause
 	}
 	s.warn("cannot compact some data files; leaving them as they are", cause)
 }

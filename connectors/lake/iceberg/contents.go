@@ -38,8 +38,9 @@ type dataFile struct {
 	deleted     bitmap
 	deletedRows int64
 	// failedRewrites counts the compactions that have failed on the file. The next one waits until
-	// rewriteAfter, in Unix nanoseconds.
+	// rewriteAfter, in Unix nanoseconds. rewriteError is the cause of the last failure.
 	failedRewrites int
+	rewriteError   error
 	rewriteAfter   int64
 }
 

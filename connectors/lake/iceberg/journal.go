@@ -30,8 +30,6 @@ const journalTimeout = 3 * time.Second
 type journal struct {
 	location string
 	written  []byte // the content of the last successful write
-	// nextWarning is the earliest time to log a failed write again, in Unix nanoseconds.
-	nextWarning int64
 }
 
 // newJournal returns the journal of an emitter. Table buckets accept only some file extensions, and
@@ -54,13 +52,10 @@ func (s *sink) writeJournal(ctx context.Context) {
 	if err == nil {
 		err = b.Put(ctx, key, "application/json", content)
 	}
-	now := osclock.UTC().NS()
 	if err == nil {
-		j.written, j.nextWarning = content, 0
-	} else if now >= j.nextWarning {
-		j.nextWarning = now + int64(time.Minute)
-		s.warn("cannot record the recent commits, so they are not checked after a crash", err)
+		j.written = content
 	}
+	s.report(journalFails, err)
 }
 
 // readJournal returns the commits in the journal, or none if it does not exist.

@@ -100,10 +100,13 @@ func (s *sink) runMaintainer(ctx context.Context, finishing <-chan struct{}) {
 		case ctx.Err() != nil:
 			return
 		case err == nil, errors.Is(err, errConflict):
+			if err == nil {
+				s.report(maintenanceFails, nil)
+			}
 			due = m.due
 			idle.Reset(idleMaintenance)
 		default:
-			s.warn("cannot maintain the table; retrying", err)
+			s.report(maintenanceFails, err)
 			due = nil
 			idle.Reset(maintenanceBackoff)
 		}
@@ -167,8 +170,12 @@ func (s *sink) compactionStep(ctx context.Context) (t *table.Table, again bool, 
 	}
 	defer unlock()
 	t, err = s.reload(ctx)
-	if err != nil || !isCompacted(t) {
+	if err != nil {
 		return t, false, err
+	}
+	if !isCompacted(t) {
+		s.report(filesLeftAlone, nil)
+		return t, false, nil
 	}
 	again, err = s.compact(ctx, t)
 	return t, again, err
@@ -180,7 +187,7 @@ func (s *sink) deleteUncommitted(ctx context.Context, t *table.Table, paths []st
 		return
 	}
 	if err := s.storage.delete(ctx, paths); err != nil {
-		s.warn("cannot delete the files of an abandoned commit; they remain as orphans", err)
+		s.report(orphansRemain, err)
 	}
 }
 

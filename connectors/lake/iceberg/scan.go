@@ -64,8 +64,7 @@ func (s *sink) scan(
 		}
 	}()
 	if format := file.FileFormat(); format != iceberg.ParquetFile {
-		return fmt.Errorf("it has the format %s, but the sink reads only Parquet; set the table property "+
-			"%s to parquet, and rewrite the file with the engine that wrote it", format, table.WriteFormatDefaultKey)
+		return fmt.Errorf("it has the format %s, but the sink reads only Parquet", format)
 	}
 	p.partition, err = identityValues(t.Metadata(), file)
 	if err != nil {

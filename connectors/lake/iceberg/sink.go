@@ -53,6 +53,7 @@ type sink struct {
 	location     string
 	timeout      time.Duration
 	log          *slog.Logger
+	warnings     *sdk.Warnings
 	storage      *storage
 	catalog      *restCatalog
 
@@ -98,6 +99,7 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 	s.createsTable, s.pool = r.Target != nil, r.Pool
 	s.tokenProperty = "nervix.token." + r.ID
 	s.log = cmp.Or(r.Environment.Log, slog.Default())
+	s.warnings = r.Warnings
 	s.storage = newStorage(r.Client, r.Environment.Lease)
 	ms, _ := strconv.ParseInt(s.storage.config[descriptor.TimeoutMS], 10, 64) // validated, and has a default
 	s.timeout = time.Duration(ms) * time.Millisecond

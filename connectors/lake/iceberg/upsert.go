@@ -18,14 +18,16 @@ import (
 
 // A commit of keyed rows deletes every live row with one of its keys by position, and adds the new rows, in
 // one snapshot. It finds the old rows by scanning the key columns of the snapshot that it is based on, so it
-// needs no index, tolerates other writers, and can be repeated.
+// needs no index, tolerates other writers, and can be repeated. A table can ask for equality deletes instead.
 
 // scanConcurrency is the number of data files whose keys one commit reads at a time.
 const scanConcurrency = 4
 
 // upsert is the changed keys of a commit.
 type upsert struct {
-	keys *keySet
+	// changed has a row for each change. Both it and keys are nil if there is none.
+	changed arrow.RecordBatch
+	keys    *keySet
 	// matches has the positions of those keys, deleted or not, by the path of each scanned data file. After a
 	// conflict or a timeout, only the other files are scanned.
 	matches map[string][]int64
@@ -35,6 +37,7 @@ func newUpsert(keys []arrow.RecordBatch) (u *upsert, last []bool, err error) {
 	u = &upsert{matches: map[string][]int64{}}
 	all, err := concatenate(keys)
 	if all != nil {
+		u.changed = all
 		u.keys, last = newKeySet(all)
 	}
 	return u, last, err
@@ -44,6 +47,11 @@ func newUpsert(keys []arrow.RecordBatch) (u *upsert, last []bool, err error) {
 func (u *upsert) isBulk() bool {
 	const bulkKeys = 1 << 13
 	return u != nil && u.keys != nil && len(u.keys.hashes) >= bulkKeys
+}
+
+// mayReplaceRowsOf reports whether a data file may have a live row with one of the keys.
+func (u *upsert) mayReplaceRowsOf(f *dataFile, key []iceberg.NestedField) bool {
+	return u.keys != nil && f.deletedRows < f.Count() && u.keys.mayMatch(f, key)
 }
 
 // keyFields returns the columns of t that hold the key.
@@ -97,13 +105,7 @@ func (s *sink) commitUpsert(ctx context.Context, t *table.Table, c *commit) erro
 	if err := s.contents.load(ctx, s.storage, t.CurrentSnapshot()); err != nil {
 		return err
 	}
-	targets, err := s.findOldRows(ctx, t, key, c.upsert)
-	if err != nil {
-		return err
-	}
-	deletes, err := s.writeDeletes(ctx, t, targets, func(f *dataFile) []int64 {
-		return slices.DeleteFunc(slices.Clone(c.upsert.matches[f.FilePath()]), f.deleted.has)
-	})
+	deletes, err := s.deleteOldRows(ctx, t, key, c.upsert)
 	if err != nil {
 		return err
 	}
@@ -117,6 +119,26 @@ func (s *sink) commitUpsert(ctx context.Context, t *table.Table, c *commit) erro
 	return s.commitWithToken(ctx, t, c, change)
 }
 
+// deleteOldRows writes the delete files for the rows of s.contents that have one of the keys of u.
+func (s *sink) deleteOldRows(
+	ctx context.Context, t *table.Table, key []iceberg.NestedField, u *upsert,
+) ([]iceberg.DataFile, error) {
+	byEquality, err := usesEqualityDeletes(t)
+	if err != nil {
+		return nil, err
+	}
+	if byEquality && len(key) > 0 { // the empty key matches all rows, and finds them without reading a file
+		return s.writeEqualityDeletes(ctx, t, key, u)
+	}
+	targets, err := s.findOldRows(ctx, t, key, u)
+	if err != nil {
+		return nil, fmt.Errorf("%w; if this lasts, %s", err, equalityAdvice)
+	}
+	return s.writeDeletes(ctx, t, targets, func(f *dataFile) []int64 {
+		return slices.DeleteFunc(slices.Clone(u.matches[f.FilePath()]), f.deleted.has)
+	})
+}
+
 // findOldRows completes u.matches for s.contents, and returns the data files that have a match.
 func (s *sink) findOldRows(
 	ctx context.Context, t *table.Table, key []iceberg.NestedField, u *upsert,
@@ -124,7 +146,7 @@ func (s *sink) findOldRows(
 	var candidates []*dataFile
 	for path, f := range s.contents.data {
 		_, scanned := u.matches[path]
-		if !scanned && u.keys != nil && f.deletedRows < f.Count() && u.keys.mayMatch(f, key) {
+		if !scanned && u.mayReplaceRowsOf(f, key) {
 			candidates = append(candidates, f)
 		}
 	}
@@ -190,6 +212,15 @@ func (s *sink) recoverUpsert(ctx context.Context, t *table.Table, c *commit) (*u
 				keys = append(keys, record)
 			}
 			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	for _, deletes := range lost.equalityDeletesOf(c.Sequence) {
+		err := s.scanFile(ctx, t, deletes, key, func(record arrow.RecordBatch, _ int64) error {
+			keys = append(keys, record)
+			return nil
 		})
 		if err != nil {
 			return nil, err

@@ -104,20 +104,96 @@ print({f.file_path for f in doubtful}, {f.file_path for f in plain}, sep="\n")`)
 	nodes.Eventually(t, "the failures are logged", func() bool {
 		return strings.Contains(c.Node.Log(), "belong to another") && strings.Contains(c.Node.Log(), "cannot compact")
 	})
+	c.AwaitDescribed("EMITTER writer", "cannot compact some data files")
 	c.Do("STOP")
 	equal(t, c.python("print("+doubtful+" <= data_files(t) & stored_files(t))"), "True")
 }
 
-func TestUpsertNamesAFileOfAnotherFormat(t *testing.T) {
+// Each problem shows in DESCRIBE until it is over, and none stops the commits.
+func TestWarningsLastAsLongAsTheirCause(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	c := newCopied(t)
-	c.createMaintained(`bound = {1: (7).to_bytes(8, "little")}
+	c.createMaintained(`t.update_schema().add_column("at", types.TimestampType()).commit()
+nanoseconds = rows(1).append_column("at", pa.array([1], pa.timestamp("ns")))
+register(t, *[store(t, nanoseconds, ["a"]) for _ in range(8)])
+t.transaction().set_properties({MAX_AGE: "soon"}).commit_transaction()`)
+	var allowsJournal atomic.Bool
+	endpoint := proxyOf(t, c.server.URL, func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		if r.Method == http.MethodPut && strings.HasSuffix(r.URL.Path, ".stats") && !allowsJournal.Load() {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+	client := strings.NewReplacer("https://"+c.server.TLSAddr+"', 'tls_ca_file' = '"+c.server.CA, endpoint,
+		"CLIENT s ", "CLIENT proxied ").Replace(s3Client(c.server, c.server.Password))
+	c.start(keyed+", region VARCHAR", client, strings.Replace(c.emitter("items", "", "ACK"), "S3 s ", "S3 proxied ", 1))
+	c.commit(`{"id":2}`)
+	for _, warning := range []string{"cannot maintain the table", "cannot compact some", "cannot record the recent"} {
+		nodes.Contains(t, c.AwaitDescribed("EMITTER writer", warning), "sink warnings", "status: OK")
+	}
+	awaitGone := func(text string) {
+		nodes.Eventually(t, "DESCRIBE lacks "+text, func() bool {
+			return !strings.Contains(c.Do("DESCRIBE EMITTER writer").Text, text)
+		})
+	}
+	allowsJournal.Store(true)
+	c.commit(`{"id":3}`)
+	awaitGone("cannot record the recent")
+	c.AwaitDescribed("EMITTER writer", "cannot compact some")
+}
+
+// An ORC file blocks position deletes without harm, but not equality deletes. Of our readers, only DuckDB
+// supports those.
+func TestEqualityDeletes(t *testing.T) {
+	skipIfShort(t)
+	t.Parallel()
+	c := newCopied(t)
+	var catalog lossyCatalog
+	c.handle = catalog.handle
+	c.createMaintained(`t.transaction().set_properties({"nervix.maintenance": "false"}).commit_transaction()
+bound = {1: (7).to_bytes(8, "little")}
 register(t, store(t, rows(7), ["a"], file_format=FileFormat.ORC, lower_bounds=bound, upper_bounds=bound))`)
 	c.start(keyed+", region VARCHAR", c.emitter("items", "", "ACK"))
-	c.commit(`{"id":1}`)
-	c.send(`{"id":7}`)
-	c.AwaitDescribed("EMITTER writer", "it has the format ORC")
+	c.commit(`{"id":1,"region":"a"}`, `{"id":2,"region":"a"}`, `{"id":3}`)
+	before := c.python("print(t.current_snapshot().snapshot_id)")
+	c.send(`{"id":7,"v":"new","region":"b"}`)
+	nodes.Contains(t, c.AwaitDescribed("EMITTER writer", "it has the format ORC"), "nervix.deletes to equality")
+	equal(t, c.python("print(t.current_snapshot().snapshot_id)"), before)
+
+	c.python(`t.transaction().set_properties({"nervix.deletes": "equality"}).commit_transaction()`)
+	c.awaitPython("t.current_snapshot().summary.get('total-equality-deletes') == '1'")
+
+	// DuckDB reads no ORC either.
+	c.python(`from pyiceberg.manifest import FileFormat
+with t.transaction() as tx, tx.update_snapshot().overwrite() as change:
+    for m in t.current_snapshot().manifests(t.io):
+        for entry in m.fetch_manifest_entry(t.io):
+            if entry.data_file.file_format == FileFormat.ORC:
+                change.delete_data_file(entry.data_file)`)
+	await := func(want string) {
+		t.Helper()
+		nodes.Eventually(t, "DuckDB reads "+want, func() bool {
+			rows, err := c.server.IcebergRowsOfDuckDB(t, "lake", c.table)
+			nodes.NoError(t, err)
+			var got []string
+			for _, row := range rows {
+				got = append(got, fmt.Sprint(row["id"], ":", row["region"]))
+			}
+			return strings.Join(got, " ") == want
+		})
+	}
+	await("1:a 2:a 3:<nil> 7:b")
+	c.commit(`{"id":1,"region":"c"}`, `{"id":3,"region":"a"}`)
+	await("1:c 2:a 3:a 7:b")
+
+	// A lost commit is restored with its deletes.
+	catalog.dropNextCommit(1)
+	c.commit(`{"id":2,"__deleted":true}`)
+	c.commit(`{"id":7,"region":"d"}`)
+	await("1:c 3:a 7:d")
+	equal(t, c.python("print(t.current_snapshot().summary['total-position-deletes'], len(t.spec().fields))"), "0 1")
 }
 
 // The key has a partition column that the imported file lacks. The table is handed to a service for

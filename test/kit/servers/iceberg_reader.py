@@ -53,6 +53,9 @@ class Warehouse:
     def scan(self, table: Any) -> Any:
         return self.duckdb.execute("FROM iceberg_scan(?)", [table.metadata_location]).to_arrow_table()
 
+    def duckdb_rows(self, name: tuple[str, ...]) -> list[Any]:
+        return sorted(plain(self.scan(self.catalog.load_table(name)).to_pylist()), key=json.dumps)
+
     def rows(self, name: tuple[str, ...]) -> list[Any]:
         table = self.catalog.load_table(name)
         first = sorted(plain(table.scan().to_arrow().to_pylist()), key=json.dumps)

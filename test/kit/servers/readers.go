@@ -81,6 +81,12 @@ func (s *Server) IcebergRows(t testing.TB, warehouse, table string) (rows []map[
 	return rows, err
 }
 
+// IcebergRowsOfDuckDB is IcebergRows for a table with equality deletes, which pyiceberg does not read.
+func (s *Server) IcebergRowsOfDuckDB(t testing.TB, warehouse, table string) (rows []map[string]any, err error) {
+	err = s.callIcebergReader(t, "duckdb_rows", warehouse, table, &rows)
+	return rows, err
+}
+
 // IcebergScanSeconds returns the wall time that each reader takes for a whole table.
 func (s *Server) IcebergScanSeconds(t testing.TB, warehouse, table string) (pyiceberg, duckdb float64) {
 	t.Helper()
