@@ -58,7 +58,3 @@ func (a *Alteration) Close() {
 		<-a.done
 	}
 }
-
-// AlterationRefused is the warning for a server that does not alter a column. The sink continues.
-const AlterationRefused = "a column of the copy keeps its former type, so changes that do not fit stay pending; " +
-	"alter it yourself"

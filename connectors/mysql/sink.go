@@ -48,6 +48,7 @@ type sink struct {
 	// statementRows doubles with each success and halves with each failure, which isolates a bad row.
 	statementRows int
 	alteration    *database.Alteration
+	formerTypes   *database.FormerTypes
 }
 
 // Open implements sdk.Sink.
@@ -62,10 +63,17 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 	s.lease, s.statementRows = r.Environment.Lease, 64
 	s.lock = fmt.Sprintf("'nervix %x'", xxh3.HashString128(r.ID).Bytes())
 	s.pool = s.pools.Join(r.Pool)
-	s.alteration = s.newAlteration(r.Environment.Log)
+	s.alteration = s.newAlteration()
+	s.formerTypes = database.NewFormerTypes(s.target.name.String(), r.Warnings)
 	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
 	defer cancel()
-	return s.use(ctx, s.inspect)
+	return s.use(ctx, func(c *session) error {
+		err := s.inspect(c)
+		if err == nil && s.alteration != nil {
+			_, err = s.outdatedColumns(c)
+		}
+		return err
+	})
 }
 
 // Close implements sdk.Sink.
@@ -100,7 +108,11 @@ func (s *sink) inspect(c *session) error {
 		return nil
 	}
 	s.expires = osclock.After(planLifetime)
-	return s.target.inspect(c)
+	err := s.target.inspect(c)
+	if err == nil && s.formerTypes.Any() { // the user may have altered them
+		_, err = s.outdatedColumns(c)
+	}
+	return err
 }
 
 // Publish implements sdk.Sink. It commits a prefix of the payloads in one transaction.

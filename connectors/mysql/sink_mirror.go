@@ -4,8 +4,8 @@ package mysql
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"log/slog"
 	"regexp"
 	"slices"
 	"strings"
@@ -28,32 +28,31 @@ func (s *sink) HasRows(ctx context.Context) (found bool, _ error) {
 }
 
 // newAlteration returns nil unless the source has changed the type of some column.
-func (s *sink) newAlteration(log *slog.Logger) *database.Alteration {
+func (s *sink) newAlteration() *database.Alteration {
 	if !database.HasFormerTypes(s.target.wanted) {
 		return nil
 	}
 	return database.NewAlteration(func(ctx context.Context) error {
 		s.expires = osclock.After(0)
-		if err := s.use(ctx, func(c *session) error { return s.target.alterColumns(c, log) }); err != nil {
+		if err := s.use(ctx, s.alterColumns); err != nil {
 			return sdk.Reopen(err)
 		}
 		return nil
 	})
 }
 
-// alterColumns updates each column that has a former type of its source. In strict mode, the server
-// refuses to truncate a value.
-func (t *target) alterColumns(c *session, log *slog.Logger) error {
-	if err := t.inspect(c); err != nil { // the first write can come long after Open
-		return err
-	}
+// outdatedColumn is a column that has a former type of its source.
+type outdatedColumn struct {
+	*catalogColumn
+	newType string
+}
+
+// outdatedColumns compares the inspected columns with their source, and updates their warnings.
+func (s *sink) outdatedColumns(c *session) (outdated []outdatedColumn, _ error) {
+	t := &s.target
 	collations, err := c.readCollations()
 	if err != nil {
-		return err
-	}
-	definition, err := c.queryRow(2, "SHOW CREATE TABLE "+t.name.String())
-	if err != nil {
-		return err
+		return nil, err
 	}
 	for i, wanted := range t.wanted.Columns {
 		stored := t.columns[i]
@@ -63,22 +62,55 @@ func (t *target) alterColumns(c *session, log *slog.Logger) error {
 			column.SourceType = sourceType
 			return stored.hasType(sourceType) || stored.hasType(t.columnType(column, collations, c.mariaDB))
 		}
-		attributes, found := stored.attributesIn(definition[1])
-		if !found || matches(wanted.SourceType) || !slices.ContainsFunc(wanted.FormerTypes, matches) {
-			continue
+		hasFormerType := !matches(wanted.SourceType) && slices.ContainsFunc(wanted.FormerTypes, matches)
+		s.formerTypes.Observe(stored.name, hasFormerType)
+		if hasFormerType {
+			outdated = append(outdated, outdatedColumn{stored, t.columnType(wanted, collations, c.mariaDB)})
 		}
-		err := c.exec(fmt.Sprintf("ALTER TABLE %s MODIFY %s %s%s",
-			t.name, quote(stored.name), t.columnType(wanted, collations, c.mariaDB), attributes))
-		switch errorCode(err) {
-		case 0, 1053, 1205, 1213, 1317: // no refusal: a shutdown, lock timeout, deadlock or interruption
-			if err != nil {
-				return err
-			}
+	}
+	return outdated, nil
+}
+
+// alterColumns updates each column that has a former type of its source. In strict mode, the server
+// refuses to truncate a value. A refusal is only a warning, because most changes may still fit.
+func (s *sink) alterColumns(c *session) error {
+	if err := s.target.inspect(c); err != nil { // the first write can come long after Open
+		return err
+	}
+	outdated, err := s.outdatedColumns(c)
+	if err != nil {
+		return err
+	}
+	for _, column := range outdated {
+		err := s.target.alterColumn(c, column)
+		switch code := errorCode(err); {
+		case err == nil:
+			s.formerTypes.Observe(column.name, false)
+		case errors.Is(err, errUnknownDefinition):
+			s.formerTypes.Refuse(column.name, err.Error())
+		case isDenied(err):
+			s.formerTypes.Refuse(column.name, "the user lacks the privilege ALTER on the table")
+		case slices.Contains([]int{0, 1053, 1205, 1213, 1317}, int(code)):
+			return err // no refusal: a lost connection, shutdown, lock timeout, deadlock or interruption
 		default: // the message may quote a value
-			log.Warn(database.AlterationRefused, "table", t.name.String(), "column", stored.name, "error", errorCode(err))
+			s.formerTypes.Refuse(column.name, fmt.Sprint("the server reports error ", code))
 		}
 	}
 	return nil
+}
+
+var errUnknownDefinition = errors.New("the sink does not understand its definition")
+
+func (t *target) alterColumn(c *session, column outdatedColumn) error {
+	definition, err := c.queryRow(2, "SHOW CREATE TABLE "+t.name.String())
+	if err != nil {
+		return err
+	}
+	attributes, found := column.attributesIn(definition[1])
+	if !found {
+		return errUnknownDefinition
+	}
+	return c.exec(fmt.Sprintf("ALTER TABLE %s MODIFY %s %s%s", t.name, quote(column.name), column.newType, attributes))
 }
 
 var (

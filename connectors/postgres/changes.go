@@ -102,10 +102,13 @@ func (t *transaction) deleteByKey(ctx context.Context, rows []int32) (upserts []
 	if len(deletes) == 0 {
 		return upserts, nil
 	}
+	keys := t.keyArrays(deletes)
+	if err := t.doubtDeletes(ctx, deletes, t.plan.findSQL, keys); err != nil {
+		return nil, err
+	}
 	return upserts, t.execWithoutCascade(ctx, func(statements *pgconn.Batch) {
-		keys := t.keyArrays(deletes)
 		statements.ExecParams(t.plan.deleteSQL, keys, nil, allBinary, nil)
-		if t.plan.verifiesDeletes {
+		if t.plan.security.verifiesDeletes() {
 			statements.ExecParams(t.plan.findSQL, keys, nil, allBinary, nil)
 		}
 	})
@@ -120,8 +123,8 @@ func (t *transaction) keyArrays(rows []int32) (keys [][]byte) {
 	return keys
 }
 
-// deleteOnlyRow empties the table of a view with the empty key, and returns the row to insert, if any. It
-// refuses a table with several rows, which cannot all be the view's.
+// deleteOnlyRow empties the table of a view with the empty key, and returns the row to insert, if any is
+// left. It refuses a table with several rows, which cannot all be the view's.
 func (t *transaction) deleteOnlyRow(ctx context.Context, rows []int32) ([]int32, error) {
 	found := t.conn.ExecParams(ctx, "SELECT FROM "+t.target.table+" LIMIT 2", nil, nil, nil, nil).Read()
 	if found.Err != nil {
@@ -132,12 +135,21 @@ func (t *transaction) deleteOnlyRow(ctx context.Context, rows []int32) ([]int32,
 			"or add a constant column to VALUES and name it in ON CONFLICT", t.target.table)
 	}
 	rows = rows[len(rows)-1:]
-	if t.deleted(int(rows[0])) {
-		rows = nil
+	if t.deleted(int(rows[0])) || found.CommandTag.RowsAffected() > 0 { // the first row replaces none
+		if err := t.doubtDeletes(ctx, rows, "SELECT FROM "+t.target.table, nil); err != nil {
+			return nil, err
+		}
 	}
 	deleted := t.conn.ExecParams(ctx, t.plan.deleteSQL, nil, nil, nil, nil).Read()
-	if deleted.Err == nil && t.plan.verifiesDeletes && deleted.CommandTag.RowsAffected() < found.CommandTag.RowsAffected() {
+	switch {
+	case deleted.Err != nil:
+		return nil, deleted.Err
+	case t.plan.security.verifiesDeletes() && deleted.CommandTag.RowsAffected() < found.CommandTag.RowsAffected():
 		return nil, errRowSecurity
+	case t.deleted(int(rows[0])):
+		return nil, nil
+	case t.plan.security.HidesRows:
+		return nil, t.conn.ExecParams(ctx, t.plan.sql+t.plan.returning(), t.writer.arrays(rows), nil, allBinary, nil).Read().Err
 	}
-	return rows, deleted.Err
+	return rows, nil
 }

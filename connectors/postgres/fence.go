@@ -87,6 +87,10 @@ func (t *transaction) begin(ctx context.Context) ([]uint32, error) {
 	}
 }
 
+// mayHavePoliciesQuery says whether rowSecurityQuery, which is far slower, has to run for the table $1.
+const mayHavePoliciesQuery = `SELECT CASE WHEN relrowsecurity OR relkind = 'v' THEN 'policies' ELSE 'none' END
+FROM pg_catalog.pg_class WHERE oid = pg_catalog.to_regclass($1)`
+
 // tryBegin takes one round trip. Deferred constraints are made immediate, so that a violation is
 // reported by its own statement. Parsing the probe locks the table against ALTER, and needs no
 // privilege that the insert does not need.
@@ -95,13 +99,21 @@ func (t *transaction) tryBegin(ctx context.Context) (locked bool, types []uint32
 	for _, sql := range []string{"BEGIN ISOLATION LEVEL READ COMMITTED", t.lockSQL, "SET CONSTRAINTS ALL IMMEDIATE"} {
 		pipeline.SendQueryParams(sql, nil, nil, nil, nil)
 	}
+	if t.target.updating {
+		pipeline.SendQueryParams("SELECT FROM "+t.target.table+" LIMIT 0", nil, nil, nil, nil) // for its lock
+		pipeline.SendQueryParams(mayHavePoliciesQuery, [][]byte{[]byte(t.target.table)}, nil, nil, nil)
+	}
 	pipeline.SendPrepare("", t.target.probeSQL, nil)
 	for err = pipeline.Sync(); err == nil; {
 		var result any
 		switch result, err = pipeline.GetResults(); result := result.(type) {
 		case *pgconn.ResultReader:
 			r := result.Read()
-			locked, err = locked || len(r.Rows) == 1 && string(r.Rows[0][0]) == "t", errors.Join(err, r.Err)
+			err = errors.Join(err, r.Err)
+			if len(r.Rows) == 1 {
+				locked = locked || string(r.Rows[0][0]) == "t"
+				t.mayHavePolicies = string(r.Rows[0][0]) == "policies"
+			}
 		case *pgconn.StatementDescription:
 			if err == nil {
 				return locked, result.ParamOIDs, pipeline.Close()

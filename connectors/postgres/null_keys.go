@@ -52,6 +52,16 @@ func (t *transaction) writeNullKeys(ctx context.Context, rows []int32) (others [
 		groups[string(shape)] = append(groups[string(shape)], row)
 	}
 
+	for _, group := range groups {
+		if !t.plan.security.Active || !t.deleted(int(group[0])) {
+			continue
+		}
+		m := t.matchNullKeys(group)
+		if err := t.doubtDeletes(ctx, group, "SELECT "+m.storedRows(), m.arrays); err != nil {
+			return nil, err
+		}
+	}
+
 	// Send all groups in one round trip. Deletes go first, because they can free unique values.
 	return others, t.execWithoutCascade(ctx, func(statements *pgconn.Batch) {
 		if t.writer.plan.defers {
@@ -66,9 +76,20 @@ func (t *transaction) writeNullKeys(ctx context.Context, rows []int32) (others [
 	})
 }
 
-// queueNullKeys adds the statements for rows that have the same operation and null key columns.
-func (t *transaction) queueNullKeys(statements *pgconn.Batch, rows []int32) {
-	first, table := int(rows[0]), t.target.table+" AS t"
+// nullKeyMatch has the parts of the statements for rows with the same operation and null key columns.
+type nullKeyMatch struct {
+	// table is the target as t, and from the changes as v. where pairs their rows.
+	table, from, where string
+	casts, assignments []string
+	arrays             [][]byte
+}
+
+// storedRows returns the FROM and WHERE clause of the target's rows that have one of the keys.
+func (m nullKeyMatch) storedRows() string { return "FROM " + m.table + ", " + m.from + m.where }
+
+// matchNullKeys returns arrays that are valid until the writer is used again.
+func (t *transaction) matchNullKeys(rows []int32) nullKeyMatch {
+	first := int(rows[0])
 	var sent []int // a delete sends only its key
 	var columns []column
 	var arrays [][]byte
@@ -93,20 +114,31 @@ func (t *transaction) queueNullKeys(statements *pgconn.Batch, rows []int32) {
 			conditions = append(conditions, c.sameKey("t."+quote(c.name), "v."+casts[n]))
 		}
 	}
-	where := " WHERE " + strings.Join(conditions, " AND ")
-	queue := func(sql string) { statements.ExecParams(sql, arrays, nil, allBinary, nil) }
-	if t.deleted(first) {
-		queue("DELETE FROM " + table + " USING " + from + where)
-		if t.plan.verifiesDeletes {
-			queue("SELECT FROM " + table + ", " + from + where)
+	return nullKeyMatch{
+		table: t.target.table + " AS t", from: from, where: " WHERE " + strings.Join(conditions, " AND "),
+		casts: casts, assignments: assignments, arrays: arrays,
+	}
+}
+
+// queueNullKeys adds the statements for rows that have the same operation and null key columns.
+func (t *transaction) queueNullKeys(statements *pgconn.Batch, rows []int32) {
+	m := t.matchNullKeys(rows)
+	queue := func(sql string) { statements.ExecParams(sql, m.arrays, nil, allBinary, nil) }
+	if t.deleted(int(rows[0])) {
+		queue("DELETE FROM " + m.table + " USING " + m.from + m.where)
+		if t.plan.security.verifiesDeletes() {
+			queue("SELECT " + m.storedRows())
 		}
 		return
 	}
 
 	// An upsert updates the rows that exist, and then inserts the others.
-	if len(assignments) > 0 {
-		queue("UPDATE " + table + " SET " + strings.Join(assignments, ", ") + " FROM " + from + where)
+	if len(m.assignments) > 0 {
+		if t.plan.security.Active {
+			queue(unlockableSQL(m.storedRows()))
+		}
+		queue("UPDATE " + m.table + " SET " + strings.Join(m.assignments, ", ") + " FROM " + m.from + m.where)
 	}
-	missing := " WHERE NOT EXISTS (SELECT FROM " + table + where + ")"
-	queue(t.target.insert("SELECT " + strings.Join(casts, ", ") + " FROM " + from + missing))
+	missing := " WHERE NOT EXISTS (SELECT FROM " + m.table + m.where + ")"
+	queue(t.target.insert("SELECT "+strings.Join(m.casts, ", ")+" FROM "+m.from+missing) + t.plan.returning())
 }

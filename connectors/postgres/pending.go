@@ -125,7 +125,8 @@ func (t *transaction) discardPending(ctx context.Context, rows []int32) error {
 // needsReinsert reports whether reinsertChunk resolves the error of a chunk.
 func (t *transaction) needsReinsert(err error, rows []int32) bool {
 	code := sqlState(err)
-	return t.careful && t.plan.reinserts && (code == duplicateKey || code == exclusionViolation) && !t.hasNullKey(rows...)
+	return t.careful && t.plan.reinserts && !t.plan.security.Active &&
+		(code == duplicateKey || code == exclusionViolation) && !t.hasNullKey(rows...)
 }
 
 // reinsertChunk rolls back a failed chunk, and applies it by steps 1 and 2.

@@ -22,6 +22,7 @@ import (
 
 	"github.com/nervix-go/nervix/connectors/database"
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
@@ -67,7 +68,11 @@ type sink struct {
 	lockSQL string
 	log     *slog.Logger
 
-	alteration *database.Alteration
+	warnings *sdk.Warnings
+	// wanted is nil without CREATE IF MISSING.
+	wanted      *descriptor.TargetTable
+	alteration  *database.Alteration
+	formerTypes *database.FormerTypes
 
 	plan    *plan
 	types   []uint32 // of the columns when plan was made
@@ -108,7 +113,9 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 		s.tokens = newTokenTable(r)
 	}
 	s.pool = s.pools.Join(r.Pool)
-	s.alteration = s.newAlteration(r.Target)
+	s.warnings, s.wanted = r.Warnings, r.Target
+	s.alteration = s.newAlteration()
+	s.formerTypes = database.NewFormerTypes(s.target.table, r.Warnings)
 	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	if r.Target != nil { // the table must be created even if no row follows
@@ -124,13 +131,31 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 				return err
 			}
 		}
-		_, err := s.target.columns(ctx, conn)
-		return err
+		if _, err := s.target.columns(ctx, conn); err != nil {
+			return err
+		}
+		return s.showFirstWarnings(ctx, conn)
 	})
 	if err != nil {
 		return s.failure(err)
 	}
 	return nil
+}
+
+// showFirstWarnings reports what the first transaction would, because that can come long after Open.
+func (s *sink) showFirstWarnings(ctx context.Context, conn *pgconn.PgConn) error {
+	if s.target.updating {
+		security, err := s.target.readRowSecurity(ctx, conn)
+		if err != nil {
+			return err
+		}
+		s.warnOfHiddenRows(security)
+	}
+	if s.alteration == nil {
+		return nil
+	}
+	_, err := s.outdatedColumns(ctx, conn)
+	return err
 }
 
 func (s *sink) failure(err error) error {
@@ -200,11 +225,14 @@ type transaction struct {
 	// rejected holds reasons by payload. They count only after the commit, because a conflict may be
 	// with a row of this transaction.
 	rejected map[int]string
-	// nulled has the answers for the payloads that are written without a value, unless they are rejected.
+	// nulled has the answers for the payloads that are written without a value or with doubt, unless they
+	// are rejected.
 	nulled map[int]string
 	// diagnosed holds the errors for which the table has been found not to be at fault. The value
 	// is true if their rows are skipped rather than rejected.
 	diagnosed map[errorKind]bool
+	// mayHavePolicies means that the table has row security, or is a view.
+	mayHavePolicies bool
 	// hasPending means that nervix_pending may have rows of the table.
 	hasPending bool
 	// storedPending means that this transaction has added some.
@@ -241,8 +269,14 @@ func (t *transaction) start(ctx context.Context) error {
 		}
 		t.plan, err = t.target.plan(ctx, t.conn)
 		t.types, t.expires = types, osclock.After(planLifetime)
+		if err == nil && t.formerTypes.Any() { // the user may have altered them
+			_, err = t.outdatedColumns(ctx, t.conn)
+		}
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return t.refreshRowSecurity(ctx)
 }
 
 // run writes the payloads up to the new t.end, and commits them unless the sink has tokens. It leaves

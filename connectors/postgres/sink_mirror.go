@@ -10,7 +10,6 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/nervix-go/nervix/connectors/database"
-	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -24,8 +23,8 @@ func (s *sink) HasRows(ctx context.Context) (found bool, _ error) {
 		if found || result.Err != nil {
 			return result.Err
 		}
-		var err error
-		found, _, err = s.target.rowSecurity(ctx, conn)
+		security, err := s.target.readRowSecurity(ctx, conn)
+		found = security.HidesRows
 		return err
 	})
 	return found, err
@@ -43,52 +42,78 @@ func (s *sink) use(ctx context.Context, f func(*pgconn.PgConn) error) error {
 	return nil
 }
 
-// newAlteration returns nil unless the source has changed the type of some column. wanted may be nil.
-func (s *sink) newAlteration(wanted *descriptor.TargetTable) *database.Alteration {
-	if !database.HasFormerTypes(wanted) {
+// newAlteration returns nil unless the source has changed the type of some column.
+func (s *sink) newAlteration() *database.Alteration {
+	if !database.HasFormerTypes(s.wanted) {
 		return nil
 	}
 	return database.NewAlteration(func(ctx context.Context) error {
-		for i, c := range wanted.Columns {
-			if len(c.FormerTypes) == 0 {
-				continue
-			}
-			c.Name = s.target.values[i].Name // as the table spells it
-			err := s.use(ctx, func(conn *pgconn.PgConn) error { return s.alterColumn(ctx, conn, c) })
-			if err != nil {
-				return sdk.Reopen(err)
-			}
+		if err := s.use(ctx, func(conn *pgconn.PgConn) error { return s.alterColumns(ctx, conn) }); err != nil {
+			return sdk.Reopen(err)
 		}
 		return nil
 	})
 }
 
-// alterColumn changes a column to the source's type if it has a former one. Without USING, the server
-// refuses to truncate a value.
-func (s *sink) alterColumn(ctx context.Context, conn *pgconn.PgConn, c descriptor.TargetColumn) error {
+// outdatedColumn is a column that has a former type of its source.
+type outdatedColumn struct{ name, newType string }
+
+// outdatedColumns compares the columns with their source, and updates their warnings.
+func (s *sink) outdatedColumns(ctx context.Context, conn *pgconn.PgConn) (outdated []outdatedColumn, _ error) {
 	const query = `SELECT pg_catalog.format_type(atttypid, atttypmod) FROM pg_catalog.pg_attribute
 WHERE attrelid = pg_catalog.to_regclass($1) AND attname = $2`
-	result := conn.ExecParams(ctx, query, asBytes([]string{s.target.table, c.Name}), nil, nil, nil).Read()
-	if result.Err != nil || len(result.Rows) == 0 {
-		return result.Err
+	for i, c := range s.wanted.Columns {
+		if len(c.FormerTypes) == 0 {
+			continue
+		}
+		name := s.target.values[i].Name // as the table spells it
+		result := conn.ExecParams(ctx, query, asBytes([]string{s.target.table, name}), nil, nil, nil).Read()
+		if result.Err != nil {
+			return nil, result.Err
+		}
+		if len(result.Rows) == 0 {
+			continue
+		}
+		stored, next := string(result.Rows[0][0]), c.SourceType
+		if next == "" && c.Type == "VARCHAR" { // the source has a type of its own, such as an enum
+			next = "text"
+		}
+		hasFormerType := stored != next && slices.Contains(c.FormerTypes, stored)
+		s.formerTypes.Observe(name, hasFormerType)
+		if hasFormerType {
+			outdated = append(outdated, outdatedColumn{name, next})
+		}
 	}
-	stored, next := string(result.Rows[0][0]), c.SourceType
-	if next == "" && c.Type == "VARCHAR" { // the source has a type of its own, such as an enum
-		next = "text"
-	}
-	if stored == next || !slices.Contains(c.FormerTypes, stored) {
-		return nil
-	}
-	builtin, err := isBuiltinType(ctx, conn, next)
-	if !builtin {
+	return outdated, nil
+}
+
+// alterColumns updates each column that has a former type of its source. Without USING, the server
+// refuses to truncate a value. A refusal is only a warning, because most changes may still fit.
+func (s *sink) alterColumns(ctx context.Context, conn *pgconn.PgConn) error {
+	outdated, err := s.outdatedColumns(ctx, conn)
+	if err != nil {
 		return err
 	}
-	err = conn.Exec(ctx, "SET LOCAL statement_timeout = 0; ALTER TABLE "+s.target.table+" ALTER "+quote(c.Name)+
-		" TYPE "+next).Close()
-	refusal, ok := errors.AsType[*pgconn.PgError](err)
-	if ok && !hasCode(refusal, serverClasses) {
-		s.log.Warn(database.AlterationRefused, "table", s.target.table, "column", c.Name, "error", cause(err))
-		return nil
+	for _, c := range outdated {
+		builtin, err := isBuiltinType(ctx, conn, c.newType)
+		if err != nil {
+			return err
+		}
+		if !builtin {
+			s.formerTypes.Refuse(c.name, "its new type is not built into the server")
+			continue
+		}
+		err = conn.Exec(ctx, "SET LOCAL statement_timeout = 0; ALTER TABLE "+s.target.table+" ALTER "+quote(c.name)+
+			" TYPE "+c.newType).Close()
+		refusal, isServerError := errors.AsType[*pgconn.PgError](err)
+		switch {
+		case err == nil:
+			s.formerTypes.Observe(c.name, false)
+		case isServerError && !hasCode(refusal, serverClasses):
+			s.formerTypes.Refuse(c.name, cause(err))
+		default:
+			return err
+		}
 	}
-	return err
+	return nil
 }

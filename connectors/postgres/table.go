@@ -269,8 +269,8 @@ type plan struct {
 	viewKey   []int
 	deleteSQL string
 	references
-	// verifiesDeletes means that row security could keep a row from being deleted.
-	verifiesDeletes bool
+	// security is read for each transaction. It stays zero unless the rows are changes.
+	security rowSecurity
 	// comparesSpellings means that sql skips a row whose key the table has in another spelling.
 	comparesSpellings bool
 	// bulk, unless nil, inserts rows of an updating view whose keys findSQL does not find.
@@ -309,11 +309,6 @@ func (t *target) plan(ctx context.Context, conn *pgconn.PgConn) (*plan, error) {
 		if err != nil {
 			return nil, err
 		}
-		restricted, keepsRows, err := t.rowSecurity(ctx, conn)
-		if err != nil {
-			return nil, err
-		}
-		p.verifiesDeletes = restricted && !keepsRows
 	}
 	filter := t.spellingFilter(p)
 	p.comparesSpellings = filter != ""

@@ -176,3 +176,31 @@ func TestReplicaThatDoesNotLog(t *testing.T) {
 	f.Exec("STOP REPLICA; RESET REPLICA ALL")
 	nodes.Contains(t, fmt.Sprint(f.node.Do("START")), "if the server is still a replica")
 }
+
+func TestDeniedAlterOfACopyStaysVisible(t *testing.T) {
+	t.Parallel()
+	onBoth(t, func(f *fixture) {
+		target := mysqlclient.Create(f.t, f.Server)
+		target.Exec("CREATE TABLE t (id int PRIMARY KEY, v varchar(2))")
+		f.Exec("CREATE TABLE t (id int PRIMARY KEY, v varchar(2)); INSERT INTO t VALUES (1, 'a')")
+		f.do("CREATE CLIENT copy TYPE MYSQL CONFIG {'addr' = '"+target.CreateUser("writer", mysqlclient.SinkGrants)+"'}",
+			"CREATE MIRROR m FROM MYSQL db TO MYSQL copy", "START")
+		awaitCopy := func() {
+			f.awaitRows("SELECT * FROM t", func() ([]map[string]any, error) { return target.Rows("SELECT * FROM t") })
+		}
+		awaitCopy()
+		f.Exec("ALTER TABLE t MODIFY v varchar(9); UPDATE t SET v = 'b'")
+		awaitCopy()
+		f.node.AwaitDescribed("EMITTER m_t", "lacks the privilege ALTER")
+		f.do("STOP", "START")
+		f.node.AwaitDescribed("EMITTER m_t", "has a former type")
+
+		f.Exec("UPDATE t SET v = 'longer'")
+		f.node.AwaitDescribed("EMITTER m_t", "pending changes: 1")
+		target.Exec("ALTER TABLE t MODIFY v varchar(9)")
+		awaitCopy()
+		nodes.Eventually(f.t, "the warning is gone", func() bool {
+			return !strings.Contains(f.node.Do("DESCRIBE EMITTER m_t").Text, "sink warnings")
+		})
+	})
+}

@@ -65,6 +65,61 @@ CREATE EMITTER only_row FROM total $INTO 'total'; START;`)
 	r.awaitEqual("total", "VALUES (2)")
 }
 
+// Policies come and go while the emitters run. No change that they hide may pass for written.
+func TestChangesThatRowSecurityHides(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t, `CREATE TABLE t (k int PRIMARY KEY, team int); INSERT INTO t VALUES (1, NULL), (2, NULL), (3, NULL);
+CREATE TABLE hidden (LIKE t INCLUDING ALL); CREATE TABLE audited (LIKE t INCLUDING ALL);
+CREATE TABLE viewed (LIKE t INCLUDING ALL); CREATE VIEW invoker WITH (security_invoker) AS TABLE viewed;
+CREATE TABLE tenant (LIKE t INCLUDING ALL);
+CREATE TABLE frozen (team int UNIQUE, n int); CREATE TABLE unseen (LIKE frozen INCLUDING ALL); CREATE TABLE total (n int);
+CREATE FUNCTION pass() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN OLD; END';
+CREATE TRIGGER audit BEFORE DELETE ON audited FOR EACH ROW EXECUTE FUNCTION pass()`, "t")
+	r.apply(`CREATE TABLE t (k INT PRIMARY KEY, team INT) FROM $SLOT SNAPSHOT TABLE 't';
+CREATE VIEW teams AS SELECT team, count(*) AS n FROM t GROUP BY team;
+CREATE VIEW counted AS SELECT count(*) AS n FROM t;
+CREATE EMITTER hidden FROM t $INTO 'hidden';
+CREATE EMITTER audited FROM t $INTO 'audited';
+CREATE EMITTER viewed FROM t $INTO 'invoker';
+CREATE EMITTER tenant FROM t $INTO 'tenant';
+CREATE EMITTER frozen FROM teams $INTO 'frozen';
+CREATE EMITTER unseen FROM teams $INTO 'unseen';
+CREATE EMITTER total FROM counted $INTO 'total'; START;`)
+	copies := map[string]string{
+		"hidden": "TABLE t", "audited": "TABLE t", "viewed": "TABLE t", "tenant": "TABLE t",
+		"frozen": "SELECT NULL::int, count(*) FROM t", "unseen": "SELECT NULL::int, count(*) FROM t",
+		"total": "SELECT count(*) FROM t",
+	}
+	for table, want := range copies {
+		r.awaitEqual(table, want)
+		r.query("ALTER TABLE " + table + " ENABLE ROW LEVEL SECURITY; CREATE POLICY i ON " + table + " FOR INSERT WITH CHECK (true)")
+	}
+	r.query(`CREATE POLICY p ON hidden USING (k > 1); CREATE POLICY p ON viewed USING (k > 1);
+CREATE POLICY p ON tenant USING (k > 0);
+CREATE POLICY p ON audited FOR SELECT USING (true); CREATE POLICY p ON frozen FOR SELECT USING (true);
+DELETE FROM t WHERE k = 1`)
+
+	// The delete of a hidden row cannot be told from a repeated one, so it marks the emitter.
+	r.AwaitResponse("d", "DESCRIBE EMITTER hidden", "a delete has found no row")
+	r.AwaitResponse("d", "DESCRIBE EMITTER viewed", "a delete has found no row")
+	r.AwaitResponse("d", "DESCRIBE EMITTER audited", "row security may ignore deletes")
+	r.awaitEqual("tenant", "TABLE t")
+	r.AwaitResponse("d", "DESCRIBE EMITTER tenant", "row security may hide rows")
+	if text := r.do("DESCRIBE EMITTER tenant"); strings.Contains(text, "found no row") {
+		t.Error(text)
+	}
+
+	// An update that is ignored, or that would add a second row, stays pending.
+	r.awaitPending(1, "frozen", "unseen", "total")
+	for _, table := range []string{"frozen", "unseen", "total"} {
+		r.query("CREATE POLICY everything ON " + table + " USING (true)")
+		r.awaitEqual(table, copies[table])
+	}
+	if text := r.do("DESCRIBE EMITTER unseen"); strings.Contains(text, "sink warnings") {
+		t.Error(text)
+	}
+}
+
 func TestCascadesCannotBeCheckedWithoutCounters(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, `CREATE TABLE t (k int PRIMARY KEY, up int); INSERT INTO t VALUES (1, NULL);
@@ -89,4 +144,8 @@ ALTER TABLE a ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON a USING (k > 0)`)
 	m.AwaitResponse("d", "DESCRIBE EMITTER shop_a", "incomplete")
 	m.source.query("CREATE TABLE b (k int PRIMARY KEY); INSERT INTO b VALUES (1)")
 	m.awaitCopy("b", "TABLE b")
+
+	// Only the owner may alter a table.
+	m.source.query("ALTER TABLE a ALTER k TYPE bigint; INSERT INTO a VALUES (2)")
+	m.AwaitResponse("d", "DESCRIBE EMITTER shop_a", "it cannot be altered: must be owner")
 }
