@@ -316,6 +316,11 @@ func (c *mqttConsumer) handle(packet packets.Packet) error {
 	switch p := packet.(type) {
 	case *packets.Suback:
 		return c.finishOpen(c.subackError(p))
+	case *packets.Unsuback:
+		if slices.ContainsFunc(p.Reasons, func(reason byte) bool { return reason >= mqttFailure }) {
+			c.source.reportUnchecked("earlier subscriptions", "the broker refuses to end them, so messages may arrive "+
+				"twice if INSTANCES has changed; allow the user to unsubscribe from the topic and its $share/ forms")
+		}
 	case *packets.Publish:
 		if p.QoS > 1 {
 			return errors.New("the session has a subscription with QoS 2 from another program; use another client_id")

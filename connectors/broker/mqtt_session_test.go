@@ -65,3 +65,13 @@ func TestGapOutlivesAFailedConnection(t *testing.T) {
 		t.Errorf("the next source has the gaps %v", s.status.gaps)
 	}
 }
+
+func TestDeniedUnsubscribeIsReported(t *testing.T) {
+	c := &mqttConsumer{source: new(source)}
+	for reports, reason := range []byte{packets.UnsubackNoSubscriptionFound, packets.UnsubackNotAuthorized} {
+		err := c.handle(&packets.Unsuback{Reasons: []byte{packets.UnsubackSuccess, reason}})
+		if got := len(c.source.status.unchecked); err != nil || got != reports {
+			t.Errorf("reason %#x: got %d reports and %v, want %d", reason, got, err, reports)
+		}
+	}
+}

@@ -230,3 +230,12 @@ func FuzzIndexes(f *testing.F) {
 		}
 	})
 }
+
+// A subject whose versions may not be listed must not be reported as lacking the schema.
+func TestPrefixReportsADeniedSearch(t *testing.T) {
+	config := serve(t, map[string]any{"/subjects/out-value/versions": http.StatusForbidden})
+	_, err := Prefix(t.Context(), config, sdk.Format{Name: "avro", Layout: []byte(`"long"`)}, "out-value")
+	if err == nil || !strings.Contains(err.Error(), "status 403") {
+		t.Errorf("got %v, want the denial", err)
+	}
+}

@@ -73,8 +73,12 @@ func (w writer) search(
 	ctx context.Context, subject string, equivalent func(schema) bool, missing error,
 ) (uint32, *schema, error) {
 	var versions []int
-	if err := w.call(ctx, subjectPath(subject)+"/versions", nil, &versions); err != nil {
+	err := w.call(ctx, subjectPath(subject)+"/versions", nil, &versions)
+	if notFound(err) {
 		return 0, nil, missing
+	}
+	if err != nil {
+		return 0, nil, fmt.Errorf("listing its versions: %w", err)
 	}
 	slices.Sort(versions)
 	slices.Reverse(versions)
