@@ -228,11 +228,13 @@ certificate() {
     -keyout "$dir/$kind.key" -out "$dir/$kind.crt" 2>/dev/null
 }
 
-# One broker with three listeners: plaintext, SASL_SSL (PLAIN, SCRAM, and OAUTHBEARER with unsigned JWTs),
-# and SSL, which requires the broker's own certificate from clients. The PLAIN user `limited` needs ACLs.
+# One broker with four listeners: plaintext, SASL_SSL (PLAIN, SCRAM, and OAUTHBEARER with unsigned JWTs),
+# SSL, which requires the broker's own certificate from clients, and SASL_PLAINTEXT (PLAIN). The PLAIN users
+# `limited` of SASL_SSL and `restricted` of SASL_PLAINTEXT need ACLs.
 kafka() {
-  local plain secure mutual controller java
+  local plain secure mutual restricted controller java
   plain=$(port kafka) secure=$(port kafka-tls) mutual=$(port kafka-mtls) controller=$(port kafka-controller)
+  restricted=$(port kafka-restricted)
   java=(java -Xmx512m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$(check kafka)/*")
   if [[ ! -d $dir/kafka ]]; then
     certificate
@@ -243,9 +245,11 @@ process.roles=broker,controller
 node.id=1
 controller.quorum.voters=1@127.0.0.1:$controller
 controller.listener.names=CONTROLLER
-listeners=PLAINTEXT://127.0.0.1:$plain,SASL_SSL://127.0.0.1:$secure,SSL://127.0.0.1:$mutual,CONTROLLER://127.0.0.1:$controller
-advertised.listeners=PLAINTEXT://127.0.0.1:$plain,SASL_SSL://127.0.0.1:$secure,SSL://127.0.0.1:$mutual
-listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL,SSL:SSL,CONTROLLER:PLAINTEXT
+listeners=PLAINTEXT://127.0.0.1:$plain,SASL_SSL://127.0.0.1:$secure,SSL://127.0.0.1:$mutual,SASL_PLAINTEXT://127.0.0.1:$restricted,CONTROLLER://127.0.0.1:$controller
+advertised.listeners=PLAINTEXT://127.0.0.1:$plain,SASL_SSL://127.0.0.1:$secure,SSL://127.0.0.1:$mutual,SASL_PLAINTEXT://127.0.0.1:$restricted
+listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT
+listener.name.sasl_plaintext.sasl.enabled.mechanisms=PLAIN
+listener.name.sasl_plaintext.plain.sasl.jaas.config=$security.plain.PlainLoginModule required user_restricted="app-password";
 sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER
 $listener.plain.sasl.jaas.config=$security.plain.PlainLoginModule required user_app="app-password" user_limited="app-password";
 $listener.scram-sha-256.sasl.jaas.config=$security.scram.ScramLoginModule required;
@@ -282,8 +286,9 @@ PROPERTIES
   await listening "$plain"
   await listening "$secure"
   await listening "$mutual"
+  await listening "$restricted"
   printf '%s\n' "ADDR=127.0.0.1:$plain" "TLS_ADDR=127.0.0.1:$secure" "CA=$dir/kafka.crt" USER=app PASSWORD=app-password \
-    "MUTUAL_TLS_ADDR=127.0.0.1:$mutual" "KEY=$dir/kafka.key"
+    "MUTUAL_TLS_ADDR=127.0.0.1:$mutual" "KEY=$dir/kafka.key" "RESTRICTED_ADDR=127.0.0.1:$restricted"
 }
 
 # One of three brokers, kafka-1 to kafka-3, in the same directory. The first is also the controller, so
@@ -470,14 +475,19 @@ CONF
   addresses "$number" "$number"
 }
 
-# Mosquitto keeps messages in memory and saves them periodically, so a kill loses the last second.
+# Mosquitto keeps messages in memory and saves them periodically, so a kill loses the last second. The user
+# `limited` may only read the topics that its client id names, and write none.
 mosquitto() {
   local plain secure
   plain=$(port mosquitto) secure=$(port mosquitto-tls)
   certificate
   mkdir -p "$dir/mosquitto"
   mosquitto_passwd -c -b "$dir/mosquitto.passwords" app app-password
+  mosquitto_passwd -b "$dir/mosquitto.passwords" limited app-password
+  printf '%s\n' 'topic readwrite #' 'pattern read %c' 'user app' 'topic readwrite #' 'user limited' 'topic read nothing' \
+    >"$dir/mosquitto.acl"
   cat >"$dir/mosquitto.conf" <<CONF
+acl_file $dir/mosquitto.acl
 user $(id -un)
 allow_anonymous true
 password_file $dir/mosquitto.passwords
@@ -508,16 +518,23 @@ redis() {
   addresses "$plain" "$secure"
 }
 
+# The user `limited` may only read the queues whose names start with "in". `writer` may only publish.
 rabbitmq() {
   local plain secure erlang mapper
   plain=$(port rabbitmq) secure=$(port rabbitmq-tls) erlang=$(port rabbitmq-erlang) mapper=$(port rabbitmq-epmd)
   certificate
   mkdir -p "$dir/rabbitmq"
+  echo '{"vhosts": [{"name": "/"}],
+    "users": [{"name": "app", "password": "app-password", "tags": "administrator"},
+      {"name": "limited", "password": "app-password", "tags": ""}, {"name": "writer", "password": "app-password", "tags": ""}],
+    "permissions": [{"user": "app", "vhost": "/", "configure": ".*", "write": ".*", "read": ".*"},
+      {"user": "limited", "vhost": "/", "configure": "^$", "write": "^$", "read": "^in"},
+      {"user": "writer", "vhost": "/", "configure": "^$", "write": "^amq[.]default$", "read": "^$"}]}' >"$dir/rabbitmq.json"
   cat >"$dir/rabbitmq.config" <<CONF
 [{kernel, [{inet_dist_use_interface, {127,0,0,1}}]},
  {rabbit, [{tcp_listeners, [{"127.0.0.1", $plain}]}, {ssl_listeners, [{"127.0.0.1", $secure}]},
    {ssl_options, [{certfile, "$dir/rabbitmq.crt"}, {keyfile, "$dir/rabbitmq.key"}]},
-   {default_user, <<"app">>}, {default_pass, <<"app-password">>}, {max_message_size, 1048576},
+   {load_definitions, "$dir/rabbitmq.json"}, {max_message_size, 1048576},
    {handshake_timeout, 60000}, {ssl_handshake_timeout, 60000}]}].
 CONF
   kind=rabbitmq-epmd launch epmd -address 127.0.0.1 -port "$mapper" # or RabbitMQ leaves a daemon behind

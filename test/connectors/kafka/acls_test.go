@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -13,10 +14,10 @@ import (
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
-// allow gives the user `limited` operations on some resources, and waits until the broker lists them.
-func (w *topicPair) allow(resources *kadm.ACLBuilder, operations ...kadm.ACLOperation) {
+// grant gives a user operations on some resources, and waits until the broker lists them.
+func (w *topicPair) grant(user string, resources *kadm.ACLBuilder, operations ...kadm.ACLOperation) {
 	w.t.Helper()
-	resources.Allow("User:limited").AllowHosts("*").ResourcePatternType(kadm.ACLPatternLiteral).Operations(operations...)
+	resources.Allow("User:" + user).AllowHosts("*").Operations(operations...)
 	for _, result := range nodes.Must(w.admin.CreateACLs(w.t.Context(), resources)) {
 		nodes.NoError(w.t, result.Err)
 	}
@@ -24,6 +25,35 @@ func (w *topicPair) allow(resources *kadm.ACLBuilder, operations ...kadm.ACLOper
 		results := nodes.Must(w.admin.DescribeACLs(w.t.Context(), resources))
 		return len(results[len(results)-1].Described) > 0
 	})
+}
+
+// allow grants the user `limited` operations on resources with exactly the given names.
+func (w *topicPair) allow(resources *kadm.ACLBuilder, operations ...kadm.ACLOperation) {
+	w.t.Helper()
+	w.grant("limited", resources.ResourcePatternType(kadm.ACLPatternLiteral), operations...)
+}
+
+var commonACLs sync.Once
+
+// restrictedLogin returns the configuration for which $BROKER stands. Its user has only the ACLs that the
+// manual names: READ on the inputs and groups of all tests, and WRITE on their outputs.
+func (w *topicPair) restrictedLogin() string {
+	if w.broker.RestrictedAddr == "" { // a cluster of brokers has no ACLs
+		return "'bootstrap.servers' = '" + w.broker.Addr + "'"
+	}
+	commonACLs.Do(func() {
+		prefixes := func() *kadm.ACLBuilder { return kadm.NewACLs().ResourcePatternType(kadm.ACLPatternPrefixed) }
+		w.grant("restricted", prefixes().Topics("in").Groups("group"), kadm.OpRead)
+		w.grant("restricted", prefixes().Topics("out"), kadm.OpWrite)
+	})
+	return fmt.Sprintf("'bootstrap.servers' = '%s', 'security.protocol' = 'SASL_PLAINTEXT', 'sasl.mechanism' = 'PLAIN', "+
+		"'sasl.username' = 'restricted', 'sasl.password' = '%s'", w.broker.RestrictedAddr, w.broker.Password)
+}
+
+// allowOnTopic grants the user of $BROKER an operation that only some tests need.
+func (w *topicPair) allowOnTopic(topic string, operation kadm.ACLOperation) {
+	w.t.Helper()
+	w.grant("restricted", kadm.NewACLs().Topics(topic).ResourcePatternType(kadm.ACLPatternLiteral), operation)
 }
 
 // The user has exactly the ACLs that the manual names.

@@ -158,7 +158,7 @@ func TestBrokerKills(t *testing.T) {
 	domain.define(copyProgram{offsets: windowed("DOMAIN")})
 	late.produce(rows(1, 3))
 	late.define(copyProgram{noStart: true})
-	down := regexp.QuoteMeta(group.broker.Addr) + ": .*connection refused"
+	down := regexp.QuoteMeta(group.broker.RestrictedAddr) + ": .*connection refused"
 
 	first, second := group.newLoad(4), domain.newLoad(4)
 	for round := range soak.Count(1, 20) {

@@ -200,12 +200,15 @@ var rows = nodes.Numbered
 // do executes statements in which $IN, $OUT, $GROUP and $BROKER stand for this topicPair's names.
 func (w *topicPair) do(text string) {
 	w.t.Helper()
+	if strings.Contains(text, "PRIMARY KEY") && strings.Contains(text, "$IN") { // a table with a key
+		w.allowOnTopic(w.in, kadm.OpDescribeConfigs)
+	}
 	w.Do(w.expand(text))
 }
 
 func (w *topicPair) expand(text string) string {
 	return strings.NewReplacer("$IN", "'"+w.in+"'", "$OUT", "'"+w.out+"'", "$GROUP", "CONSUMER GROUP '"+w.group+"'",
-		"$BROKER", "'bootstrap.servers' = '"+w.broker.Addr+"'").Replace(text)
+		"$BROKER", w.restrictedLogin()).Replace(text)
 }
 
 // copyProgram copies rows with a number n from the input to the output. Its fields are clauses, all optional.

@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/test/kit/nodes"
 	"github.com/nervix-go/nervix/test/kit/servers"
@@ -220,6 +222,8 @@ func TestColumnsFromTheRegistry(t *testing.T) {
 	w, r := start(t, 1), newRegistry(t)
 	w.confluent(r, "write_wide_avro", w.in)
 	w.confluent(r, "write_wide_protobuf", w.out)
+	w.allowOnTopic(w.out, kadm.OpRead)
+	w.allowOnTopic(w.in, kadm.OpDescribeConfigs)
 	w.Node.SetSecret("registry", registryPassword)
 	w.CreateDomain("d")
 	w.do("CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER, " + r.config(false) + "}")

@@ -431,7 +431,7 @@ func TestMissingTopicRefusesStart(t *testing.T) {
 		w.create(w.out, 1)
 		w.startNode(nodes.Options{})
 		w.define(copyProgram{offsets: offsets, noStart: true})
-		w.expectRefused("START", w.in, "does not exist", w.broker.Addr)
+		w.expectRefused("START", w.in, "does not exist", w.broker.RestrictedAddr)
 		w.create(w.in, 1)
 		w.produce(rows(1, 1))
 		w.do("START")

@@ -31,6 +31,9 @@ type Server struct {
 	// Key is the private key of CA. With it, CA is also a client certificate: for Kafka at
 	// MutualTLSAddr, and for the PostgreSQL user localhost.
 	Key, MutualTLSAddr string
+	// RestrictedAddr is Kafka's SASL_PLAINTEXT listener. Its PLAIN user `restricted` has Password, and
+	// needs ACLs.
+	RestrictedAddr string
 	// TLSAddr is the TLS listener, which accepts User and Password (Kafka: by PLAIN and SCRAM). For S3
 	// they are the access key and its secret. PostgreSQL serves TLS at Addr.
 	TLSAddr, User, Password string
@@ -130,6 +133,7 @@ func (s *Server) Start(t testing.TB) {
 	fields := map[string]*string{
 		"ADDR": &s.Addr, "CA": &s.CA, "TLS_ADDR": &s.TLSAddr, "USER": &s.User, "PASSWORD": &s.Password,
 		"URL": &s.URL, "PSQL": &s.Psql, "KEY": &s.Key, "MUTUAL_TLS_ADDR": &s.MutualTLSAddr, "CATALOG": &s.Catalog,
+		"RESTRICTED_ADDR": &s.RestrictedAddr,
 	}
 	for line := range strings.SplitSeq(out, "\n") {
 		name, value, _ := strings.Cut(line, "=")
