@@ -87,7 +87,7 @@ func (t *transaction) begin(ctx context.Context) ([]uint32, error) {
 	}
 }
 
-// mayHavePoliciesQuery says whether rowSecurityQuery, which is far slower, has to run for the table $1.
+// mayHavePoliciesQuery returns whether rowSecurityQuery, which is far slower, has to run for the table $1.
 const mayHavePoliciesQuery = `SELECT CASE WHEN relrowsecurity OR relkind = 'v' THEN 'policies' ELSE 'none' END
 FROM pg_catalog.pg_class WHERE oid = pg_catalog.to_regclass($1)`
 

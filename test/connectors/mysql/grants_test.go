@@ -190,6 +190,8 @@ func TestDeniedAlterOfACopyStaysVisible(t *testing.T) {
 		}
 		awaitCopy()
 		f.Exec("ALTER TABLE t MODIFY v varchar(9); UPDATE t SET v = 'b'")
+		f.node.AwaitDescribed("EMITTER m_t", "has a former type")
+		f.Exec("UPDATE t SET v = 'c'")
 		awaitCopy()
 		f.node.AwaitDescribed("EMITTER m_t", "lacks the privilege ALTER")
 		f.do("STOP", "START")

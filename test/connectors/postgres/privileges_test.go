@@ -147,5 +147,7 @@ ALTER TABLE a ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON a USING (k > 0)`)
 
 	// Only the owner may alter a table.
 	m.source.query("ALTER TABLE a ALTER k TYPE bigint; INSERT INTO a VALUES (2)")
+	m.AwaitResponse("d", "DESCRIBE EMITTER shop_a", "has a former type")
+	m.source.query("INSERT INTO a VALUES (3)")
 	m.AwaitResponse("d", "DESCRIBE EMITTER shop_a", "it cannot be altered: must be owner")
 }
