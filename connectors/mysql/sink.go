@@ -127,6 +127,9 @@ func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) erro
 	w.outcomes.Answer(0, w.end, a)
 	if !w.outcomes.AllValid() { // the user may alter the table before the retry
 		s.expires = osclock.After(min(s.expires.Left(), time.Second))
+		if s.formerTypes.Any() { // that retry may be the last write, and must clear the warning
+			s.expires = osclock.After(0)
+		}
 	}
 	return nil
 }

@@ -202,6 +202,7 @@ func TestDeniedAlterOfACopyStaysVisible(t *testing.T) {
 		target.Exec("ALTER TABLE t MODIFY v varchar(9)")
 		awaitCopy()
 		nodes.Eventually(f.t, "the warning is gone", func() bool {
+			f.Exec("UPDATE t SET id = id + 1") // only a write makes the sink look at the table
 			return !strings.Contains(f.node.Do("DESCRIBE EMITTER m_t").Text, "sink warnings")
 		})
 	})
