@@ -74,7 +74,7 @@ func (w *Warnings) detach() {
 	w.conn = nil
 }
 
-// send tells the host all current warnings. The caller holds mu, which keeps the notices in order.
+// send writes a notice with all warnings. The caller holds mu, which keeps the notices in order.
 func (w *Warnings) send() {
 	if w.conn == nil {
 		return

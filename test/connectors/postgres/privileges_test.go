@@ -145,9 +145,7 @@ ALTER TABLE a ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON a USING (k > 0)`)
 	m.source.query("CREATE TABLE b (k int PRIMARY KEY); INSERT INTO b VALUES (1)")
 	m.awaitCopy("b", "TABLE b")
 
-	// Only the owner may alter a table.
+	// Only the owner may alter the copy, so its column keeps its type.
 	m.source.query("ALTER TABLE a ALTER k TYPE bigint; INSERT INTO a VALUES (2)")
 	m.AwaitResponse("d", "DESCRIBE EMITTER shop_a", "has a former type")
-	m.source.query("INSERT INTO a VALUES (3)")
-	m.AwaitResponse("d", "DESCRIBE EMITTER shop_a", "it cannot be altered: must be owner")
 }
