@@ -103,12 +103,13 @@ func (b *bank) openSource(
 ) (connector.SourceSession, error) {
 	n := nodetest.LineAt(plan.Position)
 	lines := nodetest.NewSource(nodetest.NewHeap(), make([]string, n)...)
-	session, err := lines.OpenSource(ctx, plan, sequencedEvents{events})
+	lines.Sequence = "offset"
+	session, err := lines.OpenSource(ctx, plan, events)
 	if err != nil {
 		return nil, err
 	}
 	open, stop := context.WithCancel(p.ctx)
-	b.work.Go(func() {
+	b.Work.Go(func() {
 		osclock.Every(open, rowInterval/4, func() {
 			if int64(n) < b.produced.Load() {
 				n++
@@ -157,7 +158,7 @@ func (b *bank) inspect(p *process, statement ast.Statement) (text string, _ erro
 	) (all []describe.Observation, _ error) {
 		for _, id := range owners(state.Domains[domain]) {
 			time.Sleep(rowInterval) // later epochs are published meanwhile
-			owner := locked(b.cluster, func() *process { return b.processes[id] })
+			owner := b.process(id)
 			seen, err := owner.engine.Observe(ctx, state.Domains[domain], q)
 			if err := errors.Join(err, owner.ctx.Err()); err != nil {
 				return nil, err
@@ -175,7 +176,7 @@ func (b *bank) inspect(p *process, statement ast.Statement) (text string, _ erro
 
 // query reads a view on a node and checks the result. Faults may fail it.
 func (b *bank) query(id ident.Node, view string) {
-	p, before := locked(b.cluster, func() *process { return b.processes[id] }), b.read.Load()
+	p, before := b.process(id), b.read.Load()
 	text, err := b.inspect(p, mustParse(b.t, "SELECT * FROM "+view+" FORMAT JSON;"))
 	if err != nil {
 		return
@@ -205,5 +206,5 @@ func (b *bank) query(id ident.Node, view string) {
 		b.checker.failf("%v read %d transfers in %s after %d", id, prefix, view, before)
 	}
 	b.reads.Add(1)
-	b.update(func() { b.read.Store(max(b.read.Load(), int64(prefix))) })
+	b.mu.Update(func() { b.read.Store(max(b.read.Load(), int64(prefix))) })
 }

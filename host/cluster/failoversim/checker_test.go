@@ -3,14 +3,11 @@
 package failoversim
 
 import (
-	"bytes"
 	"cmp"
-	"fmt"
-	"log/slog"
 	"math/big"
 	"sync"
-	"time"
 
+	"github.com/nervix-go/nervix/host/cluster/clustertest"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -18,7 +15,7 @@ import (
 // checker checks the safety invariants and keeps a trace up to the first violation. It observes only
 // the connectors, the guest and the log, not the engine's own view. It is safe for concurrent use.
 type checker struct {
-	start time.Time
+	trace *clustertest.Trace
 
 	mu      sync.Mutex
 	sinks   map[*sink]bool
@@ -30,19 +27,20 @@ type checker struct {
 // report is the result of a run so far.
 type report struct {
 	violation string
-	trace     []string
 	// Rows 1 to acknowledged were acknowledged at the source.
 	acknowledged, failovers, moves int
 }
 
 func newChecker() *checker {
-	return &checker{start: time.Now(), sinks: map[*sink]bool{}, partner: map[int]int{}}
+	return &checker{trace: clustertest.NewTrace(), sinks: map[*sink]bool{}, partner: map[int]int{}}
 }
 
 func (k *checker) result() report {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.report
+	r := k.report
+	r.violation = k.trace.Violation()
+	return r
 }
 
 // using checks that no other node can write while s can. It does not wait for two writes to collide,
@@ -52,11 +50,11 @@ func (k *checker) using(s *sink) {
 	defer k.mu.Unlock()
 	if !k.sinks[s] {
 		k.sinks[s] = true
-		k.logLocked("%v opens the sink of %v", s.p.id, s.emitter)
+		k.logf("%v opens the sink of %v", s.p.id, s.emitter)
 	}
 	for other := range k.sinks {
 		if other.emitter == s.emitter && other.p.id != s.p.id && other.canWrite() && s.canWrite() {
-			k.failLocked("two writers: %v uses the sink while %v can write to it", s.p.id, other.p.id)
+			k.failf("two writers: %v uses the sink while %v can write to it", s.p.id, other.p.id)
 		}
 	}
 }
@@ -71,7 +69,7 @@ func (k *checker) wrote(rows []output) {
 		case m == 0:
 			k.written.SetBit(&k.written, n, 1)
 		case n == m || cmp.Or(k.partner[n], m) != m || cmp.Or(k.partner[m], n) != n:
-			k.failLocked("counted twice: rows %d and %d are a pair, but were paired with %d and %d",
+			k.failf("counted twice: rows %d and %d are a pair, but were paired with %d and %d",
 				n, m, k.partner[n], k.partner[m])
 		default:
 			k.partner[n], k.partner[m] = m, n
@@ -98,7 +96,7 @@ func (k *checker) acknowledged(n ident.Node, position int) {
 	for row := k.report.acknowledged + 1; row <= position; row++ {
 		k.report.acknowledged = row
 		if k.written.Bit(row) == 0 {
-			k.failLocked("lost row: %v acknowledged row %d, which is not in the sink", n, row)
+			k.failf("lost row: %v acknowledged row %d, which is not in the sink", n, row)
 		}
 	}
 }
@@ -107,9 +105,9 @@ func (k *checker) acknowledged(n ident.Node, position int) {
 func (k *checker) resumed(n ident.Node, position int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.logLocked("%v resumes after row %d", n, position)
+	k.logf("%v resumes after row %d", n, position)
 	if position < k.report.acknowledged {
-		k.failLocked("lost position: %v resumes after row %d, but %d was acknowledged", n, position, k.report.acknowledged)
+		k.failf("lost position: %v resumes after row %d, but %d was acknowledged", n, position, k.report.acknowledged)
 	}
 }
 
@@ -134,7 +132,7 @@ func (k *checker) committed(prev, next *registry.State) {
 func (k *checker) shardChanged(revision ident.Revision, old, sh registry.Shard) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.logLocked("revision %d: shard %d running=%v owner=%v forced=%v recovering=%v successor=%v replicas=%v %s",
+	k.logf("revision %d: shard %d running=%v owner=%v forced=%v recovering=%v successor=%v replicas=%v %s",
 		revision, sh.ID.Shard, sh.Running(), sh.Owner(), sh.Forced, sh.Recovering, sh.Domain.Relocation, sh.Replicas, sh.Reason)
 	switch {
 	case sh.OwnerEpoch == old.OwnerEpoch:
@@ -145,51 +143,10 @@ func (k *checker) shardChanged(revision ident.Revision, old, sh registry.Shard) 
 	}
 	for _, r := range sh.Recovered {
 		if len(r.Resets) > 0 {
-			k.failLocked("lost state: the failover to %v reset %v", sh.Owner(), r.Resets)
+			k.failf("lost state: the failover to %v reset %v", sh.Owner(), r.Resets)
 		}
 	}
 }
 
-func (k *checker) logf(format string, args ...any) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.logLocked(format, args...)
-}
-
-func (k *checker) failf(format string, args ...any) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.failLocked(format, args...)
-}
-
-func (k *checker) logLocked(format string, args ...any) {
-	if k.report.violation == "" {
-		line := fmt.Sprintf("%8.3fs %s", time.Since(k.start).Seconds(), fmt.Sprintf(format, args...))
-		k.report.trace = append(k.report.trace, line)
-	}
-}
-
-func (k *checker) failLocked(format string, args ...any) {
-	k.logLocked(format, args...)
-	if k.report.violation == "" {
-		k.report.violation = fmt.Sprintf(format, args...)
-	}
-}
-
-// logger returns a logger that adds the warnings of a live process to the trace.
-func (k *checker) logger(p *process) *slog.Logger {
-	return slog.New(slog.NewTextHandler(traceWriter{k, p}, &slog.HandlerOptions{Level: slog.LevelWarn}))
-}
-
-type traceWriter struct {
-	k *checker
-	p *process
-}
-
-func (w traceWriter) Write(line []byte) (int, error) {
-	_, message, _ := bytes.Cut(line, []byte("msg="))
-	if w.p.alive() {
-		w.k.logf("    %v: %s", w.p.id, bytes.TrimSpace(message))
-	}
-	return len(line), nil
-}
+func (k *checker) logf(format string, args ...any)  { k.trace.Logf(format, args...) }
+func (k *checker) failf(format string, args ...any) { k.trace.Failf(format, args...) }

@@ -15,6 +15,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/cluster/clustertest"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/operator/connector"
@@ -77,26 +78,19 @@ func (p *process) OpenSource(
 		p.c.checker.resumed(p.id, row)
 	}
 	lines := nodetest.NewSource(nodetest.NewHeap(), make([]string, row)...)
-	session, err := lines.OpenSource(ctx, plan, sequencedEvents{events})
+	lines.Sequence = "offset"
+	session, err := lines.OpenSource(ctx, plan, events)
 	if err != nil {
 		return nil, err
 	}
 	open, stop := context.WithCancel(p.ctx)
-	p.c.work.Go(func() {
+	p.c.Work.Go(func() {
 		osclock.Every(open, rowInterval, func() {
 			row++
 			lines.Add(fmt.Sprintf(`{"k":%d,"n":%d}`, branchOf(row), row))
 		})
 	})
 	return &source{session, p, stop}, nil
-}
-
-// sequencedEvents declares that the source numbers its rows, which exact counting needs.
-type sequencedEvents struct{ connector.SourceEvents }
-
-func (e sequencedEvents) SourceState(status connector.SourceStatus) {
-	status.Sequence = "offset"
-	e.SourceEvents.SourceState(status)
 }
 
 // output is a row of either sink. M is the second row of a pair, or 0.
@@ -160,9 +154,9 @@ func (s *sink) Publish(attempt uint64, batches ...arrow.RecordBatch) {
 	}
 	s.writing.Add(1)
 	c.checker.using(s)
-	c.work.Go(func() {
+	c.Work.Go(func() {
 		defer s.writing.Add(-1)
-		time.Sleep(c.delay(s.p.id, sinkDelay))
+		time.Sleep(c.Delay(s.p.id, clustertest.SinkDelay))
 		c.checker.wrote(rows)
 		s.events.SinkAnswered(attempt, answers, nil)
 	})
@@ -172,7 +166,7 @@ func (s *sink) Close(context.Context) error {
 	for s.writing.Load() > 0 {
 		time.Sleep(5 * time.Millisecond)
 	}
-	if c := s.p.c; locked(c, func() bool { return c.faults[s.p.id].sinkHangs }) {
+	if c := s.p.c; clustertest.Locked(&c.mu, func() bool { return c.faults[s.p.id].sinkHangs }) {
 		until, _ := s.lease.Load().Until()
 		s.lease.Store(connector.NewLease(until)) // a hung connector does not see the revocation
 		return errors.New("the sink does not respond")

@@ -21,13 +21,11 @@
 //
 // The rest is modelled:
 //
-//   - Raft is one committed state, which is available while a leader reaches a majority. Nodes apply
-//     it late and skip revisions, and a proposal can commit after its proposer has given up or died.
-//   - The network is peertest, with delays, datagram loss and partitions between pairs of nodes.
+//   - Raft, the network and the disks are those of package clustertest.
 //   - The source, the sink and the guest are Go values. The sink checks its lease as the SDK does.
 //   - Statements are committed directly, without the control plane. Membership is fixed.
-//   - A frozen process cannot use the log or the network, but its timers still fire. All nodes share
-//     one clock. The simulation in host/cluster/schedule covers stopped timers and unrelated clocks.
+//   - Timers never stop, and all nodes share one clock. The simulation in host/cluster/schedule covers
+//     stopped timers and unrelated clocks.
 //
 // A seed fixes the faults, but not the order of goroutines that wake at the same instant. It can
 // therefore take several runs of a seed to repeat a failure.

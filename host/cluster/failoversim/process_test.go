@@ -5,13 +5,12 @@ package failoversim
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/cluster/clustertest"
 	"github.com/nervix-go/nervix/host/cluster/lease"
 	"github.com/nervix-go/nervix/host/cluster/owners"
 	"github.com/nervix-go/nervix/host/cluster/peer"
@@ -29,52 +28,37 @@ import (
 	"github.com/nervix-go/nervix/host/storage/state"
 )
 
-// process is one run of a node, wired like internal/daemon. A crashed process shuts down in the
-// background, but can no longer affect the log, the network, the connectors or its node's disk.
+// process is one run of a node, wired like internal/daemon. After a crash it can no longer affect the
+// connectors.
 type process struct {
-	c           *cluster
-	id          ident.Node
-	incarnation ident.Incarnation
-	timeout     time.Duration   // its --failure-timeout
-	ctx         context.Context // ends with the crash
-	kill        context.CancelFunc
-	disk        *vfs.MemFS // after the crash, what survived it
-	log         *raftLog
-	engine      *engine.Engine
-	lease       *lease.Holder
-	owners      *owners.Controller
+	*clustertest.Process
+	c       *cluster
+	id      ident.Node
+	timeout time.Duration   // its --failure-timeout
+	ctx     context.Context // ends with the crash
+	log     *clustertest.Log
+	engine  *engine.Engine
+	lease   *lease.Holder
+	owners  *owners.Controller
 	// position is the row at which its source last resumed or was last acknowledged.
 	position atomic.Int64
 	commits  atomic.Int64 // increases with each commit of its store
 }
 
-func (p *process) alive() bool { return p.ctx.Err() == nil }
-
-// pause waits for the duration of an operation, and then for as long as the process is frozen.
-func (p *process) pause(ctx context.Context, kind delayKind) error {
-	if err := osclock.Wait(ctx, p.c.delay(p.id, kind)); err != nil {
-		return err
-	}
-	return p.c.await(ctx, func() bool { return !p.c.faults[p.id].frozen })
-}
+func (p *process) alive() bool { return p.Alive() }
 
 // start starts a process with the disk and the log that the node's previous process left.
 func (c *cluster) start(id ident.Node, timeout time.Duration) {
-	p := &process{c: c, id: id, incarnation: 1, timeout: timeout, disk: vfs.NewCrashableMem()}
-	p.ctx, p.kill = context.WithCancel(c.t.Context())
-	p.log = &raftLog{p: p, c: c, applied: c.state()}
-	if old := c.processes[id]; old != nil {
-		p.incarnation, p.disk, p.log.applied = old.incarnation+1, old.disk, old.log.State()
-	}
+	run := c.Start(id)
+	p := &process{Process: run, c: c, id: id, timeout: timeout, ctx: run.Context(), log: run.Log}
 	c.checker.logf("%v starts with a failure timeout of %v", id, timeout)
-	store, err := state.Open("state", state.Options{Node: id, FS: p.disk, CommitDelay: p.delayCommit})
+	store, err := state.Open("state", state.Options{Node: id, FS: p.Disk, CommitDelay: p.delayCommit})
 	if err != nil {
 		c.t.Fatalf("%v cannot open its store: %v", id, err)
 	}
-	closeAll := p.wire(store, network{c.mesh.Start(id), p})
-	c.update(func() { c.processes[id] = p })
-	c.work.Go(p.log.follow)
-	c.work.Go(func() {
+	closeAll := p.wire(store, p.Network)
+	c.mu.Update(func() { c.processes[id] = p })
+	c.Work.Go(func() {
 		p.run()
 		if err := errors.Join(closeAll(), store.Close()); err != nil {
 			c.t.Errorf("closing %v: %v", id, err)
@@ -82,22 +66,14 @@ func (c *cluster) start(id ident.Node, timeout time.Duration) {
 	})
 }
 
-// crash kills a process. Its disk keeps the given percentage of the unsynced writes.
-func (p *process) crash(keepPercent int, seed uint64) {
-	p.c.update(p.kill)
-	p.c.mesh.Cut(p.id)
-	p.disk = p.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: keepPercent, RNG: rand.New(rand.NewPCG(seed, 0))})
-}
-
-// delayCommit waits for half an fsync. A crash can thus lose a write, or keep one that was never confirmed.
 func (p *process) delayCommit() {
 	p.commits.Add(1)
-	_ = osclock.Wait(p.ctx, p.c.delay(p.id, fsyncDelay)/2)
+	p.DelayCommit()
 }
 
 func (p *process) wire(store *state.Store, net peer.Network) (closeAll func() error) {
-	self := peer.Caller{Node: p.id, Incarnation: p.incarnation}
-	logger := p.c.checker.logger(p)
+	self := peer.Caller{Node: p.id, Incarnation: p.Incarnation}
+	logger := p.Logger(slog.LevelWarn)
 	copies := replica.New(replica.Config{Node: p.id, Store: store, Network: net, Proposer: p, Log: logger})
 	recovery := wasmproc.Recovery{
 		Modules: module{p}, Graph: func(d *registry.Domain) (*model.Graph, error) { return p.engine.Graph(d) },
@@ -141,23 +117,40 @@ func (*process) Now(*registry.Domain) (now vtime.Logical, readable bool) { retur
 
 func (p *process) Propose(ctx context.Context, b registry.Body) error {
 	_, completes := b.(*registry.CompleteReplica)
-	if err := p.c.await(ctx, func() bool { return !completes || !p.c.faults[p.id].slowCatchUp }); err != nil {
+	if err := p.c.mu.Await(ctx, func() bool { return !completes || !p.c.faults[p.id].slowCatchUp }); err != nil {
 		return err
 	}
-	_, err := p.log.Propose(ctx, encode(b))
+	_, err := p.log.Propose(ctx, clustertest.Encode(b))
 	return err
 }
 
 // run announces the process and then installs revisions, as control.Agent does, until it dies.
 func (p *process) run() {
-	started := &registry.NodeStarted{Node: registry.Node{ID: p.id, Incarnation: p.incarnation, Logical: "n"}}
+	started := &registry.NodeStarted{Node: registry.Node{ID: p.id, Incarnation: p.Incarnation, Logical: "n"}}
 	if p.Propose(p.ctx, started) != nil {
 		return
 	}
-	p.c.work.Go(p.syncTimeout)
+	p.c.Work.Go(p.syncTimeout)
+	applied := make(chan struct{}, 1)
+	defer p.log.Watch(func(*registry.State) {
+		select {
+		case applied <- struct{}{}:
+		default:
+		}
+	})()
 	var prev, next *registry.State
-	behind := func() bool { next = p.log.applied; return next != prev }
-	for ; p.c.await(p.ctx, behind) == nil && p.pause(p.ctx, installDelay) == nil; prev = next {
+	for ; ; prev = next {
+		select {
+		case <-applied:
+		case <-p.ctx.Done():
+		}
+		next = p.log.State()
+		if next == prev && p.alive() {
+			continue
+		}
+		if p.Pause(p.ctx, clustertest.InstallDelay) != nil {
+			return
+		}
 		if err := p.engine.Install(p.ctx, prev, next); err != nil {
 			p.c.checker.failf("%v cannot install revision %d: %v", p.id, next.Revision, err)
 		}
@@ -165,7 +158,7 @@ func (p *process) run() {
 }
 
 func (p *process) syncTimeout() {
-	setting := schedule.TimeoutSync{Node: p.id, Incarnation: p.incarnation, Timeout: p.timeout}
+	setting := schedule.TimeoutSync{Node: p.id, Incarnation: p.Incarnation, Timeout: p.timeout}
 	osclock.Every(p.ctx, 250*time.Millisecond, func() {
 		if b := setting.Next(p.log.State(), osclock.Boot()); b != nil {
 			_ = p.Propose(p.ctx, b) // fails only when the process dies

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nervix-go/nervix/host/cluster/clustertest"
 	"github.com/nervix-go/nervix/host/cluster/placement"
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -41,13 +42,13 @@ func TestViewsAreRescaled(t *testing.T) {
 						in.sleep(8 * time.Second)
 						in.restart(victim)
 					}
-					in.slow(in.anyNode(), fsyncDelay, 800*time.Millisecond)
-					in.slow(in.anyNode(), installDelay, time.Second)
-					in.slow(in.anyNode(), networkDelay, 50*time.Millisecond)
+					in.slow(in.anyNode(), clustertest.FsyncDelay, 800*time.Millisecond)
+					in.slow(in.anyNode(), clustertest.InstallDelay, time.Second)
+					in.slow(in.anyNode(), clustertest.NetworkDelay, 50*time.Millisecond)
 					in.sleep(2 * time.Second)
 					frozen, after := in.target(), in.upTo(10*time.Second)
 					if in.rng.IntN(2) == 0 {
-						in.work.Go(func() { in.freezeBriefly(frozen, after) })
+						in.Work.Go(func() { in.freezeBriefly(frozen, after) })
 					}
 					view := []string{"balances", "totals", "replayed", "replayed"}[in.rng.IntN(4)]
 					err := in.change(fmt.Sprintf("ALTER VIEW %s SET PARALLELISM %d;", view, 1+in.rng.IntN(3)))
@@ -65,9 +66,9 @@ func TestViewsAreRescaled(t *testing.T) {
 // freezeBriefly makes a node lose its lease after a delay.
 func (in *injector) freezeBriefly(n ident.Node, after time.Duration) {
 	time.Sleep(after)
-	in.update(func() { in.faults[n].frozen = true })
+	in.freeze(n, true)
 	time.Sleep(registry.DefaultFailureTimeout)
-	in.update(func() { in.faults[n].frozen = false })
+	in.freeze(n, false)
 }
 
 // checkReplayed stops the transfers, and waits until replayingView has counted each row once.
@@ -103,7 +104,7 @@ func (in *injector) change(text string) error {
 		in.t.Fatal(findings)
 	}
 	if !steps[0].NeedsDrain() {
-		in.command(steps[0].Mutation(d, 1))
+		in.Commit(steps[0].Mutation(d, 1))
 		return nil
 	}
 	rules, _ := placement.New(steps[0].AfterUnderFormerNames(), placement.Default(d))
@@ -120,7 +121,7 @@ func (in *injector) change(text string) error {
 // commitPaused commits a step while all owners have drained what it affects.
 func (in *injector) commitPaused(step planner.Step) error {
 	in.eventually(time.Minute, func() bool { return in.shard().Domain.Relocation == nil })
-	state := in.state()
+	state := in.State()
 	d := state.Domains[shardID.Domain]
 	mutation := step.Mutation(d, 1)
 	change := operator.Change{
@@ -144,7 +145,7 @@ func (in *injector) commitPaused(step planner.Step) error {
 			paused.Done()
 			if err == nil {
 				<-decided
-				_ = p.engine.Installed(p.ctx, d.Name, in.state().Revision)
+				_ = p.engine.Installed(p.ctx, d.Name, in.State().Revision)
 				resume()
 			}
 		})
@@ -153,7 +154,7 @@ func (in *injector) commitPaused(step planner.Step) error {
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
-	in.command(mutation)
+	in.Commit(mutation)
 	if in.shard().Domain.Model == d.Model {
 		return errors.New("the change was rejected")
 	}

@@ -6,11 +6,11 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/nervix-go/nervix/host/cluster/clustertest"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/internal/soak"
 )
@@ -55,11 +55,11 @@ func TestEachAction(t *testing.T) {
 // The owner must not open its sinks again.
 func TestRevisionDuringMove(t *testing.T) {
 	simulate(t, 0, func(in *injector) {
-		in.slow(in.leading().id, commitDelay, 2*time.Second)
+		in.slow(in.leading().id, clustertest.CommitDelay, 2*time.Second)
 		in.moveTo(0)
 		time.Sleep(300 * time.Millisecond) // the commit of the move takes at least 500 ms
 		before := in.shard()
-		in.command(&registry.Reassign{
+		in.Commit(&registry.Reassign{
 			Domain: shardID.Domain, Base: before.Changed, Generation: before.Domain.Generation,
 			Owner: before.Owner(), Replicas: before.ReplicaNodes(), Waiting: "a note",
 		})
@@ -67,7 +67,7 @@ func TestRevisionDuringMove(t *testing.T) {
 			in.checker.failf("the shard did not change during the move")
 		}
 		time.Sleep(100 * time.Millisecond)
-		in.slow(before.Owner(), installDelay, 2*time.Second) // it learns of the move after its successor
+		in.slow(before.Owner(), clustertest.InstallDelay, 2*time.Second) // it learns of the move after its successor
 		time.Sleep(5 * time.Second)
 	})
 }
@@ -76,7 +76,7 @@ func TestRevisionDuringMove(t *testing.T) {
 func TestCrashDuringRelease(t *testing.T) {
 	simulate(t, 0, func(in *injector) {
 		owner := in.shard().Owner()
-		in.slow(in.shard().ReplicaNodes()[0], fsyncDelay, 200*time.Millisecond)
+		in.slow(in.shard().ReplicaNodes()[0], clustertest.FsyncDelay, 200*time.Millisecond)
 		in.moveTo(0)
 		time.Sleep(10 * time.Millisecond)
 		in.crash(owner)
@@ -88,7 +88,7 @@ func TestCrashDuringRelease(t *testing.T) {
 func TestMoveAfterASinkFailedToClose(t *testing.T) {
 	simulate(t, 0, func(in *injector) {
 		owner := in.shard().Owner()
-		in.update(func() { in.faults[owner].sinkHangs = true })
+		in.mu.Update(func() { in.faults[owner].sinkHangs = true })
 		in.moveTo(0)
 		in.eventually(time.Minute, func() bool { return in.shard().Domain.Relocation == nil })
 		time.Sleep(100 * time.Millisecond)
@@ -136,10 +136,10 @@ func simulate(t *testing.T, seed uint64, inject func(*injector)) (r report) {
 		inject(in)
 		in.checkProgress()
 		if r = c.checker.result(); r.violation != "" {
-			t.Errorf("seed %d: %s\n%s", seed, r.violation, strings.Join(r.trace, "\n"))
+			t.Errorf("seed %d: %s\n%s", seed, r.violation, c.checker.trace)
 			t.Logf("repeat with: go test ./host/cluster/failoversim -run '%s$' -count 20 -failfast -seed %d", t.Name(), seed)
 		} else if *showTrace {
-			t.Log(strings.Join(r.trace, "\n"))
+			t.Log(c.checker.trace)
 		}
 	})
 	return r
@@ -154,7 +154,7 @@ func (in *injector) checkProgress() {
 	goal := before + rows
 	recovered := in.eventually(recoveryTimeout, func() bool {
 		in.startDomain() // heal may have found no leader
-		s, r := in.state(), in.checker.result()
+		s, r := in.State(), in.checker.result()
 		for sh := range s.Shards() {
 			home := sh.Owner() == sh.PreferredOwner() || !s.Schedulable(sh.PreferredOwner()) // a drain can commit late
 			if !home || sh.Domain.Relocation != nil || len(sh.Holders()) != 1+s.ReplicasWanted() {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/cluster/clustertest"
 	"github.com/nervix-go/nervix/host/cluster/schedule"
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -41,7 +42,7 @@ func TestViewsAfterCrashesInEveryPhase(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			simulateViews(t, seed, func(in *injector) {
 				for range rounds {
-					in.slow(in.anyNode(), fsyncDelay, 100*time.Millisecond)
+					in.slow(in.anyNode(), clustertest.FsyncDelay, 100*time.Millisecond)
 					in.sleep(3 * time.Second)
 					n := in.target()
 					in.crash(n)
@@ -56,7 +57,7 @@ func TestHealthyViews(t *testing.T) {
 	for seed := range uint64(2) {
 		simulateViews(t, seed, func(in *injector) {
 			b := in.bank
-			if trace := strings.Join(in.checker.result().trace, "\n"); strings.Contains(trace, "row skipped") {
+			if trace := in.checker.trace.String(); strings.Contains(trace, "row skipped") {
 				in.checker.failf("the failure of an intermediate row was reported")
 			}
 
@@ -116,13 +117,13 @@ func TestSlowQueryLosesItsEpoch(t *testing.T) {
 			advance()
 			return p.engine.Observe(ctx, in.shard().Domain, q)
 		}
-		_, err := inspect.New(slow).Inspect(t.Context(), in.state(), shardID.Domain, mustParse(t, "SELECT n FROM totals;"))
+		_, err := inspect.New(slow).Inspect(t.Context(), in.State(), shardID.Domain, mustParse(t, "SELECT n FROM totals;"))
 		require.Equal(t, fault.CodeOf(err), fault.SQLSnapshotOld)
 	})
 }
 
 func (in *injector) commits() (n int64) {
-	for _, id := range in.ids {
+	for _, id := range in.Nodes {
 		n += in.processes[id].commits.Load()
 	}
 	return n
@@ -137,7 +138,7 @@ func simulateViews(t *testing.T, seed uint64, inject func(*injector)) {
 		c.bank = b
 		in.heal()
 		whileOpen := func(interval time.Duration, f func()) {
-			c.work.Go(func() {
+			c.Work.Go(func() {
 				osclock.Every(t.Context(), interval, func() {
 					if !b.closed.Load() {
 						f()
@@ -146,7 +147,7 @@ func simulateViews(t *testing.T, seed uint64, inject func(*injector)) {
 			})
 		}
 		whileOpen(4*rowInterval, func() { b.produced.Add(3) })
-		for _, id := range c.ids {
+		for _, id := range c.Nodes {
 			whileOpen(3*rowInterval, func() { b.query(id, []string{"balances", "totals"}[b.reads.Load()%2]) })
 		}
 		in.checkViewProgress()
@@ -157,7 +158,7 @@ func simulateViews(t *testing.T, seed uint64, inject func(*injector)) {
 		inject(in)
 		in.checkViewProgress()
 		if r := c.checker.result(); r.violation != "" || *showTrace {
-			t.Errorf("seed %d: %s\n%s", seed, r.violation, strings.Join(r.trace, "\n"))
+			t.Errorf("seed %d: %s\n%s", seed, r.violation, c.checker.trace)
 		}
 		t.Logf("%d transfers, %d reads, %d failovers", b.read.Load(), b.reads.Load(), c.checker.result().failovers)
 	})
@@ -165,7 +166,7 @@ func simulateViews(t *testing.T, seed uint64, inject func(*injector)) {
 
 // scatter moves a random part of the subtasks to each other node.
 func (in *injector) scatter() {
-	for _, to := range in.ids[1:] {
+	for _, to := range in.Nodes[1:] {
 		d := in.shard().Domain
 		var tasks []ident.Task
 		for key := range d.Definitions.Keys() {
@@ -175,10 +176,10 @@ func (in *injector) scatter() {
 				}
 			}
 		}
-		plan := schedule.New(in.state(), in.leading().lease.Condition, schedule.Usage{})
+		plan := schedule.New(in.State(), in.leading().lease.Condition, schedule.Usage{})
 		begin, err := plan.Relocate(d, tasks, to, schedule.Needs{to: nil})
 		if err == nil {
-			in.command(begin)
+			in.Commit(begin)
 		}
 		if !in.eventually(time.Minute, func() bool { return in.shard().Domain.OwnedBy(to) }) {
 			in.checker.failf("nothing has moved to %v: %v, %+v", to, err, in.shard().Domain.Relocated)
