@@ -77,7 +77,10 @@ func (n *Node) openControl(ctx context.Context, cfg control.Config) (err error) 
 	if n.member != nil {
 		cfg.CheckUpgraded = n.member.CheckUpgraded
 	}
-	if n.remote, err = remote.Open(ctx, remote.Config{Log: n.raft.(ClusterLog), Network: n.network, Liveness: n.liveness, Control: cfg}); err == nil {
+	n.remote, err = remote.Open(ctx, remote.Config{
+		Log: n.raft.(ClusterLog), Network: n.network, Liveness: n.liveness, Control: cfg,
+	})
+	if err == nil {
 		n.control = n.remote.Control()
 		n.remoteOpen.Store(true)
 	}

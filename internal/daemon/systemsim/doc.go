@@ -18,7 +18,7 @@
 // The files are:
 //
 //	simulation_test.go  the state of a run
-//	random_test.go      the rounds that a seed draws
+//	rounds_test.go      the rounds that a seed draws
 //	scenarios_test.go   scripted runs
 //	statements_test.go  the statements, and how they are drawn
 //	faults_test.go      the faults, and how they are drawn

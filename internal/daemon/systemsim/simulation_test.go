@@ -85,6 +85,9 @@ type simulation struct {
 // simulate starts the nodes with the empty tables events and orders, runs a script, and checks that
 // everything converges.
 func simulate(t *testing.T, nodes int, seed uint64, script func(*simulation)) {
+	if testing.Short() {
+		t.Skip("a run takes about a second")
+	}
 	dir := t.TempDir()
 	var current atomic.Pointer[clustertest.Trace]
 	watchdog := time.AfterFunc(hangTimeout, func() {
