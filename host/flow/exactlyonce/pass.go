@@ -21,6 +21,10 @@ type PassProgress struct {
 	Sending   bool `json:",omitempty"`
 	Paused    bool `json:",omitempty"`
 	Suspended bool `json:",omitempty"`
+	// Begun means that the unit has sent changes of the pass, which may all be acknowledged.
+	Begun bool `json:",omitempty"`
+	// BackfillWaits means that it has rows for a new emitter, and sends them once Rows are acknowledged.
+	BackfillWaits bool `json:",omitempty"`
 	// Rows lists the unacknowledged changes. InFlight is set if some belong to the pass, and not to a backfill.
 	Rows     []RowRange `json:",omitempty"`
 	InFlight bool       `json:",omitempty"`
@@ -61,6 +65,8 @@ type PassTracker struct {
 	missing []RowRange
 	// lastSplit is the last pass of which a part was committed.
 	lastSplit uint64
+	// committed is set by the first commit. Until then, a backfill is taken to be for this emitter.
+	committed bool
 }
 
 // Receive records rows that have reached the emitter, whether or not it writes them.
@@ -107,32 +113,68 @@ func (t *PassTracker) Decide(bytes int64, lowMemory bool, holds func([]RowRange)
 	if len(t.units) == 0 {
 		return AwaitPass
 	}
-	incomplete, paused := !t.hasAll(), false
-	var pass uint64 // 0 for a backfill
-	for _, u := range t.units {
-		incomplete = incomplete || u.Sending || u.Suspended || u.Pass != t.units[0].Pass
-		paused = paused || u.Paused
-		if u.InFlight {
-			pass = u.Pass
-		}
-	}
+	s := t.summarize()
 
-	// Each unit begins the pass once its own backfill is acknowledged. Unless a paused unit waits for this
-	// emitter, it will continue without a commit.
-	if paused && !incomplete && pass != 0 && pass != t.lastSplit {
-		incomplete = !slices.ContainsFunc(t.units, func(u PassProgress) bool {
-			return u.Paused && (u.InFlight || holds(u.Rows))
-		})
+	// A backfill has the rows that its unit has sent so far. If one unit is paused before the end of a pass
+	// that any has begun, the backfills together are a part of that pass.
+	pass := s.inFlight // 0 for a backfill
+	if pass == 0 && s.paused {
+		pass = s.begun
+	}
+	lacksBackfill := s.backfillWaits && !t.committed
+	pausedForCommit := func(u PassProgress) bool { return u.Paused && (u.InFlight || holds(u.Rows)) }
+	backfillNeedsCommit := func(u PassProgress) bool { return u.BackfillWaits && holds(u.Rows) }
+
+	incomplete := s.sending || !t.hasAll()
+	switch {
+	case lacksBackfill && s.paused && !s.sending && slices.ContainsFunc(t.units, pausedForCommit):
+		// The missing rows may be older than this emitter. One that has them keeps them until the paused
+		// unit continues, so waiting for them could deadlock.
+		incomplete = false
+	case incomplete:
+	case lacksBackfill:
+		// Unless a waiting backfill needs this commit, it will follow without one.
+		incomplete = !slices.ContainsFunc(t.units, backfillNeedsCommit)
+	case s.paused && pass != 0 && pass != t.lastSplit:
+		// Each unit begins the pass once its own backfill is acknowledged. Unless a paused unit waits for
+		// this emitter, it will continue without a commit.
+		incomplete = !slices.ContainsFunc(t.units, pausedForCommit)
 	}
 	if incomplete && bytes <= MaxAtomicPassBytes && !lowMemory {
 		return AwaitPass
 	}
+
 	t.units = nil
-	if pass == 0 || !incomplete && !paused {
+	t.committed = true
+	if pass == 0 || !incomplete && !s.paused && !lacksBackfill {
 		return CommitWhole
 	}
 	t.lastSplit = pass
 	return CommitPart
+}
+
+// passSummary merges the answers of all units.
+type passSummary struct {
+	// sending means that some unit will send more, or has yet to hear of the pass.
+	sending               bool
+	paused, backfillWaits bool
+	// inFlight is the pass that has unacknowledged changes, and begun one that has any. Either may be 0.
+	inFlight, begun uint64
+}
+
+func (t *PassTracker) summarize() (s passSummary) {
+	for _, u := range t.units {
+		s.sending = s.sending || u.Sending || u.Suspended || u.Pass != t.units[0].Pass
+		s.paused = s.paused || u.Paused
+		s.backfillWaits = s.backfillWaits || u.BackfillWaits
+		if u.InFlight {
+			s.inFlight = u.Pass
+		}
+		if u.Begun {
+			s.begun = u.Pass
+		}
+	}
+	return s
 }
 
 // hasAll removes received rows from the front of t.missing, and reports whether none is left.

@@ -17,11 +17,16 @@ func TestPassTracker(t *testing.T) {
 	const large = MaxAtomicPassBytes + 1
 	backfill := PassProgress{Pass: 7, Paused: true}
 	full := PassProgress{Pass: 7, InFlight: true, Paused: true}
+	waiting := func(p PassProgress) PassProgress {
+		p.BackfillWaits = true
+		return p
+	}
 	for _, c := range []struct {
 		name             string
 		units            []PassProgress
 		bytes            int64
 		lowMemory, holds bool
+		committed        bool
 		want             PassDecision
 	}{
 		{name: "no answer"},
@@ -38,11 +43,20 @@ func TestPassTracker(t *testing.T) {
 		{name: "a backfill begins late", units: []PassProgress{backfill, {Pass: 7, Suspended: true}}},
 		{name: "another emitter delays a backfill", units: []PassProgress{sent(1), backfill}},
 		{name: "a backfill waits for the commit", units: []PassProgress{sent(1), backfill}, holds: true, want: CommitPart},
+		{name: "a backfill is about to follow", units: []PassProgress{{Pass: 7}, waiting(sent(1))}},
+		{name: "the first commit lacks a backfill", units: []PassProgress{waiting(sent(1))}, holds: true, want: CommitPart},
+		{
+			name: "the waiting backfill is for another emitter", units: []PassProgress{waiting(sent(1))},
+			committed: true, holds: true, want: CommitWhole,
+		},
+		{name: "backfills of two epochs", units: []PassProgress{backfill, {Pass: 7, Begun: true}}, holds: true, want: CommitPart},
+		{name: "rows older than the emitter", units: []PassProgress{backfill, waiting(sent(3))}, holds: true, want: CommitPart},
 	} {
 		var tracker PassTracker
 		tracker.Receive([]origin.Origin{{Stream: 1, Sequence: 1}, {Stream: 1, Sequence: 2}, {Stream: 1, Sequence: 4}})
 		holds := func([]RowRange) bool { return c.holds }
 		for range 100 { // no delay changes the decision
+			tracker.committed = c.committed
 			tracker.Learn(c.units)
 			if got := tracker.Decide(c.bytes, c.lowMemory, holds); got != c.want {
 				t.Fatalf("%s: the decision is %v, want %v", c.name, got, c.want)

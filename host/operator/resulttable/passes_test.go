@@ -517,22 +517,10 @@ func (s *passSimulation) deliver() {
 	if len(s.staged) == 0 {
 		return
 	}
-	if s.plan.AtomicPasses {
-		var units []exactlyonce.PassProgress
-		for _, op := range s.subtasks {
-			units = append(units, versioned.TableOf(op).PassProgress()...)
-		}
-		s.tracker.Learn(units)
-		if s.tracker.Decide(0, false, s.holds) == exactlyonce.AwaitPass {
-			return
-		}
+	if s.plan.AtomicPasses && s.decide() == exactlyonce.AwaitPass {
+		return
 	}
-	for _, b := range s.staged {
-		for _, change := range statefultest.Outputs(b) {
-			s.write(strings.Split(change.Values, "|"))
-		}
-		b.Settle()
-	}
+	s.commit(s.staged)
 	s.staged = nil
 	if s.plan.AtomicPasses && s.settled == len(s.sinks) {
 		s.requireSinks()

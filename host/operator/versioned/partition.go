@@ -32,6 +32,8 @@ type partition struct {
 	viewKnown bool
 	// passed is the last pass that has ended, and split the last that an emitter did not write as a whole.
 	passed, split epoch.Number
+	// begun is the last pass of which changes were sent since the start.
+	begun epoch.Number
 	// work is the last result of Status, or nil.
 	work *pendingWork
 

@@ -32,7 +32,9 @@ func (t Table) PassProgress() []exactlyonce.PassProgress {
 func (t Table) SplitPass() {
 	for p := range t.partitions {
 		p.Driver.Post(func() {
-			if p.sent.unacknowledged[inPass] > 0 {
+			// An emitter can split a pass with its backfill alone, if other partitions are ahead.
+			passFollows := p.sent.unacknowledged[beforePass] > 0 && p.queue.due(unsentKeys, p.view.Pass)
+			if p.sent.unacknowledged[inPass] > 0 || passFollows {
 				p.split = max(p.split, p.view.Pass)
 			}
 		})
@@ -45,10 +47,15 @@ func (p *partition) passProgress(c stateful.Conditions) exactlyonce.PassProgress
 		return exactlyonce.PassProgress{Sending: state != nil}
 	}
 	pass := state.Views[p.Name].Pass
-	progress := exactlyonce.PassProgress{Pass: uint64(pass), InFlight: p.sent.unacknowledged[inPass] > 0}
+	progress := exactlyonce.PassProgress{
+		Pass:          uint64(pass),
+		Begun:         pass > 0 && p.begun == pass,
+		InFlight:      p.sent.unacknowledged[inPass] > 0,
+		BackfillWaits: !p.backfill.done && p.awaitsSink(),
+	}
 
-	// A backfill that waits for acknowledgements is no part of the pass.
-	if p.queue.due(unsentKeys, pass) || !p.backfill.done && !p.awaitsSink() {
+	// A backfill that waits does not pause the pass, which is complete for the other emitters.
+	if p.queue.due(unsentKeys, pass) || !p.backfill.done && !progress.BackfillWaits {
 		switch {
 		case p.awaitsSink() || p.withdrawing():
 			progress.Paused = true
@@ -66,9 +73,9 @@ func (p *partition) passProgress(c stateful.Conditions) exactlyonce.PassProgress
 		return progress
 	}
 
-	// Immediate inserts matter only if the pass waits for them.
+	// Immediate inserts matter only if the pass or the backfill waits for them.
 	for _, parcel := range p.sent.parcels {
-		if parcel.class != immediate || progress.Paused {
+		if parcel.class != immediate || progress.Paused || progress.BackfillWaits {
 			progress.AddRows(parcel.Origins())
 		}
 	}

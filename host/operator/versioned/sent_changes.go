@@ -98,6 +98,9 @@ func (p *sentParcel) Deleted() {
 // Track implements stateful.Tracker.
 func (p *partition) Track(parcel stateful.Parcel, now vtime.Mono) stateful.Receipt {
 	if p.step.base != nil {
+		if p.step.class == inPass {
+			p.begun = p.view.Pass
+		}
 		p.storeClass(parcel, p.step.class)
 		return p.sent.add(parcel, p.step.class, now)
 	}
