@@ -120,7 +120,6 @@ func (m *machine) begin(s *stateful.Step, in *stateful.Input) {
 	env.Columns[records[m.side]] = m.columns
 	m.keys.Eval(&env, side.Keys, operation)
 	m.fields.Reset(m.columns)
-	m.keys.PackAll, m.fields.PackAll = true, true
 	m.late.Begin(s, in, m.plan.Lateness)
 	if side.Time != model.NoField && side.TimeType().Scalar == types.Datetime {
 		m.times = stateful.Times(m.columns[side.Time])

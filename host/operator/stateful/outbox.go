@@ -150,7 +150,6 @@ func (u *unit) storeParcel(p *parcel) {
 	p.unstored = false
 	codec, key := &u.outbox.codec, outboxKey(p.first, 0)
 	codec.blocks = ast.IsGenerated(u.op.Plan.Definition)
-	codec.rows.PackAll = true
 	codec.encode(p.target.relay(u.op.Plan), p.piece, func(group uint8, value []byte) {
 		p.groups = append(p.groups, group)
 		u.state.Put(keyed.Shared(group), tableOutbox, key, value)

@@ -129,7 +129,7 @@ func (e *Encoder) AppendBlockOf(dst []byte, rows []uint32) []byte {
 // packable returns some values of a column as integers, or nil if blockPacked does not apply. They are
 // valid until the next call.
 func (e *Encoder) packable(s *source, from, to int) []int64 {
-	if s.validity != nil || s.class > float || s.width < 4 || s.width != 8 && !e.PackAll {
+	if s.validity != nil || s.class > float || s.width < 4 {
 		return nil
 	}
 	values := s.values[(s.offset+from)*s.width : (s.offset+to)*s.width]

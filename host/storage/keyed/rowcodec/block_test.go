@@ -42,7 +42,7 @@ func sampleColumns(t testing.TB) []arrow.Array {
 
 func TestBlocksAndCopiesEqualRows(t *testing.T) {
 	for _, column := range sampleColumns(t) {
-		e := Encoder{PackAll: true}
+		var e Encoder
 		e.Reset([]arrow.Array{column, column})
 		kinds := []arrow.DataType{column.DataType(), column.DataType()}
 		byRow, byBlock, byCopy := NewDecoder(kinds), NewDecoder(kinds), NewDecoder(kinds)

@@ -16,7 +16,7 @@ import (
 func TestColumnMethodsAgreeWithKeys(t *testing.T) {
 	const copies = 70
 	for _, column := range sampleColumns(t) {
-		original, repeated, restored := Encoder{}, Encoder{PackAll: true}, Encoder{}
+		var original, repeated, restored Encoder
 		original.Reset([]arrow.Array{column})
 		d := NewDecoder([]arrow.DataType{column.DataType()})
 		var sources, selected []uint32

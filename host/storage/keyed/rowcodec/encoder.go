@@ -72,9 +72,6 @@ func classify(t arrow.DataType) (c class, width int) {
 
 // An Encoder encodes rows of one set of columns at a time. The zero value is ready for Reset.
 type Encoder struct {
-	// PackAll lets blocks pack decimals and numbers of four bytes too.
-	PackAll bool
-
 	columns []source
 	words   []int64 // scratch
 }
