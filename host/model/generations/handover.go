@@ -17,7 +17,7 @@ import (
 )
 
 // The result table of an old generation outlives the switch, until it has handed its emitters and readers to
-// the new one. The rows that its sinks have take this path; see stateful.HandoverTable:
+// the new one. The rows that its sinks have take this path; see versioned.HandoverMachine:
 //
 //	old table -> relay NEW__sent -> reingestor NEW__mover -> relay NEW__moved -> new table
 //
