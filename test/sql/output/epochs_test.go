@@ -31,7 +31,7 @@ func startSink(t *testing.T, reachable *atomic.Bool) string {
 	return sink.URL
 }
 
-// An unreachable sink delays the other emitters and the subscribers of its table, but no query and no view.
+// An unreachable sink stops no other emitter, subscriber, query or view of its table.
 func TestUnreachableSink(t *testing.T) {
 	t.Parallel()
 	var reachable atomic.Bool
@@ -52,21 +52,22 @@ func TestUnreachableSink(t *testing.T) {
 
 	for n := 1; n <= 4; n++ {
 		w.Append("in", fmt.Sprintf(`{"k":1,"n":%d}`, n))
-		w.AwaitRows("beside", 1)
+		w.AwaitRows("beside", n)
 		w.AwaitRows("behind", n)
 		nodes.Contains(t, w.Exec("d", "SELECT n FROM t"), fmt.Sprintf(`{"n":%d}`, n))
 	}
 	w.ExpectRows("behind", "10 20 30 40", "total")
-	w.ExpectRows("beside", "1", "n")
-
-	// The next pass skips the epochs in between.
-	reachable.Store(true)
-	w.ExpectRows("beside", "insert,1 update,4", "_op", "n")
-	for _, want := range []string{`{"_op":"insert","k":1,"n":1}`, `{"_op":"update","k":1,"n":4}`} {
+	w.ExpectRows("beside", "insert,1 update,2 update,3 update,4", "_op", "n")
+	w.AwaitResponse("d", "DESCRIBE EMITTER failing", "queued rows: 2") // the one in flight, and the others merged
+	for n, op := range []string{"insert", "update", "update", "update"} {
+		want := fmt.Sprintf(`{"_op":%q,"k":1,"n":%d}`, op, n+1)
 		rows := nodes.Must(subscription.Next(ctx))
 		nodes.Equal(t, string(rows.AppendJSON(nil, 0)), want)
 		rows.Release()
 	}
+
+	reachable.Store(true)
+	w.AwaitResponse("d", "DESCRIBE EMITTER failing", "published: 2")
 }
 
 // The changes fill the outbox and the relay of a table whose sink accepts nothing.
