@@ -6,6 +6,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator"
@@ -22,7 +23,7 @@ func (e *Engine) Locations(d *registry.Domain) (all []operator.Location, _ error
 	type locator interface {
 		Location(*registry.Domain, *model.Node) operator.Location
 	}
-	for _, plan := range slices.Concat(plansOf(graph), graph.Idle) {
+	for _, plan := range slices.Concat(outline.PlansOf(graph), graph.Idle) {
 		if b, ok := e.kinds[plan.Ref.Kind].backend.(locator); ok {
 			all = append(all, b.Location(d, plan))
 		} else if plan.Ref.Kind == ident.KindIngestor {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/flow/epoch/driver"
 	"github.com/nervix-go/nervix/host/flow/relay/owner"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -59,7 +60,7 @@ const (
 
 func roleOf(plan *model.Node) role {
 	switch {
-	case len(plan.Inputs) == 0 && plan.Ref.Kind != ident.KindExpander:
+	case outline.IsSource(plan):
 		return source
 	case len(plan.Routes) == 0 && plan.Ref.Kind != ident.KindRelay:
 		return sink

@@ -94,7 +94,7 @@ func (i *instance) absences() (all []describe.DependencyObservation, blocked boo
 // abandonWaiting fails the rows in REQUIRED WAIT downstream of sources that must stop. It reports
 // whether there were any.
 func (t *topology) abandonWaiting(sources ...*model.Node) (found bool) {
-	for _, c := range t.running(t.whole.downstream(sources)) {
+	for _, c := range t.running(t.whole.Downstream(sources)) {
 		found = found || c.activity().Has(runtime.Waiting)
 		for _, b := range c.binders {
 			b.Abandon("a source upstream is being changed")

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -47,22 +48,22 @@ type diff struct {
 func (x *execution) diff(d *registry.Domain, graph *model.Graph) *diff {
 	t := x.current()
 	actions := make(map[ident.Ref]action)
-	for _, plan := range t.whole.plans {
+	for _, plan := range t.whole.Plans {
 		actions[plan.Ref] = remove
 		if ref, ok := graph.Counterpart(plan); ok && ref != plan.Ref {
 			actions[plan.Ref] = recreate // its new instance starts under the new name
 		}
 	}
-	for _, plan := range plansOf(graph) {
-		ref, old := plan.Ref, t.whole.byRef[plan.Ref]
+	for _, plan := range outline.PlansOf(graph) {
+		ref, old := plan.Ref, t.whole.ByRef[plan.Ref]
 		switch def := d.Definitions.At(keyOf(ref)); {
 		case old == nil:
 			actions[ref] = add
 		case old.StorageName() != plan.StorageName(): // the name now belongs to another operator
 			actions[ref] = recreate
-		case def == nil || def.Created != t.whole.created[ref]: // dropped and created again in skipped revisions
+		case def == nil || def.Created != t.whole.Created[ref]: // dropped and created again in skipped revisions
 			actions[ref] = recreate
-		case old.Parallelism != plan.Parallelism || t.whole.touchesRescaled(old, graph):
+		case old.Parallelism != plan.Parallelism || t.whole.TouchesRescaled(old, graph):
 			actions[ref] = recreate
 		case old.Fingerprint == plan.Fingerprint:
 			delete(actions, ref)
@@ -86,17 +87,6 @@ func (d *diff) formerRef(plan *model.Node) ident.Ref {
 	return ref
 }
 
-// touchesRescaled reports whether an operator uses a relay that has another parallelism in next.
-func (o *outline) touchesRescaled(plan *model.Node, next *model.Graph) bool {
-	relays := slices.Concat(inputsOf(plan), o.outputs[plan])
-	for _, d := range plan.Dependencies {
-		relays = append(relays, d.Relay.Ref.Name)
-	}
-	return slices.ContainsFunc(relays, func(name ident.Name) bool {
-		return next.Relay(name) != nil && next.Relay(name).Parallelism != o.graph.Relay(name).Parallelism
-	})
-}
-
 // equal reports whether two diffs do the same to the same topology. other may be nil.
 func (d *diff) equal(other *diff) bool {
 	return other != nil && d.from == other.from && maps.Equal(d.actions, other.actions)
@@ -109,7 +99,7 @@ func (d *diff) has(match func(action) bool) bool {
 
 // plans returns the operators of the running graph whose action matches, upstream first.
 func (d *diff) plans(match func(action) bool) (matching []*model.Node) {
-	for _, plan := range d.from.whole.upstreamFirst {
+	for _, plan := range d.from.whole.UpstreamFirst {
 		if match(d.actions[plan.Ref]) {
 			matching = append(matching, plan)
 		}
@@ -149,7 +139,7 @@ func (s scope) include(plans []*model.Node, to depth) {
 func (d *diff) scope(level model.Level) scope {
 	o, s := d.from.whole, make(scope)
 	if level == model.LevelDomainPause {
-		s.include(o.plans, drainRetained)
+		s.include(o.Plans, drainRetained)
 		return s
 	}
 	changed := d.plans(func(a action) bool { return a.drains() || a == reconfigure && level > model.LevelDynamic })
@@ -160,10 +150,10 @@ func (d *diff) scope(level model.Level) scope {
 	}
 
 	// Everything downstream drains too, so that rows on a new path cannot overtake those on the old one.
-	s.include(o.downstream(changed), drainInFlight)
+	s.include(o.Downstream(changed), drainInFlight)
 
 	// A source resumes at its stored position, which covers only acknowledged rows.
-	s.include(o.downstream(d.stoppingSources()), drainRetained)
+	s.include(o.Downstream(d.stoppingSources()), drainRetained)
 
 	// If reading moves from one relay to another, both must be cut at the same source row. Otherwise a
 	// row that reaches them at different times would be read twice or not at all.
@@ -178,30 +168,30 @@ func (d *diff) upstreamOfSwitch() []*model.Node {
 	onlyViews := true
 	for ref := range d.actions {
 		before, after := d.from.graph.Node(ref.Kind, ref.Name), d.to.Node(ref.Kind, ref.Name)
-		if slices.Equal(inputsOf(before), inputsOf(after)) {
+		if slices.Equal(outline.InputsOf(before), outline.InputsOf(after)) {
 			continue
 		}
 		def := cmp.Or(after, before).Definition
 		if ast.IsPending(def) { // it continues no other reader, and none continues it if it is cancelled
 			continue
 		}
-		inputs.Add(inputsOf(before), inputsOf(after))
+		inputs.Add(outline.InputsOf(before), outline.InputsOf(after))
 		onlyViews = onlyViews && ast.OwnerOf(def).Kind == ident.KindView
 	}
 
 	// A view starts from the stored rows of its inputs, so it needs no cut above an unchanged result table.
 	o := d.from.whole
 	needsNoCut := func(relay ident.Name) bool {
-		return onlyViews && slices.ContainsFunc(o.writers[relay], func(plan *model.Node) bool {
+		return onlyViews && slices.ContainsFunc(o.Writers[relay], func(plan *model.Node) bool {
 			isFeed := plan.Ref.Kind == ident.KindResultTable && strings.HasSuffix(string(relay), ast.WeightedSuffix)
 			return isFeed && !d.actions[plan.Ref].drains()
 		})
 	}
 	var writers []*model.Node
 	for _, relay := range slices.DeleteFunc(inputs.Switched(), needsNoCut) {
-		writers = append(writers, o.writers[relay]...)
+		writers = append(writers, o.Writers[relay]...)
 	}
-	return reachable(writers, o.writers, func(plan *model.Node) []ident.Name {
-		return slices.DeleteFunc(inputsOf(plan), needsNoCut)
+	return outline.Reachable(writers, o.Writers, func(plan *model.Node) []ident.Name {
+		return slices.DeleteFunc(outline.InputsOf(plan), needsNoCut)
 	})
 }

@@ -14,14 +14,15 @@
 //     individually. Those with state implement operator.Stateful; kinds.go registers the kinds.
 //
 // A change to a running graph is computed in diff.go, drained in pause.go and applied in wire.go.
-// The first build is the same change, starting from an empty topology.
+// The first build is the same change, starting from an empty topology. Package outline describes the
+// structure of a graph, and package pauseplan lists the steps that drain a part of it.
 //
 // Whoever must know whether rows are in flight reads the runtime.Activity of an operator, or that of a
 // topology (activity.go). A pause waits for operators one stage at a time, and a stop for the whole
 // graph (drain.go).
 //
 // The executions of a split domain exchange rows over links (ports.go, links.go), read each other's
-// progress and state (remote_reads.go), and pause in step (barrier.go, gate.go, relocate.go).
+// progress and state (remote_reads.go), and pause in step (package barrier, gate.go, relocate.go).
 //
 // Engine.mu guards the state machines and the maps of the engine. It is never held while waiting for
 // a lane, a connector or the disk. Rows never take it.

@@ -196,7 +196,6 @@ func (e *Engine) servePeers() {
 	e.config.Network.Handle(tapOperation, e.serveTap)
 	e.config.Network.Handle(epochsOperation, e.serveEpochs)
 	serve(e, pinRequest, (*Engine).answerPin)
-	serve(e, arrivalRequest, (*Engine).arrive)
 	serve(e, activityRequest, (*Engine).answerActivity)
 	serve(e, passRequest, (*Engine).answerPass)
 	serve(e, progressRequest, (*Engine).answerProgress)

@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock/timekeeper"
 	"github.com/nervix-go/nervix/host/cluster/peer"
 	"github.com/nervix-go/nervix/host/cluster/standby"
+	"github.com/nervix-go/nervix/host/engine/barrier"
 	"github.com/nervix-go/nervix/host/engine/losslog"
 	"github.com/nervix-go/nervix/host/flow/budget"
 	"github.com/nervix-go/nervix/host/flow/recycler"
@@ -115,6 +116,7 @@ type Engine struct {
 	losses *losslog.Writer
 
 	subtasks subtaskState
+	arrivals *barrier.Arrivals
 	queries  *store.Store
 	releases pinReleases
 
@@ -133,7 +135,6 @@ type Engine struct {
 		sync.Mutex
 		shards   map[ident.ShardID]*reconciler
 		domains  map[ident.Domain]*domainState
-		arrivals map[pauseID]*arrivals
 		graphs   map[ident.Domain]cachedGraph
 		failures map[ident.Domain]error
 		cluster  string
@@ -167,12 +168,12 @@ func New(c Config) *Engine {
 	e.mu.graphs = make(map[ident.Domain]cachedGraph)
 	e.mu.failures = make(map[ident.Domain]error)
 	e.mu.domains = make(map[ident.Domain]*domainState)
-	e.mu.arrivals = make(map[pauseID]*arrivals)
 	e.mu.changed = make(chan struct{})
 	e.losses = losslog.New(losslog.Config{Commit: e.commitMarks, Transient: c.Transient})
 	if c.CommitMarks != nil {
 		e.reconciling.Go(func() { e.losses.Run(e.ctx) })
 	}
+	e.arrivals = barrier.NewArrivals(e.ctx, c.Node, c.Network)
 	e.queries = store.New(storeEngine{e}, c.Node, c.Network)
 	e.releases.wake = make(chan struct{}, 1)
 	if c.Network != nil {

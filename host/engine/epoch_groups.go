@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
@@ -38,7 +39,7 @@ func newGrouping(t *topology) *grouping {
 	g := &grouping{topology: t, parent: make(map[*model.Node]*model.Node), aligned: make(map[*model.Node]bool)}
 	readerOfTable := make(map[ident.Name]*model.Node)
 	tableOf := make(map[ident.Name]ident.Name)
-	for _, plan := range slices.Backward(t.whole.upstreamFirst) {
+	for _, plan := range slices.Backward(t.whole.UpstreamFirst) {
 		kind, generated := plan.Ref.Kind, ast.IsGenerated(plan.Definition)
 		if !generated && kind != ident.KindIngestor || ast.StateOf(kind) == ast.Checkpoints {
 			continue
@@ -46,8 +47,8 @@ func newGrouping(t *topology) *grouping {
 		if kind == ident.KindResultTable || kind == ident.KindAggregator {
 			g.parent[plan] = plan
 		}
-		for _, relay := range t.whole.outputs[plan] {
-			for _, reader := range t.whole.readers[relay] {
+		for _, relay := range t.whole.Outputs[plan] {
+			for _, reader := range t.whole.Readers[relay] {
 				if g.has(reader) {
 					g.merge(plan, reader)
 				}
@@ -70,7 +71,7 @@ func newGrouping(t *topology) *grouping {
 // findGates sets g.gates and g.mixed. tableOf has the table of each generated ingestor.
 func (g *grouping) findGates(tableOf map[ident.Name]ident.Name) {
 	g.gates, g.mixed = make(map[*model.Node][]ident.Name), make(map[ident.Name][]ident.Name)
-	for _, plan := range g.whole.upstreamFirst {
+	for _, plan := range g.whole.UpstreamFirst {
 		if !g.has(plan) {
 			continue
 		}
@@ -78,8 +79,8 @@ func (g *grouping) findGates(tableOf map[ident.Name]ident.Name) {
 		if plan.Ref.Kind == ident.KindIngestor {
 			gates = append(gates, plan.Ref.Name)
 		}
-		for _, relay := range inputsOf(plan) {
-			for _, writer := range g.whole.writers[relay] {
+		for _, relay := range outline.InputsOf(plan) {
+			for _, writer := range g.whole.Writers[relay] {
 				gates = append(gates, g.gates[writer]...)
 			}
 		}
@@ -123,13 +124,13 @@ func holdsRows(plan *model.Node) bool {
 
 // awaited reports whether some member waits until the rows of a relay are applied.
 func (g *grouping) awaited(relay ident.Name) bool {
-	return slices.ContainsFunc(g.whole.writers[relay], func(writer *model.Node) bool {
+	return slices.ContainsFunc(g.whole.Writers[relay], func(writer *model.Node) bool {
 		return g.has(writer) && (ast.StateOf(writer.Ref.Kind) != ast.StoresRows || g.feeds(relay))
 	})
 }
 
 func (g *grouping) feeds(relay ident.Name) bool {
-	return slices.ContainsFunc(g.whole.readers[relay], g.has)
+	return slices.ContainsFunc(g.whole.Readers[relay], g.has)
 }
 
 // groups describes the groups. finalOnly means that the process ends with its finite sources.
@@ -138,7 +139,7 @@ func (g *grouping) feeds(relay ident.Name) bool {
 // applies backpressure to one that a pause or another group waits for.
 func (g *grouping) groups(finalOnly bool) (all []*epoch.Group) {
 	members, levels := make(map[*model.Node][]*model.Node), make(map[*model.Node]int)
-	for stage, plans := range g.whole.stages() {
+	for stage, plans := range g.whole.Stages() {
 		for _, plan := range plans {
 			if g.has(plan) {
 				members[g.root(plan)] = append(members[g.root(plan)], plan)
@@ -160,8 +161,8 @@ func (g *grouping) describe(plans []*model.Node, levels map[*model.Node]int, fin
 	eventTime := slices.ContainsFunc(plans, followsWatermark)
 	eventual, id := make(map[*model.Node]string), fnv.New64a()
 	for _, plan := range plans {
-		for _, relay := range inputsOf(plan) {
-			for _, writer := range g.whole.writers[relay] {
+		for _, relay := range outline.InputsOf(plan) {
+			for _, writer := range g.whole.Writers[relay] {
 				reason := eventual[writer]
 				if !g.has(writer) {
 					reason = "it reads a relay of " + g.title(writer)
@@ -188,7 +189,7 @@ func (g *grouping) describe(plans []*model.Node, levels map[*model.Node]int, fin
 		op.Readers = g.feedReaders(plan)
 		op.Gates, op.Mixed = g.gates[plan], g.mixed[plan.Ref.Name]
 		op.Next = make(map[ident.Name][]ident.Name)
-		for _, relay := range g.whole.outputs[plan] {
+		for _, relay := range g.whole.Outputs[plan] {
 			if g.feeds(relay) {
 				op.Feeds[relay] = true
 				op.Next[relay] = g.next(relay)
@@ -198,7 +199,7 @@ func (g *grouping) describe(plans []*model.Node, levels map[*model.Node]int, fin
 			// Otherwise all views of the table would be loading while one replays it.
 			delete(op.Next, plan.Routes[0].Policy.Relay.Ref.Name)
 		}
-		for _, task := range tasksOf(plan) {
+		for _, task := range outline.TasksOf(plan) {
 			op.Shards = append(op.Shards, g.domain.ShardOfTask(task))
 		}
 		if plan.Ref.Kind == ident.KindResultTable {
@@ -227,8 +228,8 @@ func (g *grouping) needsEarlyResults(plan *model.Node) bool {
 	if plan.Ref.Kind == ident.KindIngestor {
 		return model.PlanOf[model.Ingestor](plan).Source.Endless
 	}
-	return slices.ContainsFunc(g.whole.outputs[plan], func(relay ident.Name) bool {
-		return slices.ContainsFunc(g.whole.readers[relay], func(reader *model.Node) bool { return !g.has(reader) })
+	return slices.ContainsFunc(g.whole.Outputs[plan], func(relay ident.Name) bool {
+		return slices.ContainsFunc(g.whole.Readers[relay], func(reader *model.Node) bool { return !g.has(reader) })
 	})
 }
 
@@ -236,11 +237,11 @@ func (g *grouping) needsEarlyResults(plan *model.Node) bool {
 func (g *grouping) next(relay ident.Name) (names []ident.Name) {
 	passes := func(n *model.Node) []ident.Name {
 		if g.has(n) && !holdsRows(n) {
-			return g.whole.outputs[n]
+			return g.whole.Outputs[n]
 		}
 		return nil
 	}
-	for _, n := range reachable(g.whole.readers[relay], g.whole.readers, passes) {
+	for _, n := range outline.Reachable(g.whole.Readers[relay], g.whole.Readers, passes) {
 		if g.has(n) && holdsRows(n) {
 			names = append(names, n.Ref.Name)
 		}
@@ -251,8 +252,8 @@ func (g *grouping) next(relay ident.Name) (names []ident.Name) {
 // feedReaders returns epoch.Operator.Readers.
 func (g *grouping) feedReaders(plan *model.Node) map[int][]ident.Name {
 	readers := make(map[int][]ident.Name)
-	for _, relay := range g.whole.outputs[plan] {
-		for _, reader := range g.whole.readers[relay] {
+	for _, relay := range g.whole.Outputs[plan] {
+		for _, reader := range g.whole.Readers[relay] {
 			if serial := sqlparts.ReaderSerial(reader.Definition); serial != 0 {
 				readers[serial] = append(readers[serial], g.next(reader.Routes[0].Relay.Ref.Name)...)
 			}

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/flow/relay/owner"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -23,7 +24,7 @@ type groupOutputs struct {
 
 // blockingOutputs returns the relays whose backpressure stops the input of an operator. That of passes does not.
 func (g *grouping) blockingOutputs(plan *model.Node) []ident.Name {
-	relays := g.whole.outputs[plan]
+	relays := g.whole.Outputs[plan]
 	if plan.Ref.Kind != ident.KindResultTable {
 		return relays
 	}
@@ -40,15 +41,15 @@ func (g *grouping) observers(plans []*model.Node) []ident.Shard {
 	var shards []ident.Shard
 	hasMember := make(map[ident.Shard]bool)
 	for _, plan := range plans {
-		for _, task := range tasksOf(plan) {
+		for _, task := range outline.TasksOf(plan) {
 			if joinsGroup(plan) {
 				hasMember[g.domain.ShardOfTask(task)] = true
 			}
 		}
 		for _, relay := range g.blockingOutputs(plan) {
 			tasks := g.graph.Tasks(g.graph.Relay(relay).Ref)
-			for _, reader := range g.whole.readers[relay] {
-				tasks = slices.Concat(tasks, tasksOf(reader))
+			for _, reader := range g.whole.Readers[relay] {
+				tasks = slices.Concat(tasks, outline.TasksOf(reader))
 			}
 			for _, task := range tasks {
 				shards = append(shards, g.domain.ShardOfTask(task))
@@ -63,14 +64,14 @@ func (g *grouping) observers(plans []*model.Node) []ident.Shard {
 func (g *grouping) outputs() *groupOutputs {
 	out := &groupOutputs{make(map[*owner.Owner][]ident.Name), make(map[*owner.Subscription]string)}
 	for p, b := range g.relays {
-		for _, writer := range g.whole.writers[p.relay] {
+		for _, writer := range g.whole.Writers[p.relay] {
 			if g.has(writer) && slices.Contains(g.blockingOutputs(writer), p.relay) {
 				out.gates[b.Owner] = append(out.gates[b.Owner], g.gates[writer]...)
 			}
 		}
 	}
 	for _, c := range g.components {
-		plan := g.whole.byRef[c.ref]
+		plan := g.whole.ByRef[c.ref]
 		if g.has(plan) {
 			continue
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/cluster/peer"
+	"github.com/nervix-go/nervix/host/engine/barrier"
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/flow/epoch/driver"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -75,7 +76,7 @@ func (e *Engine) pin(
 			deadline = osclock.After(loadWait)
 			retry.Reset()
 		case deadline.Left() <= 0:
-			return pinAnswer{}, nil, errBusy(domainRef(d.Name),
+			return pinAnswer{}, nil, barrier.Busy(domainRef(d.Name),
 				"the view is not loaded yet; try again, or see in SHOW CLUSTER STATUS what its shards wait for")
 		}
 		if err := osclock.Wait(ctx, retry.Next()); err != nil {

@@ -60,7 +60,7 @@ func (x *execution) configureEpochs(t *topology) error {
 	groups := grouping.groups(x.engine.epochsDeferred.Load())
 	var ports []*driver.Port
 	for _, c := range t.components {
-		plan := t.whole.byRef[c.ref]
+		plan := t.whole.ByRef[c.ref]
 		if grouping.has(plan) && joinsGroup(plan) {
 			ports = append(ports, c.epochs)
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/engine/barrier"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/operator"
@@ -116,7 +117,7 @@ func (x *execution) whyEnded() error {
 	case x.failed() != nil:
 		return x.failed()
 	case x.evaluations.interrupted.Load():
-		err := errBusy(domainRef(x.shard.Domain), "an expression is too slow for it to drain; STOP it, and try again")
+		err := barrier.Busy(domainRef(x.shard.Domain), "an expression is too slow for it to drain; STOP it, and try again")
 		return fault.WithCause(err, fault.DrainTimedOut)
 	}
 	return errNotRunning(x.shard.Domain)

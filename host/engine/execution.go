@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock/fifo"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/clock/timekeeper"
+	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/engine/pauseplan"
 	"github.com/nervix-go/nervix/host/flow/budget"
 	"github.com/nervix-go/nervix/host/flow/epoch/driver"
@@ -122,7 +123,7 @@ func newExecution(e *Engine, shard ident.ShardID, d *registry.Domain) *execution
 		return now.NS()
 	})
 	x.hub.Skew = d.Pacing.Skew
-	x.topology.Store(&topology{graph: &model.Graph{}, whole: &outline{}})
+	x.topology.Store(&topology{graph: &model.Graph{}, whole: &outline.Outline{}})
 	return x
 }
 

@@ -53,7 +53,7 @@ func (t *topology) unrebuildable() []*component {
 			sources = append(sources, c.plan)
 		}
 	}
-	downstream := t.whole.downstream(sources)
+	downstream := t.whole.Downstream(sources)
 	return slices.DeleteFunc(slices.Clone(t.upstreamFirst), func(c *component) bool {
 		return c.stateful() == nil || !slices.ContainsFunc(downstream, func(n *model.Node) bool { return n.Ref == c.ref })
 	})

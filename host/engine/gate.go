@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/engine/barrier"
+	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/flow/relay/owner"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
@@ -15,7 +17,7 @@ import (
 // pauseWriters pauses the routes from the operators of this node into some relays.
 func (p *pause) pauseWriters(relays map[ident.Name]bool) {
 	for name := range relays {
-		for _, c := range p.running(p.whole.writers[name]) {
+		for _, c := range p.running(p.whole.Writers[name]) {
 			for r, producer := range c.outputs {
 				if r.relay == name {
 					p.pauseRoute(c.x, producer)
@@ -28,9 +30,9 @@ func (p *pause) pauseWriters(relays map[ident.Name]bool) {
 // feedsScope reports whether a link from a relay leads to an operator that the pause drains.
 func (p *pause) feedsScope(l link) bool {
 	d := p.changes[0].from.domain
-	return slices.ContainsFunc(p.whole.readers[l.Relay], func(plan *model.Node) bool {
+	return slices.ContainsFunc(p.whole.Readers[l.Relay], func(plan *model.Node) bool {
 		return p.scope.drains(plan) && inboxOf(plan) == l.Side &&
-			slices.ContainsFunc(tasksOf(plan), func(task ident.Task) bool { return d.ShardOfTask(task) == l.To })
+			slices.ContainsFunc(outline.TasksOf(plan), func(task ident.Task) bool { return d.ShardOfTask(task) == l.To })
 	})
 }
 
@@ -60,7 +62,7 @@ func (p *pause) pauseInlets(chosen func(link) bool) {
 // linkTimeout returns the error for a link that did not drain.
 func (p *pause) linkTimeout(change shardChange, l link) error {
 	var readers []string
-	for _, plan := range p.whole.readers[l.Relay] {
+	for _, plan := range p.whole.Readers[l.Relay] {
 		readers = append(readers, keyOf(plan.Ref).In("").String())
 	}
 	node := change.from.domain.Shard(l.To).Owner()
@@ -68,7 +70,7 @@ func (p *pause) linkTimeout(change shardChange, l link) error {
 	if len(readers) > 0 {
 		text += "; it feeds " + strings.Join(readers[:min(len(readers), maxNamed)], ", ")
 	}
-	return errBusy(change.from.graph.Relay(l.Relay).Ref, text)
+	return barrier.Busy(change.from.graph.Relay(l.Relay).Ref, text)
 }
 
 func (p *pause) pauseRoute(x *execution, route *owner.Producer) {

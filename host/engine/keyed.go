@@ -157,7 +157,7 @@ func (p *pause) removesGuestBelow(c *component) bool {
 		return false
 	}
 	owner := ast.OwnerOf(c.plan.Definition)
-	downstream := p.whole.downstream([]*model.Node{p.whole.byRef[c.ref]})
+	downstream := p.whole.Downstream([]*model.Node{p.whole.ByRef[c.ref]})
 	return slices.ContainsFunc(downstream, func(plan *model.Node) bool {
 		kind := ast.KindOf(plan.Ref.Kind)
 		isGuest := kind != nil && kind.State == ast.Checkpoints

@@ -5,7 +5,6 @@ package engine
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
@@ -22,17 +21,6 @@ import (
 
 // loadWait is how long SHOW waits for the state of a relay that is being restored.
 const loadWait = 30 * time.Second
-
-// plansOf returns the operators of a graph, followed by those that keep the state of its relays.
-func plansOf(graph *model.Graph) []*model.Node {
-	plans := slices.Clip(graph.Nodes)
-	for _, relay := range graph.Relays {
-		if relay.Materialized {
-			plans = append(plans, relay.StatePlan())
-		}
-	}
-	return plans
-}
 
 // relayBackend stores the state of materialized relays.
 type relayBackend struct {

@@ -5,6 +5,7 @@ package engine
 import (
 	"strings"
 
+	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/observe"
 	"github.com/nervix-go/nervix/host/operator/runtime"
@@ -64,7 +65,7 @@ func (t *topology) readings(node string) (out []observe.Reading) {
 	for _, c := range t.components {
 		counts := c.op.Counts()
 		if c.ref.Kind != ident.KindRelay { // the relay itself has reported its traffic
-			putTraffic(c.ref, "in", t.publicTraffic(counts.Received, inputsOf(c.plan))...)
+			putTraffic(c.ref, "in", t.publicTraffic(counts.Received, outline.InputsOf(c.plan))...)
 			putTraffic(c.ref, "out", t.publicTraffic(counts.Sent, routeRelays(c.plan))...)
 		}
 		for reason, n := range counts.Rejected {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/engine/barrier"
+	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/engine/pauseplan"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -26,8 +28,8 @@ import (
 // closed the links into its own drained relays.
 type pause struct {
 	changes []shardChange // one for each execution on this node; they have the same actions
-	whole   *outline
-	barrier *barrier
+	whole   *outline.Outline
+	barrier *barrier.Barrier
 	level   model.Level
 	modules map[ident.Name]model.Module
 	// relocation shows the relocation that the pause is for. It is nil for a change of definitions.
@@ -58,7 +60,7 @@ const retireFact = "retire"
 
 // engage drains the operators. After an error they are all running again.
 func (p *pause) engage(ctx context.Context) (err error) {
-	ctx, stop := p.barrier.watch(ctx)
+	ctx, stop := p.barrier.Watch(ctx)
 	defer stop()
 	for _, change := range p.changes {
 		var release func()
@@ -84,9 +86,9 @@ func (p *pause) engage(ctx context.Context) (err error) {
 	}
 	rank := 0
 	if f, ok := err.(*fault.Error); ok {
-		rank = 1 + slices.Index(p.whole.upstreamFirst, p.whole.byRef[f.Subject])
+		rank = 1 + slices.Index(p.whole.UpstreamFirst, p.whole.ByRef[f.Subject])
 	}
-	if err = p.barrier.finish(p.explain(err), errors.Is(ctx.Err(), context.DeadlineExceeded), rank); err != nil {
+	if err = p.barrier.Finish(p.explain(err), errors.Is(ctx.Err(), context.DeadlineExceeded), rank); err != nil {
 		p.resume()
 		return err
 	}
@@ -123,7 +125,7 @@ func (p *pause) drained() []*component {
 	if p.scope == nil {
 		return nil
 	}
-	return slices.DeleteFunc(p.running(p.whole.upstreamFirst), func(c *component) bool { return !p.scope.drains(c.plan) })
+	return slices.DeleteFunc(p.running(p.whole.UpstreamFirst), func(c *component) bool { return !p.scope.drains(c.plan) })
 }
 
 // flush flushes the operators that the pause has yet to drain.
@@ -148,7 +150,7 @@ func (p *pause) runSteps(ctx context.Context) error {
 		}
 	}
 	p.scope = newPauseScope(p.changes[0].diff, p.level, p.relocation)
-	p.request = p.scope.request(p.barrier.engine.upgrading.Load())
+	p.request = p.scope.request(p.changes[0].x.engine.upgrading.Load())
 	p.stopped = make(map[*component]bool)
 	p.allowFlushedPasses()
 	defer func() {
@@ -195,7 +197,7 @@ func (p *pause) runStep(ctx context.Context, step, previous pauseplan.Step) (err
 		if previous.Kind == "" { // another node may yet reject the pause
 			waiting = func() {}
 		}
-		p.learned, err = p.barrier.pass(ctx, previous.String(), waiting, p.told)
+		p.learned, err = p.barrier.Pass(ctx, previous.String(), waiting, p.told)
 		p.told = nil
 	case pauseplan.ReleaseSinks:
 		p.releaseSinks(step.Operators)
@@ -301,7 +303,7 @@ func (p *pause) awaitStopped(ctx context.Context) error {
 			acknowledged := func() bool {
 				a := c.op.Activity()
 				onlyFailed := a.Has(runtime.Retrying) && !a.Has(runtime.Moving)
-				return !a.Has(runtime.Busy) || onlyFailed || t.abandonWaiting(t.whole.byRef[c.ref])
+				return !a.Has(runtime.Busy) || onlyFailed || t.abandonWaiting(t.whole.ByRef[c.ref])
 			}
 			if c.role == source && !poll(ctx, acknowledged) {
 				return p.timeout(c)
@@ -395,19 +397,19 @@ func (p *pause) timeout(c *component) error {
 	}
 
 	clauses := []string{"it did not drain in time" + c.stallReason()}
-	for _, other := range p.running(p.whole.downstream([]*model.Node{p.whole.byRef[c.ref]})) {
+	for _, other := range p.running(p.whole.Downstream([]*model.Node{p.whole.ByRef[c.ref]})) {
 		if other != c && len(clauses) <= maxNamed && other.holdsRows() {
 			clauses = append(clauses, keyOf(other.ref).In("").String()+" still holds rows"+other.stallReason())
 		}
 	}
-	return errBusy(c.ref, strings.Join(clauses, "; "))
+	return barrier.Busy(c.ref, strings.Join(clauses, "; "))
 }
 
 // explain adds to the error of a pause over several nodes which operators of this one are stalled. The
 // node that has given up may only have seen their backpressure.
 func (p *pause) explain(err error) error {
 	f, ok := err.(*fault.Error)
-	if !ok || f.Code != fault.DomainBusy || f.Err != nil || len(p.barrier.peers) == 0 || p.changes[0].x.ended() {
+	if !ok || f.Code != fault.DomainBusy || f.Err != nil || p.barrier.Alone() || p.changes[0].x.ended() {
 		return err
 	}
 	text, named := f.Detail, 0
@@ -418,16 +420,12 @@ func (p *pause) explain(err error) error {
 			text, named = text+"; "+name+" still holds rows"+c.stallReason(), named+1
 		}
 	}
-	return fault.WithCause(errBusy(f.Subject, text), f.Cause)
+	return fault.WithCause(barrier.Busy(f.Subject, text), f.Cause)
 }
 
-// holdsRows reports whether an operator has rows.
+// holdsRows reports whether an operator has rows. Being busy is not enough, since a paused one may count as that.
 func (c *component) holdsRows() bool {
-	a := c.op.Activity()
-	if c.stateful() != nil && c.keyed() == nil { // a paused WASM processor is busy even without rows
-		return a.Has(runtime.Applying | runtime.Retaining)
-	}
-	return a.Has(runtime.Busy)
+	return c.op.Activity().Has(runtime.Applying | runtime.Retaining | runtime.Unacknowledged | runtime.Retrying)
 }
 
 // stallReason returns the error of the operator's connector in parentheses, or "".

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/engine/barrier"
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/model"
@@ -31,7 +32,7 @@ func (p *pause) releaseSinks(emitters []*model.Node) {
 		if c.x.built.Flushing || c.x.engine.upgrading.Load() {
 			continue
 		}
-		plan := p.whole.byRef[c.ref]
+		plan := p.whole.ByRef[c.ref]
 		end := c.emitter().BeginPause(emitter.Pause{
 			Stops:      p.scope.actions[c.ref].stops() && p.scope.fateOf(plan) == queueKept,
 			Redelivers: p.relocation != nil || p.scope.redelivering[plan],
@@ -50,7 +51,7 @@ func (p *pause) sendPublished(ctx context.Context, tables []*model.Node) {
 	ctx, cancel := beforeDrain(ctx, lastChangesWait)
 	defer cancel()
 	for c, last := range published {
-		readers := p.running(p.whole.readers[c.plan.Routes[0].Relay.Ref.Name])
+		readers := p.running(p.whole.Readers[c.plan.Routes[0].Relay.Ref.Name])
 		poll(ctx, func() bool {
 			delivered := c.table().Delivered(last)
 			if !delivered {
@@ -67,7 +68,7 @@ func (p *pause) awaitQueues(ctx context.Context, emitters []*model.Node, complet
 		p.dropDeadline = new(osclock.After(partOf(ctx, lastChangesWait)))
 	}
 	for _, c := range p.running(emitters) {
-		fate := p.scope.fateOf(p.whole.byRef[c.ref])
+		fate := p.scope.fateOf(p.whole.ByRef[c.ref])
 		o := c.emitter().Observe()
 		flushes := o.Flushes
 		finished := poll(ctx, func() bool {
@@ -81,7 +82,7 @@ func (p *pause) awaitQueues(ctx context.Context, emitters []*model.Node, complet
 		}
 
 		// Rows that a source waits for are not stranded, because it delivers them to the successor.
-		changes := model.PlanOf[model.Emitter](p.whole.byRef[c.ref]).Changes != nil
+		changes := model.PlanOf[model.Emitter](p.whole.ByRef[c.ref]).Changes != nil
 		if fate == queueStranded && o.Stalled && (o.Queued > 0 || changes && c.activity().Has(runtime.Applying)) {
 			return c.errSinkFailing("only its present definition can write the rows that it has queued")
 		}
@@ -105,7 +106,7 @@ func (p *pause) checkCommits(ctx context.Context) error {
 	ctx, cancel := osclock.WithTimeout(ctx, doubtWait)
 	defer cancel()
 	for _, c := range p.running(p.request.Emitters) {
-		successor := p.scope.successor(p.whole.byRef[c.ref])
+		successor := p.scope.successor(p.whole.ByRef[c.ref])
 		if successor == nil || successor.Parallelism == c.plan.Parallelism {
 			continue
 		}
@@ -118,7 +119,7 @@ func (p *pause) checkCommits(ctx context.Context) error {
 
 func (c *component) errSinkFailing(why string) error {
 	text := why + ", and its sink fails or does not answer" + c.stallReason()
-	return fault.WithCause(errBusy(c.ref, text), operator.SinkFailing)
+	return fault.WithCause(barrier.Busy(c.ref, text), operator.SinkFailing)
 }
 
 func flushAll(components []*component) {

@@ -5,11 +5,11 @@ package engine
 import (
 	"slices"
 
+	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/engine/pauseplan"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/generations"
-	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/emitter"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -37,14 +37,14 @@ func newPauseScope(change *diff, level model.Level, relocation *registry.Domain)
 		// Acknowledgements cannot follow a move, so no row that has passed what moves may be retained.
 		moved := change.plans(action.stops)
 		for _, relay := range movedRelays(relocation, change.to) {
-			moved = append(moved, whole.readers[relay]...)
+			moved = append(moved, whole.Readers[relay]...)
 		}
-		s.drained.include(whole.downstream(moved), drainRetained)
+		s.drained.include(whole.Downstream(moved), drainRetained)
 	}
-	for _, plan := range whole.downstream(change.stoppingSources()) {
+	for _, plan := range whole.Downstream(change.stoppingSources()) {
 		s.redelivering[plan] = true
 	}
-	for _, plan := range whole.plans {
+	for _, plan := range whole.Plans {
 		except, withdraws := generations.Withdraws(change.from.graph.Catalog(), change.to.Catalog(), plan.Definition)
 		if withdraws {
 			s.withdrawing[plan] = except
@@ -101,7 +101,7 @@ func (s *pauseScope) fateOf(plan *model.Node) queueFate {
 // writesWithdrawal reports whether an emitter gets the deletes of a withdrawing table.
 func (s *pauseScope) writesWithdrawal(plan *model.Node) bool {
 	changes := model.PlanOf[model.Emitter](plan).Changes
-	return changes != nil && slices.ContainsFunc(s.from.whole.tablesOf(plan), func(table *model.Node) bool {
+	return changes != nil && slices.ContainsFunc(s.from.whole.TablesOf(plan), func(table *model.Node) bool {
 		except, withdraws := s.withdrawing[table]
 		return withdraws && !slices.Contains(except, changes.Backfill)
 	})
@@ -112,7 +112,7 @@ func (s *pauseScope) request(upgrading bool) pauseplan.Request {
 	whole := s.from.whole
 	r := pauseplan.Request{Split: s.from.domain.Split(), Moves: s.relocation != nil}
 	r.ExtraMeeting = upgrading && r.Moves && s.relocation.Relocation.Reason == registry.PlacementReason
-	for _, stage := range whole.stages() {
+	for _, stage := range whole.Stages() {
 		stateless := func(plan *model.Node) bool { return roleOf(plan) != processor || !s.pausesState(plan) }
 		r.Stages = append(r.Stages, pauseplan.Stage{
 			Drained: slices.DeleteFunc(slices.Clone(stage), func(plan *model.Node) bool { return !s.drains(plan) }),
@@ -123,12 +123,12 @@ func (s *pauseScope) request(upgrading bool) pauseplan.Request {
 		r.LastRelays = movedRelays(s.relocation, s.to)
 	}
 
-	for _, plan := range whole.plans {
+	for _, plan := range whole.Plans {
 		if plan.Ref.Kind == ident.KindEmitter {
 			s.requestEmitter(&r, plan)
 		}
 		if _, withdraws := s.withdrawing[plan]; withdraws {
-			r.Withdrawals = append(r.Withdrawals, pauseplan.Withdrawal{Table: plan, Retired: whole.retiredTables(plan)})
+			r.Withdrawals = append(r.Withdrawals, pauseplan.Withdrawal{Table: plan, Retired: whole.RetiredTables(plan)})
 		}
 		atomic := plan.Ref.Kind == ident.KindResultTable && model.PlanOf[model.ResultTable](plan).AtomicPasses
 		if atomic && s.touchesPasses(plan) {
@@ -141,10 +141,10 @@ func (s *pauseScope) request(upgrading bool) pauseplan.Request {
 		case r.Moves || !sendsStoredRows(plan):
 			continue
 		case a.drains() && s.drains(plan):
-			r.LastRelays = append(r.LastRelays, whole.outputs[plan]...)
+			r.LastRelays = append(r.LastRelays, whole.Outputs[plan]...)
 		}
 		if s.actions[plan.Ref].inPlace() {
-			r.StoredRelays = slices.Concat(r.StoredRelays, inputsOf(plan), whole.outputs[plan])
+			r.StoredRelays = slices.Concat(r.StoredRelays, outline.InputsOf(plan), whole.Outputs[plan])
 		}
 	}
 	return r
@@ -152,13 +152,13 @@ func (s *pauseScope) request(upgrading bool) pauseplan.Request {
 
 // touchesPasses reports whether the pause drains a result table or one of its emitters.
 func (s *pauseScope) touchesPasses(table *model.Node) bool {
-	return s.drains(table) || slices.ContainsFunc(s.from.whole.readers[table.Routes[0].Relay.Ref.Name], s.drains)
+	return s.drains(table) || slices.ContainsFunc(s.from.whole.Readers[table.Routes[0].Relay.Ref.Name], s.drains)
 }
 
 // requestEmitter adds an emitter to the lists of a request in which it belongs. One outside the scope can delay the
 // pause too, since the emitters of a view share its passes and links.
 func (s *pauseScope) requestEmitter(r *pauseplan.Request, plan *model.Node) {
-	tables := s.from.whole.tablesOf(plan)
+	tables := s.from.whole.TablesOf(plan)
 	if !s.drains(plan) && !slices.ContainsFunc(tables, s.touchesPasses) {
 		return
 	}
@@ -175,28 +175,4 @@ func (s *pauseScope) requestEmitter(r *pauseplan.Request, plan *model.Node) {
 	if s.writesWithdrawal(plan) {
 		r.WithdrawingEmitters = append(r.WithdrawingEmitters, plan)
 	}
-}
-
-// tablesOf returns the result tables whose passes an emitter writes.
-func (o *outline) tablesOf(emitter *model.Node) (tables []*model.Node) {
-	if model.PlanOf[model.Emitter](emitter).Changes == nil {
-		return nil
-	}
-	for _, writer := range o.writers[emitter.Inputs[0].Relay.Ref.Name] {
-		if writer.Ref.Kind == ident.KindResultTable {
-			tables = append(tables, writer)
-		}
-	}
-	return tables
-}
-
-// retiredTables returns the earlier generations of a result table that are still handing over its sinks, oldest first.
-func (o *outline) retiredTables(table *model.Node) (retired []*model.Node) {
-	for _, plan := range o.upstreamFirst {
-		sameView := plan.Ref.Kind == ident.KindResultTable && ast.OwnerOf(plan.Definition) == ast.OwnerOf(table.Definition)
-		if sameView && model.PlanOf[model.ResultTable](plan).Handover.Retired() {
-			retired = append(retired, plan)
-		}
-	}
-	return retired
 }

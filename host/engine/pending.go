@@ -36,12 +36,12 @@ func (s site) queueConfig() *emitter.QueueConfig {
 	if config.Simulation != nil || config.Transient || config.Store == nil || plan.ToClient() || len(plan.Inputs) != 1 {
 		return nil
 	}
-	if ref.Name == model.QueryOutput || s.whole.awaitsSink(ref) && x.engine.emitterBackend().StoredQueue(s.domain, s.task) == 0 {
+	if ref.Name == model.QueryOutput || s.whole.AwaitsSink(ref) && x.engine.emitterBackend().StoredQueue(s.domain, s.task) == 0 {
 		return nil
 	}
 	return &emitter.QueueConfig{
-		Allowed: func() bool { return !x.engine.upgrading.Load() && !x.current().whole.awaitsSink(ref) },
-		Shared:  func() bool { return x.current().whole.sharesView(ref) },
+		Allowed: func() bool { return !x.engine.upgrading.Load() && !x.current().whole.AwaitsSink(ref) },
+		Shared:  func() bool { return x.current().whole.SharesView(ref) },
 		Floor:   s.upstream().Floor, Fail: x.stateFailed, Failed: x.failed,
 	}
 }

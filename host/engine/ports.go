@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/flow/relay/owner"
 	"github.com/nervix-go/nervix/host/flow/relay/remote"
 	"github.com/nervix-go/nervix/host/kernel/batch"
@@ -136,15 +137,15 @@ func (t *topology) links() map[link]bool {
 			}
 			all[link{relay.Ref.Name, subtask, s, contract, from, to, d.Shard(from).OwnerEpoch, d.Shard(to).OwnerEpoch}] = true
 		}
-		for _, plan := range t.whole.writers[relay.Ref.Name] {
-			for _, task := range tasksOf(plan) {
+		for _, plan := range t.whole.Writers[relay.Ref.Name] {
+			for _, task := range outline.TasksOf(plan) {
 				for _, subtask := range written(plan, task.Subtask, relay) {
 					add(subtask, outbox, task)
 				}
 			}
 		}
-		for _, plan := range t.whole.readers[relay.Ref.Name] {
-			for _, task := range tasksOf(plan) {
+		for _, plan := range t.whole.Readers[relay.Ref.Name] {
+			for _, task := range outline.TasksOf(plan) {
 				for _, subtask := range model.Reads(task.Subtask, relay) {
 					add(subtask, inboxOf(plan), task)
 				}
@@ -167,7 +168,7 @@ func (x *execution) wireRelays(previous, next *topology, links map[link]bool) {
 		}
 	}
 	for p, b := range next.relays {
-		b.SetDiscarding(next.graph.Relay(p.relay).OfView && len(next.whole.readers[p.relay]) == 0)
+		b.SetDiscarding(next.graph.Relay(p.relay).OfView && len(next.whole.Readers[p.relay]) == 0)
 	}
 	for l := range links {
 		p := l.source()
@@ -221,7 +222,7 @@ func (x *execution) wireBuffer(previous *topology, relay *model.Relay, p port) *
 // predecessor in the previous topology, which may be nil.
 func (t *topology) routesOf(c, old *component) map[route]*owner.Producer {
 	routes := make(map[route]*owner.Producer)
-	for _, name := range t.whole.outputs[c.plan] {
+	for _, name := range t.whole.Outputs[c.plan] {
 		relay := t.graph.Relay(name)
 		for _, subtask := range written(c.plan, c.task.Subtask, relay) {
 			r := route{name, subtask}

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/nervix-go/nervix/host/engine/barrier"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator"
@@ -23,7 +24,7 @@ func (e *Engine) Quiesce(ctx context.Context, c operator.Change) (resume func(),
 			return e.mu.domains[c.Domain] == nil || !relocating(e.mu.domains[c.Domain].committed, moving)
 		})
 		if cmp.Or(err, e.Installed(ctx, c.Domain, e.revision())) != nil {
-			return nil, errBusy(domainRef(c.Domain), "it is being moved")
+			return nil, barrier.Busy(domainRef(c.Domain), "it is being moved")
 		}
 		d = e.committed(c.Domain)
 	}
@@ -49,11 +50,11 @@ func (e *Engine) Quiesce(ctx context.Context, c operator.Change) (resume func(),
 	var p *pause
 	if d != nil && d.Split() && d.Status == registry.Running {
 		if len(d.Owners()) > 1 && c.Layout != d.LayoutChanged {
-			return nil, errBusy(domainRef(d.Name), "its owners have just changed")
+			return nil, barrier.Busy(domainRef(d.Name), "its owners have just changed")
 		}
 		b := e.newBarrier(d, c.ID)
 		if p, err = e.newPause(ctx, d, b, plan); err != nil {
-			return nil, b.end(err)
+			return nil, b.End(err)
 		}
 	} else if x := e.execution(c.Domain); x == nil || x.built.Split() && d != nil && d.Status != registry.Running {
 		if e.needsExecution(d, c) {
@@ -67,7 +68,7 @@ func (e *Engine) Quiesce(ctx context.Context, c operator.Change) (resume func(),
 	} else {
 		p = x.pauseAlone(change)
 	}
-	if x := p.changes[0].x; x.built.Flushing && len(p.changes) == 1 && len(p.barrier.peers) == 0 {
+	if x := p.changes[0].x; x.built.Flushing && len(p.changes) == 1 && p.barrier.Alone() {
 		var cancel context.CancelFunc
 		ctx, cancel = x.cancelOnStall(ctx)
 		defer cancel()
@@ -82,15 +83,15 @@ func (e *Engine) Quiesce(ctx context.Context, c operator.Change) (resume func(),
 // newPause returns this node's part in a pause of all shards of a domain. It waits until those that this
 // node owns run as d has them.
 func (e *Engine) newPause(
-	ctx context.Context, d *registry.Domain, b *barrier, plan func(*execution) (*diff, error),
+	ctx context.Context, d *registry.Domain, b *barrier.Barrier, plan func(*execution) (*diff, error),
 ) (*pause, error) {
-	ctx, stop := b.watch(ctx)
+	ctx, stop := b.Watch(ctx)
 	defer stop()
 	var all []*execution
 	changed := false
 	err := e.await(ctx, func() bool {
 		ds := e.mu.domains[d.Name]
-		if all, changed = nil, ds == nil || ds.wiring != b.last.Wiring; changed {
+		if all, changed = nil, ds == nil || ds.wiring != wiringOf(d); changed {
 			return true
 		}
 		for shard, o := range d.Shards() {
@@ -105,9 +106,9 @@ func (e *Engine) newPause(
 		return true
 	})
 	if err != nil {
-		return nil, errBusy(domainRef(d.Name), "it is not running on node "+e.NodeName()+" yet")
+		return nil, barrier.Busy(domainRef(d.Name), "it is not running on node "+e.NodeName()+" yet")
 	} else if changed || len(all) == 0 {
-		return nil, errBusy(domainRef(d.Name), "its owners have just changed")
+		return nil, barrier.Busy(domainRef(d.Name), "its owners have just changed")
 	}
 	p := &pause{whole: all[0].current().whole, barrier: b}
 	for _, x := range all {
@@ -122,5 +123,11 @@ func (e *Engine) newPause(
 
 // pauseAlone returns a pause that involves no other execution.
 func (x *execution) pauseAlone(change *diff) *pause {
-	return &pause{changes: []shardChange{{x, change}}, whole: change.from.whole, barrier: &barrier{engine: x.engine}}
+	alone := x.engine.arrivals.Begin(x.shard.Domain, "", nil, 0)
+	return &pause{changes: []shardChange{{x, change}}, whole: change.from.whole, barrier: alone}
+}
+
+// newBarrier returns this node's part in a pause of all owners of a domain.
+func (e *Engine) newBarrier(d *registry.Domain, name string) *barrier.Barrier {
+	return e.arrivals.Begin(d.Name, name, d.Owners(), uint64(wiringOf(d)))
 }

@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/engine/barrier"
 	"github.com/nervix-go/nervix/host/engine/lifecycle"
+	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -100,7 +102,7 @@ func (e *Engine) relocate(ds *domainState, d *registry.Domain, r *relocation) {
 		p.relocation = d
 		err = p.engage(ctx)
 	} else {
-		err = b.end(err)
+		err = b.End(err)
 	}
 	if err == nil {
 		defer p.resume()
@@ -130,7 +132,7 @@ func (e *Engine) releaseIdle(ctx context.Context, d *registry.Domain) (idle bool
 		return idle
 	})
 	if err != nil {
-		return false, errBusy(domainRef(d.Name), "it is not running on node "+e.NodeName()+" yet")
+		return false, barrier.Busy(domainRef(d.Name), "it is not running on node "+e.NodeName()+" yet")
 	}
 	return idle, osclock.WaitUntil(ctx, deadlineAt(quietAt))
 }
@@ -139,8 +141,8 @@ func (e *Engine) releaseIdle(ctx context.Context, d *registry.Domain) (idle bool
 func (x *execution) relocationDiff(d *registry.Domain) *diff {
 	t := x.current()
 	change := &diff{from: t, to: t.graph, actions: make(map[ident.Ref]action)}
-	for _, plan := range t.whole.plans {
-		if slices.ContainsFunc(tasksOf(plan), d.Moves) {
+	for _, plan := range t.whole.Plans {
+		if slices.ContainsFunc(outline.TasksOf(plan), d.Moves) {
 			change.actions[plan.Ref] = recreate
 		}
 	}
@@ -167,7 +169,7 @@ func (x *execution) awaitResolved(ctx context.Context) error {
 	if poll(ctx, func() bool { return !x.linkStatus().Busy() }) {
 		return nil
 	}
-	err := errBusy(domainRef(x.shard.Domain),
+	err := barrier.Busy(domainRef(x.shard.Domain),
 		"rows that passed through node "+x.engine.NodeName()+" were not acknowledged in time")
 	return fault.WithCause(err, fault.DrainTimedOut)
 }

@@ -267,7 +267,7 @@ func (x *execution) connectTables(t *topology) {
 			if task := dependencyOf(c.task, d); !t.holds(task) {
 				x.tables.of(task).ServeRemote(&statePeer{
 					x: x, node: t.domain.OwnerOf(task), form: formatOf(d.Relay).KeyForm,
-					query: entriesQuery{Run: runOf(x.built), Relay: task, State: t.whole.byRef[task.Ref].State},
+					query: entriesQuery{Run: runOf(x.built), Relay: task, State: t.whole.ByRef[task.Ref].State},
 				})
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/engine/barrier"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 )
@@ -85,7 +86,7 @@ func (p *pause) checkSinks(ctx context.Context) error {
 			failing := func() bool { return c.openError() != nil || e.Observe().Failing() }
 			poll(ctx, func() bool { return e.Observe().Opened || failing() })
 			if failing() {
-				return errBusy(c.ref, "its sink cannot be opened"+c.stallReason())
+				return barrier.Busy(c.ref, "its sink cannot be opened"+c.stallReason())
 			}
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/nervix-go/nervix/host/clock/fifo"
+	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
@@ -42,7 +43,7 @@ func (e *Engine) rescale(ctx context.Context, d *registry.Domain) error {
 	if err != nil {
 		return err
 	}
-	for _, plan := range slices.Concat(plansOf(graph), graph.Idle) {
+	for _, plan := range slices.Concat(outline.PlansOf(graph), graph.Idle) {
 		if d.OwnerOf(ident.Task{Ref: plan.Ref}) != e.config.Node {
 			continue
 		}

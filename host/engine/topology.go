@@ -3,6 +3,7 @@
 package engine
 
 import (
+	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/flow/relay/remote"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
@@ -17,7 +18,7 @@ type topology struct {
 	shard  ident.Shard
 	wiring wiring
 	graph  *model.Graph
-	whole  *outline
+	whole  *outline.Outline
 
 	relays     map[port]*buffer
 	outlets    map[link]remote.Outlet
@@ -35,7 +36,7 @@ func (t *topology) index() {
 	for _, c := range t.components {
 		t.byRef[c.ref] = append(t.byRef[c.ref], c)
 	}
-	t.upstreamFirst = t.running(t.whole.upstreamFirst)
+	t.upstreamFirst = t.running(t.whole.UpstreamFirst)
 }
 
 // find returns the component that runs a subtask, or nil.
@@ -62,19 +63,19 @@ func (t *topology) running(plans []*model.Node) (components []*component) {
 // plansOf returns the operators of some components.
 func (t *topology) plansOf(components []*component) (plans []*model.Node) {
 	for _, c := range components {
-		plans = append(plans, t.whole.byRef[c.ref])
+		plans = append(plans, t.whole.ByRef[c.ref])
 	}
 	return plans
 }
 
 // upstream returns the given components and all that feed them, in topological order.
 func (t *topology) upstream(from []*component) []*component {
-	return t.running(t.whole.upstream(t.plansOf(from)))
+	return t.running(t.whole.Upstream(t.plansOf(from)))
 }
 
 // downstream returns the given components and all that they feed, also through other shards.
 func (t *topology) downstream(from []*component) []*component {
-	return t.running(t.whole.downstream(t.plansOf(from)))
+	return t.running(t.whole.Downstream(t.plansOf(from)))
 }
 
 func (t *topology) withRole(r role) (components []*component) {

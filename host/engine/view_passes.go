@@ -63,12 +63,12 @@ func (s site) passConfig() *emitter.PassConfig {
 // not answered. split is passQuery.Split.
 func (x *execution) askPass(ctx context.Context, reader ident.Ref, split bool) (units []exactlyonce.PassProgress) {
 	t := x.current()
-	plan := t.whole.byRef[reader]
+	plan := t.whole.ByRef[reader]
 	if plan == nil { // there are no passes, so nothing is worth waiting for
 		return make([]exactlyonce.PassProgress, 1)
 	}
 	byNode := make(map[ident.Node][]ident.Task)
-	for _, table := range t.whole.writers[plan.Inputs[0].Relay.Ref.Name] {
+	for _, table := range t.whole.Writers[plan.Inputs[0].Relay.Ref.Name] {
 		if table.Ref.Kind != ident.KindResultTable {
 			continue
 		}

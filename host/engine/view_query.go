@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/engine/barrier"
 	"github.com/nervix-go/nervix/host/engine/keyedop"
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -61,7 +62,7 @@ func (e *Engine) selectRows(
 		}
 		switch {
 		case e.isReplaced(d, query.Table):
-			err = errBusy(domainRef(d.Name), "the view has just been changed; try again")
+			err = barrier.Busy(domainRef(d.Name), "the view has just been changed; try again")
 			return true
 		case len(running) == 0 && d.Status != registry.Running:
 			out, err = e.selectStored(limited, d, query, at)

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/flow/relay/owner"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
@@ -142,7 +143,7 @@ func (x *execution) wire(change *diff, d *registry.Domain) error {
 	previous := change.from
 	next := &topology{domain: d, shard: x.shard.Shard, wiring: wiringOf(d), graph: change.to, whole: previous.whole}
 	if next.graph != previous.graph {
-		next.whole = newOutline(next.graph, d)
+		next.whole = outline.New(next.graph, d)
 	}
 	links := next.links()
 	if err := previous.checkRetired(next.graph, links); err != nil {
@@ -200,10 +201,10 @@ func (x *execution) wire(change *diff, d *registry.Domain) error {
 // wireComponents adds the subtasks of the shard to next. It returns the calls that reconfigure those
 // that continue.
 func (x *execution) wireComponents(change *diff, next *topology) (updates []func(), err error) {
-	for _, plan := range next.whole.plans {
+	for _, plan := range next.whole.Plans {
 		a, k := change.actions[plan.Ref], x.engine.kinds[plan.Ref.Kind]
 		former := change.formerRef(plan)
-		for _, task := range tasksOf(plan) {
+		for _, task := range outline.TasksOf(plan) {
 			if !next.holds(task) {
 				continue
 			}

@@ -69,7 +69,7 @@ func emitsUpdatingView(d *registry.Domain) bool {
 // allowFlushedPasses lets the result tables of a flush send their passes. They start without, because an execution
 // that restarts after its pause would send the rows again that it has just deleted.
 func (p *pause) allowFlushedPasses() {
-	for _, c := range p.running(p.whole.plans) {
+	for _, c := range p.running(p.whole.Plans) {
 		if c.x.built.Flushing && c.ref.Kind == ident.KindResultTable {
 			c.table().AllowPasses(versioned.Current)
 		}
@@ -80,12 +80,12 @@ func (p *pause) allowFlushedPasses() {
 // all deletes are in their outboxes.
 func (p *pause) withdrawRows(ctx context.Context, tables []*model.Node) error {
 	for _, c := range p.running(tables) {
-		resume := c.table().Withdraw(p.scope.withdrawing[p.whole.byRef[c.ref]])
+		resume := c.table().Withdraw(p.scope.withdrawing[p.whole.ByRef[c.ref]])
 		if !c.x.built.Flushing { // a flush resumes before its change is committed
 			p.undoLater(c.x, resume)
 		}
 	}
-	readers := p.running(p.whole.downstream(tables))
+	readers := p.running(p.whole.Downstream(tables))
 	for _, c := range p.running(tables) {
 		withdrawn := poll(ctx, func() bool {
 			flushAll(readers)

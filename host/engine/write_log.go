@@ -236,9 +236,9 @@ func (d *diff) includeWriteLog(s scope, log *model.Node) {
 	s.include([]*model.Node{log}, drainInFlight)
 	after := model.PlanOf[model.Expander](d.successor(log)).Logged
 	for route, table := range model.PlanOf[model.Expander](log).Logged {
-		drained := d.from.whole.readers[log.Routes[route].Relay.Ref.Name]
+		drained := d.from.whole.Readers[log.Routes[route].Relay.Ref.Name]
 		if !slices.Contains(after, table) {
-			drained = d.from.whole.downstream(drained)
+			drained = d.from.whole.Downstream(drained)
 		}
 		s.include(drained, drainInFlight)
 	}

@@ -25,7 +25,7 @@ var ring = map[string]int{
 	"host/clock/timekeeper/authority": 2,
 	// The shard lifecycle is pure for the same reason.
 	"host/engine/lifecycle": 2,
-	"host/engine/pauseplan": 2,
+	"host/engine/pauseplan": 2, "host/engine/outline": 2, "host/engine/barrier": 3,
 	// So is the protocol of the channels between nodes.
 	"host/flow/relay/remote/channel": 2, "host/flow/epoch": 2, "host/flow/epoch/driver": 3,
 	// Tracking the inputs of a guest and assembling its outputs is pure.
@@ -114,6 +114,7 @@ var edges = []edge{
 	{"host/flow/exactlyonce", "host/storage/keyed", "it stores them as keyed state"},
 	{"host/flow/ack", "host/flow/origin", "a block carries the origins of its rows"},
 	{"host/control/planner", "host/registry", "plans begin at a committed domain and end in its commands"},
+	{"host/engine/outline", "host/registry", "it notes when each operator was created"},
 	{"host/engine/lifecycle", "host/registry", "it follows committed ownership"},
 	{"host/operator/wasmproc/outputs", "host/operator/wasmproc/inputs", "output rows refer to input rows"},
 	{"host/control/planner", "host/clock", "a START must fit the pace"},

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package engine
+// Package barrier keeps the owners of a split domain in step during a pause. Each tells the others which barrier it
+// has reached, or why it has given up.
+package barrier
 
 import (
 	"cmp"
@@ -15,7 +17,6 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/peer"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/registry"
 )
 
 const (
@@ -24,6 +25,8 @@ const (
 	barrierFlush = 50 * time.Millisecond
 	// failureWait is how long a node that gives up waits for the others to say what they were stuck on.
 	failureWait = time.Second
+	// tellRetry separates the attempts to reach a peer.
+	tellRetry = 100 * time.Millisecond
 	// arrivalLife is how long messages are kept for a pause that this node never takes part in.
 	arrivalLife = 10 * time.Minute
 )
@@ -42,7 +45,7 @@ type pauseID struct {
 type arrival struct {
 	Pause  pauseID
 	Node   ident.Node
-	Wiring wiring
+	Wiring uint64
 	// Step counts the barriers that the node has reached. After describes the step before the last of them. Nodes of
 	// release 0.5 leave it empty.
 	Step  int
@@ -64,60 +67,105 @@ type pauseFailure struct {
 }
 
 func (f *pauseFailure) err() error {
-	err := fault.WithCause(errBusy(f.Subject, f.Text), f.Cause)
+	err := fault.WithCause(Busy(f.Subject, f.Text), f.Cause)
 	if f.Rank > 0 {
 		return fault.WithCause(err, fault.DrainTimedOut)
 	}
 	return err
 }
 
-// arrivals has the latest arrival of each node in one pause. Engine.mu guards it.
+// arrivals has the latest arrival of each node in one pause.
 type arrivals struct {
 	byNode  map[ident.Node]arrival
 	facts   []string
 	expires osclock.Deadline
 }
 
-func (e *Engine) arrive(_ context.Context, a arrival) (struct{}, error) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	maps.DeleteFunc(e.mu.arrivals, func(_ pauseID, old *arrivals) bool { return old.expires.Left() <= 0 })
-	all := e.mu.arrivals[a.Pause]
+// Arrivals has what the other nodes have told this one about their pauses. It is safe for concurrent use.
+type Arrivals struct {
+	ctx     context.Context
+	node    ident.Node
+	network peer.Network
+
+	mu      sync.Mutex
+	byPause map[pauseID]*arrivals
+	changed chan struct{} // closed and replaced at each arrival
+}
+
+// NewArrivals serves the arrivals of other nodes. network is nil on a node without peers. All waits end with ctx.
+func NewArrivals(ctx context.Context, node ident.Node, network peer.Network) *Arrivals {
+	a := &Arrivals{ctx: ctx, node: node, network: network, byPause: make(map[pauseID]*arrivals), changed: make(chan struct{})}
+	if network != nil {
+		arrivalRequest.Serve(network, a.arrive)
+	}
+	return a
+}
+
+func (s *Arrivals) arrive(_ context.Context, _ peer.Caller, a arrival) (struct{}, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.byPause, func(_ pauseID, old *arrivals) bool { return old.expires.Left() <= 0 })
+	all := s.byPause[a.Pause]
 	if all == nil {
 		all = &arrivals{byNode: make(map[ident.Node]arrival)}
-		e.mu.arrivals[a.Pause] = all
+		s.byPause[a.Pause] = all
 	}
 	if old := all.byNode[a.Node]; old.Failure == nil && (a.Step > old.Step || a.Failure != nil) {
 		all.byNode[a.Node], all.facts = a, append(all.facts, a.Facts...)
 	}
 	all.expires = osclock.After(arrivalLife)
-	e.broadcastLocked()
+	close(s.changed)
+	s.changed = make(chan struct{})
 	return struct{}{}, nil
 }
 
-// barrier keeps the owners of a split domain in step during a pause. They all pass the same sequence
-// of barriers, because they derive it from the same revision.
-type barrier struct {
-	engine *Engine
-	peers  []ident.Node
-	last   arrival // of this node
-}
-
-func (e *Engine) newBarrier(d *registry.Domain, name string) *barrier {
-	return &barrier{
-		engine: e, peers: slices.DeleteFunc(d.Owners(), func(n ident.Node) bool { return n == e.config.Node }),
-		last: arrival{Pause: pauseID{d.Name, name}, Node: e.config.Node, Wiring: wiringOf(d)},
+// await waits until done returns true, and reports whether it did before a context ended. done is called with s.mu held.
+func (s *Arrivals) await(ctx context.Context, done func() bool) bool {
+	for {
+		s.mu.Lock()
+		finished, changed := done(), s.changed
+		s.mu.Unlock()
+		if finished {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		case <-s.ctx.Done():
+			return false
+		}
 	}
 }
 
+// Barrier is the part of one node in one pause. All owners must pass the same sequence of barriers. It is not safe
+// for concurrent use.
+type Barrier struct {
+	arrivals *Arrivals
+	peers    []ident.Node
+	last     arrival // of this node
+}
+
+// Begin returns this node's part in a pause. name is unique within the domain, and the same on all owners. So is
+// wiring, a hash of the layout; the pause fails if it differs. Without other owners, no call waits.
+func (s *Arrivals) Begin(domain ident.Domain, name string, owners []ident.Node, wiring uint64) *Barrier {
+	return &Barrier{
+		arrivals: s, peers: slices.DeleteFunc(slices.Clone(owners), func(n ident.Node) bool { return n == s.node }),
+		last: arrival{Pause: pauseID{domain, name}, Node: s.node, Wiring: wiring},
+	}
+}
+
+// Alone reports whether no other node takes part.
+func (b *Barrier) Alone() bool { return len(b.peers) == 0 }
+
 // tell sends the last arrival to all peers, and retries until ctx ends.
-func (b *barrier) tell(ctx context.Context) {
+func (b *Barrier) tell(ctx context.Context) {
 	var wg sync.WaitGroup
 	for _, node := range b.peers {
 		wg.Go(func() {
 			for {
-				_, err := arrivalRequest.Call(ctx, b.engine.config.Network, node, b.last)
-				if err == nil || osclock.Wait(ctx, minBackoff) != nil {
+				_, err := arrivalRequest.Call(ctx, b.arrivals.network, node, b.last)
+				if err == nil || osclock.Wait(ctx, tellRetry) != nil {
 					return
 				}
 			}
@@ -127,17 +175,17 @@ func (b *barrier) tell(ctx context.Context) {
 }
 
 // checkLocked returns a peer that has not reached this node's step, or 0, and the failure of any peer.
-func (b *barrier) checkLocked() (missing ident.Node, err error) {
-	all := cmp.Or(b.engine.mu.arrivals[b.last.Pause], &arrivals{})
+func (b *Barrier) checkLocked() (missing ident.Node, err error) {
+	all := cmp.Or(b.arrivals.byPause[b.last.Pause], &arrivals{})
 	for _, node := range b.peers {
 		switch a, ok := all.byNode[node]; {
 		case a.Failure != nil:
 			return 0, a.Failure.err()
 		case ok && a.Wiring != b.last.Wiring:
-			return 0, errBusy(domainRef(b.last.Pause.Domain), "its owners have just changed")
+			return 0, Busy(b.domain(), "its owners have just changed")
 		case a.Step == b.last.Step && a.After != "" && b.last.After != "" && a.After != b.last.After:
 			text := "node " + node.String() + " has planned another pause: it is past " + strconv.Quote(a.After)
-			return 0, errBusy(domainRef(b.last.Pause.Domain), text)
+			return 0, Busy(b.domain(), text)
 		case a.Step < b.last.Step:
 			missing = node
 		}
@@ -145,15 +193,19 @@ func (b *barrier) checkLocked() (missing ident.Node, err error) {
 	return missing, nil
 }
 
-// watch returns a context that ends, with the failure as its cause, when a peer gives up.
-func (b *barrier) watch(ctx context.Context) (_ context.Context, stop func()) {
+// Watch returns a context that ends, with the failure as its cause, when a peer gives up.
+func (b *Barrier) Watch(ctx context.Context) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watcher sync.WaitGroup
 	if len(b.peers) > 0 {
-		id := &barrier{engine: b.engine, peers: b.peers, last: b.last}
+		id := &Barrier{arrivals: b.arrivals, peers: b.peers, last: b.last}
 		watcher.Go(func() {
 			var err error
-			if b.engine.await(ctx, func() bool { _, err = id.checkLocked(); return err != nil }) == nil {
+			failed := func() bool {
+				_, err = id.checkLocked()
+				return err != nil
+			}
+			if b.arrivals.await(ctx, failed) {
 				cancel(err)
 			}
 		})
@@ -164,52 +216,52 @@ func (b *barrier) watch(ctx context.Context) (_ context.Context, stop func()) {
 	}
 }
 
-// pass waits until all peers have reached the next barrier, and calls waiting now and then meanwhile.
+// Pass waits until all peers have reached the next barrier, and calls waiting now and then meanwhile.
 // after describes the step that precedes it. It returns the facts of this call and all that the peers have sent.
-func (b *barrier) pass(ctx context.Context, after string, waiting func(), facts []string) (all []string, err error) {
+func (b *Barrier) Pass(ctx context.Context, after string, waiting func(), facts []string) (all []string, err error) {
 	if len(b.peers) == 0 {
 		return facts, nil
 	}
-	e := b.engine
+	s := b.arrivals
 	b.last.Step, b.last.After, b.last.Facts = b.last.Step+1, after, facts
 	b.tell(ctx)
 	var missing ident.Node
 	passed := func() bool {
 		if missing, err = b.checkLocked(); missing == 0 && err == nil {
-			all = slices.Concat(facts, e.mu.arrivals[b.last.Pause].facts)
+			all = slices.Concat(facts, s.byPause[b.last.Pause].facts)
 		}
 		return missing == 0
 	}
-	for ctx.Err() == nil && e.ctx.Err() == nil {
+	for ctx.Err() == nil && s.ctx.Err() == nil {
 		interval, cancel := osclock.WithTimeout(ctx, barrierFlush)
-		late := e.await(interval, passed)
+		reached := s.await(interval, passed)
 		cancel()
-		if late == nil {
+		if reached {
 			return all, err
 		}
 		waiting()
 	}
-	return nil, errBusy(domainRef(b.last.Pause.Domain), "node "+cmp.Or(missing, b.peers[0]).String()+" did not drain in time")
+	return nil, Busy(b.domain(), "node "+cmp.Or(missing, b.peers[0]).String()+" did not drain in time")
 }
 
 // failuresLocked returns the failures of the peers.
-func (b *barrier) failuresLocked() (all []*pauseFailure) {
+func (b *Barrier) failuresLocked() (all []*pauseFailure) {
 	for _, node := range b.peers {
-		if f := cmp.Or(b.engine.mu.arrivals[b.last.Pause], &arrivals{}).byNode[node].Failure; f != nil {
+		if f := cmp.Or(b.arrivals.byPause[b.last.Pause], &arrivals{}).byNode[node].Failure; f != nil {
 			all = append(all, f)
 		}
 	}
 	return all
 }
 
-// end ends a pause that could not begin on this node.
-func (b *barrier) end(err error) error { return b.finish(err, false, 0) }
+// End ends a pause that could not begin on this node.
+func (b *Barrier) End(err error) error { return b.Finish(err, false, 0) }
 
-// finish ends the pause on this node, and returns the error to report if it has failed. When the time is
+// Finish ends the pause on this node, and returns the error to report if it has failed. When the time is
 // up, every node is stuck somewhere, but most only because of backpressure. They then exchange their
 // errors and all report the most telling one. rank is 0 if this node cannot say where it is stuck.
-func (b *barrier) finish(err error, timedOut bool, rank int) error {
-	e := b.engine
+func (b *Barrier) Finish(err error, timedOut bool, rank int) error {
+	s := b.arrivals
 	if timedOut {
 		err = fault.WithCause(err, fault.DrainTimedOut)
 	}
@@ -217,21 +269,21 @@ func (b *barrier) finish(err error, timedOut bool, rank int) error {
 		return err
 	}
 	defer func() {
-		e.mu.Lock()
-		defer e.mu.Unlock()
-		delete(e.mu.arrivals, b.last.Pause)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.byPause, b.last.Pause)
 	}()
 	if err == nil {
 		return nil
 	}
-	e.mu.Lock()
+	s.mu.Lock()
 	theirs := b.failuresLocked()
-	e.mu.Unlock()
+	s.mu.Unlock()
 	if len(theirs) > 0 && theirs[0].Rank == 0 {
 		return theirs[0].err()
 	}
 
-	own := &pauseFailure{Subject: domainRef(b.last.Pause.Domain), Text: "on node " + e.NodeName() + ": " + err.Error()}
+	own := &pauseFailure{Subject: b.domain(), Text: "on node " + s.node.String() + ": " + err.Error()}
 	if f, ok := err.(*fault.Error); ok && f.Code == fault.DomainBusy {
 		own.Subject, own.Text = f.Subject, f.Detail
 	}
@@ -239,14 +291,14 @@ func (b *barrier) finish(err error, timedOut bool, rank int) error {
 	if timedOut || len(theirs) > 0 {
 		own.Rank = 1 + rank
 	}
-	ctx, cancel := osclock.WithTimeout(e.ctx, failureWait)
+	ctx, cancel := osclock.WithTimeout(s.ctx, failureWait)
 	defer cancel()
 	b.last.Failure = own
 	b.tell(ctx)
 	if own.Rank == 0 {
 		return own.err()
 	}
-	_ = e.await(ctx, func() bool { // a peer that says nothing is left out
+	s.await(ctx, func() bool { // a peer that says nothing is left out
 		theirs = b.failuresLocked()
 		return len(theirs) == len(b.peers)
 	})
@@ -255,7 +307,11 @@ func (b *barrier) finish(err error, timedOut bool, rank int) error {
 	}).err()
 }
 
-// errBusy returns the error of a pause that has failed.
-func errBusy(subject ident.Ref, why string) error {
+// Busy returns the error of a pause that has failed.
+func Busy(subject ident.Ref, why string) error {
 	return fault.New(fault.DomainBusy, "engine.Quiesce", subject, why, nil)
+}
+
+func (b *Barrier) domain() ident.Ref {
+	return ident.Ref{Kind: ident.KindDomain, Name: b.last.Pause.Domain}
 }
