@@ -1,14 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0
- * Batches: their cells, their JSON text and their export through the Arrow C data interface. */
+ * Batches: their life, their JSON text and their export through the Arrow C data interface. */
 #include "_cgo_export.h"
 #include "guards.h"
 #include "memcheck.h"
 #include "rows.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 const int64_t rows_nothing[8] __attribute__((aligned(64)));
 
@@ -51,6 +48,7 @@ nx_batch *batch_new(bundle *u, int64_t run_index) {
   const int64_t first = run_index ? r[-1].end : 0;
   *b = (nx_batch){.head = {.kind = KIND_BATCH, .references = 1, .size = sizeof *b},
                   .bundle = object_retain(u, KIND_BUNDLE),
+                  .columns = u->layout->columns,
                   .first = first,
                   .rows = r->end - first,
                   .lost = run_index ? 0 : u->lost,
@@ -70,10 +68,9 @@ int64_t nx_batch_rows(const nx_batch *b) { return object_is(b, KIND_BATCH) ? b->
 int64_t nx_batch_lost(const nx_batch *b) { return object_is(b, KIND_BATCH) ? b->lost : 0; }
 const char *nx_batch_relay(const nx_batch *b) { return object_is(b, KIND_BATCH) ? b->bundle->relay : ""; }
 const char *nx_batch_key(const nx_batch *b) { return object_is(b, KIND_BATCH) ? b->key : NULL; }
-int32_t nx_batch_columns(const nx_batch *b) { return object_is(b, KIND_BATCH) ? b->bundle->layout->columns : 0; }
 
 const char *nx_batch_json(const nx_batch *b, int64_t row) {
-  if (!object_is(b, KIND_BATCH) || row < 0 || row >= b->rows) return "";
+  if (!object_is(b, KIND_BATCH) || b->first_field || row < 0 || row >= b->rows) return "";
   bundle *u = b->bundle;
   uint64_t *json = __atomic_load_n(&u->json, __ATOMIC_ACQUIRE);
   if (!json) {
@@ -89,99 +86,6 @@ const char *nx_batch_json(const nx_batch *b, int64_t row) {
   }
   sanitizer_acquire(&handover);
   return (const char *)json + json[b->first + row];
-}
-
-int32_t nx_batch_column(const nx_batch *b, const char *name) {
-  for (int32_t i = 0; name && i < nx_batch_columns(b); i++)
-    if (!strcmp(b->bundle->layout->fields[i].name, name)) return i;
-  return -1;
-}
-
-/* ---- cells ---- */
-
-static int bit(const void *bits, int64_t i) { return ((const uint8_t *)bits)[i >> 3] >> (i & 7) & 1; }
-
-typedef struct cell {
-  int state; /* the result of nx_batch_null */
-  char type; /* of the field; 0 unless the cell has a value */
-  const void *const *buffers;
-  int64_t at;
-} cell;
-
-static inline cell find(const nx_batch *b, int32_t column, int64_t row) {
-  if (!object_is(b, KIND_BATCH) || row < 0 || row >= b->rows || column < 0 || column >= b->bundle->layout->columns)
-    return (cell){.state = -1};
-  const field *f = &b->bundle->layout->fields[column];
-  const vector *v = &b->bundle->vectors[column];
-  const int64_t at = v->offset + b->first + row;
-  if (f->withheld) return (cell){.state = 2};
-  if (v->buffers[0] && !bit(v->buffers[0], at)) return (cell){.state = 1};
-  return (cell){0, (char)f->type, v->buffers, at};
-}
-
-#define VALUE(type) (((const type *)c.buffers[1])[c.at])
-
-static inline int64_t integer(cell c) {
-  switch (c.type) {
-  case 'c': return VALUE(int8_t);
-  case 'C': return VALUE(uint8_t);
-  case 's': return VALUE(int16_t);
-  case 'S': return VALUE(uint16_t);
-  case 'i': return VALUE(int32_t);
-  case 'I': return VALUE(uint32_t);
-  case 'l':
-  case 'L':
-  case 't': return VALUE(int64_t);
-  case 'b': return bit(c.buffers[1], c.at);
-  }
-  return 0;
-}
-
-int nx_batch_null(const nx_batch *b, int32_t column, int64_t row) { return find(b, column, row).state; }
-int64_t nx_batch_int(const nx_batch *b, int32_t column, int64_t row) { return integer(find(b, column, row)); }
-
-/* Returns the double that is nearest to a DECIMAL, whose format is "d:precision,scale". */
-static double decimal(cell c, const char *format) {
-  const uint64_t *words = (const uint64_t *)c.buffers[1] + 2 * c.at;
-  const int scale = (int)strtol(strchr(format, ',') + 1, NULL, 10);
-  const int negative = words[1] >> 63;
-  unsigned __int128 units = (unsigned __int128)words[1] << 64 | words[0];
-  if (negative) units = -units;
-
-  double magnitude;
-  if (units <= (uint64_t)1 << 53 && scale <= 22) { /* both operands are exact, so only the division rounds */
-    double divisor = 1;
-    for (int i = 0; i < scale; i++) divisor *= 10;
-    magnitude = (double)(uint64_t)units / divisor;
-  } else { /* strtod rounds correctly, and text without a decimal point is the same in every locale */
-    const uint64_t half = 10000000000000000000u;
-    char text[64];
-    snprintf(text, sizeof text, "%" PRIu64 "%019" PRIu64 "e%d", (uint64_t)(units / half), (uint64_t)(units % half), -scale);
-    magnitude = strtod(text, NULL);
-  }
-  return negative ? -magnitude : magnitude;
-}
-
-double nx_batch_float(const nx_batch *b, int32_t column, int64_t row) {
-  const cell c = find(b, column, row);
-  switch (c.type) {
-  case 'f': return VALUE(float);
-  case 'g': return VALUE(double);
-  case 'd': return decimal(c, b->bundle->layout->fields[column].format);
-  case 'L': return (double)VALUE(uint64_t);
-  case 'b':
-  case 't': return 0;
-  }
-  return (double)integer(c);
-}
-
-const char *nx_batch_bytes(const nx_batch *b, int32_t column, int64_t row, size_t *size) {
-  const cell c = find(b, column, row);
-  if (size) *size = 0;
-  if (c.type != 'u' && c.type != 'z') return NULL;
-  const int32_t *offsets = &VALUE(int32_t);
-  if (size) *size = (size_t)(offsets[1] - offsets[0]);
-  return (const char *)c.buffers[2] + offsets[0];
 }
 
 /* ---- export ----
@@ -227,7 +131,7 @@ static int64_t count_nulls(const void *validity, int64_t offset, int64_t length)
   int64_t nulls = length, i = offset;
   for (const int64_t end = offset + length; i < end;) {
     const int whole = i % 8 == 0 && end - i >= 8;
-    nulls -= whole ? __builtin_popcount(((const uint8_t *)validity)[i / 8]) : bit(validity, i);
+    nulls -= whole ? __builtin_popcount(((const uint8_t *)validity)[i / 8]) : bit_at(validity, i);
     i += whole ? 8 : 1;
   }
   return nulls;
@@ -247,7 +151,7 @@ static nx_status export_array(const nx_batch *b, struct ArrowArray *out, nx_erro
     a->length = i < l->columns ? b->rows : v->length;
     a->offset = i < l->columns ? v->offset + b->first : v->offset;
     a->null_count = count_nulls(v->buffers[0], a->offset, a->length);
-    a->n_buffers = f->type == 'u' || f->type == 'z' ? 3 : f->child && strchr("ws", f->format[1]) ? 1 : 2;
+    a->n_buffers = field_buffers(f);
     a->buffers = v->buffers;
     a->n_children = f->children;
     a->children = f->child ? &pointers[f->child] : NULL;
@@ -291,6 +195,7 @@ nx_status nx_batch_export(const nx_batch *b, struct ArrowArray *array, struct Ar
   if (array) array->release = NULL;
   if (schema) schema->release = NULL;
   ENTER(b, KIND_BATCH, "the batch");
+  if (b->first_field) return error_argument(__func__, "the batch", "has the parts of a nested value", err);
   if (array) TRY(export_array(b, array, err));
   const nx_status status = schema ? layout_export(b->bundle->layout, schema, err) : NX_OK;
   if (status != NX_OK && array) release_array(array);

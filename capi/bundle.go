@@ -89,15 +89,46 @@ func formatOf(t arrow.DataType) string {
 	return [...]string{arrow.BOOL: "b", arrow.INT8: "c", arrow.UINT8: "C", arrow.INT16: "s", arrow.UINT16: "S",
 		arrow.INT32: "i", arrow.UINT32: "I", arrow.INT64: "l", arrow.UINT64: "L", arrow.FLOAT32: "f", arrow.FLOAT64: "g",
 		arrow.STRING: "u", arrow.BINARY: "z", arrow.LIST: "+l", arrow.MAP: "+m", arrow.STRUCT: "+s",
-		arrow.TIME64: "ttu", arrow.INTERVAL_MONTH_DAY_NANO: "tin"}[t.ID()]
+		arrow.DATE32: "tdD", arrow.TIME64: "ttu", arrow.INTERVAL_MONTH_DAY_NANO: "tin"}[t.ID()]
 }
 
-// cellType returns the letter by which nx_batch_int and its relatives read a column. None reads an INTERVAL.
-func cellType(format string) C.uint8_t {
-	if format == "tin" {
-		return '+'
+// cellTypes has the nx_type of each Arrow type that a stream can have.
+var cellTypes = map[arrow.Type]C.nx_type{
+	arrow.INT8:                    C.NX_TYPE_INT,
+	arrow.INT16:                   C.NX_TYPE_INT,
+	arrow.INT32:                   C.NX_TYPE_INT,
+	arrow.INT64:                   C.NX_TYPE_INT,
+	arrow.UINT8:                   C.NX_TYPE_INT,
+	arrow.UINT16:                  C.NX_TYPE_INT,
+	arrow.UINT32:                  C.NX_TYPE_INT,
+	arrow.UINT64:                  C.NX_TYPE_UINT,
+	arrow.FLOAT32:                 C.NX_TYPE_DOUBLE,
+	arrow.FLOAT64:                 C.NX_TYPE_DOUBLE,
+	arrow.DECIMAL128:              C.NX_TYPE_DECIMAL,
+	arrow.BOOL:                    C.NX_TYPE_BOOL,
+	arrow.STRING:                  C.NX_TYPE_TEXT,
+	arrow.BINARY:                  C.NX_TYPE_BYTES,
+	arrow.DATE32:                  C.NX_TYPE_DATE,
+	arrow.TIME64:                  C.NX_TYPE_TIME,
+	arrow.TIMESTAMP:               C.NX_TYPE_TIMESTAMP,
+	arrow.INTERVAL_MONTH_DAY_NANO: C.NX_TYPE_INTERVAL,
+	arrow.LIST:                    C.NX_TYPE_LIST,
+	arrow.FIXED_SIZE_LIST:         C.NX_TYPE_LIST,
+	arrow.STRUCT:                  C.NX_TYPE_STRUCT,
+	arrow.MAP:                     C.NX_TYPE_MAP,
+}
+
+// describeType sets the members of a field by which C reads and writes its values.
+func describeType(f *C.field, t arrow.DataType) {
+	f._type = cellTypes[t.ID()]
+	switch t := t.(type) {
+	case *arrow.FixedSizeListType:
+		f.width = C.int32_t(t.Len())
+	case *arrow.Decimal128Type:
+		f.width, f.precision, f.scale = C.int32_t(t.Bytes()), C.uint8_t(t.Precision), C.uint8_t(t.Scale)
+	case arrow.FixedWidthDataType:
+		f.width = C.int32_t(t.BitWidth() / 8)
 	}
-	return C.uint8_t(format[0])
 }
 
 // partsOf returns the children of a type.
@@ -121,9 +152,9 @@ func newLayout(schema *arrow.Schema) *C.layout {
 	}
 	fields, child := carve[C.field](&a, len(all)), schema.NumFields()
 	for i, f := range all {
-		format := formatOf(f.Type)
-		fields[i] = C.field{name: a.text(f.Name), format: a.text(format), _type: cellType(format),
+		fields[i] = C.field{name: a.text(f.Name), format: a.text(formatOf(f.Type)),
 			nullable: C.uint8_t(truth(f.Nullable)), withheld: C.uint8_t(truth(f.Metadata.FindKey(wire.WithheldKey) >= 0))}
+		describeType(&fields[i], f.Type)
 		if n := len(partsOf(f.Type)); n > 0 {
 			fields[i].child = C.int32_t(child)
 			fields[i].children = C.int32_t(n)

@@ -2,14 +2,15 @@
 # The targets of the C library; the Makefile includes this file.
 CAPI_VERSION = $(shell sed -n 's/^.define NX_VERSION "\(.*\)"/\1/p' include/nervix/nervix.h)
 CAPI_DIST    = libnervix-$(CAPI_VERSION)-linux-$(shell $(GO) env GOARCH)
-CAPI_SOURCES = $(wildcard capi/*.c capi/python/*.c capi/objects.h capi/rows.h capi/guards.h capi/memcheck.h capi/ctest/*.[ch] capi/ctest/*.cpp examples/capi/*.c examples/capi/*.cpp bench/capi/*.c)
+CAPI_SOURCES = $(wildcard capi/*.c capi/python/*.c capi/objects.h capi/rows.h capi/decimal.h capi/guards.h capi/memcheck.h capi/ctest/*.[ch] capi/ctest/*.cpp examples/capi/*.c examples/capi/*.cpp bench/capi/*.c bench/capi/*.cpp)
 CAPI_WARN    = -fsyntax-only -Wall -Wextra -Wshadow -Werror -Iinclude -isystem $(BIN)/_capi-lint
+CAPI_ANALYZE = clang --analyze --analyzer-output text -Xclang -analyzer-werror -Iinclude -Icapi -I$(BIN)/_capi-lint
 CAPI_TEST    = cd test/clients/capi && NERVIX_PREFIX="$(abspath $(BIN))/capi" NERVIX_PROGRAMS="$(abspath $(BIN))" \
                NERVIX_ARCHIVE="$(CURDIR)/dist/$(CAPI_DIST).tar.gz" "$(abspath $(BIN))/capi.test"
 
 MAKEFLAGS += --no-print-directory
 
-.PHONY: capi dist-capi capi-driver capi-test capi-lint bench-capi
+.PHONY: capi dist-capi capi-driver capi-test capi-lint bench-capi bench-load
 
 # A prefix that may be moved. CMake's cache holds absolute paths, so that of a tree that was moved or copied is dropped.
 capi: ## build the C library into bin/capi
@@ -32,13 +33,18 @@ capi-test: capi-driver dist-capi ## test the C library
 bench-capi: capi-driver python-install
 	@$(CAPI_TEST) -test.run '^$$' -test.bench 'Library|Rows' -test.benchtime 1x -python "$(PYTHON_ENV)/bin/python"
 
+# The appender and typed reads beside libpqxx with PostgreSQL.
+bench-load: build capi
+	bench/capi/load.sh $(BIN)
+
 # Layout, the warnings of both compilers, and clang's static analyser over what is shipped. misuse.c is whole only inside its test.
-# The underscore keeps what cgo generates out of ./...
+# The underscore keeps what cgo generates out of ./... The analyser needs a limit for the many paths through appender.c.
 capi-lint:
-	clang-format --dry-run -Werror $(CAPI_SOURCES) include/nervix/nervix.hpp
+	clang-format --dry-run -Werror $(CAPI_SOURCES) include/nervix/*.hpp
 	@mkdir -p $(BIN)/_capi-lint
-	cd capi && $(GO) tool cgo -objdir "$(abspath $(BIN))/_capi-lint" exports.go exports_rows.go
+	cd capi && $(GO) tool cgo -objdir "$(abspath $(BIN))/_capi-lint" exports.go exports_rows.go exports_typed.go
 	for cc in gcc clang; do \
 	  $$cc $(CAPI_WARN) -Icapi $(filter-out %/misuse.c,$(filter %.c,$(CAPI_SOURCES))) && $$cc $(CAPI_WARN) -std=c++17 $(filter %.cpp,$(CAPI_SOURCES)) || exit 1; \
 	done
-	clang --analyze --analyzer-output text -Xclang -analyzer-werror -Iinclude -Icapi -I$(BIN)/_capi-lint capi/*.c examples/capi/*.c
+	$(CAPI_ANALYZE) $(filter-out capi/appender.c,$(wildcard capi/*.c)) examples/capi/*.c
+	$(CAPI_ANALYZE) -Xclang -analyzer-config -Xclang max-nodes=10000 capi/appender.c

@@ -17,12 +17,12 @@ import (
 // These exports serve streams.c and batch.c, which have checked the pointers and the timeout.
 
 //export goOpenStream
-func goOpenStream(call C.session_call, handle *C.stream, domain, text, parameters C.text_argument, err **C.nx_error) C.nx_status {
-	return inSession(call, domain, err, func(ctx context.Context, s *session, domain string) error {
-		if domain == "" {
+func goOpenStream(call C.session_call, handle *C.stream, source C.stream_source, err **C.nx_error) C.nx_status {
+	return inSession(call, source.domain, err, func(ctx context.Context, s *session, domain string) error {
+		if domain == "" && source.statement == 0 {
 			return errNoDomain
 		}
-		return openStream(ctx, s, handle, domain, C.GoString(text), C.GoString(parameters))
+		return openStream(ctx, s, handle, domain, source)
 	})
 }
 

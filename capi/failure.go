@@ -18,6 +18,7 @@ type failure struct {
 	status                     C.nx_status
 	code                       fault.Code
 	message, report, reference string
+	sqlState                   string
 }
 
 func (f *failure) Error() string { return f.message }
@@ -60,7 +61,8 @@ func clientHint(code fault.Code) string {
 // hintedFailure uses the catalogue's hint if hint is empty.
 func hintedFailure(status C.nx_status, code fault.Code, message, hint string) *failure {
 	d := fault.Diagnostic{Code: code, Message: message, Hint: cmp.Or(hint, fault.Lookup(code).Hint)}
-	return &failure{status: status, code: code, message: message, report: d.Render("")}
+	sqlState := client.SQLState(fault.Diagnostics{d})
+	return &failure{status: status, code: code, message: message, report: d.Render(""), sqlState: sqlState}
 }
 
 func badArgument(name string, problem error) *failure {

@@ -16,9 +16,10 @@
   do {                                                                         \
     if (!(pointer)) return error_argument(__func__, #pointer, "is NULL", err); \
   } while (0)
-#define BEGIN(call)  \
-  session_call call; \
-  TRY(begin(__func__, s, timeout_ns, &call, err))
+#define BEGIN_ON(session, call) \
+  session_call call;            \
+  TRY(begin(__func__, session, timeout_ns, &call, err))
+#define BEGIN(call) BEGIN_ON(s, call)
 
 static inline nx_status enter(nx_error **err) {
   if (err) *err = NULL;

@@ -23,6 +23,7 @@ const char *nx_status_name(nx_status status) {
     NAME(NX_TIMEOUT);
     NAME(NX_INTERRUPTED);
     NAME(NX_DONE);
+    NAME(NX_NULL);
     NAME(NX_ERR_ARGUMENT);
     NAME(NX_ERR_MEMORY);
     NAME(NX_ERR_FORKED);
@@ -37,6 +38,8 @@ const char *nx_status_name(nx_status status) {
     NAME(NX_ERR_STALE);
     NAME(NX_ERR_CLOCK);
     NAME(NX_ERR_SCHEMA);
+    NAME(NX_ERR_TYPE);
+    NAME(NX_ERR_RANGE);
   }
   return "unknown status";
 }
@@ -46,6 +49,7 @@ const char *nx_error_code(const nx_error *e) { return object_is(e, KIND_ERROR) ?
 const char *nx_error_message(const nx_error *e) { return object_is(e, KIND_ERROR) ? e->message : ""; }
 const char *nx_error_report(const nx_error *e) { return object_is(e, KIND_ERROR) ? e->report : ""; }
 const char *nx_error_reference(const nx_error *e) { return object_is(e, KIND_ERROR) ? e->reference : NULL; }
+const char *nx_error_sqlstate(const nx_error *e) { return object_is(e, KIND_ERROR) ? e->sqlstate : ""; }
 int nx_error_retryable(const nx_error *e) { return object_is(e, KIND_ERROR) && e->retryable; }
 
 void nx_error_release(nx_error *e) {
@@ -115,6 +119,7 @@ const char *nx_result_text(const nx_result *r) { return object_is(r, KIND_RESULT
 const char *nx_result_json(const nx_result *r) { return object_is(r, KIND_RESULT) ? r->json : NULL; }
 const char *nx_result_warnings(const nx_result *r) { return object_is(r, KIND_RESULT) ? r->warnings : NULL; }
 int nx_result_already_existed(const nx_result *r) { return object_is(r, KIND_RESULT) && r->already_existed; }
+int64_t nx_result_affected(const nx_result *r) { return object_is(r, KIND_RESULT) ? r->affected : 0; }
 void nx_result_release(nx_result *r) { release(r, KIND_RESULT); }
 
 /* ---- domain clocks ---- */

@@ -15,9 +15,9 @@ import (
 	"github.com/nervix-go/nervix/host/clock"
 )
 
-// newObject makes a C object with copies of up to four texts, and says where each stands; nil without memory. A NUL would cut a text short, so
+// newObject makes a C object with copies of up to five texts, and says where each stands; nil without memory. A NUL would cut a text short, so
 // it becomes U+FFFD, as what is no UTF-8 does.
-func newObject[T any](kind C.uint32_t, texts ...string) (object *T, at [4]*C.char) {
+func newObject[T any](kind C.uint32_t, texts ...string) (object *T, at [5]*C.char) {
 	size := 0
 	for i, text := range texts {
 		texts[i] = strings.ReplaceAll(strings.ToValidUTF8(text, "\uFFFD"), "\x00", "\uFFFD")
@@ -58,12 +58,14 @@ func (f *failure) give(out **C.nx_error) C.nx_status {
 	case f == errMemory:
 		return C.error_constant(f.status, out)
 	}
-	e, at := newObject[C.nx_error](C.KIND_ERROR, string(f.code), strings.ReplaceAll(f.message, "\n", "; "), f.report, f.reference)
+	e, at := newObject[C.nx_error](C.KIND_ERROR, string(f.code), strings.ReplaceAll(f.message, "\n", "; "), f.report, f.reference,
+		f.sqlState)
 	if e == nil {
 		return errMemory.give(out)
 	}
 	e.status, e.retryable = f.status, truth(client.Retryable(string(f.code)))
 	e.code, e.message, e.report, e.reference = at[0], at[1], at[2], orNull(at[3])
+	e.sqlstate = at[4]
 	*out = e
 	return f.status
 }
@@ -78,7 +80,7 @@ func giveResult(outcome client.Outcome, out **C.nx_result) error {
 		return errMemory
 	}
 	r.text, r.json, r.already_existed = at[0], orNull(at[1]), truth(outcome.AlreadyExisted)
-	r.warnings = orNull(at[2])
+	r.warnings, r.affected = orNull(at[2]), C.int64_t(outcome.Affected())
 	*out = r
 	return nil
 }

@@ -23,6 +23,9 @@ enum {
   KIND_CONSUMER,
   KIND_DELIVERY,
   KIND_QUERY,
+  KIND_STATEMENT,
+  KIND_TRANSACTION,
+  KIND_APPENDER,
   KIND_EXPORT
 };
 
@@ -38,7 +41,7 @@ struct nx_error {
   object head;
   nx_status status;
   int retryable;
-  const char *code, *message, *report, *reference;
+  const char *code, *message, *report, *reference, *sqlstate;
 };
 
 struct nx_session {
@@ -47,7 +50,7 @@ struct nx_session {
   uint32_t interrupts;   /* atomic: counts changes; odd means interrupted */
   uint32_t interrupting; /* atomic: calls that may be about to write to wake_fd */
   uint32_t clock_news;   /* atomic: 1 while clock_fd is readable */
-  uint32_t pins;         /* atomic: 1 for the handle, and 1 for each stream and delivery, which read interrupts */
+  uint32_t pins;         /* atomic: 1 for the handle, and 1 for each object whose calls read interrupts */
   int wake_fd, clock_fd; /* eventfds, which Go opens and closes */
 };
 
@@ -55,6 +58,7 @@ struct nx_result {
   object head;
   const char *text, *json, *warnings;
   int already_existed;
+  int64_t affected;
 };
 
 /* What events and clocks have in common. A tick with the id 0 is none. */
@@ -123,6 +127,15 @@ int64_t process_utc_ns(void);
 /* Both set *err, unless err is NULL, and return the status. The first allocates nothing: it is for NX_ERR_FORKED, NX_ERR_INTERNAL and
  * NX_ERR_MEMORY. */
 nx_status error_constant(nx_status status, nx_error **err);
-nx_status error_argument(const char *function, const char *argument, const char *problem, nx_error **err);
+nx_status error_argument(const char *function, const char *argument, const char *defect, nx_error **err);
+
+/* A kind of error that C finds in a value. */
+typedef struct problem {
+  nx_status status;
+  const char *code, *sqlstate, *hint;
+} problem;
+extern const problem problem_type, problem_range, problem_null, problem_shape, problem_withheld;
+/* Like error_argument, with a message in the style of printf. */
+__attribute__((cold, format(printf, 3, 4))) nx_status error_new(const problem *kind, nx_error **err, const char *format, ...);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0
- * The structures behind batches, subscriptions, producers and consumers. */
+ * The structures behind batches, streams and statements. */
 #ifndef NERVIX_ROWS_H
 #define NERVIX_ROWS_H
 
@@ -11,9 +11,23 @@
 typedef struct field {
   const char *name, *format; /* as in ArrowSchema */
   int32_t child, children;   /* the index of its first part, and their number; 0 for a scalar */
-  uint8_t type;              /* format[0] */
+  nx_type type;
+  int32_t width;            /* the bytes of a value or the elements of a list, if that is fixed; 0 otherwise and for BOOL */
+  uint8_t precision, scale; /* 0 unless it is a decimal */
   uint8_t nullable, withheld;
 } field;
+
+/* The number of its Arrow buffers. */
+static inline int field_buffers(const field *f) {
+  if (f->type == NX_TYPE_TEXT || f->type == NX_TYPE_BYTES) return 3;
+  return f->type == NX_TYPE_STRUCT || (f->children && f->width) ? 1 : 2;
+}
+
+static inline int bit_at(const void *bits, int64_t i) { return ((const uint8_t *)bits)[i >> 3] >> (i & 7) & 1; }
+
+/* The length of a day, and the range of a DATE in days since 1970. */
+#define DAY_NS (86400 * NX_SECOND)
+enum { FIRST_DAY = -719162, LAST_DAY = 2932896 };
 
 /* The schema of a stream. The columns come first in fields, and their parts follow. */
 typedef struct layout {
@@ -52,11 +66,12 @@ typedef struct bundle {
 struct nx_batch {
   object head;
   bundle *bundle;
+  int32_t first_field, columns; /* first_field is 0 except for the parts of a nested value */
   int64_t first, rows, lost;
   const char *key;
 };
 
-/* The beginning of a query, subscription, producer or consumer. */
+/* The beginning of a query, subscription, producer, consumer or appender. */
 typedef struct stream {
   object head;
   uint64_t number; /* in the table of Go */
@@ -65,6 +80,16 @@ typedef struct stream {
   uint64_t generation;
   int fd; /* an eventfd, which Go opens and closes */
 } stream;
+
+/* What a stream is opened for: the number of a prepared statement in Go, or else the texts. */
+typedef struct stream_source {
+  uint64_t statement;
+  const char *domain, *text, *parameters;
+} stream_source;
+
+/* Sets *out to a new stream of the given kind and size. */
+nx_status stream_open(nx_session *s, session_call call, uint32_t kind, size_t size, stream_source source, void **out, nx_error **err);
+void stream_close(stream *t);
 
 struct nx_subscription {
   stream base;
@@ -75,6 +100,7 @@ struct nx_subscription {
 
 struct nx_query {
   stream base;
+  int lost_rows; /* atomic: a batch was dropped for lack of memory, so the query must not end with NX_DONE */
 };
 
 struct nx_producer {
@@ -101,6 +127,29 @@ struct nx_delivery {
   uint32_t attempt;
   int64_t time_ns, deadline_ns; /* the deadline is by process_monotonic_ns */
 };
+
+struct nx_statement {
+  object head;
+  uint64_t number; /* in the table of Go */
+  nx_session *session;
+};
+
+struct nx_transaction {
+  object head;
+  uint64_t number; /* in the table of Go */
+  nx_session *session;
+};
+
+/* A parameter on its way into Go. type is an nx_type or one of these. A decimal is a text with a NUL in data. */
+enum { BOUND_NULL = 0, BOUND_JSON = -1 };
+typedef struct bound_value {
+  int32_t type;
+  int64_t integer;
+  double real;
+  nx_interval interval;
+  const void *data;
+  size_t size;
+} bound_value;
 
 enum { VERB_ACK, VERB_NACK, VERB_REJECT };
 

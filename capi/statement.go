@@ -114,5 +114,6 @@ func notCompleted(text string, outcome client.Outcome) *failure {
 		shown.WriteString(strings.TrimSuffix(outcome.Text, "\n") + "\n")
 	}
 	f.code, f.message, f.report = outcome.Diagnostics[0].Code, source.Message(outcome.Diagnostics[0]), shown.String()
+	f.sqlState = client.SQLState(outcome.Diagnostics)
 	return f
 }

@@ -58,13 +58,14 @@ var noWait = func() context.Context {
 	return ctx
 }()
 
-// stream is the Go half of a query, subscription, producer or consumer. Exactly one of the four is set.
+// stream is the Go half of a query, subscription, producer, consumer or appender. Exactly one of them is set.
 type stream struct {
 	session      *session
 	query        *client.Result
 	subscription *client.Subscription
 	producer     *client.Producer
 	consumer     *client.Consumer
+	appender     *client.Appender
 	common       interface {
 		Schema() *arrow.Schema
 		Notify(func(bool))
@@ -76,15 +77,23 @@ type stream struct {
 }
 
 // openStream opens the kind of stream that handle is, and fills it in.
-func openStream(ctx context.Context, s *session, handle *C.stream, domain, text, parameters string) (err error) {
+func openStream(ctx context.Context, s *session, handle *C.stream, domain string, source C.stream_source) (err error) {
+	text := C.GoString(source.text)
 	t := &stream{session: s}
 	if t.ready.fd, err = unix.Eventfd(0, unix.EFD_NONBLOCK|unix.EFD_CLOEXEC); err != nil {
 		return newFailure(C.NX_ERR_MEMORY, fault.LibraryDescriptors, "a stream needs a file descriptor: "+err.Error())
 	}
 	switch handle.head.kind {
 	case C.KIND_QUERY:
-		t.query, err = s.query(ctx, domain, text, parameters)
+		if source.statement != 0 {
+			t.query, err = statements.get(source.statement).stream(ctx)
+		} else {
+			t.query, err = s.query(ctx, domain, text, C.GoString(source.parameters))
+		}
 		t.common = t.query
+	case C.KIND_APPENDER:
+		t.appender, err = s.client.Append(ctx, domain, text)
+		t.common = appenderStream{t.appender}
 	case C.KIND_SUBSCRIPTION:
 		t.subscription, err = s.client.Subscribe(ctx, domain, text)
 		t.common = t.subscription

@@ -7,16 +7,10 @@
 
 #include <stdlib.h>
 
-#define BEGIN_ON(session, call) \
-  session_call call;            \
-  TRY(begin(__func__, session, timeout_ns, &call, err))
-
-/* Sets *out to a new stream of the given kind and size. */
-static nx_status stream_open(nx_session *s, session_call call, uint32_t kind, size_t size, const char *domain, const char *text,
-                             const char *parameters, void **out, nx_error **err) {
+nx_status stream_open(nx_session *s, session_call call, uint32_t kind, size_t size, stream_source source, void **out, nx_error **err) {
   stream *t = object_new(kind, size, 0);
   if (!t) return error_constant(NX_ERR_MEMORY, err);
-  const nx_status status = with_object(goOpenStream(call, t, domain, text, parameters, err), &t, err);
+  const nx_status status = with_object(goOpenStream(call, t, source, err), &t, err);
   if (status != NX_OK) {
     free(t);
     return status;
@@ -28,7 +22,7 @@ static nx_status stream_open(nx_session *s, session_call call, uint32_t kind, si
   return NX_OK;
 }
 
-static void stream_close(stream *t) {
+void stream_close(stream *t) {
   goCloseStream(t->number);
   release(t->layout, KIND_LAYOUT);
   session_unpin(t->session);
@@ -37,14 +31,14 @@ static void stream_close(stream *t) {
 
 static int stream_fd(const void *p, uint32_t kind) { return !process_forked() && object_is(p, kind) ? ((const stream *)p)->fd : -1; }
 
-#define OPEN(kind, text, parameters)                                                     \
-  if (out) *out = NULL;                                                                  \
-  ENTER(s, KIND_SESSION, "the session");                                                 \
-  NEED(text);                                                                            \
-  NEED(out);                                                                             \
-  BEGIN(call);                                                                           \
-  void *opened = NULL;                                                                   \
-  TRY(stream_open(s, call, kind, sizeof **out, domain, text, parameters, &opened, err)); \
+#define OPEN(kind, text, parameters)                                                                         \
+  if (out) *out = NULL;                                                                                      \
+  ENTER(s, KIND_SESSION, "the session");                                                                     \
+  NEED(text);                                                                                                \
+  NEED(out);                                                                                                 \
+  BEGIN(call);                                                                                               \
+  void *opened = NULL;                                                                                       \
+  TRY(stream_open(s, call, kind, sizeof **out, (stream_source){0, domain, text, parameters}, &opened, err)); \
   *out = opened
 
 /* ---- query ---- */
@@ -62,17 +56,34 @@ nx_status nx_query_schema(const nx_query *q, struct ArrowSchema *out, nx_error *
   return layout_export(q->base.layout, out, err);
 }
 
-nx_status nx_query_next(nx_query *q, int64_t timeout_ns, nx_batch **out, nx_error **err) {
-  if (out) *out = NULL;
-  ENTER(q, KIND_QUERY, "the query");
-  NEED(out);
-  BEGIN_ON(q->base.session, call);
+static nx_status take_rows(nx_query *q, session_call call, nx_batch **out, nx_error **err) {
   bundle *rows = NULL;
   TRY(with_object(goNextRows(call, q->base.number, &rows, err), &rows, err));
   bundle_adopt(rows, q->base.layout);
   *out = batch_new(rows, 0);
   bundle_release(rows);
   return *out ? NX_OK : error_constant(NX_ERR_MEMORY, err);
+}
+
+nx_status nx_query_next(nx_query *q, int64_t timeout_ns, nx_batch **out, nx_error **err) {
+  if (out) *out = NULL;
+  ENTER(q, KIND_QUERY, "the query");
+  NEED(out);
+  BEGIN_ON(q->base.session, call);
+  if (__atomic_load_n(&q->lost_rows, __ATOMIC_RELAXED)) return error_constant(NX_ERR_MEMORY, err);
+  const nx_status status = take_rows(q, call, out, err);
+  if (status == NX_ERR_MEMORY) __atomic_store_n(&q->lost_rows, 1, __ATOMIC_RELAXED);
+  return status;
+}
+
+int32_t nx_query_columns(const nx_query *q) { return object_is(q, KIND_QUERY) ? q->base.layout->columns : 0; }
+
+const char *nx_query_column_name(const nx_query *q, int32_t column) {
+  return column >= 0 && column < nx_query_columns(q) ? q->base.layout->fields[column].name : NULL;
+}
+
+nx_type nx_query_column_type(const nx_query *q, int32_t column) {
+  return column >= 0 && column < nx_query_columns(q) ? q->base.layout->fields[column].type : 0;
 }
 
 nx_status nx_query_warnings(const nx_query *q, nx_result **out, nx_error **err) {

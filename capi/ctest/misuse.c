@@ -8,6 +8,7 @@
 typedef struct objects {
   void *nx_session, *nx_result, *nx_error, *nx_clock_event, *nx_domain_clock;
   void *nx_subscription, *nx_producer, *nx_consumer, *nx_batch, *nx_delivery, *nx_outcome, *nx_query;
+  void *nx_statement, *nx_transaction, *nx_appender;
 } objects;
 
 static objects live;
@@ -17,6 +18,7 @@ static union {
   nx_clock_tick tick;
   struct ArrowArray array;
   struct ArrowSchema schema;
+  nx_decimal decimal;
 } room;
 
 static objects make(nx_session *s, const char *domain) {
@@ -31,7 +33,13 @@ static objects make(nx_session *s, const char *domain) {
   OK(nx_delivery_ack(d, PATIENCE, &err));
   nx_query *q;
   OK(nx_query_open(s, domain, "SELECT 1", NULL, PATIENCE, &q, &err));
-  return (objects){s, r, e, next_event(s), clock_of(s, NULL), p.subscription, p.producer, p.consumer, b, d, next_outcome(p), q};
+  nx_statement *st;
+  nx_transaction *t;
+  nx_appender *a;
+  OK(nx_statement_prepare(s, domain, "SELECT 1", &st, &err));
+  OK(nx_transaction_begin(s, domain, NX_READ_COMMITTED, PATIENCE, &t, &err));
+  OK(nx_appender_open(s, "store", "t", PATIENCE, &a, &err));
+  return (objects){s, r, e, next_event(s), clock_of(s, NULL), p.subscription, p.producer, p.consumer, b, d, next_outcome(p), q, st, t, a};
 }
 
 static void release(objects o) {
@@ -45,6 +53,9 @@ static void release(objects o) {
   nx_delivery_release(o.nx_delivery);
   nx_outcome_release(o.nx_outcome);
   nx_query_release(o.nx_query);
+  nx_statement_release(o.nx_statement);
+  nx_transaction_release(o.nx_transaction);
+  nx_appender_release(o.nx_appender);
 }
 
 static int empty(const char *text) { return !text || !*text; }
@@ -90,6 +101,8 @@ int main(int argc, char **argv) {
   nx_session *s = open_plant();
   create_pipeline(s, "shop", "id I64", NULL);
   create_pipeline(s, "mall", "id I64", NULL); /* a second one, because consumers of one emitter compete */
+  RUN(s, "CREATE DATABASE store");
+  OK(nx_session_execute(s, "store", "CREATE TABLE t (id BIGINT)", NULL, PATIENCE, NULL, &err));
   live = make(s, "shop");
   objects released = make(s, "mall");
   released.nx_session = open_with(SETTINGS("domain", "plant"));
@@ -97,7 +110,8 @@ int main(int argc, char **argv) {
   with_objects(released, "is released");
   with_objects((objects){0}, "is NULL");
   with_objects((objects){live.nx_result, live.nx_error, live.nx_clock_event, live.nx_domain_clock, live.nx_session, live.nx_producer,
-                         live.nx_consumer, live.nx_batch, live.nx_delivery, live.nx_outcome, live.nx_query, live.nx_subscription},
+                         live.nx_consumer, live.nx_batch, live.nx_delivery, live.nx_outcome, live.nx_query, live.nx_statement,
+                         live.nx_transaction, live.nx_appender, live.nx_subscription},
                "another class");
   with_arguments();
 

@@ -13,10 +13,14 @@ static_assert(NX_CLOCK_EVENT_STATE == 1 && NX_CLOCK_EVENT_TICK == 2 && NX_CLOCK_
 
 static_assert(NX_OUTCOME_DONE == 1 && NX_OUTCOME_REFUSED == 2 && NX_OUTCOME_FAILED == 3 && NX_OUTCOME_UNKNOWN == 4);
 
+static_assert(NX_REPEATABLE_READ == 1 && NX_READ_COMMITTED == 2 && NX_TYPE_BOOL == 1 && NX_TYPE_DATE == 8 && NX_TYPE_MAP == 14);
+
 static void statuses() {
   STATUS(NX_OK, 0);
   STATUS(NX_TIMEOUT, 1);
   STATUS(NX_INTERRUPTED, 2);
+  STATUS(NX_DONE, 3);
+  STATUS(NX_NULL, 4);
   STATUS(NX_ERR_ARGUMENT, -1);
   STATUS(NX_ERR_MEMORY, -2);
   STATUS(NX_ERR_FORKED, -3);
@@ -31,7 +35,9 @@ static void statuses() {
   STATUS(NX_ERR_STALE, -23);
   STATUS(NX_ERR_CLOCK, -24);
   STATUS(NX_ERR_SCHEMA, -25);
-  SAME(nx_status_name(-26), "unknown status");
+  STATUS(NX_ERR_TYPE, -26);
+  STATUS(NX_ERR_RANGE, -27);
+  SAME(nx_status_name(-28), "unknown status");
 }
 
 static void rows(const nervix::session &s) {

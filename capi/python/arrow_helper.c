@@ -16,14 +16,6 @@ void *PyCapsule_GetPointer(PyObject *capsule, const char *name);
 const char *PyCapsule_GetName(PyObject *capsule);
 PyObject *PyErr_NoMemory(void);
 
-struct ArrowArrayStream {
-  int (*get_schema)(struct ArrowArrayStream *, struct ArrowSchema *);
-  int (*get_next)(struct ArrowArrayStream *, struct ArrowArray *);
-  const char *(*get_last_error)(struct ArrowArrayStream *);
-  void (*release)(struct ArrowArrayStream *);
-  void *private_data;
-};
-
 #define RELEASE(p)                     \
   do {                                 \
     if ((p)->release) (p)->release(p); \

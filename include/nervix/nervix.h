@@ -5,7 +5,7 @@
  * Result   NX_OK: done. Above 0: nothing happened, and there is no error object. Below 0: failed, and *err says why; err may be NULL.
  * Out      Objects are written on NX_OK, else set to NULL. The caller releases them. Numbers are written on NX_OK only.
  *          A call overwrites *err. Results, errors, batches, outcomes, events and clocks are immutable and outlive their session.
- * Time     Nanoseconds, except in a TIME column. Instants count from 1970 and may be negative.
+ * Time     Nanoseconds, except where nx_batch_int or Arrow reads a TIME. Instants count from 1970 and may be negative.
  *          NX_FOREVER has no end. A timeout of 0 does not wait: no statement or open is sent, but batches and responses are queued.
  * Next     nx_..._next waits through lost connections: they are no failure of it.
  * Text     UTF-8 with a NUL. What a function returns belongs to the object it was asked of, and lives as long.
@@ -29,7 +29,7 @@
 extern "C" {
 #endif
 
-/* The Arrow C data interface, as every Arrow library declares it. */
+/* The Arrow C data and stream interfaces, as every Arrow library declares them. */
 #ifndef ARROW_C_DATA_INTERFACE
 #define ARROW_C_DATA_INTERFACE
 #define ARROW_FLAG_DICTIONARY_ORDERED 1
@@ -60,6 +60,17 @@ struct ArrowArray {
 };
 #endif
 
+#ifndef ARROW_C_STREAM_INTERFACE
+#define ARROW_C_STREAM_INTERFACE
+struct ArrowArrayStream {
+  int (*get_schema)(struct ArrowArrayStream *, struct ArrowSchema *out);
+  int (*get_next)(struct ArrowArrayStream *, struct ArrowArray *out);
+  const char *(*get_last_error)(struct ArrowArrayStream *);
+  void (*release)(struct ArrowArrayStream *);
+  void *private_data;
+};
+#endif
+
 #define NX_VERSION "1.4.0"
 const char *nx_version(void); /* of the loaded library */
 
@@ -74,6 +85,7 @@ enum {
   NX_TIMEOUT = 1,     /* nothing arrived, or the window stayed full, until the timeout */
   NX_INTERRUPTED = 2, /* nx_session_interrupt */
   NX_DONE = 3,        /* nx_query_next has returned all rows */
+  NX_NULL = 4,        /* nx_batch_get_... has found a null */
 
   NX_ERR_ARGUMENT = -1, /* a NULL, a released object, a text that cannot be: a defect of the caller */
   NX_ERR_MEMORY = -2,
@@ -85,10 +97,12 @@ enum {
   NX_ERR_PROTOCOL = -13,
   NX_ERR_REFUSED = -20,   /* the node said no; nx_error_code tells why */
   NX_ERR_UNCERTAIN = -21, /* it may have happened; repeat it under nx_error_reference to learn */
-  NX_ERR_ENDED = -22,     /* the subscription, producer, consumer or session is over; nx_error_code tells why */
+  NX_ERR_ENDED = -22,     /* the stream, transaction or session is over; nx_error_code tells why */
   NX_ERR_STALE = -23,     /* a later attempt or generation has replaced it */
   NX_ERR_CLOCK = -24,     /* the clock cannot be read: stopped, uninstalled, unpaced, out of range */
-  NX_ERR_SCHEMA = -25     /* the rows are malformed or do not match the ingestor's schema */
+  NX_ERR_SCHEMA = -25,    /* the rows are malformed, or do not match the ingestor or table */
+  NX_ERR_TYPE = -26,      /* the column has another type than the function reads or appends */
+  NX_ERR_RANGE = -27      /* the value would overflow or be rounded */
 };
 const char *nx_status_name(nx_status status); /* "NX_ERR_TLS" */
 
@@ -98,6 +112,7 @@ const char *nx_error_code(const nx_error *e);      /* a stable name, "domain.sto
 const char *nx_error_message(const nx_error *e);   /* one line */
 const char *nx_error_report(const nx_error *e);    /* what `nervix` prints: where in the text, causes, what to do */
 const char *nx_error_reference(const nx_error *e); /* of a statement; else NULL */
+const char *nx_error_sqlstate(const nx_error *e);  /* "23505"; since 1.4 */
 int nx_error_retryable(const nx_error *e);         /* the same call may succeed later */
 void nx_error_release(nx_error *e);
 
@@ -106,8 +121,8 @@ void nx_error_release(nx_error *e);
 typedef struct nx_session nx_session;
 
 /* settings: key, value, key, value, NULL. Without "server" the context file is used that `nervix` would use; NULL is that alone.
- * Keys: context, server, seeds, ca_file, ca_pem, user, password, domain, program, connect_timeout, idle_timeout, credit; for the
- * whole library processors, memory_limit. */
+ * Keys: context, server, seeds, ca_file, ca_pem, user, password, domain, program, connect_timeout, idle_timeout, credit, dates;
+ * for the whole library processors, memory_limit. */
 nx_status nx_session_open(const char *const *settings, int64_t timeout_ns, nx_session **out, nx_error **err);
 
 /* on = 1: every function with a timeout, of this session and of what was opened on it, returns NX_INTERRUPTED, also where it waits now;
@@ -127,16 +142,61 @@ nx_status nx_session_execute(nx_session *s, const char *domain, const char *stat
                              nx_result **out, nx_error **err);
 /* The same with the values of $1, $2 and so on as a JSON array, or NULL. A write takes effect at most once and has no
  * reference: after NX_ERR_UNCERTAIN, read the rows. Its nx_result_json has "affected", the number of rows. A result lists
- * at most 10,000 rows, and "omitted" counts the others; nx_query_open returns them all. Since 1.3. */
+ * at most 10,000 rows, and "omitted" counts the others; nx_query_open returns them all. Since 1.3.
+ * New programs should prefer nx_statement_prepare. */
 nx_status nx_session_execute_with(nx_session *s, const char *domain, const char *statement, const char *parameters, int64_t timeout_ns,
                                   nx_result **out, nx_error **err);
 const char *nx_result_text(const nx_result *r);    /* for people */
 const char *nx_result_json(const nx_result *r);    /* the data of queries, writes, SHOW, DESCRIBE and LIST; else NULL */
 int nx_result_already_existed(const nx_result *r); /* CREATE IF NOT EXISTS found it */
+int64_t nx_result_affected(const nx_result *r);    /* the rows that a write has changed, else 0; since 1.4 */
 /* A JSON array of {"code", "relation", "message"} if a table or view that was read is incomplete ("sql.incomplete") or its
  * source is down ("sql.source_down"); else NULL. Since 1.4. */
 const char *nx_result_warnings(const nx_result *r);
 void nx_result_release(nx_result *r);
+
+/* ---- values; since 1.4 ---- */
+
+/* The types of columns, each named like the functions that read, bind and append it. The Arrow schema has the exact ones.
+ *   INT        every integer but U64, which is UINT
+ *   DOUBLE     F32 and F64
+ *   DATE       days since 1970-01-01, from the year 1 to 9999
+ *   TIME       nanoseconds since midnight, in whole microseconds, up to 24:00
+ *   TIMESTAMP  nanoseconds since 1970-01-01 00:00 UTC */
+typedef int32_t nx_type;
+enum {
+  NX_TYPE_BOOL = 1,
+  NX_TYPE_INT = 2,
+  NX_TYPE_UINT = 3,
+  NX_TYPE_DOUBLE = 4,
+  NX_TYPE_DECIMAL = 5,
+  NX_TYPE_TEXT = 6,
+  NX_TYPE_BYTES = 7,
+  NX_TYPE_DATE = 8,
+  NX_TYPE_TIME = 9,
+  NX_TYPE_TIMESTAMP = 10,
+  NX_TYPE_INTERVAL = 11,
+  NX_TYPE_LIST = 12,
+  NX_TYPE_STRUCT = 13,
+  NX_TYPE_MAP = 14
+};
+const char *nx_type_name(nx_type type); /* "DECIMAL" */
+
+typedef struct nx_interval { /* each part has its own sign */
+  int32_t months, days;
+  int64_t nanoseconds;
+} nx_interval;
+
+/* The number (high * 2^64 + low) / 10^scale, with at most 38 digits and a scale from 0 to 38. 12.50 is {1250, 0, 2}. */
+typedef struct nx_decimal {
+  uint64_t low;
+  int64_t high, scale;
+} nx_decimal;
+nx_status nx_decimal_parse(const char *text, size_t size, nx_decimal *out, nx_error **err); /* "-12.50"; no exponent */
+#define NX_DECIMAL_TEXT 42
+const char *nx_decimal_format(const nx_decimal *value, char *text); /* fills and returns text, which has NX_DECIMAL_TEXT bytes */
+int nx_decimal_compare(const nx_decimal *a, const nx_decimal *b);   /* -1, 0 or 1; 1.5 equals 1.50 */
+double nx_decimal_to_double(const nx_decimal *value);               /* the nearest one */
 
 /* ---- rows ---- */
 
@@ -152,17 +212,42 @@ const char *nx_batch_json(const nx_batch *b, int64_t row); /* a JSON object with
  *   nx_batch_int    integers; cast a U64 to uint64_t
  *                   BOOL: 0 or 1
  *                   DATETIME: nanoseconds since 1970-01-01 00:00 UTC
- *                   DATE: its midnight in UTC, as a DATETIME
+ *                   DATE: its midnight in UTC, as a DATETIME; days since 1970 in a stream with native dates
  *                   TIME: microseconds since midnight
  *   nx_batch_float  integers, F32, F64 and DECIMAL: the nearest double
  *   nx_batch_bytes  STRING and BYTES: *size bytes without a terminating NUL
- * Read an INTERVAL, a nested value or all digits of a DECIMAL with nx_batch_json or nx_batch_export. */
+ * New programs should prefer nx_batch_get_..., which tell these cases from a 0. */
 int32_t nx_batch_columns(const nx_batch *b);
 int32_t nx_batch_column(const nx_batch *b, const char *name);           /* -1: no such column */
 int nx_batch_null(const nx_batch *b, int32_t column, int64_t row);      /* 0: a value, 1: null, 2: withheld, -1: no such cell */
 int64_t nx_batch_int(const nx_batch *b, int32_t column, int64_t row);
 double nx_batch_float(const nx_batch *b, int32_t column, int64_t row);
 const char *nx_batch_bytes(const nx_batch *b, int32_t column, int64_t row, size_t *size);
+
+const char *nx_batch_column_name(const nx_batch *b, int32_t column); /* NULL: no such column; since 1.4 */
+nx_type nx_batch_column_type(const nx_batch *b, int32_t column);     /* 0: no such column; since 1.4 */
+
+/* These read a cell, and write *out only on NX_OK. Since 1.4.
+ *   NX_NULL         the cell is null
+ *   NX_ERR_TYPE     the column has a type that the function does not read, even if the cell is null
+ *   NX_ERR_RANGE    *out cannot hold the value exactly, as with 42.5 for an integer
+ *   NX_ERR_REFUSED  the column is sensitive
+ * _int, _uint and _decimal read integers and decimals, and _double reads any number as the nearest double. _date and _timestamp read
+ * both of these types. _bytes also reads text. Text and bytes have no terminating NUL, and live as long as the batch. */
+nx_status nx_batch_get_bool(const nx_batch *b, int32_t column, int64_t row, int *out, nx_error **err);
+nx_status nx_batch_get_int(const nx_batch *b, int32_t column, int64_t row, int64_t *out, nx_error **err);
+nx_status nx_batch_get_uint(const nx_batch *b, int32_t column, int64_t row, uint64_t *out, nx_error **err);
+nx_status nx_batch_get_double(const nx_batch *b, int32_t column, int64_t row, double *out, nx_error **err);
+nx_status nx_batch_get_decimal(const nx_batch *b, int32_t column, int64_t row, nx_decimal *out, nx_error **err);
+nx_status nx_batch_get_text(const nx_batch *b, int32_t column, int64_t row, const char **out, size_t *size, nx_error **err);
+nx_status nx_batch_get_bytes(const nx_batch *b, int32_t column, int64_t row, const void **out, size_t *size, nx_error **err);
+nx_status nx_batch_get_date(const nx_batch *b, int32_t column, int64_t row, int32_t *out, nx_error **err);
+nx_status nx_batch_get_time(const nx_batch *b, int32_t column, int64_t row, int64_t *out, nx_error **err);
+nx_status nx_batch_get_timestamp(const nx_batch *b, int32_t column, int64_t row, int64_t *out, nx_error **err);
+nx_status nx_batch_get_interval(const nx_batch *b, int32_t column, int64_t row, nx_interval *out, nx_error **err);
+/* Returns the parts of a nested value as a batch, without copying them. A list has a row for each element, a map a row with the key
+ * and the value of each entry, and a struct one row with its members. Such a batch has no JSON, and cannot be exported. */
+nx_status nx_batch_get_nested(const nx_batch *b, int32_t column, int64_t row, nx_batch **out, nx_error **err);
 
 /* Exports the columns as a struct array without copying them. Either structure may be NULL. Release each as Arrow
  * specifies, before or after the batch. Branches share the buffers of a frame, so columns can have an offset, and a batch
@@ -182,7 +267,103 @@ nx_status nx_query_next(nx_query *q, int64_t timeout_ns, nx_batch **out, nx_erro
 /* Returns a result with only the current nx_result_warnings. Those of SUBSCRIBE can change at any time. Since 1.4. */
 nx_status nx_query_warnings(const nx_query *q, nx_result **out, nx_error **err);
 int nx_query_fd(const nx_query *q);
-void nx_query_release(nx_query *q); /* cancels it */
+void nx_query_release(nx_query *q); /* cancels it, unless it is exported */
+
+/* The columns are known before any row. These are like their counterparts for a batch. Since 1.4. */
+int32_t nx_query_columns(const nx_query *q);
+const char *nx_query_column_name(const nx_query *q, int32_t column);
+nx_type nx_query_column_type(const nx_query *q, int32_t column);
+
+/* Exports the remaining batches. The stream keeps the query open until both are released. Its get_next reports the end only after the
+ * last row; it returns ETIMEDOUT after waiting for timeout_ns, EINTR after an interrupt, and EIO if the query has failed. Since 1.4. */
+nx_status nx_query_export(nx_query *q, int64_t timeout_ns, struct ArrowArrayStream *out, nx_error **err);
+
+/* ---- statement: run SQL with typed parameters; since 1.4 ---- */
+
+/* Prepares a statement that commits by itself. Nothing is sent yet: the node checks it at the first execution, and caches its plan.
+ * It cannot be BEGIN, COMMIT or ROLLBACK, and is refused while nx_session_execute has a transaction open; see nx_transaction_begin.
+ * One thread may use a statement at a time. */
+typedef struct nx_statement nx_statement;
+nx_status nx_statement_prepare(nx_session *s, const char *domain, const char *statement, nx_statement **out, nx_error **err);
+
+/* These copy the value of $number, which counts from 1. It stays until it is bound again. */
+nx_status nx_bind_null(nx_statement *st, int32_t number, nx_error **err);
+nx_status nx_bind_bool(nx_statement *st, int32_t number, int value, nx_error **err);
+nx_status nx_bind_int(nx_statement *st, int32_t number, int64_t value, nx_error **err);
+nx_status nx_bind_uint(nx_statement *st, int32_t number, uint64_t value, nx_error **err);
+nx_status nx_bind_double(nx_statement *st, int32_t number, double value, nx_error **err);
+nx_status nx_bind_decimal(nx_statement *st, int32_t number, const nx_decimal *value, nx_error **err);
+nx_status nx_bind_text(nx_statement *st, int32_t number, const char *text, size_t size, nx_error **err);
+nx_status nx_bind_bytes(nx_statement *st, int32_t number, const void *data, size_t size, nx_error **err);
+nx_status nx_bind_date(nx_statement *st, int32_t number, int32_t days, nx_error **err);
+nx_status nx_bind_time(nx_statement *st, int32_t number, int64_t ns, nx_error **err);
+nx_status nx_bind_timestamp(nx_statement *st, int32_t number, int64_t ns, nx_error **err);
+nx_status nx_bind_interval(nx_statement *st, int32_t number, const nx_interval *value, nx_error **err);
+/* Begins a list, whose elements are the next count values that are bound to the same number. */
+nx_status nx_bind_list(nx_statement *st, int32_t number, int64_t count, nx_error **err);
+/* Binds a JSON value, which takes the type of its context, such as a STRUCT or MAP. */
+nx_status nx_bind_json(nx_statement *st, int32_t number, const char *text, size_t size, nx_error **err);
+
+/* Runs the statement. out may be NULL. A write takes effect at most once: after NX_ERR_UNCERTAIN, read the rows. The result is never
+ * cut short: it has no rows of RETURNING, and a query whose rows do not fit in it fails. */
+nx_status nx_statement_execute(nx_statement *st, int64_t timeout_ns, nx_result **out, nx_error **err);
+/* Runs a query, SUBSCRIBE or a write with RETURNING, and returns its rows with native dates. A write is done when this returns NX_OK.
+ * It fails without an effect if it would return more than 3 MiB. The query is independent of the statement. */
+nx_status nx_statement_query(nx_statement *st, int64_t timeout_ns, nx_query **out, nx_error **err);
+void nx_statement_release(nx_statement *st);
+
+/* ---- transaction; since 1.4 ---- */
+
+/* A transaction has a connection of its own, so other users of the session cannot affect it. The session keeps that for the next one.
+ * A statement that fails has no effect, and the transaction continues. Once it has ended or is lost, all its calls return
+ * NX_ERR_ENDED. It is lost with its connection, and when a statement gets no response in time; its writes are then rolled back. */
+typedef struct nx_transaction nx_transaction;
+enum {
+  NX_REPEATABLE_READ = 1, /* all statements read one snapshot, so a row that is read and then written cannot lose an update */
+  NX_READ_COMMITTED = 2   /* each statement reads the newest rows */
+};
+nx_status nx_transaction_begin(nx_session *s, const char *domain, int32_t isolation, int64_t timeout_ns, nx_transaction **out,
+                               nx_error **err);
+nx_status nx_transaction_prepare(nx_transaction *t, const char *statement, nx_statement **out, nx_error **err);
+/* Any status below 0 ends the transaction, and only after NX_ERR_UNCERTAIN can its writes be committed. After the code
+ * "write.conflict", run it again. */
+nx_status nx_transaction_commit(nx_transaction *t, int64_t timeout_ns, nx_error **err);
+void nx_transaction_release(nx_transaction *t); /* rolls it back unless it has ended */
+
+/* ---- appender: load many rows into a table; since 1.4 ---- */
+
+/* An appender is a transaction of its own, of at most 64 MiB. Rows are sent in the background, and only the commit publishes them.
+ * After the first failure of nx_append_..., every call repeats it and nothing can be committed, so it is enough to check the commit.
+ * One thread may use an appender at a time. */
+typedef struct nx_appender nx_appender;
+nx_status nx_appender_open(nx_session *s, const char *domain, const char *table, int64_t timeout_ns, nx_appender **out, nx_error **err);
+nx_status nx_appender_schema(const nx_appender *a, struct ArrowSchema *out, nx_error **err);
+
+/* Append a value for each column in order, and then end the row, which may have up to 4 MiB. None of these waits. Integers and decimals
+ * go into any integer or decimal column that holds them exactly, and integers also into floats. Only a REAL rounds a double. */
+nx_status nx_append_null(nx_appender *a, nx_error **err);
+nx_status nx_append_bool(nx_appender *a, int value, nx_error **err);
+nx_status nx_append_int(nx_appender *a, int64_t value, nx_error **err);
+nx_status nx_append_uint(nx_appender *a, uint64_t value, nx_error **err);
+nx_status nx_append_double(nx_appender *a, double value, nx_error **err);
+nx_status nx_append_decimal(nx_appender *a, const nx_decimal *value, nx_error **err);
+nx_status nx_append_text(nx_appender *a, const char *text, size_t size, nx_error **err);
+nx_status nx_append_bytes(nx_appender *a, const void *data, size_t size, nx_error **err);
+nx_status nx_append_date(nx_appender *a, int32_t days, nx_error **err);
+nx_status nx_append_time(nx_appender *a, int64_t ns, nx_error **err);
+nx_status nx_append_timestamp(nx_appender *a, int64_t ns, nx_error **err);
+nx_status nx_append_interval(nx_appender *a, const nx_interval *value, nx_error **err);
+/* Begins a list, struct or map, whose parts are the next count values. An entry of a map is a struct of a key and a value. */
+nx_status nx_append_nested(nx_appender *a, int64_t count, nx_error **err);
+nx_status nx_append_end_row(nx_appender *a, nx_error **err);
+/* Copies a struct array of any length, between rows. The caller keeps both structures. The columns must have the names and formats of
+ * nx_appender_schema, in order, except that decimal columns are converted if no value has to be rounded. */
+nx_status nx_append_arrow(nx_appender *a, const struct ArrowSchema *schema, const struct ArrowArray *rows, nx_error **err);
+
+/* Publishes all rows or none, and writes their number to rows, which may be NULL. The node checks keys and NOT NULL only now.
+ * After a timeout or an interrupt, also one with the status NX_ERR_UNCERTAIN, another call continues to wait. */
+nx_status nx_appender_commit(nx_appender *a, int64_t timeout_ns, int64_t *rows, nx_error **err);
+void nx_appender_release(nx_appender *a); /* discards the rows unless they are committed */
 
 /* ---- subscription: watch a relay ---- */
 

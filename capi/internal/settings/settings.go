@@ -30,7 +30,7 @@ type Runtime struct {
 var DefaultRuntime = Runtime{Processors: 2, MemoryLimit: 256 << 20}
 
 var keys = []string{"context", "server", "seeds", "ca_file", "ca_pem", "user", "password", "domain", "program", "connect_timeout", "idle_timeout",
-	"credit", "processors", "memory_limit"}
+	"credit", "dates", "processors", "memory_limit"}
 
 // Read takes key, value, key, value; of a repeated key the last counts. The context file is read if one is named or no server is, and a setting
 // replaces its member. Faults: setting.unknown, setting.invalid, context.missing, context.invalid.
@@ -109,6 +109,8 @@ func apply(c *client.Config, r *Runtime, key, value string) (err error) {
 		var bytes int64
 		bytes, err = size(value)
 		c.Credit = int(min(bytes, 1<<30))
+	case "dates":
+		c.NativeDates, err = nativeDates(value)
 	case "processors":
 		r.Processors, err = processors(value)
 	case "memory_limit":

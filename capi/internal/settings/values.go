@@ -98,6 +98,13 @@ func memoryLimit(value string) (int64, error) {
 	return n, err
 }
 
+func nativeDates(value string) (bool, error) {
+	if value != "native" && value != "timestamps" {
+		return false, errors.New(`want "native" or "timestamps"`)
+	}
+	return value == "native", nil
+}
+
 func processors(value string) (int, error) {
 	n, err := strconv.Atoi(value)
 	if err != nil || n < 1 || n > 1024 {

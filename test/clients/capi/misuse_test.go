@@ -22,9 +22,9 @@ type function struct {
 
 var (
 	declaration = regexp.MustCompile(`(?m)^(\w[\w ]*[ *])(nx_\w+)\(([^)]*)\);`)
-	objectClass = regexp.MustCompile(`(nx_(?:session|result|error|clock_event|domain_clock|batch|subscription|producer|outcome|consumer|delivery|query)) \*\w`)
+	objectClass = regexp.MustCompile(`(nx_(?:session|result|error|clock_event|domain_clock|batch|subscription|producer|outcome|consumer|delivery|query|statement|transaction|appender)) \*\w`)
 	// optional are the pointers that may be NULL, as "function parameter".
-	optional = regexp.MustCompile(`\*(err|domain|reference|parameters|settings|retry_ns|id|size)$|^nx_batch_export |^nx_session_execute(_with)? .*out$`)
+	optional = regexp.MustCompile(`\*(err|domain|reference|parameters|settings|retry_ns|id|size)$|^nx_batch_export |^nx_(session|statement)_execute(_with)? .*out$|^nx_appender_commit .*rows$`)
 )
 
 func declared(t testing.TB) (all []function) {
@@ -49,11 +49,13 @@ func (f function) call(at int, bad string) string {
 			arguments[i] = "live." + class[1]
 		case strings.HasSuffix(p, "**err"):
 			arguments[i] = "&err"
+		case strings.HasSuffix(p, "*size"):
+			arguments[i] = "NULL"
 		case strings.HasSuffix(p, "*statement"):
 			arguments[i] = `"LIST DOMAINS"`
 		case strings.Contains(p, "char *") && optional.MatchString(p):
 			arguments[i] = "NULL"
-		case strings.Contains(p, "char *"):
+		case strings.Contains(p, "char *") && !strings.Contains(p, "**") && strings.Contains(p, "const"):
 			arguments[i] = `"x"`
 		case strings.Contains(p, "*"):
 			arguments[i] = "(void *)&room"

@@ -15,7 +15,8 @@ import (
 )
 
 var (
-	programs = []string{"clocks.c", "scripted.c", "lockstep.c", "session.c", "threads.c", "misuse.c", "owners.cpp", "signals.c", "rows.c"}
+	programs = []string{"clocks.c", "scripted.c", "lockstep.c", "session.c", "threads.c", "misuse.c", "owners.cpp", "signals.c", "rows.c",
+		"typed.cpp"}
 	// LeakSanitizer is part of AddressSanitizer.
 	addressSanitizer = []string{"-fsanitize=address,undefined", "-fno-sanitize-recover=all"}
 	valgrind         = []string{"valgrind", "-q", "--fair-sched=yes", "--error-exitcode=9", "--leak-check=full", "--suppressions=" + prefix + "/share/nervix/nervix.supp"}
@@ -110,7 +111,7 @@ func TestInstrumentedLibrary(t *testing.T) {
 
 func TestValgrind(t *testing.T) {
 	t.Parallel()
-	each(t, allInSoak(programs, "rows.c"), linking(prefix), valgrind...)
+	each(t, allInSoak(programs, "rows.c", "typed.cpp"), linking(prefix), valgrind...)
 	check(t, "a leak of the host still shows", func(t *testing.T) {
 		s := &stage{t: t, folder: t.TempDir()}
 		got := s.try(append(slices.Clone(valgrind), compile(t, s.folder, "capi/ctest/leak.c", linking(prefix)...))...)

@@ -22,6 +22,14 @@ func TestRows(t *testing.T) {
 		python := servers.Python(t)
 		newStage(t).run(python, root+"/capi/ctest/pyarrow_rows.py", library)
 	})
+	check(t, "orders.cpp", func(t *testing.T) {
+		s := newStage(t)
+		s.run(nodes.Must(nodes.CLI()), "-f", root+"/examples/capi/orders.nspl")
+		got := s.run("sh", "-c", `stdbuf -oL "$0" >printed & program=$!
+			until grep -qs Z printed; do kill -0 $program || exit; sleep 0.05; done
+			kill $program; cat printed`, prefix+"/examples/orders")
+		nodes.Contains(t, got, "1 9999-12-31\n2026-", "Z 125010.00\n")
+	})
 	check(t, "examples", func(t *testing.T) {
 		for _, name := range []string{"print", "produce", "consume", "epoll"} {
 			if n := strings.Count(source(t, "examples/capi/"+name+".c"), "\n"); n >= 60 {
