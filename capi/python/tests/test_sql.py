@@ -46,7 +46,8 @@ def test_parameters_keep_their_values(connection: nervix.Connection) -> None:
         ):
             with connection.stream(statement, [value]) as result:
                 (got,) = [row["v"] for batch in result for row in batch]
-            assert (float(got) if isinstance(value, float) else got) == value, statement
+            assert got == value, statement
+            assert isinstance(got, float) == isinstance(value, float), statement
     assert connection.query("SELECT 2 * $1 AS v", [1e-19]).to_pylist() == [{"v": 2e-19}]
     assert connection.query("SELECT DATE '2026-03-01' < $1 AS v", [noon]).to_pylist() == [{"v": True}]
     with fails("sql.type", "expected BYTES"):
@@ -66,3 +67,24 @@ def test_writes_and_streams(connection: nervix.Connection) -> None:
         assert connection.query("DELETE FROM t WHERE id = $1 RETURNING id", [7]).to_pylist() == [{"id": 7}]
         operations = (row["_op"] for batch in subscription for row in batch)
         assert [next(operations) for _ in range(4)] == ["insert", "commit", "delete", "commit"]
+
+
+def test_append(connection: nervix.Connection, domain: str) -> None:
+    connection.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, total NUMERIC, due DATE, note TEXT)")
+    connection.execute("START")
+    last = date(9999, 12, 31)
+    table = pyarrow.table({"due": [last, None], "id": [1, 2], "total": [Decimal("1.25"), Decimal("-3.00")]})
+    assert connection.append("t", table) == 2
+    assert connection.append("t", [{"id": 3, "due": last, "note": "x"}]) == 1
+    assert connection.append("t", []) == 0
+    with fails("write.duplicate") as caught:
+        connection.append("t", [{"id": 4}, {"id": 1}])
+    assert caught.value.sqlstate == "23505"
+    with fails("batch.invalid", "column id"):
+        connection.append("t", pyarrow.concat_tables([pyarrow.table({"id": [5]}), pyarrow.table({"id": [2**40]})]))
+    with nervix.connect(domain=domain, dates="native") as native, native.stream("FROM t ORDER BY id") as result:
+        assert [tuple(row.values()) for batch in result for row in batch] == [
+            (1, Decimal("1.25"), last, None),
+            (2, -3, None, None),
+            (3, None, last, "x"),
+        ]

@@ -16,8 +16,10 @@ from decimal import Decimal
 from typing import Any
 from weakref import WeakSet
 
+from ._append import append_rows
 from ._clock import Clock, ClockEvent, read_event
 from ._errors import Error, exiting, is_failure
+from ._input import Rows
 from ._native import Deadline, Handle, Owned, call, from_c, interruptible, lib, receive, to_c
 from ._parameters import encode_parameters
 from ._producer import CLOSE_SECONDS, Producer
@@ -47,8 +49,9 @@ def connect(
 
     context is the file that nervixd writes into its data directory. The default is $NERVIX_CONTEXT, or
     else ~/.config/nervix/context.json, unless server is given. These settings override the file: server,
-    seeds, ca_file, ca_pem, user, password, domain, program, connect_timeout, idle_timeout, credit,
-    processors and memory_limit. Durations and sizes have a unit, as in "10s" and "8MiB".
+    seeds, ca_file, ca_pem, user, password, domain, program, connect_timeout, idle_timeout, credit, dates,
+    processors and memory_limit. Durations and sizes have a unit, as in "10s" and "8MiB". With
+    dates="native", streams return a DATE as a date instead of the datetime of its midnight.
     """
     deadline = Deadline(timeout)
     words = []
@@ -162,6 +165,19 @@ class Connection:
         """Starts a SELECT or SUBSCRIBE with a result of any size. Sensitive columns are None."""
         handle = self._open("query", to_c("statement", statement), domain, timeout, encode_parameters(parameters))
         return QueryStream(handle, self._session)
+
+    def append(self, table: str, rows: Rows, *, domain: str | None = None, timeout: float | None = None) -> int:
+        """Inserts an Arrow table, a data frame or dicts into a table, and returns the number of rows.
+
+        Columns are matched by name, and missing ones are None. The rows are one transaction of at most
+        64 MiB, so after an error none is inserted. After "write.uncertain" or Ctrl-C, all of them may be.
+        """
+        deadline = Deadline(timeout)
+        appender = self._open("appender", to_c("table", table), domain, timeout)
+        try:
+            return append_rows(appender, rows, deadline)
+        finally:
+            appender.close()
 
     def produce(self, ingestor: str, *, domain: str | None = None, timeout: float | None = None) -> Producer:
         """Opens a producer for an ingestor that is declared FROM CLIENT, in a running domain."""

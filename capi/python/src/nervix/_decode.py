@@ -13,7 +13,7 @@ from typing import Any
 
 from ._arrow import NUMBERS, TIME_UNITS, Array, Field
 from ._errors import invalid_batch
-from ._time import from_ns, time_from_us
+from ._time import date_from_ns, from_ns, time_from_us
 
 
 def decode(field: Field, array: Array, start: int, count: int, *, for_send: bool = False) -> list[Any]:
@@ -33,6 +33,8 @@ def decode(field: Field, array: Array, start: int, count: int, *, for_send: bool
         values = [value if flag == "1" else None for value, flag in zip(values, flags, strict=True)]
     if field.kind in ("u", "U", "vu"):
         return [None if value is None else value.decode(errors="surrogateescape") for value in values]
+    if field.kind == "tdD" and not for_send:
+        return [None if value is None else date_from_ns(value) for value in values]
     if field.kind in TIME_UNITS and not for_send:
         return [None if value is None else from_ns(value) for value in values]
     if field.kind == "ttu" and not for_send:

@@ -12,7 +12,7 @@ from typing import Any
 
 from ._arrow import NUMBERS, Array, Field, pack_bits
 from ._errors import invalid_batch
-from ._time import interval_parts, time_to_us, to_ns
+from ._time import interval_parts, time_to_us, to_days, to_ns
 
 _CONVERSION_ERRORS = (TypeError, ValueError, ArithmeticError, struct.error)
 
@@ -21,6 +21,7 @@ _EXPECTED = {
     "u": "a str of valid Unicode",
     "z": "bytes",
     "tsn": "a datetime with a time zone, RFC 3339 text or nanoseconds, from 1677 to 2262",
+    "tdD": "a date",
     "ttu": "a time without a time zone, or microseconds since midnight",
     "tin": "a timedelta, or a tuple of months, days and nanoseconds",
     "d": "a number that fits DECIMAL({}) without rounding",
@@ -141,6 +142,8 @@ def _convert(field: Field, values: Sequence[Any]) -> Any:
             return list(map(bytes, values))
         case "tsn":
             return struct.pack(f"={len(values)}q", *(values if types == {int} else map(to_ns, values)))
+        case "tdD":
+            return struct.pack(f"={len(values)}i", *map(to_days, values))
         case "ttu":
             return struct.pack(f"={len(values)}q", *map(time_to_us, values))
         case "tin":

@@ -16,6 +16,7 @@ class Error(Exception):
     Attributes:
         code: A stable name, such as "domain.stopped".
         message: The cause in one line.
+        sqlstate: The code of the PostgreSQL port, such as "23505", or None if this package has found the error.
         retryable: Whether the same call may succeed later.
         reference: The idempotency key of a statement, for Connection.execute.
         outcome: Set by a send. After "refused", no row has entered the pipeline. After "failed" or
@@ -29,6 +30,7 @@ class Error(Exception):
         self.code = code
         self.message = message
         self.report = report or f"{message} [{code}]"
+        self.sqlstate: str | None = None
         self.retryable = False
         self.reference: str | None = None
         self.outcome: Outcome | None = None

@@ -45,6 +45,10 @@ int nx_session_wait_logical ptr str u64 i64 i64 ptr
 void nx_session_release ptr
 int nx_query_open ptr str str str i64 ptr ptr
 void nx_query_release ptr
+int nx_appender_open ptr str str i64 ptr ptr
+int nx_append_arrow ptr ptr ptr ptr
+int nx_appender_commit ptr i64 ptr ptr
+void nx_appender_release ptr
 int nx_subscription_open ptr str str i64 ptr ptr
 void nx_subscription_release ptr
 int nx_producer_open ptr str str i64 ptr ptr
@@ -65,6 +69,7 @@ str nx_error_code ptr
 str nx_error_message ptr
 str nx_error_report ptr
 str nx_error_reference ptr
+str nx_error_sqlstate ptr
 int nx_error_retryable ptr
 void nx_error_release ptr
 void nx_session_interrupt ptr int
@@ -90,6 +95,7 @@ int nx_subscription_next ptr i64 ptr ptr
 int nx_subscription_next_merged ptr i64 ptr ptr
 int nx_subscription_warnings ptr ptr ptr
 int nx_subscription_fd ptr
+int nx_appender_schema ptr ptr ptr
 int nx_producer_schema ptr ptr ptr
 u64 nx_outcome_batch ptr
 int nx_outcome_kind ptr
@@ -281,6 +287,7 @@ def read_error(pointer: c_void_p | int) -> Error:
         report = report.replace(c_name, python_name)
     error = Error(from_c(lib.nx_error_code(pointer)), from_c(lib.nx_error_message(pointer)), report)
     error.retryable = bool(lib.nx_error_retryable(pointer))
+    error.sqlstate = from_c(lib.nx_error_sqlstate(pointer)) or None
     error.reference = from_c(lib.nx_error_reference(pointer)) or None
     return error
 

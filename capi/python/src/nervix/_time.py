@@ -3,11 +3,12 @@
 
 import operator
 import re
-from datetime import datetime, time, timedelta, timezone
+from datetime import date, datetime, time, timedelta, timezone
 from typing import Any, SupportsIndex
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)
 _MICROSECOND = timedelta(microseconds=1)
+_DAY_NS = 86_400 * 10**9
 _RFC_3339 = re.compile(r"(\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d)(?:\.(\d{1,9})0*)?(Z|[+-]\d\d:\d\d)")
 
 
@@ -52,6 +53,22 @@ def to_ns(value: datetime | str | int) -> int:
     if not -(2**63) <= ns < 2**63:
         raise ValueError("the time is outside the years 1677 to 2262")
     return ns
+
+
+def date_from_ns(ns: int) -> date:
+    return _EPOCH.date() + timedelta(ns // _DAY_NS)
+
+
+def to_days(value: date | str | int) -> int:
+    """Converts a date, or a midnight in UTC in any form of to_ns. Raises TypeError or ValueError."""
+    if isinstance(value, str) and len(value) == len("2026-03-01"):
+        value = date.fromisoformat(value)
+    if isinstance(value, date) and not isinstance(value, datetime):
+        return (value - _EPOCH.date()).days
+    days, rest = divmod(value if isinstance(value, int) else to_ns(value), _DAY_NS)
+    if rest:
+        raise ValueError("the time is not a midnight")
+    return days
 
 
 def time_from_us(microseconds: int) -> time:
