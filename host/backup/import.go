@@ -248,7 +248,7 @@ func (im *importer) commitEntries(w *writes) {
 	case e.primary == nil:
 		w.begin()(e.Commit())
 	default:
-		e.primary.ImportKeyed(e.id, e.Commit, w.begin())
+		e.primary.ImportKeyed(e.Commit, w.begin())
 	}
 	im.closeEntries()
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
 	"github.com/nervix-go/nervix/host/registry"
+	"github.com/nervix-go/nervix/host/storage/state/transfertest"
 )
 
 var shardID = ident.ShardID{Domain: nodetest.Domain}
@@ -20,7 +21,8 @@ type cluster struct {
 	*clustertest.Cluster
 	t       *testing.T
 	checker *checker
-	bank    *bank // nil unless the domain has the views instead of the pipeline
+	bank    *bank                // nil unless the domain has the views instead of the pipeline
+	ledger  *transfertest.Ledger // has transfers only beside the pipeline
 
 	// The remaining fields are guarded by mu.
 	mu        clustertest.Monitor
@@ -48,7 +50,7 @@ func definePipeline(t *testing.T, domain *registry.Domain) *registry.MutateModel
 
 // newCluster returns a cluster with a stopped domain and no processes.
 func newCluster(t *testing.T, seed uint64, voters, workers int, define definer) *cluster {
-	c := &cluster{t: t, checker: newChecker()}
+	c := &cluster{t: t, checker: newChecker(), ledger: transfertest.NewLedger(shardID.Domain)}
 	c.Cluster = clustertest.New(t, clustertest.Config{
 		Seed: seed, Voters: voters, Workers: workers, Name: "c", Trace: c.checker.trace, Committed: c.checker.committed,
 	})

@@ -8,6 +8,8 @@
 //   - No loss: an acknowledged row is in the sink, and in the source position and the operator state
 //     of every later owner.
 //   - Exact counting: each row is in exactly one window.
+//   - Atomic commits: every store always has the keyed state of shard 0 at one commit. Its owner makes
+//     transfers between several operators to show that, and each later owner has the acknowledged ones.
 //   - Progress: after the faults heal, each shard returns to its preferred owner, its replicas catch
 //     up, and rows are acknowledged.
 //

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -92,7 +93,13 @@ func (p *process) wire(store *state.Store, net peer.Network) (closeAll func() er
 		Self: self, Log: p.log, Lease: p.lease, Network: net, Logger: logger,
 		Engine: p.engine, Standby: spare, Requirements: noRequirements{},
 	})
+	var transfers sync.WaitGroup
+	if p.c.bank == nil { // the tests of views count commits
+		transfers.Go(func() { p.makeTransfers(copies) })
+		transfers.Go(func() { p.auditTransfers(store) })
+	}
 	return func() error {
+		transfers.Wait()
 		p.owners.Close()
 		p.lease.Close()
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)

@@ -151,7 +151,7 @@ func (in *injector) checkProgress() {
 	in.heal()
 	const rows = 1 << (branches - 1)
 	before := in.checker.result().acknowledged
-	goal := before + rows
+	goal, transfers := before+rows, in.ledger.Acknowledged()
 	recovered := in.eventually(recoveryTimeout, func() bool {
 		in.startDomain() // heal may have found no leader
 		s, r := in.State(), in.checker.result()
@@ -161,7 +161,8 @@ func (in *injector) checkProgress() {
 				goal = r.acknowledged + rows
 			}
 		}
-		return r.acknowledged >= goal && in.checker.paired(before) || r.violation != ""
+		transferred := in.ledger.Acknowledged() > transfers
+		return r.acknowledged >= goal && in.checker.paired(before) && transferred || r.violation != ""
 	})
 	if !recovered {
 		in.checker.failf("no progress for %v after healing (all rows paired: %t): %+v",

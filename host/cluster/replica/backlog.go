@@ -9,7 +9,6 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
-	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/state"
 )
 
@@ -48,12 +47,12 @@ func (b *backlog) cut(end uint64) []*Write {
 	return taken
 }
 
-// Write is a checkpoint, a delta, an import or a change of positions that is being replicated.
+// Write is a checkpoint, a commit of keyed state, an import or a change of positions that is being replicated.
 type Write struct {
 	p           *Primary
 	record      state.Record
-	delta       state.Delta // stays in memory; its operator bounds the deltas in flight
-	imported    *keyed.ID   // the state that an import has replaced
+	commit      []state.Delta // stays in memory; its operators bound the deltas in flight
+	imported    bool          // an import has replaced keyed state
 	changed     state.Selection
 	minReplicas int
 	done        func(error)
@@ -65,6 +64,15 @@ type Write struct {
 	err            error // guarded by p.mu
 }
 
+// size returns about how many bytes the write adds to a frame.
+func (w *Write) size() int {
+	bytes := sizeOf(w.record)
+	for _, d := range w.commit {
+		bytes += len(d.Bytes)
+	}
+	return bytes
+}
+
 // stored handles the outcome of the local write. Nothing is sent before this point. Otherwise an
 // owner that crashed could reuse a stamp that a replica already holds for a different state.
 func (w *Write) stored(err error) {
@@ -74,6 +82,11 @@ func (w *Write) stored(err error) {
 		w.done(err)
 		return
 	}
+	p.replicate(w)
+}
+
+// replicate adds a write that is locally durable to the backlog.
+func (p *Primary) replicate(w *Write) {
 	p.change(func() {
 		p.mu.backlog.add(w)
 		for _, f := range p.mu.feeds {

@@ -5,6 +5,7 @@ package replica_test
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -20,12 +21,15 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/storage/checkpoints"
 	"github.com/nervix-go/nervix/host/storage/state"
+	"github.com/nervix-go/nervix/host/storage/state/transfertest"
 	"github.com/nervix-go/nervix/internal/soak"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 // Any number of nodes is killed, loses power, is cut off or lags behind the log, and the leader
-// gives the domain to any node at any time. No lease holds a former owner back. The seed fixes the
-// faults; goroutines that wake at the same instant still race.
+// gives the domain to any node at any time. No lease holds a former owner back. Every copy of the
+// keyed state must be at one commit at all times. The seed fixes the faults; goroutines that wake at the
+// same instant still race.
 func TestNothingAcknowledgedIsLost(t *testing.T) {
 	// req: W-193, W-222, W-224, H-038, D07
 	for seed := range soak.Seeds(1, 60) {
@@ -38,20 +42,19 @@ func TestNothingAcknowledgedIsLost(t *testing.T) {
 }
 
 func runChaos(c *cluster, seed uint64) {
-	r, l := rand.New(rand.NewPCG(seed, uint64(len(c.nodes)))), &ledger{c: c}
+	r, l := rand.New(rand.NewPCG(seed, uint64(len(c.nodes)))), &ledger{c: c, transfers: transfertest.NewLedger(shop)}
+	c.upgrade()
 	c.work = l.work
-	for _, n := range c.nodes[1:] {
-		c.crash(n.id, 0)
-		c.heal(n.id)
-	}
+	c.restartWithMemory(smallMemory)
 	for range 150 {
 		c.strike(r)
+		l.auditCopies()
 		time.Sleep(time.Duration(r.ExpFloat64() * float64(60*time.Millisecond)))
 	}
 	for _, n := range c.nodes[1:] {
 		c.heal(n.id)
 	}
-	before := l.count()
+	before, transfersBefore := l.count(), l.transfers.Acknowledged()
 	pass(4 * time.Second)
 	l.mu.Lock()
 	l.over = true
@@ -59,9 +62,11 @@ func runChaos(c *cluster, seed uint64) {
 	pass(4 * time.Second)
 	d := c.domain()
 	c.t.Logf("%d rows were acknowledged among the faults, %d in all", before, l.count())
-	if l.count() == before || len(d.Holders()) != len(c.nodes)/2 {
+	c.t.Logf("%d transfers were acknowledged among the faults", transfersBefore)
+	if l.count() == before || l.transfers.Acknowledged() == transfersBefore || len(d.Holders()) != len(c.nodes)/2 {
 		c.t.Fatalf("the cluster did not heal: %+v", d.Ownership)
 	}
+	l.auditCopies()
 	want := c.content(d.Owner())
 	for b, text := range strings.Fields(want) {
 		l.check(b, d, text)
@@ -70,8 +75,10 @@ func runChaos(c *cluster, seed uint64) {
 		if slices.Contains(d.Holders(), n.id) {
 			c.has(n.id, want)
 			l.position(n, d)
+			require.Equal(c.t, c.lastCommit(n.id), c.lastCommit(d.Owner()))
 		} else {
 			c.has(n.id, "")
+			c.hasTransfers(n.id, l.transfers, 0)
 		}
 	}
 }
@@ -116,7 +123,9 @@ const branches = 6
 // ledger is the source: it knows what was acknowledged, and delivers a row until it is. The state
 // of a branch lists its rows, each once, so a row that comes again leaves it unchanged.
 type ledger struct {
-	c    *cluster
+	c         *cluster
+	transfers *transfertest.Ledger
+
 	mu   sync.Mutex
 	rows [branches]int // acknowledged
 	at   uint64        // the acknowledged position
@@ -178,8 +187,44 @@ func (l *ledger) work(ctx context.Context, n *node, d *registry.Domain) {
 			l.branch(ctx, checkpoints.New(n.store, quiet).During(t).Open(operator.StateKey(branchKey(strconv.Itoa(b)))), d, b)
 		})
 	}
+	all.Go(func() { l.transfer(ctx, t, d) })
 	l.source(ctx, n, t, d)
 	all.Wait()
+}
+
+// transfer commits to several operators at once. Most deltas are small, some go to files, and a few need
+// several frames.
+func (l *ledger) transfer(ctx context.Context, t *replica.Primary, d *registry.Domain) {
+	w, err := l.transfers.Open(ctx, t.OpenKeyed)
+	if errors.Is(err, transfertest.ErrViolation) && l.current(d) {
+		l.c.t.Errorf("%s: %v", d.Owner(), err)
+	}
+	if err != nil {
+		return
+	}
+	defer w.Close()
+	for n := 1; err == nil && l.goesOn(ctx, 20*time.Millisecond); n++ {
+		switch {
+		case n%100 == 10:
+			err = <-w.Transfer(1100 << 10)
+		case n%8 == 3:
+			err = <-w.Transfer(70 << 10)
+		default:
+			err = <-w.Transfer(0)
+		}
+	}
+}
+
+// auditCopies checks that each running node is at one commit.
+func (l *ledger) auditCopies() {
+	for _, n := range l.c.nodes[1:] {
+		if n.stop == nil {
+			continue
+		}
+		if _, err := l.transfers.Audit(n.store); err != nil {
+			l.c.t.Fatalf("%s: %v", n.id, err)
+		}
+	}
 }
 
 // branch is busy with a low number, and with a high one idle for whole ownership epochs.

@@ -5,7 +5,6 @@ package replica_test
 import (
 	"context"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -25,6 +24,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/storage/state"
+	"github.com/nervix-go/nervix/host/storage/state/transfertest"
 	"github.com/nervix-go/nervix/test/kit/require"
 )
 
@@ -39,6 +39,8 @@ type cluster struct {
 	nodes []*node // by number, from 1
 	// work, if set, is what a node does in each of its ownership epochs.
 	work func(ctx context.Context, n *node, d *registry.Domain)
+	// keyedMemory is the state.Options.KeyedMemory of the nodes that start.
+	keyedMemory int64
 
 	mu  sync.Mutex
 	log []*registry.State
@@ -48,19 +50,23 @@ type cluster struct {
 type node struct {
 	id      ident.Node
 	fs      *vfs.MemFS
+	mounted *transfertest.Disk // fs, while the node is up
 	store   *state.Store
 	network peer.Network
 	copies  *replica.Copies
 	stop    func() // nil when it is down
 
-	deaf     atomic.Bool  // it neither learns nor proposes entries
-	syncTime atomic.Int64 // of its disk
-	readTime atomic.Int64
-	syncs    atomic.Int64
+	deaf          atomic.Bool // it neither learns nor proposes entries
+	cannotPropose atomic.Bool
+	syncTime      atomic.Int64 // of its disk
+	readTime      atomic.Int64
+	syncs         atomic.Int64
 	// snapshots counts the snapshots of keyed state that it has read.
 	snapshots atomic.Int64
 	// failedOpens is how many of the next attempts to open a state file fail with EMFILE.
 	failedOpens atomic.Int64
+	// beforeOpen, if set, is called before it opens a file, or creates a segment or a file of deltas.
+	beforeOpen atomic.Pointer[func(path string)]
 }
 
 // inCluster gives n1 a domain that has run, with its next nodes as replicas.
@@ -81,6 +87,34 @@ func inCluster(t *testing.T, size ident.Node, use func(c *cluster)) {
 		pass(time.Second)
 		use(c)
 	})
+}
+
+// beforeAndAfterUpgrade runs a test of three nodes without and with numbered commits.
+func beforeAndAfterUpgrade(t *testing.T, use func(c *cluster)) {
+	t.Run("before upgrade", func(t *testing.T) { inCluster(t, 3, use) })
+	t.Run("after upgrade", func(t *testing.T) {
+		inCluster(t, 3, func(c *cluster) {
+			c.upgrade()
+			use(c)
+		})
+	})
+}
+
+func (c *cluster) upgrade() {
+	c.commit(&registry.RaiseVersion{Version: registry.CurrentVersion})
+	require.Equal(c.t, c.state().Upgraded(), true)
+	pass(time.Second)
+}
+
+// smallMemory makes a store merge, use segments and spill staged deltas from 64 KiB on.
+const smallMemory = 1 << 20
+
+func (c *cluster) restartWithMemory(keyedMemory int64) {
+	c.keyedMemory = keyedMemory
+	for _, n := range c.nodes[1:] {
+		c.crash(n.id, 0)
+		c.heal(n.id)
+	}
 }
 
 func pass(d time.Duration) {
@@ -124,9 +158,12 @@ func (c *cluster) assign(owner ident.Node, replicas ...ident.Node) {
 // start runs a node on what its disk has. With replayed it knows that state and is deaf.
 func (c *cluster) start(id ident.Node, replayed *registry.State) *node {
 	n := &node{id: id, fs: c.nodes[id].fs, network: c.mesh.Start(id)}
+	n.mounted = &transfertest.Disk{MemFS: n.fs}
 	c.nodes[id] = n
 	var err error
-	n.store, err = state.Open("state", state.Options{Node: id, FS: n.disk(), CommitDelay: n.delayCommit})
+	n.store, err = state.Open("state", state.Options{
+		Node: id, FS: n.disk(), CommitDelay: n.delayCommit, KeyedMemory: c.keyedMemory,
+	})
 	c.must(err)
 	n.copies = replica.New(replica.Config{
 		Node: id, Store: slowStore{n.store, n}, Network: n.network, Proposer: proposer{c, n}, Log: quiet,
@@ -169,7 +206,7 @@ func (c *cluster) crash(id ident.Node, percent int) {
 		return
 	}
 	c.cut(id)
-	left := n.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(uint64(id), uint64(percent)))})
+	left := n.mounted.Crash(percent, uint64(id))
 	n.stop()
 	n.fs, n.stop = left, nil
 }
@@ -241,9 +278,12 @@ func (n *node) delayCommit() { time.Sleep(time.Duration(n.syncTime.Load() / 2)) 
 
 // disk counts the fsyncs of logs, and fails the next failedOpens reads of checkpoint files.
 func (n *node) disk() vfs.FS {
-	return errorfs.Wrap(n.fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+	return errorfs.Wrap(n.mounted, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind == errorfs.OpOpen && strings.Contains(op.Path, "/state-") && n.failedOpens.Add(-1) >= 0 {
 			return syscall.EMFILE
+		}
+		if f := n.beforeOpen.Load(); f != nil && op.Kind == errorfs.OpOpen {
+			(*f)(op.Path)
 		}
 		if op.Kind == errorfs.OpFileSyncData && strings.HasSuffix(op.Path, ".log") {
 			n.syncs.Add(1)
@@ -271,7 +311,7 @@ type proposer struct {
 }
 
 func (p proposer) Propose(_ context.Context, b registry.Body) error {
-	if p.n.deaf.Load() {
+	if p.n.deaf.Load() || p.n.cannotPropose.Load() {
 		return context.DeadlineExceeded
 	}
 	p.c.commit(b)

@@ -12,7 +12,8 @@
 //
 // Each new stream compares the stamps of both copies and sends the differences: first those of keyed
 // state, then those of checkpoints, interleaved with new writes. After a failover, the new owner pulls
-// from the surviving copies before it accepts writes.
+// from the surviving copies before it accepts writes. The keyed state of a copy changes only from one
+// commit of the shard to another.
 //
 // No acknowledged write is lost, because of three invariants. The log records every node that
 // may hold one (registry.Keepers). A copy is dropped only when all assigned replicas are complete. And a
@@ -55,7 +56,8 @@ type Store interface {
 	Marks() map[ident.ShardID]state.Mark
 	OpenReplicatedKeyed(ctx context.Context, id keyed.ID, lanes int, r state.KeyedReplicator) ([]keyed.Log, error)
 	KeyedHeads(state.Scope) map[keyed.ID]state.Stamp
-	ReadKeyed(id keyed.ID, since state.Stamp) (*state.KeyedReader, error)
+	CommitEmpty(r state.KeyedReplicator, done func(error))
+	ReadKeyed(selected func(keyed.ID) bool, heads map[keyed.ID]state.Stamp) (*state.KeyedReader, error)
 	WriteKeyed() *state.KeyedWriter
 	SweepKeyed(superseded func(keyed.ID) bool, done func(error))
 }
@@ -143,7 +145,7 @@ func (c *Copies) Follow(s *registry.State) {
 	cancelled, wanted := make(map[ident.Domain][]<-chan struct{}), s.ReplicasWanted()
 	for id, sc := range c.mu.shards {
 		if a := sc.assigned; s.Revision < sc.minRevision ||
-			a != nil && a.domain == s.Domains[id.Domain] && a.replicasWanted == wanted {
+			a != nil && a.domain == s.Domains[id.Domain] && a.replicasWanted == wanted && a.upgraded == s.Upgraded() {
 			continue
 		}
 		if sc.followLocked(s) {

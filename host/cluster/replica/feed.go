@@ -81,7 +81,7 @@ func (f *feed) unconfirmed(from uint64) (writes []*Write) {
 	b, bytes := &f.p.mu.backlog, 0
 	for n := max(from, f.confirmed, b.first); n < b.end() && len(writes) < maxWritesPerFrame && bytes < frameBytes; n++ {
 		w := b.writes[n-b.first]
-		writes, bytes = append(writes, w), bytes+sizeOf(w.record)+len(w.delta.Bytes)
+		writes, bytes = append(writes, w), bytes+w.size()
 	}
 	return writes
 }
@@ -92,17 +92,13 @@ func (f *feed) send(s *session, writes []*Write, theirs heads) (next uint64, _ e
 	defer f.order.Unlock()
 	put := frame{kind: kindPut}
 	var changed state.Selection
-	all := writes
+	all, imported := writes, false
 	for bytes := 0; len(writes) > 0 && bytes < frameBytes; writes = writes[1:] {
 		w := writes[0]
 		next = w.number + 1
 		changed.All, changed.Traffic = changed.All || w.changed.All, changed.Traffic || w.changed.Traffic
 		changed.Positions = append(changed.Positions, w.changed.Positions...)
-		if w.imported != nil {
-			if err := f.sendImport(s, *w.imported, theirs); err != nil {
-				return 0, err
-			}
-		}
+		imported = imported || w.imported
 		r, err := f.recordOf(w)
 		if err != nil {
 			return 0, err
@@ -111,14 +107,22 @@ func (f *feed) send(s *session, writes []*Write, theirs heads) (next uint64, _ e
 			put.records, bytes = append(put.records, r), bytes+sizeOf(r)
 		}
 	}
+	if imported { // it has no deltas, so the store must supply a snapshot
+		r, err := f.sendDifference(s, theirs)
+		if err != nil {
+			return 0, err
+		}
+		r.Close()
+	}
+	// Replies arrive in order, so the reply to the last frame confirms all the writes.
 	end := next
 	confirm := func(frame) { f.p.change(func() { f.confirmed, f.lastErr = end, nil }) }
 	positions := changed.All || changed.Traffic || len(changed.Positions) > 0
-	if deltas := f.deltaRecords(all[:len(all)-len(writes)], theirs); len(deltas) > 0 {
+	if commits := f.commitRecords(all[:len(all)-len(writes)], theirs); len(commits) > 0 {
 		if !positions && len(put.records) == 0 {
-			return next, s.sendKeyed(deltas, confirm)
+			return next, f.sendCommits(s, commits, confirm)
 		}
-		_ = s.sendKeyed(deltas, ignoreReply)
+		_ = f.sendCommits(s, commits, ignoreReply)
 	}
 	if !positions {
 		return next, s.send(put, confirm)

@@ -34,9 +34,12 @@ const (
 	kindFilled       kind = 9 // also the reply to a hello, if the copy is filled
 	kindDone         kind = 10
 	kindRejected     kind = 11
-	kindKeyed        kind = 12
+	kindKeyed        kind = 12 // installs its records and the staged ones
 	kindGetKeyed     kind = 13
+	kindStage        kind = 14 // only once the cluster is upgraded
 )
+
+func (k kind) writesKeyed() bool { return k == kindKeyed || k == kindStage }
 
 const (
 	// No more records are added to a frame once it holds frameBytes.
@@ -110,7 +113,7 @@ func readFrame(r io.Reader) (frame, error) {
 	switch size := int(le.Uint32(header[1+stampBytes:])); {
 	case size > maxFrameBytes:
 		return frame{}, errMalformed()
-	case (f.kind == kindPut || f.kind == kindKeyed) && size >= frameBytes/16 && size <= len(buffer{}):
+	case (f.kind == kindPut || f.kind.writesKeyed()) && size >= frameBytes/16 && size <= len(buffer{}):
 		f.buffer = buffers.Get().(*buffer)
 		body = f.buffer[:size]
 	default:

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/kernel/fault"
 )
 
 const (
@@ -22,6 +23,14 @@ const (
 func (c *Copies) Full() bool {
 	until := c.fullUntil.Load()
 	return c.Stalled() || until != nil && until.Left() > 0
+}
+
+// noteFullDisk makes Full report a write from another node that did not fit. It returns err.
+func (c *Copies) noteFullDisk(err error) error {
+	if fault.Has(err, fault.StateDiskFull) {
+		c.fullUntil.Store(new(osclock.After(fullRetryDelay)))
+	}
+	return err
 }
 
 // Stalled reports whether an owner's request has been waiting for this node's store for too long.

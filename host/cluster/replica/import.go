@@ -4,7 +4,6 @@ package replica
 
 import (
 	"github.com/nervix-go/nervix/host/operator"
-	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/state"
 )
 
@@ -19,10 +18,10 @@ func (p *Primary) Import(key operator.StateKey, c operator.Checkpoint, done func
 // Epoch returns the ownership epoch, which a state.KeyedImport must be stamped with.
 func (p *Primary) Epoch() uint64 { return p.epoch }
 
-// ImportKeyed calls commit, which must replace the keyed state of id in the local store, and then sends
+// ImportKeyed calls commit, which must replace keyed state of the shard in the local store, and then sends
 // the replicas a snapshot of it. It blocks only in commit. Later writes of the shard wait for the snapshot.
-func (p *Primary) ImportKeyed(id keyed.ID, commit func() error, done func(error)) {
-	if w := (&Write{p: p, imported: &id, done: done}); p.admit(w) {
+func (p *Primary) ImportKeyed(commit func() error, done func(error)) {
+	if w := (&Write{p: p, imported: true, done: done}); p.admit(w) {
 		w.stored(commit())
 	}
 }

@@ -6,27 +6,26 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"slices"
 
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/state"
 )
 
-// Keyed state is replicated as a numbered sequence of deltas per operator. The reply to a hello lists
-// the last stamp of each sequence. A copy that differs gets the deltas that it lacks, or a snapshot.
-// Nodes without keyed state list nothing and are sent nothing, so older builds never see these frames.
+// Keyed state is replicated in commits, each of which has deltas of one or more operators. A copy always
+// holds the shard as of one commit: it stages the records of kindStage frames, and installs them
+// atomically with those of the next kindKeyed frame.
+//
+// The reply to a hello lists the stamp of each operator's last delta. A copy that differs gets the deltas
+// that it lacks, or snapshots, and installs all that like one commit.
+//
+// Until the cluster is upgraded, commits have no numbers and all frames have kindKeyed. Operators then
+// commit separately, and keep origins for each other.
 
 // OpenKeyed is state.Store.OpenKeyed for logs whose deltas complete when the replicas have stored them.
 // It waits until the replicas have the existing state.
 func (p *Primary) OpenKeyed(ctx context.Context, id keyed.ID, lanes int) ([]keyed.Log, error) {
-	p.mu.Lock()
-	open := p.mu.open && p.ctx.Err() == nil
-	if open {
-		p.work.Add(1) // opening fences the logs of any other job
-	}
-	p.mu.Unlock()
-	if !open {
-		return nil, errNotOwner(p.id.Domain)
+	if err := p.acquire(); err != nil { // opening fences the logs of any other job
+		return nil, err
 	}
 	defer p.work.Done()
 	return p.store.OpenReplicatedKeyed(ctx, id, lanes, replicator{p})
@@ -35,20 +34,19 @@ func (p *Primary) OpenKeyed(ctx context.Context, id keyed.ID, lanes int) ([]keye
 // replicator implements state.KeyedReplicator.
 type replicator struct{ p *Primary }
 
-func (r replicator) OwnerEpoch() uint64 { return r.p.epoch }
+func (r replicator) Acquire() error { return r.p.acquire() }
+func (r replicator) Release()       { r.p.work.Done() }
 
-func (r replicator) Replicate(done func(error)) func(state.Delta, error) {
-	w := &Write{p: r.p, done: done}
-	if !r.p.admit(w) {
-		return nil
-	}
-	return func(d state.Delta, err error) {
-		w.delta = d
-		w.stored(err)
-	}
+func (r replicator) Shard() state.KeyedShard {
+	return state.KeyedShard{Scope: *r.p.scope.Load(), OwnerEpoch: r.p.epoch, Numbered: r.p.numbered.Load()}
 }
 
-// heads holds the stamp of the last delta of each operator's state in one copy.
+func (r replicator) Replicate(commit []state.Delta, done func(error)) {
+	r.p.replicate(&Write{p: r.p, commit: commit, done: done})
+}
+
+// heads holds the stamp of the last delta of each operator's state in one copy. The head of
+// state.CommitID is the stamp of its last commit.
 type heads map[keyed.ID]state.Stamp
 
 func (sc *shardCopy) heads() heads { return sc.store.KeyedHeads(*sc.scope.Load()) }
@@ -72,18 +70,6 @@ func parseHeads(records []state.Record) (heads, error) {
 	return h, nil
 }
 
-// differing returns the IDs whose stamps differ, including those that only one copy has.
-func (h heads) differing(other heads) (ids []keyed.ID) {
-	all := maps.Clone(h)
-	maps.Copy(all, other)
-	for id := range all {
-		if h[id] != other[id] {
-			ids = append(ids, id)
-		}
-	}
-	return ids
-}
-
 // nextRecords returns up to a frame of records. It returns none at the end.
 func nextRecords(r *state.KeyedReader) (records []state.Record, _ error) {
 	for bytes := 0; bytes < frameBytes; {
@@ -96,9 +82,8 @@ func nextRecords(r *state.KeyedReader) (records []state.Record, _ error) {
 	return records, nil
 }
 
-// syncKeyed sends the replica all keyed state that the backlog will not, and returns the replica's
-// stamps. Nothing else has been sent yet, so the replica never has positions that are newer than its
-// keyed state.
+// syncKeyed brings the replica to the owner's last commit, and returns the replica's heads. Nothing else
+// has been sent yet, so the replica never has positions that are newer than its keyed state.
 //
 // Writes wait meanwhile, unless enough other replicas confirm them, as during a move. In that case a
 // first pass copies most of the state while the feed is detached from the backlog.
@@ -107,167 +92,98 @@ func (f *feed) syncKeyed(s *session) (heads, error) {
 	if err != nil {
 		return nil, err
 	}
-	var readers []*state.KeyedReader // open readers keep the deltas that the next pass needs
-	defer func() {
-		for _, r := range readers {
-			r.Close()
-		}
-	}()
-	pass := func() error {
-		ours := f.p.heads()
-		for _, id := range ours.differing(theirs) {
-			if _, exists := ours[id]; exists && f.backlogContinues(id, theirs[id]) {
-				continue
-			}
-			r, err := f.p.store.ReadKeyed(id, theirs[id])
-			if err != nil {
-				return err
-			}
-			readers = append(readers, r)
-			if err := s.sendReader(id, r, theirs); err != nil {
-				return err
-			}
-		}
-		if len(readers) == 0 {
-			return nil
-		}
-		_, err := s.roundTrip(frame{kind: kindKeyed})
-		return err
-	}
 	// A copy that was ever filled may be recorded as complete, and must not miss a write. After a
 	// relocation it is complete without having been filled under this shard.
 	if s.helloReply.kind != kindFilled && !f.p.committed().Replica(f.replica.Node).Complete && len(f.p.heads()) > 0 {
 		f.p.change(func() { f.detached = true })
-		err := pass()
+		first, err := f.sendDifference(s, theirs)
 		f.p.change(func() { f.detached = false })
 		if err != nil {
 			return nil, err
 		}
+		defer first.Close() // it keeps the deltas that the second pass needs
 	}
-	return theirs, pass()
+	r, err := f.sendDifference(s, theirs)
+	if err != nil {
+		return nil, err
+	}
+	r.Close()
+	return theirs, nil
 }
 
-// sendReader sends all records of a reader of id, and notes the replica's new stamp in theirs.
-func (s *session) sendReader(id keyed.ID, r *state.KeyedReader, theirs heads) error {
-	for {
-		records, err := nextRecords(r)
-		if err != nil {
-			return err
-		}
-		if len(records) == 0 {
+// sendDifference brings a replica with the heads theirs to the owner's last commit, waits until it has
+// installed that, and updates theirs. The caller must close the reader.
+func (f *feed) sendDifference(s *session, theirs heads) (*state.KeyedReader, error) {
+	r, err := f.p.store.ReadKeyed(f.p.scope.Load().ContainsKeyed, theirs)
+	if err != nil {
+		return nil, err
+	}
+	partKind, differs := f.p.partKind(), false
+	for err == nil {
+		var records []state.Record
+		if records, err = nextRecords(r); err != nil || len(records) == 0 {
 			break
 		}
-		if err := s.sendKeyed(records, ignoreReply); err != nil {
-			return err
-		}
+		differs = true
+		err = s.send(frame{kind: partKind, records: records}, ignoreReply)
 	}
-	theirs[id] = r.Last()
-	if r.Last().Revision == 0 {
-		delete(theirs, id)
+	if err == nil && differs {
+		_, err = s.roundTrip(frame{kind: kindKeyed})
 	}
-	return nil
-}
-
-// sendImport sends state that an import has replaced. It sends nothing if syncKeyed has done that already,
-// or if the operator has left the shard since: the replica would reject its records on every attempt.
-func (f *feed) sendImport(s *session, id keyed.ID, theirs heads) error {
-	if !f.p.scope.Load().ContainsKeyed(id) {
-		return nil
-	}
-	r, err := f.p.store.ReadKeyed(id, theirs[id])
 	if err != nil {
-		return err
+		r.Close()
+		return nil, err
 	}
-	defer r.Close()
-	return s.sendReader(id, r, theirs)
+	clear(theirs)
+	maps.Copy(theirs, r.Heads())
+	return r, nil
 }
 
-// backlogContinues reports whether the backlog keeps, for this feed, the delta that follows a stamp. It
-// then has all later ones too. The store may have merged them, and could offer only a snapshot.
-//
-// A copy whose last delta is from this epoch has not diverged, since only durable deltas are sent.
-func (f *feed) backlogContinues(id keyed.ID, at state.Stamp) bool {
-	f.p.mu.Lock()
-	defer f.p.mu.Unlock()
-	return !f.detached && at.OwnerEpoch == f.p.epoch && slices.ContainsFunc(f.p.mu.backlog.writes, func(w *Write) bool {
-		return w.number >= f.confirmed && w.delta.At.Revision == at.Revision+1 && w.delta.ID == id
-	})
+// partKind returns the kind of a frame that ends inside a commit. It must be called after that commit
+// was made, because the cluster may be upgraded at any time.
+func (p *Primary) partKind() kind {
+	if p.numbered.Load() {
+		return kindStage
+	}
+	return kindKeyed
 }
 
-// sendKeyed sends records in as many frames as they need. then receives the reply to the last.
-func (s *session) sendKeyed(records []state.Record, then func(frame)) error {
-	for {
-		n := 0
-		for bytes := 0; n < len(records) && bytes < frameBytes; n++ {
+// sendCommits sends the records of whole commits in as many frames as they need. then receives the reply
+// to the last.
+func (f *feed) sendCommits(s *session, records []state.Record, then func(frame)) error {
+	partKind := f.p.partKind()
+	for left := sizeOf(records...); left > len(buffer{}); {
+		n, bytes := 0, 0
+		for ; bytes < frameBytes; n++ {
 			bytes += sizeOf(records[n])
 		}
-		if n == len(records) {
-			return s.send(frame{kind: kindKeyed, records: records}, then)
-		}
-		if err := s.send(frame{kind: kindKeyed, records: records[:n]}, ignoreReply); err != nil {
+		if err := s.send(frame{kind: partKind, records: records[:n]}, ignoreReply); err != nil {
 			return err
 		}
-		records = records[n:]
+		records, left = records[n:], left-bytes
 	}
+	return s.send(frame{kind: kindKeyed, records: records}, then)
 }
 
-// deltaRecords returns the records of the deltas that the replica does not have yet. It omits those of
-// state that has been deleted since, which the replica may have deleted too.
-func (f *feed) deltaRecords(writes []*Write, theirs heads) (records []state.Record) {
+// commitRecords returns the records of the commits that the replica does not have yet, and updates its
+// heads. It omits the deltas of state that has been deleted since, which the replica may have deleted too.
+func (f *feed) commitRecords(writes []*Write, theirs heads) (records []state.Record) {
 	var ours heads
 	for _, w := range writes {
-		d := w.delta
-		if d.Bytes == nil || d.At.Revision <= theirs[d.ID].Revision {
-			continue
-		}
-		if ours == nil {
-			ours = f.p.heads()
-		}
-		if _, exists := ours[d.ID]; exists {
-			records = append(records, d.Records()...)
+		for _, d := range w.commit {
+			if d.At.Revision <= theirs[d.ID].Revision {
+				continue
+			}
+			if ours == nil {
+				ours = f.p.heads()
+			}
+			if _, exists := ours[d.ID]; exists {
+				records = append(records, d.Records()...)
+				theirs[d.ID] = d.At
+			}
 		}
 	}
 	return records
-}
-
-// pullKeyed copies the keyed state that is newer on another node. If replace is set, it makes the local
-// copy equal to that node's. The sequence with the newer last stamp has every acknowledged delta of the
-// other, because the owner that wrote it had recovered them.
-func (p *Primary) pullKeyed(s *session, replace bool) error {
-	theirs, err := parseHeads(s.helloReply.records)
-	if err != nil {
-		return err
-	}
-	ours, copier := p.heads(), keyedCopier{sc: p.shardCopy}
-	defer copier.close()
-	for _, id := range ours.differing(theirs) {
-		if !replace && theirs[id].Compare(ours[id]) < 0 {
-			continue
-		}
-		if theirs[id].Revision == 0 {
-			if err := copier.write([]state.Record{state.NewKeyedRecord(state.KeyedDrop, id, state.Stamp{}, nil)})(); err != nil {
-				return err
-			}
-			continue
-		}
-		request := frame{kind: kindGetKeyed, records: heads{id: ours[id]}.records()}
-		for ; ; request.records = nil {
-			reply, err := s.roundTrip(request)
-			if err != nil {
-				return err
-			}
-			if len(reply.records) == 0 {
-				break
-			}
-			if kind, _, _, _ := reply.records[0].Keyed(); kind == state.KeyedDrop && !replace {
-				break // deleted there since the hello
-			}
-			if err := copier.write(reply.records)(); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }
 
 // keyedCopier is the state of one stream's keyed frames. write and read may run concurrently.
@@ -284,25 +200,32 @@ func (c *keyedCopier) begin(f frame) response {
 			return frame{kind: kindDone, records: records}, err
 		}
 	}
-	wait := c.write(f.records)
+	wait := c.write(f.kind, f.records)
 	return func() (frame, error) {
 		defer f.release()
 		return frame{kind: kindDone}, wait()
 	}
 }
 
-// write starts storing records. The caller must call wait, which returns when all of them are durable
-// or have failed.
-func (c *keyedCopier) write(records []state.Record) (wait func() error) {
-	for _, r := range records {
-		if _, id, _, ok := r.Keyed(); !ok || !c.sc.scope.Load().ContainsKeyed(id) {
-			return func() error { return errReplication("a record is corrupt or belongs to another shard", nil) }
-		}
-	}
+// write stages records, and with kindKeyed starts to install all that are staged. The caller must call
+// wait, which returns the outcome.
+func (c *keyedCopier) write(k kind, records []state.Record) (wait func() error) {
 	if c.writer == nil {
 		c.writer = c.sc.store.WriteKeyed()
 	}
-	return c.sc.storeAll(records, c.writer.Write)
+	for _, r := range records {
+		if _, id, _, ok := r.Keyed(); !ok || !c.sc.scope.Load().ContainsKeyed(id) {
+			c.writer.Close() // later frames may be in flight, and must not install a part of the commit
+			return func() error { return errReplication("a record is corrupt or belongs to another shard", nil) }
+		}
+	}
+	result := make(chan error, 1)
+	if k == kindStage {
+		result <- c.writer.Stage(records)
+	} else {
+		c.writer.Commit(records, func(err error) { result <- err })
+	}
+	return func() error { return c.sc.copies.noteFullDisk(<-result) }
 }
 
 // read returns the next records of the state that a request names, or that the last request named.
@@ -311,14 +234,15 @@ func (c *keyedCopier) read(request []state.Record) ([]state.Record, error) {
 	if err != nil || len(wanted) > 1 || len(wanted) == 0 && c.reader == nil {
 		return nil, errors.Join(err, errMalformed())
 	}
-	for id, since := range wanted {
+	for id := range wanted {
 		if !c.sc.scope.Load().ContainsKeyed(id) {
 			return nil, errMalformed()
 		}
 		if c.reader != nil {
 			c.reader.Close()
 		}
-		if c.reader, err = c.sc.store.ReadKeyed(id, since); err != nil {
+		c.reader, err = c.sc.store.ReadKeyed(func(other keyed.ID) bool { return other == id }, wanted)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -45,12 +45,16 @@ func entriesOf(journal *keyed.Tables) (all string) {
 	return all
 }
 
+// heads returns the heads of a node's operators.
 func (c *cluster) heads(id ident.Node) map[keyed.ID]state.Stamp {
-	return c.nodes[id].store.KeyedHeads(state.Scope{ShardID: ident.ShardID{Domain: shop}})
+	shard := ident.ShardID{Domain: shop}
+	heads := c.nodes[id].store.KeyedHeads(state.Scope{ShardID: shard})
+	delete(heads, state.CommitID(shard))
+	return heads
 }
 
 func TestADeltaWaitsForItsReplicaAndSurvivesTheOwner(t *testing.T) {
-	inCluster(t, 3, func(c *cluster) {
+	beforeAndAfterUpgrade(t, func(c *cluster) {
 		journal := c.openJournal(c.own())
 		c.ends(appendTo(journal, "a"), "")
 		c.crash(2, 0)
@@ -81,7 +85,7 @@ func TestADeltaWaitsForItsReplicaAndSurvivesTheOwner(t *testing.T) {
 // A snapshot of large state would stop acknowledgements for minutes.
 func TestAReplicaThatMissedOneDeltaGetsNoSnapshot(t *testing.T) {
 	for _, restart := range []bool{false, true} {
-		inCluster(t, 3, func(c *cluster) {
+		beforeAndAfterUpgrade(t, func(c *cluster) {
 			journal := c.openJournal(c.own())
 			c.ends(appendTo(journal, "a"), "")
 			c.cut(2)
@@ -115,7 +119,7 @@ func TestAReplicaThatMissedOneDeltaGetsNoSnapshot(t *testing.T) {
 }
 
 func TestAnImportWaitsForItsReplicaAndSurvivesTheOwner(t *testing.T) {
-	inCluster(t, 3, func(c *cluster) {
+	beforeAndAfterUpgrade(t, func(c *cluster) {
 		owner := c.own()
 		importEntries := func(entries string) chan error {
 			im, err := c.nodes[1].store.ImportKeyed(journalID, owner.Epoch())
@@ -125,7 +129,7 @@ func TestAnImportWaitsForItsReplicaAndSurvivesTheOwner(t *testing.T) {
 				c.must(im.Add(append([]byte{0, 0, 0}, byte(i)), []byte(entries[i:i+1])))
 			}
 			done := make(chan error, 1)
-			owner.ImportKeyed(journalID, im.Commit, func(err error) { done <- err })
+			owner.ImportKeyed(im.Commit, func(err error) { done <- err })
 			return done
 		}
 		check := func(done chan error) {
@@ -157,21 +161,22 @@ func TestAnImportWaitsForItsReplicaAndSurvivesTheOwner(t *testing.T) {
 	})
 }
 
-// ReadKeyed counts the readers that start with a snapshot.
-func (s slowStore) ReadKeyed(id keyed.ID, since state.Stamp) (*state.KeyedReader, error) {
-	if r, err := s.Store.ReadKeyed(id, since); err == nil {
-		first, _, _ := r.Next()
-		if kind, _, _, _ := first.Keyed(); kind == state.KeyedBegin {
-			s.n.snapshots.Add(1)
-		}
+// ReadKeyed counts the snapshots that its reader has.
+func (s slowStore) ReadKeyed(selected func(keyed.ID) bool, heads map[keyed.ID]state.Stamp) (*state.KeyedReader, error) {
+	if r, err := s.Store.ReadKeyed(selected, heads); err == nil {
 		defer r.Close()
+		for record, ok, _ := r.Next(); ok; record, ok, _ = r.Next() {
+			if kind, _, _, _ := record.Keyed(); kind == state.KeyedBegin {
+				s.n.snapshots.Add(1)
+			}
+		}
 	}
-	return s.Store.ReadKeyed(id, since)
+	return s.Store.ReadKeyed(selected, heads)
 }
 
 // Otherwise the operator could emit a result from a delta that a failover then undoes.
 func TestOpeningWaitsUntilTheReplicaHasTheState(t *testing.T) {
-	inCluster(t, 3, func(c *cluster) {
+	beforeAndAfterUpgrade(t, func(c *cluster) {
 		owner := c.own()
 		journal := c.openJournal(owner)
 		c.cut(2)
@@ -192,7 +197,7 @@ func TestOpeningWaitsUntilTheReplicaHasTheState(t *testing.T) {
 }
 
 func TestDeltasDoNotWaitForTheFirstCopyOfAMove(t *testing.T) {
-	inCluster(t, 3, func(c *cluster) {
+	beforeAndAfterUpgrade(t, func(c *cluster) {
 		journal := c.openJournal(c.own())
 		c.ends(appendTo(journal, "a"), "")
 		pass(time.Minute)
@@ -217,7 +222,7 @@ func TestDeltasDoNotWaitForTheFirstCopyOfAMove(t *testing.T) {
 }
 
 func TestDeletedStateBlocksNoOtherWrite(t *testing.T) {
-	inCluster(t, 3, func(c *cluster) {
+	beforeAndAfterUpgrade(t, func(c *cluster) {
 		owner := c.own()
 		journal := c.openJournal(owner)
 		c.ends(appendTo(journal, "a"), "")
@@ -240,7 +245,7 @@ func TestDeletedStateBlocksNoOtherWrite(t *testing.T) {
 func TestKeyedStateOverRandomFailovers(t *testing.T) {
 	for seed := range soak.Seeds(2, 60) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			inCluster(t, 3, func(c *cluster) {
+			beforeAndAfterUpgrade(t, func(c *cluster) {
 				r := rand.New(rand.NewPCG(seed, 2))
 				var written string
 				var pending []chan error

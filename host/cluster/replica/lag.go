@@ -17,7 +17,7 @@ func (w *Write) kind() int {
 	switch {
 	case w.record.Key != nil:
 		return 0
-	case w.delta.Bytes != nil || w.imported != nil:
+	case w.commit != nil || w.imported:
 		return 1
 	}
 	return 2

@@ -27,6 +27,7 @@ type Primary struct {
 	losses   Losses        // immutable once ready is closed
 	sequence atomic.Uint64 // stamps the positions that are sent
 	replicas atomic.Int32
+	numbered atomic.Bool // see state.KeyedShard
 	work     sync.WaitGroup
 	// confirmations has the time that replicas took to confirm writes, by their kind.
 	confirmations [len(writeKinds)]observe.Durations
@@ -56,6 +57,10 @@ func (p *Primary) run() {
 	})
 	if !retry(p.ctx, p.log, "the state of a domain is not ready on its owner yet", p.prepare) {
 		return
+	}
+	// A restarted node may be replaying revisions from before the upgrade.
+	if _, numbered := p.heads()[state.CommitID(p.id)]; numbered {
+		p.numbered.Store(true)
 	}
 	p.change(func() {
 		p.mu.open = true
@@ -97,6 +102,9 @@ func (p *Primary) committed() *assignment {
 
 func (p *Primary) follow(a *assignment) {
 	p.replicas.Store(int32(min(len(a.Replicas), a.replicasWanted)))
+	if a.upgraded {
+		p.numbered.Store(true)
+	}
 	p.change(func() {
 		if old := p.mu.committed; old != nil && old.layout != a.layout && p.mu.started {
 			p.scope.Store(a.scope)
@@ -193,33 +201,50 @@ func (p *Primary) Save(changed state.Selection, write func() state.Ticket, done 
 	}
 }
 
-// Flush waits until the replicas have all positions, the traffic and every locally durable
-// checkpoint.
+// Flush waits until the replicas have all positions, the traffic, every locally durable checkpoint and
+// the last commit of keyed state.
+//
+// It makes that commit itself, in case the ownership epoch has none yet. A former owner's unconfirmed
+// commit could otherwise be recovered later, in only one of the shards that its operators move to.
 func (p *Primary) Flush(ctx context.Context) error {
-	done := make(chan error, 1)
+	results := make(chan error, 2)
+	done := func(err error) { results <- err }
+	p.store.CommitEmpty(replicator{p}, done)
 	barrier := func() state.Ticket { return p.updateMark(nil, false, func(*state.Mark) {}) }
-	p.Save(state.Selection{All: true}, barrier, func(err error) { done <- err })
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return errReplication("the replicas of domain "+string(p.id.Domain)+" have not confirmed its last state",
-			context.Cause(ctx))
+	p.Save(state.Selection{All: true}, barrier, done)
+	for range cap(results) {
+		select {
+		case err := <-results:
+			if err != nil {
+				return err
+			}
+		case <-ctx.Done():
+			return errReplication("the replicas of domain "+string(p.id.Domain)+" have not confirmed its last state",
+				context.Cause(ctx))
+		}
 	}
+	return nil
 }
 
 // admit reports whether a write may proceed. If not, it fails the write.
 func (p *Primary) admit(w *Write) bool {
+	err := p.acquire()
+	if err != nil {
+		w.done(err)
+	}
+	return err == nil
+}
+
+// acquire keeps the next job from using the copy until the caller calls p.work.Done. It fails with
+// state.not_owner unless the Primary accepts writes.
+func (p *Primary) acquire() error {
 	p.mu.Lock()
-	open := p.mu.open && p.ctx.Err() == nil
-	if open {
-		p.work.Add(1)
+	defer p.mu.Unlock()
+	if !p.mu.open || p.ctx.Err() != nil {
+		return errNotOwner(p.id.Domain)
 	}
-	p.mu.Unlock()
-	if !open {
-		w.done(errNotOwner(p.id.Domain))
-	}
-	return open
+	p.work.Add(1)
+	return nil
 }
 
 // Waiting returns the number of confirmations for each branch of an operator whose checkpoint is

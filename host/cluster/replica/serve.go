@@ -78,7 +78,7 @@ func (sc *shardCopy) serveStream(ctx context.Context, s peer.Stream, writable bo
 			return
 		}
 		pending.Add(1)
-		if f.kind == kindKeyed && writable || f.kind == kindGetKeyed {
+		if f.kind.writesKeyed() && writable || f.kind == kindGetKeyed {
 			responses <- copier.begin(f)
 		} else {
 			responses <- sc.begin(f, writable)

@@ -100,7 +100,7 @@ func (c *cluster) assignShard(shard ident.Shard, owner ident.Node, replicas ...i
 }
 
 func TestStateFollowsItsOperatorBetweenShards(t *testing.T) {
-	inCluster(t, 3, func(c *cluster) {
+	beforeAndAfterUpgrade(t, func(c *cluster) {
 		define := &registry.MutateModels{Domain: shop}
 		for _, k := range append(partKeys(0), partKeys(1)...) {
 			define.Puts = append(define.Puts, registry.Put{Key: k})
@@ -169,7 +169,7 @@ func TestStateFollowsItsOperatorBetweenShards(t *testing.T) {
 
 // An import can still be in the backlog of a shard that its operator has left.
 func TestAnImportOfAnotherShardDoesNotBlockWrites(t *testing.T) {
-	inCluster(t, 3, func(c *cluster) {
+	beforeAndAfterUpgrade(t, func(c *cluster) {
 		define := &registry.MutateModels{Domain: shop}
 		for _, k := range append(partKeys(0), partKeys(1)...) {
 			define.Puts = append(define.Puts, registry.Put{Key: k})
@@ -180,7 +180,7 @@ func TestAnImportOfAnotherShardDoesNotBlockWrites(t *testing.T) {
 		c.relocate(registry.Target{Shard: 1, Owner: 3, Replicas: []ident.Node{2}})
 		c.assignShard(0, 1, 2)
 		done := make(chan error, 1)
-		parent.ImportKeyed(keyedOf(1), func() error { return nil }, func(err error) { done <- err })
+		parent.ImportKeyed(func() error { return nil }, func(err error) { done <- err })
 		c.ends(done, "")
 		c.writePart(0, 11)
 		c.holdsParts(2, 11, 20)

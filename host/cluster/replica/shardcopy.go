@@ -8,12 +8,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/nervix-go/nervix/host/clock/osclock"
-	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
-	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/state"
 )
 
@@ -145,10 +142,9 @@ func (sc *shardCopy) drop(ctx context.Context, why roleKind) {
 		sc.store.SweepCheckpoints(inShard, func(err error) { swept <- err })
 		err = <-swept
 	}
-	if err == nil {
+	if err == nil && ctx.Err() == nil { // keyed state is deleted wholly or not at all
 		swept := make(chan error, 1)
-		inShard := func(id keyed.ID) bool { return sc.scope.Load().ContainsKeyed(id) && ctx.Err() == nil }
-		sc.store.SweepKeyed(inShard, func(err error) { swept <- err })
+		sc.store.SweepKeyed(sc.scope.Load().ContainsKeyed, func(err error) { swept <- err })
 		err = <-swept
 	}
 	sc.copies.mu.Lock()
@@ -186,15 +182,10 @@ func (sc *shardCopy) put(records []state.Record) (wait func() error) {
 			return func() error { return errReplication("a record is corrupt or belongs to another shard", nil) }
 		}
 	}
-	return sc.storeAll(records, sc.store.CopyRecord)
-}
-
-// storeAll passes each record to store. wait returns the first error once all of them are done.
-func (sc *shardCopy) storeAll(records []state.Record, store func(state.Record, func(error))) (wait func() error) {
 	responses := make(chan error, len(records))
 	done := func(err error) { responses <- err }
 	for _, r := range records {
-		store(r, done)
+		sc.store.CopyRecord(r, done)
 	}
 	return func() (first error) {
 		for range records {
@@ -203,9 +194,6 @@ func (sc *shardCopy) storeAll(records []state.Record, store func(state.Record, f
 				first = err
 			}
 		}
-		if fault.Has(first, fault.StateDiskFull) {
-			sc.copies.fullUntil.Store(new(osclock.After(fullRetryDelay)))
-		}
-		return first
+		return sc.copies.noteFullDisk(first)
 	}
 }

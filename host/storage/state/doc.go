@@ -20,8 +20,9 @@
 // through callbacks. Large states are written to files first, and their round commits a pointer.
 //
 // Keyed state lives in a third database, as numbered deltas that are merged into sorted tables in the
-// background. Large deltas are in files beside that database. Keyed state is replicated through
-// KeyedReader and KeyedWriter.
+// background. Large deltas are in files beside that database. The deltas of a KeyedGroup are
+// committed atomically. Keyed state is replicated in whole commits, through KeyedReplicator, KeyedReader
+// and KeyedWriter.
 //
 // For replication, checkpoints are exported as Records, and positions and traffic as excerpts. Both
 // are selected by shard (Scope). A Mark describes this node's copy of a shard.

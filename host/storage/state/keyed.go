@@ -3,22 +3,12 @@
 package state
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
 
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
-
-// KeyedReplicator passes the deltas of an owner on to its replicas.
-type KeyedReplicator interface {
-	// OwnerEpoch returns the ownership epoch that deltas are stamped with.
-	OwnerEpoch() uint64
-	// Replicate begins a write that ends by calling done. The caller must call stored once with the
-	// local outcome, in the order of the deltas. If stored is nil, the write has already failed.
-	Replicate(done func(error)) (stored func(Delta, error))
-}
 
 // OpenKeyed returns one log per lane for the state of id, which is empty if nothing is stored. Logs
 // that were opened for id before can no longer be used. OpenKeyed blocks until their deltas have been
@@ -48,31 +38,31 @@ func (s *Store) OpenReplicatedKeyed(ctx context.Context, id keyed.ID, lanes int,
 		defer d.releaseDeltas(st)
 	}
 	d.mu.Unlock()
-	d.barrier(st)
+	_ = d.await(&commitRequest{after: st}) // the deltas of earlier logs report their own errors
 	err := d.merge(st)
 	d.users.Done()
-	newLog := func() *keyedLog { return &keyedLog{d: d, st: st, writer: writer, deltas: deltas, replicator: r} }
 	d.mu.Lock()
-	stored := st.durable.Revision > 0
+	replicated := st.durable.Revision > 0 && r != nil
 	if st.gone {
 		err = errReplaced(st)
 	}
 	d.mu.Unlock()
-	if err == nil && stored && r != nil {
-		done := make(chan error, 1)
-		newLog().Append(keyed.EmptyDelta(), func(err error) { done <- err })
-		select {
-		case err = <-done:
-		case <-ctx.Done():
-			err = context.Cause(ctx)
-		}
+	newLog := func() *keyedLog {
+		l := &keyedLog{d: d, st: st, writer: writer, deltas: deltas, replicator: r}
+		l.alone = KeyedGroup{logs: []*keyedLog{l}, writers: []*deltaWriter{deltas}}
+		return l
+	}
+	if err == nil && replicated {
+		err = newLog().alone.replicateState(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
 	logs := make([]keyed.Log, lanes)
 	for i := range logs {
-		logs[i] = newLog()
+		l := newLog()
+		l.replicated = replicated
+		logs[i] = l
 	}
 	d.logs.Add(int64(lanes))
 	return logs, nil
@@ -90,16 +80,16 @@ func (s *Store) KeyedIDs() (ids []keyed.ID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for id, st := range d.mu.streams {
-		if st.durable.Revision > 0 && !st.gone {
+		if st.durable.Revision > 0 && !st.gone && !isCommitID(id) {
 			ids = append(ids, id)
 		}
 	}
 	return ids
 }
 
-// SweepKeyed deletes the state of every ID for which superseded returns true, and then calls done on
-// any goroutine. superseded is called before SweepKeyed returns. Open logs of those IDs fail from then
-// on. The space is returned to the file system in the background.
+// SweepKeyed atomically deletes the state of every ID for which superseded returns true, and then calls
+// done on any goroutine. superseded is called before SweepKeyed returns. Open logs of those IDs fail from
+// the deletion on. The space is returned to the file system in the background.
 func (s *Store) SweepKeyed(superseded func(keyed.ID) bool, done func(error)) {
 	d := s.keyed
 	d.mu.Lock()
@@ -118,12 +108,38 @@ func (s *Store) SweepKeyed(superseded func(keyed.ID) bool, done func(error)) {
 	}
 	go func() {
 		defer d.users.Done()
-		var err error
+		r := new(commitRequest)
 		for _, id := range ids {
-			err = cmp.Or(err, d.replace(id, nil))
+			r.replacements = append(r.replacements, replacement{id: id})
 		}
-		done(err)
+		done(d.replace(r))
 	}()
+}
+
+// readKeyed calls read with a view of id as of its last durable delta, unless nothing is stored. Logs of
+// id stay usable.
+func (s *Store) readKeyed(id keyed.ID, read func(mergedView) error) error {
+	d := s.keyed
+	if err := d.enter(); err != nil {
+		return err
+	}
+	defer d.users.Done()
+	d.mu.Lock()
+	st := d.mu.streams[id]
+	stored := st != nil && !st.gone && st.durable.Revision > 0
+	d.mu.Unlock()
+	if !stored {
+		return nil
+	}
+	view, _, err := d.mergeAndView(st)
+	if err != nil {
+		return err
+	}
+	defer view.close()
+	if err := read(view); err != nil {
+		return d.unreadable(st, err)
+	}
+	return nil
 }
 
 // keyedLog implements keyed.Log.
@@ -133,38 +149,42 @@ type keyedLog struct {
 	writer     uint64
 	deltas     *deltaWriter
 	replicator KeyedReplicator
+	alone      KeyedGroup // of only this log
 	used       int64
 	close      sync.Once
 
+	replicated bool   // the replicas are known to have state for the ID
+	appended   uint64 // the number of this log's deltas
+	// While collecting is set, a KeyedGroup takes the appended deltas from collected.
+	collecting bool
+	collected  []appendedDelta
+
 	// Guarded by d.mu.
-	appended, stored uint64   // numbers of this log's deltas
-	sequences        []uint64 // of the stored deltas that Merged has not counted yet
-	compactAt        uint64   // a merge is wanted once this many are stored
+	stored    uint64   // the number of appended deltas that are durable
+	sequences []uint64 // of the stored deltas that Merged has not counted yet
+	compactAt uint64   // a merge is wanted once this many are stored
+}
+
+// appendedDelta holds the arguments of Append.
+type appendedDelta struct {
+	delta []byte
+	done  func(error)
 }
 
 func (l *keyedLog) Append(delta []byte, done func(error)) {
-	stored := func(_ Delta, err error) { done(err) }
-	r := &deltaRequest{stream: l.st, writer: l.deltas, delta: delta}
-	if l.replicator != nil {
-		if stored = l.replicator.Replicate(done); stored == nil {
-			return
-		}
-		r.at.OwnerEpoch = l.replicator.OwnerEpoch()
+	l.appended++
+	if l.collecting {
+		l.collected = append(l.collected, appendedDelta{delta, done})
+		return
 	}
-	r.done = func(at Stamp, err error) {
-		if err == nil {
-			l.d.mu.Lock()
-			l.stored++
-			l.sequences = append(l.sequences, at.Revision)
-			l.d.wantMergeLocked(l.st, l.stored == l.compactAt)
-			l.d.mu.Unlock()
-		}
-		stored(Delta{l.st.id, at, delta}, err)
-	}
-	l.d.submit(r, func() error {
-		l.appended++
-		return l.checkWriter()
-	})
+	l.alone.submit([]deltaWrite{{stream: l.st, delta: delta, log: l}}, nil, done)
+}
+
+// countStoredLocked records that the next appended delta is durable.
+func (l *keyedLog) countStoredLocked(at Stamp) {
+	l.stored++
+	l.sequences = append(l.sequences, at.Revision)
+	l.d.wantMergeLocked(l.st, l.stored == l.compactAt)
 }
 
 func (l *keyedLog) checkWriter() error {

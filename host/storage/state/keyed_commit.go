@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"math"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -15,181 +16,205 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// deltaWriter is a source of deltas whose order matters: one opening of a stream, or one connection.
-type deltaWriter struct {
-	err error // the first failure, which fails all later deltas; used by the commit worker only
-}
-
-// deltaRequest is a delta that waits to be committed. Without one, it is a barrier.
-type deltaRequest struct {
+// deltaWrite is one delta of a commitRequest.
+type deltaWrite struct {
 	stream *stream
-	writer *deltaWriter
-	delta  []byte
-	// at.Revision is 0 unless the delta is a copy. The commit assigns it then.
-	at   Stamp
-	done func(Stamp, error)
-	err  error
-	// pointer is set by the commit if it writes the delta to a file.
+	delta  []byte // nil if a KeyedWriter has staged it in a file
+	// at is zero unless the delta is a copy. The commit assigns it then.
+	at Stamp
+	// file and pointer are set once the delta is durable in a file.
+	file    *deltaFile
 	pointer deltaPointer
+	log     *keyedLog // counts the delta as its own; may be nil
 }
 
-// submit queues a request, unless accept returns an error. accept runs under the lock.
-func (d *keyedDB) submit(r *deltaRequest, accept func() error) {
-	d.mu.Lock()
-	err := d.unavailableLocked()
-	if err == nil {
-		err = accept()
-	}
-	if err == nil {
-		d.mu.queue = append(d.mu.queue, r)
-		d.startLocked(&d.mu.committing, d.runCommits)
-	}
-	d.mu.Unlock()
-	if err != nil {
-		r.done(Stamp{}, err)
-	}
-}
-
-// runCommits commits the queue in rounds, each with one or two fsyncs.
-func (d *keyedDB) runCommits() {
-	for {
-		round := d.takeRound()
-		if len(round) == 0 {
-			return
-		}
-		d.commit(round)
-		d.hooks.hold.wait()
-		for _, r := range round {
-			r.done(r.at, r.err)
-		}
-	}
-}
-
-// takeRound removes the next requests from the queue. Those of a stream whose merges have fallen behind
-// stay there. That bounds the memory that cannot be spilled, and the work of a restart.
-func (d *keyedDB) takeRound() (round []*deltaRequest) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	open, rest, bytes := d.unavailableLocked() == nil, d.mu.queue[:0], 0
-	for _, r := range d.mu.queue {
-		st := r.stream
-		if bytes >= keyedRoundBytes || open && !st.gone && st.err == nil && st.unmerged >= d.maxUnmerged(st) {
-			rest = append(rest, r)
-			d.wantMergeLocked(st, bytes < keyedRoundBytes)
-			continue
-		}
-		round, bytes = append(round, r), bytes+len(r.delta)
-	}
-	clear(d.mu.queue[len(rest):])
-	d.mu.queue, d.mu.committing = rest, len(round) > 0
-	return round
-}
-
-// maxUnmerged returns the bytes of unmerged deltas at which the commits of a stream wait. Their entries
-// cannot be spilled, so it is small while the streams together are far above their memory limit.
-func (d *keyedDB) maxUnmerged(st *stream) int {
-	const scarce = 256 << 10
-	if limit := d.options.KeyedMemory; d.memory.Load()-limit > limit/2 {
-		return min(2*d.options.mergeBytes(), scarce)
-	}
-	return d.mergeThreshold(st) + d.options.mergeBytes()
-}
-
-// mergeThreshold returns the bytes of unmerged deltas at which a stream is merged. While nothing needs to
-// spill, a merge pays only once it finds overwritten entries. So a growing state waits longer, which moves
-// the merge from a backlog to the time after it. A restart has to load as much anyway.
-func (d *keyedDB) mergeThreshold(st *stream) int {
-	least := d.options.mergeBytes()
-	if st.filtered.Load() || 2*d.memory.Load() > d.options.KeyedMemory {
-		return least
-	}
-	return min(max(3*int(st.memory.Load()), least), maxMergeBacklog*least)
-}
-
-// maxMergeBacklog bounds mergeThreshold, as a multiple of Options.mergeBytes.
-const maxMergeBacklog = 8
-
-// commit writes a round, and sets the outcome of each request.
-func (d *keyedDB) commit(round []*deltaRequest) {
-	bytes := 0
-	for _, r := range round {
-		bytes += len(r.delta)
-	}
-	// A full disk is detected before anything is written. It then fails only this round and the later
-	// deltas of its writers, whereas a failed write would fail the whole store.
-	var err error
-	if bytes > 0 {
-		if err = d.checkSpace(bytes); err == nil {
-			err = d.create()
-		}
-	}
-	admitted, last := d.admit(round, err)
-	if len(admitted) == 0 {
-		return
-	}
-	var file *deltaFile
-	err = writeKeyed(d, "commit", func(db *pebble.DB) (err error) {
-		// The file is fsynced before the batch, so a durable pointer always has its delta.
-		if file, err = d.writeLargeDeltas(admitted); err != nil {
-			return err
-		}
-		return commitBatch(d, db, admitted)
-	})
-	if file != nil {
-		// The round's reference keeps the file until the streams have taken theirs below.
-		defer d.releaseFiles(file)
-	}
-	if err == nil {
-		d.commits.Add(1)
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, r := range admitted {
-		r.err = err
-		if err == nil {
-			if r.stream.unmerged == 0 {
-				d.armLocked(r.stream)
-			}
-			r.stream.unmerged += len(r.delta)
-			if r.pointer.file != 0 {
-				r.stream.useFileLocked(file, r.at.Revision)
-			}
-		}
-	}
-	for st, at := range last {
-		if err == nil {
-			st.durable = at
-			d.wantMergeLocked(st, st.unmerged-st.mergingBytes >= d.mergeThreshold(st))
-		}
-	}
-}
+func (w *deltaWrite) size() int { return max(len(w.delta), int(w.pointer.size)) }
 
 // stored returns what the database holds for the delta, after its epoch.
-func (r *deltaRequest) stored() []byte {
-	if r.pointer.file != 0 {
-		return r.pointer.encode()
+func (w *deltaWrite) stored() []byte {
+	if w.file != nil {
+		return w.pointer.encode()
 	}
-	return r.delta
+	return w.delta
 }
 
-// commitBatch stores the admitted deltas of a round atomically and durably.
-func commitBatch(d *keyedDB, db *pebble.DB, admitted []*deltaRequest) error {
-	size := 64
+// commit writes a round as one atomic batch, and sets the outcome of each request. It returns the
+// commits that must be passed on to replicas.
+func (d *keyedDB) commit(round []*commitRequest) []*shardCommit {
+	d.prepareDisk(round)
+	if round[0].replacements != nil {
+		d.replacing.Lock()
+		defer d.replacing.Unlock()
+	}
+	admitted, commits := d.admit(round)
+
+	var deltas []*deltaWrite
+	var replacements []replacement
 	for _, r := range admitted {
-		size += 64 + len(r.stored())
+		for i := range r.deltas {
+			deltas = append(deltas, &r.deltas[i])
+		}
+		replacements = append(replacements, r.replacements...)
+	}
+	if len(deltas) > 0 || anyStored(replacements) {
+		var file *deltaFile
+		err := writeKeyed(d, "commit", func(db *pebble.DB) (err error) {
+			// The file is fsynced before the batch, so a durable pointer always has its delta.
+			if file, err = d.writeLargeDeltas(deltas); err != nil {
+				return err
+			}
+			return commitBatch(d, db, replacements, deltas)
+		})
+		if file != nil {
+			// The round's reference keeps the file until publish has given the streams theirs.
+			defer d.releaseFiles(file)
+		}
+		if err != nil {
+			for _, r := range admitted {
+				r.err = err
+			}
+			return nil
+		}
+		d.commits.Add(1)
+	}
+	d.publish(replacements, deltas, commits)
+	return commits
+}
+
+// prepareDisk creates the database if a round needs it, and fails the requests that do not fit.
+//
+// A full disk is detected before anything is written. It then fails only these requests and the later
+// ones of their writers, whereas a failed write would fail the whole store.
+func (d *keyedDB) prepareDisk(round []*commitRequest) {
+	bytes := 0
+	for _, r := range round {
+		bytes += r.bytes
+	}
+	var full error
+	if bytes > 0 {
+		full = d.checkSpace(bytes)
+	}
+	for _, r := range round {
+		if r.bytes > 0 {
+			r.err = full
+		}
+		if r.err == nil && len(r.deltas) > 0 {
+			r.err = d.create()
+		}
+	}
+}
+
+// roundHeads has the stamps that streams will have after the round that is being admitted.
+type roundHeads map[*stream]Stamp
+
+func (h roundHeads) of(st *stream) Stamp { return cmp.Or(h[st], st.durable) }
+
+// assign stamps a delta of this node as the next of its stream.
+func (h roundHeads) assign(w *deltaWrite, ownerEpoch uint64) {
+	prev := h.of(w.stream)
+	w.at = Stamp{OwnerEpoch: max(ownerEpoch, prev.OwnerEpoch), Revision: prev.Revision + 1}
+	h[w.stream] = w.at
+}
+
+// advance accepts deltas from another node if each follows its stream's last, and otherwise none.
+func (h roundHeads) advance(copies []deltaWrite) error {
+	next := make(roundHeads)
+	for i := range copies {
+		st, at := copies[i].stream, copies[i].at
+		prev := cmp.Or(next[st], h.of(st))
+		if at.Revision != prev.Revision+1 || at.OwnerEpoch < prev.OwnerEpoch {
+			return fault.New(fault.StateStale, "state", st.id.Ref,
+				fmt.Sprintf("delta %d does not follow delta %d of this copy", at.Revision, prev.Revision), nil)
+		}
+		next[st] = at
+	}
+	maps.Copy(h, next)
+	return nil
+}
+
+// admit accepts or fails each request of a round as a whole, and stamps the deltas of the accepted
+// ones. It groups those of each replicated shard into one commit.
+func (d *keyedDB) admit(round []*commitRequest) (admitted []*commitRequest, commits []*shardCommit) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	heads := make(roundHeads)
+	for _, r := range round {
+		r.err = r.obstacleLocked()
+		if r.err == nil && r.copied {
+			r.err = heads.advance(r.deltas)
+		}
+		if r.err != nil {
+			// Each delta builds on the previous one, so none may follow one that has failed.
+			for _, w := range r.writers {
+				w.failed = cmp.Or(w.failed, r.err)
+			}
+			continue
+		}
+		admitted = append(admitted, r)
+		d.retireLocked(r.replacements)
+		if r.copied {
+			continue
+		}
+		var ownerEpoch uint64
+		if r.replicator != nil {
+			var c *shardCommit
+			commits, c = joinCommit(commits, r)
+			ownerEpoch = c.shard.OwnerEpoch
+		}
+		for i := range r.deltas {
+			heads.assign(&r.deltas[i], ownerEpoch)
+		}
+	}
+	for _, c := range commits {
+		if c.shard.Numbered {
+			admitted = append(admitted, d.numberLocked(c, heads))
+		}
+	}
+	return admitted, commits
+}
+
+// obstacleLocked returns the error that keeps a request from being written, if there is one.
+func (r *commitRequest) obstacleLocked() error {
+	for _, w := range r.writers {
+		if w.failed != nil {
+			return w.failed
+		}
+	}
+	if r.err != nil {
+		return r.err
+	}
+	for i := range r.deltas {
+		st := r.deltas[i].stream
+		if st.err != nil {
+			return st.err
+		}
+		if st.gone {
+			return errReplaced(st)
+		}
+	}
+	return nil
+}
+
+// commitBatch stores the admitted changes of a round atomically and durably.
+func commitBatch(d *keyedDB, db *pebble.DB, replacements []replacement, deltas []*deltaWrite) error {
+	size := 64
+	for _, w := range deltas {
+		size += 64 + len(w.stored())
 	}
 	b := db.NewBatchWithSize(size, pebble.WithMaxRetainedSizeBytes(2*keyedRoundBytes))
-	for _, r := range admitted {
-		if r.at.Revision == 1 {
-			entry := appendKeyedID([]byte{catalogVersion}, r.stream.id)
-			if err := b.Set(slotKey(keyedCatalog, r.stream.slot), entry, nil); err != nil {
+	if err := addReplacements(b, replacements); err != nil {
+		return err
+	}
+	for _, w := range deltas {
+		if w.at.Revision == 1 {
+			if err := addCatalogEntry(b, w.stream); err != nil {
 				return err
 			}
 		}
-		key, value := deltaKey(r.stream.slot, r.at.Revision), r.stored()
+		key, value := deltaKey(w.stream.slot, w.at.Revision), w.stored()
 		op := b.SetDeferred(len(key), 8+len(value))
 		copy(op.Key, key)
-		binary.LittleEndian.PutUint64(op.Value, r.at.OwnerEpoch)
+		binary.LittleEndian.PutUint64(op.Value, w.at.OwnerEpoch)
 		copy(op.Value[8:], value)
 		if err := op.Finish(); err != nil {
 			return err
@@ -204,38 +229,39 @@ func commitBatch(d *keyedDB, db *pebble.DB, admitted []*deltaRequest) error {
 	return b.Close()
 }
 
-// admit numbers the deltas of a round that can be written, and fails the others.
-func (d *keyedDB) admit(round []*deltaRequest, failure error) (admitted []*deltaRequest, last map[*stream]Stamp) {
+func addCatalogEntry(b *pebble.Batch, st *stream) error {
+	return b.Set(slotKey(keyedCatalog, st.slot), appendKeyedID([]byte{catalogVersion}, st.id), nil)
+}
+
+// publish makes a durable round visible. It holds the lock throughout, so whoever reads several
+// streams under that lock sees each commit wholly or not at all.
+func (d *keyedDB) publish(replacements []replacement, deltas []*deltaWrite, commits []*shardCommit) {
 	d.mu.Lock()
-	defer d.mu.Unlock()
-	last = make(map[*stream]Stamp)
-	for _, r := range round {
-		if r.delta == nil {
-			continue
+	files, versions := d.switchStreamsLocked(replacements)
+	for _, w := range deltas {
+		st := w.stream
+		if st.unmerged == 0 {
+			d.armLocked(st)
 		}
-		st := r.stream
-		prev, again := last[st]
-		if !again {
-			prev = st.durable
+		st.durable, st.unmerged = w.at, st.unmerged+w.size()
+		if w.file != nil {
+			st.useFileLocked(w.file, w.at.Revision)
 		}
-		switch r.err = cmp.Or(r.writer.err, failure, st.err); {
-		case r.err != nil:
-		case st.gone:
-			r.err = errReplaced(st)
-		case r.at.Revision == 0:
-			r.at = Stamp{OwnerEpoch: max(r.at.OwnerEpoch, prev.OwnerEpoch), Revision: prev.Revision + 1}
-		case r.at.Revision != prev.Revision+1 || r.at.OwnerEpoch < prev.OwnerEpoch:
-			r.err = fault.New(fault.StateStale, "state", st.id.Ref,
-				fmt.Sprintf("delta %d does not follow delta %d of this copy", r.at.Revision, prev.Revision), nil)
+		if w.log != nil {
+			w.log.countStoredLocked(w.at)
 		}
-		// Each delta builds on the previous one, so none may follow one that has failed.
-		r.writer.err = r.err
-		if r.err == nil {
-			admitted = append(admitted, r)
-			last[st] = r.at
+		d.wantMergeLocked(st, st.unmerged-st.mergingBytes >= d.mergeThreshold(st))
+	}
+	for _, c := range commits {
+		for w := range c.deltas {
+			w.stream.unconfirmed++
 		}
 	}
-	return admitted, last
+	d.mu.Unlock()
+	d.releaseFiles(files...)
+	for _, v := range versions {
+		d.releaseVersion(v)
+	}
 }
 
 // checkSpace fails with state.disk_full unless writing bytes leaves the reserve of the disk free, and
@@ -266,14 +292,4 @@ func (d *keyedDB) checkSpace(bytes int) error {
 	return fault.New(fault.StateDiskFull, "state", ident.Ref{}, fmt.Sprintf(
 		"the disk of %s has %d MiB free and keyed state must leave %d MiB; free space, or drop a stateful operator",
 		d.hooks.dir, usage.AvailBytes>>20, reserve>>20), nil)
-}
-
-// barrier waits until the deltas that are queued for a stream have been committed or have failed.
-func (d *keyedDB) barrier(st *stream) {
-	done := make(chan struct{})
-	d.mu.Lock()
-	d.mu.queue = append(d.mu.queue, &deltaRequest{stream: st, done: func(Stamp, error) { close(done) }})
-	d.startLocked(&d.mu.committing, d.runCommits)
-	d.mu.Unlock()
-	<-done
 }

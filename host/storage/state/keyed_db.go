@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/nervix-go/nervix/host/clock/fifo"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -43,8 +44,6 @@ type keyedDB struct {
 	rejected atomic.Int64                     // bytes of the last write that did not fit; see Store.DiskFull
 	spacious atomic.Pointer[osclock.Deadline] // until then the free space need not be checked
 
-	lastDeltaFile uint64 // after load, used by the commit worker only
-
 	memory      atomic.Int64 // used by all open logs
 	logs        atomic.Int64
 	filterBytes atomic.Int64 // of all streams
@@ -55,6 +54,9 @@ type keyedDB struct {
 	// exclusive is held to merge, drop or replace a stream. It keeps a table from being ingested into a
 	// slot that is gone, and bounds the memory of merges. It is taken before mu.
 	exclusive chan struct{}
+	// replacing is held by the commit worker while a replacement has fenced its streams but is not
+	// published yet. Whoever needs several streams at one commit takes it before mu.
+	replacing fifo.Mutex
 	// users counts workers and other users of db, which Close waits for.
 	users        sync.WaitGroup
 	closing      context.Context
@@ -64,9 +66,10 @@ type keyedDB struct {
 		sync.Mutex
 		streams                         map[keyed.ID]*stream
 		lastSlot                        uint32
+		lastDeltaFile                   uint64
 		files                           map[uint64]*deltaFile // by number
 		currentFile                     *deltaFile            // receives the next large deltas
-		queue                           []*deltaRequest
+		queue                           []*commitRequest
 		shrink                          map[uint32]bool // slots whose space is to be reclaimed
 		committing, merging, compacting bool            // the worker is running
 
@@ -94,6 +97,11 @@ type stream struct {
 	timer                 osclock.Timer // sets wanted
 	gone                  bool
 	err                   error // a merge failed
+
+	// unconfirmed counts the deltas that wait for replicas. While there are any, the deltas after confirmed
+	// are kept even if they are merged, so that a replica that reconnects needs no snapshot.
+	unconfirmed int
+	confirmed   Stamp
 
 	// version is nil while the merged entries are in Pebble. Like merged, it changes only under both
 	// mu and exclusive, so either suffices to read it.

@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -84,37 +85,59 @@ func parseDeltaPointer(b []byte) (p deltaPointer, ok bool) {
 
 // writeLargeDeltas makes the large deltas of a round durable in a file, if that is worthwhile, and sets
 // their pointers. Unless the file is nil, the caller must release it, even after an error.
-func (d *keyedDB) writeLargeDeltas(round []*deltaRequest) (*deltaFile, error) {
+func (d *keyedDB) writeLargeDeltas(round []*deltaWrite) (*deltaFile, error) {
 	large, size := d.largeDeltas(round)
 	if size < largeRoundBytes {
 		return nil, nil
 	}
-	file, start, err := d.reserveFile(size)
+	file, offset, err := d.reserveFile(size)
 	if err != nil {
 		return nil, err
 	}
-	offset := start
-	for _, r := range large {
-		r.pointer = deltaPointer{file.number, offset, uint64(len(r.delta)), checksum(r.delta)}
-		if _, err := file.WriteAt(r.delta, int64(offset)); err != nil {
-			return file, err
+	return file, d.writeDeltas(file, offset, large)
+}
+
+// writeDeltaFile is like writeLargeDeltas, but writes all deltas to a file of their own. Any user of the
+// database may call it.
+func (d *keyedDB) writeDeltaFile(deltas []*deltaWrite) (file *deltaFile, err error) {
+	var size uint64
+	for _, w := range deltas {
+		size += uint64(len(w.delta))
+	}
+	err = writeKeyed(d, "commit", func(*pebble.DB) (err error) {
+		if file, err = d.createFile(size); err != nil {
+			return err
 		}
-		offset += r.pointer.size
-	}
-	if err = file.SyncData(); err == nil && start == 0 {
-		err = syncDir(d.fs, d.dir)
-	}
+		return d.writeDeltas(file, 0, deltas)
+	})
 	return file, err
 }
 
-// largeDeltas returns the requests whose deltas may go to a file, and their bytes. A stream with readers
-// keeps its deltas for any length of time, so in shared files they would keep those of all others too.
-func (d *keyedDB) largeDeltas(round []*deltaRequest) (large []*deltaRequest, size uint64) {
+// writeDeltas makes deltas durable in a file, starting at an offset, and sets their pointers.
+func (d *keyedDB) writeDeltas(file *deltaFile, start uint64, deltas []*deltaWrite) error {
+	offset := start
+	for _, w := range deltas {
+		w.file, w.pointer = file, deltaPointer{file.number, offset, uint64(len(w.delta)), checksum(w.delta)}
+		if _, err := file.WriteAt(w.delta, int64(offset)); err != nil {
+			return err
+		}
+		offset += w.pointer.size
+	}
+	err := file.SyncData()
+	if err == nil && start == 0 {
+		err = syncDir(d.fs, d.dir)
+	}
+	return err
+}
+
+// largeDeltas returns the deltas that may go to a file, and their bytes. A stream with readers keeps its
+// deltas for any length of time, so in shared files they would keep those of all others too.
+func (d *keyedDB) largeDeltas(round []*deltaWrite) (large []*deltaWrite, size uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, r := range round {
-		if len(r.delta) >= largeDeltaBytes && r.stream.readers == 0 {
-			large, size = append(large, r), size+uint64(len(r.delta))
+	for _, w := range round {
+		if len(w.delta) >= largeDeltaBytes && w.stream.readers == 0 {
+			large, size = append(large, w), size+uint64(len(w.delta))
 		}
 	}
 	return large, size
@@ -130,19 +153,34 @@ func (d *keyedDB) reserveFile(size uint64) (_ *deltaFile, offset uint64, _ error
 		return file, offset, nil
 	}
 	d.mu.Unlock()
-	d.lastDeltaFile++
-	f, err := d.fs.OpenReadWrite(d.deltaFilePath(d.lastDeltaFile), vfs.WriteCategoryUnspecified)
+	file, err := d.createFile(size)
 	if err != nil {
 		return nil, 0, err
 	}
-	file := &deltaFile{File: f, number: d.lastDeltaFile, size: size, refs: 1}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.mu.currentFile, d.mu.files[file.number] = file, file
+	d.mu.currentFile = file
 	if d.mergedFileBytesLocked()-int64(size) >= maxDeltaFileAge/2*deltaFileBytes {
 		d.mergeFilesLocked(file.number - min(file.number, maxDeltaFileAge))
 	}
 	return file, 0, nil
+}
+
+// createFile returns a reference to a new file, to which the caller writes size bytes.
+func (d *keyedDB) createFile(size uint64) (*deltaFile, error) {
+	d.mu.Lock()
+	d.mu.lastDeltaFile++
+	number := d.mu.lastDeltaFile
+	d.mu.Unlock()
+	f, err := d.fs.OpenReadWrite(d.deltaFilePath(number), vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return nil, err
+	}
+	file := &deltaFile{File: f, number: number, size: size, refs: 1}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.mu.files[number] = file
+	return file, nil
 }
 
 // mergedFileBytesLocked estimates how much of the files consists of deltas that are no longer needed. Merging
@@ -175,7 +213,7 @@ func (d *keyedDB) loadFile(number uint64) (*deltaFile, error) {
 		return nil, err
 	}
 	file := &deltaFile{File: f, number: number}
-	d.mu.files[number], d.lastDeltaFile = file, max(d.lastDeltaFile, number)
+	d.mu.files[number], d.mu.lastDeltaFile = file, max(d.mu.lastDeltaFile, number)
 	info, err := f.Stat()
 	if err == nil {
 		file.size = uint64(info.Size())

@@ -215,7 +215,7 @@ func TestFileOfDeltasLastsAsLongAsItIsNeeded(t *testing.T) {
 	wantGroups(t, s, counter, "0=aaaaaaaaaa") // merges one of the two streams
 	wantDeltaFiles(t, fs, 1)
 
-	reader, err := s.ReadKeyed(other, Stamp{})
+	reader, err := readOne(s, other, Stamp{})
 	wantGroups(t, s, other, "0=bbbbbbbbbb")
 	if records := readAll(t, reader, err); len(records) != 1 || !strings.Contains(string(records[0].Value), large("b")) {
 		t.Errorf("a reader got %d records after the merge", len(records))
@@ -308,7 +308,7 @@ func TestStreamWithAReaderAddsNothingToFiles(t *testing.T) {
 	defer mustClose(t, s)
 	tables := mustTables(t, s, counter)
 	putGroups(t, tables, "a", 0)
-	reader, err := s.ReadKeyed(counter, Stamp{})
+	reader, err := readOne(s, counter, Stamp{})
 	require.NoError(t, err)
 	putGroups(t, tables, large("b"), 1)
 	wantDeltaFiles(t, fs, 0)

@@ -114,10 +114,9 @@ const (
 	keyedRecordBytes = 1 << 20
 )
 
-// snapshotHeader returns the value of a KeyedBegin. fingerprint is that of keyed.Tables.SetFingerprint.
-func snapshotHeader(groups KeyGroups, fingerprint []byte) []byte {
-	return append([]byte{snapshotVersion, groups.First, groups.Last}, fingerprint...)
-}
+// snapshotHeader returns the value of a KeyedBegin: its version, and the first and last key group, which
+// are always these. Earlier releases append a fingerprint, which no receiver uses.
+func snapshotHeader() []byte { return []byte{snapshotVersion, 0, keyed.Groups - 1} }
 
 // snapshotSum is the value of a KeyedEnd. A record's own checksum cannot show that the record is
 // missing, or belongs to another snapshot.

@@ -16,7 +16,9 @@ var ErrImportedKey = errors.New("a key is malformed or out of order")
 // disk, so its memory does not depend on their number. It is not safe for concurrent use, and must be
 // closed before the store. Its methods block on the disk. After an error, only Close may be called.
 type KeyedImport struct {
-	w         KeyedWriter
+	d         *keyedDB
+	entries   *snapshotOutput // nil once committed
+	lastKey   []byte
 	probe     []byte // a delta with only the newest key
 	unchecked int    // bytes added since the free space was checked
 }
@@ -32,43 +34,55 @@ func (s *Store) ImportKeyed(id keyed.ID, ownerEpoch uint64) (*KeyedImport, error
 		return nil, err
 	}
 	// Copies with the same stamp must be equal, so the stamp follows that of the state it replaces.
+	// It skips one number, which the first commit of the ownership epoch may give to that state meanwhile.
 	var old Stamp
 	d.mu.Lock()
 	if st := d.mu.streams[id]; st != nil {
 		old = st.durable
 	}
 	d.mu.Unlock()
-	at := Stamp{OwnerEpoch: max(ownerEpoch, old.OwnerEpoch), Revision: old.Revision + 1}
-	im := &KeyedImport{w: KeyedWriter{d: d}}
-	if err := im.w.begin(id, at, snapshotHeader(allGroups, nil)); err != nil {
-		im.Close()
+	at := Stamp{OwnerEpoch: max(ownerEpoch, old.OwnerEpoch), Revision: old.Revision + 2}
+	entries, err := d.createSnapshot(id, at)
+	if err != nil {
+		d.users.Done()
 		return nil, err
 	}
-	return im, nil
+	return &KeyedImport{d: d, entries: entries}, nil
 }
 
 // Add copies the next entry. It returns ErrImportedKey unless key is valid and greater than the last.
 func (im *KeyedImport) Add(key, value []byte) error {
-	w := &im.w
 	im.probe = keyed.AppendEntry(im.probe[:0], key, nil)
-	if keyed.ReadDelta(im.probe, nil) != nil || bytes.Compare(key, w.lastKey) <= 0 {
+	if keyed.ReadDelta(im.probe, nil) != nil || bytes.Compare(key, im.lastKey) <= 0 {
 		return ErrImportedKey
 	}
-	w.lastKey = append(w.lastKey[:0], key...)
+	im.lastKey = append(im.lastKey[:0], key...)
 	if im.unchecked += len(key) + len(value); im.unchecked >= keyedRecordBytes {
-		if err := w.d.checkSpace(im.unchecked); err != nil {
+		if err := im.d.checkSpace(im.unchecked); err != nil {
 			return err
 		}
 		im.unchecked = 0
 	}
-	return w.entries.add(key, value)
+	return im.entries.add(key, value)
 }
 
 // Commit atomically and durably replaces the state. Logs that are open for it can no longer be used.
-func (im *KeyedImport) Commit() error { return im.w.end() }
+func (im *KeyedImport) Commit() error {
+	if err := im.entries.finish(); err != nil {
+		return err
+	}
+	next := im.entries.st
+	err := im.d.replace(&commitRequest{replacements: []replacement{{id: next.id, next: next}}})
+	if err == nil {
+		im.entries = nil
+	}
+	return err
+}
 
 // Close discards the entries unless they were committed. It must be called exactly once.
 func (im *KeyedImport) Close() {
-	im.w.Close()
-	im.w.d.users.Done()
+	if im.entries != nil {
+		im.entries.discard()
+	}
+	im.d.users.Done()
 }

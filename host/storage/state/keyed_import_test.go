@@ -38,7 +38,7 @@ func TestImportTakesEffectAtItsCommit(t *testing.T) {
 				want, stamp := "0=old 3=old", before
 				if end == "commit" {
 					require.NoError(t, im.Commit())
-					want, stamp = "1=aaaaaaaaaa 2=b", Stamp{OwnerEpoch: 7, Revision: before.Revision + 1}
+					want, stamp = "1=aaaaaaaaaa 2=b", Stamp{OwnerEpoch: 7, Revision: before.Revision + 2}
 				}
 				left := fs.CrashClone(vfs.CrashCloneCfg{})
 				im.Close()

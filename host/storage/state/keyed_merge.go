@@ -105,28 +105,45 @@ func (d *keyedDB) mergeOnce(st *stream, target uint64) (reached bool, err error)
 	}
 	d.mu.Lock()
 	st.err = err
+	var files []*deltaFile
+	var trim bool
 	if err == nil {
 		st.merged, st.unmerged, st.mergingBytes = at, st.unmerged-size, max(st.mergingBytes-size, 0)
 		d.wantCompactionLocked(st)
+		obsolete := st.lastObsoleteLocked()
+		trim = obsolete != st.kept
+		st.kept, files = obsolete, st.takeFilesLocked(obsolete.Revision)
+		// A reader requests another merge when it is closed, but a confirmation does not.
+		awaitsReplicas := st.readers == 0 && st.kept != st.merged
 		st.timer.Stop()
-		if st.unmerged > 0 {
+		if st.unmerged > 0 || awaitsReplicas {
 			d.armLocked(st)
 		}
 	}
-	trim := err == nil && st.readers == 0 && st.kept != at
-	var files []*deltaFile
-	if trim {
-		st.kept, files = at, st.takeFilesLocked(at.Revision)
-	}
+	kept := st.kept
 	if len(d.mu.queue) > 0 {
 		d.startLocked(&d.mu.committing, d.runCommits)
 	}
 	d.mu.Unlock()
 	d.releaseFiles(files...)
 	if trim {
-		err = d.trim(st, at.Revision)
+		err = d.trim(st, kept.Revision)
 	}
 	return at.Revision >= target, err
+}
+
+// lastObsoleteLocked returns the stamp of the last merged delta that no reader or replica may need.
+func (st *stream) lastObsoleteLocked() Stamp {
+	switch {
+	case st.readers > 0:
+		return st.kept
+	case st.unconfirmed == 0 || st.confirmed.Revision >= st.merged.Revision:
+		return st.merged
+	case st.confirmed.Revision > st.kept.Revision:
+		return st.confirmed
+	default:
+		return st.kept
+	}
 }
 
 // readDeltas adds the deltas after from to m, and returns the stamp of the last and their size.
@@ -364,60 +381,4 @@ func (t *tableWriter) ingest() error {
 		}
 		return db.Ingest(context.Background(), paths)
 	})
-}
-
-// replace atomically deletes the stream of id, if there is one, and makes next take its place unless
-// that is nil. The caller must be a user of the database.
-func (d *keyedDB) replace(id keyed.ID, next *stream) error {
-	d.mu.Lock()
-	old := d.mu.streams[id]
-	if old != nil {
-		old.gone = true // it stays in the map, so that nobody creates another meanwhile
-		old.writer.Add(1)
-		old.timer.Stop()
-	}
-	d.mu.Unlock()
-	if old != nil {
-		d.barrier(old)
-	}
-	defer d.lock()()
-	d.mu.Lock()
-	current := d.mu.streams[id]
-	stored := current != nil && current.durable.Revision > 0
-	if current == nil && next != nil {
-		d.mu.streams[id] = &stream{id: id, gone: true}
-	}
-	d.mu.Unlock()
-	if current != old && current != nil { // a concurrent call has replaced it
-		return errReplaced(current)
-	}
-	var err error
-	if stored || next != nil {
-		err = writeKeyed(d, "commit", func(db *pebble.DB) (err error) {
-			b := db.NewBatch()
-			for part := keyedCatalog; stored && part <= keyedMerged; part++ {
-				err = errors.Join(err, b.DeleteRange(slotKey(part, old.slot), slotKey(part, old.slot+1), nil))
-			}
-			if next != nil {
-				err = errors.Join(err, b.Set(slotKey(keyedCatalog, next.slot), appendKeyedID([]byte{catalogVersion}, id), nil))
-			}
-			return cmp.Or(err, commitSynced(d.hooks, b))
-		})
-	}
-	var files []*deltaFile
-	var dropped *version
-	d.mu.Lock()
-	delete(d.mu.streams, id)
-	if next != nil {
-		d.mu.streams[id] = next
-	}
-	if stored {
-		dropped, old.version = old.version, nil
-		files, d.mu.shrink[old.slot] = old.takeFilesLocked(old.durable.Revision), true
-		d.startLocked(&d.mu.compacting, d.runCompactions)
-	}
-	d.mu.Unlock()
-	d.releaseFiles(files...)
-	d.releaseVersion(dropped)
-	return err
 }

@@ -2,7 +2,13 @@
 
 package state
 
-import "github.com/nervix-go/nervix/host/storage/keyed"
+import (
+	"cmp"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/nervix-go/nervix/host/storage/keyed"
+)
 
 // snapshotOutput writes the ascending entries of a snapshot to a stream that is not in the catalog
 // yet. It buffers them until it knows whether they are enough for a segment. The file is verified
@@ -13,6 +19,18 @@ type snapshotOutput struct {
 	// At most one of these is set.
 	buffered []byte // in the form of a delta
 	segment  *segmentOutput
+}
+
+// createSnapshot begins the state of id as of the delta at, in a new slot. The caller must be a user of the
+// database, and must discard the result unless it replaces the stream of id.
+func (d *keyedDB) createSnapshot(id keyed.ID, at Stamp) (*snapshotOutput, error) {
+	if err := cmp.Or(d.checkSpace(0), d.create()); err != nil {
+		return nil, err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.mu.lastSlot++
+	return &snapshotOutput{d: d, st: &stream{id: id, slot: d.mu.lastSlot, kept: at, merged: at, durable: at}}, nil
 }
 
 func (o *snapshotOutput) add(key, value []byte) error {
@@ -49,13 +67,22 @@ func (o *snapshotOutput) finish() error {
 	return table.ingest()
 }
 
-// discard removes the files of a stream that will not be used. What Pebble has ingested remains.
+// discard deletes a stream that will not be used.
 func (o *snapshotOutput) discard() {
+	d, slot := o.d, o.st.slot
 	if o.segment != nil {
 		o.segment.release()
 	}
-	// A replace that fails the store publishes the stream regardless, so others may see it.
-	if !o.d.hooks.frozen() {
-		o.d.releaseVersion(o.st.version)
+	d.releaseVersion(o.st.version)
+	if d.enter() != nil { // the next Open deletes the entries
+		return
 	}
+	defer d.users.Done()
+	_ = writeKeyed(d, "commit", func(db *pebble.DB) error {
+		return db.DeleteRange(slotKey(keyedMerged, slot), slotKey(keyedMerged, slot+1), pebble.NoSync)
+	})
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.mu.shrink[slot] = true
+	d.startLocked(&d.mu.compacting, d.runCompactions)
 }

@@ -77,11 +77,11 @@ func TestSegmentsFromUpgradeToExpiry(t *testing.T) {
 		replica := openKeyedStore(t, replicaFS, spillingMemory)
 		defer mustClose(t, replica)
 		for _, before := range []int64{0, keys / 2, keys} {
-			retained, err := s.ReadKeyed(counter, s.KeyedHeads(shopScope)[counter]) // keeps the deltas
+			retained, err := readOne(s, counter, s.KeyedHeads(shopScope)[counter]) // keeps the deltas
 			require.NoError(t, err)
 			l.tables.Expire(1, before, keys)
 			require.NoError(t, commitTables(l.tables))
-			r, err := s.ReadKeyed(counter, replica.KeyedHeads(shopScope)[counter])
+			r, err := readOne(s, counter, replica.KeyedHeads(shopScope)[counter])
 			require.NoError(t, writeAll(replica, readAll(t, r, err)))
 			retained.Close()
 			for _, n := range []int64{l.tables.Count(1), mustTables(t, replica, counter).Count(1)} {

@@ -414,6 +414,11 @@ func TestKeyedSpaceReturns(t *testing.T) {
 	}
 }
 
+// readOne returns a reader of one ID for a copy with the given head.
+func readOne(s *Store, id keyed.ID, head Stamp) (*KeyedReader, error) {
+	return s.ReadKeyed(func(other keyed.ID) bool { return other == id }, map[keyed.ID]Stamp{id: head})
+}
+
 func readAll(t *testing.T, r *KeyedReader, err error) (records []Record) {
 	t.Helper()
 	require.NoError(t, err)
@@ -428,11 +433,12 @@ func readAll(t *testing.T, r *KeyedReader, err error) (records []Record) {
 	}
 }
 
+// writeAll commits each record by itself, as for a sender that splits its frames anywhere.
 func writeAll(s *Store, records []Record) error {
 	w := s.WriteKeyed()
 	defer w.Close()
 	for _, r := range records {
-		if err := await(func(done func(error)) { w.Write(r, done) }); err != nil {
+		if err := await(func(done func(error)) { w.Commit([]Record{r}, done) }); err != nil {
 			return err
 		}
 	}
@@ -444,7 +450,7 @@ func TestKeyedCopies(t *testing.T) {
 	defer mustClose(t, owner)
 	defer mustClose(t, replica)
 	missing := func() []Record {
-		r, err := owner.ReadKeyed(counter, replica.KeyedHeads(shopScope)[counter])
+		r, err := readOne(owner, counter, replica.KeyedHeads(shopScope)[counter])
 		return readAll(t, r, err)
 	}
 	copyAll := func(first KeyedKind, want string) {
@@ -473,8 +479,10 @@ func TestKeyedCopies(t *testing.T) {
 	flipped[1].Stamp.Checksum++
 	newer[0] = NewKeyedRecord(KeyedBegin, counter, newer[0].Stamp, []byte{snapshotVersion + 1, 0, 255})
 	mixed := slices.Clone(snapshot) // each record is intact
-	mixed[0] = NewKeyedRecord(KeyedBegin, counter, mixed[0].Stamp, snapshotHeader(allGroups, []byte("other")))
-	for _, bad := range [][]Record{flipped, newer, mixed, snapshot[1:], slices.Delete(slices.Clone(snapshot), len(snapshot)-2, len(snapshot)-1)} {
+	mixed[0] = NewKeyedRecord(KeyedBegin, counter, mixed[0].Stamp, append(snapshotHeader(), "other"...))
+	partial := slices.Clone(snapshot)
+	partial[0] = NewKeyedRecord(KeyedBegin, counter, partial[0].Stamp, []byte{snapshotVersion, 0, 9})
+	for _, bad := range [][]Record{flipped, newer, mixed, partial[:1], snapshot[1:], slices.Delete(slices.Clone(snapshot), len(snapshot)-2, len(snapshot)-1)} {
 		wantCode(t, writeAll(replica, bad), fault.StateUnreadable)
 	}
 	require.NoError(t, writeAll(replica, snapshot[:len(snapshot)-1]))
@@ -489,33 +497,8 @@ func TestKeyedCopies(t *testing.T) {
 	putGroups(t, tables, "d", 7)
 	copyAll(KeyedBegin, "7=d 9=c 255=a")
 
-	putGroups(t, tables, "e", 7, 8, 10, 255)
-	r, err := owner.SnapshotKeyed(counter, KeyGroups{8, 10})
-	require.NoError(t, writeAll(replica, readAll(t, r, err)))
-	wantGroups(t, replica, counter, "7=d 8=e 9=c 10=e 255=a")
-	require.NoError(t, writeAll(replica, EmptySnapshot(counter, KeyGroups{9, 254})))
-	wantGroups(t, replica, counter, "7=d 8=e 255=a")
-
 	require.NoError(t, await(func(done func(error)) { owner.SweepKeyed(func(keyed.ID) bool { return true }, done) }))
 	copyAll(KeyedDrop, "")
-}
-
-func TestKeyGroupsOfAnotherSchemaAreRefused(t *testing.T) {
-	snapshot := func(fingerprint string, group uint8) []Record {
-		s := openKeyedStore(t, vfs.NewMem(), 0)
-		defer mustClose(t, s)
-		tables := mustTables(t, s, counter)
-		tables.SetFingerprint([]byte(fingerprint))
-		putGroups(t, tables, fingerprint, group)
-		r, err := s.SnapshotKeyed(counter, KeyGroups{group, group})
-		return readAll(t, r, err)
-	}
-	s := openKeyedStore(t, vfs.NewMem(), 0)
-	defer mustClose(t, s)
-	require.NoError(t, writeAll(s, snapshot("a", 1)))
-	wantCode(t, writeAll(s, snapshot("b", 2)), fault.StateUnreadable)
-	require.NoError(t, writeAll(s, snapshot("a", 3)))
-	wantGroups(t, s, counter, "1=a 3=a")
 }
 
 func TestScanRangesEqualsScans(t *testing.T) {

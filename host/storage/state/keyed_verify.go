@@ -25,14 +25,8 @@ func (s *Store) VerifyKeyed(ctx context.Context, scope Scope) error {
 }
 
 func (s *Store) verifyKeyed(ctx context.Context, id keyed.ID) error {
-	// Taking the snapshot merges the deltas, so those are read too.
-	r, err := s.SnapshotKeyed(id, allGroups)
-	if err != nil {
-		return err
-	}
-	defer r.Close()
-	for more := true; more && ctx.Err() == nil; {
-		_, more, err = r.Next()
-	}
-	return err
+	// Taking the view merges the deltas, so those are read too.
+	return s.readKeyed(id, func(v mergedView) error {
+		return v.scan(nil, nil, false, func(_, _ []byte) bool { return ctx.Err() == nil })
+	})
 }

@@ -37,14 +37,6 @@ func (d *keyedDB) viewLocked(st *stream) mergedView {
 	return v
 }
 
-// groupStart returns the least key of a group, or nil for keyed.Groups.
-func groupStart(group int) []byte {
-	if group == keyed.Groups {
-		return nil
-	}
-	return []byte{byte(group)}
-}
-
 // segmentView is the view of a stream that has segments. It is reused for the blocks in its reader.
 type segmentView struct {
 	d       *keyedDB

@@ -118,6 +118,9 @@ const (
 // memory, at worst with an index of about the same size.
 func (o Options) mergeBytes() int { return int(min(o.KeyedMemory/16+1, maxMergeBytes)) }
 
+// maxStagedBytes returns the size at which a KeyedWriter moves the deltas that it has staged to a file.
+func (o Options) maxStagedBytes() int { return min(o.mergeBytes(), deltaFileBytes) }
+
 // minSegmentBytes returns the size at which an operator's merged entries move to segments.
 func (o Options) minSegmentBytes() int64 { return int64(min(o.mergeBytes(), 4<<20)) }
 

@@ -194,7 +194,7 @@ func TestAReceivedCopyIsReadBack(t *testing.T) {
 		owner := openScrubbed(t, vfs.NewMem(), 0)
 		putGroups(t, mustTables(t, owner, counter), strings.Repeat("x", 10_000), 1, 2, 3, 4, 5)
 		replica := openScrubbed(t, &flippingFS{FS: vfs.NewMem()}, memory)
-		r, err := owner.SnapshotKeyed(counter, allGroups)
+		r, err := readOne(owner, counter, Stamp{Revision: 99}) // a diverged copy gets a snapshot
 		if writeAll(replica, readAll(t, r, err)) == nil {
 			t.Errorf("a damaged %s file was confirmed", file)
 		}

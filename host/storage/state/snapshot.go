@@ -40,10 +40,10 @@ type pinnedStream struct {
 	first, last uint64
 }
 
-// Snapshot returns a view that includes every write that was reported durable. It does no I/O, so its
-// cost does not depend on the amount of state. The caller must close it before the store.
+// Snapshot returns a view that includes every write that was reported durable. It waits for at most one
+// commit, so its cost does not depend on the amount of state. The caller must close it before the store.
 //
-// The keyed state of all operators is captured at one instant, and the checkpoints after it. A result
+// The keyed state of all operators is captured at one commit, and the checkpoints after it. A result
 // that has left an outbox has thus reached the checkpoints downstream.
 func (s *Store) Snapshot(domain ident.Domain) (*Snapshot, error) {
 	d := s.keyed
@@ -51,9 +51,10 @@ func (s *Store) Snapshot(domain ident.Domain) (*Snapshot, error) {
 		return nil, err
 	}
 	v := &Snapshot{store: s, domain: domain, streams: map[keyed.ID]pinnedStream{}}
+	d.replacing.Lock()
 	d.mu.Lock()
 	for id, st := range d.mu.streams {
-		if id.Ref.Domain == domain && st.durable.Revision > 0 && !st.gone {
+		if id.Ref.Domain == domain && st.durable.Revision > 0 && !st.gone && !isCommitID(id) {
 			v.streams[id] = pinnedStream{st, d.viewLocked(st), st.merged.Revision + 1, st.durable.Revision}
 			for _, use := range st.files {
 				use.file.refs++
@@ -65,6 +66,7 @@ func (s *Store) Snapshot(domain ident.Domain) (*Snapshot, error) {
 		v.keyed.set(dbIn(&d.db).NewSnapshot())
 	}
 	d.mu.Unlock()
+	d.replacing.Unlock()
 	v.checkpoints.set(pinCheckpoints(s.checkpoints))
 	return v, nil
 }

@@ -28,7 +28,12 @@ func (s Scope) parallelism(op ident.Ref) int {
 func (s Scope) containsPositions(id ingestorID) bool { return s.containsIndex(id.ref(), id.subtask) }
 
 // ContainsKeyed reports whether keyed state belongs to the shard.
-func (s Scope) ContainsKeyed(id keyed.ID) bool { return s.containsIndex(id.Ref, id.Subtask) }
+func (s Scope) ContainsKeyed(id keyed.ID) bool {
+	if isCommitID(id) {
+		return id == CommitID(s.ShardID)
+	}
+	return s.containsIndex(id.Ref, id.Subtask)
+}
 
 // ContainsCheckpoint reports whether a checkpoint belongs to the shard.
 func (s Scope) ContainsCheckpoint(key operator.StateKey) bool {
@@ -52,11 +57,10 @@ func CheckpointSubtask(key operator.StateKey, parallelism int) uint8 {
 
 // GetKeyed returns the value of one entry as of the last durable delta, or nil if there is none. Unlike
 // OpenKeyed, it leaves the open logs of id usable. It blocks on the disk.
-func (s *Store) GetKeyed(id keyed.ID, key []byte) ([]byte, error) {
-	r, err := s.SnapshotKeyed(id, allGroups)
-	if err != nil {
-		return nil, err
-	}
-	defer r.Close()
-	return r.get(key)
+func (s *Store) GetKeyed(id keyed.ID, key []byte) (value []byte, err error) {
+	err = s.readKeyed(id, func(v mergedView) (err error) {
+		value, _, err = v.get(nil, key)
+		return err
+	})
+	return value, err
 }

@@ -216,6 +216,7 @@ var kits = map[string]string{
 	"host/cluster/clustertest":            "Raft, the network and the disks of a simulated cluster",
 	"host/cluster/link/linktest":          "a simulated packet network under the real link",
 	"host/cluster/peer/peertest":          "nodes joined in memory",
+	"host/storage/state/transfertest":     "transfers that test atomic commits",
 	"host/nspl/nspltest":                  "the language's own test language",
 	"host/model/modeltest":                "fixtures for the checks of definitions",
 	"plugins/conformance":                 "one suite for all connectors",
