@@ -131,7 +131,7 @@ func (s *pauseScope) request(upgrading bool) pauseplan.Request {
 			r.Withdrawals = append(r.Withdrawals, pauseplan.Withdrawal{Table: plan, Retired: whole.RetiredTables(plan)})
 		}
 		atomic := plan.Ref.Kind == ident.KindResultTable && model.PlanOf[model.ResultTable](plan).AtomicPasses
-		if atomic && s.touchesPasses(plan) {
+		if atomic && s.touchesPasses(plan) || s.beginsAtomicBackfill(plan) {
 			r.AtomicTables = append(r.AtomicTables, plan)
 		}
 
@@ -155,11 +155,23 @@ func (s *pauseScope) touchesPasses(table *model.Node) bool {
 	return s.drains(table) || slices.ContainsFunc(s.from.whole.Readers[table.Routes[0].Relay.Ref.Name], s.drains)
 }
 
+// beginsAtomicBackfill reports whether the change adds an emitter to a running result table, some emitter of
+// which will commit whole passes. All subtasks must then send the rows of the same epoch.
+func (s *pauseScope) beginsAtomicBackfill(plan *model.Node) bool {
+	if plan.Ref.Kind != ident.KindResultTable || !s.actions[plan.Ref].inPlace() {
+		return false
+	}
+	before, after := model.PlanOf[model.ResultTable](plan), model.PlanOf[model.ResultTable](s.successor(plan))
+	isNew := func(backfill string) bool { return !slices.Contains(before.Backfills, backfill) }
+	return after.AtomicPasses && slices.ContainsFunc(after.Backfills, isNew)
+}
+
 // requestEmitter adds an emitter to the lists of a request in which it belongs. One outside the scope can delay the
 // pause too, since the emitters of a view share its passes and links.
 func (s *pauseScope) requestEmitter(r *pauseplan.Request, plan *model.Node) {
 	tables := s.from.whole.TablesOf(plan)
-	if !s.drains(plan) && !slices.ContainsFunc(tables, s.touchesPasses) {
+	holdsPasses := func(table *model.Node) bool { return s.touchesPasses(table) || s.beginsAtomicBackfill(table) }
+	if !s.drains(plan) && !slices.ContainsFunc(tables, holdsPasses) {
 		return
 	}
 	r.Emitters = append(r.Emitters, plan)

@@ -147,6 +147,10 @@ func (p *pause) finishPasses(ctx context.Context, tables []*model.Node) {
 	for _, c := range subtasks {
 		poll(ctx, func() bool {
 			sent := c.table().PassesSent()
+			if sent && p.scope.beginsAtomicBackfill(c.plan) { // a backfill waits for acknowledgements
+				flushAll(p.running(p.whole.Readers[c.plan.Routes[0].Relay.Ref.Name]))
+				sent = c.table().Delivered(last[c.ref.Name])
+			}
 			if !sent {
 				p.flush()
 			}

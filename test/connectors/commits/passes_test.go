@@ -118,13 +118,7 @@ func TestPassesAreAtomic(t *testing.T) {
 	l.traffic()
 	l.awaitTable(-1)
 
-	// The backfill of a new emitter is one transaction, if no pass is in flight. Otherwise the subtasks of
-	// the view begin it at different times, and the emitter may commit the rows of only some.
-	l.Exec("d", "STOP; START")
-	l.Exec("d", l.expand("CREATE EMITTER sent FROM balances TO KAFKA broker TOPIC '$NAME' MODE EXACTLY ONCE ENCODE JSON"))
-	l.awaitTopic()
-
-	// Changes split no pass.
+	// Changes split no pass, and the backfill of a new emitter is one transaction too.
 	var changed atomic.Bool
 	var writer sync.WaitGroup
 	stopWriter := func() {
@@ -137,6 +131,7 @@ func TestPassesAreAtomic(t *testing.T) {
 			l.traffic()
 		}
 	})
+	l.Exec("d", l.expand("CREATE EMITTER sent FROM balances TO KAFKA broker TOPIC '$NAME' MODE EXACTLY ONCE ENCODE JSON"))
 	for range 3 {
 		l.Exec("d", "CREATE EMITTER extra FROM balances TO FILE 'extra' ENCODE JSON; DROP EMITTER extra")
 	}
