@@ -56,6 +56,8 @@ type Observation struct {
 	Stalled bool
 	// InDoubt means that a successor would need the sink to learn the outcome of a commit.
 	InDoubt bool
+
+	failing bool
 }
 
 type stats struct {
@@ -167,8 +169,13 @@ func (s *stats) completed(rows int) {
 	s.o.Emitted += uint64(rows)
 	s.o.Flushes++
 	s.o.Held, s.o.Waiting, s.active = s.o.Held-min(s.o.Held, uint64(rows)), 0, osclock.After(100*time.Millisecond)
-	s.o.Status, s.o.Detail, s.o.Transient, s.o.Backoff = "OK", "", "", 0
+	s.setHealthy()
 	s.mu.Unlock()
+}
+
+// setHealthy clears the last error. The caller holds s.mu.
+func (s *stats) setHealthy() {
+	s.o.Status, s.o.Detail, s.o.Transient, s.o.Backoff, s.o.failing = "OK", "", "", 0, false
 }
 
 // retried counts pending changes that have been written.
@@ -200,14 +207,15 @@ func (s *stats) answered(answers []connector.SinkAnswer) {
 // staged records a flush that the sink has accepted but not committed.
 func (s *stats) staged() {
 	s.mu.Lock()
-	s.o.Status, s.o.Detail, s.o.Transient, s.o.Backoff, s.o.Waiting = "OK", "", "", 0, 0
+	s.setHealthy()
+	s.o.Waiting = 0
 	s.mu.Unlock()
 }
 
 const unanswered = "waiting for the destination to accept rows"
 
 // Failing reports whether the sink has an error, as opposed to waiting for a slow destination.
-func (o Observation) Failing() bool { return o.Status != "OK" && o.Detail != unanswered }
+func (o Observation) Failing() bool { return o.failing }
 
 // Delivering reports whether the emitter is writing rows to a sink that may be slow but has no
 // error, so that a drain gains from waiting longer.
@@ -231,16 +239,18 @@ func (s *stats) waited(took time.Duration, progress bool) {
 	s.o.Waiting += took
 	switch {
 	case progress:
-		s.o.Status, s.o.Detail, s.o.Transient, s.o.Backoff, s.o.Waiting = "OK", "", "", 0, 0
+		s.setHealthy()
+		s.o.Waiting = 0
 	case s.o.Waiting >= stalledAfter:
 		s.o.Status, s.o.Detail, s.o.Transient, s.o.Backoff = "ERROR", unanswered, unanswered, 0
+		s.o.failing = false
 	}
 }
 
 func (s *stats) failed(cause error, wait time.Duration) {
 	s.mu.Lock()
 	s.o.Status, s.o.Backoff, s.retry = "ERROR", wait, osclock.After(wait)
-	s.o.Detail = unanswered
+	s.o.Detail, s.o.failing = unanswered, cause != nil
 	if cause != nil {
 		s.o.Detail = cause.Error()
 		s.failures++
@@ -253,7 +263,7 @@ func (s *stats) failed(cause error, wait time.Duration) {
 func (s *stats) opened() {
 	s.mu.Lock()
 	s.o.Opened = true
-	s.o.Status, s.o.Detail, s.o.Transient, s.o.Backoff = "OK", "", "", 0
+	s.setHealthy()
 	s.mu.Unlock()
 }
 
@@ -267,6 +277,7 @@ func (s *stats) setRefused(refused bool) {
 func (s *stats) lost(detail string, backoff time.Duration) {
 	s.mu.Lock()
 	s.o.Status, s.o.Detail, s.o.Transient = "ERROR", detail, detail
+	s.o.failing = true
 	s.failures++
 	s.lastFailure = detail
 	if backoff > 0 {
