@@ -30,7 +30,7 @@ func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (resume func(), wa
 		s.DrainTimeout = writeDrainTimeout
 	}
 	resume, err = ld.pauseFor(d, s, false)
-	if err == nil && s.NeedsDrain() {
+	if err == nil {
 		warnings = ld.unwrittenWarnings(d, s)
 	}
 	if errors.As(err, new(drainError)) {
@@ -47,9 +47,9 @@ type emitterStatus struct {
 	QueuedRows uint64 `json:"queued_rows"`
 }
 
-// unwrittenWarnings returns a warning if a step drops an emitter that its pause has left with rows.
+// unwrittenWarnings returns a warning if a step drops an emitter that has rows, after its pause if it has one.
 func (ld *Leader) unwrittenWarnings(d *registry.Domain, s planner.Step) []registry.Notice {
-	if d.Status != registry.Running {
+	if d == nil || d.Generation == 0 {
 		return nil
 	}
 	for def := range s.Before.Catalog.OfKind(ident.KindEmitter) {
@@ -57,7 +57,8 @@ func (ld *Leader) unwrittenWarnings(d *registry.Domain, s planner.Step) []regist
 			continue
 		}
 		status, err := statusOf[emitterStatus](ld.ctx, ld.core, s.Before.Catalog.Ref(def))
-		if err == nil && status.QueuedRows == 0 || fault.CodeOf(err) == fault.ResolveUnknown {
+		unknown := err != nil && s.NeedsDrain() && fault.CodeOf(err) != fault.ResolveUnknown
+		if status.QueuedRows == 0 && !unknown {
 			continue
 		}
 		ld.cfg.Logger.Warn("an emitter is dropped before its sink has all rows", "domain", d.Name,

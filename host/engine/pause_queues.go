@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// lastChangesWait is how long a drop waits for a slow sink.
+	// lastChangesWait is how long a change that drops or replaces a slow sink waits for it.
 	lastChangesWait = 15 * time.Second
 	// shortQueueRows is the size of a queue that may be written while the sources are held.
 	shortQueueRows = 4096
@@ -95,7 +95,7 @@ func (p *pause) awaitQueues(ctx context.Context, emitters []*model.Node, complet
 func (p *pause) givesUpOn(c *component, fate queueFate, o emitter.Observation) bool {
 	overdue := p.dropDeadline.Left() <= 0
 	if !o.Stalled {
-		return fate == queueDropped && overdue
+		return fate != queueStranded && overdue
 	}
 	return fate == queueStranded || o.Failing() || c.openError() != nil || overdue
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/observe/describe"
@@ -33,14 +34,18 @@ func (s site) pendingConfig() *emitter.PendingConfig {
 func (s site) queueConfig() *emitter.QueueConfig {
 	x, ref, plan := s.x, s.ref, s.graph.Emitter(s.ref.Name)
 	config := x.engine.config
-	if config.Simulation != nil || config.Transient || config.Store == nil || plan.ToClient() || len(plan.Inputs) != 1 {
+	if config.Simulation != nil || config.Transient || config.Store == nil || plan.ToClient() || ref.Name == model.QueryOutput {
 		return nil
 	}
-	if ref.Name == model.QueryOutput || s.whole.AwaitsSink(ref) && x.engine.emitterBackend().StoredQueue(s.domain, s.task) == 0 {
+	mayQueue := func(whole *outline.Outline) bool {
+		plan := whole.ByRef[ref]
+		return plan != nil && len(plan.Inputs) == 1 && !whole.AwaitsSink(ref)
+	}
+	if !mayQueue(s.whole) && !x.engine.emitterBackend().HasQueue(s.domain, ref) {
 		return nil
 	}
 	return &emitter.QueueConfig{
-		Allowed: func() bool { return !x.engine.upgrading.Load() && !x.current().whole.AwaitsSink(ref) },
+		Allowed: func() bool { return !x.engine.upgrading.Load() && mayQueue(x.current().whole) },
 		Shared:  func() bool { return x.current().whole.SharesView(ref) },
 		Floor:   s.upstream().Floor, Fail: x.stateFailed, Failed: x.failed,
 	}
@@ -52,9 +57,14 @@ func (in inspection) observePending(ref ident.Ref, c *component, into *describe.
 	var o emitter.Observation
 	if c != nil {
 		o = c.emitter().Observe()
-	} else if in.e.config.Store != nil {
+	}
+	// An emitter TO CLIENT cannot write the queue of the sink that it had before.
+	if (c == nil || in.graph.Emitter(ref.Name).ToClient()) && in.e.config.Store != nil {
 		backend := in.e.emitterBackend()
-		o.Pending, o.Unwritten = backend.StoredPending(in.d, in.task), backend.StoredQueue(in.d, in.task)
+		o.Unwritten = backend.StoredQueue(in.d, in.task)
+		if c == nil {
+			o.Pending = backend.StoredPending(in.d, in.task)
+		}
 	}
 	if keepsPending(in.graph.Emitter(ref.Name)) || o.Unwritten > 0 {
 		into.SinkDrift = &describe.SinkDrift{Pending: o.Pending.Count, Reason: o.Pending.Reason, Queued: o.Unwritten}

@@ -85,6 +85,18 @@ func (b EmitterBackend) StoredQueue(d *registry.Domain, task ident.Task) uint64 
 	return emitter.DecodePendingSummary(value).Count
 }
 
+// HasQueue reports whether any subtask of an emitter has queued rows on this node. A rescale can pass them to each.
+func (b EmitterBackend) HasQueue(d *registry.Domain, ref ident.Ref) bool {
+	own := b.id(d, ref, 0)
+	return slices.ContainsFunc(b.Store.KeyedIDs(), func(id keyed.ID) bool {
+		if id.Ref != own.Ref || id.Generation != own.Generation {
+			return false
+		}
+		value, err := b.Store.GetKeyed(id, emitter.QueueSummaryKey())
+		return err != nil || emitter.DecodePendingSummary(value).Count > 0
+	})
+}
+
 // rescaleEmitter is stateful.Rescale for the state of an emitter.
 func rescaleEmitter(ctx context.Context, logs []keyed.Log, parallelism int) error {
 	deltas, err := exactlyonce.Rescale(logs, parallelism)

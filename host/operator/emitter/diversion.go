@@ -45,8 +45,8 @@ type diversionState struct {
 	tick   lanes.Timer
 	// holding is set while an emitter without a queue takes all input. discarding is set by Emitter.Discard.
 	holding, discarding bool
-	// down is the last result of Emitter.sinkDown, and diverted whether the pauses ignore the writer.
-	down, diverted bool
+	// down is the last result of Emitter.sinkDown, and ignoresWriter whether the pauses ignore the writer.
+	down, ignoresWriter bool
 
 	// dueSince is when the writer was first seen to wait for the sink, if due is set. flushes is
 	// Observation.Flushes at that time.
@@ -86,7 +86,7 @@ func (d *diversionState) stops() bool {
 }
 
 // suspends reports whether no write may begin.
-func (d *diversionState) suspends() bool { return d.diverted && d.stops() }
+func (d *diversionState) suspends() bool { return d.ignoresWriter && d.stops() }
 
 // flushAge returns how long the writer has been waiting for the sink to complete a flush or commit.
 func (d *diversionState) flushAge() time.Duration {
@@ -150,7 +150,7 @@ func (e *Emitter) watchSink(l *lanes.Lane) {
 	// A sink that is down for a moment, as to replace a connection, is not worth a redelivery.
 	stalled := d.down && d.flushAge() >= minHang
 	e.queue.review(l)
-	if d.paused() && stalled && e.queue == nil && e.plan.Changes == nil {
+	if d.paused() && stalled && !e.queue.mayQueue() && e.plan.Changes == nil {
 		d.holding = true
 	}
 	if d.holding && slices.ContainsFunc(d.pauses, func(p *Pause) bool { return p.Redelivers }) {
@@ -159,7 +159,7 @@ func (e *Emitter) watchSink(l *lanes.Lane) {
 	e.updateIntake(l)
 
 	wasSuspended := d.suspends()
-	d.diverted = d.paused() && (d.holding || e.queue.isDiverted())
+	d.ignoresWriter = d.paused() && (d.holding || e.queue.isDiverted())
 	if !d.suspends() && (wasSuspended || !d.paused() && d.read().paused) {
 		e.publish(l)
 	}

@@ -288,7 +288,7 @@ func (e *Emitter) close(ctx context.Context, reason error) error {
 	var abandoned bool
 	e.Node().Home().Call(func(l *lanes.Lane) {
 		session = e.session
-		abandoned = e.diversion.diverted && e.diversion.down
+		abandoned = e.diversion.ignoresWriter && e.diversion.down
 		remaining = e.endRows(l, cmp.Or(reason, errEnded), drained)
 	})
 	if session == nil {
@@ -356,7 +356,7 @@ func (e *Emitter) endRows(l *lanes.Lane, reason error, drained bool) (remaining 
 	if e.clients != nil {
 		e.clients.close(l, reason)
 	}
-	if slow && !e.diversion.diverted {
+	if slow && !e.diversion.ignoresWriter {
 		remaining = min(unanswered, int(e.stats.holding())) // retries do not count
 	}
 	e.stats.hold(0)

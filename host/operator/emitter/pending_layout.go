@@ -133,19 +133,23 @@ type layoutConversion struct {
 	keepsUpserts, keepsDeletes bool
 	// lacksValues means that the plan reads a column for which null cannot stand in.
 	lacksValues bool
-	// retypes means that a column has another type, so that its values become null.
-	retypes bool
+	// replaces means that the values of a column become null, because it has another type or perhaps another name.
+	replaces bool
+	// appliesDeletes means that a delete removes no row that it must not. Unlike keepsDeletes, it holds for another
+	// sink too, which may be the same destination. sameSink means that the sink's settings are unchanged.
+	appliesDeletes, sameSink bool
 	// identical means that the rows need no mapping, and fromUpdating that they are changes.
 	identical, fromUpdating bool
 }
 
 // losesValues reports whether a converted row would not be what the plan has to write.
-func (c *layoutConversion) losesValues() bool { return c.lacksValues || c.retypes }
+func (c *layoutConversion) losesValues() bool { return c.lacksValues || c.replaces }
 
 // conversionTo compares l with the current layout. parallel means that the emitter has subtasks.
 func (l changeLayout) conversionTo(current *changeLayout, parallel bool) *layoutConversion {
 	c := &layoutConversion{fromUpdating: l.updating(), identical: reflect.DeepEqual(l.Columns, current.Columns)}
 	sameType := func(from, to int) bool { return l.Columns[from].Type == current.Columns[to].Type }
+	c.sameSink = l.Sink == current.Sink
 	if l.updating() != current.updating() || !slices.EqualFunc(l.Key, current.Key, sameType) {
 		return c
 	}
@@ -153,7 +157,8 @@ func (l changeLayout) conversionTo(current *changeLayout, parallel bool) *layout
 	// send a key to another subtask, whose row a delete from this one must not remove.
 	sameTable, sameBackfill := l.Table == current.Table, l.Backfill == current.Backfill
 	c.keepsUpserts = sameTable && sameBackfill
-	c.keepsDeletes = (sameBackfill || l.Sink == current.Sink) && (sameTable || !parallel)
+	c.appliesDeletes = sameTable || !parallel
+	c.keepsDeletes = (sameBackfill || c.sameSink) && c.appliesDeletes
 
 	for _, column := range l.Columns {
 		c.mapping.Columns = append(c.mapping.Columns, column.Encoding)
@@ -165,13 +170,18 @@ func (l changeLayout) conversionTo(current *changeLayout, parallel bool) *layout
 		if at := slices.Index(current.Key, i); at >= 0 && source < 0 {
 			source = l.Key[at]
 		} else if at >= 0 && source != l.Key[at] { // the view has another key, of the same types
-			return &layoutConversion{fromUpdating: true}
+			return &layoutConversion{fromUpdating: true, sameSink: c.sameSink}
 		}
 		c.lacksValues = c.lacksValues || source < 0 && (column.Relay != "" || !column.Optional)
-		c.retypes = c.retypes || source < 0 && slices.ContainsFunc(l.Columns, func(old layoutColumn) bool {
+		c.replaces = c.replaces || source < 0 && slices.ContainsFunc(l.Columns, func(old layoutColumn) bool {
 			return old.Relay == column.Relay && old.Name == column.Name
 		})
 		c.mapping.Sources = append(c.mapping.Sources, source)
+	}
+	if !l.updating() && slices.Contains(c.mapping.Sources, -1) { // nothing sends such rows again
+		for old := range l.Columns {
+			c.replaces = c.replaces || !slices.Contains(c.mapping.Sources, old)
+		}
 	}
 	return c
 }
@@ -181,4 +191,27 @@ func (c *layoutConversion) keeps(change storedChange) bool {
 		return c.keepsDeletes
 	}
 	return c.keepsUpserts
+}
+
+// queuedFate is what becomes of a queued row under the current plan.
+type queuedFate uint8
+
+const (
+	writeRow queuedFate = iota
+	// skipRow means that the view sends the row again, or that it concerns a former destination.
+	skipRow
+	// loseRow means that the sink needs the row and cannot get it.
+	loseRow
+)
+
+// fateOf returns the fate of a queued row. No view sends a delete twice, so one is skipped only if both the key and
+// the sink have changed.
+func (c *layoutConversion) fateOf(deleted bool) queuedFate {
+	switch keyChanged := c.mapping.Sources == nil; {
+	case deleted && c.appliesDeletes, !deleted && c.keepsUpserts && !c.losesValues():
+		return writeRow
+	case deleted && keyChanged && !c.sameSink, !deleted && c.fromUpdating && !c.keepsUpserts:
+		return skipRow
+	}
+	return loseRow
 }

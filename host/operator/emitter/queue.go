@@ -36,11 +36,11 @@ const (
 	rejoinRows = 4096
 )
 
-// QueueConfig is what an emitter needs in order to queue rows. It must have a single input.
+// QueueConfig is what an emitter needs in order to queue rows.
 type QueueConfig struct {
 	// Allowed reports whether a row may be acknowledged when it is queued. That must not hold if a source
-	// waits for the acknowledgement. Shared reports whether backpressure from the emitter would delay other
-	// readers of its view. Neither may wait.
+	// waits for the acknowledgement, or if there are several inputs. Shared reports whether backpressure from the
+	// emitter would delay other readers of its view. Neither may wait.
 	Allowed, Shared func() bool
 	// Floor, Fail and Failed are as in OnceConfig.
 	Floor  func(origin.Stream) uint64
@@ -64,8 +64,8 @@ type queueDriver struct {
 	// wanted is the last result of shouldQueue.
 	wanted bool
 	failed bool
-	// unloaded has the groups that arrived before the store.
-	unloaded [][]arrival
+	// waiting has the groups that arrived before the store, or while rows are queued but no more may be.
+	waiting [][]arrival
 	// tracked has the batches that the writer has got and may not have settled.
 	tracked []*trackedBatch
 	head    headSegment
@@ -142,7 +142,7 @@ func (q *queueDriver) updateStatus() {
 	}
 	if !q.e.closed {
 		s.diverted = q.diverted
-		s.storing = len(q.unloaded)+len(q.rounds.gathering)+len(q.rounds.committing) > 0
+		s.storing = len(q.waiting)+len(q.rounds.gathering)+len(q.rounds.committing) > 0
 	}
 	if s != q.read() {
 		q.status.Store(new(s))
@@ -154,9 +154,14 @@ func (q *queueDriver) loaded(l *lanes.Lane, store *queueStore) {
 	q.store = store
 	q.diverted = store.count() > 0
 	q.head.inherited = store.open - 1
-	unloaded := q.unloaded
-	q.unloaded = nil
-	for _, group := range unloaded {
+	q.acceptWaiting(l)
+}
+
+// acceptWaiting follows a change of what accept can do.
+func (q *queueDriver) acceptWaiting(l *lanes.Lane) {
+	waiting := q.waiting
+	q.waiting = nil
+	for _, group := range waiting {
 		q.accept(l, group)
 	}
 	q.updateStatus()
@@ -171,11 +176,14 @@ func (q *queueDriver) delivering() bool {
 	return q.isDiverted() && (q.store.count() > 0 || q.head.number != 0)
 }
 
+// mayQueue reports whether the emitter has rows in its queue, or could put some there. q may be nil.
+func (q *queueDriver) mayQueue() bool { return q != nil && (q.diverted || q.config.Allowed()) }
+
 // takesInput reports whether blocksInput decides about backpressure, instead of the writer. q may be nil.
-func (q *queueDriver) takesInput() bool { return q != nil && (q.diverted || len(q.unloaded) > 0) }
+func (q *queueDriver) takesInput() bool { return q != nil && (q.diverted || len(q.waiting) > 0) }
 
 func (q *queueDriver) blocksInput() bool {
-	if q.store == nil || q.failed || !q.wanted {
+	if q.store == nil || q.failed || !q.wanted || len(q.waiting) > 0 {
 		return true
 	}
 	return q.rounds.begun > q.rounds.durable && q.store.tables.CommitDue()
@@ -218,6 +226,9 @@ func (q *queueDriver) review(l *lanes.Lane) {
 	if q.wanted && !q.diverted {
 		q.divert(l)
 	}
+	if q.wanted && len(q.waiting) > 0 {
+		q.acceptWaiting(l)
+	}
 	q.e.updateIntake(l)
 }
 
@@ -230,7 +241,9 @@ func (q *queueDriver) divert(l *lanes.Lane) {
 		if rows == nil {
 			continue
 		}
-		d.keys = q.store.add(queuedBatch{batch: rows, layout: d.layout, origins: d.origins(), inFlight: true})
+		d.keys = q.store.add(queuedBatch{
+			batch: rows, layout: d.layout, origins: d.origins(), identified: q.identifiesRows(), inFlight: true,
+		})
 		q.acknowledgeLater(rows)
 		taken = append(taken, d)
 	}
@@ -253,8 +266,8 @@ func (q *queueDriver) divert(l *lanes.Lane) {
 
 // accept takes ownership of a group of batches.
 func (q *queueDriver) accept(l *lanes.Lane, group []arrival) {
-	if q.store == nil {
-		q.unloaded = append(q.unloaded, group)
+	if q.store == nil || len(q.waiting) > 0 || q.diverted && !q.config.Allowed() {
+		q.waiting = append(q.waiting, group)
 		q.updateStatus()
 		q.e.updateIntake(l)
 		return
@@ -279,14 +292,10 @@ func (q *queueDriver) accept(l *lanes.Lane, group []arrival) {
 }
 
 // dropRepeats takes ownership of a batch, and returns its rows that are neither queued nor acknowledged already,
-// or nil. It leaves their origins in q.origins.Origins, which is empty if they have no use.
+// or nil. It leaves their origins in q.origins.Origins.
 func (q *queueDriver) dropRepeats(l *lanes.Lane, in *batch.Batch) *batch.Batch {
-	if !q.identifiesRows() {
-		q.origins.Origins = nil
-		return in
-	}
 	q.origins.Read(in.Lineage, in.Rows(), true)
-	if q.store.received.Empty() && !q.origins.AnySettled() {
+	if !q.identifiesRows() || q.store.received.Empty() && !q.origins.AnySettled() {
 		return in
 	}
 	fresh := make([]uint32, 0, in.Rows())
@@ -318,7 +327,7 @@ func (q *queueDriver) enqueue(a arrival) (inDoubt bool) {
 	e, origins := q.e, q.origins.Origins
 	q.store.add(queuedBatch{
 		batch: a.batch, layout: q.layout, origins: origins, previous: e.previousRows(),
-		backfill: a.backfill, exact: e.once != nil,
+		identified: q.identifiesRows(), backfill: a.backfill, exact: e.once != nil,
 	})
 	if e.passes.atomic() && q.store.openBytes > exactlyonce.MaxAtomicPassBytes && !q.store.openSplit {
 		q.store.openSplit = true
@@ -407,7 +416,7 @@ func (q *queueDriver) upkeep(l *lanes.Lane, monoNS int64) {
 	if q == nil || q.e.closed {
 		return
 	}
-	for _, group := range q.unloaded {
+	for _, group := range q.waiting {
 		touchAll(group, monoNS)
 	}
 	for _, rows := range slices.Concat(q.rounds.gathering, q.rounds.committing) {
@@ -423,13 +432,13 @@ func (q *queueDriver) upkeep(l *lanes.Lane, monoNS int64) {
 // close follows the end of the writer. It deletes the rows that the sink has, and releases the state.
 func (q *queueDriver) close(l *lanes.Lane, reason error) {
 	l.Disarm(&q.head.retry)
-	for _, group := range q.unloaded {
+	for _, group := range q.waiting {
 		failAll(group, reason)
 	}
 	for _, rows := range slices.Concat(q.rounds.gathering, q.rounds.committing) {
 		rows.Fail(reason)
 	}
-	q.unloaded, q.rounds.gathering, q.rounds.committing = nil, nil, nil
+	q.waiting, q.rounds.gathering, q.rounds.committing = nil, nil, nil
 	if q.store == nil {
 		return
 	}

@@ -71,7 +71,7 @@ func (h *headSegment) begin(number, storedIn uint64) {
 	h.cursor, h.read, h.incomplete = nil, false, false
 }
 
-// track returns a trackedBatch and the lineage of its rows. origins is empty if they have no use.
+// track returns a trackedBatch and the lineage of its rows. origins may be nil.
 func (q *queueDriver) track(rows int, origins []origin.Origin) (*trackedBatch, lineage.Lineage) {
 	if len(q.members) < rows {
 		q.members = make([]uint64, rows)
@@ -100,11 +100,8 @@ func (q *queueDriver) deliverDirectly(a arrival) arrival {
 	return a
 }
 
-// origins returns those of the rows, or nil.
+// origins returns those of the rows.
 func (d *trackedBatch) origins() []origin.Origin {
-	if d.block.Origins() == nil {
-		return nil
-	}
 	var rows origin.Rows
 	n := len(d.block.Deliveries)
 	rows.Read(lineage.Of(d.block, n), n, true)
@@ -240,10 +237,10 @@ func (q *queueDriver) feed(l *lanes.Lane) {
 			h.begin(q.store.freezeFirst(), q.rounds.next())
 			q.wake()
 		}
-	case q.rounds.durable < h.storedIn:
+	case q.rounds.durable < h.storedIn: // wait until its entries are durable
 	case !h.read:
 		q.feedRows(l)
-	case len(q.tracked) > 0 || q.rounds.durable < h.deletedIn:
+	case len(q.tracked) > 0 || q.rounds.durable < h.deletedIn: // wait for the sink, and for the deletions
 	case h.incomplete:
 		h.attempts++
 		h.waiting = true
@@ -270,8 +267,7 @@ func (q *queueDriver) rejoin(l *lanes.Lane) {
 		return
 	}
 	q.diverted = false
-	q.updateStatus()
-	q.e.updateIntake(l)
+	q.acceptWaiting(l)
 }
 
 // feedRows gives the writer a page of the head segment. Under atomic passes it gives it as many as a commit holds,
@@ -317,7 +313,7 @@ func (q *queueDriver) feedRows(l *lanes.Lane) {
 }
 
 // discard deletes the entries of a page that the current plan has no use for, or cannot read. The latter mark the
-// emitter as incomplete. Only a change of a stopped domain leaves any.
+// emitter as incomplete. A live change waits for the sink instead of leaving any.
 func (q *queueDriver) discard(l *lanes.Lane, page queuePage) {
 	e := q.e
 	if err := q.store.err(); err != nil {
@@ -341,7 +337,7 @@ func (q *queueDriver) discard(l *lanes.Lane, page queuePage) {
 	// They count as a batch until their mark is durable.
 	d, rows := q.track(len(page.unconvertible), nil)
 	d.keys = page.unconvertible
-	cause := fmt.Sprintf("%d queued rows lacked a column that the emitter reads after a change", len(d.keys))
+	cause := fmt.Sprintf("%d queued rows did not fit the columns or the key that the emitter has after a change", len(d.keys))
 	e.config.Log.Warn("queued rows were not written", "emitter", e.plan.Ref.Name, "domain", e.plan.Ref.Domain,
 		"reason", cause)
 	update := loss.Update{Op: loss.Add, Event: loss.Event{Kind: loss.MissedChange, Count: uint64(len(d.keys)), Cause: cause}}
@@ -359,5 +355,5 @@ func CanWriteQueued(old, next *model.Emitter) bool {
 	from, _ := layoutOf(old)
 	to, _ := layoutOf(next)
 	c := from.conversionTo(to, next.Parallelism > 1)
-	return c.keepsDeletes && !(c.keepsUpserts && c.losesValues())
+	return c.appliesDeletes && c.fateOf(false) != loseRow
 }

@@ -168,9 +168,10 @@ func (s *queueStore) forgetStreams() { clear(s.firstNew) }
 type queuedBatch struct {
 	batch  *batch.Batch
 	layout *changeLayout
-	// origins has those of the rows, or is empty if they do not identify rows.
-	origins  []origin.Origin
-	previous model.PreviousRows
+	// identified means that the origins tell the rows apart.
+	identified bool
+	origins    []origin.Origin
+	previous   model.PreviousRows
 	// backfill is as in arrival. exact means that the sink is known to have none of the rows.
 	backfill, exact bool
 	// inFlight means that the writer has the rows, so that they must not merge.
@@ -205,8 +206,8 @@ func (s *queueStore) add(b queuedBatch) (keys [][]byte) {
 		for ; row < int(group.End); row++ {
 			s.row = s.allFields.AppendRow(s.row[:0], row)
 			entry.row = s.row
-			if len(b.origins) > 0 {
-				entry.origin = b.origins[row]
+			entry.origin = b.origins[row]
+			if b.identified {
 				s.received.Add(entry.origin)
 			}
 			s.key = binary.BigEndian.AppendUint64(s.key[:0], s.open)
@@ -311,7 +312,7 @@ type queuePage struct {
 	keys    [][]byte
 	origins []origin.Origin
 	bytes   int
-	// obsolete has the keys of changes that the view sends again, and unconvertible those of rows that lack values.
+	// obsolete and unconvertible have the keys of the rows whose fate is skipRow and loseRow.
 	obsolete, unconvertible [][]byte
 	// next is the key at which the segment continues, or nil.
 	next []byte
@@ -342,9 +343,9 @@ func (s *queueStore) readPage(r pageRequest) (page queuePage) {
 		switch {
 		case err != nil || conversion == nil:
 			err = rowcodec.ErrMalformed
-		case !conversion.keeps(entry.storedChange) && conversion.fromUpdating:
+		case conversion.fateOf(entry.deleted) == skipRow:
 			page.obsolete = append(page.obsolete, key)
-		case !conversion.keeps(entry.storedChange) || conversion.losesValues() && !entry.deleted:
+		case conversion.fateOf(entry.deleted) == loseRow:
 			page.unconvertible = append(page.unconvertible, key)
 		default:
 			err = s.decodeRow(decoder, conversion, entry.row)

@@ -28,8 +28,9 @@ import (
 type queueState struct {
 	pendingState
 	writer *origin.Writer
-	shared bool
-	next   uint64
+	// forbidden and shared decide QueueConfig.Allowed and Shared.
+	forbidden, shared bool
+	next              uint64
 	// outbox has the rows that are not acknowledged, by their sequence.
 	outbox map[uint64]*sentRow
 }
@@ -58,7 +59,7 @@ func (s *queueState) attach(b *bench) {
 	}
 	floor := func(origin.Stream) uint64 { return s.writer.Floor() }
 	b.queue = &emitter.QueueConfig{
-		Allowed: func() bool { return true }, Shared: func() bool { return s.shared },
+		Allowed: func() bool { return !s.forbidden }, Shared: func() bool { return s.shared },
 		Floor: floor, Fail: fail, Failed: func() error { return nil },
 	}
 	if b.once != nil {
@@ -245,6 +246,43 @@ func TestQueuedRowsThatLackANewColumnMarkTheEmitter(t *testing.T) {
 		b.awaitIdle()
 	})
 	require.Equal(t, len(sink.written), 0)
+}
+
+// The new settings may well lead to the same destination.
+func TestQueuedDeletesOutlastAChangeOfTheSink(t *testing.T) {
+	state, sink := newQueueState(), &switchedSink{down: true}
+	state.run(t, updatingView(toFile), sink, func(b *bench) { state.push(b, "update|1|1", "delete|2|1") })
+	sink.down = false
+	state.run(t, updatingView("TO FILE files PATH 'other' ENCODE JSON"), sink, (*bench).awaitIdle)
+	nodetest.WantRows(t, "written", sink.written, change("delete", 2, 1)) // the view sends the other row again
+}
+
+func TestQueuedRowsCannotFollowARenamedColumn(t *testing.T) {
+	program := text("readings", all, immediate, "LOG")
+	plan := func(replacements ...string) *model.Emitter {
+		return model.Plans[model.Emitter](nodetest.Graph(t, strings.NewReplacer(replacements...).Replace(program)))[0]
+	}
+	renamed := plan("n I64", "m I64", "n INTEGER", "m INTEGER")
+	widened := plan("n I64", "m I64 OPTIONAL, n I64", "n INTEGER", "m INTEGER OPTIONAL, n INTEGER")
+	require.Equal(t, emitter.CanWriteQueued(plan(), renamed), false)
+	require.Equal(t, emitter.CanWriteQueued(plan(), widened), true)
+}
+
+func TestRowsWaitForAQueueThatMayTakeNoMore(t *testing.T) {
+	state, sink := newQueueState(), &switchedSink{down: true}
+	state.shared = true
+	program := text("readings", all, immediate, "LOG")
+	state.run(t, program, sink, func(b *bench) { state.push(b, rows("a")...) })
+	state.forbidden = true
+	state.run(t, program, sink, func(b *bench) {
+		fate := b.put(rows("b")...)
+		b.pass(time.Minute)
+		fate.Want(t, false)
+		b.sink.Do(func() { sink.down = false })
+		b.awaitIdle()
+		fate.Want(t, true)
+	})
+	require.Equal(t, strings.Join(sink.written, " "), lines("a", "b"))
 }
 
 // churningView plays a view whose keys come and go. It sends the next change of a key when the last is acknowledged.
