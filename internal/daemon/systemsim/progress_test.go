@@ -219,6 +219,7 @@ func (s *simulation) converge() {
 			v.definitions = v.definitions[len(v.definitions)-1:]
 		}
 		for _, k := range s.sinks {
+			k.backfilled = true
 			if k.dropped != nil {
 				k.dropped.excused = true // its input moves on without it
 			}

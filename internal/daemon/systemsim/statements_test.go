@@ -31,9 +31,7 @@ type statement struct {
 	applied func(*registry.Domain) bool
 	// succeeded, if not nil, updates the model. It is called with simulation.mu held.
 	succeeded func()
-	// dropsView is the view that it drops with all its readers, or nil. dropsSinks has the sinks of the
-	// emitters that it drops.
-	dropsView  *relation
+	// dropsSinks has the sinks of the emitters that it drops.
 	dropsSinks []*sink
 	// changesKey is the view that gets another key, or nil.
 	changesKey *relation
@@ -198,7 +196,7 @@ func (s *simulation) rescale(v *relation, parallelism int) *statement {
 
 // dropView drops a view with the views and emitters that depend on it.
 func (s *simulation) dropView(v *relation) *statement {
-	st := &statement{text: "DROP VIEW IF EXISTS " + v.name + " CASCADE", dropsView: v}
+	st := &statement{text: "DROP VIEW IF EXISTS " + v.name + " CASCADE"}
 	for _, k := range s.attachedSinks() {
 		if k.input.dependsOn(v) {
 			s.markDropped(st, k)
@@ -222,8 +220,8 @@ func (s *simulation) markDropped(st *statement, k *sink) {
 // parallel.
 func (s *simulation) createEmitter(k *sink) *statement {
 	k.rows, k.tokens, k.firstEvent = map[row]row{}, map[string]string{}, math.MaxInt
-	// The backfill from a parallel view can take several commits.
-	k.atomic = k.exactlyOnce && !k.parallel && k.input != s.events && k.input.parallelism <= 1
+	k.inserted = map[row]bool{}
+	k.atomic = k.exactlyOnce && !k.parallel && k.input != s.events
 	s.mu.Update(func() { s.sinks = append(s.sinks, k) })
 	text := fmt.Sprintf("CREATE IF NOT EXISTS EMITTER %s FROM %s TO FILE '%[1]s'", k.name, k.input.name)
 	if k.parallel {
