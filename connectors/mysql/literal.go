@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -123,6 +124,7 @@ func (c *catalogColumn) checkKey(values arrow.Array, row int) (problem string) {
 		if strings.HasSuffix(a.Value(row), " ") && (!keepsSpaces || c.dataType == "char") {
 			return "ends with a space, which the key would ignore; use VARCHAR with a NO PAD collation"
 		}
+		rounds = c.cutsSpaces(a.Value(row))
 	case *array.Timestamp:
 		unit := int64(math.Pow10(9 - c.scale))
 		if c.dataType == "date" {
@@ -134,6 +136,16 @@ func (c *catalogColumn) checkKey(values arrow.Array, row int) (problem string) {
 		return sinkrows.Inexact
 	}
 	return ""
+}
+
+// cutsSpaces reports whether a text ends with a space and is too long for a VARCHAR column. The server
+// removes excess spaces without an error.
+func (c *catalogColumn) cutsSpaces(text string) bool {
+	if c.dataType != "varchar" || !strings.HasSuffix(text, " ") {
+		return false
+	}
+	length, _, _ := strings.Cut(strings.TrimPrefix(c.fullType, "varchar("), ")")
+	return uint64(utf8.RuneCountInString(text)) > parseUint(length)
 }
 
 // roundsNumber reports whether a numeric column could round a value to that of another key.

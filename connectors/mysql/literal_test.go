@@ -20,6 +20,10 @@ func TestKeysAreNotRounded(t *testing.T) {
 		{catalogColumn{dataType: "datetime", scale: 6}, arrow.FixedWidthTypes.Timestamp_ns, "[1000, 1001]"},
 		{catalogColumn{dataType: "decimal", scale: 1}, &arrow.Decimal128Type{Precision: 5, Scale: 2}, `["1.50", "1.51"]`},
 		{catalogColumn{dataType: "float"}, arrow.PrimitiveTypes.Float64, "[0.5, 0.1]"},
+		{
+			catalogColumn{dataType: "varchar", fullType: "varchar(3)", collation: "utf8mb4_0900_bin"},
+			arrow.BinaryTypes.String, `["éé ", "éé  "]`,
+		},
 	} {
 		values, _, err := array.FromJSON(memory.DefaultAllocator, c.from, strings.NewReader(c.values))
 		if err != nil || c.column.checkKey(values, 0) != "" || c.column.checkKey(values, 1) == "" {

@@ -46,7 +46,7 @@ func (t *transaction) deleted(row int) bool {
 // skipped if the table cannot have that key.
 func (t *transaction) validateValue(i int) {
 	c, values, inKey := t.plan.columns[i], t.payloads.Value(i), slices.Contains(t.plan.viewKey, i)
-	c.validate(values, func(row int, reason string) {
+	invalid := func(row int, reason string) {
 		switch {
 		case c.nullsInvalid && !t.deleted(row):
 			if t.nulled == nil {
@@ -60,7 +60,11 @@ func (t *transaction) validateValue(i int) {
 		case inKey:
 			t.skipped[row] = true
 		}
-	})
+	}
+	c.validate(values, invalid)
+	if inKey {
+		c.validateKey(values, invalid)
+	}
 }
 
 // writeChunk inserts rows, or applies them if they are changes.
