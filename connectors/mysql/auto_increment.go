@@ -15,7 +15,8 @@ import (
 // InnoDB spends a value of an AUTO_INCREMENT column on each row of an upsert that omits the column,
 // even if the row exists. Updates alone would thus use up the column. So the sink looks up the ids
 // of the existing rows, and writes those rows with their ids, which spends none. A user without
-// the privileges for that gets an UPDATE for each existing row, which is slower.
+// the privileges for that gets an UPDATE for each existing row, which is slower. So does a row
+// with a null key, which no upsert would find.
 
 // maxLookupRows bounds the rows of a statement whose ids are looked up. The server compares each
 // row that it finds with each key, so the cost per row grows with this number.
@@ -59,7 +60,9 @@ func (t *target) exhaustibleID(found *catalogTable) *catalogColumn {
 }
 
 // mayUseID reports whether the user may read and write t.generatedID.
-func (t *target) mayUseID() bool { return t.generatedID.readable && t.generatedID.writable }
+func (t *target) mayUseID() bool {
+	return t.generatedID != nil && t.generatedID.readable && t.generatedID.writable
+}
 
 // lookUpIDs moves the rows of w.upserts to w.updates or w.singleUpdates if they exist, and otherwise to
 // w.inserts. A key that occurs twice goes to the same list, so its order is kept.
@@ -79,7 +82,7 @@ func (w *writer) lookUpIDs() error {
 		switch id := ids[labels[u.key]]; {
 		case id == "":
 			w.inserts = append(w.inserts, ",("+u.values+")"...)
-		case w.target.mayUseID():
+		case w.target.mayUseID() && !w.lacksUniqueKey(u.row):
 			w.updates = append(w.updates, ",("+u.values+","+id+")"...)
 		default:
 			w.singleUpdates = append(w.singleUpdates, w.updateStatement(u.row))

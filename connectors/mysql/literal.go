@@ -10,18 +10,19 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
 	"github.com/nervix-go/nervix/connectors/database/sinkrows"
 	"github.com/nervix-go/nervix/host/codec/jsontext"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // validate records the values that cannot be sent, or that the server would change without an error.
 func (w *writer) validate() {
+	isCopy := w.target.Changes && w.target.wanted != nil
 	for i, c := range w.target.columns {
 		values := w.payloads.Value(i)
 		// No later change would find a row whose key the server has generated.
@@ -38,6 +39,9 @@ func (w *writer) validate() {
 				problem = "is empty, which is not a label of the enum"
 			case w.target.Columns[i].InKey:
 				problem = c.checkKey(values, row)
+			case isCopy && c.cutsText(values, row) && !w.target.Deleted(w.payloads, row):
+				// The source's column may have become wider, so the change stays pending.
+				w.outcomes.Reject(row, "a text is too long for the column "+quote(c.name))
 			}
 			if problem != "" {
 				w.outcomes.Invalid(row, i, c.nullable, problem)
@@ -46,9 +50,9 @@ func (w *writer) validate() {
 	}
 }
 
-// replaces reports whether a payload is deleted and inserted, because no index would find it: its key
-// is empty or has a null.
-func (w *writer) replaces(row int) bool {
+// lacksUniqueKey reports whether a payload cannot be upserted, because no unique index would find its
+// row: its key is empty or has a null.
+func (w *writer) lacksUniqueKey(row int) bool {
 	t := &w.target
 	isNull := func(i int) bool { return w.payloads.Value(i).IsNull(row) }
 	return t.Changes && len(t.Key) == 0 || slices.ContainsFunc(t.Key, isNull)
@@ -62,12 +66,12 @@ func (w *writer) appendRow(row int) {
 	t := &w.target
 	before := len(w.deletes) + len(w.inserts)
 	deleted := t.Deleted(w.payloads, row)
-	if deleted || w.replaces(row) {
+	if deleted || t.Changes && len(t.Key) == 0 {
 		w.deletes = w.appendKey(append(w.deletes, " OR "...), row)
 	}
 	switch {
 	case deleted:
-	case t.generatedID != nil:
+	case t.generatedID != nil, len(t.Key) > 0 && w.lacksUniqueKey(row):
 		const syntaxBytes = 32 // an id, or the keywords of the lookup
 		u := w.newUpsert(row)
 		w.upserts = append(w.upserts, u)
@@ -124,7 +128,11 @@ func (c *catalogColumn) checkKey(values arrow.Array, row int) (problem string) {
 		if strings.HasSuffix(a.Value(row), " ") && (!keepsSpaces || c.dataType == "char") {
 			return "ends with a space, which the key would ignore; use VARCHAR with a NO PAD collation"
 		}
-		rounds = c.cutsSpaces(a.Value(row))
+		isTime := c.form() == bundled.FormTime || c.dataType == "time"
+		rounds = c.cutsText(a, row) || c.pads(a.ValueLen(row)) ||
+			isTime && sinkrows.ExceedsSecondsScale(a.Value(row), c.scale)
+	case *array.Binary:
+		rounds = c.pads(a.ValueLen(row))
 	case *array.Timestamp:
 		unit := int64(math.Pow10(9 - c.scale))
 		if c.dataType == "date" {
@@ -138,21 +146,40 @@ func (c *catalogColumn) checkKey(values arrow.Array, row int) (problem string) {
 	return ""
 }
 
-// cutsSpaces reports whether a text ends with a space and is too long for a VARCHAR column. The server
-// removes excess spaces without an error.
-func (c *catalogColumn) cutsSpaces(text string) bool {
-	if c.dataType != "varchar" || !strings.HasSuffix(text, " ") {
-		return false
+// cutsText reports whether the column would remove the excess whitespace of a text without an error.
+func (c *catalogColumn) cutsText(values arrow.Array, row int) bool {
+	texts, ok := values.(*array.String)
+	return ok && (c.dataType == "varchar" || c.dataType == "char") && sinkrows.CutsWhitespace(texts.Value(row), c.length())
+}
+
+// pads reports whether the column would append zeros to a value with that many bytes.
+func (c *catalogColumn) pads(size int) bool { return c.dataType == "binary" && size < c.length() }
+
+// length returns the n of CHAR(n), VARCHAR(n) or BINARY(n).
+func (c *catalogColumn) length() int {
+	_, rest, _ := strings.Cut(c.fullType, "(")
+	digits, _, _ := strings.Cut(rest, ")")
+	return int(parseUint(digits))
+}
+
+// parsedKeyWarning returns a warning if a key column converts text to another type, or else "". The
+// columns of a created table have the types of their source, which spells each value in one way.
+func (t *target) parsedKeyWarning() string {
+	for _, i := range t.Key {
+		c := t.columns[i]
+		keepsText := c.collation != "" || c.form() == bundled.FormBytes
+		if t.Columns[i].Type.Scalar == types.String && !keepsText && t.wanted == nil {
+			return sinkrows.ParsedKeyWarning(t.name.String(), quote(c.name), c.fullType)
+		}
 	}
-	length, _, _ := strings.Cut(strings.TrimPrefix(c.fullType, "varchar("), ")")
-	return uint64(utf8.RuneCountInString(text)) > parseUint(length)
+	return ""
 }
 
 // roundsNumber reports whether a numeric column could round a value to that of another key.
 func (c *catalogColumn) roundsNumber(values arrow.Array, row int) bool {
 	id := values.DataType().ID()
 	isFloat := c.dataType == "float" || c.dataType == "double"
-	if c.form() != bundled.FormNumber || arrow.IsInteger(id) && !isFloat {
+	if c.form() != bundled.FormNumber || arrow.IsInteger(id) && !isFloat && c.dataType != "year" {
 		return false
 	}
 	text, _ := scalarText(values, row)
@@ -162,8 +189,10 @@ func (c *catalogColumn) roundsNumber(values arrow.Array, row int) bool {
 	switch {
 	case err != nil: // the server rejects it
 		return false
+	case c.dataType == "year" && x > 0 && x < 100: // 24 becomes 2024
+		return true
 	case !isFloat:
-		return len(decimals) > c.scale || strings.Contains(text, "e-")
+		return sinkrows.ExceedsScale(text, c.scale)
 	case c.dataType == "float" && float64(float32(x)) != x:
 		return true
 	case arrow.IsFloating(id):

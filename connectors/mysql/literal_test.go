@@ -20,6 +20,10 @@ func TestKeysAreNotRounded(t *testing.T) {
 		{catalogColumn{dataType: "datetime", scale: 6}, arrow.FixedWidthTypes.Timestamp_ns, "[1000, 1001]"},
 		{catalogColumn{dataType: "decimal", scale: 1}, &arrow.Decimal128Type{Precision: 5, Scale: 2}, `["1.50", "1.51"]`},
 		{catalogColumn{dataType: "float"}, arrow.PrimitiveTypes.Float64, "[0.5, 0.1]"},
+		{catalogColumn{dataType: "year"}, arrow.PrimitiveTypes.Int64, "[2024, 24]"},
+		{catalogColumn{dataType: "time"}, arrow.BinaryTypes.String, `["10:00:00.0", "10:00:00.2"]`},
+		{catalogColumn{dataType: "binary", fullType: "binary(3)"}, arrow.BinaryTypes.Binary, `["YWIA", "YWI="]`},
+		{catalogColumn{dataType: "char", fullType: "char(3)"}, arrow.BinaryTypes.String, `["ab\t", "abc\t"]`},
 		{
 			catalogColumn{dataType: "varchar", fullType: "varchar(3)", collation: "utf8mb4_0900_bin"},
 			arrow.BinaryTypes.String, `["éé ", "éé  "]`,

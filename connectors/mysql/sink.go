@@ -41,8 +41,9 @@ type sink struct {
 	config config
 	lease  *sdk.Lease
 	// lock is the literal that names the emitter's lock.
-	lock   string
-	target target
+	lock     string
+	target   target
+	warnings *sdk.Warnings
 	// expires is when the target must be inspected again.
 	expires osclock.Deadline
 	// statementRows doubles with each success and halves with each failure, which isolates a bad row.
@@ -61,6 +62,7 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 		return sdk.Definitive(err)
 	}
 	s.lease, s.statementRows = r.Environment.Lease, 64
+	s.warnings = r.Warnings
 	s.lock = fmt.Sprintf("'nervix %x'", xxh3.HashString128(r.ID).Bytes())
 	s.pool = s.pools.Join(r.Pool)
 	s.alteration = s.newAlteration()
@@ -109,6 +111,9 @@ func (s *sink) inspect(c *session) error {
 	}
 	s.expires = osclock.After(planLifetime)
 	err := s.target.inspect(c)
+	if err == nil {
+		s.warnings.Set("key", s.target.parsedKeyWarning())
+	}
 	if err == nil && s.formerTypes.Any() { // the user may have altered them
 		_, err = s.outdatedColumns(c)
 	}
@@ -143,11 +148,11 @@ type writer struct {
 	end        int
 	rejections int // by the server
 	outcomes   *sinkrows.Outcomes
-	// deletes, updates and inserts are the lists of the next statements. With target.generatedID, rows
-	// wait in upserts until lookUpIDs has moved them to a list. Otherwise updates stays empty.
+	// deletes, updates and inserts are the lists of the next statements. With target.generatedID or a
+	// null key, rows wait in upserts until lookUpIDs has moved them to a list.
 	deletes, updates, inserts []byte
 	upserts                   []upsert
-	// singleUpdates has whole statements. It replaces updates unless target.mayUseID.
+	// singleUpdates has whole statements. It replaces updates for a null key, and unless target.mayUseID.
 	singleUpdates []string
 	// size bounds the bytes that the rows take in any of these statements.
 	size int
@@ -220,12 +225,12 @@ func (w *writer) writeNext(limit int) error {
 		rows = min(rows, maxLookupRows)
 	}
 
-	// A row that is replaced has statements of its own, because its neighbours may have the same key.
+	// A row without a unique key has statements of its own, because its neighbours may have the same key.
 	n, tail := 1, ""
 	w.appendRow(w.end)
-	if !w.replaces(w.end) {
+	if !w.lacksUniqueKey(w.end) {
 		tail = w.target.upsertTail
-		for ; n < rows && w.size < statementBytes && !w.replaces(w.end+n); n++ {
+		for ; n < rows && w.size < statementBytes && !w.lacksUniqueKey(w.end+n); n++ {
 			w.appendRow(w.end + n)
 		}
 	}

@@ -62,8 +62,11 @@ func (t *transaction) validateValue(i int) {
 		}
 	}
 	c.validate(values, invalid)
-	if inKey {
-		c.validateKey(values, invalid)
+	switch {
+	case inKey:
+		t.validateKey(i, invalid)
+	case t.target.updating && t.target.createsTable: // the source's column may have become wider
+		t.rejectCutTexts(i)
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -19,6 +18,7 @@ import (
 const (
 	oidBool        = 16
 	oidBytea       = 17
+	oidName        = 19
 	oidInt8        = 20
 	oidInt2        = 21
 	oidInt4        = 23
@@ -291,21 +291,6 @@ func (c column) validate(a arrow.Array, reject func(row int, reason string)) {
 			if a.IsValid(row) && strings.IndexByte(texts.Value(row), 0) >= 0 {
 				reject(row, "a string contains NUL, which PostgreSQL cannot store (SQLSTATE 22021), column "+quote(c.name))
 			}
-		}
-	}
-}
-
-// validateKey calls reject for the texts that end with a space and are too long for a varchar column. The
-// server removes excess spaces without an error, so such a key could replace the row of another.
-func (c column) validateKey(a arrow.Array, reject func(row int, reason string)) {
-	texts, ok := a.(*array.String)
-	if !ok || c.typ.maxLength == 0 {
-		return
-	}
-	for row := range texts.Len() {
-		text := texts.Value(row)
-		if a.IsValid(row) && strings.HasSuffix(text, " ") && utf8.RuneCountInString(text) > c.typ.maxLength {
-			reject(row, "a key is too long for its column (SQLSTATE 22001), column "+quote(c.name))
 		}
 	}
 }

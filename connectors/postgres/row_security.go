@@ -32,11 +32,18 @@ type rowSecurity struct {
 }
 
 // rowSecurityQuery returns the rowSecurity of the table $1. For a view it considers the tables that the
-// view reads, and assumes the worst of their policies. The bits of tgtype are BEFORE 2, DELETE 8 and
-// INSTEAD 64. The values of polcmd are r for SELECT, d for DELETE and * for all commands.
+// view reads, also through other views, and assumes the worst of their policies. The bits of tgtype are
+// BEFORE 2, DELETE 8 and INSTEAD 64. The values of polcmd are r for SELECT, d for DELETE and * for all.
 const rowSecurityQuery = `
-WITH target AS (SELECT oid AS id, relkind, relowner, reloptions FROM pg_catalog.pg_class
-  WHERE oid = pg_catalog.to_regclass($1)),
+WITH RECURSIVE target AS (SELECT oid AS id, relkind FROM pg_catalog.pg_class WHERE oid = pg_catalog.to_regclass($1)),
+reads (reader, id) AS (
+  SELECT 0::oid, id FROM target
+  UNION
+  SELECT ev_class, refobjid FROM reads
+    JOIN pg_catalog.pg_class v ON v.oid = id AND relkind = 'v'
+    JOIN pg_catalog.pg_rewrite w ON ev_class = id
+    JOIN pg_catalog.pg_depend ON classid = 'pg_catalog.pg_rewrite'::regclass AND objid = w.oid
+      AND refclassid = 'pg_catalog.pg_class'::regclass),
 policies AS (
   SELECT polpermissive AS permissive, polcmd IN ('r', '*') AS selects, polcmd IN ('d', '*') AS deletes,
     pg_catalog.pg_get_expr(polqual, polrelid) AS condition
@@ -56,12 +63,12 @@ SELECT json_build_object(
     OR EXISTS (SELECT FROM pg_catalog.pg_trigger WHERE tgrelid = c.id AND tgtype & 8 <> 0 AND tgtype & 66 <> 0))
 FROM target c
 WHERE pg_catalog.row_security_active(c.id) OR relkind = 'v' AND EXISTS (
-  SELECT FROM pg_catalog.pg_rewrite w
-    JOIN pg_catalog.pg_depend ON classid = 'pg_catalog.pg_rewrite'::regclass AND objid = w.oid
-    JOIN pg_catalog.pg_class b ON refclassid = 'pg_catalog.pg_class'::regclass AND b.oid = refobjid
-    JOIN pg_catalog.pg_roles o ON o.oid = c.relowner
-  WHERE ev_class = c.id AND b.relrowsecurity AND CASE
-    WHEN EXISTS (SELECT FROM pg_catalog.pg_options_to_table(c.reloptions)
+  SELECT FROM reads
+    JOIN pg_catalog.pg_class v ON v.oid = reader
+    JOIN pg_catalog.pg_class b ON b.oid = reads.id
+    JOIN pg_catalog.pg_roles o ON o.oid = v.relowner
+  WHERE b.relrowsecurity AND CASE
+    WHEN EXISTS (SELECT FROM pg_catalog.pg_options_to_table(v.reloptions)
       WHERE CASE option_name WHEN 'security_invoker' THEN option_value::bool END)
     THEN pg_catalog.row_security_active(b.oid)
     ELSE NOT (rolsuper OR rolbypassrls)

@@ -276,6 +276,7 @@ func (t *transaction) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	t.warnings.Set("key", t.target.parsedKeyWarning(t.plan))
 	return t.refreshRowSecurity(ctx)
 }
 

@@ -157,8 +157,8 @@ type pgType struct {
 	operatorSchema string
 	// hasModifier means that the column has a length, precision or scale.
 	hasModifier bool
-	// maxLength is the n of varchar(n), in characters. It is 0 for other types.
-	maxLength int
+	// modifier encodes that size, as in pg_attribute.atttypmod. An array's applies to its elements.
+	modifier int
 	// nondeterministic means that the column or a unique index on it has such a collation.
 	nondeterministic bool
 	notNull          bool
@@ -179,7 +179,7 @@ SELECT name, base, pg_catalog.format_type(base, -1), t.typcategory,
   (SELECT opcnamespace::regnamespace FROM pg_catalog.pg_opclass o JOIN pg_catalog.pg_am m ON m.oid = opcmethod
     WHERE opcintype = base AND opcdefault AND amname = 'btree' AND NOT pg_catalog.pg_opclass_is_visible(o.oid)),
   (SELECT attnotnull FROM pg_catalog.pg_attribute WHERE attrelid = pg_catalog.to_regclass($1) AND attnum = number),
-  CASE WHEN base = 'pg_catalog.varchar'::regtype AND modifier >= 0 THEN modifier - 4 ELSE 0 END
+  modifier
 FROM c JOIN pg_catalog.pg_type t ON t.oid = base AND t.typtype <> 'd'
   LEFT JOIN pg_catalog.pg_type e ON e.oid = t.typelem AND t.typcategory = 'A'
 ORDER BY number`
@@ -204,9 +204,10 @@ func (t *target) columns(ctx context.Context, conn *pgconn.PgConn) ([]column, er
 		typ.nondeterministic = string(row[7]) == "t"
 		typ.operatorSchema = string(row[8])
 		typ.notNull = string(row[9]) == "t"
-		typ.maxLength, _ = strconv.Atoi(string(row[10]))
+		typ.modifier, _ = strconv.Atoi(string(row[10]))
 		if row[4] != nil {
 			typ.element = &pgType{oid: oid(row[4]), category: string(row[5])}
+			typ.element.hasModifier, typ.element.modifier = typ.hasModifier, typ.modifier
 		}
 		types[string(row[0])], names = typ, append(names, string(row[0]))
 	}

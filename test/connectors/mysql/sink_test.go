@@ -91,3 +91,18 @@ func TestDeleteDoesNotCascadeToAnotherCopy(t *testing.T) {
 		f.awaitCopy("SELECT * FROM a", "a2")
 	})
 }
+
+func TestUpdateOfANullKeyKeepsOtherColumns(t *testing.T) {
+	t.Parallel()
+	onBoth(t, func(f *fixture) {
+		f.Exec(`CREATE TABLE t (id int PRIMARY KEY, k varchar(9)); INSERT INTO t VALUES (1, NULL), (2, '7');
+			CREATE TABLE copy (k int UNIQUE, n int, note text)`)
+		f.follow("t", "id INT PRIMARY KEY, k VARCHAR")
+		f.do("CREATE VIEW v AS SELECT k, count(*) AS n FROM t GROUP BY k",
+			"CREATE EMITTER e FROM v TO MYSQL writer INSERT TO TABLE 'copy'", "START")
+		f.awaitCopy("SELECT k, count(*) n, NULL note FROM t GROUP BY k", "copy")
+		f.Exec("UPDATE copy SET note = 'kept'; INSERT INTO t VALUES (3, NULL)")
+		f.awaitCopy("SELECT k, count(*) n, 'kept' note FROM t GROUP BY k", "copy")
+		f.node.AwaitDescribed("EMITTER e", "and gets text")
+	})
+}

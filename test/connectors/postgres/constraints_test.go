@@ -129,3 +129,20 @@ CREATE EMITTER a FROM t $INTO 'copy'; START;`)
 	r.await("SELECT count(*) FROM copy", "2")
 	r.want("TABLE copy ORDER BY k", r.query("TABLE t ORDER BY k"))
 }
+
+func TestKeysThatTheTargetChanges(t *testing.T) {
+	t.Parallel()
+	r := newReplica(t, `CREATE TABLE t (k text PRIMARY KEY, n int); INSERT INTO t VALUES ('1.1', 1), ('1.12', 2);
+CREATE TABLE rounded (k numeric(8,1) PRIMARY KEY, n int); CREATE TABLE floats (third real PRIMARY KEY);
+CREATE TABLE narrow (n int PRIMARY KEY, padded varchar(4))`, "t")
+	r.apply(`CREATE TABLE t (k VARCHAR PRIMARY KEY, n INTEGER) FROM $SLOT SNAPSHOT TABLE 't';
+CREATE VIEW thirds AS SELECT DISTINCT n / 3 AS third FROM t;
+CREATE VIEW texts AS SELECT n, max(k) || ' ' AS padded FROM t GROUP BY n;
+CREATE EMITTER a FROM t $INTO 'rounded'; CREATE EMITTER b FROM thirds $INTO 'floats';
+CREATE EMITTER c FROM texts $INTO 'narrow' CREATE IF MISSING; START;`)
+	r.awaitPending(1, "a", "c")
+	r.AwaitResponse("d", "DESCRIBE EMITTER a", "is numeric and gets text")
+	r.AwaitResponse("d", "DESCRIBE EMITTER b", "has changed a key")
+	r.query("DELETE FROM t WHERE n = 2; INSERT INTO t VALUES ('3.0', 3)")
+	r.await("TABLE rounded ORDER BY n", "1.1|1\n3.0|3")
+}

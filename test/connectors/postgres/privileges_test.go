@@ -70,7 +70,8 @@ func TestChangesThatRowSecurityHides(t *testing.T) {
 	t.Parallel()
 	r := newReplica(t, `CREATE TABLE t (k int PRIMARY KEY, team int); INSERT INTO t VALUES (1, NULL), (2, NULL), (3, NULL);
 CREATE TABLE hidden (LIKE t INCLUDING ALL); CREATE TABLE audited (LIKE t INCLUDING ALL);
-CREATE TABLE viewed (LIKE t INCLUDING ALL); CREATE VIEW invoker WITH (security_invoker) AS TABLE viewed;
+CREATE TABLE viewed (LIKE t INCLUDING ALL); CREATE VIEW inner_view WITH (security_invoker) AS TABLE viewed;
+CREATE VIEW invoker WITH (security_invoker) AS TABLE inner_view;
 CREATE TABLE tenant (LIKE t INCLUDING ALL);
 CREATE TABLE frozen (team int UNIQUE, n int); CREATE TABLE unseen (LIKE frozen INCLUDING ALL); CREATE TABLE total (n int);
 CREATE FUNCTION pass() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN OLD; END';
