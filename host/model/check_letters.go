@@ -4,6 +4,8 @@ package model
 
 import (
 	"cmp"
+	"slices"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/expr/construct"
@@ -165,23 +167,27 @@ func (g *Graph) LetterChange(compiler *sqlapi.Compiler, statement ast.Statement)
 
 	// The expressions are those of `SELECT payload FROM letters WHERE condition`.
 	unchanged := &ast.SQLExpr{Kind: ast.SQLColumn, Names: []ast.SQLName{{Text: "payload"}}}
-	query, faults := g.ViewQuery(compiler, &ast.Query{Node: s.Node, Text: s.Text, Selects: []*ast.Select{{
+	letters := g.StoredRelation(s.Letters.Name)
+	scan, faults := compiler.CompileScan(&ast.Query{Node: s.Node, Text: s.Text, Selects: []*ast.Select{{
 		Node: s.Node, Where: s.Condition,
 		Items: []ast.SelectItem{{Expr: cmp.Or(s.Payload, unchanged), Alias: ast.SQLName{Text: "corrected"}}},
 		From:  &ast.FromItem{Name: ast.SQLName{Text: string(s.Letters.Name), Span: s.Letters.Span}},
-	}}})
+	}}}, letters.Schema)
 	if len(faults) > 0 {
 		return nil, faults
 	}
-	if t := query.Values[0].Type(); len(query.Values) > 1 || t.Scalar != types.Bytes && t.Scalar != types.String {
+	if scan.Where != nil && readsSensitive(scan.Where, letters.Schema) {
+		return nil, sensitiveCondition(s.Span)
+	}
+	if t := scan.Values[0].Type(); len(scan.Values) > 1 || t.Scalar != types.Bytes && t.Scalar != types.String {
 		return nil, fault.Diagnostics{fault.At(fault.StageCheck, fault.SQLType, s.Payload.Span,
 			"a payload is one BLOB or VARCHAR, not "+sqlTypeName(t),
 			"write the whole record, as in replace(decode(payload), 'seven', '7')")}
 	}
 	plan.Store = Find[Expander](g, s.Letters.Name+ast.LetterStoreSuffix)
-	plan.Table, plan.Where = query.Table, query.Where
+	plan.Table, plan.Where = letters.Table, scan.Where
 	if s.Payload != nil {
-		plan.Payload = query.Values[0]
+		plan.Payload = scan.Values[0]
 	}
 	return plan, nil
 }
@@ -200,4 +206,19 @@ func (g *Graph) notLetters(name ast.Ident) fault.Diagnostic {
 	}
 	return fault.At(fault.StageCheck, fault.SQLUnsupported, name.Span,
 		"REPLAY and DELETE work only on dead letters, not on "+object(ref), hint)
+}
+
+func readsSensitive(p *expr.Program, schema *types.Schema) bool {
+	return p.Sensitive() || slices.ContainsFunc(p.Reads(), func(path string) bool {
+		_, name, _ := strings.Cut(path, ".")
+		at, ok := schema.Index(ident.Name(name))
+		return ok && schema.Field(at).Sensitive
+	})
+}
+
+// sensitiveCondition returns the error for choosing rows by a sensitive column.
+func sensitiveCondition(span fault.Span) fault.Diagnostics {
+	return fault.Diagnostics{fault.At(fault.StageCheck, fault.ConstructSensitive, span,
+		"WHERE and ORDER BY cannot read a sensitive column, because the result would reveal its values",
+		"use other columns")}
 }

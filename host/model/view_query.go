@@ -37,7 +37,8 @@ type SortColumn struct {
 	Descending, NullsFirst bool
 }
 
-// ViewQuery checks a query that the owners of one view evaluate. It selects dead letters.
+// ViewQuery checks a query that the owners of one view evaluate. Only a node of an earlier release
+// sends one, during a rolling upgrade. All other queries run in package exec.
 func (g *Graph) ViewQuery(compiler *sqlapi.Compiler, q *ast.Query) (*ViewQuery, fault.Diagnostics) {
 	table, schema, faults := g.queriedTable(q)
 	if len(faults) > 0 {
@@ -69,19 +70,9 @@ func (g *Graph) ViewQuery(compiler *sqlapi.Compiler, q *ast.Query) (*ViewQuery, 
 		reveals = reveals || readsSensitive(scan.Values[at], schema)
 	}
 	if reveals {
-		return nil, fault.Diagnostics{fault.At(fault.StageCheck, fault.ConstructSensitive, q.Span,
-			"WHERE and ORDER BY cannot read a sensitive column, because the result would reveal its values",
-			"use other columns")}
+		return nil, sensitiveCondition(q.Span)
 	}
 	return plan, nil
-}
-
-func readsSensitive(p *expr.Program, schema *types.Schema) bool {
-	return p.Sensitive() || slices.ContainsFunc(p.Reads(), func(path string) bool {
-		_, name, _ := strings.Cut(path, ".")
-		at, ok := schema.Index(ident.Name(name))
-		return ok && schema.Field(at).Sensitive
-	})
 }
 
 // queriedTable returns the table that a query reads, and its stored fields as the view declares them.
