@@ -3,6 +3,7 @@
 package exec
 
 import (
+	"io"
 	"math"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -168,14 +169,17 @@ const (
 	decodedBytes = 1 << 20
 )
 
-// decoded returns a cursor over rows of rowcodec. nextRow returns nil from the end on.
-func decoded(schema *arrow.Schema, nextRow func() []byte) cursor {
+// decoded returns a cursor over rows of rowcodec. nextRow returns io.EOF from the end on.
+func decoded(schema *arrow.Schema, nextRow func() ([]byte, error)) cursor {
 	decoder := rowcodec.NewSchemaDecoder(schema)
 	return cursorFunc(func() (arrow.RecordBatch, error) {
 		for decoder.Len() < decodedRows && decoder.Bytes() < decodedBytes {
-			row := nextRow()
-			if row == nil {
+			row, err := nextRow()
+			if err == io.EOF {
 				break
+			}
+			if err != nil {
+				return nil, err
 			}
 			if _, err := decoder.Append(row); err != nil {
 				return nil, err

@@ -342,7 +342,6 @@ func TestMemoryLimit(t *testing.T) {
 		s.expect(text, want)
 	}
 	for _, text := range []string{
-		"SELECT * FROM large ORDER BY s",
 		"SELECT DISTINCT s FROM large",
 		"SELECT list(s) FROM large",
 		"SELECT * FROM large a JOIN large b USING (s)",

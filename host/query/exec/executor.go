@@ -34,6 +34,8 @@ type Executor struct {
 	cache planCache
 	// held is the memory that all running queries keep, in bytes.
 	held atomic.Int64
+	// spilled is what they have moved to disk, in bytes.
+	spilled atomic.Int64
 	// evaluators has idle values of type *evaluator.
 	evaluators sync.Pool
 }

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"fmt"
+	"io"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/memory"
@@ -24,17 +25,34 @@ const (
 	nodeHeapShare = 3
 	// smallQueryBytes is what a query may keep even if the others have used that up.
 	smallQueryBytes = 1 << 20
+	// maxSpilledBytes is what all queries of a node may move to disk together.
+	maxSpilledBytes = 16 << 30
 )
 
 func (r *run) memoryLimit() int64 { return cmp.Or(r.plan.executor.MemoryLimit, DefaultMemoryLimit) }
 
 // reserve accounts for more memory that the query keeps between batches. Closing the query releases it.
 func (r *run) reserve(bytes int64) error {
-	const hint = "select fewer rows or columns, or create a view for the query"
 	r.held += bytes
-	all := r.plan.executor.held.Add(bytes)
+	r.plan.executor.held.Add(bytes)
+	if bytes <= 0 {
+		return nil
+	}
+	err := r.checkMemory()
+	if err == nil || r.activeSort == nil || r.activeSort.reserved < minRunBytes {
+		return err
+	}
+	if err := r.activeSort.spill(); err != nil {
+		return err
+	}
+	return r.checkMemory()
+}
+
+// checkMemory fails if the query, or all queries of the node together, keep too much.
+func (r *run) checkMemory() error {
+	const hint = "select fewer rows or columns, or create a view for the query"
+	all := r.plan.executor.held.Load()
 	switch {
-	case bytes <= 0:
 	case r.held-r.queued > r.memoryLimit():
 		return query.NewError(fault.QueryMemory,
 			fmt.Sprintf("the query needs more than %.4g MiB, the limit of --query-memory", float64(r.memoryLimit())/(1<<20)),
@@ -50,6 +68,27 @@ func (r *run) reserve(bytes int64) error {
 func (r *run) release(bytes int64) {
 	r.held -= bytes
 	r.plan.executor.held.Add(-bytes)
+}
+
+// reserveDisk accounts for rows that the query is about to spill. Closing the query releases them.
+func (r *run) reserveDisk(bytes int64) error {
+	r.spilledBytes += bytes
+	all := r.plan.executor.spilled.Add(bytes)
+	if all <= maxSpilledBytes {
+		return nil
+	}
+	return query.NewError(fault.QueryMemory,
+		fmt.Sprintf("the queries on this node need more than %d GiB of temporary files", maxSpilledBytes>>30),
+		"select fewer rows or columns, and check the conditions of joins")
+}
+
+// spillError converts an error of a temporary file. It returns nil and io.EOF unchanged.
+func spillError(err error) error {
+	if err == nil || err == io.EOF {
+		return err
+	}
+	return query.NewError(fault.QueryMemory, "the query does not fit in memory: "+err.Error(),
+		"select fewer rows, raise --query-memory, or give the node a writable TMPDIR with enough space")
 }
 
 func batchBytes(rows arrow.RecordBatch) int64 {

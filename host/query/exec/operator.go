@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"maps"
 	"slices"
 
@@ -235,17 +236,17 @@ func (m *multiset) drain(r *run, schema *arrow.Schema) (cursor, error) {
 	rows := slices.Sorted(maps.Keys(m.counts))
 	var row []byte
 	var copies int64
-	return decoded(schema, func() []byte {
+	return decoded(schema, func() ([]byte, error) {
 		if copies == 0 {
 			if len(rows) == 0 {
 				m.counts = nil
-				return nil
+				return nil, io.EOF
 			}
 			row, copies = append(row[:0], rows[0]...), m.counts[rows[0]]
 			r.release(-m.add(row, -copies))
 			rows[0], rows = "", rows[1:]
 		}
 		copies--
-		return row
+		return row, nil
 	}), nil
 }

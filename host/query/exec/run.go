@@ -20,7 +20,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/query"
-	"github.com/nervix-go/nervix/host/query/rowsort"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
 
@@ -45,11 +44,15 @@ type run struct {
 	ctx context.Context
 
 	// root is nil before the first call of Next. err is the result of all further calls, or nil.
-	root    cursor
-	err     error
-	scans   []*scanCursor
-	sorters []*rowsort.Sorter
-	spools  map[*sqlapi.Stage]*spool
+	root   cursor
+	err    error
+	scans  []*scanCursor
+	spools map[*sqlapi.Stage]*spool
+	// cleanups close the temporary files, whose total size is spilledBytes.
+	cleanups     []func()
+	spilledBytes int64
+	// activeSort is the sorter that spills if memory runs out, or nil.
+	activeSort *sorter
 
 	// held is what the query keeps, in bytes, and queued the part of that which does not count toward its own limit.
 	held, queued int64
@@ -150,8 +153,11 @@ func (r *run) Close() {
 	for _, scan := range r.scans {
 		scan.close()
 	}
-	for _, sorter := range r.sorters {
-		sorter.Reset()
+	for _, cleanup := range r.cleanups {
+		cleanup()
+	}
+	if r.spilledBytes != 0 {
+		r.plan.executor.spilled.Add(-r.spilledBytes)
 	}
 	if r.err == nil {
 		r.recycleEvaluator()

@@ -44,7 +44,7 @@ func leadingFields(scan *scanCursor) (fields []int) {
 func (r *run) hideOrder(scan *scanCursor) cursor {
 	sorter := rowsort.New(int(min(maxReorderedBytes, r.memoryLimit()/8)))
 	sorter.Leading = leadingFields(scan)
-	r.sorters = append(r.sorters, sorter)
+	r.cleanups = append(r.cleanups, sorter.Reset)
 	return cursorFunc(func() (arrow.RecordBatch, error) {
 		for scan != nil {
 			rows, err := r.pull(scan)

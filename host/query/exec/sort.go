@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"io"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -14,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/storage/extsort"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
 
@@ -39,6 +41,13 @@ type sorter struct {
 	bound   []byte
 	// rows counts the input. bytes is the size of entries, and keptBytes that after the last trim.
 	rows, bytes, keptBytes int64
+	// reserved is the part of run.held that stands for entries.
+	reserved int64
+
+	// spilled has the entries that were moved to disk. mergeBytes is the memory that reading them
+	// needs, or 0 if there are none.
+	spilled    extsort.Sorter
+	mergeBytes int64
 }
 
 // A sortEntry is a key followed by a row.
@@ -58,24 +67,10 @@ type rowEncoder func(dst []byte, row int) []byte
 
 // sorted returns the rows of a window in the order of the query.
 func (r *run) sorted(input cursor, w window) cursor {
-	var entries []sortEntry
-	output := decoded(r.plan.compiled.Root.Schema.Arrow(), func() []byte {
-		if len(entries) == 0 {
-			return nil
-		}
-		first := entries[0]
-		entries[0], entries = sortEntry{}, entries[1:]
-		r.release(first.size())
-		return first.row()
-	})
+	var output cursor
 	return cursorFunc(func() (_ arrow.RecordBatch, err error) {
-		if input != nil {
-			var encoder rowcodec.Encoder
-			s := &sorter{run: r, window: w}
-			entries, err = s.sort(input, func(rows arrow.RecordBatch) rowEncoder {
-				encoder.Reset(rows.Columns())
-				return encoder.AppendRow
-			})
+		if output == nil {
+			output, err = r.sortAll(input, w)
 			if err != nil {
 				return nil, err
 			}
@@ -85,7 +80,36 @@ func (r *run) sorted(input cursor, w window) cursor {
 	})
 }
 
-// sort reads all its input, and returns the rows of the window.
+// sortAll reads all its input, and returns a cursor over the window.
+func (r *run) sortAll(input cursor, w window) (cursor, error) {
+	s := &sorter{run: r, window: w}
+	r.cleanups = append(r.cleanups, s.spilled.Reset)
+	r.activeSort = s
+	var encoder rowcodec.Encoder
+	entries, err := s.sort(input, func(rows arrow.RecordBatch) rowEncoder {
+		encoder.Reset(rows.Columns())
+		return encoder.AppendRow
+	})
+	r.activeSort = nil
+	if err != nil {
+		return nil, err
+	}
+	if s.mergeBytes > 0 {
+		return s.merge()
+	}
+	return decoded(r.plan.compiled.Root.Schema.Arrow(), func() ([]byte, error) {
+		if len(entries) == 0 {
+			return nil, io.EOF
+		}
+		first := entries[0]
+		entries[0], entries = sortEntry{}, entries[1:]
+		r.release(first.size())
+		return first.row(), nil
+	}), nil
+}
+
+// sort reads all its input, and returns the rows of the window. If the sorter has spilled, the
+// caller must call merge instead of using them.
 func (s *sorter) sort(input cursor, encoderFor func(arrow.RecordBatch) rowEncoder) ([]sortEntry, error) {
 	var fields []model.SortField
 	for _, key := range s.run.plan.compiled.Order {
@@ -105,9 +129,8 @@ func (s *sorter) sort(input cursor, encoderFor func(arrow.RecordBatch) rowEncode
 			return nil, err
 		}
 	}
-	before := s.bytes
 	s.trim()
-	s.run.release(before - s.bytes)
+	s.releaseDropped()
 	return s.entries[min(s.window.offset, int64(len(s.entries))):], context.Cause(s.run.ctx)
 }
 
@@ -115,7 +138,7 @@ func (s *sorter) add(rows arrow.RecordBatch, order stateful.OrderEncoder, encode
 	var ties rowcodec.Encoder
 	ties.Reset(rows.Columns())
 	var data []byte
-	reserved, end := s.bytes, s.window.offset+s.window.limit
+	end := s.window.offset + s.window.limit
 	for row := range int(rows.NumRows()) {
 		s.rows++
 		data = order.Append(data[:0], row)
@@ -145,14 +168,26 @@ func (s *sorter) add(rows arrow.RecordBatch, order stateful.OrderEncoder, encode
 		if surplus >= max(end, minTrimmedRows) || large && (surplus > 0 || s.forReply) {
 			s.trim()
 		}
-		if s.bytes-reserved > decodedBytes {
-			if err := s.run.reserve(s.bytes - reserved); err != nil {
+		if s.bytes-s.reserved > decodedBytes {
+			if err := s.reserveAdded(); err != nil {
 				return err
 			}
-			reserved = s.bytes
 		}
 	}
-	return s.run.reserve(s.bytes - reserved)
+	return s.reserveAdded()
+}
+
+// reserveAdded accounts for the entries that were added since the last call. That may spill them.
+func (s *sorter) reserveAdded() error {
+	growth := s.bytes - s.reserved
+	s.reserved = s.bytes
+	return s.run.reserve(growth)
+}
+
+// releaseDropped accounts for the entries that were trimmed or spilled.
+func (s *sorter) releaseDropped() {
+	s.run.release(s.reserved - s.bytes)
+	s.reserved = s.bytes
 }
 
 func (s *sorter) isBeyondBound(key []byte) bool {

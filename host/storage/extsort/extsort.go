@@ -4,14 +4,11 @@
 package extsort
 
 import (
-	"bufio"
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
-	"math"
-	"os"
+	"iter"
 	"slices"
 )
 
@@ -23,8 +20,9 @@ type Sorter struct {
 
 	records []record
 	size    int
-	// runs are unlinked files of sorted records, each preceded by its length and that of its key.
-	runs []*os.File
+	// runs are parts of file. Each has sorted records.
+	file File
+	runs []Segment
 
 	reading bool
 	// queue has the unfinished runs in descending order, except for that of the last row, current.
@@ -38,10 +36,7 @@ type record struct {
 	keyLength int
 }
 
-const (
-	recordOverhead = 48 // bytes
-	bufferBytes    = 64 << 10
-)
+const recordOverhead = 48 // bytes
 
 func (r record) compare(other record) int { return bytes.Compare(r.data, other.data) }
 
@@ -59,29 +54,28 @@ func (s *Sorter) Add(key, row []byte) error {
 }
 
 // spill moves the records in memory to a new run.
-func (s *Sorter) spill() (err error) {
-	defer func() {
-		if err != nil {
-			err = fmt.Errorf("cannot sort the result on disk (TMPDIR sets the directory): %w", err)
-		}
-	}()
-	file, err := os.CreateTemp("", "nervix-sort-")
-	if err != nil {
-		return err
-	}
-	s.runs = append(s.runs, file)
-	if err := os.Remove(file.Name()); err != nil {
-		return err
-	}
-	slices.SortFunc(s.records, record.compare)
-	w := bufio.NewWriterSize(file, bufferBytes)
-	for _, r := range s.records {
-		header := binary.AppendUvarint(w.AvailableBuffer(), uint64(len(r.data)))
-		header = binary.AppendUvarint(header, uint64(r.keyLength))
-		_, _ = w.Write(append(header, r.data...)) // Flush returns the error
-	}
+func (s *Sorter) spill() error {
+	records := s.records
 	s.records, s.size = nil, 0
-	return w.Flush()
+	slices.SortFunc(records, record.compare)
+	return s.AddRun(func(yield func(key, row []byte) bool) {
+		for _, r := range records {
+			if !yield(r.data[:r.keyLength], r.data[r.keyLength:]) {
+				return
+			}
+		}
+	})
+}
+
+// AddRun writes keys and their rows to disk. They must be sorted by the concatenation of both. It
+// must not follow Next, which needs BufferBytes and one row of memory for each run.
+func (s *Sorter) AddRun(sorted iter.Seq2[[]byte, []byte]) error {
+	run, err := s.file.Append(sorted)
+	if err != nil {
+		return fmt.Errorf("cannot sort the result on disk (TMPDIR sets the directory): %w", err)
+	}
+	s.runs = append(s.runs, run)
+	return nil
 }
 
 // Next returns the next row in order, or io.EOF. The row is valid until the next call.
@@ -122,9 +116,8 @@ func (s *Sorter) startReading() error {
 	if err := s.spill(); err != nil {
 		return err
 	}
-	for _, file := range s.runs {
-		run := io.NewSectionReader(file, 0, math.MaxInt64)
-		if err := s.advance(&cursor{rest: bufio.NewReaderSize(run, bufferBytes)}); err != nil {
+	for _, run := range s.runs {
+		if err := s.advance(&cursor{rest: s.file.Open(run)}); err != nil {
 			return err
 		}
 	}
@@ -134,26 +127,13 @@ func (s *Sorter) startReading() error {
 // A cursor is the next record of a run.
 type cursor struct {
 	record
-	rest *bufio.Reader
-}
-
-func (c *cursor) next() error {
-	length, err := binary.ReadUvarint(c.rest)
-	if err != nil {
-		return err
-	}
-	keyLength, err := binary.ReadUvarint(c.rest)
-	if err != nil {
-		return err
-	}
-	c.data, c.keyLength = slices.Grow(c.data[:0], int(length))[:length], int(keyLength)
-	_, err = io.ReadFull(c.rest, c.data)
-	return err
+	rest *Reader
 }
 
 // advance reads the next record of a run, and queues the run unless it has ended.
 func (s *Sorter) advance(c *cursor) error {
-	err := c.next()
+	var err error
+	c.data, c.keyLength, err = c.rest.Next()
 	if errors.Is(err, io.EOF) {
 		return nil
 	}
@@ -162,10 +142,8 @@ func (s *Sorter) advance(c *cursor) error {
 	return err
 }
 
-// Reset discards the rows and their files. It must follow the last use.
+// Reset discards the rows and their file. It must follow the last use.
 func (s *Sorter) Reset() {
-	for _, file := range s.runs {
-		_ = file.Close() // its contents are no longer needed
-	}
+	s.file.Close()
 	*s = Sorter{Limit: s.Limit}
 }

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package exec
+
+import (
+	"context"
+
+	"github.com/nervix-go/nervix/host/storage/extsort"
+)
+
+// minRunBytes is the least memory for which a sorter writes a run. Merging smaller runs would need
+// nearly as much as they free.
+const minRunBytes = 4 * extsort.BufferBytes
+
+// spill moves the entries in memory to a sorted run on disk.
+func (s *sorter) spill() error {
+	s.trim()
+	if err := context.Cause(s.run.ctx); err != nil { // the entries may be unsorted
+		return err
+	}
+	total, longest := 0, 0
+	for _, e := range s.entries {
+		total += len(e.data)
+		longest = max(longest, len(e.data))
+	}
+	if err := s.run.reserveDisk(int64(total)); err != nil {
+		return err
+	}
+	err := s.spilled.AddRun(func(yield func(key, row []byte) bool) {
+		for _, e := range s.entries {
+			if !yield(e.key(), e.row()) {
+				return
+			}
+		}
+	})
+	s.mergeBytes += int64(extsort.BufferBytes + longest)
+	s.entries, s.bytes, s.keptBytes = nil, 0, 0
+	s.releaseDropped()
+	return spillError(err)
+}
+
+// merge returns the window of a sorter that has spilled and has read all its input.
+func (s *sorter) merge() (cursor, error) {
+	if err := s.spill(); err != nil {
+		return nil, err
+	}
+	if err := s.run.reserve(s.mergeBytes); err != nil {
+		return nil, err
+	}
+	all := decoded(s.run.plan.compiled.Root.Schema.Arrow(), func() ([]byte, error) {
+		row, err := s.spilled.Next()
+		return row, spillError(err)
+	})
+	return s.run.limited(all, s.window), nil
+}
