@@ -93,6 +93,7 @@ type instance struct {
 	earlier totals
 	serial  uint64      // from sampleSerial
 	written writtenRows // of an emitter; guarded by x.traffic.mu
+	sinkLag sinkLag     // likewise
 	// lastProgress has the totals at the last sample in which rows succeeded; guarded by x.traffic.mu.
 	lastProgress rowOutcomes
 

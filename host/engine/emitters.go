@@ -117,7 +117,7 @@ func (t *topology) emitters(yield func(*component, *emitter.Emitter) bool) {
 
 func (in inspection) observeEmitter(ref ident.Ref, into *describe.Observation) {
 	c := in.x.find(in.task)
-	if in.graph.Emitter(ref.Name).Sink.ExactlyOnce {
+	if in.graph.Emitter(ref.Name).Sink.ExactlyOnce && !in.summary {
 		into.Delivery = in.delivery(ref, c)
 		into.Delivery.Lapse = model.InUserTerms(in.graph.Catalog(), into.Delivery.Lapse)
 	}

@@ -30,6 +30,7 @@ func (e *Engine) Observe(ctx context.Context, d *registry.Domain, q describe.Que
 	}
 	ref := ident.Ref{Domain: d.Name, Kind: q.Kind, Name: q.Name}
 	for i, in := range e.inspections(d, graph, ref) {
+		in.summary = q.Summary
 		var one describe.Observation
 		if in.x == nil {
 			one = in.observe(q)
@@ -87,6 +88,8 @@ type inspection struct {
 	graph *model.Graph
 	task  ident.Task
 	x     *execution // nil if the subtask does not run here
+	// summary is describe.Query.Summary.
+	summary bool
 }
 
 func (in inspection) observe(q describe.Query) (o describe.Observation) {
@@ -108,6 +111,9 @@ func (in inspection) observe(q describe.Query) (o describe.Observation) {
 			total := c.totals()
 			o.Warned, o.LastWarning = total.warned, total.lastWarning
 			o.Dependencies, _ = c.absences()
+		}
+		if c != nil && q.Summary {
+			o.Usage = in.x.usage(in.task)
 		}
 		if k.observe != nil {
 			k.observe(in, ref, &o)

@@ -57,6 +57,9 @@ func keyedKind[P any](c Config, k ident.Kind, spec func(*P) stateful.Spec) kind 
 			s.keyed().Reconfigure(s.plan, specOf(s))
 		},
 		observe: func(in inspection, ref ident.Ref, into *describe.Observation) {
+			if in.summary {
+				return
+			}
 			into.Counting = &describe.Counting{Inexact: in.counting(ref)}
 			plan := in.graph.Node(k, ref.Name)
 			ownsFirst := in.task.Subtask.Index == 0 && in.d.OwnerOf(in.task) == c.Node

@@ -46,8 +46,19 @@ type edge struct {
 	stored uint64     // rows of earlier executions
 	rows   uint64     // rows of this execution when it was last counted
 	offset uint64     // rows minus the operator's counter, which restarts when the operator is replaced
+	// lastRowNS is the time of the last count that found new rows, in nanoseconds since 1970, or 0.
+	lastRowNS int64
 	// wall and domain are the rates per second of physical time and of domain time.
 	wall, domain observe.Rate
+}
+
+// count brings rows up to date with the operator's counter, and reports whether they have changed.
+func (e *edge) count(counter uint64) bool {
+	if e.rows == e.offset+counter {
+		return false
+	}
+	e.rows, e.lastRowNS = e.offset+counter, osclock.UTC().NS()
+	return true
 }
 
 // subtaskShift is the position of the subtask in the index of a stored edge.
@@ -150,7 +161,8 @@ func (x *execution) publish(next *topology, stored map[state.Edge]state.Traffic,
 	previous := make(map[state.Edge][]*edge)
 	for _, c := range x.current().components {
 		c.eachEdge(func(e *edge, counter uint64) {
-			e.rows, h.storesDue = e.offset+counter, 2
+			e.count(counter)
+			h.storesDue = 2
 			previous[endpoints(e.name)] = append(previous[endpoints(e.name)], e)
 		})
 	}
@@ -217,8 +229,8 @@ func (h *traffic) advanceLocked(at vtime.Mono, domainClock *timekeeper.Handle) (
 func (x *execution) sampleEdgesLocked(wall, domain time.Duration) {
 	for _, c := range x.current().components {
 		c.eachEdge(func(e *edge, counter uint64) {
-			if rows := e.offset + counter; rows != e.rows {
-				e.rows, x.traffic.storesDue = rows, 2
+			if e.count(counter) {
+				x.traffic.storesDue = 2
 			}
 			e.wall.Sample(e.rows, wall)
 			e.domain.Sample(e.rows, domain)
@@ -226,6 +238,7 @@ func (x *execution) sampleEdgesLocked(wall, domain time.Duration) {
 		c.trackProgressLocked()
 		if c.emitter() != nil {
 			c.written.rate.Sample(c.countWrittenLocked(), wall)
+			c.sinkLag.sample(c.sinkCounts(), osclock.Mono())
 		}
 	}
 }

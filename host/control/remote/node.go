@@ -88,7 +88,7 @@ func Open(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	for _, q := range []interface{ serveOn(*Node) }{
 		executeRPC, boundRPC, installedRPC, readyRPC, inspectRPC, checkRPC, connectorsRPC, feedsRPC, moduleRPC,
-		engageRPC, persistRPC, releaseRPC, wantedRPC, stopErrorRPC, activatedRPC, sourcesRPC, restartRPC,
+		engageRPC, persistRPC, releaseRPC, wantedRPC, stopErrorRPC, activatedRPC, sourcesRPC, restartRPC, listRPC,
 	} {
 		q.serveOn(n)
 	}

@@ -168,7 +168,7 @@ func (l *Lane) work() (gone bool) {
 		t := l.round[l.at]
 		l.round[l.at] = nil
 		l.at++
-		t.Run(l)
+		l.runTask(t)
 		if l.handOver() || l.at&7 == 0 && l.yield(osclock.Mono()) {
 			return true
 		}

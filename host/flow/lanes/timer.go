@@ -41,7 +41,7 @@ func (l *Lane) Disarm(t *Timer) {
 func (l *Lane) fire() (gone bool) {
 	for len(l.timers) > 0 && !l.now.Before(l.timers[0].at) {
 		t := heap.Pop(&l.timers).(*Timer)
-		t.task.Run(l)
+		l.runTask(t.task)
 		if l.handOver() {
 			return true
 		}

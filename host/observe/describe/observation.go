@@ -22,6 +22,9 @@ type Query struct {
 	Entries bool
 	// Coverage asks what an ingestor has read from each partition.
 	Coverage bool `json:",omitempty"`
+	// Summary asks for what listings show. It adds Observation.Usage and omits Observation.Counting,
+	// which takes an analysis of the whole graph.
+	Summary bool `json:",omitempty"`
 	// Select, if set, is a query of the view whose result table is the subject. Its rows are the entries.
 	Select string `json:",omitempty"`
 	// Epoch is the pinned epoch that Select reads, or 0 for the current rows.
@@ -59,6 +62,8 @@ type Observation struct {
 	Coverage Coverage `json:",omitzero"`
 	// PauseStep is the step at which a pause of the whole domain stands, if there is one.
 	PauseStep string `json:",omitempty"`
+	// Usage is nil unless Query.Summary is set and the operator runs.
+	Usage *Usage `json:",omitempty"`
 }
 
 // maxBranches is the number of branches that an observation lists.
@@ -79,6 +84,7 @@ func (o *Observation) Merge(other Observation) {
 	o.State = mergeOptional(o.State, other.State, mergeState)
 	o.Starting = o.Starting || other.Starting
 	o.PauseStep = cmp.Or(o.PauseStep, other.PauseStep)
+	o.Usage = mergeOptional(o.Usage, other.Usage, mergeUsage)
 	o.Coverage.merge(other.Coverage)
 	o.Entries = mergeEntries(o.Entries, other.Entries)
 	o.SinkDrift = mergeOptional(o.SinkDrift, other.SinkDrift, mergeSinkDrift)

@@ -7,10 +7,8 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
-	"strings"
 
 	"github.com/nervix-go/nervix/host/control"
-	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -30,9 +28,10 @@ func (i *Inspector) showRelations(
 	ctx context.Context, d *registry.Domain, graph *model.Graph, stmt *ast.ShowRelations,
 ) (control.Inspection, error) {
 	var list []describe.RelationEntry
-	reachable := true
+	l := i.newLister(d, graph)
 	for def := range graph.Catalog().OfKind(stmt.Kind) {
-		entry := describe.RelationEntry{Name: def.DefName(), Updating: isUpdating(def), Status: "unknown"}
+		entry := describe.RelationEntry{Name: def.DefName(), Updating: isUpdating(def)}
+		entry.Status = l.relation(ctx, def).Status
 		switch def := def.(type) {
 		case *ast.CreateTable:
 			entry.Inputs = []string{describe.WritableSource}
@@ -47,43 +46,9 @@ func (i *Inspector) showRelations(
 				entry.Inputs = append(entry.Inputs, string(name))
 			}
 		}
-		// After an owner has failed to respond, each further question could wait for it again.
-		if d.Status == registry.Stopped {
-			entry.Status = "stopped"
-		} else if reachable {
-			described, err := i.describeSQL(ctx, d, graph, def, ast.FormatJSON)
-			reachable = err == nil
-			if reachable {
-				entry.Status = statusOf(described.JSON)
-			}
-		}
 		list = append(list, entry)
 	}
 	return Render(describe.Relations(stmt.Kind, list), stmt.Format), ctx.Err()
-}
-
-// statusOf reduces the JSON of DESCRIBE TABLE or DESCRIBE VIEW to one word.
-func statusOf(described []byte) string {
-	var d struct {
-		Status, Detail, Consistency  string
-		TransientError               string `json:"transient_error"`
-		EarlyRows                    uint64 `json:"early_rows"`
-		Blocked, Incomplete, Pending any
-	}
-	_ = json.Unmarshal(described, &d) // a member of another type leaves the others intact
-	switch {
-	case d.Blocked != nil, d.TransientError != "", d.Detail != "" && !strings.HasPrefix(d.Detail, "waiting: "):
-		return "blocked"
-	case d.Consistency == string(epoch.Loading):
-		return "loading"
-	case d.Pending != nil:
-		return "rebuilding"
-	case d.Incomplete != nil:
-		return "incomplete"
-	case d.EarlyRows > 0:
-		return "running"
-	}
-	return cmp.Or(d.Status, "running")
 }
 
 func compiledOf(def ast.Definition) *ast.Compiled {

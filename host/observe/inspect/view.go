@@ -22,46 +22,19 @@ func (i *Inspector) describeSQL(
 	ctx context.Context, d *registry.Domain, graph *model.Graph, def ast.Definition, format ast.Format,
 ) (control.Inspection, error) {
 	ref := graph.Catalog().Ref(def)
-	var parts []describe.Part
-	operators := slices.Collect(graph.Catalog().Parts(ref))
-	table := ast.AsKeyedTable(def)
-	if table != nil { // its ingestor may belong to another table
-		stored := graph.ResultTableOf(ref.Name).Ref
-		operators = append(model.IngestorsAbove(graph.Catalog(), stored), stored)
-	}
-	for _, part := range operators {
-		plan := graph.NodeOrIdle(part.Kind, part.Name)
-		if plan == nil {
-			continue
-		}
-		seen, err := i.observeOperator(ctx, d, graph, plan)
-		if err != nil {
-			return control.Inspection{}, err
-		}
-		parts = append(parts, describe.Part{Plan: plan, At: placement(d, part), Seen: seen})
+	parts, err := i.observeParts(ctx, d, graph, def)
+	if err != nil {
+		return control.Inspection{}, err
 	}
 	incomplete := marks.New(d, graph.Catalog()).Report(ref)
 	if view, ok := def.(*ast.CreateView); ok {
 		pending, handover := i.pendingChange(ctx, d, graph, view, parts), handoverStatus(parts)
-		parts = slices.DeleteFunc(parts, func(p describe.Part) bool {
-			return ast.IsPending(p.Plan.Definition) || ast.IsRetired(p.Plan.Definition)
-		})
-		around := i.observeSinks(ctx, d, graph, ref.Name)
-		if around.Blocked == "" && (pending != nil || handover != "") {
-			around.Blocked = i.failingBelow(ctx, d, graph, ref)
-		}
-		if around.Blocked == "" {
-			around.Blocked = i.failingSibling(ctx, d, graph, view)
-		}
-		if d.Status == registry.Running && slices.ContainsFunc(parts, isAbsentResultTable) {
-			around.Blocked = cmp.Or(around.Blocked, "it is not running on its owner; see SHOW CLUSTER STATUS")
-		}
-		if i.SourceFailures != nil {
-			around.SourceDown = model.SourceDown(graph.Catalog(), ref.Name, i.SourceFailures())
-		}
+		around := i.surroundings(d, graph, view, parts, i.blockingSink(ctx, d, graph, view, parts))
+		parts = slices.DeleteFunc(parts, isOtherGeneration)
 		lines := describe.View(graph, view, parts, around).WithChange(*view.Compiled, pending, handover)
 		return Render(lines.WithIncomplete(incomplete), format), nil
 	}
+	table := ast.AsKeyedTable(def)
 	if table != nil && table.Writable {
 		return Render(describe.WritableTable(graph, table, parts[0]).WithIncomplete(incomplete), format), nil
 	}
@@ -72,8 +45,64 @@ func (i *Inspector) describeSQL(
 	return Render(describe.Table(graph, ref, parts).WithIncomplete(incomplete), format), nil
 }
 
+// observeParts observes the operators of a table, or of all generations of a view.
+func (i *Inspector) observeParts(
+	ctx context.Context, d *registry.Domain, graph *model.Graph, def ast.Definition,
+) (parts []describe.Part, _ error) {
+	operators := slices.Collect(graph.Catalog().Parts(graph.Catalog().Ref(def)))
+	if ast.AsKeyedTable(def) != nil { // its ingestor may belong to another table
+		stored := graph.ResultTableOf(def.DefName()).Ref
+		operators = append(model.IngestorsAbove(graph.Catalog(), stored), stored)
+	}
+	for _, part := range operators {
+		plan := graph.NodeOrIdle(part.Kind, part.Name)
+		if plan == nil {
+			continue
+		}
+		seen, err := i.observeOperator(ctx, d, graph, plan)
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, describe.Part{Plan: plan, At: placement(d, part), Seen: seen})
+	}
+	return parts, nil
+}
+
+// blockingSink describes a failing emitter for which a view may wait, or returns "".
+func (i *Inspector) blockingSink(
+	ctx context.Context, d *registry.Domain, graph *model.Graph, view *ast.CreateView, parts []describe.Part,
+) string {
+	reason := i.observeSinks(ctx, d, graph, view.DefName()).Blocked
+	if reason == "" && slices.ContainsFunc(parts, isOtherGeneration) {
+		reason = i.failingBelow(ctx, d, graph, graph.Catalog().Ref(view))
+	}
+	if reason == "" {
+		reason = i.failingSibling(ctx, d, graph, view)
+	}
+	return reason
+}
+
+// surroundings returns the failures outside a view. sinkFailure is the result of blockingSink.
+func (i *Inspector) surroundings(
+	d *registry.Domain, graph *model.Graph, view *ast.CreateView, parts []describe.Part, sinkFailure string,
+) describe.Surroundings {
+	around := describe.Surroundings{Blocked: sinkFailure}
+	if d.Status == registry.Running && slices.ContainsFunc(parts, isAbsentResultTable) {
+		around.Blocked = cmp.Or(around.Blocked, "it is not running on its owner; see SHOW CLUSTER STATUS")
+	}
+	if i.SourceFailures != nil {
+		around.SourceDown = model.SourceDown(graph.Catalog(), view.DefName(), i.SourceFailures())
+	}
+	return around
+}
+
+func isOtherGeneration(p describe.Part) bool {
+	return ast.IsPending(p.Plan.Definition) || ast.IsRetired(p.Plan.Definition)
+}
+
 func isAbsentResultTable(p describe.Part) bool {
-	return p.Plan.Ref.Kind == ident.KindResultTable && p.Seen.Epoch == nil && p.Seen.State == nil
+	isCurrentTable := p.Plan.Ref.Kind == ident.KindResultTable && !isOtherGeneration(p)
+	return isCurrentTable && p.Seen.Epoch == nil && p.Seen.State == nil
 }
 
 func (i *Inspector) observeOperator(

@@ -34,7 +34,7 @@ type burst struct {
 func (i *instance) schedule(l *lanes.Lane) {
 	if !i.working && i.parked == 0 && i.session != nil && len(i.queue)+len(i.gate.held.spans) > 0 {
 		i.working = true
-		l.Post(lanes.Func(i.work))
+		l.Post(i.account.Task(i.work))
 	}
 }
 

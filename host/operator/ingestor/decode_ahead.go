@@ -106,6 +106,9 @@ func (i *instance) awaitDecoding(l *lanes.Lane) bool {
 	return first.state.Load() == jobDone
 }
 
+// Account implements lanes.ChargedTask.
+func (j *decodeJob) Account() *lanes.Account { return &j.instance.account }
+
 // Run decodes the batch, unless another lane has begun to. It implements lanes.Task.
 func (j *decodeJob) Run(l *lanes.Lane) {
 	if !j.state.CompareAndSwap(jobPosted, jobRunning) {

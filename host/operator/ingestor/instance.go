@@ -38,6 +38,7 @@ type instance struct {
 	lane    *lanes.Lane
 	session connector.SourceSession
 	stats   stats
+	account lanes.Account
 	growth  float64
 
 	partitions partitions

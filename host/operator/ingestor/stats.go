@@ -281,6 +281,14 @@ func (s *stats) count(read, again, filtered int, rejected map[string]uint64) {
 	s.mu.Unlock()
 }
 
+// CPUTime returns the time that the ingestor has spent decoding and routing. See lanes.Account.
+func (in *Ingestor) CPUTime() (total time.Duration) {
+	for _, i := range in.instances {
+		total += i.account.Total()
+	}
+	return total
+}
+
 // Counts returns the ingestor's counters, with the source as its one input.
 func (in *Ingestor) Counts() runtime.Counts {
 	o := in.Observe()

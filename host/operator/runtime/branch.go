@@ -43,6 +43,9 @@ type Branch struct {
 // Lane returns the lane that runs the branch.
 func (b *Branch) Lane() *lanes.Lane { return b.lane }
 
+// Account implements lanes.ChargedTask.
+func (b *Branch) Account() *lanes.Account { return &b.node.account }
+
 // Run processes the queued batches. It implements lanes.Task.
 func (b *Branch) Run(l *lanes.Lane) {
 	if !b.opened {

@@ -55,6 +55,9 @@ func (d *dispatcher) wakeLocked() {
 	}
 }
 
+// Account implements lanes.ChargedTask.
+func (d *dispatcher) Account() *lanes.Account { return &d.node.account }
+
 // Run serves up to branchesPerTask branches. It implements lanes.Task.
 func (d *dispatcher) Run(l *lanes.Lane) {
 	l.Disarm(&d.timer)

@@ -57,6 +57,7 @@ type Node struct {
 	alive          []Alive // one per lane
 
 	warnings Warnings
+	account  lanes.Account
 
 	mu struct {
 		sync.Mutex
@@ -68,6 +69,9 @@ type Node struct {
 		working   int // branches and dispatchers with a task posted or running, or parked with work
 	}
 }
+
+// Account returns the running time of the operator's tasks.
+func (n *Node) Account() *lanes.Account { return &n.account }
 
 // Config describes a node.
 type Config struct {

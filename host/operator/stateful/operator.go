@@ -186,7 +186,7 @@ func (o *Operator) Touch(monoNS int64) {
 	}
 	for _, u := range o.units {
 		if s := u.read(); housekeeping || s.holding || s.ticking {
-			u.lane.Post(lanes.Func(func(l *lanes.Lane) { u.tick(l, monoNS, housekeeping) }))
+			u.lane.Post(u.Account().Task(func(l *lanes.Lane) { u.tick(l, monoNS, housekeeping) }))
 		}
 	}
 }

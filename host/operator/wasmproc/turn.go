@@ -27,6 +27,9 @@ type turn struct {
 	finished bool
 }
 
+// Account implements lanes.ChargedTask.
+func (s *state) Account() *lanes.Account { return s.p.Node().Account() }
+
 // Run begins the next work of the branch. It implements lanes.Task.
 func (s *state) Run(l *lanes.Lane) {
 	s.turn.posted = false
