@@ -29,6 +29,8 @@ type SessionOptions struct {
 	// Open calls SettingChanged for each setting that PostgreSQL reports to clients.
 	Notice         func(fault.Diagnostic)
 	SettingChanged func(name, value string)
+	// DatabaseChanged is called by Open and by USE, and may be nil.
+	DatabaseChanged func(name string)
 }
 
 // A Session holds the settings, transaction and cursors of one client. It is not safe for concurrent use.

@@ -16,7 +16,8 @@ import (
 
 // A Streamer runs the queries and subscriptions of clients that have no Session. It is safe for concurrent use.
 type Streamer interface {
-	// Stream starts a statement. The fields of its result have distinct names. The caller closes the rows.
+	// Stream starts a statement. The fields of its result have distinct names. The caller closes the rows,
+	// which fail once ctx has ended.
 	Stream(ctx context.Context, request StreamRequest) ([]types.Field, Rows, error)
 	// PrepareAppend checks that a user may insert into a table.
 	PrepareAppend(ctx context.Context, user ident.Name, domain ident.Domain, table ident.Name) (Append, error)

@@ -43,6 +43,9 @@ func CompileAdHoc(
 		column := sqlapi.ResultColumn{
 			Name: output.Name, Type: output.Column.Type.Type, Sensitive: sensitive, Field: sqlapi.None,
 		}
+		if signal := bound.Signals[i]; signal != "" {
+			column.Signal, column.Type = signal, types.Of(types.Bool)
+		}
 		if !sensitive || env.AdHoc.ForWrite {
 			column.Field = computed
 			computed++

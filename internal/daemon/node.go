@@ -46,6 +46,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/hashmap"
 	"github.com/nervix-go/nervix/host/operator/inference"
 	"github.com/nervix-go/nervix/host/operator/udf"
+	"github.com/nervix-go/nervix/host/query/activity"
 	"github.com/nervix-go/nervix/host/query/session"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/session/uploads"
@@ -173,6 +174,7 @@ type Node struct {
 	raft        controlLog
 	control     *control.Control
 	sql         *session.Service
+	activity    *activity.Registry
 	remote      *remote.Node // nil without a link
 	remoteOpen  atomic.Bool  // the engine may read remote
 	monitor     *history.Monitor

@@ -9,13 +9,13 @@ import (
 
 // openOutages starts to track the sources of the cluster that are down.
 func (n *Node) openOutages() {
-	n.outages = outage.New(outage.Config{Local: n.engine.SourceFailures, Network: n.network, Peers: n.outagePeers})
+	n.outages = outage.New(outage.Config{Local: n.engine.SourceFailures, Network: n.network, Peers: n.upgradedPeers})
 }
 
-// outagePeers implements outage.Config.Peers.
-func (n *Node) outagePeers() (peers []ident.Node) {
+// upgradedPeers returns the other nodes that are up, or none during a rolling upgrade.
+func (n *Node) upgradedPeers() (peers []ident.Node) {
 	state := n.raft.State()
-	if !state.Upgraded() { // the previous release does not know the request
+	if !state.Upgraded() { // the previous release does not know the requests
 		return nil
 	}
 	for _, id := range state.NodeIDs() {

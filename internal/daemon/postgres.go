@@ -52,7 +52,7 @@ func (n *Node) servePostgres(l *listeners) error {
 		return err
 	}
 	c := postgres.Config{
-		Node: n.dir.Identity().Node, Sessions: n.sql, Users: postgresUsers{access{n, l.verifier}, secret},
+		Activity: n.activity, Sessions: n.sql, Users: postgresUsers{access{n, l.verifier}, secret},
 		Certificate: l.renewal.Certificate, RequireTLS: !listener.Addr().(*net.TCPAddr).IP.IsLoopback(),
 		Connections: connlimit.Control.Of(flags.Connections), PendingLogins: connlimit.Logins.Of(maxPendingLogins),
 		ForwardCancel: n.cancelForwarder(), Log: n.options.Log,

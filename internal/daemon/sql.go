@@ -3,22 +3,42 @@
 package daemon
 
 import (
+	"context"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/query"
+	"github.com/nervix-go/nervix/host/query/activity"
 	"github.com/nervix-go/nervix/host/query/exec"
 	"github.com/nervix-go/nervix/host/query/session"
+	"github.com/nervix-go/nervix/host/registry"
 )
 
 // openSQL creates the service that runs queries and writes for every kind of client.
 func (n *Node) openSQL() {
+	n.activity = activity.NewRegistry(activity.Config{
+		Node: n.dir.Identity().Node, Network: n.network, Peers: n.upgradedPeers,
+	})
 	n.sql = session.NewService(session.Config{
-		Control: n.control, Watch: n.raft.Watch, Logger: n.options.Log,
+		Control: n.control, Watch: n.raft.Watch, Logger: n.options.Log, Activity: n.activity, List: n.listObjects,
 		Graph: n.engine.Graph, Store: n.engine.QueryStore(), WriteLog: n.engine, SourceFailures: n.outages.Failures,
 		Executor: &exec.Executor{MemoryLimit: n.options.QueryMemory, Budget: n.engine.Budget(), LoadHashMaps: n.loadHashMaps},
 	})
+}
+
+// listObjects implements session.Config.List.
+func (n *Node) listObjects(
+	ctx context.Context, d *registry.Domain, listing describe.Listing,
+) ([]describe.Summary, error) {
+	if n.remote == nil {
+		return n.newInspector().List(ctx, d, listing)
+	}
+	if err := n.control.CheckUpgraded(ctx); err != nil {
+		return nil, err
+	}
+	return n.remote.List(ctx, d.Name, listing)
 }
 
 // loadHashMaps lets a query read the hash maps of a domain that does not run on this node.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/query"
+	"github.com/nervix-go/nervix/host/query/activity"
 )
 
 // A conn is one client. Other goroutines use only socket, origin, key, end, cancel and idle.
@@ -34,6 +35,8 @@ type conn struct {
 	// idle is set from ReadyForQuery until the next message.
 	idle atomic.Bool
 
+	// activity and session are nil before the login.
+	activity   *activity.Session
 	session    query.Session
 	statements map[string]*prepared
 	portals    map[string]*portal
@@ -66,6 +69,9 @@ func (c *conn) renewContext() {
 	c.ctx = ctx
 	c.cancel.Store(&cancel)
 }
+
+// cancelStatement interrupts the running statement, if any. It may be called from any goroutine.
+func (c *conn) cancelStatement(cause error) { (*c.cancel.Load())(cause) }
 
 func (c *conn) serve() {
 	defer c.interruptReads(c.life)()
@@ -189,6 +195,7 @@ func (c *conn) ready() {
 	if c.life.Err() != nil {
 		return
 	}
+	c.activity.SetIdle(c.session.Status())
 	c.out.message(msgReadyForQuery, byte(c.session.Status()))
 	c.flush()
 	// Drain sets draining and then reads idle, so at least one side sees the other's flag.

@@ -192,6 +192,7 @@ func (c *conn) execute(body *fields) error {
 		return nil
 	}
 	c.source, c.sourceOffset = p.source, p.span.Offset
+	c.activity.SetActive(p.source[p.span.Offset:p.span.End()])
 	switch {
 	case !p.started:
 		err = c.start(p, c.syncFollows())

@@ -25,6 +25,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/query"
+	"github.com/nervix-go/nervix/host/query/activity"
 	"github.com/nervix-go/nervix/host/query/pgtypes"
 	"github.com/nervix-go/nervix/test/kit/leaks"
 	"github.com/nervix-go/nervix/test/kit/require"
@@ -49,6 +50,7 @@ func startFake(t *testing.T, listener net.Listener) *fakeNode {
 	}
 	n.Server = Serve(listener, Config{
 		Sessions: n, Users: n, Connections: 2, PendingLogins: 4, Log: slog.New(slog.NewTextHandler(t.Output(), nil)),
+		Activity:      activity.NewRegistry(activity.Config{}),
 		Certificate:   func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return nil, errors.ErrUnsupported },
 		ForwardCancel: func(context.Context, CancelKey) {},
 	})

@@ -61,7 +61,7 @@ func (c *conn) login() error {
 	if err := c.authenticate(options.User, certificate); err != nil {
 		return err
 	}
-	if err := c.server.activate(c); err != nil {
+	if err := c.server.activate(c, options.User); err != nil {
 		return err
 	}
 	dropped, release := c.server.config.Users.Dropped(string(options.User))
@@ -76,6 +76,7 @@ func (c *conn) login() error {
 
 	options.Postgres, options.ProcessID = true, c.key.ProcessID
 	options.Notice, options.SettingChanged = c.writeNotice, c.writeSetting
+	options.DatabaseChanged = c.activity.SetDatabase
 	c.session, err = c.server.config.Sessions.Open(c.life, options)
 	if err != nil {
 		return err
@@ -88,6 +89,9 @@ func (c *conn) login() error {
 }
 
 func (c *conn) writeSetting(name, value string) {
+	if name == "application_name" {
+		c.activity.SetApplication(value)
+	}
 	c.out.begin(msgParameterStatus)
 	c.out.string(name)
 	c.out.string(value)

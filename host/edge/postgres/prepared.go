@@ -39,6 +39,7 @@ func (s *prepared) returnsRows() bool { return s.columns != nil && s.copy == nil
 
 func (c *conn) prepare(source string, span fault.Span, declared []query.Column) (*prepared, error) {
 	c.source, c.sourceOffset = source, span.Offset
+	c.activity.SetActive(source[span.Offset:span.End()])
 	statement, err := c.session.Prepare(c.ctx, source[span.Offset:span.End()], declared)
 	if err != nil {
 		return nil, err

@@ -28,16 +28,11 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/query"
+	"github.com/nervix-go/nervix/host/query/activity"
 )
 
 // checkInterval is how often the server looks for clients that have stalled or disconnected.
 const checkInterval = 250 * time.Millisecond
-
-// A process ID has the node in its upper bits, and stays positive as an int4.
-const (
-	serialBits = 20
-	nodeMask   = 1<<(31-serialBits) - 1
-)
 
 // MaxConnections is the greatest Config.Connections.
 const MaxConnections = 100_000
@@ -63,12 +58,12 @@ type CancelKey struct{ ProcessID, Secret uint32 }
 
 // IssuedBy reports whether the connection can be one of a node.
 func (k CancelKey) IssuedBy(node ident.Node) bool {
-	return k.ProcessID>>serialBits == uint32(node)&nodeMask
+	return activity.IssuedBy(k.ProcessID, node)
 }
 
 // Config is what a Server needs. All fields are required.
 type Config struct {
-	Node        ident.Node
+	Activity    *activity.Registry
 	Sessions    query.Sessions
 	Users       Users
 	Certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
@@ -95,7 +90,6 @@ type Server struct {
 	mu      sync.Mutex
 	pending []*conn          // before login, oldest first
 	active  map[uint32]*conn // by process ID
-	serial  uint32
 	errors  map[string]int64 // by SQLSTATE
 }
 
@@ -142,7 +136,7 @@ func (s *Server) addPending(c *conn) {
 }
 
 // activate counts a client that has logged in, and gives it a cancel key.
-func (s *Server) activate(c *conn) error {
+func (s *Server) activate(c *conn, user ident.Name) error {
 	var secret [4]byte
 	_, _ = rand.Read(secret[:]) // never fails
 	s.mu.Lock()
@@ -151,10 +145,11 @@ func (s *Server) activate(c *conn) error {
 		return query.NewError(fault.PostgresConnections, fmt.Sprintf("the node has its limit of %d connections", len(s.active)),
 			"use a pool, or raise --postgres-connections, with a limit on open files of 16 times as many")
 	}
-	for c.key.ProcessID == 0 || s.active[c.key.ProcessID] != nil {
-		s.serial = (s.serial + 1) % (1 << serialBits)
-		c.key.ProcessID = (uint32(s.config.Node)&nodeMask)<<serialBits | s.serial
-	}
+	remote, _ := c.socket.RemoteAddr().(*net.TCPAddr)
+	c.activity = s.config.Activity.Register(activity.Client{
+		User: user, Address: remote.AddrPort(), Cancel: c.cancelStatement, Terminate: c.end,
+	})
+	c.key.ProcessID = c.activity.ProcessID()
 	c.key.Secret = binary.BigEndian.Uint32(secret[:])
 	s.active[c.key.ProcessID] = c
 	s.pending = slices.DeleteFunc(s.pending, func(other *conn) bool { return other == c })
@@ -164,6 +159,9 @@ func (s *Server) activate(c *conn) error {
 func (s *Server) remove(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if c.activity != nil {
+		c.activity.Close()
+	}
 	delete(s.active, c.key.ProcessID)
 	s.pending = slices.DeleteFunc(s.pending, func(other *conn) bool { return other == c })
 }
@@ -191,7 +189,7 @@ func (s *Server) Cancel(key CancelKey) bool {
 	if c == nil || c.key != key {
 		return false
 	}
-	(*c.cancel.Load())(errCancelled)
+	c.cancelStatement(errCancelled)
 	return true
 }
 

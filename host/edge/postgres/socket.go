@@ -47,7 +47,7 @@ func (s watchedSocket) Write(data []byte) (written int, _ error) {
 			stalled = 0
 		}
 		if stalled >= stallTimeout && s.owner.sending != nil {
-			(*s.owner.cancel.Load())(errStalled)
+			s.owner.cancelStatement(errStalled)
 		}
 		if s.owner.ctx.Err() != nil && s.owner.sending != nil {
 			s.owner.sending.close()

@@ -69,7 +69,9 @@ func (c *planCache) get(r request, compile func() (*Plan, error)) (*Plan, error)
 			return nil, err
 		}
 	}
-	c.add(r.graph, key, p)
+	if p.system == nil {
+		c.add(r.graph, key, p)
+	}
 	return p, nil
 }
 

@@ -55,4 +55,6 @@ type Options struct {
 	// Inputs are further relations, which hide those of the domain. They are read by a query.Scan that has
 	// only Relation and Fields. A query that only filters and projects one keeps the order of its rows.
 	Inputs map[ident.Name][]types.Field
+	// System may be nil. A plan that uses it belongs to its client, and is not cached.
+	System System
 }

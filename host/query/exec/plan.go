@@ -28,6 +28,8 @@ type Plan struct {
 	postgres bool
 	// cutsNow cuts now() to microseconds, so that a written time equals what PostgreSQL's clients read.
 	cutsNow bool
+	// system is nil unless the query uses Options.System.
+	system System
 
 	parameters, columns []query.Column
 	relations           []ident.Name
@@ -123,7 +125,7 @@ func (e *Executor) compile(r request) (_ *Plan, explain func() string, err error
 		parameters[i].Value = value
 	}
 	env.AdHoc = &sqlapi.AdHoc{
-		Domain: graph.Domain, Parameters: parameters, Relation: p.relationFinder(graph, options.Inputs, r.subscription),
+		Domain: graph.Domain, Parameters: parameters, Relation: p.relationFinder(graph, options, r.subscription),
 		Postgres: options.Postgres, ForWrite: options.ForWrite, Subscription: r.subscription,
 		ParseLiteral: func(t types.Type, text string) (int, error) {
 			value, err := pgtypes.ParseText(t, text)
@@ -133,6 +135,12 @@ func (e *Executor) compile(r request) (_ *Plan, explain func() string, err error
 			p.literals = append(p.literals, value)
 			return len(parameters) + len(p.literals) - 1, err
 		},
+	}
+	if options.System != nil {
+		env.AdHoc.Session = func() sqlapi.Session {
+			p.system = options.System
+			return p.system.Session()
+		}
 	}
 
 	var faults fault.Diagnostics
@@ -147,6 +155,9 @@ func (e *Executor) compile(r request) (_ *Plan, explain func() string, err error
 		if err := e.LoadHashMaps(graph); err != nil {
 			return nil, nil, err
 		}
+	}
+	if p.sendsSignals() {
+		p.system = options.System
 	}
 	p.describe(parameters, options)
 	return p, explain, nil
@@ -185,10 +196,10 @@ func declaredParameters(q *ast.Query, options Options) []sqlapi.Parameter {
 
 // relationFinder returns sqlapi.AdHoc.Relation, which adds to p.relations.
 func (p *Plan) relationFinder(
-	graph *model.Graph, inputs map[ident.Name][]types.Field, subscription bool,
+	graph *model.Graph, options Options, subscription bool,
 ) func(ident.Name) *sqlapi.Relation {
 	known := map[ident.Name]*sqlapi.Relation{}
-	for name, fields := range inputs {
+	for name, fields := range options.Inputs {
 		known[name] = &sqlapi.Relation{Schema: types.NewSchema(name, fields), Supplied: true}
 	}
 	return func(name ident.Name) *sqlapi.Relation {
@@ -205,7 +216,8 @@ func (p *Plan) relationFinder(
 		case subscription && graph.Relay(name) != nil:
 			known[name] = &sqlapi.Relation{Schema: graph.Relay(name).Schema}
 		default:
-			return nil
+			known[name] = p.systemRelation(graph, options.System, name)
+			return known[name]
 		}
 		p.relations = append(p.relations, name)
 		return known[name]

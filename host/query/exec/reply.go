@@ -53,11 +53,18 @@ func (r *run) reply() (reply describe.Entries, err error) {
 		return reply, err
 	}
 	compiled := r.plan.compiled
-	input := r.openRoot(w)
-	if len(compiled.Order) == 0 && (compiled.Limit != nil || compiled.InOrder) {
-		input, w = r.limited(input, w), allRows
+	s := &sorter{run: r, order: compiled.Order, stable: compiled.InOrder, forReply: true}
+	var input cursor
+	switch {
+	case r.plan.sendsSignals(): // only for the rows in the window
+		input, w = r.openResult(w), allRows
+		s.order, s.stable = nil, true
+	case len(compiled.Order) == 0 && (compiled.Limit != nil || compiled.InOrder):
+		input, w = r.openResult(w), allRows
+	default:
+		input = r.openRoot(w)
 	}
-	s := &sorter{run: r, window: window{w.offset, min(w.limit, describe.MaxEntries)}, forReply: true}
+	s.window = window{w.offset, min(w.limit, describe.MaxEntries)}
 	entries, err := s.sort(input, r.plan.jsonEncoder)
 	if err != nil {
 		return reply, err

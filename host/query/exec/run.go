@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/flow/budget"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/query"
@@ -48,6 +49,8 @@ type run struct {
 	err    error
 	scans  []*scanCursor
 	spools map[*sqlapi.Stage]*spool
+	// systemRows has the system relations that were read.
+	systemRows map[ident.Name]arrow.RecordBatch
 	// cleanups close the temporary files, whose total size is spilledBytes.
 	cleanups     []func()
 	spilledBytes int64
@@ -121,18 +124,27 @@ func (r *run) nextResult() (_ arrow.RecordBatch, err error) {
 		if err != nil {
 			return nil, err
 		}
-		r.root = r.openRoot(window)
-		if len(r.plan.compiled.Order) > 0 {
-			r.root = r.sorted(r.root, window)
-		} else if window != allRows {
-			r.root = r.limited(r.root, window)
-		}
+		r.root = r.openResult(window)
 	}
 	rows, err := r.pull(r.root)
 	if rows == nil {
 		return nil, err
 	}
 	return array.NewRecordBatch(r.plan.schema.Arrow(), r.plan.resultColumns(rows), rows.NumRows()), nil
+}
+
+// openResult returns the final rows of the root stage.
+func (r *run) openResult(w window) cursor {
+	result := r.openRoot(w)
+	if len(r.plan.compiled.Order) > 0 {
+		result = r.sorted(result, w)
+	} else if w != allRows {
+		result = r.limited(result, w)
+	}
+	if r.plan.sendsSignals() {
+		result = r.signalled(result)
+	}
+	return result
 }
 
 // resultColumns returns the selected columns for rows of the root stage.

@@ -54,6 +54,10 @@ func (c *scanCursor) next() (_ arrow.RecordBatch, err error) {
 			return nil, err
 		}
 	}
+	if c.plan.Relation.System && len(c.pending) > 0 {
+		c.pending = nil
+		return c.run.scanSystem(c.plan)
+	}
 	for c.rows != nil || len(c.pending) > 0 {
 		if c.rows == nil {
 			rows, err := c.run.snapshot.Scan(c.run.ctx, c.pending[0])

@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
 	"github.com/nervix-go/nervix/host/storage/extsort"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
@@ -32,6 +33,9 @@ const (
 type sorter struct {
 	run    *run
 	window window
+	order  []sqlapi.StageOrder
+	// stable keeps rows with equal keys in the order of their arrival.
+	stable bool
 	// forReply also ends the window before it exceeds describe.MaxEntriesBytes.
 	forReply bool
 
@@ -82,7 +86,7 @@ func (r *run) sorted(input cursor, w window) cursor {
 
 // sortAll reads all its input, and returns a cursor over the window.
 func (r *run) sortAll(input cursor, w window) (cursor, error) {
-	s := &sorter{run: r, window: w}
+	s := &sorter{run: r, window: w, order: r.plan.compiled.Order, stable: r.plan.compiled.InOrder}
 	r.cleanups = append(r.cleanups, s.spilled.Reset)
 	r.activeSort = s
 	var encoder rowcodec.Encoder
@@ -112,7 +116,7 @@ func (r *run) sortAll(input cursor, w window) (cursor, error) {
 // caller must call merge instead of using them.
 func (s *sorter) sort(input cursor, encoderFor func(arrow.RecordBatch) rowEncoder) ([]sortEntry, error) {
 	var fields []model.SortField
-	for _, key := range s.run.plan.compiled.Order {
+	for _, key := range s.order {
 		fields = append(fields, model.SortField{Field: key.Field, Descending: key.Descending, NullsFirst: key.NullsFirst})
 	}
 	order := stateful.NewOrderEncoder(fields)
@@ -142,7 +146,7 @@ func (s *sorter) add(rows arrow.RecordBatch, order stateful.OrderEncoder, encode
 	for row := range int(rows.NumRows()) {
 		s.rows++
 		data = order.Append(data[:0], row)
-		if s.run.plan.compiled.InOrder {
+		if s.stable {
 			data = binary.BigEndian.AppendUint64(data, uint64(s.rows))
 		}
 		if s.isBeyondBound(data) {

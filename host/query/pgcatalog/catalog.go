@@ -147,6 +147,9 @@ func (c *catalog) addSystemObjects() {
 		c.add(schemaObject, "", name, schemaOIDs[name])
 	}
 	for _, r := range systemRelations() {
+		if r.schema == nervixSchema { // tools would take its relations for those of the user
+			continue
+		}
 		o := c.add(classObject, r.schema, r.name, r.oid)
 		o.relkind, o.attributes = r.relkind, r.attributes
 	}

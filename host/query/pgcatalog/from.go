@@ -6,10 +6,8 @@ import (
 	"cmp"
 	"iter"
 	"slices"
-	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/query/pgcatalog/syntax"
 )
 
@@ -147,13 +145,8 @@ func (b *binder) bindRelation(t *syntax.Table, s *scope) fromClause {
 		}
 	}
 	relation := findSystemRelation(t.Schema, t.Name)
-	if relation == nil && (isSystemSchema(t.Schema) || t.Schema == "" && strings.HasPrefix(t.Name, "pg_")) {
-		failAt(t.Span, fault.QueryRelation, "relation %q does not exist", t.Name)
-	}
 	if relation == nil {
-		abortOn(&query.Error{Diagnostics: fault.Diagnostics{fault.At(fault.StageCheck, fault.SQLUnsupported, t.Span,
-			"a query that uses relations or functions of the catalog cannot also read "+syntax.QuoteName(t.Name),
-			"use two queries, and pass the result of one to the other as a parameter")}})
+		failAt(t.Span, fault.QueryRelation, "relation %q does not exist", t.Name)
 	}
 	return b.scan(relation.fields, func() []row { return b.x.catalog().rowsOf(relation) }, nil)
 }

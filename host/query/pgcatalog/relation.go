@@ -10,7 +10,7 @@ import (
 	"sync"
 )
 
-// A systemRelation is a table or view of pg_catalog or information_schema. It is immutable.
+// A systemRelation is a table or view of pg_catalog, information_schema or nervix. It is immutable.
 type systemRelation struct {
 	schema, name, relkind string
 	oid                   int64
@@ -125,4 +125,9 @@ var rowGenerators = map[string]func(c *catalog, emit func(columns)){
 	"table_constraints":       standardConstraintRows,
 	"tables":                  standardTableRows,
 	"views":                   standardViewRows,
+
+	activityRelation: activityRows,
+	"relations":      relationStatusRows,
+	"sinks":          sinkStatusRows,
+	"sources":        sourceStatusRows,
 }

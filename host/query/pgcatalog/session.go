@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/observe/describe"
+	"github.com/nervix-go/nervix/host/query/activity"
 )
 
 // A Session is what a statement knows about its client.
@@ -18,6 +20,10 @@ type Session struct {
 	// Definitions returns what the user may see. A statement calls it at most once, and only if it
 	// reads the catalog.
 	Definitions func() (*Definitions, error)
+	// Activity returns the sessions of the cluster, without the fields that the user may not see.
+	Activity func() ([]activity.Status, error)
+	// List returns the status of the relations, sources or sinks of the database.
+	List func(describe.Listing) ([]describe.Summary, error)
 	// MemoryLimit bounds the bytes that a statement holds. Zero means 256 MiB.
 	MemoryLimit int64
 }

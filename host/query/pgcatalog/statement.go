@@ -4,7 +4,8 @@
 // information_schema.
 //
 // Those queries need PostgreSQL's dialect, so the package has its own parser and a small interpreter. It
-// sees definitions but never the rows of users, and it recognizes no query by its text.
+// sees definitions but never the rows of users, and it recognizes no query by its text. Ordinary queries
+// read the same relations through Scan, and RouteOf chooses between the two.
 //
 // Each run binds the syntax tree to closures. An item of FROM has a cursor with its current row, joins
 // are nested loops that probe hash tables, and expressions read the cursors. A subquery or hash table is

@@ -16,11 +16,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/query"
+	"github.com/nervix-go/nervix/host/query/activity"
 	"github.com/nervix-go/nervix/host/query/pgtypes"
 	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/require"
@@ -59,6 +63,8 @@ func sessionWith(tables int) Session {
 	return Session{
 		User: "ann", Database: "shop", Settings: settings{"server_version": "15.0"},
 		Definitions: func() (*Definitions, error) { return d, nil },
+		Activity:    func() ([]activity.Status, error) { return []activity.Status{{ProcessID: 1}}, nil },
+		List:        func(describe.Listing) ([]describe.Summary, error) { return []describe.Summary{{Name: "v"}}, nil },
 	}
 }
 
@@ -109,7 +115,7 @@ func codeOf(err error) fault.Code {
 	return ""
 }
 
-func describe(columns []query.Column) string {
+func describeColumns(columns []query.Column) string {
 	return strings.Join(mapSlice(columns, func(c query.Column) string { return fmt.Sprint(c.Name, ":", c.OID) }), " ")
 }
 
@@ -146,35 +152,40 @@ func TestQueries(t *testing.T) {
 			return states[codeOf(err)]
 		}
 		s, _ := Prepare(d.Input, nil)
-		return describe(s.Columns()) + "\n" + rows
+		return describeColumns(s.Columns()) + "\n" + rows
 	})
 }
 
-func TestHandles(t *testing.T) {
-	for text, want := range map[string]bool{
-		"/* c */ (SELECT VERSION())":                          true,
-		"select current_user;":                                true,
-		"SELECT 'orders'::regclass":                           true,
-		"SELECT pg_catalog.lower('A')":                        true,
-		`SELECT * FROM orders, "pg_class"`:                    true,
-		"SELECT current_setting('a') FROM orders":             true,
-		"TABLE shop.information_schema.absent":                true,
-		"SELECT * FROM pg_catalog.pg_user":                    true,
-		"SELECT * FROM pg_class WHERE":                        true,
-		"INSERT INTO t SELECT oid FROM pg_class":              true,
-		"INSERT INTO t VALUES ('from pg_class')":              false,
-		"SELECT * FROM pg_user":                               false,
-		"SELECT 7 / 2, now(), current_timestamp":              false,
-		"SELECT 'pg_class' -- pg_catalog":                     false,
-		"SELECT user, version, oid, pg_type FROM orders":      false,
-		"SELECT * EXCLUDE (pg_type) FROM orders":              false,
-		"SELECT pg_catalog.count(*) FROM public.pg_class":     false,
-		"SELECT * FROM tables":                                false,
-		"WITH pg_class AS (SELECT 1) SELECT * FROM pg_class":  false,
-		"CREATE VIEW v AS SELECT * FROM pg_catalog.pg_tables": false,
+func TestRouteOf(t *testing.T) {
+	for text, want := range map[string]Route{
+		"/* c */ (SELECT VERSION())":                          Interpreter,
+		"select current_user;":                                Interpreter,
+		"SELECT 'orders'::regclass":                           Interpreter,
+		"SELECT pg_catalog.lower('A')":                        Interpreter,
+		`SELECT * FROM orders, "pg_class"`:                    Executor,
+		"SELECT current_setting('a') FROM orders":             Executor,
+		"TABLE shop.information_schema.absent":                Interpreter,
+		"SELECT * FROM pg_catalog.pg_user":                    Interpreter,
+		"SELECT * FROM pg_class WHERE":                        Interpreter,
+		"INSERT INTO t SELECT oid FROM pg_class":              Executor,
+		"INSERT INTO t VALUES ('from pg_class')":              Executor,
+		"SELECT * FROM pg_user":                               Executor,
+		"SELECT 7 / 2, now(), current_timestamp":              Executor,
+		"SELECT 'pg_class' -- pg_catalog":                     Executor,
+		"SELECT user, version, oid, pg_type FROM orders":      Executor,
+		"SELECT * EXCLUDE (pg_type) FROM orders":              Executor,
+		"SELECT pg_catalog.count(*) FROM public.pg_class":     Executor,
+		"SELECT * FROM tables":                                Executor,
+		"WITH pg_class AS (SELECT 1) SELECT * FROM pg_class":  Executor,
+		"CREATE VIEW v AS SELECT * FROM pg_catalog.pg_tables": Executor,
+		"SELECT * FROM pg_class, pg_user":                     Executor,
+		"SELECT * FROM pg_class, pg_absent":                   Interpreter,
+		"SELECT pg_cancel_backend(pg_backend_pid())":          Executor,
+		"SELECT * FROM pg_stat_activity, pg_database":         ExecutorFirst,
+		"SELECT pg_size_pretty(rows) FROM nervix.relations":   ExecutorFirst,
 	} {
-		if got := Handles(text, func(name string) bool { return name == "pg_user" }); got != want {
-			t.Errorf("Handles(%q) = %v", text, got)
+		if got := RouteOf(text, func(name string) bool { return name == "pg_user" }); got != want {
+			t.Errorf("RouteOf(%q) = %v", text, got)
 		}
 	}
 }
@@ -184,7 +195,7 @@ func TestParametersTakeTheTypeOfTheirContext(t *testing.T) {
 		"AND atttypid = ANY($4) ORDER BY attnum LIMIT $5"
 	s, err := Prepare(text, nil)
 	require.NoError(t, err)
-	require.Equal(t, describe(s.Parameters()), ":21 :25 :25 :1028 :20")
+	require.Equal(t, describeColumns(s.Parameters()), ":21 :25 :25 :1028 :20")
 	require.Equal(t, mustRun(t, sessionWith(1), text, "3", "'; --", "public.t0", "{20}", "1"), "3|'; --|c3")
 }
 
@@ -201,6 +212,11 @@ func TestEveryRelationCanBeRead(t *testing.T) {
 	for _, r := range systemRelations() {
 		if mustRun(t, sessionWith(1), "TABLE "+r.schema+"."+r.name) != "" {
 			filled++
+			rows, err := Scan(t.Context(), sessionWith(1), r.schema+"."+r.name)
+			require.NoError(t, err)
+			for i, f := range Fields(r.schema + "." + r.name) {
+				require.Equal(t, arrow.TypeEqual(rows.Column(i).DataType(), f.Type.Arrow()), true)
+			}
 		}
 	}
 	require.Equal(t, filled, len(rowGenerators))
@@ -335,7 +351,7 @@ func checkAnyText(t *testing.T, text string) {
 	if strings.Contains(strings.ToLower(text), "pg_sleep") {
 		return
 	}
-	Handles(text, nil)
+	RouteOf(text, nil)
 	session := sessionWith(1)
 	session.MemoryLimit = 4 << 20
 	_, err := run(cancelAfter(20_000), session, text)
@@ -366,9 +382,9 @@ func TestMutatedQueries(t *testing.T) {
 	}
 }
 
-func BenchmarkHandlesOrdinaryQuery(b *testing.B) {
+func BenchmarkRouteOfOrdinaryQuery(b *testing.B) {
 	for b.Loop() {
-		Handles("SELECT customer, total FROM totals WHERE customer = $1", nil)
+		RouteOf("SELECT customer, total FROM totals WHERE customer = $1", nil)
 	}
 }
 

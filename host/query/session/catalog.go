@@ -9,7 +9,9 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/query"
+	"github.com/nervix-go/nervix/host/query/activity"
 	"github.com/nervix-go/nervix/host/query/pgcatalog"
 	"github.com/nervix-go/nervix/host/query/pgcatalog/visible"
 )
@@ -20,15 +22,53 @@ func (s *session) prepareCatalog(text string, declared []query.Column) (*stateme
 		return nil, err
 	}
 	run := func(ctx context.Context, call query.Call) (query.Result, error) {
-		rows, err := prepared.Run(ctx, pgcatalog.Session{
-			User: string(s.options.User), Database: cmp.Or(string(s.domain), defaultDatabase),
-			ProcessID: s.options.ProcessID, Now: time.Unix(0, osclock.UTC().NS()).UTC(),
-			Settings: catalogSettings{s}, MemoryLimit: s.config.Executor.MemoryLimit,
-			Definitions: func() (*pgcatalog.Definitions, error) { return s.visibleDefinitions(ctx) },
-		}, call.Arguments)
+		rows, err := prepared.Run(ctx, s.catalogSession(ctx), call.Arguments)
 		return query.Result{Rows: rows, Command: "SELECT"}, err
 	}
 	return &statement{parameters: prepared.Parameters(), columns: prepared.Columns(), run: run, selects: true}, nil
+}
+
+// catalogSession returns what the catalog needs to know for one statement.
+func (s *session) catalogSession(ctx context.Context) pgcatalog.Session {
+	return pgcatalog.Session{
+		User: string(s.options.User), Database: s.database(),
+		ProcessID: s.options.ProcessID, Now: time.Unix(0, osclock.UTC().NS()).UTC(),
+		Settings: catalogSettings{s}, MemoryLimit: s.config.Executor.MemoryLimit,
+		Definitions: func() (*pgcatalog.Definitions, error) { return s.visibleDefinitions(ctx) },
+		Activity:    func() ([]activity.Status, error) { return s.visibleActivity(ctx) },
+		List:        func(listing describe.Listing) ([]describe.Summary, error) { return s.listObjects(ctx, listing) },
+	}
+}
+
+// listObjects returns the rows of a relation in the schema nervix. Like DESCRIBE, it needs READ.
+func (s *session) listObjects(ctx context.Context, listing describe.Listing) ([]describe.Summary, error) {
+	at, err := s.currentRevision(ctx, ident.RightRead)
+	if err != nil {
+		return nil, err
+	}
+	// The revision of a snapshot may name operators that no longer run.
+	newest := cmp.Or(s.config.Control.State().Domains[s.domain], at.domain)
+	return s.config.List(ctx, newest, listing)
+}
+
+// visibleActivity returns the rows of pg_stat_activity. Only administrators see who other users are and
+// what they do.
+func (s *session) visibleActivity(ctx context.Context) ([]activity.Status, error) {
+	list, err := s.config.Activity.List(ctx)
+	state := s.config.Control.State()
+	if err != nil || s.holds(state, ident.RightAdmin, "") {
+		return list, err
+	}
+	for i, other := range list {
+		if other.User == s.options.User {
+			continue
+		}
+		list[i] = activity.Status{ProcessID: other.ProcessID, Node: other.Node, Query: "<insufficient privilege>"}
+		if s.holds(state, ident.RightRead, ident.Domain(other.Database)) {
+			list[i].Database = other.Database
+		}
+	}
+	return list, nil
 }
 
 // visibleDefinitions returns what the catalog shows, including the definitions that were queued.

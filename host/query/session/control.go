@@ -130,6 +130,7 @@ func (s *session) executeControl(
 	out, err = s.send(ctx, text)
 	if err == nil && isUse {
 		s.domain, t.reads = out.Domain, nil
+		s.reportDatabase()
 	}
 	return out, err
 }

@@ -18,6 +18,10 @@ func isSerializationFailure(err error) bool {
 	return code == fault.QueryInterrupted || code == fault.WriteConflict
 }
 
+// isCompileError reports whether an error of preparing a statement is about its text, and not about
+// privileges or the definitions that were committed for it.
+func isCompileError(err error) bool { return query.Diagnose(err)[0].Located }
+
 // withCause replaces the bare error of a context with the reason why it has ended.
 func withCause(ctx context.Context, err error) error {
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) && codeOf(err) == fault.QueryCancelled {

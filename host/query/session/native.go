@@ -108,6 +108,17 @@ func (v *Service) Command(ctx context.Context, r Request) control.Outcome {
 	defer done()
 	wasWriter := s.txn.explicit
 	usesRows := r.Statement != nil && s.usesRows(ctx, r.Statement)
+
+	// The control plane finishes an admitted command even without its client, so that cannot be cancelled.
+	var cancel context.CancelCauseFunc
+	if usesRows {
+		ctx, cancel = context.WithCancelCause(ctx)
+		defer cancel(nil)
+	}
+	entry := s.registerStatement(r.User, r.Domain, r.Text, cancel)
+	defer entry.Close()
+	s.options.ProcessID = entry.ProcessID()
+
 	if !wasWriter && r.Parameters == "" && !usesRows {
 		if err := s.fenceNativeCommit(ctx, r); err != nil {
 			return s.completeOutcome(r, control.Outcome{}, err, true)
@@ -124,7 +135,7 @@ func (v *Service) Command(ctx context.Context, r Request) control.Outcome {
 	if len(notices) > 0 && !isQuery(r.Statement) { // the text of a query has only rows
 		out.Text = strings.TrimSpace(strings.TrimSpace(out.Text) + "\n" + strings.Join(notices, "\n"))
 	}
-	return s.completeOutcome(r, out, err, wasWriter)
+	return s.completeOutcome(r, out, withCause(ctx, err), wasWriter)
 }
 
 // completeOutcome adds the state of the session and the error, which may be nil, to the text and data of
@@ -308,10 +319,12 @@ func (s *session) controlInWriter(ctx context.Context, r Request) (out control.O
 	return s.executeControl(ctx, r.Statement, r.Text, false)
 }
 
-// Stream implements query.Streamer.
-func (v *Service) Stream(ctx context.Context, r query.StreamRequest) (_ []types.Field, _ query.Rows, err error) {
+// startStream is Stream for a statement that is registered under a process ID.
+func (v *Service) startStream(
+	ctx context.Context, r query.StreamRequest, processID uint32,
+) (_ []types.Field, _ query.Rows, err error) {
 	if namesSystemSchema(r.Text) {
-		return v.streamCatalog(ctx, r)
+		return v.streamCatalog(ctx, r, processID)
 	}
 	stmt, faults := parse.Statement(r.Text)
 	if len(faults) > 0 {
@@ -328,6 +341,7 @@ func (v *Service) Stream(ctx context.Context, r query.StreamRequest) (_ []types.
 	s, done := v.nativeSession(r.User, r.Domain, r.Transaction, r.Eventual)
 	defer done()
 	defer s.recoverPanic(&err)
+	s.options.ProcessID = processID
 	if err := s.enterNative(ctx, r.Domain, r.Transaction); err != nil {
 		return nil, nil, err
 	}

@@ -72,8 +72,12 @@ func (v *Service) PrepareAppend(
 	}
 	run := func(ctx context.Context, input query.Rows) (err error) {
 		defer s.recoverPanic(&err)
+		ctx, cancel := context.WithCancelCause(ctx)
+		defer cancel(nil)
+		entry := v.registerStatement(user, domain, "COPY "+string(table)+" FROM STDIN", cancel)
+		defer entry.Close()
 		_, err = p.execute(ctx, query.Call{Input: appendedRows{input, s}, Last: true})
-		return err
+		return withCause(ctx, err)
 	}
 	return query.Append{Fields: fieldsOf(p.columns), Run: run}, nil
 }

@@ -12,22 +12,25 @@ import (
 	"github.com/nervix-go/nervix/host/query/pgcatalog"
 )
 
-// namesSystemSchema reports whether a query reads the catalog through information_schema. Unlike the
+// namesSystemSchema reports whether a query reads only the catalog, through information_schema. Unlike the
 // PostgreSQL port, native sessions leave all other queries to the executor.
 func namesSystemSchema(text string) bool {
 	for t := lex.SQL(text, 0); t.Kind != lex.EOF; t = lex.After(text, t) {
 		if t.IsWord("INFORMATION_SCHEMA") {
-			return lex.After(text, t).Text == "." && pgcatalog.Handles(text, nil)
+			return lex.After(text, t).Text == "." && pgcatalog.RouteOf(text, nil) == pgcatalog.Interpreter
 		}
 	}
 	return false
 }
 
 // streamCatalog is Stream for a query of the catalog.
-func (v *Service) streamCatalog(ctx context.Context, r query.StreamRequest) (_ []types.Field, _ query.Rows, err error) {
+func (v *Service) streamCatalog(
+	ctx context.Context, r query.StreamRequest, processID uint32,
+) (_ []types.Field, _ query.Rows, err error) {
 	s, done := v.nativeSession(r.User, r.Domain, r.Transaction, r.Eventual)
 	defer done()
 	defer s.recoverPanic(&err)
+	s.options.ProcessID = processID
 	if err := s.enterNative(ctx, r.Domain, r.Transaction); err != nil {
 		return nil, nil, err
 	}

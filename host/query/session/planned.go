@@ -5,6 +5,7 @@ package session
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -19,7 +20,10 @@ type planned struct {
 	session *session
 	stmt    ast.Statement
 	options exec.Options
-	// right is the privilege that it needs. A constant query reads no relation, and also works without it.
+	// system is options.System, as of the latest execution.
+	system systemAccess
+	// right is the privilege that it needs. A constant query names only system relations, which
+	// check their own privileges, and also works without it.
 	right    ident.Right
 	constant bool
 	// revision is that of the latest execution. The plan belongs to its graph.
@@ -49,9 +53,10 @@ func (s *session) newPlanned(
 		session: s, stmt: stmt, right: ident.RightRows,
 		options: exec.Options{Postgres: s.options.Postgres, Declared: declared, CacheKey: text},
 	}
+	p.options.System = &p.system
 	switch stmt := stmt.(type) {
 	case *ast.QueryStatement:
-		p.constant = len(stmt.Query.Tables()) == 0
+		p.constant = !slices.ContainsFunc(stmt.Query.Tables(), isUserRelation)
 	case *ast.Subscribe, *ast.CreateSubscription, *ast.Explain:
 	default:
 		p.right = ident.RightWrite
@@ -69,6 +74,7 @@ func (s *session) newPlanned(
 // compiling, because errors reveal definitions.
 func (p *planned) authorize(ctx context.Context) (revision, error) {
 	s := p.session
+	p.system = s.systemAccess()
 	err := s.commitDefinitionsEarly(ctx)
 	if err != nil && codeOf(err) == fault.TransactionActive && p.isIndependentOfQueued(ctx) {
 		err = nil // the definitions stay queued, and are committed after the writes

@@ -4,7 +4,7 @@
 // and keeps the settings, transaction and cursors of each client.
 //
 //	SET, BEGIN, FETCH and the like     this package
-//	queries of pg_catalog              package pgcatalog
+//	queries of only the catalog        package pgcatalog
 //	other queries, and SUBSCRIBE       package exec
 //	writes to tables                   package write
 //	everything else                    the control plane
@@ -16,6 +16,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"strings"
@@ -26,7 +27,9 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/query"
+	"github.com/nervix-go/nervix/host/query/activity"
 	"github.com/nervix-go/nervix/host/query/exec"
 	"github.com/nervix-go/nervix/host/query/write"
 	"github.com/nervix-go/nervix/host/registry"
@@ -54,6 +57,10 @@ type Config struct {
 	Logger   *slog.Logger
 	// SourceFailures returns the reason for each ingestor of the cluster whose source is down, without I/O.
 	SourceFailures func() map[ident.Ref]string
+	// Activity lists the sessions. The service registers the running statements of native clients.
+	Activity *activity.Registry
+	// List returns the status of the relations, sources or sinks of a domain, from their owners.
+	List func(context.Context, *registry.Domain, describe.Listing) ([]describe.Summary, error)
 }
 
 // A Service has the sessions of one node. It is safe for concurrent use.
@@ -123,7 +130,17 @@ func (v *Service) Open(ctx context.Context, options query.SessionOptions) (query
 	}
 	s.useSettings(initial)
 	s.txn.settings = initial
+	s.reportDatabase()
 	return s, nil
+}
+
+// database returns the name by which clients of PostgreSQL know the selected domain.
+func (s *session) database() string { return cmp.Or(string(s.domain), defaultDatabase) }
+
+func (s *session) reportDatabase() {
+	if s.options.DatabaseChanged != nil {
+		s.options.DatabaseChanged(s.database())
+	}
 }
 
 // newSession returns a session without settings.

@@ -58,18 +58,37 @@ func (s *session) prepare(ctx context.Context, text string, declared []query.Col
 	}
 	if source, ok := copySource(text); ok {
 		inner := blankBefore(text[:source.End()], source.Offset)
-		if s.readsCatalog(ctx, inner) {
-			return s.prepareCatalogCopy(text, inner, source, declared)
-		}
+		interpret := func() (*statement, error) { return s.prepareCatalogCopy(text, inner, source, declared) }
+		return s.prepareRouted(ctx, s.routeOf(ctx, inner), text, declared, interpret)
 	}
 	return s.prepareText(ctx, text, declared)
 }
 
 // prepareText prepares a statement that is not a command of the session.
 func (s *session) prepareText(ctx context.Context, text string, declared []query.Column) (*statement, error) {
-	if s.readsCatalog(ctx, text) {
-		return s.prepareCatalog(text, declared)
+	interpret := func() (*statement, error) { return s.prepareCatalog(text, declared) }
+	return s.prepareRouted(ctx, s.routeOf(ctx, text), text, declared, interpret)
+}
+
+// prepareRouted follows a route. interpret prepares the statement for the interpreter of the catalog.
+func (s *session) prepareRouted(
+	ctx context.Context, route pgcatalog.Route, text string, declared []query.Column,
+	interpret func() (*statement, error),
+) (*statement, error) {
+	if route == pgcatalog.Interpreter {
+		return interpret()
 	}
+	st, err := s.prepareOrdinary(ctx, text, declared)
+	if err != nil && route == pgcatalog.ExecutorFirst && isCompileError(err) {
+		if interpreted, err := interpret(); err == nil {
+			return interpreted, nil
+		}
+	}
+	return st, err
+}
+
+// prepareOrdinary prepares a statement for the executor or the control plane.
+func (s *session) prepareOrdinary(ctx context.Context, text string, declared []query.Column) (*statement, error) {
 	stmt, faults := parse.Statement(text)
 	if len(faults) > 0 {
 		return nil, &query.Error{Diagnostics: faults}
@@ -106,8 +125,8 @@ func (s *session) usesRows(ctx context.Context, stmt ast.Statement) bool {
 	return isQuery(stmt) || ast.TraitsOf(stmt).Class == ast.ClassRows
 }
 
-func (s *session) readsCatalog(ctx context.Context, text string) bool {
-	return pgcatalog.Handles(text, func(name string) bool {
+func (s *session) routeOf(ctx context.Context, text string) pgcatalog.Route {
+	return pgcatalog.RouteOf(text, func(name string) bool {
 		at, err := s.currentRevision(ctx, ident.RightRead)
 		return err == nil && (at.graph.Relay(ident.Name(name)) != nil || at.graph.UDF(ident.Name(name)) != nil)
 	})

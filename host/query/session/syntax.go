@@ -31,7 +31,7 @@ func (s *session) CheckSyntax(ctx context.Context, text string) error {
 	if source, ok := copySource(text); ok {
 		catalogQuery = blankBefore(text[:source.End()], source.Offset)
 	}
-	if s.readsCatalog(ctx, catalogQuery) {
+	if s.routeOf(ctx, catalogQuery) != pgcatalog.Executor {
 		_, err := pgcatalog.Prepare(catalogQuery, nil)
 		return err
 	}

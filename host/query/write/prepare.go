@@ -27,6 +27,7 @@ type planner struct {
 	*Statement
 	executor *exec.Executor
 	postgres bool
+	system   exec.System
 	// cacheKey is exec.Options.CacheKey of the last query.
 	cacheKey string
 	// write has the clauses that the statements share, and target is its table.
@@ -42,7 +43,7 @@ func Prepare(
 ) (*Statement, error) {
 	p := &planner{
 		Statement: &Statement{domain: d, graph: graph, parameters: slices.Clone(options.Declared)},
-		executor:  executor, postgres: options.Postgres, cacheKey: options.CacheKey,
+		executor:  executor, postgres: options.Postgres, system: options.System, cacheKey: options.CacheKey,
 	}
 	switch s := statement.(type) {
 	case *ast.Insert:
@@ -131,6 +132,9 @@ func (p *planner) compile(q *ast.Query, options exec.Options) (plan *exec.Plan) 
 		return nil
 	}
 	options.Postgres, options.Declared = p.postgres, slices.Clone(p.parameters)
+	if options.ForWrite { // RETURNING may be evaluated again, so it must send no signals
+		options.System = p.system
+	}
 	// Clients repeat only short statements with parameters.
 	if p.cacheKey != "" && len(p.cacheKey) <= maxCachedText && len(p.parameters) > 0 {
 		p.cacheKey += "\x00"

@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
 
 // AdHoc is a bound query that runs once.
@@ -17,6 +18,8 @@ type AdHoc struct {
 	Query *plan.Query
 	// Sensitive reports for each selected column whether it must be masked.
 	Sensitive []bool
+	// Signals has sqlapi.ResultColumn.Signal for each selected column.
+	Signals []sqlapi.Signal
 	// Limit, Offset and InOrder are as in sqlapi.AdHocPlan.
 	Limit, Offset *plan.Expr
 	InOrder       bool
@@ -25,6 +28,7 @@ type AdHoc struct {
 // AdHoc binds a query that runs once.
 func (b *Binder) AdHoc(q *ast.Query) (bound AdHoc) {
 	defer b.enter(q)()
+	b.allowSignals(q)
 	around := b.declare(q, enclosing{})
 	s := b.selects(q, around)
 
@@ -43,6 +47,7 @@ func (b *Binder) AdHoc(q *ast.Query) (bound AdHoc) {
 	}
 	for _, selected := range s.bindings {
 		bound.Sensitive = append(bound.Sensitive, selected.value.HasSensitivePart())
+		bound.Signals = append(bound.Signals, b.signalOf(selected))
 	}
 	bound.Query = b.result(s, true)
 	return bound

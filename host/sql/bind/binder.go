@@ -24,6 +24,8 @@ type Binder struct {
 
 	// final is set inside a query with EMIT FINAL.
 	final bool
+	// signals has the positions of the calls that allowSignals has found.
+	signals []fault.Span
 
 	joins, steps, volatileColumns int
 }

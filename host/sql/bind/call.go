@@ -26,6 +26,10 @@ func (c *clause) call(e *ast.SQLExpr) *plan.Expr {
 		prefixed := *e
 		prefixed.Text = ast.UDFPrefix + e.Text
 		e = &prefixed
+	case c.isSignal(e):
+		return c.signalTarget(e)
+	case len(e.Args) == 0 && c.sessionValue(e.Text) != nil:
+		return c.sessionValue(e.Text)
 	case scalar.IsAggregate(e.Text):
 		return c.aggregateOwner(e).aggregate(e)
 	case scalar.IsWindowFunction(e.Text):

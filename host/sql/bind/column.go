@@ -91,6 +91,9 @@ func (c *clause) unnamedColumn(visible []binding, name ast.SQLName) *plan.Expr {
 		}
 	}
 	if slices.Contains(sessionValues, name.Text) {
+		if value := c.sessionValue(name.Text); value != nil {
+			return value
+		}
 		return c.Function(name.Text)
 	}
 	return visible[c.mustLookUp(visible, "", name)].value

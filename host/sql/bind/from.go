@@ -67,14 +67,23 @@ func (b *Binder) namedTable(name ast.SQLName, with *namedQuery) *scope {
 		b.rename(s, name.Text, nil)
 		return s
 	}
+	if b.isSystemRelation(name) {
+		s := b.stored(name)
+		withoutSchema := name.Text[strings.LastIndexByte(name.Text, '.')+1:]
+		b.rename(s, withoutSchema, nil)
+		return s
+	}
 	for _, candidate := range []ast.SQLName{name, name.Unqualified()} {
+		if b.isSystemRelation(candidate) { // there is no public.pg_class
+			break
+		}
 		if s := b.stored(candidate); s != nil {
 			b.rename(s, candidate.Text, nil)
 			return s
 		}
 	}
-	for _, prefix := range []string{"information_schema.", "pg_catalog."} {
-		if strings.HasPrefix(name.Text, prefix) {
+	for _, prefix := range []string{"information_schema.", "pg_catalog.", "nervix.", "pg_stat_activity"} {
+		if strings.HasPrefix(name.Text, prefix) && (b.env.AdHoc == nil || b.env.AdHoc.Session == nil) {
 			b.Fail(fault.SQLUnsupported, "reading the catalog is not supported in this query", "use SHOW or DESCRIBE")
 		}
 	}

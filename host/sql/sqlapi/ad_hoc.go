@@ -31,7 +31,24 @@ type AdHoc struct {
 	ForWrite bool
 	// Subscription puts all conditions on a relation into StoredScan.Filter.
 	Subscription bool
+	// Session is called if the query depends on its client. It is nil without one.
+	Session func() Session
 }
+
+// Session has the results of current_user, current_database() and pg_backend_pid().
+type Session struct {
+	User, Database string
+	ProcessID      uint32
+}
+
+// A Signal is the name of a function that interrupts a session.
+type Signal string
+
+// The signals.
+const (
+	CancelBackend    Signal = "pg_cancel_backend"
+	TerminateBackend Signal = "pg_terminate_backend"
+)
 
 // AssignmentCast is the Text of an ast.SQLCast whose value is written to a column.
 const AssignmentCast = "assign"
@@ -65,6 +82,8 @@ type Relation struct {
 	Indexes [][]int
 	// Supplied means that the caller has the rows, and can apply no conditions to them.
 	Supplied bool
+	// System is set for a supplied relation of the catalog, whose name may start with its schema.
+	System bool
 }
 
 // Orders reports whether the key or an index starts with a field, or has only fixed fields before it.
@@ -99,6 +118,9 @@ type ResultColumn struct {
 	Sensitive bool
 	// Field is an index into the fields of AdHocPlan.Root, or None if the column is masked.
 	Field int
+	// Signal, if not empty, means that the field is a process ID of type I64. The caller sends the signal
+	// for each final row, and the column shows whether it was delivered.
+	Signal Signal
 }
 
 // None is an index that refers to nothing.

@@ -200,6 +200,8 @@ var edges = []edge{
 	{"host/edge/api", "host/control", "completion, validation and graphs read definitions"},
 	{"host/edge/api", "host/observe/inspect/picture", "it lays out graphs"},
 	{"host/query/pgcatalog", "host/query", "its parser, and the types and rows of results"},
+	{"host/query/pgcatalog", "host/observe/describe", "the system relations show summaries"},
+	{"host/query/activity", "host/query/.", "it tracks sessions, and its errors are those of statements"},
 	{"host/query/pgtypes", "host/query/.", "it converts the values of columns"},
 	{"host/edge/postgres", "host/query", "it is a transport for SQL sessions"},
 	{"host/edge/postgres", "host/control/users/scram", "its logins"},

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pgcatalog
+
+import (
+	"strings"
+	"time"
+
+	"github.com/nervix-go/nervix/host/observe/describe"
+)
+
+// The status relations show what runs, instead of what is defined.
+const (
+	nervixSchema     = "nervix"
+	activityRelation = "pg_stat_activity"
+)
+
+func (r *systemRelation) showsStatus() bool {
+	return r.schema == nervixSchema || r.name == activityRelation
+}
+
+func activityRows(c *catalog, emit func(columns)) {
+	sessions, err := c.x.session.Activity()
+	abortOn(err)
+	for _, s := range sessions {
+		emit(columns{
+			"pid": int64(s.ProcessID), "node": s.Node.String(), "backend_type": "client backend",
+			"datid": nullIfZero(c.oidOf(databaseObject, "", s.Database)), "datname": nullIfZero(s.Database),
+			"usesysid": nullIfZero(c.oidOf(roleObject, "", string(s.User))), "usename": nullIfZero(string(s.User)),
+			"application_name": s.Application, "state": nullIfZero(string(s.State)), "query": s.Query,
+			"client_addr":   valueIf(s.Client.IsValid(), s.Client.Addr().Unmap().String()),
+			"client_port":   valueIf(s.Client.IsValid(), int64(s.Client.Port())),
+			"backend_start": timeOrNull(s.SessionStartNS), "xact_start": timeOrNull(s.TransactionStartNS),
+			"query_start": timeOrNull(s.QueryStartNS), "state_change": timeOrNull(s.StateChangeNS),
+		})
+	}
+}
+
+func relationStatusRows(c *catalog, emit func(columns)) {
+	for _, s := range c.list(describe.ListRelations) {
+		emit(columns{
+			"name": string(s.Name), "kind": strings.ToLower(s.Kind.String()), "status": s.Status,
+			"detail": nullIfZero(s.Detail), "lag_seconds": secondsOrNull(s.Lag), "rows": countOrNull(s.Rows),
+			"state_bytes": countOrNull(s.StateBytes), "cpu_seconds": secondsOrNull(s.CPUTime),
+			"incomplete": s.Incomplete,
+		})
+	}
+}
+
+func sourceStatusRows(c *catalog, emit func(columns)) {
+	for _, s := range c.list(describe.ListSources) {
+		emit(columns{
+			"name": string(s.Name), "status": s.Status, "detail": nullIfZero(s.Detail), "records": countOrNull(s.Rows),
+			"backlog": countOrNull(s.Backlog), "last_record_at": timeOrNull(s.LastRecordNS),
+		})
+	}
+}
+
+func sinkStatusRows(c *catalog, emit func(columns)) {
+	for _, s := range c.list(describe.ListSinks) {
+		emit(columns{
+			"name": string(s.Name), "status": s.Status, "detail": nullIfZero(s.Detail),
+			"lag_seconds": secondsOrNull(s.Lag), "pending": countOrNull(s.Backlog),
+		})
+	}
+}
+
+func (c *catalog) list(listing describe.Listing) []describe.Summary {
+	list, err := c.x.session.List(listing)
+	abortOn(err)
+	return list
+}
+
+func nullIfZero[T int64 | string](v T) value {
+	var zero T
+	return valueIf(v != zero, v)
+}
+
+// timeOrNull converts nanoseconds since 1970, of which 0 stands for NULL.
+func timeOrNull(ns int64) value {
+	return valueIf(ns != 0, time.Unix(0, ns).UTC().Truncate(time.Microsecond))
+}
+
+func secondsOrNull(d *time.Duration) value {
+	if d == nil {
+		return nil
+	}
+	return d.Seconds()
+}
+
+func countOrNull(n *uint64) value {
+	if n == nil {
+		return nil
+	}
+	return int64(*n)
+}

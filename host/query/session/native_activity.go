@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package session
+
+import (
+	"context"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/query"
+	"github.com/nervix-go/nervix/host/query/activity"
+)
+
+// registerStatement shows a statement of a native client in pg_stat_activity, until the caller closes
+// the entry. Such a client can run several at once, so each has its own process ID. cancel may be nil.
+func (v *Service) registerStatement(
+	user ident.Name, domain ident.Domain, text string, cancel context.CancelCauseFunc,
+) *activity.Session {
+	entry := v.config.Activity.Register(activity.Client{User: user, Cancel: cancel})
+	entry.SetDatabase(string(domain))
+	entry.SetActive(text)
+	return entry
+}
+
+// Stream implements query.Streamer.
+func (v *Service) Stream(ctx context.Context, r query.StreamRequest) ([]types.Field, query.Rows, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	entry := v.registerStatement(r.User, r.Domain, r.Text, cancel)
+	fields, rows, err := v.startStream(ctx, r, entry.ProcessID())
+	if err != nil {
+		err = withCause(ctx, err)
+		cancel(nil)
+		entry.Close()
+		return nil, nil, err
+	}
+	return fields, &registeredRows{rows: rows, entry: entry, life: ctx, cancel: cancel}, nil
+}
+
+// registeredRows is a streamed result that pg_cancel_backend can end.
+type registeredRows struct {
+	rows  query.Rows
+	entry *activity.Session
+	// life ends when the statement is cancelled or closed.
+	life   context.Context
+	cancel context.CancelCauseFunc
+}
+
+// CheckAccess implements query.Revocable.
+func (r *registeredRows) CheckAccess() error { return query.CheckAccess(r.rows) }
+
+func (r *registeredRows) Next(ctx context.Context) (arrow.RecordBatch, error) {
+	if err := context.Cause(r.life); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stop := context.AfterFunc(r.life, func() { cancel(context.Cause(r.life)) })
+	defer stop()
+	record, err := r.rows.Next(ctx)
+	return record, withCause(r.life, err)
+}
+
+func (r *registeredRows) Close() {
+	r.rows.Close()
+	r.cancel(nil)
+	r.entry.Close()
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package session
+
+import (
+	"context"
+	"math"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/query"
+	"github.com/nervix-go/nervix/host/query/activity"
+	"github.com/nervix-go/nervix/host/query/pgcatalog"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
+)
+
+// systemAccess implements exec.System for one statement.
+//
+// It has a copy of what it needs from the session, because a native client can read a result while
+// its session runs another statement.
+type systemAccess struct {
+	service   *Service
+	user      ident.Name
+	serial    uint64
+	processID uint32
+	postgres  bool
+	domain    ident.Domain
+	settings  *settings
+}
+
+func (s *session) systemAccess() systemAccess {
+	return systemAccess{
+		service: s.Service, user: s.options.User, serial: s.serial, processID: s.options.ProcessID,
+		postgres: s.options.Postgres, domain: s.domain, settings: s.settings,
+	}
+}
+
+// detached returns a session of the same client, outside its transaction.
+func (a *systemAccess) detached() *session {
+	options := query.SessionOptions{User: a.user, ProcessID: a.processID, Postgres: a.postgres}
+	return &session{Service: a.service, options: options, serial: a.serial, domain: a.domain, settings: a.settings}
+}
+
+// Session implements exec.System.
+func (a *systemAccess) Session() sqlapi.Session {
+	return sqlapi.Session{User: string(a.user), Database: a.detached().database(), ProcessID: a.processID}
+}
+
+// Fields implements exec.System.
+func (a *systemAccess) Fields(relation ident.Name) []types.Field {
+	return pgcatalog.Fields(string(relation))
+}
+
+// Read implements exec.System.
+func (a *systemAccess) Read(ctx context.Context, relation ident.Name) (arrow.RecordBatch, error) {
+	return pgcatalog.Scan(ctx, a.detached().catalogSession(ctx), string(relation))
+}
+
+// Signal implements exec.System.
+func (a *systemAccess) Signal(ctx context.Context, signal sqlapi.Signal, processID int64) (bool, error) {
+	s := a.detached()
+	if err := s.authorize(ctx, ident.RightLogin); err != nil {
+		return false, err
+	}
+	if processID <= 0 || processID > math.MaxInt32 {
+		return false, nil
+	}
+	return s.config.Activity.Send(ctx, activity.Signal{
+		ProcessID: uint32(processID), Terminate: signal == sqlapi.TerminateBackend,
+		Sender: a.user, Administrator: s.holds(s.config.Control.State(), ident.RightAdmin, ""),
+	})
+}
+
+// isUserRelation reports whether an operand of FROM cannot be a system relation.
+func isUserRelation(item *ast.FromItem) bool {
+	return pgcatalog.Fields(strings.ToLower(item.Name.Text)) == nil
+}

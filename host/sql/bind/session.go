@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bind
+
+import (
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
+)
+
+// sessionValue returns the result of a function that describes the client of an ad-hoc query. It
+// returns nil for any other name, or if there is no client.
+func (b *Binder) sessionValue(name string) *plan.Expr {
+	if b.env.AdHoc == nil || b.env.AdHoc.Session == nil {
+		return nil
+	}
+	switch name {
+	case "current_user", "current_role", "session_user":
+		return plan.String(b.env.AdHoc.Session().User)
+	case "current_database", "current_catalog":
+		return plan.String(b.env.AdHoc.Session().Database)
+	case "current_schema":
+		return plan.String(ast.PublicSchema)
+	case "pg_backend_pid":
+		return plan.Integer(int64(b.env.AdHoc.Session().ProcessID))
+	}
+	return nil
+}
+
+func (b *Binder) isSignal(e *ast.SQLExpr) bool {
+	return e.IsCall(string(sqlapi.CancelBackend), string(sqlapi.TerminateBackend)) && !b.callsUserFunction(e)
+}
+
+// allowSignals finds the calls of pg_cancel_backend and pg_terminate_backend that are whole columns
+// of the result. Anywhere else, the optimizer would decide for which rows they are evaluated.
+func (b *Binder) allowSignals(q *ast.Query) {
+	if b.env.AdHoc.Session == nil || b.env.AdHoc.ForWrite || len(q.Selects) > 1 || q.Selects[0].Distinct {
+		return
+	}
+	for _, item := range q.Selects[0].Items {
+		if b.isSignal(item.Expr) {
+			b.signals = append(b.signals, item.Expr.Span)
+		}
+	}
+}
+
+// signalTarget binds a call of a signal as its process ID. See sqlapi.ResultColumn.Signal.
+func (c *clause) signalTarget(e *ast.SQLExpr) *plan.Expr {
+	hint := "write SELECT " + e.Text + "(pid) FROM pg_stat_activity WHERE .."
+	if !slices.Contains(c.signals, e.Span) {
+		c.Fail(fault.SQLUnsupported, e.Text+" must be a whole column of the outermost SELECT of a query", hint)
+	}
+	if len(e.Args) != 1 || e.Distinct || e.Filter != nil || e.OrderBy != nil {
+		c.Fail(fault.SQLType, e.Text+" takes only a process ID", hint)
+	}
+	return c.Coerce(c.expression(e.Args[0]), types.Of(types.I64))
+}
+
+// signalOf returns the signal that a selected column sends, or "".
+func (b *Binder) signalOf(selected binding) sqlapi.Signal {
+	if selected.syntax == nil || !b.isSignal(selected.syntax) {
+		return ""
+	}
+	return sqlapi.Signal(selected.syntax.Text)
+}
+
+// isSystemRelation reports whether a name stands for a relation of the catalog in this query.
+func (b *Binder) isSystemRelation(name ast.SQLName) bool {
+	if b.env.AdHoc == nil {
+		return false
+	}
+	relation := b.env.AdHoc.Relation(objectName(name))
+	return relation != nil && relation.System
+}
