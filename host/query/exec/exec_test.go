@@ -86,6 +86,7 @@ func newShop(t testing.TB) *shop {
 	t.Cleanup(func() {
 		require.Equal(t, s.Open, 0)
 		require.Equal(t, s.executor.held.Load(), 0)
+		require.Equal(t, s.executor.spilled.Load(), 0)
 	})
 	return s
 }
@@ -342,9 +343,8 @@ func TestMemoryLimit(t *testing.T) {
 		s.expect(text, want)
 	}
 	for _, text := range []string{
-		"SELECT DISTINCT s FROM large",
 		"SELECT list(s) FROM large",
-		"SELECT * FROM large a JOIN large b USING (s)",
+		"SELECT * FROM large a JOIN large b ON a.s < b.s",
 		"SELECT lag(s) OVER (ORDER BY id) FROM large",
 	} {
 		s.expectError(text, fault.QueryMemory)

@@ -38,6 +38,7 @@ func (c *operatorCursor) chooseStoredSide(join *model.Joiner) (int, error) {
 		sides[i] = &spool{run: c.run, input: input, readers: 1}
 		c.inputs[i] = sides[i].newReader()
 	}
+	c.readAhead = sides[:]
 
 	// If either side can be looked up, the one with conditions of its own is likely to be the smaller.
 	target := right

@@ -39,13 +39,14 @@ func (r *run) reserve(bytes int64) error {
 		return nil
 	}
 	err := r.checkMemory()
-	if err == nil || r.activeSort == nil || r.activeSort.reserved < minRunBytes {
-		return err
+	if err != nil && r.activeSort != nil && r.activeSort.reserved >= minRunBytes {
+		if err := r.activeSort.spill(); err != nil {
+			return err
+		}
+		err = r.checkMemory()
 	}
-	if err := r.activeSort.spill(); err != nil {
-		return err
-	}
-	return r.checkMemory()
+	r.outOfMemory = err != nil
+	return err
 }
 
 // checkMemory fails if the query, or all queries of the node together, keep too much.

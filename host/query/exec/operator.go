@@ -71,6 +71,19 @@ type operatorCursor struct {
 	// results are those of the last step that have not been passed on.
 	results  []stateful.Result
 	withheld multiset
+	// readAhead has the buffered sides of a join.
+	readAhead []*spool
+}
+
+// heldBytes returns the memory that partitioning the operator would bound.
+func (c *operatorCursor) heldBytes() int64 {
+	total := c.stateBytes + c.withheld.bytes
+	for _, side := range c.readAhead {
+		for _, b := range side.batches {
+			total += b.bytes
+		}
+	}
+	return total
 }
 
 func (c *operatorCursor) next() (_ arrow.RecordBatch, err error) {
@@ -96,8 +109,11 @@ func (c *operatorCursor) next() (_ arrow.RecordBatch, err error) {
 }
 
 func (c *operatorCursor) start() (err error) {
-	c.unread = []int{0}
-	if join := model.PlanOf[model.Joiner](c.plan.node); join != nil {
+	switch join := model.PlanOf[model.Joiner](c.plan.node); {
+	case c.unread != nil: // a partitionedCursor has chosen the order
+	case join == nil:
+		c.unread = []int{0}
+	default:
 		stored, err := c.chooseStoredSide(join)
 		if err != nil {
 			return err
@@ -122,7 +138,9 @@ func (c *operatorCursor) advance() error {
 		return c.accept(step)
 	case len(c.unread) == 0:
 		c.machine = nil
-		c.run.release(c.stateBytes)
+		c.run.release(c.stateBytes + c.resultBytes + c.plan.spec.EntryBytes)
+		c.run.queued -= c.resultBytes
+		c.stateBytes, c.resultBytes = 0, 0
 		c.remainder, err = c.withheld.drain(c.run, c.stage.Schema.Arrow())
 		return err
 	}
@@ -210,7 +228,10 @@ func (c *operatorCursor) route(result *stateful.Result) (arrow.RecordBatch, erro
 const mapEntryBytes = 64
 
 // A multiset counts encoded rows. The zero value is empty.
-type multiset struct{ counts map[string]int64 }
+type multiset struct {
+	counts map[string]int64
+	bytes  int64
+}
 
 // add changes the count of a row, and returns by how many bytes the multiset has grown.
 func (m *multiset) add(row []byte, weight int64) (growth int64) {
@@ -223,7 +244,9 @@ func (m *multiset) add(row []byte, weight int64) (growth int64) {
 	} else {
 		delete(m.counts, string(row))
 	}
-	return int64((len(m.counts) - before) * (len(row) + mapEntryBytes))
+	growth = int64((len(m.counts) - before) * (len(row) + mapEntryBytes))
+	m.bytes += growth
+	return growth
 }
 
 // drain returns a cursor that removes the rows, in an order that does not differ between runs.

@@ -38,6 +38,9 @@ func (p *Plan) Reply(ctx context.Context, snapshot query.Snapshot, arguments que
 		defer r.replyMeter.Close()
 	}
 	reply, err := r.reply()
+	for err != nil && r.restartPartitioned() {
+		reply, err = r.reply()
+	}
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
 		err = query.NewError(fault.SQLSnapshotOld, "the query did not finish within 10 minutes",
 			"simplify it, or create a view for it")

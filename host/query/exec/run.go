@@ -44,25 +44,39 @@ type run struct {
 	// ctx is that of the current call of Next.
 	ctx context.Context
 
-	// root is nil before the first call of Next. err is the result of all further calls, or nil.
+	// err is the result of all further calls of Next, or nil.
+	err error
+	// replyMeter is nil unless the query should wait for memory; see Plan.Reply.
+	replyMeter *budget.ReaderMeter
+	// partitioned lists the operators that have run out of memory in earlier attempts.
+	partitioned []*sqlapi.Stage
+	// hasOutput is set once a row was returned or a signal sent, so that the query cannot start again.
+	hasOutput bool
+	attempt
+}
+
+// An attempt is the part of a run that restartPartitioned discards.
+type attempt struct {
+	// root is nil before the first call of Next.
 	root   cursor
-	err    error
 	scans  []*scanCursor
 	spools map[*sqlapi.Stage]*spool
 	// systemRows has the system relations that were read.
 	systemRows map[ident.Name]arrow.RecordBatch
-	// cleanups close the temporary files, whose total size is spilledBytes.
-	cleanups     []func()
-	spilledBytes int64
-	// activeSort is the sorter that spills if memory runs out, or nil.
-	activeSort *sorter
+	// evaluator is nil until it is needed.
+	evaluator *evaluator
 
 	// held is what the query keeps, in bytes, and queued the part of that which does not count toward its own limit.
 	held, queued int64
-	// evaluator is nil until it is needed.
-	evaluator *evaluator
-	// replyMeter is nil unless the query should wait for memory; see Plan.Reply.
-	replyMeter *budget.ReaderMeter
+	// outOfMemory means that the last call of reserve has failed.
+	outOfMemory bool
+	// activeSort is the sorter that spills if memory runs out, or nil.
+	activeSort *sorter
+	// partitionable lists the operators that have a key and run in memory.
+	partitionable []*operatorCursor
+	// cleanups close the temporary files, whose total size is spilledBytes.
+	cleanups     []func()
+	spilledBytes int64
 }
 
 // Run starts the query, which does its work in the calls of Next. Arguments beyond the parameters are ignored.
@@ -109,6 +123,10 @@ func (r *run) Next(ctx context.Context) (arrow.RecordBatch, error) {
 	}
 	r.ctx = ctx
 	rows, err := r.nextResult()
+	for err != nil && r.restartPartitioned() {
+		rows, err = r.nextResult()
+	}
+	r.hasOutput = true
 	if rows == nil || err != nil {
 		r.err = err
 		r.Close()
@@ -162,6 +180,15 @@ func (p *Plan) resultColumns(rows arrow.RecordBatch) []arrow.Array {
 
 // Close implements query.Rows.
 func (r *run) Close() {
+	if r.err == nil {
+		r.recycleEvaluator()
+	}
+	r.releaseAttempt()
+	*r = run{err: cmp.Or(r.err, io.EOF)}
+}
+
+// releaseAttempt closes the scans and files of the current attempt, and releases its memory.
+func (r *run) releaseAttempt() {
 	for _, scan := range r.scans {
 		scan.close()
 	}
@@ -171,13 +198,10 @@ func (r *run) Close() {
 	if r.spilledBytes != 0 {
 		r.plan.executor.spilled.Add(-r.spilledBytes)
 	}
-	if r.err == nil {
-		r.recycleEvaluator()
-	}
 	if r.held != 0 {
 		r.release(r.held)
 	}
-	*r = run{err: cmp.Or(r.err, io.EOF)}
+	r.attempt = attempt{}
 }
 
 // pull returns the next rows of a cursor, unless the query is cancelled. They are nil at the end or after an error.
@@ -230,7 +254,15 @@ func (r *run) newCursor(stage *sqlapi.Stage) cursor {
 	if stage.Kind == sqlapi.StageUnion {
 		return r.concatenated(inputs)
 	}
-	return &operatorCursor{run: r, stage: stage, plan: r.plan.operators[stage], inputs: inputs}
+	plan := r.plan.operators[stage]
+	if slices.Contains(r.partitioned, stage) {
+		return &partitionedCursor{run: r, stage: stage, plan: plan, inputs: inputs}
+	}
+	operator := &operatorCursor{run: r, stage: stage, plan: plan, inputs: inputs}
+	if plan.hasKey() {
+		r.partitionable = append(r.partitionable, operator)
+	}
+	return operator
 }
 
 // constant evaluates a value that reads no field.

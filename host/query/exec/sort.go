@@ -48,10 +48,8 @@ type sorter struct {
 	// reserved is the part of run.held that stands for entries.
 	reserved int64
 
-	// spilled has the entries that were moved to disk. mergeBytes is the memory that reading them
-	// needs, or 0 if there are none.
-	spilled    extsort.Sorter
-	mergeBytes int64
+	// spilled has the entries that were moved to disk.
+	spilled extsort.Sorter
 }
 
 // A sortEntry is a key followed by a row.
@@ -98,7 +96,7 @@ func (r *run) sortAll(input cursor, w window) (cursor, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.mergeBytes > 0 {
+	if s.spilled.MergeBytes() > 0 {
 		return s.merge()
 	}
 	return decoded(r.plan.compiled.Root.Schema.Arrow(), func() ([]byte, error) {

@@ -2,15 +2,10 @@
 
 package exec
 
-import (
-	"context"
+import "context"
 
-	"github.com/nervix-go/nervix/host/storage/extsort"
-)
-
-// minRunBytes is the least memory for which a sorter writes a run. Merging smaller runs would need
-// nearly as much as they free.
-const minRunBytes = 4 * extsort.BufferBytes
+// minRunBytes is the least memory for which a sorter writes a run.
+const minRunBytes = 64 << 10
 
 // spill moves the entries in memory to a sorted run on disk.
 func (s *sorter) spill() error {
@@ -18,10 +13,9 @@ func (s *sorter) spill() error {
 	if err := context.Cause(s.run.ctx); err != nil { // the entries may be unsorted
 		return err
 	}
-	total, longest := 0, 0
+	total := 0
 	for _, e := range s.entries {
 		total += len(e.data)
-		longest = max(longest, len(e.data))
 	}
 	if err := s.run.reserveDisk(int64(total)); err != nil {
 		return err
@@ -33,7 +27,6 @@ func (s *sorter) spill() error {
 			}
 		}
 	})
-	s.mergeBytes += int64(extsort.BufferBytes + longest)
 	s.entries, s.bytes, s.keptBytes = nil, 0, 0
 	s.releaseDropped()
 	return spillError(err)
@@ -44,7 +37,7 @@ func (s *sorter) merge() (cursor, error) {
 	if err := s.spill(); err != nil {
 		return nil, err
 	}
-	if err := s.run.reserve(s.mergeBytes); err != nil {
+	if err := s.run.reserve(int64(s.spilled.MergeBytes())); err != nil {
 		return nil, err
 	}
 	all := decoded(s.run.plan.compiled.Root.Schema.Arrow(), func() ([]byte, error) {

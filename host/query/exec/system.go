@@ -98,6 +98,7 @@ func (r *run) signalled(input cursor) cursor {
 }
 
 func (r *run) sendSignals(signal sqlapi.Signal, processIDs *array.Int64) (arrow.Array, error) {
+	r.hasOutput = true
 	results := array.NewBooleanBuilder(memory.DefaultAllocator)
 	for i, processID := range processIDs.Int64Values() {
 		if processIDs.IsNull(i) {

@@ -21,8 +21,8 @@ type Sorter struct {
 	records []record
 	size    int
 	// runs are parts of file. Each has sorted records.
-	file File
-	runs []Segment
+	file runFile
+	runs []segment
 
 	reading bool
 	// queue has the unfinished runs in descending order, except for that of the last row, current.
@@ -42,6 +42,14 @@ func (r record) compare(other record) int { return bytes.Compare(r.data, other.d
 
 // Size returns the bytes of the rows in memory.
 func (s *Sorter) Size() int { return s.size }
+
+// MergeBytes returns the memory that Next needs to read the rows on disk, or 0 if there are none.
+func (s *Sorter) MergeBytes() (total int) {
+	for _, run := range s.runs {
+		total += run.bufferBytes() + run.longest
+	}
+	return total
+}
 
 // Add copies a row and its key. It must not follow Next.
 func (s *Sorter) Add(key, row []byte) error {
@@ -68,7 +76,7 @@ func (s *Sorter) spill() error {
 }
 
 // AddRun writes keys and their rows to disk. They must be sorted by the concatenation of both. It
-// must not follow Next, which needs BufferBytes and one row of memory for each run.
+// must not follow Next.
 func (s *Sorter) AddRun(sorted iter.Seq2[[]byte, []byte]) error {
 	run, err := s.file.Append(sorted)
 	if err != nil {
@@ -127,7 +135,7 @@ func (s *Sorter) startReading() error {
 // A cursor is the next record of a run.
 type cursor struct {
 	record
-	rest *Reader
+	rest *segmentReader
 }
 
 // advance reads the next record of a run, and queues the run unless it has ended.

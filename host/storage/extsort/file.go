@@ -14,10 +14,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BufferBytes is the memory that reading or writing a segment needs, beside one record.
-const BufferBytes = 64 << 10
+// The buffer of a reader is a fraction of its segment, so that many small ones can be merged.
+const (
+	bufferDivisor  = 256
+	minBufferBytes = 1 << 10
+	maxBufferBytes = 64 << 10
+)
 
-// A File leaves the smaller of these two amounts of disk space free. The temporary directory may
+// A runFile leaves the smaller of these two amounts of disk space free. The temporary directory may
 // share its disk with the data of a node, which stops if it cannot write.
 const (
 	reservedBytes   = 1 << 30
@@ -26,57 +30,67 @@ const (
 
 var errDiskFull = errors.New("the disk is nearly full")
 
-// A File stores records in an unlinked temporary file, so that a crash leaves nothing behind. Each
+// A runFile stores records in an unlinked temporary file, so that a crash leaves nothing behind. Each
 // record is a key and a row, preceded by their total length and that of the key.
 //
 // The zero value is empty. It is not safe for concurrent use.
-type File struct {
+type runFile struct {
 	// file and writer are nil before the first call of Append.
 	file   *os.File
 	writer *bufio.Writer
 	size   int64
 }
 
-// A Segment locates the records of one call of File.Append.
-type Segment struct{ offset, length int64 }
+// A segment locates the records of one call of runFile.Append.
+type segment struct {
+	offset, length int64
+	// longest is the size of the longest record.
+	longest int
+}
+
+func (s segment) bufferBytes() int {
+	return int(min(max(s.length/bufferDivisor, minBufferBytes), maxBufferBytes))
+}
 
 // Append writes keys and their rows. After an error, the file can only be closed.
-func (f *File) Append(records iter.Seq2[[]byte, []byte]) (Segment, error) {
+func (f *runFile) Append(records iter.Seq2[[]byte, []byte]) (segment, error) {
 	if f.file == nil {
 		file, err := os.CreateTemp("", "nervix-sort-")
 		if err != nil {
-			return Segment{}, err
+			return segment{}, err
 		}
-		f.file, f.writer = file, bufio.NewWriterSize(reservingWriter{file}, BufferBytes)
+		f.file, f.writer = file, bufio.NewWriterSize(reservingWriter{file}, maxBufferBytes)
 		if err := os.Remove(file.Name()); err != nil {
-			return Segment{}, err
+			return segment{}, err
 		}
 	}
-	start := f.size
+	s := segment{offset: f.size}
 	for key, row := range records {
 		data := binary.AppendUvarint(f.writer.AvailableBuffer(), uint64(len(key)+len(row)))
 		data = binary.AppendUvarint(data, uint64(len(key)))
 		data = append(append(data, key...), row...)
 		if _, err := f.writer.Write(data); err != nil {
-			return Segment{}, err
+			return segment{}, err
 		}
-		f.size += int64(len(data))
+		s.length += int64(len(data))
+		s.longest = max(s.longest, len(data))
 	}
-	return Segment{start, f.size - start}, f.writer.Flush()
+	f.size += s.length
+	return s, f.writer.Flush()
 }
 
 // Open returns a reader of a segment, which is valid until the file is closed.
-func (f *File) Open(s Segment) *Reader {
+func (f *runFile) Open(s segment) *segmentReader {
 	section := io.NewSectionReader(f.file, s.offset, s.length)
-	return &Reader{rest: bufio.NewReaderSize(section, int(min(s.length, BufferBytes)))}
+	return &segmentReader{rest: bufio.NewReaderSize(section, s.bufferBytes())}
 }
 
 // Close frees the disk space and leaves the file empty.
-func (f *File) Close() {
+func (f *runFile) Close() {
 	if f.file != nil {
 		_ = f.file.Close() // its contents are no longer needed
 	}
-	*f = File{}
+	*f = runFile{}
 }
 
 // A reservingWriter fails instead of writing into the reserved space of a disk.
@@ -93,14 +107,14 @@ func (w reservingWriter) Write(data []byte) (int, error) {
 	return w.file.Write(data)
 }
 
-// A Reader returns the records of a segment in the order in which they were written.
-type Reader struct {
+// A segmentReader returns the records of a segment in the order in which they were written.
+type segmentReader struct {
 	rest *bufio.Reader
 	data []byte
 }
 
 // Next returns a key followed by its row, or io.EOF. data is valid until the next call.
-func (r *Reader) Next() (data []byte, keyLength int, _ error) {
+func (r *segmentReader) Next() (data []byte, keyLength int, _ error) {
 	length, err := binary.ReadUvarint(r.rest)
 	if err != nil {
 		return nil, 0, err

@@ -1,0 +1,270 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package exec
+
+import (
+	"cmp"
+	"encoding/binary"
+	"io"
+	"slices"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/zeebo/xxh3"
+
+	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
+	"github.com/nervix-go/nervix/host/storage/extsort"
+	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
+)
+
+// The state of a machine cannot move to disk. Instead, a query that runs out of memory before its
+// first result starts again over the same snapshot, with its largest operator partitioned. A query
+// that fits in memory thus pays nothing, and one that does not restarts at most once for each operator.
+
+const (
+	// A partition, and the buffer of each input, takes this fraction of the query's memory, up to a limit.
+	partitionDivisor  = 8
+	maxPartitionBytes = 16 << 20
+	// An operator with less than this fraction of the memory in use is not worth a restart.
+	restartDivisor = 16
+	// hashPrefixBytes is the size of the hash and the sequence number before each spilled row.
+	hashPrefixBytes = 16
+)
+
+// restartPartitioned prepares another attempt after an error, and reports whether that can help.
+func (r *run) restartPartitioned() bool {
+	if !r.outOfMemory || r.hasOutput || len(r.partitionable) == 0 {
+		return false
+	}
+	largest := slices.MaxFunc(r.partitionable, func(a, b *operatorCursor) int {
+		return cmp.Compare(a.heldBytes(), b.heldBytes())
+	})
+	if largest.heldBytes() < r.held/restartDivisor {
+		return false
+	}
+	r.releaseAttempt()
+	r.partitioned = append(r.partitioned, largest.stage)
+	return true
+}
+
+// keyFields returns the input fields by which an aggregator or ranker divides its rows.
+func (p *operatorPlan) keyFields() []int {
+	if aggregator := model.PlanOf[model.Aggregator](p.node); aggregator != nil {
+		return aggregator.GroupBy
+	}
+	if ranker := model.PlanOf[model.Ranker](p.node); ranker != nil {
+		return ranker.Partition
+	}
+	return nil
+}
+
+// hasKey reports whether the operator divides its rows by a key, and treats each key independently.
+func (p *operatorPlan) hasKey() bool {
+	join := model.PlanOf[model.Joiner](p.node)
+	return join != nil && len(join.Index) > 0 || len(p.keyFields()) > 0
+}
+
+// A partitionedCursor computes an operator whose state does not fit in memory. It sorts the inputs
+// on disk by the hash of their key, and runs a new machine for each range of hashes. A range ends when
+// its machine is full, so no estimate of the size is needed.
+type partitionedCursor struct {
+	run    *run
+	stage  *sqlapi.Stage
+	plan   *operatorPlan
+	inputs []cursor
+
+	// sorted has the rows of each input. order has their indexes, starting with the one that the machine
+	// stores. Both are nil before the first call of next.
+	sorted []*hashedRows
+	order  []int
+	// current is nil between two partitions.
+	current *operatorCursor
+}
+
+func (c *partitionedCursor) next() (arrow.RecordBatch, error) {
+	if c.sorted == nil {
+		if err := c.sortInputs(); err != nil {
+			return nil, err
+		}
+	}
+	for c.current != nil || slices.ContainsFunc(c.sorted, (*hashedRows).hasMore) {
+		if c.current == nil {
+			c.current = c.nextPartition()
+		}
+		rows, err := c.current.next()
+		if rows != nil || err != nil {
+			return rows, err
+		}
+		c.current = nil
+	}
+	return nil, nil
+}
+
+func (c *partitionedCursor) partitionBytes() int64 {
+	return min(c.run.memoryLimit()/partitionDivisor, maxPartitionBytes)
+}
+
+// sortInputs reads all inputs, and sets sorted and order.
+func (c *partitionedCursor) sortInputs() error {
+	for i, input := range c.inputs {
+		sorted := &hashedRows{run: c.run, schema: c.stage.Inputs[i].Schema.Arrow()}
+		sorted.sorter.Limit = int(c.partitionBytes())
+		c.run.cleanups = append(c.run.cleanups, sorted.sorter.Reset)
+		c.sorted = append(c.sorted, sorted)
+		err := sorted.load(input, func(rows arrow.RecordBatch) []uint64 { return c.hashKeys(i, rows) })
+		if err != nil {
+			return err
+		}
+	}
+	switch join := model.PlanOf[model.Joiner](c.plan.node); {
+	case join == nil:
+		c.order = []int{0}
+	case !join.AsOf && c.sorted[left].bytes < c.sorted[right].bytes:
+		c.order = []int{left, right}
+	default:
+		c.order = []int{right, left}
+	}
+	return nil
+}
+
+// hashKeys returns a hash for each row of an input. It encodes keys as the machines do, so the rows
+// that those take for equal share a partition. The machine reports a key that fails.
+func (c *partitionedCursor) hashKeys(input int, rows arrow.RecordBatch) []uint64 {
+	var keys stateful.Keys
+	defer keys.Release()
+	if join := model.PlanOf[model.Joiner](c.plan.node); join != nil {
+		bench := c.run.bench()
+		bench.BeginRows(int(rows.NumRows()), nil, c.run.now)
+		defer bench.End()
+		env := bench.Env
+		env.Columns[expr.RecordLeft], env.Columns[expr.RecordRight] = rows.Columns(), rows.Columns()
+		keys.Eval(&env, join.Sides[input].Keys, "ON")
+	} else {
+		var columns []arrow.Array
+		for _, field := range c.plan.keyFields() {
+			columns = append(columns, rows.Column(field))
+		}
+		keys.Reset(columns)
+	}
+	hashes := make([]uint64, rows.NumRows())
+	var key []byte
+	for row := range hashes {
+		key = keys.AppendShortKey(key[:0], row)
+		hashes[row] = xxh3.Hash(key)
+	}
+	return hashes
+}
+
+// nextPartition returns a cursor for the next range of hashes. The stored input decides where that
+// ends. The last range also has all remaining rows of the other input.
+func (c *partitionedCursor) nextPartition() *operatorCursor {
+	partition := &operatorCursor{
+		run: c.run, stage: c.stage, plan: c.plan, inputs: make([]cursor, len(c.sorted)), unread: c.order,
+	}
+	stored := c.sorted[c.order[0]]
+	lastHash := stored.hash
+	partition.inputs[c.order[0]] = stored.takeWhile(func(hash uint64) bool {
+		if partition.heldBytes() < c.partitionBytes() {
+			lastHash = hash
+		}
+		return hash == lastHash
+	})
+	for _, probed := range c.order[1:] {
+		inRange := func(hash uint64) bool { return hash <= lastHash || !stored.hasMore() }
+		partition.inputs[probed] = c.sorted[probed].takeWhile(inRange)
+	}
+	return partition
+}
+
+// hashedRows has the rows of one input, ordered by the hash of their key and then by arrival.
+type hashedRows struct {
+	run    *run
+	schema *arrow.Schema
+	sorter extsort.Sorter
+	// count and bytes describe all rows. reserved is the part of run.held that stands for the sorter.
+	count, bytes, reserved int64
+
+	// head is the next row with its prefix, or nil at the end. hash is that of head.
+	head []byte
+	hash uint64
+}
+
+// load reads all rows of an input, and moves to the first.
+func (h *hashedRows) load(input cursor, hashKeys func(arrow.RecordBatch) []uint64) error {
+	for {
+		rows, err := h.run.pull(input)
+		if err != nil {
+			return err
+		}
+		if rows == nil {
+			break
+		}
+		if err := h.add(rows, hashKeys(rows)); err != nil {
+			return err
+		}
+	}
+	if err := h.advance(); err != nil {
+		return err
+	}
+	return h.reserve(h.sorter.Size() + h.sorter.MergeBytes())
+}
+
+func (h *hashedRows) add(rows arrow.RecordBatch, hashes []uint64) error {
+	var encoder rowcodec.Encoder
+	encoder.Reset(rows.Columns())
+	var data []byte
+	before := h.bytes
+	for row, hash := range hashes {
+		data = binary.BigEndian.AppendUint64(data[:0], hash)
+		data = binary.BigEndian.AppendUint64(data, uint64(h.count))
+		data = encoder.AppendRow(data, row)
+		if err := h.sorter.Add(nil, data); err != nil {
+			return spillError(err)
+		}
+		h.count++
+		h.bytes += int64(len(data))
+	}
+	if err := h.run.reserveDisk(h.bytes - before); err != nil {
+		return err
+	}
+	return h.reserve(h.sorter.Size())
+}
+
+// reserve sets the memory that is accounted for the sorter.
+func (h *hashedRows) reserve(total int) error {
+	growth := int64(total) - h.reserved
+	h.reserved += growth
+	return h.run.reserve(growth)
+}
+
+func (h *hashedRows) hasMore() bool { return h.head != nil }
+
+// advance moves to the next row.
+func (h *hashedRows) advance() (err error) {
+	h.head, err = h.sorter.Next()
+	if err == io.EOF {
+		h.sorter.Reset()
+		return h.reserve(0)
+	}
+	if err != nil {
+		return spillError(err)
+	}
+	h.hash = binary.BigEndian.Uint64(h.head)
+	return nil
+}
+
+// takeWhile returns a cursor that removes the rows before the first whose hash is not accepted.
+func (h *hashedRows) takeWhile(accept func(hash uint64) bool) cursor {
+	var row []byte
+	ended := false
+	return decoded(h.schema, func() ([]byte, error) {
+		ended = ended || !h.hasMore() || !accept(h.hash)
+		if ended {
+			return nil, io.EOF
+		}
+		row = append(row[:0], h.head[hashPrefixBytes:]...)
+		return row, h.advance()
+	})
+}

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package exec
+
+import (
+	"os"
+	"testing"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/test/kit/require"
+)
+
+const spillLimit = 2 << 20
+
+// Each query must need the disk under a low limit, and then give the same rows as in memory.
+func TestSpilledQueriesMatch(t *testing.T) {
+	s := newShop(t)
+	dir := t.TempDir()
+	const fullJoin = "(SELECT nullif(id, 7) AS id, s FROM large) a FULL JOIN large b ON a.id = b.id + 1000"
+	for _, text := range []string{
+		"SELECT * FROM large ORDER BY k DESC, s",
+		"SELECT * FROM large ORDER BY s LIMIT 100 OFFSET 40000",
+		"SELECT id % 40000 AS g, count(*), min(s), max(s) FROM large GROUP BY g ORDER BY g",
+		"SELECT count(*), min(s) FROM (SELECT DISTINCT s FROM large)",
+		"SELECT count(*), count(a.s), count(b.s), sum(a.id * b.k) FROM " + fullJoin,
+		"SELECT count(*), sum(id) FROM large a WHERE NOT EXISTS (FROM large b WHERE b.s = a.s || '0')",
+		"SELECT count(*), sum(a.id * b.k) FROM large a ASOF JOIN large b ON a.k = b.k AND a.id > b.id",
+		"SELECT sum(id * n), max(s) FROM (SELECT *, rank() OVER (PARTITION BY k ORDER BY s) AS n FROM large)",
+		"SELECT s, sum(b.k) FROM large a JOIN large b USING (s) GROUP BY s ORDER BY 2, 1 LIMIT 600",
+	} {
+		t.Setenv("TMPDIR", dir+"/missing")
+		s.executor.MemoryLimit = 0
+		want, err := s.query(text)
+		require.NoError(t, err)
+
+		s.executor.MemoryLimit = spillLimit
+		s.expectError(text, fault.QueryMemory)
+		t.Setenv("TMPDIR", dir)
+		got, err := s.query(text)
+		if err != nil || got != want {
+			t.Errorf("%s: got %.80s (%v), want %.80s", text, got, err, want)
+		}
+	}
+	left, err := os.ReadDir(dir)
+	require.NoError(t, err)
+	require.Equal(t, len(left), 0)
+}
+
+func TestReplySpills(t *testing.T) {
+	s := newShop(t)
+	s.executor.MemoryLimit = spillLimit
+	reply, err := s.prepare("SELECT count(*) FROM (SELECT DISTINCT s FROM large)").Reply(t.Context(), s.Snapshot, nil)
+	require.NoError(t, err)
+	require.Equal(t, string(reply.Listed[0].Payload), `{"count":50000}`)
+}
+
+// A restart would repeat the rows that the client has.
+func TestNoRestartAfterTheFirstRow(t *testing.T) {
+	s := newShop(t)
+	s.executor.MemoryLimit = spillLimit
+	s.expectError("SELECT name FROM customers UNION ALL SELECT DISTINCT s FROM large", fault.QueryMemory)
+}
