@@ -28,6 +28,9 @@ const (
 // explain plans and checks a statement as executing or queueing it would, but commits nothing. It
 // runs on the Leader, which can check files and modules on the domain's owner.
 func (ld *Leader) explain(h call, s *ast.Explain) response {
+	if s.Analyze { // a session runs it like a query
+		return rejectWithHint(fault.SQLUnsupported, h.span, "EXPLAIN ANALYZE needs a server", "EXPLAIN shows the plan")
+	}
 	h.stmt = s.Statement
 	query, isQuery := s.Statement.(*ast.QueryStatement)
 	if isQuery {

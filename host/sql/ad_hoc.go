@@ -18,7 +18,7 @@ import (
 // CompileAdHoc compiles a query that runs once. env.AdHoc must be set. explain returns the plan as a tree.
 func CompileAdHoc(
 	q *ast.Query, env Environment,
-) (result *sqlapi.AdHocPlan, explain func() string, errs fault.Diagnostics) {
+) (result *sqlapi.AdHocPlan, explain sqlapi.Explainer, errs fault.Diagnostics) {
 	defer plan.Recover(&errs)
 	if slices.ContainsFunc(env.AdHoc.Parameters, func(p sqlapi.Parameter) bool { return p.Type.Scalar == types.Invalid }) {
 		inferParameters(q, env)

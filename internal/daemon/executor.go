@@ -32,7 +32,7 @@ func (e executor) Execute(ctx context.Context, r commands.Request) commands.Outc
 	}
 	// Admitted work outlives its client. A query has no effect, so it is admitted only when it is over, and
 	// until then ctx ends if the client cancels it or leaves.
-	if _, isQuery := stmt.(*ast.QueryStatement); !isQuery && !r.Admit() {
+	if !session.RunsQuery(stmt) && !r.Admit() {
 		return commands.Outcome{Cancelled: true}
 	}
 	transaction, _ := ident.ParseReference(r.Transaction.Reference)

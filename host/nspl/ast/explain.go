@@ -5,7 +5,9 @@ package ast
 // Explain is `EXPLAIN [VERBOSE] statement [FORMAT ..]`. Statement is a query, or one that a transaction may hold.
 type Explain struct {
 	Node
-	Verbose   bool
+	Verbose bool
+	// Analyze is set for `EXPLAIN ANALYZE query`, which runs the query.
+	Analyze   bool
 	Statement Statement
 	Format    Format
 }
@@ -29,11 +31,12 @@ func (*Explain) statement()             {}
 func (*DescribeTransaction) statement() {}
 func (*ShowTransactions) statement()    {}
 
-// ExplainView is `EXPLAIN VIEW name [FORMAT ..]`.
+// ExplainView is `EXPLAIN [ANALYZE] VIEW name [FORMAT ..]`.
 type ExplainView struct {
 	Node
-	Name   Ident
-	Format Format
+	Analyze bool
+	Name    Ident
+	Format  Format
 }
 
 func (*ExplainView) statement() {}

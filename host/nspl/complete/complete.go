@@ -280,7 +280,7 @@ func sqlFirst(a, b Candidate) int {
 // namesNewObject reports whether the next name is the one that a CREATE statement defines.
 func namesNewObject(before string) bool {
 	t := lex.Next(before, 0)
-	for t.IsWord("EXPLAIN", "VERBOSE") {
+	for t.IsWord("EXPLAIN", "ANALYZE", "VERBOSE") {
 		t = lex.Next(before, t.Span.End())
 	}
 	return strings.EqualFold(t.Text, "CREATE") && len(parse.Names(before)) == 0

@@ -132,7 +132,7 @@ func (s state) advance(t Token) state {
 		return state{region: afterSQL}
 	case t.IsSign(";"):
 		return state{region: betweenStatements}
-	case between && t.IsWord("EXPLAIN", "VERBOSE"):
+	case between && t.IsWord("EXPLAIN", "ANALYZE", "VERBOSE"):
 	case between && t.IsWord("CREATE"):
 		s.region = inCreate
 	case between && t.IsWord("ALTER"):

@@ -19,13 +19,14 @@ func parseExplain(p *parser, start int) ast.Statement {
 	if p.accept("TRANSACTION") {
 		return parseDescribeTransaction(p, start)
 	}
+	analyze := p.skipWord("ANALYZE")
 	p.skipMaterialized()
 	if p.accept("VIEW") {
-		view := &ast.ExplainView{Name: p.named(ident.KindView), Format: p.format()}
+		view := &ast.ExplainView{Analyze: analyze, Name: p.named(ident.KindView), Format: p.format()}
 		view.Node = p.from(start)
 		return view
 	}
-	s := &ast.Explain{Verbose: p.accept("VERBOSE")}
+	s := &ast.Explain{Analyze: analyze, Verbose: p.accept("VERBOSE")}
 	first := p.tok.Span
 	if p.atQuery() {
 		p.sql.interactive = true
@@ -34,6 +35,9 @@ func parseExplain(p *parser, start int) ast.Statement {
 		s.Format = p.format()
 		s.Node = p.from(start)
 		return s
+	}
+	if analyze {
+		p.unsupported("EXPLAIN ANALYZE of this statement", "it takes a query, or VIEW and a name")
 	}
 	if !p.is("EXPLAIN") {
 		s.Statement = choose(p, explainable).parse(p, first.Offset)

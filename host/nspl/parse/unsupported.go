@@ -87,7 +87,6 @@ var unsupportedStatements = unsupportedPhrases{
 	{[]string{"SET VARIABLE"}, "name the value in the query, as in WITH settings AS (SELECT 10 AS threshold)"},
 	{[]string{"SET TIMEZONE", "SET TIME"}, "the zone is always UTC; write ts AT TIME ZONE 'Europe/Berlin'"},
 	{[]string{"INSTALL", "LOAD", "PRAGMA"}, "remove it; a session has no extensions or settings"},
-	{[]string{"EXPLAIN ANALYZE"}, "EXPLAIN shows the plan, and DESCRIBE VIEW name shows a running view"},
 	{[]string{"SUMMARIZE", "DESCRIBE SELECT", "DESCRIBE FROM", "DESCRIBE WITH"},
 		"only `nervixd sql` has this statement; on a server, use DESCRIBE name"},
 }

@@ -75,7 +75,7 @@ func (p *printer) command(stmt ast.Statement) {
 	case *ast.Alter:
 		p.alter(s)
 	case *ast.Explain:
-		keywords := "EXPLAIN "
+		keywords := explainKeywords(s.Analyze)
 		if s.Verbose {
 			keywords += "VERBOSE "
 		}
@@ -93,7 +93,7 @@ func (p *printer) command(stmt ast.Statement) {
 	case interface{ AsWritten() string }:
 		p.line(0, s.AsWritten())
 	case *ast.ExplainView:
-		p.line(0, "EXPLAIN VIEW "+name(s.Name)+format(s.Format))
+		p.line(0, explainKeywords(s.Analyze)+"VIEW "+name(s.Name)+format(s.Format))
 	case *ast.ShowRelations:
 		p.line(0, "SHOW "+s.Kind.Plural()+format(s.Format))
 	case *ast.DescribeColumns:
@@ -187,4 +187,11 @@ func (p *printer) listObjects(s *ast.ListObjects) {
 		words += " AFTER " + name(*s.After)
 	}
 	p.line(0, words)
+}
+
+func explainKeywords(analyze bool) string {
+	if analyze {
+		return "EXPLAIN ANALYZE "
+	}
+	return "EXPLAIN "
 }

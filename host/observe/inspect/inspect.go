@@ -76,7 +76,7 @@ func (i *Inspector) Inspect(
 	case *ast.DescribeColumns:
 		return describeColumns(graph.Catalog(), stmt)
 	case *ast.ExplainView:
-		return explainView(graph.Catalog(), stmt)
+		return i.explainView(ctx, d, graph, stmt)
 	case *ast.DescribeDomain:
 		return i.describeDomain(ctx, d, graph, stmt.Format)
 	case *ast.ShowMaterialized:

@@ -110,7 +110,11 @@ func describeColumns(definitions catalog.Catalog, stmt *ast.DescribeColumns) (co
 }
 
 // explainView answers EXPLAIN VIEW. Only operators are stored, so the query is planned again.
-func explainView(definitions catalog.Catalog, stmt *ast.ExplainView) (out control.Inspection, err error) {
+// That plan can differ from the one that runs, so ANALYZE lists the operators separately.
+func (i *Inspector) explainView(
+	ctx context.Context, d *registry.Domain, graph *model.Graph, stmt *ast.ExplainView,
+) (out control.Inspection, err error) {
+	definitions := graph.Catalog()
 	view, ok := definitions.Find(ident.Ref{Kind: ident.KindView, Name: stmt.Name.Name}).(*ast.CreateView)
 	if !ok {
 		return out, fault.Diagnostics{unknownRelation("view", stmt.Name, "SHOW VIEWS lists them")}
@@ -124,6 +128,13 @@ func explainView(definitions catalog.Catalog, stmt *ast.ExplainView) (out contro
 			return out, errs[:1]
 		}
 		out.Text = compiled.Explain()
+	}
+	if stmt.Analyze {
+		parts, err := i.newLister(d, graph).inspector.observeParts(ctx, d, graph, view)
+		if err != nil {
+			return control.Inspection{}, err
+		}
+		out.Text += describe.RunningSteps(graph, parts)
 	}
 	if stmt.Format == ast.FormatJSON {
 		out.JSON, err = json.Marshal(map[string]string{"view": string(view.DefName()), "plan": out.Text})

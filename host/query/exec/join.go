@@ -82,11 +82,11 @@ func (c *operatorCursor) chooseStoredSide(join *model.Joiner) (int, error) {
 
 // findLookup returns nil unless the equalities of a join let one side use its key or an index.
 func (c *operatorCursor) findLookup(join *model.Joiner, side int) *lookup {
-	input, ok := c.inputs[side].(*projection)
+	input, ok := unmeasured(c.inputs[side]).(*projection)
 	if !ok || join.Sides[side].Outer || side == left && join.Type == ast.AntiJoin {
 		return nil
 	}
-	scan, ok := input.input.(*scanCursor)
+	scan, ok := unmeasured(input.input).(*scanCursor)
 	if !ok {
 		return nil
 	}

@@ -38,6 +38,7 @@ func (r *run) reserve(bytes int64) error {
 	if bytes <= 0 {
 		return nil
 	}
+	r.profile.noteUsage(&r.attempt)
 	err := r.checkMemory()
 	if err != nil && r.activeSort != nil && r.activeSort.reserved >= minRunBytes {
 		if err := r.activeSort.spill(); err != nil {
@@ -74,6 +75,7 @@ func (r *run) release(bytes int64) {
 // reserveDisk accounts for rows that the query is about to spill. Closing the query releases them.
 func (r *run) reserveDisk(bytes int64) error {
 	r.spilledBytes += bytes
+	r.profile.noteUsage(&r.attempt)
 	all := r.plan.executor.spilled.Add(bytes)
 	if all <= maxSpilledBytes {
 		return nil

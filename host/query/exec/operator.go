@@ -167,6 +167,7 @@ func (c *operatorCursor) accept(step *stateful.Step) error {
 	c.results = step.Results
 	growth := c.machine.Memory() - c.stateBytes
 	c.stateBytes += growth
+	c.run.profile.noteState(c.stage, c.stateBytes+c.withheld.bytes)
 
 	// The results of a step are bounded, but those of many stalled queries could fill the node.
 	queued := -c.resultBytes

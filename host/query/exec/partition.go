@@ -45,6 +45,7 @@ func (r *run) restartPartitioned() bool {
 		return false
 	}
 	r.releaseAttempt()
+	r.profile.noteRestart(largest.stage)
 	r.partitioned = append(r.partitioned, largest.stage)
 	return true
 }

@@ -90,16 +90,20 @@ func (p *Plan) specialize(arguments query.Arguments) (*Plan, error) {
 	if p.request == nil {
 		return p, nil
 	}
-	r := *p.request
-	r.Declared, r.values = p.parameters, map[int]arrow.Array{}
-	for _, i := range p.literalParameters {
-		r.values[i] = arguments[i]
-	}
-	special, err := p.executor.prepare(r)
+	special, err := p.executor.prepare(p.withValues(*p.request, arguments))
 	if err == nil && !special.schema.Arrow().Equal(p.schema.Arrow()) {
 		err = query.NewError(fault.SQLUnsupported, "the type of the result depends on a parameter", "write its value")
 	}
 	return special, err
+}
+
+// withValues adds the types of the parameters to a request, and the arguments that stand for constants.
+func (p *Plan) withValues(r request, arguments query.Arguments) request {
+	r.Declared, r.values = p.parameters, map[int]arrow.Array{}
+	for _, i := range p.literalParameters {
+		r.values[i] = arguments[i]
+	}
+	return r
 }
 
 // Explain returns the plan of a query as a tree.
@@ -108,10 +112,10 @@ func (e *Executor) Explain(graph *model.Graph, q *ast.Query, options Options) (s
 	if err != nil {
 		return "", err
 	}
-	return explain(), nil
+	return explain(nil), nil
 }
 
-func (e *Executor) compile(r request) (_ *Plan, explain func() string, err error) {
+func (e *Executor) compile(r request) (_ *Plan, explain sqlapi.Explainer, err error) {
 	defer query.RecoverPanic(&err)
 	graph, options := r.graph, r.Options
 	if graph == nil {

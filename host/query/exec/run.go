@@ -52,6 +52,8 @@ type run struct {
 	partitioned []*sqlapi.Stage
 	// hasOutput is set once a row was returned or a signal sent, so that the query cannot start again.
 	hasOutput bool
+	// profile is nil unless the query runs for EXPLAIN ANALYZE.
+	profile *profile
 	attempt
 }
 
@@ -232,6 +234,10 @@ func (r *run) open(stage *sqlapi.Stage) cursor {
 }
 
 func (r *run) newCursor(stage *sqlapi.Stage) cursor {
+	return r.profile.measure(stage, r.newStageCursor(stage))
+}
+
+func (r *run) newStageCursor(stage *sqlapi.Stage) cursor {
 	switch stage.Kind {
 	case sqlapi.StageScan:
 		scan := &scanCursor{run: r, plan: stage.Scan}

@@ -77,7 +77,7 @@ const maxFirstRows = 100_000
 func (r *run) openRoot(w window) cursor {
 	compiled := r.plan.compiled
 	root := r.newProjection(compiled.Root)
-	scan, ok := root.input.(*scanCursor)
+	scan, ok := unmeasured(root.input).(*scanCursor)
 	if !ok || len(compiled.Order) == 0 || w.offset+w.limit > maxFirstRows {
 		return root
 	}

@@ -195,6 +195,9 @@ func (s *session) executeNative(ctx context.Context, r Request, usesRows bool) (
 	if q, ok := r.Statement.(*ast.QueryStatement); ok {
 		return s.replyToQuery(ctx, r, q)
 	}
+	if RunsQuery(r.Statement) {
+		return s.replyToAnalyze(ctx, r)
+	}
 	if err := s.admitWrite(ctx, r); err != nil {
 		return out, err
 	}

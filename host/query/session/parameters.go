@@ -142,6 +142,8 @@ func parameterCount(stmt ast.Statement) int {
 	switch stmt := stmt.(type) {
 	case *ast.QueryStatement:
 		return stmt.Parameters
+	case *ast.Explain:
+		return parameterCount(stmt.Statement)
 	case *ast.Subscribe:
 		return stmt.Parameters
 	case *ast.Insert:

@@ -33,13 +33,14 @@ type planned struct {
 	plan
 }
 
-// A plan has exactly one of its last four fields.
+// A plan has exactly one of its last five fields.
 type plan struct {
 	parameters, columns []query.Column
 
 	query        *exec.Plan
 	subscription *exec.Subscription
 	write        *write.Statement
+	analyzed     *exec.Plan
 	explanation  string
 }
 
@@ -109,6 +110,10 @@ func (p *planned) compile(at revision) (compiled plan, err error) {
 			return plan{}, err
 		}
 		compiled.parameters, compiled.columns = explained.Parameters(), textColumns("QUERY PLAN")
+		if stmt.Analyze {
+			compiled.analyzed = explained
+			return compiled, nil
+		}
 		compiled.explanation, err = executor.Explain(graph, q, p.options)
 		return compiled, err
 	case *ast.QueryStatement:
@@ -220,6 +225,9 @@ func (p *planned) attempt(ctx context.Context, call query.Call) (result query.Re
 		if err == nil {
 			p.warnOfReads(p.write.Relations())
 		}
+	case p.analyzed != nil:
+		report, err := p.analyze(ctx, call)
+		return query.Result{Command: "EXPLAIN", Rows: lineRows(cmp.Or(string(report.JSON), report.Text))}, err
 	default:
 		result = query.Result{Command: "EXPLAIN", Rows: lineRows(p.explanation)}
 	}

@@ -122,7 +122,7 @@ func (s *session) usesRows(ctx context.Context, stmt ast.Statement) bool {
 		at, err := s.currentRevision(ctx, ident.RightWrite)
 		return err != nil || model.OwnerOfLetters(at.graph.Catalog(), deletion.Table.Name) == nil
 	}
-	return isQuery(stmt) || ast.TraitsOf(stmt).Class == ast.ClassRows
+	return RunsQuery(stmt) || ast.TraitsOf(stmt).Class == ast.ClassRows
 }
 
 func (s *session) routeOf(ctx context.Context, text string) pgcatalog.Route {

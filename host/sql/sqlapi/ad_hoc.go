@@ -111,6 +111,10 @@ type AdHocPlan struct {
 	Definitions []ast.Definition
 }
 
+// An Explainer returns the plan of a query as a tree. measure may be nil. Otherwise it returns the
+// note for a step, given the stages that compute it in the order in which rows pass them.
+type Explainer func(measure func([]*Stage) string) string
+
 // A ResultColumn is a selected column.
 type ResultColumn struct {
 	Name      string

@@ -26,7 +26,7 @@ import (
 // nil. The caller sets the Columns of the result.
 func AdHoc(
 	ctx *plan.Context, env sqlapi.Environment, q *plan.Query, limit, offset *plan.Expr,
-) (_ *sqlapi.AdHocPlan, explain func() string) {
+) (_ *sqlapi.AdHocPlan, explain sqlapi.Explainer) {
 	g := newGenerator(ctx, env, "query")
 	g.adHoc = &sqlapi.AdHocPlan{}
 	g.stages = map[ident.Name]*sqlapi.Stage{}
@@ -53,15 +53,22 @@ func AdHoc(
 	}
 	result.Limit, result.Offset = g.compile(limit, nil), g.compile(offset, nil)
 	result.Definitions = g.result.Definitions
-	return result, func() string { return g.explainAdHoc(q, limit, offset) }
+	return result, func(measure func([]*sqlapi.Stage) string) string {
+		return g.explainAdHoc(q, limit, offset, measure)
+	}
 }
 
-func (g *generator) explainAdHoc(q *plan.Query, limit, offset *plan.Expr) string {
+func (g *generator) explainAdHoc(q *plan.Query, limit, offset *plan.Expr, measure func([]*sqlapi.Stage) string) string {
 	printer := plan.Printer{Written: true, Name: plan.WrittenNames(q), Note: func(n plan.Node) string {
-		if _, isScan := n.(*plan.Scan); isScan && g.notes[n] != nil {
-			return strings.Join(g.notes[n].details, "; ")
+		var phrases []string
+		note := cmp.Or(g.notes[n], &note{})
+		if _, isScan := n.(*plan.Scan); isScan {
+			phrases = slices.Clone(note.details)
 		}
-		return ""
+		if measure != nil && len(note.stages) > 0 {
+			phrases = append(phrases, measure(note.stages))
+		}
+		return strings.Join(phrases, "; ")
 	}}
 	first, rest, _ := strings.Cut(printer.Query(q), "\n")
 	if limit != nil {
@@ -76,6 +83,9 @@ func (g *generator) explainAdHoc(q *plan.Query, limit, offset *plan.Expr) string
 // addStage makes a stage the writer of a relay.
 func (g *generator) addStage(relay ident.Name, stage *sqlapi.Stage) *sqlapi.Stage {
 	g.stages[relay] = stage
+	if stage.Kind != sqlapi.StageScan { // a scan may be lowered together with its filter
+		g.note.stages = append(g.note.stages, stage)
+	}
 	g.adHoc.Stages = append(g.adHoc.Stages, stage)
 	return stage
 }

@@ -67,8 +67,9 @@ func (g *generator) storedScan(n *plan.Scan, conditions []*plan.Expr, needed pla
 			scan.Fields = append(scan.Fields, n.Source.Fields[i].Field)
 		}
 	}
-	g.addStage(s.relay, &sqlapi.Stage{Kind: sqlapi.StageScan, Schema: types.NewSchema(scan.Name, fields), Scan: scan})
-	g.notes[n] = &note{details: []string{describeAccess(scan)}}
+	stage := &sqlapi.Stage{Kind: sqlapi.StageScan, Schema: types.NewSchema(scan.Name, fields), Scan: scan}
+	g.addStage(s.relay, stage)
+	g.notes[n] = &note{details: []string{describeAccess(scan)}, stages: []*sqlapi.Stage{stage}}
 	return s
 }
 

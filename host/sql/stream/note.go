@@ -9,6 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
 
 // A note describes how a node is computed.
@@ -16,6 +17,8 @@ type note struct {
 	updating bool
 	// details has phrases such as "keeps a group for each customer".
 	details []string
+	// stages has those that an ad-hoc query has for the node.
+	stages []*sqlapi.Stage
 }
 
 // describe adds a phrase to what EXPLAIN prints for the node in work.
