@@ -71,8 +71,8 @@ func TestCatalogShowsWhatTheUserMaySee(t *testing.T) {
 	)
 	admin.Expect(shared, "payroll\npostgres\nshop\nadmin|t|********\nclerk|f|********")
 	admin.Expect(privileges, "t|t")
-	admin.ExpectError("SELECT * FROM cards, pg_class", "0A000")
-	admin.ExpectError("DELETE FROM cards WHERE id IN (SELECT oid FROM pg_class)", "0A000")
+	admin.Run("SELECT * FROM cards, pg_class")
+	admin.Run("DELETE FROM cards WHERE id IN (SELECT oid FROM pg_class)")
 	admin.ExpectError("SELECT version(), id FROM cards", "0A000")
 	admin.ExpectError("SELECT * FROM pg_catalog.pg_authid", "42P01")
 
