@@ -90,7 +90,7 @@ func statedType(v reflect.Value) string {
 		return v.Interface().(typedValue).sqlType().String()
 	case hasOwnJSON(v.Interface()), v.CanAddr() && hasOwnJSON(v.Addr().Interface()):
 		return ""
-	case v.CanFloat():
+	case v.Kind() == reflect.Float64: // the shortest digits of a float32 would be another number as an F64
 		return types.F64.String()
 	case v.Kind() == reflect.String:
 		return types.String.String()
