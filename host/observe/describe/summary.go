@@ -96,7 +96,7 @@ func SummarizeRelation(
 		switch {
 		case stored != nil && p.Plan.Ref == stored.Ref && p.Seen.State != nil:
 			s.Rows = new(state.Rows - min(state.Owed, state.Rows))
-		case p.Plan.Ref.Kind == ident.KindIngestor && ref.Kind == ident.KindTable:
+		case model.PlanOf[model.Ingestor](p.Plan) != nil && ref.Kind == ident.KindTable:
 			sourceStatus = statusWord(source.Status)
 		case p.Plan.Ref.Kind == ident.KindPacer && state.Rows > 0:
 			hasEarlyRows = true

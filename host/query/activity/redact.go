@@ -19,7 +19,7 @@ const omission = " ..."
 // sensitive column. A query is shown as it is, and any other statement up to its first literal.
 //
 // The text may be truncated or invalid. It is cut instead of masked, because after a mistyped quote
-// nothing tells where a secret ends.
+// the end of a secret is unknown.
 func redact(text string) string {
 	truncated := len(text) > MaxQueryBytes
 	text = strings.ToValidUTF8(text[:min(len(text), MaxQueryBytes)], "")

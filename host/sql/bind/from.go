@@ -94,6 +94,8 @@ func (b *Binder) namedTable(name ast.SQLName, with *namedQuery) *scope {
 	hint := "write a path in single quotes"
 	if !strings.ContainsAny(name.Text, "./") {
 		hint = scalar.Alternatives("tables", name.Text, b.tableNames(with))
+	} else if strings.HasPrefix(name.Text, "nervix.") {
+		hint = "the system relations are nervix.relations, nervix.sources and nervix.sinks"
 	}
 	b.FailNameAt(name.Span, fault.UnknownTable, "there is no table or view `"+name.Text+"`", hint)
 	return nil
