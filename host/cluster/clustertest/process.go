@@ -4,13 +4,13 @@ package clustertest
 
 import (
 	"context"
-	"math/rand/v2"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/cluster/peer"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/storage/state/transfertest"
 )
 
 // Process is the environment of one run of a node. The code of a crashed process shuts down in the
@@ -25,13 +25,13 @@ type Process struct {
 	c     *Cluster
 	ctx   context.Context
 	kill  context.CancelFunc
-	files *vfs.MemFS // after the crash, what survived it
+	files *transfertest.Disk // after the crash, what survived it
 }
 
 // Start returns a process with the disk and the log that the node's previous one left. That one
 // must have crashed.
 func (c *Cluster) Start(id ident.Node) *Process {
-	p := &Process{c: c, ID: id, Incarnation: 2, files: vfs.NewCrashableMem()}
+	p := &Process{c: c, ID: id, Incarnation: 2, files: &transfertest.Disk{MemFS: vfs.NewCrashableMem()}}
 	p.ctx, p.kill = context.WithCancel(c.t.Context())
 	p.Network = network{c.mesh.Start(id), p}
 	c.mu.Update(func() {
@@ -60,7 +60,7 @@ func (p *Process) Alive() bool { return p.ctx.Err() == nil }
 func (p *Process) Crash(keepPercent int, seed uint64) {
 	p.c.mu.Update(p.kill)
 	p.c.mesh.Cut(p.ID)
-	p.files = p.files.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: keepPercent, RNG: rand.New(rand.NewPCG(seed, 0))})
+	p.files = &transfertest.Disk{MemFS: p.files.Crash(keepPercent, seed)}
 }
 
 // Pause waits for the duration of an operation, and then for as long as the process is frozen.
@@ -78,8 +78,8 @@ func (p *Process) DelayCommit() {
 }
 
 // diskBytes is the size that a disk reports. It is small enough that the store never caches the
-// free space.
-const diskBytes = 1 << 30
+// free space, and large enough that it need not add up its files before each commit.
+const diskBytes = 2 << 30
 
 // disk is a file system that reports no free space under Faults.DiskFull. Its writes still succeed,
 // as they do within the reserve that the store keeps.
