@@ -63,6 +63,8 @@ type node struct {
 	syncs         atomic.Int64
 	// snapshots counts the snapshots of keyed state that it has read.
 	snapshots atomic.Int64
+	// sentStageFrame is set once it has sent a part of a commit for a replica to stage.
+	sentStageFrame atomic.Bool
 	// failedOpens is how many of the next attempts to open a state file fail with EMFILE.
 	failedOpens atomic.Int64
 	// beforeOpen, if set, is called before it opens a file, or creates a segment or a file of deltas.
@@ -166,7 +168,8 @@ func (c *cluster) start(id ident.Node, replayed *registry.State) *node {
 	})
 	c.must(err)
 	n.copies = replica.New(replica.Config{
-		Node: id, Store: slowStore{n.store, n}, Network: n.network, Proposer: proposer{c, n}, Log: quiet,
+		Node: id, Store: slowStore{n.store, n}, Network: watchedNetwork{n.network, n},
+		Proposer: proposer{c, n}, Log: quiet,
 	})
 	n.deaf.Store(replayed != nil)
 	ctx, cancel := context.WithCancel(context.Background())

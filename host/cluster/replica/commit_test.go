@@ -3,6 +3,7 @@
 package replica_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nervix-go/nervix/host/cluster/peer"
 	"github.com/nervix-go/nervix/host/cluster/replica"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
@@ -229,6 +231,73 @@ func TestRecoveryTakesAllOperatorsAtOneCommit(t *testing.T) {
 			})
 		}
 	}
+}
+
+// Node 2 is stale, but has the stamp of a former shard with this number. The current copies have
+// none, as after a relocation.
+func TestRecoveryIgnoresTheStampOfAFormerLayout(t *testing.T) {
+	inCluster(t, 5, func(c *cluster) {
+		owner := c.own()
+		c.ends(setValue(c.openLog(owner, "a"), "stale"), "")
+		c.crash(1, 0)
+		stamp := state.Delta{
+			ID:    state.CommitID(ident.ShardID{Domain: shop}),
+			At:    state.Stamp{OwnerEpoch: owner.Epoch(), Revision: 1},
+			Bytes: keyed.EmptyDelta(),
+		}
+		w, stored := c.nodes[2].store.WriteKeyed(), make(chan error, 1)
+		w.Commit(stamp.Records(), func(err error) { stored <- err })
+		c.must(<-stored)
+		w.Close()
+		c.crash(2, 0)
+
+		c.assign(3, 4, 5)
+		c.nodes[3].cannotPropose.Store(true) // node 2 stays a keeper
+		c.ends(setValue(c.openLog(c.own(), "a"), "acknowledged"), "")
+		c.crash(3, 0)
+		c.touchLayout()
+		c.assign(2, 4, 5)
+		c.heal(2)
+		require.Equal(c.t, c.own().Losses().Unknown, false)
+		require.Equal(c.t, c.value(2, "a"), "acknowledged")
+	})
+}
+
+// Release 0.5 rejects the frames that stage a commit, so its replica would never catch up.
+func TestResynchronizationIsStagedOnlyAfterTheUpgrade(t *testing.T) {
+	beforeAndAfterUpgrade(t, func(c *cluster) {
+		log := c.openLog(c.own(), "a")
+		c.crash(2, 0)
+		done := setValue(log, "missed")
+		c.waits(done)
+		c.heal(2)
+		c.must(<-done)
+		require.Equal(c.t, c.nodes[1].sentStageFrame.Load(), c.state().Upgraded())
+	})
+}
+
+// watchedNetwork sets node.sentStageFrame. That is reliable only for frames that fit one write.
+type watchedNetwork struct {
+	peer.Network
+	n *node
+}
+
+func (w watchedNetwork) Open(ctx context.Context, to ident.Node, op peer.Operation) (peer.Stream, error) {
+	s, err := w.Network.Open(ctx, to, op)
+	return watchedStream{s, w.n}, err
+}
+
+type watchedStream struct {
+	peer.Stream
+	n *node
+}
+
+func (s watchedStream) Write(frame []byte) (int, error) {
+	const kindStage = 14
+	if frame[0] == kindStage {
+		s.n.sentStageFrame.Store(true)
+	}
+	return s.Stream.Write(frame)
 }
 
 // touchLayout commits a revision that counts as a change of the layout.
