@@ -47,6 +47,15 @@ func TestRandom(t *testing.T) {
 	})
 }
 
+func TestLeaderCrashesInKeyChange(t *testing.T) {
+	eachSeed(t, 4, 200, func(t *testing.T, seed uint64) {
+		simulate(t, 3, seed, func(s *simulation) {
+			_, s.focus = s.createTotals(s.orders)
+			s.loseLeaderInKeyChange()
+		})
+	})
+}
+
 func (s *simulation) drawSchema() {
 	for range 1 + s.rng.IntN(2) {
 		name := s.newName("v")
@@ -105,16 +114,37 @@ func (s *simulation) interruptKeyChange() {
 		s.anyStatement()
 		return
 	}
-	s.breakSink(s.focus, connectorFault{slow, upTo(s.rng, time.Second)})
+	if len(s.Nodes) > 1 && s.rng.IntN(2) == 0 {
+		s.loseLeaderInKeyChange()
+		return
+	}
+	s.beginKeyChange(time.Second)
+	s.drawNodeFault()
+	s.outlastNodeFaults()
+}
+
+// beginKeyChange gives the view in focus another key, and returns once a sink has the first delete.
+// The writes of the sink in focus take up to maxDelay.
+func (s *simulation) beginKeyChange(maxDelay time.Duration) {
+	s.breakSink(s.focus, connectorFault{slow, upTo(s.rng, maxDelay)})
 	s.submit(s.replaceKey(s.focus.input))
 	s.awaitIncrease(&s.deletes, 1)
 	time.Sleep(upTo(s.rng, 2*time.Millisecond))
-	if len(s.Nodes) > 1 && s.rng.IntN(2) == 0 {
-		s.Logf("FAULT new leader")
-		s.changeLeader(s.anyNode())
-	} else {
-		s.drawNodeFault()
+}
+
+// loseLeaderInKeyChange crashes a leader that holds no state of the first shard, and elects another
+// at once. The owner can then be asked for a new pause before it has ended the abandoned one.
+func (s *simulation) loseLeaderInKeyChange() {
+	holders := s.State().Domains[domain].Shard(0).Holders()
+	for _, n := range s.Nodes {
+		if !slices.Contains(holders, n) {
+			s.TransferLeadership(n)
+		}
 	}
+	s.beginKeyChange(400 * time.Millisecond)
+	s.Logf("FAULT the leader crashes")
+	s.crash(s.Leader())
+	s.changeLeader(s.anyNode())
 	s.outlastNodeFaults()
 }
 

@@ -167,6 +167,7 @@ func TestDropWhileASinkBeginsToFail(t *testing.T) {
 }
 
 func TestDropWritesWhatTheViewHasShown(t *testing.T) {
+	soak.Only(t, "a case that the simulation draws")
 	t.Parallel()
 	o := startOutage(t, 1)
 	o.stalled.Lock()
