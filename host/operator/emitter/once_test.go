@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -45,6 +46,7 @@ type destination struct {
 	rejectOneIn int
 	delayed     []func() error // commits whose sender has given up
 	down        bool           // every write fails
+	unreachable atomic.Bool    // the sink cannot be opened
 }
 
 func (d *destination) Append(delta []byte, done func(error)) {
@@ -73,7 +75,12 @@ type unreliableSink struct {
 
 var errNetwork = errors.New("the connection broke")
 
-func (s *unreliableSink) Open(context.Context, sdk.SinkRequest) error { return nil }
+func (s *unreliableSink) Open(context.Context, sdk.SinkRequest) error {
+	if s.unreachable.Load() {
+		return errNetwork
+	}
+	return nil
+}
 
 func (s *unreliableSink) Close() error { return nil }
 

@@ -283,7 +283,10 @@ func (q *queueDriver) accept(l *lanes.Lane, group []arrival) {
 			q.e.write(l, q.deliverDirectly(a))
 		}
 	}
-	if inDoubt { // the sink may have these rows, so no later change may merge with them
+	if inDoubt {
+		// The sink may have these rows. No later change may merge with them, and the writer must keep
+		// their origins until it gets them.
+		q.head.inherited = q.store.open
 		q.store.freeze()
 	}
 	if q.rounds.dirty {
@@ -295,12 +298,16 @@ func (q *queueDriver) accept(l *lanes.Lane, group []arrival) {
 // or nil. It leaves their origins in q.origins.Origins.
 func (q *queueDriver) dropRepeats(l *lanes.Lane, in *batch.Batch) *batch.Batch {
 	q.origins.Read(in.Lineage, in.Rows(), true)
-	if !q.identifiesRows() || q.store.received.Empty() && !q.origins.AnySettled() {
+
+	// A predecessor's commit can turn out to be published after the emitter was diverted.
+	askWriter := q.diverted && q.e.once != nil
+	if !q.identifiesRows() || !askWriter && q.store.received.Empty() && !q.origins.AnySettled() {
 		return in
 	}
 	fresh := make([]uint32, 0, in.Rows())
 	for row, o := range q.origins.Origins {
-		if !q.origins.Settled(uint32(row)) && !q.store.received.Has(o) {
+		written := askWriter && q.e.once.machine.Applied(0, o)
+		if !written && !q.origins.Settled(uint32(row)) && !q.store.received.Has(o) {
 			q.origins.Origins[len(fresh)] = o
 			fresh = append(fresh, uint32(row))
 		}
