@@ -20,6 +20,7 @@
 //	simulation_test.go  the state of a run
 //	rounds_test.go      the rounds that a seed draws
 //	scenarios_test.go   scripted runs
+//	recovery_test.go    scripted runs in which the seed draws the fault of a node
 //	statements_test.go  the statements, and how they are drawn
 //	faults_test.go      the faults, and how they are drawn
 //	traffic_test.go     the clients that write and read

@@ -156,3 +156,11 @@ func (s *simulation) awaitIncrease(counter *int, n int) {
 	goal := clustertest.Locked(&s.mu, func() int { return *counter + n })
 	_ = s.mu.Await(ctx, func() bool { return *counter >= goal || s.running == nil })
 }
+
+// awaitWrites waits for a few seconds until a sink has applied n more attempts.
+func (s *simulation) awaitWrites(k *sink, n int) {
+	ctx, cancel := context.WithTimeout(s.t.Context(), 5*time.Second)
+	defer cancel()
+	goal := clustertest.Locked(&s.mu, func() int { return k.writes + n })
+	_ = s.mu.Await(ctx, func() bool { return k.writes >= goal })
+}

@@ -42,16 +42,8 @@ func TestRandom(t *testing.T) {
 				s.focus = nil
 				s.focus = s.drawSink()
 				pick(s.rng, rounds)(s)
+				s.awaitLastRows()
 			}
-		})
-	})
-}
-
-func TestLeaderCrashesInKeyChange(t *testing.T) {
-	eachSeed(t, 4, 200, func(t *testing.T, seed uint64) {
-		simulate(t, 3, seed, func(s *simulation) {
-			_, s.focus = s.createTotals(s.orders)
-			s.loseLeaderInKeyChange()
 		})
 	})
 }
@@ -64,6 +56,16 @@ func (s *simulation) drawSchema() {
 	}
 	s.execute(s.drawEmitter())
 	s.traffic(1, time.Millisecond)
+}
+
+// awaitLastRows ends all faults, and waits for the sinks without producing a row. A new row would
+// hide that the last one was stuck.
+func (s *simulation) awaitLastRows() {
+	s.repairNodes()
+	s.repairConnectors()
+	s.awaitStatement()
+	s.awaitCommits()
+	s.awaitSinks(s.attachedSinks()...)
 }
 
 // beginTraffic returns at a random moment of a few transactions.

@@ -40,6 +40,8 @@ type sink struct {
 	fault              connectorFault
 
 	rows map[row]row // by key
+	// writes counts the attempts that it has applied.
+	writes int
 	// inserted has the keys for which it has ever got an insert.
 	inserted map[row]bool
 	// tokens has the commit token of each subtask, by its path.
@@ -289,6 +291,7 @@ func (x *sinkSession) write(a attempt) (err error) {
 			return
 		}
 		k.tokens[path] = a.next
+		k.writes++
 		s.Logf("  %v writes to %s: %v", x.p.ID, k.name, changes)
 		s.applyLocked(k, changes)
 	})

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package systemsim
+
+import (
+	"testing"
+	"time"
+)
+
+func TestLeaderCrashesInKeyChange(t *testing.T) {
+	eachSeed(t, 4, 200, func(t *testing.T, seed uint64) {
+		simulate(t, 3, seed, func(s *simulation) {
+			_, s.focus = s.createTotals(s.orders)
+			s.loseLeaderInKeyChange()
+		})
+	})
+}
+
+// TestRecoveryBesideAFaultySink fails a sink and a node just after a write, whose outcome is then
+// unknown. Only the node is repaired, and must make progress without the sink.
+func TestRecoveryBesideAFaultySink(t *testing.T) {
+	eachSeed(t, 4, 500, func(t *testing.T, seed uint64) {
+		simulate(t, 1+2*int(seed%2), seed, func(s *simulation) {
+			s.drawSchema()
+			s.converge()
+			k := s.drawSink()
+			s.breakSink(k, connectorFault{pick(s.rng, []faultKind{slow, losingReplies}), upTo(s.rng, 2*time.Second)})
+			s.traffic(6, upTo(s.rng, time.Second)+time.Millisecond)
+			s.awaitWrites(k, 1+s.rng.IntN(3))
+			s.breakSink(k, connectorFault{kind: pick(s.rng, []faultKind{unreachable, unreachable, failing, hanging})})
+			s.drawNodeFault()
+			s.outlastNodeFaults()
+
+			s.repairNodes()
+			s.awaitNodes()
+			s.traffic(3, 700*time.Millisecond)
+			s.checkProgress()
+			s.awaitLastRows()
+		})
+	})
+}
+
+// TestLastRowAfterRescale fails a node while the only row after a move or rescale is on its way.
+func TestLastRowAfterRescale(t *testing.T) {
+	eachSeed(t, 2, 500, func(t *testing.T, seed uint64) {
+		simulate(t, 3, seed, func(s *simulation) {
+			s.execute(s.createView("totals", query{inputs: []*relation{s.events}, constants: true, factor: 1}))
+			totals := s.view("totals")
+			s.execute(s.createEmitter(&sink{name: "target", input: totals}))
+			s.execute(s.moveView(totals, 3))
+			for _, parallelism := range []int{1, 2, 3} {
+				if parallelism != totals.parallelism {
+					s.submit(s.rescale(totals, parallelism))
+					s.awaitMoment()
+				}
+				s.mu.Update(func() { s.produced++ })
+				time.Sleep(upTo(s.rng, 100*time.Millisecond))
+				s.drawNodeFault()
+				time.Sleep(upTo(s.rng, 2*time.Second))
+				s.awaitLastRows()
+			}
+		})
+	})
+}
