@@ -85,6 +85,7 @@ func (s *source) skipUnreadableLog(in *stream) error {
 		in.snapshots.cancelRereads(t)
 	}
 	in.held = false
+	in.history.last = capture.Commit{LSN: end} // the next session must not check the skipped log
 	in.add(capture.Entry{Position: position{LSN: end, Sequence: in.last.Sequence}}, nil, nil)
 	err = in.flush()
 

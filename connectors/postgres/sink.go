@@ -47,11 +47,11 @@ const (
 // Connector returns the PostgreSQL connector.
 func Connector() sdk.Connector {
 	all := &pools{Disconnect: disconnect}
-	stalls := new(sync.Map)
+	stalls, diverged := new(sync.Map), new(sync.Map)
 	return sdk.Connector{
 		Descriptor: bundled.Postgres(),
 		Describe:   describeSource,
-		Source:     func() sdk.Source { return &source{stalls: stalls} },
+		Source:     func() sdk.Source { return &source{stalls: stalls, diverged: diverged} },
 		Sink:       func() sdk.Sink { return &sink{pools: all, chunk: firstChunk} },
 	}
 }

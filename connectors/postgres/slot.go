@@ -49,6 +49,8 @@ type slot struct {
 	invalidated, missing bool
 	// creating means that the server has not finished creating the slot.
 	creating bool
+	// diverged means that the previous session has found other changes before the stored position.
+	diverged bool
 }
 
 // inspectSlot validates a slot and a publication over a replication connection.
@@ -149,7 +151,12 @@ func (s slot) resume(r sdk.SourceRequest) (at position, opened sdk.SourceOpened,
 	at, stored := capture.ParsePosition(r.Position)
 	identity, fork := s.inherit(r.Identity, at)
 	current, restart := bytes.HasPrefix(identity, []byte(s.history)), s.confirmed
+	restored := ""
 	switch {
+	case s.diverged, stored && current && at.LSN > s.end:
+		gap = errDiverged.Error()
+		opened.Detail = gap
+		restored = " restored before " + formatLSN(s.end) // the slot may be where the old sequence started
 	case !stored:
 	case !current && fork > 0:
 		// Everything before the fork has been read.
@@ -160,8 +167,6 @@ func (s slot) resume(r sdk.SourceRequest) (at position, opened sdk.SourceOpened,
 		}
 	case !current:
 		opened.Detail = "the server, its timeline, the slot or the publication has changed"
-	case at.LSN > s.end:
-		opened.Detail = "the server's log ends before the stored position " + formatLSN(at.LSN)
 	case at.LSN < s.confirmed:
 		gap = s.gapFrom(at.LSN)
 		opened.Detail = gap
@@ -170,7 +175,9 @@ func (s slot) resume(r sdk.SourceRequest) (at position, opened sdk.SourceOpened,
 	}
 	if opened.Identity == nil {
 		// The identity includes where the sequence starts, so that its numbers always name the same changes.
-		at, opened.Identity, opened.Restarted = position{LSN: restart}, []byte(s.history+formatLSN(restart)), stored
+		at = position{LSN: restart}
+		opened.Identity = []byte(s.history + formatLSN(restart) + restored)
+		opened.Restarted = stored
 	}
 	for _, p := range r.Verify {
 		furthest, ok := capture.ParsePosition(p.Position)

@@ -15,14 +15,18 @@ import (
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
-// awaitNewSlot creates s.slot if it is missing, waits until it is ready, and inspects it again.
+// awaitNewSlot creates s.slot if it is missing or invalidated, waits until it is ready, and inspects
+// it again. Nobody can read an invalidated slot, so dropping it loses nothing.
 func (s *source) awaitNewSlot(ctx context.Context, r sdk.SourceRequest, session *pgconn.PgConn, in *stream) error {
 	// The tables are validated first, so that a rejected START leaves no slot behind.
 	_, err := in.snapshots.open(ctx, r, nil)
 	if err != nil {
 		return err
 	}
-	if s.slot.missing {
+	if s.slot.invalidated {
+		err = session.Exec(ctx, "DROP_REPLICATION_SLOT "+quote(s.slot.name)).Close()
+	}
+	if err == nil && !s.slot.creating {
 		err = createSlot(ctx, in.lookups.config, s.slot.name)
 	}
 	for err == nil {

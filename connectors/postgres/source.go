@@ -60,6 +60,9 @@ type source struct {
 	paths     paths
 	// stalls holds a stall by ingestor id. All sources of the process share it.
 	stalls *sync.Map
+	// diverged likewise holds the ids of the ingestors whose last session ended with errDiverged,
+	// each with its slot.history. Another process finds the difference again.
+	diverged *sync.Map
 
 	conn      net.Conn
 	stop      context.CancelCauseFunc
@@ -156,6 +159,7 @@ func (s *source) open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 		conn: conn, maxPayload: cmp.Or(r.Environment.MaxPayload, capture.MaxRetained), keepaliveWanted: make(chan struct{}, 1),
 		rereads: !slices.Contains(r.Metadata, "unchanged"), // such an ingestor handles omissions itself
 	}
+	in.upgrading = r.Upgrading
 	defer func() {
 		if err != nil && in.snapshots != nil {
 			in.snapshots.lookups.close()
@@ -178,7 +182,9 @@ func (s *source) open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 	in.ctx, in.out = life, s.Chunks
 	in.in, raw.stream = bufio.NewReaderSize(conn, chunkBytes), in
 	keep := context.AfterFunc(ctx, func() { _ = conn.Close() })
-	if err = in.start(s.slot.startCommand(at.LSN, side.publication)); !keep() {
+	from := in.history.begin(at.LSN, s.slot.confirmed)
+	err = in.start(s.slot.startCommand(from, side.publication))
+	if !keep() {
 		err = errors.New("the server did not start replication in time")
 	}
 	if err != nil {
@@ -187,13 +193,8 @@ func (s *source) open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 	}
 	s.conn, s.stop = conn, stop
 	s.confirmed.Store(at.LSN)
-	s.workers.Go(func() {
-		err := in.run()
-		if isMissingPublication(err) && in.snapshots != nil && in.snapshots.keyed {
-			err = s.skipUnreadableLog(in)
-		}
-		s.Fail(s.explain(cmp.Or(context.Cause(life), err)))
-	})
+	s.diverged.Delete(r.ID)
+	s.workers.Go(func() { s.readStream(in, r.ID) })
 	s.workers.Go(func() {
 		stop(s.sendStatus(life, in, r.ID, r.Environment.Lease))
 		_ = conn.Close()
@@ -201,6 +202,18 @@ func (s *source) open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 	s.workers.Go(func() { stop(s.awaitShutdown(life, in, r.Environment.Lease)) })
 	s.workers.Go(func() { s.watchStatus(life, side, in.decoder.TuplesOnly, r.Environment.Lease) })
 	return opened, nil
+}
+
+// readStream runs the stream of an ingestor until it fails, and passes the error to the host.
+func (s *source) readStream(in *stream, id string) {
+	err := in.run()
+	switch {
+	case errors.Is(err, errDiverged):
+		s.diverged.Store(id, s.slot.history)
+	case isMissingPublication(err) && in.snapshots != nil && in.snapshots.keyed:
+		err = s.skipUnreadableLog(in)
+	}
+	s.Fail(s.explain(cmp.Or(context.Cause(in.ctx), err)))
 }
 
 // sideConfig returns the settings for an ordinary connection to the server of the stream.
@@ -266,7 +279,11 @@ func (s *source) sendStatus(ctx context.Context, in *stream, id string, lease *s
 		if err := lease.Check(); err != nil {
 			return err
 		}
-		if _, err := s.conn.Write(in.status(s.confirmed.Load(), requestReply)); err != nil {
+		confirmed := s.confirmed.Load()
+		if in.history.unverified.Load() { // the next session may need the log from there
+			confirmed = s.slot.confirmed
+		}
+		if _, err := s.conn.Write(in.status(confirmed, requestReply)); err != nil {
 			<-ctx.Done() // the reader fails too, and may have the server's reason
 			return nil
 		}

@@ -28,16 +28,17 @@ func (s *source) resumePartitions(
 	single := sdk.SourceRequest{Identity: r.Identity, Position: r.Position}
 	for _, p := range r.Partitions {
 		if at := capture.ParsePartitionPosition(p.Position); at.Partition == capture.StreamPartition {
-			single.Identity, single.Position = p.Identity, p.Position[:capture.PositionBytes]
+			single.Identity, single.Position = p.Identity, at.LastCommit.Append(at.Position.Append(nil))
 		}
 	}
 	for _, p := range r.Verify {
 		if at := capture.ParsePartitionPosition(p.Position); at.Partition == capture.StreamPartition {
-			p.Position = p.Position[:capture.PositionBytes]
+			p.Position = at.LastCommit.Append(at.Position.Append(nil))
 			single.Verify = append(single.Verify, p)
 		}
 	}
 	at, opened, gap := s.slot.resume(single)
+	tables.stream.history.last = lastCommit(single, opened, at)
 	s.Gap = gap
 	stored := r.Partitions
 	if opened.Restarted || tables.keyed && len(opened.Changed) > 0 { // only new snapshots can make up for that
@@ -56,6 +57,7 @@ func (s *source) resumePartitions(
 	tables.stream.replayUntil = replayEnd(at, furthest, s.slot.end)
 	start := capture.PartitionPosition{
 		Position: at, Serial: tables.resumedAt, Partition: capture.StreamPartition, Lagging: tables.stream.replayUntil != 0,
+		LastCommit: tables.stream.storedCommit(),
 	}
 	changes := sdk.Partition{
 		Number: capture.StreamPartition, Name: s.slot.name, Identity: opened.Identity,

@@ -38,19 +38,26 @@ func (s *source) prepare(
 	}
 
 	s.slot, err = inspectSlot(ctx, session, name, publication)
-	if (s.slot.missing || s.slot.creating) && in.snapshots.takesSnapshot(r) {
+	invalidated := s.slot.invalidated
+	if (s.slot.missing || s.slot.creating || invalidated) && in.snapshots.takesSnapshot(r) {
 		err = s.awaitNewSlot(ctx, r, session, in)
 	}
 	if err != nil {
 		return opened, s.slot.withLoss(err, r.Position)
 	}
+	divergedHistory, _ := s.diverged.Load(r.ID)
+	s.slot.diverged = divergedHistory == s.slot.history
 	s.unchanged, s.paths = map[string]bool{}, r.Paths
 	in.openedAt, in.paths = s.slot.end, r.Paths
 	if in.snapshots == nil {
 		in.last, opened, s.Gap = s.slot.resume(r)
+		in.history.last = lastCommit(r, opened, in.last)
 	} else {
 		in.decoder.TuplesOnly = in.snapshots.keyed
 		in.last, opened, err = s.resumePartitions(ctx, r, in.snapshots)
+	}
+	if invalidated && s.Gap != "" {
+		s.Gap += ", because the server had invalidated the slot (see max_slot_wal_keep_size)"
 	}
 	if err == nil && !in.decoder.TuplesOnly {
 		s.Omitted, err = omittedColumns(ctx, session, publication, s.paths)

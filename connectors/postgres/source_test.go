@@ -158,7 +158,7 @@ func TestResume(t *testing.T) {
 		{"ahead of the slot", "h 0/1", positionAt(20, 3, 9), positionAt(20, 3, 9), false},
 		{"inside the slot's next transaction", "h 0/1", positionAt(10, 3, 9), positionAt(10, 3, 9), false},
 		{"another timeline", "other 0/1", positionAt(20, 3, 9), fresh, false},
-		{"the server was restored", "h 0/1", positionAt(60, 0, 9), fresh, false},
+		{"the server was restored", "h 0/1", positionAt(60, 0, 9), fresh, true},
 		{"the slot was advanced", "h 0/1", positionAt(9, 0, 9), fresh, true},
 	} {
 		identity, stored := []byte(c.identity), c.stored.Append(nil)

@@ -52,6 +52,9 @@ type stream struct {
 	maxPayload int
 	// openedAt is the end of the server's log when the stream started.
 	openedAt uint64
+	history  history
+	// upgrading is sdk.SourceRequest.Upgrading, and may be nil.
+	upgrading func() bool
 	// transcoder is nil if the server sends UTF-8.
 	transcoder *transcoder
 	paths      paths
@@ -233,6 +236,9 @@ func (s *stream) receive() (kind byte, err error) {
 			s.requested.Store(lsn)
 		}
 		if !s.open {
+			if err := s.history.reach(lsn, s.openedAt); err != nil {
+				return kind, err
+			}
 			s.ahead.lsn = max(s.ahead.lsn, lsn)
 			s.progress(lsn)
 			s.chunk.CaughtUp = lsn >= s.openedAt && !s.snapshots.scanning() && !s.snapshots.holdsTransaction()
@@ -338,8 +344,11 @@ func (s *stream) skipOversized(size int) {
 // that was read before: the server repeats a partly acknowledged transaction from its start.
 func (s *stream) nextEntry() (e capture.Entry, ok bool) {
 	s.change++
+	if s.change == 1 && s.err == nil {
+		s.err = s.history.observe(s.transaction)
+	}
 	at := position{LSN: s.transaction.LSN, Change: s.change, Sequence: s.last.Sequence + 1}
-	if at.Compare(s.last) <= 0 {
+	if s.err != nil || at.Compare(s.last) <= 0 {
 		return e, false
 	}
 	s.last = at
@@ -361,7 +370,16 @@ func (s *stream) place(e *capture.Entry, at position) {
 	e.Position = s.snapshots.resumable(at)
 	e.Lagging = e.Position != at || s.replayUntil != 0
 	e.Continued = s.open || s.replayUntil != 0 || s.snapshots.holdsTransaction()
+	e.LastCommit = s.storedCommit()
 	s.continued = e.Continued
+}
+
+// storedCommit returns capture.Entry.LastCommit for the newest entry.
+func (s *stream) storedCommit() capture.Commit {
+	if s.upgrading != nil && s.upgrading() { // release 0.5 could not read the position
+		return capture.Commit{}
+	}
+	return s.history.last
 }
 
 // Commit implements pgoutput.Handler.

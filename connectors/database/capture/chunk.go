@@ -35,6 +35,9 @@ type Transaction struct {
 type Entry struct {
 	Position
 	Transaction Transaction
+	// LastCommit is the latest transaction from which a change has been read. It is stored with the
+	// position, unless it is zero.
+	LastCommit Commit
 	// Number counts the changes of the transaction, or the rows of a Page, from 1.
 	Number uint64
 	// Continued means that the entries up to this one do not end a transaction.

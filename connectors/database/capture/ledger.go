@@ -75,9 +75,9 @@ func (l *Ledger) number(entries []Entry) {
 // place appends the position of an entry, and returns its sequence for the host. l may be nil.
 func (l *Ledger) place(dst []byte, e *Entry) (encoded []byte, sequence uint64) {
 	if l == nil {
-		return e.Append(dst), e.Sequence
+		return e.LastCommit.Append(e.Append(dst)), e.Sequence
 	}
-	at := PartitionPosition{e.Position, e.serial, e.index, StreamPartition, e.Continued, e.Lagging}
+	at := PartitionPosition{e.Position, e.serial, e.index, StreamPartition, e.Continued, e.Lagging, e.LastCommit}
 	if p := e.Partition; p != nil {
 		at.Position, at.Partition = Position{LSN: p.Digest, Sequence: e.Number}, p.Number
 	}

@@ -205,7 +205,7 @@ func (q *Queue) retainsTooMuch() bool {
 }
 
 func (q *Queue) append(b *sdk.Batch, c *Chunk, e *Entry) {
-	var buffer [partitionPositionBytes]byte
+	var buffer [partitionPositionBytes + commitBytes]byte
 	at, sequence := q.Ledger.place(buffer[:0], e)
 	event, note := c.Content(e)
 	switch {
