@@ -19,8 +19,8 @@ import (
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
-// Package capture describes the steps of a snapshot. Here, a chunk must also see the transactions that were
-// running when the source was opened, which an earlier session may have streamed.
+// Package capture describes the steps of a snapshot. Here, a chunk must also see the earlierWriters
+// of its table.
 //
 // Several chunks can wait in step 3, because the server may take a while to flush its log.
 //
@@ -60,8 +60,9 @@ type snapshots struct {
 	// warnings wait for the end of the transaction.
 	warnings []*capture.Notice
 	hold     rereadHold
-	// unseen has the transactions that the next chunk must see.
-	unseen []uint32
+	// unseen has the streamed transactions that the next chunk must see.
+	unseen  []uint32
+	writers earlierWriters
 	// due is set by a keepalive. Waiting for one gives the stream a turn after each chunk.
 	due, checkDue          bool
 	failures               int
@@ -228,7 +229,7 @@ func (s *snapshots) checkCatalog() error {
 	err := s.lookups.use(s.stream.ctx, func(ctx context.Context) error {
 		rows, err := s.lookups.query(ctx, "SELECT txid_current_snapshot()")
 		for _, row := range rows {
-			s.unseen = slices.DeleteFunc(s.unseen, parseVisibility(row[0]).sees)
+			s.forgetVisible(parseVisibility(row[0]))
 		}
 		if err == nil {
 			plans, err = s.planTables(ctx, tables...)
@@ -247,7 +248,7 @@ func (s *snapshots) activeTables() []*trackedSource {
 	return slices.DeleteFunc(slices.Clone(s.tables), func(t *trackedSource) bool { return !s.keyed && t.state.Done })
 }
 
-// readNext reads some rereads of each table, and a chunk of the first one whose scan has not ended.
+// readNext reads some rereads of each table, and a chunk of one whose scan has not ended.
 func (s *snapshots) readNext() error {
 	for _, t := range s.tables {
 		var keys []pgoutput.Key
@@ -261,10 +262,8 @@ func (s *snapshots) readNext() error {
 			return err
 		}
 	}
-	for _, t := range s.tables {
-		if t.scanning() && !t.ahead.Ended {
-			return s.read(t, nil)
-		}
+	if t := s.nextToScan(); t != nil {
+		return s.read(t, nil)
 	}
 	return nil
 }
@@ -283,11 +282,12 @@ func (s *snapshots) read(t *trackedSource, keys []pgoutput.Key) error {
 		c, err = s.readChunk(ctx, t, keys)
 		return err
 	})
+	awaited := s.awaitedTransaction(t)
 	switch {
 	case err != nil:
 		return err
-	case c == nil && len(s.unseen) > 0 && s.failures >= quickRetries:
-		s.postpone(fmt.Sprintf("transaction %d has not ended; see backend_xid in pg_stat_activity", s.unseen[0]))
+	case c == nil && awaited != 0 && s.failures >= quickRetries:
+		s.postpone(fmt.Sprintf("transaction %d has not ended; see backend_xid in pg_stat_activity", awaited))
 		return nil
 	case c == nil:
 		s.failures++

@@ -165,8 +165,8 @@ func (s *snapshots) readChunk(ctx context.Context, t *trackedSource, keys []pgou
 	c := &snapshotChunk{
 		table: t, rereads: len(keys), visibility: parseVisibility(start[0]), horizon: parseLSN(start[1]), time: micros * 1000,
 	}
-	s.unseen = slices.DeleteFunc(s.unseen, c.visibility.sees)
-	if len(s.unseen) > 0 {
+	s.forgetVisible(c.visibility)
+	if s.awaitedTransaction(t) != 0 {
 		return nil, nil
 	}
 	if s.keyed && c.rereads == 0 && !t.caughtUp {

@@ -110,11 +110,6 @@ func newSnapshots(r sdk.SourceRequest, in *stream) (*snapshots, error) {
 	return s, nil
 }
 
-// runningQuery lists the transactions of the database that may have written something.
-const runningQuery = `SELECT backend_xid FROM pg_catalog.pg_stat_activity
-WHERE datname = current_database() AND backend_xid IS NOT NULL
-UNION ALL SELECT transaction FROM pg_catalog.pg_prepared_xacts WHERE database = current_database()`
-
 // open restores the state of the tables from stored partitions, and validates those that may have to be
 // read. It returns the partitions to keep.
 func (s *snapshots) open(ctx context.Context, r sdk.SourceRequest, stored []sdk.Partition) (kept []sdk.Partition, err error) {
@@ -126,12 +121,8 @@ func (s *snapshots) open(ctx context.Context, r sdk.SourceRequest, stored []sdk.
 			previous[state.ID] = state
 		}
 	}
-	err = s.lookups.use(ctx, func(ctx context.Context) error {
-		running, err := s.lookups.query(ctx, runningQuery)
-		s.unseen = nil
-		for _, row := range running {
-			s.unseen = append(s.unseen, parseID(row[0]))
-		}
+	err = s.lookups.use(ctx, func(ctx context.Context) (err error) {
+		s.writers, err = s.lookups.readWriters(ctx)
 		if err == nil && !s.keyed && r.Options[bundled.SnapshotOption] == "true" {
 			s.tables, err = s.lookups.publishedTables(ctx)
 		}

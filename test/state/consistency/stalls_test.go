@@ -154,15 +154,15 @@ func TestSourceIsDown(t *testing.T) {
 	c.await("ticked", 4)
 }
 
-// It is not parallel, because its open transaction would delay the snapshots of other tests.
+// It is not parallel, because its open transaction would delay the new slots of other tests.
 func TestSnapshotDelaysOnlyItsOwnTable(t *testing.T) {
 	db, locker := newDatabase(t), newDatabase(t)
 	nodes.NoError(t, db.exec("INSERT INTO payments VALUES (1), (2)"))
 	c := startCounts(t, nodes.NewWorkspace(t), db.client(db.Addr)+db.table("transfers", columns))
 	c.await("summed", 1)
 
-	// A snapshot waits for the transactions that were running when its source was opened.
-	nodes.NoError(t, locker.exec("BEGIN; INSERT INTO payments VALUES (1)"))
+	// A snapshot waits for the transactions that were writing to its table when its source was opened.
+	nodes.NoError(t, locker.exec("BEGIN; UPDATE "+db.name+".payments SET id = id"))
 	c.Script(db.table("payments", "id BIGINT"))
 	nodes.Contains(t, c.AwaitDescribed("TABLE payments", "reading a snapshot"), "consistency: loading")
 	nodes.Contains(t, c.Nervix("status", "--format=jsonl").Stdout, `"waiting":[`)
