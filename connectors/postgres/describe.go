@@ -18,24 +18,41 @@ import (
 )
 
 // catalogQuery returns a describedTable for each table of the publication $1, or for the table $2 if that
-// is not empty. Partitions are listed as their root if all of them are published.
+// is not empty. Partitions are listed as their root if all of them are published, unless only they
+// have keys. Without $2, it also returns the relations with stored rows that the publication lacks.
+//
+// A table without a primary key or replica identity gets its oldest unique index without nulls, so
+// that a further index does not change the key.
 const catalogQuery = `
 WITH published AS MATERIALIZED (
   SELECT c.oid, pg_catalog.pg_partition_root(c.oid)::oid AS root, row_to_json(p) AS terms
   FROM pg_catalog.pg_publication_tables p JOIN pg_catalog.pg_namespace n ON nspname = schemaname
     JOIN pg_catalog.pg_class c ON relnamespace = n.oid AND relname = tablename
   WHERE pubname = $1),
+keys AS NOT MATERIALIZED (
+  SELECT * FROM pg_catalog.pg_index
+  WHERE indisprimary OR indisreplident OR indisunique AND indisvalid AND indpred IS NULL AND indexprs IS NULL
+    AND NOT EXISTS (SELECT FROM pg_catalog.pg_attribute WHERE attrelid = indrelid
+      AND attnum = ANY (indkey[0:indnkeyatts - 1]) AND (NOT attnotnull OR attgenerated <> ''))),
 whole AS MATERIALIZED (
   SELECT root FROM published GROUP BY root HAVING count(*) FILTER (WHERE terms->>'rowfilter' IS NULL) =
-    (SELECT count(*) FROM pg_catalog.pg_partition_tree(root) WHERE isleaf)),
+    (SELECT count(*) FROM pg_catalog.pg_partition_tree(root) WHERE isleaf)
+    AND (EXISTS (SELECT FROM keys WHERE indrelid = root)
+      OR NOT EXISTS (SELECT FROM pg_catalog.pg_partition_tree(root) JOIN keys ON indrelid = relid))),
 wanted AS (
   SELECT coalesce(whole.root, oid) AS id FROM published LEFT JOIN whole ON whole.root = published.root WHERE $2 = ''
   UNION SELECT to_regclass(nullif($2, ''))::oid)
 SELECT json_build_object('Schema', nspname, 'Name', relname, 'RowSecurity', row_security_active(c.oid),
+  'Filtered', terms->>'rowfilter' IS NOT NULL,
+  'Inherited', relkind = 'r' AND EXISTS (SELECT FROM pg_catalog.pg_inherits WHERE inhparent = c.oid),
+  'AllColumns', (SELECT json_agg(json_build_object('Name', attname, 'Generated', attgenerated <> '') ORDER BY attnum)
+    FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped),
   'Key', (SELECT ARRAY(SELECT attname FROM unnest(indkey[0:indnkeyatts - 1]) WITH ORDINALITY k (number, place)
       JOIN pg_catalog.pg_attribute ON attrelid = c.oid AND attnum = number ORDER BY place)
-    FROM pg_catalog.pg_index WHERE indrelid = c.oid AND (indisprimary OR indisreplident)
-    ORDER BY indisprimary DESC LIMIT 1),
+    FROM keys WHERE indrelid = c.oid
+    ORDER BY indisprimary DESC, indisreplident DESC, indimmediate DESC, coalesce((SELECT min(k.oid)
+      FROM pg_catalog.pg_constraint k WHERE conrelid = c.oid AND conindid = indexrelid AND contype = 'u'), indexrelid)
+    LIMIT 1),
   'Columns', (SELECT json_agg(json_build_object('Name', attname, 'Number', attnum, 'BaseType', b.oid::int8,
       'TypeModifier', base.modifier, 'Builtin', b.typnamespace = 'pg_catalog'::regnamespace,
       'TypeName', b.typname, 'Array', b.typinput = 'pg_catalog.array_in'::regproc, 'Dimensions', attndims,
@@ -49,10 +66,21 @@ SELECT json_build_object('Schema', nspname, 'Name', relname, 'RowSecurity', row_
     WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped
       AND (terms->>'attnames' IS NULL OR attname IN (SELECT json_array_elements_text(terms->'attnames')))
       AND (attgenerated = '' OR terms IS NOT NULL AND current_setting('server_version_num')::int >= 180000))
-  ) AS description
+  ) AS description, nspname, relname
 FROM wanted JOIN pg_catalog.pg_class c ON c.oid = wanted.id JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
   LEFT JOIN published ON published.oid = c.oid
-WHERE relkind IN ('r', 'p') ORDER BY nspname, relname`
+WHERE relkind IN ('r', 'p')
+UNION ALL
+SELECT json_build_object('Schema', nspname, 'Name', relname, 'Unpublished', CASE
+    WHEN relkind = 'f' THEN 'foreign' WHEN relkind = 'm' THEN 'materialized' WHEN relpersistence = 'u' THEN 'unlogged'
+    WHEN c.oid IN (SELECT root FROM published) THEN 'split' WHEN relkind = 'p' THEN 'partitioned' ELSE 'table' END),
+  nspname, relname
+FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
+WHERE $2 = '' AND relkind IN ('r', 'p', 'f', 'm') AND relpersistence <> 't'
+  AND nspname NOT IN ('pg_catalog', 'information_schema') AND c.oid NOT IN (SELECT id FROM wanted WHERE id IS NOT NULL)
+  AND (NOT relispartition OR relkind <> 'p' AND pg_catalog.pg_partition_root(c.oid) IN (SELECT root FROM published)
+    AND NOT EXISTS (SELECT FROM pg_catalog.pg_partition_ancestors(c.oid) JOIN wanted ON id = relid))
+ORDER BY nspname, relname`
 
 // catalogHashQuery has the parameters of catalogQuery, and returns a hash of its result.
 const catalogHashQuery = `SELECT encode(sha256(convert_to(coalesce(string_agg(description::text, ''), ''),
@@ -62,7 +90,16 @@ type describedTable struct {
 	Schema, Name string
 	RowSecurity  bool
 	Key          []string
-	Columns      []describedColumn
+	// Columns has those of AllColumns that the server sends.
+	Columns    []describedColumn
+	AllColumns []struct {
+		Name      string
+		Generated bool
+	}
+	// Filtered means that the publication has a row filter, and Inherited that the table has children.
+	Filtered, Inherited bool
+	// Unpublished, if not empty, is a key of unpublishedReasons. Only the names are set then.
+	Unpublished string
 }
 
 // describedColumn has the base type in place of a domain.
@@ -143,7 +180,11 @@ func (l *lookups) readCatalog(ctx context.Context, source string) (tables []desc
 		if err := json.Unmarshal(row[0], &d); err != nil {
 			return nil, err
 		}
-		tables = append(tables, d.sourceTable(l.config.User, source == ""))
+		t := d.sourceTable(l.config.User, source == "")
+		tables = append(tables, t)
+		if parts := d.omittedParts(); parts != "" && source == "" {
+			tables = append(tables, descriptor.SourceTable{Schema: t.Schema, Name: t.Name, Source: t.Source, Skipped: parts})
+		}
 	}
 	return tables, err
 }
@@ -171,12 +212,59 @@ func (d *describedTable) sourceTable(user string, whole bool) descriptor.SourceT
 		}
 	}
 	switch {
+	case d.Unpublished != "":
+		t.Skipped = unpublishedReasons[d.Unpublished]
 	case d.RowSecurity:
 		t.Skipped = "it has row security, which would hide rows; run ALTER ROLE " + quote(user) + " BYPASSRLS"
 	case keyColumns < len(d.Key):
 		t.Skipped = "a column of its key is generated, or is not in the publication's column list"
 	}
 	return t
+}
+
+var unpublishedReasons = map[string]string{
+	"table":        "it is not in the publication; run ALTER PUBLICATION ... ADD TABLE, or list it after EXCEPT",
+	"partitioned":  "it has no partition that is in the publication",
+	"split":        "it has no key or is not published whole, so its published partitions count as separate tables",
+	"unlogged":     "it is unlogged, so the log lacks its changes; run ALTER TABLE ... SET LOGGED",
+	"foreign":      "it is a foreign table, so the log lacks its changes",
+	"materialized": "it is a materialized view, which PostgreSQL cannot publish",
+}
+
+// omittedParts describes the columns and rows that a query of the table returns and its copy lacks.
+// It returns "" if there are none.
+func (d *describedTable) omittedParts() string {
+	sent := map[string]bool{}
+	for _, c := range d.Columns {
+		sent[c.Name] = true
+	}
+	var generated, unlisted, parts []string
+	for _, c := range d.AllColumns {
+		switch {
+		case sent[c.Name]:
+		case c.Generated:
+			generated = append(generated, c.Name)
+		default:
+			unlisted = append(unlisted, c.Name)
+		}
+	}
+
+	if len(generated) > 0 {
+		parts = append(parts, "its generated columns ("+quoteAll(generated, ", ")+"), which the server does not publish")
+	}
+	if len(unlisted) > 0 {
+		parts = append(parts, "the columns outside the publication's column list ("+quoteAll(unlisted, ", ")+")")
+	}
+	if d.Filtered {
+		parts = append(parts, "the rows that fail the publication's row filter")
+	}
+	if d.Inherited {
+		parts = append(parts, "the rows of the tables that inherit from it, which count as separate tables")
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return "only " + strings.Join(parts, ", and ")
 }
 
 var inferredTypes = map[string]string{

@@ -4,7 +4,7 @@ package descriptor
 
 // Catalog lists the tables of a source, as sdk.Connector.Describe returns them.
 type Catalog struct {
-	Tables []SourceTable `json:"tables"`
+	Tables []SourceTable `json:"tables"` // a Skipped entry without Columns may concern just part of a table
 	// Database is equal for two clients that reach the same database at the same time, whatever their
 	// addresses. It is empty if it is unknown, and is never stored.
 	Database string `json:"database,omitempty"`

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"testing"
 
@@ -286,5 +287,22 @@ func TestOfflineCheckSkipsReadersOfInferredColumns(t *testing.T) {
 	}
 	if _, errs := modeltest.ChangeRunning(t, base, "CREATE VIEW z AS SELECT * FROM orders"); len(errs) == 0 {
 		t.Error("a view of an unknown table is accepted")
+	}
+}
+
+func TestMirrorSkipsTablesOfOnlineSchemaChanges(t *testing.T) {
+	const skipped = "__t_new _t_20260102030405_del _t_ghc _t_gho _t_old"
+	var tables []descriptor.SourceTable
+	for name := range strings.FieldsSeq(skipped + " t t_old _t _other_new _t_new") {
+		tables = append(tables, sourceTable("", name, "id BIGINT"))
+	}
+	d := newMirrorDomain(t, "CREATE MIRROR shop FROM MYSQL db TABLES ('*', '_t_new')", tables...)
+	var names []string
+	for _, entry := range d.state().Skipped {
+		names = append(names, entry.Table)
+	}
+	slices.Sort(names)
+	if got := strings.Join(names, " "); got != skipped {
+		t.Errorf("got %s, want %s", got, skipped)
 	}
 }

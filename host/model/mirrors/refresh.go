@@ -100,14 +100,22 @@ func Refresh(d Domain, mirror *ast.CreateMirror, request Request, validator Vali
 // follow updates the existing members from the catalog of the source, and adds its new tables.
 func (r *refresh) follow(members []*ast.CreateTable, found descriptor.Catalog) {
 	selected := map[tableIdentity]descriptor.SourceTable{}
+	known := map[tableIdentity]bool{}
+	var omissions []descriptor.SourceTable
 	for _, t := range found.Tables {
-		if selects(r.mirror, t) {
+		known[identityOf(t)] = true
+		switch {
+		case !selects(r.mirror, t):
+		case t.Skipped != "" && len(t.Columns) == 0: // the source does not offer this table, or part of it
+			omissions = append(omissions, t)
+		default:
 			selected[identityOf(t)] = t
 		}
 	}
 
 	// The members come first, so that no new table takes their names or their share of the limits.
 	for _, member := range members {
+		known[identityOf(*member.Inferred)] = true
 		source, exists := selected[identityOf(*member.Inferred)]
 		delete(selected, identityOf(*member.Inferred))
 		if exists {
@@ -118,7 +126,14 @@ func (r *refresh) follow(members []*ast.CreateTable, found descriptor.Catalog) {
 	}
 	r.skipOwnCopies(found.Database, selected)
 	for _, source := range slices.SortedFunc(maps.Values(selected), plainNamesFirst) {
-		r.addMember(source)
+		if isMigrationTable(r.mirror, source, known) {
+			r.skip(source, "it is named like a work table of an online schema change; to copy it, name it in TABLES")
+		} else {
+			r.addMember(source)
+		}
+	}
+	for _, t := range omissions {
+		r.skip(t, t.Skipped)
 	}
 	r.warnOfUnmatched("TABLES", r.mirror.Tables, found.Tables)
 	r.warnOfUnmatched("EXCEPT", r.mirror.Except, found.Tables)
@@ -245,6 +260,9 @@ func (r *refresh) postpone(source descriptor.SourceTable, reason string) {
 	r.state.Pending = append(r.state.Pending, ast.TableReason{Table: SourceTableName(source), Reason: reason})
 }
 
+// maxSkipWarnings keeps the response short if a publication has only a few tables of a large database.
+const maxSkipWarnings = 20
+
 // record adds the mirror with its new state to the result, and warns of what it does not follow.
 func (r *refresh) record() {
 	r.state.Creator = r.User
@@ -262,7 +280,11 @@ func (r *refresh) record() {
 	for _, t := range r.state.Pending {
 		r.warn(fmt.Sprintf(" has a pending change of %q: %s", t.Table, t.Reason))
 	}
-	for _, t := range r.state.Skipped {
+	for i, t := range r.state.Skipped {
+		if i == maxSkipWarnings {
+			r.warn(" skips further tables; DESCRIBE MIRROR lists them")
+			break
+		}
 		r.warn(fmt.Sprintf(" skips %q: %s", t.Table, t.Reason))
 	}
 	if r.tables == 0 {

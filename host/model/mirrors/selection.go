@@ -4,6 +4,7 @@ package mirrors
 
 import (
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -30,6 +31,27 @@ func selects(mirror *ast.CreateMirror, t descriptor.SourceTable) bool {
 	matches := func(glob ast.Text) bool { return matchesGlob(t, glob) }
 	included := len(mirror.Tables) == 0 || slices.ContainsFunc(mirror.Tables, matches)
 	return included && !slices.ContainsFunc(mirror.Except, matches)
+}
+
+// migrationSuffix matches what gh-ost and pt-online-schema-change append to the name of a table for
+// its new version, its old version and their bookkeeping. They also prepend underscores.
+var migrationSuffix = regexp.MustCompile(`_(gho|ghc|ghk|(\d{14}_)?del|new|old)$`)
+
+// isMigrationTable reports whether t is the work table of an online schema change of a known MySQL
+// table. Its copy would stay behind when the tool drops it. A table that TABLES names exactly is none.
+func isMigrationTable(mirror *ast.CreateMirror, t descriptor.SourceTable, known map[tableIdentity]bool) bool {
+	namesExactly := func(glob ast.Text) bool { return slices.Contains(spellingsOf(t), glob.Value) }
+	original := migrationSuffix.ReplaceAllString(t.Name, "")
+	if mirror.Source.Form != ast.ClientMySQL || original == t.Name || slices.ContainsFunc(mirror.Tables, namesExactly) {
+		return false
+	}
+	for strings.HasPrefix(original, "_") {
+		original = original[1:]
+		if known[tableIdentity{t.Schema, original}] {
+			return true
+		}
+	}
+	return false
 }
 
 // matchesGlob accepts a table of the default schema both with and without that schema.
