@@ -11,7 +11,7 @@ import (
 func TestAlterationOutlastsAttemptsButNotItsSink(t *testing.T) {
 	started := make(chan context.Context, 2)
 	closed := errors.New("closed")
-	a := NewAlteration(func(ctx context.Context) error {
+	a := NewAlteration(NewFormerTypes("t", nil), func(ctx context.Context) error {
 		started <- ctx
 		<-ctx.Done()
 		return closed

@@ -13,12 +13,12 @@ import (
 type FormerTypes struct {
 	table    string
 	warnings *sdk.Warnings
-	shown    map[string]bool // by column
+	shown    map[string]string // the warnings, by column
 }
 
 // NewFormerTypes returns a FormerTypes that has no column yet.
 func NewFormerTypes(table string, warnings *sdk.Warnings) *FormerTypes {
-	return &FormerTypes{table: table, warnings: warnings, shown: map[string]bool{}}
+	return &FormerTypes{table: table, warnings: warnings, shown: map[string]string{}}
 }
 
 // Any reports whether some column has a warning, so that the sink should look at its type again.
@@ -30,19 +30,27 @@ func (f *FormerTypes) Observe(column string, hasFormerType bool) {
 	case !hasFormerType:
 		delete(f.shown, column)
 		f.warnings.Set("type of "+column, "")
-	case !f.shown[column]:
-		f.warn(column, "the sink tries to alter it before its next write")
+	case f.shown[column] == "":
+		f.warn(column, "has a former type of its source; the sink tries to alter it before its next write")
 	}
 }
 
 // Refuse records why a column could not be altered. cause must not quote a value.
 func (f *FormerTypes) Refuse(column, cause string) {
-	f.warnings.Set("type of "+column, "") // so that the refusal is logged too
-	f.warn(column, "it cannot be altered: "+cause+"; changes that do not fit stay pending until you alter it yourself")
+	f.warn(column, "has a former type of its source; it cannot be altered: "+cause+
+		"; changes that do not fit stay pending until you remove the cause or alter it yourself")
+}
+
+// Widened records that a column has the WidenedMark, and that some rows do not fit its new type yet.
+func (f *FormerTypes) Widened(column string) {
+	f.warn(column, "has a wider type than its source; the sink alters it before a later write, once all rows fit")
 }
 
 func (f *FormerTypes) warn(column, detail string) {
-	f.shown[column] = true
-	f.warnings.Set("type of "+column,
-		fmt.Sprintf("the column %q of %s has a former type of its source; %s", column, f.table, detail))
+	if f.shown[column] == detail {
+		return
+	}
+	f.shown[column] = detail
+	f.warnings.Set("type of "+column, "") // so that the new text is logged too
+	f.warnings.Set("type of "+column, fmt.Sprintf("the column %q of %s %s", column, f.table, detail))
 }

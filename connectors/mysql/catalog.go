@@ -38,6 +38,8 @@ type catalogColumn struct {
 	nullable, autoIncrement bool
 	// readable and writable are the user's privileges: SELECT, and both INSERT and UPDATE.
 	readable, writable bool
+	// widened means that its comment has database.WidenedMark.
+	widened bool
 }
 
 // sourceType returns descriptor.SourceColumn.SourceType.
@@ -68,8 +70,9 @@ func (s *session) readCatalog(c catalog, of tableName) error {
 	if err != nil {
 		return err
 	}
-	columns, err := s.queryCatalog(11, `SELECT table_name, column_name, data_type, column_type, character_set_name,
-  collation_name, numeric_precision, coalesce(numeric_scale, datetime_precision), is_nullable, privileges, extra
+	columns, err := s.queryCatalog(12, `SELECT table_name, column_name, data_type, column_type, character_set_name,
+  collation_name, numeric_precision, coalesce(numeric_scale, datetime_precision), is_nullable, privileges, extra,
+  column_comment
 FROM information_schema.columns`+condition+" ORDER BY ordinal_position", arguments...)
 	if err != nil {
 		return err
@@ -96,6 +99,7 @@ FROM information_schema.columns`+condition+" ORDER BY ordinal_position", argumen
 				precision: int(parseUint(row[6])), scale: int(parseUint(row[7])), nullable: row[8] == "YES",
 				readable: strings.Contains(row[9], "select"), autoIncrement: strings.Contains(row[10], "auto_increment"),
 				writable: strings.Contains(row[9], "insert") && strings.Contains(row[9], "update"),
+				widened:  strings.HasPrefix(row[11], database.WidenedMark),
 			})
 		}
 	}

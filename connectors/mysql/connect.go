@@ -83,7 +83,7 @@ const (
 
 	codeUnspecified, codeUnsupported, codeSeveralRows = 1105, 1235, 1242
 
-	codeLockTimeout, codeTableSkipped = 1205, 1684
+	codeLockTimeout, codeInterrupted, codeTableSkipped = 1205, 1317, 1684
 )
 
 // errorCode returns 0 unless err is a response of the server.

@@ -50,7 +50,7 @@ func (t *target) createMissing(c *session, found *catalogTable) (*catalogTable, 
 	}
 
 	if found != nil {
-		err = c.exec(fmt.Sprintf("ALTER TABLE %s ADD (%s)", t.name, strings.Join(definitions, ", ")))
+		err = t.alterTable(c, "ADD ("+strings.Join(definitions, ", ")+")")
 	} else {
 		err = t.createTable(c, definitions, constraint)
 	}

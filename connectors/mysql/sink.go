@@ -65,17 +65,21 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 	s.warnings = r.Warnings
 	s.lock = fmt.Sprintf("'nervix %x'", xxh3.HashString128(r.ID).Bytes())
 	s.pool = s.pools.Join(r.Pool)
-	s.alteration = s.newAlteration()
 	s.formerTypes = database.NewFormerTypes(s.target.name.String(), r.Warnings)
+	s.alteration = s.newAlteration()
 	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
 	defer cancel()
-	return s.use(ctx, func(c *session) error {
-		err := s.inspect(c)
-		if err == nil && s.alteration != nil {
-			_, err = s.outdatedColumns(c)
-		}
-		return err
-	})
+	return database.RetryWhileInUse(ctx, func(ctx context.Context) error { return s.use(ctx, s.prepareTable) })
+}
+
+// prepareTable applies CREATE IF MISSING, and validates the table.
+func (s *sink) prepareTable(c *session) error {
+	s.expires = osclock.After(0) // an earlier attempt may have failed
+	err := s.inspect(c)
+	if err == nil && s.alteration != nil {
+		_, err = s.outdatedColumns(c)
+	}
+	return err
 }
 
 // Close implements sdk.Sink.
@@ -96,7 +100,7 @@ func (s *sink) use(ctx context.Context, f func(*session) error) error {
 			return c.within(ctx, func() error { return f(c) })
 		})
 	}
-	if sdk.IsTargetError(err) {
+	if sdk.IsTargetError(err) || errors.Is(err, database.ErrTableInUse) {
 		return fmt.Errorf("MySQL at %s: %w", s.config.address, err)
 	}
 	if err != nil {

@@ -10,8 +10,11 @@ import (
 	"slices"
 	"strings"
 
+	protocol "github.com/go-mysql-org/go-mysql/mysql"
+
 	"github.com/nervix-go/nervix/connectors/database"
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -32,7 +35,7 @@ func (s *sink) newAlteration() *database.Alteration {
 	if !database.HasFormerTypes(s.target.wanted) {
 		return nil
 	}
-	return database.NewAlteration(func(ctx context.Context) error {
+	return database.NewAlteration(s.formerTypes, func(ctx context.Context) error {
 		s.expires = osclock.After(0)
 		if err := s.use(ctx, s.alterColumns); err != nil {
 			return sdk.Reopen(err)
@@ -41,10 +44,22 @@ func (s *sink) newAlteration() *database.Alteration {
 	})
 }
 
-// outdatedColumn is a column that has a former type of its source.
+// outdatedColumn is a column that has a former type of its source, or has been widened.
 type outdatedColumn struct {
 	*catalogColumn
 	newType string
+	// wideTypes are the types to try for both old and new values.
+	wideTypes []string
+}
+
+// wideTypes returns outdatedColumn.wideTypes.
+func (t *target) wideTypes(c descriptor.TargetColumn, collations map[string]string, mariaDB bool) []string {
+	c.SourceType = ""
+	types := []string{t.columnType(c, collations, mariaDB)}
+	if c.Type == "VARCHAR" && !c.Key { // LONGTEXT may have neither an index nor a default
+		types = append(types, "VARCHAR(255) CHARACTER SET utf8mb4")
+	}
+	return types
 }
 
 // outdatedColumns compares the inspected columns with their source, and updates their warnings.
@@ -62,10 +77,12 @@ func (s *sink) outdatedColumns(c *session) (outdated []outdatedColumn, _ error) 
 			column.SourceType = sourceType
 			return stored.hasType(sourceType) || stored.hasType(t.columnType(column, collations, c.mariaDB))
 		}
-		hasFormerType := !matches(wanted.SourceType) && slices.ContainsFunc(wanted.FormerTypes, matches)
+		hasFormerType := !matches(wanted.SourceType) && (stored.widened || slices.ContainsFunc(wanted.FormerTypes, matches))
 		s.formerTypes.Observe(stored.name, hasFormerType)
 		if hasFormerType {
-			outdated = append(outdated, outdatedColumn{stored, t.columnType(wanted, collations, c.mariaDB)})
+			outdated = append(outdated, outdatedColumn{
+				stored, t.columnType(wanted, collations, c.mariaDB), t.wideTypes(wanted, collations, c.mariaDB),
+			})
 		}
 	}
 	return outdated, nil
@@ -82,18 +99,17 @@ func (s *sink) alterColumns(c *session) error {
 		return err
 	}
 	for _, column := range outdated {
-		err := s.target.alterColumn(c, column)
-		switch code := errorCode(err); {
+		err := s.alterColumn(c, column)
+		switch {
 		case err == nil:
-			s.formerTypes.Observe(column.name, false)
 		case errors.Is(err, errUnknownDefinition):
 			s.formerTypes.Refuse(column.name, err.Error())
 		case isDenied(err):
 			s.formerTypes.Refuse(column.name, "the user lacks the privilege ALTER on the table")
-		case slices.Contains([]int{0, 1053, 1205, 1213, 1317}, int(code)):
-			return err // no refusal: a lost connection, shutdown, lock timeout, deadlock or interruption
+		case !isRefusal(err):
+			return err
 		default: // the message may quote a value
-			s.formerTypes.Refuse(column.name, fmt.Sprint("the server reports error ", code))
+			s.formerTypes.Refuse(column.name, fmt.Sprint("the server reports error ", errorCode(err)))
 		}
 	}
 	return nil
@@ -101,7 +117,16 @@ func (s *sink) alterColumns(c *session) error {
 
 var errUnknownDefinition = errors.New("the sink does not understand its definition")
 
-func (t *target) alterColumn(c *session, column outdatedColumn) error {
+// isRefusal reports whether the server has rejected a statement itself. A lost connection, shutdown,
+// lock timeout, deadlock or interruption is no refusal.
+func isRefusal(err error) bool {
+	return !slices.Contains([]uint16{0, 1053, codeLockTimeout, 1213, codeInterrupted}, errorCode(err))
+}
+
+// alterColumn sets the new type of a column. If some rows do not fit that, it widens the column
+// instead: the changes that replace those rows may not fit the old type.
+func (s *sink) alterColumn(c *session, column outdatedColumn) error {
+	t := &s.target
 	definition, err := c.queryRow(2, "SHOW CREATE TABLE "+t.name.String())
 	if err != nil {
 		return err
@@ -110,7 +135,40 @@ func (t *target) alterColumn(c *session, column outdatedColumn) error {
 	if !found {
 		return errUnknownDefinition
 	}
-	return c.exec(fmt.Sprintf("ALTER TABLE %s MODIFY %s %s%s", t.name, quote(column.name), column.newType, attributes))
+	attributes = strings.Replace(attributes, commentClause+database.WidenedMark, commentClause, 1)
+	modify := "MODIFY " + quote(column.name) + " "
+	err = t.alterTable(c, modify+column.newType+attributes)
+	if err == nil {
+		s.formerTypes.Observe(column.name, false)
+		return nil
+	}
+	if e, ok := errors.AsType[*protocol.MyError](err); !ok || !isRowError(e) {
+		return err
+	}
+
+	// The mark is set by the same statement, so a later sink knows that it may alter the column.
+	err = nil
+	for i := 0; i < len(column.wideTypes) && !column.widened; i++ {
+		err = t.alterTable(c, modify+column.wideTypes[i]+withWidenedMark(attributes))
+		if !isRefusal(err) {
+			break
+		}
+	}
+	if err == nil {
+		s.formerTypes.Widened(column.name)
+	}
+	return err
+}
+
+// commentClause starts a comment in the result of SHOW CREATE TABLE.
+const commentClause = " COMMENT '"
+
+// withWidenedMark adds database.WidenedMark to the attributes of a column.
+func withWidenedMark(attributes string) string {
+	if !strings.Contains(attributes, commentClause) {
+		attributes = commentClause + "'" + attributes
+	}
+	return strings.Replace(attributes, commentClause, commentClause+database.WidenedMark, 1)
 }
 
 var (

@@ -18,6 +18,7 @@ import (
 // target is the table of a sink.
 type target struct {
 	*sinkrows.Schema
+	config          config
 	name            tableName
 	names, keyNames []string
 	// wanted is nil without CREATE IF MISSING.
@@ -41,7 +42,7 @@ func newTarget(c config, r sdk.SinkRequest) (target, error) {
 	if err != nil {
 		return target{}, err
 	}
-	t := target{Schema: schema, name: c.resolve(r.Options["table"]), wanted: r.Target}
+	t := target{Schema: schema, config: c, name: c.resolve(r.Options["table"]), wanted: r.Target}
 	for _, column := range t.Columns {
 		t.names = append(t.names, column.Name)
 	}

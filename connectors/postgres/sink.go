@@ -114,10 +114,15 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 	}
 	s.pool = s.pools.Join(r.Pool)
 	s.warnings, s.wanted = r.Warnings, r.Target
-	s.alteration = s.newAlteration()
 	s.formerTypes = database.NewFormerTypes(s.target.table, r.Warnings)
+	s.alteration = s.newAlteration()
 	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
 	defer cancel()
+	return database.RetryWhileInUse(ctx, func(ctx context.Context) error { return s.prepareTable(ctx, r) })
+}
+
+// prepareTable applies CREATE IF MISSING, and validates the table.
+func (s *sink) prepareTable(ctx context.Context, r sdk.SinkRequest) error {
 	if r.Target != nil { // the table must be created even if no row follows
 		if err := s.pool.Reserve(ctx); err != nil {
 			return s.failure(err)
@@ -125,7 +130,7 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 	} else if !s.pool.TryReserve() {
 		return nil // a full pool is not a failure; the first transaction checks the table
 	}
-	err = s.pool.Use(ctx, s.connect, func(conn *pgconn.PgConn) error {
+	err := s.pool.Use(ctx, s.connect, func(conn *pgconn.PgConn) error {
 		if r.Target != nil {
 			if err := createMissing(ctx, conn, r); err != nil {
 				return err
@@ -162,7 +167,7 @@ func (s *sink) failure(err error) error {
 	if errors.Is(err, sdk.ErrTokenMismatch) {
 		return err
 	}
-	if sdk.IsTargetError(err) {
+	if sdk.IsTargetError(err) || errors.Is(err, database.ErrTableInUse) {
 		return fmt.Errorf("PostgreSQL at %s: %w", address(s.config), err)
 	}
 	return fmt.Errorf("PostgreSQL at %s: %s", address(s.config), cause(err))
@@ -180,8 +185,10 @@ func (s *sink) Close() error {
 }
 
 func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) error {
-	if err := s.alteration.Wait(ctx); err != nil {
-		return err
+	if s.staging == nil { // ALTER TABLE would wait for that transaction
+		if err := s.alteration.Wait(ctx); err != nil {
+			return err
+		}
 	}
 	defer s.writer.release()
 	s.mayWriteJointly = s.target.updating && len(s.target.keyNames) > 0

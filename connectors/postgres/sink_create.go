@@ -12,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/nervix-go/nervix/connectors/database"
 	"github.com/nervix-go/nervix/connectors/database/sinkrows"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
@@ -72,7 +73,8 @@ WHERE attrelid = pg_catalog.to_regclass($1) AND attnum > 0 AND NOT attisdropped`
 	}
 	if !creates {
 		const add = " ADD COLUMN IF NOT EXISTS "
-		return defineTable(ctx, conn, table, "ALTER TABLE "+table+add+strings.Join(definitions, ","+add))
+		err := alterTable(ctx, conn, table, add+strings.Join(definitions, ","+add))
+		return definitionError(table, err)
 	}
 
 	// IF NOT EXISTS can fail beside a concurrent creation, so the statements share a transaction with a lock.
@@ -88,13 +90,28 @@ WHERE attrelid = pg_catalog.to_regclass($1) AND attnum > 0 AND NOT attisdropped`
 		}
 	}
 	sql += "CREATE TABLE IF NOT EXISTS " + table + " (" + strings.Join(definitions, ", ") + keyConstraint(schema) + ")"
-	return defineTable(ctx, conn, table, sql)
+	return definitionError(table, conn.Exec(ctx, sql).Close())
 }
 
-// defineTable runs DDL. That has no values, so a refusal includes the server's message.
-func defineTable(ctx context.Context, conn *pgconn.PgConn, table, sql string) error {
-	const invalidSchema, invalidOrDenied, limitExceeded = "3F", "42", "54"
+// alterTable runs ALTER TABLE with an action, or returns database.ErrTableInUse. Further statements
+// of the same transaction may follow the action.
+//
+// The first lock blocks neither readers nor writers. Its wait exceeds the default deadlock_timeout,
+// after which the server cancels an autovacuum that is in the way.
+func alterTable(ctx context.Context, conn *pgconn.PgConn, table, action string) error {
+	sql := fmt.Sprintf(`SET LOCAL statement_timeout = 0;
+SET LOCAL lock_timeout = '2s'; LOCK TABLE %[1]s IN SHARE UPDATE EXCLUSIVE MODE;
+SET LOCAL lock_timeout = %[2]d; ALTER TABLE %[1]s %[3]s`, table, database.MaxLockWait.Milliseconds(), action)
 	err := conn.Exec(ctx, sql).Close()
+	if sqlState(err) == lockNotAvailable {
+		return database.ErrTableInUse
+	}
+	return err
+}
+
+// definitionError converts the result of DDL. That has no values, so a refusal includes the server's message.
+func definitionError(table string, err error) error {
+	const invalidSchema, invalidOrDenied, limitExceeded = "3F", "42", "54"
 	e, ok := errors.AsType[*pgconn.PgError](err)
 	if ok && hasCode(e, []string{invalidSchema, invalidOrDenied, limitExceeded}) {
 		return sdk.UnusableTarget(table, e.Message+" (SQLSTATE "+e.Code+")")

@@ -5,7 +5,9 @@ package postgres
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -47,7 +49,7 @@ func (s *sink) newAlteration() *database.Alteration {
 	if !database.HasFormerTypes(s.wanted) {
 		return nil
 	}
-	return database.NewAlteration(func(ctx context.Context) error {
+	return database.NewAlteration(s.formerTypes, func(ctx context.Context) error {
 		if err := s.use(ctx, func(conn *pgconn.PgConn) error { return s.alterColumns(ctx, conn) }); err != nil {
 			return sdk.Reopen(err)
 		}
@@ -55,13 +57,23 @@ func (s *sink) newAlteration() *database.Alteration {
 	})
 }
 
-// outdatedColumn is a column that has a former type of its source.
-type outdatedColumn struct{ name, newType string }
+// outdatedColumn is a column that has a former type of its source, or has been widened.
+type outdatedColumn struct {
+	name, newType string
+	// wideType holds both old and new values. It is empty if there is no such type.
+	wideType string
+	// widened means that the column has database.WidenedMark, which comment omits.
+	widened bool
+	comment string
+}
+
+// wideTypes has outdatedColumn.wideType by the SQL type of the values.
+var wideTypes = map[string]string{"VARCHAR": "text", "VARCHAR[]": "text[]", "BIGINT": "bigint", "BIGINT[]": "bigint[]"}
 
 // outdatedColumns compares the columns with their source, and updates their warnings.
 func (s *sink) outdatedColumns(ctx context.Context, conn *pgconn.PgConn) (outdated []outdatedColumn, _ error) {
-	const query = `SELECT pg_catalog.format_type(atttypid, atttypmod) FROM pg_catalog.pg_attribute
-WHERE attrelid = pg_catalog.to_regclass($1) AND attname = $2`
+	const query = `SELECT pg_catalog.format_type(atttypid, atttypmod), pg_catalog.col_description(attrelid, attnum)
+FROM pg_catalog.pg_attribute WHERE attrelid = pg_catalog.to_regclass($1) AND attname = $2`
 	for i, c := range s.wanted.Columns {
 		if len(c.FormerTypes) == 0 {
 			continue
@@ -78,17 +90,20 @@ WHERE attrelid = pg_catalog.to_regclass($1) AND attname = $2`
 		if next == "" && c.Type == "VARCHAR" { // the source has a type of its own, such as an enum
 			next = "text"
 		}
-		hasFormerType := stored != next && slices.Contains(c.FormerTypes, stored)
+		comment, marked := strings.CutPrefix(string(result.Rows[0][1]), database.WidenedMark)
+		column := outdatedColumn{name: name, newType: next, wideType: wideTypes[c.Type], comment: comment}
+		column.widened = marked && stored == column.wideType
+		hasFormerType := stored != next && (column.widened || slices.Contains(c.FormerTypes, stored))
 		s.formerTypes.Observe(name, hasFormerType)
 		if hasFormerType {
-			outdated = append(outdated, outdatedColumn{name, next})
+			outdated = append(outdated, column)
 		}
 	}
 	return outdated, nil
 }
 
-// alterColumns updates each column that has a former type of its source. Without USING, the server
-// refuses to truncate a value. A refusal is only a warning, because most changes may still fit.
+// alterColumns updates each column that has a former type of its source. A refusal is only a
+// warning, because most changes may still fit.
 func (s *sink) alterColumns(ctx context.Context, conn *pgconn.PgConn) error {
 	outdated, err := s.outdatedColumns(ctx, conn)
 	if err != nil {
@@ -103,17 +118,65 @@ func (s *sink) alterColumns(ctx context.Context, conn *pgconn.PgConn) error {
 			s.formerTypes.Refuse(c.name, "its new type is not built into the server")
 			continue
 		}
-		err = conn.Exec(ctx, "SET LOCAL statement_timeout = 0; ALTER TABLE "+s.target.table+" ALTER "+quote(c.name)+
-			" TYPE "+c.newType).Close()
+		err = s.alterColumn(ctx, conn, c)
 		refusal, isServerError := errors.AsType[*pgconn.PgError](err)
-		switch {
-		case err == nil:
-			s.formerTypes.Observe(c.name, false)
-		case isServerError && !hasCode(refusal, serverClasses):
+		if isServerError && !hasCode(refusal, serverClasses) {
 			s.formerTypes.Refuse(c.name, cause(err))
-		default:
+		} else if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// alterColumn sets the new type of a column. If some rows do not fit that, it widens the column
+// instead: the changes that replace those rows may not fit the old type.
+func (s *sink) alterColumn(ctx context.Context, conn *pgconn.PgConn, c outdatedColumn) error {
+	if c.widened {
+		fits, err := s.rowsFit(ctx, conn, c)
+		if !fits {
+			s.formerTypes.Widened(c.name)
+			return err
+		}
+	}
+	err := s.setColumnType(ctx, conn, c.name, c.newType, c.comment)
+	if err == nil {
+		s.formerTypes.Observe(c.name, false)
+	}
+	if !rowError(err) || c.widened || c.wideType == "" {
+		return err
+	}
+	err = s.setColumnType(ctx, conn, c.name, c.wideType, database.WidenedMark+c.comment)
+	if err == nil {
+		s.formerTypes.Widened(c.name)
+	}
+	return err
+}
+
+// rowsFit reports whether the new type of a column keeps the text of every value. Unlike an ALTER
+// that fails, the scan blocks no reader.
+func (s *sink) rowsFit(ctx context.Context, conn *pgconn.PgConn, c outdatedColumn) (bool, error) {
+	sql := fmt.Sprintf("SET LOCAL statement_timeout = 0; SELECT 1 FROM %s WHERE concat(%s::%s) <> concat(%[2]s) LIMIT 1",
+		s.target.table, quote(c.name), c.newType)
+	results, err := conn.Exec(ctx, sql).ReadAll()
+	if rowError(err) {
+		return false, nil
+	}
+	return err == nil && len(results[1].Rows) == 0, err
+}
+
+// setColumnType changes the type and the comment of a column in one transaction.
+//
+// It prefers an assignment cast, which refuses to truncate. Without one, it converts the values'
+// text. If the source has converted a value differently, a change of that row follows.
+func (s *sink) setColumnType(ctx context.Context, conn *pgconn.PgConn, name, newType, comment string) error {
+	const noAssignmentCast = "42804"
+	table, column := s.target.table, quote(name)
+	action := "ALTER " + column + " TYPE " + newType
+	setComment := "; COMMENT ON COLUMN " + table + "." + column + " IS " + literal(comment)
+	err := alterTable(ctx, conn, table, action+setComment)
+	if sqlState(err) == noAssignmentCast {
+		return alterTable(ctx, conn, table, action+" USING "+column+"::text::"+newType+setComment)
+	}
+	return err
 }
