@@ -168,7 +168,9 @@ func (t *target) parsedKeyWarning() string {
 	for _, i := range t.Key {
 		c := t.columns[i]
 		keepsText := c.collation != "" || c.form() == bundled.FormBytes
-		if t.Columns[i].Type.Scalar == types.String && !keepsText && t.wanted == nil {
+		// A UUID or TIME of the host arrives as text, so a cast would not help.
+		expectsText := c.dataType == "uuid" || c.dataType == "time"
+		if t.Columns[i].Type.Scalar == types.String && !keepsText && !expectsText && t.wanted == nil {
 			return sinkrows.ParsedKeyWarning(t.name.String(), quote(c.name), c.fullType)
 		}
 	}

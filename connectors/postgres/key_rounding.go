@@ -154,7 +154,9 @@ func (t *target) parsedKeyWarning(p *plan) string {
 		}
 		source, _ := t.values[i].Base()
 		keepsText := slices.Contains([]string{categoryString, categoryEnum}, typ.category) && typ.oid != oidChar
-		if strings.Contains(source, "STRING") && !keepsText && typ.oid != oidUUID && !c.json && !t.createsTable {
+		// A UUID or TIME of the host arrives as text, so a cast would not help.
+		expectsText := typ.oid == oidUUID || typ.oid == oidTime
+		if strings.Contains(source, "STRING") && !keepsText && !expectsText && !c.json && !t.createsTable {
 			return sinkrows.ParsedKeyWarning(t.table, quote(c.name), c.typ.name)
 		}
 	}
