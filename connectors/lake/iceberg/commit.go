@@ -60,6 +60,8 @@ type commit struct {
 	ManifestList string `json:"manifest_list"`
 	// RestoreBy is the end of the restorePeriod, in nanoseconds since the Unix epoch.
 	RestoreBy int64 `json:"restore_by"`
+	// Lost means that the catalog has dropped the commit, and it could not be restored.
+	Lost bool `json:"lost,omitempty"`
 
 	files  []iceberg.DataFile // nil in a commit from the journal, until it is restored
 	upsert *upsert            // of a Keyed commit; dropped when it is confirmed
@@ -206,8 +208,8 @@ func (s *sink) appendNext(ctx context.Context) (done bool, err error) {
 	return false, s.appendSnapshot(ctx, t, c)
 }
 
-// nextToRestore returns the oldest acknowledged commit that t has lost, or nil. It reports and forgets
-// those that cannot be appended again.
+// nextToRestore returns the oldest acknowledged commit that t has lost, or nil. It reports those
+// that cannot be appended again.
 func (s *sink) nextToRestore(t *table.Table) *commit {
 	for {
 		i := slices.IndexFunc(s.recent, func(c *commit) bool { return c.lostFrom(t) })
@@ -220,7 +222,7 @@ func (s *sink) nextToRestore(t *table.Table) *commit {
 			return c
 		}
 		s.logFor(c).Error(string(commitLost))
-		s.report(commitLost, fmt.Errorf("snapshot %d had %d rows", c.SnapshotID, c.Rows))
+		s.reportLost(c)
 		s.recent = slices.Delete(s.recent, i, i+1)
 	}
 }

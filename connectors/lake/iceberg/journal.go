@@ -39,10 +39,14 @@ func newJournal(tableLocation, emitterID string) journal {
 	return journal{location: fmt.Sprintf("%s/metadata/nervix-commits-%x.stats", tableLocation, id[:8])}
 }
 
-// writeJournal stores s.recent if it has changed.
+// writeJournal stores s.recent and s.lost if they have changed.
 func (s *sink) writeJournal(ctx context.Context) {
 	j := &s.journal
-	content, _ := json.Marshal(s.recent) // none of its types can fail
+	commits := s.recent
+	if s.lost != nil {
+		commits = append(slices.Clip(commits), s.lost)
+	}
+	content, _ := json.Marshal(commits) // none of its types can fail
 	if bytes.Equal(content, j.written) {
 		return
 	}
@@ -93,7 +97,12 @@ func (s *sink) recoverCommits(ctx context.Context) error {
 		return fmt.Errorf("%s: cannot check that the catalog has kept the last commits: %w", s.name(), err)
 	}
 	for _, c := range commits {
-		s.recent = append(s.recent, &c)
+		switch {
+		case !c.Lost:
+			s.recent = append(s.recent, &c)
+		case c.Table == s.table.Metadata().TableUUID():
+			s.reportLost(&c)
+		}
 	}
 	if !slices.ContainsFunc(s.recent, func(c *commit) bool { return c.lostFrom(s.table) }) {
 		return nil

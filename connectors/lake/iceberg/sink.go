@@ -75,6 +75,7 @@ type sink struct {
 	files   []iceberg.DataFile // written, and not part of a commit yet
 	pending *commit            // has been attempted, and may have succeeded
 	recent  []*commit          // the last acknowledged commits, oldest first
+	lost    *commit            // the last one that the table lacks for good, or nil
 	journal journal
 
 	searchTime      time.Duration // spent on old rows in the current attempt to commit

@@ -30,6 +30,14 @@ func (s *sink) report(p problem, cause error) {
 	s.warnings.Set(string(p), text)
 }
 
+// reportLost shows a commit that cannot be restored. The journal keeps it, so later sinks show it too.
+func (s *sink) reportLost(c *commit) {
+	c.Lost, c.files = true, nil
+	s.lost = c
+	s.report(commitLost, fmt.Errorf("snapshot %d had %d rows; to clear this warning, stop the domain and delete %s",
+		c.SnapshotID, c.Rows, s.journal.location))
+}
+
 // whyLeftAlone describes the data files that a compaction has failed on, or cannot read. It returns nil
 // if there are none.
 func (c *contents) whyLeftAlone() error {

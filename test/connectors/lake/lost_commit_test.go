@@ -124,6 +124,17 @@ t.transaction().set_properties({'commit.manifest.min-count-to-merge': '2'}).comm
 			nodes.Contains(t, p.Node.Log(), "has lost a confirmed commit")
 			if mode == "MODE EXACTLY ONCE" {
 				p.AwaitDescribed("EMITTER writer", "delivery: exactly once")
+				return
+			}
+
+			// A commit cannot be restored into another partitioning. Its warning outlasts the sink.
+			catalog.dropNextCommit(1)
+			deliver(t, p, 9)
+			python(t, "%s.update_spec().remove_field('n').commit()", table)
+			for range 2 {
+				p.Do("STOP")
+				p.Do("START")
+				p.AwaitDescribed("EMITTER writer", "the table lacks its rows")
 			}
 		})
 	}
