@@ -166,6 +166,20 @@ static void appenders(const nervix::connection &db) {
   CHECK(load.commit() == 300);
   THROWS(load.row(300, 1, ""), NX_ERR_ARGUMENT, "argument.invalid", "commit");
   CHECK(db.query_value<decimal>("SELECT sum(price) FROM items") == decimal(4485));
+
+  /* A time that nanoseconds cannot hold is rejected, and its row cannot be left out of a commit. */
+  const std::chrono::time_point<std::chrono::system_clock, std::chrono::hours> far(3000000h);
+  auto rejects = [&](auto value) {
+    auto failing = db.append("items");
+    try {
+      failing.row(value, 1, "");
+    } catch (const std::invalid_argument &) {
+      THROWS(failing.commit(), NX_ERR_SCHEMA, "batch.invalid", "too few values");
+      return true;
+    }
+    return false;
+  };
+  CHECK(rejects(far) && rejects(-3000000h));
 }
 
 static ArrowArrayStream exported(const nervix::connection &db, const char *sql, int64_t timeout_ns) {

@@ -270,7 +270,12 @@ class appender {
 
   /* Appends a value for each column of the table. */
   template <class... Values> void row(const Values &...values) {
-    (internal::write(internal::row_sink{handle_.get()}, values), ...);
+    try {
+      (internal::write(internal::row_sink{handle_.get()}, values), ...);
+    } catch (const std::invalid_argument &) {
+      (void)nx_append_end_row(handle_.get(), nullptr); /* the incomplete row makes every later call fail */
+      throw;
+    }
     call(nx_append_end_row, handle_);
   }
   /* Copies an Arrow struct array; see nx_append_arrow. */

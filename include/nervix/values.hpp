@@ -38,6 +38,15 @@ namespace internal {
 
 constexpr int64_t day_ns = 86400 * NX_SECOND;
 
+/* Converts a duration, and throws std::invalid_argument where the implicit conversion would overflow. */
+template <class Rep, class Period> constexpr std::chrono::nanoseconds to_nanoseconds(std::chrono::duration<Rep, Period> span) {
+  constexpr int64_t unit_ns = std::chrono::nanoseconds(std::chrono::duration<Rep, Period>(1)).count();
+  int64_t ns = 0;
+  if (__builtin_mul_overflow(span.count(), unit_ns, &ns))
+    throw std::invalid_argument("nervix: a duration or the time since 1970 exceeds 292 years; use nervix::date or nervix::interval");
+  return std::chrono::nanoseconds(ns);
+}
+
 /* Gives a type all comparisons from its member compare, and operator<< from its member to_string. */
 template <class T> struct ordered {
   friend bool operator==(const T &a, const T &b) { return a.compare(b) == 0; }
@@ -155,12 +164,15 @@ class time_of_day : public internal::ordered<time_of_day> {
   std::chrono::nanoseconds elapsed_{};
 };
 
-/* A time point of std::chrono::system_clock that prints as RFC 3339 in UTC. */
+/* A time point of std::chrono::system_clock that prints as RFC 3339 in UTC. The constructors throw std::invalid_argument
+ * outside its range, which is from 1677 to 2262. */
 class timestamp : public std::chrono::time_point<std::chrono::system_clock, std::chrono::nanoseconds> {
  public:
   timestamp() = default;
-  template <class Duration> constexpr timestamp(std::chrono::time_point<std::chrono::system_clock, Duration> at) : time_point(at) {}
-  explicit constexpr timestamp(std::chrono::nanoseconds since_1970) : time_point(since_1970) {}
+  template <class Duration>
+  constexpr timestamp(std::chrono::time_point<std::chrono::system_clock, Duration> at) : timestamp(at.time_since_epoch()) {}
+  template <class Rep, class Period>
+  explicit constexpr timestamp(std::chrono::duration<Rep, Period> since_1970) : time_point(internal::to_nanoseconds(since_1970)) {}
 
   std::string to_string() const {
     const int64_t ns = time_since_epoch().count();
@@ -252,7 +264,7 @@ template <class Sink, class T> void write(const Sink &sink, const T &value) {
     const nx_interval parts{value.months, value.days, value.time.count()};
     sink(nx_bind_interval, nx_append_interval, &parts);
   } else if constexpr (is_instance<std::chrono::duration, T>) {
-    internal::write(sink, interval{0, 0, value});
+    internal::write(sink, interval{0, 0, internal::to_nanoseconds(value)});
   } else if constexpr (std::is_same_v<T, json>) {
     sink(nx_bind_json, nx_append_text, value.text.data(), value.text.size());
   } else if constexpr (is_instance<std::vector, T> || (in_row && is_instance<std::map, T>)) {
