@@ -12,7 +12,7 @@ import (
 // infinity. A parameter must keep its value or be rejected, so its cast fails instead, as PostgreSQL's does.
 
 // maxComparedParameters bounds the size of the condition that isParameterValue returns.
-const maxComparedParameters = 8
+const maxComparedParameters = 64
 
 // mayUnderflow reports whether a cast between primitive types can turn a nonzero number into zero.
 // The smallest DECIMAL fits into a REAL.
@@ -51,7 +51,7 @@ func (b *Builder) narrowToFloat(x *plan.Expr, to plan.Type, try bool) *plan.Expr
 //
 // A parameter can also reach x through a column of a subquery, or as an element of a list. Those do not
 // record their origin, so the condition compares the value with the parameters of its type. It always holds
-// if they are nested or many.
+// if they are many, or nested in more than a list.
 func (b *Builder) isParameterValue(x *plan.Expr) func(value *plan.Expr) *plan.Expr {
 	if b.env.AdHoc == nil || b.Inferring {
 		return nil
@@ -71,7 +71,8 @@ func (b *Builder) isParameterValue(x *plan.Expr) func(value *plan.Expr) *plan.Ex
 		if !p.Type.Has(x.Type.Scalar) {
 			continue
 		}
-		if !p.Type.IsScalar() || len(candidates) == maxComparedParameters {
+		isFlat := p.Type.IsScalar() || p.Type.IsList() && p.Type.Item().IsScalar()
+		if !isFlat || len(candidates) == maxComparedParameters {
 			return always
 		}
 		candidates = append(candidates, plan.Argument(i, plan.Type{Type: p.Type}))
@@ -85,6 +86,14 @@ func (b *Builder) isParameterValue(x *plan.Expr) func(value *plan.Expr) *plan.Ex
 		return nil
 	}
 	return func(value *plan.Expr) *plan.Expr {
-		return plan.Or(mapIndexed(candidates, func(p *plan.Expr, _ int) *plan.Expr { return b.Operator("=", value, p) })...)
+		return plan.Or(mapIndexed(candidates, func(p *plan.Expr, _ int) *plan.Expr {
+			switch {
+			case p.Type.IsList():
+				return b.Function("list_contains", p, value)
+			case p.Is(types.F64): // it may have been negated
+				return b.Operator("=", b.Function("abs", value), b.Function("abs", p))
+			}
+			return b.Operator("=", value, p)
+		})...)
 	}
 }
