@@ -7,6 +7,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -59,6 +60,22 @@ func (t *transaction) checkEarlyDrops(graph *model.Graph, changes relationChange
 		}
 	}
 	return nil
+}
+
+// noteCopyBack ends the exemption of checkEarlyDrops for a table that is created again, if the statement
+// inserts rows that the transaction has written. Those may be the only copy of the dropped rows.
+func (p *planned) noteCopyBack() {
+	t := &p.session.txn
+	insert, ok := p.stmt.(*ast.Insert)
+	if !ok || insert.Query == nil || len(t.queued) == 0 {
+		return
+	}
+	isWritten := func(item *ast.FromItem) bool {
+		return t.writes.HasWritten(ident.Name(strings.ToLower(item.Name.Unqualified().Text)))
+	}
+	if slices.ContainsFunc(insert.Query.Tables(), isWritten) {
+		t.reads = t.reads.AssumeCopied()
+	}
 }
 
 // checkEarlySwaps fails if the changes give the name of a renamed table to one that the transaction has

@@ -76,6 +76,7 @@ func (s *session) newPlanned(
 func (p *planned) authorize(ctx context.Context) (revision, error) {
 	s := p.session
 	p.system = s.systemAccess()
+	p.noteCopyBack()
 	err := s.commitDefinitionsEarly(ctx)
 	if err != nil && codeOf(err) == fault.TransactionActive && p.isIndependentOfQueued(ctx) {
 		err = nil // the definitions stay queued, and are committed after the writes

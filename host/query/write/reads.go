@@ -124,6 +124,20 @@ func (reads Reads) AfterWrite(s *Statement, sources []ast.Definition, snapshot q
 	return reads
 }
 
+// AssumeCopied returns the reads with each possible copy counted as a certain one.
+func (reads Reads) AssumeCopied() Reads {
+	for _, r := range reads {
+		r.copied = r.mayBeCopied
+		reads = reads.With(r)
+	}
+	return reads
+}
+
+// HasWritten reports whether the transaction has buffered writes to a table.
+func (tx *Transaction) HasWritten(table ident.Name) bool {
+	return slices.ContainsFunc(tx.buffers, func(b buffer) bool { return b.table.name() == table })
+}
+
 func newRead(d *registry.Domain, def ast.Definition, snapshot query.Snapshot) Read {
 	return Read{definition: def, domain: d, epoch: snapshot.Epoch(def.DefName()), at: osclock.Mono()}
 }

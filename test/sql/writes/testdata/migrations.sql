@@ -82,6 +82,12 @@ BEGIN; SELECT * FROM e; INSERT INTO versions VALUES (2); DROP TABLE e; CREATE TA
 COMMIT
 SELECT n FROM e => 5
 
+-- That does not hold if the other table supplies the rows, since a rollback would empty both.
+BEGIN; SELECT * FROM e; INSERT INTO versions VALUES (5); DROP TABLE e; CREATE TABLE e (n BIGINT)
+INSERT INTO e SELECT n FROM public.Versions => ERROR 25001
+ROLLBACK
+SELECT n FROM e => 5
+
 -- The fence of a migration whose definitions fail does not outlast it.
 BEGIN; SELECT * FROM t; ALTER TABLE t RENAME TO old; CREATE RELAY r SCHEMA missing UNBRANCHED
 COMMIT => ERROR 42P01
