@@ -264,6 +264,8 @@ func (s *simulation) moveView(v *relation, to ident.Node) *statement {
 	member := "VIEW " + v.name
 	if v.parallelism > 1 {
 		member += fmt.Sprint(" SUBTASK ", s.rng.IntN(v.parallelism))
+	} else if slices.ContainsFunc(v.query().inputs, func(input *relation) bool { return input.parallelism > 1 }) {
+		member += " SUBTASK 0" // its feed has as many subtasks as the input
 	}
 	return s.relocate(member, to)
 }
