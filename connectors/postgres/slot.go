@@ -49,6 +49,8 @@ type slot struct {
 	invalidated, missing bool
 	// creating means that the server has not finished creating the slot.
 	creating bool
+	// active means that another session had the slot, and could still advance confirmed.
+	active bool
 	// diverged means that the previous session has found other changes before the stored position.
 	diverged bool
 }
@@ -62,7 +64,7 @@ func inspectSlot(ctx context.Context, conn *pgconn.PgConn, name, publication str
 	}
 	// Such a connection takes no parameters. wal_status is read through JSON because version 12 lacks it.
 	results, err := conn.Exec(ctx, fmt.Sprintf(`SELECT plugin, database, confirmed_flush_lsn, to_json(s)->>'wal_status',
-  to_json(s)->>'two_phase' = 'true' AND current_setting('max_prepared_transactions') <> '0'
+  to_json(s)->>'two_phase' = 'true' AND current_setting('max_prepared_transactions') <> '0', active
 FROM pg_catalog.pg_replication_slots s WHERE slot_name = %s;
 SELECT FROM pg_catalog.pg_publication WHERE pubname = %s`, literal(name), literal(publication))).ReadAll()
 	if err != nil {
@@ -99,6 +101,7 @@ SELECT FROM pg_catalog.pg_publication WHERE pubname = %s`, literal(name), litera
 	default:
 		s.history = s.historyOf(string(server[0]), string(server[1]))
 		s.confirmed, s.end = parseLSN(row[2]), parseLSN(server[2])
+		s.active = string(row[5]) == "t"
 		return s, s.readAncestors(ctx, conn, string(server[0]), string(server[1]))
 	}
 }

@@ -187,6 +187,11 @@ func (s *source) open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 	if !keep() {
 		err = errors.New("the server did not start replication in time")
 	}
+	// The previous session may have confirmed more before it ended. The server would then skip the
+	// transaction that the history expects, so Open must inspect the slot again.
+	if err == nil && s.slot.active && in.history.expectsLast {
+		err = &pgconn.PgError{Code: objectInUse, Message: "the slot was still in use"}
+	}
 	if err != nil {
 		stop(nil)
 		return opened, err
