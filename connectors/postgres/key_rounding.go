@@ -20,6 +20,9 @@ type keyFit int
 
 const (
 	keyExact keyFit = iota
+	// keyRespelled means that the column keeps the key's value, but not its spelling. That is harmless
+	// unless the view has two spellings of one value, so the sink only warns.
+	keyRespelled
 	// keyNormalized means that the column's type changes the key in the same way in every statement.
 	// The copy is right unless two keys become equal, so the row is written and the emitter is marked.
 	keyNormalized
@@ -51,7 +54,9 @@ func (typ *pgType) fit(values arrow.Array, row int) keyFit {
 	case *array.String:
 		text := a.Value(row)
 		rounded = typ.roundsText(text)
-		normalized = typ.oid == oidUUID && !isCanonicalUUID(text)
+		if typ.oid == oidUUID && !isCanonicalUUID(text) || typ.oid == oidChar && strings.HasSuffix(text, " ") {
+			return keyRespelled
+		}
 	case *array.Timestamp:
 		unit := time.Microsecond
 		if typ.oid == oidDate {
@@ -113,15 +118,18 @@ func isShortestFloat(number string, bits int) bool {
 	return number == string(appendFloat(nil, x, bits)) || number == strconv.FormatFloat(x, 'f', -1, bits)
 }
 
-// validateKey calls reject for the rows whose value i is keyRounded, and doubts one that is keyNormalized.
+// validateKey calls reject for the rows whose value i is keyRounded, and reports other inexact keys.
 func (t *transaction) validateKey(i int, reject func(row int, reason string)) {
 	c, values := &t.plan.columns[i], t.payloads.Value(i)
-	doubted := false
+	warned, doubted := false, false
 	for row := t.end; row < values.Len(); row++ {
 		fit := c.typ.fit(values, row)
 		switch {
 		case fit == keyRounded:
 			reject(row, "the value of column "+quote(c.name)+" "+sinkrows.Inexact)
+		case fit == keyRespelled && !warned && !t.target.createsTable:
+			warned = true
+			t.warnings.Set("key spelling", sinkrows.ParsedKeyWarning(t.target.table, quote(c.name), c.typ.name))
 		case fit == keyNormalized && !doubted && t.answerTo(row) == "":
 			doubted = true
 			t.doubt(int32(row), "the type "+c.typ.name+" of column "+quote(c.name)+" has changed a key, "+
@@ -153,7 +161,7 @@ func (t *target) parsedKeyWarning(p *plan) string {
 			typ = typ.element
 		}
 		source, _ := t.values[i].Base()
-		keepsText := slices.Contains([]string{categoryString, categoryEnum}, typ.category) && typ.oid != oidChar
+		keepsText := slices.Contains([]string{categoryString, categoryEnum}, typ.category)
 		// A UUID or TIME of the host arrives as text, so a cast would not help.
 		expectsText := typ.oid == oidUUID || typ.oid == oidTime
 		if strings.Contains(source, "STRING") && !keepsText && !expectsText && !c.json && !t.createsTable {

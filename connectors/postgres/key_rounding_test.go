@@ -33,7 +33,8 @@ func TestFitOfKeys(t *testing.T) {
 		{pgType{oid: oidTimestamptz, category: categoryTime}, timestamp, `1000, 200`, keyNormalized},
 		{pgType{oid: oidDate, category: categoryTime}, timestamp, `86400000000000, 1000`, keyNormalized},
 		{pgType{oid: oidFloat4}, decimal, `"0.10", "16777217.00"`, keyNormalized},
-		{pgType{oid: oidUUID}, text, id + "," + strings.ToUpper(id), keyNormalized},
+		{pgType{oid: oidUUID}, text, id + "," + strings.ToUpper(id), keyRespelled},
+		{pgType{oid: oidChar}, text, `"ab", "ab "`, keyRespelled},
 	} {
 		keys, _, err := array.FromJSON(memory.DefaultAllocator, c.from, strings.NewReader("["+c.values+"]"))
 		if err != nil {
