@@ -15,8 +15,8 @@ const MaxQueryBytes = 4 << 10
 // omission ends a text that was cut.
 const omission = " ..."
 
-// redact returns the part of a statement that can hold no password, connector option or value of a
-// sensitive column. A query is shown as it is, and any other statement up to its first literal.
+// redact returns the part of a statement that can hold no password, connector option or written
+// value. A query is shown with its literals, and any other statement up to its first literal.
 //
 // The text may be truncated or invalid. It is cut instead of masked, because after a mistyped quote
 // the end of a secret is unknown.
@@ -44,11 +44,11 @@ func isPlainQuery(text string, truncated bool) bool {
 		return false
 	}
 	for t := first; ; t = lex.After(text, t) {
-		changes := t.IsWord("INSERT", "UPDATE", "DELETE", "CREATE", "ALTER", "REPLAY", "SET_CONFIG")
+		changes := t.IsWord("INSERT", "UPDATE", "DELETE", "CREATE", "ALTER", "REPLAY", "SET_CONFIG", "MERGE", "EXECUTE")
 		continues := t.IsSign(";") && lex.After(text, t).Kind != lex.EOF
 		// A comment may be a disabled statement with a secret in quotes.
 		quotesInComment := strings.ContainsAny(text[t.Trivia.Offset:t.Trivia.End()], "'\"$")
-		if t.Kind == lex.Invalid || changes || continues || quotesInComment || t.IsWord("PASSWORD") {
+		if t.Kind == lex.Invalid || changes || continues || quotesInComment || t.IsWord("PASSWORD", "SECRET") {
 			return false
 		}
 		if t.Kind == lex.EOF {

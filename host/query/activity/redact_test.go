@@ -16,6 +16,8 @@ func TestRedact(t *testing.T) {
 		{"COPY (SELECT 1) TO STDOUT", whole},
 		{`UPDATE "t" SET n = $1`, whole},
 		{"COMMIT", whole},
+		{"COPY t TO 'f' (SECRET 'x')", "COPY t TO ..."},
+		{"EXPLAIN EXECUTE p('x')", "EXPLAIN EXECUTE p( ..."},
 		{"INSERT INTO t VALUES (4111, 'x')", "INSERT INTO t VALUES ( ..."},
 		{"WITH v AS (SELECT 'x') INSERT INTO t FROM v", "WITH v AS (SELECT ..."},
 		{"WITH v AS (SELECT 'x')" + long + "INSERT INTO t FROM v", "WITH v AS (SELECT ..."},
