@@ -85,12 +85,16 @@ func (b *Builder) isParameterValue(x *plan.Expr) func(value *plan.Expr) *plan.Ex
 	if len(candidates) == 0 {
 		return nil
 	}
+	// The sign of a number may have changed on its way.
 	return func(value *plan.Expr) *plan.Expr {
 		return plan.Or(mapIndexed(candidates, func(p *plan.Expr, _ int) *plan.Expr {
 			switch {
+			case p.Type.IsList() && value.Is(types.F64):
+				negated := b.Operator("-", floatLiteral(0, types.F64), value)
+				return plan.Or(b.Function("list_contains", p, value), b.Function("list_contains", p, negated))
 			case p.Type.IsList():
 				return b.Function("list_contains", p, value)
-			case p.Is(types.F64): // it may have been negated
+			case p.Is(types.F64):
 				return b.Operator("=", b.Function("abs", value), b.Function("abs", p))
 			}
 			return b.Operator("=", value, p)

@@ -243,6 +243,7 @@ func TestParametersOutsideTheRangeOfReal(t *testing.T) {
 	check("UPDATE t SET rs = $1", pgtype.Float8ArrayOID)
 	check("INSERT INTO t (id, rs) VALUES (1, $1)"+keepNewRow, pgtype.Float8ArrayOID)
 	check("SELECT unnest($1)::REAL", pgtype.Float8ArrayOID)
+	check("SELECT (-x)::REAL FROM unnest($1) u(x)", pgtype.Float8ArrayOID)
 	check("SELECT (-x)::REAL FROM (VALUES ($1)) v(x)", pgtype.Float8OID)
 	if got, err := run("SELECT d::REAL FROM t WHERE id = ANY($1)", pgtype.Float8ArrayOID, "1"); got != "0" {
 		t.Errorf("beside a list, the cast of a stored value returns %q, %v; want 0", got, err)
