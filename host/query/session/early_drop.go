@@ -63,19 +63,19 @@ func (t *transaction) checkEarlyDrops(graph *model.Graph, changes relationChange
 }
 
 // noteCopyBack ends the exemption of checkEarlyDrops for a table that is created again, if the statement
-// inserts rows that the transaction has written. Those may be the only copy of the dropped rows.
+// reads rows that the transaction has written. Those may be the only copy of the dropped rows.
 func (p *planned) noteCopyBack() {
 	t := &p.session.txn
-	insert, ok := p.stmt.(*ast.Insert)
-	if !ok || insert.Query == nil || len(t.queued) == 0 {
+	if len(t.queued) == 0 || !t.hasWrites() {
 		return
 	}
-	isWritten := func(item *ast.FromItem) bool {
-		return t.writes.HasWritten(ident.Name(strings.ToLower(item.Name.Unqualified().Text)))
-	}
-	if slices.ContainsFunc(insert.Query.Tables(), isWritten) {
-		t.reads = t.reads.AssumeCopied()
-	}
+	ast.InspectSQL(p.stmt, func(node any) bool {
+		item, ok := node.(*ast.FromItem)
+		if ok && t.writes.HasWritten(ident.Name(strings.ToLower(item.Name.Unqualified().Text))) {
+			t.reads = t.reads.AssumeCopied()
+		}
+		return true
+	})
 }
 
 // checkEarlySwaps fails if the changes give the name of a renamed table to one that the transaction has

@@ -86,6 +86,10 @@ SELECT n FROM e => 5
 BEGIN; SELECT * FROM e; INSERT INTO versions VALUES (5); DROP TABLE e; CREATE TABLE e (n BIGINT)
 INSERT INTO e SELECT n FROM public.Versions => ERROR 25001
 ROLLBACK
+BEGIN; SELECT * FROM e; INSERT INTO versions VALUES (5); DROP TABLE e; CREATE TABLE e (n BIGINT)
+SELECT max(n) FROM versions => 5
+INSERT INTO e VALUES (5) => ERROR 25001
+ROLLBACK
 SELECT n FROM e => 5
 
 -- The fence of a migration whose definitions fail does not outlast it.
