@@ -31,6 +31,7 @@ bench: build bench-out/python/ready bench-lake bench-mirrors bench-jobs bench-ne
 	$(GO) test ./test/connectors/commits -run '^$$' -bench . -benchtime 1x -count 3
 	$(MAKE) bench-freshness
 	$(MAKE) bench-postgres
+	$(MAKE) bench-incremental
 	$(MAKE) bench-rebuild
 	$(GO) test ./test/sql/stacked -run '^$$' -bench . -benchtime 1x
 	$(GO) test ./test/connectors/s3 -run '^$$' -bench . -benchtime 1x
@@ -59,6 +60,13 @@ bench-freshness: build previous
 .PHONY: bench-postgres
 bench-postgres: build
 	NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test ./bench/pgbench -run '^$$' -bench . -benchtime 10x -timeout 1h $(PGBENCH_FLAGS)
+
+# The cost of writes and views, beside PostgreSQL and DuckDB. For example:
+# make bench-incremental INCREMENTAL_FLAGS='-rows 100000 -nodes 3 -sink -baseline /opt/nervix/nervixd'
+.PHONY: bench-incremental
+bench-incremental: build
+	tools/servers.sh install
+	NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test ./bench/incremental -run '^$$' -bench . -benchtime 1x -timeout 2h $(INCREMENTAL_FLAGS)
 
 # Changes of a large view. For example: make bench-rebuild REBUILD_FLAGS='-rows 1000000 -rate 1000'
 REBUILD_FLAGS ?= -rows 10000000

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"flag"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -18,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/test/kit/nodes"
 	"github.com/nervix-go/nervix/test/kit/pgclient"
 	"github.com/nervix-go/nervix/test/kit/servers"
+	"github.com/nervix-go/nervix/test/kit/usage"
 )
 
 var scales = flag.String("scales", "1,10", "factors for the sizes of the tables")
@@ -105,7 +105,7 @@ func (w workload) load(b *testing.B, c *pgclient.Conn) {
 func (w workload) measure(b *testing.B, prefix string, server target, seconds int) float64 {
 	w.start(b, server, w.script, 1, "--time=1")()
 	duration := fmt.Sprint("--time=", seconds)
-	before := cpuTime(server.pid)
+	before := usage.OfProcesses(server.pid).CPU
 	reads := w.start(b, server, w.script, w.clients, duration)
 	if w.writeRate > 0 {
 		_, rate := w.start(b, server, upsert, 32, duration, "--rate", strconv.Itoa(w.writeRate))()
@@ -114,7 +114,8 @@ func (w workload) measure(b *testing.B, prefix string, server target, seconds in
 	count, rate := reads()
 	time.Sleep(200 * time.Millisecond) // PostgreSQL's backends exit
 	b.ReportMetric(rate, prefix+"tx/s")
-	b.ReportMetric(float64((cpuTime(server.pid)-before).Microseconds())/count, prefix+"cpu-µs/tx")
+	cpu := usage.OfProcesses(server.pid).CPU - before
+	b.ReportMetric(float64(cpu.Microseconds())/count, prefix+"cpu-µs/tx")
 	return rate
 }
 
@@ -138,20 +139,4 @@ func (w workload) start(
 		}
 		return nodes.Must(strconv.ParseFloat(match[1], 64)), nodes.Must(strconv.ParseFloat(match[2], 64))
 	}
-}
-
-// cpuTime returns the CPU time of a process and of its children, including those that have exited.
-func cpuTime(pid int) (sum time.Duration) {
-	files, _ := filepath.Glob("/proc/[0-9]*/stat")
-	for _, file := range files {
-		content, _ := os.ReadFile(file)
-		stat := strings.Fields(string(content))
-		if len(stat) < 17 || stat[0] != strconv.Itoa(pid) && stat[3] != strconv.Itoa(pid) {
-			continue
-		}
-		for _, ticks := range stat[13:17] {
-			sum += time.Duration(nodes.Must(strconv.Atoi(ticks))) * 10 * time.Millisecond
-		}
-	}
-	return sum
 }

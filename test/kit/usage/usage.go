@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package usage measures the resources that the calling process uses, for tests and benchmarks.
+// Package usage measures the resources that processes use, for tests and benchmarks.
 package usage
 
 import (
