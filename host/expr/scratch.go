@@ -30,6 +30,7 @@ type Scratch struct {
 	limits      Limits
 	interrupted bool
 	arguments   []arrow.Array
+	listSets    *ListSets // may be nil
 }
 
 // NewScratch makes the working memory of one lane.

@@ -7,8 +7,10 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/expr/loop"
+	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
@@ -79,39 +81,82 @@ func (c *checker) sqlMember(e *ast.Call) operand {
 	return v
 }
 
-// listMember hashes its list once for each batch. A null list counts as empty.
+// ListSets keeps the hash sets of `x = ANY (list)` for the batches of one query, whose arguments and
+// time must not change. The zero value is empty. It is not safe for concurrent use.
+type ListSets struct {
+	byCall map[*listMember]*listSet
+}
+
+// KeepListSets makes later evaluations hash a long list only once, instead of once for each batch.
+func (s *Scratch) KeepListSets(sets *ListSets) { s.listSets = sets }
+
+// minKeptListSet is the length from which keeping a set is worth a copy of its list.
+const minKeptListSet = 256
+
+// listSet has the elements of a list that is not empty.
+type listSet struct {
+	Index
+	hasNull bool
+}
+
+// listMember tests whether values are in a list. A null list counts as empty.
 type listMember struct {
 	value, list node
 	item        types.Type
 }
 
-func (x *listMember) eval(r *run, sel []byte) column {
-	value, list := x.value.eval(r, sel), x.list.eval(r, sel)
-	first := 0
+// set returns the elements of the list, or nil if it has none or no row is selected.
+func (x *listMember) set(r *run, sel []byte) *listSet {
+	kept := r.mem.listSets
+	if kept != nil && kept.byCall[x] != nil {
+		return kept.byCall[x]
+	}
+	list, first := x.list.eval(r, sel), 0
 	for first < r.n && !validAt(sel, first) {
 		first++
 	}
 	if first == r.n || !validAt(list.valid, list.at(first)) {
-		return r.boolColumn(false)
+		return nil
 	}
 	lists := list.src.(array.ListLike)
 	from, to := lists.ValueOffsets(list.at(first))
 	if from == to {
-		return r.boolColumn(false)
+		return nil
+	}
+	if kept == nil || to-from < minKeptListSet {
+		return x.hash(r, lists.ListValues(), int(from), int(to))
 	}
 
-	set := Index{keys: r.input(lists.ListValues(), x.item, false)}
+	// A set that outlives the evaluation must not refer to its memory.
+	values, span := lists.ListValues(), batch.AppendSpan(nil, 0, int(from), int(to))
+	values = batch.Splice(values.DataType(), []arrow.ArrayData{values.Data()}, span, memory.DefaultAllocator)
+	if kept.byCall == nil {
+		kept.byCall = make(map[*listMember]*listSet)
+	}
+	kept.byCall[x] = x.hash(&run{mem: NewScratch()}, values, 0, values.Len())
+	return kept.byCall[x]
+}
+
+// hash returns the set of the values [from, to), in the memory of r.
+func (x *listMember) hash(r *run, values arrow.Array, from, to int) *listSet {
+	set := &listSet{Index: Index{keys: r.input(values, x.item, false)}}
 	set.slots = loop.View[uint32](r.mem.bytes(8 << bits.Len(uint(to-from))))
 	clear(set.slots)
-	hasNull := false
-	for i := int(from); i < int(to); i++ {
+	for i := from; i < to; i++ {
 		if validAt(set.keys.valid, i) {
 			*set.slot(&set.keys, i) = uint32(i) + 1
 		} else {
-			hasNull = true
+			set.hasNull = true
 		}
 	}
+	return set
+}
 
+func (x *listMember) eval(r *run, sel []byte) column {
+	value, set := x.value.eval(r, sel), x.set(r, sel)
+	if set == nil {
+		return r.boolColumn(false)
+	}
 	out := column{kind: types.Bool, n: value.n, konst: value.konst, ownValid: true}
 	out.bits, out.valid = r.mem.zeros(value.n), r.mem.zeros(value.n)
 	for row := range value.n {
@@ -120,7 +165,7 @@ func (x *listMember) eval(r *run, sel []byte) column {
 		case *set.slot(&value, row) != 0:
 			setBit(out.bits, row)
 			setBit(out.valid, row)
-		case !hasNull:
+		case !set.hasNull:
 			setBit(out.valid, row)
 		}
 	}

@@ -103,6 +103,8 @@ func textDecoder(t types.Type, oid uint32) Decoder {
 		return jsonDecoder(t)
 	case t.Scalar == types.Datetime && oid == TimestampOID:
 		return func(b array.Builder, text []byte) error { return decodeTimestamp(b, text, sqltime.ParseLocal) }
+	case t.Scalar == types.I64 && oid != NumericOID:
+		return decodeBigint
 	case t.Scalar.Integer() && oid == NumericOID:
 		return func(b array.Builder, text []byte) error {
 			v, err := decimal.Parse(bytes.TrimSpace(text), decimal.MaxPrecision, 0)
@@ -113,6 +115,24 @@ func textDecoder(t types.Type, oid uint32) Decoder {
 		}
 	}
 	return decodeScalar
+}
+
+// decodeBigint is decodeScalar with a fast path for digits that cannot overflow.
+func decodeBigint(b array.Builder, text []byte) error {
+	const safeDigits = 18
+	builder, ok := b.(*array.Int64Builder)
+	if !ok || len(text) == 0 || len(text) > safeDigits {
+		return decodeScalar(b, text)
+	}
+	var v int64
+	for _, c := range text {
+		if c < '0' || c > '9' {
+			return decodeScalar(b, text)
+		}
+		v = 10*v + int64(c-'0')
+	}
+	builder.Append(v)
+	return nil
 }
 
 // classify converts the error of a parser, which may be nil.

@@ -77,7 +77,7 @@ func pushBatch(out *subscription, p *projection, input filterInput, item tap.Ite
 	for i, field := range p.read {
 		columns[i] = item.Record.Column(field)
 	}
-	mask, err := p.evaluate(out.ctx, input, columns, rows)
+	mask, err := p.evaluate(out.ctx, &input, columns, rows)
 	if err != nil {
 		return err
 	}

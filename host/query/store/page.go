@@ -163,7 +163,7 @@ func (b *pageBuilder) finish(ctx context.Context, ended bool) (page, error) {
 		return out, b.err
 	}
 	p, columns := b.projection, b.columns.Finish(memory.DefaultAllocator)
-	mask, err := p.evaluate(ctx, b.input, columns, rows)
+	mask, err := p.evaluate(ctx, &b.input, columns, rows)
 	switch {
 	case err != nil:
 		return out, err

@@ -92,10 +92,11 @@ type filterInput struct {
 	budget    *budget.Budget
 	now       vtime.Logical
 	arguments query.Arguments
+	listSets  expr.ListSets
 }
 
 // evaluate returns a bit for each row that passes the filter, or nil if there is no filter.
-func (p *projection) evaluate(ctx context.Context, in filterInput, columns []arrow.Array, rows int) ([]byte, error) {
+func (p *projection) evaluate(ctx context.Context, in *filterInput, columns []arrow.Array, rows int) ([]byte, error) {
 	if p.filter == nil {
 		return nil, nil
 	}
@@ -103,6 +104,7 @@ func (p *projection) evaluate(ctx context.Context, in filterInput, columns []arr
 	defer meter.Close()
 	env := expr.Env{Rows: rows, Now: in.now, Alloc: memory.DefaultAllocator, Scratch: expr.NewMeteredScratch(meter)}
 	env.Scratch.SetArguments(in.arguments)
+	env.Scratch.KeepListSets(&in.listSets)
 	env.Random = func(b []byte) { _, _ = rand.Read(b) } // it never fails
 	env.Columns[expr.RecordInput] = columns
 	mask, failed := p.filter.EvalMask(&env, nil)

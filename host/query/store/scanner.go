@@ -37,25 +37,44 @@ type lookup struct {
 	unread []storedKey
 }
 
+// lookupBatch is the greatest number of keys that share a lock, and are loaded into the CPU cache together.
+const lookupBatch = 64
+
 func (l *lookup) next(ctx context.Context) (page, error) {
-	for n := 0; n < pageRows && len(l.unread) > 0 && !l.full(); n++ {
-		key, branch := l.unread[0].Key, l.relation.branchOf(l.unread[0])
-		l.unread = l.unread[1:]
+	for before := len(l.unread); before-len(l.unread) < pageRows && len(l.unread) > 0 && !l.full(); {
+		branch := l.relation.branchOf(l.unread[0])
 		subtask := l.subtasks[ident.SubtaskOf(branch.Group(), len(l.subtasks)).Index]
 		if subtask == nil {
+			l.unread = l.unread[1:]
 			continue
 		}
-		err := subtask.View(ctx, int(branch.Group())%subtask.Parts(), l.epoch, func(state keyed.State) {
-			if b, exists := state.Find(branch); exists {
-				if v := l.get(state, b, key); l.matches(v) {
-					l.add(opInsert, v)
-				}
-			}
-			l.check(state.Err())
-		})
-		l.check(err)
+		l.check(subtask.View(ctx, int(branch.Group())%subtask.Parts(), l.epoch, l.readBatch))
 	}
 	return l.finish(ctx, len(l.unread) == 0)
+}
+
+// readBatch reads the first unread key and some that follow it in the same branch, until the page is full.
+func (l *lookup) readBatch(state keyed.State) {
+	n := 1
+	for n < min(len(l.unread), lookupBatch) && l.unread[n].Group == l.unread[0].Group {
+		n++
+	}
+	b, exists := state.Find(l.relation.branchOf(l.unread[0]))
+	if !l.check(state.Err()) || !exists {
+		l.unread = l.unread[n:]
+		return
+	}
+	for _, k := range l.unread[1:n] {
+		state.Hint(b, versioned.RowsTable, k.Key)
+	}
+	state.Warm()
+	for ; n > 0 && !l.full(); n-- {
+		if v := l.get(state, b, l.unread[0].Key); l.matches(v) {
+			l.add(opInsert, v)
+		}
+		l.unread = l.unread[1:]
+	}
+	l.check(state.Err())
 }
 
 // scanner is the source that follows an access path through all branches. Between two pages it keeps only

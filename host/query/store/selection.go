@@ -87,8 +87,14 @@ func (r *relation) encodeKeys(columns []arrow.Array) ([]storedKey, error) {
 	var encoder rowcodec.Encoder
 	encoder.Reset(ordered)
 	keys := make([]storedKey, columns[0].Len())
+	var free []byte // the rest of a block that many keys share
 	for row := range keys {
-		keys[row].Key = stateful.ShortenKey(encoder.AppendShortKey(make([]byte, 0, 24), row), 0)
+		const usualKeyBytes = 24
+		if cap(free) < usualKeyBytes {
+			free = make([]byte, 0, usualKeyBytes*min(len(keys)-row, 256))
+		}
+		key := stateful.ShortenKey(encoder.AppendShortKey(free, row), 0)
+		keys[row].Key, free = slices.Clip(key), key[len(key):]
 	}
 	if r.bucket == nil || len(keys) == 0 {
 		return keys, nil

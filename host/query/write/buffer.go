@@ -18,30 +18,34 @@ var keySeed = maphash.MakeSeed()
 // it, and then it never changes. The zero value is empty.
 type layer struct {
 	data []byte
-	// slots is a hash table with linear probing. A slot has an offset in data plus one, or 0.
-	slots []uint32
+	// slots is a hash table with linear probing.
+	slots []layerSlot
 	count int
 }
 
-// slot returns the slot of a key, or else the free one where it belongs.
-func (l *layer) slot(key []byte) (*uint32, writelog.Change) {
-	for i := maphash.Bytes(keySeed, key); ; i++ {
-		slot := &l.slots[i&uint64(len(l.slots)-1)]
-		if *slot == 0 {
-			return slot, writelog.Change{}
-		}
-		if c, _ := writelog.DecodeChange(l.data[*slot-1:]); bytes.Equal(c.Key, key) {
-			return slot, c
-		}
-	}
+// layerSlot refers to a change. With its hash, probing and growing need not decode other changes.
+type layerSlot struct {
+	hash uint32
+	// position is an offset in layer.data plus one, or 0 if the slot is free.
+	position uint32
 }
+
+func hashKey(key []byte) uint32 { return uint32(maphash.Bytes(keySeed, key)) }
 
 func (l *layer) get(key []byte) (writelog.Change, bool) {
 	if l.count == 0 {
 		return writelog.Change{}, false
 	}
-	slot, c := l.slot(key)
-	return c, *slot != 0
+	hash, mask := hashKey(key), uint32(len(l.slots)-1)
+	for i := hash & mask; l.slots[i].position != 0; i = (i + 1) & mask {
+		if l.slots[i].hash != hash {
+			continue
+		}
+		if c, _ := writelog.DecodeChange(l.data[l.slots[i].position-1:]); bytes.Equal(c.Key, key) {
+			return c, true
+		}
+	}
+	return writelog.Change{}, false
 }
 
 func (l *layer) has(key []byte) bool {
@@ -51,17 +55,38 @@ func (l *layer) has(key []byte) bool {
 
 // add copies a change whose key the layer does not have.
 func (l *layer) add(c writelog.Change) {
-	if 2*l.count >= len(l.slots) {
-		l.slots = make([]uint32, max(8, 2*len(l.slots)))
-		for offset, old := range writelog.Changes(l.data) {
-			slot, _ := l.slot(old.Key)
-			*slot = uint32(offset) + 1
+	if 4*l.count >= 3*len(l.slots) {
+		old := l.slots
+		l.slots = make([]layerSlot, max(8, 2*len(old)))
+		for _, slot := range old {
+			if slot.position != 0 {
+				l.place(slot)
+			}
 		}
 	}
-	slot, _ := l.slot(c.Key)
-	*slot = uint32(len(l.data)) + 1
-	l.data = c.Append(l.data)
+	l.place(layerSlot{hashKey(c.Key), uint32(len(l.data)) + 1})
+	l.data = c.Append(growBuffer(l.data, len(c.Key)+len(c.Row)))
 	l.count++
+}
+
+// place stores a slot in the first free one of its probe sequence.
+func (l *layer) place(slot layerSlot) {
+	mask := uint32(len(l.slots) - 1)
+	i := slot.hash & mask
+	for l.slots[i].position != 0 {
+		i = (i + 1) & mask
+	}
+	l.slots[i] = slot
+}
+
+// growBuffer makes room for n more bytes. It doubles a buffer of moderate size, which append would
+// grow by a quarter and so copy four times as much.
+func growBuffer(data []byte, n int) []byte {
+	const maxStepBytes = 2 << 20
+	if cap(data)-len(data) >= n {
+		return data
+	}
+	return slices.Grow(data, max(n, min(len(data), maxStepBytes)))
 }
 
 // A buffer has the writes of a transaction to one table. It is immutable, so savepoints and open

@@ -222,7 +222,7 @@ func (x *execution) placeMoved(columns []arrow.Array, n int) error {
 	keys, rows := newEncoder(pick(columns, x.table.key)), newEncoder(columns)
 	for i := range n {
 		key := keys.key(i)
-		if x.written.has(key) || found.of(key).stored && !x.removed.has(key) {
+		if x.written.has(key) || found.ofRow(i).stored && !x.removed.has(key) {
 			return x.errDuplicate()
 		}
 		x.record(writelog.Put, key, rows.row(i))

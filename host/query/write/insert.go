@@ -5,6 +5,7 @@ package write
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -40,7 +41,8 @@ func (x *execution) insert(supplied []arrow.Array, n int) (err error) {
 	keys, rows := newEncoder(pick(columns, t.key)), newEncoder(columns)
 	for i := 0; i < n && err == nil; i++ {
 		key := keys.key(i)
-		switch match, touched := found.of(key), x.touched(key); {
+		match, touched := found.ofRow(i), x.touched(key)
+		switch {
 		case !touched && !match.stored:
 			row := rows.row(i)
 			x.record(op, key, row)
@@ -70,8 +72,11 @@ func (x *execution) provisionalIDs(n int) arrow.Array {
 	return ids.NewArray()
 }
 
-// lookup maps the encoded keys of a batch to what the table has for them.
-type lookup map[string]*keyMatch
+// lookup has what the table has for the keys of a batch. The zero value stands for keys that are all new.
+type lookup struct {
+	byKey map[string]*keyMatch
+	byRow []*keyMatch
+}
 
 type keyMatch struct {
 	// proposed is the first row of the batch with the key, and stored is set if the table has one too.
@@ -82,11 +87,32 @@ type keyMatch struct {
 	updateRow int
 }
 
-func (l lookup) of(key []byte) keyMatch {
-	if match := l[string(key)]; match != nil {
-		return *match
+// newLookup returns a lookup without stored rows for n keys, and the first row with each key.
+func newLookup(keyColumns []arrow.Array, n int) (_ lookup, distinct []int32) {
+	l := lookup{byKey: make(map[string]*keyMatch, n), byRow: make([]*keyMatch, n)}
+	keys, matches := newEncoder(keyColumns), make([]keyMatch, n)
+	distinct = make([]int32, 0, n)
+	var text strings.Builder // holds the keys of the map, which saves an allocation for each
+	for i := range n {
+		key := keys.key(i)
+		l.byRow[i] = l.byKey[string(key)]
+		if l.byRow[i] != nil {
+			continue
+		}
+		text.Write(key)
+		matches[i].proposed = int32(i)
+		l.byRow[i] = &matches[i]
+		l.byKey[text.String()[text.Len()-len(key):]] = &matches[i]
+		distinct = append(distinct, int32(i))
 	}
-	return keyMatch{}
+	return l, distinct
+}
+
+func (l lookup) ofRow(row int) keyMatch {
+	if l.byRow == nil {
+		return keyMatch{}
+	}
+	return *l.byRow[row]
 }
 
 // lookUp finds the stored rows that have the keys of n whole rows. Unless upsert is nil, it also
@@ -94,15 +120,7 @@ func (l lookup) of(key []byte) keyMatch {
 func (x *execution) lookUp(columns []arrow.Array, n int, upsert *exec.Plan) (lookup, error) {
 	t := x.table
 	keyColumns := pick(columns, t.key)
-	keys, found, matches := newEncoder(keyColumns), make(lookup, n), make([]keyMatch, n)
-	distinct := make([]int32, 0, n)
-	for i := range matches {
-		if key := keys.key(i); found[string(key)] == nil {
-			matches[i].proposed = int32(i)
-			found[string(key)] = &matches[i]
-			distinct = append(distinct, int32(i))
-		}
-	}
+	found, distinct := newLookup(keyColumns, n)
 
 	wanted := t.key
 	if upsert != nil {
@@ -111,7 +129,7 @@ func (x *execution) lookUp(columns []arrow.Array, n int, upsert *exec.Plan) (loo
 	scan := query.Scan{Relation: t.name(), Fields: t.fieldNames(wanted), Keys: take(keyColumns, distinct)}
 	rows, err := x.snapshot.Scan(x.ctx, scan)
 	if err != nil {
-		return nil, err
+		return lookup{}, err
 	}
 	return found, each(x.ctx, rows, func(stored []arrow.Array, n int) error {
 		storedKeys := stored
@@ -120,7 +138,7 @@ func (x *execution) lookUp(columns []arrow.Array, n int, upsert *exec.Plan) (loo
 		}
 		keys, proposed := newEncoder(storedKeys), make([]int32, n)
 		for i := range n {
-			match := found[string(keys.key(i))]
+			match := found.byKey[string(keys.key(i))]
 			match.stored = true
 			proposed[i] = match.proposed
 		}
@@ -143,7 +161,7 @@ func (x *execution) evaluateUpsert(pairs []arrow.Array, found lookup) error {
 			return err
 		}
 		for i := range n {
-			match := found[string(u.oldKeys.key(i))]
+			match := found.byKey[string(u.oldKeys.key(i))]
 			match.update, match.updateRow = u, i
 			size += len(u.rows.row(i))
 		}

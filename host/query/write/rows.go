@@ -145,7 +145,7 @@ type rowList struct {
 	data   []byte
 }
 
-func (l *rowList) add(row []byte) { l.data = append(l.data, row...) }
+func (l *rowList) add(row []byte) { l.data = append(growBuffer(l.data, len(row)), row...) }
 
 // addAll is a visitor. It fails if the list outgrows a transaction.
 func (l *rowList) addAll(columns []arrow.Array, n int) error {

@@ -43,6 +43,9 @@ func (r *Reader) readTextHeader() error {
 func (r *Reader) readLine() error {
 	quoted, escaped := false, false
 	for {
+		if !escaped {
+			r.readPlainBytes()
+		}
 		c, ok := r.readByte()
 		if !ok && len(r.row) == 0 {
 			return io.EOF
@@ -81,6 +84,17 @@ func (r *Reader) readLine() error {
 		return io.EOF
 	}
 	return nil
+}
+
+// readPlainBytes appends the buffered input to row, up to a line break, quote or escape.
+func (r *Reader) readPlainBytes() {
+	buffered, _ := r.in.Peek(min(r.in.Buffered(), types.MaxPayload-len(r.row)))
+	n := 0
+	for n < len(buffered) && !r.special[buffered[n]] {
+		n++
+	}
+	r.row = append(r.row, buffered[:n]...)
+	_, _ = r.in.Discard(n)
 }
 
 // endLine consumes a line break. If CR and LF both occur alone, one of them belongs to a value.

@@ -39,6 +39,8 @@ type Reader struct {
 	decoders   []pgtypes.Decoder
 	builder    *array.RecordBuilder
 	fixedBytes int // the memory of a row of nulls
+	// special is set for the bytes that can affect where a line ends.
+	special [256]bool
 
 	started, ended bool
 	// line is where the current row starts, and lines is the number of line breaks so far. In the binary
@@ -52,6 +54,9 @@ type Reader struct {
 // NewReader returns a reader for the columns of a layout. After an error, in must keep returning it.
 func NewReader(l *Layout, in io.Reader) *Reader {
 	r := &Reader{Layout: l, in: bufio.NewReader(in), row: []byte{}, line: 1}
+	for _, c := range []byte{'\n', '\r', '\\', l.quote, l.escape} {
+		r.special[c] = true
+	}
 	var fields []arrow.Field
 	for _, column := range l.columns {
 		r.decoders = append(r.decoders, pgtypes.NewDecoder(column.Type, pgtypes.ColumnOID(column), l.Format))
