@@ -23,6 +23,10 @@ type ViewFeed struct {
 	Weighted bool
 	// Readers is ordered by serial.
 	Readers []FeedReader
+	// UsedColumns has, by serial, the indexes of the Columns that a reader depends on. A reader without
+	// an entry needs every change. It is not part of the fingerprint: a view that begins to use another
+	// column gets a new serial.
+	UsedColumns map[int][]int
 	// Times has the offset from the event time, in nanoseconds, for the indexes of Columns that bound it.
 	Times map[int]int64
 	// Exclusive means that no operator reads the first route of an aggregator.
@@ -61,6 +65,26 @@ func feedReaders(definitions catalog.Catalog, relay ident.Ref, emitters map[iden
 	return readers
 }
 
+// usedFeedColumns returns ViewFeed.UsedColumns for the relay of a result table's feed.
+func usedFeedColumns(definitions catalog.Catalog, relay ident.Ref, columns []types.Field) map[int][]int {
+	used := map[int][]int{}
+	for ref := range definitions.Downstream(relay) {
+		reader := definitions.Find(ref)
+		serial := sqlparts.ReaderSerial(reader)
+		fields, known := sqlparts.FieldsReadBy(reader)
+		indexes := used[serial]
+		for i, column := range columns {
+			if (!known || fields[column.Name]) && !slices.Contains(indexes, i) {
+				indexes = append(indexes, i)
+			}
+		}
+		slices.Sort(indexes)
+		used[serial] = indexes
+	}
+	maps.DeleteFunc(used, func(_ int, indexes []int) bool { return len(indexes) == len(columns) })
+	return used
+}
+
 // feedColumns returns the fields of an operator's result without those that describe a change.
 func (n *node) feedColumns(result *types.Schema) []types.Field {
 	if ast.OwnerOf(n.e.def).Kind == ident.KindTable { // it may have a column named like ast.CopyField
@@ -94,6 +118,9 @@ func (n *node) planFeed(plan *Relational) {
 		if t, ok := sqlparts.FeedOf(def).Times[f.Name]; ok {
 			feed.Times[i] = t.Offset
 		}
+	}
+	if feed.Weighted && def.DefKind() == ident.KindResultTable {
+		feed.UsedColumns = usedFeedColumns(definitions, plan.Routes[route].Relay.Ref, feed.Columns)
 	}
 	plan.Feed = feed
 	plan.Routes[route].Addressed = true

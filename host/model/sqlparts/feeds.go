@@ -3,6 +3,7 @@
 package sqlparts
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -87,4 +88,43 @@ func ReaderSerial(reader ast.Definition) (serial int) {
 		return true
 	})
 	return serial
+}
+
+// FieldsReadBy returns the names of the fields that the reader of a feed uses. ok is false if it may
+// depend on any field. That includes a reader with an expression that can fail, because a failed row
+// is matched with its retraction by all its values.
+func FieldsReadBy(reader ast.Definition) (fields map[ident.Name]bool, ok bool) {
+	def, ok := reader.(*ast.CreateProcessor)
+	if !ok || !ast.IsGenerated(def) || len(def.Dependencies) > 0 {
+		return nil, false
+	}
+	fields = make(map[ident.Name]bool)
+	visit := func(x ast.Expr) bool {
+		if path, isPath := x.(*ast.Path); isPath {
+			fields[path.Field.Name] = true
+		}
+		ok = ok && neverFails(x)
+		return ok
+	}
+	ast.Walk(def.Filter, visit)
+	ast.WalkClause(&def.Inputs, visit)
+	ast.WalkClause(&def.Routes, visit)
+	inherits := slices.ContainsFunc(def.Routes, func(r ast.Route) bool { return r.Construct.Inherit != nil })
+	return fields, ok && !inherits
+}
+
+// neverFails reports whether an operation is known to succeed for all values of its operands.
+func neverFails(x ast.Expr) bool {
+	switch x := x.(type) {
+	case *ast.Path, *ast.Literal, *ast.If, *ast.Case, *ast.In, *ast.Between, *ast.Distinct, *ast.TryCast:
+		return true
+	case *ast.Unary:
+		_, constant := x.X.(*ast.Literal)
+		return x.Op == ast.OpNot || constant
+	case *ast.Binary:
+		return slices.Contains([]ast.Op{ast.OpOr, ast.OpAnd, ast.OpEq, ast.OpNe, ast.OpLt, ast.OpLe, ast.OpGt, ast.OpGe}, x.Op)
+	case *ast.Call:
+		return slices.Contains([]ident.Name{"key_bucket", "is_null", "coalesce"}, x.Name.Name)
+	}
+	return false
 }

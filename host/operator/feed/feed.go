@@ -7,6 +7,7 @@ package feed
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -55,6 +56,8 @@ type Feed struct {
 	// addresses has the encoded ast.ReadersField for each reader alone, and everyone that for all of them.
 	addresses [][]byte
 	everyone  []byte
+	// updates is nil if every reader needs every update.
+	updates *updateFilter
 
 	branches map[keyed.Branch]*feedBranch
 	// unfinished has, for each reader, the branches whose range has yet to move.
@@ -117,12 +120,19 @@ func New(plan *model.Relational, head int) *Feed {
 	}
 	f.changes.Routes = []int{feed.Route}
 	f.stored.Routes = f.changes.Routes
-	encode := func(serial int) []byte { return binary.LittleEndian.AppendUint64([]byte{0}, uint64(serial)) }
 	for _, r := range feed.Readers {
-		f.addresses = append(f.addresses, encode(-r.Serial))
-		f.everyone = encode(r.Serial)
+		f.addresses = append(f.addresses, encodeAddress(-r.Serial))
+		f.everyone = encodeAddress(r.Serial)
+	}
+	if len(feed.UsedColumns) > 0 && head == len(feed.Columns) {
+		f.updates = newUpdateFilter(feed)
 	}
 	return f
+}
+
+// encodeAddress returns a value of ast.ReadersField as a row of rowcodec.
+func encodeAddress(value int) []byte {
+	return binary.LittleEndian.AppendUint64([]byte{0}, uint64(value))
 }
 
 // load reads the ranges. It must precede all other work of a machine, so that any later branch is known to be new.
@@ -215,9 +225,26 @@ func (f *Feed) Replace(s *stateful.Step, b keyed.Branch, key []byte, old, next R
 		next.Copies -= old.Copies
 		old.Copies = 0
 	}
+
+	// An update goes only to the readers that use a changed column, unless a backfill is in progress.
+	if f.updates != nil && old.Copies != 0 && old.Copies == next.Copies && f.isComplete(b) {
+		addresses, err := f.updates.recipients(old.Head, next.Head)
+		s.Err = cmp.Or(s.Err, err)
+		for _, address := range addresses {
+			f.changes.Add(s, b, s.Now.NS(), next.Copies, next.Head, nil, address)
+			f.changes.Add(s, b, s.Now.NS(), -old.Copies, old.Head, nil, address)
+		}
+		return
+	}
 	old.Copies = -old.Copies
 	f.Add(s, b, key, s.Now.NS(), next)
 	f.Add(s, b, key, s.Now.NS(), old)
+}
+
+// isComplete reports whether all readers have all rows of a branch.
+func (f *Feed) isComplete(b keyed.Branch) bool {
+	branch := f.branches[b]
+	return branch != nil && branch.complete
 }
 
 // Add sends further copies of the row of an entry, or retracts some. It may write to the state.

@@ -3,6 +3,7 @@
 package rowcodec
 
 import (
+	"bytes"
 	"encoding/binary"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -57,6 +58,11 @@ func (f *Fields) Split(row []byte) error {
 }
 
 func (f *Fields) value(column int) []byte { return f.row[f.ends[column]:f.ends[column+1]] }
+
+// Equal reports whether a column has the same encoding in the rows of f and other.
+func (f *Fields) Equal(other *Fields, column int) bool {
+	return IsNull(f.row, column) == IsNull(other.row, column) && bytes.Equal(f.value(column), other.value(column))
+}
 
 // AppendRow appends a row that has only the given columns.
 func (f *Fields) AppendRow(dst []byte, columns []int) []byte {

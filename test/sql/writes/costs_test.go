@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package writes
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
+	"github.com/nervix-go/nervix/test/kit/pgclient"
+)
+
+func TestViewsAfterUpdatesOfUnusedColumns(t *testing.T) {
+	t.Parallel()
+	c := pgclient.CreateDatabase(t, nodes.Start(t, nodes.Options{}), "d")
+	c.Run("CREATE TABLE shops (id BIGINT PRIMARY KEY, name TEXT, staff BIGINT, seen BIGINT)")
+	c.Run("CREATE TABLE orders (id BIGINT PRIMARY KEY, shop BIGINT)")
+	c.Run("INSERT INTO shops VALUES (1, 'north', 1, 0); INSERT INTO orders SELECT i, 1 FROM range(100) r(i)")
+	const join = " FROM orders JOIN shops ON shops.id = shop GROUP BY name"
+	c.Run("CREATE VIEW totals AS SELECT name, count(*) AS n" + join)
+	c.Run("CREATE VIEW latest AS SELECT max(seen) AS seen FROM shops")
+	c.Expect("SELECT * FROM totals, latest", "north|100|0")
+
+	c.Run("UPDATE shops SET seen = 5")
+	c.Expect("SELECT * FROM totals, latest", "north|100|5")
+	c.Run("UPDATE shops SET name = NULL")
+	c.Expect("SELECT * FROM totals, latest", "NULL|100|5")
+
+	// The view begins to use the column.
+	c.Run("CREATE OR REPLACE VIEW totals AS SELECT name, count(*) AS n, sum(seen) AS seen" + join)
+	c.Run("UPDATE shops SET seen = 6")
+	c.Expect("SELECT * FROM totals", "NULL|100|600")
+
+	// A failed row is still matched with its retraction after an unused column has changed.
+	c.Run("CREATE VIEW doubled AS SELECT id, staff * 2 AS n FROM shops")
+	c.Expect("SELECT * FROM doubled", "1|2")
+	c.Run("UPDATE shops SET staff = 9223372036854775807")
+	c.Run("UPDATE shops SET seen = 7")
+	nodes.Eventually(t, "the view is incomplete", func() bool { return isIncomplete(c, "doubled") })
+	c.Run("UPDATE shops SET staff = 2")
+	nodes.Eventually(t, "the view is complete", func() bool { return !isIncomplete(c, "doubled") })
+}
+
+func isIncomplete(c *pgclient.Conn, view string) bool {
+	return strings.Contains(strings.ToLower(c.Run("DESCRIBE VIEW "+view)), "incomplete")
+}
+
+func TestAnyOfLongListAcrossPages(t *testing.T) {
+	t.Parallel()
+	c := pgclient.CreateDatabase(t, nodes.Start(t, nodes.Options{}), "d")
+	c.Run("CREATE TABLE t (id BIGINT PRIMARY KEY, label TEXT)")
+	c.Run("INSERT INTO t SELECT i, i::TEXT FROM range(9000) r(i)")
+
+	// The statement is prepared once, and must not keep the lists of its first execution.
+	for _, step := range []int{3, 2} {
+		var ids []int
+		var excluded []string
+		for id := 0; id < 12000; id += step {
+			ids = append(ids, id)
+			excluded = append(excluded, strconv.Itoa(2*id))
+		}
+		tag, err := c.Exec(t.Context(), "UPDATE t SET label = label WHERE id = ANY($1) AND NOT label = ANY($2)", ids, excluded)
+		nodes.NoError(t, err)
+		nodes.Equal(t, int(tag.RowsAffected()), 9000/step/2)
+	}
+}
