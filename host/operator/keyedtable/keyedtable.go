@@ -33,8 +33,10 @@ import (
 // Spec returns the description of a table for the driver. plan.Changes must be set.
 func Spec(plan *model.ResultTable) stateful.Spec {
 	spec := versioned.Spec(plan, func() versioned.Machine { return newMachine(plan) }, NewEntryDecoder)
-	spec.MostlyCold = true
-	spec.DefersCleanup = plan.Changes.WriteTag != ""
+	// Applications read and update the rows of a writable table, so those use all free state memory.
+	writable := plan.Changes.WriteTag != ""
+	spec.MostlyCold = !writable
+	spec.DefersCleanup = writable
 	spec.Convert = convert
 	spec.EarlierSchemas = func(route int) []*types.Schema {
 		return earlierSchemas(plan.Rows.Values, plan.Routes[route].Relay.Schema)

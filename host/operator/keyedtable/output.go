@@ -209,6 +209,9 @@ func (m *machine) Feed() *feed.Feed { return m.feed }
 
 // FeedRow implements feed.Source.
 func (m *machine) FeedRow(_ *stateful.Step, _ keyed.Branch, _, value []byte) feed.Row {
+	if row, _, ok := cutSettledRow(value); ok && value[0]&flagMarked == 0 {
+		return feedRow(row)
+	}
 	var e entry
 	m.check(e.decode(value))
 	return feedRow(e.viewsRow())

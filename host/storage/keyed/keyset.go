@@ -127,7 +127,11 @@ func (s *keySet) has(key []byte) bool {
 	if len(s.leaves) == 0 {
 		return false
 	}
-	c := s.seek(key)
+	c := s.end()
+	if bytes.Compare(key, s.step(&c, true)) > 0 { // ascending keys need no search
+		return false
+	}
+	c = s.seek(key)
 	return bytes.Equal(s.step(&c, false), key)
 }
 
