@@ -36,6 +36,8 @@ type Coordinator struct {
 	writing    map[ident.Name]Record
 	publishing bool
 	pins       map[ident.Name][]Number
+	// passesBehind is false only if each view's pass is that of its published epoch.
+	passesBehind bool
 
 	// reopen is set if the answers so far are void.
 	reopen bool
@@ -67,7 +69,7 @@ type Actions struct {
 func NewCoordinator(g *Group, records map[ident.Name]Record, round uint64) *Coordinator {
 	c := &Coordinator{
 		group: g, levels: make(map[int][]ident.Shard), summaries: make(map[ident.Shard]Summary),
-		pins: make(map[ident.Name][]Number), reopen: true,
+		pins: make(map[ident.Name][]Number), reopen: true, passesBehind: true,
 		state: State{Round: round, Epoch: 1, Views: make(map[ident.Name]View)},
 	}
 	for name, op := range g.Operators {
@@ -395,7 +397,16 @@ func (c *Coordinator) addLoading() {
 
 // nextRecords returns the records that must change, or nil.
 func (c *Coordinator) nextRecords() (changed map[ident.Name]Record) {
-	for table := range c.state.Views {
+	hasSplits := slices.ContainsFunc(c.shards, func(shard ident.Shard) bool { return len(c.summaries[shard].Split) > 0 })
+	if !c.publishing && !hasSplits && !c.passesBehind {
+		return nil
+	}
+	c.passesBehind = false
+	for table, view := range c.state.Views {
+		c.passesBehind = c.passesBehind || view.Pass != view.Published
+		if !c.publishing && !hasSplits && view.Pass == view.Published {
+			continue
+		}
 		r := c.record(table)
 		switch {
 		case !c.publishing:
@@ -415,7 +426,7 @@ func (c *Coordinator) nextRecords() (changed map[ident.Name]Record) {
 		}
 		if r != c.record(table) {
 			if changed == nil {
-				changed = make(map[ident.Name]Record)
+				changed = make(map[ident.Name]Record, len(c.state.Views))
 			}
 			changed[table] = r
 		}
@@ -435,6 +446,7 @@ func (c *Coordinator) Stored(now vtime.Mono) {
 	c.state.Views = maps.Clone(c.state.Views)
 	for table, r := range c.writing {
 		c.state.Views[table] = c.view(table, r)
+		c.passesBehind = c.passesBehind || r.Pass != r.Published
 	}
 	c.writing = nil
 	c.changed = true

@@ -12,6 +12,8 @@
 //  3. Drain: level by level, operators emit what they owe and wait until that is applied. A drained
 //     operator takes no input until it learns of the next epoch, so no row has to carry a number.
 //
+// An operator that an epoch does not touch takes no part in it; see Report.Idle.
+//
 // The coordinator then stores the number, which publishes the epoch, and opens the next. Nothing is rolled
 // back after a crash: redelivered rows complete the epoch that was open.
 package epoch
@@ -111,6 +113,11 @@ type Report struct {
 	Rows   int64
 	Marked int64
 
+	// Idle means that an operator has nothing to do in this or any later epoch until it gets input. It
+	// then counts as done in every round and pass, and is not woken. It must call Member.Resume before
+	// it reads the state again.
+	Idle bool
+
 	// Done means that a gate is shut with all its rows applied, or that an operator is drained.
 	Done bool
 	// Cut is where a gate has stopped. It is nil unless another gate may read the same partitions.
@@ -170,6 +177,9 @@ type Port interface {
 type Member interface {
 	// Report replaces the member's report. It does not wait, and is cheap enough to call for each batch.
 	Report(Report)
+	// Resume ends Report.Idle, if that is in effect. It returns the current round if that is the member's
+	// drain, and otherwise 0. Such a drain may have ended already, so the member must count as drained.
+	Resume() (drainedRound uint64)
 }
 
 // Role is the place of an operator in its group.

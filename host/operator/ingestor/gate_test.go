@@ -227,6 +227,7 @@ func (*gateBench) Acknowledge(uint64, []byte)      {}
 func (*gateBench) Reject(uint64, []byte)           {}
 func (*gateBench) Close(context.Context) error     { return nil }
 func (*gateBench) Time(now int64) int64            { return now }
+func (*gateBench) Resume() uint64                  { return 0 }
 func (b *gateBench) State() *epoch.State           { return b.state.Load() }
 func (b *gateBench) Role() epoch.Role              { return b.role }
 

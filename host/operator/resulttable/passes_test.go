@@ -81,6 +81,7 @@ type port struct {
 type member struct{ last atomic.Pointer[epoch.Report] }
 
 func (m *member) Report(r epoch.Report) { m.last.Store(&r) }
+func (m *member) Resume() uint64        { return 0 }
 func (p *port) State() *epoch.State     { return p.state.Load() }
 func (p *port) Time(now int64) int64    { return now }
 

@@ -125,6 +125,7 @@ func (t *tentativeFailures) hold(l *lanes.Lane, f *Faults, failures []Failure, s
 func (t *tentativeFailures) update() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.member.Resume() // it emits nothing in a drain, so it can take part in one that has skipped it
 	state, holding := t.op.Epochs.State(), t.batches != nil
 	if state == nil {
 		return
@@ -132,7 +133,8 @@ func (t *tentativeFailures) update() {
 	if holding && state.Phase == epoch.Drain && state.Level == t.op.Epochs.Role().Level {
 		t.op.node.PostHome(t.resolve)
 	}
-	t.member.Report(epoch.Report{Round: state.Round, Pending: holding, Done: !holding && t.marks == 0})
+	done := !holding && t.marks == 0
+	t.member.Report(epoch.Report{Round: state.Round, Pending: holding, Done: done, Idle: done && state.Phase != epoch.Unknown})
 }
 
 // resolve adds the held rows to the balance of the view, and warns of those that were not retracted.

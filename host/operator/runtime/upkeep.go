@@ -22,6 +22,9 @@ func (n *Node) Touch(monoNS int64) {
 		d.touchLocked(monoNS)
 	}
 	n.mu.Unlock()
+	if !n.buffersRows() {
+		return
+	}
 	n.onBusyLanes(func(a *Alive, _ *lanes.Lane) {
 		a.Touch(monoNS)
 		a.Each(func(o *Outlet) {
@@ -52,9 +55,11 @@ func (n *Node) Busy() bool {
 	n.mu.Lock()
 	working := n.mu.working
 	n.mu.Unlock()
-	if working > 0 {
-		return true
-	}
+	return working > 0 || n.buffersRows()
+}
+
+// buffersRows reports whether some outlet holds rows.
+func (n *Node) buffersRows() bool {
 	for i := range n.alive {
 		if n.alive[i].Len() > 0 {
 			return true

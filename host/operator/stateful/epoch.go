@@ -63,6 +63,7 @@ func (u *unit) followEpoch() {
 	if port == nil {
 		return
 	}
+	u.resume()
 	state := port.State()
 	if state == nil || u.epoch == nil || state.Epoch != u.epoch.Epoch {
 		g.rows, g.changed = 0, false
@@ -104,8 +105,8 @@ func (o *Operator) epochIsOpen() bool {
 func (u *unit) timeStopped() bool { return u.epoch != nil && u.epoch.Phase != epoch.Open }
 
 // reportEpoch reports to the group how far the unit is. It must follow publish, and precede the acknowledgement of
-// the rows that it covers.
-func (u *unit) reportEpoch() {
+// the rows that it covers. mayIdle means that the current Run changes nothing more.
+func (u *unit) reportEpoch(mayIdle bool) {
 	g := &u.group
 	if u.epoch == nil {
 		return
@@ -144,10 +145,46 @@ func (u *unit) reportEpoch() {
 			r.Waiting, r.Blocked = r.Waiting+", and a source is down", true
 		}
 	}
+	r.Idle = mayIdle && !r.Pending && u.needsOnlyInput(&s)
 	if u.extension != nil && u.state != nil {
 		r = u.extension.Report(r, u.conditions())
 	}
+	u.epochIdle.Store(r.Idle)
 	g.member.Report(r)
+}
+
+// needsOnlyInput reports whether no epoch, time or progress upstream can give the unit anything to do.
+func (u *unit) needsOnlyInput(s *status) bool {
+	if !s.started || !u.group.exhausted || u.stopped() || u.epoch.Phase == epoch.Unknown {
+		return false
+	}
+	spec := u.spec
+	followsTime := spec.EventTime || spec.CaughtUpTime || spec.Paces || s.nextDomain != never || u.step.WantsIdle
+	hasWork := !s.done() || s.moving || s.unsettled || u.inFlight || u.pendingMarks > 0 || u.group.stage == draining
+	loading := s.extension.Loading || s.extension.Transitioning || u.epoch.Loading[u.op.built.Ref.Name]
+	return !followsTime && !hasWork && !loading && !spec.TakesCalls
+}
+
+// active reports whether the unit may have something to do. It may be called from any goroutine.
+func (u *unit) active() bool { return !u.epochIdle.Load() }
+
+// resume makes an idle unit take part in epochs again. It must precede any change.
+func (u *unit) resume() {
+	if !u.epochIdle.Swap(false) {
+		return
+	}
+	if round := u.group.member.Resume(); round != 0 {
+		u.group.drainedRound = round
+	}
+}
+
+// progressChanged wakes the units that may depend on the progress upstream.
+func (o *Operator) progressChanged() {
+	for _, u := range o.units {
+		if u.active() {
+			u.wake()
+		}
+	}
 }
 
 // loadingReason returns why the unit has no results for its first rows yet, or "".

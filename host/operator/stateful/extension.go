@@ -60,7 +60,8 @@ type Extension interface {
 	EndStep(s *Step)
 	// Status returns what the driver publishes together with its own status. It must be cheap.
 	Status(c Conditions) ExtensionStatus
-	// Report returns r with the extension's part added. The driver has filled in the rest.
+	// Report returns r with the extension's part added. The driver has filled in the rest. The extension
+	// must clear Idle if a later epoch or pass can give it work.
 	Report(r epoch.Report, c Conditions) epoch.Report
 	// Close is called when the state is released, possibly more than once, and even before Restore.
 	Close()
@@ -140,6 +141,8 @@ type Tracker interface {
 	BlocksInput(now vtime.Mono) bool
 	// BlocksMarks reports whether Differ.EmitChange must wait.
 	BlocksMarks(c Conditions) bool
+	// Discards reports whether the last step's results on the route may be dropped if it has no reader.
+	Discards() bool
 }
 
 // A Parcel is a batch of results in the outbox.

@@ -161,7 +161,7 @@ func (o *Operator) Start(ctx context.Context) error {
 	}
 	if !o.Forwards() {
 		o.changed.Store(new(o.config.Upstream.Publish(output{o})))
-		o.stopNotify = o.config.Upstream.Notify(o.Wake)
+		o.stopNotify = o.config.Upstream.Notify(o.progressChanged)
 	}
 	o.Wake()
 	return nil
@@ -176,14 +176,16 @@ func (o *Operator) Wake() {
 
 // Touch reports the rows that wait for a commit as alive, and drives the work that depends on no event.
 func (o *Operator) Touch(monoNS int64) {
-	o.Base.Touch(monoNS)
 	if snapshot, err := o.Clock.Snapshot(); err == nil && o.age(snapshot.Now.NS()) {
 		o.Wake()
 	}
 	housekeeping := monoNS-o.ticks.Load() >= int64(housekeepingInterval)
 	if housekeeping {
 		o.ticks.Store(monoNS)
+	} else if !slices.ContainsFunc(o.units, (*unit).active) {
+		return
 	}
+	o.Base.Touch(monoNS)
 	for _, u := range o.units {
 		if s := u.read(); housekeeping || s.holding || s.ticking {
 			u.lane.Post(u.Account().Task(func(l *lanes.Lane) { u.tick(l, monoNS, housekeeping) }))

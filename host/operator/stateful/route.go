@@ -68,7 +68,7 @@ func (u *unit) construct(l *lanes.Lane, r *Result, route int, skip []bool, now v
 		count = r.Rows
 	}
 	count = min(count, w.Out.Kept)
-	if count > 0 {
+	if count > 0 && !u.discard(route, count) {
 		piece.Record = array.NewRecordBatch(o.Routes[route].Schema, w.Out.Columns, int64(r.Rows))
 		piece.Groups = batch.SelectGroups(r.Groups, kept)
 		u.enqueue(target{route: route}, piece)
@@ -80,6 +80,20 @@ func (u *unit) construct(l *lanes.Lane, r *Result, route int, skip []bool, now v
 		src.Partial = func() ([]arrow.Array, error) { return plan.Construct.Partial(&w.Env, &w.Out) }
 		u.reportResults(l, r, route, runtime.FromConstruct(nil, w.Out.Failures), src)
 	}
+}
+
+// discard counts results as sent if nobody reads them, and reports whether it has. That saves storing
+// them in the outbox, and the commit that would delete them.
+func (u *unit) discard(route, rows int) bool {
+	if route != 0 || u.tracker == nil || !u.tracker.Discards() {
+		return false
+	}
+	relay, ok := u.op.Routes[route].Target.(interface{ Discard(rows int) bool })
+	if !ok || !relay.Discard(rows) {
+		return false
+	}
+	u.op.Routes[route].Sent.Count(rows)
+	return true
 }
 
 // constructHalves is construct for a result whose outputs are too large for one batch. A weighted row must not

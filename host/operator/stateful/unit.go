@@ -70,6 +70,8 @@ type unit struct {
 	// epoch is the state of the group during the current Run, or nil outside a group.
 	epoch *epoch.State
 	group membership
+	// epochIdle is the last epoch.Report.Idle, until the next Run. Any goroutine may read it.
+	epochIdle atomic.Bool
 
 	progress     origin.Progress
 	watermark    int64 // of the current step
@@ -226,7 +228,7 @@ func (u *unit) Run(l *lanes.Lane) {
 	}
 	u.followEpoch()
 	if u.state == nil {
-		u.reportEpoch()
+		u.reportEpoch(false)
 		return
 	}
 	if u.extension != nil {
@@ -261,11 +263,11 @@ func (u *unit) Run(l *lanes.Lane) {
 	}
 	// The status must cover a row before the row is acknowledged; see output.Progress.
 	changed := u.publish(more)
-	u.reportEpoch()
+	u.reportEpoch(false)
 	u.saveAging()
 	u.commit(l)
 	changed = u.publish(more) || changed
-	u.reportEpoch()
+	u.reportEpoch(true)
 	if u.progress.Ticking { // those downstream poll
 		before.Time = u.progress.Time
 	}

@@ -151,7 +151,20 @@ func (p *partition) Report(r epoch.Report, c stateful.Conditions) epoch.Report {
 	r.Newest = p.queue.newest
 	r.Flush = p.capture.wantsFlush()
 	p.reportExport(&r)
+	r.Idle = r.Idle && !p.needsEpochs()
 	return p.feed.Report(r, c)
+}
+
+// needsEpochs reports whether the partition must learn of later epochs even if it gets no input.
+func (p *partition) needsEpochs() bool {
+	starting := p.loading() || p.passed == 0 || !p.backfill.done
+	hasKeys := p.queue.due(unsentKeys, Current) || p.queue.due(expiringKeys, Current)
+	if starting || hasKeys || p.spec.handover.Active() || p.withdrawing() {
+		return true
+	}
+	var watched bool
+	p.Driver.View(func(keyed.State) { watched = len(p.capture.watchers) > 0 })
+	return watched
 }
 
 // Close implements stateful.Extension. It drops all that refers to the state or the outbox.

@@ -150,6 +150,9 @@ func (p *partition) BlocksMarks(c stateful.Conditions) bool {
 	return c.Epoch == nil && (c.OutboxBytes > 0 || !p.backfill.done)
 }
 
+// Discards implements stateful.Tracker. An emitter that is added later begins with a backfill.
+func (p *partition) Discards() bool { return p.step.discarded }
+
 // awaitsSink reports whether the backfill or pass can send nothing before more is acknowledged.
 func (p *partition) awaitsSink() bool {
 	if p.sent.full() {

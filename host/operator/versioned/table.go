@@ -80,6 +80,7 @@ func (t Table) Watch(w *Watcher) (newest epoch.Number, ok bool) {
 		if !loaded {
 			return 0, false
 		}
+		p.Driver.Wake() // an idle partition would not hear of the next epochs
 	}
 	return newest, true
 }

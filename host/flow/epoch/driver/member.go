@@ -30,6 +30,14 @@ func (m *member) Report(r epoch.Report) {
 		m.report = r
 		return
 	}
+	// A member that is behind may be about to learn of work, as after a change of the group.
+	r.Idle = r.Idle && r.Round == g.update.State.Round
+	if r.Idle {
+		r.Passed = m.port.pass
+	}
+	if r.Passed != old.Passed {
+		g.passed = nil
+	}
 	wasDone := g.unfinished == 0
 	if !m.finished() {
 		g.unfinished--
@@ -53,8 +61,30 @@ func (m *member) Report(r epoch.Report) {
 	g.stale = g.stale || r.Rows != old.Rows || r.Marked != old.Marked || r.Waiting != old.Waiting
 }
 
+// Resume implements epoch.Member. It leaves the report that the member would have made in this round,
+// so the summary does not change.
+func (m *member) Resume() (drainedRound uint64) {
+	s := m.port.shard
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r, g := &m.report, m.port.group
+	if !r.Idle || g == nil {
+		return 0
+	}
+	state := g.update.State
+	r.Idle, r.Round = false, state.Round
+	r.Done = state.Phase == epoch.Drain && state.Level == m.port.Role().Level
+	if r.Done {
+		return state.Round
+	}
+	return 0
+}
+
 // finished reports whether the round does not wait for the member.
 func (m *member) finished() bool {
+	if m.report.Idle {
+		return true
+	}
 	state, level := m.port.group.update.State, m.port.Role().Level
 	current := m.report.Round == state.Round
 	switch state.Phase {
@@ -78,7 +108,7 @@ func (g *localGroup) summarize() epoch.Summary {
 	state := g.update.State
 	s := epoch.Summary{
 		Group: g.ID, Incarnation: g.incarnation, Round: state.Round, Done: g.unfinished == 0, Time: g.time,
-		Flush: g.flush >= state.Epoch, Passed: make(map[ident.Name]epoch.Number),
+		Flush: g.flush >= state.Epoch, Passed: g.passedEpochs(),
 		Cut: epoch.Cut{}, Loading: make(map[ident.Name]epoch.Delay),
 	}
 	for gate, cause := range g.shard.throttled {
@@ -89,13 +119,13 @@ func (g *localGroup) summarize() epoch.Summary {
 	for m := range g.members {
 		r, name := &m.report, m.port.name
 		if m.port.operator.Load().Table != "" {
-			if least, ok := s.Passed[name]; !ok || r.Passed < least {
-				s.Passed[name] = r.Passed
-			}
 			s.Newest = max(s.Newest, r.Newest, r.Passed+1)
 		}
-		if r.Split > s.Split[name] {
+		if r.Split > 0 && r.Split > s.Split[name] {
 			put(&s.Split, name, r.Split)
+		}
+		if r.Idle {
+			continue
 		}
 		m.addCongestion(&s)
 		if !m.finished() && (r.Blocked && r.Round == state.Round || g.ticks >= slowTicks) {
@@ -106,6 +136,25 @@ func (g *localGroup) summarize() epoch.Summary {
 		}
 	}
 	return s
+}
+
+// passedEpochs returns epoch.Summary.Passed, which must not be changed.
+func (g *localGroup) passedEpochs() map[ident.Name]epoch.Number {
+	if g.passed != nil {
+		return g.passed
+	}
+	g.passed = make(map[ident.Name]epoch.Number, len(g.update.State.Views))
+	for _, p := range g.ports {
+		if p.operator.Load().Table == "" || len(p.members) == 0 {
+			continue
+		}
+		least := p.members[0].report.Passed
+		for _, m := range p.members[1:] {
+			least = min(least, m.report.Passed)
+		}
+		g.passed[p.name] = least
+	}
+	return g.passed
 }
 
 // put sets an entry of a map that may be nil.

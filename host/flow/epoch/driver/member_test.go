@@ -93,3 +93,53 @@ func TestUnalignedGateHoldsOnlyMixedViews(t *testing.T) {
 		}
 	}
 }
+
+func TestIdleMemberIsSkipped(t *testing.T) {
+	shard := NewShard(func() int64 { return 0 })
+	port, wakes := shard.NewPort("table"), 0
+	unit := port.Join(func() { wakes++ })
+	group := groupOf(1, "table")
+	shard.Configure([]*epoch.Group{group}, []*Port{port})
+	var round uint64
+	expect := func(phase epoch.Phase, n epoch.Number, done, woken bool) epoch.Summary {
+		t.Helper()
+		round++
+		wakes = 0
+		views := map[ident.Name]epoch.View{"table": {Published: n - 1, Pass: n - 1}}
+		state := &epoch.State{Round: round, Epoch: n, Phase: phase, Level: 1, Views: views}
+		shard.receive(epoch.Update{Group: group.ID, State: state})
+		s := port.group.summarize()
+		if s.Done != done || wakes > 0 != woken {
+			t.Fatalf("round %d has %d wakes and the summary %+v", round, wakes, s)
+		}
+		return s
+	}
+
+	// A report for an earlier round does not make a member idle.
+	expect(epoch.Open, 2, true, true)
+	unit.Report(epoch.Report{Round: round - 1, Idle: true})
+	expect(epoch.Drain, 2, false, true)
+
+	unit.Report(epoch.Report{Round: round, Done: true, Idle: true, Passed: 1})
+	if passed := expect(epoch.Open, 3, true, false).Passed["table"]; passed != 2 || shard.Activity().Busy {
+		t.Fatalf("the idle table has passed epoch %d, with the activity %+v", passed, shard.Activity())
+	}
+
+	// A member that resumes during its drain stays drained. One that resumes before is waited for.
+	expect(epoch.Drain, 3, true, false)
+	if drained := unit.Resume(); drained != round {
+		t.Fatalf("Resume returned %d in the drain of round %d", drained, round)
+	}
+	expect(epoch.Open, 4, true, true)
+	unit.Report(epoch.Report{Round: round, Idle: true})
+	if drained := unit.Resume(); drained != 0 {
+		t.Fatalf("Resume returned %d in an open epoch", drained)
+	}
+	expect(epoch.Drain, 4, false, true)
+
+	// A changed group waits for all members.
+	unit.Report(epoch.Report{Round: round, Done: true, Idle: true})
+	group = groupOf(2, "table")
+	shard.Configure([]*epoch.Group{group}, []*Port{port})
+	expect(epoch.Drain, 4, false, true)
+}

@@ -55,6 +55,9 @@ type localGroup struct {
 	// flush is the last epoch that must close at once.
 	flush epoch.Number
 
+	// passed caches the result of passedEpochs, or is nil.
+	passed map[ident.Name]epoch.Number
+
 	sent epoch.Summary
 	// stale is set if a report has changed in a way that can wait for Tick. ticks counts those in the round.
 	stale bool
@@ -76,6 +79,8 @@ type Port struct {
 
 	group   *localGroup // nil outside a group
 	members []*member
+	// pass is the operator's epoch.View.Pass in the last update.
+	pass epoch.Number
 }
 
 // NewPort returns the port for a subtask of an operator. It is in no group until Configure.
@@ -179,6 +184,9 @@ func (s *Shard) newGroupLocked(group *epoch.Group, ports []*Port) *localGroup {
 			state.Epoch, state.Views = old.Epoch, old.Views
 			g.update.State.Views[p.name] = old.Views[p.name]
 		}
+		for _, m := range p.members {
+			m.report.Idle = false
+		}
 		p.group = g
 		p.operator.Store(new(group.Operators[p.name]))
 		p.state.Store(state)
@@ -280,20 +288,8 @@ func (s *Shard) receive(u epoch.Update) {
 	}
 
 	g.unfinished = 0
-	for m := range g.members {
-		p := m.port
-		p.state.Store(state)
-		unfinished := !m.finished()
-		if unfinished {
-			g.unfinished++
-		}
-		// An operator with rows may be delaying their commit, which the gates now wait for.
-		holdsRows := state.Phase == epoch.Shut && m.report.Rows > 0
-		resumes := state.Phase == epoch.Open || old.Phase == epoch.Unknown
-		changed := state.Views[p.name].Pass != old.Views[p.name].Pass || state.Throttled[p.name] != old.Throttled[p.name]
-		if newRound && (unfinished || holdsRows || resumes) || changed {
-			woken = append(woken, m)
-		}
+	for _, p := range g.ports {
+		woken = p.receiveLocked(old, state, woken)
 	}
 	if newRound {
 		g.ticks = 0
@@ -301,6 +297,45 @@ func (s *Shard) receive(u epoch.Update) {
 	if newRound && g.unfinished == 0 && len(g.ports) > 0 {
 		s.sendLocked(g)
 	}
+}
+
+// receiveLocked adopts the state that follows old. It counts the members that are unfinished, and appends
+// those that must be woken to woken.
+func (p *Port) receiveLocked(old, state *epoch.State, woken []*member) []*member {
+	g, oldPass := p.group, p.pass
+	p.state.Store(state)
+	if p.operator.Load().Table != "" {
+		p.pass = state.Views[p.name].Pass
+	}
+	for _, m := range p.members {
+		if m.report.Idle {
+			m.skipPassLocked()
+			continue
+		}
+		unfinished := !m.finished()
+		if unfinished {
+			g.unfinished++
+		}
+		// An operator with rows may be delaying their commit, which the gates now wait for.
+		holdsRows := state.Phase == epoch.Shut && m.report.Rows > 0
+		resumes := state.Phase == epoch.Open || old.Phase == epoch.Unknown
+		changed := p.pass != oldPass || state.Throttled[p.name] != old.Throttled[p.name]
+		if state.Round != old.Round && (unfinished || holdsRows || resumes) || changed {
+			woken = append(woken, m)
+		}
+	}
+	return woken
+}
+
+// skipPassLocked ends the current pass for an idle member, which has no changes to send.
+func (m *member) skipPassLocked() {
+	g := m.port.group
+	if m.report.Passed == m.port.pass {
+		return
+	}
+	m.report.Passed = m.port.pass
+	g.passed = nil
+	g.shard.sendLocked(g)
 }
 
 // Throttle replaces the gates that the shard's relays need to have throttled, and takes ownership of the map.

@@ -96,10 +96,11 @@ func (g *localGroup) activity() (moving, passing bool) {
 	state := g.update.State
 	moving = g.update.Active && len(g.ports) > 0
 	for m := range g.members {
-		moving = moving || m.report.Round != state.Round || m.report.Pending && !state.Loading[m.port.name]
+		behind := m.report.Round != state.Round && !m.report.Idle
+		moving = moving || behind || m.report.Pending && !state.Loading[m.port.name]
 	}
 	moving = moving && !g.update.Delay.Blocked
-	for table, passed := range g.summarize().Passed {
+	for table, passed := range g.passedEpochs() {
 		view := state.Views[table]
 		passing = passing || passed < view.Published
 		// The next pass starts at once, unless it waits for the units of another shard.

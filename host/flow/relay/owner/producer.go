@@ -35,6 +35,17 @@ func (p *Producer) Discards() bool {
 	return len(o.mu.subs) == 0 && o.discards.Load()
 }
 
+// Discard counts a batch of so many rows as published if the relay would drop it, and reports whether
+// it has. Otherwise the caller must publish the batch.
+func (p *Producer) Discard(rows int) bool {
+	if !p.Discards() {
+		return false
+	}
+	p.owner.batches.Add(1)
+	p.owner.rows.Add(uint64(rows))
+	return true
+}
+
 // Pause stops the admission of the producer's batches, including those that already wait for room.
 // Calls nest; each needs one Resume.
 func (p *Producer) Pause() {
