@@ -112,7 +112,7 @@ func (n *nervix) load(t table) { n.copyParts(t) }
 func (n *nervix) createView(name, query string) {
 	n.postgres.createView(name, query)
 	if *sink {
-		n.query(fmt.Sprintf("CREATE EMITTER writer FROM %s TO FILE '%[1]s.ndjson'", name))
+		n.query(fmt.Sprintf("CREATE EMITTER writer FROM %s TO FILE '%[1]s.ndjson' ENCODE JSON", name))
 		n.awaitSink(name)
 	}
 }
