@@ -109,19 +109,19 @@ func (ld *Leader) prepareAndMutate(h call, d *registry.Domain, plan planner.Step
 
 // mutate commits a planned statement, pausing the operators that it affects.
 func (ld *Leader) mutate(h call, d *registry.Domain, plan planner.Step, reply response) (a response, stale bool) {
+	paused, err := ld.quiesce(d, plan)
+	if err != nil {
+		return h.failure(err), false
+	}
+	reply.note(paused.notices...)
 	cmd := &registry.Command{
-		Body: plan.Mutation(d, GrammarVersion), Text: reply.text, Notices: reply.notices, Data: string(reply.json),
+		Body: paused.Mutation(d, GrammarVersion), Text: reply.text, Notices: reply.notices, Data: string(reply.json),
 	}
 	if !plan.NeedsDrain() {
 		return ld.commitCommand(h, cmd)
 	}
-	resume, warnings, err := ld.quiesce(d, plan)
-	if err != nil {
-		return h.failure(err), false
-	}
-	cmd.Notices = append(cmd.Notices, warnings...)
 	res, err := ld.proposeUntilCertain(h.sign(cmd))
-	resume()
+	paused.resume()
 	switch {
 	case err != nil:
 		return h.failure(err), false

@@ -208,7 +208,7 @@ func (ld *Leader) applyStep(t *registry.Transaction, ref ident.Reference, s plan
 			return false
 		}
 		if staged, ok := planned.Staged(ref); ok {
-			body, planned = staged.Mutation(d, GrammarVersion), staged
+			planned = staged
 		}
 		var erased []registry.Notice
 		if start, ok := s.Statements[0].(*ast.Start); ok {
@@ -219,19 +219,21 @@ func (ld *Leader) applyStep(t *registry.Transaction, ref ident.Reference, s plan
 			ld.fail(t, ref, s.First, fromError(fault.StageApply, fault.NodeFailed, err))
 			return false
 		}
-		var unwritten []registry.Notice
-		var resume func()
+		var paused pausedStep
 		_, err = ld.prepare(planned)
 		if err == nil {
-			resume, unwritten, err = ld.quiesce(d, planned)
+			paused, err = ld.quiesce(d, planned)
 		}
 		if err != nil {
 			ld.arrange(planned) // spreads again what was gathered for it
 			ld.fail(t, ref, s.First, fromError(fault.StageApply, fault.NodeFailed, err), failedPause(fault.CodeOf(err))...)
 			return false
 		}
+		if body == nil {
+			body = frozenMutation(d, paused.Step)
+		}
 		res, ok := ld.storeStep(t, body, s.Last())
-		resume()
+		paused.resume()
 		switch {
 		case !ok:
 			return false
@@ -246,7 +248,7 @@ func (ld *Leader) applyStep(t *registry.Transaction, ref ident.Reference, s plan
 				res.Outcome.Text)}, pause...)
 			return false
 		}
-		reply.note(slices.Concat(erased, unflushed, unwritten)...)
+		reply.note(slices.Concat(erased, unflushed, paused.notices)...)
 		ld.logErased(t.Domain, erased)
 		if ld.members.Installed(ld.ctx, t.Domain, res.Revision) != nil {
 			return false
@@ -306,7 +308,8 @@ func (ld *Leader) started(t *registry.Transaction, ref ident.Reference, s planne
 	return false
 }
 
-// stepBody returns the command body and the plan of a step, using the frozen decisions.
+// stepBody returns the plan of a step, using the frozen decisions. The command body is nil unless the
+// step is START or STOP.
 func (ld *Leader) stepBody(
 	d *registry.Domain, t *registry.Transaction, s planner.Step,
 ) (registry.Body, planner.Step, planner.Findings) {
@@ -323,21 +326,27 @@ func (ld *Leader) stepBody(
 		return &registry.Stop{Domain: d.Name}, s, nil
 	}
 	var bad planner.Findings
-	fresh := s.After.Stored != nil
+	// The plan of a later step does not know of the emitters that earlier ones have retired.
+	fresh := s.After.Stored != nil && (s.First == 1 || !hasRetiredEmitter(d))
 	if !fresh {
 		at, unreadable := ld.preflight.ReadAs(d, t.Owner)
 		if bad = planner.At(s.First, unreadable); len(bad) == 0 {
-			s, bad = at.Plan(s, t.Frozen)
+			s, bad = at.Plan(s.Unplanned(), t.Frozen)
 		}
 	}
 	if len(bad) == 0 && (!fresh || s.First > 1) { // files and connectors may have changed since the check
 		bad = ld.preflight.CheckNode(s)
 	}
+	return nil, s, bad
+}
+
+// frozenMutation returns the command body for a step of model statements.
+func frozenMutation(d *registry.Domain, s planner.Step) *registry.MutateModels {
 	m := s.Mutation(d, GrammarVersion)
 	for i := range m.Binds {
 		m.Binds[i].Latest = false // it is frozen, and no longer compared with the latest version
 	}
-	return m, s, bad
+	return m
 }
 
 // frozenStart returns the decision that freeze made for a START.

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/marks"
@@ -51,9 +52,10 @@ func (ld *Leader) flushStopped(s planner.Step) (warnings []registry.Notice, _ er
 			return warnings, nil
 		}
 		reason = fromError(fault.StageApply, fault.NodeFailed, err)[0].Message
-		if s.Change.WithdrawsRows() && fault.Has(err, fault.DomainStopped) { // no sink is at fault
+		correctsSinks := generations.CorrectsSinks(s.Before.Catalog, s.After.Catalog)
+		if correctsSinks && fault.Has(err, fault.DomainStopped) { // no sink is at fault
 			interrupted := diagnostic(fault.StageApply, fault.DomainBusy,
-				"the old rows could not be deleted from the sinks: "+reason+"; nothing was changed")
+				"the last changes of a view could not be sent: "+reason+"; nothing was changed")
 			interrupted.Hint = "run the statement again"
 			return nil, fault.Diagnostics{interrupted}
 		}
@@ -112,6 +114,10 @@ func (ld *Leader) flush(d *registry.Domain, s planner.Step, requireSinks bool) e
 		return err
 	}
 	s.Before.Running, s.Level = true, s.Change.Level(true)
+	s, err := s.Retiring(ld.observeStranded(d, s, nil).queued)
+	if err != nil {
+		return err
+	}
 	resume, err := ld.pauseFor(d, s, requireSinks)
 	if err != nil {
 		return err

@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -121,6 +122,9 @@ func listObjects(state *registry.State, user ident.Name, d *registry.Domain, s *
 		if private && !s.Definitions {
 			continue
 		}
+		if s.Definitions && (retired.HasRecord(def.Descriptor) || owner.Kind == ident.KindEmitter) {
+			continue // no program declares a retired emitter, and apply must not drop it
+		}
 		e := listEntry{Name: key.Name}
 		if owner.Name != "" {
 			e.Owner = owner.String()
@@ -156,6 +160,9 @@ func renderEntry(def *registry.Definition, e listEntry) (line string, element []
 	if e.Owner != "" {
 		e.Uses = nil // they may be private
 		line += " (of " + e.Owner + ")"
+	} else if retired.HasRecord(def.Descriptor) {
+		e.Uses = nil
+		line += " (retired)"
 	} else if len(e.Uses) > 0 {
 		line += " (" + strings.Join(e.Uses, ", ") + ")"
 	}

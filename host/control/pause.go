@@ -24,49 +24,65 @@ const (
 	writeDrainTimeout = 25 * time.Second
 )
 
-// quiesce is pauseFor for a step that is rejected if its operators do not drain. Its error says so.
-func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (resume func(), warnings []registry.Notice, err error) {
+// pausedStep is a step whose operators are drained. Only its own Mutation may be committed, since that
+// retires emitters.
+type pausedStep struct {
+	planner.Step
+	// resume is as in pauseFor.
+	resume  func()
+	notices []registry.Notice
+}
+
+// quiesce prepares a step for its commit. It retires the emitters whose sinks still need them, and drains the
+// operators that the step affects. After an error nothing is paused.
+func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (pausedStep, error) {
 	if s.NeedsDrain() && s.DrainTimeout == 0 && blocksWrites(d, s) {
 		s.DrainTimeout = writeDrainTimeout
 	}
-	resume, err = ld.pauseFor(d, s, false)
-	if err == nil {
-		warnings = ld.unwrittenWarnings(d, s)
-	}
-	if errors.As(err, new(drainError)) {
-		bad := fromError(fault.StageApply, fault.DomainBusy, err)
-		bad[0].Message += "; nothing was changed"
-		bad[0].Hint = "fix what blocks the operator, or STOP the domain to change it (nervix apply --restart)"
-		return nil, nil, bad
-	}
-	return resume, warnings, err
-}
 
-// emitterStatus is part of the description of an emitter.
-type emitterStatus struct {
-	QueuedRows uint64 `json:"queued_rows"`
-}
-
-// unwrittenWarnings returns a warning if a step drops an emitter that has rows, after its pause if it has one.
-func (ld *Leader) unwrittenWarnings(d *registry.Domain, s planner.Step) []registry.Notice {
-	if d == nil || d.Generation == 0 {
-		return nil
+	// The pause depends on which emitters retire, but can itself make one queue its rows. It is then
+	// repeated. That ends, because the list only grows.
+	seen := ld.observeStranded(d, s, nil)
+	if seen.rejection != nil {
+		return pausedStep{}, seen.rejection
 	}
-	for def := range s.Before.Catalog.OfKind(ident.KindEmitter) {
-		if s.After.Catalog.FindStored(ident.KindEmitter, def.Head().StoredAs()) != nil {
+	for {
+		queued := seen.queued
+		retiring, err := s.Retiring(queued)
+		if err != nil {
+			return pausedStep{}, err
+		}
+		resume, err := ld.pauseFor(d, retiring, false)
+		if s.NeedsDrain() && (err == nil || fault.CauseOf(err) == operator.SinkFailing) {
+			seen = ld.observeStranded(d, s, queued)
+		}
+		if len(seen.queued) > len(queued) {
+			if err == nil {
+				resume()
+			}
 			continue
 		}
-		status, err := statusOf[emitterStatus](ld.ctx, ld.core, s.Before.Catalog.Ref(def))
-		unknown := err != nil && s.NeedsDrain() && fault.CodeOf(err) != fault.ResolveUnknown
-		if status.QueuedRows == 0 && !unknown {
-			continue
+		if err != nil {
+			return pausedStep{}, explainDrain(err)
 		}
-		ld.cfg.Logger.Warn("an emitter is dropped before its sink has all rows", "domain", d.Name,
-			"emitter", def.DefName(), "rows", status.QueuedRows)
-		return warningNotices("the dropped emitters may not have written their last changes, because the sink of " +
-			object(ident.KindEmitter, def.DefName()) + " was failing or too slow")
+
+		notices := append(seen.warnings, retirementNotices(retiring, queued)...)
+		for _, notice := range notices {
+			ld.cfg.Logger.Warn("an emitter has not written all its rows", "domain", d.Name, "detail", notice.Text)
+		}
+		return pausedStep{Step: retiring, resume: resume, notices: notices}, nil
 	}
-	return nil
+}
+
+// explainDrain adds to a drainError that its step was rejected. It returns any other error as it is.
+func explainDrain(err error) error {
+	if !errors.As(err, new(drainError)) {
+		return err
+	}
+	bad := fromError(fault.StageApply, fault.DomainBusy, err)
+	bad[0].Message += "; nothing was changed"
+	bad[0].Hint = "fix what blocks the operator, or STOP the domain to change it (nervix apply --restart)"
+	return bad
 }
 
 // stagesView reports whether a step adds a pending generation.

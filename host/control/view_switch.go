@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/model/generations"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/operator"
@@ -47,16 +48,18 @@ type viewProgress struct {
 	Handover string
 }
 
-// watchViews runs followViews for each running domain with views, until shutdown.
+// watchViews runs followViews for each running domain with views or retired emitters, until shutdown.
 func (ld *Leader) watchViews() {
 	watchEach(ld, ld.followViews, func(s *registry.State) map[ident.Domain]bool {
 		domains := map[ident.Domain]bool{}
 		for name, d := range s.Domains {
+			hasWork := hasRetiredEmitter(d)
 			for range d.OfKind(ident.KindView) {
-				if d.Status == registry.Running && !d.Flushing {
-					domains[name] = true
-				}
+				hasWork = true
 				break
+			}
+			if hasWork && d.Status == registry.Running && !d.Flushing {
+				domains[name] = true
 			}
 		}
 		return domains
@@ -78,8 +81,8 @@ func (ld *Leader) pendingViews(d *registry.Domain) map[string][]ast.Definition {
 	return changes
 }
 
-// followViews switches the views of a domain to their pending generations, and drops their retired parts, until
-// ctx ends. All that it keeps can be observed again, so the next Leader just starts over.
+// followViews switches the views of a domain to their pending generations, and drops retired parts and emitters,
+// until ctx ends. All that it keeps can be observed again, so the next Leader just starts over.
 func (ld *Leader) followViews(ctx context.Context, name ident.Domain) {
 	switches := map[string]*viewSwitch{}
 	var revision ident.Revision
@@ -99,7 +102,9 @@ func (ld *Leader) followViews(ctx context.Context, name ident.Domain) {
 			switches[change] = cmp.Or(switches[change], &viewSwitch{ld: ld, change: change})
 			switches[change].advance(ctx, d, views)
 		}
-		if ld.dropRetired(ctx, d) && len(changes) == 0 {
+		noParts := ld.dropRetired(ctx, d)
+		noEmitters := ld.dropDelivered(ctx, d)
+		if noParts && noEmitters && len(changes) == 0 {
 			_ = ld.states.wait(ctx, func(s *registry.State) bool {
 				return s.Domains[name] != nil && s.Domains[name].Model > revision
 			})
@@ -109,12 +114,14 @@ func (ld *Leader) followViews(ctx context.Context, name ident.Domain) {
 	}
 }
 
-// retiringViews returns the views that have retired parts.
+// retiringViews returns the views that have retired parts, or to which retired emitters are attached.
 func retiringViews(definitions catalog.Catalog) (views []ident.Ref) {
 	for _, kind := range ast.Kinds {
 		for def := range definitions.OfKind(kind.Kind) {
 			view := ast.OwnerOf(def).In(definitions.Domain)
-			if ast.IsRetired(def) && !slices.Contains(views, view) {
+			table, isTable := def.(*ast.CreateResultTable)
+			retiring := ast.IsRetired(def) || isTable && retired.IsAttachedTo(definitions, table)
+			if retiring && !slices.Contains(views, view) {
 				views = append(views, view)
 			}
 		}
@@ -148,8 +155,12 @@ func (ld *Leader) dropRetired(ctx context.Context, d *registry.Domain) (none boo
 }
 
 // commitUnasked commits a step that was planned for d outside any request. done is false without an error if another
-// change came between, or if the step must wait for a failing sink.
+// change came between, or if the step must wait for a failing sink or for the end of an upgrade.
 func (ld *Leader) commitUnasked(d *registry.Domain, step planner.Step) (done bool, _ error) {
+	// Release 0.5 knows no retired emitters.
+	if !ld.State().Upgraded() && generations.ChangesKey(step.Before.Catalog, step.After.Catalog) {
+		return false, nil
+	}
 	if !ld.lockForRefresh(d.Name) {
 		return false, nil
 	}
@@ -172,16 +183,16 @@ func (ld *Leader) commitUnasked(d *registry.Domain, step planner.Step) (done boo
 			ld.arrange(step)
 		}
 	}()
-	resume, _, err := ld.quiesce(now, step) // it logs the warnings
+	paused, err := ld.quiesce(now, step) // it logs the notices
 	if fault.CauseOf(err) == operator.SinkFailing && moved == 0 {
 		return false, nil
 	}
 	if err != nil {
 		return false, err
 	}
-	command := &registry.Command{Domain: d.Name, Body: step.Mutation(now, GrammarVersion)}
+	command := &registry.Command{Domain: d.Name, Body: paused.Mutation(now, GrammarVersion)}
 	res, stored := ld.proposeWithRetry(command, "the change of a view could not be stored", d.Name)
-	resume()
+	paused.resume()
 	if res.Outcome.Failed() {
 		return false, errors.New(res.Outcome.Text)
 	}

@@ -171,6 +171,16 @@ func (i *instance) open() error {
 	return err
 }
 
+// openInBackground starts an operator of a running graph, and retries that until it succeeds.
+func (c *component) openInBackground() {
+	c.opening.spawn(func(context.Context) {
+		if err := c.open(); err != nil {
+			c.retryOpen(err)
+		}
+		c.restore()
+	})
+}
+
 // openError returns the error of the last attempt to start the operator, or nil.
 func (i *instance) openError() error { return *cmp.Or(i.openErr.Load(), new(error)) }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -173,6 +174,9 @@ func (d *diff) upstreamOfSwitch() []*model.Node {
 		}
 		def := cmp.Or(after, before).Definition
 		if ast.IsPending(def) { // it continues no other reader, and none continues it if it is cancelled
+			continue
+		}
+		if retired.Is(def) { // it gets no new rows
 			continue
 		}
 		inputs.Add(outline.InputsOf(before), outline.InputsOf(after))

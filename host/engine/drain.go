@@ -11,8 +11,10 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator"
+	"github.com/nervix-go/nervix/host/operator/emitter"
 	"github.com/nervix-go/nervix/host/operator/ingestor"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 )
@@ -40,6 +42,9 @@ func (x *execution) drain(ctx context.Context) bool {
 	if x.failed() == nil {
 		x.stopIntake(ctx)
 	}
+	if !x.ended() {
+		x.guarded(x.releaseStalledSinks)
+	}
 	// With the intake stopped, the rows in flight can only decrease. The sources stay open until the
 	// end, because they still have to acknowledge those rows.
 	d := x.current().domain
@@ -52,6 +57,18 @@ func (x *execution) drain(ctx context.Context) bool {
 		x.closeSources(x.authority, closeTimeout)
 	}
 	return settled
+}
+
+// releaseStalledSinks keeps a drain from waiting for the queues of updating views and retired emitters whose
+// sinks are down. Those are durable. The pauses of these emitters end with the execution.
+func (x *execution) releaseStalledSinks() {
+	for c, e := range x.current().emitters {
+		plan, o := model.PlanOf[model.Emitter](c.plan), e.Observe()
+		queuesAll := plan.Changes != nil || plan.Retired != nil || plan.Predecessor != ""
+		if queuesAll && o.Stalled && o.Queued > 0 {
+			e.BeginPause(emitter.Pause{Stops: true})
+		}
+	}
 }
 
 // drainForStop drains for stopDrain, and beyond that until deadline while a sink is slow but working.
@@ -89,7 +106,7 @@ func (x *execution) unwritten() (all operator.StopWarning) {
 		return all
 	}
 	for c, e := range x.current().emitters {
-		if o := e.Observe(); o.Failing() && e.Activity().Has(runtime.Busy) {
+		if o := e.Observe(); o.Failing() && (o.Queued > 0 || e.Activity().Has(runtime.Busy)) {
 			text := "emitter " + string(c.ref.Name) + " could not write its remaining rows (" + o.Detail + ")"
 			all.Add(operator.StopWarning{Text: text, Unwritten: []ident.Name{c.ref.Name}})
 		}

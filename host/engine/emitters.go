@@ -21,7 +21,7 @@ func emitterKind(c Config) kind {
 	return kind{
 		build:       buildEmitter,
 		compare:     compareEmitters,
-		reconfigure: func(s site) { s.emitter().Reconfigure(s.graph.Emitter(s.ref.Name)) },
+		reconfigure: reconfigureEmitter,
 		observe:     inspection.observeEmitter,
 		backend: keyedop.EmitterBackend{Backend: &keyedop.Backend{
 			Kind: ident.KindEmitter, Node: c.Node, Store: c.Store, Standby: c.Standby, Log: c.Log, Transient: c.Transient,
@@ -43,6 +43,12 @@ func buildEmitter(s site) (runner, error) {
 		Once: s.onceConfig(), Pending: s.pendingConfig(), Passes: s.passConfig(), Queue: s.queueConfig(),
 		OpenState: s.x.engine.emitterBackend().Opener(s.ref, s.env(), plan.Sink.ExactlyOnce),
 	}), nil
+}
+
+func reconfigureEmitter(s site) {
+	if mustStart := s.emitter().Reconfigure(s.graph.Emitter(s.ref.Name)); mustStart {
+		s.openInBackground()
+	}
 }
 
 func (e *Engine) emitterBackend() keyedop.EmitterBackend {
@@ -94,7 +100,8 @@ func compareEmitters(old, next *model.Graph, ref ident.Ref) action {
 	a, b := old.Emitter(ref.Name), next.Emitter(ref.Name)
 	if !maps.Equal(a.Client.Config, b.Client.Config) || !reflect.DeepEqual(a.Sink, b.Sink) ||
 		!a.Policy.Relay.Same(b.Policy.Relay) || a.ToClient() && a.Contract() != b.Contract() ||
-		keepsPending(a) != keepsPending(b) {
+		keepsPending(a) != keepsPending(b) || a.Predecessor == "" && b.Predecessor != "" ||
+		!reflect.DeepEqual(a.Retired, b.Retired) {
 		return recreate
 	}
 	return compareWiring(old, next, ref)
@@ -136,6 +143,10 @@ func (in inspection) observeEmitter(ref ident.Ref, into *describe.Observation) {
 	}
 	if seen.Detail == "" && o.Hanging {
 		seen.Detail = operator.SinkSilent
+	}
+	if predecessor := in.graph.Emitter(ref.Name).Predecessor; predecessor != "" {
+		seen.Status = describe.EmitterWaiting
+		seen.Detail = "waiting: EMITTER " + string(predecessor) + " has older rows for the same destination"
 	}
 	if in.graph.Emitter(ref.Name).ToClient() {
 		seen.Consumers = new(describe.Consumers(o.Clients))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/operator/connector"
@@ -68,7 +69,7 @@ func (s site) connectorID() string {
 	e := s.x.engine
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return e.mu.cluster + "/" + string(s.ref.Domain) + "/" + string(s.plan.StorageName())
+	return e.mu.cluster + "/" + string(s.ref.Domain) + "/" + string(retired.WriterName(s.plan.StorageName()))
 }
 
 // startOf returns where an ingestor of a running domain begins if it has no position. In an unpaced

@@ -144,17 +144,17 @@ func (p *pause) awaitOutbox(ctx context.Context, c *component) error {
 	if !finished {
 		return p.timeout(c)
 	}
-	if a.Has(runtime.Retrying) && !p.removesGuestBelow(c) {
+	if a.Has(runtime.Retrying) && !p.discardsResults(c) {
 		const text = "some of its results have failed downstream, and the change would leave them without a route"
 		return fault.New(fault.DomainBusy, "engine.Quiesce", c.ref, text, nil)
 	}
 	return nil
 }
 
-// removesGuestBelow reports whether c is a part of a view that is removed together with a table function that it
-// feeds. The view is dropped or rebuilt then, so the rows that the guest has failed on are no longer needed. Waiting
-// for them would make it impossible to replace a failing guest.
-func (p *pause) removesGuestBelow(c *component) bool {
+// discardsResults reports whether c is a part of a view that is removed together with a stateful part that it
+// feeds. The view is dropped or rebuilt then, and has not published the rows that have failed there. Waiting
+// for them would make it impossible to replace a failing operator.
+func (p *pause) discardsResults(c *component) bool {
 	change := p.changes[0]
 	if !ast.IsGenerated(c.plan.Definition) || change.successor(c.plan) != nil {
 		return false
@@ -162,9 +162,8 @@ func (p *pause) removesGuestBelow(c *component) bool {
 	owner := ast.OwnerOf(c.plan.Definition)
 	downstream := p.whole.Downstream([]*model.Node{p.whole.ByRef[c.ref]})
 	return slices.ContainsFunc(downstream, func(plan *model.Node) bool {
-		kind := ast.KindOf(plan.Ref.Kind)
-		isGuest := kind != nil && kind.State == ast.Checkpoints
-		return isGuest && ast.OwnerOf(plan.Definition) == owner && change.successor(plan) == nil
+		hasState := plan.Ref != c.ref && ast.StateOf(plan.Ref.Kind) != ast.Stateless
+		return hasState && ast.OwnerOf(plan.Definition) == owner && change.successor(plan) == nil
 	})
 }
 

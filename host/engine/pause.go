@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/registry"
@@ -44,7 +45,9 @@ type pause struct {
 	// told has the facts for the next barrier, and learned those of all nodes at the last.
 	told, learned []string
 	// dropDeadline ends the wait for the sinks of dropped emitters. It is nil until that begins.
-	dropDeadline *osclock.Deadline
+	// queuedDeadline is the same for queuedRowsWait.
+	dropDeadline   *osclock.Deadline
+	queuedDeadline osclock.Deadline
 	// endSteps is called after the last step, and undo when the graph resumes.
 	endSteps, undo []func()
 }
@@ -149,6 +152,9 @@ func (p *pause) runSteps(ctx context.Context) error {
 			}
 		}
 	}
+	if err := p.checkUpgraded(); err != nil {
+		return err
+	}
 	p.scope = newPauseScope(p.changes[0].diff, p.level, p.relocation)
 	p.request = p.scope.request(p.changes[0].x.engine.upgrading.Load())
 	p.stopped = make(map[*component]bool)
@@ -171,6 +177,16 @@ func (p *pause) runSteps(ctx context.Context) error {
 	}
 	if !p.request.Split {
 		p.learned, p.told = p.told, nil
+	}
+	return nil
+}
+
+// checkUpgraded rejects a change of a view's key during a rolling upgrade. A leader of release 0.5 would rely on
+// the pause to delete the old rows from the sinks.
+func (p *pause) checkUpgraded() error {
+	change := p.changes[0]
+	if change.x.engine.upgrading.Load() && generations.ChangesKey(change.from.graph.Catalog(), change.to.Catalog()) {
+		return barrier.Busy(domainRef(change.x.shard.Domain), "a view gets another key only when all nodes are upgraded")
 	}
 	return nil
 }
@@ -202,13 +218,9 @@ func (p *pause) runStep(ctx context.Context, step, previous pauseplan.Step) (err
 	case pauseplan.ReleaseSinks:
 		p.releaseSinks(step.Operators)
 	case pauseplan.SendPublished:
-		p.sendPublished(ctx, step.Operators)
+		err = p.sendPublished(ctx, step.Operators)
 	case pauseplan.ShortenQueues, pauseplan.EmptyQueues:
 		err = p.awaitQueues(ctx, step.Operators, step.Kind == pauseplan.EmptyQueues)
-	case pauseplan.AwaitExport:
-		err = p.awaitExport(ctx, step.Operators)
-	case pauseplan.Withdraw:
-		err = p.withdrawRows(ctx, step.Operators)
 	case pauseplan.HoldSources:
 		p.holdSources(ctx)
 	case pauseplan.CloseEpochs:

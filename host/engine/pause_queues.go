@@ -4,13 +4,17 @@ package engine
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/engine/barrier"
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/retired"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/operator/emitter"
 	"github.com/nervix-go/nervix/host/operator/runtime"
@@ -19,20 +23,22 @@ import (
 const (
 	// lastChangesWait is how long a change that drops or replaces a slow sink waits for it.
 	lastChangesWait = 15 * time.Second
+	// queuedRowsWait replaces it if the rows are queued, and still reach their destination after the change.
+	queuedRowsWait = 2 * time.Second
 	// shortQueueRows is the size of a queue that may be written while the sources are held.
 	shortQueueRows = 4096
 	// doubtWait is how long a rescale waits for an emitter to store the outcome of a commit that it knows.
 	doubtWait = time.Second
 )
 
-// releaseSinks keeps the sinks of some emitters from delaying the pause. The pause of a flush waits for them,
+// releaseSinks keeps the sinks of some emitters from delaying the pause. The pause of a flush waits for most,
 // because its only purpose is that they get the rows. So does any during a rolling upgrade.
 func (p *pause) releaseSinks(emitters []*model.Node) {
 	for _, c := range p.running(emitters) {
-		if c.x.built.Flushing || c.x.engine.upgrading.Load() {
+		plan := p.whole.ByRef[c.ref]
+		if c.x.built.Flushing && !p.queuesInFlush(plan) || c.x.engine.upgrading.Load() {
 			continue
 		}
-		plan := p.whole.ByRef[c.ref]
 		end := c.emitter().BeginPause(emitter.Pause{
 			Stops:      p.scope.actions[c.ref].stops() && p.scope.fateOf(plan) == queueKept,
 			Redelivers: p.relocation != nil || p.scope.redelivering[plan],
@@ -41,12 +47,25 @@ func (p *pause) releaseSinks(emitters []*model.Node) {
 	}
 }
 
+// queuesInFlush reports whether a flush need not wait for the sink of an emitter. The handover of a view
+// counts queued changes as sent. No retired emitter ends during a flush, so no successor can write.
+func (p *pause) queuesInFlush(plan *model.Node) bool {
+	ofView := func(table *model.Node) bool { return ast.OwnerOf(table.Definition).Kind == ident.KindView }
+	return slices.ContainsFunc(p.whole.TablesOf(plan), ofView) || retired.Is(plan.Definition) ||
+		model.PlanOf[model.Emitter](plan).Predecessor != ""
+}
+
 // sendPublished waits until the emitters of some result tables have the changes that queries have seen. Those wait
-// in a table until its previous pass is acknowledged, so a drain would miss them.
-func (p *pause) sendPublished(ctx context.Context, tables []*model.Node) {
+// in a table until its previous pass is acknowledged, so a drain would miss them. A table that
+// withdraws must finish that instead.
+func (p *pause) sendPublished(ctx context.Context, tables []*model.Node) error {
 	published := make(map[*component]epoch.Number)
 	for _, c := range p.running(tables) {
-		published[c] = c.table().Published()
+		if !model.PlanOf[model.ResultTable](c.plan).Handover.Withdraws {
+			published[c] = c.table().Published()
+		} else if !poll(ctx, c.table().Withdrawn) {
+			return p.timeout(c)
+		}
 	}
 	ctx, cancel := beforeDrain(ctx, lastChangesWait)
 	defer cancel()
@@ -60,12 +79,14 @@ func (p *pause) sendPublished(ctx context.Context, tables []*model.Node) {
 			return delivered
 		})
 	}
+	return nil
 }
 
 // awaitQueues waits until some emitters have written their queues, or only until that will not take long.
 func (p *pause) awaitQueues(ctx context.Context, emitters []*model.Node, completely bool) error {
 	if p.dropDeadline == nil {
 		p.dropDeadline = new(osclock.After(partOf(ctx, lastChangesWait)))
+		p.queuedDeadline = osclock.After(queuedRowsWait)
 	}
 	for _, c := range p.running(emitters) {
 		fate := p.scope.fateOf(p.whole.ByRef[c.ref])
@@ -93,6 +114,12 @@ func (p *pause) awaitQueues(ctx context.Context, emitters []*model.Node, complet
 // givesUpOn reports whether the pause stops waiting for a sink. One that hangs may only be slow, so it gets more time
 // if it would otherwise never have the rows.
 func (p *pause) givesUpOn(c *component, fate queueFate, o emitter.Observation) bool {
+	plan := p.whole.ByRef[c.ref]
+	writesLater := fate == queueDropped || fate == queueRedirected &&
+		emitter.SameDestination(model.PlanOf[model.Emitter](plan), model.PlanOf[model.Emitter](p.scope.successor(plan)))
+	if writesLater && o.Queued > 0 && (o.Failing() || p.queuedDeadline.Left() <= 0) {
+		return true
+	}
 	overdue := p.dropDeadline.Left() <= 0
 	if !o.Stalled {
 		return fate != queueStranded && overdue

@@ -9,7 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/engine/pauseplan"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
-	"github.com/nervix-go/nervix/host/model/generations"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/operator/emitter"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -20,9 +20,6 @@ type pauseScope struct {
 	drained scope
 	// relocation shows the relocation that the pause is for. It is nil for a change of definitions or a backup.
 	relocation *registry.Domain
-	// withdrawing has the result tables that delete their rows from their sinks, with the backfills of the emitters
-	// that keep them.
-	withdrawing map[*model.Node][]string
 	// redelivering has the operators downstream of a source that stops.
 	redelivering map[*model.Node]bool
 }
@@ -30,7 +27,7 @@ type pauseScope struct {
 func newPauseScope(change *diff, level model.Level, relocation *registry.Domain) *pauseScope {
 	s := &pauseScope{
 		diff: change, drained: change.scope(level), relocation: relocation,
-		withdrawing: make(map[*model.Node][]string), redelivering: make(map[*model.Node]bool),
+		redelivering: make(map[*model.Node]bool),
 	}
 	whole := change.from.whole
 	if relocation != nil {
@@ -43,12 +40,6 @@ func newPauseScope(change *diff, level model.Level, relocation *registry.Domain)
 	}
 	for _, plan := range whole.Downstream(change.stoppingSources()) {
 		s.redelivering[plan] = true
-	}
-	for _, plan := range whole.Plans {
-		except, withdraws := generations.Withdraws(change.from.graph.Catalog(), change.to.Catalog(), plan.Definition)
-		if withdraws {
-			s.withdrawing[plan] = except
-		}
 	}
 	return s
 }
@@ -69,7 +60,7 @@ const (
 	// queueKept means that the emitter or its successor writes them to the same sink.
 	queueKept queueFate = iota
 	// queueRedirected means that the successor has another sink, and queueDropped that there is none. The old sink
-	// gets the rows first, unless it is down.
+	// gets the rows first, unless it is down. If a dropped emitter still has a queue then, the leader retires it.
 	queueRedirected
 	queueDropped
 	// queueStranded means that only the old emitter can write them, so the change needs its sink.
@@ -88,23 +79,12 @@ func (s *pauseScope) fateOf(plan *model.Node) queueFate {
 	old, next := model.PlanOf[model.Emitter](plan), model.PlanOf[model.Emitter](successor)
 	sameSink, writable := old.SinkHash() == next.SinkHash(), emitter.CanWriteQueued(old, next)
 	switch {
-	case s.writesWithdrawal(plan):
-		return queueStranded
-	case sameSink && writable:
+	case sameSink && writable, next.Retired != nil:
 		return queueKept
 	case !sameSink && (writable || old.Changes != nil): // a view sends its rows to a new sink anyway
 		return queueRedirected
 	}
 	return queueStranded
-}
-
-// writesWithdrawal reports whether an emitter gets the deletes of a withdrawing table.
-func (s *pauseScope) writesWithdrawal(plan *model.Node) bool {
-	changes := model.PlanOf[model.Emitter](plan).Changes
-	return changes != nil && slices.ContainsFunc(s.from.whole.TablesOf(plan), func(table *model.Node) bool {
-		except, withdraws := s.withdrawing[table]
-		return withdraws && !slices.Contains(except, changes.Backfill)
-	})
 }
 
 // request describes the pause to the planner. upgrading means that some nodes may be of the previous release.
@@ -126,9 +106,6 @@ func (s *pauseScope) request(upgrading bool) pauseplan.Request {
 	for _, plan := range whole.Plans {
 		if plan.Ref.Kind == ident.KindEmitter {
 			s.requestEmitter(&r, plan)
-		}
-		if _, withdraws := s.withdrawing[plan]; withdraws {
-			r.Withdrawals = append(r.Withdrawals, pauseplan.Withdrawal{Table: plan, Retired: whole.RetiredTables(plan)})
 		}
 		atomic := plan.Ref.Kind == ident.KindResultTable && model.PlanOf[model.ResultTable](plan).AtomicPasses
 		if atomic && s.touchesPasses(plan) || s.beginsAtomicBackfill(plan) {
@@ -175,16 +152,27 @@ func (s *pauseScope) requestEmitter(r *pauseplan.Request, plan *model.Node) {
 		return
 	}
 	r.Emitters = append(r.Emitters, plan)
-	if !s.actions[plan.Ref].stops() && s.fateOf(plan) != queueStranded || s.fateOf(plan) == queueKept {
+	fate, stops := s.fateOf(plan), s.actions[plan.Ref].stops()
+	discarded := fate == queueDropped && retired.Is(plan.Definition)
+	delivers := fate == queueStranded || stops && fate != queueKept && !discarded
+	if delivers {
+		r.Delivering = append(r.Delivering, plan)
+	}
+	if !plan.Attached || !delivers && !s.detaches(plan) {
 		return
 	}
-	r.Delivering = append(r.Delivering, plan)
 	for _, table := range tables {
-		if plan.Attached && !slices.Contains(r.DeliveringTables, table) {
+		if !slices.Contains(r.DeliveringTables, table) {
 			r.DeliveringTables = append(r.DeliveringTables, table)
 		}
 	}
-	if s.writesWithdrawal(plan) {
-		r.WithdrawingEmitters = append(r.WithdrawingEmitters, plan)
+}
+
+// detaches reports whether an emitter is retired after the change, and gets no more rows.
+func (s *pauseScope) detaches(plan *model.Node) bool {
+	successor := s.successor(plan)
+	if successor == nil || !retired.Is(successor.Definition) {
+		return false
 	}
+	return retired.TableOf(s.to.Catalog(), model.PlanOf[model.Emitter](successor).Definition) == nil
 }

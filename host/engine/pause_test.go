@@ -176,10 +176,11 @@ func TestFreezeBesideADeadSink(t *testing.T) {
 			settled := n.e.Settlement(n.state.Domains[nodetest.Domain])
 			if text == windowed {
 				require.Equal(t, settled, operator.Settlement{})
+				n.show("DESCRIBE EMITTER sink", "queued rows: 1")
 			} else {
 				expect(t, settled.Waiting, "sink has not taken")
+				n.show("DESCRIBE EMITTER sink", "held rows: 1")
 			}
-			n.show("DESCRIBE EMITTER sink", "queued rows: 1")
 			resume()
 			n.sink.Open()
 			pass(time.Second)

@@ -10,8 +10,10 @@ import (
 	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/operator/emitter"
+	"github.com/nervix-go/nervix/host/operator/runtime"
 )
 
 // finalRetryTimeout is how long RetryPending continues while no pending change is written.
@@ -59,16 +61,32 @@ func (in inspection) observePending(ref ident.Ref, c *component, into *describe.
 		o = c.emitter().Observe()
 	}
 	// An emitter TO CLIENT cannot write the queue of the sink that it had before.
-	if (c == nil || in.graph.Emitter(ref.Name).ToClient()) && in.e.config.Store != nil {
+	if (c == nil || o.QueueLoading || in.graph.Emitter(ref.Name).ToClient()) && in.e.config.Store != nil {
 		backend := in.e.emitterBackend()
-		o.Unwritten = backend.StoredQueue(in.d, in.task)
+		o.Queued = backend.StoredQueue(in.d, in.task)
 		if c == nil {
 			o.Pending = backend.StoredPending(in.d, in.task)
 		}
 	}
-	if keepsPending(in.graph.Emitter(ref.Name)) || o.Unwritten > 0 {
-		into.SinkDrift = &describe.SinkDrift{Pending: o.Pending.Count, Reason: o.Pending.Reason, Queued: o.Unwritten}
+	drift := describe.SinkDrift{
+		Pending: o.Pending.Count, Reason: o.Pending.Reason, Queued: o.Queued, Held: max(o.Unwritten, o.Queued) - o.Queued,
 	}
+	if c != nil && c.hasDelivered() {
+		drift.Delivered = 1
+	}
+	if keepsPending(in.graph.Emitter(ref.Name)) || drift != (describe.SinkDrift{}) {
+		into.SinkDrift = &drift
+	}
+}
+
+// hasDelivered reports whether a retired emitter has loaded its state, and has no row left to write.
+func (c *component) hasDelivered() bool {
+	started := c.openErr.Load() != nil && c.openError() == nil
+	if !retired.Is(c.plan.Definition) || !started || c.op.Activity().Has(runtime.Busy) {
+		return false
+	}
+	// A row leaves the queue only after it has become pending. An emitter that has ended reports no rows.
+	return c.emitter().Observe().Pending.Count == 0 && c.tasks.ctx.Err() == nil
 }
 
 // RetryPending retries the pending changes of all emitters until that writes no more of them. It is

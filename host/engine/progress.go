@@ -112,6 +112,14 @@ func (p *Progress) add(x *execution) {
 		o := e.Observe()
 		p.Moved += o.Emitted
 		p.SinkWait = max(p.SinkWait, o.Waiting)
+		// A successor writes only after the leader has dropped its predecessor. A pause hides a queue from Activity.
+		predecessor := t.graph.Emitter(c.ref.Name).Predecessor
+		p.Busy = p.Busy || !endless && (predecessor != "" || o.Queued > 0)
+		for _, old := range t.byRef[ident.Ref{Domain: c.ref.Domain, Kind: ident.KindEmitter, Name: predecessor}] {
+			if pending := old.emitter().Observe().Pending; pending.Count > 0 {
+				p.Failing = old.ref.String() + ": " + pending.Reason
+			}
+		}
 		if o.Failing() {
 			prefix := c.ref.String() + ": "
 			p.Failing = prefix + strings.TrimPrefix(o.Detail, prefix)

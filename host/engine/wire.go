@@ -4,7 +4,6 @@ package engine
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -104,12 +103,7 @@ func (x *execution) install(d *registry.Domain, stopped func()) (err error) {
 		return err
 	}
 	for _, c := range x.current().added {
-		c.opening.spawn(func(context.Context) {
-			if err := c.open(); err != nil {
-				c.retryOpen(err)
-			}
-			c.restore()
-		})
+		c.openInBackground()
 	}
 	return nil
 }

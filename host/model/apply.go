@@ -53,6 +53,7 @@ func (c *candidate) apply(changes []ast.Statement) (existed []bool, notices []st
 	c.connectSnapshots()
 	c.connectLetters()
 	c.fillDefaults()
+	isolateRetired(c)
 	return existed, notices
 }
 

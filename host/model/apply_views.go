@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/model/generations"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -45,10 +46,16 @@ func Abandon(change string, code fault.Code, reason string) Option {
 	return func(c *candidate) { c.views.Abandon(change, code, reason) }
 }
 
-// DropRetired drops the retired parts of some views.
+// DropRetired drops the retired parts of some views, and detaches their retired emitters.
 func DropRetired(views []ident.Ref) Option {
 	return func(c *candidate) {
 		c.finalEdit = func(change int) {
+			for _, emitter := range retired.Emitters(c.now) {
+				table := retired.TableOf(c.now, emitter)
+				if table != nil && slices.Contains(views, c.now.Declared(c.now.Ref(table))) {
+					isolateEmitter(c, emitter, false)
+				}
+			}
 			for _, view := range views {
 				c.setParts(change, c.entry(view), generations.WithoutRetired(c.now, view))
 			}
@@ -159,11 +166,4 @@ func (c *Candidate) MustVerify() (view ident.Ref, ok bool) {
 		return view, false
 	}
 	return c.ViewChanges[at].Ref, true
-}
-
-// WithdrawsRows reports whether a view must delete its rows from its sinks before the change.
-func (c *Candidate) WithdrawsRows() bool {
-	return slices.ContainsFunc(c.Puts, func(p Put) bool {
-		return generations.IsWithdrawn(c.base.Find(p.Ref), c.Catalog)
-	})
 }

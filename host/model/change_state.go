@@ -135,7 +135,7 @@ func (c *candidate) putStorageInfo(ref ident.Ref, with storageInfo, note string,
 
 // EmitsHeldRows reports whether operators must send rows that they hold before the change, which would lose them.
 func (c *Candidate) EmitsHeldRows() bool {
-	return len(c.Rerouted) > 0 || c.WithdrawsRows() || slices.ContainsFunc(c.StateLosses(), StateLoss.Emitted)
+	return len(c.Rerouted) > 0 || slices.ContainsFunc(c.StateLosses(), StateLoss.Emitted)
 }
 
 // Emitted reports whether a running domain emits the rows in the state before it is lost. A stopped

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/model/generations"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
 )
@@ -27,6 +28,11 @@ func Build(domain ident.Domain, definitions []ast.Definition, options ...Option)
 		if c.now.Idle(plan.Definition) {
 			graph.Idle = append(graph.Idle, &plan.Node)
 		}
+	}
+	for name, predecessor := range Predecessors(c.now) {
+		plan := graph.Emitter(name)
+		plan.Predecessor = predecessor
+		plan.Fingerprint = plan.Fingerprint.with("waits")
 	}
 	graph.Nodes = slices.DeleteFunc(graph.Nodes, func(n *Node) bool { return c.now.Idle(n.Definition) })
 	return graph, nil
@@ -212,6 +218,8 @@ func (c *candidate) editEffect(ref ident.Ref) Effect {
 	case old == nil, ref.Kind == ident.KindClient && c.base.Client(old).Terms().Stored() != c.now.Client(next).Terms().Stored():
 		return Rebuilt
 	case ref.Kind == ident.KindSchema && old.Head().StorageInfo != next.Head().StorageInfo:
+		return Rebuilt
+	case retired.Is(old) && old.Head().StorageInfo != next.Head().StorageInfo:
 		return Rebuilt
 	case !astutil.SameRecords(old, next), changesTarget(old, next):
 		return Rebuilt

@@ -40,6 +40,10 @@ func (n *node) changes(def *ast.CreateEmitter, plan *Emitter) (valid bool) {
 	if len(plan.Inputs) != 1 {
 		return true
 	}
+	if r := plan.Retired; r != nil && r.Table != "" { // its clauses were checked while it read the view
+		plan.Changes = &Changes{Key: r.Key, Table: r.Table, Backfill: sinkid.BackfillOp(n.b.c.now, def)}
+		return true
+	}
 	from := def.Inputs.From[0]
 	table := n.b.c.now.UpdatingTable(from.Relay.Name)
 	if table == nil {

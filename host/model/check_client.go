@@ -312,7 +312,7 @@ func (b *builder) checkWriters() {
 	first := make(map[string]*Emitter, len(Plans[Emitter](b.g)))
 	for _, e := range Plans[Emitter](b.g) {
 		target := b.c.now.Target(b.c.now.Find(e.Ref))
-		if target == "" {
+		if target == "" || e.Retired != nil { // later writers wait for a retired one
 			continue
 		}
 		other := first[target]

@@ -11,6 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
@@ -20,12 +21,13 @@ import (
 func (n *node) emitter() {
 	def := n.e.def.(*ast.CreateEmitter)
 	plan := &Emitter{Definition: def, GeneralLog: def.OnGeneral.Policy == ast.PolicyLog, Flush: flush(def.Flush)}
+	plan.Retired = retired.RecordOf(def)
 	if !n.resolveDependencies(def.Dependencies) {
 		return
 	}
 	plan.Inputs = n.inputs(def.Inputs)
 	plan.NonFinite = slices.ContainsFunc(plan.Inputs, func(in Input) bool {
-		return in.Relay != nil && ast.IsGenerated(n.b.c.now.Find(in.Relay.Ref))
+		return in.Relay != nil && retired.OriginalOf(n.b.c.now, n.b.c.now.Find(in.Relay.Ref)).FromSQL
 	})
 	if !n.changes(def, plan) {
 		return

@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model/generations"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/model/sinkid"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
@@ -17,8 +18,10 @@ import (
 
 // TableHandover is the part that a result table has in moving the emitters of a changed view.
 type TableHandover struct {
-	// Public means that the table writes the relay of its view.
+	// Public means that the table writes to sinks: it has the relay of its view, or it withdraws.
 	Public bool
+	// Withdraws means that its view has another key now, so that it deletes its rows through retired emitters.
+	Withdraws bool
 	// Export is nil unless the table sends the rows of its sinks to the next generation.
 	Export *TableExport
 
@@ -46,7 +49,7 @@ type TableExport struct {
 }
 
 // Active reports whether the table takes part in a handover.
-func (h *TableHandover) Active() bool { return h.Imports || h.Export != nil }
+func (h *TableHandover) Active() bool { return h.Imports || h.Export != nil || h.Withdraws }
 
 // Retired reports whether the table exports the rows of sinks that it no longer writes.
 func (h *TableHandover) Retired() bool { return h.Export != nil && !h.Public }
@@ -80,7 +83,8 @@ func ownInputs(def ast.Definition) ast.Inputs {
 // planHandover sets plan.Handover for an updating table that has been added to the graph.
 func (n *node) planHandover(def *ast.CreateResultTable, plan *ResultTable) {
 	definitions, h := n.b.c.now, &plan.Handover
-	h.Public = def.Routes[0].To.Name == ast.OwnerOf(def).Name
+	h.Withdraws = retired.IsAttachedTo(definitions, def)
+	h.Public = def.Routes[0].To.Name == ast.OwnerOf(def).Name || h.Withdraws
 	for i, route := range def.Routes {
 		if !generations.IsExportRoute(def, route) {
 			continue

@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model/astutil"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/model/sinkid"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -26,11 +27,21 @@ func (n *node) sinkTarget(def *ast.CreateEmitter, plan *Emitter) {
 	if plan.Sink.Options[descriptor.CreateIfMissing] != "true" || plan.Client == nil || n.r.failed {
 		return
 	}
-	if def.MemberOf != "" {
+	if plan.Retired != nil {
+		plan.Sink.Target = plan.Retired.Target
+	} else {
+		plan.Sink.Target = n.targetTable(def, plan)
+	}
+	plan.Sink.TargetID = fmt.Sprintf("%q %d", sinkid.Destination(n.b.c.now, def), sinkid.TargetResets(def))
+	if plan.Sink.Target != nil && plan.Sink.Target.Mirrored {
 		pooled := *plan.Client
 		pooled.PoolMax = cmp.Or(pooled.PoolMax, mirrorConnections)
 		plan.Client = &pooled
 	}
+}
+
+// targetTable derives Sink.Target from the VALUES and the input of an emitter.
+func (n *node) targetTable(def *ast.CreateEmitter, plan *Emitter) *descriptor.TargetTable {
 	var key []string
 	_ = json.Unmarshal([]byte(plan.Sink.Options["conflict_columns"]), &key) // it is absent without a key
 
@@ -58,8 +69,7 @@ func (n *node) sinkTarget(def *ast.CreateEmitter, plan *Emitter) {
 			target.Columns[at].Key = true
 		}
 	}
-	plan.Sink.Target = target
-	plan.Sink.TargetID = fmt.Sprintf("%q %d", sinkid.Destination(n.b.c.now, def), sinkid.TargetResets(def))
+	return target
 }
 
 // SameDestination reports whether an earlier TargetID is that of the same client and table.
@@ -100,7 +110,7 @@ func (c *candidate) countTargetResets() {
 	for _, root := range roots {
 		for _, ref := range c.now.AllDownstream(root) {
 			old, existed := c.base.Find(ref).(*ast.CreateEmitter)
-			if existed && old.Sink.Options.Find(descriptor.CreateIfMissing) != nil {
+			if existed && !retired.Is(old) && old.Sink.Options.Find(descriptor.CreateIfMissing) != nil {
 				counts[ref] = sinkid.TargetResets(old) + 1
 			}
 		}

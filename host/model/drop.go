@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/model/mirrors"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -89,7 +90,7 @@ func (c *candidate) withDependents(refs []ident.Ref) []ident.Ref {
 			for user := range c.now.Referrers(part) {
 				// A view names its inputs itself. Its parts can also be named by what does not depend on it,
 				// such as the letter store of a table that it replays.
-				if !ast.IsGenerated(c.now.Find(user)) {
+				if def := c.now.Find(user); !ast.IsGenerated(def) && !retired.Is(def) {
 					add(user)
 				}
 			}

@@ -8,7 +8,9 @@ import (
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/expr/construct"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
@@ -36,6 +38,10 @@ type Emitter struct {
 	Changes *Changes
 	// Snapshot is nil unless the emitter has started from the stored rows of an append-only view.
 	Snapshot *Snapshot
+	// Retired is nil unless the emitter only writes what is left from before a change.
+	Retired *retired.Record
+	// Predecessor names a retired emitter that must finish before this one opens its sink, or is empty.
+	Predecessor ident.Name
 	// Headers are the calls of write_header, in order.
 	Headers []Header
 	// CheckHeaders, if not nil, validates the number and the bytes of a row's headers. Of those whose

@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
@@ -43,7 +44,7 @@ var parquetFormat = format{
 func (b *builder) parquetCodec(r *report, def *ast.ParquetCodec) *Codec {
 	// A field is a date in the files if a user's schema says so, but not for the DATE of a table or view.
 	coding := ast.Coding{Node: ast.Node{Span: def.Schema.Span}, Format: ast.InlineParquet, Schema: def.Schema}
-	coding.Dates = !ast.IsGenerated(b.c.now.Find(b.c.ref(ident.KindSchema, def.Schema.Name)))
+	coding.Dates = !retired.OriginalOf(b.c.now, b.c.now.Find(b.c.ref(ident.KindSchema, def.Schema.Name))).FromSQL
 	plan := b.inlineCodec(r, coding)
 	if plan == nil {
 		return nil

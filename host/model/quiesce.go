@@ -7,6 +7,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/astutil"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -34,6 +35,9 @@ func (c *candidate) level(ref ident.Ref, effect Effect) Level {
 		ast.InSchema(ref.Kind)
 	if old == nil || runsNothing || effect != Paused && effect != Rebuilt {
 		return LevelDynamic
+	}
+	if retired.Is(next) || ast.OwnerOf(next).Kind == ident.KindEmitter { // no new row reaches either
+		return LevelEntityPause
 	}
 	if level, ok := c.viewPartLevel(old, next); ok {
 		return level

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/model/rename"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -35,6 +36,11 @@ func (c *candidate) alterAndRename(i int, s *ast.Alter) {
 		return
 	}
 	if c.rejectsOwned(i, ref, "altered") {
+		return
+	}
+	if retired.Is(old.def) {
+		c.atChange(i, fault.At(fault.StageCheck, fault.RequestUnsupported, s.Name.Span,
+			object(ref)+" is retired and cannot be altered", "repair its client or sink, or drop it to discard its rows"))
 		return
 	}
 	if s.Refresh {
@@ -160,6 +166,10 @@ func (c *candidate) withStorageName(def ast.Definition) ast.Definition {
 		name = old.Head().StoredAs()
 	} else {
 		name = astutil.FreeName(c.preferredStorageName(def), func(name ident.Name) bool {
+			isNewEmitter := def.DefKind() == ident.KindEmitter && def.Head().StorageName == ""
+			if isNewEmitter && retired.SuccessorOf(c.now, name) != nil && retired.WriterName(name) == name {
+				return true // a sink knows that successor by this name
+			}
 			return c.base.FindStored(def.DefKind(), name) != nil || c.now.FindStored(def.DefKind(), name) != nil
 		})
 	}

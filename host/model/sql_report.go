@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
@@ -49,7 +50,7 @@ func (c *candidate) rejectsOwned(i int, ref ident.Ref, verb string) bool {
 // checkAccess rejects a user's definition that writes to a table or view, or names a private object.
 func (r *report) checkAccess(reference ast.Reference, target ast.Definition) {
 	switch {
-	case r.failed || !ast.IsGenerated(target) || ast.IsGenerated(r.e.def):
+	case r.failed || !ast.IsGenerated(target) || ast.IsGenerated(r.e.def) || retired.Is(r.e.def):
 	case reference.Flow == ast.Writes || reference.Flow == ast.WritesErrors:
 		r.add(ownedError(target, reference.Span, "written"))
 	case ast.IsPrivate(target):

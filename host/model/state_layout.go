@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model/astutil"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/model/sinkid"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
@@ -70,6 +71,8 @@ func (n *Node) KeepsStateOf(old *Node) bool {
 
 // storageInfo is the content of ast.Create.StorageInfo.
 type storageInfo struct {
+	// Retired is set in a retired emitter. It must stay the first member; see retired.HasRecord.
+	Retired *retired.Record `json:"retired,omitempty"`
 	// Fields has the storage names of a schema's fields that differ from their names.
 	Fields map[ident.Name]ident.Name `json:"fields,omitempty"`
 	// Conversions has the latest changes that kept the state since it was last reset, the oldest first.
@@ -94,7 +97,7 @@ func storageInfoOf(def ast.Definition) (info storageInfo) {
 
 func (info storageInfo) encode() string {
 	if len(info.Fields) == 0 && len(info.Conversions) == 0 && len(info.Guest.Input) == 0 && info.OriginalGroup == "" &&
-		info.Target == (sinkid.Target{}) {
+		info.Target == (sinkid.Target{}) && info.Retired == nil {
 		return ""
 	}
 	text, _ := json.Marshal(info) // none of its types can fail

@@ -4,6 +4,7 @@ package registry
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
 
@@ -34,6 +35,17 @@ func (d *Domain) FindStored(kind ident.Kind, storageName ident.Name) *Definition
 		return nil
 	}
 	return def
+}
+
+// Renamed yields the definitions of a kind whose names differ from their storage names.
+func (d *Domain) Renamed(kind ident.Kind) iter.Seq[*Definition] {
+	return func(yield func(*Definition) bool) {
+		for stored, name := range d.renamed.From(Key{Kind: kind}) {
+			if stored.Kind != kind || !yield(d.Definitions.At(Key{kind, name})) {
+				return
+			}
+		}
+	}
 }
 
 // ShardsOfStored is ShardsOf for a reference with a storage name.

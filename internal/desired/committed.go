@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/registry"
@@ -27,6 +28,10 @@ func ActualOf(d *registry.Domain) (a Actual, defects fault.Diagnostics) {
 	for _, kind := range parse.DomainKinds() {
 		a.Definitions = slices.AppendSeq(a.Definitions, read.Catalog.OfKind(kind))
 	}
+	// Like LIST WITH DEFINITIONS, leave out retired emitters and their parts, which no program declares.
+	a.Definitions = slices.DeleteFunc(a.Definitions, func(def ast.Definition) bool {
+		return retired.Is(def) || ast.OwnerOf(def).Kind == ident.KindEmitter
+	})
 	for name, r := range d.Resources {
 		for _, v := range r.Versions {
 			if v.State == registry.VersionCompleted {

@@ -113,16 +113,18 @@ func Parse(text, terms string) (def ast.Definition, err error) {
 
 // SetDescriptor completes a parsed definition with the descriptor that is stored beside its text.
 func SetDescriptor(def ast.Definition, terms string) (err error) {
+	isSQL := strings.HasPrefix(terms, sqlPrefix)
 	if client, ok := def.(*ast.CreateClient); ok {
 		client.Descriptor, err = descriptor.FromStored(terms)
 	} else if c := ast.ProtobufOf(def); c != nil {
 		err = restoreProtobuf(c, terms)
-	} else if w, ok := def.(*ast.CreateWASM); ok && !strings.HasPrefix(terms, sqlPrefix) {
+	} else if w, ok := def.(*ast.CreateWASM); ok && !isSQL {
 		err = restoreGuestNames(w, terms)
-	} else if strings.HasPrefix(terms, sqlPrefix) {
-		err = restoreSQLDefinition(def, terms)
-	} else {
+	} else if !isSQL {
 		def.Head().StorageInfo = terms
+	}
+	if isSQL && err == nil {
+		return restoreSQLDefinition(def, terms)
 	}
 	return err
 }

@@ -29,16 +29,19 @@ func (s Step) InvolvesParallelism() bool {
 	})
 }
 
-// spreadViewParts assigns the new parallel parts of views to the existing shards of a running domain.
-// Moving them there later would drain and restart everything else in those shards.
+// spreadViewParts assigns the new parallel parts of views and retired emitters to the existing shards of a
+// running domain. Moving them there later would drain and restart everything else in those shards.
 func (s Step) spreadViewParts(d *registry.Domain, created []registry.Assignment) {
 	if !d.Split() || !s.Live() || len(created) == 0 {
 		return
 	}
 	definitions, usual := s.Change.Catalog, schedule.UsualShards(d)
+	if len(s.Retirement.Definitions) > 0 {
+		definitions = s.Retirement.Catalog
+	}
 	for i, a := range created {
 		def, shards := definitions.Find(a.Key.In(d.Name)), usual
-		if ast.OwnerOf(def).Kind != ident.KindView {
+		if owner := ast.OwnerOf(def).Kind; owner != ident.KindView && owner != ident.KindEmitter {
 			continue
 		}
 		if replay, ok := def.(*ast.CreateIngestor); ok { // only these nodes are known to have its source

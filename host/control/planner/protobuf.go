@@ -5,6 +5,7 @@ package planner
 import (
 	"encoding/json"
 	"errors"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -32,9 +33,19 @@ type storedProtobuf struct {
 
 // storedDescriptor returns what is stored beside the text of a definition, as JSON, or "".
 func storedDescriptor(def ast.Definition) string {
-	if head := def.Head(); head.Generated != nil || head.Compiled != nil || head.MemberOf != "" || head.Mirror != nil {
+	head := def.Head()
+	if head.Generated == nil && head.Compiled == nil && head.MemberOf == "" && head.Mirror == nil {
+		return ownDescriptor(def)
+	}
+	if def.DefKind() != ident.KindClient && ast.ProtobufOf(def) == nil {
 		return sqlDescriptor(head)
 	}
+	// A client or codec of a retired emitter has the members of both objects, so either can be decoded.
+	return strings.TrimSuffix(sqlDescriptor(head), "}") + "," + strings.TrimPrefix(ownDescriptor(def), "{")
+}
+
+// ownDescriptor is storedDescriptor for a definition without an owner.
+func ownDescriptor(def ast.Definition) string {
 	if client, ok := def.(*ast.CreateClient); ok {
 		return client.Terms().Stored()
 	}

@@ -19,7 +19,8 @@ import (
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// storedSQL is the descriptor of a table, a view, a mirror, or a definition that one of them owns.
+// storedSQL is the descriptor of a table, a view, a mirror, or a definition that one of them or a retired
+// emitter owns.
 type storedSQL struct {
 	SQL struct {
 		Generated *ast.Generated          `json:"generated,omitempty"`

@@ -5,7 +5,6 @@ package planner
 import (
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -14,9 +13,6 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
 )
-
-// withdrawTimeout is the DrainTimeout of a step before which a view deletes all its rows from its sinks.
-const withdrawTimeout = 10 * time.Minute
 
 // StoredText returns the text to store for a statement that runs later: the canonical form plus IF NOT EXISTS.
 func StoredText(s ast.Statement) string {

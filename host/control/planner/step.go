@@ -25,19 +25,31 @@ type Step struct {
 	Before, After Domain
 	// Change is empty for START, STOP and RESET.
 	Change model.Candidate
+	// Retirement amends Change in the Mutation. Only Retiring sets it.
+	Retirement model.Retirement
 	Versions
 	Level model.Level
 	// DrainTimeout limits the pause of the step. Zero means the default.
 	DrainTimeout time.Duration
 
-	// written has the statements without their defaults.
-	written []ast.Statement
+	// written has the statements without their defaults, and submitted also without numbers for LATEST.
+	written, submitted []ast.Statement
 	// followed means that the batch has later steps, other than a final START.
 	followed bool
+	// delivered means that the retired emitters which the step drops have written all their rows.
+	delivered bool
 }
 
 // Last is the operation number of the last statement.
 func (s Step) Last() int { return s.First + len(s.Statements) - 1 }
+
+// Unplanned returns the step as it was before it was planned.
+func (s Step) Unplanned() Step {
+	if s.submitted == nil {
+		return s
+	}
+	return Step{First: s.First, Statements: s.submitted, followed: s.followed}
+}
 
 // Bringing returns the last operation of the step that creates or alters an object, or Last if none
 // does.
@@ -142,6 +154,7 @@ func (d Domain) Plan(s Step, frozen []registry.Frozen) (Step, Findings) {
 		_, bad := d.Reset(one)
 		return s, At(s.First, bad)
 	}
+	s.submitted = s.Statements
 	s, bad := d.bind(s, frozen)
 	if len(bad) > 0 {
 		return s, bad
@@ -167,9 +180,6 @@ func (d Domain) planModel(s Step) (Step, Findings) {
 	s.After.plannedBytes += change.MemoryGrowth
 	s.Statements = s.After.expand(s.Statements)
 	s.Level = change.Level(d.Running)
-	if change.WithdrawsRows() {
-		s.DrainTimeout = withdrawTimeout
-	}
 	if bad := s.unparsable(); len(bad) > 0 {
 		return s, bad
 	}
@@ -201,21 +211,28 @@ func (s Step) Mutation(d *registry.Domain, grammar uint32) *registry.MutateModel
 	m.Clears = s.clears()
 	m.Marks = marks.Transfer(d, s.Before.Catalog, &s.Change)
 	m.Marks = append(m.Marks, marks.AbandonedRows(d, s.Before.Catalog, s.Change.Catalog)...)
+	m.Marks = append(m.Marks, marks.OfRetired(d, s.Before.Catalog, &s.Change, s.delivered)...)
 	for _, r := range s.Change.Renewals {
 		m.Renew = append(m.Renew, registry.Renewal(r))
 	}
 	for _, p := range slices.Concat(s.Change.Puts, s.Change.StoragePuts) {
 		key := registry.Key{Kind: p.Ref.Kind, Name: p.Ref.Name}
-		m.Puts = append(m.Puts, registry.Put{
-			Key: key, Text: print.Statement(p.Definition), Grammar: grammar, Dependencies: keys(p.Dependencies), CapacityOnly: p.CapacityOnly, Paused: p.Pauses,
-			Descriptor: storedDescriptor(p.Definition), Reset: p.Reset, StorageName: p.Definition.Head().StorageName,
-		})
+		m.Puts = append(m.Puts, storedPut(p, grammar))
 		if key.Kind.Runtime() && d.FindStored(key.Kind, p.Definition.Head().StoredAs()) == nil {
 			m.Assign = append(m.Assign, registry.Assignment{Key: key, Node: d.Owner()})
 		}
 	}
+	s.addRetirement(d, m, grammar)
 	s.spreadViewParts(d, m.Assign)
 	return m
+}
+
+func storedPut(p model.Put, grammar uint32) registry.Put {
+	return registry.Put{
+		Key: registry.Key{Kind: p.Ref.Kind, Name: p.Ref.Name}, Text: print.Statement(p.Definition), Grammar: grammar,
+		Dependencies: keys(p.Dependencies), CapacityOnly: p.CapacityOnly, Paused: p.Pauses, Reset: p.Reset,
+		Descriptor: storedDescriptor(p.Definition), StorageName: p.Definition.Head().StorageName,
+	}
 }
 
 func keys(refs []ident.Ref) []registry.Key {

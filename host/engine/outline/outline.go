@@ -169,17 +169,6 @@ func (o *Outline) TablesOf(emitter *model.Node) (tables []*model.Node) {
 	return tables
 }
 
-// RetiredTables returns the earlier generations of a result table that are still handing over its sinks, oldest first.
-func (o *Outline) RetiredTables(table *model.Node) (retired []*model.Node) {
-	for _, plan := range o.UpstreamFirst {
-		sameView := plan.Ref.Kind == ident.KindResultTable && ast.OwnerOf(plan.Definition) == ast.OwnerOf(table.Definition)
-		if sameView && model.PlanOf[model.ResultTable](plan).Handover.Retired() {
-			retired = append(retired, plan)
-		}
-	}
-	return retired
-}
-
 // TouchesRescaled reports whether an operator uses a relay that has another parallelism in next.
 func (o *Outline) TouchesRescaled(plan *model.Node, next *model.Graph) bool {
 	relays := slices.Concat(InputsOf(plan), o.Outputs[plan])

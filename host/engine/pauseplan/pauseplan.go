@@ -36,12 +36,10 @@ type Request struct {
 	Stages []Stage
 	// Emitters has those whose sinks must not delay the pause.
 	Emitters []*model.Node
-	// Delivering has those of them whose queues will not be written after the change, and DeliveringTables the result
-	// tables that feed them.
-	Delivering, DeliveringTables []*model.Node
-	// Withdrawals has the views that get another key, and WithdrawingEmitters the emitters of their old tables.
-	Withdrawals         []Withdrawal
-	WithdrawingEmitters []*model.Node
+	// Delivering has those of them whose queues will not be written after the change.
+	Delivering []*model.Node
+	// DeliveringTables has the result tables that lose an emitter.
+	DeliveringTables []*model.Node
 	// AtomicTables has the result tables whose passes an emitter in scope commits as a whole.
 	AtomicTables []*model.Node
 	// LastRelays must be empty at the end, even if no operator in scope reads them.
@@ -54,13 +52,6 @@ type Request struct {
 type Stage struct {
 	// Drained has those that must be emptied, and Paused also those that only stand still while they change.
 	Drained, Paused []*model.Node
-}
-
-// Withdrawal is a result table that must delete its rows from its sinks.
-type Withdrawal struct {
-	Table *model.Node
-	// Retired has the tables of earlier generations that still tell it what the sinks have, oldest first.
-	Retired []*model.Node
 }
 
 // Kind is what a step does. Its value is shown to users, and sent to other nodes.
@@ -77,10 +68,6 @@ const (
 	// ShortenQueues waits until little is left in the queues of emitters, and EmptyQueues until nothing is.
 	ShortenQueues Kind = "write most queued rows"
 	EmptyQueues   Kind = "write all queued rows"
-	// AwaitExport waits until a retired table has told its successor which rows the sinks have.
-	AwaitExport Kind = "hand over the sinks"
-	// Withdraw makes result tables delete their rows from their sinks.
-	Withdraw Kind = "delete the rows with the old key"
 	// HoldSources suspends the sources in scope, and CloseEpochs publishes what they have read.
 	HoldSources Kind = "hold the sources"
 	CloseEpochs Kind = "close the epochs"
@@ -151,13 +138,14 @@ func Steps(r Request) []Step {
 	p.operators(ReleaseSinks, r.Emitters)
 
 	// Whatever needs a sink comes first, while sources and other views still run.
-	if len(r.Delivering) > 0 {
+	if len(r.Delivering)+len(r.DeliveringTables) > 0 {
 		p.operators(SendPublished, r.DeliveringTables)
 		p.meet()
+	}
+	if len(r.Delivering) > 0 {
 		p.operators(ShortenQueues, r.Delivering)
 		p.meet()
 	}
-	p.withdraw(r)
 
 	// The sources stop first and the stages follow in order, so no row reaches a drained operator.
 	p.add(Step{Kind: HoldSources})
@@ -204,24 +192,6 @@ func (p *planner) operators(kind Kind, operators []*model.Node) {
 func (p *planner) meet() {
 	if p.split {
 		p.add(Step{Kind: Meet})
-	}
-}
-
-// withdraw adds the steps that delete the rows of old keys. Only the old emitters can write those deletes.
-func (p *planner) withdraw(r Request) {
-	var tables []*model.Node
-	for _, w := range r.Withdrawals {
-		for _, retired := range w.Retired { // the rows pass from one retired table to the next
-			p.operators(AwaitExport, []*model.Node{retired})
-			p.meet()
-		}
-		tables = append(tables, w.Table)
-	}
-	if len(tables) > 0 {
-		p.operators(Withdraw, tables)
-		p.meet()
-		p.operators(EmptyQueues, r.WithdrawingEmitters)
-		p.meet()
 	}
 }
 

@@ -91,6 +91,19 @@ func (c Catalog) FindStored(kind ident.Kind, storageName ident.Name) ast.Definit
 	return def
 }
 
+// StoredWithPrefix yields the definitions of a kind whose storage name has a prefix and differs from
+// their name.
+func (c Catalog) StoredWithPrefix(kind ident.Kind, prefix ident.Name) iter.Seq[ast.Definition] {
+	return func(yield func(ast.Definition) bool) {
+		for stored, name := range c.renamed.From(key{kind, prefix}) {
+			matches := stored.kind == kind && strings.HasPrefix(string(stored.name), string(prefix))
+			if !matches || !yield(c.definitions.At(key{kind, name})) {
+				return
+			}
+		}
+	}
+}
+
 // HasRenamed reports whether the name of any definition differs from its storage name.
 func (c Catalog) HasRenamed() bool { return c.renamed.Len() > 0 }
 

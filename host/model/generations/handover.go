@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/model/sinkid"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
@@ -54,7 +55,7 @@ func (c *compilation) retireGeneration(ref ident.Ref, out *Outcome) {
 	old, next := publicTable(c.Before.PartDefinitions(ref), ref.Name), publicTable(out.Parts, ref.Name)
 
 	// The sinks that stay get the differences if they identify rows as before. Otherwise the old generation
-	// deletes its rows from them first.
+	// deletes its rows from them after the switch; see package retired.
 	if before := astutil.CompiledOf(c.Before.Find(ref)); before.Updating {
 		kept := sinkid.Emitters(c.After, ref.Name)
 		sinks := sinkid.Emitters(c.Before, ref.Name)
@@ -64,11 +65,13 @@ func (c *compilation) retireGeneration(ref ident.Ref, out *Outcome) {
 		case out.Compiled.Updating && r.keepsKey(before.Key, out.Compiled.Key):
 			r.handOver(r.retire(old), next, out.Compiled, sinks)
 		default:
+			r.retire(old)
 			out.Compiled.Withdrawn = true
 		}
 	}
 	for _, part := range c.Before.PartDefinitions(ref) {
-		if table, ok := part.(*ast.CreateResultTable); ok && r.feedsOtherViews(table) {
+		table, ok := part.(*ast.CreateResultTable)
+		if ok && (r.feedsOtherViews(table) || retired.IsAttachedTo(c.Before, table)) {
 			r.retire(table)
 		}
 	}
@@ -260,21 +263,30 @@ func successorOf(view ast.Definition, after catalog.Catalog) ast.Definition {
 	return next
 }
 
-// Withdraws reports whether an operator is a result table that must delete its rows from its sinks before a
-// change. except has the backfills of the sinks that the view no longer writes, and which keep their rows.
-func Withdraws(before, after catalog.Catalog, operator ast.Definition) (except []string, ok bool) {
-	view := ast.OwnerOf(operator).In(before.Domain)
-	next := successorOf(before.Find(view), after)
-	if !astutil.CompiledOf(next).Withdrawn || publicTable([]ast.Definition{operator}, view.Name) == nil {
-		return nil, false
+// RekeyedEmitters returns the emitters that keep their sinks while a change gives their view another key,
+// ordered by name. It returns nil if view is any other object.
+func RekeyedEmitters(before, after catalog.Catalog, view ident.Ref) (emitters []ident.Ref) {
+	if !astutil.CompiledOf(successorOf(before.Find(view), after)).Withdrawn {
+		return nil
 	}
-	kept := sinkid.Emitters(after, next.DefName())
+	kept := sinkid.Emitters(after, view.Name)
 	for id, emitter := range sinkid.Emitters(before, view.Name) {
-		if kept[id] == nil {
-			except = append(except, sinkid.BackfillOp(before, emitter))
+		if kept[id] != nil {
+			emitters = append(emitters, before.Ref(emitter))
 		}
 	}
-	return except, true
+	slices.SortFunc(emitters, catalog.CompareRefs)
+	return emitters
+}
+
+// ChangesKey reports whether a change gives a view with sinks another key.
+func ChangesKey(before, after catalog.Catalog) bool {
+	for view := range before.OfKind(ident.KindView) {
+		if astutil.CompiledOf(successorOf(view, after)).Withdrawn {
+			return true
+		}
+	}
+	return false
 }
 
 // IsCorrected reports whether a change begins a generation of the view that an emitter has read, and makes its
@@ -288,7 +300,7 @@ func IsCorrected(before, after catalog.Catalog, emitter *ast.CreateEmitter) bool
 	return astutil.CompiledOf(next).Withdrawn || HandoverOf(after.ResultTable(next.DefName())) != nil
 }
 
-// CorrectsSinks reports whether IsCorrected holds for some emitter.
+// CorrectsSinks reports whether IsCorrected holds for some emitter, or for its successor.
 func CorrectsSinks(before, after catalog.Catalog) bool {
 	if !before.HasSQL() {
 		return false
@@ -298,7 +310,7 @@ func CorrectsSinks(before, after catalog.Catalog) bool {
 			return true
 		}
 	}
-	return false
+	return ChangesKey(before, after)
 }
 
 // IsImporting reports whether a result table still has the previous one as an input.
@@ -315,10 +327,4 @@ func IsExportRoute(operator ast.Definition, route ast.Route) bool {
 // Importer returns the name of the result table that an export route leads to.
 func Importer(export ast.Route) ident.Name {
 	return export.To.Name[:len(export.To.Name)-len(sentSuffix)]
-}
-
-// IsWithdrawn reports whether def is a view that must delete its rows from its sinks before the change
-// that leads to after. def may be nil.
-func IsWithdrawn(def ast.Definition, after catalog.Catalog) bool {
-	return astutil.CompiledOf(successorOf(def, after)).Withdrawn
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/model/defaults"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -35,8 +36,13 @@ func Emitters(definitions catalog.Catalog, view ident.Name) map[string]*ast.Crea
 // Destination returns the names that say where an emitter writes. They are part of BackfillOp.
 func Destination(c catalog.Catalog, def *ast.CreateEmitter) (names []string) {
 	if client := c.Find(ident.Ref{Kind: ident.KindClient, Name: def.Sink.Client.Name}); client != nil {
-		names = append(names, string(client.Head().StoredAs()))
+		names = append(names, string(retired.OriginalOf(c, client).StorageName))
 	}
+	return append(names, Location(def)...)
+}
+
+// Location is Destination without the client.
+func Location(def *ast.CreateEmitter) (names []string) {
 	options := def.Sink.Options.Texts()
 	for _, key := range []string{"path", "table", "topic", "subject", "queue", "bucket", "prefix"} {
 		names = append(names, options[key])

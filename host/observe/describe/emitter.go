@@ -15,7 +15,7 @@ import (
 // EmitterStatus is the state of a sink.
 type EmitterStatus string
 
-// The states. Waiting waits for a pooled connection; Error has a detail.
+// The states. Waiting waits for a pooled connection or a retired emitter; Error has a detail.
 const (
 	EmitterOK      EmitterStatus = "OK"
 	EmitterWaiting EmitterStatus = "WAITING"
@@ -112,6 +112,10 @@ func Emitter(plan *model.Emitter, at Placement, seen EmitterObservation) Inspect
 		lines = append(lines, pair{"sink warnings", list})
 	}
 	lines = append(lines, seen.drift.lines()...)
+	if plan.Retired != nil {
+		delivered := seen.drift.Delivered == plan.Parallelism
+		lines = append(lines, pair{"retired", record{{"was", string(plan.Retired.Name)}, {"delivered", delivered}}})
+	}
 	if plan.ToClient() {
 		lines = append(lines, seen.Consumers.lines()...)
 	}

@@ -11,6 +11,10 @@ type SinkDrift struct {
 	Reason  string
 	// Queued counts the rows that wait for a sink which does not keep up.
 	Queued uint64 `json:",omitempty"`
+	// Held counts the rows that a pause has left with an emitter that has no queue.
+	Held uint64 `json:",omitempty"`
+	// Delivered counts the subtasks of a retired emitter that have written all their rows.
+	Delivered int `json:",omitempty"`
 }
 
 func mergeSinkDrift(a, b SinkDrift) SinkDrift {
@@ -19,6 +23,8 @@ func mergeSinkDrift(a, b SinkDrift) SinkDrift {
 	}
 	a.Pending += b.Pending
 	a.Queued += b.Queued
+	a.Held += b.Held
+	a.Delivered += b.Delivered
 	return a
 }
 
@@ -29,6 +35,9 @@ func (d SinkDrift) lines() (lines section) {
 	}
 	if d.Queued > 0 {
 		lines = append(lines, pair{"queued rows", d.Queued})
+	}
+	if d.Held > 0 {
+		lines = append(lines, pair{"held rows", d.Held})
 	}
 	return lines
 }

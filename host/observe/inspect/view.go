@@ -124,7 +124,7 @@ func (i *Inspector) observeSinks(
 			continue
 		}
 		seen, err := i.observeOperator(ctx, d, graph, plan)
-		if err != nil || seen.Emitter == nil {
+		if err != nil || seen.Emitter == nil || graph.Emitter(ref.Name).Predecessor != "" {
 			continue
 		}
 		if why := cmp.Or(seen.Emitter.TransientError, seen.Emitter.Detail); why != "" && why != operator.SinkSilent {
@@ -134,8 +134,8 @@ func (i *Inspector) observeSinks(
 	return around
 }
 
-// failingBelow names an emitter downstream of a changing view that cannot write, or returns "". A change of the
-// view's key waits for it.
+// failingBelow names an emitter downstream of a changing view that cannot write, or returns "". A change that
+// strands its queue waits for it.
 func (i *Inspector) failingBelow(ctx context.Context, d *registry.Domain, graph *model.Graph, view ident.Ref) string {
 	emitters := model.EmittersBelow(graph.Catalog(), view)
 	for _, ref := range emitters {

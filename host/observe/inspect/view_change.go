@@ -34,7 +34,11 @@ func isHandingOver(p describe.Part) bool { return p.Seen.State != nil && p.Seen.
 
 // handoverStatus returns "" if a view has no retired parts, and otherwise whether they are still needed.
 func handoverStatus(parts []describe.Part) string {
-	if !slices.ContainsFunc(parts, func(p describe.Part) bool { return ast.IsRetired(p.Plan.Definition) }) {
+	retiring := func(p describe.Part) bool {
+		withdraws := p.Plan.Ref.Kind == ident.KindResultTable && model.PlanOf[model.ResultTable](p.Plan).Handover.Withdraws
+		return withdraws || ast.IsRetired(p.Plan.Definition)
+	}
+	if !slices.ContainsFunc(parts, retiring) {
 		return ""
 	}
 	for _, p := range parts {

@@ -128,7 +128,7 @@ func (e *Emitter) Discard() {
 // sinkDown reports whether the sink is closed, fails or hangs, as opposed to being slow.
 func (e *Emitter) sinkDown() bool {
 	failing, hanging := e.stats.health()
-	return failing || hanging || !e.sink.open && e.diversion.flushAge() >= queueAfter
+	return failing || hanging || e.awaitsPredecessor() || !e.sink.open && e.diversion.flushAge() >= queueAfter
 }
 
 // watchSink measures how long the writer has waited, and acts on that. It runs with each upkeep, and more often

@@ -98,6 +98,8 @@ type Emitter struct {
 	intake     intakeState
 	diversion  diversionState
 	closed     bool
+	// openDeferred means that Start has left the sink closed for a predecessor.
+	openDeferred bool
 
 	keyEncoder codec.Encoder // nil unless the sink gets the keys of an updating view
 }
@@ -187,6 +189,9 @@ func (e *Emitter) sinkPlan() connector.SinkPlan {
 		Target: s.Target, Written: e.target.written.Load,
 		Format: s.Format, Values: s.Values, Headers: s.Headers, Mode: s.Mode, Window: s.Window, AckTimeout: s.AckTimeout,
 	}
+	if e.plan.Retired != nil {
+		plan.Emitter.Name = e.plan.Retired.Name
+	}
 	if c := e.plan.Client; c.PoolMax > 0 {
 		// The fingerprint keeps a replaced client from inheriting connections to another server.
 		plan.Pool, plan.PoolMax = c.Ref.String()+" "+c.Fingerprint.String(), c.PoolMax
@@ -199,13 +204,23 @@ func (e *Emitter) sinkPlan() connector.SinkPlan {
 }
 
 // Start opens the sink. A sink that cannot be opened now is reported and retried; an error means that
-// its kind or options are invalid, or that the stored state cannot be loaded.
+// its kind or options are invalid, or that the stored state cannot be loaded. While the plan has a
+// Predecessor, Start only loads the state; see Reconfigure.
 func (e *Emitter) Start(ctx context.Context) error {
 	if e.clients != nil {
 		return nil
 	}
 	if err := e.loadState(ctx); err != nil {
 		return err
+	}
+	var deferred bool
+	e.Node().Home().Call(func(l *lanes.Lane) {
+		deferred = e.awaitsPredecessor()
+		e.openDeferred = deferred
+		e.queue.review(l)
+	})
+	if deferred {
+		return nil
 	}
 	session, err := e.config.Sinks.OpenSink(ctx, e.sinkPlan(), events{e})
 	if err != nil {
@@ -217,6 +232,9 @@ func (e *Emitter) Start(ctx context.Context) error {
 	})
 	return nil
 }
+
+// awaitsPredecessor reports whether a retired emitter still has the sink. Only the lane may call it.
+func (e *Emitter) awaitsPredecessor() bool { return e.plan.Predecessor != "" }
 
 // Open implements runtime.Handler.
 func (e *Emitter) Open(_ *lanes.Lane, b *runtime.Branch) {
@@ -242,6 +260,9 @@ func (e *Emitter) Touch(monoNS int64) {
 			e.pending.upkeep(monoNS)
 		}
 		e.queue.upkeep(l, monoNS)
+		if e.plan.Retired != nil && !e.closed { // a successor may be waiting
+			e.drain(l)
+		}
 		e.watchSink(l)
 		e.passes.touch(monoNS)
 		if e.passes.atomic() {

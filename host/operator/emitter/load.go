@@ -56,6 +56,9 @@ func (e *Emitter) loadState(ctx context.Context) error {
 		config := e.once.machineConfig()
 		if queue != nil {
 			config.Queued = func() *origin.Set {
+				if e.plan.Retired != nil { // no other producer can redeliver its rows
+					return new(origin.Set)
+				}
 				if queue.count() == 0 && !e.queue.diverted {
 					return nil
 				}

@@ -3,8 +3,10 @@
 package emitter
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
+	"fmt"
 	"reflect"
 	"slices"
 
@@ -13,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/sinkid"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
@@ -30,6 +33,8 @@ type changeLayout struct {
 	Key      []int          `json:"key"`
 	Sink     uint64         `json:"sink"`
 	Columns  []layoutColumn `json:"columns"`
+	// Destination is the result of destinationOf. Release 0.5 left it empty.
+	Destination string `json:"destination,omitempty"`
 }
 
 type layoutColumn struct {
@@ -43,7 +48,7 @@ type layoutColumn struct {
 
 // layoutOf returns the layout and the schema of the batches that an emitter receives.
 func layoutOf(plan *model.Emitter) (*changeLayout, *arrow.Schema) {
-	layout := &changeLayout{Sink: plan.SinkHash()}
+	layout := &changeLayout{Sink: plan.SinkHash(), Destination: destinationOf(plan)}
 	if changes := plan.Changes; changes != nil {
 		layout.Table, layout.Backfill, layout.Key = changes.Table, changes.Backfill, changes.Key
 	}
@@ -61,11 +66,24 @@ func layoutOf(plan *model.Emitter) (*changeLayout, *arrow.Schema) {
 	}
 	var state []arrow.Field
 	for _, d := range plan.Dependencies {
-		add(d.Relay.StorageName(), d.Relay.Schema)
+		name := d.Relay.StorageName()
+		if plan.Retired != nil {
+			name = cmp.Or(plan.Retired.Originals[name].StorageName, name)
+		}
+		add(name, d.Relay.Schema)
 		state = append(state, d.Relay.Schema.Arrow().Fields()...)
 	}
 	return layout, runtime.WithState(plan.InputSchema.Arrow(), state)
 }
+
+// destinationOf identifies the file, table or topic of an emitter, whichever client leads there.
+func destinationOf(plan *model.Emitter) string {
+	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%s %q", plan.Sink.Kind, sinkid.Location(plan.Definition))))
+}
+
+// SameDestination reports whether two emitters write to the same place, provided that their clients lead to
+// the same system.
+func SameDestination(a, b *model.Emitter) bool { return destinationOf(a) == destinationOf(b) }
 
 func (l changeLayout) encode() (layoutID, []byte) {
 	text, _ := json.Marshal(l) // strings and numbers cannot fail
@@ -135,8 +153,8 @@ type layoutConversion struct {
 	lacksValues bool
 	// replaces means that the values of a column become null, because it has another type or perhaps another name.
 	replaces bool
-	// appliesDeletes means that a delete removes no row that it must not. Unlike keepsDeletes, it holds for another
-	// sink too, which may be the same destination. sameSink means that the sink's settings are unchanged.
+	// appliesDeletes means that the plan can write the deletes. Unlike keepsDeletes, it holds for another
+	// destination too. sameSink means that the sink's settings are unchanged.
 	appliesDeletes, sameSink bool
 	// identical means that the rows need no mapping, and fromUpdating that they are changes.
 	identical, fromUpdating bool
@@ -158,7 +176,7 @@ func (l changeLayout) conversionTo(current *changeLayout, parallel bool) *layout
 	sameTable, sameBackfill := l.Table == current.Table, l.Backfill == current.Backfill
 	c.keepsUpserts = sameTable && sameBackfill
 	c.appliesDeletes = sameTable || !parallel
-	c.keepsDeletes = (sameBackfill || c.sameSink) && c.appliesDeletes
+	c.keepsDeletes = (sameBackfill || c.sameSink || l.Destination == current.Destination) && c.appliesDeletes
 
 	for _, column := range l.Columns {
 		c.mapping.Columns = append(c.mapping.Columns, column.Encoding)
@@ -204,13 +222,13 @@ const (
 	loseRow
 )
 
-// fateOf returns the fate of a queued row. No view sends a delete twice, so one is skipped only if both the key and
-// the sink have changed.
+// fateOf returns the fate of a queued row. No view sends a delete twice, so one is skipped only for another
+// destination, or if both the key and the sink have changed.
 func (c *layoutConversion) fateOf(deleted bool) queuedFate {
 	switch keyChanged := c.mapping.Sources == nil; {
-	case deleted && c.appliesDeletes, !deleted && c.keepsUpserts && !c.losesValues():
+	case deleted && c.keepsDeletes, !deleted && c.keepsUpserts && !c.losesValues():
 		return writeRow
-	case deleted && keyChanged && !c.sameSink, !deleted && c.fromUpdating && !c.keepsUpserts:
+	case deleted && (c.appliesDeletes || keyChanged && !c.sameSink), !deleted && c.fromUpdating && !c.keepsUpserts:
 		return skipRow
 	}
 	return loseRow

@@ -274,6 +274,7 @@ func TestPendingChangesAfterAnEdit(t *testing.T) {
 		"batch":        {[]string{toFile, toFile + "BATCH MAX MESSAGES 9 MAX SIZE 1KiB"}, []string{"[" + insert + "] [" + deletion + "]"}},
 		"added column": {widen("w I64 OPTIONAL"), []string{insert + " " + deletion}},
 		"other target": {[]string{"'out'", "'other'"}, nil},
+		"other client": {[]string{toFile, "TO FILE 'out' ENCODE JSON "}, []string{deletion}},
 		"other key":    {[]string{"KEY k", "KEY v"}, nil},
 		"recomputed":   {append(widen("w STRING"), "TABLE t", "TABLE u"), []string{`{"_op":"delete","k":2,"v":2,"w":""}`}},
 	} {

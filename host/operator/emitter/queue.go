@@ -96,7 +96,9 @@ func (r *commitRounds) next() uint64 {
 
 // queueStatus is what other goroutines know about a queueDriver.
 type queueStatus struct {
+	// rows is unknown until loaded is set.
 	rows     uint64
+	loaded   bool
 	diverted bool
 	// storing is set while input has been neither queued durably nor passed to the writer.
 	storing bool
@@ -138,7 +140,7 @@ func (q *queueDriver) read() queueStatus {
 func (q *queueDriver) updateStatus() {
 	var s queueStatus
 	if q.store != nil {
-		s.rows = q.store.count()
+		s.rows, s.loaded = q.store.count(), true
 	}
 	if !q.e.closed {
 		s.diverted = q.diverted
@@ -195,7 +197,7 @@ func (q *queueDriver) identifiesRows() bool { return q.e.plan.Changes != nil || 
 // shouldQueue reports whether input should go to the queue instead of waiting for the writer.
 func (q *queueDriver) shouldQueue() bool {
 	e := q.e
-	late := e.diversion.flushAge() >= queueAfter
+	late := e.diversion.flushAge() >= queueAfter || e.awaitsPredecessor()
 	paused := e.diversion.paused()
 	if !q.diverted && !late && !paused || !q.config.Allowed() {
 		return false
@@ -206,7 +208,7 @@ func (q *queueDriver) shouldQueue() bool {
 
 	// Outside a pause, the queue protects other readers. The changes of a view are also queued for a sink that is
 	// down, since they merge, and a later pause then has less to do.
-	merges, shared := e.plan.Changes != nil, q.config.Shared()
+	merges, shared := e.plan.Changes != nil, q.config.Shared() || e.plan.Retired != nil
 	switch {
 	case !merges && q.store.count() >= maxQueuedRows:
 		return false

@@ -248,13 +248,18 @@ func TestQueuedRowsThatLackANewColumnMarkTheEmitter(t *testing.T) {
 	require.Equal(t, len(sink.written), 0)
 }
 
-// The new settings may well lead to the same destination.
-func TestQueuedDeletesOutlastAChangeOfTheSink(t *testing.T) {
-	state, sink := newQueueState(), &switchedSink{down: true}
-	state.run(t, updatingView(toFile), sink, func(b *bench) { state.push(b, "update|1|1", "delete|2|1") })
-	sink.down = false
-	state.run(t, updatingView("TO FILE files PATH 'other' ENCODE JSON"), sink, (*bench).awaitIdle)
-	nodetest.WantRows(t, "written", sink.written, change("delete", 2, 1)) // the view sends the other row again
+// Another client may well lead to the same system. Another file or table has rows of its own.
+func TestQueuedDeletesStayWithTheirDestination(t *testing.T) {
+	for sinkClause, want := range map[string][]string{
+		"TO FILE 'out' ENCODE JSON":              {change("delete", 2, 1)}, // the view sends the other row again
+		"TO FILE files PATH 'other' ENCODE JSON": nil,
+	} {
+		state, sink := newQueueState(), &switchedSink{down: true}
+		state.run(t, updatingView(toFile), sink, func(b *bench) { state.push(b, "update|1|1", "delete|2|1") })
+		sink.down = false
+		state.run(t, updatingView(sinkClause), sink, (*bench).awaitIdle)
+		nodetest.WantRows(t, sinkClause, sink.written, want...)
+	}
 }
 
 func TestQueuedRowsCannotFollowARenamedColumn(t *testing.T) {

@@ -10,7 +10,10 @@ import (
 // Reconfigure switches the emitter to a plan with the same relays, client and sink. The sink session
 // stays open, and payloads that are already encoded are flushed as they are. The conditions of
 // runtime.Base.Reconfigure apply.
-func (e *Emitter) Reconfigure(next *model.Emitter) {
+//
+// The plan may lose its Predecessor, but not gain one. mustStart means that the caller has to call Start
+// again, to open the sink.
+func (e *Emitter) Reconfigure(next *model.Emitter) (mustStart bool) {
 	e.Base.Reconfigure(&next.Node)
 	e.SetGrowth(runtime.Growth(&next.Node) + growth(next))
 	p := e.plan
@@ -32,4 +35,11 @@ func (e *Emitter) Reconfigure(next *model.Emitter) {
 		e.errors.Flush = next.Flush
 	}
 	e.Flush()
+
+	p.Predecessor = next.Predecessor
+	mustStart = e.openDeferred && !e.awaitsPredecessor()
+	if mustStart {
+		e.openDeferred = false
+	}
+	return mustStart
 }

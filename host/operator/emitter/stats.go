@@ -52,6 +52,8 @@ type Observation struct {
 	Retrying bool
 	// Queued counts the rows in the queue. Unwritten adds those that only a pause has left with the emitter.
 	Queued, Unwritten uint64
+	// QueueLoading means that the stored queue has not been read yet, so that both omit it.
+	QueueLoading bool
 	// Stalled means that rows have waited for seconds for a sink that fails or hangs.
 	Stalled bool
 	// InDoubt means that a successor would need the sink to learn the outcome of a commit.
@@ -91,7 +93,9 @@ func (e *Emitter) Observe() Observation {
 	o.Pending, o.Retrying = pending.PendingChanges, pending.requested
 	o.Wait = min(o.Backoff, max(e.stats.retry.Left(), 0))
 	diversion := e.diversion.read()
-	o.Queued, o.Stalled, o.InDoubt = e.queue.read().rows, diversion.stalled, once.inDoubt
+	queue := e.queue.read()
+	o.QueueLoading = e.queue != nil && !queue.loaded
+	o.Queued, o.Stalled, o.InDoubt = queue.rows, diversion.stalled, once.inDoubt
 	o.Unwritten = o.Queued
 	if diversion.holding {
 		o.Unwritten = o.Held

@@ -155,34 +155,21 @@ func (m *machine) sendDifferences(s *stateful.Step) (done bool) {
 		d.unvisited = slices.AppendSeq([]keyed.Branch{}, s.State.Branches)
 	}
 	for ; len(d.unvisited) > 0; d.unvisited = d.unvisited[1:] {
-		if !m.table.MayBackfill() || !m.correctBranch(s, d.unvisited[0], nil) {
+		if !m.table.MayBackfill() || !m.correctBranch(s, d.unvisited[0]) {
 			return false
 		}
 	}
 	return true
 }
 
-// SendDifferences implements versioned.HandoverMachine.
-func (m *machine) SendDifferences(s *stateful.Step, first bool, except []string) (done bool) {
-	x := &m.exporter
-	if first {
-		x.unwithdrawn = slices.Collect(s.State.Branches)
-	}
-	for len(x.unwithdrawn) > 0 && m.correctBranch(s, x.unwithdrawn[0], except) {
-		x.unwithdrawn = x.unwithdrawn[1:]
-	}
-	return len(x.unwithdrawn) == 0
-}
-
-// correctBranch sends differences of a branch, and reports whether none is left. except has the backfills of
-// emitters that must not get them.
-func (m *machine) correctBranch(s *stateful.Step, b keyed.Branch, except []string) (done bool) {
+// correctBranch sends differences of a branch, and reports whether none is left.
+func (m *machine) correctBranch(s *stateful.Step, b keyed.Branch) (done bool) {
 	d, plan := &m.differ, &m.plan.Handover
 	newSinks := slices.DeleteFunc(slices.Clone(m.plan.Backfills), func(op string) bool {
 		_, begun := s.State.Get(b, backfills, []byte(op))
 		return begun || slices.Contains(plan.Corrected, op)
 	})
-	ops := correctionOps(append(newSinks, except...))
+	ops := correctionOps(newSinks)
 	yielded := false
 	s.State.Scan(b, differences, nil, nil, false, func(key, value []byte) bool {
 		d.key = append(d.key[:0], key...)

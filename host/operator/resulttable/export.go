@@ -227,8 +227,8 @@ func (m *machine) forwardDifferences(s *stateful.Step) {
 }
 
 // Withdraw implements versioned.HandoverMachine.
-func (m *machine) Withdraw(s *stateful.Step, first bool, except []string) (done bool) {
-	x, e, op := &m.exporter, &m.entry, correctionOps(except).delete
+func (m *machine) Withdraw(s *stateful.Step, first bool) (done bool) {
+	x, e := &m.exporter, &m.entry
 	if first {
 		x.unwithdrawn, x.withdrawn = slices.Collect(s.State.Branches), scanCursor{}
 	}
@@ -238,7 +238,7 @@ func (m *machine) Withdraw(s *stateful.Step, first bool, except []string) (done 
 			return true
 		}
 		for ; sent.Copies > 0 && !s.Full() && s.Err == nil; sent.Copies-- {
-			m.emit(s, op, sent.Row, sent.Copies)
+			m.emit(s, opDelete, sent.Row, sent.Copies)
 		}
 		e.setSent(sent)
 		e.history.Resend(m.table, e.branch, e.key)

@@ -103,8 +103,6 @@ type Conditions struct {
 	// OutboxBytes is the size of the unacknowledged results, and BlockingBytes the part of it that
 	// counts toward MaxOutboxBytes.
 	OutboxBytes, BlockingBytes int64
-	// HasUntracked means that the outbox has results for which there is no Receipt.
-	HasUntracked bool
 	// FirstTarget is where the first route leads.
 	FirstTarget runtime.Target
 }

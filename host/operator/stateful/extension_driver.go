@@ -25,7 +25,6 @@ func (u *unit) conditions() Conditions {
 		HasMarks:      u.hasChanges(),
 		OutboxBytes:   u.outbox.bytes,
 		BlockingBytes: u.blockingBytes(),
-		HasUntracked:  u.outbox.hasUntracked(),
 		FirstTarget:   u.op.Routes[0].Target,
 	}
 }

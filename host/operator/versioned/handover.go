@@ -26,12 +26,9 @@ type HandoverMachine interface {
 	Preload(s *stateful.Step, keys []QueuedKey)
 	// PrepareSwitch does work that would otherwise delay the first difference. It is called until it is done.
 	PrepareSwitch(s *stateful.Step) (done bool)
-	// SendDifferences makes the sinks equal to what the table counts as sent, without waiting for an epoch. The
-	// export must be complete. It precedes Withdraw, and has the same arguments.
-	SendDifferences(s *stateful.Step, first bool, except []string) (done bool)
-	// Withdraw deletes the rows from the sinks, except from those with one of the given backfills, and leaves
-	// their keys to the next pass. It is called until it is done. first is set in the first call.
-	Withdraw(s *stateful.Step, first bool, except []string) (done bool)
+	// Withdraw deletes the rows from the sinks, and leaves their keys to the next pass. It is called until it
+	// is done. first is set in the first call.
+	Withdraw(s *stateful.Step, first bool) (done bool)
 }
 
 // maxExportBytes bounds the exported rows in an outbox. An epoch waits until they are applied.
@@ -47,8 +44,8 @@ type handoverProgress struct {
 	prepared bool
 	// released means that the differences are complete.
 	released bool
-	// A withdrawal first sends the differences, and then the deletes.
-	differences, deletes withdrawalStage
+	// withdrawalBegun and withdrawn mean that the first and the last step of a withdrawal have run.
+	withdrawalBegun, withdrawn bool
 }
 
 // subtracts returns the value of Step.Subtracts.
@@ -138,14 +135,4 @@ func (p *partition) trackFeed(state *epoch.State, loading bool) (unpublished boo
 		p.handover.fedIn = open
 	}
 	return p.spec.feed.HasReaders && open <= p.handover.fedIn
-}
-
-// Exported reports whether the next table has stored all that a retired HandoverMachine has to export.
-func (t Table) Exported() bool {
-	for p := range t.partitions {
-		if work := p.publishedWork(); work == nil || work.export {
-			return false
-		}
-	}
-	return true
 }

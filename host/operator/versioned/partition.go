@@ -37,10 +37,8 @@ type partition struct {
 	// work is the last result of Status, or nil.
 	work *pendingWork
 
-	// Table sets these fields from any goroutine. lastPass is the epoch.Number of the last pass that may
-	// be sent, and withdrawal is nil except between Table.Withdraw and its resume.
-	lastPass   atomic.Uint64
-	withdrawal atomic.Pointer[withdrawal]
+	// lastPass is the epoch.Number of the last pass that may be sent. Table sets it from any goroutine.
+	lastPass atomic.Uint64
 }
 
 // Restore implements stateful.Extension.
@@ -128,8 +126,8 @@ func (p *partition) Status(c stateful.Conditions) stateful.ExtensionStatus {
 		partition:   p,
 		backfill:    !p.backfill.done,
 		firstUnsent: p.queue.earliest[unsentKeys],
-		export:      exporting || c.HasUntracked,
-		withdrawn:   p.handover.deletes.done,
+		withdrawing: p.withdrawing(),
+		owesDeletes: p.owesDeletes(),
 	}
 	if p.work == nil || *p.work != work { // other goroutines read the old value
 		p.work = new(work)
@@ -139,7 +137,7 @@ func (p *partition) Status(c stateful.Conditions) stateful.ExtensionStatus {
 	status.Work = p.work
 	status.Congested = p.congested()
 	feeding := p.trackFeed(c.Epoch, status.Loading)
-	status.Transitioning = exporting || feeding || p.importing()
+	status.Transitioning = exporting || feeding || p.importing() || work.owesDeletes
 	return status
 }
 
@@ -190,18 +188,16 @@ type pendingWork struct {
 	// The emitters are owed a backfill, and the changes from firstUnsent on, unless that is Current.
 	backfill    bool
 	firstUnsent epoch.Number
-	// export means that the next table may lack some of the rows that this one has to export.
-	export bool
-	// withdrawn is the last withdrawal that has sent all its deletes.
-	withdrawn *withdrawal
+	// withdrawing and owesDeletes are the results of the methods of partition.
+	withdrawing, owesDeletes bool
 }
 
 // Due reports whether the partition has a backfill or published changes to send.
 func (w *pendingWork) Due() bool {
 	p := w.partition
 	switch {
-	case p.withdrawing():
-		return false
+	case w.withdrawing:
+		return w.owesDeletes
 	case w.backfill:
 		return true
 	case w.firstUnsent == Current:
@@ -209,11 +205,4 @@ func (w *pendingWork) Due() bool {
 	}
 	state := p.latestEpoch()
 	return state == nil || w.firstUnsent <= min(state.Views[p.Name].Published, p.allowedPass())
-}
-
-// publishedWork returns the work in the driver's status, which is nil before the start and after the end. It
-// may be called from any goroutine.
-func (p *partition) publishedWork() *pendingWork {
-	work, _ := p.Driver.Status().Work.(*pendingWork)
-	return work
 }

@@ -34,8 +34,8 @@ func (p *partition) loading() bool { return p.view.Loading || p.view.Published =
 // nextSend returns the most urgent step of a withdrawal, the backfill, the pass, the expiry of versions or
 // the export.
 func (p *partition) nextSend(c stateful.Conditions) stateful.Task {
-	if w := p.withdrawal.Load(); w != nil {
-		return p.nextWithdrawal(w)
+	if p.withdrawing() {
+		return p.nextWithdrawal()
 	}
 	p.releaseDifferences(c.Epoch)
 
@@ -116,7 +116,7 @@ func (p *partition) endPass() {
 
 // maySendImmediately reports whether the next step may send inserts outside a pass.
 func (p *partition) maySendImmediately(c stateful.Conditions) bool {
-	if !p.backfill.done || p.sent.full() || p.spec.handover.Active() || p.withdrawing() {
+	if !p.backfill.done || p.sent.full() || p.spec.handover.Active() {
 		return false
 	}
 	// An emitter that commits whole passes gets only the rows of a snapshot early.

@@ -60,6 +60,12 @@ func (t Table) Delivered(last epoch.Number) bool {
 	})
 }
 
+// Withdrawn reports whether the emitters have acknowledged all deletes of a withdrawal. It must not be
+// called on a lane.
+func (t Table) Withdrawn() bool {
+	return t.all(func(p *partition, a stateful.Availability) bool { return a == stateful.Available && !p.owesDeletes() })
+}
+
 // all reports whether a condition holds for all partitions. It evaluates that on their lanes.
 func (t Table) all(holds func(*partition, stateful.Availability) bool) bool {
 	all := true

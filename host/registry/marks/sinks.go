@@ -8,6 +8,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/model/generations"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -21,7 +22,7 @@ func AbandonedRows(d *registry.Domain, before, after catalog.Catalog) (updates [
 	old, next := New(d, before), New(d, after)
 	for def := range before.OfKind(ident.KindEmitter) {
 		from, wasKeyed := model.KeyedSinkOf(before, def)
-		if !wasKeyed || generations.IsCorrected(before, after, def.(*ast.CreateEmitter)) {
+		if !wasKeyed || retired.Is(def) || generations.IsCorrected(before, after, def.(*ast.CreateEmitter)) {
 			continue
 		}
 		to, isKeyed := model.KeyedSinkOf(after, after.FindStored(ident.KindEmitter, def.Head().StoredAs()))
@@ -56,6 +57,30 @@ func RestoredSinks(definitions catalog.Catalog) (updates []registry.MarkUpdate) 
 		if _, keyed := model.KeyedSinkOf(definitions, def); keyed {
 			emitter := loss.Object{Kind: ident.KindEmitter, Name: def.Head().StoredAs()}
 			updates = append(updates, registry.SurplusRows(emitter, "that the restored backup lacks"))
+		}
+	}
+	return updates
+}
+
+// OfRetired returns the updates that pass the marks of the retired emitters which a change drops to their
+// successors. Unless they have delivered their rows, the sinks may also keep rows with an old key.
+func OfRetired(
+	d *registry.Domain, before catalog.Catalog, change *model.Candidate, delivered bool,
+) (updates []registry.MarkUpdate) {
+	for _, ref := range change.Drops {
+		def := before.Find(ref)
+		if !retired.Is(def) {
+			continue
+		}
+		successor := retired.SuccessorOf(before, def.Head().StoredAs())
+		if successor == nil {
+			continue
+		}
+		old := New(d, before)
+		marked, own := old.own(before.Ref(successor)).object, old.own(ref)
+		updates = append(updates, own.addWithCause(marked, own.Cause)...)
+		if !delivered && retired.RecordOf(def).Table != "" {
+			updates = append(updates, registry.SurplusRows(marked, "from before its view got another key"))
 		}
 	}
 	return updates

@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/model/generations"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -25,7 +26,7 @@ func Transfer(d *registry.Domain, before catalog.Catalog, change *model.Candidat
 	for _, kind := range []ident.Kind{ident.KindView, ident.KindEmitter} {
 		for def := range before.OfKind(kind) {
 			successor := change.Catalog.FindStored(kind, def.Head().StoredAs())
-			if successor == nil {
+			if successor == nil || retired.Is(def) {
 				continue
 			}
 			from, to := before.Ref(def), change.Catalog.Ref(successor)
@@ -57,8 +58,12 @@ func Transfer(d *registry.Domain, before catalog.Catalog, change *model.Candidat
 }
 
 // addTo returns the updates that add the losses of a share to the mark of a reader.
-func (s share) addTo(reader loss.Object) (updates []registry.MarkUpdate) {
+func (s share) addTo(reader loss.Object) []registry.MarkUpdate {
 	cause := "its former input " + s.origin.Kind.String() + " " + string(s.origin.Name) + " was incomplete: " + s.Cause
+	return s.addWithCause(reader, cause)
+}
+
+func (s share) addWithCause(reader loss.Object, cause string) (updates []registry.MarkUpdate) {
 	add := func(kind loss.Kind, count uint64) {
 		if count > 0 {
 			update := loss.Update{Op: loss.Add, Event: loss.Event{Kind: kind, Count: count, Cause: cause}}

@@ -21,6 +21,8 @@ type target struct {
 	contract string
 	schema   *types.Schema
 	window   uint64 // of an ingestor
+	// serving is the emitter whose rows a consumer gets: that of ref, or a retired one that it waits for.
+	serving ident.Name
 }
 
 func (t *target) String() string { return t.ref.Kind.String() + " " + string(t.ref.Name) }
@@ -38,6 +40,10 @@ func (t *target) describe(g *model.Graph) (exists bool) {
 	}
 	plan := g.Emitter(t.ref.Name)
 	if plan != nil && plan.ToClient() {
+		for plan.Predecessor != "" && g.Emitter(plan.Predecessor).ToClient() {
+			plan = g.Emitter(plan.Predecessor)
+		}
+		t.serving = plan.Ref.Name
 		t.contract, t.schema = plan.Contract(), plan.Output()
 	}
 	return plan != nil
@@ -103,7 +109,7 @@ func (st *stream) consume(d *registry.Domain) *ending {
 		return e
 	}
 	ctx, cancel := osclock.WithTimeout(st.ctx, startWait)
-	emitter, err := st.server.config.Engine.Emitter(ctx, d, t.ref.Name)
+	emitter, err := st.server.config.Engine.Emitter(ctx, d, t.serving)
 	if cancel(); err != nil || emitter.Contract() != t.contract {
 		return t.notRunning()
 	}

@@ -34,6 +34,7 @@ type OperatorHealth struct {
 	Owner, Status, Detail string
 	TransientError        string `json:"transient_error"`
 	Consumers             uint64
+	QueuedRows            uint64 `json:"queued_rows"`
 	PendingChanges        struct {
 		Count  uint64
 		Reason string
@@ -64,9 +65,9 @@ func (h OperatorHealth) Reason() string {
 }
 
 // SinkFails reports whether the sink of an emitter has an error or is stalled. It returns false if
-// the emitter cannot be inspected, so that apply tries a live change.
+// the emitter queues its rows or cannot be inspected, so that apply tries a live change.
 func (c Catalog) SinkFails(ctx context.Context, domain ident.Domain, emitter ident.Name) bool {
 	var h OperatorHealth
 	describe := &ast.Describe{Kind: ident.KindEmitter, Name: ast.Ident{Name: emitter}, Format: ast.FormatJSON}
-	return c.AskBriefly(ctx, domain, describe, &h) == nil && h.Reason() != ""
+	return c.AskBriefly(ctx, domain, describe, &h) == nil && h.Reason() != "" && h.QueuedRows == 0
 }

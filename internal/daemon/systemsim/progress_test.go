@@ -13,10 +13,6 @@ import (
 
 // The known limits of the product. Each excuses something from making progress beside a fault.
 const (
-	// sinksDelayNewKeys: a view gets another key only when its sinks have taken the deletes for the old one.
-	sinksDelayNewKeys = true
-	// dropsDiscardQueues: a dropped emitter may lose its last changes, if the statement warns.
-	dropsDiscardQueues = true
 	// sourcesDelayGroups: a faulty source can stall all views that share an input with its views, and
 	// the statements that close their epoch.
 	sourcesDelayGroups = true
@@ -161,8 +157,7 @@ func (s *simulation) checkProgress() {
 	sourceFaulty := s.sourceFault.kind != healthy
 	faulty := slices.DeleteFunc(slices.Clone(s.sinks), func(k *sink) bool { return k.fault.kind == healthy })
 	if st := s.submitted; st != nil {
-		delays := func(k *sink) bool { return k.input == st.changesKey }
-		if sourceFaulty && sourcesDelayGroups || sinksDelayNewKeys && slices.ContainsFunc(faulty, delays) {
+		if sourceFaulty && sourcesDelayGroups {
 			// It may have paused anything. Let it run into the faults for a while.
 			ctx, cancel := context.WithTimeout(s.t.Context(), pick(s.rng, []time.Duration{time.Second, 5 * time.Second}))
 			defer cancel()

@@ -38,11 +38,12 @@ func TestChangesBesideAFaultySink(t *testing.T) {
 				totals, target := s.createTotals(s.orders)
 				for _, next := range []func() *statement{
 					func() *statement { return s.replaceFactor(totals) },
-					func() *statement { return s.replaceKey(totals) },
 					s.addColumn,
 					func() *statement { return s.alterEmitter(target) },
 					func() *statement { return s.rescale(totals, 2) },
 					func() *statement { return s.moveEmitter(target, 3) },
+					func() *statement { return s.replaceKey(totals) },
+					func() *statement { return s.replaceKey(totals) },
 					s.backup,
 					func() *statement { return s.dropView(totals) },
 				} {
@@ -53,9 +54,6 @@ func TestChangesBesideAFaultySink(t *testing.T) {
 						s.submit(st)
 					}
 					s.checkProgress()
-					if st := s.submitted; st != nil && st.changesKey != nil && sinksDelayNewKeys {
-						s.converge()
-					}
 				}
 			})
 		})

@@ -31,10 +31,6 @@ type statement struct {
 	applied func(*registry.Domain) bool
 	// succeeded, if not nil, updates the model. It is called with simulation.mu held.
 	succeeded func()
-	// dropsSinks has the sinks of the emitters that it drops.
-	dropsSinks []*sink
-	// changesKey is the view that gets another key, or nil.
-	changesKey *relation
 	// failure is the error of its first attempt. It is guarded by simulation.mu.
 	failure error
 }
@@ -151,11 +147,7 @@ func (s *simulation) createView(name string, q query) *statement {
 func (s *simulation) replaceView(v *relation, q query) *statement {
 	old := v.definitions[len(v.definitions)-1]
 	s.mu.Update(func() { v.definitions = append(v.definitions, &definition{query: q}) })
-	st := &statement{text: viewText(v, q), succeeded: func() { old.replaced = time.Now() }}
-	if q.bySide != old.query.bySide {
-		st.changesKey = v
-	}
-	return st
+	return &statement{text: viewText(v, q), succeeded: func() { old.replaced = time.Now() }}
 }
 
 // replaceFactor changes the rows of a view, and keeps its columns and key.
@@ -199,7 +191,7 @@ func (s *simulation) dropView(v *relation) *statement {
 	st := &statement{text: "DROP VIEW IF EXISTS " + v.name + " CASCADE"}
 	for _, k := range s.attachedSinks() {
 		if k.input.dependsOn(v) {
-			s.markDropped(st, k)
+			s.markDropped(k)
 		}
 	}
 	st.succeeded = func() {
@@ -208,8 +200,7 @@ func (s *simulation) dropView(v *relation) *statement {
 	return st
 }
 
-func (s *simulation) markDropped(st *statement, k *sink) {
-	st.dropsSinks = append(st.dropsSinks, k)
+func (s *simulation) markDropped(k *sink) {
 	s.mu.Update(func() {
 		// An emitter that has written nothing may not have begun its backfill.
 		k.dropped = &droppedSink{shown: s.oldestReadable(k.input), excused: len(k.rows) == 0}
@@ -246,7 +237,7 @@ func (s *simulation) dropEmitter(k *sink) *statement {
 		text:    "DROP EMITTER " + k.name,
 		applied: func(d *registry.Domain) bool { return d.Definitions.At(key) == nil },
 	}
-	s.markDropped(st, k)
+	s.markDropped(k)
 	return st
 }
 
@@ -359,16 +350,6 @@ func (s *simulation) attempt(ctx context.Context, node ident.Node, st *statement
 	} else {
 		s.Logf("STATEMENT fails on %v: %v", node, err)
 		s.mu.Update(func() { st.failure = cmp.Or(st.failure, err) })
-	}
-
-	// A client that got no response may have missed the warning.
-	warned := slices.ContainsFunc(notices, func(notice string) bool { return strings.Contains(notice, "warning") })
-	if dropsDiscardQueues && (warned || err != nil) {
-		s.mu.Update(func() {
-			for _, k := range st.dropsSinks {
-				k.dropped.excused = true
-			}
-		})
 	}
 	return err == nil || st.applied != nil && st.applied(s.State().Domains[domain])
 }

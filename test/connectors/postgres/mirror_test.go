@@ -209,7 +209,8 @@ func TestApplyRepairsTheTargetOfAMirror(t *testing.T) {
 	program := m.program(createMirror + "START;")
 	m.Apply(strings.Replace(program, "/"+m.target.schema+"?", "/misspelled?", 1))
 	awaitListed(t, s, "tables", "t", "misspelled")
-	nodes.Contains(t, m.Apply(program), "EMITTER shop_t cannot drain")
+	s.AwaitDescribed("EMITTER shop_t", "queued rows")
+	nodes.Equal(t, strings.Contains(m.Apply(program), "stop DOMAIN"), false)
 	m.awaitCopy("t", "TABLE t")
 }
 
@@ -219,6 +220,7 @@ func TestDropMirrorWhoseTargetFails(t *testing.T) {
 	s := m.Serve().DialDomain("d")
 	m.Apply(strings.Replace(m.program(createMirror+"START;"), "/"+m.target.schema+"?", "/misspelled?", 1))
 	awaitListed(t, s, "tables", "t", "misspelled")
+	s.AwaitDescribed("EMITTER shop_t", "queued rows")
 	nodes.Contains(t, s.Do("DROP MIRROR shop").Text, "MIRROR shop dropped", "EMITTER shop_t was failing")
 	nodes.Equal(t, strings.Contains(s.Do("SHOW TABLES").Text, "shop_t"), false)
 }
@@ -255,7 +257,7 @@ func TestDropMirrorWhoseTargetFailsDuringTheDrain(t *testing.T) {
 	nodes.Contains(t, s.Do("DROP MIRROR shop").Text, "MIRROR shop dropped")
 }
 
-func TestDropMirrorWaitsForASlowTarget(t *testing.T) {
+func TestSlowTargetGetsTheRowsOfADroppedMirror(t *testing.T) {
 	t.Parallel()
 	m := newMirrored(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
 	s := m.Serve().DialDomain("d")
@@ -266,8 +268,7 @@ func TestDropMirrorWaitsForASlowTarget(t *testing.T) {
 	m.source.query("INSERT INTO t VALUES (2)")
 	m.awaitSleepingWrite()
 	s.Do("DROP MIRROR shop")
-	nodes.Equal(t, m.target.query("SELECT count(*) FROM t"), "2")
-	nodes.Equal(t, strings.Contains(m.Node.Log(), "dropped before its sink has all rows"), false)
+	m.awaitCopy("t", "TABLE t")
 }
 
 // awaitSleepingWrite waits until a trigger of the target is in pg_sleep.

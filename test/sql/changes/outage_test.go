@@ -178,5 +178,7 @@ func TestDropWritesWhatTheViewHasShown(t *testing.T) {
 	time.Sleep(time.Second) // nothing shows that the statement has begun
 	answer()
 	nodes.Contains(t, dropped(), "VIEW totals dropped")
+	o.awaitNoRetired()
 	nodes.Equal(t, o.sink("out"), o.rows(1))
+	nodes.Equal(t, o.receivedRows(), o.rows(1))
 }

@@ -138,7 +138,7 @@ func TestNewColumnsNeedAnotherCSVFile(t *testing.T) {
 	nodes.Poll(t, "the new file has the rows", func() bool { return strings.Contains(f.Read("second.csv"), "3,30,30") })
 }
 
-func TestCancelWhileASinkFails(t *testing.T) {
+func TestRevertWhileASinkFails(t *testing.T) {
 	t.Parallel()
 	var healthy atomic.Bool
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -154,8 +154,8 @@ func TestCancelWhileASinkFails(t *testing.T) {
 	f.Do("START")
 	f.AwaitDescribed("EMITTER failing", "503")
 
-	f.replace(sums)
-	nodes.Contains(t, f.describe(), "generation: 1", "abandoned: a newer change")
+	f.replace(sums) // the first change does not wait for the sink, so it may have switched already
+	nodes.Equal(t, f.view("totals"), "k=1 n=1, k=2 n=20, k=3 n=30")
 	healthy.Store(true)
 	f.Append("in1", record(1, 1))
 	f.expect("k=1 n=2, k=2 n=20, k=3 n=30")

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package planner
+
+import (
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/retired"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// Retiring returns a planned step with its Retirement. queued is as in model.Candidate.Retire.
+func (s Step) Retiring(queued []ident.Name) (_ Step, err error) {
+	s.Retirement, err = s.Change.Retire(queued, model.HostFunctions(s.Before.Functions))
+	return s, err
+}
+
+// DropDelivered plans the drop of retired emitters that have written all their rows.
+func (d Domain) DropDelivered(emitters []ident.Name) (Step, Findings) {
+	s := Step{First: 1, delivered: true}
+	for _, name := range emitters {
+		s.Statements = append(s.Statements, &ast.Drop{Kind: ident.KindEmitter, Name: ast.Ident{Name: name}})
+	}
+	return d.Plan(s, nil)
+}
+
+// addRetirement amends the mutation of the step's Change.
+func (s Step) addRetirement(d *registry.Domain, m *registry.MutateModels, grammar uint32) {
+	after := s.Retirement.Catalog
+	for _, def := range s.Retirement.Definitions {
+		put := storedPut(model.Put{Ref: after.Ref(def), Definition: def, Dependencies: after.Dependencies(def)}, grammar)
+		m.Puts = slices.DeleteFunc(m.Puts, func(p registry.Put) bool { return p.Key == put.Key })
+		m.Puts = append(m.Puts, put)
+
+		// The put of a retired emitter renames it, which keeps its state.
+		if retired.Is(def) {
+			former := d.FindStored(ident.KindEmitter, def.Head().StoredAs())
+			m.Drops = slices.DeleteFunc(m.Drops, func(k registry.Key) bool { return k == former.Key })
+			continue
+		}
+		if !put.Key.Kind.Runtime() {
+			continue
+		}
+
+		// A successor starts in the shards of its predecessor.
+		shards := d.Layout.At(s.formerKey(after.Ref(def)))
+		m.Assign = append(m.Assign, registry.Assignment{Key: put.Key, Node: d.Owner(), SubtaskShards: shards})
+	}
+}

@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package control
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/control/planner"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/retired"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/registry"
+)
+
+// The leader decides which emitters retire, and drops them when they are done. See package retired.
+
+// emitterStatus is part of the description of an emitter.
+type emitterStatus struct {
+	QueuedRows uint64 `json:"queued_rows"`
+	HeldRows   uint64 `json:"held_rows"`
+	Retired    struct{ Delivered bool }
+}
+
+// strandedRows is what the owners report about the model.Candidate.StrandedEmitters of a step.
+type strandedRows struct {
+	// queued has the storage names of those that must retire.
+	queued []ident.Name
+	// warnings describes the rows that the step discards.
+	warnings []registry.Notice
+	// rejection is nil unless the step would lose rows that were not meant to be discarded.
+	rejection error
+}
+
+// observeStranded asks for the rows that a step would strand. The emitters with the storage names in known
+// retire in any case.
+func (ld *Leader) observeStranded(d *registry.Domain, s planner.Step, known []ident.Name) (seen strandedRows) {
+	if d.Generation == 0 || !ld.State().Upgraded() { // there are no queues
+		return seen
+	}
+	seen.queued = slices.Clone(known)
+	for _, def := range s.Change.StrandedEmitters() {
+		if slices.Contains(known, def.StoredAs()) {
+			continue
+		}
+		ref := s.Before.Catalog.Ref(s.Before.Catalog.FindStored(ident.KindEmitter, def.StoredAs()))
+		name := object(ref.Kind, ref.Name)
+		status, err := statusOf[emitterStatus](ld.ctx, ld.core, ref)
+		unknown := err != nil && fault.CodeOf(err) != fault.ResolveUnknown
+		dropped := s.Change.Dropped(ref)
+		canRetire := !retired.Is(def) && len(def.Inputs.From) == 1 && def.Sink.Form != ast.ClientRows
+		// A successor would not recognize the redelivery of a row that its predecessor has queued.
+		canRetire = canRetire && (dropped || !ast.IsExactlyOnce(def))
+
+		switch {
+		case canRetire && (status.QueuedRows > 0 || unknown && dropped):
+			seen.queued = append(seen.queued, def.StoredAs())
+		case !dropped && status.QueuedRows > 0 && !s.Before.Running:
+			bad := diagnostic(fault.StageApply, fault.DomainBusy,
+				name+" has queued rows that do not fit the new columns; nothing was changed")
+			bad.Hint = "START the domain and let the sink take them, or drop the emitter first"
+			seen.rejection = fault.Diagnostics{bad}
+		case !dropped: // the pause waits for its sink
+		case status.QueuedRows > 0:
+			text := fmt.Sprintf("the queue of %s is discarded (queued rows: %d)", name, status.QueuedRows)
+			seen.warnings = append(seen.warnings, warningNotice(text))
+		case status.HeldRows > 0:
+			text := "the rows in flight were not written, because the sink of " + name + " was failing or too slow"
+			seen.warnings = append(seen.warnings, warningNotice(text))
+		}
+	}
+	return seen
+}
+
+// retirementNotices names the emitters that a step retires for their queues, and those that it creates but
+// that have to wait. queued is as in strandedRows.
+func retirementNotices(s planner.Step, queued []ident.Name) (notices []registry.Notice) {
+	for _, storageName := range queued {
+		def := s.Retirement.Catalog.FindStored(ident.KindEmitter, storageName)
+		notices = append(notices, warningNotice(fmt.Sprintf("the sink of EMITTER %s was failing or too slow, "+
+			"so %s remains to write its queue; DROP EMITTER %[2]s discards those rows",
+			retired.RecordOf(def).Name, def.DefName())))
+	}
+	if !s.Retirement.Catalog.HasRenamed() { // then none is retired
+		return notices
+	}
+	predecessors := model.Predecessors(s.Retirement.Catalog)
+	for _, put := range s.Change.Puts {
+		predecessor := predecessors[put.Ref.Name]
+		if put.Ref.Kind == ident.KindEmitter && predecessor != "" && s.Former(put.Ref) == nil {
+			notices = append(notices, warningNotice(fmt.Sprintf("EMITTER %s waits until %s has written its queue "+
+				"to the same destination; DROP EMITTER %[2]s discards those rows", put.Ref.Name, predecessor)))
+		}
+	}
+	return notices
+}
+
+// dropDelivered drops the retired emitters of a domain that have written all their rows. It reports
+// whether the domain had no retired emitter.
+func (ld *Leader) dropDelivered(ctx context.Context, d *registry.Domain) (none bool) {
+	at, _ := ld.preflight.Read(d) // an unreadable domain has no emitter
+	emitters := retired.Emitters(at.Catalog)
+	var delivered []ident.Name
+	for _, def := range emitters {
+		if retired.TableOf(at.Catalog, def) != nil { // more rows may follow
+			continue
+		}
+		status, err := statusOf[emitterStatus](ctx, ld.core, at.Catalog.Ref(def))
+		if err == nil && status.Retired.Delivered {
+			delivered = append(delivered, def.DefName())
+		}
+	}
+	if len(delivered) == 0 {
+		return len(emitters) == 0
+	}
+
+	step, bad := at.DropDelivered(delivered)
+	var err error = bad.In(0)
+	if len(bad) == 0 {
+		_, err = ld.commitUnasked(d, step)
+	}
+	if err != nil && ctx.Err() == nil {
+		ld.cfg.Logger.Warn("a retired emitter cannot be dropped; retrying", "domain", d.Name, "error", err)
+		_ = osclock.Wait(ctx, maxViewPoll)
+	}
+	return false
+}
+
+// hasRetiredEmitter reports whether any emitter of a domain is retired. It parses no definition.
+func hasRetiredEmitter(d *registry.Domain) bool {
+	for def := range d.Renamed(ident.KindEmitter) {
+		if retired.HasRecord(def.Descriptor) {
+			return true
+		}
+	}
+	return false
+}

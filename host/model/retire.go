@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
+	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/generations"
+	"github.com/nervix-go/nervix/host/model/retired"
+	"github.com/nervix-go/nervix/host/model/sinkid"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// Retirement amends a checked change so that some emitters outlive it; see package retired.
+type Retirement struct {
+	// Definitions has the retired emitters, their parts and their successors. A successor takes the
+	// place of any put with its name.
+	Definitions []ast.Definition
+	// Catalog has all definitions after the amended change.
+	Catalog catalog.Catalog
+}
+
+// StrandedEmitters returns the emitters whose queued rows could not be written after the change: those that
+// it drops, and those whose append-only input gets columns that the rows do not fit. The definitions are
+// from before the change, but have its renames.
+func (c *Candidate) StrandedEmitters() (emitters []*ast.CreateEmitter) {
+	var readers []ident.Ref
+	for _, put := range c.Puts {
+		if put.Ref.Kind == ident.KindView {
+			readers = slices.AppendSeq(readers, c.base.Downstream(ident.Ref{Kind: ident.KindRelay, Name: put.Ref.Name}))
+		}
+	}
+	for _, ref := range sortedEmitters(append(readers, c.baseDrops...)) {
+		old := c.base.Find(ref).(*ast.CreateEmitter)
+		next, kept := c.Catalog.Find(ref).(*ast.CreateEmitter)
+		if !kept || c.outgrowsRows(old, next) {
+			emitters = append(emitters, old)
+		}
+	}
+	return emitters
+}
+
+// outgrowsRows reports whether an emitter of an append-only view reads a column after the change for which
+// its earlier rows have no value, and for which null cannot stand in.
+func (c *Candidate) outgrowsRows(old, next *ast.CreateEmitter) bool {
+	input := next.Inputs.From[0]
+	if input.Snapshot || retired.TableOf(c.base, old) != nil { // the view sends its rows again
+		return false
+	}
+	before, after := c.base.RelayFields(old.Inputs.From[0].Relay.Name), c.Catalog.RelayFields(input.Relay.Name)
+	added := slices.DeleteFunc(slices.Clone(after), func(f ast.FieldDecl) bool {
+		return slices.ContainsFunc(before, func(o ast.FieldDecl) bool {
+			return o.Name.Name == f.Name.Name && o.Type.String() == f.Type.String()
+		})
+	})
+	removesColumns := len(after)-len(added) < len(before)
+	return slices.ContainsFunc(added, func(f ast.FieldDecl) bool { return !f.Optional || removesColumns })
+}
+
+// Retire retires the emitters whose views get another key, and the StrandedEmitters with the storage
+// names in queued. It is separate from the check, because only the owners of a domain know the queues.
+// The options are those of a check.
+func (c *Candidate) Retire(queued []ident.Name, options ...Option) (Retirement, error) {
+	r := Retirement{Catalog: c.Catalog}
+	var refs []ident.Ref
+	for _, name := range queued {
+		refs = append(refs, c.base.Ref(c.base.FindStored(ident.KindEmitter, name)))
+	}
+	for _, put := range c.Puts {
+		refs = append(refs, generations.RekeyedEmitters(c.base, c.Catalog, put.Ref)...)
+	}
+	if len(refs) == 0 {
+		return r, nil
+	}
+
+	before, err := plansOf(c.base, refs, options)
+	if err != nil {
+		return r, err
+	}
+	writers := emittersByClaim(c.base, slices.Collect(c.base.OfKind(ident.KindEmitter)))
+	for _, ref := range refs {
+		r.retire(c.base, before.Emitter(ref.Name), writers)
+	}
+
+	// No statement has written these definitions, so nothing has checked them yet.
+	refs = nil
+	for _, def := range r.Definitions {
+		refs = append(refs, r.Catalog.Ref(def))
+	}
+	_, err = plansOf(r.Catalog, refs, options)
+	return r, err
+}
+
+// plansOf returns a graph that has some objects and their dependencies.
+func plansOf(definitions catalog.Catalog, refs []ident.Ref, options []Option) (*Graph, error) {
+	c := newCandidate(definitions, options)
+	graph := build(c, refs)
+	diagnostics, _ := c.found.sorted()
+	return graph, diagnostics.Err()
+}
+
+// retire adds the definitions for one emitter. writers is emittersByClaim of before.
+func (r *Retirement) retire(before catalog.Catalog, plan *Emitter, writers map[string][]ast.Definition) {
+	record := &retired.Record{Name: plan.Ref.Name, Target: plan.Sink.Target}
+	if plan.Changes != nil {
+		record.Table, record.Key = plan.Changes.Table, plan.Changes.Key
+	}
+	for _, claim := range claimsOf(before, plan.Definition) {
+		for _, peer := range writers[claim] {
+			record.Peers = append(record.Peers, peer.Head().StoredAs())
+		}
+	}
+	record.Peers = slices.Compact(record.Peers)
+
+	kept := r.Catalog.Find(plan.Ref)
+	if kept != nil {
+		successor := astutil.Clone(kept)
+		successor.Head().SetNames(plan.Ref.Name, retired.SuccessorName(r.Catalog, plan.StorageName()))
+		r.add(successor)
+	}
+	change := retired.Change{Before: before, After: r.Catalog}
+	if kept != nil && plan.Changes != nil { // its view gets another key
+		table := before.Ref(retired.TableOf(before, plan.Definition))
+		change.Input = r.Catalog.Find(table).(*ast.CreateResultTable).Routes[0].To.Name
+	}
+
+	name := retired.NewName(plan.Ref.Name, func(name ident.Name) bool {
+		ref := ident.Ref{Kind: ident.KindEmitter, Name: name}
+		return before.Find(ref) != nil || r.Catalog.Find(ref) != nil
+	})
+	emitter := astutil.Clone(plan.Definition)
+	emitter.SetNames(name, plan.StorageName())
+	emitter.MemberOf = ""
+	emitter.Inputs.From[0].Snapshot = false
+	emitter, parts := change.Isolate(emitter, record)
+	r.add(parts...)
+	r.add(withRetiredRecord(emitter, record))
+}
+
+func (r *Retirement) add(definitions ...ast.Definition) {
+	for _, def := range definitions {
+		r.Definitions = append(r.Definitions, def)
+		r.Catalog = r.Catalog.With(def)
+	}
+}
+
+func withRetiredRecord(emitter *ast.CreateEmitter, record *retired.Record) ast.Definition {
+	info := storageInfoOf(emitter)
+	info.Retired = record
+	return withStorageInfo(emitter, info.encode())
+}
+
+// isolateRetired keeps the last changes from affecting the emitters that retired earlier.
+func isolateRetired(c *candidate) {
+	if !c.base.HasRenamed() { // then no emitter is retired
+		return
+	}
+	for _, ref := range c.affected() {
+		emitter, ok := c.now.Find(ref).(*ast.CreateEmitter)
+		if ok && retired.Is(emitter) {
+			isolateEmitter(c, emitter, retired.TableOf(c.now, emitter) != nil)
+		}
+	}
+}
+
+// isolateEmitter stores the result of retired.Change.Isolate on behalf of the last change.
+func isolateEmitter(c *candidate, emitter *ast.CreateEmitter, attached bool) {
+	change := retired.Change{Before: c.base, After: c.now}
+	if attached {
+		change.Input = emitter.Inputs.From[0].Relay.Name
+	}
+	record := retired.RecordOf(emitter)
+	isolated, parts := change.Isolate(emitter, record)
+	if len(parts) == 0 && astutil.Equivalent(emitter, isolated) {
+		return
+	}
+	for _, def := range append(parts, withRetiredRecord(isolated, record)) {
+		c.put(len(c.changes)-1, def, stored)
+	}
+}
+
+// claimsOf names what an emitter must not use while a retired one does: its identity towards the sink, and
+// a destination that has only one writer or in which the order of changes matters.
+func claimsOf(c catalog.Catalog, emitter *ast.CreateEmitter) []string {
+	claims := []string{"writer " + string(retired.WriterName(emitter.StoredAs()))}
+	if target := c.Target(emitter); target != "" {
+		return append(claims, "target "+target)
+	}
+	record, client := retired.RecordOf(emitter), c.Client(emitter)
+	updating := retired.TableOf(c, emitter) != nil || record != nil && record.Table != ""
+	if client == nil || emitter.Sink.Client.Name == "" || !updating {
+		return claims
+	}
+	// The name of the client is left out, since it may have been dropped and created again.
+	destination := fmt.Sprintf("%s %q %q", client.Type, client.Config.Texts(), sinkid.Location(emitter))
+	return append(claims, destination)
+}
+
+// emittersByClaim indexes some emitters by their claimsOf.
+func emittersByClaim[D ast.Definition](c catalog.Catalog, emitters []D) map[string][]D {
+	index := map[string][]D{}
+	for _, def := range emitters {
+		for _, claim := range claimsOf(c, any(def).(*ast.CreateEmitter)) {
+			index[claim] = append(index[claim], def)
+		}
+	}
+	return index
+}
+
+// Predecessors maps the name of each emitter that must not open its sink yet to that of a retired
+// emitter, whose older rows would otherwise overwrite its own.
+func Predecessors(c catalog.Catalog) map[ident.Name]ident.Name {
+	holders := emittersByClaim(c, retired.Emitters(c))
+	if len(holders) == 0 {
+		return nil
+	}
+	predecessors := map[ident.Name]ident.Name{}
+	for def := range c.OfKind(ident.KindEmitter) {
+		for _, claim := range claimsOf(c, def.(*ast.CreateEmitter)) {
+			for _, holder := range holders[claim] {
+				if !slices.Contains(retired.RecordOf(holder).Peers, def.Head().StoredAs()) {
+					predecessors[def.DefName()] = holder.DefName()
+				}
+			}
+		}
+	}
+	return predecessors
+}

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package changes
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
+)
+
+const (
+	byGroup       = "SELECT g, SUM(v) AS n FROM t GROUP BY g"
+	createBlocked = "CREATE EMITTER blocked FROM totals TO FILE files PATH 'dir/out' MODE EXACTLY ONCE ENCODE JSON"
+)
+
+// blockSinks creates the client files, and keeps emitters from writing below dir until repair is called.
+func (f *fixture) blockSinks() (repair func()) {
+	f.Write("dir", "")
+	f.Do("CREATE CLIENT files TYPE FILE CONFIG {'root' = '.'}")
+	return func() { nodes.NoError(f.t, os.Remove(f.Path("dir"))) }
+}
+
+// startBlocked is start with the emitter blocked, which has queued all rows.
+func startBlocked(t *testing.T) (f *fixture, repair func()) {
+	f = start(t)
+	repair = f.blockSinks()
+	f.Do(createBlocked)
+	f.AwaitDescribed("EMITTER blocked", "queued rows: 3")
+	return f, repair
+}
+
+func (f *fixture) awaitNoRetired() {
+	f.t.Helper()
+	nodes.Eventually(f.t, "no emitter is retired", func() bool {
+		return !strings.Contains(f.Do("LIST EMITTERS").Text, "retired")
+	})
+}
+
+func TestDroppedEmitterOutlivesAllThatItUsed(t *testing.T) {
+	t.Parallel()
+	f, repair := startBlocked(t)
+	nodes.Contains(t, f.Do("DROP EMITTER blocked").Text, "DROP EMITTER blocked__retired discards")
+	nodes.Contains(t, f.Do("LIST EMITTERS").Text, "blocked__retired (retired)")
+	nodes.Contains(t, f.Refused("ALTER EMITTER blocked__retired RENAME TO other"), "is retired")
+	f.Apply(program(table, sums), "--prune") // drops the client
+	f.Do("DROP TABLE t CASCADE")
+	nodes.Equal(t, strings.Contains(f.Nervix("export").Must(t), "retired"), false)
+
+	f.Nervix("backup", "domain", "d", "--output", "archive").Must(t)
+	f.Script("STOP", "DROP DOMAIN d")
+	f.Nervix("restore", "domain", "d", "--input", "archive").Must(t)
+	f.Session = f.Node.DialDomain("d")
+	nodes.Contains(t, f.Do("DESCRIBE EMITTER blocked__retired").Text, "queued rows: 3", "was=blocked")
+
+	repair()
+	f.Do("START")
+	f.awaitNoRetired()
+	f.ExpectUnordered("dir/out", "1 2 3", "k")
+}
+
+func TestNewEmitterWaitsForTheQueueOfADroppedOne(t *testing.T) {
+	t.Parallel()
+	f, repair := startBlocked(t)
+	f.Script("BEGIN", "DROP EMITTER blocked", "STOP", createBlocked, "START")
+	nodes.Contains(t, f.Do("COMMIT").Text, "EMITTER blocked waits until blocked__retired")
+	f.Append("in1", record(1, 1))
+	f.expect("k=1 n=2, k=2 n=20, k=3 n=30")
+	nodes.Contains(t, f.Do("DESCRIBE EMITTER blocked").Text, "WAITING", "blocked__retired")
+
+	repair()
+	f.awaitNoRetired()
+	f.awaitEqual(func() []string { return []string{f.view("totals"), f.sink("dir/out")} })
+}
+
+func TestDiscardingTheDeletesOfAnOldKeyMarksTheSuccessor(t *testing.T) {
+	t.Parallel()
+	f, repair := startBlocked(t)
+	f.replace(byGroup)
+	f.expect("g=g0 n=30, g=g1 n=1, g=g2 n=20")
+	f.awaitSettled()
+	nodes.Contains(t, f.Do("DROP EMITTER blocked__retired").Text, "is discarded")
+	nodes.Contains(t, f.Do("DESCRIBE EMITTER blocked").Text, "before its view got another key")
+
+	repair()
+	f.ExpectUnordered("dir/out", "g0 g1 g2", "g")
+}
+
+func TestQueuedRowsOutliveANewColumn(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	repair := f.blockSinks()
+	f.Script("BEGIN", "CREATE MATERIALIZED VIEW copied AS SELECT k FROM t",
+		"CREATE EMITTER blocked FROM copied TO FILE files PATH 'dir/out' ENCODE JSON",
+		"CREATE EMITTER copier FROM copied TO FILE 'copy' ENCODE JSON", "COMMIT")
+	f.AwaitDescribed("EMITTER blocked", "queued rows: 3")
+	f.Do("CREATE OR REPLACE MATERIALIZED VIEW copied AS SELECT k, v FROM t WHERE k > 3")
+	f.Append("in1", record(4, 1))
+
+	repair()
+	f.ExpectUnordered("dir/out", "1 2 3 4", "k")
+	f.awaitNoRetired()
+}
