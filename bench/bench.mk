@@ -33,6 +33,7 @@ bench: build bench-out/python/ready bench-lake bench-mirrors bench-jobs bench-ne
 	$(MAKE) bench-postgres
 	$(MAKE) bench-incremental
 	$(MAKE) bench-rebuild
+	$(MAKE) bench-outages
 	$(GO) test ./test/sql/stacked -run '^$$' -bench . -benchtime 1x
 	$(GO) test ./test/connectors/s3 -run '^$$' -bench . -benchtime 1x
 	$(GO) test ./test/connectors/brokers -run '^$$' -bench . -benchtime 1x
@@ -73,6 +74,12 @@ REBUILD_FLAGS ?= -rows 10000000
 .PHONY: bench-rebuild
 bench-rebuild: build
 	NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test ./bench/rebuild -run '^$$' -bench . -benchtime 1x -timeout 1h $(REBUILD_FLAGS)
+
+# Changes beside a healthy, dead, hanging and slow sink. For example: make bench-outages OUTAGES='nodes=1/(healthy|dead)'
+.PHONY: bench-outages
+bench-outages: build
+	NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test ./test/connectors/postgres -run '^$$' \
+		-bench 'ChangesDuringOutage/$(OUTAGES)' -benchtime 1x -timeout 1h
 
 # Only the file-to-file benchmark, without Benthos. For example: make bench-ndjson NDJSON_FLAGS='-contenders run,duckdb -parts way'
 NDJSON = $(GO) run ./bench/ndjson -nervixd $(BIN)/nervixd -python bench-out/python/bin/python $(NDJSON_FLAGS)
