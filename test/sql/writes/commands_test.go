@@ -77,7 +77,7 @@ func TestFailingSinkDoesNotBlockChangesOfOtherTable(t *testing.T) {
 	c.Expect("SELECT * FROM counted", "2")
 }
 
-func TestChangeBlockedByFailingSinkIsNotRetried(t *testing.T) {
+func TestTableChangesWhileItsSinkFails(t *testing.T) {
 	t.Parallel()
 	w := nodes.NewWorkspace(t)
 	c := pgclient.CreateDatabase(t, w.Serve(), "shop")
@@ -85,12 +85,11 @@ func TestChangeBlockedByFailingSinkIsNotRetried(t *testing.T) {
 	c.Run("CREATE TABLE sent (n BIGINT); CREATE EMITTER failing FROM sent TO FILE 'file/out' ENCODE JSON")
 	c.Run("INSERT INTO sent VALUES (1)")
 	w.AwaitResponse("shop", "DESCRIBE EMITTER failing", "not a directory")
-	c.Run("SET statement_timeout = '45s'") // less than a drain may take while no sink fails
-	c.ExpectError("ALTER TABLE sent ADD COLUMN s TEXT", "55006")
-	c.ExpectError("BEGIN; ALTER TABLE sent RENAME TO other; COMMIT", "55006")
-	c.Run("UPDATE sent SET n = 2")
-	c.Expect("SELECT * FROM sent", "2")
-	c.Run("DROP TABLE sent CASCADE")
+	c.Run("ALTER TABLE sent ADD COLUMN s TEXT")
+	c.Run("BEGIN; ALTER TABLE sent RENAME TO other; COMMIT")
+	c.Run("UPDATE other SET n = 2")
+	c.Expect("SELECT n FROM other", "2")
+	c.Run("DROP TABLE other CASCADE")
 }
 
 func TestUndeliveredChangesSurviveNewColumns(t *testing.T) {
