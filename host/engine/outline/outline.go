@@ -37,7 +37,8 @@ func New(graph *model.Graph, d *registry.Domain) *Outline {
 		Readers: make(map[ident.Name][]*model.Node), Writers: make(map[ident.Name][]*model.Node),
 	}
 	for _, plan := range o.Plans {
-		o.ByRef[plan.Ref], o.Created[plan.Ref] = plan, d.Definitions.At(registry.Key{Kind: plan.Ref.Kind, Name: plan.Ref.Name}).Created
+		o.ByRef[plan.Ref] = plan
+		o.Created[plan.Ref] = d.Definitions.At(registry.Key{Kind: plan.Ref.Kind, Name: plan.Ref.Name}).Created
 		for _, relay := range InputsOf(plan) {
 			o.Readers[relay] = append(o.Readers[relay], plan)
 		}
@@ -70,17 +71,34 @@ func New(graph *model.Graph, d *registry.Domain) *Outline {
 // AwaitsSink reports whether a source takes the acknowledgement of an emitter to mean that the sink has the row.
 func (o *Outline) AwaitsSink(emitter ident.Ref) bool { return o.sourceWaits[emitter] }
 
-// SharesView reports whether an emitter reads a table or view of SQL that has other readers. The relays of NSPL
-// apply the backpressure of each reader to all.
+// SharesView reports whether an emitter depends on a table or view of SQL that has other readers, which
+// its backpressure would stop. The relays of NSPL are meant to apply that of each reader to all.
 func (o *Outline) SharesView(emitter ident.Ref) bool {
 	plan := o.ByRef[emitter]
 	if plan == nil || !plan.Attached {
 		return false
 	}
-	relay := plan.Inputs[0].Relay.Ref.Name
-	return len(o.Readers[relay]) > 1 && slices.ContainsFunc(o.Writers[relay], func(writer *model.Node) bool {
-		return ast.IsGenerated(writer.Definition)
-	})
+	isGenerated := func(writer *model.Node) bool { return ast.IsGenerated(writer.Definition) }
+	sqlInputs := func(reader *model.Node) []ident.Name {
+		return slices.DeleteFunc(InputsOf(reader), func(relay ident.Name) bool {
+			return !slices.ContainsFunc(o.Writers[relay], isGenerated)
+		})
+	}
+
+	// The result table of an updating view merges unsent changes, so backpressure ends there.
+	upstream := []*model.Node{plan}
+	if len(o.TablesOf(plan)) == 0 {
+		upstream = Reachable(upstream, o.Writers, sqlInputs)
+	}
+	isOther := func(reader *model.Node) bool { return !slices.Contains(upstream, reader) }
+	for _, reader := range upstream {
+		for _, relay := range sqlInputs(reader) {
+			if slices.ContainsFunc(o.Readers[relay], isOther) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // Stages groups the operators so that each is fed only by those of earlier groups.

@@ -70,6 +70,29 @@ func TestUnreachableSink(t *testing.T) {
 	w.AwaitResponse("d", "DESCRIBE EMITTER failing", "published: 2")
 }
 
+// Backpressure from the sink of one view would reach the source, and so stop the other view.
+func TestWindowsAreQueuedBesideAnotherView(t *testing.T) {
+	t.Parallel()
+	var reachable atomic.Bool
+	w := nodes.NewWorkspace(t)
+	w.Write("in", "")
+	w.Serve()
+	w.Apply(`CREATE DOMAIN d; USE d;
+		CREATE TABLE t (n BIGINT, ts TIMESTAMP AS epoch_ms(n * 1000), WATERMARK FOR ts AS ts)
+		  FROM FILE 'in' FOLLOW DECODE JSON;
+		CREATE VIEW v AS SELECT max(n) AS n FROM TUMBLE(t, ts, INTERVAL 1 SECOND) GROUP BY window_start, window_end;
+		CREATE VIEW other AS SELECT count(*) AS n FROM t;
+		CREATE CLIENT api TYPE HTTP CONFIG {'endpoint' = '` + startSink(t, &reachable) + `'};
+		CREATE EMITTER failing FROM v TO HTTP api ENCODE JSON;
+		START;`)
+	for _, row := range []string{`{"n":1}`, `{"n":3}`, `{"n":5}`} {
+		w.Append("in", row)
+	}
+	w.AwaitResponse("d", "DESCRIBE EMITTER failing", "queued rows: 2")
+	reachable.Store(true)
+	w.AwaitResponse("d", "DESCRIBE EMITTER failing", "published: 2")
+}
+
 // The changes fill the outbox and the relay of a table whose sink accepts nothing.
 func TestFullOutboxDoesNotDelayInput(t *testing.T) {
 	t.Parallel()
