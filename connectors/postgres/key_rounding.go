@@ -15,7 +15,7 @@ import (
 	"github.com/nervix-go/nervix/connectors/database/sinkrows"
 )
 
-// keyFit says what a column makes of a key. A greater value is worse.
+// keyFit classifies how a column changes a key. A greater value is worse.
 type keyFit int
 
 const (

@@ -46,7 +46,7 @@ func newPauseScope(change *diff, level model.Level, relocation *registry.Domain)
 
 func (s *pauseScope) drains(plan *model.Node) bool { return s.drained[plan.Ref] != notDrained }
 
-// pausesState reports whether a stateful operator must stand still, because it changes or has to emit the rows that
+// pausesState reports whether a stateful operator must be paused, because it changes or has to emit the rows that
 // it retains. It need not be drained.
 func (s *pauseScope) pausesState(plan *model.Node) bool {
 	a := s.actions[plan.Ref]

@@ -50,7 +50,7 @@ type Request struct {
 
 // Stage is operators that do not feed each other.
 type Stage struct {
-	// Drained has those that must be emptied, and Paused also those that only stand still while they change.
+	// Drained has those that must be emptied, and Paused also those that take no input while they change.
 	Drained, Paused []*model.Node
 }
 

@@ -192,6 +192,8 @@ func (s *queueStore) add(b queuedBatch) (keys [][]byte) {
 		merger = newChangeMerger(b.layout, b.previous)
 	}
 
+	// An entry's key begins with its segment. A change continues with the key of its row, so that it
+	// merges with an earlier one. An appended row continues with a counter, which keeps the order.
 	groups := b.batch.Groups
 	if len(groups) == 0 {
 		groups = []batch.Group{{End: uint32(b.batch.Rows())}}
@@ -330,6 +332,8 @@ func (s *queueStore) readPage(r pageRequest) (page queuePage) {
 	end := binary.BigEndian.AppendUint64(nil, r.segment+1)
 	decoder := rowcodec.NewSchemaDecoder(r.schema)
 	branches := branchDecoder{form: r.form, keys: make(map[string]*batch.Key)}
+
+	// Entries that the plan cannot write are only listed. They count toward the page's limit too.
 	visited := 0
 	s.tables.Scan(queueBranch, tableChanges, r.from, end, false, func(key, value []byte) bool {
 		key = bytes.Clone(key)
