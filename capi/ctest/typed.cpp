@@ -169,7 +169,7 @@ static void appenders(const nervix::connection &db) {
 
   /* A time that nanoseconds cannot hold is rejected, and its row cannot be left out of a commit. */
   const std::chrono::time_point<std::chrono::system_clock, std::chrono::hours> far(3000000h);
-  auto rejects = [&](auto value) {
+  auto overflows = [&](auto value) {
     auto failing = db.append("items");
     try {
       failing.row(value, 1, "");
@@ -179,7 +179,7 @@ static void appenders(const nervix::connection &db) {
     }
     return false;
   };
-  CHECK(rejects(far) && rejects(-3000000h));
+  CHECK(overflows(far) && overflows(-3000000h));
 }
 
 static ArrowArrayStream exported(const nervix::connection &db, const char *sql, int64_t timeout_ns) {
