@@ -13,7 +13,12 @@ import (
 // variable the test is skipped.
 func Previous(t testing.TB) func(number int, o *Options) {
 	t.Helper()
-	return release(t, "NERVIX_PREVIOUS", "needs the programs of the previous release; run `make upgrade-test`")
+	option := release(t, "NERVIX_PREVIOUS", "needs the programs of the previous release; run `make upgrade-test`")
+	return func(number int, o *Options) {
+		option(number, o)
+		// Concurrent tests would share the default port. A flag of the test comes later, and so wins.
+		o.Flags = append([]string{"--postgres-listen=127.0.0.1:0"}, o.Flags...)
+	}
 }
 
 // Release04 is Previous for release 0.4 and NERVIX_RELEASE_04. It serves tests of state that later
