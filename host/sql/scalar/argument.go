@@ -181,7 +181,10 @@ const MemberKernel = "sql_member"
 // constantMembership returns `x = ANY (list)` as a lookup in a hash set, or nil unless the list is constant.
 // Stored plans do not use it, because an older node could not run them.
 func (b *Builder) constantMembership(x, list *plan.Expr) *plan.Expr {
-	varies := func(e *plan.Expr) bool { return e.Op == plan.OpColumn || e.Op == plan.OpParameter || e.Volatile }
+	varies := func(e *plan.Expr) bool {
+		// A cast of the list is a lambda, whose own parameters have greater numbers than the enclosing ones.
+		return e.Op == plan.OpColumn || e.Op == plan.OpParameter && e.Int <= int64(b.parameters) || e.Volatile
+	}
 	if b.env.AdHoc == nil || !isList(list) || list.Contains(varies) {
 		return nil
 	}
