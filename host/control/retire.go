@@ -3,9 +3,12 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/control/planner"
@@ -21,8 +24,9 @@ import (
 
 // emitterStatus is part of the description of an emitter.
 type emitterStatus struct {
-	QueuedRows uint64 `json:"queued_rows"`
-	HeldRows   uint64 `json:"held_rows"`
+	QueuedRows uint64                 `json:"queued_rows"`
+	HeldRows   uint64                 `json:"held_rows"`
+	Pending    struct{ Count uint64 } `json:"pending_changes"`
 	Retired    struct{ Delivered bool }
 }
 
@@ -76,8 +80,8 @@ func (ld *Leader) observeStranded(d *registry.Domain, s planner.Step, known []id
 	return seen
 }
 
-// retirementNotices names the emitters that a step retires for their queues, and those that it creates but
-// that have to wait. queued is as in strandedRows.
+// retirementNotices names the emitters that a step retires for their queues, and those that it creates or
+// changes but that have to wait. queued is as in strandedRows.
 func retirementNotices(s planner.Step, queued []ident.Name) (notices []registry.Notice) {
 	for _, storageName := range queued {
 		def := s.Retirement.Catalog.FindStored(ident.KindEmitter, storageName)
@@ -91,7 +95,8 @@ func retirementNotices(s planner.Step, queued []ident.Name) (notices []registry.
 	predecessors := model.Predecessors(s.Retirement.Catalog)
 	for _, put := range s.Change.Puts {
 		predecessor := predecessors[put.Ref.Name]
-		if put.Ref.Kind == ident.KindEmitter && predecessor != "" && s.Former(put.Ref) == nil {
+		retiredBefore := s.Before.Catalog.Find(ident.Ref{Kind: ident.KindEmitter, Name: predecessor}) != nil
+		if put.Ref.Kind == ident.KindEmitter && predecessor != "" && (s.Former(put.Ref) == nil || retiredBefore) {
 			notices = append(notices, warningNotice(fmt.Sprintf("EMITTER %s waits until %s has written its queue "+
 				"to the same destination; DROP EMITTER %[2]s discards those rows", put.Ref.Name, predecessor)))
 		}
@@ -99,26 +104,50 @@ func retirementNotices(s planner.Step, queued []ident.Name) (notices []registry.
 	return notices
 }
 
-// dropDelivered drops the retired emitters of a domain that have written all their rows. It reports
-// whether the domain had no retired emitter.
-func (ld *Leader) dropDelivered(ctx context.Context, d *registry.Domain) (none bool) {
+// rejectedChangesWait is how long the changes that a sink rejects from a retired emitter may delay
+// another emitter. It allows for a few retries, since a delete may depend on that of another table.
+const rejectedChangesWait = 15 * time.Second
+
+// dropFinished drops the retired emitters of a domain that have written all their rows, or whose
+// remaining rows are an obstacle to another emitter. It reports whether the domain had no retired emitter.
+// rejecting keeps a deadline between calls for each emitter that has only rejected changes left.
+func (ld *Leader) dropFinished(
+	ctx context.Context, d *registry.Domain, rejecting map[ident.Name]osclock.Deadline,
+) (none bool) {
 	at, _ := ld.preflight.Read(d) // an unreadable domain has no emitter
 	emitters := retired.Emitters(at.Catalog)
-	var delivered []ident.Name
+	deadlines := maps.Clone(rejecting)
+	clear(rejecting)
+	var delivered, discarded []ident.Name
 	for _, def := range emitters {
 		if retired.TableOf(at.Catalog, def) != nil { // more rows may follow
 			continue
 		}
+		name := def.DefName()
 		status, err := statusOf[emitterStatus](ctx, ld.core, at.Catalog.Ref(def))
-		if err == nil && status.Retired.Delivered {
-			delivered = append(delivered, def.DefName())
+		switch {
+		case len(model.Replacements(at.Catalog, def)) > 0: // a delivery may have overwritten newer rows
+			discarded = append(discarded, name)
+		case err != nil:
+		case status.Retired.Delivered:
+			delivered = append(delivered, name)
+		case status.QueuedRows == 0 && status.Pending.Count > 0 && len(model.Waiters(at.Catalog, def)) > 0:
+			rejecting[name] = cmp.Or(deadlines[name], osclock.After(rejectedChangesWait))
+			if rejecting[name].Left() <= 0 {
+				discarded = append(discarded, name)
+			}
 		}
 	}
-	if len(delivered) == 0 {
+
+	// A step drops emitters of one kind, because only a discard marks others. The next call takes the rest.
+	dropped := discarded
+	if len(dropped) == 0 {
+		dropped = delivered
+	}
+	if len(dropped) == 0 {
 		return len(emitters) == 0
 	}
-
-	step, bad := at.DropDelivered(delivered)
+	step, bad := at.DropRetiredEmitters(dropped, len(discarded) == 0)
 	var err error = bad.In(0)
 	if len(bad) == 0 {
 		_, err = ld.commitUnasked(d, step)

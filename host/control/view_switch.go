@@ -85,6 +85,7 @@ func (ld *Leader) pendingViews(d *registry.Domain) map[string][]ast.Definition {
 // until ctx ends. All that it keeps can be observed again, so the next Leader just starts over.
 func (ld *Leader) followViews(ctx context.Context, name ident.Domain) {
 	switches := map[string]*viewSwitch{}
+	rejecting := map[ident.Name]osclock.Deadline{}
 	var revision ident.Revision
 	var changedAt vtime.Mono
 	for ctx.Err() == nil {
@@ -103,7 +104,7 @@ func (ld *Leader) followViews(ctx context.Context, name ident.Domain) {
 			switches[change].advance(ctx, d, views)
 		}
 		noParts := ld.dropRetired(ctx, d)
-		noEmitters := ld.dropDelivered(ctx, d)
+		noEmitters := ld.dropFinished(ctx, d, rejecting)
 		if noParts && noEmitters && len(changes) == 0 {
 			_ = ld.states.wait(ctx, func(s *registry.State) bool {
 				return s.Domains[name] != nil && s.Domains[name].Model > revision

@@ -230,3 +230,44 @@ func Predecessors(c catalog.Catalog) map[ident.Name]ident.Name {
 	}
 	return predecessors
 }
+
+// Waiters returns the emitters that wait for a retired one.
+func Waiters(c catalog.Catalog, old *ast.CreateEmitter) (waiters []ast.Definition) {
+	predecessors := Predecessors(c)
+	for def := range c.OfKind(ident.KindEmitter) {
+		if predecessors[def.DefName()] == old.DefName() {
+			waiters = append(waiters, def)
+		}
+	}
+	return waiters
+}
+
+// Replacements returns the emitters that make the queue of a retired one obsolete. They write the same
+// updating view to a table or topic of the same name, so they send newer rows for all keys that still exist.
+//
+// With another client they may still reach the same server, where the queue would overwrite their rows.
+// With other columns they may correct an emitter that can never finish. One with the same client and
+// columns is no replacement: it waits, so that the queued deletes are applied too.
+func Replacements(c catalog.Catalog, old *ast.CreateEmitter) (replacements []ast.Definition) {
+	record, client, location := retired.RecordOf(old), c.Client(old), sinkid.Location(old)
+	if record.Table == "" || client == nil || c.Target(old) != "" || slices.Max(location) == "" {
+		return nil
+	}
+	waiters := Waiters(c, old)
+	sameColumn := func(a, b ast.Value) bool { return a.Key.Value == b.Key.Value }
+	for def := range c.OfKind(ident.KindEmitter) {
+		live := def.(*ast.CreateEmitter)
+		table, liveClient := retired.TableOf(c, live), c.Client(live)
+		if retired.Is(live) || table == nil || liveClient == nil {
+			continue
+		}
+		overlaps := generations.SendingTable(table) == record.Table && liveClient.Type == client.Type &&
+			slices.Equal(sinkid.Location(live), location)
+		continues := slices.Contains(waiters, def) &&
+			slices.EqualFunc(live.Sink.Values.Entries, old.Sink.Values.Entries, sameColumn)
+		if overlaps && !continues {
+			replacements = append(replacements, def)
+		}
+	}
+	return replacements
+}

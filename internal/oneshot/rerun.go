@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
@@ -152,6 +153,11 @@ func (a *rerun) apply(ctx context.Context, r *fileRun) error {
 		if err := r.commitPlan(ctx, plan); err != nil {
 			return err
 		}
+		if a.prune {
+			if err := r.pruneRetired(ctx); err != nil {
+				return err
+			}
+		}
 		// A server waits for the missing files of a resumed domain. A run fails, as at its first START.
 		if now := state().Domains[d.Name]; now.Status == registry.Running {
 			if err := r.node.Engine().Opened(ctx, d.Name, now.Generation); err != nil {
@@ -160,6 +166,26 @@ func (a *rerun) apply(ctx context.Context, r *fileRun) error {
 		}
 	}
 	return r.steps(ctx, ofUsers)
+}
+
+// pruneRetired drops the retired emitters of r.domain for which no other emitter waits. A file cannot name
+// them, so a sink that is gone for good would otherwise fail every later run.
+func (r *fileRun) pruneRetired(ctx context.Context) error {
+	d := r.node.Control().State().Domains[r.domain]
+	read, _ := planner.Read(d, planner.Domain{}) // an unreadable domain has no emitter
+	for _, def := range retired.Emitters(read.Catalog) {
+		if len(model.Waiters(read.Catalog, def)) > 0 {
+			continue
+		}
+		drop := &ast.Drop{Kind: ident.KindEmitter, Name: ast.Ident{Name: def.DefName()}}
+		defects := r.execute(ctx, print.Statement(drop))
+		if len(defects) == 0 {
+			r.tellSteps(desired.Step{Action: desired.Drop, Kind: drop.Kind, Name: def.DefName(), Note: "its queue is discarded"})
+		} else if r.node.Control().State().Domains[r.domain].Model == d.Model { // else the leader was first
+			return r.refuse(defects)
+		}
+	}
+	return nil
 }
 
 // usersOf reads the users as a client would.

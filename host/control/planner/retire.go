@@ -18,9 +18,9 @@ func (s Step) Retiring(queued []ident.Name) (_ Step, err error) {
 	return s, err
 }
 
-// DropDelivered plans the drop of retired emitters that have written all their rows.
-func (d Domain) DropDelivered(emitters []ident.Name) (Step, Findings) {
-	s := Step{First: 1, delivered: true}
+// DropRetiredEmitters plans their drop. delivered means that they have written all their rows.
+func (d Domain) DropRetiredEmitters(emitters []ident.Name, delivered bool) (Step, Findings) {
+	s := Step{First: 1, delivered: delivered}
 	for _, name := range emitters {
 		s.Statements = append(s.Statements, &ast.Drop{Kind: ident.KindEmitter, Name: ast.Ident{Name: name}})
 	}

@@ -3,6 +3,8 @@
 package marks
 
 import (
+	"slices"
+
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/model"
@@ -63,7 +65,8 @@ func RestoredSinks(definitions catalog.Catalog) (updates []registry.MarkUpdate) 
 }
 
 // OfRetired returns the updates that pass the marks of the retired emitters which a change drops to their
-// successors. Unless they have delivered their rows, the sinks may also keep rows with an old key.
+// successors. Unless they have delivered their rows, the sinks may also keep deleted rows, which marks
+// the emitters that now write there.
 func OfRetired(
 	d *registry.Domain, before catalog.Catalog, change *model.Candidate, delivered bool,
 ) (updates []registry.MarkUpdate) {
@@ -73,10 +76,17 @@ func OfRetired(
 			continue
 		}
 		successor := retired.SuccessorOf(before, def.Head().StoredAs())
+		old := New(d, before)
 		if successor == nil {
+			if !delivered && retired.RecordOf(def).Table != "" {
+				emitter := def.(*ast.CreateEmitter)
+				which := "whose deletes were discarded with the dropped EMITTER " + string(retired.RecordOf(def).Name)
+				for _, other := range slices.Concat(model.Replacements(before, emitter), model.Waiters(before, emitter)) {
+					updates = append(updates, registry.SurplusRows(old.own(before.Ref(other)).object, which))
+				}
+			}
 			continue
 		}
-		old := New(d, before)
 		marked, own := old.own(before.Ref(successor)).object, old.own(ref)
 		updates = append(updates, own.addWithCause(marked, own.Cause)...)
 		if !delivered && retired.RecordOf(def).Table != "" {

@@ -3,6 +3,8 @@
 package changes
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"strings"
 	"testing"
@@ -101,4 +103,24 @@ func TestQueuedRowsOutliveANewColumn(t *testing.T) {
 	repair()
 	f.ExpectUnordered("dir/out", "1 2 3 4", "k")
 	f.awaitNoRetired()
+}
+
+func TestRunPrunesTheQueueOfARemovedEmitter(t *testing.T) {
+	t.Parallel()
+	w := nodes.NewWorkspace(t)
+	w.Append("in", `{"k":1}`)
+	sink := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}))
+	defer sink.Close()
+	run := func(emitter string) nodes.Finished {
+		w.Write("p.sql", `CREATE DOMAIN d; USE d; CREATE TABLE t (k BIGINT) FROM FILE 'in' DECODE JSON;
+			CREATE VIEW v AS SELECT k, count(*) AS n FROM t GROUP BY k;
+			CREATE CLIENT api TYPE HTTP CONFIG {'endpoint' = '`+sink.URL+`'};`+emitter+"START;")
+		return nodes.Run(t, w.Dir, "run", "p.sql", "--data", "state", "--prune", "--drain-timeout", "8s")
+	}
+	nodes.Contains(t, run("CREATE EMITTER e FROM v TO HTTP api ENCODE JSON;").Stderr, "503")
+	pruned := run("")
+	pruned.Must(t)
+	nodes.Contains(t, pruned.Stderr, "its queue is discarded")
 }
