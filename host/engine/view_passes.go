@@ -64,7 +64,8 @@ func (s site) passConfig() *emitter.PassConfig {
 func (x *execution) askPass(ctx context.Context, reader ident.Ref, split bool) (units []exactlyonce.PassProgress) {
 	t := x.current()
 	plan := t.whole.ByRef[reader]
-	if plan == nil { // there are no passes, so nothing is worth waiting for
+	// A dropped or detached emitter has no passes, so nothing is worth waiting for.
+	if plan == nil || len(t.whole.TablesOf(plan)) == 0 {
 		return make([]exactlyonce.PassProgress, 1)
 	}
 	byNode := make(map[ident.Node][]ident.Task)
