@@ -78,11 +78,12 @@ func (w *writer) lookUpIDs() error {
 	if err != nil {
 		return err
 	}
+	replaced := len(w.target.Key) == 0 // the only row is deleted first, so an UPDATE would find nothing
 	for _, u := range w.upserts {
 		switch id := ids[labels[u.key]]; {
-		case id == "":
+		case id == "", replaced && !w.target.mayUseID():
 			w.inserts = append(w.inserts, ",("+u.values+")"...)
-		case w.target.mayUseID() && !w.lacksUniqueKey(u.row):
+		case replaced, w.target.mayUseID() && !w.lacksUniqueKey(u.row):
 			w.updates = append(w.updates, ",("+u.values+","+id+")"...)
 		default:
 			w.singleUpdates = append(w.singleUpdates, w.updateStatement(u.row))

@@ -20,20 +20,20 @@ def encode_parameters(values: Sequence[object]) -> bytes | None:
         raise TypeError(f"parameters must be a list or tuple, not {type(values).__name__}")
     encoded, types = [], []
     for number, value in enumerate(values, 1):
-        stated_types: set[str] = set()
+        string_types: set[str] = set()
         try:
-            encoded.append(_to_json(value, stated_types).encode())
+            encoded.append(_to_json(value, string_types).encode())
         except (TypeError, ValueError) as error:
             raise Error("argument.invalid", f"parameter ${number}: {error}") from None
-        types.append(stated_types.pop() if len(stated_types) == 1 else "")
+        types.append(string_types.pop() if len(string_types) == 1 else "")
     return b'{"values":[%b],"types":%b}' % (b",".join(encoded), json.dumps(types).encode()) if encoded else None
 
 
-def _to_json(value: object, stated_types: set[str]) -> str:
-    """Returns the JSON of a value, and adds the types that the strings and fractions of a scalar or list stand for."""
+def _to_json(value: object, string_types: set[str]) -> str:
+    """Returns the JSON of a value, and adds the types that the strings of a scalar or list stand for."""
 
     def string(type_name: str, text: str) -> str:
-        stated_types.add(type_name)
+        string_types.add(type_name)
         return json.dumps(text, ensure_ascii=False)
 
     match value:
@@ -44,7 +44,6 @@ def _to_json(value: object, stated_types: set[str]) -> str:
         case Integral():
             return str(int(value))
         case Decimal() if value.is_finite():
-            stated_types.add("DECIMAL")
             return f"{value:f}"
         case Real() | Decimal():
             number = float(value)
@@ -52,7 +51,6 @@ def _to_json(value: object, stated_types: set[str]) -> str:
                 return string("F64", json.dumps(number))
             if number != value:
                 raise ValueError(f"a float cannot hold this {type(value).__name__}; convert it to float or Decimal")
-            stated_types.add("F64")
             return json.dumps(number)
         case bytes() | bytearray() | memoryview():
             return string("BYTES", base64.b64encode(value).decode())
@@ -71,5 +69,5 @@ def _to_json(value: object, stated_types: set[str]) -> str:
             members = (f"{_to_json(str(key), set())}:{_to_json(item, set())}" for key, item in value.items())
             return "{" + ",".join(members) + "}"
         case Sequence():
-            return "[" + ",".join(_to_json(item, stated_types) for item in value) + "]"
+            return "[" + ",".join(_to_json(item, string_types) for item in value) + "]"
     raise TypeError(f"the type {type(value).__name__} is not supported")
