@@ -9,7 +9,7 @@ import (
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
-func TestApplyWaitsForTheFailingSinkOfAView(t *testing.T) {
+func TestApplyReplacesAViewLiveWhileItsSinkFails(t *testing.T) {
 	t.Parallel()
 	m := newMirrored(t, "")
 	m.Write("in", `{"k":1}`+"\n")
@@ -19,11 +19,10 @@ func TestApplyWaitsForTheFailingSinkOfAView(t *testing.T) {
 		CREATE EMITTER e FROM v TO POSTGRES copy INSERT TO TABLE v CREATE IF MISSING; START;`)
 	program = strings.Replace(program, "/"+m.target.schema+"?", "/misspelled?", 1)
 	m.Apply(program)
-	m.AwaitResponse("d", "DESCRIBE EMITTER e", "misspelled")
+	m.AwaitResponse("d", "DESCRIBE EMITTER e", "queued rows: 1")
 
 	m.Write("next.sql", strings.Replace(program, "count(*)", "max(k)", 1))
-	nodes.Contains(t, m.Nervix("apply", "--plan", "next.sql").Stdout, "stop DOMAIN")
-	plan := m.Nervix("apply", "--plan", "--refuse-loss", "next.sql").Stdout
+	plan := m.Nervix("apply", "--plan", "next.sql").Stdout
 	nodes.Contains(t, plan, "replace VIEW v")
 	nodes.Equal(t, strings.Contains(plan, "stop DOMAIN"), false)
 }
