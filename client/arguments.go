@@ -75,8 +75,8 @@ func hasOwnJSON(value any) bool {
 	return false
 }
 
-// statedType returns the name of the type that the JSON strings and fractions of a scalar or list stand
-// for. It is empty if there are none, or if they differ. The value must have no cycle.
+// statedType returns the name of the type that the JSON strings and typed values of a scalar or list
+// stand for. It is empty if there are none, or if they differ. The value must have no cycle.
 func statedType(v reflect.Value) string {
 	for v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface {
 		v = v.Elem()
@@ -90,8 +90,6 @@ func statedType(v reflect.Value) string {
 		return v.Interface().(typedValue).sqlType().String()
 	case hasOwnJSON(v.Interface()), v.CanAddr() && hasOwnJSON(v.Addr().Interface()):
 		return ""
-	case v.Kind() == reflect.Float64: // the shortest digits of a float32 would be another number as an F64
-		return types.F64.String()
 	case v.Kind() == reflect.String:
 		return types.String.String()
 	case v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8:

@@ -34,7 +34,7 @@ func (d Decimal) MarshalJSON() ([]byte, error) {
 	return []byte(d), nil
 }
 
-// Double is a DOUBLE as an argument. Unlike a float64, it does not become an integer if it is whole.
+// Double is a DOUBLE as an argument. Unlike a float64, it does not become an integer or a DECIMAL.
 type Double float64
 
 // MarshalJSON returns a number with a fraction or an exponent, or a string for NaN and the infinities.

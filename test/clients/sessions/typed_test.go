@@ -68,8 +68,8 @@ func testTypedArguments(t *testing.T, n *nodes.Node) {
 		argument   any
 		want       string
 	}{
-		{"$1", 1.5, `F64 {"v":1.5}`},
-		{"n * $1", 0.5, `F64 {"v":1.5}`},
+		{"$1", client.Double(1.5), `F64 {"v":1.5}`},
+		{"n * $1", client.Double(0.5), `F64 {"v":1.5}`},
 		{"r = $1", 0.1, `BOOL {"v":true}`},
 		{"$1", math.Inf(-1), `F64 {"v":"-Infinity"}`},
 		{"$1", client.Double(2), `F64 {"v":2}`},
