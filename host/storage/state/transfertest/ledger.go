@@ -85,8 +85,8 @@ func (c *contents) add(index int, subkey, value []byte) {
 // check compares the accounts with the record, and returns the number of transfers.
 func (c *contents) check() (transfers int64, _ error) {
 	for account := range Accounts {
-		key := string(subkey(kindBalance, account))
-		if got, want := c[account][key], c[record][key]; got != want {
+		key := subkey(kindBalance, account)
+		if got, want := c[account][string(key)], c[record][string(key)]; got != want {
 			return 0, fmt.Errorf("%w: account %d has %d, and the record says %d", ErrViolation, account, got, want)
 		}
 	}
