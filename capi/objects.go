@@ -15,7 +15,8 @@ import (
 	"github.com/nervix-go/nervix/host/clock"
 )
 
-// newObject makes a C object with copies of up to five texts, and says where each stands; nil without memory. A NUL would cut a text short, so
+// newObject makes a C object with copies of up to five texts, and returns their addresses.
+// The object is nil if there is no memory. A NUL would cut a text short, so
 // it becomes U+FFFD, as what is no UTF-8 does.
 func newObject[T any](kind C.uint32_t, texts ...string) (object *T, at [5]*C.char) {
 	size := 0

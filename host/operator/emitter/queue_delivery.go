@@ -270,7 +270,7 @@ func (q *queueDriver) rejoin(l *lanes.Lane) {
 	q.acceptWaiting(l)
 }
 
-// feedRows gives the writer a page of the head segment. Under atomic passes it gives it as many as a commit holds,
+// feedRows sends the writer a page of the head segment. Under atomic passes it sends as many as a commit holds,
 // because only a whole segment leads to an epoch.
 func (q *queueDriver) feedRows(l *lanes.Lane) {
 	e, h := q.e, &q.head

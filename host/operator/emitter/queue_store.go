@@ -406,7 +406,7 @@ func (d *branchDecoder) add(entry queuedRow, rows int) {
 	}
 }
 
-// rescaleReceived gives each remaining subtask the received origins of all, because a redelivered row can now
+// rescaleReceived copies all received origins to each remaining subtask, because a redelivered row can now
 // reach any of them. The arguments are those of Rescale.
 func rescaleReceived(logs []keyed.Log, parallelism int, store func(keyed.Log, []byte) error) error {
 	prefix := keyed.EntryKey(queueBranch, tableReceived, nil)
