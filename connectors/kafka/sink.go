@@ -39,6 +39,7 @@ type sink struct {
 	producer   *client
 	topic      string
 	topicID    [16]byte
+	partitions int32  // when the sink was opened
 	keyColumn  int    // in Payloads.Value, or -1
 	prefix     []byte // the schema registry's, or nil
 	maxBytes   int
@@ -132,7 +133,8 @@ func (s *sink) open(ctx context.Context, r sdk.SinkRequest, options ...kgo.Opt) 
 		return errors.New(err.Error()) // not definitive: the emitter retries until the cause is fixed
 	}
 	s.topicID = topic.id
-	s.flightBytes = integer(r.Client, "batch.size") * int(topic.partitions())
+	s.partitions = topic.partitions()
+	s.flightBytes = integer(r.Client, "batch.size") * int(s.partitions)
 	s.prefix, err = schemaregistry.Prefix(ctx, r.Client, r.Format, s.topic+"-value")
 	return err
 }

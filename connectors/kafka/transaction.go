@@ -57,6 +57,10 @@ type transactionalSink struct {
 	token      []byte
 	confirmed  bool         // confirmToken has succeeded with this producer
 	current    *transaction // nil between transactions
+	// describesProducers means that the broker can list open transactions, as Kafka does since 2.8.
+	describesProducers bool
+	// fetchedStamp names the transaction that committed the last result of fetchToken.
+	fetchedStamp transactionStamp
 }
 
 // transaction is the state of the producer at the start of a transaction.
@@ -88,14 +92,33 @@ func (s *transactionalSink) Open(ctx context.Context, r sdk.SinkRequest) error {
 	return nil
 }
 
-// connect replaces the producer, fences all earlier ones and reads the token.
+// connect prepares a new producer. When it succeeds, all earlier transactions have ended.
 func (s *transactionalSink) connect(ctx context.Context) error {
 	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
 	defer cancel()
+	for {
+		if err := s.takeOver(ctx); err != nil {
+			return err
+		}
+		found, err := s.endHanging(ctx)
+		if err != nil {
+			s.current = nil
+			return s.explain(err)
+		}
+		if !found {
+			s.connected = true
+			s.confirmed = false
+			return nil
+		}
+	}
+}
+
+// takeOver replaces the producer, fences all earlier ones and reads the token.
+func (s *transactionalSink) takeOver(ctx context.Context) error {
 	if err := s.replaceProducer(ctx); err != nil {
 		return err
 	}
-	raisesEpoch, err := s.brokerRaisesEpoch(ctx)
+	raisesEpoch, err := s.readFeatures(ctx)
 	if err != nil {
 		return s.explain(err)
 	}
@@ -109,12 +132,7 @@ func (s *transactionalSink) connect(ctx context.Context) error {
 		return s.explain(err)
 	}
 	s.token, err = s.fetchToken(ctx, awaitPending)
-	if err != nil {
-		return s.explain(err)
-	}
-	s.connected = true
-	s.confirmed = false
-	return nil
+	return s.explain(err)
 }
 
 // replaceProducer opens a producer that has no epoch yet.
@@ -122,6 +140,8 @@ func (s *transactionalSink) replaceProducer(ctx context.Context) error {
 	s.producer.close()
 	s.sink, s.connected, s.current = sink{}, false, nil
 	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(kmsg.AddPartitionsToTxn.Int16(), 3) // later versions are for brokers
+
 	if s.keepsEpoch { // later versions imply KIP-890, and Kafka offers them even if that is disabled
 		versions.SetMaxKeyVersion(kmsg.TxnOffsetCommit.Int16(), 4)
 		versions.SetMaxKeyVersion(kmsg.EndTxn.Int16(), 4)
@@ -274,7 +294,7 @@ func (s *transactionalSink) confirmToken(ctx context.Context) error {
 func (s *transactionalSink) commitEmpty(ctx context.Context, next []byte) error {
 	// franz-go does not end a transaction without records. It does not learn the new epoch from a
 	// raw request either, so its producer is of no use afterwards.
-	if err := s.commitWithoutRecords(ctx); err != nil {
+	if err := s.endWithoutRecords(ctx, kgo.TryCommit); err != nil {
 		return s.explain(err)
 	}
 	return s.reconnect(ctx, next)

@@ -6,9 +6,11 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
@@ -32,14 +34,18 @@ func retryWhileBusy(ctx context.Context, request func() error) error {
 	}
 }
 
-// brokerRaisesEpoch reports whether each transaction gets a new producer epoch (KIP-890).
-func (s *transactionalSink) brokerRaisesEpoch(ctx context.Context) (bool, error) {
+// readFeatures sets describesProducers, and reports whether each transaction gets a new producer epoch
+// (KIP-890).
+func (s *transactionalSink) readFeatures(ctx context.Context) (raisesEpoch bool, _ error) {
 	request := kmsg.NewPtrApiVersionsRequest()
 	request.ClientSoftwareName, request.ClientSoftwareVersion = "nervix", "1"
 	response, err := request.RequestWith(ctx, s.producer)
 	if err != nil {
 		return false, err
 	}
+	s.describesProducers = slices.ContainsFunc(response.ApiKeys, func(key kmsg.ApiVersionsResponseApiKey) bool {
+		return key.ApiKey == kmsg.DescribeProducers.Int16()
+	})
 	for _, feature := range response.FinalizedFeatures {
 		if feature.Name == "transaction.version" && feature.MaxVersionLevel >= 2 {
 			return true, nil
@@ -78,7 +84,7 @@ const (
 	ignorePending
 )
 
-// fetchToken returns the committed token, or nil if the group has none.
+// fetchToken returns the committed token, or nil if the group has none. It sets fetchedStamp.
 func (s *transactionalSink) fetchToken(ctx context.Context, pending pendingPolicy) ([]byte, error) {
 	var metadata *string
 	err := retryWhileBusy(ctx, func() error {
@@ -103,6 +109,7 @@ func (s *transactionalSink) fetchToken(ctx context.Context, pending pendingPolic
 			return errIncompleteResponse
 		}
 		metadata = topics[0].Partitions[0].Metadata
+		s.fetchedStamp = transactionStamp(topics[0].Partitions[0].LeaderEpoch)
 		return kerr.ErrorForCode(topics[0].Partitions[0].ErrorCode)
 	})
 	if err != nil || metadata == nil {
@@ -125,6 +132,7 @@ func (s *transactionalSink) stageToken(ctx context.Context, token []byte) error 
 	}
 	partition := kmsg.NewTxnOffsetCommitRequestTopicPartition()
 	partition.Offset = -1 // no position, so the group has no lag
+	partition.LeaderEpoch = int32(stampOf(s.current.producerID, s.current.epoch))
 	partition.Metadata = new(hex.EncodeToString(token))
 	request := kmsg.NewPtrTxnOffsetCommitRequest()
 	request.TransactionalID, request.Group = s.request.ID, s.request.ID
@@ -144,12 +152,12 @@ func (s *transactionalSink) stageToken(ctx context.Context, token []byte) error 
 	})
 }
 
-// commitWithoutRecords commits a transaction that holds only a token.
-func (s *transactionalSink) commitWithoutRecords(ctx context.Context) error {
+// endWithoutRecords commits or aborts a transaction that holds only a token.
+func (s *transactionalSink) endWithoutRecords(ctx context.Context, outcome kgo.TransactionEndTry) error {
 	request := kmsg.NewPtrEndTxnRequest()
 	request.TransactionalID = s.request.ID
 	request.ProducerID, request.ProducerEpoch = s.current.producerID, s.current.epoch
-	request.Commit = true
+	request.Commit = outcome == kgo.TryCommit
 	return retryWhileBusy(ctx, func() error {
 		response, err := request.RequestWith(ctx, s.producer)
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
+	"log/slog"
 	"net"
 	"sync"
 	"testing"
@@ -29,6 +30,14 @@ type loadingBroker struct {
 	stale              [][]byte // the results of the next reads
 	committed, pending []byte
 	groupAdded         bool
+
+	epoch               int16
+	stamp, pendingStamp int32
+	// hanging has the epochs of the open transactions by partition. markers has true for each partition
+	// that got a commit marker, and false for an abort.
+	hanging map[int32]int32
+	markers map[int32]bool
+	added   []int32
 }
 
 func (b *loadingBroker) respond(request kmsg.Request) kmsg.Response {
@@ -40,6 +49,7 @@ func (b *loadingBroker) respond(request kmsg.Request) kmsg.Response {
 		for key, version := range map[kmsg.Key]int16{
 			kmsg.ApiVersions: 3, kmsg.Metadata: 1, kmsg.FindCoordinator: 1, kmsg.InitProducerID: 1,
 			kmsg.OffsetFetch: 7, kmsg.TxnOffsetCommit: 5, kmsg.EndTxn: 5, kmsg.AddOffsetsToTxn: 1,
+			kmsg.DescribeProducers: 0, kmsg.AddPartitionsToTxn: 3,
 		} {
 			r.ApiKeys = append(r.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16(), MaxVersion: version})
 		}
@@ -49,32 +59,46 @@ func (b *loadingBroker) respond(request kmsg.Request) kmsg.Response {
 		}
 	case *kmsg.AddOffsetsToTxnResponse:
 		b.groupAdded = true
+	case *kmsg.AddPartitionsToTxnResponse:
+		b.added = request.(*kmsg.AddPartitionsToTxnRequest).Topics[0].Partitions
+	case *kmsg.DescribeProducersResponse:
+		r.Topics = b.describeProducers(request.(*kmsg.DescribeProducersRequest))
 	case *kmsg.MetadataResponse:
 		r.Brokers = []kmsg.MetadataResponseBroker{{Host: "127.0.0.1", Port: b.port}}
-		r.Topics = []kmsg.MetadataResponseTopic{{Topic: new("out"), Partitions: []kmsg.MetadataResponseTopicPartition{{}}}}
+		partitions := []kmsg.MetadataResponseTopicPartition{{}, {Partition: 1}, {Partition: 2}}
+		r.Topics = []kmsg.MetadataResponseTopic{{Topic: new("out"), Partitions: partitions}}
 	case *kmsg.FindCoordinatorResponse:
 		r.Host, r.Port = "127.0.0.1", b.port
 	case *kmsg.InitProducerIDResponse:
 		r.ProducerID, b.pending = 1, nil
+		b.epoch++
+		r.ProducerEpoch = b.epoch
 	case *kmsg.OffsetFetchResponse:
-		token := b.committed
+		token, stamp := b.committed, b.stamp
 		if len(b.stale) > 0 {
 			token, b.stale = b.stale[0], b.stale[1:]
+			stamp = 0
 		}
-		partitions := []kmsg.OffsetFetchResponseTopicPartition{{Metadata: new(hex.EncodeToString(token))}}
+		partitions := []kmsg.OffsetFetchResponseTopicPartition{{Metadata: new(hex.EncodeToString(token)), LeaderEpoch: stamp}}
 		if b.pending != nil && request.(*kmsg.OffsetFetchRequest).RequireStable {
 			partitions[0].ErrorCode = kerr.UnstableOffsetCommit.Code
 		}
 		r.Topics = []kmsg.OffsetFetchResponseTopic{{Topic: "out", Partitions: partitions}}
 	case *kmsg.TxnOffsetCommitResponse:
 		b.stale = nil // a write succeeds only after the load
-		b.pending, _ = hex.DecodeString(*request.(*kmsg.TxnOffsetCommitRequest).Topics[0].Partitions[0].Metadata)
+		offset := request.(*kmsg.TxnOffsetCommitRequest).Topics[0].Partitions[0]
+		b.pending, _ = hex.DecodeString(*offset.Metadata)
+		b.pendingStamp = offset.LeaderEpoch
 		r.Topics = []kmsg.TxnOffsetCommitResponseTopic{{Partitions: []kmsg.TxnOffsetCommitResponseTopicPartition{{}}}}
 	case *kmsg.EndTxnResponse:
 		if request.(*kmsg.EndTxnRequest).Commit && b.groupAdded == b.original && (request.GetVersion() < 5) == b.original {
-			b.committed = b.pending
+			b.committed, b.stamp = b.pending, b.pendingStamp
 		}
-		b.pending, b.groupAdded = nil, false
+		for _, partition := range b.added {
+			b.markers[partition] = request.(*kmsg.EndTxnRequest).Commit
+			delete(b.hanging, partition)
+		}
+		b.pending, b.groupAdded, b.added = nil, false, nil
 	}
 	return response
 }
@@ -121,11 +145,16 @@ func openOn(t *testing.T, broker *loadingBroker) *transactionalSink {
 		listener.Close()
 		serving.Wait()
 	})
-	require.NoError(t, s.Open(t.Context(), sdk.SinkRequest{
-		ID: "emitter", ExactlyOnce: true, Options: map[string]string{"topic": "out"},
-		Client: map[string]string{"bootstrap.servers": listener.Addr().String(), "message.max.bytes": "1000000"},
-	}))
+	require.NoError(t, s.Open(t.Context(), exactlyOnceRequest(listener.Addr().String(), "out")))
 	return s
+}
+
+func exactlyOnceRequest(broker, topic string) sdk.SinkRequest {
+	return sdk.SinkRequest{
+		ID: "emitter-" + topic, ExactlyOnce: true, Options: map[string]string{"topic": topic},
+		Client:      map[string]string{"bootstrap.servers": broker, "message.max.bytes": "1000000"},
+		Environment: sdk.Environment{Log: slog.New(slog.DiscardHandler)},
+	}
 }
 
 func testToken(counter byte) []byte {
