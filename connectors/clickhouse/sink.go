@@ -66,6 +66,8 @@ type unconfirmedInsert struct {
 	// failedAtStart means that an insert without rows has failed in the same way.
 	viewError     *exception
 	failedAtStart bool
+	// delayedCommits means that the last attempt had delayedStreamsSetting.
+	delayedCommits bool
 	// resolveWithoutTable sets these. failedDefinitions is viewGraph.definitions as of viewError, and
 	// repeated means that it has allowed a repeat that is not harmless.
 	failedDefinitions string

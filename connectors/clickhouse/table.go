@@ -42,7 +42,8 @@ type plan struct {
 	distributed bool
 	// discardsRows means that only the table's materialized views store the rows.
 	discardsRows bool
-	// failsBetweenPartitions is the result of mayFailBetweenPartitions.
+	// failsBetweenPartitions is the result of mayFailBetweenPartitions for the table or, if that discards
+	// its rows, for the single target of its views.
 	failsBetweenPartitions bool
 }
 
@@ -97,6 +98,13 @@ func (s *sink) loadPlan(ctx context.Context, mayCreate bool) (*plan, error) {
 	family, _ := cutName(table.Engine)
 	p.discardsRows = family == "Null"
 	p.failsBetweenPartitions = mayFailBetweenPartitions(table.Engine, table.Definition, table.SortingKey)
+	if p.discardsRows {
+		graph, err := s.readViewGraph(ctx, nil)
+		if err != nil {
+			return nil, err
+		}
+		p.failsBetweenPartitions = graph.singleTarget && graph.failsBetweenPartitions
+	}
 	p.settings, err = s.readInsertSettings(ctx, version, table.Engine, p.failsBetweenPartitions)
 	return p, err
 }

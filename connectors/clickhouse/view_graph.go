@@ -4,6 +4,7 @@ package clickhouse
 
 import (
 	"context"
+	"net/url"
 	"regexp"
 	"strings"
 )
@@ -28,19 +29,22 @@ var (
 )
 
 // viewGraph describes the table, its materialized views, and everything that those write. The catalog
-// hides the objects on which the user has no grant. With one of them, neither flag is set.
+// hides the objects on which the user has no grant. With one of them, deduplicates and
+// singleTarget are false.
 type viewGraph struct {
 	// deduplicates means that a repeated insert is harmless to all of them.
 	deduplicates bool
-	// atomic means that the rows reach a single table, which stores all of an insert or nothing.
-	atomic bool
+	// singleTarget means that only one table stores the rows. failsBetweenPartitions is then the result of
+	// mayFailBetweenPartitions for it.
+	singleTarget, failsBetweenPartitions bool
 	// definitions has their CREATE statements.
 	definitions string
 }
 
-// readViewGraph follows the table's materialized views through the catalog.
-func (s *sink) readViewGraph(ctx context.Context) (viewGraph, error) {
-	graph := viewGraph{deduplicates: true, atomic: true}
+// readViewGraph follows the table's materialized views through the catalog. settings are those of the
+// inserts, and affect only deduplicates.
+func (s *sink) readViewGraph(ctx context.Context, settings url.Values) (viewGraph, error) {
+	graph := viewGraph{deduplicates: true, singleTarget: true}
 	root := tableName{s.database, s.table}
 	seen := map[tableName]bool{}
 	for queue := []tableName{root}; len(queue) > 0; queue = queue[1:] {
@@ -57,12 +61,12 @@ func (s *sink) readViewGraph(ctx context.Context) (viewGraph, error) {
 			return viewGraph{}, err
 		}
 		if len(rows) == 0 {
-			graph.deduplicates, graph.atomic = false, false
+			graph.deduplicates, graph.singleTarget = false, false
 			continue
 		}
 		info := rows[0]
 		graph.definitions += info.Definition + "\n"
-		if len(info.Dependents) > 0 && !s.plan.settings.Has(deduplicateViewsSetting) {
+		if len(info.Dependents) > 0 && !settings.Has(deduplicateViewsSetting) {
 			graph.deduplicates = false
 		}
 		for _, view := range info.Dependents {
@@ -74,7 +78,7 @@ func (s *sink) readViewGraph(ctx context.Context) (viewGraph, error) {
 			database, _ := cutName(target[1])
 			name, _ := cutName(target[2])
 			queue = append(queue, tableName{database, name})
-			graph.atomic = graph.atomic && len(info.Dependents) == 0
+			graph.singleTarget = graph.singleTarget && len(info.Dependents) == 0
 			continue
 		}
 		engine := info.Engine
@@ -86,12 +90,14 @@ func (s *sink) readViewGraph(ctx context.Context) (viewGraph, error) {
 			graph.deduplicates = false
 		}
 
-		// An atomic graph is a chain of Null tables that ends in one MergeTree.
+		// A single target is a MergeTree at the end of a chain of Null tables.
 		family, _ := cutName(engine)
 		forwards := family == "Null" && len(info.Dependents) <= 1
-		ends := strings.HasSuffix(family, "MergeTree") && len(info.Dependents) == 0 &&
-			!mayFailBetweenPartitions(engine, info.Definition, info.SortingKey)
-		graph.atomic = graph.atomic && (forwards || ends)
+		ends := strings.HasSuffix(family, "MergeTree") && len(info.Dependents) == 0
+		if ends {
+			graph.failsBetweenPartitions = mayFailBetweenPartitions(engine, info.Definition, info.SortingKey)
+		}
+		graph.singleTarget = graph.singleTarget && (forwards || ends)
 	}
 	return graph, nil
 }

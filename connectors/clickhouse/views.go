@@ -20,7 +20,7 @@ func (t *attempt) deliver(ctx context.Context, from, to int) error {
 		return t.resolveViewError(ctx, from, to)
 	}
 	if insert.mayBeStored {
-		graph, err := t.readViewGraph(ctx)
+		graph, err := t.readViewGraph(ctx, t.plan.settings)
 		if err != nil {
 			return err
 		}
@@ -28,7 +28,9 @@ func (t *attempt) deliver(ctx context.Context, from, to int) error {
 			t.doubt = "an insert was repeated after its response was lost, so rows may count twice; " + deduplicationAdvice
 		}
 	}
-	err := t.send(ctx, from, to, t.insertSettings(insert.token))
+	settings := t.insertSettings(insert.token)
+	insert.delayedCommits = settings.Has(delayedStreamsSetting)
+	err := t.send(ctx, from, to, settings)
 	if isException(err, "MEMORY_LIMIT_EXCEEDED") {
 		t.lacksMemory = true
 	}
@@ -55,7 +57,7 @@ func (t *attempt) resolveViewError(ctx context.Context, from, to int) error {
 		insert.failedAtStart = insert.failedAtStart || isException(err, failure.name)
 		return err
 	}
-	graph, err := t.readViewGraph(ctx)
+	graph, err := t.readViewGraph(ctx, t.plan.settings)
 	if err != nil {
 		return err
 	}
@@ -103,7 +105,7 @@ func (t *attempt) resolveWithoutTable(graph viewGraph) error {
 	failure := insert.viewError
 
 	// A single target has stored nothing, so the insert can be split like one into that table.
-	if graph.atomic {
+	if graph.singleTarget && (!graph.failsBetweenPartitions || insert.delayedCommits) {
 		insert.viewError = nil
 		ofTarget := *failure
 		ofTarget.inView = false
@@ -113,8 +115,9 @@ func (t *attempt) resolveWithoutTable(graph viewGraph) error {
 		return failure
 	}
 
-	// Other targets may have the rows. Unless they deduplicate, each repeat adds the rows again, so it
-	// needs a reason to succeed: a changed definition or, once, the end of a condition of the server.
+	// Other targets or partitions may have the rows. Unless they deduplicate, each repeat adds the rows
+	// again, so it needs a reason to succeed: a changed definition or, once, the end of a condition of the
+	// server.
 	corrected := insert.failedDefinitions != "" && insert.failedDefinitions != graph.definitions
 	insert.failedDefinitions = graph.definitions
 	switch {
@@ -125,5 +128,11 @@ func (t *attempt) resolveWithoutTable(graph viewGraph) error {
 		t.doubt = "an insert was repeated, so rows may count twice in materialized views: " + failure.Error() +
 			"; " + deduplicationAdvice
 	}
-	return fmt.Errorf("%w; the table stores no rows, so they wait until you alter the view or restart the domain", failure)
+	reason := "other views may already have them, or are hidden without SHOW TABLES"
+	if graph.singleTarget {
+		reason = "some partitions may already have them; to avoid that, lower MAX BATCH SIZE and let the user set " +
+			delayedStreamsSetting
+	}
+	return fmt.Errorf("%w; the table stores no rows, so they wait until you alter the view or restart the domain: %s",
+		failure, reason)
 }

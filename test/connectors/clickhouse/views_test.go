@@ -228,3 +228,28 @@ ENGINE MergeTree PARTITION BY id ORDER BY intDiv(1, id - 9)`, copyingView("a", p
 	}
 	f.AwaitDescribed("EMITTER writer", "incomplete: 5 skipped rows;")
 }
+
+// Row 3 fails in the view, and row 6 in the index of its partition, which follows other partitions.
+func TestPartitionedRollupOfANullTable(t *testing.T) {
+	t.Parallel()
+	const engine = " (id Int64, total Int64, INDEX i intDiv(1, id - 6) TYPE minmax) " +
+		"ENGINE SummingMergeTree PARTITION BY id ORDER BY id"
+	const rollup = " AS SELECT id, sum(toInt64(v)) AS total FROM $db.t GROUP BY id ORDER BY id"
+	for name, statements := range map[string][]string{
+		"target":      {"CREATE TABLE $db.n" + engine, "CREATE MATERIALIZED VIEW $db.m TO $db.n" + rollup},
+		"inner table": {"CREATE MATERIALIZED VIEW $db.m" + engine + rollup},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t, "CREATE TABLE $db.t (id Int64, v String) ENGINE Null")
+			f.create(statements...)
+			f.start(appended, toExisting)
+			f.send(`{"id":1,"v":"1"}`, `{"id":2,"v":"1"}`, `{"id":3,"v":"x"}`)
+			f.awaitAcknowledged(3)
+			f.send(`{"id":4,"v":"1"}`, `{"id":5,"v":"1"}`, `{"id":6,"v":"1"}`, `{"id":7,"v":"1"}`)
+			f.awaitAcknowledged(7)
+			f.await("SELECT id, sum(total) FROM $db.m GROUP BY id ORDER BY id", "1 1", "2 1", "4 1", "5 1", "7 1")
+			f.AwaitDescribed("EMITTER writer", "incomplete: 2 skipped rows;")
+		})
+	}
+}
