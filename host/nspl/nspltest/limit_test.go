@@ -129,6 +129,7 @@ func TestPasswordsStaySecret(t *testing.T) {
 	const password = "Zx9wQvT"
 	for _, src := range []string{
 		"CREATE USER u WITH PASSWORD " + password,
+		"CREATE USER u PASSWORD " + password,
 		"CREATE USER u WITH " + password,
 		"CREATE USER u " + password,
 		"CREATE USER u WITH PASSWORD '" + password,

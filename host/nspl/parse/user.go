@@ -18,10 +18,12 @@ func parseAlterUser(p *parser, start int) ast.Statement {
 	return s
 }
 
-// password reads WITH PASSWORD string. From here on diagnostics quote nothing.
+// password reads [WITH] PASSWORD string. From here on diagnostics quote nothing.
 func (p *parser) password() ast.Secret {
 	p.secret = true
-	p.expect("WITH PASSWORD")
+	if !p.accept("WITH PASSWORD") {
+		p.expect("PASSWORD")
+	}
 	return ast.NewSecret(p.text().Value)
 }
 

@@ -174,7 +174,8 @@ func TestNewAdministratorIsAWarning(t *testing.T) {
 	conn := nodes.Must(pgconn.ConnectConfig(t.Context(), config))
 	defer conn.Close(t.Context())
 	nodes.NoError(t, conn.Exec(t.Context(), `SET client_min_messages = warning;
-		CREATE USER ann WITH PASSWORD 'first' RESTRICTED; CREATE USER bob WITH PASSWORD 'second'`).Close())
+		CREATE USER ann WITH PASSWORD 'first' RESTRICTED; CREATE USER bob PASSWORD 'second';
+		ALTER USER bob PASSWORD 'third'`).Close())
 	nodes.Equal(t, len(notices), 1)
 	nodes.Contains(t, notices[0], "WARNING", "REVOKE ADMIN FROM bob", "user.administrator")
 }
