@@ -101,6 +101,9 @@ func (in *appendInput) handle(body wire.RowsClientBody, _ []byte) *ending {
 	if err != nil {
 		return final(fault.BatchInvalid, endingOf(err).Text)
 	}
+	if problem := checkMapKeys(record); problem != "" {
+		return final(fault.BatchInvalid, problem)
+	}
 	if record.NumRows() == 0 {
 		return nil
 	}

@@ -180,6 +180,9 @@ func (p *producer) check(message *memory.Buffer) (fault.Code, string) {
 	if n := record.NumRows(); n < 1 || n > wire.MaxBatchRows {
 		return fault.BatchInvalid, fmt.Sprintf("the batch has %d rows; a batch has 1 to 65,536", n)
 	}
+	if problem := checkMapKeys(record); problem != "" {
+		return fault.BatchInvalid, problem
+	}
 	// Credit alone does not bound a client that keeps opening producers and leaving their batches. An
 	// ingestor without a queue is not what fills the memory.
 	if p.server.accepted.Load() > 2*p.server.config.Engine.Budget().Limit() && p.source.Stats().Waiting > 0 {

@@ -256,3 +256,24 @@ func startLosingWrites(t *testing.T, s *nodes.Session) (check func()) {
 		}
 	}
 }
+
+func TestAppenderRejectsARepeatedMapKey(t *testing.T) {
+	t.Parallel()
+	const domain = "maps"
+	s := createDatabase(t, nodes.Start(t, nodes.Options{}), domain,
+		"CREATE TABLE t (m MAP(TEXT, BIGINT), deep STRUCT(ms MAP(TEXT, MAP(TEXT, BIGINT))[]));")
+	commit := func(row string) error {
+		a := nodes.Must(s.Append(t.Context(), domain, "t"))
+		defer a.Close()
+		_ = a.Append(recordOf(t, a.Schema(), "[{},"+row+","+row+"]")) // Commit repeats its error
+		_, err := a.Commit(t.Context())
+		return err
+	}
+	const entries = `{"key":"b","value":1},{"key":"a","value":1}`
+	for _, row := range []string{`{"m":[%s]}`, `{"deep":{"ms":[null,[{"key":"a","value":[%s]}]]}}`} {
+		nodes.NoError(t, commit(fmt.Sprintf(row, entries)))
+		err := commit(fmt.Sprintf(row, entries+`,{"key":"b","value":2}`))
+		nodes.Contains(t, fmt.Sprint(err), "a key occurs twice")
+	}
+	nodes.Equal(t, typedRows(t, s, domain, "SELECT count(*) AS n FROM t"), `I64 {"n":6}`)
+}
