@@ -27,11 +27,11 @@ func (p *planned) markUses(parameters []query.Column) []query.Column {
 		return parameters
 	}
 
-	uses, conversions := countUses(p.stmt)
+	uses, conversions, bareCasts := countUses(p.stmt)
 	parameters = slices.Clone(parameters) // a cached plan owns them
 	for i := range parameters {
 		t, used, converted := parameters[i].Type, uses[i+1], conversions[i+1]
-		parameters[i].Converted = used == 1 && converted == 1 && !t.LeafType().Equal(bareNumeric)
+		parameters[i].Converted = used == 1 && converted == 1 && bareCasts[i+1] == 0 && !t.LeafType().Equal(bareNumeric)
 
 		var declared query.Column
 		if i < len(p.options.Declared) {
@@ -47,9 +47,10 @@ func (p *planned) markUses(parameters []query.Column) []query.Column {
 }
 
 // countUses returns, by the number of a parameter, how often a statement mentions it, and how often as
-// the whole operand of a cast or the whole value of a column.
-func countUses(stmt ast.Statement) (uses, conversions map[int]int) {
-	uses, conversions = map[int]int{}, map[int]int{}
+// the whole operand of a cast or the whole value of a column. bareCasts counts the casts to a bare NUMERIC,
+// which must see whether the argument is zero.
+func countUses(stmt ast.Statement) (uses, conversions, bareCasts map[int]int) {
+	uses, conversions, bareCasts = map[int]int{}, map[int]int{}, map[int]int{}
 	count := func(counts map[int]int, e *ast.SQLExpr) {
 		if e != nil && e.Kind == ast.SQLParameter {
 			number, _ := strconv.Atoi(e.Text) // the parser has checked it
@@ -62,6 +63,9 @@ func countUses(stmt ast.Statement) (uses, conversions map[int]int) {
 			count(uses, node)
 			if node.Kind == ast.SQLCast {
 				count(conversions, node.Args[0])
+				if sqlapi.IsBareNumeric(node.Type, node.TypeNames) {
+					count(bareCasts, node.Args[0])
+				}
 			}
 		case *ast.ColumnAssignment:
 			count(conversions, node.Value)
@@ -72,5 +76,5 @@ func countUses(stmt ast.Statement) (uses, conversions map[int]int) {
 		}
 		return true
 	})
-	return uses, conversions
+	return uses, conversions, bareCasts
 }

@@ -104,7 +104,9 @@ func expandsToColumns(e *ast.SQLExpr) bool {
 }
 
 // excludedField names the proposed value of a column in the input of Statement.upsert.
-func excludedField(column int) ident.Name { return ident.Name("_excluded_" + strconv.Itoa(column+1)) }
+func excludedField(column int) ident.Name {
+	return ident.Name(sqlapi.ExcludedPrefix + strconv.Itoa(column+1))
+}
 
 // renameExcluded replaces each `excluded.column` in a clause with its excludedField.
 func (p *planner) renameExcluded(c *ast.OnConflict) {

@@ -3,6 +3,7 @@
 package bind
 
 import (
+	"strconv"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -51,7 +52,10 @@ func (c *clause) cast(e *ast.SQLExpr) *plan.Expr {
 	convert := c.Cast
 	if e.Text == "try_cast" {
 		convert = c.TryCast
+	} else if isBareNumericParameter(e) && e != c.roundedOperand {
+		convert = c.CastKeepingNonzero
 	}
+	c.noteRounding(e)
 	x := c.expression(e.Args[0])
 	if e.Text != "try_cast" {
 		x = c.InferExactly(x, castTarget(e))
@@ -69,4 +73,35 @@ func (c *clause) cast(e *ast.SQLExpr) *plan.Expr {
 		return c.Function(strings.ToLower(e.TypeNames[0]), value) // it rounds to that precision
 	}
 	return value
+}
+
+// isBareNumericParameter reports whether a cast is $1::NUMERIC, perhaps with other casts in between. Drivers
+// write that to state a type, and do not expect its fixed scale.
+func isBareNumericParameter(cast *ast.SQLExpr) bool {
+	operand := cast.Args[0]
+	for operand.Kind == ast.SQLCast {
+		operand = operand.Args[0]
+	}
+	return operand.Kind == ast.SQLParameter && sqlapi.IsBareNumeric(cast.Type, cast.TypeNames)
+}
+
+// noteRounding sets roundedOperand if the cast or call e keeps no more decimal places than a bare NUMERIC.
+func (c *clause) noteRounding(e *ast.SQLExpr) {
+	const bareScale = 3
+	var rounds bool
+	switch {
+	case e.Kind == ast.SQLCast:
+		t := e.Type.LeafType()
+		rounds = t.Scalar.Integer() ||
+			t.Scalar == types.Decimal && t.Scale <= bareScale && !sqlapi.IsBareNumeric(e.Type, e.TypeNames)
+	case !e.IsCall("round", "trunc"):
+	case len(e.Args) == 2:
+		places, err := strconv.Atoi(sqlText(e.Args[1]))
+		rounds = err == nil && places <= bareScale
+	default:
+		rounds = len(e.Args) == 1
+	}
+	if rounds {
+		c.roundedOperand = e.Args[0]
+	}
 }

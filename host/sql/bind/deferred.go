@@ -130,7 +130,7 @@ func (c *clause) splitConditions(available plan.ColumnSet, conditions []*plan.Ex
 // of its own, which are added to copies before any expression reads them.
 func (c *clause) copyStep(step *deferredStep, copies map[*plan.Column]*plan.Column, rewrite func(*plan.Expr) *plan.Expr) {
 	newColumn := func(column *plan.Column) *plan.Column {
-		copies[column] = c.NewColumn(column.Name, column.Type)
+		copies[column] = c.NewColumn(column.Name, column.Type, plan.Read(column))
 		return copies[column]
 	}
 	var copyNode func(n plan.Node) plan.Node

@@ -218,7 +218,7 @@ func (j *joining) keepEmptyLists(original *plan.Unnest) {
 	unnest := plan.Copy(original)
 	hasElements := j.Operator(">", j.Function("len", original.List), plan.Integer(0))
 	unnest.List = j.Operator("case", hasElements, original.List, j.Operator("list", plan.Null(original.Item.Type)))
-	unnest.Item = j.NewColumn("item", unnest.List.Type.Element())
+	unnest.Item = j.NewColumn("item", unnest.List.Type.Element(), unnest.List)
 	padded := map[*plan.Column]*plan.Expr{
 		original.Item:    plan.Read(unnest.Item),
 		original.Ordinal: plan.OnlyIf(hasElements, plan.Read(unnest.Ordinal)),

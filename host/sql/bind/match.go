@@ -184,7 +184,7 @@ func (m *matching) navigation(e *ast.SQLExpr, back int64) *plan.Expr {
 			return plan.Read(old.Column).TypedAs(value.Type)
 		}
 	}
-	definition := plan.Definition{Column: m.NewColumn(value.ColumnName(), value.Type.OrNull()), Value: value}
+	definition := plan.Definition{Column: m.NewColumn(value.ColumnName(), value.Type.OrNull(), value), Value: value}
 	m.node.Navigations = append(m.node.Navigations, plan.Navigation{Definition: definition, Back: back})
 	return plan.Read(definition.Column)
 }
@@ -198,7 +198,7 @@ func (m *matching) measure(e *ast.SQLExpr) *plan.Expr {
 	}
 	choose := func(function string, operand *ast.SQLExpr) *plan.Expr {
 		value := typed(m.row.expression(operand))
-		result := m.NewColumn(value.ColumnName(), value.Type.OrNull())
+		result := m.NewColumn(value.ColumnName(), value.Type.OrNull(), value)
 		return add(&plan.Call{Function: function, Args: []*plan.Expr{value}, Result: result, SQL: sqlText(e), Span: m.Span()})
 	}
 	switch {

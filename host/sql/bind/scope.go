@@ -153,7 +153,7 @@ func (b *Binder) project(s *scope, which func(*plan.Expr) bool, typeOf func(*pla
 			b.volatileColumns++
 		}
 		value = typed(value)
-		column := b.NewColumn(value.ColumnName(), typeOf(value))
+		column := b.NewColumn(value.ColumnName(), typeOf(value), value)
 		definitions = append(definitions, plan.Definition{Column: column, Value: value})
 		return plan.Read(column)
 	})

@@ -128,7 +128,7 @@ func (b *Binder) addColumn(
 	for i, value := range values {
 		rows[i] = append(rows[i], value)
 	}
-	return b.NewColumn(name, derivedType(typed(values[0]).Type, values...))
+	return b.NewColumn(name, derivedType(typed(values[0]).Type, values...), values...)
 }
 
 // alignByName extends all operands to the same columns. Those that an operand lacks are null.

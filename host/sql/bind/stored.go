@@ -148,6 +148,7 @@ func (b *Binder) scanRelay(relay *storedRelay) *scope {
 	for i, f := range relay.columns {
 		b.Spend()
 		column := b.NewColumn(f.SQLName(), f.Type)
+		column.FromParameter = strings.HasPrefix(column.Name, sqlapi.ExcludedPrefix)
 		b.typeNames[column] = nil
 		if relay.Table != nil && i < len(relay.Table.Columns) {
 			b.typeNames[column] = relay.Table.Columns[i].TypeNames

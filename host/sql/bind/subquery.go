@@ -25,7 +25,7 @@ func (c *clause) nestedQuery(q *ast.Query) *scope {
 func (c *clause) deferApply(apply *plan.Apply, name string, result plan.Type) *plan.Expr {
 	apply.Place = c.step()
 	apply.Input = c.placeholder()
-	apply.Result = c.NewColumn(name, result)
+	apply.Result = c.NewColumn(name, result, apply.Values...)
 	c.deferStep(apply, nil)
 	return plan.Read(apply.Result)
 }

@@ -151,7 +151,7 @@ func (c *clause) zipWith(depth int, list *plan.Expr) *plan.Expr {
 	}
 	t := list.Type.Element()
 	t.Optional = t.Optional || c.severalLists
-	item := c.NewColumn("item", t)
+	item := c.NewColumn("item", t, list)
 	z.lists = append(z.lists, list)
 	z.items = append(z.items, item)
 	z.position.Type.Sensitive = anySensitive(z.lists)

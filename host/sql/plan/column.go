@@ -58,13 +58,24 @@ type Column struct {
 	// Name is for people. It need not be unique.
 	Name string
 	Type Type
+	// FromParameter means that the values are computed from a parameter of the statement. Only binding
+	// maintains and uses it.
+	FromParameter bool
 }
 
-// NewColumn returns a column that no node defines yet.
-func (c *Context) NewColumn(name string, t Type) *Column {
+// NewColumn returns a column that no node defines yet. Its values will be computed from sources.
+func (c *Context) NewColumn(name string, t Type, sources ...*Expr) *Column {
 	column := &Column{ID: len(c.columns), Name: name, Type: t}
+	column.FromParameter = slices.ContainsFunc(sources, c.FromParameter)
 	c.columns = append(c.columns, column)
 	return column
+}
+
+// FromParameter reports whether e reads a parameter of the statement, directly or through columns.
+func (c *Context) FromParameter(e *Expr) bool {
+	return c.ParameterCount > 0 && e.Contains(func(part *Expr) bool {
+		return part.Op == OpArgument && int(part.Int) < c.ParameterCount || part.Op == OpColumn && part.Column.FromParameter
+	})
 }
 
 // A Definition gives a column its value.
@@ -75,7 +86,7 @@ type Definition struct {
 
 // Define returns the definition of a new column that holds a value.
 func (c *Context) Define(name string, value *Expr) Definition {
-	return Definition{c.NewColumn(name, value.Type), value}
+	return Definition{c.NewColumn(name, value.Type, value), value}
 }
 
 // Nullable prepares a side of an outer join. It computes the values in new optional columns, so that
@@ -84,7 +95,7 @@ func (c *Context) Nullable(side Node, values []*Expr) (Node, []*Column) {
 	project := &Project{Place: Place{side.Where()}, Input: side}
 	columns := make([]*Column, len(values))
 	for i, value := range values {
-		columns[i] = c.NewColumn(value.ColumnName(), value.Type.OrNull())
+		columns[i] = c.NewColumn(value.ColumnName(), value.Type.OrNull(), value)
 		project.Columns = append(project.Columns, Definition{columns[i], value})
 	}
 	return project, columns

@@ -40,6 +40,8 @@ type Context struct {
 	Warnings fault.Diagnostics
 	// TableBytes returns the size of a table, or 0 if that is unknown. It may be nil.
 	TableBytes func(table ident.Name) int64
+	// ParameterCount is the number of the statement's parameters. Further arguments are literals.
+	ParameterCount int
 
 	// span is the SQL in work. While pinned is set, it stays at the name of a table or view whose
 	// definition is being read, because the spans of that definition belong to another text.

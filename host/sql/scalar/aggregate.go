@@ -101,7 +101,7 @@ func (a aggregation) compute(name string, args ...*plan.Expr) *plan.Expr {
 		a.Fail(fault.SQLType, message, "it is "+sqlagg.Signature(c.Function))
 	}
 
-	c.Result = a.NewColumn(c.Function, aggregateType(&c, bound))
+	c.Result = a.NewColumn(c.Function, aggregateType(&c, bound), c.Args...)
 	c.Distinct = c.Distinct && bound.Distinct
 	if len(bound.Order) == 0 {
 		c.Order = nil

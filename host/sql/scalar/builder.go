@@ -45,12 +45,19 @@ type Builder struct {
 	counts plan.ColumnSet
 	// parameters counts the parameters of lambdas, to number them.
 	parameters int
+	// lambdaOverParameter is set inside a lambda whose input is computed from a parameter of the statement.
+	lambdaOverParameter bool
 	// foldingCost is what the constants of the statement have cost so far.
 	foldingCost foldingCost
 }
 
 // New returns a Builder. It uses env only to find parameters, functions and hash maps.
-func New(ctx *plan.Context, env sqlapi.Environment) *Builder { return &Builder{Context: ctx, env: env} }
+func New(ctx *plan.Context, env sqlapi.Environment) *Builder {
+	if env.AdHoc != nil {
+		ctx.ParameterCount = len(env.AdHoc.Parameters)
+	}
+	return &Builder{Context: ctx, env: env}
+}
 
 // Null returns the literal NULL, which converts to any type.
 func (b *Builder) Null() *plan.Expr {

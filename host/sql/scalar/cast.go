@@ -111,8 +111,8 @@ func (b *Builder) convert(x *plan.Expr, to plan.Type, try bool) *plan.Expr {
 		return parse("sql_blob", "sql_try_blob")
 	case x.Is(types.Bytes) && to.Equal(stringType):
 		return b.SafeCall("sql_blob_text", x)
-	case isPrimitive(from) && mayUnderflow(from, to):
-		return b.narrowToFloat(x, to, try)
+	case isPrimitive(from) && mayUnderflow(from, to) && b.dependsOnParameter(x):
+		return b.convertInRange(x, to, try)
 	case isPrimitive(from) && isPrimitive(to):
 		return conversion(x, to, try)
 	case !try:

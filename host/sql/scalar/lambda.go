@@ -44,6 +44,7 @@ func (b *Builder) Lambda(
 		b.Fail(fault.SQLType, function+" takes no lambda here",
 			"write list_transform(list, lambda x: ..), or the same with list_filter or list_reduce")
 	}
+	defer b.enterLambda(others...)()
 	element := b.asList(others[0]).Type.Element()
 	offered := []plan.Type{element, plan.TypeOf(types.I64)}
 	reduces := overloadsByName[function][0].Names[0] == "list_reduce"
@@ -123,6 +124,7 @@ func (b *Builder) let(x *plan.Expr, body func(x *plan.Expr) *plan.Expr) *plan.Ex
 	if len(x.Args) == 0 && !x.Volatile {
 		return body(x)
 	}
+	defer b.enterLambda(x)()
 	f := b.unaryLambda(x.Type, body)
 	return refined(b.SafeCall("sql_let", x, f), f.Type)
 }
@@ -139,6 +141,7 @@ func (b *Builder) unlessNull(x *plan.Expr, body func(x *plan.Expr) *plan.Expr) *
 
 // transform returns the list of the results of body for each element.
 func (b *Builder) transform(list *plan.Expr, body func(element *plan.Expr) *plan.Expr) *plan.Expr {
+	defer b.enterLambda(list)()
 	return listTransform(b, []*plan.Expr{list, b.unaryLambda(list.Type.Element(), body)})
 }
 

@@ -94,7 +94,7 @@ func (b *Builder) Window(c plan.Call, order []plan.SortKey, add func(*plan.Call)
 	result.Sensitive = hasSensitiveOffset(c.Frame) ||
 		slices.ContainsFunc(c.Args, func(arg *plan.Expr) bool { return arg.Type.Sensitive }) ||
 		slices.ContainsFunc(keys, func(key plan.SortKey) bool { return key.Value.Type.Sensitive })
-	c.Result = b.NewColumn(c.Function, result)
+	c.Result = b.NewColumn(c.Function, result, c.Args...)
 	return add(&c).TypedAs(result)
 }
 

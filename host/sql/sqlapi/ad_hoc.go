@@ -53,6 +53,10 @@ const (
 // AssignmentCast is the Text of an ast.SQLCast whose value is written to a column.
 const AssignmentCast = "assign"
 
+// ExcludedPrefix starts the names of the fields that hold the proposed row of ON CONFLICT. Another plan
+// computes them, so they count as values of the statement's parameters, if it has any.
+const ExcludedPrefix = "_excluded_"
+
 // AnyDecimal is the first choice for a number of unknown precision. The caller must compile the statement
 // again if an argument does not fit.
 var AnyDecimal = types.DecimalOf(38, 15)

@@ -180,6 +180,8 @@ func TestParametersEqualLiterals(t *testing.T) {
 		"SELECT $1":                  json.Number("1e-400"),
 		"SELECT n = $1 FROM samples": json.Number("3." + strings.Repeat("0", 40) + "1"),
 		"SELECT $1::REAL":            1e-60,
+		"SELECT $1::NUMERIC":         1.6e-19,
+		"SELECT $1::NUMERIC[]":       []float64{1, 1e-300},
 		"SELECT $1::BLOB":            "text",
 		"SELECT $1::TEXT":            json.RawMessage(`"\ud800"`),
 		"SELECT $1::TEXT[]":          []string{"\xff"},
@@ -235,11 +237,22 @@ func TestParametersOutsideTheRangeOfReal(t *testing.T) {
 		"UPDATE t SET rs = [$1]",
 		"UPDATE t SET point = {'x': $1}",
 		"WITH w AS (SELECT $1 AS x) UPDATE t SET r = x FROM w",
+		"SELECT (x * 0.99)::REAL FROM (VALUES ($1::DOUBLE), (1)) v(x)",
+		"WITH w AS MATERIALIZED (SELECT $1::DOUBLE * 0.99 AS x) SELECT b.x::REAL FROM w a LEFT JOIN w b ON true",
+		"SELECT x::REAL FROM (SELECT $1::DOUBLE * 0.99 AS x UNION SELECT 1) GROUP BY x",
+		"SELECT x::REAL FROM (SELECT DISTINCT $1::DOUBLE * id AS x FROM t WHERE id = 1 LIMIT 5)",
+		"SELECT (first_value($1::DOUBLE * 0.99) OVER (ORDER BY id))::REAL FROM t",
+		"SELECT (avg($1::DOUBLE * 0.99) OVER ())::REAL FROM t",
+		"SELECT list_transform([$1::DOUBLE], lambda x: (x * 0.99)::REAL)",
+		"SELECT ARRAY(SELECT $1::DOUBLE * 0.99)::REAL[]",
 	} {
 		for _, oid := range []uint32{pgtype.Float8OID, pgtype.TextOID, pgtype.NumericOID, 0} {
 			check(statement, oid)
 		}
 	}
+	check("SELECT ('[' || $1 || ']')::REAL[]", pgtype.TextOID)
+	check("SELECT ('{a=' || $1 || '}')::MAP(TEXT, REAL)", pgtype.TextOID)
+	check(`INSERT INTO t (id, point) SELECT * FROM (VALUES (1, ('{"x":' || $1 || '}')::JSON))`+keepNewRow, pgtype.TextOID)
 	check("UPDATE t SET rs = $1", pgtype.Float8ArrayOID)
 	check("INSERT INTO t (id, rs) VALUES (1, $1)"+keepNewRow, pgtype.Float8ArrayOID)
 	check("SELECT unnest($1)::REAL", pgtype.Float8ArrayOID)
@@ -251,6 +264,7 @@ func TestParametersOutsideTheRangeOfReal(t *testing.T) {
 
 	for statement, want := range map[string]string{
 		"SELECT TRY_CAST($1 AS REAL)":                            "null",
+		"SELECT x::REAL FROM (VALUES (1e-60, $1)) v(x, y)":       "0",
 		"SELECT 1e-60::REAL, $1":                                 "0",
 		"SELECT x::REAL FROM (VALUES (1e-80, $1)) v(x, y)":       "0",
 		"UPDATE t SET r = d WHERE id = 1 AND d < $1 RETURNING r": "0",
@@ -258,6 +272,37 @@ func TestParametersOutsideTheRangeOfReal(t *testing.T) {
 		got, err := run(statement, pgtype.Float8OID, "1e-60")
 		if got != want || err != nil {
 			t.Errorf("%s returns %q, %v; want %q", statement, got, err, want)
+		}
+	}
+}
+
+// A cast to NUMERIC without digits rounds a parameter, but not to zero unless the statement asks for that.
+func TestSmallParameterAsBareNumeric(t *testing.T) {
+	t.Parallel()
+	db := pgclient.CreateDatabase(t, nodes.Start(t, nodes.Options{}), matrixDomain)
+	db.Run("CREATE TABLE t (d DOUBLE, cents NUMERIC(10,2))")
+	m := matrix{t: t, postgres: db.PgConn()}
+	const rejected = "22003"
+	for _, c := range []struct{ statement, value, want string }{
+		{"SELECT $1::NUMERIC::TEXT", "1.23456", "1.235"},
+		{"SELECT $1::NUMERIC::TEXT", "0", "0.000"},
+		{"SELECT $1::NUMERIC", "1.6e-19", rejected},
+		{"SELECT $1::NUMERIC", "-1e-300", rejected},
+		{"SELECT $1::DOUBLE::NUMERIC", "0.0001", rejected},
+		{"SELECT round($1::NUMERIC, 6)", "0.0001", rejected},
+		{"INSERT INTO t (d) VALUES ($1::NUMERIC)", "1.6e-19", rejected},
+		{"INSERT INTO t (cents) VALUES ($1::NUMERIC) RETURNING cents::TEXT", "1.6e-19", "0.00"},
+		{"SELECT round($1::NUMERIC, 2)::TEXT", "1.6e-19", "0.00"},
+		{"SELECT $1::NUMERIC(18,3)::TEXT", "1.6e-19", "0.000"},
+	} {
+		for _, oid := range []uint32{pgtype.Float8OID, pgtype.TextOID, pgtype.NumericOID, 0} {
+			got, err := m.runPostgres(c.statement, oid, 0, []byte(c.value))
+			if err != nil {
+				got = pgclient.State(err)
+			}
+			if strings.Trim(got, `"`) != c.want {
+				t.Errorf("%s with %s of OID %d returns %q, %v; want %s", c.statement, c.value, oid, got, err, c.want)
+			}
 		}
 	}
 }
