@@ -139,7 +139,7 @@ func (p *pause) awaitOutbox(ctx context.Context, c *component) error {
 	var a runtime.Activity
 	finished := poll(ctx, func() bool {
 		a = c.op.Activity()
-		return !a.Has(runtime.Unacknowledged) || a.Has(runtime.Retrying)
+		return !a.Has(runtime.Unacknowledged) || a.Has(runtime.Retrying) || p.discards(c)
 	})
 	if !finished {
 		return p.timeout(c)

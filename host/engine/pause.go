@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
@@ -42,6 +43,8 @@ type pause struct {
 	request pauseplan.Request
 	retire  bool                // operators whose keyed state is reset emit it first
 	stopped map[*component]bool // operators that have been drained
+	// discarding is set once the operators in request.Discarded have run out of time.
+	discarding atomic.Bool
 	// told has the facts for the next barrier, and learned those of all nodes at the last.
 	told, learned []string
 	// dropDeadline ends the wait for the sinks of dropped emitters. It is nil until that begins.
@@ -229,6 +232,8 @@ func (p *pause) runStep(ctx context.Context, step, previous pauseplan.Step) (err
 		p.holdPasses(step.Operators)
 	case pauseplan.FinishPasses:
 		p.finishPasses(ctx, step.Operators)
+	case pauseplan.DiscardLater:
+		p.discardLater(step.Operators)
 	case pauseplan.PauseBinders:
 		p.pauseBinders(step.Operators)
 	case pauseplan.CloseRoutes:
@@ -315,7 +320,7 @@ func (p *pause) awaitStopped(ctx context.Context) error {
 			acknowledged := func() bool {
 				a := c.op.Activity()
 				onlyFailed := a.Has(runtime.Retrying) && !a.Has(runtime.Moving)
-				return !a.Has(runtime.Busy) || onlyFailed || t.abandonWaiting(t.whole.ByRef[c.ref])
+				return !a.Has(runtime.Busy) || onlyFailed || p.discards(c) || t.abandonWaiting(t.whole.ByRef[c.ref])
 			}
 			if c.role == source && !poll(ctx, acknowledged) {
 				return p.timeout(c)

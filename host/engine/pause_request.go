@@ -90,7 +90,7 @@ func (s *pauseScope) fateOf(plan *model.Node) queueFate {
 // request describes the pause to the planner. upgrading means that some nodes may be of the previous release.
 func (s *pauseScope) request(upgrading bool) pauseplan.Request {
 	whole := s.from.whole
-	r := pauseplan.Request{Split: s.from.domain.Split(), Moves: s.relocation != nil}
+	r := pauseplan.Request{Split: s.from.domain.Split(), Moves: s.relocation != nil, Discarded: s.discardable()}
 	r.ExtraMeeting = upgrading && r.Moves && s.relocation.Relocation.Reason == registry.PlacementReason
 	for _, stage := range whole.Stages() {
 		stateless := func(plan *model.Node) bool { return roleOf(plan) != processor || !s.pausesState(plan) }

@@ -86,8 +86,12 @@ func (x *execution) install(d *registry.Domain, stopped func()) (err error) {
 	}
 	stopping := slices.DeleteFunc(change.components(action.stops), func(c *component) bool { return c.released.Load() })
 	for _, c := range stopping {
-		if e := c.emitter(); e != nil && change.actions[c.ref] == remove {
-			e.Discard()
+		switch {
+		case change.actions[c.ref] != remove:
+		case c.emitter() != nil:
+			c.emitter().Discard()
+		case c.keyed() != nil:
+			c.keyed().DiscardInput()
 		}
 	}
 	_ = x.stopDrained(stopping) // logged; the change is committed and must proceed

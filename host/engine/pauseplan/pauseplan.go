@@ -42,6 +42,8 @@ type Request struct {
 	DeliveringTables []*model.Node
 	// AtomicTables has the result tables whose passes an emitter in scope commits as a whole.
 	AtomicTables []*model.Node
+	// Discarded has the dropped operators whose unfinished work nobody needs.
+	Discarded []*model.Node
 	// LastRelays must be empty at the end, even if no operator in scope reads them.
 	LastRelays []ident.Name
 	// StoredRelays has those around the result tables that gain readers.
@@ -74,6 +76,8 @@ const (
 	// HoldPasses keeps result tables from beginning another pass, and FinishPasses waits for those that have begun.
 	HoldPasses   Kind = "hold the passes"
 	FinishPasses Kind = "finish the passes"
+	// DiscardLater limits the time for which dropped operators continue their work.
+	DiscardLater Kind = "limit the work of"
 	// PauseBinders stops the lookups of materialized state before operators.
 	PauseBinders Kind = "pause the lookups"
 	// CloseRoutes closes the routes from local operators into relays.
@@ -155,6 +159,7 @@ func Steps(r Request) []Step {
 		p.meet()
 		p.operators(FinishPasses, r.AtomicTables)
 	}
+	p.operators(DiscardLater, r.Discarded)
 	for _, stage := range r.Stages {
 		p.drain(stage)
 	}

@@ -32,6 +32,9 @@ func (u *unit) blockingBytes() int64 {
 
 // outboxFull reports whether the input must wait for acknowledgements.
 func (u *unit) outboxFull() bool {
+	if u.buffering() {
+		return false
+	}
 	if u.epoch != nil && u.group.congestion.active {
 		return u.blockingBytes() >= maxCongestedOutboxBytes
 	}

@@ -77,6 +77,7 @@ type Operator struct {
 	watermark atomic.Int64
 	paused    atomic.Int32 // counts the pauses in effect
 	throttled atomic.Int32 // counts the calls of Throttle in effect
+	buffering atomic.Int32 // counts the calls of BufferInput in effect
 	retiring  atomic.Bool
 	closing   atomic.Bool
 	ticks     atomic.Int64 // the monotonic time of the last housekeeping

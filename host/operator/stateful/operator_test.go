@@ -353,6 +353,41 @@ func TestNothingLeavesBeforeItsCommit(t *testing.T) {
 	})
 }
 
+func TestBufferedInputIsAppliedInOrderOrDiscarded(t *testing.T) {
+	for _, dropped := range []bool{false, true} {
+		withManual(t, chainText("dedup"), func(m *manual) {
+			end := m.op.BufferInput(true)
+			all := []fate{m.feed(item(1, 1, 10, 0)), m.feed(item(1, 2, 11, 0)), m.feed(item(1, 2, 12, 0))}
+			for _, f := range all {
+				m.wantFate(f)
+			}
+			if len(m.out) > 0 || m.op.Activity().Has(runtime.Applying) {
+				t.Fatal("the operator works on its input")
+			}
+
+			if dropped {
+				m.op.DiscardInput()
+			}
+			end()
+			m.wait(time.Second)
+			var values []string
+			for len(m.out) > 0 {
+				b := <-m.out
+				for _, row := range statefultest.Outputs(b) {
+					values = append(values, row.Values)
+				}
+				b.Settle()
+			}
+			if want := map[bool]string{false: "1|10 2|11"}[dropped]; strings.Join(values, " ") != want {
+				t.Errorf("got %q, want %q", values, want)
+			}
+			for _, f := range all {
+				m.wantFate(f, false)
+			}
+		})
+	}
+}
+
 func TestDuplicatesWithoutOriginsShareTheirWinnersOutcome(t *testing.T) {
 	withManual(t, chainText("dedup"), func(m *manual) {
 		m.up.Anonymous = true

@@ -74,8 +74,8 @@ func (u *unit) publish(more bool) (changed bool) {
 	s := initialStatus()
 	s.started, s.ticking, s.held, s.counters = true, u.progress.Ticking && u.op.spec.Load().EventTime, u.meta.held, u.counters
 	s.committing = !u.broken && (u.inFlight || !u.gathering.empty()) && !u.storesOnlyOptional()
-	s.applying = u.input.In != nil || u.gathering.holding() || u.committing.holding()
-	s.holding = s.applying || len(u.flights) > 0
+	s.applying = u.inputDelaysDrain() || u.gathering.holding() || u.committing.holding()
+	s.holding = s.applying || u.input.In != nil || len(u.flights) > 0
 	s.unsettled, s.full = len(u.outbox.parcels) > 0, u.outboxFull()
 	s.feeding = u.outbox.hasUntracked()
 	if u.extension != nil {

@@ -47,9 +47,11 @@ type unit struct {
 	extension Extension
 	tracker   Tracker
 
-	// input is the batch that waits for its step. The branch is parked while there is one.
+	// input is the batch that waits for its step. The branch is parked while there is one, except under
+	// Operator.BufferInput. Further batches then wait in buffered.
 	input      runtime.Passing
 	inputIndex int
+	buffered   []bufferedBatch
 	parked     bool
 	touched    touchFilter
 	lastUse    int64 // the time of the newest use of a branch under MAX INSTANCES
@@ -157,14 +159,27 @@ func (u *unit) accept(l *lanes.Lane, input int, in *batch.Batch) {
 		in.Fail(u.reason)
 		return
 	}
+	if u.input.In != nil || len(u.buffered) > 0 {
+		u.buffered = append(u.buffered, bufferedBatch{input, in})
+		return
+	}
+	if u.setInput(l, input, in) {
+		u.Run(l)
+		u.parkForInput(l)
+	}
+}
+
+// setInput takes ownership of a batch, and makes it the unit's input unless the filter removes all rows.
+func (u *unit) setInput(l *lanes.Lane, input int, in *batch.Batch) bool {
 	p, ok := u.op.Sift(l, input, in, func(route int) *runtime.Faults { return u.exits[route].faults })
 	u.op.Benches.At(l).End()
 	if ok {
 		u.input, u.inputIndex = p, input
-		u.Run(l)
-		u.park(l, u.input.In != nil)
 	}
+	return ok
 }
+
+func (u *unit) parkForInput(l *lanes.Lane) { u.park(l, u.input.In != nil && !u.buffering()) }
 
 func (u *unit) park(l *lanes.Lane, parked bool) {
 	switch was := u.parked; {
@@ -205,6 +220,9 @@ func (u *unit) post(f func(*lanes.Lane)) {
 func (u *unit) tick(l *lanes.Lane, monoNS int64, housekeeping bool) {
 	if u.input.In != nil {
 		u.input.In.Lineage.Touch(monoNS)
+	}
+	for _, b := range u.buffered {
+		b.batch.Lineage.Touch(monoNS)
 	}
 	u.gathering.touch(monoNS)
 	u.committing.touch(monoNS)
@@ -261,6 +279,9 @@ func (u *unit) Run(l *lanes.Lane) {
 	if u.broken || u.reason != nil {
 		return
 	}
+	if u.unbuffer(l) {
+		more = true
+	}
 	// The status must cover a row before the row is acknowledged; see output.Progress.
 	changed := u.publish(more)
 	u.reportEpoch(false)
@@ -274,7 +295,7 @@ func (u *unit) Run(l *lanes.Lane) {
 	if notify := u.op.changed.Load(); notify != nil && (changed || before != u.progress) {
 		(*notify)()
 	}
-	u.park(l, u.input.In != nil)
+	u.parkForInput(l)
 	if more {
 		u.wake()
 	} else {
@@ -403,10 +424,7 @@ func (u *unit) fail(err error) {
 // end releases everything that the unit holds. It may be called more than once.
 func (u *unit) end(l *lanes.Lane) {
 	l.Disarm(&u.timer)
-	if u.input.In != nil {
-		u.input.In.Fail(u.reason)
-		u.input = runtime.Passing{}
-	}
+	u.releaseInput(func(in *batch.Batch) { in.Fail(u.reason) })
 	for _, x := range u.exits {
 		x.outlet.Drop(l, u.reason, nil)
 		if x.faults.Outlet != nil {

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/engine/outline"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/retired"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
+
+// unfinishedWorkWait is how long the operators of a dropped view may drain before their work is discarded.
+const unfinishedWorkWait = time.Second
+
+// discardable returns the sources and stateful operators whose unfinished work the change may discard,
+// upstream first. They belong to dropped tables, views or generations, and feed nothing that remains.
+func (s *pauseScope) discardable() []*model.Node {
+	if s.relocation != nil {
+		return nil
+	}
+	whole := s.from.whole
+
+	// A new emitter may continue where a dropped one stops, which then needs all rows up to that point.
+	addsEmitter := slices.ContainsFunc(outline.PlansOf(s.to), func(plan *model.Node) bool {
+		return plan.Ref.Kind == ident.KindEmitter && s.formerRef(plan).Name == "" && !retired.Is(plan.Definition)
+	})
+	needsNoRows := func(plan *model.Node) bool {
+		if plan.Ref.Kind == ident.KindEmitter {
+			return !addsEmitter && (s.successor(plan) == nil || s.detaches(plan))
+		}
+		return ast.IsLetters(plan.Definition) || ast.IsGenerated(plan.Definition) && s.successor(plan) == nil
+	}
+	needed := make(map[*model.Node]bool)
+	for _, plan := range whole.Upstream(slices.DeleteFunc(slices.Clone(whole.Plans), needsNoRows)) {
+		needed[plan] = true
+	}
+
+	// Any other operator that drains may wait for acknowledgements from downstream. A dropped result table
+	// ends that dependency, because it keeps applying its input whatever its readers do.
+	var discarded []*model.Node
+	awaited := make(map[ident.Name]bool)
+	for _, plan := range whole.UpstreamFirst {
+		state := ast.StateOf(plan.Ref.Kind)
+		dropped := s.actions[plan.Ref] == remove && !needed[plan] && state != ast.Checkpoints
+		isAwaited := plan.Ref.Kind != ident.KindResultTable &&
+			slices.ContainsFunc(outline.InputsOf(plan), func(relay ident.Name) bool { return awaited[relay] })
+		switch {
+		case !s.drains(plan) || roleOf(plan) == sink:
+		case isAwaited || !dropped:
+			for _, relay := range whole.Outputs[plan] {
+				awaited[relay] = true
+			}
+		case state.Keyed() || roleOf(plan) == source:
+			discarded = append(discarded, plan)
+		}
+	}
+	return discarded
+}
+
+// discardLater keeps some operators from delaying the remaining steps for more than unfinishedWorkWait.
+// They lose nothing before the change is installed.
+func (p *pause) discardLater(plans []*model.Node) {
+	components := p.running(plans)
+	x := p.changes[0].x
+	timer := x.newTaskGroup(x.tasks.ctx)
+	var ends []func()
+	timer.spawn(func(ctx context.Context) {
+		if osclock.Wait(ctx, unfinishedWorkWait) != nil {
+			return
+		}
+		for _, c := range components {
+			if o := c.keyed(); o != nil {
+				// A result table still has to send its published changes.
+				ends = append(ends, o.BufferInput(c.ref.Kind != ident.KindResultTable))
+			}
+		}
+		p.discarding.Store(true)
+	})
+	p.endSteps = append(p.endSteps, timer.stop)
+	p.undoLater(x, func() {
+		p.discarding.Store(false)
+		for _, end := range ends {
+			end()
+		}
+	})
+}
+
+// discards reports whether the pause has stopped waiting for the acknowledgements of an operator.
+func (p *pause) discards(c *component) bool {
+	return p.discarding.Load() && slices.Contains(p.request.Discarded, p.whole.ByRef[c.ref])
+}
