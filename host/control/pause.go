@@ -82,6 +82,9 @@ func explainDrain(err error) error {
 	bad := fromError(fault.StageApply, fault.DomainBusy, err)
 	bad[0].Message += "; nothing was changed"
 	bad[0].Hint = "fix what blocks the operator, or STOP the domain to change it (nervix apply --restart)"
+	if fault.CauseOf(err) == operator.SinkFailing {
+		bad[0].Hint = "repair the sink, or drop the emitter first"
+	}
 	return bad
 }
 

@@ -5,12 +5,11 @@ package desired
 import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
-	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
 // repairedEmitters returns the running emitters whose sinks are failing and which the change drops,
-// replaces or gives another client or codec. A live change would wait for them until it timed out.
+// replaces or gives another client or codec. The rows that they hold are redelivered.
 func (p *planning) repairedEmitters(c *model.Candidate) (names []ident.Name) {
 	if p.have.SinkFails == nil || !p.have.Running {
 		return nil
@@ -20,9 +19,7 @@ func (p *planning) repairedEmitters(c *model.Candidate) (names []ident.Name) {
 		drains[key{ref.Kind, ref.Name}] = true
 	}
 	for _, put := range c.Puts {
-		// An emitter that only follows its view needs no repair. With RefuseLoss, the switch waits for it.
-		waits := p.have.RefuseLoss && c.Staging != nil && p.keepsSink(put.Definition)
-		drains[keyOf(put.Definition)] = put.Level > model.LevelDynamic && !waits
+		drains[keyOf(put.Definition)] = put.Level > model.LevelDynamic
 	}
 	for _, r := range c.Renames {
 		drains[key{r.From.Kind, r.From.Name}] = true
@@ -41,10 +38,4 @@ func (p *planning) repairedEmitters(c *model.Candidate) (names []ident.Name) {
 		}
 	}
 	return names
-}
-
-// keepsSink reports whether def is an emitter that the file leaves as it is.
-func (p *planning) keepsSink(def ast.Definition) bool {
-	old := p.stored[keyOf(def)]
-	return def.DefKind() == ident.KindEmitter && old != nil && astutil.Equivalent(old, def)
 }

@@ -45,23 +45,19 @@ func (p *planning) start(c *model.Candidate) {
 // change plans the transactions for a validated change.
 func (p *planning) change(c *model.Candidate, changes []ast.Statement) {
 	first, rest := p.separateSinks(c, changes)
-	if first == nil {
+	stops := p.stops(c)
+	if first == nil || p.have.Running && !stops {
 		p.transaction(c)
 		return
 	}
-	if repaired := p.repairedEmitters(c); len(repaired) > 0 {
+	if len(p.repairedEmitters(c)) > 0 {
 		p.repairFirst(first, rest)
-		p.Repair.Changes[0].Note = cannotDrain(repaired[0])
 		return
 	}
 
 	// Only the node can tell whether the sinks of a stopped domain work, by trying them.
 	fallback := *p
 	p.transaction(c)
-	stops := p.have.Running && len(p.Changes) > 0 && p.Changes[0].Action == Stop
-	if p.have.Running && !stops {
-		return
-	}
 	fallback.have.Running = false
 	fallback.repairFirst(first, rest)
 	if stops {
@@ -70,13 +66,9 @@ func (p *planning) change(c *model.Candidate, changes []ast.Statement) {
 	p.Fallback = &fallback.Plan
 }
 
-func cannotDrain(emitter ident.Name) string {
-	return "EMITTER " + string(emitter) + " cannot drain, because its sink is failing"
-}
-
 // repeats names the emitters that may write rows twice because they share them with a sink that is
-// replaced while the domain is stopped. failing has the stored names of the emitters that are known to fail.
-func (p *planning) repeats(c *model.Candidate, failing []ident.Name) {
+// replaced. live says that the domain keeps running during the change.
+func (p *planning) repeats(c *model.Candidate, live bool) {
 	named := map[ident.Ref]bool{}
 	announce := func(replaced ident.Ref, note string) {
 		for _, ref := range c.SiblingEmitters(replaced) {
@@ -86,14 +78,14 @@ func (p *planning) repeats(c *model.Candidate, failing []ident.Name) {
 			}
 		}
 	}
-	for _, name := range failing {
+	for _, name := range p.repairedEmitters(c) {
 		ref := ident.Ref{Domain: p.want.Name, Kind: ident.KindEmitter, Name: name}
 		if i := slices.IndexFunc(c.Renames, func(r model.Rename) bool { return r.From == ref }); i >= 0 {
 			ref = c.Renames[i].To
 		}
 		announce(ref, "it may repeat the rows that EMITTER "+string(ref.Name)+" has not written")
 	}
-	if p.flushes() {
+	if !live && p.flushes() {
 		for _, ref := range c.SharedFlushTargets() {
 			announce(ref, "it may repeat results if the old sink of EMITTER "+string(ref.Name)+" does not accept them")
 		}

@@ -327,19 +327,17 @@ func (p *planning) blameKept(defects fault.Diagnostics) fault.Diagnostics {
 	return defects
 }
 
-// transaction plans the statements for a validated change. It stops a running domain only if the
-// file asks for that or the domain cannot be changed live.
-func (p *planning) transaction(c *model.Candidate) {
-	runs := p.willRun()
+// stops reports whether a change stops the running domain, because the file or the command asks for that.
+func (p *planning) stops(c *model.Candidate) bool {
 	restarts := p.have.Restart && len(c.Puts)+len(c.Drops) > 0
-	stops := p.have.Running && (p.have.Halted || !runs || restarts)
-	stop := Step{Action: Stop, Kind: ident.KindDomain, Name: p.want.Name}
-	repaired := p.repairedEmitters(c)
-	if len(repaired) > 0 && !stops {
-		stops, stop.Note = true, cannotDrain(repaired[0])
-	}
+	return p.have.Running && (p.have.Halted || !p.willRun() || restarts)
+}
+
+// transaction plans the statements for a validated change.
+func (p *planning) transaction(c *model.Candidate) {
+	runs, stops := p.willRun(), p.stops(c)
 	if stops {
-		p.do(stop, &ast.Stop{})
+		p.do(Step{Action: Stop, Kind: ident.KindDomain, Name: p.want.Name}, &ast.Stop{})
 	} else if p.have.Running {
 		p.pauses(c)
 	}
@@ -402,9 +400,7 @@ func (p *planning) transaction(c *model.Candidate) {
 	}
 	p.recounts(c)
 	p.describeViews(c)
-	if !live {
-		p.repeats(c, repaired)
-	}
+	p.repeats(c, live)
 	if runs && !live {
 		p.start(c)
 	}

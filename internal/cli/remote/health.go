@@ -65,7 +65,7 @@ func (h OperatorHealth) Reason() string {
 }
 
 // SinkFails reports whether the sink of an emitter has an error or is stalled. It returns false if
-// the emitter queues its rows or cannot be inspected, so that apply tries a live change.
+// the emitter queues its rows or cannot be inspected.
 func (c Catalog) SinkFails(ctx context.Context, domain ident.Domain, emitter ident.Name) bool {
 	var h OperatorHealth
 	describe := &ast.Describe{Kind: ident.KindEmitter, Name: ast.Ident{Name: emitter}, Format: ast.FormatJSON}
