@@ -159,10 +159,33 @@ func isolateRetired(c *candidate) {
 	if !c.base.HasRenamed() { // then no emitter is retired
 		return
 	}
+	followSuccessorClients(c)
 	for _, ref := range c.affected() {
 		emitter, ok := c.now.Find(ref).(*ast.CreateEmitter)
 		if ok && retired.Is(emitter) {
 			isolateEmitter(c, emitter, retired.TableOf(c.now, emitter) != nil)
+		}
+	}
+}
+
+// followSuccessorClients gives a retired emitter the new client of its successor, if that keeps its table or
+// topic. Changing the client repairs a sink, and the successor cannot write before the retired emitter has.
+func followSuccessorClients(c *candidate) {
+	for _, emitter := range retired.Emitters(c.now) {
+		next, ok := retired.SuccessorOf(c.now, emitter.StoredAs()).(*ast.CreateEmitter)
+		if !ok {
+			continue
+		}
+		previous, ok := c.base.FindStored(ident.KindEmitter, next.StoredAs()).(*ast.CreateEmitter)
+		if !ok || previous.Sink.Client.Name == next.Sink.Client.Name || next.Sink.Client.Name == "" {
+			continue
+		}
+		oldClient, newClient := c.base.Client(previous), c.now.Client(next)
+		sameType := oldClient != nil && newClient != nil && oldClient.Type == newClient.Type
+		if sameType && slices.Equal(sinkid.Location(emitter), sinkid.Location(next)) {
+			emitter = astutil.Clone(emitter)
+			emitter.Sink.Client.Name = next.Sink.Client.Name
+			c.put(len(c.changes)-1, emitter, stored)
 		}
 	}
 }

@@ -89,6 +89,16 @@ func TestDiscardingTheDeletesOfAnOldKeyMarksTheSuccessor(t *testing.T) {
 	f.ExpectUnordered("dir/out", "g0 g1 g2", "g")
 }
 
+func TestNewClientOfTheSuccessorRepairsARetiredEmitter(t *testing.T) {
+	t.Parallel()
+	f, _ := startBlocked(t)
+	f.replace(byGroup)
+	f.Write("other/dir/out", "")
+	f.Script("CREATE CLIENT other TYPE FILE CONFIG {'root' = 'other'}", "ALTER EMITTER blocked SET CLIENT other")
+	f.awaitNoRetired()
+	f.awaitEqual(func() []string { return []string{f.view("totals"), f.sink("other/dir/out")} })
+}
+
 func TestQueuedRowsOutliveANewColumn(t *testing.T) {
 	t.Parallel()
 	f := start(t)
