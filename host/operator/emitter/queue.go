@@ -30,8 +30,8 @@ import (
 const (
 	// queueAfter is how long a flush may take before the emitter stops delaying others for it.
 	queueAfter = time.Second
-	// maxQueuedRows is the size at which a queue whose rows do not merge applies backpressure, except in a pause.
-	maxQueuedRows = 1 << 22
+	// A queue whose rows do not merge applies backpressure at either of these sizes, except in a pause.
+	maxQueuedRows, maxQueuedBytes = 1 << 22, 1 << 30
 	// rejoinRows is the size below which a queue holds its input back, in order to become empty.
 	rejoinRows = 4096
 )
@@ -210,7 +210,7 @@ func (q *queueDriver) shouldQueue() bool {
 	// down, since they merge, and a later pause then has less to do.
 	merges, shared := e.plan.Changes != nil, q.config.Shared() || e.plan.Retired != nil
 	switch {
-	case !merges && q.store.count() >= maxQueuedRows:
+	case !merges && (q.store.count() >= maxQueuedRows || q.store.tables.Stats().Bytes >= maxQueuedBytes):
 		return false
 	case e.sinkDown():
 		return merges || shared
