@@ -38,8 +38,10 @@ func TestSinkOfAppendOnlyRowsIsUnreachable(t *testing.T) {
 	for name, readers := range map[string]string{
 		"table": strings.Replace(emitter, "copied", "transfers", 1),
 		"view":  "CREATE VIEW copied AS SELECT id + 1 AS id, note FROM transfers;" + emitter,
-		// A single batch fills the outbox.
-		"materialized": "CREATE MATERIALIZED VIEW copied AS SELECT id, repeat(note, 4) AS note FROM transfers;" + emitter,
+		// A single batch fills the outbox. An emitter with two inputs has no queue.
+		"materialized": "CREATE MATERIALIZED VIEW copied AS SELECT id, repeat(note, 4) AS note FROM transfers;" +
+			"CREATE RELAY unused SCHEMA copied UNBRANCHED;" +
+			strings.Replace(emitter, "copied", "copied, unused", 1),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
