@@ -80,6 +80,7 @@ var nodeFaults = []struct {
 	{"restart", false, (*simulation).restart},
 	{"full disk", false, func(s *simulation, n ident.Node) {
 		s.Inject(n, func(f *clustertest.Faults) { f.DiskFull = true })
+		s.diskWasFull = true
 	}},
 	{"slow disk", false, slowDown(clustertest.FsyncDelay, 400*time.Millisecond)},
 	{"slow commits", false, slowDown(clustertest.CommitDelay, time.Second)},

@@ -25,6 +25,8 @@ const (
 	statementTimeout = 45 * time.Second
 	// recoveryTimeout allows for failovers, and for the backoff of everything that has failed.
 	recoveryTimeout = 3 * time.Minute
+	// diskRecheckTime is how long a node may report a full disk after that has room again.
+	diskRecheckTime = 6 * time.Second
 )
 
 // await fails the run unless pending returns "" within the timeout. pending is called with s.mu held,
@@ -225,6 +227,10 @@ func (s *simulation) converge() {
 
 // awaitNodes waits until all nodes have started, and each shard is at rest and fully replicated.
 func (s *simulation) awaitNodes() {
+	if s.diskWasFull {
+		s.diskWasFull = false
+		time.Sleep(diskRecheckTime)
+	}
 	pending := func() string {
 		for _, n := range s.Nodes {
 			if s.processes[n].Load().node.Load() == nil {

@@ -5,6 +5,8 @@ package systemsim
 import (
 	"testing"
 	"time"
+
+	"github.com/nervix-go/nervix/host/cluster/clustertest"
 )
 
 func TestLeaderCrashesInKeyChange(t *testing.T) {
@@ -60,5 +62,34 @@ func TestLastRowAfterRescale(t *testing.T) {
 				s.awaitLastRows()
 			}
 		})
+	})
+}
+
+// TestOwnerRestartsBeforeASwitchCommits restarts the owner twice between the pause for the switch of a view
+// and its commit. If the first restart ran the old definitions, it would leave changes in an outbox whose
+// route the switch removes.
+func TestOwnerRestartsBeforeASwitchCommits(t *testing.T) {
+	simulate(t, 3, *firstSeed, func(s *simulation) {
+		totals, target := s.createTotals(s.events)
+		owner := s.State().Domains[domain].Shard(0).Owner()
+		s.TransferLeadership(s.Nodes[int(owner)%len(s.Nodes)])
+		s.converge()
+		s.Inject(s.Leader(), func(f *clustertest.Faults) { f.Delays[clustertest.CommitDelay] = 4 * time.Second })
+
+		// The new query gives the same rows, so the switch corrects none of them.
+		before := s.State().Domains[domain].Model
+		s.submit(&statement{text: viewText(totals, totals.query()) + " HAVING max(id) > 0"})
+		for s.State().Domains[domain].Model == before {
+			time.Sleep(10 * time.Millisecond)
+		}
+		time.Sleep(500 * time.Millisecond)
+
+		s.breakSink(target, connectorFault{kind: hanging})
+		s.restart(owner)
+		s.mu.Update(func() { s.produced += 8 })
+		time.Sleep(800 * time.Millisecond)
+		s.crash(owner)
+		time.Sleep(4 * time.Second)
+		s.awaitLastRows()
 	})
 }

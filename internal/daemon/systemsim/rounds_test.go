@@ -34,7 +34,7 @@ func eachSeed(t *testing.T, usual, long int, run func(t *testing.T, seed uint64)
 
 // TestRandom runs even seeds on one node, and odd ones on three.
 func TestRandom(t *testing.T) {
-	eachSeed(t, 20, 5000, func(t *testing.T, seed uint64) {
+	eachSeed(t, 120, 5000, func(t *testing.T, seed uint64) {
 		simulate(t, 1+2*int(seed%2), seed, func(s *simulation) {
 			s.drawSchema()
 			for range roundsPerSeed {

@@ -61,6 +61,8 @@ type simulation struct {
 	// rng draws all that the seed fixes. The number of draws must not depend on what the nodes do.
 	rng   *rand.Rand
 	names int // counts generated names
+	// diskWasFull is set until the leader must have learned that the disks have room again.
+	diskWasFull bool
 	// focus is the sink that this round prefers, or nil.
 	focus *sink
 	// submitted is the statement whose outcome no check has awaited yet, or nil.

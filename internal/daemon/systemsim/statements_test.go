@@ -44,6 +44,7 @@ var statementDraws = []struct {
 	{"create", 2, func(s *simulation) *statement { return s.createView(s.newName("v"), s.drawQuery()) }},
 	{"replace", 2, onView(func(s *simulation, v *relation) *statement { return s.replaceFactor(v) })},
 	{"replace the key", 3, onView(func(s *simulation, v *relation) *statement { return s.replaceKey(v) })},
+	{"edit in a transaction", 2, onView((*simulation).editTogether)},
 	{"drop", 3, onView((*simulation).dropView)},
 	{"refresh", 1, onView((*simulation).refreshView)},
 	{"rescale", 2, onView(func(s *simulation, v *relation) *statement {
@@ -162,6 +163,21 @@ func (s *simulation) replaceKey(v *relation) *statement {
 	q := v.query()
 	q.bySide = !q.bySide
 	return s.replaceView(v, q)
+}
+
+// editTogether replaces a view and alters its emitters in one transaction, as applying a file does.
+func (s *simulation) editTogether(v *relation) *statement {
+	st := pick(s.rng, []func(*relation) *statement{s.replaceFactor, s.replaceKey})(v)
+	texts := []string{"BEGIN", st.text}
+	for _, k := range s.attachedSinks() {
+		if k.input == v {
+			texts = append(texts, s.alterEmitter(k).text)
+		}
+	}
+	texts = append(texts, "COMMIT")
+	st.text = strings.Join(texts, "; ")
+	st.run = func(c *client) error { return c.exec(texts...) }
+	return st
 }
 
 func (s *simulation) refreshView(v *relation) *statement {
