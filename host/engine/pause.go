@@ -224,6 +224,8 @@ func (p *pause) runStep(ctx context.Context, step, previous pauseplan.Step) (err
 		err = p.sendPublished(ctx, step.Operators)
 	case pauseplan.ShortenQueues, pauseplan.EmptyQueues:
 		err = p.awaitQueues(ctx, step.Operators, step.Kind == pauseplan.EmptyQueues)
+	case pauseplan.FinishWrites:
+		p.finishWrites(ctx, step.Operators)
 	case pauseplan.HoldSources:
 		p.holdSources(ctx)
 	case pauseplan.CloseEpochs:

@@ -40,7 +40,7 @@ func (p *pause) releaseSinks(emitters []*model.Node) {
 			continue
 		}
 		end := c.emitter().BeginPause(emitter.Pause{
-			Stops:      p.scope.actions[c.ref].stops() && p.scope.fateOf(plan) == queueKept,
+			Stops:      p.scope.restarts(plan),
 			Redelivers: p.relocation != nil || p.scope.redelivering[plan],
 		})
 		p.undoLater(c.x, end)
@@ -80,6 +80,18 @@ func (p *pause) sendPublished(ctx context.Context, tables []*model.Node) error {
 		})
 	}
 	return nil
+}
+
+// finishWrites waits until the slow sinks of some emitters have answered their current writes. The drain would
+// wait for that too, but with the sources and other emitters paused.
+func (p *pause) finishWrites(ctx context.Context, emitters []*model.Node) {
+	ctx, cancel := beforeDrain(ctx, lastChangesWait)
+	defer cancel()
+	for _, c := range p.running(emitters) {
+		e := c.emitter()
+		flushes := e.Observe().Flushes
+		poll(ctx, func() bool { return !e.FinishesWrite() || e.Observe().Flushes > flushes })
+	}
 }
 
 // awaitQueues waits until some emitters have written their queues, or only until that will not take long.

@@ -124,7 +124,15 @@ func (s *pauseScope) request(upgrading bool) pauseplan.Request {
 			r.StoredRelays = slices.Concat(r.StoredRelays, outline.InputsOf(plan), whole.Outputs[plan])
 		}
 	}
+	if !upgrading { // release 0.5 lacks the barrier of that step
+		r.Restarting = slices.DeleteFunc(slices.Clone(r.Emitters), func(plan *model.Node) bool { return !s.restarts(plan) })
+	}
 	return r
+}
+
+// restarts reports whether another instance of an emitter continues with its queue and sink.
+func (s *pauseScope) restarts(plan *model.Node) bool {
+	return s.actions[plan.Ref].stops() && s.fateOf(plan) == queueKept
 }
 
 // touchesPasses reports whether the pause drains a result table or one of its emitters.

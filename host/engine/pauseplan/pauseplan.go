@@ -38,6 +38,8 @@ type Request struct {
 	Emitters []*model.Node
 	// Delivering has those of them whose queues will not be written after the change.
 	Delivering []*model.Node
+	// Restarting has those of them whose successors continue with the same queue and sink.
+	Restarting []*model.Node
 	// DeliveringTables has the result tables that lose an emitter.
 	DeliveringTables []*model.Node
 	// AtomicTables has the result tables whose passes an emitter in scope commits as a whole.
@@ -70,6 +72,8 @@ const (
 	// ShortenQueues waits until little is left in the queues of emitters, and EmptyQueues until nothing is.
 	ShortenQueues Kind = "write most queued rows"
 	EmptyQueues   Kind = "write all queued rows"
+	// FinishWrites waits for the writes in flight of emitters that restart, so that no successor repeats them.
+	FinishWrites Kind = "finish the current writes"
 	// HoldSources suspends the sources in scope, and CloseEpochs publishes what they have read.
 	HoldSources Kind = "hold the sources"
 	CloseEpochs Kind = "close the epochs"
@@ -148,6 +152,10 @@ func Steps(r Request) []Step {
 	}
 	if len(r.Delivering) > 0 {
 		p.operators(ShortenQueues, r.Delivering)
+		p.meet()
+	}
+	if len(r.Restarting) > 0 {
+		p.operators(FinishWrites, r.Restarting)
 		p.meet()
 	}
 

@@ -119,6 +119,9 @@ func (e *Emitter) BeginPause(p Pause) (end func()) {
 	}
 }
 
+// FinishesWrite reports whether a pause with Pause.Stops has to wait for a write in flight.
+func (e *Emitter) FinishesWrite() bool { return e.diversion.read().finishing }
+
 // Discard makes Close acknowledge the rows that a pause has left with the emitter. It is for an emitter that has
 // been dropped. Redelivering them would only repeat them in other sinks. It must not be called on a lane.
 func (e *Emitter) Discard() {

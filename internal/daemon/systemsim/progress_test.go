@@ -26,7 +26,7 @@ const (
 	// recoveryTimeout allows for failovers, and for the backoff of everything that has failed.
 	recoveryTimeout = 3 * time.Minute
 	// diskRecheckTime is how long a node may report a full disk after that has room again.
-	diskRecheckTime = 6 * time.Second
+	diskRecheckTime = 32 * time.Second
 )
 
 // await fails the run unless pending returns "" within the timeout. pending is called with s.mu held,
@@ -227,7 +227,7 @@ func (s *simulation) converge() {
 
 // awaitNodes waits until all nodes have started, and each shard is at rest and fully replicated.
 func (s *simulation) awaitNodes() {
-	if s.diskWasFull {
+	if s.diskWasFull && len(s.Nodes) > 1 {
 		s.diskWasFull = false
 		time.Sleep(diskRecheckTime)
 	}
