@@ -40,8 +40,6 @@ const (
 	maxSavepoints = 60
 	// maxRejections ends an attempt early, so that its answer fits into a frame.
 	maxRejections = 1 << 13
-	// The number of rows that are written at a time starts at firstChunk and adapts up to maxChunk.
-	firstChunk, maxChunk = 16, 1 << 16
 )
 
 // Connector returns the PostgreSQL connector.
@@ -52,7 +50,7 @@ func Connector() sdk.Connector {
 		Descriptor: bundled.Postgres(),
 		Describe:   describeSource,
 		Source:     func() sdk.Source { return &source{stalls: stalls, diverged: diverged} },
-		Sink:       func() sdk.Sink { return &sink{pools: all, chunk: firstChunk} },
+		Sink:       func() sdk.Sink { return &sink{pools: all} },
 	}
 }
 
@@ -81,7 +79,7 @@ type sink struct {
 	bulk    bulkLoader
 	rows    []int32
 
-	chunk int
+	chunk chunkSizer
 	// careful is set while rows are being rejected; chunks are then written under savepoints.
 	careful bool
 	// mayWriteJointly is set until writeJointly has seen the changes of the current attempt.
@@ -214,8 +212,8 @@ func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) erro
 		rejected, _ := t.answer(next, a)
 		rejections += rejected
 		next = t.end
-		// Rejections are slow, and other changes may be waiting behind a retry.
-		if t.answeredAhead || s.target.updating && rejections > 0 && deadline.Left() <= 0 {
+		// Other changes may be waiting behind a slow retry, and a restart of the emitter behind any attempt.
+		if t.answeredAhead || s.target.updating && next > 0 && deadline.Left() <= 0 {
 			break
 		}
 	}
@@ -375,18 +373,22 @@ func (t *transaction) write(ctx context.Context, rows []int32) (left []int32, er
 	deadline, savepoints, failed := osclock.After(transactionTime), 0, false
 	suspects := 0 // rows[:suspects] contains a row that fails
 	for total := len(rows); len(rows) > 0 && (len(rows) == total || deadline.Left() > 0 && savepoints < maxSavepoints); {
-		n := min(t.chunk, len(rows))
+		n := min(t.chunk.size(), len(rows))
 		if suspects > 0 {
 			n = (suspects + 1) / 2
 		}
-		quick := osclock.After(transactionTime / 4)
+		began := osclock.Mono()
 		err := t.writeChunk(ctx, rows[:n])
 		if t.needsReinsert(err, rows[:n]) {
 			failed = true
 			err = t.reinsertChunk(ctx, rows[:n])
 		}
-		if suspects == 0 {
-			t.adapt(n, err == nil && quick.Left() > 0)
+		switch {
+		case suspects > 0:
+		case err == nil:
+			t.chunk.written(n, osclock.Mono().Sub(began))
+		default:
+			t.chunk.failed(n)
 		}
 		done := n
 		switch {
@@ -419,15 +421,6 @@ func (t *transaction) write(ctx context.Context, rows []int32) (left []int32, er
 	}
 	t.careful = failed
 	return rows, nil
-}
-
-// adapt sets the size of the next chunk after one of n rows.
-func (s *sink) adapt(n int, grow bool) {
-	if grow {
-		s.chunk = min(max(s.chunk, 2*n), maxChunk)
-	} else {
-		s.chunk = max(n/2, 1)
-	}
 }
 
 // answerTo returns "" for a payload that was written as it is.
