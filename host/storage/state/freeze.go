@@ -139,8 +139,11 @@ func (f *freezerFile) WriteAt(b []byte, at int64) (int, error) {
 }
 
 // Preallocate implements vfs.File. It ignores errors, since not every file system supports it.
+//
+// Preallocation makes the fsyncs of a log cheaper. On tmpfs they are free, and it would only take
+// tens of MiB of memory for each store.
 func (f *freezerFile) Preallocate(offset, length int64) error {
-	if !f.hooks.frozen() {
+	if !f.hooks.frozen() && !onTmpfs(f.File) {
 		_ = f.File.Preallocate(offset, length)
 	}
 	return nil
