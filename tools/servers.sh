@@ -19,6 +19,9 @@ set -euo pipefail
 kafka_version=4.4.0
 cache=${NERVIX_SERVERS_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/nervix-servers}
 jars=$cache/kafka-$kafka_version
+kafka_classes=$jars.jsa
+# Brokers in tests live briefly, so these options favor a cheap start.
+java_options=(-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData -XX:SharedArchiveFile="$kafka_classes")
 requirements=$(dirname "$0")/servers-requirements.txt
 debian=$cache/debian
 PATH=$debian/bin:$cache/seaweedfs/bin:$PATH:/usr/lib/rabbitmq/bin:/usr/sbin
@@ -40,6 +43,25 @@ install_kafka() {
 POM
   mvn -q -B -f "$cache/pom.xml" dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$jars.part"
   mv "$jars.part" "$jars"
+}
+
+# Archives the classes that a broker loads, so that each start maps them instead of parsing and verifying them.
+# Java ignores an archive that is missing, or that another version wrote.
+archive_kafka_classes() {
+  local version work status=0
+  version=$(java -version 2>&1)
+  [[ $version != "$(cat "$kafka_classes.version" 2>/dev/null)" ]] || return 0
+  rm -f "$kafka_classes"
+  work=$(mktemp -d)
+  JDK_JAVA_OPTIONS="-XX:DumpLoadedClassList=$work/classes" "$0" start "$work" kafka >/dev/null || status=$?
+  "$0" stop "$work"
+  ((status == 0)) || return "$status"
+  sed -i '$d' "$work/classes" # the kill may have cut the last line
+  java -Xshare:dump -XX:SharedClassListFile="$work/classes" -XX:SharedArchiveFile="$kafka_classes.part" \
+    -cp "$jars/*" >"$work/dump.log" 2>&1 || fail "cannot archive the classes of Kafka: $(tail "$work/dump.log")"
+  rm -rf "$work"
+  mv -f "$kafka_classes.part" "$kafka_classes"
+  echo "$version" >"$kafka_classes.version"
 }
 
 install_python() {
@@ -153,7 +175,7 @@ install_debian() {
 install() {
   local jobs=() job failed=0
   mkdir -p "$cache"
-  { install_kafka; install_pgclients; } & jobs+=($!) # Maven does not lock its cache
+  { install_kafka; install_pgclients; archive_kafka_classes; } & jobs+=($!) # Maven does not lock its cache
   install_clickhouse & jobs+=($!)
   install_python & jobs+=($!)
   install_tpc & jobs+=($!)
@@ -235,7 +257,7 @@ kafka() {
   local plain secure mutual restricted controller java
   plain=$(port kafka) secure=$(port kafka-tls) mutual=$(port kafka-mtls) controller=$(port kafka-controller)
   restricted=$(port kafka-restricted)
-  java=(java -Xmx512m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$(check kafka)/*")
+  java=(java -Xmx512m "${java_options[@]}" -cp "$(check kafka)/*")
   if [[ ! -d $dir/kafka ]]; then
     certificate
     cat "$dir/kafka.key" "$dir/kafka.crt" >"$dir/kafka.pem"
@@ -298,7 +320,7 @@ kafka_member() {
   plain=$(port "$kind") controller=$(port kafka-controller)
   listeners=PLAINTEXT://127.0.0.1:$plain
   [[ $id != 1 ]] || roles=broker,controller listeners+=,CONTROLLER://127.0.0.1:$controller
-  java=(java -Xmx256m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$(check kafka)/*")
+  java=(java -Xmx256m "${java_options[@]}" -cp "$(check kafka)/*")
   if [[ ! -d $dir/$kind ]]; then
     cat >"$dir/$kind.properties" <<PROPERTIES
 process.roles=$roles
@@ -441,7 +463,7 @@ s3() {
     {"name": "writer", "credentials": [{"accessKey": "writer", "secretKey": "app-password"}], "actions": ["Write"]},
     {"name": "copier", "credentials": [{"accessKey": "copier", "secretKey": "app-password"}],
       "actions": ["Read", "List", "Write"]}]}' >"$dir/s3.json"
-  launch weed server -ip=127.0.0.1 -ip.bind=127.0.0.1 -dir="$dir/s3" -master.port="$master" "${ports[@]}" \
+  GOGC=400 launch weed server -ip=127.0.0.1 -ip.bind=127.0.0.1 -dir="$dir/s3" -master.port="$master" "${ports[@]}" \
     -master.telemetry=false -master.electionTimeout=300ms -master.heartbeatInterval=100ms \
     -master.volumeSizeLimitMB=256 -volume.max=1000 -volume.minFreeSpace=0 \
     -filer -filer.localSocket="$dir/filer.sock" -s3 -s3.localSocket="$dir/s3.sock" -s3.config="$dir/s3.json" \
