@@ -4,9 +4,9 @@ package brokers
 
 import (
 	"fmt"
+	"io"
 	"net"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -107,6 +107,33 @@ func (w *queuePair) program(name string) string {
 	return path.(string)
 }
 
+// pythonClient is the process of testdata/client.py. It exits with the test binary, which holds its input.
+var pythonClient struct {
+	sync.Mutex
+	input io.Closer
+	addr  string
+}
+
+// pythonClientAddr returns the address of pythonClient, which the first call starts.
+func (w *queuePair) pythonClientAddr() string {
+	pythonClient.Lock()
+	defer pythonClient.Unlock()
+	if pythonClient.addr != "" {
+		return pythonClient.addr
+	}
+	var stderr nodes.Output
+	c := exec.Command(w.program("python"), "testdata/client.py")
+	c.Stderr = &stderr
+	pythonClient.input = nodes.Must(c.StdinPipe())
+	output := nodes.Must(c.StdoutPipe())
+	nodes.NoError(w.t, c.Start())
+	if _, err := fmt.Fscanln(output, &pythonClient.addr); err != nil {
+		exit := c.Wait()
+		w.t.Fatalf("client.py printed no address: %v\n%s", exit, &stderr)
+	}
+	return pythonClient.addr
+}
+
 // script returns a command with the variables that it may use.
 func (w *queuePair) script(queue, command string) string {
 	host, port, _ := net.SplitHostPort(w.broker.Addr)
@@ -117,8 +144,8 @@ func (w *queuePair) script(queue, command string) string {
 	case "redis":
 		variables = fmt.Sprintf("REDIS=%q", w.program("redis-cli")+at+" -e --raw")
 	default:
-		client, _ := filepath.Abs("testdata/client.py")
-		variables = fmt.Sprintf("CLIENT=%q", w.program("python")+" "+client+" "+w.url())
+		variables = fmt.Sprintf(`client() { curl -sS --fail-with-body --noproxy '*' -H Expect: -H 'Broker: %s' `+
+			`--data-binary @- "http://%s/$1/$2"; }; CLIENT=client`, w.url(), w.pythonClientAddr())
 	}
 	return fmt.Sprintf("%s DIR=%q Q=%s; %s", variables, w.dir, queue, command)
 }
