@@ -35,6 +35,9 @@ func TestNothingAcknowledgedIsLost(t *testing.T) {
 	for seed := range soak.Seeds(1, 60) {
 		for _, size := range []ident.Node{3, 5} {
 			t.Run(fmt.Sprintf("seed=%d,nodes=%d", seed, size), func(t *testing.T) {
+				if size > 3 {
+					soak.Only(t, "repeats the faults on more nodes")
+				}
 				inCluster(t, size, func(c *cluster) { runChaos(c, seed) })
 			})
 		}

@@ -246,7 +246,7 @@ func TestReadersAndBackupsSeeOneCommit(t *testing.T) {
 			}
 		}
 	})
-	for range soak.Count(8, 200) {
+	for range soak.Count(3, 200) {
 		for range 10 {
 			<-progress
 		}

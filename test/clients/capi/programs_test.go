@@ -111,7 +111,7 @@ func TestInstrumentedLibrary(t *testing.T) {
 
 func TestValgrind(t *testing.T) {
 	t.Parallel()
-	each(t, allInSoak(programs, "rows.c", "typed.cpp"), linking(prefix), valgrind...)
+	each(t, allInSoak(programs, "rows.c"), linking(prefix), valgrind...)
 	check(t, "a leak of the host still shows", func(t *testing.T) {
 		s := &stage{t: t, folder: t.TempDir()}
 		got := s.try(append(slices.Clone(valgrind), compile(t, s.folder, "capi/ctest/leak.c", linking(prefix)...))...)

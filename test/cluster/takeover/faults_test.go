@@ -70,7 +70,11 @@ func TestFaultsOfFiveNodes(t *testing.T) {
 	if testing.Short() {
 		t.Skip("injects process faults")
 	}
-	endure(t, 5, "strand owner writer", "freeze leader replica", "kill owner replica", "terminate owner bystander")
+	steps := []string{"strand owner writer", "terminate owner bystander"}
+	if soak.On() { // TestFaultsOfThreeNodes and TestTwoOfFiveAreKilledAtOnce have these faults too
+		steps = append(steps, "freeze leader replica", "kill owner replica")
+	}
+	endure(t, 5, steps...)
 }
 
 // endure takes steps, each a fault and the roles of its victims. A soak fills them up to 100 by chance; NERVIX_SEED repeats its choices.

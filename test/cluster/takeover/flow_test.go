@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
@@ -76,7 +77,7 @@ type feed struct {
 	c       *cluster
 	domain  string
 	written atomic.Int64
-	burst   atomic.Int64 // lines in each write
+	burst   atomic.Int64 // lines in each burst
 }
 
 // share makes a file that is the same in the file roots of all nodes.
@@ -102,9 +103,15 @@ func every(t testing.TB, interval time.Duration, f func()) {
 func (c *cluster) feed(domain string) *feed {
 	f, in := &feed{c: c, domain: domain}, c.share(domain+".in")
 	f.burst.Store(1)
-	every(c.t, 2*time.Millisecond, func() {
+	// A write costs the nodes more than its lines do, so the usual form of a test combines bursts.
+	burstsPerWrite := int64(8)
+	_, isBenchmark := c.t.(*testing.B)
+	if isBenchmark || soak.On() {
+		burstsPerWrite = 1
+	}
+	every(c.t, time.Duration(burstsPerWrite)*2*time.Millisecond, func() {
 		var lines []byte
-		for range f.burst.Load() {
+		for range burstsPerWrite * f.burst.Load() {
 			lines = fmt.Appendf(lines, "{\"id\":%d}\n", f.written.Add(1))
 		}
 		if _, err := in.Write(lines); err != nil {

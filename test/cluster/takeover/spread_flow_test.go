@@ -11,9 +11,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"testing"
 	"time"
 
 	"github.com/nervix-go/nervix/client"
+	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
@@ -77,7 +79,11 @@ func withoutFailovers(_ int, o *nodes.Options) { o.Flags = append(o.Flags, "--fa
 
 // spreadInput starts writing the input files of a domain that does not exist yet.
 func (c *cluster) spreadInput(name string) *spreadFlow {
-	return c.spreadInputEvery(name, 40*time.Millisecond)
+	_, isBenchmark := c.t.(*testing.B)
+	if isBenchmark || soak.On() {
+		return c.spreadInputEvery(name, 40*time.Millisecond)
+	}
+	return c.spreadInputEvery(name, 160*time.Millisecond)
 }
 
 // spreadInputEvery is spreadInput with another time between writes. The rate stays 400 lines per second.

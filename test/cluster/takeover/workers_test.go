@@ -122,11 +122,24 @@ func (f *spreadFlow) staysExact() {
 	f.awaitView(0)
 }
 
-// workerFaults each start and end with all nodes running. owner is a node that runs a shard.
-var workerFaults = []struct {
+// A workerFault starts and ends with all nodes running. owner is a node that runs a shard.
+type workerFault struct {
 	name   string
 	inject func(f *spreadFlow, owner *nodes.Node)
-}{
+}
+
+// soakWorkerFaults run only in the long form. Other tests inject them into voters and simulated workers.
+var soakWorkerFaults = []workerFault{
+	{"freeze an owner", func(f *spreadFlow, owner *nodes.Node) {
+		f.c.away = []*nodes.Node{owner}
+		owner.Signal(syscall.SIGSTOP)
+		f.staysExact()
+		owner.Signal(syscall.SIGCONT)
+		f.c.away = nil
+	}},
+}
+
+var workerFaults = []workerFault{
 	{"kill an owner and the leader", func(f *spreadFlow, owner *nodes.Node) {
 		victims := slices.Compact([]*nodes.Node{owner, f.c.Leader()})
 		for _, n := range victims {
@@ -134,13 +147,6 @@ var workerFaults = []struct {
 		}
 		f.staysExact()
 		f.c.restart(victims...)
-	}},
-	{"freeze an owner", func(f *spreadFlow, owner *nodes.Node) {
-		f.c.away = []*nodes.Node{owner}
-		owner.Signal(syscall.SIGSTOP)
-		f.staysExact()
-		owner.Signal(syscall.SIGCONT)
-		f.c.away = nil
 	}},
 	{"stop an owner", func(f *spreadFlow, owner *nodes.Node) {
 		owner.Stop()
@@ -239,7 +245,11 @@ func TestWorkersStayExactUnderFaults(t *testing.T) {
 		f.staysExact()
 
 		random := rand.New(rand.NewPCG(soak.Seed(1), 0))
-		for _, fault := range workerFaults {
+		chosen := workerFaults
+		if soak.On() {
+			chosen = slices.Concat(soakWorkerFaults, workerFaults)
+		}
+		for _, fault := range chosen {
 			c.heals()
 			shards := c.status().Shards
 			began := time.Now()

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
@@ -75,8 +76,12 @@ func startLoad(t *testing.T, w *nodes.Workspace) *load {
 	var writer sync.WaitGroup
 	l := &load{stop: func() { cancel(); writer.Wait() }}
 	t.Cleanup(l.stop)
+	interval := 400 * time.Millisecond
+	if soak.On() {
+		interval = 100 * time.Millisecond
+	}
 	writer.Go(func() {
-		for id := 0; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+		for id := 0; ctx.Err() == nil; time.Sleep(interval) {
 			var sales []sale
 			for range 30 {
 				sales = append(sales, saleOf(id))

@@ -29,7 +29,11 @@ import (
 	"github.com/nervix-go/nervix/test/kit/servers"
 )
 
-func TestMain(m *testing.M) { servers.Main(m) }
+func TestMain(m *testing.M) {
+	// By default, the runs of these tests spend a sixth of their time collecting garbage.
+	os.Setenv("GOGC", "300")
+	servers.Main(m)
+}
 
 // Each file of queries runs over append-only tables, and again while rows are updated and deleted. The
 // second run is rescaled halfway, and in the long form both are.

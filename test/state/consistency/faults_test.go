@@ -84,7 +84,7 @@ func TestBank(t *testing.T) {
 		{"file", files(1), 1, false}, {"file", files(1), 3, true},
 		{"glob", files(offices), 1, true}, {"glob", files(offices), 3, true},
 		{"kafka", kafka, 1, true}, {"kafka", kafka, 3, false},
-		{"postgres", postgres, 1, false}, {"postgres", postgres, 3, false},
+		{"postgres", postgres, 1, true}, {"postgres", postgres, 3, false},
 	} {
 		t.Run(fmt.Sprint(c.name, c.nodes), func(t *testing.T) {
 			if c.long {

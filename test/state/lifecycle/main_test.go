@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/nodes"
 	"github.com/nervix-go/nervix/test/kit/servers"
 )
@@ -43,6 +44,7 @@ func TestOneNode(t *testing.T) {
 	t.Parallel()
 	n := nodes.NewWorkspace(t).Serve()
 	runOn(t, n, anySize)
+	runOn(t, n, anySizeInSoak)
 	runOn(t, n, map[string]nodeTest{
 		"repair of sink keeps entries":   testRepairOfSinkKeepsEntries,
 		"deleted keys stay deleted":      testDeletedKeysStayDeleted,
@@ -60,6 +62,9 @@ func TestThreeNodes(t *testing.T) {
 	n := c.Others(c.Leader())[0]
 	n.Dial().Do("ALTER CLUSTER SET REBALANCE OFF") // a move would reject concurrent changes
 	runOn(t, n, anySize)
+	if soak.On() {
+		runOn(t, n, anySizeInSoak)
+	}
 	runOn(t, n, map[string]nodeTest{"reset across owners": testResetAcrossOwners})
 }
 
@@ -70,6 +75,10 @@ var anySize = map[string]nodeTest{
 	"restarts keep entries":               testRestartsKeepEntries,
 	"rescale while stopped keeps entries": testRescaleWhileStoppedKeepsEntries,
 	"START reports what it erases":        testStartReportsWhatItErases,
+}
+
+// anySizeInSoak run on three nodes only in the long form.
+var anySizeInSoak = map[string]nodeTest{
 	"deleted entries stay deleted":        testDeletedEntriesStayDeleted,
 	"reset in stopped domain emits state": testResetInStoppedDomainEmitsState,
 	"every reset emits windows":           testEveryResetEmitsWindows,
