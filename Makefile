@@ -59,8 +59,9 @@ demo-cluster: build ## show a failover
 
 # Property tests use a fixed seed, so a commit always gives the same result; `make soak` varies it.
 RAPID_SEED ?= 1
-# Many tests wait for processes and timers, so run more packages at once than there are cores.
-TEST_JOBS ?= $(shell expr $$(nproc) + 2)
+# Many tests wait for processes and timers, so run more packages at once than there are cores. Many more
+# would cost CPU time, because nodes and servers send heartbeats for as long as their test takes.
+TEST_JOBS ?= $(shell expr $$(nproc) + 1)
 # Each target records the output and time of its tests in bin/test-times as they run; see `make slowest`.
 GOTESTSUM = $(GO) tool -modfile=tools/go.mod gotestsum
 CACHED_TEST = RAPID_SEED=$(RAPID_SEED) NERVIX_PROGRAMS="$(abspath $(BIN))" $(GOTESTSUM) --format standard-quiet \
@@ -136,6 +137,7 @@ SEQUENTIAL = \
     query/pgcatalog query/pgtypes query/write) \
   $(addprefix ./host/operator/, expander expirer keyedtable letters pacer upstream) \
   $(addprefix ./connectors/, database/sinkrows mysql/binlog postgres/pgoutput) \
+  $(addprefix ./internal/, envflags envtemplate filesums) ./capi/internal/settings ./host/control/users/scram \
   ./bench/formats ./client/report ./plugins/descriptor/... ./plugins/fileroot ./plugins/textstream ./wasm/protocol/...
 # These simulate whole clusters. Only the soak runs them with the race detector.
 SIMULATIONS = ./host/cluster/failoversim ./internal/daemon/systemsim
@@ -147,9 +149,9 @@ RACE_TESTS = $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath
 LARGE_TESTS = \
   ALargeRequestTakesFewEntriesAndIsRepeatable ConversionSurvivesCrashes IdleStatesDoNotPinPacks \
   LargeEntriesAreBoundInPortions LargeMergeSurvivesPowerLossAndCompaction ListIsOrderedMaskedAndBounded \
-  LongFlushIsOfferedInPortions OverflowPassesAStalledConsumer OversizedChanges PayloadLongerThanAPortionGoesAlone \
-  PowerLossWhileCreating ScrubFindsDamageInEveryKindOfFile Statuses ViewDelaysALargeCommitLonger \
-  WaitingRowsAreBounded WorkDoesNotGrowWithTheDomain
+  LongFlushIsOfferedInPortions ObsoleteFilesAreNotDamage OverflowPassesAStalledConsumer OversizedChanges \
+  PayloadLongerThanAPortionGoesAlone PowerLossWhileCreating ScrubFindsDamageInEveryKindOfFile SpilledQueriesMatch \
+  Statuses ViewDelaysALargeCommitLonger WaitingRowsAreBounded WorkDoesNotGrowWithTheDomain
 LARGE_PATTERN = Test($(shell echo $(LARGE_TESTS) | tr ' ' '|'))
 LARGE_PACKAGES = $$($(GO) list -f '{{.Dir}}' $(RACE_TESTS) | while read -r dir; do \
   ! grep -qE '^func $(LARGE_PATTERN)\(' "$$dir"/*_test.go || $(GO) list "$$dir"; done)
@@ -167,9 +169,12 @@ test-race:
 test-large:
 	@$(RESET_TIMES)
 	$(TEST) -tags poison -timeout 30m -exec '$(RECORD_TIMES)' -run '^$(LARGE_PATTERN)$$' $(LARGE_PACKAGES)
+# AFTER_QUICK=1 leaves out the packages that `make test` runs in full.
+SEQUENTIAL_TESTS = $(if $(AFTER_QUICK),$$($(GO) list $(SEQUENTIAL) | grep -vxF "$(QUICK_IN_FULL)"),$(SEQUENTIAL))
+QUICK_IN_FULL = $$(GO=$(GO) tools/test-packages.sh unabridged $(PACKAGES) | tr ' ' '\n')
 test-sequential:
 	@$(RESET_TIMES)
-	$(TEST) -tags poison -timeout 30m -exec '$(RECORD_TIMES)' $(SIMULATIONS) $(SEQUENTIAL)
+	$(TEST) -tags poison -timeout 30m -exec '$(RECORD_TIMES)' $(SIMULATIONS) $(SEQUENTIAL_TESTS)
 	$(GO) test -C $(LAKE) -vet=off -count=1 -exec '$(RECORD_TIMES)' ./convert ./iceberg ./parquet
 test-programs: previous
 	@$(RESET_TIMES)
