@@ -145,14 +145,16 @@ func (g *localGroup) passedEpochs() map[ident.Name]epoch.Number {
 	}
 	g.passed = make(map[ident.Name]epoch.Number, len(g.update.State.Views))
 	for _, p := range g.ports {
-		if p.operator.Load().Table == "" || len(p.members) == 0 {
+		if p.operator.Load().Table == "" {
 			continue
 		}
-		least := p.members[0].report.Passed
-		for _, m := range p.members[1:] {
-			least = min(least, m.report.Passed)
+		// The subtasks of a table have one name, and the slowest member of them all ends a pass.
+		for _, m := range p.members {
+			least, known := g.passed[p.name]
+			if !known || m.report.Passed < least {
+				g.passed[p.name] = m.report.Passed
+			}
 		}
-		g.passed[p.name] = least
 	}
 	return g.passed
 }

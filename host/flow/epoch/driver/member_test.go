@@ -59,6 +59,20 @@ func TestSummaryCoversAllMembers(t *testing.T) {
 	}
 }
 
+func TestSlowestSubtaskEndsAPass(t *testing.T) {
+	shard := NewShard(func() int64 { return 0 })
+	ports := []*Port{shard.NewPort("table"), shard.NewPort("table")}
+	units := []epoch.Member{ports[0].Join(func() {}), ports[1].Join(func() {})}
+	shard.Configure([]*epoch.Group{groupOf(1, "table")}, ports)
+	for slow := range units {
+		units[slow].Report(epoch.Report{Passed: 7})
+		units[1-slow].Report(epoch.Report{Passed: 8})
+		if passed := ports[0].group.summarize().Passed["table"]; passed != 7 {
+			t.Errorf("subtask %d is at epoch 7, but the table has passed %d", slow, passed)
+		}
+	}
+}
+
 func TestUnalignedGateHoldsOnlyMixedViews(t *testing.T) {
 	home := []ident.Shard{0}
 	group := &epoch.Group{ID: 1, Operators: map[ident.Name]epoch.Operator{
