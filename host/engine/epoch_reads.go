@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
@@ -114,17 +115,29 @@ func (e *Engine) answerPin(ctx context.Context, q pinQuery) (pinAnswer, error) {
 		}
 		return pinAnswer{}, nil
 	}
-	if snapshot, ok := service.PinNow(q.ID, q.Tables); ok && !x.lease.Lapsed() {
+	if snapshot, ok := service.PinNow(q.ID, q.Tables); ok && x.mayServe(snapshot, q.Tables) {
 		return pinAnswer{Snapshot: snapshot}, nil
 	}
 	ctx, cancel := osclock.WithTimeout(ctx, pinWait)
 	defer cancel()
 	snapshot, err := service.Pin(ctx, q.ID, q.Tables, q.Optional...)
-	// Without the lease, a successor may have published later epochs.
-	if errors.Is(err, driver.ErrStopped) || x.lease.Lapsed() {
+	if errors.Is(err, driver.ErrStopped) || !x.mayServe(snapshot, q.Tables) {
 		return pinAnswer{}, errNotRunning(q.Domain)
 	}
 	return pinAnswer{Snapshot: snapshot, Loading: err != nil}, nil
+}
+
+// mayServe reports whether a reader may use the epochs that were pinned for some tables.
+//
+// Without the lease, a successor may have published later ones. A table without an epoch is read as it is if it
+// cannot get one. That only seems so while the execution drains for a restart.
+func (x *execution) mayServe(snapshot epoch.Snapshot, tables []ident.Name) bool {
+	lacksEpoch := func(table ident.Name) bool {
+		_, pinned := snapshot[table]
+		return !pinned
+	}
+	restarts := x.intake.ctx.Err() != nil && runOf(x.built).continuesIn(x.engine.committed(x.shard.Domain))
+	return !x.lease.Lapsed() && !(restarts && slices.ContainsFunc(tables, lacksEpoch))
 }
 
 // storedEpochs returns the last epochs of a stopped domain whose shard 0 this node owns.
