@@ -42,9 +42,9 @@ func (x *execution) drain(ctx context.Context) bool {
 	if x.failed() == nil {
 		x.stopIntake(ctx)
 	}
-	if !x.ended() {
-		x.guarded(x.releaseStalledSinks)
-	}
+	watching := x.newTaskGroup(x.tasks.ctx)
+	defer watching.stop()
+	watching.spawn(x.releaseStalledSinks)
 	// With the intake stopped, the rows in flight can only decrease. The sources stay open until the
 	// end, because they still have to acknowledge those rows.
 	d := x.current().domain
@@ -61,13 +61,18 @@ func (x *execution) drain(ctx context.Context) bool {
 
 // releaseStalledSinks keeps a drain from waiting for the queues of updating views and retired emitters whose
 // sinks are down. Those are durable. The pauses of these emitters end with the execution.
-func (x *execution) releaseStalledSinks() {
-	for c, e := range x.current().emitters {
-		plan, o := model.PlanOf[model.Emitter](c.plan), e.Observe()
-		queuesAll := plan.Changes != nil || plan.Retired != nil || plan.Predecessor != ""
-		if queuesAll && o.Stalled && o.Queued > 0 {
-			e.BeginPause(emitter.Pause{Stops: true})
+func (x *execution) releaseStalledSinks(ctx context.Context) {
+	released := make(map[*emitter.Emitter]bool)
+	for ctx.Err() == nil && !x.ended() {
+		for c, e := range x.current().emitters {
+			plan, o := model.PlanOf[model.Emitter](c.plan), e.Observe()
+			queuesAll := plan.Changes != nil || plan.Retired != nil || plan.Predecessor != ""
+			if queuesAll && o.Stalled && o.Queued > 0 && !released[e] {
+				released[e] = true
+				e.BeginPause(emitter.Pause{Stops: true})
+			}
 		}
+		_ = osclock.Wait(ctx, forceDrainInterval) // a sink can fail at any time
 	}
 }
 

@@ -18,21 +18,28 @@ import (
 // unfinishedWorkWait is how long the operators of a dropped view may drain before their work is discarded.
 const unfinishedWorkWait = time.Second
 
+// addsEmitter reports whether a change creates an emitter. That may continue where a dropped one stops, so no
+// row between the two may be discarded.
+func (d *diff) addsEmitter() bool {
+	return slices.ContainsFunc(outline.PlansOf(d.to), func(plan *model.Node) bool {
+		return plan.Ref.Kind == ident.KindEmitter && d.formerRef(plan).Name == "" && !retired.Is(plan.Definition)
+	})
+}
+
 // discardable returns the sources and stateful operators whose unfinished work the change may discard,
 // upstream first. They belong to dropped tables, views or generations, and feed nothing that remains.
+// The result also has the draining result tables above them, which must ignore their backpressure.
 func (s *pauseScope) discardable() []*model.Node {
 	if s.relocation != nil {
 		return nil
 	}
 	whole := s.from.whole
 
-	// A new emitter may continue where a dropped one stops, which then needs all rows up to that point.
-	addsEmitter := slices.ContainsFunc(outline.PlansOf(s.to), func(plan *model.Node) bool {
-		return plan.Ref.Kind == ident.KindEmitter && s.formerRef(plan).Name == "" && !retired.Is(plan.Definition)
-	})
+	addsEmitter := s.addsEmitter()
 	needsNoRows := func(plan *model.Node) bool {
 		if plan.Ref.Kind == ident.KindEmitter {
-			return !addsEmitter && (s.successor(plan) == nil || s.detaches(plan))
+			mayBeContinued := addsEmitter && model.PlanOf[model.Emitter](plan).Changes == nil
+			return !mayBeContinued && (s.successor(plan) == nil || s.detaches(plan))
 		}
 		return ast.IsLetters(plan.Definition) || ast.IsGenerated(plan.Definition) && s.successor(plan) == nil
 	}
@@ -41,9 +48,9 @@ func (s *pauseScope) discardable() []*model.Node {
 		needed[plan] = true
 	}
 
-	// Any other operator that drains may wait for acknowledgements from downstream. A dropped result table
-	// ends that dependency, because it keeps applying its input whatever its readers do.
-	var discarded []*model.Node
+	// Any other operator that drains may wait for acknowledgements from downstream. A result table that is
+	// dropped or keeps its routes ends that dependency, because it can apply its input whatever its readers do.
+	var discarded, keptTables []*model.Node
 	awaited := make(map[ident.Name]bool)
 	for _, plan := range whole.UpstreamFirst {
 		state := ast.StateOf(plan.Ref.Kind)
@@ -52,6 +59,8 @@ func (s *pauseScope) discardable() []*model.Node {
 			slices.ContainsFunc(outline.InputsOf(plan), func(relay ident.Name) bool { return awaited[relay] })
 		switch {
 		case !s.drains(plan) || roleOf(plan) == sink:
+		case plan.Ref.Kind == ident.KindResultTable && !s.actions[plan.Ref].drains():
+			keptTables = append(keptTables, plan)
 		case isAwaited || !dropped:
 			for _, relay := range whole.Outputs[plan] {
 				awaited[relay] = true
@@ -60,7 +69,9 @@ func (s *pauseScope) discardable() []*model.Node {
 			discarded = append(discarded, plan)
 		}
 	}
-	return discarded
+	above := whole.Upstream(discarded)
+	keptTables = slices.DeleteFunc(keptTables, func(table *model.Node) bool { return !slices.Contains(above, table) })
+	return append(keptTables, discarded...)
 }
 
 // discardLater keeps some operators from delaying the remaining steps for more than unfinishedWorkWait.

@@ -132,6 +132,9 @@ func (p *pause) givesUpOn(c *component, fate queueFate, o emitter.Observation) b
 	if writesLater && o.Queued > 0 && (o.Failing() || p.queuedDeadline.Left() <= 0) {
 		return true
 	}
+	if writesLater && fate == queueRedirected && o.Stalled { // the source redelivers the rows
+		return true
+	}
 	overdue := p.dropDeadline.Left() <= 0
 	if !o.Stalled {
 		return fate != queueStranded && overdue

@@ -85,10 +85,11 @@ func (x *execution) install(d *registry.Domain, stopped func()) (err error) {
 		defer p.resume()
 	}
 	stopping := slices.DeleteFunc(change.components(action.stops), func(c *component) bool { return c.released.Load() })
+	redelivers := len(stopping) > 0 && change.addsEmitter()
 	for _, c := range stopping {
 		switch {
 		case change.actions[c.ref] != remove:
-		case c.emitter() != nil:
+		case c.emitter() != nil && !redelivers:
 			c.emitter().Discard()
 		case c.keyed() != nil:
 			c.keyed().DiscardInput()

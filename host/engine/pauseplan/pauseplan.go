@@ -44,7 +44,7 @@ type Request struct {
 	DeliveringTables []*model.Node
 	// AtomicTables has the result tables whose passes an emitter in scope commits as a whole.
 	AtomicTables []*model.Node
-	// Discarded has the dropped operators whose unfinished work nobody needs.
+	// Discarded has the dropped operators whose unfinished work nobody needs, and the tables that feed them.
 	Discarded []*model.Node
 	// LastRelays must be empty at the end, even if no operator in scope reads them.
 	LastRelays []ident.Name

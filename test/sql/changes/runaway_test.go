@@ -27,9 +27,12 @@ func TestDropDiscardsUnpublishedWork(t *testing.T) {
 		before        []string
 		runaway, undo string
 	}{
-		"replay":      {[]string{file}, create + pairs, drop},
-		"parallel":    {[]string{stored}, strings.Replace(create, " AS", " PARALLELISM 2 AS", 1) + pairs, drop},
-		"with input":  {[]string{stored}, create + pairs, "DROP VIEW big CASCADE"},
+		"replay":     {[]string{file}, create + pairs, drop},
+		"parallel":   {[]string{stored}, strings.Replace(create, " AS", " PARALLELISM 2 AS", 1) + pairs, drop},
+		"with input": {[]string{stored}, create + pairs, "DROP VIEW big CASCADE"},
+		"transaction": {
+			[]string{stored}, create + pairs, "BEGIN;" + drop + "; CREATE TABLE other (n BIGINT); COMMIT",
+		},
 		"replacement": {[]string{stored, create + cheap, saver}, create + pairs, create + cheap},
 	} {
 		t.Run(name, func(t *testing.T) {
