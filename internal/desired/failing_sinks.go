@@ -3,6 +3,8 @@
 package desired
 
 import (
+	"slices"
+
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -38,4 +40,16 @@ func (p *planning) repairedEmitters(c *model.Candidate) (names []ident.Name) {
 		}
 	}
 	return names
+}
+
+// repairNeedsRestart reports whether a change repairs a failing sink in such a way that a queue could not carry
+// its rows over: they get other columns, or are meant for an emitter of another name. A restart redelivers them.
+func (p *planning) repairNeedsRestart(c *model.Candidate) bool {
+	dropsEmitter := slices.ContainsFunc(c.Drops, func(ref ident.Ref) bool { return ref.Kind == ident.KindEmitter })
+	strandsRows := slices.ContainsFunc(c.Puts, func(put model.Put) bool {
+		exists := p.stored[keyOf(put.Definition)] != nil
+		changesSchema := put.Ref.Kind == ident.KindSchema && exists
+		return changesSchema || put.Ref.Kind == ident.KindEmitter && !exists && dropsEmitter
+	})
+	return strandsRows && len(p.repairedEmitters(c)) > 0
 }

@@ -327,10 +327,10 @@ func (p *planning) blameKept(defects fault.Diagnostics) fault.Diagnostics {
 	return defects
 }
 
-// stops reports whether a change stops the running domain, because the file or the command asks for that.
+// stops reports whether a change stops the running domain.
 func (p *planning) stops(c *model.Candidate) bool {
 	restarts := p.have.Restart && len(c.Puts)+len(c.Drops) > 0
-	return p.have.Running && (p.have.Halted || !p.willRun() || restarts)
+	return p.have.Running && (p.have.Halted || !p.willRun() || restarts || p.repairNeedsRestart(c))
 }
 
 // transaction plans the statements for a validated change.

@@ -60,8 +60,7 @@ func TestRepairOfSinkThatBrokeWhileStopped(t *testing.T) {
 	}
 }
 
-// The healthy sink has written a result that the other has not, so it gets that result once more. A
-// live change queues the result instead.
+// The healthy sink has written a result that the other has not, so it gets that result once more.
 func TestRepairWithWaitingResultAnnouncesOneRepeat(t *testing.T) {
 	t.Parallel()
 	eachDriver(t, func(t *testing.T, d *driver) {
@@ -83,11 +82,6 @@ func TestRepairWithWaitingResultAnnouncesOneRepeat(t *testing.T) {
 			output = d.Nervix("apply", "--plan", "next.nspl").Stdout + d.Apply(repaired)
 		} else {
 			output = d.deploy(repaired, "")
-		}
-		if d.session != nil && !d.stopped {
-			d.ExpectUnordered("out.ndjson", "8 4", "n")
-			d.ExpectUnordered("healthy.ndjson", "8 4", "n")
-			return
 		}
 		nodes.Contains(t, output, "repeat EMITTER healthy", repeatWarning)
 		if strings.Contains(output, " copier ") {
