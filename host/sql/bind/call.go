@@ -50,7 +50,6 @@ func (c *clause) call(e *ast.SQLExpr) *plan.Expr {
 		c.Fail(fault.SQLType, e.Text+" takes the name of a header, and can be called only in a column of a table",
 			"declare a column such as event VARCHAR AS read_header('x-event')")
 	}
-	c.noteRounding(e)
 	value := c.scalarCall(e)
 	if e.Distinct || e.Filter != nil || e.OrderBy != nil || e.IgnoreNulls {
 		c.Fail(fault.SQLType, e.Text+" is not an aggregate, so it takes no DISTINCT, FILTER or ORDER BY", "remove the clause")

@@ -3,7 +3,6 @@
 package bind
 
 import (
-	"strconv"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -52,10 +51,12 @@ func (c *clause) cast(e *ast.SQLExpr) *plan.Expr {
 	convert := c.Cast
 	if e.Text == "try_cast" {
 		convert = c.TryCast
-	} else if isBareNumericParameter(e) && e != c.roundedOperand {
+	} else if isBareNumericParameter(e) && e == c.storedOperand {
 		convert = c.CastKeepingNonzero
 	}
-	c.noteRounding(e)
+	if e.Text == sqlapi.AssignmentCast && keepsMoreDigits(e.Type.LeafType()) {
+		c.storedOperand = e.Args[0]
+	}
 	x := c.expression(e.Args[0])
 	if e.Text != "try_cast" {
 		x = c.InferExactly(x, castTarget(e))
@@ -85,23 +86,8 @@ func isBareNumericParameter(cast *ast.SQLExpr) bool {
 	return operand.Kind == ast.SQLParameter && sqlapi.IsBareNumeric(cast.Type, cast.TypeNames)
 }
 
-// noteRounding sets roundedOperand if the cast or call e keeps no more decimal places than a bare NUMERIC.
-func (c *clause) noteRounding(e *ast.SQLExpr) {
+// keepsMoreDigits reports whether a column of type t can hold more decimal places than a bare NUMERIC.
+func keepsMoreDigits(t types.Type) bool {
 	const bareScale = 3
-	var rounds bool
-	switch {
-	case e.Kind == ast.SQLCast:
-		t := e.Type.LeafType()
-		rounds = t.Scalar.Integer() ||
-			t.Scalar == types.Decimal && t.Scale <= bareScale && !sqlapi.IsBareNumeric(e.Type, e.TypeNames)
-	case !e.IsCall("round", "trunc"):
-	case len(e.Args) == 2:
-		places, err := strconv.Atoi(sqlText(e.Args[1]))
-		rounds = err == nil && places <= bareScale
-	default:
-		rounds = len(e.Args) == 1
-	}
-	if rounds {
-		c.roundedOperand = e.Args[0]
-	}
+	return t.Scalar.Float() || t.Scalar == types.Decimal && t.Scale > bareScale
 }

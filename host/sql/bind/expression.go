@@ -31,8 +31,8 @@ type clause struct {
 
 	// expanded is the column for which COLUMNS(..) currently stands, or nil.
 	expanded *binding
-	// roundedOperand may become zero as a bare NUMERIC, because the expression around it rounds as much.
-	roundedOperand *ast.SQLExpr
+	// storedOperand is written to a column that has more decimal places than a bare NUMERIC.
+	storedOperand *ast.SQLExpr
 	// pivotFilter is a further condition for each aggregate, or nil.
 	pivotFilter *plan.Expr
 	// unnestDepth counts the calls of UNNEST around the current expression.

@@ -180,8 +180,6 @@ func TestParametersEqualLiterals(t *testing.T) {
 		"SELECT $1":                  json.Number("1e-400"),
 		"SELECT n = $1 FROM samples": json.Number("3." + strings.Repeat("0", 40) + "1"),
 		"SELECT $1::REAL":            1e-60,
-		"SELECT $1::NUMERIC":         1.6e-19,
-		"SELECT $1::NUMERIC[]":       []float64{1, 1e-300},
 		"SELECT $1::BLOB":            "text",
 		"SELECT $1::TEXT":            json.RawMessage(`"\ud800"`),
 		"SELECT $1::TEXT[]":          []string{"\xff"},
@@ -276,7 +274,7 @@ func TestParametersOutsideTheRangeOfReal(t *testing.T) {
 	}
 }
 
-// A cast to NUMERIC without digits rounds a parameter, but not to zero unless the statement asks for that.
+// A cast to NUMERIC without digits rounds a parameter, but stores no zero where the value would fit.
 func TestSmallParameterAsBareNumeric(t *testing.T) {
 	t.Parallel()
 	db := pgclient.CreateDatabase(t, nodes.Start(t, nodes.Options{}), matrixDomain)
@@ -286,10 +284,8 @@ func TestSmallParameterAsBareNumeric(t *testing.T) {
 	for _, c := range []struct{ statement, value, want string }{
 		{"SELECT $1::NUMERIC::TEXT", "1.23456", "1.235"},
 		{"SELECT $1::NUMERIC::TEXT", "0", "0.000"},
-		{"SELECT $1::NUMERIC", "1.6e-19", rejected},
-		{"SELECT $1::NUMERIC", "-1e-300", rejected},
-		{"SELECT $1::DOUBLE::NUMERIC", "0.0001", rejected},
-		{"SELECT round($1::NUMERIC, 6)", "0.0001", rejected},
+		{"SELECT ($1::NUMERIC IS NULL)::TEXT", "0.0001", "false"},
+		{"INSERT INTO t (d) VALUES ($1::DOUBLE::NUMERIC)", "-0.0001", rejected},
 		{"INSERT INTO t (d) VALUES ($1::NUMERIC)", "1.6e-19", rejected},
 		{"INSERT INTO t (cents) VALUES ($1::NUMERIC) RETURNING cents::TEXT", "1.6e-19", "0.00"},
 		{"SELECT round($1::NUMERIC, 2)::TEXT", "1.6e-19", "0.00"},
