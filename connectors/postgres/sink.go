@@ -290,8 +290,12 @@ func (t *transaction) start(ctx context.Context) error {
 func (t *transaction) run(ctx context.Context) error {
 	if inTransaction(t.conn) {
 		t.careful = true // a rollback must not reach the rows that are already staged
-	} else if err := t.start(ctx); err != nil {
-		return err
+	} else {
+		began := osclock.Mono()
+		if err := t.start(ctx); err != nil {
+			return err
+		}
+		t.chunk.started(osclock.Mono().Sub(began))
 	}
 	if err := t.lockPending(ctx); err != nil {
 		return err

@@ -15,7 +15,8 @@ import (
 const faultyTarget = `CREATE TABLE fault (mode text); INSERT INTO fault VALUES ('healthy');
 CREATE FUNCTION misbehave() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 	PERFORM pg_terminate_backend(pg_backend_pid()) FROM fault WHERE mode = 'dead';
-	PERFORM pg_sleep(2) FROM fault WHERE mode = 'slow';
+	PERFORM pg_sleep(2) FROM fault WHERE mode = 'slow' AND current_setting('fault.slept', true) IS DISTINCT FROM 'on';
+	PERFORM set_config('fault.slept', 'on', true); -- once in each transaction
 	WHILE (SELECT mode = 'hanging' FROM fault) LOOP PERFORM pg_sleep(0.2); END LOOP;
 	RETURN NULL;
 END $$;
