@@ -11,11 +11,14 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/clustertest"
 )
 
-// The known limits of the product. Each excuses something from making progress beside a fault.
+// The known limits of the product. Each excuses something from a check.
 const (
 	// sourcesDelayGroups: a faulty source can stall all views that share an input with its views, and
 	// the statements that close their epoch.
 	sourcesDelayGroups = true
+	// backfillsRepeatInserts: after a restart, a new emitter can get an insert that its view had stored for the
+	// other emitters, and then the same row in its backfill.
+	backfillsRepeatInserts = true
 )
 
 // The bounds of progress, in virtual time.

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -79,10 +80,15 @@ func (k *sink) firstMissing() int {
 // no pass.
 func (s *simulation) applyLocked(k *sink, changes []change) {
 	for _, c := range changes {
-		// A change that was in flight when the emitter was created can precede the insert of its key.
-		_, exists := k.rows[c.key()]
+		// Another key of the view begins with another backfill.
+		maps.DeleteFunc(k.inserted, func(key row, _ bool) bool { return (key.Side == 0) != (c.Side == 0) })
+
+		// A change that was in flight when the emitter was created can precede the backfill of its key. A
+		// delete can take the place of that insert in a queue.
+		old, exists := k.rows[c.key()]
+		excused := backfillsRepeatInserts && !k.backfilled && c.Op == "insert" && old == c.row
 		inserts := c.Op == "" || c.Op == "insert"
-		if k.exactlyOnce && k.inserted[c.key()] && inserts == exists {
+		if k.exactlyOnce && k.inserted[c.key()] && inserts == exists && !excused {
 			s.Failf("not exactly once: %s got %v, and has %v", k.name, c, sortedValues(k.rows))
 		}
 		if inserts {
