@@ -85,7 +85,11 @@ func (c *component) hasDelivered() bool {
 	if !retired.Is(c.plan.Definition) || !started || c.op.Activity().Has(runtime.Busy) {
 		return false
 	}
-	// A row leaves the queue only after it has become pending. An emitter that has ended reports no rows.
+	// During a pause, queued rows do not make an emitter busy. A row leaves the queue only after it has become
+	// pending, so that is checked second. An emitter that has ended reports no rows.
+	if o := c.emitter().Observe(); o.Queued > 0 || o.Unwritten > 0 {
+		return false
+	}
 	return c.emitter().Observe().Pending.Count == 0 && c.tasks.ctx.Err() == nil
 }
 

@@ -93,3 +93,17 @@ func TestOwnerRestartsBeforeASwitchCommits(t *testing.T) {
 		s.awaitLastRows()
 	})
 }
+
+// TestRetiredQueueOutlastsARestart has the leader look at a retired emitter while its domain drains without it.
+func TestRetiredQueueOutlastsARestart(t *testing.T) {
+	simulate(t, 1, *firstSeed, func(s *simulation) {
+		_, target := s.createTotals(s.orders)
+		s.breakSink(target, connectorFault{kind: unreachable})
+		s.traffic(3, time.Second)
+		s.checkProgress()
+		s.execute(s.dropEmitter(target))
+		s.Inject(1, func(f *clustertest.Faults) { f.DiskFull = true })
+		s.produce()
+		time.Sleep(10 * time.Second)
+	})
+}
