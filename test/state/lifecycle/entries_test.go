@@ -91,7 +91,7 @@ func testRepairOfSinkKeepsEntries(t *testing.T, n *nodes.Node) {
 	p := startPricing(t, n, withBrokenSink(t, pricing))
 	p.add("in.ndjson", "jam", "10:00", 1)
 	p.await("DESCRIBE EMITTER writer", "ERROR")
-	nodes.Contains(t, p.apply(pricing), "stop DOMAIN")
+	rejectText(t, p.apply(pricing), "stop DOMAIN")
 	p.expectPriceOfTea("420 350")
 }
 
