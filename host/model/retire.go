@@ -168,7 +168,7 @@ func isolateRetired(c *candidate) {
 	}
 }
 
-// followSuccessorClients gives a retired emitter the new client of its successor, if that keeps its table or
+// followSuccessorClients moves a retired emitter to the new client of its successor, if that keeps its table or
 // topic. Changing the client repairs a sink, and the successor cannot write before the retired emitter has.
 func followSuccessorClients(c *candidate) {
 	for _, emitter := range retired.Emitters(c.now) {
