@@ -32,13 +32,22 @@ cpu_ticks() {
     <(cat /proc/[0-9]*/stat 2>/dev/null)
 }
 
-# measure PROGRAM PID runs both phases. The pause lets the server finish its work in the background.
+# await_idle PID waits until a server has finished its work in the background.
+await_idle() {
+  local before=-1000
+  until (($(cpu_ticks "$1") - before < 8)); do
+    before=$(cpu_ticks "$1")
+    sleep 3
+  done
+}
+
+# measure PROGRAM PID runs both phases.
 measure() {
   local phase before client TIMEFORMAT='%U %S %R'
   for phase in append read; do
     before=$(cpu_ticks "$2")
     client=$({ time "./$1" "$phase"; } 2>&1)
-    sleep 2
+    await_idle "$2"
     echo "$1 $phase $client $(($(cpu_ticks "$2") - before)) $(getconf CLK_TCK)" |
       awk '{ printf "%-10s %-7s client %5.2f  server %5.2f  elapsed %5.2f\n", $1, $2, $3 + $4, $6 / $7, $5 }'
   done

@@ -67,7 +67,7 @@ type execution struct {
 }
 
 // run evaluates the statement. input is set for COPY.
-func (x *execution) run(input *rowList) (result query.Result, err error) {
+func (x *execution) run(input *copiedRows) (result query.Result, err error) {
 	switch {
 	case x.values != nil:
 		err = x.insertValues()
@@ -78,9 +78,9 @@ func (x *execution) run(input *rowList) (result query.Result, err error) {
 	case x.command == insertCommand:
 		err = x.query(x.source, nil, x.insert)
 	case x.source == nil:
-		err = each(x.ctx, input.reader(), x.insert)
+		err = each(x.ctx, input.project(nil), x.insert)
 	default:
-		err = x.query(x.source, input.relation(), x.insert)
+		err = x.query(x.source, &inputRelation{fields: input.rest.fields, open: input.project}, x.insert)
 	}
 	if err == nil {
 		moved := x.moved

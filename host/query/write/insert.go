@@ -3,6 +3,7 @@
 package write
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"strings"
@@ -162,18 +163,29 @@ func (l lookup) ofRow(row int) keyMatch {
 func (x *execution) lookUp(columns []arrow.Array, n int, upsert *exec.Plan) (lookup, error) {
 	t := x.table
 	keyColumns := pick(columns, t.key)
-	found, distinct := newLookup(keyColumns, n)
+
+	// Ascending keys are distinct, so they need a lookup only if the table has one of them.
+	var found lookup
+	distinctKeys := keyColumns
+	if !keysAscend(keyColumns, n) {
+		var distinct []int32
+		found, distinct = newLookup(keyColumns, n)
+		distinctKeys = take(keyColumns, distinct)
+	}
 
 	wanted := t.key
 	if upsert != nil {
 		wanted = t.all
 	}
-	scan := query.Scan{Relation: t.name(), Fields: t.fieldNames(wanted), Keys: take(keyColumns, distinct)}
+	scan := query.Scan{Relation: t.name(), Fields: t.fieldNames(wanted), Keys: distinctKeys}
 	rows, err := x.snapshot.Scan(x.ctx, scan)
 	if err != nil {
 		return lookup{}, err
 	}
-	return found, each(x.ctx, rows, func(stored []arrow.Array, n int) error {
+	err = each(x.ctx, rows, func(stored []arrow.Array, n int) error {
+		if found.byKey == nil {
+			found, _ = newLookup(keyColumns, keyColumns[0].Len())
+		}
 		storedKeys := stored
 		if upsert != nil {
 			storedKeys = pick(stored, t.key)
@@ -189,6 +201,21 @@ func (x *execution) lookUp(columns []arrow.Array, n int, upsert *exec.Plan) (loo
 		}
 		return x.evaluateUpsert(slices.Concat(stored, take(columns, proposed)), found)
 	})
+	return found, err
+}
+
+// keysAscend reports whether each of n keys is greater than the one before.
+func keysAscend(keyColumns []arrow.Array, n int) bool {
+	keys := newEncoder(keyColumns)
+	var previous []byte
+	for i := range n {
+		key := keys.key(i)
+		if bytes.Compare(key, previous) <= 0 {
+			return false
+		}
+		previous = append(previous[:0], key...)
+	}
+	return true
 }
 
 // evaluateUpsert adds to found the results of DO UPDATE for pairs of a stored and a proposed row.

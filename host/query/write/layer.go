@@ -6,6 +6,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"hash/maphash"
+	"math/bits"
+	"sync"
 
 	"github.com/nervix-go/nervix/host/operator/writelog"
 )
@@ -27,6 +29,9 @@ type layer struct {
 	earlier     []spilledTable
 	// highest is the greatest key. Loads often ascend, and then need no lookup.
 	highest []byte
+	// indexOnce builds the first table. A layer in memory needs none until a key fails to ascend, or is looked
+	// up. Several goroutines may read a layer that is complete.
+	indexOnce sync.Once
 }
 
 func newLayer(file *spillFile) *layer { return &layer{blockList: blockList{file: file}} }
@@ -88,6 +93,7 @@ func (l *layer) get(key []byte) (writelog.Change, bool) {
 	if l.count == 0 || bytes.Compare(key, l.highest) > 0 {
 		return writelog.Change{}, false
 	}
+	l.indexOnce.Do(l.buildIndex)
 	hash := hashKey(key)
 	c, ok := l.probe(key, hash, l.slots.len(), l.base, func(i int) slotList { return l.slots[i*slotBytes:] })
 	for i := 0; i < len(l.earlier) && !ok; i++ {
@@ -140,6 +146,31 @@ func (l *layer) changeAt(position int) writelog.Change {
 
 // add copies a change whose key the layer does not have.
 func (l *layer) add(c writelog.Change) {
+	ascends := bytes.Compare(c.Key, l.highest) > 0
+	if ascends {
+		l.highest = append(l.highest[:0], c.Key...)
+	}
+	if !ascends || l.slots != nil || l.size() > l.file.memoryBytes() || l.file.active {
+		l.indexOnce.Do(l.buildIndex)
+		l.indexNext(c.Key)
+	}
+	l.count++
+	l.reserve(changeOverhead + len(c.Key) + len(c.Row))
+	l.tail = c.Append(l.tail)
+}
+
+// buildIndex makes the table for the changes so far, which are all in memory.
+func (l *layer) buildIndex() {
+	l.slots = make(slotList, slotBytes*max(8, 1<<bits.Len(uint(4*l.count/3))))
+	for r := (blockReader{list: &l.blockList}); r.more(); {
+		c, size := writelog.DecodeChange(r.rest)
+		l.slots.place(hashKey(c.Key), uint32(r.next-len(r.rest)+1))
+		r.rest = r.rest[size:]
+	}
+}
+
+// indexNext enters the key of the change that is about to be appended.
+func (l *layer) indexNext(key []byte) {
 	full := 4*l.count >= 3*l.slots.len()
 	atLimit := l.file.active && l.count > 0 && l.slots.len() >= l.file.indexSlots()
 	switch {
@@ -148,18 +179,12 @@ func (l *layer) add(c writelog.Change) {
 	case full:
 		l.growTable()
 	}
-	l.slots.place(hashKey(c.Key), uint32(l.size()-l.base+1))
-	l.count++
-	l.reserve(changeOverhead + len(c.Key) + len(c.Row))
-	l.tail = c.Append(l.tail)
-	if bytes.Compare(c.Key, l.highest) > 0 {
-		l.highest = append(l.highest[:0], c.Key...)
-	}
+	l.slots.place(hashKey(key), uint32(l.size()-l.base+1))
 }
 
 func (l *layer) growTable() {
 	old := l.slots
-	l.slots = make(slotList, max(8*slotBytes, 2*len(old)))
+	l.slots = make(slotList, 2*len(old))
 	for i := range old.len() {
 		if hash, distance := old.at(i); distance != 0 {
 			l.slots.place(hash, distance)

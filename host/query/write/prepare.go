@@ -182,7 +182,14 @@ func (p *planner) compile(q *ast.Query, options exec.Options) (plan *exec.Plan) 
 func (p *planner) compileValues(
 	values []*ast.SQLExpr, columns []int, from *ast.FromItem, where *ast.SQLExpr, input []types.Field,
 ) *exec.Plan {
-	plan := p.compile(p.selectQuery(selectItems(values), from, where), exec.Options{ForWrite: true, Inputs: inputs(input)})
+	// The error of a row shows the alias. The quotes keep it apart from the names in the expressions.
+	items := selectItems(values)
+	for i, column := range columns[:min(len(columns), len(items))] {
+		if !slices.Contains(columns[i+1:], column) {
+			items[i].Alias.Text = "`" + p.target.fields[column].External() + "`"
+		}
+	}
+	plan := p.compile(p.selectQuery(items, from, where), exec.Options{ForWrite: true, Inputs: inputs(input)})
 	if plan == nil {
 		return nil
 	}

@@ -72,6 +72,14 @@ func (tx *Transaction) sendParts(
 func (tx *Transaction) parts(yield func(table int, changes []byte) bool) {
 	limit := tx.file.blockBytes()
 	for i, b := range tx.buffers {
+		if len(b.layers) == 1 { // no change is hidden, so its blocks are the pieces
+			for r := (blockReader{list: &b.layers[0].blockList}); r.more(); r.rest = nil {
+				if !yield(i, r.rest) {
+					return
+				}
+			}
+			continue
+		}
 		var changes []byte
 		for c := range b.changes {
 			if len(changes) > 0 && len(changes)+changeOverhead+len(c.Key)+len(c.Row) > limit {

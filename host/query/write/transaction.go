@@ -82,7 +82,7 @@ func (tx *Transaction) Execute(
 }
 
 // start checks a call, and reads all input of a COPY, so that it can be evaluated more than once.
-func (s *Statement) start(ctx context.Context, call query.Call) (*rowList, error) {
+func (s *Statement) start(ctx context.Context, call query.Call) (*copiedRows, error) {
 	switch {
 	case s.domain.Status != registry.Running:
 		return nil, query.NewError(fault.DomainStopped, "domain "+string(s.domain.Name)+" is stopped",
@@ -98,7 +98,7 @@ func (s *Statement) start(ctx context.Context, call query.Call) (*rowList, error
 }
 
 func (tx *Transaction) execute(
-	ctx context.Context, s *Statement, snapshot query.Snapshot, call query.Call, input *rowList,
+	ctx context.Context, s *Statement, snapshot query.Snapshot, call query.Call, input *copiedRows,
 ) (query.Result, error) {
 	overlaid, err := tx.Overlay(s.domain, s.graph, snapshot, s.relations)
 	if err != nil {
