@@ -35,6 +35,9 @@ func parseCreate(p *parser, start int) ast.Statement {
 	case orReplace:
 	case p.accept("DATABASE"):
 		return p.createDatabase(start, head)
+	case p.tok.IsWord("PACED") && p.peek().IsWord("DATABASE"):
+		p.unsupported("PACED with CREATE DATABASE", "a database is a domain that starts at once; write "+
+			"CREATE PACED DOMAIN name WITH PERIOD 1h SKEW 1h, and then START AT '2026-03-01T00:00:00Z' TIME RATE 60")
 	case p.atNamespace():
 		return p.createNamespace(start, head)
 	case p.accept("INDEX"):

@@ -79,10 +79,25 @@ func (p *parser) atFunctionTable() bool {
 		return (isSQLName(first) || first.Kind == lex.String) && p.precedesNamedArgument(next)
 	case p.tok.IsWord(postgresTables...):
 		return false
+	case isSQLName(first) && next.IsSign("("): // the argument is another call
+		return p.tokenAfterParentheses(next).IsWord("PARTITION")
 	case isSQLName(first), first.Kind == lex.String:
 		return next.Kind == lex.EOF || next.Kind == lex.Word || next.IsSign(")")
 	}
 	return false
+}
+
+// tokenAfterParentheses returns the token after the parenthesis that matches open, or the end of the text.
+func (p *parser) tokenAfterParentheses(open lex.Token) lex.Token {
+	token := lex.After(p.src, open)
+	for depth := 1; depth > 0 && token.Kind != lex.EOF; token = lex.After(p.src, token) {
+		if token.IsSign("(") {
+			depth++
+		} else if token.IsSign(")") {
+			depth--
+		}
+	}
+	return token
 }
 
 // precedesNamedArgument reports whether a token is followed by `name =>` or `name :=`.
