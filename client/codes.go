@@ -74,6 +74,7 @@ func Retryable(code string) bool { return fault.Lookup(fault.Code(code)).Retry !
 
 // clientStates has the SQLSTATEs of the codes that mean something else, or nothing, on the PostgreSQL port.
 var clientStates = map[fault.Code]string{
+	fault.ExprArguments:  "22000", // an expression has failed for a row
 	fault.CLIUnreachable: "08001", fault.SessionAddress: "08001", fault.SessionTLS: "08001", fault.SessionClosed: "08003",
 	fault.SessionLost: "08006", fault.CLITransactionLost: "08006", fault.SessionRowsUnsupported: "0A000",
 	fault.BatchInvalid: "22000", fault.ArgumentInvalid: "22023", fault.TransactionState: "25000",

@@ -86,11 +86,21 @@ func checkCommitted(out Outcome, err error) error {
 
 // checkNoTransactionControl fails if any statement of a text begins or ends a transaction.
 func checkNoTransactionControl(text string) *Error {
+	return rejectVerbs(text, "use a transaction object", "BEGIN", "COMMIT", "ROLLBACK", "REVERT")
+}
+
+// checkNoDefinition fails if any statement of a text changes a definition. A later write would commit that.
+func checkNoDefinition(text string) *Error {
+	return rejectVerbs(text, "run it outside the transaction, which could not roll it back", "CREATE", "ALTER", "DROP")
+}
+
+// rejectVerbs fails if any statement of a text starts with one of some words.
+func rejectVerbs(text, hint string, verbs ...string) *Error {
 	first := true
 	for t := lex.First(text, 0); t.Kind != lex.EOF; t = lex.After(text, t) {
-		if first && t.IsWord("BEGIN", "COMMIT", "ROLLBACK", "REVERT") {
+		if first && t.IsWord(verbs...) {
 			failed := failure(ErrArgument, strings.ToUpper(t.Text)+" cannot be run as a statement here", nil)
-			failed.Hint = "use a transaction object"
+			failed.Hint = hint
 			return failed
 		}
 		first = t.IsSign(";")

@@ -5,6 +5,7 @@ package client
 import (
 	"bufio"
 	"context"
+	"fmt"
 	"io"
 	"slices"
 
@@ -53,6 +54,12 @@ func endedError(kind error, frame wire.RowsEnded) *Error {
 // dial opens a link. ctx bounds the attempt only.
 func (s *stream) dial(ctx context.Context) (*link, *Error) {
 	open, err := wire.EncodeRowsClient(s.request)
+	if size := len(s.request.Text) + len(s.request.Parameters); err != nil && size > wire.RowsFrameLimit {
+		text := fmt.Sprintf("the statement and its parameters take %d bytes, and the limit is %d", size, wire.RowsFrameLimit)
+		failed := failure(ErrArgument, text, nil)
+		failed.Hint = "pass less in each statement, or append the values to a table"
+		return nil, failed
+	}
 	if err != nil {
 		return nil, failure(ErrArgument, "the domain name or the parameters are too long or not UTF-8", err)
 	}

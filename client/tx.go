@@ -63,7 +63,7 @@ func (c *Client) Begin(ctx context.Context, domain string, isolation Isolation) 
 }
 
 // Run is like [Client.Run], but does not commit. A statement that fails has no effect, and leaves the
-// transaction open unless the error is [ErrTransactionLost].
+// transaction open unless the error is [ErrTransactionLost]. CREATE, ALTER and DROP are rejected.
 func (tx *Tx) Run(ctx context.Context, st Statement) (out Outcome, err error) {
 	err = tx.statement(ctx, st, func(st Statement) (err error) {
 		out, err = tx.conn.run(ctx, st)
@@ -90,7 +90,7 @@ func (tx *Tx) statement(ctx context.Context, st Statement, run func(Statement) e
 		return failed
 	}
 	defer tx.unlock()
-	if failed := checkNoTransactionControl(st.Text); failed != nil {
+	if failed := cmp.Or(checkNoTransactionControl(st.Text), checkNoDefinition(st.Text)); failed != nil {
 		return failed
 	}
 	st.Domain = tx.domain

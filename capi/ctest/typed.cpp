@@ -225,6 +225,8 @@ static void transactions(const nervix::connection &db) {
   auto epochs = db.subscribe<int, int>("counters", "id = $1", 1);
   CHECK((*epochs.begin()).at(0) == tuple(nervix::change::insert, 1, 0));
 
+  THROWS(db.begin().execute("DROP TABLE counters"), NX_ERR_ARGUMENT, "argument.invalid", "outside the transaction");
+
   /* The first attempt loses a conflict. */
   int attempts = 0;
   const int written = db.transact([&](nervix::transaction &tx) {
@@ -293,6 +295,11 @@ static void losses(const nervix::connection &db) {
   CHECK(fails([&] { load.commit(); }));
   for (int i = 0; i < 2; i++) THROWS(tx.execute("INSERT INTO counters VALUES (4, 0)"), NX_ERR_ENDED, "cli.transaction_lost", "");
   THROWS(tx.commit(), NX_ERR_ENDED, "cli.transaction_lost", "");
+  try {
+    count(db, "counters");
+  } catch (const nervix::error &e) { /* a query can be the first to notice the lost connection */
+    CHECK(e.status == NX_ERR_CONNECT);
+  }
   CHECK(count(db, "counters") == 1);
 }
 
@@ -301,6 +308,8 @@ int main() {
   const char *settings[] = {PATIENT, "domain", "shop", "dates", "native", nullptr};
   const nervix::connection db(nervix::session(open_with(settings)), PATIENCE);
   db.execute("CREATE DATABASE shop");
+  THROWS(nervix::connect("typo", {{"connect_timeout", "2m"}}), NX_ERR_REFUSED, "domain.unknown", "typo");
+  THROWS(db.query<string>("SELECT $1", string(5 << 20, 'x')), NX_ERR_ARGUMENT, "argument.invalid", "the limit is");
   round_trips(db);
   mismatches(db);
   appenders(db);

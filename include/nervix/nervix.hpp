@@ -408,12 +408,19 @@ class connection : public statement_runner<connection> {
   }
 };
 
-/* Connects to a database. The settings are those of nx_session_open; without any, the context file says where the node is. */
+/* Connects to a database, which must exist unless its name is empty.
+ * The settings are those of nx_session_open; without any, the context file says where the node is. */
 inline connection connect(const std::string &database, const std::map<std::string, std::string> &settings = {}) {
   std::vector<const char *> words = {"domain", internal::argument(database), "dates", "native"};
   for (const auto &[key, value] : settings) words.insert(words.end(), {internal::argument(key), internal::argument(value)});
   words.push_back(nullptr);
-  return connection(internal::await<session>(nx_session_open, words.data(), NX_FOREVER));
+  connection db(internal::await<session>(nx_session_open, words.data(), NX_FOREVER));
+  try {
+    if (!database.empty()) db.execute("SHOW VIEWS");
+  } catch (const error &e) { /* the user may have no right to this statement */
+    if (!std::strcmp(e.code(), "domain.unknown")) throw;
+  }
+  return db;
 }
 
 } // namespace nervix

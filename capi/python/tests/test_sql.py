@@ -100,3 +100,35 @@ def test_append(connection: nervix.Connection, domain: str) -> None:
             (2, -3, None, None),
             (3, None, last, "x"),
         ]
+
+
+def test_query_returns_far_dates(connection: nervix.Connection, domain: str) -> None:
+    days = [date.min, None, date.max]
+    query = "SELECT unnest($1::DATE[]) AS day"
+    midnights = [day and datetime.combine(day, time(), timezone.utc) for day in days]
+    assert [row["day"] for row in connection.query(query, [days])] == midnights
+    with nervix.connect(domain=domain, dates="native") as native:
+        assert [row["day"] for row in native.query(query, [days])] == days
+
+
+def test_append_names_columns_like_sql(connection: nervix.Connection) -> None:
+    connection.execute("CREATE TABLE t (UserId INTEGER, doc JSON)")
+    connection.execute("START")
+    for rows in ([{"UserId": 1}], iter([{"USERID": 2}]), pyarrow.table({"UserId": [3]})):
+        connection.append("t", rows)
+    assert [row["userid"] for row in connection.query("FROM t ORDER BY 1")] == [1, 2, 3]
+    with fails("batch.invalid", "UserId"):
+        connection.append("t", [{"UserId": 1, "userid": 2}])
+    with fails("expr.arguments", "column `doc`") as caught:
+        connection.append("t", [{"doc": "{"}])
+    assert caught.value.sqlstate == "22000"
+
+
+def test_append_converts_large_batches(connection: nervix.Connection) -> None:
+    connection.execute("CREATE TABLE t (id BIGINT PRIMARY KEY, doc JSON, pair BIGINT[2] CHECK (pair[1] = id))")
+    connection.execute("START")
+    rows = [{"id": i, "doc": str(i) if i % 7 else None, "pair": [i, 0]} for i in range(9000)]
+    with fails("write.duplicate"):
+        connection.append("t", [*rows, rows[0]])
+    assert connection.append("t", rows) == len(rows)
+    assert connection.query("SELECT id, doc::TEXT AS doc, pair FROM t ORDER BY id").to_pylist() == rows

@@ -158,10 +158,8 @@ func testTransactionObjects(t *testing.T, n *nodes.Node) {
 	nodes.Equal(t, client.SQLState(err), "40001")
 
 	tx = nodes.Must(s.Begin(ctx, domain, client.RepeatableRead))
-	nodes.NoError(t, run(tx, "CREATE TABLE u (id BIGINT)"))
-	nodes.NoError(t, run(tx, "INSERT INTO u VALUES (1)"))
+	expectError(t, run(tx, "CREATE TABLE u (id BIGINT)"), client.ErrArgument, "argument.invalid")
 	nodes.NoError(t, tx.Commit(ctx))
-	nodes.Equal(t, typedRows(t, s, domain, "SELECT id FROM u"), `I64 {"id":1}`)
 	_, err = s.Begin(ctx, "nowhere", client.RepeatableRead)
 	expectError(t, err, client.ErrRefused, "domain.unknown")
 }

@@ -33,13 +33,36 @@ def append_rows(open_appender: Callable[[str], Handle], table: str, rows: Rows, 
 def _with_names(row_type: Field, rows: Any) -> tuple[Any, set[str]]:
     """Consumes rows, and returns them with the names of their columns. batches() reports invalid ones."""
     if exported := export_arrow(rows):
-        columns = Field.read(exported.schema).children if exported.schema.release else ()
-        return exported, {column.name for column in columns}
+        if not exported.schema.release:
+            return exported, set()
+        given = Field.read(exported.schema)
+        columns = tuple(column._replace(name=_column_name(row_type, column.name)) for column in given.children)
+        return exported._replace(renamed=given._replace(children=columns)), {column.name for column in columns}
     if isinstance(rows, (str, bytes, Mapping)) or not isinstance(rows, Iterable):
         return rows, set()
     if not isinstance(rows, (list, tuple)):
-        rows = [snapshot(row_type, row) for row in rows]
-    return rows, {name for row in rows if isinstance(row, Mapping) for name in row}
+        rows = [snapshot(row_type, _with_column_names(row_type, row)) for row in rows]
+    names = {name for row in rows if isinstance(row, Mapping) for name in row}
+    column_names = {_column_name(row_type, name) for name in names}
+    if column_names != names:
+        rows = [_with_column_names(row_type, row) for row in rows]
+    return rows, column_names
+
+
+def _column_name(row_type: Field, name: str) -> str:
+    """Returns the column that a name stands for, or else the name. As in SQL, its case need not match."""
+    columns = [column.name for column in row_type.children]
+    if name in columns or not isinstance(name, str):
+        return name
+    return next((column for column in columns if column.lower() == name.lower()), name)
+
+
+def _with_column_names(row_type: Field, row: Any) -> Any:
+    """Renames the members of a row. One that names a column twice is left for batches() to report."""
+    if not isinstance(row, Mapping) or row.keys() <= {column.name for column in row_type.children}:
+        return row
+    renamed = {_column_name(row_type, name): value for name, value in row.items()}
+    return renamed if len(renamed) == len(row) else row
 
 
 def _commit_rows(handle: Handle, rows: Any, deadline: Deadline) -> int:

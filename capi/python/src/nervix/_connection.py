@@ -51,7 +51,7 @@ def connect(
     else ~/.config/nervix/context.json, unless server is given. These settings override the file: server,
     seeds, ca_file, ca_pem, user, password, domain, program, connect_timeout, idle_timeout, credit, dates,
     processors and memory_limit. Durations and sizes have a unit, as in "10s" and "8MiB". With
-    dates="native", streams return a DATE as a date instead of the datetime of its midnight.
+    dates="native", queries and streams return a DATE as a date instead of the datetime of its midnight.
     """
     deadline = Deadline(timeout)
     words = []
@@ -64,7 +64,7 @@ def connect(
     terminated = (c_char_p * (len(words) + 1))(*words)
     session = Owned(lib.nx_session_release)
     interruptible(lambda: call(lib.nx_session_open, terminated, deadline.left_ns(), byref(session)))
-    return Connection(Handle("connection", session))
+    return Connection(Handle("connection", session), native_dates=settings.get("dates") == "native")
 
 
 @dataclass(frozen=True)
@@ -101,8 +101,9 @@ class _StreamHandle(Handle):
 class Connection:
     """A session, which reconnects by itself. Threads share its default domain and its transaction."""
 
-    def __init__(self, session: Handle) -> None:
+    def __init__(self, session: Handle, *, native_dates: bool = False) -> None:
         self._session = session
+        self._native_dates = native_dates
         self._lock = threading.RLock()  # guards the two sets
         self._streams: WeakSet[Handle] = WeakSet()
         self._producers: WeakSet[Producer] = WeakSet()
@@ -141,11 +142,11 @@ class Connection:
         """Executes a SELECT, or a write with RETURNING.
 
         A node returns at most 10,000 rows and about 4 MiB. A larger result raises "query.truncated",
-        unless partial is set. stream() has no limit. A DATE is the datetime of its midnight, from 1678 to
-        2261; for others, use stream() with dates="native".
+        unless partial is set. stream() has no limit. A DATE is the datetime of its midnight, unless the
+        connection has dates="native".
         """
         response = self._execute(statement, parameters, domain, None, timeout)
-        result = QueryResult(from_c(lib.nx_result_json(response)))
+        result = QueryResult(from_c(lib.nx_result_json(response)), native_dates=self._native_dates)
         result.warnings = warnings_of_result(response)
         if result.omitted and not partial:
             raise Error(

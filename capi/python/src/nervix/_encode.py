@@ -142,6 +142,8 @@ def _convert(field: Field, values: Sequence[Any]) -> Any:
             return list(map(bytes, values))
         case "tsn":
             return struct.pack(f"={len(values)}q", *(values if types == {int} else map(to_ns, values)))
+        case "tsu":  # only the midnights of a DATE in the result of a query
+            return struct.pack(f"={len(values)}q", *(to_days(value) * 86_400 * 10**6 for value in values))
         case "tdD":
             return struct.pack(f"={len(values)}i", *map(to_days, values))
         case "ttu":

@@ -36,6 +36,7 @@ class ArrowInput(NamedTuple):
 
     schema: Schema
     arrays: Iterable[Array]
+    renamed: Field | None = None  # the schema with the names by which its columns are matched
 
 
 def export_arrow(rows: Any) -> ArrowInput | None:
@@ -58,7 +59,7 @@ def export_arrow(rows: Any) -> ArrowInput | None:
 def batches(schema: Schema, rows: Any) -> Iterable[Array]:
     """Returns arrays of any length. Each is valid until the next is requested."""
     if exported := export_arrow(rows):
-        return _from_arrow(schema, exported.schema, exported.arrays)
+        return _from_arrow(schema, exported)
     if isinstance(rows, (str, bytes, Mapping)) or not isinstance(rows, Iterable):
         raise invalid_batch(f"expected a list of dicts or an Arrow table, got {type(rows).__name__}")
     row_type = Field.read(schema)
@@ -108,17 +109,18 @@ def _column_positions(schema: Field, source: Field) -> dict[str, int]:
     return positions
 
 
-def _from_arrow(target: Schema, source: Schema, arrays: Iterable[Array]) -> Iterable[Array]:
+def _from_arrow(target: Schema, data: ArrowInput) -> Iterable[Array]:
+    source, arrays, renamed = data
     if not source.release:
         raise invalid_batch("the Arrow data was already consumed")
     if lib.schema_matches(byref(target), byref(source)):
         return arrays
-    return _convert_arrays(target, source, arrays)
+    return _convert_arrays(target, source, renamed or Field.read(source), arrays)
 
 
-def _convert_arrays(target: Schema, source: Schema, arrays: Iterable[Array]) -> Iterator[Array]:
+def _convert_arrays(target: Schema, source: Schema, given: Field, arrays: Iterable[Array]) -> Iterator[Array]:
     """Reorders the columns, and copies only those whose type differs."""
-    wanted, given = Field.read(target), Field.read(source)
+    wanted = Field.read(target)
     positions = _column_positions(wanted, given)
     first_row = 0
     for array in arrays:

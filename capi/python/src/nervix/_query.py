@@ -14,6 +14,7 @@ from ._errors import Error
 from ._warnings import ResultWarning
 
 _TYPE_TOKEN = re.compile(r'"[^"]*"|\w+|[)>]')
+_DATE_LENGTH = len("2026-03-01")
 _SCALAR_KINDS = {"BOOL": "b", "STRING": "u", "BYTES": "z", **{name: kind for kind, (name, _) in NUMBERS.items()}}
 
 
@@ -27,7 +28,7 @@ class QueryResult(Table):
 
     warnings: tuple[ResultWarning, ...] = ()
 
-    def __init__(self, response: str) -> None:
+    def __init__(self, response: str, *, native_dates: bool = False) -> None:
         # Numbers stay text until their type is known, which keeps decimals exact.
         data = json.loads(response or "{}", parse_float=str, parse_int=str)
         if not isinstance(data, dict) or not data.keys() >= {"columns", "rows", "omitted"}:
@@ -37,7 +38,10 @@ class QueryResult(Table):
         for column in data["columns"]:
             masked = rows and rows[0].get(column["name"]) == "<masked>"
             tokens = _TYPE_TOKEN.findall("STRING" if masked else column["type"])
-            fields.append(_parse_type(column["name"], deque(tokens)))
+            field = _parse_type(column["name"], deque(tokens))
+            if column.get("date") and not masked:
+                field = _date_field(field, [row.get(field.name) for row in rows], native_dates)
+            fields.append(field)
         self._schema = Field("", "+s", nullable=False, children=tuple(fields))
         self._rows = [_from_json(self._schema, row) for row in rows]
         self.omitted = int(data["omitted"])
@@ -48,6 +52,15 @@ class QueryResult(Table):
 
     def __len__(self) -> int:
         return len(self._rows)
+
+
+def _date_field(field: Field, values: list[str | None], native: bool) -> Field:
+    """Returns the type of a DATE column, which the node has declared as a timestamp."""
+    if native:
+        return Field(field.name, "tdD")
+    if all(value is None or "1677-09-22" <= value[:_DATE_LENGTH] <= "2262-04-11" for value in values):
+        return field
+    return field._replace(kind="tsu")  # nanoseconds cannot hold these
 
 
 def _parse_type(name: str, tokens: deque[str]) -> Field:
@@ -94,6 +107,8 @@ def _from_json(field: Field, value: Any) -> Any:
     match field.kind:
         case "f" | "g":
             return float(value)
+        case "tdD" | "tsu":
+            return value[:_DATE_LENGTH]
         case "z":
             return base64.b64decode(value)
         case "+s":
