@@ -27,7 +27,8 @@ func (b *Binder) functionTable(call *ast.FunctionTable, around enclosing) *scope
 	b.dependOn(ident.Ref{Kind: ident.KindFunction, Name: def.DefName()})
 	input := b.from(call.Input, around)
 	node := &plan.Function{Place: b.step(), Input: input.node, Definition: def, Changes: call.Changes}
-	node.Arguments = b.guestArguments(call, input)
+	converter := b.guestTypesOf(call, input)
+	node.Arguments = converter.guestArguments(call, input)
 	node.Partition = b.scalarClause("PARTITION BY", input).expressions(call.PartitionBy)
 	if !plan.OuterColumns(node).Empty() {
 		b.Fail(fault.SQLUnsupported, "the input of a function cannot depend on an outer query",
@@ -37,12 +38,33 @@ func (b *Binder) functionTable(call *ast.FunctionTable, around enclosing) *scope
 		b.Warn(fault.SQLType, "a constant after PARTITION BY is part of the key, not an argument of "+call.Name.Text,
 			"to pass it to the guest, write name => value")
 	}
-	return b.guestResults(call, node)
+	return converter.guestResults(call, node)
+}
+
+func (b *Binder) functionArgument(argument ast.FunctionArgument, input *scope) *plan.Expr {
+	return typed(b.scalarClause("the arguments of a function", input).expressions([]*ast.SQLExpr{argument.Value})[0])
+}
+
+// guestTypesOf returns the conversions that a call has chosen.
+func (b *Binder) guestTypesOf(call *ast.FunctionTable, input *scope) guestTypes {
+	converter := guestTypes{Binder: b}
+	for _, argument := range call.Arguments {
+		if !strings.EqualFold(argument.Name.Text, losslessOption) {
+			continue
+		}
+		value := b.functionArgument(argument, input)
+		converter.lossless = value.IsBool(true)
+		if !converter.lossless && !value.IsBool(false) {
+			b.FailAt(argument.Value.Span, fault.SQLType, losslessOption+" must be true or false",
+				"write "+losslessOption+" => true")
+		}
+	}
+	return converter
 }
 
 // guestArguments returns the fields that a guest gets: the operation of a change, the columns of the input,
 // and the named arguments.
-func (b *Binder) guestArguments(call *ast.FunctionTable, input *scope) []plan.Field {
+func (b guestTypes) guestArguments(call *ast.FunctionTable, input *scope) []plan.Field {
 	var outputs []plan.Output
 	var values []*plan.Expr
 	add := func(name string, value *plan.Expr) {
@@ -61,8 +83,9 @@ func (b *Binder) guestArguments(call *ast.FunctionTable, input *scope) []plan.Fi
 		b.toGuest(column.name, value, add)
 	}
 	for _, argument := range call.Arguments {
-		value := b.scalarClause("the arguments of a function", input).expressions([]*ast.SQLExpr{argument.Value})[0]
-		b.toGuest(argument.Name.Text, typed(value), add)
+		if !strings.EqualFold(argument.Name.Text, losslessOption) {
+			b.toGuest(argument.Name.Text, b.functionArgument(argument, input), add)
+		}
 	}
 	fields := b.PublicFields(outputs)
 	for i, value := range values {
@@ -72,7 +95,7 @@ func (b *Binder) guestArguments(call *ast.FunctionTable, input *scope) []plan.Fi
 }
 
 // guestResults sets the fields that the guest of a call writes, and returns the declared columns.
-func (b *Binder) guestResults(call *ast.FunctionTable, node *plan.Function) *scope {
+func (b guestTypes) guestResults(call *ast.FunctionTable, node *plan.Function) *scope {
 	sensitive := anySensitive(plan.Exprs(node)) // a guest can put anything that it has seen into any result
 	var results []plan.Output
 	read := func(name string, t plan.Type) *plan.Expr {

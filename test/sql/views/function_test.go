@@ -61,6 +61,7 @@ func TestTableFunction(t *testing.T) {
 		"CREATE VIEW v AS FROM readings r, hot((FROM readings WHERE sensor = r.sensor))": "sql.unsupported",
 		"CREATE VIEW v AS FROM hot(readings, sensor => 1)":                               "sql.name",
 		"CREATE VIEW v AS FROM hot(readings, a => 1, 2)":                                 "sql.unsupported",
+		"CREATE VIEW v AS FROM hot(readings, _lossless => 1)":                            "sql.type",
 		"DROP FUNCTION hot":                             "object.referenced",
 		fmt.Sprintf(create, "a INT, a INT", "hot.wasm"): "sql.name",
 		fmt.Sprintf(create, "a INT", "readme"):          "resource.file_unknown",
@@ -96,25 +97,33 @@ func TestUpgradeTableFunction(t *testing.T) {
 	shows(t, w.Exec("d", "DESCRIBE VIEW v"), "counting: exact")
 }
 
-// Each value passes through a guest that reads it and writes it again.
+type typedValue struct{ typ, value string }
+
+var guestValues = []typedValue{
+	{"DECIMAL(38,10)", "'1234567890123456789012345678.0123456789'"},
+	{"DATE", "'2026-03-01'"},
+	{"TIME", "'23:59:59.123456'"},
+	{"INTERVAL", "'14 months 3 days 1.5 seconds'"},
+	{"JSON", `'{"a":1}'`},
+	{"INT[]", "[1, 2]"},
+	{"DATE[]", "['2026-03-01']"},
+	{"VARCHAR[][]", "[['a'], []]"},
+	{"DECIMAL(5,2)[]", "[1.25]"},
+	{"MAP(VARCHAR, DOUBLE)", "MAP {'a': 1.5}"},
+	{"STRUCT(a INT, b VARCHAR)[]", "[{a: 1, b: NULL}]"},
+}
+
 func TestFunctionTypes(t *testing.T) {
 	t.Parallel()
+	checkFunctionTypes(t, guestValues, "")
+}
+
+// checkFunctionTypes passes each value, and a null of its type, through a guest that writes it again.
+func checkFunctionTypes(t *testing.T, cases []typedValue, options string) {
 	w := nodes.NewWorkspace(t)
 	w.Write("guests/mirror.wasm", string(nodes.ReadFile(t, "../../../wasm/guest/testdata/tests/c_mirror.wasm")))
 	var columns, values []string
-	for i, c := range []struct{ typ, value string }{
-		{"DECIMAL(38,10)", "'1234567890123456789012345678.0123456789'"},
-		{"DATE", "'2026-03-01'"},
-		{"TIME", "'23:59:59.123456'"},
-		{"INTERVAL", "'14 months 3 days 1.5 seconds'"},
-		{"JSON", `'{"a":1}'`},
-		{"INT[]", "[1, 2]"},
-		{"DATE[]", "['2026-03-01']"},
-		{"VARCHAR[][]", "[['a'], []]"},
-		{"DECIMAL(5,2)[]", "[1.25]"},
-		{"MAP(VARCHAR, DOUBLE)", "MAP {'a': 1.5}"},
-		{"STRUCT(a INT, b VARCHAR)[]", "[{a: 1, b: NULL}]"},
-	} {
+	for i, c := range cases {
 		columns = append(columns, fmt.Sprintf("c%d %s", i, c.typ))
 		values = append(values, fmt.Sprintf("CASE WHEN id = 1 THEN CAST(%s AS %s) END AS c%d", c.value, c.typ, i))
 	}
@@ -129,7 +138,21 @@ func TestFunctionTypes(t *testing.T) {
 		done.Must(t)
 		return done.Stdout
 	}
-	require.Equal(t, run("SELECT * FROM f(v, most => 2.5::DOUBLE)"), run("SELECT *, 2.5::DOUBLE AS most FROM v"))
+	require.Equal(t, run("SELECT * FROM f(v, most => 2.5::DOUBLE"+options+")"), run("SELECT *, 2.5::DOUBLE AS most FROM v"))
+}
+
+func TestLosslessFunctionTypes(t *testing.T) {
+	t.Parallel()
+	cases := append([]typedValue{
+		{"DATE", "'9999-12-31'"},
+		{"DATE[]", "['0001-01-01', NULL]"},
+		{"INT[]", "[NULL, 2]"},
+		{"DECIMAL(5,2)[][]", "[[1.25, NULL], NULL, []]"},
+		{"MAP(VARCHAR, DOUBLE)", "MAP {'a': NULL, 'b': 1.5}"},
+		{"STRUCT(a INT)[]", "[{a: NULL}, NULL]"},
+		{"STRUCT(a INT, b STRUCT(c INT[]))", "{a: NULL, b: NULL}"},
+	}, guestValues...)
+	checkFunctionTypes(t, cases, ", _lossless => true")
 }
 
 func TestFunctionReadsChanges(t *testing.T) {
