@@ -30,7 +30,8 @@ type Instance struct {
 	prev, next *Instance // of the engine's list
 
 	op       protocol.Op
-	begun    bool // the operation's first call is made
+	allow    uint8 // see Request.Allow
+	begun    bool  // the operation's first call is made
 	now      int64
 	turn     uint64
 	handle   int64
@@ -64,7 +65,11 @@ func (c *crossing) done() {
 // Begin implements protocol.Guest.
 func (i *Instance) Begin(op protocol.Op, now vtime.Logical) {
 	i.op, i.begun, i.now = op, false, now.NS()
+	i.allow = opTable[op].allow
 }
+
+// AllowTimeouts lets the operation that has just begun request timeouts, whatever its kind.
+func (i *Instance) AllowTimeouts() { i.allow |= AllowTimeout }
 
 // Alloc calls nervix_alloc(size) and lends the range to write into. The buffer may have moved since
 // the last call.
@@ -195,7 +200,7 @@ func (i *Instance) fill(req *Request, begin bool) {
 	req.MaxBuffer = lim.MaxBuffer
 	if begin {
 		req.Begin, req.Fuel, req.Ticks, req.Ceiling = true, i.spec.Fuel, lim.ticks(), i.spec.Memory
-		req.Now, req.NextHandle, req.Allow = i.now, i.handle, opTable[i.op].allow
+		req.Now, req.NextHandle, req.Allow = i.now, i.handle, i.allow
 	}
 }
 

@@ -38,6 +38,8 @@ type callback struct {
 	state           []byte
 	emits, advances bool
 	err             error
+	// unrenewed has those of its timeouts that the guest's create does not request.
+	unrenewed []timeout
 }
 
 // deliver makes one callback toward passing rows that arrived at one time to the guest of a key. It takes
@@ -157,19 +159,25 @@ func (c *callback) finish(m *machine, s *stateful.Step, k *key) bool {
 	}
 
 	// Nothing can fail from here on, so the callback has all of its effects or none.
+	var trial *timeoutTrial
 	switch {
 	case c.err != nil:
 		m.callbackFailed(s, k, c)
 	case c.advances:
+		trial = m.assessTimeouts(k, c)
 		m.advance(s, k, c)
 	default:
+		g.transfer.exact = g.transfer.exact && len(c.unrenewed) == 0
 		m.updateInbox(s, k, c.unstored)
 		if k.cursor > k.furthestCursor {
 			k.furthestCursor, k.failures = k.cursor, 0
 		}
 	}
 	m.caller.ReleaseOutput()
-	if c.err == nil && c.advances {
+	if trial != nil {
+		trial.creation = newCreation(s, k, c.at)
+		m.start(s, k, trial)
+	} else if c.err == nil && c.advances {
 		m.checkRedelivery(s, k)
 	}
 	return c.err == nil
@@ -181,6 +189,11 @@ func (*callback) discard(m *machine) { m.caller.ReleaseOutput() }
 func (c *callback) changesState(s *stateful.Step, k *key) bool {
 	_, before := readPoint(s, k.branch)
 	return !bytes.Equal(before, c.state)
+}
+
+// hasEffect reports whether a callback has done anything, given the state before it.
+func (c *callback) hasEffect(before []byte) bool {
+	return c.emits || len(c.answer.Timeouts) > 0 || c.advances && !bytes.Equal(before, c.state)
 }
 
 // holdsRows reports whether the output that a ledger has last checked leaves any row undecided.

@@ -3,11 +3,13 @@
 package invoker
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/stateful"
@@ -20,16 +22,22 @@ const (
 	releaseRows = 1024
 	releaseFuel = 5_000
 
+	// defaultMaxQueuedBytes is the size of a partition's changes above which it drops further epochs.
+	defaultMaxQueuedBytes = 4 << 30
+
 	indexKeySize = 8 + 16
 	// changeHeader is the number of bytes before the row in a value of tableChanges.
 	changeHeader = 2*stateful.WordSize + indexKeySize
 )
+
+var queuedBytesKey = []byte{0}
 
 // changeLog turns weighted input into the net changes of each epoch, so that a guest sees no row that its
 // relation never had. Each key group numbers its epochs itself. The changes of an epoch are open until it is
 // complete, and then sealed. Sealed changes move to the inboxes: first the deletes, then the inserts.
 //
 //	tableChangeCounters  (shared)                                   openEpoch:i64 arrivals:i64
+//	                     (shared) queuedBytesKey                    bytes:i64
 //	tableChanges         (shared) epoch:u64 inserts:u8 arrival:u64  weight:i64 branch:u64 indexKey row
 //	tableChangeIndex     epoch:u64 digest:u128                      the key in tableChanges
 //
@@ -37,6 +45,9 @@ const (
 type changeLog struct {
 	// open and sealed list the key groups that may have such changes.
 	open, sealed groupSet
+	// bytes is the size of the values in tableChanges. overflowing means that the open epoch is dropped.
+	bytes       int64
+	overflowing bool
 
 	// Scratch space.
 	fields rowcodec.Encoder
@@ -65,6 +76,19 @@ func (g *groupSet) pop() (group uint8) {
 func (c *changeLog) hasOpen() bool   { return len(c.open.list) > 0 }
 func (c *changeLog) hasSealed() bool { return len(c.sealed.list) > 0 }
 
+// canReleaseChanges reports whether sealed changes can move on. They stay while the inboxes are full, so that
+// the limit of the log also covers the keys that are blocked.
+func (m *machine) canReleaseChanges() bool {
+	return m.changes.hasSealed() && m.activeRows < maxInboxRows
+}
+
+// addBytes accounts for a value that enters or leaves tableChanges.
+func (c *changeLog) addBytes(state keyed.State, group uint8, n int) {
+	value, _ := state.Update(keyed.Shared(group), tableChangeCounters, queuedBytesKey, stateful.WordSize)
+	stateful.PutWord(value, 0, stateful.Word(value, 0)+int64(n))
+	c.bytes += int64(n)
+}
+
 // addToCounters advances the counters of a key group, and returns their new values.
 func addToCounters(state keyed.State, group uint8, epochs, arrivals int64) (openEpoch, arrival uint64) {
 	value, _ := state.Update(keyed.Shared(group), tableChangeCounters, nil, 2*stateful.WordSize)
@@ -77,7 +101,11 @@ func addToCounters(state keyed.State, group uint8, epochs, arrivals int64) (open
 
 // recover finds the key groups that have stored changes.
 func (c *changeLog) recover(state keyed.State) {
+	c.bytes = 0
 	for group := range keyed.Groups {
+		if value, ok := state.Get(keyed.Shared(uint8(group)), tableChangeCounters, queuedBytesKey); ok {
+			c.bytes += stateful.Word(value, 0)
+		}
 		state.ScanKeys(keyed.Shared(uint8(group)), tableChanges, nil, func(_, _ []byte) bool {
 			c.open.add(uint8(group))
 			c.sealed.add(uint8(group))
@@ -97,6 +125,9 @@ func (c *changeLog) seal(state keyed.State) {
 
 // collectChanges adds weighted rows to the open epoch.
 func (m *machine) collectChanges(s *stateful.Step, in *stateful.Input) {
+	if m.dropOverflow(s, in) {
+		return
+	}
 	c, all := &m.changes, rows{record: in.Batch.Record, low: in.Batch.Low, high: in.Batch.High}
 	columns, weights := in.Split(model.RowSchema{Weight: m.config.Plan.Weight})
 	if ast.FunctionOf(m.config.Plan.Definition) != "" {
@@ -111,7 +142,7 @@ func (m *machine) collectChanges(s *stateful.Step, in *stateful.Input) {
 		c.value = c.fields.AppendRow(c.value[:0], row)
 		digest := xxh3.Hash128(c.value).Bytes()
 		indexKey := append(numberKey(epoch), digest[:]...)
-		weight := mergeChange(s.State, b, indexKey, weights.At(row))
+		weight := c.merge(s.State, b, indexKey, weights.At(row))
 		if weight == 0 {
 			continue
 		}
@@ -125,12 +156,36 @@ func (m *machine) collectChanges(s *stateful.Step, in *stateful.Input) {
 		c.value = m.encodeRow(c.value, s, all, row)
 		s.State.Put(keyed.Shared(b.Group()), tableChanges, changeKey, c.value)
 		s.State.Put(b, tableChangeIndex, indexKey, changeKey)
+		c.addBytes(s.State, b.Group(), len(c.value))
 	}
 }
 
-// mergeChange adds a weight to the open change of an equal row, as far as that keeps its sign. It returns
+// dropOverflow reports whether the log has no room for the open epoch, and then marks the view. Epochs are
+// dropped whole, because a part of one can have rows that the relation never had.
+func (m *machine) dropOverflow(s *stateful.Step, in *stateful.Input) bool {
+	c := &m.changes
+	if !c.hasOpen() {
+		c.overflowing = c.bytes > cmp.Or(m.config.MaxQueuedBytes, defaultMaxQueuedBytes)
+	}
+	if !c.overflowing {
+		return false
+	}
+	event := loss.Event{
+		Kind: loss.MissedChange, Cause: "the guests of " + m.name() + " were too far behind, so changes were dropped",
+	}
+	for _, b := range in.All() {
+		c.open.add(b.Group())
+		event.Count++
+	}
+	if event.Count > 0 {
+		s.Losses = append(s.Losses, event)
+	}
+	return true
+}
+
+// merge adds a weight to the open change of an equal row, as far as that keeps its sign. It returns
 // the rest, which needs a new change.
-func mergeChange(state keyed.State, b keyed.Branch, indexKey []byte, weight int64) (rest int64) {
+func (c *changeLog) merge(state keyed.State, b keyed.Branch, indexKey []byte, weight int64) (rest int64) {
 	changeKey, ok := state.Get(b, tableChangeIndex, indexKey)
 	if !ok {
 		return weight
@@ -143,6 +198,7 @@ func mergeChange(state keyed.State, b keyed.Branch, indexKey []byte, weight int6
 		stateful.PutWord(value, 0, sum)
 		return 0
 	}
+	c.addBytes(state, b.Group(), -len(value))
 	state.Delete(keyed.Shared(b.Group()), tableChanges, changeKey)
 	state.Delete(b, tableChangeIndex, indexKey)
 	return sum
@@ -157,7 +213,7 @@ func (m *machine) releaseChanges(s *stateful.Step) {
 
 	// A change with more copies than there is room for stays, with the rest of them.
 	var released [][]byte
-	size := 0
+	size, freed := 0, 0
 	hasRoom := func() bool { return len(released) < releaseRows && size < maxRedeliveryBytes }
 	s.State.Scan(shared, tableChanges, nil, numberKey(openEpoch), false, func(changeKey, value []byte) bool {
 		if len(value) < changeHeader+inboxHeader {
@@ -175,9 +231,11 @@ func (m *machine) releaseChanges(s *stateful.Step) {
 			s.State.Put(shared, tableChanges, changeKey, value)
 		} else {
 			s.State.Delete(shared, tableChanges, changeKey)
+			freed += len(value)
 		}
 		return hasRoom()
 	})
+	c.addBytes(s.State, group, -freed)
 	if !hasRoom() {
 		c.sealed.add(group)
 	}

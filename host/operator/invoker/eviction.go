@@ -9,12 +9,13 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/operator/stateful"
-	"github.com/nervix-go/nervix/host/operator/wasmproc/inputs"
-	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // maxEvictedRows is the most rows that an evicted guest may hold. Its next row redelivers them all.
 const maxEvictedRows = 4096
+
+// maxEvictedTimeouts is the same for timeouts that are stored one by one.
+const maxEvictedTimeouts = 4096
 
 // evictable reports whether a new instance can replace the guest of a key without changing any result.
 func (m *machine) evictable(k *key) bool {
@@ -61,14 +62,10 @@ func (t *redeliveryTrial) run(m *machine) {
 	t.creation.run(m)
 	defer t.creation.discard(m)
 	t.noRoom = fault.Has(t.creation.err, fault.WasmBudget)
-	g := &instance{Guest: t.creation.guest, ledger: protocol.NewLedger(1)}
-	if t.creation.err != nil || m.caller.Encode(t.row.record, g.ledger.Next()) != nil {
+	if t.creation.err != nil {
 		return
 	}
-	g.held = inputs.Retained{{First: g.ledger.Issue(1), Rows: 1, Record: t.row.record, Low: t.row.low, High: t.row.high}}
-	c := callback{op: protocol.OpBatch, guest: g, now: t.creation.now, seenRows: 1}
-	c.run(m)
-	c.discard(m)
+	c := t.creation.tryRow(m, t.row, 1)
 	t.harmless = c.err == nil && !c.emits && bytes.Equal(c.state, t.creation.state)
 }
 

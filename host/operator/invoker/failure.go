@@ -153,7 +153,7 @@ func (e guestError) Error() string {
 	if errors.As(e.cause, &failure) {
 		text = string(failure.Stage) + " failed: " + protocol.Plain(failure.Cause)
 		if failure.Stage == protocol.StageInstantiation && fault.Has(e.cause, fault.WasmBudget) {
-			text += "; no guest can be evicted, so raise --max-guests, or have them request their timeouts in create"
+			text += "; no guest can be evicted, so raise --max-guests, or have them request their timeouts in restore"
 		}
 	}
 	return e.where + ": " + text

@@ -55,9 +55,10 @@ type creation struct {
 	now vtime.Logical
 	at  int64
 
-	guest  protocol.Guest
-	answer protocol.Answer
-	err    error
+	guest protocol.Guest
+	// answer is that of the guest's create, and restored that of its restore.
+	answer, restored protocol.Answer
+	err              error
 }
 
 func newCreation(s *stateful.Step, k *key, at int64) *creation {
@@ -80,12 +81,19 @@ func (c *creation) run(m *machine) {
 		m.caller, c.err = wasmproc.NewCaller(config.Context, config.Modules, &config.Plan.WASM, config.DomainType)
 	}
 	if c.err == nil {
-		c.guest, c.answer, c.err = m.caller.Instantiate(c.key, c.state, c.firstHandle, c.now, c.alloc)
+		c.guest, c.answer, c.err = m.caller.Instantiate(c.key, c.firstHandle, c.now, c.alloc)
+	}
+	if c.err != nil || len(c.state) == 0 {
+		return
+	}
+	c.restored, c.err = m.caller.Restore(c.guest, c.state, c.now)
+	if c.err != nil {
+		_ = c.guest.Close() // fails only during a call
 	}
 }
 
 func (c *creation) finish(m *machine, s *stateful.Step, k *key) bool {
-	m.fuel += instanceFuel + c.answer.FuelUsed
+	m.fuel += instanceFuel + c.answer.FuelUsed + c.restored.FuelUsed
 	if c.err != nil {
 		m.fail(s, k, c.err)
 		return false
@@ -96,9 +104,11 @@ func (c *creation) finish(m *machine, s *stateful.Step, k *key) bool {
 	s.Bench.Random(random[:])
 	k.guest = &instance{
 		Guest: c.guest, ledger: protocol.NewLedger(binary.LittleEndian.Uint64(random[:]) >> 2),
-		sequences: make(map[uint64][]uint64), unflushed: k.point.unflushed, initialMemory: c.answer.Memory,
+		sequences: make(map[uint64][]uint64), unflushed: k.point.unflushed,
+		initialMemory: max(c.answer.Memory, c.restored.Memory),
 	}
 	m.restoreTimeouts(s, k, c)
+	m.renewFromRestore(k.guest, c)
 	return true
 }
 
@@ -106,6 +116,19 @@ func (c *creation) discard(*machine) {
 	if c.err == nil && c.guest != nil {
 		_ = c.guest.Close() // fails only during a call
 	}
+}
+
+// tryRow passes one row to a temporary instance, and discards its output.
+func (c *creation) tryRow(m *machine, row rows, token uint64) *callback {
+	g := &instance{Guest: c.guest, ledger: protocol.NewLedger(token)}
+	call := &callback{op: protocol.OpBatch, guest: g, now: c.now, seenRows: 1}
+	call.err = m.caller.Encode(row.record, g.ledger.Next())
+	if call.err == nil {
+		g.held = inputs.Retained{{First: g.ledger.Issue(1), Rows: 1, Record: row.record, Low: row.low, High: row.high}}
+		call.run(m)
+		call.discard(m)
+	}
+	return call
 }
 
 // settle ends the tokens that the last callback has decided, and releases the batches that have no others.

@@ -46,7 +46,9 @@ type Config struct {
 	Pacing     Pacing
 	// ClockStart is the time at which a paced clock was started, in nanoseconds.
 	ClockStart int64
-	Log        *slog.Logger
+	// MaxQueuedBytes replaces defaultMaxQueuedBytes unless it is 0.
+	MaxQueuedBytes int64
+	Log            *slog.Logger
 }
 
 // Spec returns the description of an invoker for the driver.
@@ -89,6 +91,7 @@ type partition struct {
 	detached        detachedCall
 	changes         changeLog
 	redelivery      redeliveryCheck
+	timeoutCheck    timeoutCheck
 	usesTimeouts    bool // some guest has requested one
 	// recovered is set by the first step, whose domain time is startedAt.
 	recovered bool
@@ -194,7 +197,7 @@ func (m *machine) Finish(s *stateful.Step) {
 			m.current = k
 			m.serve(s, k)
 			m.schedule(s, k)
-		} else if m.changes.hasSealed() {
+		} else if m.canReleaseChanges() {
 			m.releaseChanges(s)
 		} else {
 			break
@@ -225,7 +228,7 @@ var errInboxFull = fmt.Errorf("its guests hold %d rows, so it takes no more; the
 // Status implements stateful.Runner. Input waits for the keys that are ready, so that inboxes grow only
 // while their guests fail or hold rows.
 func (m *machine) Status() stateful.RunnerStatus {
-	ready := !m.recovered || m.nextWake <= readyUntil || m.changes.hasSealed()
+	ready := !m.recovered || m.nextWake <= readyUntil || m.canReleaseChanges()
 	status := stateful.RunnerStatus{
 		NextTimer:   never,
 		Full:        ready || m.activeRows >= maxInboxRows,

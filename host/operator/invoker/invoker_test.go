@@ -8,12 +8,14 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/invoker"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
@@ -34,6 +36,9 @@ const program = `CREATE SCHEMA item (id I64); CREATE SCHEMA numbered (id I64, n 
 const (
 	counts, holds, keepsLast, countsKept, watches, watchesByClock, ticks = 0, 1, 5, 6, 7, 8, 9
 
+	// These are like watches, but request no timeout in create.
+	forgets, renewsInRestore, savesHandle = 1_000_000_007, 2_000_000_007, 3_000_000_007
+
 	invalid, traps, resets = -1, -2, -3
 )
 
@@ -41,8 +46,16 @@ const minute = int64(time.Minute)
 
 type fixture struct {
 	*statefultest.Harness
-	t   *testing.T
-	log *nodetest.Logs
+	t    *testing.T
+	log  *nodetest.Logs
+	lost *lossCounter
+}
+
+type lossCounter struct{ atomic.Uint64 }
+
+func (c *lossCounter) Record(_ ident.Ref, u loss.Update, _ func()) (wait bool) {
+	c.Add(u.Count)
+	return false
 }
 
 func start(t *testing.T, config invoker.Config) fixture { return startProgram(t, config, program) }
@@ -52,7 +65,10 @@ func startProgram(t *testing.T, config invoker.Config, program string) fixture {
 	t.Cleanup(w.Close)
 	log := new(nodetest.Logs)
 	config.Plan, config.Log = model.Find[model.Invoker](w.Graph, "i"), slog.New(slog.NewTextHandler(log, nil))
-	return fixture{statefultest.New(t, w, &config.Plan.Node, invoker.Spec(config), 1), t, log}
+	f := fixture{statefultest.New(t, w, &config.Plan.Node, invoker.Spec(config), 1), t, log, new(lossCounter)}
+	f.Losses = f.lost
+	f.Restart(2)
+	return f
 }
 
 func row(key, id int, at int64) statefultest.Row {
@@ -81,7 +97,7 @@ func TestInvoker(t *testing.T) {
 	config := tallyguest.Config(t, 3)
 	for name, test := range map[string]func(fixture){
 		"idle guests make room":           testEviction,
-		"guests with timeouts make room":  testEvictionWithTimeouts,
+		"a lost timeout is marked":        testLostTimeout,
 		"guests with rows make room":      testEvictionWithRows,
 		"guests that would recount stay":  testNoHarmfulEviction,
 		"timeouts are inherited":          testInheritedTimeouts,
@@ -91,6 +107,11 @@ func TestInvoker(t *testing.T) {
 		"timeouts keep their deadlines":   testRestoredTimeouts,
 	} {
 		t.Run(name, func(t *testing.T) { test(start(t, config)) })
+	}
+	for _, behavior := range []int{watches, renewsInRestore, savesHandle} {
+		t.Run(fmt.Sprint("guests with timeouts make room/", behavior), func(t *testing.T) {
+			testEvictionWithTimeouts(start(t, config), behavior)
+		})
 	}
 }
 
@@ -118,15 +139,38 @@ func (f fixture) expectFromEachKey(want string) {
 	f.expect("results", strings.TrimSpace(strings.Repeat(want+" ", 10)))
 }
 
-func testEvictionWithTimeouts(f fixture) {
-	f.feedKeys(watches, 1)
+func testEvictionWithTimeouts(f fixture, behavior int) {
+	f.feedKeys(behavior, 1)
 	f.SetNow(minute)
-	f.feedKeys(watches, 1)
+	f.feedKeys(behavior, 1)
 	f.Restart(2)
 	f.SetNow(3*minute - 1)
 	f.expect("results", "")
 	f.SetNow(3 * minute)
 	f.expectFromEachKey("2|2")
+	require.Equal(f.t, f.lost.Load(), 0)
+	require.Equal(f.t, f.log.Count("would ignore", "restore"), 0)
+}
+
+func testLostTimeout(f fixture) {
+	f.feed(forgets, 1)
+	require.Equal(f.t, f.log.Count("would ignore", "restore"), 1)
+
+	// A row after a restart supersedes the timeout, and the guest is not evicted.
+	f.Restart(1)
+	f.SetNow(minute)
+	f.feed(forgets, 1)
+	f.feedKeys(counts, 7)
+	f.expectFromEachKey("7|1")
+	f.SetNow(3 * minute)
+	f.expect("results", "2|2")
+	require.Equal(f.t, f.lost.Load(), 0)
+
+	f.feed(forgets, 1)
+	f.Restart(1)
+	f.SetNow(5 * minute)
+	f.expect("results", "")
+	require.Equal(f.t, f.lost.Load(), 1)
 }
 
 func testEvictionWithRows(f fixture) {

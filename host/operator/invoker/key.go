@@ -41,6 +41,8 @@ type pointHeader struct {
 	requestedAt      int64
 	// overlaps means that it has requested a timeout for a batch while another was pending.
 	overlaps bool
+	// transfer describes the timeouts that its create does not request.
+	transfer timeoutTransfer
 	// lastHandle is the greatest that was ever in tableTimeouts.
 	lastHandle int64
 	// seenBelow is a sequence number. The guest was holding the inbox rows below it when it saved its state.
@@ -48,8 +50,8 @@ type pointHeader struct {
 }
 
 // flags returns the boolean fields in the order of their bits.
-func (h *pointHeader) flags() [4]*bool {
-	return [...]*bool{&h.unflushed, &h.timed, &h.renewable, &h.overlaps}
+func (h *pointHeader) flags() [6]*bool {
+	return [...]*bool{&h.unflushed, &h.timed, &h.renewable, &h.overlaps, &h.transfer.doubtful, &h.transfer.exact}
 }
 
 func (h pointHeader) append(dst []byte) []byte {

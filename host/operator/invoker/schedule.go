@@ -100,7 +100,7 @@ func (m *machine) wakeTime(k *key) int64 {
 
 // wakeLimit returns the latest timer that is due. Timeouts wait for the changes that came before them.
 func (m *machine) wakeLimit() int64 {
-	if m.flushing || m.changes.hasSealed() {
+	if m.flushing || m.canReleaseChanges() {
 		return readyUntil
 	}
 	return max(m.timerLimit, readyUntil)
@@ -121,7 +121,7 @@ func (m *machine) retryDue() bool {
 func (m *machine) flushDue() bool { return m.conditions.Final && (!m.flushing || len(m.unvisited) > 0) }
 
 func (m *machine) hasWork() bool {
-	return !m.recovered || m.nextWake <= m.wakeLimit() || m.changes.hasSealed() || m.retryDue() || m.flushDue()
+	return !m.recovered || m.nextWake <= m.wakeLimit() || m.canReleaseChanges() || m.retryDue() || m.flushDue()
 }
 
 // nextKey returns a key that may have work now, or nil if none has.
@@ -135,7 +135,7 @@ func (m *machine) nextKey(s *stateful.Step) *key {
 		return k
 	}
 	switch {
-	case m.changes.hasSealed():
+	case m.canReleaseChanges():
 		return nil
 	case m.retryDue():
 		return m.retries[0]

@@ -4,6 +4,7 @@ package invoker
 
 import (
 	"encoding/binary"
+	"fmt"
 	"slices"
 	"sort"
 	"time"
@@ -12,13 +13,18 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/operator/stateful"
-	"github.com/nervix-go/nervix/host/operator/wasmproc"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // restoreGrace is how long an overdue timeout waits after a restart, for the rows of the outage.
 const restoreGrace = time.Minute
+
+// A guest may have a pending timeout for each bytesPerTimeout of its MAX MEMORY, and at least minTimeoutLimit.
+const (
+	bytesPerTimeout = 64
+	minTimeoutLimit = 1 << 16
+)
 
 // timeout is a request of a guest. Its delay counts from the domain time requestedAt.
 type timeout struct {
@@ -28,7 +34,7 @@ type timeout struct {
 }
 
 // timeoutList has the timeouts of an instance. They reach its successor in one of two ways. A request
-// during its creation renews those with the same delay. It inherits the others, with their handles.
+// in create or restore renews those with the same delay. It inherits the others, with their handles.
 type timeoutList struct {
 	// timeouts is sorted by deadline. inherited and unrenewed count those of them that are so.
 	timeouts             []timeout
@@ -39,7 +45,9 @@ type timeoutList struct {
 	// requestedAt is that of the newest request. lastBatch is the first token of a batch that repeats it, or 0.
 	requestedAt int64
 	lastBatch   uint64
-	overlaps    bool // see pointHeader
+	// overlaps and transfer are as in pointHeader.
+	overlaps bool
+	transfer timeoutTransfer
 	// added and ended are the changes that the next restore point makes to tableTimeouts.
 	added, ended []timeout
 }
@@ -51,11 +59,16 @@ func (l *timeoutList) nextDeadline() int64 {
 	return l.timeouts[0].deadline
 }
 
-// renews reports whether a new instance would request a timeout again. One that asks to be called at once,
-// or computes a delay from the clock, is taken to restore all its timeouts from its state.
+// renews reports whether the create of a new instance would request a timeout again.
 func (l *timeoutList) renews(t timeout) bool {
-	return slices.ContainsFunc(l.initial, func(request protocol.Timeout) bool {
-		return request.Delay == t.delay || request.Delay <= 0 || l.initialReadTime
+	return replaces(protocol.Answer{Timeouts: l.initial, ReadTime: l.initialReadTime}, t.delay)
+}
+
+// replaces reports whether the requests of a create or restore stand for an earlier timeout. A guest that
+// asks to be called at once, or reads the clock, is taken to derive all its timeouts from its state.
+func replaces(answer protocol.Answer, delay int64) bool {
+	return slices.ContainsFunc(answer.Timeouts, func(request protocol.Timeout) bool {
+		return request.Delay == delay || request.Delay <= 0 || answer.ReadTime
 	})
 }
 
@@ -92,6 +105,7 @@ func (m *machine) insertTimeout(g *instance, t timeout) {
 func (m *machine) restoreTimeouts(s *stateful.Step, k *key, c *creation) {
 	g, now := k.guest, c.now.NS()
 	g.initial, g.initialReadTime, g.overlaps = c.answer.Timeouts, c.answer.ReadTime, k.point.overlaps
+	g.transfer = k.point.transfer
 
 	for i, request := range g.initial {
 		// A guest that has read the clock may have computed its delay from that. Any other continues the
@@ -129,6 +143,26 @@ func (m *machine) restoreTimeouts(s *stateful.Step, k *key, c *creation) {
 	})
 }
 
+// renewFromRestore replaces inherited timeouts with those that a guest has requested in restore. Each
+// continues the last wait with the same delay.
+func (m *machine) renewFromRestore(g *instance, c *creation) {
+	for _, request := range c.restored.Timeouts {
+		t := timeout{handle: request.Handle, requestedAt: c.at, delay: request.Delay}
+		if c.restored.ReadTime {
+			t.requestedAt = c.now.NS()
+		}
+		for _, earlier := range g.timeouts {
+			if earlier.delay == t.delay {
+				t.requestedAt = earlier.requestedAt
+			}
+		}
+		m.warnOfLag(c.restored.ReadTime, c.at, c.now.NS())
+		m.insertTimeout(g, t)
+		g.added = append(g.added, t)
+	}
+	g.remove(func(t timeout) bool { return t.inherited && replaces(c.restored, t.delay) })
+}
+
 // addTimeouts schedules the timeouts that a guest has requested in a callback.
 func (m *machine) addTimeouts(k *key, c *callback) error {
 	g, now := k.guest, c.now.NS()
@@ -151,29 +185,38 @@ func (m *machine) addTimeouts(k *key, c *callback) error {
 		}
 		m.insertTimeout(g, t)
 		g.added = append(g.added, t)
+		if !g.renews(t) {
+			c.unrenewed = append(c.unrenewed, t)
+		}
 	}
-	return wasmproc.CheckTimeouts(len(g.timeouts))
+	limit := max(minTimeoutLimit, m.config.Plan.MaxMemory/bytesPerTimeout)
+	if uint64(len(g.timeouts)) > limit {
+		return fault.New(fault.WasmOutput, "invoker", ident.Ref{}, fmt.Sprintf(
+			"the guest has more than %d pending timeouts; raise MAX MEMORY, or request fewer", limit), nil)
+	}
+	return nil
 }
 
 // dropDuplicates removes the timeouts that exist twice because a guest does not expect inherited ones. It is
 // called for a callback with requests, before those are added.
 func (l *timeoutList) dropDuplicates(c *callback) {
 	l.overlaps = l.overlaps || c.op == protocol.OpBatch && l.unrenewed > l.inherited
-	var isDuplicate func(timeout) bool
 	switch {
 	case c.seenRows > 0: // a redelivered batch repeats its requests
-		isDuplicate = func(t timeout) bool { return t.inherited && t.requestedAt == c.at }
-	case c.timeout.inherited && !l.overlaps: // a periodic timeout continues, but a batch has restarted it
-		isDuplicate = func(t timeout) bool { return !t.inherited && !l.renews(t) || t.delay == c.timeout.delay }
-	default:
-		return
+		l.remove(func(t timeout) bool { return t.inherited && t.requestedAt == c.at })
+	case c.timeout.inherited && !l.overlaps && !l.transfer.exact:
+		// A periodic timeout continues, but a batch has restarted it.
+		l.remove(func(t timeout) bool { return !t.inherited && !l.renews(t) || t.delay == c.timeout.delay })
 	}
+}
+
+func (l *timeoutList) remove(match func(timeout) bool) {
 	for _, t := range l.timeouts {
-		if isDuplicate(t) {
+		if match(t) {
 			l.noteEnded(t)
 		}
 	}
-	l.timeouts = slices.DeleteFunc(l.timeouts, isDuplicate)
+	l.timeouts = slices.DeleteFunc(l.timeouts, match)
 }
 
 // storeTimeouts updates tableTimeouts for a new restore point, and returns the timeouts' part of its header.
@@ -181,6 +224,7 @@ func (k *key) storeTimeouts(state keyed.State) pointHeader {
 	g := k.guest
 	h := pointHeader{
 		timed: len(g.timeouts) > 0, requestedAt: g.requestedAt, overlaps: g.overlaps, lastHandle: k.point.lastHandle,
+		transfer: g.transfer,
 	}
 	for _, t := range g.added {
 		value := stateful.AppendWords(nil, t.requestedAt, t.delay)
@@ -199,7 +243,8 @@ func (k *key) storeTimeouts(state keyed.State) pointHeader {
 	}
 	repeatsBatch := g.sequences[g.lastBatch] != nil // it is held, so a successor gets it again
 	movesDeadline := g.initialReadTime && len(g.initial) > 0
-	h.renewable = (g.unrenewed == 0 || repeatsBatch) && !movesDeadline
+	transfers := g.transfer.exact && g.unrenewed <= maxEvictedTimeouts
+	h.renewable = (g.unrenewed == 0 || repeatsBatch || transfers) && !movesDeadline
 	g.added, g.ended = g.added[:0], g.ended[:0]
 	return h
 }
@@ -220,17 +265,21 @@ func (m *machine) fireTimeout(s *stateful.Step, k *key) {
 	m.call(s, k, &callback{op: protocol.OpTimeout, timeout: t, at: m.arrivalTime(s, t.deadline)})
 }
 
-var errIgnoredTimeout = fault.New(fault.WasmOutput, "invoker", ident.Ref{},
-	"a restarted guest has ignored the last timeout of its previous instance, so a result may be missing; "+
-		"if it compares handles, request the timeout in create too", nil)
-
-// checkInherited reports a guest that does not seem to know an inherited timeout. One that keeps failing
-// is dropped, so that it does not block its key.
+// checkInherited marks the view if a guest does not seem to know an inherited timeout. One that keeps
+// failing is dropped, so that it does not block its key.
 func (m *machine) checkInherited(s *stateful.Step, k *key, c *callback) {
 	switch {
 	case c.err == nil:
-		if c.advances && !c.emits && k.guest.unrenewed == 0 && len(c.answer.Timeouts) == 0 && !c.changesState(s, k) {
-			m.report(m.describe(s, k, errIgnoredTimeout), "a guest may have missed a timeout")
+		// A guest is right to ignore a timeout that a later one has superseded.
+		supersedes := func(t timeout) bool { return t.inherited || t.delay == c.timeout.delay }
+		if !k.guest.transfer.doubtful || slices.ContainsFunc(k.guest.timeouts, supersedes) {
+			return
+		}
+		if _, before := readPoint(s, k.branch); !c.hasEffect(before) {
+			s.Losses = append(s.Losses, loss.Event{
+				Kind: loss.MissedChange, Count: 1,
+				Cause: "a guest of " + m.name() + " was restarted, and has ignored its pending timeout; " + renewalHint,
+			})
 		}
 	case m.keepsFailing(k, c.err):
 		s.State.Delete(k.branch, tableTimeouts, numberKey(uint64(c.timeout.handle)))

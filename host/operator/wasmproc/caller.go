@@ -4,6 +4,7 @@ package wasmproc
 
 import (
 	"context"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/memory"
@@ -47,10 +48,10 @@ func NewCaller(ctx context.Context, modules protocol.Modules, plan *model.WASM, 
 // Close releases the module. The guests must have been closed.
 func (c *Caller) Close() { c.module.Release() }
 
-// Instantiate creates the guest of a key, which is nil if the plan is unbranched, and restores it unless
-// state is empty. The answer has the timeouts that the guest has requested, numbered from firstHandle.
+// Instantiate creates the guest of a key, which is nil if the plan is unbranched. The answer has the
+// timeouts that the guest has requested, numbered from firstHandle.
 func (c *Caller) Instantiate(
-	key *batch.Key, state []byte, firstHandle int64, now vtime.Logical, alloc memory.Allocator,
+	key *batch.Key, firstHandle int64, now vtime.Logical, alloc memory.Allocator,
 ) (protocol.Guest, protocol.Answer, error) {
 	if key != nil {
 		c.init.BranchKey = []byte(c.fields.keyText(key))
@@ -60,10 +61,20 @@ func (c *Caller) Instantiate(
 		return nil, protocol.Answer{}, err
 	}
 	limits := protocol.Limits{Fuel: c.plan.MaxFuel, Memory: c.plan.MaxMemory, FirstHandle: firstHandle, Alloc: alloc}
-	saved := operator.Checkpoint{State: state}
-	guest, answer, timeouts, err := instantiate(c.module, limits, now, protocol.Bytes(message), saved)
+	guest, answer, timeouts, err := instantiate(c.module, limits, now, protocol.Bytes(message), operator.Checkpoint{})
 	answer.Timeouts = timeouts
 	return guest, answer, err
+}
+
+// Restore passes a saved state to a new guest. Unlike the guest of a Processor, it may request timeouts there.
+func (c *Caller) Restore(guest protocol.Guest, state []byte, now vtime.Logical) (protocol.Answer, error) {
+	guest.Begin(protocol.OpRestore, now)
+	if g, ok := guest.(interface{ AllowTimeouts() }); ok {
+		g.AllowTimeouts()
+	}
+	answer, err := guest.Send(protocol.Bytes(state))
+	answer.Timeouts = slices.Clone(answer.Timeouts)
+	return answer, err
 }
 
 // Encode prepares the input of the next protocol.OpBatch, and borrows record until then. It fails with

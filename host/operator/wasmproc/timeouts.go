@@ -48,7 +48,7 @@ func (d *deadlines) Pop() any {
 // ask schedules the timeouts that the guest requested at now. A delay of zero or less is due at once,
 // and one that overflows the clock never expires.
 func (s *state) ask(now vtime.Logical, asked []protocol.Timeout) error {
-	if err := CheckTimeouts(len(s.instance.timeouts.heap) + len(asked)); err != nil {
+	if err := checkTimeouts(len(s.instance.timeouts.heap) + len(asked)); err != nil {
 		return err
 	}
 	for _, t := range asked {
@@ -110,8 +110,8 @@ func (s *state) forget(l *lanes.Lane) {
 	s.instance.timeouts.heap, s.instance.timeouts.due = nil, false
 }
 
-// CheckTimeouts fails with wasm.output if one instance may not have so many pending timeouts.
-func CheckTimeouts(pending int) error {
+// checkTimeouts fails with wasm.output if one instance may not have so many pending timeouts.
+func checkTimeouts(pending int) error {
 	if pending <= maxTimeouts {
 		return nil
 	}

@@ -154,3 +154,18 @@ func TestCaseWaitsForTimeouts(t *testing.T) {
 		"advance 30s", "restart", "advance 89s", "expect e", "advance 1s", "expect e", `  {"n":1}`)
 	nodes.Run(t, w.Dir, "test", "p.sql").Must(t)
 }
+
+func TestStopKeepsHeldRows(t *testing.T) {
+	t.Parallel()
+	w := tallyWorkspace(t)
+	w.Append("in", event(1, 5), event(2, 5))
+	w.Serve()
+	w.Apply(tallying + `CREATE VIEW v AS FROM tally(events PARTITION BY k);
+		CREATE EMITTER e FROM v TO FILE 'out' MODE EXACTLY ONCE ENCODE JSON; START;`)
+	w.ExpectRows("out", "1,1", "id", "n")
+	w.Exec("d", "STOP")
+	require.Equal(t, w.Fields("out", "id", "n"), "1,1")
+	w.Exec("d", "START")
+	w.Append("in", event(3, 5))
+	w.ExpectRows("out", "1,1 2,2", "id", "n")
+}

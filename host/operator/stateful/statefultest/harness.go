@@ -190,6 +190,8 @@ type Harness struct {
 	Upgrading atomic.Bool
 	// Unwritten is stateful.Config.Unwritten from the next Restart on.
 	Unwritten *atomic.Int32
+	// Losses is runtime.Setup.Losses from the next Restart on.
+	Losses runtime.LossRecorder
 
 	t      testing.TB
 	world  *nodetest.World
@@ -233,7 +235,7 @@ func (h *Harness) Restart(laneCount int) {
 	h.exec = lanes.New(laneCount)
 	var err error
 	h.Op, err = Start(h.world, stateful.Config{
-		Setup: runtime.Setup{Plan: h.Plan, Lanes: h.exec, Clock: &h.clock},
+		Setup: runtime.Setup{Plan: h.Plan, Lanes: h.exec, Clock: &h.clock, Losses: h.Losses},
 		Spec:  h.Spec, Upstream: h.Upstream, Open: h.Disk.Open, Upgrading: h.Upgrading.Load, Unwritten: h.Unwritten,
 	}, func(relay *model.Relay, b *batch.Batch) {
 		h.mu.Lock()

@@ -21,8 +21,11 @@ enum {
   TICKS // emits its count every two minutes, from the first batch of an instance on
 };
 
+// In a key of ten digits, the first selects how a new instance of WATCHES resumes its wait.
+enum { IN_CREATE, NOT_AT_ALL, IN_RESTORE, BY_SAVED_HANDLE };
+
 static int64_t count, reported; // the state
-static int mode, batches;
+static int mode, resumes, batches;
 static nv_held held;
 static nv_timeout timer, heartbeat; // only a negative key has the latter
 
@@ -33,7 +36,8 @@ static void request_timeout(void) {
 
 static int32_t create(const nv_init *init) {
   if (init->branched) mode = init->branch_key.data[init->branch_key.size - 2] - '0';
-  if (mode >= WATCHES && mode != TICKS) request_timeout();
+  if (init->branched && init->branch_key.size == sizeof "{'k':1000000000}" - 1) resumes = init->branch_key.data[5] - '0';
+  if (mode >= WATCHES && mode != TICKS && resumes == IN_CREATE) request_timeout();
   if (init->branched && init->branch_key.data[init->branch_key.size - 3] == '-') heartbeat = nv_after(nv_seconds(20));
   return NV_OK;
 }
@@ -113,12 +117,15 @@ static int32_t on_timeout(nv_timeout t) {
 static int32_t save_state(nv_writer *state) {
   nv_write_i64(state, count);
   nv_write_i64(state, reported);
+  if (resumes == BY_SAVED_HANDLE) nv_write_i64(state, timer.handle_);
   return NV_OK;
 }
 
 static int32_t restore(nv_reader *state) {
   count = nv_read_i64(state);
   reported = nv_read_i64(state);
+  if (resumes == BY_SAVED_HANDLE) timer.handle_ = nv_read_i64(state);
+  if (resumes == IN_RESTORE && reported < count) request_timeout();
   return nv_read_end(state);
 }
 
