@@ -62,7 +62,12 @@ func (e *Engine) answerPin(ctx context.Context, q epochpin.Query) (epochpin.Answ
 	if errors.Is(err, driver.ErrStopped) || !x.mayServe(snapshot, q.Tables) {
 		return epochpin.Answer{}, errNotRunning(q.Domain)
 	}
-	return epochpin.Answer{Snapshot: snapshot, Loading: err != nil, Cause: service.LoadingCause(q.Tables)}, nil
+	if err == nil {
+		return epochpin.Answer{Snapshot: snapshot}, nil
+	}
+	optional := func(table ident.Name) bool { return slices.Contains(q.Optional, table) }
+	cause := service.LoadingCause(slices.DeleteFunc(slices.Clone(q.Tables), optional))
+	return epochpin.Answer{Loading: true, Cause: cause.Reason, Blocked: cause.Blocked}, nil
 }
 
 // mayServe reports whether a reader may use the epochs that were pinned for some tables.

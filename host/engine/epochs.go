@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/epoch/driver"
 	"github.com/nervix-go/nervix/host/flow/relay/remote"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 )
 
@@ -61,6 +62,9 @@ func (x *execution) configureEpochs(t *topology) error {
 	groups := grouping.groups(x.engine.epochsDeferred.Load())
 	for _, g := range groups {
 		g.SharesRecord = !x.engine.upgrading.Load()
+		if _, ok := g.Operators[ast.WriteLogName]; ok && !x.engine.config.Transient {
+			g.WriteLog = ast.WriteLogName
+		}
 	}
 	var ports []*driver.Port
 	for _, c := range t.components {

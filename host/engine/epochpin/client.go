@@ -27,6 +27,9 @@ const Wait = time.Second
 // waitsBeforeNotice is the number of such requests after which the client is told why it waits.
 const waitsBeforeNotice = 3
 
+// maxFaultWait is how long a query waits for a view that a fault keeps behind.
+const maxFaultWait = 30 * time.Second
+
 // Request is served by the owner of shard 0.
 var Request = peer.Request[Query, Answer]{
 	Operation: peer.Operation{Name: "engine.pin", Class: peer.Relay, Slots: 1024}, Timeout: 3 * Wait,
@@ -58,6 +61,8 @@ type Answer struct {
 	// Loading means that the reader must ask again. Cause says why, if that is known.
 	Loading bool   `json:",omitempty"`
 	Cause   string `json:",omitempty"`
+	// Blocked means that Cause is a fault rather than work in progress.
+	Blocked bool `json:",omitempty"`
 }
 
 // omitLagging keeps a transactional read from seeing a view that cannot catch up. It fails unless all such
@@ -131,11 +136,18 @@ func (c *Client) Pin(
 	retry := osclock.Backoff{Min: time.Millisecond, Max: Wait / 4}
 
 	// A view may load for any time. The timeout applies only while no coordinator answers.
+	faultDeadline := osclock.After(maxFaultWait)
 	for deadline := osclock.After(c.config.Timeout); ; {
 		answer, err := c.call(ctx, node, q)
+		if !answer.Blocked {
+			faultDeadline = osclock.After(maxFaultWait)
+		}
 		switch {
 		case err == nil && !answer.Loading:
 			return answer, release, answer.omitLagging(q)
+		case faultDeadline.Left() <= 0:
+			return Answer{}, nil, barrier.Busy(domainRef(d.Name), "a view of the query cannot catch up because of "+
+				answer.Cause+"; SET consistency = stale reads its last result")
 		case err == nil:
 			deadline = osclock.After(c.config.Timeout)
 			retry.Reset()

@@ -29,6 +29,9 @@ type Coordinator struct {
 	loading   map[ident.Name]Delay    // is replaced, never modified
 	// lagging has the lags of the last epoch while a drain finds out which of them continue.
 	lagging map[ident.Name]Delay
+	stalled stalledViews
+	// related caches the results of relatedGates.
+	related map[ident.Name][]ident.Name
 	// changed is set when the shards need a new Update. active and delay are those of the last one.
 	changed, active bool
 	delay           Delay
@@ -38,8 +41,8 @@ type Coordinator struct {
 	publishing bool
 	pins       map[ident.Name][]Number
 
-	// reopen is set if the answers so far are void.
-	reopen bool
+	// reopen is set if the answers so far are void, and recovered until the reopened epoch is published.
+	reopen, recovered bool
 	// pending is set from the time pendingAt, at which the epoch first had something to publish.
 	pending, urgent bool
 	pendingAt       vtime.Mono
@@ -86,7 +89,7 @@ func NewCoordinator(g *Group, records map[ident.Name]Record, round uint64) *Coor
 }
 
 // union returns the distinct elements of two lists in ascending order.
-func union[E ident.Shard | Number](a, b []E) []E {
+func union[E ident.Shard | ident.Name | Number](a, b []E) []E {
 	all := slices.Concat(a, b)
 	slices.Sort(all)
 	return slices.Compact(all)
@@ -122,6 +125,13 @@ func (c *Coordinator) Update(now vtime.Mono) Update {
 	if len(c.lagging) > 0 && c.state.Phase == Drain {
 		u.Loading = maps.Clone(c.lagging)
 		maps.Copy(u.Loading, c.loading)
+	}
+	if len(c.stalled.causes) > 0 {
+		others := u.Loading
+		u.Loading = maps.Clone(c.stalled.causes)
+		for name, cause := range others {
+			u.Loading[name] = cause.Or(u.Loading[name])
+		}
 	}
 	return u
 }
@@ -202,7 +212,8 @@ func (c *Coordinator) recover(now vtime.Mono) {
 		}
 	}
 	if c.reopen {
-		c.reopen = false
+		c.reopen, c.recovered = false, true
+		c.state.Stalled = nil
 		c.open(now)
 		c.setPending(now)
 	}
@@ -262,6 +273,9 @@ func (c *Coordinator) stepOpen(now vtime.Mono) (wait time.Duration) {
 		all.Rows += s.Rows
 		all.Marked += s.Marked
 	}
+	if c.stallsChanged() {
+		c.setPending(now)
+	}
 	if all.Rows != c.rows {
 		c.rows, c.rowsAt = all.Rows, now
 	}
@@ -301,6 +315,11 @@ func (c *Coordinator) loadingChanged(s Summary) bool {
 
 // stepShut begins the drain once the gates have stopped at the same positions.
 func (c *Coordinator) stepShut(now vtime.Mono) {
+	if c.updateStalls() {
+		c.disturbed = true
+		c.beginRound(Shut)
+		return
+	}
 	if !c.done() {
 		return
 	}
@@ -323,7 +342,8 @@ func (c *Coordinator) stepShut(now vtime.Mono) {
 	}
 	c.lagging = maps.Clone(c.loading)
 	maps.DeleteFunc(c.lagging, func(_ ident.Name, cause Delay) bool { return cause.LaggingSince == 0 })
-	c.loading, c.state.Loading = nil, nil
+	c.loading = nil
+	c.omitStalled()
 	c.addLoading()
 	c.state.Level = c.nextLevel()
 	c.beginRound(Drain)
@@ -335,6 +355,7 @@ func (c *Coordinator) stepDrain() {
 		return
 	}
 	c.addLoading()
+	c.addOutdated()
 	if level := c.nextLevel(); level != 0 {
 		c.state.Level = level
 		c.beginRound(Drain)
@@ -393,7 +414,7 @@ func (c *Coordinator) Stored(now vtime.Mono) {
 	if !c.disturbed {
 		c.pace = pace{closing: now.Sub(c.shutAt), draining: now.Sub(c.drainAt)}
 	}
-	c.publishing, c.pending, c.urgent = false, false, false
+	c.publishing, c.pending, c.urgent, c.recovered = false, false, false, false
 	c.state.Epoch++
 	c.open(now)
 }

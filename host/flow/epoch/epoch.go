@@ -72,6 +72,8 @@ type State struct {
 	// Throttled has the gates upstream of a congested reader outside the group, with the cause. They admit
 	// only the rows that complete a prefix, so that the group can continue without them.
 	Throttled map[ident.Name]Delay `json:",omitempty"`
+	// Stalled has the gates for which no round waits, because they could not shut.
+	Stalled map[ident.Name]Stall `json:",omitempty"`
 	// Backlogged means that a member has recently reported a backlog. Background work then slows down.
 	Backlogged bool `json:",omitempty"`
 	// Views has the result tables of the group that differ from Common, by the name of the operator. Common
@@ -100,6 +102,8 @@ type View struct {
 	Pinned []Number `json:",omitempty"`
 	// Loading means that the table took no part in the group's last epoch.
 	Loading bool `json:",omitempty"`
+	// Lagging is Record.Lagging.
+	Lagging bool `json:",omitempty"`
 	// Splits counts the passes that some emitter did not write as a whole. LastSplit is the last of them.
 	Splits    uint64 `json:",omitempty"`
 	LastSplit Number `json:",omitempty"`

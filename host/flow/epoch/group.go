@@ -23,6 +23,8 @@ type Group struct {
 	Deferred bool
 	// HasSenders means that applications send rows to the group, and may query them once they are acknowledged.
 	HasSenders bool
+	// WriteLog names the operator whose commits wait for the epochs. If it is empty, no gate is stalled.
+	WriteLog ident.Name
 	// EarlyExports has, by result table, the relay on which it sends the rows of its sinks to a pending
 	// generation. A lag does not spread along it, so that a view that lags can be replaced. Those rows must be
 	// complete only after the switch.
@@ -106,6 +108,10 @@ type Summary struct {
 	Cut Cut `json:",omitempty"`
 	// Loading has the nearest operators downstream of what is loading.
 	Loading map[ident.Name]Delay `json:",omitempty"`
+	// Unshut has the gates that are not done, and are either stalled or should be.
+	Unshut map[ident.Name]Delay `json:",omitempty"`
+	// Changed lists the operators that the epoch has changed. It is set in a drain that omits some others.
+	Changed []ident.Name `json:",omitempty"`
 	// Throttled is the shard's part of State.Throttled. It counts in any round.
 	Throttled map[ident.Name]Delay `json:",omitempty"`
 	// Split has the greatest Report.Split of the result tables that have one.

@@ -64,7 +64,7 @@ func (c *Coordinator) updateViews() {
 	view := func(r Record, pins []Number) View {
 		return View{
 			Published: r.Published, Pass: r.Pass, Loading: r.Loading, Splits: r.Splits, LastSplit: r.LastSplit,
-			Pinned: union(pins, []Number{0, r.Pass, r.Published})[1:],
+			Lagging: r.Lagging, Pinned: union(pins, []Number{0, r.Pass, r.Published})[1:],
 		}
 	}
 	if c.records.common.Published != 0 {
@@ -161,13 +161,18 @@ func (c *Coordinator) visitExceptions(visit func(table ident.Name)) {
 // nextRecord returns the values that the record of a table should have.
 func (c *Coordinator) nextRecord(table ident.Name) Record {
 	r := c.records.of(table)
+	cause, loading := c.loading[table]
 	switch {
 	case !c.publishing:
 	case !c.state.Loading[table]:
 		r.Published, r.Loading, r.Lagging = c.state.Epoch, false, false
-	case !c.loading[table].KeepsEpoch, r.Published == 0 && c.loading[table].LaggingSince != 0:
+	case loading && !cause.KeepsEpoch, r.Published == 0 && cause.LaggingSince != 0:
 		r.Loading = true
-		r.Lagging = r.Lagging || c.loading[table].LaggingSince != 0
+		r.Lagging = r.Lagging || cause.LaggingSince != 0
+	case r.Published == 0:
+		r.Loading = r.Loading || !loading // it waits for a stalled gate
+	case !r.Loading && c.stalled.outdated[table] && len(c.group.Operators[table].Gates) > 0:
+		r.Loading, r.Lagging = true, true
 	}
 	shards := c.group.Operators[table].Shards
 	for _, shard := range shards {

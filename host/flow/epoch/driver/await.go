@@ -51,7 +51,7 @@ func (s *Service) hurry(operator, table ident.Name, n epoch.Number) (stored <-ch
 			}
 		}
 		g.Hurry()
-		if u.State.Phase == epoch.Open {
+		if u.State.Phase != epoch.Drain {
 			s.stepLocked(g)
 		}
 		if g.stored == nil {

@@ -54,7 +54,8 @@ func (m *member) Report(r epoch.Report) {
 
 	send := wasDone != (g.unfinished == 0) || passEnds || r.Newest > g.update.State.Epoch ||
 		r.Blocked != (old.Blocked && old.Round == r.Round) || r.Loading != old.Loading ||
-		r.Congestion != old.Congestion || r.Split != old.Split
+		r.Congestion != old.Congestion || r.Split != old.Split ||
+		m.stalled() && (r.Done != old.Done || r.Round != old.Round)
 	if state := g.update.State; state.Phase == epoch.Open && r.Round == state.Round {
 		known := g.sent.Round == r.Round && (g.sent.Pending || g.sent.Polling && r.Loading)
 		send = send || r.Pending && !known || r.Backlog != old.Backlog || r.Flush && !old.Flush ||
@@ -109,6 +110,9 @@ func (m *member) mustWake(old, state *epoch.State) bool {
 	if m.report.Idle {
 		return false
 	}
+	if stall, ok := state.Stalled[m.port.name]; ok && stall.Round != m.report.Round {
+		return true
+	}
 	// An operator with rows may be delaying their commit, which the gates now wait for.
 	holdsRows := state.Phase == epoch.Shut && m.report.Rows > 0
 	resumes := state.Phase == epoch.Open || old.Phase == epoch.Unknown
@@ -122,7 +126,7 @@ func (m *member) mustWake(old, state *epoch.State) bool {
 
 // finished reports whether the round does not wait for the member.
 func (m *member) finished() bool {
-	if m.report.Idle {
+	if m.report.Idle || m.stalled() {
 		return true
 	}
 	state, level := m.port.group.update.State, m.port.Role().Level
@@ -167,6 +171,9 @@ func (g *localGroup) summarize() epoch.Summary {
 			continue
 		}
 		m.addCongestion(&s)
+		if g.WriteLog != "" {
+			m.addStall(&s)
+		}
 		if !m.finished() && (r.Blocked && r.Round == state.Round || g.ticks >= slowTicks) {
 			s.Delay = s.Delay.Or(m.delay("it is busy"))
 		}

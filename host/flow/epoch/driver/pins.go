@@ -120,7 +120,7 @@ func (s *Service) tryPin(
 		switch view := u.State.View(table); {
 		case readable(view), stale && view.Published != 0:
 			snapshot[table] = view.Published
-		case delayOf(u, table).Blocked:
+		case delayOf(u, table).Blocked && !view.Lagging:
 		case view.Loading && slices.Contains(optional, table):
 			snapshot[table] = 0
 		case view.Loading:
@@ -135,17 +135,23 @@ func (s *Service) tryPin(
 	return snapshot, nil, nil
 }
 
-// LoadingCause returns why one of some tables is loading, or "".
-func (s *Service) LoadingCause(tables []ident.Name) string {
+// LoadingCause returns why one of some tables is loading, if that is known.
+func (s *Service) LoadingCause(tables []ident.Name) epoch.Delay {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var cause epoch.Delay
 	for _, table := range tables {
-		if g := s.byTable[table]; g != nil {
-			cause = cause.Or(g.Update(osclock.Mono()).Loading[table])
+		g := s.byTable[table]
+		if g == nil {
+			continue
+		}
+		u := g.Update(osclock.Mono())
+		view, delay := u.State.View(table), u.Loading[table]
+		if !readable(view) && (view.Lagging || !delay.Blocked) {
+			cause = cause.Or(delay)
 		}
 	}
-	return cause.Reason
+	return cause
 }
 
 // Hurry notes that a client waits for the open epoch of a table.

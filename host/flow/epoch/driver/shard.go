@@ -114,7 +114,7 @@ func (p *Port) State() *epoch.State {
 	if v == nil {
 		return nil
 	}
-	return cmp.Or(v.group.state.Load(), v.initial)
+	return cmp.Or(v.group.state.Load(), v.initial).ForGate(p.name)
 }
 
 // Role implements epoch.Port.
@@ -364,7 +364,7 @@ func (s *Shard) Tick() {
 		if g.unfinished > 0 {
 			g.ticks++
 		}
-		if g.stale || g.unfinished > 0 && g.ticks == slowTicks {
+		if g.stale || g.unfinished > 0 && (g.ticks == slowTicks || g.ticks == g.stallTicks()) {
 			s.sendLocked(g)
 		}
 	}

@@ -55,7 +55,7 @@ func (s *Shard) Status(table ident.Name) (status epoch.Status, ok bool) {
 	}
 
 	switch reason := g.Operators[table].Eventual; {
-	case !readable(view) && !delay.Blocked:
+	case !readable(view) && !delay.Blocked, view.Lagging:
 		status.Consistency = epoch.Loading
 	case !readable(view):
 		status.Consistency, status.Reason = epoch.Eventual, "it cannot finish loading"
@@ -100,8 +100,11 @@ func (g *localGroup) activity() (moving, passing bool) {
 	state := g.update.State
 	moving = g.update.Active && len(g.ports) > 0
 	for _, m := range g.active {
-		behind := m.report.Round != state.Round && !m.report.Idle
+		behind := m.report.Round != state.Round && !m.report.Idle && !m.stalled()
 		moving = moving || behind || m.report.Pending && !state.Loading[m.port.name]
+	}
+	for _, stall := range state.Stalled {
+		moving = moving || !stall.Cause.Blocked
 	}
 	moving = moving && !g.update.Delay.Blocked
 	for table, passed := range g.passedEpochs() {
