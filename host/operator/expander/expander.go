@@ -16,6 +16,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
@@ -61,7 +62,17 @@ func Spec(plan *model.Expander) stateful.Spec {
 		spec.Awaits = &stateful.AwaitedInput{}
 		spec.Violation = plan.Message
 	}
+	spec.Buffers = isBuffer(plan)
+	spec.Commutes = spec.Buffers
 	return spec
+}
+
+// isBuffer reports whether an expander of a view only passes on one weighted input. The compiler puts such
+// an expander before a WASM function.
+func isBuffer(plan *model.Expander) bool {
+	hasClause := plan.List != model.NoField || plan.Series != nil || plan.Condition != model.NoField
+	_, weighted := plan.Result.Index(model.WeightField)
+	return len(plan.Inputs) == 1 && !hasClause && weighted && ast.IsGenerated(plan.Definition)
 }
 
 // output is what the machines share.

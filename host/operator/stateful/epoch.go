@@ -114,7 +114,7 @@ func (u *unit) reportEpoch(mayIdle bool) {
 	}
 	s := u.read()
 	r := epoch.Report{Round: u.epoch.Round, Rows: g.rows, Pending: g.rows > 0 || g.changed || s.deferring}
-	if s.started && !u.epoch.Loading[u.op.built.Ref.Name] && u.state.Count(tableTentative) > 0 {
+	if s.started && !u.epoch.Loading[u.op.built.Ref.Name] && u.owesFailures() {
 		r.Pending = true // failed results reach the mark of their view in a drain
 	}
 	r.Pending = r.Pending || s.runner != nil && s.runner.Collecting
@@ -147,6 +147,7 @@ func (u *unit) reportEpoch(mayIdle bool) {
 		u.caughtUp.reportedLoading = true
 		if u.lag.active {
 			r.LaggingSince = u.lag.since
+			r.Blocked = u.op.config.LagsForever
 		}
 		if g.lookupBlocked {
 			r.Waiting, r.Blocked = r.Waiting+", and a source is down", true
@@ -168,7 +169,7 @@ func (u *unit) needsOnlyInput(s *status) bool {
 	spec := u.spec
 	followsTime := spec.EventTime || spec.CaughtUpTime || spec.Paces || s.nextDomain != never || u.step.WantsIdle
 	hasWork := !s.done() || s.moving || s.unsettled || u.inFlight || u.pendingMarks > 0 || u.group.stage == draining
-	loading := s.extension.Loading || s.extension.Transitioning || u.epoch.Loading[u.op.built.Ref.Name]
+	loading := u.lag.active || s.extension.Loading || s.extension.Transitioning || u.epoch.Loading[u.op.built.Ref.Name]
 	return !followsTime && !hasWork && !loading && !spec.TakesCalls
 }
 
@@ -202,7 +203,7 @@ func (u *unit) loadingReason(s status) string {
 	case u.lag.active && s.runner != nil:
 		return runnerLagReason
 	case u.lag.active:
-		return lagReason
+		return u.queueLagReason()
 	case s.waiting && u.spec.Awaits.Lookup:
 		return "its rows wait until the table of a lookup has loaded"
 	case s.delayed && u.watermark == origin.NoTime:
@@ -246,7 +247,7 @@ func (u *unit) undrained(s status) (reason string, blocked bool) {
 	case len(s.awaited) > 0:
 		return "it waits for earlier changes", false
 	case u.gathering.holding() || u.committing.holding() || u.pendingMarks > 0,
-		u.gathering.epochBound || u.committing.epochBound || u.state.Count(tableTentative) > 0:
+		u.gathering.epochBound || u.committing.epochBound || u.owesFailures():
 		// Other steps need not be durable. They had no results for the group, and a restart repeats them.
 		return "its state is being stored", false
 	}

@@ -37,10 +37,14 @@ const (
 	lagPacing = 100 * time.Millisecond
 	// takenPerQueued is how many rows a converging unit takes from its queue for each that it adds.
 	takenPerQueued = 2
+	// firstEpochDivisor lowers LagLimits.PerEpoch until a unit's first drain. Its view is usually loading then,
+	// so a lag costs its readers nothing.
+	firstEpochDivisor = 16
 )
 
 const (
 	lowDiskReason = "it lags, and has stopped because the disk is nearly full; drop it, or add space"
+	failedReason  = "its state was discarded when the disk was nearly full"
 	lagReason     = "it lags behind its inputs, because a join makes many pairs from each row; check its condition"
 )
 
@@ -62,6 +66,8 @@ type lagState struct {
 	batchRows int
 	// applying is set while the unit's input is such a batch.
 	applying bool
+
+	buffer bufferLag
 }
 
 func (g *lagState) beginEpoch(now vtime.Mono) {
@@ -97,15 +103,19 @@ func (o *Operator) HoldQueue() (release func()) {
 // lags reports whether the unit lags under Spec.Commutes, and lets it begin to if that is due.
 func (u *unit) lags(now vtime.Logical) bool {
 	g, config := &u.lag, &u.op.config
+	slowReader := config.Spec.Buffers && u.readerIsSlow()
 	if g.active || !config.Spec.Commutes {
 		return config.Spec.Commutes
 	}
 	limits := u.op.lagLimits()
-	overworked := u.epoch != nil && g.work > limits.PerEpoch+limits.PerRow*u.group.rows
+	if u.group.drainedRound == 0 {
+		limits.PerEpoch /= firstEpochDivisor
+	}
+	overworked := slowReader || u.epoch != nil && g.work > limits.PerEpoch+limits.PerRow*u.group.rows
 	if overworked && (config.MayLag == nil || !config.MayLag()) {
 		overworked, g.work = false, 0
 	}
-	if overworked || u.state.Count(tableQueued) > 0 { // the latter after a restart
+	if overworked || config.LagsForever || u.state.Count(tableQueued) > 0 { // the last after a restart
 		g.active, g.since, g.drained, g.batchRows = true, now.NS(), false, 1
 		u.group.changed = true
 	}
@@ -121,8 +131,9 @@ func (u *unit) workBehind(l *lanes.Lane, now vtime.Logical) (more bool) {
 		g.queued += u.group.rows - before
 		return true
 	}
-	if u.reportTentative(l, now) {
-		return true
+	if u.op.config.LagsForever {
+		u.group.exhausted = true
+		return false
 	}
 	if draining && !g.drained {
 		g.drained, g.backlog = true, u.state.Count(tableQueued)
@@ -133,6 +144,10 @@ func (u *unit) workBehind(l *lanes.Lane, now vtime.Logical) (more bool) {
 		g.diskLow, u.group.changed = low, true // the next drain reports it
 	}
 	held := u.op.queueHolds.Load() > 0 || g.diskLow
+	if u.op.config.Spec.Buffers {
+		u.group.exhausted = true
+		return !held && u.sendPortion(l, now)
+	}
 	owed := draining && !held && g.owesWork(u.op.lagLimits())
 	u.group.exhausted = !owed
 	if held || !owed && l.Now().Before(u.backgroundAt) {
@@ -144,8 +159,7 @@ func (u *unit) workBehind(l *lanes.Lane, now vtime.Logical) (more bool) {
 	}
 	began := osclock.Mono()
 	if !u.fireTimers(l, now) && !u.applyQueued(l, now) {
-		g.active, g.work = false, 0
-		u.group.changed, u.group.exhausted = true, false
+		u.endLag()
 		return true
 	}
 	if ended := osclock.Mono(); ended.Sub(g.epochAt) < lagPacing {
@@ -155,10 +169,42 @@ func (u *unit) workBehind(l *lanes.Lane, now vtime.Logical) (more bool) {
 	return true
 }
 
+func (u *unit) endLag() {
+	u.lag.active, u.lag.diskLow, u.lag.work = false, false, 0
+	u.group.changed, u.group.exhausted = true, false
+}
+
+// queueLagReason explains why a unit with Spec.Commutes lags.
+func (u *unit) queueLagReason() string {
+	switch config := &u.op.config; {
+	case config.LagsForever:
+		return failedReason
+	case config.Spec.Buffers:
+		return bufferLagReason
+	}
+	return lagReason
+}
+
+// owesFailures reports whether the next drain has failed results to report. A unit that works through its
+// queue keeps them, because the rest of the queue may retract them before any reader misses them.
+func (u *unit) owesFailures() bool {
+	return u.state.Count(tableTentative) > 0 && !(u.lag.active && u.op.config.Spec.Commutes)
+}
+
+// OutOfSpace reports whether the operator lags, and has stopped because the disk is nearly full.
+func (o *Operator) OutOfSpace() bool {
+	config := &o.config
+	return o.spec.Load().Commutes && o.sum().queueing && config.DiskLow != nil && config.DiskLow()
+}
+
 // queueInput moves the waiting batch to the queue.
 func (u *unit) queueInput(l *lanes.Lane, now vtime.Logical) {
 	for u.input.In != nil && !u.broken {
-		u.apply(l, now, func(s *Step, in *Input) { u.queue.add(s, u.op.built, in) })
+		u.apply(l, now, func(s *Step, in *Input) {
+			if !u.op.config.LagsForever {
+				u.queue.add(s, u.op.built, in)
+			}
+		})
 	}
 }
 

@@ -75,6 +75,8 @@ type Spec struct {
 	// Commutes means that the summed results depend only on the summed weights of the input, so that the
 	// operator can lag. Its inputs of one side must have one schema, and its only timers are ResumeTimers.
 	Commutes bool
+	// Buffers, with Commutes, makes the operator lag when its reader is slow to apply the results.
+	Buffers bool
 	// IgnoresOrigins means that Input.Origins may be nil.
 	IgnoresOrigins bool
 	// Extension, if set, gives each partition an Extension. It cannot be added or removed live.

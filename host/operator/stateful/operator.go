@@ -48,6 +48,8 @@ type Config struct {
 	LagLimits LagLimits
 	// DiskLow, if set, reports that a unit that lags must not add to its views.
 	DiskLow func() bool
+	// LagsForever makes an operator with Spec.Commutes drop its input; see ast.ViewChanges.Discarded.
+	LagsForever bool
 	// Unwritten is set if the store is discarded with the process. Under Spec.DefersWrites, changes are then
 	// written only to free memory, and before a pause or the end. It counts the units that have acknowledged
 	// rows which the store lacks. The state must not be opened again unless it is zero.

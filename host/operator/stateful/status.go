@@ -84,7 +84,7 @@ func (u *unit) publish(more bool) (changed bool) {
 	s.holding = s.applying || u.input.In != nil || len(u.flights) > 0
 	s.unsettled, s.full = len(u.outbox.parcels) > 0, u.outboxFull()
 	s.feeding = u.outbox.hasUntracked()
-	s.queueing = u.lag.active || u.state.Count(tableQueued) > 0
+	s.queueing = u.lag.active && !u.op.config.LagsForever || u.state.Count(tableQueued) > 0
 	if u.extension != nil {
 		s.extension = u.extension.Status(u.conditions())
 	}

@@ -366,6 +366,9 @@ func (u *unit) work(l *lanes.Lane, now vtime.Logical) (more bool) {
 	}
 	takesInput := u.pollRunner(l, now)
 	if takesInput && u.input.In != nil && u.group.stage != draining {
+		if u.spec.Buffers {
+			return u.passInput(l, now)
+		}
 		u.apply(l, now, u.applyRows)
 		if !u.broken && u.emitChanges(l, now) { // they share the commit of their rows
 			return true

@@ -26,3 +26,25 @@ func (b *Builder) userFunction(def *ast.CreateUDF, args []*plan.Expr) *plan.Expr
 	}
 	return b.Call(ast.UDFPrefix+string(def.DefName()), args...)
 }
+
+// CallsGuest reports whether e is the call of a WASM function, or of a function that uses one.
+func (b *Builder) CallsGuest(e *plan.Expr) bool {
+	if e.Op != plan.OpCall || !strings.HasPrefix(e.Text, ast.UDFPrefix) {
+		return false
+	}
+	visited := map[*ast.CreateUDF]bool{}
+	for names := []string{e.Text}; len(names) > 0; names = names[1:] {
+		def := b.findUserFunction(names[0])
+		if def == nil || visited[def] {
+			continue
+		}
+		if def.Module != nil {
+			return true
+		}
+		visited[def] = true
+		for _, callee := range ast.UDFCalls(def.Body) {
+			names = append(names, string(callee.Name))
+		}
+	}
+	return false
+}

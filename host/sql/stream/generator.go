@@ -34,6 +34,10 @@ type generator struct {
 	// shared has the inputs of Share nodes, and replays the private relay of each table that is read again.
 	shared  map[plan.Node]*sharedInput
 	replays map[ident.Name]ident.Name
+	// sources has those that are scanned, by relay. mayReadWrites is set if one is a writable table or an
+	// updating view.
+	sources       map[ident.Name]*plan.Source
+	mayReadWrites bool
 	// distinctResult is the root of the plan if the view selects just its keys. The result table can then
 	// remove the duplicates without an aggregator.
 	distinctResult *plan.Aggregate
@@ -54,6 +58,7 @@ func newGenerator(ctx *plan.Context, env sqlapi.Environment, name ident.Name) *g
 		note:        &note{},
 		shared:      map[plan.Node]*sharedInput{},
 		replays:     map[ident.Name]ident.Name{},
+		sources:     map[ident.Name]*plan.Source{},
 		fieldCounts: map[string]int{},
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"cmp"
 
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
 )
 
@@ -45,6 +46,7 @@ func (g *generator) scan(n *plan.Scan, needed plan.ColumnSet) *stream {
 // openSource returns a stream without columns.
 func (g *generator) openSource(source *plan.Source) *stream {
 	s := newStream(cmp.Or(source.Relay, source.Name))
+	g.sources[s.relay] = source
 	if source.Detail != "" {
 		g.describe(source.Detail)
 	}
@@ -59,6 +61,7 @@ func (g *generator) openSource(source *plan.Source) *stream {
 	}
 	if source.Weighted {
 		s.weighted = true
+		g.mayReadWrites = g.mayReadWrites || source.Table == nil || ast.AsWritableTable(source.Table) != nil
 		return s
 	}
 	s.table = source.Table

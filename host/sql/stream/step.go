@@ -35,6 +35,7 @@ func (g *generator) sendTo(relay, schema ident.Name, s *stream, fields []plan.Fi
 		g.projectStage(relay, s, fields)
 		return s.successor(relay)
 	}
+	s = g.bufferForGuests(s, fields)
 	name := g.privateName()
 	var set []ast.Assignment
 	for _, f := range fields {

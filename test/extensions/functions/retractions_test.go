@@ -91,3 +91,19 @@ INSERT INTO t SELECT i, 100000 FROM range(1300) r(i);`)
 	nodes.Contains(t, s.Do("SELECT count(*) AS n FROM joined").Text, `{"n":1300}`)
 	nodes.Equal(t, strings.Contains(s.Do("DESCRIBE DOMAIN").Text, "incomplete"), false)
 }
+
+// Each of the rows loops until it has no fuel, which would take many minutes. The DELETE cancels that work.
+func TestWritersDoNotWaitForALoopingFunction(t *testing.T) {
+	t.Parallel()
+	_, s := serve(t, filepath.Dir(compileC(t, "testdata/moody.c")), nodes.Options{})
+	s.Do(moody, `CREATE TABLE t (id BIGINT PRIMARY KEY, x BIGINT);
+CREATE VIEW doubled AS SELECT sum(deeper(x)) AS n FROM t;
+START;
+INSERT INTO t VALUES (0, 1);
+INSERT INTO t SELECT i, -2 FROM range(1, 20000) r(i);
+INSERT INTO t VALUES (-1, 2);`)
+	nodes.Contains(t, s.Do("SELECT status, detail FROM nervix.relations").Text, "lagging", "a WASM function is slow")
+	s.Do("DELETE FROM t WHERE x < 0")
+	nodes.Contains(t, s.Do("SELECT n FROM doubled").Text, `{"n":6}`)
+	nodes.Equal(t, strings.Contains(s.Do("DESCRIBE VIEW doubled").Text, "\nincomplete: "), false)
+}
