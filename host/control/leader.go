@@ -58,6 +58,7 @@ func newLeader(c *core, members Members, agent *Agent) *Leader {
 	ld.spawn(ld.expireIdle)
 	ld.spawn(ld.watchMirrors)
 	ld.spawn(ld.watchViews)
+	ld.spawn(ld.watchDisks)
 	return ld
 }
 

@@ -203,6 +203,7 @@ func (e *Engine) servePeers() {
 	serve(e, progressRequest, (*Engine).answerProgress)
 	e.config.Network.Handle(commitOperation, e.serveCommit)
 	e.config.Network.Handle(largeCommitOperation, e.serveCommit)
+	serve(e, outOfSpaceRequest, (*Engine).answerOutOfSpace)
 	serve(e, publishedRequest, (*Engine).answerPublished)
 	serve(e, knownLettersRequest, (*Engine).answerKnownLetters)
 	serve(e, changeLettersRequest, (*Engine).answerChangeLetters)

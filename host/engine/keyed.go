@@ -35,7 +35,7 @@ func keyedKindOf(c Config, k ident.Kind, specOf func(site) stateful.Spec) kind {
 			config := stateful.Config{Setup: s.setup(), Spec: specOf(s), Upstream: s.upstream(), Fail: s.x.stateFailed}
 			config.Region = s.region
 			config.MayLag, config.LagLimits = s.instance.mayLag, c.LagLimits
-			config.DiskLow = func() bool { return c.Store.CheckHeadroom(0) != nil }
+			config.DiskLow, config.LagsForever = s.x.engine.diskLow, s.inDiscardedView()
 			config.Missed = s.missed()
 			config.Upgrading = s.x.engine.upgrading.Load
 			config.Discarded = s.x.engine.discarding.Load

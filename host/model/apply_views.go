@@ -25,6 +25,9 @@ func HistoryLost(views map[ident.Name]string) Option {
 // Unverified sets generations.Request.Unverified.
 func Unverified() Option { return func(c *candidate) { c.views.Unverified = true } }
 
+// Discard sets generations.Request.Discard.
+func Discard() Option { return func(c *candidate) { c.views.Discard = true } }
+
 // Repairs sets generations.Request.Repairs.
 func Repairs(needed func(view ident.Ref) generations.Repair) Option {
 	return func(c *candidate) { c.views.Repairs = needed }

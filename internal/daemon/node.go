@@ -273,7 +273,7 @@ func Open(ctx context.Context, o Options) (n *Node, err error) {
 	machine := installation.Checker{Plugins: n.plugins, FileRoot: o.FileRoot}
 	err = n.openControl(ctx, control.Config{
 		Log: n.raft, Checker: machine, Connectors: machine.Connectors, Installer: n.engine, Halts: n.engine.Halts(),
-		StopError: stopError(n.engine), Activated: n.engine.Activated,
+		StopError: stopError(n.engine), Activated: n.engine.Activated, ViewsOutOfSpace: n.engine.ViewsOutOfSpace,
 		Inspector: n.newInspector(), Hasher: hasher{}, Nodes: n.statements, Placer: n.placer(),
 		Protobuf: n.compileProtobuf, HashMaps: n.hashMaps.Validate, Functions: udf.Hosts(n.modules),
 		ModuleChecksum: n.ModuleChecksum, Sources: n.describeSource, Letters: n.engine.ChangeLetters,

@@ -78,6 +78,7 @@ func (c *compilation) nextGeneration(ref ident.Ref, old, view *ast.CreateView, r
 	}
 
 	out.Compiled.ViewChanges = ast.ViewChanges{Hashed: out.Compiled.Hashed, Lost: out.Compiled.Lost, Ended: ended}
+	out.Compiled.Discarded = c.planner.Discard && c.planner.refreshed[ref]
 	if lost := c.planner.Lost[ref.Name]; lost != "" {
 		recordFailedReplay(out, ended, lost)
 	}
@@ -110,6 +111,10 @@ func recordFailedReplay(out *Outcome, ended *ast.EndedGeneration, lost string) {
 func (c *compilation) choosePlan(ref ident.Ref, old, view *ast.CreateView, rebuilt *Outcome) *Outcome {
 	if c.planner.refreshed[ref] {
 		return c.rebuildPlan(ref, view, rebuilt)
+	}
+	if IsDiscarded(old) { // it has no state to keep or lose
+		rebuilt.Change = ViewChange{Ref: ref, Plan: ast.PlanRebuild, Text: "it is computed again, because " + rebuilt.Reset}
+		return rebuilt
 	}
 	if out := c.widenedView(ref, old, view, rebuilt.Compiled.Generation); out != nil {
 		return out

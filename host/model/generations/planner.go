@@ -19,6 +19,8 @@ type Request struct {
 	Unverified bool
 	// Repairs looks up the marks of a view for REFRESH MATERIALIZED VIEW. If nil, no view is marked.
 	Repairs func(view ident.Ref) Repair
+	// Discard makes REFRESH MATERIALIZED VIEW begin a generation with ast.ViewChanges.Discarded.
+	Discard bool
 	// Watermarks, if set, lets a changed view continue at the event time of its old generation.
 	Watermarks WatermarkReader
 }

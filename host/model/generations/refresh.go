@@ -51,6 +51,9 @@ func (p *Planner) Refresh(d Domain, ref ident.Ref, span fault.Span) (rebuild boo
 }
 
 func (p *Planner) repairOf(ref ident.Ref, view *ast.CreateView) (repair Repair) {
+	if p.Discard || IsDiscarded(view) {
+		return RepairRequired
+	}
 	if pending := PendingOf(view); pending != nil && pending.Plan == ast.PlanRebuild {
 		// The statement is checked again for the switch, by when the mark may be gone.
 		if _, switches := p.ending[pending.Change]; switches {

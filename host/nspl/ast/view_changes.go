@@ -19,6 +19,9 @@ type ViewChanges struct {
 	// Reached has the event time, in nanoseconds, that the previous generation had reached in each replayed
 	// table, by its storage name.
 	Reached map[ident.Name]int64 `json:"reached,omitempty"`
+	// Discarded means that the generation has replaced one that was filling the disk. It has the same query,
+	// but the operators that could lag drop their input, so it never has a result.
+	Discarded bool `json:"discarded,omitempty"`
 	// Pending is the generation that is being built beside this one, or nil.
 	Pending *PendingGeneration `json:"pending,omitempty"`
 	// Ended is the outcome of the last pending generation, or nil.

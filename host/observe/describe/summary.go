@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -110,6 +111,8 @@ func SummarizeRelation(
 	failure = cmp.Or(failure, around.detail())
 	s.Status, s.Detail = string(StatusRunning), epochDetail(epochs)
 	switch {
+	case pending == nil && generations.IsDiscarded(graph.Catalog().Find(ref)):
+		s.Status, s.Detail = "failed", generations.DiscardedReason+"; "+generations.DiscardedHint
 	case failure != "":
 		s.Status, s.Detail = string(StatusBlocked), failure
 	case orZero(epochs).Lagging:

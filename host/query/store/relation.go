@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/reingestor"
 	"github.com/nervix-go/nervix/host/operator/resulttable"
@@ -30,6 +31,8 @@ type relation struct {
 	keyFields  []int
 	indexes    []versioned.Index
 	newDecoder func() versioned.EntryDecoder
+	// discarded is ast.ViewChanges.Discarded.
+	discarded bool
 	// hiddenKey means that clients do not see the whole key, because it is generated or sensitive.
 	hiddenKey bool
 	// sensitiveKey and sensitiveIndex mean that the key or some index has a sensitive field.
@@ -53,6 +56,7 @@ func newRelation(graph *model.Graph, stored *model.StoredRelation) *relation {
 		bucket:     graph.BucketOfKey(stored), projections: make(map[string]*projection),
 	}
 	table := ast.AsWritableTable(graph.Catalog().Find(ident.Ref{Kind: ident.KindTable, Name: name}))
+	r.discarded = generations.IsDiscarded(graph.Catalog().Find(ident.Ref{Kind: ident.KindView, Name: name}))
 	isSensitive := func(field int) bool { return stored.Schema.Field(field).Sensitive }
 	r.sensitiveKey = slices.ContainsFunc(stored.Key, isSensitive)
 	r.hiddenKey = table.HasHiddenKey() || table.MirrorsKeyless() || r.sensitiveKey

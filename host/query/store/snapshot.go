@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/query"
@@ -52,6 +53,9 @@ func (s *Store) Snapshot(
 	if err != nil {
 		return nil, err
 	}
+	if err := defs.checkDiscarded(relations...); err != nil {
+		return nil, err
+	}
 	var tables []ident.Name
 	for _, name := range relations {
 		if r := defs.relation(name); r != nil && !options.Eventual {
@@ -67,6 +71,9 @@ func (s *Store) SnapshotDomain(ctx context.Context, d *registry.Domain, needed [
 	if err != nil {
 		return nil, err
 	}
+	if err := defs.checkDiscarded(needed...); err != nil {
+		return nil, err
+	}
 	var tables, optional []ident.Name
 	for _, table := range model.Plans[model.ResultTable](defs.graph) {
 		tables = append(tables, table.Ref.Name)
@@ -75,6 +82,17 @@ func (s *Store) SnapshotDomain(ctx context.Context, d *registry.Domain, needed [
 		}
 	}
 	return s.pin(ctx, d, defs, tables, optional, query.ReadOptions{})
+}
+
+// checkDiscarded fails if one of some relations is a view whose state was discarded.
+func (d *definitions) checkDiscarded(relations ...ident.Name) error {
+	for _, name := range relations {
+		if r := d.relation(name); r != nil && r.discarded {
+			return query.NewError(fault.StateDiskFull,
+				"VIEW "+string(name)+" has failed: "+generations.DiscardedReason, generations.DiscardedHint)
+		}
+	}
+	return nil
 }
 
 func (s *Store) pin(
