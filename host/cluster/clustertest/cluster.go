@@ -77,6 +77,8 @@ type Faults struct {
 	DropsDatagrams bool
 	// DiskFull makes its disk report no free space.
 	DiskFull bool
+	// FreeBytes, unless 0, is the free space that it reports otherwise.
+	FreeBytes uint64
 	// Delays has the longest duration of each operation. An operation takes at least half of it.
 	Delays [delayKinds]time.Duration
 }

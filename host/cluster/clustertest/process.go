@@ -92,6 +92,9 @@ func (d disk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	if d.p.c.Faults(d.p.ID).DiskFull {
 		return vfs.DiskUsage{TotalBytes: diskBytes, UsedBytes: diskBytes}, nil
 	}
+	if free := d.p.c.Faults(d.p.ID).FreeBytes; free > 0 {
+		return vfs.DiskUsage{TotalBytes: diskBytes, UsedBytes: diskBytes - free, AvailBytes: free}, nil
+	}
 	return vfs.DiskUsage{TotalBytes: diskBytes, AvailBytes: diskBytes}, nil
 }
 

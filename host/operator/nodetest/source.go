@@ -26,6 +26,8 @@ type Source struct {
 	Mute bool
 	// Faulty are lines that the source itself cannot read.
 	Faulty map[int]string
+	// Continued are lines after which their transaction continues.
+	Continued map[int]bool
 	// Opening is called inside OpenSource, before it returns.
 	Opening func(ctx context.Context)
 	// End says that the source is finished once all lines were sent.
@@ -136,6 +138,9 @@ func (s *Source) Open() {
 	s.open, s.finished, s.again, s.toldEnd = true, false, nil, 0
 	s.batches, s.bytes, s.rows = plan.CreditBatches, plan.CreditBytes, plan.CreditRows
 	s.next = s.base
+	if s.end <= len(s.lines) { // later lines exist, which an earlier epoch may have sent
+		s.end = 0
+	}
 	if s.Identity == "" {
 		s.Identity = "file-1"
 	}
@@ -205,6 +210,7 @@ func (s *Source) pump() {
 		if plan := s.Plans[len(s.Plans)-1]; plan.CreditRows-s.rows > s.most {
 			s.most = plan.CreditRows - s.rows
 		}
+		s.announceTransactions(send)
 		s.events.SourceBatch(s.epoch, s.batch(send), int64(len(send)))
 	}
 	if s.open && s.end == 1+s.next && s.toldEnd != s.end {
@@ -214,6 +220,19 @@ func (s *Source) pump() {
 	if s.open && s.End && !s.finished && s.next == len(s.lines) && len(s.again) == 0 {
 		s.finished = true
 		s.events.SourceState(connector.SourceStatus{State: connector.Finished, Epoch: s.epoch, Skipped: 2})
+	}
+}
+
+// announceTransactions reports which lines of the next batch are Continued.
+func (s *Source) announceTransactions(lines []int) {
+	var notice connector.Notice
+	for row, line := range lines {
+		if s.Continued[line] {
+			notice.Continued = append(notice.Continued, uint32(row), uint32(row+1))
+		}
+	}
+	if notice.Continued != nil {
+		s.events.(connector.NoticeEvents).SourceNotice(s.epoch, notice)
 	}
 }
 

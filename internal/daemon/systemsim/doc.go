@@ -22,6 +22,7 @@
 //	scenarios_test.go   scripted runs
 //	recovery_test.go    scripted runs in which the seed draws the fault of a node
 //	guests_test.go      scripted runs with a table function
+//	isolation_test.go   runs in which views lag behind a source or a scalar function
 //	statements_test.go  the statements, and how they are drawn
 //	faults_test.go      the faults, and how they are drawn
 //	traffic_test.go     the clients that write and read

@@ -52,7 +52,7 @@ func (s *simulation) breakSource(f connectorFault) {
 func (s *simulation) repairConnectors() {
 	s.Logf("REPAIR the source and the sinks")
 	s.mu.Update(func() {
-		s.sourceFault = connectorFault{}
+		s.sourceFault, s.withheld, s.unreadable = connectorFault{}, 0, 0
 		for _, k := range s.sinks {
 			k.fault = connectorFault{}
 		}

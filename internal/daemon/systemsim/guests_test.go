@@ -29,7 +29,11 @@ func (s *simulation) uploadGuest() {
 	require.NoError(s.t, err)
 	folder := s.t.TempDir()
 	require.NoError(s.t, os.WriteFile(filepath.Join(folder, "tally.wasm"), code, 0o600))
+	s.upload(folder)
+}
 
+// upload creates the resource guests with the files of a folder.
+func (s *simulation) upload(folder string) {
 	s.execute(&statement{text: "CREATE RESOURCE guests"})
 	s.submit(&statement{text: "UPLOAD RESOURCE guests", run: func(c *client) error {
 		request := uploads.Request{Reference: s.newReference(), User: datadir.AdminUser, Domain: domain, Resource: "guests"}

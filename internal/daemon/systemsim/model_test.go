@@ -71,13 +71,17 @@ type query struct {
 	inputs []*relation
 	// join pairs two inputs by k. Otherwise their rows are concatenated.
 	join bool
+	// fallible makes a join of orders with itself fail for two versions of one row, which no epoch has.
+	fallible bool
 	// constants adds the rows of range(3) to the concatenation.
 	constants bool
 	// bySide adds a second column to the key.
 	bySide bool
 	// viaGuest computes the same result from the changes of one input; see guestSQL.
 	viaGuest bool
-	factor   int
+	// viaScalar multiplies by the factor in a WASM function.
+	viaScalar bool
+	factor    int
 }
 
 // query returns the newest query of a view.
@@ -108,6 +112,9 @@ func (q query) sql() string {
 	}
 	from := "(" + strings.Join(parts, " UNION ALL ") + ") u"
 	switch {
+	case q.fallible:
+		from = `(SELECT a.k, a.amount + b.amount AS amount FROM orders a JOIN orders b ON a.k = b.k
+			AND CAST(CASE WHEN a.id = b.id THEN 1000 * (a.amount - b.amount) ELSE 0 END AS TINYINT) = 0) j`
 	case q.join:
 		from = fmt.Sprintf("(SELECT a.k, a.amount + b.amount AS amount FROM %s a JOIN %s b ON a.k = b.k) j",
 			q.inputs[0].name, q.inputs[1].name)
@@ -118,8 +125,12 @@ func (q query) sql() string {
 	if q.bySide {
 		key, groupBy = "k, 1 + amount % 2 AS side", "1, 2"
 	}
-	return fmt.Sprintf("SELECT %s, sum(%d * amount)::BIGINT AS amount, count(*) AS n FROM %s GROUP BY %s",
-		key, q.factor, from, groupBy)
+	product := fmt.Sprintf("%d * amount", q.factor)
+	if q.viaScalar {
+		product = fmt.Sprintf("udf::scale(amount, %d)", q.factor)
+	}
+	return fmt.Sprintf("SELECT %s, sum(%s)::BIGINT AS amount, count(*) AS n FROM %s GROUP BY %s",
+		key, product, from, groupBy)
 }
 
 // evaluate returns the sorted result for the rows of each input.
@@ -163,6 +174,8 @@ type model struct {
 	views []*relation
 	// produced counts the rows of the source.
 	produced int
+	// continued has those after which their transaction continues. No view may end at one.
+	continued map[int]bool
 	// snapshots has the rows of orders before the first transaction and after each. There is one
 	// writer, so only the last can be unacknowledged.
 	snapshots    [][]row
@@ -226,6 +239,9 @@ func (m *model) match(r *relation, rows []row, oldest version, since time.Time) 
 	}
 	bound = newest
 	for events := oldest.events; events <= newest.events; events++ {
+		if m.continued[events] {
+			continue
+		}
 		for commits := oldest.commits; commits <= newest.commits; commits++ {
 			results := m.results(r, version{events, commits}, since)
 			if slices.ContainsFunc(results, func(result []row) bool { return slices.Equal(result, rows) }) {

@@ -13,9 +13,8 @@ import (
 
 // The known limits of the product. Each excuses something from a check.
 const (
-	// sourcesDelayGroups: a faulty source can stall all views that share an input with its views, and
-	// the statements that close their epoch.
-	sourcesDelayGroups = true
+	// sourcesDelayStatements: a faulty source can stall the statements that rebuild or drain its views.
+	sourcesDelayStatements = true
 )
 
 // The bounds of progress, in virtual time.
@@ -150,16 +149,17 @@ func (s *simulation) awaitRelation(r *relation) {
 			s.failProgress(recoveryTimeout, fmt.Sprintf("%s has %v, want %v (error: %v)", r.name, rows, want, err))
 		}
 		time.Sleep(delay)
+		s.refreshDiscarded()
 	}
 }
 
 // checkProgress waits for all that does not depend on the faulty source and sinks: the statement, the
 // transactions, the views and the other sinks. The nodes must be healthy.
 func (s *simulation) checkProgress() {
-	sourceFaulty := s.sourceFault.kind != healthy
+	sourceFaulty := s.sourceFault.kind != healthy || s.withheld > 0 || s.unreadable > 0
 	faulty := slices.DeleteFunc(slices.Clone(s.sinks), func(k *sink) bool { return k.fault.kind == healthy })
 	if st := s.submitted; st != nil {
-		if sourceFaulty && sourcesDelayGroups {
+		if sourceFaulty && sourcesDelayStatements {
 			// It may have paused anything. Let it run into the faults for a while.
 			ctx, cancel := context.WithTimeout(s.t.Context(), pick(s.rng, []time.Duration{time.Second, 5 * time.Second}))
 			defer cancel()
@@ -171,10 +171,6 @@ func (s *simulation) checkProgress() {
 
 	// The source waits for the acknowledgements of all sinks that read its rows directly.
 	eventsStalled := sourceFaulty || slices.ContainsFunc(faulty, func(k *sink) bool { return k.input == s.events })
-	readsBoth := func(v *relation) bool { return v.dependsOn(s.events) && v.dependsOn(s.orders) }
-	if eventsStalled && sourcesDelayGroups && slices.ContainsFunc(s.views, readsBoth) {
-		return
-	}
 	isStalled := func(r *relation) bool { return eventsStalled && r.dependsOn(s.events) }
 	s.awaitCommits()
 	for _, k := range s.attachedSinks() {
@@ -196,6 +192,7 @@ func (s *simulation) converge() {
 	s.repairConnectors()
 	s.awaitStatement()
 	s.awaitCommits()
+	s.refreshDiscarded()
 	s.produce() // what was stalled without a backlog shows only with a new row
 	s.awaitCommits()
 	s.awaitSinks(s.sinks...)

@@ -18,7 +18,7 @@ const roundsPerSeed = 3
 var rounds = []func(*simulation){
 	(*simulation).anyStatement, (*simulation).anyStatement, (*simulation).anyStatement,
 	(*simulation).anyStatement, (*simulation).anyStatement, (*simulation).anyStatement,
-	(*simulation).interruptKeyChange, (*simulation).dropUnderLoad,
+	(*simulation).interruptKeyChange, (*simulation).dropUnderLoad, (*simulation).stallSource,
 }
 
 // eachSeed runs a subtest for each seed. usual and long are as for soak.Count.
@@ -65,6 +65,7 @@ func (s *simulation) awaitLastRows() {
 	s.repairConnectors()
 	s.awaitStatement()
 	s.awaitCommits()
+	s.refreshDiscarded()
 	s.awaitSinks(s.attachedSinks()...)
 }
 

@@ -109,24 +109,30 @@ func TestRescaleAfterFailover(t *testing.T) {
 func TestLaggingJoin(t *testing.T) {
 	eachSeed(t, 6, 500, func(t *testing.T, seed uint64) {
 		simulate(t, 1+2*int(seed%2), 2*seed+1, func(s *simulation) {
-			s.execute(s.createView("pairs", query{inputs: []*relation{s.orders, s.orders}, join: true, factor: 1}))
+			selfJoin := query{inputs: []*relation{s.orders, s.orders}, join: true, fallible: seed%3 > 0, factor: 1}
+			s.execute(s.createView("pairs", selfJoin))
 			pairs := s.view("pairs")
 			s.execute(s.createView("above", query{inputs: []*relation{pairs, s.orders}, factor: 1}))
-			s.execute(s.createEmitter(&sink{name: "target", input: pairs, exactlyOnce: true}))
-			for _, next := range []func() *statement{
-				s.backup, s.addColumn,
-				func() *statement { return s.rescale(pairs, 2) },
-				func() *statement { return s.replaceFactor(pairs) },
-			} {
-				s.traffic(8, 2*time.Millisecond)
-				time.Sleep(upTo(s.rng, 20*time.Millisecond))
-				s.submit(next())
-				if s.rng.IntN(2) == 0 {
-					time.Sleep(upTo(s.rng, 20*time.Millisecond))
-					s.crash(s.anyNode())
-				}
-				s.converge()
-			}
+			s.changeLaggingView(pairs)
 		})
 	})
+}
+
+// changeLaggingView adds an emitter to a view, and runs statements and crashes under dense traffic.
+func (s *simulation) changeLaggingView(v *relation) {
+	s.execute(s.createEmitter(&sink{name: "target", input: v, exactlyOnce: true}))
+	for _, next := range []func() *statement{
+		s.backup, s.addColumn,
+		func() *statement { return s.rescale(v, 2) },
+		func() *statement { return s.replaceFactor(v) },
+	} {
+		s.traffic(8, 2*time.Millisecond)
+		time.Sleep(upTo(s.rng, 20*time.Millisecond))
+		s.submit(next())
+		if s.rng.IntN(2) == 0 {
+			time.Sleep(upTo(s.rng, 20*time.Millisecond))
+			s.crash(s.anyNode())
+		}
+		s.converge()
+	}
 }

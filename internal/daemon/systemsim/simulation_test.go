@@ -78,7 +78,9 @@ type simulation struct {
 	model
 	sinks       []*sink // including those of dropped emitters
 	sourceFault connectorFault
-	running     *statement
+	// withheld is the first row that the source does not deliver, and unreadable one that keeps failing, or 0.
+	withheld, unreadable int
+	running              *statement
 	// requested counts the transactions that the writer is to commit.
 	requested int
 	// producers and readers count the running goroutines of traffic and read.
@@ -135,6 +137,7 @@ func simulate(t *testing.T, nodes int, seed uint64, script func(*simulation)) {
 func newSimulation(t *testing.T, dir string, nodes int, seed uint64) *simulation {
 	s := &simulation{t: t, dir: dir, Trace: clustertest.NewTrace(), rng: rand.New(rand.NewPCG(seed, 0))}
 	s.model = model{events: &relation{name: "events"}, orders: &relation{name: "orders"}, snapshots: [][]row{nil}}
+	s.continued = map[int]bool{}
 	s.identity, s.lanes = s.newReference(), 1+s.rng.IntN(2)
 	if seed%2 == 1 { // every join that finds a few pairs falls behind
 		s.lagLimits.PerEpoch = 1

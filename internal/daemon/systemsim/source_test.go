@@ -5,6 +5,7 @@ package systemsim
 import (
 	"context"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
@@ -59,18 +60,32 @@ func (x *sourceSession) report(down bool) {
 // deliver follows the produced rows and the faults until ctx ends. down is the state that was reported.
 func (x *sourceSession) deliver(ctx context.Context, delivered int, down bool) {
 	s := x.p.s
+	unreadable := 0
 	for {
 		if clustertest.Locked(&s.mu, func() bool { return delivered == s.produced }) {
 			x.lines.CatchUp()
 		}
 		var active connectorFault
 		var produced int
+		var continued map[int]bool
+		wasUnreadable := unreadable
 		err := s.mu.Await(ctx, func() bool {
 			active, produced = s.sourceFault, s.produced
-			return active.isDown() != down || !down && active.kind != hanging && delivered < produced
+			continued, unreadable = maps.Clone(s.continued), s.unreadable
+			if s.withheld > 0 {
+				produced = s.withheld - 1
+			}
+			delivers := !down && active.kind != hanging && delivered < produced
+			return delivers || active.isDown() != down || unreadable != wasUnreadable
 		})
 		if err != nil {
 			return
+		}
+		x.lines.Do(func() {
+			x.lines.Continued, x.lines.Faulty = continued, map[int]string{unreadable: "the row is unreadable"}
+		})
+		if unreadable != wasUnreadable {
+			continue
 		}
 		if active.isDown() != down {
 			down = !down
