@@ -34,6 +34,7 @@ bench: build bench-out/python/ready bench-lake bench-mirrors bench-jobs bench-ne
 	$(MAKE) bench-incremental
 	$(MAKE) bench-rebuild
 	$(MAKE) bench-outages
+	$(MAKE) bench-isolation
 	$(GO) test ./test/sql/stacked -run '^$$' -bench . -benchtime 1x
 	$(GO) test ./test/connectors/s3 -run '^$$' -bench . -benchtime 1x
 	$(GO) test ./test/connectors/brokers -run '^$$' -bench . -benchtime 1x
@@ -85,6 +86,12 @@ bench-rebuild: build
 bench-outages: build
 	NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test ./test/connectors/postgres -run '^$$' \
 		-bench 'ChangesDuringOutage/$(OUTAGES)' -benchtime 3x -timeout 1h
+
+# An application beside runaway views, faults and bulk work. For example:
+# make bench-isolation ISOLATION_FLAGS='-rows 1000000 -duration 10s -bench /nodes=1'
+.PHONY: bench-isolation
+bench-isolation: build
+	NERVIX_PROGRAMS="$(abspath $(BIN))" $(GO) test ./bench/isolation -run '^$$' -bench . -benchtime 1x -timeout 2h $(ISOLATION_FLAGS)
 
 # Only the file-to-file benchmark, without Benthos. For example: make bench-ndjson NDJSON_FLAGS='-contenders run,duckdb -parts way'
 NDJSON = $(GO) run ./bench/ndjson -nervixd $(BIN)/nervixd -python bench-out/python/bin/python $(NDJSON_FLAGS)
