@@ -311,12 +311,18 @@ func (c *binding) check(x ast.Expr) *expr.Checked {
 		if d.Code == fault.ExprScope {
 			d.Hint = "the arguments of an aggregate read only input fields"
 		}
-		if e := listCalls[d.Span]; e != nil && d.Code == fault.ExprType && !strings.HasSuffix(d.Message, ">") {
+		if e := listCalls[d.Span]; e != nil && d.Code == fault.ExprType && !c.isComposite(e.Args[0], opts) {
 			d = nested(e)[0]
 		}
 		c.faults = append(c.faults, d)
 	}
 	return checked
+}
+
+// isComposite reports whether x is valid and is no scalar.
+func (c *binding) isComposite(x ast.Expr, opts expr.Options) bool {
+	checked, _ := expr.Check(x, c.input, opts) // the caller has its faults
+	return checked != nil && !checked.Type.IsScalar()
 }
 
 // parameter returns the name of parameter i, for messages.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/control/planner"
+	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
@@ -404,7 +405,7 @@ func (p *Program) validate(f form) (definitions catalog.Catalog, errs fault.Diag
 
 // explainSensitive rewrites an error about the emitter of the last query in terms of that query.
 func explainSensitive(d *fault.Diagnostic) {
-	if strings.Contains(d.Message, "`_sort") {
+	if d.Cause == construct.SensitiveSortKey {
 		d.Message = "a key of ORDER BY is sensitive, and the order of the rows would reveal it"
 		d.Hint = "sort by another column, or by leak_sensitive(column)"
 		return

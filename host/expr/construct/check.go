@@ -122,12 +122,18 @@ func (c *checker) done() (*Plan, fault.Diagnostics) {
 	return c.plan, nil
 }
 
+// SensitiveSortKey is the cause of a fault.ConstructSensitive about a hidden key of ORDER BY.
+const SensitiveSortKey fault.Cause = "sensitive_sort_key"
+
 // sensitive rejects a sensitive value for a plain field, and for any field of a record that leaves the system.
 func (c *checker) sensitive(span fault.Span, name string, sensitive bool, field int, hint string) {
 	switch {
 	case !sensitive:
 	case c.leaving:
 		c.report(span, fault.ConstructSensitive, "the value of `"+name+"` is sensitive and would leave the system", hint)
+		if strings.HasPrefix(name, ast.SortFieldPrefix) {
+			c.faults[len(c.faults)-1].Cause = SensitiveSortKey
+		}
 	case !c.target.Field(field).Sensitive:
 		c.report(span, fault.ConstructSensitive, "the value of `"+name+"` is sensitive and the field is not", hint)
 	}

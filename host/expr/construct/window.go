@@ -3,12 +3,8 @@
 package construct
 
 import (
-	"slices"
-	"strings"
-
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -37,7 +33,7 @@ func CheckWindow(r Route, set, where expr.WindowCalls) (*Plan, fault.Diagnostics
 	c.where(r.Construct.Where)
 
 	for i, d := range c.faults {
-		if d.Stage == fault.StageResolve && !inAggregate[d.Span] && aboutInput(d, r.Records.Input) {
+		if d.Stage == fault.StageResolve && !inAggregate[d.Span] && aboutInput(d, r) {
 			c.faults[i].Hint = "a window has many rows: read input fields inside an aggregate, such as LAST(input.f)"
 			if rec.Branch != nil {
 				c.faults[i].Hint += ", and key fields as branch.f"
@@ -48,11 +44,30 @@ func CheckWindow(r Route, set, where expr.WindowCalls) (*Plan, fault.Diagnostics
 }
 
 // aboutInput reports whether a path failed to resolve because it names the input or one of its fields.
-func aboutInput(d fault.Diagnostic, input *types.Schema) bool {
-	if d.Code == fault.ExprScope {
-		return strings.HasPrefix(d.Message, "`input`") || strings.HasPrefix(d.Message, "`message`")
+func aboutInput(d fault.Diagnostic, r Route) bool {
+	path := pathAt(r, d.Span)
+	if path == nil {
+		return false
 	}
-	return slices.ContainsFunc(input.Fields(), func(f types.Field) bool {
-		return strings.Contains(d.Message, "`"+string(f.Name)+"`")
-	})
+	if d.Code == fault.ExprScope {
+		return path.Scope == ast.ScopeInput || path.Scope == ast.ScopeMessage
+	}
+	unsetOutput := d.Code == fault.ExprUnreadable && path.Scope == ast.ScopeOutput
+	_, inInput := r.Records.Input.Index(path.Field.Name)
+	return inInput && !unsetOutput
+}
+
+// pathAt returns the path in SET or WHERE that has a span, or whose field has it. It returns nil if there is none.
+func pathAt(r Route, span fault.Span) (found *ast.Path) {
+	visit := func(x ast.Expr) bool {
+		if path, ok := x.(*ast.Path); ok && (path.Where() == span || path.Field.Span == span) {
+			found = path
+		}
+		return found == nil
+	}
+	for _, a := range r.Construct.Set {
+		ast.Walk(a.Value, visit)
+	}
+	ast.Walk(r.Construct.Where, visit)
+	return found
 }

@@ -15,6 +15,8 @@ const (
 	WeightField ident.Name = "_weight"
 	// OpField is "insert", "update" or "delete" in the relay of an updating view.
 	OpField ident.Name = "_op"
+	// SortFieldPrefix and a number name a key of ORDER BY that the query does not select.
+	SortFieldPrefix = "_sort"
 	// CopyField numbers the equal rows of an updating view without a key, from 1.
 	CopyField ident.Name = "_copy"
 	// ItemField is the element of the list that an expander unnests.

@@ -64,7 +64,8 @@ func (b *Binder) result(s *scope, sorted bool) *plan.Query {
 			at := findValue(&byValue, s.bindings, key.Value)
 			if at < 0 {
 				at = len(q.Outputs)
-				addOutput(plan.Output{Name: "_sort" + strconv.Itoa(i+1), Hidden: true, Span: b.Span()}, key.Value)
+				name := ast.SortFieldPrefix + strconv.Itoa(i+1)
+				addOutput(plan.Output{Name: name, Hidden: true, Span: b.Span()}, key.Value)
 			}
 			key.Value = plan.Read(q.Outputs[at].Column).WrittenAs(key.Value)
 			q.Order = append(q.Order, key)

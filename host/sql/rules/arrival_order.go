@@ -27,7 +27,8 @@ func breakTiesByArrival(r *rewriter, root plan.Node) plan.Node {
 	root = eachNode(nodeByArrival)(r, root)
 	q := r.query
 	if order := r.orderByArrival(&root, q.Order); len(order) > len(q.Order) {
-		arrival := plan.Output{Name: "_sort" + strconv.Itoa(len(order)), Column: order[len(q.Order)].Value.Column, Hidden: true}
+		name := ast.SortFieldPrefix + strconv.Itoa(len(order))
+		arrival := plan.Output{Name: name, Column: order[len(q.Order)].Value.Column, Hidden: true}
 		q.Outputs = append(slices.Clip(q.Outputs), arrival)
 		q.Order = order
 	}

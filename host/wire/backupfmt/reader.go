@@ -11,6 +11,7 @@ import (
 	"io"
 	"math"
 	"strings"
+	"syscall"
 
 	"github.com/nervix-go/nervix/host/kernel/archive"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -154,11 +155,8 @@ func FileError(what string, err error) error {
 	if err == nil {
 		return nil
 	}
-	// The texts of ENOSPC, EDQUOT and EFBIG; this package may not import syscall.
-	for _, full := range [...]string{"no space left on device", "quota exceeded", "file too large"} {
-		if strings.HasSuffix(err.Error(), full) {
-			return fault.New(fault.BackupDiskFull, "backup", ident.Ref{}, what, err)
-		}
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EFBIG) {
+		return fault.New(fault.BackupDiskFull, "backup", ident.Ref{}, what, err)
 	}
 	return fault.New(fault.BackupFile, "backup", ident.Ref{}, what, err)
 }

@@ -277,6 +277,7 @@ var pureMay = map[string]string{
 	"host/codec/jaqcodec sync":          "a pattern is compiled on first use",
 	"host/codec/jaqcodec sync/atomic":   "a timer asks for a check of memory, and lanes share a program",
 	"host/aggregate math/rand/v2":       "a seeded generator, not the global one",
+	"host/wire/backupfmt syscall":       "it compares error numbers, and makes no call",
 	"host/wire/tablegen os":             "a generator reads and writes files",
 }
 
