@@ -35,6 +35,8 @@ type Leader struct {
 		busy    map[ident.Domain]bool
 		// refreshing has the busy domains that an automatic refresh has locked. Its end closes the channel.
 		refreshing map[ident.Domain]chan struct{}
+		// switches has the latest switches of views that had notices, the oldest first.
+		switches []switchNotices
 	}
 }
 

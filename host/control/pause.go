@@ -11,7 +11,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
-	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
@@ -40,8 +39,8 @@ func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (pausedStep, error
 		s.DrainTimeout = writeDrainTimeout
 	}
 
-	// The pause depends on which emitters retire, but can itself make one queue its rows. It is then
-	// repeated. That ends, because the list only grows.
+	// The pause depends on which emitters retire, but can itself make one queue its rows, or find another
+	// that must retire. It is then repeated. That ends, because the list only grows.
 	seen := ld.observeStranded(d, s, nil)
 	if seen.rejection != nil {
 		return pausedStep{}, seen.rejection
@@ -53,7 +52,9 @@ func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (pausedStep, error
 			return pausedStep{}, err
 		}
 		resume, err := ld.pauseFor(d, retiring, false)
-		if s.NeedsDrain() && (err == nil || fault.CauseOf(err) == operator.SinkFailing) {
+		if name := emitterToRetire(s, err); name != "" && !slices.Contains(queued, name) {
+			seen.queued = append(seen.queued, name)
+		} else if s.NeedsDrain() && err == nil {
 			seen = ld.observeStranded(d, s, queued)
 		}
 		if len(seen.queued) > len(queued) {
@@ -72,6 +73,19 @@ func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (pausedStep, error
 		}
 		return pausedStep{Step: retiring, resume: resume, notices: notices}, nil
 	}
+}
+
+// emitterToRetire returns the storage name of the emitter for which the pause of a step has failed with
+// operator.RetirementNeeded. It returns "" for any other error, and for nil.
+func emitterToRetire(s planner.Step, err error) ident.Name {
+	f, ok := errors.AsType[*fault.Error](err)
+	if !ok || fault.CauseOf(err) != operator.RetirementNeeded {
+		return ""
+	}
+	if def, ok := s.Before.Catalog.Find(f.Subject).(*ast.CreateEmitter); ok {
+		return def.StoredAs()
+	}
+	return ""
 }
 
 // explainDrain adds to a drainError that its step was rejected. It returns any other error as it is.
@@ -111,14 +125,14 @@ func (e drainError) Unwrap() error { return e.error }
 
 // pauseFor pauses and drains what a step affects. The caller must call resume once it is certain
 // whether the step was committed. On shutdown resume does nothing, because the outcome is then
-// unknown. requireSinks is as in operator.Change.
+// unknown. s must have its Retirement. requireSinks is as in operator.Change.
 func (ld *Leader) pauseFor(d *registry.Domain, s planner.Step, requireSinks bool) (resume func(), err error) {
 	if !s.NeedsDrain() {
 		return func() {}, nil
 	}
 	change := operator.Change{Domain: d.Name, Level: s.Level, Objects: s.Replaced(), Modules: s.Modules()}
 	change.RequireSinks = requireSinks
-	change.CorrectsSinks = generations.CorrectsSinks(s.Before.Catalog, s.After.Catalog)
+	change.CorrectsSinks = model.ReliesOnPause(s.Before.Catalog, s.Retirement.Catalog)
 	change.Timeout = s.DrainTimeout
 	change.Puts = s.Mutation(d, GrammarVersion).Puts
 	for _, key := range change.Objects {

@@ -27,7 +27,10 @@ type emitterStatus struct {
 	QueuedRows uint64                 `json:"queued_rows"`
 	HeldRows   uint64                 `json:"held_rows"`
 	Pending    struct{ Count uint64 } `json:"pending_changes"`
-	Retired    struct{ Delivered bool }
+	Retired    struct {
+		Delivered bool
+		Lapse     string
+	}
 }
 
 // strandedRows is what the owners report about the model.Candidate.StrandedEmitters of a step.
@@ -57,8 +60,9 @@ func (ld *Leader) observeStranded(d *registry.Domain, s planner.Step, known []id
 		unknown := err != nil && fault.CodeOf(err) != fault.ResolveUnknown
 		dropped := s.Change.Dropped(ref)
 		canRetire := !retired.Is(def) && len(def.Inputs.From) == 1 && def.Sink.Form != ast.ClientRows
-		// A successor would not recognize the redelivery of a row that its predecessor has queued.
-		canRetire = canRetire && (dropped || !ast.IsExactlyOnce(def))
+		// Only a pause can ensure that no queued row is redelivered to a successor.
+		live := d.Status == registry.Running && !d.Flushing
+		canRetire = canRetire && (dropped || live || !ast.IsExactlyOnce(def))
 
 		switch {
 		case canRetire && (status.QueuedRows > 0 || unknown && dropped):
@@ -66,9 +70,9 @@ func (ld *Leader) observeStranded(d *registry.Domain, s planner.Step, known []id
 		case !dropped && status.QueuedRows > 0 && !s.Before.Running:
 			bad := diagnostic(fault.StageApply, fault.DomainBusy,
 				name+" has queued rows that do not fit the new columns; nothing was changed")
-			bad.Hint = "START the domain and let the sink take them, or drop the emitter first"
+			bad.Hint = "START the domain and run the statement again, or drop the emitter first"
 			seen.rejection = fault.Diagnostics{bad}
-		case !dropped: // the pause waits for its sink
+		case !dropped: // the pause decides
 		case status.QueuedRows > 0:
 			text := fmt.Sprintf("the queue of %s is discarded (queued rows: %d)", name, status.QueuedRows)
 			seen.warnings = append(seen.warnings, warningNotice(text))
@@ -125,12 +129,14 @@ func (ld *Leader) dropFinished(
 	deadlines := maps.Clone(rejecting)
 	clear(rejecting)
 	var delivered, discarded []ident.Name
+	lapses := map[ident.Name]string{}
 	for _, def := range emitters {
 		if retired.TableOf(at.Catalog, def) != nil { // more rows may follow
 			continue
 		}
 		name := def.DefName()
 		status, err := statusOf[emitterStatus](ctx, ld.core, at.Catalog.Ref(def))
+		lapses[name] = status.Retired.Lapse
 		switch {
 		case len(model.Replacements(at.Catalog, def)) > 0: // a delivery may have overwritten newer rows
 			discarded = append(discarded, name)
@@ -153,10 +159,10 @@ func (ld *Leader) dropFinished(
 	if len(dropped) == 0 {
 		return len(emitters) == 0
 	}
-	step, bad := at.DropRetiredEmitters(dropped, len(discarded) == 0)
+	step, bad := at.DropRetiredEmitters(dropped, len(discarded) == 0, lapses)
 	var err error = bad.In(0)
 	if len(bad) == 0 {
-		_, err = ld.commitUnasked(d, step)
+		_, err = ld.commitUnasked(d, step, "")
 	}
 	if err != nil && ctx.Err() == nil {
 		ld.cfg.Logger.Warn("a retired emitter cannot be dropped; retrying", "domain", d.Name, "error", err)

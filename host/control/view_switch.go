@@ -146,7 +146,7 @@ func (ld *Leader) dropRetired(ctx context.Context, d *registry.Domain) (none boo
 	step, bad := at.EditViews(views[0].Name, model.DropRetired(views))
 	var err error = bad.In(0)
 	if len(bad) == 0 {
-		_, err = ld.commitUnasked(d, step)
+		_, err = ld.commitUnasked(d, step, "")
 	}
 	if err != nil && ctx.Err() == nil {
 		ld.cfg.Logger.Warn("the previous generation of a view cannot be dropped; retrying", "domain", d.Name, "error", err)
@@ -157,7 +157,8 @@ func (ld *Leader) dropRetired(ctx context.Context, d *registry.Domain) (none boo
 
 // commitUnasked commits a step that was planned for d outside any request. done is false without an error if another
 // change came between, or if the step must wait for a failing sink or for the end of an upgrade.
-func (ld *Leader) commitUnasked(d *registry.Domain, step planner.Step) (done bool, _ error) {
+// change is the pending change whose response gets the step's notices, or "".
+func (ld *Leader) commitUnasked(d *registry.Domain, step planner.Step, change string) (done bool, _ error) {
 	// Release 0.5 knows no retired emitters.
 	if !ld.State().Upgraded() && generations.ChangesKey(step.Before.Catalog, step.After.Catalog) {
 		return false, nil
@@ -191,6 +192,7 @@ func (ld *Leader) commitUnasked(d *registry.Domain, step planner.Step) (done boo
 	if err != nil {
 		return false, err
 	}
+	ld.keepSwitchNotices(change, paused.notices) // before the commit wakes awaitSwitch
 	command := &registry.Command{Domain: d.Name, Body: paused.Mutation(now, GrammarVersion)}
 	res, stored := ld.proposeWithRetry(command, "the change of a view could not be stored", d.Name)
 	paused.resume()
@@ -317,7 +319,7 @@ func (s *viewSwitch) advance(ctx context.Context, d *registry.Domain, views []as
 		step, _ = at.EditViews(views[0].DefName(), model.Abandon(s.change, bad[0].Code, reason)) // the rest is valid
 	}
 
-	done, err := s.ld.commitUnasked(d, step)
+	done, err := s.ld.commitUnasked(d, step, s.change)
 	log := s.ld.cfg.Logger.With("domain", d.Name, "view", views[0].DefName())
 	switch {
 	case done && len(bad) > 0:

@@ -35,6 +35,38 @@ func withOutcome(notices []registry.Notice, view ident.Name, ended *ast.EndedGen
 	return append(notices, warningNotice(fmt.Sprintf("%s: %s [%s]", name, ended.Reason, fault.SQLHistoryLost)))
 }
 
+// switchNotices names the queues that the switch of a pending change has retired or discarded. A new leader lacks
+// it; the retired emitters and the marks remain.
+type switchNotices struct {
+	change  string
+	notices []registry.Notice
+}
+
+// maxSwitchNotices bounds the switches that are remembered, since no client may be waiting for them.
+const maxSwitchNotices = 64
+
+// keepSwitchNotices replaces the notices of a change. It does nothing if change is empty.
+func (ld *Leader) keepSwitchNotices(change string, notices []registry.Notice) {
+	ld.mu.Lock()
+	defer ld.mu.Unlock()
+	list := slices.DeleteFunc(ld.mu.switches, func(s switchNotices) bool { return s.change == change })
+	if change != "" && len(notices) > 0 {
+		list = append(list, switchNotices{change, notices})
+	}
+	ld.mu.switches = list[max(len(list)-maxSwitchNotices, 0):]
+}
+
+func (ld *Leader) noticesOfSwitch(change string) []registry.Notice {
+	ld.mu.Lock()
+	defer ld.mu.Unlock()
+	for _, s := range ld.mu.switches {
+		if s.change == change {
+			return s.notices
+		}
+	}
+	return nil
+}
+
 // awaitSwitch completes the response to a statement whose change is pending. It waits, without any lock, until
 // the change has ended or the domain is stopped. A retry of the statement waits in the same way.
 // before is the revision at which the statement began.
@@ -85,6 +117,7 @@ func (ld *Leader) awaitSwitch(h call, before ident.Revision, a response) respons
 		}
 		return response{diagnostics: h.locate(fault.Diagnostics{failure}), ended: a.ended}
 	}
+	a.notices = append(a.notices, ld.noticesOfSwitch(change)...)
 	if bad := ld.awaitHandover(d, switched.Changed); len(bad) > 0 {
 		a.fail(h.locate(bad))
 	}

@@ -295,6 +295,9 @@ func (p *pause) holdSources(ctx context.Context) {
 
 // finish checks the drained graph, and notes whether it has keyed state to emit.
 func (p *pause) finish(ctx context.Context) error {
+	if err := p.awaitAcknowledgements(ctx); err != nil {
+		return err
+	}
 	if p.retire {
 		return nil
 	}

@@ -102,6 +102,9 @@ func (p *pause) awaitQueues(ctx context.Context, emitters []*model.Node, complet
 	}
 	for _, c := range p.running(emitters) {
 		fate := p.scope.fateOf(p.whole.ByRef[c.ref])
+		if fate == queueStranded && !poll(ctx, c.emitterLoaded) {
+			return p.timeout(c)
+		}
 		o := c.emitter().Observe()
 		flushes := o.Flushes
 		finished := poll(ctx, func() bool {
@@ -116,8 +119,9 @@ func (p *pause) awaitQueues(ctx context.Context, emitters []*model.Node, complet
 
 		// Rows that a source waits for are not stranded, because it delivers them to the successor.
 		changes := model.PlanOf[model.Emitter](p.whole.ByRef[c.ref]).Changes != nil
-		if fate == queueStranded && o.Stalled && (o.Queued > 0 || changes && c.activity().Has(runtime.Applying)) {
-			return c.errSinkFailing("only its present definition can write the rows that it has queued")
+		unqueued := o.Stalled && changes && c.activity().Has(runtime.Applying)
+		if fate == queueStranded && (o.Queued > 0 || unqueued) && p.givesUpOn(c, fate, o) {
+			return p.errNeedsSink(c, "only its present definition can write the rows that it has queued")
 		}
 	}
 	return nil
@@ -127,7 +131,7 @@ func (p *pause) awaitQueues(ctx context.Context, emitters []*model.Node, complet
 // if it would otherwise never have the rows.
 func (p *pause) givesUpOn(c *component, fate queueFate, o emitter.Observation) bool {
 	plan := p.whole.ByRef[c.ref]
-	writesLater := fate == queueDropped || fate == queueRedirected &&
+	writesLater := fate == queueDropped || fate == queueStranded && p.canRetire(c) || fate == queueRedirected &&
 		emitter.SameDestination(model.PlanOf[model.Emitter](plan), model.PlanOf[model.Emitter](p.scope.successor(plan)))
 	if writesLater && o.Queued > 0 && (o.Failing() || o.Slow || p.queuedDeadline.Left() <= 0) {
 		return true
@@ -145,23 +149,69 @@ func (p *pause) givesUpOn(c *component, fate queueFate, o emitter.Observation) b
 // checkCommits fails if a change of parallelism would make an exactly-once emitter forget a commit whose outcome
 // only its sink knows.
 func (p *pause) checkCommits(ctx context.Context) error {
-	ctx, cancel := osclock.WithTimeout(ctx, doubtWait)
-	defer cancel()
 	for _, c := range p.running(p.request.Emitters) {
-		successor := p.scope.successor(p.whole.ByRef[c.ref])
-		if successor == nil || successor.Parallelism == c.plan.Parallelism {
+		plan := p.whole.ByRef[c.ref]
+		successor := p.scope.successor(plan)
+		if successor == nil || successor.Parallelism == plan.Parallelism {
 			continue
 		}
-		if !poll(ctx, func() bool { return !c.emitter().Observe().InDoubt }) {
-			return c.errSinkFailing("its PARALLELISM cannot change until the outcome of its last commit is known")
+		// Another destination cannot decide the commit, with any parallelism. DESCRIBE shows that lapse.
+		if !emitter.SameDestination(model.PlanOf[model.Emitter](plan), model.PlanOf[model.Emitter](successor)) {
+			continue
+		}
+		if !poll(ctx, c.emitterLoaded) {
+			return p.timeout(c)
+		}
+		var o emitter.Observation
+		deadline := osclock.After(doubtWait)
+		poll(ctx, func() bool {
+			o = c.emitter().Observe()
+			return !o.InDoubt || o.Stalled && p.canRetire(c) || deadline.Left() <= 0
+		})
+		if o.InDoubt {
+			return p.errNeedsSink(c, "its PARALLELISM cannot change until the outcome of its last commit is known")
 		}
 	}
 	return nil
 }
 
-func (c *component) errSinkFailing(why string) error {
+// emitterLoaded reports whether an emitter has read its state, or has failed to. It does that in the background
+// after a move, such as the one that precedes a rescale.
+func (c *component) emitterLoaded() bool {
+	o := c.emitter().Observe()
+	return !o.QueueLoading && !o.TokenLoading || c.openError() != nil
+}
+
+// awaitAcknowledgements waits until no row of a retiring exactly-once emitter can be redelivered to its
+// continuation. That needs only the producers' next commit, since queued rows are acknowledged.
+func (p *pause) awaitAcknowledgements(ctx context.Context) error {
+	for _, c := range p.running(p.request.Emitters) {
+		if !retired.ContinuesExactlyOnce(p.scope.to.Catalog(), c.plan.Definition) {
+			continue
+		}
+		if !poll(ctx, func() bool { return !c.emitter().ExpectsRedelivery() }) {
+			return p.timeout(c)
+		}
+	}
+	return nil
+}
+
+// canRetire reports whether the leader could repeat the pause with an emitter retired. That requires a queue.
+func (p *pause) canRetire(c *component) bool {
+	if c.x.built.Flushing || c.x.engine.upgrading.Load() || !mayQueue(p.whole, c.ref) {
+		return false
+	}
+	return !retired.Is(p.scope.successor(p.whole.ByRef[c.ref]).Definition)
+}
+
+// errNeedsSink returns the error for an emitter that the change keeps, and whose sink it would have to wait for.
+func (p *pause) errNeedsSink(c *component, why string) error {
+	cause := operator.SinkFailing
+	if p.canRetire(c) {
+		cause = operator.RetirementNeeded
+	}
 	text := why + ", and its sink fails or does not answer" + c.stallReason()
-	return fault.WithCause(barrier.Busy(c.ref, text), operator.SinkFailing)
+	return fault.WithCause(barrier.Busy(c.ref, text), cause)
 }
 
 func flushAll(components []*component) {

@@ -63,7 +63,7 @@ const (
 	// gets the rows first, unless it is down. If a dropped emitter still has a queue then, the leader retires it.
 	queueRedirected
 	queueDropped
-	// queueStranded means that only the old emitter can write them, so the change needs its sink.
+	// queueStranded means that only the old emitter can write them, so it must retire unless its sink takes them.
 	queueStranded
 )
 

@@ -32,6 +32,12 @@ func (s site) pendingConfig() *emitter.PendingConfig {
 	return &emitter.PendingConfig{Fail: s.x.stateFailed}
 }
 
+// mayQueue reports whether the inputs of an emitter let it acknowledge a row that is only queued.
+func mayQueue(whole *outline.Outline, ref ident.Ref) bool {
+	plan := whole.ByRef[ref]
+	return plan != nil && len(plan.Inputs) == 1 && !whole.AwaitsSink(ref)
+}
+
 // queueConfig returns nil unless the emitter can queue rows, or has done so. A temporary store would lose them.
 func (s site) queueConfig() *emitter.QueueConfig {
 	x, ref, plan := s.x, s.ref, s.graph.Emitter(s.ref.Name)
@@ -39,15 +45,11 @@ func (s site) queueConfig() *emitter.QueueConfig {
 	if config.Simulation != nil || config.Transient || config.Store == nil || plan.ToClient() || ref.Name == model.QueryOutput {
 		return nil
 	}
-	mayQueue := func(whole *outline.Outline) bool {
-		plan := whole.ByRef[ref]
-		return plan != nil && len(plan.Inputs) == 1 && !whole.AwaitsSink(ref)
-	}
-	if !mayQueue(s.whole) && !x.engine.emitterBackend().HasQueue(s.domain, ref) {
+	if !mayQueue(s.whole, ref) && !x.engine.emitterBackend().HasQueue(s.domain, ref) {
 		return nil
 	}
 	return &emitter.QueueConfig{
-		Allowed: func() bool { return !x.engine.upgrading.Load() && mayQueue(x.current().whole) },
+		Allowed: func() bool { return !x.engine.upgrading.Load() && mayQueue(x.current().whole, ref) },
 		Shared:  func() bool { return x.current().whole.SharesView(ref) },
 		Floor:   s.upstream().Floor, Fail: x.stateFailed, Failed: x.failed,
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/model/generations"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/registry"
@@ -23,11 +23,11 @@ func (e *Engine) needsExecution(d *registry.Domain, c operator.Change) bool {
 		return true
 	}
 	before, err := e.Graph(d)
-	if err != nil || !before.Catalog().HasSQL() {
+	if err != nil || !before.Catalog().HasSQL() && !e.emitsExactlyOnce(d) {
 		return false
 	}
 	after, err := e.graphs.Plan(d, c)
-	return err == nil && generations.CorrectsSinks(before.Catalog(), after.Catalog())
+	return err == nil && model.ReliesOnPause(before.Catalog(), after.Catalog())
 }
 
 const (
@@ -41,9 +41,10 @@ const (
 //
 // The previous execution may have been paused for a change that is still being committed. One with the
 // old definitions would then store further changes in the outbox of a result table, whose route to the
-// emitters that commit removes.
+// emitters that commit removes. Or an exactly-once emitter would accept or commit rows of which its
+// successor cannot learn.
 func (e *Engine) mayRestart(d *registry.Domain) bool {
-	if e.config.AnnounceRestart == nil || !emitsUpdatingView(d) {
+	if e.config.AnnounceRestart == nil || !emitsUpdatingView(d) && !e.emitsExactlyOnce(d) {
 		return true
 	}
 	ctx, cancel := osclock.WithTimeout(e.ctx, announceTimeout)
@@ -54,6 +55,17 @@ func (e *Engine) mayRestart(d *registry.Domain) bool {
 		return false
 	}
 	return s.Domains[d.Name] != nil && s.Domains[d.Name].Model == d.Model
+}
+
+func (e *Engine) emitsExactlyOnce(d *registry.Domain) bool {
+	graph, err := e.Graph(d)
+	if err != nil { // the domain cannot start
+		return false
+	}
+	for range graph.Catalog().ExactlyOnceEmitters() {
+		return true
+	}
+	return false
 }
 
 func emitsUpdatingView(d *registry.Domain) bool {

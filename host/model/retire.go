@@ -60,18 +60,20 @@ func (c *Candidate) outgrowsRows(old, next *ast.CreateEmitter) bool {
 	return slices.ContainsFunc(added, func(f ast.FieldDecl) bool { return !f.Optional || removesColumns })
 }
 
-// Retire retires the emitters whose views get another key, and the StrandedEmitters with the storage
+// Retire retires the emitters whose views get another key, and those with the storage
 // names in queued. It is separate from the check, because only the owners of a domain know the queues.
 // The options are those of a check.
 func (c *Candidate) Retire(queued []ident.Name, options ...Option) (Retirement, error) {
 	r := Retirement{Catalog: c.Catalog}
-	var refs []ident.Ref
+	var refs, rekeyed []ident.Ref
 	for _, name := range queued {
 		refs = append(refs, c.base.Ref(c.base.FindStored(ident.KindEmitter, name)))
 	}
 	for _, put := range c.Puts {
-		refs = append(refs, generations.RekeyedEmitters(c.base, c.Catalog, put.Ref)...)
+		rekeyed = append(rekeyed, generations.RekeyedEmitters(c.base, c.Catalog, put.Ref)...)
 	}
+	isRekeyed := func(ref ident.Ref) bool { return slices.Contains(rekeyed, ref) }
+	refs = append(slices.DeleteFunc(refs, isRekeyed), rekeyed...)
 	if len(refs) == 0 {
 		return r, nil
 	}
@@ -82,7 +84,7 @@ func (c *Candidate) Retire(queued []ident.Name, options ...Option) (Retirement, 
 	}
 	writers := emittersByClaim(c.base, slices.Collect(c.base.OfKind(ident.KindEmitter)))
 	for _, ref := range refs {
-		r.retire(c.base, before.Emitter(ref.Name), writers)
+		r.retire(c.base, before.Emitter(ref.Name), writers, isRekeyed(ref))
 	}
 
 	// No statement has written these definitions, so nothing has checked them yet.
@@ -94,6 +96,22 @@ func (c *Candidate) Retire(queued []ident.Name, options ...Option) (Retirement, 
 	return r, err
 }
 
+// ReliesOnPause reports whether no row may flow between the pause of a change and its commit, even if the domain
+// restarts. after includes the Retirement.
+func ReliesOnPause(before, after catalog.Catalog) bool {
+	for emitter := range before.OfKind(ident.KindEmitter) {
+		if !ast.IsExactlyOnce(emitter) {
+			continue
+		}
+		next := after.FindStored(ident.KindEmitter, emitter.Head().StoredAs())
+		rescaled := next != nil && ast.ParallelismOf(next).Count() != ast.ParallelismOf(emitter).Count()
+		if rescaled || retired.ContinuesExactlyOnce(after, emitter) {
+			return true
+		}
+	}
+	return generations.CorrectsSinks(before, after)
+}
+
 // plansOf returns a graph that has some objects and their dependencies.
 func plansOf(definitions catalog.Catalog, refs []ident.Ref, options []Option) (*Graph, error) {
 	c := newCandidate(definitions, options)
@@ -102,8 +120,9 @@ func plansOf(definitions catalog.Catalog, refs []ident.Ref, options []Option) (*
 	return graph, diagnostics.Err()
 }
 
-// retire adds the definitions for one emitter. writers is emittersByClaim of before.
-func (r *Retirement) retire(before catalog.Catalog, plan *Emitter, writers map[string][]ast.Definition) {
+// retire adds the definitions for one emitter. writers is emittersByClaim of before. rekeyed means that
+// its view gets another key.
+func (r *Retirement) retire(before catalog.Catalog, plan *Emitter, writers map[string][]ast.Definition, rekeyed bool) {
 	record := &retired.Record{Name: plan.Ref.Name, Target: plan.Sink.Target}
 	if plan.Changes != nil {
 		record.Table, record.Key = plan.Changes.Table, plan.Changes.Key
@@ -115,14 +134,19 @@ func (r *Retirement) retire(before catalog.Catalog, plan *Emitter, writers map[s
 	}
 	record.Peers = slices.Compact(record.Peers)
 
-	kept := r.Catalog.Find(plan.Ref)
+	// After a change of key, the old emitter deletes all rows, so the view must send them to the successor.
+	kept, _ := r.Catalog.Find(plan.Ref).(*ast.CreateEmitter)
 	if kept != nil {
+		storageName := retired.ContinuationName(r.Catalog, plan.StorageName())
+		if rekeyed {
+			storageName = retired.SuccessorName(r.Catalog, plan.StorageName())
+		}
 		successor := astutil.Clone(kept)
-		successor.Head().SetNames(plan.Ref.Name, retired.SuccessorName(r.Catalog, plan.StorageName()))
+		successor.Head().SetNames(plan.Ref.Name, storageName)
 		r.add(successor)
 	}
 	change := retired.Change{Before: before, After: r.Catalog}
-	if kept != nil && plan.Changes != nil { // its view gets another key
+	if rekeyed {
 		table := before.Ref(retired.TableOf(before, plan.Definition))
 		change.Input = r.Catalog.Find(table).(*ast.CreateResultTable).Routes[0].To.Name
 	}
@@ -135,6 +159,9 @@ func (r *Retirement) retire(before catalog.Catalog, plan *Emitter, writers map[s
 	emitter.SetNames(name, plan.StorageName())
 	emitter.MemberOf = ""
 	emitter.Inputs.From[0].Snapshot = false
+	if kept != nil && sameLocation(emitter, kept) && changesClient(before, r.Catalog, plan.Definition, kept) {
+		emitter.Sink.Client.Name = kept.Sink.Client.Name
+	}
 	emitter, parts := change.Isolate(emitter, record)
 	r.add(parts...)
 	r.add(withRetiredRecord(emitter, record))
@@ -176,17 +203,25 @@ func followSuccessorClients(c *candidate) {
 			continue
 		}
 		previous, ok := c.base.FindStored(ident.KindEmitter, next.StoredAs()).(*ast.CreateEmitter)
-		if !ok || previous.Sink.Client.Name == next.Sink.Client.Name || next.Sink.Client.Name == "" {
-			continue
-		}
-		oldClient, newClient := c.base.Client(previous), c.now.Client(next)
-		sameType := oldClient != nil && newClient != nil && oldClient.Type == newClient.Type
-		if sameType && slices.Equal(sinkid.Location(emitter), sinkid.Location(next)) {
+		if ok && sameLocation(emitter, next) && changesClient(c.base, c.now, previous, next) {
 			emitter = astutil.Clone(emitter)
 			emitter.Sink.Client.Name = next.Sink.Client.Name
 			c.put(len(c.changes)-1, emitter, stored)
 		}
 	}
+}
+
+func sameLocation(a, b *ast.CreateEmitter) bool {
+	return slices.Equal(sinkid.Location(a), sinkid.Location(b))
+}
+
+// changesClient reports whether an emitter gets another named client of the same type.
+func changesClient(before, after catalog.Catalog, old, next *ast.CreateEmitter) bool {
+	if old.Sink.Client.Name == next.Sink.Client.Name || next.Sink.Client.Name == "" {
+		return false
+	}
+	oldClient, newClient := before.Client(old), after.Client(next)
+	return oldClient != nil && newClient != nil && oldClient.Type == newClient.Type
 }
 
 // isolateEmitter stores the result of retired.Change.Isolate on behalf of the last change.

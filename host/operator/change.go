@@ -38,7 +38,7 @@ type Change struct {
 	// Freeze asks for the pause of a backup. Nothing changes: every operator is drained, and the timers
 	// of the stateful ones wait. Level must be model.LevelDomainPause.
 	Freeze bool `json:",omitempty"`
-	// CorrectsSinks means that the change relies on what the sinks of a view have at the end of the pause.
+	// CorrectsSinks means that the change relies on what some emitters have received at the end of the pause.
 	// The domain must then not restart before the change is committed or abandoned.
 	CorrectsSinks bool `json:"-"`
 	// Timeout bounds the drain instead of the control plane's default, unless it is 0.
@@ -48,6 +48,10 @@ type Change struct {
 // SinkFailing is the cause of a pause that has given up early, because the change needs a sink that is down. It has
 // delayed no other operator for long, so it may be tried again soon.
 const SinkFailing fault.Cause = "sink_failing"
+
+// RetirementNeeded is like SinkFailing, but the pause would succeed if the change retired the emitter that is the
+// subject of the error.
+const RetirementNeeded fault.Cause = "retirement_needed"
 
 // SinkSilent is the detail in the description of an emitter whose sink hangs. Clients do not
 // count a detail that begins with "waiting: " as a fault.

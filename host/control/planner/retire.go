@@ -3,6 +3,7 @@
 package planner
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -19,12 +20,32 @@ func (s Step) Retiring(queued []ident.Name) (_ Step, err error) {
 }
 
 // DropRetiredEmitters plans their drop. delivered means that they have written all their rows.
-func (d Domain) DropRetiredEmitters(emitters []ident.Name, delivered bool) (Step, Findings) {
-	s := Step{First: 1, delivered: delivered}
+// lapses has the reasons why some may have repeated rows.
+func (d Domain) DropRetiredEmitters(
+	emitters []ident.Name, delivered bool, lapses map[ident.Name]string,
+) (Step, Findings) {
+	s := Step{First: 1, delivered: delivered, lapses: lapses}
 	for _, name := range emitters {
 		s.Statements = append(s.Statements, &ast.Drop{Kind: ident.KindEmitter, Name: ast.Ident{Name: name}})
 	}
 	return d.Plan(s, nil)
+}
+
+// inheritedLapses returns the histories that pass the lapses of dropped retired emitters to their successors.
+func (s Step) inheritedLapses(d *registry.Domain) (list []registry.History) {
+	for _, ref := range s.Change.Drops {
+		def := s.Before.Catalog.Find(ref)
+		if !retired.Is(def) {
+			continue
+		}
+		lapse := cmp.Or(s.lapses[ref.Name], d.History(registry.Key{Kind: ref.Kind, Name: ref.Name}).Inexact)
+		successor := retired.SuccessorOf(s.Change.Catalog, def.Head().StoredAs())
+		if successor != nil && lapse != "" {
+			h := d.History(registry.Key{Kind: ref.Kind, Name: successor.DefName()})
+			list = append(list, registry.History{Key: h.Key, Inexact: lapse, FormerSources: h.FormerSources})
+		}
+	}
+	return list
 }
 
 // addRetirement amends the mutation of the step's Change.

@@ -38,6 +38,8 @@ type Step struct {
 	followed bool
 	// delivered means that the retired emitters which the step drops have written all their rows.
 	delivered bool
+	// lapses is as in Domain.DropRetiredEmitters.
+	lapses map[ident.Name]string
 }
 
 // Last is the operation number of the last statement.
@@ -207,11 +209,12 @@ func (s Step) locate(diagnostics fault.Diagnostics, at []int) Findings {
 func (s Step) Mutation(d *registry.Domain, grammar uint32) *registry.MutateModels {
 	m := &registry.MutateModels{Domain: d.Name, Base: d.Model, Drops: keys(s.Change.Drops), Binds: slices.Clone(s.Binds)}
 	m.Live = s.Live()
-	m.Histories = s.histories(d)
+	m.Histories = append(s.histories(d), s.inheritedLapses(d)...)
 	m.Clears = s.clears()
 	m.Marks = marks.Transfer(d, s.Before.Catalog, &s.Change)
 	m.Marks = append(m.Marks, marks.AbandonedRows(d, s.Before.Catalog, s.Change.Catalog)...)
 	m.Marks = append(m.Marks, marks.OfRetired(d, s.Before.Catalog, &s.Change, s.delivered)...)
+	m.Marks = append(m.Marks, marks.MissedDeletes(s.Before.Catalog, s.Change.Catalog)...)
 	for _, r := range s.Change.Renewals {
 		m.Renew = append(m.Renew, registry.Renewal(r))
 	}

@@ -83,3 +83,15 @@ func (m *Machine) Prune(floor func(origin.Stream) uint64) {
 		set.Prune(floor)
 	}
 }
+
+// Origins returns a new set of the rows that are published and not pruned yet, or may be published.
+func (m *Machine) Origins() *origin.Set {
+	all := new(origin.Set)
+	for _, set := range m.applied {
+		all.Union(set)
+	}
+	for _, set := range m.intended {
+		all.Union(set)
+	}
+	return all
+}

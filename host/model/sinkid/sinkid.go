@@ -20,7 +20,8 @@ import (
 
 // Of identifies where an emitter writes. It is stored.
 func Of(definitions catalog.Catalog, emitter *ast.CreateEmitter) string {
-	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%s %q", emitter.StoredAs(), Destination(definitions, emitter))))
+	reader := retired.ReaderName(emitter.StoredAs())
+	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Appendf(nil, "%s %q", reader, Destination(definitions, emitter))))
 }
 
 // Emitters returns the emitters of a view by their Of.
@@ -84,7 +85,7 @@ const backfillPrefix = "insert"
 // emitter. The relay passes them to all readers, and the others skip them. The value depends on where the
 // emitter writes, so that a new destination gets the rows too. It is stored, and must not change.
 func BackfillOp(c catalog.Catalog, def *ast.CreateEmitter) string {
-	identity := append([]string{string(def.StoredAs())}, Destination(c, def)...)
+	identity := append([]string{string(retired.ReaderName(def.StoredAs()))}, Destination(c, def)...)
 	var columns []string // the existing rows need the values of a new one too
 	for _, v := range def.Sink.Values.Entries {
 		columns = append(columns, v.Key.Value)

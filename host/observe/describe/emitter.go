@@ -114,7 +114,11 @@ func Emitter(plan *model.Emitter, at Placement, seen EmitterObservation) Inspect
 	lines = append(lines, seen.drift.lines()...)
 	if plan.Retired != nil {
 		delivered := seen.drift.Delivered == plan.Parallelism
-		lines = append(lines, pair{"retired", record{{"was", string(plan.Retired.Name)}, {"delivered", delivered}}})
+		retired := record{{"was", string(plan.Retired.Name)}, {"delivered", delivered}}
+		if lapse := seen.delivery.Lapse; lapse != "" {
+			retired = append(retired, pair{"lapse", lapse})
+		}
+		lines = append(lines, pair{"retired", retired})
 	}
 	if plan.ToClient() {
 		lines = append(lines, seen.Consumers.lines()...)

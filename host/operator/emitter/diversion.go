@@ -20,8 +20,8 @@ const (
 	pauseGrace = time.Second
 	// pauseTick separates the looks at the sink during a pause.
 	pauseTick = 5 * time.Millisecond
-	// stalledCloseTimeout is how long a sink that is down has to close, if no row depends on it.
-	stalledCloseTimeout = 50 * time.Millisecond
+	// idleCloseTimeout is how long a faulty sink without a write in flight has to release its destination.
+	idleCloseTimeout = 50 * time.Millisecond
 )
 
 var errRedeliver = errors.New("its sink is down, and a change cannot wait for it")
@@ -124,6 +124,27 @@ func (e *Emitter) BeginPause(p Pause) (end func()) {
 
 // FinishesWrite reports whether a pause with Pause.Stops has to wait for a write in flight.
 func (e *Emitter) FinishesWrite() bool { return e.diversion.read().finishing }
+
+// ExpectsRedelivery reports whether a row that a drained exactly-once emitter has written or queued may arrive
+// again, because its producer has not stored the acknowledgement yet. It must not be called on a lane.
+func (e *Emitter) ExpectsRedelivery() (expects bool) {
+	if e.once == nil {
+		return false
+	}
+	e.Node().Home().Call(func(*lanes.Lane) {
+		if e.once.machine == nil { // its state is not loaded
+			expects = true
+			return
+		}
+		origins := e.once.machine.Origins()
+		if e.queue != nil {
+			origins.Union(&e.queue.store.received)
+		}
+		origins.Prune(e.once.config.Floor)
+		expects = !origins.Empty()
+	})
+	return expects
+}
 
 // Discard makes Close acknowledge the rows that a pause has left with the emitter. It is for an emitter that has
 // been dropped. Redelivering them would only repeat them in other sinks. It must not be called on a lane.

@@ -307,16 +307,20 @@ func (e *Emitter) close(ctx context.Context, reason error) error {
 	var session connector.SinkSession
 	var remaining int
 	var abandoned bool
+	var closeTimeout time.Duration
 	e.Node().Home().Call(func(l *lanes.Lane) {
 		session = e.session
 		abandoned = e.diversion.ignoresWriter && e.cancelsWrite()
+		if e.sink.open && !e.sink.under { // otherwise the session is waiting for the sink
+			closeTimeout = idleCloseTimeout
+		}
 		remaining = e.endRows(l, cmp.Or(reason, errEnded), drained)
 	})
 	if session == nil {
 		return nil
 	}
 	if abandoned { // its rows are queued or will be redelivered, so a write in flight is cancelled
-		brief, cancel := osclock.WithTimeout(ctx, stalledCloseTimeout)
+		brief, cancel := osclock.WithTimeout(ctx, closeTimeout)
 		defer cancel()
 		_ = session.Close(brief)
 		return nil

@@ -79,11 +79,13 @@ type onceStatus struct {
 	// not stored. Without that outcome, a rescale or a change of the sink would be a lapse.
 	working bool
 	inDoubt bool
+	// loading is set until the stored state has been read. The other fields ignore it until then.
+	loading bool
 }
 
 func newOnceDriver(e *Emitter, c OnceConfig) *onceDriver {
 	d := &onceDriver{e: e, config: c}
-	d.status.Store(new(onceStatus))
+	d.status.Store(&onceStatus{loading: true})
 	return d
 }
 
@@ -96,9 +98,12 @@ func (d *onceDriver) read() onceStatus {
 }
 
 func (d *onceDriver) updateStatus() {
-	old, s := d.read(), onceStatus{working: len(d.deferred) > 0}
+	old, s := d.read(), onceStatus{working: len(d.deferred) > 0, loading: d.machine == nil}
 	if m := d.machine; m != nil && !d.e.closed {
-		s = onceStatus{m.Token(), m.Verified(), m.Lapse(), s.working || m.InDoubt(), m.InDoubt()}
+		s = onceStatus{
+			token: m.Token(), verified: m.Verified(), lapse: m.Lapse(),
+			working: s.working || m.InDoubt(), inDoubt: m.InDoubt(),
+		}
 	}
 	s.lapse = cmp.Or(s.lapse, old.lapse)
 	if s.lapse != old.lapse {

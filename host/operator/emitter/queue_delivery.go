@@ -313,7 +313,7 @@ func (q *queueDriver) feedRows(l *lanes.Lane) {
 }
 
 // discard deletes the entries of a page that the current plan has no use for, or cannot read. The latter mark the
-// emitter as incomplete. A live change waits for the sink instead of leaving any.
+// emitter as incomplete. A live change retires the emitter instead of leaving any.
 func (q *queueDriver) discard(l *lanes.Lane, page queuePage) {
 	e := q.e
 	if err := q.store.err(); err != nil {

@@ -119,8 +119,42 @@ func OfRetired(
 		}
 		marked, own := old.own(before.Ref(successor)).object, old.own(ref)
 		updates = append(updates, own.addWithCause(marked, own.Cause)...)
-		if !delivered && retired.RecordOf(def).Table != "" {
+		continues := retired.ReaderName(successor.Head().StoredAs()) == retired.ReaderName(def.Head().StoredAs())
+		switch {
+		case delivered:
+		case continues:
+			cause := "the queue of EMITTER " + string(ref.Name) + " was discarded, so the sink may lack its changes"
+			update := loss.Update{Op: loss.Add, Event: loss.Event{Kind: loss.MissedChange, Count: 1, Cause: cause}}
+			updates = append(updates, registry.MarkUpdate{Origin: marked, Update: update})
+		case retired.RecordOf(def).Table != "":
 			updates = append(updates, registry.SurplusRows(marked, "from before its view got another key"))
+		}
+	}
+	return updates
+}
+
+// MissedDeletes returns an update for each emitter that a change creates for the table or topic of a dropped one
+// which is still writing its queue. Neither sends the deletes between the drop and this change.
+func MissedDeletes(before, after catalog.Catalog) (updates []registry.MarkUpdate) {
+	if !before.HasRenamed() { // then no emitter is retired
+		return nil
+	}
+	for _, old := range retired.Emitters(after) {
+		record := retired.RecordOf(old)
+		if record.Table == "" || retired.SuccessorOf(before, old.StoredAs()) != nil {
+			continue
+		}
+		replacements := model.Replacements(after, old) // OfRetired marks these
+		for _, def := range model.Waiters(after, old) {
+			_, keyed := model.KeyedSinkOf(after, def)
+			created := before.FindStored(ident.KindEmitter, def.Head().StoredAs()) == nil
+			// A mirror compares its copies by itself.
+			if !keyed || !created || def.Head().MemberOf != "" || slices.Contains(replacements, def) {
+				continue
+			}
+			emitter := loss.Object{Kind: ident.KindEmitter, Name: def.Head().StoredAs()}
+			which := "that were deleted between the drop of EMITTER " + string(record.Name) + " and the creation of this one"
+			updates = append(updates, registry.SurplusRows(emitter, which))
 		}
 	}
 	return updates

@@ -30,6 +30,10 @@ const (
 	slow    faultKind = "slow"
 	// losingReplies applies writes, and reports that they have failed.
 	losingReplies faultKind = "losing replies"
+	// dyingInCommit applies a commit and becomes unreachable before it replies. hangingInCommit hangs from
+	// the next commit on, which it has not applied. Both leave an exactly-once emitter in doubt.
+	dyingInCommit   faultKind = "dying in a commit"
+	hangingInCommit faultKind = "hanging in a commit"
 )
 
 func (f connectorFault) isDown() bool { return f.kind == failing || f.kind == unreachable }

@@ -247,6 +247,14 @@ func (x *sinkSession) serve(a attempt) {
 		return
 	}
 	active := x.fault()
+	commitsRows := a.next != "" && len(x.staged) > 0
+	if commitsRows && active.kind == hangingInCommit {
+		x.p.s.breakSink(x.sink, connectorFault{kind: hanging})
+	}
+	if commitsRows && active.kind == dyingInCommit {
+		x.p.s.breakSink(x.sink, connectorFault{kind: unreachable})
+		active.kind = losingReplies
+	}
 	err := x.wait(active)
 	switch {
 	case x.ctx.Err() != nil:

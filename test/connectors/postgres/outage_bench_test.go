@@ -3,6 +3,7 @@
 package postgres
 
 import (
+	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,6 +27,8 @@ CREATE TRIGGER misbehave BEFORE INSERT OR DELETE ON totals EXECUTE FUNCTION misb
 
 // outageAge is how long rows have been arriving at a faulty sink when a change begins.
 const outageAge = 4 * time.Second
+
+var outageChanges = flag.String("outage-changes", "", "time only these changes, such as drop,rescale")
 
 // BenchmarkChangesDuringOutage times each kind of change beside a healthy, dead, hanging and slow sink. It
 // reports the median as NAME-ms, and for a faulty sink also NAME-ratio, the multiple of the healthy time.
@@ -80,6 +83,10 @@ func timeChanges(b *testing.B, size int, mode string) map[string]time.Duration {
 	// Each change begins with rows in flight to the sink, which the healthy emitter shows.
 	times := map[string]time.Duration{}
 	measure := func(name string, change func()) {
+		if *outageChanges != "" && !slices.Contains(strings.Split(*outageChanges, ","), name) {
+			change()
+			return
+		}
 		for began := time.Now(); ; time.Sleep(outageAge / 4) {
 			written := len(m.Rows("sibling"))
 			m.source.query("UPDATE t SET n = n + 1")

@@ -90,6 +90,17 @@ func TestLaterWritersOfAQueuedTable(t *testing.T) {
 	}
 }
 
+func TestDeleteBetweenDropAndCreateMarksTheNewEmitter(t *testing.T) {
+	t.Parallel()
+	r := newCopiedView(t)
+	r.query("ALTER TABLE copy RENAME TO away; UPDATE t SET n = 3")
+	r.AwaitResponse("d", "DESCRIBE EMITTER e", "queued rows: 2")
+	r.do("DROP EMITTER e")
+	r.query("DELETE FROM t WHERE k = 1")
+	r.do("CREATE EMITTER e FROM v $INTO 'copy'")
+	nodes.Contains(t, r.do("DESCRIBE EMITTER e"), "deleted between the drop of EMITTER e")
+}
+
 func TestQueueIsKeptBesideACopyInAnotherDatabase(t *testing.T) {
 	t.Parallel()
 	r, second := newCopiedView(t), newDatabase(t, "CREATE TABLE copy (k int PRIMARY KEY, n int)")

@@ -3,6 +3,7 @@
 package changes
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -101,18 +102,39 @@ func TestNewClientOfTheSuccessorRepairsARetiredEmitter(t *testing.T) {
 
 func TestQueuedRowsOutliveANewColumn(t *testing.T) {
 	t.Parallel()
-	f := start(t)
-	repair := f.blockSinks()
-	f.Script("BEGIN", "CREATE MATERIALIZED VIEW copied AS SELECT k FROM t",
-		"CREATE EMITTER blocked FROM copied TO FILE files PATH 'dir/out' ENCODE JSON",
-		"CREATE EMITTER copier FROM copied TO FILE 'copy' ENCODE JSON", "COMMIT")
-	f.AwaitDescribed("EMITTER blocked", "queued rows: 3")
-	f.Do("CREATE OR REPLACE MATERIALIZED VIEW copied AS SELECT k, v FROM t WHERE k > 3")
-	f.Append("in1", record(4, 1))
+	const wider = "MATERIALIZED VIEW %s AS SELECT k, k * 2 AS twice, 1 AS one FROM t WHERE k > 3"
+	replace := []string{"CREATE OR REPLACE " + fmt.Sprintf(wider, "copied")}
+	emitter := func(view, mode string) string {
+		return "CREATE EMITTER blocked FROM " + view + " TO FILE files PATH 'dir/out' " + mode + " ENCODE JSON"
+	}
+	const once = "MODE EXACTLY ONCE"
+	for name, c := range map[string]struct {
+		mode   string
+		change []string
+	}{
+		"at least once": {"", replace},
+		"exactly once":  {once, replace},
+		"another input": {once, []string{
+			"CREATE " + fmt.Sprintf(wider, "other"), "DROP EMITTER blocked", emitter("other", once),
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := start(t)
+			repair := f.blockSinks()
+			f.Script("BEGIN", "CREATE MATERIALIZED VIEW copied AS SELECT k FROM t", emitter("copied", c.mode),
+				"CREATE EMITTER copier FROM copied TO FILE 'copy' ENCODE JSON", "COMMIT")
+			f.AwaitDescribed("EMITTER blocked", "queued rows: 3")
+			f.Do("BEGIN")
+			f.Script(c.change...)
+			nodes.Contains(t, f.Do("COMMIT").Text, "blocked__retired remains")
+			f.Append("in1", record(4, 1))
 
-	repair()
-	f.ExpectUnordered("dir/out", "1 2 3 4", "k")
-	f.awaitNoRetired()
+			repair()
+			f.awaitNoRetired()
+			f.ExpectUnordered("dir/out", "1 2 3 4", "k")
+		})
+	}
 }
 
 func TestRunPrunesTheQueueOfARemovedEmitter(t *testing.T) {

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package systemsim
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// interruptCommit makes a sink die or hang during its next commit, and lets more rows follow.
+func (s *simulation) interruptCommit(k *sink) {
+	kind := pick(s.rng, []faultKind{dyingInCommit, hangingInCommit})
+	s.breakSink(k, connectorFault{kind: kind})
+	s.traffic(8, 50*time.Millisecond)
+	s.await(recoveryTimeout, func() string {
+		if k.fault.kind == kind {
+			return k.name + " has got no commit"
+		}
+		return ""
+	})
+	time.Sleep(pick(s.rng, []time.Duration{0, 5 * time.Second}))
+	s.traffic(6, 200*time.Millisecond)
+}
+
+// executeOrCrash executes a statement, and sometimes crashes a node meanwhile. It repairs no sink.
+func (s *simulation) executeOrCrash(st *statement) {
+	if s.rng.IntN(2) == 0 {
+		s.execute(st)
+		return
+	}
+	s.submit(st)
+	s.awaitMoment()
+	s.crash(s.anyNode())
+	s.repairNodes()
+	s.awaitStatement()
+	s.awaitNodes()
+}
+
+// requireNoLapse requires that DESCRIBE promises exactly-once delivery to a sink that has converged.
+func (s *simulation) requireNoLapse(k *sink) {
+	s.execute(&statement{text: "DESCRIBE", run: func(c *client) error {
+		text, err := c.report("DESCRIBE EMITTER " + k.name)
+		if strings.Contains(text, "at least once") {
+			s.Failf("no row was repeated, but there is a lapse: %s", text)
+		}
+		return err
+	}})
+}
+
+func TestRescaleWithACommitInDoubt(t *testing.T) {
+	eachSeed(t, 4, 300, func(t *testing.T, seed uint64) {
+		simulate(t, 1+2*int(seed%2), seed, func(s *simulation) {
+			table := pick(s.rng, []*relation{s.orders, s.events})
+			s.execute(s.createView("totals", query{inputs: []*relation{table}, factor: 1}))
+			totals := s.view("totals")
+			target := &sink{name: "target", input: totals, exactlyOnce: true, parallel: true}
+			s.execute(s.createEmitter(target))
+			s.converge()
+			for _, steps := range [][]int{{3}, {2, 1}} {
+				s.interruptCommit(target)
+				for _, parallelism := range steps {
+					s.executeOrCrash(s.rescale(totals, parallelism))
+				}
+				s.converge()
+				s.requireNoLapse(target)
+			}
+			s.execute(s.replaceKey(totals))
+		})
+	})
+}
+
+// TestCrashBesideANewEmitter checks that a change in flight does not reach a new emitter in addition to its backfill.
+func TestCrashBesideANewEmitter(t *testing.T) {
+	eachSeed(t, 2, 300, func(t *testing.T, seed uint64) {
+		simulate(t, 1+2*int(seed%2), seed, func(s *simulation) {
+			totals, _ := s.createTotals(s.orders)
+			for _, input := range []*relation{totals, s.orders, s.orders} {
+				s.traffic(8, 2*time.Millisecond)
+				s.submit(s.createEmitter(&sink{name: s.newName("e"), input: input, exactlyOnce: true}))
+				s.awaitMoment()
+				s.crash(s.anyNode())
+				s.converge()
+			}
+		})
+	})
+}
