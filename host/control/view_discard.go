@@ -54,7 +54,7 @@ func (ld *Leader) followDisks(ctx context.Context, name ident.Domain) {
 		if view == "" {
 			continue
 		}
-		done, err := ld.commitUnasked(d, step)
+		done, err := ld.commitUnasked(d, step, "")
 		log := ld.cfg.Logger.With("domain", name, "view", view)
 		if done {
 			log.Warn("the disk is nearly full, so the state of a lagging view was discarded")
