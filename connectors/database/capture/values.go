@@ -26,6 +26,9 @@ func CheckValues(source string, columns []Column, op int, tuple []Field, warn fu
 			}
 			continue
 		}
+		if !c.Required && !c.DateKey && !c.List && c.Scale == nil {
+			continue
+		}
 		rounded := c.Scale != nil && exceedsScale(text, *c.Scale)
 		switch {
 		case c.Required && c.Form == bundled.FormTime && !c.List && text[0] != '"' && !isSupportedTime(text, c.AllYears):
@@ -77,6 +80,9 @@ func hasTimeOfDay(text []byte) bool {
 
 // exceedsScale reports whether a number, or one in an array, has a nonzero digit after so many decimals.
 func exceedsScale(text []byte, scale int) bool {
+	if point := bytes.IndexByte(text, '.'); point < 0 || len(text)-point-1 <= scale {
+		return false
+	}
 	decimals := -1 // outside a fraction
 	for _, c := range text {
 		switch {

@@ -22,16 +22,43 @@ func appendText(dst []byte, values arrow.Array, row int) []byte {
 	switch a := values.(type) {
 	case *array.Int64:
 		return strconv.AppendInt(dst, a.Value(row), 10)
+	case *array.String:
+		return append(dst, a.Value(row)...)
 	case *array.Binary:
 		return append(dst, a.Value(row)...)
 	case *array.Decimal128:
 		return decimal.Values(a.Data())[row].Append(dst, int(a.DataType().(*arrow.Decimal128Type).Scale))
 	case *array.Timestamp:
-		return a.Value(row).ToTime(a.DataType().(*arrow.TimestampType).Unit).AppendFormat(dst, time.RFC3339Nano)
+		return appendTimestamp(dst, a.Value(row).ToTime(a.DataType().(*arrow.TimestampType).Unit))
 	case array.ListLike:
 		return appendList(dst, a, row)
 	}
 	return append(dst, values.ValueStr(row)...)
+}
+
+// appendTimestamp is t.AppendFormat with time.RFC3339Nano for a time in UTC, but faster.
+func appendTimestamp(dst []byte, t time.Time) []byte {
+	year, month, day := t.Date()
+	if year < 0 || year > 9999 {
+		return t.AppendFormat(dst, time.RFC3339Nano)
+	}
+	hour, minute, second := t.Clock()
+	start := len(dst)
+	dst = append(dst, "0000-00-00T00:00:00.000000000"...)
+	setDigits := func(last, value int) {
+		for rest := uint32(value); rest > 0; rest /= 10 {
+			dst[start+last] = '0' + byte(rest%10)
+			last--
+		}
+	}
+	setDigits(3, year)
+	setDigits(6, int(month))
+	setDigits(9, day)
+	setDigits(12, hour)
+	setDigits(15, minute)
+	setDigits(18, second)
+	setDigits(28, t.Nanosecond())
+	return append(trimFraction(dst), 'Z')
 }
 
 func appendList(dst []byte, lists array.ListLike, row int) []byte {

@@ -82,10 +82,17 @@ func (k scalarKind) appendCanonical(dst, text []byte) []byte {
 
 // trimFraction removes the zeros at the end of a fraction, and its point if nothing else is left.
 func trimFraction(text []byte) []byte {
-	if bytes.IndexByte(text, '.') < 0 {
+	end := len(text)
+	for end > 0 && text[end-1] == '0' {
+		end--
+	}
+	switch {
+	case end > 0 && text[end-1] == '.':
+		return text[:end-1]
+	case end == len(text), bytes.IndexByte(text, '.') < 0:
 		return text
 	}
-	return bytes.TrimSuffix(bytes.TrimRight(text, "0"), []byte("."))
+	return text[:end]
 }
 
 func appendFloat(dst, text []byte, bits int) []byte {

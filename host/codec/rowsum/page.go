@@ -4,6 +4,7 @@ package rowsum
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
@@ -18,6 +19,8 @@ const (
 	bucketBytes = 4
 	// expandedBytes is the size at which ExpandBuckets passes entries on.
 	expandedBytes = 64 << 10
+	// sampleRows is the number of rows from which the size of a page is estimated.
+	sampleRows = 4096
 )
 
 func bucketOf(checksum uint64) uint32 { return uint32(checksum >> (64 - bucketBits)) }
@@ -26,16 +29,16 @@ type bucketSum struct{ rows, sum uint64 }
 
 // A PageBuilder collects descriptor.ChecksumPage.Entries.
 type PageBuilder struct {
-	encoder  *Encoder
-	rowsLeft int
-	entries  []byte
+	encoder     *Encoder
+	rows, limit int
+	entries     []byte
 	// buckets is nil if the scan has a key.
 	buckets map[uint32]bucketSum
 }
 
 // NewPageBuilder returns an empty page of a scan.
 func NewPageBuilder(scan descriptor.ChecksumScan) *PageBuilder {
-	b := &PageBuilder{encoder: NewEncoder(scan), rowsLeft: scan.Limit}
+	b := &PageBuilder{encoder: NewEncoder(scan), limit: scan.Limit}
 	if len(scan.Key) == 0 {
 		b.buckets = map[uint32]bucketSum{}
 	}
@@ -46,8 +49,12 @@ func NewPageBuilder(scan descriptor.ChecksumScan) *PageBuilder {
 func (b *PageBuilder) Add(values [][]byte) (full bool) {
 	b.entries = b.encoder.AppendTexts(b.entries, values)
 	if b.buckets == nil {
-		b.rowsLeft--
-		return b.rowsLeft == 0 || len(b.entries) >= MaxPageBytes
+		b.rows++
+		if b.rows == sampleRows { // growing step by step would keep the garbage collector busy
+			expected := len(b.entries) * max(b.limit/sampleRows, 1) * 9 / 8
+			b.entries = slices.Grow(b.entries, min(expected, MaxPageBytes))
+		}
+		return b.rows == b.limit || len(b.entries) >= MaxPageBytes
 	}
 	_, checksum, _, _ := CutEntry(b.entries) // it is whole
 	b.entries = b.entries[:0]

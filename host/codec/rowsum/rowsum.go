@@ -15,7 +15,6 @@ package rowsum
 import (
 	"encoding/binary"
 	"errors"
-	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/zeebo/xxh3"
@@ -38,59 +37,73 @@ type Encoder struct {
 	noNullLists bool
 
 	// The fields below are scratch space. Value i is row[offsets[i]:offsets[i+1]].
-	row, key, canonical []byte
-	offsets             []int
-	texts               [][]byte
+	row, text []byte
+	offsets   []int
 }
 
 // NewEncoder returns an encoder for the columns and the key of a scan.
 func NewEncoder(scan descriptor.ChecksumScan) *Encoder {
-	e := &Encoder{keyColumns: scan.Key, noNullLists: scan.NoNullLists, canonical: []byte{}}
+	e := &Encoder{keyColumns: scan.Key, noNullLists: scan.NoNullLists, text: []byte{}}
 	for _, c := range scan.Columns {
 		e.types = append(e.types, parseType(c.Type))
 	}
 	e.offsets = make([]int, len(e.types)+1)
-	e.texts = make([][]byte, len(e.types))
 	return e
 }
 
 // AppendTexts appends the entry of a row. A nil value is null, a BLOB is its bytes, and a time is in
 // UTC. A list is JSON, with BLOBs in base64. Values beyond the encoder's columns are ignored.
 func (e *Encoder) AppendTexts(dst []byte, values [][]byte) []byte {
-	e.row = e.row[:0]
-	for i, t := range e.types {
-		text := values[i]
-		if text == nil && t.list && e.noNullLists {
-			text = []byte("[]")
-		}
-		if text != nil {
-			e.canonical = t.appendCanonical(e.canonical[:0], text)
-			text = e.canonical
-		}
-		e.row = AppendValue(e.row, text)
-		e.offsets[i+1] = len(e.row)
+	row := e.row[:0]
+	for i := range e.types {
+		row = e.appendColumn(row, i, values[i])
+		e.offsets[i+1] = len(row)
 	}
-	e.key = e.key[:0]
-	for _, i := range e.keyColumns {
-		e.key = append(e.key, e.row[e.offsets[i]:e.offsets[i+1]]...)
-	}
-	checksum := xxh3.Hash(e.row)
-	if len(e.keyColumns) == 0 {
-		e.key = binary.BigEndian.AppendUint32(e.key, bucketOf(checksum))
-	}
-	return AppendEntry(dst, e.key, checksum)
+	return e.appendEntry(dst, row)
 }
 
 // AppendRow appends the entry of a row of Arrow columns. A nil column is null.
-func (e *Encoder) AppendRow(dst []byte, columns []arrow.Array, row int) []byte {
+func (e *Encoder) AppendRow(dst []byte, columns []arrow.Array, index int) []byte {
+	row, text := e.row[:0], e.text
 	for i, column := range columns {
-		if column == nil || column.IsNull(row) {
-			e.texts[i] = nil
-			continue
+		if column == nil || column.IsNull(index) {
+			row = e.appendColumn(row, i, nil)
+		} else {
+			text = appendText(text[:0], column, index)
+			row = e.appendColumn(row, i, text)
 		}
-		e.texts[i] = appendText(slices.Grow(e.texts[i][:0], 1), column, row) // an empty text is not nil
+		e.offsets[i+1] = len(row)
 	}
-	return e.AppendTexts(dst, e.texts)
+	e.text = text
+	return e.appendEntry(dst, row)
+}
+
+// appendColumn is AppendValue for the canonical form of a text of column i.
+func (e *Encoder) appendColumn(row []byte, i int, text []byte) []byte {
+	t := e.types[i]
+	switch {
+	case text == nil && t.list && e.noNullLists:
+		return AppendValue(row, []byte("[]"))
+	case text == nil, t == valueType{kind: kindText}:
+		return AppendValue(row, text)
+	case t == valueType{kind: kindExact}:
+		return AppendValue(row, trimFraction(text))
+	}
+	return AppendValue(row, t.appendCanonical(make([]byte, 0, 32), text))
+}
+
+// appendEntry appends the entry for the values in row, whose memory the next row reuses.
+func (e *Encoder) appendEntry(dst, row []byte) []byte {
+	e.row = row
+	key := make([]byte, 0, 64)
+	for _, i := range e.keyColumns {
+		key = append(key, row[e.offsets[i]:e.offsets[i+1]]...)
+	}
+	checksum := xxh3.Hash(row)
+	if len(e.keyColumns) == 0 {
+		key = binary.BigEndian.AppendUint32(key, bucketOf(checksum))
+	}
+	return AppendEntry(dst, key, checksum)
 }
 
 // AppendEntry appends an entry. Entries with equal keys are adjacent when sorted as bytes.

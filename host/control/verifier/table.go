@@ -28,9 +28,11 @@ import (
 )
 
 const (
-	// pageRows is the size of a page, and pageTimeout bounds the wait for one.
+	// pageRows is the size of the first page, and pageTimeout bounds the wait for one.
 	pageRows    = 100_000
 	pageTimeout = 5 * time.Minute
+	// quickPage is how long a page may take for the next one to be larger.
+	quickPage = pageTimeout / 20
 	// idleFactor is the pause after a page in the background, as a multiple of the time that it took.
 	idleFactor = 3
 )
@@ -157,9 +159,10 @@ type collector func(from side, entries []byte) error
 // readAll reads the source or the target. It returns the LogPosition of the last page.
 func (t *table) readAll(ctx context.Context, from side, collect collector) (logPosition uint64, _ error) {
 	var cursor []byte
+	limit := pageRows
 	for {
 		began := osclock.Mono()
-		page, err := t.readPage(ctx, from, cursor, pageRows)
+		page, err := t.readPage(ctx, from, cursor, limit)
 		switch {
 		case err != nil:
 		case page.Unreadable != "":
@@ -173,10 +176,27 @@ func (t *table) readAll(ctx context.Context, from side, collect collector) (logP
 			return page.LogPosition, err
 		}
 		cursor = page.Cursor
+		took := osclock.Mono().Sub(began)
+		limit = nextPageRows(limit, page.Entries, took)
 		if t.state.urgent.Load() == 0 {
-			_ = osclock.Wait(ctx, idleFactor*osclock.Mono().Sub(began)) // the next page reports the end of ctx
+			limit = min(limit, pageRows)
+			_ = osclock.Wait(ctx, idleFactor*took) // the next page reports the end of ctx
 		}
 	}
+}
+
+// nextPageRows returns the limit for the page after one with the given entries. Each page costs a
+// connection and a query of the catalog, and one that its connector cuts short wastes the other rows.
+func nextPageRows(limit int, entries []byte, took time.Duration) int {
+	rows := 0
+	_ = eachEntry(entries, func([]byte, uint64) error { // they have been decoded before
+		rows++
+		return nil
+	})
+	if rows == limit && took < quickPage && len(entries) < rowsum.MaxPageBytes/4 {
+		return 2 * limit
+	}
+	return max(rows, 1)
 }
 
 // storedReader reads the rows of the stored table, and then its changes.
