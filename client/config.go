@@ -53,7 +53,7 @@ type Config struct {
 
 	// ConnectTimeout bounds each attempt to connect; the default is 10 s. RequestTimeout bounds the
 	// wait for one reply, and CallTimeout a whole call including its retries; both default to 120
-	// s. A context can end a call earlier.
+	// s. A context can end a call earlier. Only that limits the wait for VERIFY MIRROR.
 	ConnectTimeout, RequestTimeout, CallTimeout time.Duration
 	// KeepAlive is the interval between keep-alive messages; the default is 5 s. A negative value
 	// disables them, which is meant for tests. IdleTimeout is how long the node may be silent

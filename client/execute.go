@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
+	"regexp"
 	"slices"
 	"time"
 
@@ -59,7 +61,13 @@ func (x *execution) complete(ctx context.Context) (Outcome, error) {
 	return out, err
 }
 
+// verifyStatement matches VERIFY MIRROR, whose duration grows with the tables that it reads.
+var verifyStatement = regexp.MustCompile(`(?is)^(\s|--[^\n]*\n|/\*.*?\*/)*verify\s`)
+
 func (x *execution) execute(ctx context.Context) (Outcome, error) {
+	if verifyStatement.MatchString(x.body.Text) {
+		x.replyContext = ctx
+	}
 	ctx, stop := context.WithTimeout(ctx, x.client.config.CallTimeout)
 	defer stop()
 	out, failed := x.run(ctx)
@@ -76,6 +84,8 @@ type execution struct {
 	reference string
 	body      wire.CommandRequest
 	needs     requirement
+	// replyContext, if not nil, bounds the wait for a reply in place of the timeouts.
+	replyContext context.Context
 	// inside is the transaction that the command belongs to.
 	inside transaction
 	// repeats is set if the caller chose the reference, and so may have sent the command before.
@@ -124,7 +134,11 @@ func (x *execution) attempt(ctx context.Context) (out Outcome, failed *Error, ag
 	x.client.restoreConsistency(ctx, s)
 	body := x.body
 	body.Parameters = parametersFor(s, body.Parameters)
-	got := s.roundTrip(ctx, x.client.config.RequestTimeout, orderedLane, body)
+	timeout := x.client.config.RequestTimeout
+	if x.replyContext != nil {
+		ctx, timeout = x.replyContext, math.MaxInt64
+	}
+	got := s.roundTrip(ctx, timeout, orderedLane, body)
 	x.doubt = x.doubt || got.doubt
 	switch reply := got.reply.(type) {
 	case wire.CommandOutcome:
