@@ -36,9 +36,15 @@ func checksumTable(ctx context.Context, r sdk.ChecksumRequest) (page descriptor.
 	if err != nil || len(tables) == 0 {
 		return page, s.failure(err)
 	}
-	page.Incarnation = tables[0].Incarnation
+	page.Incarnation, page.HidesTruncation = tables[0].Incarnation, true
 	if r.Scan.Limit > 0 {
 		page.Entries, page.Cursor, err = s.readChecksums(ctx, r.Scan)
+		return page, s.failure(err)
+	}
+	columns, err := s.readColumns(ctx)
+	for _, c := range columns {
+		hasDefault := c.Kind != "" || !strings.HasPrefix(c.Type, "Nullable(")
+		page.Columns = append(page.Columns, descriptor.ExistingColumn{Name: c.Name, HasDefault: hasDefault})
 	}
 	return page, s.failure(err)
 }

@@ -104,7 +104,10 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 	if err := database.Swap(ctx, swapper{s}, r); err != nil {
 		return s.failure(err)
 	}
-	return s.failure(s.refreshPlan(ctx, s.addsColumns && r.Target.MayCreate))
+	if err := s.refreshPlan(ctx, s.addsColumns && r.Target.MayCreate); err != nil {
+		return s.failure(err)
+	}
+	return s.failure(database.CopyIndexes(ctx, swapper{s}, r))
 }
 
 // setTable sets s.database and s.table. Its error is definitive.

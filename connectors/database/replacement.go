@@ -4,7 +4,9 @@ package database
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -19,18 +21,46 @@ type TableFacts struct {
 	Columns []string
 	// Dependents names the objects that would stay with the table if it were renamed, such as triggers.
 	Dependents []string
-	// HasIndexes means that it has indexes beside its key.
-	HasIndexes bool
 }
 
 // Swapper runs the statements of Swap. Names are unquoted, and in the schema of the sink's table.
 type Swapper interface {
 	Inspect(ctx context.Context, table string) (TableFacts, error)
+	// MissingIndexes returns a statement for each index or constraint that table has beside its key, and
+	// that newName lacks. Define runs one.
+	MissingIndexes(ctx context.Context, table, newName string) ([]string, error)
+	Define(ctx context.Context, statement string) error
 	// Replace renames table to oldName, unless that is empty, and newName to table. It returns
 	// ErrTableInUse instead of making readers wait.
 	Replace(ctx context.Context, table, oldName, newName string) error
 	// Drop drops a table if it exists.
 	Drop(ctx context.Context, table string) error
+}
+
+// CopyIndexes gives a new copy the indexes and constraints of the old one, while it is empty and that
+// is quick. If the server refuses one, as for a column that is gone, Swap keeps the old copy.
+func CopyIndexes(ctx context.Context, s Swapper, r sdk.SinkRequest) error {
+	if r.Target == nil || r.Target.OldCopy == "" || !r.Target.MayCreate {
+		return nil
+	}
+	statements, _ := s.MissingIndexes(ctx, r.Target.OldCopy, r.Target.Replacement.NewName(r.Target.OldCopy))
+	for _, statement := range statements {
+		if err := s.Define(ctx, statement); errors.Is(err, ErrTableInUse) {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// MissingClauses returns the statements that add to a table what only an old one has. definition is
+// the result of SHOW CREATE TABLE, and the first group of clause selects what to add.
+func MissingClauses(table, definition, oldDefinition string, clause *regexp.Regexp) (statements []string) {
+	for _, match := range clause.FindAllStringSubmatch(oldDefinition, -1) {
+		if !strings.Contains(definition, match[1]) {
+			statements = append(statements, "ALTER TABLE "+table+" ADD "+match[1])
+		}
+	}
+	return statements
 }
 
 // Swap puts the new copy of a mirror's table in place of the old one, if that is due and not done yet.
@@ -69,13 +99,15 @@ func replace(ctx context.Context, s Swapper, table string, r descriptor.Replacem
 	if len(old.Columns) == 0 {
 		oldName = ""
 	}
+	missing, err := s.MissingIndexes(ctx, table, r.NewName(table))
+	hasOwnIndexes := len(missing) > 0 || err != nil
 	if err := s.Replace(ctx, table, oldName, r.NewName(table)); err != nil {
 		return err
 	}
 
 	// The copy works without these drops, and Swap warns of an old one that stays.
 	isForeign := func(column string) bool { return !slices.Contains(r.OwnedColumns, column) }
-	if oldName != "" && !old.HasIndexes && !slices.ContainsFunc(old.Columns, isForeign) {
+	if oldName != "" && !hasOwnIndexes && !slices.ContainsFunc(old.Columns, isForeign) {
 		_ = s.Drop(ctx, oldName)
 	}
 	for _, id := range r.Abandoned {

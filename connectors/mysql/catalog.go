@@ -36,12 +36,15 @@ type catalogColumn struct {
 	// scale counts the decimals of a number, or of the seconds of a time.
 	precision, scale        int
 	nullable, autoIncrement bool
+	hasDefault              bool
 	// readable and writable are the user's privileges: SELECT, and both INSERT and UPDATE.
 	readable, writable bool
 	// widened means that its comment has database.WidenedMark.
 	widened bool
 	// takesTimeText is sinkrows.IsTimeText for the value that a sink writes to it.
 	takesTimeText bool
+	// takesExactJSON means that a sink writes it with appendExactJSON.
+	takesExactJSON bool
 }
 
 // sourceType returns descriptor.SourceColumn.SourceType.
@@ -72,9 +75,9 @@ func (s *session) readCatalog(c catalog, of tableName) error {
 	if err != nil {
 		return err
 	}
-	columns, err := s.queryCatalog(12, `SELECT table_name, column_name, data_type, column_type, character_set_name,
+	columns, err := s.queryCatalog(13, `SELECT table_name, column_name, data_type, column_type, character_set_name,
   collation_name, numeric_precision, coalesce(numeric_scale, datetime_precision), is_nullable, privileges, extra,
-  column_comment
+  column_comment, column_default <> 'NULL'
 FROM information_schema.columns`+condition+" ORDER BY ordinal_position", arguments...)
 	if err != nil {
 		return err
@@ -101,7 +104,7 @@ FROM information_schema.columns`+condition+" ORDER BY ordinal_position", argumen
 				precision: int(parseUint(row[6])), scale: int(parseUint(row[7])), nullable: row[8] == "YES",
 				readable: strings.Contains(row[9], "select"), autoIncrement: strings.Contains(row[10], "auto_increment"),
 				writable: strings.Contains(row[9], "insert") && strings.Contains(row[9], "update"),
-				widened:  strings.HasPrefix(row[11], database.WidenedMark),
+				widened:  strings.HasPrefix(row[11], database.WidenedMark), hasDefault: row[12] == "1",
 			})
 		}
 	}
@@ -257,6 +260,7 @@ func (c catalog) describe(defaultSchema string) (all descriptor.Catalog) {
 		for _, column := range t.columns {
 			d.Columns = append(d.Columns, descriptor.SourceColumn{
 				Name: column.name, Type: column.sqlType(), SourceType: column.sourceType(), Comparison: column.comparison(),
+				Labels: column.enumLabels(),
 			})
 		}
 		all.Tables = append(all.Tables, d)

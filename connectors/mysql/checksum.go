@@ -59,6 +59,10 @@ func (s *session) checksumPage(name tableName, scan descriptor.ChecksumScan) (pa
 	rows, err := s.query(1, "SELECT concat_ws(' ', UUID_SHORT() >> 24, create_time) FROM information_schema.tables "+
 		"WHERE table_schema = ? AND table_name = ?", found.schema, found.name)
 	page.Incarnation = fmt.Sprint(s.server, rows)
+	page.HidesTruncation = true
+	for _, c := range found.columns {
+		page.Columns = append(page.Columns, descriptor.ExistingColumn{Name: c.name, HasDefault: c.hasDefault || !c.nullable})
+	}
 	return page, err
 }
 

@@ -3,6 +3,8 @@
 package mysql
 
 import (
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -65,10 +67,31 @@ func (c *catalogColumn) comparison() descriptor.Comparison {
 	case c.sqlType() != "VARCHAR":
 	case c.dataType == "decimal":
 		return descriptor.CompareNumber
+	case c.dataType == "time":
+		return descriptor.CompareInterval
 	case c.isInsensitive():
 		return descriptor.CompareInsensitive
+	case c.dataType == "enum":
+		return descriptor.CompareCollated
 	}
 	return ""
+}
+
+var quotedLabel = regexp.MustCompile(`'((?:[^']|'')*)'`)
+
+// enumLabels returns descriptor.SourceColumn.Labels, starting with the empty text of an invalid value.
+// It returns nil if the catalog has escaped or replaced a character.
+func (c *catalogColumn) enumLabels() (labels []string) {
+	if c.dataType != "enum" || strings.ContainsAny(c.fullType, `\?`) {
+		return nil
+	}
+	for _, match := range quotedLabel.FindAllStringSubmatch(c.fullType, -1) {
+		labels = append(labels, strings.ReplaceAll(match[1], "''", "'"))
+	}
+	if slices.Contains(labels, "") {
+		return labels
+	}
+	return slices.Insert(labels, 0, "")
 }
 
 // keepsKeyCollation reports whether a key may have an insensitive collation, so that a join finds the

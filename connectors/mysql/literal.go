@@ -240,6 +240,13 @@ func (c *catalogColumn) appendLiteral(dst []byte, values arrow.Array, row int) [
 	if isNumber && c.form() == bundled.FormNumber {
 		return append(dst, text...)
 	}
+	if c.takesExactJSON {
+		return appendExactJSON(dst, text)
+	}
+	return appendQuoted(dst, text)
+}
+
+func appendQuoted(dst []byte, text string) []byte {
 	dst = append(dst, '\'')
 	for i := range len(text) {
 		if text[i] == '\'' || text[i] == '\\' {

@@ -74,7 +74,10 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 			if err := database.Swap(ctx, swapper{&s.target, c}, r); err != nil {
 				return err
 			}
-			return s.prepareTable(c)
+			if err := s.prepareTable(c); err != nil {
+				return err
+			}
+			return database.CopyIndexes(ctx, swapper{&s.target, c}, r)
 		})
 	})
 }

@@ -5,7 +5,7 @@ package mysql
 import (
 	"context"
 	"fmt"
-	"slices"
+	"regexp"
 
 	"github.com/nervix-go/nervix/connectors/database"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -29,17 +29,31 @@ func (s swapper) Inspect(_ context.Context, table string) (facts database.TableF
 	rows, err := s.session.query(2, `SELECT 'trigger', trigger_name FROM information_schema.triggers
   WHERE event_object_schema = ? AND event_object_table = ?
 UNION SELECT 'foreign key', constraint_name FROM information_schema.key_column_usage
-  WHERE referenced_table_schema = ? AND referenced_table_name = ?
-UNION SELECT 'index', '' FROM information_schema.statistics
-  WHERE table_schema = ? AND table_name = ? AND index_name <> 'PRIMARY'`, slices.Repeat([]any{found.schema, found.name}, 3)...)
+  WHERE referenced_table_schema = ? AND referenced_table_name = ?`, found.schema, found.name, found.schema, found.name)
 	for _, row := range rows {
-		if row[0] == "index" {
-			facts.HasIndexes = true
-		} else {
-			facts.Dependents = append(facts.Dependents, row[0]+" "+quote(row[1]))
-		}
+		facts.Dependents = append(facts.Dependents, row[0]+" "+quote(row[1]))
 	}
 	return facts, err
+}
+
+// indexClause omits the name of a constraint, which must be unique in the database. It does not match
+// a unique index: the sink allows only those that follow from the old key.
+var indexClause = regexp.MustCompile("(?m)^  (?:CONSTRAINT `.*?` )?((?:KEY|FULLTEXT|SPATIAL|FOREIGN|CHECK) .*?),?$")
+
+func (s swapper) MissingIndexes(_ context.Context, table, newName string) ([]string, error) {
+	var definitions []string
+	for _, name := range []string{newName, table} {
+		row, err := s.session.queryRow(2, "SHOW CREATE TABLE "+s.qualified(name).String())
+		if err != nil {
+			return nil, err
+		}
+		definitions = append(definitions, row[1])
+	}
+	return database.MissingClauses(s.qualified(newName).String(), definitions[0], definitions[1], indexClause), nil
+}
+
+func (s swapper) Define(_ context.Context, statement string) error {
+	return s.target.define(s.session, statement)
 }
 
 func (s swapper) Replace(_ context.Context, table, oldName, newName string) error {

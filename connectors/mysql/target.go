@@ -88,6 +88,7 @@ func (t *target) inspect(c *session) error {
 			}
 		}
 		column.takesTimeText = sinkrows.IsTimeText(t.wanted, i)
+		column.takesExactJSON = column.dataType == "json" && t.Columns[i].Inferred
 		t.columns = append(t.columns, column)
 	}
 

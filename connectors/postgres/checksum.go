@@ -52,7 +52,11 @@ func (l *lookups) checksumPage(
 	if scan.Target {
 		found, err := queryTexts(ctx, l.conn, incarnationQuery, name)
 		page.Incarnation = strings.Join(found, "")
-		if err != nil || len(found) == 0 || scan.Limit == 0 {
+		if err != nil || len(found) == 0 {
+			return page, err
+		}
+		if scan.Limit == 0 {
+			page.Columns, err = l.existingColumns(ctx, name)
 			return page, err
 		}
 		security, err := (&target{table: name}).readRowSecurity(ctx, l.conn)
@@ -90,6 +94,15 @@ func (l *lookups) checksumPage(
 	}
 	page.Entries, page.Cursor, err = plan.readChecksums(ctx, l.conn, columns, scan)
 	return page, err
+}
+
+func (l *lookups) existingColumns(ctx context.Context, table string) (columns []descriptor.ExistingColumn, _ error) {
+	rows, err := l.query(ctx, `SELECT attname, atthasdef OR atthasmissing FROM pg_catalog.pg_attribute
+WHERE attrelid = pg_catalog.to_regclass($1) AND attnum > 0 AND NOT attisdropped`, table)
+	for _, row := range rows {
+		columns = append(columns, descriptor.ExistingColumn{Name: string(row[0]), HasDefault: string(row[1]) == "t"})
+	}
+	return columns, err
 }
 
 // checksumColumn locates a column of a scan in the result of selectRows.
@@ -133,6 +146,10 @@ func (p *tablePlan) planChecksums(scan descriptor.ChecksumScan) (columns []check
 	return columns, true
 }
 
+func hasBounds(array []byte) bool {
+	return bytes.HasPrefix(array, []byte("[")) && bytes.HasSuffix(array, []byte("}"))
+}
+
 // appendBytea appends the bytes of a bytea, or the text itself if the column has another type.
 func appendBytea(dst, text []byte) []byte {
 	decoded, err := hex.AppendDecode(dst, bytes.TrimPrefix(text, []byte(`\x`)))
@@ -157,7 +174,8 @@ func (p *tablePlan) readChecksums(
 		row := result.Values()
 		for i, c := range columns {
 			values[c.scanIndex] = row[i]
-			if c.convert != nil && row[i] != nil {
+			// An array with bounds, as in [0:1]={1,2}, must not equal the list that the mirror has written.
+			if c.convert != nil && row[i] != nil && !(scan.Target && hasBounds(row[i])) {
 				values[c.scanIndex] = c.convert([]byte{}, row[i])
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -302,16 +303,23 @@ func (c describedColumn) sqlType() string {
 	return element
 }
 
+// opaqueTypes matches the names of types whose order is not that of their text. Arrays start with _.
+var opaqueTypes = regexp.MustCompile(`^(_numeric|_interval|_?(money|inet|cidr|timetz|oid|pg_lsn|\w+range))$`)
+
 // comparison returns descriptor.SourceColumn.Comparison.
 func (c describedColumn) comparison() descriptor.Comparison {
 	locale, _, _ := strings.Cut(c.Collation, ".")
 	switch {
+	case strings.HasPrefix(c.sqlType(), "VARCHAR") && opaqueTypes.MatchString(c.TypeName):
+		return descriptor.CompareOpaque
 	case c.Array, c.sqlType() != "VARCHAR":
 	case len(c.Labels) > 0:
 		return descriptor.CompareEnum
 	case c.BaseType == oidNumeric:
 		return descriptor.CompareNumber
-	case c.Builtin && c.TypeName == "interval":
+	case c.Builtin && c.TypeName == "uuid":
+		return descriptor.CompareUUID
+	case c.Builtin && (c.TypeName == "interval" || c.TypeName == "time"):
 		return descriptor.CompareInterval
 	case c.Nondeterministic, c.TypeName == "citext":
 		return descriptor.CompareInsensitive

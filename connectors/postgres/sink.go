@@ -137,6 +137,9 @@ func (s *sink) prepareTable(ctx context.Context, r sdk.SinkRequest) error {
 			if err := createMissing(ctx, conn, r); err != nil {
 				return err
 			}
+			if err := database.CopyIndexes(ctx, swapper{conn}, r); err != nil {
+				return err
+			}
 		}
 		if _, err := s.target.columns(ctx, conn); err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -106,9 +107,15 @@ WHERE attrelid = pg_catalog.to_regclass($1) AND attnum > 0 AND NOT attisdropped`
 // The first lock blocks neither readers nor writers. Its wait exceeds the default deadlock_timeout,
 // after which the server cancels an autovacuum that is in the way.
 func alterTable(ctx context.Context, conn *pgconn.PgConn, table, action string) error {
+	return alterTableWithin(ctx, conn, table, action, 0)
+}
+
+// alterTableWithin is alterTable, but has the server cancel the action after a limit, unless that is 0.
+func alterTableWithin(ctx context.Context, conn *pgconn.PgConn, table, action string, limit time.Duration) error {
 	sql := fmt.Sprintf(`SET LOCAL statement_timeout = 0;
 SET LOCAL lock_timeout = '2s'; LOCK TABLE %[1]s IN SHARE UPDATE EXCLUSIVE MODE;
-SET LOCAL lock_timeout = %[2]d; ALTER TABLE %[1]s %[3]s`, table, database.MaxLockWait.Milliseconds(), action)
+SET LOCAL lock_timeout = %[2]d; SET LOCAL statement_timeout = %[3]d; ALTER TABLE %[1]s %[4]s`,
+		table, database.MaxLockWait.Milliseconds(), limit.Milliseconds(), action)
 	err := conn.Exec(ctx, sql).Close()
 	if sqlState(err) == lockNotAvailable {
 		return database.ErrTableInUse

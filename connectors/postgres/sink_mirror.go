@@ -132,9 +132,12 @@ func (s *sink) alterColumns(ctx context.Context, conn *pgconn.PgConn) error {
 		}
 		err = s.alterColumn(ctx, conn, c)
 		refusal, isServerError := errors.AsType[*pgconn.PgError](err)
-		if isServerError && !hasCode(refusal, serverClasses) {
+		switch {
+		case errors.Is(err, errCannotRebuild):
+			s.formerTypes.Refuse(c.name, err.Error())
+		case isServerError && !hasCode(refusal, serverClasses):
 			s.formerTypes.Refuse(c.name, cause(err))
-		} else if err != nil {
+		case err != nil:
 			return err
 		}
 	}
@@ -183,12 +186,11 @@ func (s *sink) rowsFit(ctx context.Context, conn *pgconn.PgConn, c outdatedColum
 // text. If the source has converted a value differently, a change of that row follows.
 func (s *sink) setColumnType(ctx context.Context, conn *pgconn.PgConn, name, newType, comment string) error {
 	const noAssignmentCast = "42804"
-	table, column := s.target.table, quote(name)
-	action := "ALTER " + column + " TYPE " + newType
-	setComment := "; COMMENT ON COLUMN " + table + "." + column + " IS " + literal(comment)
-	err := alterTable(ctx, conn, table, action+setComment)
+	change := typeChange{conn: conn, table: s.target.table, column: name, newType: newType, value: quote(name), comment: comment}
+	err := change.apply(ctx)
 	if sqlState(err) == noAssignmentCast {
-		return alterTable(ctx, conn, table, action+" USING "+column+"::text::"+newType+setComment)
+		change.value += "::text::" + newType
+		return change.apply(ctx)
 	}
 	return err
 }

@@ -5,6 +5,7 @@ package postgres
 import (
 	"context"
 	"encoding/json"
+	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -18,26 +19,86 @@ type swapper struct{ conn *pgconn.PgConn }
 // are no dependents, because nothing else breaks without them.
 const factsQuery = `SELECT json_build_object(
   'Columns', ARRAY(SELECT attname FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped),
-  'HasIndexes', EXISTS (SELECT FROM pg_catalog.pg_index WHERE indrelid = c.oid AND NOT indisprimary),
   'Dependents', ARRAY(SELECT DISTINCT pg_catalog.pg_describe_object(classid, objid, 0) FROM pg_catalog.pg_depend
     WHERE refclassid = c.tableoid AND refobjid = c.oid AND (classid = ANY (ARRAY['pg_rewrite', 'pg_trigger',
         'pg_policy', 'pg_proc', 'pg_publication_rel']::regclass[])
       OR objid IN (SELECT oid FROM pg_catalog.pg_constraint WHERE confrelid = c.oid AND tableoid = classid))))
 FROM pg_catalog.pg_class c WHERE c.oid = pg_catalog.to_regclass($1)`
 
-func (s swapper) Inspect(ctx context.Context, table string) (facts database.TableFacts, _ error) {
-	found, err := queryTexts(ctx, s.conn, factsQuery, quote(table))
+func (s swapper) Inspect(ctx context.Context, table string) (database.TableFacts, error) {
+	return readFacts(ctx, s.conn, quote(table))
+}
+
+func readFacts(ctx context.Context, conn *pgconn.PgConn, quotedTable string) (facts database.TableFacts, _ error) {
+	found, err := queryTexts(ctx, conn, factsQuery, quotedTable)
 	if len(found) > 0 && err == nil {
 		err = json.Unmarshal([]byte(found[0]), &facts)
 	}
 	return facts, err
 }
 
-// privilegesQuery returns the statements that give the table $2 the grants and row security of $1.
-// They first revoke the default privileges, which may have been revoked on $1.
-const privilegesQuery = `
+// tablePair starts the queries below, which return statements that make the table $2 like $1.
+//
+// The name of an index is unique in its schema. So the copy of each has a temporary name until the
+// swap, which also shows that it exists.
+const tablePair = `
 WITH old AS (SELECT * FROM pg_catalog.pg_class WHERE oid = pg_catalog.to_regclass($1)),
 new AS (SELECT * FROM pg_catalog.pg_class WHERE oid = pg_catalog.to_regclass($2)),
+indexes AS (
+  SELECT i.*, c.relname, temporary, coalesce(
+      (SELECT indexrelid::regclass FROM pg_catalog.pg_index WHERE indrelid = new.oid AND indisprimary AND i.indisprimary),
+      pg_catalog.to_regclass(new.relnamespace::regnamespace || '.' || temporary)) AS successor
+  FROM old, new, pg_catalog.pg_index i JOIN pg_catalog.pg_class c ON c.oid = indexrelid,
+    concat_ws('_', 'nervix', new.oid, indexrelid) temporary
+  WHERE indrelid = old.oid AND indisvalid)`
+
+// indexesQuery adds the missing indexes and constraints. If only the new table has a primary key, a
+// unique index has served as the old key, and may no longer hold.
+const indexesQuery = tablePair + `
+SELECT CASE WHEN k.oid IS NULL
+  THEN format('CREATE %s INDEX %I ON %s %s', CASE WHEN indisunique THEN 'UNIQUE' END, temporary, $2,
+    regexp_replace(pg_catalog.pg_get_indexdef(indexrelid),
+      '^CREATE (UNIQUE )?INDEX ("[^"]*"|[^" ])+ ON (ONLY )?("[^"]*"|[^" ])+', ''))
+  ELSE format('ALTER TABLE %s ADD CONSTRAINT %I %s', $2, temporary, pg_catalog.pg_get_constraintdef(k.oid)) END
+FROM indexes LEFT JOIN pg_catalog.pg_constraint k ON conindid = indexrelid AND contype IN ('p', 'u', 'x')
+WHERE successor IS NULL AND (NOT indisunique OR EXISTS (SELECT FROM indexes WHERE indisprimary)
+  OR NOT EXISTS (SELECT FROM pg_catalog.pg_index, new WHERE indrelid = new.oid AND indisprimary))
+UNION ALL
+SELECT format('ALTER TABLE %s ADD CONSTRAINT %I %s', $2, conname, pg_catalog.pg_get_constraintdef(k.oid))
+FROM old, new, pg_catalog.pg_constraint k WHERE conrelid = old.oid AND contype IN ('c', 'f') AND conparentid = 0
+  AND conname NOT IN (SELECT conname FROM pg_catalog.pg_constraint WHERE conrelid = new.oid)`
+
+// indexNamesQuery passes the names of the old indexes on to their copies.
+const indexNamesQuery = tablePair + `
+SELECT format('ALTER INDEX %s RENAME TO %I; ALTER INDEX %s RENAME TO %I',
+  indexrelid::regclass, 'nervix_old_' || indexrelid, successor, relname) FROM indexes WHERE successor IS NOT NULL`
+
+// pairStatements runs queries that start with tablePair. The names are quoted.
+func pairStatements(ctx context.Context, conn *pgconn.PgConn, table, newName string, queries ...string) ([]string, error) {
+	var statements []string
+	for _, query := range queries {
+		result := conn.ExecParams(ctx, query, asBytes([]string{table, newName}), nil, nil, nil).Read()
+		if result.Err != nil {
+			return nil, result.Err
+		}
+		for _, row := range result.Rows {
+			statements = append(statements, string(row[0]))
+		}
+	}
+	return statements, nil
+}
+
+func (s swapper) MissingIndexes(ctx context.Context, table, newName string) ([]string, error) {
+	return pairStatements(ctx, s.conn, quote(table), quote(newName), indexesQuery)
+}
+
+func (s swapper) Define(ctx context.Context, statement string) error {
+	return s.conn.Exec(ctx, "SET LOCAL lock_timeout = '2s'; "+statement).Close()
+}
+
+// privilegesQuery copies the grants and row security.
+// It first revokes the default privileges, which may have been revoked on $1.
+const privilegesQuery = tablePair + `,
 lists (step, template, columns, acl) AS (
   SELECT 1, 'REVOKE %s%s ON %s FROM %s', '', relacl FROM new
   UNION ALL SELECT 2, 'GRANT %s%s ON %s TO %s%s', '', relacl FROM old
@@ -55,17 +116,14 @@ func (s swapper) Replace(ctx context.Context, table, oldName, newName string) er
 	if oldName == "" {
 		return definitionError(table, alterTable(ctx, s.conn, newName, "RENAME TO "+table))
 	}
-	privileges := s.conn.ExecParams(ctx, privilegesQuery, asBytes([]string{table, newName}), nil, nil, nil).Read()
-	if privileges.Err != nil {
-		return privileges.Err
+	handover, err := pairStatements(ctx, s.conn, table, newName, privilegesQuery, indexNamesQuery)
+	if err != nil {
+		return err
 	}
-	actions := "RENAME TO " + quote(oldName)
-	for _, row := range privileges.Rows {
-		actions += "; " + string(row[0])
-	}
+	actions := "RENAME TO " + quote(oldName) + "; " + strings.Join(handover, "; ")
 	return definitionError(table, alterTable(ctx, s.conn, table, actions+"; ALTER TABLE "+newName+" RENAME TO "+table))
 }
 
 func (s swapper) Drop(ctx context.Context, table string) error {
-	return s.conn.Exec(ctx, "SET LOCAL lock_timeout = '2s'; DROP TABLE IF EXISTS "+quote(table)).Close()
+	return s.Define(ctx, "DROP TABLE IF EXISTS "+quote(table))
 }

@@ -68,11 +68,14 @@ type sourceColumn struct {
 	Version string
 	// Labels has the values of an enum, or of an array's elements.
 	Labels []tablePart
+	// Composite has the type of the column or of its elements, if that has attributes.
+	Composite []tablePart
 	// Enum means that the column is an enum, and not an array of one.
 	Enum bool
 }
 
-// tablePart is a partition or an enum label. Adding one changes no row, but altering or removing one can.
+// tablePart is a partition, an enum label or a composite type. Adding one changes no row, but
+// altering or removing one can.
 type tablePart struct {
 	OID uint32
 	// Version changes if a label is renamed, or if a partition is truncated, rewritten or attached again.
@@ -138,6 +141,9 @@ SELECT coalesce((SELECT json_build_object(
       'Labels', (SELECT json_agg(json_build_object('OID', e.oid::int8, 'Version', md5(enumlabel),
           'Text', encode(convert_to(enumlabel, pg_client_encoding()), 'base64')) ORDER BY e.oid)
         FROM pg_catalog.pg_enum e WHERE enumtypid IN (base.id, base.element)),
+      'Composite', (SELECT json_agg(json_build_object('OID', typrelid::int8, 'Version', ARRAY(SELECT f.attnum
+          FROM pg_catalog.pg_attribute f WHERE f.attrelid = typrelid AND NOT f.attisdropped ORDER BY 1)::text))
+        FROM pg_catalog.pg_type WHERE oid = coalesce(nullif(base.element, 0), base.id) AND typrelid <> 0),
       'Enum', EXISTS (SELECT FROM pg_catalog.pg_enum WHERE enumtypid = base.id),
       'TypeOID', atttypid::int8, 'Spelling', CASE WHEN atttypid = base.id THEN format_type(atttypid, atttypmod) END,
       'BaseType', base.id::int8) ORDER BY attnum)
@@ -364,6 +370,9 @@ func (p *tablePlan) planColumns(t *trackedSource) (problem string) {
 		}
 		p.use.add(c.Number)
 		p.parts = append(p.parts, c.Labels...)
+		if t.Mirrored { // for a table without SNAPSHOT, a part that was not stored before would be a gap
+			p.parts = append(p.parts, c.Composite...)
+		}
 		if precision, scale := c.numericLimits(); declared.Scale != nil && scale > *declared.Scale {
 			return fmt.Sprintf("would have its column %s rounded; declare DECIMAL(%d,%d)", quote(names[i]), precision, scale)
 		}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/control/planner"
-	"github.com/nervix-go/nervix/host/control/verifier"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/loss"
@@ -125,7 +124,8 @@ func (ld *Leader) followSource(ctx context.Context, mirror ident.Ref) {
 		if !ok || unchanged && inputs.catalogHash != "" || ld.cfg.CheckUpgraded(ctx) != nil {
 			continue
 		}
-		done, errs := ld.refreshMirror(mirror, inputs)
+		stmt := &ast.RefreshMirror{Name: ast.Ident{Name: mirror.Name}, Automatic: true, UnfitValues: inputs.unfitValues}
+		done, errs := ld.refreshMirror(mirror, stmt, inputs)
 		if ld.verifier != nil && ld.verifier.MarkPending(mirror) != nil {
 			done = false // so that it is tried again
 		}
@@ -134,6 +134,8 @@ func (ld *Leader) followSource(ctx context.Context, mirror ident.Ref) {
 			delay = catalogInterval
 		case len(errs) > 0:
 			delay = backoff.Next()
+		case len(stmt.Occupied) > 0: // no input shows when the user has changed the target
+			delay = catalogInterval
 		case done:
 			if unchanged {
 				delay = catalogInterval
@@ -198,8 +200,9 @@ func (in *refreshInputs) findLosses(d *registry.Domain, tables []*ast.CreateTabl
 
 // refreshMirror applies the changes of the source as the mirror's creator. If that is denied or fails, it records
 // them as pending. done is false without errors if another change of the domain came between.
-func (ld *Leader) refreshMirror(mirror ident.Ref, inputs refreshInputs) (done bool, errs fault.Diagnostics) {
-	stmt := &ast.RefreshMirror{Name: ast.Ident{Name: mirror.Name}, Automatic: true, UnfitValues: inputs.unfitValues}
+func (ld *Leader) refreshMirror(
+	mirror ident.Ref, stmt *ast.RefreshMirror, inputs refreshInputs,
+) (done bool, errs fault.Diagnostics) {
 	h := call{reference: newReference(), user: inputs.creator, domain: mirror.Domain, stmt: stmt}
 	if inputs.denial != "" {
 		stmt.Obstacle = "the creator of the mirror may not change it: " + inputs.denial
@@ -223,6 +226,9 @@ func (ld *Leader) planRefresh(h call, commit refreshCommitter) (done bool, errs 
 		return false, nil
 	}
 	plan, errs := ld.preflight.Change(d, h.user, h.stmt)
+	if stmt := h.stmt.(*ast.RefreshMirror); len(errs) == 0 && ld.findOccupiedColumns(stmt, plan) {
+		plan, errs = ld.preflight.Change(d, h.user, stmt)
+	}
 	if len(errs) > 0 || isNoOp(plan) {
 		return len(errs) == 0, errs
 	}
@@ -240,6 +246,27 @@ func (ld *Leader) planRefresh(h call, commit refreshCommitter) (done bool, errs 
 		ld.spawn(func() { ld.finishMigration(h.user, owned) })
 	}
 	return done, errs
+}
+
+// findOccupiedColumns adds to stmt.Occupied the columns whose values a plan would overwrite in their
+// target, and reports whether there are any.
+func (ld *Leader) findOccupiedColumns(stmt *ast.RefreshMirror, plan planner.Step) (found bool) {
+	for _, put := range plan.Change.Puts {
+		old, isTable := plan.Before.Catalog.Find(put.Ref).(*ast.CreateTable)
+		if !isTable || old.MemberOf == "" || ld.verifier == nil {
+			continue
+		}
+		column := ld.verifier.OccupiedColumn(ld.ctx, put.Ref, put.Definition.Head().Inferred)
+		if column == "" {
+			continue
+		}
+		if stmt.Occupied == nil {
+			stmt.Occupied = map[ident.Name]string{}
+		}
+		stmt.Occupied[put.Ref.Name] = column
+		found = true
+	}
+	return found
 }
 
 // A table that follows a renamed or retyped column is reset, and then sends no deletes for the rows
@@ -267,7 +294,7 @@ func (ld *Leader) ownedTargets(plan planner.Step) (owned []ident.Ref) {
 
 // finishMigration repairs the result of ownedTargets.
 func (ld *Leader) finishMigration(user ident.Name, tables []ident.Ref) {
-	_, err := ld.verifier.VerifyAll(ld.ctx, tables, verifier.Options{Repair: true, User: user})
+	err := ld.verifier.DeleteLeftovers(ld.ctx, tables, user)
 	if err != nil && ld.ctx.Err() == nil {
 		ld.cfg.Logger.Warn("a copy may keep rows from before its migration; run VERIFY MIRROR with REPAIR",
 			"domain", tables[0].Domain, "error", err)

@@ -136,7 +136,7 @@ func (in inspection) observeEmitter(ref ident.Ref, into *describe.Observation) {
 	seen := &describe.EmitterObservation{
 		Status: describe.EmitterStatus(o.Status), Detail: o.Detail, TransientError: o.Transient,
 		ReconnectBackoff: o.Backoff, ReconnectWait: o.Wait, Published: c.earlier.sent + o.Emitted,
-		SinkWarnings: o.SinkWarnings,
+		SinkWarnings: o.SinkWarnings, Failures: o.Failures,
 	}
 	if o.Rejecting != "" && seen.Status == describe.EmitterOK {
 		seen.Status, seen.Detail = describe.EmitterError, o.Rejecting

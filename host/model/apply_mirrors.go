@@ -57,6 +57,7 @@ func (q *refreshQueue) addStatement(c *candidate, change int, s *ast.RefreshMirr
 	case s.Resnapshot == "":
 		q.add(change, ref, mirrors.Request{
 			Span: s.Name.Span, MayReset: !s.Automatic, Obstacle: s.Obstacle, UnfitValues: s.UnfitValues, Filled: s.Filled,
+			Occupied: s.Occupied,
 		})
 	case c.entry(table) == nil:
 		c.unknownTarget(change, table, s.Name.Span)

@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/model/sinkid"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // mirrorConnections is the number of connections that the emitters of mirrors share, unless their client has
@@ -39,6 +40,10 @@ func (n *node) sinkTarget(def *ast.CreateEmitter, plan *Emitter) {
 		pooled.PoolMax = cmp.Or(pooled.PoolMax, mirrorConnections)
 		plan.Client = &pooled
 		if r := plan.Sink.Target.Replacement; r.Filling() {
+			path := bundled.SplitTableName(plan.Sink.Options[bundled.TableOption])
+			target := *plan.Sink.Target // a retired emitter shares it
+			target.OldCopy = path[len(path)-1]
+			plan.Sink.Target = &target
 			plan.Sink.Options = mirrors.WithTableName(plan.Sink.Options, r.NewName)
 		}
 	}

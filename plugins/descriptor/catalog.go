@@ -47,7 +47,7 @@ type SourceColumn struct {
 	ID string `json:"id,omitempty"`
 	// Comparison is set for a VARCHAR that the source does not compare byte by byte.
 	Comparison Comparison `json:"comparison,omitempty"`
-	// Labels has the values for CompareEnum, in ascending order.
+	// Labels has the values of an enum, in ascending order. Without CompareEnum, only ORDER BY uses them.
 	Labels []string `json:"labels,omitempty"`
 	// FormerTypes has the earlier values of SourceType that a mirror has seen. Only the host sets it.
 	FormerTypes []string `json:"former_types,omitempty"`
@@ -72,6 +72,10 @@ const (
 	// CompareCollated sorts by a collation. With CompareInsensitive, different texts can also be equal.
 	CompareCollated    Comparison = "collated"
 	CompareInsensitive Comparison = "insensitive"
+	// CompareUUID ignores the case of constants.
+	CompareUUID Comparison = "uuid"
+	// CompareOpaque has an order that queries cannot reproduce, such as that of network addresses.
+	CompareOpaque Comparison = "opaque"
 )
 
 // CreateIfMissing, a sink option of TypeBool, is the clause CREATE IF MISSING. The sink then gets a
@@ -92,6 +96,8 @@ type TargetTable struct {
 	// "table" names the new copy.
 	Rekeyed     bool        `json:"rekeyed,omitempty"`
 	Replacement Replacement `json:"replacement,omitzero"`
+	// OldCopy is then the unquoted name of the table that it will replace.
+	OldCopy string `json:"old_copy,omitempty"`
 	// Columns has an element for each of the sink's values except DeletedValue, in the same order.
 	Columns []TargetColumn `json:"columns"`
 }

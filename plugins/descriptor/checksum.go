@@ -40,8 +40,19 @@ type ChecksumPage struct {
 	// Incarnation changes when a target may have lost writes, as when its server restarts or the table
 	// is created again. It is empty if the table is missing.
 	Incarnation string `json:"incarnation,omitempty"`
+	// HidesTruncation means that TRUNCATE may leave Incarnation as it is. The rows must be in key order then.
+	HidesTruncation bool `json:"hides_truncation,omitempty"`
+	// Columns has those of a target, if ChecksumScan.Limit is 0.
+	Columns []ExistingColumn `json:"columns,omitempty"`
 	// Unreadable, if not empty, says why the rows cannot be compared and what to do about it.
 	Unreadable string `json:"unreadable,omitempty"`
 	// NoNullLists means that a target stores a null list as an empty one.
 	NoNullLists bool `json:"no_null_lists,omitempty"`
+}
+
+// ExistingColumn is a column that a target has.
+type ExistingColumn struct {
+	Name string `json:"name"`
+	// HasDefault means that a row may have a value which nobody has written.
+	HasDefault bool `json:"has_default,omitempty"`
 }

@@ -43,6 +43,9 @@ func checksumTable(ctx context.Context, r sdk.ChecksumRequest) (page descriptor.
 		return page, err
 	}
 	page.Incarnation = fmt.Sprint(s.table.Metadata().TableUUID(), s.table.Schema().ID)
+	for _, name := range s.columnNames() {
+		page.Columns = append(page.Columns, descriptor.ExistingColumn{Name: name})
+	}
 	snapshot := s.table.CurrentSnapshot()
 	if snapshot == nil || r.Scan.Limit == 0 {
 		return page, nil

@@ -126,13 +126,14 @@ func (s *sink) columnNames() (names []string) {
 	return names
 }
 
-// missingColumns returns an optional field for each value that the table lacks, except for the key.
-func (s *sink) missingColumns() (missing []iceberg.NestedField) {
+// missingColumns returns an optional field for each value that the table lacks. Those of the key
+// count only if withKey is set.
+func (s *sink) missingColumns(withKey bool) (missing []iceberg.NestedField) {
 	names := s.columnNames()
 	names = slices.AppendSeq(names, maps.Values(s.schema.Renames(names)))
 	ids := fieldIDs(s.table.Metadata().LastColumnID())
 	for _, c := range s.schema.Columns {
-		if !c.InKey && s.schema.Match(c.Name, names) < 0 {
+		if (withKey || !c.InKey) && s.schema.Match(c.Name, names) < 0 {
 			missing = append(missing, iceberg.NestedField{ID: ids.next(), Name: c.Name, Type: ids.createdType(c.Type)})
 		}
 	}
@@ -146,7 +147,7 @@ const lastAddedSchema = -1
 // that a mirror has changed.
 func (s *sink) evolvedSchema(target *descriptor.TargetTable) *iceberg.Schema {
 	m, current := s.table.Metadata(), s.table.Schema()
-	fields := slices.Concat(current.Fields(), s.missingColumns())
+	fields := slices.Concat(current.Fields(), s.missingColumns(target.Rekeyed))
 	ids := fieldIDs(max(m.LastColumnID(), iceberg.NewSchema(0, fields...).HighestFieldID()))
 	renames := s.schema.Renames(s.columnNames())
 	identifiers := current.IdentifierFieldIDs
@@ -159,14 +160,18 @@ func (s *sink) evolvedSchema(target *descriptor.TargetTable) *iceberg.Schema {
 			f.Required = f.Required && inKey
 			identifiers = nil
 		}
-		if at < 0 || inKey || len(target.Columns[at].FormerTypes) == 0 {
+		if at < 0 || inKey && !target.Rekeyed || len(target.Columns[at].FormerTypes) == 0 {
 			continue
 		}
 
-		// Data files cannot change their type. The old column stays under another name, and becomes
-		// null as its rows are written again.
+		// Data files cannot change their type. Unless readers can widen it, the old column stays under
+		// another name, and becomes null as its rows are written again.
 		wanted := s.schema.Columns[at]
-		if f.Type.String() != new(fieldIDs).createdType(wanted.Type).String() {
+		switch next := new(fieldIDs).createdType(wanted.Type); {
+		case f.Type.String() == next.String():
+		case isPromotion(f.Type, next):
+			f.Type = next
+		default:
 			f.Name, f.Required = fmt.Sprint(f.Name, "_nervix_old_", f.ID), false
 			fields = append(fields, iceberg.NestedField{ID: ids.next(), Name: wanted.Name, Type: ids.createdType(wanted.Type)})
 		}
@@ -176,6 +181,14 @@ func (s *sink) evolvedSchema(target *descriptor.TargetTable) *iceberg.Schema {
 		id = max(id, schema.ID+1)
 	}
 	return iceberg.NewSchemaWithIdentifiers(id, identifiers, fields...)
+}
+
+// isPromotion reports whether Iceberg lets a created column change from one type to another.
+func isPromotion(from, to iceberg.Type) bool {
+	old, wasDecimal := from.(iceberg.DecimalType)
+	next, isDecimal := to.(iceberg.DecimalType)
+	return wasDecimal && isDecimal && old.Scale() == next.Scale() && old.Precision() < next.Precision() ||
+		from.Equals(iceberg.PrimitiveTypes.Float32) && to.Equals(iceberg.PrimitiveTypes.Float64)
 }
 
 // updateSchema commits the result of evolvedSchema.

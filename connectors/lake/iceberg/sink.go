@@ -141,7 +141,7 @@ func (s *sink) Publish(ctx context.Context, p sdk.Payloads, a *sdk.Answers) (err
 			return err
 		}
 		s.table = t
-		if s.createsTable && len(s.missingColumns()) > 0 {
+		if s.createsTable && len(s.missingColumns(false)) > 0 {
 			return sdk.Reopen(fmt.Errorf("%s has lost a column", s.name()))
 		}
 		if s.binding, err = bind(t, s.schema, p); err != nil {

@@ -79,8 +79,8 @@ func appendList(dst []byte, lists array.ListLike, row int) []byte {
 	return append(dst, encoded...)
 }
 
-// ParseKeys returns a column for each value of some keys. It leaves out the keys with a null, or
-// with a value that its type cannot hold. The columns are garbage collected.
+// ParseKeys returns a column for each value of some keys. It leaves out the keys with a value
+// that its type cannot hold. The columns are garbage collected.
 func ParseKeys(keys []string, types []arrow.DataType) []arrow.Array {
 	var builders, trials []array.Builder
 	for _, t := range types {
@@ -102,7 +102,9 @@ func ParseKeys(keys []string, types []arrow.DataType) []arrow.Array {
 func appendKey(builders []array.Builder, key string) (ok bool) {
 	values, err := SplitKey([]byte(key), len(builders))
 	for i, text := range values {
-		if text == nil || !appendParsed(builders[i], text) {
+		if text == nil {
+			builders[i].AppendNull()
+		} else if !appendParsed(builders[i], text) {
 			return false
 		}
 	}

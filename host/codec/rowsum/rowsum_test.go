@@ -5,6 +5,7 @@ package rowsum
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -53,11 +54,23 @@ func TestParseKeys(t *testing.T) {
 	} {
 		keys := []string{string(AppendValue(nil, []byte(c.invalid))), "\x00", string(AppendValue(nil, []byte(c.valid)))}
 		columns := ParseKeys(keys, []arrow.DataType{c.stored})
-		key, _, _, err := CutEntry(encoderFor(c.sqlType).AppendRow(nil, columns, 0))
-		if err != nil || columns[0].Len() != 1 || string(key) != keys[2] {
+		key, _, _, err := CutEntry(encoderFor(c.sqlType).AppendRow(nil, columns, 1))
+		if err != nil || columns[0].Len() != 2 || !columns[0].IsNull(0) || string(key) != keys[2] {
 			t.Errorf("%s: got %v with the key %q, %v", c.sqlType, columns, key, err)
 		}
 	}
+}
+
+func FuzzAppendTimestamp(f *testing.F) {
+	for _, micros := range []int64{0, -1, 10_500_000, 1_798_761_599_999_990, -62_135_596_800_000_000, 1 << 62} {
+		f.Add(micros)
+	}
+	f.Fuzz(func(t *testing.T, micros int64) {
+		at := time.UnixMicro(micros).UTC()
+		if got, want := string(appendTimestamp(nil, at)), at.Format(time.RFC3339Nano); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	})
 }
 
 func FuzzCutEntry(f *testing.F) {

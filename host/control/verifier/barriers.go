@@ -31,6 +31,7 @@ type sourceStatus struct {
 // sinkStatus is part of the description of an emitter.
 type sinkStatus struct {
 	Published      uint64
+	Failures       uint64                 `json:"sink_failures"`
 	TransientError string                 `json:"transient_error"`
 	Queued         uint64                 `json:"queued_rows"`
 	Pending        struct{ Count uint64 } `json:"pending_changes"`

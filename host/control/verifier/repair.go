@@ -31,8 +31,7 @@ const (
 // later change reaches the target after the repair.
 type repairer struct {
 	*table
-	sink    *repairSink
-	encoder *rowsum.Encoder
+	sink *repairSink
 	// unsettled counts the keys that have changed after each of their writes.
 	unsettled uint64
 }
@@ -45,7 +44,7 @@ func (t *table) repairTarget(ctx context.Context, found *differences, deletes bo
 		return 0, err
 	}
 	defer sink.close()
-	r := &repairer{table: t, sink: sink, encoder: rowsum.NewEncoder(t.scan)}
+	r := &repairer{table: t, sink: sink}
 	var keys []string
 	current := actionDelete
 	err = found.eachKey(func(action byte, key []byte) (err error) {
@@ -90,7 +89,9 @@ func (r *repairer) write(ctx context.Context, keys []string) (map[string]digest,
 	if err != nil {
 		return nil, err
 	}
-	absent := r.keyColumns(slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return written[key].rows > 0 }))
+	absent := r.keyColumns(slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
+		return written[key].rows > 0 || r.hasNull(key) && !r.emitter.Sink.Target.Rekeyed
+	}))
 	var columns []arrow.Array
 	for i := range r.fields {
 		columns = append(columns, batch.Nulls(r.columnType(i), absent[0].Len(), memory.DefaultAllocator))
@@ -104,32 +105,40 @@ func (r *repairer) write(ctx context.Context, keys []string) (map[string]digest,
 	return written, r.sink.commit()
 }
 
-func (r *repairer) columnType(i int) arrow.DataType {
-	at, _ := r.relation.Schema.Index(r.fields[i])
-	return r.relation.Schema.Arrow().Field(at).Type
+func (t *table) columnType(i int) arrow.DataType {
+	at, _ := t.relation.Schema.Index(t.fields[i])
+	return t.relation.Schema.Arrow().Field(at).Type
 }
 
-func (r *repairer) keyColumns(keys []string) []arrow.Array {
+func (t *table) keyColumns(keys []string) []arrow.Array {
 	var types []arrow.DataType
-	for _, at := range r.scan.Key {
-		types = append(types, r.columnType(at))
+	for _, at := range t.scan.Key {
+		types = append(types, t.columnType(at))
 	}
 	return rowsum.ParseKeys(keys, types)
 }
 
+// hasNull reports whether a key has a null, which is possible only in a target.
+func (t *table) hasNull(key string) bool {
+	values, _ := rowsum.SplitKey([]byte(key), len(t.scan.Key))
+	return slices.ContainsFunc(values, func(text []byte) bool { return text == nil })
+}
+
 // lookUp calls visit with the current rows of some keys, and returns their digests by key.
-func (r *repairer) lookUp(ctx context.Context, keys []string, visit func([]arrow.Array) error) (map[string]digest, error) {
-	snapshot, err := r.Engine.QueryStore().Snapshot(ctx, r.domain, []ident.Name{r.ref.Name}, query.ReadOptions{Eventual: true})
+func (t *table) lookUp(ctx context.Context, keys []string, visit func([]arrow.Array) error) (map[string]digest, error) {
+	keys = slices.DeleteFunc(slices.Clone(keys), t.hasNull)
+	snapshot, err := t.Engine.QueryStore().Snapshot(ctx, t.domain, []ident.Name{t.ref.Name}, query.ReadOptions{Eventual: true})
 	if err != nil {
 		return nil, err
 	}
 	defer snapshot.Release()
-	rows, err := snapshot.Scan(ctx, query.Scan{Relation: r.ref.Name, Fields: r.fields, Keys: r.keyColumns(keys)})
+	rows, err := snapshot.Scan(ctx, query.Scan{Relation: t.ref.Name, Fields: t.fields, Keys: t.keyColumns(keys)})
 	if err != nil {
 		return nil, err
 	}
 	defer rows.Close()
 	found := map[string]digest{}
+	encoder := rowsum.NewEncoder(t.scan)
 	var entry []byte
 	for {
 		record, err := rows.Next(ctx)
@@ -143,7 +152,7 @@ func (r *repairer) lookUp(ctx context.Context, keys []string, visit func([]arrow
 			return nil, err
 		}
 		for row := range int(record.NumRows()) {
-			entry = r.encoder.AppendRow(entry[:0], record.Columns(), row)
+			entry = encoder.AppendRow(entry[:0], record.Columns(), row)
 			key, checksum, _, _ := rowsum.CutEntry(entry) // it is whole
 			found[string(key)] = digest{1, checksum}
 		}

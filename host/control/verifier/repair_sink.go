@@ -45,6 +45,12 @@ func openRepairSink(ctx context.Context, sinks connector.Sinks, e *model.Emitter
 		Pool: "repair " + e.Client.Ref.String() + " " + e.Client.Fingerprint.String(), PoolMax: concurrentTables,
 		Target: e.Sink.Target, Written: func() bool { return !mayCreate },
 	}
+	if plan.Target.Rekeyed { // it must delete the old rows, which are null in a new column of the key
+		plan.Values = slices.Clone(plan.Values)
+		for i := range plan.Target.Columns {
+			plan.Values[i].Optional = true
+		}
+	}
 	s := &repairSink{
 		schema: plan.Schema(), opened: make(chan connector.SinkStatus, 1), answered: make(chan []connector.SinkAnswer, 1),
 	}

@@ -6,7 +6,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"time"
 
+	"github.com/apache/arrow-go/v18/arrow"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -16,6 +21,14 @@ import (
 // of ours but the rows, so those are compared with the stored table whenever that may have happened:
 // after a restart, a failover or a failure of the sink, and when the incarnation of the table changes.
 
+const (
+	// Without writes, a target is asked after minIdleInterval. That doubles up to maxIdleInterval, so
+	// that a server which suspends itself when idle can do so.
+	minIdleInterval, maxIdleInterval = 10 * time.Second, time.Hour
+	// firstKeyRows is how far the former first key of a target is searched.
+	firstKeyRows = 10_000
+)
+
 // targetState is what is known about the target of a table.
 type targetState struct {
 	// version is table.targetVersion. It is empty before the first check of a term.
@@ -23,12 +36,19 @@ type targetState struct {
 	// incarnation is descriptor.ChecksumPage.Incarnation as of published, which counts the emitter's rows.
 	incarnation string
 	published   uint64
+	// failures is the last sinkStatus.Failures.
+	failures uint64
+	// firstKey is the least key of a target that hides truncation, or is empty.
+	firstKey string
+	// askAt is when to ask the target even without a write.
+	askAt osclock.Deadline
+	idle  osclock.Backoff
 	// doubtful means that the target has yet to be compared.
 	doubtful bool
 }
 
-// CheckTargets repairs the targets of a mirror that may have lost writes. It does not connect to the
-// target of an idle mirror. It returns the first error, and the next call tries again.
+// CheckTargets repairs the targets of a mirror that may have lost writes. It returns the first
+// error, and the next call tries again.
 func (v *Verifier) CheckTargets(ctx context.Context, tables []ident.Ref) (firstErr error) {
 	eachTarget := func(f func(*table) error) {
 		for _, ref := range tables {
@@ -61,7 +81,7 @@ func (v *Verifier) CheckTargets(ctx context.Context, tables []ident.Ref) (firstE
 	return firstErr
 }
 
-// observeTarget updates the targetState. It asks the target only after new writes, unless forced.
+// observeTarget updates the targetState. It asks the target after new writes, at askAt, or if forced.
 func (t *table) observeTarget(ctx context.Context, forced bool) error {
 	s := &t.state.target
 	if version := t.targetVersion(); version != s.version {
@@ -76,17 +96,56 @@ func (t *table) observeTarget(ctx context.Context, forced bool) error {
 	case status.TransientError != "":
 		s.doubtful = true
 		return nil
-	case status.Published == s.published && !forced:
+	case status.Published != s.published, status.Failures != s.failures, forced:
+		s.idle = osclock.Backoff{Min: minIdleInterval, Max: maxIdleInterval}
+	case s.incarnation == "", s.askAt.Left() > 0:
 		return nil
 	}
+	s.askAt = osclock.After(s.idle.Next())
 	page, err := t.readPage(ctx, sideTarget, nil, 0)
 	if err != nil {
 		return err
 	}
-	restarted := status.Published < s.published
-	s.doubtful = s.doubtful || restarted || s.incarnation != "" && s.incarnation != page.Incarnation
-	s.incarnation, s.published = page.Incarnation, status.Published
+	reconnected := status.Published < s.published || status.Failures != s.failures
+	s.doubtful = s.doubtful || reconnected || s.incarnation != "" && s.incarnation != page.Incarnation
+	s.incarnation, s.published, s.failures = page.Incarnation, status.Published, status.Failures
+	if page.HidesTruncation {
+		return t.observeFirstKey(ctx)
+	}
 	return nil
+}
+
+// observeFirstKey doubts a target that has lost its former first key while the stored table has it.
+func (t *table) observeFirstKey(ctx context.Context) error {
+	s := &t.state.target
+	first, err := t.firstKeys(ctx, 1)
+	if err != nil {
+		return err
+	}
+	if s.firstKey != "" && !slices.Contains(first, s.firstKey) {
+		stored, err := t.lookUp(ctx, []string{s.firstKey}, func([]arrow.Array) error { return nil })
+		if err == nil && len(stored) > 0 { // lesser keys may have been inserted
+			first, err = t.firstKeys(ctx, firstKeyRows)
+			s.doubtful = s.doubtful || !slices.Contains(first, s.firstKey)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	s.firstKey = cmp.Or(first...)
+	return nil
+}
+
+func (t *table) firstKeys(ctx context.Context, limit int) (keys []string, _ error) {
+	page, err := t.onlyKey().readPage(ctx, sideTarget, nil, limit)
+	if err != nil {
+		return nil, err
+	}
+	err = eachEntry(page.Entries, func(key []byte, _ uint64) error {
+		keys = append(keys, string(key))
+		return nil
+	})
+	return keys, err
 }
 
 // isSettled reports whether the target should have all stored rows, apart from those in flight.
@@ -121,8 +180,11 @@ func (t *table) checkTarget(ctx context.Context) error {
 		return err
 	}
 	err = t.rewriteLostRows(ctx, found)
-	t.state.target.doubtful = err != nil
-	return err
+	if err != nil {
+		return err
+	}
+	t.state.target.doubtful = false
+	return t.observeTarget(ctx, true) // the repair may have written its first key
 }
 
 // rewriteLostRows writes the rows that the target lacks, or has with other values. A surplus row may

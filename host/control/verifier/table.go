@@ -117,6 +117,17 @@ func (t *table) withoutRowID() *table {
 	return &plain
 }
 
+// onlyKey returns a table whose source and target are read without their other columns.
+func (t *table) onlyKey() *table {
+	narrow := *t
+	narrow.scan = descriptor.ChecksumScan{}
+	for i, at := range t.scan.Key {
+		narrow.scan.Columns = append(narrow.scan.Columns, t.scan.Columns[at])
+		narrow.scan.Key = append(narrow.scan.Key, i)
+	}
+	return &narrow
+}
+
 func (t *table) mirror() ident.Ref {
 	return ident.Ref{Domain: t.ref.Domain, Kind: ident.KindMirror, Name: t.def.MemberOf}
 }

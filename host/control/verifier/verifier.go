@@ -73,6 +73,8 @@ type tableState struct {
 	lock chan struct{}
 	// urgent counts the foreground calls that hold or await the lock. Without any, reads are throttled.
 	urgent atomic.Int32
+	// occupied is the last result of OccupiedColumn. It needs Verifier.mu.
+	occupied string
 	// The fields below need the lock. swappedID is that of the last replacement that is known to be done.
 	target    targetState
 	oldCopy   oldCopy
@@ -93,6 +95,8 @@ type Options struct {
 	Background bool
 	// newCopy selects the copy that is being filled. Otherwise such a table is not compared.
 	newCopy bool
+	// destination, if not empty, is the only table.destination that may be repaired.
+	destination string
 }
 
 // Result is the outcome for one table. Its JSON is part of the response to VERIFY MIRROR.
@@ -109,6 +113,8 @@ type Result struct {
 const (
 	// concurrentTables is the number of tables that a statement verifies at a time.
 	concurrentTables = 4
+	// maxFailures is the number of tables that may fail in a row, as all do if a server is down.
+	maxFailures = 2 * concurrentTables
 	// maxAttempts bounds how often the work on a table begins, if changes of the domain interrupt it.
 	maxAttempts = 8
 )
@@ -125,15 +131,25 @@ func (v *Verifier) Tables(mirror ident.Ref) (tables []ident.Ref, _ error) {
 	return tables, nil
 }
 
-// VerifyAll calls Verify for some tables, and stops at the first error.
+// VerifyAll calls Verify for some tables, and reports the error of one as its Result.Reason.
+// It fails if all tables do, or maxFailures in a row.
 func (v *Verifier) VerifyAll(ctx context.Context, tables []ident.Ref, o Options) ([]Result, error) {
 	results := make([]Result, len(tables))
-	var next atomic.Int64
+	var next, failures atomic.Int64
 	work := func(ctx context.Context) (err error) {
-		for i := int(next.Add(1)) - 1; i < len(tables) && err == nil; i = int(next.Add(1)) - 1 {
+		for i := int(next.Add(1)) - 1; i < len(tables); i = int(next.Add(1)) - 1 {
 			results[i], err = v.Verify(ctx, tables[i], o)
+			if err == nil {
+				failures.Store(0)
+				continue
+			}
+			inRow := int(failures.Add(1))
+			if inRow >= min(len(tables), maxFailures) || results[i].Name == "" || ctx.Err() != nil {
+				return err
+			}
+			results[i].Reason = err.Error()
 		}
-		return err
+		return nil
 	}
 	err := runAll(ctx, slices.Repeat([]task{work}, concurrentTables)...)
 	return results, err
@@ -147,7 +163,8 @@ func (v *Verifier) Verify(ctx context.Context, ref ident.Ref, o Options) (result
 		if t.replacement().Filling() && !o.newCopy {
 			return suspendedError("its copy is being replaced; see DESCRIBE MIRROR")
 		}
-		if o.newCopy && !t.replacement().Filling() { // the repair must not reach any other table
+		// An automatic repair must not reach any other table.
+		if o.newCopy && !t.replacement().Filling() || o.destination != "" && o.destination != t.destination() {
 			return errRedefined
 		}
 		found, err := t.compare(ctx, true)
@@ -183,28 +200,6 @@ func (v *Verifier) Verify(ctx context.Context, ref ident.Ref, o Options) (result
 		return result, nil
 	}
 	return result, err
-}
-
-// OwnsTarget reports whether the target of a table is known to have no key that the table lacks.
-func (v *Verifier) OwnsTarget(ctx context.Context, ref ident.Ref) (owns bool) {
-	_ = v.withTable(ctx, ref, false, func(t *table) error { // after an error it is not known
-		var err error
-		owns, err = t.ownsTarget(ctx)
-		return err
-	})
-	return owns
-}
-
-func (t *table) ownsTarget(ctx context.Context) (bool, error) {
-	if t.emitter == nil {
-		return false, nil
-	}
-	found, err := t.compare(ctx, false)
-	if err != nil {
-		return false, err
-	}
-	defer found.close()
-	return found.Surplus == 0, nil
 }
 
 // withTable locks a table and calls f with its current definition. It calls f again if that fails

@@ -103,12 +103,18 @@ func changedTypes(t descriptor.SourceTable) string {
 	return fmt.Sprintf("%.8x", sha256.Sum256(text))
 }
 
-// ChangesSourceTypes reports whether a mirror expects another source type in a column of its table.
-// The source has suspended such a table, and must read it again. old may be nil.
+// ChangesSourceTypes reports whether a mirror expects another source type in a column of its table,
+// or another of its columns has taken that name. The source must then read the table again.
+// old may be nil.
 func ChangesSourceTypes(old, next *ast.CreateTable) bool {
 	for i := range next.Columns {
 		was, is := old.MirroredColumn(i), next.MirroredColumn(i)
-		if was.Name == is.Name && was.SourceType != is.SourceType {
+		if was.Name != is.Name {
+			continue
+		}
+		hadID := func(c descriptor.SourceColumn) bool { return c.ID == is.ID }
+		replaced := was.ID != is.ID && is.ID != "" && is.ID != droppedID && slices.ContainsFunc(old.Inferred.Columns, hadID)
+		if replaced || was.SourceType != is.SourceType {
 			return true
 		}
 	}

@@ -42,14 +42,15 @@ func migrate(mirror *ast.CreateMirror, old, now descriptor.SourceTable) (next de
 		}
 		if keyIndex >= 0 {
 			key[keyIndex] = is.Name
+			next.History.Rekeyed = next.History.Rekeyed || is.Type != was.Type
 		}
 		next.Columns = append(next.Columns, is)
 		unmatched = slices.Delete(unmatched, at, at+1)
 	}
 	if !slices.Equal(key, now.Key) {
-		// An Iceberg sink replaces all rows of a key, whichever key they were written with.
-		inKey := func(c descriptor.SourceColumn) bool { return slices.Contains(now.Key, c.Name) }
-		if canReplaceCopy(mirror) || mirror.Target != nil && slices.ContainsFunc(unmatched, inKey) {
+		// An Iceberg sink replaces all rows of a key, whichever key they were written with. Old rows are
+		// null in a new column of the key, and so are among those that the leader deletes afterwards.
+		if canReplaceCopy(mirror) {
 			return now, false
 		}
 		next.History.Rekeyed = true
@@ -70,7 +71,7 @@ func migrateColumn(mirror *ast.CreateMirror, was, is descriptor.SourceColumn, in
 	}
 	if !canReplaceCopy(mirror) && is.Type != was.Type { // an Iceberg sink replaces just the column
 		is.FormerTypes = appendHistory(was.FormerTypes, cmp.Or(was.SourceType, was.Type))
-		return is, !inKey
+		return is, true
 	}
 	if mirror.Target.Form != mirror.Source.Form { // only sinks of the source's own system alter types
 		renamesSortingKey := inKey && is.Name != was.Name && mirror.Target.Form == ast.ClientClickHouse

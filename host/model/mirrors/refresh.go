@@ -30,11 +30,12 @@ type Request struct {
 	Span fault.Span
 	// User becomes the creator of a new mirror.
 	User ident.Name
-	// MayReset allows the changes that reset a view, or for which the user must drop a target.
+	// MayReset allows the changes that reset a view, or overwrite a column of the target.
 	MayReset bool
 	// These are as in ast.RefreshMirror.
 	Obstacle    string
 	UnfitValues []ident.Name
+	Occupied    map[ident.Name]string
 	Filled      map[ident.Name]descriptor.Replacement
 }
 
@@ -121,7 +122,8 @@ func (r *refresh) follow(members []*ast.CreateTable, found descriptor.Catalog) {
 		if exists {
 			r.updateMember(member, source)
 		} else {
-			r.skip(*member.Inferred, "it was dropped, or the source no longer offers it; its copy stays")
+			r.skip(*member.Inferred, "it was dropped, or the source no longer offers it; its copy stays; "+
+				"to remove its table and its mark, list it after EXCEPT")
 		}
 	}
 	r.skipOwnCopies(found.Database, selected)

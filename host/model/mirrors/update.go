@@ -4,6 +4,7 @@ package mirrors
 
 import (
 	"cmp"
+	"fmt"
 	"reflect"
 	"slices"
 
@@ -18,8 +19,6 @@ type update struct {
 	next descriptor.SourceTable
 	// reset is the reason why the stored table loses its rows, or is empty.
 	reset string
-	// needsDrop means that the user must drop the target.
-	needsDrop bool
 }
 
 // copiesTypes reports whether the target of a mirror has the source's own types.
@@ -42,8 +41,9 @@ func (r *refresh) updateMember(old *ast.CreateTable, source descriptor.SourceTab
 	// The first case that applies decides. One that sets no problem lets the change through.
 	switch {
 	case problem != "":
-	case u.needsDrop && !r.MayReset:
-		problem = u.reset + r.remedy("resets the table; drop its target first")
+	case r.Occupied[old.DefName()] != "":
+		problem = fmt.Sprintf("its copy has values in the new column %q already, so rename or drop that there",
+			r.Occupied[old.DefName()]) + r.remedy("overwrites them")
 	case u.reset != "" && !r.MayReset && r.hasReaders(old.DefName()):
 		problem = u.reset + r.remedy("resets the table and its readers")
 	case u.reset != "" && r.Obstacle != "":
@@ -111,8 +111,6 @@ func (r *refresh) planUpdate(member *ast.CreateTable, source descriptor.SourceTa
 		next = source
 	case canReplaceCopy(r.mirror) && (!inPlace || source.Keyless): // all keyless rows would get new keys
 		next = withNewCopy(source)
-	default:
-		u.needsDrop = !inPlace
 	}
 	u.next = withAliasesOf(stored, next)
 	return u

@@ -82,6 +82,8 @@ type RefreshMirror struct {
 	Obstacle string
 	// UnfitValues names the member tables that have had a value which its column cannot hold.
 	UnfitValues []ident.Name
+	// Occupied has, by member table, a new column in which its target has values already.
+	Occupied map[ident.Name]string
 	// Filled has the replacements that may be swapped in, by member table.
 	Filled map[ident.Name]descriptor.Replacement
 

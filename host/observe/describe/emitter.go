@@ -38,6 +38,8 @@ type EmitterObservation struct {
 	// Written is Published without the rows that the sink rejected. WriteRate is its growth per second.
 	Written   uint64
 	WriteRate float64
+	// Failures counts the failures of the sink. A mirror checks its target after each.
+	Failures uint64 `json:",omitempty"`
 	// SinkWarnings has the sink's problems that do not stop its writes.
 	SinkWarnings []string `json:",omitempty"`
 	// Consumers is nil unless the emitter is TO CLIENT and running.
@@ -104,6 +106,9 @@ func Emitter(plan *model.Emitter, at Placement, seen EmitterObservation) Inspect
 		pair{"published", seen.Published},
 		pair{"written", record{{"total", seen.Written}, {"rate", seen.WriteRate}}},
 	)
+	if def.MemberOf != "" && seen.Failures > 0 {
+		lines = append(lines, pair{"sink failures", seen.Failures})
+	}
 	if len(seen.SinkWarnings) > 0 {
 		var list rows
 		for _, warning := range seen.SinkWarnings {

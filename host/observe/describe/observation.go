@@ -157,6 +157,7 @@ func mergeEmitters(a, b EmitterObservation) EmitterObservation {
 		a, b = b, a
 	}
 	a.Published += b.Published
+	a.Failures += b.Failures
 	a.Written += b.Written
 	a.WriteRate += b.WriteRate
 	a.SinkWarnings = slices.Concat(a.SinkWarnings, b.SinkWarnings)

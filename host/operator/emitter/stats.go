@@ -30,6 +30,8 @@ type Observation struct {
 	SinkWarnings []string
 	// Backoff is the pause before the next attempt and Wait what is left of it. Both are 0 without one.
 	Backoff, Wait time.Duration
+	// Failures counts how often an attempt has failed or the sink was lost.
+	Failures uint64
 	// Waiting is how long a sink that reports no error has accepted nothing, as of its last response.
 	Waiting time.Duration
 	// Hanging means that the sink has been silent for much longer than any of its recent writes took.
@@ -95,6 +97,7 @@ func (e *Emitter) Observe() Observation {
 	o.Verified, o.Lapse = once.verified, once.lapse
 	pending := e.pending.read()
 	o.Pending, o.Retrying = pending.PendingChanges, pending.requested
+	o.Failures = e.stats.failures
 	o.Wait = min(o.Backoff, max(e.stats.retry.Left(), 0))
 	diversion := e.diversion.read()
 	queue := e.queue.read()

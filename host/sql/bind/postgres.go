@@ -39,6 +39,7 @@ func (c *clause) translatePostgres(e *ast.SQLExpr) *plan.Expr {
 
 // writtenOperator applies an operator with the meaning that it has in the dialect.
 func (b *Binder) writtenOperator(op string, args ...*plan.Expr) *plan.Expr {
+	args = b.typedSourceOperands(op, args)
 	if b.Dialect.Postgres {
 		return b.PostgresOperator(op, args...)
 	}

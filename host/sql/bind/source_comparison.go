@@ -5,11 +5,8 @@ package bind
 import (
 	"slices"
 	"strconv"
-	"strings"
 
-	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
-	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
@@ -28,26 +25,26 @@ type sourceComparer struct {
 	lookupKeys map[*descriptor.SourceColumn]bool
 }
 
-// compareLikeSources makes a query follow descriptor.SourceColumn.Comparison, and warns where it cannot.
-// Only the first writtenKeys of its Order come from ORDER BY. The others just break ties.
-func (b *Binder) compareLikeSources(q *plan.Query, writtenKeys int) {
-	readsInferred := false
-	for _, relay := range b.relays {
-		readsInferred = readsInferred || relay.Table != nil && relay.Table.Inferred != nil
-	}
-	if !readsInferred {
-		return
-	}
-	c := sourceComparer{
+func (b *Binder) newSourceComparer() sourceComparer {
+	return sourceComparer{
 		Binder: b, origins: map[*plan.Column]*descriptor.SourceColumn{},
 		warned: map[*descriptor.SourceColumn]bool{}, lookupKeys: map[*descriptor.SourceColumn]bool{},
 	}
+}
+
+// compareLikeSources makes a query follow descriptor.SourceColumn.Comparison, and warns where it cannot.
+// Only the first writtenKeys of its Order come from ORDER BY. The others just break ties.
+func (b *Binder) compareLikeSources(q *plan.Query, writtenKeys int) {
+	if len(b.sourceColumns) == 0 {
+		return
+	}
+	c := b.newSourceComparer()
 	q.Root = plan.Transform(q.Root, c.rewriteNode)
 
 	// The result can only be sorted by its outputs.
 	for i := range min(writtenKeys, len(q.Order)) {
 		value := q.Order[i].Value
-		key := c.keys(true, value)[0]
+		key := c.sortKey(value)
 		if key == value {
 			continue
 		}
@@ -62,7 +59,7 @@ func (b *Binder) compareLikeSources(q *plan.Query, writtenKeys int) {
 // rewriteNode rewrites a node after its inputs, and records the origins of the columns that it defines.
 func (c sourceComparer) rewriteNode(original plan.Node) plan.Node {
 	if scan, ok := original.(*plan.Scan); ok {
-		c.traceScan(scan)
+		c.adoptScan(scan)
 		return scan
 	}
 	if len(c.origins) == 0 {
@@ -78,17 +75,15 @@ func (c sourceComparer) rewriteNode(original plan.Node) plan.Node {
 	case *plan.Share:
 		c.trace(n.Columns)
 	case *plan.Union:
-		for i, column := range n.Columns {
-			var values []*plan.Expr
-			for _, row := range n.Values {
-				values = append(values, row[i])
-			}
-			c.origins[column] = c.originOf(values...)
-		}
+		c.traceUnion(n)
+	case *plan.SetOperation:
+		return c.rewriteSetOperation(n)
+	case *plan.Unnest:
+		c.origins[n.Item] = c.originOf(n.List)
 	case *plan.Aggregate:
 		c.trace(n.Keys)
 		c.rewriteCalls(n.Calls)
-		c.rewriteGroups(n)
+		return c.rewriteGroups(n)
 	case *plan.TopN:
 		c.rewritePartition(n.Partition)
 		c.rewriteOrder(n.Order)
@@ -108,105 +103,122 @@ func (c sourceComparer) rewriteNode(original plan.Node) plan.Node {
 	return rewritten
 }
 
-func (c sourceComparer) traceScan(scan *plan.Scan) {
-	table := scan.Source.Table
-	if table == nil || table.Inferred == nil || table.Like == nil {
-		return
-	}
-	for i := range table.Inferred.Columns {
-		source := &table.Inferred.Columns[i]
-		if source.Comparison == "" {
-			continue
-		}
-		at := slices.IndexFunc(table.Columns, func(column ast.TableColumn) bool {
-			return column.Name.Text == source.Name && column.Computed == nil && column.Type.Scalar == types.String
-		})
-		if at >= 0 {
-			c.origins[scan.Columns[at]] = source
-			c.lookupKeys[source] = c.env.AdHoc != nil && slices.Contains(scan.Source.Key, at)
-		}
-	}
-}
-
-func (c sourceComparer) trace(definitions []plan.Definition) {
-	for _, d := range definitions {
-		c.origins[d.Column] = c.originOf(d.Value)
-	}
-}
-
-// originOf returns the source column whose comparison applies to some values, or nil. A number, interval
-// or enum has its own only beside constants and its like, because any other text need not be valid for it.
-func (c sourceComparer) originOf(values ...*plan.Expr) (origin *descriptor.SourceColumn) {
-	mixed := false
-	for _, value := range values {
-		own := c.origins[value.Column]
-		if value.Op == plan.OpCoalesce {
-			own = c.originOf(value.Args...)
-		}
-		switch {
-		case value.Op == plan.OpLiteral, value.Op == plan.OpNull, value.Op == plan.OpArgument:
-		case own == nil:
-			mixed = true
-		case isText(own) && own.Comparison != descriptor.CompareCollated:
-			return own
-		case origin == nil:
-			origin = own
-		default:
-			mixed = mixed || own.Comparison != origin.Comparison || !slices.Equal(own.Labels, origin.Labels)
-		}
-	}
-	if origin != nil && mixed && !isText(origin) {
-		return nil
-	}
-	return origin
-}
-
-func isText(c *descriptor.SourceColumn) bool {
-	others := []descriptor.Comparison{descriptor.CompareNumber, descriptor.CompareInterval, descriptor.CompareEnum}
-	return !slices.Contains(others, c.Comparison)
-}
-
 func isOrdering(op plan.Op) bool {
 	return op == plan.OpLt || op == plan.OpLe || op == plan.OpGt || op == plan.OpGe
 }
 
+// rewriteExpr rewrites an expression after its arguments.
 func (c sourceComparer) rewriteExpr(e *plan.Expr) *plan.Expr {
-	return e.Replace(func(part *plan.Expr) *plan.Expr {
-		_, compares := part.Op.Mirror()
-		if !compares && part.Op != plan.OpIn || c.originOf(part.Args...) == nil {
-			return nil
-		}
-		defer c.At(part.Span)()
-		keys := c.keys(isOrdering(part.Op), part.Args...)
-		switch {
-		case keys[0] == part.Args[0] && keys[1] == part.Args[1]:
-			return nil
-		case part.Op == plan.OpIn:
-			return c.Operator("in", keys...).WrittenAs(part)
-		}
-		return plan.Compare(part.Op, keys[0], keys[1]).WrittenAs(part)
-	})
+	e = e.MapArgs(c.rewriteExpr)
+	_, compares := e.Op.Mirror()
+	if !compares && e.Op != plan.OpIn && !isSelection(e) {
+		return e
+	}
+	defer c.At(e.Span)()
+	keys := c.keys(isOrdering(e.Op) || isSelection(e) && e.Text != "nullif", e.Args...)
+	switch {
+	case slices.Equal(keys, e.Args):
+		return e
+	case compares:
+		return plan.Compare(e.Op, keys[0], keys[1]).WrittenAs(e)
+	case e.Op == plan.OpIn:
+		return c.Operator("in", keys...).WrittenAs(e)
+	case e.Text == "nullif":
+		return plan.Case(plan.Compare(plan.OpEq, keys[0], keys[1]), plan.Null(e.Type), e.Args[0]).WrittenAs(e)
+	}
+
+	// greatest and least return the first argument with the extreme key.
+	var arms []*plan.Expr
+	extreme, last := c.Function(e.Text, keys...), len(keys)-1
+	for i, key := range keys[:last] {
+		arms = append(arms, plan.Compare(plan.OpEq, key, extreme), e.Args[i])
+	}
+	chosen := plan.Case(append(arms, e.Args[last])...)
+	c.checkKeySize(chosen)
+	if !e.Type.Optional {
+		chosen = plan.NotNull(chosen)
+	}
+	return chosen.WrittenAs(e)
+}
+
+// isSelection reports whether e compares its arguments to choose its result.
+func isSelection(e *plan.Expr) bool {
+	return e.Op == plan.OpCall && len(e.Args) > 1 && (e.Text == "greatest" || e.Text == "least" || e.Text == "nullif")
 }
 
 // groupKey returns what to group by in place of a value. Within one column, only numbers and intervals
 // have several spellings, such as 9.5 and 9.50.
 func (c sourceComparer) groupKey(value *plan.Expr) *plan.Expr {
 	origin := c.originOf(value)
-	if origin == nil || origin.Comparison == descriptor.ComparePadded {
+	if origin != nil && origin.Comparison == descriptor.ComparePadded {
 		return value
 	}
 	return c.keys(false, value)[0]
 }
 
 // rewriteGroups merges the groups of equal values. Each shows the least of its spellings.
-func (c sourceComparer) rewriteGroups(n *plan.Aggregate) {
+func (c sourceComparer) rewriteGroups(n *plan.Aggregate) plan.Node {
+	var shown []plan.Definition
 	for i, written := range n.Keys {
 		key := c.groupKey(written.Value)
-		if key != written.Value && n.Sets == nil { // a call could not be null outside its grouping sets
-			n.Keys[i] = c.define(written.Column.Name+"_key", key)
-			n.Calls = append(n.Calls, &plan.Call{Function: "min", Args: []*plan.Expr{written.Value}, Result: written.Column})
+		if key == written.Value {
+			continue
 		}
+		n.Keys[i] = c.define(written.Column.Name+"_key", key)
+		least := c.NewColumn(written.Column.Name, written.Column.Type)
+		least.Type.Optional = true
+		value := plan.Read(least)
+		switch {
+		case !written.Column.Type.Optional:
+			value = plan.NotNull(value)
+		case n.Sets != nil: // outside its grouping sets, the value must be null like its key
+			n.Keys[i].Column.Type.Optional = true
+			value = plan.OnlyIf(plan.IsNotNull(plan.Read(n.Keys[i].Column)), value)
+		}
+		shown = append(shown, plan.Definition{Column: written.Column, Value: value})
+		n.Calls = append(n.Calls, &plan.Call{Function: "min", Args: []*plan.Expr{written.Value}, Result: least})
 	}
+	return plan.Extend(n, shown...)
+}
+
+// rewriteSetOperation turns EXCEPT or INTERSECT into groups if a value can have several spellings. Each
+// group knows the first and the last operand that has it.
+func (c sourceComparer) rewriteSetOperation(n *plan.SetOperation) plan.Node {
+	c.traceUnion(&n.Union)
+	at := slices.IndexFunc(plan.ReadAll(n.Columns), func(value *plan.Expr) bool { return c.groupKey(value) != value })
+	if at < 0 {
+		return n
+	}
+	if n.All {
+		c.warnOfText(c.origins[n.Columns[at]])
+		return n
+	}
+
+	union := &plan.Union{Place: n.Place, Inputs: n.Inputs}
+	groups := &plan.Aggregate{Place: n.Place, Input: union}
+	for _, result := range n.Columns {
+		column := c.NewColumn(result.Name, result.Type)
+		c.origins[column] = c.origins[result]
+		union.Columns = append(union.Columns, column)
+		groups.Keys = append(groups.Keys, plan.Definition{Column: result, Value: plan.Read(column)})
+	}
+	operand := c.NewColumn("operand", plan.TypeOf(types.I64))
+	union.Columns = append(union.Columns, operand)
+	for i, row := range n.Values {
+		union.Values = append(union.Values, append(slices.Clip(row), plan.Integer(int64(i))))
+	}
+	hasOperand := func(function string, index int64) *plan.Expr {
+		result := c.NewColumn(function, operand.Type)
+		result.Type.Optional = true
+		call := &plan.Call{Function: function, Args: []*plan.Expr{plan.Read(operand)}, Result: result}
+		groups.Calls = append(groups.Calls, call)
+		return plan.Compare(plan.OpEq, plan.Read(result), plan.Integer(index))
+	}
+	merged := c.rewriteGroups(groups)
+	if n.Except {
+		return plan.Where(merged, hasOperand("max", 0))
+	}
+	return plan.Where(merged, hasOperand("min", 0), hasOperand("max", 1))
 }
 
 func (c sourceComparer) rewritePartition(values []*plan.Expr) {
@@ -217,7 +229,7 @@ func (c sourceComparer) rewritePartition(values []*plan.Expr) {
 
 func (c sourceComparer) rewriteOrder(order []plan.SortKey) {
 	for i := range order {
-		order[i].Value = c.keys(true, order[i].Value)[0]
+		order[i].Value = c.sortKey(order[i].Value)
 	}
 }
 
@@ -231,7 +243,10 @@ func (c sourceComparer) rewriteCalls(calls []*plan.Call) {
 			if call.Distinct {
 				c.rewritePartition(call.Args)
 			}
+		case "first", "last", "any_value", "first_value", "last_value", "nth_value", "lag", "lead":
+			c.origins[call.Result] = c.originOf(call.Args[0])
 		case "arg_min", "arg_max":
+			c.origins[call.Result] = c.originOf(call.Args[0])
 			call.Args[1] = c.keys(true, call.Args[1])[0]
 		case "min", "max":
 			if len(call.Parameters) > 0 {
@@ -243,76 +258,5 @@ func (c sourceComparer) rewriteCalls(calls []*plan.Call) {
 				call.Function, call.Args, call.Distinct = "arg_"+call.Function, append(call.Args, key), false
 			}
 		}
-	}
-}
-
-// keys returns what to compare in place of some values. ordering is false for a test of equality.
-func (c sourceComparer) keys(ordering bool, values ...*plan.Expr) []*plan.Expr {
-	origin := c.originOf(values...)
-	if origin == nil || !ordering && c.lookupKeys[origin] {
-		return values
-	}
-	c.checkCollation(origin, ordering)
-	keys := slices.Clone(values)
-	for i, x := range values {
-		switch kind := origin.Comparison; {
-		case kind == descriptor.CompareNumber:
-			x = c.numberKey(x)
-		case kind == descriptor.CompareInterval:
-			x = c.Function("regexp_replace", x, plan.String(`mons?\b`), plan.String("months"))
-			x = c.Cast(c.Function("replace", x, plan.String("+"), plan.String("")), plan.TypeOf(types.Interval))
-		case kind == descriptor.CompareEnum && ordering:
-			x = c.enumKey(x, origin)
-		case kind == descriptor.ComparePadded:
-			x = c.Function("rtrim", x, plan.String(" "))
-		default:
-			continue
-		}
-		keys[i] = c.Fold(x)
-	}
-	return keys
-}
-
-// numberKey returns a text that sorts like a decimal of any size: a class, the number of digits before
-// the point, and the digits. In a negative number, the last two are complemented.
-func (c sourceComparer) numberKey(x *plan.Expr) *plan.Expr {
-	text := plan.String
-	whole := c.Function("ltrim", c.Function("split_part", x, text("."), plan.Integer(1)), text("+-0"))
-	fraction := c.Function("rtrim", c.Function("split_part", x, text("."), plan.Integer(2)), text("0"))
-	width := c.Operator("+", c.Function("length", whole), plan.Integer(1_000_000))
-	magnitude := c.Operator("||", c.Cast(width, plan.TypeOf(types.String)), whole, fraction)
-	complement := c.Function("translate", magnitude, text("0123456789"), text("9876543210"))
-	return plan.Case(
-		plan.Compare(plan.OpEq, x, text("-Infinity")), text("0"),
-		plan.Compare(plan.OpEq, x, text("Infinity")), text("3"),
-		plan.Compare(plan.OpEq, x, text("NaN")), text("4"),
-		c.Function("starts_with", x, text("-")), c.Operator("||", text("1"), complement, text("~")),
-		c.Operator("||", text("2"), magnitude))
-}
-
-// enumKey returns the position of a label. A row with a label that the source has added since fails,
-// which marks the view.
-func (c sourceComparer) enumKey(x *plan.Expr, enum *descriptor.SourceColumn) *plan.Expr {
-	if x.Op == plan.OpLiteral && !slices.Contains(enum.Labels, x.Text) {
-		c.Fail(fault.SQLType, "the enum `"+enum.Name+"` has no label '"+x.Text+"'",
-			"its labels are "+strings.Join(enum.Labels, ", "))
-	}
-	var labels []*plan.Expr
-	for _, label := range enum.Labels {
-		labels = append(labels, plan.String(label))
-	}
-	position := plan.NotNull(c.Function("list_position", c.Operator("list", labels...), x))
-	return plan.OnlyIf(plan.IsNotNull(x), position.With(func(e *plan.Expr) { e.Fallible = true }))
-}
-
-// checkCollation warns once for each column whose collation affects a comparison. origin may be nil.
-func (c sourceComparer) checkCollation(origin *descriptor.SourceColumn, ordering bool) {
-	if origin == nil || c.warned[origin] || c.env.AdHoc != nil {
-		return
-	}
-	if origin.Comparison == descriptor.CompareInsensitive || origin.Comparison == descriptor.CompareCollated && ordering {
-		c.warned[origin] = true
-		c.Warn(fault.SQLSource, "the source compares `"+origin.Name+"` by its collation, but the view compares its bytes",
-			"to ignore case, apply lower() to both sides; to keep the bytes without this warning, append || ''")
 	}
 }

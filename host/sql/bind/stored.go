@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // A query must agree with the relay that is stored for a table or view, whichever release compiled that.
@@ -35,6 +36,9 @@ type storedObjects struct {
 	typeNames map[*plan.Column][]string
 	// origins has the scanned columns that a table declares.
 	origins map[*plan.Column]sqlapi.Origin
+	// sourceColumns has the scanned columns of sourceComparer.origins. sourcesByView caches viewSources.
+	sourceColumns map[*plan.Column]*descriptor.SourceColumn
+	sourcesByView map[ident.Name][]*descriptor.SourceColumn
 }
 
 // A storedRelay is a source with the name and the type that a query sees for each field.
@@ -169,6 +173,7 @@ func (b *Binder) scanRelay(relay *storedRelay) *scope {
 		s.bindings = append(s.bindings, binding{name: f.SQLName(), value: plan.Read(column)})
 		s.bindings[i].notInStar = relay.Table.AddedByMirror(i)
 	}
+	b.traceScan(scan)
 	if relay.Table != nil && len(relay.Key) > 0 {
 		for i := range s.bindings {
 			s.bindings[i].keyedScan = scan

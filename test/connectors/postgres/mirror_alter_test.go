@@ -27,6 +27,54 @@ func TestAlterDoesNotBlockReadersOfTheTarget(t *testing.T) {
 	m.awaitCopy("t", "TABLE t")
 }
 
+func TestRewriteDoesNotBlockReadersOfTheTarget(t *testing.T) {
+	t.Parallel()
+	m := newMirrored(t, `CREATE TABLE t (id int PRIMARY KEY, n int, note text);
+INSERT INTO t SELECT i, i, repeat('x', 1500) FROM generate_series(1, 1000) i`)
+	s := m.Serve().DialDomain("d")
+	m.Apply(m.program(createMirror + "START;"))
+	verified(s, "")
+
+	// The function makes a rewrite last for as long as the test holds its lock.
+	m.target.query(`CREATE FUNCTION slow(n bigint) RETURNS bigint IMMUTABLE LANGUAGE plpgsql AS
+  'BEGIN IF n = 1 THEN PERFORM pg_advisory_xact_lock_shared(1); END IF; RETURN n; END' SET lock_timeout = 0;
+CREATE INDEX "by ON ""n" ON t (slow(n)) WHERE n > 0; CREATE VIEW v AS SELECT n FROM t;
+ALTER TABLE t ADD own int DEFAULT 7 CHECK (own > 0), ADD UNIQUE (n, id), SET (fillfactor = 90);
+UPDATE t SET own = 8; GRANT SELECT ON t TO PUBLIC; COMMENT ON TABLE t IS 'mine'`)
+	const definition = `SELECT reloptions, relacl, obj_description(oid), (SELECT max(own) FROM t),
+  ARRAY(SELECT indexdef FROM pg_indexes WHERE tablename = 't' ORDER BY 1),
+  ARRAY(SELECT conname FROM pg_constraint WHERE conrelid = c.oid ORDER BY 1) FROM pg_class c WHERE relname = 't'`
+	before := m.target.query(definition)
+	finishRewrite := m.target.hold("SELECT pg_advisory_xact_lock(1);")
+	m.source.query("ALTER TABLE t ALTER id TYPE bigint; INSERT INTO t VALUES (5000000000, 2)")
+	s.AwaitDescribed("EMITTER shop_t", "a rewrite would block its readers")
+
+	m.target.query("DROP VIEW v")
+	m.target.await("SELECT count(*) FROM pg_locks WHERE relation = 't'::regclass AND mode = 'ShareRowExclusiveLock' "+
+		"AND pid IN (SELECT pid FROM pg_locks WHERE NOT granted)", "1")
+	endReport := m.target.hold("SELECT count(*) FROM t;")
+	finishRewrite()
+	m.target.await("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND query ~ '^ROLLBACK TO'", "1")
+	m.target.want("SELECT count(*) FROM t", "1000")
+	endReport()
+	m.target.await("SELECT count(*) FROM t", "1001")
+	m.target.want(definition, before)
+}
+
+func TestUnloggedChangesOfValuesAreCopied(t *testing.T) {
+	t.Parallel()
+	m := newMirrored(t, `CREATE TABLE t (id int PRIMARY KEY, v int, v2 int); INSERT INTO t VALUES (1, 1, 100);
+CREATE TYPE pair AS (a int); CREATE TABLE u (id int PRIMARY KEY, p pair); INSERT INTO u VALUES (1, '(1)')`)
+	s := m.Serve().DialDomain("d")
+	m.Apply(m.program(createMirror + "START;"))
+	verified(s, "")
+	m.source.query("ALTER TABLE t DROP v")
+	m.awaitCopy("t", "SELECT id, NULL, v2 FROM t")
+	m.source.query("ALTER TABLE t RENAME v2 TO v; ALTER TYPE pair ADD ATTRIBUTE b int")
+	m.awaitCopy("t", "SELECT id, v, NULL FROM t")
+	m.awaitCopy("u", "TABLE u")
+}
+
 func TestRefusedAlterIsRepaired(t *testing.T) {
 	t.Parallel()
 	m := newMirrored(t, `CREATE TABLE t (id int PRIMARY KEY, doc varchar(3), viewed varchar(3));
@@ -60,10 +108,12 @@ func TestNewKeyReplacesTheCopy(t *testing.T) {
 	m.Apply(m.program(createMirror + "START;"))
 	nodes.Equal(t, verified(s, ""), "own 2 0 0 0 shared 2 0 0 0 viewed 2 0 0 0")
 	m.target.query("GRANT SELECT (a), DELETE ON own TO PUBLIC; INSERT INTO shared VALUES (9, 9); CREATE VIEW v AS TABLE viewed")
+	m.target.query("CREATE INDEX by_id ON own (id); ALTER TABLE own ADD CONSTRAINT positive CHECK (a > 0)")
 	m.source.query("BEGIN;" + migration + "COMMIT")
 	m.awaitCopy("own", "TABLE own")
 	m.target.want("SELECT has_column_privilege('public', 'own', 'a', 'SELECT'), has_table_privilege('public', 'own', 'DELETE'), "+
 		"has_table_privilege('public', 'own', 'SELECT')", "t|t|f")
+	m.target.query("CLUSTER own USING by_id; CLUSTER own USING own_pkey; ALTER TABLE own DROP CONSTRAINT positive")
 	m.awaitCopy("shared", "TABLE shared")
 	s.AwaitDescribed("EMITTER shop_shared", "is kept as")
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/test/kit/nodes"
@@ -40,6 +41,29 @@ func TestRestoredTargetIsRepaired(t *testing.T) {
 	m.source.query("INSERT INTO t VALUES (4, 4)")
 	m.awaitCopy("t", "TABLE t")
 	s.AwaitDescribed("MIRROR shop", "incomplete=no")
+
+	// The sink reconnects at once, to the same server and table.
+	m.target.query("DELETE FROM t WHERE id = 4; SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity " +
+		"WHERE datname = current_database() AND pid <> pg_backend_pid()")
+	m.source.query("INSERT INTO t VALUES (5, 5)")
+	m.awaitCopy("t", "TABLE t")
+
+	// No write follows.
+	verified(s, "")
+	m.target.query("TRUNCATE t")
+	m.awaitCopy("t", "TABLE t")
+}
+
+func TestFaultyCopyStopsNoOtherRepair(t *testing.T) {
+	t.Parallel()
+	m := newMirrored(t, `CREATE TABLE a (id int PRIMARY KEY, list int[]); INSERT INTO a VALUES (1, '{1,2}');
+CREATE TABLE b (LIKE a INCLUDING ALL); INSERT INTO b TABLE a`)
+	s := m.Serve().DialDomain("d")
+	m.Apply(m.program(createMirror + "START;"))
+	verified(s, "")
+	m.target.query("ALTER TABLE a DROP CONSTRAINT a_pkey; DELETE FROM a; UPDATE b SET list = '[0:1]={1,2}'")
+	nodes.Contains(t, verified(s, "REPAIR"), "a 1 1 0 0", "no unique")
+	m.target.want("TABLE b", "1|{1,2}")
 }
 
 func TestVerifyEveryMarksTheTarget(t *testing.T) {
@@ -101,6 +125,12 @@ INSERT INTO t VALUES (1, 9.5, '9 days', 'medium', 'a'), (2, 100, '10 days', 'hig
 		"SELECT count(DISTINCT n) AS a, count(DISTINCT took) AS b FROM $t",
 		"SELECT id, count(*) OVER (PARTITION BY took) AS a FROM $t",
 		"SELECT id FROM $t WHERE n > (SELECT max(n) FROM $t WHERE id < 4) ORDER BY n LIMIT 1",
+		"SELECT id, n BETWEEN 9 AND 15.5 AS a, n = 10 AS b, n > id AS c, took > interval '5 days' AS d, n < '1e1' AS e FROM $t",
+		"SELECT id, greatest(n, '20') AS a, least(level, 'medium') AS b, nullif(n, '9.5') AS c FROM $t",
+		"SELECT max(CASE WHEN id < 4 THEN n END) AS a FROM $t",
+		"SELECT count(*) AS a, count(n) AS b FROM (SELECT n FROM $t GROUP BY ROLLUP (n)) AS sets",
+		"SELECT n FROM $t WHERE id < 3 EXCEPT SELECT n FROM $t WHERE id = 3",
+		"SELECT count(*) AS a FROM (SELECT n FROM $t WHERE id < 3 INTERSECT SELECT n FROM $t WHERE id = 3) AS common",
 	}
 	s := m.Serve().DialDomain("d")
 	program := "CREATE MIRROR shop FROM $SOURCE;"
@@ -114,7 +144,15 @@ INSERT INTO t VALUES (1, 9.5, '9 days', 'medium', 'a'), (2, 100, '10 days', 'hig
 	}
 	nodes.Contains(t, s.Refused("CREATE VIEW w AS SELECT id FROM shop_t WHERE level > 'top'"), "no label 'top'")
 
+	nodes.Contains(t, s.Do("CREATE VIEW pair AS SELECT id FROM shop_t WHERE (n, id) > ('5', 0)").Text, "compares its text")
+	s.Do("CREATE VIEW required AS SELECT DISTINCT coalesce(n, '0') AS a, greatest(n, '0') AS b FROM shop_t")
+	nodes.Contains(t, s.Refused("SELECT id FROM shop_t WHERE n > 'abc'"), "is not a number")
+	s.Do("CREATE VIEW picked AS SELECT id, n AS renamed FROM shop_t WHERE id < 4")
+	s.Do("CREATE VIEW top AS SELECT id + 4700 AS a FROM picked ORDER BY renamed DESC LIMIT 1")
+	m.AwaitResponse("d", "SELECT * FROM top", "4702")
+
 	for query, want := range map[string]string{
+		"SELECT sum(id) + 4700 AS a FROM picked WHERE renamed < 20":                     "4704",
 		"SELECT id + 4700 AS a FROM shop_t WHERE id < 4 ORDER BY n DESC LIMIT 1":        "4702",
 		"SELECT sum(id) + 4700 AS a FROM shop_t WHERE level > 'low' AND took < '1 mon'": "4703",
 		"SELECT sum(id) + 4700 AS a FROM shop_t GROUP BY n HAVING count(*) = 2":         "4704",
@@ -154,6 +192,19 @@ func TestVerifyUnderRowSecurity(t *testing.T) {
 	nodes.Equal(t, verified(s, ""), "t 1 0 0 0")
 	m.target.query("ALTER POLICY p ON t USING (id > 0)")
 	nodes.Contains(t, verified(s, "REPAIR"), "t row security may hide rows")
+}
+
+func TestVerifyOutlastsTheTimeoutsOfItsClient(t *testing.T) {
+	t.Parallel()
+	m := newMirrored(t, "CREATE TABLE t (id int PRIMARY KEY)")
+	config := m.Serve().Config()
+	m.Apply(m.program(createMirror + "START;"))
+	m.awaitCopy("t", "TABLE t")
+	m.target.query("DROP TABLE t; CREATE VIEW t AS SELECT 1 AS id FROM (SELECT pg_sleep(15)::text AS x) s WHERE x <> ''")
+	config.RequestTimeout, config.CallTimeout = 12*time.Second, 12*time.Second
+	out, err := m.Node.DialWith(t, config).Execute(t.Context(), client.Command{Text: "VERIFY MIRROR shop", Domain: "d"})
+	nodes.NoError(t, err)
+	nodes.Contains(t, out.Text, "surplus")
 }
 
 func TestVerifyStopsWithoutItsClient(t *testing.T) {

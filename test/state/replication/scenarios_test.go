@@ -79,6 +79,13 @@ var scenarios = []scenario{
 		"retyped", "", "id int PRIMARY KEY, a int", "(1, 1), (2, 2)",
 		"ALTER TABLE $t MODIFY a varchar(9); DELETE FROM $t WHERE id = 1; INSERT INTO $t VALUES (3, 'x')",
 	},
+	{
+		"retyped_key", "", "id int PRIMARY KEY, d decimal(4,2), double_a float4", "(1, 1.25, 0.5), (2, 2, 2)",
+		"ALTER TABLE $t MODIFY id varchar(9), MODIFY d decimal(20,2), MODIFY double_a float8; DELETE FROM $t WHERE d = 2",
+	},
+	{
+		"new_key", "", "n int", "(1)", "ALTER TABLE $t ADD id int DEFAULT 5 PRIMARY KEY; INSERT INTO $t VALUES (1, 6)",
+	},
 	{ // gh-ost#519 and #1526
 		"respelled_keys", "", "id varchar(9) PRIMARY KEY, n int", "('ann', 1), ('bo', 2)",
 		"UPDATE $t SET id = 'Ann' WHERE n = 1; UPDATE $t SET id = 'bo ' WHERE n = 2",

@@ -159,3 +159,68 @@ func TestTimesOfOnlyOneSystem(t *testing.T) {
 		nodes.Equal(m.t, strings.Contains(fmt.Sprint(m.target.read("a")), value), holds)
 	})
 }
+
+// inTarget qualifies the name of a copy for m.target.exec.
+func (m *mirror) inTarget(table string) string {
+	if m.to != "clickhouse" {
+		return table
+	}
+	return strings.Fields(m.target.clause)[1] + "." + table
+}
+
+func TestUsersKeepTheirColumnsAndIndexes(t *testing.T) {
+	onPairs(t, "mariadb,postgres mariadb,mariadb mariadb,clickhouse", func(m *mirror, from, to string) {
+		if to == "iceberg" {
+			m.t.Skip("Iceberg has no indexes")
+		}
+		m.tables = []string{"a", "b"}
+		for _, table := range m.tables {
+			m.exec("CREATE TABLE " + table + " (id int PRIMARY KEY, n int); INSERT INTO " + table + " VALUES (1, 1)")
+		}
+		m.node.Do(m.definition(), "START;")
+		m.awaitCopies()
+		a, b := m.inTarget("a"), m.inTarget("b")
+		createIndex, useIndex := "CREATE INDEX by_n ON a (n)", "ALTER TABLE "+a+" DROP INDEX by_n"
+		columnType, update := "int", "UPDATE b SET note = 7"
+		switch to {
+		case "postgres":
+			useIndex = "CLUSTER a USING by_n"
+		case "clickhouse":
+			createIndex = "ALTER TABLE " + a + " ADD INDEX by_n n TYPE minmax"
+			columnType, update = "Nullable(Int64)", "INSERT INTO "+b+" SELECT * REPLACE (7 AS note) FROM "+b
+		}
+		m.target.exec(createIndex)
+		m.target.exec("ALTER TABLE " + b + " ADD COLUMN note " + columnType)
+		m.target.exec(update)
+
+		m.exec(inDialect(from, "ALTER TABLE a MODIFY id varchar(9); INSERT INTO a VALUES ('x', 2);"+
+			"ALTER TABLE b ADD note int DEFAULT 8"))
+		m.node.AwaitDescribed("MIRROR m", "has values in the new column")
+		nodes.Contains(m.t, fmt.Sprint(m.target.read("b")), "note:7")
+		m.target.exec("ALTER TABLE " + b + " DROP COLUMN note")
+		m.awaitCopies()
+		m.target.exec(useIndex) // it fails unless the new copy has the index
+	})
+}
+
+func TestTruncatedTargetIsRepaired(t *testing.T) {
+	onPairs(t, "mariadb,mysql mariadb,clickhouse", func(m *mirror, _, to string) {
+		if to == "iceberg" {
+			m.t.Skip("Iceberg has no TRUNCATE")
+		}
+		m.tables = []string{"a"}
+		m.exec("CREATE TABLE a (id int PRIMARY KEY); INSERT INTO a VALUES (1)")
+		m.node.Do(m.definition(), "START;")
+		m.awaitCopies()
+
+		// After the first repair, the mirror has certainly seen the table. Then no connection ends.
+		m.node.Node.Kill()
+		m.target.exec("TRUNCATE " + m.inTarget("a"))
+		m.node.Restart()
+		m.awaitCopies()
+		m.verify("")
+		m.target.exec("TRUNCATE " + m.inTarget("a"))
+		m.exec("INSERT INTO a VALUES (2)")
+		m.awaitCopies()
+	})
+}

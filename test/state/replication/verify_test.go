@@ -108,7 +108,7 @@ func (m *mirror) tamper(table string) {
 				"UNION ALL BY NAME (SELECT * REPLACE (1000000 AS id) FROM old_rows LIMIT 1)")
 		return
 	case "clickhouse": // a row replaces an earlier one of the same version
-		table = strings.Fields(m.target.clause)[1] + "." + table
+		table = m.inTarget(table)
 		m.target.exec("INSERT INTO " + table + " (id, n, _version, _deleted) SELECT id, -1, _version, id % 7 = 0 FROM " +
 			table + " FINAL WHERE id % 7 = 0 OR id % 5 = 0")
 	default:
@@ -224,4 +224,19 @@ func TestVerifyAppliesEqualityDeletes(t *testing.T) {
 	m.exec("BEGIN; DELETE FROM a WHERE id = 1; UPDATE a SET n = 1 WHERE id = 2; COMMIT")
 	nodes.Poll(t, "pyiceberg rejects the table", func() bool { return strings.Contains(fmt.Sprint(m.compare("a")), "equality") })
 	nodes.Equal(t, m.verify("")["a"], counts{Rows: 2})
+}
+
+func TestQueriesSortLikeMySQL(t *testing.T) {
+	t.Parallel()
+	m := newMirror(t, "mariadb", "mariadb")
+	m.tables = []string{"a"}
+	m.exec("CREATE TABLE a (id int PRIMARY KEY, e enum('z','it''s'), took time);" +
+		"INSERT INTO a VALUES (4701, 'z', '838:00'), (4702, 'it''s', '99:00'), (4703, NULL, '-01:30')")
+	m.node.Do(m.definition(), "START;")
+	m.awaitCopies()
+	for clause, want := range map[string]string{
+		"ORDER BY e LIMIT 1": "4701", "WHERE e < 'z'": "4702", "ORDER BY took DESC LIMIT 1": "4701", "WHERE took < '-1:00'": "4703",
+	} {
+		nodes.Contains(t, fmt.Sprint(m.node.Do("SELECT id FROM m_a "+clause)), want)
+	}
 }

@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package verifier
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/codec/rowsum"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+)
+
+// columnsTimeout bounds how long a target that does not respond delays a refresh.
+const columnsTimeout = 10 * time.Second
+
+var errOccupied = errors.New("the column has a value")
+
+// OccupiedColumn returns a column that next adds to a table, and in which its target has values
+// already, or "". The mirror has not written those, and would overwrite them.
+//
+// A user may prepare the target for a migration. So a column does not count if it has a default, or
+// if the target has renamed it just as the source has.
+//
+// A target that fails must not stop the stored table, so the previous result applies then.
+func (v *Verifier) OccupiedColumn(ctx context.Context, ref ident.Ref, next *descriptor.SourceTable) string {
+	state := v.stateOf(ref)
+	column, err := v.findOccupied(ctx, ref, next)
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if err == nil {
+		state.occupied = column
+	}
+	return state.occupied
+}
+
+func (v *Verifier) findOccupied(ctx context.Context, ref ident.Ref, next *descriptor.SourceTable) (string, error) {
+	t, err := v.resolve(ref)
+	if err != nil || t.emitter == nil || next.History.Replacement.Filling() {
+		return "", err
+	}
+	added := slices.DeleteFunc(slices.Clone(next.Columns), func(c descriptor.SourceColumn) bool {
+		sameName := func(old descriptor.SourceColumn) bool { return strings.EqualFold(old.Name, c.Name) }
+		return c.CopyOf != "" || slices.ContainsFunc(t.scan.Columns, sameName)
+	})
+	if len(added) == 0 {
+		return "", nil
+	}
+	bounded, cancel := osclock.WithTimeout(ctx, columnsTimeout)
+	defer cancel()
+	page, err := t.readPage(bounded, sideTarget, nil, 0)
+	if err != nil {
+		return "", err
+	}
+
+	find := func(name string) int {
+		return slices.IndexFunc(page.Columns, func(c descriptor.ExistingColumn) bool { return strings.EqualFold(c.Name, name) })
+	}
+	for _, c := range added {
+		at := find(c.Name)
+		renamed := len(c.FormerNames) > 0 && find(c.FormerNames[len(c.FormerNames)-1]) < 0
+		if at < 0 || renamed || page.Columns[at].HasDefault {
+			continue
+		}
+		occupied, err := t.hasValuesIn(ctx, c.Name)
+		if occupied || err != nil {
+			return c.Name, err
+		}
+	}
+	return "", nil
+}
+
+// hasValuesIn reports whether a column of the target is not null in some row. It needs no lock.
+func (t *table) hasValuesIn(ctx context.Context, column string) (bool, error) {
+	probe := t.onlyKey()
+	probe.scan.Columns = append(probe.scan.Columns, descriptor.SourceColumn{Name: column, Type: "VARCHAR"})
+	probe.state = new(tableState)
+	probe.state.urgent.Add(1)
+
+	encoder := rowsum.NewEncoder(probe.scan)
+	_, err := probe.readAll(ctx, sideTarget, func(_ side, entries []byte) error {
+		return eachEntry(entries, func(key []byte, checksum uint64) error {
+			values, err := rowsum.SplitKey(key, len(t.scan.Key))
+			if err != nil {
+				return err
+			}
+			_, withNull, _, _ := rowsum.CutEntry(encoder.AppendTexts(nil, append(values, nil))) // it is whole
+			if checksum != withNull {
+				return errOccupied
+			}
+			return nil
+		})
+	})
+	if errors.Is(err, errOccupied) {
+		return true, nil
+	}
+	return false, err
+}

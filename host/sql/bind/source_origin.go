@@ -1,0 +1,212 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bind
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/plugins/descriptor"
+)
+
+// The origin of a value is the source column whose descriptor.Comparison applies to it.
+
+// traceScan adds the columns of a scan to b.sourceColumns.
+func (b *Binder) traceScan(scan *plan.Scan) {
+	for i, source := range b.scanSources(scan) {
+		if source == nil {
+			continue
+		}
+		if b.sourceColumns == nil {
+			b.sourceColumns = map[*plan.Column]*descriptor.SourceColumn{}
+		}
+		b.sourceColumns[scan.Columns[i]] = source
+	}
+}
+
+// scanSources returns the origin, or nil, of the first columns of a scan.
+func (b *Binder) scanSources(scan *plan.Scan) (sources []*descriptor.SourceColumn) {
+	if table := scan.Source.Table; table != nil {
+		sources = tableSources(table)
+	} else {
+		sources = b.viewSources(scan.Source.Name)
+	}
+	return sources[:min(len(sources), len(scan.Columns))]
+}
+
+func tableSources(table *ast.CreateTable) (sources []*descriptor.SourceColumn) {
+	if table == nil || table.Inferred == nil || table.Like == nil {
+		return nil
+	}
+	for i := range table.Inferred.Columns {
+		source := &table.Inferred.Columns[i]
+		if source.Comparison == "" {
+			continue
+		}
+		at := slices.IndexFunc(table.Columns, func(column ast.TableColumn) bool {
+			t := cmp.Or(column.Type.Elem, &column.Type)
+			return column.Name.Text == source.Name && column.Computed == nil && t.Scalar == types.String
+		})
+		if at < 0 {
+			continue
+		}
+		if sources == nil {
+			sources = make([]*descriptor.SourceColumn, len(table.Columns))
+		}
+		sources[at] = source
+	}
+	return sources
+}
+
+// viewSources returns the origins of the columns of a stored view. It binds the view again, so that
+// they have the current labels of an enum.
+func (b *Binder) viewSources(name ident.Name) (sources []*descriptor.SourceColumn) {
+	view, _ := b.find(ident.KindView, string(name)).(*ast.CreateView)
+	if known, ok := b.sourcesByView[name]; ok || view == nil || view.Compiled == nil {
+		return known
+	}
+	if b.sourcesByView == nil {
+		b.sourcesByView = map[ident.Name][]*descriptor.SourceColumn{}
+	}
+	b.sourcesByView[name] = nil
+	if !slices.ContainsFunc(view.Compiled.Uses, b.hasSources) && !slices.ContainsFunc(view.Compiled.Shared, b.hasSources) {
+		return nil
+	}
+
+	// Another binder keeps the inputs, warnings and limits of that query out of this one.
+	var ignored fault.Diagnostics
+	defer plan.Recover(&ignored)
+	env := b.env
+	env.AdHoc = nil
+	other := New(plan.NewContext(b.Span()), env)
+	other.compileView, other.sourcesByView, other.onlyOrder = b.compileView, b.sourcesByView, true
+	q := other.result(other.query(view.Query, enclosing{}), false)
+	c := other.newSourceComparer()
+	plan.Transform(q.Root, c.rewriteNode)
+	for _, output := range q.Outputs {
+		origin := c.origins[output.Column]
+		if origin != nil {
+			origin = new(*origin)
+			origin.Name = output.Name
+		}
+		sources = append(sources, origin)
+	}
+	b.sourcesByView[name] = sources
+	return sources
+}
+
+// hasSources reports whether a table or view has a column whose origin matters to the statement.
+func (b *Binder) hasSources(object ast.Object) bool {
+	table, _ := b.find(object.Kind, string(object.Name)).(*ast.CreateTable)
+	sources := tableSources(table)
+	if object.Kind == ident.KindView {
+		sources = b.viewSources(object.Name)
+	}
+	return slices.ContainsFunc(sources, func(c *descriptor.SourceColumn) bool {
+		// A query that runs once does not warn of collations.
+		return c != nil && (b.env.AdHoc == nil || !isText(c) || c.Labels != nil || c.Comparison == descriptor.ComparePadded)
+	})
+}
+
+// adoptScan records the origins of a scan, which may be a copy of one that traceScan has seen.
+func (c sourceComparer) adoptScan(scan *plan.Scan) {
+	for i, source := range c.scanSources(scan) {
+		if source != nil {
+			c.origins[scan.Columns[i]] = source
+			c.lookupKeys[source] = c.env.AdHoc != nil && slices.Contains(scan.Source.Key, i)
+		}
+	}
+}
+
+func (c sourceComparer) trace(definitions []plan.Definition) {
+	for _, d := range definitions {
+		c.origins[d.Column] = c.originOf(d.Value)
+	}
+}
+
+func (c sourceComparer) traceUnion(n *plan.Union) {
+	for i, column := range n.Columns {
+		var values []*plan.Expr
+		for _, row := range n.Values {
+			values = append(values, row[i])
+		}
+		c.origins[column] = c.originOfChoice(values)
+	}
+}
+
+// originOf returns the origin of some values, or nil. A number, interval or enum has its own only
+// beside constants and its like, because any other text need not be valid for it.
+func (c sourceComparer) originOf(values ...*plan.Expr) (origin *descriptor.SourceColumn) {
+	mixed := false
+	for _, value := range values {
+		switch own := c.ownOrigin(value); {
+		case value.Op == plan.OpLiteral, value.Op == plan.OpNull, value.Op == plan.OpArgument:
+		case own == nil:
+			mixed = true
+		case own.Comparison == descriptor.ComparePadded, own.Comparison == descriptor.CompareInsensitive:
+			return own
+		case origin == nil:
+			origin = own
+		default:
+			mixed = mixed || own.Comparison != origin.Comparison || !slices.Equal(own.Labels, origin.Labels)
+		}
+	}
+	if origin != nil && mixed && !isText(origin) {
+		return nil
+	}
+	return origin
+}
+
+// ownOrigin follows an expression to the values that it can return.
+func (c sourceComparer) ownOrigin(e *plan.Expr) *descriptor.SourceColumn {
+	switch {
+	case e.Op == plan.OpColumn:
+		return c.origins[e.Column]
+	case !e.Is(types.String):
+	case e.Op == plan.OpCoalesce, isSelection(e):
+		return c.originOfChoice(e.Args)
+	case e.Op == plan.OpCase:
+		var results []*plan.Expr
+		for arm := range slices.Chunk(e.Args, 2) {
+			results = append(results, arm[len(arm)-1])
+		}
+		return c.originOfChoice(results)
+	case len(e.Args) > 0 && e.Args[0].Type.IsNested(): // an element, or a text that has several
+		if list := c.ownOrigin(e.Args[0]); list != nil && list.Comparison == descriptor.CompareOpaque {
+			return list
+		}
+	}
+	return nil
+}
+
+// originOfChoice returns the origin of a value that is one of several. With a constant that the source's
+// type lacks, as in coalesce(level, 'none'), it can only be compared as text.
+func (c sourceComparer) originOfChoice(values []*plan.Expr) *descriptor.SourceColumn {
+	origin := c.originOf(values...)
+	if origin == nil {
+		return nil
+	}
+	if isText(origin) && origin.Labels != nil { // MySQL sorts only the column itself by its labels
+		return &descriptor.SourceColumn{Name: origin.Name, Comparison: origin.Comparison}
+	}
+	for _, value := range values {
+		isValid := slices.Contains(origin.Labels, value.Text) ||
+			origin.Labels == nil && strings.ContainsAny(value.Text, "0123456789")
+		if value.Op == plan.OpLiteral && !isText(origin) && !isValid {
+			return &descriptor.SourceColumn{Name: origin.Name, Comparison: descriptor.CompareOpaque}
+		}
+	}
+	return origin
+}
+
+// isText reports whether a query may compare a column with any text.
+func isText(c *descriptor.SourceColumn) bool {
+	others := []descriptor.Comparison{descriptor.CompareNumber, descriptor.CompareInterval, descriptor.CompareEnum}
+	return !slices.Contains(others, c.Comparison)
+}
