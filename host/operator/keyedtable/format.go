@@ -90,7 +90,7 @@ func (e *entry) append(dst []byte, h *versioned.History) []byte {
 	if e.place != 0 {
 		dst = binary.AppendUvarint(dst, uint64(e.place))
 	}
-	return append(h.Append(dst, e.emitted), e.provenance...)
+	return append(h.Append(dst, e.emitted, e.row), e.provenance...)
 }
 
 // decode makes e refer to value.
@@ -116,7 +116,7 @@ func (e *entry) decode(value []byte) (err error) {
 
 // loadHistory makes h refer to the history of an entry that has not been changed since it was read.
 func (e *entry) loadHistory(h *versioned.History) error {
-	return h.Decode(e.flags, e.versions, e.emitted)
+	return h.Decode(e.flags, e.versions, e.emitted, e.row)
 }
 
 // viewsRow returns the row that the views have.
@@ -138,6 +138,9 @@ func (e *entry) emittersRow(h *versioned.History) []byte {
 // RowAt returns the row that a value of the first table has in a pinned epoch, or in versioned.Current. It is
 // empty if the key had none. h is working memory.
 func RowAt(value []byte, n epoch.Number, h *versioned.History) ([]byte, error) {
+	if row, rest, ok := cutSettledRow(value); ok && versioned.UnchangedSince(n, value[0], rest) {
+		return row, nil
+	}
 	var e entry
 	err := e.decode(value)
 	err = cmp.Or(err, e.loadHistory(h))
@@ -154,7 +157,7 @@ func NewEntryDecoder() versioned.EntryDecoder {
 		if row, rest, ok := cutSettledRow(value); ok {
 			versions, _, err := versioned.CutVersions(value[0], rest)
 			if err == nil {
-				err = h.Decode(value[0], versions, nil)
+				err = h.Decode(value[0], versions, nil, row)
 			}
 			return versioned.Version{Row: row, Copies: int64(min(len(row), 1))}, &h, err
 		}

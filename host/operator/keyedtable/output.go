@@ -64,7 +64,12 @@ func (m *machine) reject(s *stateful.Step, reason string) {
 // announce sends or schedules the replacement of e.row with c.row. m.versions is the history of e.
 func (m *machine) announce(s *stateful.Step, e *entry, c *change) {
 	h := &m.versions
-	if h.WantsVersion(m.table) {
+	skips := m.table.Skips() && !h.Queued() && !e.resend
+	if !skips {
+		m.unskip(c.key, e)
+	}
+	firstInEpoch := h.WantsVersion(m.table)
+	if firstInEpoch {
 		h.AddVersion(m.table, m.branch, versioned.Version{Row: e.row, Copies: int64(min(len(e.row), 1))})
 	}
 
@@ -73,6 +78,12 @@ func (m *machine) announce(s *stateful.Step, e *entry, c *change) {
 	first := !e.marked && !h.Queued()
 	inserted := first && len(e.row) == 0
 	switch {
+	case skips:
+		first = first && firstInEpoch
+		h.Skip(m.table, m.branch, c.key, c.row)
+		if firstInEpoch && !m.discardsChanges() {
+			s.Discarded++
+		}
 	case m.table.Unread():
 		first = inserted
 	case inserted && c.op == bundled.OpRead && m.table.SendImmediately(): // a snapshot keeps the sink busy
@@ -122,6 +133,24 @@ func (m *machine) queue(key []byte, e *entry) {
 	m.versions.Queue(m.table, m.branch, key)
 }
 
+// unskip queues the skipped changes of an entry, and reports whether it has any. m.versions is its history.
+func (m *machine) unskip(key []byte, e *entry) bool {
+	before, ok := m.versions.Unskip(m.table)
+	if ok {
+		e.emitted = before.Row
+		m.versions.Resend(m.table, m.branch, key)
+	}
+	return ok
+}
+
+// QueueSkipped implements versioned.Machine.
+func (m *machine) QueueSkipped(s *stateful.Step, _ keyed.Branch, key []byte) {
+	e := m.versionedEntry(s, key)
+	if m.unskip(key, &e) {
+		m.store(s, key, &e)
+	}
+}
+
 // versionedEntry is like entry, and also loads m.versions.
 func (m *machine) versionedEntry(s *stateful.Step, key []byte) entry {
 	m.load(s.State)
@@ -136,7 +165,8 @@ func (m *machine) EmitChange(s *stateful.Step, _ keyed.Branch, key []byte) {
 	switch {
 	case !e.marked:
 		return
-	case m.versions.Queued() || m.table.Unread():
+	case m.versions.Queued() || m.table.Unread() || m.table.Skips():
+	case m.unskip(key, &e):
 	case s.Epoch != nil: // the key was marked before epochs began
 		m.queue(key, &e)
 	default:
@@ -237,11 +267,14 @@ func (m *machine) Backfill(s *stateful.Step) (done bool) {
 	m.forgetReaders(s)
 	for _, name := range m.plan.Backfills {
 		op := encodeOp(name)
-		send := func(e *entry) bool {
+		send := func(key []byte, e *entry) bool {
 			if m.isUnsent(s, e.place) {
 				return true
 			}
 			m.check(e.loadHistory(&m.versions))
+			if m.unskip(key, e) {
+				defer m.store(s, bytes.Clone(key), e)
+			}
 			row := e.emittersRow(&m.versions)
 			if len(row) > 0 && m.table.MayBackfill() {
 				m.emit(s, op, row)
@@ -270,7 +303,7 @@ func (m *machine) forgetReaders(s *stateful.Step) {
 
 // backfill continues to send the entries to one emitter, and reports whether it has them all. send reports
 // false to leave an entry for a later step.
-func (m *machine) backfill(s *stateful.Step, reader string, send func(*entry) bool) (done bool) {
+func (m *machine) backfill(s *stateful.Step, reader string, send func(key []byte, e *entry) bool) (done bool) {
 	from, begun := s.State.Get(m.branch, backfills, []byte(reader))
 	if begun && len(from) == 0 {
 		return true
@@ -280,7 +313,7 @@ func (m *machine) backfill(s *stateful.Step, reader string, send func(*entry) bo
 	visited := 0
 	s.State.Scan(m.branch, entries, bytes.Clone(from), nil, false, func(key, value []byte) bool {
 		m.check(e.decode(value))
-		if visited > 0 && s.ShouldYield() || !send(&e) {
+		if visited > 0 && s.ShouldYield() || !send(key, &e) {
 			next = bytes.Clone(key)
 			return false
 		}

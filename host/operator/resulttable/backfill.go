@@ -67,6 +67,11 @@ func (m *machine) backfill(s *stateful.Step, b keyed.Branch, op string) (done bo
 	encodedOp := encodeOp(op)
 	s.State.Scan(b, entries, from, nil, false, func(key, value []byte) bool {
 		e.decode(s.State, b, key, value)
+		if m.unskip() {
+			key = bytes.Clone(key)
+			e.key = key
+			e.store(m.table)
+		}
 		for sent := e.sent(); copies < sent.Copies; {
 			if m.table.MayBackfill() {
 				copies++

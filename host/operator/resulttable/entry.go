@@ -152,7 +152,7 @@ func (e *entry) decode(state keyed.State, b keyed.Branch, key, value []byte) {
 		}
 	}
 	if flags > flagMarked || err != nil {
-		e.err = cmp.Or(e.err, err, e.history.Decode(flags, versions, e.sharedRow()))
+		e.err = cmp.Or(e.err, err, e.history.Decode(flags, versions, e.sharedRow(), e.sharedRow()))
 	}
 	if e.implied && e.history.Queued() {
 		e.inline[0].sent = 0
@@ -348,7 +348,7 @@ func (e *entry) encode() []byte {
 	if e.implied && flags == 0 {
 		return nil
 	}
-	value := e.history.Append(append(e.encoded[:0], flags), e.sharedRow())
+	value := e.history.Append(append(e.encoded[:0], flags), e.sharedRow(), e.sharedRow())
 	if !e.implied {
 		value = binary.AppendVarint(binary.AppendVarint(value, e.overflowed), e.negative)
 		for i := range e.inline {

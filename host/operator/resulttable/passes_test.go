@@ -137,6 +137,9 @@ type passSimulation struct {
 	tracker exactlyonce.PassTracker
 
 	subscriber *subscriber
+	// unread is set until the changes get their first reader.
+	unread    atomic.Bool
+	noCrashes bool
 
 	mu       sync.Mutex
 	inFlight []*batch.Batch
@@ -147,20 +150,24 @@ type passSimulation struct {
 
 // Readers must see exactly their epoch, and sinks only rows of their pass, whatever crashes in between.
 func TestEpochsAndPasses(t *testing.T) {
-	for kind, build := range tableKinds {
+	for kind := range tableKinds {
 		for seed := range soak.Seeds(4, 500) {
 			t.Run(fmt.Sprint(kind, "/", seed), func(t *testing.T) {
-				w, plan := build(t)
-				s := &passSimulation{
-					Rand: rand.New(rand.NewPCG(seed, 2)), t: t, world: w, plan: *plan, writer: origin.Writer{Stream: 1},
-					truth: map[epoch.Number]statefultest.Bag{}, weighted: statefultest.Bag{},
-					disks: []*statefultest.Disk{statefultest.NewDisk(), statefultest.NewDisk(), statefultest.NewDisk()},
-				}
+				s := newPassSimulation(t, kind, seed)
 				s.plan.AtomicPasses = seed%2 == 1
 				defer s.stop()
 				s.run()
 			})
 		}
+	}
+}
+
+func newPassSimulation(t *testing.T, kind string, seed uint64) *passSimulation {
+	w, plan := tableKinds[kind](t)
+	return &passSimulation{
+		Rand: rand.New(rand.NewPCG(seed, 2)), t: t, world: w, plan: *plan, writer: origin.Writer{Stream: 1},
+		truth: map[epoch.Number]statefultest.Bag{}, weighted: statefultest.Bag{},
+		disks: []*statefultest.Disk{statefultest.NewDisk(), statefultest.NewDisk(), statefultest.NewDisk()},
 	}
 }
 
@@ -207,7 +214,11 @@ func (s *passSimulation) run() {
 	}
 	s.until("the indexes are built", s.indexesBuilt)
 
-	// Once everything is deleted and the last reader has left, no entry may remain.
+	s.deleteAll()
+}
+
+// deleteAll checks that no entry remains once everything is deleted and the last reader has left.
+func (s *passSimulation) deleteAll() {
 	s.finishPasses()
 	s.pins = append(s.pins, s.view.Published)
 	if s.plan.Distinct || !s.updating() {
@@ -244,8 +255,11 @@ func (s *passSimulation) start(parallelism int) {
 	plan := s.plan
 	for _, disk := range s.disks[:parallelism] {
 		op, err := statefultest.Start(s.world, stateful.Config{
-			Setup: runtime.Setup{Plan: &plan.Node, Lanes: s.exec, Clock: new(statefultest.Clock), Epochs: &s.port},
-			Spec:  resulttable.Spec(&plan), Upstream: new(statefultest.Upstream), Open: disk.Open,
+			Setup: runtime.Setup{
+				Plan: &plan.Node, Lanes: s.exec, Clock: new(statefultest.Clock), Epochs: &s.port,
+				Targets: []runtime.Targets{{Relay: statefultest.Readers{None: &s.unread}}},
+			},
+			Spec: resulttable.Spec(&plan), Upstream: new(statefultest.Upstream), Open: disk.Open,
 		}, s.receive)
 		require.NoError(s.t, err)
 		disk.Do(func(m *keyed.Memory) { m.Manual = true })
@@ -282,7 +296,7 @@ func (s *passSimulation) crash() {
 		parallelism = 1 + s.IntN(len(s.disks))
 		require.NoError(s.t, stateful.Rescale(s.t.Context(), logs, parallelism))
 	}
-	if s.IntN(8) == 0 {
+	if s.IntN(8) == 0 && !s.unread.Load() {
 		s.addSink()
 	}
 	if s.state.Epoch == 0 {
@@ -375,7 +389,7 @@ func (s *passSimulation) feed(rows []statefultest.Row) {
 			s.until("the table takes input", func() bool { return op.Node().Input(0).Offer(b, 0) })
 		}
 	}
-	if s.IntN(20) == 0 {
+	if s.IntN(20) == 0 && !s.noCrashes {
 		s.advance()
 		s.crash()
 		s.feed(rows)

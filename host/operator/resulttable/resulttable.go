@@ -158,7 +158,11 @@ func (m *machine) applyRows(s *stateful.Step, in *stateful.Input, weights statef
 		first := i
 		m.loadAt(state, i)
 		m.table.BeforeWrite(e.branch, e.key)
-		if e.history.WantsVersion(m.table) {
+		if !m.table.Skips() {
+			m.unskip()
+		}
+		firstChange := e.history.WantsVersion(m.table)
+		if firstChange {
 			e.history.AddVersion(m.table, e.branch, e.current())
 		}
 		before := m.viewsRow()
@@ -175,7 +179,7 @@ func (m *machine) applyRows(s *stateful.Step, in *stateful.Input, weights statef
 		}
 		if weights != nil {
 			m.feed.Replace(s, e.branch, e.key, before, m.viewsRow())
-			m.schedule(s)
+			m.skipOrSchedule(s, firstChange)
 		}
 		if e.compact() {
 			value := e.encode()
@@ -201,6 +205,39 @@ func (m *machine) loadAt(state *keyed.Tables, i int) {
 func (m *machine) isLoaded(i int) bool {
 	b, key := m.lookups.At(i)
 	return b == m.entry.branch && bytes.Equal(key, m.entry.key)
+}
+
+// skipOrSchedule follows a change of the loaded entry. Like a pass, it counts a key once in an epoch.
+func (m *machine) skipOrSchedule(s *stateful.Step, firstChange bool) {
+	e := &m.entry
+	if !m.table.Skips() || e.history.Queued() {
+		m.schedule(s)
+		return
+	}
+	old, current := e.sent(), e.current()
+	if firstChange && !old.Equal(current) {
+		s.Discarded += int(max(1, old.Copies-current.Copies, current.Copies-old.Copies))
+	}
+	e.setSent(current)
+	e.history.Skip(m.table, e.branch, e.key, current.Row)
+}
+
+// unskip queues the skipped changes of the loaded entry, and reports whether that must be stored.
+func (m *machine) unskip() (changed bool) {
+	e := &m.entry
+	before, changed := e.history.Unskip(m.table)
+	if changed && !m.plan.Handover.Active() { // an export relies on the rows that count as sent
+		e.setSent(before)
+		e.history.Resend(m.table, e.branch, e.key)
+	}
+	return changed
+}
+
+// QueueSkipped implements versioned.Machine.
+func (m *machine) QueueSkipped(s *stateful.Step, b keyed.Branch, key []byte) {
+	if m.entry.load(s.State, b, key) && m.unskip() {
+		m.entry.store(m.table)
+	}
 }
 
 // schedule makes sure that the emitters get the current row of the loaded entry.

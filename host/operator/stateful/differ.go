@@ -31,6 +31,7 @@ func (s *Step) MarkChanged(b keyed.Branch, key []byte) {
 	}
 	q.marks[group] = AppendMark(q.marks[group], b, key)
 	q.keys++
+	q.unstored++
 }
 
 // AppendMark appends a key to a list of marks, which is stored as (branch:u64 key:bytes)*.
@@ -45,9 +46,11 @@ const warmMarks = 64
 // changeQueue has the marked keys of a unit. The marks of one step and key group are one entry of
 // tableChanged, which costs much less than a timer for each: (branch:u64 key:bytes)+.
 type changeQueue struct {
-	// marks has the entries of the current step, and markedGroups lists those that are not empty.
+	// marks has the entries that are not in the state yet, and markedGroups lists those that are not empty.
+	// unstored counts their keys.
 	marks        [keyed.Groups][]byte
 	markedGroups []uint8
+	unstored     int
 	// drained is set for the groups that are known to have no entry. Groups take turns, from next on.
 	drained [keyed.Groups]bool
 	next    uint8
@@ -57,7 +60,19 @@ type changeQueue struct {
 	scratch []byte
 }
 
-// store moves the marks of a step to the state.
+// maxUnstoredMarks is how many marks a member of a region keeps out of its state until it commits. Most are
+// emitted before that.
+const maxUnstoredMarks = 2048
+
+// successor returns the queue for a new machine. q may be nil.
+func (q *changeQueue) successor() *changeQueue {
+	if q == nil {
+		return new(changeQueue)
+	}
+	return &changeQueue{marks: q.marks, markedGroups: q.markedGroups, unstored: q.unstored}
+}
+
+// store moves the new marks to the state. s is the last step.
 func (q *changeQueue) store(s *Step) {
 	key := binary.BigEndian.AppendUint64(q.scratch[:0], uint64(s.Now.NS()))
 	key = binary.BigEndian.AppendUint64(key, s.Number)
@@ -66,10 +81,15 @@ func (q *changeQueue) store(s *Step) {
 		q.marks[group], q.drained[group] = q.marks[group][:0], false
 	}
 	q.markedGroups, q.scratch = q.markedGroups[:0], key
+	q.unstored = 0
 }
 
 // emit passes marked keys to the machine until there are no more or the step should yield.
 func (q *changeQueue) emit(s *Step, machine Differ) {
+	if q.unstored > 0 {
+		q.emitUnstored(s, machine)
+		return
+	}
 	yielded := false
 	visit := func(subkey, value []byte) bool {
 		q.scratch = append(q.scratch[:0], value...)
@@ -88,6 +108,23 @@ func (q *changeQueue) emit(s *Step, machine Differ) {
 		}
 		q.next++
 	}
+}
+
+// emitUnstored is emit for the marks that are not in the state.
+func (q *changeQueue) emitUnstored(s *Step, machine Differ) {
+	q.scratch = q.scratch[:0]
+	for _, group := range q.markedGroups {
+		q.scratch = append(q.scratch, q.marks[group]...)
+		q.marks[group] = q.marks[group][:0]
+	}
+	q.markedGroups, q.unstored = q.markedGroups[:0], 0
+
+	rest := ValueReader{Rest: VisitMarks(s, q.scratch, machine.EmitChange)}
+	for len(rest.Rest) > 0 {
+		s.MarkChanged(keyed.Branch(rest.Fixed()), rest.Bytes())
+		q.keys-- // it was counted before
+	}
+	q.store(s) // so that the stored marks get their turn
 }
 
 // VisitMarks visits a list of marks until the step should yield, but at least one, and returns the rest.
@@ -115,7 +152,7 @@ func VisitMarks(s *Step, marks []byte, visit func(*Step, keyed.Branch, []byte)) 
 // hasChanges reports whether the machine is a Differ that has something to emit.
 func (u *unit) hasChanges() bool {
 	u.currentMachine()
-	return u.changes != nil && (!u.changes.started || u.state.Count(tableChanged) > 0)
+	return u.changes != nil && (!u.changes.started || u.changes.unstored > 0 || u.state.Count(tableChanged) > 0)
 }
 
 // defersChanges reports whether the marked keys wait until the epoch is drained.

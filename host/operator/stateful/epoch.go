@@ -189,7 +189,7 @@ func (u *unit) resume() {
 // progressChanged wakes the units that may depend on the progress upstream.
 func (o *Operator) progressChanged() {
 	for _, u := range o.units {
-		if u.active() {
+		if u.active() && !u.ignoresProgress.Load() {
 			u.wake()
 		}
 	}

@@ -189,6 +189,8 @@ type Step struct {
 	Again bool
 	// WantsEpoch is set to have the open epoch closed even if it has no input.
 	WantsEpoch bool
+	// Discarded counts the results for the first route that the machine has not built, because nobody reads them.
+	Discarded int
 	// WantsIdle is set by Finish if the machine has optional work. It then gets an empty step with Idle
 	// when input pauses and no source is loading. Such a step should be short, and must have no results.
 	WantsIdle, Idle bool

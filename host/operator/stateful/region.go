@@ -120,3 +120,17 @@ func (u *unit) leaveRegion(reason error) {
 	}
 	u.region.Skip()
 }
+
+// followsProgress reports whether the unit must read the progress upstream, which takes a walk through the graph.
+// A region has no event time, so its members need that only to end their timers and waits. They need not pass
+// on notifications either, because an operator with event time runs in every round of its epochs.
+func (u *unit) followsProgress() bool {
+	if u.region == nil {
+		return true
+	}
+	_, isRunner := u.currentMachine().(Runner)
+	waits := u.spec.Awaits != nil || u.spec.CaughtUpTime || u.spec.Paces || u.read().timed
+	follows := isRunner || waits || u.epoch == nil
+	u.ignoresProgress.Store(!follows)
+	return follows
+}

@@ -56,6 +56,9 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 	u.lag.work += s.Work
 	u.counters.add(counters{s.Late, s.Partial, s.Duplicates})
 	u.gathering.stepped = true
+	if s.Discarded > 0 {
+		u.discard(0, s.Discarded)
+	}
 	if s.WantsEpoch {
 		u.group.changed = true
 	}
@@ -84,7 +87,7 @@ func (u *unit) currentMachine() Machine {
 			next.Succeed(previous)
 		}
 		if _, ok := u.machine.(Differ); ok {
-			u.changes = new(changeQueue)
+			u.changes = u.changes.successor()
 		}
 		u.wait = inputWait{} // the table of a lookup may be loading again
 		if u.extension != nil {
@@ -122,7 +125,7 @@ func (u *unit) guarded(l *lanes.Lane, f func(*Step)) error {
 	f(&u.step)
 	u.machine.Finish(&u.step)
 	u.holdViolations()
-	if u.changes != nil {
+	if u.changes != nil && (u.region == nil || u.changes.unstored > maxUnstoredMarks) {
 		u.changes.store(&u.step)
 	}
 	if u.extension != nil {

@@ -100,6 +100,9 @@ type unit struct {
 	timer       lanes.Timer
 	counters    counters
 
+	// ignoresProgress is the opposite of the last result of followsProgress.
+	ignoresProgress atomic.Bool
+
 	stalled atomic.Bool // the outbox is full
 	woken   atomic.Bool
 	events  struct {
@@ -351,7 +354,7 @@ func (u *unit) work(l *lanes.Lane, now vtime.Logical) (more bool) {
 	if u.full() || u.group.stage == sealed {
 		return false
 	}
-	if !u.op.Forwards() {
+	if u.followsProgress() && !u.op.Forwards() {
 		u.progress = u.op.readProgress(now.NS(), origin.Idleness{})
 	}
 	u.op.logSilence(u.progress)

@@ -3,13 +3,10 @@
 package versioned
 
 import (
-	"bytes"
-	"encoding/binary"
 	"math"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/flow/epoch"
-	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
@@ -27,14 +24,9 @@ type Version struct {
 type pastVersion struct {
 	Version
 	changedIn epoch.Number
+	// skipped means that the change was not queued, because it had no reader; see skippedKeys.
+	skipped bool
 }
-
-// The bits that a History has in the flags of its entry. The others belong to the table.
-const (
-	flagQueued = 1 << (2 + iota)
-	flagExpiring
-	flagVersions
-)
 
 // History is the part of a result table's entry that makes earlier epochs readable. The first change of a
 // key in an epoch adds the previous row, which stays for as long as a pinned epoch needs it. The zero value
@@ -46,6 +38,8 @@ type History struct {
 	queued, expiring bool
 	// versions is ordered by changedIn.
 	versions []pastVersion
+	// patched holds the rows that Decode has computed from patches.
+	patched []byte
 }
 
 // Queued reports whether the emitters may have another row than the current one.
@@ -85,7 +79,7 @@ func (h *History) WantsVersion(s *Step) bool {
 // AddVersion records what a key of branch b held before the open epoch.
 func (h *History) AddVersion(s *Step, b keyed.Branch, before Version) {
 	h.prune(s.pinned)
-	h.versions = append(h.versions, pastVersion{before, s.stamp(b)})
+	h.versions = append(h.versions, pastVersion{Version: before, changedIn: s.stamp(b)})
 }
 
 // prune drops the versions that no pinned epoch reads.
@@ -150,93 +144,21 @@ func (h *History) release(s *Step, b keyed.Branch, key []byte) {
 		return
 	}
 	h.prune(s.pinned)
+	h.scheduleExpiry(s, b, key)
+}
+
+// scheduleExpiry makes sure that a key with earlier rows is visited once those are no longer pinned.
+func (h *History) scheduleExpiry(s *Step, b keyed.Branch, key []byte) {
 	if !h.queued && !h.expiring && h.hasRows() {
 		h.expiring = true
 		s.queue.expiring.add(h.versions[len(h.versions)-1].changedIn, b, key)
 	}
 }
 
-// Flags returns bits 2 to 4 of the entry's flags.
-func (h *History) Flags() (flags byte) {
-	if h.queued {
-		flags |= flagQueued
-	}
-	if h.expiring {
-		flags |= flagExpiring
-	}
-	if len(h.versions) > 0 {
-		flags |= flagVersions
-	}
-	return flags
-}
-
-// Append appends the versions, if there are any: their total size, and for each its epoch, its copies and,
-// unless those are 0, its row. A row that equals shared, which the entry stores anyway, is left empty.
-func (h *History) Append(dst, shared []byte) []byte {
-	if len(h.versions) == 0 {
-		return dst
-	}
-	start := len(dst)
-	dst = append(dst, 0) // the size usually takes one byte
-	for _, v := range h.versions {
-		dst = binary.AppendUvarint(dst, uint64(v.changedIn))
-		dst = binary.AppendUvarint(dst, uint64(v.Copies))
-		switch {
-		case v.Copies == 0:
-		case bytes.Equal(v.Row, shared):
-			dst = append(dst, 0)
-		default:
-			dst = append(binary.AppendUvarint(dst, uint64(len(v.Row))), v.Row...)
-		}
-	}
-	size := len(dst) - start - 1
-	if size < 0x80 {
-		dst[start] = byte(size)
-		return dst
-	}
-	var encoded [binary.MaxVarintLen64]byte
-	return slices.Replace(dst, start, start+1, binary.AppendUvarint(encoded[:0], uint64(size))...)
-}
-
-// CutVersions splits a value after what History.Append has written to an entry with these flags.
-func CutVersions(flags byte, value []byte) (versions, rest []byte, err error) {
-	if flags&flagVersions == 0 {
-		return nil, value, nil
-	}
-	r := stateful.ValueReader{Rest: value}
-	versions = r.Bytes()
-	if r.Failed {
-		return nil, nil, stateful.ErrMalformed
-	}
-	return versions, r.Rest, nil
-}
-
 // Reset makes h the history of a key without an entry.
 func (h *History) Reset() {
 	h.queued, h.expiring = false, false
 	h.versions = h.versions[:0]
-}
-
-// Decode makes h refer to the result of CutVersions. shared must be the row that Append was given.
-func (h *History) Decode(flags byte, versions, shared []byte) error {
-	h.queued = flags&flagQueued != 0
-	h.expiring = flags&flagExpiring != 0
-	h.versions = h.versions[:0]
-	for r := (stateful.ValueReader{Rest: versions}); len(r.Rest) > 0; {
-		v := pastVersion{changedIn: epoch.Number(r.Uvarint())}
-		v.Copies = int64(r.Uvarint())
-		if v.Copies > 0 {
-			v.Row = r.Bytes()
-			if len(v.Row) == 0 {
-				v.Row = shared
-			}
-		}
-		if r.Failed || v.Copies < 0 {
-			return stateful.ErrMalformed
-		}
-		h.versions = append(h.versions, v)
-	}
-	return nil
 }
 
 // ConvertRows replaces each row with its form after a change of the table's columns.

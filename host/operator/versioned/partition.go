@@ -25,6 +25,7 @@ type partition struct {
 
 	step    Step
 	queue   passQueue
+	skipped skippedKeys
 	sent    sentChanges
 	capture changeCapture
 	// view is from the last known state of the group, if viewKnown is set. It is zero without epochs.
@@ -97,16 +98,19 @@ func (p *partition) BeginStep(s *stateful.Step, c stateful.Conditions) {
 	p.step = Step{
 		base:               s,
 		queue:              &p.queue,
+		skipped:            &p.skipped,
+		discarded:          p.discards(c),
+		indexed:            len(p.spec.indexes) > 0,
 		pinned:             p.view.Pinned,
 		target:             p.passTarget(c),
 		class:              beforePass,
 		maySendImmediately: p.maySendImmediately(c),
 		subtracts:          p.subtracts(),
 	}
-	if relay, ok := c.FirstTarget.(interface{ Discards() bool }); ok && !p.spec.hasEmitters {
-		p.step.discarded = relay.Discards()
-		p.step.unread = p.step.discarded && s.Temporary
-	}
+	p.step.unread = p.step.discarded && s.Temporary
+	owesSkipped := p.settleSkipped(c)
+	inSteadyState := p.backfill.done && !p.loading() && p.view.Pass != 0 && !s.Upgrading
+	p.step.skips = p.step.discarded && inSteadyState && !owesSkipped && p.skipped.bytes < maxSkippedBytes
 
 	// A new machine must find its stored ranges and indexes before it writes a row.
 	p.feed.BeginStep(s, c)
@@ -125,7 +129,7 @@ func (p *partition) Status(c stateful.Conditions) stateful.ExtensionStatus {
 	work := pendingWork{
 		partition:   p,
 		backfill:    !p.backfill.done,
-		firstUnsent: p.queue.earliest[unsentKeys],
+		firstUnsent: min(p.queue.earliest[unsentKeys], p.skipped.earliest()),
 		withdrawing: p.withdrawing(),
 		owesDeletes: p.owesDeletes(),
 	}
@@ -143,7 +147,9 @@ func (p *partition) Status(c stateful.Conditions) stateful.ExtensionStatus {
 
 // Report implements stateful.Extension.
 func (p *partition) Report(r epoch.Report, c stateful.Conditions) epoch.Report {
-	p.endPass()
+	if !p.settleSkipped(c) {
+		p.endPass()
+	}
 	r.Passed = p.passed
 	r.Split = p.split
 	r.Newest = p.queue.newest
@@ -156,7 +162,7 @@ func (p *partition) Report(r epoch.Report, c stateful.Conditions) epoch.Report {
 // needsEpochs reports whether the partition must learn of later epochs even if it gets no input.
 func (p *partition) needsEpochs() bool {
 	starting := p.loading() || p.passed == 0 || !p.backfill.done
-	hasKeys := p.queue.due(unsentKeys, Current) || p.queue.due(expiringKeys, Current)
+	hasKeys := p.queue.due(unsentKeys, Current) || p.queue.due(expiringKeys, Current) || len(p.skipped.lists) > 0
 	if starting || hasKeys || p.spec.handover.Active() || p.withdrawing() {
 		return true
 	}

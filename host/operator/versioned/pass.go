@@ -34,6 +34,9 @@ func (p *partition) loading() bool { return p.view.Loading || p.view.Published =
 // nextSend returns the most urgent step of a withdrawal, the backfill, the pass, the expiry of versions or
 // the export.
 func (p *partition) nextSend(c stateful.Conditions) stateful.Task {
+	if p.settleSkipped(c) {
+		return stateful.Task{Run: p.queueSkipped}
+	}
 	if p.withdrawing() {
 		return p.nextWithdrawal()
 	}

@@ -11,8 +11,9 @@ import (
 // Step is the table's part of the stateful.Step in progress. A Machine may use it only during a step.
 type Step struct {
 	// base is nil before the first step of the partition.
-	base  *stateful.Step
-	queue *passQueue
+	base    *stateful.Step
+	queue   *passQueue
+	skipped *skippedKeys
 	// writes is nil unless the table has indexes or watchers.
 	writes *entryWrites
 	pinned []epoch.Number
@@ -20,6 +21,7 @@ type Step struct {
 	// class is that of the step's changes.
 	class changeClass
 
+	skips, indexed                  bool
 	discarded, unread               bool
 	maySendImmediately, mayBackfill bool
 	subtracts                       bool
@@ -34,6 +36,9 @@ func (s *Step) Discarded() bool { return s.discarded }
 // Unread reports whether the machine may count its current rows as sent without sending them. That holds
 // in a temporary run while its changes are discarded.
 func (s *Step) Unread() bool { return s.unread }
+
+// Skips reports whether the machine should call History.Skip instead of History.Queue.
+func (s *Step) Skips() bool { return s.skips }
 
 // MayBackfill reports whether Machine.Backfill may send rows. If not, it is called again later.
 func (s *Step) MayBackfill() bool { return s.mayBackfill }

@@ -37,6 +37,8 @@ type Machine interface {
 	// SendChange emits the difference between what was last sent for a queued key and its row in Step.Pass.
 	// It must end with History.Sent or History.Postpone. The entry is missing if the state was reset.
 	SendChange(s *stateful.Step, b keyed.Branch, key []byte)
+	// QueueSkipped calls History.Unskip for the entry of a key, if there is one, and acts on the result.
+	QueueSkipped(s *stateful.Step, b keyed.Branch, key []byte)
 	// ExpireVersions calls History.Expire for the entry of a key, if there is one.
 	ExpireVersions(s *stateful.Step, b keyed.Branch, key []byte)
 }

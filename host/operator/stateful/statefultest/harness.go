@@ -140,6 +140,18 @@ func (f target) Publish(p *batch.Publication) bool {
 	return true
 }
 
+// Readers is a first target for Start. While None is set, its relay claims to have no reader.
+type Readers struct {
+	runtime.Target
+	None *atomic.Bool
+}
+
+// Discards returns the value of None.
+func (r Readers) Discards() bool { return r.None.Load() }
+
+// Discard returns the value of None.
+func (r Readers) Discard(int) bool { return r.None.Load() }
+
 // Start completes c, builds the operator and starts it. c.Plan, c.Lanes, c.Clock, c.Spec, c.Upstream
 // and c.Open must be set. publish receives what the routes send, on any lane.
 func Start(w *nodetest.World, c stateful.Config, publish func(*model.Relay, *batch.Batch)) (*stateful.Operator, error) {
@@ -147,11 +159,16 @@ func Start(w *nodetest.World, c stateful.Config, publish func(*model.Relay, *bat
 	plan.Inputs, plan.Routes = slices.Clone(plan.Inputs), slices.Clone(plan.Routes)
 	c.Plan, c.Alloc, c.Log = &plan, w.Heap, w.Log
 	c.Benches = runtime.NewBenches(c.Lanes, w.Heap, w.Benches[0].Random)
+	given := c.Targets
+	c.Targets = nil
 	for _, r := range plan.Routes {
 		c.Targets = append(c.Targets, runtime.Targets{
 			Relay: target(func(b *batch.Batch) { publish(r.Relay, b) }),
 			Error: target(func(b *batch.Batch) { publish(r.Policy.Relay, b) }),
 		})
+	}
+	if len(given) > 0 {
+		c.Targets[0].Relay = Readers{c.Targets[0].Relay, given[0].Relay.(Readers).None}
 	}
 	if c.Fail == nil {
 		c.Fail = func(err error) { w.T.Errorf("%s failed: %v", plan.Ref, err) }
