@@ -60,7 +60,8 @@ type pageBuilder struct {
 	projection *projection
 	decode     versioned.EntryDecoder
 	fields     *rowcodec.Fields
-	columns    *rowcodec.Decoder
+	columns    *rowcodec.Projector
+	history    versioned.History
 	scratch    []byte
 	pageState
 }
@@ -85,7 +86,7 @@ func newPageBuilder(r *relation, p *projection, state pageState) *pageBuilder {
 	if !ok {
 		b = &pageBuilder{
 			relation: r, projection: p, decode: r.newDecoder(),
-			fields: rowcodec.NewFields(r.Schema.Arrow()), columns: rowcodec.NewSchemaDecoder(p.readSchema),
+			fields: rowcodec.NewFields(r.Schema.Arrow()), columns: rowcodec.NewProjector(r.Schema.Arrow(), p.read),
 		}
 	}
 	b.pageState = state
@@ -134,18 +135,8 @@ func (b *pageBuilder) matches(v versioned.Version) bool {
 
 // add appends at least one copy of a row. The next page gets those that do not fit.
 func (b *pageBuilder) add(op byte, v versioned.Version) {
-	read := b.projection.read
-	whole := len(read) == b.relation.Schema.Len()
-	if !whole && len(read) > 0 && !b.check(b.fields.Split(v.Row)) {
-		return
-	}
 	for first := true; v.Copies > 0 && (first || !b.full()); first = false {
-		if whole {
-			_, err := b.columns.Append(v.Row)
-			b.check(err)
-		} else {
-			b.check(b.fields.Project(b.columns, read))
-		}
+		b.columns.Add(v.Row)
 		v.Copies--
 		if b.changes {
 			b.ops = append(b.ops, op)
@@ -162,7 +153,11 @@ func (b *pageBuilder) finish(ctx context.Context, ended bool) (page, error) {
 	if rows == 0 || b.err != nil {
 		return out, b.err
 	}
-	p, columns := b.projection, b.columns.Finish(memory.DefaultAllocator)
+	columns, err := b.columns.Finish(memory.DefaultAllocator)
+	if err != nil {
+		return out, err
+	}
+	p := b.projection
 	mask, err := p.evaluate(ctx, &b.input, columns, rows)
 	switch {
 	case err != nil:

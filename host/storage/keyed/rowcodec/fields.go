@@ -80,35 +80,6 @@ func (f *Fields) AppendRow(dst []byte, columns []int) []byte {
 	return dst
 }
 
-// Project is d.Append(f.AppendRow(nil, columns)) without the copy.
-func (f *Fields) Project(d *Decoder, columns []int) error {
-	size := (len(columns) + 7) / 8
-	for i, column := range columns {
-		c, value := &d.columns[i], f.value(column)
-		size += len(value)
-		switch {
-		case len(value) == 8 && c.class <= float:
-			*(*[8]byte)(c.extend(1)) = [8]byte(value)
-		case len(value) == 16 && c.class <= float:
-			*(*[16]byte)(c.extend(1)) = [16]byte(value)
-		case IsNull(f.row, column):
-			c.appendNull()
-		case c.class == text && value[0] < 0x80 && len(c.values) < keepBytes:
-			c.values = append(c.values, value[1:]...)
-			c.offsets = append(c.offsets, int32(len(c.values)))
-			c.length++
-		default:
-			if _, err := c.decode(value, 1); err != nil {
-				d.discardPartialRows()
-				return err
-			}
-		}
-	}
-	d.rows++
-	d.bytes += size
-	return nil
-}
-
 // AppendShortKey appends what Encoder.AppendShortKey would for the given columns.
 func (f *Fields) AppendShortKey(dst []byte, columns ...int) []byte {
 	for _, column := range columns {

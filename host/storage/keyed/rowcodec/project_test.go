@@ -3,6 +3,8 @@
 package rowcodec
 
 import (
+	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -28,16 +30,34 @@ func TestProject(t *testing.T) {
 	require.NoError(t, err)
 	var encoder Encoder
 	encoder.Reset(record.Columns())
-	split := NewFields(schema)
 
-	for i, f := range fields {
-		d := NewDecoder([]arrow.DataType{f.Type})
-		for row := range int(record.NumRows()) {
-			require.NoError(t, split.Split(encoder.AppendRow(nil, row)))
-			require.NoError(t, split.Project(d, []int{i}))
+	for subset := 1; subset < 1<<len(fields); subset++ {
+		var selected []int
+		for i := range fields {
+			if subset>>i&1 != 0 {
+				selected = append(selected, i)
+			}
 		}
-		if got := d.Finish(memory.DefaultAllocator)[0]; !array.Equal(got, record.Column(i)) {
-			t.Errorf("got %v, want %v", got, record.Column(i))
+		p := NewProjector(schema, selected)
+
+		// A row that is cut short must not borrow the bytes of the next.
+		first := encoder.AppendRow(nil, 0)
+		for size := 0; size < len(first) && slices.Contains(selected, len(fields)-1); size++ {
+			p.Add(first[:size])
+			p.Add(first)
+			_, err := p.Finish(memory.DefaultAllocator)
+			require.Equal(t, errors.Is(err, ErrMalformed), true)
+		}
+
+		for row := range int(record.NumRows()) {
+			p.Add(encoder.AppendRow(nil, row))
+		}
+		got, err := p.Finish(memory.DefaultAllocator)
+		require.NoError(t, err)
+		for i, column := range selected {
+			if !array.Equal(got[i], record.Column(column)) {
+				t.Errorf("got %v, want %v", got[i], record.Column(column))
+			}
 		}
 	}
 }
