@@ -11,7 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
 
-// The log remembers at least the last maxRecentKeys keys, unless they are older than recentAge.
+// The log remembers at least the keys of the last maxRecentKeys changes, unless they are older than recentAge.
 const (
 	maxRecentKeys = 1 << 19
 	recentAge     = epoch.MaxPin
@@ -25,27 +25,53 @@ type recentKeys struct {
 	since int64
 }
 
+// A keyGeneration adds keys to its map only when it is asked for one. Transactions that do not overlap never ask.
 type keyGeneration struct {
-	epochs map[uint64]epoch.Number
-	last   epoch.Number
+	epochs    map[uint64]epoch.Number
+	unindexed []recentKey
+	last      epoch.Number
+}
+
+type recentKey struct {
+	hash      uint64
+	changedAt epoch.Number
 }
 
 func (r *recentKeys) add(hash uint64, n epoch.Number) {
-	if r.newer.epochs == nil {
-		r.newer.epochs = make(map[uint64]epoch.Number)
+	g := &r.newer
+	if len(g.unindexed) == cap(g.unindexed) { // append would copy a long list more often
+		g.unindexed = slices.Grow(g.unindexed, len(g.unindexed))
 	}
-	r.newer.epochs[hash] = n
-	r.newer.last = n
+	g.unindexed = append(g.unindexed, recentKey{hash, n})
+	g.last = n
 }
 
-// changedAt returns 0 for a key that is not remembered.
-func (r *recentKeys) changedAt(hash uint64) epoch.Number {
-	return max(r.newer.epochs[hash], r.older.epochs[hash])
+// changedAt returns 0 for a key that is not remembered. It may also do so if the key has not changed after read.
+func (r *recentKeys) changedAt(hash uint64, read epoch.Number) epoch.Number {
+	return max(r.newer.changedAt(hash, read), r.older.changedAt(hash, read))
+}
+
+func (g *keyGeneration) changedAt(hash uint64, read epoch.Number) epoch.Number {
+	if g.last <= read {
+		return 0
+	}
+	if g.epochs == nil {
+		g.epochs = make(map[uint64]epoch.Number)
+	}
+	// The list is in the order of the epochs, so only its end matters.
+	for _, k := range slices.Backward(g.unindexed) {
+		if k.changedAt <= read {
+			break
+		}
+		g.epochs[k.hash] = max(g.epochs[k.hash], k.changedAt)
+		g.unindexed = g.unindexed[:len(g.unindexed)-1]
+	}
+	return g.epochs[hash]
 }
 
 // expire begins a generation if that is due. It returns the last epoch whose keys it forgets, or 0.
 func (r *recentKeys) expire(now int64) (forgotten epoch.Number) {
-	if len(r.newer.epochs) < maxRecentKeys && now-r.since < int64(recentAge) {
+	if len(r.newer.epochs)+len(r.newer.unindexed) < maxRecentKeys && now-r.since < int64(recentAge) {
 		return 0
 	}
 	forgotten = r.older.last

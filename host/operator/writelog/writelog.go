@@ -244,7 +244,7 @@ func (m *machine) conflict(t *table, w TableWrites) (_ epoch.Number, forgotten b
 		// one that is no longer remembered counts as changed in the last forgotten epoch.
 		changedAt, forgottenAt := t.Truncated, epoch.Number(0)
 		if c.Read < t.Written && (c.Op == Put || c.Op == Delete || c.Op == Claim) {
-			changedAt = max(changedAt, m.recent.changedAt(maphash.Bytes(t.seed, c.Key)))
+			changedAt = max(changedAt, m.recent.changedAt(maphash.Bytes(t.seed, c.Key), c.Read))
 			forgottenAt = t.forgottenAt(c.Key)
 		}
 		if latest := max(changedAt, forgottenAt); latest > c.Read {

@@ -5,6 +5,7 @@ package exec
 import (
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -229,14 +230,16 @@ func distinctValues(columns []arrow.Array) arrow.Array {
 	var key []byte
 	var data []arrow.ArrayData
 	var spans []batch.Span
-	seen := map[string]bool{}
+	var keys strings.Builder // holds those of seen, which saves an allocation for each
+	seen := make(map[string]bool, columns[0].Len())
 	for i, column := range columns {
 		data = append(data, column.Data())
 		encoder.Reset(columns[i : i+1])
 		for row := range column.Len() {
 			key = encoder.AppendKey(key[:0], row)
 			if column.IsValid(row) && !seen[string(key)] {
-				seen[string(key)] = true
+				keys.Write(key)
+				seen[keys.String()[keys.Len()-len(key):]] = true
 				spans = batch.AppendSpan(spans, i, row, row+1)
 			}
 		}

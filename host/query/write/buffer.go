@@ -102,6 +102,12 @@ func (b buffer) encode() []byte {
 		size += l.size()
 	}
 	encoded := make([]byte, 0, size)
+	if len(b.layers) == 1 { // no change is hidden
+		for r := (blockReader{list: &b.layers[0].blockList}); r.more(); r.rest = nil {
+			encoded = append(encoded, r.rest...)
+		}
+		return encoded
+	}
 	for c := range b.changes {
 		encoded = c.Append(encoded)
 	}

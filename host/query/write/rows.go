@@ -179,11 +179,15 @@ func (l *rowList) project(columns []int) query.Rows {
 // decoder, or returns io.EOF.
 func decodeRows(fields []types.Field, columns []int, next func(*rowcodec.Decoder) error) query.Rows {
 	var err error
+	var d *rowcodec.Decoder
 	return rowsFunc(func(context.Context) (arrow.RecordBatch, error) {
 		if err != nil {
 			return nil, err
 		}
-		d, limit := newDecoder(fields), min(batchRows, 1+batchBytes/writelog.FixedBytes(fields))
+		if d == nil {
+			d = newDecoder(fields)
+		}
+		limit := min(batchRows, 1+batchBytes/writelog.FixedBytes(fields))
 		for err == nil && d.Len() < limit && d.Bytes() < batchBytes {
 			err = next(d)
 		}

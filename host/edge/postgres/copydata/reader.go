@@ -38,6 +38,7 @@ type Reader struct {
 	failure    error // of in, other than io.EOF
 	decoders   []pgtypes.Decoder
 	builder    *array.RecordBuilder
+	lastRows   int // in the last batch
 	fixedBytes int // the memory of a row of nulls
 	// special is set for the bytes that can affect where a line ends.
 	special [256]bool
@@ -71,6 +72,9 @@ func NewReader(l *Layout, in io.Reader) *Reader {
 // line and column, but no value. Errors of the input are returned unchanged.
 func (r *Reader) Next() (arrow.RecordBatch, error) {
 	rows := 0
+	if r.lastRows > 0 && !r.ended {
+		r.builder.Reserve(r.lastRows)
+	}
 	for size := 0; rows < batchRows && size < batchBytes && !r.ended; rows++ {
 		err := r.readRow()
 		if err == io.EOF {
@@ -92,6 +96,7 @@ func (r *Reader) Next() (arrow.RecordBatch, error) {
 	if rows == 0 {
 		return nil, io.EOF
 	}
+	r.lastRows = rows
 	return r.builder.NewRecordBatch(), nil
 }
 
