@@ -90,8 +90,7 @@ type candidate struct {
 	// functionHosts is set by HostFunctions.
 	functionHosts FunctionHosts
 	sql           sqlState
-	// knownFingerprints is set by ReuseFingerprints.
-	knownFingerprints map[fingerprintInput]Fingerprint
+	reuse         planReuse
 	// describe is set by DescribeSources.
 	describe infer.Describer
 	// views decides what becomes of the state of views, and refreshes queues the statements about mirrors.

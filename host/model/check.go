@@ -19,7 +19,10 @@ import (
 // Build makes the graph of a domain from its stored definitions, in any order. Diagnostics are
 // reported without a place, because no statement was submitted; then there is no graph.
 func Build(domain ident.Domain, definitions []ast.Definition, options ...Option) (*Graph, fault.Diagnostics) {
-	c, all := newWhole(domain, definitions, options)
+	return buildWhole(newWhole(catalog.New(domain, definitions), options))
+}
+
+func buildWhole(c *candidate, all []ident.Ref) (*Graph, fault.Diagnostics) {
 	graph := build(c, all)
 	if diagnostics, _ := c.found.sorted(); len(diagnostics) > 0 {
 		return nil, diagnostics
@@ -38,10 +41,10 @@ func Build(domain ident.Domain, definitions []ast.Definition, options ...Option)
 	return graph, nil
 }
 
-func newWhole(domain ident.Domain, definitions []ast.Definition, options []Option) (c *candidate, all []ident.Ref) {
-	c = newCandidate(catalog.New(domain, definitions), options)
+func newWhole(definitions catalog.Catalog, options []Option) (c *candidate, all []ident.Ref) {
+	c = newCandidate(definitions, options)
 	c.whole = true
-	for _, def := range definitions {
+	for def := range definitions.All() {
 		all = append(all, c.base.Ref(def))
 	}
 	return c, all
@@ -139,7 +142,7 @@ func (c *Candidate) Level(running bool) Level {
 // that caused it, with the stored object in Related. The result is never nil. Statements are only
 // read.
 func Check(domain ident.Domain, base []ast.Definition, changes []ast.Statement, options ...Option) (*Candidate, fault.Diagnostics) {
-	c, all := newWhole(domain, base, options)
+	c, all := newWhole(catalog.New(domain, base), options)
 	return c.check(changes, func() []ident.Ref { return append(all, c.recent...) })
 }
 

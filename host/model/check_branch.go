@@ -45,7 +45,7 @@ func (b *builder) branch(r *report, e *entry) {
 		}
 	}
 	if r.branchParallelism(plan); !r.failed {
-		b.g.Branches = append(b.g.Branches, plan)
+		b.g.Branches = append(b.g.Branches, b.c.reuse.branch(e, plan))
 	}
 }
 
@@ -74,13 +74,14 @@ func (b *builder) relay(r *report, e *entry) {
 	if schema == nil || !ok || r.failed {
 		return
 	}
-	b.g.Relays = append(b.g.Relays, &Relay{
+	plan := &Relay{
 		Ref: e.ref, Fingerprint: b.prints.of(e), Schema: schema, Branch: branch, Capacity: def.Capacity.Value,
 		Materialized: def.Materialized, Parallelism: parallelism, storedAs: def.StorageName,
 		conversions: storageInfoOf(def).Conversions,
 		OfView: ast.OwnerOf(def).Kind == ident.KindView || keyedOwner(b.c.now, def) != nil ||
 			ast.ErrorPolicyOf(b.c.now.Find(b.c.ref(ident.KindTable, def.DefName()))).Policy == ast.PolicySendTo,
-	})
+	}
+	b.g.Relays = append(b.g.Relays, b.c.reuse.relay(e, plan))
 }
 
 // declared finds the branch of a branch clause, nil for UNBRANCHED; ok is false when the branch itself is invalid.

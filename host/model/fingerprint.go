@@ -25,15 +25,6 @@ type fingerprintInput struct {
 	dependencies [sha256.Size]byte
 }
 
-// ReuseFingerprints saves the work for the definitions that an earlier graph shares. previous may be nil.
-func ReuseFingerprints(previous *Graph) Option {
-	var known map[fingerprintInput]Fingerprint
-	if previous != nil {
-		known = previous.fingerprints
-	}
-	return func(c *candidate) { c.knownFingerprints = known }
-}
-
 func (f *fingerprints) of(e *entry) Fingerprint {
 	if done, ok := f.made[e]; ok || !f.c.whole { // nobody sees the plans of a part
 		return done
@@ -47,7 +38,7 @@ func (f *fingerprints) of(e *entry) Fingerprint {
 		}
 	}
 	input := fingerprintInput{e.def, sha256.Sum256(dependencies)}
-	sum, known := f.c.knownFingerprints[input]
+	sum, known := f.c.reuse.fingerprints[input]
 	if !known {
 		sum = hashDefinition(e.def, dependencies)
 	}

@@ -33,7 +33,7 @@ type Graph struct {
 	catalog catalog.Catalog
 	// feeds is set by CacheFeeds.
 	feeds map[ident.Ref]*Feed
-	// fingerprints is for ReuseFingerprints.
+	// fingerprints is for Rebuild.
 	fingerprints map[fingerprintInput]Fingerprint
 }
 

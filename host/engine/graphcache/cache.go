@@ -7,7 +7,6 @@ package graphcache
 import (
 	"log/slog"
 	"maps"
-	"slices"
 	"sync"
 
 	"github.com/nervix-go/nervix/host/control/planner"
@@ -124,7 +123,7 @@ func textsAfter(d *registry.Domain, change operator.Change) definitionTexts {
 	return texts
 }
 
-// build compiles a graph. It parses only the definitions that differ from those of the cached one.
+// build compiles a graph. It starts from the cached one, and parses only the definitions that differ.
 func (c *Cache) build(domain ident.Domain, texts definitionTexts) (*model.Graph, error) {
 	var previous cachedGraph
 	if c.adapt == nil { // it may have modified them
@@ -132,21 +131,28 @@ func (c *Cache) build(domain ident.Domain, texts definitionTexts) (*model.Graph,
 		previous = c.graphs[domain]
 		c.mu.Unlock()
 	}
-	definitions := make([]ast.Definition, 0, len(texts))
-	for _, key := range slices.SortedFunc(maps.Keys(texts), registry.CompareKeys) {
-		if old, known := previous.builtFrom[key]; known && old == texts[key] {
-			definitions = append(definitions, previous.graph.Catalog().Find(key.In(domain)))
+	var drops []ident.Ref
+	for key := range previous.builtFrom {
+		if _, kept := texts[key]; !kept {
+			drops = append(drops, key.In(domain))
+		}
+	}
+	var puts []ast.Definition
+	for key, text := range texts {
+		if old, known := previous.builtFrom[key]; known && old == text {
 			continue
 		}
-		def, err := planner.Parse(texts[key].text, texts[key].descriptor)
+		def, err := planner.Parse(text.text, text.descriptor)
 		if err != nil {
 			return nil, fault.New(fault.DaemonDamaged, "engine.Graph", key.In(domain), "a stored definition cannot be read", err)
 		}
-		def.Head().SetNames(key.Name, texts[key].storageName)
-		definitions = append(definitions, def)
+		def.Head().SetNames(key.Name, text.storageName)
+		puts = append(puts, def)
 	}
-	graph, diagnostics := model.Build(domain, definitions,
-		model.HostFunctions(c.functions), model.ReuseFingerprints(previous.graph))
+	if previous.graph == nil {
+		previous.graph, _ = model.Build(domain, nil) // an empty domain is valid
+	}
+	graph, diagnostics := model.Rebuild(previous.graph, drops, puts, model.HostFunctions(c.functions))
 	if len(diagnostics) > 0 {
 		return nil, fault.New(fault.DaemonDamaged, "engine.Graph", ident.Ref{Kind: ident.KindDomain, Name: domain},
 			"the stored definitions are inconsistent", diagnostics)

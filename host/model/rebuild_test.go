@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package model_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/nspltest"
+	"github.com/nervix-go/nervix/host/sql"
+)
+
+// Rebuild must give the plans that Build gives, and share those of the views that a change does not concern.
+func TestRebuild(t *testing.T) {
+	graph, _ := model.Build("farm", nil)
+	for _, step := range []struct{ change, sharedViews string }{
+		{"CREATE TABLE t (k BIGINT PRIMARY KEY, v BIGINT); CREATE VIEW a AS SELECT v, count(*) AS n FROM t GROUP BY v", ""},
+		{"CREATE VIEW b AS SELECT x.k, y.v FROM t x JOIN t y ON x.v = y.k", "a"},
+		{"CREATE VIEW c AS SELECT max(n) AS n FROM a", "b"},
+		{"CREATE VIEW d AS SELECT min(n) AS n FROM a", "b c"},
+		{"CREATE TABLE u (k BIGINT PRIMARY KEY)", "a b c d"},
+		{"DROP VIEW d", "b c"},
+		{"CREATE EMITTER e FROM b TO FILE 'b.json' ENCODE JSON", ""},
+		{"CREATE INDEX i ON b (v)", ""},
+		{"CREATE OR REPLACE VIEW c AS SELECT sum(n) AS n FROM a", "b"},
+		{"ALTER TABLE t ADD COLUMN w BIGINT", ""},
+	} {
+		before := graph.Catalog()
+		statements := nspltest.Parse[ast.Statement](t, step.change)
+		candidate, faults := model.CheckChanges(before, statements, model.CompileSQL(sql.Compiler()))
+		if len(faults) > 0 {
+			t.Fatal(faults)
+		}
+		all := slices.Collect(candidate.Catalog.All())
+		puts := slices.DeleteFunc(slices.Clone(all), func(def ast.Definition) bool { return before.Find(before.Ref(def)) == def })
+		want, _ := model.Build("farm", all)
+		got, faults := model.Rebuild(graph, candidate.Drops, puts)
+		if len(faults) > 0 || len(got.Nodes) != len(want.Nodes) {
+			t.Fatalf("%s: the graphs differ: %v", step.change, faults)
+		}
+
+		for i, n := range got.Nodes {
+			if n.Fingerprint != want.Nodes[i].Fingerprint {
+				t.Errorf("%s: %v has another plan", step.change, n.Ref)
+			}
+			mustShare := slices.Contains(strings.Fields(step.sharedViews), string(ast.OwnerOf(n.Definition).Name))
+			if mustShare && !slices.Contains(graph.Nodes, n) {
+				t.Errorf("%s: %v was compiled again", step.change, n.Ref)
+			}
+		}
+		graph = got
+	}
+}
