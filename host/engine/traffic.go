@@ -200,7 +200,7 @@ func (x *execution) sampleTraffic(now vtime.Mono) {
 		return
 	}
 	for name, r := range x.current().owned {
-		h.depths[name].Sample(r.Observe().Depths, now)
+		h.depths[name].Sample(r.Depths(), now)
 	}
 	x.sampleEdgesLocked(h.advanceLocked(now, x.clock))
 	if h.storesDue > 0 && h.upkeeps/upkeepsPerSample%samplesPerStore == 1 {

@@ -84,6 +84,7 @@ func (d *keyedDB) await(r *commitRequest) error {
 
 // runCommits commits the queue in rounds, each with one or two fsyncs.
 func (d *keyedDB) runCommits() {
+	growStack(0)
 	for {
 		round := d.takeRound()
 		if len(round) == 0 {
@@ -196,3 +197,13 @@ func (d *keyedDB) mergeThreshold(st *stream) int {
 
 // maxMergeBacklog bounds mergeThreshold, as a multiple of Options.mergeBytes.
 const maxMergeBacklog = 8
+
+// growStack enlarges the stack of a new goroutine while there is little to copy. A commit would otherwise do that
+// several times, deep inside Pebble. The argument and the result only keep the compiler from removing the array.
+//
+//go:noinline
+func growStack(index uint8) byte {
+	var frame [10 << 10]byte
+	frame[index] = 1
+	return frame[0]
+}

@@ -157,3 +157,10 @@ func (o *Owner) Idle() bool {
 	empty := len(o.mu.buffer)+len(o.mu.waiting)+len(o.mu.paused) == 0 && o.mu.overflow.limit == 0
 	return empty && before == o.mu.idleBatches && !o.mu.branches.MayExpire()
 }
+
+// Depths returns that part of Observe.
+func (o *Owner) Depths() Depths {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.mu.depths
+}
