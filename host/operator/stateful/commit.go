@@ -5,7 +5,6 @@ package stateful
 import (
 	"slices"
 
-	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/batch"
@@ -277,21 +276,8 @@ func (u *unit) release(l *lanes.Lane) {
 	for _, p := range r.added {
 		u.send(l, p)
 	}
-	u.flushAwaited(l, r.added)
 	u.forget(r.removed)
 	if r.report != nil {
 		u.submitReport(r.report)
-	}
-}
-
-// flushAwaited flushes the parcels that a closing epoch or a Tracker waits for. No further round is likely
-// to end within runtime.ImmediateWindow, and in an idle process that timer takes about a millisecond.
-func (u *unit) flushAwaited(l *lanes.Lane, sent []*parcel) {
-	closing := u.epoch != nil && u.epoch.Phase >= epoch.Shut
-	for _, p := range sent {
-		awaited := closing || p.tracked() && p.receipt.Urgent()
-		if awaited && u.op.Routes[p.target.route].Flush.Immediate {
-			u.exits[p.target.route].outlet.Flush(l)
-		}
 	}
 }

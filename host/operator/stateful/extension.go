@@ -155,8 +155,6 @@ type Parcel interface {
 
 // A Receipt follows one parcel for a Tracker.
 type Receipt interface {
-	// Urgent reports whether the parcel should be flushed as soon as it is sent.
-	Urgent() bool
 	// Acknowledged is called when all its rows are, and Deleted when its removal from the state is durable.
 	Acknowledged(now vtime.Mono)
 	Deleted()

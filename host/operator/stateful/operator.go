@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/region"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/storage/keyed"
@@ -132,6 +133,8 @@ func New(c Config) *Operator {
 	if c.Region != nil { // for the filters of the inputs; recordLoss must not wait for a commit
 		c.Losses = c.Region.DelayLosses(c.Losses)
 	}
+	// An epoch or a pass waits for the results of a view, and those of a round leave together anyway.
+	c.FlushesAtOnce = c.FlushesAtOnce || ast.IsGenerated(c.Plan.Definition)
 	o.Base = runtime.NewBase(c.Setup, config, o)
 	o.spec.Store(&c.Spec)
 	o.setRouteGrowth(c.Plan)

@@ -71,9 +71,6 @@ type sentParcel struct {
 	deleted bool
 }
 
-// Urgent implements stateful.Receipt. The next pass waits for this one.
-func (p *sentParcel) Urgent() bool { return p.class == inPass }
-
 // Acknowledged implements stateful.Receipt.
 func (p *sentParcel) Acknowledged(now vtime.Mono) {
 	c := p.owner
