@@ -38,7 +38,7 @@ func (ld *Leader) Context() context.Context { return ld.ctx }
 // LockDomain excludes all changes to a domain until unlock is called. Unlike a statement, it waits for
 // the change in progress, and for unfinished resets. It fails with domain.busy when ctx ends.
 func (ld *Leader) LockDomain(ctx context.Context, name ident.Domain) (unlock func(), err error) {
-	for err == nil && !ld.lock(name) {
+	for err == nil && !ld.lockUnreserved(name) {
 		err = osclock.Wait(ctx, lockPollInterval)
 	}
 	if err == nil {
@@ -49,6 +49,18 @@ func (ld *Leader) LockDomain(ctx context.Context, name ident.Domain) (unlock fun
 	}
 	return nil, fault.New(fault.DomainBusy, "control.LockDomain", ident.Ref{},
 		"another change of domain "+string(name)+" is in progress", nil)
+}
+
+// lockUnreserved is lock, but fails while a transaction may have committed only its writes.
+func (ld *Leader) lockUnreserved(name ident.Domain) bool {
+	if !ld.lock(name) {
+		return false
+	}
+	if ld.reservedBy(name).IsZero() {
+		return true
+	}
+	ld.unlock(name)
+	return false
 }
 
 func resetting(s *registry.State, name ident.Domain) bool {

@@ -26,6 +26,9 @@ func (ld *Leader) change(h call) response {
 		return a
 	}
 	defer ld.unlock(h.domain)
+	if a, rejected := ld.rejectIfReserved(h, h.domain); rejected {
+		return a
+	}
 	for range maxPlanAttempts {
 		d, a, ok := ld.selected(h)
 		if !ok {

@@ -29,6 +29,9 @@ func (ld *Leader) commit(h call) response {
 			"another change of domain "+string(t.Domain)+" is in progress")
 	}
 	defer ld.unlock(t.Domain)
+	if a, rejected := ld.rejectIfReserved(h, t.Domain); rejected {
+		return a
+	}
 	steps, rejected := ld.preflight.Commit(d, t)
 	if len(rejected) == 0 {
 		if why := h.preview.difference(d, t, steps); why != "" {
@@ -360,7 +363,7 @@ func frozenStart(t *registry.Transaction, operation int) (registry.Opening, bool
 }
 
 // fail moves the transaction to FAILED, recording the operation that caused it and how far its
-// pause got.
+// pause got. A prepared transaction becomes OPEN instead.
 func (ld *Leader) fail(
 	t *registry.Transaction, ref ident.Reference, operation int, why fault.Diagnostics, pause ...impact.Engagement,
 ) {
@@ -371,6 +374,10 @@ func (ld *Leader) fail(
 	if d := ld.State().Domains[t.Domain]; d != nil { // clients show the stored reasons as they are
 		at, _ := ld.preflight.Read(d)
 		restateRuntimeErrors(at.Catalog, why)
+	}
+	if applied == 0 && ld.isPrepared(t) {
+		ld.reopen(t, ref, why)
+		return
 	}
 	text := fmt.Sprintf("operation %d of %d failed: %s; %s", operation, t.Count, why[0].Message,
 		keptText(keptOperations(applied, uint32(operation))))

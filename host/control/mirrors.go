@@ -305,7 +305,7 @@ func (ld *Leader) finishMigration(user ident.Name, tables []ident.Ref) {
 func (ld *Leader) lockForRefresh(d ident.Domain) bool {
 	ld.mu.Lock()
 	defer ld.mu.Unlock()
-	if ld.mu.busy[d] {
+	if ld.mu.busy[d] || !ld.reservedBy(d).IsZero() {
 		return false
 	}
 	ld.mu.busy[d] = true

@@ -111,7 +111,7 @@ func (ld *Leader) expireIdle() {
 		now := osclock.UTC()
 		for _, t := range ld.State().Transactions() {
 			if t.State != registry.TransactionOpen || now.NS()-t.Active.NS() < int64(ld.State().Limits.Idle) ||
-				ld.members.Bound(ld.ctx, t.ID) {
+				ld.isPrepared(t) || ld.members.Bound(ld.ctx, t.ID) {
 				continue
 			}
 			ctx, cancel := ld.proposeContext()

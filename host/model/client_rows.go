@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -124,6 +125,9 @@ func (g *Graph) Subscription(s *ast.CreateSubscription) (*Subscription, fault.Di
 	}
 	if def := g.catalog.Find(plan.Relay.Ref); ast.IsPrivate(def) {
 		return nil, fault.Diagnostics{ownedError(def, s.Relay.Span, "read")}
+	}
+	if ast.SessionOf(s.Relay.Name) != "" {
+		return nil, fault.Diagnostics{catalog.PrivateToSession(s.Relay.Name, s.Relay.Span)}
 	}
 	plan.Updating = g.catalog.UpdatingTable(s.Relay.Name) != nil
 	if s.Rate != nil {

@@ -107,6 +107,8 @@ func (b *SetTransactionState) apply(s *State, c *Command) (*State, Result) {
 	switch b.To {
 	case TransactionCommitting:
 		return s.commit(c, t, b.Frozen)
+	case TransactionOpen:
+		return s.reopen(t)
 	case TransactionCommitted:
 		if t.Progress != t.Count {
 			return s, refused(fault.TransactionState, fmt.Sprintf("only %d of %d operations are applied", t.Progress, t.Count))
@@ -147,12 +149,28 @@ func (s *State) finish(c *Command, t *Transaction, b *SetTransactionState) *Stat
 	next := s.withTransaction(&done)
 	next.openCount--
 	next.openBytes -= t.SourceBytes
-	if d, exists := s.Domains[t.Domain]; exists && d.Committing == t.ID {
-		free := *d
-		free.Committing = ident.Reference{}
-		next = next.withDomain(&free)
+	return next.withoutFence(t)
+}
+
+// reopen undoes commit, unless a step has been applied.
+func (s *State) reopen(t *Transaction) (*State, Result) {
+	if t.Progress > 0 {
+		return s, refused(fault.TransactionState, fmt.Sprintf("%d operations are applied already", t.Progress))
 	}
-	return next
+	open := *t
+	open.State, open.Commit = TransactionOpen, ident.Reference{}
+	open.Frozen, open.Staged, open.Report = nil, nil, nil
+	return s.withTransaction(&open).withoutFence(t), Result{Verdict: Applied, Outcome: Outcome{Transaction: t.ID}}
+}
+
+func (s *State) withoutFence(t *Transaction) *State {
+	d, exists := s.Domains[t.Domain]
+	if !exists || d.Committing != t.ID {
+		return s
+	}
+	free := *d
+	free.Committing = ident.Reference{}
+	return s.withDomain(&free)
 }
 
 // admitStep judges whether the effect is the next one of its transaction. One that is applied already is not applied again.

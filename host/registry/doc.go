@@ -28,7 +28,7 @@
 //	  └── EXPIRED   (idle limit passed; its proposer knows that no session is bound)
 //
 // COMMITTED, FAILED, REVERTED and EXPIRED are tombstones until their retention ends. While a transaction is COMMITTING its domain is
-// fenced: no other command changes the domain's models or lifecycle.
+// fenced: no other command changes the domain's models or lifecycle. It can return to OPEN until its first step is applied.
 //
 // # Clocks
 //

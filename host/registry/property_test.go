@@ -103,7 +103,7 @@ func TestTransactionsMoveLegally(t *testing.T) {
 	// req: G-055
 	legal := map[registry.TransactionState][]registry.TransactionState{
 		registry.TransactionOpen:       {registry.TransactionCommitting, registry.TransactionReverted, registry.TransactionExpired},
-		registry.TransactionCommitting: {registry.TransactionCommitted, registry.TransactionFailed},
+		registry.TransactionCommitting: {registry.TransactionCommitted, registry.TransactionFailed, registry.TransactionOpen},
 	}
 	w := newWorld(t, registry.DefaultLimits())
 	id := ident.NewReference(w.state.Now.UnixMilli(), [10]byte{0: 1, 9: 0xff})

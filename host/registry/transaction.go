@@ -38,7 +38,7 @@ func (t TransactionState) Finished() bool { return t >= TransactionCommitted }
 // legalMoves is the whole state machine: drawn in the package comment.
 var legalMoves = map[TransactionState][]TransactionState{
 	TransactionOpen:       {TransactionCommitting, TransactionReverted, TransactionExpired},
-	TransactionCommitting: {TransactionCommitted, TransactionFailed},
+	TransactionCommitting: {TransactionCommitted, TransactionFailed, TransactionOpen},
 }
 
 // Operation is the number of a statement in its transaction, from 1.

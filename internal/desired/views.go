@@ -17,9 +17,9 @@ func declared(definitions []ast.Definition) []ast.Definition {
 	return slices.DeleteFunc(slices.Clone(definitions), isOwned)
 }
 
-// isOwned reports whether def, which may be nil, belongs to a table, a view or a mirror.
+// isOwned reports whether def, which may be nil, belongs to a table, a view, a mirror or a session.
 func isOwned(def ast.Definition) bool {
-	return ast.IsGenerated(def) || def != nil && def.Head().MemberOf != ""
+	return ast.IsGenerated(def) || def != nil && (def.Head().MemberOf != "" || ast.SessionOf(def.DefName()) != "")
 }
 
 // generatedFrom returns the parts of the valid tables and views of a file.

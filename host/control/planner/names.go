@@ -5,6 +5,7 @@ package planner
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -114,7 +115,11 @@ func (r *resolver) alter(s ast.Alter) *ast.Alter {
 	s.Ops = slices.Clone(s.Ops)
 	for i, op := range s.Ops {
 		if op.Verb == ast.RenameTo {
-			s.Ops[i].Value = r.unqualified(op.Value.(ast.Ident))
+			to := r.unqualified(op.Value.(ast.Ident))
+			s.Ops[i].Value = to
+			if strings.HasPrefix(string(s.Name.Name), ast.TemporaryPrefix) {
+				r.checkSameSession(to, s.Name.Name)
+			}
 		}
 	}
 	needsTable := func(op ast.AlterOp) bool { return !slices.Contains(ast.VerbsOf(ident.KindView), op.Verb) }
@@ -150,12 +155,22 @@ func (r *resolver) drop(s ast.Drop) *ast.Drop {
 	return &s
 }
 
+// checkSameSession records an error if an object would expose the rows of a temporary or staged one.
+func (r *resolver) checkSameSession(reader ast.Ident, input ident.Name) {
+	if owner := ast.SessionOf(input); owner != "" && owner != ast.SessionOf(reader.Name) {
+		r.errs = append(r.errs, catalog.PrivateToSession(input, reader.Span))
+	}
+}
+
 // references checks the databases that a view names, and resolves the tables and views that NSPL names as
 // relays or schemas.
 func (r *resolver) references(stmt ast.Statement) ast.Statement {
 	if view, ok := stmt.(*ast.CreateView); ok {
 		if view.Compiled == nil {
 			r.errs = r.names.CheckDatabase(&ast.QueryStatement{Query: view.Query})
+			for _, input := range r.names.InputNames(view) {
+				r.checkSameSession(view.Name, input)
+			}
 		}
 		return stmt
 	}
@@ -168,6 +183,11 @@ func (r *resolver) references(stmt ast.Statement) ast.Statement {
 		}
 		return name
 	})
+	if def, ok := stmt.(ast.Definition); ok && !ast.InSchema(def.DefKind()) && !ast.IsGenerated(def) {
+		for _, used := range def.References() {
+			r.checkSameSession(ast.Ident{Span: def.Head().Name.Span}, resolve(used.Kind, used.Name))
+		}
+	}
 	changes := func(ref ast.Reference) bool { return resolve(ref.Kind, ref.Name) != ref.Name }
 	if def, ok := stmt.(ast.Definition); ok && slices.ContainsFunc(def.References(), changes) {
 		return resolve.Apply(r.names, def)

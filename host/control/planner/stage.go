@@ -36,7 +36,7 @@ func (d Domain) EditViews(view ident.Name, edit model.Option, stmts ...ast.State
 // change identifies the request. ok is false if the step is to be committed as it is.
 func (s Step) Staged(change ident.Reference) (_ Step, ok bool) {
 	staging := s.Change.Staging
-	if staging == nil || s.followed {
+	if staging == nil || s.followed || s.followsWrites() {
 		return s, false
 	}
 	pending := ast.PendingGeneration{Change: change.String(), User: s.Before.User}
@@ -52,6 +52,13 @@ func (s Step) Staged(change ident.Reference) (_ Step, ok bool) {
 	d.MemoryRoom = nil // the step has been admitted, and the old definitions are temporary
 	staged, bad := d.EditViews(staging.Views[0].Name, model.Stage(staging, pending), early...)
 	return staged, len(bad) == 0
+}
+
+// followsWrites reports whether the step ends by dropping a commit marker. The writes of its transaction
+// are then visible already, so it cannot wait for views.
+func (s Step) followsWrites() bool {
+	drop, ok := s.Statements[len(s.Statements)-1].(*ast.Drop)
+	return ok && !ast.MarkedTransaction(drop.Name.Name).IsZero()
 }
 
 // checkStaging handles a planned step whose views cannot be built before it takes effect. Their replays then cannot

@@ -55,6 +55,13 @@ func OtherDatabase(database ident.Domain, span fault.Span) fault.Diagnostic {
 		"connect to that database, or remove it from the name")
 }
 
+// PrivateToSession returns the error for the use of a temporary or staged object outside its session.
+func PrivateToSession(name ident.Name, span fault.Span) fault.Diagnostic {
+	return fault.At(fault.StageResolve, fault.SQLUnsupported, span,
+		"`"+ast.LastPart(string(name))+"` is temporary, so only its own session and temporary views can use it",
+		"use an ordinary table, or CREATE TEMP VIEW in that session")
+}
+
 // IndexedBy returns the table or view of def if that is an index, and otherwise nothing.
 func (c Catalog) IndexedBy(def ast.Definition) []ident.Ref {
 	if index, ok := def.(*ast.CreateIndex); ok {

@@ -3,6 +3,7 @@
 package ast
 
 import (
+	"regexp"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -50,3 +51,33 @@ func InNamespace(namespace, name string) ident.Name {
 
 // LastPart returns what follows the last dot of a name, or the whole name.
 func LastPart(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }
+
+// MarkerPrefix starts the last part of the name of a commit marker, which is the staged table whose row
+// decides a transaction. The ID of that transaction follows.
+const MarkerPrefix = "pg_commit_"
+
+// sessionName matches a session's tag, which has its process ID and its start in base 36.
+var sessionName = regexp.MustCompile(`^(?:` + TemporaryPrefix + `|` + StagingPrefix + `)(\d+_[0-9a-z]{11,13})[._]`)
+
+// SessionOf returns the tag of the session that owns a temporary or staged object, and otherwise "".
+func SessionOf(name ident.Name) string {
+	if BelongsToSession(string(name)) {
+		if match := sessionName.FindStringSubmatch(string(name)); match != nil {
+			return match[1]
+		}
+	}
+	return ""
+}
+
+// MarkedTransaction returns the transaction of which a table is the commit marker, or zero.
+func MarkedTransaction(table ident.Name) ident.Reference {
+	text, ok := strings.CutPrefix(LastPart(string(table)), MarkerPrefix)
+	if !ok || !strings.HasPrefix(string(table), StagingPrefix) {
+		return ident.Reference{}
+	}
+	id, err := ident.ParseReference(text)
+	if err != nil {
+		return ident.Reference{}
+	}
+	return id
+}

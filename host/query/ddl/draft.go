@@ -179,3 +179,17 @@ func (d *Draft) canExpand(view *ast.CreateView) bool {
 	}
 	return len(view.Key) == 0 && !ast.IsLetters(view) && !slices.ContainsFunc(view.References(), storesNoRows)
 }
+
+// hasOutdatedReaders reports whether the readers of a rebuilt view may still have its previous rows.
+func (d *Draft) hasOutdatedReaders(view ast.Reference) bool {
+	if view.Kind != ident.KindView {
+		return false
+	}
+	committed := d.committed.Catalog()
+	for part := range committed.Parts(ident.Ref{Domain: committed.Domain, Kind: view.Kind, Name: view.Name}) {
+		if part.Kind == ident.KindResultTable && ast.IsRetired(committed.Find(part)) {
+			return true
+		}
+	}
+	return false
+}

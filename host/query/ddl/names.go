@@ -63,6 +63,14 @@ func (n Names) exists(name ident.Name) bool {
 // Find returns the name of a table, view or index. If there is none, no object has the returned name.
 func (n Names) Find(written string) ident.Name { return n.search(written, n.exists) }
 
+// FindAll returns the result of Find for each mention.
+func (n Names) FindAll(mentions []Mention) (names []ident.Name) {
+	for _, m := range mentions {
+		names = append(names, n.Find(m.written().Text))
+	}
+	return names
+}
+
 func (n Names) search(written string, exists func(ident.Name) bool) ident.Name {
 	written = strings.ToLower(written)
 	if name, ok := n.qualified(written); ok {

@@ -203,7 +203,7 @@ func (r *Resolver) isCurrent(name ident.Name) bool {
 	stored := r.Draft.Stored(def)
 	r.current[name] = stored != nil && !r.Written(stored.DefName())
 	for _, used := range def.References() {
-		if ast.IsSQL(used.Kind) && !r.isCurrent(used.Name) {
+		if ast.IsSQL(used.Kind) && (!r.isCurrent(used.Name) || r.Draft.hasOutdatedReaders(used)) {
 			r.current[name] = false
 		}
 	}

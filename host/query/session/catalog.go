@@ -76,6 +76,9 @@ func (s *session) visibleActivity(ctx context.Context) ([]activity.Status, error
 // visibleDefinitions returns what the catalog shows, including the definitions that were queued.
 func (s *session) visibleDefinitions(ctx context.Context) (*pgcatalog.Definitions, error) {
 	if s.translatesNames() {
+		if err := s.awaitPrepared(ctx, ident.RightRead, nil); err != nil {
+			return nil, err
+		}
 		draft, err := s.currentDraft(ctx, ident.RightRead)
 		if err != nil {
 			return nil, err

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -33,19 +34,13 @@ func ownerTagOf(status activity.Status) string {
 	return fmt.Sprint(status.ProcessID, "_", strconv.FormatInt(status.SessionStartNS, 36))
 }
 
-// isOwnedBy reports whether an object is in a namespace of the session with a tag.
-func isOwnedBy(name ident.Name, tag string) bool {
-	return strings.HasPrefix(string(name), ast.TemporaryPrefix+tag+".") ||
-		strings.HasPrefix(string(name), ast.StagingPrefix+tag+"_")
-}
-
 // sessionObjects returns the tables and views of a domain, which may be nil, that belong to sessions.
 func sessionObjects(d *registry.Domain) (keys []registry.Key) {
 	if d == nil {
 		return nil
 	}
 	for key := range d.Definitions.All() {
-		if ast.IsSQL(key.Kind) && ast.BelongsToSession(string(key.Name)) {
+		if ast.IsSQL(key.Kind) && ast.SessionOf(key.Name) != "" {
 			keys = append(keys, key)
 		}
 	}
@@ -63,7 +58,7 @@ func (s *session) dropOwned(prefix string) {
 	ctx, cancel := osclock.WithTimeout(context.Background(), revertTimeout)
 	defer cancel()
 	owned := slices.DeleteFunc(sessionObjects(s.config.Control.State().Domains[s.domain]), func(key registry.Key) bool {
-		return !strings.HasPrefix(string(key.Name), prefix) || !isOwnedBy(key.Name, s.ownerTag)
+		return !strings.HasPrefix(string(key.Name), prefix) || ast.SessionOf(key.Name) != s.ownerTag
 	})
 	if err := s.newInternalSession(s.options.User, s.domain).dropLeftovers(ctx, owned); err != nil {
 		for _, key := range owned {
@@ -81,7 +76,7 @@ func (v *Service) CleanUp(ctx context.Context) {
 	defer cancel()
 	for _, d := range v.config.Control.State().Domains {
 		if err := v.cleanUpDomain(ctx, d); err != nil && ctx.Err() == nil {
-			v.config.Logger.Warn("cannot yet remove the tables of an ended session", "domain", d.Name, "error", err)
+			v.config.Logger.Warn("cannot yet finish the commit or remove the tables of an ended session", "domain", d.Name, "error", err)
 		}
 	}
 }
@@ -100,7 +95,7 @@ func (v *Service) cleanUpDomain(ctx context.Context, d *registry.Domain) error {
 		tag := ownerTagOf(status)
 		objects = slices.DeleteFunc(objects, func(key registry.Key) bool {
 			_, abandoned := v.abandoned.Load(key.Name)
-			return !abandoned && isOwnedBy(key.Name, tag)
+			return !abandoned && ast.SessionOf(key.Name) == tag
 		})
 	}
 	state := v.config.Control.State()
@@ -117,7 +112,9 @@ func (s *session) dropLeftovers(ctx context.Context, objects []registry.Key) err
 	if len(objects) == 0 {
 		return nil
 	}
-	state, err := s.settleTransactions(ctx, objects)
+	// A session that only seems to have failed could still add a marker and commit its writes. So a
+	// transaction without a marker is reverted last, after the drops have made it invalid.
+	state, err := s.settleTransactions(ctx, objects, false)
 	if err != nil {
 		return err
 	}
@@ -137,11 +134,15 @@ func (s *session) dropLeftovers(ctx context.Context, objects []registry.Key) err
 		}
 		s.abandoned.Delete(key.Name)
 	}
-	return nil
+	_, err = s.settleTransactions(ctx, objects, true)
+	return err
 }
 
 // settleTransactions returns a state in which the transactions that name one of the objects have ended.
-func (s *session) settleTransactions(ctx context.Context, objects []registry.Key) (*registry.State, error) {
+// Open ones without a marker count only if revertUnmarked is set.
+func (s *session) settleTransactions(
+	ctx context.Context, objects []registry.Key, revertUnmarked bool,
+) (*registry.State, error) {
 	namesObject := func(stmt ast.Statement) bool {
 		var name ast.Ident
 		switch stmt := stmt.(type) {
@@ -160,9 +161,14 @@ func (s *session) settleTransactions(ctx context.Context, objects []registry.Key
 		}
 		var unfinished *registry.Transaction
 		for _, t := range state.Transactions() {
-			if t.Domain == s.domain && !t.State.Finished() && slices.ContainsFunc(parseQueued(queuedTexts(t)), namesObject) {
+			counts := t.State == registry.TransactionCommitting || revertUnmarked && t.State == registry.TransactionOpen
+			if t.Domain == s.domain && counts && slices.ContainsFunc(parseQueued(queuedTexts(t)), namesObject) {
 				unfinished = t
 			}
+		}
+		prepared, marker := control.Prepared(state, s.domain)
+		if slices.Contains(objects, registry.Key{Kind: ident.KindTable, Name: marker}) {
+			unfinished = prepared
 		}
 		if unfinished == nil {
 			return state, nil
@@ -173,14 +179,5 @@ func (s *session) settleTransactions(ctx context.Context, objects []registry.Key
 		if err := cmp.Or(err, osclock.Wait(ctx, delay.Next())); err != nil {
 			return nil, err
 		}
-	}
-}
-
-// awaitRecovery lets a new session see all or nothing of a commit that a failure has interrupted.
-func (s *session) awaitRecovery(ctx context.Context) {
-	if d := s.latest.domain; slices.ContainsFunc(sessionObjects(d), isMarker) {
-		ctx, cancel := osclock.WithTimeout(ctx, revertTimeout)
-		defer cancel()
-		_ = s.cleanUpDomain(ctx, d) // CleanUp tries again, and logs the error
 	}
 }

@@ -5,11 +5,15 @@ package session
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
+	"time"
 
+	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/query/ddl"
@@ -21,31 +25,21 @@ import (
 //
 // The writes include the marker's row, so their commit decides the transaction. If the session fails
 // afterwards, another finds the row and commits the definitions. If it finds none, it inserts one that
-// aborts, with which a delayed commit conflicts.
+// aborts, with which a delayed commit conflicts. See also control.Prepared.
 
-const (
-	// markerPrefix starts the last part of a marker's name. The transaction of the control plane follows.
-	markerPrefix  = "pg_commit_"
-	markerColumns = "(id int PRIMARY KEY, committed boolean)"
-)
+const markerColumns = "(id int PRIMARY KEY, committed boolean)"
 
-// markedTransaction returns the transaction for which a table is the marker, or zero.
-func markedTransaction(table ident.Name) ident.Reference {
-	text, ok := strings.CutPrefix(ast.LastPart(string(table)), markerPrefix)
-	id, err := ident.ParseReference(text)
-	if !ok || err != nil {
-		return ident.Reference{}
-	}
-	return id
-}
-
-func isMarker(key registry.Key) bool { return !markedTransaction(key.Name).IsZero() }
+func isMarker(key registry.Key) bool { return !ast.MarkedTransaction(key.Name).IsZero() }
 
 // commitWithMarker commits the writes and then the definitions.
 func (s *session) commitWithMarker(ctx context.Context) error {
 	t := &s.txn
 	if err := s.addMarker(ctx); err != nil {
 		return unlocated(err)
+	}
+	// The marker excludes other changes, so definitions that are valid now will stay so.
+	if err := s.checkDefinitions(ctx); err != nil {
+		return err
 	}
 	err := s.commitFencedWrites(ctx)
 	if err != nil && codeOf(err) != fault.WriteUncertain {
@@ -57,8 +51,8 @@ func (s *session) commitWithMarker(ctx context.Context) error {
 			return nil
 		}
 		err = query.NewError(fault.WriteUncertain,
-			"the writes were committed, but the definitions were not yet: "+query.Diagnose(err)[0].Message,
-			"see SHOW TRANSACTIONS; if they have become invalid, new tables get names that start with recovered_")
+			"the writes were committed, but the definitions are not yet in effect: "+query.Diagnose(err)[0].Message,
+			"the server keeps trying; SHOW TRANSACTIONS has the outcome")
 	}
 
 	// Only the marker can tell whether the definitions may be reverted, so that is left to settle.
@@ -66,13 +60,59 @@ func (s *session) commitWithMarker(ctx context.Context) error {
 	return err
 }
 
+// preparedByOther returns the transaction of another session that may have committed only its writes, if
+// its definitions affect one of some relations. An empty list stands for all of them.
+func (s *session) preparedByOther(graph *model.Graph, relations []ident.Name) *registry.Transaction {
+	t, _ := control.Prepared(s.config.Control.State(), s.domain)
+	if t == nil || t.ID == s.txn.definitions || s.txn.snapshot != nil || s.isInternal {
+		return nil
+	}
+	isUnknown := func(name ident.Name) bool { return graph.Catalog().InputKind(name) == ident.KindNone }
+	if len(relations) == 0 || s.keepsSnapshot() || slices.ContainsFunc(relations, isUnknown) ||
+		changesOf(graph, parseQueued(queuedTexts(t))).affectAny(graph, relations) {
+		return t
+	}
+	return nil
+}
+
+// awaitPrepared waits while preparedByOther finds a transaction for the relations that a statement names.
+// Nobody who has seen the writes of a transaction can therefore see the definitions from before it.
+func (s *session) awaitPrepared(ctx context.Context, right ident.Right, mentions []ddl.Mention) error {
+	if t, _ := control.Prepared(s.config.Control.State(), s.domain); t == nil {
+		return nil
+	}
+	deadline, delay := osclock.After(busyWait), osclock.Backoff{Min: time.Millisecond, Max: 100 * time.Millisecond}
+	for {
+		at, err := s.currentRevision(ctx, right)
+		if err != nil {
+			return err
+		}
+		t := s.preparedByOther(at.graph, s.namesIn(at.graph.Catalog()).FindAll(mentions))
+		switch {
+		case t == nil:
+			return nil
+		case deadline.Left() <= 0 || at.domain.Status != registry.Running:
+			return errPrepared(t)
+		case osclock.Wait(ctx, delay.Next()) != nil:
+			return context.Cause(ctx)
+		}
+	}
+}
+
+func errPrepared(t *registry.Transaction) error {
+	return query.NewError(fault.QueryInterrupted,
+		"transaction "+t.ID.String()+" is still committing definitions that the statement may need",
+		"try again; it can only finish while the domain runs")
+}
+
 func (s *session) addMarker(ctx context.Context) error {
 	table := ast.CreateTable{Text: ast.SQLText{Value: markerColumns}}
-	table.Name.Name = ident.Name(markerPrefix + s.txn.definitions.String())
+	table.Name.Name = ident.Name(ast.MarkerPrefix + s.txn.definitions.String())
 	marker, err := s.createStaged(ctx, table)
 	if err != nil {
 		return err
 	}
+	s.txn.hasMarker = true
 	if _, err := s.queue(ctx, "DROP TABLE "+ddl.Quote(marker)); err != nil {
 		return err
 	}
@@ -84,22 +124,18 @@ func (s *session) addMarker(ctx context.Context) error {
 	return err
 }
 
-// markerOf returns the marker of an open transaction of the control plane, or "".
-func markerOf(t *registry.Transaction) ident.Name {
-	texts := queuedTexts(t)
-	for _, stmt := range parseQueued(texts[max(len(texts)-1, 0):]) {
-		if drop, ok := stmt.(*ast.Drop); ok && markedTransaction(drop.Name.Name) == t.ID {
-			return drop.Name.Name
-		}
-	}
-	return ""
-}
-
 // settle ends an open transaction whose session has failed. It commits if its marker says so.
 func (s *session) settle(ctx context.Context, t *registry.Transaction) error {
-	committed, err := s.decideMarker(ctx, markerOf(t))
+	state, err := s.config.Control.ConfirmedState(ctx)
 	if err != nil {
 		return err
+	}
+	committed := false
+	if prepared, marker := control.Prepared(state, t.Domain); prepared != nil && prepared.ID == t.ID {
+		committed, err = s.decideMarker(ctx, marker)
+		if err != nil {
+			return err
+		}
 	}
 	if committed {
 		commit := control.Request{User: t.Owner, Domain: t.Domain, Text: "COMMIT", Transaction: t.ID, Attach: true}
@@ -130,7 +166,8 @@ func (s *session) decideMarker(ctx context.Context, marker ident.Name) (committe
 }
 
 // rescueStaged renames the staged tables beside a marker, if its writes are committed
-// although its definitions have failed. They may have the only copy of some rows.
+// although its definitions have failed. That takes a change that the marker does not exclude, such as a
+// REVOKE. The tables may have the only copy of some rows.
 func (s *session) rescueStaged(ctx context.Context, marker ident.Name, objects []registry.Key) error {
 	committed, err := s.decideMarker(ctx, marker)
 	if err != nil || !committed {

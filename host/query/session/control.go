@@ -231,13 +231,24 @@ func (s *session) checkDefinitions(ctx context.Context) error {
 	if err != nil {
 		return unlocated(err)
 	}
-	var report struct{ Completeness string }
-	if json.Unmarshal(out.JSON, &report) == nil && report.Completeness != "COMPLETE" {
-		return query.NewError(fault.TransactionIncomplete,
-			"the queued definitions are incomplete, so nothing was committed",
-			"DESCRIBE TRANSACTION before COMMIT shows what is missing")
+	var report struct {
+		Completeness, State string
+		Diagnostics         []struct{ Message string }
 	}
-	return nil
+	if err := json.Unmarshal(out.JSON, &report); err != nil {
+		return err
+	}
+	switch {
+	case report.State != registry.TransactionOpen.String():
+		return errDefinitionsLost()
+	case report.Completeness == "COMPLETE":
+		return nil
+	}
+	message := "the queued definitions are incomplete, so nothing was committed"
+	if len(report.Diagnostics) > 0 {
+		message += ": " + report.Diagnostics[0].Message
+	}
+	return query.NewError(fault.TransactionIncomplete, message, "DESCRIBE TRANSACTION before COMMIT shows what is missing")
 }
 
 // commitDefinitionsEarly commits the queued definitions for a statement that may depend on them.

@@ -31,6 +31,11 @@ func (s *session) prepareEarlyCommit(ctx context.Context) (relationChanges, erro
 	t, statements := &s.txn, parseQueued(s.txn.queued)
 	t.original = cmp.Or(t.original, graph)
 	changes := changesOf(graph, statements)
+	if s.translatesNames() && t.explicit {
+		if err := t.checkEarlyReplacements(changes); err != nil {
+			return changes, err
+		}
+	}
 	if err := t.checkEarlyDrops(graph, changes); err != nil {
 		return changes, err
 	}
@@ -38,6 +43,19 @@ func (s *session) prepareEarlyCommit(ctx context.Context) (relationChanges, erro
 		return changes, err
 	}
 	return changes, s.commitFence(ctx, t.definitions, statements)
+}
+
+// checkEarlyReplacements fails if the changes drop, rename or replace a relation from before the
+// transaction. In PostgreSQL's dialect, ROLLBACK must restore that.
+func (t *transaction) checkEarlyReplacements(changes relationChanges) error {
+	for _, name := range slices.Sorted(maps.Keys(changes.replaced)) {
+		if ast.SessionOf(name) == "" && t.original.Catalog().Relation(name) != nil {
+			return query.NewError(fault.TransactionActive,
+				"this statement needs the queued definitions committed, and ROLLBACK could not undo "+changes.replaced[name],
+				"COMMIT before this statement")
+		}
+	}
+	return nil
 }
 
 // checkEarlyDrops fails if the changes drop, rename or reset a relation that the buffered writes have

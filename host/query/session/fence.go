@@ -112,6 +112,9 @@ func (s *session) awaitFence(ctx context.Context, fenced writelog.Outcome, table
 		if ended && !s.replacementPending(state, table) {
 			return state, nil
 		}
+		if s.txn.hasMarker { // the holder cannot commit before this transaction has ended
+			break
+		}
 		if osclock.Wait(ctx, delay.Next()) != nil {
 			return nil, context.Cause(ctx)
 		}

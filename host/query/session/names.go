@@ -95,6 +95,11 @@ func (p *planned) translate(ctx context.Context) (revision, error) {
 	if p.mentions == nil {
 		p.mentions = ddl.Mentions(p.written)
 	}
+	if len(p.mentions) > 0 {
+		if err := p.session.awaitPrepared(ctx, p.right, p.mentions); err != nil {
+			return revision{}, err
+		}
+	}
 	at, bindings, err := p.session.bindNames(ctx, p.right, p.mentions)
 	if err == nil && !slices.Equal(bindings, p.bindings) {
 		p.stmt, p.bindings, p.options.CacheKey = bindings.Apply(p.written), bindings, bindings.CacheKey(p.text)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/query/ddl"
@@ -132,7 +133,7 @@ func (p *planned) compile(at revision) (compiled plan, err error) {
 		compiled.parameters, compiled.columns = explained.Parameters(), textColumns("QUERY PLAN")
 		if stmt.Analyze {
 			compiled.analyzed = explained
-			return compiled, nil
+			return compiled, p.session.checkPrivate(explained.Relations())
 		}
 		compiled.explanation, err = executor.Explain(graph, q, p.options)
 		return compiled, err
@@ -157,7 +158,28 @@ func (p *planned) compile(at revision) (compiled plan, err error) {
 		return plan{}, err
 	}
 	compiled.parameters, compiled.columns = p.markUses(described.Parameters()), described.Columns()
-	return compiled, nil
+	return compiled, p.session.checkPrivate(compiled.relations())
+}
+
+// relations returns the tables and views that a query, subscription or write uses.
+func (c plan) relations() []ident.Name {
+	switch {
+	case c.query != nil:
+		return c.query.Relations()
+	case c.subscription != nil:
+		return []ident.Name{c.subscription.Relation()}
+	}
+	return c.write.Relations()
+}
+
+// checkPrivate fails if one of the relations is a temporary or staged object of another session.
+func (s *session) checkPrivate(relations []ident.Name) error {
+	for _, name := range relations {
+		if owner := ast.SessionOf(name); owner != "" && owner != s.ownerTag && !s.isInternal {
+			return unlocated(fault.Diagnostics{catalog.PrivateToSession(name, fault.Span{})})
+		}
+	}
+	return nil
 }
 
 // refresh checks the privilege, and brings the plan up to date. It keeps the types that the client knows.

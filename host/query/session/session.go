@@ -117,6 +117,8 @@ type session struct {
 	ownerTag     string
 	ownsObjects  bool
 	stagedTables int
+	// isInternal means that no client has sent its statements. They can use the objects of any session.
+	isInternal bool
 }
 
 // A revision is a domain with the graph of its definitions. Both are nil without a domain.
@@ -148,9 +150,6 @@ func (v *Service) Open(ctx context.Context, options query.SessionOptions) (query
 	s.useSettings(initial)
 	s.txn.settings = initial
 	s.ownerTag = ownerTagOf(v.config.Activity.Local(options.ProcessID))
-	if s.translatesNames() {
-		s.awaitRecovery(ctx)
-	}
 	s.reportDatabase()
 	return s, nil
 }
@@ -175,6 +174,7 @@ func (v *Service) newSession(options query.SessionOptions, domain ident.Domain) 
 func (v *Service) newInternalSession(user ident.Name, domain ident.Domain) *session {
 	s := v.newSession(query.SessionOptions{User: user}, domain)
 	s.settings, s.txn.settings = defaultSettings, defaultSettings
+	s.isInternal = true
 	return s
 }
 

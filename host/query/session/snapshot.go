@@ -64,14 +64,29 @@ func (s *session) pinEpochs(
 		if waited {
 			s.config.Activity.SetWaiting(s.options.ProcessID, "")
 		}
+		if err == nil {
+			err = s.releaseIfPrepared(snapshot, at, relations)
+		}
 		return &sharedSnapshot{snapshot: snapshot}, err
 	}
 	snapshot, err := s.config.Store.SnapshotDomain(ctx, at.domain, relations)
+	if err == nil {
+		err = s.releaseIfPrepared(snapshot, at, relations)
+	}
 	if err != nil {
 		return nil, err
 	}
 	t.snapshot, t.revision = &sharedSnapshot{snapshot: snapshot}, at
 	return t.snapshot.share(), nil
+}
+
+// releaseIfPrepared fails if a new snapshot may have the writes of a transaction, but not its definitions.
+func (s *session) releaseIfPrepared(snapshot query.Snapshot, at revision, relations []ident.Name) error {
+	if t := s.preparedByOther(at.graph, relations); t != nil {
+		snapshot.Release()
+		return errPrepared(t)
+	}
+	return nil
 }
 
 // continuesAfter reports whether the transaction can have further statements, for which the reads of the

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -30,7 +31,11 @@ func (s *session) createStaged(ctx context.Context, table ast.CreateTable) (iden
 	namespace := fmt.Sprint(ast.StagingPrefix, s.ownerTag, "_", s.stagedTables)
 	table.Name.Name, table.Writable = ast.InNamespace(namespace, ast.LastPart(string(table.DefName()))), true
 	s.txn.hasStaged, s.ownsObjects = true, true
-	if _, err := s.newInternalSession(s.options.User, s.domain).send(ctx, print.Statement(&table)); err != nil {
+	out, err := s.newInternalSession(s.options.User, s.domain).send(ctx, print.Statement(&table))
+	if out.Disposition == control.Unknown { // it may appear after the rollback has looked for it
+		s.abandoned.Store(table.DefName(), true)
+	}
+	if err != nil {
 		return "", unlocated(err)
 	}
 	s.txn.releaseOutdatedSnapshot()

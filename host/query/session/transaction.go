@@ -58,6 +58,8 @@ type transaction struct {
 	drafted int
 	// hasStaged means that the transaction may leave staged tables behind.
 	hasStaged bool
+	// hasMarker is set once COMMIT has created the commit marker.
+	hasMarker bool
 	// writeSavepoint is session.lastSavepoint at the last write that has not been undone.
 	writeSavepoint int
 	// original is the graph before the first early commit of definitions, or nil.
@@ -159,17 +161,17 @@ func (s *session) commit(ctx context.Context) error {
 // fence, which is committed with the writes, keeps other writers out of the replaced table in between.
 func (s *session) commitChanges(ctx context.Context) error {
 	t := &s.txn
+	visible := t.writes.HasVisibleWrites()
 	if t.hasWrites() {
 		if err := s.authorize(ctx, ident.RightWrite); err != nil {
 			return err
 		}
+		if visible && !t.definitions.IsZero() && len(t.queued) > 0 && s.translatesNames() {
+			return s.commitWithMarker(ctx)
+		}
 		if err := s.checkDefinitions(ctx); err != nil {
 			return err
 		}
-	}
-	visible := t.writes.HasVisibleWrites()
-	if visible && len(t.queued) > 0 && s.translatesNames() {
-		return s.commitWithMarker(ctx)
 	}
 	if err := s.commitFencedWrites(ctx); err != nil {
 		return err
