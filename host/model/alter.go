@@ -67,6 +67,11 @@ func (a *alteration) missing(part, hint string) {
 }
 
 func (a *alteration) apply() {
+	if a.op.Verb == ast.SetLabels {
+		head := a.def.Head()
+		head.Labels = head.Labels.With(a.op.Value.(ast.Labels))
+		return
+	}
 	switch def := a.def.(type) {
 	case *ast.CreateSchema:
 		a.schema(def)

@@ -64,6 +64,7 @@ func (a *alteration) redeclare(table *ast.CreateTable, source *descriptor.Source
 	if len(errs) == 0 {
 		declared := astutil.CloneWithoutSpans(tree.(ast.Definition)).(*ast.CreateTable)
 		table.Columns, table.Key, table.Text = declared.Columns, declared.Key, declared.Text
+		table.ForeignKeys = declared.ForeignKeys
 		if source != nil {
 			table, errs = infer.WithInferred(table, source)
 		}

@@ -89,6 +89,8 @@ type Call struct {
 	// Reserve, if not nil, is called with the bytes that a transaction keeps in memory as it grows. Its error
 	// fails the statement. The session sets it.
 	Reserve func(bytes int) error
+	// Drawn, if not nil, is called with the last value that a write has taken from a sequence. The session sets it.
+	Drawn func(sequence string, last int64)
 	// SpillBytes is the size above which a transaction moves to a temporary file. The session sets it. It is
 	// 0 during a rolling upgrade, when the write log takes only what fits in one request.
 	SpillBytes int

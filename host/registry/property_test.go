@@ -171,7 +171,7 @@ func everyMove(t *testing.T, legal map[registry.TransactionState][]registry.Tran
 		if got, kept := next.Transaction(id); !kept || got.State != want {
 			t.Fatalf("from %s to %s: %+v, want %s", from.State, to, got, want)
 		}
-		if want != from.State {
+		if want != from.State && want != registry.TransactionOpen { // the search has started there
 			everyMove(t, legal, next, id)
 		}
 	}

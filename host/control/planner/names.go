@@ -122,7 +122,9 @@ func (r *resolver) alter(s ast.Alter) *ast.Alter {
 			}
 		}
 	}
-	needsTable := func(op ast.AlterOp) bool { return !slices.Contains(ast.VerbsOf(ident.KindView), op.Verb) }
+	needsTable := func(op ast.AlterOp) bool {
+		return op.Verb != ast.SetLabels && !slices.Contains(ast.VerbsOf(ident.KindView), op.Verb)
+	}
 	if _, isView := r.names.Relation(s.Name.Name).(*ast.CreateView); isView && s.Kind == ident.KindTable &&
 		!slices.ContainsFunc(s.Ops, needsTable) {
 		s.Kind = ident.KindView

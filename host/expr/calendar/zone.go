@@ -160,3 +160,12 @@ func ToLocal(t int64, z Zone) (int64, error) { return instant(z.wall(t)) }
 func FromLocal(wall int64, z Zone) (int64, error) {
 	return instant(z.Instant(time.Unix(0, wall).UTC()))
 }
+
+// Abbreviation returns what the zone is called at an instant, such as CEST. It is empty for a bare offset.
+func (z Zone) Abbreviation(t time.Time) string {
+	name, _ := t.In(z.location).Zone()
+	if fixedOffset.MatchString(name) {
+		return ""
+	}
+	return name
+}

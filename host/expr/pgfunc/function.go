@@ -34,8 +34,10 @@ type Call struct {
 	Args []string
 	Ints []int64
 
-	// pattern is the regular expression of the previous row.
-	pattern *pattern
+	// searcher has the regular expression of the previous row, and template its templateText.
+	searcher     *searcher
+	template     []templatePart
+	templateText string
 }
 
 // A Function is a kernel of compiled SQL, which is not called for rows with a null argument.
@@ -60,8 +62,13 @@ var Functions = []Function{
 	{Signature: "sql_pg_product(x STRING, y STRING) STRING", Text: product},
 	{Signature: "sql_pg_quotient(x STRING, y STRING, scale I64) STRING", Text: quotient},
 	{Signature: "sql_pg_root(x STRING, scale I64) STRING", Text: squareRoot},
+	{Signature: "sql_pg_numeric(x STRING, y STRING, function STRING) STRING", Text: numericFunction},
+	{Signature: "sql_pg_fixed(x STRING, scale I64) STRING", Text: fixedFloat},
+	{Signature: "sql_pg_move_sign(s STRING, template STRING) STRING", Text: moveSign},
 	{Signature: "sql_pg_zone(name STRING) STRING", Text: zoneName},
 	{Signature: "sql_pg_to_timestamp(s STRING, format STRING) STRING", Text: toTimestamp},
+	{Signature: "sql_pg_time_to_char(t STRING, template STRING, zone STRING) STRING OPTIONAL", Text: timeToChar},
+	{Signature: "sql_pg_interval_to_char(v STRING, template STRING) STRING OPTIONAL", Text: intervalToChar},
 	{Signature: "sql_pg_justify(v STRING, unit STRING) STRING", Text: justify},
 	{Signature: "sql_pg_substr(s STRING, start I64, length I64) STRING", Text: substring},
 	{Signature: "sql_pg_split_part(s STRING, delimiter STRING, n I64) STRING", Text: splitPart},
@@ -71,11 +78,32 @@ var Functions = []Function{
 	{Signature: "sql_pg_reverse(s STRING) STRING", Text: reverse},
 	{Signature: "sql_pg_quote_literal(s STRING) STRING", Text: quoteLiteral},
 	{Signature: "sql_pg_format(format STRING, values STRING) STRING", Text: format},
+	{Signature: "sql_pg_quote_ident(s STRING) STRING", Text: quoteIdentifier},
+	{Signature: "sql_pg_digest(hex STRING, bits STRING) STRING", Text: digest},
+	{Signature: "sql_pg_escape(hex STRING) STRING", Text: escapeBytes},
+	{Signature: "sql_pg_backslashes(pattern STRING, escape STRING) STRING", Text: withBackslashes},
 	{Signature: "sql_pg_similar(pattern STRING) STRING", Text: similarPattern},
 	{Signature: "sql_pg_regexp(pattern STRING, flags STRING) STRING", Text: regexpSyntax},
 	{Signature: "sql_pg_regexp_match(s STRING, pattern STRING, flags STRING) LIST<STRING> OPTIONAL", List: regexpMatch},
 	{Signature: "sql_pg_regexp_split(s STRING, pattern STRING, flags STRING) LIST<STRING>", List: regexpSplit},
 	{Signature: "sql_pg_regexp_replace(s STRING, pattern STRING, to STRING, flags STRING) STRING", Text: regexpReplace},
+	{Signature: "sql_pg_regexp_matches(s STRING, pattern STRING, flags STRING) LIST<STRING>", List: regexpMatches},
+	{Signature: "sql_pg_regexp_count(s STRING, pattern STRING, start I64, flags STRING) STRING", Text: regexpCount},
+	{
+		Signature: "sql_pg_regexp_substr(s STRING, pattern STRING, start I64, n I64, flags STRING, part I64) STRING OPTIONAL",
+		Text:      regexpSubstring,
+	},
+	{
+		Signature: "sql_pg_regexp_instr(s STRING, pattern STRING, start I64, n I64, side I64, flags STRING, part I64) STRING",
+		Text:      regexpPosition,
+	},
+	{
+		Signature: "sql_pg_regexp_replace_nth(s STRING, pattern STRING, to STRING, start I64, n I64, flags STRING) STRING",
+		Text:      regexpReplaceNth,
+	},
+	{Signature: "sql_pg_json_object(keys STRING, values STRING) STRING", Text: jsonObjectOf},
+	{Signature: "sql_pg_json_strip_nulls(doc STRING) STRING", Text: onJSON(jsonStripNulls)},
+	{Signature: "sql_pg_jsonb_pretty(doc STRING) STRING", Text: onJSON(jsonbPretty)},
 	{Signature: "sql_pg_json_member(doc STRING, key STRING) STRING OPTIONAL", Text: onJSON(jsonMember)},
 	{Signature: "sql_pg_json_element(doc STRING, index I64, type STRING) STRING OPTIONAL", Text: onJSON(jsonElement)},
 	{Signature: "sql_pg_json_path(doc STRING, path STRING) STRING OPTIONAL", Text: onJSON(jsonPath)},

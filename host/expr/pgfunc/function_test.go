@@ -3,6 +3,7 @@
 package pgfunc
 
 import (
+	"slices"
 	"testing"
 	"unicode/utf8"
 
@@ -15,6 +16,7 @@ func FuzzFunctions(f *testing.F) {
 	for _, seed := range [][3]string{
 		{`{"a": [1e3, "\ud83d\ude00"]}`, "{a,-1}", "null"}, {"ab", "(a)(b){0}", `\2`}, {"é", `[^\w]*`, ""},
 		{"1.5 mons 02:03", "interval", ""}, {"2026-03-01T09:30+01", "timestamptz", "Asia/Tokyo"}, {"%2$-3L", `{"\"",NULL}`, ""},
+		{"2026-03-01 9:30", `YYYY-MM-DD" "FMHHth`, "UTC"}, {"1.5", "2.5", "power"},
 	} {
 		f.Add(seed[0], seed[1], seed[2], int64(-1))
 	}
@@ -23,7 +25,8 @@ func FuzzFunctions(f *testing.F) {
 			t.Skip()
 		}
 		for _, function := range Functions {
-			call := &Call{Row: &builtin.Row{Room: 1 << 20}, Args: []string{a, b, c, "g"}, Ints: []int64{n, n, n, n}}
+			call := &Call{Row: &builtin.Row{Room: 1 << 20}, Args: []string{a, b, c, "g", "", ""}}
+			call.Ints = slices.Repeat([]int64{n}, 7)
 			function.Run(call)
 			if call.Defect == nil && !utf8.Valid(call.Text) {
 				t.Errorf("%s returns %q", function.Signature, call.Text)

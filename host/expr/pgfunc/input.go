@@ -10,7 +10,10 @@ import (
 	"strings"
 )
 
-const whitespace = " \t\n\r\v\f"
+const (
+	whitespace  = " \t\n\r\v\f"
+	punctuation = "!\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~"
+)
 
 var (
 	integerSyntax = regexp.MustCompile(`^[+-]?\d+$`)

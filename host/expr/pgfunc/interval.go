@@ -43,12 +43,27 @@ var (
 	errInterval = unparsable("the text is not an interval such as 1 day 02:30:00 or P1DT2H30M")
 )
 
+// shortIntervals rewrites the forms of standard SQL, and terms without spaces or a leading zero.
+var shortIntervals = []struct {
+	syntax *regexp.Regexp
+	terms  string
+}{
+	{regexp.MustCompile(`^([+-]?)(\d+)-(0?\d|1[01])( |$)`), "$1$2 y $1$3 mon$4"},
+	{regexp.MustCompile(`(^| )([+-]?\d+) +([+-]?\d+:)`), "$1$2 d $3"},
+	{regexp.MustCompile(`(^| )\.(\d)`), "${1}0.$2"},
+	{regexp.MustCompile(`([dhm])(\d+[hms])\b`), "$1 $2"},
+}
+
 // ParseInterval reads numbers with units and an optional clock after them, or the format of ISO 8601.
 func ParseInterval(text string) (sum temporal.Interval, _ error) {
 	if match := isoInterval.FindStringSubmatch(text); match != nil {
 		text = withUnits("", match[1:], "y", "mon", "w", "d", "h", "m", "s")
 	}
 	text, ago := strings.CutSuffix(strings.TrimLeft(strings.ToLower(text), "@ "), " ago")
+
+	for _, form := range shortIntervals {
+		text = form.syntax.ReplaceAllString(text, form.terms)
+	}
 
 	// There is at least one term, and no unit occurs twice.
 	var seen []intervalUnit
@@ -108,13 +123,18 @@ func (u intervalUnit) times(whole, fraction float64) (_ temporal.Interval, fits 
 	return v, max(months, days) <= math.MaxInt32 && micros < 1<<53
 }
 
-// justify turns each 24 "hours" of an interval into a day, or each 30 "days" into a month.
+// justify turns each 24 "hours" of an interval into a day, or each 30 "days" into a month. The
+// unit "both" does both, and gives all three parts the same sign.
 func justify(c *Call) (string, error) {
 	v, err := sqltime.ParseInterval([]byte(c.Args[0]), true)
 	months, days, nanos := int64(v.Months), int64(v.Days), v.Nanoseconds
-	if c.Args[1] == "hours" {
+	if c.Args[1] == "both" {
+		months, days = 0, days+months*temporal.DaysPerMonth
+	}
+	if c.Args[1] != "days" {
 		days, nanos = carryOver(days, nanos, temporal.NanosPerDay)
-	} else {
+	}
+	if c.Args[1] != "hours" {
 		months, days = carryOver(months, days, temporal.DaysPerMonth)
 	}
 	if err != nil || max(months, -months, days, -days) > math.MaxInt32 {

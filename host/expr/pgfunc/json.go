@@ -231,3 +231,66 @@ func jsonKeys(_ *Call, doc *jsonValue) (keys []*string, _ error) {
 	}
 	return keys, nil
 }
+
+func jsonbPretty(c *Call, doc *jsonValue) (string, error) {
+	doc.write(c, "\n")
+	return "", nil
+}
+
+func jsonStripNulls(c *Call, doc *jsonValue) (string, error) {
+	doc.stripNulls()
+	doc.write(c, "")
+	return "", nil
+}
+
+// write writes v without any space if newline is empty. Otherwise that has the indentation of its line.
+func (v *jsonValue) write(c *Call, newline string) {
+	switch {
+	case c.Defect != nil:
+	case v.kind == jsonString:
+		c.Write(appendJSONString(nil, v.text()))
+	case v.kind < jsonArray:
+		c.Write([]byte(v.source))
+	default:
+		inner, colon, comma := "", ":", ""
+		if newline != "" {
+			inner, colon = newline+"    ", ": "
+		}
+		c.Write([]byte(v.source[:1]))
+		for _, part := range v.parts {
+			c.Write([]byte(comma + inner))
+			if v.kind == jsonObject {
+				c.Write(append(appendJSONString(nil, part.key), colon...))
+			}
+			part.write(c, inner)
+			comma = ","
+		}
+		c.Write([]byte(newline + v.source[len(v.source)-1:]))
+	}
+}
+
+// jsonObjectOf builds an object from an array of keys and one of values. If the second argument is
+// empty, the first has both in turn.
+func jsonObjectOf(c *Call) (string, error) {
+	keys, err := ParseArray(c.Args[0])
+	values, _ := ParseArray(c.Args[1])
+	if c.Args[1] == "" {
+		both := keys
+		keys = nil
+		for pair := range slices.Chunk(both, 2) {
+			keys, values = append(keys, pair[0]), append(values, pair[1:]...)
+		}
+	}
+	if err != nil || len(keys) != len(values) || slices.Contains(keys, nil) {
+		return "", invalid("each value needs one key, which cannot be null")
+	}
+	members := make([]string, len(keys))
+	for i, key := range keys {
+		value := []byte("null")
+		if values[i] != nil {
+			value = appendJSONString(nil, *values[i])
+		}
+		members[i] = fmt.Sprintf("%s : %s", appendJSONString(nil, *key), value)
+	}
+	return "{" + strings.Join(members, ", ") + "}", nil
+}

@@ -195,8 +195,8 @@ func (v *jsonValue) stripNulls() {
 	}
 }
 
-// jsonbEdit changes the value at a path. The mode is "delete", or tells by "true" and "false" whether
-// a missing value is created.
+// jsonbEdit changes the value at a path. The mode is "delete", inserts "before" or "after" it, or tells
+// by "true" and "false" whether a missing value is created.
 func jsonbEdit(c *Call, doc *jsonValue) (string, error) {
 	path, pathErr := ParseArray(c.Args[1])
 	value, valueErr := parseJSON(c.Args[2])
@@ -209,6 +209,7 @@ func jsonbEdit(c *Call, doc *jsonValue) (string, error) {
 
 	// Only the last step can create a value. If an earlier one is missing, nothing changes.
 	parent, mode := doc, c.Args[3]
+	inserts := mode == "before" || mode == "after"
 	for n, step := range path {
 		i, valid := parent.find(*step)
 		exists, last := i >= 0 && i < len(parent.parts), n == len(path)-1
@@ -216,12 +217,18 @@ func jsonbEdit(c *Call, doc *jsonValue) (string, error) {
 		switch {
 		case !valid && parent.kind == jsonArray:
 			return "", invalid("a step into a JSON array must be an integer")
-		case !valid, !exists && (!last || mode != "true"):
+		case !valid, !exists && (!last || mode != "true" && !inserts):
 			return doc.source, nil
 		case !last:
 			parent = parent.parts[i]
 		case !exists:
 			parent.parts = slices.Insert(parent.parts, min(max(i, 0), len(parent.parts)), value)
+		case inserts && parent.kind == jsonObject:
+			return "", invalid("the key exists already; use jsonb_set to replace its value")
+		case mode == "before":
+			parent.parts = slices.Insert(parent.parts, i, value)
+		case mode == "after":
+			parent.parts = slices.Insert(parent.parts, i+1, value)
 		case mode == "delete":
 			parent.parts = slices.Delete(parent.parts, i, i+1)
 		default:

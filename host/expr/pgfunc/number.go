@@ -5,6 +5,7 @@ package pgfunc
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"math/big"
 	"strconv"
 	"strings"
@@ -69,7 +70,11 @@ func quotient(c *Call) (string, error) {
 	if y.Sign() == 0 || c.Ints[2] > maxNumberBytes {
 		return "", errRange
 	}
-	return x.Quo(x, y).FloatString(int(c.Ints[2])), nil
+	text := x.Quo(x, y).FloatString(int(c.Ints[2]))
+	if x.Sign() != 0 && strings.Trim(text, "-0.") == "" {
+		return "", Error{&builtin.Defect{Overflow: true, Text: "the quotient is too small for a numeric; divide float8 values"}}
+	}
+	return text, nil
 }
 
 func squareRoot(c *Call) (string, error) {
@@ -79,4 +84,40 @@ func squareRoot(c *Call) (string, error) {
 	}
 	root := extended(0).SetRat(x)
 	return root.Sqrt(root).Text('f', int(c.Ints[1])), nil
+}
+
+// fixedFloat rounds a float8 to some decimal places for to_char, which shows only 15 of its digits.
+func fixedFloat(c *Call) (string, error) {
+	const maxDigits = 15
+	x, err := strconv.ParseFloat(c.Args[0], 64)
+	if err != nil || c.Ints[1] < 0 || c.Ints[1] >= maxDigits || !(math.Abs(x)+1 < math.Pow10(maxDigits-int(c.Ints[1]))) {
+		return "", errRange
+	}
+	text := strconv.FormatFloat(x, 'f', int(c.Ints[1]), 64)
+	if strings.TrimRight(text, "0.") == "-" { // a numeric cannot keep that sign
+		return "", errRange
+	}
+	return text, nil
+}
+
+// moveSign takes a result of to_char for a template without a sign, and applies the S, MI or PR of another.
+func moveSign(c *Call) (string, error) {
+	template, unpadded := strings.CutPrefix(c.Args[1], "FM")
+	digits := strings.TrimLeft(c.Args[0], " -")
+	padding := strings.Repeat(" ", max(len(c.Args[0])-len(digits)-1, 0))
+	sign, minus, opening, closing := "+", " ", " ", " "
+	if strings.Contains(c.Args[0], "-") {
+		sign, minus, opening, closing = "-", "-", "<", ">"
+	} else if unpadded {
+		minus, opening, closing = "", "", ""
+	}
+	switch {
+	case strings.HasPrefix(template, "S"):
+		return padding + sign + digits, nil
+	case strings.HasSuffix(template, "S"):
+		return padding + digits + sign, nil
+	case strings.HasSuffix(template, "MI"):
+		return padding + digits + minus, nil
+	}
+	return padding + opening + digits + closing, nil
 }

@@ -4,6 +4,7 @@ package pgfunc
 
 import (
 	"math"
+	"math/big"
 	"strconv"
 	"strings"
 	"time"
@@ -85,9 +86,30 @@ func AppendFloat(dst []byte, x float64, bits int) []byte {
 	case math.IsInf(x, -1):
 		return append(dst, "-Infinity"...)
 	case abs != 0 && abs < low || abs >= high:
-		return strconv.AppendFloat(dst, x, 'e', -1, bits)
+		return appendScientific(dst, x, bits)
 	}
 	return strconv.AppendFloat(dst, x, 'f', -1, bits)
+}
+
+// appendScientific appends the fewest digits that are nearer to x than to its neighbours. Package
+// strconv also takes those that lie exactly halfway, which only happens to large integers.
+func appendScientific(dst []byte, x float64, bits int) []byte {
+	text := strconv.FormatFloat(x, 'e', -1, bits)
+	if abs := math.Abs(x); abs < 1e6 || abs > 1e45 {
+		return append(dst, text...)
+	}
+	for digits := max(strings.IndexByte(strings.TrimPrefix(text, "-"), 'e')-1, 1); isHalfway(text, x, bits); digits++ {
+		text = strconv.FormatFloat(x, 'e', digits, bits)
+	}
+	return append(dst, text...)
+}
+
+// isHalfway reports whether a number lies exactly between x and another float.
+func isHalfway(number string, x float64, bits int) bool {
+	mirrored, _ := new(big.Rat).SetString(number)
+	mirrored.Sub(mirrored.Add(mirrored, mirrored), new(big.Rat).SetFloat64(x))
+	other, exact := mirrored.Float64()
+	return exact && other != x && (bits == 64 || float64(float32(other)) == other)
 }
 
 // AppendInterval uses the IntervalStyle postgres, in which a positive part after a negative one has a sign.

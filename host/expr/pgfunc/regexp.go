@@ -4,243 +4,337 @@ package pgfunc
 
 import (
 	"cmp"
+	"math"
 	"regexp"
+	"regexp/syntax"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/nervix-go/nervix/host/expr/builtin"
 )
 
 // A search cannot be interrupted, so the product of the sizes of its text and its pattern is bounded.
-const (
-	maxPatternBytes = 4 << 10
-	maxSearchSteps  = 1 << 26
-)
+const maxSearchSteps = 1 << 26
 
 var (
-	errPattern = invalid(`the regular expression is invalid, or has an unsupported part such as \1, \y or (?=`)
-	errGroups  = invalid("groups cannot be extracted if the regular expression has | or repeats a group")
-
-	// patternToken matches a bracket expression, an escape, a quantifier or one character.
-	patternToken = regexp.MustCompile(`(?s)^(?:\[\^?\]?(?:\[:\w+:\]|\\.|[^\]\\\[])*\]|\\.|\(\?:|` +
-		`(?:[*+?]|\{(?:1?\d)?\d(?:,(?:1?\d)?\d?)?\})\??|.)`)
-	bracketToken = regexp.MustCompile(`(?s)\[:\w+:\]|\\.`)
+	errSearch   = invalid("the text is too long for this regular expression")
+	errGroups   = invalid("groups cannot be extracted if the match can be divided among them in several ways")
+	errLazy     = invalid("a quantifier such as *? is not supported together with *, | or a repeated group")
+	errBoundary = invalid("boundaries of words are supported only in ASCII text")
+	errPosition = invalid("a position, occurrence or option of the search is out of range")
 )
 
-const (
-	alphanumerics = `\pL\p{Nl}\p{Nd}`
-	spaces        = `\t-\r \x{1680}\x{2000}-\x{2006}\x{2008}-\x{200a}\x{2028}\x{2029}\x{205f}\x{3000}`
-)
-
-// characterClasses has the content of a bracket expression of RE2 for each class.
-var characterClasses = map[string]string{
-	`\d`: `0-9`, `\s`: spaces, `\w`: "_" + alphanumerics, "[:digit:]": `0-9`, "[:space:]": spaces,
-	"[:alnum:]": alphanumerics, "[:alpha:]": `\pL\p{Nl}`, "[:xdigit:]": `0-9A-Fa-f`,
-}
-
-// A pattern is a regular expression of PostgreSQL, translated to RE2.
-type pattern struct {
-	source, flags, translated string
-	// lazy means that it has a quantifier such as *?, which changes the length of the whole match.
-	lazy bool
-	// ambiguous means that RE2 may divide a match among the groups in another way.
-	ambiguous bool
-
-	// compiled and instructions are set by Call.compile.
-	compiled     *regexp.Regexp
+// A searcher finds the matches of a pattern. As in POSIX, it prefers the longest, unless that is lazy.
+type searcher struct {
+	*pattern
 	instructions int
+	preferred    program
+	// opposite is set for an ambiguous pattern, unless its groups can never be trusted. It makes the other
+	// choice at each quantifier and alternative. If that gives the same groups, any rule of choice does.
+	opposite *program
 }
 
-// isPlainEscape reports whether a token is an escape that stands for the same character in RE2.
-func isPlainEscape(token string) bool {
-	return len(token) == 2 && strings.Contains("nrtfv !\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~", token[1:])
-}
+// A program has the pattern in its first group. resumed also takes the character before the start of a
+// search, because anchors depend on that.
+type program struct{ initial, resumed *regexp.Regexp }
 
-func translatePattern(source, flags string) (*pattern, error) {
-	if strings.Trim(flags, "i") != "" {
-		return nil, invalid("the supported flags are i, and g in regexp_replace")
+func newProgram(pattern string, longest bool) (p program, err error) {
+	p.initial, err = regexp.Compile("(" + pattern + ")")
+	if err == nil {
+		p.resumed, err = regexp.Compile("(?s:.)(" + pattern + ")")
 	}
-	if len(source) > maxPatternBytes {
-		return nil, invalid("the regular expression is longer than 4 KiB")
+	if err != nil {
+		return p, errPattern
 	}
-	p := &pattern{source: source, flags: flags}
-	parts := []string{"(?s" + flags + ")"}
-
-	// Accept only the tokens whose meaning is known. RE2 checks how they are combined.
-	for previous := "("; source != ""; {
-		token := patternToken.FindString(source)
-		source = source[len(token):]
-		translated, valid := token, true
-		switch {
-		case token == "[", token == "{", token == "[]", token == "[^]":
-			valid = false
-		case token[0] == '[':
-			translated, valid = translateBracket(token)
-		case characterClasses[token] != "":
-			translated = "[" + characterClasses[token] + "]"
-		case characterClasses[strings.ToLower(token)] != "":
-			translated = "[^" + characterClasses[strings.ToLower(token)] + "]"
-		case token[0] == '\\':
-			valid = isPlainEscape(token)
-		case token == "|":
-			p.ambiguous = true
-		case strings.Contains("*+?{", token[:1]):
-			valid = !strings.Contains("(^$", previous) && !leadingZero.MatchString(token)
-			p.lazy = p.lazy || strings.HasSuffix(token[1:], "?")
-			p.ambiguous = p.ambiguous || previous == ")"
-		}
-		if !valid {
-			return nil, errPattern
-		}
-		parts = append(parts, translated)
-		previous = token
+	if longest {
+		p.initial.Longest()
+		p.resumed.Longest()
 	}
-	p.translated = strings.Join(parts, "")
 	return p, nil
 }
 
-// leadingZero matches a count that RE2 takes for plain text.
-var leadingZero = regexp.MustCompile(`[{,]0\d`)
-
-func translateBracket(bracket string) (_ string, valid bool) {
-	valid = true
-	inner := bracketToken.ReplaceAllStringFunc(bracket[1:], func(token string) string {
-		valid = valid && (characterClasses[token] != "" || isPlainEscape(token))
-		return cmp.Or(characterClasses[token], token)
-	})
-	return "[" + inner, valid
-}
-
-// regexpSyntax returns a pattern of RE2 that matches in the same texts.
-func regexpSyntax(c *Call) (string, error) {
-	p, err := translatePattern(c.Args[0], c.Args[1])
-	if err != nil {
-		return "", err
+// find returns the bounds of the first match at or after an offset, and those of its groups, or nil.
+func (p program) find(text string, offset int) []int {
+	re := p.initial
+	if offset > 0 {
+		_, size := utf8.DecodeLastRuneInString(text[:offset])
+		re, offset = p.resumed, offset-size
 	}
-	return p.translated, nil
-}
-
-// similarPattern converts a pattern of SIMILAR TO to a regular expression of PostgreSQL.
-func similarPattern(c *Call) (string, error) {
-	var parts []string
-	for rest := c.Args[0]; rest != ""; {
-		token := patternToken.FindString(rest)
-		if token == `\"` || token == `\` || token == "(?:" || len(rest) > maxPatternBytes {
-			return "", errPattern
+	bounds := re.FindStringSubmatchIndex(text[offset:])
+	if bounds == nil {
+		return nil
+	}
+	for i := range bounds {
+		if bounds[i] >= 0 {
+			bounds[i] += offset
 		}
-		rest = rest[len(token):]
-		parts = append(parts, cmp.Or(similarTokens[token], token))
 	}
-	return "^(?:" + strings.Join(parts, "") + ")$", nil
+	return bounds[2:]
 }
 
-var similarTokens = map[string]string{"%": ".*", "_": ".", ".": `\.`, "^": `\^`, "$": `\$`}
+func newSearcher(source, flags string) (*searcher, error) {
+	p, err := translatePattern(source, flags)
+	if err != nil {
+		return nil, err
+	}
+	checked := builtin.CompileConstant([]byte(p.translated))
+	if checked.Defect() != nil {
+		return nil, errPattern
+	}
+	s := &searcher{pattern: p, instructions: checked.Instructions() + 1}
+	s.preferred, err = newProgram(p.translated, !p.lazy)
+	if err != nil || !p.ambiguous || s.preferred.initial.NumSubexp() == 1 {
+		return s, err
+	}
+	tree, _ := syntax.Parse(p.translated, syntax.Perl) // it has compiled
+	if reverseChoices(tree) {
+		s.opposite = new(program)
+		*s.opposite, err = newProgram(tree.String(), true)
+	}
+	return s, err
+}
 
-// compile returns the pattern in the second argument, for a search in the first. As in POSIX, it
-// prefers the longest match.
-func (c *Call) compile(flags string) (*pattern, error) {
-	if c.pattern == nil || c.pattern.source != c.Args[1] || c.pattern.flags != flags {
-		p, err := translatePattern(c.Args[1], flags)
+// reverseChoices reverses the preferences of a pattern in place. It fails for a repetition whose groups
+// RE2 and PostgreSQL set differently: those that can be empty or left over from an earlier round.
+func reverseChoices(re *syntax.Regexp) (ok bool) {
+	switch re.Op {
+	case syntax.OpAlternate:
+		slices.Reverse(re.Sub)
+	case syntax.OpQuest:
+		re.Flags ^= syntax.NonGreedy
+	case syntax.OpStar, syntax.OpPlus, syntax.OpRepeat:
+		re.Flags ^= syntax.NonGreedy
+		if body := re.Sub[0]; body.MaxCap() > 0 && (body.MaxCap() != body.Cap || canBeEmpty(body)) {
+			return false
+		}
+	default:
+	}
+	return !slices.ContainsFunc(re.Sub, func(sub *syntax.Regexp) bool { return !reverseChoices(sub) })
+}
+
+func canBeEmpty(re *syntax.Regexp) bool {
+	switch re.Op {
+	case syntax.OpLiteral, syntax.OpCharClass, syntax.OpAnyChar, syntax.OpAnyCharNotNL:
+		return false
+	case syntax.OpAlternate, syntax.OpCapture, syntax.OpPlus:
+		return slices.ContainsFunc(re.Sub, canBeEmpty)
+	case syntax.OpConcat:
+		return !slices.ContainsFunc(re.Sub, func(sub *syntax.Regexp) bool { return !canBeEmpty(sub) })
+	case syntax.OpRepeat:
+		return re.Min == 0 || canBeEmpty(re.Sub[0])
+	default:
+		return true
+	}
+}
+
+// A match has the bounds in a text of itself and of each group. exact means that the latter are PostgreSQL's.
+type match struct {
+	text   string
+	bounds []int
+	exact  bool
+}
+
+// group returns nil for one that does not exist or took no part. Group 0 is the whole match.
+func (m match) group(n int) *string {
+	if n >= len(m.bounds)/2 || m.bounds[2*n] < 0 {
+		return nil
+	}
+	return new(m.text[m.bounds[2*n]:m.bounds[2*n+1]])
+}
+
+// groups returns the match itself if there are none.
+func (m match) groups() (groups []*string, _ error) {
+	if !m.exact {
+		return nil, errGroups
+	}
+	count := len(m.bounds) / 2
+	for n := min(1, count-1); n < count; n++ {
+		groups = append(groups, m.group(n))
+	}
+	return groups, nil
+}
+
+const allMatches = math.MaxInt32
+
+// search returns up to limit matches of the second argument in the first, from a character that counts from 1.
+func (c *Call) search(flags string, start, limit int64) (matches []match, err error) {
+	if c.searcher == nil || c.searcher.source != c.Args[1] || c.searcher.flags != flags {
+		s, err := newSearcher(c.Args[1], flags)
 		if err != nil {
 			return nil, err
 		}
-		checked := builtin.CompileConstant([]byte(p.translated))
-		if checked.Defect() != nil || p.lazy {
-			return nil, errPattern
-		}
-		p.instructions = checked.Instructions()
-		p.compiled = regexp.MustCompile(p.translated)
-		p.compiled.Longest()
-		c.pattern = p
+		c.searcher = s
 	}
-	steps := (len(c.Args[0]) + 1) * c.pattern.instructions
-	if steps > maxSearchSteps {
+	s, text := c.searcher, c.Args[0]
+	length, steps := utf8.RuneCountInString(text), (len(text)+1)*s.instructions
+	switch {
+	case start < 1 || limit < 1:
+		return nil, errPosition
+	case s.lazy && (s.greedy || s.ambiguous):
+		return nil, errLazy
+	case s.hasBoundary && length < len(text):
+		return nil, errBoundary
+	case steps > maxSearchSteps:
 		return nil, errSearch
+	case start > int64(length)+1:
+		return nil, nil
 	}
 	c.Spend(steps)
-	return c.pattern, nil
-}
 
-var errSearch = invalid("the text is too long for this regular expression")
-
-// findAll returns all matches. Each search can read the rest of the text, so their number is bounded too.
-func (p *pattern) findAll(text string) ([][]int, error) {
-	limit := 1 + 4*maxSearchSteps/((len(text)+1)*p.instructions)
-	matches := p.compiled.FindAllStringSubmatchIndex(text, limit)
-	if len(matches) == limit {
-		return nil, errSearch
+	// Each search can read the rest of the text, so their number is bounded too.
+	skipped, _ := cutCharacters(text, start-1)
+	for offset := len(skipped); offset <= len(text) && int64(len(matches)) < limit; {
+		m := match{text: text, bounds: s.preferred.find(text, offset)}
+		if m.bounds == nil {
+			break
+		}
+		if len(matches) > 4*maxSearchSteps/steps {
+			return nil, errSearch
+		}
+		m.exact = !s.ambiguous || len(m.bounds) == 2 ||
+			s.opposite != nil && slices.Equal(m.bounds, s.opposite.find(text, offset))
+		matches = append(matches, m)
+		offset = m.bounds[1]
+		if m.bounds[0] == offset { // an empty match would be found again
+			_, size := utf8.DecodeRuneInString(text[offset:])
+			offset += max(size, 1)
+		}
 	}
 	return matches, nil
 }
 
-// regexpMatch returns the groups of the first match, or the match itself if there are none.
+// cutGlobal removes the flag g, and returns the number of matches that the flags ask for.
+func cutGlobal(flags string) (_ string, limit int64) {
+	if strings.Contains(flags, "g") {
+		return strings.ReplaceAll(flags, "g", ""), allMatches
+	}
+	return flags, 1
+}
+
 func regexpMatch(c *Call) ([]*string, error) {
-	p, err := c.compile(c.Args[2])
-	if err != nil {
-		return nil, err
+	matches, err := c.search(c.Args[2], 1, 1)
+	if len(matches) == 0 {
+		return nil, cmp.Or(err, errNull)
 	}
-	match := p.compiled.FindStringSubmatchIndex(c.Args[0])
+	return matches[0].groups()
+}
+
+// regexpMatches returns the text of an array for each match.
+func regexpMatches(c *Call) (arrays []*string, _ error) {
+	flags, limit := cutGlobal(c.Args[2])
+	matches, err := c.search(flags, 1, limit)
+	for _, m := range matches {
+		groups, err := m.groups()
+		if err != nil {
+			return nil, err
+		}
+		elements := slices.Repeat([]string{"NULL"}, len(groups))
+		for i, group := range groups {
+			if group != nil {
+				elements[i] = `"` + arrayEscapes.Replace(*group) + `"`
+			}
+		}
+		arrays = append(arrays, new("{"+strings.Join(elements, ",")+"}"))
+	}
+	return arrays, err
+}
+
+func regexpCount(c *Call) (string, error) {
+	matches, err := c.search(c.Args[3], c.Ints[2], allMatches)
+	return strconv.Itoa(len(matches)), err
+}
+
+// findGroup returns the bounds of a group, or nil. The third and fourth arguments are the start and the
+// number of the match.
+func (c *Call) findGroup(flags string, group int64) (bounds []int, _ error) {
+	matches, err := c.search(flags, c.Ints[2], c.Ints[3])
 	switch {
-	case p.compiled.NumSubexp() > 0 && p.ambiguous:
+	case err != nil || group < 0:
+		return nil, cmp.Or(err, errPosition)
+	case int64(len(matches)) < c.Ints[3]:
+		return nil, nil
+	}
+	switch m := matches[len(matches)-1]; {
+	case group == 0, group == 1 && len(m.bounds) == 2:
+		return m.bounds[:2], nil
+	case !m.exact:
 		return nil, errGroups
-	case match == nil:
-		return nil, errNull
-	case len(match) > 2:
-		match = match[2:]
+	case m.group(int(group)) != nil:
+		return m.bounds[2*group:][:2], nil
 	}
-	var groups []string
-	for bounds := range slices.Chunk(match, 2) {
-		groups = append(groups, c.Args[0][bounds[0]:bounds[1]])
+	return nil, nil
+}
+
+func regexpSubstring(c *Call) (string, error) {
+	bounds, err := c.findGroup(c.Args[4], c.Ints[5])
+	if bounds == nil {
+		return "", cmp.Or(err, errNull)
 	}
-	return listOf(groups), nil
+	return c.Args[0][bounds[0]:bounds[1]], nil
+}
+
+// regexpPosition returns the first character of a group, or the one after it if the fifth argument is 1.
+func regexpPosition(c *Call) (string, error) {
+	bounds, err := c.findGroup(c.Args[5], c.Ints[6])
+	switch side := c.Ints[4]; {
+	case side != 0 && side != 1:
+		return "", errPosition
+	case bounds == nil:
+		return "0", err
+	default:
+		return strconv.Itoa(1 + utf8.RuneCountInString(c.Args[0][:bounds[side]])), nil
+	}
 }
 
 func regexpSplit(c *Call) ([]*string, error) {
-	p, err := c.compile(c.Args[2])
-	if err != nil {
-		return nil, err
-	}
 	text, end := c.Args[0], 0
-	matches, err := p.findAll(text)
+	matches, err := c.search(c.Args[2], 1, allMatches)
 	var parts []string
-	for _, match := range matches {
-		if match[0] < len(text) && match[1] > end { // an empty match at either end separates nothing
-			parts = append(parts, text[end:match[0]])
-			end = match[1]
+	for _, m := range matches {
+		if m.bounds[0] < len(text) && m.bounds[1] > end { // an empty match at either end separates nothing
+			parts = append(parts, text[end:m.bounds[0]])
+			end = m.bounds[1]
 		}
 	}
 	return listOf(append(parts, text[end:])), err
 }
 
 func regexpReplace(c *Call) (string, error) {
-	text, flags := c.Args[0], strings.ReplaceAll(c.Args[3], "g", "")
-	p, err := c.compile(flags)
+	flags, limit := cutGlobal(c.Args[3])
+	matches, err := c.search(flags, 1, limit)
 	if err != nil {
 		return "", err
 	}
-	var matches [][]int
-	switch {
-	case flags == c.Args[3]:
-		matches = p.compiled.FindAllStringSubmatchIndex(text, 1)
-	case p.compiled.MatchString("") && c.Args[2] != "":
-		// RE2 skips an empty match that follows another match, and PostgreSQL replaces it.
-		err = invalid("with the flag g, the regular expression must not match an empty text")
-	default:
-		matches, err = p.findAll(text)
+	return c.replace(matches)
+}
+
+// regexpReplaceNth replaces the match with a number, or all of them for 0.
+func regexpReplaceNth(c *Call) (string, error) {
+	flags, _ := cutGlobal(c.Args[5])
+	matches, err := c.search(flags, c.Ints[3], cmp.Or(c.Ints[4], allMatches))
+	if err != nil {
+		return "", err
 	}
-	end := 0
-	for _, match := range matches {
-		c.Write([]byte(text[end:match[0]]))
-		if err := c.writeReplacement(match); err != nil || c.Defect != nil {
+	return c.replace(matches[min(max(c.Ints[4]-1, 0), int64(len(matches))):])
+}
+
+// replace writes the first argument up to its last match, and returns the rest.
+func (c *Call) replace(matches []match) (string, error) {
+	text, end := c.Args[0], 0
+	for _, m := range matches {
+		c.Write([]byte(text[end:m.bounds[0]]))
+		if err := c.writeReplacement(m); err != nil || c.Defect != nil {
 			return "", err
 		}
-		end = match[1]
+		end = m.bounds[1]
 	}
-	return text[end:], err
+	return text[end:], nil
 }
 
 // writeReplacement writes the third argument, in which \1 to \9 are groups and \& is the match.
-func (c *Call) writeReplacement(match []int) error {
+func (c *Call) writeReplacement(m match) error {
 	c.Spend(len(c.Args[2]))
 	for rest := c.Args[2]; rest != ""; {
 		group := -1
@@ -253,10 +347,10 @@ func (c *Call) writeReplacement(match []int) error {
 			piece = `\`
 		case group < 0:
 			piece, length = rest[:1], 1
-		case group > 0 && c.pattern.ambiguous:
+		case group > 0 && !m.exact:
 			return errGroups
-		case 2*group < len(match):
-			piece = c.Args[0][match[2*group]:match[2*group+1]]
+		default:
+			piece = *cmp.Or(m.group(group), new(""))
 		}
 		c.Write([]byte(piece))
 		rest = rest[length:]

@@ -4,6 +4,9 @@ package pgfunc
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"crypto/sha512"
+	"encoding/hex"
 	"fmt"
 	"regexp"
 	"slices"
@@ -102,7 +105,7 @@ func quoted(text string) string {
 }
 
 // formatPart matches plain text, or a placeholder with its position, width and type.
-var formatPart = regexp.MustCompile(`^(?:[^%]+|%%|%(?:([1-9]\d?)\$)?(-?[1-9]\d{0,2})?([sL]))`)
+var formatPart = regexp.MustCompile(`^(?:[^%]+|%%|%(?:([1-9]\d?)\$)?(-?[1-9]\d{0,2})?([sIL]))`)
 
 // format fills a template with the elements of an array.
 func format(c *Call) (string, error) {
@@ -114,7 +117,7 @@ func format(c *Call) (string, error) {
 	for rest := c.Args[0]; rest != "" && c.Defect == nil; {
 		part := formatPart.FindStringSubmatch(rest)
 		if part == nil {
-			return "", invalid("the supported placeholders are %s and %L, with a position and a width")
+			return "", invalid("the supported placeholders are %s, %I and %L, with a position and a width")
 		}
 		rest = rest[len(part[0]):]
 		if part[3] == "" {
@@ -130,6 +133,10 @@ func format(c *Call) (string, error) {
 			return "", invalid("there are more placeholders than values")
 		case values[position-1] != nil && part[3] == "L":
 			text = quoted(*values[position-1])
+		case values[position-1] != nil && part[3] == "I":
+			text = QuoteName(*values[position-1])
+		case part[3] == "I":
+			return "", invalid("an identifier cannot be null")
 		case values[position-1] != nil:
 			text = *values[position-1]
 		case part[3] == "L":
@@ -138,4 +145,33 @@ func format(c *Call) (string, error) {
 		c.Write(fmt.Appendf(nil, "%*s", digitsValue(part[2]), text))
 	}
 	return "", nil
+}
+
+// digest returns a hash of SHA-2 with some bits. Its input and result are hexadecimal.
+func digest(c *Call) (string, error) {
+	value, _ := hex.DecodeString(c.Args[0])
+	switch c.Args[1] {
+	case "224":
+		return fmt.Sprintf("%x", sha256.Sum224(value)), nil
+	case "384":
+		return fmt.Sprintf("%x", sha512.Sum384(value)), nil
+	}
+	return fmt.Sprintf("%x", sha512.Sum512(value)), nil
+}
+
+// escapeBytes converts hexadecimal digits to the format escape of encode.
+func escapeBytes(c *Call) (string, error) {
+	value, _ := hex.DecodeString(c.Args[0])
+	var text []byte
+	for _, b := range value {
+		switch {
+		case b == '\\':
+			text = append(text, b, b)
+		case b == 0 || b > unicode.MaxASCII:
+			text = fmt.Appendf(text, `\%03o`, b)
+		default:
+			text = append(text, b)
+		}
+	}
+	return string(text), nil
 }

@@ -11,61 +11,34 @@ import (
 	"strings"
 	"time"
 
-	"github.com/nervix-go/nervix/host/expr/calendar"
-	"github.com/nervix-go/nervix/host/expr/sqltime"
 	"github.com/nervix-go/nervix/host/kernel/temporal"
 )
 
 const (
 	timestampLayout = "2006-01-02 15:04:05.999999"
-	clockPattern    = `(\d\d?):(\d\d?)(?::(\d\d?)(\.\d{1,12})?)?(?: *([ap]m))?`
-	offsetPattern   = `([+-])(\d\d?)(?::?([0-5]\d)(?::([0-5]\d))?)??`
+	// maxTimeBytes bounds the text of a date or time.
+	maxTimeBytes = 128
+	// unixJulianDay is the Julian day of 1970-01-01.
+	unixJulianDay = 2440588
 )
 
 var (
-	// The groups of timestampSyntax are the date, the five of the clock, the four of the offset, and the zone.
-	timestampSyntax = regexp.MustCompile(`(?i)^(\d{4}[-/]\d\d?[-/]\d\d?|\d{8}|[a-z]+ \d\d?,? \d{4}|\d\d? [a-z]+ \d{4})` +
-		`(?:(?:t| +)` + clockPattern + `| |$) *(?:` + offsetPattern + `|([a-z][a-z_/]*))?$`)
-	timeSyntax = regexp.MustCompile(`(?i)^` + clockPattern + `(?:[+-](?:0\d|1[0-5])(?::[0-5]\d)?)?$`)
-	posixZone  = regexp.MustCompile(`^(?:UTC|GMT)([+-])(\d\d?(?::\d\d)?)$`)
-
-	dateLayouts = []string{"2006-1-2", "2006/1/2", "20060102", "Jan 2 2006", "January 2 2006", "2 Jan 2006", "2 January 2006"}
-
 	errTimestamp = unparsable("the text is not a date or time such as 2026-03-01 09:30:00+01")
-	errZone      = invalid("the time zone is not UTC or a name such as Europe/Berlin")
+	errTime      = unparsable("the text is not a time of day such as 09:30:00")
 )
 
-// FindZone translates PostgreSQL's name of a time zone to one for sqltime.FindZone, or to "" for UTC.
-// It rejects abbreviations such as CET, which are a place or an offset depending on the context.
-func FindZone(name string) (string, error) {
-	upper := strings.ToUpper(name)
-	posix := posixZone.FindStringSubmatch(upper)
-	switch {
-	case upper == "UTC", upper == "GMT", upper == "Z", upper == "ETC/UTC":
-		return "", nil
-	case posix != nil && posix[1] == "+": // POSIX counts westward
-		name = "-" + posix[2]
-	case posix != nil:
-		name = "+" + posix[2]
-	case !strings.Contains(name, "/"):
-		return "", errZone
-	}
-	if _, err := sqltime.FindZone([]byte(name)); err != nil {
-		return "", errZone
-	}
-	return name, nil
-}
-
-// LoadZone returns the zone for a result of FindZone, and UTC for an empty name.
-func LoadZone(name string) calendar.Zone {
-	zone, _ := sqltime.FindZone([]byte(cmp.Or(name, "UTC")))
-	return zone
-}
-
-func zoneName(c *Call) (string, error) {
-	zone, err := FindZone(c.Args[0])
-	return cmp.Or(zone, "UTC"), err
-}
+// The tokens of a date or time in lower case.
+var (
+	clockToken        = regexp.MustCompile(`^t?(\d\d?):(\d\d?)(?::(\d\d?)(\.\d{1,12})?)?`)
+	compactClockToken = regexp.MustCompile(`^t?(\d\d)(\d\d)(?:(\d\d)(\.\d{1,12})?)?`)
+	dateToken         = regexp.MustCompile(`^(\d{1,6}|[a-z]+)([-/.])(\d\d?|[a-z]+)([-/.])(\d{1,4})`)
+	compactDateToken  = regexp.MustCompile(`^(\d{4}|\d\d)(\d\d)(\d\d)`)
+	yearDayToken      = regexp.MustCompile(`^(\d{4})\.(\d{3})`)
+	julianToken       = regexp.MustCompile(`^j ?(\d{7})`)
+	offsetToken       = regexp.MustCompile(`^([+-])(\d\d?)(?::([0-5]\d)(?::([0-5]\d))?|([0-5]\d))?\b`)
+	numberToken       = regexp.MustCompile(`^\d{1,4}\b`)
+	wordToken         = regexp.MustCompile(`^[a-z][a-z\d_/+:-]*`)
+)
 
 // digitsValue returns the value of a few digits that a pattern has matched, or 0 without any.
 func digitsValue(digits string) int {
@@ -73,125 +46,206 @@ func digitsValue(digits string) int {
 	return n
 }
 
-// clockValue returns the time of day for the groups of clockPattern, rounded to microseconds.
-func clockValue(groups []string) (_ time.Duration, valid bool) {
-	hour, minute, second := digitsValue(groups[0]), digitsValue(groups[1]), digitsValue(groups[2])
-	if groups[4] != "" {
-		if hour > 12 {
-			return 0, false
-		}
-		hour %= 12
-	}
-	if strings.EqualFold(groups[4], "pm") {
-		hour += 12
-	}
-	fraction, _ := strconv.ParseFloat("0"+groups[3], 64)
-	clock := time.Duration(hour*3600+minute*60+second) * time.Second
-	clock += time.Duration(math.RoundToEven(fraction*1e6)) * time.Microsecond
-	return clock, minute < 60 && second < 60 && clock <= 24*time.Hour
+// A timeScanner collects the fields of a date or time, which can come in almost any order.
+type timeScanner struct {
+	rest string
+	// groups belongs to the last token.
+	groups []string
+	// clockOnly means that digits stand for a time of day even without a date before them.
+	clockOnly bool
+
+	// date has up to three numbers or names of months, as they were written.
+	date []string
+	// clock has the hour, minute, second and fraction, or is nil.
+	clock    []string
+	meridiem string
+	// zone and offset are added. hasZone is set once the text has named either.
+	zone    string
+	offset  time.Duration
+	hasZone bool
 }
 
-func normalizeTime(text string) (string, error) {
-	match := timeSyntax.FindStringSubmatch(text)
-	if match != nil {
-		if clock, valid := clockValue(match[1:]); valid && clock < 24*time.Hour {
-			return string(temporal.Time(clock.Microseconds()).Append(nil)), nil
-		}
+// accept consumes a token, unless a digit or punctuation continues it.
+func (s *timeScanner) accept(token *regexp.Regexp) bool {
+	s.groups = token.FindStringSubmatch(s.rest)
+	if s.groups == nil {
+		return false
 	}
-	return "", unparsable("the text is not a time of day such as 09:30:00")
+	rest := s.rest[len(s.groups[0]):]
+	isClock := token == clockToken || token == compactClockToken
+	if strings.IndexAny(rest, "0123456789.:/") == 0 || strings.HasPrefix(rest, "-") && !isClock {
+		return false
+	}
+	s.rest = strings.TrimLeft(rest, whitespace+",")
+	return true
 }
 
-func parseDate(text string) (_ time.Time, valid bool) {
-	for _, layout := range dateLayouts {
-		if day, err := time.Parse(layout, strings.Replace(text, ",", "", 1)); err == nil {
-			return day, day.Year() > 0
+// scan reads all tokens, and reports whether they are valid.
+func (s *timeScanner) scan(text string) bool {
+	s.rest = strings.ToLower(text)
+	for s.rest != "" && len(text) <= maxTimeBytes {
+		hasDate := len(s.date) == 3
+		switch {
+		case len(s.rest) == len(text) && s.scanDate():
+		case s.clock == nil && (s.accept(clockToken) || (hasDate || s.clockOnly) && s.accept(compactClockToken)):
+			s.clock = s.groups[1:]
+		case !s.hasZone && (hasDate || s.clock != nil) && s.accept(offsetToken):
+			s.setOffset()
+		case !s.clockOnly && s.accept(numberToken):
+			s.date = append(s.date, s.groups[0])
+		case !s.accept(wordToken) || !s.addWord(s.groups[0]):
+			return false
 		}
 	}
-	return time.Time{}, false
+	return s.rest == "" && s.offset.Abs() < 16*time.Hour
 }
 
-// normalizeTimestamp is Normalize for a date, timestamp or timestamptz, which share one syntax.
-func normalizeTimestamp(text, typeName, zone string) (_ string, err error) {
-	if strings.EqualFold(text, "epoch") {
-		text = "1970-01-01 UTC"
-	}
-	match := timestampSyntax.FindStringSubmatch(text)
-	if match == nil {
-		return "", errTimestamp
-	}
-	day, validDay := parseDate(match[1])
-	clock, validClock := clockValue(match[2:7])
-	sign, offsetHours := match[7], digitsValue(match[8])
-	if match[11] != "" {
-		zone, err = FindZone(match[11])
-	}
-	if !validDay || !validClock || offsetHours > 15 || err != nil {
-		return "", errTimestamp
-	}
-
-	// Each type ignores the parts that it lacks.
-	t := day.Add(clock)
-	offset := time.Duration(offsetHours*3600+digitsValue(match[9])*60+digitsValue(match[10])) * time.Second
+// scanDate reads a token that is a whole date.
+func (s *timeScanner) scanDate() bool {
 	switch {
-	case typeName == "date":
-		return day.Format(time.DateOnly), nil
-	case typeName == "timestamp":
-	case sign == "+":
-		t = t.Add(-offset)
-	case sign == "-":
-		t = t.Add(offset)
-	default:
-		t = LoadZone(zone).Instant(t)
+	case s.accept(dateToken):
+		s.date = []string{s.groups[1], s.groups[3], s.groups[5]}
+		if s.groups[2] != s.groups[4] { // the separators differ
+			s.date[0] = ""
+		}
+	case s.clockOnly:
+	case s.accept(compactDateToken):
+		s.date = []string{s.groups[2], s.groups[3], s.groups[1]}
+	case s.accept(julianToken):
+		day := time.Date(1970, 1, 1+digitsValue(s.groups[1])-unixJulianDay, 0, 0, 0, 0, time.UTC)
+		s.date = strings.Fields(day.Format("2006 1 2"))
+	case s.accept(yearDayToken):
+		day, _ := time.Parse("2006.002", s.groups[0])
+		s.date = strings.Fields(day.Format("2006 1 2"))
+		if day.IsZero() {
+			s.date[0] = ""
+		}
 	}
-	return t.UTC().Format(timestampLayout), nil
+	return s.date != nil
+}
+
+func (s *timeScanner) setOffset() {
+	sign, hours, minutes, seconds := s.groups[1], s.groups[2], s.groups[3]+s.groups[5], s.groups[4]
+	s.offset = time.Duration(digitsValue(sign+hours)*3600+digitsValue(sign+minutes)*60+digitsValue(sign+seconds)) * time.Second
+	s.zone, s.hasZone = "", true
+}
+
+func (s *timeScanner) addWord(word string) (valid bool) {
+	switch {
+	case word == "am", word == "pm":
+		s.meridiem += word
+	case nameIndex(monthNames, word) >= 0 && !s.clockOnly:
+		s.date = append(s.date, word)
+	case nameIndex(dayNames, word) >= 0, word == "ad", word == "at", word == "on":
+		return !s.clockOnly
+	case s.hasZone, s.date == nil && strings.Contains(word, "/"): // the offset of a place depends on the date
+		return false
+	default:
+		zone, err := FindZone(word)
+		s.zone, s.hasZone = zone, true
+		return err == nil
+	}
+	return true
 }
 
 var (
-	templatePart = regexp.MustCompile(`^(?:YYYY|MONTH|MON|MM|DD|HH24|HH12|HH|MI|SS|[AP]M|"T"|[-/:., ])`)
-	// templateLayouts has the layout of package time for each field of a template.
-	templateLayouts = map[string]string{
-		"YYYY": "2006", "MONTH": "January", "MON": "Jan", "MM": "1", "DD": "2", "HH24": "15", "HH12": "3", "HH": "3",
-		"MI": "4", "SS": "5", "AM": "PM", "PM": "PM", `"T"`: "T",
-	}
-	// templateInputs matches the text of each field that is not a number of one or two digits.
-	templateInputs = map[string]*regexp.Regexp{
-		"2006": regexp.MustCompile(`^\d{4}`), "January": regexp.MustCompile(`^[A-Z]+`),
-		"Jan": regexp.MustCompile(`^[A-Z]{3}`), "PM": regexp.MustCompile(`^[AP]M`), "T": regexp.MustCompile(`^T`),
-	}
-	twoDigits = regexp.MustCompile(`^\d\d?`)
-
-	errTemplate = invalid("the template needs YYYY, and can have MM, Mon, Month, DD, HH24, HH12 with AM, MI and SS")
-	errMismatch = unparsable("the text is no valid time that matches the template exactly")
+	monthNames = strings.Fields("January February March April May June July August September October November December")
+	dayNames   = strings.Fields("Sunday Monday Tuesday Wednesday Thursday Friday Saturday")
 )
 
-// toTimestamp reads a local time by a template of to_date or to_timestamp.
-func toTimestamp(c *Call) (string, error) {
-	// Cut the text into its fields, which package time then converts and validates.
-	var layouts, fields []string
-	text, template := strings.ToUpper(c.Args[0]), strings.ToUpper(c.Args[1])
-	for template != "" {
-		part := templatePart.FindString(template)
-		layout, field := templateLayouts[part], part
-		if part == "" || slices.Contains(layouts, layout) {
-			return "", errTemplate
-		}
-		if layout != "" {
-			field = cmp.Or(templateInputs[layout], twoDigits).FindString(text)
-			layouts = append(layouts, layout)
-			fields = append(fields, field)
-		}
-		if field == "" || !strings.HasPrefix(text, field) {
-			return "", errMismatch
-		}
-		text = text[len(field):]
-		template = template[len(part):]
+// nameIndex returns the position of a word or its first three letters among some names, or -1.
+func nameIndex(names []string, word string) int {
+	return slices.IndexFunc(names, func(name string) bool {
+		return strings.EqualFold(name, word) || strings.EqualFold(name[:3], word)
+	})
+}
+
+// day returns the date. Its order is month, day and year, unless a long year or a named month shows another.
+func (s *timeScanner) day() (_ time.Time, valid bool) {
+	if len(s.date) != 3 {
+		return time.Time{}, false
 	}
-	if !slices.Contains(layouts, "2006") || slices.Contains(layouts, "3") != slices.Contains(layouts, "PM") {
-		return "", errTemplate
+	month, day, year := s.date[0], s.date[1], s.date[2]
+	switch {
+	case len(month) > 2 && nameIndex(monthNames, month) < 0:
+		year, month, day = month, day, year
+	case nameIndex(monthNames, day) >= 0:
+		month, day = day, month
 	}
-	t, err := time.Parse(strings.Join(layouts, "|"), strings.Join(fields, "|"))
-	if err != nil || text != "" || t.Year() == 0 {
-		return "", errMismatch
+	fullYear := digitsValue(year)
+	if len(year) <= 2 && leadingDigits(year) != "" {
+		fullYear = nearestYear(fullYear)
 	}
-	return t.Format(timestampLayout), nil
+	date, valid := makeDate(fullYear, cmp.Or(nameIndex(monthNames, month)+1, digitsValue(month)), digitsValue(day))
+	return date, valid && len(day) <= 2 && (len(month) <= 2 || nameIndex(monthNames, month) >= 0)
+}
+
+// nearestYear completes up to three digits to the year that is nearest to 2020.
+func nearestYear(digits int) int {
+	if digits < 100 {
+		return 1970 + (digits+30)%100
+	}
+	return 1520 + (digits+480)%1000
+}
+
+func makeDate(year, month, day int) (_ time.Time, valid bool) {
+	t := time.Date(year, time.Month(month), day, 0, 0, 0, 0, time.UTC)
+	return t, year > 0 && year < 10000 && t.Year() == year && int(t.Month()) == month && t.Day() == day
+}
+
+// timeOfDay returns the clock, rounded to microseconds.
+func (s *timeScanner) timeOfDay() (_ time.Duration, valid bool) {
+	if s.clock == nil {
+		return 0, s.meridiem == ""
+	}
+	hour, minute, second := digitsValue(s.clock[0]), digitsValue(s.clock[1]), digitsValue(s.clock[2])
+	switch {
+	case s.meridiem == "am" && hour <= 12:
+		hour %= 12
+	case s.meridiem == "pm" && hour <= 12:
+		hour = hour%12 + 12
+	case s.meridiem != "":
+		return 0, false
+	}
+	fraction, _ := strconv.ParseFloat("0"+s.clock[3], 64)
+	clock := time.Duration(hour*3600+minute*60+second) * time.Second
+	clock += time.Duration(math.RoundToEven(fraction*1e6)) * time.Microsecond
+	return clock, minute < 60 && float64(second)+fraction <= 60 && clock <= 24*time.Hour
+}
+
+func normalizeTime(text string) (string, error) {
+	s := timeScanner{clockOnly: true}
+	scanned := s.scan(text)
+	clock, validClock := s.timeOfDay()
+	_, validDay := s.day()
+	hasBadDate := s.date != nil && (!validDay || !dateBeforeClock.MatchString(text))
+	if !scanned || s.clock == nil || !validClock || clock == 24*time.Hour || hasBadDate {
+		return "", errTime
+	}
+	return string(temporal.Time(clock.Microseconds()).Append(nil)), nil
+}
+
+// dateBeforeClock matches the form of a timestamp that PostgreSQL also takes for a time.
+var dateBeforeClock = regexp.MustCompile(`^\d[-/\d]+ +\d+:`)
+
+// normalizeTimestamp is Normalize for a date, timestamp or timestamptz, which share one syntax.
+func normalizeTimestamp(text, typeName, zone string) (string, error) {
+	if strings.EqualFold(text, "epoch") {
+		text = "1970-01-01 UTC"
+	}
+	s := timeScanner{zone: zone}
+	scanned := s.scan(text)
+	day, validDay := s.day()
+	clock, validClock := s.timeOfDay()
+
+	// Each type ignores the parts that it lacks.
+	switch {
+	case !scanned || !validDay || !validClock:
+		return "", errTimestamp
+	case typeName == "date":
+		return day.Format(time.DateOnly), nil
+	case typeName == "timestamp":
+		return day.Add(clock).Format(timestampLayout), nil
+	}
+	return LoadZone(s.zone).Instant(day.Add(clock - s.offset)).UTC().Format(timestampLayout), nil
 }

@@ -25,6 +25,18 @@ var zones = sync.OnceValue(func() map[string]func() (calendar.Zone, error) {
 	return loaders
 })
 
+// zoneNames maps the names of the IANA database from upper case to their own.
+var zoneNames = sync.OnceValue(func() map[string]string {
+	names := map[string]string{}
+	for _, name := range calendar.ZoneNames() {
+		names[strings.ToUpper(name)] = name
+	}
+	return names
+})
+
+// ZoneName returns an IANA name in its own case, or "" if there is no such zone.
+func ZoneName(name string) string { return zoneNames()[strings.ToUpper(name)] }
+
 // zoneAliases are abbreviations that stand for a place, with its daylight saving time.
 var zoneAliases = map[string]string{
 	"PST": "AMERICA/LOS_ANGELES", "CST": "AMERICA/CHICAGO", "AST": "AMERICA/ANCHORAGE", "JST": "ASIA/TOKYO",

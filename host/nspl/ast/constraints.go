@@ -5,6 +5,7 @@ package ast
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -21,6 +22,14 @@ type Unique struct {
 	Columns []SQLName
 	// Index means that the catalog lists only an index, as after CREATE UNIQUE INDEX.
 	Index bool
+}
+
+// ForeignKey is `[CONSTRAINT Name] FOREIGN KEY (Columns) REFERENCES .. NOT ENFORCED`. It only documents.
+type ForeignKey struct {
+	Name    string
+	Columns []SQLName
+	// Text is the SQL from REFERENCES on.
+	Text string
 }
 
 // ColumnIndex returns the position of a declared column, or -1. Case matters only between names that
@@ -41,38 +50,88 @@ func (c *CreateTable) ColumnIndexes(names []SQLName) (indexes []int) {
 	return indexes
 }
 
-// derivedName returns a name such as orders_customer_key, as PostgreSQL chooses it.
-func (c *CreateTable) derivedName(suffix string, columns ...SQLName) string {
-	name := LastPart(string(c.DefName()))
+// nameEnding returns what follows the table in a name such as orders_customer_key.
+func nameEnding(suffix string, columns ...SQLName) (ending string) {
 	for _, column := range columns {
-		name += "_" + column.Text
+		ending += column.Text + "_"
 	}
-	return name + "_" + suffix
+	return ending + suffix
+}
+
+// derivedName returns the name that PostgreSQL chooses for a constraint or sequence.
+func (c *CreateTable) derivedName(ending string) string {
+	return cmp.Or(c.Labels[LabelPartName+ending], LastPart(c.SpelledName())+"_"+ending)
+}
+
+// DerivedNames returns the labels with which the constraints and sequences keep their present names.
+func (c *CreateTable) DerivedNames() Labels {
+	names := Labels{}
+	add := func(declared, ending string) {
+		if declared == "" {
+			names[LabelPartName+ending] = c.derivedName(ending)
+		}
+	}
+	if len(c.Key) > 0 && !c.HasHiddenKey() {
+		add(c.KeyName, "pkey")
+	}
+	for _, u := range c.Uniques {
+		add(u.Name, u.nameEnding())
+	}
+	for _, check := range c.Checks {
+		add(check.Name, check.nameEnding())
+	}
+	for _, column := range c.Columns {
+		if column.Identity != nil {
+			add("", nameEnding("seq", column.Name))
+		}
+	}
+	return names
+}
+
+func (u Unique) nameEnding() string {
+	if u.Index {
+		return nameEnding("idx", u.Columns...)
+	}
+	return nameEnding("key", u.Columns...)
+}
+
+func (c Check) nameEnding() string {
+	columns := slices.CompactFunc(c.Columns(), func(a, b SQLName) bool { return a.Text == b.Text })
+	if len(columns) > 1 {
+		columns = nil
+	}
+	return nameEnding("check", columns...)
+}
+
+// UniqueName returns the declared or derived name of a constraint.
+func (c *CreateTable) UniqueName(u Unique) string {
+	return cmp.Or(u.Name, c.derivedName(u.nameEnding()))
+}
+
+// ForeignKeyName returns the declared or derived name of a constraint.
+func (c *CreateTable) ForeignKeyName(k ForeignKey) string {
+	return cmp.Or(k.Name, c.derivedName(nameEnding("fkey", k.Columns...)))
+}
+
+// CheckNames returns the declared or derived name of each CHECK. A repeated name gets a number.
+func (c *CreateTable) CheckNames() (names []string) {
+	for _, check := range c.Checks {
+		stem := cmp.Or(check.Name, c.derivedName(check.nameEnding()))
+		name := stem
+		for n := 1; slices.Contains(names, name); n++ {
+			name = stem + strconv.Itoa(n)
+		}
+		names = append(names, name)
+	}
+	return names
 }
 
 // PrimaryKeyName returns the declared or derived name of the PRIMARY KEY.
 func (c *CreateTable) PrimaryKeyName() string { return cmp.Or(c.KeyName, c.derivedName("pkey")) }
 
-// UniqueName returns the declared or derived name of a constraint.
-func (c *CreateTable) UniqueName(u Unique) string {
-	if u.Index {
-		return cmp.Or(u.Name, c.derivedName("idx", u.Columns...))
-	}
-	return cmp.Or(u.Name, c.derivedName("key", u.Columns...))
-}
-
-// CheckName returns the declared or derived name of a constraint.
-func (c *CreateTable) CheckName(check Check) string {
-	columns := slices.CompactFunc(check.Columns(), func(a, b SQLName) bool { return a.Text == b.Text })
-	if len(columns) > 1 {
-		columns = nil
-	}
-	return cmp.Or(check.Name, c.derivedName("check", columns...))
-}
-
 // SequenceName returns the name of the sequence of an identity column, without a schema.
 func (c *CreateTable) SequenceName(column int) string {
-	return c.derivedName("seq", c.Columns[column].Name)
+	return c.derivedName(nameEnding("seq", c.Columns[column].Name))
 }
 
 // Columns returns each mention of a column in the condition.

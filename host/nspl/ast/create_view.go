@@ -54,6 +54,8 @@ type CreateTable struct {
 	Key     []SQLName
 	Checks  []Check  `shape:"omitzero"`
 	Uniques []Unique `shape:"omitzero"`
+	// ForeignKeys are not enforced.
+	ForeignKeys []ForeignKey `shape:"-"`
 	// Text is the list of columns with its parentheses.
 	Text SQLText
 	// KeyName is the name in `CONSTRAINT name PRIMARY KEY`, or empty.

@@ -76,6 +76,8 @@ type SQLExpr struct {
 	Implied bool
 	// NotNullTest marks the "not" of `x IS NOT NULL`, which for a row can differ from `NOT x IS NULL`.
 	NotNullTest bool `shape:"omitzero"`
+	// LooseUnit marks an interval whose unit is a plural, has a precision, or is no field of standard SQL.
+	LooseUnit bool `shape:"-"`
 
 	// Callee is the function's name as written. It is empty if another form was reduced to a call.
 	Callee SQLName
@@ -85,6 +87,9 @@ type SQLExpr struct {
 	Filter                *SQLExpr
 	Over                  *Over
 }
+
+// WideNumeric is the element of SQLExpr.TypeNames for a NUMERIC of more than 38 digits. Its type has 38.
+const WideNumeric = "WIDE NUMERIC"
 
 // TypeSpelling has what DuckDB's dialect ignores in a scalar type, or in the elements of a list.
 type TypeSpelling struct {

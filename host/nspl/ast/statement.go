@@ -61,6 +61,8 @@ func refer(kind ident.Kind, name Ident) Reference {
 type Create struct {
 	Node
 	Name Ident
+	// Labels is nil except in a table, view or index.
+	Labels Labels
 	// IfNotExists belongs to the request, not to the definition: it is never stored or printed.
 	IfNotExists bool
 	// StorageName identifies the object among those of its kind, and is empty if it equals Name. It is

@@ -30,12 +30,21 @@ type RestartSequence struct {
 	Next   *int64
 }
 
+// Comment is `COMMENT ON (TABLE | VIEW | INDEX) Name IS Text`, or the same with `COLUMN Name.Column`.
+type Comment struct {
+	Name   Ident
+	Column SQLName
+	// Text is empty for NULL.
+	Text string
+}
+
 // Maintenance is VACUUM or ANALYZE, which have no effect.
 type Maintenance struct{}
 
 func (*CreateTableAs) tableCommand()   {}
 func (*ChangeTable) tableCommand()     {}
 func (*RestartSequence) tableCommand() {}
+func (*Comment) tableCommand()         {}
 func (*Maintenance) tableCommand()     {}
 
 // A TableChange is one operation of a ChangeTable.
@@ -64,6 +73,7 @@ const (
 	RenameColumn
 	SetColumnType
 	SetColumnDefault
+	RenameConstraint
 	SetNotNull
 	DropNotNull
 )

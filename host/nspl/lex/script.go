@@ -148,6 +148,10 @@ func (s state) advance(t Token) state {
 		s.region == inAlterTable && t.IsWord("ADD", "ALTER"), s.region == inColumns && s.depth == 0 && t.IsWord("AS"),
 		s.region == afterColumns && t.IsWord("AS"):
 		s.region = inQuery
+	case s.region == afterColumns && t.IsSign("("): // the earlier parentheses had labels
+		s.region, s.depth = inColumns, 1
+	case s.region == afterColumns && t.IsWord("PARALLELISM"):
+		s.region = inColumns
 	case between && t.IsWord(mixedVerbs...), s.region == inCreate && t.IsWord("DATABASE"),
 		s.region == afterColumns, (s.region == inCreate || s.region == afterDrop) && t.IsWord("SCHEMA"),
 		(s.region == afterAlter || s.region == afterDrop) && t.IsWord("TABLE", "VIEW", "MATERIALIZED", "INDEX", "DATABASE"):

@@ -112,6 +112,10 @@ func (p *parser) alterOp(kind ident.Kind, table []verbChoice) ast.AlterOp {
 	if ast.IsSQL(kind) {
 		p.rejectPhrases(unsupportedAlterations)
 	}
+	if ast.InSchema(kind) && p.skipWords("SET", "LABELS") {
+		labels := p.labels()
+		return ast.AlterOp{Node: p.from(start), Verb: ast.SetLabels, Value: labels}
+	}
 	if kind == ident.KindTable && p.atBareAdd() {
 		p.advance()
 		column := p.addedColumn()

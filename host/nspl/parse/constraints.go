@@ -6,6 +6,8 @@ import (
 	"math"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
@@ -78,6 +80,25 @@ func (p *parser) addUnique(s *ast.CreateTable, u ast.Unique) {
 	if p.tok.IsWord("DEFERRABLE", "NULLS", "WHERE", "INCLUDE") {
 		p.unsupported(p.keyword()+" after UNIQUE", "remove the clause")
 	}
+}
+
+// foreignKey parses a constraint from REFERENCES on. at is where it begins.
+func (p *parser) foreignKey(s *ast.CreateTable, at fault.Span, key ast.ForeignKey) {
+	start := p.tok.Span.Offset
+	p.expect("REFERENCES")
+	p.sqlObject(ident.KindTable)
+	if p.tok.IsSign("(") {
+		p.sqlNames()
+	}
+	// As in PostgreSQL 18, a key that is not enforced does not run its actions either.
+	for p.skipWord("ON", "DELETE", "UPDATE", "CASCADE", "RESTRICT", "NO", "ACTION", "SET", "NULL", "DEFAULT",
+		"MATCH", "FULL", "SIMPLE", "DEFERRABLE", "INITIALLY", "DEFERRED", "IMMEDIATE") {
+	}
+	if !p.skipWords("NOT", "ENFORCED") {
+		p.unsupportedAt(at, "a FOREIGN KEY constraint", "add NOT ENFORCED, or "+constraintHint)
+	}
+	key.Text = p.src[start:p.end]
+	s.ForeignKeys = append(s.ForeignKeys, key)
 }
 
 // skipStorageOptions skips a clause such as WITH (fillfactor = 90), which cannot change a result.

@@ -53,6 +53,9 @@ func parseCreate(p *parser, start int) ast.Statement {
 	if p.inSQL {
 		head.IfNotExists = p.acceptIfNotExists() || head.IfNotExists
 		head.Name = p.sqlObject(c.kind)
+		if ast.IsSQL(c.kind) {
+			head.Labels = p.optionalLabels()
+		}
 	} else {
 		head.Name = p.named(c.kind)
 	}

@@ -20,6 +20,7 @@ func (p *parser) createIndex(start int, head ast.Create) ast.Statement {
 	s.Unnamed = !s.IfNotExists && p.accept("ON")
 	if !s.Unnamed {
 		s.Name = p.sqlObject(ident.KindIndex)
+		s.Labels = p.optionalLabels()
 		p.expect("ON")
 	}
 	p.expected.add(ClassTable, groupClass)

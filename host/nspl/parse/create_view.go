@@ -128,7 +128,10 @@ func (p *parser) tableElement(s *ast.CreateTable) {
 		return
 	}
 	if p.beginsTableConstraint(p.tok) && p.is("FOREIGN") {
-		p.unsupported("a FOREIGN KEY constraint", constraintHint)
+		at := p.tok.Span
+		p.skipWords("FOREIGN", "KEY")
+		p.foreignKey(s, at, ast.ForeignKey{Name: constraint, Columns: p.sqlNames()})
+		return
 	}
 	if p.acceptPrimaryKey(s) {
 		s.Key, s.KeyName = p.sqlNames(), constraint
@@ -257,7 +260,9 @@ func (p *parser) columnConstraints(s *ast.CreateTable, c *ast.TableColumn) {
 			c.Identity = p.identity(c.Type)
 		case p.skipWord("UNIQUE"):
 			p.addUnique(s, ast.Unique{Name: name, Columns: []ast.SQLName{c.Name}})
-		case p.tok.IsWord("REFERENCES", "METADATA"):
+		case p.is("REFERENCES"):
+			p.foreignKey(s, p.tok.Span, ast.ForeignKey{Name: name, Columns: []ast.SQLName{c.Name}})
+		case p.is("METADATA"):
 			p.unsupported(p.keyword()+" on a column",
 				"remove it; a view can fill in values with COALESCE and test them with WHERE")
 		case name != "":

@@ -225,7 +225,13 @@ func (p *parser) sqlPredicate(start int, x *ast.SQLExpr) *ast.SQLExpr {
 		}
 		return p.sqlOperator(start, word, x, pattern)
 	case p.accept("SIMILAR TO"):
-		return p.sqlOperator(start, "similar to", x, p.sqlBinary(sqlLevelOther))
+		pattern := p.sqlBinary(sqlLevelOther)
+		if p.is("ESCAPE") && p.peek().Kind == lex.String {
+			p.advance()
+			escaped := p.sqlNode(start, ast.SQLCall, "similar_to_escape", pattern, p.sqlBinary(sqlLevelOther))
+			return p.sqlOperator(start, "~", x, escaped)
+		}
+		return p.sqlOperator(start, "similar to", x, pattern)
 	case p.skipWord("GLOB"):
 		return p.sqlOperator(start, word, x, p.sqlBinary(sqlLevelOther))
 	}

@@ -71,17 +71,20 @@ func (p *parser) interval() *ast.SQLExpr {
 func (p *parser) unsignedInterval(start int) *ast.SQLExpr {
 	value := p.sqlPrimary()
 	// A word after a bare number must be a unit. Otherwise a misspelled one would be taken for an alias.
-	isBareNumber := strings.Trim(value.Text, "+-.0123456789 ") == ""
+	isBareNumber := strings.Trim(strings.TrimLeft(value.Text, "+- "), ".0123456789 ") == ""
 	switch {
 	case isIntervalUnit(p.tok), value.Kind == ast.SQLNumber:
 	case value.Kind == ast.SQLString && !isBareNumber, p.tok.Kind == lex.Sign, p.tok.IsWord("AS", "FROM"):
 		return p.sqlNode(start, ast.SQLInterval, "", value)
 	}
+	isPlain := p.tok.IsWord(intervalFields...) && !p.peek().IsSign("(")
 	unit := p.intervalUnit()
 	if value.Kind == ast.SQLString && p.skipWord("TO") {
 		return p.intervalRange(start, value.Text, unit, p.intervalUnit())
 	}
-	return p.sqlNode(start, ast.SQLInterval, unit, value)
+	interval := p.sqlNode(start, ast.SQLInterval, unit, value)
+	interval.LooseUnit = !isPlain
+	return interval
 }
 
 // asInterval converts a string to an interval, and returns other expressions unchanged.

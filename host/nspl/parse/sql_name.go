@@ -104,3 +104,32 @@ func (p *parser) acceptIfExists() bool { return p.skipWords("IF", "EXISTS") }
 
 // acceptIfNotExists consumes IF NOT EXISTS after the kind of an object, where SQL has it.
 func (p *parser) acceptIfNotExists() bool { return p.atWords("IF", "NOT") && p.accept("IF NOT EXISTS") }
+
+// optionalLabels parses the labels after the name of a new object.
+func (p *parser) optionalLabels() (labels ast.Labels) {
+	if p.skipWord("LABELS") {
+		labels = labels.With(p.labels())
+	}
+	return labels
+}
+
+// labels parses `('key' = 'value', ..)`.
+func (p *parser) labels() ast.Labels {
+	labels := ast.Labels{}
+	p.expectSign("(")
+	for more := true; more; more = p.acceptSign(",") {
+		key := p.text()
+		p.expectSign("=")
+		labels[key.Value] = p.text().Value
+	}
+	p.expectSign(")")
+	return labels
+}
+
+// Spelling returns the last part of a name in src as PostgreSQL reads it. Only quotes keep its case.
+func Spelling(src string, name ast.Ident) string {
+	if quoted, ok := strings.CutSuffix(src[name.Span.Offset:name.Span.End()], `"`); ok {
+		return quoted[strings.LastIndexByte(quoted, '"')+1:]
+	}
+	return ast.LastPart(string(name.Name))
+}

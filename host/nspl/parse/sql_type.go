@@ -7,6 +7,8 @@ import (
 	"math"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/kernel/decimal"
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
@@ -153,8 +155,7 @@ func (p *parser) sqlElementType() types.Type {
 			p.sql.typeNames = append(p.sql.typeNames, "NUMERIC")
 			return types.DecimalOf(18, 3) // as in DuckDB
 		}
-		p.sql.typeNames = append(p.sql.typeNames, "")
-		return p.decimalParameters()
+		return p.sqlDecimalParameters()
 	}
 	scalar, ok := sqlScalar(word)
 	if !ok {
@@ -191,6 +192,28 @@ func (p *parser) sqlElementType() types.Type {
 		p.expect("TIME ZONE")
 	}
 	return types.Of(scalar)
+}
+
+// sqlDecimalParameters is decimalParameters, and also takes the greater precisions of PostgreSQL.
+func (p *parser) sqlDecimalParameters() types.Type {
+	const maxWidePrecision = 1000
+	precision := p.peek()
+	if precision.Kind != lex.Int || precision.Value <= decimal.MaxPrecision || precision.Value > maxWidePrecision {
+		p.sql.typeNames = append(p.sql.typeNames, "")
+		return p.decimalParameters()
+	}
+	p.sql.typeNames = append(p.sql.typeNames, ast.WideNumeric)
+	p.expectSign("(")
+	p.advance()
+	var scale ast.Uint
+	if p.acceptSign(",") {
+		scale = p.number()
+	}
+	if scale.Value > decimal.MaxPrecision {
+		p.refuse(fault.SyntaxNumber, scale.Span, "the scale of a DECIMAL must be from 0 to 38", "use fewer decimal places")
+	}
+	p.expectSign(")")
+	return types.DecimalOf(decimal.MaxPrecision, int(scale.Value))
 }
 
 // skipPrecision consumes and returns the optional number in VARCHAR(20) or TIMESTAMP(3).

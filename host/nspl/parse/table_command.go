@@ -3,6 +3,8 @@
 package parse
 
 import (
+	"strings"
+
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -38,11 +40,38 @@ func (p *parser) tableCommand() ast.TableCommand {
 		return p.changeTable()
 	case p.skipWords("ALTER", "SEQUENCE"):
 		return p.restartSequence(p.sqlObject(ident.KindTable), ast.SQLName{})
+	case p.skipWords("COMMENT", "ON"):
+		return p.comment()
 	case p.skipWord("VACUUM", "ANALYZE"):
 		p.recover()
 		return &ast.Maintenance{}
 	}
 	return nil
+}
+
+func (p *parser) comment() ast.TableCommand {
+	s := &ast.Comment{}
+	switch {
+	case p.skipWord("TABLE", "VIEW", "INDEX"), p.skipWords("MATERIALIZED", "VIEW"):
+		s.Name = p.sqlObject(ident.KindTable)
+	case p.skipWord("COLUMN"):
+		s.Column = p.anySQLName(ClassTable)
+		s.Name.Span = s.Column.Span
+		p.expectSign(".")
+		var qualifiers []string
+		for more := true; more; more = p.acceptSign(".") {
+			qualifiers = append(qualifiers, s.Column.Text)
+			s.Column = p.anySQLName(ClassColumn)
+		}
+		s.Name.Name = ident.Name(strings.ToLower(strings.Join(qualifiers, ".")))
+	default:
+		p.unsupported("a comment on this kind of object", "comment on a table, view, column or index")
+	}
+	p.expect("IS")
+	if !p.accept("NULL") {
+		s.Text = p.text().Value
+	}
+	return s
 }
 
 func (p *parser) createTableAs(start int) ast.TableCommand {
@@ -70,7 +99,7 @@ func (p *parser) createUniqueIndex(start int) ast.TableCommand {
 	index := p.createIndex(start, ast.Create{}).(*ast.CreateIndex)
 	unique := ast.Unique{Columns: index.Columns, Index: true}
 	if !index.Unnamed {
-		unique.Name = string(index.DefName())
+		unique.Name = Spelling(p.src, index.Name)
 	}
 	change := ast.TableChange{Action: ast.AddElement, Optional: index.IfNotExists}
 	p.addUnique(&change.Added, unique)
@@ -104,7 +133,11 @@ func (p *parser) changeTable() ast.TableCommand {
 		case p.accept("DROP"):
 			c = p.droppedElement()
 		case p.accept("RENAME"):
-			c.Action, c.Name = ast.RenameColumn, p.changedColumn()
+			c.Action = ast.RenameColumn
+			if p.skipWord("CONSTRAINT") {
+				c.Action = ast.RenameConstraint
+			}
+			c.Name = p.changedColumn()
 			p.expect("TO")
 			c.Text = p.anySQLName(classNewName).Text
 		default:
@@ -130,6 +163,9 @@ func (p *parser) addedElement(added *ast.CreateTable) {
 	p.tableElement(added)
 	if added.Like != nil || added.Watermark != nil || len(added.Columns) > 0 && added.Columns[0].Computed != nil {
 		p.unsupportedAt(p.spanFrom(start), "adding this to a table", "add a plain column or a constraint")
+	}
+	for i, column := range added.Columns {
+		added.Columns[i].Type = narrowIntegers(column)
 	}
 }
 

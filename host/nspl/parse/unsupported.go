@@ -65,7 +65,7 @@ var unsupportedStatements = unsupportedPhrases{
 	{[]string{"LISTEN", "NOTIFY"}, "follow the changes of a table or view with SUBSCRIBE"},
 	{[]string{"LOCK"}, lockHint},
 	{[]string{"VACUUM", "ANALYZE", "REINDEX", "CHECKPOINT"}, "remove it; storage needs no maintenance"},
-	{[]string{"COMMENT ON"}, "write comments inside the definition, which keeps them"},
+	{[]string{"COMMENT ON"}, "write comments inside the definition, or " + tableCommandHint},
 	{[]string{"CREATE SEQUENCE", "ALTER SEQUENCE", "DROP SEQUENCE"}, sequenceHint},
 	{[]string{"CREATE TEMP", "CREATE TEMPORARY", "CREATE UNLOGGED"}, "create an ordinary table or view, or " + tableCommandHint},
 	{[]string{"CREATE TYPE", "DROP TYPE"}, "use TEXT for an enumeration, and STRUCT(..) for a composite type"},

@@ -59,6 +59,8 @@ func simpleValue(value any) string {
 	switch v := value.(type) {
 	case ast.FieldDecl:
 		return fieldDecl(v)
+	case ast.Labels:
+		return labelList(v)
 	case ast.AddedColumn:
 		return v.Text.Value
 	case ast.WireField:

@@ -3,6 +3,7 @@
 package print
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -21,7 +22,7 @@ func SQLName(name string) string {
 }
 
 func (p *printer) createTable(s *ast.CreateTable) {
-	p.line(0, "CREATE TABLE "+name(s.Name)+parallelism(s.Parallelism)+" "+s.Text.Value)
+	p.line(0, "CREATE TABLE "+name(s.Name)+LabelsClause(s.Labels)+parallelism(s.Parallelism)+" "+s.Text.Value)
 	if s.Writable {
 		return
 	}
@@ -62,7 +63,7 @@ func (p *printer) createView(s *ast.CreateView) {
 	if s.Materialized {
 		head += "MATERIALIZED "
 	}
-	head += "VIEW " + name(s.Name) + parallelism(s.Parallelism)
+	head += "VIEW " + name(s.Name) + LabelsClause(s.Labels) + parallelism(s.Parallelism)
 	if len(s.Key) > 0 {
 		head += " PRIMARY KEY " + columnList(s.Key)
 	}
@@ -79,7 +80,7 @@ func (p *printer) createView(s *ast.CreateView) {
 func (p *printer) createIndex(s *ast.CreateIndex) {
 	head := "CREATE INDEX "
 	if !s.Unnamed {
-		head += objectName(s.DefKind(), s.Name) + " "
+		head += objectName(s.DefKind(), s.Name) + LabelsClause(s.Labels) + " "
 	}
 	p.line(0, head+"ON "+name(s.Relation)+" "+columnList(s.Columns))
 }
@@ -121,4 +122,28 @@ func (p *printer) globs(keyword string, globs []ast.Text) {
 	if len(items) > 0 {
 		p.line(2, keyword+" ("+strings.Join(items, ", ")+")")
 	}
+}
+
+// LabelsClause returns the clause LABELS with a space before it, or "" if there are none.
+func LabelsClause(labels ast.Labels) string {
+	if len(labels) == 0 {
+		return ""
+	}
+	return " LABELS " + labelList(labels)
+}
+
+func labelList(labels ast.Labels) string {
+	var entries []string
+	for _, key := range slices.Sorted(maps.Keys(labels)) {
+		entries = append(entries, labelText(key)+" = "+labelText(labels[key]))
+	}
+	return "(" + strings.Join(entries, ", ") + ")"
+}
+
+// labelText returns a string that SQL and NSPL read alike.
+func labelText(value string) string {
+	if literal := text(value); literal[0] != '"' {
+		return literal
+	}
+	return dollarQuoted(value)
 }

@@ -37,6 +37,9 @@ func TableElements(t *ast.CreateTable) string {
 	for _, check := range t.Checks {
 		addConstraint(check.Name, "CHECK ("+check.Text+")")
 	}
+	for _, key := range t.ForeignKeys {
+		addConstraint(key.Name, "FOREIGN KEY "+columnList(key.Columns)+" "+key.Text)
+	}
 	return "(\n  " + strings.Join(elements, ",\n  ") + "\n)"
 }
 

@@ -253,6 +253,15 @@ func (e *entry) add(c *candidate, weight int64) {
 	}
 }
 
+// replaceRow stores a row that compares as equal to that of c, as 1 month and 30 days do. c is invalid afterwards.
+func (e *entry) replaceRow(c *candidate, row []byte) {
+	sent := e.sent()
+	if len(c.order) > 0 { // otherwise it could not be told from the row that was sent
+		c.row = e.keep(row)
+		e.setSent(sent)
+	}
+}
+
 // greatest returns the greatest candidate that is present, or zero.
 func (e *entry) greatest() (best candidate) {
 	if e.overflowed > 0 {

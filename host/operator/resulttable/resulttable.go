@@ -170,7 +170,11 @@ func (m *machine) applyRows(s *stateful.Step, in *stateful.Input, weights statef
 			row := m.rows[i]
 			m.order = m.otherFields.AppendShortKey(m.order[:0], row)
 			m.row = m.allFields.AppendRow(m.row[:0], row)
-			e.add(e.find(m.order, m.row), weights.At(row))
+			c := e.find(m.order, m.row)
+			e.add(c, weights.At(row))
+			if weights.At(row) > 0 && !e.multiset && !bytes.Equal(c.row, m.row) {
+				e.replaceRow(c, m.row)
+			}
 			s.Held += weights.At(row)
 			if weights == nil { // an append-only row is final
 				m.out.Add(s, e.branch, in.Batch.Low[row], 1, nil, m.row, nil)

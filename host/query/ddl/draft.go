@@ -152,9 +152,8 @@ func (d *Draft) CheckReplaceable(table *ast.CreateTable) error {
 // CheckViews fails if a change of a table has broken a view, or has changed its existing columns.
 // before is an earlier value of Catalog.
 func (d *Draft) CheckViews(before catalog.Catalog, table ident.Name) error {
-	const hint = "drop the view first, and create it again in the same transaction"
 	if !d.Complete() {
-		return query.NewError(fault.ObjectReferenced, "a view or index depends on a changed column", hint)
+		return errViewDepends("a view or index")
 	}
 	for view := range before.OfKind(ident.KindView) {
 		if !slices.Contains(view.References(), ast.Reference{Kind: ident.KindTable, Name: table}) {
@@ -164,7 +163,7 @@ func (d *Draft) CheckViews(before catalog.Catalog, table ident.Name) error {
 		for _, old := range before.RelayFields(view.DefName()) {
 			same := func(f ast.FieldDecl) bool { return f.Name.Name == old.Name.Name && f.Type.Equal(old.Type) }
 			if fields != nil && old.Name.Name != ast.CopyField && !slices.ContainsFunc(fields, same) {
-				return query.NewError(fault.ObjectReferenced, "VIEW "+string(view.DefName())+" depends on a changed column", hint)
+				return errViewDepends("VIEW " + string(view.DefName()))
 			}
 		}
 	}

@@ -111,6 +111,18 @@ func (n Names) FindUnique(written string) TablePart {
 	})
 }
 
+// TakenIndexName returns the name of a new constraint of a table if another object in its schema has it, or "".
+func (n Names) TakenIndexName(table *ast.CreateTable, added []ast.Unique) string {
+	namespace, _ := n.Catalog.SplitName(table.DefName())
+	for _, u := range added {
+		written := namespace + "." + u.Name
+		if other := n.FindUnique(written).Table; other != nil && other != table || n.exists(n.Find(written)) {
+			return u.Name
+		}
+	}
+	return ""
+}
+
 func (n Names) findPart(written string, list func(*ast.CreateTable, func(index int, name string))) TablePart {
 	parts := map[ident.Name]TablePart{}
 	for def := range n.Catalog.OfKind(ident.KindTable) {
@@ -156,7 +168,7 @@ func (n Names) beside(relation ident.Name, written ast.Ident) (ident.Name, error
 // Qualify returns the text of a statement about a table, view or index with the names that the control
 // plane knows. It returns any other text unchanged.
 func (n Names) Qualify(stmt ast.Statement, text string, temporary bool) (string, error) {
-	q := qualifier{Names: n}
+	q := qualifier{Names: n, text: text}
 	switch stmt := stmt.(type) {
 	case *ast.CreateTable:
 		name, err := n.New(stmt.Name, temporary)
@@ -164,9 +176,11 @@ func (n Names) Qualify(stmt ast.Statement, text string, temporary bool) (string,
 			return text, nil // it may be named after a topic
 		}
 		q.replace(stmt.Name, name, err)
+		q.label(stmt, name)
 	case *ast.CreateView:
 		name, err := n.New(stmt.Name, temporary)
 		q.replace(stmt.Name, name, err)
+		q.label(stmt, name)
 		for _, item := range stmt.Query.Tables() {
 			q.find(ast.Ident{Name: ident.Name(strings.ToLower(item.Name.Text)), Span: item.Name.Span})
 		}
@@ -175,6 +189,7 @@ func (n Names) Qualify(stmt ast.Statement, text string, temporary bool) (string,
 		if !stmt.Unnamed {
 			name, err := n.beside(relation, stmt.Name)
 			q.replace(stmt.Name, name, err)
+			q.label(stmt, name)
 		}
 	case *ast.Alter:
 		if ast.InSchema(stmt.Kind) {
@@ -183,7 +198,7 @@ func (n Names) Qualify(stmt ast.Statement, text string, temporary bool) (string,
 	case *ast.Drop:
 		for _, name := range stmt.Names() {
 			if ast.InSchema(stmt.Kind) {
-				q.find(name)
+				q.findExact(name)
 			}
 		}
 	}
@@ -193,6 +208,7 @@ func (n Names) Qualify(stmt ast.Statement, text string, temporary bool) (string,
 // qualifier collects the edits and the first error of Names.Qualify.
 type qualifier struct {
 	Names
+	text  string
 	edits []edit
 	err   error
 }
@@ -203,12 +219,20 @@ func (q *qualifier) find(written ast.Ident) ident.Name {
 	return name
 }
 
+// findExact is find for the object that a statement changes.
+func (q *qualifier) findExact(written ast.Ident) ident.Name {
+	name := q.find(written)
+	q.err = cmp.Or(q.err, q.CheckSpelling(q.text, written, name))
+	return name
+}
+
 func (q *qualifier) alter(stmt *ast.Alter) {
-	subject := q.find(stmt.Name)
+	subject := q.findExact(stmt.Name)
 	for _, op := range stmt.Ops {
 		if op.Verb == ast.RenameTo {
 			name, err := q.beside(subject, op.Value.(ast.Ident))
 			q.replace(op.Value.(ast.Ident), name, err)
+			q.relabel(q.object(subject), op)
 		}
 	}
 }

@@ -59,7 +59,7 @@ func (d *Draft) NewRewrite(table *ast.CreateTable) *Rewrite {
 // Changed reports whether the new table differs from the old one.
 func (r *Rewrite) Changed() bool { return r.changed }
 
-// Table returns the new table. Only its name, PARALLELISM and Text are meant to be used.
+// Table returns the new table. Only its name, labels, PARALLELISM and Text are meant to be used.
 func (r *Rewrite) Table() *ast.CreateTable {
 	if r.changed {
 		r.table.Text.Value = print.TableElements(r.table)
@@ -111,10 +111,12 @@ func (r *Rewrite) Apply(c ast.TableChange) error {
 		return r.add(astutil.Clone(&c.Added), c.Optional)
 	case c.Action == ast.DropConstraint:
 		return r.dropConstraint(c)
+	case c.Action == ast.RenameConstraint:
+		return r.renameConstraint(c)
 	case i < 0 && c.Optional:
 		return nil
 	case i < 0:
-		return nameError(c.Name.Span, fault.UnknownColumn, "there is no column `"+c.Name.Text+"`", "DESCRIBE lists the columns")
+		return errUnknownColumn(c.Name)
 	}
 	r.changed = true
 	return r.changeColumn(i, c)
@@ -172,6 +174,7 @@ func (r *Rewrite) add(added *ast.CreateTable, optional bool) error {
 		t.Key, t.KeyName = added.Key, added.KeyName
 	}
 	t.Uniques, t.Checks = append(t.Uniques, added.Uniques...), append(t.Checks, added.Checks...)
+	t.ForeignKeys = append(t.ForeignKeys, added.ForeignKeys...)
 	r.changed = true
 	return nil
 }
@@ -185,11 +188,14 @@ func (r *Rewrite) checkNew(added *ast.CreateTable) error {
 	}
 	for _, u := range added.Uniques {
 		if r.uniqueIndex(u.Name) >= 0 {
-			return query.NewError(fault.ObjectExists, "the constraint or index `"+u.Name+"` exists already",
-				"choose another name")
+			return ConstraintExists(u.Name)
 		}
 	}
 	return nil
+}
+
+func errUnknownColumn(name ast.SQLName) error {
+	return nameError(name.Span, fault.UnknownColumn, "there is no column `"+name.Text+"`", "DESCRIBE lists the columns")
 }
 
 func errDuplicateColumn(name ast.SQLName) error {
@@ -203,21 +209,66 @@ func (r *Rewrite) uniqueIndex(name string) int {
 func (r *Rewrite) dropConstraint(c ast.TableChange) error {
 	t, name := r.table, c.Name.Text
 	unique := r.uniqueIndex(name)
-	check := slices.IndexFunc(t.Checks, func(check ast.Check) bool { return t.CheckName(check) == name })
+	check := slices.Index(t.CheckNames(), name)
+	foreign := slices.IndexFunc(t.ForeignKeys, func(k ast.ForeignKey) bool { return t.ForeignKeyName(k) == name })
 	switch {
+	case foreign >= 0:
+		t.ForeignKeys = slices.Delete(t.ForeignKeys, foreign, foreign+1)
 	case unique >= 0:
 		t.Uniques = slices.Delete(t.Uniques, unique, unique+1)
 	case check >= 0:
+		r.declareNames()
 		t.Checks = slices.Delete(t.Checks, check, check+1)
 	case len(t.Key) > 0 && t.PrimaryKeyName() == name:
 		r.dropKey()
 	case c.Optional:
 		return nil
 	default:
-		return errorAt(c.Name.Span, fault.QueryConstraint, "the table has no constraint `"+name+"`", "")
+		return errUnknownConstraint(c.Name)
 	}
 	r.changed = true
 	return nil
+}
+
+func errUnknownConstraint(name ast.SQLName) error {
+	return errorAt(name.Span, fault.QueryConstraint, "the table has no constraint `"+name.Text+"`", "")
+}
+
+// declareNames writes the derived names of the constraints into the table, and returns their places.
+func (r *Rewrite) declareNames() map[string]*string {
+	t, places := r.table, map[string]*string{}
+	declare := func(place *string, name string) { *place, places[name] = name, place }
+	if len(t.Key) > 0 {
+		declare(&t.KeyName, t.PrimaryKeyName())
+	}
+	for i, name := range t.CheckNames() {
+		declare(&t.Checks[i].Name, name)
+	}
+	for i, u := range t.Uniques {
+		declare(&t.Uniques[i].Name, t.UniqueName(u))
+	}
+	for i, key := range t.ForeignKeys {
+		declare(&t.ForeignKeys[i].Name, t.ForeignKeyName(key))
+	}
+	return places
+}
+
+func (r *Rewrite) renameConstraint(c ast.TableChange) error {
+	places := r.declareNames()
+	switch {
+	case places[c.Name.Text] == nil:
+		return errUnknownConstraint(c.Name)
+	case places[c.Text] != nil:
+		return ConstraintExists(c.Text)
+	}
+	*places[c.Name.Text] = c.Text
+	r.changed = true
+	return nil
+}
+
+// ConstraintExists returns the error for a name that is in use.
+func ConstraintExists(name string) error {
+	return query.NewError(fault.ObjectExists, "the constraint or index `"+name+"` exists already", "choose another name")
 }
 
 // dropKey removes the PRIMARY KEY, whose columns stay NOT NULL.
@@ -228,6 +279,7 @@ func (r *Rewrite) dropKey() {
 		}
 	}
 	r.table.Key, r.table.KeyName = nil, ""
+	r.table.Labels = r.table.Labels.With(ast.Labels{ast.LabelPartName + "pkey": ""})
 }
 
 func (r *Rewrite) mentions(names []ast.SQLName, column int) bool {
@@ -245,6 +297,8 @@ func (r *Rewrite) dropColumn(i int, span fault.Span) error {
 	}
 	t.Uniques = slices.DeleteFunc(t.Uniques, func(u ast.Unique) bool { return r.mentions(u.Columns, i) })
 	t.Checks = slices.DeleteFunc(t.Checks, func(c ast.Check) bool { return r.mentions(checkedColumns(c), i) })
+	t.ForeignKeys = slices.DeleteFunc(t.ForeignKeys, func(k ast.ForeignKey) bool { return r.mentions(k.Columns, i) })
+	t.Labels = t.Labels.With(ast.Labels{ast.LabelColumnComment + t.Columns[i].Name.Text: ""})
 	r.indexes = slices.DeleteFunc(r.indexes, func(index *ast.CreateIndex) bool { return r.mentions(index.Columns, i) })
 	t.Columns, r.origins = slices.Delete(t.Columns, i, i+1), slices.Delete(r.origins, i, i+1)
 	return nil
@@ -265,16 +319,27 @@ func (r *Rewrite) renameColumn(i int, to ast.SQLName) error {
 		}
 		return edits
 	}
+
+	r.declareNames()
+	comment := ast.LabelColumnComment + t.Columns[i].Name.Text
+	labels := ast.Labels{comment: "", ast.LabelColumnComment + to.Text: t.Labels[comment]}
+	if t.Columns[i].Identity != nil {
+		labels[ast.LabelPartName+to.Text+"_seq"] = t.SequenceName(i)
+	}
+	t.Labels = t.Labels.With(labels)
+
+	// The column itself comes last, because rename finds it by its old name.
 	rename(t.Key)
+	for _, key := range t.ForeignKeys {
+		rename(key.Columns)
+	}
 	for _, index := range r.indexes {
 		rename(index.Columns)
 	}
-	for n, u := range t.Uniques {
-		t.Uniques[n].Name = t.UniqueName(u)
+	for _, u := range t.Uniques {
 		rename(u.Columns)
 	}
 	for n, check := range t.Checks {
-		t.Checks[n].Name = t.CheckName(check)
 		t.Checks[n].Text = applyEdits(check.Text, rename(checkedColumns(check)))
 	}
 	t.Columns[i].Name = to

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/expr/pgfunc"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/query/pgcatalog/syntax"
@@ -77,6 +78,7 @@ type object struct {
 	relkind         string
 	attributes      []attribute
 	primary, unique bool
+	labels          ast.Labels
 	// condition is set for a CHECK.
 	condition string
 	// relation is set for the tables and views of users.
@@ -207,8 +209,8 @@ func (c *catalog) addUserObjects() {
 	}
 	tables := mapSlice(c.Relations, func(r Relation) *object {
 		schema, name := c.splitName(r.Name)
-		o := c.add(classObject, schema, name, int64(TableOID(r.Name)))
-		o.relkind, o.relation = string(r.Kind), &r
+		o := c.add(classObject, schema, name, int64(TableOID(strings.ToLower(r.Name))))
+		o.relkind, o.relation, o.labels = string(r.Kind), &r, r.Labels
 		for i, column := range r.Columns {
 			o.attributes = append(o.attributes, attribute{
 				field: field{column.Name, column.pgType()}, defaultSQL: column.Default,
@@ -240,7 +242,7 @@ func (c *catalog) addUserObjects() {
 func (c *catalog) addIndex(table *object, index Index) *object {
 	_, name := c.splitName(index.Name)
 	o := c.addPart(table, name, indexRelkind)
-	o.unique = index.Unique
+	o.unique, o.labels = index.Unique, index.Labels
 	o.attributes = mapSlice(index.Columns, func(i int) attribute { return table.attributes[i] })
 	if index.Constraint {
 		constraint := c.add(constraintObject, o.schema, o.name, 0)
@@ -328,16 +330,16 @@ func (o *object) viewDefinition() value {
 }
 
 func (o *object) columnList() string {
-	return strings.Join(mapSlice(o.attributes, func(a attribute) string { return syntax.QuoteName(a.name) }), ", ")
+	return strings.Join(mapSlice(o.attributes, func(a attribute) string { return pgfunc.QuoteName(a.name) }), ", ")
 }
 
 func (o *object) indexDefinition(qualified bool) string {
-	kind, table := "INDEX", syntax.QuoteName(o.parent.name)
+	kind, table := "INDEX", pgfunc.QuoteName(o.parent.name)
 	if o.unique {
 		kind = "UNIQUE INDEX"
 	}
 	if qualified {
 		table = o.parent.qualifiedName()
 	}
-	return fmt.Sprintf("CREATE %s %s ON %s USING btree (%s)", kind, syntax.QuoteName(o.name), table, o.columnList())
+	return fmt.Sprintf("CREATE %s %s ON %s USING btree (%s)", kind, pgfunc.QuoteName(o.name), table, o.columnList())
 }

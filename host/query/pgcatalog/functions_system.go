@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/expr/pgfunc"
 	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/query/pgcatalog/syntax"
 	"github.com/nervix-go/nervix/host/query/pgtypes"
 )
 
@@ -33,6 +33,8 @@ func addSessionFunctions(t functionTable) {
 		}
 		return newList(mapSlice(path, func(name string) value { return name }))
 	})
+	t.add("obj_description(oid, name?) text", func(c *call) value { return c.catalog().byOID[c.int(0)].comment(0) })
+	t.add("col_description(oid, int4) text", func(c *call) value { return c.catalog().byOID[c.int(0)].comment(c.int(1)) })
 	t.add("pg_my_temp_schema() oid", func(c *call) value { return c.catalog().schemaOID(c.catalog().TemporarySchema) })
 	t.add("pg_backend_pid() int4", func(c *call) value { return int64(int32(c.session.ProcessID)) })
 	t.add("getdatabaseencoding|pg_client_encoding() name", always("UTF8"))
@@ -57,7 +59,7 @@ func addSessionFunctions(t functionTable) {
 		return ""
 	})
 	t.add("pg_get_keywords() setof (word text, catcode char)", func(*call) value {
-		return newList(mapSlice(syntax.Reserved, func(word string) value { return newList(row{word, "R"}) }))
+		return newList(mapSlice(pgfunc.Reserved, func(word string) value { return newList(row{word, "R"}) }))
 	})
 }
 
@@ -122,7 +124,7 @@ func addObjectFunctions(t functionTable) {
 		case column == 0:
 			return o.indexDefinition(c.arg(2) != true)
 		case column > 0 && column <= len(o.attributes):
-			return syntax.QuoteName(o.attributes[column-1].name)
+			return pgfunc.QuoteName(o.attributes[column-1].name)
 		}
 		return ""
 	})
@@ -161,7 +163,7 @@ func (f *Function) resultType() *pgType {
 }
 
 func declareColumns(columns []Column) string {
-	declare := func(c Column) string { return syntax.QuoteName(c.Name) + " " + c.pgType().sqlName }
+	declare := func(c Column) string { return pgfunc.QuoteName(c.Name) + " " + c.pgType().sqlName }
 	return strings.Join(mapSlice(columns, declare), ", ")
 }
 
@@ -207,12 +209,11 @@ func (x *execution) isCurrentUser(role value) bool {
 	return role == x.session.User || role == int64(ownerOID)
 }
 
-// addAbsentFeatures defines the functions that describe what no database here has, such as comments,
+// addAbsentFeatures defines the functions that describe what no database here has, such as
 // triggers and partitions. Sizes are null because the catalog does not know them.
 func addAbsentFeatures(t functionTable) {
 	for _, signature := range []string{
-		"obj_description|shobj_description(oid, name?) text",
-		"col_description(oid, int4) text",
+		"shobj_description(oid, name?) text",
 		"pg_get_triggerdef|pg_get_ruledef(oid, bool?) text",
 		"pg_get_partkeydef|pg_get_partition_constraintdef|pg_get_statisticsobjdef_columns(oid) text",
 		"pg_get_function_sqlbody|pg_get_functiondef|pg_tablespace_location(oid) text",

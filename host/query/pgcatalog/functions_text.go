@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/nervix-go/nervix/host/expr/pgfunc"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/query/pgcatalog/syntax"
 )
@@ -75,7 +76,7 @@ func addTextFunctions(t functionTable) {
 }
 
 func addQuotingFunctions(t functionTable) {
-	t.add("quote_ident(text) text", func(c *call) value { return syntax.QuoteName(c.text(0)) })
+	t.add("quote_ident(text) text", func(c *call) value { return pgfunc.QuoteName(c.text(0)) })
 	t.add("quote_literal(any) text", func(c *call) value { return c.quoteLiteral(0) })
 	t.add("parse_ident(text) _text", func(c *call) value {
 		parts, failure := syntax.ParseName(c.text(0))
@@ -175,7 +176,7 @@ func formatText(c *call) value {
 		case used == len(c.args):
 			fail(fault.QueryOption, "too few arguments for format")
 		case verb == 'I':
-			result.WriteString(syntax.QuoteName(c.text(used)))
+			result.WriteString(pgfunc.QuoteName(c.text(used)))
 		case verb == 'L':
 			result.WriteString(c.quoteLiteral(used))
 		default:

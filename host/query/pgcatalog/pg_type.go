@@ -157,6 +157,8 @@ func (t *pgType) collation() int64 {
 // format returns the SQL spelling with a type modifier, which is negative if there is none.
 func (t *pgType) format(modifier int64) string {
 	switch {
+	case modifier >= 0 && strings.HasPrefix(t.name, "time"):
+		return strings.Replace(t.sqlName, " ", fmt.Sprintf("(%d) ", modifier), 1)
 	case modifier < 4:
 	case t.name[0] == '_':
 		return t.element.format(modifier) + "[]"

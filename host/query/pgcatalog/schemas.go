@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/nervix-go/nervix/host/query/pgcatalog/syntax"
+	"github.com/nervix-go/nervix/host/expr/pgfunc"
 )
 
 // splitName returns the schema of a user's relation or index, and its name in that.
@@ -51,11 +51,11 @@ func (c *catalog) isVisible(o *object) bool { return c.search(o.kind, o.name) ==
 // shortName returns the name of an object, with its schema only if that is needed.
 func (c *catalog) shortName(o *object) string {
 	if c.isVisible(o) {
-		return syntax.QuoteName(o.name)
+		return pgfunc.QuoteName(o.name)
 	}
 	return o.qualifiedName()
 }
 
 func (o *object) qualifiedName() string {
-	return syntax.QuoteName(o.schema) + "." + syntax.QuoteName(o.name)
+	return pgfunc.QuoteName(o.schema) + "." + pgfunc.QuoteName(o.name)
 }

@@ -72,6 +72,7 @@ type Relation struct {
 	Indexes  []Index
 	Checks   []Check
 	Writable bool
+	Labels   ast.Labels
 	// Query is the text of a view, and Reads names the relations in it.
 	Query string
 	Reads []string
@@ -106,6 +107,7 @@ type Column struct {
 type Index struct {
 	Name    string
 	Columns []int
+	Labels  ast.Labels
 	// Constraint means that a unique index is also listed as a constraint.
 	Unique, Constraint bool
 }

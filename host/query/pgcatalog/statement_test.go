@@ -212,6 +212,7 @@ func TestEveryRelationCanBeRead(t *testing.T) {
 	definitions, _ := session.Definitions()
 	column := &definitions.Relations[1].Columns[0]
 	column.Identity, column.Sequence = &ast.Identity{Start: 1, Increment: 1}, "t0_c0_seq"
+	definitions.Relations[1].Labels = ast.Labels{ast.LabelComment: "the first table"}
 	filled := 0
 	for _, r := range systemRelations() {
 		if mustRun(t, session, "TABLE "+r.schema+"."+r.name) != "" {

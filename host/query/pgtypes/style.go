@@ -4,6 +4,7 @@ package pgtypes
 
 import (
 	"bytes"
+	"regexp"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -60,8 +61,16 @@ func appendISOInterval(dst []byte, column arrow.Array, row int) []byte {
 // scale usually stems from a declared one, as in coalesce(price, 0).
 const maxPaddedScale = 5
 
+var trailingZeros = regexp.MustCompile(`\.0+\b|(\.\d*[1-9])0+\b`)
+
 // ColumnEncoder is NewEncoder for a column of a result.
 func (s Style) ColumnEncoder(c query.Column, format Format) Encoder {
+	if c.Padded && c.Type.IsList() && format == Text {
+		padded := s.NewEncoder(c.Type, ColumnOID(c), format)
+		return func(dst []byte, column arrow.Array, row int) []byte {
+			return append(dst, trailingZeros.ReplaceAll(padded(nil, column, row), []byte("$1"))...)
+		}
+	}
 	if !c.Padded || c.Type.Scalar != types.Decimal || c.Type.Scale <= maxPaddedScale {
 		return s.NewEncoder(c.Type, ColumnOID(c), format)
 	}

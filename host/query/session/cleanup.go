@@ -76,7 +76,8 @@ func (v *Service) CleanUp(ctx context.Context) {
 	defer cancel()
 	for _, d := range v.config.Control.State().Domains {
 		if err := v.cleanUpDomain(ctx, d); err != nil && ctx.Err() == nil {
-			v.config.Logger.Warn("cannot yet finish the commit or remove the tables of an ended session", "domain", d.Name, "error", err)
+			v.config.Logger.Warn("cannot yet finish the commit or remove the tables of an ended session",
+				"domain", d.Name, "error", err)
 		}
 	}
 }

@@ -81,6 +81,9 @@ func (s *session) awaitPrepared(ctx context.Context, right ident.Right, mentions
 	if t, _ := control.Prepared(s.config.Control.State(), s.domain); t == nil {
 		return nil
 	}
+	limit := timeLimit(s.settings.timeout) // preparing a statement has none otherwise
+	ctx, stop := limit.start(ctx)
+	defer stop()
 	deadline, delay := osclock.After(busyWait), osclock.Backoff{Min: time.Millisecond, Max: 100 * time.Millisecond}
 	for {
 		at, err := s.currentRevision(ctx, right)

@@ -3,11 +3,14 @@
 package session
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
 
@@ -80,4 +83,48 @@ func (s *session) warnOfEscapedLike(stmt ast.Statement, text string) {
 	if found {
 		s.notice(fault.SQLUnsupported, `unlike in PostgreSQL, a backslash in LIKE is an ordinary character; add ESCAPE '\'`)
 	}
+}
+
+// returnsJoinedColumns reports whether PostgreSQL would also return the columns of FROM or USING.
+func returnsJoinedColumns(stmt ast.Statement) bool {
+	isStar := func(item ast.SelectItem) bool { return item.Expr.Kind == ast.SQLStar && item.Expr.Star.Of == nil }
+	switch stmt := stmt.(type) {
+	case *ast.Update:
+		return stmt.From != nil && slices.ContainsFunc(stmt.Returning, isStar)
+	case *ast.Delete:
+		return stmt.Using != nil && slices.ContainsFunc(stmt.Returning, isStar)
+	}
+	return false
+}
+
+// checkCompleteInputs fails a write of PostgreSQL's dialect that reads an incomplete view, because no
+// warning would accompany the copy.
+func (p *planned) checkCompleteInputs() error {
+	if !p.dialect.Postgres {
+		return nil
+	}
+	at := p.session.withNewestMarks(p.revision)
+	for _, w := range p.session.appendWarnings(nil, at, p.write.Relations()) {
+		if ref, _ := at.tableOrView(ident.Name(w.Relation)); w.Code == fault.SQLIncomplete && ref.Kind == ident.KindView {
+			return query.NewError(w.Code, w.Message, "repair the view or ACKNOWLEDGE its loss; see DESCRIBE VIEW")
+		}
+	}
+	return nil
+}
+
+// checkRepeatable fails in PostgreSQL's dialect if a statement would read a relation at a newer epoch
+// than the first query of its REPEATABLE READ transaction has seen.
+func (s *session) checkRepeatable(relations []ident.Name) error {
+	earlier := s.txn.outdatedReads
+	if earlier == nil || !s.isPostgres() {
+		return nil
+	}
+	for _, name := range relations {
+		if ast.SessionOf(name) == "" && earlier.Catalog().Relation(name) != nil {
+			return query.NewError(fault.TransactionActive,
+				"this transaction has used a new table since its first query, so it cannot read `"+string(name)+"` as it was then",
+				"under REPEATABLE READ, create and fill new tables before the first query")
+		}
+	}
+	return nil
 }

@@ -128,6 +128,12 @@ func (s *session) executeTranslated(
 	if err != nil {
 		return control.Outcome{}, err
 	}
+	qualified = ddl.WithFixedInstants(qualified, s.settings.zone)
+	if alter, ok := stmt.(*ast.Alter); ok {
+		if err := s.prepareAddedColumns(ctx, draft, alter); err != nil {
+			return control.Outcome{}, err
+		}
+	}
 	if s.continuesAfter(last) {
 		qualified = withoutIfNotExists(draft.Catalog, qualified)
 	}

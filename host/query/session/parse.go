@@ -6,6 +6,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/expr/pgfunc"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/lex"
@@ -226,6 +227,11 @@ func (p *commandParser) set() {
 		p.transactionModes("default_")
 		return
 	}
+	if p.accept("CONSTRAINTS", "ALL") { // none can be deferred
+		p.verb, p.tag = verbIgnore, "SET CONSTRAINTS"
+		p.acceptAny("DEFERRED", "IMMEDIATE")
+		return
+	}
 	var a assignment
 	a.local = p.accept("LOCAL")
 	if !lex.After(p.text, p.token).IsWord("AUTHORIZATION") {
@@ -242,7 +248,7 @@ func (p *commandParser) set() {
 	}
 	a.reset = p.accept("DEFAULT") || a.name == "timezone" && p.accept("LOCAL")
 	if a.name == "timezone" && !a.reset && p.accept("INTERVAL") {
-		a.value = p.value()
+		a.value = pgfunc.ZoneOfInterval(p.value())
 		p.accept("HOUR", "TO", "MINUTE")
 	} else if !a.reset {
 		values := []string{p.value()}

@@ -47,6 +47,8 @@ type plan struct {
 	dialect             sqlapi.Dialect
 	// source is the statement that was compiled.
 	source ast.Statement
+	// settings is nil unless the plan has values of the session, which had these settings.
+	settings *settings
 	// locks is set for a query with FOR UPDATE.
 	locks []*write.Statement
 
@@ -151,6 +153,10 @@ func (p *planned) compile(at revision) (compiled plan, err error) {
 		compiled.subscription, err = p.compileWithSnapshot(graph, stmt)
 		described = compiled.subscription
 	default:
+		if compiled.dialect.Postgres && returnsJoinedColumns(stmt) {
+			return plan{}, query.NewError(fault.SQLUnsupported, "RETURNING * is not supported with FROM or USING",
+				"name the columns of the changed table, as in RETURNING t.*")
+		}
 		compiled.write, err = write.Prepare(executor, p.session.config.WriteLog, at.domain, graph, stmt, p.options)
 		described = compiled.write
 	}
@@ -158,6 +164,9 @@ func (p *planned) compile(at revision) (compiled plan, err error) {
 		return plan{}, err
 	}
 	compiled.parameters, compiled.columns = p.markUses(described.Parameters()), described.Columns()
+	if p.system.described {
+		compiled.settings = p.session.settings
+	}
 	return compiled, p.session.checkPrivate(compiled.relations())
 }
 
@@ -190,7 +199,7 @@ func (p *planned) refresh(ctx context.Context) error {
 	}
 	writes := p.write != nil || p.locks != nil
 	if at.graph != p.revision.graph || p.stmt != p.source || p.dialect != p.session.Dialect() ||
-		writes && at.domain != p.revision.domain {
+		writes && at.domain != p.revision.domain || p.settings != nil && p.settings != p.session.settings {
 		next, err := p.compile(at)
 		if err != nil {
 			return err
@@ -339,6 +348,9 @@ func (p *planned) change(ctx context.Context, call query.Call) (query.Result, er
 		return query.Result{}, query.NewError(fault.TransactionActive,
 			"this transaction has changed definitions since its first query, so this write cannot be checked for conflicts",
 			"under REPEATABLE READ, put definitions before the first query or after the last write")
+	}
+	if err := p.checkCompleteInputs(); err != nil {
+		return query.Result{}, err
 	}
 	call = s.withWriteLimits(call)
 	if call.Last && !t.explicit && !t.hasWrites() && t.snapshot == nil && len(t.queued) == 0 {

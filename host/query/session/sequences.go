@@ -24,7 +24,8 @@ import (
 )
 
 // findSequence returns the sequence with a name or, if column is not empty, that of a table's column.
-func (s *session) findSequence(ctx context.Context, name, column string) (write.Sequence, error) {
+// With private, it first copies the table, so that a rollback discards the changes of the sequence.
+func (s *session) findSequence(ctx context.Context, name, column string, private bool) (write.Sequence, error) {
 	draft, err := s.completeDraft(ctx)
 	if err := cmp.Or(err, s.checkWritable()); err != nil {
 		return write.Sequence{}, err
@@ -41,6 +42,15 @@ func (s *session) findSequence(ctx context.Context, name, column string) (write.
 			"only SERIAL and identity columns have one")
 	}
 
+	if private {
+		if err := draft.CheckReplaceable(part.Table); err != nil {
+			return write.Sequence{}, err
+		}
+		if err := s.rewriteTable(ctx, draft.NewRewrite(part.Table)); err != nil {
+			return write.Sequence{}, err
+		}
+	}
+
 	// The counter belongs to the committed table to which a write would go.
 	target := &ast.Copy{Table: ast.Target{Name: part.Table.DefName(), InPublic: true}}
 	at, bindings, err := s.bindNames(ctx, ident.RightWrite, ddl.Mentions(target))
@@ -54,8 +64,8 @@ func (s *session) findSequence(ctx context.Context, name, column string) (write.
 	return write.Sequence{Log: s.config.WriteLog, Domain: at.domain, Table: stored, Column: part.Index}, nil
 }
 
-func (s *session) restartSequence(ctx context.Context, c *ast.RestartSequence) error {
-	q, err := s.findSequence(ctx, string(c.Name.Name), c.Column.Text)
+func (s *session) restartSequence(ctx context.Context, c *ast.RestartSequence, last bool) error {
+	q, err := s.findSequence(ctx, string(c.Name.Name), c.Column.Text, s.continuesAfter(last))
 	if err != nil {
 		return err
 	}
@@ -73,22 +83,23 @@ func catalogCall(e *ast.SQLExpr, name string) []*ast.SQLExpr {
 	return e.Args
 }
 
-// sequenceArguments changes a query whose only column calls nextval or setval, so that it selects the
+// sequenceArguments changes a query whose only column calls nextval, currval or setval, so that it selects the
 // arguments: a name and a column for findSequence, and for setval a value and whether that is used up.
-// It returns the name of the column, or "" for any other query.
-func sequenceArguments(q *ast.Query) (column string) {
+// It returns the names of the function and of the column, which are empty for any other query.
+func sequenceArguments(q *ast.Query) (function, column string) {
 	sel := q.Selects[0]
 	if len(q.Selects) > 1 || len(sel.Items) != 1 || sel.Distinct || q.OrderBy != nil {
-		return ""
+		return "", ""
 	}
 	item := sel.Items[0]
 	args := catalogCall(item.Expr, item.Expr.Text)
 	switch {
+	case item.Expr.IsCall("currval") && len(args) == 1:
 	case item.Expr.IsCall("nextval") && len(args) == 1, item.Expr.IsCall("setval") && len(args) == 3:
 	case item.Expr.IsCall("setval") && len(args) == 2:
 		args = append(args, &ast.SQLExpr{Kind: ast.SQLBool, Text: "true"})
 	default:
-		return ""
+		return "", ""
 	}
 	sequence := catalogCall(args[0], "pg_get_serial_sequence")
 	if len(sequence) != 2 {
@@ -100,16 +111,16 @@ func sequenceArguments(q *ast.Query) (column string) {
 		typed := ast.TableColumn{Type: types.Of(scalars[i]), TypeNames: []string{""}}
 		sel.Items = append(sel.Items, ast.SelectItem{Expr: typed.Cast("cast", value)})
 	}
-	return cmp.Or(item.Alias.Text, item.Expr.Text)
+	return item.Expr.Text, cmp.Or(item.Alias.Text, item.Expr.Text)
 }
 
-// prepareSequenceCall prepares a query of nextval or setval. It returns nil and no error for any other text.
+// prepareSequenceCall prepares a query of such a function. It returns nil and no error for any other text.
 func (s *session) prepareSequenceCall(ctx context.Context, text string, declared []query.Column) (*statement, error) {
 	stmt, _ := parse.Statement(text)
 	if !isQuery(stmt) {
 		return nil, nil
 	}
-	name := sequenceArguments(stmt.(*ast.QueryStatement).Query)
+	function, name := sequenceArguments(stmt.(*ast.QueryStatement).Query)
 	if name == "" {
 		return nil, nil
 	}
@@ -120,17 +131,18 @@ func (s *session) prepareSequenceCall(ctx context.Context, text string, declared
 	run := func(ctx context.Context, call query.Call) (query.Result, error) {
 		result, err := p.execute(ctx, query.Call{Arguments: call.Arguments})
 		if err == nil {
-			result.Rows = sequenceRows{result.Rows, s}
+			result.Rows = sequenceRows{result.Rows, s, function}
 		}
 		return result, err
 	}
 	return &statement{parameters: p.parameters, columns: []query.Column{{Name: name, Type: types.Of(types.I64)}}, run: run}, nil
 }
 
-// sequenceRows calls nextval or setval for each row of arguments.
+// sequenceRows calls a function of a sequence for each row of arguments.
 type sequenceRows struct {
 	query.Rows
-	session *session
+	session  *session
+	function string
 }
 
 // Next implements query.Rows.
@@ -157,13 +169,27 @@ func (r sequenceRows) Next(ctx context.Context) (arrow.RecordBatch, error) {
 
 func (r sequenceRows) call(ctx context.Context, arguments []arrow.Array, row int) (int64, error) {
 	s := r.session
-	q, err := s.findSequence(ctx, strings.ReplaceAll(arguments[0].ValueStr(row), `"`, ""), arguments[1].ValueStr(row))
+	q, err := s.findSequence(ctx, strings.ReplaceAll(arguments[0].ValueStr(row), `"`, ""), arguments[1].ValueStr(row), false)
 	if err != nil {
 		return 0, err
 	}
-	if len(arguments) == 2 {
-		return s.txn.writes.Draw(ctx, q, 1)
+	switch r.function {
+	case "currval":
+		value, known := s.drawn[q.ID()]
+		if !known {
+			err = query.NewError(fault.CursorState, "this session has taken no value from the sequence since its table changed",
+				"insert a row or call nextval first")
+		}
+		return value, err
+	case "nextval":
+		value, err := s.txn.writes.Draw(ctx, q, 1)
+		if err == nil {
+			s.noteDrawn(q.ID(), value)
+		}
+		return value, err
 	}
+
+	// After setval, the value counts as drawn unless the last argument is false.
 	value := arguments[2].(*array.Int64).Value(row)
 	next := value
 	if arguments[3].(*array.Boolean).Value(row) {
@@ -172,5 +198,17 @@ func (r sequenceRows) call(ctx context.Context, arguments []arrow.Array, row int
 	if value < 1 || next < value {
 		return 0, query.NewError(fault.ValueRange, "the value is outside the range of the sequence", "pass a positive number")
 	}
-	return value, s.txn.writes.SetNext(ctx, q, next)
+	err = s.txn.writes.SetNext(ctx, q, next)
+	if err == nil && next > value {
+		s.noteDrawn(q.ID(), value)
+	}
+	return value, err
+}
+
+// noteDrawn implements query.Call.Drawn.
+func (s *session) noteDrawn(sequence string, last int64) {
+	if s.drawn == nil {
+		s.drawn = map[string]int64{}
+	}
+	s.drawn[sequence] = last
 }

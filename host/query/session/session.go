@@ -108,6 +108,8 @@ type session struct {
 	settings *settings
 	txn      transaction
 	cursors  map[string]*cursor
+	// drawn has the result of currval, by write.Sequence.ID.
+	drawn map[string]int64
 	// declared counts the cursors that were ever declared.
 	declared int
 	// lastSavepoint counts the savepoints that were ever created.

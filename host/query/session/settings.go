@@ -40,7 +40,7 @@ func newSettings(login, session, local map[string]string) *settings {
 	s := &settings{login: login, session: session, local: local}
 	s.timeout, _ = parseDuration(s.value("statement_timeout"))
 	s.isolation = s.value("transaction_isolation")
-	s.zone, _ = pgfunc.FindZone(s.value("timezone"))
+	s.zone, _ = pgfunc.FindSessionZone(s.value("timezone"))
 	s.isoIntervals = s.value("intervalstyle") == "iso_8601"
 	s.eventual = s.value("consistency") == "eventual"
 	s.stale = s.value("consistency") == "stale"
@@ -130,10 +130,14 @@ func normalizeSetting(name, value string, postgres bool) (string, error) {
 	}
 	normalized, valid := known.values.normalize(value)
 	if !valid && postgres && name == "timezone" {
-		if _, err := pgfunc.FindZone(value); err != nil {
+		value = pgfunc.ZoneSetting(value)
+		if _, err := pgfunc.FindSessionZone(value); err != nil {
 			return "", query.NewError(fault.QueryOption, err.Error(), "check the setting TimeZone of the client")
 		}
 		return value, nil
+	}
+	if postgres && changesText(name, value) {
+		return "", query.NewError(fault.QueryOption, "this value of "+known.name+" is not supported", "keep the default")
 	}
 	if !valid {
 		message := fmt.Sprintf("the setting %s must be %s, not %.100q", known.name, known.values.description, value)
@@ -235,4 +239,16 @@ func (catalogSettings) Names() []string {
 		names[i] = settingTable[name].name
 	}
 	return names
+}
+
+// changesText reports whether PostgreSQL would read or print values in another way, which we cannot follow.
+func changesText(name, value string) bool {
+	switch name {
+	case "extra_float_digits":
+		return value == "0" || strings.HasPrefix(value, "-")
+	case "datestyle":
+		value = strings.ToUpper(value)
+		return strings.Contains(value, "DMY") || strings.Contains(value, "YMD")
+	}
+	return false
 }

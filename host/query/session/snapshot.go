@@ -47,6 +47,9 @@ func (s *session) pinEpochs(
 ) (*sharedSnapshot, error) {
 	t := &s.txn
 	t.hasRead = true
+	if err := s.checkRepeatable(relations); err != nil {
+		return nil, err
+	}
 	if pin := cmp.Or(t.snapshot, t.locked); pin != nil {
 		return pin.share(), nil
 	}

@@ -31,7 +31,8 @@ func (s *session) createStaged(ctx context.Context, table ast.CreateTable) (iden
 	namespace := fmt.Sprint(ast.StagingPrefix, s.ownerTag, "_", s.stagedTables)
 	table.Name.Name, table.Writable = ast.InNamespace(namespace, ast.LastPart(string(table.DefName()))), true
 	s.txn.hasStaged, s.ownsObjects = true, true
-	out, err := s.newInternalSession(s.options.User, s.domain).send(ctx, print.Statement(&table))
+	text := ddl.WithFixedInstants(print.Statement(&table), s.settings.zone)
+	out, err := s.newInternalSession(s.options.User, s.domain).send(ctx, text)
 	if out.Disposition == control.Unknown { // it may appear after the rollback has looked for it
 		s.abandoned.Store(table.DefName(), true)
 	}

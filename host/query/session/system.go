@@ -33,6 +33,8 @@ type systemAccess struct {
 	ownerTag  string
 	// queued is empty unless the session translates names.
 	queued []string
+	// described is set once the compiler has called Session.
+	described bool
 }
 
 func (s *session) systemAccess() systemAccess {
@@ -58,7 +60,11 @@ func (a *systemAccess) detached() *session {
 // Session implements exec.System.
 func (a *systemAccess) Session() sqlapi.Session {
 	s := a.detached()
-	return sqlapi.Session{User: string(a.user), Database: s.database(), SearchPath: s.searchPath(), ProcessID: a.processID}
+	a.described = true
+	return sqlapi.Session{
+		User: string(a.user), Database: s.database(), SearchPath: s.searchPath(), ProcessID: a.processID,
+		Setting: catalogSettings{s}.Get,
+	}
 }
 
 // Fields implements exec.System.

@@ -7,9 +7,9 @@ import (
 	"context"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/query/ddl"
@@ -19,7 +19,7 @@ import (
 )
 
 func (s *session) prepareTableAs(
-	ctx context.Context, c *ast.CreateTableAs, temporary bool, declared []query.Column,
+	ctx context.Context, c *ast.CreateTableAs, written parsed, declared []query.Column,
 ) (*statement, error) {
 	source, err := s.newPlanned(ctx, &ast.QueryStatement{Query: c.Query, Parameters: c.Interactive.Parameters}, "", declared)
 	if err != nil {
@@ -33,11 +33,14 @@ func (s *session) prepareTableAs(
 		if err != nil {
 			return query.Result{}, err
 		}
-		name, err := s.namesIn(draft.Catalog).New(c.Name, temporary)
+		name, err := s.namesIn(draft.Catalog).New(c.Name, written.temporary)
+		err = cmp.Or(err, s.namesIn(draft.Catalog).CheckSpelling(written.text, c.Name, name))
 		switch {
 		case err != nil:
 		case draft.Catalog.Relation(name) == nil:
-			return s.createTableAs(ctx, c, name, source.plan, call.Arguments)
+			head := ast.Create{Name: ast.Ident{Name: name}}
+			head.Labels = head.Labels.With(ddl.NameLabel(parse.Spelling(written.text, c.Name)))
+			return s.createTableAs(ctx, c, head, source.plan, call.Arguments)
 		case !c.IfNotExists:
 			err = query.NewError(fault.ObjectExists, "`"+string(c.Name.Name)+"` exists already", "")
 		}
@@ -48,13 +51,13 @@ func (s *session) prepareTableAs(
 
 // createTableAs stages and fills a table, and queues its rename. source is the plan of its query.
 func (s *session) createTableAs(
-	ctx context.Context, c *ast.CreateTableAs, name ident.Name, source plan, arguments query.Arguments,
+	ctx context.Context, c *ast.CreateTableAs, head ast.Create, source plan, arguments query.Arguments,
 ) (query.Result, error) {
 	if len(c.Columns) > len(source.columns) {
 		return query.Result{}, query.NewError(fault.SyntaxUnexpected, "there are more names than columns", "remove some")
 	}
-	table := ast.CreateTable{Columns: columnsOfResult(c, source.columns)}
-	table.Name.Name, table.Text.Value = name, print.TableElements(&table)
+	table := ast.CreateTable{Create: head, Columns: columnsOfResult(c, source.columns)}
+	table.Text.Value = print.TableElements(&table)
 	staged, err := s.createStaged(ctx, table)
 	if err != nil {
 		return query.Result{}, err
@@ -71,7 +74,7 @@ func (s *session) createTableAs(
 		}
 		result.Command = "SELECT"
 	}
-	if _, err := s.queue(ctx, ddl.Rename(staged, name)); err != nil {
+	if _, err := s.queue(ctx, ddl.Rename(staged, table.DefName())); err != nil {
 		return query.Result{}, unlocated(err)
 	}
 	return result, nil

@@ -3,6 +3,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
 	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/query/ddl"
 )
@@ -63,18 +65,75 @@ func (s *session) parseOrdinary(text string) (parsed, error) {
 
 func (s *session) prepareTableCommand(ctx context.Context, p parsed, declared []query.Column) (*statement, error) {
 	if create, ok := p.command.(*ast.CreateTableAs); ok {
-		return s.prepareTableAs(ctx, create, p.temporary, declared)
+		return s.prepareTableAs(ctx, create, p, declared)
 	}
 	run := func(ctx context.Context, call query.Call) (_ query.Result, err error) {
 		switch c := p.command.(type) {
 		case *ast.ChangeTable:
 			err = s.changeTable(ctx, c, call.Last)
 		case *ast.RestartSequence:
-			err = s.restartSequence(ctx, c)
+			err = s.restartSequence(ctx, c, call.Last)
+		case *ast.Comment:
+			err = s.comment(ctx, c, call.Last)
 		}
 		return query.Result{Command: commandTag(p.text)}, err
 	}
 	return &statement{run: run}, nil
+}
+
+func (s *session) comment(ctx context.Context, c *ast.Comment, last bool) error {
+	draft, err := s.completeDraft(ctx)
+	if err != nil {
+		return err
+	}
+	alter, err := s.namesIn(draft.Catalog).Comment(c)
+	if err != nil {
+		return err
+	}
+	if _, err := s.executeControl(ctx, alter, print.Statement(alter), last); err != nil {
+		return unlocated(err)
+	}
+	return nil
+}
+
+// prepareAddedColumns is protectViews for an ALTER that the control plane executes.
+func (s *session) prepareAddedColumns(ctx context.Context, draft *ddl.Draft, alter *ast.Alter) error {
+	table := ast.AsWritableTable(draft.Catalog.Relation(s.namesIn(draft.Catalog).Find(string(alter.Name.Name))))
+	var change ast.TableChange
+	for _, op := range alter.Ops {
+		if added, ok := op.Value.(ast.AddedColumn); ok {
+			change.Added.Columns = append(change.Added.Columns, added.Column)
+		}
+	}
+	if table == nil || change.Added.Columns == nil || !draft.Complete() {
+		return nil
+	}
+	if err := draft.NewRewrite(table).Apply(change); err != nil { // it has PostgreSQL's code for a duplicate
+		return err
+	}
+	return s.protectViews(ctx, draft, table, change)
+}
+
+// protectViews keeps the meaning of the views of a table through some changes of its columns, or fails.
+func (s *session) protectViews(ctx context.Context, draft *ddl.Draft, table *ast.CreateTable, changes ...ast.TableChange) error {
+	var added, removed []string
+	for _, c := range changes {
+		for _, column := range c.Added.Columns {
+			added = append(added, column.Name.Text)
+		}
+		if c.Action == ast.DropColumn || c.Action == ast.RenameColumn {
+			removed = append(removed, c.Name.Text, c.Text)
+		}
+	}
+	if err := cmp.Or(s.checkWritable(), draft.CheckUnused(table, removed)); err != nil {
+		return err
+	}
+	for _, text := range draft.PinViews(table, added) {
+		if _, err := s.queue(ctx, text); err != nil {
+			return unlocated(err)
+		}
+	}
+	return nil
 }
 
 // completeDraft returns a draft for which Complete holds.
@@ -121,7 +180,12 @@ func (s *session) queueTableChange(ctx context.Context, c *ast.ChangeTable) erro
 	}
 	rewrite := draft.NewRewrite(table)
 	for _, change := range c.Changes {
-		if err := rewrite.Apply(change); err != nil {
+		if taken := s.namesIn(draft.Catalog).TakenIndexName(table, change.Added.Uniques); taken == "" {
+			err = rewrite.Apply(change)
+		} else if !change.Optional {
+			err = ddl.ConstraintExists(taken)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -131,7 +195,12 @@ func (s *session) queueTableChange(ctx context.Context, c *ast.ChangeTable) erro
 	if err := draft.CheckReplaceable(table); err != nil {
 		return err
 	}
+
+	// Only the draft after the swap shows whether the views still compile to the same columns.
 	before := draft.Catalog
+	if err := s.protectViews(ctx, draft, table, c.Changes...); err != nil {
+		return err
+	}
 	if err := s.rewriteTable(ctx, rewrite); err != nil {
 		return err
 	}

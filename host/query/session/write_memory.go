@@ -47,7 +47,7 @@ func (s *session) releaseWrites() {
 
 // withWriteLimits returns a call that charges its writes to the transaction.
 func (s *session) withWriteLimits(call query.Call) query.Call {
-	call.Reserve = s.reserveWrites
+	call.Reserve, call.Drawn = s.reserveWrites, s.noteDrawn
 	if s.config.Control.State().Upgraded() {
 		call.SpillBytes = cmp.Or(s.config.SpillBytes, write.DefaultSpillBytes)
 	}

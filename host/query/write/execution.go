@@ -41,6 +41,7 @@ type execution struct {
 	epoch     epoch.Number
 	arguments query.Arguments
 	reserve   func(bytes int) error
+	drawn     func(sequence string, last int64)
 	table     *table
 	// These fields continue those of the Transaction.
 	file         *spillFile

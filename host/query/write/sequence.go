@@ -4,6 +4,7 @@ package write
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"slices"
 
@@ -30,6 +31,11 @@ type Sequence struct {
 
 // Identity returns the declaration of the sequence.
 func (q Sequence) Identity() *ast.Identity { return q.Table.Columns[q.Column].Identity }
+
+// ID identifies the sequence in its cluster.
+func (q Sequence) ID() string {
+	return fmt.Sprint(q.Domain.Created, " ", model.LoggedTableOf(q.Table).ID, " ", q.Column)
+}
 
 func (q Sequence) unchanged() writelog.SequenceChange {
 	return writelog.SequenceChange{Table: model.LoggedTableOf(q.Table).ID, Column: q.Column, Start: q.Identity().Start}
@@ -107,6 +113,9 @@ func (x *execution) generate(column, n int) (arrow.Array, error) {
 	first, err := x.transaction.Draw(x.ctx, q, n)
 	if err != nil {
 		return nil, err
+	}
+	if n > 0 && x.drawn != nil {
+		x.drawn(q.ID(), first+int64(n-1)*q.Identity().Increment)
 	}
 	values := array.NewBuilder(memory.DefaultAllocator, x.table.fields[column].Type.Arrow())
 	for i := range int64(n) {

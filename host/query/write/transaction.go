@@ -131,7 +131,7 @@ func (tx *Transaction) execute(
 		file: tx.file, earlierRows: tx.rows, removed: newLayer(tx.file), written: newLayer(tx.file),
 		moved: newRowList(t.fields, tx.file), returned: newRowList(t.fields, tx.file),
 		returnedLimit: cmp.Or(call.MaxReturnedBytes, maxReturnedBytes),
-		transaction:   tx, committed: snapshot, displaced: newLayer(tx.file),
+		transaction:   tx, committed: snapshot, displaced: newLayer(tx.file), drawn: call.Drawn,
 	}
 	result, err := x.run(input)
 	if err == nil && result.Affected > 0 {

@@ -3,8 +3,10 @@
 package bind
 
 import (
+	"slices"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
@@ -69,6 +71,7 @@ func (c *clause) cast(e *ast.SQLExpr) *plan.Expr {
 	if date := scalar.RecastDate(x); date != nil && e.Type.Equal(x.Type.Type) {
 		return date
 	}
+	c.checkPrecision(e.TypeNames, e.Span)
 	value := convert(x, castTarget(e))
 	if e.Type.Scalar == types.Datetime && strings.HasPrefix(e.TypeNames[0], "TIMESTAMP_") {
 		return c.Function(strings.ToLower(e.TypeNames[0]), value) // it rounds to that precision
@@ -90,4 +93,12 @@ func isBareNumericParameter(cast *ast.SQLExpr) bool {
 func keepsMoreDigits(t types.Type) bool {
 	const bareScale = 3
 	return t.Scalar.Float() || t.Scalar == types.Decimal && t.Scale > bareScale
+}
+
+// checkPrecision rejects a type of more than 38 digits. PostgreSQL's dialect rejects only such values.
+func (b *Binder) checkPrecision(typeNames []string, span fault.Span) {
+	if !b.Dialect.Postgres && slices.Contains(typeNames, ast.WideNumeric) {
+		b.FailAt(span, fault.SyntaxNumber, "the precision of a DECIMAL must be from 1 to 38",
+			"DECIMAL(12, 2) has 12 digits, of which 2 follow the point")
+	}
 }

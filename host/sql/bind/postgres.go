@@ -4,6 +4,7 @@ package bind
 
 import (
 	"cmp"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,7 +29,7 @@ func (c *clause) translatePostgres(e *ast.SQLExpr) *plan.Expr {
 	case e.Kind == ast.SQLInterval:
 		return c.postgresInterval(e)
 	case e.Kind == ast.SQLCast:
-		return c.postgresCast(e)
+		return c.PostgresPrecision(c.postgresCast(e), e.Spelling)
 	case e.Kind == ast.SQLOperator:
 		return c.postgresOperator(e)
 	case e.Kind == ast.SQLCall:
@@ -60,20 +61,62 @@ func endsInConcatenation(e *ast.SQLExpr) bool {
 	return last.Kind == ast.SQLOperator && last.Text == "||" && last.Span.Length > 0 && last.Span.End() == e.Span.End()
 }
 
+var endsInNumber = regexp.MustCompile(`(?:^| )[+-]?[\d.]+ *$`)
+
+// postgresInterval binds a literal. A unit after it applies to a last bare number, and drops the smaller fields.
 func (c *clause) postgresInterval(e *ast.SQLExpr) *plan.Expr {
-	// With a unit or a range of units, PostgreSQL drops fractions and applies a sign to one field.
-	value := e.Args[0]
-	text := value.Text + " " + e.Text
-	inexactRange := value.Implied && (strings.Contains(text, ".") || strings.Contains(text, "ago"))
-	switch {
-	case value.Kind != ast.SQLString:
+	value, text := e.Args[0], e.Args[0].Text
+	if value.Kind != ast.SQLString {
 		return nil
-	case e.Text == "" && !inexactRange:
-	case !slices.Contains([]string{"year", "month", "day", "hour", "minute", "second"}, e.Text),
-		strings.Trim(value.Text, "+-0123456789") != "":
+	}
+	// With a range of units, PostgreSQL drops fractions and applies a sign to one field.
+	inexactRange := value.Implied && (strings.Contains(text, ".") || strings.Contains(text, "ago"))
+	if e.LooseUnit || inexactRange {
 		c.RejectInPostgres("this form of an interval", "put the units into the string, as in INTERVAL '1.5 days'")
 	}
-	return c.PostgresCast(c.String(text), plan.TypeOf(types.Interval), 0, false)
+	if endsInNumber.MatchString(text) {
+		text += " " + e.Text
+	}
+	interval := c.PostgresCast(c.String(text), plan.TypeOf(types.Interval), 0, false)
+	if e.Text == "" || e.Text == "second" {
+		return interval
+	}
+	return c.PostgresFunction("date_trunc", c.String(e.Text), interval)
+}
+
+// matchesArray reports whether e is LIKE or a similar operator with ANY or ALL, which the parser takes for a call.
+func matchesArray(e *ast.SQLExpr) bool {
+	return e.Kind == ast.SQLOperator && len(e.Args) == 2 && (strings.HasSuffix(e.Text, "like") || strings.Contains(e.Text, "~")) &&
+		(e.Args[1].IsCall("any") || e.Args[1].IsCall("all")) && len(e.Args[1].Args) == 1
+}
+
+func (c *clause) matchArray(e *ast.SQLExpr) *plan.Expr {
+	return c.PostgresMatchArray(e.Text, e.Args[1].IsCall("all"), c.expression(e.Args[0]), c.expression(e.Args[1].Args[0]))
+}
+
+// intervalArguments returns those of make_interval in the order of its parameters.
+func (c *clause) intervalArguments(e *ast.SQLExpr) []*plan.Expr {
+	args := make([]*plan.Expr, len(scalar.IntervalParameters))
+	for i, value := range c.expressions(e.Args) {
+		if name := e.Names[i].Text; name != "" {
+			i = slices.Index(scalar.IntervalParameters, name)
+		}
+		if i < 0 || i >= len(args) || args[i] != nil {
+			c.Fail(fault.SQLType, "an argument of make_interval is unknown or repeated",
+				"its parameters are "+strings.Join(scalar.IntervalParameters, ", "))
+		}
+		args[i] = value
+	}
+	for i := range args {
+		args[i] = cmp.Or(args[i], c.PostgresNumber("0"))
+	}
+	return args
+}
+
+// castFunctions has the types whose names can be called.
+var castFunctions = map[string]types.Scalar{
+	"date": types.Date, "text": types.String, "bool": types.Bool, "int2": types.I16, "int4": types.I32, "int8": types.I64,
+	"float4": types.F32, "float8": types.F64,
 }
 
 func (c *clause) postgresCast(e *ast.SQLExpr) *plan.Expr {
@@ -107,6 +150,10 @@ func (c *clause) postgresOperator(e *ast.SQLExpr) *plan.Expr {
 		return c.PostgresNumber("-" + e.Args[0].Text)
 	case e.Text == "is null":
 		return c.postgresNullTest(e.Args[0], false)
+	case matchesArray(e):
+		return c.matchArray(e)
+	case e.Text == "not" && matchesArray(e.Args[0]): // NOT LIKE, which applies to each pattern, has the same tree
+		c.RejectInPostgres("NOT with a pattern and ANY or ALL", "write (s LIKE ANY (patterns)) = false")
 	case e.NotNullTest:
 		return c.postgresNullTest(e.Args[0].Args[0], true)
 	case e.Args[0].IsCall("row"):
@@ -134,6 +181,10 @@ func (c *clause) postgresCall(e *ast.SQLExpr) *plan.Expr {
 		return c.Cast(c.call(e), plan.TypeOf(types.I32))
 	case scalar.IsPostgresAggregate(name), scalar.IsAggregate(name):
 		return c.aggregateOwner(e).aggregate(e)
+	case name == "current_setting" && c.env.AdHoc != nil && c.env.AdHoc.Session != nil:
+		return c.currentSetting(e.Args)
+	case name == "make_interval" && len(e.Names) == len(e.Args):
+		return c.PostgresFunction(name, c.intervalArguments(e)...)
 	case e.Names != nil || e.Distinct || e.Filter != nil || e.OrderBy != nil || e.IgnoreNulls:
 		c.RejectInPostgres("this form of a call of "+name, "pass only arguments, by position")
 	case scalar.ReturnsSet(name):
@@ -144,8 +195,8 @@ func (c *clause) postgresCall(e *ast.SQLExpr) *plan.Expr {
 			args[2] = nil
 		}
 		return c.PostgresSlice(args[0], args[1], args[2])
-	case name == "date" && len(e.Args) == 1:
-		return c.PostgresCast(c.expression(e.Args[0]), plan.TypeOf(types.Date), 0, false)
+	case castFunctions[name] != types.Invalid && len(e.Args) == 1:
+		return c.PostgresCast(c.expression(e.Args[0]), plan.TypeOf(castFunctions[name]), 0, false)
 	}
 	return c.PostgresFunction(name, c.arguments(e)...)
 }
@@ -167,7 +218,7 @@ func (c *clause) postgresSetValue(e *ast.SQLExpr) *plan.Expr {
 	inner := c.in(c.name, c.allowed)
 	inner.unnestDepth++
 	rows := c.PostgresFunction(e.Text, inner.expressions(e.Args)...)
-	if c.allowed&allowUnnest == 0 || rows.Type.Item().IsNested() {
+	if c.allowed&allowUnnest == 0 || rows.Type.Item().Scalar == types.Struct {
 		c.RejectInPostgres(e.Text+" in "+c.name, "call it in FROM")
 	}
 	return c.zipWith(c.unnestDepth, rows)
@@ -212,7 +263,11 @@ func (c *clause) postgresSeries(s *scope, args []*plan.Expr) *plan.Expr {
 		t = plan.Type{Type: types.Of(types.Datetime), Logical: plan.Instant}
 		v, isConstant := scalar.ConstantInterval(step)
 		if c.Dialect.Zone != "" && (!isConstant || v.Months != 0 || v.Days != 0) {
-			c.RejectInPostgres("a series of days or months of timestamptz outside UTC", "cast the bounds to timestamp")
+			if !isConstant || v.Nanoseconds != 0 || v.Months != 0 && v.Days != 0 {
+				c.RejectInPostgres("this step of a series of timestamptz outside UTC", "cast the bounds to timestamp")
+			}
+			local := func(start, stop *plan.Expr) *plan.Expr { return c.series(s, []*plan.Expr{start, stop, step}, true) }
+			return c.PostgresZonedSeries(c.PostgresCast(bounds[0], t, 0, false), c.PostgresCast(bounds[1], t, 0, false), local)
 		}
 	}
 	return c.series(s, []*plan.Expr{c.PostgresCast(bounds[0], t, 0, false), c.PostgresCast(bounds[1], t, 0, false), step}, true)

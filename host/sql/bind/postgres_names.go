@@ -25,6 +25,9 @@ func (b *Binder) defaultName(e *ast.SQLExpr, position int) string {
 	} else if b.Dialect.Postgres && name == "json" && e.Spelling.Name == "JSONB" {
 		name = "jsonb"
 	}
+	if b.Dialect.Postgres && name == "text" && e.Kind == ast.SQLCast && e.Spelling.HasLength {
+		name = "varchar"
+	}
 	return cmp.Or(name, "?column?")
 }
 
@@ -53,7 +56,8 @@ func postgresName(e *ast.SQLExpr) (name string, strong bool) {
 	case e.Kind == ast.SQLColumn:
 		return lastName(e).Text, true
 	case e.Kind == ast.SQLCall:
-		return postgresCallName(e), true
+		name = postgresCallName(e)
+		return name, name != ""
 	case e.Kind == ast.SQLCast:
 		return inherit(e.Args[0], postgresTypeName(e))
 	case e.Kind == ast.SQLInterval:

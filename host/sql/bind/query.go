@@ -68,7 +68,7 @@ func (b *Binder) useZone(name string) {
 		b.Fail(fault.SQLUnsupported, "USING TIME ZONE needs a database of PostgreSQL's dialect",
 			"write ts AT TIME ZONE 'Europe/Berlin'")
 	}
-	zone, err := pgfunc.FindZone(name)
+	zone, err := pgfunc.FindSessionZone(name)
 	if err != nil {
 		b.Fail(fault.SQLType, err.Error(), "check its spelling")
 	}

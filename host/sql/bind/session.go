@@ -38,6 +38,21 @@ func (b *Binder) sessionValue(name string) *plan.Expr {
 	return nil
 }
 
+// currentSetting binds current_setting in an ad-hoc query that has a client. Its arguments are constants.
+func (b *Binder) currentSetting(args []*ast.SQLExpr) *plan.Expr {
+	if len(args) == 0 || len(args) > 2 || args[0].Kind != ast.SQLString || len(args) == 2 && args[1].Kind != ast.SQLBool {
+		b.RejectInPostgres("this call of current_setting", "write current_setting('name') or current_setting('name', true)")
+	}
+	value, err := b.env.AdHoc.Session().Setting(args[0].Text)
+	if err == nil {
+		return plan.String(value)
+	}
+	if len(args) == 1 || args[1].Text != "true" {
+		b.Fail(fault.QuerySetting, fmt.Sprintf("there is no setting %.100q", args[0].Text), "SHOW ALL lists the settings")
+	}
+	return plan.Null(plan.TypeOf(types.String))
+}
+
 func (b *Binder) isSignal(e *ast.SQLExpr) bool {
 	return e.IsCall(string(sqlapi.CancelBackend), string(sqlapi.TerminateBackend)) && !b.callsUserFunction(e)
 }

@@ -33,6 +33,9 @@ func (b *Binder) Table(def *ast.CreateTable, retained *ast.CreateSchema) *plan.T
 	if b.Dialect.Postgres {
 		def = b.withPostgresTypes(def)
 	}
+	for _, column := range def.Columns {
+		b.checkPrecision(column.TypeNames, column.Span)
+	}
 	t := &tableBinder{
 		table:    &plan.Table{Definition: def, Metadata: map[*plan.Column]ast.Expr{}, TimeField: -1},
 		retained: map[string]types.Type{},
@@ -251,6 +254,9 @@ func (b *Binder) withPostgresTypes(def *ast.CreateTable) *ast.CreateTable {
 		t := b.postgresColumnType(column)
 		if t.Logical == plan.PaddedNumeric && !def.Writable && column.Computed == nil { // a codec would round
 			b.RejectInPostgres("numeric without digits in a table with a source", "declare them, as in numeric(18,6)")
+		}
+		if t.Has(types.Datetime, types.Time) && column.Spelling.HasLength && column.Spelling.Length < 6 && !def.Writable {
+			b.RejectInPostgres("this precision in a table with a source", "remove it; times have microseconds")
 		}
 		table.Columns[i].Type = t.Type
 	}

@@ -3,6 +3,7 @@
 package rules
 
 import (
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
 )
@@ -28,8 +29,17 @@ import (
 //	      │ └ Scan a
 //	      └ Scan b
 func (c correlation) joinDomain(input, subquery plan.Node, joinType ast.JoinType, on []*plan.Expr) plan.Node {
+	// 1 month equals 30 days, but the subquery may tell them apart. So their texts count as outer values too.
+	columns := c.List(c.outer)
+	for _, column := range columns {
+		if column.Type.Scalar == types.Interval {
+			text := c.Define(column.Name, plan.Operation(plan.OpCast, plan.TypeOf(types.String), plan.Read(column)))
+			input = &plan.Project{Input: input, Columns: []plan.Definition{text}}
+			columns = append(columns, text.Column)
+		}
+	}
 	input, another := c.fork(input)
-	d := outerValues{correlation: c, columns: c.List(c.outer), outerRows: another}
+	d := outerValues{correlation: c, columns: columns, outerRows: another}
 	rows, values := d.compute(subquery)
 	return c.join(input, rows, joinType, append(sameValues(plan.ReadAll(d.columns), values), on...)...)
 }

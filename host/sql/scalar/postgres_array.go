@@ -20,6 +20,10 @@ func init() {
 		{"array_length array_upper(array, int4) int4", pgArrayLength},
 		{"array_lower(array, int4) int4", pgArrayLower},
 		{"array_ndims(array) int4", withDefault(1, 1, pgArrayLower)},
+		{"array_dims(array) text", withDefault(1, 1, pgArrayDimensions)},
+		{"generate_subscripts(array, int4) int4[]", pgSubscripts},
+		{"trim_array(array, int4)", computedOnce(pgTrimArray)},
+		{"array_positions(array, any) int4[]", withElement(groupable(computedOnce(pgArrayPositions)))},
 		{"array_cat(any, any)", onArrays(computedOnce(pgArrayConcat))},
 		{"array_append(array, any)", withElement(sameAs("list_concat"))},
 		{"array_prepend(any, array)", swapped(withElement(swapped(sameAs("list_concat"))))},
@@ -41,7 +45,7 @@ func init() {
 // pgSetFunctions return a row for each element of the list that PostgresFunction builds for them.
 var pgSetFunctions = strings.Fields("generate_series regexp_split_to_table string_to_table json_each jsonb_each " +
 	"json_each_text jsonb_each_text json_array_elements jsonb_array_elements json_array_elements_text " +
-	"jsonb_array_elements_text json_object_keys jsonb_object_keys")
+	"jsonb_array_elements_text json_object_keys jsonb_object_keys regexp_matches generate_subscripts")
 
 // ReturnsSet reports whether a function of PostgreSQL's dialect returns rows. PostgresFunction then
 // builds a list of them.
@@ -145,6 +149,43 @@ func pgArrayLower(b *Builder, args []*plan.Expr) *plan.Expr {
 	return b.Function("sign", pgArrayLength(b, args))
 }
 
+func pgArrayDimensions(b *Builder, args []*plan.Expr) *plan.Expr {
+	return b.Operator("||", plan.String("[1:"), b.plainText(pgArrayLength(b, args)), plan.String("]"))
+}
+
+func pgSubscripts(b *Builder, args []*plan.Expr) *plan.Expr {
+	return b.Function("generate_series", plan.Integer(1), pgArrayLength(b, args))
+}
+
+func pgTrimArray(b *Builder, args []*plan.Expr) *plan.Expr {
+	kept := b.Operator("-", b.Function("len", args[0]), args[1])
+	invalid := b.Operator("<", b.Function("least", kept, args[1]), plan.Integer(0))
+	return b.pgFailIf(invalid, "the array cannot lose that many elements", b.PostgresSlice(args[0], plan.Integer(1), kept))
+}
+
+func pgArrayPositions(b *Builder, args []*plan.Expr) *plan.Expr {
+	positions := b.Function("generate_series", plan.Integer(1), b.Function("len", args[0]))
+	return b.Function("list_where", positions, b.transform(args[0], func(element *plan.Expr) *plan.Expr {
+		return b.Operator("is not distinct from", element, b.index(args[1], plan.Integer(1)))
+	}))
+}
+
+// PostgresMatchArray is `x op ANY (patterns)` or the same with ALL, for an operator such as LIKE.
+func (b *Builder) PostgresMatchArray(op string, all bool, x, patterns *plan.Expr) *plan.Expr {
+	negateForAll := func(condition *plan.Expr) *plan.Expr {
+		if all {
+			return plan.Not(condition)
+		}
+		return condition
+	}
+	return b.withOperand(x, func(x *plan.Expr) *plan.Expr {
+		return b.unlessNull(b.pgCoerce(patterns, "text[]"), func(patterns *plan.Expr) *plan.Expr {
+			decides := func(pattern *plan.Expr) *plan.Expr { return negateForAll(b.PostgresOperator(op, x, pattern)) }
+			return negateForAll(b.SafeCall("sql_list_any", b.transform(patterns, decides)))
+		})
+	})
+}
+
 func pgArrayConcat(b *Builder, args []*plan.Expr) *plan.Expr {
 	return plan.OnlyIf(plan.IsNotNull(plan.Coalesce(args...)), b.Function("list_concat", args...))
 }
@@ -170,7 +211,9 @@ func pgArrayToString(b *Builder, args []*plan.Expr) *plan.Expr {
 }
 
 func pgStringToArray(b *Builder, args []*plan.Expr) *plan.Expr {
-	return b.pgFailIf(plan.IsNull(args[1]), "the delimiter cannot be null", pgKernel("split")(b, args))
+	byCharacter := plan.And(plan.IsNull(args[1]), b.Operator("!=", args[0], plan.String("")))
+	operands := []*plan.Expr{args[0], plan.Coalesce(args[1], plan.String(""))}
+	return plan.Case(byCharacter, pgKernel("regexp_split", "", "")(b, args[:1]), pgKernel("split")(b, operands))
 }
 
 func pgStringToNullable(b *Builder, args []*plan.Expr) *plan.Expr {

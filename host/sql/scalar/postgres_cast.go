@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
 )
 
@@ -38,6 +39,15 @@ func (b *Builder) PostgresCast(x *plan.Expr, to plan.Type, length int, assigned 
 		}
 		return b.Function("left", x, plan.Integer(int64(length)))
 	})
+}
+
+// PostgresPrecision rounds a result of PostgresCast if its type was written like timestamp(3).
+func (b *Builder) PostgresPrecision(x *plan.Expr, spelling ast.TypeSpelling) *plan.Expr {
+	if !spelling.HasLength || spelling.Length >= microsecondDigits || !x.Type.Has(types.Datetime, types.Time) ||
+		pgTypeOf(x.Type) == pgRecord {
+		return x
+	}
+	return b.pgEach(x, func(x *plan.Expr) *plan.Expr { return b.pgRoundTime(x, spelling.Length) })
 }
 
 // pgEach applies a conversion to a scalar, or to each element of an array.

@@ -42,6 +42,8 @@ func init() {
 		{"#- jsonb_delete_path(jsonb, text[]) jsonb", pgKernel("jsonb_edit", "null", "delete")},
 		{"jsonb_set(jsonb, text[], jsonb) jsonb", pgKernel("jsonb_edit", "true")},
 		{"jsonb_set(jsonb, text[], jsonb, bool) jsonb", pgKernel("jsonb_edit")},
+		{"jsonb_insert(jsonb, text[], jsonb, bool=f) jsonb", computedOnce(pgJSONInsert)},
+		{"jsonb_pretty(jsonb) text", pgKernel("jsonb_pretty")},
 		{"jsonb_strip_nulls(jsonb) jsonb", pgKernel("jsonb_strip_nulls")},
 
 		// A jsonb is built as json, and then made canonical.
@@ -50,6 +52,11 @@ func init() {
 		{"array_to_json(array) json", pgJSONOf},
 		{"json_build_array(...) json", pgBuildArray},
 		{"json_build_object(...) json", pgBuildObject},
+		{"json_strip_nulls(json) json", pgKernel("json_strip_nulls")},
+		{"json_object(text[]) json", pgKernel("json_object", "")},
+		{"json_object(text[], text[]) json", pgKernel("json_object")},
+		{"jsonb_object(text[])", asJSONB(pgKernel("json_object", ""))},
+		{"jsonb_object(text[], text[])", asJSONB(pgKernel("json_object"))},
 		{"to_jsonb(any)", asJSONB(pgJSONOf)},
 		{"jsonb_build_array(...)", asJSONB(pgBuildArray)},
 		{"jsonb_build_object(...)", asJSONB(pgBuildObject)},
@@ -112,6 +119,11 @@ func pgJSONDeleteElement(b *Builder, args []*plan.Expr) *plan.Expr {
 	path := b.pgCoerce(b.Operator("||", plan.String("{"), args[1], plan.String("}")), "text[]")
 	isObject := b.Function("starts_with", args[0], plan.String("{"))
 	return b.pgFailIf(isObject, "a JSON object has no positions", b.PostgresFunction("#-", args[0], path))
+}
+
+func pgJSONInsert(b *Builder, args []*plan.Expr) *plan.Expr {
+	mode := plan.OnlyIf(plan.IsNotNull(args[3]), plan.Case(args[3], plan.String("after"), plan.String("before")))
+	return pgKernel("jsonb_edit")(b, append(args[:3:3], mode))
 }
 
 func pgJSONOf(b *Builder, args []*plan.Expr) *plan.Expr { return b.pgToJSON(args[0]) }

@@ -43,7 +43,14 @@ func init() {
 		{"round(numeric, int4)", pgRoundTo("round")},
 		{"trunc(numeric, int4)", pgRoundTo("trunc")},
 		{"sign(numeric)", kernel("sign")},
-		{"sqrt exp ln log log10(numeric)", nil},
+		{"sqrt(numeric)", pgNumericFunction("sqrt")},
+		{"exp(numeric)", pgNumericFunction("exp")},
+		{"ln(numeric)", pgNumericFunction("ln")},
+		{"log log10(numeric)", withDefault(1, 10, swapped(pgNumericFunction("log")))},
+		{"log(numeric, numeric)", pgNumericFunction("log")},
+		{"scale(numeric) int4", pgScale},
+		{"min_scale(numeric) int4", pgMinScale},
+		{"width_bucket(T, T, T, int4) int4 for numeric float8", computedOnce(pgWidthBucket)},
 		{"^ pow power(numeric, numeric)", computedOnce(pgWholePower)},
 
 		{"+(T, T) T for float4 float8", pgFloat("add")},
@@ -125,12 +132,55 @@ func pgQuotient(b *Builder, args []*plan.Expr) *plan.Expr {
 	return b.Cast(digits, paddedNumeric(int(scale)))
 }
 
+// pgNumericFunction builds a root, logarithm or power, whose decimal places depend on its value.
+func pgNumericFunction(name string) buildFunc {
+	return func(b *Builder, args []*plan.Expr) *plan.Expr {
+		if slices.ContainsFunc(args, isPadded) {
+			b.RejectInPostgres(name+" of a numeric without fixed decimal places", "cast it to float8 or numeric(p,s)")
+		}
+		digits := b.Fold(b.Call("sql_pg_numeric", b.plainText(args[0]), b.plainText(args[len(args)-1]), plan.String(name)))
+		if digits.Op == plan.OpLiteral {
+			return b.pgNumericLiteral(digits.Text)
+		}
+		return b.pgExact(digits, floatScale)
+	}
+}
+
+func pgScale(b *Builder, args []*plan.Expr) *plan.Expr {
+	return b.Function("length", b.Call("sql_pg_split_part", b.pgText(args[0]), plan.String("."), plan.Integer(2)))
+}
+
+func pgMinScale(b *Builder, args []*plan.Expr) *plan.Expr {
+	return pgScale(b, []*plan.Expr{b.Function("rtrim", b.plainText(args[0]), plan.String("0"))})
+}
+
+// pgWidthBucket numbers equal buckets from the first bound to the second, which may be the lower one.
+func pgWidthBucket(b *Builder, args []*plan.Expr) *plan.Expr {
+	x, from, to, count := args[0], args[1], args[2], args[3]
+	zero, one := plan.Integer(0), plan.Integer(1)
+	scaled, width := b.PostgresOperator("*", count, b.PostgresOperator("-", x, from)), b.PostgresOperator("-", to, from)
+	invalid := plan.Or(b.Operator("<=", count, zero), b.Operator("=", from, to))
+	var inside *plan.Expr
+	if x.Is(types.F64) {
+		inside = b.Function("trunc", b.Operator("+", b.PostgresOperator("/", scaled, width), one))
+		invalid = plan.Or(invalid, b.Function("isnan", x), plan.Not(b.Function("isfinite", width)))
+	} else {
+		inside = b.Operator("+", b.PostgresFunction("div", scaled, width), one)
+	}
+	precedes := func(bound *plan.Expr) *plan.Expr {
+		return plan.Case(b.Operator("<", from, to), b.Operator("<", x, bound), b.Operator(">", x, bound))
+	}
+	bucket := plan.Case(precedes(from), zero, precedes(to), b.Cast(inside, pgTypes["int8"]), b.Operator("+", count, one))
+	given := plan.And(plan.IsNotNull(x), plan.IsNotNull(from), plan.IsNotNull(to), plan.IsNotNull(count))
+	return plan.OnlyIf(given, b.pgFailIf(invalid, "width_bucket needs different finite bounds and a positive count", bucket))
+}
+
 // pgWholePower multiplies a numeric by itself, as far as PostgreSQL does not round the result.
 func pgWholePower(b *Builder, args []*plan.Expr) *plan.Expr {
 	const maxExponent = 16
 	exponent, _ := strconv.Atoi(args[1].Text)
 	if args[1].Op != plan.OpLiteral || exponent < 1 || exponent > maxExponent || exponent*int(args[0].Type.Scale) > bareScale {
-		b.RejectInPostgres("this power of a numeric", "cast it to float8")
+		return pgNumericFunction("power")(b, args)
 	}
 	product := args[0]
 	for range exponent - 1 {

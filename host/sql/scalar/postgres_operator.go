@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/sql/plan"
 )
 
@@ -109,6 +110,11 @@ func (b *Builder) PostgresOperator(op string, args ...*plan.Expr) *plan.Expr {
 		return b.PostgresFunction("~", args[0], pgKernel("similar")(b, args[1:]))
 	case "+", "-", "*", "/":
 		b.pgWidenReal(args)
+		for i, x := range args { // beside a timestamp, a time counts as an interval
+			if other := args[1-i]; x.Is(types.Time) && (other.Is(types.Datetime) || other.Is(types.Date) && op == "-") {
+				args[i] = b.pgCoerce(x, "interval")
+			}
+		}
 	}
 	return b.PostgresFunction(op, args...)
 }

@@ -22,7 +22,8 @@ import (
 type pgFunction struct {
 	// signature has the form `name alias(type, type) result`. If it ends in `for a b`, the row
 	// repeats with those types in the place of T. A parameter "any" or "array" is not converted, and
-	// "..." stands for any further arguments. Without a result, build decides its type.
+	// "..." stands for any further arguments. Without a result, build decides its type. A parameter
+	// such as int4=1 is optional, and has that default.
 	signature string
 	// build is nil for an overload that is rejected. Without its row, a call would get another one.
 	build buildFunc
@@ -30,9 +31,11 @@ type pgFunction struct {
 
 type pgOverload struct {
 	parameters []pgType
-	variadic   bool
-	result     pgType
-	build      buildFunc
+	// defaults has the texts for the last parameters.
+	defaults []string
+	variadic bool
+	result   pgType
+	build    buildFunc
 }
 
 var pgOverloads = map[string][]*pgOverload{}
@@ -46,7 +49,11 @@ func registerPostgres(rows []pgFunction) {
 			o := &pgOverload{result: pgType(strings.TrimSpace(result)), build: row.build}
 			list, o.variadic = strings.CutSuffix(list, "...")
 			for parameter := range strings.FieldsSeq(strings.ReplaceAll(list, ",", "")) {
-				o.parameters = append(o.parameters, pgType(parameter))
+				name, value, optional := strings.Cut(parameter, "=")
+				o.parameters = append(o.parameters, pgType(name))
+				if optional {
+					o.defaults = append(o.defaults, value)
+				}
 			}
 			for name := range strings.FieldsSeq(names) {
 				pgOverloads[name] = append(pgOverloads[name], o)
@@ -135,6 +142,9 @@ func (b *Builder) PostgresFunction(name string, args ...*plan.Expr) *plan.Expr {
 	// Convert the arguments to the declared types, and afterwards the result.
 	args = slices.Clone(args)
 	for i, parameter := range o.parameters {
+		if i == len(args) {
+			args = append(args, b.String(o.defaults[len(o.defaults)-len(o.parameters)+i]))
+		}
 		if i == 0 && isChar(args[i]) && slices.Contains(readsPadding, name) {
 			args[i] = b.pgOutput(args[i])
 		}
@@ -186,12 +196,14 @@ func choosePostgresOverload(name string, given []pgType) *pgOverload {
 	}
 
 	// Exact matches count most, and then conversions to preferred types.
-	candidates = bestOverloads(candidates, func(i int, p pgType) bool { return p == given[i] })
-	candidates = bestOverloads(candidates, func(i int, p pgType) bool { return p == given[i] || p == given[i].preferred() })
+	candidates = bestOverloads(candidates, len(given), func(i int, p pgType) bool { return p == given[i] })
+	candidates = bestOverloads(candidates, len(given), func(i int, p pgType) bool {
+		return p == given[i] || p == given[i].preferred()
+	})
 
 	// An unknown argument is text if possible. Otherwise all candidates must agree on its category.
-	candidates = bestOverloads(candidates, func(i int, p pgType) bool { return given[i] == pgUnknown && p == "text" })
-	candidates = bestOverloads(candidates, func(i int, p pgType) bool {
+	candidates = bestOverloads(candidates, len(given), func(i int, p pgType) bool { return given[i] == pgUnknown && p == "text" })
+	candidates = bestOverloads(candidates, len(given), func(i int, p pgType) bool {
 		disagrees := func(o *pgOverload) bool { return o.parameters[i].preferred() != p }
 		return given[i] == pgUnknown && !slices.ContainsFunc(candidates, disagrees)
 	})
@@ -202,10 +214,10 @@ func choosePostgresOverload(name string, given []pgType) *pgOverload {
 }
 
 func (o *pgOverload) accepts(given []pgType) bool {
-	if len(given) < len(o.parameters) || len(given) > len(o.parameters) && !o.variadic {
+	if len(given) < len(o.parameters)-len(o.defaults) || len(given) > len(o.parameters) && !o.variadic {
 		return false
 	}
-	for i, p := range o.parameters {
+	for i, p := range o.parameters[:min(len(given), len(o.parameters))] {
 		if p == "array" && !given[i].isArray() || p != "array" && p != "any" && !given[i].coercesTo(p) {
 			return false
 		}
@@ -213,13 +225,13 @@ func (o *pgOverload) accepts(given []pgType) bool {
 	return true
 }
 
-// bestOverloads returns the candidates with the most parameters that satisfy a test.
-func bestOverloads(candidates []*pgOverload, test func(index int, parameter pgType) bool) (best []*pgOverload) {
+// bestOverloads returns the candidates with the most given arguments that satisfy a test.
+func bestOverloads(candidates []*pgOverload, given int, test func(index int, parameter pgType) bool) (best []*pgOverload) {
 	most := 0
 	for _, o := range candidates {
 		count := 0
 		for i, p := range o.parameters {
-			if test(i, p) {
+			if i < given && test(i, p) {
 				count++
 			}
 		}

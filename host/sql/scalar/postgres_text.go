@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/sql/plan"
 )
 
@@ -25,7 +26,7 @@ func init() {
 		{"ascii(text) int4", sameAs("ascii")},
 		{"chr(int4) text", computedOnce(pgCharacter)},
 		{"left(text, int4) text", sameAs("left")},
-		{"right(text, int4) text", sameAs("right")},
+		{"right(text, int4) text", computedOnce(pgRight)},
 		{"substr substring(text, int4) text", withDefault(2, 2*math.MaxUint32, pgKernel("substr"))},
 		{"substr substring(text, int4, int4) text", pgKernel("substr")},
 		{"substring(text, text) text", pgSubstringMatch},
@@ -52,12 +53,18 @@ func init() {
 		{"concat_ws(text, any, ...) text", onOutputs(kernel("concat_ws"))},
 		{"format(text, ...) text", onOutputs(pgFormatValues)},
 		{"quote_literal(any) text", pgQuote},
+		{"quote_ident(text) text", pgKernel("quote_ident")},
 		{"quote_nullable(any) text", pgQuoteNullable},
-		{"to_char(T, text) text for int4 int8 numeric", pgNumberToChar},
-		{"to_char(T, text) for float4 float8", nil},
+		{"to_char(T, text) text for int4 int8 numeric float8", pgNumberToChar},
+		{"to_char(float4, text)", nil},
 		{"to_hex(T) text for int4 int8", pgHex},
 		{"md5(T) text for text bytea", sameAs("md5")},
 		{"sha256(bytea) bytea", pgSHA256},
+		{"sha224(bytea) bytea", onHex(pgKernel("digest", "224"))},
+		{"sha384(bytea) bytea", onHex(pgKernel("digest", "384"))},
+		{"sha512(bytea) bytea", onHex(pgKernel("digest", "512"))},
+		{"substr substring(bytea, int4) bytea", withDefault(2, 2*math.MaxUint32, onHex(pgHexSubstring))},
+		{"substr substring(bytea, int4, int4) bytea", onHex(pgHexSubstring)},
 		{"encode(bytea, text) text", pgEncode},
 		{"decode(text, text) bytea", pgDecode},
 		{"gen_random_uuid() uuid", sameAs("uuid")},
@@ -70,12 +77,15 @@ func init() {
 		{"~ regexp_like(text, text) bool", withText("", pgRegexpLike)},
 		{"~*(text, text) bool", withText("i", pgRegexpLike)},
 		{"regexp_like(text, text, text) bool", pgRegexpLike},
-		{"regexp_match(text, text) text[]", pgKernel("regexp_match", "")},
-		{"regexp_match(text, text, text) text[]", pgKernel("regexp_match")},
-		{"regexp_replace(text, text, text) text", pgKernel("regexp_replace", "")},
-		{"regexp_replace(text, text, text, text) text", pgKernel("regexp_replace")},
-		{"regexp_split_to_array regexp_split_to_table(text, text) text[]", pgKernel("regexp_split", "")},
-		{"regexp_split_to_array regexp_split_to_table(text, text, text) text[]", pgKernel("regexp_split")},
+		{"regexp_match(text, text, text=) text[]", pgKernel("regexp_match")},
+		{"regexp_matches(text, text, text=)", pgRegexpMatches},
+		{"regexp_count(text, text, int4=1, text=) int4", pgKernel("regexp_count")},
+		{"regexp_substr(text, text, int4=1, int4=1, text=, int4=0) text", pgKernel("regexp_substr")},
+		{"regexp_instr(text, text, int4=1, int4=1, int4=0, text=, int4=0) int4", pgKernel("regexp_instr")},
+		{"regexp_replace(text, text, text, text=) text", pgKernel("regexp_replace")},
+		{"regexp_replace(text, text, text, int4, int4=1, text=) text", pgKernel("regexp_replace_nth")},
+		{"regexp_split_to_array regexp_split_to_table(text, text, text=) text[]", pgKernel("regexp_split")},
+		{"similar_to_escape(text, text) text", pgSimilarEscaped},
 	})
 }
 
@@ -123,14 +133,42 @@ func pgQuoteNullable(b *Builder, args []*plan.Expr) *plan.Expr {
 }
 
 // numberTemplate matches the templates of to_char that the kernel prints as PostgreSQL does.
-var numberTemplate = regexp.MustCompile(`^(?:FM)?[09]+(?:,[09]+)*(?:\.[09]+)?$`)
+var numberTemplate = regexp.MustCompile(`^(FM)?(S?)([09]+(?:,[09]+)*(?:\.([09]+))?)(S|MI|PR)?$`)
 
 func pgNumberToChar(b *Builder, args []*plan.Expr) *plan.Expr {
-	template := b.literalText(b.literalArguments(args[1], plan.String("9")))
-	if !numberTemplate.MatchString(template) {
+	x, template := args[0], b.literalText(b.literalArguments(args[1], plan.String("9")))
+	template = strings.NewReplacer("G", ",", "D", ".", "fm", "FM").Replace(template)
+	match := numberTemplate.FindStringSubmatch(template)
+	if match == nil || match[2] != "" && match[5] != "" {
 		b.RejectInPostgres("this template of to_char", "write one such as FM9,990.00")
 	}
-	return b.Function("to_char", args[0], plan.String(template))
+	unsigned, places := match[1]+match[3], len(match[4])
+	if x.Is(types.F64) {
+		x = b.Cast(pgKernel("fixed")(b, []*plan.Expr{x, plan.Integer(int64(places))}), paddedNumeric(bareScale))
+	}
+	text := b.Function("to_char", x, plan.String(unsigned))
+	if unsigned == template {
+		return text
+	}
+	return pgKernel("move_sign", template)(b, []*plan.Expr{text})
+}
+
+// pgRight returns the whole text for the least int4, whose negation overflows in PostgreSQL.
+func pgRight(b *Builder, args []*plan.Expr) *plan.Expr {
+	return plan.Case(b.Operator("=", args[1], plan.Integer(math.MinInt32)), args[0], b.Function("right", args...))
+}
+
+// onHex passes the first argument, a bytea, as hexadecimal digits, and converts such a result back.
+func onHex(build buildFunc) buildFunc {
+	return func(b *Builder, args []*plan.Expr) *plan.Expr {
+		args[0] = b.SafeCall("hex_encode", args[0])
+		return b.SafeCall("hex_decode", build(b, args))
+	}
+}
+
+func pgHexSubstring(b *Builder, args []*plan.Expr) *plan.Expr {
+	twice := func(x *plan.Expr) *plan.Expr { return b.Operator("*", b.widen(x), plan.Integer(2)) }
+	return b.Call("sql_pg_substr", args[0], b.Operator("-", twice(args[1]), plan.Integer(1)), twice(args[2]))
 }
 
 func pgHex(b *Builder, args []*plan.Expr) *plan.Expr {
@@ -143,8 +181,11 @@ func pgSHA256(b *Builder, args []*plan.Expr) *plan.Expr {
 }
 
 func pgEncode(b *Builder, args []*plan.Expr) *plan.Expr {
-	if b.pgOption(args[1], "hex base64") == "hex" {
+	switch b.pgOption(args[1], "hex base64 escape") {
+	case "hex":
 		return b.SafeCall("hex_encode", args[0])
+	case "escape":
+		return b.Call("sql_pg_escape", b.SafeCall("hex_encode", args[0]))
 	}
 	// PostgreSQL ends each full line of 76 characters, unless it ends in padding.
 	encoded := b.Function("to_base64", args[0])
@@ -168,10 +209,26 @@ func (b *Builder) pgOption(x *plan.Expr, words string) string {
 	return option
 }
 
+var wordBoundary = regexp.MustCompile(`\\[mMyY]`)
+
 func pgRegexpLike(b *Builder, args []*plan.Expr) *plan.Expr {
+	if args[1].Op == plan.OpLiteral && wordBoundary.MatchString(args[1].Text) { // it needs a check of the text
+		count := b.PostgresFunction("regexp_count", args[0], args[1], b.PostgresNumber("1"), args[2])
+		return b.Operator(">", count, plan.Integer(0))
+	}
 	return b.Call("sql_regexp_matches", args[0], pgKernel("regexp")(b, args[1:]))
 }
 
 func pgSubstringMatch(b *Builder, args []*plan.Expr) *plan.Expr {
 	return b.index(b.PostgresFunction("regexp_match", args...), plan.Integer(1))
+}
+
+func pgRegexpMatches(b *Builder, args []*plan.Expr) *plan.Expr {
+	return b.transform(pgKernel("regexp_matches")(b, args), func(groups *plan.Expr) *plan.Expr {
+		return b.pgCoerce(groups, "text[]")
+	})
+}
+
+func pgSimilarEscaped(b *Builder, args []*plan.Expr) *plan.Expr {
+	return pgKernel("similar")(b, []*plan.Expr{pgKernel("backslashes")(b, args)})
 }

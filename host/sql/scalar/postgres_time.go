@@ -3,7 +3,9 @@
 package scalar
 
 import (
-	"regexp"
+	"cmp"
+	"math"
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/expr/pgfunc"
@@ -42,19 +44,22 @@ func init() {
 		{"date_trunc(text, timestamptz, text) timestamptz", pgTruncateInZone},
 		{"date_bin(interval, T, T) T" + timestamps, pgBin},
 		{"timezone(text, T)" + timestamps, pgAtTimeZone},
-		{"age(T, T) interval" + timestamps, pgAge},
+		{"age(T, T) interval" + timestamps, computedOnce(pgAge)},
+		{"age(T) interval" + timestamps, pgAgeToday},
 		{"isfinite(T) bool" + timestamps + " date interval", pgIsFinite},
 		{"justify_hours(interval) interval", pgJustify("hours")},
 		{"justify_days(interval) interval", pgJustify("days")},
+		{"justify_interval(interval) interval", pgJustify("both")},
 		{"make_time(int4, int4, float8)", pgFromFields("time", "::")},
-		{"make_timestamp(int4, int4, int4, int4, int4, float8)", pgFromFields("timestamp", "-- ::")},
-		{"make_timestamptz(int4, int4, int4, int4, int4, float8)", pgFromFields("timestamptz", "-- ::")},
+		{"make_timestamp(int4, int4, int4, int4, int4, float8)", pgFromFields("timestamp", "--T::")},
+		{"make_timestamptz(int4, int4, int4, int4, int4, float8)", pgFromFields("timestamptz", "--T::")},
+		{"make_interval(int4=0, int4=0, int4=0, int4=0, int4=0, int4=0, float8=0) interval", pgMakeInterval},
 		{"make_date(int4, int4, int4) date", sameAs("make_date")},
 		{"to_timestamp(float8) timestamptz", pgFromEpoch},
 		{"to_timestamp(text, text)", pgFromTemplate("timestamptz")},
 		{"to_date(text, text)", pgFromTemplate("date")},
 		{"to_char(T, text) text" + timestamps, pgTimeToChar},
-		{"to_char(interval, text)", nil},
+		{"to_char(T, text) text for interval time", pgIntervalToChar},
 	})
 }
 
@@ -102,9 +107,19 @@ var pgParts = map[types.Scalar]string{
 	types.Time: clockUnits + " epoch", types.Interval: calendarUnits + " " + clockUnits + " epoch",
 }
 
+// zoneParts has the unit of each part of a zone's offset, in microseconds.
+var zoneParts = map[string]int64{"timezone": 1e6, "timezone_minute": 60e6, "timezone_hour": 3600e6}
+
 // pgExtract returns a numeric, which has decimal places down to microseconds.
 func pgExtract(b *Builder, args []*plan.Expr) *plan.Expr {
 	t := args[1]
+	if divisor := zoneParts[strings.ToLower(args[0].Text)]; divisor != 0 && pgTypeOf(t.Type) == "timestamptz" {
+		offset := b.Operator("-", b.Function("epoch_us", b.pgLocal(t)), b.Function("epoch_us", t))
+		if divisor == 60e6 {
+			offset = b.Operator("%", offset, plan.Integer(3600e6))
+		}
+		return b.pgCoerce(b.Operator("//", offset, plan.Integer(divisor)), "numeric")
+	}
 	part := sqltime.FindPart([]byte(b.pgOption(args[0], pgParts[t.Type.Scalar])))
 	if t.Is(types.Datetime) && part != sqltime.Epoch {
 		t = b.pgLocal(t)
@@ -135,8 +150,7 @@ func pgDatePart(b *Builder, args []*plan.Expr) *plan.Expr {
 		args[1] = b.pgLocal(args[1])
 	}
 	return b.let(pgExtract(b, args), func(exact *plan.Expr) *plan.Expr {
-		isEpoch := b.pgOption(args[0], pgParts[types.Datetime]) == "epoch"
-		if isEpoch || exact.Type.Scale == 0 {
+		if exact.Type.Scale == 0 || b.pgOption(args[0], pgParts[types.Datetime]) == "epoch" {
 			return b.pgCoerce(exact, "float8")
 		}
 		seconds := b.Function("trunc", exact, plan.Integer(int64(exact.Type.Scale)-6))
@@ -145,12 +159,16 @@ func pgDatePart(b *Builder, args []*plan.Expr) *plan.Expr {
 }
 
 func pgTruncate(b *Builder, args []*plan.Expr) *plan.Expr {
-	t, units := args[1], "day days month months quarter year years decade "+clockUnits
+	t, units := args[1], "day days month months quarter year years decade century millennium "+clockUnits
 	if t.Is(types.Datetime) {
 		units += " week"
 	}
 	unit := plan.String(b.pgOption(args[0], units))
 	switch {
+	case t.Is(types.Datetime) && (unit.Text == "century" || unit.Text == "millennium"): // those start with a year 1
+		year := intervalLiteral(temporal.Interval{Months: 12})
+		first := b.Operator("+", b.Function("date_trunc", unit, b.Operator("-", b.pgLocal(t), year)), year)
+		return b.pgCoerce(first, pgTypeOf(t.Type))
 	case pgTypeOf(t.Type) != "timestamptz" || b.Dialect.Zone == "":
 		return b.Function("date_trunc", unit, t)
 	case !strings.Contains(clockUnits, unit.Text):
@@ -185,11 +203,16 @@ func pgAtTimeZone(b *Builder, args []*plan.Expr) *plan.Expr {
 	return b.toLocal(args[1], zone)
 }
 
+// pgAge subtracts the fields of two local times. Their instants decide the sign, which in a repeated
+// hour can be another.
 func pgAge(b *Builder, args []*plan.Expr) *plan.Expr {
-	if pgTypeOf(args[0].Type) == "timestamptz" && b.Dialect.Zone != "" {
-		b.RejectInPostgres("age of a timestamptz outside UTC", "cast both arguments to timestamp")
-	}
-	return b.Function("age", args...)
+	x, y := b.pgLocal(args[0]), b.pgLocal(args[1])
+	reversed := b.Operator("!=", b.Operator("<", args...), b.Operator("<", x, y))
+	return b.pgFailIf(reversed, "age is not supported within the hour that a zone repeats", b.Function("age", x, y))
+}
+
+func pgAgeToday(b *Builder, args []*plan.Expr) *plan.Expr {
+	return b.PostgresFunction("age", b.pgCoerce(b.PostgresFunction("current_date"), pgTypeOf(args[0].Type)), args[0])
 }
 
 func pgIsFinite(_ *Builder, args []*plan.Expr) *plan.Expr {
@@ -213,6 +236,9 @@ func pgFromEpoch(b *Builder, args []*plan.Expr) *plan.Expr {
 func pgFromFields(t pgType, separators string) buildFunc {
 	return func(b *Builder, args []*plan.Expr) *plan.Expr {
 		parts := []*plan.Expr{b.pgText(args[0])}
+		if t != "time" { // a year of two digits would be taken for a month
+			parts = slices.Insert(parts, 0, plan.String("00"))
+		}
 		for i, x := range args[1:] {
 			parts = append(parts, plan.String(separators[i:i+1]), b.pgText(x))
 		}
@@ -226,15 +252,56 @@ func pgFromTemplate(t pgType) buildFunc {
 	}
 }
 
-// timeTemplate matches the templates of to_char that the kernel prints as PostgreSQL does.
-var timeTemplate = regexp.MustCompile(`^(?:(?:FM)?(?:YYYY|yyyy|YY|IYYY|MM|mm|DDD?|dd|D|HH24|hh24|HH12|HH|MI|mi|SS|ss|` +
-	`IW|ID|WW|W|Q|J|CC|MONTH|[Mm]onth|MON|[Mm]on|DAY|[Dd]ay|DY|[Dd]y)|MS|US|FF[1-6]|[AP]M|[ap]m|"[^"\\]*"|[-/:.,_ \d])+$`)
-
 func pgTimeToChar(b *Builder, args []*plan.Expr) *plan.Expr {
-	template := b.literalText(b.literalArguments(args[1], plan.String("YYYY")))
-	if !timeTemplate.MatchString(template) {
-		b.RejectInPostgres("this template of to_char",
-			"use fields such as YYYY, Mon and HH24, and put other text in double quotes")
+	zone := ""
+	if pgTypeOf(args[0].Type) == "timestamptz" {
+		zone = cmp.Or(b.Dialect.Zone, "UTC")
 	}
-	return b.Function("to_char", b.pgLocal(args[0]), plan.String(template))
+	return b.Call("sql_pg_time_to_char", b.plainText(args[0]), args[1], plan.String(zone))
+}
+
+func pgIntervalToChar(b *Builder, args []*plan.Expr) *plan.Expr {
+	return b.Call("sql_pg_interval_to_char", b.plainText(b.pgCoerce(args[0], "interval")), args[1])
+}
+
+// IntervalParameters has the names of the parameters of make_interval, which are also units.
+var IntervalParameters = strings.Fields("years months weeks days hours mins secs")
+
+func pgMakeInterval(b *Builder, args []*plan.Expr) *plan.Expr {
+	sum := intervalLiteral(temporal.Interval{})
+	for i, count := range args {
+		sum = b.Operator("+", sum, b.PostgresFunction("*", b.pgCoerce(b.String("1 "+IntervalParameters[i]), "interval"), count))
+	}
+	return sum
+}
+
+// pgRoundTime rounds a time or timestamp to some decimal places. A half moves away from the year 2000.
+func (b *Builder) pgRoundTime(x *plan.Expr, places int) *plan.Expr {
+	const year2000 = 946_684_800e6
+	unit := int64(math.Pow10(microsecondDigits - places))
+	return b.withOperand(x, func(x *plan.Expr) *plan.Expr {
+		micros := b.Function("epoch_us", x)
+		if x.Is(types.Datetime) {
+			micros = b.Operator("-", micros, plan.Integer(year2000))
+		}
+		half := plan.Case(b.Operator("<", micros, plan.Integer(0)), plan.Integer(-unit/2), plan.Integer(unit/2))
+		shift := b.Operator("-", half, b.Operator("%", b.Operator("+", micros, half), plan.Integer(unit)))
+		rounded := withLogical(b.Operator("+", x, b.Function("to_microseconds", shift)), x.Type.Logical)
+		if x.Is(types.Datetime) {
+			return rounded
+		}
+		wraps := b.Operator(">=", micros, plan.Integer(temporal.MicrosPerDay-unit/2))
+		return b.pgFailIf(wraps, "the time would be rounded to 24:00", rounded)
+	})
+}
+
+// PostgresZonedSeries builds a series of timestamptz whose step has only days and months, from one of
+// local times. After a skipped or repeated time, PostgreSQL's would differ, so such a row fails.
+func (b *Builder) PostgresZonedSeries(start, stop *plan.Expr, series func(start, stop *plan.Expr) *plan.Expr) *plan.Expr {
+	const message = "the series meets a time that the zone skips or repeats; cast its bounds to timestamp"
+	local := func(bound *plan.Expr) *plan.Expr {
+		return b.pgFailIf(b.Operator("!=", b.pgInstant(b.pgLocal(bound)), bound), message, b.pgLocal(bound))
+	}
+	item := series(local(start), local(stop))
+	return b.pgFailIf(b.Operator("!=", b.pgLocal(b.pgInstant(item)), item), message, b.pgInstant(item))
 }

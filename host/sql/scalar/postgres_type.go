@@ -37,6 +37,8 @@ const (
 	parameterScale = 6
 )
 
+const microsecondDigits = 6
+
 func paddedNumeric(scale int) plan.Type {
 	return plan.Type{Type: decimalType(decimal.MaxPrecision, scale), Logical: plan.PaddedNumeric}
 }
@@ -147,7 +149,6 @@ func (b *Builder) RejectInPostgres(what, hint string) {
 // PostgresType returns the type that a cast or a column names in PostgreSQL's dialect. t is its
 // meaning in DuckDB's, and names is as in ast.SQLExpr.TypeNames.
 func (b *Builder) PostgresType(t plan.Type, names []string, spelling ast.TypeSpelling) plan.Type {
-	const microsecondDigits = 6
 	switch {
 	case pgTypeOf(t) == pgRecord, len(names) == 0:
 	case t.IsList() && spelling.Name != "CHAR":
@@ -158,6 +159,7 @@ func (b *Builder) PostgresType(t plan.Type, names []string, spelling ast.TypeSpe
 		return pgTypes["bpchar"]
 	case spelling.Name != "":
 		b.RejectInPostgres("the type "+spelling.Name, "use text, varchar(n), bigint or a plain interval")
+	case spelling.HasLength && (t.Scalar == types.Datetime || t.Scalar == types.Time): // PostgresPrecision rounds
 	case spelling.HasLength && t.Scalar != types.String && spelling.Length < microsecondDigits,
 		spelling.HasLength && spelling.Length == 0, strings.HasPrefix(names[0], "TIMESTAMP_"):
 		b.RejectInPostgres("this length or precision", "remove it; times have microseconds")

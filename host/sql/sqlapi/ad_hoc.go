@@ -38,6 +38,9 @@ type AdHoc struct {
 
 // Session has the results of current_user, current_database() and pg_backend_pid().
 type Session struct {
+	// Setting returns the value of a run-time parameter, or an error if there is none.
+	Setting func(name string) (string, error)
+
 	User, Database string
 	ProcessID      uint32
 	// SearchPath has the schemas in that setting that exist.

@@ -5,6 +5,7 @@ package stream
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -35,6 +36,9 @@ func View(ctx *plan.Context, env sqlapi.Environment, v *ast.CreateView, q *plan.
 			g.result.Layout.ProcessingTimes = append(g.result.Layout.ProcessingTimes, f.Name)
 		}
 	}
+	if env.Dialect.Postgres && (g.result.Updating || v.Materialized) {
+		g.checkIntervalKeys(q)
+	}
 	g.result.Explain = func() string { return g.explain(q) }
 	switch {
 	case q.Final && g.result.Updating:
@@ -49,6 +53,34 @@ func View(ctx *plan.Context, env sqlapi.Environment, v *ast.CreateView, q *plan.
 		g.sendTo(g.name, g.name, s, fields, partitioning{})
 	}
 	return &g.result
+}
+
+// checkIntervalKeys rejects a stored view whose rows would be identified by intervals. Keys do not tell
+// 1 month from 30 days, so one row could show the value of another, even of a deleted one.
+func (g *generator) checkIntervalKeys(q *plan.Query) {
+	computed := map[*plan.Column]*plan.Expr{}
+	for _, n := range plan.Nodes(q.Root) {
+		if project, ok := n.(*plan.Project); ok {
+			for _, d := range project.Columns {
+				computed[d.Column] = d.Value
+			}
+		}
+	}
+	for i, output := range q.Outputs {
+		value := plan.Read(output.Column)
+		for value.Op == plan.OpColumn && computed[value.Column] != nil {
+			value = computed[value.Column]
+		}
+		// Equal differences of timestamps are always spelled alike.
+		isDifference := len(value.Args) == 2 && value.Args[0].Is(types.Datetime) && value.Args[1].Is(types.Datetime) &&
+			!strings.HasSuffix(value.Text, "age")
+		inKey := q.Key == nil || !g.result.Updating || slices.Contains(q.Key, i)
+		if inKey && value.Type.Has(types.Interval) && !isDifference && !value.ReadsNoColumn() {
+			g.FailAt(output.Span, fault.SQLUnsupported,
+				"a view whose rows are identified by an interval is not supported in PostgreSQL's dialect",
+				"select a primary key too, or convert the interval to text or with extract(epoch FROM ..)")
+		}
+	}
 }
 
 // lowerQuery returns a stream with the outputs of a query, which the caller must read once each.

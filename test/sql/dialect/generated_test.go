@@ -52,16 +52,18 @@ const (
 	units = "year;month;quarter;week;day;hour;minute;second;milliseconds;microseconds;epoch;dow;isodow;doy;isoyear;" +
 		"decade;century;millennium"
 	zones     = "UTC;Europe/Berlin;Asia/Kolkata;UTC+3;CET;+02"
-	templates = "YYYY-MM-DD;YYYY-MM-DD HH24:MI;FMDay, Mon DD HH12 am;IYYY IW ID DDD J Q W WW CC;Month MS US;TZ"
+	templates = "YYYY-MM-DD;YYYY-MM-DD HH24:MI;FMDay, Mon DD HH12 am;IYYY IW ID DDD J Q W WW CC;Month MS US;TZ;" +
+		"YY DDth RM OF P.M."
 )
 
 // meaningfulTexts replaces the texts for some parameters, by function and position.
 var meaningfulTexts = map[string]string{
 	"date_part 0": units, "extract 0": units, "date_trunc 0": units, "date_trunc 2": zones, "timezone 0": zones,
-	"to_char 1": templates + ";999;FM9,990.00;0009.9;FM99.99;9,999.99;FM9.09",
+	"to_char 1": templates + ";999;FM9,990.00;0009.9;FM99.99;9,999.99;FM9.09;S9G999D9;99MI;FM99PR",
 	"to_date 1": "YYYY-MM-DD;YYYYMMDD", "to_timestamp 1": templates,
 	"to_date 0": "2024-02-29;2024-2-3;2023-02-29;20240105", "to_timestamp 0": "2024-02-29;2024-03-31 02:30",
-	"encode 1": "hex;base64", "decode 1": "hex;base64", "decode 0": "00ff;YWJj;YQ==;YQ;0",
+	"encode 1": "hex;base64;escape", "decode 1": "hex;base64", "decode 0": "00ff;YWJj;YQ==;YQ;0",
+	"regexp_count 3": ";i", "regexp_substr 4": ";n", "regexp_instr 5": ";i", "regexp_replace 5": ";g", "regexp_matches 2": "g",
 	"regexp_replace 3": ";g;gi", "regexp_match 2": ";i", "regexp_like 2": ";i", "regexp_split_to_array 2": ";i",
 }
 

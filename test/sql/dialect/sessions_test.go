@@ -64,6 +64,23 @@ func TestConcurrentTransactions(t *testing.T) {
 	awaitCleanUp(t, second)
 }
 
+func TestTemporaryTablesArePrivate(t *testing.T) {
+	w := nodes.NewWorkspace(t)
+	node := w.Serve("--default-dialect=postgres")
+	owner, other := pgclient.CreateDatabase(t, node, "shop"), pgclient.Connect(t, pgclient.URL(node, "shop"))
+	owner.Run("CREATE TEMP TABLE own AS SELECT 1 AS n")
+	name := owner.Run("SELECT pg_my_temp_schema()::regnamespace") + ".own"
+	for _, sql := range []string{
+		"SELECT * FROM @", "INSERT INTO @ VALUES (2)", "DELETE FROM @", "TRUNCATE @", "SUBSCRIBE @", "ALTER TABLE @ RENAME n TO m",
+		"CREATE VIEW v AS SELECT * FROM @", "CREATE TEMP VIEW v AS SELECT * FROM @", "ALTER TABLE @ RENAME TO public.mine",
+	} {
+		if _, err := other.Try(strings.ReplaceAll(sql, "@", name)); pgclient.State(err) != "0A000" {
+			t.Errorf("%s: got %v, want the state 0A000", sql, err)
+		}
+	}
+	owner.Expect("SELECT n FROM "+name, "1")
+}
+
 // The node is killed at several points of a commit, which a second session observes.
 func TestKillLeavesAllOrNothing(t *testing.T) {
 	node, conn, observer := twoSessions(t)
@@ -108,7 +125,7 @@ func TestRecoveryFollowsTheMarker(t *testing.T) {
 	for name, c := range map[string]struct{ markerKey, meanwhile, want string }{
 		"committed": {"1", "SELECT 1", "moved"},
 		"undecided": {"2", "SELECT 1", ""},
-		"invalid":   {"1", "CREATE TABLE moved (other int)", "moved,recovered"},
+		"invalid":   {"1", "STOP; CREATE TABLE moved (other int); START", "moved,recovered"},
 	} {
 		observer := pgclient.CreateDatabase(t, node, name)
 		owner, queuer := pgclient.Connect(t, pgclient.URL(node, name)), pgclient.Connect(t, pgclient.URL(node, name))
@@ -118,11 +135,21 @@ func TestRecoveryFollowsTheMarker(t *testing.T) {
 		w.Exec(name, "CREATE TABLE "+prefix+"_1.t (n int)")
 		queuer.Run("BEGIN; ALTER TABLE " + prefix + "_1.t RENAME TO public.moved")
 		id := regexp.MustCompile(`[0-9a-f-]{36}`).FindString(queuer.Run("DESCRIBE TRANSACTION FORMAT JSON"))
-		marker := `"` + prefix + "_2.pg_commit_" + id + `"`
+		marker := prefix + `_2."pg_commit_` + id + `"`
 		w.Exec(name, "CREATE TABLE "+marker+" (id int PRIMARY KEY, committed boolean)")
+		owner.Run("INSERT INTO " + marker + " VALUES (" + c.markerKey + ", true)")
 		queuer.Run("DROP TABLE " + marker)
-		observer.Run("INSERT INTO " + marker + " VALUES (" + c.markerKey + ", true)")
-		observer.Run(c.meanwhile)
+
+		// Until the transaction has ended, neither a conflicting definition nor a query of its table returns.
+		observer.Run("SET statement_timeout = 200")
+		for _, sql := range []string{"CREATE TABLE moved (other int)", "SELECT * FROM moved"} {
+			_, err := observer.Try(sql)
+			nodes.Equal(t, pgclient.State(err), "57014")
+		}
+		observer.Run("RESET statement_timeout")
+		for sql := range strings.SplitSeq(c.meanwhile, ";") {
+			observer.Run(sql)
+		}
 
 		nodes.NoError(t, owner.Close(t.Context()))
 		awaitCleanUp(t, observer)

@@ -16,7 +16,7 @@ import (
 // TestStatements runs each line of a script on both servers, and expects the same columns, rows or
 // SQLSTATE. A line that starts with ! must be rejected here.
 func TestStatements(t *testing.T) {
-	for _, name := range []string{"statements", "constraints", "definitions", "schemas"} {
+	for _, name := range []string{"statements", "constraints", "definitions", "schemas", "names", "functions"} {
 		t.Run(name, func(t *testing.T) { runScript(t, "testdata/"+name+".sql") })
 	}
 }
@@ -66,6 +66,11 @@ func TestDriverValuesAndCopy(t *testing.T) {
 		query("WITH RECURSIVE r(n) AS (SELECT $1::int UNION ALL SELECT n + $2 FROM r WHERE n < 9) SELECT sum(n) + $3 FROM r",
 			1, 2, 3)
 
+		for _, tenant := range []string{"a", "b"} { // the second execution reuses the prepared statement
+			conn.Run("SET app.tenant = " + tenant)
+			query("SELECT doc ->> current_setting('app.tenant'), current_setting('app.other', true) FROM t")
+		}
+
 		for _, last := range []string{"long", "ab  "} {
 			line := strings.Repeat("F", 32) + "\t{\"z\":1e1}\t2026-01-01 01:00+05\t2026-01-01 01:00\t1.0000001\t" + last + "\n"
 			_, err := conn.PgConn().CopyFrom(t.Context(), strings.NewReader(line), "COPY t FROM STDIN")
@@ -77,4 +82,12 @@ func TestDriverValuesAndCopy(t *testing.T) {
 		return append(seen, copied.String())
 	}
 	nodes.Equal(t, strings.Join(observe(p.ours), "\n"), strings.Join(observe(p.theirs), "\n"))
+}
+
+func TestForeignKeysThatAreNotEnforced(t *testing.T) {
+	_, conn, _ := twoSessions(t)
+	conn.Run("CREATE TABLE t (id int PRIMARY KEY, a int REFERENCES t ON DELETE CASCADE NOT ENFORCED, b int)")
+	conn.Run("ALTER TABLE t ADD FOREIGN KEY (b) REFERENCES t (id) NOT ENFORCED, DROP CONSTRAINT t_a_fkey")
+	conn.Run("ALTER TABLE t RENAME b TO c; INSERT INTO t VALUES (1, 2, 3)")
+	nodes.Contains(t, conn.Run("SHOW CREATE TABLE t"), "t_b_fkey FOREIGN KEY (c) REFERENCES t (id) NOT ENFORCED")
 }

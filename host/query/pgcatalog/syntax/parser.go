@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/nervix-go/nervix/host/expr/pgfunc"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 )
 
@@ -103,7 +104,7 @@ func (t token) is(texts ...string) bool {
 }
 
 func (t token) isName() bool {
-	return t.kind == quotedToken || t.kind == wordToken && !listed(Reserved, t.text)
+	return t.kind == quotedToken || t.kind == wordToken && !pgfunc.IsReserved(t.text)
 }
 
 func (p *parser) peek(n int) token { return p.tokens[min(p.position+n, len(p.tokens)-1)] }

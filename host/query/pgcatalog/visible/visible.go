@@ -11,6 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/query/pgcatalog"
@@ -83,7 +84,7 @@ func table(graph *model.Graph, def *ast.CreateTable, postgres bool) pgcatalog.Re
 		}
 	}
 	r := relation(graph, def, hidden, postgres)
-	r.Kind, r.Writable, r.KeyName = pgcatalog.Table, def.Writable, def.KeyName
+	r.Kind, r.Writable, r.KeyName = pgcatalog.Table, def.Writable, cmp.Or(def.KeyName, def.Labels[ast.LabelPartName+"pkey"])
 	for i := range min(len(r.Columns), len(def.Columns)) {
 		column, declared := &r.Columns[i], def.Columns[i]
 		column.Default = declared.DefaultText
@@ -94,6 +95,8 @@ func table(graph *model.Graph, def *ast.CreateTable, postgres bool) pgcatalog.Re
 		case !postgres:
 		case sqlapi.IsBareNumeric(declared.Type, declared.TypeNames):
 			column.Modifier = -1
+		case declared.Spelling.HasLength && (declared.Type.Scalar == types.Datetime || declared.Type.Scalar == types.Time):
+			column.Modifier = int32(declared.Spelling.Length)
 		case declared.TextLength() != 0:
 			column.OID = cmp.Or(column.OID, pgtypes.WithElement(declared.Type, pgtypes.VarcharOID))
 			if length := declared.TextLength(); length > 0 {
@@ -106,8 +109,8 @@ func table(graph *model.Graph, def *ast.CreateTable, postgres bool) pgcatalog.Re
 			Name: def.UniqueName(u), Columns: def.ColumnIndexes(u.Columns), Unique: true, Constraint: !u.Index,
 		})
 	}
-	for _, check := range def.Checks {
-		r.Checks = append(r.Checks, pgcatalog.Check{Name: def.CheckName(check), Condition: check.Text})
+	for i, name := range def.CheckNames() {
+		r.Checks = append(r.Checks, pgcatalog.Check{Name: name, Condition: def.Checks[i].Text})
 	}
 	for _, name := range def.Key {
 		i := slices.IndexFunc(r.Columns, func(c pgcatalog.Column) bool { return strings.EqualFold(c.Name, name.Text) })
@@ -135,7 +138,9 @@ func view(graph *model.Graph, def *ast.CreateView, postgres bool) pgcatalog.Rela
 		r.Query = def.Query.Text.Value
 	}
 	for _, name := range model.NamedInputs(graph.Catalog(), def) {
-		r.Reads = append(r.Reads, string(name))
+		if input := graph.Catalog().Relation(name); input != nil {
+			r.Reads = append(r.Reads, input.Head().SpelledName())
+		}
 	}
 	return r
 }
@@ -143,7 +148,7 @@ func view(graph *model.Graph, def *ast.CreateView, postgres bool) pgcatalog.Rela
 // relation returns the name, columns and indexes of a table or view.
 func relation(graph *model.Graph, def ast.Definition, hidden []ident.Name, postgres bool) pgcatalog.Relation {
 	name := def.DefName()
-	r := pgcatalog.Relation{Name: string(name)}
+	r := pgcatalog.Relation{Name: def.Head().SpelledName(), Labels: def.Head().Labels}
 	positions := map[ident.Name]int{}
 	if relay := graph.Relay(name); relay != nil {
 		for _, f := range relay.Schema.Fields() {
@@ -168,7 +173,8 @@ func relation(graph *model.Graph, def ast.Definition, hidden []ident.Name, postg
 			for _, field := range index.Fields {
 				columns = append(columns, positions[stored.Schema.Field(field).Name])
 			}
-			r.Indexes = append(r.Indexes, pgcatalog.Index{Name: string(index.Name), Columns: columns})
+			head := graph.Catalog().Find(ident.Ref{Kind: ident.KindIndex, Name: index.Name}).Head()
+			r.Indexes = append(r.Indexes, pgcatalog.Index{Name: head.SpelledName(), Columns: columns, Labels: head.Labels})
 		}
 	}
 	return r

@@ -19,10 +19,10 @@ SELECT 'a'::char(3)
 !SELECT sum(1e308::float8) FROM generate_series(1, 2)
 !SELECT '1.5'::interval day
 !SELECT coalesce(1, 1.50)::text
-!SELECT INTERVAL '1.5' DAY
+SELECT INTERVAL '1.5' DAY
 !SELECT 'a' ~ 'a' || 'b'
 !SELECT ROW(1, 2)
-!SELECT '01/02/03'::date
+SELECT '01/02/03'::date
 
 -- Tables
 CREATE TABLE customers (id int PRIMARY KEY, name varchar(5) NOT NULL DEFAULT 'anon', terms jsonb DEFAULT '{"b":1,"a":2}')

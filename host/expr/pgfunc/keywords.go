@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package syntax
+package pgfunc
 
 import (
 	"slices"
@@ -30,10 +30,15 @@ func listed(words []string, word string) bool {
 	return found
 }
 
+// IsReserved reports whether Reserved has a lower-case word.
+func IsReserved(word string) bool { return listed(Reserved, word) }
+
+func quoteIdentifier(c *Call) (string, error) { return QuoteName(c.Args[0]), nil }
+
 // QuoteName returns a name as SQL, with quotes if it needs them.
 func QuoteName(name string) string {
-	plain := name != "" && !isDigit(name[0]) && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz_0123456789") == ""
-	if plain && !listed(Reserved, name) && !listed(restricted, name) {
+	plain := name != "" && name[0] > '9' && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz_0123456789") == ""
+	if plain && !IsReserved(name) && !listed(restricted, name) {
 		return name
 	}
 	return `"` + strings.ReplaceAll(name, `"`, `""`) + `"`

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ddl
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/host/query"
+)
+
+// A view is stored as text, whose names are resolved again when its tables change. In PostgreSQL they keep
+// their meaning. So a view that could take up a new column is first limited to the old ones, and a column
+// that a view may use cannot be dropped or renamed.
+
+// affectedItems returns the places where a query reads a table, and may depend on whether that has one
+// of some columns.
+func (d *Draft) affectedItems(q *ast.Query, table ident.Name, columns []string) (items []*ast.FromItem) {
+	tables := q.Tables()
+	var visitFrom func(*ast.FromItem, *ast.Select, []ast.SortKey)
+	visitFrom = func(item *ast.FromItem, sel *ast.Select, order []ast.SortKey) {
+		switch {
+		case item == nil:
+		case item.Join != nil:
+			visitFrom(item.Join.Left, sel, order)
+			visitFrom(item.Join.Right, sel, order)
+		case slices.Contains(tables, item) && d.Catalog.InputName(item) == table:
+			if item.Columns != nil || mayUseColumns(sel, order, aliasOf(item), columns) {
+				items = append(items, item)
+			}
+		}
+	}
+	ast.InspectSQL(q, func(node any) bool {
+		if inner, ok := node.(*ast.Query); ok {
+			for _, sel := range inner.Selects {
+				visitFrom(sel.From, sel, inner.OrderBy)
+			}
+		}
+		return true
+	})
+	return items
+}
+
+func aliasOf(item *ast.FromItem) string { return cmp.Or(item.Alias.Text, ast.LastPart(item.Name.Text)) }
+
+// mayUseColumns reports whether a SELECT takes all columns of the table with an alias, or names one of
+// some columns without a qualifier.
+func mayUseColumns(sel *ast.Select, order []ast.SortKey, alias string, columns []string) bool {
+	found := slices.ContainsFunc(sel.Items, func(item ast.SelectItem) bool {
+		return item.Expr.Kind == ast.SQLStar && item.Expr.Star.Of == nil
+	})
+	visit := func(node any) bool {
+		switch node := node.(type) {
+		case *ast.Join:
+			found = found || node.Natural
+		case *ast.SQLExpr:
+			if node.Kind == ast.SQLColumn {
+				isNamed := func(name string) bool { return strings.EqualFold(name, node.Names[len(node.Names)-1].Text) }
+				found = found || isNamed(alias) || len(node.Names) == 1 && slices.ContainsFunc(columns, isNamed)
+			}
+		}
+		return !found
+	}
+	ast.InspectSQL(sel, visit)
+	ast.InspectSQL(order, visit)
+	return found
+}
+
+// PinViews returns the statements after which the views of a writable table do not see some new columns.
+func (d *Draft) PinViews(table *ast.CreateTable, added []string) (statements []string) {
+	var columns []string
+	for _, column := range table.DeclaredColumns() {
+		columns = append(columns, print.SQLName(column.Name.Text))
+	}
+	for _, reader := range d.readers(table) {
+		view, ok := reader.(*ast.CreateView)
+		if !ok || len(added) == 0 || !d.canExpand(view) { // a view of a stream could lose its history
+			continue
+		}
+		replacement := *view
+		replacement.OrReplace = true
+		text := print.Statement(&replacement)
+		parsed, _ := parse.Statement(text) // it was printed just now
+		var edits []edit
+		for _, item := range d.affectedItems(parsed.(*ast.CreateView).Query, table.DefName(), added) {
+			span := item.Name.Span
+			subquery := "(SELECT " + strings.Join(columns, ", ") + " FROM " + text[span.Offset:span.End()] + ")"
+			if item.Alias.Text == "" {
+				subquery += " AS " + print.SQLName(string(table.DefName()))
+			}
+			edits = append(edits, edit{span, subquery})
+		}
+		if pinned := applyEdits(text, edits); pinned != text && !slices.Contains(statements, pinned) {
+			statements = append(statements, pinned)
+		}
+	}
+	return statements
+}
+
+// CheckUnused fails if a view may use one of the names that a table loses, or gets by a rename.
+func (d *Draft) CheckUnused(table *ast.CreateTable, columns []string) error {
+	for _, reader := range d.readers(table) {
+		view, ok := reader.(*ast.CreateView)
+		if ok && len(columns) > 0 && len(d.affectedItems(view.Query, table.DefName(), columns)) > 0 {
+			return errViewDepends("VIEW " + string(view.DefName()))
+		}
+	}
+	return nil
+}
+
+func errViewDepends(subject string) error {
+	return query.NewError(fault.ObjectReferenced, subject+" depends on a changed column",
+		"drop the view first, and create it again in the same transaction")
+}

@@ -1,0 +1,27 @@
+SET TIME ZONE -5; SELECT current_setting('timezone'), timestamptz '2024-01-01Z'
+SET TIME ZONE 'America/New_York'
+SELECT s::timestamptz FROM unnest(ARRAY['4/5/23', '05-Apr-2023 1:02 pm', 'Wed Apr 05 10:11:12 2023 PDT', '2023.095', '20230405T101112+0530']) s
+SELECT s::interval FROM unnest(ARRAY['-1-2', '3 4:05:06', '1h30m', '.5 days']) s
+SELECT INTERVAL '1 2:03:04' HOUR, make_interval(days => 3, secs => 1.5), make_interval(1, 2), justify_interval('1 mon -1 hour')
+!SELECT INTERVAL '1' DAYS
+SELECT * FROM generate_series(date '2024-03-09', date '2024-03-11', '1 day')
+!SELECT * FROM generate_series(timestamptz '2024-03-09 02:30', '2024-03-12', '1 day')
+SELECT age(date '2024-03-31', date '2024-02-29'), date_trunc('century', date '2000-06-01'), extract(timezone_hour FROM timestamptz '2024-07-01')
+SELECT '1999-01-01 00:00:00.5'::timestamp(0), '2001-01-01 00:00:00.5'::timestamptz(0), '01:02:03.456'::time(2)
+SELECT to_char(timestamptz '2024-07-01 15:04', 'FMDDth "of" FMMonth, HH a.m. TZ OF'), to_char(interval '30 hours', 'HH24:MI')
+SELECT to_timestamp('5/4/23 3:04:05.6 pm -02', 'DD.MM.YY HH:MI:SS.MS AM TZH'), to_date('2023-14-3', 'IYYY-IW-ID')
+!SELECT to_timestamp('2023 Jan 02', 'YYYY Mon MM')
+SELECT to_char(-1234.5, '9G999D99PR'), to_char(2.675::float8, 'S99.99')
+
+SELECT regexp_matches('a1.5 b2', '(\d+)(\.\d+)?', 'g')
+SELECT substring('<a><b>', '<.*?>'), regexp_replace('ab', 'b*', '-', 'g'), regexp_replace(E'a\na', '^a', 'x', 2, 0, 'n')
+SELECT regexp_count('banana', 'an'), regexp_instr('éanana', 'a(n)', 1, 2, 1, '', 1), regexp_substr('foo Bar', '(?i)\mb\w+')
+SELECT 'कि' ~ '^\w+$', '٣' ~ '[[:alpha:]]', 'ſ' ~* 's', 'a b' ~ '\yb', 'a%' SIMILAR TO '_#%' ESCAPE '#', 'ab' LIKE ANY (ARRAY['x', 'a_'])
+!SELECT regexp_match('abcd', '(a|ab)(c|bcd)(d*)')
+!SELECT 'éb' ~ '\yb'
+
+SELECT sqrt(2.0), ln(0.95), exp(10.0), log(2, 8), 2 ^ 0.5, 1.5 ^ -3, width_bucket(5.35, 0.024, 10.06, 5), scale(1.50)
+SELECT round(2.675::float8::numeric(1000, 15), 2), '1e23'::float8, right('abc', -2147483648), format('%I %I', 'a', 'user')
+!SELECT 0.000001 / 30000000000
+SELECT jsonb_pretty('{"a": [1, {}], "b": null}'), jsonb_insert('[0, 1]', '{0}', '9', true), json_object('{a, 1}'), ('[1]'::jsonb ->> 0)::int
+SELECT array_dims(a), array_positions(a, 1), trim_array(a, 1), generate_subscripts(a, 1) FROM (VALUES (ARRAY[1, 2, 1])) v(a)
