@@ -6,6 +6,11 @@ import "bytes"
 
 // ReadRange is an ascending Scan whose yield changes no entry. That lets it look up many entries at once.
 func (s *Tables) ReadRange(b Branch, t Table, from, to []byte, yield func(subkey, value []byte) bool) {
+	// Loading a state that is mostly on disk would only displace the entries that are in use.
+	if to == nil && s.traits[t].sorted && s.maybeSpilled(b) && s.spill.entries > int64(s.index.used) {
+		s.readUncached(b, t, from, yield)
+		return
+	}
 	// While anything is spilled, even a read by yield can change the sorted sets.
 	if s.spill.active || s.spill.any() || !s.traits[t].inKeySet {
 		s.Scan(b, t, from, to, false, yield)
