@@ -10,7 +10,8 @@ import (
 )
 
 // filterBySingleRows turns a join into a semi join if its right side is one row that only the condition
-// reads. When that row changes, the left rows that still match are not sent again.
+// reads. When that row changes, the left rows that still match are not sent again. The same holds for a
+// comparison with the aggregate of a left row's own group.
 //
 //	Join INNER ON n > mean
 //	├ Scan a
@@ -25,8 +26,9 @@ func filterBySingleRows(r *rewriter, root plan.Node) plan.Node {
 	filters := map[plan.Node]bool{}
 	readAbove := plan.SetOf(r.outputs...)
 	for _, n := range slices.Backward(plan.Nodes(root)) {
-		if join, ok := n.(*plan.Join); ok && isPlainJoin(join) {
-			filters[n] = r.Columns(join.Right).Intersect(readAbove).Empty() && r.AtMostOneRow(join.Right)
+		if join, ok := n.(*plan.Join); ok {
+			onlyFilters := r.Columns(join.Right).Intersect(readAbove).Empty()
+			filters[n] = onlyFilters && (isPlainJoin(join) && r.AtMostOneRow(join.Right) || r.comparesWithGroup(join))
 		}
 		readAbove = readAbove.WithReads(plan.Exprs(n)...)
 	}
@@ -40,4 +42,38 @@ func filterBySingleRows(r *rewriter, root plan.Node) plan.Node {
 		return rewritten
 	})
 	return visit(root)
+}
+
+// comparesWithGroup reports whether a join finds one changing group by its key, and has one inequality besides.
+// The semi join then sorts its left rows, which would only slow down a query that reads its tables once.
+func (r *rewriter) comparesWithGroup(join *plan.Join) bool {
+	if join.Type != ast.InnerJoin || join.AsOf || join.Current || join.Within != 0 {
+		return false
+	}
+	var key plan.ColumnSet
+	inequalities := 0
+	for _, condition := range join.On {
+		_, op, right, ok := condition.Between(r.Columns(join.Left), r.Columns(join.Right))
+		switch {
+		case !ok || op == plan.OpNe:
+			return false
+		case !op.IsEquality():
+			inequalities++
+		case right.Op == plan.OpColumn:
+			key = key.With(right.Column)
+		}
+	}
+	if inequalities != 1 || !r.IsKey(join.Right, key) || plan.ReadsEventTime(join) {
+		return false
+	}
+	var grouped, changing bool
+	for _, n := range plan.Nodes(join.Right) {
+		switch n := n.(type) {
+		case *plan.Aggregate:
+			grouped = true
+		case *plan.Scan:
+			changing = changing || n.Source.Weighted || r.TableBytes == nil || r.TableBytes(n.Source.Name) == 0
+		}
+	}
+	return grouped && changing
 }
