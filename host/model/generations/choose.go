@@ -211,10 +211,9 @@ func (c *compilation) prefersRebuild(view ident.Name, kept, rebuilt *Outcome, st
 // pastChanges is what a rebuild lacks under losesChanges.
 const pastChanges = "the past changes that CHANGES has passed to a function cannot be read again"
 
-// losesChanges reports whether a view has results of CHANGES that its new parts would compute again. They
-// would get only the current rows.
+// losesChanges reports whether a view has results of CHANGES that its new parts would not get again.
 func (d Domain) losesChanges(view ident.Ref, parts []ast.Definition) bool {
-	if !slices.ContainsFunc(parts, func(part ast.Definition) bool { return part.DefKind() == ident.KindInvoker }) {
+	if !d.readsUnstoredCalls(view, parts) {
 		return false
 	}
 	isWeight := func(f ast.FieldDecl) bool { return f.Name.Name == ast.WeightField }
@@ -226,6 +225,32 @@ func (d Domain) losesChanges(view ident.Ref, parts []ast.Definition) bool {
 		}
 	}
 	return false
+}
+
+// readsUnstoredCalls reports whether the parts of a view call a table function, or get its results from
+// other views that do not store them.
+func (d Domain) readsUnstoredCalls(view ident.Ref, parts []ast.Definition) (reads bool) {
+	var inputs []ident.Ref
+	for _, part := range parts {
+		if part.DefKind() == ident.KindInvoker {
+			return true
+		}
+		for _, ref := range d.After.Dependencies(part) {
+			if ref.Kind == ident.KindRelay && d.Before.Find(ref) != nil && d.Before.Declared(ref) != view {
+				inputs = append(inputs, ref)
+			}
+		}
+	}
+	catalog.Closure(inputs, func(ref ident.Ref, add func(ident.Ref)) {
+		reads = reads || ref.Kind == ident.KindInvoker
+		if ref.Kind == ident.KindResultTable {
+			return
+		}
+		for input := range d.Before.Upstream(ref) {
+			add(input)
+		}
+	})
+	return reads
 }
 
 // tableChanges reports whether the changes alter a table that a view reads directly.

@@ -200,6 +200,15 @@ func TestFunctionReadsChanges(t *testing.T) {
 	shows(t, s.Refused(fmt.Sprintf(audit, "(FROM u WHERE n > 0)")), "sql.history_lost")
 	s.Script(fmt.Sprintf(audit, "(SELECT id, n FROM u)"), "ALTER TABLE u ADD COLUMN note VARCHAR")
 	w.AwaitResponse("d", "SELECT count(*) AS changes FROM audit", `"changes":2`)
+
+	// The same holds downstream of the call, unless a view in between stores the results.
+	const copied = "CREATE OR REPLACE MATERIALIZED VIEW copied "
+	s.Script("CREATE VIEW passed AS FROM log_t", copied+"AS FROM passed WHERE n > 5")
+	shows(t, s.Refused(copied+"AS FROM passed WHERE n > 0"), "sql.history_lost")
+	s.Script(copied + "ACCEPT LOSS AS FROM passed WHERE n > 0")
+	s.Script("CREATE MATERIALIZED VIEW stored AS FROM audit")
+	s.Script("CREATE OR REPLACE MATERIALIZED VIEW stored AS FROM audit WHERE n > 0")
+	w.AwaitResponse("d", "SELECT count(*) AS changes FROM stored", `"changes":2`)
 }
 
 func TestSlowGuestHoldsBackNoWriter(t *testing.T) {
