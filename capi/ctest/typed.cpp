@@ -223,6 +223,7 @@ static void transactions(const nervix::connection &db) {
   db.execute("CREATE TABLE counters (id INTEGER PRIMARY KEY, n INTEGER)");
   CHECK(db.query_value<int>("INSERT INTO counters VALUES ($1, 0) RETURNING id", 1) == 1);
   auto epochs = db.subscribe<int, int>("counters", "id = $1", 1);
+  CHECK(epochs.begin() != epochs.end());
   CHECK((*epochs.begin()).at(0) == tuple(nervix::change::insert, 1, 0));
 
   THROWS(db.begin().execute("DROP TABLE counters"), NX_ERR_ARGUMENT, "argument.invalid", "outside the transaction");
@@ -258,7 +259,7 @@ static void transactions(const nervix::connection &db) {
 
 static void waits(const nervix::connection &db) {
   auto epochs = db.subscribe<int, int>("counters");
-  epochs.begin();
+  *epochs.begin();
   nx_session_interrupt(db.get(), 1);
   THROWS(epochs.begin(), NX_INTERRUPTED, "", "interrupted");
   nx_session_interrupt(db.get(), 0);

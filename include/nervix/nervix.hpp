@@ -167,7 +167,7 @@ template <class... T> class epoch_range {
   using iterator = internal::pull_iterator<epoch_range, epoch_changes<T...> &>;
 
   epoch_range(internal::link to, query opened) : cursor_(std::move(to), std::move(opened), sizeof...(T), first_column) {}
-  iterator begin() { return ++iterator(this); }
+  iterator begin() { return epoch_unread_ ? iterator(this) : ++iterator(this); }
   iterator end() { return {}; }
   /* As nx_result_warnings; empty if there are none. They can change at any time. */
   std::string warnings() const { return cursor_.warnings(); }
@@ -178,6 +178,7 @@ template <class... T> class epoch_range {
 
   /* Collects rows up to the next commit. An exception loses none of them, not even the one that could not be read. */
   bool advance() {
+    epoch_unread_ = false;
     if (std::exchange(complete_, false)) epoch_.clear();
     while (!complete_) {
       if (!unread_ && !cursor_.advance()) return false;
@@ -188,14 +189,19 @@ template <class... T> class epoch_range {
       else add(op == "insert" ? change::insert : op == "update" ? change::update : change::remove, std::index_sequence_for<T...>());
       unread_ = false;
     }
+    epoch_unread_ = true;
     return true;
   }
   template <size_t... I> void add(change op, std::index_sequence<I...>) { epoch_.push_back({op, cursor_.get<T>(first_column + I)...}); }
-  epoch_changes<T...> &current() { return epoch_; }
+  epoch_changes<T...> &current() {
+    epoch_unread_ = false;
+    return epoch_;
+  }
 
   internal::cursor cursor_;
   epoch_changes<T...> epoch_;
   bool complete_ = false, unread_ = false;
+  bool epoch_unread_ = false; /* epoch_ has not been dereferenced, as after a test for emptiness */
 };
 
 /* The response to a statement. The texts are those of nx_result_text, _json and _warnings, or empty. */

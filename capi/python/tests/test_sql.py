@@ -107,6 +107,9 @@ def test_query_returns_far_dates(connection: nervix.Connection, domain: str) -> 
     query = "SELECT unnest($1::DATE[]) AS day"
     midnights = [day and datetime.combine(day, time(), timezone.utc) for day in days]
     assert [row["day"] for row in connection.query(query, [days])] == midnights
+    nested = "SELECT $1::DATE[] AS l, {d: $2::DATE} AS s, MAP {'k': $2::DATE} AS m"
+    want = {"l": midnights, "s": {"d": midnights[-1]}, "m": {"k": midnights[-1]}}
+    assert connection.query(nested, [days, date.max]).to_pylist() == [want]
     with nervix.connect(domain=domain, dates="native") as native:
         assert [row["day"] for row in native.query(query, [days])] == days
 

@@ -39,9 +39,9 @@ class QueryResult(Table):
             masked = rows and rows[0].get(column["name"]) == "<masked>"
             tokens = _TYPE_TOKEN.findall("STRING" if masked else column["type"])
             field = _parse_type(column["name"], deque(tokens))
-            if column.get("date") and not masked:
-                field = _date_field(field, [row.get(field.name) for row in rows], native_dates)
-            fields.append(field)
+            if native_dates and column.get("date") and not masked:
+                field = Field(field.name, "tdD")
+            fields.append(_widen_dates(field, [row.get(field.name) for row in rows]))
         self._schema = Field("", "+s", nullable=False, children=tuple(fields))
         self._rows = [_from_json(self._schema, row) for row in rows]
         self.omitted = int(data["omitted"])
@@ -54,13 +54,27 @@ class QueryResult(Table):
         return len(self._rows)
 
 
-def _date_field(field: Field, values: list[str | None], native: bool) -> Field:
-    """Returns the type of a DATE column, which the node has declared as a timestamp."""
-    if native:
-        return Field(field.name, "tdD")
-    if all(value is None or "1677-09-22" <= value[:_DATE_LENGTH] <= "2262-04-11" for value in values):
-        return field
-    return field._replace(kind="tsu")  # nanoseconds cannot hold these
+def _widen_dates(field: Field, values: list[Any]) -> Field:
+    """Returns a type that holds the values. The node declares a DATE in nanoseconds, which end in 2262."""
+    values = [value for value in values if value is not None]
+    match field.kind:
+        case "tsn" if any(map(_is_far_date, values)):
+            return field._replace(kind="tsu")
+        case "+s":
+            members = (_widen_dates(child, [value.get(child.name) for value in values]) for child in field.children)
+            return field._replace(children=tuple(members))
+        case "+m":
+            items = [{"value": item} for value in values for item in value.values()]
+        case "+l" | "+w":
+            items = [item for value in values for item in value]
+        case _:
+            return field
+    return field._replace(children=(_widen_dates(field.children[0], items),))
+
+
+def _is_far_date(text: str) -> bool:
+    """Reports whether a time is outside the range of timestamps, so that it must be a DATE."""
+    return not "1677-09-21T00:12" <= text < "2262-04-12"
 
 
 def _parse_type(name: str, tokens: deque[str]) -> Field:
