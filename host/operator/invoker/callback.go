@@ -191,9 +191,11 @@ func (c *callback) changesState(s *stateful.Step, k *key) bool {
 	return !bytes.Equal(before, c.state)
 }
 
-// hasEffect reports whether a callback has done anything, given the state before it.
-func (c *callback) hasEffect(before []byte) bool {
-	return c.emits || len(c.answer.Timeouts) > 0 || c.advances && !bytes.Equal(before, c.state)
+// recognizes reports whether the callback of a timeout has emitted, requested that timeout again, or cleared
+// the state that it had before. Other effects prove nothing, since a guest may have them for any handle.
+func (c *callback) recognizes(before []byte) bool {
+	repeats := slices.ContainsFunc(c.answer.Timeouts, func(t protocol.Timeout) bool { return t.Delay == c.timeout.delay })
+	return c.emits || repeats || c.advances && len(c.state) == 0 && len(before) > 0
 }
 
 // holdsRows reports whether the output that a ledger has last checked leaves any row undecided.

@@ -37,7 +37,9 @@ const (
 	counts, holds, keepsLast, countsKept, watches, watchesByClock, ticks = 0, 1, 5, 6, 7, 8, 9
 
 	// These are like watches, but request no timeout in create.
-	forgets, renewsInRestore, savesHandle = 1_000_000_007, 2_000_000_007, 3_000_000_007
+	forgets, renewsInRestore, savesHandle       = 1_000_000_007, 2_000_000_007, 3_000_000_007
+	countsCalls, escalates, renewsEachRow       = 4_000_000_007, 5_000_000_007, 6_000_000_007
+	renewsAtOnce, renewsByClock, trapsIfUnknown = 7_000_000_007, 8_000_000_007, 9_000_000_007
 
 	invalid, traps, resets = -1, -2, -3
 )
@@ -97,7 +99,10 @@ func TestInvoker(t *testing.T) {
 	config := tallyguest.Config(t, 3)
 	for name, test := range map[string]func(fixture){
 		"idle guests make room":           testEviction,
-		"a lost timeout is marked":        testLostTimeout,
+		"a later timeout hides no loss":   testLossWithLaterTimeout,
+		"a failing timeout is dropped":    testFailingTimeout,
+		"equal delays keep their order":   testEqualDelays,
+		"restore replaces all timeouts":   testDerivedTimeouts,
 		"guests with rows make room":      testEvictionWithRows,
 		"guests that would recount stay":  testNoHarmfulEviction,
 		"timeouts are inherited":          testInheritedTimeouts,
@@ -107,6 +112,11 @@ func TestInvoker(t *testing.T) {
 		"timeouts keep their deadlines":   testRestoredTimeouts,
 	} {
 		t.Run(name, func(t *testing.T) { test(start(t, config)) })
+	}
+	for behavior, delay := range map[int]int64{forgets: 2 * minute, countsCalls: 2 * minute, escalates: 4 * minute} {
+		t.Run(fmt.Sprint("a lost timeout is marked/", behavior), func(t *testing.T) {
+			testLostTimeout(start(t, config), behavior, delay)
+		})
 	}
 	for _, behavior := range []int{watches, renewsInRestore, savesHandle} {
 		t.Run(fmt.Sprint("guests with timeouts make room/", behavior), func(t *testing.T) {
@@ -149,28 +159,64 @@ func testEvictionWithTimeouts(f fixture, behavior int) {
 	f.SetNow(3 * minute)
 	f.expectFromEachKey("2|2")
 	require.Equal(f.t, f.lost.Load(), 0)
-	require.Equal(f.t, f.log.Count("would ignore", "restore"), 0)
+	require.Equal(f.t, f.log.Count("may ignore", "restore"), 0)
 }
 
-func testLostTimeout(f fixture) {
-	f.feed(forgets, 1)
-	require.Equal(f.t, f.log.Count("would ignore", "restore"), 1)
-
-	// A row after a restart supersedes the timeout, and the guest is not evicted.
-	f.Restart(1)
-	f.SetNow(minute)
-	f.feed(forgets, 1)
+// A guest that would lose its alarm is not evicted, and its restart marks the view.
+func testLostTimeout(f fixture, key int, delay int64) {
+	f.feed(key, 1)
+	f.SetNow(delay / 2)
+	require.Equal(f.t, f.log.Count("may ignore", "restore"), 1)
 	f.feedKeys(counts, 7)
 	f.expectFromEachKey("7|1")
-	f.SetNow(3 * minute)
-	f.expect("results", "2|2")
+	f.SetNow(delay)
+	f.expect("results", "1|1")
 	require.Equal(f.t, f.lost.Load(), 0)
 
-	f.feed(forgets, 1)
+	f.feed(key+10, 1)
+	f.SetNow(delay + delay/2)
 	f.Restart(1)
-	f.SetNow(5 * minute)
+	f.SetNow(2 * delay)
 	f.expect("results", "")
 	require.Equal(f.t, f.lost.Load(), 1)
+}
+
+func testLossWithLaterTimeout(f fixture) {
+	f.feed(forgets, 1)
+	f.SetNow(minute)
+	f.feed(forgets, 1)
+	f.Restart(1)
+	f.SetNow(2 * minute)
+	require.Equal(f.t, f.lost.Load(), 1)
+}
+
+func testFailingTimeout(f fixture) {
+	f.feed(trapsIfUnknown, 1)
+	f.Restart(1)
+	f.SetNow(2 * minute)
+	require.Equal(f.t, f.lost.Load(), 1)
+}
+
+func testEqualDelays(f fixture) {
+	f.feedKeys(renewsEachRow, 1)
+	f.SetNow(minute)
+	f.feedKeys(renewsEachRow, 1)
+	f.Restart(1)
+	for _, deadline := range []int64{2 * minute, 3 * minute} {
+		f.SetNow(deadline - 1)
+		f.expect("results", "")
+		f.SetNow(deadline)
+		f.expectFromEachKey("2|2")
+	}
+}
+
+func testDerivedTimeouts(f fixture) {
+	f.feed(renewsAtOnce, 1)
+	f.feed(renewsByClock, 1)
+	f.Restart(1)
+	f.SetNow(2 * minute)
+	f.SetNow(4 * minute)
+	f.expect("results", "1|1 1|1")
 }
 
 func testEvictionWithRows(f fixture) {

@@ -143,19 +143,33 @@ func (m *machine) restoreTimeouts(s *stateful.Step, k *key, c *creation) {
 	})
 }
 
-// renewFromRestore replaces inherited timeouts with those that a guest has requested in restore. Each
-// continues the last wait with the same delay.
+// renewFromRestore replaces inherited timeouts with those that a guest has requested in restore. If n
+// requests have the same delay, they continue the last n waits with that delay, oldest first.
 func (m *machine) renewFromRestore(g *instance, c *creation) {
+	if len(c.restored.Timeouts) == 0 {
+		return
+	}
+	waits := make(map[int64][]int64) // their starts, by delay
+	for _, t := range g.timeouts {
+		waits[t.delay] = append(waits[t.delay], t.requestedAt)
+	}
+	for _, starts := range waits {
+		slices.Sort(starts)
+	}
+	remaining := make(map[int64]int) // requests, by delay
+	for _, request := range c.restored.Timeouts {
+		remaining[request.Delay]++
+	}
+
 	for _, request := range c.restored.Timeouts {
 		t := timeout{handle: request.Handle, requestedAt: c.at, delay: request.Delay}
 		if c.restored.ReadTime {
 			t.requestedAt = c.now.NS()
 		}
-		for _, earlier := range g.timeouts {
-			if earlier.delay == t.delay {
-				t.requestedAt = earlier.requestedAt
-			}
+		if starts := waits[t.delay]; len(starts) > 0 {
+			t.requestedAt = starts[max(0, len(starts)-remaining[t.delay])]
 		}
+		remaining[t.delay]--
 		m.warnOfLag(c.restored.ReadTime, c.at, c.now.NS())
 		m.insertTimeout(g, t)
 		g.added = append(g.added, t)
@@ -270,15 +284,13 @@ func (m *machine) fireTimeout(s *stateful.Step, k *key) {
 func (m *machine) checkInherited(s *stateful.Step, k *key, c *callback) {
 	switch {
 	case c.err == nil:
-		// A guest is right to ignore a timeout that a later one has superseded.
-		supersedes := func(t timeout) bool { return t.inherited || t.delay == c.timeout.delay }
-		if !k.guest.transfer.doubtful || slices.ContainsFunc(k.guest.timeouts, supersedes) {
+		if !k.guest.transfer.doubtful {
 			return
 		}
-		if _, before := readPoint(s, k.branch); !c.hasEffect(before) {
+		if _, before := readPoint(s, k.branch); !c.recognizes(before) {
 			s.Losses = append(s.Losses, loss.Event{
 				Kind: loss.MissedChange, Count: 1,
-				Cause: "a guest of " + m.name() + " was restarted, and has ignored its pending timeout; " + renewalHint,
+				Cause: "a guest of " + m.name() + " was restarted, and may have ignored a timeout; " + renewalHint,
 			})
 		}
 	case m.keepsFailing(k, c.err):

@@ -22,9 +22,20 @@ enum {
 };
 
 // In a key of ten digits, the first selects how a new instance of WATCHES resumes its wait.
-enum { IN_CREATE, NOT_AT_ALL, IN_RESTORE, BY_SAVED_HANDLE };
+enum {
+  IN_CREATE,
+  NOT_AT_ALL,
+  IN_RESTORE,
+  BY_SAVED_HANDLE,
+  COUNTS_CALLS, // not at all, but every timeout changes its state
+  FIRST_STAGE,  // in restore, but not the second timeout that the first requests
+  EACH_ROW,     // in restore, once for each unreported row; this and the next two emit for any handle
+  AT_ONCE,      // in restore, without a delay
+  BY_CLOCK,     // in restore, with one minute, after reading the clock
+  BY_TRAPPING   // not at all, and traps for an unknown handle
+};
 
-static int64_t count, reported; // the state
+static int64_t count, reported, calls; // the state
 static int mode, resumes, batches;
 static nv_held held;
 static nv_timeout timer, heartbeat; // only a negative key has the latter
@@ -105,10 +116,16 @@ static int32_t flush(void) {
 static int32_t on_timeout(nv_timeout t) {
   if (nv_timeout_equal(t, heartbeat)) heartbeat = nv_after(nv_seconds(20));
   if (mode < WATCHES) return flush();
+  if (resumes == BY_TRAPPING && !nv_timeout_equal(t, timer)) __builtin_trap();
+  if (resumes == COUNTS_CALLS) calls++;
   if (mode == TICKS) request_timeout();
-  else if (!nv_timeout_equal(t, timer) || reported == count) return NV_OK;
+  else if (resumes < EACH_ROW && (!nv_timeout_equal(t, timer) || reported == count)) return NV_OK;
+  if (resumes == FIRST_STAGE && calls++ == 0) {
+    request_timeout();
+    return NV_OK;
+  }
   output out = begin();
-  reported = count;
+  reported = resumes == EACH_ROW ? reported + 1 : count;
   nv_carry(out.route, (nv_entry){0});
   nv_put_i64(out.number, count);
   return nv_emit(out.all);
@@ -118,6 +135,7 @@ static int32_t save_state(nv_writer *state) {
   nv_write_i64(state, count);
   nv_write_i64(state, reported);
   if (resumes == BY_SAVED_HANDLE) nv_write_i64(state, timer.handle_);
+  if (resumes >= COUNTS_CALLS) nv_write_i64(state, calls);
   return NV_OK;
 }
 
@@ -126,6 +144,13 @@ static int32_t restore(nv_reader *state) {
   reported = nv_read_i64(state);
   if (resumes == BY_SAVED_HANDLE) timer.handle_ = nv_read_i64(state);
   if (resumes == IN_RESTORE && reported < count) request_timeout();
+  if (resumes >= COUNTS_CALLS) calls = nv_read_i64(state);
+  if (resumes == FIRST_STAGE && calls == 0) request_timeout();
+  for (int64_t i = reported; i < count; i++) {
+    if (resumes == EACH_ROW) request_timeout();
+    if (resumes == BY_CLOCK) nv_now();
+    if (resumes == AT_ONCE || resumes == BY_CLOCK) nv_after(nv_seconds(resumes == AT_ONCE ? 0 : 60));
+  }
   return nv_read_end(state);
 }
 
