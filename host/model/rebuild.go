@@ -123,14 +123,14 @@ func dependsOnlyOnNeighbors(n *Node) bool {
 	if n.CallsGuests || len(n.Dependencies) > 0 || ast.IsPending(n.Definition) {
 		return false
 	}
-	switch n.Ref.Kind {
-	case ident.KindJunction, ident.KindReingestor, ident.KindAggregator, ident.KindRanker:
+	switch plan := n.whole.(type) {
+	case *Aggregator, *Ranker:
 		return true
-	case ident.KindJoiner:
-		return !PlanOf[Joiner](n).Current
-	case ident.KindResultTable:
-		return !PlanOf[ResultTable](n).Handover.Active()
-	default:
-		return false
+	case *Joiner:
+		return !plan.Current
+	case *ResultTable:
+		return !plan.Handover.Active()
+	default: // of the others, only those that pass rows from relay to relay are known to qualify
+		return ast.StateOf(n.Ref.Kind) == ast.Stateless && len(n.Inputs) > 0 && len(n.Routes) > 0
 	}
 }

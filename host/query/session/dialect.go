@@ -122,7 +122,8 @@ func (s *session) checkRepeatable(relations []ident.Name) error {
 	for _, name := range relations {
 		if ast.SessionOf(name) == "" && earlier.Catalog().Relation(name) != nil {
 			return query.NewError(fault.TransactionActive,
-				"this transaction has used a new table since its first query, so it cannot read `"+string(name)+"` as it was then",
+				"this transaction has used a new table since its first query, "+
+					"so it cannot read `"+string(name)+"` as it was then",
 				"under REPEATABLE READ, create and fill new tables before the first query")
 		}
 	}

@@ -86,7 +86,8 @@ func (c *clause) postgresInterval(e *ast.SQLExpr) *plan.Expr {
 
 // matchesArray reports whether e is LIKE or a similar operator with ANY or ALL, which the parser takes for a call.
 func matchesArray(e *ast.SQLExpr) bool {
-	return e.Kind == ast.SQLOperator && len(e.Args) == 2 && (strings.HasSuffix(e.Text, "like") || strings.Contains(e.Text, "~")) &&
+	return e.Kind == ast.SQLOperator && len(e.Args) == 2 &&
+		(strings.HasSuffix(e.Text, "like") || strings.Contains(e.Text, "~")) &&
 		(e.Args[1].IsCall("any") || e.Args[1].IsCall("all")) && len(e.Args[1].Args) == 1
 }
 
