@@ -76,7 +76,7 @@ func (c *clause) cast(e *ast.SQLExpr) *plan.Expr {
 	if e.Type.Scalar == types.Datetime && strings.HasPrefix(e.TypeNames[0], "TIMESTAMP_") {
 		return c.Function(strings.ToLower(e.TypeNames[0]), value) // it rounds to that precision
 	}
-	return value
+	return c.withoutOrigin(value)
 }
 
 // isBareNumericParameter reports whether a cast is $1::NUMERIC, perhaps with other casts in between. Drivers

@@ -140,7 +140,8 @@ func (c *clause) postgresCast(e *ast.SQLExpr) *plan.Expr {
 		}
 		return c.PostgresOperator("list", elements...)
 	}
-	return c.PostgresCast(c.expression(operand), to, e.Spelling.Length, e.Text == sqlapi.AssignmentCast)
+	value := c.PostgresCast(c.expression(operand), to, e.Spelling.Length, e.Text == sqlapi.AssignmentCast)
+	return c.withoutOrigin(value)
 }
 
 // postgresOperator returns nil if the operands are bound as in DuckDB's dialect.

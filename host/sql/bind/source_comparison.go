@@ -257,6 +257,13 @@ func (c sourceComparer) rewriteCalls(calls []*plan.Call) {
 			if key != call.Args[0] {
 				call.Function, call.Args, call.Distinct = "arg_"+call.Function, append(call.Args, key), false
 			}
+		default:
+			if call.Distinct {
+				c.checkUnfollowed(call.Args, len(call.Order) > 0)
+			}
+			if call.Result.Type.IsNested() {
+				c.origins[call.Result] = c.originOfNested(call.Args)
+			}
 		}
 	}
 }

@@ -24,6 +24,9 @@ func (c sourceComparer) keys(ordering bool, values ...*plan.Expr) []*plan.Expr {
 	if !ordering && origin.Comparison != descriptor.CompareUUID && c.lookupKeys[origin] {
 		return values
 	}
+	if origin.Comparison == descriptor.CompareOpaque && !ordering {
+		c.checkUnfollowed(values, ordering)
+	}
 	c.checkCollation(origin, ordering)
 	keys := slices.Clone(values)
 	for i, x := range values {

@@ -168,6 +168,8 @@ func (c sourceComparer) ownOrigin(e *plan.Expr) *descriptor.SourceColumn {
 	switch {
 	case e.Op == plan.OpColumn:
 		return c.origins[e.Column]
+	case e.Type.IsNested():
+		return c.originOfNested(e.Args)
 	case !e.Is(types.String):
 	case e.Op == plan.OpCoalesce, isSelection(e):
 		return c.originOfChoice(e.Args)
@@ -183,6 +185,31 @@ func (c sourceComparer) ownOrigin(e *plan.Expr) *descriptor.SourceColumn {
 		}
 	}
 	return nil
+}
+
+// originOfNested returns the origin of a list or struct that is built from some values. Its elements
+// are compared as text, with a warning.
+func (c sourceComparer) originOfNested(values []*plan.Expr) *descriptor.SourceColumn {
+	for _, value := range values {
+		origin := c.ownOrigin(value)
+		if origin != nil && (!isText(origin) || origin.Comparison == descriptor.CompareOpaque) {
+			return &descriptor.SourceColumn{Name: origin.Name, Comparison: descriptor.CompareOpaque}
+		}
+	}
+	return nil
+}
+
+// withoutOrigin makes the result of a cast compare as text. A source's number, interval or enum is a
+// VARCHAR already, so the cast alone would leave no trace in the plan.
+func (b *Binder) withoutOrigin(value *plan.Expr) *plan.Expr {
+	if len(b.sourceColumns) == 0 || !value.Is(types.String) {
+		return value
+	}
+	origin := sourceComparer{Binder: b, origins: b.sourceColumns}.ownOrigin(value)
+	if origin == nil || isText(origin) {
+		return value
+	}
+	return b.Operator("||", value, plan.String(""))
 }
 
 // originOfChoice returns the origin of a value that is one of several. With a constant that the source's

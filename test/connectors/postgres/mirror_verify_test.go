@@ -127,6 +127,7 @@ INSERT INTO t VALUES (1, 9.5, '9 days', 'medium', 'a'), (2, 100, '10 days', 'hig
 		"SELECT id FROM $t WHERE n > (SELECT max(n) FROM $t WHERE id < 4) ORDER BY n LIMIT 1",
 		"SELECT id, n BETWEEN 9 AND 15.5 AS a, n = 10 AS b, n > id AS c, took > interval '5 days' AS d, n < '1e1' AS e FROM $t",
 		"SELECT id, greatest(n, '20') AS a, least(level, 'medium') AS b, nullif(n, '9.5') AS c FROM $t",
+		"SELECT id, n::text > '3' AS a, level::text > 'low' AS b FROM $t WHERE id < 4",
 		"SELECT max(CASE WHEN id < 4 THEN n END) AS a FROM $t",
 		"SELECT count(*) AS a, count(n) AS b FROM (SELECT n FROM $t GROUP BY ROLLUP (n)) AS sets",
 		"SELECT n FROM $t WHERE id < 3 EXCEPT SELECT n FROM $t WHERE id = 3",
@@ -144,7 +145,15 @@ INSERT INTO t VALUES (1, 9.5, '9 days', 'medium', 'a'), (2, 100, '10 days', 'hig
 	}
 	nodes.Contains(t, s.Refused("CREATE VIEW w AS SELECT id FROM shop_t WHERE level > 'top'"), "no label 'top'")
 
-	nodes.Contains(t, s.Do("CREATE VIEW pair AS SELECT id FROM shop_t WHERE (n, id) > ('5', 0)").Text, "compares its text")
+	for i, query := range []string{
+		"SELECT id FROM shop_t WHERE (n, id) > ('5', 0)",
+		"SELECT max(x) AS a FROM shop_t, unnest(ARRAY[n, n]) AS z(x)",
+		"SELECT max(x) AS a FROM (SELECT (array_agg(n))[1] AS x FROM shop_t GROUP BY id) AS y",
+		"SELECT array_agg(DISTINCT n) AS a FROM shop_t",
+		"SELECT array_agg(DISTINCT level ORDER BY level) AS a FROM shop_t",
+	} {
+		nodes.Contains(t, s.Do(fmt.Sprintf("CREATE VIEW warned%d AS %s", i, query)).Text, "compares its text")
+	}
 	s.Do("CREATE VIEW required AS SELECT DISTINCT coalesce(n, '0') AS a, greatest(n, '0') AS b FROM shop_t")
 	nodes.Contains(t, s.Refused("SELECT id FROM shop_t WHERE n > 'abc'"), "is not a number")
 	s.Do("CREATE VIEW picked AS SELECT id, n AS renamed FROM shop_t WHERE id < 4")
