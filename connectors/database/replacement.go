@@ -21,6 +21,8 @@ type TableFacts struct {
 	Columns []string
 	// Dependents names the objects that would stay with the table if it were renamed, such as triggers.
 	Dependents []string
+	// HasOwnLayout means that the table has partitioning or inheritance that MissingIndexes omits.
+	HasOwnLayout bool
 }
 
 // Swapper runs the statements of Swap. Names are unquoted, and in the schema of the sink's table.
@@ -37,14 +39,24 @@ type Swapper interface {
 	Drop(ctx context.Context, table string) error
 }
 
-// CopyIndexes gives a new copy the indexes and constraints of the old one, while it is empty and that
-// is quick. If the server refuses one, as for a column that is gone, Swap keeps the old copy.
+// CopyIndexes creates the old table's indexes and constraints on its replacement. It runs before the
+// replacement is filled, because indexing an empty table is fast. It skips any definition that the
+// server rejects, such as an index on a dropped column; Swap then keeps the old table.
 func CopyIndexes(ctx context.Context, s Swapper, r sdk.SinkRequest) error {
 	if r.Target == nil || r.Target.OldCopy == "" || !r.Target.MayCreate {
 		return nil
 	}
-	statements, _ := s.MissingIndexes(ctx, r.Target.OldCopy, r.Target.Replacement.NewName(r.Target.OldCopy))
+	return defineMissing(ctx, s, r.Target.OldCopy, r.Target.Replacement.NewName(r.Target.OldCopy), false)
+}
+
+// defineMissing runs the statements of MissingIndexes that are due before or after newName is filled.
+// A NOT VALID constraint comes after, because existing rows may violate it.
+func defineMissing(ctx context.Context, s Swapper, table, newName string, filled bool) error {
+	statements, _ := s.MissingIndexes(ctx, table, newName) // replace keeps the old table if this fails
 	for _, statement := range statements {
+		if strings.HasSuffix(statement, " NOT VALID") != filled {
+			continue
+		}
 		if err := s.Define(ctx, statement); errors.Is(err, ErrTableInUse) {
 			return err
 		}
@@ -99,6 +111,9 @@ func replace(ctx context.Context, s Swapper, table string, r descriptor.Replacem
 	if len(old.Columns) == 0 {
 		oldName = ""
 	}
+	if err := defineMissing(ctx, s, table, r.NewName(table), true); err != nil {
+		return err
+	}
 	missing, err := s.MissingIndexes(ctx, table, r.NewName(table))
 	hasOwnIndexes := len(missing) > 0 || err != nil
 	if err := s.Replace(ctx, table, oldName, r.NewName(table)); err != nil {
@@ -107,7 +122,7 @@ func replace(ctx context.Context, s Swapper, table string, r descriptor.Replacem
 
 	// The copy works without these drops, and Swap warns of an old one that stays.
 	isForeign := func(column string) bool { return !slices.Contains(r.OwnedColumns, column) }
-	if oldName != "" && !hasOwnIndexes && !slices.ContainsFunc(old.Columns, isForeign) {
+	if oldName != "" && !hasOwnIndexes && !old.HasOwnLayout && !slices.ContainsFunc(old.Columns, isForeign) {
 		_ = s.Drop(ctx, oldName)
 	}
 	for _, id := range r.Abandoned {

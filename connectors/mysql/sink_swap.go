@@ -40,6 +40,14 @@ UNION SELECT 'foreign key', constraint_name FROM information_schema.key_column_u
 // a unique index: the sink allows only those that follow from the old key.
 var indexClause = regexp.MustCompile("(?m)^  (?:CONSTRAINT `.*?` )?((?:KEY|FULLTEXT|SPATIAL|FOREIGN|CHECK) .*?),?$")
 
+var (
+	// columnCheck matches a CHECK in the definition of a MariaDB column, outside its quoted texts.
+	columnCheck = regexp.MustCompile("(?m)^  `(?:[^'\n]|'[^'\n]*')*? (CHECK \\(.*\\)),?$")
+	// jsonCheck matches the CHECK that is part of MariaDB's type JSON, and so must not outlast that type.
+	jsonCheck       = regexp.MustCompile("(?m)^(  `.*) CHECK \\(json_valid\\(`[^`]*`\\)\\)")
+	partitionClause = regexp.MustCompile(`(?s)\n(?:/\*!\d+)? PARTITION BY .*`)
+)
+
 func (s swapper) MissingIndexes(_ context.Context, table, newName string) ([]string, error) {
 	var definitions []string
 	for _, name := range []string{newName, table} {
@@ -49,7 +57,15 @@ func (s swapper) MissingIndexes(_ context.Context, table, newName string) ([]str
 		}
 		definitions = append(definitions, row[1])
 	}
-	return database.MissingClauses(s.qualified(newName).String(), definitions[0], definitions[1], indexClause), nil
+	name := s.qualified(newName).String()
+	current, old := definitions[0], jsonCheck.ReplaceAllString(definitions[1], "$1")
+	statements := database.MissingClauses(name, current, old, indexClause)
+	statements = append(statements, database.MissingClauses(name, current, old, columnCheck)...)
+	partitioning := partitionClause.FindString(old)
+	if partitioning != "" && !partitionClause.MatchString(current) {
+		statements = append(statements, "ALTER TABLE "+name+partitioning)
+	}
+	return statements, nil
 }
 
 func (s swapper) Define(_ context.Context, statement string) error {

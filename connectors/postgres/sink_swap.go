@@ -19,6 +19,7 @@ type swapper struct{ conn *pgconn.PgConn }
 // are no dependents, because nothing else breaks without them.
 const factsQuery = `SELECT json_build_object(
   'Columns', ARRAY(SELECT attname FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped),
+  'HasOwnLayout', EXISTS (SELECT FROM pg_catalog.pg_inherits WHERE c.oid IN (inhrelid, inhparent)),
   'Dependents', ARRAY(SELECT DISTINCT pg_catalog.pg_describe_object(classid, objid, 0) FROM pg_catalog.pg_depend
     WHERE refclassid = c.tableoid AND refobjid = c.oid AND (classid = ANY (ARRAY['pg_rewrite', 'pg_trigger',
         'pg_policy', 'pg_proc', 'pg_publication_rel']::regclass[])
@@ -53,7 +54,7 @@ indexes AS (
   WHERE indrelid = old.oid AND indisvalid)`
 
 // indexesQuery adds the missing indexes and constraints. If only the new table has a primary key, a
-// unique index has served as the old key, and may no longer hold.
+// unique index has served as the old key, and may no longer hold. Nor may the NOT NULL of the old key.
 const indexesQuery = tablePair + `
 SELECT CASE WHEN k.oid IS NULL
   THEN format('CREATE %s INDEX %I ON %s %s', CASE WHEN indisunique THEN 'UNIQUE' END, temporary, $2,
@@ -66,7 +67,13 @@ WHERE successor IS NULL AND (NOT indisunique OR EXISTS (SELECT FROM indexes WHER
 UNION ALL
 SELECT format('ALTER TABLE %s ADD CONSTRAINT %I %s', $2, conname, pg_catalog.pg_get_constraintdef(k.oid))
 FROM old, new, pg_catalog.pg_constraint k WHERE conrelid = old.oid AND contype IN ('c', 'f') AND conparentid = 0
-  AND conname NOT IN (SELECT conname FROM pg_catalog.pg_constraint WHERE conrelid = new.oid)`
+  AND conname NOT IN (SELECT conname FROM pg_catalog.pg_constraint WHERE conrelid = new.oid)
+UNION ALL
+SELECT format('ALTER TABLE %s ALTER %I SET NOT NULL', $2, attname)
+FROM old, new, pg_catalog.pg_attribute a JOIN pg_catalog.pg_attribute b USING (attname)
+WHERE a.attrelid = old.oid AND b.attrelid = new.oid AND a.attnotnull AND NOT b.attnotnull
+  AND NOT EXISTS (SELECT FROM indexes WHERE a.attnum = ANY (indkey)
+    AND (indisprimary OR indisunique AND NOT EXISTS (SELECT FROM indexes WHERE indisprimary)))`
 
 // indexNamesQuery passes the names of the old indexes on to their copies.
 const indexNamesQuery = tablePair + `

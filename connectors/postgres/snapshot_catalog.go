@@ -68,8 +68,8 @@ type sourceColumn struct {
 	Version string
 	// Labels has the values of an enum, or of an array's elements.
 	Labels []tablePart
-	// Composite has the type of the column or of its elements, if that has attributes.
-	Composite []tablePart
+	// Nested has the composite types within the column's type, and the enum labels that Labels lacks.
+	Nested []tablePart
 	// Enum means that the column is an enum, and not an array of one.
 	Enum bool
 }
@@ -89,6 +89,20 @@ type tablePart struct {
 	// Text is set for a label.
 	Text []byte
 }
+
+// nestedPartsQuery returns sourceColumn.Nested for the type base.id of tablesQuery, which skips it for
+// built-in types. In pg_depend, a domain, array or range refers to the type that it is made of.
+const nestedPartsQuery = `WITH RECURSIVE nested (id) AS (SELECT base.id UNION
+  SELECT unnest(ARRAY(
+      SELECT refobjid FROM pg_catalog.pg_depend WHERE classid = y.tableoid AND objid = y.oid AND refclassid = y.tableoid
+      UNION ALL SELECT f.atttypid FROM pg_catalog.pg_attribute f WHERE f.attrelid = y.typrelid AND f.attnum > 0))
+    FROM nested JOIN pg_catalog.pg_type y ON y.oid = nested.id)
+SELECT json_agg(json_build_object('OID', part::int8, 'Version', version) ORDER BY part) FROM (
+  SELECT typrelid, ARRAY(SELECT f.attnum FROM pg_catalog.pg_attribute f
+      WHERE f.attrelid = typrelid AND NOT f.attisdropped ORDER BY 1)::text
+    FROM pg_catalog.pg_type WHERE oid = ANY (ARRAY(TABLE nested)) AND typrelid <> 0
+  UNION ALL SELECT oid, md5(enumlabel) FROM pg_catalog.pg_enum
+    WHERE enumtypid = ANY (ARRAY(TABLE nested)) AND enumtypid NOT IN (base.id, base.element)) parts (part, version)`
 
 // tablesQuery returns a sourceTable for each name in $2, which is in hexadecimal UTF-8, and {} if there is
 // no such table. Versions before 15 lack some columns of pg_publication_tables, which is therefore read
@@ -141,9 +155,7 @@ SELECT coalesce((SELECT json_build_object(
       'Labels', (SELECT json_agg(json_build_object('OID', e.oid::int8, 'Version', md5(enumlabel),
           'Text', encode(convert_to(enumlabel, pg_client_encoding()), 'base64')) ORDER BY e.oid)
         FROM pg_catalog.pg_enum e WHERE enumtypid IN (base.id, base.element)),
-      'Composite', (SELECT json_agg(json_build_object('OID', typrelid::int8, 'Version', ARRAY(SELECT f.attnum
-          FROM pg_catalog.pg_attribute f WHERE f.attrelid = typrelid AND NOT f.attisdropped ORDER BY 1)::text))
-        FROM pg_catalog.pg_type WHERE oid = coalesce(nullif(base.element, 0), base.id) AND typrelid <> 0),
+      'Nested', CASE WHEN base.id >= 16384 THEN (` + nestedPartsQuery + `) END,
       'Enum', EXISTS (SELECT FROM pg_catalog.pg_enum WHERE enumtypid = base.id),
       'TypeOID', atttypid::int8, 'Spelling', CASE WHEN atttypid = base.id THEN format_type(atttypid, atttypmod) END,
       'BaseType', base.id::int8) ORDER BY attnum)
@@ -371,7 +383,7 @@ func (p *tablePlan) planColumns(t *trackedSource) (problem string) {
 		p.use.add(c.Number)
 		p.parts = append(p.parts, c.Labels...)
 		if t.Mirrored { // for a table without SNAPSHOT, a part that was not stored before would be a gap
-			p.parts = append(p.parts, c.Composite...)
+			p.parts = append(p.parts, c.Nested...)
 		}
 		if precision, scale := c.numericLimits(); declared.Scale != nil && scale > *declared.Scale {
 			return fmt.Sprintf("would have its column %s rounded; declare DECIMAL(%d,%d)", quote(names[i]), precision, scale)

@@ -23,7 +23,7 @@ var errOccupied = errors.New("the column has a value")
 // OccupiedColumn returns a column that next adds to a table, and in which its target has values
 // already, or "". The mirror has not written those, and would overwrite them.
 //
-// A user may prepare the target for a migration. So a column does not count if it has a default, or
+// A user may prepare the target for a migration. So a column does not count if it is blank, or
 // if the target has renamed it just as the source has.
 //
 // A target that fails must not stop the stored table, so the previous result applies then.
@@ -63,10 +63,10 @@ func (v *Verifier) findOccupied(ctx context.Context, ref ident.Ref, next *descri
 	for _, c := range added {
 		at := find(c.Name)
 		renamed := len(c.FormerNames) > 0 && find(c.FormerNames[len(c.FormerNames)-1]) < 0
-		if at < 0 || renamed || page.Columns[at].HasDefault {
+		if at < 0 || renamed {
 			continue
 		}
-		occupied, err := t.hasValuesIn(ctx, c.Name)
+		occupied, err := t.hasValuesIn(ctx, c.Name, page.Columns[at].HasDefault)
 		if occupied || err != nil {
 			return c.Name, err
 		}
@@ -74,13 +74,18 @@ func (v *Verifier) findOccupied(ctx context.Context, ref ident.Ref, next *descri
 	return "", nil
 }
 
-// hasValuesIn reports whether a column of the target is not null in some row. It needs no lock.
-func (t *table) hasValuesIn(ctx context.Context, column string) (bool, error) {
+// hasValuesIn reports whether a column of the target is not blank. A blank column is null in all
+// rows or, if it has a default, empty in all or zero in all. It needs no lock.
+func (t *table) hasValuesIn(ctx context.Context, column string, hasDefault bool) (bool, error) {
 	probe := t.onlyKey()
 	probe.scan.Columns = append(probe.scan.Columns, descriptor.SourceColumn{Name: column, Type: "VARCHAR"})
 	probe.state = new(tableState)
 	probe.state.urgent.Add(1)
 
+	blanks := [][]byte{nil} // those that all rows so far have
+	if hasDefault {
+		blanks = append(blanks, []byte{}, []byte("0"))
+	}
 	encoder := rowsum.NewEncoder(probe.scan)
 	_, err := probe.readAll(ctx, sideTarget, func(_ side, entries []byte) error {
 		return eachEntry(entries, func(key []byte, checksum uint64) error {
@@ -88,8 +93,11 @@ func (t *table) hasValuesIn(ctx context.Context, column string) (bool, error) {
 			if err != nil {
 				return err
 			}
-			_, withNull, _, _ := rowsum.CutEntry(encoder.AppendTexts(nil, append(values, nil))) // it is whole
-			if checksum != withNull {
+			blanks = slices.DeleteFunc(blanks, func(blank []byte) bool {
+				_, expected, _, _ := rowsum.CutEntry(encoder.AppendTexts(nil, append(values, blank))) // it is whole
+				return checksum != expected
+			})
+			if len(blanks) == 0 {
 				return errOccupied
 			}
 			return nil

@@ -86,6 +86,9 @@ func (v *Verifier) FillingTables(mirror ident.Ref) (tables []ident.Ref, creator 
 
 // AwaitNewCopy waits until the new copy of a table has the rows of its source, and returns its
 // replacement as filled. Any repair is a change by user.
+//
+// It fails while the new copy lacks a row. A value that differs may be one that the target can never
+// hold, so it allows the swap, but the old copy is then kept.
 func (v *Verifier) AwaitNewCopy(ctx context.Context, ref ident.Ref, user ident.Name) (descriptor.Replacement, error) {
 	before, err := v.resolve(ref)
 	if err != nil {
@@ -93,11 +96,11 @@ func (v *Verifier) AwaitNewCopy(ctx context.Context, ref ident.Ref, user ident.N
 	}
 	r := before.replacement()
 	result, err := v.Verify(ctx, ref, Options{Repair: true, User: user, newCopy: true})
-	if err != nil || result.Counts == nil {
+	if err != nil || !result.complete {
 		return r, cmp.Or(err, errors.New(result.Reason))
 	}
 	err = v.withTable(ctx, ref, false, func(t *table) error {
-		if old := t.state.oldCopy; old.replacementID == r.ID {
+		if old := t.state.oldCopy; old.replacementID == r.ID && result.Reason == "" {
 			r.OwnedColumns = old.ownedColumns(ctx)
 		}
 		return t.await(ctx, func() (bool, error) { // a missing table equals an empty source

@@ -108,6 +108,8 @@ type Result struct {
 	*Counts
 	// Reason explains that, or says what still differs. It is empty if the table is equal now.
 	Reason string `json:"reason,omitempty"`
+	// complete means that a repair has finished and left no row missing.
+	complete bool
 }
 
 const (
@@ -193,6 +195,7 @@ func (v *Verifier) Verify(ctx context.Context, ref ident.Ref, o Options) (result
 			defer found.close()
 		}
 		result.Reason = found.reason()
+		result.complete = found.Missing == 0
 		return t.clearMarks(found)
 	})
 	if suspended, ok := errors.AsType[suspendedError](err); ok {

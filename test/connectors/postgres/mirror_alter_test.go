@@ -64,15 +64,43 @@ UPDATE t SET own = 8; GRANT SELECT ON t TO PUBLIC; COMMENT ON TABLE t IS 'mine'`
 func TestUnloggedChangesOfValuesAreCopied(t *testing.T) {
 	t.Parallel()
 	m := newMirrored(t, `CREATE TABLE t (id int PRIMARY KEY, v int, v2 int); INSERT INTO t VALUES (1, 1, 100);
-CREATE TYPE pair AS (a int); CREATE TABLE u (id int PRIMARY KEY, p pair); INSERT INTO u VALUES (1, '(1)')`)
+CREATE TYPE pair AS (a int); CREATE TABLE u (id int PRIMARY KEY, p pair); INSERT INTO u VALUES (1, '(1)');
+CREATE DOMAIN pairs AS pair[]; CREATE TYPE box2 AS (p pairs); CREATE TABLE deep (id int PRIMARY KEY, b box2);
+CREATE TYPE mood AS ENUM ('sad'); CREATE TYPE face AS (m mood); CREATE TABLE faces (id int PRIMARY KEY, f face);
+INSERT INTO deep VALUES (1, ROW('{(1)}')); INSERT INTO faces VALUES (1, '(sad)')`)
 	s := m.Serve().DialDomain("d")
 	m.Apply(m.program(createMirror + "START;"))
 	verified(s, "")
-	m.source.query("ALTER TABLE t DROP v")
+	m.source.query("ALTER TABLE t DROP v; ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'")
 	m.awaitCopy("t", "SELECT id, NULL, v2 FROM t")
 	m.source.query("ALTER TABLE t RENAME v2 TO v; ALTER TYPE pair ADD ATTRIBUTE b int")
 	m.awaitCopy("t", "SELECT id, v, NULL FROM t")
 	m.awaitCopy("u", "TABLE u")
+	m.awaitCopy("deep", "TABLE deep")
+	m.awaitCopy("faces", "TABLE faces")
+}
+
+func TestIncompleteCopyIsNotSwappedIn(t *testing.T) {
+	t.Parallel()
+	m := newMirrored(t, `CREATE TABLE a (id int PRIMARY KEY, v int); INSERT INTO a VALUES (1, 1), (2, 2);
+CREATE TABLE b (LIKE a INCLUDING ALL); INSERT INTO b TABLE a`)
+	s := m.Serve().DialDomain("d")
+	m.Apply(m.program(createMirror + "START;"))
+	verified(s, "")
+	m.target.query("ALTER TABLE a ADD CONSTRAINT small CHECK (length(id::text) = 1 OR v = 1);" +
+		"ALTER TABLE b ALTER v SET NOT NULL, ADD CONSTRAINT legacy CHECK (v > 1) NOT VALID")
+	const retype = " ALTER id TYPE uuid USING md5(id::text)::uuid;"
+	m.source.query("ALTER TABLE a" + retype + "ALTER TABLE b" + retype)
+	m.awaitCopy("b", "TABLE b")
+	m.target.query("ALTER TABLE b DROP CONSTRAINT legacy")
+	m.target.want("SELECT attnotnull FROM pg_attribute WHERE attrelid = 'b'::regclass AND attname = 'v'", "t")
+
+	// The new copy of a rejects a row until the constraint is dropped.
+	m.target.await("SELECT count(*) FROM pg_constraint WHERE conname = 'small'", "2")
+	m.target.want("SELECT sum(id) FROM a", "3")
+	m.target.query(`DO $$ BEGIN EXECUTE (SELECT string_agg(format('ALTER TABLE %s DROP CONSTRAINT small', conrelid::regclass), ';')
+FROM pg_constraint WHERE conname = 'small'); END $$`)
+	m.awaitCopy("a", "TABLE a")
 }
 
 func TestRefusedAlterIsRepaired(t *testing.T) {

@@ -181,8 +181,11 @@ func TestUsersKeepTheirColumnsAndIndexes(t *testing.T) {
 		m.awaitCopies()
 		a, b := m.inTarget("a"), m.inTarget("b")
 		createIndex, useIndex := "CREATE INDEX by_n ON a (n)", "ALTER TABLE "+a+" DROP INDEX by_n"
-		columnType, update := "int", "UPDATE b SET note = 7"
+		columnType, update := "int DEFAULT 0", "UPDATE b SET note = 7"
 		switch to {
+		case "mariadb":
+			m.target.exec("ALTER TABLE a MODIFY n int CHECK (n > 0) PARTITION BY KEY (id) PARTITIONS 2")
+			useIndex += ", DROP CONSTRAINT CONSTRAINT_1 REMOVE PARTITIONING"
 		case "postgres":
 			useIndex = "CLUSTER a USING by_n"
 		case "clickhouse":
