@@ -67,7 +67,9 @@ func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (pausedStep, error
 			return pausedStep{}, explainDrain(err)
 		}
 
-		notices := append(seen.warnings, retirementNotices(retiring, queued)...)
+		queued = slices.Concat(queued, ld.rekeyedWithQueues(retiring, queued))
+		notices := slices.Concat(seen.warnings, retirementNotices(retiring, queued),
+			ld.redeliveryNotices(s), ld.inDoubtNotices(d, s))
 		for _, notice := range notices {
 			ld.cfg.Logger.Warn("an emitter has not written all its rows", "domain", d.Name, "detail", notice.Text)
 		}

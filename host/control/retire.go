@@ -24,8 +24,10 @@ import (
 
 // emitterStatus is part of the description of an emitter.
 type emitterStatus struct {
+	Status     string
 	QueuedRows uint64                 `json:"queued_rows"`
 	HeldRows   uint64                 `json:"held_rows"`
+	InDoubt    bool                   `json:"commit_in_doubt"`
 	Pending    struct{ Count uint64 } `json:"pending_changes"`
 	Retired    struct {
 		Delivered bool
@@ -84,6 +86,60 @@ func (ld *Leader) observeStranded(d *registry.Domain, s planner.Step, known []id
 	return seen
 }
 
+// rekeyedWithQueues returns the storage names of the emitters that a paused step retires for a new key, and whose
+// sinks are behind. It omits those in known.
+func (ld *Leader) rekeyedWithQueues(s planner.Step, known []ident.Name) (queued []ident.Name) {
+	for _, def := range s.Retirement.Definitions {
+		name := def.Head().StoredAs()
+		if !retired.Is(def) || slices.Contains(known, name) {
+			continue
+		}
+		ref := s.Before.Catalog.Ref(s.Before.Catalog.FindStored(ident.KindEmitter, name))
+		status, err := statusOf[emitterStatus](ld.ctx, ld.core, ref)
+		if err == nil && status.QueuedRows > 0 {
+			queued = append(queued, name)
+		}
+	}
+	return queued
+}
+
+// redeliveryNotices names the emitters whose unacknowledged rows a paused step leaves to a changed view.
+func (ld *Leader) redeliveryNotices(s planner.Step) (notices []registry.Notice) {
+	if !s.Before.Running || !s.NeedsDrain() || stagesView(s) {
+		return nil
+	}
+	for _, ref := range s.Change.EmittersOfChangedViews() {
+		status, err := statusOf[emitterStatus](ld.ctx, ld.core, ref)
+		// A failing emitter may hold no rows while their source waits to redeliver them.
+		unconfirmed := status.HeldRows > 0 || status.Status == "ERROR"
+		if err == nil && unconfirmed && status.QueuedRows == 0 {
+			notices = append(notices, warningNotice(fmt.Sprintf("the sink of EMITTER %s has not confirmed the rows in flight; "+
+				"if their source redelivers them, the new query decides which are written", ref.Name)))
+		}
+	}
+	return notices
+}
+
+// inDoubtNotices names the exactly-once emitters of a stopped domain that a step rescales while the outcome of a
+// commit is unknown. They cannot retire, because only a pause prevents redeliveries to the successor.
+func (ld *Leader) inDoubtNotices(d *registry.Domain, s planner.Step) (notices []registry.Notice) {
+	if s.Before.Running || d.Generation == 0 {
+		return nil
+	}
+	for _, put := range s.Change.Puts {
+		old, ok := s.Former(put.Ref).(*ast.CreateEmitter)
+		if !ok || !ast.IsExactlyOnce(old) || ast.ParallelismOf(old).Count() == ast.ParallelismOf(put.Definition).Count() {
+			continue
+		}
+		status, err := statusOf[emitterStatus](ld.ctx, ld.core, s.Before.Catalog.Ref(old))
+		if err == nil && status.InDoubt {
+			notices = append(notices, warningNotice(fmt.Sprintf("EMITTER %s stopped during a commit, which another "+
+				"PARALLELISM may repeat; to avoid that, keep the one that it ran with until after START", put.Ref.Name)))
+		}
+	}
+	return notices
+}
+
 // retirementNotices names the emitters that a step retires for their queues, and those that it creates or
 // changes but that have to wait. queued is as in strandedRows.
 func retirementNotices(s planner.Step, queued []ident.Name) (notices []registry.Notice) {
@@ -108,6 +164,8 @@ func retirementNotices(s planner.Step, queued []ident.Name) (notices []registry.
 		old := s.Retirement.Catalog.Find(ident.Ref{Kind: ident.KindEmitter, Name: predecessor}).(*ast.CreateEmitter)
 		if len(model.Replacements(s.Retirement.Catalog, old)) > 0 {
 			text = "the queue of %[2]s is discarded, because it could overwrite the rows of EMITTER %[1]s"
+		} else if model.IsObsolete(s.Retirement.Catalog, old) {
+			text = "the queue of %[2]s is discarded, because EMITTER %[1]s sends all rows to its new destination"
 		}
 		notices = append(notices, warningNotice(fmt.Sprintf(text, put.Ref.Name, predecessor)))
 	}
@@ -139,6 +197,8 @@ func (ld *Leader) dropFinished(
 		lapses[name] = status.Retired.Lapse
 		switch {
 		case len(model.Replacements(at.Catalog, def)) > 0: // a delivery may have overwritten newer rows
+			discarded = append(discarded, name)
+		case model.IsObsolete(at.Catalog, def):
 			discarded = append(discarded, name)
 		case err != nil:
 		case status.Retired.Delivered:

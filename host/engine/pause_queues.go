@@ -117,7 +117,8 @@ func (p *pause) awaitQueues(ctx context.Context, emitters []*model.Node, complet
 			return p.timeout(c)
 		}
 
-		// Rows that a source waits for are not stranded, because it delivers them to the successor.
+		// Rows that a source waits for are not stranded, because it redelivers them. A changed view
+		// may then select others, of which the leader warns.
 		changes := model.PlanOf[model.Emitter](p.whole.ByRef[c.ref]).Changes != nil
 		unqueued := o.Stalled && changes && c.activity().Has(runtime.Applying)
 		if fate == queueStranded && (o.Queued > 0 || unqueued) && p.givesUpOn(c, fate, o) {

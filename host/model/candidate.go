@@ -59,6 +59,8 @@ type candidate struct {
 	cascaded []ident.Ref
 	// resets has the ingestors that start at their oldest record, and the operators that start empty.
 	resets []ident.Ref
+	// backfilled has the emitters that get all rows of their views again; see BackfillContinuations.
+	backfilled []ident.Ref
 	// touched maps what the changes created, altered or dropped to the last change that did.
 	touched map[ident.Ref]int
 	// recent lists what the last apply touched.

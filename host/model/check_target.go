@@ -114,7 +114,7 @@ func findValue(values ast.Values, column string) int {
 
 // countTargetResets counts a reset in each emitter with CREATE IF MISSING that lies downstream of one. The
 // emitter may then create its table again, and gets all rows of an updating input, which may have kept them.
-// An emitter that is only replaced keeps its count.
+// An emitter that is only replaced keeps its count. BackfillContinuations raises it too.
 func (c *candidate) countTargetResets() {
 	counts := map[ident.Ref]int{}
 	roots := slices.Clone(c.resets)
@@ -133,6 +133,9 @@ func (c *candidate) countTargetResets() {
 				counts[ref] = sinkid.TargetResets(old) + 1
 			}
 		}
+	}
+	for _, ref := range c.backfilled {
+		counts[ref] = sinkid.TargetResets(c.base.Find(ref)) + 1
 	}
 	for ref, resets := range counts {
 		e := c.entry(ref)

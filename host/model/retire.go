@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/model/sinkid"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // Retirement amends a checked change so that some emitters outlive it; see package retired.
@@ -41,6 +42,29 @@ func (c *Candidate) StrandedEmitters() (emitters []*ast.CreateEmitter) {
 		}
 	}
 	return emitters
+}
+
+// EmittersOfChangedViews returns the emitters that the change keeps, and that read a changed append-only view
+// directly or through other views, none of which is materialized. The references are from before the change.
+func (c *Candidate) EmittersOfChangedViews() []ident.Ref {
+	var views, readers []ident.Ref
+	for _, put := range c.Puts {
+		if put.Ref.Kind == ident.KindView {
+			views = append(views, put.Ref)
+		}
+	}
+	visited := map[ident.Ref]bool{}
+	for i := 0; i < len(views); i++ {
+		ref := views[i]
+		view, ok := c.base.Find(ref).(*ast.CreateView)
+		if !ok || visited[ref] || view.Materialized || c.base.UpdatingTable(ref.Name) != nil {
+			continue
+		}
+		visited[ref] = true
+		views = slices.AppendSeq(views, c.base.Referrers(ref))
+		readers = slices.AppendSeq(readers, c.base.Downstream(ident.Ref{Kind: ident.KindRelay, Name: ref.Name}))
+	}
+	return slices.DeleteFunc(sortedEmitters(readers), c.Dropped)
 }
 
 // outgrowsRows reports whether an emitter of an append-only view reads a column after the change for which
@@ -112,6 +136,24 @@ func ReliesOnPause(before, after catalog.Catalog) bool {
 	return generations.CorrectsSinks(before, after)
 }
 
+// BackfillContinuations makes views send their rows again to the continuations of some retired emitters in
+// definitions, whose changes are discarded. It skips the sinks that do not upsert, which would get duplicates.
+func BackfillContinuations(definitions catalog.Catalog, discarded []ident.Name) Option {
+	var refs []ident.Ref
+	for _, name := range discarded {
+		old := definitions.Find(ident.Ref{Kind: ident.KindEmitter, Name: name}).(*ast.CreateEmitter)
+		next, ok := retired.SuccessorOf(definitions, old.StoredAs()).(*ast.CreateEmitter)
+		if !ok || retired.ReaderName(next.StoredAs()) != retired.ReaderName(old.StoredAs()) {
+			continue
+		}
+		upserts := definitions.Client(next).Traits().Changes == descriptor.ChangesUpserted
+		if upserts && !IsObsolete(definitions, old) {
+			refs = append(refs, definitions.Ref(next))
+		}
+	}
+	return func(c *candidate) { c.backfilled = refs }
+}
+
 // plansOf returns a graph that has some objects and their dependencies.
 func plansOf(definitions catalog.Catalog, refs []ident.Ref, options []Option) (*Graph, error) {
 	c := newCandidate(definitions, options)
@@ -159,8 +201,8 @@ func (r *Retirement) retire(before catalog.Catalog, plan *Emitter, writers map[s
 	emitter.SetNames(name, plan.StorageName())
 	emitter.MemberOf = ""
 	emitter.Inputs.From[0].Snapshot = false
-	if kept != nil && sameLocation(emitter, kept) && changesClient(before, r.Catalog, plan.Definition, kept) {
-		emitter.Sink.Client.Name = kept.Sink.Client.Name
+	if kept != nil && redirects(emitter, kept) && canFollow(before, r.Catalog, emitter, kept, record) {
+		sinkid.CopyDestination(emitter, kept)
 	}
 	emitter, parts := change.Isolate(emitter, record)
 	r.add(parts...)
@@ -185,7 +227,7 @@ func isolateRetired(c *candidate) {
 	if !c.base.HasRenamed() { // then no emitter is retired
 		return
 	}
-	followSuccessorClients(c)
+	followSuccessors(c)
 	for _, ref := range c.affected() {
 		emitter, ok := c.now.Find(ref).(*ast.CreateEmitter)
 		if ok && retired.Is(emitter) {
@@ -194,34 +236,32 @@ func isolateRetired(c *candidate) {
 	}
 }
 
-// followSuccessorClients moves a retired emitter to the new client of its successor, if that keeps its table or
-// topic. Changing the client repairs a sink, and the successor cannot write before the retired emitter has.
-func followSuccessorClients(c *candidate) {
+// followSuccessors moves a retired emitter to the new destination of its successor.
+// Such a change repairs a sink, and the successor cannot write before the retired emitter has.
+func followSuccessors(c *candidate) {
 	for _, emitter := range retired.Emitters(c.now) {
 		next, ok := retired.SuccessorOf(c.now, emitter.StoredAs()).(*ast.CreateEmitter)
 		if !ok {
 			continue
 		}
 		previous, ok := c.base.FindStored(ident.KindEmitter, next.StoredAs()).(*ast.CreateEmitter)
-		if ok && sameLocation(emitter, next) && changesClient(c.base, c.now, previous, next) {
+		if ok && redirects(previous, next) && canFollow(c.base, c.now, emitter, next, retired.RecordOf(emitter)) {
 			emitter = astutil.Clone(emitter)
-			emitter.Sink.Client.Name = next.Sink.Client.Name
+			sinkid.CopyDestination(emitter, next)
 			c.put(len(c.changes)-1, emitter, stored)
 		}
 	}
 }
 
-func sameLocation(a, b *ast.CreateEmitter) bool {
-	return slices.Equal(sinkid.Location(a), sinkid.Location(b))
+// redirects reports whether a change gives an emitter another client, table, topic or path.
+func redirects(old, next *ast.CreateEmitter) bool {
+	return old.Sink.Client.Name != next.Sink.Client.Name || !slices.Equal(sinkid.Location(old), sinkid.Location(next))
 }
 
-// changesClient reports whether an emitter gets another named client of the same type.
-func changesClient(before, after catalog.Catalog, old, next *ast.CreateEmitter) bool {
-	if old.Sink.Client.Name == next.Sink.Client.Name || next.Sink.Client.Name == "" {
-		return false
-	}
-	oldClient, newClient := before.Client(old), after.Client(next)
-	return oldClient != nil && newClient != nil && oldClient.Type == newClient.Type
+// canFollow reports whether the queue of old belongs in the destination of its successor next. The changes of an
+// updating view do not belong in another table, which gets a backfill instead; see IsObsolete.
+func canFollow(before, after catalog.Catalog, old, next *ast.CreateEmitter, record *retired.Record) bool {
+	return clientTypeOf(before, old) == clientTypeOf(after, next) && (record.Table == "" || sinkid.MayCoincide(old, next))
 }
 
 // isolateEmitter stores the result of retired.Change.Isolate on behalf of the last change.

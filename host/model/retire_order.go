@@ -17,7 +17,7 @@ import (
 // claimsOf names what an emitter must not use while a retired one does: its identity towards the sink, and
 // a destination that has only one writer or in which the order of changes matters.
 func claimsOf(c catalog.Catalog, emitter *ast.CreateEmitter) []string {
-	claims := []string{"writer " + string(retired.WriterName(emitter.StoredAs()))}
+	claims := []string{fmt.Sprintf("writer %s %s", clientTypeOf(c, emitter), retired.WriterName(emitter.StoredAs()))}
 	if target := c.Target(emitter); target != "" {
 		return append(claims, "target "+target)
 	}
@@ -31,6 +31,22 @@ func claimsOf(c catalog.Catalog, emitter *ast.CreateEmitter) []string {
 		return append(claims, serverOf(c, emitter))
 	}
 	return append(claims, fmt.Sprintf("%s %q", client.Type, location))
+}
+
+// clientTypeOf returns the type of an emitter's client, or "" if c lacks that.
+func clientTypeOf(c catalog.Catalog, emitter *ast.CreateEmitter) ast.ClientType {
+	client := c.Client(emitter)
+	if client == nil {
+		return ""
+	}
+	return client.Type
+}
+
+// IsObsolete reports whether a retired emitter of an updating view delays a successor that has moved to another
+// table, topic or file. That gets a backfill, so the queue is discarded, like that of any redirected emitter.
+func IsObsolete(c catalog.Catalog, old *ast.CreateEmitter) bool {
+	next, ok := retired.SuccessorOf(c, old.StoredAs()).(*ast.CreateEmitter)
+	return ok && retired.RecordOf(old).Table != "" && !sinkid.MayCoincide(old, next) && waitsFor(c, next, old)
 }
 
 // serverOf identifies the settings of an emitter's client. It omits the name, since the client may have been

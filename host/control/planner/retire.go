@@ -28,6 +28,9 @@ func (d Domain) DropRetiredEmitters(
 	for _, name := range emitters {
 		s.Statements = append(s.Statements, &ast.Drop{Kind: ident.KindEmitter, Name: ast.Ident{Name: name}})
 	}
+	if !delivered {
+		d.Options = append(slices.Clip(d.Options), model.BackfillContinuations(d.Catalog, emitters))
+	}
 	return d.Plan(s, nil)
 }
 

@@ -79,6 +79,12 @@ func (b EmitterBackend) StoredPending(d *registry.Domain, task ident.Task) emitt
 	return emitter.DecodePendingSummary(value)
 }
 
+// StoredInDoubt reports whether a subtask has stored a commit on this node, but not its outcome.
+func (b EmitterBackend) StoredInDoubt(d *registry.Domain, task ident.Task) bool {
+	value, _ := b.Store.GetKeyed(b.id(d, task.Ref, task.Subtask.Index), exactlyonce.RecordKey())
+	return exactlyonce.StoredInDoubt(value)
+}
+
 // StoredQueue returns the number of rows that a subtask has queued on this node, or 0 if that cannot be read.
 func (b EmitterBackend) StoredQueue(d *registry.Domain, task ident.Task) uint64 {
 	value, _ := b.Store.GetKeyed(b.id(d, task.Ref, task.Subtask.Index), emitter.QueueSummaryKey())

@@ -29,6 +29,12 @@ var (
 // RecordKey returns the key of the entry that StoredLapse reads.
 func RecordKey() []byte { return keyed.EntryKey(keyed.Shared(0), tableRecord, nil) }
 
+// StoredInDoubt reports whether the value of RecordKey has a commit whose outcome only the sink knows.
+func StoredInDoubt(value []byte) bool {
+	r, err := decodeRecord(value)
+	return err == nil && r.intent != ""
+}
+
 // StoredLapse returns the lapse in the value of RecordKey, or "" if there is none or it is unreadable.
 func StoredLapse(value []byte) string {
 	r, _ := decodeRecord(value)

@@ -43,10 +43,33 @@ func Destination(c catalog.Catalog, def *ast.CreateEmitter) (names []string) {
 	return append(names, Location(def)...)
 }
 
+// locationOptions has the options of a sink that make up a Location.
+var locationOptions = []string{"path", "table", "topic", "subject", "queue", "bucket", "prefix"}
+
+// CopyDestination gives dst the client and the Location of src. Their clients must be of one type.
+func CopyDestination(dst, src *ast.CreateEmitter) {
+	dst.Sink.Client.Name = src.Sink.Client.Name
+	if src.Sink.Inline() { // the form implies the client
+		dst.Sink.Form = src.Sink.Form
+	}
+	old := dst.Sink.Options.Entries
+	dst.Sink.Options.Entries = nil
+	for _, option := range src.Sink.Options.Entries {
+		if slices.Contains(locationOptions, option.Key.Value) {
+			dst.Sink.Options.Entries = append(dst.Sink.Options.Entries, option)
+		}
+	}
+	for _, option := range old {
+		if !slices.Contains(locationOptions, option.Key.Value) {
+			dst.Sink.Options.Entries = append(dst.Sink.Options.Entries, option)
+		}
+	}
+}
+
 // Location is Destination without the client.
 func Location(def *ast.CreateEmitter) (names []string) {
 	options := def.Sink.Options.Texts()
-	for _, key := range []string{"path", "table", "topic", "subject", "queue", "bucket", "prefix"} {
+	for _, key := range locationOptions {
 		names = append(names, options[key])
 	}
 	return names
@@ -101,7 +124,7 @@ func BackfillOp(c catalog.Catalog, def *ast.CreateEmitter) string {
 // Target is the part of an emitter's ast.Create.StorageInfo that describes the table it creates.
 type Target struct {
 	// TargetResets counts the resets upstream of an emitter with CREATE IF MISSING. After each, it may
-	// create its table again.
+	// create its table again. It also counts the backfills that replace discarded changes.
 	TargetResets int `json:"target_resets,omitzero"`
 	// ChangedTypes is a hash of the columns whose types the emitter of a mirror must alter, and of
 	// the replacement of its table.

@@ -121,7 +121,7 @@ func OfRetired(
 		updates = append(updates, own.addWithCause(marked, own.Cause)...)
 		continues := retired.ReaderName(successor.Head().StoredAs()) == retired.ReaderName(def.Head().StoredAs())
 		switch {
-		case delivered:
+		case delivered, model.IsObsolete(before, def.(*ast.CreateEmitter)):
 		case continues:
 			cause := "the queue of EMITTER " + string(ref.Name) + " was discarded, so the sink may lack its changes"
 			update := loss.Update{Op: loss.Add, Event: loss.Event{Kind: loss.MissedChange, Count: 1, Cause: cause}}

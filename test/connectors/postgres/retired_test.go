@@ -53,6 +53,46 @@ CREATE EMITTER e FROM t $INTO 'copy'; START;`)
 	})
 }
 
+// interruptCommit returns a replica whose exactly-once emitter e has a pending change for the key 1. Its next commit
+// hangs until the table gate is emptied, because COMMIT evaluates the query of a cursor WITH HOLD.
+func interruptCommit(t *testing.T) *replica {
+	r := newReplica(t, `CREATE TABLE t (k int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 99), (2, 2);
+CREATE TABLE copy (k int PRIMARY KEY, n int CONSTRAINT small CHECK (n < 99));
+CREATE TABLE gate AS SELECT 1; CREATE SEQUENCE commits;
+CREATE FUNCTION hang() RETURNS int LANGUAGE plpgsql AS 'BEGIN PERFORM nextval(''commits'');
+WHILE EXISTS (TABLE gate) LOOP PERFORM pg_sleep(0.1); END LOOP; RETURN NULL; END';
+CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN
+EXECUTE format(''DECLARE %I CURSOR WITH HOLD FOR SELECT hang()'', random()); RETURN NULL; END';
+CREATE TRIGGER hold AFTER INSERT ON copy FOR EACH ROW WHEN (new.k = 3) EXECUTE FUNCTION hold()`, "t")
+	t.Cleanup(func() { r.query("DELETE FROM gate") })
+	r.apply(`CREATE TABLE t (k INT PRIMARY KEY, n INT) FROM $SLOT SNAPSHOT TABLE 't';
+CREATE VIEW v AS SELECT k, max(n) AS n FROM t GROUP BY k;
+CREATE EMITTER e FROM v $INTO 'copy' MODE EXACTLY ONCE; START;`)
+	r.AwaitResponse("d", "DESCRIBE EMITTER e", "pending changes: 1")
+	r.query("INSERT INTO t VALUES (3, 3)")
+	r.await("SELECT is_called::int FROM commits", "1")
+	return r
+}
+
+const rescaleCopy = "BEGIN; ALTER VIEW v SET PARALLELISM 2; ALTER EMITTER e SET PARALLELISM 2; COMMIT"
+
+func TestPendingChangeSurvivesARescaleInDoubt(t *testing.T) {
+	t.Parallel()
+	r := interruptCommit(t)
+	nodes.Contains(t, r.do(rescaleCopy), "e__retired remains")
+	r.query("DELETE FROM gate; DELETE FROM t WHERE k = 2")
+	r.AwaitResponse("d", "DESCRIBE EMITTER e", "pending changes: 1")
+	r.query("ALTER TABLE copy DROP CONSTRAINT small")
+	r.awaitEqual("copy", "TABLE t")
+}
+
+func TestStoppedRescaleWarnsOfACommitInDoubt(t *testing.T) {
+	t.Parallel()
+	r := interruptCommit(t)
+	r.do("STOP")
+	nodes.Contains(t, r.do(rescaleCopy), "EMITTER e stopped during a commit")
+}
+
 // However the next emitter names the table, the old queue neither overwrites its rows nor is lost unnoticed.
 func TestLaterWritersOfAQueuedTable(t *testing.T) {
 	t.Parallel()

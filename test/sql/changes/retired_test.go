@@ -16,6 +16,8 @@ import (
 const (
 	byGroup       = "SELECT g, SUM(v) AS n FROM t GROUP BY g"
 	createBlocked = "CREATE EMITTER blocked FROM totals TO FILE files PATH 'dir/out' MODE EXACTLY ONCE ENCODE JSON"
+
+	redirectBlocked = "ALTER EMITTER blocked SET TO FILE files PATH 'moved' MODE EXACTLY ONCE ENCODE JSON"
 )
 
 // blockSinks creates the client files, and keeps emitters from writing below dir until repair is called.
@@ -98,6 +100,54 @@ func TestNewClientOfTheSuccessorRepairsARetiredEmitter(t *testing.T) {
 	f.Script("CREATE CLIENT other TYPE FILE CONFIG {'root' = 'other'}", "ALTER EMITTER blocked SET CLIENT other")
 	f.awaitNoRetired()
 	f.awaitEqual(func() []string { return []string{f.view("totals"), f.sink("other/dir/out")} })
+}
+
+func TestRedirectedSuccessorDoesNotWaitForOldChanges(t *testing.T) {
+	t.Parallel()
+	f, _ := startBlocked(t)
+	nodes.Contains(t, f.Do("CREATE OR REPLACE VIEW totals AS "+byGroup).Text, "blocked__retired remains")
+	f.awaitSettled()
+	nodes.Contains(t, f.Do(redirectBlocked).Text, "the queue of blocked__retired is discarded")
+	f.awaitNoRetired()
+	f.ExpectUnordered("moved", "g0 g1 g2", "g")
+	nodes.Equal(t, strings.Contains(f.Do("DESCRIBE EMITTER blocked").Text, "incomplete"), false)
+}
+
+func TestRetiredRowsFollowACorrectedDestination(t *testing.T) {
+	t.Parallel()
+	const widen = "CREATE OR REPLACE MATERIALIZED VIEW copied AS SELECT k, 1 AS one FROM t WHERE k > 3"
+	for name, change := range map[string][]string{
+		"together": {"BEGIN", widen, redirectBlocked, "COMMIT"},
+		"later":    {widen, redirectBlocked},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := start(t)
+			f.blockSinks()
+			f.Script("BEGIN", "CREATE MATERIALIZED VIEW copied AS SELECT k FROM t",
+				strings.Replace(createBlocked, "totals", "copied", 1),
+				"CREATE EMITTER copier FROM copied TO FILE 'copy' ENCODE JSON", "COMMIT")
+			f.AwaitDescribed("EMITTER blocked", "queued rows: 3")
+			f.Script(change...)
+			f.Append("in1", record(4, 1))
+			f.awaitNoRetired()
+			f.ExpectUnordered("moved", "1 2 3 4", "k")
+		})
+	}
+}
+
+func TestNewQueryWarnsOfRowsInFlight(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	f.blockSinks()
+	f.Append("events", `{"k":1}`)
+	f.Script("BEGIN", "CREATE TABLE events (k BIGINT) FROM FILE 'events' FOLLOW DECODE JSON",
+		"CREATE VIEW plain AS SELECT k FROM events", strings.Replace(createBlocked, "totals", "plain", 1),
+		"CREATE EMITTER copier FROM plain TO FILE 'copy' ENCODE JSON", "COMMIT")
+	f.ExpectUnordered("copy", "1", "k")
+	f.AwaitDescribed("EMITTER blocked", "status: ERROR")
+	nodes.Contains(t, f.Do("CREATE OR REPLACE VIEW plain AS SELECT k FROM events WHERE k > 1").Text,
+		"EMITTER blocked has not confirmed the rows in flight")
 }
 
 func TestQueuedRowsOutliveANewColumn(t *testing.T) {
