@@ -46,7 +46,7 @@ func Destination(c catalog.Catalog, def *ast.CreateEmitter) (names []string) {
 // locationOptions has the options of a sink that make up a Location.
 var locationOptions = []string{"path", "table", "topic", "subject", "queue", "bucket", "prefix"}
 
-// CopyDestination gives dst the client and the Location of src. Their clients must be of one type.
+// CopyDestination copies the client and the Location of src to dst. Their clients must be of one type.
 func CopyDestination(dst, src *ast.CreateEmitter) {
 	dst.Sink.Client.Name = src.Sink.Client.Name
 	if src.Sink.Inline() { // the form implies the client

@@ -121,7 +121,13 @@ func OfRetired(
 		updates = append(updates, own.addWithCause(marked, own.Cause)...)
 		continues := retired.ReaderName(successor.Head().StoredAs()) == retired.ReaderName(def.Head().StoredAs())
 		switch {
-		case delivered, model.IsObsolete(before, def.(*ast.CreateEmitter)):
+		case delivered:
+		case model.IsObsolete(before, def.(*ast.CreateEmitter)):
+			// A backfill deletes nothing, and the new destination may be the old one under another name.
+			if _, keyed := model.KeyedSinkOf(before, successor); keyed {
+				which := "whose deletes were discarded with EMITTER " + string(ref.Name) + ", unless it was empty then"
+				updates = append(updates, registry.SurplusRows(marked, which))
+			}
 		case continues:
 			cause := "the queue of EMITTER " + string(ref.Name) + " was discarded, so the sink may lack its changes"
 			update := loss.Update{Op: loss.Add, Event: loss.Event{Kind: loss.MissedChange, Count: 1, Cause: cause}}

@@ -86,6 +86,14 @@ func TestPendingChangeSurvivesARescaleInDoubt(t *testing.T) {
 	r.awaitEqual("copy", "TABLE t")
 }
 
+func TestRenamedTargetIsMarkedForADiscardedQueue(t *testing.T) {
+	t.Parallel()
+	r := interruptCommit(t)
+	nodes.Contains(t, r.do(rescaleCopy), "e__retired remains")
+	r.do("ALTER EMITTER e SET $INTO 'renamed' MODE EXACTLY ONCE;")
+	r.AwaitResponse("d", "DESCRIBE EMITTER e", "whose deletes were discarded with EMITTER e__retired")
+}
+
 func TestStoppedRescaleWarnsOfACommitInDoubt(t *testing.T) {
 	t.Parallel()
 	r := interruptCommit(t)
