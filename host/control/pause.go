@@ -68,8 +68,7 @@ func (ld *Leader) quiesce(d *registry.Domain, s planner.Step) (pausedStep, error
 		}
 
 		queued = slices.Concat(queued, ld.rekeyedWithQueues(retiring, queued))
-		notices := slices.Concat(seen.warnings, retirementNotices(retiring, queued),
-			ld.redeliveryNotices(s), ld.inDoubtNotices(d, s))
+		notices := slices.Concat(seen.warnings, retirementNotices(retiring, queued), ld.redeliveryNotices(s))
 		for _, notice := range notices {
 			ld.cfg.Logger.Warn("an emitter has not written all its rows", "domain", d.Name, "detail", notice.Text)
 		}

@@ -27,7 +27,6 @@ type emitterStatus struct {
 	Status     string
 	QueuedRows uint64                 `json:"queued_rows"`
 	HeldRows   uint64                 `json:"held_rows"`
-	InDoubt    bool                   `json:"commit_in_doubt"`
 	Pending    struct{ Count uint64 } `json:"pending_changes"`
 	Retired    struct {
 		Delivered bool
@@ -115,26 +114,6 @@ func (ld *Leader) redeliveryNotices(s planner.Step) (notices []registry.Notice) 
 		if err == nil && unconfirmed && status.QueuedRows == 0 {
 			notices = append(notices, warningNotice(fmt.Sprintf("the sink of EMITTER %s has not confirmed the rows in flight; "+
 				"if their source redelivers them, the new query decides which are written", ref.Name)))
-		}
-	}
-	return notices
-}
-
-// inDoubtNotices names the exactly-once emitters of a stopped domain that a step rescales while the outcome of a
-// commit is unknown. They cannot retire, because only a pause prevents redeliveries to the successor.
-func (ld *Leader) inDoubtNotices(d *registry.Domain, s planner.Step) (notices []registry.Notice) {
-	if s.Before.Running || d.Generation == 0 {
-		return nil
-	}
-	for _, put := range s.Change.Puts {
-		old, ok := s.Former(put.Ref).(*ast.CreateEmitter)
-		if !ok || !ast.IsExactlyOnce(old) || ast.ParallelismOf(old).Count() == ast.ParallelismOf(put.Definition).Count() {
-			continue
-		}
-		status, err := statusOf[emitterStatus](ld.ctx, ld.core, s.Before.Catalog.Ref(old))
-		if err == nil && status.InDoubt {
-			notices = append(notices, warningNotice(fmt.Sprintf("EMITTER %s stopped during a commit, which another "+
-				"PARALLELISM may repeat; to avoid that, keep the one that it ran with until after START", put.Ref.Name)))
 		}
 	}
 	return notices

@@ -199,6 +199,7 @@ func (e *Engine) servePeers() {
 	serve(e, epochpin.Request, (*Engine).answerPin)
 	serve(e, activityRequest, (*Engine).answerActivity)
 	serve(e, passRequest, (*Engine).answerPass)
+	serve(e, orphansRequest, (*Engine).answerOrphans)
 	serve(e, deliveredRequest, (*Engine).answerDelivered)
 	serve(e, progressRequest, (*Engine).answerProgress)
 	e.config.Network.Handle(commitOperation, e.serveCommit)

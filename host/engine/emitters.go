@@ -17,13 +17,13 @@ import (
 	"github.com/nervix-go/nervix/host/operator/emitter"
 )
 
-func emitterKind(c Config) kind {
+func emitterKind(c Config, upgrading func() bool) kind {
 	return kind{
 		build:       buildEmitter,
 		compare:     compareEmitters,
 		reconfigure: reconfigureEmitter,
 		observe:     inspection.observeEmitter,
-		backend: keyedop.EmitterBackend{Backend: &keyedop.Backend{
+		backend: keyedop.EmitterBackend{Upgrading: upgrading, Backend: &keyedop.Backend{
 			Kind: ident.KindEmitter, Node: c.Node, Store: c.Store, Standby: c.Standby, Log: c.Log, Transient: c.Transient,
 		}},
 	}
@@ -32,10 +32,7 @@ func emitterKind(c Config) kind {
 func buildEmitter(s site) (runner, error) {
 	setup, plan := s.setup(), *s.graph.Emitter(s.ref.Name)
 	plan.Node, plan.Sink = *setup.Plan, plan.Sink.For(s.task.Subtask)
-	id := s.connectorID()
-	if index := s.task.Subtask.Index; index > 0 { // subtask 0 keeps its ID when the parallelism changes
-		id += "/" + strconv.Itoa(int(index))
-	}
+	id := sinkID(s.connectorID(), s.task.Subtask)
 	return emitter.New(emitter.Config{
 		Losses: setup.Losses,
 		Plan:   &plan, Error: s.target(plan.Policy.Relay), Sinks: s.x.engine.config.Sinks, Lease: s.x.lease, ID: id,
@@ -43,6 +40,14 @@ func buildEmitter(s site) (runner, error) {
 		Once: s.onceConfig(), Pending: s.pendingConfig(), Passes: s.passConfig(), Queue: s.queueConfig(),
 		OpenState: s.x.engine.emitterBackend().Opener(s.ref, s.env(), plan.Sink.ExactlyOnce),
 	}), nil
+}
+
+// sinkID returns the ID under which a subtask writes. Subtask 0 keeps its ID when the parallelism changes.
+func sinkID(connectorID string, subtask ident.Subtask) string {
+	if subtask.Index == 0 {
+		return connectorID
+	}
+	return connectorID + "/" + strconv.Itoa(int(subtask.Index))
 }
 
 func reconfigureEmitter(s site) {
@@ -64,6 +69,7 @@ func (s site) onceConfig() *emitter.OnceConfig {
 	}
 	c := &emitter.OnceConfig{Generation: x.engine.emitterBackend().Generation(s.env().Domain, ref)}
 	c.Floor, c.Fail, c.Failed = s.upstream().Floor, x.stateFailed, x.failed
+	c.Orphans = s.orphanConfig()
 	c.Drained = func() bool { return x.drainedInto(ref) }
 	c.Routing = func() *exactlyonce.Routing {
 		feed := x.hub.Feed(ref)

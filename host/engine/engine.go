@@ -166,11 +166,12 @@ func New(c Config) *Engine {
 		adapt = c.Simulation.Adapt
 	}
 	e := &Engine{
-		config: c, kinds: newKinds(c), halts: make(chan operator.Halt),
+		config: c, halts: make(chan operator.Halt),
 		graphs:    graphcache.New(c.Log, c.Kinds.Functions, adapt),
 		positions: sourcepos.NewStore(c.Node, c.Store, c.Standby),
 		budget:    budget.New(cmp.Or(c.RowBudget, budget.DefaultRows), &recycler.Allocator{}),
 	}
+	e.kinds = newKinds(c, e.upgrading.Load)
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	e.resets.wake = make(chan struct{}, 1)
 	e.mu.shards = make(map[ident.ShardID]*reconciler)

@@ -306,9 +306,6 @@ func (p *pause) finish(ctx context.Context) error {
 			p.told = []string{retireFact}
 		}
 	}
-	if err := p.checkCommits(ctx); err != nil {
-		return err
-	}
 	return p.checkSinks(ctx)
 }
 

@@ -27,8 +27,6 @@ const (
 	queuedRowsWait = 2 * time.Second
 	// shortQueueRows is the size of a queue that may be written while the sources are held.
 	shortQueueRows = 4096
-	// doubtWait is how long a rescale waits for an emitter to store the outcome of a commit that it knows.
-	doubtWait = time.Second
 )
 
 // releaseSinks keeps the sinks of some emitters from delaying the pause. The pause of a flush waits for most,
@@ -147,40 +145,10 @@ func (p *pause) givesUpOn(c *component, fate queueFate, o emitter.Observation) b
 	return fate == queueStranded || o.Failing() || c.openError() != nil || overdue
 }
 
-// checkCommits fails if a change of parallelism would make an exactly-once emitter forget a commit whose outcome
-// only its sink knows.
-func (p *pause) checkCommits(ctx context.Context) error {
-	for _, c := range p.running(p.request.Emitters) {
-		plan := p.whole.ByRef[c.ref]
-		successor := p.scope.successor(plan)
-		if successor == nil || successor.Parallelism == plan.Parallelism {
-			continue
-		}
-		// Another destination cannot decide the commit, with any parallelism. DESCRIBE shows that lapse.
-		if !emitter.SameDestination(model.PlanOf[model.Emitter](plan), model.PlanOf[model.Emitter](successor)) {
-			continue
-		}
-		if !poll(ctx, c.emitterLoaded) {
-			return p.timeout(c)
-		}
-		var o emitter.Observation
-		deadline := osclock.After(doubtWait)
-		poll(ctx, func() bool {
-			o = c.emitter().Observe()
-			return !o.InDoubt || o.Stalled && p.canRetire(c) || deadline.Left() <= 0
-		})
-		if o.InDoubt {
-			return p.errNeedsSink(c, "its PARALLELISM cannot change until the outcome of its last commit is known")
-		}
-	}
-	return nil
-}
-
-// emitterLoaded reports whether an emitter has read its state, or has failed to. It does that in the background
+// emitterLoaded reports whether an emitter has read its queue, or has failed to. It does that in the background
 // after a move, such as the one that precedes a rescale.
 func (c *component) emitterLoaded() bool {
-	o := c.emitter().Observe()
-	return !o.QueueLoading && !o.TokenLoading || c.openError() != nil
+	return !c.emitter().Observe().QueueLoading || c.openError() != nil
 }
 
 // awaitAcknowledgements waits until no row of a retiring exactly-once emitter can be redelivered to its

@@ -68,12 +68,10 @@ func (in inspection) observePending(ref ident.Ref, c *component, into *describe.
 		o.Queued = backend.StoredQueue(in.d, in.task)
 		if c == nil {
 			o.Pending = backend.StoredPending(in.d, in.task)
-			o.InDoubt = backend.StoredInDoubt(in.d, in.task)
 		}
 	}
 	drift := describe.SinkDrift{
 		Pending: o.Pending.Count, Reason: o.Pending.Reason, Queued: o.Queued, Held: max(o.Unwritten, o.Queued) - o.Queued,
-		InDoubt: c == nil && o.InDoubt,
 	}
 	if c != nil && c.hasDelivered() {
 		drift.Delivered = 1

@@ -124,12 +124,7 @@ func (c *Candidate) Retire(queued []ident.Name, options ...Option) (Retirement, 
 // restarts. after includes the Retirement.
 func ReliesOnPause(before, after catalog.Catalog) bool {
 	for emitter := range before.OfKind(ident.KindEmitter) {
-		if !ast.IsExactlyOnce(emitter) {
-			continue
-		}
-		next := after.FindStored(ident.KindEmitter, emitter.Head().StoredAs())
-		rescaled := next != nil && ast.ParallelismOf(next).Count() != ast.ParallelismOf(emitter).Count()
-		if rescaled || retired.ContinuesExactlyOnce(after, emitter) {
+		if retired.ContinuesExactlyOnce(after, emitter) {
 			return true
 		}
 	}

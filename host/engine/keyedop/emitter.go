@@ -18,7 +18,11 @@ import (
 
 // EmitterBackend stores the pending changes and queues of emitters, and the state of MODE EXACTLY ONCE. An emitter
 // that leaves the mode keeps that state, and finds it again if it returns.
-type EmitterBackend struct{ *Backend }
+type EmitterBackend struct {
+	*Backend
+	// Upgrading reports whether a node may still run an older release.
+	Upgrading func() bool
+}
 
 // Generation returns that of the emitter's state in d.
 func (b EmitterBackend) Generation(d *registry.Domain, ref ident.Ref) string {
@@ -36,7 +40,7 @@ func (b EmitterBackend) Opener(
 			const text = "MODE EXACTLY ONCE must remember what it has written; name a data directory with --data"
 			return nil, fault.New(fault.ModelExactlyOnce, "keyedop.Open", ref, text, nil)
 		}
-		if err := b.rescaleWith(ctx, d, ref, rescaleEmitter); err != nil {
+		if err := b.rescaleWith(ctx, d, ref, b.rescaleLogs); err != nil {
 			return nil, err
 		}
 		logs, err := b.open(ctx, d, shard, id, count)
@@ -63,7 +67,7 @@ func (b EmitterBackend) Rescale(ctx context.Context, d *registry.Domain, ref ide
 	if !slices.ContainsFunc(b.Store.KeyedIDs(), func(id keyed.ID) bool { return id.Ref == stored }) {
 		return nil
 	}
-	return b.rescaleWith(ctx, d, ref, rescaleEmitter)
+	return b.rescaleWith(ctx, d, ref, b.rescaleLogs)
 }
 
 // StoredLapse returns the lapse that a subtask has stored on this node, or "" if none can be read.
@@ -77,12 +81,6 @@ func (b EmitterBackend) StoredLapse(d *registry.Domain, task ident.Task) string 
 func (b EmitterBackend) StoredPending(d *registry.Domain, task ident.Task) emitter.PendingChanges {
 	value, _ := b.Store.GetKeyed(b.id(d, task.Ref, task.Subtask.Index), emitter.PendingSummaryKey())
 	return emitter.DecodePendingSummary(value)
-}
-
-// StoredInDoubt reports whether a subtask has stored a commit on this node, but not its outcome.
-func (b EmitterBackend) StoredInDoubt(d *registry.Domain, task ident.Task) bool {
-	value, _ := b.Store.GetKeyed(b.id(d, task.Ref, task.Subtask.Index), exactlyonce.RecordKey())
-	return exactlyonce.StoredInDoubt(value)
 }
 
 // StoredQueue returns the number of rows that a subtask has queued on this node, or 0 if that cannot be read.
@@ -103,9 +101,9 @@ func (b EmitterBackend) HasQueue(d *registry.Domain, ref ident.Ref) bool {
 	})
 }
 
-// rescaleEmitter is stateful.Rescale for the state of an emitter.
-func rescaleEmitter(ctx context.Context, logs []keyed.Log, parallelism int) error {
-	deltas, err := exactlyonce.Rescale(logs, parallelism)
+// rescaleLogs is stateful.Rescale for the state of an emitter.
+func (b EmitterBackend) rescaleLogs(ctx context.Context, logs []keyed.Log, parallelism int) error {
+	deltas, err := exactlyonce.Rescale(logs, parallelism, b.Upgrading())
 	if err != nil {
 		return err
 	}

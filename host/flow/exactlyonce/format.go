@@ -19,7 +19,8 @@ const (
 	tableApplied
 )
 
-const formatVersion = 1
+// A record has orphanVersion only if it has orphans.
+const formatVersion, orphanVersion = 1, 2
 
 var (
 	errMalformed = errors.New("an entry is malformed")
@@ -29,12 +30,6 @@ var (
 // RecordKey returns the key of the entry that StoredLapse reads.
 func RecordKey() []byte { return keyed.EntryKey(keyed.Shared(0), tableRecord, nil) }
 
-// StoredInDoubt reports whether the value of RecordKey has a commit whose outcome only the sink knows.
-func StoredInDoubt(value []byte) bool {
-	r, err := decodeRecord(value)
-	return err == nil && r.intent != ""
-}
-
 // StoredLapse returns the lapse in the value of RecordKey, or "" if there is none or it is unreadable.
 func StoredLapse(value []byte) string {
 	r, _ := decodeRecord(value)
@@ -43,10 +38,13 @@ func StoredLapse(value []byte) string {
 
 // record is stored as follows. Numbers are uvarints, and other fields have their length before them.
 //
-//	record = version target backfill generation begun token intent fence lapse producers keys input*
-//	input  = name (key value)* emptyKey
+//	record = version target backfill generation begun token intent fence lapse producers keys [orphans] input*
+//	orphan = subtask resolved previous intent fence final
+//	input  = name set+
+//	set    = (key value)* emptyKey
 //
-// producers and keys are a count and that many numbers. An input has the entries of the intent's origins.
+// producers and keys are a count and that many numbers, and orphans likewise. An input has a set with the
+// origins of the intent, and one for each orphan.
 type record struct {
 	target     uint64 // Config.Target when the token was last read
 	backfill   uint64 // Config.Backfill at that time
@@ -59,15 +57,16 @@ type record struct {
 	routing       Routing
 	inputs        []string
 	intended      []*origin.Set // by input; meaningful only with an intent
+	orphans       []storedOrphan
 }
 
 func (r *record) encode() []byte {
 	var b []byte
-	begun := uint64(0)
-	if r.begun {
-		begun = 1
+	version := uint64(formatVersion)
+	if len(r.orphans) > 0 {
+		version = orphanVersion
 	}
-	for _, n := range [...]uint64{formatVersion, r.target, r.backfill, r.generation, begun} {
+	for _, n := range [...]uint64{version, r.target, r.backfill, r.generation, bit(r.begun)} {
 		b = binary.AppendUvarint(b, n)
 	}
 	for _, token := range [...]Token{r.token, r.intent, r.fence} {
@@ -80,14 +79,43 @@ func (r *record) encode() []byte {
 			b = binary.AppendUvarint(b, hash)
 		}
 	}
+	if version == orphanVersion {
+		b = appendOrphans(b, r.orphans)
+	}
+
+	// The inputs take the rest of the value, so they need no count.
+	appendEntry := func(key, value []byte) { b = appendField(appendField(b, key), value) }
 	for i, name := range r.inputs {
 		b = appendField(b, name)
 		if r.intent != "" {
-			r.intended[i].Entries(func(key, value []byte) { b = appendField(appendField(b, key), value) })
+			r.intended[i].Entries(appendEntry)
 		}
 		b = appendField(b, "")
+		for _, o := range r.orphans {
+			o.intended[i].Entries(appendEntry)
+			b = appendField(b, "")
+		}
 	}
 	return b
+}
+
+func appendOrphans(b []byte, orphans []storedOrphan) []byte {
+	b = binary.AppendUvarint(b, uint64(len(orphans)))
+	for _, o := range orphans {
+		b = binary.AppendUvarint(b, uint64(o.Subtask))
+		b = binary.AppendUvarint(b, bit(o.resolved))
+		for _, token := range [...]Token{o.Previous, o.Intent, o.Fence, o.final} {
+			b = appendField(b, token)
+		}
+	}
+	return b
+}
+
+func bit(set bool) uint64 {
+	if set {
+		return 1
+	}
+	return 0
 }
 
 func appendField[T ~string | []byte](b []byte, field T) []byte {
@@ -97,7 +125,7 @@ func appendField[T ~string | []byte](b []byte, field T) []byte {
 func decodeRecord(b []byte) (record, error) {
 	in := reader{rest: b}
 	version := in.number()
-	if version > formatVersion {
+	if version > orphanVersion {
 		return record{}, errNewer
 	}
 	r := record{
@@ -105,17 +133,17 @@ func decodeRecord(b []byte) (record, error) {
 		token: Token(in.field()), intent: Token(in.field()), fence: Token(in.field()), lapse: string(in.field()),
 		routing: Routing{Producers: in.numbers(), Keys: in.numbers()},
 	}
+	if version == orphanVersion {
+		r.orphans = in.orphans()
+	}
 	for len(in.rest) > 0 {
-		set := new(origin.Set)
 		r.inputs = append(r.inputs, string(in.field()))
-		r.intended = append(r.intended, set)
-		for key := in.field(); len(key) > 0; key = in.field() {
-			if err := set.Load(key, in.field()); err != nil {
-				return record{}, err
-			}
+		r.intended = append(r.intended, in.set())
+		for i, o := range r.orphans {
+			r.orphans[i].intended = append(o.intended, in.set())
 		}
 	}
-	if in.failed || version != formatVersion {
+	if in.failed || version < formatVersion {
 		return record{}, errMalformed
 	}
 	return r, nil
@@ -151,6 +179,29 @@ func (r *reader) field() []byte {
 func (r *reader) numbers() (list []uint64) {
 	for n := r.number(); n > 0 && !r.failed; n-- {
 		list = append(list, r.number())
+	}
+	return list
+}
+
+func (r *reader) set() *origin.Set {
+	set := new(origin.Set)
+	for key := r.field(); len(key) > 0; key = r.field() {
+		if err := set.Load(key, r.field()); err != nil {
+			*r = reader{failed: true}
+		}
+	}
+	return set
+}
+
+func (r *reader) orphans() (list []storedOrphan) {
+	for n := r.number(); n > 0 && !r.failed; n-- {
+		var o storedOrphan
+		o.Subtask = int(r.number())
+		o.resolved = r.number() != 0
+		for _, token := range [...]*Token{&o.Previous, &o.Intent, &o.Fence, &o.final} {
+			*token = Token(r.field())
+		}
+		list = append(list, o)
 	}
 	return list
 }

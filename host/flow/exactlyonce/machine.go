@@ -14,7 +14,7 @@
 // After a failure, the sink's token tells whether step 3 has happened. If it has not, the request
 // may still be on its way, so the emitter sends a fence: a commit without rows that competes for
 // the same previous token. Only one of the two can succeed. Nothing is staged until that is
-// decided, so there is at most one intent.
+// decided, so there is at most one intent. A rescale turns it into an [Orphan].
 //
 // Safety needs no lease. It requires only that a former owner cannot store state.
 package exactlyonce
@@ -88,6 +88,8 @@ type Machine struct {
 	storing       bool
 	storingIntent bool // the write in flight has an intent
 	storedIntent  bool // the durable record has one
+	// storingOrphans and storedOrphans are the same for unresolved orphans.
+	storingOrphans, storedOrphans bool
 }
 
 // Next returns what to do. A commit is sent only when everything before it is durable, so a
@@ -241,6 +243,7 @@ func (m *Machine) BeginStore() []byte {
 		return nil
 	}
 	m.storing, m.storingIntent, m.changed = true, m.intent != "", false
+	m.storingOrphans = m.hasOrphans()
 	return m.delta()
 }
 
@@ -252,10 +255,16 @@ func (m *Machine) LastDelta() []byte {
 }
 
 // Stored records that the last delta is durable.
-func (m *Machine) Stored() { m.storing, m.storedIntent = false, m.storingIntent }
+func (m *Machine) Stored() {
+	m.storing = false
+	m.storedIntent, m.storedOrphans = m.storingIntent, m.storingOrphans
+}
 
 // InDoubt reports whether a successor would need the sink to learn the outcome of a commit.
 func (m *Machine) InDoubt() bool { return m.intent != "" || m.storingIntent || m.storedIntent }
+
+// Fencing reports whether the next commit, or the one in flight, is a fence.
+func (m *Machine) Fencing() bool { return m.fence != "" }
 
 // Verified reports whether the sink is open and has a token of this emitter.
 func (m *Machine) Verified() bool { return m.open && m.begun }

@@ -29,7 +29,8 @@ func (m *Machine) SetRouting(r Routing) {
 		return
 	}
 	hasRows := func(s *origin.Set) bool { return !s.Empty() }
-	redeliverable := m.intent != "" || slices.ContainsFunc(slices.Concat(m.applied, m.staged, m.collected), hasRows)
+	inDoubt := m.intent != "" || m.hasOrphans()
+	redeliverable := inDoubt || slices.ContainsFunc(slices.Concat(m.applied, m.staged, m.collected), hasRows)
 	if queued := m.queued(); queued != nil {
 		redeliverable = hasRows(queued)
 	}
@@ -43,7 +44,7 @@ func (m *Machine) SetRouting(r Routing) {
 // Drained records that the emitter stops while its producers have no unacknowledged rows. Unless
 // they have yet to redeliver rows of an earlier run, a successor then accepts any routing.
 func (m *Machine) Drained(floor func(origin.Stream) uint64) {
-	sets, inDoubt := m.applied, m.intent != ""
+	sets, inDoubt := m.applied, m.intent != "" || m.hasOrphans()
 	if queued := m.queued(); queued != nil {
 		sets, inDoubt = []*origin.Set{queued}, false
 	}

@@ -2,11 +2,15 @@
 
 package exactlyonce
 
-import "github.com/nervix-go/nervix/host/flow/origin"
+import (
+	"slices"
+
+	"github.com/nervix-go/nervix/host/flow/origin"
+)
 
 // CanAdmit reports whether Admit may be called. It is false until the outcome of a predecessor's
 // last commit is known.
-func (m *Machine) CanAdmit() bool { return !m.inherited }
+func (m *Machine) CanAdmit() bool { return !m.inherited && !m.hasOrphans() }
 
 // Admit decides about some rows of a batch (ascending; nil means all). The fresh ones are to be
 // written, and are pending from now on. The copies are further deliveries of pending rows, and must
@@ -74,7 +78,8 @@ func (m *Machine) AppliedOrigins(input int) *origin.Set { return m.applied[input
 
 // Intended reports whether a row is part of a commit whose outcome is unknown.
 func (m *Machine) Intended(input int, o origin.Origin) bool {
-	return m.intent != "" && m.intended[input].Has(o)
+	orphaned := slices.ContainsFunc(m.orphans, func(s storedOrphan) bool { return s.intended[input].Has(o) })
+	return orphaned || m.intent != "" && m.intended[input].Has(o)
 }
 
 // Prune forgets the origins that cannot be redelivered. floor is origin.Upstream.Floor.
@@ -92,6 +97,11 @@ func (m *Machine) Origins() *origin.Set {
 	}
 	for _, set := range m.intended {
 		all.Union(set)
+	}
+	for _, o := range m.orphans {
+		for _, set := range o.intended {
+			all.Union(set)
+		}
 	}
 	return all
 }

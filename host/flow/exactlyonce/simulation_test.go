@@ -176,6 +176,8 @@ func (w *world) step(o *owner) {
 	case o.Next() == Store, o.write == nil && w.IntN(10) == 0:
 		o.Prune(func(origin.Stream) uint64 { return row{number: w.floor}.origin().Sequence })
 		o.write = o.BeginStore()
+	case o.storedOrphans:
+		w.resolveOrphans(o)
 	case !o.open:
 		published = o.SinkOpened(*o.sink)
 	case q != nil && q.arrived && !q.ok, !w.calm && w.IntN(12) == 0:
@@ -201,6 +203,26 @@ func (w *world) step(o *owner) {
 	}
 }
 
+// resolveOrphans takes a step of the protocol that Orphan describes.
+func (w *world) resolveOrphans(o *owner) {
+	if o.subtask != 0 {
+		if resolutions, ok := w.current()[0].Resolutions(); ok {
+			o.Resolve(resolutions)
+		}
+		return
+	}
+	var resolutions []Resolution
+	for _, orphan := range o.Orphans() {
+		sink := &w.tokens[orphan.Subtask]
+		if *sink == orphan.Previous {
+			w.network = append(w.network, &request{sink: sink, previous: orphan.Previous, next: orphan.Fence})
+			return
+		}
+		resolutions = append(resolutions, Resolution{Intent: []byte(orphan.Intent), Final: []byte(*sink)})
+	}
+	o.Resolve(resolutions)
+}
+
 func (w *world) arrive(i int) {
 	q := w.network[i]
 	w.network = slices.Delete(w.network, i, i+1)
@@ -219,7 +241,7 @@ func (w *world) current() []*owner { return w.owners[len(w.owners)-w.parallelism
 func (w *world) rescale() {
 	for stored := 0; stored < maxSubtasks; {
 		w.parallelism = 1 + w.IntN(maxSubtasks)
-		deltas, err := Rescale(w.logs, w.parallelism)
+		deltas, err := Rescale(w.logs, w.parallelism, false)
 		require.NoError(w.t, err)
 		stored = 1 + w.IntN(maxSubtasks)
 		for i, delta := range deltas[:stored] {
@@ -290,13 +312,13 @@ func TestSimulation(t *testing.T) {
 		fault func(*world)
 		exact bool
 	}{
-		"failover":               {(*world).failover, true},
-		"drained rescale":        {drained((*world).rescale), true},
-		"drained change of sink": {drained((*world).changeSink), true},
-		"rescale":                {(*world).rescale, false},
-		"change of sink":         {(*world).changeSink, false},
-		"state rolled back":      {(*world).rollBack, false},
-		"token lost":             {func(w *world) { w.tokens[0], w.owners, w.network = "", nil, nil; w.failover() }, false},
+		"failover":                {(*world).failover, true},
+		"drained change of sink":  {drained((*world).changeSink), true},
+		"rescale":                 {(*world).rescale, true},
+		"rescale to another sink": {func(w *world) { w.rescale(); w.changeSink() }, false},
+		"change of sink":          {(*world).changeSink, false},
+		"state rolled back":       {(*world).rollBack, false},
+		"token lost":              {func(w *world) { w.tokens[0], w.owners, w.network = "", nil, nil; w.failover() }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			repeats := 0

@@ -43,7 +43,7 @@ func Load(log Scanner, c Config) (*Machine, error) {
 	inDoubt := s.intent != ""
 	m := &Machine{
 		config: c, state: s, collected: newSets(len(c.Inputs)), staged: newSets(len(c.Inputs)),
-		inherited: inDoubt, intentSent: inDoubt, storedIntent: inDoubt, changed: true,
+		inherited: inDoubt, intentSent: inDoubt, storedIntent: inDoubt, storedOrphans: s.hasOrphans(), changed: true,
 	}
 	m.SetRouting(c.Routing)
 	return m, nil
@@ -96,39 +96,55 @@ func (s *state) delta() []byte {
 // setInputs rearranges loaded state for the current inputs. If exactly one input replaces one other,
 // it takes over its origins. With several, a wrong guess could skip rows, so they start empty.
 func (s *state) setInputs(inputs []string) {
-	applied, intended := newSets(len(inputs)), newSets(len(inputs))
+	sources := make([]int, len(inputs)) // the former index of each input, or -1
 	var added, removed []int
 	for to, name := range inputs {
 		from := slices.Index(s.inputs, name)
+		sources[to] = from
 		if from < 0 {
 			added = append(added, to)
 			continue
 		}
-		applied[to], intended[to] = s.applied[from], s.intended[from]
 		s.inputs[from] = ""
 	}
 	forgets := false
 	for from, name := range s.inputs {
 		if name != "" {
 			removed = append(removed, from)
-			forgets = forgets || !s.applied[from].Empty() || !s.intended[from].Empty()
+			forgets = forgets || !s.applied[from].Empty() || !s.intended[from].Empty() || s.hasOrphans()
 		}
 	}
 	if len(added) == 1 && len(removed) == 1 {
-		applied[added[0]], intended[added[0]] = s.applied[removed[0]], s.intended[removed[0]]
+		sources[added[0]] = removed[0]
 	} else if len(added) > 0 && forgets && len(s.routing.Producers) > 0 { // a drained stop clears the routing
 		s.lapse = cmp.Or(s.lapse, LapseRouting)
 	}
-	s.inputs, s.applied, s.intended = inputs, applied, intended
+	s.inputs = inputs
+	s.applied, s.intended = selectSets(s.applied, sources), selectSets(s.intended, sources)
+	for i, o := range s.orphans {
+		s.orphans[i].intended = selectSets(o.intended, sources)
+	}
+}
+
+// selectSets returns the sets at some indexes, and a new one for each negative index.
+func selectSets(sets []*origin.Set, indexes []int) []*origin.Set {
+	selected := newSets(len(indexes))
+	for to, from := range indexes {
+		if from >= 0 {
+			selected[to] = sets[from]
+		}
+	}
+	return selected
 }
 
 // Rescale returns a delta for the log of each subtask that exists or has stored state. A delta may
 // be nil. Every remaining subtask gets all applied origins, because a redelivered row can now reach
-// any of them, and begins a new generation.
+// any of them, and begins a new generation. An intent becomes an [Orphan], or a lapse if upgrading is
+// set, because the nodes of an older release cannot read orphans.
 //
 // The deltas of the remaining subtasks must be durable before the others are stored. After a crash,
 // Rescale can then be called again, also with another parallelism.
-func Rescale[S Scanner](logs []S, parallelism int) (deltas [][]byte, err error) {
+func Rescale[S Scanner](logs []S, parallelism int, upgrading bool) (deltas [][]byte, err error) {
 	states := make([]state, len(logs))
 	var union state
 	for i := range states {
@@ -143,16 +159,21 @@ func Rescale[S Scanner](logs []S, parallelism int) (deltas [][]byte, err error) 
 		} else {
 			s.setInputs(union.inputs)
 		}
+		if s.intent != "" && upgrading {
+			s.lapse = cmp.Or(s.lapse, LapseRescale)
+		} else if s.intent != "" {
+			s.orphanIntent(i)
+		}
+		s.passOrphans(&union, &states[0])
 		for input, set := range s.applied {
 			union.applied[input].Union(set)
-		}
-		if s.intent != "" {
-			s.lapse = cmp.Or(s.lapse, LapseRescale)
 		}
 		union.lapse = cmp.Or(union.lapse, s.lapse)
 		union.backfill = cmp.Or(union.backfill, s.backfill)
 		union.generation = max(union.generation, s.generation)
 	}
+
+	// A remaining subtask keeps only what it knows about its own token.
 	for i, s := range states {
 		if i >= parallelism {
 			deltas = append(deltas, s.deletions)

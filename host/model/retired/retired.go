@@ -4,13 +4,11 @@
 // still need rows that only the old definition can write.
 //
 // A retired emitter is the old emitter under another name. It keeps its storage name, and with it
-// its queue and commit tokens. The leader drops it once it has written everything. There are three
+// its queue and commit tokens. The leader drops it once it has written everything. There are two
 // reasons to retire one:
 //
 //   - It has queued rows, and is dropped or gets columns that they do not fit. It is detached at
 //     once: it reads a private relay that nothing writes.
-//   - It is rescaled while only its sink knows the outcome of a commit. It is detached too, and
-//     keeps its subtasks, because each has its own commit token.
 //   - Its view gets another key. It stays attached to the old result table until that has deleted
 //     all its rows.
 //

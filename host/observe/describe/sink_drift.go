@@ -13,8 +13,6 @@ type SinkDrift struct {
 	Queued uint64 `json:",omitempty"`
 	// Held counts the rows that a pause has left with an emitter that has no queue.
 	Held uint64 `json:",omitempty"`
-	// InDoubt means that a subtask has stopped without learning the outcome of its last commit.
-	InDoubt bool `json:",omitempty"`
 	// Delivered counts the subtasks of a retired emitter that have written all their rows.
 	Delivered int `json:",omitempty"`
 }
@@ -27,7 +25,6 @@ func mergeSinkDrift(a, b SinkDrift) SinkDrift {
 	a.Queued += b.Queued
 	a.Held += b.Held
 	a.Delivered += b.Delivered
-	a.InDoubt = a.InDoubt || b.InDoubt
 	return a
 }
 
@@ -41,9 +38,6 @@ func (d SinkDrift) lines() (lines section) {
 	}
 	if d.Held > 0 {
 		lines = append(lines, pair{"held rows", d.Held})
-	}
-	if d.InDoubt {
-		lines = append(lines, pair{"commit in doubt", spoken{"yes", true}})
 	}
 	return lines
 }

@@ -163,7 +163,7 @@ func (e *Emitter) sinkDown() bool {
 func (e *Emitter) cancelsWrite() bool {
 	traits := &e.plan.Sink.Traits
 	idempotent := e.plan.Changes != nil && traits.Changes == descriptor.ChangesUpserted && traits.FencesWrites
-	// A cancelled commit of an exactly-once emitter would be in doubt, which prevents a rescale.
+	// A cancelled commit of an exactly-once emitter would be in doubt, and another sink could not decide it.
 	return e.diversion.down || e.diversion.slow && idempotent && e.once == nil && e.queue.isDiverted()
 }
 
@@ -174,7 +174,9 @@ func (e *Emitter) watchSink(l *lanes.Lane) {
 	if e.closed || e.clients != nil {
 		return
 	}
-	deferred := e.once != nil && len(e.once.deferred) > 0
+	// A predecessor's commit in doubt needs the sink even if none of its rows is redelivered.
+	inherited := e.once != nil && e.once.inherited
+	deferred := inherited || e.once != nil && len(e.once.deferred) > 0
 	unopened := !e.sink.open && e.queue.delivering()
 	due, flushes := e.due || e.commit.due || deferred || unopened, e.stats.flushes()
 	if due && (!d.due || flushes != d.flushes) {
@@ -184,8 +186,10 @@ func (e *Emitter) watchSink(l *lanes.Lane) {
 	d.down = e.sinkDown()
 	d.slow = max(d.flushAge(), e.sink.lastFlush) >= queueAfter
 
-	// A sink that is down for a moment, as to replace a connection, is not worth a redelivery.
-	stalled := d.down && d.flushAge() >= minHang
+	// A sink that is down for a moment, as to replace a connection, is not worth a redelivery. One that
+	// has left orphans has been down since before the rescale.
+	orphaned := inherited && len(e.once.machine.Orphans()) > 0
+	stalled := d.down && (orphaned || d.flushAge() >= minHang)
 	e.queue.review(l)
 	if d.paused() && stalled && !e.queue.mayQueue() && e.plan.Changes == nil {
 		d.holding = true

@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/flow/exactlyonce"
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/kernel/backoff"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -214,22 +215,43 @@ func (e *Emitter) Start(ctx context.Context) error {
 		return err
 	}
 	var deferred bool
+	var orphans []exactlyonce.Orphan
 	e.Node().Home().Call(func(l *lanes.Lane) {
 		deferred = e.awaitsPredecessor()
 		e.openDeferred = deferred
 		e.queue.review(l)
+		if e.once != nil {
+			orphans = e.once.machine.Orphans()
+		}
 	})
 	if deferred {
 		return nil
 	}
+	if len(orphans) > 0 {
+		resolver := orphanResolver{OrphanConfig: e.once.config.Orphans, e: e, orphans: orphans}
+		resolver.Spawn(resolver.run)
+		return nil
+	}
+	return e.openSink(ctx)
+}
+
+// openSink begins the sink's session. It must not be called on a lane.
+func (e *Emitter) openSink(ctx context.Context) error {
 	session, err := e.config.Sinks.OpenSink(ctx, e.sinkPlan(), events{e})
 	if err != nil {
 		return fault.New(fault.NodeFailed, "emitter.Start", e.plan.Ref, "the sink cannot be opened", err)
 	}
+	var closed bool
 	e.Node().Home().Call(func(l *lanes.Lane) {
-		e.session = session
-		e.publish(l)
+		closed = e.closed
+		if !closed {
+			e.session = session
+			e.publish(l)
+		}
 	})
+	if closed {
+		return session.Close(ctx)
+	}
 	return nil
 }
 
@@ -312,6 +334,12 @@ func (e *Emitter) close(ctx context.Context, reason error) error {
 		session = e.session
 		abandoned = e.diversion.ignoresWriter && e.cancelsWrite()
 		if e.sink.open && !e.sink.under { // otherwise the session is waiting for the sink
+			closeTimeout = idleCloseTimeout
+		}
+		// A commit without rows only decides a token, which a successor can do as well.
+		onlyFences := e.once != nil && e.sink.under && e.once.machine.Fencing() && e.stats.holding() == 0
+		if onlyFences && !abandoned {
+			abandoned = true
 			closeTimeout = idleCloseTimeout
 		}
 		remaining = e.endRows(l, cmp.Or(reason, errEnded), drained)

@@ -45,6 +45,8 @@ type OnceConfig struct {
 	Fail func(error)
 	// Failed returns an error once nothing may be stored any more, as after a panic.
 	Failed func() error
+
+	Orphans OrphanConfig
 }
 
 // onceDriver does the I/O of an exactlyonce.Machine. Only the emitter's lane may use it, except for
@@ -76,16 +78,14 @@ type onceStatus struct {
 	verified bool
 	lapse    string
 	// working is set while a drain has to wait: rows are deferred, or the outcome of a commit is
-	// not stored. Without that outcome, a rescale or a change of the sink would be a lapse.
+	// not stored. Without that outcome, a change of the sink would be a lapse.
 	working bool
 	inDoubt bool
-	// loading is set until the stored state has been read. The other fields ignore it until then.
-	loading bool
 }
 
 func newOnceDriver(e *Emitter, c OnceConfig) *onceDriver {
 	d := &onceDriver{e: e, config: c}
-	d.status.Store(&onceStatus{loading: true})
+	d.status.Store(new(onceStatus))
 	return d
 }
 
@@ -98,7 +98,7 @@ func (d *onceDriver) read() onceStatus {
 }
 
 func (d *onceDriver) updateStatus() {
-	old, s := d.read(), onceStatus{working: len(d.deferred) > 0, loading: d.machine == nil}
+	old, s := d.read(), onceStatus{working: len(d.deferred) > 0}
 	if m := d.machine; m != nil && !d.e.closed {
 		s = onceStatus{
 			token: m.Token(), verified: m.Verified(), lapse: m.Lapse(),

@@ -62,8 +62,6 @@ type Observation struct {
 	Slow bool
 	// InDoubt means that a successor would need the sink to learn the outcome of a commit.
 	InDoubt bool
-	// TokenLoading means that the stored commit token has not been read yet, so that InDoubt is unknown.
-	TokenLoading bool
 
 	failing bool
 }
@@ -103,7 +101,6 @@ func (e *Emitter) Observe() Observation {
 	queue := e.queue.read()
 	o.QueueLoading = e.queue != nil && !queue.loaded
 	o.Queued, o.Stalled, o.InDoubt = queue.rows, diversion.stalled, once.inDoubt
-	o.TokenLoading = once.loading
 	o.Slow = diversion.slow
 	o.Unwritten = o.Queued
 	if diversion.holding {

@@ -3,6 +3,7 @@
 package systemsim
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -57,7 +58,7 @@ func TestRescaleWithACommitInDoubt(t *testing.T) {
 			target := &sink{name: "target", input: totals, exactlyOnce: true, parallel: true}
 			s.execute(s.createEmitter(target))
 			s.converge()
-			for _, steps := range [][]int{{3}, {2, 1}} {
+			for _, steps := range [][]int{{3}, {2, 1, 3}} {
 				s.interruptCommit(target)
 				for _, parallelism := range steps {
 					s.executeOrCrash(s.rescale(totals, parallelism))
@@ -65,7 +66,49 @@ func TestRescaleWithACommitInDoubt(t *testing.T) {
 				s.converge()
 				s.requireNoLapse(target)
 			}
-			s.execute(s.replaceKey(totals))
+
+			// The retired emitter follows the rescale while it is attached to the old generation.
+			s.interruptCommit(target)
+			totals.parallelism = 2
+			rekey := s.replaceKey(totals)
+			rekey.run = func(c *client) error {
+				return c.exec("BEGIN", rekey.text, "ALTER EMITTER target SET PARALLELISM 2", "COMMIT")
+			}
+			s.execute(rekey)
+			s.converge()
+			s.requireNoLapse(target)
+		})
+	})
+}
+
+// The source waits for this sink, so it redelivers the rows of the commit to the new subtasks.
+func TestRescaleInDoubtWithoutAQueue(t *testing.T) {
+	eachSeed(t, 4, 300, func(t *testing.T, seed uint64) {
+		simulate(t, 1+2*int(seed%2), seed, func(s *simulation) {
+			for _, text := range []string{
+				"CREATE SCHEMA key (k I64)", "CREATE SCHEMA event (id I64, k I64, amount I64)",
+				"CREATE BRANCH b SCHEMA key TTL 1d", "CREATE RELAY keyed SCHEMA event BRANCHED BY b",
+				"CREATE REINGESTOR split FROM events TO keyed",
+			} {
+				s.execute(&statement{text: text})
+			}
+			target := &sink{name: "target", input: s.events, exactlyOnce: true}
+			create := s.createEmitter(target)
+			create.text = "CREATE EMITTER target FROM keyed TO FILE 'target-{{subtask}}' MODE EXACTLY ONCE ENCODE JSON"
+			s.execute(create)
+			s.converge()
+
+			for _, steps := range [][]int{{3}, {1, 2}, {3}} {
+				s.interruptCommit(target)
+				for _, parallelism := range steps {
+					set := fmt.Sprint("SET PARALLELISM ", parallelism)
+					s.executeOrCrash(&statement{text: set, run: func(c *client) error {
+						return c.exec("BEGIN", "ALTER BRANCH b "+set, "ALTER EMITTER target "+set, "COMMIT")
+					}})
+				}
+				s.converge()
+				s.requireNoLapse(target)
+			}
 		})
 	})
 }

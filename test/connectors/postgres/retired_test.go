@@ -3,6 +3,7 @@
 package postgres
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -53,17 +54,20 @@ CREATE EMITTER e FROM t $INTO 'copy'; START;`)
 	})
 }
 
-// interruptCommit returns a replica whose exactly-once emitter e has a pending change for the key 1. Its next commit
-// hangs until the table gate is emptied, because COMMIT evaluates the query of a cursor WITH HOLD.
-func interruptCommit(t *testing.T) *replica {
-	r := newReplica(t, `CREATE TABLE t (k int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 99), (2, 2);
-CREATE TABLE copy (k int PRIMARY KEY, n int CONSTRAINT small CHECK (n < 99));
-CREATE TABLE gate AS SELECT 1; CREATE SEQUENCE commits;
+// hangingCommit makes a commit with the key 3 in the table copy hang until the table gate is emptied, because COMMIT
+// evaluates the query of a cursor WITH HOLD.
+const hangingCommit = `CREATE TABLE gate AS SELECT 1; CREATE SEQUENCE commits;
 CREATE FUNCTION hang() RETURNS int LANGUAGE plpgsql AS 'BEGIN PERFORM nextval(''commits'');
 WHILE EXISTS (TABLE gate) LOOP PERFORM pg_sleep(0.1); END LOOP; RETURN NULL; END';
 CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN
 EXECUTE format(''DECLARE %I CURSOR WITH HOLD FOR SELECT hang()'', random()); RETURN NULL; END';
-CREATE TRIGGER hold AFTER INSERT ON copy FOR EACH ROW WHEN (new.k = 3) EXECUTE FUNCTION hold()`, "t")
+CREATE TRIGGER hold AFTER INSERT ON copy FOR EACH ROW WHEN (new.k = 3) EXECUTE FUNCTION hold()`
+
+// interruptCommit returns a replica whose exactly-once emitter e has a pending change for the key 1. Its next commit
+// is a hangingCommit.
+func interruptCommit(t *testing.T) *replica {
+	r := newReplica(t, `CREATE TABLE t (k int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 99), (2, 2);
+CREATE TABLE copy (k int PRIMARY KEY, n int CONSTRAINT small CHECK (n < 99));`+hangingCommit, "t")
 	t.Cleanup(func() { r.query("DELETE FROM gate") })
 	r.apply(`CREATE TABLE t (k INT PRIMARY KEY, n INT) FROM $SLOT SNAPSHOT TABLE 't';
 CREATE VIEW v AS SELECT k, max(n) AS n FROM t GROUP BY k;
@@ -79,7 +83,7 @@ const rescaleCopy = "BEGIN; ALTER VIEW v SET PARALLELISM 2; ALTER EMITTER e SET 
 func TestPendingChangeSurvivesARescaleInDoubt(t *testing.T) {
 	t.Parallel()
 	r := interruptCommit(t)
-	nodes.Contains(t, r.do(rescaleCopy), "e__retired remains")
+	r.do(rescaleCopy)
 	r.query("DELETE FROM gate; DELETE FROM t WHERE k = 2")
 	r.AwaitResponse("d", "DESCRIBE EMITTER e", "pending changes: 1")
 	r.query("ALTER TABLE copy DROP CONSTRAINT small")
@@ -89,16 +93,47 @@ func TestPendingChangeSurvivesARescaleInDoubt(t *testing.T) {
 func TestRenamedTargetIsMarkedForADiscardedQueue(t *testing.T) {
 	t.Parallel()
 	r := interruptCommit(t)
-	nodes.Contains(t, r.do(rescaleCopy), "e__retired remains")
+	r.do("CREATE OR REPLACE VIEW v AS SELECT k, n, count(*) AS c FROM t GROUP BY k, n")
+	r.AwaitResponse("d", "LIST EMITTERS", "e__retired")
 	r.do("ALTER EMITTER e SET $INTO 'renamed' MODE EXACTLY ONCE;")
 	r.AwaitResponse("d", "DESCRIBE EMITTER e", "whose deletes were discarded with EMITTER e__retired")
 }
 
-func TestStoppedRescaleWarnsOfACommitInDoubt(t *testing.T) {
+// The source waits for this sink, so the rows of the commit in doubt are in no queue.
+func TestRescaleInDoubtWithoutAQueue(t *testing.T) {
+	t.Parallel()
+	const rescale = "BEGIN; ALTER BRANCH b SET PARALLELISM %d; ALTER EMITTER e SET PARALLELISM %[1]d; COMMIT"
+	r := newReplica(t, "CREATE TABLE t (k int PRIMARY KEY); CREATE TABLE copy (k int);"+hangingCommit, "t")
+	t.Cleanup(func() { r.query("DELETE FROM gate") })
+	feed := func(from, to int) {
+		for k := from; k <= to; k++ {
+			r.Append("in", fmt.Sprintf(`{"k":%d}`, k))
+		}
+	}
+	feed(1, 50)
+	r.apply(`CREATE SCHEMA s (k I32); CREATE BRANCH b PARALLELISM 3 SCHEMA s TTL 1d;
+CREATE RELAY keyed SCHEMA s BRANCHED BY b; CREATE INGESTOR i FROM FILE 'in' FOLLOW DECODE JSON TO keyed;
+CREATE EMITTER e PARALLELISM 3 FROM keyed $INTO 'copy' MODE EXACTLY ONCE; START;`)
+	r.await("SELECT is_called::int FROM commits", "1")
+	for _, parallelism := range []int{1, 2} {
+		r.do(fmt.Sprintf(rescale, parallelism))
+	}
+	r.query("DELETE FROM gate")
+	feed(51, 100)
+	r.awaitEqual("copy", "SELECT generate_series(1, 100)")
+	r.AwaitResponse("d", "DESCRIBE EMITTER e", "delivery: exactly once")
+}
+
+func TestStoppedRescaleInDoubt(t *testing.T) {
 	t.Parallel()
 	r := interruptCommit(t)
 	r.do("STOP")
-	nodes.Contains(t, r.do(rescaleCopy), "EMITTER e stopped during a commit")
+	r.do(rescaleCopy)
+	r.query("DELETE FROM gate")
+	r.query("ALTER TABLE copy DROP CONSTRAINT small")
+	r.do("START KEEP STATE")
+	r.awaitEqual("copy", "TABLE t")
+	r.AwaitResponse("d", "DESCRIBE EMITTER e", "delivery: exactly once")
 }
 
 // However the next emitter names the table, the old queue neither overwrites its rows nor is lost unnoticed.
