@@ -4,7 +4,7 @@ package engine
 
 import "github.com/nervix-go/nervix/wasm/protocol"
 
-// Export is a function the guest exports. The order is known to the C shim.
+// Export is a function the guest exports. The order is known to the C shim, and stored in recordings.
 type Export uint8
 
 // The exports of the ABI, the optional global-error channel, and the optional start of a

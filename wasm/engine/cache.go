@@ -31,7 +31,7 @@ type cache struct {
 	suffix   string // profile and library
 }
 
-const cacheMagic = "NVWCODE\x01"
+const cacheMagic = "NVWCODE\x02"
 const cacheHead = 48
 
 var errNotCached = errors.New("not in the cache")

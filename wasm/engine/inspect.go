@@ -135,7 +135,7 @@ func (m *module) readSection(id byte, r *reader, lim *Limits) *protocol.Failure 
 		}
 	case 4:
 		return readTables(r)
-	case 5:
+	case sectionMemory:
 		n := r.count()
 		if n > maxMemories {
 			return compileFailure(fault.WasmModule, "the module has %d memories, more than the limit of %d", n, maxMemories)
@@ -145,11 +145,11 @@ func (m *module) readSection(id byte, r *reader, lim *Limits) *protocol.Failure 
 				return f
 			}
 		}
-	case 7:
+	case sectionExport:
 		return m.readExports(r)
 	case 8:
 		m.ins.HasStart = true
-	case 10:
+	case sectionCode:
 		return m.readBodies(r, lim)
 	}
 	return nil

@@ -99,6 +99,7 @@ func FuzzInspect(f *testing.F) {
 		case err == nil && ins.Functions == 0:
 			t.Error("a guest without functions")
 		case err == nil:
+			exportGlobals(b) // must not panic
 		case !errors.As(err, &failure) || failure.Stage != protocol.StageCompilation || fault.CodeOf(err) == "":
 			t.Errorf("failed with %v", err)
 		}

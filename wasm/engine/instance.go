@@ -12,7 +12,7 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-var _ protocol.Guest = (*Instance)(nil)
+var _ protocol.RecordedGuest = (*Instance)(nil)
 
 const (
 	idle uint32 = iota
@@ -39,6 +39,7 @@ type Instance struct {
 	grantAt  uint32
 	grantLen uint32
 	loans    loans
+	recorder recorder
 	timeouts []protocol.Timeout // lent with an answer; a copy, as those of the store die with it
 }
 
@@ -103,6 +104,7 @@ func (i *Instance) Send(m protocol.Message) (protocol.Answer, error) {
 			return i.answer(), &protocol.Failure{Stage: i.op.Stage(), Export: protocol.ExportAlloc, Cause: err}
 		}
 	}
+	i.recordRequest(opTable[i.op].entry, 0, grant.Bytes())
 	return i.SendGranted(opTable[i.op].entry, grant.At(), size)
 }
 
@@ -153,6 +155,9 @@ func (i *Instance) answer() protocol.Answer {
 }
 
 func (i *Instance) call(req Request) (protocol.Answer, error) {
+	if req.Entry != Init && req.Entry != LoadState && req.Entry != ProcessBatch { // Send records those
+		i.recordRequest(req.Entry, req.A, nil)
+	}
 	c := prepare(req)
 	defer c.done()
 	err := i.run(c)
@@ -169,6 +174,7 @@ func (i *Instance) call(req Request) (protocol.Answer, error) {
 	if f := checkResult(i.op, req.Entry, res); f != nil {
 		return a, f
 	}
+	i.recordResult(req.Entry, res.Output, a.FuelUsed)
 	switch {
 	case len(res.Output) == 0:
 	case i.spec.Alloc == nil || i.op == protocol.OpSave: // a state is kept
@@ -275,6 +281,10 @@ func (i *Instance) start(now vtime.Logical) error {
 	i.memory = c.res.Memory
 	if c.res.Status != StatusOK {
 		return classify(protocol.OpInstantiate, &c.res, &i.spec, &e.lim, e.stopping.Load())
+	}
+	i.recorder.createdAt = i.now
+	if i.spec.Record {
+		i.startRecording(originCreation)
 	}
 	i.begun = true
 	i.state.Store(idle)

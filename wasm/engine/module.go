@@ -19,6 +19,9 @@ type Module struct {
 	code       Code
 	err        error
 	refs       int // guarded by engine.mu
+	// globals and hasImages are the results of exportGlobals.
+	globals   []string
+	hasImages bool
 }
 
 // Acquire validates and compiles a module, which may take seconds. Concurrent calls share one
@@ -67,6 +70,7 @@ func (e *Engine) build(m *Module, wasm []byte) {
 	e.compile <- struct{}{}
 	began := osclock.Mono()
 	event := Event{Module: m.Inspection.Identity}
+	wasm, m.globals, m.hasImages = exportGlobals(wasm)
 	m.code, event.FromCache, event.Cause, m.err = e.obtain(m.Inspection.Identity, wasm)
 	<-e.compile
 	event.Took = osclock.Mono().Sub(began)

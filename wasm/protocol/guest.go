@@ -49,6 +49,8 @@ type Limits struct {
 	Fuel, Memory uint64
 	// FirstHandle is the handle of the instance's first timeout: one more than the last of the branch before.
 	FirstHandle int64
+	// Record makes a RecordedGuest record its calls from its creation on.
+	Record bool
 	// Alloc is where outputs of callbacks may come from; nil means Go's heap.
 	Alloc memory.Allocator
 }

@@ -85,8 +85,25 @@ func NewLedger(next uint64) *Ledger { return &Ledger{next: max(next, 1)} }
 // Next is the first token that was never issued.
 func (l *Ledger) Next() uint64 { return l.next }
 
+// SkipTo leaves the tokens below next unused, unless they were issued already.
+func (l *Ledger) SkipTo(next uint64) { l.next = max(l.next, next) }
+
 // Live is the number of inputs that wait for a decision.
 func (l *Ledger) Live() int { return l.live }
+
+// Undecided is what Live will be once the last Check is settled.
+func (l *Ledger) Undecided() int {
+	undecided := l.live
+	for _, i := range l.touched {
+		undecided -= l.batches[i].live
+		for _, fate := range l.batches[i].fates {
+			if fate == FateLive {
+				undecided++
+			}
+		}
+	}
+	return undecided
+}
 
 // Issue assigns new tokens to the rows of an input batch: row i has token first+i. first also
 // identifies the batch.

@@ -297,6 +297,7 @@ static bool resolve(nv_inst *i, const wasmtime_instance_t *at, nv_res *r) {
     r->status = NV_FAULT;
     return false;
   }
+  i->instance = *at;
   i->memory = e.of.memory;
   return true;
 }

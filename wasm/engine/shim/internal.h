@@ -25,6 +25,7 @@ struct nv_inst {
   nv_engine *engine;
   wasmtime_store_t *store;
   wasmtime_context_t *ctx;
+  wasmtime_instance_t instance;
   wasmtime_memory_t memory;
   wasmtime_func_t fn[NV_EXPORTS];
   bool has_errors, has_initialize;

@@ -162,6 +162,32 @@ func (s *store) Close() {
 	s.i = nil
 }
 
+var _ engine.ImageStore = (*store)(nil)
+
+func (s *store) Memory() []byte {
+	var size C.size_t
+	base := C.nv_inst_memory(s.i, &size)
+	return unsafe.Slice((*byte)(base), int(size))
+}
+
+func (s *store) Grow(pages uint64, r *engine.Result) {
+	var res C.nv_res
+	C.nv_inst_grow(s.i, C.uint64_t(pages), &res)
+	result(&engine.Request{}, &res, r)
+}
+
+func (s *store) Global(name string) uint64 { return s.accessGlobal(name, false, 0) }
+
+func (s *store) SetGlobal(name string, bits uint64) { s.accessGlobal(name, true, C.uint64_t(bits)) }
+
+func (s *store) accessGlobal(name string, set C.bool, bits C.uint64_t) uint64 {
+	text := (*C.char)(unsafe.Pointer(unsafe.StringData(name)))
+	if !C.nv_inst_global(s.i, text, C.size_t(len(name)), set, &bits) {
+		panic("shim: the module does not export a global of its image")
+	}
+	return uint64(bits)
+}
+
 func request(q *engine.Request) C.nv_req {
 	req := C.nv_req{a: C.int64_t(q.A), b: C.int64_t(q.B), alloc: C.uint32_t(q.Size), max_buffer: C.uint32_t(q.MaxBuffer), entry: C.uint8_t(q.Entry)}
 	if q.Begin {

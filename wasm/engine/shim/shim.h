@@ -90,6 +90,11 @@ nv_inst *nv_instantiate(nv_module *m, const nv_req *req, nv_res *res);
 void nv_run(nv_inst *i, const nv_req *req, const void *payload, nv_res *res);
 void nv_inst_delete(nv_inst *i);
 
+// Images (image.c). nv_inst_global reads or sets an exported number, and gives false if it cannot.
+uint8_t *nv_inst_memory(nv_inst *i, size_t *size);
+void nv_inst_grow(nv_inst *i, uint64_t pages, nv_res *res);
+bool nv_inst_global(nv_inst *i, const char *name, size_t n, bool set, uint64_t *bits);
+
 // Linear memory (memory.c).
 struct nv_mem;
 typedef struct nv_pool nv_pool;

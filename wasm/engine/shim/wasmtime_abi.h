@@ -26,6 +26,7 @@ typedef struct wasmtime_context wasmtime_context_t;
 typedef struct wasmtime_linker wasmtime_linker_t;
 typedef struct wasmtime_instance_pre wasmtime_instance_pre_t;
 typedef struct wasmtime_caller wasmtime_caller_t;
+typedef struct wasmtime_global wasmtime_global_t;
 
 typedef struct wasm_byte_vec_t { size_t size; char *data; } wasm_byte_vec_t;
 typedef struct wasm_valtype_vec_t { size_t size; wasm_valtype_t **data; } wasm_valtype_vec_t;
@@ -37,6 +38,7 @@ typedef struct wasmtime_memory { struct { uint64_t store_id; uint32_t __private1
 typedef struct wasmtime_instance { uint64_t store_id; size_t __private; } wasmtime_instance_t;
 typedef union wasmtime_extern_union { wasmtime_func_t func; wasmtime_memory_t memory; uint64_t room[3]; } wasmtime_extern_union_t;
 typedef struct wasmtime_extern { uint8_t kind; wasmtime_extern_union_t of; } wasmtime_extern_t;
+typedef struct wasmtime_val { uint8_t kind; uint64_t of[3]; } wasmtime_val_t;
 typedef union wasmtime_val_raw { int32_t i32; int64_t i64; uint8_t v128[16]; void *funcref; } wasmtime_val_raw_t;
 
 typedef uint8_t *(*wasmtime_memory_get_callback_t)(void *env, size_t *byte_size, size_t *byte_capacity);
@@ -58,9 +60,9 @@ typedef struct wasmtime_memory_creator {
 typedef wasm_trap_t *(*wasmtime_func_unchecked_callback_t)(void *env, wasmtime_caller_t *caller, wasmtime_val_raw_t *args_and_results,
                                                            size_t num_args_and_results);
 
-enum { NV_EXTERN_FUNC = 0, NV_EXTERN_MEMORY = 3 };                           // wasmtime_extern.kind
+enum { NV_EXTERN_FUNC = 0, NV_EXTERN_GLOBAL = 1, NV_EXTERN_MEMORY = 3 };     // wasmtime_extern.kind
 enum { NV_TYPE_FUNC = 0, NV_TYPE_MEMORY = 3 };                               // wasm_externtype_kind
-enum { NV_VAL_I32 = 0, NV_VAL_I64 = 1 };                                     // wasm_valtype_kind
+enum { NV_VAL_I32 = 0, NV_VAL_I64 = 1, NV_VAL_F32 = 2 };                     // wasm_valtype_kind
 enum { NV_OPT_SPEED = 1 };                                                   // wasmtime_opt_level
 enum { NV_TRAP_INTERRUPT = 10, NV_TRAP_OUT_OF_FUEL = 11 };                   // wasmtime_trap_code
 
@@ -124,6 +126,9 @@ wasmtime_error_t *wasmtime_func_call_unchecked(wasmtime_context_t *, const wasmt
                                                wasm_trap_t **);
 uint8_t *wasmtime_memory_data(const wasmtime_context_t *, const wasmtime_memory_t *);
 size_t wasmtime_memory_data_size(const wasmtime_context_t *, const wasmtime_memory_t *);
+wasmtime_error_t *wasmtime_memory_grow(wasmtime_context_t *, const wasmtime_memory_t *, uint64_t, uint64_t *);
+void wasmtime_global_get(wasmtime_context_t *, const wasmtime_global_t *, wasmtime_val_t *);
+wasmtime_error_t *wasmtime_global_set(wasmtime_context_t *, const wasmtime_global_t *, const wasmtime_val_t *);
 
 wasmtime_error_t *wasmtime_error_new(const char *);
 void wasmtime_error_delete(wasmtime_error_t *);

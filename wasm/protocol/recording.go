@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package protocol
+
+// RecordedGuest is a Guest that can be copied exactly, with the memory that it does not save.
+//
+// A recording is a sequence of bytes. It starts with the creation of an instance or with an image of
+// it, and continues with the calls since then. Guests are deterministic, so the same calls with the
+// same times and handles lead to the same instance.
+type RecordedGuest interface {
+	Guest
+	// Record returns the next part of the recording, which the caller owns. If first is set, the
+	// part replaces all earlier ones. The last call of the guest must have succeeded.
+	Record() (part []byte, first bool)
+	// StopRecording saves the cost of recording until the next Record, which then takes an image.
+	StopRecording()
+	// Replayable is false if the recording needed an image, and the module does not allow one.
+	Replayable() bool
+}
+
+// Replayer is a Module whose guests implement RecordedGuest.
+type Replayer interface {
+	// Replay returns a copy of a recorded guest, which continues the recording. The answer has its
+	// memory and the fuel of all calls. The error is a *Failure.
+	Replay(limits Limits, recording []byte) (RecordedGuest, Answer, error)
+}
