@@ -185,6 +185,8 @@ func (c *compilation) choosePlan(ref ident.Ref, old, view *ast.CreateView, rebui
 			out = partial
 			change.Text = "it keeps its totals, but lacks history for " + strings.Join(partial.Compiled.Partial, ", ") +
 				", because " + lack
+		} else {
+			c.notePastChanges(view, out)
 		}
 		out.Warnings = append(out.Warnings, fault.At(fault.StagePlan, fault.SQLHistoryLost, view.Name.Span,
 			object(ref)+": "+change.Text, "CREATE OR REPLACE VIEW and nervix apply --refuse-loss reject such a change"))
@@ -210,6 +212,26 @@ func (c *compilation) prefersRebuild(view ident.Name, kept, rebuilt *Outcome, st
 
 // pastChanges is what a rebuild lacks under losesChanges.
 const pastChanges = "the past changes that CHANGES has passed to a function cannot be read again"
+
+// notePastChanges marks a generation that starts without state as incomplete, if it reads a running view
+// whose results of CHANGES are not stored.
+func (c *compilation) notePastChanges(view *ast.CreateView, out *Outcome) {
+	if out.Compiled == nil || c.Starts == 0 {
+		return
+	}
+	for _, input := range out.Compiled.Uses {
+		ref := input.In(c.After.Domain)
+		if ref.Kind != ident.KindView || c.Committed.Find(ref) == nil || c.After.ResultTable(ref.Name) != nil ||
+			c.Outcomes[ref].StartsAgain() || !c.losesChanges(ref, c.Before.PartDefinitions(ref)) {
+			continue
+		}
+		out.Compiled.Lost = pastChanges
+		out.Warnings = append(out.Warnings, fault.At(fault.StagePlan, fault.SQLHistory, view.Name.Span,
+			"VIEW "+string(view.DefName())+" lacks the earlier rows of "+input.String()+", because "+pastChanges,
+			"create both views in one transaction, or read a MATERIALIZED view"))
+		return
+	}
+}
 
 // losesChanges reports whether a view has results of CHANGES that its new parts would not get again.
 func (d Domain) losesChanges(view ident.Ref, parts []ast.Definition) bool {

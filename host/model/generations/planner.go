@@ -90,7 +90,9 @@ type compilation struct {
 func (c *compilation) compileView(ref ident.Ref, view *ast.CreateView) *Outcome {
 	old, _ := c.Before.Find(ref).(*ast.CreateView)
 	if old == nil {
-		return c.newGeneration(view, 1)
+		out := c.newGeneration(view, 1)
+		c.notePastChanges(view, out)
+		return out
 	}
 	if c.planner.refreshed[ref] {
 		return c.nextGeneration(ref, old, view, "it is refreshed")

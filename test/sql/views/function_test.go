@@ -204,9 +204,12 @@ func TestFunctionReadsChanges(t *testing.T) {
 	// The same holds downstream of the call, unless a view in between stores the results.
 	const copied = "CREATE OR REPLACE MATERIALIZED VIEW copied "
 	s.Script("CREATE VIEW passed AS FROM log_t", copied+"AS FROM passed WHERE n > 5")
+	shows(t, w.Exec("d", "DESCRIBE VIEW copied"), "history: incomplete: the past changes")
 	shows(t, s.Refused(copied+"AS FROM passed WHERE n > 0"), "sql.history_lost")
 	s.Script(copied + "ACCEPT LOSS AS FROM passed WHERE n > 0")
+	shows(t, w.Exec("d", "DESCRIBE VIEW copied"), "history: incomplete: the past changes")
 	s.Script("CREATE MATERIALIZED VIEW stored AS FROM audit")
+	shows(t, w.Exec("d", "DESCRIBE VIEW stored"), "history: complete")
 	s.Script("CREATE OR REPLACE MATERIALIZED VIEW stored AS FROM audit WHERE n > 0")
 	w.AwaitResponse("d", "SELECT count(*) AS changes FROM stored", `"changes":2`)
 }
