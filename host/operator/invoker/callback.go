@@ -32,14 +32,18 @@ type callback struct {
 	firstToken uint64
 	guest      *instance
 	now        vtime.Logical
+	// hasRecording means that the key has one. tentative means that the call is part of a fallback, and
+	// is not stored unless it advances the restore point.
+	hasRecording, tentative bool
 
 	// The outcome. advances means that state, which the guest has saved, must become the restore point.
 	answer          protocol.Answer
 	state           []byte
 	emits, advances bool
 	err             error
-	// unrenewed has those of its timeouts that the guest's create does not request.
-	unrenewed []timeout
+	// recording and startsRecording are the results of Record, if the guest needs that.
+	recording       []byte
+	startsRecording bool
 }
 
 // deliver makes one callback toward passing rows that arrived at one time to the guest of a key. It takes
@@ -97,6 +101,8 @@ func (m *machine) deliver(s *stateful.Step, k *key, r rows, at int64) (taken int
 // call makes a callback, and reports whether it has taken effect or was detached.
 func (m *machine) call(s *stateful.Step, k *key, c *callback) bool {
 	c.guest, c.now = k.guest, s.Now
+	c.hasRecording = k.point.chunks > 0
+	c.tentative = k.fallback && k.cursor < k.fallbackUntil
 	if m.start(s, k, c) {
 		return true
 	}
@@ -116,11 +122,11 @@ var (
 func (c *callback) run(m *machine) {
 	g := c.guest
 	c.answer, c.err = m.caller.Run(wasmproc.Call{
-		Guest: g.Guest, Op: c.op, Handle: c.timeout.handle, Now: c.now, Ledger: g.ledger, Held: g.held,
+		Guest: g.RecordedGuest, Op: c.op, Handle: c.timeout.handle, Now: c.now, Ledger: g.ledger, Held: g.held,
 	})
 	if c.answer.Reset {
 		c.err = errReset
-	} else if c.err == nil && c.op == protocol.OpFlush && holdsRows(g.ledger) {
+	} else if c.err == nil && c.op == protocol.OpFlush && g.ledger.Undecided() > 0 {
 		c.err = errHolds
 	}
 	if c.err != nil {
@@ -140,6 +146,15 @@ func (c *callback) run(m *machine) {
 		c.state, c.err = saved.Output, err
 		c.answer.FuelUsed += saved.FuelUsed
 	}
+
+	usesTimeouts := len(g.added)+len(c.answer.Timeouts) > 0
+	switch {
+	case c.err != nil || c.tentative && !c.advances:
+	case c.hasRecording || usesTimeouts || g.ledger.Undecided() > 0:
+		c.recording, c.startsRecording = g.Record()
+	default:
+		g.StopRecording()
+	}
 }
 
 func (c *callback) finish(m *machine, s *stateful.Step, k *key) bool {
@@ -152,34 +167,23 @@ func (c *callback) finish(m *machine, s *stateful.Step, k *key) bool {
 	}
 	if c.err == nil && c.seenRows > 0 && c.changesState(s, k) {
 		g.recounted += uint64(c.seenRows)
-		m.redelivery.unsafe = true
-	}
-	if c.timeout.inherited {
-		m.checkInherited(s, k, c)
 	}
 
 	// Nothing can fail from here on, so the callback has all of its effects or none.
-	var trial *timeoutTrial
 	switch {
 	case c.err != nil:
 		m.callbackFailed(s, k, c)
 	case c.advances:
-		trial = m.assessTimeouts(k, c)
 		m.advance(s, k, c)
-	default:
-		g.transfer.exact = g.transfer.exact && len(c.unrenewed) == 0
+	case c.tentative:
 		m.updateInbox(s, k, c.unstored)
-		if k.cursor > k.furthestCursor {
-			k.furthestCursor, k.failures = k.cursor, 0
-		}
+	default:
+		m.updateInbox(s, k, c.unstored)
+		h, state := readPoint(s, k.branch)
+		m.storeCallback(s, k, c, h, slices.Clone(state))
+		k.failures = 0
 	}
 	m.caller.ReleaseOutput()
-	if trial != nil {
-		trial.creation = newCreation(s, k, c.at)
-		m.start(s, k, trial)
-	} else if c.err == nil && c.advances {
-		m.checkRedelivery(s, k)
-	}
 	return c.err == nil
 }
 
@@ -189,19 +193,6 @@ func (*callback) discard(m *machine) { m.caller.ReleaseOutput() }
 func (c *callback) changesState(s *stateful.Step, k *key) bool {
 	_, before := readPoint(s, k.branch)
 	return !bytes.Equal(before, c.state)
-}
-
-// recognizes reports whether the callback of a timeout has emitted, requested that timeout again, or cleared
-// the state that it had before. Other effects prove nothing, since a guest may have them for any handle.
-func (c *callback) recognizes(before []byte) bool {
-	repeats := slices.ContainsFunc(c.answer.Timeouts, func(t protocol.Timeout) bool { return t.Delay == c.timeout.delay })
-	return c.emits || repeats || c.advances && len(c.state) == 0 && len(before) > 0
-}
-
-// holdsRows reports whether the output that a ledger has last checked leaves any row undecided.
-func holdsRows(ledger *protocol.Ledger) (holds bool) {
-	ledger.Batches(func(_ uint64, fates []protocol.Fate) { holds = holds || slices.Contains(fates, protocol.FateLive) })
-	return holds
 }
 
 // advance emits the output of a callback, and makes its state the restore point.
@@ -220,27 +211,37 @@ func (m *machine) advance(s *stateful.Step, k *key, c *callback) {
 		k.oldest, k.sizeIndex = g.oldestHeld(), 0
 	}
 
-	g.unflushed = g.unflushed && c.op != protocol.OpFlush
-	g.unrepeatable = false
-	h := k.storeTimeouts(s.State)
-	h.unflushed = g.unflushed
+	h := k.point
+	h.seenBelow, h.savedHandle = 0, 0
 	if k.inboxRows > 0 {
 		h.seenBelow = max(k.point.seenBelow, k.cursor)
 	}
-	// A successor would repeat a timeout from nervix_init, so that alone does not end a series of failures.
-	progressed := c.op != protocol.OpTimeout || h != k.point
-	m.writePoint(s, k, h, c.state)
+	if len(g.timeouts) > 0 {
+		h.savedHandle = uint64(c.answer.NextHandle)
+	}
+	m.storeCallback(s, k, c, h, c.state)
+
+	if refusal != nil {
+		m.retry(s, k, refusal, 0)
+	} else {
+		k.failures = 0
+	}
+}
+
+// storeCallback stores the restore point and the recording that follow a callback.
+func (m *machine) storeCallback(s *stateful.Step, k *key, c *callback, h pointHeader, state []byte) {
+	g := k.guest
+	g.unflushed = g.unflushed && c.op != protocol.OpFlush
+	h.unflushed = g.unflushed
+	if c.recording != nil {
+		m.storeRecording(s, k, c, &h)
+	}
+	m.writePoint(s, k, h, state)
 	if g.recounted > 0 {
 		s.Losses = append(s.Losses, loss.Event{
 			Kind: loss.MissedChange, Count: g.recounted,
 			Cause: "a guest of " + m.name() + " was restarted, and may have counted the rows that it held twice",
 		})
 		g.recounted = 0
-	}
-
-	if refusal != nil {
-		m.retry(s, k, refusal, 0)
-	} else if progressed {
-		k.failures = 0
 	}
 }

@@ -49,17 +49,31 @@ func (m *machine) callbackFailed(s *stateful.Step, k *key, c *callback) {
 		if len(input.low) > 1 {
 			k.sizeIndex = min(k.sizeIndex+1, len(redeliverySizes)-1)
 		} else {
+			k.deleteRecording(s.State)
 			m.writePoint(s, k, pointHeader{}, nil)
-			deleteTimeouts(s.State, k.branch)
 		}
 		k.closeGuest()
 		m.retry(s, k, c.err, immediateRetries)
+	case k.guest.recorded && len(input.low) <= 1 && m.keepsFailing(k, c.err):
+		// The cause may be in its unsaved memory, such as a leak. A new instance must get past the row
+		// that has failed, or else the next one.
+		m.fallBack(s, k, c.err, k.cursor+1-uint64(len(input.low)))
+	case c.timeout.inherited && m.keepsFailing(k, c.err):
+		m.dropTimeout(s, k, c.timeout)
+		m.fail(s, k, c.err)
 	case maySkip && m.keepsFailing(k, c.err):
 		m.skipRow(s, k, input, c.err)
 		k.closeGuest()
 	default:
 		m.fail(s, k, c.err)
 	}
+}
+
+// fallBack has the next attempt of a key start from its saved state; see key.fallback.
+func (m *machine) fallBack(s *stateful.Step, k *key, cause error, until uint64) {
+	k.closeGuest()
+	k.fallback, k.fallbackUntil = true, until
+	m.report(m.describe(s, k, cause), "a guest failed; it is retried from its saved state")
 }
 
 // keepsFailing reports whether a failure is the guest's own, and has outlasted the immediate retries.
@@ -82,6 +96,11 @@ func (m *machine) skipRow(s *stateful.Step, k *key, r rows, cause error) {
 	}
 	s.State.Delete(k.branch, tableInbox, numberKey(r.sequences[0]))
 	k.addInboxRows(s, -1)
+	if _, held := s.State.Get(k.branch, tableTokens, numberKey(r.sequences[0])); held { // by the recorded guest
+		m.abandonRecording(s, k)
+		h, state := readPoint(s, k.branch)
+		m.writePoint(s, k, pointHeader{seenBelow: h.seenBelow, unflushed: h.unflushed, nextHandle: h.nextHandle}, state)
+	}
 	if k.inboxRows == 0 { // its sequence numbers may be used again
 		h, state := readPoint(s, k.branch)
 		h.seenBelow, k.oldest = 0, noRows
@@ -153,7 +172,7 @@ func (e guestError) Error() string {
 	if errors.As(e.cause, &failure) {
 		text = string(failure.Stage) + " failed: " + protocol.Plain(failure.Cause)
 		if failure.Stage == protocol.StageInstantiation && fault.Has(e.cause, fault.WasmBudget) {
-			text += "; no guest can be evicted, so raise --max-guests, or have them request their timeouts in restore"
+			text += "; no guest can be evicted, so raise --max-guests"
 		}
 	}
 	return e.where + ": " + text

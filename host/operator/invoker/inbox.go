@@ -121,6 +121,9 @@ func (m *machine) updateInbox(s *stateful.Step, k *key, unstored *inputs.Batch) 
 		for row, sequence := range sequences {
 			if sequence != 0 && (fates == nil || fates[row] != protocol.FateLive) {
 				s.State.Delete(k.branch, tableInbox, numberKey(sequence))
+				if k.point.heldRows > 0 {
+					s.State.Delete(k.branch, tableTokens, numberKey(sequence))
+				}
 				k.addInboxRows(s, -1)
 				sequences[row] = 0
 			}

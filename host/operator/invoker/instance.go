@@ -24,10 +24,12 @@ const (
 	recycleGrowth    = 4
 )
 
-// instance is a guest, with the tokens and timeouts that end with it.
+// instance is a guest, with its tokens and timeouts.
 type instance struct {
-	protocol.Guest
-	ledger *protocol.Ledger
+	protocol.RecordedGuest
+	// recorded means that the stored recording is that of this instance.
+	recorded bool
+	ledger   *protocol.Ledger
 	// held has the batches with live tokens. sequences has, by the first token of such a batch, the number
 	// of each of its rows in the inbox, or 0 once the row is decided.
 	held      inputs.Retained
@@ -35,9 +37,6 @@ type instance struct {
 	timeoutList
 	// unflushed belongs to the next pointHeader.
 	unflushed bool
-	// unrepeatable means that a new instance would get other deadlines from the callbacks since the restore
-	// point, because they have read the clock or have requested one timeout from another.
-	unrepeatable bool
 	// recounted is the number of rows that have changed its state although its restore point had seen them.
 	recounted uint64
 
@@ -55,7 +54,7 @@ type creation struct {
 	now vtime.Logical
 	at  int64
 
-	guest protocol.Guest
+	guest protocol.RecordedGuest
 	// answer is that of the guest's create, and restored that of its restore.
 	answer, restored protocol.Answer
 	err              error
@@ -63,7 +62,7 @@ type creation struct {
 
 func newCreation(s *stateful.Step, k *key, at int64) *creation {
 	c := &creation{
-		key: s.State.Key(k.branch), firstHandle: k.point.lastHandle + 1, alloc: s.Bench.Alloc(), now: s.Now, at: at,
+		key: s.State.Key(k.branch), firstHandle: int64(k.point.nextHandle), alloc: s.Bench.Alloc(), now: s.Now, at: at,
 	}
 	_, state := readPoint(s, k.branch)
 	c.state = slices.Clone(state)
@@ -72,14 +71,22 @@ func newCreation(s *stateful.Step, k *key, at int64) *creation {
 
 // ensureGuest reports whether a key has a guest, which it creates if necessary.
 func (m *machine) ensureGuest(s *stateful.Step, k *key, at int64) bool {
+	if k.needsReplay() {
+		return m.start(s, k, newReplay(s, k))
+	}
 	return k.guest != nil || m.start(s, k, newCreation(s, k, at))
 }
 
-func (c *creation) run(m *machine) {
+func (m *machine) ensureCaller() (err error) {
 	if m.caller == nil {
 		config := &m.config
-		m.caller, c.err = wasmproc.NewCaller(config.Context, config.Modules, &config.Plan.WASM, config.DomainType)
+		m.caller, err = wasmproc.NewCaller(config.Context, config.Modules, &config.Plan.WASM, config.DomainType)
 	}
+	return err
+}
+
+func (c *creation) run(m *machine) {
+	c.err = m.ensureCaller()
 	if c.err == nil {
 		c.guest, c.answer, c.err = m.caller.Instantiate(c.key, c.firstHandle, c.now, c.alloc)
 	}
@@ -103,12 +110,11 @@ func (c *creation) finish(m *machine, s *stateful.Step, k *key) bool {
 	var random [8]byte
 	s.Bench.Random(random[:])
 	k.guest = &instance{
-		Guest: c.guest, ledger: protocol.NewLedger(binary.LittleEndian.Uint64(random[:]) >> 2),
+		RecordedGuest: c.guest, ledger: protocol.NewLedger(binary.LittleEndian.Uint64(random[:]) >> 2),
 		sequences: make(map[uint64][]uint64), unflushed: k.point.unflushed,
 		initialMemory: max(c.answer.Memory, c.restored.Memory),
 	}
-	m.restoreTimeouts(s, k, c)
-	m.renewFromRestore(k.guest, c)
+	m.addInitialTimeouts(s, k, c)
 	return true
 }
 
@@ -116,19 +122,6 @@ func (c *creation) discard(*machine) {
 	if c.err == nil && c.guest != nil {
 		_ = c.guest.Close() // fails only during a call
 	}
-}
-
-// tryRow passes one row to a temporary instance, and discards its output.
-func (c *creation) tryRow(m *machine, row rows, token uint64) *callback {
-	g := &instance{Guest: c.guest, ledger: protocol.NewLedger(token)}
-	call := &callback{op: protocol.OpBatch, guest: g, now: c.now, seenRows: 1}
-	call.err = m.caller.Encode(row.record, g.ledger.Next())
-	if call.err == nil {
-		g.held = inputs.Retained{{First: g.ledger.Issue(1), Rows: 1, Record: row.record, Low: row.low, High: row.high}}
-		call.run(m)
-		call.discard(m)
-	}
-	return call
 }
 
 // settle ends the tokens that the last callback has decided, and releases the batches that have no others.
@@ -153,8 +146,19 @@ func (g *instance) oldestHeld() int64 {
 	return oldest
 }
 
+// maxEvictedRows is the most rows that an evicted guest may hold. Its next callback loads them all.
+const maxEvictedRows = 4096
+
+// evictable reports whether the stored state can replace the instance.
+func (g *instance) evictable() bool {
+	if g.recorded {
+		return g.Replayable() && g.ledger.Live() <= maxEvictedRows
+	}
+	return len(g.timeouts) == 0
+}
+
 func (g *instance) needsRecycling() bool {
-	return g.callbacks >= recycleCallbacks && g.memory >= max(recycleBytes, recycleGrowth*g.initialMemory)
+	return !g.recorded && g.callbacks >= recycleCallbacks && g.memory >= max(recycleBytes, recycleGrowth*g.initialMemory)
 }
 
 func (g *instance) close() {

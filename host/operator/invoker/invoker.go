@@ -8,15 +8,16 @@
 //   - Every accepted row is either decided in the restore point or stored in the inbox.
 //   - The restore point advances when a callback emits or decides rows, or ends without holding any. A
 //     guest that neither holds rows nor fails never uses its inbox.
-//   - A failed callback has no effect, and its instance is discarded. As after a restart, a new instance
-//     gets the restore point and then the inbox.
+//   - A failed callback has no effect, and its instance is discarded.
 //
-// Only callbacks without published effects run again, so guests need not be deterministic. If a guest
-// emits while it holds other rows, its restore point may already include those. Should their redelivery
-// change its state, the view is marked.
+// A saved state has neither tokens nor timeouts. So once a guest holds a row or requests a timeout, its
+// key also stores a recording (see protocol.RecordedGuest) with every callback. After an eviction, a
+// restart or a failure, that gives an exact copy of the instance.
 //
-// The schedule is stored too, as one timer for each key with work. So a key needs no memory while it waits,
-// unless a new instance could not replace its guest.
+// Only if the copy cannot be made or keeps failing does the key fall back to a new instance, which gets
+// the restore point and then the inbox. The view is marked if that may change a result.
+//
+// The schedule is stored too, as one timer for each key with work. So a key needs no memory while it waits.
 package invoker
 
 import (
@@ -90,8 +91,6 @@ type partition struct {
 	nextWake, turns int64
 	detached        detachedCall
 	changes         changeLog
-	redelivery      redeliveryCheck
-	timeoutCheck    timeoutCheck
 	usesTimeouts    bool // some guest has requested one
 	// recovered is set by the first step, whose domain time is startedAt.
 	recovered bool
@@ -104,6 +103,8 @@ type partition struct {
 	// branches that may still need their flush.
 	flushing  bool
 	unvisited []keyed.Branch
+	// flushLimit is the timerLimit at which flushing began.
+	flushLimit int64
 
 	fuel        uint64 // used in this part of the step
 	results     results
@@ -120,7 +121,7 @@ func (m *machine) Layouts() []keyed.Layout {
 	return []keyed.Layout{
 		tablePoints: keyed.Hashed, tableInbox: keyed.Ordered, tableKeys: keyed.Hashed, tableTimeouts: keyed.Ordered,
 		tableEager: keyed.Ordered, tableChanges: keyed.Ordered, tableChangeIndex: keyed.Hashed,
-		tableChangeCounters: keyed.Hashed,
+		tableChangeCounters: keyed.Hashed, tableRecording: keyed.Hashed, tableTokens: keyed.Ordered,
 	}
 }
 

@@ -99,13 +99,12 @@ func TestInvoker(t *testing.T) {
 	config := tallyguest.Config(t, 3)
 	for name, test := range map[string]func(fixture){
 		"idle guests make room":           testEviction,
-		"a later timeout hides no loss":   testLossWithLaterTimeout,
 		"a failing timeout is dropped":    testFailingTimeout,
 		"equal delays keep their order":   testEqualDelays,
-		"restore replaces all timeouts":   testDerivedTimeouts,
+		"restore adds no timeouts":        testDerivedTimeouts,
 		"guests with rows make room":      testEvictionWithRows,
-		"guests that would recount stay":  testNoHarmfulEviction,
-		"timeouts are inherited":          testInheritedTimeouts,
+		"held rows are not recounted":     testNoHarmfulEviction,
+		"a periodic timeout continues":    testInheritedTimeouts,
 		"held rows":                       testHeldRows,
 		"each delay has its own deadline": testTwoTimeouts,
 		"message errors and resets":       testErrorsAndResets,
@@ -113,12 +112,7 @@ func TestInvoker(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { test(start(t, config)) })
 	}
-	for behavior, delay := range map[int]int64{forgets: 2 * minute, countsCalls: 2 * minute, escalates: 4 * minute} {
-		t.Run(fmt.Sprint("a lost timeout is marked/", behavior), func(t *testing.T) {
-			testLostTimeout(start(t, config), behavior, delay)
-		})
-	}
-	for _, behavior := range []int{watches, renewsInRestore, savesHandle} {
+	for _, behavior := range []int{watches, forgets, renewsInRestore, savesHandle} {
 		t.Run(fmt.Sprint("guests with timeouts make room/", behavior), func(t *testing.T) {
 			testEvictionWithTimeouts(start(t, config), behavior)
 		})
@@ -159,39 +153,11 @@ func testEvictionWithTimeouts(f fixture, behavior int) {
 	f.SetNow(3 * minute)
 	f.expectFromEachKey("2|2")
 	require.Equal(f.t, f.lost.Load(), 0)
-	require.Equal(f.t, f.log.Count("may ignore", "restore"), 0)
-}
-
-// A guest that would lose its alarm is not evicted, and its restart marks the view.
-func testLostTimeout(f fixture, key int, delay int64) {
-	f.feed(key, 1)
-	f.SetNow(delay / 2)
-	require.Equal(f.t, f.log.Count("may ignore", "restore"), 1)
-	f.feedKeys(counts, 7)
-	f.expectFromEachKey("7|1")
-	f.SetNow(delay)
-	f.expect("results", "1|1")
-	require.Equal(f.t, f.lost.Load(), 0)
-
-	f.feed(key+10, 1)
-	f.SetNow(delay + delay/2)
-	f.Restart(1)
-	f.SetNow(2 * delay)
-	f.expect("results", "")
-	require.Equal(f.t, f.lost.Load(), 1)
-}
-
-func testLossWithLaterTimeout(f fixture) {
-	f.feed(forgets, 1)
-	f.SetNow(minute)
-	f.feed(forgets, 1)
-	f.Restart(1)
-	f.SetNow(2 * minute)
-	require.Equal(f.t, f.lost.Load(), 1)
 }
 
 func testFailingTimeout(f fixture) {
 	f.feed(trapsIfUnknown, 1)
+	f.feed(trapsIfUnknown, 1) // the guest no longer knows its first timeout
 	f.Restart(1)
 	f.SetNow(2 * minute)
 	require.Equal(f.t, f.lost.Load(), 1)

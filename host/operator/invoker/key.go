@@ -19,39 +19,44 @@ const (
 	tableInbox
 	// tableKeys has the keyRecord of each branch that is not idle.
 	tableKeys
-	// tableTimeouts maps the big-endian handle of a timeout that was pending at the restore point to
-	// requestedAt:i64 delay:i64. Under renewalKey(i) it has the last one that request i of a creation renews.
+	// tableTimeouts maps the big-endian handle of each timeout of a recorded guest to requestedAt:i64 delay:i64.
 	tableTimeouts
 	// tableEager, in the shared branches, lists the branches that need a guest right after a restart.
 	tableEager
-	// The other tables belong to changeLog.
+	// The next three tables belong to changeLog.
 	tableChanges
 	tableChangeIndex
 	tableChangeCounters
+	// tableRecording maps big-endian numbers, from 0, to the chunks of a guest's recording.
+	tableRecording
+	// tableTokens maps the sequence number of each row that a recorded guest holds to its big-endian token.
+	tableTokens
 )
 
-// pointHeader is what the host knows about a restore point. It is stored as
-// flags:uvarint seenBelow:uvarint lastHandle:uvarint requestedAt:u64.
+// pointHeader is what the host knows about a restore point and the recording beside it. It is stored as
+// its flags and numbers, which are uvarints, and then requestedAt:u64.
 type pointHeader struct {
-	// unflushed means that the guest has had input since its last flush.
-	unflushed bool
-	// timed means that it had pending timeouts. It requested the last of them at the domain time requestedAt.
-	// renewable means that a new instance would request that one again.
-	timed, renewable bool
-	requestedAt      int64
-	// overlaps means that it has requested a timeout for a batch while another was pending.
-	overlaps bool
-	// transfer describes the timeouts that its create does not request.
-	transfer timeoutTransfer
-	// lastHandle is the greatest that was ever in tableTimeouts.
-	lastHandle int64
 	// seenBelow is a sequence number. The guest was holding the inbox rows below it when it saved its state.
 	seenBelow uint64
+	// savedHandle was its next handle at that time, or is 0 if it had no pending timeouts.
+	savedHandle uint64
+	// unflushed means that the guest has had input since its last flush.
+	unflushed bool
+
+	// chunks counts the entries in tableRecording. The remaining fields describe the recorded guest.
+	chunks                          uint64
+	heldRows, nextToken, nextHandle uint64
+	// timed means that it has pending timeouts. It requested the last of them at the domain time requestedAt.
+	timed       bool
+	requestedAt int64
 }
 
 // flags returns the boolean fields in the order of their bits.
-func (h *pointHeader) flags() [6]*bool {
-	return [...]*bool{&h.unflushed, &h.timed, &h.renewable, &h.overlaps, &h.transfer.doubtful, &h.transfer.exact}
+func (h *pointHeader) flags() [2]*bool { return [...]*bool{&h.unflushed, &h.timed} }
+
+// numbers returns the unsigned fields in their stored order.
+func (h *pointHeader) numbers() [6]*uint64 {
+	return [...]*uint64{&h.seenBelow, &h.savedHandle, &h.chunks, &h.heldRows, &h.nextToken, &h.nextHandle}
 }
 
 func (h pointHeader) append(dst []byte) []byte {
@@ -61,8 +66,10 @@ func (h pointHeader) append(dst []byte) []byte {
 			flags |= 1 << bit
 		}
 	}
-	dst = binary.AppendUvarint(append(dst, flags), h.seenBelow)
-	dst = binary.AppendUvarint(dst, uint64(h.lastHandle))
+	dst = append(dst, flags)
+	for _, number := range h.numbers() {
+		dst = binary.AppendUvarint(dst, *number)
+	}
 	return stateful.AppendWords(dst, h.requestedAt)
 }
 
@@ -78,8 +85,9 @@ func readPoint(s *stateful.Step, b keyed.Branch) (h pointHeader, state []byte) {
 	for bit, flag := range h.flags() {
 		*flag = flags&(1<<bit) != 0
 	}
-	h.seenBelow = r.Uvarint()
-	h.lastHandle = int64(r.Uvarint())
+	for _, number := range h.numbers() {
+		*number = r.Uvarint()
+	}
 	h.requestedAt = int64(r.Fixed())
 	if r.Failed {
 		s.Err = stateful.ErrMalformed
@@ -140,8 +148,10 @@ type key struct {
 	failures int
 	err      error
 	retryAt  int64
-	// furthestCursor is the greatest cursor after a callback that only held rows.
-	furthestCursor uint64
+	// fallback means that the guest starts from its saved state although it has a recording. It replaces
+	// the recorded guest once it advances the restore point, or its cursor reaches fallbackUntil.
+	fallback      bool
+	fallbackUntil uint64
 	// sizeIndex selects one of redeliverySizes.
 	sizeIndex int
 
@@ -165,18 +175,24 @@ func (m *machine) openKey(s *stateful.Step, b keyed.Branch) *key {
 
 // waitingRows returns the number of rows in the inbox that the guest has yet to get.
 func (k *key) waitingRows() int {
+	if k.needsReplay() {
+		return k.inboxRows - int(k.point.heldRows)
+	}
 	if k.guest == nil {
 		return k.inboxRows
 	}
 	return k.inboxRows - k.guest.ledger.Live()
 }
 
-// closeGuest discards the instance, if there is one, with its timeouts. The rows that it held wait again.
+// needsReplay reports whether the key has no guest, and gets the next from its recording.
+func (k *key) needsReplay() bool { return k.guest == nil && k.point.chunks > 0 && !k.fallback }
+
+// closeGuest discards the instance, if there is one, and ends a fallback.
 func (k *key) closeGuest() {
 	if k.guest != nil {
 		k.guest.close()
 	}
-	k.guest, k.cursor = nil, 0
+	k.guest, k.cursor, k.fallback = nil, 0, false
 }
 
 func readRecord(s *stateful.Step, b keyed.Branch) keyRecord {

@@ -60,7 +60,7 @@ func (m *machine) schedule(s *stateful.Step, k *key) {
 	}
 
 	// A key whose timer would not bring it back in time after a restart is eager.
-	pinned := k == m.detached.key || k.guest != nil && !m.evictable(k)
+	pinned := k == m.detached.key || k.fallback || k.guest != nil && !k.guest.evictable()
 	k.eager = k.retryAt != 0 || pinned && !ready && k.wakeAt != never
 	m.writeRecord(s.State, k)
 
@@ -165,12 +165,16 @@ func (m *machine) beginFlush(s *stateful.Step) {
 		return true
 	})
 	m.flushing, m.unvisited = true, append(running, others...)
+	m.flushLimit = m.timerLimit
 }
 
 // serve makes the next callback of a key that no input causes, or recreates its guest.
 func (m *machine) serve(s *stateful.Step, k *key) {
 	k.retryAt = 0
 	now := s.Now.NS()
+	if k.waitingRows() > 0 && k.needsReplay() && !m.ensureGuest(s, k, now) { // that sets the cursor
+		return
+	}
 	if k.waitingRows() > 0 {
 		if r, at, ok := m.readWaiting(s, k); ok {
 			m.deliver(s, k, r, at)
@@ -183,11 +187,9 @@ func (m *machine) serve(s *stateful.Step, k *key) {
 	switch {
 	case k.guest.nextDeadline() <= m.wakeLimit() && !m.flushing:
 		m.fireTimeout(s, k)
+	case k.guest.nextDeadline() <= m.flushLimit && m.flushing: // the key has waited for a retry
+		m.fireTimeout(s, k)
 	case m.flushing:
 		m.call(s, k, &callback{op: protocol.OpFlush, at: now})
-	case len(k.guest.timeouts) == 0: // the new instance has requested none, so no later start needs one
-		h, state := readPoint(s, k.branch)
-		h.timed = false
-		m.writePoint(s, k, h, state)
 	}
 }

@@ -28,7 +28,8 @@ type Caller struct {
 	messages []*memory.Buffer // an empty slice for reuse
 }
 
-// NewCaller acquires the module of a plan, which may take seconds. The result must be closed.
+// NewCaller acquires the module of a plan, which may take seconds. It must be a protocol.Replayer.
+// The result must be closed.
 func NewCaller(ctx context.Context, modules protocol.Modules, plan *model.WASM, domainType string) (*Caller, error) {
 	c := &Caller{validator: newValidator(plan, newFieldMap(plan)), plan: plan, init: initOf(plan, domainType)}
 	var err error
@@ -52,7 +53,7 @@ func (c *Caller) Close() { c.module.Release() }
 // timeouts that the guest has requested, numbered from firstHandle.
 func (c *Caller) Instantiate(
 	key *batch.Key, firstHandle int64, now vtime.Logical, alloc memory.Allocator,
-) (protocol.Guest, protocol.Answer, error) {
+) (protocol.RecordedGuest, protocol.Answer, error) {
 	if key != nil {
 		c.init.BranchKey = []byte(c.fields.keyText(key))
 	}
@@ -60,10 +61,23 @@ func (c *Caller) Instantiate(
 	if err != nil {
 		return nil, protocol.Answer{}, err
 	}
-	limits := protocol.Limits{Fuel: c.plan.MaxFuel, Memory: c.plan.MaxMemory, FirstHandle: firstHandle, Alloc: alloc}
+	limits := c.limits(alloc)
+	limits.FirstHandle = firstHandle
 	guest, answer, timeouts, err := instantiate(c.module, limits, now, protocol.Bytes(message), operator.Checkpoint{})
+	if err != nil {
+		return nil, answer, err
+	}
 	answer.Timeouts = timeouts
-	return guest, answer, err
+	return guest.(protocol.RecordedGuest), answer, nil
+}
+
+// Replay creates a guest from its recording.
+func (c *Caller) Replay(recording []byte, alloc memory.Allocator) (protocol.RecordedGuest, protocol.Answer, error) {
+	return c.module.(protocol.Replayer).Replay(c.limits(alloc), recording)
+}
+
+func (c *Caller) limits(alloc memory.Allocator) protocol.Limits {
+	return protocol.Limits{Fuel: c.plan.MaxFuel, Memory: c.plan.MaxMemory, Record: true, Alloc: alloc}
 }
 
 // Restore passes a saved state to a new guest. Unlike the guest of a Processor, it may request timeouts there.

@@ -108,11 +108,11 @@ func TestGuestFailuresAreVisible(t *testing.T) {
 	w.AwaitResponse("d", "DESCRIBE VIEW v", "1 key(s) wait for a retry")
 	shows(t, w.Exec("d", "DESCRIBE VIEW v"), "last guest error")
 
-	// The guest of key 6 has saved a count that includes the row that it holds.
+	// The guest of key 6 has saved a count that includes the row that it holds. It still counts once.
 	w.Node.Kill()
 	w.Serve()
 	w.Append("in", event(5, 6))
-	w.AwaitResponse("d", "DESCRIBE VIEW v", "counted the rows that it held twice")
+	w.AwaitResponse("d", "FROM v", `"id":4,"k":6,"n":2`)
 
 	// The rows that a guest keeps failing on do not block the change that corrects its input.
 	w.Exec("d", "CREATE OR REPLACE MATERIALIZED "+fmt.Sprintf(view, "(FROM events WHERE id > 0)"))
