@@ -22,7 +22,8 @@ func (g *generator) function(n *plan.Function) *stream {
 	}
 	if len(n.Partition) > 0 {
 		g.keepsForeverWithHint(s, "the state of a guest for each "+sqlList(n.Partition),
-			"the state of idle keys spills to disk; to keep it small, let the guest save nothing for a key that has ended")
+			"the state of idle keys spills to disk; to keep it small, let the guest save nothing for a key that has ended, "+
+				"or request a reset if it has used timeouts or held rows")
 	}
 
 	// Unlike other private relays, those of a guest have fields with the names of the columns.
