@@ -3,6 +3,7 @@
 package supervise
 
 import (
+	"slices"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -31,12 +32,16 @@ func FuzzParseNotice(f *testing.F) {
 }
 
 func TestMalformedNotices(t *testing.T) {
+	longest := [][]byte{make([]byte, wire.MaxLayoutBytes)}
 	for name, n := range map[string]*pluginv1.Notice{
 		"unknown layout":      {LayoutRuns: []uint32{0, 2}},
 		"forgotten layout":    {ForgetLayouts: true, LayoutRuns: []uint32{0, 1}},
 		"half a run":          {LayoutRuns: []uint32{0}},
 		"descending runs":     {LayoutRuns: []uint32{2, 1, 1, 1}},
 		"descending progress": {Progress: []uint32{2, 1}},
+		"odd continued":       {Continued: []uint32{1}},
+		"unsorted continued":  {Continued: []uint32{2, 1}},
+		"full layout table":   {Layouts: slices.Repeat(longest, wire.MaxLayoutTableBytes/wire.MaxLayoutBytes+1)},
 		"long layout":         {Layouts: [][]byte{make([]byte, wire.MaxLayoutBytes+1)}},
 		"many layouts":        {Layouts: make([][]byte, wire.MaxLayouts)},
 	} {

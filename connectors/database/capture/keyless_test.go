@@ -53,3 +53,19 @@ func TestDeferredDeletesKeepCounts(t *testing.T) {
 		}
 	}
 }
+
+func TestHashRowSeparatesColumns(t *testing.T) {
+	columns := []Column{
+		NewColumn(&bundled.CapturedColumn{Field: "a"}, 0, nil), NewColumn(&bundled.CapturedColumn{Field: "b"}, 1, nil),
+	}
+	seen := map[RowHash][][]byte{}
+	for _, row := range [][][]byte{
+		{nil, nil}, {{}, nil}, {nil, {}}, {{'x'}, nil}, {nil, {'x'}}, {{'x'}, {}}, {{'x', 'b', 0}, nil},
+	} {
+		hash, _ := HashRow(columns, AppendFields(nil, row))
+		if other, taken := seen[hash]; taken {
+			t.Errorf("%#v and %#v have the same hash", row, other)
+		}
+		seen[hash] = row
+	}
+}

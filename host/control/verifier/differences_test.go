@@ -19,6 +19,8 @@ func TestKeyPass(t *testing.T) {
 		"a a aa a - x": "{0 0 1 0} upsert",
 		"- - a - - x":  "{0 0 1 0} delete",
 		"a - a - - x":  "{0 1 0 0} none",
+		"a b a b - x":  "{0 0 0 1} none", // only the stored row is wrong
+		"aa - - - - x": "{0 2 0 0} none",
 		"a - b - - x":  "{0 1 0 0} none",
 		"- a a a - x":  "{0 0 1 0} none",
 		"b a a b - x":  "{0 0 0 0}", // in flight

@@ -185,6 +185,17 @@ func TestMirrorMigratesItsCopy(t *testing.T) {
 	}
 }
 
+// Without column IDs, b may be an unrelated column, whose values the view must not read as a.
+func TestGuessedRenameWaitsForItsReaders(t *testing.T) {
+	d := newMirrorDomain(t, shopMirror+"CREATE VIEW v AS SELECT sum(a) FROM shop_t",
+		sourceTable("", "t", "id BIGINT", "a BIGINT"))
+	d.tables[0] = sourceTable("", "t", "id BIGINT", "b BIGINT")
+	d.refreshAutomatically()
+	if got := d.columns("shop_t"); got != "id a" || len(d.state().Pending) != 1 {
+		t.Errorf("the columns are %s, and %v is pending", got, d.state().Pending)
+	}
+}
+
 func TestTextColumnsWaitForEmittersOfTheUser(t *testing.T) {
 	d := newMirrorDomain(t, shopMirror+"CREATE EMITTER e FROM shop_t TO STDOUT ENCODE JSON",
 		sourceTable("", "t", "id BIGINT", "a TIMESTAMP", "b DATE"))

@@ -4,6 +4,7 @@ package postgres
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -87,6 +88,24 @@ func TestVerifyEveryMarksTheTarget(t *testing.T) {
 	nodes.Contains(t, s.Refused("VERIFY MIRROR shop"), "while its domain runs")
 }
 
+func TestVerifyEverySkipsTablesThatAreNotDue(t *testing.T) {
+	t.Parallel()
+	m := newMirrored(t, "CREATE TABLE a (id int PRIMARY KEY)")
+	s := m.Serve().DialDomain("d")
+	m.Apply(m.program(strings.Replace(createMirror, ";", " VERIFY EVERY 24h; START;", 1)))
+	verifiedAt := regexp.MustCompile(`verified=2\S+`)
+	awaitVerified := func(tables int) (times []string) {
+		nodes.Poll(t, "all tables are verified", func() bool {
+			times = verifiedAt.FindAllString(s.Do("DESCRIBE MIRROR shop").Text, -1)
+			return len(times) == tables
+		})
+		return times
+	}
+	first := awaitVerified(1)[0]
+	m.source.query("CREATE TABLE b (id int PRIMARY KEY)")
+	nodes.Equal(t, awaitVerified(2)[0], first)
+}
+
 func TestMigrationLeavesNoStaleRows(t *testing.T) {
 	t.Parallel()
 	m := newMirrored(t, `CREATE TABLE t (id int PRIMARY KEY, name text, amount numeric(8,2));
@@ -116,7 +135,8 @@ func TestViewsCompareLikeTheSource(t *testing.T) {
 CREATE TABLE t (id int PRIMARY KEY, n numeric, took interval, level urgency, code char(3));
 INSERT INTO t VALUES (1, 9.5, '9 days', 'medium', 'a'), (2, 100, '10 days', 'high', 'ab'), (3, 9.50, '1 mon -2:00', 'low', ''),
   (4, -9.5, '-1 day +3:00', NULL, NULL), (5, -9.51, '1 year 2 mons', NULL, NULL), (6, -10, '240:00', NULL, NULL),
-  (7, 0, '0.5 s', NULL, NULL), (8, 1e-50, NULL, NULL, NULL), (9, 1e60, NULL, NULL, NULL), (10, 'NaN', NULL, NULL, NULL)`)
+  (7, 0, '0.5 s', NULL, NULL), (8, 1e-50, NULL, NULL, NULL), (9, 1e60, NULL, NULL, NULL), (10, 'NaN', NULL, NULL, NULL),
+  (11, '-Infinity', NULL, NULL, NULL), (12, 'Infinity', NULL, NULL, NULL)`)
 	queries := []string{
 		"SELECT id, rank() OVER (ORDER BY n) AS a, rank() OVER (ORDER BY took) AS b, rank() OVER (ORDER BY level) AS c FROM $t",
 		"SELECT id, level >= 'medium' AS a, code = 'a' AS b, n IN ('9.5', '0') AS c, took > '1 week' AS d FROM $t",
@@ -182,13 +202,16 @@ INSERT INTO t VALUES (1, 9.5, '9 days', 'medium', 'a'), (2, 100, '10 days', 'hig
 
 func TestPendingChangeMarksItsTable(t *testing.T) {
 	t.Parallel()
-	m := newMirrored(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
+	m := newMirrored(t, "CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
 	s := m.Serve().DialDomain("d")
 	m.Apply(m.program(createMirror + "CREATE VIEW v AS SELECT * FROM shop_t; START;"))
 	m.source.query("ALTER TABLE t ADD n int")
 	s.AwaitDescribed("TABLE shop_t", "a change of its source is pending")
+	nodes.Equal(t, strings.Contains(s.Do("DESCRIBE TABLE shop_a").Text, "is pending"), false)
 	s.Do("ALTER MIRROR shop REFRESH")
-	s.AwaitDescribed("MIRROR shop", "incomplete=no")
+	nodes.Poll(t, "both tables are complete", func() bool {
+		return strings.Count(s.Do("DESCRIBE MIRROR shop").Text, "incomplete=no") == 2
+	})
 }
 
 func TestVerifyUnderRowSecurity(t *testing.T) {

@@ -73,6 +73,7 @@ func TestTemporaryTablesArePrivate(t *testing.T) {
 	for _, sql := range []string{
 		"SELECT * FROM @", "INSERT INTO @ VALUES (2)", "DELETE FROM @", "TRUNCATE @", "SUBSCRIBE @", "ALTER TABLE @ RENAME n TO m",
 		"CREATE VIEW v AS SELECT * FROM @", "CREATE TEMP VIEW v AS SELECT * FROM @", "ALTER TABLE @ RENAME TO public.mine",
+		"EXPLAIN ANALYZE SELECT * FROM @",
 	} {
 		if _, err := other.Try(strings.ReplaceAll(sql, "@", name)); pgclient.State(err) != "0A000" {
 			t.Errorf("%s: got %v, want the state 0A000", sql, err)
@@ -156,4 +157,11 @@ func TestRecoveryFollowsTheMarker(t *testing.T) {
 		tables := observer.Run("SELECT left(tablename, 9) FROM pg_tables WHERE schemaname = 'public' ORDER BY 1")
 		nodes.Equal(t, strings.ReplaceAll(tables, "\n", ","), c.want)
 	}
+}
+
+func TestSearchPathStartsWithTheSchemaOfTheUser(t *testing.T) {
+	node, conn, _ := twoSessions(t)
+	user := node.Credentials().User
+	conn.Run(`CREATE SCHEMA "` + user + `"; CREATE TABLE t (n int)`)
+	conn.Expect("SELECT schemaname FROM pg_tables WHERE tablename = 't'", user)
 }

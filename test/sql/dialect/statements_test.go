@@ -90,4 +90,5 @@ func TestForeignKeysThatAreNotEnforced(t *testing.T) {
 	conn.Run("ALTER TABLE t ADD FOREIGN KEY (b) REFERENCES t (id) NOT ENFORCED, DROP CONSTRAINT t_a_fkey")
 	conn.Run("ALTER TABLE t RENAME b TO c; INSERT INTO t VALUES (1, 2, 3)")
 	nodes.Contains(t, conn.Run("SHOW CREATE TABLE t"), "t_b_fkey FOREIGN KEY (c) REFERENCES t (id) NOT ENFORCED")
+	nodes.Equal(t, strings.Count(conn.Run("SHOW CREATE TABLE t"), "REFERENCES"), 1)
 }

@@ -203,10 +203,19 @@ func TestInsensitiveKeyKeepsItsCollation(t *testing.T) {
 	m := newMirror(t, "mariadb", "mariadb")
 	m.tables = []string{"a"}
 	m.exec("CREATE TABLE a (code varchar(3) COLLATE latin1_swedish_ci PRIMARY KEY); INSERT INTO a VALUES ('DÉ'), ('x')")
+	m.exec("INSERT INTO a VALUES ('y')")
 	m.node.Do(m.definition(), "START;")
 	m.awaitCopies()
 	nodes.Equal(t, len(nodes.Must(m.target.read("a WHERE code = 'dé'"))), 1)
 	nodes.Contains(t, m.node.Do("CREATE VIEW v AS SELECT code FROM m_a WHERE code = 'x'").Text, "collation")
+
+	// A delete spares another spelling of its key.
+	m.target.exec("UPDATE a SET code = 'Y' WHERE code = 'y'")
+	m.exec("DELETE FROM a WHERE code = 'y'; INSERT INTO a VALUES ('z')")
+	targetHas := func(code string) bool { return len(nodes.Must(m.target.read("a WHERE code = '"+code+"'"))) == 1 }
+	nodes.Poll(t, "the insert is copied", func() bool { return targetHas("z") })
+	nodes.Equal(t, targetHas("Y"), true)
+	m.target.exec("DELETE FROM a WHERE code = 'Y'")
 
 	// A snapshot sends the new spellings before it deletes the old ones.
 	m.exec("SET sql_log_bin = 0; UPDATE a SET code = concat(lower(code), ' '); SET sql_log_bin = 1; ALTER TABLE a ADD n int")
@@ -230,12 +239,13 @@ func TestQueriesSortLikeMySQL(t *testing.T) {
 	t.Parallel()
 	m := newMirror(t, "mariadb", "mariadb")
 	m.tables = []string{"a"}
-	m.exec("CREATE TABLE a (id int PRIMARY KEY, e enum('z','it''s'), took time);" +
-		"INSERT INTO a VALUES (4701, 'z', '838:00'), (4702, 'it''s', '99:00'), (4703, NULL, '-01:30')")
+	m.exec("CREATE TABLE a (id int PRIMARY KEY, e enum('z','it''s'), took time, n decimal(60));" +
+		"INSERT INTO a VALUES (4701, 'z', '838:00', 10), (4702, 'it''s', '99:00', 9), (4703, NULL, '-01:30', 20)")
 	m.node.Do(m.definition(), "START;")
 	m.awaitCopies()
 	for clause, want := range map[string]string{
 		"ORDER BY e LIMIT 1": "4701", "WHERE e < 'z'": "4702", "ORDER BY took DESC LIMIT 1": "4701", "WHERE took < '-1:00'": "4703",
+		"ORDER BY n LIMIT 1": "4702",
 	} {
 		nodes.Contains(t, fmt.Sprint(m.node.Do("SELECT id FROM m_a "+clause)), want)
 	}

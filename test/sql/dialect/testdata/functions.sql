@@ -13,6 +13,7 @@ SELECT to_timestamp('5/4/23 3:04:05.6 pm -02', 'DD.MM.YY HH:MI:SS.MS AM TZH'), t
 !SELECT to_timestamp('2023 Jan 02', 'YYYY Mon MM')
 SELECT to_char(-1234.5, '9G999D99PR'), to_char(2.675::float8, 'S99.99')
 
+SELECT split_part('a,b,c', ',', n) FROM unnest(ARRAY[-4, -3, -1, 1, 3, 4]) n
 SELECT regexp_matches('a1.5 b2', '(\d+)(\.\d+)?', 'g')
 SELECT substring('<a><b>', '<.*?>'), regexp_replace('ab', 'b*', '-', 'g'), regexp_replace(E'a\na', '^a', 'x', 2, 0, 'n')
 SELECT regexp_count('banana', 'an'), regexp_instr('éanana', 'a(n)', 1, 2, 1, '', 1), regexp_substr('foo Bar', '(?i)\mb\w+')
