@@ -58,7 +58,8 @@ SELECT json_build_object('Schema', nspname, 'Name', relname, 'RowSecurity', row_
       'TypeModifier', base.modifier, 'Builtin', b.typnamespace = 'pg_catalog'::regnamespace,
       'TypeName', b.typname, 'Array', b.typinput = 'pg_catalog.array_in'::regproc, 'Dimensions', attndims,
       'Spelling', format_type(b.oid, base.modifier),
-      'Labels', (SELECT json_agg(enumlabel ORDER BY enumsortorder) FROM pg_catalog.pg_enum WHERE enumtypid = b.oid),
+      'Labels', (SELECT json_agg(enumlabel ORDER BY enumsortorder) FROM pg_catalog.pg_enum
+        WHERE enumtypid IN (b.oid, b.typelem)),
       'Nondeterministic', (SELECT NOT collisdeterministic FROM pg_catalog.pg_collation WHERE oid = attcollation),
       'Collation', (SELECT coalesce(nullif(collname::text, 'default'), (SELECT datcollate::text
           FROM pg_catalog.pg_database WHERE datname = current_database()))
@@ -210,6 +211,9 @@ func (d *describedTable) sourceTable(user string, whole bool) descriptor.SourceT
 	for _, c := range d.Columns {
 		column := descriptor.SourceColumn{Name: c.Name, Type: c.sqlType(), ID: strconv.Itoa(c.Number)}
 		column.Comparison, column.Labels = c.comparison(), c.Labels
+		if column.Comparison == descriptor.CompareOpaque { // one text has the whole array
+			column.Labels = nil
+		}
 		if c.Builtin { // a target may lack any other type
 			column.SourceType = c.Spelling
 		}
@@ -303,27 +307,31 @@ func (c describedColumn) sqlType() string {
 	return element
 }
 
-// opaqueTypes matches the names of types whose order is not that of their text. Arrays start with _.
-var opaqueTypes = regexp.MustCompile(`^(_numeric|_interval|_?(money|inet|cidr|timetz|oid|pg_lsn|\w+range))$`)
+// opaqueTypes matches the names of types whose order is not that of their text.
+var opaqueTypes = regexp.MustCompile(`^(money|inet|cidr|timetz|oid|pg_lsn|\w+range)$`)
 
 // comparison returns descriptor.SourceColumn.Comparison.
 func (c describedColumn) comparison() descriptor.Comparison {
 	locale, _, _ := strings.Cut(c.Collation, ".")
+	name := c.TypeName
+	if c.Array {
+		name = strings.TrimPrefix(name, "_")
+	}
 	switch {
-	case strings.HasPrefix(c.sqlType(), "VARCHAR") && opaqueTypes.MatchString(c.TypeName):
+	case !strings.HasPrefix(c.sqlType(), "VARCHAR"):
+	case opaqueTypes.MatchString(name), c.Array && c.sqlType() == "VARCHAR":
 		return descriptor.CompareOpaque
-	case c.Array, c.sqlType() != "VARCHAR":
 	case len(c.Labels) > 0:
 		return descriptor.CompareEnum
-	case c.BaseType == oidNumeric:
+	case c.Builtin && name == "numeric":
 		return descriptor.CompareNumber
-	case c.Builtin && c.TypeName == "uuid":
+	case c.Builtin && name == "uuid":
 		return descriptor.CompareUUID
-	case c.Builtin && (c.TypeName == "interval" || c.TypeName == "time"):
+	case c.Builtin && (name == "interval" || name == "time"):
 		return descriptor.CompareInterval
-	case c.Nondeterministic, c.TypeName == "citext":
+	case c.Nondeterministic, name == "citext":
 		return descriptor.CompareInsensitive
-	case c.BaseType == oidChar:
+	case c.Builtin && name == "bpchar":
 		return descriptor.ComparePadded
 	case !slices.Contains([]string{"", "C", "POSIX", "ucs_basic", "pg_c_utf8"}, locale):
 		return descriptor.CompareCollated

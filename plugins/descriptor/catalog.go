@@ -45,7 +45,8 @@ type SourceColumn struct {
 	SourceType string `json:"source_type,omitempty"`
 	// ID identifies the column within its table across renames. It is empty if the source has no such id.
 	ID string `json:"id,omitempty"`
-	// Comparison is set for a VARCHAR that the source does not compare byte by byte.
+	// Comparison is set for a VARCHAR that the source does not compare byte by byte. In a list, it
+	// applies to the elements.
 	Comparison Comparison `json:"comparison,omitempty"`
 	// Labels has the values of an enum, in ascending order. Without CompareEnum, only ORDER BY uses them.
 	Labels []string `json:"labels,omitempty"`

@@ -75,11 +75,12 @@ func (c *clause) addAggregate(call plan.Call) *plan.Expr {
 	}
 	return c.Aggregate(call, func(added *plan.Call) *plan.Expr {
 		if i := c.callIndex.find(c.calls, added, hashCall, sameCall); i >= 0 {
-			return plan.Read(c.calls[i].Result)
+			return c.sortedLikeSource(c.calls[i])
 		}
 		c.calls = append(c.calls, added)
 		c.aggregated = c.aggregated.With(added.Result)
-		return plan.Read(added.Result)
+		c.sourceTracer().traceCalls(added)
+		return c.sortedLikeSource(added)
 	})
 }
 

@@ -126,7 +126,9 @@ func (b *Binder) countJoin() {
 
 // define returns the definition of a new column that holds a value.
 func (b *Binder) define(name string, value *plan.Expr) plan.Definition {
-	return b.Define(name, typed(value))
+	definition := b.Define(name, typed(value))
+	b.sourceTracer().trace(definition)
+	return definition
 }
 
 // typed returns a string literal as a VARCHAR, and other values unchanged.

@@ -4,6 +4,7 @@ package bind
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -147,6 +148,11 @@ func (b *Binder) namedCall(function string, args []binding) *plan.Expr {
 func (c *clause) lambda(function string, others []*plan.Expr, e *ast.SQLExpr) *plan.Expr {
 	defer c.At(e.Span)()
 	return c.Lambda(function, others, len(e.Names), func(parameters []*plan.Expr) *plan.Expr {
+		if len(c.sourceColumns) > 0 && !strings.HasSuffix(function, "reduce") {
+			outer := c.sourceParameters
+			c.sourceParameters = c.sourceTracer().withParameter(parameters[0], others[0]).parameters
+			defer func() { c.sourceParameters = outer }()
+		}
 		body := c.in(c.name, c.allowed&^allowUnnest)
 		body.parameters = slices.Clone(c.parameters)
 		for i, name := range e.Names {

@@ -41,6 +41,7 @@ func replacePlaceholder(n, input plan.Node) plan.Node {
 
 // deferStep records a step for the columns of n. position is as in deferredStep.
 func (c *clause) deferStep(n plan.Node, position *plan.Column) {
+	c.tracePlan(n)
 	step := &deferredStep{node: n, reads: plan.OuterColumns(n), position: position}
 	for _, column := range c.List(c.Columns(n)) {
 		c.deferred[column] = step

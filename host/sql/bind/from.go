@@ -36,7 +36,9 @@ func (b *Binder) operand(item *ast.FromItem, around enclosing) *scope {
 		b.Fail(fault.SQLUnsupported, "a quoted path can replace a table only in `nervixd sql`",
 			"write CREATE TABLE name (columns) FROM FILE 'path' DECODE JSON")
 	case item.Call != nil:
-		return b.tableFunction(item, around)
+		s = b.tableFunction(item, around)
+		b.tracePlan(s.node)
+		return s
 	case item.Query != nil:
 		s = b.subquery(item.Query, around)
 	case item.Join != nil:
@@ -56,6 +58,7 @@ func (b *Binder) operand(item *ast.FromItem, around enclosing) *scope {
 	default:
 		s = b.namedTable(item.Name, around.with)
 	}
+	b.tracePlan(s.node)
 	b.rename(s, item.Alias.Text, item.Columns)
 	return s
 }

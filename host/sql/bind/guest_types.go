@@ -65,7 +65,7 @@ func (b guestTypes) fromLossless(value *plan.Expr, t plan.Type) *plan.Expr {
 }
 
 // withLambda calls a function of a list and a lambda of its elements.
-func (b guestTypes) withLambda(function string, list *plan.Expr, body func(*plan.Expr) *plan.Expr) *plan.Expr {
+func (b *Binder) withLambda(function string, list *plan.Expr, body func(*plan.Expr) *plan.Expr) *plan.Expr {
 	lambda := b.Lambda(function, []*plan.Expr{list}, 1, func(args []*plan.Expr) *plan.Expr { return body(args[0]) })
 	return b.Function(function, list, lambda)
 }

@@ -96,6 +96,7 @@ func (c *clause) windowFunction(e *ast.SQLExpr) *plan.Expr {
 			added.Result.Type.Sensitive = true
 		}
 		c.windowCalls = append(c.windowCalls, w)
+		c.sourceTracer().traceCalls(added)
 		c.windowed = c.windowed.With(added.Result)
 		return plan.Read(added.Result)
 	})

@@ -5,6 +5,7 @@ package bind
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/sql/plan"
@@ -19,7 +20,9 @@ type sourceComparer struct {
 	*Binder
 	// origins has the columns that hold the unchanged values of a source column with a Comparison.
 	origins map[*plan.Column]*descriptor.SourceColumn
-	warned  map[*descriptor.SourceColumn]bool
+	// parameters has the origins of the parameters of the enclosing lambdas, by plan.Expr.Int.
+	parameters map[int64]*descriptor.SourceColumn
+	warned     map[*descriptor.SourceColumn]bool
 	// lookupKeys has the key columns in a query that runs once. Their equality stays that of the text,
 	// because a lookup would otherwise scan the table.
 	lookupKeys map[*descriptor.SourceColumn]bool
@@ -66,22 +69,14 @@ func (c sourceComparer) rewriteNode(original plan.Node) plan.Node {
 		return original
 	}
 	defer c.At(original.Where())()
+	c.traceNode(original)
 	rewritten := plan.Mapper{Expr: c.rewriteExpr}.Map(original)
 
 	// The mapper has rewritten the operators. What remains are the comparisons that a node makes itself.
 	switch n := rewritten.(type) {
-	case *plan.Project:
-		c.trace(n.Columns)
-	case *plan.Share:
-		c.trace(n.Columns)
-	case *plan.Union:
-		c.traceUnion(n)
 	case *plan.SetOperation:
 		return c.rewriteSetOperation(n)
-	case *plan.Unnest:
-		c.origins[n.Item] = c.originOf(n.List)
 	case *plan.Aggregate:
-		c.trace(n.Keys)
 		c.rewriteCalls(n.Calls)
 		return c.rewriteGroups(n)
 	case *plan.TopN:
@@ -92,9 +87,6 @@ func (c sourceComparer) rewriteNode(original plan.Node) plan.Node {
 		c.rewriteOrder(n.Order)
 		c.rewriteCalls(n.Calls)
 	case *plan.Apply:
-		if n.Kind == plan.ApplyScalar {
-			c.origins[n.Result] = c.originOf(n.Values...)
-		}
 		for i := range n.Operands {
 			keys := c.keys(isOrdering(n.Op), n.Operands[i], n.Values[i])
 			n.Operands[i], n.Values[i] = keys[0], keys[1]
@@ -109,10 +101,10 @@ func isOrdering(op plan.Op) bool {
 
 // rewriteExpr rewrites an expression after its arguments.
 func (c sourceComparer) rewriteExpr(e *plan.Expr) *plan.Expr {
-	e = e.MapArgs(c.rewriteExpr)
+	e = c.rewriteArgs(e)
 	_, compares := e.Op.Mirror()
 	if !compares && e.Op != plan.OpIn && !isSelection(e) {
-		return e
+		return c.rewriteListCall(e)
 	}
 	defer c.At(e.Span)()
 	keys := c.keys(isOrdering(e.Op) || isSelection(e) && e.Text != "nullif", e.Args...)
@@ -129,7 +121,7 @@ func (c sourceComparer) rewriteExpr(e *plan.Expr) *plan.Expr {
 
 	// greatest and least return the first argument with the extreme key.
 	var arms []*plan.Expr
-	extreme, last := c.Function(e.Text, keys...), len(keys)-1
+	extreme, last := c.Function(strings.TrimPrefix(e.Text, "sql_nested_"), keys...), len(keys)-1
 	for i, key := range keys[:last] {
 		arms = append(arms, plan.Compare(plan.OpEq, key, extreme), e.Args[i])
 	}
@@ -143,7 +135,7 @@ func (c sourceComparer) rewriteExpr(e *plan.Expr) *plan.Expr {
 
 // isSelection reports whether e compares its arguments to choose its result.
 func isSelection(e *plan.Expr) bool {
-	return e.Op == plan.OpCall && len(e.Args) > 1 && (e.Text == "greatest" || e.Text == "least" || e.Text == "nullif")
+	return len(e.Args) > 1 && isKernel(e, "greatest", "least", "nullif", "sql_nested_greatest", "sql_nested_least")
 }
 
 // groupKey returns what to group by in place of a value. Within one column, only numbers and intervals
@@ -184,7 +176,6 @@ func (c sourceComparer) rewriteGroups(n *plan.Aggregate) plan.Node {
 // rewriteSetOperation turns EXCEPT or INTERSECT into groups if a value can have several spellings. Each
 // group knows the first and the last operand that has it.
 func (c sourceComparer) rewriteSetOperation(n *plan.SetOperation) plan.Node {
-	c.traceUnion(&n.Union)
 	at := slices.IndexFunc(plan.ReadAll(n.Columns), func(value *plan.Expr) bool { return c.groupKey(value) != value })
 	if at < 0 {
 		return n
@@ -243,26 +234,23 @@ func (c sourceComparer) rewriteCalls(calls []*plan.Call) {
 			if call.Distinct {
 				c.rewritePartition(call.Args)
 			}
-		case "first", "last", "any_value", "first_value", "last_value", "nth_value", "lag", "lead":
-			c.origins[call.Result] = c.originOf(call.Args[0])
 		case "arg_min", "arg_max":
-			c.origins[call.Result] = c.originOf(call.Args[0])
 			call.Args[1] = c.keys(true, call.Args[1])[0]
 		case "min", "max":
 			if len(call.Parameters) > 0 {
+				c.checkUnfollowed(call.Args, true)
 				continue
 			}
-			c.origins[call.Result] = c.originOf(call.Args[0])
 			key := c.keys(true, call.Args[0])[0]
 			if key != call.Args[0] {
 				call.Function, call.Args, call.Distinct = "arg_"+call.Function, append(call.Args, key), false
 			}
 		default:
-			if call.Distinct {
-				c.checkUnfollowed(call.Args, len(call.Order) > 0)
+			if slices.Contains(quantileCalls, call.Function) {
+				c.checkUnfollowed(call.Args, true)
 			}
-			if call.Result.Type.IsNested() {
-				c.origins[call.Result] = c.originOfNested(call.Args)
+			if call.Distinct {
+				c.checkUnfollowed(call.Args, len(call.Order) > 0 && !collectsList(call))
 			}
 		}
 	}

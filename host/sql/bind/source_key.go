@@ -16,8 +16,11 @@ import (
 
 // keys returns what to compare in place of some values. ordering is false for a test of equality.
 func (c sourceComparer) keys(ordering bool, values ...*plan.Expr) []*plan.Expr {
+	if areWrittenRows(values) {
+		return c.mapMembers(values, func(members []*plan.Expr) []*plan.Expr { return c.keys(ordering, members...) })
+	}
 	origin := c.originOf(values...)
-	if origin == nil || slices.ContainsFunc(values, func(x *plan.Expr) bool { return !x.Is(types.String) }) {
+	if origin == nil || slices.ContainsFunc(values, func(x *plan.Expr) bool { return !holdsText(x) }) {
 		c.checkUnfollowed(values, ordering)
 		return values
 	}
@@ -28,8 +31,12 @@ func (c sourceComparer) keys(ordering bool, values ...*plan.Expr) []*plan.Expr {
 		c.checkUnfollowed(values, ordering)
 	}
 	c.checkCollation(origin, ordering)
-	keys := slices.Clone(values)
-	for i, x := range values {
+	return c.keysLike(origin, ordering, values)
+}
+
+// keysLike returns the keys of texts, or of lists of them, under the comparison of origin.
+func (c sourceComparer) keysLike(origin *descriptor.SourceColumn, ordering bool, values []*plan.Expr) []*plan.Expr {
+	keyOf := func(x *plan.Expr) *plan.Expr {
 		switch kind := origin.Comparison; {
 		case kind == descriptor.CompareNumber:
 			x = c.numberKey(x)
@@ -42,10 +49,17 @@ func (c sourceComparer) keys(ordering bool, values ...*plan.Expr) []*plan.Expr {
 		case kind == descriptor.ComparePadded:
 			x = c.Function("rtrim", x, plan.String(" "))
 		default:
-			continue
+			return x
 		}
 		c.checkKeySize(x)
-		keys[i] = c.Fold(x)
+		return c.Fold(x)
+	}
+	keys := slices.Clone(values)
+	for i, x := range values {
+		keys[i] = c.mapElements(x, keyOf)
+	}
+	if values[0].Type.IsList() && len(keys) > 1 && keys[1].Type.IsList() && !slices.Equal(keys, values) {
+		return c.Unify(keys...)
 	}
 	return keys
 }
@@ -74,13 +88,17 @@ var comparisonOperators = []string{
 // typedSourceOperands lets an operator compare a source's number or interval, which is a VARCHAR, with
 // values that have such a type. It returns any other operands as they are.
 func (b *Binder) typedSourceOperands(op string, operands []*plan.Expr) []*plan.Expr {
-	if len(b.sourceColumns) == 0 || !slices.Contains(comparisonOperators, op) {
+	op, quantified := strings.CutPrefix(op, "any ")
+	if len(b.sourceColumns) == 0 || !slices.Contains(comparisonOperators, op) || quantified && !operands[1].Type.IsList() {
 		return operands
+	}
+	if areWrittenRows(operands) {
+		return b.mapMembers(operands, func(members []*plan.Expr) []*plan.Expr { return b.typedSourceOperands(op, members) })
 	}
 	var texts []*plan.Expr
 	var hasExact, hasFloat, hasInterval bool
 	for _, x := range operands {
-		switch scalar := x.Type.Scalar; {
+		switch scalar := x.Type.Leaf(); {
 		case scalar == types.String:
 			texts = append(texts, x)
 		case x.Op != plan.OpNull:
@@ -89,24 +107,34 @@ func (b *Binder) typedSourceOperands(op string, operands []*plan.Expr) []*plan.E
 			hasInterval = hasInterval || scalar == types.Interval
 		}
 	}
-	c := sourceComparer{Binder: b, origins: b.sourceColumns}
+	c := b.sourceTracer()
 	origin := c.originOf(texts...)
 	if origin == nil {
 		return operands
 	}
 
-	converted := slices.Clone(operands)
-	for i, x := range operands {
+	// ANY becomes a lambda, in which the elements of a constant list no longer count as constants.
+	// A query that runs once keeps its equality, which may look up a key.
+	mayLookUp := op == "=" && b.env.AdHoc != nil
+	if quantified && len(texts) == len(operands) && !isText(origin) && !mayLookUp {
+		return c.keysLike(origin, slices.Contains([]string{"<", "<=", ">", ">="}, op), operands)
+	}
+
+	convert := func(x *plan.Expr) *plan.Expr {
 		switch kind := origin.Comparison; {
 		case kind == descriptor.CompareNumber && hasFloat:
-			converted[i] = b.Cast(x, plan.TypeOf(types.F64))
+			x = b.Cast(x, plan.TypeOf(types.F64))
 		case kind == descriptor.CompareNumber && hasExact:
-			converted[i] = c.numberKey(b.Cast(x, plan.TypeOf(types.String)))
+			x = c.numberKey(b.Cast(x, plan.TypeOf(types.String)))
 		case kind == descriptor.CompareInterval && hasInterval && x.Is(types.String):
-			converted[i] = c.intervalKey(x)
+			x = c.intervalKey(x)
 		}
-		b.checkKeySize(converted[i])
-		converted[i] = b.Fold(converted[i])
+		b.checkKeySize(x)
+		return b.Fold(x)
+	}
+	converted := slices.Clone(operands)
+	for i, x := range operands {
+		converted[i] = b.mapElements(x, convert)
 	}
 	return converted
 }
@@ -194,7 +222,7 @@ func (c sourceComparer) checkUnfollowed(values []*plan.Expr, ordering bool) {
 		origin := c.originOf(value)
 		if origin != nil && !isText(origin) && (ordering || origin.Labels == nil) {
 			c.warnOfText(origin)
-		} else if value.Type.IsNested() {
+		} else if value.Type.IsNested() && !isKernel(value, "sql_list_transform") {
 			c.checkUnfollowed(value.Args, ordering)
 		}
 	}

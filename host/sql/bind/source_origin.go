@@ -15,7 +15,25 @@ import (
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// The origin of a value is the source column whose descriptor.Comparison applies to it.
+// The origin of a value is the source column whose descriptor.Comparison applies to it. That of a list
+// applies to its elements.
+
+// sourceTracer returns a comparer that knows the origins of what has been bound so far. Casts and
+// operators need them before the plan is complete.
+func (b *Binder) sourceTracer() sourceComparer {
+	return sourceComparer{Binder: b, origins: b.sourceColumns, parameters: b.sourceParameters}
+}
+
+// tracePlan adds the columns of a part of the plan to b.sourceColumns.
+func (b *Binder) tracePlan(root plan.Node) {
+	if len(b.sourceColumns) == 0 {
+		return
+	}
+	plan.Transform(root, func(n plan.Node) plan.Node {
+		b.sourceTracer().traceNode(n)
+		return n
+	})
+}
 
 // traceScan adds the columns of a scan to b.sourceColumns.
 func (b *Binder) traceScan(scan *plan.Scan) {
@@ -58,6 +76,10 @@ func tableSources(table *ast.CreateTable) (sources []*descriptor.SourceColumn) {
 		}
 		if sources == nil {
 			sources = make([]*descriptor.SourceColumn, len(table.Columns))
+		}
+		isList := table.Columns[at].Type.Elem != nil
+		if isList != strings.HasSuffix(source.Type, "[]") { // it is declared otherwise
+			source = &descriptor.SourceColumn{Name: source.Name, Comparison: descriptor.CompareOpaque}
 		}
 		sources[at] = source
 	}
@@ -124,7 +146,54 @@ func (c sourceComparer) adoptScan(scan *plan.Scan) {
 	}
 }
 
-func (c sourceComparer) trace(definitions []plan.Definition) {
+// traceNode records the origins of the columns that a node defines, given those of its inputs.
+func (c sourceComparer) traceNode(node plan.Node) {
+	switch n := node.(type) {
+	case *plan.Scan:
+		c.traceScan(n)
+	case *plan.Project:
+		c.trace(n.Columns...)
+	case *plan.Share:
+		c.trace(n.Columns...)
+	case *plan.Union:
+		c.traceUnion(n)
+	case *plan.SetOperation:
+		c.traceUnion(&n.Union)
+	case *plan.Unnest:
+		c.origins[n.Item] = c.originOf(n.List)
+	case *plan.Aggregate:
+		c.trace(n.Keys...)
+		c.traceCalls(n.Calls...)
+	case *plan.Over:
+		c.traceCalls(n.Calls...)
+	case *plan.Apply:
+		if n.Kind == plan.ApplyScalar {
+			c.origins[n.Result] = c.originOf(n.Values...)
+		}
+	}
+}
+
+// selectingCalls are the aggregates and window functions that return values of their first argument.
+var selectingCalls = []string{
+	"first", "last", "any_value", "first_value", "last_value", "nth_value", "lag", "lead", "arg_min", "arg_max", "min", "max",
+}
+
+func (c sourceComparer) traceCalls(calls ...*plan.Call) {
+	for _, call := range calls {
+		switch {
+		case len(c.origins) == 0:
+		case collectsList(call), slices.Contains(selectingCalls, call.Function):
+			c.origins[call.Result] = c.originOf(call.Args[0])
+		case call.Result.Type.IsNested():
+			c.origins[call.Result] = c.opaqueOrigin(call.Args)
+		}
+	}
+}
+
+func (c sourceComparer) trace(definitions ...plan.Definition) {
+	if len(c.origins) == 0 {
+		return
+	}
 	for _, d := range definitions {
 		c.origins[d.Column] = c.originOf(d.Value)
 	}
@@ -146,7 +215,7 @@ func (c sourceComparer) originOf(values ...*plan.Expr) (origin *descriptor.Sourc
 	mixed := false
 	for _, value := range values {
 		switch own := c.ownOrigin(value); {
-		case value.Op == plan.OpLiteral, value.Op == plan.OpNull, value.Op == plan.OpArgument:
+		case isWrittenConstant(value):
 		case own == nil:
 			mixed = true
 		case own.Comparison == descriptor.ComparePadded, own.Comparison == descriptor.CompareInsensitive:
@@ -168,9 +237,11 @@ func (c sourceComparer) ownOrigin(e *plan.Expr) *descriptor.SourceColumn {
 	switch {
 	case e.Op == plan.OpColumn:
 		return c.origins[e.Column]
-	case e.Type.IsNested():
-		return c.originOfNested(e.Args)
-	case !e.Is(types.String):
+	case e.Op == plan.OpParameter:
+		return c.parameters[e.Int]
+	case !holdsText(e) && e.Type.IsNested():
+		return c.opaqueOrigin(e.Args)
+	case !holdsText(e):
 	case e.Op == plan.OpCoalesce, isSelection(e):
 		return c.originOfChoice(e.Args)
 	case e.Op == plan.OpCase:
@@ -179,17 +250,22 @@ func (c sourceComparer) ownOrigin(e *plan.Expr) *descriptor.SourceColumn {
 			results = append(results, arm[len(arm)-1])
 		}
 		return c.originOfChoice(results)
-	case len(e.Args) > 0 && e.Args[0].Type.IsNested(): // an element, or a text that has several
-		if list := c.ownOrigin(e.Args[0]); list != nil && list.Comparison == descriptor.CompareOpaque {
-			return list
-		}
+	case isKernel(e, "sql_list_transform", "sql_let"):
+		lambda := e.Args[1]
+		return c.withParameter(lambda.Args[0], e.Args[0]).ownOrigin(lambda.Args[len(lambda.Args)-1])
+	case isKernel(e, "vec", "sql_list", "sql_list_concat"):
+		return c.originOfElements(e.Args)
+	case selectsElements(e):
+		return c.ownOrigin(e.Args[0])
+	case e.Type.IsNested(), len(e.Args) > 0 && e.Args[0].Type.IsNested():
+		return c.opaqueOrigin(e.Args)
 	}
 	return nil
 }
 
-// originOfNested returns the origin of a list or struct that is built from some values. Its elements
-// are compared as text, with a warning.
-func (c sourceComparer) originOfNested(values []*plan.Expr) *descriptor.SourceColumn {
+// opaqueOrigin returns the origin of a value, such as a struct, that is built from others in a way
+// that is not traced. It is compared as text, with a warning.
+func (c sourceComparer) opaqueOrigin(values []*plan.Expr) *descriptor.SourceColumn {
 	for _, value := range values {
 		origin := c.ownOrigin(value)
 		if origin != nil && (!isText(origin) || origin.Comparison == descriptor.CompareOpaque) {
@@ -202,14 +278,14 @@ func (c sourceComparer) originOfNested(values []*plan.Expr) *descriptor.SourceCo
 // withoutOrigin makes the result of a cast compare as text. A source's number, interval or enum is a
 // VARCHAR already, so the cast alone would leave no trace in the plan.
 func (b *Binder) withoutOrigin(value *plan.Expr) *plan.Expr {
-	if len(b.sourceColumns) == 0 || !value.Is(types.String) {
+	if len(b.sourceColumns) == 0 || !holdsText(value) {
 		return value
 	}
-	origin := sourceComparer{Binder: b, origins: b.sourceColumns}.ownOrigin(value)
+	origin := b.sourceTracer().ownOrigin(value)
 	if origin == nil || isText(origin) {
 		return value
 	}
-	return b.Operator("||", value, plan.String(""))
+	return b.mapElements(value, func(x *plan.Expr) *plan.Expr { return b.Operator("||", x, plan.String("")) })
 }
 
 // originOfChoice returns the origin of a value that is one of several. With a constant that the source's
@@ -222,7 +298,7 @@ func (c sourceComparer) originOfChoice(values []*plan.Expr) *descriptor.SourceCo
 	if isText(origin) && origin.Labels != nil { // MySQL sorts only the column itself by its labels
 		return &descriptor.SourceColumn{Name: origin.Name, Comparison: origin.Comparison}
 	}
-	for _, value := range values {
+	for _, value := range writtenElements(values) {
 		isValid := slices.Contains(origin.Labels, value.Text) ||
 			origin.Labels == nil && strings.ContainsAny(value.Text, "0123456789")
 		if value.Op == plan.OpLiteral && !isText(origin) && !isValid {

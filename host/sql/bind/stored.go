@@ -36,9 +36,10 @@ type storedObjects struct {
 	typeNames map[*plan.Column][]string
 	// origins has the scanned columns that a table declares.
 	origins map[*plan.Column]sqlapi.Origin
-	// sourceColumns has the scanned columns of sourceComparer.origins. sourcesByView caches viewSources.
-	sourceColumns map[*plan.Column]*descriptor.SourceColumn
-	sourcesByView map[ident.Name][]*descriptor.SourceColumn
+	// sourceColumns and sourceParameters belong to sourceTracer. sourcesByView caches viewSources.
+	sourceParameters map[int64]*descriptor.SourceColumn
+	sourceColumns    map[*plan.Column]*descriptor.SourceColumn
+	sourcesByView    map[ident.Name][]*descriptor.SourceColumn
 }
 
 // A storedRelay is a source with the name and the type that a query sees for each field.

@@ -166,11 +166,8 @@ INSERT INTO t VALUES (1, 9.5, '9 days', 'medium', 'a'), (2, 100, '10 days', 'hig
 	nodes.Contains(t, s.Refused("CREATE VIEW w AS SELECT id FROM shop_t WHERE level > 'top'"), "no label 'top'")
 
 	for i, query := range []string{
-		"SELECT id FROM shop_t WHERE (n, id) > ('5', 0)",
-		"SELECT max(x) AS a FROM shop_t, unnest(ARRAY[n, n]) AS z(x)",
-		"SELECT max(x) AS a FROM (SELECT (array_agg(n))[1] AS x FROM shop_t GROUP BY id) AS y",
+		"SELECT max(x.n) AS a FROM (SELECT {'n': n} AS x FROM shop_t) AS y",
 		"SELECT array_agg(DISTINCT n) AS a FROM shop_t",
-		"SELECT array_agg(DISTINCT level ORDER BY level) AS a FROM shop_t",
 	} {
 		nodes.Contains(t, s.Do(fmt.Sprintf("CREATE VIEW warned%d AS %s", i, query)).Text, "compares its text")
 	}
