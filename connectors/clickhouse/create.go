@@ -3,6 +3,7 @@
 package clickhouse
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -73,7 +74,23 @@ func (s *sink) checkScale(c sinkrows.Column, storedType string) error {
 }
 
 func (s *sink) createTable(ctx context.Context) error {
-	statement := s.createStatement()
+	if s.wanted.OldCopy == "" {
+		return s.createWithLayout(ctx, tableLayout{})
+	}
+	layout, err := s.readOldLayout(ctx)
+	if err != nil {
+		return err
+	}
+	err = s.createWithLayout(ctx, layout)
+	if _, refused := errors.AsType[*exception](err); refused && layout.partitioning != "" {
+		layout.partitioning = "" // it may not suit the new type of the key
+		return s.createWithLayout(ctx, layout)
+	}
+	return err
+}
+
+func (s *sink) createWithLayout(ctx context.Context, layout tableLayout) error {
+	statement := s.createStatement(layout)
 	err := s.define(ctx, statement+durabilitySettings)
 	if isException(err, "UNKNOWN_DATABASE") {
 		if err := s.define(ctx, "CREATE DATABASE IF NOT EXISTS "+quoteName(s.database)); err != nil {
@@ -88,10 +105,10 @@ func (s *sink) createTable(ctx context.Context) error {
 }
 
 // createStatement ends with a SETTINGS clause.
-func (s *sink) createStatement() string {
+func (s *sink) createStatement(layout tableLayout) string {
 	var columns, key []string
 	for _, c := range s.schema.Columns {
-		columns = append(columns, quoteName(c.Name)+" "+createdType(c.Type, c.Nullable))
+		columns = append(columns, quoteName(c.Name)+" "+cmp.Or(layout.types[c.Name], createdType(c.Type, c.Nullable)))
 	}
 	addColumn := func(name, definition string) string {
 		for s.schema.Index(name) >= 0 {
@@ -115,6 +132,9 @@ func (s *sink) createStatement() string {
 			order = "(" + strings.Join(key, ", ") + ")"
 		}
 		engine = fmt.Sprintf("ReplacingMergeTree(%s, %s) ORDER BY %s", version, deleted, order)
+	}
+	if layout.partitioning != "" {
+		engine += " PARTITION BY " + layout.partitioning
 	}
 	return fmt.Sprintf("CREATE TABLE IF NOT EXISTS %s (%s) ENGINE = %s SETTINGS allow_nullable_key = 1",
 		s.quotedTable(), strings.Join(columns, ", "), engine)

@@ -47,7 +47,7 @@ type sink struct {
 	client          *client
 	schema          *sinkrows.Schema
 	database, table string
-	addsColumns     bool // CREATE IF MISSING
+	wanted          *descriptor.TargetTable // nil without CREATE IF MISSING
 
 	plan        *plan // nil after an error
 	planExpires osclock.Deadline
@@ -98,16 +98,16 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 	if err := s.setTable(r.Options["table"]); err != nil {
 		return err
 	}
-	s.addsColumns = r.Target != nil
+	s.wanted = r.Target
 	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	if err := database.Swap(ctx, swapper{s}, r); err != nil {
 		return s.failure(err)
 	}
-	if err := s.refreshPlan(ctx, s.addsColumns && r.Target.MayCreate); err != nil {
+	if err := s.refreshPlan(ctx, s.wanted != nil && r.Target.MayCreate); err != nil {
 		return s.failure(err)
 	}
-	return s.failure(database.CopyIndexes(ctx, swapper{s}, r))
+	return s.failure(database.CopyDefinitions(ctx, swapper{s}, r))
 }
 
 // setTable sets s.database and s.table. Its error is definitive.

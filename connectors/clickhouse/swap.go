@@ -5,7 +5,7 @@ package clickhouse
 import (
 	"context"
 	"fmt"
-	"regexp"
+	"slices"
 
 	"github.com/nervix-go/nervix/connectors/database"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -22,7 +22,8 @@ func (s swapper) qualified(table string) string {
 func (s swapper) Inspect(ctx context.Context, table string) (database.TableFacts, error) {
 	found, err := query[database.TableFacts](ctx, s.client, fmt.Sprintf(`SELECT
   (SELECT groupArray(name) FROM system.columns
-    WHERE database = %[1]s AND table = %[2]s AND name NOT IN ('_version', '_deleted')) AS Columns,
+    WHERE database = %[1]s AND table = %[2]s AND name NOT IN ('_version', '_deleted')
+      AND default_kind NOT IN ('MATERIALIZED', 'ALIAS')) AS Columns,
   dependencies_table AS Dependents
 FROM system.tables WHERE database = %[1]s AND name = %[2]s`, quoteText(s.database), quoteText(table)))
 	if len(found) == 0 {
@@ -31,20 +32,58 @@ FROM system.tables WHERE database = %[1]s AND name = %[2]s`, quoteText(s.databas
 	return found[0], err
 }
 
-// indexClause matches only the first line of a projection. The server refuses that, as it would by
-// default for a ReplacingMergeTree, so the old copy is kept.
-var indexClause = regexp.MustCompile(`(?m)^    ((?:INDEX|CONSTRAINT|PROJECTION) .*?),?$`)
-
-func (s swapper) MissingIndexes(ctx context.Context, table, newName string) ([]string, error) {
-	var definitions []string
-	for _, name := range []string{newName, table} {
-		text, err := s.client.post(ctx, []byte("SHOW CREATE TABLE "+s.qualified(name)+" FORMAT TSVRaw"), nil)
-		if err != nil {
-			return nil, err
-		}
-		definitions = append(definitions, string(text))
+func (s swapper) readDefinition(ctx context.Context, table string) (tableDefinition, error) {
+	text, err := s.client.post(ctx, []byte("SHOW CREATE TABLE "+s.qualified(table)+" FORMAT TSVRaw"), nil)
+	if err != nil {
+		return tableDefinition{}, err
 	}
-	return database.MissingClauses(s.qualified(newName), definitions[0], definitions[1], indexClause), nil
+	other := sink{client: s.client, database: s.database, table: table}
+	columns, err := other.readColumns(ctx)
+	return tableDefinition{s.qualified(table), string(text), columns}, err
+}
+
+func (s swapper) MissingDefinitions(ctx context.Context, table, newName string) ([]string, error) {
+	old, err := s.readDefinition(ctx, table)
+	if err != nil {
+		return nil, err
+	}
+	current, err := s.readDefinition(ctx, newName)
+	if err != nil {
+		return nil, err
+	}
+	return current.missing(old), nil
+}
+
+// tableLayout is what a replacement must get from the old copy at its creation, because ALTER cannot add it.
+type tableLayout struct {
+	partitioning string
+	// types has those of database.UnchangedColumns.
+	types map[string]string
+}
+
+// readOldLayout omits a partitioning that reads a column outside the new key; see checkKey.
+func (s *sink) readOldLayout(ctx context.Context) (layout tableLayout, _ error) {
+	columns, err := query[struct {
+		Name, Type, Partitioning string
+		Partitions               bool
+	}](ctx, s.client, fmt.Sprintf(`SELECT name AS Name, type AS Type, toBool(is_in_partition_key) AS Partitions,
+  (SELECT any(partition_key) FROM system.tables WHERE database = %[1]s AND name = %[2]s) AS Partitioning
+FROM system.columns WHERE database = %[1]s AND table = %[2]s`, quoteText(s.database), quoteText(s.wanted.OldCopy)))
+	if len(columns) == 0 {
+		return layout, err
+	}
+	layout = tableLayout{columns[0].Partitioning, map[string]string{}}
+	unchanged := database.UnchangedColumns(s.wanted)
+	for _, c := range columns {
+		at := s.schema.Index(c.Name)
+		if c.Partitions && (at < 0 || !s.schema.Columns[at].InKey) {
+			layout.partitioning = ""
+		}
+		if slices.Contains(unchanged, c.Name) {
+			layout.types[c.Name] = c.Type
+		}
+	}
+	return layout, nil
 }
 
 func (s swapper) Define(ctx context.Context, statement string) error { return s.define(ctx, statement) }

@@ -67,7 +67,7 @@ func (s *sink) loadPlan(ctx context.Context, mayCreate bool) (*plan, error) {
 		return nil, err
 	}
 	columns, err := s.readColumns(ctx)
-	if err == nil && s.addsColumns {
+	if err == nil && s.wanted != nil {
 		columns, err = s.createMissing(ctx, columns, mayCreate)
 	}
 	if err != nil {

@@ -17,20 +17,22 @@ import (
 
 // TableFacts is what decides whether a copy can be replaced and dropped.
 type TableFacts struct {
-	// Columns is empty if the table does not exist. It omits those that the sink adds itself.
+	// Columns is empty if the table does not exist. It omits those that the sink adds itself, and
+	// generated ones.
 	Columns []string
 	// Dependents names the objects that would stay with the table if it were renamed, such as triggers.
 	Dependents []string
-	// HasOwnLayout means that the table has partitioning or inheritance that MissingIndexes omits.
-	HasOwnLayout bool
+	// Uncopied names the properties of the table that MissingDefinitions cannot express.
+	Uncopied []string
 }
 
 // Swapper runs the statements of Swap. Names are unquoted, and in the schema of the sink's table.
 type Swapper interface {
 	Inspect(ctx context.Context, table string) (TableFacts, error)
-	// MissingIndexes returns a statement for each index or constraint that table has beside its key, and
-	// that newName lacks. Define runs one.
-	MissingIndexes(ctx context.Context, table, newName string) ([]string, error)
+	// MissingDefinitions returns a statement for each part of the definition of table that newName
+	// lacks: indexes beside the key, constraints, generated columns, and the options of the table and
+	// its columns. Define runs one.
+	MissingDefinitions(ctx context.Context, table, newName string) ([]string, error)
 	Define(ctx context.Context, statement string) error
 	// Replace renames table to oldName, unless that is empty, and newName to table. It returns
 	// ErrTableInUse instead of making readers wait.
@@ -39,20 +41,20 @@ type Swapper interface {
 	Drop(ctx context.Context, table string) error
 }
 
-// CopyIndexes creates the old table's indexes and constraints on its replacement. It runs before the
+// CopyDefinitions gives a replacement the definition of the old table. It runs before the
 // replacement is filled, because indexing an empty table is fast. It skips any definition that the
 // server rejects, such as an index on a dropped column; Swap then keeps the old table.
-func CopyIndexes(ctx context.Context, s Swapper, r sdk.SinkRequest) error {
+func CopyDefinitions(ctx context.Context, s Swapper, r sdk.SinkRequest) error {
 	if r.Target == nil || r.Target.OldCopy == "" || !r.Target.MayCreate {
 		return nil
 	}
 	return defineMissing(ctx, s, r.Target.OldCopy, r.Target.Replacement.NewName(r.Target.OldCopy), false)
 }
 
-// defineMissing runs the statements of MissingIndexes that are due before or after newName is filled.
+// defineMissing runs the statements of MissingDefinitions that are due before or after newName is filled.
 // A NOT VALID constraint comes after, because existing rows may violate it.
 func defineMissing(ctx context.Context, s Swapper, table, newName string, filled bool) error {
-	statements, _ := s.MissingIndexes(ctx, table, newName) // replace keeps the old table if this fails
+	statements, _ := s.MissingDefinitions(ctx, table, newName) // replace keeps the old table if this fails
 	for _, statement := range statements {
 		if strings.HasSuffix(statement, " NOT VALID") != filled {
 			continue
@@ -62,6 +64,16 @@ func defineMissing(ctx context.Context, s Swapper, table, newName string, filled
 		}
 	}
 	return ctx.Err()
+}
+
+// UnchangedColumns returns the columns of a replacement that get their types from the old copy.
+func UnchangedColumns(t *descriptor.TargetTable) (names []string) {
+	for _, c := range t.Columns {
+		if len(c.FormerTypes) == 0 && slices.Contains(t.Replacement.UnchangedColumns, c.Name) {
+			names = append(names, c.Name)
+		}
+	}
+	return names
 }
 
 // MissingClauses returns the statements that add to a table what only an old one has. definition is
@@ -91,10 +103,17 @@ func Swap(ctx context.Context, s Swapper, r sdk.SinkRequest) error {
 		return err
 	}
 	kept, err := s.Inspect(ctx, replacement.OldName(table))
-	if len(kept.Columns) > 0 {
-		r.Warnings.Set("old copy", fmt.Sprintf("the former copy of %q is kept as %q, because it may have your own "+
-			"rows, columns or indexes; move what you need to the new copy, and drop it", table, replacement.OldName(table)))
+	if len(kept.Columns) == 0 {
+		return err
 	}
+	warning := fmt.Sprintf("the former copy of %q is kept as %q, because it may have rows, columns or definitions "+
+		"that the new copy lacks; move what you need, and drop it", table, replacement.OldName(table))
+	missing, _ := s.MissingDefinitions(ctx, replacement.OldName(table), table) // they only add detail
+	missing = append(kept.Uncopied, missing...)
+	if len(missing) > 0 {
+		warning += fmt.Sprintf("; not applied: %.500s", strings.Join(missing, "; "))
+	}
+	r.Warnings.Set("old copy", warning)
 	return err
 }
 
@@ -114,15 +133,15 @@ func replace(ctx context.Context, s Swapper, table string, r descriptor.Replacem
 	if err := defineMissing(ctx, s, table, r.NewName(table), true); err != nil {
 		return err
 	}
-	missing, err := s.MissingIndexes(ctx, table, r.NewName(table))
-	hasOwnIndexes := len(missing) > 0 || err != nil
+	missing, err := s.MissingDefinitions(ctx, table, r.NewName(table))
+	lacksDefinitions := len(missing) > 0 || err != nil
 	if err := s.Replace(ctx, table, oldName, r.NewName(table)); err != nil {
 		return err
 	}
 
 	// The copy works without these drops, and Swap warns of an old one that stays.
 	isForeign := func(column string) bool { return !slices.Contains(r.OwnedColumns, column) }
-	if oldName != "" && !hasOwnIndexes && !old.HasOwnLayout && !slices.ContainsFunc(old.Columns, isForeign) {
+	if oldName != "" && !lacksDefinitions && len(old.Uncopied) == 0 && !slices.ContainsFunc(old.Columns, isForeign) {
 		_ = s.Drop(ctx, oldName)
 	}
 	for _, id := range r.Abandoned {

@@ -77,7 +77,10 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 			if err := s.prepareTable(c); err != nil {
 				return err
 			}
-			return database.CopyIndexes(ctx, swapper{&s.target, c}, r)
+			if r.Target != nil && r.Target.OldCopy != "" { // the columns may change now
+				s.expires = osclock.After(0)
+			}
+			return database.CopyDefinitions(ctx, swapper{&s.target, c}, r)
 		})
 	})
 }

@@ -3,9 +3,9 @@
 package mysql
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"regexp"
 
 	"github.com/nervix-go/nervix/connectors/database"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -25,7 +25,15 @@ func (s swapper) Inspect(_ context.Context, table string) (facts database.TableF
 	if found == nil {
 		return facts, err
 	}
-	facts.Columns = found.columnNames()
+	definition, err := s.readDefinition(table)
+	if err != nil {
+		return facts, err
+	}
+	for _, c := range found.columns {
+		if !definition.options(c.name).generated {
+			facts.Columns = append(facts.Columns, c.name)
+		}
+	}
 	rows, err := s.session.query(2, `SELECT 'trigger', trigger_name FROM information_schema.triggers
   WHERE event_object_schema = ? AND event_object_table = ?
 UNION SELECT 'foreign key', constraint_name FROM information_schema.key_column_usage
@@ -36,36 +44,28 @@ UNION SELECT 'foreign key', constraint_name FROM information_schema.key_column_u
 	return facts, err
 }
 
-// indexClause omits the name of a constraint, which must be unique in the database. It does not match
-// a unique index: the sink allows only those that follow from the old key.
-var indexClause = regexp.MustCompile("(?m)^  (?:CONSTRAINT `.*?` )?((?:KEY|FULLTEXT|SPATIAL|FOREIGN|CHECK) .*?),?$")
-
-var (
-	// columnCheck matches a CHECK in the definition of a MariaDB column, outside its quoted texts.
-	columnCheck = regexp.MustCompile("(?m)^  `(?:[^'\n]|'[^'\n]*')*? (CHECK \\(.*\\)),?$")
-	// jsonCheck matches the CHECK that is part of MariaDB's type JSON, and so must not outlast that type.
-	jsonCheck       = regexp.MustCompile("(?m)^(  `.*) CHECK \\(json_valid\\(`[^`]*`\\)\\)")
-	partitionClause = regexp.MustCompile(`(?s)\n(?:/\*!\d+)? PARTITION BY .*`)
-)
-
-func (s swapper) MissingIndexes(_ context.Context, table, newName string) ([]string, error) {
-	var definitions []string
-	for _, name := range []string{newName, table} {
-		row, err := s.session.queryRow(2, "SHOW CREATE TABLE "+s.qualified(name).String())
-		if err != nil {
-			return nil, err
-		}
-		definitions = append(definitions, row[1])
+func (s swapper) readDefinition(table string) (tableDefinition, error) {
+	found, err := s.session.readTable(s.qualified(table))
+	if err != nil || found == nil {
+		return tableDefinition{}, cmp.Or(err, sdk.MissingTarget(table))
 	}
-	name := s.qualified(newName).String()
-	current, old := definitions[0], jsonCheck.ReplaceAllString(definitions[1], "$1")
-	statements := database.MissingClauses(name, current, old, indexClause)
-	statements = append(statements, database.MissingClauses(name, current, old, columnCheck)...)
-	partitioning := partitionClause.FindString(old)
-	if partitioning != "" && !partitionClause.MatchString(current) {
-		statements = append(statements, "ALTER TABLE "+name+partitioning)
+	row, err := s.session.queryRow(2, "SHOW CREATE TABLE "+s.qualified(table).String())
+	if err != nil {
+		return tableDefinition{}, err
 	}
-	return statements, nil
+	return tableDefinition{found, row[1]}, nil
+}
+
+func (s swapper) MissingDefinitions(_ context.Context, table, newName string) ([]string, error) {
+	old, err := s.readDefinition(table)
+	if err != nil {
+		return nil, err
+	}
+	current, err := s.readDefinition(newName)
+	if err != nil {
+		return nil, err
+	}
+	return current.missing(old, database.UnchangedColumns(s.target.wanted)), nil
 }
 
 func (s swapper) Define(_ context.Context, statement string) error {

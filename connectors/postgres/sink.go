@@ -131,13 +131,13 @@ func (s *sink) prepareTable(ctx context.Context, r sdk.SinkRequest) error {
 	}
 	err := s.pool.Use(ctx, s.connect, func(conn *pgconn.PgConn) error {
 		if r.Target != nil {
-			if err := database.Swap(ctx, swapper{conn}, r); err != nil {
+			if err := database.Swap(ctx, swapper{conn, r.Target}, r); err != nil {
 				return err
 			}
 			if err := createMissing(ctx, conn, r); err != nil {
 				return err
 			}
-			if err := database.CopyIndexes(ctx, swapper{conn}, r); err != nil {
+			if err := database.CopyDefinitions(ctx, swapper{conn, r.Target}, r); err != nil {
 				return err
 			}
 		}

@@ -89,12 +89,6 @@ const rebuildQuery = `SELECT json_build_object('Name', quote_ident(relname),
       WHERE tablename = relname AND quote_ident(schemaname) = relnamespace::regnamespace::text)], NULL))
 FROM pg_catalog.pg_class c WHERE oid = $1::regclass`
 
-// propertiesQuery copies what CREATE TABLE ... LIKE omits.
-const propertiesQuery = tablePair + `
-SELECT format('COMMENT ON TABLE %s IS %L; ALTER TABLE %1$s OWNER TO %3$s%4$s%5$s', $2,
-  pg_catalog.obj_description(oid, 'pg_class'), relowner::regrole, ', SET (' || array_to_string(reloptions, ', ') || ')',
-  CASE relreplident WHEN 'f' THEN ', REPLICA IDENTITY FULL' END) FROM old`
-
 // rebuiltTable is the result of rebuildQuery. Name and NewName are quoted.
 type rebuiltTable struct {
 	Name, NewName      string
@@ -168,7 +162,7 @@ func (c typeChange) fill(ctx context.Context, t rebuiltTable) error {
 	if err != nil {
 		return err
 	}
-	statements, err := pairStatements(ctx, c.conn, c.table, t.NewName, indexesQuery, privilegesQuery, propertiesQuery)
+	statements, err := pairStatements(ctx, c.conn, c.table, t.NewName, indexesQuery, privilegesQuery, optionsQuery)
 	if err != nil {
 		return err
 	}

@@ -10,16 +10,26 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/nervix-go/nervix/connectors/database"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // swapper implements database.Swapper. The tables of a mirror are found through the search path.
-type swapper struct{ conn *pgconn.PgConn }
+type swapper struct {
+	conn   *pgconn.PgConn
+	wanted *descriptor.TargetTable
+}
 
 // factsQuery returns the database.TableFacts of the table $1. Its own constraints, defaults and indexes
 // are no dependents, because nothing else breaks without them.
 const factsQuery = `SELECT json_build_object(
-  'Columns', ARRAY(SELECT attname FROM pg_catalog.pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped),
-  'HasOwnLayout', EXISTS (SELECT FROM pg_catalog.pg_inherits WHERE c.oid IN (inhrelid, inhparent)),
+  'Columns', ARRAY(SELECT attname FROM pg_catalog.pg_attribute
+    WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND attgenerated = ''),
+  'Uncopied', ARRAY(SELECT 'partitioning or inheritance' FROM pg_catalog.pg_inherits WHERE c.oid IN (inhrelid, inhparent)
+    UNION SELECT 'the identity of ' || attname FROM pg_catalog.pg_attribute
+      WHERE attrelid = c.oid AND attidentity <> '' AND NOT attisdropped
+    UNION SELECT 'statistics ' || stxname FROM pg_catalog.pg_statistic_ext WHERE stxrelid = c.oid
+    UNION SELECT 'forced row security' WHERE relforcerowsecurity
+    UNION SELECT 'the replica identity' WHERE relreplident IN ('i', 'n')),
   'Dependents', ARRAY(SELECT DISTINCT pg_catalog.pg_describe_object(classid, objid, 0) FROM pg_catalog.pg_depend
     WHERE refclassid = c.tableoid AND refobjid = c.oid AND (classid = ANY (ARRAY['pg_rewrite', 'pg_trigger',
         'pg_policy', 'pg_proc', 'pg_publication_rel']::regclass[])
@@ -62,7 +72,8 @@ SELECT CASE WHEN k.oid IS NULL
       '^CREATE (UNIQUE )?INDEX ("[^"]*"|[^" ])+ ON (ONLY )?("[^"]*"|[^" ])+', ''))
   ELSE format('ALTER TABLE %s ADD CONSTRAINT %I %s', $2, temporary, pg_catalog.pg_get_constraintdef(k.oid)) END
 FROM indexes LEFT JOIN pg_catalog.pg_constraint k ON conindid = indexrelid AND contype IN ('p', 'u', 'x')
-WHERE successor IS NULL AND (NOT indisunique OR EXISTS (SELECT FROM indexes WHERE indisprimary)
+WHERE successor IS NULL AND relname <> 'nervix_old_' || indexrelid
+  AND (NOT indisunique OR EXISTS (SELECT FROM indexes WHERE indisprimary)
   OR NOT EXISTS (SELECT FROM pg_catalog.pg_index, new WHERE indrelid = new.oid AND indisprimary))
 UNION ALL
 SELECT format('ALTER TABLE %s ADD CONSTRAINT %I %s', $2, conname, pg_catalog.pg_get_constraintdef(k.oid))
@@ -74,6 +85,64 @@ FROM old, new, pg_catalog.pg_attribute a JOIN pg_catalog.pg_attribute b USING (a
 WHERE a.attrelid = old.oid AND b.attrelid = new.oid AND a.attnotnull AND NOT b.attnotnull
   AND NOT EXISTS (SELECT FROM indexes WHERE a.attnum = ANY (indkey)
     AND (indisprimary OR indisunique AND NOT EXISTS (SELECT FROM indexes WHERE indisprimary)))`
+
+// columnOptionsQuery adds the generated columns, and the options of all columns. $unchanged stands for an
+// array of the columns that also keep their type.
+const columnOptionsQuery = tablePair + `
+SELECT format(template, $2, a.attname, value)
+FROM old CROSS JOIN new JOIN pg_catalog.pg_attribute a ON a.attrelid = old.oid AND a.attnum > 0 AND NOT a.attisdropped
+  JOIN pg_catalog.pg_type t ON t.oid = a.atttypid
+  LEFT JOIN pg_catalog.pg_attribute b ON b.attrelid = new.oid AND b.attname = a.attname
+  LEFT JOIN pg_catalog.pg_attrdef ON adrelid = old.oid AND adnum = a.attnum,
+  pg_catalog.pg_get_expr(adbin, adrelid) expression,
+  concat(pg_catalog.format_type(a.atttypid, a.atttypmod),
+    (SELECT format(' COLLATE %s.%I', collnamespace::regnamespace, collname)
+      FROM pg_catalog.pg_collation WHERE oid = nullif(a.attcollation, t.typcollation))) spelling,
+  LATERAL (VALUES
+    (1, 'ALTER TABLE %s ALTER %I TYPE %s', format('%s USING %I::text::%s', spelling, a.attname,
+        pg_catalog.format_type(t.oid, -1)),
+      (a.atttypid, a.atttypmod, a.attcollation) <> (b.atttypid, b.atttypmod, b.attcollation)
+        AND a.attname = ANY ($unchanged)),
+    (2, 'ALTER TABLE %s ADD %I %s', format('%s GENERATED ALWAYS AS (%s) STORED', spelling, expression),
+      a.attgenerated <> '' AND b.attname IS NULL),
+    (3, 'ALTER TABLE %s ALTER %I SET DEFAULT %s', expression, a.attgenerated = '' AND b.atthasdef IS NOT TRUE),
+    (3, 'COMMENT ON COLUMN %s.%I IS %L',
+      nullif(replace(pg_catalog.col_description(old.oid, a.attnum), '` + database.WidenedMark + `', ''), ''),
+      pg_catalog.col_description(new.oid, b.attnum) IS NULL),
+    (3, 'ALTER TABLE %s ALTER %I SET STATISTICS %s', nullif(a.attstattarget, -1)::text,
+      a.attstattarget IS DISTINCT FROM b.attstattarget),
+    (3, 'ALTER TABLE %s ALTER %I SET (%s)', array_to_string(a.attoptions, ', '), b.attoptions IS NULL),
+    (3, 'ALTER TABLE %s ALTER %I SET STORAGE %s',
+      CASE a.attstorage WHEN 'p' THEN 'PLAIN' WHEN 'e' THEN 'EXTERNAL' WHEN 'm' THEN 'MAIN' ELSE 'EXTENDED' END,
+      a.attstorage NOT IN (t.typstorage, b.attstorage)),
+    (3, 'ALTER TABLE %s ALTER %I SET COMPRESSION %s',
+      CASE to_json(a)->>'attcompression' WHEN 'l' THEN 'lz4' WHEN 'p' THEN 'pglz' END, to_json(b)->>'attcompression' = '')
+  ) parts (step, template, value, missing)
+WHERE missing AND value IS NOT NULL ORDER BY step, a.attnum`
+
+// optionsQuery adds the options of the table, which CREATE TABLE ... LIKE omits too.
+const optionsQuery = tablePair + `
+SELECT format(template, $2, value) FROM old, new, LATERAL (VALUES
+    ('COMMENT ON TABLE %s IS %L', pg_catalog.obj_description(old.oid, 'pg_class'),
+      pg_catalog.obj_description(new.oid, 'pg_class') IS NULL),
+    ('ALTER TABLE %s SET (%s)', array_to_string(old.reloptions, ', '), new.reloptions IS NULL),
+    ('ALTER TABLE %s REPLICA IDENTITY %s', 'FULL', old.relreplident = 'f' AND new.relreplident <> 'f'),
+    ('ALTER TABLE %s SET %s', 'UNLOGGED', old.relpersistence = 'u' AND new.relpersistence <> 'u'),
+    ('ALTER TABLE %s SET TABLESPACE %I', (SELECT spcname::text FROM pg_catalog.pg_tablespace WHERE oid = old.reltablespace),
+      old.reltablespace <> new.reltablespace),
+    ('ALTER TABLE %s SET ACCESS METHOD %I', (SELECT amname::text FROM pg_catalog.pg_am WHERE oid = old.relam),
+      old.relam <> new.relam),
+    ('ALTER TABLE %s OWNER TO %s', old.relowner::regrole::text, old.relowner <> new.relowner)
+  ) parts (template, value, missing)
+WHERE missing AND value IS NOT NULL`
+
+// sequencesQuery passes on the sequences of serial columns, whose defaults have been copied.
+const sequencesQuery = tablePair + `
+SELECT format('ALTER SEQUENCE %s OWNED BY %s.%I', objid::regclass, $2, attname)
+FROM old, new, pg_catalog.pg_depend JOIN pg_catalog.pg_sequence ON seqrelid = objid,
+  pg_catalog.pg_attribute a JOIN pg_catalog.pg_attribute b USING (attname)
+WHERE classid = 'pg_class'::regclass AND deptype = 'a' AND refobjid = old.oid AND refobjsubid = a.attnum
+  AND a.attrelid = old.oid AND b.attrelid = new.oid AND b.atthasdef AND old.relowner = new.relowner`
 
 // indexNamesQuery passes the names of the old indexes on to their copies.
 const indexNamesQuery = tablePair + `
@@ -95,8 +164,13 @@ func pairStatements(ctx context.Context, conn *pgconn.PgConn, table, newName str
 	return statements, nil
 }
 
-func (s swapper) MissingIndexes(ctx context.Context, table, newName string) ([]string, error) {
-	return pairStatements(ctx, s.conn, quote(table), quote(newName), indexesQuery)
+func (s swapper) MissingDefinitions(ctx context.Context, table, newName string) ([]string, error) {
+	var unchanged []string
+	for _, name := range database.UnchangedColumns(s.wanted) {
+		unchanged = append(unchanged, literal(name))
+	}
+	columns := strings.Replace(columnOptionsQuery, "$unchanged", "ARRAY["+strings.Join(unchanged, ", ")+"]::name[]", 1)
+	return pairStatements(ctx, s.conn, quote(table), quote(newName), columns, indexesQuery, optionsQuery)
 }
 
 func (s swapper) Define(ctx context.Context, statement string) error {
@@ -123,7 +197,7 @@ func (s swapper) Replace(ctx context.Context, table, oldName, newName string) er
 	if oldName == "" {
 		return definitionError(table, alterTable(ctx, s.conn, newName, "RENAME TO "+table))
 	}
-	handover, err := pairStatements(ctx, s.conn, table, newName, privilegesQuery, indexNamesQuery)
+	handover, err := pairStatements(ctx, s.conn, table, newName, privilegesQuery, sequencesQuery, indexNamesQuery)
 	if err != nil {
 		return err
 	}

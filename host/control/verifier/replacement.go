@@ -87,8 +87,9 @@ func (v *Verifier) FillingTables(mirror ident.Ref) (tables []ident.Ref, creator 
 // AwaitNewCopy waits until the new copy of a table has the rows of its source, and returns its
 // replacement as filled. Any repair is a change by user.
 //
-// It fails while the new copy lacks a row. A value that differs may be one that the target can never
-// hold, so it allows the swap, but the old copy is then kept.
+// The target may never accept some row or value, which must not keep all other rows stale. It allows
+// the swap, but the emitter stays marked and the old copy is kept. AwaitNewCopy fails while half of the
+// rows are missing, because the old copy then serves its readers better.
 func (v *Verifier) AwaitNewCopy(ctx context.Context, ref ident.Ref, user ident.Name) (descriptor.Replacement, error) {
 	before, err := v.resolve(ref)
 	if err != nil {
@@ -96,7 +97,7 @@ func (v *Verifier) AwaitNewCopy(ctx context.Context, ref ident.Ref, user ident.N
 	}
 	r := before.replacement()
 	result, err := v.Verify(ctx, ref, Options{Repair: true, User: user, newCopy: true})
-	if err != nil || !result.complete {
+	if err != nil || !result.usable {
 		return r, cmp.Or(err, errors.New(result.Reason))
 	}
 	err = v.withTable(ctx, ref, false, func(t *table) error {

@@ -108,8 +108,8 @@ type Result struct {
 	*Counts
 	// Reason explains that, or says what still differs. It is empty if the table is equal now.
 	Reason string `json:"reason,omitempty"`
-	// complete means that a repair has finished and left no row missing.
-	complete bool
+	// usable means that a repair has finished, and that the target has most of the rows.
+	usable bool
 }
 
 const (
@@ -195,7 +195,7 @@ func (v *Verifier) Verify(ctx context.Context, ref ident.Ref, o Options) (result
 			defer found.close()
 		}
 		result.Reason = found.reason()
-		result.complete = found.Missing == 0
+		result.usable = found.Missing == 0 || 2*found.Missing < found.Rows
 		return t.clearMarks(found)
 	})
 	if suspended, ok := errors.AsType[suspendedError](err); ok {

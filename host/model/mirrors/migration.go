@@ -102,12 +102,24 @@ func canReplaceCopy(mirror *ast.CreateMirror) bool {
 	return mirror.Target != nil && targetNamespace(mirror) == ""
 }
 
-// withNewCopy returns a table with a further descriptor.Replacement.
-func withNewCopy(t descriptor.SourceTable) descriptor.SourceTable {
+// withNewCopy returns a table with a further descriptor.Replacement. old is its previous definition.
+func withNewCopy(old, t descriptor.SourceTable) descriptor.SourceTable {
 	previous := t.History.Replacement
 	next := descriptor.Replacement{ID: fmt.Sprintf("%.4x", sha256.Sum256(fmt.Append(nil, t)))}
 	if previous.ID != "" {
 		next.Abandoned = appendHistory(previous.Abandoned, previous.ID)
+	}
+	for _, is := range t.Columns {
+		at := columnIndex(old, is.Name)
+		if at < 0 || slices.Contains(old.Key, is.Name) || slices.Contains(t.Key, is.Name) {
+			continue
+		}
+		// The target may not have applied an earlier ALTER or swap yet.
+		was := old.Columns[at]
+		mayLag := len(was.FormerTypes) > 0 || previous.ID != "" && !slices.Contains(previous.UnchangedColumns, is.Name)
+		if was.Type == is.Type && was.SourceType == is.SourceType && !mayLag {
+			next.UnchangedColumns = append(next.UnchangedColumns, is.Name)
+		}
 	}
 	t.History.Replacement = next
 	return t

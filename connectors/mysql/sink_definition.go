@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package mysql
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/connectors/database"
+)
+
+// indexClause omits the name of a constraint, which must be unique in the database. It does not match
+// a unique index: the sink allows only those that follow from the old key.
+var indexClause = regexp.MustCompile("(?m)^  (?:CONSTRAINT `.*?` )?((?:KEY|FULLTEXT|SPATIAL|FOREIGN|CHECK) .*?),?$")
+
+var (
+	// columnCheck matches a CHECK in the definition of a MariaDB column, outside its quoted texts.
+	columnCheck = regexp.MustCompile("(?m)^  `(?:[^'\n]|'[^'\n]*')*? (CHECK \\(.*\\)),?$")
+	// jsonCheck matches the CHECK that is part of MariaDB's type JSON, and so must not outlast that type.
+	jsonCheck       = regexp.MustCompile("(?m)^(  `.*) CHECK \\(json_valid\\(`[^`]*`\\)\\)")
+	partitionClause = regexp.MustCompile(`(?s)\n(?:/\*!\d+)? PARTITION BY .*`)
+)
+
+var (
+	// tableOptions matches those beside the engine, the next id and the character set.
+	tableOptions = regexp.MustCompile(`\n\).*? ENGINE=\w+(?: AUTO_INCREMENT=\d+)?(?: DEFAULT CHARSET=\w+)?(?: COLLATE=\w+)?(.*)`)
+	// attributeToken matches the attributes that columnOptions separates, and quoted texts, which may
+	// have the same words.
+	attributeToken = regexp.MustCompile(`'[^']*'|^ NOT NULL|^ NULL| DEFAULT NULL| CHECK \(.*`)
+)
+
+// tableDefinition is a table with the result of SHOW CREATE TABLE.
+type tableDefinition struct {
+	*catalogTable
+	text string
+}
+
+// columnOptions is what follows the type of a column, except whether it is nullable.
+type columnOptions struct {
+	// text has the default, the comment and the like, and check the CHECK of a MariaDB column. Each
+	// is empty or starts with a space.
+	text, check string
+	generated   bool
+}
+
+// options returns those of a column, which are zero if there is none.
+func (d tableDefinition) options(name string) (o columnOptions) {
+	c := d.column(name)
+	if c == nil {
+		return o
+	}
+	attributes, _ := c.attributesIn(d.text)
+	attributes = strings.Replace(attributes, commentClause+database.WidenedMark, commentClause, 1)
+	o.generated = strings.HasPrefix(attributes, " GENERATED ")
+	o.text = attributeToken.ReplaceAllStringFunc(attributes, func(token string) string {
+		if strings.HasPrefix(token, "'") {
+			return token
+		}
+		if strings.HasPrefix(token, " CHECK") {
+			o.check = token
+		}
+		return ""
+	})
+	o.text = strings.TrimSuffix(o.text, commentClause+"'")
+	return o
+}
+
+// missing returns the statements that give d what only old has. The columns in unchanged also get
+// their old types.
+func (d tableDefinition) missing(old tableDefinition, unchanged []string) (statements []string) {
+	name := d.tableName.String()
+	for _, column := range old.columnNames() {
+		for _, action := range d.columnActions(old, column, slices.Contains(unchanged, column)) {
+			statements = append(statements, "ALTER TABLE "+name+" "+action)
+		}
+	}
+	options := tableOptions.FindStringSubmatch(old.text)
+	if options != nil && !strings.Contains(d.text, options[1]) {
+		statements = append(statements, "ALTER TABLE "+name+options[1])
+	}
+
+	// Indexes come after the columns, whose types and NOT NULL they may need.
+	oldText := jsonCheck.ReplaceAllString(old.text, "$1")
+	statements = append(statements, database.MissingClauses(name, d.text, oldText, indexClause)...)
+	statements = append(statements, database.MissingClauses(name, d.text, oldText, columnCheck)...)
+	partitioning := partitionClause.FindString(oldText)
+	if partitioning != "" && !partitionClause.MatchString(d.text) {
+		statements = append(statements, "ALTER TABLE "+name+partitioning)
+	}
+	return statements
+}
+
+// columnActions returns the actions of ALTER TABLE for one column of old.
+func (d tableDefinition) columnActions(old tableDefinition, name string, keepsType bool) (actions []string) {
+	was, is := old.column(name), d.column(name)
+	wanted, present := old.options(name), d.options(name)
+	switch {
+	case is == nil && wanted.generated:
+		return []string{"ADD " + quote(name) + " " + was.sourceType() + wanted.text}
+	case is == nil && wanted.text != "": // it fails, which reports the loss
+		return []string{"MODIFY " + quote(name) + " " + was.sourceType() + wanted.text}
+	case is == nil, wanted.generated:
+		return nil
+	}
+
+	// The NOT NULL of the old key came from the sink, and may no longer hold.
+	wasKey := len(old.keys) > 0 && slices.Contains(old.keys[0].columns, name)
+	nullable := is.nullable && (was.nullable || wasKey)
+	columnType := is.sourceType()
+	if keepsType {
+		columnType = was.sourceType()
+	}
+	modify := "MODIFY " + quote(name) + " " + columnType
+	if !nullable {
+		modify += " NOT"
+	}
+
+	// With two steps, a default that does not fit the new type does not cost the NOT NULL.
+	if nullable != is.nullable || columnType != is.sourceType() {
+		actions = append(actions, modify+" NULL"+present.text+present.check)
+	}
+	if wanted.text != "" && present.text == "" {
+		actions = append(actions, modify+" NULL"+wanted.text+present.check)
+	}
+	return actions
+}

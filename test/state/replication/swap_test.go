@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package replication
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
+)
+
+// ownDefinition is a copy $t that a user has created, and a subquery for all of its definition but the key's type.
+type ownDefinition struct{ create, describe string }
+
+var mysqlDefinition = ownDefinition{
+	`CREATE TABLE $t (id int PRIMARY KEY, n smallint NOT NULL DEFAULT 7 COMMENT 'it''s DEFAULT NULL',
+		note varchar(30) COLLATE latin1_bin DEFAULT 'x', twice int AS (n * 2) STORED) ROW_FORMAT=COMPACT COMMENT 'mine'`,
+	`SELECT column_name, column_type, is_nullable, column_default, column_comment, collation_name, extra, create_options,
+		table_comment FROM information_schema.columns JOIN information_schema.tables USING (table_schema, table_name)
+		WHERE table_schema = database() AND column_name <> 'id' ORDER BY 1 LIMIT 99`,
+}
+
+var ownDefinitions = map[string]ownDefinition{
+	"mysql": mysqlDefinition, "mariadb": mysqlDefinition,
+	"postgres": {
+		`CREATE TABLE $t (id int PRIMARY KEY, n smallserial, note varchar(30) COLLATE "C" DEFAULT 'x',
+			twice int GENERATED ALWAYS AS (n * 2) STORED) WITH (fillfactor = 70);
+		COMMENT ON TABLE $t IS 'mine'; COMMENT ON COLUMN $t.n IS 'it''s';
+		ALTER TABLE $t ALTER note SET STORAGE MAIN, ALTER note SET COMPRESSION pglz, ALTER n SET STATISTICS 5,
+			ALTER n SET (n_distinct = 3), REPLICA IDENTITY FULL`,
+		`SELECT attname, atttypid, atttypmod, attcollation, attnotnull, attstorage, attcompression, attstattarget, attoptions,
+			pg_get_expr(adbin, adrelid), col_description(c.oid, attnum), obj_description(c.oid), reloptions, relreplident
+		FROM pg_class c JOIN pg_attribute ON attrelid = c.oid LEFT JOIN pg_attrdef ON (adrelid, adnum) = (c.oid, attnum)
+		WHERE relnamespace = 'public'::regnamespace AND relkind = 'r' AND attnum > 1 ORDER BY 1`,
+	},
+	"clickhouse": {
+		`CREATE TABLE $t (id Int64, n Int16 DEFAULT 7 COMMENT 'it''s' CODEC(ZSTD(3)), note LowCardinality(String),
+			twice Int64 MATERIALIZED n * 2, _version UInt64, _deleted UInt8) ENGINE = ReplacingMergeTree(_version, _deleted)
+		ORDER BY id PARTITION BY cityHash64(id) % 2 TTL toDate('2100-01-01') + n SETTINGS old_parts_lifetime = 77 COMMENT 'mine'`,
+		`SELECT c.name, type, default_expression, compression_codec, c.comment, t.comment, partition_key,
+			engine_full LIKE '%TTL%lifetime = 77%'
+		FROM system.columns c JOIN system.tables t ON t.database = c.database AND t.name = c.table
+		WHERE startsWith(c.database || '.' || c.table, '$t') AND c.name != 'id' ORDER BY 1`,
+	},
+}
+
+func TestSwapKeepsTheDefinition(t *testing.T) {
+	onPairs(t, "mariadb,postgres mariadb,mariadb mariadb,clickhouse", func(m *mirror, from, to string) {
+		if to == "iceberg" {
+			m.t.Skip("Iceberg tables are changed in place")
+		}
+		named := strings.NewReplacer("$t", m.inTarget("a")).Replace
+		describe := func() string {
+			query := named(ownDefinitions[to].describe)
+			switch to {
+			case "clickhouse":
+				return fmt.Sprint(m.target.server.TryClickHouseSQL(query))
+			case "postgres":
+				return fmt.Sprint(m.target.read("(" + query + ")"))
+			}
+			return fmt.Sprint(m.target.read("(" + query + ") t"))
+		}
+		m.exec("CREATE TABLE a (id int PRIMARY KEY, n int, note varchar(9)); INSERT INTO a VALUES (1, 1, 'before')")
+		m.target.exec(named(ownDefinitions[to].create))
+		want := describe()
+		nodes.Contains(m.t, want, "twice", "mine")
+		m.node.Do(m.definition(), "START;")
+		m.awaitCopiedText("a", "before")
+
+		m.exec(inDialect(from, "ALTER TABLE a MODIFY id varchar(9); INSERT INTO a VALUES ('x', 2, 'after')"))
+		m.awaitCopiedText("a", "after")
+		defer func() { m.t.Log(want, "\n", describe()) }()
+		nodes.Poll(m.t, "only the new copy is left, with the same definition", func() bool { return describe() == want })
+	})
+}
+
+func (m *mirror) awaitCopiedText(table, text string) {
+	nodes.Poll(m.t, "the copy has "+text, func() bool { return strings.Contains(fmt.Sprint(m.target.read(table)), text) })
+}
+
+func TestSwapReportsWhatTheNewCopyLacks(t *testing.T) {
+	onPairs(t, "mariadb,postgres", func(m *mirror, from, to string) {
+		if to == "iceberg" {
+			m.t.Skip("Iceberg tables are changed in place")
+		}
+		m.tables = []string{"a"}
+		m.exec("CREATE TABLE a (id int PRIMARY KEY, n int); INSERT INTO a VALUES (1, 1)")
+		m.node.Do(m.definition(), "START;")
+		m.awaitCopies()
+		alter := "ALTER TABLE " + m.inTarget("a")
+		m.target.exec(alter + " ADD CONSTRAINT positive CHECK (n > 0)")
+		m.target.exec(alter + " ADD COLUMN mine int DEFAULT 4711")
+
+		m.exec(inDialect(from, "ALTER TABLE a MODIFY id varchar(9); INSERT INTO a VALUES ('accepted', 2), ('rejected', -1)"))
+		m.awaitCopiedText("a", "accepted")
+		nodes.Contains(m.t, m.node.AwaitDescribed("EMITTER m_a", "is kept as"), "not applied", "4711")
+		m.node.AwaitDescribed("EMITTER m_a", "pending changes: 1")
+		m.node.AwaitDescribed("MIRROR m", "incomplete=yes")
+
+		if to == "mysql" || to == "mariadb" { // the new constraint has a generated name
+			m.exec("UPDATE a SET n = 3")
+		} else {
+			m.target.exec(alter + " DROP CONSTRAINT positive")
+		}
+		m.awaitCopies()
+	})
+}
