@@ -102,4 +102,10 @@ func TestOutcomeOfAReleasedLeader(t *testing.T) {
 		busy := Outcome{Diagnostics: fault.Diagnostics{{Code: fault.DomainBusy, Message: message}}}
 		require.Equal(t, FromReleasedLeader(busy).Cause(), want)
 	}
+	for code, want := range map[fault.Code]fault.Cause{fault.SQLName: fault.UnknownTable, fault.SQLType: ""} {
+		failed := Outcome{Diagnostics: fault.Diagnostics{{Code: code, Message: "there is no table `just in time`"}}}
+		require.Equal(t, FromReleasedLeader(failed).Cause(), want)
+	}
+	finished := Outcome{Text: "VIEW v replaced\nwarning: a slot is left behind"}
+	require.Equal(t, FromReleasedLeader(finished).Pending, false)
 }

@@ -158,6 +158,29 @@ func TestAnInterruptedReplicaKeepsItsCommit(t *testing.T) {
 	}
 }
 
+// A replica that stays connected gets the frames of a commit without a resynchronization.
+func TestAConnectedReplicaInstallsALargeCommitAtomically(t *testing.T) {
+	inCluster(t, 3, func(c *cluster) {
+		c.upgrade()
+		ledger := transfertest.NewLedger(shop)
+		w, err := ledger.Open(c.t.Context(), c.own().OpenKeyed)
+		c.must(err)
+		defer w.Close()
+		c.must(<-w.Transfer(0))
+
+		// A slow fsync would expose each part that is installed separately.
+		c.nodes[2].syncTime.Store(int64(10 * time.Millisecond))
+		before := c.lastCommit(2)
+		done := w.Transfer(2100 << 10)
+		for len(done) == 0 && c.lastCommit(2) == before {
+			pass(time.Millisecond)
+		}
+		c.nodes[2].syncTime.Store(0)
+		c.hasTransfers(2, ledger, 2)
+		c.must(<-done)
+	})
+}
+
 func (c *cluster) hasTransfers(id ident.Node, ledger *transfertest.Ledger, want int64) {
 	c.t.Helper()
 	if got, err := ledger.Audit(c.nodes[id].store); err != nil || got != want {

@@ -22,6 +22,11 @@ func TestNewestCommit(t *testing.T) {
 			other: heads{commits: at(12, 5), a: at(12, 5)},
 			want:  heads{commits: at(12, 5), a: at(12, 5)},
 		},
+		"a commit in the first epoch of the layout": {
+			one:   heads{commits: at(layout, 1), a: at(layout, 1), b: at(layout, 1)},
+			other: heads{commits: at(layout, 2), a: at(layout, 2)},
+			want:  heads{commits: at(layout, 2), a: at(layout, 2)},
+		},
 		"a stamp of a former shard with this number": {
 			one:   heads{commits: at(8, 100), a: at(3, 1)},
 			other: heads{a: at(3, 7), b: at(4, 2)},

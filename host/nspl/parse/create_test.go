@@ -12,6 +12,7 @@ import (
 func TestCallAsInputOfFunction(t *testing.T) {
 	for text, valid := range map[string]bool{
 		"FROM f(g((FROM t) PARTITION BY a) PARTITION BY b)": true,
+		"FROM f(g((FROM t), n => 1) PARTITION BY b)":        true,
 		"FROM f(g(t PARTITION BY a":                         false,
 		"FROM f(g('t":                                       false,
 		"FROM " + strings.Repeat("f(", 1000) + "t" + strings.Repeat(" PARTITION BY a)", 1000): false,

@@ -44,6 +44,7 @@ type destination struct {
 	order   []string // of the written rows
 	// rejectOneIn is the inverse of the chance that a row is rejected. The default is 8.
 	rejectOneIn int
+	commitTime  time.Duration  // the default is 30 ms
 	delayed     []func() error // commits whose sender has given up
 	down        bool           // every write fails
 	unreachable atomic.Bool    // the sink cannot be opened
@@ -114,7 +115,7 @@ func (s *unreliableSink) Publish(_ context.Context, p sdk.Payloads, a *sdk.Answe
 }
 
 func (s *unreliableSink) CommitToken(_ context.Context, previous, next []byte) error {
-	time.Sleep(30 * time.Millisecond)
+	time.Sleep(cmp.Or(s.commitTime, 30*time.Millisecond))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	rows := s.staged

@@ -172,6 +172,25 @@ func TestQueueKeepsTheDeleteOfARedeliveredInsert(t *testing.T) {
 	nodetest.WantRows(t, "written", sink.written, change("update", 1, 1), change("delete", 2, 1))
 }
 
+// The same holds if the insert arrives after newer changes of other keys.
+func TestQueueKeepsTheDeleteOfALateRedelivery(t *testing.T) {
+	state, sink := newQueueState(), &switchedSink{down: true}
+	state.run(t, updatingView(toFile), sink, func(b *bench) {
+		publish := func(sequence uint64, row string) {
+			fate := b.PublishOrigins("changes", origin.Consecutive(state.writer, sequence, 1), row)
+			b.passUntil(fate.Settled)
+		}
+		publish(2, "update|1|1")
+		publish(3, "update|1|2")
+		publish(4, "update|1|3")
+		publish(1, "insert|2|1")
+		publish(5, "delete|2|1")
+		b.sink.Do(func() { sink.down = false })
+		b.awaitIdle()
+	})
+	nodetest.WantRows(t, "written", sink.written, change("update", 1, 1), change("update", 1, 3), change("delete", 2, 1))
+}
+
 func TestRowsThatDoNotMergeAreQueuedOnlyInAPause(t *testing.T) {
 	state, sink := newQueueState(), &switchedSink{down: true}
 	state.run(t, text("readings", all, immediate, "LOG"), sink, func(b *bench) {
@@ -198,39 +217,90 @@ func TestRowsThatDoNotMergeAreQueuedOnlyInAPause(t *testing.T) {
 }
 
 func TestRestartWaitsForASlowWriteUnlessRepeatingItIsHarmless(t *testing.T) {
-	for _, fenced := range []bool{false, true} {
-		state := newQueueState()
-		runWith(t, updatingView(toFile), func(b *bench) connector.Sinks {
-			traits := &model.Plans[model.Emitter](b.Graph)[0].Sink.Traits
-			traits.Changes, traits.FencesWrites = descriptor.ChangesUpserted, fenced
-			state.attach(b)
-			b.sink = &nodetest.Sink{Respond: func(nodetest.Attempt) nodetest.Answer { return nodetest.Answer{None: true} }}
-			return b.sink
-		}, func(b *bench) {
-			state.add("insert|1|1")
-			state.send(b)
-			b.pass(time.Millisecond)
-			end := b.e.BeginPause(emitter.Pause{Stops: true})
-			defer end()
-			require.Equal(t, b.e.FinishesWrite(), true)
+	for name, c := range map[string]struct{ updating, upserts, fenced, wantWait bool }{
+		"fenced upserts":    {updating: true, upserts: true, fenced: true},
+		"no fence":          {updating: true, upserts: true, wantWait: true},
+		"a log of changes":  {updating: true, fenced: true, wantWait: true},
+		"append-only input": {upserts: true, fenced: true, wantWait: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			program, row := text("readings", all, immediate, "LOG"), rows("a")[0]
+			if c.updating {
+				program, row = updatingView(toFile), "insert|1|1"
+			}
+			state := newQueueState()
+			runWith(t, program, func(b *bench) connector.Sinks {
+				traits := &model.Plans[model.Emitter](b.Graph)[0].Sink.Traits
+				traits.FencesWrites = c.fenced
+				if c.upserts {
+					traits.Changes = descriptor.ChangesUpserted
+				}
+				state.attach(b)
+				b.sink = silentSink()
+				return b.sink
+			}, func(b *bench) {
+				state.add(row)
+				state.send(b)
+				b.pass(time.Millisecond)
+				end := b.e.BeginPause(emitter.Pause{Stops: true})
+				defer end()
+				require.Equal(b.T, b.e.FinishesWrite(), true)
 
-			b.pass(1500 * time.Millisecond)
-			require.Equal(t, b.e.Observe().Queued, uint64(1))
-			require.Equal(t, b.e.FinishesWrite(), !fenced)
-			b.sink.Answer(1, nodetest.All(b.sink.Attempts()[0]))
-			b.pass(time.Millisecond)
+				b.pass(1500 * time.Millisecond)
+				require.Equal(b.T, b.e.Observe().Queued, uint64(1))
+				require.Equal(b.T, b.e.FinishesWrite(), c.wantWait)
+				b.sink.Answer(1, nodetest.All(b.sink.Attempts()[0]))
+				b.pass(time.Millisecond)
+			})
 		})
 	}
 }
 
+// silentSink returns a sink that responds only when the test calls Answer.
+func silentSink() *nodetest.Sink {
+	return &nodetest.Sink{Respond: func(nodetest.Attempt) nodetest.Answer { return nodetest.Answer{None: true} }}
+}
+
+// Even with fenced upserts, a cancelled commit would be in doubt.
+func TestRestartWaitsForASlowExactlyOnceCommit(t *testing.T) {
+	state := newQueueState()
+	d := &destination{
+		random: rand.New(rand.NewPCG(1, 1)), written: map[string]int{}, rejectOneIn: math.MaxInt,
+		commitTime: 2 * time.Second,
+	}
+	runWith(t, updatingView(toFile), func(b *bench) connector.Sinks {
+		defer state.attach(b)
+		traits := &model.Plans[model.Emitter](b.Graph)[0].Sink.Traits
+		traits.Changes, traits.FencesWrites = descriptor.ChangesUpserted, true
+		return d.connect(b, model.Commit{})
+	}, func(b *bench) {
+		state.add("insert|1|1")
+		state.send(b)
+		end := b.e.BeginPause(emitter.Pause{Stops: true})
+		defer end()
+		b.pass(1500 * time.Millisecond)
+		require.Equal(b.T, b.e.Observe().Queued, uint64(1))
+		require.Equal(b.T, b.e.FinishesWrite(), true)
+		b.pass(time.Second)
+	})
+}
+
 func TestPauseNeverAcknowledgesARowThatASourceWaitsFor(t *testing.T) {
-	for _, redelivers := range []bool{false, true} {
-		sink := &nodetest.Sink{Respond: func(nodetest.Attempt) nodetest.Answer { return nodetest.Answer{None: true} }}
-		run(t, text("readings", all, immediate, "LOG"), sink, func(b *bench) {
+	for _, c := range []struct{ hasQueue, redelivers bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
+		sink := silentSink()
+		runWith(t, text("readings", all, immediate, "LOG"), func(b *bench) connector.Sinks {
+			if c.hasQueue {
+				state := newQueueState()
+				state.forbidden = true
+				state.attach(b)
+			}
+			b.sink = sink
+			return sink
+		}, func(b *bench) {
 			first := b.put(rows("a")...)
 			b.pass(time.Second)
 			second := b.put(rows("b")...)
-			end := b.e.BeginPause(emitter.Pause{Redelivers: redelivers})
+			end := b.e.BeginPause(emitter.Pause{Redelivers: c.redelivers})
 			defer end()
 			b.pass(time.Second)
 			require.Equal(t, b.e.Activity(), runtime.Working) // it may only be slow
@@ -239,7 +309,7 @@ func TestPauseNeverAcknowledgesARowThatASourceWaitsFor(t *testing.T) {
 			require.Equal(t, b.e.Activity(), runtime.Activity(0))
 			require.Equal(t, b.e.Observe().Unwritten, uint64(2))
 			for _, fate := range []*nodetest.Fate{first, second} {
-				if redelivers {
+				if c.redelivers {
 					fate.Want(t, true, 0)
 				} else {
 					fate.Want(t, false)

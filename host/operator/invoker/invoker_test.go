@@ -244,6 +244,16 @@ func testHeldRows(f fixture) {
 	require.Equal(f.t, watermark(), 100)
 }
 
+func TestRedeliveredRowCountsOnce(t *testing.T) {
+	f := start(t, tallyguest.Config(t, 3))
+	first := row(counts, 1, 1)
+	first.Writer, first.Sequence = &origin.Writer{Stream: 99}, 1
+	f.Feed(0, first)
+	f.Restart(1)
+	f.Feed(0, first, row(counts, 2, 2))
+	f.expect("results", "1|1 2|2")
+}
+
 func TestBadRowBlocksOnlyItsKey(t *testing.T) {
 	withoutPolicy, _, _ := strings.Cut(program, "ON MESSAGE ERROR")
 	f := startProgram(t, tallyguest.Config(t, 3), withoutPolicy+";")

@@ -4,13 +4,16 @@ package session
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 
+	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/operator/writelog"
+	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/test/kit/require"
 )
@@ -60,5 +63,39 @@ func TestUnknownHolderHasEndedOnlyIfAQuorumConfirmsIt(t *testing.T) {
 		_, err := sessionOf(plane).awaitFence(t.Context(), writelog.Outcome{Fence: ident.Reference{1}}, "t")
 		require.NoError(t, err)
 		require.Equal(t, plane.calls, 3)
+	})
+}
+
+// staleControl is a control plane whose local state is empty, unlike that of its quorum.
+type staleControl struct {
+	flakyControl
+	confirmed *registry.State
+}
+
+func (c *staleControl) ConfirmedState(context.Context) (*registry.State, error) {
+	return c.confirmed, nil
+}
+
+func TestHolderThatOnlyTheQuorumKnowsKeepsItsFence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		now := osclock.UTC()
+		holder := ident.NewReference(now.UnixMilli(), [10]byte{1})
+		state := registry.NewState()
+		for _, cmd := range []*registry.Command{
+			{UTC: now, Body: &registry.Bootstrap{Cluster: "c", Limits: registry.DefaultLimits()}},
+			{UTC: now, Body: &registry.CreateDomain{Name: "d"}},
+			{UTC: now, Reference: holder, User: "ann", Domain: "d", Body: &registry.BeginTransaction{}},
+		} {
+			next, result, err := registry.Apply(state, state.Revision+1, cmd)
+			require.NoError(t, err)
+			require.Equal(t, result.Outcome.Failed(), false)
+			state = next
+		}
+
+		s := sessionOf(&staleControl{confirmed: state})
+		_, err := s.awaitFence(t.Context(), writelog.Outcome{Fence: holder}, "t")
+		failure, ok := errors.AsType[*query.Error](err)
+		require.Equal(t, ok, true)
+		require.Equal(t, fault.CodeOf(failure.Diagnostics), fault.WriteConflict)
 	})
 }

@@ -145,6 +145,18 @@ func TestReplayRaisesTheSameAlarmsAtAnyRate(t *testing.T) {
 	}
 }
 
+func TestReplayOfTwoTablesWarnsOfTimeouts(t *testing.T) {
+	t.Parallel()
+	w := tallyWorkspace(t)
+	w.Append("in", `{"k":7,"at":"2026-03-01T00:00:00Z"}`)
+	const table = " (k BIGINT, at TIMESTAMP, WATERMARK FOR at AS at) FROM FILE 'in' DECODE JSON;"
+	w.Write("p.sql", tallyFunction+"CREATE TABLE a"+table+"CREATE TABLE b"+table+
+		"FROM tally((SELECT k AS id, k FROM a UNION ALL SELECT k, k FROM b) PARTITION BY k)")
+	done := nodes.Run(t, w.Dir, "sql", "-f", "p.sql", "--start-at", "2026-03-01", "--rate", "1000")
+	done.Must(t)
+	nodes.Contains(t, done.Stderr, "do not come straight from one table")
+}
+
 func TestCaseWaitsForTimeouts(t *testing.T) {
 	t.Parallel()
 	w := tallyWorkspace(t)

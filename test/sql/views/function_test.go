@@ -90,6 +90,7 @@ func TestUpgradeTableFunction(t *testing.T) {
 	w.Append("in", event(2, 0))
 	w.AwaitResponse("d", "FROM v", `"id":2,"k":0,"n":2`)
 	shows(t, w.Exec("d", "DESCRIBE VIEW v"), "at least once", "generation: 1")
+	nodes.Contains(t, w.Exec("d", "DESCRIBE WASM PROCESSOR v__1_5"), "max memory: 33554432")
 
 	w.Exec("d", "DROP VIEW v")
 	w.Apply(program)
