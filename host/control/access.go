@@ -51,7 +51,7 @@ func (c *core) denied(h call) (response, bool) {
 		selected = t.Domain
 	}
 	why := denial(s, h.user, is.Right, is.In(selected))
-	if why == "" {
+	if why == "" || commitsPrepared(s, h, selected) {
 		return response{}, false
 	}
 	if e, known := s.Execution(h.reference); known && e.Owner == h.user {

@@ -29,6 +29,9 @@ func (ld *Leader) change(h call) response {
 	if a, rejected := ld.rejectIfReserved(h, h.domain); rejected {
 		return a
 	}
+	if a, rejected := ld.rejectUnpreparable(h); rejected {
+		return a
+	}
 	for range maxPlanAttempts {
 		d, a, ok := ld.selected(h)
 		if !ok {
@@ -47,6 +50,9 @@ func (ld *Leader) change(h call) response {
 		}
 		if isNoOp(plan) {
 			return replyTo(plan, 0)
+		}
+		if a, rejected := ld.rejectIfConflicting(h, d, plan); rejected {
+			return a
 		}
 		if bad := ld.checkModules(d, plan).In(1); len(bad) > 0 {
 			if _, creates := h.stmt.(ast.Definition); !creates {

@@ -43,7 +43,10 @@ func (ld *Leader) commit(h call) response {
 			"the transaction cannot be committed; nothing was applied, and it stays open")}
 		return response{diagnostics: append(list, rejected...)}
 	}
-	if a, denied := ld.deniedOperation(h, steps); denied {
+	if a, denied := ld.deniedOperation(h, steps); denied && !ld.isPrepared(t) {
+		return a
+	}
+	if a, rejected := ld.rejectIfConflicting(h, d, steps...); rejected {
 		return a
 	}
 	frozen, level, bad := ld.freeze(d, steps)

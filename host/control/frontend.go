@@ -40,6 +40,9 @@ func (fe *Frontend) execute(ctx context.Context, req Request) Outcome {
 		req.Attach = false
 	}
 	list, bad := req.statements()
+	if len(bad) == 0 {
+		bad = req.checkSessionObjects(list)
+	}
 	if len(bad) > 0 {
 		return req.outcome(response{diagnostics: bad})
 	}

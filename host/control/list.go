@@ -111,11 +111,14 @@ func optionNames(options []descriptor.Option) string {
 }
 
 // listObjects lists the definitions of one kind, sorted by name. Private ones appear only WITH DEFINITIONS,
-// from which a client plans changes.
+// from which a client plans changes. So do the temporary and staged objects of sessions, for administrators.
 func listObjects(state *registry.State, user ident.Name, d *registry.Domain, s *ast.ListObjects) (Inspection, error) {
 	var p page
 	for key, def := range d.OfKind(s.Kind) {
 		if s.After != nil && key.Name <= s.After.Name {
+			continue
+		}
+		if ast.SessionOf(key.Name) != "" && !(s.Definitions && state.May(user, ident.RightAdmin, "")) {
 			continue
 		}
 		owner, private := planner.StoredOwner(def)

@@ -33,6 +33,9 @@ type Request struct {
 	Attach bool
 	// Preview applies only to COMMIT.
 	Preview Preview `json:",omitzero"`
+	// Session is the tag of the session whose temporary objects the request may name, if any. The node that
+	// has the session checks that.
+	Session string `json:"-"`
 }
 
 // Disposition is what is known about the effect of a request.

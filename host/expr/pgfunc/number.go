@@ -77,13 +77,40 @@ func quotient(c *Call) (string, error) {
 	return text, nil
 }
 
+// varianceQuotient divides to the decimal places that PostgreSQL chooses: enough for 16 digits by an estimate
+// of the quotient, and no fewer than the third argument or the dividend have.
+func varianceQuotient(c *Call) (string, error) {
+	x, _, xErr := parseNumber(c.Args[0])
+	y, _, yErr := parseNumber(c.Args[1])
+	if cmp.Or(xErr, yErr) != nil || x.Sign() < 0 || y.Sign() <= 0 || c.Ints[2] > maxNumberBytes {
+		return "", errRange
+	}
+	xPosition, xGroup := leadingGroup(x)
+	yPosition, yGroup := leadingGroup(y)
+	position := xPosition - yPosition
+	if xGroup <= yGroup {
+		position--
+	}
+	places, _ := x.FloatPrec()
+	return x.Quo(x, y).FloatString(max(numericDigits-4*position, places, int(c.Ints[2]))), nil
+}
+
+// leadingGroup returns the position and the value of the first digit of x in base 10,000.
+func leadingGroup(x *big.Rat) (position int, group int64) {
+	position = decimalExponent(x) >> 2
+	scaled, _ := new(big.Rat).SetString("1e" + strconv.Itoa(-4*position))
+	scaled.Mul(scaled, x)
+	return position, new(big.Int).Quo(scaled.Num(), scaled.Denom()).Int64()
+}
+
+// squareRoot keeps the decimal places of its argument.
 func squareRoot(c *Call) (string, error) {
-	x, _, err := parseNumber(c.Args[0])
-	if err != nil || x.Sign() < 0 || c.Ints[1] > maxNumberBytes {
+	x, scale, err := parseNumber(c.Args[0])
+	if err != nil || x.Sign() < 0 {
 		return "", errRange
 	}
 	root := extended(0).SetRat(x)
-	return root.Sqrt(root).Text('f', int(c.Ints[1])), nil
+	return root.Sqrt(root).Text('f', scale), nil
 }
 
 // fixedFloat rounds a float8 to some decimal places for to_char, which shows only 15 of its digits.

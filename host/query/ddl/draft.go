@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ddl decides what the names and definitions of a session mean in PostgreSQL's dialect. It does
-// no I/O.
+// Package ddl decides what the names and definitions of a session mean. It does no I/O.
 //
 // The control plane and the executor know only committed objects, by their full names. So a session
 // translates each statement first:

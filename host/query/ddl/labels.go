@@ -35,6 +35,12 @@ func (n Names) object(name ident.Name) ast.Definition {
 
 // CheckSpelling fails if a name in a text has resolved to an object that PostgreSQL would not find by it.
 func (n Names) CheckSpelling(text string, written ast.Ident, resolved ident.Name) error {
+	source := text[written.Span.Offset:written.Span.End()]
+	if end := max(strings.LastIndex(source, `".`), strings.LastIndex(source, `" .`)); end >= 0 {
+		if err := checkSchemaCase(source[strings.LastIndexByte(source[:end], '"')+1:end], written.Span); err != nil {
+			return err
+		}
+	}
 	def := n.object(resolved)
 	if def == nil {
 		return nil
@@ -49,6 +55,23 @@ func (n Names) CheckSpelling(text string, written ast.Ident, resolved ident.Name
 	return errorAt(written.Span, fault.SQLUnsupported,
 		fmt.Sprintf("the name %q cannot be told from that of %s %s", spelling, def.DefKind(), def.Head().SpelledName()),
 		fmt.Sprintf("write %q for that object, or choose a name that differs in more than case and quotes", actual))
+}
+
+// CheckSchemaName fails if a statement creates or drops a schema by a quoted name with capitals.
+func CheckSchemaName(stmt ast.Statement, text string) error {
+	kind, names := subjectsOf(stmt)
+	if _, drops := stmt.(*ast.Drop); kind != ident.KindSchema || !drops && ast.NamespaceOf(stmt) == "" {
+		return nil
+	}
+	return checkSchemaCase(parse.Spelling(text, names[0]), names[0].Span)
+}
+
+func checkSchemaCase(spelling string, span fault.Span) error {
+	if spelling == strings.ToLower(spelling) {
+		return nil
+	}
+	return errorAt(span, fault.SQLUnsupported, "capitals in the quoted name of a schema are not supported",
+		"write it in lower case, or without quotes")
 }
 
 // freePartNames returns labels that number the derived names of a new table, where a renamed one has kept them.

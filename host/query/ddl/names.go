@@ -20,14 +20,17 @@ type Names struct {
 	Catalog catalog.Catalog
 	// SearchPath is that setting, in which "$user" stands for User.
 	SearchPath, User string
-	// Temporary is the namespace of the session's temporary objects.
+	// Temporary is the namespace of the session's temporary objects, or empty.
 	Temporary string
 }
 
 // Path returns the namespaces in SearchPath that exist.
 func (n Names) Path() (path []string) {
 	for entry := range strings.SplitSeq(n.SearchPath, ",") {
-		name := strings.ToLower(strings.Trim(entry, ` "`))
+		name := strings.Trim(entry, ` "`)
+		if !strings.Contains(entry, `"`) {
+			name = strings.ToLower(name)
+		}
 		if name == "$user" {
 			name = n.User
 		}

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -111,6 +112,11 @@ func (b Binding) apply(m Mention) {
 	}
 }
 
+// ExpandsView reports whether Apply replaces a view with its query.
+func (bindings Bindings) ExpandsView() bool {
+	return slices.ContainsFunc(bindings, func(b Binding) bool { return b.query != nil })
+}
+
 // CacheKey returns the key for the plan of a statement after Apply, or "" if that must not be cached.
 func (bindings Bindings) CacheKey(text string) string {
 	for _, b := range bindings {
@@ -128,6 +134,8 @@ type Resolver struct {
 	Draft *Draft
 	// Written reports whether the transaction has uncommitted writes to a committed table.
 	Written func(table ident.Name) bool
+	// Postgres is set in that dialect, where a view has a time zone.
+	Postgres bool
 
 	// current caches isCurrent.
 	current  map[ident.Name]bool
@@ -136,7 +144,7 @@ type Resolver struct {
 
 // Bind may return ErrUncommitted or an UnstagedError.
 func (r *Resolver) Bind(mentions []Mention) (bindings Bindings, _ error) {
-	if !r.Draft.Complete() {
+	if slices.ContainsFunc(r.Draft.pending, affectsAnyStatement) {
 		return nil, ErrUncommitted
 	}
 	committed := r.Draft.Committed().Catalog()
@@ -144,6 +152,9 @@ func (r *Resolver) Bind(mentions []Mention) (bindings Bindings, _ error) {
 		// literal is the object that the executor would take the written name for.
 		written := m.written()
 		name, literal := r.Names.Find(written.Text), committed.InputName(&ast.FromItem{Name: written})
+		if r.Draft.awaitsCommit(name) {
+			return nil, ErrUncommitted
+		}
 		if r.Draft.Catalog.InputKind(name) == ident.KindNone {
 			if committed.InputKind(literal) != ident.KindNone {
 				return nil, UnknownRelation(written.Text, written.Span)
@@ -174,7 +185,7 @@ func (r *Resolver) bind(name ident.Name, inFrom bool) (Binding, error) {
 		if stored != nil && len(stored.(*ast.CreateTable).Columns) == len(def.Columns) {
 			break
 		}
-		if !def.Writable || stored != nil && r.Draft.CheckReplaceable(def) != nil {
+		if !def.Writable || !r.Draft.Complete() || stored != nil && r.Draft.CheckReplaceable(def) != nil {
 			return Binding{}, ErrUncommitted
 		}
 		return Binding{}, UnstagedError{def}
@@ -219,7 +230,9 @@ func (r *Resolver) expand(view *ast.CreateView) (*ast.Query, error) {
 			"COMMIT first")
 	}
 	q := astutil.CloneWithoutSpans(view.Query)
-	q.Zone = cmp.Or(q.Zone, "UTC")
+	if r.Postgres {
+		q.Zone = cmp.Or(q.Zone, "UTC")
+	}
 	for _, item := range q.Tables() {
 		name := r.Draft.Catalog.InputName(item)
 		if r.Draft.Catalog.Relation(name) == nil {

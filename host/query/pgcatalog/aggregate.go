@@ -3,6 +3,7 @@
 package pgcatalog
 
 import (
+	"math"
 	"slices"
 	"strings"
 
@@ -19,7 +20,11 @@ func addAggregates(t functionTable) {
 	greatest := func(c *call) value { return slices.MaxFunc(values(c), compare) }
 	floatSum := func(c *call) (sum float64) {
 		for _, r := range c.group {
-			sum += r[0].(float64)
+			term := r[0].(float64)
+			if c.session.Dialect.Postgres && term != math.Trunc(term) { // it may have been a numeric
+				failInexact()
+			}
+			sum += term
 		}
 		return sum
 	}

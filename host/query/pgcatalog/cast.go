@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nervix-go/nervix/host/expr/pgfunc"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 )
 
@@ -32,6 +33,8 @@ func (x *execution) cast(v value, from, to *pgType) value {
 		return v
 	case from == boolType && to.class == textClass:
 		return strconv.FormatBool(v.(bool))
+	case from == unknownType && to.class == timeClass && x.session.Dialect.Postgres:
+		return parseInstant(v.(string), x.session.Dialect.LiteralZone)
 	case from.class == textClass, to.class == textClass:
 		return x.computed(x.parseValue(x.formatValue(v, from), to))
 	case to.class == arrayClass:
@@ -41,7 +44,7 @@ func (x *execution) cast(v value, from, to *pgType) value {
 	case to.class == recordClass:
 		return x.computed(newList(x.castRow(v.(*list).items, from.fields, to.fields)))
 	case to.class == floatClass:
-		return asFloat(v)
+		return x.castToFraction(v, from, to)
 	case to == boolType:
 		return v.(int64) != 0
 	case from == boolType:
@@ -108,9 +111,12 @@ func (x *execution) parseValue(text string, t *pgType) value {
 		}
 	case floatClass:
 		if f, err := strconv.ParseFloat(trimmed, 64); err == nil {
-			return f
+			return x.fraction(f, trimmed, t)
 		}
 	case timeClass:
+		if x.session.Dialect.Postgres {
+			return parseInstant(trimmed, x.session.Dialect.Zone)
+		}
 		for _, layout := range []string{timeLayout, time.RFC3339, time.DateTime, time.DateOnly} {
 			if instant, err := time.Parse(layout, trimmed); err == nil && time.Unix(0, instant.UnixNano()).Equal(instant) {
 				return instant
@@ -125,6 +131,15 @@ func (x *execution) parseValue(text string, t *pgType) value {
 	}
 	fail(fault.ValueSyntax, "invalid input syntax for type %s", t)
 	return nil
+}
+
+func parseInstant(text, zone string) time.Time {
+	utc, err := pgfunc.Normalize(text, "timestamptz", zone)
+	instant, parseErr := time.Parse(time.DateTime, utc)
+	if err != nil || parseErr != nil || !time.Unix(0, instant.UnixNano()).Equal(instant) {
+		fail(fault.ValueSyntax, "invalid input syntax for type timestamp with time zone")
+	}
+	return instant
 }
 
 // parseArray returns nil if text is not an array of one dimension.
@@ -197,8 +212,11 @@ func (x *execution) formatValue(v value, t *pgType) string {
 		}
 		return strconv.FormatInt(v, 10)
 	case float64:
-		return strconv.FormatFloat(v, 'g', 15, 64)
+		return x.formatFraction(v, t)
 	case time.Time:
+		if zone := x.session.Dialect.Zone; zone != "" {
+			return string(pgfunc.AppendInstant(nil, v, pgfunc.LoadZone(zone), false))
+		}
 		return v.UTC().Format(timeLayout)
 	case *list:
 		x.checkRoom(2 * v.bytes)

@@ -16,6 +16,9 @@ const defaultMemoryLimit = 256 << 20
 
 // An execution is the state of one run of a statement.
 type execution struct {
+	// computesFractions is set by the binder; see Statement.ComputesFractions.
+	computesFractions bool
+
 	ctx       context.Context
 	session   Session
 	arguments []value

@@ -12,6 +12,14 @@ import (
 )
 
 func (b *binder) bind(e *syntax.Expr, s *scope) *expr {
+	bound := b.bindByKind(e, s)
+	if bound.typ.class == floatClass && e.Kind != syntax.Column {
+		b.x.computesFractions = true
+	}
+	return bound
+}
+
+func (b *binder) bindByKind(e *syntax.Expr, s *scope) *expr {
 	b.countSteps(1)
 	p := s.projection
 	if p != nil && slices.ContainsFunc(p.groupBy, func(key *syntax.Expr) bool { return b.equivalent(e, key, s) }) {

@@ -64,7 +64,7 @@ func (x *execution) findOperator(name string, t *pgType) (result *pgType, apply 
 	case t.class == intClass && isOneOf("+", "-", "*", "/", "%", "&", "|", "#", "<<", ">>"):
 		return t, func(l, r value) value { return checkRange(intArithmetic(name, l.(int64), r.(int64)), t) }
 	case t.class == floatClass && isOneOf("+", "-", "*", "/"):
-		return t, func(l, r value) value { return floatArithmetic(name, l.(float64), r.(float64)) }
+		return t, func(l, r value) value { return x.fractionArithmetic(name, l.(float64), r.(float64), t) }
 	case t.class == textClass && isOneOf("~", "~*", "!~", "!~*", "~~", "~~*", "!~~", "!~~*"):
 		syntax, negated := strings.CutPrefix(name, "!")
 		return boolType, func(l, r value) value {

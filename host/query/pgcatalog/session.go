@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/query/activity"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
 
 // A Session is what a statement knows about its client.
@@ -18,6 +19,8 @@ type Session struct {
 	// Now is the result of now().
 	Now      time.Time
 	Settings Settings
+	// Dialect has the time zone. In PostgreSQL's dialect, a numeric that a float cannot stand for is an error.
+	Dialect sqlapi.Dialect
 	// SearchPath returns the schemas in that setting that exist. If it is nil, that is only public.
 	SearchPath func() []string
 	// Definitions returns what the user may see. A statement calls it at most once, and only if it

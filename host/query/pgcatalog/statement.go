@@ -35,6 +35,7 @@ type Statement struct {
 	text                string
 	parameterTypes      []*pgType
 	parameters, columns []query.Column
+	computesFractions   bool
 }
 
 // Prepare checks one query. declared has the types that the client chose for the first parameters; a
@@ -56,6 +57,7 @@ func Prepare(text string, declared []query.Column) (_ *Statement, err error) {
 		s.parameterTypes = mapSlice(s.parameterTypes, (*pgType).known)
 	}
 	s.columns = mapSlice(s.bind(x, parsed).fields, field.column)
+	s.computesFractions = x.computesFractions
 	s.parameters = mapSlice(s.parameterTypes, func(t *pgType) query.Column { return field{typ: t}.column() })
 	return s, nil
 }
@@ -78,6 +80,9 @@ func (s *Statement) Parameters() []query.Column { return s.parameters }
 
 // Columns returns the columns of the result.
 func (s *Statement) Columns() []query.Column { return s.columns }
+
+// ComputesFractions reports whether an expression other than a column is a float or numeric.
+func (s *Statement) ComputesFractions() bool { return s.computesFractions }
 
 // Run computes the whole result. It fails with a *query.Error, an error of the session, or the cause of ctx.
 func (s *Statement) Run(ctx context.Context, session Session, arguments query.Arguments) (_ query.Rows, err error) {

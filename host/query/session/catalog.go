@@ -5,6 +5,7 @@ package session
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
@@ -23,11 +24,18 @@ func (s *session) prepareCatalog(text string, declared []query.Column) (*stateme
 	if err != nil {
 		return nil, err
 	}
+	literalZone := cmp.Or(s.preparedZone, s.zoneName())
 	run := func(ctx context.Context, call query.Call) (query.Result, error) {
-		rows, err := prepared.Run(ctx, s.catalogSession(ctx), call.Arguments)
+		described := s.catalogSession(ctx)
+		described.Dialect = s.Dialect()
+		described.Dialect.LiteralZone = literalZone
+		rows, err := prepared.Run(ctx, described, call.Arguments)
 		return query.Result{Rows: rows, Command: "SELECT"}, err
 	}
-	return &statement{parameters: prepared.Parameters(), columns: prepared.Columns(), run: run, selects: true}, nil
+	return &statement{
+		parameters: prepared.Parameters(), columns: prepared.Columns(), run: run, selects: true,
+		approximates: prepared.ComputesFractions(),
+	}, nil
 }
 
 // catalogSession returns what the catalog needs to know for one statement.
@@ -50,7 +58,9 @@ func (s *session) listObjects(ctx context.Context, listing describe.Listing) ([]
 	}
 	// The revision of a snapshot may name operators that no longer run.
 	newest := cmp.Or(s.config.Control.State().Domains[s.domain], at.domain)
-	return s.config.List(ctx, newest, listing)
+	list, err := s.config.List(ctx, newest, listing)
+	isPrivate := func(object describe.Summary) bool { return s.checkPrivate([]ident.Name{object.Name}) != nil }
+	return slices.DeleteFunc(slices.Clone(list), isPrivate), err
 }
 
 // visibleActivity returns the rows of pg_stat_activity. Only administrators see who other users are and
@@ -75,10 +85,10 @@ func (s *session) visibleActivity(ctx context.Context) ([]activity.Status, error
 
 // visibleDefinitions returns what the catalog shows, including the definitions that were queued.
 func (s *session) visibleDefinitions(ctx context.Context) (*pgcatalog.Definitions, error) {
-	if s.translatesNames() {
-		if err := s.awaitPrepared(ctx, ident.RightRead, nil); err != nil {
-			return nil, err
-		}
+	if err := s.awaitPrepared(ctx, ident.RightRead, nil); err != nil {
+		return nil, err
+	}
+	if s.usesDraft() {
 		draft, err := s.currentDraft(ctx, ident.RightRead)
 		if err != nil {
 			return nil, err

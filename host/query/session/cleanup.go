@@ -14,7 +14,6 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/control"
-	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/query/activity"
@@ -43,9 +42,6 @@ func sessionObjects(d *registry.Domain) (keys []registry.Key) {
 		if ast.IsSQL(key.Kind) && ast.SessionOf(key.Name) != "" {
 			keys = append(keys, key)
 		}
-	}
-	if len(keys) > 0 && planner.DialectOf(d) != ast.Postgres { // there they are ordinary names
-		return nil
 	}
 	return keys
 }
@@ -130,6 +126,7 @@ func (s *session) dropLeftovers(ctx context.Context, objects []registry.Key) err
 		}
 	}
 	for _, key := range objects {
+		s.ownerTag = ast.SessionOf(key.Name) // this internal session acts for the owner
 		if _, err := s.send(ctx, dropCascading(key.Kind, key.Name)); err != nil {
 			return err
 		}

@@ -34,6 +34,10 @@ func isMarker(key registry.Key) bool { return !ast.MarkedTransaction(key.Name).I
 // commitWithMarker commits the writes and then the definitions.
 func (s *session) commitWithMarker(ctx context.Context) error {
 	t := &s.txn
+	if !isOneStep(parseQueued(t.queued)) {
+		return query.NewError(fault.TransactionActive, "START, STOP and RESET cannot be committed together with writes",
+			"run them in a transaction of their own")
+	}
 	if err := s.addMarker(ctx); err != nil {
 		return unlocated(err)
 	}
@@ -60,6 +64,11 @@ func (s *session) commitWithMarker(ctx context.Context) error {
 	return err
 }
 
+// isOneStep reports whether the control plane applies some statements all at once.
+func isOneStep(statements []ast.Statement) bool {
+	return !slices.ContainsFunc(statements, func(s ast.Statement) bool { return ast.TraitsOf(s).Class != ast.ClassModel })
+}
+
 // preparedByOther returns the transaction of another session that may have committed only its writes, if
 // its definitions affect one of some relations. An empty list stands for all of them.
 func (s *session) preparedByOther(graph *model.Graph, relations []ident.Name) *registry.Transaction {
@@ -77,9 +86,17 @@ func (s *session) preparedByOther(graph *model.Graph, relations []ident.Name) *r
 
 // awaitPrepared waits while preparedByOther finds a transaction for the relations that a statement names.
 // Nobody who has seen the writes of a transaction can therefore see the definitions from before it.
-func (s *session) awaitPrepared(ctx context.Context, right ident.Right, mentions []ddl.Mention) error {
+// A nil statement stands for all relations.
+func (s *session) awaitPrepared(ctx context.Context, right ident.Right, stmt ast.Statement) error {
 	if t, _ := control.Prepared(s.config.Control.State(), s.domain); t == nil {
 		return nil
+	}
+	var mentions []ddl.Mention
+	if stmt != nil {
+		mentions = ddl.Mentions(stmt)
+		if len(mentions) == 0 {
+			return nil
+		}
 	}
 	limit := timeLimit(s.settings.timeout) // preparing a statement has none otherwise
 	ctx, stop := limit.start(ctx)
@@ -143,8 +160,7 @@ func (s *session) settle(ctx context.Context, t *registry.Transaction) error {
 	if committed {
 		commit := control.Request{User: t.Owner, Domain: t.Domain, Text: "COMMIT", Transaction: t.ID, Attach: true}
 		out := s.config.Control.Execute(ctx, commit)
-		isInvalid := out.Code() == fault.TransactionIncomplete || out.Code() == fault.UserDenied
-		if out.Disposition != control.Completed && !isInvalid {
+		if out.Disposition != control.Completed {
 			return cmp.Or(s.config.Control.EndSession(ctx, t.Owner, t.ID, false), error(out.Diagnostics))
 		}
 	}
@@ -169,8 +185,8 @@ func (s *session) decideMarker(ctx context.Context, marker ident.Name) (committe
 }
 
 // rescueStaged renames the staged tables beside a marker, if its writes are committed
-// although its definitions have failed. That takes a change that the marker does not exclude, such as a
-// REVOKE. The tables may have the only copy of some rows.
+// although its definitions are not. That takes a client that attaches to the prepared transaction and
+// reverts it. The tables may have the only copy of some rows.
 func (s *session) rescueStaged(ctx context.Context, marker ident.Name, objects []registry.Key) error {
 	committed, err := s.decideMarker(ctx, marker)
 	if err != nil || !committed {

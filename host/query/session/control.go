@@ -159,6 +159,7 @@ func (s *session) executeControl(
 // send executes a text in the control plane, within the transaction of the queued definitions.
 func (s *session) send(ctx context.Context, text string) (control.Outcome, error) {
 	request := control.Request{User: s.options.User, Domain: s.domain, Text: text, Transaction: s.txn.definitions}
+	request.Session = s.ownerTag
 	deadline, delay := osclock.After(busyWait), osclock.Backoff{Min: 5 * time.Millisecond, Max: 200 * time.Millisecond}
 	for {
 		leftBefore := deadline.Left()
@@ -207,15 +208,17 @@ func errDefinitionsLost() error {
 		"the queued definitions have failed or expired", "ROLLBACK, and start again")
 }
 
-// requeue keeps only the first n queued definitions.
-func (s *session) requeue(ctx context.Context, n int) error {
-	if n == len(s.txn.queued) {
+// requeue replaces the queued definitions.
+func (s *session) requeue(ctx context.Context, kept []string) error {
+	if slices.Equal(kept, s.txn.queued) {
 		return nil
 	}
-	kept := s.txn.queued[:n]
 	s.revertDefinitions()
 	for _, text := range kept {
 		if _, err := s.queue(ctx, text); err != nil {
+			// A native transaction goes on after an error, and must not commit a part. See errDefinitionsLost.
+			s.revertDefinitions()
+			s.txn.queued = kept
 			return unlocated(err)
 		}
 	}
@@ -226,6 +229,9 @@ func (s *session) requeue(ctx context.Context, n int) error {
 func (s *session) checkDefinitions(ctx context.Context) error {
 	if len(s.txn.queued) == 0 {
 		return nil
+	}
+	if s.txn.definitions.IsZero() {
+		return errDefinitionsLost()
 	}
 	out, err := s.send(ctx, "DESCRIBE TRANSACTION FORMAT JSON")
 	if err != nil {
@@ -312,7 +318,7 @@ func (s *session) commitDefinitions(ctx context.Context) error {
 		return unlocated(err)
 	}
 	s.noteWarnings(out)
-	t.queued, t.draft = nil, nil
+	t.queued, t.draft, t.classified = nil, nil, 0
 	for i := range t.savepoints {
 		t.savepoints[i].queued = 0
 	}
@@ -332,6 +338,7 @@ func (t *transaction) releaseOutdatedSnapshot() {
 func (s *session) revertDefinitions() {
 	id := s.txn.definitions
 	s.txn.definitions, s.txn.queued, s.txn.draft = ident.Reference{}, nil, nil
+	s.txn.classified = 0
 	if id.IsZero() {
 		return
 	}

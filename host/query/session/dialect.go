@@ -3,6 +3,7 @@
 package session
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -31,6 +32,17 @@ func (s *session) Dialect() sqlapi.Dialect {
 	dialect := sqlapi.Dialect{Postgres: s.isPostgres(), ISOIntervals: s.settings.isoIntervals}
 	if dialect.Postgres {
 		dialect.Zone = s.settings.zone
+	}
+	return dialect
+}
+
+func (s *session) zoneName() string { return cmp.Or(s.settings.zone, "UTC") }
+
+// currentDialect is the session's dialect, but keeps the zone of the statement's literals.
+func (p *planned) currentDialect() sqlapi.Dialect {
+	dialect := p.session.Dialect()
+	if dialect.Postgres && p.literalZone != p.session.zoneName() {
+		dialect.LiteralZone = p.literalZone
 	}
 	return dialect
 }

@@ -5,6 +5,7 @@ package session
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -14,8 +15,58 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/query"
+	"github.com/nervix-go/nervix/host/query/ddl"
 	"github.com/nervix-go/nervix/host/query/write"
 )
+
+// Some statements cannot run on a draft, such as a query of a table whose source is not open yet. They commit
+// the queued definitions early, as programs in DuckDB's dialect expect. After BEGIN, PostgreSQL's dialect
+// rejects them instead.
+
+// A queueClass tells when DuckDB's dialect uses a draft for some definitions.
+type queueClass uint8
+
+const (
+	// ordinaryQueue needs one after BEGIN. A request without BEGIN is not worth the staging.
+	ordinaryQueue queueClass = iota
+	// replacesRows always needs one, because it drops or renames a writable table.
+	replacesRows
+	// severalSteps cannot commit together with writes. It starts or stops the domain, or changes a relation
+	// whose stream may have to be replayed first.
+	severalSteps
+)
+
+func classifyQueue(graph *model.Graph, statements []ast.Statement) queueClass {
+	if !isOneStep(statements) {
+		return severalSteps
+	}
+	isStream := func(def ast.Definition) bool { return ast.AsWritableTable(def) == nil }
+	class, changes := ordinaryQueue, changesOf(graph, statements)
+	for name := range changes.touched {
+		creates := func(stmt ast.Statement) bool {
+			def, ok := stmt.(ast.Definition)
+			return ok && ast.NameIn(graph.Domain, def.DefName()) == name
+		}
+		remains := !changes.dropped[name] || slices.ContainsFunc(statements, creates)
+		if remains && slices.ContainsFunc(write.Sources(graph, []ident.Name{name}), isStream) {
+			return severalSteps
+		}
+		if changes.replaced[name] != "" && ast.AsWritableTable(graph.Catalog().Relation(name)) != nil {
+			class = replacesRows
+		}
+	}
+	return class
+}
+
+// needsCommit reports, for a result of translate, whether the statement cannot run on the draft.
+func (p *planned) needsCommit(at revision, err error) bool {
+	if err != nil || !p.bindings.ExpandsView() {
+		return errors.Is(err, ddl.ErrUncommitted)
+	}
+	p.system = p.session.systemAccess()
+	_, err = p.compile(at) // a view can have clauses that a query cannot
+	return err != nil && codeOf(err) == fault.SQLUnsupported
+}
 
 // prepareEarlyCommit checks that the queued definitions may be committed before the writes, and sets
 // their fence. It returns what they change.
@@ -31,7 +82,11 @@ func (s *session) prepareEarlyCommit(ctx context.Context) (relationChanges, erro
 	t, statements := &s.txn, parseQueued(s.txn.queued)
 	t.original = cmp.Or(t.original, graph)
 	changes := changesOf(graph, statements)
-	if s.translatesNames() && t.explicit {
+	if s.isPostgres() && t.explicit {
+		return changes, query.NewError(fault.TransactionActive,
+			"this statement depends on queued definitions that take effect only at COMMIT", "COMMIT before this statement")
+	}
+	if t.hasStaged && t.explicit {
 		if err := t.checkEarlyReplacements(changes); err != nil {
 			return changes, err
 		}
@@ -46,7 +101,7 @@ func (s *session) prepareEarlyCommit(ctx context.Context) (relationChanges, erro
 }
 
 // checkEarlyReplacements fails if the changes drop, rename or replace a relation from before the
-// transaction. In PostgreSQL's dialect, ROLLBACK must restore that.
+// transaction. A staged table could take its place, and would be empty after a ROLLBACK.
 func (t *transaction) checkEarlyReplacements(changes relationChanges) error {
 	for _, name := range slices.Sorted(maps.Keys(changes.replaced)) {
 		if ast.SessionOf(name) == "" && t.original.Catalog().Relation(name) != nil {

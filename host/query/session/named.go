@@ -28,6 +28,14 @@ const (
 type namedStatement struct {
 	text     string
 	declared []query.Column
+	zone     string
+}
+
+// prepareNamed compiles a statement again, whose literals keep their meaning.
+func (s *session) prepareNamed(ctx context.Context, named *namedStatement, declared []query.Column) (*statement, error) {
+	s.preparedZone = named.zone
+	defer func() { s.preparedZone = "" }()
+	return s.prepareText(ctx, named.text, declared)
 }
 
 // executePrepare checks and stores a statement. source is its text.
@@ -57,7 +65,7 @@ func (s *session) executePrepare(ctx context.Context, c *command, source string)
 	if s.named == nil {
 		s.named = map[string]*namedStatement{}
 	}
-	s.named[strings.Clone(c.name)] = &namedStatement{source, declared}
+	s.named[strings.Clone(c.name)] = &namedStatement{source, declared, s.zoneName()}
 	return nil
 }
 
@@ -82,7 +90,7 @@ func (s *session) prepareExecute(ctx context.Context, c *command) (*statement, e
 		return nil, query.NewError(fault.PreparedUnknown, fmt.Sprintf("there is no prepared statement %q", c.name),
 			"PREPARE it first")
 	}
-	described, err := s.prepareText(ctx, named.text, named.declared)
+	described, err := s.prepareNamed(ctx, named, named.declared)
 	if err != nil {
 		return nil, unlocated(err)
 	}
@@ -99,7 +107,7 @@ func (s *session) prepareExecute(ctx context.Context, c *command) (*statement, e
 				return query.Result{}, query.ParameterError(i+1, err)
 			}
 		}
-		st, err := s.prepareText(ctx, named.text, parameters)
+		st, err := s.prepareNamed(ctx, named, parameters)
 		if err != nil {
 			return query.Result{}, unlocated(err)
 		}

@@ -17,10 +17,33 @@ import (
 	"github.com/nervix-go/nervix/host/query/ddl"
 )
 
-// translatesNames reports whether the session has search_path, temporary tables and transactional
-// definitions. See package ddl.
+// translatesNames reports whether the session has search_path and temporary tables. See package ddl.
 func (s *session) translatesNames() bool {
 	return s.options.Postgres && s.domain != "" && s.isPostgres()
+}
+
+// usesDraft reports whether statements see the queued definitions without committing them. Where DuckDB's
+// dialect does not, see early_drop.go.
+func (s *session) usesDraft() bool {
+	t := &s.txn
+	if len(t.queued) == 0 || s.translatesNames() {
+		return s.translatesNames()
+	}
+	d := s.config.Control.State().Domains[s.domain]
+	if d == nil {
+		return false
+	}
+	if s.isPostgres() {
+		return true
+	}
+	if t.classified != len(t.queued) {
+		graph, err := s.graphOf(d)
+		if err != nil { // a statement that needs the graph reports the error
+			return false
+		}
+		t.queueClass, t.classified = classifyQueue(graph, parseQueued(t.queued)), len(t.queued)
+	}
+	return t.queueClass == replacesRows || t.queueClass == ordinaryQueue && t.explicit
 }
 
 // draftAt returns the definitions of a revision after those that the transaction has queued.
@@ -46,6 +69,9 @@ func (s *session) currentDraft(ctx context.Context, right ident.Right) (*ddl.Dra
 }
 
 func (s *session) namesIn(definitions catalog.Catalog) ddl.Names {
+	if !s.translatesNames() {
+		return ddl.Names{Catalog: definitions, SearchPath: ast.PublicSchema}
+	}
 	return ddl.Names{
 		Catalog: definitions, SearchPath: s.settings.value("search_path"), User: string(s.options.User),
 		Temporary: ast.TemporaryPrefix + s.ownerTag,
@@ -73,12 +99,16 @@ func (s *session) bindNames(ctx context.Context, right ident.Right, mentions []d
 		}
 		draft := s.draftAt(at)
 		resolver := ddl.Resolver{Names: s.namesIn(draft.Catalog), Draft: draft, Written: s.txn.writes.HasWritten}
+		resolver.Postgres = s.isPostgres()
 		bindings, err := resolver.Bind(mentions)
 		switch unstaged, ok := errors.AsType[ddl.UnstagedError](err); {
 		case ok && !slices.Contains(staged, unstaged.Table.DefName()):
 			staged = append(staged, unstaged.Table.DefName())
-			err = s.rewriteTable(ctx, draft.NewRewrite(unstaged.Table))
+			err = s.stageTable(ctx, draft, unstaged.Table)
 		case errors.Is(err, ddl.ErrUncommitted) && len(s.txn.queued) > 0:
+			if !s.isPostgres() {
+				return revision{}, nil, err // see planned.authorize
+			}
 			s.txn.reads = s.txn.reads.AssumeCopied()
 			err = s.commitDefinitionsEarly(ctx)
 		default:
@@ -90,15 +120,10 @@ func (s *session) bindNames(ctx context.Context, right ident.Right, mentions []d
 	}
 }
 
-// translate is authorize for a session that translates names. It sets p.stmt.
+// translate is authorize for a session that uses a draft. It sets p.stmt.
 func (p *planned) translate(ctx context.Context) (revision, error) {
 	if p.mentions == nil {
 		p.mentions = ddl.Mentions(p.written)
-	}
-	if len(p.mentions) > 0 {
-		if err := p.session.awaitPrepared(ctx, p.right, p.mentions); err != nil {
-			return revision{}, err
-		}
 	}
 	at, bindings, err := p.session.bindNames(ctx, p.right, p.mentions)
 	if err == nil && !slices.Equal(bindings, p.bindings) {
@@ -111,6 +136,9 @@ func (p *planned) translate(ctx context.Context) (revision, error) {
 func (s *session) executeTranslated(
 	ctx context.Context, stmt ast.Statement, text string, temporary, last bool,
 ) (control.Outcome, error) {
+	if err := ddl.CheckSchemaName(stmt, text); err != nil && s.translatesNames() {
+		return control.Outcome{}, err
+	}
 	if !s.translatesNames() || !definesRelation(stmt) {
 		return s.executeControl(ctx, stmt, text, last)
 	}

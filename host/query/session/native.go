@@ -272,18 +272,22 @@ func (s *session) admitWrite(ctx context.Context, r Request) error {
 	return s.becomeWriter(ctx, replicated)
 }
 
-// becomeWriter ends a replicated transaction, whose definitions it commits, and continues it in the session.
+// becomeWriter ends a replicated transaction, and continues it in the session.
 func (s *session) becomeWriter(ctx context.Context, replicated *registry.Transaction) error {
 	t := &s.txn
-	t.definitions = replicated.ID
-	if replicated.Count == 0 {
+	t.definitions, t.queued = replicated.ID, queuedTexts(replicated)
+	keeps, err := s.keepsQueued(ctx)
+	if err != nil {
+		return err
+	}
+	if keeps {
 		if _, err := s.send(ctx, "REVERT"); err != nil {
 			return unlocated(err)
 		}
-		t.explicit = true
-		return nil
+		queued := t.queued
+		t.queued, t.explicit = nil, true
+		return s.requeue(ctx, queued)
 	}
-	t.queued = queuedTexts(replicated)
 	changes, err := s.prepareEarlyCommit(ctx)
 	if err != nil {
 		return err
@@ -292,8 +296,17 @@ func (s *session) becomeWriter(ctx context.Context, replicated *registry.Transac
 		return unlocated(err)
 	}
 	s.notice("", committedEarly)
-	t.queued, t.explicit = nil, true
+	t.queued, t.draft, t.explicit = nil, nil, true
 	return s.followDefinitions(ctx, changes)
+}
+
+// keepsQueued reports whether the definitions of a replicated transaction can stay queued in its writer.
+func (s *session) keepsQueued(ctx context.Context) (bool, error) {
+	if len(s.txn.queued) == 0 || s.isPostgres() {
+		return true, nil
+	}
+	draft, err := s.currentDraft(ctx, ident.RightWrite)
+	return err == nil && draft.Complete(), err
 }
 
 // controlInWriter executes a statement of the control plane in a transaction that has written.

@@ -255,6 +255,11 @@ func (p *commandParser) set() {
 		for p.acceptSign(",") {
 			values = append(values, p.value())
 		}
+		for i, value := range values {
+			if a.name == "search_path" && value != strings.ToLower(value) && !strings.ContainsAny(value, `",`) {
+				values[i] = `"` + value + `"` // it keeps its case
+			}
+		}
 		a.value = strings.Join(values, ", ")
 	}
 	p.assignments = []assignment{a}

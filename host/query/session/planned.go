@@ -28,6 +28,8 @@ type planned struct {
 	mentions      []ddl.Mention
 	bindings      ddl.Bindings
 	options       exec.Options
+	// literalZone is the zone of the session when it prepared the statement.
+	literalZone string
 	// system is options.System, as of the latest execution.
 	system systemAccess
 	// right is the privilege that it needs. A constant query names only system relations, which
@@ -70,6 +72,7 @@ func (s *session) newPlanned(
 		options: exec.Options{Postgres: s.options.Postgres, Declared: declared, CacheKey: text},
 	}
 	p.options.System = &p.system
+	p.literalZone = cmp.Or(s.preparedZone, s.zoneName())
 	switch stmt := stmt.(type) {
 	case *ast.QueryStatement:
 		p.constant = !slices.ContainsFunc(stmt.Query.Tables(), isUserRelation)
@@ -93,8 +96,16 @@ func (p *planned) authorize(ctx context.Context) (revision, error) {
 	defer func() { p.system = s.systemAccess() }()
 	state := s.config.Control.State()
 	withoutDomain := p.constant && (state.Domains[s.domain] == nil || !s.holds(state, p.right, s.domain))
-	if !withoutDomain && s.translatesNames() {
-		return p.translate(ctx)
+	if !withoutDomain {
+		if err := s.awaitPrepared(ctx, p.right, p.written); err != nil {
+			return revision{}, err
+		}
+	}
+	if _, namesRelay := p.written.(*ast.CreateSubscription); !withoutDomain && !namesRelay && s.usesDraft() {
+		at, err := p.translate(ctx)
+		if s.isPostgres() || !p.needsCommit(at, err) {
+			return at, err
+		}
 	}
 	p.stmt, p.bindings, p.options.CacheKey = p.written, nil, p.text // USE may have left such a domain
 	p.noteCopyBack()
@@ -123,7 +134,7 @@ func (p *planned) compile(at revision) (compiled plan, err error) {
 		Columns() []query.Column
 	}
 	executor := p.session.config.Executor
-	compiled.source, compiled.dialect = p.stmt, p.session.Dialect()
+	compiled.source, compiled.dialect = p.stmt, p.currentDialect()
 	p.options.Dialect = compiled.dialect
 	switch stmt := p.stmt.(type) {
 	case *ast.Explain:
@@ -198,7 +209,7 @@ func (p *planned) refresh(ctx context.Context) error {
 		return err
 	}
 	writes := p.write != nil || p.locks != nil
-	if at.graph != p.revision.graph || p.stmt != p.source || p.dialect != p.session.Dialect() ||
+	if at.graph != p.revision.graph || p.stmt != p.source || p.dialect != p.currentDialect() ||
 		writes && at.domain != p.revision.domain || p.settings != nil && p.settings != p.session.settings {
 		next, err := p.compile(at)
 		if err != nil {

@@ -104,10 +104,12 @@ type session struct {
 	dialect     ast.Dialect
 	dialectText string
 	// named has the statements of PREPARE.
-	named    map[string]*namedStatement
-	settings *settings
-	txn      transaction
-	cursors  map[string]*cursor
+	named map[string]*namedStatement
+	// preparedZone is the zone of one of those while it is compiled again.
+	preparedZone string
+	settings     *settings
+	txn          transaction
+	cursors      map[string]*cursor
 	// drawn has the result of currval, by write.Sequence.ID.
 	drawn map[string]int64
 	// declared counts the cursors that were ever declared.

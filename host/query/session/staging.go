@@ -3,8 +3,10 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -27,11 +29,19 @@ func (s *session) createStaged(ctx context.Context, table ast.CreateTable) (iden
 	if err := s.checkWritable(); err != nil {
 		return "", err
 	}
+	if s.ownerTag == "" {
+		s.txn.owner = s.registerStatement(s.options.User, s.domain, "", nil)
+		s.txn.owner.SetIdle(query.InTransaction)
+		s.ownerTag = ownerTagOf(s.config.Activity.Local(s.txn.owner.ProcessID()))
+	}
 	s.stagedTables++
 	namespace := fmt.Sprint(ast.StagingPrefix, s.ownerTag, "_", s.stagedTables)
 	table.Name.Name, table.Writable = ast.InNamespace(namespace, ast.LastPart(string(table.DefName()))), true
 	s.txn.hasStaged, s.ownsObjects = true, true
-	text := ddl.WithFixedInstants(print.Statement(&table), s.settings.zone)
+	text := print.Statement(&table)
+	if s.isPostgres() {
+		text = ddl.WithFixedInstants(text, s.settings.zone)
+	}
 	out, err := s.newInternalSession(s.options.User, s.domain).send(ctx, text)
 	if out.Disposition == control.Unknown { // it may appear after the rollback has looked for it
 		s.abandoned.Store(table.DefName(), true)
@@ -41,6 +51,26 @@ func (s *session) createStaged(ctx context.Context, table ast.CreateTable) (iden
 	}
 	s.txn.releaseOutdatedSnapshot()
 	return table.DefName(), nil
+}
+
+// stageTable gives a table of the draft a place for its rows.
+func (s *session) stageTable(ctx context.Context, draft *ddl.Draft, table *ast.CreateTable) error {
+	queued := slices.Clone(s.txn.queued)
+	for i, stmt := range parseQueued(queued) {
+		create, ok := stmt.(*ast.CreateTable)
+		if ok && ast.NameIn(s.domain, create.DefName()) == table.DefName() {
+			queued[i] = withoutIfNotExists(draft.Committed().Catalog(), queued[i])
+			break
+		}
+	}
+	if err := s.requeue(ctx, queued); err != nil {
+		return err
+	}
+	err := s.rewriteTable(ctx, draft.NewRewrite(table))
+	if err != nil && !s.options.Postgres { // the transaction goes on, so no half of the swap may stay queued
+		return cmp.Or(s.requeue(ctx, queued), err)
+	}
+	return err
 }
 
 // rewriteTable stages and fills a new table, and queues the swap. The fence of the commit fails the

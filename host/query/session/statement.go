@@ -29,6 +29,8 @@ type statement struct {
 	selects, endless bool
 	// writes is set for a statement that changes rows.
 	writes bool
+	// approximates is set for a query of the catalog's interpreter that computes fractions.
+	approximates bool
 }
 
 func (st *statement) Parameters() []query.Column { return st.parameters }
@@ -81,11 +83,17 @@ func (s *session) prepareRouted(
 	ctx context.Context, route pgcatalog.Route, text string, declared []query.Column,
 	interpret func() (*statement, error),
 ) (*statement, error) {
-	if route == pgcatalog.Interpreter && s.isPostgres() && readsNoRelation(text) {
-		route = pgcatalog.ExecutorFirst // the interpreter's numbers and times are not exactly PostgreSQL's
-	}
 	if route == pgcatalog.Interpreter {
-		return interpret()
+		st, err := interpret()
+		if !s.isPostgres() || err == nil && !st.approximates && !readsNoRelation(text) {
+			return st, err
+		}
+		// The executor has exact numerics and more functions, but not those of the catalog.
+		exact, exactErr := s.prepareOrdinary(ctx, text, declared)
+		if exactErr != nil && isCompileError(exactErr) && (err == nil || !readsNoRelation(text)) {
+			return st, err
+		}
+		return exact, exactErr
 	}
 	st, err := s.prepareOrdinary(ctx, text, declared)
 	if err != nil && route == pgcatalog.ExecutorFirst && isCompileError(err) {

@@ -31,7 +31,7 @@ type systemAccess struct {
 	domain    ident.Domain
 	settings  *settings
 	ownerTag  string
-	// queued is empty unless the session translates names.
+	// queued is empty unless the session uses a draft.
 	queued []string
 	// described is set once the compiler has called Session.
 	described bool
@@ -42,7 +42,7 @@ func (s *session) systemAccess() systemAccess {
 		service: s.Service, user: s.options.User, serial: s.serial, processID: s.options.ProcessID,
 		postgres: s.options.Postgres, domain: s.domain, settings: s.settings, ownerTag: s.ownerTag,
 	}
-	if len(s.txn.queued) > 0 && s.translatesNames() {
+	if len(s.txn.queued) > 0 && s.usesDraft() {
 		a.queued = s.txn.queued
 	}
 	return a
@@ -53,7 +53,7 @@ func (a *systemAccess) detached() *session {
 	options := query.SessionOptions{User: a.user, ProcessID: a.processID, Postgres: a.postgres}
 	return &session{
 		Service: a.service, options: options, serial: a.serial, domain: a.domain, settings: a.settings,
-		ownerTag: a.ownerTag, txn: transaction{queued: a.queued},
+		ownerTag: a.ownerTag, txn: transaction{queued: a.queued, explicit: a.queued != nil},
 	}
 }
 

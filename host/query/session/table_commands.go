@@ -138,11 +138,15 @@ func (s *session) protectViews(ctx context.Context, draft *ddl.Draft, table *ast
 
 // completeDraft returns a draft for which Complete holds.
 func (s *session) completeDraft(ctx context.Context) (*ddl.Draft, error) {
-	at, _, err := s.bindNames(ctx, ident.RightWrite, nil)
-	if err != nil {
+	draft, err := s.currentDraft(ctx, ident.RightWrite)
+	if err != nil || draft.Complete() {
+		return draft, err
+	}
+	s.txn.reads = s.txn.reads.AssumeCopied()
+	if err := s.commitDefinitionsEarly(ctx); err != nil {
 		return nil, err
 	}
-	return s.draftAt(at), nil
+	return s.currentDraft(ctx, ident.RightWrite)
 }
 
 // changeTable executes ALTER TABLE. last is as in query.Call.

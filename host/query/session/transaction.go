@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/query"
+	"github.com/nervix-go/nervix/host/query/activity"
 	"github.com/nervix-go/nervix/host/query/ddl"
 	"github.com/nervix-go/nervix/host/query/write"
 	"github.com/nervix-go/nervix/host/registry"
@@ -25,7 +26,7 @@ const MaxSavepoints = 10_000
 // and ends with the next Sync.
 //
 // The buffered writes name only committed tables, so the queued definitions can always be committed after
-// them. In PostgreSQL's dialect, a write is redirected to such a table. Otherwise it commits the queued
+// them. If session.usesDraft, a write is redirected to such a table. Otherwise it commits the queued
 // definitions first, unless it is independent of them.
 type transaction struct {
 	explicit, failed bool
@@ -56,6 +57,11 @@ type transaction struct {
 	// draft is nil, or has the effect of queued[:drafted].
 	draft   *ddl.Draft
 	drafted int
+	// queueClass is that of queued[:classified].
+	queueClass queueClass
+	classified int
+	// owner lists a native transaction as a session while it has staged tables, so that CleanUp keeps them.
+	owner *activity.Session
 	// hasStaged means that the transaction may leave staged tables behind.
 	hasStaged bool
 	// hasMarker is set once COMMIT has created the commit marker.
@@ -166,7 +172,7 @@ func (s *session) commitChanges(ctx context.Context) error {
 		if err := s.authorize(ctx, ident.RightWrite); err != nil {
 			return err
 		}
-		if visible && !t.definitions.IsZero() && len(t.queued) > 0 && s.translatesNames() {
+		if visible && !t.definitions.IsZero() && len(t.queued) > 0 && s.usesDraft() {
 			return s.commitWithMarker(ctx)
 		}
 		if err := s.checkDefinitions(ctx); err != nil {
@@ -208,6 +214,10 @@ func (s *session) startNext() {
 	s.releaseWrites()
 	if s.txn.hasStaged {
 		s.dropOwned(ast.StagingPrefix)
+	}
+	if s.txn.owner != nil {
+		s.txn.owner.Close()
+		s.ownerTag = ""
 	}
 	s.txn = transaction{settings: s.settings, declared: s.declared}
 }
@@ -275,7 +285,7 @@ func (s *session) rollbackTo(ctx context.Context, name string) (int, error) {
 	t.writeSavepoint = p.writeSavepoint
 	s.useSettings(p.settings)
 	s.closeCursors(p.declared)
-	if err := s.requeue(ctx, p.queued); err != nil {
+	if err := s.requeue(ctx, t.queued[:p.queued]); err != nil {
 		t.savepoints = nil // their definitions are lost
 		return 0, err
 	}

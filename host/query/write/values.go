@@ -96,6 +96,8 @@ func (p *planner) constant(e *ast.SQLExpr, column int) arrow.Array {
 		return nil
 	case p.dialect.Postgres && spelling.HasLength && (len(text) > spelling.Length || spelling.Name != ""):
 		return nil
+	case p.dialect.LiteralZone != "" && t.Has(types.Datetime):
+		return nil
 	case p.isBareNumeric(column) && !holdsDigits(t, text):
 		return nil
 	case e.Kind == ast.SQLString && (p.postgres || t.Scalar == types.String):

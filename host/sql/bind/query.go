@@ -72,7 +72,7 @@ func (b *Binder) useZone(name string) {
 	if err != nil {
 		b.Fail(fault.SQLType, err.Error(), "check its spelling")
 	}
-	b.Dialect.Zone = zone
+	b.Dialect.Zone, b.Dialect.LiteralZone = zone, ""
 }
 
 // selects binds the SELECTs of a query, and its ORDER BY.

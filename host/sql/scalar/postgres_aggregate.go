@@ -127,11 +127,16 @@ func (a aggregation) pgVariance() *plan.Expr {
 	}
 	sum, squares := a.compute("sum", x), a.compute("sum", times(x, x))
 	dividend, divisor := a.Operator("-", times(count, squares), times(sum, sum)), times(count, freedom)
-	if strings.HasPrefix(a.written.Function, "var") {
-		return pgQuotient(a.Builder, []*plan.Expr{dividend, divisor})
+	places := plan.Integer(2 * int64(x.Type.Scale))
+	if isPadded(x) {
+		places = plan.Integer(0)
 	}
-	variance := a.Call("sql_pg_quotient", a.plainText(dividend), a.plainText(divisor), plan.Integer(3*bareScale))
-	return a.Cast(a.Call("sql_pg_root", variance, plan.Integer(bareScale)), paddedNumeric(bareScale))
+	variance := a.Call("sql_pg_variance", a.plainText(dividend), a.plainText(divisor), places)
+	if strings.HasPrefix(a.written.Function, "var") { // the division limits the places, but never gives a false zero
+		scale := max(bareScale, int(dividend.Type.Scale))
+		return a.Cast(a.Call("sql_pg_quotient", variance, plan.String("1"), plan.Integer(int64(scale))), paddedNumeric(scale))
+	}
+	return a.Cast(a.Call("sql_pg_root", variance), paddedNumeric(deviationScale))
 }
 
 // pgFiniteOnly returns result, and fails if a float x is not finite in some row.

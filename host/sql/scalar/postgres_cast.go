@@ -78,6 +78,10 @@ func (b *Builder) pgCast(x *plan.Expr, to plan.Type) *plan.Expr {
 	case from == pgRecord && target.isJSON():
 		return b.pgCast(b.pgToJSON(x), to)
 	case from == pgRecord, target == pgRecord: // rejected below
+	case from == pgUnknown && b.Dialect.LiteralZone != "":
+		defer func(outer string) { b.Dialect.Zone = outer }(b.Dialect.Zone)
+		b.Dialect.Zone = b.Dialect.LiteralZone
+		return b.pgInput(x, to)
 	case from == "text", from == pgUnknown:
 		return b.pgInput(x, to)
 	case target == "text":

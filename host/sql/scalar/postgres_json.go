@@ -140,8 +140,8 @@ func (b *Builder) pgToJSON(x *plan.Expr) *plan.Expr {
 		return b.let(x, func(x *plan.Expr) *plan.Expr {
 			return plan.Case(b.Function("isfinite", x), b.pgText(x), b.pgFormat(b.pgText(x), "json string"))
 		})
-	case isPadded(x) && x.Type.Scale > 0:
-		return b.Function("rtrim", b.Function("rtrim", b.plainText(x), plan.String("0")), plan.String("."))
+	case isPadded(x):
+		b.RejectInPostgres("JSON with a numeric without fixed decimal places", "cast it to numeric(p,s) or float8, or round it")
 	case t.isJSON(), t.isNumber(), t == "bool":
 		return b.plainText(x)
 	case t == "timestamptz":

@@ -31,6 +31,8 @@ const (
 // The decimal places of numerics for which PostgreSQL has no fixed number.
 const (
 	bareScale = 16
+	// deviationScale holds PostgreSQL's digits of a standard deviation from 0.01 to 1e18.
+	deviationScale = 20
 	// floatScale holds the 15 digits of a float8 from 1e-8 to 1e16.
 	floatScale = 22
 	// parameterScale is a first choice. A statement is compiled again for an argument that needs more.

@@ -14,6 +14,8 @@ type Dialect struct {
 	// Zone is the session's time zone as a result of pgfunc.FindZone. It is empty for UTC, and in
 	// DuckDB's dialect.
 	Zone string
+	// LiteralZone, if not empty, replaces Zone for literals. A statement keeps the one in which it was prepared.
+	LiteralZone string
 	// ISOIntervals is the session's IntervalStyle iso_8601.
 	ISOIntervals bool
 }

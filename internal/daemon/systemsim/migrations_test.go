@@ -91,7 +91,7 @@ func (m *migrations) audit(c *client) error {
 
 // checkCleanedUp fails while there are staged or recovered tables.
 func checkCleanedUp(c *client) error {
-	tables, err := c.report("SHOW TABLES")
+	tables, err := c.report("LIST TABLES WITH DEFINITIONS")
 	if err == nil && (strings.Contains(tables, "pg_") || strings.Contains(tables, "recovered_")) {
 		return fmt.Errorf("tables are left over: %s", tables)
 	}

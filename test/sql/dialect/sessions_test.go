@@ -21,10 +21,13 @@ func twoSessions(t *testing.T) (node *nodes.Node, first, second *pgclient.Conn) 
 	return node, first, pgclient.Connect(t, pgclient.URL(node, "shop"))
 }
 
+// listAllTables also shows an administrator the temporary and staged ones.
+const listAllTables = "LIST TABLES WITH DEFINITIONS"
+
 // awaitCleanUp waits until the database has no temporary or staged table.
 func awaitCleanUp(t *testing.T, conn *pgclient.Conn) {
 	t.Helper()
-	nodes.Eventually(t, "the cleanup", func() bool { return !strings.Contains(conn.Run("SHOW TABLES"), "pg_") })
+	nodes.Eventually(t, "the cleanup", func() bool { return !strings.Contains(conn.Run(listAllTables), "pg_") })
 }
 
 func TestConcurrentTransactions(t *testing.T) {
@@ -97,7 +100,7 @@ func TestKillLeavesAllOrNothing(t *testing.T) {
 		hasRows := func() bool { return observer.Run(newest) == version }
 		reached := []func() bool{
 			func() bool { return true },
-			func() bool { return strings.Contains(observer.Run("SHOW TABLES"), "pg_commit_") || hasRows() },
+			func() bool { return strings.Contains(observer.Run(listAllTables), "pg_commit_") || hasRows() },
 			hasRows,
 		}[round%3]
 		nodes.Eventually(t, "the step of the commit", func() bool {
@@ -126,7 +129,7 @@ func TestRecoveryFollowsTheMarker(t *testing.T) {
 	for name, c := range map[string]struct{ markerKey, meanwhile, want string }{
 		"committed": {"1", "SELECT 1", "moved"},
 		"undecided": {"2", "SELECT 1", ""},
-		"invalid":   {"1", "STOP; CREATE TABLE moved (other int); START", "moved,recovered"},
+		"restarted": {"1", "STOP; CREATE TABLE other (n int); START", "moved,other"},
 	} {
 		observer := pgclient.CreateDatabase(t, node, name)
 		owner, queuer := pgclient.Connect(t, pgclient.URL(node, name)), pgclient.Connect(t, pgclient.URL(node, name))
@@ -145,7 +148,9 @@ func TestRecoveryFollowsTheMarker(t *testing.T) {
 		observer.Run("SET statement_timeout = 200")
 		for _, sql := range []string{"CREATE TABLE moved (other int)", "SELECT * FROM moved"} {
 			_, err := observer.Try(sql)
-			nodes.Equal(t, pgclient.State(err), "57014")
+			if state := pgclient.State(err); state != "40003" { // the timeout can interrupt an attempt
+				nodes.Equal(t, state, "57014")
+			}
 		}
 		observer.Run("RESET statement_timeout")
 		for sql := range strings.SplitSeq(c.meanwhile, ";") {

@@ -46,7 +46,7 @@ func Definitions(
 		if ast.IsPrivate(def) {
 			continue
 		}
-		if name := string(def.DefName()); postgres && ast.BelongsToSession(name) {
+		if name := string(def.DefName()); ast.SessionOf(def.DefName()) != "" {
 			if !strings.HasPrefix(name, temporary+".") {
 				continue
 			}
